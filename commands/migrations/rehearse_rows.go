@@ -117,11 +117,13 @@ func rowFailureSection(trace rehearse.Trace, step apply.PreparedStep, showsAllKe
 		if len(f.Rows.Keys) > 0 && (f.Rows.AreKeysOpaque || showsAllKeys) {
 			keys = " (" + strings.Join(f.Rows.Keys, ", ") + answer.ValueIf(int64(len(f.Rows.Keys)) < f.Rows.Count, " and others") + ")"
 		}
+		count := answer.ValueIf(f.Rows.MayBeMore, "at least ") + answer.FormatGroupedCount(f.Rows.Count, "row")
 		section.Summary = answer.PlainText(fmt.Sprintf("%s of %s%s %s %s",
-			answer.FormatGroupedCount(f.Rows.Count, "row"), f.Rows.Table, ops.Printable(keys, maxSQLRunes), ops.Plural(int(f.Rows.Count), "breaks", "break"), where))
+			count, f.Rows.Table, ops.Printable(keys, maxSQLRunes), ops.Plural(int(f.Rows.Count), "breaks", "break"), where))
 		section.Lines = answer.NonEmptyLines(message)
 		if f.Rows.RepairSQL != "" {
-			section.Lines = append(section.Lines, answer.Text{{Text: "To correct them: "}, answer.LiteralSpan(ops.Printable(f.Rows.RepairSQL, maxSQLRunes))})
+			advice := "To correct them" + answer.ValueIf(f.Rows.IsRepairInFile, ", add before this statement") + ": "
+			section.Lines = append(section.Lines, answer.Text{{Text: advice}, answer.LiteralSpan(ops.Printable(f.Rows.RepairSQL, maxSQLRunes))})
 		}
 	}
 	section.Lines = append(section.Lines, answer.Textf("Tried on the rows from %v.", answer.MomentSpan(trace.RowsAt)))

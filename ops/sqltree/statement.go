@@ -72,6 +72,11 @@ func UsesPlanner(n *pg.Node) bool {
 	return false
 }
 
+func BeginsTransaction(n *pg.Node) bool {
+	kind := n.GetTransactionStmt().GetKind()
+	return kind == pg.TransactionStmtKind_TRANS_STMT_BEGIN || kind == pg.TransactionStmtKind_TRANS_STMT_START
+}
+
 // IsTransactionBoundary reports whether a statement begins or ends a transaction. Savepoints do neither.
 func IsTransactionBoundary(n *pg.Node) bool {
 	switch n.GetTransactionStmt().GetKind() {

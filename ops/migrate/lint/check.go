@@ -12,8 +12,9 @@ import (
 // planCheck is the check of a plan. It has what later steps need to know about previous ones.
 type planCheck struct {
 	schema           *schema.State
-	addedColumns     []string              // names of columns that the steps add to any table, see rowEstimateQuery
-	countQueries     []string              // see OffendingRowCountQueries
+	addedColumns     []string // names of columns that the steps add to any table, see rowEstimateQuery
+	countQueries     []string // see OffendingRowCountQueries
+	rowRequirements  []RowRequirement
 	queriesToAnalyze []string              // see QueriesToAnalyze
 	rowChanges       map[string]rowChanges // by table
 	knownObjects     map[string]bool       // by catalogueRequirement.query: whether the object exists after the previous statements

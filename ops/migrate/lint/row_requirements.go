@@ -20,8 +20,10 @@ type RowRequirement struct {
 	Code               string       // SQLSTATE of PostgreSQL's error
 	OffendingRowsSQL   string       // the query that finds the rows that do not meet the condition
 	ValueCountsSQL     string       // counts the values of a foreign key, in case the referenced table is in another state
+	Table              string       // key of the table with these rows; empty for the table of the statement
+	Columns            []string     // of this table, whose values can be corrected; may be empty
+	CascadesDeletes    bool         // the foreign key says that rows without the other row should not exist
 	problem            string       // of the offending rows, in words
-	table              string       // key of their table; empty for the table of the statement
 	referencedTable    *pg.RangeVar // by a foreign key
 	referringRowsSQL   string       // finds all rows that refer to another one, in case the referenced table is new and so has none
 	isOptional         bool         // an uncounted requirement is not worth a warning
@@ -67,6 +69,7 @@ func constraintRequirements(relation *pg.RangeVar, con *pg.Constraint, primaryKe
 		return []RowRequirement{{
 			Code:             pgerrcode.CheckViolation,
 			OffendingRowsSQL: "SELECT * FROM " + sqltree.RangeVarSQL(relation) + " WHERE NOT (" + sqltree.ExpressionSQL(con.GetRawExpr()) + ")",
+			Columns:          sqltree.ReferencedColumns(con.GetRawExpr()),
 			problem:          "the CHECK is false for them",
 		}}
 	case pg.ConstrType_CONSTR_UNIQUE:
@@ -90,6 +93,7 @@ func notNullRequirement(relation *pg.RangeVar, column string) RowRequirement {
 	return RowRequirement{
 		Code:             pgerrcode.NotNullViolation,
 		OffendingRowsSQL: fmt.Sprintf("SELECT * FROM %s WHERE %s IS NULL", sqltree.RangeVarSQL(relation), column),
+		Columns:          sqltree.ReferencedColumns(sqltree.ParseExpression(column)),
 		problem:          column + " is NULL",
 	}
 }
@@ -113,6 +117,7 @@ func uniqueRequirement(table *pg.RangeVar, columns []string, areNullsEqual bool,
 	return RowRequirement{
 		Code:             pgerrcode.UniqueViolation,
 		OffendingRowsSQL: fmt.Sprintf("SELECT %s, count(*) FROM %s GROUP BY %s HAVING count(*) > 1", keys, from, keys),
+		Columns:          sqltree.ReferencedColumns(sqltree.ParseExpression(columns[len(columns)-1])),
 		problem:          keys + " exists more than once",
 	}
 }
@@ -143,6 +148,9 @@ func exclusionRequirement(table *pg.RangeVar, con *pg.Constraint) RowRequirement
 	}
 }
 
+// cascadeAction is FKCONSTR_ACTION_CASCADE.
+const cascadeAction = "c"
+
 // foreignKeyRequirement finds the rows whose key does not exist in the referenced table. If the referenced columns are unknown,
 // it counts the keys instead, so that people can compare them.
 func foreignKeyRequirement(table string, con *pg.Constraint, primaryKey func(*pg.RangeVar) []string) RowRequirement {
@@ -154,6 +162,8 @@ func foreignKeyRequirement(table string, con *pg.Constraint, primaryKey func(*pg
 	requirement := RowRequirement{
 		Code:            pgerrcode.ForeignKeyViolation,
 		ValueCountsSQL:  fmt.Sprintf("SELECT %s, count(*) FROM %s GROUP BY %s ORDER BY count(*) DESC", keys, table, keys),
+		Columns:         columns,
+		CascadesDeletes: con.GetFkDelAction() == cascadeAction,
 		problem:         referencedTable + " has no such row",
 		referencedTable: con.GetPktable(),
 	}
@@ -186,7 +196,7 @@ func (s *judgedStatement) partitionRequirements() (requirements []RowRequirement
 				Code:             pgerrcode.CheckViolation,
 				OffendingRowsSQL: "SELECT * FROM " + sqltree.TableSQL(schema.SplitKey(attached)) + " WHERE NOT (" + isWithinBounds + ")",
 				problem:          "they are outside its bounds",
-				table:            attached,
+				Table:            attached,
 			})
 		}
 		if defaultPartition := s.schema.DefaultPartition(parent); defaultPartition != "" {
@@ -194,7 +204,7 @@ func (s *judgedStatement) partitionRequirements() (requirements []RowRequirement
 				Code:             pgerrcode.CheckViolation,
 				OffendingRowsSQL: "SELECT * FROM " + sqltree.TableSQL(schema.SplitKey(defaultPartition)) + " WHERE " + isWithinBounds,
 				problem:          "they belong to the new partition",
-				table:            defaultPartition,
+				Table:            defaultPartition,
 			})
 		}
 	}
@@ -226,6 +236,13 @@ func OffendingRowCountQueries(steps []ParsedStep, f schema.Facts) []string {
 	return check.countQueries
 }
 
+// ListRowRequirements returns the requirements of a step, also those whose queries dbbot would not run in a real database.
+func ListRowRequirements(step ParsedStep, f schema.Facts) []RowRequirement {
+	check := newPlanCheck([]ParsedStep{step}, f)
+	check.checkFile(step)
+	return check.rowRequirements
+}
+
 // checkOffendingRows finds existing rows because of which PostgreSQL refuses the statement, unless a previous statement may
 // have corrected them.
 func checkOffendingRows(s *judgedStatement) {
@@ -246,8 +263,9 @@ func checkOffendingRows(s *judgedStatement) {
 		case s.schema.IsCreated(referencedTable) && s.schema.IsNewRelation(referencedTable):
 			r.OffendingRowsSQL = r.referringRowsSQL
 		}
-		r.table = cmp.Or(r.table, table)
-		r.OffendingRowsSQL = s.readFromRowsAfterPlan(r.OffendingRowsSQL, r.table)
+		r.Table = cmp.Or(r.Table, table)
+		r.OffendingRowsSQL = s.readFromRowsAfterPlan(r.OffendingRowsSQL, r.Table)
+		s.plan.rowRequirements = append(s.plan.rowRequirements, r)
 		s.reportOffendingRowsOrQueueCount(r)
 	}
 }
@@ -268,14 +286,14 @@ func (s *judgedStatement) countRows(r RowRequirement) (rows int64, isCounted boo
 // dbbot may run it.
 func (s *judgedStatement) reportOffendingRowsOrQueueCount(r RowRequirement) {
 	rows, isCounted := s.countRows(r)
-	f := Finding{Table: r.table, OffendingRowsSQL: r.OffendingRowsSQL + ";"}
+	f := Finding{Table: r.Table, OffendingRowsSQL: r.OffendingRowsSQL + ";"}
 	if s.HasSecret() {
 		f.OffendingRowsSQL = ""
 	}
-	existing, existed := s.schema.TableBeforePlan(r.table)
+	existing, existed := s.schema.TableBeforePlan(r.Table)
 	isUncounted := !isCounted && s.schema.CountedRows != nil && !r.isOptional
 	switch {
-	case isUncounted && existed && existing.RowCount() > 0 && !s.areRowsKnown(r.table):
+	case isUncounted && existed && existing.RowCount() > 0 && !s.areRowsKnown(r.Table):
 		f.Severity = Warning
 		f.Why = "PostgreSQL refuses the statement if there are any."
 		s.addRelevantFinding(f.withMessage("Earlier statements change %s, so dbbot could not count the conflicting rows: %s.", displayName(f.Table), r.problem))
@@ -327,7 +345,7 @@ func (s *judgedStatement) canCountRowsBeforePlan(r RowRequirement) bool {
 		}
 		key := schema.RelationKey(relation.GetSchemaname(), relation.GetRelname())
 		t, existed := s.schema.TableBeforePlan(key)
-		isReadAsChanged := key == r.table && s.areRowsKnown(key)
+		isReadAsChanged := key == r.Table && s.areRowsKnown(key)
 		canRun = canRun && existed && (isReadAsChanged || !s.schema.HaveRowsChanged(key))
 		for _, c := range t.Columns {
 			if !r.runsSystemCodeOnly && !strings.HasPrefix(c.TypeKey, schema.SystemSchema+".") {

@@ -51,7 +51,7 @@ func (s *judgedStatement) insertedNumberRequirements() (requirements []RowRequir
 			requirements = append(requirements, RowRequirement{
 				OffendingRowsSQL: "SELECT n FROM (VALUES " + strings.Join(numbers, ", ") + ") new (n) WHERE n > " + lastValueSQL(c.Sequence),
 				problem:          "the sequence will return their " + truncateName(name) + " again, so that a later INSERT fails",
-				table:            key,
+				Table:            key,
 			})
 		}
 	}
@@ -72,7 +72,7 @@ func (s *judgedStatement) sequenceRequirements() []RowRequirement {
 			return []RowRequirement{{
 				OffendingRowsSQL: fmt.Sprintf("SELECT %s FROM %s WHERE %s >= (%s)", column, sqltree.TableSQL(schema.SplitKey(key)), column, restarted.nextValueSQL),
 				problem:          "the sequence will return their " + truncateName(c.Name) + " again, so that the next INSERT fails",
-				table:            key,
+				Table:            key,
 			}}
 		}
 	}

@@ -51,7 +51,7 @@ func (s *judgedStatement) typeChangeRequirements() (requirements []RowRequiremen
 		}
 		requirement, condition := s.requirementForNewType(column, d.GetTypeName())
 		if condition != "" {
-			requirement.table = key
+			requirement.Table, requirement.Columns = key, []string{column.Name}
 			requirement.OffendingRowsSQL = "SELECT * FROM " + sqltree.TableSQL(schema.SplitKey(key)) + " WHERE " + condition
 			requirements = append(requirements, requirement)
 		}

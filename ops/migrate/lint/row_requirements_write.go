@@ -57,7 +57,7 @@ func (s *judgedStatement) uniqueKeyRequirementsForInsert(n *pg.InsertStmt) (requ
 				OffendingRowsSQL: "SELECT * FROM " + sqltree.TableSQL(schema.SplitKey(key)) + " o WHERE EXISTS (SELECT FROM (" + strings.TrimSuffix(sqltree.Deparse(n.GetSelectStmt()), ";") +
 					") n (" + sqltree.QuoteIdentifiers(names) + ") WHERE " + strings.Join(isEqual, " AND ") + ")",
 				problem: "the INSERT has the same " + sqltree.QuoteIdentifiers(i.Columns),
-				table:   key,
+				Table:   key,
 			})
 			continue
 		}
@@ -71,7 +71,7 @@ func (s *judgedStatement) uniqueKeyRequirementsForInsert(n *pg.InsertStmt) (requ
 		requirements = append(requirements, RowRequirement{
 			OffendingRowsSQL: "SELECT " + columns + " FROM " + sqltree.TableSQL(schema.SplitKey(key)) + " WHERE " + strings.Join(conditions, " OR "),
 			problem:          "the INSERT has the same " + columns,
-			table:            key,
+			Table:            key,
 		})
 	}
 	return requirements
@@ -119,7 +119,7 @@ func (s *judgedStatement) referenceRequirementsForInsert() (requirements []RowRe
 			requirements = append(requirements, RowRequirement{
 				OffendingRowsSQL: "SELECT * FROM (VALUES " + strings.Join(newRows, ", ") + ") r (" + sqltree.QuoteIdentifiers(con.Columns) + ") WHERE " + isMissing,
 				problem:          "they refer to rows of " + displayName(con.ReferencedTable) + " that do not exist",
-				table:            key,
+				Table:            key,
 			})
 		}
 	}
@@ -165,7 +165,7 @@ func (s *judgedStatement) constraintRequirementsForUpdate(n *pg.UpdateStmt) (req
 		requirements = append(requirements, RowRequirement{
 			OffendingRowsSQL: "SELECT * FROM (" + updatedRows + ") r WHERE " + refusedCondition,
 			problem:          problem,
-			table:            key,
+			Table:            key,
 		})
 	}
 	t := s.schema.Tables[key]
@@ -202,7 +202,7 @@ func (s *judgedStatement) uniqueRequirementsForUpdate(n *pg.UpdateStmt) (require
 		updated := &pg.RangeVar{Relname: "updated"}
 		r := uniqueRequirement(updated, sqltree.Map(i.Columns, sqltree.QuoteIdentifier), false, nil)
 		r.OffendingRowsSQL = strings.Replace(r.OffendingRowsSQL, "FROM updated", "FROM ("+updatedRows+") updated", 1)
-		r.table = key
+		r.Table = key
 		requirements = append(requirements, r)
 	}
 	return requirements
@@ -236,7 +236,7 @@ func (s *judgedStatement) referenceRequirementsForDelete(n *pg.DeleteStmt) (requ
 				OffendingRowsSQL: fmt.Sprintf("SELECT * FROM %s o WHERE EXISTS (SELECT FROM (SELECT %s FROM %s) r WHERE %s)",
 					sqltree.TableSQL(schema.SplitKey(other)), match[1], deletedRows, strings.Join(conditions, " AND ")),
 				problem: "they refer to deleted rows of " + displayName(key),
-				table:   other,
+				Table:   other,
 			})
 		}
 	}

@@ -211,7 +211,7 @@ func (s *judgedStatement) matchesEveryRow(key string) bool {
 	}
 	where, otherTables := searchCondition(n)
 	query := "SELECT 1 FROM " + fromAndWhereSQL(relation, nil) + " WHERE " + matchSQL(otherTables, where) + " IS NOT TRUE"
-	otherRows, isCounted := s.countRows(RowRequirement{OffendingRowsSQL: query, table: key})
+	otherRows, isCounted := s.countRows(RowRequirement{OffendingRowsSQL: query, Table: key})
 	return isCounted && otherRows == 0
 }
 

@@ -4,8 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	pg "github.com/pganalyze/pg_query_go/v6"
-
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/sqltree"
 )
@@ -33,8 +31,7 @@ func newTransactionState(isOpen bool) *transactionState {
 // trackTransaction records the effects of the statement that matter until the transaction ends.
 func (s *judgedStatement) trackTransaction() {
 	if sqltree.IsTransactionBoundary(s.Node) {
-		kind := s.Node.GetTransactionStmt().GetKind()
-		*s.transaction = *newTransactionState(kind == pg.TransactionStmtKind_TRANS_STMT_BEGIN || kind == pg.TransactionStmtKind_TRANS_STMT_START)
+		*s.transaction = *newTransactionState(sqltree.BeginsTransaction(s.Node))
 		return
 	}
 	s.trackBlockedTables()

@@ -20,7 +20,7 @@ func newFailure(stepIndex, statementIndex int, s lint.ParsedStep, err error) Fai
 	if pgErr == nil {
 		return f
 	}
-	f.Code, f.insideFunction = pgErr.Code, pgErr.Where != ""
+	f.Code, f.columnName, f.insideFunction = pgErr.Code, pgErr.ColumnName, pgErr.Where != ""
 	f.Message, f.Hint = apply.RedactServerError(pgErr, string(s.Step.File().SQL))
 	f.aboutRole = strings.Contains(pgErr.Routine, "role") // The message may be in any language.
 	if statementIndex >= 0 && statementIndex < len(s.Script.Statements) {

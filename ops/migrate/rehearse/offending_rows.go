@@ -5,8 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-
-	pg "github.com/pganalyze/pg_query_go/v6"
+	"time"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
@@ -16,130 +15,145 @@ import (
 	"github.com/dbbot/dbbot/ops/sqltree"
 )
 
-// maxOffendingKeys limits the keys of offending rows that people see.
-const maxOffendingKeys = 10
+const (
+	// maxOffendingKeys limits the keys of offending rows that people see.
+	maxOffendingKeys = 10
+	// offendingRowsTimeout limits the search for these rows, because the card shows the failure only afterwards.
+	offendingRowsTimeout = 2 * time.Minute
+)
 
 // OffendingRows are the rows because of which PostgreSQL refused a statement.
 type OffendingRows struct {
 	Table         string // as people write it
 	Count         int64
+	MayBeMore     bool     // the search has stopped after Count rows
 	Keys          []string // of the first rows; empty without a primary key
 	AreKeysOpaque bool     // the keys are numbers or UUIDs, which say nothing about people
 	RepairSQL     string   // corrects the rows, with unknownValue for a value that people must choose; may be empty
-
-	condition string // SQL that is true for the rows
+	// IsRepairInFile means that earlier statements of the plan use the table. RepairSQL then belongs directly before the failed statement.
+	IsRepairInFile bool
 }
 
-// findOffendingRows asks the linter which rows conflict with the failed statement, and reads their keys in the copy. The result is nil if
-// the statement failed for another reason. The changes of its file are rolled back.
+// findOffendingRows returns nil if the statement failed for another reason than some rows. The linter knows a query for most kinds of conflict.
+// For the others, PostgreSQL runs the statement on parts of the table.
 func (s *rehearsalRun) findOffendingRows(ctx context.Context, copyURL ops.Secret, f Failure) *OffendingRows {
-	if _, err := s.conn.Exec(ctx, "ROLLBACK"); err != nil || f.Statement < 0 {
+	step := s.steps[f.Step]
+	if f.Statement < 0 || f.Statement >= len(step.Script.Statements) || !canBeCausedByRows(f.Code) {
 		return nil
 	}
-	failedStep := s.steps[f.Step : f.Step+1]
-	c, err := apply.Open(ctx, apply.Options{Name: s.options.Name, URL: copyURL, Setting: "rehearsal_url", Tool: s.options.Tool, Table: s.options.Table})
-	if err != nil {
+	if err := s.repeatRolledBackStatements(ctx, step.Script, f.Statement); err != nil {
 		return nil
 	}
-	defer c.Close()
-	facts, err := c.ReadFacts(ctx, lint.MentionedRelations(failedStep))
-	if err != nil {
+	ctx, cancel := context.WithTimeout(ctx, offendingRowsTimeout)
+	defer cancel()
+	failed, earlier := step, step
+	failed.Script.Statements, failed.Step.AppliedStatements = step.Script.Statements[f.Statement:f.Statement+1], 0
+	earlier.Script.Statements = step.Script.Statements[:f.Statement]
+	found := s.queryOffendingRows(ctx, copyURL, failed, f)
+	if probed := s.probeOffendingRows(ctx, failed.Script.Statements[0].Node); probed.Count > found.Count {
+		found = probed
+	}
+	if found.Count == 0 {
 		return nil
 	}
-	facts.CountedRows = c.CountRows(ctx, lint.OffendingRowCountQueries(failedStep, facts))
-	findings := lint.Check(failedStep, facts)
-	i := slices.IndexFunc(findings, func(finding lint.Finding) bool {
-		return finding.Statement == f.Statement && finding.OffendingRowsSQL != ""
-	})
-	if i < 0 {
-		return nil
-	}
-	found, err := s.readOffendingRows(ctx, findings[i])
-	if err != nil || found.Count == 0 {
-		return nil
-	}
-	if f.Statement < len(failedStep[0].Script.Statements) {
-		found.RepairSQL = found.buildRepairSQL(failedStep[0].Script.Statements[f.Statement].Node, facts.Tables[findings[i].Table])
-	}
+	_, name := schema.SplitKey(found.Table)
+	usedEarlier := lint.MentionedNames(append(slices.Clone(s.steps[:f.Step]), earlier))
+	found.IsRepairInFile = slices.ContainsFunc(usedEarlier, func(n schema.RelationName) bool { return n.Name == name })
+	found.Table = ops.PrintableName(strings.TrimPrefix(found.Table, "public."))
 	return &found
 }
 
-// primaryKeySQL reads the columns of a table's primary key as quoted names, and whether all of them are numbers or UUIDs.
-const primaryKeySQL = `SELECT coalesce(array_agg(quote_ident(a.attname) ORDER BY k.place), '{}'),
-		coalesce(bool_and(a.atttypid IN ('int2'::regtype, 'int4'::regtype, 'int8'::regtype, 'uuid'::regtype)), false)
-	FROM pg_catalog.pg_index i, unnest(i.indkey) WITH ORDINALITY k(number, place), pg_catalog.pg_attribute a
-	WHERE i.indrelid = $1::text::regclass AND i.indisprimary AND a.attrelid = i.indrelid AND a.attnum = k.number`
+// canBeCausedByRows reports whether an SQLSTATE is a data exception, a violated constraint, or an exception of a function.
+func canBeCausedByRows(code string) bool {
+	return slices.ContainsFunc([]string{"22", "23", "P0"}, func(class string) bool { return strings.HasPrefix(code, class) })
+}
 
-func (s *rehearsalRun) readOffendingRows(ctx context.Context, f lint.Finding) (rows OffendingRows, err error) {
-	table := sqltree.TableSQL(schema.SplitKey(f.Table))
-	rows.Table = ops.PrintableName(strings.TrimPrefix(f.Table, "public."))
-	var keys []string
-	if err := s.conn.QueryRow(ctx, primaryKeySQL, table).Scan(&keys, &rows.AreKeysOpaque); err != nil {
+// repeatRolledBackStatements gives the copy the state that the failed statement has seen.
+func (s *rehearsalRun) repeatRolledBackStatements(ctx context.Context, file script.Script, failedStatement int) error {
+	if s.conn.PgConn().TxStatus() == 'I' {
+		return nil
+	}
+	earlier := file.Statements[:failedStatement]
+	first := script.Ternary(file.Mode == script.InTransaction, 0, len(earlier))
+	for i, statement := range earlier {
+		if sqltree.IsTransactionBoundary(statement.Node) {
+			first = script.Ternary(sqltree.BeginsTransaction(statement.Node), i+1, len(earlier))
+		}
+	}
+	texts := sqltree.Map(earlier[first:], func(statement script.Statement) string { return statement.Text })
+	runner := fileRunner{lockTracer: &lockTracer{conn: s.conn}}
+	for _, sql := range slices.Concat([]string{"ROLLBACK", "BEGIN"}, texts) {
+		if err := runner.exec(ctx, sql); err != nil {
+			return err
+		}
+	}
+	return runner.commitUnlessShared(ctx)
+}
+
+// queryOffendingRows runs the linter's queries for a step with one statement. The result is empty if none of them finds a row.
+func (s *rehearsalRun) queryOffendingRows(ctx context.Context, copyURL ops.Secret, step lint.ParsedStep, f Failure) OffendingRows {
+	c, err := apply.Open(ctx, apply.Options{Name: s.options.Name, URL: copyURL, Setting: "rehearsal_url", Tool: s.options.Tool, Table: s.options.Table})
+	if err != nil {
+		return OffendingRows{}
+	}
+	defer c.Close()
+	facts, err := c.ReadFacts(ctx, lint.MentionedRelations([]lint.ParsedStep{step}))
+	if err != nil {
+		return OffendingRows{}
+	}
+	for _, r := range lint.ListRowRequirements(step, facts) {
+		isOtherColumn := f.columnName != "" && len(r.Columns) > 0 && !slices.Contains(r.Columns, f.columnName)
+		if r.Code != f.Code || isOtherColumn {
+			continue
+		}
+		table, err := s.readKeyedTable(ctx, sqltree.TableSQL(schema.SplitKey(r.Table)))
+		if err != nil {
+			continue
+		}
+		query := r.OffendingRowsSQL
+		// The linter counts duplicates and missing references by value: SELECT a, b, count(*) FROM … GROUP BY a, b.
+		if values, rest, isGrouped := strings.Cut(strings.TrimPrefix(query, "SELECT "), ", count(*) FROM "); isGrouped {
+			query = fmt.Sprintf("SELECT * FROM %s WHERE (%s) IN (SELECT %[2]s FROM %s)", table.sql, values, rest)
+		}
+		rows, err := s.readOffendingRows(ctx, table, query)
+		if err == nil && rows.Count > 0 {
+			_, condition, _ := strings.Cut(query, " WHERE ")
+			rows.RepairSQL = rows.buildRepairSQL(table, condition, r, facts.Tables[r.Table])
+			return rows
+		}
+	}
+	return OffendingRows{}
+}
+
+// keyedTable is a table of the copy with its primary key.
+type keyedTable struct {
+	key           string   // "public.orders"
+	sql           string   // its name, with the schema only if the search path needs it
+	keyColumns    []string // quoted; empty without a primary key
+	areKeysOpaque bool
+}
+
+const keyedTableSQL = `SELECT n.nspname || '.' || c.relname, c.oid::regclass::text, coalesce(k.columns, '{}'), coalesce(k.are_opaque, false)
+	FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace, LATERAL (
+		SELECT array_agg(quote_ident(a.attname) ORDER BY k.place) AS columns,
+			bool_and(a.atttypid IN ('int2'::regtype, 'int4'::regtype, 'int8'::regtype, 'uuid'::regtype)) AS are_opaque
+		FROM pg_catalog.pg_index i, unnest(i.indkey) WITH ORDINALITY k(number, place), pg_catalog.pg_attribute a
+		WHERE i.indrelid = c.oid AND i.indisprimary AND k.place <= i.indnkeyatts AND a.attrelid = c.oid AND a.attnum = k.number) k
+	WHERE c.oid = $1::text::regclass`
+
+func (s *rehearsalRun) readKeyedTable(ctx context.Context, nameSQL string) (t keyedTable, err error) {
+	err = s.conn.QueryRow(ctx, keyedTableSQL, nameSQL).Scan(&t.key, &t.sql, &t.keyColumns, &t.areKeysOpaque)
+	return t, err
+}
+
+// readOffendingRows counts the rows of a query, and reads their first keys.
+func (s *rehearsalRun) readOffendingRows(ctx context.Context, table keyedTable, query string) (OffendingRows, error) {
+	rows := OffendingRows{Table: table.key, AreKeysOpaque: table.areKeysOpaque}
+	if err := s.conn.QueryRow(ctx, "SELECT count(*) FROM ("+query+") r").Scan(&rows.Count); err != nil || len(table.keyColumns) == 0 {
 		return rows, err
 	}
-	sql := strings.TrimSuffix(f.OffendingRowsSQL, ";")
-	// The linter counts duplicates and missing references by value: SELECT a, b, count(*) FROM … GROUP BY a, b.
-	if values, rest, isGrouped := strings.Cut(strings.TrimPrefix(sql, "SELECT "), ", count(*) FROM "); isGrouped {
-		sql = fmt.Sprintf("SELECT * FROM %s WHERE (%s) IN (SELECT %[2]s FROM %s)", table, values, rest)
-	}
-	_, rows.condition, _ = strings.Cut(sql, " WHERE ")
-	if err := s.conn.QueryRow(ctx, "SELECT count(*) FROM ("+sql+") r").Scan(&rows.Count); err != nil || len(keys) == 0 {
-		return rows, err
-	}
-	columns := strings.Join(keys, ", ")
-	err = s.conn.QueryRow(ctx, fmt.Sprintf("SELECT array_agg(k) FROM (SELECT concat_ws(', ', %s) AS k FROM (%s) r ORDER BY %[1]s LIMIT %[3]d) k",
-		columns, sql, maxOffendingKeys)).Scan(&rows.Keys)
-	return rows, err
-}
-
-// unknownValue stands for a value that only people know.
-const unknownValue = "…"
-
-// buildRepairSQL returns the statement that corrects the rows. It is empty if the failed statement does not show which column is wrong.
-func (r OffendingRows) buildRepairSQL(failed *pg.Node, table schema.Table) string {
-	commands := sqltree.AlterCommands(failed)
-	if len(commands) != 1 {
-		return ""
-	}
-	name := sqltree.RangeVarSQL(failed.GetAlterTableStmt().GetRelation())
-	con := commands[0].GetDef().GetConstraint()
-	switch {
-	case commands[0].GetSubtype() == pg.AlterTableType_AT_SetNotNull:
-		column, isKnown := table.Column(commands[0].GetName())
-		if !isKnown { // the file itself adds the column
-			return ""
-		}
-		return r.updateSQL(name, table, column.Name, script.Ternary(column.HasDefault, "DEFAULT", unknownValue))
-	case con.GetContype() == pg.ConstrType_CONSTR_CHECK:
-		columns := sqltree.ReferencedColumns(con.GetRawExpr())
-		slices.Sort(columns)
-		if columns = slices.Compact(columns); len(columns) == 1 {
-			return r.updateSQL(name, table, columns[0], unknownValue)
-		}
-	case con.GetContype() == pg.ConstrType_CONSTR_FOREIGN && len(con.GetFkAttrs()) == 1:
-		column, _ := table.Column(sqltree.StringValues(con.GetFkAttrs())[0])
-		const onDeleteCascade = "c" // FKCONSTR_ACTION_CASCADE: rows without the other row should not exist
-		if con.GetFkDelAction() == onDeleteCascade {
-			return "DELETE FROM " + name + " WHERE " + r.conditionSQL(table) + ";"
-		}
-		return r.updateSQL(name, table, column.Name, script.Ternary(column.NotNull, unknownValue, "NULL"))
-	}
-	return ""
-}
-
-func (r OffendingRows) updateSQL(name string, table schema.Table, column, value string) string {
-	return fmt.Sprintf("UPDATE %s SET %s = %s WHERE %s;", name, sqltree.QuoteIdentifier(column), value, r.conditionSQL(table))
-}
-
-// conditionSQL selects the rows by their keys if there are few, otherwise by what is wrong with them.
-func (r OffendingRows) conditionSQL(table schema.Table) string {
-	keys := table.PrimaryKey()
-	if len(keys) != 1 || !r.AreKeysOpaque || int64(len(r.Keys)) < r.Count {
-		return r.condition
-	}
-	values := sqltree.Map(r.Keys, func(key string) string {
-		isNumber := strings.Trim(key, "-0123456789") == "" && len(key) < 36
-		return script.Ternary(isNumber, key, sqltree.QuoteLiteral(key))
-	})
-	return sqltree.QuoteIdentifier(keys[0]) + " IN (" + strings.Join(values, ", ") + ")"
+	keysSQL := fmt.Sprintf("SELECT array_agg(k) FROM (SELECT concat_ws(', ', %s) AS k FROM (%s) r ORDER BY %[1]s LIMIT %[3]d) k",
+		strings.Join(table.keyColumns, ", "), query, maxOffendingKeys)
+	_ = s.conn.QueryRow(ctx, keysSQL).Scan(&rows.Keys) // some queries of the linter lack the keys
+	return rows, nil
 }

@@ -308,8 +308,9 @@ type Failure struct {
 
 	Rows *OffendingRows // the rows that the statement conflicts with, if RehearseOnRows has found them
 
-	insideFunction bool // it failed in a function or a DO block
-	aboutRole      bool // a role does not exist
+	columnName     string // of the column that PostgreSQL names; may be empty
+	insideFunction bool   // it failed in a function or a DO block
+	aboutRole      bool   // a role does not exist
 }
 
 // StatementAt returns the trace of a statement. It returns false if the linter must use its rules instead.

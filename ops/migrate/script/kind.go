@@ -7,6 +7,7 @@ import (
 	pg_query "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/dbbot/dbbot/ops/lazyregexp"
+	"github.com/dbbot/dbbot/ops/sqltree"
 )
 
 // StatementKind is a kind of SQL statement. The policy allows or forbids whole kinds, and uses these names.
@@ -225,12 +226,7 @@ func controlsTransaction(n *pg_query.Node) bool {
 
 // EndsTransaction reports whether the statement ends a transaction that the file may have begun.
 func (s Statement) EndsTransaction() bool {
-	return controlsTransaction(s.Node) && !beginsTransaction(s.Node.GetTransactionStmt())
-}
-
-func beginsTransaction(t *pg_query.TransactionStmt) bool {
-	kind := t.GetKind()
-	return kind == pg_query.TransactionStmtKind_TRANS_STMT_BEGIN || kind == pg_query.TransactionStmtKind_TRANS_STMT_START
+	return controlsTransaction(s.Node) && !sqltree.BeginsTransaction(s.Node)
 }
 
 // LeakedSettings returns the settings that the statements leave changed for the rest of the session: those changed by SET

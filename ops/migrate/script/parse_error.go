@@ -12,6 +12,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
+	"github.com/dbbot/dbbot/ops/sqltree"
 )
 
 // refusableWord matches what every readable file with a RefusalReason contains.
@@ -200,7 +201,7 @@ func findTransactionProblem(statements []Statement) string {
 		transaction := s.Node.GetTransactionStmt()
 		runsUnknownCode := s.Node.GetDoStmt() != nil || s.Node.GetCallStmt() != nil
 		switch {
-		case beginsTransaction(transaction), transaction.GetChain():
+		case sqltree.BeginsTransaction(s.Node), transaction.GetChain():
 			open = &statements[i]
 		case controlsTransaction(s.Node):
 			open = nil
