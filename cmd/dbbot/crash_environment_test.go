@@ -121,6 +121,7 @@ func (h *crashEnvironment) start(crash string) *replica {
 	for _, name := range []string{
 		"SLACK_API_URL", "SLACK_BOT_TOKEN", "SLACK_APP_TOKEN", "ORDERS_URL", "REPORTING_URL", "ORDERS_OWNER_URL", "REPORTING_OWNER_URL",
 		"DBBOT_STATE_URL", "REDIS_URL", "DBBOT_AUDIT_KEY", "SHOP_URL", "SHOP_REPOSITORY", "SHOP_QUIET", "VERCEL_API", "VERCEL_TOKEN",
+		"NEON_API", "NEON_API_KEY",
 	} {
 		value, _ := h.world.env(name)
 		r.process.Env = append(r.process.Env, name+"="+value)

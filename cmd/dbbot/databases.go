@@ -152,19 +152,3 @@ func findBranchSource(cfg config.Config, d config.Database) (source neon.RowSour
 	source.Branch, isNeon = command.FindProviderFeature[*neon.Branch](command.Database{Provider: cfg.Provider(d)})
 	return source, isNeon
 }
-
-// deleteOrphanedBranches regularly deletes the branches that killed rehearsals have left, until ctx ends.
-func (a *app) deleteOrphanedBranches(ctx context.Context, cfg config.Config) {
-	for ctx.Err() == nil {
-		for _, d := range cfg.Databases {
-			source, isNeon := findBranchSource(cfg, d)
-			if !isNeon {
-				continue
-			}
-			if err := source.DeleteOrphanedBranches(ctx); err != nil && ctx.Err() == nil {
-				a.log.Warn("orphaned branches of rehearsals could not be deleted", "database", d.Name, "error", err)
-			}
-		}
-		ops.Sleep(ctx, neon.RehearsalBranchTTL)
-	}
-}

@@ -238,6 +238,8 @@ func (d *demo) startEmulatedServicesAndEvents(ctx context.Context) (err error) {
 	s.rds.Aurora = true
 	s.neon.OnRestored = func(at time.Time) { s.swapPastAndPresentDatabases(ctx, at) }
 	s.rds.OnRestored, s.supabase.OnRestored = s.neon.OnRestored, s.neon.OnRestored
+	s.neon.StartCompute = func() (host string, stop func(), err error) { return d.startCopyOfShopServer(ctx) }
+	d.addCleanupFunc(s.neon.Close)
 	healthAddress, err := d.serveOnFreePort(shopHealthEndpoint{s.databaseURL(s.ownerRole, "orders"), s.canCustomersPay})
 	if err != nil {
 		return err

@@ -12,6 +12,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 	"github.com/dbbot/dbbot/ops/testkit/emulator"
 
 	"github.com/jackc/pgx/v5"
@@ -134,6 +135,18 @@ func newShopNeonEmulator(now time.Time, databases []string) *emulator.Neon {
 		n.AddPreviewBranch("preview/"+topic, now.Add(-time.Duration(70-6*i)*24*time.Hour), int64(40+7*i)<<20)
 	}
 	return n
+}
+
+// startCopyOfShopServer starts the compute of a branch at the emulated Neon.
+func (d *demo) startCopyOfShopServer(ctx context.Context) (host string, stop func(), err error) {
+	live := d.shop.cluster
+	copied, err := privateserver.StartTemporary(ctx, privateserver.Options{Binaries: live.Binaries, Template: live})
+	if err != nil {
+		d.printProgress("the emulated Neon could not start a branch: %s", ops.ErrorMessageWithHint(err, err.Error()))
+		return "", nil, err
+	}
+	stop = func() { _ = copied.StopAndRemoveIfTemporary() } // the next demo removes what is left
+	return fmt.Sprintf("127.0.0.1:%d", copied.Port), stop, nil
 }
 
 const (

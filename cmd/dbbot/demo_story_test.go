@@ -2,10 +2,12 @@ package main
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/dbbot/dbbot/ops/platform/restorepoint"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 
@@ -60,11 +62,19 @@ func TestDemoRehearsesMigrationsOnRows(t *testing.T) {
 	if _, err := privateserver.FindNewestBinaries(t.Context()); err != nil {
 		t.Skip(err)
 	}
-	log := &lockedBuffer{}
-	d := startDemo(t, demoCommand{Provider: "none", NoOpen: true, Tool: "golang-migrate"}, log)
-	shop := shopOf{url: d.shop.databaseURL(d.shop.ownerRole, "orders").Reveal(), repository: d.shop.repositoryDir, dir: d.shop.repositoryDir + "/migrations"}
-	c := &conversation{t: t, channel: "C0ORDERS", people: map[string]*listener{}, sessions: map[string]*transaction{}, world: &world{
-		base: strings.TrimSuffix(d.slack.pageURL, "/"), bot: "U0DBBOT", log: log, state: d.shop.stateURL.Reveal(), shop: shop,
-	}}
-	c.playAll("testdata/demo/rehearsal.txt")
+	for _, provider := range []string{"none", "neon"} {
+		t.Run(provider, func(t *testing.T) {
+			t.Parallel()
+			log := &lockedBuffer{}
+			d := startDemo(t, demoCommand{Provider: provider, NoOpen: true, Tool: "golang-migrate"}, log)
+			shop := shopOf{url: d.shop.databaseURL(d.shop.ownerRole, "orders").Reveal(), repository: d.shop.repositoryDir, dir: d.shop.repositoryDir + "/migrations"}
+			c := &conversation{t: t, channel: "C0ORDERS", people: map[string]*listener{}, sessions: map[string]*transaction{}, world: &world{
+				base: strings.TrimSuffix(d.slack.pageURL, "/"), bot: "U0DBBOT", log: log, state: d.shop.stateURL.Reveal(), shop: shop,
+			}}
+			c.playAll("testdata/demo/rehearsal.txt")
+			comesTrue(t, "the branches of the rehearsals are deleted", func() bool {
+				return !slices.ContainsFunc(d.shop.neon.BranchNames(), restorepoint.IsCopyName)
+			})
+		})
+	}
 }

@@ -151,7 +151,14 @@ func (a *app) serve(ctx context.Context, listener net.Listener) error {
 	group.Go(func() error { a.reportUnreachableDatabases(running); return nil })
 	group.Go(func() error { a.tokenUse.Run(running); return nil })
 	group.Go(func() error { a.scheduler.RunRowRehearsals(running); return nil })
-	group.Go(func() error { a.deleteOrphanedBranches(running, a.state.config); return nil })
+	for _, d := range a.state.config.Databases {
+		if branches, isNeon := findBranchSource(a.state.config, d); isNeon {
+			group.Go(func() error {
+				branches.DeleteOrphanedBranchesRegularly(running, a.log.With("database", d.Name))
+				return nil
+			})
+		}
+	}
 	group.Go(func() error { a.backups.RemoveAllOrphaned(running, a.log); return nil })
 
 	ended := make(chan error, 1)

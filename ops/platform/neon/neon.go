@@ -120,11 +120,7 @@ func (b *Branch) readProject(ctx context.Context) (s projectState, _ error) {
 	group.Go(func() error { return b.service.Get(groupCtx, b.projectPath, nil, &projectAnswer) })
 	group.Go(func() error { return b.service.Get(groupCtx, b.projectPath+"/snapshots", nil, &snapshotsAnswer) })
 	group.Go(func() (err error) {
-		s.branches, err = b.listBranches(groupCtx)
-		if err != nil {
-			return err
-		}
-		s.liveBranch, err = b.findLiveBranch(s.branches)
+		s.branches, s.liveBranch, err = b.listBranchesAndFindLive(groupCtx)
 		if err != nil {
 			return err
 		}
@@ -161,6 +157,15 @@ func (b *Branch) listBranches(ctx context.Context) (branches []branch, err error
 		query.Set("cursor", string(answer.Pagination.Next))
 	}
 	return branches, nil
+}
+
+func (b *Branch) listBranchesAndFindLive(ctx context.Context) (branches []branch, live branch, err error) {
+	branches, err = b.listBranches(ctx)
+	if err != nil {
+		return nil, live, b.explainNotFound(err)
+	}
+	live, err = b.findLiveBranch(branches)
+	return branches, live, err
 }
 
 // findLiveBranch looks for the name and not for the id, because a restore may change the id.

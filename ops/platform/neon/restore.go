@@ -72,10 +72,7 @@ func (b *Branch) CreateCopy(ctx context.Context, point restorepoint.Point, name 
 	c := projectChange{
 		resultName: "branch", phase: "creating a branch at Neon", isDone: hasBranch(name),
 		method: http.MethodPost, path: b.projectPath + "/branches",
-		body: map[string]any{
-			"branch":    map[string]any{"name": name, "parent_id": s.findBranchWithMoment(point.At).ID, "parent_timestamp": formatTime(point.At)},
-			"endpoints": []any{map[string]string{"type": "read_write"}},
-		},
+		body: newBranchBody(map[string]any{"name": name, "parent_id": s.findBranchWithMoment(point.At).ID, "parent_timestamp": formatTime(point.At)}),
 	}
 	if !past.CanRestoreMoment(point.At) {
 		c, err = b.newSnapshotBranchChange(s, point, name)
@@ -84,6 +81,11 @@ func (b *Branch) CreateCopy(ctx context.Context, point restorepoint.Point, name 
 		}
 	}
 	return b.runChange(ctx, report, c)
+}
+
+// newBranchBody asks for a branch and its compute.
+func newBranchBody(fields map[string]any) map[string]any {
+	return map[string]any{"branch": fields, "endpoints": []any{map[string]string{"type": "read_write"}}}
 }
 
 // RestoreInPlace replaces the data of the branch, with all its databases. Connections break for some seconds, and the address stays the

@@ -2,11 +2,16 @@ package neon
 
 import (
 	"context"
+	"crypto/rand"
+	"log/slog"
+	"net"
+	"net/http"
 	"net/url"
 	"strings"
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/postgres/scratchdb"
@@ -19,15 +24,18 @@ type RowSource struct {
 }
 
 const (
-	// RehearsalBranchTTL is longer than any rehearsal, so an older branch belongs to a dead process.
-	RehearsalBranchTTL = 20 * time.Minute
-	// presentDelay is how old the newest moment is from which Neon is asked to branch, because its clock may differ from ours.
-	presentDelay = 5 * time.Second
+	// rehearsalBranchTTL is longer than any rehearsal. Then Neon deletes the branch, even if dbbot never starts again.
+	rehearsalBranchTTL = 20 * time.Minute
+	// orphanCheckInterval is how soon dbbot notices the branch of another process that has died.
+	orphanCheckInterval = 5 * time.Minute
 	// rehearsalRequest is the number in the names of these branches. No request has it.
 	rehearsalRequest = 0
 )
 
-// CopyTables creates a branch. It has its own compute, so it needs no other server, and all tables have their rows.
+// rehearsalNamePattern matches the names of these branches. Its group is empty in those of earlier versions, whose owners hold no lock.
+var rehearsalNamePattern = lazyregexp.New(`^dbbot-look-0-\d{8}-\d{6}(-[a-z0-9]+)?$`)
+
+// CopyTables creates a branch with the present data. It has its own compute, so it needs no other server, and all tables have their rows.
 func (r RowSource) CopyTables(
 	ctx context.Context, _ string, _ func(context.Context) (ops.Secret, error), selectTables func(scratchdb.RowOrigin) (scratchdb.TableSelection, error),
 ) (c scratchdb.Copy, err error) {
@@ -35,31 +43,57 @@ func (r RowSource) CopyTables(
 	if fault != nil {
 		return c, fault.ErrorFor("migrate_url")
 	}
-	c.Origin = scratchdb.RowOrigin{At: time.Now().Add(-presentDelay), IsPresent: true}
+	c.Origin = scratchdb.RowOrigin{At: time.Now(), IsPresent: true}
 	if _, err := selectTables(c.Origin); err != nil {
 		return c, err
 	}
 	if err := r.DeleteOrphanedBranches(ctx); err != nil {
 		return c, err
 	}
-	name := restorepoint.TemporaryCopyName(rehearsalRequest, time.Now())
+	name := restorepoint.TemporaryCopyName(rehearsalRequest, c.Origin.At) + "-" + strings.ToLower(rand.Text()[:6])
+	releaseLock, err := scratchdb.HoldOwnerLock(ctx, r.liveOptions(), name)
+	if err != nil {
+		return c, err
+	}
 	c.Drop = func(ctx context.Context) error {
+		defer releaseLock()
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
 		defer cancel()
 		return r.DeleteCopy(ctx, name)
 	}
-	err = r.CreateCopy(ctx, restorepoint.Point{At: c.Origin.At}, name, func(string) {})
+	err = r.createExpiringBranch(ctx, name)
 	if err == nil {
-		c.URL, err = r.branchURL(ctx, name, address)
+		ops.MarkCrashPoint(ctx, "copied")
+		c.URL, err = r.readBranchURL(ctx, name, address)
 	}
 	if err != nil {
-		_ = c.Drop(ctx) // the next rehearsal tries again
+		_ = c.Drop(ctx) // DeleteOrphanedBranches tries again
 	}
 	return c, err
 }
 
-// branchURL returns the address of a branch's compute, with the live role and database.
-func (r RowSource) branchURL(ctx context.Context, name string, live *connect.Address) (ops.Secret, error) {
+func (r RowSource) liveOptions() connect.Options {
+	return connect.Options{
+		URL: r.LiveURL, DisplayName: "The live database", URLSetting: "migrate_url", Application: "dbbot rehearsal branch", DedicatedSession: true,
+		Settings: map[string]string{"search_path": "pg_catalog", "statement_timeout": "5s", "idle_session_timeout": "0"},
+	}
+}
+
+// createExpiringBranch branches from the newest data, which needs no history (https://neon.com/docs/guides/branch-expiration).
+func (r RowSource) createExpiringBranch(ctx context.Context, name string) error {
+	_, live, err := r.listBranchesAndFindLive(ctx)
+	if err != nil {
+		return err
+	}
+	expiresAt := formatTime(time.Now().Add(rehearsalBranchTTL).Truncate(time.Second))
+	return r.runChange(ctx, func(string) {}, projectChange{
+		resultName: "branch", isDone: hasBranch(name), method: http.MethodPost, path: r.projectPath + "/branches",
+		body: newBranchBody(map[string]any{"name": name, "parent_id": live.ID, "expires_at": expiresAt}),
+	})
+}
+
+// readBranchURL returns the address of a branch's compute, with the live role and database.
+func (r RowSource) readBranchURL(ctx context.Context, name string, live *connect.Address) (ops.Secret, error) {
 	past, err := r.ReadHistory(ctx)
 	if err != nil {
 		return "", err
@@ -72,32 +106,64 @@ func (r RowSource) branchURL(ctx context.Context, name string, live *connect.Add
 		password = ops.Secret(live.Password())
 	}
 	login := connect.Login{User: live.User, Password: password.Reveal(), Database: live.Database}
-	branchURL, err := url.Parse(live.WithoutPooler().URLForLogin(login).Reveal())
+	branchURL, err := url.Parse(live.WithoutPooler().ForOtherHost().URLForLogin(login).Reveal())
 	if err != nil {
 		return "", &ops.Error{Message: "The address of the branch is invalid."} // err contains the password
 	}
 	for _, copied := range past.Copies {
 		if copied.Name == name && copied.Host != "" {
-			branchURL.Host = strings.Replace(branchURL.Host, branchURL.Hostname(), copied.Host, 1) // keeps the port
+			branchURL.Host = addMissingPort(copied.Host, branchURL.Port())
 			return ops.Secret(branchURL.String()), nil
 		}
 	}
 	return "", &ops.Error{Message: "Neon has not created a compute for the branch.", Hint: "Check the limits of your plan."}
 }
 
-// DeleteOrphanedBranches deletes the branches of rehearsals whose process has died.
-func (r RowSource) DeleteOrphanedBranches(ctx context.Context) error {
-	branches, err := r.listBranches(ctx)
-	if err != nil {
-		return r.explainNotFound(err)
+func addMissingPort(host, port string) string {
+	if port == "" || strings.Contains(host, ":") {
+		return host
 	}
-	prefix := strings.TrimSuffix(restorepoint.TemporaryCopyName(rehearsalRequest, time.Time{}), time.Time{}.Format("20060102-150405"))
+	return net.JoinHostPort(host, port)
+}
+
+// DeleteOrphanedBranchesRegularly returns when ctx ends.
+func (r RowSource) DeleteOrphanedBranchesRegularly(ctx context.Context, log *slog.Logger) {
+	for ctx.Err() == nil {
+		if err := r.DeleteOrphanedBranches(ctx); err != nil && ctx.Err() == nil {
+			log.Warn("orphaned branches of rehearsals could not be deleted", "error", err)
+		}
+		ops.Sleep(ctx, orphanCheckInterval)
+	}
+}
+
+// DeleteOrphanedBranches deletes the branches of rehearsals whose process has died. It wakes the live database only if there is such a branch.
+func (r RowSource) DeleteOrphanedBranches(ctx context.Context) error {
+	branches, live, err := r.listBranchesAndFindLive(ctx)
+	if err != nil {
+		return err
+	}
 	for _, br := range branches {
-		if strings.HasPrefix(string(br.Name), prefix) && time.Since(br.CreatedAt.Time) > RehearsalBranchTTL {
-			if err := r.DeleteCopy(ctx, string(br.Name)); err != nil {
-				return err
-			}
+		isOrphaned, err := r.isOrphaned(ctx, br, live)
+		if err == nil && isOrphaned {
+			err = r.DeleteCopy(ctx, string(br.Name))
+		}
+		if err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+func (r RowSource) isOrphaned(ctx context.Context, br, live branch) (bool, error) {
+	groups := rehearsalNamePattern.FindStringSubmatch(string(br.Name))
+	switch {
+	case groups == nil:
+		return false, nil
+	case time.Since(br.CreatedAt.Time) > rehearsalBranchTTL:
+		return true, nil
+	case groups[1] == "" || br.ParentID != live.ID: // the owner holds no lock, or holds it on another branch
+		return false, nil
+	}
+	hasOwner, err := scratchdb.HasLivingOwner(ctx, r.liveOptions(), string(br.Name))
+	return !hasOwner, err
 }

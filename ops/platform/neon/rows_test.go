@@ -2,39 +2,82 @@ package neon
 
 import (
 	"context"
+	"os"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/postgres/scratchdb"
+	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-func TestRehearsalBranches(t *testing.T) {
-	t.Parallel()
-	n := newEmulator()
-	n.AddPreviewBranch("dbbot-look-0-20261201-030000", time.Now().Add(-time.Hour), 0) // a killed process has left it
-	n.AddPreviewBranch("dbbot-look-12-20261201-030000", time.Now().Add(-time.Hour), 0)
-	rows := RowSource{Branch: newTestBranch(t, n, "only-for-tests", ""), LiveURL: "postgres://shop:secret@ep-main-pooler.eu-central-1.aws.neon.tech/orders?sslmode=require"}
-	var origin scratchdb.RowOrigin
+func TestMain(m *testing.M) { os.Exit(clustertest.Run(m)) }
+
+func copyAllTables(t *testing.T, rows RowSource) scratchdb.Copy {
+	t.Helper()
 	findServer := func(context.Context) (ops.Secret, error) {
 		t.Error("a branch needs no server")
 		return "", nil
 	}
-	copied, err := rows.CopyTables(t.Context(), "orders", findServer, func(o scratchdb.RowOrigin) (scratchdb.TableSelection, error) {
-		origin = o
+	copied, err := rows.CopyTables(t.Context(), "orders", findServer, func(scratchdb.RowOrigin) (scratchdb.TableSelection, error) {
 		return scratchdb.TableSelection{}, nil
 	})
-	if err != nil {
-		t.Fatal(err)
+	if err != nil || !copied.Origin.IsPresent {
+		t.Fatal(err, copied.Origin)
 	}
-	if got := copied.URL.Reveal(); got != "postgres://shop:secret@127.0.0.1/orders?sslmode=require" || !origin.IsPresent {
-		t.Errorf("%s, %+v", got, origin)
+	return copied
+}
+
+func TestOnlyOrphanedRehearsalBranchesAreDeleted(t *testing.T) {
+	t.Parallel()
+	n := newEmulator()
+	n.HistoryRetention = 0
+	longAgo, inAnHour := time.Now().Add(-time.Hour), time.Now().Add(time.Hour) // a branch is created an hour before its last use
+	n.AddPreviewBranch("dbbot-look-0-20261201-030000", longAgo, 0)             // an earlier version has left it
+	n.AddPreviewBranch("dbbot-look-0-20261201-030001-killed", inAnHour, 0)
+	n.AddPreviewBranch("dbbot-look-0-20261201-030002", inAnHour, 0) // an earlier version may still use it
+	n.AddPreviewBranch("dbbot-look-12-20261201-030000", longAgo, 0)
+	staying := []string{"main", "dbbot-look-0-20261201-030002", "dbbot-look-12-20261201-030000"}
+	rows := RowSource{Branch: newTestBranch(t, n, "only-for-tests", ""), LiveURL: ops.Secret(clustertest.NewDatabase(t))}
+	first, second := copyAllTables(t, rows), copyAllTables(t, rows)
+	// The locks of these rehearsals are not on the server of another branch.
+	other := RowSource{Branch: newTestBranch(t, n, "only-for-tests", staying[2]), LiveURL: ops.Secret("postgres://" + clustertest.UnusedAddress(t) + "/none")}
+	if err := other.DeleteOrphanedBranches(t.Context()); err != nil {
+		t.Error(err)
 	}
-	if names := n.BranchNames(); len(names) != 3 || slices.Contains(names, "dbbot-look-0-20261201-030000") {
-		t.Errorf("during the rehearsal: %q", names)
+	if names := n.BranchNames(); len(names) != len(staying)+2 || !slices.Equal(names[:len(staying)], staying) {
+		t.Errorf("during two rehearsals: %q", names)
 	}
-	if err := copied.Drop(t.Context()); err != nil || !slices.Equal(n.BranchNames(), []string{"main", "dbbot-look-12-20261201-030000"}) {
-		t.Errorf("%v, %q", err, n.BranchNames())
+	if names := n.BranchNames(); n.BranchExpiry(names[len(names)-1]).IsZero() {
+		t.Error("Neon must delete the branch if dbbot never starts again")
+	}
+	for _, copied := range []scratchdb.Copy{first, second} {
+		if err := copied.Drop(t.Context()); err != nil {
+			t.Error(err)
+		}
+	}
+	if names := n.BranchNames(); !slices.Equal(names, staying) {
+		t.Errorf("afterwards: %q", names)
+	}
+}
+
+func TestAddressOfARehearsalBranch(t *testing.T) {
+	t.Parallel()
+	const name = "dbbot-look-0-20261201-030000-abc"
+	for _, tt := range []struct{ live, copyPassword, want string }{
+		{"postgres://shop:secret@ep-main-pooler.eu-central-1.aws.neon.tech/orders?sslmode=require", "", "postgres://shop:secret@127.0.0.1/orders?sslmode=require"},
+		{"postgres://shop:secret@ep-main.eu-central-1.aws.neon.tech:6432/orders?sslmode=require", "other", "postgres://shop:other@127.0.0.1:6432/orders?sslmode=require"},
+		{"postgres://shop:secret@ep-main.eu-central-1.aws.neon.tech/orders?sslmode=require&options=endpoint%3Dep-main", "", "postgres://shop:secret@127.0.0.1/orders?sslmode=require"},
+	} {
+		n := newEmulator()
+		n.CopyPassword = tt.copyPassword
+		n.AddPreviewBranch(name, time.Now(), 0)
+		live, _ := connect.ParseAddress(ops.Secret(tt.live))
+		got, err := RowSource{Branch: newTestBranch(t, n, "only-for-tests", "")}.readBranchURL(t.Context(), name, live)
+		if err != nil || got.Reveal() != tt.want {
+			t.Errorf("%s: %s, %v", tt.live, got.Reveal(), err)
+		}
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/lazyregexp"
 )
 
 // Address is a parsed URL. It also has the parameters that other clients put into a URL.
@@ -168,6 +169,17 @@ func (a *Address) HostsAndPorts() (hosts, ports string) {
 // StartupOptions returns the value of libpq's options keyword: the URL's settings and its other startup options.
 func (a *Address) StartupOptions() string {
 	return strings.TrimSpace(a.startupOptions + " " + formatOptions(a.Settings))
+}
+
+// endpointOptionPattern matches the startup option with which clients without SNI select a compute at Neon
+// (https://neon.com/docs/connect/connection-errors).
+var endpointOptionPattern = lazyregexp.New(`(^|\s)(endpoint|project)=\S*`)
+
+// ForOtherHost returns the address without the options that select the server, which would contradict another host name.
+func (a *Address) ForOtherHost() *Address {
+	other := *a
+	other.startupOptions = strings.TrimSpace(endpointOptionPattern.ReplaceAllString(a.startupOptions, ""))
+	return &other
 }
 
 // QuoteConninfoValue quotes a value in a libpq connection string. A database may have any name, even "-x" or "host=elsewhere".

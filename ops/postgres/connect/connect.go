@@ -68,6 +68,9 @@ func (o Options) DriverConfig() (*pgx.ConnConfig, error) {
 	if fault != nil {
 		return nil, fault.ErrorFor(o.describeURL())
 	}
+	if o.Host != "" {
+		address = address.ForOtherHost()
+	}
 	config := address.DriverConfig(o.Application)
 	maps.Copy(config.RuntimeParams, address.Settings)
 	maps.Copy(config.RuntimeParams, o.Settings)

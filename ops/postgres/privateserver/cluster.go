@@ -33,7 +33,7 @@ type Options struct {
 	Binaries Binaries          // default: the result of FindBinaries
 	Settings map[string]string // override those of serverCommand: {"max_connections": "20"}
 	Log      io.Writer         // receives each line of the server's log; may be nil
-	Template *Cluster          // copy the data of this cluster from Create, which is faster; for tests that start many
+	Template *Cluster          // copy the data of this cluster, which is running or has never run
 }
 
 // Cluster is a PostgreSQL server with one superuser and a directory.
@@ -86,6 +86,9 @@ func (c *Cluster) createFiles(ctx context.Context, template *Cluster) (err error
 	}
 	if c.Dir, c.lock, err = createLockedDirectory(c.owner); err != nil {
 		return err
+	}
+	if template != nil && template.server != nil {
+		return c.copyDataOfRunningServer(ctx, template)
 	}
 	if template != nil {
 		return c.copyData(ctx, c.owner, template)

@@ -90,6 +90,30 @@ func TestACopyIsAnotherServer(t *testing.T) {
 	}
 }
 
+func TestACopyOfARunningServerHasItsData(t *testing.T) {
+	t.Parallel()
+	original := start(t, Options{})
+	conn, err := pgx.Connect(t.Context(), original.URL("postgres"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close(t.Context())
+	if _, err := conn.Exec(t.Context(), "CREATE DATABASE shop"); err != nil {
+		t.Fatal(err)
+	}
+	copied, err := pgx.Connect(t.Context(), start(t, Options{Binaries: original.Binaries, Template: original}).URL("shop"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer copied.Close(t.Context())
+	if _, err := copied.Exec(t.Context(), "CREATE DATABASE mine"); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := conn.Exec(t.Context(), "CREATE DATABASE mine"); err != nil {
+		t.Errorf("a change of the copy has reached the original: %v", err)
+	}
+}
+
 func TestClusterWantsThePassword(t *testing.T) {
 	c := start(t, Options{})
 	if _, err := pgx.Connect(t.Context(), c.URLWithLogin("postgres", "guess", "postgres")); err == nil {

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 
 	"github.com/dbbot/dbbot/ops"
 )
@@ -29,6 +30,24 @@ func (c *Cluster) copyData(ctx context.Context, owner serverUser, template *Clus
 		return &ops.Error{Message: "A PostgreSQL cluster could not be copied.", Hint: lastLine(string(out)), Cause: err}
 	}
 	return assignNewSystemID(c.dataDir())
+}
+
+// copyDataOfRunningServer keeps the system identifier, like a branch at a provider.
+func (c *Cluster) copyDataOfRunningServer(ctx context.Context, original *Cluster) error {
+	c.password = original.password
+	program := c.Binaries.Path("pg_basebackup")
+	if _, err := os.Stat(program); err != nil { // some folders have only the programs of the server
+		program = "pg_basebackup"
+	}
+	ctx, cancel := context.WithTimeout(ctx, initdbTimeout)
+	defer cancel()
+	backup := exec.CommandContext(ctx, program, "--pgdata="+c.dataDir(), "--checkpoint=fast", "--no-sync", "--no-manifest",
+		"--no-slot", "--host=127.0.0.1", "--port="+strconv.Itoa(original.Port), "--username=postgres")
+	backup.Dir, backup.Env, backup.SysProcAttr = c.Dir, append(cleanEnvironment(), "PGPASSWORD="+c.password), c.owner.processAttributes()
+	if out, err := backup.CombinedOutput(); err != nil {
+		return &ops.Error{Message: "A PostgreSQL cluster could not be copied.", Hint: lastLine(string(out)), Cause: err}
+	}
+	return nil
 }
 
 // assignNewSystemID gives copied data a new system identifier, because dbbot distinguishes servers by it. The control file begins with the

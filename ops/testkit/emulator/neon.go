@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"sync"
 	"time"
 )
 
@@ -22,6 +23,9 @@ type Neon struct {
 	CopyPassword string
 	// OnRestored is called with the moment when the branch main is restored, so that the emulated database can follow.
 	OnRestored func(at time.Time)
+	// StartCompute starts a server with a copy of the present data, for a new branch. Computes on this machine differ in their port, so
+	// host includes it. If StartCompute is nil, the host of each branch is 127.0.0.1.
+	StartCompute func() (host string, stop func(), err error)
 
 	apiServer
 	branches        []*neonBranch // the oldest first
@@ -29,6 +33,7 @@ type Neon struct {
 	operations      []*neonOperation // the newest first
 	lastID          int
 	failsNextChange bool
+	startingServers sync.WaitGroup
 }
 
 type neonBranch struct {
@@ -37,7 +42,10 @@ type neonBranch struct {
 	Parent     string    `json:"parent_id,omitempty"`
 	Created    time.Time `json:"created_at"`
 	Reset      time.Time `json:"last_reset_at,omitzero"`
+	Expires    time.Time `json:"expires_at,omitzero"`
 	Size       int64     `json:"logical_size"`
+	host       string    // of the server from StartCompute
+	stopServer func()
 	dataMoment time.Time // zero if the branch has the present data
 	lastUsedAt time.Time
 	replacedID string // the branch that this one can replace
@@ -64,6 +72,8 @@ type neonOperation struct {
 	ID     string `json:"id"`
 	Action string `json:"action"`
 	Status string `json:"status"`
+
+	isWaiting bool // the status does not change until a server has started
 }
 
 // nextOperationStatus says how the status of an operation changes with each request for the list of operations. Neon repeats failed
@@ -82,6 +92,7 @@ func (n *Neon) BranchNames() (names []string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.initialize()
+	n.deleteExpiredBranches()
 	for _, b := range n.branches {
 		names = append(names, b.Name)
 	}
@@ -89,15 +100,17 @@ func (n *Neon) BranchNames() (names []string) {
 }
 
 // DataMoment returns the moment whose data a branch has, or zero for the present.
-func (n *Neon) DataMoment(name string) time.Time {
+func (n *Neon) DataMoment(name string) time.Time { return n.copyBranchByName(name).dataMoment }
+
+func (n *Neon) copyBranchByName(name string) neonBranch {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, b := range n.branches {
 		if b.Name == name {
-			return b.dataMoment
+			return *b
 		}
 	}
-	return time.Time{}
+	return neonBranch{}
 }
 
 // StartForeignOperation starts an operation in the project that does not belong to dbbot. It ends by itself.
@@ -150,6 +163,7 @@ func (n *Neon) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 func (n *Neon) checkRequest(r *http.Request) (int, any) {
 	n.initialize()
+	n.deleteExpiredBranches()
 	switch {
 	case r.Header.Get("Authorization") != "Bearer "+n.Token:
 		return http.StatusUnauthorized, neonFault("", "supplied credentials do not pass authentication")

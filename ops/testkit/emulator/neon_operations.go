@@ -67,7 +67,7 @@ func (n *Neon) listOperations(*http.Request) (int, any) {
 	list := []any{}
 	for _, o := range n.operations {
 		list = append(list, *o)
-		if next := nextOperationStatus[o.Status]; next != "" {
+		if next := nextOperationStatus[o.Status]; next != "" && !o.isWaiting {
 			o.Status = next
 		}
 	}
@@ -124,7 +124,8 @@ func (n *Neon) makeBranch(r *http.Request) (int, any) {
 		Branch struct {
 			Name     string
 			ParentID string    `json:"parent_id"`
-			At       time.Time `json:"parent_timestamp"`
+			At       time.Time `json:"parent_timestamp"` // zero: the present data
+			Expires  time.Time `json:"expires_at"`
 		}
 		Endpoints []struct{ Type string }
 	}
@@ -132,13 +133,18 @@ func (n *Neon) makeBranch(r *http.Request) (int, any) {
 		return http.StatusBadRequest, neonFault("", "request body has an error: "+err.Error())
 	}
 	b := request.Branch
-	reason := n.explainMomentOutside(b.At)
+	reason := explainInvalidExpiry(b.Expires)
+	if !b.At.IsZero() {
+		reason += n.explainMomentOutside(b.At)
+	}
 	if n.findBranch(b.ParentID) == nil || reason != "" {
 		return http.StatusBadRequest, neonFault("", "the branch cannot be created: "+reason)
 	}
-	status, answer := n.addBranch(&neonBranch{
-		Name: b.Name, Parent: b.ParentID, dataMoment: n.findBranch(b.ParentID).resolveMoment(b.At),
-	}, "create_branch")
+	created := &neonBranch{Name: b.Name, Parent: b.ParentID, Expires: b.Expires, dataMoment: n.findBranch(b.ParentID).resolveMoment(b.At)}
+	status, answer := n.addBranch(created, "create_branch")
+	if status == http.StatusOK && b.At.IsZero() && len(request.Endpoints) > 0 {
+		n.startServerOfBranch(created, n.operations[0])
+	}
 	if fields, ok := answer.(map[string]any); ok && status == http.StatusOK { // Neon also sends a password, which dbbot does not need
 		status = http.StatusCreated
 		fields["connection_uris"] = []any{map[string]any{"connection_uri": "postgres://owner:" + UnrequestedSecret + "@ep.neon.tech/shop"}}
@@ -164,7 +170,7 @@ func (n *Neon) deleteBranch(r *http.Request) (int, any) {
 	if b.Name == "main" || slices.ContainsFunc(n.branches, func(other *neonBranch) bool { return other.Parent == b.ID }) {
 		return http.StatusUnprocessableEntity, neonFault("", "cannot delete a root branch or one that has children")
 	}
-	n.branches = slices.DeleteFunc(n.branches, func(other *neonBranch) bool { return other == b })
+	n.removeBranches(func(other *neonBranch) bool { return other == b })
 	n.startOperation("delete_timeline")
 	return n.addNewOperations(map[string]any{})
 }
@@ -281,7 +287,7 @@ func (n *Neon) listEndpoints(*http.Request) (int, any) {
 			"type": "read_write", "current_state": "idle", "created_at": b.Created.UTC(),
 		}
 		if strings.HasPrefix(b.Name, "dbbot-") {
-			endpoint["host"] = "127.0.0.1" // dbbot connects to its copies, and the emulator must not lead to other hosts
+			endpoint["host"] = cmp.Or(b.host, "127.0.0.1") // dbbot connects to its copies, and the emulator must not lead to other hosts
 		}
 		if !b.lastUsedAt.IsZero() {
 			endpoint["last_active"] = b.lastUsedAt.UTC()
