@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -42,7 +43,13 @@ func startDemo(t *testing.T, c demoCommand, log *lockedBuffer) *demo {
 	t.Helper()
 	ctx, stop := context.WithCancel(t.Context())
 	group, running := errgroup.WithContext(ctx)
-	d := &demo{process: &process{env: func(string) (string, bool) { return "", false }, stdout: log, stderr: log}, startedAt: time.Now(), group: group}
+	env := func(name string) (string, bool) {
+		if name != "DBBOT_MIN_TIMEOUT" {
+			return "", false
+		}
+		return os.LookupEnv(name)
+	}
+	d := &demo{process: &process{env: env, stdout: log, stderr: log}, startedAt: time.Now(), group: group}
 	t.Cleanup(func() {
 		stop()
 		_ = group.Wait() // the error is only that the test has stopped it

@@ -33,9 +33,12 @@ func (t Tools) RehearseOnRows(ctx context.Context, r approval.Request) (result a
 	}
 	if err == nil && steps == nil {
 		var plan MigrationPlan
-		err = json.Unmarshal(r.Plan, &plan)
-		if err == nil {
-			steps, err = plan.prepareStepsIfUnchanged(current.Set)
+		if err := json.Unmarshal(r.Plan, &plan); err != nil {
+			return notMeasuredSection("dbbot cannot read the plan."), true
+		}
+		steps, err = plan.prepareStepsIfUnchanged(current.Set)
+		if err != nil {
+			return notMeasuredSection("The files have changed since this request. Request it again."), true
 		}
 	}
 	switch {
