@@ -10,7 +10,8 @@ import (
 func TestHashesInManifests(t *testing.T) {
 	for text, want := range map[string]string{
 		`{"Schema":"public","Name":"a","Rows":3,"Hash":"-17"}`:             "-17",
-		`{"Schema":"public","Name":"a","Rows":3,"RowHash":"record:5"}`:     "record:5",
+		`{"Schema":"public","Name":"a","Rows":3,"RowHash":"2:5"}`:          "2:5",
+		`{"Schema":"public","Name":"a","Rows":3,"ValueHash":"3:5"}`:        "3:5",
 		`{"Schema":"public","Name":"a","Rows":3,"Uncounted":"permission"}`: "",
 	} {
 		var table Table
@@ -18,7 +19,7 @@ func TestHashesInManifests(t *testing.T) {
 			t.Errorf("%s: %+v, %v", text, table, err)
 		}
 		written, err := json.Marshal(table)
-		if err != nil || strings.Contains(string(written), `"Hash"`) || !strings.Contains(string(written), want) {
+		if err != nil || strings.Contains(string(written), `"Hash"`) || strings.Contains(string(written), `"RowHash"`) || !strings.Contains(string(written), want) {
 			t.Errorf("%s is written as %s, %v", text, written, err)
 		}
 	}

@@ -2,6 +2,7 @@ package inventory
 
 import (
 	"context"
+	_ "embed"
 	"errors"
 	"fmt"
 	"strings"
@@ -27,40 +28,33 @@ type relationSQL struct {
 	mayRunUserCode     bool // the planner could run functions that are not PostgreSQL's own
 }
 
-// columnsSQL has SQL for columns of the row t. The columns are sorted by name, because a restore can change their order in a table that
-// inherits from another.
+// columnsSQL has SQL for columns of the row t, for each version of the hash. All are empty if there are no columns.
 type columnsSQL struct {
-	plain    string // "t.a, t.b"; empty if there are none
+	plain    string // "t.a, t.b"
 	hashable string // the same columns, converted to types whose hashes are the same on each server
+	hash     string // an expression that combines a hash of each column
 }
 
-// relationsSQL converts columns to text if their hash could depend on the server (enums) or ignores differences (intervals). The hash of a
-// numeric ignores its scale, so the scale follows.
-const relationsSQL = `SELECT nspname, relname, format('%I.%I', nspname, relname), coalesce(written, ''), coalesce(written_hashable, ''), coalesce(generated, ''), coalesce(generated_hashable, ''),
-		EXISTS (SELECT FROM pg_depend WHERE refclassid IN ('pg_proc'::regclass, 'pg_operator'::regclass) AND refobjid >= 16384
-			AND (classid, objid) IN (SELECT 'pg_class'::regclass, indexrelid FROM pg_index WHERE indrelid = c.oid
-				UNION ALL SELECT 'pg_statistic_ext'::regclass, oid FROM pg_statistic_ext WHERE stxrelid = c.oid))
-	FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace JOIN LATERAL (
-		SELECT string_agg(plain, ', ') FILTER (WHERE attgenerated = '') AS written, string_agg(hashable, ', ') FILTER (WHERE attgenerated = '') AS written_hashable,
-			string_agg(plain, ', ') FILTER (WHERE attgenerated = 's') AS generated, string_agg(hashable, ', ') FILTER (WHERE attgenerated = 's') AS generated_hashable
-		FROM (SELECT attgenerated, format('t.%I', attname) AS plain, format(CASE
-				WHEN atttypid = 'numeric'::regtype THEN 't.%1$I, scale(t.%1$I)'
-				WHEN atttypid = ANY ('{int2,int4,int8,bool,float4,float8,uuid,date,time,timestamp,timestamptz,bytea,jsonb}'::regtype[]) THEN 't.%1$I'
-				WHEN atttypid = ANY ('{text,varchar,bpchar}'::regtype[]) THEN 't.%1$I COLLATE "C"'
-				ELSE 't.%1$I::text COLLATE "C"' END, attname) AS hashable
-			FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped ORDER BY attname COLLATE "C") columns) a ON true
-	WHERE relkind IN ('r', 'm', 'S') AND nspname !~ '^pg_'`
+//go:embed relations.sql
+var relationsSQL string
 
 // readRelations returns all tables and sequences by schema and name.
 func readRelations(ctx context.Context, tx pgx.Tx) (map[[2]string]relationSQL, error) {
+	return readMatchingRelations(ctx, tx, "true")
+}
+
+func readMatchingRelations(ctx context.Context, tx pgx.Tx, conditionSQL string, args ...any) (map[[2]string]relationSQL, error) {
 	if err := applyCanonicalSettings(ctx, tx); err != nil {
 		return nil, err
 	}
-	rows, _ := tx.Query(ctx, relationsSQL, pgx.QueryExecModeExec) // ForEachRow has its error
+	rows, _ := tx.Query(ctx, relationsSQL+" AND "+conditionSQL, append([]any{pgx.QueryExecModeExec}, args...)...) // ForEachRow has its error
 	relations := map[[2]string]relationSQL{}
 	var schema, name string
 	var t relationSQL
-	columns := []any{&schema, &name, &t.name, &t.written.plain, &t.written.hashable, &t.generated.plain, &t.generated.hashable, &t.mayRunUserCode}
+	columns := []any{
+		&schema, &name, &t.name, &t.written.plain, &t.written.hashable, &t.written.hash,
+		&t.generated.plain, &t.generated.hashable, &t.generated.hash, &t.mayRunUserCode,
+	}
 	_, err := pgx.ForEachRow(rows, columns, func() error {
 		relations[[2]string{ToUTF8(schema), ToUTF8(name)}] = t
 		return nil

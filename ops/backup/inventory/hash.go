@@ -1,6 +1,7 @@
 package inventory
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/big"
@@ -12,37 +13,64 @@ import (
 	"github.com/dbbot/dbbot/ops/backup"
 )
 
+// Each version of the hash has its own prefix. Restores of older backups use the version in their manifest.
 const (
-	// recordHashPrefix marks the hashes of this version. Older ones are hashes of rows as text, which take three times as long.
-	recordHashPrefix = "2:"
-	// endsHashPrefix marks older hashes of only the first and last rows of a table. They are not compared any more.
-	endsHashPrefix = "ends:"
+	currentHashPrefix = "3:"
+	recordHashPrefix  = "2:"    // is slower, and often stays the same if two rows exchange the values of a column
+	textHashPrefix    = ""      // of rows as text, which is the slowest
+	endsHashPrefix    = "ends:" // of only the first and last rows of a table; is not compared any more
 )
 
+func cutHashPrefix(hash string) (prefix, sums string) {
+	end := strings.IndexByte(hash, ':') + 1
+	return hash[:end], hash[end:]
+}
+
 // buildHashSQL builds a query that adds up a hash of each row. The sum does not depend on the order of the rows and does not overflow. If
-// there are generated columns, their sum follows after a slash. t.Hash is recordHashPrefix, or empty for the older hashes.
+// there are generated columns, their sum follows after a slash. t.Hash has only the prefix.
 func buildHashSQL(tableIndex int, t backup.Table, w relationSQL) string {
 	sum := func(columns columnsSQL) string {
-		rowHash := "hash_record_extended(ROW(" + columns.hashable + "), 0)"
-		if t.Hash == "" {
+		rowHash := cmp.Or(columns.hash, "0")
+		switch t.Hash {
+		case recordHashPrefix:
+			rowHash = "hash_record_extended(ROW(" + columns.hashable + "), 0)"
+		case textHashPrefix:
 			rowHash = "hashtextextended(ROW(" + columns.plain + `)::text COLLATE "C", 0)`
 		}
 		return "coalesce(sum(" + rowHash + "), 0)"
 	}
 	answer := sum(w.written)
 	if w.generated.plain != "" {
+		w.generated.hash += " # " + cmp.Or(w.written.hash, "0") // so that each generated value must be in its own row
 		answer = "concat(" + answer + ", '/', " + sum(w.generated) + ")"
 	}
 	return fmt.Sprintf("SELECT %d AS n, concat(count(*), ' ', %s) FROM ONLY %s t", tableIndex, answer, w.name)
 }
 
-// HashRows hashes all rows of tables and materialized views, and counts those of the views. If like is not nil, it hashes the same tables in
-// the same way. Otherwise it skips tables if reading them could run user functions. A table that cannot be hashed gets no hash.
+// HashRows hashes all rows of tables and materialized views that have no hash yet, and counts those of the views. If like is not nil, it hashes
+// the same tables in the same way. Otherwise it skips tables if reading them could run user functions. A table that cannot be hashed gets no hash.
 func HashRows(ctx context.Context, tx pgx.Tx, inventory, like *backup.Inventory, progress func(done, total int64)) error {
 	relations, err := readRelations(ctx, tx)
 	if err != nil {
 		return err
 	}
+	return hashRelations(ctx, tx, relations, inventory, like, progress)
+}
+
+// HashTable hashes one table in the same way as the backup did. The hash is empty if that is impossible.
+func HashTable(ctx context.Context, tx pgx.Tx, saved backup.Table) (string, error) {
+	relations, err := readMatchingRelations(ctx, tx, "nspname = $1 AND relname = $2", saved.Schema, saved.Name)
+	if err != nil || len(relations) == 0 {
+		return "", err
+	}
+	restored := backup.Inventory{Tables: []backup.Table{{Schema: saved.Schema, Name: saved.Name}}}
+	err = hashRelations(ctx, tx, relations, &restored, &backup.Inventory{Tables: []backup.Table{saved}}, func(int64, int64) {})
+	return restored.Tables[0].Hash, err
+}
+
+func hashRelations(
+	ctx context.Context, tx pgx.Tx, relations map[[2]string]relationSQL, inventory, like *backup.Inventory, progress func(done, total int64),
+) error {
 	known := map[string]string{}
 	if like != nil {
 		for _, t := range append(like.Tables[:len(like.Tables):len(like.Tables)], like.MaterializedViews...) {
@@ -53,12 +81,15 @@ func HashRows(ctx context.Context, tx pgx.Tx, inventory, like *backup.Inventory,
 		var selected []backup.Table
 		var indexes []int // of the selected tables
 		for i, t := range tables {
-			hash, isKnown := known[qualifiedName(t.Schema, t.Name)]
-			t.Hash = recordHashPrefix
-			if isKnown && !strings.HasPrefix(hash, recordHashPrefix) {
-				t.Hash = ""
+			if t.Hash != "" {
+				continue
 			}
-			isUnwanted := like != nil && (hash == "" || strings.HasPrefix(hash, endsHashPrefix))
+			hash, isKnown := known[qualifiedName(t.Schema, t.Name)]
+			t.Hash = currentHashPrefix
+			if isKnown {
+				t.Hash, _ = cutHashPrefix(hash)
+			}
+			isUnwanted := like != nil && (hash == "" || t.Hash == endsHashPrefix)
 			if isUnwanted || like == nil && relations[[2]string{t.Schema, t.Name}].mayRunUserCode {
 				continue
 			}
@@ -112,7 +143,8 @@ func sumHashes(tables []backup.Table) map[string]tableContents {
 			sum = tableContents{written: new(big.Int), generated: new(big.Int), isHashed: true}
 		}
 		sum.rows += t.Rows
-		written, generated, hasGenerated := strings.Cut(strings.TrimPrefix(t.Hash, recordHashPrefix), "/")
+		_, digits := cutHashPrefix(t.Hash)
+		written, generated, hasGenerated := strings.Cut(digits, "/")
 		sum.hasGenerated = hasGenerated
 		sum.isHashed = sum.isHashed && addDecimal(sum.written, written) && (!hasGenerated || addDecimal(sum.generated, generated))
 		sums[name] = sum

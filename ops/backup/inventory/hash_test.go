@@ -15,6 +15,8 @@ func TestEveryValueIsCompared(t *testing.T) {
 	clustertest.Exec(t, url, "CREATE TYPE mood AS ENUM ('good', 'bad')", "CREATE TABLE many (id int, total money, price numeric, every interval, mood mood, tags text[], body jsonb)",
 		"INSERT INTO many SELECT n, n::money, n, n * interval '1 day', 'good', ARRAY['a'], '{}' FROM generate_series(1, 3000) n",
 		"CREATE FUNCTION tax(int) RETURNS int LANGUAGE sql IMMUTABLE AS 'SELECT $1 * 19'", "CREATE TABLE taxed (net int, tax int GENERATED ALWAYS AS (tax(net)) STORED)", "INSERT INTO taxed SELECT generate_series(1, 9)",
+		"CREATE TABLE pairs (a int, b text); INSERT INTO pairs VALUES (1, 'x'), (2, 'y')", "CREATE MATERIALIZED VIEW draw AS SELECT a AS place, b AS winner FROM pairs",
+		"CREATE FUNCTION level(int) RETURNS int LANGUAGE sql IMMUTABLE AS 'SELECT $1'", "CREATE TABLE members (id int, level int GENERATED ALWAYS AS (level(id)) STORED); INSERT INTO members VALUES (1), (2)",
 		"CREATE MATERIALIZED VIEW totals AS SELECT mood, count(*) AS n FROM many GROUP BY mood", "CREATE TABLE empty (); INSERT INTO empty DEFAULT VALUES",
 		"CREATE TABLE parted (id int, note text) PARTITION BY HASH (id)", "CREATE TABLE parted_0 PARTITION OF parted FOR VALUES WITH (MODULUS 2, REMAINDER 0)",
 		"CREATE TABLE parted_1 PARTITION OF parted FOR VALUES WITH (MODULUS 2, REMAINDER 1)", "INSERT INTO parted SELECT n, 'x' FROM generate_series(1, 9) n",
@@ -26,16 +28,19 @@ func TestEveryValueIsCompared(t *testing.T) {
 	}
 	for change, says := range map[string]string{
 		"SELECT 1": "",
-		"UPDATE many SET total = '1' WHERE id = 1500":                    "Table public.many has",
-		"UPDATE many SET price = 7.0 WHERE id = 7":                       "Table public.many has",
-		"UPDATE many SET every = '1 month' WHERE id = 30":                "Table public.many has",
-		"UPDATE many SET mood = 'bad' WHERE id = 5":                      "Table public.many has",
-		"UPDATE many SET tags = '{b}' WHERE id = 5":                      "Table public.many has",
-		"UPDATE many SET body = '[1]' WHERE id = 5":                      "Table public.many has",
-		"UPDATE parted SET note = 'y' WHERE id = 5":                      "Table public.parted has",
-		"DELETE FROM many; REFRESH MATERIALIZED VIEW totals":             "materialized view public.totals is different: it had 1 row and now has 0",
-		"UPDATE many SET mood = 'bad'; REFRESH MATERIALIZED VIEW totals": "materialized view public.totals is different: its row has other values",
-		"CREATE OR REPLACE FUNCTION tax(int) RETURNS int LANGUAGE sql IMMUTABLE AS 'SELECT $1 * 16'; UPDATE taxed SET net = net": "table public.taxed is different in its generated columns",
+		"UPDATE many SET total = '1' WHERE id = 1500":                "Table public.many has",
+		"UPDATE many SET price = 7.0 WHERE id = 7":                   "Table public.many has",
+		"UPDATE many SET every = '1 month' WHERE id = 30":            "Table public.many has",
+		"UPDATE many SET mood = 'bad' WHERE id = 5":                  "Table public.many has",
+		"UPDATE many SET tags = '{b}' WHERE id = 5":                  "Table public.many has",
+		"UPDATE many SET body = '[1]' WHERE id = 5":                  "Table public.many has",
+		"UPDATE parted SET note = 'y' WHERE id = 5":                  "Table public.parted has",
+		"UPDATE pairs SET a = 3 - a":                                 "Table public.pairs has",
+		"UPDATE pairs SET a = 3 - a; REFRESH MATERIALIZED VIEW draw": "materialized view public.draw is different: some of its 2 rows have other values",
+		"CREATE OR REPLACE FUNCTION level(int) RETURNS int LANGUAGE sql IMMUTABLE AS 'SELECT 3 - $1'; UPDATE members SET id = id": "table public.members is different in its generated columns",
+		"DELETE FROM many; REFRESH MATERIALIZED VIEW totals":                                                                      "materialized view public.totals is different: it had 1 row and now has 0",
+		"UPDATE many SET mood = 'bad'; REFRESH MATERIALIZED VIEW totals":                                                          "materialized view public.totals is different: its row has other values",
+		"CREATE OR REPLACE FUNCTION tax(int) RETURNS int LANGUAGE sql IMMUTABLE AS 'SELECT $1 * 16'; UPDATE taxed SET net = net":  "table public.taxed is different in its generated columns",
 	} {
 		got := changed(t, conn, change)
 		got.ObjectDigests = want.ObjectDigests
@@ -49,18 +54,54 @@ func TestEveryValueIsCompared(t *testing.T) {
 	}
 }
 
+// Each type has its own hash function. Each must notice another value, NULL, and values that have changed their row or column.
+func TestHashesOfAllTypes(t *testing.T) {
+	conn := clustertest.Connect(t, clustertest.NewDatabase(t))
+	for kind, v := range map[string][2]string{
+		"int2": {"0", "1"}, "int4": {"0", "-1"}, "int8": {"0", "5000000000"}, "bool": {"f", "t"}, "float4": {"0", "NaN"}, "float8": {"0", "1e-300"},
+		"numeric": {"1.0", "1.00"}, "text": {"", " "}, "varchar(5)": {"a", "a "}, "char(2)": {"a", "A"}, "bytea": {"", "x"}, "jsonb": {"null", "{}"},
+		"uuid": {"00000000-0000-0000-0000-000000000000", "00000000-0000-0000-0000-000000000001"}, "date": {"2000-01-01", "infinity"},
+		"time": {"00:00", "24:00"}, "timestamp(3)": {"2000-01-01", "2000-01-01 00:00:00.001"}, "timestamptz": {"2000-01-01 00:00Z", "2000-01-01 00:00+01"},
+		"json": {"{}", "{ }"}, "int[]": {"{}", "{NULL}"},
+	} {
+		seen := map[string]string{}
+		for _, rows := range []string{"(1, A, A), (2, B, B)", "(1, B, B), (2, A, A)", "(1, A, B), (2, B, A)", "(1, B, A), (2, A, B)", "(1, NULL, A), (2, B, B)", "(1, A, NULL), (2, B, B)"} {
+			values := strings.NewReplacer("A", "'"+v[0]+"'", "B", "'"+v[1]+"'").Replace(rows)
+			hash := changed(t, conn, "CREATE TABLE t (id int, a "+kind+", b "+kind+"); INSERT INTO t VALUES "+values).Tables[0].Hash
+			if hash == "" || seen[hash] != "" {
+				t.Errorf("%s: %s has the hash %q, like %s", kind, rows, hash, seen[hash])
+			}
+			seen[hash] = rows
+		}
+	}
+	widest := "DO $$ BEGIN EXECUTE (SELECT format('CREATE TABLE t (%s)', string_agg(format('c%s numeric', n), ', ')) FROM generate_series(1, 1600) n); END $$"
+	if changed(t, conn, widest+"; INSERT INTO t VALUES (1)").Tables[0].Hash == "" {
+		t.Error("a table with the most columns has no hash")
+	}
+}
+
 // The hashes of older backups are still compared, except those of only the first and last rows.
 func TestHashesOfOlderBackups(t *testing.T) {
 	url := clustertest.NewDatabase(t)
-	clustertest.Exec(t, url, "CREATE TABLE small (id int, name text); INSERT INTO small VALUES (1, 'a'), (2, NULL)", "CREATE TABLE large AS SELECT 1 AS id")
+	clustertest.Exec(t, url, "CREATE TABLE small (id int, name text); INSERT INTO small VALUES (1, 'a'), (2, NULL)", "CREATE TABLE large AS SELECT 1 AS id",
+		"CREATE TABLE prices AS SELECT 1 AS id, 2.50 AS price, 'Lamp' AS name")
 	old := backup.Inventory{Tables: []backup.Table{
-		{Schema: "public", Name: "large", Rows: 1, Hash: "ends:7"}, {Schema: "public", Name: "small", Rows: 2},
+		{Schema: "public", Name: "large", Rows: 1, Hash: "ends:7"},
+		{Schema: "public", Name: "small", Rows: 2},
+		{Schema: "public", Name: "prices", Rows: 1},
 	}}
 	conn := clustertest.Connect(t, url)
 	if err := conn.QueryRow(t.Context(), `SELECT sum(hashtextextended(ROW(id, name)::text COLLATE "C", 0))::text FROM small`).Scan(&old.Tables[1].Hash); err != nil {
 		t.Fatal(err)
 	}
-	for change, says := range map[string]string{"SELECT 1": "", "UPDATE large SET id = 2": "", "UPDATE small SET name = 'b' WHERE id = 1": "Table public.small has the right number of rows, but not the same ones."} {
+	if err := conn.QueryRow(t.Context(), `SELECT '2:' || hash_record_extended(ROW(id, name COLLATE "C", price, scale(price)), 0) FROM prices`).Scan(&old.Tables[2].Hash); err != nil {
+		t.Fatal(err)
+	}
+	for change, says := range map[string]string{
+		"SELECT 1": "", "UPDATE large SET id = 2": "",
+		"UPDATE small SET name = 'b' WHERE id = 1": "Table public.small has the right number of rows, but not the same ones.",
+		"UPDATE prices SET price = 2.5":            "Table public.prices has the right number of rows, but not the same ones.",
+	} {
 		tx, err := conn.Begin(t.Context())
 		var got backup.Inventory
 		if err == nil {

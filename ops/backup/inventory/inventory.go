@@ -29,7 +29,7 @@ var inventorySQL string
 const canonicalSettingsSQL = `SET LOCAL search_path = ''; SET LOCAL row_security = off; SET LOCAL datestyle = 'ISO, YMD'; SET LOCAL intervalstyle = 'postgres';
 	SET LOCAL timezone = 'UTC'; SET LOCAL extra_float_digits = 3; SET LOCAL bytea_output = 'hex'; SET LOCAL xmloption = content;
 	SET LOCAL standard_conforming_strings = on; SET LOCAL quote_all_identifiers = off; SET LOCAL transform_null_equals = off; SET LOCAL array_nulls = on;
-	SET LOCAL lc_monetary = 'C'; SET LOCAL constraint_exclusion = off`
+	SET LOCAL lc_monetary = 'C'; SET LOCAL constraint_exclusion = off; SET LOCAL jit = off`
 
 // Read lists what the database of tx holds, in tx's snapshot. If countRows is set, it also counts the rows of all
 // tables and reports the progress in bytes. The values of sequences belong to no snapshot, so they are those of the
