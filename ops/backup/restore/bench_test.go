@@ -52,6 +52,7 @@ func besidePgRestore(b *testing.B, data []string) {
 		{Name: peer, Prepare: func() { clean("theirs"); clustertest.Exec(b, url, "CREATE DATABASE theirs TEMPLATE template0") }, Run: func() {
 			execute(b, programs.RestorePath, "-e", "-j", jobs, "-d", at(b, url, "theirs"), file)
 		}},
+		{Name: "then ANALYZE", ComparedWith: peer, Run: func() { clustertest.Exec(b, at(b, url, "theirs"), "ANALYZE") }}, // which dbbot includes
 		{Name: "restored and compared", ComparedWith: peer, Prepare: func() { clean("theirs") }, Run: func() { _, err := Into(b.Context(), s, target, quiet); must(b, err) }},
 		{Name: "verified", ComparedWith: peer, Prepare: func() { clean("again") }, Run: func() {
 			_, err := VerifyByRestoringIfPossible(b.Context(), s, Target{URL: ops.Secret(url)}, quiet)

@@ -10,10 +10,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/dumpfile"
 	"github.com/dbbot/dbbot/ops/backup/inventory"
-	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
 // The phases of a restore have the order of pg_restore, but slow entries are separate, so that several sessions can
@@ -87,7 +85,8 @@ func (m *restoreRun) buildScriptsByPhase() (phases [phaseCount][]entryScript, ta
 		if slices.Contains(slowKinds, e.Kind) {
 			m.buildTotal++
 		}
-		if phase == phaseIndexes && len(e.Dependencies) == 1 {
+		// An index depends on its table once for each column.
+		if phase == phaseIndexes && len(slices.Compact(slices.Clone(e.Dependencies))) == 1 {
 			dataID := dataEntries[e.Dependencies[0]]
 			if dataID > 0 {
 				tableIndexes[dataID] = append(tableIndexes[dataID], script)
@@ -223,84 +222,6 @@ func (d *scratchDatabase) restoreAndCompareArchive(
 	isSameMajor := d.Major == a.source.Backup.Server.Major
 	run.outcome.addDifferences(omitted.expectedInventory(a.source.Backup.Contents, a.Entries, isSameMajor), restored)
 	return run.outcome, nil
-}
-
-// analyseAndReadInventory reads the inventory of the restored database. If people will use the database, other sessions analyse
-// its tables at the same time.
-func (m *restoreRun) analyseAndReadInventory(ctx context.Context) (restored backup.Inventory, err error) {
-	b := m.archive.source.Backup
-	err = m.runAndAwaitWorkers(ctx, func(ctx context.Context) error {
-		if m.mark.Purpose == purposeRestore {
-			m.reportProgress("analysing", 0, 0)
-			if err := m.analyseTables(ctx); err != nil {
-				return err
-			}
-		}
-		return m.readInSnapshot(ctx, func(tx pgx.Tx) error {
-			restored, err = inventory.Read(ctx, tx, false, nil)
-			if err == nil {
-				uncounted := m.applyCopiedCounts(restored.Tables)
-				err = inventory.CountRows(ctx, tx, uncounted, func(done, total int64) { m.reportProgress("comparing", done, total) })
-			}
-			if err == nil && len(b.Contents.ExtensionTables) > 0 {
-				err = inventory.CountExtensionRowsOmittingEmpty(ctx, tx, &restored)
-			}
-			if err != nil {
-				return err
-			}
-			return inventory.HashRows(ctx, tx, &restored, &b.Contents, func(done, total int64) { m.reportProgress("comparing all values", done, total) })
-		})
-	})
-	return restored, err
-}
-
-// applyCopiedCounts sets the row counts that the server has reported for COPY, and returns the tables that must still
-// be counted.
-func (d *scratchDatabase) applyCopiedCounts(tables []backup.Table) (uncountedTables []backup.Table) {
-	counted := 0
-	for i, t := range tables {
-		if rows, ok := d.rowsByTable[[2]string{t.Schema, t.Name}]; ok {
-			tables[i].Rows = rows
-			tables[i], tables[counted] = tables[counted], tables[i]
-			counted++
-		}
-	}
-	return tables[counted:]
-}
-
-// readInSnapshot calls do with a read-only transaction in the scratch database.
-func (d *scratchDatabase) readInSnapshot(ctx context.Context, do func(pgx.Tx) error) error {
-	conn, err := d.openSession(ctx, d.name)
-	if err != nil {
-		return err
-	}
-	defer connect.Close(conn)
-	return explainServerError(pgx.BeginTxFunc(ctx, conn, pgx.TxOptions{IsoLevel: pgx.RepeatableRead, AccessMode: pgx.ReadOnly}, do))
-}
-
-// addDifferences compares the inventories and adds all differences that the outcome does not contain yet. Missing rows
-// are worse than other differences, so they are listed separately.
-func (o *restoreOutcome) addDifferences(want, got backup.Inventory) {
-	rows := func(i backup.Inventory) backup.Inventory {
-		return backup.Inventory{Tables: i.Tables, Sequences: i.Sequences, LargeObjects: i.LargeObjects}
-	}
-	o.incompleteTables = append(o.incompleteTables, inventory.Compare(rows(want), rows(got), o.refusedTables...)...)
-	// The extension itself may have inserted the rows.
-	notRestored := slices.DeleteFunc(slices.Clone(want.ExtensionTables), func(w backup.Table) bool {
-		hasSameCount := func(g backup.Table) bool { return g.NameWithRowCount() == w.NameWithRowCount() }
-		return w.CountError == "" && slices.ContainsFunc(got.ExtensionTables, hasSameCount)
-	})
-	o.excludedRows = backup.Inventory{ExtensionTables: notRestored}.DescribeExcludedExtensionRows()
-	objects := func(i backup.Inventory) backup.Inventory {
-		return backup.Inventory{Extensions: i.Extensions, ObjectCounts: i.ObjectCounts, ObjectDigests: i.ObjectDigests}
-	}
-	if len(o.incompleteObjects) == 0 { // otherwise the incomplete objects explain the differences
-		o.differences = inventory.Compare(objects(want), objects(got))
-	}
-	o.incompleteObjects = append(o.incompleteObjects, inventory.FindRecomputedObjects(want, got)...)
-	if uncompared := want.DescribeUncomparedValues(); uncompared != "" {
-		o.notes = append(o.notes, uncompared)
-	}
 }
 
 func capitalize(s string) string {

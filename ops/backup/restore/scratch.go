@@ -99,14 +99,12 @@ type scratchDatabase struct {
 	mark       databaseMark
 	tablespace string // the database's tablespace; empty: the server's default
 	localeNote string // how its locale differs from the backup's; empty if it does not
-
-	rowsByTable map[[2]string]int64 // row counts that the server has reported for COPY, by schema and name
 }
 
 // createScratchDatabase creates an empty database with the encoding and locale of the backup. It uses the tablespace if
 // the role may do so. It locks the name until the session ends.
 func (s *server) createScratchDatabase(ctx context.Context, b backup.Backup, tablespace string, reason purpose) (*scratchDatabase, error) {
-	d := &scratchDatabase{server: s, name: scratchPrefix + randomSuffix(), rowsByTable: map[[2]string]int64{}}
+	d := &scratchDatabase{server: s, name: scratchPrefix + randomSuffix()}
 	d.mark = databaseMark{
 		Purpose: reason, Backup: b.ID, Request: s.target.Request, RequestedAt: s.target.RequestedAt,
 		By: s.target.By, At: time.Now().UTC().Truncate(time.Second),

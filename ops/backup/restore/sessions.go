@@ -1,0 +1,90 @@
+package restore
+
+import (
+	"context"
+	"runtime"
+
+	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/jackc/pgx/v5"
+	"golang.org/x/sync/errgroup"
+)
+
+const (
+	// maxDefaultSessions is the maximum number of sessions if Target.Sessions is 0. More sessions are only faster with
+	// unusually fast disks.
+	maxDefaultSessions = 4
+	// maxSingleSessionBytes is the size up to which one session restores a database, since opening several sessions
+	// would take longer.
+	maxSingleSessionBytes = 32 << 20
+)
+
+func (t Target) wantedSessions(size int64) int {
+	switch {
+	case t.Sessions > 0:
+		return t.Sessions
+	case size <= maxSingleSessionBytes:
+		return 1
+	}
+	return min(maxDefaultSessions, runtime.NumCPU())
+}
+
+// indexMemorySQL sets the memory for building indexes in each session: at least the server's setting, and more on a
+// server with much memory.
+const indexMemorySQL = `SELECT set_config('maintenance_work_mem', greatest(pg_size_bytes(current_setting('maintenance_work_mem')),
+	least(1 << 30, pg_size_bytes(current_setting('shared_buffers')) / 2 / $1::int)) / 1024 || 'kB', false)`
+
+// restoreSessionSQL has the settings that pg_restore uses for its sessions. Asynchronous commits are safe: if the
+// server crashes, the restore begins again.
+const restoreSessionSQL = `; SET check_function_bodies = off; SET row_security = off; SET xmloption = content; SET lock_timeout = 0; SET client_min_messages = warning;
+	SET synchronous_commit = off; SET default_tablespace = ''; SET default_table_access_method = heap`
+
+func (m *restoreRun) closeSessions() {
+	for len(m.idleSessions) > 0 {
+		connect.Close(<-m.idleSessions)
+	}
+}
+
+// runAndAwaitWorkers runs do, which starts work in other sessions with runInIdleSession, and waits until everything has
+// finished.
+func (m *restoreRun) runAndAwaitWorkers(ctx context.Context, do func(ctx context.Context) error) error {
+	var workerCtx context.Context
+	m.workers, workerCtx = errgroup.WithContext(ctx)
+	m.workers.Go(func() error { return do(workerCtx) })
+	if m.workers.Wait() != nil {
+		return context.Cause(workerCtx)
+	}
+	return nil
+}
+
+// runInIdleSession runs do in the next session that becomes idle, without waiting for it.
+func (m *restoreRun) runInIdleSession(ctx context.Context, do func(*pgx.Conn) error) {
+	m.unfinishedTasks.Add(1)
+	m.workers.Go(func() error {
+		defer m.unfinishedTasks.Add(-1)
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case conn := <-m.idleSessions:
+			err := do(conn)
+			if err != nil {
+				m.archive.stopFetching() // another goroutine may be waiting for data
+			}
+			m.idleSessions <- conn
+			return err
+		}
+	})
+}
+
+// hasSpareSession reports whether a session has nothing to do, and will get no table from the archive.
+func (m *restoreRun) hasSpareSession() bool {
+	return m.isArchiveScanned.Load() && int(m.unfinishedTasks.Load()) < cap(m.idleSessions)
+}
+
+// limitWorkersSQL keeps the server from starting parallel workers for the rest of a transaction while the sessions use all of its processors.
+// Workers would then only add the work of merging their results. dbbot knows the processors only if the server is on its own machine.
+func (m *restoreRun) limitWorkersSQL() string {
+	if !m.usesAllProcessors || int(m.unfinishedTasks.Load()) < cap(m.idleSessions) {
+		return ""
+	}
+	return "SET LOCAL max_parallel_maintenance_workers = 0; SET LOCAL max_parallel_workers_per_gather = 0; "
+}

@@ -1,0 +1,154 @@
+package restore
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"strings"
+	"sync/atomic"
+
+	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/backup/dumpfile"
+	"github.com/dbbot/dbbot/ops/backup/inventory"
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+)
+
+// minLargeTableBytes is the size from which several sessions may copy a table, and from which it is hashed while other tables still load.
+const minLargeTableBytes = 8 << 20
+
+// sharedPartSize is how many bytes of rows a session gets at a time if several sessions copy a table.
+const sharedPartSize = 1 << 20
+
+// tableCopy copies the rows of one table, in the format of COPY.
+type tableCopy struct {
+	table       string // quoted
+	beginSQL    string
+	copySQL     string
+	freezesRows bool // the transaction truncates the table first and writes frozen rows, so that no later scan must write them again
+}
+
+// copyTable copies all rows of a table, or none. If mayTruncate is set, the table has no other rows afterwards. It then has as many rows as
+// the server reports, and they need not be counted.
+func (m *restoreRun) copyTable(ctx context.Context, conn *pgx.Conn, e *dumpfile.Entry, data io.Reader, searchPath string, mayTruncate bool) error {
+	c := tableCopy{
+		table: copiedTableName(e.CopySQL), beginSQL: "BEGIN" + setSearchPathSQL(searchPath), copySQL: strings.TrimSuffix(strings.TrimSpace(e.CopySQL), ";"),
+	}
+	// pg_dump may write COPY statements for the root of a partition, which must not be truncated.
+	isOwnTable := strings.ReplaceAll(c.table, `"`, "") == strings.ReplaceAll(e.Schema+"."+e.Name, `"`, "")
+	c.freezesRows = mayTruncate && isOwnTable
+	saved, isKnown := m.findSavedTable(e)
+	var copied int64
+	var readErr error
+	err := m.archive.ReadRows(data, func(rows io.Reader) (err error) {
+		source := &countingReader{Reader: rows, onRows: m.addCopiedRows}
+		if c.freezesRows && saved.Bytes >= minLargeTableBytes && cap(m.idleSessions) > 1 {
+			copied, err = m.copyLargeTable(ctx, conn, c, source)
+		} else {
+			copied, err = c.copyAndCommit(ctx, conn, source)
+		}
+		readErr = source.readErr
+		return err
+	})
+	if readErr != nil {
+		return m.archive.explainReadError(readErr)
+	}
+	if err == nil && c.freezesRows && isKnown {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		m.copiedTables[[2]string{saved.Schema, saved.Name}] = backup.Table{Rows: copied}
+	}
+	return err
+}
+
+// findSavedTable returns what the manifest says about the table of a data entry.
+func (m *restoreRun) findSavedTable(e *dumpfile.Entry) (saved backup.Table, isKnown bool) {
+	encoding := m.archive.source.Backup.Server.Encoding
+	if !inventory.CanDecodeName(e.Schema+e.Name, encoding) {
+		return saved, false
+	}
+	saved, isKnown = m.savedTables[[2]string{inventory.DecodeName(e.Schema, encoding), inventory.DecodeName(e.Name, encoding)}]
+	return saved, isKnown
+}
+
+func (c tableCopy) copyAndCommit(ctx context.Context, conn *pgx.Conn, rows io.Reader) (copied int64, err error) {
+	if c.freezesRows {
+		c.beginSQL += "; TRUNCATE ONLY " + c.table
+		c.copySQL += " WITH (FREEZE)"
+	}
+	var tag pgconn.CommandTag
+	_, err = conn.Exec(ctx, c.beginSQL)
+	if err == nil {
+		tag, err = conn.PgConn().CopyFrom(ctx, rows, c.copySQL)
+	}
+	if isServerFailure(err) {
+		return 0, err
+	}
+	end := "COMMIT"
+	if err != nil {
+		end = "ROLLBACK"
+	}
+	_, endErr := conn.Exec(ctx, end)
+	return tag.RowsAffected(), errors.Join(err, endErr)
+}
+
+// copyLargeTable copies frozen rows in conn until another session has nothing to do. Then it commits, because other sessions cannot
+// write to a table with a pending TRUNCATE, and all idle sessions copy the rest together.
+func (m *restoreRun) copyLargeTable(ctx context.Context, conn *pgx.Conn, c tableCopy, source io.Reader) (int64, error) {
+	rows := &rowDistributor{source: source, partSize: sharedPartSize}
+	var copied atomic.Int64
+	copyParts := func(c tableCopy, conn *pgx.Conn, shouldPause func() bool) {
+		rows.readParts(shouldPause, func(parts io.Reader) error {
+			count, err := c.copyAndCommit(ctx, conn, parts)
+			copied.Add(count)
+			return err
+		})
+	}
+	copyParts(c, conn, m.hasSpareSession)
+	c.freezesRows = false
+	for range cap(m.idleSessions) - 1 {
+		if rows.hasRows() {
+			m.runInIdleSession(ctx, func(helper *pgx.Conn) error {
+				copyParts(c, helper, neverPause)
+				return nil
+			})
+		}
+	}
+	copyParts(c, conn, neverPause)
+	err := rows.waitForReaders()
+	if err != nil && !isServerFailure(err) { // the next attempt begins with an empty table
+		if _, truncateErr := conn.Exec(ctx, "TRUNCATE ONLY "+c.table); truncateErr != nil {
+			return 0, errors.New("some rows stay in " + c.table + ": " + formatReason(truncateErr)) // without SQLSTATE, so that the restore ends
+		}
+	}
+	return copied.Load(), err
+}
+
+// copiedTableName returns the quoted name of the table in a COPY statement.
+func copiedTableName(statement string) string {
+	rest := strings.TrimPrefix(statement, "COPY ")
+	quoted := false
+	end := strings.IndexFunc(rest, func(r rune) bool {
+		quoted = quoted != (r == '"')
+		return r == ' ' && !quoted
+	})
+	return rest[:max(end, 0)]
+}
+
+// countingReader counts the rows that are read. It also keeps the error of the archive, which CopyFrom would return as
+// an error of the server.
+type countingReader struct {
+	io.Reader
+	onRows  func(rows int64)
+	readErr error
+}
+
+func (s *countingReader) Read(p []byte) (int, error) {
+	n, err := s.Reader.Read(p)
+	s.onRows(int64(bytes.Count(p[:n], []byte{'\n'})))
+	if err != nil && !errors.Is(err, io.EOF) {
+		s.readErr = err
+	}
+	return n, err
+}
