@@ -203,8 +203,8 @@ const maxMessageRunes = 400
 var (
 	// quotedValue matches the quoted values and names in PostgreSQL's messages.
 	quotedValue = lazyregexp.New(`"[^"]*("|$)`)
-	// literalInMessage matches a string of the file at which the parser failed.
-	literalInMessage = lazyregexp.New(`'(?:[^']|'')*('|$)|\$\w*\$(?s:.*)`)
+	// literalInMessage matches a string of the file at which the parser failed. It also matches a word with an apostrophe, which begins no string.
+	literalInMessage = lazyregexp.New(`\pL{2}'\pL|\pLs' |'(?:[^']|'')*(?:'|$)|\$\w*\$(?s:.*)`)
 	// raiseFormat matches the format strings of RAISE in a PL/pgSQL body.
 	raiseFormat = lazyregexp.New(`(?i)\braise\s+(?:[a-z]+\s+)?'((?:[^']|'')+)'`)
 )
@@ -226,7 +226,13 @@ func RedactServerError(e *pgconn.PgError, sql string) (message, hint string) {
 }
 
 func redactMessage(text string) string {
-	return ops.Printable(ops.Redact(literalInMessage.ReplaceAllString(text, "'***'")), maxMessageRunes)
+	text = literalInMessage.ReplaceAllStringFunc(text, func(match string) string {
+		if match[0] == '\'' || match[0] == '$' {
+			return "'***'"
+		}
+		return match
+	})
+	return ops.Printable(ops.Redact(text), maxMessageRunes)
 }
 
 // redactRaised returns the format string of the RAISE that caused the message. The values that were inserted at run

@@ -1,11 +1,13 @@
 package apply
 
 import (
+	"cmp"
 	"strings"
 	"testing"
 
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/jackc/pgx/v5/pgconn"
 )
 
 // Neither row values nor passwords appear in messages, in dbbot's record or in Prisma's logs.
@@ -62,5 +64,22 @@ func TestWhatPostgreSQLSaysIsPassedOn(t *testing.T) {
 	f = folder(t, migrate.GolangMigrate, files{"1_a.up.sql": "CREATE TABLE orders (total int); CREATE VIEW sums AS SELECT total FROM orders; DROP TABLE orders"})
 	if _, err := carry(t, url, 1, f, all); err == nil || !strings.Contains(err.Error(), "view sums depends on table orders") {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestAnApostropheBeginsNoString(t *testing.T) {
+	t.Parallel()
+	for text, want := range map[string]string{
+		"Change the ownership of the index's table, instead.":            "",
+		"Use a name that doesn't conflict with the other tables' names.": "",
+		`cannot drop table "Ana's orders" because others depend on it`:   "",
+		`The column's type is wrong at or near "'Ana''s secret'"`:        `The column's type is wrong at or near "'***'"`,
+		`syntax error at or near "E'secret'"`:                            `syntax error at or near "E'***'"`,
+		`unterminated quoted string at or near "'a secret"`:              `unterminated quoted string at or near "'***'`,
+	} {
+		message, hint := RedactServerError(&pgconn.PgError{Code: "42601", Message: text, Hint: text}, "")
+		if want = cmp.Or(want, text); message != want || hint != want {
+			t.Errorf("%s: %s, %s", text, message, hint)
+		}
 	}
 }
