@@ -163,9 +163,12 @@ func (p rowChangePlan) resultView(request approval.Request, result tablerows.Cha
 			answer.FormatGroupedCount(result.AlteredByTriggers, "row"))...)
 	}
 	if len(result.Conflicts) > 0 {
+		view.Severity = ops.Warning
+		view.Lead = answer.PlainText(fmt.Sprintf("%s %s restored. Not restored: %s.",
+			answer.FormatGroupedCount(result.Rows, "row"), ops.Plural(int(result.Rows), "is", "are"), answer.JoinNames(result.Conflicts)))
 		view.AddSection(answer.Section{
-			Title: "Not restored", Severity: ops.Warning, Summary: answer.PlainText(answer.JoinNames(result.Conflicts)),
-			Lines: answer.NonEmptyLines("Other rows have their unique values now, or the rows to which they refer are missing."),
+			Title: "Not restored", Severity: ops.Warning,
+			Summary: answer.PlainText("other rows have their unique values now, or the rows to which they refer are missing"),
 		})
 	}
 	switch {

@@ -35,6 +35,7 @@ type TableDifference struct {
 	missingKeys   []string
 	changedKeys   []string
 	table, copied table // with the columns that both have
+	isUnrequested bool  // its rows were not compared, and only its cleared references are restored
 }
 
 // comparableTablesSQL selects the tables of a copy, without those of migration tools and of dbbot. $1 is the name of one table, or empty.
@@ -66,7 +67,10 @@ func (c CopyConnection) findMissingRows(ctx context.Context, live *pgx.Conn, onl
 	var skipped []string
 	var differentRows int64
 	for _, oid := range oids {
-		difference, err := c.compareTable(ctx, live, uint32(oid))
+		difference, err := c.matchTable(ctx, live, uint32(oid))
+		if err == nil && difference.SkipReason == "" {
+			err = difference.compareRows(ctx, live, c.Conn)
+		}
 		if err == nil && difference.MissingRows+difference.ChangedRows > maxCopiedRows {
 			err = &ops.Error{
 				Message: fmt.Sprintf("%s differs in more than %s.", ops.PrintableName(difference.Table), ops.FormatCount(maxCopiedRows, "row")),
@@ -91,6 +95,10 @@ func (c CopyConnection) findMissingRows(ctx context.Context, live *pgx.Conn, onl
 			Hint:    "pg_dump --table='…' <URL of the copy> | psql <URL of the live database> copies a whole table.",
 		}
 	}
+	differences, err = c.addReferringTables(ctx, live, differences)
+	if err != nil {
+		return nil, err
+	}
 	differences = sortParentsFirst(differences, func(d TableDifference) table { return d.table })
 	return differences, c.countClearedReferences(ctx, live, differences)
 }
@@ -105,8 +113,8 @@ func (c CopyConnection) adoptTextSettings(ctx context.Context, live *pgx.Conn) e
 	return err
 }
 
-// compareTable compares one table of the copy with the live table of the same name.
-func (c CopyConnection) compareTable(ctx context.Context, live *pgx.Conn, oid uint32) (d TableDifference, err error) {
+// matchTable reads the definitions of a table of the copy and of the live table with the same name. It compares no rows.
+func (c CopyConnection) matchTable(ctx context.Context, live *pgx.Conn, oid uint32) (d TableDifference, err error) {
 	copied, err := readRestorableTable(ctx, c.Conn, oid)
 	refusal, isRefused := errors.AsType[*ops.Error](err)
 	if err != nil && !isRefused {
@@ -138,7 +146,7 @@ func (c CopyConnection) compareTable(ctx context.Context, live *pgx.Conn, oid ui
 	}
 	d.Triggers, d.copied = d.table.Triggers, copied
 	d.keepCommonColumns()
-	return d, d.compareRows(ctx, live, c.Conn)
+	return d, nil
 }
 
 // keepCommonColumns removes the columns that only one of the tables has.
@@ -164,7 +172,7 @@ func (d *TableDifference) keepCommonColumns() {
 func sortParentsFirst[T any](items []T, tableOf func(T) table) (sorted []T) {
 	for len(items) > 0 {
 		next := slices.IndexFunc(items, func(item T) bool {
-			isParent := func(other T) bool { return slices.Contains(tableOf(item).Parents, tableOf(other).Name) }
+			isParent := func(other T) bool { return tableOf(item).refersTo(tableOf(other)) }
 			return !slices.ContainsFunc(items, isParent)
 		})
 		next = max(next, 0) // -1 if all tables refer to each other

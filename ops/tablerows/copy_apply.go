@@ -6,70 +6,12 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/jackc/pgerrcode"
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
-
-// clearedReference has rows that referred to missing rows. PostgreSQL has cleared their references when those were deleted.
-type clearedReference struct {
-	child        table
-	columns      []string // the foreign key
-	keys, values []string // of rows of the copy: the key, and the values of the foreign key, as JSON
-}
-
-// selectSQL completes a query with the live rows whose foreign key is empty now. $1 are the keys, and $2 the references.
-func (r clearedReference) selectSQL(selectClause string) string {
-	isCleared := make([]string, len(r.columns))
-	for i, name := range r.columns {
-		isCleared[i] = "now->>" + connect.QuoteLiteral(name) + " IS NULL"
-	}
-	return fmt.Sprintf(`%s FROM (SELECT key, reference, (SELECT %s FROM %s t WHERE %s) AS now
-		FROM (SELECT %s::text AS relation, key::jsonb, reference::jsonb FROM ROWS FROM (pg_catalog.unnest($1::text[]), pg_catalog.unnest($2::text[])) u(key, reference)) k) found
-		WHERE now IS NOT NULL AND %s`, selectClause, r.child.rowJSONSQL(), r.child.Name, r.child.matchesStoredRowSQL(), connect.QuoteLiteral(r.child.Name), strings.Join(isCleared, " AND "))
-}
-
-// visitClearedReferences finds the rows of the copy that refer to missing rows, and calls visit for each foreign key that clears references.
-func (c CopyConnection) visitClearedReferences(ctx context.Context, differences []TableDifference, visit func(clearedReference) error) error {
-	for _, parent := range differences {
-		for _, f := range parent.table.Cascades {
-			i := slices.IndexFunc(differences, func(d TableDifference) bool { return d.Table == f.Name && len(d.changedKeys) > 0 })
-			if f.DeletesRows || f.BlocksDelete || i < 0 {
-				continue
-			}
-			child := differences[i]
-			selectSQL := fmt.Sprintf("SELECT %s::text, %s::text FROM %s t WHERE (%s) IN (SELECT %s FROM %s t WHERE %s)",
-				child.copied.keyJSONSQL(), child.copied.columnsJSONSQL(f.Columns), child.Table, joinWithCommas(f.Columns, rowColumnSQL),
-				joinWithCommas(f.ReferencedColumns, rowColumnSQL), parent.Table, parent.copied.hasKeySQL("$1"))
-			for batch := range slices.Chunk(parent.missingKeys, copyBatchRows) {
-				reference := clearedReference{child: child.table, columns: f.Columns}
-				found, _ := c.Conn.Query(ctx, selectSQL, batch)
-				var key, value string
-				_, err := pgx.ForEachRow(found, []any{&key, &value}, func() error {
-					reference.keys, reference.values = append(reference.keys, key), append(reference.values, value)
-					return nil
-				})
-				if err == nil && len(reference.keys) > 0 {
-					err = visit(reference)
-				}
-				if err != nil {
-					return err
-				}
-			}
-		}
-	}
-	return nil
-}
-
-func (c CopyConnection) countClearedReferences(ctx context.Context, live *pgx.Conn, differences []TableDifference) error {
-	return c.visitClearedReferences(ctx, differences, func(reference clearedReference) error {
-		var rows int64
-		err := live.QueryRow(ctx, reference.selectSQL("SELECT count(*)"), reference.keys, reference.values).Scan(&rows)
-		i := slices.IndexFunc(differences, func(d TableDifference) bool { return d.Table == reference.child.Name })
-		differences[i].ClearedRows += rows
-		return err
-	})
-}
 
 // quietSQL builds statements that disable and enable the triggers and rules that an INSERT or an UPDATE of a table would run. Foreign keys stay
 // enforced.
@@ -111,7 +53,7 @@ func (k UndoTable) insertAndUpdateQuietly(ctx context.Context, tx *pgx.Conn, dif
 		if err != nil {
 			return nil, err
 		}
-		skipped, err := k.insertRows(ctx, tx, t, tables[:i])
+		skipped, err := k.insertRows(ctx, tx, t, tables[i+1:])
 		if update := k.updateRowsSQL(t); err == nil && update != "" {
 			_, err = tx.Exec(ctx, update)
 		}
@@ -145,36 +87,78 @@ func disableTriggersAndRules(ctx context.Context, tx *pgx.Conn, tableName string
 	return strings.Join(enables, "; "), err
 }
 
-// insertRows inserts the new rows of a table. earlier are the tables that already have theirs.
-func (k UndoTable) insertRows(ctx context.Context, tx *pgx.Conn, t table, earlier []table) (skippedRows int64, err error) {
-	isNew := "k.relation = " + connect.QuoteLiteral(t.Name) + " AND k.was IS NULL"
-	deleteRows := func(condition string) error {
-		tag, err := tx.Exec(ctx, fmt.Sprintf("DELETE FROM %s k WHERE k.relation = %s AND %s", k, connect.QuoteLiteral(t.Name), condition))
+// insertRows inserts the new rows of a table. later are the tables that do not have theirs yet.
+func (k UndoTable) insertRows(ctx context.Context, tx *pgx.Conn, t table, later []table) (skippedRows int64, err error) {
+	isOfTable := "k.relation = " + connect.QuoteLiteral(t.Name)
+	skipRows := func(condition string) error {
+		tag, err := tx.Exec(ctx, fmt.Sprintf("DELETE FROM %s k WHERE %s AND %s", k, isOfTable, condition))
 		skippedRows += tag.RowsAffected()
 		return err
 	}
-	for _, parent := range earlier {
-		for _, f := range parent.Cascades {
-			if f.Name != t.Name {
-				continue
-			}
-			var isParent, isSet []string
-			for i, name := range f.Columns {
-				value := t.storedValueSQL("became", name)
-				isParent, isSet = append(isParent, "t."+connect.QuoteIdent(f.ReferencedColumns[i])+" = "+value), append(isSet, value+" IS NOT NULL")
-			}
-			if err := deleteRows(fmt.Sprintf("%s AND NOT EXISTS (SELECT FROM %s t WHERE %s)", strings.Join(isSet, " AND "), parent.Name, strings.Join(isParent, " AND "))); err != nil {
-				return skippedRows, err
-			}
-		}
+	isComplete := func(parent string) bool {
+		return parent != t.Name && !slices.ContainsFunc(later, func(other table) bool { return other.Name == parent })
+	}
+	if err := skipRows(t.lacksParentSQL(isComplete)); err != nil {
+		return skippedRows, err
 	}
 	names := t.columnNames(func(column) bool { return true })
-	_, err = tx.Exec(ctx, fmt.Sprintf("INSERT INTO %s (%s) OVERRIDING SYSTEM VALUE SELECT %s FROM %s k WHERE %s ORDER BY n ON CONFLICT DO NOTHING", t.Name,
-		joinWithCommas(names, connect.QuoteIdent), joinWithCommas(names, func(name string) string { return t.storedValueSQL("became", name) }), k, isNew))
-	if err == nil {
-		err = deleteRows(fmt.Sprintf("k.was IS NULL AND NOT EXISTS (SELECT FROM %s t WHERE %s)", t.Name, t.matchesStoredRowSQL()))
+	insertRowsWhere := func(condition string) (pgconn.CommandTag, error) {
+		return tx.Exec(ctx, fmt.Sprintf("INSERT INTO %s (%s) OVERRIDING SYSTEM VALUE SELECT %s FROM %s k WHERE %s AND k.was IS NULL AND %s ORDER BY n ON CONFLICT DO NOTHING",
+			t.Name, joinWithCommas(names, connect.QuoteIdent), joinWithCommas(names, func(name string) string { return t.storedValueSQL("became", name) }),
+			k, isOfTable, condition))
 	}
+	lacksOwnParent := t.lacksParentSQL(func(parent string) bool { return parent == t.Name })
+	if err := insertAllOrParentsFirst(ctx, tx, insertRowsWhere, lacksOwnParent); err != nil {
+		return skippedRows, err
+	}
+	err = skipRows(fmt.Sprintf("(k.was IS NULL AND NOT EXISTS (SELECT FROM %s t WHERE %s) OR k.was IS NOT NULL AND %s)", t.Name, t.matchesStoredRowSQL(), lacksOwnParent))
 	return skippedRows, err
+}
+
+// maxTreeDepth limits the attempts to insert rows that refer to each other. Deeper rows are reported as skipped.
+const maxTreeDepth = 100
+
+// insertAllOrParentsFirst tries all rows at once. That fails if one refers to a skipped row of the same table. Then it inserts level by level.
+func insertAllOrParentsFirst(ctx context.Context, tx *pgx.Conn, insertRowsWhere func(string) (pgconn.CommandTag, error), lacksOwnParentSQL string) error {
+	if _, err := tx.Exec(ctx, "SAVEPOINT dbbot_rows"); err != nil {
+		return err
+	}
+	_, err := insertRowsWhere("true")
+	if connect.SQLState(err) != pgerrcode.ForeignKeyViolation {
+		return err
+	}
+	if _, err := tx.Exec(ctx, "ROLLBACK TO dbbot_rows"); err != nil {
+		return err
+	}
+	for range maxTreeDepth {
+		tag, err := insertRowsWhere("NOT " + lacksOwnParentSQL)
+		if err != nil || tag.RowsAffected() == 0 {
+			return err
+		}
+	}
+	return nil
+}
+
+// lacksParentSQL returns a condition for the saved row k: it refers to a missing row of a table for which isChecked is true.
+func (t table) lacksParentSQL(isChecked func(parent string) bool) string {
+	conditions := []string{"false"}
+	for _, f := range t.ForeignKeys {
+		if !isChecked(f.Parent) || !f.CanReadParent || !t.hasColumns(f.Columns) {
+			continue
+		}
+		var isParent, isSet, isItself []string
+		for i, name := range f.Columns {
+			value := t.storedValueSQL("became", name)
+			isParent = append(isParent, "t."+connect.QuoteIdent(f.ReferencedColumns[i])+" = "+value)
+			isSet = append(isSet, value+" IS NOT NULL")
+			isItself = append(isItself, "k.became->"+connect.QuoteLiteral(name)+" = k.became->"+connect.QuoteLiteral(f.ReferencedColumns[i]))
+		}
+		if f.Parent == t.Name {
+			isSet = append(isSet, "("+strings.Join(isItself, " AND ")+") IS NOT TRUE")
+		}
+		conditions = append(conditions, fmt.Sprintf("%s AND NOT EXISTS (SELECT FROM %s t WHERE %s)", strings.Join(isSet, " AND "), f.Parent, strings.Join(isParent, " AND ")))
+	}
+	return "(" + strings.Join(conditions, " OR ") + ")"
 }
 
 // advanceSequences sets the sequences of a table past its rows, so that the next INSERT gets a free number.

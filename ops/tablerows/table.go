@@ -30,7 +30,7 @@ type table struct {
 	Columns       []column
 	KeyColumns    []string `json:"Key"`
 	Triggers      []string
-	Parents       []string // tables to which its rows refer
+	ForeignKeys   []foreignKey
 	Cascades      []cascade
 }
 
@@ -50,6 +50,23 @@ type cascade struct {
 	BlocksDelete      bool   `json:"Stops"`   // PostgreSQL refuses to delete rows that are still referred to
 	Columns           []string
 	ReferencedColumns []string `json:"To"`
+	ClearedValuesSQL  []string `json:"Cleared"` // what each column gets if PostgreSQL sets it
+}
+
+// foreignKey is a reference from the table to another table, or to itself.
+type foreignKey struct {
+	Parent            string
+	CanReadParent     bool // the role sees all rows of Parent
+	Columns           []string
+	ReferencedColumns []string `json:"To"`
+}
+
+func (t table) refersTo(other table) bool {
+	return t.Name != other.Name && slices.ContainsFunc(t.ForeignKeys, func(f foreignKey) bool { return f.Parent == other.Name })
+}
+
+func (t table) hasColumns(names []string) bool {
+	return len(t.columnNames(func(c column) bool { return slices.Contains(names, c.Name) })) == len(names)
 }
 
 // readRestorableTable reads the definition of a table. It returns an *ops.Error if dbbot could not restore the table's rows.
