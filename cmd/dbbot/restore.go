@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -129,7 +130,7 @@ func (c restoreCommand) previewAndConfirm(
 		return false, err
 	}
 	printLine := func(format string, args ...any) { fmt.Fprintf(p.stderr, format+"\n", args...) }
-	printLine("Backup %s of %s, taken %s UTC, verified: %s", b.ID, ops.Printable(b.Database, maxLineLength),
+	printLine("Backup %s of %s, taken %s UTC, %s", b.ID, ops.Printable(b.Database, maxLineLength),
 		b.Started.UTC().Format(time.DateTime), backups.VerificationSummary(b))
 	free := ""
 	if preview.Current.FreeBytes >= 0 {
@@ -311,7 +312,8 @@ func printResultAndWriteRepairScript(p *process, b backup.Backup, r restore.Repo
 		}
 		fmt.Fprintln(p.stdout, " ", ops.Printable(object.String(), maxLineLength))
 	}
-	if differences == "" {
+	hasRepair := func(o backup.IncompleteObject) bool { return o.RepairSQL != "" }
+	if !slices.ContainsFunc(r.IncompleteObjects, hasRepair) && len(r.IncompleteObjects) <= maxListedObjects {
 		return nil
 	}
 	file, err := writeRepairScript(r)
