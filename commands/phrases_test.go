@@ -44,6 +44,7 @@ var ordinarySentences = map[string][]string{
 		"nothing loads", "can not log in", "429 too many requests", "Compute time quota exceeded",
 	},
 	"cause": {
+		"Tenant or user not found", "SequelizeConnectionError",
 		"ERROR: 57014",
 		"requested WAL segment has already been removed",
 		"ERROR: canceling statement due to conflict with recovery",
@@ -88,7 +89,6 @@ var ordinarySentences = map[string][]string{
 	"replication": {"replication is behind", "replicaton lagg"},
 	"diagnose": {
 		"password authentication failed for user app",
-		"Tenant or user not found", "SequelizeConnectionError",
 	},
 	"backup list": {
 		"restore last night’s backup", "is the backup good", "bakup failed",

@@ -30,7 +30,6 @@ var inTrouble = map[string][]string{
 		"the dashboard is frozen",
 		"the whole system became unresponsive",
 		"HikariPool-1 - Connection is not available, request timed out after 30000ms.",
-		"SequelizeConnectionAcquireTimeoutError: Operation timeout",
 		"is the database healthy",
 		"all good?",
 		"we cannot write to the database",
@@ -58,6 +57,9 @@ var inTrouble = map[string][]string{
 		"too many database connections opened",
 	},
 	"cause": {
+		"SequelizeConnectionAcquireTimeoutError: Operation timeout",
+		"PG::UnableToSend",
+		"NeonDbError: Error connecting to database: fetch failed",
 		"ERROR: canceling statement due to lock timeout",
 		"ERROR: cached plan must not change result type",
 		"terminating connection due to idle-in-transaction timeout",
@@ -84,8 +86,6 @@ var inTrouble = map[string][]string{
 	},
 	"diagnose": {
 		"database unreachable, 522 on all connections",
-		"PG::UnableToSend",
-		"NeonDbError: Error connecting to database: fetch failed",
 		"Connection terminated due to connection timeout",
 		"works locally but cannot connect from vercel",
 	},

@@ -23,7 +23,8 @@ func (c CommandSet) bindPastedError(line string, words []Word) (bound command.Bo
 	matches := c.FindMatches(words)
 	if pasted.Kind == nil && len(matches) > 0 && matches[0].Path != "status" {
 		isOfMigrationTool := strings.HasPrefix(matches[0].Path, "migrate")
-		if isOfMigrationTool || !serverSeverityPattern.MatchString(line) {
+		isOfDatabase := serverSeverityPattern.MatchString(line) || errorcause.IsFromDriver(line)
+		if isOfMigrationTool || !isOfDatabase {
 			return command.BoundCall{}, false, nil
 		}
 	}

@@ -31,8 +31,11 @@ const unknownText = "ERROR: unknown"
 
 var (
 	severityPattern = lazyregexp.New(`(?i)^\W*(?:\S+ ){0,8}?(?:error|fatal|panic):\s+\S`)
+	// driverPattern matches how PostgreSQL's drivers name their errors.
+	driverPattern = lazyregexp.New(`(?i)\b(?:(?:postgres(?:ql)?|pg|neondb|database|db|query(?:failed)?|sequelize\w+|prisma\w+|drizzle\w*|postgrest|operational|integrity|programming|psql)` +
+		`(?:error|exception)\b|psycopg2?\.\w|asyncpg\.\w|PG::\w|SQLSTATE\W|pq: )`)
 	// codePattern matches a SQLSTATE or a code of Prisma: alone, or after a word that announces it.
-	codePattern = lazyregexp.New(`(?i)(?:^\W*|\b(?:sqlstate|code|error)\W{1,4})([0-9][0-9A-Z][0-9A-Z]{3}|XX[0-9]{3}|P[1-6][0-9]{3})\b`)
+	codePattern = lazyregexp.New(`(?i)(?:^\W*|\b(?:sqlstate|code|error)\W{1,4})([0-9][0-9A-Z][0-9A-Z]{3}|XX[0-9]{3}|P[0-6][0-9]{3})\b`)
 	plainQuotes = strings.NewReplacer("“", `"`, "”", `"`, "„", `"`, "«", `"`, "»", `"`, "‘", "'", "’", "'", "\u00a0", " ", "&quot;", `"`, `\"`, `"`)
 )
 
@@ -57,8 +60,11 @@ func Find(line string) (e Error, ok bool) {
 			return Error{Kind: kind, Text: "SQLSTATE " + strings.ToUpper(code[1])}, true
 		}
 	}
-	return Error{Text: unknownText}, severityPattern.MatchString(line)
+	return Error{Text: unknownText}, severityPattern.MatchString(line) || IsFromDriver(line)
 }
+
+// IsFromDriver reports whether a line has the name that a driver gives to the errors of a database.
+func IsFromDriver(line string) bool { return driverPattern.MatchString(line) }
 
 // kindOfCode returns the kind with this code, or else the one for its class.
 func kindOfCode(code string) *Kind {

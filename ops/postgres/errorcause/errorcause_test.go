@@ -24,12 +24,22 @@ func TestFind(t *testing.T) {
 		`ERROR: extension "vector" is not available`:                                                                                               "files of an extension are missing",
 		`ERROR: replication slot "sub" is active for PID 99`:                                                                                       "Another subscriber",
 		`WARNING: database "shop" has a collation version mismatch`:                                                                                "sorts text differently",
-		"P2022":                                "The column does not exist",
-		"SQLSTATE[42P01]":                      "The table does not exist",
-		"error code 53300":                     "All allowed connections",
-		"ERROR: 40P01":                         "waited for each other",
-		"SQLSTATE: 23P01":                      "does not fulfil the constraint",
-		"Error: read ECONNREFUSED secret:5432": "did not reach the server",
+		"PostgresError: cannot truncate a table referenced in a foreign key constraint":                                                            "did not empty it",
+		"FATAL: Tenant or user not found":                                                                                                          "does not know the project",
+		"NeonDbError: Your project has exceeded the compute time quota. Upgrade your plan.":                                                        "limit of its plan",
+		`DrizzleQueryError: Failed query: select "id" from "users" params: secret`:                                                                 "its property cause",
+		`DrizzleQueryError: Failed query: select 1 cause: relation "users" does not exist`:                                                         "users does not exist",
+		"psycopg2.errors.InFailedSqlTransaction":                                                                                                   "An earlier statement",
+		"SQLSTATE[HY000]: General error: 7 no connection to the server":                                                                            "was closed",
+		`ERROR:  multixact "members" limit exceeded`:                                                                                               "almost used up",
+		"PANIC:  could not locate a valid checkpoint record":                                                                                       "is damaged",
+		"P0001 secret is too low":                                                                                                                  "function or trigger",
+		"P2022":                                                                                                                                    "The column does not exist",
+		"SQLSTATE[42P01]":                                                                                                                          "The table does not exist",
+		"error code 53300":                                                                                                                         "All allowed connections",
+		"ERROR: 40P01":                                                                                                                             "waited for each other",
+		"SQLSTATE: 23P01":                                                                                                                          "does not fulfil the constraint",
+		"Error: read ECONNREFUSED secret:5432":                                                                                                     "did not reach the server",
 	} {
 		e, ok := Find(line)
 		if !ok || e.Kind == nil {
@@ -51,8 +61,13 @@ func TestFindsNoErrorInQuestions(t *testing.T) {
 			t.Errorf("%s: %s", line, e.Text)
 		}
 	}
-	if e, ok := Find("FATAL: the secret of the universe"); !ok || e.Kind != nil || strings.Contains(e.Text, "secret") {
-		t.Errorf("an unknown error: %+v, %t", e, ok)
+	for _, line := range []string{
+		"FATAL: the secret of the universe", "NeonDbError: secret connections are slow", "QueryFailedError: secret", "PG::Secret", "pq: secret locks",
+		"org.postgresql.util.PSQLException secret",
+	} {
+		if e, ok := Find(line); !ok || e.Kind != nil || strings.Contains(e.Text, "secret") {
+			t.Errorf("%s is an unknown error: %+v, %t", line, e, ok)
+		}
 	}
 }
 

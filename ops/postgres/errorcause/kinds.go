@@ -58,6 +58,16 @@ var kinds = []Kind{
 		Cause: "The server does not accept the login of {role}.", Fix: "Check the user in the application's DATABASE_URL, the role, and pg_hba.conf.", Question: "diagnose",
 	},
 	{
+		pattern: message(`tenant(?: or |/)user .{0,80}not found|endpoint could not be found|endpoint id is not specified`),
+		Cause:   "The provider's proxy does not know the project that the application names.",
+		Fix:     "Copy host and user for DATABASE_URL from the provider's console again. Check that the project is not paused.", Question: "diagnose",
+	},
+	{
+		pattern: message(`exceeded the (?:compute time|data transfer|active time|written data) quota|project size limit|endpoint (?:has been|is) disabled`),
+		Cause:   "The provider has stopped the database, because a limit of its plan is reached or somebody disabled it.",
+		Fix:     "Check usage and limits in the provider's console.", Question: "diagnose", Topics: []string{"Size"},
+	},
+	{
 		pattern: message(`database "(?P<database>[^"]+)" does not exist`), codes: "3D000 P1003",
 		Cause: "{database} does not exist on this server.", Fix: "Check host and database name in the application's DATABASE_URL.", Question: "diagnose",
 	},
@@ -68,7 +78,7 @@ var kinds = []Kind{
 		Fix:     "End idle sessions, put a connection pooler in front of the applications, or raise the limit.", Question: "connections", Topics: connectionTopics,
 	},
 	{
-		pattern: message(`timed out fetching a new connection from the connection pool|timeout exceeded when trying to connect|timeout acquiring a connection|queuepool limit|connection pool timeout`), codes: "P2024",
+		pattern: message(`timed out fetching a new connection from the connection pool|timeout exceeded when trying to connect|timeout acquiring a connection|queuepool limit|connection pool timeout|ConnectionAcquireTimeoutError`), codes: "P2024",
 		Cause: "The application's own connection pool had no free connection.",
 		Fix:   "Look for slow or blocked statements, or enlarge the pool.", Question: "activity", Topics: connectionTopics,
 	},
@@ -86,12 +96,12 @@ var kinds = []Kind{
 		Cause: "A timeout of the server ended the session.", Fix: "Open a new connection, or raise the timeout for this role.", Question: "settings",
 	},
 	{
-		pattern: message(`terminating connection due to administrator command|server closed the connection unexpectedly|connection terminated unexpectedly|server has closed the connection|connection (?:has been )?closed|SSL SYSCALL error: EOF`), codes: "57P01 08 P1017",
+		pattern: message(`terminating connection due to administrator command|server closed the connection unexpectedly|connection terminated unexpectedly|server has closed the connection|connection (?:has been )?closed|SSL SYSCALL error: EOF|no connection to the server|PG::UnableToSend|econnreset`), codes: "57P01 08 P1017",
 		Cause: "The connection was closed by the server, by a pooler or by the network.",
 		Fix:   "Check for a restart, a crash or a terminated session. Let the application open a new connection.", Question: "timeline", Topics: serverTopics,
 	},
 	{
-		pattern: message(`econnrefused|connection refused|could not connect to server|can't reach database server|enotfound|eai_again|etimedout|could not translate host name|no route to host`), codes: "P1001 P1002",
+		pattern: message(`econnrefused|connection refused|could not connect to server|can't reach database server|enotfound|eai_again|etimedout|could not translate host name|no route to host|error connecting to database`), codes: "P1001 P1002",
 		Cause: "The application did not reach the server at its address.",
 		Fix:   "Check host and port in the application's DATABASE_URL, and the network between application and server.", Question: "diagnose", Topics: serverTopics,
 	},
@@ -143,7 +153,7 @@ var kinds = []Kind{
 	},
 	{
 		pattern: message(`(?:invalid page in block \d+ of relation|could not (?:read|write) blocks? [\d.]+ in file|could not open file|unexpected data beyond EOF in block \d+ of relation) "?(?P<file>(?:base|global|pg_tblspc)/[\w./]+)|` +
-			`invalid page in block|page verification failed|missing chunk number|unexpected chunk number|invalid memory alloc request size|could not access status of transaction|contains (?:unexpected zero|corrupted) page|could not read block|compressed (?:pglz|lz4) data is corrupt`),
+			`invalid page in block|page verification failed|missing chunk number|unexpected chunk number|invalid memory alloc request size|could not access status of transaction|could not locate a valid checkpoint record|multixactid \d+ (?:has not been created yet|does no longer exist)|contains (?:unexpected zero|corrupted) page|could not read block|compressed (?:pglz|lz4) data is corrupt`),
 		codes: "XX001 XX002",
 		Cause: "Data on the server's disk is damaged.",
 		Fix:   "Keep your old backups, and stop deleting them. Find the damaged tables with pg_amcheck, then restore them from a backup.", Question: "backup list", Topics: []string{"Checksums", "Write durability", "Collation"},
@@ -154,7 +164,7 @@ var kinds = []Kind{
 		Fix:   "Connect to the primary. If this is the primary, check whether its disk is full.", Question: "status", Topics: []string{"Writes", "Size"},
 	},
 	{
-		pattern: message(`not accepting commands|wraparound data loss|must be vacuumed within`),
+		pattern: message(`not accepting commands|wraparound data loss|must be vacuumed within|multixact "members" limit exceeded`),
 		Cause:   "The transaction ids are almost used up, so PostgreSQL refuses writes.", Fix: "End the oldest transaction, then run VACUUM in the named database.", Question: "vacuum", Topics: []string{"Transaction ids", "Autovacuum"},
 	},
 	{
@@ -175,7 +185,7 @@ var kinds = []Kind{
 		Cause:   "A migration changed the table while the application kept a prepared statement.", Fix: "Restart the application, or let it open new connections.", Question: "timeline", Topics: schemaTopics,
 	},
 	{
-		pattern: message(`current transaction is aborted`), codes: "25P02",
+		pattern: message(`current transaction is aborted|InFailedSqlTransaction`), codes: "25P02",
 		Cause: "An earlier statement of the same transaction failed.", Fix: "Find the first error in the application's log, and roll the transaction back.", Question: "logs",
 	},
 	{
@@ -212,6 +222,14 @@ var kinds = []Kind{
 		Cause: "Other sessions are still connected to this database.", Fix: "End these sessions first.", Question: "connections", Topics: connectionTopics,
 	},
 	{
+		pattern: message(`cannot truncate a table referenced in a foreign key constraint`),
+		Cause:   "Another table refers to this table, so PostgreSQL did not empty it.", Fix: "Use DELETE, or name all of these tables in one TRUNCATE.", Question: "tables",
+	},
+	{
+		pattern: message(`RaiseException`), codes: "P0",
+		Cause: "A function or trigger of the application raised this error.", Fix: "Search the migrations for the text of the error.", Question: "timeline",
+	},
+	{
 		pattern: message(`stack depth limit exceeded|row is too big|index row size|too many (?:columns|parameters|arguments)|bind message has`), codes: "54",
 		Cause: "The statement or row exceeds a limit of PostgreSQL.", Fix: "Split the statement into smaller ones, or store large values in a column without an index.", Question: "timeline",
 	},
@@ -220,5 +238,10 @@ var kinds = []Kind{
 			`already exists|objects? depends? on it|is of type .{1,60}but expression|more than one row returned`),
 		codes: "42 2B 0A 21 P2010",
 		Cause: "The statement does not fit the current schema.", Fix: "Check the latest release and the pending migrations.", Question: "timeline", Topics: schemaTopics,
+	},
+	{
+		pattern: message(`DrizzleQueryError|Failed query:`),
+		Cause:   "Drizzle names only the statement that failed. PostgreSQL's error is in its property cause.",
+		Fix:     "Log error.cause in the application, and paste that text.", Question: "logs", Topics: schemaTopics,
 	},
 }
