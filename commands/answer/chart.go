@@ -12,42 +12,6 @@ import (
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 )
 
-// Chart shows one or several figures over time. Slack, the terminal and the web page draw it in their own way.
-type Chart struct {
-	Title          string // for example "Connections"
-	Unit           Unit
-	Start          time.Time     // the time of the first point
-	Step           time.Duration // the time between two points
-	Zone           string        // the reader's time zone, for example "Europe/Berlin"; empty for UTC
-	Lines          []ChartLine   // all have the same number of points
-	Latest         *float64      `json:"Now"` // the present value of the first line; nil if it could not be read
-	Limit          *ChartLimit   `json:",omitempty"`
-	ShowsPeaks     bool          `json:"Peaks"` // each point is the highest value of its interval, otherwise the mean
-	AxisFromLowest bool          `json:"Near"`  // the axis begins near the lowest value, to show small changes of a large figure
-	TextOnly       bool          `json:"Small"` // only messages show this chart, as text; there is no picture
-}
-
-// ChartLine is one line of a chart. A nil point is a gap: dbbot has no reading, for example because the database was down.
-type ChartLine struct {
-	Name   string
-	Points []*float64
-}
-
-type ChartLimit struct {
-	Name  string
-	Value float64
-}
-
-type Unit string
-
-const (
-	InNumbers Unit = ""
-	PerSecond Unit = "/s"
-	InPercent Unit = "%"
-	InBytes   Unit = "bytes"
-	InSeconds Unit = "seconds"
-)
-
 func (u Unit) Format(v float64) string {
 	switch u {
 	case InBytes:

@@ -86,8 +86,6 @@ func (c Chart) toDocument() DocumentChart {
 	return d
 }
 
-func FormatTexts(texts []Text) []string { return MapSlice(texts, Text.String) }
-
 func (t Table) toDocument() DocumentTable {
 	d := DocumentTable{Title: t.Title, Rows: []map[string]string{}}
 	for _, row := range t.Rows {

@@ -73,26 +73,6 @@ func (p Part) FormatLines() []string {
 	return nil
 }
 
-// String writes the line as plain text. Times are in UTC.
-func (t Text) String() string {
-	var b strings.Builder
-	for _, span := range t {
-		switch span.Kind {
-		case Mention:
-			b.WriteString("@" + ops.Printable(span.Text, MaxSpanRunes))
-		case Channel:
-			b.WriteString("#" + ops.Printable(span.Text, MaxSpanRunes))
-		case Moment:
-			b.WriteString(span.When.UTC().Format("2006-01-02 15:04:05 UTC"))
-		case Link:
-			b.WriteString(ops.Printable(strings.TrimSpace(span.Text+" ("+span.URL+")"), MaxSpanRunes))
-		default:
-			b.WriteString(ops.Printable(span.Text, MaxSpanRunes))
-		}
-	}
-	return b.String()
-}
-
 // formatHeadline writes "title: severity, summary" without the empty parts.
 func formatHeadline(title string, severity ops.Severity, summary string) string {
 	line := ops.Printable(title, MaxSpanRunes)
@@ -194,3 +174,5 @@ func (t Table) formatCells(write func(Text) string) [][]string {
 		return line
 	})
 }
+
+func FormatTexts(texts []Text) []string { return MapSlice(texts, Text.String) }

@@ -1,13 +1,16 @@
 package answer
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
+	"github.com/dbbot/dbbot/ops/migrate/script"
 )
 
 // ToOpsError returns the *ops.Error in err, or a new one with the fallback message. It returns nil for nil.
@@ -132,13 +135,6 @@ func AgoIfKnown(age ops.Duration, prefix string) string {
 
 func StrongSpan(s string) Span { return Span{Kind: Strong, Text: s} }
 
-func ValueIf[T any](condition bool, value T) (zero T) {
-	if condition {
-		return value
-	}
-	return zero
-}
-
 func JoinNonEmpty(separator string, parts ...string) string {
 	return strings.Join(slices.DeleteFunc(parts, func(s string) bool { return s == "" }), separator)
 }
@@ -154,13 +150,6 @@ func JoinTexts(separator string, parts ...Text) (line Text) {
 	return line
 }
 
-func MapSlice[A, B any](items []A, convert func(A) B) (results []B) {
-	for _, item := range items {
-		results = append(results, convert(item))
-	}
-	return results
-}
-
 // TruncateLines returns the first lines, and a last line with the number of the others. more is the format of that line.
 func TruncateLines(limit int, lines []Text, more string) []Text {
 	if hidden := len(lines) - limit; hidden > 0 {
@@ -173,4 +162,76 @@ func LiteralName(s string) Span { return LiteralSpan(PrintableName(s)) }
 
 func NonEmptyTexts(texts ...Text) []Text {
 	return slices.DeleteFunc(texts, func(t Text) bool { return len(t) == 0 })
+}
+
+// WithFailure explains why there was no answer. Details that are not for people stay in the log.
+func (s Section) WithFailure(err error, severity ops.Severity, consequence string) Section {
+	problem := ToOpsError(err, "did not answer"+ValueIf(errors.Is(err, context.DeadlineExceeded), " in time"))
+	s.Severity, s.Summary = severity, PlainText(problem.Message)
+	s.Lines = append(NonEmptyLines(problem.Hint), NonEmptyLines(ValueIf(consequence != "", Capitalize(consequence)+"."))...)
+	return s
+}
+
+// TitleInSentence writes a title with a small first letter. JWT_SECRET and TLS stay as they are.
+func TitleInSentence(title string) string {
+	_, firstSize := utf8.DecodeRuneInString(title)
+	_, secondSize := utf8.DecodeRuneInString(title[firstSize:])
+	beginning := title[:firstSize+secondSize]
+	if strings.ToUpper(beginning) == beginning {
+		return title
+	}
+	return strings.ToLower(title[:firstSize]) + title[firstSize:]
+}
+
+func NonEmptyLines(sentences ...string) []Text {
+	return MapSlice(FilterSlice(sentences, func(sentence string) bool { return strings.TrimSpace(sentence) != "" }), PlainText)
+}
+
+// Capitalize changes the first letter to upper case, except in names with an underscore like pg_stat_statements.
+func Capitalize(s string) string {
+	if word, _, _ := strings.Cut(s, " "); strings.Contains(word, "_") {
+		return s
+	}
+	_, first := utf8.DecodeRuneInString(s)
+	return strings.ToUpper(s[:first]) + s[first:]
+}
+
+// RecommendedStatement is a statement that an answer recommends. AddStatementButtons adds a button for it, or the reason why
+// there is none.
+func RecommendedStatement(sql string) Span {
+	return Span{Kind: Literal, Text: sql, IsRecommended: true}
+}
+
+// statementPattern matches a statement after other words of a sentence.
+var statementPattern = lazyregexp.New(`(?s)\b(?:ALTER|ANALYZE|CREATE|DELETE|DROP|GRANT|REFRESH|REINDEX|REVOKE|SELECT|UPDATE|VACUUM) .*`)
+
+// MarkRecommendedStatements finds the SQL statements in a text of dbbot. A statement ends with a semicolon, and PostgreSQL's parser accepts it.
+func MarkRecommendedStatements(text string) (marked Text) {
+	pieces, pending := splitOutsideQuotes(text, ';'), ""
+	for _, piece := range pieces[:len(pieces)-1] {
+		sql := statementPattern.FindString(piece)
+		if sql == "" || len(script.Parse([]byte(sql)).Statements) != 1 {
+			pending += piece + ";"
+			continue
+		}
+		marked, pending = Textf("%v%s%v", marked, pending+strings.TrimSuffix(piece, sql), RecommendedStatement(sql+";")), ""
+	}
+	return Textf("%v%s", marked, pending+pieces[len(pieces)-1])
+}
+
+// RecommendedStatements returns each recommended statement of a part once.
+func (p Part) RecommendedStatements() (statements []string) {
+	var texts []Text
+	switch {
+	case p.Section != nil:
+		texts = append([]Text{p.Section.Summary}, p.Section.Lines...)
+	case p.Table != nil:
+		texts = slices.Concat(p.Table.Rows...)
+	}
+	for _, span := range slices.Concat(texts...) {
+		if span.IsRecommended && !slices.Contains(statements, span.Text) {
+			statements = append(statements, span.Text)
+		}
+	}
+	return statements
 }

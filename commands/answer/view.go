@@ -1,10 +1,8 @@
 package answer
 
 import (
-	"context"
 	"encoding/json"
-	"errors"
-	"slices"
+	"strings"
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
@@ -209,27 +207,58 @@ const (
 	indent        = "  "
 )
 
-// WithFailure explains why there was no answer. Details that are not for people stay in the log.
-func (s Section) WithFailure(err error, severity ops.Severity, consequence string) Section {
-	problem := ToOpsError(err, "did not answer"+ValueIf(errors.Is(err, context.DeadlineExceeded), " in time"))
-	s.Severity, s.Summary = severity, PlainText(problem.Message)
-	s.Lines = append(NonEmptyLines(problem.Hint), NonEmptyLines(ValueIf(consequence != "", Capitalize(consequence)+"."))...)
-	return s
+// Chart shows one or several figures over time. Slack, the terminal and the web page draw it in their own way.
+type Chart struct {
+	Title          string // for example "Connections"
+	Unit           Unit
+	Start          time.Time     // the time of the first point
+	Step           time.Duration // the time between two points
+	Zone           string        // the reader's time zone, for example "Europe/Berlin"; empty for UTC
+	Lines          []ChartLine   // all have the same number of points
+	Latest         *float64      `json:"Now"` // the present value of the first line; nil if it could not be read
+	Limit          *ChartLimit   `json:",omitempty"`
+	ShowsPeaks     bool          `json:"Peaks"` // each point is the highest value of its interval, otherwise the mean
+	AxisFromLowest bool          `json:"Near"`  // the axis begins near the lowest value, to show small changes of a large figure
+	TextOnly       bool          `json:"Small"` // only messages show this chart, as text; there is no picture
 }
 
-// RecommendedStatements returns each recommended statement of a part once.
-func (p Part) RecommendedStatements() (statements []string) {
-	var texts []Text
-	switch {
-	case p.Section != nil:
-		texts = append([]Text{p.Section.Summary}, p.Section.Lines...)
-	case p.Table != nil:
-		texts = slices.Concat(p.Table.Rows...)
-	}
-	for _, span := range slices.Concat(texts...) {
-		if span.IsRecommended && !slices.Contains(statements, span.Text) {
-			statements = append(statements, span.Text)
+// ChartLine is one line of a chart. A nil point is a gap: dbbot has no reading, for example because the database was down.
+type ChartLine struct {
+	Name   string
+	Points []*float64
+}
+
+type ChartLimit struct {
+	Name  string
+	Value float64
+}
+
+type Unit string
+
+const (
+	InNumbers Unit = ""
+	PerSecond Unit = "/s"
+	InPercent Unit = "%"
+	InBytes   Unit = "bytes"
+	InSeconds Unit = "seconds"
+)
+
+// String writes the line as plain text. Times are in UTC.
+func (t Text) String() string {
+	var b strings.Builder
+	for _, span := range t {
+		switch span.Kind {
+		case Mention:
+			b.WriteString("@" + ops.Printable(span.Text, MaxSpanRunes))
+		case Channel:
+			b.WriteString("#" + ops.Printable(span.Text, MaxSpanRunes))
+		case Moment:
+			b.WriteString(span.When.UTC().Format("2006-01-02 15:04:05 UTC"))
+		case Link:
+			b.WriteString(ops.Printable(strings.TrimSpace(span.Text+" ("+span.URL+")"), MaxSpanRunes))
+		default:
+			b.WriteString(ops.Printable(span.Text, MaxSpanRunes))
 		}
 	}
-	return statements
+	return b.String()
 }

@@ -4,16 +4,12 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
-	"runtime/debug"
 	"slices"
 	"strings"
-	"sync"
 	"time"
-	"unicode/utf8"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
-	"github.com/dbbot/dbbot/ops/migrate/script"
 )
 
 // UserIDPattern matches a mention as Slack writes it, and an id as /db whoami shows it.
@@ -95,15 +91,6 @@ const MinPhaseDuration = 3 * time.Second
 // FormatExactTime keeps microseconds, which is PostgreSQL's precision.
 func FormatExactTime(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) }
 
-// Capitalize changes the first letter to upper case, except in names with an underscore like pg_stat_statements.
-func Capitalize(s string) string {
-	if word, _, _ := strings.Cut(s, " "); strings.Contains(word, "_") {
-		return s
-	}
-	_, first := utf8.DecodeRuneInString(s)
-	return strings.ToUpper(s[:first]) + s[first:]
-}
-
 // CommitTextStart begins the text about a commit. It must not change: ExtractCommitText also looks for it in the stored plans of
 // requests.
 const CommitTextStart = " From "
@@ -137,10 +124,6 @@ func TruncatedLiteralNames(names []string, maxNames int) Text {
 	return append(text, Textf("%s", ValueIf(hidden > 0, fmt.Sprintf(" and %d more", hidden)))...)
 }
 
-func NonEmptyLines(sentences ...string) []Text {
-	return MapSlice(FilterSlice(sentences, func(sentence string) bool { return strings.TrimSpace(sentence) != "" }), PlainText)
-}
-
 func VersionText(version string) string { return cmp.Or(PrintableName(version), "the beginning") }
 
 func CriticalVerbSuffix(n int) string { return ops.Plural(n, " is critical", " are critical") }
@@ -153,53 +136,6 @@ func truncateNames(names []string, limit int) []string {
 		return append(names[:limit:limit], fmt.Sprintf("and %d more", more))
 	}
 	return names
-}
-
-// RunParallel calls all functions at the same time and returns when the last one has returned. If one of them panics, runParallel
-// panics with the text and the original stack. The bot recovers this panic; a panic in another goroutine would end the process.
-func RunParallel(functions ...func()) {
-	panics := make([]any, len(functions))
-	var group sync.WaitGroup
-	for i, call := range functions {
-		group.Go(func() { panics[i] = CapturePanic(call) })
-	}
-	group.Wait()
-	for _, p := range panics {
-		if p != nil {
-			panic(p)
-		}
-	}
-}
-
-// CapturePanic returns the text and the stack of a panic in call, or nil.
-func CapturePanic(call func()) (text any) {
-	defer func() {
-		if p := recover(); p != nil {
-			text = fmt.Sprintf("%v\n%s", p, debug.Stack())
-		}
-	}()
-	call()
-	return nil
-}
-
-// FilterSlice returns nil if no item is kept.
-func FilterSlice[A any](items []A, keep func(A) bool) (kept []A) {
-	for _, item := range items {
-		if keep(item) {
-			kept = append(kept, item)
-		}
-	}
-	return kept
-}
-
-// MapParallel converts all items at the same time, and returns the results in the order of the items.
-func MapParallel[Q, A any](items []Q, convert func(Q) A) []A {
-	results, calls := make([]A, len(items)), make([]func(), len(items))
-	for i, item := range items {
-		calls[i] = func() { results[i] = convert(item) }
-	}
-	RunParallel(calls...)
-	return results
 }
 
 const (
@@ -261,42 +197,8 @@ func EditDistance(a, b []rune) int {
 
 const DayDuration = 24 * time.Hour
 
-// TitleInSentence writes a title with a small first letter. JWT_SECRET and TLS stay as they are.
-func TitleInSentence(title string) string {
-	_, firstSize := utf8.DecodeRuneInString(title)
-	_, secondSize := utf8.DecodeRuneInString(title[firstSize:])
-	beginning := title[:firstSize+secondSize]
-	if strings.ToUpper(beginning) == beginning {
-		return title
-	}
-	return strings.ToLower(title[:firstSize]) + title[firstSize:]
-}
-
 func PrintableLines(lines []string) []Text {
 	return MapSlice(lines, func(sentence string) Text { return PlainText(ops.Printable(sentence, MaxSpanRunes)) })
-}
-
-// RecommendedStatement is a statement that an answer recommends. AddStatementButtons adds a button for it, or the reason why
-// there is none.
-func RecommendedStatement(sql string) Span {
-	return Span{Kind: Literal, Text: sql, IsRecommended: true}
-}
-
-// statementPattern matches a statement after other words of a sentence.
-var statementPattern = lazyregexp.New(`(?s)\b(?:ALTER|ANALYZE|CREATE|DELETE|DROP|GRANT|REFRESH|REINDEX|REVOKE|SELECT|UPDATE|VACUUM) .*`)
-
-// MarkRecommendedStatements finds the SQL statements in a text of dbbot. A statement ends with a semicolon, and PostgreSQL's parser accepts it.
-func MarkRecommendedStatements(text string) (marked Text) {
-	pieces, pending := splitOutsideQuotes(text, ';'), ""
-	for _, piece := range pieces[:len(pieces)-1] {
-		sql := statementPattern.FindString(piece)
-		if sql == "" || len(script.Parse([]byte(sql)).Statements) != 1 {
-			pending += piece + ";"
-			continue
-		}
-		marked, pending = Textf("%v%s%v", marked, pending+strings.TrimSuffix(piece, sql), RecommendedStatement(sql+";")), ""
-	}
-	return Textf("%v%s", marked, pending+pieces[len(pieces)-1])
 }
 
 // SortWorstFirst keeps the order of items with the same severity.

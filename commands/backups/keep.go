@@ -122,14 +122,6 @@ func checkDeletable(k databaseBackups, b backup.Backup) error {
 	return nil
 }
 
-// BackupEditor changes the backups in a store. Its errors are *ops.Error.
-type BackupEditor interface {
-	Keep(ctx context.Context, database string, id backup.ID, reason backup.KeepReason) error
-	StopKeeping(ctx context.Context, database string, id backup.ID) error
-	// Delete refuses to delete the newest verified backup of a database, kept backups, and backups that are in use.
-	Delete(ctx context.Context, database string, id backup.ID) error
-}
-
 // storedBackupChange is the common part of the commands that keep, release and delete a backup.
 type storedBackupChange struct {
 	tools        Tools

@@ -1,6 +1,7 @@
 package backups
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,13 +11,10 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
-	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/service"
 )
-
-var optionalDatabasesArg = command.Arg{Name: "database", Kind: command.DatabasesArg, Optional: true, Hint: "whose backups (default: all databases)"}
 
 func ListCommand(t Tools) command.Command {
 	return backupsQuestion(t, command.CommandInfo{
@@ -148,32 +146,6 @@ func describeUnverified(b backup.Backup) string {
 	return "failed verification: " + summarizeFaults(b.LastVerification.Problems)
 }
 
-// summarizeFaults returns the first fault, and how many more there are.
-func summarizeFaults(faults []string) string {
-	return faults[0] + answer.ValueIf(len(faults) > 1, fmt.Sprintf(" (and %s)", ops.FormatCount(len(faults)-1, "more problem")))
-}
-
-func (k databaseBackups) totalBytes() (bytes int64) {
-	for _, b := range k.Backups {
-		bytes += storedBytes(b.Manifest)
-	}
-	return bytes
-}
-
-func (k databaseBackups) clusterBackupLines() []answer.Text {
-	c := k.ClusterBackup
-	summary := answer.PlainText("Point-in-time recovery: " + c.Name)
-	switch {
-	case c.Fault != "":
-		return []answer.Text{append(summary, answer.Span{Text: " did not answer. " + c.Fault})}
-	case c.NewestBackupAt.IsZero():
-		summary = append(summary, answer.Span{Text: " has no backup"})
-	default:
-		summary = append(summary, answer.Span{Text: ", latest backup " + answer.FormatElapsed(k.ReadAt, c.NewestBackupAt) + " ago"})
-	}
-	return append([]answer.Text{summary}, answer.MapSlice(c.Details, answer.PlainText)...)
-}
-
 // ListBackups describes all databases of a store. It is for terminals. Slack shows one database at a time.
 func ListBackups(s service.StoreContents, rules command.BackupRules) answer.View {
 	view := answer.View{Title: "Backups in " + rules.StoreLocation}
@@ -220,139 +192,6 @@ func (k databaseBackups) retentionDecisions() map[backup.ID]backup.RetentionDeci
 	return decisions
 }
 
-// backupIDArg returns the argument that names a backup. It is optional if people usually mean the newest one.
-func backupIDArg(optional bool) command.Arg {
-	hint := "the backup: its id or the beginning of it, latest, or a time (the last backup before it)"
-	if optional {
-		hint += " (default: latest)"
-	}
-	return command.Arg{Name: "id", Kind: command.PointInTimeArg, Optional: optional, Hint: hint}
-}
-
-// wantedBackup is a backup as a person named it.
-type wantedBackup struct {
-	target      ops.Target
-	id          string // as typed, or latest if the person named none
-	newDatabase string // the database that a restore creates
-}
-
-// parseBackup finds out which backup a person means, and of which database. If the person names no database, the beginning of the id
-// decides. Otherwise the backup belongs to the only database with backups.
-func (t Tools) parseBackup(v command.Values) (w wantedBackup, target ops.Target, err error) {
-	w.id, w.newDatabase = strings.ToLower(v.Word("id")), v.Word("name")
-	if slices.Contains(command.LatestWords, w.id) {
-		w.id = command.Latest
-	}
-	if databases := v.Databases(); len(databases) > 0 {
-		w.target = databases[0]
-	} else {
-		w.target, err = t.FindDatabaseOfBackup(w.id)
-	}
-	return w, w.target, err
-}
-
-// FindDatabaseOfBackup returns the database to which the id of a backup belongs: "orders-2026" belongs to orders, unless there is a
-// database orders-2026.
-func (t Tools) FindDatabaseOfBackup(id string) (found ops.Target, err error) {
-	found = t.findDatabaseByIDPrefix(id)
-	if found.Database != "" {
-		return found, nil
-	}
-	withBackups := answer.FilterSlice(t.Targets, func(d ops.Target) bool { return t.Databases[d.Database].Backups != nil })
-	switch {
-	case len(withBackups) == 1:
-		return withBackups[0], nil
-	case len(t.Targets) == 1:
-		return t.Targets[0], nil
-	}
-	return found, parse.ErrAmbiguousBackup
-}
-
-// findDatabaseByIDPrefix returns the database with whose name an id begins. Of several it returns the one with the longest name. It
-// returns a zero Target if there is none.
-func (t Tools) findDatabaseByIDPrefix(id string) (found ops.Target) {
-	for _, d := range t.Targets {
-		if strings.HasPrefix(id, strings.ToLower(d.Database)+"-") && len(d.Database) > len(found.Database) {
-			found = d
-		}
-	}
-	return found
-}
-
-// findBackupByIDOrTime finds the wanted backup and reads its contents.
-func (t Tools) findBackupByIDOrTime(ctx context.Context, k databaseBackups, id string) (backup.Backup, error) {
-	moment, isMoment, err := t.parseTimeOrLastRelease(ctx, k.Target, id)
-	var b backup.Backup
-	switch {
-	case err != nil:
-	case isMoment && len(k.Backups) > 0:
-		b, err = k.findNewestUsableBefore(moment)
-	default:
-		b, err = k.findByIDPrefixOrLatest(id)
-	}
-	if err != nil {
-		return b, err
-	}
-	return t.readBackupContents(ctx, b)
-}
-
-func (t Tools) readBackupContents(ctx context.Context, b backup.Backup) (backup.Backup, error) {
-	stored, err := t.BackupReader.Get(ctx, b.Database, b.ID)
-	b.Contents = stored.Contents
-	return b, explainStoreTimeout(err)
-}
-
-func (k databaseBackups) findByIDPrefixOrLatest(id string) (backup.Backup, error) {
-	if len(k.Backups) == 0 {
-		return backup.Backup{}, &ops.Error{
-			Message: fmt.Sprintf("There is no backup of %s in %s.", answer.PrintableName(k.Target.Database), k.Rules.StoreLocation),
-			Hint:    "/db backup now " + command.QuoteArg(k.Target.Database) + " takes a backup.",
-		}
-	}
-	found := answer.FilterSlice(k.Backups, func(b backup.Backup) bool {
-		return strings.HasPrefix(string(b.ID), id) ||
-			strings.HasPrefix(strings.TrimPrefix(string(b.ID), k.Target.Database+"-"), id)
-	})
-	exact := slices.IndexFunc(found, func(b backup.Backup) bool { return string(b.ID) == id })
-	switch {
-	case id == command.Latest:
-		return k.Backups[0], nil
-	case exact >= 0:
-		return found[exact], nil
-	case len(found) == 0:
-		return backup.Backup{}, k.unknownBackupError(id)
-	case len(found) == 1:
-		return found[0], nil
-	}
-	return backup.Backup{}, &ops.Error{
-		Message: fmt.Sprintf("%s begin with “%s”: %s.",
-			ops.FormatCount(len(found), "backup"), ops.Printable(id, answer.MaxEchoedRunes), answer.JoinNames(backupIDs(found))),
-		Hint: "Type more of the id.",
-	}
-}
-
-// unknownBackupError suggests backups with a similar id, or else the newest ones.
-func (k databaseBackups) unknownBackupError(id string) error {
-	if last, ok := parse.ParseRecentClockTime(id, time.Now()); ok {
-		return &ops.Error{
-			Message: "Which day do you mean by “" + answer.PrintableName(id) + "”? The last one was " + last.Format(command.PointTimeFormat) + " (UTC).",
-			Hint:    "Type the day and the time, as in that example.",
-		}
-	}
-	similarIDs := answer.SimilarNames(id, backupIDs(k.Backups))
-	if len(similarIDs) == 0 {
-		similarIDs = backupIDs(k.Backups[:min(len(k.Backups), answer.MaxSimilarNames)])
-	}
-	return &ops.Error{
-		Message: fmt.Sprintf("There is no backup “%s” of %s.", ops.Printable(id, answer.MaxEchoedRunes), answer.PrintableName(k.Target.Database)),
-		Hint:    "Did you mean " + strings.Join(similarIDs, ", or ") + "? /db backup list " + command.QuoteArg(k.Target.Database) + " shows all.",
-	}
-}
-
-func backupIDs(backups []backup.Backup) []string {
-	return answer.MapSlice(backups, func(b backup.Backup) string { return string(b.ID) })
-}
-
 // describeOtherVerified names the newest verified backup except one that just turned out to be bad.
 func (k databaseBackups) describeOtherVerified(excluded backup.ID) string {
 	for _, b := range k.Backups {
@@ -361,4 +200,30 @@ func (k databaseBackups) describeOtherVerified(excluded backup.ID) string {
 		}
 	}
 	return "No other backup of " + answer.PrintableName(k.Target.Database) + " is verified."
+}
+
+// maxRestoreButtons is for how many days a list of backups has a button.
+const maxRestoreButtons = 2
+
+// restoreIntoButtons offers the newest verified backup of each of the last days. The new database gets the day as a suffix.
+func (k databaseBackups) restoreIntoButtons() (buttons []answer.Button) {
+	days := map[string]bool{}
+	for _, b := range k.Backups {
+		day := b.Started.In(cmp.Or(k.Rules.TimeZone, time.UTC)).Format("20060102")
+		if len(buttons) == maxRestoreButtons || !b.PassedVerification() || days[day] {
+			continue
+		}
+		days[day] = true
+		const maxNameBytes = 63 // of PostgreSQL
+		name := strings.ToLower(b.Server.DatabaseName)
+		name = name[:min(len(name), maxNameBytes-len(day)-1)] + "_" + day
+		buttons = append(buttons, answer.Button{
+			Name: "Restore into " + name, Call: command.NewCall("restore into", string(b.ID), name, k.Target.Database),
+			Confirm: &answer.Confirm{
+				Title: "Restore to a new database?", Yes: "Restore", No: "Go back",
+				Text: fmt.Sprintf("dbbot restores %s into the new database %s on the same server. %s does not change.", b.ID, name, k.Target.Database),
+			},
+		})
+	}
+	return buttons
 }

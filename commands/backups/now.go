@@ -15,23 +15,6 @@ import (
 	"github.com/dbbot/dbbot/ops/backup/service"
 )
 
-// BackupTaker takes and verifies backups. Its errors are *ops.Error. They wrap ops.ErrUnread if a later attempt may succeed, and the
-// context's cause if somebody stopped the work.
-type BackupTaker interface {
-	// Preflight previews the backup of a database. Its error lists everything that prevents the backup.
-	Preflight(ctx context.Context, database string) (dump.Preview, error)
-	// Take takes a backup. If it fails or is cancelled, nothing remains in the store.
-	TakeBackup(ctx context.Context, database string, origin service.Origin, progress service.Progress) (backup.Manifest, error)
-	// Verify checks whether a backup can be restored, and stores the result next to the backup.
-	VerifyAndRecord(ctx context.Context, database string, id backup.ID, method backup.VerifyMethod, origin service.Origin,
-		progress service.Progress) (backup.Verification, error)
-	// Prune deletes the backups that the retention rules no longer keep, except the needed ones. It returns a sentence for each
-	// backup that it could not delete.
-	Prune(ctx context.Context, database string, needed []backup.ID) (deleted []backup.ID, spared []string, err error)
-	// CleanUpOrphanedJob removes what a dead process left of a request: sessions, scratch databases and unfinished files.
-	CleanUpOrphanedJob(ctx context.Context, database string, origin service.Origin) (removed []string, err error)
-}
-
 // TakeBackupCommand takes a backup and verifies it, and then deletes the backups that the retention rules no longer keep.
 func TakeBackupCommand(t Tools) command.Command {
 	return command.ChangeCommand(command.Change[ops.Target, BackupPlan]{

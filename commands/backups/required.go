@@ -8,18 +8,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/backup/service"
 )
-
-// RequiredBackupTaker reads and takes the backups that the policy requires before a migration. Its errors are *ops.Error. They wrap the
-// context's cause if somebody stopped the work.
-type RequiredBackupTaker interface {
-	// NewestVerified returns the newest backup that passed its verification, or nil. configured is false if the database has no
-	// backup store.
-	NewestVerified(ctx context.Context, database string) (newest *backup.Backup, configured bool, err error)
-	// TakeBackupBeforeMigration takes and verifies a backup as a part of a request. It holds no lock after it returns.
-	TakeBackupBeforeMigration(ctx context.Context, database string, r approval.Request, progress service.Progress) (backup.ID, error)
-}
 
 // TakeRequiredBackup takes the backup that a change requires. consequence begins the error if the backup fails, for example "Nothing
 // was migrated".

@@ -21,27 +21,6 @@ import (
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 )
 
-// Restorer restores backups. Its errors are *ops.Error, or wrap ops.ErrUnread, ops.ErrUnclear or the context's cause.
-type Restorer interface {
-	// PreviewRestore says what a restore would do, and what prevents it.
-	PreviewRestore(ctx context.Context, database string, id backup.ID, to service.Destination) (restore.Preview, error)
-	Restore(
-		ctx context.Context, database string, id backup.ID, to service.Destination, origin service.Origin, progress service.Progress,
-	) (restore.Report, error)
-	// ListReplacedDatabases lists the databases that a restore has replaced, the newest first. ListRestoredCopies lists the copies that rewind
-	// look has made.
-	ListReplacedDatabases(ctx context.Context, database string) (replaced []restore.RetainedDatabase, identity approval.DatabaseIdentity, err error)
-	ListInspectionCopies(ctx context.Context, database string) ([]restore.RetainedDatabase, error)
-	// DropRetainedDatabase drops a replaced database or a copy.
-	DropRetainedDatabase(ctx context.Context, database, name string) error
-	// CheckLiveReplaceable returns an error if no database may replace the live one.
-	CheckLiveReplaceable(ctx context.Context, database string) error
-	// UndoRestore makes a replaced database live again.
-	UndoRestore(ctx context.Context, database, replaced string, origin service.Origin, progress service.Progress) (restore.Report, error)
-	// CleanUpAndFindRestoreOutcome removes what an orphaned run left behind, and says whether the run had finished.
-	CleanUpAndFindRestoreOutcome(ctx context.Context, database string, origin service.Origin) (restore.OrphanedRunOutcome, error)
-}
-
 // RestoreIntoCommand restores a backup into a new database.
 func RestoreIntoCommand(t Tools) command.Command {
 	return t.restoreCommand(command.CommandInfo{
@@ -98,21 +77,6 @@ func (t Tools) parseRestoreInto(v command.Values) (wantedBackup, ops.Target, err
 		}
 	}
 	return wanted, target, err
-}
-
-// RestorePlan is what people approve: which backup is restored, on which server, under which name.
-type RestorePlan struct {
-	Alias          string    `json:"alias"` // the database's name in the configuration
-	Location       string    `json:"location"`
-	ID             backup.ID `json:"id"`
-	ArchiveSum     string    `json:"sum"`
-	ReplacesLive   bool      `json:"over"`
-	SystemID       string    `json:"system"` // of the destination server
-	DatabaseName   string    `json:"name"`
-	ServerVersion  string    `json:"version"`
-	RestoreProgram string    `json:"client,omitempty"` // only in old plans, when a restore needed PostgreSQL's programs
-	NewRoles       []string  `json:"roles"`            // roles that the restore creates
-	Owner          string    `json:"owner"`            // of all objects; empty if they keep their owners
 }
 
 // approvalCovers reports whether the new plan is the same. It ignores RestoreProgram, which only old plans have.
@@ -254,32 +218,6 @@ func (k databaseBackups) restorePlanView(b backup.Backup, preview restore.Previe
 	return view
 }
 
-// maxRestoreButtons is for how many days a list of backups has a button.
-const maxRestoreButtons = 2
-
-// restoreIntoButtons offers the newest verified backup of each of the last days. The new database gets the day as a suffix.
-func (k databaseBackups) restoreIntoButtons() (buttons []answer.Button) {
-	days := map[string]bool{}
-	for _, b := range k.Backups {
-		day := b.Started.In(cmp.Or(k.Rules.TimeZone, time.UTC)).Format("20060102")
-		if len(buttons) == maxRestoreButtons || !b.PassedVerification() || days[day] {
-			continue
-		}
-		days[day] = true
-		const maxNameBytes = 63 // of PostgreSQL
-		name := strings.ToLower(b.Server.DatabaseName)
-		name = name[:min(len(name), maxNameBytes-len(day)-1)] + "_" + day
-		buttons = append(buttons, answer.Button{
-			Name: "Restore into " + name, Call: command.NewCall("restore into", string(b.ID), name, k.Target.Database),
-			Confirm: &answer.Confirm{
-				Title: "Restore to a new database?", Yes: "Restore", No: "Go back",
-				Text: fmt.Sprintf("dbbot restores %s into the new database %s on the same server. %s does not change.", b.ID, name, k.Target.Database),
-			},
-		})
-	}
-	return buttons
-}
-
 // restoredView shows the result of a restore, missing rows first.
 func restoredView(result restore.Report) answer.View {
 	name := answer.LiteralSpan(answer.PrintableName(result.Name))
@@ -356,4 +294,30 @@ func (t Tools) cleanUpAndInspectOrphanedRestore(ctx context.Context, request app
 	}
 	view.Notes = append(view.Notes, leftoverNotes(run.Repairs)...)
 	return outcome, view, nil
+}
+
+// addUndoRestoreSection adds buttons that undo the restore or drop the replaced database. They name this database, because later
+// restores may keep more.
+func addUndoRestoreSection(view answer.View, alias string, result restore.Report) answer.View {
+	if result.RetainedName == "" {
+		return view
+	}
+	undo, release := command.NewCall("restore undo", alias, result.RetainedName), command.NewCall("restore release", alias, result.RetainedName)
+	view.AddSection(answer.Section{
+		Title: "Kept", Summary: answer.Text{{Text: "the replaced database, as "}, answer.LiteralSpan(answer.PrintableName(result.RetainedName))},
+		Lines: []answer.Text{
+			{{Text: "To undo: "}, answer.LiteralSpan("/db " + command.FormatCall(undo))},
+			{{Text: "To delete this database for good: "}, answer.LiteralSpan("/db " + command.FormatCall(release))},
+		},
+		Buttons: []answer.Button{
+			{Name: "Undo", Call: undo, Confirm: &answer.Confirm{
+				Title: "Undo the restore?", Text: answer.PrintableName(result.RetainedName) + " becomes live again.", Yes: "Request", No: "Go back",
+			}},
+			{Name: "Delete", Call: release, Confirm: &answer.Confirm{
+				Title: "Delete it for good?", Yes: "Request", No: "Go back",
+				Text: answer.PrintableName(result.RetainedName) + " is deleted. After that, the restore cannot be undone.",
+			}},
+		},
+	})
+	return view
 }

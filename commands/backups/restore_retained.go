@@ -225,32 +225,6 @@ func (s undoRestoreOrDeleteRetained) planDeletionOfProviderCopy(
 	}, nil
 }
 
-// addUndoRestoreSection adds buttons that undo the restore or drop the replaced database. They name this database, because later
-// restores may keep more.
-func addUndoRestoreSection(view answer.View, alias string, result restore.Report) answer.View {
-	if result.RetainedName == "" {
-		return view
-	}
-	undo, release := command.NewCall("restore undo", alias, result.RetainedName), command.NewCall("restore release", alias, result.RetainedName)
-	view.AddSection(answer.Section{
-		Title: "Kept", Summary: answer.Text{{Text: "the replaced database, as "}, answer.LiteralSpan(answer.PrintableName(result.RetainedName))},
-		Lines: []answer.Text{
-			{{Text: "To undo: "}, answer.LiteralSpan("/db " + command.FormatCall(undo))},
-			{{Text: "To delete this database for good: "}, answer.LiteralSpan("/db " + command.FormatCall(release))},
-		},
-		Buttons: []answer.Button{
-			{Name: "Undo", Call: undo, Confirm: &answer.Confirm{
-				Title: "Undo the restore?", Text: answer.PrintableName(result.RetainedName) + " becomes live again.", Yes: "Request", No: "Go back",
-			}},
-			{Name: "Delete", Call: release, Confirm: &answer.Confirm{
-				Title: "Delete it for good?", Yes: "Request", No: "Go back",
-				Text: answer.PrintableName(result.RetainedName) + " is deleted. After that, the restore cannot be undone.",
-			}},
-		},
-	})
-	return view
-}
-
 // providerCopySection shows the copy of the state before rewind live, with buttons that restore or delete this copy.
 func providerCopySection(service, alias, copyName string) answer.Section {
 	release := command.NewCall("restore release", alias, copyName)

@@ -2,9 +2,7 @@ package backups
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -16,7 +14,6 @@ import (
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
-	"github.com/dbbot/dbbot/ops/platform/vercel"
 )
 
 // This file has what rewind look and rewind live share: which moment the person means, and who can restore it.
@@ -25,12 +22,6 @@ import (
 var rewindPointArg = command.Arg{
 	Name: "point", Kind: command.PointInTimeArg,
 	Hint: "yesterday, 2h (2 hours ago), a time such as 2026-12-20T14:05Z, a restore point or a backup",
-}
-
-// WantedPoint is a moment in the past of a database, as a person typed it.
-type WantedPoint struct {
-	Target     ops.Target
-	TypedPoint string
 }
 
 func parseUnambiguousPoint(v command.Values) (WantedPoint, ops.Target, error) {
@@ -72,53 +63,6 @@ func (t Tools) meansDbbotBackup(wanted WantedPoint) bool {
 	word := strings.ToLower(wanted.TypedPoint)
 	namesBackup := word == command.Latest || strings.HasPrefix(word, strings.ToLower(wanted.Target.Database)+"-")
 	return database.Backups != nil && (namesBackup || database.Provider == nil)
-}
-
-// FindBackupBeforeOrOldest finds the newest backup from before a moment. If there is none, it takes the oldest backup.
-func (t Tools) FindBackupBeforeOrOldest(ctx context.Context, wanted WantedPoint) (backup.Backup, error) {
-	backups, b, err := t.findBackup(ctx, wanted.Target, strings.ToLower(wanted.TypedPoint))
-	if errors.Is(err, errNoBackupBefore) {
-		return t.readBackupContents(ctx, backups.Backups[len(backups.Backups)-1])
-	}
-	return b, err
-}
-
-var errNoBackupBefore = errors.New("all backups are younger")
-
-// findNewestUsableBefore finds the newest backup that was taken before a moment and did not fail its verification.
-func (k databaseBackups) findNewestUsableBefore(at time.Time) (backup.Backup, error) {
-	i := slices.IndexFunc(k.Backups, func(b backup.Backup) bool { return !b.Started.After(at) && !b.FailedVerification() })
-	if i >= 0 {
-		return k.Backups[i], nil
-	}
-	return backup.Backup{}, &ops.Error{
-		Message: "No backup of " + answer.PrintableName(k.Target.Database) + " is from before " + at.Format("2006-01-02 15:04 UTC") + ".",
-		Hint:    "The oldest backup is " + string(k.Backups[len(k.Backups)-1].ID) + ".", Cause: errNoBackupBefore,
-	}
-}
-
-func (t Tools) parseTimeOrLastRelease(ctx context.Context, target ops.Target, word string) (at time.Time, isTime bool, _ error) {
-	if word != command.LastReleaseWord {
-		at, isTime = parse.ParseAbsoluteTime(word)
-		return at, isTime, nil
-	}
-	for _, app := range command.FindAppsOfDatabase(t.Apps, target) {
-		r, err := command.FetchDeployments(ctx, app)
-		if err != nil {
-			return at, false, err
-		}
-		release := r.Production.LiveDeployment
-		if last := r.Production.LastChange; last.Kind == vercel.Rollback && last.To == release {
-			release = last.From
-		}
-		if i := r.IndexOf(release); i >= 0 {
-			return r.Builds[i].ReadyAt.UTC(), true, nil
-		}
-	}
-	return at, false, &ops.Error{
-		Message: "dbbot does not know when the last release that uses " + answer.PrintableName(target.Database) + " went live.",
-		Hint:    "Type a time instead, such as 2h.",
-	}
 }
 
 // findProviderPoint finds a moment or a named restore point at the database's provider.
@@ -261,4 +205,19 @@ func (t Tools) StateBeforeLossSection(ctx context.Context, wanted WantedPoint) a
 	section.Summary = answer.Text{{Text: "data from "}, answer.MomentSpan(at)}
 	section.Buttons = []answer.Button{{Name: ViewPastDataButtonName, Style: answer.Primary, Call: command.NewCall(command.RewindLookPath, point, wanted.Target.Database)}}
 	return section
+}
+
+// RestorePlan is what people approve: which backup is restored, on which server, under which name.
+type RestorePlan struct {
+	Alias          string    `json:"alias"` // the database's name in the configuration
+	Location       string    `json:"location"`
+	ID             backup.ID `json:"id"`
+	ArchiveSum     string    `json:"sum"`
+	ReplacesLive   bool      `json:"over"`
+	SystemID       string    `json:"system"` // of the destination server
+	DatabaseName   string    `json:"name"`
+	ServerVersion  string    `json:"version"`
+	RestoreProgram string    `json:"client,omitempty"` // only in old plans, when a restore needed PostgreSQL's programs
+	NewRoles       []string  `json:"roles"`            // roles that the restore creates
+	Owner          string    `json:"owner"`            // of all objects; empty if they keep their owners
 }

@@ -17,17 +17,6 @@ import (
 	"github.com/dbbot/dbbot/ops/backup/service"
 )
 
-// BackupReader reads the backups of the configured databases. Its errors are *ops.Error. They wrap ops.ErrUnread if a later attempt
-// may succeed.
-type BackupReader interface {
-	// ReadBackupStore lists all backups of a database. TryReadBackupStore does the same, but returns when ctx ends, even if the
-	// store hangs.
-	ReadBackupStore(ctx context.Context, database string) (service.StoreContents, error)
-	TryReadBackupStore(ctx context.Context, database string) (service.StoreContents, error)
-	// Get reads a backup with its contents. service.StoreContents has the contents of the newest backup only.
-	Get(ctx context.Context, database string, id backup.ID) (backup.Backup, error)
-}
-
 type databaseBackups struct {
 	Target ops.Target
 	Rules  command.BackupRules
@@ -54,16 +43,6 @@ func (t Tools) ReadDatabaseBackups(ctx context.Context, target ops.Target) (k da
 		}
 	}
 	return k, nil
-}
-
-// findBackup finds the backup that a person named, and returns it with the other backups of its database.
-func (t Tools) findBackup(ctx context.Context, target ops.Target, id string) (k databaseBackups, b backup.Backup, err error) {
-	k, err = t.ReadDatabaseBackups(ctx, target)
-	if err != nil {
-		return k, b, explainStoreTimeout(err)
-	}
-	b, err = t.findBackupByIDOrTime(ctx, k, id)
-	return k, b, err
 }
 
 // FindByRequest returns the backup that was taken for a request, or nil.
@@ -342,4 +321,38 @@ func (b BackupState) Facts() (f command.FindingFacts) {
 		f.AlwaysLines = b.clusterBackupLines()
 	}
 	return f
+}
+
+// summarizeFaults returns the first fault, and how many more there are.
+func summarizeFaults(faults []string) string {
+	return faults[0] + answer.ValueIf(len(faults) > 1, fmt.Sprintf(" (and %s)", ops.FormatCount(len(faults)-1, "more problem")))
+}
+
+func (k databaseBackups) totalBytes() (bytes int64) {
+	for _, b := range k.Backups {
+		bytes += storedBytes(b.Manifest)
+	}
+	return bytes
+}
+
+func (k databaseBackups) clusterBackupLines() []answer.Text {
+	c := k.ClusterBackup
+	summary := answer.PlainText("Point-in-time recovery: " + c.Name)
+	switch {
+	case c.Fault != "":
+		return []answer.Text{append(summary, answer.Span{Text: " did not answer. " + c.Fault})}
+	case c.NewestBackupAt.IsZero():
+		summary = append(summary, answer.Span{Text: " has no backup"})
+	default:
+		summary = append(summary, answer.Span{Text: ", latest backup " + answer.FormatElapsed(k.ReadAt, c.NewestBackupAt) + " ago"})
+	}
+	return append([]answer.Text{summary}, answer.MapSlice(c.Details, answer.PlainText)...)
+}
+
+var optionalDatabasesArg = command.Arg{Name: "database", Kind: command.DatabasesArg, Optional: true, Hint: "whose backups (default: all databases)"}
+
+func (t Tools) readBackupContents(ctx context.Context, b backup.Backup) (backup.Backup, error) {
+	stored, err := t.BackupReader.Get(ctx, b.Database, b.ID)
+	b.Contents = stored.Contents
+	return b, explainStoreTimeout(err)
 }

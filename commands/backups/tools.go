@@ -2,9 +2,16 @@
 package backups
 
 import (
+	"context"
+
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/backup/dump"
+	"github.com/dbbot/dbbot/ops/backup/restore"
+	"github.com/dbbot/dbbot/ops/backup/service"
 )
 
 type Tools struct {
@@ -18,4 +25,71 @@ type Tools struct {
 	RequiredBackups  RequiredBackupTaker
 	Requests         requests.RequestReader // nil if changes are not configured
 	CanRunStatements bool                   // so that rows can be copied back
+}
+
+// BackupReader reads the backups of the configured databases. Its errors are *ops.Error. They wrap ops.ErrUnread if a later attempt
+// may succeed.
+type BackupReader interface {
+	// ReadBackupStore lists all backups of a database. TryReadBackupStore does the same, but returns when ctx ends, even if the
+	// store hangs.
+	ReadBackupStore(ctx context.Context, database string) (service.StoreContents, error)
+	TryReadBackupStore(ctx context.Context, database string) (service.StoreContents, error)
+	// Get reads a backup with its contents. service.StoreContents has the contents of the newest backup only.
+	Get(ctx context.Context, database string, id backup.ID) (backup.Backup, error)
+}
+
+// BackupTaker takes and verifies backups. Its errors are *ops.Error. They wrap ops.ErrUnread if a later attempt may succeed, and the
+// context's cause if somebody stopped the work.
+type BackupTaker interface {
+	// Preflight previews the backup of a database. Its error lists everything that prevents the backup.
+	Preflight(ctx context.Context, database string) (dump.Preview, error)
+	// Take takes a backup. If it fails or is cancelled, nothing remains in the store.
+	TakeBackup(ctx context.Context, database string, origin service.Origin, progress service.Progress) (backup.Manifest, error)
+	// Verify checks whether a backup can be restored, and stores the result next to the backup.
+	VerifyAndRecord(ctx context.Context, database string, id backup.ID, method backup.VerifyMethod, origin service.Origin,
+		progress service.Progress) (backup.Verification, error)
+	// Prune deletes the backups that the retention rules no longer keep, except the needed ones. It returns a sentence for each
+	// backup that it could not delete.
+	Prune(ctx context.Context, database string, needed []backup.ID) (deleted []backup.ID, spared []string, err error)
+	// CleanUpOrphanedJob removes what a dead process left of a request: sessions, scratch databases and unfinished files.
+	CleanUpOrphanedJob(ctx context.Context, database string, origin service.Origin) (removed []string, err error)
+}
+
+// BackupEditor changes the backups in a store. Its errors are *ops.Error.
+type BackupEditor interface {
+	Keep(ctx context.Context, database string, id backup.ID, reason backup.KeepReason) error
+	StopKeeping(ctx context.Context, database string, id backup.ID) error
+	// Delete refuses to delete the newest verified backup of a database, kept backups, and backups that are in use.
+	Delete(ctx context.Context, database string, id backup.ID) error
+}
+
+// Restorer restores backups. Its errors are *ops.Error, or wrap ops.ErrUnread, ops.ErrUnclear or the context's cause.
+type Restorer interface {
+	// PreviewRestore says what a restore would do, and what prevents it.
+	PreviewRestore(ctx context.Context, database string, id backup.ID, to service.Destination) (restore.Preview, error)
+	Restore(
+		ctx context.Context, database string, id backup.ID, to service.Destination, origin service.Origin, progress service.Progress,
+	) (restore.Report, error)
+	// ListReplacedDatabases lists the databases that a restore has replaced, the newest first. ListRestoredCopies lists the copies that rewind
+	// look has made.
+	ListReplacedDatabases(ctx context.Context, database string) (replaced []restore.RetainedDatabase, identity approval.DatabaseIdentity, err error)
+	ListInspectionCopies(ctx context.Context, database string) ([]restore.RetainedDatabase, error)
+	// DropRetainedDatabase drops a replaced database or a copy.
+	DropRetainedDatabase(ctx context.Context, database, name string) error
+	// CheckLiveReplaceable returns an error if no database may replace the live one.
+	CheckLiveReplaceable(ctx context.Context, database string) error
+	// UndoRestore makes a replaced database live again.
+	UndoRestore(ctx context.Context, database, replaced string, origin service.Origin, progress service.Progress) (restore.Report, error)
+	// CleanUpAndFindRestoreOutcome removes what an orphaned run left behind, and says whether the run had finished.
+	CleanUpAndFindRestoreOutcome(ctx context.Context, database string, origin service.Origin) (restore.OrphanedRunOutcome, error)
+}
+
+// RequiredBackupTaker reads and takes the backups that the policy requires before a migration. Its errors are *ops.Error. They wrap the
+// context's cause if somebody stopped the work.
+type RequiredBackupTaker interface {
+	// NewestVerified returns the newest backup that passed its verification, or nil. configured is false if the database has no
+	// backup store.
+	NewestVerified(ctx context.Context, database string) (newest *backup.Backup, configured bool, err error)
+	// TakeBackupBeforeMigration takes and verifies a backup as a part of a request. It holds no lock after it returns.
+	TakeBackupBeforeMigration(ctx context.Context, database string, r approval.Request, progress service.Progress) (backup.ID, error)
 }

@@ -112,3 +112,7 @@ type issueReader interface {
 func FindAppsOfDatabase(apps []App, target ops.Target) []App {
 	return slices.DeleteFunc(slices.Clone(apps), func(a App) bool { return a.Target != target })
 }
+
+func (a App) Title() string {
+	return answer.PrintableName(a.Name) + ", " + answer.PrintableName(a.Target.Environment)
+}

@@ -1,13 +1,8 @@
 package command
 
 import (
-	"slices"
 	"strings"
 )
-
-func (a CommandInfo) HasArg(kind ArgKind) bool {
-	return slices.ContainsFunc(a.Args, func(arg Arg) bool { return arg.Kind == kind })
-}
 
 // Latest means the newest backup, verified or not.
 const Latest = "latest"

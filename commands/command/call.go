@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 	"unicode"
 
 	"github.com/dbbot/dbbot/commands/answer"
@@ -328,3 +329,47 @@ const RewindLookPath = "rewind look"
 func NewRequestConfirm(title, text string) *answer.Confirm {
 	return &answer.Confirm{Title: title, Text: text + " Nothing runs before the required approvals.", Yes: "Request", No: answer.GoBack}
 }
+
+// DeclarationFault says what is wrong with a command's declaration. It returns "" if nothing is wrong.
+func (c Command) DeclarationFault() string {
+	switch {
+	case c.Path == "" || c.Path != strings.Join(strings.Fields(strings.ToLower(c.Path)), " "):
+		return "the path must be words in lower case, with one space between them"
+	case len(strings.Fields(c.Path)) > maxPathWords:
+		return "the path is too long to be typed"
+	case !slices.Contains(HelpChapters, c.Chapter):
+		return fmt.Sprintf("the chapter of help must be one of %q", HelpChapters)
+	case !slices.Contains(ops.Risks(), c.Risk):
+		return fmt.Sprintf("unknown risk %q", c.Risk)
+	case c.Summary == "" || strings.HasSuffix(c.Summary, "."):
+		return "the summary must be one line without a full stop"
+	case c.Example == "":
+		return "no example"
+	case c.IsChange != (c.Risk != ops.RiskRead):
+		return "a Question has the risk read, and a Change has not"
+	case c.isIncomplete:
+		return "a Change needs Parse, Plan, Run and Look"
+	}
+	names := map[string]bool{}
+	for _, arg := range c.Args {
+		if arg.Name == "" || arg.Hint == "" || names[arg.Name] {
+			return fmt.Sprintf("argument %q needs a name of its own and a hint", arg.Name)
+		}
+		names[arg.Name] = true
+	}
+	return ""
+}
+
+// WithAnswerNote adds a note before the notes of the answer.
+func (c BoundCall) WithAnswerNote(note answer.Text) BoundCall {
+	response := c.Answer
+	c.Answer = func(ctx context.Context, asker Asker, targets []ops.Target) (answer.View, error) {
+		view, err := response(ctx, asker, targets)
+		view.Notes = slices.Insert(slices.Clone(view.Notes), 0, note)
+		return view, err
+	}
+	return c
+}
+
+// StatusTimeout limits what is read next to the databases. PingTimeout is the same for probes.
+const StatusTimeout = 2 * time.Second

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
@@ -246,6 +245,3 @@ func (r Report) countBySeverity() string {
 		return answer.CountIfAny(n, severity.String()+answer.ValueIf(severity == ops.Warning && n > 1, "s"))
 	})...)
 }
-
-// StatusTimeout limits what is read next to the databases. PingTimeout is the same for probes.
-const StatusTimeout = 2 * time.Second

@@ -61,14 +61,6 @@ func TerminateSessionCommand(t Tools) command.Command {
 	}))
 }
 
-// SessionEnder reads one session, and ends it or its query. Its errors are *ops.Error. They wrap ops.ErrUnread or ops.ErrUnclear
-// where these apply.
-type SessionEnder interface {
-	ReadBackend(ctx context.Context, database string, pid int) (b postgres.Backend, exists bool, err error)
-	SignalSession(ctx context.Context, database string, target postgres.SignalTarget, sent func()) (postgres.TargetState, error)
-	AwaitTargetState(ctx context.Context, database string, target postgres.SignalTarget) (postgres.TargetState, error)
-}
-
 // SessionSignalChange is the common part of cancel and terminate. The texts differ.
 type SessionSignalChange struct {
 	tools  Tools

@@ -139,23 +139,6 @@ func (t DescribedPIDs) formatWaitingSession(node *postgres.LockTreeNode) answer.
 		describeAwaitedLock(*node.Wait), lastStatementText(session))
 }
 
-// lockTypeTexts explains PostgreSQL's lock types.
-var lockTypeTexts = map[string]string{
-	"transactionid": "a row that another transaction has changed", "tuple": "a row that another transaction has changed",
-	"virtualxid": "an older transaction to end", "advisory": "an advisory lock", "notify": "its turn to send a NOTIFY",
-}
-
-func describeAwaitedLock(w postgres.LockWait) answer.Text {
-	text := lockTypeTexts[w.LockType]
-	switch {
-	case text != "":
-		return answer.PlainText(text)
-	case w.Relation == "":
-		return answer.PlainText("a lock of kind " + answer.PrintableName(w.LockType))
-	}
-	return answer.Textf("table %v", answer.LiteralName(w.Relation))
-}
-
 // exclusiveLockFacts lists the locked tables. Another section shows the sessions that wait for them.
 func exclusiveLockFacts(l postgres.Locks) command.FindingFacts {
 	f := command.FindingFacts{OkSummary: answer.PlainText("none waiting")}

@@ -17,25 +17,6 @@ import (
 // PingTimeout limits each probe. All probes run in parallel, and people are promised an answer within three seconds.
 const PingTimeout = 2 * time.Second
 
-// Pinger checks whether a service answers. It returns when ctx ends.
-type Pinger interface {
-	Ping(ctx context.Context) error
-}
-
-// ChatStateReader returns the state of the connection to the chat, without I/O.
-type ChatStateReader interface {
-	State() ChatState
-}
-
-type ChatState struct {
-	OpenSockets, WantedSockets  int       // OpenSockets have received Slack's hello; WantedSockets are configured
-	Connections                 int       // sockets of this app as Slack counted them at the last hello, including those that are closing
-	ForeignConnections          int       // at least so many of Connections belong to another program
-	Since                       time.Time // the beginning of this state
-	Fault                       string    // a sentence; empty if the connection works
-	GrantedScopes, NeededScopes []string  // GrantedScopes is empty until Slack has sent them
-}
-
 func PingCommand(t Tools) command.Command {
 	return command.QuestionCommand(command.Question[struct{}]{
 		CommandInfo: command.CommandInfo{

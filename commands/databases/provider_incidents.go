@@ -11,11 +11,6 @@ import (
 	"github.com/dbbot/dbbot/ops/platform/statuspage"
 )
 
-// StatusPageReader reads the status pages of the providers. It always answers within a second.
-type StatusPageReader interface {
-	ReadStatusesWithShortTimeout(ctx context.Context) []statuspage.ProviderStatus
-}
-
 // AddProviderIncidents adds the providers' current incidents to a view, so that people see whether the provider causes the
 // problem. It reads the status pages while buildView runs.
 func AddProviderIncidents(ctx context.Context, pages StatusPageReader, buildView func() (answer.View, error)) (view answer.View, err error) {

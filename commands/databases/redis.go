@@ -10,11 +10,6 @@ import (
 	"github.com/dbbot/dbbot/ops/redis"
 )
 
-// RedisReader reads the state of the configured Redis. It always returns a report, at the latest when ctx ends.
-type RedisReader interface {
-	ReadReport(ctx context.Context) redis.Report
-}
-
 func RedisCommand(t Tools) command.Command {
 	return command.QuestionCommand(command.Question[struct{}]{
 		CommandInfo: command.CommandInfo{

@@ -254,5 +254,16 @@ func statementFacts(s postgres.Statements) command.FindingFacts {
 	return f
 }
 
-// DescribedPIDs are the sessions that an earlier section has described. Later sections only name their PIDs.
-type DescribedPIDs map[int]bool
+func connectionFacts(c postgres.Connections) command.FindingFacts {
+	doing := fmt.Sprintf("%d running, %d idle, %d idle in transaction", c.Active, c.Idle, c.IdleInTransaction) +
+		answer.ValueIf(c.InThisDatabase != c.Used, fmt.Sprintf(", and %d connections use this database", c.InThisDatabase))
+	f := command.FindingFacts{OkSummary: answer.Textf("%d of %d used (%s)", c.Used, c.UsableSlots(), doing), ProblemLines: []answer.Text{answer.PlainText(doing)}}
+	for _, t := range c.TopClients {
+		f.ProblemLines = append(f.ProblemLines, answer.Textf("%s: %v", ops.FormatCount(t.Sessions, "connection"), clientName(t.User, t.Application)))
+	}
+	for _, r := range c.RoleLimits[:min(len(c.RoleLimits), 1)] {
+		f.ProblemLines = append(f.ProblemLines, answer.Textf("role %v is closest to its limit: %d of %d", answer.LiteralName(r.User), r.Sessions, r.Limit))
+	}
+	f.ProblemLines = append(f.ProblemLines, answer.Textf("%d connections in total, %d of them reserved for administrators", c.Max, c.Reserved))
+	return f
+}

@@ -14,11 +14,6 @@ import (
 	"github.com/dbbot/dbbot/ops/trend"
 )
 
-// TrendReader reads the stored samples of a database. period is how far back they go. An error says why there are none.
-type TrendReader interface {
-	ReadHistory(ctx context.Context, database string, period time.Duration) (trend.History, error)
-}
-
 const (
 	defaultTrendHours = 24
 	maxTrendHours     = 400 * 24 // dbbot deletes older samples

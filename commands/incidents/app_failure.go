@@ -13,7 +13,6 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/endpoint"
-	"github.com/dbbot/dbbot/ops/platform/logsource"
 )
 
 // AppFailure is the first thing that a status shows if the application on a database fails: what customers cannot do, since when,
@@ -124,17 +123,4 @@ func (o AppFailure) Section(asker command.Asker) (s answer.Section, isFailing bo
 		Summary: answer.Textf("%s%v. Likely cause: %v", problem, since, likeliest.DescribeCause()),
 		Buttons: o.timeline.Releases.RemedyButtons(likeliest, asker),
 	}, true
-}
-
-// findErrorCauses finds the causes of all known errors. Of PostgreSQL's own errors it uses only those that name an object which a
-// migration changed, because the others can have any reason.
-func (p TimelineData) findErrorCauses() []releases.ErrorCause {
-	errors := releases.ToCustomerErrors(p.NewIssues)
-	server := slices.DeleteFunc(slices.Clone(p.ServerErrors), func(l logsource.Line) bool {
-		return p.Releases.Schema.DescribeMigrationBehindError(l.Message) == nil
-	})
-	for _, group := range groupLogLines(slices.Concat(server, p.AppErrors), p.errorGroupKey) {
-		errors = append(errors, releases.CustomerError{Text: group.Message, FirstAt: group.firstAt, Count: group.count})
-	}
-	return p.Releases.FindCauses(errors)
 }

@@ -11,12 +11,6 @@ import (
 	"github.com/dbbot/dbbot/ops/endpoint"
 )
 
-// EndpointReader checks health endpoints, all in parallel. It returns when ctx ends, even if an
-// endpoint hangs.
-type EndpointReader interface {
-	CheckAll(ctx context.Context, addresses []string) []endpoint.CheckResult
-}
-
 func HealthCommand(t Tools) command.Command {
 	return command.DatabasesQuestion(command.CommandInfo{
 		Aliases: []string{"endpoints"}, Path: "health", Chapter: "Applications",

@@ -4,33 +4,19 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
-	"strings"
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/platform/logsource"
-	"github.com/dbbot/dbbot/ops/platform/sentry"
-	"github.com/dbbot/dbbot/ops/platform/statuspage"
-	"github.com/dbbot/dbbot/ops/platform/vercel"
 )
 
 const (
 	maxTimelineHours    = 30 * answer.HoursPerDay // the services keep their data no longer
 	maxTimelineRequests = 50
 )
-
-// WantedTimeline says what the timeline shows. Without an application, it shows only the database.
-type WantedTimeline struct {
-	App    command.App
-	Target ops.Target
-	Hours  int
-}
 
 // TimelineCommand shows what changed next to what broke, so that people see the cause.
 func TimelineCommand(t Tools) command.Command {
@@ -72,43 +58,6 @@ func TimelineCommand(t Tools) command.Command {
 			return t.readTimeline(ctx, wanted).View(asker), nil
 		},
 	})
-}
-
-// whichAppOrDatabaseError asks which application the person means, or which database without an application. It offers a button
-// for each.
-func (t Tools) whichAppOrDatabaseError(path string, args ops.Args) error {
-	calls := answer.MapSlice(t.Apps, func(app command.App) ops.CommandCall { return command.AppCall(path, app.Name) })
-	withoutApp := answer.FilterSlice(t.Targets, func(d ops.Target) bool { return len(command.FindAppsOfDatabase(t.Apps, d)) == 0 })
-	calls = append(calls, answer.MapSlice(withoutApp, func(d ops.Target) ops.CommandCall { return command.DatabaseCall(path, d.Database) })...)
-	if len(calls) == 0 {
-		return &ops.Error{Message: "No database is configured here.", Hint: "dbbot's operator adds them to dbbot.yml, under databases."}
-	}
-	for _, call := range calls {
-		maps.Copy(call.Args, args)
-	}
-	return &ops.Error{
-		Message:     "Which application or database?",
-		Hint:        "For example /db " + command.FormatCall(calls[0]),
-		Suggestions: command.CallSuggestions(calls[:min(len(calls), command.MaxSuggestionButtons)]...),
-	}
-}
-
-// TimelineData is what was read for a timeline. A source that could not be read only adds a note.
-type TimelineData struct {
-	WantedTimeline
-	Now   time.Time
-	Since time.Time
-
-	Releases        releases.AppReleases
-	Variables       vercel.Variables
-	NewIssues       []sentry.Issue
-	UsualIssueCount int // new errors in the period before; negative if unknown
-	Requests        []approval.Request
-	Alarms          alarm.State
-	AppErrors       []logsource.Line // logged by the application, newest first
-	ServerErrors    []logsource.Line // logged by PostgreSQL
-	Incidents       []statuspage.ProviderStatus
-	unreadNotes     []string
 }
 
 func (t Tools) readTimeline(ctx context.Context, wanted WantedTimeline) TimelineData {
@@ -171,11 +120,6 @@ func (t Tools) readTimeline(ctx context.Context, wanted WantedTimeline) Timeline
 		p.unreadNotes = append(p.unreadNotes, "Migrations could not be read: "+answer.ErrorText(p.Releases.Schema.Fault))
 	}
 	return p
-}
-
-// hasOwnTimelineEvent reports whether the timeline shows the migration or deployment of a request instead of the request.
-func hasOwnTimelineEvent(r approval.Request) bool {
-	return r.State == approval.Succeeded && (strings.HasPrefix(r.Command, "migrate ") || strings.HasPrefix(r.Command, "deploy "))
 }
 
 const (

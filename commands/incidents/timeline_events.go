@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
@@ -11,7 +12,11 @@ import (
 	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/alarm"
+	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/platform/logsource"
+	"github.com/dbbot/dbbot/ops/platform/sentry"
+	"github.com/dbbot/dbbot/ops/platform/statuspage"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
 	"github.com/dbbot/dbbot/ops/postgres"
 )
@@ -159,4 +164,47 @@ func (p TimelineData) providerIncidentEvents() (events []releases.TimelineEvent)
 		}
 	}
 	return events
+}
+
+// TimelineData is what was read for a timeline. A source that could not be read only adds a note.
+type TimelineData struct {
+	WantedTimeline
+	Now   time.Time
+	Since time.Time
+
+	Releases        releases.AppReleases
+	Variables       vercel.Variables
+	NewIssues       []sentry.Issue
+	UsualIssueCount int // new errors in the period before; negative if unknown
+	Requests        []approval.Request
+	Alarms          alarm.State
+	AppErrors       []logsource.Line // logged by the application, newest first
+	ServerErrors    []logsource.Line // logged by PostgreSQL
+	Incidents       []statuspage.ProviderStatus
+	unreadNotes     []string
+}
+
+// findErrorCauses finds the causes of all known errors. Of PostgreSQL's own errors it uses only those that name an object which a
+// migration changed, because the others can have any reason.
+func (p TimelineData) findErrorCauses() []releases.ErrorCause {
+	errors := releases.ToCustomerErrors(p.NewIssues)
+	server := slices.DeleteFunc(slices.Clone(p.ServerErrors), func(l logsource.Line) bool {
+		return p.Releases.Schema.DescribeMigrationBehindError(l.Message) == nil
+	})
+	for _, group := range groupLogLines(slices.Concat(server, p.AppErrors), p.errorGroupKey) {
+		errors = append(errors, releases.CustomerError{Text: group.Message, FirstAt: group.firstAt, Count: group.count})
+	}
+	return p.Releases.FindCauses(errors)
+}
+
+// WantedTimeline says what the timeline shows. Without an application, it shows only the database.
+type WantedTimeline struct {
+	App    command.App
+	Target ops.Target
+	Hours  int
+}
+
+// hasOwnTimelineEvent reports whether the timeline shows the migration or deployment of a request instead of the request.
+func hasOwnTimelineEvent(r approval.Request) bool {
+	return r.State == approval.Succeeded && (strings.HasPrefix(r.Command, "migrate ") || strings.HasPrefix(r.Command, "deploy "))
 }

@@ -3,12 +3,16 @@ package incidents
 
 import (
 	"context"
+	"maps"
 
+	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/alarm"
+	"github.com/dbbot/dbbot/ops/endpoint"
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
@@ -29,4 +33,34 @@ type Tools struct {
 // StatementExplainer plans a statement without running it.
 type StatementExplainer interface {
 	Explain(ctx context.Context, database, statement string) postgres.ExplainReport
+}
+
+// AlarmReader reads the current alarms. Its errors are *ops.Error if people can do something about the problem.
+type AlarmReader interface {
+	ReadAlarmState(ctx context.Context) (alarm.State, error)
+}
+
+// EndpointReader checks health endpoints, all in parallel. It returns when ctx ends, even if an
+// endpoint hangs.
+type EndpointReader interface {
+	CheckAll(ctx context.Context, addresses []string) []endpoint.CheckResult
+}
+
+// whichAppOrDatabaseError asks which application the person means, or which database without an application. It offers a button
+// for each.
+func (t Tools) whichAppOrDatabaseError(path string, args ops.Args) error {
+	calls := answer.MapSlice(t.Apps, func(app command.App) ops.CommandCall { return command.AppCall(path, app.Name) })
+	withoutApp := answer.FilterSlice(t.Targets, func(d ops.Target) bool { return len(command.FindAppsOfDatabase(t.Apps, d)) == 0 })
+	calls = append(calls, answer.MapSlice(withoutApp, func(d ops.Target) ops.CommandCall { return command.DatabaseCall(path, d.Database) })...)
+	if len(calls) == 0 {
+		return &ops.Error{Message: "No database is configured here.", Hint: "dbbot's operator adds them to dbbot.yml, under databases."}
+	}
+	for _, call := range calls {
+		maps.Copy(call.Args, args)
+	}
+	return &ops.Error{
+		Message:     "Which application or database?",
+		Hint:        "For example /db " + command.FormatCall(calls[0]),
+		Suggestions: command.CallSuggestions(calls[:min(len(calls), command.MaxSuggestionButtons)]...),
+	}
 }

@@ -15,11 +15,6 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
-// AlarmReader reads the current alarms. Its errors are *ops.Error if people can do something about the problem.
-type AlarmReader interface {
-	ReadAlarmState(ctx context.Context) (alarm.State, error)
-}
-
 func AlarmStatusCommand(t Tools) command.Command {
 	return command.DatabasesQuestion(command.CommandInfo{
 		Aliases: []string{"alarm", "alarms", "alert", "alerts", "incident", "incidents"},

@@ -18,17 +18,6 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
-// backupRequirement is what the policy requires before a migration, and what there is.
-type backupRequirement struct {
-	database       string
-	rule           policy.Rule
-	hasStore       bool
-	newestVerified *backup.Backup          // nil if there is none
-	storeError     error                   // why the newest backup is unknown
-	restorePoint   backups.ProviderBackups // the restore point that the provider will create
-	now            time.Time
-}
-
 // planReadTimeout limits each reading for a plan, which needs several of them.
 const planReadTimeout = 3 * time.Second
 
@@ -161,11 +150,6 @@ func (t Tools) previewRestorePointOrRequireBackup(ctx context.Context, target op
 		rule.Backup = policy.BeforeMigration
 	}
 	return p
-}
-
-type plannedRestorePoint struct {
-	Service string                 `json:"service"`
-	Kind    restorepoint.PointKind `json:"kind"`
 }
 
 func plannedPointOf(p backups.ProviderBackups) *plannedRestorePoint {
@@ -304,3 +288,6 @@ func (t Tools) findRecoveryPoint(ctx context.Context, r approval.Request, p Migr
 	}
 	return found
 }
+
+// outcomeReadTimeout limits reading the state after a run. The run itself may have used up its own time, or may have been cancelled.
+const outcomeReadTimeout = 10 * time.Second

@@ -105,34 +105,6 @@ func describeFailurePosition(f apply.Failure) string {
 	return "failed"
 }
 
-// endAndInspectOrphanedRun finds out how much of an orphaned run was applied. Every finished step has left a row in the target database.
-func (s migrationChange) endAndInspectOrphanedRun(ctx context.Context, request approval.Request, plan MigrationPlan) (command.ChangeOutcome, answer.View, error) {
-	identity := approval.DatabaseIdentity{System: plan.SystemID, Database: plan.Database}
-	_, otherServerView, err := s.tools.readMigrationHistoryIfSameServer(ctx, plan.Alias, identity, "the migration")
-	if err != nil || otherServerView.Title != "" {
-		return command.ChangeUnclear, otherServerView, err
-	}
-	result, err := s.tools.Migrator.InspectOrphanedRun(ctx, plan.Alias, request, len(plan.Steps))
-	if err != nil {
-		return command.ChangeUnclear, answer.View{}, err
-	}
-	view := answer.View{Title: "Applied part of the migration", Lead: answer.PlainText(result.String())}
-	for _, index := range result.InvalidIndexes {
-		view.AddSection(answer.Section{Title: index, Severity: ops.Warning, Summary: answer.PlainText("unfinished index")})
-	}
-	if result.Outcome != apply.NoStepDone {
-		view = s.tools.findRecoveryPoint(ctx, request, plan).addRecoverySection(view, plan.Alias)
-	}
-	switch result.Outcome {
-	case apply.AllStepsDone:
-		return command.ChangeDone, view, nil
-	case apply.NoStepDone:
-		return command.ChangeNotDone, view, nil
-	}
-	view.AddSections(s.tools.migrationRepairSection(ctx, plan.Alias))
-	return command.ChangeUnclear, view, nil
-}
-
 // readMigrationHistoryIfSameServer reads the migration history if the database is still on the server for which the plan was made. Otherwise
 // it returns a view that says that the outcome of subject is unknown.
 func (t Tools) readMigrationHistoryIfSameServer(
@@ -319,9 +291,6 @@ func (a migrationPreview) halfBuiltIndexes(s apply.PreparedStep) []string {
 	return answer.FilterSlice(answer.MapSlice(s.Script.Statements, apply.ConcurrentIndexName),
 		func(name string) bool { return name != "" && slices.Contains(broken, name) })
 }
-
-// outcomeReadTimeout limits reading the state after a run. The run itself may have used up its own time, or may have been cancelled.
-const outcomeReadTimeout = 10 * time.Second
 
 // migrationRepairSection shows the possible states after a failed run, with buttons that record them. It returns nil if no migration has
 // failed, or if the history cannot be read.

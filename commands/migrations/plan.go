@@ -2,22 +2,17 @@ package migrations
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"slices"
-	"strings"
-	"time"
 
 	"golang.org/x/sync/singleflight"
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
-	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/migrate/lint"
-	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
-	"github.com/dbbot/dbbot/ops/postgres"
 )
 
 // PlanCommand shows what migrate up would do, without creating a request.
@@ -99,110 +94,80 @@ func (a migrationPreview) answerView(asker command.Asker) answer.View {
 	return view
 }
 
-// blockingLines lists the statements that block other sessions, with the size and use of each table. Statements that block nobody
-// are only counted.
-func (a migrationPreview) blockingLines(step int) (lines []answer.Text) {
-	nonBlocking, sizeShown := 0, map[string]bool{}
-	for i, statement := range a.steps[step].Script.Statements {
-		if i < a.steps[step].Step.AppliedStatements { // already applied, and not run again
+func (t Tools) previewAndRehearseMigration(
+	ctx context.Context, wanted wantedSteps, risk ops.Risk, chooseSteps stepChooser,
+) (migrationPreview, error) {
+	var a migrationPreview
+	var err error
+	a.DatabaseMigrations, err = t.readDatabaseMigrationsAfterMerge(ctx, wanted.target, wanted.revision)
+	if err != nil {
+		return a, err
+	}
+	wanted, err = t.excludeMigrationsAwaitingRelease(ctx, a.DatabaseMigrations, wanted)
+	if err != nil {
+		return a, err
+	}
+	steps, err := chooseSteps(a.Status, wanted)
+	if err != nil {
+		return a, err
+	}
+	a.steps = apply.ParseSteps(steps)
+	for i, s := range a.steps {
+		if s.Script.RefusalReason == "" {
 			continue
 		}
-		blocking := 0
-		for _, lock := range a.workByStep[step][i].Locks {
-			effect := describeLockEffect(lock)
-			if effect == "" {
-				continue
-			}
-			blocking++
-			if !sizeShown[lock.Relation] { // once per file
-				effect += a.tableSizeAndUseInBrackets(lock.Relation)
-				sizeShown[lock.Relation] = true
-			}
-			lines = append(lines, answer.Text{{Text: fmt.Sprintf("Line %d, ", statement.Line)}, answer.LiteralSpan(statement.Tag), {Text: ": " + effect}})
+		runnable := i
+		if s.Step.Down {
+			runnable = 0 // the hint recommends migrate up
 		}
-		if blocking == 0 {
-			nonBlocking++
-		} else if estimate := a.workByStep[step][i].Estimate; estimate.Duration >= time.Second {
-			lines = append(lines, answer.PlainText("That takes "+estimate.String()+"."))
-		}
-		lines = append(lines, a.rehearsedDurationLines(step, i)...)
-	}
-	switch {
-	case nonBlocking > 0 && len(lines) > 0:
-		lines = append(lines, answer.Textf("The other %s nothing.", statementsKeepVerbText(nonBlocking)))
-	case nonBlocking > 0:
-		lines = append(lines, answer.PlainText("Blocks nothing."))
-	}
-	return lines
-}
-
-func statementsKeepVerbText(n int) string {
-	return ops.Plural(n, "statement blocks", fmt.Sprintf("%d statements block", n))
-}
-
-// describeLockEffect says who waits for a lock. It returns an empty string if nobody notices the lock.
-func describeLockEffect(l lint.Lock) string {
-	reason := ""
-	switch {
-	case l.New:
-		return ""
-	case l.Rewrite:
-		reason = " while it rewrites every row"
-	case l.Scan:
-		reason = " while it reads every row"
-	}
-	table := answer.PrintableName(strings.TrimPrefix(l.Relation, "public."))
-	switch blocked := l.BlockedAccess(); {
-	case blocked != "":
-		return answer.ValueIf(reason == "", "briefly ") + "blocks " + blocked + " of " + table + reason
-	case reason != "":
-		return "does not block " + table + reason
-	}
-	return ""
-}
-
-func (a migrationPreview) tableSizeAndUseInBrackets(key string) string {
-	t, known := a.facts.Tables[key]
-	if !known {
-		return ""
-	}
-	return " (" + t.Size() + describeTableUse(t) + ")"
-}
-
-func describeTableUse(t schema.Table) string {
-	rate := t.ScansPerSecond + t.WritesPerSecond
-	return answer.ValueIf(rate >= 1, fmt.Sprintf(", used %.0f times a second", rate)) +
-		answer.ValueIf(t.LongestTransaction > 0, ", a transaction has used it for "+ops.Duration(t.LongestTransaction).String())
-}
-
-// lockHolderWarning names the session for which the run will have to wait, and the command that ends this session.
-func (a migrationPreview) lockHolderWarning() string {
-	i := slices.IndexFunc(a.findings, func(f lint.Finding) bool { return f.Holder != nil && f.AllowReason == "" })
-	if i < 0 {
-		return ""
-	}
-	f := a.findings[i]
-	return strings.TrimSuffix(f.Message, ".") + ". The run will wait for it and may fail." +
-		answer.ValueIf(f.Holder.PID != 0, fmt.Sprintf(" To end it: /db terminate %d %s.", f.Holder.PID, command.QuoteArg(a.Target.Database)))
-}
-
-// endLockHolderButtons are buttons that end the sessions for which the run would wait. They include only the buttons that the
-// asker may press.
-func (a migrationPreview) endLockHolderButtons(asker command.Asker) (buttons []answer.Button) {
-	offered := map[int]bool{}
-	for _, f := range a.findings {
-		h := f.Holder
-		if h == nil || h.PID == 0 || offered[h.PID] || len(offered) == databases.MaxEndableSessions {
-			continue
-		}
-		offered[h.PID] = true
-		session := postgres.Session{
-			PID: h.PID, State: h.State, SessionStart: &h.SessionStart, TransactionStart: &h.TransactionStart, QueryStart: &h.QueryStart,
-		}
-		for _, b := range databases.EndSessionButtons(asker, a.Target, session) {
-			b.Reason = strings.TrimSuffix(f.Message, ".")
-			buttons = append(buttons, b)
+		return a, &ops.Error{
+			Message: ops.Printable(s.Step.File().Path, answer.MaxNameRunes) + " cannot be run. " + s.Script.RefusalReason,
+			Hint:    a.unrunnableFileHint(runnable),
 		}
 	}
-	return buttons
+	answer.RunParallel(
+		func() { a.rehearse(ctx, t, wanted) },
+		func() { a.backup = t.readBackupRequirement(ctx, wanted.target, risk) },
+		func() { a.liveCode = t.liveCodeWarningSection(ctx, a.DatabaseMigrations, a.steps) },
+		func() {
+			a.facts, err = t.Migrator.ReadFacts(ctx, wanted.target.Database, mentionedRelations(a.steps), apply.ToParsedSteps(a.steps))
+		})
+	if err != nil {
+		if errors.Is(err, ops.ErrUnavailable) || errors.Is(err, apply.ErrDenied) {
+			return a, err
+		}
+		a.factsError = answer.ErrorText(err)
+	}
+	a.readFactsOfLockedTables(ctx, t)
+	a.findings, a.workByStep = lint.CheckAndEstimate(a.tracedSteps, a.facts)
+	return a, nil
+}
+
+func parseUp(v command.Values) (wantedSteps, ops.Target, error) {
+	if n, counted := v.Number("n"); counted && n == 0 {
+		return wantedSteps{}, ops.Target{},
+			&ops.Error{Message: "The number must be at least 1.", Hint: "Without a number, all pending migrations are applied."}
+	}
+	return parseMigrationCountOrVersion(v, "up", 0, "5")
+}
+
+// parseMigrationCountOrVersion reads either a number of migrations or a version. lastCommandWord is the command's last word, and version is an example for the
+// hint.
+func parseMigrationCountOrVersion(v command.Values, lastCommandWord string, defaultCount int, exampleVersion string) (wantedSteps, ops.Target, error) {
+	wanted := wantedSteps{target: v.Databases()[0], count: defaultCount, toVersion: v.Word(command.UpToVersionArg.Name)}
+	n, counted := v.Number("n")
+	if counted && wanted.toVersion != "" {
+		return wanted, wanted.target, &ops.Error{
+			Message: "Give either a number of migrations or a version, not both.",
+			Hint:    fmt.Sprintf("For example: /db migrate %s 2, or: /db migrate %s to %s.", lastCommandWord, lastCommandWord, exampleVersion),
+		}
+	}
+	if counted {
+		wanted.count = n
+	}
+	return wanted, wanted.target, nil
+}
+
+func planUpSteps(status migrate.Status, wanted wantedSteps) ([]migrate.Step, error) {
+	return status.PlanUp(wanted.count, wanted.toVersion)
 }

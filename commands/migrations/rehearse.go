@@ -11,24 +11,10 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/migrate/lint"
 	"github.com/dbbot/dbbot/ops/migrate/rehearse"
-	"github.com/dbbot/dbbot/ops/migrate/script"
 )
-
-// Rehearser runs migrations in a scratch database and reports the locks, errors and schema changes that it observed.
-type Rehearser interface {
-	CanRehearse(database string) bool
-	// Rehearse returns what it has observed so far shortly before ctx ends.
-	Rehearse(ctx context.Context, database string, steps []lint.ParsedStep) rehearse.Trace
-	CanRehearseOnRows(database string) bool
-	// RehearseOnRows uses a copy of the rows. It returns when the rehearsal has ended, which can take minutes.
-	RehearseOnRows(ctx context.Context, database string, current migrate.Status, steps []lint.ParsedStep) rehearse.Trace
-	// FindAndDropOrphaned finds scratch databases whose process has ended. It also drops those that no session uses.
-	FindAndDropOrphaned(ctx context.Context, database string) ([]rehearse.OrphanedDatabase, error)
-}
 
 // rehearse runs the steps in a scratch database if that is configured. Nobody has approved this SQL yet, so dbbot runs it only
 // for people who may request the migration.
@@ -215,24 +201,6 @@ func (a migrationPreview) rehearsedDurationLines(step, statement int) []answer.T
 	s, _ := a.rehearsal.StatementAt(step, statement)
 	return answer.NonEmptyLines(answer.ValueIf(a.rehearsal.HasRows && s.Took >= minNotableDuration,
 		fmt.Sprintf("It took %s on a copy of the rows.", ops.Duration(s.Took))))
-}
-
-// wholeFileTraceLines shows the locks of a file that could only be traced as a whole, and why a file was not rehearsed.
-func (a migrationPreview) wholeFileTraceLines(step int) []answer.Text {
-	if step >= len(a.rehearsal.Steps) {
-		return nil
-	}
-	trace := a.rehearsal.Steps[step]
-	lines := answer.NonEmptyLines(answer.ValueIf(trace.RefusalReason != "", "Not rehearsed: "+trace.RefusalReason))
-	if a.steps[step].Script.Mode != script.AsWritten || trace.WholeFile == nil {
-		return lines
-	}
-	for _, lock := range trace.WholeFile.Trace.Locks {
-		if effect := describeLockEffect(lock); effect != "" {
-			lines = append(lines, answer.PlainText("In the rehearsal: "+effect+a.tableSizeAndUseInBrackets(lock.Relation)))
-		}
-	}
-	return lines
 }
 
 // rehearsalNotes say where the rehearsal ran, how long it took, what the scratch database lacked, and why results are missing.

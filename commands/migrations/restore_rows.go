@@ -3,7 +3,6 @@ package migrations
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/dbbot/dbbot/commands/answer"
@@ -34,29 +33,6 @@ func RestoreRowsCommand(t Tools) command.Command {
 			Alias: target.Database, CopyName: v.Word("copy"), Table: v.Word(command.TableArg), IncludeChanged: v.Word(restoreChangedFlag) != "",
 		}, target, nil
 	}, t.planRestoreMissingRows)
-}
-
-// connectToTemporaryCopy connects to a copy that rewind look has made, on the database's own server or at its provider.
-func (t Tools) connectToTemporaryCopy(ctx context.Context, database, copyName string) (connection tablerows.CopyConnection, err error) {
-	copies, err := t.Backups.ListTemporaryCopies(ctx, database)
-	if err != nil {
-		return connection, err
-	}
-	i := slices.IndexFunc(copies, func(c backups.TemporaryCopy) bool { return c.CopyName == copyName })
-	switch {
-	case i < 0:
-		look := command.NewCall(command.RewindLookPath, command.Latest, database)
-		return connection, &ops.Error{
-			Message: "There is no copy " + answer.PrintableName(copyName) + " of " + answer.PrintableName(database) + ".",
-			Hint:    "/db " + command.FormatCall(look) + " creates one.", Suggestions: []ops.Suggestion{{Name: backups.ViewPastDataButtonName, Call: look}},
-		}
-	case copies[i].Service != "" && copies[i].ProviderHost == "":
-		return connection, &ops.Error{
-			Message: copies[i].Service + " has no address yet for " + answer.PrintableName(copyName) + ".",
-			Hint:    "Try again in a minute.",
-		}
-	}
-	return t.Statements.ConnectToCopy(ctx, database, copyName, copies[i].ProviderHost)
 }
 
 func (t Tools) planRestoreMissingRows(ctx context.Context, plan rowChangePlan) (planned command.PlannedChange[rowChangePlan], err error) {

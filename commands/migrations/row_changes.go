@@ -7,34 +7,19 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/migrate/lint"
-	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/migrate/script"
 	"github.com/dbbot/dbbot/ops/tablerows"
 )
-
-// StatementRunner runs statements outside of migrations, with the same locks, retries and records. Its errors are *ops.Error, or
-// wrap ops.ErrUnread or ops.ErrUnclear.
-type StatementRunner interface {
-	// RunReadOnly calls read in a read-only transaction.
-	RunReadOnly(ctx context.Context, database string, read tablerows.TxFunc) (apply.Server, error)
-	// ConnectToCopy connects to a copy of the database that rewind look has made. host is empty if the copy is on the same server.
-	ConnectToCopy(ctx context.Context, database, name, host string) (tablerows.CopyConnection, error)
-	ReadFacts(ctx context.Context, database string, names []string, steps []lint.ParsedStep) (schema.Facts, error)
-	RunSteps(
-		ctx context.Context, database string, request approval.Request, identity approval.DatabaseIdentity, steps []apply.PreparedStep,
-		progress apply.Progress,
-	) (apply.Report, error)
-	InspectOrphanedRun(ctx context.Context, database string, request approval.Request, steps int) (apply.OrphanedRun, error)
-}
 
 // rowChangePlan is what people approve. It has either a statement, or an earlier request to undo, or a copy with the missing rows.
 type rowChangePlan struct {
@@ -285,4 +270,43 @@ func (t Tools) planUndo(ctx context.Context, plan rowChangePlan) (planned comman
 	}
 	view.Notes = []answer.Text{answer.PlainText("The current rows are kept for a week.")}
 	return plan.toPlannedChange(server, view), nil
+}
+
+// connectToTemporaryCopy connects to a copy that rewind look has made, on the database's own server or at its provider.
+func (t Tools) connectToTemporaryCopy(ctx context.Context, database, copyName string) (connection tablerows.CopyConnection, err error) {
+	copies, err := t.Backups.ListTemporaryCopies(ctx, database)
+	if err != nil {
+		return connection, err
+	}
+	i := slices.IndexFunc(copies, func(c backups.TemporaryCopy) bool { return c.CopyName == copyName })
+	switch {
+	case i < 0:
+		look := command.NewCall(command.RewindLookPath, command.Latest, database)
+		return connection, &ops.Error{
+			Message: "There is no copy " + answer.PrintableName(copyName) + " of " + answer.PrintableName(database) + ".",
+			Hint:    "/db " + command.FormatCall(look) + " creates one.", Suggestions: []ops.Suggestion{{Name: backups.ViewPastDataButtonName, Call: look}},
+		}
+	case copies[i].Service != "" && copies[i].ProviderHost == "":
+		return connection, &ops.Error{
+			Message: copies[i].Service + " has no address yet for " + answer.PrintableName(copyName) + ".",
+			Hint:    "Try again in a minute.",
+		}
+	}
+	return t.Statements.ConnectToCopy(ctx, database, copyName, copies[i].ProviderHost)
+}
+
+type wantedStatement struct {
+	script.Statement
+	target ops.Target
+	sql    string
+	series approval.RequestID // 0 if the statement needs its own approvals
+}
+
+// addToSeries lets a statement count for its series, if it belongs to one.
+func (t Tools) addToSeries(ctx context.Context, undoTable tablerows.UndoTable, plan rowChangePlan, target ops.Target, run tablerows.TxFunc) (tablerows.TxFunc, error) {
+	if plan.Series == 0 {
+		return run, nil
+	}
+	series, approved, err := t.findOpenSeries(ctx, plan.Series, target)
+	return undoTable.AddToSeries(seriesUndoTable(series), approved.limits(), run), err
 }

@@ -3,7 +3,6 @@ package migrations
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -13,10 +12,6 @@ import (
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/migrate/lint"
-	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
-	"github.com/dbbot/dbbot/ops/migrate/rehearse"
-	"github.com/dbbot/dbbot/ops/migrate/script"
 )
 
 // UpCommand applies the pending migrations in the order of the migration tool.
@@ -31,35 +26,6 @@ func UpCommand(t Tools) command.Command {
 		},
 		Summary: "apply the pending migrations, the next n, or all up to a version", Example: "migrate up orders -- the gift notes",
 	}, parseUp)
-}
-
-func parseUp(v command.Values) (wantedSteps, ops.Target, error) {
-	if n, counted := v.Number("n"); counted && n == 0 {
-		return wantedSteps{}, ops.Target{},
-			&ops.Error{Message: "The number must be at least 1.", Hint: "Without a number, all pending migrations are applied."}
-	}
-	return parseMigrationCountOrVersion(v, "up", 0, "5")
-}
-
-// parseMigrationCountOrVersion reads either a number of migrations or a version. lastCommandWord is the command's last word, and version is an example for the
-// hint.
-func parseMigrationCountOrVersion(v command.Values, lastCommandWord string, defaultCount int, exampleVersion string) (wantedSteps, ops.Target, error) {
-	wanted := wantedSteps{target: v.Databases()[0], count: defaultCount, toVersion: v.Word(command.UpToVersionArg.Name)}
-	n, counted := v.Number("n")
-	if counted && wanted.toVersion != "" {
-		return wanted, wanted.target, &ops.Error{
-			Message: "Give either a number of migrations or a version, not both.",
-			Hint:    fmt.Sprintf("For example: /db migrate %s 2, or: /db migrate %s to %s.", lastCommandWord, lastCommandWord, exampleVersion),
-		}
-	}
-	if counted {
-		wanted.count = n
-	}
-	return wanted, wanted.target, nil
-}
-
-func planUpSteps(status migrate.Status, wanted wantedSteps) ([]migrate.Step, error) {
-	return status.PlanUp(wanted.count, wanted.toVersion)
 }
 
 // downToVersionArg is the version or migration that stays applied.
@@ -112,45 +78,6 @@ type migrationChange struct {
 	tools       Tools
 	risk        ops.Risk
 	chooseSteps stepChooser
-}
-
-type wantedSteps struct {
-	target    ops.Target
-	count     int    // 0: the default of the command
-	toVersion string // a version or a migration's name; empty if only the count matters
-	revision  string // an unmerged branch, commit or pull request to read the files from; empty for the configured branch
-
-	skipsRehearsal bool // the asker may not request this migration, so it is not rehearsed
-}
-
-// MigrationPlan is what people approve: the files with their checksums, their order, how each one runs, and on which server. The
-// sizes and the use of the tables may change before the run, so they are only in the view.
-type MigrationPlan struct {
-	Alias         string               `json:"alias"` // the database's name in the configuration
-	SystemID      string               `json:"system"`
-	Database      string               `json:"database"`
-	HistorySchema string               `json:"schema"` // of the migration tool's table
-	Tool          migrate.Tool         `json:"tool"`
-	From          string               `json:"from"`
-	To            string               `json:"to"`
-	Backup        string               `json:"backup"` // policy.Before: the backup that the policy requires before the run
-	Steps         []plannedStep        `json:"steps"`
-	RestorePoint  *plannedRestorePoint `json:"point,omitempty"` // the provider creates it before the run; nil if none is required
-}
-
-type plannedStep struct {
-	Name  string         `json:"name"`
-	Down  bool           `json:"down"`
-	File  string         `json:"file"`
-	Sum   string         `json:"sum"` // hex SHA-256 of the file's bytes
-	Bytes int            `json:"bytes"`
-	Mode  script.RunMode `json:"mode"`
-	From  string         `json:"from"`
-	To    string         `json:"to"`
-
-	Resume            bool     `json:"resume"`  // the migration failed earlier and continues
-	AppliedStatements int      `json:"skip"`    // the first statements, which are applied already and not run again
-	IndexesToRemove   []string `json:"removes"` // half-built indexes whose names the step needs
 }
 
 func (s migrationChange) newCommand(about command.CommandInfo, parse func(command.Values) (wantedSteps, ops.Target, error)) command.Command {
@@ -213,76 +140,6 @@ func (s migrationChange) planAndRehearseMigration(ctx context.Context, wanted wa
 	}, nil
 }
 
-type migrationPreview struct {
-	DatabaseMigrations
-	steps      []apply.PreparedStep
-	facts      schema.Facts
-	findings   []lint.Finding
-	backup     backupRequirement
-	factsError string // why the sizes and the use of the tables are unknown
-
-	tracedSteps         []lint.ParsedStep      // the steps with the locks that the rehearsal observed
-	workByStep          [][]lint.StatementWork // the work of each statement, after the statements before it
-	rehearsalConfigured bool
-	rehearsal           rehearse.Trace
-	liveCode            *answer.Section // code of the live release that may use what the migration drops; nil if there is none
-}
-
-func (t Tools) previewAndRehearseMigration(
-	ctx context.Context, wanted wantedSteps, risk ops.Risk, chooseSteps stepChooser,
-) (migrationPreview, error) {
-	var a migrationPreview
-	var err error
-	a.DatabaseMigrations, err = t.readDatabaseMigrationsAfterMerge(ctx, wanted.target, wanted.revision)
-	if err != nil {
-		return a, err
-	}
-	wanted, err = t.excludeMigrationsAwaitingRelease(ctx, a.DatabaseMigrations, wanted)
-	if err != nil {
-		return a, err
-	}
-	steps, err := chooseSteps(a.Status, wanted)
-	if err != nil {
-		return a, err
-	}
-	a.steps = apply.ParseSteps(steps)
-	for i, s := range a.steps {
-		if s.Script.RefusalReason == "" {
-			continue
-		}
-		runnable := i
-		if s.Step.Down {
-			runnable = 0 // the hint recommends migrate up
-		}
-		return a, &ops.Error{
-			Message: ops.Printable(s.Step.File().Path, answer.MaxNameRunes) + " cannot be run. " + s.Script.RefusalReason,
-			Hint:    a.unrunnableFileHint(runnable),
-		}
-	}
-	answer.RunParallel(
-		func() { a.rehearse(ctx, t, wanted) },
-		func() { a.backup = t.readBackupRequirement(ctx, wanted.target, risk) },
-		func() { a.liveCode = t.liveCodeWarningSection(ctx, a.DatabaseMigrations, a.steps) },
-		func() {
-			a.facts, err = t.Migrator.ReadFacts(ctx, wanted.target.Database, mentionedRelations(a.steps), apply.ToParsedSteps(a.steps))
-		})
-	if err != nil {
-		if errors.Is(err, ops.ErrUnavailable) || errors.Is(err, apply.ErrDenied) {
-			return a, err
-		}
-		a.factsError = answer.ErrorText(err)
-	}
-	a.readFactsOfLockedTables(ctx, t)
-	a.findings, a.workByStep = lint.CheckAndEstimate(a.tracedSteps, a.facts)
-	return a, nil
-}
-
-// mentionedRelations are the names of the relations that the steps mention. The result is never nil, because nil would mean all
-// relations.
-func mentionedRelations(steps []apply.PreparedStep) []string {
-	return lint.MentionedRelations(apply.ToParsedSteps(steps))
-}
-
 func (a migrationPreview) buildPlan() MigrationPlan {
 	p := MigrationPlan{
 		Alias: a.Target.Database, SystemID: a.server.System, Database: a.server.Database, HistorySchema: a.server.Schema, Tool: a.Set.Tool,
@@ -298,39 +155,6 @@ func (a migrationPreview) buildPlan() MigrationPlan {
 		}
 	})
 	return p
-}
-
-// prepareStepsIfUnchanged finds the files of the plan in a folder that was read again. It fails if a file is missing or has changed.
-func (p MigrationPlan) prepareStepsIfUnchanged(set migrate.MigrationSet) ([]apply.PreparedStep, error) {
-	var steps []migrate.Step
-	for _, wanted := range p.Steps {
-		step := migrate.Step{
-			Down: wanted.Down, From: wanted.From, To: wanted.To, Resume: wanted.Resume, AppliedStatements: wanted.AppliedStatements,
-		}
-		i := slices.IndexFunc(set.Migrations, func(m migrate.Migration) bool { return m.Name == wanted.Name })
-		if i >= 0 {
-			step.Migration = set.Migrations[i]
-		}
-		problem := ""
-		switch file := step.File(); {
-		case file == nil || file.Path != wanted.File:
-			problem = "is no longer in the folder"
-		case file.Sum != wanted.Sum || len(file.SQL) != wanted.Bytes:
-			problem = "has changed since the approval"
-		}
-		if problem != "" {
-			return nil, &ops.Error{
-				Message: fmt.Sprintf("%s %s. Nothing was run.", ops.Printable(wanted.File, answer.MaxNameRunes), problem),
-				Hint:    "Request it again to see the new content.",
-			}
-		}
-		steps = append(steps, step)
-	}
-	prepared := apply.ParseSteps(steps)
-	for i := range prepared {
-		prepared[i].IndexesToRemove = p.Steps[i].IndexesToRemove
-	}
-	return prepared, nil
 }
 
 func (s migrationChange) createRecoveryPointAndMigrate(ctx context.Context, request approval.Request, plan MigrationPlan, progress command.Progress) (answer.View, error) {
@@ -367,4 +191,32 @@ func (s migrationChange) createRecoveryPointAndMigrate(ctx context.Context, requ
 		return view, err
 	}
 	return recoveryPoint.addRecoverySection(view, plan.Alias), err
+}
+
+// endAndInspectOrphanedRun finds out how much of an orphaned run was applied. Every finished step has left a row in the target database.
+func (s migrationChange) endAndInspectOrphanedRun(ctx context.Context, request approval.Request, plan MigrationPlan) (command.ChangeOutcome, answer.View, error) {
+	identity := approval.DatabaseIdentity{System: plan.SystemID, Database: plan.Database}
+	_, otherServerView, err := s.tools.readMigrationHistoryIfSameServer(ctx, plan.Alias, identity, "the migration")
+	if err != nil || otherServerView.Title != "" {
+		return command.ChangeUnclear, otherServerView, err
+	}
+	result, err := s.tools.Migrator.InspectOrphanedRun(ctx, plan.Alias, request, len(plan.Steps))
+	if err != nil {
+		return command.ChangeUnclear, answer.View{}, err
+	}
+	view := answer.View{Title: "Applied part of the migration", Lead: answer.PlainText(result.String())}
+	for _, index := range result.InvalidIndexes {
+		view.AddSection(answer.Section{Title: index, Severity: ops.Warning, Summary: answer.PlainText("unfinished index")})
+	}
+	if result.Outcome != apply.NoStepDone {
+		view = s.tools.findRecoveryPoint(ctx, request, plan).addRecoverySection(view, plan.Alias)
+	}
+	switch result.Outcome {
+	case apply.AllStepsDone:
+		return command.ChangeDone, view, nil
+	case apply.NoStepDone:
+		return command.ChangeNotDone, view, nil
+	}
+	view.AddSections(s.tools.migrationRepairSection(ctx, plan.Alias))
+	return command.ChangeUnclear, view, nil
 }

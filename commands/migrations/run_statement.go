@@ -60,13 +60,6 @@ func RunStatementCommand(t Tools) command.Command {
 	return c
 }
 
-type wantedStatement struct {
-	script.Statement
-	target ops.Target
-	sql    string
-	series approval.RequestID // 0 if the statement needs its own approvals
-}
-
 func (t Tools) parseStatementOfSeries(v command.Values) (wantedStatement, error) {
 	wanted, err := t.parseStatement(v.Word(statementArg), v.Databases()[0])
 	text := v.Word(approval.SeriesArg)

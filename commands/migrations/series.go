@@ -2,7 +2,6 @@ package migrations
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -15,21 +14,6 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate/script"
 	"github.com/dbbot/dbbot/ops/tablerows"
 )
-
-// seriesPlan is what people approve for a series of statements.
-type seriesPlan struct {
-	Alias    string   `json:"alias"` // the database's name in the configuration
-	SystemID string   `json:"system"`
-	Database string   `json:"database"`
-	Tables   []string `json:"tables"`
-	Rows     int64    `json:"rows"`
-	Minutes  int      `json:"minutes"`
-}
-
-type requestedSeries struct {
-	seriesPlan
-	target ops.Target
-}
 
 const (
 	maxSeriesDuration = 4 * time.Hour
@@ -76,10 +60,6 @@ func (p seriesPlan) checkLimits() error {
 		return &ops.Error{Message: fmt.Sprintf("A series can last 1 to %d minutes.", maxMinutes), Hint: "Request another series later."}
 	}
 	return nil
-}
-
-func (p seriesPlan) limits() tablerows.SeriesLimits {
-	return tablerows.SeriesLimits{Tables: p.Tables, Rows: p.Rows}
 }
 
 func (t Tools) planSeries(ctx context.Context, wanted requestedSeries) (planned command.PlannedChange[seriesPlan], err error) {
@@ -165,10 +145,6 @@ func (t Tools) checkStatementsOfSeries(ctx context.Context, series approval.Requ
 	return isRunning, endedAt
 }
 
-func seriesUndoTable(series approval.Request) tablerows.UndoTable {
-	return tablerows.UndoTable{Request: int64(series.ID), RequestedAt: series.RequestedAt}
-}
-
 func (t Tools) readSeriesChanges(ctx context.Context, series approval.Request) (changed []tablerows.ChangedTable, err error) {
 	_, err = t.Statements.RunReadOnly(ctx, series.Target.Database, tablerows.StoreResult(&changed, seriesUndoTable(series).ReadSeriesChanges))
 	return changed, err
@@ -211,32 +187,6 @@ func (t Tools) inspectOrphanedSeries(ctx context.Context, request approval.Reque
 	return command.ChangeDone, t.summarizeSeries(ctx, request, plan, "It ended because dbbot was restarted."), nil
 }
 
-// findOpenSeries returns a series that still allows statements on a database.
-func (t Tools) findOpenSeries(ctx context.Context, id approval.RequestID, target ops.Target) (series approval.Request, plan seriesPlan, err error) {
-	if t.Requests == nil {
-		return series, plan, command.ErrNoRequests
-	}
-	series, err = t.Requests.FindRequest(ctx, id)
-	if err != nil && !errors.Is(err, approval.ErrNotFound) {
-		return series, plan, err
-	}
-	const hint = "Request another series, or this statement without one."
-	switch {
-	case err != nil || series.Command != approval.SeriesCommand:
-		return series, plan, &ops.Error{Message: id.String() + " is not a series.", Hint: "Request one with the command series."}
-	case series.Target != target:
-		return series, plan, &ops.Error{Message: fmt.Sprintf("%s is a series on %s, not on %s.", id, answer.PrintableName(series.Target.Database), answer.PrintableName(target.Database)), Hint: hint}
-	case series.State == approval.Pending || series.State == approval.Approved:
-		return series, plan, &ops.Error{Message: fmt.Sprintf("The series %s has not begun: it is %s.", id, series.State), Hint: "Wait for it."}
-	case !series.IsOpenSeries():
-		return series, plan, &ops.Error{Message: "The series " + id.String() + " has ended.", Hint: hint}
-	case !time.Now().Before(series.SeriesEnd()):
-		return series, plan, &ops.Error{Message: "The time of the series " + id.String() + " is over.", Hint: hint, Cause: tablerows.ErrSeriesLimit}
-	}
-	plan, err = command.DecodePlanOfSameVersion[seriesPlan](series.Plan)
-	return series, plan, err
-}
-
 // checkFitsSeries returns an error unless a series covers a statement.
 func (t Tools) checkFitsSeries(ctx context.Context, wanted wantedStatement, effect tablerows.StatementEffect, isSevere bool) error {
 	series, plan, err := t.findOpenSeries(ctx, wanted.series, wanted.target)
@@ -251,13 +201,4 @@ func (t Tools) checkFitsSeries(ctx context.Context, wanted wantedStatement, effe
 		return err
 	}
 	return plan.limits().Check(slices.Concat(changed, effect.ChangedTables()))
-}
-
-// addToSeries lets a statement count for its series, if it belongs to one.
-func (t Tools) addToSeries(ctx context.Context, undoTable tablerows.UndoTable, plan rowChangePlan, target ops.Target, run tablerows.TxFunc) (tablerows.TxFunc, error) {
-	if plan.Series == 0 {
-		return run, nil
-	}
-	series, approved, err := t.findOpenSeries(ctx, plan.Series, target)
-	return undoTable.AddToSeries(seriesUndoTable(series), approved.limits(), run), err
 }

@@ -16,27 +16,9 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/migrate/lint"
-	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
+	"github.com/dbbot/dbbot/ops/migrate/script"
 	"github.com/dbbot/dbbot/ops/postgres"
 )
-
-// Migrator reads and changes the migration histories of the configured databases, and runs migrations. Its errors are *ops.Error.
-// They wrap ops.ErrUnread or ops.ErrUnclear where these apply.
-type Migrator interface {
-	// ReadHistory reads the history of the migration tool and that of dbbot. It does not wait for a running migration.
-	ReadHistory(ctx context.Context, database string) (apply.Server, migrate.History, error)
-	// ReadFacts reads the size and the use of the relations with these names, in any schema. It also estimates how many rows the
-	// steps would write.
-	ReadFacts(ctx context.Context, database string, names []string, steps []lint.ParsedStep) (schema.Facts, error)
-	// RunSteps refuses to run on another server than the approved one.
-	RunSteps(ctx context.Context, database string, r approval.Request, identity approval.DatabaseIdentity,
-		steps []apply.PreparedStep, progress apply.Progress) (apply.Report, error)
-	// InspectOrphanedRun ends what a dead process left running, and finds out how many of its steps ran.
-	InspectOrphanedRun(ctx context.Context, database string, r approval.Request, stepCount int) (apply.OrphanedRun, error)
-	// EditHistory calls edit while it holds the locks of the migration tools. It refuses another server than the approved one.
-	EditHistory(ctx context.Context, database string, r approval.Request, identity approval.DatabaseIdentity,
-		progress apply.Progress, edit func(context.Context, apply.HistoryWriter) error) error
-}
 
 // folderTimeout limits the reading of a folder, which may be on a slow network disk.
 const folderTimeout = 20 * time.Second
@@ -340,4 +322,57 @@ func (t Tools) PendingAccessFindings(ctx context.Context, s DatabaseMigrations) 
 	}
 	command.SetFixCall(&f, command.DatabaseCall("migrate plan", s.Target.Database))
 	return []ops.Finding{f}
+}
+
+func severityOfFinding(f lint.Finding) ops.Severity {
+	return map[lint.Severity]ops.Severity{lint.Severe: ops.Critical, lint.Warning: ops.Warning}[f.Severity]
+}
+
+// unrunnableSection lists the pending files that cannot be run, each with the reason that migrate plan gives. It is nil if all
+// can run.
+func (s DatabaseMigrations) unrunnableSection() *answer.Section {
+	section := answer.Section{Title: "Cannot run", Severity: ops.Critical, Reasons: map[string]string{}}
+	var names []string
+	bytesLeft, runnable := maxParsedBytes, 0
+	for i, m := range s.Status.Pending {
+		if m.Up == nil || len(m.Up.SQL) > bytesLeft {
+			continue
+		}
+		bytesLeft -= len(m.Up.SQL)
+		if reason := script.RefusalReason(m.Up.SQL); reason != "" {
+			if names == nil {
+				runnable = i
+				if _, resumes := s.Status.FindResumableMigration(); resumes { // the failed migration runs before the pending ones
+					runnable++
+				}
+			}
+			names = append(names, m.Name)
+			section.Reasons[m.Name] = reason
+			section.Lines = append(section.Lines, answer.Text{answer.LiteralSpan(ops.Printable(m.Up.Path, answer.MaxNameRunes)), {Text: ": " + reason}})
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	section.Summary, section.Lines = answer.LiteralNames(names), append(section.Lines, answer.PlainText(s.unrunnableFileHint(runnable)))
+	return &section
+}
+
+// unrunnableFileHint says that a file that cannot run also stops all files after it. The given number of pending migrations come
+// before it and can run.
+func (s DatabaseMigrations) unrunnableFileHint(runnable int) string {
+	if runnable == 0 {
+		return "Fix this file first."
+	}
+	return fmt.Sprintf("Fix this file first. Only the migrations before it can run: /db migrate up %d %s.",
+		runnable, command.QuoteArg(s.Target.Database))
+}
+
+// maxParsedBytes limits the size of the pending files that migrate status parses. migrate plan parses all of them.
+const maxParsedBytes = 4 << 20
+
+// mentionedRelations are the names of the relations that the steps mention. The result is never nil, because nil would mean all
+// relations.
+func mentionedRelations(steps []apply.PreparedStep) []string {
+	return lint.MentionedRelations(apply.ToParsedSteps(steps))
 }

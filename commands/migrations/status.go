@@ -13,7 +13,6 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/script"
 )
 
 // StatusCommand shows how far a database's migrations are, and also what the migration tool itself does not report.
@@ -159,49 +158,6 @@ func (s DatabaseMigrations) recentIrreversible() []string {
 		candidates = append(candidates, s.Status.Applied[n-1].Name)
 	}
 	return slices.DeleteFunc(candidates, func(name string) bool { return !slices.Contains(s.Status.Irreversible, name) })
-}
-
-// unrunnableFileHint says that a file that cannot run also stops all files after it. The given number of pending migrations come
-// before it and can run.
-func (s DatabaseMigrations) unrunnableFileHint(runnable int) string {
-	if runnable == 0 {
-		return "Fix this file first."
-	}
-	return fmt.Sprintf("Fix this file first. Only the migrations before it can run: /db migrate up %d %s.",
-		runnable, command.QuoteArg(s.Target.Database))
-}
-
-// maxParsedBytes limits the size of the pending files that migrate status parses. migrate plan parses all of them.
-const maxParsedBytes = 4 << 20
-
-// unrunnableSection lists the pending files that cannot be run, each with the reason that migrate plan gives. It is nil if all
-// can run.
-func (s DatabaseMigrations) unrunnableSection() *answer.Section {
-	section := answer.Section{Title: "Cannot run", Severity: ops.Critical, Reasons: map[string]string{}}
-	var names []string
-	bytesLeft, runnable := maxParsedBytes, 0
-	for i, m := range s.Status.Pending {
-		if m.Up == nil || len(m.Up.SQL) > bytesLeft {
-			continue
-		}
-		bytesLeft -= len(m.Up.SQL)
-		if reason := script.RefusalReason(m.Up.SQL); reason != "" {
-			if names == nil {
-				runnable = i
-				if _, resumes := s.Status.FindResumableMigration(); resumes { // the failed migration runs before the pending ones
-					runnable++
-				}
-			}
-			names = append(names, m.Name)
-			section.Reasons[m.Name] = reason
-			section.Lines = append(section.Lines, answer.Text{answer.LiteralSpan(ops.Printable(m.Up.Path, answer.MaxNameRunes)), {Text: ": " + reason}})
-		}
-	}
-	if len(names) == 0 {
-		return nil
-	}
-	section.Summary, section.Lines = answer.LiteralNames(names), append(section.Lines, answer.PlainText(s.unrunnableFileHint(runnable)))
-	return &section
 }
 
 const maxShownMigrationRequests = 12 // the newest

@@ -2,11 +2,20 @@
 package migrations
 
 import (
+	"context"
+
 	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/requests"
+	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrate/apply"
+	"github.com/dbbot/dbbot/ops/migrate/lint"
+	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
+	"github.com/dbbot/dbbot/ops/migrate/rehearse"
 	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/tablerows"
 )
 
 type Tools struct {
@@ -20,4 +29,49 @@ type Tools struct {
 	Policy          policy.Policy
 	Requests        requests.RequestReader // nil if changes are not configured
 	Backups         backups.Tools
+}
+
+// Migrator reads and changes the migration histories of the configured databases, and runs migrations. Its errors are *ops.Error.
+// They wrap ops.ErrUnread or ops.ErrUnclear where these apply.
+type Migrator interface {
+	// ReadHistory reads the history of the migration tool and that of dbbot. It does not wait for a running migration.
+	ReadHistory(ctx context.Context, database string) (apply.Server, migrate.History, error)
+	// ReadFacts reads the size and the use of the relations with these names, in any schema. It also estimates how many rows the
+	// steps would write.
+	ReadFacts(ctx context.Context, database string, names []string, steps []lint.ParsedStep) (schema.Facts, error)
+	// RunSteps refuses to run on another server than the approved one.
+	RunSteps(ctx context.Context, database string, r approval.Request, identity approval.DatabaseIdentity,
+		steps []apply.PreparedStep, progress apply.Progress) (apply.Report, error)
+	// InspectOrphanedRun ends what a dead process left running, and finds out how many of its steps ran.
+	InspectOrphanedRun(ctx context.Context, database string, r approval.Request, stepCount int) (apply.OrphanedRun, error)
+	// EditHistory calls edit while it holds the locks of the migration tools. It refuses another server than the approved one.
+	EditHistory(ctx context.Context, database string, r approval.Request, identity approval.DatabaseIdentity,
+		progress apply.Progress, edit func(context.Context, apply.HistoryWriter) error) error
+}
+
+// Rehearser runs migrations in a scratch database and reports the locks, errors and schema changes that it observed.
+type Rehearser interface {
+	CanRehearse(database string) bool
+	// Rehearse returns what it has observed so far shortly before ctx ends.
+	Rehearse(ctx context.Context, database string, steps []lint.ParsedStep) rehearse.Trace
+	CanRehearseOnRows(database string) bool
+	// RehearseOnRows uses a copy of the rows. It returns when the rehearsal has ended, which can take minutes.
+	RehearseOnRows(ctx context.Context, database string, current migrate.Status, steps []lint.ParsedStep) rehearse.Trace
+	// FindAndDropOrphaned finds scratch databases whose process has ended. It also drops those that no session uses.
+	FindAndDropOrphaned(ctx context.Context, database string) ([]rehearse.OrphanedDatabase, error)
+}
+
+// StatementRunner runs statements outside of migrations, with the same locks, retries and records. Its errors are *ops.Error, or
+// wrap ops.ErrUnread or ops.ErrUnclear.
+type StatementRunner interface {
+	// RunReadOnly calls read in a read-only transaction.
+	RunReadOnly(ctx context.Context, database string, read tablerows.TxFunc) (apply.Server, error)
+	// ConnectToCopy connects to a copy of the database that rewind look has made. host is empty if the copy is on the same server.
+	ConnectToCopy(ctx context.Context, database, name, host string) (tablerows.CopyConnection, error)
+	ReadFacts(ctx context.Context, database string, names []string, steps []lint.ParsedStep) (schema.Facts, error)
+	RunSteps(
+		ctx context.Context, database string, request approval.Request, identity approval.DatabaseIdentity, steps []apply.PreparedStep,
+		progress apply.Progress,
+	) (apply.Report, error)
+	InspectOrphanedRun(ctx context.Context, database string, request approval.Request, steps int) (apply.OrphanedRun, error)
 }

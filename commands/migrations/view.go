@@ -16,19 +16,6 @@ import (
 	"github.com/dbbot/dbbot/ops/policy"
 )
 
-const (
-	// MaxShownSQLBytes limits the SQL that a plan shows, because the request must stay small enough to be stored. If others must
-	// approve the plan, they must be able to read everything, so dbbot refuses larger files.
-	MaxShownSQLBytes  = 2 << 20
-	maxStatementLines = 4000 // in all sections of a plan, for the same reason
-	maxShownLosses    = 200  // statements that lose data; the others are counted
-	shortSumLength    = 12   // characters of a checksum, to compare by eye
-	maxSQLRunes       = 300
-)
-
-// stepChooser chooses the migrations of a command.
-type stepChooser func(migrate.Status, wantedSteps) ([]migrate.Step, error)
-
 // withReadableSQL refuses the chosen steps before dbbot spends time on them if approvers could not read all of their SQL.
 func (t Tools) withReadableSQL(risk ops.Risk, choose stepChooser) stepChooser {
 	return func(status migrate.Status, wanted wantedSteps) ([]migrate.Step, error) {
@@ -94,14 +81,6 @@ func (a migrationPreview) title() string {
 	return fmt.Sprintf("%s from %s to %s", direction, answer.VersionText(first.From), answer.VersionText(last.To))
 }
 
-// describeVersionAfter names the version after a step, or its migration if people know the tool's migrations by their names.
-func describeVersionAfter(tool migrate.Tool, migration, version string, isDown bool) string {
-	if tool.Definition().UsesNames && !isDown {
-		return answer.PrintableName(migration)
-	}
-	return answer.VersionText(version)
-}
-
 func (a migrationPreview) summarizeRisks() string {
 	severe, warnings, irreversible := a.countFindings(lint.Severe), a.countFindings(lint.Warning), a.irreversibleSteps()
 	linterWarnings := answer.JoinNonEmpty(", ",
@@ -115,75 +94,6 @@ func (a migrationPreview) summarizeRisks() string {
 			answer.ValueIf(a.factsError != "", "The linter could not check the tables."), "No linter warnings."),
 		a.rehearsalLead(),
 		answer.ValueIf(len(irreversible) > 0, "No down migration: "+answer.JoinNames(irreversible)+"."))
-}
-
-// findingsOfSeverity excludes findings that a comment in the file allows.
-func (a migrationPreview) findingsOfSeverity(severity lint.Severity) []lint.Finding {
-	return answer.FilterSlice(a.findings, func(f lint.Finding) bool { return f.Severity == severity && f.AllowReason == "" })
-}
-
-func (a migrationPreview) countFindings(severity lint.Severity) int {
-	return len(a.findingsOfSeverity(severity))
-}
-
-func (a migrationPreview) isSevere() bool {
-	return a.countFindings(lint.Severe) > 0 || a.rehearsal.Failure != nil
-}
-
-func (a migrationPreview) severity() ops.Severity {
-	worst := ops.OK
-	if a.factsError != "" || len(a.Status.BranchConflicts()) > 0 { // the linter could not check everything
-		worst = ops.Warning
-	}
-	for i := range a.steps {
-		worst = max(worst, a.stepSeverity(i))
-	}
-	return worst
-}
-
-func severityOfFinding(f lint.Finding) ops.Severity {
-	return map[lint.Severity]ops.Severity{lint.Severe: ops.Critical, lint.Warning: ops.Warning}[f.Severity]
-}
-
-// stepSeverity is the severity of the step's worst finding. A file that could not be parsed is at least a warning.
-func (a migrationPreview) stepSeverity(step int) ops.Severity {
-	severity := severityOfFinding(lint.Finding{Severity: lint.WorstUnallowedSeverity(a.stepFindings(step))})
-	if failed := a.rehearsal.Failure; failed != nil && failed.Step == step {
-		severity = ops.Critical
-	}
-	if a.steps[step].Script.ParseError != "" || len(a.steps[step].Script.PrismaWarnings) > 0 {
-		severity = max(severity, ops.Warning)
-	}
-	return max(severity, ops.OK)
-}
-
-func (a migrationPreview) stepFindings(step int) []lint.Finding {
-	return answer.FilterSlice(a.findings, func(f lint.Finding) bool { return f.Step == step })
-}
-
-// irreversibleSteps are the names of the migrations that have no down migration.
-func (a migrationPreview) irreversibleSteps() []string {
-	irreversible := answer.FilterSlice(a.steps, func(s apply.PreparedStep) bool { return !s.Step.Down && !s.Step.Migration.IsReversible() })
-	return answer.MapSlice(irreversible, func(s apply.PreparedStep) string { return s.Step.Migration.Name })
-}
-
-// stepsThatOnlyBackupUndoes are the names of the migrations without a down migration, and of those that lose data, which no down migration
-// brings back.
-func (a migrationPreview) stepsThatOnlyBackupUndoes() (names []string) {
-	for i, s := range a.steps {
-		if a.losesData(i) || !s.Step.Down && !s.Step.Migration.IsReversible() {
-			names = append(names, s.Step.Migration.Name)
-		}
-	}
-	return names
-}
-
-func (a migrationPreview) losesData(step int) bool {
-	return slices.ContainsFunc(a.findings, func(f lint.Finding) bool { return f.Step == step && f.LosesData })
-}
-
-func (a migrationPreview) dataLossFindings() []lint.Finding {
-	return answer.FilterSlice(a.findings, func(f lint.Finding) bool { return f.LosesData })
 }
 
 // dataLossSection lists the statements that lose data. It is nil if there are none.
@@ -250,10 +160,6 @@ func (a migrationPreview) describeDuration(f lint.Finding) string {
 		return " That takes " + duration + "."
 	}
 	return ""
-}
-
-func lineNumberSuffix(line int) string {
-	return answer.ValueIf(line != 0, fmt.Sprintf(", line %d", line))
 }
 
 // stepSection shows how a step runs, who waits for it, and what the linter found.

@@ -175,17 +175,6 @@ func (s DatabaseStatus) findingsWorstFirst() []ops.Finding {
 	return findings
 }
 
-// ProcessReporter returns the state of this dbbot process, without I/O.
-type ProcessReporter interface {
-	ReadProcessState() ProcessState
-}
-
-type ProcessState struct {
-	StartedAt        time.Time
-	ActiveCommands   int
-	AnsweredCommands int64 // since the start
-}
-
 // ReportDbbot shows dbbot's version and load, and problems of its state database and its connection to Slack. Redis has its own
 // report.
 func (t Tools) ReportDbbot(ctx context.Context) command.Report {

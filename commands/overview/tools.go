@@ -3,6 +3,7 @@ package overview
 
 import (
 	"context"
+	"time"
 
 	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
@@ -35,4 +36,15 @@ type statusReader interface {
 	Status(ctx context.Context, database string) postgres.Status
 	Readiness(ctx context.Context, database string) postgres.ReadinessReport
 	ReadErrorFacts(ctx context.Context, database string, pasted errorcause.Error) postgres.ErrorReport
+}
+
+// ProcessReporter returns the state of this dbbot process, without I/O.
+type ProcessReporter interface {
+	ReadProcessState() ProcessState
+}
+
+type ProcessState struct {
+	StartedAt        time.Time
+	ActiveCommands   int
+	AnsweredCommands int64 // since the start
 }

@@ -213,16 +213,6 @@ func (c CommandSet) parseSingleWordArg(about command.CommandInfo, arg command.Ar
 	return nil
 }
 
-var (
-	// serverAddress matches the beginning of the address of a PostgreSQL server.
-	serverAddress = lazyregexp.New(`(?i)^(?:<?postgres(?:ql)?://|(?:host|hostaddr|port|user|password|dbname|sslmode)=|[\w-]+(?:\.[\w-]+)*:\d+$)`)
-	// emojiOrSymbols matches words without a meaning for any command: an emoji, as a character or in Slack's notation, and other
-	// symbols.
-	emojiOrSymbols = lazyregexp.New(`^(?:[^\pL\pN_]+|\d+%|(?::[\w+-]+:?)+)$`)
-	// sessionWords are the words that people put before a pid.
-	sessionWords = strings.Fields("backend pid process query session")
-)
-
 // reasonWords are the words with which people begin a reason.
 var reasonWords = strings.Fields("after as because before")
 
@@ -237,22 +227,6 @@ func isObjectKind(w Word) bool {
 var valuesWithoutPreposition = map[command.Arg]*lazyregexp.Regexp{
 	command.UnmergedChangeArg: lazyregexp.New(`(?i)^(?:[#!]\d+|https?://.+|[pm]r-?\d*|branch|commit|pull)$`),
 	command.DeploymentArg:     lazyregexp.New(`(?i)^(?:commit|previous|latest|https?://.+|dpl_\w+|.+\.vercel\.app|[0-9a-f]{7,40})$`),
-}
-
-func isSmallTalk(w Word) bool {
-	return !w.Quoted && slices.Contains(command.SmallTalkWords, strings.ToLower(w.Text))
-}
-
-func isChatter(w Word) bool {
-	return !w.Quoted && slices.Contains(command.ChatterWords, strings.ToLower(w.Text))
-}
-
-func ignoresWord(a command.CommandInfo, w Word) bool {
-	if isSmallTalk(w) || a.Risk == ops.RiskRead && isChatter(w) {
-		return true
-	}
-	isBackup := a.HasArg(command.PointInTimeArg) && strings.EqualFold(w.Text, "backup") // "the latest backup"
-	return !w.Quoted && (isBackup || emojiOrSymbols.MatchString(w.Text))
 }
 
 // canSkipWord returns true if the command means the same without a word that no argument accepted, for example "query" in "query
@@ -320,65 +294,6 @@ func (c CommandSet) databasesInEnvironment(w Word) []ops.Target {
 	})
 }
 
-// completeArgs fills in missing arguments that have only one possible value. It returns an error that asks for the others.
-func (c CommandSet) completeArgs(about command.CommandInfo, v *command.Values) error {
-	for _, arg := range about.Args {
-		id := v.Word("id")
-		isNewName := arg.Kind == command.WordArg && about.HasArg(command.PointInTimeArg) && len(v.Targets) == 1 &&
-			!slices.Contains(command.LatestWords, id) && !strings.ContainsAny(id, "0123456789")
-		_, isSet := v.Args[arg.Name]
-		switch {
-		case arg.Kind == command.CommandArg && isSet:
-			if err := c.replaceCommandArgWithPath(v, arg); err != nil {
-				return err
-			}
-		case isSet:
-		case arg.Kind == command.DatabasesArg:
-			v.Targets = c.databases
-		case arg.Kind == command.AppArg && len(c.apps) == 1 && len(v.Targets) == 0:
-			v.Args[arg.Name] = c.apps[0].Name
-		case arg.Optional, arg.Kind == command.NamedArg, arg.Kind == command.FlagArg, arg.Kind == command.ToArg, arg.Kind == command.FromArg:
-		case arg.Kind == command.DatabaseArg && len(c.databases) == 1:
-			v.Args[arg.Name], v.Targets = c.databases[0].Database, c.databases
-		case arg.Kind == command.DatabaseArg, arg.Kind == command.AppArg:
-			return c.missingNameError(about, *v, arg)
-		case isNewName: // "restore orders into copy" has no id, so ParseArgs took the name for it
-			args := maps.Clone(v.Args)
-			args["id"], args[arg.Name] = command.Latest, v.Args["id"]
-			return c.didYouMeanError("Which backup?", ops.CommandCall{Path: about.Path, Args: args})
-		default:
-			hint := "Usage: /db " + about.Usage()
-			if len(v.Targets) == 1 {
-				hint = fmt.Sprintf("dbbot read “%s” as the database. %s", v.Targets[0].Database, hint)
-			}
-			return &ops.Error{
-				Message:     fmt.Sprintf("“%s” also needs the %s.", about.Path, arg.Name),
-				Hint:        hint,
-				Suggestions: c.suggestListForMissingArg(about.Path, v.Targets),
-			}
-		}
-	}
-	return nil
-}
-
-func (c CommandSet) replaceCommandArgWithPath(v *command.Values, arg command.Arg) error {
-	text := v.Word(arg.Name)
-	isPath := slices.ContainsFunc(c.commands, func(command command.Command) bool { return strings.HasPrefix(command.Path+" ", text+" ") })
-	if text == command.EveryCommand || isPath {
-		return nil
-	}
-	words, err := SplitWords(text)
-	if err != nil {
-		return err
-	}
-	matches := c.FindMatches(words)
-	if len(matches) == 0 {
-		return c.unknownCommandError(words)
-	}
-	v.Args[arg.Name] = matches[0].Path
-	return nil
-}
-
 // withReason adds the reason to a call. It removes passwords, because the reason is stored and shown to many people.
 func withReason(c command.BoundCall, reason string) (command.BoundCall, error) {
 	if n := utf8.RuneCountInString(reason); n > MaxReasonRunes {
@@ -389,4 +304,72 @@ func withReason(c command.BoundCall, reason string) (command.BoundCall, error) {
 	}
 	c.Call.Reason = ops.Printable(ops.Redact(reason), MaxReasonRunes)
 	return c, nil
+}
+
+// severalNamesError refuses a line that names several databases for a command that takes one. It offers the command for each of them.
+func (c CommandSet) severalNamesError(about command.CommandInfo, v command.Values, others []Word) error {
+	kind := "database"
+	var named []Word
+	if app := v.Word(command.RequiredAppArg.Name); app != "" {
+		kind, named = "application", []Word{{Text: app, Quoted: true}}
+	}
+	named = append(named, answer.MapSlice(v.Targets, func(t ops.Target) Word { return Word{Text: t.Database, Quoted: true} })...)
+	var calls []ops.CommandCall
+	for _, w := range append(named, others...) {
+		values := command.Values{Args: maps.Clone(v.Args)}
+		delete(values.Args, command.RequiredAppArg.Name)
+		delete(values.Args, command.RequiredDatabaseArg.Name)
+		assign := func(arg command.Arg) bool { return tryAssignWord(&values, c, about, arg, w) }
+		if len(calls) < command.MaxSuggestionButtons && slices.ContainsFunc(about.Args, assign) {
+			calls = append(calls, ops.CommandCall{Path: about.Path, Args: values.Args})
+		}
+	}
+	return &ops.Error{
+		Message:     fmt.Sprintf("“%s” takes one %s at a time.", about.Path, kind),
+		Hint:        "Type one command for each: /db " + strings.Join(answer.MapSlice(calls, about.FormatCall), ", then /db ") + ".",
+		Suggestions: command.CallSuggestions(c.filterCompleteCalls(calls)...),
+	}
+}
+
+func (c CommandSet) unexpectedWordError(about command.CommandInfo, v command.Values, w Word) error {
+	typed := FormatTypedWords([]Word{w})
+	usage := "Usage: /db " + about.Usage()
+	if about.Risk != ops.RiskRead {
+		usage = "Put a reason after two dashes and a space. Usage: /db " + about.Usage()
+	}
+	if about.Risk != ops.RiskRead && !w.Quoted && strings.HasPrefix(w.Text, "--") {
+		return &ops.Error{Message: fmt.Sprintf("“%s” has no option “%s”.", about.Path, typed), Hint: usage}
+	}
+	hasDigits := strings.ContainsAny(typed, "0123456789")
+	takesName := func(arg command.Arg) bool { return arg.Kind == command.DatabaseArg || arg.Kind == command.AppArg }
+	for _, arg := range about.Args {
+		_, isAssigned := v.Args[arg.Name]
+		spelledNumber := slices.Index(numberWords, strings.ToLower(typed)) + 1
+		isWrongNumber := arg.Kind == command.NumberArg && (hasDigits || !arg.Optional || about.Risk == ops.RiskRead)
+		switch {
+		case isAssigned:
+		case hasDigits && about.TakesDuration() && takesName(arg): // the word is rather a time
+		case arg.Kind == command.NumberArg && spelledNumber > 0:
+			v.Args[arg.Name] = spelledNumber
+			return c.didYouMeanError(fmt.Sprintf("Type “%s” as a number.", typed), ops.CommandCall{Path: about.Path, Args: v.Args})
+		case takesName(arg) || arg.Kind == command.DatabasesArg:
+			return c.unknownNameError(about, v, arg, typed)
+		case arg.Kind == command.HoursArg || arg.Kind == command.MinutesArg:
+			return &ops.Error{
+				Message: fmt.Sprintf("dbbot does not understand the time “%s”.", typed),
+				Hint:    "Use 30m for minutes, 24h for hours, 7d for days or 2w for weeks.",
+			}
+		case isWrongNumber && len(answer.SimilarNames(typed, c.databaseNames())) == 0:
+			return &ops.Error{
+				Message:     fmt.Sprintf("The %s must be a whole number, not “%s”.", arg.Name, typed),
+				Hint:        usage,
+				Suggestions: c.suggestListForMissingArg(about.Path, v.Targets),
+			}
+		}
+	}
+	return &ops.Error{
+		Message:     fmt.Sprintf("“%s” does not accept “%s”.", about.Path, typed),
+		Hint:        usage,
+		Suggestions: c.suggestListForMissingArg(about.Path, v.Targets),
+	}
 }

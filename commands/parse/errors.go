@@ -51,58 +51,6 @@ func FormatTypedWords(words []Word) string {
 	return ops.Printable(ops.Redact(strings.Join(answer.MapSlice(words, Word.visibleText), " ")), answer.MaxEchoedRunes)
 }
 
-func (c CommandSet) unexpectedWordError(about command.CommandInfo, v command.Values, w Word) error {
-	typed := FormatTypedWords([]Word{w})
-	usage := "Usage: /db " + about.Usage()
-	if about.Risk != ops.RiskRead {
-		usage = "Put a reason after two dashes and a space. Usage: /db " + about.Usage()
-	}
-	if about.Risk != ops.RiskRead && !w.Quoted && strings.HasPrefix(w.Text, "--") {
-		return &ops.Error{Message: fmt.Sprintf("“%s” has no option “%s”.", about.Path, typed), Hint: usage}
-	}
-	hasDigits := strings.ContainsAny(typed, "0123456789")
-	takesName := func(arg command.Arg) bool { return arg.Kind == command.DatabaseArg || arg.Kind == command.AppArg }
-	for _, arg := range about.Args {
-		_, isAssigned := v.Args[arg.Name]
-		spelledNumber := slices.Index(numberWords, strings.ToLower(typed)) + 1
-		isWrongNumber := arg.Kind == command.NumberArg && (hasDigits || !arg.Optional || about.Risk == ops.RiskRead)
-		switch {
-		case isAssigned:
-		case hasDigits && about.TakesDuration() && takesName(arg): // the word is rather a time
-		case arg.Kind == command.NumberArg && spelledNumber > 0:
-			v.Args[arg.Name] = spelledNumber
-			return c.didYouMeanError(fmt.Sprintf("Type “%s” as a number.", typed), ops.CommandCall{Path: about.Path, Args: v.Args})
-		case takesName(arg) || arg.Kind == command.DatabasesArg:
-			return c.unknownNameError(about, v, arg, typed)
-		case arg.Kind == command.HoursArg || arg.Kind == command.MinutesArg:
-			return &ops.Error{
-				Message: fmt.Sprintf("dbbot does not understand the time “%s”.", typed),
-				Hint:    "Use 30m for minutes, 24h for hours, 7d for days or 2w for weeks.",
-			}
-		case isWrongNumber && len(answer.SimilarNames(typed, c.databaseNames())) == 0:
-			return &ops.Error{
-				Message:     fmt.Sprintf("The %s must be a whole number, not “%s”.", arg.Name, typed),
-				Hint:        usage,
-				Suggestions: c.suggestListForMissingArg(about.Path, v.Targets),
-			}
-		}
-	}
-	return &ops.Error{
-		Message:     fmt.Sprintf("“%s” does not accept “%s”.", about.Path, typed),
-		Hint:        usage,
-		Suggestions: c.suggestListForMissingArg(about.Path, v.Targets),
-	}
-}
-
-// didYouMeanError refuses a line and offers calls that the person may have meant. The hint shows the first one.
-func (c CommandSet) didYouMeanError(message string, calls ...ops.CommandCall) error {
-	hint := "Did you mean /db " + command.FormatCall(calls[0])
-	if calls[0].Reason != "" {
-		hint += " -- " + calls[0].Reason
-	}
-	return &ops.Error{Message: message, Hint: hint + "?", Suggestions: command.CallSuggestions(c.filterCompleteCalls(calls)...)}
-}
-
 // listConfiguredNames lists the configured databases or applications, depending on the kind of the argument. section is their key in
 // the configuration file.
 func (c CommandSet) listConfiguredNames(arg command.Arg) (kind, section string, names []string) {
@@ -133,39 +81,6 @@ func (c CommandSet) missingNameError(about command.CommandInfo, v command.Values
 	return err
 }
 
-// severalNamesError refuses a line that names several databases for a command that takes one. It offers the command for each of them.
-func (c CommandSet) severalNamesError(about command.CommandInfo, v command.Values, others []Word) error {
-	kind := "database"
-	var named []Word
-	if app := v.Word(command.RequiredAppArg.Name); app != "" {
-		kind, named = "application", []Word{{Text: app, Quoted: true}}
-	}
-	named = append(named, answer.MapSlice(v.Targets, func(t ops.Target) Word { return Word{Text: t.Database, Quoted: true} })...)
-	var calls []ops.CommandCall
-	for _, w := range append(named, others...) {
-		values := command.Values{Args: maps.Clone(v.Args)}
-		delete(values.Args, command.RequiredAppArg.Name)
-		delete(values.Args, command.RequiredDatabaseArg.Name)
-		assign := func(arg command.Arg) bool { return tryAssignWord(&values, c, about, arg, w) }
-		if len(calls) < command.MaxSuggestionButtons && slices.ContainsFunc(about.Args, assign) {
-			calls = append(calls, ops.CommandCall{Path: about.Path, Args: values.Args})
-		}
-	}
-	return &ops.Error{
-		Message:     fmt.Sprintf("“%s” takes one %s at a time.", about.Path, kind),
-		Hint:        "Type one command for each: /db " + strings.Join(answer.MapSlice(calls, about.FormatCall), ", then /db ") + ".",
-		Suggestions: command.CallSuggestions(c.filterCompleteCalls(calls)...),
-	}
-}
-
-// filterCompleteCalls returns the calls that lack no argument. Only those can become buttons.
-func (c CommandSet) filterCompleteCalls(calls []ops.CommandCall) []ops.CommandCall {
-	return slices.DeleteFunc(slices.Clone(calls), func(call ops.CommandCall) bool {
-		_, err := c.Bind(call)
-		return err != nil
-	})
-}
-
 // callsForNames builds the same call for each name, at most MaxSuggestionButtons.
 func (c CommandSet) callsForNames(about command.CommandInfo, v command.Values, arg command.Arg, names []string) (calls []ops.CommandCall) {
 	for _, name := range names[:min(len(names), command.MaxSuggestionButtons)] {
@@ -174,21 +89,6 @@ func (c CommandSet) callsForNames(about command.CommandInfo, v command.Values, a
 		calls = append(calls, ops.CommandCall{Path: about.Path, Args: args})
 	}
 	return calls
-}
-
-// unknownNameError says that no database or application has this name, and lists similar and available names.
-func (c CommandSet) unknownNameError(about command.CommandInfo, v command.Values, arg command.Arg, typed string) error {
-	kind, _, names := c.listConfiguredNames(arg)
-	if len(names) == 0 {
-		return c.missingNameError(about, v, arg)
-	}
-	err := &ops.Error{Message: fmt.Sprintf("There is no %s called “%s”.", kind, typed), Hint: availableNamesText(kind, names)}
-	similar := answer.SimilarNames(typed, names)
-	if len(similar) > 0 {
-		err.Hint = fmt.Sprintf("Did you mean %s? %s", strings.Join(similar, ", or "), err.Hint)
-	}
-	err.Suggestions = command.CallSuggestions(c.filterCompleteCalls(c.callsForNames(about, v, arg, similar))...)
-	return err
 }
 
 func (c CommandSet) databaseNames() []string { return DatabaseNames(c.databases) }

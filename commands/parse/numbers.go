@@ -1,6 +1,7 @@
 package parse
 
 import (
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -150,4 +151,52 @@ func parseNumberArg(arg command.Arg, text string) (n int, ok bool) {
 	}
 	count, err := strconv.ParseUint(text, 10, 31)
 	return int(count), err == nil
+}
+
+var (
+	restoreVerbPattern   = lazyregexp.New(`(?i)\b(?:restore|rewind|recover|back)\b`)
+	beforeReleasePattern = lazyregexp.New(`(?i)\bbefore (?:(?:the|our|last|bad) )*(?:release|deploy|deployment|rollout)\b`)
+	dayPartHours         = map[string]int{"midnight": 0, "night": 6, "morning": 6, "noon": 12} // the end of each part of the day, in UTC
+)
+
+// ResolveRelativeTime converts yesterday, last night, Monday and 2h to a time, because an approved request must keep its moment.
+// It returns other words as they are.
+func ResolveRelativeTime(word string, now time.Time) string {
+	age, ok := ops.ParseDuration(word)
+	at, ok := now.Add(-age), ok && age >= time.Minute
+	if hour, isDayPart := dayPartHours[strings.ToLower(word)]; isDayPart {
+		at, ok = ParseRecentClockTime(fmt.Sprintf("%02d:00", hour), now)
+	}
+	for daysAgo := 1; daysAgo <= 7 && !ok; daysAgo++ {
+		day := now.UTC().AddDate(0, 0, -daysAgo)
+		switch {
+		case daysAgo == 1 && strings.EqualFold(word, "yesterday"):
+			at, ok = day, true
+		case strings.EqualFold(word, day.Weekday().String()): // the end of that day
+			at, ok = day.Truncate(answer.DayDuration).Add(answer.DayDuration), true
+		}
+	}
+	if !ok {
+		return word
+	}
+	return at.UTC().Format(command.PointTimeFormat)
+}
+
+func parseMinutesAgo(word string) (minutes int, ok bool) {
+	now := time.Now()
+	at, isTime := ParseAbsoluteTime(ResolveRelativeTime(word, now))
+	if !isTime {
+		at, isTime = ParseRecentClockTime(word, now)
+	}
+	return int(now.Sub(at).Minutes()), isTime && at.Before(now)
+}
+
+// ParseAbsoluteTime reads a time as people and buttons write it. Without a time zone, it is in UTC.
+func ParseAbsoluteTime(word string) (at time.Time, ok bool) {
+	for _, layout := range []string{time.RFC3339Nano, "2006-01-02T15:04Z07:00", "2006-01-02T15:04:05", "2006-01-02T15:04"} {
+		if at, err := time.Parse(layout, strings.ToUpper(word)); err == nil {
+			return at.UTC(), true
+		}
+	}
+	return at, false
 }

@@ -35,7 +35,7 @@ func (c CommandSet) bindPastedError(line string, words []Word) (bound command.Bo
 			call.Args[command.RequiredDatabaseArg.Name] = target.Database
 		}
 	}
-	bound, err = c.Bind(call)
+	bound, err = c.bindCall(call)
 	return bound, true, err
 }
 

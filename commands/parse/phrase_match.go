@@ -10,15 +10,6 @@ import (
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 )
 
-// phrase is a row of the phrase table: words that people type, and the command that they mean.
-type phrase struct {
-	text         string
-	stems        []string
-	isPath       bool   // the phrase is the path of the command
-	explanation  string // says that dbbot does no such thing; empty if the command does
-	commandIndex int    // in Set.commands; -1 if this catalogue does not have the command
-}
-
 // buildPhraseTable collects the paths and aliases of all commands, and what else people say for them.
 func (c *CommandSet) buildPhraseTable() {
 	c.phraseStems, c.phraseWords = map[string]bool{}, map[string]bool{}

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/commands/answer"
-	"github.com/dbbot/dbbot/commands/command"
 )
 
 // problem describes sentences that report a problem, and the question that explains it. dbbot looks for problems before the names of
@@ -100,35 +99,4 @@ func (c CommandSet) isWordOrTypo(text string, list []string) bool {
 	return slices.ContainsFunc(list, func(known string) bool {
 		return len(known) >= minLetters && answer.EditDistance([]rune(text), []rune(known)) == 1
 	})
-}
-
-// interpretProblem answers a sentence that reports a problem. It returns false if the words report none, or begin with a command.
-func (c CommandSet) interpretProblem(words []Word, matches []phraseMatch) (_ command.BoundCall, isProblem bool, _ error) {
-	texts := answer.MapSlice(words, func(w Word) string {
-		return answer.ValueIf(!w.Quoted, strings.ReplaceAll(strings.ToLower(stripAccents(w.Text)), "'", ""))
-	})
-	if asksToUndo(texts) && c.indexOf("requests") >= 0 {
-		bound, err := c.Bind(command.NewCall("requests", command.MyRequests))
-		return withInterpretation(bound), true, err
-	}
-	path := c.findProblem(texts)
-	if path == "" || slices.ContainsFunc(matches, c.isTypedCommand) {
-		return command.BoundCall{}, false, nil
-	}
-	question := c.commands[c.indexOf(path)]
-	if c.asksAboutPast(phraseMatch{Command: question, RemainingWords: words}) {
-		question = c.commands[c.indexOf("timeline")]
-	}
-	bound, err := c.bindWords(question.CommandInfo, c.recognizableArgs(question.CommandInfo, words))
-	return withInterpretation(bound), true, err
-}
-
-// isTypedCommand reports whether a line begins with the path of a command and continues with its arguments. A change needs only its path,
-// because dbbot explains what a change lacks.
-func (c CommandSet) isTypedCommand(m phraseMatch) bool {
-	if !m.isExact || m.startIndex > 0 || m.Path == "help" || m.Path == "restore rows" {
-		return false
-	}
-	_, err := c.bindWords(m.CommandInfo, m.RemainingWords)
-	return err == nil || m.IsChange
 }

@@ -1,14 +1,11 @@
 package parse
 
 import (
-	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
-	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/migrate/script"
 )
@@ -119,54 +116,6 @@ func (c CommandSet) splitTrailingDatabase(sql string) (statement, target string)
 		statement = strings.TrimRight(strings.TrimSuffix(strings.TrimSuffix(statement, " on"), " in"), ends)
 	}
 	return statement, target
-}
-
-// correctOrRefuseBareSQL handles a line that is only SQL. It runs nothing, and suggests the commands run and explain with this statement.
-// If the first word of a statement after "explain" has a typo, correctOrRefuseBareSQL corrects the word and runs the command.
-func (c CommandSet) correctOrRefuseBareSQL(line string) (bound command.BoundCall, isSQL bool, err error) {
-	corrected := c.correctFirstSQLWord(line)
-	if quoted := c.quoteTypedSQL(corrected); quoted != corrected && corrected != line {
-		bound, err = c.ParseLine(corrected)
-		if err == nil && bound.Answer != nil {
-			bound = bound.WithAnswerNote(answer.PlainText("Understood as /db " + ops.Printable(corrected, answer.MaxEchoedRunes) + "."))
-		}
-		return bound, true, err
-	}
-	for _, candidate := range []string{line, corrected} {
-		parts := typedSQLPattern.FindStringSubmatch(candidate)
-		if parts == nil || parts[8] == "" || c.indexOf("explain") < 0 {
-			continue
-		}
-		run, explain := c.suggestCommandForSQL(answer.AskAgain, "run", parts[8]), c.suggestCommandForSQL("Explain", "explain", parts[8])
-		return bound, true, &ops.Error{
-			Message:     "This is SQL, not a command. Nothing was run.",
-			Hint:        "To request it, type /db run and the statement. To see how PostgreSQL would run it, use /db explain.",
-			Suggestions: append(run, explain...),
-		}
-	}
-	return bound, false, nil
-}
-
-// suggestCommandForSQL suggests a command with a typed statement, for each database that is possible. It returns nothing if the command
-// does not accept the statement.
-func (c CommandSet) suggestCommandForSQL(button, path, sql string) (suggestions []ops.Suggestion) {
-	line := path + " " + sql
-	if path == "explain" && c.quoteTypedSQL(line) == line {
-		return nil
-	}
-	bound, err := c.ParseLine(line)
-	if err == nil {
-		return []ops.Suggestion{{Name: button, Call: bound.Call}}
-	}
-	if opsErr, ok := errors.AsType[*ops.Error](err); ok {
-		for _, suggestion := range opsErr.Suggestions {
-			if _, err := c.Bind(suggestion.Call); err == nil && suggestion.Call.Path == path {
-				name := fmt.Sprint(button, " on ", suggestion.Call.Args[command.RequiredDatabaseArg.Name])
-				suggestions = append(suggestions, ops.Suggestion{Name: name, Call: suggestion.Call})
-			}
-		}
-	}
-	return suggestions
 }
 
 // correctFirstSQLWord corrects a typo in the first word of a statement. A mention, /db, explain, analyze and a database may

@@ -6,10 +6,11 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/dbbot/dbbot/commands/answer"
+	"golang.org/x/text/unicode/norm"
+
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"golang.org/x/text/unicode/norm"
+	"github.com/dbbot/dbbot/ops/lazyregexp"
 )
 
 // MaxReasonRunes is short, because people read the reason on a phone, on a card with more text.
@@ -268,23 +269,6 @@ func RemoveMentionAndChatMarks(words []Word) []Word {
 	return cleaned
 }
 
-// splitDatabaseLists splits "orders,reporting" and "orders/reporting" if all parts are names of databases.
-func (c CommandSet) splitDatabaseLists(words []Word) (split []Word) {
-	for _, w := range words {
-		names := strings.FieldsFunc(w.Text, func(r rune) bool { return strings.ContainsRune(",;/+&", r) })
-		parts := answer.MapSlice(names, func(name string) Word { return Word{Text: name} })
-		isOtherWord := func(part Word) bool {
-			_, isDatabase := c.findDatabase(part)
-			return !isDatabase
-		}
-		if w.Quoted || len(parts) < 2 || slices.ContainsFunc(parts, isOtherWord) {
-			parts = []Word{w}
-		}
-		split = append(split, parts...)
-	}
-	return split
-}
-
 // scanWords returns the words of a line and the index where each ends. It stops at a quote that is never closed, and returns its
 // index, otherwise -1.
 func scanWords(runes []rune) (words []Word, ends []int, openQuote int) {
@@ -319,3 +303,29 @@ func parseTableNames(about command.CommandInfo, w Word) (names []string) {
 	}
 	return names
 }
+
+func isSmallTalk(w Word) bool {
+	return !w.Quoted && slices.Contains(command.SmallTalkWords, strings.ToLower(w.Text))
+}
+
+func isChatter(w Word) bool {
+	return !w.Quoted && slices.Contains(command.ChatterWords, strings.ToLower(w.Text))
+}
+
+func ignoresWord(a command.CommandInfo, w Word) bool {
+	if isSmallTalk(w) || a.Risk == ops.RiskRead && isChatter(w) {
+		return true
+	}
+	isBackup := a.HasArg(command.PointInTimeArg) && strings.EqualFold(w.Text, "backup") // "the latest backup"
+	return !w.Quoted && (isBackup || emojiOrSymbols.MatchString(w.Text))
+}
+
+var (
+	// serverAddress matches the beginning of the address of a PostgreSQL server.
+	serverAddress = lazyregexp.New(`(?i)^(?:<?postgres(?:ql)?://|(?:host|hostaddr|port|user|password|dbname|sslmode)=|[\w-]+(?:\.[\w-]+)*:\d+$)`)
+	// emojiOrSymbols matches words without a meaning for any command: an emoji, as a character or in Slack's notation, and other
+	// symbols.
+	emojiOrSymbols = lazyregexp.New(`^(?:[^\pL\pN_]+|\d+%|(?::[\w+-]+:?)+)$`)
+	// sessionWords are the words that people put before a pid.
+	sessionWords = strings.Fields("backend pid process query session")
+)

@@ -17,13 +17,6 @@ import (
 	"github.com/dbbot/dbbot/ops/platform/vercel"
 )
 
-const (
-	// maxCauseDelay is the longest time between a change and the first error that the change may have caused.
-	maxCauseDelay = time.Hour
-	// errorLookBack is how far back dbbot looks for the errors of a release that may go live again.
-	errorLookBack = 14 * answer.HoursPerDay * time.Hour
-)
-
 type CustomerError struct {
 	Text    string
 	FirstAt time.Time // of the first occurrence
@@ -291,4 +284,28 @@ func (r AppReleases) LivePeriods() (periods []LivePeriod) {
 	}
 	slices.SortFunc(periods, func(a, b LivePeriod) int { return a.StartedAt.Compare(b.StartedAt) })
 	return periods
+}
+
+// findNewestWaiting returns the newest ready build that is newer than the live one.
+func findNewestWaiting(r AppReleases) (vercel.Deployment, error) {
+	for _, d := range r.Builds {
+		if d.State == vercel.Ready && r.isNewerThanLive(d) {
+			return d, nil
+		}
+	}
+	return vercel.Deployment{}, r.newDeploymentError("No newer deployment of " + answer.PrintableName(r.App.Name) +
+		" is ready: the newest one is live.")
+}
+
+// findRollbackTarget returns the newest earlier deployment with the fewest known errors.
+func findRollbackTarget(r AppReleases) (vercel.Deployment, error) {
+	older := slices.DeleteFunc(slices.Clone(r.Builds), func(d vercel.Deployment) bool {
+		return !d.CanRollBackTo || r.isNewerThanLive(d) || d.ID == r.Production.LiveDeployment
+	})
+	if len(older) == 0 {
+		return vercel.Deployment{}, r.newDeploymentError("Vercel has no older deployment of " + answer.PrintableName(r.App.Name) + " to go back to.")
+	}
+	return slices.MinFunc(older, func(a, b vercel.Deployment) int {
+		return cmp.Compare(r.countReasonsAgainstRelease(a), r.countReasonsAgainstRelease(b))
+	}), nil
 }

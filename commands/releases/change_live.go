@@ -34,30 +34,6 @@ func DeployRollbackCommand(t Tools) command.Command {
 	})
 }
 
-// findNewestWaiting returns the newest ready build that is newer than the live one.
-func findNewestWaiting(r AppReleases) (vercel.Deployment, error) {
-	for _, d := range r.Builds {
-		if d.State == vercel.Ready && r.isNewerThanLive(d) {
-			return d, nil
-		}
-	}
-	return vercel.Deployment{}, r.newDeploymentError("No newer deployment of " + answer.PrintableName(r.App.Name) +
-		" is ready: the newest one is live.")
-}
-
-// findRollbackTarget returns the newest earlier deployment with the fewest known errors.
-func findRollbackTarget(r AppReleases) (vercel.Deployment, error) {
-	older := slices.DeleteFunc(slices.Clone(r.Builds), func(d vercel.Deployment) bool {
-		return !d.CanRollBackTo || r.isNewerThanLive(d) || d.ID == r.Production.LiveDeployment
-	})
-	if len(older) == 0 {
-		return vercel.Deployment{}, r.newDeploymentError("Vercel has no older deployment of " + answer.PrintableName(r.App.Name) + " to go back to.")
-	}
-	return slices.MinFunc(older, func(a, b vercel.Deployment) int {
-		return cmp.Compare(r.countReasonsAgainstRelease(a), r.countReasonsAgainstRelease(b))
-	}), nil
-}
-
 // checkCanRollBackTo returns an error if Vercel would refuse the rollback. Vercel rolls back only to deployments that visitors had.
 // It promotes the others.
 func checkCanRollBackTo(r AppReleases, d vercel.Deployment) error {

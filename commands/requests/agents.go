@@ -13,14 +13,6 @@ import (
 	"github.com/dbbot/dbbot/ops/approval"
 )
 
-// AgentTokenStore stores the tokens of coding agents. Each method only concerns the tokens of one person.
-type AgentTokenStore interface {
-	CreateAgentToken(ctx context.Context, owner ops.Person) (ops.AgentToken, error)
-	ListAgentTokens(ctx context.Context, owner ops.PersonID) ([]ops.AgentToken, error)
-	// RevokeAgentToken returns approval.ErrNotFound if the person has no such token.
-	RevokeAgentToken(ctx context.Context, owner ops.Person, id string) error
-}
-
 var errAgentsDisabled = &ops.Error{
 	Message: "dbbot does not answer coding agents yet.", Hint: "Ask dbbot's operator to set http.agents. See the page “Coding agents” of the manual.",
 }

@@ -18,11 +18,6 @@ import (
 // MaxAuditEntries is more than fits on the screen of a phone, and less than Slack's limit of blocks.
 const MaxAuditEntries = 15
 
-// AuditReader reads the audit record, the newest entry first. It returns an *ops.Error if people can do something about the problem.
-type AuditReader interface {
-	ListAuditEntries(ctx context.Context, f audit.Filter) ([]audit.Entry, error)
-}
-
 // auditArgs are the conditions for an entry. Empty fields do not count.
 type auditArgs struct {
 	database  string

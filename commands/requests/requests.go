@@ -17,14 +17,6 @@ import (
 // MaxShownRequests is how many requests an answer shows, the newest first.
 const MaxShownRequests = 20
 
-// RequestReader reads stored requests. It returns an *ops.Error if people can do something about the problem.
-type RequestReader interface {
-	FindRequest(ctx context.Context, id approval.RequestID) (approval.Request, error)
-	ListRequests(ctx context.Context, f approval.Filter) ([]approval.Request, error)
-	// ReadCardLinks returns the links to the requests' cards. Requests without a card have none.
-	ReadCardLinks(ctx context.Context, ids []approval.RequestID) (map[approval.RequestID]string, error)
-}
-
 func RequestsCommand(t Tools) command.Command {
 	return command.QuestionCommand(command.Question[string]{
 		CommandInfo: command.CommandInfo{

@@ -1,7 +1,13 @@
 // Package requests shows requests, their cards and the audit record. Begin with requests.go.
 package requests
 
-import "github.com/dbbot/dbbot/ops"
+import (
+	"context"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/audit"
+)
 
 type Tools struct {
 	Targets  []ops.Target  // the configured databases
@@ -10,4 +16,25 @@ type Tools struct {
 
 	AgentTokens AgentTokenStore // nil at a terminal
 	AgentURL    string          // where coding agents reach dbbot; empty if they cannot
+}
+
+// RequestReader reads stored requests. It returns an *ops.Error if people can do something about the problem.
+type RequestReader interface {
+	FindRequest(ctx context.Context, id approval.RequestID) (approval.Request, error)
+	ListRequests(ctx context.Context, f approval.Filter) ([]approval.Request, error)
+	// ReadCardLinks returns the links to the requests' cards. Requests without a card have none.
+	ReadCardLinks(ctx context.Context, ids []approval.RequestID) (map[approval.RequestID]string, error)
+}
+
+// AgentTokenStore stores the tokens of coding agents. Each method only concerns the tokens of one person.
+type AgentTokenStore interface {
+	CreateAgentToken(ctx context.Context, owner ops.Person) (ops.AgentToken, error)
+	ListAgentTokens(ctx context.Context, owner ops.PersonID) ([]ops.AgentToken, error)
+	// RevokeAgentToken returns approval.ErrNotFound if the person has no such token.
+	RevokeAgentToken(ctx context.Context, owner ops.Person, id string) error
+}
+
+// AuditReader reads the audit record, the newest entry first. It returns an *ops.Error if people can do something about the problem.
+type AuditReader interface {
+	ListAuditEntries(ctx context.Context, f audit.Filter) ([]audit.Entry, error)
 }

@@ -1,0 +1,143 @@
+package migrations
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/databases"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate/lint"
+	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
+	"github.com/dbbot/dbbot/ops/migrate/script"
+	"github.com/dbbot/dbbot/ops/postgres"
+)
+
+// blockingLines lists the statements that block other sessions, with the size and use of each table. Statements that block nobody
+// are only counted.
+func (a migrationPreview) blockingLines(step int) (lines []answer.Text) {
+	nonBlocking, sizeShown := 0, map[string]bool{}
+	for i, statement := range a.steps[step].Script.Statements {
+		if i < a.steps[step].Step.AppliedStatements { // already applied, and not run again
+			continue
+		}
+		blocking := 0
+		for _, lock := range a.workByStep[step][i].Locks {
+			effect := describeLockEffect(lock)
+			if effect == "" {
+				continue
+			}
+			blocking++
+			if !sizeShown[lock.Relation] { // once per file
+				effect += a.tableSizeAndUseInBrackets(lock.Relation)
+				sizeShown[lock.Relation] = true
+			}
+			lines = append(lines, answer.Text{{Text: fmt.Sprintf("Line %d, ", statement.Line)}, answer.LiteralSpan(statement.Tag), {Text: ": " + effect}})
+		}
+		if blocking == 0 {
+			nonBlocking++
+		} else if estimate := a.workByStep[step][i].Estimate; estimate.Duration >= time.Second {
+			lines = append(lines, answer.PlainText("That takes "+estimate.String()+"."))
+		}
+		lines = append(lines, a.rehearsedDurationLines(step, i)...)
+	}
+	switch {
+	case nonBlocking > 0 && len(lines) > 0:
+		lines = append(lines, answer.Textf("The other %s nothing.", statementsKeepVerbText(nonBlocking)))
+	case nonBlocking > 0:
+		lines = append(lines, answer.PlainText("Blocks nothing."))
+	}
+	return lines
+}
+
+func statementsKeepVerbText(n int) string {
+	return ops.Plural(n, "statement blocks", fmt.Sprintf("%d statements block", n))
+}
+
+// describeLockEffect says who waits for a lock. It returns an empty string if nobody notices the lock.
+func describeLockEffect(l lint.Lock) string {
+	reason := ""
+	switch {
+	case l.New:
+		return ""
+	case l.Rewrite:
+		reason = " while it rewrites every row"
+	case l.Scan:
+		reason = " while it reads every row"
+	}
+	table := answer.PrintableName(strings.TrimPrefix(l.Relation, "public."))
+	switch blocked := l.BlockedAccess(); {
+	case blocked != "":
+		return answer.ValueIf(reason == "", "briefly ") + "blocks " + blocked + " of " + table + reason
+	case reason != "":
+		return "does not block " + table + reason
+	}
+	return ""
+}
+
+func (a migrationPreview) tableSizeAndUseInBrackets(key string) string {
+	t, known := a.facts.Tables[key]
+	if !known {
+		return ""
+	}
+	return " (" + t.Size() + describeTableUse(t) + ")"
+}
+
+func describeTableUse(t schema.Table) string {
+	rate := t.ScansPerSecond + t.WritesPerSecond
+	return answer.ValueIf(rate >= 1, fmt.Sprintf(", used %.0f times a second", rate)) +
+		answer.ValueIf(t.LongestTransaction > 0, ", a transaction has used it for "+ops.Duration(t.LongestTransaction).String())
+}
+
+// lockHolderWarning names the session for which the run will have to wait, and the command that ends this session.
+func (a migrationPreview) lockHolderWarning() string {
+	i := slices.IndexFunc(a.findings, func(f lint.Finding) bool { return f.Holder != nil && f.AllowReason == "" })
+	if i < 0 {
+		return ""
+	}
+	f := a.findings[i]
+	return strings.TrimSuffix(f.Message, ".") + ". The run will wait for it and may fail." +
+		answer.ValueIf(f.Holder.PID != 0, fmt.Sprintf(" To end it: /db terminate %d %s.", f.Holder.PID, command.QuoteArg(a.Target.Database)))
+}
+
+// endLockHolderButtons are buttons that end the sessions for which the run would wait. They include only the buttons that the
+// asker may press.
+func (a migrationPreview) endLockHolderButtons(asker command.Asker) (buttons []answer.Button) {
+	offered := map[int]bool{}
+	for _, f := range a.findings {
+		h := f.Holder
+		if h == nil || h.PID == 0 || offered[h.PID] || len(offered) == databases.MaxEndableSessions {
+			continue
+		}
+		offered[h.PID] = true
+		session := postgres.Session{
+			PID: h.PID, State: h.State, SessionStart: &h.SessionStart, TransactionStart: &h.TransactionStart, QueryStart: &h.QueryStart,
+		}
+		for _, b := range databases.EndSessionButtons(asker, a.Target, session) {
+			b.Reason = strings.TrimSuffix(f.Message, ".")
+			buttons = append(buttons, b)
+		}
+	}
+	return buttons
+}
+
+// wholeFileTraceLines shows the locks of a file that could only be traced as a whole, and why a file was not rehearsed.
+func (a migrationPreview) wholeFileTraceLines(step int) []answer.Text {
+	if step >= len(a.rehearsal.Steps) {
+		return nil
+	}
+	trace := a.rehearsal.Steps[step]
+	lines := answer.NonEmptyLines(answer.ValueIf(trace.RefusalReason != "", "Not rehearsed: "+trace.RefusalReason))
+	if a.steps[step].Script.Mode != script.AsWritten || trace.WholeFile == nil {
+		return lines
+	}
+	for _, lock := range trace.WholeFile.Trace.Locks {
+		if effect := describeLockEffect(lock); effect != "" {
+			lines = append(lines, answer.PlainText("In the rehearsal: "+effect+a.tableSizeAndUseInBrackets(lock.Relation)))
+		}
+	}
+	return lines
+}

@@ -1,0 +1,213 @@
+package migrations
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/backups"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrate/apply"
+	"github.com/dbbot/dbbot/ops/migrate/lint"
+	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
+	"github.com/dbbot/dbbot/ops/migrate/rehearse"
+	"github.com/dbbot/dbbot/ops/migrate/script"
+	"github.com/dbbot/dbbot/ops/platform/restorepoint"
+	"github.com/dbbot/dbbot/ops/policy"
+)
+
+type wantedSteps struct {
+	target    ops.Target
+	count     int    // 0: the default of the command
+	toVersion string // a version or a migration's name; empty if only the count matters
+	revision  string // an unmerged branch, commit or pull request to read the files from; empty for the configured branch
+
+	skipsRehearsal bool // the asker may not request this migration, so it is not rehearsed
+}
+
+// stepChooser chooses the migrations of a command.
+type stepChooser func(migrate.Status, wantedSteps) ([]migrate.Step, error)
+
+// MigrationPlan is what people approve: the files with their checksums, their order, how each one runs, and on which server. The
+// sizes and the use of the tables may change before the run, so they are only in the view.
+type MigrationPlan struct {
+	Alias         string               `json:"alias"` // the database's name in the configuration
+	SystemID      string               `json:"system"`
+	Database      string               `json:"database"`
+	HistorySchema string               `json:"schema"` // of the migration tool's table
+	Tool          migrate.Tool         `json:"tool"`
+	From          string               `json:"from"`
+	To            string               `json:"to"`
+	Backup        string               `json:"backup"` // policy.Before: the backup that the policy requires before the run
+	Steps         []plannedStep        `json:"steps"`
+	RestorePoint  *plannedRestorePoint `json:"point,omitempty"` // the provider creates it before the run; nil if none is required
+}
+
+type plannedStep struct {
+	Name  string         `json:"name"`
+	Down  bool           `json:"down"`
+	File  string         `json:"file"`
+	Sum   string         `json:"sum"` // hex SHA-256 of the file's bytes
+	Bytes int            `json:"bytes"`
+	Mode  script.RunMode `json:"mode"`
+	From  string         `json:"from"`
+	To    string         `json:"to"`
+
+	Resume            bool     `json:"resume"`  // the migration failed earlier and continues
+	AppliedStatements int      `json:"skip"`    // the first statements, which are applied already and not run again
+	IndexesToRemove   []string `json:"removes"` // half-built indexes whose names the step needs
+}
+
+type migrationPreview struct {
+	DatabaseMigrations
+	steps      []apply.PreparedStep
+	facts      schema.Facts
+	findings   []lint.Finding
+	backup     backupRequirement
+	factsError string // why the sizes and the use of the tables are unknown
+
+	tracedSteps         []lint.ParsedStep      // the steps with the locks that the rehearsal observed
+	workByStep          [][]lint.StatementWork // the work of each statement, after the statements before it
+	rehearsalConfigured bool
+	rehearsal           rehearse.Trace
+	liveCode            *answer.Section // code of the live release that may use what the migration drops; nil if there is none
+}
+
+// prepareStepsIfUnchanged finds the files of the plan in a folder that was read again. It fails if a file is missing or has changed.
+func (p MigrationPlan) prepareStepsIfUnchanged(set migrate.MigrationSet) ([]apply.PreparedStep, error) {
+	var steps []migrate.Step
+	for _, wanted := range p.Steps {
+		step := migrate.Step{
+			Down: wanted.Down, From: wanted.From, To: wanted.To, Resume: wanted.Resume, AppliedStatements: wanted.AppliedStatements,
+		}
+		i := slices.IndexFunc(set.Migrations, func(m migrate.Migration) bool { return m.Name == wanted.Name })
+		if i >= 0 {
+			step.Migration = set.Migrations[i]
+		}
+		problem := ""
+		switch file := step.File(); {
+		case file == nil || file.Path != wanted.File:
+			problem = "is no longer in the folder"
+		case file.Sum != wanted.Sum || len(file.SQL) != wanted.Bytes:
+			problem = "has changed since the approval"
+		}
+		if problem != "" {
+			return nil, &ops.Error{
+				Message: fmt.Sprintf("%s %s. Nothing was run.", ops.Printable(wanted.File, answer.MaxNameRunes), problem),
+				Hint:    "Request it again to see the new content.",
+			}
+		}
+		steps = append(steps, step)
+	}
+	prepared := apply.ParseSteps(steps)
+	for i := range prepared {
+		prepared[i].IndexesToRemove = p.Steps[i].IndexesToRemove
+	}
+	return prepared, nil
+}
+
+// describeVersionAfter names the version after a step, or its migration if people know the tool's migrations by their names.
+func describeVersionAfter(tool migrate.Tool, migration, version string, isDown bool) string {
+	if tool.Definition().UsesNames && !isDown {
+		return answer.PrintableName(migration)
+	}
+	return answer.VersionText(version)
+}
+
+// findingsOfSeverity excludes findings that a comment in the file allows.
+func (a migrationPreview) findingsOfSeverity(severity lint.Severity) []lint.Finding {
+	return answer.FilterSlice(a.findings, func(f lint.Finding) bool { return f.Severity == severity && f.AllowReason == "" })
+}
+
+func (a migrationPreview) countFindings(severity lint.Severity) int {
+	return len(a.findingsOfSeverity(severity))
+}
+
+func (a migrationPreview) isSevere() bool {
+	return a.countFindings(lint.Severe) > 0 || a.rehearsal.Failure != nil
+}
+
+func (a migrationPreview) severity() ops.Severity {
+	worst := ops.OK
+	if a.factsError != "" || len(a.Status.BranchConflicts()) > 0 { // the linter could not check everything
+		worst = ops.Warning
+	}
+	for i := range a.steps {
+		worst = max(worst, a.stepSeverity(i))
+	}
+	return worst
+}
+
+// stepSeverity is the severity of the step's worst finding. A file that could not be parsed is at least a warning.
+func (a migrationPreview) stepSeverity(step int) ops.Severity {
+	severity := severityOfFinding(lint.Finding{Severity: lint.WorstUnallowedSeverity(a.stepFindings(step))})
+	if failed := a.rehearsal.Failure; failed != nil && failed.Step == step {
+		severity = ops.Critical
+	}
+	if a.steps[step].Script.ParseError != "" || len(a.steps[step].Script.PrismaWarnings) > 0 {
+		severity = max(severity, ops.Warning)
+	}
+	return max(severity, ops.OK)
+}
+
+func (a migrationPreview) stepFindings(step int) []lint.Finding {
+	return answer.FilterSlice(a.findings, func(f lint.Finding) bool { return f.Step == step })
+}
+
+// irreversibleSteps are the names of the migrations that have no down migration.
+func (a migrationPreview) irreversibleSteps() []string {
+	irreversible := answer.FilterSlice(a.steps, func(s apply.PreparedStep) bool { return !s.Step.Down && !s.Step.Migration.IsReversible() })
+	return answer.MapSlice(irreversible, func(s apply.PreparedStep) string { return s.Step.Migration.Name })
+}
+
+// stepsThatOnlyBackupUndoes are the names of the migrations without a down migration, and of those that lose data, which no down migration
+// brings back.
+func (a migrationPreview) stepsThatOnlyBackupUndoes() (names []string) {
+	for i, s := range a.steps {
+		if a.losesData(i) || !s.Step.Down && !s.Step.Migration.IsReversible() {
+			names = append(names, s.Step.Migration.Name)
+		}
+	}
+	return names
+}
+
+func (a migrationPreview) losesData(step int) bool {
+	return slices.ContainsFunc(a.findings, func(f lint.Finding) bool { return f.Step == step && f.LosesData })
+}
+
+func (a migrationPreview) dataLossFindings() []lint.Finding {
+	return answer.FilterSlice(a.findings, func(f lint.Finding) bool { return f.LosesData })
+}
+
+func lineNumberSuffix(line int) string {
+	return answer.ValueIf(line != 0, fmt.Sprintf(", line %d", line))
+}
+
+const (
+	// MaxShownSQLBytes limits the SQL that a plan shows, because the request must stay small enough to be stored. If others must
+	// approve the plan, they must be able to read everything, so dbbot refuses larger files.
+	MaxShownSQLBytes  = 2 << 20
+	maxStatementLines = 4000 // in all sections of a plan, for the same reason
+	maxShownLosses    = 200  // statements that lose data; the others are counted
+	shortSumLength    = 12   // characters of a checksum, to compare by eye
+	maxSQLRunes       = 300
+)
+
+type plannedRestorePoint struct {
+	Service string                 `json:"service"`
+	Kind    restorepoint.PointKind `json:"kind"`
+}
+
+// backupRequirement is what the policy requires before a migration, and what there is.
+type backupRequirement struct {
+	database       string
+	rule           policy.Rule
+	hasStore       bool
+	newestVerified *backup.Backup          // nil if there is none
+	storeError     error                   // why the newest backup is unknown
+	restorePoint   backups.ProviderBackups // the restore point that the provider will create
+	now            time.Time
+}

@@ -1,0 +1,349 @@
+package parse
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/ops"
+)
+
+// interpretWords first looks for commands that the words name exactly. If none of them accepts the other words as arguments, interpret
+// chooses the most likely meaning.
+func (c CommandSet) interpretWords(words []Word) (command.BoundCall, error) {
+	mayBeStatement := len(words) == 1 || slices.ContainsFunc(words, func(w Word) bool { return w.Quoted })
+	matches := c.FindMatches(words)
+	if bound, isProblem, err := c.interpretProblem(words, matches); isProblem {
+		return bound, err
+	}
+	matches = slices.DeleteFunc(matches, func(m phraseMatch) bool {
+		if m.Path == "help" {
+			return isCallForHelp(m.RemainingWords)
+		}
+		return m.Path == "run" && !mayBeStatement // "run the migration"
+	})
+	questions := answer.FilterSlice(matches, func(m phraseMatch) bool { return !m.IsChange })
+	if len(questions) > 0 && slices.Contains(questionStartWords, strings.ToLower(words[0].Text)) { // "did my migration run?"
+		matches = questions
+	}
+	exactMatches := answer.FilterSlice(matches, func(m phraseMatch) bool {
+		isPartOfBest := len(matches[0].stems) > len(m.stems) && matches[0].containsWords(m.text) // "tables" in "largest tables"
+		isOnlyChange := m.IsChange && !matches[0].IsChange
+		return m.isExact && !c.asksAboutPast(m) && (!isPartOfBest || isOnlyChange)
+	})
+	slices.SortStableFunc(exactMatches, func(a, b phraseMatch) int { return cmp.Compare(a.startIndex, b.startIndex) })
+	var refusal error
+	var refused phraseMatch
+	for _, m := range exactMatches {
+		bound, err := c.bindWords(m.CommandInfo, m.RemainingWords)
+		if err == nil {
+			return bound, nil
+		}
+		if refusal == nil {
+			refusal, refused = err, m
+		}
+		if m.IsChange { // a person who asks for a change gets the reason for the refusal, and never another command
+			break
+		}
+	}
+	if (len(matches) == 0 || matches[0].typoCount > 0) && c.namesOnlyDatabases(words) {
+		return c.interpretWords(append([]Word{{Text: "status"}}, words...))
+	}
+	if len(matches) == 0 {
+		return c.interpretUnmatched(words)
+	}
+	best := matches[0]
+	wantsRefusedChange := refused.IsChange && (best.isExact || !best.containsWords(refused.text))
+	if wantsRefusedChange || refused.Path == best.Path && c.onlyLacksArgs(refused, refusal) {
+		return command.BoundCall{}, refusal
+	}
+	if best.explanation != "" {
+		return command.BoundCall{}, &ops.Error{
+			Message:     best.explanation,
+			Hint:        "/db " + best.Path + " may help.",
+			Suggestions: command.CallSuggestions(c.filterCompleteCalls([]ops.CommandCall{{Path: best.Path}})...),
+		}
+	}
+	if candidates := c.bestMatches(matches); len(candidates) > 1 || best.IsChange {
+		return command.BoundCall{}, c.ambiguousWordsError(words, candidates)
+	}
+	return c.bindGuessedQuestion(best)
+}
+
+// interpretUnmatched handles words that match no phrase: the number of a request, or a complaint, which the status may explain.
+func (c CommandSet) interpretUnmatched(words []Word) (command.BoundCall, error) {
+	status, unquoted := c.indexOf("status"), splitQuotedTexts(words)
+	isShortCall := len(words) == 1 || c.namesOnlyDatabases(words[1:])
+	if path := c.findShortenedPath(words[0]); path != "" && isShortCall {
+		return c.interpretWords(append(splitQuotedTexts([]Word{{Text: path, Quoted: true}}), words[1:]...))
+	}
+	switch {
+	case len(unquoted) > len(words) && c.isQuestion(unquoted): // people quote error messages
+		return c.interpretWords(unquoted)
+	case len(words) == 1 && strings.HasPrefix(words[0].Text, "#") && c.indexOf("request") >= 0:
+		return c.bindCall(command.NewCall("request", words[0].Text))
+	case status >= 0 && isComplaint(words):
+		return c.bindGuessedQuestion(phraseMatch{Command: c.commands[status], typoCount: 1, RemainingWords: words})
+	}
+	return command.BoundCall{}, c.unknownCommandError(words)
+}
+
+// splitQuotedTexts replaces each quoted text by its words.
+func splitQuotedTexts(words []Word) (split []Word) {
+	for _, w := range words {
+		if !w.Quoted {
+			split = append(split, w)
+			continue
+		}
+		for text := range strings.FieldsSeq(w.Text) {
+			split = append(split, Word{Text: text})
+		}
+	}
+	return split
+}
+
+// isQuestion reports whether the best match of the words is a question.
+func (c CommandSet) isQuestion(words []Word) bool {
+	matches := c.FindMatches(words)
+	return len(matches) > 0 && !matches[0].IsChange
+}
+
+// questionStartWords begin a question. A line that begins with one of them never asks for a change.
+var questionStartWords = strings.Fields("are did does has have is was were when who why")
+
+// bestMatches are the matches that are as good as the first one, at most one for each command.
+func (c CommandSet) bestMatches(matches []phraseMatch) (best []phraseMatch) {
+	for _, r := range matches {
+		isAsGood := r.score == matches[0].score && r.startIndex == matches[0].startIndex
+		isListed := slices.ContainsFunc(best, func(other phraseMatch) bool { return other.Path == r.Path })
+		if isAsGood && !isListed && len(best) < answer.MaxSimilarNames {
+			best = append(best, r)
+		}
+	}
+	return best
+}
+
+// ambiguousWordsError offers a button for each command that the words may mean. dbbot never makes a change on a guess.
+func (c CommandSet) ambiguousWordsError(words []Word, candidates []phraseMatch) error {
+	environment := slices.IndexFunc(words, func(w Word) bool { return len(c.databasesInEnvironment(w)) > 0 })
+	if environment >= 0 {
+		c.databases = c.databasesInEnvironment(words[environment])
+	}
+	err := &ops.Error{Message: fmt.Sprintf("“%s” may mean several things.", FormatTypedWords(words))}
+	if len(candidates) == 1 {
+		err.Message = fmt.Sprintf("Use /db %s for “%s”.", candidates[0].Path, candidates[0].text)
+		if candidates[0].isPath {
+			err.Message = fmt.Sprintf("Unknown command: “%s”.", FormatTypedWords(words))
+		}
+	}
+	var lines []string
+	for _, r := range candidates {
+		call := ops.CommandCall{Path: r.Path, Args: c.guessArgs(r)}
+		line := r.FormatCall(call)
+		if r.ArgInsidePath { // dbbot cannot know which word is the id
+			line = r.Usage()
+		}
+		lines = append(lines, line)
+		if bound, refused := c.bindCall(call); refused == nil {
+			err.Suggestions = append(err.Suggestions, command.CallSuggestions(bound.Call)...)
+		} else if missing, ok := errors.AsType[*ops.Error](refused); ok && len(candidates) == 1 {
+			err.Suggestions = missing.Suggestions
+		}
+	}
+	err.Hint = fmt.Sprintf("Did you mean /db %s?", strings.Join(lines, ", or /db "))
+	return err
+}
+
+// stateAliases are words of other tools for the state of a migration, and words for the asker's own requests.
+var stateAliases = map[string]string{
+	command.AppliedWord: command.AppliedWord, command.RolledBackWord: command.RolledBackWord, "reverted": command.RolledBackWord, "my": command.MyRequests, "last": command.MyRequests,
+}
+
+// guessArgs finds arguments among the words before, inside and after a phrase.
+func (c CommandSet) guessArgs(r phraseMatch) ops.Args {
+	var rest []Word
+	for _, w := range r.RemainingWords {
+		if state := stateAliases[strings.TrimLeft(strings.ToLower(w.Text), "-")]; r.FindChoiceArg(state) != "" {
+			w.Text = state
+		}
+		if !isChatter(w) && !strings.HasPrefix(w.Text, "-") && !strings.Contains(w.Text, "/") {
+			rest = append(rest, w)
+		}
+	}
+	v, _ := c.assignWords(r.CommandInfo, rest)
+	return v.Args
+}
+
+// bindGuessedQuestion answers a question that people ask in their own words. It ignores the words that it does not understand,
+// and adds a note that says how dbbot understood the question. If a word may be a mistyped argument, it returns an error that
+// asks what the person means.
+func (c CommandSet) bindGuessedQuestion(m phraseMatch) (command.BoundCall, error) {
+	question := m.CommandInfo
+	if c.asksAboutPast(m) {
+		question = c.commands[c.indexOf("timeline")].CommandInfo
+	}
+	bound, refusal := c.bindWords(question, m.RemainingWords)
+	if refusal == nil && m.typoCount == 0 && question.Path == m.Path {
+		return bound, nil
+	}
+	if refusal != nil {
+		unplaced, unknown := c.countUnplacedWords(question, m.RemainingWords)
+		guess, err := c.bindWords(question, c.recognizableArgs(question, m.RemainingWords))
+		beginsWithPath := m.isPath && m.startIndex == 0
+		onlyLacksArgs := unplaced == 0 && (hasSuggestions(refusal) || beginsWithPath)
+		if onlyLacksArgs || unknown < 0 {
+			return command.BoundCall{}, refusal
+		}
+		if err != nil {
+			return command.BoundCall{}, err
+		}
+		mayNameApp := m.startIndex == 0 && question.HasArg(command.AppArg)
+		isMistyped := m.isExact && unplaced > 0 && unplaced <= maxUnplacedWords && (unplaced == unknown || mayNameApp)
+		if isMistyped {
+			return command.BoundCall{}, command.WithSuggestions(refusal, answer.ValueIf(!hasSuggestions(refusal), command.CallSuggestions(guess.Call)))
+		}
+		bound = guess
+	}
+	return withInterpretation(bound), nil
+}
+
+// withInterpretation adds a note with the command that dbbot has chosen.
+func withInterpretation(bound command.BoundCall) command.BoundCall {
+	if bound.Answer == nil { // the words were refused
+		return bound
+	}
+	understood := answer.LiteralSpan("/db " + ops.Printable(command.FormatCall(bound.Call), answer.MaxEchoedRunes))
+	return bound.WithAnswerNote(answer.Text{{Text: "Understood as "}, understood, {Text: "."}})
+}
+
+// recognizableArgs are the words that are certainly arguments of a question: known names, times and numbers.
+func (c CommandSet) recognizableArgs(question command.CommandInfo, words []Word) (args []Word) {
+	for _, w := range c.joinTimeWords(question, words) {
+		isNumber := wholeNumber.MatchString(w.Text)
+		_, isTime := parseMinutes(w.Text)
+		_, isDatabase := c.findDatabase(w)
+		_, isApp := c.findApp(w)
+		isName := isDatabase || isApp || w.Text == command.LastReleaseWord
+		isID := isNumber && !question.TakesDatabase() // "why did request 12 fail"
+		isDuration := isTime && !isNumber && question.TakesDuration()
+		if (isName || isID || isDuration) && !isSmallTalk(w) {
+			args = append(args, w)
+		}
+	}
+	return args
+}
+
+func (c CommandSet) bindWords(about command.CommandInfo, rest []Word) (command.BoundCall, error) {
+	values, err := c.ParseArgs(about, rest)
+	if err != nil {
+		return command.BoundCall{}, err
+	}
+	return c.bindCall(ops.CommandCall{Path: about.Path, Args: values.Args})
+}
+
+// countUnplacedWords counts the words that are no argument of a command, and how many of them the phrase table does not know
+// either. If one of them looks like a mistyped database name, unknown is -1.
+func (c CommandSet) countUnplacedWords(about command.CommandInfo, rest []Word) (unplaced, unknownOrMinusOne int) {
+	_, remaining := c.assignWords(about, rest)
+	for _, w := range remaining {
+		_, isDatabase := c.findDatabase(w)
+		isKnown := slices.Contains(command.ComplaintSubjects, strings.ToLower(w.Text)) || c.phraseStems[stemWord(w.Text)]
+		switch {
+		case ignoresWord(about, w), isDatabase, slices.Contains(command.WordsBeforeTime, strings.ToLower(w.Text)):
+			continue
+		case !isKnown && about.TakesDatabase() && len(answer.SimilarNames(w.visibleText(), c.databaseNames())) > 0:
+			return 1, -1
+		case !isKnown:
+			unknownOrMinusOne++
+		}
+		unplaced++
+	}
+	return unplaced, unknownOrMinusOne
+}
+
+// maxUnplacedWords is how many words without a meaning may be mistyped arguments. A line with more of them is a sentence.
+const maxUnplacedWords = 2
+
+// onlyLacksArgs reports whether the command understood every word and refused only because arguments are missing.
+func (c CommandSet) onlyLacksArgs(r phraseMatch, refused error) bool {
+	unplaced, _ := c.countUnplacedWords(r.CommandInfo, r.RemainingWords)
+	return unplaced == 0 && hasSuggestions(refused)
+}
+
+func hasSuggestions(refused error) bool { return len(ops.ExplainError(refused, "").Suggestions) > 0 }
+
+// asksAboutPast reports whether a question about the current state names a time in the past. The timeline answers such a question.
+func (c CommandSet) asksAboutPast(r phraseMatch) bool {
+	if !slices.Contains(currentStateQuestions, r.Path) || c.indexOf("timeline") < 0 {
+		return false
+	}
+	isPast := false
+	for _, w := range c.joinTimeWords(command.Declarations()["timeline"], r.RemainingWords) {
+		_, isTime := parseMinutes(w.Text)
+		isPast = isPast || isTime && !w.Quoted && !wholeNumber.MatchString(w.Text) && !ignoresWord(r.CommandInfo, w)
+		if strings.EqualFold(w.Text, "since") || strings.EqualFold(w.Text, "for") {
+			return false // the problem still exists
+		}
+	}
+	return isPast
+}
+
+// isCallForHelp reports whether the words around "help" describe a problem instead of a command to explain: "help, the site is down".
+func isCallForHelp(rest []Word) bool {
+	has := func(texts ...string) bool {
+		return slices.ContainsFunc(rest, func(w Word) bool { return !w.Quoted && slices.Contains(texts, strings.ToLower(w.Text)) })
+	}
+	return has("is", "are", "can't", "isn't", "site's", "it's") && !has("what", "what's", "how")
+}
+
+// isComplaint reports whether a sentence without a known phrase is about something that people use, or asks for help. The status
+// then shows what is wrong.
+func isComplaint(words []Word) bool {
+	texts := answer.MapSlice(words, func(w Word) string { return answer.ValueIf(!w.Quoted, strings.ToLower(w.Text)) })
+	isSubject := func(text string) bool { return text == "help" || slices.Contains(command.ComplaintSubjects, text) }
+	return len(texts) > 1 && !slices.Contains(texts, "table") && slices.ContainsFunc(texts, isSubject)
+}
+
+func (c CommandSet) namesOnlyDatabases(words []Word) bool {
+	v, _ := c.assignWords(command.Declarations()["status"], words)
+	unplaced, _ := c.countUnplacedWords(command.Declarations()["status"], words)
+	return len(v.Targets) > 0 && unplaced == 0
+}
+
+// interpretProblem answers a sentence that reports a problem. It returns false if the words report none, or begin with a command.
+func (c CommandSet) interpretProblem(words []Word, matches []phraseMatch) (_ command.BoundCall, isProblem bool, _ error) {
+	texts := answer.MapSlice(words, func(w Word) string {
+		return answer.ValueIf(!w.Quoted, strings.ReplaceAll(strings.ToLower(stripAccents(w.Text)), "'", ""))
+	})
+	if asksToUndo(texts) && c.indexOf("requests") >= 0 {
+		bound, err := c.bindCall(command.NewCall("requests", command.MyRequests))
+		return withInterpretation(bound), true, err
+	}
+	path := c.findProblem(texts)
+	if path == "" || slices.ContainsFunc(matches, c.isTypedCommand) {
+		return command.BoundCall{}, false, nil
+	}
+	question := c.commands[c.indexOf(path)]
+	if c.asksAboutPast(phraseMatch{Command: question, RemainingWords: words}) {
+		question = c.commands[c.indexOf("timeline")]
+	}
+	bound, err := c.bindWords(question.CommandInfo, c.recognizableArgs(question.CommandInfo, words))
+	return withInterpretation(bound), true, err
+}
+
+// isTypedCommand reports whether a line begins with the path of a command and continues with its arguments. A change needs only its path,
+// because dbbot explains what a change lacks.
+func (c CommandSet) isTypedCommand(m phraseMatch) bool {
+	if !m.isExact || m.startIndex > 0 || m.Path == "help" || m.Path == "restore rows" {
+		return false
+	}
+	_, err := c.bindWords(m.CommandInfo, m.RemainingWords)
+	return err == nil || m.IsChange
+}
+
+// currentStateQuestions are the commands that show the state of this moment.
+var currentStateQuestions = strings.Fields("status slow locks activity connections")
