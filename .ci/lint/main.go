@@ -27,7 +27,7 @@ func main() {
 	cmd.AddAnalyzers(simple.Analyzers...)
 	cmd.AddAnalyzers(stylecheck.Analyzers...)
 	cmd.AddAnalyzers(unused.Analyzer)
-	cmd.AddBareAnalyzers(bodyclose.Analyzer, errorlint.NewAnalyzer(), ineffassign.Analyzer, vagueNames, funlen.NewAnalyzer(maxLines, -1, true), rowserr.NewAnalyzer())
+	cmd.AddBareAnalyzers(bodyclose.Analyzer, errorlint.NewAnalyzer(), ineffassign.Analyzer, vagueNames, fileCycles, funlen.NewAnalyzer(maxLines, -1, true), rowserr.NewAnalyzer())
 	cmd.AddBareAnalyzers(vet.Suite...)
 	cmd.Run()
 }
