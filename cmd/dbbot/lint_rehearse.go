@@ -2,11 +2,8 @@ package main
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"slices"
-	"strings"
-	"time"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/ops"
@@ -16,11 +13,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate/rehearse"
 )
 
-// minReportedWait is the shortest wait of the application that the linter reports.
-const minReportedWait = time.Second
-
-// rehearseOnRows runs the new migrations on a copy of the rows, as dbbot.yml configures it for the database c.Rehearse. It reports the migration that
-// fails there, and tables that would be blocked for long. Finding.File is relative to the folder.
+// rehearseOnRows runs the new migrations on a copy of the rows, as dbbot.yml configures it for the database c.Rehearse.
 func (c lintNewMigrationsCommand) rehearseOnRows(ctx context.Context, p *process, set migrate.MigrationSet, steps []lint.ParsedStep) ([]report.Finding, error) {
 	env, err := c.addEnvFile(p.env)
 	if err != nil {
@@ -54,24 +47,5 @@ func (c lintNewMigrationsCommand) rehearseOnRows(ctx context.Context, p *process
 	if reason := trace.RefusalReason + trace.StopReason; reason != "" {
 		return nil, &ops.Error{Message: "The migrations were not tried on rows. " + reason}
 	}
-	var findings []report.Finding
-	if f := trace.Failure; f != nil {
-		finding := report.Finding{Rule: "fails-on-rows", Severity: lint.Severe, File: steps[f.Step].Step.File().Path, Line: f.Line, What: f.Message + ".", Why: "It failed on a copy of the rows."}
-		if f.Rows != nil {
-			finding.Table, finding.Safe = f.Rows.Table, f.Rows.RepairSQL
-			finding.Why = fmt.Sprintf("%s of %s %s it.", ops.FormatCount(int(f.Rows.Count), "row"), f.Rows.Table, ops.Plural(int(f.Rows.Count), "breaks", "break"))
-		}
-		findings = append(findings, finding)
-	}
-	for _, wait := range trace.TableWaits() {
-		if wait.Duration >= minReportedWait {
-			table := strings.TrimPrefix(wait.Relation, "public.")
-			findings = append(findings, report.Finding{
-				Rule: "blocks-on-rows", Severity: lint.Warning, File: steps[0].Step.File().Path, Table: wait.Relation,
-				What: fmt.Sprintf("The migrations block %s of %s for %s.", wait.Access, ops.PrintableName(table), ops.Duration(wait.Duration)),
-				Why:  "This was measured on a copy of the rows.",
-			})
-		}
-	}
-	return findings, nil
+	return report.RehearsalFindings(trace, steps), nil
 }
