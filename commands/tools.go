@@ -99,7 +99,7 @@ func (t Tools) SplitBySubject() SubjectTools {
 	}
 	s.Releases = releases.Tools{
 		Databases: t.Databases, Apps: t.Apps, Migrator: t.Migrator, Requests: t.Requests, Audit: t.Audit,
-		Backups: s.Backups, Migrations: s.Migrations,
+		Migrations: s.Migrations,
 	}
 	s.Incidents = incidents.Tools{
 		Targets: t.Targets, Databases: t.Databases, Apps: t.Apps, Reader: t.Reader, Statements: t.Reader, Endpoints: t.Endpoints, Alarms: t.Alarms,
@@ -108,7 +108,7 @@ func (t Tools) SplitBySubject() SubjectTools {
 	}
 	s.Overview = overview.Tools{
 		Databases: t.Databases, Version: t.Version, Reader: t.Reader, Self: t.Self,
-		StatusPages: t.StatusPages, Endpoints: t.Endpoints, RedisPinger: t.RedisPinger, RedisReader: t.RedisReader,
+		StatusPages: t.StatusPages, Endpoints: t.Endpoints, RedisReader: t.RedisReader,
 		Servers: s.Databases, Backups: s.Backups, Migrations: s.Migrations, Releases: s.Releases, Incidents: s.Incidents,
 	}
 	return s

@@ -1,5 +1,5 @@
 // Package ops has the terms that all packages below it share: people, targets, risks, findings, errors and units. It does not depend on
-// Slack and imports only lazyregexp of our packages. Start with this file.
+// Slack and imports only lazyregexp of our packages. Start with ops.go.
 package ops
 
 import "strings"

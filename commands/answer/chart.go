@@ -1,7 +1,6 @@
 package answer
 
 import (
-	"fmt"
 	"math"
 	"slices"
 	"strconv"
@@ -9,7 +8,6 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/lazyregexp"
 )
 
 func (u Unit) Format(v float64) string {
@@ -214,115 +212,3 @@ func ChartsToDraw(v View) (charts []Chart) {
 	}
 	return charts
 }
-
-var numberPattern = lazyregexp.New(`^[+-]?\d+(\.\d+)?$`)
-
-// SizeText shows a rounded size to people and the exact number of bytes to programs.
-func SizeText(b ops.Bytes) Text {
-	return Text{{Text: b.String(), ExactValue: strconv.FormatInt(int64(b), 10)}}
-}
-
-// DurationText shows a rounded duration to people and its seconds to programs.
-func DurationText(age ops.Duration) Text {
-	return Text{{Text: age.String(), ExactValue: strconv.FormatFloat(age.Seconds(), 'f', -1, 64)}}
-}
-
-// NumberText shows a number with commas to people and without commas to programs.
-func NumberText(n int64) Text { return Text{{Text: GroupThousands(n), ExactValue: fmt.Sprint(n)}} }
-
-// NonZeroText returns no text for zero, because a table full of zeros hides the other numbers.
-func NonZeroText(n int) Text { return ValueIf(n != 0, PlainText(fmt.Sprint(n))) }
-
-// FormatLargeCount rounds from a million on: "2.4 million rows".
-func FormatLargeCount(n int64, one string) string {
-	switch {
-	case n >= 10_000_000:
-		return fmt.Sprintf("%d million %ss", n/1_000_000, one)
-	case n >= 1_000_000:
-		return fmt.Sprintf("%.1f million %ss", float64(n)/1e6, one)
-	}
-	return FormatGroupedCount(n, one)
-}
-
-// FormatGroupedCount formats a count exactly: "2,401,220 rows".
-func FormatGroupedCount(n int64, one string) string {
-	return GroupThousands(n) + strings.TrimPrefix(ops.FormatCount(int(n), one), fmt.Sprint(n))
-}
-
-func GroupThousands(n int64) string {
-	digits := fmt.Sprint(n)
-	for i := len(digits) - 3; i > 0; i -= 3 {
-		digits = digits[:i] + "," + digits[i:]
-	}
-	return digits
-}
-
-// exactValues returns the text for programs, in CSV or JSON: it has exact numbers, and times in RFC 3339.
-func (t Text) exactValues() string {
-	exact := make(Text, len(t))
-	for i, span := range t {
-		switch {
-		case span.ExactValue != "":
-			span = Span{Text: span.ExactValue}
-		case span.Kind == Moment:
-			span = Span{Text: span.When.UTC().Format(time.RFC3339)}
-		}
-		exact[i] = span
-	}
-	return strings.TrimSpace(exact.String())
-}
-
-// WithoutPublicSchema removes the schema "public", which people expect anyway.
-func WithoutPublicSchema(table string) string { return strings.TrimPrefix(table, "public.") }
-
-// RelationName shows the name of a table or an index, without the schema "public" to people and with it to programs.
-func RelationName(full string) Span {
-	return Span{Kind: Literal, Text: PrintableName(WithoutPublicSchema(full)), ExactValue: full}
-}
-
-// NameCell is RelationName for tables, which have no room for the formatting of names.
-func NameCell(full string) Text {
-	return Text{{Text: PrintableName(WithoutPublicSchema(full)), ExactValue: full}}
-}
-
-// utcTimestamp matches a time inside a text: "2026-11-22 21:28:03 UTC".
-var utcTimestamp = lazyregexp.New(`\b\d{4}-\d\d-\d\d \d\d:\d\d(:\d\d)? UTC\b`)
-
-// MarkUTCTimestamps replaces each UTC time in a text by a Moment, which Slack shows in the reader's time zone. It does not change names
-// and statements.
-func MarkUTCTimestamps(t Text) (converted Text) {
-	for _, span := range t {
-		if span.Kind == Plain && strings.Contains(span.Text, " UTC") { // the regular expression is slow on long texts
-			converted = append(converted, markTimestampsInSpan(span)...)
-		} else {
-			converted = append(converted, span)
-		}
-	}
-	return converted
-}
-
-func markTimestampsInSpan(span Span) (converted Text) {
-	end := 0 // of the last converted time
-	for _, match := range utcTimestamp.FindAllStringSubmatchIndex(span.Text, -1) {
-		layout := "2006-01-02 15:04 UTC"
-		if match[2] >= 0 {
-			layout = "2006-01-02 15:04:05 UTC"
-		}
-		timestamp, err := time.Parse(layout, span.Text[match[0]:match[1]])
-		if err != nil { // for example the 31st of February
-			continue
-		}
-		if match[0] > end {
-			converted = append(converted, Span{Text: span.Text[end:match[0]]})
-		}
-		converted, end = append(converted, MomentSpan(timestamp)), match[1]
-	}
-	if end < len(span.Text) {
-		span.Text = span.Text[end:]
-		converted = append(converted, span)
-	}
-	return converted
-}
-
-// CountIfAny returns "" for zero.
-func CountIfAny(n int, what string) string { return ValueIf(n > 0, fmt.Sprintf("%d %s", n, what)) }

@@ -103,7 +103,7 @@ type Span struct {
 
 	ExactValue string `json:"Value,omitempty"` // for programs, if Text is rounded; see SizeText
 
-	IsRecommended bool `json:"-"` // a statement that people can run; see statement_buttons.go
+	IsRecommended bool `json:"-"` // a statement that people can run; see commands/migrations/statement_buttons.go
 }
 
 type SpanKind string

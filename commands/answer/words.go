@@ -224,3 +224,55 @@ var slackEscaper = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;")
 // EscapeForSlack must process all data in mrkdwn, because all mentions, links and broadcasts need one of these three characters (Slack's
 // "Formatting message text"). Slack sends typed text in the same form, so the parser expects it.
 func EscapeForSlack(text string) string { return slackEscaper.Replace(text) }
+
+// WithoutPublicSchema removes the schema "public", which people expect anyway.
+func WithoutPublicSchema(table string) string { return strings.TrimPrefix(table, "public.") }
+
+// RelationName shows the name of a table or an index, without the schema "public" to people and with it to programs.
+func RelationName(full string) Span {
+	return Span{Kind: Literal, Text: PrintableName(WithoutPublicSchema(full)), ExactValue: full}
+}
+
+// NameCell is RelationName for tables, which have no room for the formatting of names.
+func NameCell(full string) Text {
+	return Text{{Text: PrintableName(WithoutPublicSchema(full)), ExactValue: full}}
+}
+
+// utcTimestamp matches a time inside a text: "2026-11-22 21:28:03 UTC".
+var utcTimestamp = lazyregexp.New(`\b\d{4}-\d\d-\d\d \d\d:\d\d(:\d\d)? UTC\b`)
+
+// MarkUTCTimestamps replaces each UTC time in a text by a Moment, which Slack shows in the reader's time zone. It does not change names
+// and statements.
+func MarkUTCTimestamps(t Text) (converted Text) {
+	for _, span := range t {
+		if span.Kind == Plain && strings.Contains(span.Text, " UTC") { // the regular expression is slow on long texts
+			converted = append(converted, markTimestampsInSpan(span)...)
+		} else {
+			converted = append(converted, span)
+		}
+	}
+	return converted
+}
+
+func markTimestampsInSpan(span Span) (converted Text) {
+	end := 0 // of the last converted time
+	for _, match := range utcTimestamp.FindAllStringSubmatchIndex(span.Text, -1) {
+		layout := "2006-01-02 15:04 UTC"
+		if match[2] >= 0 {
+			layout = "2006-01-02 15:04:05 UTC"
+		}
+		timestamp, err := time.Parse(layout, span.Text[match[0]:match[1]])
+		if err != nil { // for example the 31st of February
+			continue
+		}
+		if match[0] > end {
+			converted = append(converted, Span{Text: span.Text[end:match[0]]})
+		}
+		converted, end = append(converted, MomentSpan(timestamp)), match[1]
+	}
+	if end < len(span.Text) {
+		span.Text = span.Text[end:]
+		converted = append(converted, span)
+	}
+	return converted
+}

@@ -150,11 +150,6 @@ func (s storedBackupChange) newCommand(about command.CommandInfo) command.Comman
 	})
 }
 
-// describeOtherBackup explains that "latest" means another backup than at the time of the approval.
-func describeOtherBackup(was, is backup.ID) string {
-	return answer.ValueIf(was != is, fmt.Sprintf("The request now means backup %s. When it was approved, it meant %s.", is, was))
-}
-
 func (s storedBackupChange) plan(ctx context.Context, w wantedBackup) (command.PlannedChange[StoredBackupPlan], error) {
 	k, b, err := s.tools.findBackup(ctx, w.target, w.id)
 	if err == nil {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -79,12 +78,6 @@ func (t Tools) parseRestoreInto(v command.Values) (wantedBackup, ops.Target, err
 	return wanted, target, err
 }
 
-// approvalCovers reports whether the new plan is the same. It ignores RestoreProgram, which only old plans have.
-func (p RestorePlan) approvalCovers(newPlan RestorePlan) bool {
-	p.RestoreProgram = ""
-	return reflect.DeepEqual(p, newPlan)
-}
-
 func (w wantedBackup) replacesLive() bool { return w.newDatabase == "" }
 
 func (t Tools) planRestore(ctx context.Context, wanted wantedBackup) (command.PlannedChange[RestorePlan], error) {
@@ -155,11 +148,6 @@ func (k databaseBackups) checkRestorable(b backup.Backup, replacesLive bool) err
 		}
 	}
 	return nil
-}
-
-func describeRestoreDifference(was, is RestorePlan) string {
-	roles := answer.ValueIf(!slices.Equal(was.NewRoles, is.NewRoles), "The missing roles have changed since the approval.")
-	return cmp.Or(describeOtherBackup(was.ID, is.ID), roles)
 }
 
 // incompleteBackupSections shows what the backup does not contain according to its last verification, missing rows first.
@@ -258,18 +246,6 @@ func (t Tools) runRestore(ctx context.Context, request approval.Request, plan Re
 		return answer.View{Title: "Nothing changed", Lead: plan.describeUnsuccessfulRestore(result.Leftovers), Parts: problems}, err
 	}
 	return addUndoRestoreSection(restoredView(result), plan.Alias, result), nil
-}
-
-// describeUnsuccessfulRestore says that a restore that failed or was cancelled changed nothing. leftovers describe what could not be removed.
-func (p RestorePlan) describeUnsuccessfulRestore(leftovers []string) answer.Text {
-	text, ending := answer.Text{{Text: "dbbot did not create "}, answer.LiteralSpan(answer.PrintableName(p.DatabaseName))}, ". The partial restore is deleted."
-	if p.ReplacesLive {
-		text, ending = answer.Text{answer.LiteralSpan(answer.PrintableName(p.DatabaseName)), {Text: " is unchanged"}}, ". dbbot deleted the partial restore."
-	}
-	if len(leftovers) > 0 {
-		ending = ". " + ops.Printable(strings.Join(leftovers, " "), answer.MaxSpanRunes)
-	}
-	return append(text, answer.Span{Text: ending})
 }
 
 func (t Tools) cleanUpAndInspectOrphanedRestore(ctx context.Context, request approval.Request, plan RestorePlan) (command.ChangeOutcome, answer.View, error) {

@@ -206,18 +206,3 @@ func (t Tools) StateBeforeLossSection(ctx context.Context, wanted WantedPoint) a
 	section.Buttons = []answer.Button{{Name: ViewPastDataButtonName, Style: answer.Primary, Call: command.NewCall(command.RewindLookPath, point, wanted.Target.Database)}}
 	return section
 }
-
-// RestorePlan is what people approve: which backup is restored, on which server, under which name.
-type RestorePlan struct {
-	Alias          string    `json:"alias"` // the database's name in the configuration
-	Location       string    `json:"location"`
-	ID             backup.ID `json:"id"`
-	ArchiveSum     string    `json:"sum"`
-	ReplacesLive   bool      `json:"over"`
-	SystemID       string    `json:"system"` // of the destination server
-	DatabaseName   string    `json:"name"`
-	ServerVersion  string    `json:"version"`
-	RestoreProgram string    `json:"client,omitempty"` // only in old plans, when a restore needed PostgreSQL's programs
-	NewRoles       []string  `json:"roles"`            // roles that the restore creates
-	Owner          string    `json:"owner"`            // of all objects; empty if they keep their owners
-}

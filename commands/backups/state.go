@@ -356,3 +356,8 @@ func (t Tools) readBackupContents(ctx context.Context, b backup.Backup) (backup.
 	b.Contents = stored.Contents
 	return b, explainStoreTimeout(err)
 }
+
+// describeOtherBackup explains that "latest" means another backup than at the time of the approval.
+func describeOtherBackup(was, is backup.ID) string {
+	return answer.ValueIf(was != is, fmt.Sprintf("The request now means backup %s. When it was approved, it meant %s.", is, was))
+}

@@ -11,7 +11,7 @@ import (
 )
 
 // Report is the result of a question about one thing, mostly a database. The answer about one thing shows the full report; the
-// answer about several shows an overview, worst first (overview.go).
+// answer about several shows an overview, worst first (report_list.go).
 type Report struct {
 	postgres.ReportHeader
 	Title           string      // of something that is no database: Redis, an endpoint, a server

@@ -22,7 +22,6 @@ type Tools struct {
 	Self        ProcessReporter            // nil at a terminal
 	StatusPages databases.StatusPageReader // of the providers; nil if no status page is configured
 	Endpoints   incidents.EndpointReader
-	RedisPinger databases.Pinger      // nil if no Redis is configured for dbbot itself
 	RedisReader databases.RedisReader // reads dbbot's or the application's Redis; nil if there is none
 
 	Servers    databases.Tools

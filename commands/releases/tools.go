@@ -2,7 +2,6 @@
 package releases
 
 import (
-	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/commands/requests"
@@ -14,6 +13,5 @@ type Tools struct {
 	Migrator   migrations.Migrator
 	Requests   requests.RequestReader // nil if changes are not configured, as Audit
 	Audit      requests.AuditReader
-	Backups    backups.Tools
 	Migrations migrations.Tools
 }

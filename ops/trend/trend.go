@@ -1,6 +1,6 @@
 // Package trend defines what dbbot remembers about a database from minute to minute: the sample of one read, and the points of
 // a chart, which each sum up many samples. It does no I/O, and imports no other package of dbbot except ops. ops/statedb
-// stores the samples.
+// stores the samples. Read trend.go first.
 package trend
 
 import "time"

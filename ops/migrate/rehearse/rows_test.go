@@ -72,77 +72,81 @@ func TestRehearsalsOnRows(t *testing.T) {
 	}
 }
 
+const (
+	firstTen    = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10; "
+	datesAsText = "UPDATE orders SET note = CASE id WHEN 4 THEN 'soon' WHEN 300 THEN '2026-02-30' ELSE '2026-01-05' END"
+	manyVisits  = `CREATE TABLE visits (shop int, "Day" int, seconds text, PRIMARY KEY (shop, "Day")) PARTITION BY HASH (shop);
+			CREATE TABLE visits_0 PARTITION OF visits FOR VALUES WITH (MODULUS 2, REMAINDER 0); CREATE TABLE visits_1 PARTITION OF visits FOR VALUES WITH (MODULUS 2, REMAINDER 1);
+			INSERT INTO visits SELECT n / 100, n % 100, CASE WHEN n IN (0, 10000, 24999) THEN '?' ELSE '5' END FROM generate_series(0, 24999) n`
+)
+
+// brokenMigrations have a first file that prepares the rows, and a second one that fails.
+var brokenMigrations = []struct{ first, sql, code, want string }{
+	{"", "ALTER TABLE orders ADD CHECK (id > 3)", pgerrcode.CheckViolation, "3 rows of orders: 1, 2, 3; UPDATE orders SET id = … WHERE id IN (1, 2, 3);"},
+	{"", "ALTER TABLE orders ADD CHECK (id <> 7 AND total > -1)", pgerrcode.CheckViolation, "1 row of orders: 7; UPDATE orders SET id = …, total = … WHERE id IN (7);"},
+	{
+		"CREATE TABLE x (id int PRIMARY KEY); INSERT INTO x SELECT generate_series(3, 1000)", "ALTER TABLE orders ADD FOREIGN KEY (customer) REFERENCES x",
+		pgerrcode.ForeignKeyViolation, "2 rows of orders: 1, 2; UPDATE orders SET customer = NULL WHERE id IN (1, 2);",
+	},
+	{
+		"", "CREATE TABLE x (id int PRIMARY KEY); INSERT INTO x SELECT generate_series(2, 1000); ALTER TABLE orders ADD FOREIGN KEY (customer) REFERENCES x ON DELETE CASCADE",
+		pgerrcode.ForeignKeyViolation, "1 row of orders: 1; DELETE FROM orders WHERE id IN (1);",
+	},
+	{
+		"", "ALTER TABLE orders ADD COLUMN x int; ALTER TABLE orders ALTER x SET NOT NULL",
+		pgerrcode.NotNullViolation, "500 rows of orders: " + firstTen + "in the file: UPDATE orders SET x = … WHERE x IS NULL;",
+	},
+	{
+		"", "BEGIN; ALTER TABLE orders ADD x int; COMMIT; BEGIN; UPDATE orders SET x = nullif(id, 12); ALTER TABLE orders ALTER note SET NOT NULL, ALTER x SET NOT NULL; COMMIT",
+		pgerrcode.NotNullViolation, "1 row of orders: 12; in the file: UPDATE orders SET x = … WHERE id IN (12);",
+	},
+	{
+		"ALTER TABLE orders ALTER note SET DEFAULT ''; UPDATE orders SET note = NULL WHERE id > 489", "ALTER TABLE orders ALTER note SET NOT NULL", pgerrcode.NotNullViolation,
+		"11 rows of orders: 490, 491, 492, 493, 494, 495, 496, 497, 498, 499; in the file: UPDATE orders SET note = DEFAULT WHERE note IS NULL;",
+	},
+	{
+		"UPDATE orders SET total = 8 WHERE id = 9", "CREATE UNIQUE INDEX CONCURRENTLY ON orders (total)",
+		pgerrcode.UniqueViolation, "2 rows of orders: 8, 9; in the file: UPDATE orders SET total = … WHERE id IN (8, 9);",
+	},
+	{
+		"CREATE FUNCTION is_valid(numeric) RETURNS bool LANGUAGE plpgsql AS 'BEGIN RETURN $1 <> 44; END'", "ALTER TABLE orders ADD CHECK (is_valid(total))",
+		pgerrcode.CheckViolation, "1 row of orders: 44; UPDATE orders SET total = … WHERE id IN (44);",
+	},
+	{
+		"", "ALTER TABLE orders ADD CONSTRAINT small CHECK (total < 499) NOT VALID; ALTER TABLE orders VALIDATE CONSTRAINT small",
+		pgerrcode.CheckViolation, "2 rows of orders: 499, 500; in the file: UPDATE orders SET total = … WHERE id IN (499, 500);",
+	},
+	{
+		datesAsText, "ALTER TABLE orders ALTER total TYPE bigint, ALTER note TYPE date USING note::date",
+		pgerrcode.InvalidDatetimeFormat, "2 rows of orders: 4, 300; in the file: UPDATE orders SET note = … WHERE id IN (4, 300);",
+	},
+	{
+		"", "ALTER TABLE orders ALTER total TYPE smallint USING total * 66",
+		pgerrcode.NumericValueOutOfRange, "4 rows of orders: 497, 498, 499, 500; UPDATE orders SET total = … WHERE id IN (497, 498, 499, 500);",
+	},
+	{
+		"", "ALTER TABLE orders ALTER total TYPE numeric(2)",
+		pgerrcode.NumericValueOutOfRange, "401 rows of orders: 100, 101, 102, 103, 104, 105, 106, 107, 108, 109; UPDATE orders SET total = … WHERE abs(round(total, 0)) >= 100;",
+	},
+	{datesAsText, "DELETE FROM orders o WHERE o.note::date < '2020-01-01'", pgerrcode.InvalidDatetimeFormat, "2 rows of orders: 4, 300; "},
+	{"", "UPDATE orders SET total = 1 / (total - c.id * (c.id % 250)) FROM customers c WHERE c.id = customer", pgerrcode.DivisionByZero, "2 rows of orders: 1, 251; "},
+	{"", "UPDATE orders SET total = note::int", pgerrcode.InvalidTextRepresentation, "at least 100 rows of orders: " + firstTen},
+	{"DELETE FROM orders WHERE id NOT IN (5, 6)", "DELETE FROM customers", pgerrcode.ForeignKeyViolation, "2 rows of customers: 5, 6; "},
+	{
+		"", "CREATE TABLE totals (total int UNIQUE); INSERT INTO totals SELECT least(o.total, 498) FROM orders o JOIN customers c ON c.id = o.customer",
+		pgerrcode.UniqueViolation, "2 rows of orders: 499, 500; ",
+	},
+	{manyVisits, "UPDATE visits SET seconds = seconds::int * 1000", pgerrcode.InvalidTextRepresentation, "3 rows of visits: 0, 0, 100, 0, 249, 99; "},
+	{"", "UPDATE orders SET total = 'many'", pgerrcode.InvalidTextRepresentation, ""},
+	{"", "UPDATE orders SET total = 1 / 0", pgerrcode.DivisionByZero, ""},
+}
+
 func TestRowsThatBreakAMigration(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	url, other := shopped(t), clustertest.Start(t, nil)
 	o := Options{Name: "orders", URL: ops.Secret(url), ScratchServerURL: ops.Secret(other.URL("postgres")), Rows: &savedRows{tb: t, sql: shop}, Tool: migrate.GolangMigrate}
-	const (
-		firstTen    = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10; "
-		datesAsText = "UPDATE orders SET note = CASE id WHEN 4 THEN 'soon' WHEN 300 THEN '2026-02-30' ELSE '2026-01-05' END"
-		manyVisits  = `CREATE TABLE visits (shop int, "Day" int, seconds text, PRIMARY KEY (shop, "Day")) PARTITION BY HASH (shop);
-			CREATE TABLE visits_0 PARTITION OF visits FOR VALUES WITH (MODULUS 2, REMAINDER 0); CREATE TABLE visits_1 PARTITION OF visits FOR VALUES WITH (MODULUS 2, REMAINDER 1);
-			INSERT INTO visits SELECT n / 100, n % 100, CASE WHEN n IN (0, 10000, 24999) THEN '?' ELSE '5' END FROM generate_series(0, 24999) n`
-	)
-	for _, tt := range []struct{ first, sql, code, want string }{
-		{"", "ALTER TABLE orders ADD CHECK (id > 3)", pgerrcode.CheckViolation, "3 rows of orders: 1, 2, 3; UPDATE orders SET id = … WHERE id IN (1, 2, 3);"},
-		{"", "ALTER TABLE orders ADD CHECK (id <> 7 AND total > -1)", pgerrcode.CheckViolation, "1 row of orders: 7; UPDATE orders SET id = …, total = … WHERE id IN (7);"},
-		{
-			"CREATE TABLE x (id int PRIMARY KEY); INSERT INTO x SELECT generate_series(3, 1000)", "ALTER TABLE orders ADD FOREIGN KEY (customer) REFERENCES x",
-			pgerrcode.ForeignKeyViolation, "2 rows of orders: 1, 2; UPDATE orders SET customer = NULL WHERE id IN (1, 2);",
-		},
-		{
-			"", "CREATE TABLE x (id int PRIMARY KEY); INSERT INTO x SELECT generate_series(2, 1000); ALTER TABLE orders ADD FOREIGN KEY (customer) REFERENCES x ON DELETE CASCADE",
-			pgerrcode.ForeignKeyViolation, "1 row of orders: 1; DELETE FROM orders WHERE id IN (1);",
-		},
-		{
-			"", "ALTER TABLE orders ADD COLUMN x int; ALTER TABLE orders ALTER x SET NOT NULL",
-			pgerrcode.NotNullViolation, "500 rows of orders: " + firstTen + "in the file: UPDATE orders SET x = … WHERE x IS NULL;",
-		},
-		{
-			"", "BEGIN; ALTER TABLE orders ADD x int; COMMIT; BEGIN; UPDATE orders SET x = nullif(id, 12); ALTER TABLE orders ALTER note SET NOT NULL, ALTER x SET NOT NULL; COMMIT",
-			pgerrcode.NotNullViolation, "1 row of orders: 12; in the file: UPDATE orders SET x = … WHERE id IN (12);",
-		},
-		{
-			"ALTER TABLE orders ALTER note SET DEFAULT ''; UPDATE orders SET note = NULL WHERE id > 489", "ALTER TABLE orders ALTER note SET NOT NULL", pgerrcode.NotNullViolation,
-			"11 rows of orders: 490, 491, 492, 493, 494, 495, 496, 497, 498, 499; in the file: UPDATE orders SET note = DEFAULT WHERE note IS NULL;",
-		},
-		{
-			"UPDATE orders SET total = 8 WHERE id = 9", "CREATE UNIQUE INDEX CONCURRENTLY ON orders (total)",
-			pgerrcode.UniqueViolation, "2 rows of orders: 8, 9; in the file: UPDATE orders SET total = … WHERE id IN (8, 9);",
-		},
-		{
-			"CREATE FUNCTION is_valid(numeric) RETURNS bool LANGUAGE plpgsql AS 'BEGIN RETURN $1 <> 44; END'", "ALTER TABLE orders ADD CHECK (is_valid(total))",
-			pgerrcode.CheckViolation, "1 row of orders: 44; UPDATE orders SET total = … WHERE id IN (44);",
-		},
-		{
-			"", "ALTER TABLE orders ADD CONSTRAINT small CHECK (total < 499) NOT VALID; ALTER TABLE orders VALIDATE CONSTRAINT small",
-			pgerrcode.CheckViolation, "2 rows of orders: 499, 500; in the file: UPDATE orders SET total = … WHERE id IN (499, 500);",
-		},
-		{
-			datesAsText, "ALTER TABLE orders ALTER total TYPE bigint, ALTER note TYPE date USING note::date",
-			pgerrcode.InvalidDatetimeFormat, "2 rows of orders: 4, 300; in the file: UPDATE orders SET note = … WHERE id IN (4, 300);",
-		},
-		{
-			"", "ALTER TABLE orders ALTER total TYPE smallint USING total * 66",
-			pgerrcode.NumericValueOutOfRange, "4 rows of orders: 497, 498, 499, 500; UPDATE orders SET total = … WHERE id IN (497, 498, 499, 500);",
-		},
-		{
-			"", "ALTER TABLE orders ALTER total TYPE numeric(2)",
-			pgerrcode.NumericValueOutOfRange, "401 rows of orders: 100, 101, 102, 103, 104, 105, 106, 107, 108, 109; UPDATE orders SET total = … WHERE abs(round(total, 0)) >= 100;",
-		},
-		{datesAsText, "DELETE FROM orders o WHERE o.note::date < '2020-01-01'", pgerrcode.InvalidDatetimeFormat, "2 rows of orders: 4, 300; "},
-		{"", "UPDATE orders SET total = 1 / (total - c.id * (c.id % 250)) FROM customers c WHERE c.id = customer", pgerrcode.DivisionByZero, "2 rows of orders: 1, 251; "},
-		{"", "UPDATE orders SET total = note::int", pgerrcode.InvalidTextRepresentation, "at least 100 rows of orders: " + firstTen},
-		{"DELETE FROM orders WHERE id NOT IN (5, 6)", "DELETE FROM customers", pgerrcode.ForeignKeyViolation, "2 rows of customers: 5, 6; "},
-		{
-			"", "CREATE TABLE totals (total int UNIQUE); INSERT INTO totals SELECT least(o.total, 498) FROM orders o JOIN customers c ON c.id = o.customer",
-			pgerrcode.UniqueViolation, "2 rows of orders: 499, 500; ",
-		},
-		{manyVisits, "UPDATE visits SET seconds = seconds::int * 1000", pgerrcode.InvalidTextRepresentation, "3 rows of visits: 0, 0, 100, 0, 249, 99; "},
-		{"", "UPDATE orders SET total = 'many'", pgerrcode.InvalidTextRepresentation, ""},
-		{"", "UPDATE orders SET total = 1 / 0", pgerrcode.DivisionByZero, ""},
-	} {
+	for _, tt := range brokenMigrations {
 		got := rooms(t).RehearseOnRows(t.Context(), o, migrate.Status{Tool: migrate.GolangMigrate}, steps(tt.first, tt.sql))
 		if got.Failure == nil || got.Failure.Code != tt.code || got.Failure.Certain {
 			t.Errorf("%s: %+v %+v", tt.sql, got, got.Failure)

@@ -1,7 +1,7 @@
 // Package rds restores databases at Amazon RDS. It reads how far back an instance or an Aurora cluster can go, copies earlier data, and
 // restores data in place. Amazon only restores into a new server, so a restore in place swaps the names of the new and the live server. The
 // types have only the fields of Amazon's answers that dbbot needs. The package may import ops, ops/amazon, ops/lazyregexp,
-// ops/platform/rest, ops/platform/restorepoint and ops/platform/logsource. Start with this file.
+// ops/platform/rest, ops/platform/restorepoint and ops/platform/logsource. Start with rds.go.
 package rds
 
 import (

@@ -1,6 +1,6 @@
 // Package vercel lists the deployments of a Vercel project, finds out which one is live, and puts another one into production. Its types
 // have only the fields of Vercel's answers that dbbot needs, because some others are secrets. It may import ops, ops/lazyregexp,
-// ops/platform/rest and ops/platform/logsource. Start with this file.
+// ops/platform/rest and ops/platform/logsource. Start with vercel.go.
 package vercel
 
 import (

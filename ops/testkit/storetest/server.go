@@ -1,4 +1,4 @@
-// Package storetest starts servers for tests of backup stores: a real S3 gateway, and an emulator of Google Cloud Storage.
+// Package storetest starts servers for tests of backup stores: a real S3 gateway, and an emulator of Google Cloud Storage. Read server.go first.
 package storetest
 
 import (

@@ -1,4 +1,4 @@
-// Package report says what a branch does to migrations, and formats the linter's findings for people and for CI systems.
+// Package report says what a branch does to migrations, and formats the linter's findings for people and for CI systems. Read branch.go first.
 package report
 
 import (

@@ -1,0 +1,50 @@
+package backups
+
+import (
+	"cmp"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/backup"
+)
+
+// RestorePlan is what people approve: which backup is restored, on which server, under which name.
+type RestorePlan struct {
+	Alias          string    `json:"alias"` // the database's name in the configuration
+	Location       string    `json:"location"`
+	ID             backup.ID `json:"id"`
+	ArchiveSum     string    `json:"sum"`
+	ReplacesLive   bool      `json:"over"`
+	SystemID       string    `json:"system"` // of the destination server
+	DatabaseName   string    `json:"name"`
+	ServerVersion  string    `json:"version"`
+	RestoreProgram string    `json:"client,omitempty"` // only in old plans, when a restore needed PostgreSQL's programs
+	NewRoles       []string  `json:"roles"`            // roles that the restore creates
+	Owner          string    `json:"owner"`            // of all objects; empty if they keep their owners
+}
+
+// approvalCovers reports whether the new plan is the same. It ignores RestoreProgram, which only old plans have.
+func (p RestorePlan) approvalCovers(newPlan RestorePlan) bool {
+	p.RestoreProgram = ""
+	return reflect.DeepEqual(p, newPlan)
+}
+
+func describeRestoreDifference(was, is RestorePlan) string {
+	roles := answer.ValueIf(!slices.Equal(was.NewRoles, is.NewRoles), "The missing roles have changed since the approval.")
+	return cmp.Or(describeOtherBackup(was.ID, is.ID), roles)
+}
+
+// describeUnsuccessfulRestore says that a restore that failed or was cancelled changed nothing. leftovers describe what could not be removed.
+func (p RestorePlan) describeUnsuccessfulRestore(leftovers []string) answer.Text {
+	text, ending := answer.Text{{Text: "dbbot did not create "}, answer.LiteralSpan(answer.PrintableName(p.DatabaseName))}, ". The partial restore is deleted."
+	if p.ReplacesLive {
+		text, ending = answer.Text{answer.LiteralSpan(answer.PrintableName(p.DatabaseName)), {Text: " is unchanged"}}, ". dbbot deleted the partial restore."
+	}
+	if len(leftovers) > 0 {
+		ending = ". " + ops.Printable(strings.Join(leftovers, " "), answer.MaxSpanRunes)
+	}
+	return append(text, answer.Span{Text: ending})
+}
