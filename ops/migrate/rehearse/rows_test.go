@@ -172,11 +172,19 @@ func TestTheApplicationsStatementsWait(t *testing.T) {
 	t.Parallel()
 	live, other := clustertest.Start(t, map[string]string{"shared_preload_libraries": "pg_stat_statements"}), clustertest.Start(t, nil)
 	url := live.URL("postgres")
+	const shop = shop + "; CREATE TABLE notes AS SELECT 1 AS id"
 	clustertest.Exec(t, url, "CREATE EXTENSION pg_stat_statements", shop)
 	conn := clustertest.Connect(t, url)
+	for n := range 9 { // the most frequent write fails with the id of an existing row
+		if _, err := conn.Exec(t.Context(), "INSERT INTO orders (id) VALUES ($1)", 1000+n); err != nil {
+			t.Fatal(err)
+		}
+	}
 	for range 5 {
 		for _, sql := range []string{
-			"SELECT total FROM orders WHERE id = $1 LIMIT 3", "UPDATE orders SET note = 'z' WHERE id = $1", "SELECT pg_sleep(0.3), note FROM orders WHERE id = $1",
+			"SELECT total FROM orders WHERE id = $1 LIMIT 3", "UPDATE orders SET note = CASE WHEN total > 0 THEN 'z' END WHERE id = $1",
+			`SELECT "public"."notes"."id" FROM "public"."notes" WHERE ("public"."notes"."id" = $1 AND 1=1) LIMIT 1 OFFSET 0`, // as Prisma writes it
+			"SELECT pg_sleep(0.3), note FROM orders WHERE id = $1",
 		} {
 			if _, err := conn.Exec(t.Context(), sql, 4); err != nil {
 				t.Fatal(err)
@@ -193,6 +201,13 @@ func TestTheApplicationsStatementsWait(t *testing.T) {
 	waits := got.TableWaits()
 	if got.UnmeasuredReason != "" || len(waits) != 1 || len(got.MeasuredWaits) != 1 || waits[0].Duration != got.MeasuredWaits["orders"] || waits[0].Duration < time.Second/2 {
 		t.Errorf("%+v, %+v, %+v", got, got.Failure, waits)
+	}
+	got = rehearsed("UPDATE orders SET total = 1; SELECT pg_sleep(2)")
+	if waits := got.TableWaits(); len(waits) != 1 || waits[0].Access != "writes" {
+		t.Errorf("writes wait for locked rows: %+v", waits)
+	}
+	if got := rehearsed("ALTER TABLE notes ADD x int"); got.UnmeasuredReason != "" {
+		t.Errorf("a read with LIMIT and OFFSET: %s", got.UnmeasuredReason)
 	}
 	if got := rehearsed("ALTER TABLE customers ADD x int"); got.UnmeasuredReason == "" || len(got.TableWaits()) != 1 || len(got.MeasuredWaits) != 0 {
 		t.Errorf("nobody uses this table: %+v", got)

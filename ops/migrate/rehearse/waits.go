@@ -2,6 +2,7 @@ package rehearse
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"time"
 
@@ -11,10 +12,13 @@ import (
 
 // TableWait is how long a migration keeps other sessions from using a table.
 type TableWait struct {
-	Relation string // for example "public.orders"
+	Relation string // for example "public.orders", or only "orders"
 	Access   string // what waits: "writes", or "reads and writes"
 	Duration time.Duration
 }
+
+// minRowLockWait is the shortest wait that counts for a table without a lock. A shorter one may come from a busy server, not from locked rows.
+const minRowLockWait = time.Second
 
 // TableWaits returns the longest wait for each table, the longest first. A transaction keeps its locks until it ends, so the statements after
 // the one that took the lock count, too. Where the application's own statements ran at the same time, their waits count instead.
@@ -41,12 +45,19 @@ func (t *Trace) TableWaits() (waits []TableWait) {
 			}
 		}
 	}
+	rowLockWaits := maps.Clone(t.MeasuredWaits)
 	for relation, wait := range longest {
 		_, name := schema.SplitKey(relation)
+		delete(rowLockWaits, name)
 		if measured, isMeasured := t.MeasuredWaits[name]; isMeasured {
 			wait.Duration = measured
 		}
 		waits = append(waits, wait)
+	}
+	for name, measured := range rowLockWaits {
+		if measured >= minRowLockWait {
+			waits = append(waits, TableWait{Relation: name, Access: "writes", Duration: measured})
+		}
 	}
 	slices.SortFunc(waits, func(a, b TableWait) int {
 		return cmp.Or(cmp.Compare(b.Duration, a.Duration), cmp.Compare(a.Relation, b.Relation))

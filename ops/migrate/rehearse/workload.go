@@ -1,6 +1,7 @@
 package rehearse
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -23,6 +24,8 @@ import (
 const (
 	// maxWorkloadStatements limits the statements that run beside the files, each in its own session.
 	maxWorkloadStatements = 6
+	// maxWorkloadAttempts limits the statements that dbbot tries, because some fail with the values of an existing row.
+	maxWorkloadAttempts = 30
 	// workloadInterval is the time between two runs of a statement. More load would slow down the files.
 	workloadInterval = 50 * time.Millisecond
 	// maxWorkloadStatementTime excludes slow statements, for whose locks the files would have to wait.
@@ -42,16 +45,11 @@ type workloadStatement struct {
 // startWorkload runs the application's most frequent reads and writes of the same tables until the caller calls stop. stop returns the longest
 // wait for each table. If nothing can run, reason is a sentence.
 func (s *rehearsalRun) startWorkload(ctx context.Context, scratch *scratchDatabase) (stop func() map[string]time.Duration, reason string) {
-	statements, err := s.chooseWorkload(ctx)
+	started, err := s.openWorkload(ctx, withDatabase(scratch.connectOptions, scratch.name))
 	untilStopped, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
-	var started []*workloadStatement
-	for i := range statements {
-		w := &statements[i]
-		if len(started) < maxWorkloadStatements && w.open(ctx, withDatabase(scratch.connectOptions, scratch.name)) == nil {
-			started = append(started, w)
-			running.Go(func() { w.repeat(ctx, untilStopped) })
-		}
+	for _, w := range started {
+		running.Go(func() { w.repeat(ctx, untilStopped) })
 	}
 	switch {
 	case err != nil:
@@ -74,8 +72,8 @@ func (s *rehearsalRun) startWorkload(ctx context.Context, scratch *scratchDataba
 const frequentStatementsSQL = `.pg_stat_statements WHERE dbid = (SELECT oid FROM pg_catalog.pg_database WHERE datname = pg_catalog.current_database())
 	AND queryid IS NOT NULL ORDER BY calls DESC LIMIT 300`
 
-// chooseWorkload finds the most frequent read and the most frequent write of each table that the files name.
-func (s *rehearsalRun) chooseWorkload(ctx context.Context) (chosen []workloadStatement, err error) {
+// openWorkload opens a session for the most frequent read and the most frequent write that work in the copy, for each table that the files name.
+func (s *rehearsalRun) openWorkload(ctx context.Context, copyOptions connect.Options) (chosen []*workloadStatement, err error) {
 	var extensionSchema string
 	err = s.real.QueryRow(ctx, `SELECT quote_ident(nspname) FROM pg_catalog.pg_extension JOIN pg_catalog.pg_namespace n ON n.oid = extnamespace
 		WHERE extname = 'pg_stat_statements'`).Scan(&extensionSchema)
@@ -84,7 +82,7 @@ func (s *rehearsalRun) chooseWorkload(ctx context.Context) (chosen []workloadSta
 	}
 	rows, _ := s.real.Query(ctx, "SELECT query FROM "+extensionSchema+frequentStatementsSQL) // CollectRows has the error
 	queries, err := pgx.CollectRows(rows, pgx.RowTo[string])
-	used := lint.MentionedNames(s.steps)
+	used, attempts := lint.MentionedNames(s.steps), 0
 	for _, query := range queries {
 		tree, parseErr := pg.Parse(query)
 		if parseErr != nil || len(tree.GetStmts()) != 1 {
@@ -97,23 +95,26 @@ func (s *rehearsalRun) chooseWorkload(ctx context.Context) (chosen []workloadSta
 		}
 		for _, name := range schema.NamesInStatements(n) {
 			isUsed := slices.ContainsFunc(used, func(u schema.RelationName) bool { return u.Name == name.Name })
-			isChosen := func(w workloadStatement) bool { return w.table == name.Name && w.isWrite == isWrite }
-			if !isUsed || slices.ContainsFunc(chosen, isChosen) {
+			isChosen := func(w *workloadStatement) bool { return w.table == name.Name && w.isWrite == isWrite }
+			isFull := len(chosen) == maxWorkloadStatements || attempts == maxWorkloadAttempts
+			if !isUsed || isFull || slices.ContainsFunc(chosen, isChosen) {
 				continue
 			}
-			if sql, sqlErr := s.fillParameters(ctx, query, n, sqltree.TableSQL(name.Schema, name.Name)); sqlErr == nil {
-				chosen = append(chosen, workloadStatement{table: name.Name, isWrite: isWrite, sql: sql})
+			attempts++
+			sql, sqlErr := s.fillParameters(ctx, query, n, sqltree.TableSQL(name.Schema, name.Name))
+			w := &workloadStatement{table: name.Name, isWrite: isWrite, sql: sql}
+			if sqlErr == nil && w.open(ctx, copyOptions) == nil {
+				chosen = append(chosen, w)
 			}
 		}
 	}
 	return chosen, err
 }
 
-var parameterPattern = lazyregexp.New(`\$(\d+)`)
+var parameterPattern, offsetPattern = lazyregexp.New(`\$(\d+)`), lazyregexp.New(`(?i)\boffset\s+\$\d+`)
 
-var errUnknownParameter = errors.New("the column of a parameter is unknown")
-
-// fillParameters replaces each parameter with the value that its column has in a row of the copy.
+// fillParameters replaces each parameter with the value that its column has in a row of the copy. Other parameters, such as a LIMIT, get
+// the value 1, and an OFFSET gets 0.
 func (s *rehearsalRun) fillParameters(ctx context.Context, query string, n *pg.Node, table string) (sql string, err error) {
 	columns := parameterColumns(n)
 	rows, _ := s.conn.Query(ctx, "SELECT key, value FROM (SELECT * FROM "+table+" LIMIT 1) t, pg_catalog.json_each_text(pg_catalog.row_to_json(t))")
@@ -125,13 +126,10 @@ func (s *rehearsalRun) fillParameters(ctx context.Context, query string, n *pg.N
 		}
 		return nil
 	})
+	query = offsetPattern.ReplaceAllString(query, "OFFSET 0")
 	sql = parameterPattern.ReplaceAllStringFunc(query, func(parameter string) string {
 		number, _ := strconv.Atoi(parameter[1:])
-		literal, isKnown := values[columns[int32(number)]]
-		if !isKnown {
-			err = errors.Join(err, errUnknownParameter)
-		}
-		return literal
+		return cmp.Or(values[columns[int32(number)]], "'1'")
 	})
 	return sql, err
 }
@@ -185,8 +183,10 @@ func (w *workloadStatement) open(ctx context.Context, o connect.Options) (err er
 	if err != nil {
 		return err
 	}
+	firstRunsCtx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
 	for range 2 { // the first run reads from the disk
-		w.usual, err = w.run(ctx)
+		w.usual, err = w.run(firstRunsCtx)
 	}
 	if err == nil && w.usual > maxWorkloadStatementTime {
 		err = errors.New("the statement is slow")
