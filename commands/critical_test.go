@@ -100,7 +100,7 @@ var serverStates = map[string]serverState{
 	"no autovacuum": {do: []string{"ALTER SYSTEM SET autovacuum = off", reload}, undo: []string{"ALTER SYSTEM RESET autovacuum", reload}},
 	"no archive":    {do: []string{archiveBy + "''", reload}, undo: archives},
 	"never archived": {
-		do: []string{"SELECT pg_stat_reset_shared('archiver')", archiveBy + "'false'", reload, someWAL, newWAL}, undo: archives,
+		do: []string{archiveBy + "'false'", reload, resetArchiver, untilArchivingFails, resetArchiver, someWAL, newWAL}, undo: archives,
 	},
 	"no longer archived": {
 		do: []string{archiveBy + "'mkdir once'", reload, someWAL, newWAL, someWAL, newWAL}, undo: append(archives, onServer+"rmdir once'"),
@@ -212,3 +212,12 @@ func TestAStatusBeginsWithWhatIsCritical(t *testing.T) {
 		t.Errorf("%s: no state in which a status begins with %q", at, unsaid[at].pieces)
 	}
 }
+
+const (
+	resetArchiver = "SELECT pg_stat_reset_shared('archiver')"
+	// The archiver may use its old command once more after a reload.
+	untilArchivingFails = `DO $$ BEGIN
+		WHILE (SELECT failed_count = 0 FROM pg_stat_archiver) LOOP
+			PERFORM pg_logical_emit_message(false, 'test', ''), pg_switch_wal(), pg_sleep(0.1), pg_stat_clear_snapshot();
+		END LOOP; END $$`
+)

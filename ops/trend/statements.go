@@ -49,7 +49,7 @@ const (
 	minTimeFactor         = 3
 	minBlocksFactor       = 2
 	minTotalMilliseconds  = 1000
-	minSlowerTimePercent  = 5
+	minSlowerPercent      = 5 // of the time or of the blocks of all statements
 	maxRecountFactor      = 3
 	maxUsualPeriodSeconds = 24 * 60 * 60
 )
@@ -77,7 +77,9 @@ func FindSlowerStatements(history []StatementReading, changeStartedAt, changeEnd
 			ID: id, Before: toDuration(before.milliseconds), Since: toDuration(is.milliseconds), TimePercent: 100 * cost.Milliseconds / since.total.Milliseconds,
 			totalMilliseconds: cost.Milliseconds - before.milliseconds*float64(cost.Calls),
 		}
-		isNotable := s.totalMilliseconds >= minTotalMilliseconds && s.TimePercent >= minSlowerTimePercent
+		// The time of all statements includes their waits for locks, so one blocked statement can hide the others.
+		blocksPercent := 100 * float64(cost.Blocks) / float64(max(since.total.Blocks, 1))
+		isNotable := s.totalMilliseconds >= minTotalMilliseconds && max(s.TimePercent, blocksPercent) >= minSlowerPercent
 		if isSlower && isNotable && !usual.wasSlowBeforeChange(id, is) {
 			slower = append(slower, s)
 		}
@@ -168,6 +170,7 @@ func (r StatementReading) costsSince(earlier StatementReading) statementPeriod {
 		}
 		p.total.Calls += cost.Calls
 		p.total.Milliseconds += cost.Milliseconds
+		p.total.Blocks += cost.Blocks
 		if isKnown || earlier.Statements == nil {
 			p.costs[id] = cost
 		}

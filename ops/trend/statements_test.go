@@ -114,7 +114,10 @@ func TestFindSlowerStatements(t *testing.T) {
 		"a dropped index on a new server":  {before: func(s *fakeServer) { s.resetCounters(); s.history = nil; s.run(5, workload{}) }, since: func(s *fakeServer) { s.run(30, droppedIndex) }, want: "1 "},
 		"a dropped index before evictions": {since: func(s *fakeServer) { s.run(30, droppedIndex); s.reading.EvictionCount++ }, want: "1 "},
 		"a dropped index after a restart":  {before: func(s *fakeServer) { s.reading.ServerStartedAt = s.reading.At; s.runAndStore(2, workload{}) }, since: func(s *fakeServer) { s.run(30, droppedIndex) }, want: "1 "},
-		"nothing":                          {since: func(s *fakeServer) { s.run(30, workload{}) }},
+		"a dropped index beside a blocked statement": {since: func(s *fakeServer) {
+			s.run(30, workload{changed: map[int64][3]float64{ordersQuery: {75, 1, 100}, cartsQuery: {5000, 1, 1}}})
+		}, want: "1 "},
+		"nothing": {since: func(s *fakeServer) { s.run(30, workload{}) }},
 		"a restart since": {since: func(s *fakeServer) {
 			s.run(10, workload{})
 			s.reading.ServerStartedAt = s.reading.At
