@@ -186,6 +186,7 @@ func querySessionActivity(ctx context.Context, conn *pgx.Conn, pid uint32) (acti
 	case err != nil:
 		return "", nil, err
 	case s.PID != nil:
+		phase, _, _ = strings.Cut(phase, "waiting for ") // such as "old snapshots"; the session says more
 		return strings.TrimSpace(phase+" waiting for ") + " " + describeTransaction(s.LockHolder), &s, nil
 	case phase == "":
 		return "", nil, nil
