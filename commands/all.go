@@ -16,7 +16,7 @@ import (
 // newCommands lists all commands. Add a new one here, or to newDatabaseCommands.
 func newCommands(t Tools) []command.Command {
 	s := t.SplitBySubject()
-	return append(newDatabaseCommands(s.Databases), []command.Command{
+	return append(newDatabaseCommands(t, s.Databases), []command.Command{
 		helpCommand(t),
 		whoamiCommand(t),
 
@@ -80,28 +80,28 @@ func newCommands(t Tools) []command.Command {
 	}...)
 }
 
-func newDatabaseCommands(t databases.Tools) []command.Command {
+func newDatabaseCommands(t Tools, servers databases.Tools) []command.Command {
 	return []command.Command{
-		databases.ActivityCommand(t),
-		databases.BloatCommand(t),
-		databases.CancelQueryCommand(t),
-		databases.ConnectionsCommand(t),
-		databases.DiagnoseCommand(t),
-		databases.ExplainCommand(t),
-		databases.ExtensionsCommand(t),
-		databases.IndexesCommand(t),
-		databases.LocksCommand(t),
-		databases.PingCommand(t),
-		databases.RedisCommand(t),
-		databases.ReplicationCommand(t),
-		databases.SettingsCommand(t),
-		databases.SetupCommand(t),
-		databases.SizesCommand(t),
-		databases.SlowStatementsCommand(t),
-		databases.TablesCommand(t),
-		databases.TerminateSessionCommand(t),
-		databases.TrendsCommand(t),
-		databases.VacuumCommand(t),
+		databases.ActivityCommand(t.Reader),
+		databases.BloatCommand(t.Reader),
+		databases.CancelQueryCommand(t.Sessions),
+		databases.ConnectionsCommand(t.Reader),
+		databases.DiagnoseCommand(t.Reader, t.StatusPages, t.Targets),
+		databases.ExplainCommand(t.Reader),
+		databases.ExtensionsCommand(t.Reader),
+		databases.IndexesCommand(t.Reader),
+		databases.LocksCommand(t.Reader),
+		databases.PingCommand(servers),
+		databases.RedisCommand(servers),
+		databases.ReplicationCommand(t.Reader),
+		databases.SettingsCommand(t.Reader),
+		databases.SetupCommand(t.Reader, t.Databases),
+		databases.SizesCommand(t.Reader),
+		databases.SlowStatementsCommand(t.Reader, t.Targets),
+		databases.TablesCommand(t.Reader),
+		databases.TerminateSessionCommand(t.Sessions),
+		databases.TrendsCommand(t.Trends),
+		databases.VacuumCommand(t.Reader),
 	}
 }
 

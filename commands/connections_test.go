@@ -42,7 +42,7 @@ func TestSleepersHaveButtonsWhereSlotsAreShort(t *testing.T) {
 	if got := buttons(asks(t, box, lee, "connections orders")); len(got) != 1 || !strings.HasPrefix(got[0], "Terminate 77: terminate 77 orders started=") {
 		t.Errorf("got %q", got)
 	}
-	reports := box.Reader.(partReader).connectionReader.(fakeReports)
+	reports := box.Reader.(partReader).ConnectionReader.(fakeReports)
 	roomy := reports.connections["orders"]
 	roomy.Connections.Value.Used, roomy.Connections.Value.RoleLimits = 5, nil
 	reports.connections["orders"] = roomy

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/ops/platform/statuspage"
 	"github.com/dbbot/dbbot/ops/postgres"
 )
@@ -19,7 +20,7 @@ func (faultyPages) ReadStatusesWithShortTimeout(context.Context) []statuspage.Pr
 	panic("a fault of ours")
 }
 
-type ways struct{ diagnoser }
+type ways struct{ databases.Diagnoser }
 
 func (ways) Diagnose(_ context.Context, database string) postgres.Diagnosis {
 	return postgres.Diagnosis{Target: orders}

@@ -13,7 +13,6 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
-	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
@@ -78,7 +77,7 @@ func atNeon() *fakeProvider {
 }
 
 // clocked answers the query for the database's current time.
-type clocked struct{ databases.DatabaseReader }
+type clocked struct{ DatabaseReader }
 
 func (clocked) QueryJSON(context.Context, string, string) (postgres.ReportHeader, postgres.Reading[json.RawMessage]) {
 	return postgres.ReportHeader{}, postgres.Reading[json.RawMessage]{Value: json.RawMessage(`{"now":"2026-12-20T14:00:00.123456+00:00"}`)}

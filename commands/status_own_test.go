@@ -52,7 +52,7 @@ func (askable) Ping(context.Context, string) (postgres.PingResult, error) {
 	return postgres.PingResult{}, nil
 }
 
-func answering(s postgres.Status) databases.DatabaseReader {
+func answering(s postgres.Status) DatabaseReader {
 	return reading(askable{fakeStatus{"orders": s}, fakeReadiness{"orders": ready(orders)}})
 }
 

@@ -26,6 +26,7 @@ import (
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/policy"
+	"github.com/dbbot/dbbot/ops/postgres"
 )
 
 // Tools has everything that commands need from outside. cmd/dbbot fills it in one place. Commands get only the tools of their subject.
@@ -36,7 +37,7 @@ type Tools struct {
 	Apps      []command.App               // empty if no platform is configured
 
 	// For questions.
-	Reader      databases.DatabaseReader
+	Reader      DatabaseReader
 	Endpoints   incidents.EndpointReader
 	RedisPinger databases.Pinger           // nil if no Redis is configured for dbbot itself
 	RedisReader databases.RedisReader      // reads dbbot's or the application's Redis; nil if there is none
@@ -68,6 +69,28 @@ type Tools struct {
 	declarations func() []command.CommandInfo // of all commands, for help; All sets it
 }
 
+// DatabaseReader combines what the commands read from databases; postgres.Reader implements it. Every method returns a report, at the
+// latest when ctx ends.
+type DatabaseReader interface {
+	postgres.JSONQuerier // runs a query that is an SQL file, so that a new question needs no new method
+	databases.ActivityReader
+	databases.ConnectionReader
+	databases.DatabasePinger
+	databases.Diagnoser
+	databases.IndexReader
+	databases.LockReader
+	databases.ReplicationReader
+	databases.SettingsReader
+	databases.SetupChecker
+	databases.SizeReader
+	databases.SlowStatementReader
+	databases.StatementExplainer
+	databases.TableReader
+	databases.VacuumReader
+	overview.ErrorFactsReader
+	overview.StatusReader
+}
+
 type SubjectTools struct {
 	Databases  databases.Tools
 	Requests   requests.Tools
@@ -81,7 +104,7 @@ type SubjectTools struct {
 func (t Tools) SplitBySubject() SubjectTools {
 	var s SubjectTools
 	s.Databases = databases.Tools{
-		Targets: t.Targets, Databases: t.Databases, Version: t.Version, Reader: t.Reader, Sessions: t.Sessions, StatusPages: t.StatusPages,
+		Targets: t.Targets, Version: t.Version, Reader: t.Reader,
 		RedisPinger: t.RedisPinger, RedisReader: t.RedisReader, Trends: t.Trends, Chat: t.Chat, StateDatabase: t.StateDatabase,
 	}
 	s.Requests = requests.Tools{
@@ -107,7 +130,7 @@ func (t Tools) SplitBySubject() SubjectTools {
 		Releases: s.Releases,
 	}
 	s.Overview = overview.Tools{
-		Databases: t.Databases, Version: t.Version, Reader: t.Reader, Self: t.Self,
+		Databases: t.Databases, Version: t.Version, Reader: t.Reader, ErrorFacts: t.Reader, Self: t.Self,
 		StatusPages: t.StatusPages, Endpoints: t.Endpoints, RedisReader: t.RedisReader,
 		Servers: s.Databases, Backups: s.Backups, Migrations: s.Migrations, Releases: s.Releases, Incidents: s.Incidents,
 	}

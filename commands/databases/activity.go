@@ -2,6 +2,7 @@ package databases
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,14 +13,18 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
-func ActivityCommand(t Tools) command.Command {
+type ActivityReader interface {
+	Activity(ctx context.Context, database string) postgres.ActivityReport
+}
+
+func ActivityCommand(reader ActivityReader) command.Command {
 	return command.ReportQuestion("Activity", command.CommandInfo{
 		Path: "activity", Chapter: "Slow or stuck", Summary: "running queries, longest first: who, since when, and what they wait for",
 		Aliases: []string{
 			"queries", "running queries", "processes", "processlist", "sessions", "running", "cpu", "memory", "out of memory",
 			"ram", "ram full", "oldest transaction", "index progress", "terminating connection idle-in-transaction timeout",
 		},
-	}, newReporter(t.Reader, DatabaseReader.Activity, ReportActivity))
+	}, newReporter(reader, ActivityReader.Activity, ReportActivity))
 }
 
 func ReportActivity(asker command.Asker, a postgres.ActivityReport) command.Report {

@@ -1,6 +1,7 @@
 package databases
 
 import (
+	"context"
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
@@ -9,11 +10,15 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
-func ConnectionsCommand(t Tools) command.Command {
+type ConnectionReader interface {
+	Connections(ctx context.Context, database string) postgres.ConnectionReport
+}
+
+func ConnectionsCommand(reader ConnectionReader) command.Command {
 	return command.ReportQuestion("Connections", command.CommandInfo{
 		Path: "connections", Chapter: "Slow or stuck", Summary: "who uses the connections, which are idle, and how many are left",
 		Aliases: []string{"connection", "clients", "pool", "connection pool", "too many clients", "connection slots", "pooler", "pgbouncer", "connected"},
-	}, newReporter(t.Reader, DatabaseReader.Connections, reportConnections))
+	}, newReporter(reader, ConnectionReader.Connections, reportConnections))
 }
 
 func reportConnections(asker command.Asker, c postgres.ConnectionReport) command.Report {

@@ -11,7 +11,12 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
-func DiagnoseCommand(t Tools) command.Command {
+type Diagnoser interface {
+	Diagnose(ctx context.Context, database string) postgres.Diagnosis
+	DiagnoseAddressNetwork(ctx context.Context, who ops.PersonID, typed postgres.TypedAddress, here bool) postgres.Diagnosis
+}
+
+func DiagnoseCommand(reader Diagnoser, statusPages StatusPageReader, configured []ops.Target) command.Command {
 	return command.QuestionCommand(command.Question[*postgres.TypedAddress]{
 		CommandInfo: command.CommandInfo{
 			Aliases: []string{
@@ -35,11 +40,11 @@ func DiagnoseCommand(t Tools) command.Command {
 		},
 		Answer: func(ctx context.Context, asker command.Asker, typed *postgres.TypedAddress, targets []ops.Target) (answer.View, error) {
 			if typed != nil {
-				return t.diagnoseAddress(ctx, asker, *typed)
+				return diagnoseAddress(ctx, reader, configured, asker, *typed)
 			}
-			return AddProviderIncidents(ctx, t.StatusPages, func() (answer.View, error) {
+			return AddProviderIncidents(ctx, statusPages, func() (answer.View, error) {
 				reports := answer.MapParallel(targets, func(target ops.Target) command.Report {
-					return DiagnosisReport(t.Reader.Diagnose(ctx, target.Database))
+					return DiagnosisReport(reader.Diagnose(ctx, target.Database))
 				})
 				if len(reports) == 1 {
 					return ConnectionView(reports[0]), nil
@@ -51,15 +56,17 @@ func DiagnoseCommand(t Tools) command.Command {
 }
 
 // diagnoseAddress is only for people who may operate a database, because others could use it to explore the network.
-func (t Tools) diagnoseAddress(ctx context.Context, asker command.Asker, typed postgres.TypedAddress) (answer.View, error) {
+func diagnoseAddress(
+	ctx context.Context, reader Diagnoser, configured []ops.Target, asker command.Asker, typed postgres.TypedAddress,
+) (answer.View, error) {
 	canOperate := func(target ops.Target) bool { return asker.IsAllowed(ops.RiskOperate, target) }
-	if !asker.AtTerminal && !slices.ContainsFunc(t.Targets, canOperate) {
+	if !asker.AtTerminal && !slices.ContainsFunc(configured, canOperate) {
 		return answer.View{}, &ops.Error{
 			Message: "Only people who may operate a database can check other addresses.",
 			Hint:    "/db whoami shows your permissions. For a database that you may read, use /db diagnose with its name.",
 		}
 	}
-	d := t.Reader.DiagnoseAddressNetwork(ctx, asker.Person.ID, typed, asker.AtTerminal)
+	d := reader.DiagnoseAddressNetwork(ctx, asker.Person.ID, typed, asker.AtTerminal)
 	view := ConnectionView(DiagnosisReport(d))
 	if len(d.Steps) > 0 {
 		view.Notes = append(view.Notes, answer.PlainText("dbbot sent no user name and no password."))

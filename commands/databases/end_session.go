@@ -16,9 +16,17 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
-func CancelQueryCommand(t Tools) command.Command {
+// SessionEnder reads one session, and ends it or its query. Its errors are *ops.Error. They wrap ops.ErrUnread or ops.ErrUnclear
+// where these apply.
+type SessionEnder interface {
+	ReadBackend(ctx context.Context, database string, pid int) (b postgres.Backend, exists bool, err error)
+	SignalSession(ctx context.Context, database string, target postgres.SignalTarget, sent func()) (postgres.TargetState, error)
+	AwaitTargetState(ctx context.Context, database string, target postgres.SignalTarget) (postgres.TargetState, error)
+}
+
+func CancelQueryCommand(sessions SessionEnder) command.Command {
 	return command.ChangeCommand(SessionSignalChange{
-		tools: t, signal: postgres.CancelQuery,
+		sessions: sessions, signal: postgres.CancelQuery,
 		TitleFormat: "Cancel the query of session %d",
 		effectText: "The query stops with an error and the session stays. " +
 			"A longer transaction keeps its locks until the client rolls it back.",
@@ -41,9 +49,9 @@ func CancelQueryCommand(t Tools) command.Command {
 }
 
 // TerminateSessionCommand ends a session. PostgreSQL then rolls back the session's open transaction.
-func TerminateSessionCommand(t Tools) command.Command {
+func TerminateSessionCommand(sessions SessionEnder) command.Command {
 	return command.ChangeCommand(SessionSignalChange{
-		tools: t, signal: postgres.TerminateSession,
+		sessions: sessions, signal: postgres.TerminateSession,
 		TitleFormat: "Terminate session %d",
 		effectText: "The session ends: its open transaction is rolled back, its locks are released, " +
 			"and its client loses the connection. What was committed stays.",
@@ -63,8 +71,8 @@ func TerminateSessionCommand(t Tools) command.Command {
 
 // SessionSignalChange is the common part of cancel and terminate. The texts differ.
 type SessionSignalChange struct {
-	tools  Tools
-	signal postgres.Signal
+	sessions SessionEnder
+	signal   postgres.Signal
 
 	TitleFormat string                          // like all texts with %d, gets the pid
 	effectText  string                          // shown to approvers
@@ -141,7 +149,7 @@ func parseSession(v command.Values) (w wantedSession, target ops.Target, err err
 }
 
 func (s SessionSignalChange) plan(ctx context.Context, w wantedSession) (planned command.PlannedChange[SessionSignalPlan], err error) {
-	b, exists, err := s.tools.Sessions.ReadBackend(ctx, w.target.Database, w.pid)
+	b, exists, err := s.sessions.ReadBackend(ctx, w.target.Database, w.pid)
 	if err != nil {
 		return planned, err
 	}
@@ -179,7 +187,7 @@ func (s SessionSignalChange) plan(ctx context.Context, w wantedSession) (planned
 
 func (s SessionSignalChange) run(ctx context.Context, _ approval.Request, p SessionSignalPlan, progress command.Progress) (answer.View, error) {
 	progress(s.signalPhase, 0, 0)
-	state, err := s.tools.Sessions.SignalSession(ctx, p.Alias, p.signalTarget(s.signal), func() { progress(s.waitPhase, 0, 0) })
+	state, err := s.sessions.SignalSession(ctx, p.Alias, p.signalTarget(s.signal), func() { progress(s.waitPhase, 0, 0) })
 	if err != nil {
 		return answer.View{}, err
 	}
@@ -191,7 +199,7 @@ func (s SessionSignalChange) run(ctx context.Context, _ approval.Request, p Sess
 
 // inspectOrphaned checks the session. If the session is gone, the change counts as done, whoever ended the session.
 func (s SessionSignalChange) inspectOrphaned(ctx context.Context, _ approval.Request, p SessionSignalPlan) (command.ChangeOutcome, answer.View, error) {
-	state, err := s.tools.Sessions.AwaitTargetState(ctx, p.Alias, p.signalTarget(s.signal))
+	state, err := s.sessions.AwaitTargetState(ctx, p.Alias, p.signalTarget(s.signal))
 	name := fmt.Sprintf("session %d", p.PID)
 	if s.signal == postgres.CancelQuery {
 		name = "the query of " + name

@@ -12,7 +12,12 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
-func ExplainCommand(t Tools) command.Command {
+// StatementExplainer plans a statement without running it.
+type StatementExplainer interface {
+	Explain(ctx context.Context, database, statement string) postgres.ExplainReport
+}
+
+func ExplainCommand(reader StatementExplainer) command.Command {
 	return command.QuestionCommand(command.Question[string]{
 		CommandInfo: command.CommandInfo{
 			Path: "explain", Chapter: "Slow or stuck", Risk: ops.RiskRead, HasTimeout: true,
@@ -24,7 +29,7 @@ func ExplainCommand(t Tools) command.Command {
 		},
 		Parse: func(v command.Values) (string, []ops.Target, error) { return v.Word("statement"), v.Databases(), nil },
 		Answer: func(ctx context.Context, _ command.Asker, id string, targets []ops.Target) (answer.View, error) {
-			return explainView(id, t.Reader.Explain(ctx, targets[0].Database, id)), nil
+			return explainView(id, reader.Explain(ctx, targets[0].Database, id)), nil
 		},
 	})
 }

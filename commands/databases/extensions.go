@@ -10,13 +10,13 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
-func ExtensionsCommand(t Tools) command.Command {
+func ExtensionsCommand(reader postgres.JSONQuerier) command.Command {
 	return command.ReportQuestion("Extensions", command.CommandInfo{
 		Path: "extensions", Chapter: "Size and upkeep", Summary: "the installed extensions, their versions, and which have an update",
 		Aliases: []string{"extension", "plugins", "installed extensions"},
 	},
 		func(ctx context.Context, _ command.Asker, target ops.Target) command.Report {
-			asked, installed := postgres.QueryFile[[]extension](ctx, t.Reader, target.Database, "extensions")
+			asked, installed := postgres.QueryFile[[]extension](ctx, reader, target.Database, "extensions")
 			finding := postgres.CheckReading("Extensions", installed, judgeExtensions)
 			return command.Report{
 				ReportHeader: asked, OKSummary: finding.Summary,

@@ -1,6 +1,7 @@
 package databases
 
 import (
+	"context"
 	"fmt"
 
 	"github.com/dbbot/dbbot/commands/answer"
@@ -9,11 +10,15 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
-func IndexesCommand(t Tools) command.Command {
+type IndexReader interface {
+	FindIndexProblems(ctx context.Context, database string) postgres.IndexReport
+}
+
+func IndexesCommand(reader IndexReader) command.Command {
 	return command.ReportQuestion("Indexes", command.CommandInfo{
 		Path: "indexes", Chapter: "Size and upkeep", Summary: "invalid, missing, duplicate or unused indexes, and how to fix them",
 		Aliases: []string{"index", "unused indexes", "index usage", "missing indexes"},
-	}, newReporter(t.Reader, DatabaseReader.FindIndexProblems, reportIndexes))
+	}, newReporter(reader, IndexReader.FindIndexProblems, reportIndexes))
 }
 
 // maxDetailedIndexes is how many indexes with the same problem have their own lines. The others are in a table.

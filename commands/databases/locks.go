@@ -1,6 +1,7 @@
 package databases
 
 import (
+	"context"
 	"strings"
 
 	"github.com/dbbot/dbbot/commands/answer"
@@ -10,14 +11,18 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
-func LocksCommand(t Tools) command.Command {
+type LockReader interface {
+	Locks(ctx context.Context, database string) postgres.Status
+}
+
+func LocksCommand(reader LockReader) command.Command {
 	return command.ReportQuestion("Locks", command.CommandInfo{
 		Path: "locks", Chapter: "Slow or stuck", Summary: "blocked sessions, who blocks them, and how to fix it",
 		Aliases: []string{
 			"who blocks", "who is blocking", "blocked", "blocking", "blockers", "deadlocks", "waiting", "deadlock", "deadlock detected",
 			"lock timeout", "statement lock timeout", "obtain lock", "sharelock", "lock", "locked", "serialize access",
 		},
-	}, newReporter(t.Reader, DatabaseReader.Locks, reportLocks))
+	}, newReporter(reader, LockReader.Locks, reportLocks))
 }
 
 // reportLocks shows all waiting sessions of a database as a tree, with buttons that end the sessions that block the others.

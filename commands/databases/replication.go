@@ -2,6 +2,7 @@ package databases
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -13,12 +14,16 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
-func ReplicationCommand(t Tools) command.Command {
+type ReplicationReader interface {
+	Replication(ctx context.Context, database string) postgres.ReplicationReport
+}
+
+func ReplicationCommand(reader ReplicationReader) command.Command {
 	return command.ReportQuestion("Replication", command.CommandInfo{
 		Path: "replication", Chapter: "Size and upkeep",
 		Summary: "replicas and how far behind they are, slots and the WAL they keep, subscriptions, archiving",
 		Aliases: []string{"replicas", "replica", "lag", "replica lag", "replica behind", "standby", "primary", "failover"},
-	}, newReporter(t.Reader, DatabaseReader.Replication, ReportReplication))
+	}, newReporter(reader, ReplicationReader.Replication, ReportReplication))
 }
 
 func ReportReplication(_ command.Asker, v postgres.ReplicationReport) command.Report {

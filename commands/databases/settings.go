@@ -1,6 +1,7 @@
 package databases
 
 import (
+	"context"
 	"fmt"
 	"slices"
 
@@ -10,12 +11,16 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
-func SettingsCommand(t Tools) command.Command {
+type SettingsReader interface {
+	Settings(ctx context.Context, database string) postgres.SettingsReport
+}
+
+func SettingsCommand(reader SettingsReader) command.Command {
 	return command.ReportQuestion("Settings", command.CommandInfo{
 		Path: "settings", Chapter: "Before production",
 		Summary: "unsafe settings, settings that need a restart, and those that differ from the default",
 		Aliases: []string{"setting", "config", "configuration", "parameters"},
-	}, newReporter(t.Reader, DatabaseReader.Settings, reportSettings))
+	}, newReporter(reader, SettingsReader.Settings, reportSettings))
 }
 
 // reportSettings shows unsafe settings first, then a table of the others that differ from the default.

@@ -12,14 +12,18 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
-func SetupCommand(t Tools) command.Command {
+type SetupChecker interface {
+	CheckSetup(ctx context.Context, database string, duties []postgres.Duty) postgres.SetupReport
+}
+
+func SetupCommand(reader SetupChecker, databases map[string]command.Database) command.Command {
 	return command.DatabasesQuestion(command.CommandInfo{
 		Aliases: []string{"grants", "roles", "privileges"},
 		Path:    "setup", Chapter: "Before production", Args: []command.Arg{{Name: "database", Kind: command.DatabaseArg, Hint: "whose roles"}},
 		Summary: "the SQL that gives dbbot's roles their missing rights", Example: "setup orders",
 	}, func(ctx context.Context, _ command.Asker, targets []ops.Target) (answer.View, error) {
-		duties := t.Databases[targets[0].Database].Duties
-		return setupView(targets[0], duties, t.Reader.CheckSetup(ctx, targets[0].Database, duties)), nil
+		duties := databases[targets[0].Database].Duties
+		return setupView(targets[0], duties, reader.CheckSetup(ctx, targets[0].Database, duties)), nil
 	})
 }
 

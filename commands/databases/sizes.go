@@ -13,7 +13,12 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
-func SizesCommand(t Tools) command.Command {
+type SizeReader interface {
+	Sizes(ctx context.Context, database string) postgres.SizeReport
+	DatabaseSizes(ctx context.Context, databases []string) []postgres.DatabaseSizeReport
+}
+
+func SizesCommand(reader SizeReader) command.Command {
 	return command.DatabasesQuestion(command.CommandInfo{
 		Aliases: []string{
 			"size", "disk", "disk usage", "disk space", "storage", "biggest tables", "largest tables", "how big", "how large",
@@ -27,9 +32,9 @@ func SizesCommand(t Tools) command.Command {
 		Summary: "what uses the disk: databases, tables, indexes, and how they grow", Example: "sizes orders",
 	}, func(ctx context.Context, _ command.Asker, targets []ops.Target) (answer.View, error) {
 		if len(targets) == 1 {
-			return reportSizes(t.Reader.Sizes(ctx, targets[0].Database)).FullView("Sizes"), nil
+			return reportSizes(reader.Sizes(ctx, targets[0].Database)).FullView("Sizes"), nil
 		}
-		return databaseSizesView(t.Reader.DatabaseSizes(ctx, parse.DatabaseNames(targets))), nil
+		return databaseSizesView(reader.DatabaseSizes(ctx, parse.DatabaseNames(targets))), nil
 	})
 }
 

@@ -16,7 +16,12 @@ import (
 
 var statementOrders = []postgres.StatementOrder{postgres.ByTotalTime, postgres.ByMeanTime, postgres.ByCalls}
 
-func SlowStatementsCommand(t Tools) command.Command {
+type SlowStatementReader interface {
+	ActivityReader
+	SlowStatements(ctx context.Context, database string, by postgres.StatementOrder) postgres.SlowStatementReport
+}
+
+func SlowStatementsCommand(reader SlowStatementReader, configured []ops.Target) command.Command {
 	return command.QuestionCommand(command.Question[postgres.StatementOrder]{
 		CommandInfo: command.CommandInfo{
 			Aliases: []string{"slow query", "slow queries", "slow statements", "slowest queries", "top queries", "statement timeout"},
@@ -30,7 +35,7 @@ func SlowStatementsCommand(t Tools) command.Command {
 		Parse: func(v command.Values) (postgres.StatementOrder, []ops.Target, error) {
 			order := cmp.Or(postgres.StatementOrder(strings.ToLower(v.Word("order"))), postgres.ByTotalTime)
 			if !slices.Contains(statementOrders, order) {
-				example := append(parse.DatabaseNames(t.Targets[:min(len(t.Targets), 1)]), "mean")
+				example := append(parse.DatabaseNames(configured[:min(len(configured), 1)]), "mean")
 				return "", nil, &ops.Error{
 					Message: fmt.Sprintf("“%s” is not a database and not a sort order.", answer.PrintableName(v.Word("order"))),
 					Hint:    "Sort orders are total, mean and calls: /db slow " + strings.Join(example, " "),
@@ -40,7 +45,7 @@ func SlowStatementsCommand(t Tools) command.Command {
 		},
 		Answer: func(ctx context.Context, asker command.Asker, order postgres.StatementOrder, targets []ops.Target) (answer.View, error) {
 			readReport := func(ctx context.Context, asker command.Asker, target ops.Target) command.Report {
-				return t.reportSlowAndRunning(ctx, asker, target, order)
+				return reportSlowAndRunning(ctx, reader, asker, target, order)
 			}
 			return command.ReportOnDatabases(ctx, asker, "Slow statements", "slow", targets, readReport), nil
 		},
@@ -49,13 +54,15 @@ func SlowStatementsCommand(t Tools) command.Command {
 
 // reportSlowAndRunning shows problems of running statements before the statistics, because the statistics only count statements
 // that have ended.
-func (t Tools) reportSlowAndRunning(ctx context.Context, asker command.Asker, target ops.Target, order postgres.StatementOrder) command.Report {
+func reportSlowAndRunning(
+	ctx context.Context, reader SlowStatementReader, asker command.Asker, target ops.Target, order postgres.StatementOrder,
+) command.Report {
 	var statements postgres.SlowStatementReport
 	var activity command.Report
 	answer.RunParallel(
-		func() { statements = t.Reader.SlowStatements(ctx, target.Database, order) },
+		func() { statements = reader.SlowStatements(ctx, target.Database, order) },
 		func() { // if this panics, the statistics are still shown
-			_ = answer.CapturePanic(func() { activity = ReportActivity(asker, t.Reader.Activity(ctx, target.Database)) })
+			_ = answer.CapturePanic(func() { activity = ReportActivity(asker, reader.Activity(ctx, target.Database)) })
 		})
 	r := reportSlowStatements(statements)
 	if activity.Down == nil {

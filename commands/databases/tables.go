@@ -12,7 +12,12 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
-func TablesCommand(t Tools) command.Command {
+type TableReader interface {
+	TableList(ctx context.Context, database string) postgres.TableListReport
+	Table(ctx context.Context, database, table string) postgres.TableReport
+}
+
+func TablesCommand(reader TableReader) command.Command {
 	return command.QuestionCommand(command.Question[string]{
 		CommandInfo: command.CommandInfo{
 			Aliases: []string{
@@ -34,9 +39,9 @@ func TablesCommand(t Tools) command.Command {
 				return command.NoDatabaseView("Tables"), nil
 			}
 			if table == "" {
-				return reportTableList(t.Reader.TableList(ctx, targets[0].Database)).FullView("Tables"), nil
+				return reportTableList(reader.TableList(ctx, targets[0].Database)).FullView("Tables"), nil
 			}
-			return tableOrSuggestionsView(table, t.Reader.Table(ctx, targets[0].Database, table))
+			return tableOrSuggestionsView(table, reader.Table(ctx, targets[0].Database, table))
 		},
 	})
 }

@@ -10,57 +10,24 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/platform/statuspage"
 	"github.com/dbbot/dbbot/ops/postgres"
-	"github.com/dbbot/dbbot/ops/postgres/errorcause"
 	"github.com/dbbot/dbbot/ops/redis"
 	"github.com/dbbot/dbbot/ops/trend"
 )
 
-// Tools are what these commands work with.
+// Tools are what ping, the report about Redis and the charts of the status work with. The other commands take small interfaces.
 type Tools struct {
-	Targets       []ops.Target                // the configured databases
-	Databases     map[string]command.Database // by name
-	Version       string                      // of dbbot
-	Reader        DatabaseReader
-	Sessions      SessionEnder
-	StatusPages   StatusPageReader // of the providers; nil if no status page is configured
-	RedisPinger   Pinger           // nil if no Redis is configured for dbbot itself
-	RedisReader   RedisReader      // reads dbbot's or the application's Redis; nil if there is none
-	Trends        TrendReader      // nil if nothing stores samples
-	Chat          ChatStateReader  // nil at a terminal
-	StateDatabase Pinger           // nil if dbbot has no state database
+	Targets       []ops.Target // the configured databases
+	Version       string       // of dbbot
+	Reader        DatabasePinger
+	RedisPinger   Pinger          // nil if no Redis is configured for dbbot itself
+	RedisReader   RedisReader     // reads dbbot's or the application's Redis; nil if there is none
+	Trends        TrendReader     // nil if nothing stores samples
+	Chat          ChatStateReader // nil at a terminal
+	StateDatabase Pinger          // nil if dbbot has no state database
 }
 
-// DatabaseReader reads from the databases; postgres.Reader implements it. Every method returns a report, at the latest when ctx ends.
-type DatabaseReader interface {
-	postgres.JSONQuerier // runs a query that is an SQL file, so that a new question needs no new method
-	Activity(ctx context.Context, database string) postgres.ActivityReport
-	Connections(ctx context.Context, database string) postgres.ConnectionReport
+type DatabasePinger interface {
 	Ping(ctx context.Context, database string) (postgres.PingResult, error)
-	Diagnose(ctx context.Context, database string) postgres.Diagnosis
-	DiagnoseAddressNetwork(ctx context.Context, who ops.PersonID, typed postgres.TypedAddress, here bool) postgres.Diagnosis
-	FindIndexProblems(ctx context.Context, database string) postgres.IndexReport
-	Locks(ctx context.Context, database string) postgres.Status
-	Explain(ctx context.Context, database, statement string) postgres.ExplainReport
-	Readiness(ctx context.Context, database string) postgres.ReadinessReport
-	ReadErrorFacts(ctx context.Context, database string, pasted errorcause.Error) postgres.ErrorReport
-	Replication(ctx context.Context, database string) postgres.ReplicationReport
-	CheckSetup(ctx context.Context, database string, duties []postgres.Duty) postgres.SetupReport
-	Settings(ctx context.Context, database string) postgres.SettingsReport
-	Sizes(ctx context.Context, database string) postgres.SizeReport
-	DatabaseSizes(ctx context.Context, databases []string) []postgres.DatabaseSizeReport
-	SlowStatements(ctx context.Context, database string, by postgres.StatementOrder) postgres.SlowStatementReport
-	Status(ctx context.Context, database string) postgres.Status
-	TableList(ctx context.Context, database string) postgres.TableListReport
-	Table(ctx context.Context, database, table string) postgres.TableReport
-	VacuumState(ctx context.Context, database string) postgres.VacuumReport
-}
-
-// SessionEnder reads one session, and ends it or its query. Its errors are *ops.Error. They wrap ops.ErrUnread or ops.ErrUnclear
-// where these apply.
-type SessionEnder interface {
-	ReadBackend(ctx context.Context, database string, pid int) (b postgres.Backend, exists bool, err error)
-	SignalSession(ctx context.Context, database string, target postgres.SignalTarget, sent func()) (postgres.TargetState, error)
-	AwaitTargetState(ctx context.Context, database string, target postgres.SignalTarget) (postgres.TargetState, error)
 }
 
 // TrendReader reads the stored samples of a database. period is how far back they go. An error says why there are none.
@@ -97,7 +64,9 @@ type StatusPageReader interface {
 	ReadStatusesWithShortTimeout(ctx context.Context) []statuspage.ProviderStatus
 }
 
-func newReporter[R any](reader DatabaseReader, read func(DatabaseReader, context.Context, string) R, describe func(command.Asker, R) command.Report) command.Reporter {
+func newReporter[Reader, Result any](
+	reader Reader, read func(Reader, context.Context, string) Result, describe func(command.Asker, Result) command.Report,
+) command.Reporter {
 	return func(ctx context.Context, asker command.Asker, target ops.Target) command.Report {
 		return describe(asker, read(reader, ctx, target.Database))
 	}

@@ -19,7 +19,7 @@ const (
 	maxTrendHours     = 400 * 24 // dbbot deletes older samples
 )
 
-func TrendsCommand(t Tools) command.Command {
+func TrendsCommand(trends TrendReader) command.Command {
 	return command.QuestionCommand(command.Question[time.Duration]{
 		CommandInfo: command.CommandInfo{
 			Aliases: []string{"trends", "graph", "graphs", "charts"},
@@ -41,10 +41,10 @@ func TrendsCommand(t Tools) command.Command {
 			return time.Duration(n) * time.Hour, v.Databases(), nil
 		},
 		Answer: func(ctx context.Context, asker command.Asker, period time.Duration, targets []ops.Target) (answer.View, error) {
-			if t.Trends == nil {
+			if trends == nil {
 				return answer.View{}, command.ErrNoTrends
 			}
-			history, err := t.Trends.ReadHistory(ctx, targets[0].Database, period)
+			history, err := trends.ReadHistory(ctx, targets[0].Database, period)
 			if err != nil {
 				return answer.View{}, err
 			}

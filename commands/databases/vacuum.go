@@ -11,12 +11,16 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
-func VacuumCommand(t Tools) command.Command {
+type VacuumReader interface {
+	VacuumState(ctx context.Context, database string) postgres.VacuumReport
+}
+
+func VacuumCommand(reader VacuumReader) command.Command {
 	return command.ReportQuestion("Vacuum", command.CommandInfo{
 		Path: "vacuum", Chapter: "Size and upkeep",
 		Summary: "dead rows, empty space, transaction ids, and the work of autovacuum",
 		Aliases: []string{"autovacuum", "dead rows", "wraparound"},
-	}, newReporter(t.Reader, DatabaseReader.VacuumState, reportVacuum))
+	}, newReporter(reader, VacuumReader.VacuumState, reportVacuum))
 }
 
 func reportVacuum(asker command.Asker, v postgres.VacuumReport) command.Report {
@@ -147,14 +151,14 @@ func agoText(age ops.Duration) answer.Text {
 	return text
 }
 
-func BloatCommand(t Tools) command.Command {
+func BloatCommand(reader postgres.JSONQuerier) command.Command {
 	return command.ReportQuestion("Bloat", command.CommandInfo{
 		Path: "bloat", Chapter: "Size and upkeep",
 		Summary: "tables with much empty space, by estimate, and how to free it",
 		Aliases: []string{"table bloat", "wasted space"},
 	},
 		func(ctx context.Context, _ command.Asker, target ops.Target) command.Report {
-			header, bloat := postgres.QueryFile[postgres.Bloat](ctx, t.Reader, target.Database, "bloat")
+			header, bloat := postgres.QueryFile[postgres.Bloat](ctx, reader, target.Database, "bloat")
 			return reportBloat(header, bloat)
 		})
 }

@@ -21,18 +21,13 @@ type Tools struct {
 	Databases   map[string]command.Database // by name
 	Apps        []command.App
 	Reader      postgres.JSONQuerier
-	Statements  StatementExplainer
+	Statements  databases.StatementExplainer
 	Endpoints   EndpointReader
 	Alarms      AlarmReader                // nil if changes are not configured
 	StatusPages databases.StatusPageReader // of the providers; nil if no status page is configured
 	Trends      databases.TrendReader      // nil if nothing stores samples
 	Requests    requests.RequestReader     // nil if changes are not configured
 	Releases    releases.Tools
-}
-
-// StatementExplainer plans a statement without running it.
-type StatementExplainer interface {
-	Explain(ctx context.Context, database, statement string) postgres.ExplainReport
 }
 
 // AlarmReader reads the current alarms. Its errors are *ops.Error if people can do something about the problem.

@@ -55,7 +55,7 @@ func (t Tools) unknownErrorView(ctx context.Context, asker command.Asker, target
 // reason.
 func (t Tools) errorCauseView(ctx context.Context, asker command.Asker, pasted errorcause.Error, targets []ops.Target) answer.View {
 	reports := answer.MapParallel(targets, func(target ops.Target) postgres.ErrorReport {
-		return t.Reader.ReadErrorFacts(ctx, target.Database, pasted)
+		return t.ErrorFacts.ReadErrorFacts(ctx, target.Database, pasted)
 	})
 	if matching := answer.FilterSlice(reports, postgres.ErrorReport.KnowsNames); len(matching) > 0 {
 		reports = matching
@@ -88,7 +88,7 @@ func (t Tools) errorCauseView(ctx context.Context, asker command.Asker, pasted e
 		}
 	}
 	if pasted.Question == "sizes" && status.Status.Down == nil { // the files of the server may fill the disk, and no table
-		sizes := t.Servers.Reader.Sizes(ctx, report.Target.Database)
+		sizes := t.ErrorFacts.Sizes(ctx, report.Target.Database)
 		for _, section := range databases.ServerFilesSections(sizes.ServerFiles, sizes.Thresholds) {
 			view.AddWithSeverity(&section)
 		}

@@ -18,7 +18,8 @@ import (
 type Tools struct {
 	Databases   map[string]command.Database // by name
 	Version     string                      // of dbbot
-	Reader      statusReader
+	Reader      StatusReader
+	ErrorFacts  ErrorFactsReader
 	Self        ProcessReporter            // nil at a terminal
 	StatusPages databases.StatusPageReader // of the providers; nil if no status page is configured
 	Endpoints   incidents.EndpointReader
@@ -31,10 +32,14 @@ type Tools struct {
 	Incidents  incidents.Tools
 }
 
-type statusReader interface {
+type StatusReader interface {
 	Status(ctx context.Context, database string) postgres.Status
 	Readiness(ctx context.Context, database string) postgres.ReadinessReport
+}
+
+type ErrorFactsReader interface {
 	ReadErrorFacts(ctx context.Context, database string, pasted errorcause.Error) postgres.ErrorReport
+	Sizes(ctx context.Context, database string) postgres.SizeReport
 }
 
 // ProcessReporter returns the state of this dbbot process, without I/O.
