@@ -78,6 +78,7 @@ var ordinarySentences = map[string][]string{
 		"42P01",
 		`ERROR: could not extend file "base/16384/16397": No space left on device`,
 		"ERROR: permission denied for table orders",
+		"password authentication failed for user app",
 	},
 	"connections": {
 		"out of connections", "too many conections", "who is connected", "connexions leak", "leaking connections", "how many connections do we have",
@@ -87,9 +88,6 @@ var ordinarySentences = map[string][]string{
 	"activity":    {"cpu is at 100%", "database cpu 100%", "memory is full", "OOM killed"},
 	"slow":        {"queries got slower after the deploy", "it is slow", "create index is taking forever", "databse is slwo"},
 	"replication": {"replication is behind", "replicaton lagg"},
-	"diagnose": {
-		"password authentication failed for user app",
-	},
 	"backup list": {
 		"restore last night’s backup", "is the backup good", "bakup failed",
 	},

@@ -12,6 +12,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres/errorcause"
 )
 
 // TestSentences checks what people type at night: descriptions of a problem and messages of PostgreSQL. dbbot answers a question
@@ -116,6 +117,36 @@ func TestPasted(t *testing.T) {
 		"explain orders -- nightly\nselect 1":   "explain orders",
 		"explain orders ```sql\nselect 1\n```":  "explain orders",
 	})
+}
+
+// TestPastedAfterACommand checks errors without quotes after a question, whose own answer could be OK.
+func TestPastedAfterACommand(t *testing.T) {
+	t.Parallel()
+	understands(t, map[string]string{
+		"cause orders No space left on device":                        "cause orders",
+		"cause deadlock detected orders":                              "cause orders",
+		"Cause: ERROR: deadlock detected":                             "cause orders reporting",
+		`cause relation "orders" does not exist`:                      "cause orders reporting",
+		"cause strange failure":                                       "cause orders reporting",
+		"cause orders the lock is odd":                                "cause orders",
+		"status orders ERROR: deadlock detected":                      "cause orders",
+		"explain this: ERROR: deadlock detected":                      "cause orders reporting",
+		"help me ERROR: could not extend file":                        "cause orders reporting",
+		"sizes No space left on device":                               "cause orders reporting",
+		"diagnose FATAL: password authentication failed for user app": "cause orders reporting",
+		"explain orders select 'deadlock detected'":                   "explain orders",
+		"run orders update t set a = 'ERROR: deadlock detected'":      "run orders",
+	})
+	c := All(Tools{Targets: shop})
+	for _, text := range []string{"too many connections for role app", "can't reach database server", "permission denied for table orders"} {
+		call, err := c.ParseLine("cause " + text)
+		if got, _ := errorcause.Find(fmt.Sprint(call.Call.Args["error"])); err != nil || got.Kind == nil {
+			t.Errorf("%q: got %v, %v, want a known error", text, call.Call.Args, err)
+		}
+	}
+	if _, err := c.ParseLine(`cause "deadlock detected" ordrs`); err == nil || !strings.Contains(err.Error(), "no database called") {
+		t.Errorf("a mistyped database: got %v", err)
+	}
 }
 
 // understands checks the command and the databases of each line.

@@ -14,6 +14,8 @@ func TestFind(t *testing.T) {
 		`error: cannot delete from table "cart" because it does not have a replica identity and publishes deletes`:                                 "cart is published",
 		`null value in column "total" of relation "orders" violates not-null constraint`:                                                           "no value for total of orders",
 		`FATAL:  password authentication failed for user “web shop”`:                                                                               "refused the login of web shop",
+		`password authentication failed for user app.`:                                                                                             "refused the login of app",
+		`password authentication failed for user 'postgres.abc'`:                                                                                   "refused the login of postgres.abc",
 		`psql: error: connection to server at "secret" failed: FATAL:  sorry, too many clients already`:                                            "All allowed connections",
 		`ERROR: permission denied for table orders`:                                                                                                "lacks a right on orders",
 		`ERROR:  invalid page in block 3 of relation base/16384/16385`:                                                                             "is damaged",

@@ -50,7 +50,7 @@ var kinds = []Kind{
 		Cause:   "No row security policy allows this row in {table}.", Fix: "Correct the policy, or the user for whom the application runs the statement.", Question: "tables",
 	},
 	{
-		pattern: message(`password authentication failed for user "(?P<role>[^"]+)"|authentication failed against database server`), codes: "28P01 P1000",
+		pattern: message(`password authentication failed for user (?:"(?P<role>[^"]+)"|'?(?P<role>[\w.-]*\w))|authentication failed against database server`), codes: "28P01 P1000",
 		Cause: "PostgreSQL refused the login of {role}.", Fix: "Compare the password in the application's DATABASE_URL with the role's password.", Question: "diagnose",
 	},
 	{
