@@ -52,7 +52,7 @@ func findLeadingCommand(matches []phraseMatch) phraseMatch {
 	return phraseMatch{}
 }
 
-// takesErrorAsArgument reports whether the rest of the line belongs to the command, like the text to search for in logs.
+// takesErrorAsArgument reports whether the rest of the line belongs to the command, like a statement for run or a quoted error for cause.
 func (c CommandSet) takesErrorAsArgument(leading phraseMatch) bool {
 	switch {
 	case leading.Path == "":

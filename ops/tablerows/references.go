@@ -6,8 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/jackc/pgx/v5"
+
+	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
 // clearedReference has rows that referred to missing rows. PostgreSQL has cleared their references when those were deleted.
@@ -34,7 +35,7 @@ func (c CopyConnection) visitClearedReferences(ctx context.Context, differences 
 	for _, parent := range differences {
 		for _, f := range parent.table.Cascades {
 			i := slices.IndexFunc(differences, func(d TableDifference) bool { return d.Table == f.Name && (len(d.changedKeys) > 0 || d.isUnrequested) })
-			if f.DeletesRows || f.BlocksDelete || i < 0 || !differences[i].copied.hasColumns(f.Columns) {
+			if !f.clearsReferences() || i < 0 || !differences[i].copied.hasColumns(f.Columns) {
 				continue
 			}
 			child := differences[i]
@@ -79,7 +80,7 @@ func (c CopyConnection) addReferringTables(ctx context.Context, live *pgx.Conn, 
 	for _, parent := range differences {
 		for _, f := range parent.table.Cascades {
 			isListed := slices.ContainsFunc(differences, func(d TableDifference) bool { return d.Table == f.Name })
-			if f.DeletesRows || f.BlocksDelete || isListed || parent.MissingRows == 0 {
+			if !f.clearsReferences() || isListed || parent.MissingRows == 0 {
 				continue
 			}
 			var oid *uint32

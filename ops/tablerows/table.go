@@ -53,6 +53,8 @@ type cascade struct {
 	ClearedValuesSQL  []string `json:"Cleared"` // what each column gets if PostgreSQL sets it
 }
 
+func (f cascade) clearsReferences() bool { return !f.DeletesRows && !f.BlocksDelete }
+
 // foreignKey is a reference from the table to another table, or to itself.
 type foreignKey struct {
 	Parent            string

@@ -4,11 +4,12 @@ import (
 	"context"
 	"slices"
 
+	"github.com/jackc/pgx/v5"
+
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/dumpfile"
 	"github.com/dbbot/dbbot/ops/backup/inventory"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
-	"github.com/jackc/pgx/v5"
 )
 
 // startHashingIfLarge hashes a table that has its rows, while other sessions still copy rows and build indexes. It does nothing if the table
@@ -16,7 +17,7 @@ import (
 func (m *restoreRun) startHashingIfLarge(ctx context.Context, e *dumpfile.Entry) {
 	saved, _ := m.findSavedTable(e)
 	isCompared := m.selectedTables == nil
-	if !isCompared || saved.Bytes < minLargeTableBytes || cap(m.idleSessions) == 1 || len(m.missingParts) > 0 {
+	if !isCompared || !m.isWorthSeveralSessions(saved) || len(m.missingParts) > 0 {
 		return
 	}
 	m.runInIdleSession(ctx, func(conn *pgx.Conn) error {

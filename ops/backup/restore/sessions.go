@@ -4,9 +4,10 @@ import (
 	"context"
 	"runtime"
 
-	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/jackc/pgx/v5"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
 const (
@@ -75,15 +76,19 @@ func (m *restoreRun) runInIdleSession(ctx context.Context, do func(*pgx.Conn) er
 	})
 }
 
+func (m *restoreRun) areAllSessionsBusy() bool {
+	return int(m.unfinishedTasks.Load()) >= cap(m.idleSessions)
+}
+
 // hasSpareSession reports whether a session has nothing to do, and will get no table from the archive.
 func (m *restoreRun) hasSpareSession() bool {
-	return m.isArchiveScanned.Load() && int(m.unfinishedTasks.Load()) < cap(m.idleSessions)
+	return m.isArchiveScanned.Load() && !m.areAllSessionsBusy()
 }
 
 // limitWorkersSQL keeps the server from starting parallel workers for the rest of a transaction while the sessions use all of its processors.
 // Workers would then only add the work of merging their results. dbbot knows the processors only if the server is on its own machine.
 func (m *restoreRun) limitWorkersSQL() string {
-	if !m.usesAllProcessors || int(m.unfinishedTasks.Load()) < cap(m.idleSessions) {
+	if !m.usesAllProcessors || !m.areAllSessionsBusy() {
 		return ""
 	}
 	return "SET LOCAL max_parallel_maintenance_workers = 0; SET LOCAL max_parallel_workers_per_gather = 0; "

@@ -8,11 +8,12 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/dumpfile"
 	"github.com/dbbot/dbbot/ops/backup/inventory"
-	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
 )
 
 // minLargeTableBytes is the size from which several sessions may copy a table, and from which it is hashed while other tables still load.
@@ -43,7 +44,7 @@ func (m *restoreRun) copyTable(ctx context.Context, conn *pgx.Conn, e *dumpfile.
 	var readErr error
 	err := m.archive.ReadRows(data, func(rows io.Reader) (err error) {
 		source := &countingReader{Reader: rows, onRows: m.addCopiedRows}
-		if c.freezesRows && saved.Bytes >= minLargeTableBytes && cap(m.idleSessions) > 1 {
+		if c.freezesRows && m.isWorthSeveralSessions(saved) {
 			copied, err = m.copyLargeTable(ctx, conn, c, source)
 		} else {
 			copied, err = c.copyAndCommit(ctx, conn, source)
@@ -60,6 +61,10 @@ func (m *restoreRun) copyTable(ctx context.Context, conn *pgx.Conn, e *dumpfile.
 		m.copiedTables[[2]string{saved.Schema, saved.Name}] = backup.Table{Rows: copied}
 	}
 	return err
+}
+
+func (m *restoreRun) isWorthSeveralSessions(saved backup.Table) bool {
+	return saved.Bytes >= minLargeTableBytes && cap(m.idleSessions) > 1
 }
 
 // findSavedTable returns what the manifest says about the table of a data entry.

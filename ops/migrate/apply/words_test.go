@@ -5,9 +5,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/jackc/pgx/v5/pgconn"
+
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
-	"github.com/jackc/pgx/v5/pgconn"
 )
 
 // Neither row values nor passwords appear in messages, in dbbot's record or in Prisma's logs.
