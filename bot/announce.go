@@ -54,50 +54,50 @@ type transitionMessages struct {
 }
 
 // addMessage adds a message about the request. keySuffix distinguishes the messages of one transition.
-func (a *transitionMessages) addMessage(keySuffix string, kind statedb.MessageKind, recipient string, body MessageBody) {
-	r := a.transition.After
-	a.messages = append(a.messages, statedb.Message{
+func (t *transitionMessages) addMessage(keySuffix string, kind statedb.MessageKind, recipient string, body MessageBody) {
+	r := t.transition.After
+	t.messages = append(t.messages, statedb.Message{
 		Key:       fmt.Sprintf("%d-%d-%s", r.ID, r.Version, keySuffix),
 		RequestID: r.ID, Kind: kind, Recipient: recipient, Body: body.Encode(),
 	})
 }
 
-func (a *transitionMessages) addMessageToRequesterUnlessActor() {
-	r := a.transition.After
-	if a.transition.Actor == r.Requester || r.Requester.IsDbbot() {
+func (t *transitionMessages) addMessageToRequesterUnlessActor() {
+	r := t.transition.After
+	if t.transition.Actor == r.Requester || r.Requester.IsDbbot() {
 		return
 	}
-	a.addMessage("requester", statedb.DirectMessage, r.Requester.User, MessageBody{View: requests.RequestUpdateView(r)})
+	t.addMessage("requester", statedb.DirectMessage, r.Requester.User, MessageBody{View: requests.RequestUpdateView(r)})
 }
 
 // addBreakGlassMessagesToApprovers tells everybody who could have approved that one person broke the glass and decided alone.
-func (a *transitionMessages) addBreakGlassMessagesToApprovers() {
-	r := a.transition.After
+func (t *transitionMessages) addBreakGlassMessagesToApprovers() {
+	r := t.transition.After
 	view := requests.RequestUpdateView(r)
 	view.Parts = requests.RequestView(r, nil).Parts
-	notified := []string{a.transition.Actor.User, r.Requester.User}
+	notified := []string{t.transition.Actor.User, r.Requester.User}
 	for _, name := range r.RequiredApprovals.Groups {
-		group := a.bot.Policy.Groups[name]
+		group := t.bot.Policy.Groups[name]
 		for _, recipient := range slices.Concat(group.Users, group.Usergroups) {
 			if !slices.Contains(notified, recipient) {
 				notified = append(notified, recipient)
-				a.addMessage("lead-"+recipient, statedb.DirectMessage, recipient, MessageBody{View: view})
+				t.addMessage("lead-"+recipient, statedb.DirectMessage, recipient, MessageBody{View: view})
 			}
 		}
 	}
 }
 
 // addOutcomeDetails posts the details of the outcome in the card's thread. The card has only its first sentence.
-func (a *transitionMessages) addOutcomeDetails() {
-	outcome, ok := answer.ParseView(a.transition.After.OutcomeView)
+func (t *transitionMessages) addOutcomeDetails() {
+	outcome, ok := answer.ParseView(t.transition.After.OutcomeView)
 	if ok && len(outcome.Parts) > 0 {
-		a.addThreadReply("details", "Outcome", outcome)
+		t.addThreadReply("details", "Outcome", outcome)
 	}
 }
 
 // addThreadReply posts a view in the card's thread. If the view is too long for a message, the complete text is attached as a file.
-func (a *transitionMessages) addThreadReply(keySuffix, title string, view answer.View) {
-	r := a.transition.After
+func (t *transitionMessages) addThreadReply(keySuffix, title string, view answer.View) {
+	r := t.transition.After
 	hasNoThread := r.Requester.IsDbbot() && r.Conversation.Channel == ""
 	if hasNoThread && !endedBadly(r) { // without a channel, a request gets a card only if it fails
 		return
@@ -108,42 +108,42 @@ func (a *transitionMessages) addThreadReply(keySuffix, title string, view answer
 		fileName := fmt.Sprintf("%s-%d.txt", strings.ToLower(title), r.ID)
 		body.File = &TextFile{Name: fileName, Title: title + " of " + r.ID.String(), Text: fullText}
 	}
-	a.addMessage(keySuffix, statedb.ReplyMessage, r.Conversation.Channel, body)
+	t.addMessage(keySuffix, statedb.ReplyMessage, r.Conversation.Channel, body)
 }
 
 // addReminder mentions the approvers shortly before the request expires.
-func (a *transitionMessages) addReminder() {
-	r := a.transition.After
+func (t *transitionMessages) addReminder() {
+	r := t.transition.After
 	view := answer.View{Lead: append(answer.PlainText("Reminder: "), requests.RequestUpdateView(r).Lead...)}
-	a.addMessage("reminder", statedb.ReplyMessage, r.Conversation.Channel, MessageBody{View: view, MentionedGroups: r.RequiredApprovals.Groups})
+	t.addMessage("reminder", statedb.ReplyMessage, r.Conversation.Channel, MessageBody{View: view, MentionedGroups: r.RequiredApprovals.Groups})
 }
 
 // addOutcomeToDatabaseChannel tells the database's channel about the outcome if the request was made in another channel.
-func (a *transitionMessages) addOutcomeToDatabaseChannel() {
-	r := a.transition.After
-	channel := a.bot.configuredChannel(r.Target.Database)
+func (t *transitionMessages) addOutcomeToDatabaseChannel() {
+	r := t.transition.After
+	channel := t.bot.configuredChannel(r.Target.Database)
 	if channel == "" || channel == r.Conversation.Channel || r.Requester.IsDbbot() {
 		return
 	}
-	a.addMessage("notice", statedb.NoticeMessage, channel, MessageBody{View: requests.RequestView(r, nil)})
+	t.addMessage("notice", statedb.NoticeMessage, channel, MessageBody{View: requests.RequestView(r, nil)})
 }
 
 // addNoticeOfFailedDbbotRequest tells the database's channel that a request of dbbot itself failed, because nobody watches its card. A request without a
 // channel has no card yet; it gets one now.
-func (a *transitionMessages) addNoticeOfFailedDbbotRequest() {
-	r := a.transition.After
-	channel := a.bot.configuredChannel(r.Target.Database)
-	defaultChannel := a.bot.configuredChannel("")
+func (t *transitionMessages) addNoticeOfFailedDbbotRequest() {
+	r := t.transition.After
+	channel := t.bot.configuredChannel(r.Target.Database)
+	defaultChannel := t.bot.configuredChannel("")
 	switch {
 	case !r.Requester.IsDbbot() || !endedBadly(r) || defaultChannel == "" && channel == "":
 	case channel == "": // the database is private, and others read the default channel
 		view := answer.View{Title: requests.RequestUpdateView(r).Title, Lead: answer.PlainText("Details: /db request " + strings.TrimPrefix(r.ID.String(), "#"))}
-		a.addMessage("failed", statedb.NoticeMessage, defaultChannel, MessageBody{View: view})
+		t.addMessage("failed", statedb.NoticeMessage, defaultChannel, MessageBody{View: view})
 	case r.Conversation.Channel == "":
 		card := statedb.Message{Key: "card " + r.ID.String(), RequestID: r.ID, Kind: statedb.CardMessage, Recipient: channel}
-		a.messages = append(a.messages, card)
+		t.messages = append(t.messages, card)
 	default:
-		a.addMessage("failed", statedb.NoticeMessage, channel, MessageBody{View: requests.RequestUpdateView(r)})
+		t.addMessage("failed", statedb.NoticeMessage, channel, MessageBody{View: requests.RequestUpdateView(r)})
 	}
 }
 
@@ -210,8 +210,8 @@ type CardRehearsal struct {
 }
 
 // Encode returns the JSON that the outbox stores with the card.
-func (s CardSupplement) Encode() []byte {
-	body, _ := json.Marshal(s) // fails only for a year above 9999; then the card has no supplement
+func (c CardSupplement) Encode() []byte {
+	body, _ := json.Marshal(c) // fails only for a year above 9999; then the card has no supplement
 	return body
 }
 
@@ -224,21 +224,21 @@ func ParseCardSupplement(body []byte) (s CardSupplement) {
 }
 
 // addRehearsal shows the result of the rehearsal before everything else, because people must see a failure before they approve.
-func (s CardSupplement) addRehearsal(card *answer.View, r approval.Request) {
-	if s.Rehearsal == nil || r.State != approval.Pending {
+func (c CardSupplement) addRehearsal(card *answer.View, r approval.Request) {
+	if c.Rehearsal == nil || r.State != approval.Pending {
 		return
 	}
-	card.Parts = slices.Insert(slices.Clone(card.Parts), 0, answer.Part{Section: &s.Rehearsal.Section})
-	if s.Rehearsal.Section.Severity == ops.Critical {
+	card.Parts = slices.Insert(slices.Clone(card.Parts), 0, answer.Part{Section: &c.Rehearsal.Section})
+	if c.Rehearsal.Section.Severity == ops.Critical {
 		card.Severity = ops.Critical
 	}
 }
 
-func (s CardSupplement) parts() []answer.Part {
-	if s.CheckCount == 0 {
+func (c CardSupplement) parts() []answer.Part {
+	if c.CheckCount == 0 {
 		return nil
 	}
-	return []answer.Part{{Section: &s.Section}}
+	return []answer.Part{{Section: &c.Section}}
 }
 
 // cardButtons returns the buttons that fit the state of the request. dbbot checks the permissions of whoever presses one.

@@ -33,18 +33,18 @@ func newToken() string { return rand.Text() }
 
 // newPrivateAnswer removes the Share button in a direct message, where there is nobody to share with, and if the policy keeps answers about
 // a database out of channels.
-func (r *interaction) newPrivateAnswer(result questionAnswer, who ops.PersonID) storedAnswer {
+func (i *interaction) newPrivateAnswer(result questionAnswer, who ops.PersonID) storedAnswer {
 	view := result.view
-	if r.location.IsDirectMessage || r.findPrivateDatabase(result.targets) != "" {
+	if i.location.IsDirectMessage || i.findPrivateDatabase(result.targets) != "" {
 		view.Buttons = removeButton(view.Buttons, answer.Share)
 	}
 	return storedAnswer{Call: result.call, Who: who, View: view, Targets: result.targets}
 }
 
 // findPrivateDatabase returns the first database whose answers the policy keeps out of channels; "" if there is none.
-func (r *interaction) findPrivateDatabase(targets []ops.Target) string {
+func (i *interaction) findPrivateDatabase(targets []ops.Target) string {
 	for _, target := range targets {
-		if r.bot.isPrivate(target) {
+		if i.bot.isPrivate(target) {
 			return target.Database
 		}
 	}
@@ -63,8 +63,8 @@ func removeButton(buttons []answer.Button, name string) []answer.Button {
 }
 
 // storeAnswer stores an answer under a token and returns the message that shows it, with the buttons that fit.
-func (r *interaction) storeAnswer(token string, response storedAnswer) Post {
-	ctx, cancel := r.sendContext()
+func (i *interaction) storeAnswer(token string, response storedAnswer) Post {
+	ctx, cancel := i.sendContext()
 	defer cancel()
 	post := Post{SharedBy: response.SharedBy}
 	view, hasLongTables := answer.TruncateTables(response.View)
@@ -79,18 +79,18 @@ func (r *interaction) storeAnswer(token string, response storedAnswer) Post {
 			view.Buttons = insertButton(view.Buttons, answer.Details)
 		}
 	}
-	if hasLongTables && r.bot.Messenger != nil {
+	if hasLongTables && i.bot.Messenger != nil {
 		view.Buttons = append(slices.Clone(view.Buttons), answer.Button{Name: answer.CSV})
 	}
-	post.View = r.withCallTokens(ctx, view)
+	post.View = i.withCallTokens(ctx, view)
 	if len(view.Buttons) == 0 {
 		return post
 	}
 	value, err := json.Marshal(response)
 	if err != nil { // only for a year above 9999; then the buttons say that the answer is too old
-		r.log.Error("an answer could not be stored", "error", errorForLog(err))
+		i.log.Error("an answer could not be stored", "error", errorForLog(err))
 	}
-	r.bot.Coordinator.StoreValue(ctx, token, value)
+	i.bot.Coordinator.StoreValue(ctx, token, value)
 	post.ButtonToken = token
 	return post
 }
@@ -101,12 +101,12 @@ func (b *Bot) loadAnswer(ctx context.Context, token string) (answer storedAnswer
 	return answer, found
 }
 
-func (r *interaction) loadOwnOrSharedAnswer(token string) (storedAnswer, error) {
-	answer, found := r.bot.loadAnswer(r.ctx, token)
+func (i *interaction) loadOwnOrSharedAnswer(token string) (storedAnswer, error) {
+	answer, found := i.bot.loadAnswer(i.ctx, token)
 	if !found || answer.IsCommandCall {
 		return answer, errAnswerExpired
 	}
-	if answer.SharedBy == "" && answer.Who != r.who {
+	if answer.SharedBy == "" && answer.Who != i.who {
 		// Slack shows a private answer only to its owner, so this click did not come from Slack's client.
 		return answer, errAnswerOfSomebodyElse
 	}
@@ -115,65 +115,65 @@ func (r *interaction) loadOwnOrSharedAnswer(token string) (storedAnswer, error) 
 
 // refreshAnswer runs the question again, with the permissions of the person who pressed, and replaces the answer. A shared answer keeps its
 // databases.
-func (r *interaction) refreshAnswer(token string, old storedAnswer) (Post, error) {
+func (i *interaction) refreshAnswer(token string, old storedAnswer) (Post, error) {
 	if old.SharedBy != "" {
-		return r.refreshSharedAnswer(token, old)
+		return i.refreshSharedAnswer(token, old)
 	}
-	result, err := r.authoriseAndAnswer(r.bot.Commands.Bind(old.Call))
+	result, err := i.authoriseAndAnswer(i.bot.Commands.Bind(old.Call))
 	if err != nil {
 		return Post{}, err
 	}
-	answer := r.newPrivateAnswer(result, old.Who)
+	answer := i.newPrivateAnswer(result, old.Who)
 	answer.IsExpanded = old.IsExpanded
-	return r.storeAnswer(token, answer), nil
+	return i.storeAnswer(token, answer), nil
 }
 
-func (r *interaction) expandAnswer(token string, answer storedAnswer) (Post, error) {
+func (i *interaction) expandAnswer(token string, answer storedAnswer) (Post, error) {
 	answer.IsExpanded = true
-	return r.showStoredAnswer(token, answer)
+	return i.showStoredAnswer(token, answer)
 }
 
-func (r *interaction) collapseAnswer(token string, answer storedAnswer) (Post, error) {
+func (i *interaction) collapseAnswer(token string, answer storedAnswer) (Post, error) {
 	answer.IsExpanded = false
-	return r.showStoredAnswer(token, answer)
+	return i.showStoredAnswer(token, answer)
 }
 
-func (r *interaction) showStoredAnswer(token string, answer storedAnswer) (Post, error) {
-	if _, err := r.reauthoriseAnswer(answer); err != nil {
+func (i *interaction) showStoredAnswer(token string, answer storedAnswer) (Post, error) {
+	if _, err := i.reauthoriseAnswer(answer); err != nil {
 		return Post{}, err
 	}
-	return r.storeAnswer(token, answer), nil
+	return i.storeAnswer(token, answer), nil
 }
 
-func (r *interaction) refreshSharedAnswer(token string, response storedAnswer) (Post, error) {
-	authorised, err := r.reauthoriseAnswer(response)
+func (i *interaction) refreshSharedAnswer(token string, response storedAnswer) (Post, error) {
+	authorised, err := i.reauthoriseAnswer(response)
 	if err != nil {
 		return Post{}, err
 	}
-	result, err := r.answerAuthorisedQuestion(authorised)
+	result, err := i.answerAuthorisedQuestion(authorised)
 	if err != nil {
 		return Post{}, err
 	}
 	response.View, response.Targets = result.view, result.targets
 	response.View.Buttons = removeButton(response.View.Buttons, answer.Share)
-	if response.SharedBy != r.who.User {
-		response.View.Notes = append(response.View.Notes, answer.Text{{Text: "Refreshed by "}, {Kind: answer.Mention, Text: r.who.User}})
+	if response.SharedBy != i.who.User {
+		response.View.Notes = append(response.View.Notes, answer.Text{{Text: "Refreshed by "}, {Kind: answer.Mention, Text: i.who.User}})
 	}
-	return r.storeAnswer(token, response), nil
+	return i.storeAnswer(token, response), nil
 }
 
 // buildSharedPost posts exactly the answer that is shown, if the person may still read everything in it.
-func (r *interaction) buildSharedPost(_ string, response storedAnswer) (Post, error) {
-	response.SharedBy = r.who.User // so that reauthoriseAnswer checks the channel, too
-	if _, err := r.reauthoriseAnswer(response); err != nil {
+func (i *interaction) buildSharedPost(_ string, response storedAnswer) (Post, error) {
+	response.SharedBy = i.who.User // so that reauthoriseAnswer checks the channel, too
+	if _, err := i.reauthoriseAnswer(response); err != nil {
 		return Post{}, err
 	}
-	if database := r.findPrivateDatabase(response.Targets); database != "" {
+	if database := i.findPrivateDatabase(response.Targets); database != "" {
 		return Post{}, newOutcomeError(outcomeRefused, "The policy does not allow answers about "+database+" in channels.",
 			"People with permission can run /db "+command.FormatCall(response.Call))
 	}
 	response.View.Buttons = removeButton(response.View.Buttons, answer.Share)
-	return r.storeAnswer(newToken(), response), nil
+	return i.storeAnswer(newToken(), response), nil
 }
 
 func refuseUnknownButton(string, storedAnswer) (Post, error) { return Post{}, errUnknownButton }
@@ -183,40 +183,40 @@ const csvUploadTimeout = 15 * time.Second
 
 // uploadTablesAsCSV uploads the long tables of an answer as they were shown, with all rows. The files of a shared answer go into its
 // thread. A private answer has no thread, so its files go into the person's direct messages with dbbot.
-func (r *interaction) uploadTablesAsCSV(_ string, response storedAnswer) (Post, error) {
-	if _, err := r.reauthoriseAnswer(response); err != nil {
+func (i *interaction) uploadTablesAsCSV(_ string, response storedAnswer) (Post, error) {
+	if _, err := i.reauthoriseAnswer(response); err != nil {
 		return Post{}, err
 	}
 	tables := answer.LongTableFiles(response.View)
 	if len(tables) == 0 {
 		return Post{}, errUnknownButton
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.baseCtx), csvUploadTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(i.baseCtx), csvUploadTimeout)
 	defer cancel()
-	thread := MessageLocation{Channel: r.location.Channel, Timestamp: cmp.Or(r.location.Thread, r.location.MessageTimestamp)}
+	thread := MessageLocation{Channel: i.location.Channel, Timestamp: cmp.Or(i.location.Thread, i.location.MessageTimestamp)}
 	reply := answer.PlainText("The file is in the thread.")
 	if response.SharedBy == "" {
 		notice := answer.View{Title: response.View.Title, Lead: answer.PlainText(csvFilesText(tables))}
 		var err error
-		thread, err = r.postToDirectMessages(ctx, notice)
+		thread, err = i.postToDirectMessages(ctx, notice)
 		if err != nil {
 			return Post{}, fileUploadError(err)
 		}
 		reply = appendMessageLink(answer.PlainText("The file is in your direct messages with dbbot."), thread, "Open it")
 	}
 	files := make([]Attachment, len(tables))
-	for i, table := range tables {
-		files[i] = Attachment{Name: table.Name, Title: table.Title, Content: table.CSV}
+	for index, table := range tables {
+		files[index] = Attachment{Name: table.Name, Title: table.Title, Content: table.CSV}
 	}
-	if err := r.bot.Messenger.AttachFiles(ctx, thread, files...); err != nil {
+	if err := i.bot.Messenger.AttachFiles(ctx, thread, files...); err != nil {
 		return Post{}, fileUploadError(err)
 	}
 	return Post{View: answer.View{Lead: reply}}, nil
 }
 
 // postToDirectMessages posts a view in the person's direct messages with dbbot, where it has a thread for files.
-func (r *interaction) postToDirectMessages(ctx context.Context, view answer.View) (MessageLocation, error) {
-	return r.bot.Messenger.PostMessage(ctx, Destination{Channel: r.who.User}, ops.NewReference(), Post{View: view})
+func (i *interaction) postToDirectMessages(ctx context.Context, view answer.View) (MessageLocation, error) {
+	return i.bot.Messenger.PostMessage(ctx, Destination{Channel: i.who.User}, ops.NewReference(), Post{View: view})
 }
 
 // appendMessageLink adds a link to a posted message, if Slack gave one.
@@ -258,86 +258,86 @@ type chartUpload struct {
 
 // sendPrivateAnswerBeforeCharts replies with ReplyPrivately. In direct messages with dbbot, it posts an answer with charts as a normal message instead,
 // because only a normal message has a thread for the pictures.
-func (g *chartUpload) sendPrivateAnswerBeforeCharts(ctx context.Context, who ops.PersonID, to Location, post Post) error {
-	g.collectCharts(post)
-	if len(g.charts) > 0 && to.IsDirectMessage {
+func (c *chartUpload) sendPrivateAnswerBeforeCharts(ctx context.Context, who ops.PersonID, to Location, post Post) error {
+	c.collectCharts(post)
+	if len(c.charts) > 0 && to.IsDirectMessage {
 		directMessages := to
 		directMessages.Channel = who.User // to.Channel may be a conversation between two people
-		if g.postAndRememberThread(ctx, directMessages, post) == nil {
+		if c.postAndRememberThread(ctx, directMessages, post) == nil {
 			return nil
 		}
 	}
-	g.isPrivate = true
-	return g.bot.Responder.ReplyPrivately(ctx, who, to, post)
+	c.isPrivate = true
+	return c.bot.Responder.ReplyPrivately(ctx, who, to, post)
 }
 
 // shareAnswerBeforeCharts posts an answer with charts as a normal message, which has a thread for the pictures. If dbbot is no member of the channel,
 // only ShareInChannel works, and the pictures are left out.
-func (g *chartUpload) shareAnswerBeforeCharts(ctx context.Context, _ ops.PersonID, to Location, post Post) error {
-	g.collectCharts(post)
-	if len(g.charts) > 0 {
-		err := g.postAndRememberThread(ctx, to, post)
+func (c *chartUpload) shareAnswerBeforeCharts(ctx context.Context, _ ops.PersonID, to Location, post Post) error {
+	c.collectCharts(post)
+	if len(c.charts) > 0 {
+		err := c.postAndRememberThread(ctx, to, post)
 		if err == nil {
 			return nil
 		}
 		if errors.Is(err, ErrOutcomeUnknown) {
-			g.charts = nil
+			c.charts = nil
 			return &ops.Error{
 				Message: "Slack did not say whether the message was posted.", Hint: "Check the channel before you share it again.", Cause: err,
 			}
 		}
 	}
-	return g.bot.Responder.ShareInChannel(ctx, to, post)
+	return c.bot.Responder.ShareInChannel(ctx, to, post)
 }
 
-func (g *chartUpload) collectCharts(post Post) {
+func (c *chartUpload) collectCharts(post Post) {
 	view := post.View
 	if post.FullView != nil {
 		view = *post.FullView
 	}
-	if g.bot.Messenger != nil {
-		g.view, g.charts = view, answer.ChartsToDraw(view)
-		g.charts = g.charts[:min(len(g.charts), maxChartPictures)]
+	if c.bot.Messenger != nil {
+		c.view, c.charts = view, answer.ChartsToDraw(view)
+		c.charts = c.charts[:min(len(c.charts), maxChartPictures)]
 	}
 }
 
-func (g *chartUpload) postAndRememberThread(ctx context.Context, to Location, post Post) error {
-	message, err := g.bot.Messenger.PostMessage(ctx, Destination{Channel: to.Channel, Thread: to.Thread}, ops.NewReference(), post)
+func (c *chartUpload) postAndRememberThread(ctx context.Context, to Location, post Post) error {
+	message, err := c.bot.Messenger.PostMessage(ctx, Destination{Channel: to.Channel, Thread: to.Thread}, ops.NewReference(), post)
 	if err != nil {
 		return err
 	}
 	message.Timestamp = cmp.Or(to.Thread, message.Timestamp)
-	g.thread = message
+	c.thread = message
 	return nil
 }
 
 // postChartsAfterAnswer draws and uploads the pictures. After a private answer, it tells the person where they are. If it fails, the person is told,
 // too.
-func (g *chartUpload) postChartsAfterAnswer() {
-	if g.err != nil || len(g.charts) == 0 {
+func (c *chartUpload) postChartsAfterAnswer() {
+	if c.err != nil || len(c.charts) == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(g.baseCtx), chartUploadTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.baseCtx), chartUploadTimeout)
 	defer cancel()
-	reply, err := catchPanicWithResult(g.log, func() (answer.Text, error) { return g.drawAndUpload(ctx) })
+	reply, err := catchPanicWithResult(c.log, func() (answer.Text, error) { return c.drawAndUpload(ctx) })
 	if err != nil {
-		g.log.Warn("charts were not uploaded", "error", errorForLog(err))
+		c.log.Warn("charts were not uploaded", "error", errorForLog(err))
 		reply = answer.PlainText("dbbot could not upload the charts. The numbers above are complete.")
 	}
 	if len(reply) > 0 {
-		g.sendView(g.bot.Responder.ReplyPrivately, answer.View{Lead: reply})
+		c.sendView(c.bot.Responder.ReplyPrivately, answer.View{Lead: reply})
 	}
 }
 
 var errNoThread = errors.New("the shared message has no known thread, because dbbot is not in the channel")
 
 // drawAndUpload returns what to tell the person; nil if the pictures are in the thread of the answer.
-func (g *chartUpload) drawAndUpload(ctx context.Context) (reply answer.Text, err error) {
-	if g.thread.Timestamp == "" && !g.isPrivate {
+func (c *chartUpload) drawAndUpload(ctx context.Context) (reply answer.Text, err error) {
+	if c.thread.Timestamp == "" && !c.isPrivate {
 		return nil, errNoThread
 	}
-	pictures := make([]Attachment, len(g.charts))
-	for i, chart := range g.charts {
+	pictures := make([]Attachment, len(c.charts))
+	for i, chart := range c.charts {
 		name := strings.ReplaceAll(strings.ToLower(ops.PrintableName(chart.Title)), " ", "-")
 		pictures[i] = Attachment{Name: name + ".png", Title: chart.Title, AltText: chart.Title + ": " + chart.DescribeFirstLine()}
 		pictures[i].Content, err = picture.Draw(chart)
@@ -345,14 +345,14 @@ func (g *chartUpload) drawAndUpload(ctx context.Context) (reply answer.Text, err
 			return nil, err
 		}
 	}
-	if g.isPrivate {
-		g.thread, err = g.postToDirectMessages(ctx, answer.View{Title: g.view.Title, Lead: g.view.Lead})
+	if c.isPrivate {
+		c.thread, err = c.postToDirectMessages(ctx, answer.View{Title: c.view.Title, Lead: c.view.Lead})
 		if err != nil {
 			return nil, err
 		}
 		reply = answer.PlainText(fmt.Sprintf("%s with all data points %s in your direct messages with dbbot.",
 			ops.FormatCount(len(pictures), "picture"), ops.Plural(len(pictures), "is", "are")))
-		reply = appendMessageLink(reply, g.thread, "Open them")
+		reply = appendMessageLink(reply, c.thread, "Open them")
 	}
-	return reply, g.bot.Messenger.AttachFiles(ctx, g.thread, pictures...)
+	return reply, c.bot.Messenger.AttachFiles(ctx, c.thread, pictures...)
 }

@@ -17,14 +17,14 @@ import (
 const maxCommandAge = 3 * time.Minute
 
 // refuseDelayedCommand asks the sender to confirm a Change that arrived late.
-func (w *changeRequest) refuseDelayedCommand() error {
-	age := w.invocation.ReceivedAt.Sub(w.invocation.TypedAt)
-	if w.invocation.TypedAt.IsZero() || age < maxCommandAge {
+func (c *changeRequest) refuseDelayedCommand() error {
+	age := c.invocation.ReceivedAt.Sub(c.invocation.TypedAt)
+	if c.invocation.TypedAt.IsZero() || age < maxCommandAge {
 		return nil
 	}
 	return &outcomeError{outcomeRefused, &ops.Error{
-		Message: fmt.Sprintf("Slack delivered your command “%s” %s late. Nothing was done.", command.FormatCall(w.call.Call), ops.Duration(age)),
-		Hint:    "Do you still want it?", Suggestions: []ops.Suggestion{{Name: "Run it now", Call: w.call.Call}},
+		Message: fmt.Sprintf("Slack delivered your command “%s” %s late. Nothing was done.", command.FormatCall(c.call.Call), ops.Duration(age)),
+		Hint:    "Do you still want it?", Suggestions: []ops.Suggestion{{Name: "Run it now", Call: c.call.Call}},
 	}}
 }
 
@@ -64,13 +64,13 @@ func (p *peopleLookup) describeApproverShortage(ctx context.Context, q approval.
 }
 
 // findOpenRequest looks for an open request for the same change, and sets w.request.
-func (w *changeRequest) findOpenRequest(draft approval.Request) (isFound bool) {
-	open, err := w.stateDB.ListRequests(w.ctx, approval.Filter{States: approval.OpenStates(), Databases: []string{draft.Target.Database}, Limit: 200})
+func (c *changeRequest) findOpenRequest(draft approval.Request) (isFound bool) {
+	open, err := c.stateDB.ListRequests(c.ctx, approval.Filter{States: approval.OpenStates(), Databases: []string{draft.Target.Database}, Limit: 200})
 	i := slices.IndexFunc(open, func(q approval.Request) bool { return q.Digest == draft.Digest })
 	if err != nil || i < 0 {
 		return false
 	}
-	w.request = open[i]
+	c.request = open[i]
 	return true
 }
 

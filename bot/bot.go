@@ -211,12 +211,12 @@ func (b *Bot) AnswerTerminalQuestion(ctx context.Context, person ops.Person, lin
 }
 
 // explainToProgram returns an *ops.Error with the text that people in Slack would read.
-func (r *interaction) explainToProgram(err error) error {
-	r.err = err
+func (i *interaction) explainToProgram(err error) error {
+	i.err = err
 	if err == nil {
 		return nil
 	}
-	explanation := ops.ExplainError(err, r.reference)
+	explanation := ops.ExplainError(err, i.reference)
 	return &ops.Error{Message: explanation.Message, Hint: explanation.Hint, Cause: err}
 }
 
@@ -320,7 +320,7 @@ func (b *Bot) acceptAction(
 
 // explainStateError adds a text for the user to an error of the state database. The contract of StateDB guarantees that a failed call has
 // changed nothing and never will, so the text may say so.
-func (r *interaction) explainStateError(err error) error {
+func (i *interaction) explainStateError(err error) error {
 	if refusal, ok := errors.AsType[*approval.Refusal](err); ok {
 		return &outcomeError{outcomeRefused, refusal}
 	}
@@ -341,20 +341,20 @@ func (r *interaction) explainStateError(err error) error {
 }
 
 // storeInvocation stores a command as the user typed it. After the ack, requestChange plans it and creates the request.
-func (r *interaction) storeInvocation(in Invocation) (afterAck func(context.Context), _ error) {
-	if in.IsEdit && !r.bot.Coordinator.TryClaimKey(r.ctx, in.IdempotencyKey) { // the message was a question before
+func (i *interaction) storeInvocation(in Invocation) (afterAck func(context.Context), _ error) {
+	if in.IsEdit && !i.bot.Coordinator.TryClaimKey(i.ctx, in.IdempotencyKey) { // the message was a question before
 		return nil, nil
 	}
-	err := r.stateDB.AddInvocation(r.ctx, newStoredInvocation(in))
+	err := i.stateDB.AddInvocation(i.ctx, newStoredInvocation(in))
 	if in.IsEdit && errors.Is(err, approval.ErrDuplicate) {
 		return nil, nil
 	}
 	if err != nil {
 		return nil, err
 	}
-	ops.MarkCrashPoint(r.ctx, "received")
-	state := r.stateDB
-	return func(ctx context.Context) { r.bot.requestChange(ctx, state, in) }, nil
+	ops.MarkCrashPoint(i.ctx, "received")
+	state := i.stateDB
+	return func(ctx context.Context) { i.bot.requestChange(ctx, state, in) }, nil
 }
 
 // maxStoredTextLength is in characters; Slack sends no more.

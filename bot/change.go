@@ -49,63 +49,63 @@ type changeRequest struct {
 }
 
 // requesterName is for the audit record.
-func (w *changeRequest) requesterName() string {
-	return w.people.persons[w.who].Name + answer.ValueIf(w.isFromAgent, approval.AgentNameSuffix)
+func (c *changeRequest) requesterName() string {
+	return c.people.persons[c.who].Name + answer.ValueIf(c.isFromAgent, approval.AgentNameSuffix)
 }
 
 // createRequest runs all steps from the command to a stored request: rate limit, permissions, channel, plan, transaction. It returns what
 // to tell the requester; a view without a lead if the card says everything.
-func (w *changeRequest) createRequest() (noteForRequester answer.View, _ error) {
-	if err := w.checkRateLimit(); err != nil {
+func (c *changeRequest) createRequest() (noteForRequester answer.View, _ error) {
+	if err := c.checkRateLimit(); err != nil {
 		return noteForRequester, err
 	}
-	required, err := w.authoriseChange()
+	required, err := c.authoriseChange()
 	if err == nil {
-		err = w.refuseDelayedCommand()
+		err = c.refuseDelayedCommand()
 	}
 	if err != nil {
 		return noteForRequester, err
 	}
-	conversation, isOtherChannel, err := w.chooseCardChannel()
+	conversation, isOtherChannel, err := c.chooseCardChannel()
 	if err != nil {
 		return noteForRequester, err
 	}
-	planned, err := w.planChange()
+	planned, err := c.planChange()
 	if err != nil {
-		w.bot.endSeriesAtLimit(w.ctx, w.series.ID, err)
+		c.bot.endSeriesAtLimit(c.ctx, c.series.ID, err)
 		return noteForRequester, err
 	}
-	ops.MarkCrashPoint(w.ctx, "planned")
-	draft, err := w.buildRequest(planned, required, conversation)
+	ops.MarkCrashPoint(c.ctx, "planned")
+	draft, err := c.buildRequest(planned, required, conversation)
 	if err != nil {
 		return noteForRequester, err
 	}
-	shortage := w.bot.people.describeApproverShortage(w.ctx, draft)
+	shortage := c.bot.people.describeApproverShortage(c.ctx, draft)
 	if shortage != "" && !draft.RequiredApprovals.AllowsBreakGlass {
-		if w.findOpenRequest(draft) {
-			return w.describeExistingRequest(), nil // the only approver may approve the request of somebody else
+		if c.findOpenRequest(draft) {
+			return c.describeExistingRequest(), nil // the only approver may approve the request of somebody else
 		}
 		return answer.View{}, newOutcomeError(outcomeRefused, shortage, "Ask dbbot's operator to add approvers to the policy.")
 	}
-	request, created, err := w.stateDB.CreateRequest(w.ctx, func(now time.Time) (approval.Transition, error) {
+	request, created, err := c.stateDB.CreateRequest(c.ctx, func(now time.Time) (approval.Transition, error) {
 		transition, err := approval.NewRequest(draft, now)
-		transition.ActorName = w.requesterName()
-		if w.series.ID != 0 {
-			transition.Detail = answer.JoinNonEmpty(": ", "series "+w.series.ID.String(), transition.Detail)
+		transition.ActorName = c.requesterName()
+		if c.series.ID != 0 {
+			transition.Detail = answer.JoinNonEmpty(": ", "series "+c.series.ID.String(), transition.Detail)
 		}
 		return transition, err
 	})
 	if err != nil {
 		return noteForRequester, err
 	}
-	ops.MarkCrashPoint(w.ctx, "asked")
-	w.request = request
-	if created && w.bot.HandleNewRequest != nil {
-		w.bot.HandleNewRequest(request)
+	ops.MarkCrashPoint(c.ctx, "asked")
+	c.request = request
+	if created && c.bot.HandleNewRequest != nil {
+		c.bot.HandleNewRequest(request)
 	}
 	switch {
 	case !created:
-		return w.describeExistingRequest(), nil
+		return c.describeExistingRequest(), nil
 	case shortage != "":
 		return answer.View{Lead: answer.PlainText(shortage + " Only Break glass can approve it.")}, nil
 	case isOtherChannel:
@@ -159,26 +159,26 @@ func (b *Bot) PlanRequestOnBehalfOf(
 }
 
 // describeExistingRequest refers to the card of the same request. A person who can approve that request gets the button for it.
-func (w *changeRequest) describeExistingRequest() (view answer.View) {
-	id := w.request.ID.String()
+func (c *changeRequest) describeExistingRequest() (view answer.View) {
+	id := c.request.ID.String()
 	request := answer.Span{Text: id}
 	// Wait until the card is up to date, because it may be posted anew, with another link.
 	isUpToDate := func(card statedb.Message) bool { return card.SentVersion >= card.WantedVersion }
-	card, err := waitForCard(w.ctx, w.stateDB, w.request.ID, isUpToDate)
+	card, err := waitForCard(c.ctx, c.stateDB, c.request.ID, isUpToDate)
 	if err == nil && card.Link != "" {
 		request = answer.Span{Kind: answer.Link, Text: id, URL: card.Link}
 	}
-	view.Lead = answer.Textf("Already requested: %v by %v. No new request was created.", request, command.RequesterText(w.request))
+	view.Lead = answer.Textf("Already requested: %v by %v. No new request was created.", request, command.RequesterText(c.request))
 	var voter approval.Voter
-	_ = w.people.decideWithRosters(w.ctx, func() error { // without all rosters, the card still has the button
-		voter = w.people.describeVoterOnRequest(w.who, w.request)
-		return w.people.checkRostersFetched()
+	_ = c.people.decideWithRosters(c.ctx, func() error { // without all rosters, the card still has the button
+		voter = c.people.describeVoterOnRequest(c.who, c.request)
+		return c.people.checkRostersFetched()
 	})
-	if !slices.Contains(usableButtonNames(w.request, w.who, voter.IsEntitled), answer.Approve) {
+	if !slices.Contains(usableButtonNames(c.request, c.who, voter.IsEntitled), answer.Approve) {
 		return view
 	}
-	tokens, _ := w.stateDB.EnsureHomeButtonTokens(w.ctx, w.who, []approval.RequestID{w.request.ID})
-	if token := tokens[w.request.ID]; token != "" {
+	tokens, _ := c.stateDB.EnsureHomeButtonTokens(c.ctx, c.who, []approval.RequestID{c.request.ID})
+	if token := tokens[c.request.ID]; token != "" {
 		view.Buttons = []answer.Button{{Name: answer.Approve, Style: answer.Primary, Token: token}}
 	}
 	return view
@@ -186,11 +186,11 @@ func (w *changeRequest) describeExistingRequest() (view answer.View) {
 
 // authoriseChange reads the requester from Slack and checks the policy. It tells people who may not use dbbot nothing about the command
 // they typed; the audit record names it.
-func (w *changeRequest) authoriseChange() (*policy.RequiredApprovals, error) {
-	call, err := w.bot.parseInvocation(&w.invocation)
-	w.call = call
-	w.people = w.bot.people.fetchPeople(w.ctx, w.who)
-	if admission := policy.AdmitPerson(w.people.persons[w.who], w.bot.Team()); !admission.Allowed {
+func (c *changeRequest) authoriseChange() (*policy.RequiredApprovals, error) {
+	call, err := c.bot.parseInvocation(&c.invocation)
+	c.call = call
+	c.people = c.bot.people.fetchPeople(c.ctx, c.who)
+	if admission := policy.AdmitPerson(c.people.persons[c.who], c.bot.Team()); !admission.Allowed {
 		return nil, newOutcomeError(outcomeRefused, admission.Why, "")
 	}
 	if err == nil && (call.Change == nil || len(call.Targets) != 1) { // MustAcceptBeforeAck has checked that it is a Change
@@ -199,24 +199,24 @@ func (w *changeRequest) authoriseChange() (*policy.RequiredApprovals, error) {
 	if err != nil {
 		return nil, &outcomeError{outcomeMisunderstood, err}
 	}
-	call.Risk = w.bot.people.policy.CommandRisk(call.Path, call.Risk, call.Targets[0])
-	w.commandPath, w.call = call.Path, call
+	call.Risk = c.bot.people.policy.CommandRisk(call.Path, call.Risk, call.Targets[0])
+	c.commandPath, c.call = call.Path, call
 	var decision policy.Decision
-	_ = w.people.decideWithRosters(w.ctx, func() error {
-		decision = w.people.checkPermission(w.who, call.Risk, call.Targets[0])
-		return w.people.checkRostersFetched()
+	_ = c.people.decideWithRosters(c.ctx, func() error {
+		decision = c.people.checkPermission(c.who, call.Risk, call.Targets[0])
+		return c.people.checkRostersFetched()
 	})
 	if !decision.Allowed {
 		return nil, newOutcomeError(outcomeRefused, decision.Why, "See your permissions with /db whoami.")
 	}
-	if reason := w.bot.explainClosedHours(call.Path, call.Risk, call.Targets[0]); reason != "" {
+	if reason := c.bot.explainClosedHours(call.Path, call.Risk, call.Targets[0]); reason != "" {
 		return nil, newOutcomeError(outcomeRefused, reason, "")
 	}
 	if id := approval.FindSeriesID(call.Call); id != 0 {
-		return nil, w.findOwnSeries(id)
+		return nil, c.findOwnSeries(id)
 	}
-	if w.isFromAgent || call.Path == approval.SeriesCommand { // an agent may use the series
-		return decision.RequiredApprovals.ForAgent(w.bot.people.policy.Rule(call.Risk, call.Targets[0])), nil
+	if c.isFromAgent || call.Path == approval.SeriesCommand { // an agent may use the series
+		return decision.RequiredApprovals.ForAgent(c.bot.people.policy.Rule(call.Risk, call.Targets[0])), nil
 	}
 	return decision.RequiredApprovals, nil
 }
@@ -233,15 +233,15 @@ func (b *Bot) explainClosedHours(command string, risk ops.Risk, target ops.Targe
 // chooseCardChannel returns the channel where the user asked. It returns the database's own channel instead if the user asked in a direct
 // message, if the policy keeps answers about the database private, or if Slack does not say whether people outside the organisation read the channel. Plans contain sessions and statements, so
 // such people must not see the card.
-func (w *changeRequest) chooseCardChannel() (conversation approval.Conversation, isOtherChannel bool, err error) {
-	if thread, isFound := w.findSeriesThread(); isFound {
+func (c *changeRequest) chooseCardChannel() (conversation approval.Conversation, isOtherChannel bool, err error) {
+	if thread, isFound := c.findSeriesThread(); isFound {
 		return thread, false, nil
 	}
-	asked, target := w.invocation.Location, w.call.Targets[0]
-	isPrivate := w.bot.isPrivate(target) // then only people in the database's channel may read the plan
-	isWrongChannel := isPrivate && asked.Channel != w.bot.ChannelOf(target.Database)
+	asked, target := c.invocation.Location, c.call.Targets[0]
+	isPrivate := c.bot.isPrivate(target) // then only people in the database's channel may read the plan
+	isWrongChannel := isPrivate && asked.Channel != c.bot.ChannelOf(target.Database)
 	if asked.Channel != "" && !asked.IsDirectMessage && !isWrongChannel {
-		err := w.refuseExternallySharedChannel()
+		err := c.refuseExternallySharedChannel()
 		if err == nil {
 			return approval.Conversation{Channel: asked.Channel, Thread: asked.Thread}, false, nil
 		}
@@ -250,7 +250,7 @@ func (w *changeRequest) chooseCardChannel() (conversation approval.Conversation,
 				"People from another organisation can read this channel, so you cannot request changes here.", "Use a channel of your own workspace.")
 		}
 	}
-	conversation.Channel = w.bot.ChannelOf(target.Database)
+	conversation.Channel = c.bot.ChannelOf(target.Database)
 	if conversation.Channel == "" && isPrivate {
 		name := ops.PrintableName(target.Database)
 		return conversation, false, newOutcomeError(outcomeRefused, name+" is private, and has no channel in which others can approve this.",
@@ -263,12 +263,12 @@ func (w *changeRequest) chooseCardChannel() (conversation approval.Conversation,
 	return conversation, true, nil
 }
 
-func (w *changeRequest) planChange() (command.PlannedChange[json.RawMessage], error) {
-	ctx, cancel := context.WithDeadline(w.ctx, w.receivedAt.Add(w.bot.timeouts.plan))
+func (c *changeRequest) planChange() (command.PlannedChange[json.RawMessage], error) {
+	ctx, cancel := context.WithDeadline(c.ctx, c.receivedAt.Add(c.bot.timeouts.plan))
 	defer cancel()
-	timeoutText := fmt.Sprintf("“%s” could not be planned in %d seconds. No request was created.", w.call.Path, int(w.bot.timeouts.plan.Seconds()))
-	return runWithDeadline(w.interaction, w.bot.timeouts.abandonPlan, timeoutText, func() (command.PlannedChange[json.RawMessage], error) {
-		return w.call.Change.Plan(ctx)
+	timeoutText := fmt.Sprintf("“%s” could not be planned in %d seconds. No request was created.", c.call.Path, int(c.bot.timeouts.plan.Seconds()))
+	return runWithDeadline(c.interaction, c.bot.timeouts.abandonPlan, timeoutText, func() (command.PlannedChange[json.RawMessage], error) {
+		return c.call.Change.Plan(ctx)
 	})
 }
 
@@ -282,15 +282,15 @@ func newRequestFromPlan(call command.BoundCall, planned command.PlannedChange[js
 	}, err
 }
 
-func (w *changeRequest) buildRequest(
+func (c *changeRequest) buildRequest(
 	planned command.PlannedChange[json.RawMessage], required *policy.RequiredApprovals, conversation approval.Conversation,
 ) (approval.Request, error) {
-	planned.View.Parts = append(w.describeLastFailure(approval.Digest(w.call.Path, planned.DatabaseIdentity, planned.Plan)), planned.View.Parts...)
-	q, err := newRequestFromPlan(w.call, planned)
+	planned.View.Parts = append(c.describeLastFailure(approval.Digest(c.call.Path, planned.DatabaseIdentity, planned.Plan)), planned.View.Parts...)
+	q, err := newRequestFromPlan(c.call, planned)
 	if err != nil {
 		return q, err
 	}
-	q.IdempotencyKey, q.Requester, q.Reason, q.Conversation = w.invocation.IdempotencyKey, w.who, w.call.Call.Reason, conversation
+	q.IdempotencyKey, q.Requester, q.Reason, q.Conversation = c.invocation.IdempotencyKey, c.who, c.call.Call.Reason, conversation
 	required = required.ForSeverity(planned.Severe)
 	if required != nil {
 		q.RequiredApprovals = approval.RequiredApprovals{
@@ -302,18 +302,18 @@ func (w *changeRequest) buildRequest(
 }
 
 // describeLastFailure returns the reason if the same command with the same plan failed when it last ran, within seven days.
-func (w *changeRequest) describeLastFailure(planDigest string) []answer.Part {
-	state, err := w.bot.StateDB() // w.stateDB is nil in PlanRequestOnBehalfOf
+func (c *changeRequest) describeLastFailure(planDigest string) []answer.Part {
+	state, err := c.bot.StateDB() // w.stateDB is nil in PlanRequestOnBehalfOf
 	if err != nil {
 		return nil
 	}
-	requests, err := state.ListRequests(w.ctx, approval.Filter{
-		Databases: []string{w.call.Targets[0].Database}, Since: time.Now().AddDate(0, 0, -7), Limit: 50,
+	requests, err := state.ListRequests(c.ctx, approval.Filter{
+		Databases: []string{c.call.Targets[0].Database}, Since: time.Now().AddDate(0, 0, -7), Limit: 50,
 	})
 	if err != nil {
 		return nil // this information is optional
 	}
-	encodedCall := ops.CommandCall{Path: w.call.Path, Args: w.call.Call.Args}.String()
+	encodedCall := ops.CommandCall{Path: c.call.Path, Args: c.call.Call.Args}.String()
 	for _, q := range requests { // the newest comes first
 		if q.EncodedCall != encodedCall || q.StartedAt.IsZero() {
 			continue
@@ -332,54 +332,54 @@ const recordTimeout = 3 * time.Second
 
 // recordRefusal writes an audit entry. It leaves out commands that the rate limit refused, because a flood must not fill the audit record;
 // the metrics count them.
-func (w *changeRequest) recordRefusal() {
-	result := outcomeOf(w.err)
+func (c *changeRequest) recordRefusal() {
+	result := outcomeOf(c.err)
 	if result == outcomeRateLimited || result == outcomeBusy {
 		return
 	}
 	entry := audit.Entry{
-		Team: w.who.Team, User: w.who.User, Name: w.requesterName(), Event: audit.CommandRefused,
-		Command: w.call.Path, Risk: string(w.call.Risk), Channel: w.location.Channel, IdempotencyKey: w.invocation.IdempotencyKey,
-		Outcome: string(result), Detail: ops.Redact(ops.ExplainError(w.err, w.reference).Message),
+		Team: c.who.Team, User: c.who.User, Name: c.requesterName(), Event: audit.CommandRefused,
+		Command: c.call.Path, Risk: string(c.call.Risk), Channel: c.location.Channel, IdempotencyKey: c.invocation.IdempotencyKey,
+		Outcome: string(result), Detail: ops.Redact(ops.ExplainError(c.err, c.reference).Message),
 	}
-	if len(w.call.Targets) == 1 {
-		entry.Database, entry.Environment = w.call.Targets[0].Database, w.call.Targets[0].Environment
+	if len(c.call.Targets) == 1 {
+		entry.Database, entry.Environment = c.call.Targets[0].Database, c.call.Targets[0].Environment
 	}
-	w.recordWithTimeout("the refusal could not be recorded in the audit log", func(ctx context.Context) error { return w.stateDB.RecordAuditEntry(ctx, entry) })
+	c.recordWithTimeout("the refusal could not be recorded in the audit log", func(ctx context.Context) error { return c.stateDB.RecordAuditEntry(ctx, entry) })
 }
 
-func (w *changeRequest) markCommandHandled() {
-	outcome := strings.TrimSpace(string(outcomeOf(w.err)) + " " + w.commandPath)
-	if w.request.ID != 0 {
-		outcome = "request " + w.request.ID.String()
+func (c *changeRequest) markCommandHandled() {
+	outcome := strings.TrimSpace(string(outcomeOf(c.err)) + " " + c.commandPath)
+	if c.request.ID != 0 {
+		outcome = "request " + c.request.ID.String()
 	}
-	w.recordWithTimeout("the command could not be marked as handled", func(ctx context.Context) error {
-		return w.stateDB.SettleInvocation(ctx, w.invocation.IdempotencyKey, outcome)
+	c.recordWithTimeout("the command could not be marked as handled", func(ctx context.Context) error {
+		return c.stateDB.SettleInvocation(ctx, c.invocation.IdempotencyKey, outcome)
 	})
 }
 
 // sendAnswerByOutbox queues an answer that Slack did not accept. The outbox retries until the answer is in the requester's direct messages.
 // The same transaction marks the command as handled.
-func (w *changeRequest) sendAnswerByOutbox(response answer.View) {
-	in := newStoredInvocation(w.invocation)
+func (c *changeRequest) sendAnswerByOutbox(response answer.View) {
+	in := newStoredInvocation(c.invocation)
 	response.Notes = append(response.Notes, answer.Text{{Text: "Answer to: "}, {Kind: answer.Literal, Text: in.Text}})
 	message := statedb.Message{
 		Key: "answer " + in.IdempotencyKey, Kind: statedb.DirectMessage, Recipient: in.Who.User, Body: MessageBody{View: response}.Encode(),
 	}
 	entry := audit.Entry{
-		Team: in.Who.Team, User: in.Who.User, Event: audit.MessageUndeliverable, Command: w.call.Path, Channel: in.Channel,
+		Team: in.Who.Team, User: in.Who.User, Event: audit.MessageUndeliverable, Command: c.call.Path, Channel: in.Channel,
 		IdempotencyKey: in.IdempotencyKey, Detail: "the answer in the channel; sent as a direct message instead",
 	}
-	w.recordWithTimeout("the answer could not be queued", func(ctx context.Context) error {
-		return w.stateDB.SettleOrphanedInvocation(ctx, in.IdempotencyKey, message, entry)
+	c.recordWithTimeout("the answer could not be queued", func(ctx context.Context) error {
+		return c.stateDB.SettleOrphanedInvocation(ctx, in.IdempotencyKey, message, entry)
 	})
 }
 
 // recordWithTimeout runs record with its own timeout, because the time for the answer may be over. It logs warning if record fails.
-func (w *changeRequest) recordWithTimeout(warning string, record func(context.Context) error) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(w.baseCtx), recordTimeout)
+func (c *changeRequest) recordWithTimeout(warning string, record func(context.Context) error) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.baseCtx), recordTimeout)
 	defer cancel()
 	if err := record(ctx); err != nil {
-		w.log.Warn(warning, "error", errorForLog(err))
+		c.log.Warn(warning, "error", errorForLog(err))
 	}
 }

@@ -24,7 +24,7 @@ type works struct {
 	state *vault
 	room  *room
 	plan  func(context.Context) (command.PlannedChange[json.RawMessage], error)
-	run   func(context.Context, json.RawMessage, command.Progress) (answer.View, error)
+	run   func(context.Context, json.RawMessage, ops.Progress) (answer.View, error)
 	look  func(context.Context, json.RawMessage) (command.ChangeOutcome, answer.View, error)
 	risk  ops.Risk
 
@@ -43,7 +43,7 @@ func newWorks(t testing.TB, change ...func(*Options)) *works {
 	w.plan = func(context.Context) (command.PlannedChange[json.RawMessage], error) {
 		return planned("to version 7"), nil
 	}
-	w.run = func(_ context.Context, plan json.RawMessage, progress command.Progress) (answer.View, error) {
+	w.run = func(_ context.Context, plan json.RawMessage, progress ops.Progress) (answer.View, error) {
 		progress("applying", 1, 1)
 		return answer.View{Lead: answer.PlainText("done " + string(plan))}, nil
 	}
@@ -92,7 +92,7 @@ func (w *works) ParseLine(words string) (command.BoundCall, error) {
 		Plan:               func(ctx context.Context) (command.PlannedChange[json.RawMessage], error) { return w.plan(ctx) },
 		DescribeDifference: func(_, _ json.RawMessage) string { return w.differ },
 		ApprovalCovers:     func(_, _ json.RawMessage) bool { return false },
-		Run: func(ctx context.Context, _ approval.Request, plan json.RawMessage, p command.Progress) (answer.View, error) {
+		Run: func(ctx context.Context, _ approval.Request, plan json.RawMessage, p ops.Progress) (answer.View, error) {
 			return w.run(ctx, plan, p)
 		},
 		InspectOrphaned: func(ctx context.Context, _ approval.Request, plan json.RawMessage) (command.ChangeOutcome, answer.View, error) {

@@ -79,23 +79,23 @@ func findDecisionButton(button string) (decisionButton, bool) {
 var errNeedsForm = errors.New("a form comes first")
 
 // acceptClick handles a button of a request or an incident, or a button that calls a Change.
-func (r *interaction) acceptClick(in Click) (afterAck func(context.Context), _ error) {
+func (i *interaction) acceptClick(in Click) (afterAck func(context.Context), _ error) {
 	if strings.HasPrefix(in.Token, alarmTokenPrefix) {
-		return r.handleIncidentPress(in)
+		return i.handleIncidentPress(in)
 	}
 	if in.hasCall() {
-		return r.runOrStoreCall(in, in.parseCall())
+		return i.runOrStoreCall(in, in.parseCall())
 	}
 	d, known := findDecisionButton(in.Button)
 	if !known {
-		return r.handleStoredCallPress(in)
+		return i.handleStoredCallPress(in)
 	}
 	hasOpenedPlan := false
 	if d.name == answer.Approve {
-		_, hasOpenedPlan = r.bot.Coordinator.LoadValue(r.ctx, planOpenedKey(in))
+		_, hasOpenedPlan = i.bot.Coordinator.LoadValue(i.ctx, planOpenedKey(in))
 	}
 	var form *Form
-	err := r.decideRequest(in.toButtonPress(), d, func(q approval.Request, v approval.Voter, now time.Time) (approval.Transition, error) {
+	err := i.decideRequest(in.toButtonPress(), d, func(q approval.Request, v approval.Voter, now time.Time) (approval.Transition, error) {
 		if d.buildForm != nil {
 			form = d.buildForm(q)
 		}
@@ -116,16 +116,16 @@ func (r *interaction) acceptClick(in Click) (afterAck func(context.Context), _ e
 	press := approval.ButtonPress{Token: in.Token, Channel: in.Location.Channel, MessageTimestamp: in.Location.MessageTimestamp}
 	metadata, _ := json.Marshal(press) // strings only: cannot fail
 	form.Name, form.Metadata = strings.ToLower(d.name), string(metadata)
-	return func(ctx context.Context) { r.bot.openForm(ctx, in, *form) }, nil
+	return func(ctx context.Context) { i.bot.openForm(ctx, in, *form) }, nil
 }
 
-func (r *interaction) acceptDecisionForm(in FormSubmission) error {
+func (i *interaction) acceptDecisionForm(in FormSubmission) error {
 	d, known := findDecisionButton(in.Form)
 	if !known || d.buildForm == nil {
-		return r.recordUnknownPress(in.toButtonPress(), errUnknownButton)
+		return i.recordUnknownPress(in.toButtonPress(), errUnknownButton)
 	}
 	input := strings.TrimSpace(in.Text)
-	return r.decideRequest(in.toButtonPress(), d, func(q approval.Request, v approval.Voter, now time.Time) (approval.Transition, error) {
+	return i.decideRequest(in.toButtonPress(), d, func(q approval.Request, v approval.Voter, now time.Time) (approval.Transition, error) {
 		form := d.buildForm(q)
 		needsInput := form != nil && form.FieldLabel != ""
 		if needsInput && input == "" {
@@ -137,13 +137,13 @@ func (r *interaction) acceptDecisionForm(in FormSubmission) error {
 
 // recordUnknownPress writes an audit entry for a button or form that belongs to no request; the state database records all other clicks. It
 // returns reason, even if the entry cannot be written: the click has no effect in either case.
-func (r *interaction) recordUnknownPress(press approval.ButtonPress, reason error) (sameReason error) {
-	err := r.stateDB.RecordAuditEntry(r.ctx, audit.Entry{
-		Team: r.who.Team, User: r.who.User, Event: audit.ClickUnknown, Channel: press.Channel, Message: press.MessageTimestamp,
+func (i *interaction) recordUnknownPress(press approval.ButtonPress, reason error) (sameReason error) {
+	err := i.stateDB.RecordAuditEntry(i.ctx, audit.Entry{
+		Team: i.who.Team, User: i.who.User, Event: audit.ClickUnknown, Channel: press.Channel, Message: press.MessageTimestamp,
 		IdempotencyKey: press.IdempotencyKey, Detail: strings.ToLower(press.Button) + ": " + approval.UnknownToken,
 	})
 	if err != nil {
-		r.log.Warn("a refused click could not be recorded in the audit log", "error", errorForLog(err))
+		i.log.Warn("a refused click could not be recorded in the audit log", "error", errorForLog(err))
 	}
 	return reason
 }
@@ -152,19 +152,19 @@ type decideFunc func(approval.Request, approval.Voter, time.Time) (approval.Tran
 
 // decideRequest makes a decision about a request in one transaction. It first reads the person from Slack, past every cache. Only full
 // members of the workspace decide, even about requests that they made while they were members.
-func (r *interaction) decideRequest(press approval.ButtonPress, d decisionButton, decide decideFunc) error {
-	r.commandPath = strings.ToLower(d.name)
-	if err := r.checkRateLimit(); err != nil {
+func (i *interaction) decideRequest(press approval.ButtonPress, d decisionButton, decide decideFunc) error {
+	i.commandPath = strings.ToLower(d.name)
+	if err := i.checkRateLimit(); err != nil {
 		return err
 	}
-	people := r.bot.people.fetchPeople(r.ctx, r.who) // people.go
-	person := people.persons[r.who]
+	people := i.bot.people.fetchPeople(i.ctx, i.who) // people.go
+	person := people.persons[i.who]
 	press.PersonName, press.Button = person.Name, d.name
 	var approverGroups []string
 	var plan planCheck
 	decideAsVoter := func(q approval.Request, now time.Time) (approval.Transition, error) {
 		approverGroups = q.RequiredApprovals.Groups
-		if admission := policy.AdmitPerson(person, r.bot.Team()); !admission.Allowed {
+		if admission := policy.AdmitPerson(person, i.bot.Team()); !admission.Allowed {
 			return approval.Transition{}, &approval.Refusal{
 				Action: d.action, Code: string(person.AccountKind), UserError: &ops.Error{Message: admission.Why},
 			}
@@ -174,26 +174,26 @@ func (r *interaction) decideRequest(press approval.ButtonPress, d decisionButton
 				return approval.Transition{}, err
 			}
 		}
-		transition, err := decide(q, people.describeVoterOnRequest(r.who, q), now)
+		transition, err := decide(q, people.describeVoterOnRequest(i.who, q), now)
 		if hasRefusalCode(err, approval.Unidentified) && people.checkRostersFetched() != nil {
 			return transition, errRostersNeeded
 		}
 		return transition, err
 	}
 	handlePress := func() error {
-		_, err := r.stateDB.HandleRequestButton(r.ctx, press, decideAsVoter) // ops/statedb/update_request.go
+		_, err := i.stateDB.HandleRequestButton(i.ctx, press, decideAsVoter) // ops/statedb/update_request.go
 		return err
 	}
-	err := people.decideWithRosters(r.ctx, handlePress)
+	err := people.decideWithRosters(i.ctx, handlePress)
 	if errors.Is(err, errPlanUnchecked) {
-		plan.check(r.ctx, r.stateDB)
-		err = people.decideWithRosters(r.ctx, handlePress)
+		plan.check(i.ctx, i.stateDB)
+		err = people.decideWithRosters(i.ctx, handlePress)
 	}
 	if err == nil {
-		ops.MarkCrashPoint(r.ctx, "decided")
+		ops.MarkCrashPoint(i.ctx, "decided")
 	}
 	if hasRefusalCode(err, approval.NotEntitled) && len(approverGroups) > 0 {
-		approvers, _ := r.bot.people.nameMembersOrGroups(r.ctx, approverGroups, r.who.User)
+		approvers, _ := i.bot.people.nameMembersOrGroups(i.ctx, approverGroups, i.who.User)
 		refusal, _ := errors.AsType[*approval.Refusal](err)
 		refusal.UserError.Message = "Only " + approvers + " can decide this." // the original message names only groups
 	}
@@ -208,21 +208,21 @@ func hasRefusalCode(err error, code string) bool {
 // maxFormTitleLength is Slack's limit, in characters.
 const maxFormTitleLength = 24
 
-func (in Click) toButtonPress() approval.ButtonPress {
-	press := approval.ButtonPress{IdempotencyKey: in.IdempotencyKey, Token: in.Token, Who: in.Who, Button: in.Button}
-	if !in.Location.IsEphemeral { // an answer for one person has tokens that only this person can use, like a home tab
-		press.Channel, press.MessageTimestamp = in.Location.Channel, in.Location.MessageTimestamp
+func (c Click) toButtonPress() approval.ButtonPress {
+	press := approval.ButtonPress{IdempotencyKey: c.IdempotencyKey, Token: c.Token, Who: c.Who, Button: c.Button}
+	if !c.Location.IsEphemeral { // an answer for one person has tokens that only this person can use, like a home tab
+		press.Channel, press.MessageTimestamp = c.Location.Channel, c.Location.MessageTimestamp
 	}
 	return press
 }
 
 // toButtonPress returns the click that opened the form, from the form's metadata. If the metadata is invalid, the result has no token, and
 // therefore belongs to no request.
-func (in FormSubmission) toButtonPress() (p approval.ButtonPress) {
-	if json.Unmarshal([]byte(in.Metadata), &p) != nil {
+func (f FormSubmission) toButtonPress() (p approval.ButtonPress) {
+	if json.Unmarshal([]byte(f.Metadata), &p) != nil {
 		p = approval.ButtonPress{}
 	}
-	p.IdempotencyKey, p.Who, p.Button = in.IdempotencyKey, in.Who, in.Form
+	p.IdempotencyKey, p.Who, p.Button = f.IdempotencyKey, f.Who, f.Form
 	return p
 }
 

@@ -53,20 +53,20 @@ func (b *Bot) HandleHomeVisit(ctx context.Context, in HomeVisit) {
 }
 
 // readHomeView reads the requests and the databases at the same time. If only one of them can be read, the view shows that one.
-func (r *interaction) readHomeView(authorised authorisedCall, readRequests func() homeRequests) (answer.View, homeRequests, error) {
+func (i *interaction) readHomeView(authorised authorisedCall, readRequests func() homeRequests) (answer.View, homeRequests, error) {
 	var wg sync.WaitGroup
 	var requests homeRequests
 	wg.Go(func() {
-		requests, _ = catchPanicWithResult(r.log, func() (homeRequests, error) { return readRequests(), nil })
+		requests, _ = catchPanicWithResult(i.log, func() (homeRequests, error) { return readRequests(), nil })
 	})
-	response, err := r.answerAuthorisedQuestion(authorised)
+	response, err := i.answerAuthorisedQuestion(authorised)
 	wg.Wait()
 	if err != nil && requests.stateDB == nil {
 		return answer.View{}, requests, err
 	}
 	status := response.view
 	if err != nil {
-		status.Lead = explanationView(ops.ExplainError(err, r.reference)).Lead
+		status.Lead = explanationView(ops.ExplainError(err, i.reference)).Lead
 	}
 	return layOutHomeView(status, requests), requests, nil
 }
@@ -100,40 +100,40 @@ func layOutHomeView(status answer.View, requests homeRequests) answer.View {
 }
 
 // recordHomeOpenedAndReadRequests reads the requests for a home tab and records that the tab is open. From then on, RedrawChangedHomeTabs keeps it up to date.
-func (r *interaction) recordHomeOpenedAndReadRequests() homeRequests {
-	if r.bot.StateDB == nil {
+func (i *interaction) recordHomeOpenedAndReadRequests() homeRequests {
+	if i.bot.StateDB == nil {
 		return homeRequests{}
 	}
-	state, err := r.bot.StateDB()
+	state, err := i.bot.StateDB()
 	if err == nil {
-		err = state.RecordHomeOpened(r.ctx, r.who)
+		err = state.RecordHomeOpened(i.ctx, i.who)
 	}
 	var lists requestLists
 	if err == nil {
-		lists, err = readRequestLists(r.ctx, state)
+		lists, err = readRequestLists(i.ctx, state)
 	}
 	if err != nil {
-		r.log.Warn("the home tab could not show requests", "error", errorForLog(err))
-		return homeRequests{errorNote: answer.PlainText("dbbot cannot show requests now. " + ops.ExplainError(err, r.reference).Message)}
+		i.log.Warn("the home tab could not show requests", "error", errorForLog(err))
+		return homeRequests{errorNote: answer.PlainText("dbbot cannot show requests now. " + ops.ExplainError(err, i.reference).Message)}
 	}
-	requests := r.bot.selectHomeRequests(lists, r.who, r.bot.people.readRosters(r.ctx))
-	requests.addButtonTokens(r.ctx, r, state)
+	requests := i.bot.selectHomeRequests(lists, i.who, i.bot.people.readRosters(i.ctx))
+	requests.addButtonTokens(i.ctx, i, state)
 	return requests
 }
 
-func (r *interaction) recordHomeTabAndRedrawIfChanged(shown homeRequests) {
-	ctx, cancel := r.sendContext()
+func (i *interaction) recordHomeTabAndRedrawIfChanged(shown homeRequests) {
+	ctx, cancel := i.sendContext()
 	defer cancel()
-	err := shown.stateDB.RecordHomeShown(ctx, r.who, shown.digest())
+	err := shown.stateDB.RecordHomeShown(ctx, i.who, shown.digest())
 	var lists requestLists
 	if err == nil {
 		lists, err = readRequestLists(ctx, shown.stateDB)
 	}
 	if err == nil {
-		_, err = r.bot.redrawHomeTabIfChanged(ctx, shown.stateDB, statedb.HomeTab{Who: r.who, Digest: shown.digest()}, lists)
+		_, err = i.bot.redrawHomeTabIfChanged(ctx, shown.stateDB, statedb.HomeTab{Who: i.who, Digest: shown.digest()}, lists)
 	}
 	if err != nil {
-		r.log.Warn("the home tab may not be updated", "error", errorForLog(err))
+		i.log.Warn("the home tab may not be updated", "error", errorForLog(err))
 	}
 }
 
@@ -188,17 +188,17 @@ func (b *Bot) redrawHomeTabIfChanged(ctx context.Context, state StateDB, home st
 
 // drawHomeTab draws the tab with a new reading of the databases. People who may not use dbbot any more see the reason instead. If Slack
 // does not say who the person is, the tab stays as it is.
-func (r *interaction) drawHomeTab(requests homeRequests, state StateDB) error {
-	if _, fresh := r.bot.people.personCache.getOrFetch(r.ctx, r.who); !fresh {
+func (i *interaction) drawHomeTab(requests homeRequests, state StateDB) error {
+	if _, fresh := i.bot.people.personCache.getOrFetch(i.ctx, i.who); !fresh {
 		return errUnknownPerson
 	}
-	post, err := catchPanicWithResult(r.log, func() (Post, error) {
-		authorised, err := r.authoriseQuestion(r.bot.Commands.Bind(statusCall))
+	post, err := catchPanicWithResult(i.log, func() (Post, error) {
+		authorised, err := i.authoriseQuestion(i.bot.Commands.Bind(statusCall))
 		if err != nil {
-			return Post{View: explanationView(ops.ExplainError(err, r.reference))}, nil
+			return Post{View: explanationView(ops.ExplainError(err, i.reference))}, nil
 		}
-		view, _, err := r.readHomeView(authorised, func() homeRequests {
-			requests.addButtonTokens(r.ctx, r, state)
+		view, _, err := i.readHomeView(authorised, func() homeRequests {
+			requests.addButtonTokens(i.ctx, i, state)
 			return requests
 		})
 		return Post{View: view}, err
@@ -206,7 +206,7 @@ func (r *interaction) drawHomeTab(requests homeRequests, state StateDB) error {
 	if err != nil {
 		return err
 	}
-	return r.sendPost(r.bot.sendHomeTab, post)
+	return i.sendPost(i.bot.sendHomeTab, post)
 }
 
 const (
@@ -289,13 +289,13 @@ func (b *Bot) selectHomeRequests(lists requestLists, who ops.PersonID, rosters p
 	return homeRequests{groups: groups}
 }
 
-func (g *requestGroup) add(r approval.Request, buttonNames []string) {
-	g.rows = append(g.rows, requestRow{r, buttonNames})
+func (r *requestGroup) add(request approval.Request, buttonNames []string) {
+	r.rows = append(r.rows, requestRow{request, buttonNames})
 }
 
 // title says how many requests the person can decide.
-func (t homeRequests) title() string {
-	switch n := len(t.groups[0].rows); n {
+func (h homeRequests) title() string {
+	switch n := len(h.groups[0].rows); n {
 	case 0:
 		return "Nothing to approve"
 	case 1:
@@ -306,15 +306,15 @@ func (t homeRequests) title() string {
 }
 
 // parts shows the newest requests of each group and leaves out empty groups.
-func (t homeRequests) parts() (parts []answer.Part) {
-	for _, g := range t.groups {
+func (h homeRequests) parts() (parts []answer.Part) {
+	for _, g := range h.groups {
 		if len(g.rows) == 0 {
 			continue
 		}
 		parts = append(parts, answer.Part{Section: &answer.Section{Title: g.title}})
 		for _, row := range g.rows[:min(len(g.rows), maxRequestsPerGroup)] {
 			section := requests.RequestSection(row.request, "")
-			section.Buttons = t.buttons(row)
+			section.Buttons = h.buttons(row)
 			parts = append(parts, answer.Part{Section: &section})
 		}
 		if more := len(g.rows) - maxRequestsPerGroup; more > 0 {
@@ -326,8 +326,8 @@ func (t homeRequests) parts() (parts []answer.Part) {
 	return parts
 }
 
-func (t homeRequests) buttons(row requestRow) (buttons []answer.Button) {
-	token := t.tokens[row.request.ID]
+func (h homeRequests) buttons(row requestRow) (buttons []answer.Button) {
+	token := h.tokens[row.request.ID]
 	if token == "" {
 		return nil
 	}
@@ -341,10 +341,10 @@ func (t homeRequests) buttons(row requestRow) (buttons []answer.Button) {
 }
 
 // addButtonTokens adds tokens that work only for this person. If they cannot be stored, the home tab has no buttons.
-func (t *homeRequests) addButtonTokens(ctx context.Context, r *interaction, state StateDB) {
-	t.stateDB = state
+func (h *homeRequests) addButtonTokens(ctx context.Context, r *interaction, state StateDB) {
+	h.stateDB = state
 	var ids []approval.RequestID
-	for _, g := range t.groups {
+	for _, g := range h.groups {
 		for _, row := range g.rows[:min(len(g.rows), maxRequestsPerGroup)] {
 			if len(row.buttonNames) > 0 {
 				ids = append(ids, row.request.ID)
@@ -357,19 +357,19 @@ func (t *homeRequests) addButtonTokens(ctx context.Context, r *interaction, stat
 	tokens, err := state.EnsureHomeButtonTokens(ctx, r.who, ids)
 	if err != nil {
 		r.log.Warn("a home tab has no buttons", "error", errorForLog(err))
-		t.errorNote = answer.PlainText("dbbot cannot show the buttons here now. Use the buttons on the cards.")
+		h.errorNote = answer.PlainText("dbbot cannot show the buttons here now. Use the buttons on the cards.")
 	}
-	t.tokens = tokens
+	h.tokens = tokens
 }
 
 // digest identifies what the tab shows of the requests. It ignores the progress of a run, so that only the card follows it.
-func (t homeRequests) digest() string {
-	t.tokens = nil
+func (h homeRequests) digest() string {
+	h.tokens = nil
 	content := struct {
 		Parts   []answer.Part
 		Buttons []string
-	}{Parts: t.parts()}
-	for _, g := range t.groups {
+	}{Parts: h.parts()}
+	for _, g := range h.groups {
 		for _, row := range g.rows {
 			content.Buttons = append(content.Buttons, row.buttonNames...)
 		}

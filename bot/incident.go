@@ -66,7 +66,7 @@ func (b *Bot) incidentView(i alarm.Incident) answer.View {
 }
 
 func (b *Bot) hidePrivateAlarms(i alarm.Incident, channel string) alarm.Incident {
-	i.Alarms = answer.MapSlice(i.Alarms, func(a alarm.Alarm) alarm.Alarm {
+	i.Alarms = ops.Map(i.Alarms, func(a alarm.Alarm) alarm.Alarm {
 		a.Observation = b.HidePrivateDetails(a.Observation, channel)
 		return a
 	})
@@ -158,14 +158,14 @@ type incidentPress struct {
 	confirmation string // what to tell the person if they do not see the incident's message
 }
 
-func (r *interaction) handleIncidentPress(in Click) (afterAck func(context.Context), _ error) {
-	r.commandPath = "watch"
-	if err := r.checkRateLimit(); err != nil {
+func (i *interaction) handleIncidentPress(in Click) (afterAck func(context.Context), _ error) {
+	i.commandPath = "watch"
+	if err := i.checkRateLimit(); err != nil {
 		return nil, err
 	}
-	c := &incidentPress{interaction: r, people: r.bot.people.fetchPeople(r.ctx, r.who), press: in.toButtonPress()}
-	c.press.PersonName = c.people.persons[r.who].Name
-	err := c.people.decideWithRosters(r.ctx, func() error { return r.stateDB.HandleAlarmButton(r.ctx, c.press, c.updateIncident) })
+	c := &incidentPress{interaction: i, people: i.bot.people.fetchPeople(i.ctx, i.who), press: in.toButtonPress()}
+	c.press.PersonName = c.people.persons[i.who].Name
+	err := c.people.decideWithRosters(i.ctx, func() error { return i.stateDB.HandleAlarmButton(i.ctx, c.press, c.updateIncident) })
 	if err != nil {
 		return nil, err
 	}
@@ -173,59 +173,59 @@ func (r *interaction) handleIncidentPress(in Click) (afterAck func(context.Conte
 }
 
 // updateIncident applies the button to the incident, if the incident is still open and the person may respond to it.
-func (c *incidentPress) updateIncident(state alarm.State, now time.Time) (update statedb.AlarmUpdate, err error) {
-	incident, isOpen := state.FindIncident(c.press.Token)
+func (i *incidentPress) updateIncident(state alarm.State, now time.Time) (update statedb.AlarmUpdate, err error) {
+	incident, isOpen := state.FindIncident(i.press.Token)
 	if !isOpen {
-		return update, c.newRefusal("late", "It is resolved.", "See current alarms with /db watch.")
+		return update, i.newRefusal("late", "It is resolved.", "See current alarms with /db watch.")
 	}
-	if err := c.checkPermission(incident); err != nil {
+	if err := i.checkPermission(incident); err != nil {
 		return update, err
 	}
 	for _, button := range incidentButtons {
-		if !strings.EqualFold(button.name, c.press.Button) {
+		if !strings.EqualFold(button.name, i.press.Button) {
 			continue
 		}
-		newState, incidentUpdate, _ := button.respond(state, c.press.Token, alarm.Response{Who: c.who, At: now})
-		c.incident, c.confirmation = incidentUpdate.Incident, button.confirmation
+		newState, incidentUpdate, _ := button.respond(state, i.press.Token, alarm.Response{Who: i.who, At: now})
+		i.incident, i.confirmation = incidentUpdate.Incident, button.confirmation
 		return statedb.AlarmUpdate{
-			State: newState, Messages: c.bot.IncidentMessages(incidentUpdate, now), AuditEntry: c.auditEntry(button.auditEvent),
+			State: newState, Messages: i.bot.IncidentMessages(incidentUpdate, now), AuditEntry: i.auditEntry(button.auditEvent),
 		}, nil
 	}
-	return update, c.newRefusal("no such choice", errButtonNotOffered.Message, errButtonNotOffered.Hint)
+	return update, i.newRefusal("no such choice", errButtonNotOffered.Message, errButtonNotOffered.Hint)
 }
 
 // checkPermission requires the permission to operate on all databases of the incident.
-func (c *incidentPress) checkPermission(i alarm.Incident) (refusal error) {
-	person := c.people.persons[c.who]
-	if admission := policy.AdmitPerson(person, c.bot.Team()); !admission.Allowed {
-		return c.newRefusal(string(person.AccountKind), admission.Why, "")
+func (i *incidentPress) checkPermission(incident alarm.Incident) (refusal error) {
+	person := i.people.persons[i.who]
+	if admission := policy.AdmitPerson(person, i.bot.Team()); !admission.Allowed {
+		return i.newRefusal(string(person.AccountKind), admission.Why, "")
 	}
-	for _, database := range i.Databases() {
-		target, known := c.bot.findTarget(database)
+	for _, database := range incident.Databases() {
+		target, known := i.bot.findTarget(database)
 		if !known { // during a deploy, a replica with another configuration may have found the incident; its rules are not known here
-			return c.newRefusal("unknown database", "The database "+database+" is not in dbbot's configuration.", "Try again in a minute.")
+			return i.newRefusal("unknown database", "The database "+database+" is not in dbbot's configuration.", "Try again in a minute.")
 		}
-		decision := c.people.checkPermission(c.who, ops.RiskOperate, target)
+		decision := i.people.checkPermission(i.who, ops.RiskOperate, target)
 		if !decision.Allowed && refusal == nil {
-			refusal = c.newRefusal(approval.NotEntitled, decision.Why, "See your permissions with /db whoami.")
+			refusal = i.newRefusal(approval.NotEntitled, decision.Why, "See your permissions with /db whoami.")
 		}
 	}
-	missing := c.people.checkRostersFetched() // after the loop, so that the rosters for all databases are fetched together
+	missing := i.people.checkRostersFetched() // after the loop, so that the rosters for all databases are fetched together
 	if missing != nil && refusal != nil {
 		return missing
 	}
 	return refusal
 }
 
-func (c *incidentPress) newRefusal(code, message, hint string) *approval.Refusal {
-	return &approval.Refusal{Action: strings.ToLower(c.press.Button), Code: code, UserError: &ops.Error{Message: message, Hint: hint}}
+func (i *incidentPress) newRefusal(code, message, hint string) *approval.Refusal {
+	return &approval.Refusal{Action: strings.ToLower(i.press.Button), Code: code, UserError: &ops.Error{Message: message, Hint: hint}}
 }
 
-func (c *incidentPress) auditEntry(event string) audit.Entry {
-	databases := c.incident.Databases()
+func (i *incidentPress) auditEntry(event string) audit.Entry {
+	databases := i.incident.Databases()
 	entry := audit.Entry{
-		Event: event, Team: c.who.Team, User: c.who.User, Name: c.press.PersonName, Channel: c.press.Channel,
-		Message: c.press.MessageTimestamp, IdempotencyKey: c.press.IdempotencyKey, Detail: strings.Join(databases, ", "),
+		Event: event, Team: i.who.Team, User: i.who.User, Name: i.press.PersonName, Channel: i.press.Channel,
+		Message: i.press.MessageTimestamp, IdempotencyKey: i.press.IdempotencyKey, Detail: strings.Join(databases, ", "),
 	}
 	if len(databases) == 1 {
 		entry.Database = databases[0]
@@ -235,16 +235,16 @@ func (c *incidentPress) auditEntry(event string) audit.Entry {
 
 // confirmPressOutsideMessage confirms a click outside the incident's message, for example in an answer of /db watch. The message itself shows the
 // response.
-func (c *incidentPress) confirmPressOutsideMessage(ctx context.Context) {
+func (i *incidentPress) confirmPressOutsideMessage(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, stateDBTimeout)
 	defer cancel()
-	m, err := c.stateDB.FindMessage(ctx, c.incident.MessageKey())
-	if err == nil && m.Timestamp == c.press.MessageTimestamp {
+	m, err := i.stateDB.FindMessage(ctx, i.incident.MessageKey())
+	if err == nil && m.Timestamp == i.press.MessageTimestamp {
 		return
 	}
-	text := answer.PlainText(c.confirmation)
+	text := answer.PlainText(i.confirmation)
 	if m.Link != "" {
 		text = append(text, answer.Span{Text: " "}, answer.Span{Kind: answer.Link, Text: "Open alarm", URL: m.Link})
 	}
-	c.sendView(c.bot.Responder.ReplyPrivately, answer.View{Lead: text})
+	i.sendView(i.bot.Responder.ReplyPrivately, answer.View{Lead: text})
 }

@@ -75,58 +75,58 @@ func (b *Bot) newInteractionWithTimeout(
 
 // buildAndSend calls build and sends its post with send. If either fails, buildAndSend explains the error to the user with sendError, and
 // if that fails, too, logs it. A duplicate gets no reply, since the first delivery got one.
-func (r *interaction) buildAndSend(build func() (Post, error), send, sendError sendFunc) {
-	post, err := catchPanicWithResult(r.log, build)
+func (i *interaction) buildAndSend(build func() (Post, error), send, sendError sendFunc) {
+	post, err := catchPanicWithResult(i.log, build)
 	if err == nil {
-		err = r.sendPost(send, post)
+		err = i.sendPost(send, post)
 	}
-	r.err = err
+	i.err = err
 	if err == nil || errors.Is(err, errDuplicate) {
 		return
 	}
-	r.sendView(sendError, explanationView(ops.ExplainError(r.err, r.reference)))
+	i.sendView(sendError, explanationView(ops.ExplainError(i.err, i.reference)))
 }
 
 // sendView sends a view that is not stored, so its buttons can only call commands. If sending fails, sendView logs the error.
-func (r *interaction) sendView(send sendFunc, view answer.View) (sent bool) {
-	ctx, cancel := r.sendContext()
+func (i *interaction) sendView(send sendFunc, view answer.View) (sent bool) {
+	ctx, cancel := i.sendContext()
 	defer cancel()
-	err := r.sendPost(send, Post{View: r.withCallTokens(ctx, view)})
+	err := i.sendPost(send, Post{View: i.withCallTokens(ctx, view)})
 	if err != nil {
-		r.log.Error("the answer could not be sent", "error", errorForLog(err))
+		i.log.Error("the answer could not be sent", "error", errorForLog(err))
 	}
 	return err == nil
 }
 
 // sendPost has its own timeout and continues while the program stops, because people wait for their answer.
-func (r *interaction) sendPost(send sendFunc, post Post) error {
-	ctx, cancel := r.sendContext()
+func (i *interaction) sendPost(send sendFunc, post Post) error {
+	ctx, cancel := i.sendContext()
 	defer cancel()
-	return CatchPanic(r.log, func() error { return send(ctx, r.who, r.location, post) })
+	return CatchPanic(i.log, func() error { return send(ctx, i.who, i.location, post) })
 }
 
 // sendContext has its own timeout, because reading may have used up the time of ctx.
-func (r *interaction) sendContext() (context.Context, context.CancelFunc) {
-	return context.WithTimeout(context.WithoutCancel(r.baseCtx), sendTimeout)
+func (i *interaction) sendContext() (context.Context, context.CancelFunc) {
+	return context.WithTimeout(context.WithoutCancel(i.baseCtx), sendTimeout)
 }
 
 // finishAndLog ends the interaction, logs it and counts it. It never logs typed words, which may contain a password.
-func (r *interaction) finishAndLog() {
-	r.cancel()
-	result, duration := outcomeOf(r.err), time.Since(r.receivedAt)
-	attrs := []any{"command", r.commandPath, "outcome", string(result), "took", duration}
+func (i *interaction) finishAndLog() {
+	i.cancel()
+	result, duration := outcomeOf(i.err), time.Since(i.receivedAt)
+	attrs := []any{"command", i.commandPath, "outcome", string(result), "took", duration}
 	level := slog.LevelInfo
 	if result == outcomeAnswered {
-		r.bot.answeredCount.Add(1)
+		i.bot.answeredCount.Add(1)
 	}
-	if r.err != nil && result != outcomeMisunderstood { // that error quotes the typed words
-		attrs = append(attrs, "error", errorForLog(r.err))
+	if i.err != nil && result != outcomeMisunderstood { // that error quotes the typed words
+		attrs = append(attrs, "error", errorForLog(i.err))
 	}
 	if result == outcomeFailed || result == outcomeTimedOut || result == outcomeBusy {
 		level = slog.LevelWarn
 	}
-	r.log.Log(r.baseCtx, level, "request", attrs...)
-	r.bot.metrics.recordInteraction(r.commandPath, result, duration)
+	i.log.Log(i.baseCtx, level, "request", attrs...)
+	i.bot.metrics.recordInteraction(i.commandPath, result, duration)
 }
 
 // errorForLog formats an error with the causes that users do not see. It returns "" for nil.
@@ -145,18 +145,18 @@ func errorForLog(err error) string {
 
 // checkDuplicateAgeAndRate refuses three things: a repeated delivery, an event that waited too long to be answered in time, and a person who
 // sends too many commands.
-func (r *interaction) checkDuplicateAgeAndRate(key string) error {
-	if !r.bot.Coordinator.TryClaimKey(r.ctx, key) {
+func (i *interaction) checkDuplicateAgeAndRate(key string) error {
+	if !i.bot.Coordinator.TryClaimKey(i.ctx, key) {
 		return errDuplicate
 	}
-	if deadline, _ := r.ctx.Deadline(); time.Until(deadline) < questionLookupTimeout {
+	if deadline, _ := i.ctx.Deadline(); time.Until(deadline) < questionLookupTimeout {
 		return errQueuedTooLong // the rest does not even suffice to look up the person
 	}
-	return r.checkRateLimit()
+	return i.checkRateLimit()
 }
 
-func (r *interaction) checkRateLimit() error {
-	if wait := r.bot.Coordinator.TakeCommandAllowance(r.ctx, r.rateLimitID); wait > 0 {
+func (i *interaction) checkRateLimit() error {
+	if wait := i.bot.Coordinator.TakeCommandAllowance(i.ctx, i.rateLimitID); wait > 0 {
 		seconds := (wait + time.Second - 1) / time.Second // rounded up
 		return newOutcomeError(outcomeRateLimited, "Too many requests.", fmt.Sprintf("Try again in %d s.", seconds))
 	}

@@ -177,7 +177,7 @@ type RetryLaterError struct {
 	OnlyThisMessage bool // a permission is missing that other messages may not need: they need not wait
 }
 
-func (l *RetryLaterError) Error() string { return fmt.Sprintf("Slack asks to wait %s", l.Delay) }
+func (r *RetryLaterError) Error() string { return fmt.Sprintf("Slack asks to wait %s", r.Delay) }
 
 // MessageBody is the content of a message in the outbox. The transaction that causes the message stores it. dbbot looks up the mentioned
 // people and the link to the card only when it sends the message.
@@ -201,8 +201,8 @@ type TextFile struct {
 }
 
 // Encode returns the JSON that the outbox stores.
-func (s MessageBody) Encode() []byte {
-	body, _ := json.Marshal(s) // fails only for a year above 9999; then the message has no content
+func (m MessageBody) Encode() []byte {
+	body, _ := json.Marshal(m) // fails only for a year above 9999; then the message has no content
 	return body
 }
 

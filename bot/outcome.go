@@ -33,7 +33,7 @@ type outcomeError struct {
 	error
 }
 
-func (s *outcomeError) Unwrap() error { return s.error }
+func (o *outcomeError) Unwrap() error { return o.error }
 
 func newOutcomeError(result outcome, message, hint string) error {
 	return &outcomeError{result, &ops.Error{Message: message, Hint: hint}}

@@ -165,37 +165,37 @@ func (p *peopleLookup) fetchPeople(ctx context.Context, ids ...ops.PersonID) peo
 // decideWithRosters runs decide with the members that the configuration names. If decide returns errRostersNeeded, decideWithRosters
 // fetches the missing Slack user groups and runs decide again. Slack limits how often groups can be read, so dbbot fetches only those that
 // a decision needs.
-func (s peopleSnapshot) decideWithRosters(ctx context.Context, decide func() error) error {
+func (p peopleSnapshot) decideWithRosters(ctx context.Context, decide func() error) error {
 	for {
-		clear(s.neededRosters)
+		clear(p.neededRosters)
 		if err := decide(); !errors.Is(err, errRostersNeeded) {
 			return err
 		}
-		s.fetchNeededRosters(ctx)
+		p.fetchNeededRosters(ctx)
 	}
 }
 
 // fetchNeededRosters fetches the missing rosters at the same time, past the cache.
-func (s peopleSnapshot) fetchNeededRosters(ctx context.Context) {
+func (p peopleSnapshot) fetchNeededRosters(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, decisionLookupTimeout)
 	defer cancel()
-	missing := slices.Collect(maps.Keys(s.neededRosters))
-	maps.Copy(s.rosters, lookUpConcurrently(missing, func(id string) policy.Roster {
-		users, err := s.peopleLookup.rosterCache.fetchShared(ctx, id)
+	missing := slices.Collect(maps.Keys(p.neededRosters))
+	maps.Copy(p.rosters, lookUpConcurrently(missing, func(id string) policy.Roster {
+		users, err := p.peopleLookup.rosterCache.fetchShared(ctx, id)
 		return policy.Roster{Users: users, Stale: err != nil}
 	}))
 }
 
 // addNeededRosters marks the rosters that could show that a person is in one of the groups, unless the person is known to be in one.
-func (s peopleSnapshot) addNeededRosters(id ops.PersonID, groups []string) {
-	for _, usergroup := range s.policy.MissingRosters(s.persons[id], s.team(), s.rosters, groups) {
-		s.neededRosters[usergroup] = true
+func (p peopleSnapshot) addNeededRosters(id ops.PersonID, groups []string) {
+	for _, usergroup := range p.policy.MissingRosters(p.persons[id], p.team(), p.rosters, groups) {
+		p.neededRosters[usergroup] = true
 	}
 }
 
 // checkRostersFetched returns errRostersNeeded if a roster that was not fetched could change the decision.
-func (s peopleSnapshot) checkRostersFetched() error {
-	if len(s.neededRosters) > 0 {
+func (p peopleSnapshot) checkRostersFetched() error {
+	if len(p.neededRosters) > 0 {
 		return errRostersNeeded
 	}
 	return nil
@@ -214,47 +214,47 @@ func (p *peopleLookup) fetchPerson(ctx context.Context, id ops.PersonID) ops.Per
 }
 
 // isIncomplete reports whether Slack did not return a person or a roster.
-func (s peopleSnapshot) isIncomplete() bool {
-	for _, person := range s.persons {
+func (p peopleSnapshot) isIncomplete() bool {
+	for _, person := range p.persons {
 		if person.AccountKind == ops.UnknownAccount {
 			return true
 		}
 	}
-	for _, roster := range s.rosters {
+	for _, roster := range p.rosters {
 		if roster.Stale {
 			return true
 		}
 	}
-	return len(s.neededRosters) > 0
+	return len(p.neededRosters) > 0
 }
 
-func (s peopleSnapshot) describeVoterForGroups(id ops.PersonID, approverGroups []string) approval.Voter {
-	person := s.persons[id]
-	s.addNeededRosters(id, approverGroups)
-	isEntitled, reason, isUnidentified := s.policy.MayApprove(person, s.team(), s.rosters, approverGroups)
+func (p peopleSnapshot) describeVoterForGroups(id ops.PersonID, approverGroups []string) approval.Voter {
+	person := p.persons[id]
+	p.addNeededRosters(id, approverGroups)
+	isEntitled, reason, isUnidentified := p.policy.MayApprove(person, p.team(), p.rosters, approverGroups)
 	return approval.Voter{ID: id, Name: person.Name, IsEntitled: isEntitled, NotEntitledReason: reason, IsUnidentified: isUnidentified}
 }
 
 // describeVoterOnRequest describes a person who wants to decide about a request. A request of dbbot itself has no approvers, so everybody who may
 // make the same request may stop it.
-func (s peopleSnapshot) describeVoterOnRequest(id ops.PersonID, q approval.Request) approval.Voter {
-	v := s.describeVoterForGroups(id, q.RequiredApprovals.Groups)
+func (p peopleSnapshot) describeVoterOnRequest(id ops.PersonID, q approval.Request) approval.Voter {
+	v := p.describeVoterForGroups(id, q.RequiredApprovals.Groups)
 	if q.Requester.IsDbbot() {
-		decision := s.checkPermission(id, q.Risk, q.Target)
+		decision := p.checkPermission(id, q.Risk, q.Target)
 		v.IsEntitled, v.NotEntitledReason = decision.Allowed, decision.Why
-		v.IsUnidentified = !decision.Allowed && s.isIncomplete()
+		v.IsUnidentified = !decision.Allowed && p.isIncomplete()
 	}
 	return v
 }
 
 // checkPermission returns whether a person may make a request, and who must approve it.
-func (s peopleSnapshot) checkPermission(id ops.PersonID, risk ops.Risk, target ops.Target) policy.Decision {
-	rule := s.policy.Rule(risk, target)
-	s.addNeededRosters(id, rule.Allow)
+func (p peopleSnapshot) checkPermission(id ops.PersonID, risk ops.Risk, target ops.Target) policy.Decision {
+	rule := p.policy.Rule(risk, target)
+	p.addNeededRosters(id, rule.Allow)
 	if rule.Approve != nil && rule.Approve.Alone {
-		s.addNeededRosters(id, rule.Approve.By)
+		p.addNeededRosters(id, rule.Approve.By)
 	}
-	return s.policy.Decide(s.persons[id], s.team(), s.rosters, risk, target)
+	return p.policy.Decide(p.persons[id], p.team(), p.rosters, risk, target)
 }
 
 const (
@@ -290,20 +290,20 @@ type cachedLookup[V any] struct {
 
 // getOrFetch returns the cached value, or fetches it if the cached one is too old. isRecent is false if Slack did not answer and the value is too old
 // to use.
-func (c *lookupCache[K, V]) getOrFetch(ctx context.Context, key K) (value V, isRecent bool) {
-	last := c.lastEntry(key)
+func (l *lookupCache[K, V]) getOrFetch(ctx context.Context, key K) (value V, isRecent bool) {
+	last := l.lastEntry(key)
 	if !last.startedAt.IsZero() && time.Since(last.startedAt) < lookupTTL {
 		return last.value, true
 	}
-	_, err := c.fetchShared(ctx, key)
-	last = c.lastEntry(key)
+	_, err := l.fetchShared(ctx, key)
+	last = l.lastEntry(key)
 	isRecentEnough := !last.startedAt.IsZero() && time.Since(last.startedAt) < staleLookupTTL
 	return last.value, err == nil || isRecentEnough
 }
 
 // fetchShared reads from Slack, past the cache. If another caller is reading the same key, both get the same result.
-func (c *lookupCache[K, V]) fetchShared(ctx context.Context, key K) (value V, err error) {
-	lookup := c.running.DoChan(fmt.Sprint(key), func() (any, error) { return c.fetchAndStore(context.WithoutCancel(ctx), key) })
+func (l *lookupCache[K, V]) fetchShared(ctx context.Context, key K) (value V, err error) {
+	lookup := l.running.DoChan(fmt.Sprint(key), func() (any, error) { return l.fetchAndStore(context.WithoutCancel(ctx), key) })
 	select {
 	case result := <-lookup:
 		value, _ = result.Val.(V)
@@ -314,27 +314,27 @@ func (c *lookupCache[K, V]) fetchShared(ctx context.Context, key K) (value V, er
 }
 
 // fetchAndStore has its own timeout, because other callers with more time may have joined the lookup.
-func (c *lookupCache[K, V]) fetchAndStore(ctx context.Context, key K) (value V, err error) {
+func (l *lookupCache[K, V]) fetchAndStore(ctx context.Context, key K) (value V, err error) {
 	defer func() {
 		if p := recover(); p != nil { // without this, singleflight would end the process
 			err = fmt.Errorf("panic in a lookup: %v", p)
 		}
 		if err != nil {
-			c.log.Warn("Slack's directory did not answer", "key", key, "error", ops.Redact(err.Error()))
+			l.log.Warn("Slack's directory did not answer", "key", key, "error", ops.Redact(err.Error()))
 		}
 	}()
 	ctx, cancel := context.WithTimeout(ctx, decisionLookupTimeout)
 	defer cancel()
 	startedAt := time.Now()
-	if value, err = c.fetch(ctx, key); err != nil {
+	if value, err = l.fetch(ctx, key); err != nil {
 		return value, err
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if len(c.entries) >= maxCachedLookups {
-		clear(c.entries)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.entries) >= maxCachedLookups {
+		clear(l.entries)
 	}
-	c.entries[key] = cachedLookup[V]{value, startedAt}
+	l.entries[key] = cachedLookup[V]{value, startedAt}
 	return value, nil
 }
 
@@ -354,8 +354,8 @@ func lookUpConcurrently[K comparable, V any](keys []K, lookUp func(K) V) map[K]V
 	return values
 }
 
-func (c *lookupCache[K, V]) lastEntry(key K) cachedLookup[V] {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.entries[key]
+func (l *lookupCache[K, V]) lastEntry(key K) cachedLookup[V] {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.entries[key]
 }

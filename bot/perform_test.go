@@ -34,7 +34,7 @@ func TestRunSaysHowItEnded(t *testing.T) {
 	half := answer.View{Lead: answer.PlainText("half of it")}
 	failing := func(err error) func(*works) {
 		return func(w *works) {
-			w.run = func(context.Context, json.RawMessage, command.Progress) (answer.View, error) { return half, err }
+			w.run = func(context.Context, json.RawMessage, ops.Progress) (answer.View, error) { return half, err }
 		}
 	}
 	looking := func(happened command.ChangeOutcome, err error, run func(*works)) func(*works) {
@@ -47,7 +47,7 @@ func TestRunSaysHowItEnded(t *testing.T) {
 	}
 	unclear := failing(&ops.Error{Message: "The connection was lost.", Cause: ops.ErrOutcomeUnclear})
 	falls := func(w *works) {
-		w.run = func(context.Context, json.RawMessage, command.Progress) (answer.View, error) {
+		w.run = func(context.Context, json.RawMessage, ops.Progress) (answer.View, error) {
 			panic("xoxb-1-secret")
 		}
 	}
@@ -101,7 +101,7 @@ func TestCancelIsSaidTruly(t *testing.T) {
 	for _, tt := range tests {
 		w, q := agreed(t)
 		ctx, cancel := context.WithCancelCause(t.Context())
-		w.run = func(ctx context.Context, _ json.RawMessage, _ command.Progress) (answer.View, error) {
+		w.run = func(ctx context.Context, _ json.RawMessage, _ ops.Progress) (answer.View, error) {
 			cancel(tt.cause)
 			<-ctx.Done()
 			return answer.View{}, tt.err(ctx)
@@ -117,7 +117,7 @@ func TestRunGetsThePlanThatWasAgreedTo(t *testing.T) {
 		return command.PlannedChange[json.RawMessage]{}, nil
 	}
 	var phases []string
-	w.run = func(_ context.Context, plan json.RawMessage, progress command.Progress) (answer.View, error) {
+	w.run = func(_ context.Context, plan json.RawMessage, progress ops.Progress) (answer.View, error) {
 		progress("one", 1, 2)
 		progress("two", 2, 2)
 		return answer.View{Lead: answer.PlainText(string(plan))}, nil
@@ -147,7 +147,7 @@ func TestLookAtALostRun(t *testing.T) {
 	for _, tt := range tests {
 		synctest.Test(t, func(t *testing.T) {
 			w, q := agreed(t)
-			w.run = func(context.Context, json.RawMessage, command.Progress) (answer.View, error) {
+			w.run = func(context.Context, json.RawMessage, ops.Progress) (answer.View, error) {
 				t.Error("it was run again")
 				return answer.View{}, nil
 			}

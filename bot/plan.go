@@ -69,12 +69,12 @@ type planCheck struct {
 }
 
 // refuseUnreadPlan refuses to approve a request whose plan is not in Slack. It returns errPlanUnchecked if check must run first.
-func (c *planCheck) refuseUnreadPlan(q approval.Request, action string) error {
+func (p *planCheck) refuseUnreadPlan(q approval.Request, action string) error {
 	switch {
-	case c.isPosted || !requests.NeedsPlanFile(q):
+	case p.isPosted || !requests.NeedsPlanFile(q):
 		return nil
-	case !c.isChecked:
-		c.request = q
+	case !p.isChecked:
+		p.request = q
 		return errPlanUnchecked
 	}
 	return &approval.Refusal{Action: action, Code: "plan not readable", UserError: &ops.Error{
@@ -82,18 +82,18 @@ func (c *planCheck) refuseUnreadPlan(q approval.Request, action string) error {
 	}}
 }
 
-func (c *planCheck) check(ctx context.Context, outbox Outbox) {
-	card, err := outbox.FindCard(ctx, c.request.ID)
-	c.isChecked, c.isPosted = true, err == nil && canReadPlan(ctx, outbox, c.request, card.Channel)
+func (p *planCheck) check(ctx context.Context, outbox Outbox) {
+	card, err := outbox.FindCard(ctx, p.request.ID)
+	p.isChecked, p.isPosted = true, err == nil && canReadPlan(ctx, outbox, p.request, card.Channel)
 }
 
 // addFullPlanIfTruncated posts the complete plan in the card's thread if the card has no room for it.
-func (a *transitionMessages) addFullPlanIfTruncated() {
-	r := a.transition.After
+func (t *transitionMessages) addFullPlanIfTruncated() {
+	r := t.transition.After
 	plan, ok := answer.ParseView(r.PlanView)
 	_, isTruncated := requests.CardView(r, nil)
 	if ok && isTruncated {
-		a.addThreadReply(planMessageSuffix, "Plan", plan)
+		t.addThreadReply(planMessageSuffix, "Plan", plan)
 	}
 }
 

@@ -23,17 +23,17 @@ type questionAnswer struct {
 }
 
 // authoriseAndAnswer runs a question with the databases that the person may read. parseErr is the error of parsing or binding the call.
-func (r *interaction) authoriseAndAnswer(call command.BoundCall, parseErr error) (questionAnswer, error) {
-	authorised, err := r.authoriseQuestion(call, parseErr)
+func (i *interaction) authoriseAndAnswer(call command.BoundCall, parseErr error) (questionAnswer, error) {
+	authorised, err := i.authoriseQuestion(call, parseErr)
 	if err != nil {
 		return questionAnswer{}, err
 	}
-	return r.answerAuthorisedQuestion(authorised)
+	return i.answerAuthorisedQuestion(authorised)
 }
 
 // answerAuthorisedQuestion runs a question and notes which databases it left out.
-func (r *interaction) answerAuthorisedQuestion(authorised authorisedCall) (questionAnswer, error) {
-	view, err := r.runQuestion(authorised.call, authorised.asker, authorised.targets)
+func (i *interaction) answerAuthorisedQuestion(authorised authorisedCall) (questionAnswer, error) {
+	view, err := i.runQuestion(authorised.call, authorised.asker, authorised.targets)
 	if err != nil {
 		return questionAnswer{}, err
 	}
@@ -57,12 +57,12 @@ type authorisedCall struct {
 
 // authoriseQuestion checks the policy for every database of a question. It returns parseErr only to people who may use dbbot: a
 // did-you-mean would tell others which commands and databases exist.
-func (r *interaction) authoriseQuestion(call command.BoundCall, parseErr error) (authorisedCall, error) {
-	asker, admission := r.bot.people.identifyAsker(r.ctx, r.who)
+func (i *interaction) authoriseQuestion(call command.BoundCall, parseErr error) (authorisedCall, error) {
+	asker, admission := i.bot.people.identifyAsker(i.ctx, i.who)
 	if !admission.Allowed {
 		return authorisedCall{}, newOutcomeError(outcomeRefused, admission.Why, "")
 	}
-	call, err := r.requireQuestion(call, parseErr)
+	call, err := i.requireQuestion(call, parseErr)
 	if err != nil {
 		return authorisedCall{}, err
 	}
@@ -87,42 +87,42 @@ func (r *interaction) authoriseQuestion(call command.BoundCall, parseErr error) 
 
 // limitToTargets limits the call to the databases of an answer that is shown already. So nobody adds a database to a shared answer by refreshing
 // it. It refuses people who may not read all of these databases, so that nobody removes one, either.
-func (g authorisedCall) limitToTargets(shown []ops.Target) (authorisedCall, error) {
+func (a authorisedCall) limitToTargets(shown []ops.Target) (authorisedCall, error) {
 	for _, target := range shown {
-		if allowed, _ := g.asker.CheckPermission(g.call.Risk, target); !allowed {
-			return g, newOutcomeError(outcomeRefused, "This answer contains data about "+target.Database+", which you cannot read.",
+		if allowed, _ := a.asker.CheckPermission(a.call.Risk, target); !allowed {
+			return a, newOutcomeError(outcomeRefused, "This answer contains data about "+target.Database+", which you cannot read.",
 				"See your permissions with /db whoami.")
 		}
 	}
-	g.targets, g.leftOutNotes = shown, nil
-	for _, target := range g.call.Targets {
+	a.targets, a.leftOutNotes = shown, nil
+	for _, target := range a.call.Targets {
 		if !slices.Contains(shown, target) {
-			g.leftOutNotes = append(g.leftOutNotes, answer.PlainText("Not included: "+target.Database+", as in the shared answer."))
+			a.leftOutNotes = append(a.leftOutNotes, answer.PlainText("Not included: "+target.Database+", as in the shared answer."))
 		}
 	}
-	return g, nil
+	return a, nil
 }
 
 // reauthoriseAnswer checks that the person who pressed a button of an answer may read all of it. If the answer is shared, it also checks that
 // only the own organisation reads the channel.
-func (r *interaction) reauthoriseAnswer(answer storedAnswer) (authorisedCall, error) {
-	authorised, err := r.authoriseQuestion(r.bot.Commands.Bind(answer.Call))
+func (i *interaction) reauthoriseAnswer(answer storedAnswer) (authorisedCall, error) {
+	authorised, err := i.authoriseQuestion(i.bot.Commands.Bind(answer.Call))
 	if err != nil {
 		return authorised, err
 	}
 	authorised, err = authorised.limitToTargets(answer.Targets)
 	if err == nil && answer.SharedBy != "" {
-		err = r.refuseExternallySharedChannel()
+		err = i.refuseExternallySharedChannel()
 	}
 	return authorised, err
 }
 
 // refuseExternallySharedChannel refuses a channel that people of another organisation read, because answers may contain statements and role names.
 // It also refuses if Slack does not say who reads the channel.
-func (r *interaction) refuseExternallySharedChannel() error {
-	ctx, cancel := context.WithTimeout(r.ctx, questionLookupTimeout)
+func (i *interaction) refuseExternallySharedChannel() error {
+	ctx, cancel := context.WithTimeout(i.ctx, questionLookupTimeout)
 	defer cancel()
-	isShared, err := r.bot.Directory.IsExternallyShared(ctx, r.location.Channel)
+	isShared, err := i.bot.Directory.IsExternallyShared(ctx, i.location.Channel)
 	if err != nil {
 		return &outcomeError{outcomeRefused, err}
 	}
@@ -133,11 +133,11 @@ func (r *interaction) refuseExternallySharedChannel() error {
 }
 
 // requireQuestion refuses a Change. Only the terminal sends one here: in Slack, MustAcceptBeforeAck sorts them out.
-func (r *interaction) requireQuestion(call command.BoundCall, parseErr error) (command.BoundCall, error) {
+func (i *interaction) requireQuestion(call command.BoundCall, parseErr error) (command.BoundCall, error) {
 	if parseErr != nil {
 		return call, &outcomeError{outcomeMisunderstood, parseErr}
 	}
-	r.commandPath = call.Path
+	i.commandPath = call.Path
 	if call.Answer == nil {
 		return call, errTerminalReadsOnly
 	}
@@ -145,24 +145,24 @@ func (r *interaction) requireQuestion(call command.BoundCall, parseErr error) (c
 }
 
 // runQuestion returns in time even if the command hangs. The terminal has more time, for many databases.
-func (r *interaction) runQuestion(call command.BoundCall, asker command.Asker, targets []ops.Target) (answer.View, error) {
-	timeout, timeoutText := r.bot.timeouts.abandonRead, fmt.Sprintf("“%s” did not answer in three seconds.", call.Path)
+func (i *interaction) runQuestion(call command.BoundCall, asker command.Asker, targets []ops.Target) (answer.View, error) {
+	timeout, timeoutText := i.bot.timeouts.abandonRead, fmt.Sprintf("“%s” did not answer in three seconds.", call.Path)
 	if asker.AtTerminal {
 		timeout, timeoutText = time.Minute, fmt.Sprintf("“%s” did not answer in a minute.", call.Path)
 	}
-	return runWithDeadline(r, timeout, timeoutText, func() (answer.View, error) { return call.Answer(r.ctx, asker, targets) })
+	return runWithDeadline(i, timeout, timeoutText, func() (answer.View, error) { return call.Answer(i.ctx, asker, targets) })
 }
 
 // handleStoredCallPress runs the stored call of a button as if the person who pressed had typed it.
-func (r *interaction) handleStoredCallPress(in Click) (afterAck func(context.Context), _ error) {
-	stored, found := r.bot.loadAnswer(r.ctx, in.Token)
+func (i *interaction) handleStoredCallPress(in Click) (afterAck func(context.Context), _ error) {
+	stored, found := i.bot.loadAnswer(i.ctx, in.Token)
 	if !found {
-		return r.handleEndedRequestPress(in)
+		return i.handleEndedRequestPress(in)
 	}
 	if !stored.IsCommandCall {
-		return nil, r.recordUnknownPress(in.toButtonPress(), errUnknownButton)
+		return nil, i.recordUnknownPress(in.toButtonPress(), errUnknownButton)
 	}
-	return r.runOrStoreCall(in, stored.Call)
+	return i.runOrStoreCall(in, stored.Call)
 }
 
 // errCallsCommand ends the transaction of a click that decides nothing about the request, because the button calls a command.
@@ -170,23 +170,23 @@ var errCallsCommand = errors.New("it calls a command")
 
 // handleEndedRequestPress handles a button on the card of an ended request: Retry, or a choice that depends on the outcome. The request
 // contains the calls of these buttons, so they work as long as dbbot keeps the request.
-func (r *interaction) handleEndedRequestPress(in Click) (afterAck func(context.Context), _ error) {
+func (i *interaction) handleEndedRequestPress(in Click) (afterAck func(context.Context), _ error) {
 	var call ops.CommandCall
 	button := decisionButton{name: in.Button, action: "press " + strings.ToLower(in.Button)}
-	err := r.decideRequest(in.toButtonPress(), button, func(q approval.Request, _ approval.Voter, _ time.Time) (approval.Transition, error) {
+	err := i.decideRequest(in.toButtonPress(), button, func(q approval.Request, _ approval.Voter, _ time.Time) (approval.Transition, error) {
 		call = requests.FindButtonCall(q, in.Button)
 		if call.IsZero() {
 			return approval.Transition{}, &approval.Refusal{Action: button.action, Code: "no such choice", UserError: errButtonNotOffered}
 		}
 		return approval.Transition{}, errCallsCommand
 	})
-	r.commandPath = "" // decideRequest set it to the button's name, which can be any text
+	i.commandPath = "" // decideRequest set it to the button's name, which can be any text
 	switch {
 	case errors.Is(err, errCallsCommand):
 		if requests.IsPlanButton(in.Button) {
-			r.bot.Coordinator.StoreValue(r.ctx, planOpenedKey(in), []byte("yes"))
+			i.bot.Coordinator.StoreValue(i.ctx, planOpenedKey(in), []byte("yes"))
 		}
-		return r.runOrStoreCall(in, call)
+		return i.runOrStoreCall(in, call)
 	case errors.Is(err, approval.ErrNotFound):
 		return nil, errAnswerExpired
 	}
@@ -215,15 +215,15 @@ func AddCallTokens(buttons []answer.Button) {
 }
 
 // hasCall reports whether the token itself contains the call.
-func (in Click) hasCall() bool {
-	return in.Token == legacyCallToken || strings.HasPrefix(in.Token, callTokenPrefix+"{")
+func (c Click) hasCall() bool {
+	return c.Token == legacyCallToken || strings.HasPrefix(c.Token, callTokenPrefix+"{")
 }
 
-func (in Click) parseCall() ops.CommandCall {
-	if in.Token == legacyCallToken {
-		return ops.CommandCall{LegacyLine: in.Button}
+func (c Click) parseCall() ops.CommandCall {
+	if c.Token == legacyCallToken {
+		return ops.CommandCall{LegacyLine: c.Button}
 	}
-	return ops.ParseCommandCall(strings.TrimPrefix(in.Token, callTokenPrefix))
+	return ops.ParseCommandCall(strings.TrimPrefix(c.Token, callTokenPrefix))
 }
 
 // answerCallButton answers a button that calls a question, as if the person who pressed had typed the question there.
@@ -242,23 +242,23 @@ func (b *Bot) answerCallButton(ctx context.Context, in Click) {
 	b.AnswerQuestionPrivately(ctx, in.toInvocation(call))
 }
 
-func (in Click) toInvocation(call ops.CommandCall) Invocation {
-	return Invocation{IdempotencyKey: in.IdempotencyKey, Who: in.Who, Call: call, Location: in.Location, ReceivedAt: in.ReceivedAt}
+func (c Click) toInvocation(call ops.CommandCall) Invocation {
+	return Invocation{IdempotencyKey: c.IdempotencyKey, Who: c.Who, Call: call, Location: c.Location, ReceivedAt: c.ReceivedAt}
 }
 
 // runOrStoreCall runs a call as if the person who pressed had typed it. It stores a Change before the ack.
-func (r *interaction) runOrStoreCall(in Click, call ops.CommandCall) (afterAck func(context.Context), err error) {
+func (i *interaction) runOrStoreCall(in Click, call ops.CommandCall) (afterAck func(context.Context), err error) {
 	invocation := in.toInvocation(call)
 	invocation.ShowAll = requests.IsPlanButton(in.Button)
-	if r.bot.MustAcceptBeforeAck(UserAction{Invocation: &invocation}) {
-		return r.storeInvocation(invocation)
+	if i.bot.MustAcceptBeforeAck(UserAction{Invocation: &invocation}) {
+		return i.storeInvocation(invocation)
 	}
-	return func(ctx context.Context) { r.bot.AnswerQuestionPrivately(ctx, invocation) }, nil
+	return func(ctx context.Context) { i.bot.AnswerQuestionPrivately(ctx, invocation) }, nil
 }
 
-func (r *interaction) withCallTokens(ctx context.Context, view answer.View) answer.View {
-	view.Buttons = r.buttonsWithCallTokens(ctx, view.Buttons)
-	return view.MapSections(func(s *answer.Section) { s.Buttons = r.buttonsWithCallTokens(ctx, s.Buttons) })
+func (i *interaction) withCallTokens(ctx context.Context, view answer.View) answer.View {
+	view.Buttons = i.buttonsWithCallTokens(ctx, view.Buttons)
+	return view.MapSections(func(s *answer.Section) { s.Buttons = i.buttonsWithCallTokens(ctx, s.Buttons) })
 }
 
 // addApproversToConfirmations adds to the question before a click who will have to approve, and that nothing runs before.
@@ -286,21 +286,21 @@ func (b *Bot) addApproversToConfirmations(ctx context.Context, who string, butto
 
 // buttonsWithCallTokens returns the buttons with their calls in the tokens. If a call is too long for a token or contains a secret, it
 // stores the call and the token is only its key.
-func (r *interaction) buttonsWithCallTokens(ctx context.Context, buttons []answer.Button) []answer.Button {
+func (i *interaction) buttonsWithCallTokens(ctx context.Context, buttons []answer.Button) []answer.Button {
 	buttons = slices.Clone(buttons)
-	r.bot.addApproversToConfirmations(ctx, r.who.User, buttons)
+	i.bot.addApproversToConfirmations(ctx, i.who.User, buttons)
 	AddCallTokens(buttons)
-	for i, b := range buttons {
+	for index, b := range buttons {
 		fitsIntoToken := len(b.Token) <= maxCallTokenBytes && ops.Redact(b.Token) == b.Token
 		if b.Call.IsZero() || fitsIntoToken {
 			continue
 		}
-		value, _ := json.Marshal(storedAnswer{Call: b.Call, Who: r.who, IsCommandCall: true}) // plain data: cannot fail
-		buttons[i].Token = newToken()
-		if call, err := r.bot.Commands.Bind(b.Call); err == nil && call.Change == nil {
-			buttons[i].Token = callTokenPrefix + buttons[i].Token
+		value, _ := json.Marshal(storedAnswer{Call: b.Call, Who: i.who, IsCommandCall: true}) // plain data: cannot fail
+		buttons[index].Token = newToken()
+		if call, err := i.bot.Commands.Bind(b.Call); err == nil && call.Change == nil {
+			buttons[index].Token = callTokenPrefix + buttons[index].Token
 		}
-		r.bot.Coordinator.StoreValue(ctx, buttons[i].Token, value)
+		i.bot.Coordinator.StoreValue(ctx, buttons[index].Token, value)
 	}
 	return buttons
 }

@@ -60,19 +60,19 @@ func newMessageLimiter() *messageLimiter {
 
 // tryReserveMessage reserves one message and returns 0. If the limit is reached, it reserves nothing and returns how long to wait before the
 // next call.
-func (b *messageLimiter) tryReserveMessage(now time.Time) (wait time.Duration) {
-	return b.tryReserve(now, b.messages)
+func (m *messageLimiter) tryReserveMessage(now time.Time) (wait time.Duration) {
+	return m.tryReserve(now, m.messages)
 }
 
 // tryReserveProgress is tryReserveMessage for an update that only changes the progress of a run.
-func (b *messageLimiter) tryReserveProgress(now time.Time) (wait time.Duration) {
-	return b.tryReserve(now, b.messages, b.progress)
+func (m *messageLimiter) tryReserveProgress(now time.Time) (wait time.Duration) {
+	return m.tryReserve(now, m.messages, m.progress)
 }
 
-func (b *messageLimiter) tryReserve(now time.Time, limiters ...*rate.Limiter) (retryAfter time.Duration) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if pause := b.pausedUntil.Sub(now); pause > 0 {
+func (m *messageLimiter) tryReserve(now time.Time, limiters ...*rate.Limiter) (retryAfter time.Duration) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if pause := m.pausedUntil.Sub(now); pause > 0 {
 		return pause
 	}
 	reservations := make([]*rate.Reservation, len(limiters))
@@ -90,10 +90,10 @@ func (b *messageLimiter) tryReserve(now time.Time, limiters ...*rate.Limiter) (r
 }
 
 // pause stops all messages after Slack answered 429.
-func (b *messageLimiter) pause(now time.Time, duration time.Duration) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if until := now.Add(duration); until.After(b.pausedUntil) {
-		b.pausedUntil = until
+func (m *messageLimiter) pause(now time.Time, duration time.Duration) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if until := now.Add(duration); until.After(m.pausedUntil) {
+		m.pausedUntil = until
 	}
 }

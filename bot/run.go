@@ -101,19 +101,19 @@ func (b *Bot) recheckRequesterAndApprovals(ctx context.Context, q approval.Reque
 }
 
 // checkRequesterAndApprovals checks that the requester may still make the request, and that its approvals satisfy the current policy.
-func (s peopleSnapshot) checkRequesterAndApprovals(q approval.Request, risk ops.Risk) error {
-	decision := s.checkPermission(q.Requester, risk, q.Target)
+func (p peopleSnapshot) checkRequesterAndApprovals(q approval.Request, risk ops.Risk) error {
+	decision := p.checkPermission(q.Requester, risk, q.Target)
 	if !decision.Allowed {
-		return newOutdatedError("%s, the requester, no longer has permission.", s.nameOf(q.Requester))
+		return newOutdatedError("%s, the requester, no longer has permission.", p.nameOf(q.Requester))
 	}
 	required := decision.RequiredApprovals
 	switch {
 	case required == nil:
-		return s.checkVoters(q, q.RequiredApprovals.Groups)
+		return p.checkVoters(q, q.RequiredApprovals.Groups)
 	case q.BrokeGlass && !required.BreakGlass:
 		return newOutdatedError("The policy no longer allows break glass for this.")
-	case q.BrokeGlass && !s.describeVoterForGroups(q.DecidedBy, required.By).IsEntitled:
-		return newOutdatedError("%s, who approved this alone, no longer has permission.", s.nameOf(q.DecidedBy))
+	case q.BrokeGlass && !p.describeVoterForGroups(q.DecidedBy, required.By).IsEntitled:
+		return newOutdatedError("%s, who approved this alone, no longer has permission.", p.nameOf(q.DecidedBy))
 	case q.BrokeGlass:
 		return nil
 	case q.RequiredApprovals.RequesterSuffices || q.RequiredApprovals.Count == 0:
@@ -122,10 +122,10 @@ func (s peopleSnapshot) checkRequesterAndApprovals(q approval.Request, risk ops.
 		}
 		return nil
 	}
-	if err := s.checkVoters(q, q.RequiredApprovals.Groups); err != nil {
+	if err := p.checkVoters(q, q.RequiredApprovals.Groups); err != nil {
 		return err
 	}
-	if err := s.checkVoters(q, required.By); err != nil {
+	if err := p.checkVoters(q, required.By); err != nil {
 		return err
 	}
 	if count := q.CountApprovals(); count < required.Count {
@@ -135,10 +135,10 @@ func (s peopleSnapshot) checkRequesterAndApprovals(q approval.Request, risk ops.
 }
 
 // checkVoters checks that everybody who approved is still in one of the groups.
-func (s peopleSnapshot) checkVoters(q approval.Request, groups []string) error {
+func (p peopleSnapshot) checkVoters(q approval.Request, groups []string) error {
 	for _, vote := range q.Votes {
-		if vote.Approves && !s.describeVoterForGroups(vote.By, groups).IsEntitled {
-			return newOutdatedError("%s, who approved this, is no longer an approver.", s.nameOf(vote.By))
+		if vote.Approves && !p.describeVoterForGroups(vote.By, groups).IsEntitled {
+			return newOutdatedError("%s, who approved this, is no longer an approver.", p.nameOf(vote.By))
 		}
 	}
 	return nil
@@ -149,8 +149,8 @@ func newOutdatedError(format string, args ...any) error {
 	return &ops.Error{Message: fmt.Sprintf(format, args...), Hint: "Request it again."}
 }
 
-func (s peopleSnapshot) nameOf(id ops.PersonID) string {
-	return cmp.Or(ops.PrintableName(s.persons[id].Name), id.User)
+func (p peopleSnapshot) nameOf(id ops.PersonID) string {
+	return cmp.Or(ops.PrintableName(p.persons[id].Name), id.User)
 }
 
 // compareWithNewPlan plans again and compares the result with the approved plan: the same database, and either the same bytes or a difference that

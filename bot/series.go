@@ -15,25 +15,25 @@ import (
 // A statement of a series needs no approval of its own: the approvals of the series count. commands/migrations/series.go checks the limits.
 
 // findOwnSeries sets w.series. Only the requester of a series and their coding agents may use it.
-func (w *changeRequest) findOwnSeries(id approval.RequestID) error {
-	series, err := w.stateDB.FindRequest(w.ctx, id)
+func (c *changeRequest) findOwnSeries(id approval.RequestID) error {
+	series, err := c.stateDB.FindRequest(c.ctx, id)
 	if err != nil && !errors.Is(err, approval.ErrNotFound) {
 		return err
 	}
-	if err != nil || series.Command != approval.SeriesCommand || series.Requester != w.who {
+	if err != nil || series.Command != approval.SeriesCommand || series.Requester != c.who {
 		return newOutcomeError(outcomeRefused, "You have no series "+id.String()+".", "Request one with the command series.")
 	}
-	w.series = series
+	c.series = series
 	return nil
 }
 
 // findSeriesThread returns the thread of the series' card, so that many statements do not fill the channel. isFound is false if the request
 // belongs to no series, or if the series has no card yet.
-func (w *changeRequest) findSeriesThread() (thread approval.Conversation, isFound bool) {
-	if w.series.ID == 0 {
+func (c *changeRequest) findSeriesThread() (thread approval.Conversation, isFound bool) {
+	if c.series.ID == 0 {
 		return thread, false
 	}
-	card, err := w.stateDB.FindCard(w.ctx, w.series.ID)
+	card, err := c.stateDB.FindCard(c.ctx, c.series.ID)
 	thread = approval.Conversation{Channel: card.Channel, Thread: cmp.Or(card.Thread, card.Timestamp)}
 	return thread, err == nil && thread.Channel != "" && thread.Thread != ""
 }

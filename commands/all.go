@@ -1,7 +1,6 @@
 package commands
 
 import (
-	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/databases"
@@ -11,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/commands/requests"
+	"github.com/dbbot/dbbot/ops"
 )
 
 // newCommands lists all commands. Add a new one here, or to newDatabaseCommands.
@@ -109,13 +109,13 @@ func newDatabaseCommands(t Tools, servers databases.Tools) []command.Command {
 func All(t Tools) parse.CommandSet {
 	var set parse.CommandSet
 	t.declarations = func() []command.CommandInfo { return set.Commands() }
-	withButtons := answer.MapSlice(newCommands(t), t.SplitBySubject().Migrations.WithStatementButtons)
+	withButtons := ops.Map(newCommands(t), t.SplitBySubject().Migrations.WithStatementButtons)
 	set = parse.NewCommandSet(t.Targets, t.Apps, withButtons)
 	return set
 }
 
 func init() {
 	command.DeclareCommands(func() []command.CommandInfo {
-		return answer.MapSlice(newCommands(Tools{}), func(c command.Command) command.CommandInfo { return c.CommandInfo })
+		return ops.Map(newCommands(Tools{}), func(c command.Command) command.CommandInfo { return c.CommandInfo })
 	})
 }

@@ -38,7 +38,7 @@ func (f *fakeDumps) Preflight(context.Context, string) (dump.Preview, error) {
 	return f.ready, f.refuses
 }
 
-func (f *fakeDumps) TakeBackup(_ context.Context, database string, j service.Origin, progress service.Progress) (backup.Manifest, error) {
+func (f *fakeDumps) TakeBackup(_ context.Context, database string, j service.Origin, progress ops.Progress) (backup.Manifest, error) {
 	f.done = append(f.done, "take "+database)
 	progress("copying", 1, 2)
 	b := taken(0, nil)
@@ -50,7 +50,7 @@ func (f *fakeDumps) TakeBackup(_ context.Context, database string, j service.Ori
 	return b.Manifest, f.fails
 }
 
-func (f *fakeDumps) VerifyAndRecord(_ context.Context, _ string, id backup.ID, how backup.VerifyMethod, _ service.Origin, progress service.Progress) (backup.Verification, error) {
+func (f *fakeDumps) VerifyAndRecord(_ context.Context, _ string, id backup.ID, how backup.VerifyMethod, _ service.Origin, progress ops.Progress) (backup.Verification, error) {
 	f.done = append(f.done, fmt.Sprintf("verify %s: %s", id, how))
 	progress("restoring into a scratch database", 1, 2)
 	v := backup.Verification{At: lookedAt.Add(3 * time.Minute), Took: 95 * time.Second, Method: how, Problems: f.found}

@@ -27,9 +27,9 @@ func helpCommand(t Tools) command.Command {
 			i := slices.IndexFunc(commands, func(a command.CommandInfo) bool { return a.Path == wanted })
 			if i >= 0 {
 				view := commandHelpView(commands[i], asker, t.Targets)
-				related := answer.FilterSlice(commands, func(a command.CommandInfo) bool { return helpParents[a.Path] == wanted })
+				related := ops.Filter(commands, func(a command.CommandInfo) bool { return helpParents[a.Path] == wanted })
 				if len(related) > 0 {
-					view.AddSection(answer.Section{Title: "Related commands", Lines: answer.MapSlice(related, command.CommandInfo.SummaryLine)})
+					view.AddSection(answer.Section{Title: "Related commands", Lines: ops.Map(related, command.CommandInfo.SummaryLine)})
 				}
 				return view, nil
 			}
@@ -160,7 +160,7 @@ func commandListView(commands []command.CommandInfo) answer.View {
 		Notes: []answer.Text{{{Text: "Details: "}, answer.LiteralSpan("/db help locks"), {Text: ". If there is only one database, you can omit its name."}}},
 	}
 	for _, title := range command.HelpChapters {
-		section := answer.Section{Title: title, Lines: answer.MapSlice(commandsInChapter(title, commands), command.CommandInfo.SummaryLine)}
+		section := answer.Section{Title: title, Lines: ops.Map(commandsInChapter(title, commands), command.CommandInfo.SummaryLine)}
 		if len(section.Lines) > 0 {
 			view.AddSection(section)
 		}
@@ -189,7 +189,7 @@ func commandHelpView(about command.CommandInfo, asker command.Asker, databases [
 	}
 	permissions := answer.Section{Title: "Who can use it", Summary: answer.PlainText("every full member of this workspace")}
 	if about.TakesDatabase() {
-		lines := answer.MapSlice(databases, func(d ops.Target) answer.Text { return permissionLine(asker, about.Risk, d, d.Database) })
+		lines := ops.Map(databases, func(d ops.Target) answer.Text { return permissionLine(asker, about.Risk, d, d.Database) })
 		if len(lines) == 0 {
 			lines = []answer.Text{answer.PlainText("No database is configured here.")}
 		}

@@ -11,7 +11,6 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/backup/service"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/policy"
 )
@@ -30,7 +29,7 @@ func (f *fakeBackups) NewestVerified(context.Context, string) (*backup.Backup, b
 	return f.newest, !f.none, f.unseen
 }
 
-func (f *fakeBackups) TakeBackupBeforeMigration(_ context.Context, _ string, _ approval.Request, progress service.Progress) (backup.ID, error) {
+func (f *fakeBackups) TakeBackupBeforeMigration(_ context.Context, _ string, _ approval.Request, progress ops.Progress) (backup.ID, error) {
 	f.taken++
 	progress("dumping", 1, 2)
 	if f.during != nil {

@@ -51,7 +51,7 @@ func (f *fakeMigrator) ReadFacts(_ context.Context, _ string, names []string, _ 
 	return f.facts, f.unfound
 }
 
-func (f *fakeMigrator) RunSteps(_ context.Context, _ string, _ approval.Request, on approval.DatabaseIdentity, steps []apply.PreparedStep, progress apply.Progress) (apply.Report, error) {
+func (f *fakeMigrator) RunSteps(_ context.Context, _ string, _ approval.Request, on approval.DatabaseIdentity, steps []apply.PreparedStep, progress ops.Progress) (apply.Report, error) {
 	f.ran, f.on = steps, on
 	progress("0004: ALTER TABLE, statement 1 of 1", 0, 1)
 	return f.report, f.failure
@@ -61,7 +61,7 @@ func (f *fakeMigrator) InspectOrphanedRun(context.Context, string, approval.Requ
 	return f.found, f.lost
 }
 
-func (f *fakeMigrator) EditHistory(ctx context.Context, _ string, _ approval.Request, on approval.DatabaseIdentity, _ apply.Progress, do func(context.Context, apply.HistoryWriter) error) error {
+func (f *fakeMigrator) EditHistory(ctx context.Context, _ string, _ approval.Request, on approval.DatabaseIdentity, _ ops.Progress, do func(context.Context, apply.HistoryWriter) error) error {
 	f.on = on
 	if f.failure != nil {
 		return f.failure

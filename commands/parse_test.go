@@ -60,7 +60,7 @@ var forward = command.Change[steps, steps]{
 		}
 		return command.PlannedChange[steps]{Plan: s, View: answer.View{Title: "Forward"}, DatabaseIdentity: approval.DatabaseIdentity{System: "7", Database: "shop"}}, nil
 	},
-	Run: func(_ context.Context, _ approval.Request, s steps, progress command.Progress) (answer.View, error) {
+	Run: func(_ context.Context, _ approval.Request, s steps, progress ops.Progress) (answer.View, error) {
 		progress("walking", int64(s.Count), 10)
 		return answer.View{Title: fmt.Sprint(s.Count, " steps from ", s.From)}, nil
 	},

@@ -40,7 +40,7 @@ func (f *fakeRestores) PreviewRestore(_ context.Context, _ string, _ backup.ID, 
 	return landing, f.refuses
 }
 
-func (f *fakeRestores) Restore(_ context.Context, database string, id backup.ID, to service.Destination, _ service.Origin, progress service.Progress) (restore.Report, error) {
+func (f *fakeRestores) Restore(_ context.Context, database string, id backup.ID, to service.Destination, _ service.Origin, progress ops.Progress) (restore.Report, error) {
 	progress("restoring", 1, 2)
 	switch {
 	case to.ReplacesLive:
@@ -65,7 +65,7 @@ func (f *fakeRestores) ListReplacedDatabases(context.Context, string) ([]restore
 
 func (f *fakeRestores) CheckLiveReplaceable(context.Context, string) error { return f.holds }
 
-func (f *fakeRestores) UndoRestore(_ context.Context, database, aside string, _ service.Origin, _ service.Progress) (restore.Report, error) {
+func (f *fakeRestores) UndoRestore(_ context.Context, database, aside string, _ service.Origin, _ ops.Progress) (restore.Report, error) {
 	f.done = append(f.done, "undo "+database+": "+aside)
 	return restore.Report{Name: "shop", RetainedName: "shop_undone_20261123_100000"}, f.fails
 }

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/ops"
@@ -116,6 +115,6 @@ func panics(makers ...func(Tools) command.Command) (said string) {
 func newTestSet(databases []ops.Target, constructors []func(Tools) command.Command) parse.CommandSet {
 	var set parse.CommandSet
 	tools := Tools{Targets: databases, declarations: func() []command.CommandInfo { return set.Commands() }}
-	set = parse.NewCommandSet(databases, nil, answer.MapSlice(constructors, func(newCommand func(Tools) command.Command) command.Command { return newCommand(tools) }))
+	set = parse.NewCommandSet(databases, nil, ops.Map(constructors, func(newCommand func(Tools) command.Command) command.Command { return newCommand(tools) }))
 	return set
 }

@@ -87,7 +87,7 @@ func TestNoQuestionKnowsWorse(t *testing.T) {
 				continue
 			}
 			var view answer.View
-			if broke := answer.CapturePanic(func() { view, err = call.Answer(t.Context(), lee, call.Targets) }); broke != nil || err != nil { // it needs what is not there
+			if broke := ops.CapturePanic(func() { view, err = call.Answer(t.Context(), lee, call.Targets) }); broke != nil || err != nil { // it needs what is not there
 				continue
 			}
 			if view.Severity == ops.Critical && about.Path != "status" {

@@ -7,7 +7,6 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/commands/migrations"
@@ -37,7 +36,7 @@ func TestFolderThatHangs(t *testing.T) {
 				}
 			}
 		}
-		answer.RunParallel(asked...)
+		ops.RunParallel(asked...)
 		if n := reading.Load(); n != 1 {
 			t.Errorf("%d threads wait for the folder", n)
 		}
@@ -73,7 +72,7 @@ func TestPanicsReachTheRoad(t *testing.T) {
 		},
 		"of a folder": func() { migrations.ReadFolder(t.Context(), migrate.Folder{Dir: "/falls"}, fell) },
 	} {
-		if text, _ := answer.CapturePanic(call).(string); !strings.HasPrefix(text, "a plate fell\n") || !strings.Contains(text, "status_panic_test.go") {
+		if text, _ := ops.CapturePanic(call).(string); !strings.HasPrefix(text, "a plate fell\n") || !strings.Contains(text, "status_panic_test.go") {
 			t.Errorf("%s: got %s", name, text)
 		}
 	}

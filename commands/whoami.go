@@ -39,7 +39,7 @@ func identityView(asker command.Asker, databases []ops.Target) answer.View {
 	for _, target := range databases {
 		view.AddSection(answer.Section{
 			Title: "On " + target.Database, Summary: answer.PlainText(target.Environment),
-			Lines: answer.MapSlice(ops.Risks(), func(risk ops.Risk) answer.Text { return permissionLine(asker, risk, target, string(risk)) }),
+			Lines: ops.Map(ops.Risks(), func(risk ops.Risk) answer.Text { return permissionLine(asker, risk, target, string(risk)) }),
 		})
 	}
 	return view

@@ -42,11 +42,11 @@ type ErrorTexts[Code comparable] map[Code]struct{ Message, Hint string }
 
 // Explain returns the text for a code as an error, or nil if there is none. placeholders are parts of the text, each followed by its
 // replacement.
-func (t ErrorTexts[Code]) Explain(code Code, cause error, placeholders ...string) *Error {
-	text, isKnown := t[code]
+func (e ErrorTexts[Code]) Explain(code Code, cause error, placeholders ...string) *Error {
+	text, isKnown := e[code]
 	if !isKnown {
 		var others Code
-		text, isKnown = t[others]
+		text, isKnown = e[others]
 	}
 	if !isKnown {
 		return nil

@@ -31,12 +31,12 @@ var (
 	severityLabels = []string{"", "OK", "unknown", "warning", "critical"}
 )
 
-func (v Severity) String() string { return severityLabels[v] }
+func (s Severity) String() string { return severityLabels[s] }
 
-func (v Severity) MarshalText() ([]byte, error) { return []byte(severityKeys[v]), nil }
+func (s Severity) MarshalText() ([]byte, error) { return []byte(severityKeys[s]), nil }
 
 // UnmarshalText reads a key. A key that only a newer dbbot knows becomes NoSeverity.
-func (v *Severity) UnmarshalText(word []byte) error {
-	*v = Severity(max(0, slices.Index(severityKeys, string(word))))
+func (s *Severity) UnmarshalText(word []byte) error {
+	*s = Severity(max(0, slices.Index(severityKeys, string(word))))
 	return nil
 }

@@ -34,22 +34,22 @@ const LockHolderSQL = `SELECT l.pid, application_name, usename::text, host(clien
 	ORDER BY l.pid LIMIT 1`
 
 // String returns for example "session 42 (psql) of ana from 10.0.0.7, there since 11:30:05 UTC", without the unknown parts.
-func (h LockHolder) String() string {
-	if h.PID == nil {
+func (l LockHolder) String() string {
+	if l.PID == nil {
 		return "a session"
 	}
-	words := fmt.Sprintf("session %d", *h.PID)
-	if h.Application != nil && *h.Application != "" {
-		words += " (" + PrintableName(*h.Application) + ")"
+	words := fmt.Sprintf("session %d", *l.PID)
+	if l.Application != nil && *l.Application != "" {
+		words += " (" + PrintableName(*l.Application) + ")"
 	}
-	if h.Role != nil {
-		words += " of " + PrintableName(*h.Role)
+	if l.Role != nil {
+		words += " of " + PrintableName(*l.Role)
 	}
-	if h.Client != nil {
-		words += " from " + *h.Client
+	if l.Client != nil {
+		words += " from " + *l.Client
 	}
-	if h.ConnectedAt != nil {
-		words += ", there since " + h.ConnectedAt.UTC().Format("15:04:05") + " UTC"
+	if l.ConnectedAt != nil {
+		words += ", there since " + l.ConnectedAt.UTC().Format("15:04:05") + " UTC"
 	}
 	return words
 }

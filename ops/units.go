@@ -64,38 +64,38 @@ func FormatRounded(n float64) string {
 type Duration time.Duration
 
 // UnmarshalJSON reads seconds. Negative values, which come from clocks that differ, become 0, and so does null.
-func (a *Duration) UnmarshalJSON(b []byte) error {
+func (d *Duration) UnmarshalJSON(b []byte) error {
 	var seconds float64
 	if err := json.Unmarshal(b, &seconds); err != nil {
 		return err
 	}
-	*a = Duration(min(max(seconds, 0), math.MaxInt64/2e9) * float64(time.Second))
+	*d = Duration(min(max(seconds, 0), math.MaxInt64/2e9) * float64(time.Second))
 	return nil
 }
 
-func (a Duration) Seconds() float64 { return time.Duration(a).Seconds() }
+func (d Duration) Seconds() float64 { return time.Duration(d).Seconds() }
 
-func (a Duration) String() string {
-	d := time.Duration(a)
+func (d Duration) String() string {
+	other := time.Duration(d)
 	switch {
-	case d < 10*time.Millisecond:
-		return fmt.Sprintf("%.2g ms", float64(d)/float64(time.Millisecond))
-	case d < time.Second:
-		return fmt.Sprintf("%d ms", d.Milliseconds())
-	case d < 10*time.Second:
-		return fmt.Sprintf("%.2g s", d.Seconds())
-	case d < time.Minute:
-		return fmt.Sprintf("%d s", int(d.Seconds()))
-	case d < 10*time.Minute:
-		return formatTwoUnits(d, time.Minute, "min", time.Second, "s")
-	case d < time.Hour:
-		return fmt.Sprintf("%d min", int(d.Minutes()))
-	case d < 24*time.Hour:
-		return formatTwoUnits(d, time.Hour, "h", time.Minute, "min")
-	case d < 48*time.Hour:
-		return formatTwoUnits(d, 24*time.Hour, "day", time.Hour, "h")
+	case other < 10*time.Millisecond:
+		return fmt.Sprintf("%.2g ms", float64(other)/float64(time.Millisecond))
+	case other < time.Second:
+		return fmt.Sprintf("%d ms", other.Milliseconds())
+	case other < 10*time.Second:
+		return fmt.Sprintf("%.2g s", other.Seconds())
+	case other < time.Minute:
+		return fmt.Sprintf("%d s", int(other.Seconds()))
+	case other < 10*time.Minute:
+		return formatTwoUnits(other, time.Minute, "min", time.Second, "s")
+	case other < time.Hour:
+		return fmt.Sprintf("%d min", int(other.Minutes()))
+	case other < 24*time.Hour:
+		return formatTwoUnits(other, time.Hour, "h", time.Minute, "min")
+	case other < 48*time.Hour:
+		return formatTwoUnits(other, 24*time.Hour, "day", time.Hour, "h")
 	}
-	return fmt.Sprintf("%d days", int(d.Hours())/24)
+	return fmt.Sprintf("%d days", int(other.Hours())/24)
 }
 
 // durationUnits has the units of Go and PostgreSQL, and their names in English. It has no month, because months differ in length.

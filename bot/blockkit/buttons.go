@@ -159,11 +159,11 @@ func maxInputLength(n int) int {
 type omissions map[string]int
 
 // noteBlock returns a note about the omissions and where to see everything, or nil if nothing was omitted.
-func (m omissions) noteBlock(id string) slack.Block {
+func (o omissions) noteBlock(id string) slack.Block {
 	var parts []string
-	for _, kind := range slices.Sorted(maps.Keys(m)) {
-		if m[kind] > 0 {
-			parts = append(parts, ops.FormatCount(m[kind], kind))
+	for _, kind := range slices.Sorted(maps.Keys(o)) {
+		if o[kind] > 0 {
+			parts = append(parts, ops.FormatCount(o[kind], kind))
 		}
 	}
 	if len(parts) == 0 {

@@ -75,8 +75,8 @@ func newTableExcerpt(t *answer.Table, availableCharacters int) tableExcerpt {
 // emptyCell is shown in cells without a value, because Slack refuses empty cells.
 const emptyCell = "–"
 
-func (g *tableExcerpt) addRow(row []answer.Text) {
-	cells := make([]richTextLine, g.columns)
+func (t *tableExcerpt) addRow(row []answer.Text) {
+	cells := make([]richTextLine, t.columns)
 	for i := range cells {
 		line := &cells[i]
 		if i < len(row) {
@@ -85,21 +85,21 @@ func (g *tableExcerpt) addRow(row []answer.Text) {
 		if line.size == 0 {
 			line.addText(emptyCell, nil)
 		}
-		g.size += line.size
+		t.size += line.size
 	}
-	g.cells = append(g.cells, cells)
+	t.cells = append(t.cells, cells)
 }
 
-func (g *tableExcerpt) slackTable(id string) *slack.TableBlock {
+func (t *tableExcerpt) slackTable(id string) *slack.TableBlock {
 	table := slack.NewTableBlock(id)
-	settings := make([]slack.ColumnSetting, g.columns)
+	settings := make([]slack.ColumnSetting, t.columns)
 	for i := range settings {
 		settings[i] = slack.ColumnSetting{Align: slack.ColumnAlignmentLeft, IsWrapped: true}
-		if g.table.Columns[i].AlignRight {
+		if t.table.Columns[i].AlignRight {
 			settings[i] = slack.ColumnSetting{Align: slack.ColumnAlignmentRight}
 		}
 	}
-	for _, row := range g.cells {
+	for _, row := range t.cells {
 		cells := make([]slack.TableCell, len(row))
 		for i, line := range row {
 			cells[i] = newTableCell(line)

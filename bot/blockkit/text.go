@@ -27,52 +27,52 @@ var (
 )
 
 // addText adds text that is already printable. If the last element has the same style, it extends this element.
-func (e *richTextLine) addText(s string, style *slack.RichTextSectionTextStyle) {
+func (r *richTextLine) addText(s string, style *slack.RichTextSectionTextStyle) {
 	if s == "" {
 		return
 	}
-	e.size += runeCount(s)
-	if n := len(e.elements); n > 0 {
-		last, isText := e.elements[n-1].(*slack.RichTextSectionTextElement)
+	r.size += runeCount(s)
+	if n := len(r.elements); n > 0 {
+		last, isText := r.elements[n-1].(*slack.RichTextSectionTextElement)
 		if isText && last.Style == style {
 			last.Text += s
 			return
 		}
 	}
-	e.elements = append(e.elements, slack.NewRichTextSectionTextElement(s, style))
+	r.elements = append(r.elements, slack.NewRichTextSectionTextElement(s, style))
 }
 
 // addSpans adds a line of a view and shortens it to maxLength characters.
-func (e *richTextLine) addSpans(t answer.Text, maxLength int) {
+func (r *richTextLine) addSpans(t answer.Text, maxLength int) {
 	for i, span := range answer.MarkUTCTimestamps(t) {
 		if i == maxSpans || maxLength < 1 {
-			e.addText("…", nil)
+			r.addText("…", nil)
 			return
 		}
-		before := e.size
-		e.addSpan(span, maxLength)
-		maxLength -= e.size - before
+		before := r.size
+		r.addSpan(span, maxLength)
+		maxLength -= r.size - before
 	}
 }
 
-func (e *richTextLine) addSpan(s answer.Span, maxLength int) {
+func (r *richTextLine) addSpan(s answer.Span, maxLength int) {
 	switch {
 	case s.Kind == answer.Mention && isPersonID(s.Text):
-		e.elements = append(e.elements, slack.NewRichTextSectionUserElement(s.Text, nil))
-		e.size += len(s.Text)
+		r.elements = append(r.elements, slack.NewRichTextSectionUserElement(s.Text, nil))
+		r.size += len(s.Text)
 	case s.Kind == answer.Channel && isChannelID(s.Text):
-		e.elements = append(e.elements, slack.NewRichTextSectionChannelElement(s.Text, nil))
-		e.size += len(s.Text)
+		r.elements = append(r.elements, slack.NewRichTextSectionChannelElement(s.Text, nil))
+		r.size += len(s.Text)
 	case s.Kind == answer.Moment && isValidSlackDate(s.When):
 		shown := formatUTC(s.When)
-		e.elements = append(e.elements, slack.NewRichTextSectionDateElement(s.When.Unix(), dateFormat, nil, &shown))
-		e.size += len(shown)
+		r.elements = append(r.elements, slack.NewRichTextSectionDateElement(s.When.Unix(), dateFormat, nil, &shown))
+		r.size += len(shown)
 	case isLink(s):
 		shown := oneLine(s.Text, maxLength)
-		e.elements = append(e.elements, slack.NewRichTextSectionLinkElement(s.URL, shown, nil))
-		e.size += runeCount(shown)
+		r.elements = append(r.elements, slack.NewRichTextSectionLinkElement(s.URL, shown, nil))
+		r.size += runeCount(shown)
 	default:
-		e.addText(oneLine(unstyledSpanText(s), maxLength), spanStyles[s.Kind])
+		r.addText(oneLine(unstyledSpanText(s), maxLength), spanStyles[s.Kind])
 	}
 }
 

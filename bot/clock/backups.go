@@ -38,24 +38,24 @@ const maxConcurrentTasks = 4
 // requestAndCheckBackups requests due backups, checks the backup stores and posts summaries. It begins with the databases whose last check was
 // fast, so that a store that hangs does not delay the others. If the time is over before the turn of a database, its check ends at once.
 // That counts as fast, so the database is among the first in the next minute.
-func (c *Scheduler) requestAndCheckBackups(ctx context.Context, state StateDB) error {
-	if len(c.Backups) == 0 {
+func (s *Scheduler) requestAndCheckBackups(ctx context.Context, state StateDB) error {
+	if len(s.Backups) == 0 {
 		return nil
 	}
 	lastDuration := func(settings BackupSettings) time.Duration {
-		value, _ := c.backupCheckDurations.Load(settings.Target.Database)
+		value, _ := s.backupCheckDurations.Load(settings.Target.Database)
 		duration, _ := value.(time.Duration)
 		return duration
 	}
 	fastestFirst := func(a, b BackupSettings) int { return cmp.Compare(lastDuration(a), lastDuration(b)) }
 	var checks []*backupCheck
-	for _, settings := range slices.SortedStableFunc(slices.Values(c.Backups), fastestFirst) {
-		checks = append(checks, &backupCheck{clock: c, stateDB: state, BackupSettings: settings})
+	for _, settings := range slices.SortedStableFunc(slices.Values(s.Backups), fastestFirst) {
+		checks = append(checks, &backupCheck{clock: s, stateDB: state, BackupSettings: settings})
 	}
 	checkErr := forEachConcurrently(checks, func(t *backupCheck) error {
 		startedAt := time.Now()
-		defer func() { c.backupCheckDurations.Store(t.Target.Database, time.Since(startedAt)) }()
-		log := c.Log.With("database", t.Target.Database)
+		defer func() { s.backupCheckDurations.Store(t.Target.Database, time.Since(startedAt)) }()
+		log := s.Log.With("database", t.Target.Database)
 		return bot.CatchPanic(log, func() error { // a panic must not stop the checks of the other databases
 			return errors.Join(t.requestDueBackup(ctx), t.checkStoredBackupsAndSpace(ctx), t.postDueBackupSummary(ctx))
 		})
@@ -64,7 +64,7 @@ func (c *Scheduler) requestAndCheckBackups(ctx context.Context, state StateDB) e
 	for _, t := range checks {
 		observations = append(observations, t.observations...)
 	}
-	return errors.Join(checkErr, c.updateAlarms(context.WithoutCancel(ctx), alarm.CheckResult{Observations: observations}))
+	return errors.Join(checkErr, s.updateAlarms(context.WithoutCancel(ctx), alarm.CheckResult{Observations: observations}))
 }
 
 // forEachConcurrently calls do for each item, starting in their order. It returns all errors, not only the first.
@@ -94,8 +94,8 @@ type backupCheck struct {
 
 // addObservation records the result of a check. An empty problem means that all is well. If a check was impossible, there must be no
 // observation.
-func (t *backupCheck) addObservation(condition alarm.Condition, problem string) {
-	t.observations = append(t.observations, alarm.Observation{Database: t.Target.Database, Condition: condition, Problem: problem})
+func (bc *backupCheck) addObservation(condition alarm.Condition, problem string) {
+	bc.observations = append(bc.observations, alarm.Observation{Database: bc.Target.Database, Condition: condition, Problem: problem})
 }
 
 // maxBackupDelay is the delay after which a backup counts as late. A restart or a deploy takes less time.
@@ -107,50 +107,50 @@ const minTurnTimeout = 30 * time.Minute
 
 // findDueSlot returns the latest slot of a schedule that is due and not handled, and how many earlier ones were missed. slot.Due is zero if
 // none is due.
-func (t *backupCheck) findDueSlot(
+func (bc *backupCheck) findDueSlot(
 	ctx context.Context, key string, schedule backup.Schedule,
 ) (slot statedb.ScheduleSlot, missedCount int, err error) {
-	since, now, err := t.stateDB.RegisterSchedule(ctx, key, schedule.String())
+	since, now, err := bc.stateDB.RegisterSchedule(ctx, key, schedule.String())
 	if err != nil {
 		return slot, 0, err
 	}
-	t.now = now
+	bc.now = now
 	due, missedCount := schedule.FindLastMissedRun(since, now)
 	return statedb.ScheduleSlot{Key: key, Due: due}, missedCount, nil
 }
 
 // requestDueBackup requests a backup if one is due. If that fails, the next check tries again, a minute later. When the backup is late,
 // requestDueBackup raises an alarm.
-func (t *backupCheck) requestDueBackup(ctx context.Context) error {
-	if t.Schedule == nil {
+func (bc *backupCheck) requestDueBackup(ctx context.Context) error {
+	if bc.Schedule == nil {
 		return nil
 	}
-	slot, missedCount, err := t.findDueSlot(ctx, "backup "+t.Target.Database, *t.Schedule)
+	slot, missedCount, err := bc.findDueSlot(ctx, "backup "+bc.Target.Database, *bc.Schedule)
 	if err != nil {
 		return err
 	}
 	if slot.Due.IsZero() {
-		t.addObservation(alarm.BackupNotStarted, "")
+		bc.addObservation(alarm.BackupNotStarted, "")
 		return nil
 	}
-	err = t.createBackupRequest(ctx, slot, missedCount)
-	if err == nil || t.now.Sub(slot.Due) < maxBackupDelay {
+	err = bc.createBackupRequest(ctx, slot, missedCount)
+	if err == nil || bc.now.Sub(slot.Due) < maxBackupDelay {
 		return err // if it succeeded, the next check finds no due slot and ends the alarm
 	}
-	t.addObservation(alarm.BackupNotStarted, fmt.Sprintf("The backup of %s due %s has not started: %s dbbot retries every minute.",
-		t.Target.Database, formatUTC(slot.Due), bot.ErrorMessageWithHint(err)))
+	bc.addObservation(alarm.BackupNotStarted, fmt.Sprintf("The backup of %s due %s has not started: %s dbbot retries every minute.",
+		bc.Target.Database, formatUTC(slot.Due), bot.ErrorMessageWithHint(err)))
 	return err
 }
 
 // createBackupRequest creates the request for a slot, unless there is one already.
-func (t *backupCheck) createBackupRequest(ctx context.Context, slot statedb.ScheduleSlot, missedCount int) error {
-	draft, err := t.clock.Bot.PlanBackup(ctx, t.Target)
+func (bc *backupCheck) createBackupRequest(ctx context.Context, slot statedb.ScheduleSlot, missedCount int) error {
+	draft, err := bc.clock.Bot.PlanBackup(ctx, bc.Target)
 	if err != nil {
 		return err
 	}
 	ops.MarkCrashPoint(ctx, "due")
-	t.addScheduleDetails(&draft, slot, missedCount)
-	r, created, err := t.stateDB.CreateRequestUnlessSlotHandled(ctx, slot, func(now time.Time) (approval.Transition, error) {
+	bc.addScheduleDetails(&draft, slot, missedCount)
+	r, created, err := bc.stateDB.CreateRequestUnlessSlotHandled(ctx, slot, func(now time.Time) (approval.Transition, error) {
 		return approval.NewRequest(draft, now)
 	})
 	if err != nil || created || r.ID == 0 {
@@ -160,24 +160,24 @@ func (t *backupCheck) createBackupRequest(ctx context.Context, slot statedb.Sche
 	if isPeoplesRequest && r.State == approval.Pending { // nobody may ever approve it, so it does not replace the scheduled backup
 		return &ops.Error{Message: "The same backup is requested in " + r.ID.String() + ", which waits for approval."}
 	}
-	return t.stateDB.MarkSlotHandled(ctx, slot)
+	return bc.stateDB.MarkSlotHandled(ctx, slot)
 }
 
 // addScheduleDetails adds the reason and the channel. With OnlyFailures, a backup that runs in time gets no channel, and therefore no card
 // unless it fails.
-func (t *backupCheck) addScheduleDetails(q *approval.Request, slot statedb.ScheduleSlot, missedCount int) {
-	q.IdempotencyKey = fmt.Sprintf("schedule/%s/%s", t.Target.Database, slot.Due.UTC().Format(time.RFC3339))
-	q.Reason = t.Schedule.String()
-	q.RequiredApprovals.Timeout = max(t.Schedule.Next(t.now).Sub(t.now), minTurnTimeout)
-	isLate := t.now.Sub(slot.Due) >= maxBackupDelay
+func (bc *backupCheck) addScheduleDetails(q *approval.Request, slot statedb.ScheduleSlot, missedCount int) {
+	q.IdempotencyKey = fmt.Sprintf("schedule/%s/%s", bc.Target.Database, slot.Due.UTC().Format(time.RFC3339))
+	q.Reason = bc.Schedule.String()
+	q.RequiredApprovals.Timeout = max(bc.Schedule.Next(bc.now).Sub(bc.now), minTurnTimeout)
+	isLate := bc.now.Sub(slot.Due) >= maxBackupDelay
 	if isLate {
 		q.Reason += ", late (due " + formatUTC(slot.Due) + ")"
 	}
 	if missedCount > 0 {
 		q.Reason += fmt.Sprintf(", %s before it did not run", ops.FormatCount(missedCount, "time"))
 	}
-	if !t.OnlyFailures || isLate || missedCount > 0 {
-		q.Conversation.Channel = t.clock.ChannelOf(t.Target.Database)
+	if !bc.OnlyFailures || isLate || missedCount > 0 {
+		q.Conversation.Channel = bc.clock.ChannelOf(bc.Target.Database)
 	}
 }
 
@@ -188,25 +188,25 @@ func formatUTC(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC
 const readStoreTimeout = 20 * time.Second
 
 // checkStoredBackupsAndSpace checks the contents of the backup store: the age of the newest verified backup, unusual backups, and the space left.
-func (t *backupCheck) checkStoredBackupsAndSpace(ctx context.Context) error {
+func (bc *backupCheck) checkStoredBackupsAndSpace(ctx context.Context) error {
 	readCtx, cancel := context.WithTimeout(ctx, readStoreTimeout)
 	defer cancel()
-	contents, err := t.ReadStore(readCtx)
+	contents, err := bc.ReadStore(readCtx)
 	if err != nil {
-		problem := fmt.Sprintf("The backup store of %s cannot be read: %s", t.Target.Database, bot.ErrorMessageWithHint(err))
-		t.addObservation(alarm.BackupStoreUnreadable, problem)
+		problem := fmt.Sprintf("The backup store of %s cannot be read: %s", bc.Target.Database, bot.ErrorMessageWithHint(err))
+		bc.addObservation(alarm.BackupStoreUnreadable, problem)
 		return err
 	}
-	t.backups, t.isStoreRead = contents.Backups, true
-	t.clock.gauges.setBackups(t.Target.Database, t.backups)
-	t.addObservation(alarm.BackupStoreUnreadable, "")
-	t.addObservation(alarm.BackupUnusual, describeUnusualBackups(t.Target.Database, t.backups))
+	bc.backups, bc.isStoreRead = contents.Backups, true
+	bc.clock.gauges.setBackups(bc.Target.Database, bc.backups)
+	bc.addObservation(alarm.BackupStoreUnreadable, "")
+	bc.addObservation(alarm.BackupUnusual, describeUnusualBackups(bc.Target.Database, bc.backups))
 	spaceProblem := contents.SpaceWarning
 	if spaceProblem != "" {
-		spaceProblem = fmt.Sprintf("The backup store of %s will soon be full. %s", t.Target.Database, spaceProblem)
+		spaceProblem = fmt.Sprintf("The backup store of %s will soon be full. %s", bc.Target.Database, spaceProblem)
 	}
-	t.addObservation(alarm.BackupSpaceLow, spaceProblem)
-	return t.observeVerifiedBackupAge(ctx)
+	bc.addObservation(alarm.BackupSpaceLow, spaceProblem)
+	return bc.observeVerifiedBackupAge(ctx)
 }
 
 // describeUnusualBackups says what is unusual about the newest backup, and which older backups dbbot therefore keeps. It returns "" if all is
@@ -234,24 +234,24 @@ func describeUnusualBackups(database string, backups []backup.Backup) string {
 	return strings.Join(sentences, " ")
 }
 
-func (t *backupCheck) observeVerifiedBackupAge(ctx context.Context) error {
-	if t.MaxAge == 0 {
+func (bc *backupCheck) observeVerifiedBackupAge(ctx context.Context) error {
+	if bc.MaxAge == 0 {
 		return nil
 	}
-	since, now, err := t.stateDB.RegisterSchedule(ctx, "age "+t.Target.Database, t.MaxAge.String())
+	since, now, err := bc.stateDB.RegisterSchedule(ctx, "age "+bc.Target.Database, bc.MaxAge.String())
 	if err != nil {
 		return err
 	}
-	newest := slices.IndexFunc(t.backups, backup.Backup.PassedVerification)
+	newest := slices.IndexFunc(bc.backups, backup.Backup.PassedVerification)
 	problem := ""
 	switch {
-	case newest < 0 && now.Sub(since) > t.MaxAge:
-		problem = fmt.Sprintf("There is no verified backup of %s.", t.Target.Database)
-	case newest >= 0 && now.Sub(t.backups[newest].Started) > t.MaxAge:
+	case newest < 0 && now.Sub(since) > bc.MaxAge:
+		problem = fmt.Sprintf("There is no verified backup of %s.", bc.Target.Database)
+	case newest >= 0 && now.Sub(bc.backups[newest].Started) > bc.MaxAge:
 		problem = fmt.Sprintf("The latest verified backup of %s, %s, is %s old. The limit is %s.",
-			t.Target.Database, t.backups[newest].ID, ops.Duration(now.Sub(t.backups[newest].Started)), ops.Duration(t.MaxAge))
+			bc.Target.Database, bc.backups[newest].ID, ops.Duration(now.Sub(bc.backups[newest].Started)), ops.Duration(bc.MaxAge))
 	}
-	t.addObservation(alarm.BackupTooOld, problem)
+	bc.addObservation(alarm.BackupTooOld, problem)
 	return nil
 }
 
@@ -266,42 +266,42 @@ const (
 )
 
 // postDueBackupSummary posts a summary of the last week's backups when one is due.
-func (t *backupCheck) postDueBackupSummary(ctx context.Context) error {
-	if t.DigestSchedule == nil {
+func (bc *backupCheck) postDueBackupSummary(ctx context.Context) error {
+	if bc.DigestSchedule == nil {
 		return nil
 	}
-	slot, _, err := t.findDueSlot(ctx, "digest "+t.Target.Database, *t.DigestSchedule)
+	slot, _, err := bc.findDueSlot(ctx, "digest "+bc.Target.Database, *bc.DigestSchedule)
 	switch {
 	case err != nil || slot.Due.IsZero():
 		return err
-	case t.now.Sub(slot.Due) > maxDigestDelay || t.clock.ChannelOf(t.Target.Database) == "":
-		return t.stateDB.MarkSlotHandled(ctx, slot)
-	case !t.isStoreRead: // there is an alarm about the store
+	case bc.now.Sub(slot.Due) > maxDigestDelay || bc.clock.ChannelOf(bc.Target.Database) == "":
+		return bc.stateDB.MarkSlotHandled(ctx, slot)
+	case !bc.isStoreRead: // there is an alarm about the store
 		return nil
 	}
-	failed, err := t.listFailuresOfLastWeek(ctx)
+	failed, err := bc.listFailuresOfLastWeek(ctx)
 	if err != nil {
 		return err
 	}
-	alarms, err := t.stateDB.ReadAlarmState(ctx)
+	alarms, err := bc.stateDB.ReadAlarmState(ctx)
 	if err != nil {
 		return err
 	}
 	m := statedb.Message{
 		Key:  slot.Key + " " + slot.Due.UTC().Format(time.RFC3339),
-		Kind: statedb.NoticeMessage, Recipient: t.clock.ChannelOf(t.Target.Database),
-		Body: bot.MessageBody{View: t.weeklySummaryView(failed, alarms.OpenAlarms(t.Target.Database))}.Encode(),
+		Kind: statedb.NoticeMessage, Recipient: bc.clock.ChannelOf(bc.Target.Database),
+		Body: bot.MessageBody{View: bc.weeklySummaryView(failed, alarms.OpenAlarms(bc.Target.Database))}.Encode(),
 	}
-	entry := audit.Entry{Event: audit.BackupSummaryPosted, Database: t.Target.Database, IdempotencyKey: m.Key}
-	return t.stateDB.AddMessageUnlessSlotHandled(ctx, slot, m, entry)
+	entry := audit.Entry{Event: audit.BackupSummaryPosted, Database: bc.Target.Database, IdempotencyKey: m.Key}
+	return bc.stateDB.AddMessageUnlessSlotHandled(ctx, slot, m, entry)
 }
 
 // listFailuresOfLastWeek returns the unsuccessful backup requests of the last week, including those of people.
-func (t *backupCheck) listFailuresOfLastWeek(ctx context.Context) ([]approval.Request, error) {
-	weekAgo := t.now.Add(-digestPeriod)
-	failed, err := t.stateDB.ListRequests(ctx, approval.Filter{
+func (bc *backupCheck) listFailuresOfLastWeek(ctx context.Context) ([]approval.Request, error) {
+	weekAgo := bc.now.Add(-digestPeriod)
+	failed, err := bc.stateDB.ListRequests(ctx, approval.Filter{
 		States:    []approval.State{approval.Failed, approval.Interrupted, approval.Cancelled, approval.Invalidated},
-		Databases: []string{t.Target.Database}, Since: weekAgo, Limit: maxFailedRequests,
+		Databases: []string{bc.Target.Database}, Since: weekAgo, Limit: maxFailedRequests,
 	})
 	return slices.DeleteFunc(failed, func(r approval.Request) bool {
 		return !slices.Contains(digestCommands, r.Command) || r.EndedAt.Before(weekAgo)
@@ -311,11 +311,11 @@ func (t *backupCheck) listFailuresOfLastWeek(ctx context.Context) ([]approval.Re
 // digestCommands are the commands that a digest counts.
 var digestCommands = []string{"backup now", "backup verify"}
 
-func (t *backupCheck) weeklySummaryView(failed []approval.Request, alarms []alarm.Alarm) answer.View {
+func (bc *backupCheck) weeklySummaryView(failed []approval.Request, alarms []alarm.Alarm) answer.View {
 	backupCount, verifiedCount, totalSize := 0, 0, int64(0)
-	for _, b := range t.backups {
+	for _, b := range bc.backups {
 		totalSize += b.Archive.Size
-		if t.now.Sub(b.Started) >= digestPeriod {
+		if bc.now.Sub(b.Started) >= digestPeriod {
 			continue
 		}
 		backupCount++
@@ -324,7 +324,7 @@ func (t *backupCheck) weeklySummaryView(failed []approval.Request, alarms []alar
 		}
 	}
 	view := answer.View{
-		Title: "Backups of " + ops.PrintableName(t.Target.Database) + ": the last 7 days", Severity: ops.OK,
+		Title: "Backups of " + ops.PrintableName(bc.Target.Database) + ": the last 7 days", Severity: ops.OK,
 		Lead: answer.PlainText(fmt.Sprintf("%s taken, %d of them verified. %s failed.",
 			ops.FormatCount(backupCount, "backup"), verifiedCount, ops.FormatCount(len(failed), "request"))),
 	}
@@ -339,14 +339,14 @@ func (t *backupCheck) weeklySummaryView(failed []approval.Request, alarms []alar
 			addSection("Problem", ops.Critical, since, answer.PlainText(a.Problem))
 		}
 	}
-	if newest := slices.IndexFunc(t.backups, backup.Backup.PassedVerification); newest >= 0 {
-		b := t.backups[newest]
+	if newest := slices.IndexFunc(bc.backups, backup.Backup.PassedVerification); newest >= 0 {
+		b := bc.backups[newest]
 		addSection("Latest verified", ops.OK,
 			answer.Text{{Kind: answer.Literal, Text: string(b.ID)}, {Text: ", "}, {Kind: answer.Moment, When: b.Started}})
 	} else {
 		addSection("Latest verified", ops.Critical, answer.PlainText("none"))
 	}
-	stored := fmt.Sprintf("%s, %s", ops.FormatCount(len(t.backups), "backup"), ops.Bytes(totalSize))
+	stored := fmt.Sprintf("%s, %s", ops.FormatCount(len(bc.backups), "backup"), ops.Bytes(totalSize))
 	addSection("Stored", ops.NoSeverity, answer.PlainText(stored))
 	if len(failed) > 0 {
 		var lines []answer.Text
@@ -355,8 +355,8 @@ func (t *backupCheck) weeklySummaryView(failed []approval.Request, alarms []alar
 		}
 		addSection("Failed", ops.Warning, answer.PlainText(ops.FormatCount(len(failed), "request")), lines...)
 	}
-	if t.Schedule != nil {
-		addSection("Next", ops.NoSeverity, answer.Text{{Kind: answer.Moment, When: t.Schedule.Next(t.now)}})
+	if bc.Schedule != nil {
+		addSection("Next", ops.NoSeverity, answer.Text{{Kind: answer.Moment, When: bc.Schedule.Next(bc.now)}})
 	}
 	return view
 }

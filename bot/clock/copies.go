@@ -37,14 +37,14 @@ type copyCleanup struct {
 
 // deleteExpiredCopies deletes the temporary copies of databases that people requested to look at earlier data, one day after the
 // request. The stored requests say which copies may exist. So dbbot does not wake a sleeping database without need.
-func (c *Scheduler) deleteExpiredCopies(ctx context.Context, state StateDB) error {
-	c.copies.mu.Lock()
-	defer c.copies.mu.Unlock()
-	now := c.Now()
-	if now.Sub(c.copies.lastRun) < copyCleanupInterval {
+func (s *Scheduler) deleteExpiredCopies(ctx context.Context, state StateDB) error {
+	s.copies.mu.Lock()
+	defer s.copies.mu.Unlock()
+	now := s.Now()
+	if now.Sub(s.copies.lastRun) < copyCleanupInterval {
 		return nil
 	}
-	c.copies.lastRun = now
+	s.copies.lastRun = now
 	ctx, cancel := context.WithTimeout(ctx, copyCleanupTimeout)
 	defer cancel()
 	requests, err := state.ListRequests(ctx, approval.Filter{States: finishedStates, Since: now.Add(-maxCleanupAge), Limit: 200})
@@ -57,18 +57,18 @@ func (c *Scheduler) deleteExpiredCopies(ctx context.Context, state StateDB) erro
 		if migrations.MayHaveUndoTable(r) {
 			ttl = tablerows.UndoTTL
 		}
-		if mayHaveCopy(r) && now.Sub(r.EndedAt) > ttl && !c.copies.cleanedRequests[r.ID] {
+		if mayHaveCopy(r) && now.Sub(r.EndedAt) > ttl && !s.copies.cleanedRequests[r.ID] {
 			expired[r.Target.Database] = append(expired[r.Target.Database], r.ID)
 		}
 	}
 	var faults []error
 	for database, ids := range expired {
-		if err := c.deleteExpiredCopiesAndUndoTables(ctx, state, database, now); err != nil {
+		if err := s.deleteExpiredCopiesAndUndoTables(ctx, state, database, now); err != nil {
 			faults = append(faults, err)
 			continue
 		}
 		for _, id := range ids {
-			c.copies.cleanedRequests[id] = true
+			s.copies.cleanedRequests[id] = true
 		}
 	}
 	return errors.Join(faults...)
@@ -84,10 +84,10 @@ func mayHaveCopy(r approval.Request) bool {
 }
 
 // deleteExpiredCopiesAndUndoTables records the deletion of each copy before it happens.
-func (c *Scheduler) deleteExpiredCopiesAndUndoTables(ctx context.Context, state StateDB, database string, now time.Time) error {
-	copies, err := c.ListExpiredCopies(ctx, database, now)
+func (s *Scheduler) deleteExpiredCopiesAndUndoTables(ctx context.Context, state StateDB, database string, now time.Time) error {
+	copies, err := s.ListExpiredCopies(ctx, database, now)
 	if err == nil {
-		err = c.DropExpiredUndoTables(ctx, database, now)
+		err = s.DropExpiredUndoTables(ctx, database, now)
 	}
 	if err != nil {
 		return err
@@ -100,7 +100,7 @@ func (c *Scheduler) deleteExpiredCopiesAndUndoTables(ctx context.Context, state 
 		if err != nil {
 			return err
 		}
-		c.Log.Info("a copy to look at is deleted: its day is over", "database", database, "copy", expired.Name)
+		s.Log.Info("a copy to look at is deleted: its day is over", "database", database, "copy", expired.Name)
 	}
 	return nil
 }
@@ -109,13 +109,13 @@ func (c *Scheduler) deleteExpiredCopiesAndUndoTables(ctx context.Context, state 
 const maxResumeAge = 6 * time.Hour
 
 // resumeProviderRestores finishes restores at a provider that a dead process has begun. Until then, nobody can reach the database.
-func (c *Scheduler) resumeProviderRestores(ctx context.Context, state StateDB) error {
-	if len(c.ResumableProviders) == 0 {
+func (s *Scheduler) resumeProviderRestores(ctx context.Context, state StateDB) error {
+	if len(s.ResumableProviders) == 0 {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, copyCleanupTimeout)
 	defer cancel()
-	providers := maps.Clone(c.ResumableProviders)
+	providers := maps.Clone(s.ResumableProviders)
 	requests, err := state.ListRequests(ctx, approval.Filter{
 		States: finishedStates, Databases: slices.Collect(maps.Keys(providers)), Since: time.Now().Add(-maxResumeAge), Limit: 200,
 	})

@@ -35,9 +35,9 @@ type Database struct {
 	OnlyOnRequest bool
 }
 
-func (c *Scheduler) isConditionWatched(database string, condition alarm.Condition) bool {
-	i := slices.IndexFunc(c.Databases, func(d Database) bool { return d.Name == database })
-	return i >= 0 && c.Databases[i].Watches(condition)
+func (s *Scheduler) isConditionWatched(database string, condition alarm.Condition) bool {
+	i := slices.IndexFunc(s.Databases, func(d Database) bool { return d.Name == database })
+	return i >= 0 && s.Databases[i].Watches(condition)
 }
 
 // maxConcurrentReads limits how many databases are read at the same time. One that hangs costs two seconds, so two hundred of them need
@@ -45,12 +45,12 @@ func (c *Scheduler) isConditionWatched(database string, condition alarm.Conditio
 const maxConcurrentReads = 16
 
 // checkDatabases reads the status of every database once. It uses the result for the metrics, for /db trend and for the alarms.
-func (c *Scheduler) checkDatabases(ctx context.Context, state StateDB) error {
-	if len(c.Databases) == 0 {
+func (s *Scheduler) checkDatabases(ctx context.Context, state StateDB) error {
+	if len(s.Databases) == 0 {
 		return nil
 	}
-	statuses, endpointObservations := c.readStatusesAndCheckEndpoints(ctx, c.Databases)
-	c.gauges.setReadings(statuses)
+	statuses, endpointObservations := s.readStatusesAndCheckEndpoints(ctx, s.Databases)
+	s.gauges.setReadings(statuses)
 	samples := []trend.Reading{}
 	for _, status := range statuses {
 		samples = append(samples, toTrendReading(status))
@@ -58,12 +58,12 @@ func (c *Scheduler) checkDatabases(ctx context.Context, state StateDB) error {
 	var samplesErr, alarmsErr error
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		samplesErr = bot.CatchPanic(c.Log, func() error { return state.AddSamples(ctx, samples) })
+		samplesErr = bot.CatchPanic(s.Log, func() error { return state.AddSamples(ctx, samples) })
 	})
 	wg.Go(func() {
-		alarmsErr = bot.CatchPanic(c.Log, func() error {
-			observations := append(endpointObservations, c.observeStatusesAndReleases(ctx, statuses)...)
-			return c.updateAlarms(ctx, alarm.CheckResult{Observations: observations, IsComplete: true})
+		alarmsErr = bot.CatchPanic(s.Log, func() error {
+			observations := append(endpointObservations, s.observeStatusesAndReleases(ctx, statuses)...)
+			return s.updateAlarms(ctx, alarm.CheckResult{Observations: observations, IsComplete: true})
 		})
 	})
 	wg.Wait()
@@ -72,14 +72,14 @@ func (c *Scheduler) checkDatabases(ctx context.Context, state StateDB) error {
 
 // readStatusesAndCheckEndpoints reads the status of all databases except those with OnlyOnRequest. At the same time, it checks the health endpoints of all
 // applications.
-func (c *Scheduler) readStatusesAndCheckEndpoints(ctx context.Context, databases []Database) (databaseStatuses []postgres.Status, endpointObservations []alarm.Observation) {
+func (s *Scheduler) readStatusesAndCheckEndpoints(ctx context.Context, databases []Database) (databaseStatuses []postgres.Status, endpointObservations []alarm.Observation) {
 	readable := slices.DeleteFunc(slices.Clone(databases), func(d Database) bool { return d.OnlyOnRequest })
 	statuses, observations := make([]postgres.Status, len(readable)), make([]alarm.Observation, len(databases))
 	var group errgroup.Group
 	group.SetLimit(2 * maxConcurrentReads)
 	for i, d := range readable {
 		group.Go(func() error {
-			statuses[i] = c.readStatus(ctx, d)
+			statuses[i] = s.readStatus(ctx, d)
 			return nil
 		})
 	}
@@ -88,7 +88,7 @@ func (c *Scheduler) readStatusesAndCheckEndpoints(ctx context.Context, databases
 			continue
 		}
 		group.Go(func() error {
-			return bot.CatchPanic(c.Log, func() error {
+			return bot.CatchPanic(s.Log, func() error {
 				if observation, ok := d.ObserveApp(ctx); ok {
 					observations[i] = observation
 				}
@@ -97,12 +97,12 @@ func (c *Scheduler) readStatusesAndCheckEndpoints(ctx context.Context, databases
 		})
 	}
 	_ = group.Wait() // only panics, which are in the log and say nothing about the endpoint
-	return statuses, slices.DeleteFunc(observations, func(s alarm.Observation) bool { return s.Database == "" })
+	return statuses, slices.DeleteFunc(observations, func(observation alarm.Observation) bool { return observation.Database == "" })
 }
 
 // readStatus turns a panic into a status that says that the database could not be read.
-func (c *Scheduler) readStatus(ctx context.Context, d Database) (status postgres.Status) {
-	err := bot.CatchPanic(c.Log, func() error {
+func (s *Scheduler) readStatus(ctx context.Context, d Database) (status postgres.Status) {
+	err := bot.CatchPanic(s.Log, func() error {
 		status = d.ReadStatus(ctx)
 		return nil
 	})
@@ -116,20 +116,20 @@ func (c *Scheduler) readStatus(ctx context.Context, d Database) (status postgres
 
 // observeStatusesAndReleases returns what the alarms need from the statuses. It also checks whether the live releases on these databases lack
 // migrations.
-func (c *Scheduler) observeStatusesAndReleases(ctx context.Context, statuses []postgres.Status) (observations []alarm.Observation) {
+func (s *Scheduler) observeStatusesAndReleases(ctx context.Context, statuses []postgres.Status) (observations []alarm.Observation) {
 	for _, status := range statuses {
 		observations = append(observations, incidents.AlarmObservations(status)...)
 	}
 	ctx, cancel := context.WithTimeout(ctx, recheckTimeout)
 	defer cancel()
-	for _, target := range c.MergedMigrations.Databases {
-		i := slices.IndexFunc(observations, func(s alarm.Observation) bool {
-			return s.Database == target.Database && s.Condition == alarm.MigrationUnfinished && s.Problem == ""
+	for _, target := range s.MergedMigrations.Databases {
+		i := slices.IndexFunc(observations, func(observation alarm.Observation) bool {
+			return observation.Database == target.Database && observation.Condition == alarm.MigrationUnfinished && observation.Problem == ""
 		})
 		if i < 0 {
 			continue
 		}
-		releases, err := c.MergedMigrations.FindUnmigratedReleases(ctx, target)
+		releases, err := s.MergedMigrations.FindUnmigratedReleases(ctx, target)
 		switch {
 		case len(releases) > 0:
 			observations[i].Problem, observations[i].Fix = "the release "+releases[0].Summary, releases[0].Fix
@@ -144,19 +144,19 @@ func (c *Scheduler) observeStatusesAndReleases(ctx context.Context, statuses []p
 const updateAlarmsTimeout = 5 * time.Second
 
 // updateAlarms evaluates new observations, stores the alarms and queues messages about what has changed.
-func (c *Scheduler) updateAlarms(ctx context.Context, result alarm.CheckResult) error {
-	state, err := c.StateDB()
+func (s *Scheduler) updateAlarms(ctx context.Context, result alarm.CheckResult) error {
+	state, err := s.StateDB()
 	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, updateAlarmsTimeout)
 	defer cancel()
-	result.IsWatched, result.ChannelOf, result.NewToken = c.isConditionWatched, c.alarmChannel, bot.NewAlarmToken
+	result.IsWatched, result.ChannelOf, result.NewToken = s.isConditionWatched, s.alarmChannel, bot.NewAlarmToken
 	return state.UpdateAlarms(ctx, func(old alarm.State, now time.Time) statedb.AlarmUpdate {
 		evaluation := old.Evaluate(result, now)
 		update := statedb.AlarmUpdate{State: evaluation.State, AuditEntry: newAlarmAuditEntry(evaluation)}
 		for _, n := range evaluation.Updates {
-			update.Messages = append(update.Messages, c.Bot.IncidentMessages(n, now)...)
+			update.Messages = append(update.Messages, s.Bot.IncidentMessages(n, now)...)
 		}
 		return update
 	})
@@ -164,8 +164,8 @@ func (c *Scheduler) updateAlarms(ctx context.Context, result alarm.CheckResult) 
 
 // alarmChannel returns the channel for a database's alarms. Somebody must read an alarm, so a private database without a channel of its own
 // uses the default channel.
-func (c *Scheduler) alarmChannel(database string) string {
-	return cmp.Or(c.ChannelOf(database), c.ChannelOf(""))
+func (s *Scheduler) alarmChannel(database string) string {
+	return cmp.Or(s.ChannelOf(database), s.ChannelOf(""))
 }
 
 // recheckTimeout is short, so that the next check can begin in time.
@@ -173,19 +173,19 @@ const recheckTimeout = 10 * time.Second
 
 // recheckDatabasesWithAlarms checks the databases with open alarms between the complete checks, so that people see a repair within half a minute. For
 // the databases in down, which do not answer, it uses the given observations.
-func (c *Scheduler) recheckDatabasesWithAlarms(ctx context.Context, alarms alarm.State, down []alarm.Observation) error {
+func (s *Scheduler) recheckDatabasesWithAlarms(ctx context.Context, alarms alarm.State, down []alarm.Observation) error {
 	if len(alarms.Open)+len(down) == 0 {
 		return nil
 	}
 	readCtx, cancel := context.WithTimeout(ctx, recheckTimeout)
 	defer cancel()
-	faulty := slices.DeleteFunc(slices.Clone(c.Databases), func(d Database) bool {
-		isDown := slices.ContainsFunc(down, func(s alarm.Observation) bool { return s.Database == d.Name })
+	faulty := slices.DeleteFunc(slices.Clone(s.Databases), func(d Database) bool {
+		isDown := slices.ContainsFunc(down, func(observation alarm.Observation) bool { return observation.Database == d.Name })
 		return isDown || len(alarms.OpenAlarms(d.Name)) == 0
 	})
-	statuses, endpointObservations := c.readStatusesAndCheckEndpoints(readCtx, faulty)
-	observations := slices.Concat(down, endpointObservations, c.observeStatusesAndReleases(readCtx, statuses))
-	return c.updateAlarms(ctx, alarm.CheckResult{Observations: observations})
+	statuses, endpointObservations := s.readStatusesAndCheckEndpoints(readCtx, faulty)
+	observations := slices.Concat(down, endpointObservations, s.observeStatusesAndReleases(readCtx, statuses))
+	return s.updateAlarms(ctx, alarm.CheckResult{Observations: observations})
 }
 
 // newAlarmAuditEntry records the alarms that began with a check. If none began, it records those that ended. It returns the zero Entry if

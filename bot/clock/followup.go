@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/bot"
-	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/incidents"
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/statedb"
@@ -29,8 +29,8 @@ const (
 
 // checkAfterChangesAndUpdateCards checks whether recent migrations and deployments have broken something. It stores everything with the requests' cards, so
 // that any process can continue.
-func (c *Scheduler) checkAfterChangesAndUpdateCards(ctx context.Context, state StateDB) error {
-	if c.FollowUp == nil {
+func (s *Scheduler) checkAfterChangesAndUpdateCards(ctx context.Context, state StateDB) error {
+	if s.FollowUp == nil {
 		return nil
 	}
 	alarms, err := state.ReadAlarmState(ctx)
@@ -45,27 +45,27 @@ func (c *Scheduler) checkAfterChangesAndUpdateCards(ctx context.Context, state S
 		return err
 	}
 	recent = slices.DeleteFunc(recent, func(r approval.Request) bool { return !incidents.NeedsFollowUp(r) && !incidents.HasBuiltIndex(r) })
-	changes := append(answer.MapSlice(recent, incidents.RequestedChange), c.listRecentReleases(alarms.ReadAt)...)
-	if err := c.storeStatementReadings(ctx, state, changes, alarms.ReadAt); err != nil {
+	changes := append(ops.Map(recent, incidents.RequestedChange), s.listRecentReleases(alarms.ReadAt)...)
+	if err := s.storeStatementReadings(ctx, state, changes, alarms.ReadAt); err != nil {
 		return err
 	}
-	err = c.reportSlowerStatementsSinceReleases(ctx, state, changes, alarms.ReadAt)
+	err = s.reportSlowerStatementsSinceReleases(ctx, state, changes, alarms.ReadAt)
 	if err != nil {
 		return err
 	}
 	return forEachConcurrently(recent, func(r approval.Request) error {
-		return bot.CatchPanic(c.Log.With("request", int64(r.ID)), func() error {
+		return bot.CatchPanic(s.Log.With("request", int64(r.ID)), func() error {
 			if incidents.HasBuiltIndex(r) {
-				return c.checkBuiltIndexAndUpdateCard(ctx, state, r, alarms.ReadAt)
+				return s.checkBuiltIndexAndUpdateCard(ctx, state, r, alarms.ReadAt)
 			}
-			return c.checkAfterChangeAndUpdateCard(ctx, state, r, recent, changes, alarms)
+			return s.checkAfterChangeAndUpdateCard(ctx, state, r, recent, changes, alarms)
 		})
 	})
 }
 
 // checkAfterChangeAndUpdateCard checks one change if it is time. If there is a later change to the same database, new problems belong to that one, so this
 // was the last check.
-func (c *Scheduler) checkAfterChangeAndUpdateCard(
+func (s *Scheduler) checkAfterChangeAndUpdateCard(
 	ctx context.Context, state StateDB, r approval.Request, recent []approval.Request, changes []incidents.DatabaseChange, alarms alarm.State,
 ) error {
 	var laterChange approval.RequestID
@@ -97,12 +97,12 @@ func (c *Scheduler) checkAfterChangeAndUpdateCard(
 	defer cancel()
 	result, hasData := incidents.FollowUp{CardSection: supplement.Section}, supplement.Section.Title != ""
 	if laterChange == 0 {
-		result, hasData = c.FollowUp(followUpCtx, r, alarms)
+		result, hasData = s.FollowUp(followUpCtx, r, alarms)
 	} else if hasData {
 		result.CardSection = incidents.SupersededFollowUp(supplement.Section, laterChange)
 	}
 	if dueCount == len(followUpTimes) {
-		found, err := c.addSlowerStatements(followUpCtx, state, incidents.RequestedChange(r), changes, alarms.ReadAt, &result)
+		found, err := s.addSlowerStatements(followUpCtx, state, incidents.RequestedChange(r), changes, alarms.ReadAt, &result)
 		if err != nil {
 			return err
 		}

@@ -37,55 +37,55 @@ type MergedMigrations struct {
 
 // requestAndAnnounceAllMergedMigrations posts in the channel of each database which merged migrations have not run there. As long as the database stays at the
 // same version, dbbot updates one message instead of posting more.
-func (c *Scheduler) requestAndAnnounceAllMergedMigrations(ctx context.Context, state StateDB) error {
-	if len(c.MergedMigrations.Databases) == 0 {
+func (s *Scheduler) requestAndAnnounceAllMergedMigrations(ctx context.Context, state StateDB) error {
+	if len(s.MergedMigrations.Databases) == 0 {
 		return nil
 	}
 	requests, err := state.ListRequests(ctx, approval.Filter{States: approval.OpenStates(), Limit: 200})
 	if err != nil {
 		return err
 	}
-	return forEachConcurrently(c.MergedMigrations.Databases, func(target ops.Target) error {
+	return forEachConcurrently(s.MergedMigrations.Databases, func(target ops.Target) error {
 		var open approval.Request
 		i := slices.IndexFunc(requests, func(r approval.Request) bool { return r.Target == target && r.Command == "migrate up" })
 		if i >= 0 {
 			open = requests[i]
 		}
 		hasOwnCard := open.State == approval.Approved || open.State == approval.Running
-		if c.ChannelOf(target.Database) == "" || hasOwnCard {
+		if s.ChannelOf(target.Database) == "" || hasOwnCard {
 			return nil
 		}
-		return bot.CatchPanic(c.Log.With("database", target.Database), func() error { return c.requestAndAnnounceMergedMigrations(ctx, state, target, open) })
+		return bot.CatchPanic(s.Log.With("database", target.Database), func() error { return s.requestAndAnnounceMergedMigrations(ctx, state, target, open) })
 	})
 }
 
 // requestAndAnnounceMergedMigrations updates the announcement of one database if something has changed. openRequest is the pending request for "migrate up"; zero if
 // there is none.
-func (c *Scheduler) requestAndAnnounceMergedMigrations(ctx context.Context, state StateDB, target ops.Target, openRequest approval.Request) error {
-	value, _ := c.mergeNotices.Load(target.Database)
+func (s *Scheduler) requestAndAnnounceMergedMigrations(ctx context.Context, state StateDB, target ops.Target, openRequest approval.Request) error {
+	value, _ := s.mergeNotices.Load(target.Database)
 	last, _ := value.(mergeNotice)
 	if last.requestID != openRequest.ID {
 		last.merged = migrations.MergedMigrations{} // the request may have changed the database
 	}
-	m, err := c.MergedMigrations.Read(ctx, target, last.merged)
+	m, err := s.MergedMigrations.Read(ctx, target, last.merged)
 	if err != nil {
-		c.Log.Debug("merged migrations could not be read", "database", target.Database, "error", err)
+		s.Log.Debug("merged migrations could not be read", "database", target.Database, "error", err)
 		return nil
 	}
 	isWaitingApp := func(a command.App) bool { return a.Target == target && a.ReleaseAfterMigrations }
-	if slices.Contains(c.MergedMigrations.WithoutNotices, target) && !slices.ContainsFunc(c.Apps, isWaitingApp) {
+	if slices.Contains(s.MergedMigrations.WithoutNotices, target) && !slices.ContainsFunc(s.Apps, isWaitingApp) {
 		return nil
 	}
-	if err := c.updateUnreadableRepositoryNotice(ctx, state, target, m.UnreadReason); m.UnreadReason != "" || err != nil {
+	if err := s.updateUnreadableRepositoryNotice(ctx, state, target, m.UnreadReason); m.UnreadReason != "" || err != nil {
 		return err
 	}
-	isExpired := m.PendingCount > 0 && c.Now().Sub(m.OfferableSince) > mergeOfferTTL
+	isExpired := m.PendingCount > 0 && s.Now().Sub(m.OfferableSince) > mergeOfferTTL
 	notice := mergeNotice{merged: m, requestID: openRequest.ID, isExpired: isExpired}
 	if m.Fingerprint == last.merged.Fingerprint && isExpired == last.isExpired {
 		return nil
 	}
 	if m.PendingCount > 0 && m.WaitReason == "" && !isExpired {
-		notice.requestID, err = c.createOrReplaceMigrateUpRequest(ctx, state, target, m, openRequest)
+		notice.requestID, err = s.createOrReplaceMigrateUpRequest(ctx, state, target, m, openRequest)
 		if _, isLate := errors.AsType[*approval.Refusal](err); isLate {
 			return nil // somebody has decided about the earlier request in the meantime; the next check announces the result
 		}
@@ -93,15 +93,15 @@ func (c *Scheduler) requestAndAnnounceMergedMigrations(ctx context.Context, stat
 			return err
 		}
 	}
-	if err := c.postOrUpdateMergeNotice(ctx, state, target, notice); err != nil {
+	if err := s.postOrUpdateMergeNotice(ctx, state, target, notice); err != nil {
 		return err
 	}
-	c.mergeNotices.Store(target.Database, notice)
+	s.mergeNotices.Store(target.Database, notice)
 	return nil
 }
 
 // postOrUpdateMergeNotice updates the message about a database, or posts a new one if the database has moved to another version since then.
-func (c *Scheduler) postOrUpdateMergeNotice(ctx context.Context, state StateDB, target ops.Target, notice mergeNotice) error {
+func (s *Scheduler) postOrUpdateMergeNotice(ctx context.Context, state StateDB, target ops.Target, notice mergeNotice) error {
 	m := notice.merged
 	keyPrefix := "merged " + target.Database + " "
 	key := keyPrefix + m.CurrentVersion
@@ -115,9 +115,9 @@ func (c *Scheduler) postOrUpdateMergeNotice(ctx context.Context, state StateDB, 
 	if lastKey != "" && (lastKey != key || m.PendingCount == 0) { // the migrations of the last message are no longer pending
 		finished := m
 		finished.PendingCount = 0
-		view := c.MergedMigrations.BuildView(ctx, finished, 0, false)
-		slot := statedb.ScheduleSlot{Key: keyPrefix + "over", Due: c.Now()}
-		if err := c.postOrUpdateNotice(ctx, state, target, lastKey, slot, view, audit.MigrationsMerged); err != nil {
+		view := s.MergedMigrations.BuildView(ctx, finished, 0, false)
+		slot := statedb.ScheduleSlot{Key: keyPrefix + "over", Due: s.Now()}
+		if err := s.postOrUpdateNotice(ctx, state, target, lastKey, slot, view, audit.MigrationsMerged); err != nil {
 			return err
 		}
 	}
@@ -125,9 +125,9 @@ func (c *Scheduler) postOrUpdateMergeNotice(ctx context.Context, state StateDB, 
 	if m.PendingCount == 0 || lastKey != key && !isNewOffer {
 		return nil
 	}
-	view := c.MergedMigrations.BuildView(ctx, m, notice.requestID, notice.isExpired)
-	slot := statedb.ScheduleSlot{Key: keyPrefix + "new", Due: c.Now()}
-	return c.postOrUpdateNotice(ctx, state, target, key, slot, view, audit.MigrationsMerged)
+	view := s.MergedMigrations.BuildView(ctx, m, notice.requestID, notice.isExpired)
+	slot := statedb.ScheduleSlot{Key: keyPrefix + "new", Due: s.Now()}
+	return s.postOrUpdateNotice(ctx, state, target, key, slot, view, audit.MigrationsMerged)
 }
 
 // unreadRepositoryDelay is how long a repository may be unreadable before dbbot tells people that it cannot announce merges. A token may
@@ -135,18 +135,18 @@ func (c *Scheduler) postOrUpdateMergeNotice(ctx context.Context, state StateDB, 
 const unreadRepositoryDelay = time.Hour
 
 // updateUnreadableRepositoryNotice posts once that the repository of a database cannot be read, and updates that message when it can be read again.
-func (c *Scheduler) updateUnreadableRepositoryNotice(ctx context.Context, state StateDB, target ops.Target, unreadableReason string) error {
+func (s *Scheduler) updateUnreadableRepositoryNotice(ctx context.Context, state StateDB, target ops.Target, unreadableReason string) error {
 	keyPrefix := "unseen " + target.Database + " "
-	value, wasChecked := c.noticeStates.Load(keyPrefix)
+	value, wasChecked := s.noticeStates.Load(keyPrefix)
 	unreadSince, _ := value.(time.Time) // zero if the last check could read the repository
 	isReadable, wasReadable := unreadableReason == "", unreadSince.IsZero()
 	switch {
 	case isReadable && wasReadable && wasChecked:
 		return nil
 	case !isReadable && wasReadable:
-		c.noticeStates.Store(keyPrefix, c.Now())
+		s.noticeStates.Store(keyPrefix, s.Now())
 		return nil
-	case !isReadable && c.Now().Sub(unreadSince) < unreadRepositoryDelay:
+	case !isReadable && s.Now().Sub(unreadSince) < unreadRepositoryDelay:
 		return nil
 	}
 	messageKey, err := state.FindLastNoticeKey(ctx, keyPrefix)
@@ -161,14 +161,14 @@ func (c *Scheduler) updateUnreadableRepositoryNotice(ctx context.Context, state 
 		messageKey = newKey
 	}
 	if messageKey != "" {
-		slot := statedb.ScheduleSlot{Key: keyPrefix, Due: c.Now()}
+		slot := statedb.ScheduleSlot{Key: keyPrefix, Due: s.Now()}
 		view := migrations.GitRepositoryAccessView(target, unreadableReason)
-		if err := c.postOrUpdateNotice(ctx, state, target, messageKey, slot, view, audit.MigrationsMerged); err != nil {
+		if err := s.postOrUpdateNotice(ctx, state, target, messageKey, slot, view, audit.MigrationsMerged); err != nil {
 			return err
 		}
 	}
 	if isReadable {
-		c.noticeStates.Store(keyPrefix, time.Time{})
+		s.noticeStates.Store(keyPrefix, time.Time{})
 	}
 	return nil
 }
@@ -179,16 +179,16 @@ const mergeRequestKeyPrefix = "merged/"
 // createOrReplaceMigrateUpRequest requests "migrate up" on behalf of the person who merged, and withdraws the request for an earlier merge. It
 // returns the id of the open request, or 0 if there is none: if dbbot does not know who merged, if that person may not make the request, or
 // if the same request was decided or has expired already. The announcement then has a button with which people can request it.
-func (c *Scheduler) createOrReplaceMigrateUpRequest(
+func (s *Scheduler) createOrReplaceMigrateUpRequest(
 	ctx context.Context, state StateDB, target ops.Target, m migrations.MergedMigrations, openRequest approval.Request,
 ) (openRequestID approval.RequestID, _ error) {
 	if openRequest.ID != 0 && !strings.HasPrefix(openRequest.IdempotencyKey, mergeRequestKeyPrefix) {
 		return openRequest.ID, nil
 	}
 	up := ops.CommandCall{Path: "migrate up", Args: ops.Args{"database": target.Database}}
-	draft, err := c.Bot.PlanRequestOnBehalfOf(ctx, m.MergerEmail, up, approval.Conversation{Channel: c.ChannelOf(target.Database)})
+	draft, err := s.Bot.PlanRequestOnBehalfOf(ctx, m.MergerEmail, up, approval.Conversation{Channel: s.ChannelOf(target.Database)})
 	if err != nil || draft.Digest == openRequest.Digest {
-		c.Log.Debug("no request was made for the person who merged", "database", target.Database, "error", err)
+		s.Log.Debug("no request was made for the person who merged", "database", target.Database, "error", err)
 		return openRequest.ID, nil
 	}
 	request, mustWithdrawOpen := approval.Request{}, openRequest.ID != 0

@@ -40,26 +40,26 @@ type outage struct {
 // RaiseAlarmsOrPostStateDBOutage takes the databases that this process cannot reach, and raises alarms about them. If dbbot's own database cannot store
 // the alarms, it posts about the outage. Every process calls it a few times a minute, because one process alone may have lost the
 // connection. It logs its own errors.
-func (c *Scheduler) RaiseAlarmsOrPostStateDBOutage(ctx context.Context, unreachable []alarm.Observation) {
-	o := &c.outage
+func (s *Scheduler) RaiseAlarmsOrPostStateDBOutage(ctx context.Context, unreachable []alarm.Observation) {
+	o := &s.outage
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.messages == nil {
-		c.adoptOutageMessages(ctx)
+		s.adoptOutageMessages(ctx)
 	}
-	err := c.storeObservationsAndRecheckAlarms(ctx, unreachable)
+	err := s.storeObservationsAndRecheckAlarms(ctx, unreachable)
 	if ctx.Err() != nil { // the program is stopping, so the error says nothing about the database
 		return
 	}
 	if err == nil {
 		o.failedChecks, o.shownReason, o.lastReason = 0, nil, ""
-		c.forEachOutageMessage(ctx, "the end of an outage could not be posted", c.endOutageMessage)
+		s.forEachOutageMessage(ctx, "the end of an outage could not be posted", s.endOutageMessage)
 		return
 	}
 	o.failedChecks++
 	if o.failedChecks == 1 {
-		o.beganAt = c.Now()
-		c.Log.Warn("the alarms could not be stored", "error", err, "cause", errors.Unwrap(err))
+		o.beganAt = s.Now()
+		s.Log.Warn("the alarms could not be stored", "error", err, "cause", errors.Unwrap(err))
 	}
 	// Show a new reason only if it stays for two checks: while a server goes down, its errors change quickly.
 	reason := innermostError(err)
@@ -68,7 +68,7 @@ func (c *Scheduler) RaiseAlarmsOrPostStateDBOutage(ctx context.Context, unreacha
 	}
 	o.lastReason = reason.Message
 	if o.failedChecks >= minFailedChecks {
-		c.announceStateDBOutage(ctx, unreachable)
+		s.announceStateDBOutage(ctx, unreachable)
 	}
 }
 
@@ -85,19 +85,19 @@ func innermostError(err error) *ops.Error {
 }
 
 // storeObservationsAndRecheckAlarms stores the observations in dbbot's own database, and checks the other databases with open alarms.
-func (c *Scheduler) storeObservationsAndRecheckAlarms(ctx context.Context, down []alarm.Observation) error {
-	o := &c.outage
+func (s *Scheduler) storeObservationsAndRecheckAlarms(ctx context.Context, down []alarm.Observation) error {
+	o := &s.outage
 	canRecheck := o.failedChecks == 0 || o.refusesWrites
 	o.refusesWrites = false
-	alarms, err := c.readFreshAlarmState(ctx)
+	alarms, err := s.readFreshAlarmState(ctx)
 	if err != nil {
 		return err
 	}
 	if canRecheck { // right after an outage, the stored alarms are as old as the outage; the next check updates them
-		err = c.recheckDatabasesWithAlarms(ctx, alarms, down)
+		err = s.recheckDatabasesWithAlarms(ctx, alarms, down)
 	}
 	if err == nil && o.failedChecks > 0 {
-		err = c.updateAlarms(ctx, alarm.CheckResult{}) // test a write: the database may be read-only, or its disk still full
+		err = s.updateAlarms(ctx, alarm.CheckResult{}) // test a write: the database may be read-only, or its disk still full
 	}
 	o.refusesWrites = err != nil
 	return err
@@ -105,75 +105,75 @@ func (c *Scheduler) storeObservationsAndRecheckAlarms(ctx context.Context, down 
 
 // readFreshAlarmState reads the alarms from dbbot's own database. It returns an error if the database answers, but no check has been stored
 // lately.
-func (c *Scheduler) readFreshAlarmState(ctx context.Context) (alarms alarm.State, err error) {
+func (s *Scheduler) readFreshAlarmState(ctx context.Context) (alarms alarm.State, err error) {
 	ctx, cancel := context.WithTimeout(ctx, updateAlarmsTimeout)
 	defer cancel()
-	state, err := c.StateDB()
+	state, err := s.StateDB()
 	if err == nil {
 		alarms, err = state.ReadAlarmState(ctx)
 	}
-	o := &c.outage
+	o := &s.outage
 	if err != nil {
 		o.readableSince = time.Time{}
 		return alarms, err
 	}
 	if o.readableSince.IsZero() {
-		o.readableSince = c.Now()
+		o.readableSince = s.Now()
 	}
 	// If no dbbot was running for some time, the last check is old, too; the next one comes within a minute.
 	staleErr := alarms.CheckFreshness()
-	if staleErr != nil && c.Now().Sub(o.readableSince) > alarm.MaxCheckAge {
+	if staleErr != nil && s.Now().Sub(o.readableSince) > alarm.MaxCheckAge {
 		writeErr := state.AddSamples(ctx, []trend.Reading{}) // a write shows the reason why checks are not stored
 		return alarms, cmp.Or(writeErr, staleErr)
 	}
-	c.gauges.setAlarmState(alarms)
+	s.gauges.setAlarmState(alarms)
 	return alarms, nil
 }
 
 // announceStateDBOutage posts in the channels of the databases that are down at the same time. If there are none, it posts in the channel for
 // messages about dbbot itself.
-func (c *Scheduler) announceStateDBOutage(ctx context.Context, unreachableDatabases []alarm.Observation) {
-	o := &c.outage
+func (s *Scheduler) announceStateDBOutage(ctx context.Context, unreachableDatabases []alarm.Observation) {
+	o := &s.outage
 	downByChannel := map[string][]alarm.Observation{}
-	for _, s := range unreachableDatabases {
-		if c.isConditionWatched(s.Database, s.Condition) {
-			channel := c.alarmChannel(s.Database)
-			downByChannel[channel] = append(downByChannel[channel], s)
+	for _, observation := range unreachableDatabases {
+		if s.isConditionWatched(observation.Database, observation.Condition) {
+			channel := s.alarmChannel(observation.Database)
+			downByChannel[channel] = append(downByChannel[channel], observation)
 		}
 	}
 	if len(downByChannel)+len(o.messages) == 0 {
 		if o.failedChecks == minFailedChecks {
 			return // wait for one more check, because other databases of the same server may be about to go down
 		}
-		downByChannel[c.ChannelOf("")] = nil
+		downByChannel[s.ChannelOf("")] = nil
 	}
 	for channel := range downByChannel {
 		if o.messages[channel] == nil && channel != "" {
 			o.messages[channel] = &stateDBOutageMessage{}
 		}
 	}
-	c.forEachOutageMessage(ctx, "an outage could not be posted", func(ctx context.Context, channel string, m *stateDBOutageMessage) error {
-		return c.maintainOutageMessage(ctx, channel, m, downByChannel[channel])
+	s.forEachOutageMessage(ctx, "an outage could not be posted", func(ctx context.Context, channel string, m *stateDBOutageMessage) error {
+		return s.maintainOutageMessage(ctx, channel, m, downByChannel[channel])
 	})
 }
 
 // forEachOutageMessage calls do for all messages at the same time, each with its own timeout, so that a channel for which Slack is slow
 // does not delay the others. It logs errors with the text failureLogText, and forgets finished messages.
-func (c *Scheduler) forEachOutageMessage(ctx context.Context, failureLogText string, do func(context.Context, string, *stateDBOutageMessage) error) {
+func (s *Scheduler) forEachOutageMessage(ctx context.Context, failureLogText string, do func(context.Context, string, *stateDBOutageMessage) error) {
 	var wg sync.WaitGroup
-	for channel, m := range c.outage.messages {
+	for channel, m := range s.outage.messages {
 		wg.Go(func() {
 			ctx, cancel := context.WithTimeout(ctx, outageMessageTimeout)
 			defer cancel()
-			if err := bot.CatchPanic(c.Log, func() error { return do(ctx, channel, m) }); err != nil {
-				c.Log.Warn(failureLogText, "channel", channel, "error", err)
+			if err := bot.CatchPanic(s.Log, func() error { return do(ctx, channel, m) }); err != nil {
+				s.Log.Warn(failureLogText, "channel", channel, "error", err)
 			}
 		})
 	}
 	wg.Wait()
-	for channel, m := range c.outage.messages {
+	for channel, m := range s.outage.messages {
 		if m.isFinished {
-			delete(c.outage.messages, channel)
+			delete(s.outage.messages, channel)
 		}
 	}
 }
@@ -193,18 +193,18 @@ const maxInheritedAge = 12 * time.Hour
 
 // adoptOutageMessages finds the outage messages that earlier processes did not finish. Whoever restarts the servers at night restarts
 // dbbot, too.
-func (c *Scheduler) adoptOutageMessages(ctx context.Context) {
-	c.outage.messages = map[string]*stateDBOutageMessage{}
+func (s *Scheduler) adoptOutageMessages(ctx context.Context) {
+	s.outage.messages = map[string]*stateDBOutageMessage{}
 	ownDatabase := Database{} // ChannelOf("") is the channel for messages about dbbot itself
-	for _, d := range append([]Database{ownDatabase}, c.Databases...) {
-		if channel := c.ChannelOf(d.Name); channel != "" {
-			c.outage.messages[channel] = &stateDBOutageMessage{}
+	for _, d := range append([]Database{ownDatabase}, s.Databases...) {
+		if channel := s.ChannelOf(d.Name); channel != "" {
+			s.outage.messages[channel] = &stateDBOutageMessage{}
 		}
 	}
-	c.forEachOutageMessage(ctx, "earlier outage messages could not be read", func(ctx context.Context, channel string, m *stateDBOutageMessage) error {
-		unfinished, found := c.loadOutageMessage(ctx, channel)
+	s.forEachOutageMessage(ctx, "earlier outage messages could not be read", func(ctx context.Context, channel string, m *stateDBOutageMessage) error {
+		unfinished, found := s.loadOutageMessage(ctx, channel)
 		if !found {
-			unfinished, found = c.findUnfinishedOutageMessage(ctx, channel)
+			unfinished, found = s.findUnfinishedOutageMessage(ctx, channel)
 		}
 		*m = unfinished
 		m.isFinished = !found || !unfinished.EndedAt.IsZero()
@@ -214,18 +214,18 @@ func (c *Scheduler) adoptOutageMessages(ctx context.Context) {
 
 // findUnfinishedOutageMessage searches the channel for an outage message without a reply about its end. It is needed if the coordinator has lost the
 // message, for example because its data was in the process that ended.
-func (c *Scheduler) findUnfinishedOutageMessage(ctx context.Context, channel string) (m stateDBOutageMessage, found bool) {
-	since := c.Now().Add(-maxInheritedAge)
-	location, found, err := c.Messenger.LocateMessage(ctx, bot.Destination{Channel: channel}, outageMessageKey(channel), since)
-	if errors.Is(err, bot.ErrDestinationGone) && c.ChannelOf("") != "" {
+func (s *Scheduler) findUnfinishedOutageMessage(ctx context.Context, channel string) (m stateDBOutageMessage, found bool) {
+	since := s.Now().Add(-maxInheritedAge)
+	location, found, err := s.Messenger.LocateMessage(ctx, bot.Destination{Channel: channel}, outageMessageKey(channel), since)
+	if errors.Is(err, bot.ErrDestinationGone) && s.ChannelOf("") != "" {
 		m.InFallbackChannel = true
-		location, found, err = c.Messenger.LocateMessage(ctx, bot.Destination{Channel: c.ChannelOf("")}, outageMessageKey(channel), since)
+		location, found, err = s.Messenger.LocateMessage(ctx, bot.Destination{Channel: s.ChannelOf("")}, outageMessageKey(channel), since)
 	}
 	if err != nil || !found {
 		return m, false
 	}
 	thread := bot.Destination{Channel: location.Channel, Thread: location.Timestamp}
-	_, hasEnded, err := c.Messenger.LocateMessage(ctx, thread, outageEndKey(channel), since)
+	_, hasEnded, err := s.Messenger.LocateMessage(ctx, thread, outageEndKey(channel), since)
 	seconds, _ := strconv.ParseFloat(location.Timestamp, 64)
 	m.Location, m.BeganAt = location, time.Unix(int64(seconds), 0)
 	return m, err == nil && !hasEnded
@@ -233,15 +233,15 @@ func (c *Scheduler) findUnfinishedOutageMessage(ctx context.Context, channel str
 
 // endOutageMessage changes a message to say that the outage is over, and posts a reply, because Slack notifies nobody when a message
 // changes. If Slack refuses, the next check tries again.
-func (c *Scheduler) endOutageMessage(ctx context.Context, channel string, m *stateDBOutageMessage) error {
+func (s *Scheduler) endOutageMessage(ctx context.Context, channel string, m *stateDBOutageMessage) error {
 	if m.Location.Timestamp == "" && !m.unconfirmedSince.IsZero() {
-		if err := c.findUnconfirmedMessage(ctx, channel, m); err != nil {
+		if err := s.findUnconfirmedMessage(ctx, channel, m); err != nil {
 			return err
 		}
 	}
-	stored, isStored := c.loadOutageMessage(ctx, channel)
+	stored, isStored := s.loadOutageMessage(ctx, channel)
 	isEndedByOther := isStored && m.isAt(stored.Location) && !stored.EndedAt.IsZero()
-	isTooOld := !m.EndedAt.IsZero() && c.Now().Sub(m.EndedAt) > maxInheritedAge
+	isTooOld := !m.EndedAt.IsZero() && s.Now().Sub(m.EndedAt) > maxInheritedAge
 	if m.Location.Timestamp == "" || isEndedByOther && !m.isOurs || isTooOld {
 		m.isFinished = true
 		return nil
@@ -250,20 +250,20 @@ func (c *Scheduler) endOutageMessage(ctx context.Context, channel string, m *sta
 	case isEndedByOther: // use the same times, so that the message does not change again
 		m.BeganAt, m.EndedAt = stored.BeganAt, stored.EndedAt
 	case m.EndedAt.IsZero():
-		m.EndedAt = c.Now()
+		m.EndedAt = s.Now()
 	}
-	err := c.announceOutageEnd(ctx, channel, m, isEndedByOther)
+	err := s.announceOutageEnd(ctx, channel, m, isEndedByOther)
 	if err != nil && !errors.Is(err, bot.ErrDestinationGone) {
 		return err
 	}
 	m.isFinished = true
-	c.storeOutageMessage(ctx, channel, m)
+	s.storeOutageMessage(ctx, channel, m)
 	return nil
 }
 
-func (c *Scheduler) findUnconfirmedMessage(ctx context.Context, channel string, m *stateDBOutageMessage) (err error) {
-	destination := bot.Destination{Channel: c.outageChannel(channel, m)}
-	m.Location, _, err = c.Messenger.LocateMessage(ctx, destination, outageMessageKey(channel), m.unconfirmedSince)
+func (s *Scheduler) findUnconfirmedMessage(ctx context.Context, channel string, m *stateDBOutageMessage) (err error) {
+	destination := bot.Destination{Channel: s.outageChannel(channel, m)}
+	m.Location, _, err = s.Messenger.LocateMessage(ctx, destination, outageMessageKey(channel), m.unconfirmedSince)
 	if err != nil {
 		return err
 	}
@@ -271,21 +271,21 @@ func (c *Scheduler) findUnconfirmedMessage(ctx context.Context, channel string, 
 	return nil
 }
 
-func (c *Scheduler) announceOutageEnd(ctx context.Context, channel string, m *stateDBOutageMessage, isEndedByOther bool) error {
+func (s *Scheduler) announceOutageEnd(ctx context.Context, channel string, m *stateDBOutageMessage, isEndedByOther bool) error {
 	view := incidents.OwnDatabaseBackView(m.BeganAt, m.EndedAt)
 	text := view.FormatText()
 	if m.shownText != text { // even if another process has ended it: this process may have updated the message after that
-		if err := c.Messenger.UpdateMessage(ctx, m.Location, bot.Post{View: view}); err != nil {
+		if err := s.Messenger.UpdateMessage(ctx, m.Location, bot.Post{View: view}); err != nil {
 			return err
 		}
 		m.shownText = text
 	}
 	if !m.hasTurn && !isEndedByOther {
-		m.hasTurn = c.Coordinator.TryClaimKey(ctx, outageEndKey(m.Location.Timestamp))
+		m.hasTurn = s.Coordinator.TryClaimKey(ctx, outageEndKey(m.Location.Timestamp))
 	}
 	if !m.hasTurn {
 		return nil
 	}
-	_, err := c.postOrUpdateUnconfirmedPost(ctx, m, threadOf(m), outageEndKey(channel), bot.Post{View: answer.View{Lead: view.Lead}})
+	_, err := s.postOrUpdateUnconfirmedPost(ctx, m, threadOf(m), outageEndKey(channel), bot.Post{View: answer.View{Lead: view.Lead}})
 	return err
 }

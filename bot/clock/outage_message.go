@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/bot"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/incidents"
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 )
 
@@ -34,8 +35,8 @@ type stateDBOutageMessage struct {
 // notices its databases one after the other.
 const alertGroupingTime = time.Minute
 
-func (m *stateDBOutageMessage) isAt(location bot.MessageLocation) bool {
-	return m.Location.Channel == location.Channel && m.Location.Timestamp == location.Timestamp
+func (s *stateDBOutageMessage) isAt(location bot.MessageLocation) bool {
+	return s.Location.Channel == location.Channel && s.Location.Timestamp == location.Timestamp
 }
 
 func outageMessageKey(channel string) string { return "outage " + channel }
@@ -44,10 +45,10 @@ func outageEndKey(channel string) string { return outageMessageKey(channel) + " 
 
 // maintainOutageMessage posts the message of a channel or updates it. If the message was deleted, it posts a new one in the same channel.
 // If that is impossible, it posts in the channel for messages about dbbot itself.
-func (c *Scheduler) maintainOutageMessage(ctx context.Context, channel string, m *stateDBOutageMessage, down []alarm.Observation) error {
-	stored, isStored := c.loadOutageMessage(ctx, channel)
+func (s *Scheduler) maintainOutageMessage(ctx context.Context, channel string, m *stateDBOutageMessage, down []alarm.Observation) error {
+	stored, isStored := s.loadOutageMessage(ctx, channel)
 	switch {
-	case isStored && stored.EndedAt.After(c.outage.beganAt):
+	case isStored && stored.EndedAt.After(s.outage.beganAt):
 		return nil // another process has seen the end of the outage; this one will see it at the next check
 	case isStored && !stored.EndedAt.IsZero() && m.isAt(stored.Location):
 		*m = stateDBOutageMessage{} // the message belongs to an earlier outage
@@ -57,13 +58,13 @@ func (c *Scheduler) maintainOutageMessage(ctx context.Context, channel string, m
 	}
 	m.isOurs, m.EndedAt = m.Location.Timestamp != "", time.Time{} // take over the message of a process that has ended
 	for {
-		err := c.postOrUpdateOutage(ctx, channel, m, down)
+		err := s.postOrUpdateOutage(ctx, channel, m, down)
 		switch {
 		case !errors.Is(err, bot.ErrDestinationGone):
 			return err
 		case m.Location.Timestamp != "":
 			m.Location, m.isOurs = bot.MessageLocation{}, false
-		case !m.InFallbackChannel && c.ChannelOf("") != "":
+		case !m.InFallbackChannel && s.ChannelOf("") != "":
 			m.InFallbackChannel = true
 		default:
 			return err
@@ -71,65 +72,67 @@ func (c *Scheduler) maintainOutageMessage(ctx context.Context, channel string, m
 	}
 }
 
-func (c *Scheduler) postOrUpdateOutage(ctx context.Context, channel string, m *stateDBOutageMessage, down []alarm.Observation) error {
-	down = answer.MapSlice(down, func(o alarm.Observation) alarm.Observation {
-		return c.Bot.HidePrivateDetails(o, c.outageChannel(channel, m))
+func (s *Scheduler) postOrUpdateOutage(ctx context.Context, channel string, m *stateDBOutageMessage, down []alarm.Observation) error {
+	down = ops.Map(down, func(o alarm.Observation) alarm.Observation {
+		return s.Bot.HidePrivateDetails(o, s.outageChannel(channel, m))
 	})
-	post := bot.Post{View: incidents.StateDatabaseDownView(down, c.outage.beganAt, c.outage.shownReason)}
+	post := bot.Post{View: incidents.StateDatabaseDownView(down, s.outage.beganAt, s.outage.shownReason)}
 	bot.AddCallTokens(post.View.Buttons)
-	c.addAlertMentions(ctx, &post, databaseNames(down))
-	if m.InFallbackChannel && c.ChannelOf("") != channel {
+	s.addAlertMentions(ctx, &post, databaseNames(down))
+	if m.InFallbackChannel && s.ChannelOf("") != channel {
 		post.View.Notes = append(post.View.Notes, incidents.UnwritableChannelNote(channel))
 	}
 	text := post.View.FormatText()
 	if m.isOurs {
 		if m.shownText != text {
-			if err := c.Messenger.UpdateMessage(ctx, m.Location, post); err != nil {
+			if err := s.Messenger.UpdateMessage(ctx, m.Location, post); err != nil {
 				return err
 			}
 		}
 	} else {
 		if !m.hasTurn {
-			m.hasTurn = c.Coordinator.TryClaimKey(ctx, outageMessageKey(channel)+c.Now().Format(" 15:04"))
+			m.hasTurn = s.Coordinator.TryClaimKey(ctx, outageMessageKey(channel)+s.Now().Format(" 15:04"))
 		}
 		if !m.hasTurn {
 			return nil // another replica is posting it
 		}
-		location, err := c.postOrUpdateUnconfirmedPost(ctx, m, bot.Destination{Channel: c.outageChannel(channel, m)}, outageMessageKey(channel), post)
+		location, err := s.postOrUpdateUnconfirmedPost(ctx, m, bot.Destination{Channel: s.outageChannel(channel, m)}, outageMessageKey(channel), post)
 		if err != nil {
 			return err
 		}
-		m.Location, m.BeganAt, m.isOurs, m.hasTurn, m.AlertedAt = location, c.outage.beganAt, true, false, time.Time{}
+		m.Location, m.BeganAt, m.isOurs, m.hasTurn, m.AlertedAt = location, s.outage.beganAt, true, false, time.Time{}
 	}
 	m.shownText = text
 	if m.AlertedAt.IsZero() { // the new message has just notified people, or the message of an earlier process did
-		m.AlertedDatabases, m.AlertedAt = databaseNames(down), c.Now()
+		m.AlertedDatabases, m.AlertedAt = databaseNames(down), s.Now()
 	}
-	err := c.alertNewlyDownDatabases(ctx, channel, m, down)
-	c.storeOutageMessage(ctx, channel, m) // at each check, because the coordinator forgets it after half an hour
+	err := s.alertNewlyDownDatabases(ctx, channel, m, down)
+	s.storeOutageMessage(ctx, channel, m) // at each check, because the coordinator forgets it after half an hour
 	return err
 }
 
-func (c *Scheduler) outageChannel(channel string, m *stateDBOutageMessage) string {
+func (s *Scheduler) outageChannel(channel string, m *stateDBOutageMessage) string {
 	if m.InFallbackChannel {
-		return c.ChannelOf("")
+		return s.ChannelOf("")
 	}
 	return channel
 }
 
 // addAlertMentions mentions the people to notify about some databases. For no databases, it mentions those to notify about dbbot itself.
-func (c *Scheduler) addAlertMentions(ctx context.Context, post *bot.Post, databases []string) {
+func (s *Scheduler) addAlertMentions(ctx context.Context, post *bot.Post, databases []string) {
 	if len(databases) == 0 {
 		databases = []string{""}
 	}
-	if mentions := c.Bot.AlertMentions(ctx, databases); mentions != nil {
+	if mentions := s.Bot.AlertMentions(ctx, databases); mentions != nil {
 		post.View.Lead = slices.Concat(post.View.Lead, answer.PlainText(" "), mentions)
 	}
 }
 
 // alertNewlyDownDatabases notifies people about databases that have gone down since the last notification.
-func (c *Scheduler) alertNewlyDownDatabases(ctx context.Context, channel string, m *stateDBOutageMessage, down []alarm.Observation) error {
-	wasAlerted := func(s alarm.Observation) bool { return slices.Contains(m.AlertedDatabases, s.Database) }
+func (s *Scheduler) alertNewlyDownDatabases(ctx context.Context, channel string, m *stateDBOutageMessage, down []alarm.Observation) error {
+	wasAlerted := func(observation alarm.Observation) bool {
+		return slices.Contains(m.AlertedDatabases, observation.Database)
+	}
 	newlyDown := slices.DeleteFunc(slices.Clone(down), wasAlerted)
 	if len(newlyDown) == 0 {
 		return nil
@@ -137,14 +140,14 @@ func (c *Scheduler) alertNewlyDownDatabases(ctx context.Context, channel string,
 	newNames := databaseNames(newlyDown)
 	allNames := slices.Concat(m.AlertedDatabases, newNames)
 	isSamePeople := len(m.AlertedDatabases) > 0 &&
-		slices.Equal(c.Bot.AlertMentions(ctx, allNames), c.Bot.AlertMentions(ctx, m.AlertedDatabases))
-	if !isSamePeople || c.Now().Sub(m.AlertedAt) >= alertGroupingTime {
+		slices.Equal(s.Bot.AlertMentions(ctx, allNames), s.Bot.AlertMentions(ctx, m.AlertedDatabases))
+	if !isSamePeople || s.Now().Sub(m.AlertedAt) >= alertGroupingTime {
 		post := bot.Post{View: incidents.MoreDatabasesDownView(newlyDown)}
-		c.addAlertMentions(ctx, &post, newNames)
-		if _, err := c.postOrUpdateUnconfirmedPost(ctx, m, threadOf(m), outageMessageKey(channel)+" and "+newNames[0], post); err != nil {
+		s.addAlertMentions(ctx, &post, newNames)
+		if _, err := s.postOrUpdateUnconfirmedPost(ctx, m, threadOf(m), outageMessageKey(channel)+" and "+newNames[0], post); err != nil {
 			return err
 		}
-		m.AlertedAt = c.Now()
+		m.AlertedAt = s.Now()
 	}
 	m.AlertedDatabases = allNames
 	return nil
@@ -156,21 +159,21 @@ func threadOf(m *stateDBOutageMessage) bot.Destination {
 }
 
 // postOrUpdateUnconfirmedPost posts a message. If Slack did not confirm the last post, it first looks for that one and updates it.
-func (c *Scheduler) postOrUpdateUnconfirmedPost(
+func (s *Scheduler) postOrUpdateUnconfirmedPost(
 	ctx context.Context, m *stateDBOutageMessage, to bot.Destination, key string, post bot.Post,
 ) (location bot.MessageLocation, err error) {
 	if !m.unconfirmedSince.IsZero() {
-		location, found, err := c.Messenger.LocateMessage(ctx, to, key, m.unconfirmedSince)
+		location, found, err := s.Messenger.LocateMessage(ctx, to, key, m.unconfirmedSince)
 		if err != nil {
 			return location, err
 		}
 		if found {
 			m.unconfirmedSince = time.Time{}
-			return location, c.Messenger.UpdateMessage(ctx, location, post)
+			return location, s.Messenger.UpdateMessage(ctx, location, post)
 		}
 	}
-	startedAt := c.Now()
-	location, err = c.Messenger.PostMessage(ctx, to, key, post)
+	startedAt := s.Now()
+	location, err = s.Messenger.PostMessage(ctx, to, key, post)
 	isUnconfirmed := errors.Is(err, bot.ErrOutcomeUnknown) || errors.Is(err, context.DeadlineExceeded)
 	switch {
 	case !isUnconfirmed:
@@ -181,13 +184,13 @@ func (c *Scheduler) postOrUpdateUnconfirmedPost(
 	return location, err
 }
 
-func (c *Scheduler) storeOutageMessage(ctx context.Context, channel string, m *stateDBOutageMessage) {
+func (s *Scheduler) storeOutageMessage(ctx context.Context, channel string, m *stateDBOutageMessage) {
 	if value, err := json.Marshal(m); err == nil {
-		c.Coordinator.StoreValue(ctx, outageMessageKey(channel), value)
+		s.Coordinator.StoreValue(ctx, outageMessageKey(channel), value)
 	}
 }
 
-func (c *Scheduler) loadOutageMessage(ctx context.Context, channel string) (m stateDBOutageMessage, found bool) {
-	value, found := c.Coordinator.LoadValue(ctx, outageMessageKey(channel))
+func (s *Scheduler) loadOutageMessage(ctx context.Context, channel string) (m stateDBOutageMessage, found bool) {
+	value, found := s.Coordinator.LoadValue(ctx, outageMessageKey(channel))
 	return m, found && json.Unmarshal(value, &m) == nil && m.Location.Timestamp != ""
 }

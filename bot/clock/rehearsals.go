@@ -30,19 +30,19 @@ const (
 )
 
 // QueueRowRehearsal has a new request rehearsed as soon as the earlier ones are done.
-func (c *Scheduler) QueueRowRehearsal(r approval.Request) {
-	if r.State != approval.Pending || c.RowRehearsals.CanRehearse == nil || !c.RowRehearsals.CanRehearse(r) {
+func (s *Scheduler) QueueRowRehearsal(r approval.Request) {
+	if r.State != approval.Pending || s.RowRehearsals.CanRehearse == nil || !s.RowRehearsals.CanRehearse(r) {
 		return
 	}
 	select {
-	case c.queuedRehearsals <- r.ID:
+	case s.queuedRehearsals <- r.ID:
 	default:
 	}
 }
 
 // queueMissedRowRehearsals finds pending requests whose rehearsal has not begun, or whose process has died.
-func (c *Scheduler) queueMissedRowRehearsals(ctx context.Context, state StateDB) error {
-	if c.RowRehearsals.CanRehearse == nil || len(c.queuedRehearsals) > 0 {
+func (s *Scheduler) queueMissedRowRehearsals(ctx context.Context, state StateDB) error {
+	if s.RowRehearsals.CanRehearse == nil || len(s.queuedRehearsals) > 0 {
 		return nil
 	}
 	pending, err := state.ListRequests(ctx, approval.Filter{States: []approval.State{approval.Pending}})
@@ -51,28 +51,28 @@ func (c *Scheduler) queueMissedRowRehearsals(ctx context.Context, state StateDB)
 	}
 	for _, r := range pending {
 		card, err := state.FindCard(ctx, r.ID)
-		if err == nil && c.needsRehearsal(card) {
-			c.QueueRowRehearsal(r)
+		if err == nil && s.needsRehearsal(card) {
+			s.QueueRowRehearsal(r)
 		}
 	}
 	return nil
 }
 
-func (c *Scheduler) needsRehearsal(card statedb.Message) bool {
+func (s *Scheduler) needsRehearsal(card statedb.Message) bool {
 	rehearsal := bot.ParseCardSupplement(card.Body).Rehearsal
-	return rehearsal == nil || !rehearsal.LeasedUntil.IsZero() && rehearsal.LeasedUntil.Before(c.Now())
+	return rehearsal == nil || !rehearsal.LeasedUntil.IsZero() && rehearsal.LeasedUntil.Before(s.Now())
 }
 
 // RunRowRehearsals runs the queued rehearsals one after the other until ctx ends, because two at the same time would falsify each other's
 // durations.
-func (c *Scheduler) RunRowRehearsals(ctx context.Context) {
+func (s *Scheduler) RunRowRehearsals(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case id := <-c.queuedRehearsals:
-			log := c.Log.With("request", int64(id))
-			err := bot.CatchPanic(log, func() error { return c.rehearseAndUpdateCard(statedb.WithBackgroundPool(ctx), id) })
+		case id := <-s.queuedRehearsals:
+			log := s.Log.With("request", int64(id))
+			err := bot.CatchPanic(log, func() error { return s.rehearseAndUpdateCard(statedb.WithBackgroundPool(ctx), id) })
 			if err != nil && ctx.Err() == nil {
 				log.Warn("a change could not be rehearsed on rows", "error", err)
 			}
@@ -81,8 +81,8 @@ func (c *Scheduler) RunRowRehearsals(ctx context.Context) {
 }
 
 // rehearseAndUpdateCard does nothing if another process rehearses the request, or if it was decided.
-func (c *Scheduler) rehearseAndUpdateCard(ctx context.Context, id approval.RequestID) error {
-	state, err := c.StateDB()
+func (s *Scheduler) rehearseAndUpdateCard(ctx context.Context, id approval.RequestID) error {
+	state, err := s.StateDB()
 	if err != nil {
 		return err
 	}
@@ -91,7 +91,7 @@ func (c *Scheduler) rehearseAndUpdateCard(ctx context.Context, id approval.Reque
 		return err
 	}
 	section := answer.Section{Title: "On real rows", Summary: answer.PlainText("dbbot is trying it.")}
-	lease, err := c.leaseRehearsal(ctx, state, id, time.Time{}, section)
+	lease, err := s.leaseRehearsal(ctx, state, id, time.Time{}, section)
 	if err != nil || lease.IsZero() {
 		return err
 	}
@@ -106,15 +106,15 @@ func (c *Scheduler) rehearseAndUpdateCard(ctx context.Context, id approval.Reque
 			if err == nil && r.State != approval.Pending {
 				return
 			}
-			if lease.Sub(c.Now()) < rehearsalLease/2 {
-				next, err := c.leaseRehearsal(rehearsalCtx, state, id, lease, section)
+			if lease.Sub(s.Now()) < rehearsalLease/2 {
+				next, err := s.leaseRehearsal(rehearsalCtx, state, id, lease, section)
 				if err == nil {
 					lease = next
 				}
 			}
 		}
 	}()
-	result, isComplete := c.RowRehearsals.Rehearse(rehearsalCtx, r)
+	result, isComplete := s.RowRehearsals.Rehearse(rehearsalCtx, r)
 	wasDecided := rehearsalCtx.Err() != nil
 	cancel()
 	<-renewed
@@ -127,12 +127,12 @@ func (c *Scheduler) rehearseAndUpdateCard(ctx context.Context, id approval.Reque
 
 // leaseRehearsal writes on the card that this process rehearses the request. It returns the end of the lease, or the zero time if another
 // process has it. lastLease is zero for a new one.
-func (c *Scheduler) leaseRehearsal(
+func (s *Scheduler) leaseRehearsal(
 	ctx context.Context, state StateDB, id approval.RequestID, lastLease time.Time, section answer.Section,
 ) (lease time.Time, err error) {
 	if lastLease.IsZero() {
 		card, err := state.FindCard(ctx, id)
-		if errors.Is(err, approval.ErrNotFound) || err == nil && !c.needsRehearsal(card) {
+		if errors.Is(err, approval.ErrNotFound) || err == nil && !s.needsRehearsal(card) {
 			return lease, nil
 		}
 		if err != nil {
@@ -142,7 +142,7 @@ func (c *Scheduler) leaseRehearsal(
 			lastLease = expired.LeasedUntil
 		}
 	}
-	lease = c.Now().Add(rehearsalLease)
+	lease = s.Now().Add(rehearsalLease)
 	isOurs, err := updateCardRehearsal(ctx, state, id, lastLease, bot.CardRehearsal{Section: section, LeasedUntil: lease})
 	if err != nil || !isOurs {
 		return time.Time{}, err

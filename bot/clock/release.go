@@ -18,15 +18,15 @@ import (
 
 // releaseApps lets builds go live whose migrations have run. It posts in the channel only about builds that had to wait, and about builds
 // that need a person.
-func (c *Scheduler) releaseApps(ctx context.Context, state StateDB) error {
-	apps := slices.DeleteFunc(slices.Clone(c.Apps), func(a command.App) bool { return !a.ReleaseAfterMigrations })
+func (s *Scheduler) releaseApps(ctx context.Context, state StateDB) error {
+	apps := slices.DeleteFunc(slices.Clone(s.Apps), func(a command.App) bool { return !a.ReleaseAfterMigrations })
 	return forEachConcurrently(apps, func(app command.App) error {
-		return bot.CatchPanic(c.Log.With("app", app.Name), func() error { return c.releaseMigratedAppAndAnnounce(ctx, state, app) })
+		return bot.CatchPanic(s.Log.With("app", app.Name), func() error { return s.releaseMigratedAppAndAnnounce(ctx, state, app) })
 	})
 }
 
-func (c *Scheduler) releaseMigratedAppAndAnnounce(ctx context.Context, state StateDB, app command.App) error {
-	outcome, err := c.MergedMigrations.ReleaseApp(ctx, app, func(d vercel.Deployment) error {
+func (s *Scheduler) releaseMigratedAppAndAnnounce(ctx context.Context, state StateDB, app command.App) error {
+	outcome, err := s.MergedMigrations.ReleaseApp(ctx, app, func(d vercel.Deployment) error {
 		defer ops.MarkCrashPoint(ctx, "releasing")
 		return state.RecordAuditEntry(ctx, audit.Entry{
 			Event: audit.DeploymentReleased, Database: app.Target.Database, Environment: app.Target.Environment,
@@ -37,22 +37,22 @@ func (c *Scheduler) releaseMigratedAppAndAnnounce(ctx context.Context, state Sta
 		ops.MarkCrashPoint(ctx, "released")
 	}
 	for _, id := range outcome.WaitingIDs {
-		c.noticeStates.Store(id, waitsForMigrations)
+		s.noticeStates.Store(id, waitsForMigrations)
 	}
 	if err != nil { // the builds still wait, and the next check tries again
-		c.Log.Warn("could not check if a build can go live", "app", app.Name, "error", err)
+		s.Log.Warn("could not check if a build can go live", "app", app.Name, "error", err)
 		return nil
 	}
-	if _, hasWaited := c.noticeStates.Load(outcome.Released.ID); hasWaited {
-		c.noticeStates.Store(outcome.Released.ID, waitsForVercel)
+	if _, hasWaited := s.noticeStates.Load(outcome.Released.ID); hasWaited {
+		s.noticeStates.Store(outcome.Released.ID, waitsForVercel)
 	}
 	var deployment vercel.Deployment
 	var view answer.View
-	waitedFor, _ := c.noticeStates.LoadAndDelete(outcome.Live.ID)
+	waitedFor, _ := s.noticeStates.LoadAndDelete(outcome.Live.ID)
 	if waitedFor == waitsForVercel {
 		deployment, view = outcome.Live, releases.MigratedReleaseView(app, outcome.Live)
 	} else if outcome.Blocked.ID != "" {
-		if _, wasAnnounced := c.noticeStates.LoadOrStore("stuck "+outcome.Blocked.ID, true); !wasAnnounced {
+		if _, wasAnnounced := s.noticeStates.LoadOrStore("stuck "+outcome.Blocked.ID, true); !wasAnnounced {
 			deployment, view = outcome.Blocked, releases.BlockedReleaseView(app, outcome)
 		}
 	}
@@ -60,8 +60,8 @@ func (c *Scheduler) releaseMigratedAppAndAnnounce(ctx context.Context, state Sta
 		return nil
 	}
 	key := "release " + app.Name
-	slot := statedb.ScheduleSlot{Key: key, Due: c.Now()}
-	return c.postOrUpdateNotice(ctx, state, app.Target, key+" "+deployment.ID, slot, view, audit.DeploymentReleased)
+	slot := statedb.ScheduleSlot{Key: key, Due: s.Now()}
+	return s.postOrUpdateNotice(ctx, state, app.Target, key+" "+deployment.ID, slot, view, audit.DeploymentReleased)
 }
 
 // These are the states of a build in noticeStates. People are told when a build goes live that had to wait for its migrations. A build that
@@ -74,28 +74,28 @@ const (
 // announceDeploymentsHeldByRollback posts when a new deployment is ready but no visitor gets it, because the application was rolled back. Whoever
 // pushed it may believe that it is live. There is one message for each rollback; it shows the newest deployment, and finally that none
 // waits any more.
-func (c *Scheduler) announceDeploymentsHeldByRollback(ctx context.Context, state StateDB) error {
+func (s *Scheduler) announceDeploymentsHeldByRollback(ctx context.Context, state StateDB) error {
 	ctx, cancel := context.WithTimeout(ctx, followUpTimeout)
 	defer cancel()
-	return forEachConcurrently(c.Apps, func(app command.App) error {
-		if c.ChannelOf(app.Target.Database) == "" {
+	return forEachConcurrently(s.Apps, func(app command.App) error {
+		if s.ChannelOf(app.Target.Database) == "" {
 			return nil
 		}
-		return bot.CatchPanic(c.Log.With("app", app.Name), func() error { return c.announceDeploymentHeldByRollback(ctx, state, app) })
+		return bot.CatchPanic(s.Log.With("app", app.Name), func() error { return s.announceDeploymentHeldByRollback(ctx, state, app) })
 	})
 }
 
 // announceDeploymentHeldByRollback does nothing if the hosting service does not answer; the next check tries again.
-func (c *Scheduler) announceDeploymentHeldByRollback(ctx context.Context, state StateDB, app command.App) error {
+func (s *Scheduler) announceDeploymentHeldByRollback(ctx context.Context, state StateDB, app command.App) error {
 	key := "waiting " + app.Name
-	wasActive, isKnown := c.noticeStates.Load(key)
+	wasActive, isKnown := s.noticeStates.Load(key)
 	hold, err := releases.FetchRollbackHold(ctx, app)
 	if err != nil { // people who ask about the application are told that the service does not answer
-		c.Log.Debug("waiting deployments could not be read", "app", app.Name, "error", err)
+		s.Log.Debug("waiting deployments could not be read", "app", app.Name, "error", err)
 		return nil
 	}
 	release := incidents.ReleasedChange(hold.Deployments)
-	c.liveReleases.Store(app.Name+release.EndedAt.String(), release)
+	s.liveReleases.Store(app.Name+release.EndedAt.String(), release)
 	messageKey, due := key+" "+hold.Since.UTC().Format(time.RFC3339), hold.NewestReadyAt
 	if !hold.Active && (wasActive == true || !isKnown) { // the last message may still say that a deployment waits
 		messageKey, err = state.FindLastNoticeKey(ctx, key+" ")
@@ -104,20 +104,20 @@ func (c *Scheduler) announceDeploymentHeldByRollback(ctx context.Context, state 
 		}
 		due = hold.Since
 		if due.IsZero() && wasActive == true { // the hold ended without a promotion
-			due = c.Now()
+			due = s.Now()
 		}
 	}
 	if messageKey != "" && !due.IsZero() {
-		err = c.postOrUpdateNotice(ctx, state, app.Target, messageKey, statedb.ScheduleSlot{Key: key, Due: due}, hold.View, audit.DeploymentWaiting)
+		err = s.postOrUpdateNotice(ctx, state, app.Target, messageKey, statedb.ScheduleSlot{Key: key, Due: due}, hold.View, audit.DeploymentWaiting)
 	}
 	if err == nil {
-		c.noticeStates.Store(key, hold.Active)
+		s.noticeStates.Store(key, hold.Active)
 	}
 	return err
 }
 
 // postOrUpdateNotice posts a message in the channel of a database, or updates the message with the same key.
-func (c *Scheduler) postOrUpdateNotice(
+func (s *Scheduler) postOrUpdateNotice(
 	ctx context.Context, state StateDB, target ops.Target, key string, slot statedb.ScheduleSlot, view answer.View, event string,
 ) error {
 	if _, _, err := state.RegisterSchedule(ctx, slot.Key, event); err != nil {
@@ -125,6 +125,6 @@ func (c *Scheduler) postOrUpdateNotice(
 	}
 	bot.AddCallTokens(view.Buttons)
 	body := bot.MessageBody{View: view}.Encode()
-	m := statedb.Message{Key: key, Kind: statedb.NoticeMessage, Recipient: c.ChannelOf(target.Database), Body: body}
+	m := statedb.Message{Key: key, Kind: statedb.NoticeMessage, Recipient: s.ChannelOf(target.Database), Body: body}
 	return state.AddMessageUnlessSlotHandled(ctx, slot, m, audit.Entry{Event: event, Database: target.Database, IdempotencyKey: key})
 }

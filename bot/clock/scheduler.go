@@ -104,17 +104,17 @@ func New(o Options) *Scheduler {
 const tickTimeout = 50 * time.Second
 
 // Tick runs all regular tasks once, at the same time. One replica calls it every minute; two calls at the same time do no harm.
-func (c *Scheduler) Tick(ctx context.Context) error {
-	state, err := c.StateDB()
+func (s *Scheduler) Tick(ctx context.Context) error {
+	state, err := s.StateDB()
 	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, tickTimeout)
 	defer cancel()
 	tasks := []func(context.Context, StateDB) error{
-		c.checkDatabases, c.requestAndCheckBackups, c.checkAfterChangesAndUpdateCards, c.announceDeploymentsHeldByRollback, c.requestAndAnnounceAllMergedMigrations, c.releaseApps,
-		c.deleteExpiredCopies, c.resumeProviderRestores, c.queueMissedRowRehearsals,
-		func(ctx context.Context, _ StateDB) error { return c.BackUpState(ctx) },
+		s.checkDatabases, s.requestAndCheckBackups, s.checkAfterChangesAndUpdateCards, s.announceDeploymentsHeldByRollback, s.requestAndAnnounceAllMergedMigrations, s.releaseApps,
+		s.deleteExpiredCopies, s.resumeProviderRestores, s.queueMissedRowRehearsals,
+		func(ctx context.Context, _ StateDB) error { return s.BackUpState(ctx) },
 	}
 	errs := make([]error, len(tasks))
 	var wg sync.WaitGroup

@@ -24,11 +24,11 @@ const (
 )
 
 // listRecentReleases returns the releases that may still have to be compared.
-func (c *Scheduler) listRecentReleases(now time.Time) (releases []incidents.DatabaseChange) {
-	for key, release := range c.liveReleases.Range {
+func (s *Scheduler) listRecentReleases(now time.Time) (releases []incidents.DatabaseChange) {
+	for key, release := range s.liveReleases.Range {
 		change := release.(incidents.DatabaseChange)
 		if now.Sub(change.EndedAt) > incidents.FollowUpDuration+maxFollowUpDelay {
-			c.liveReleases.Delete(key)
+			s.liveReleases.Delete(key)
 			continue
 		}
 		releases = append(releases, change)
@@ -38,12 +38,12 @@ func (c *Scheduler) listRecentReleases(now time.Time) (releases []incidents.Data
 
 // storeStatementReadings stores what the statements of each database have cost: every half hour, after each change, and more often until the
 // change is compared. A database that suspends when idle is read only after a change.
-func (c *Scheduler) storeStatementReadings(ctx context.Context, state StateDB, changes []incidents.DatabaseChange, now time.Time) error {
+func (s *Scheduler) storeStatementReadings(ctx context.Context, state StateDB, changes []incidents.DatabaseChange, now time.Time) error {
 	last, err := state.FindLastStatementReadings(ctx)
 	if err != nil {
 		return err
 	}
-	due := slices.DeleteFunc(slices.Clone(c.Databases), func(d Database) bool {
+	due := slices.DeleteFunc(slices.Clone(s.Databases), func(d Database) bool {
 		interval := statementReadingInterval
 		for _, change := range changes {
 			age := now.Sub(change.EndedAt)
@@ -58,10 +58,10 @@ func (c *Scheduler) storeStatementReadings(ctx context.Context, state StateDB, c
 		return d.OnlyOnRequest || now.Sub(last[d.Name]) < interval
 	})
 	return forEachConcurrently(due, func(d Database) error {
-		return bot.CatchPanic(c.Log, func() error {
-			reading, err := c.ReadStatementCosts(ctx, d.Name)
+		return bot.CatchPanic(s.Log, func() error {
+			reading, err := s.ReadStatementCosts(ctx, d.Name)
 			if err != nil { // without the extension, or while the database does not answer, there is nothing to compare
-				c.Log.Debug("the costs of statements could not be read", "database", d.Name, "error", err)
+				s.Log.Debug("the costs of statements could not be read", "database", d.Name, "error", err)
 				return nil
 			}
 			return state.AddStatementReading(ctx, d.Name, reading)
@@ -71,10 +71,10 @@ func (c *Scheduler) storeStatementReadings(ctx context.Context, state StateDB, c
 
 // findSlowerStatements compares only once, so that it does not keep a database awake that suspends when idle. changes has all recent changes: the
 // period ends when the next one begins.
-func (c *Scheduler) findSlowerStatements(
+func (s *Scheduler) findSlowerStatements(
 	ctx context.Context, state StateDB, change incidents.DatabaseChange, changes []incidents.DatabaseChange, now time.Time,
 ) (view answer.View, found bool, err error) {
-	_, wasCompared := c.noticeStates.LoadOrStore("statements since "+change.Target.Database+change.EndedAt.String(), true)
+	_, wasCompared := s.noticeStates.LoadOrStore("statements since "+change.Target.Database+change.EndedAt.String(), true)
 	if wasCompared {
 		return view, false, nil
 	}
@@ -88,15 +88,15 @@ func (c *Scheduler) findSlowerStatements(
 			change.NextChangeAt = next.StartedAt
 		}
 	}
-	view, found = c.FindSlowerStatements(ctx, change, history, now)
+	view, found = s.FindSlowerStatements(ctx, change, history, now)
 	return view, found, nil
 }
 
 // addSlowerStatements adds what has become slower since a change to the result of its last check.
-func (c *Scheduler) addSlowerStatements(
+func (s *Scheduler) addSlowerStatements(
 	ctx context.Context, state StateDB, change incidents.DatabaseChange, changes []incidents.DatabaseChange, now time.Time, result *incidents.FollowUp,
 ) (found bool, err error) {
-	view, found, err := c.findSlowerStatements(ctx, state, change, changes, now)
+	view, found, err := s.findSlowerStatements(ctx, state, change, changes, now)
 	if !found {
 		return false, err
 	}
@@ -121,26 +121,26 @@ func (c *Scheduler) addSlowerStatements(
 
 // reportSlowerStatementsSinceReleases posts a notice half an hour after each release. If a request has changed the database for the release, or has
 // released it, the request's card has the same report.
-func (c *Scheduler) reportSlowerStatementsSinceReleases(ctx context.Context, state StateDB, changes []incidents.DatabaseChange, now time.Time) error {
-	due := answer.FilterSlice(changes, func(release incidents.DatabaseChange) bool {
+func (s *Scheduler) reportSlowerStatementsSinceReleases(ctx context.Context, state StateDB, changes []incidents.DatabaseChange, now time.Time) error {
+	due := ops.Filter(changes, func(release incidents.DatabaseChange) bool {
 		hasCard := slices.ContainsFunc(changes, func(other incidents.DatabaseChange) bool { return other.App == "" && other.Overlaps(release) })
 		return release.App != "" && !hasCard && now.Sub(release.EndedAt) >= incidents.FollowUpDuration
 	})
 	return forEachConcurrently(due, func(release incidents.DatabaseChange) error {
-		return bot.CatchPanic(c.Log.With("app", release.App), func() error {
-			view, found, err := c.findSlowerStatements(ctx, state, release, changes, now)
+		return bot.CatchPanic(s.Log.With("app", release.App), func() error {
+			view, found, err := s.findSlowerStatements(ctx, state, release, changes, now)
 			if !found {
 				return err
 			}
-			view.Title, view.Severity = "Slower since a release of "+answer.PrintableName(release.App), ops.Warning
+			view.Title, view.Severity = "Slower since a release of "+answer.ShortName(release.App), ops.Warning
 			slot := statedb.ScheduleSlot{Key: "slower " + release.App, Due: now}
-			return c.postOrUpdateNotice(ctx, state, release.Target, slot.Key+" "+release.EndedAt.UTC().Format(time.RFC3339), slot, view, audit.SlowerStatements)
+			return s.postOrUpdateNotice(ctx, state, release.Target, slot.Key+" "+release.EndedAt.UTC().Format(time.RFC3339), slot, view, audit.SlowerStatements)
 		})
 	})
 }
 
 // checkBuiltIndexAndUpdateCard says once, an hour after an index was built, whether it helps.
-func (c *Scheduler) checkBuiltIndexAndUpdateCard(ctx context.Context, state StateDB, r approval.Request, now time.Time) error {
+func (s *Scheduler) checkBuiltIndexAndUpdateCard(ctx context.Context, state StateDB, r approval.Request, now time.Time) error {
 	if now.Sub(r.EndedAt) < incidents.IndexCheckDelay {
 		return nil
 	}
@@ -157,11 +157,11 @@ func (c *Scheduler) checkBuiltIndexAndUpdateCard(ctx context.Context, state Stat
 	if err != nil {
 		return err
 	}
-	_, wasCompared := c.noticeStates.LoadOrStore("index of "+r.ID.String(), true) // see findSlowerStatements
+	_, wasCompared := s.noticeStates.LoadOrStore("index of "+r.ID.String(), true) // see findSlowerStatements
 	if wasCompared {
 		return nil
 	}
-	effect := c.DescribeIndexEffect(ctx, r, history, now)
+	effect := s.DescribeIndexEffect(ctx, r, history, now)
 	if effect == nil {
 		return nil
 	}

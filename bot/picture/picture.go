@@ -69,101 +69,101 @@ func Draw(chart answer.Chart) ([]byte, error) {
 	return p.Bytes()
 }
 
-func (p *canvas) drawText(text string, x, y int, size float64, colour charts.Color, font string) {
-	p.Text(text, x, y, 0, fontStyle(size, colour, font))
+func (c *canvas) drawText(text string, x, y int, size float64, colour charts.Color, font string) {
+	c.Text(text, x, y, 0, fontStyle(size, colour, font))
 }
 
 func fontStyle(size float64, colour charts.Color, font string) charts.FontStyle {
 	return charts.FontStyle{FontSize: size, FontColor: colour, Font: charts.GetFont(font)}
 }
 
-func (p *canvas) textWidth(text string, size float64) int {
-	return p.MeasureText(text, 0, fontStyle(size, textColour, charts.FontFamilyNotoSans)).Width()
+func (c *canvas) textWidth(text string, size float64) int {
+	return c.MeasureText(text, 0, fontStyle(size, textColour, charts.FontFamilyNotoSans)).Width()
 }
 
 // drawWrappedText draws a text and breaks lines that are too long after a comma.
-func (p *canvas) drawWrappedText(text string, x, y int) {
+func (c *canvas) drawWrappedText(text string, x, y int) {
 	parts := strings.SplitAfter(text, ", ")
 	line := ""
 	for _, part := range parts {
-		if line != "" && p.textWidth(line+part, textSize) > width-2*margin {
-			p.drawText(line, x, y, textSize, textColour, charts.FontFamilyNotoSans)
+		if line != "" && c.textWidth(line+part, textSize) > width-2*margin {
+			c.drawText(line, x, y, textSize, textColour, charts.FontFamilyNotoSans)
 			line, y = "", y+38
 		}
 		line += part
 	}
-	p.drawText(line, x, y, textSize, textColour, charts.FontFamilyNotoSans)
+	c.drawText(line, x, y, textSize, textColour, charts.FontFamilyNotoSans)
 }
 
-func (p *canvas) countPoints() int { return len(p.chart.Lines[0].Points) }
+func (c *canvas) countPoints() int { return len(c.chart.Lines[0].Points) }
 
 // xOfPoint returns the position at which the time span of a point begins.
-func (p *canvas) xOfPoint(point float64) int {
-	return plotLeft + int(math.Round(point*float64(plotRight-plotLeft)/float64(max(p.countPoints(), 1))))
+func (c *canvas) xOfPoint(point float64) int {
+	return plotLeft + int(math.Round(point*float64(plotRight-plotLeft)/float64(max(c.countPoints(), 1))))
 }
 
-func (p *canvas) yOfValue(v float64) int {
-	return plotBottom - int(math.Round((v-p.axisLow)/(p.axisHigh-p.axisLow)*float64(plotBottom-plotTop)))
+func (c *canvas) yOfValue(v float64) int {
+	return plotBottom - int(math.Round((v-c.axisLow)/(c.axisHigh-c.axisLow)*float64(plotBottom-plotTop)))
 }
 
 // drawGaps shades the times without data, so that they do not look like times without load.
-func (p *canvas) drawGaps() {
-	for i, point := range p.chart.Lines[0].Points {
+func (c *canvas) drawGaps() {
+	for i, point := range c.chart.Lines[0].Points {
 		if point == nil {
-			p.FilledRect(p.xOfPoint(float64(i)), plotTop, p.xOfPoint(float64(i+1)), plotBottom, gapColour, gapColour, 0)
+			c.FilledRect(c.xOfPoint(float64(i)), plotTop, c.xOfPoint(float64(i+1)), plotBottom, gapColour, gapColour, 0)
 		}
 	}
 }
 
-func (p *canvas) drawValueAxis() {
-	low, high, _ := p.chart.Range()
-	if p.chart.Limit != nil {
-		high = max(high, p.chart.Limit.Value)
+func (c *canvas) drawValueAxis() {
+	low, high, _ := c.chart.Range()
+	if c.chart.Limit != nil {
+		high = max(high, c.chart.Limit.Value)
 	}
-	if !p.chart.AxisFromLowest {
+	if !c.chart.AxisFromLowest {
 		low = min(low, 0)
 	}
-	ticks := enclosingValueTicks(p.chart.Unit, low, high)
-	p.axisLow, p.axisHigh = ticks[0].value, ticks[len(ticks)-1].value
+	ticks := enclosingValueTicks(c.chart.Unit, low, high)
+	c.axisLow, c.axisHigh = ticks[0].value, ticks[len(ticks)-1].value
 	for _, t := range ticks {
-		y := p.yOfValue(t.value)
-		p.LineStroke([]charts.Point{{X: plotLeft, Y: y}, {X: plotRight, Y: y}}, gridColour, 1.2)
-		p.drawText(t.label, plotLeft-12-p.textWidth(t.label, labelSize), y+11, labelSize, labelColour, charts.FontFamilyNotoSans)
+		y := c.yOfValue(t.value)
+		c.LineStroke([]charts.Point{{X: plotLeft, Y: y}, {X: plotRight, Y: y}}, gridColour, 1.2)
+		c.drawText(t.label, plotLeft-12-c.textWidth(t.label, labelSize), y+11, labelSize, labelColour, charts.FontFamilyNotoSans)
 	}
 }
 
 // drawTimeAxis draws the axis with the name of its time zone.
-func (p *canvas) drawTimeAxis() {
+func (c *canvas) drawTimeAxis() {
 	end := plotRight
-	for _, t := range timeTicks(p.chart.TimeOf(0), p.chart.TimeOf(p.countPoints())) {
+	for _, t := range timeTicks(c.chart.TimeOf(0), c.chart.TimeOf(c.countPoints())) {
 		x := plotLeft + int(t.value*float64(plotRight-plotLeft))
-		p.LineStroke([]charts.Point{{X: x, Y: plotBottom}, {X: x, Y: plotBottom + 7}}, labelColour, 1.2)
-		wide := p.textWidth(t.label, labelSize)
-		p.drawText(t.label, min(x-wide/2, end-wide), plotBottom+41, labelSize, labelColour, charts.FontFamilyNotoSans)
+		c.LineStroke([]charts.Point{{X: x, Y: plotBottom}, {X: x, Y: plotBottom + 7}}, labelColour, 1.2)
+		wide := c.textWidth(t.label, labelSize)
+		c.drawText(t.label, min(x-wide/2, end-wide), plotBottom+41, labelSize, labelColour, charts.FontFamilyNotoSans)
 	}
-	zone := p.chart.TimeOf(0).Location().String()
-	p.drawText(zone, plotRight-p.textWidth(zone, labelSize), height-18, labelSize, labelColour, charts.FontFamilyNotoSans)
+	zone := c.chart.TimeOf(0).Location().String()
+	c.drawText(zone, plotRight-c.textWidth(zone, labelSize), height-18, labelSize, labelColour, charts.FontFamilyNotoSans)
 }
 
-func (p *canvas) drawLines() {
-	for i, line := range p.chart.Lines {
+func (c *canvas) drawLines() {
+	for i, line := range c.chart.Lines {
 		colour := lineColours[i%len(lineColours)]
 		points := make([]charts.Point, len(line.Points))
 		for n, v := range line.Points {
-			points[n] = charts.Point{X: p.xOfPoint(float64(n) + 0.5), Y: math.MaxInt32} // the library's value for a gap
+			points[n] = charts.Point{X: c.xOfPoint(float64(n) + 0.5), Y: math.MaxInt32} // the library's value for a gap
 			if v != nil {
-				points[n].Y = p.yOfValue(*v)
+				points[n].Y = c.yOfValue(*v)
 			}
 		}
-		if i == 0 && !p.chart.AxisFromLowest { // an area begins at zero, which this axis need not contain
-			p.fillAreaBelowLine(points, colour.WithAlpha(38))
+		if i == 0 && !c.chart.AxisFromLowest { // an area begins at zero, which this axis need not contain
+			c.fillAreaBelowLine(points, colour.WithAlpha(38))
 		}
-		p.LineStroke(points, colour, 4.5)
+		c.LineStroke(points, colour, 4.5)
 	}
 }
 
 // fillAreaBelowLine fills the area between a line and the axis, except in gaps.
-func (p *canvas) fillAreaBelowLine(line []charts.Point, colour charts.Color) {
+func (c *canvas) fillAreaBelowLine(line []charts.Point, colour charts.Color) {
 	var run []charts.Point
 	for i, point := range append(line, charts.Point{Y: math.MaxInt32}) {
 		if point.Y != math.MaxInt32 {
@@ -173,34 +173,34 @@ func (p *canvas) fillAreaBelowLine(line []charts.Point, colour charts.Color) {
 		if len(run) > 1 {
 			last, first := run[len(run)-1], run[0]
 			area := append(run, charts.Point{X: last.X, Y: plotBottom}, charts.Point{X: first.X, Y: plotBottom}, first)
-			p.FillArea(area, colour)
+			c.FillArea(area, colour)
 		}
 		run = line[i:i:i]
 	}
 }
 
-func (p *canvas) drawLimit() {
-	if limit := p.chart.Limit; limit != nil {
-		y := p.yOfValue(limit.Value)
-		p.DashedLineStroke([]charts.Point{{X: plotLeft, Y: y}, {X: plotRight, Y: y}}, limitColour, 2.4, []float64{11, 7})
-		p.drawText(limit.Name, plotRight-p.textWidth(limit.Name, labelSize), y-9, labelSize, limitColour, charts.FontFamilyNotoSans)
+func (c *canvas) drawLimit() {
+	if limit := c.chart.Limit; limit != nil {
+		y := c.yOfValue(limit.Value)
+		c.DashedLineStroke([]charts.Point{{X: plotLeft, Y: y}, {X: plotRight, Y: y}}, limitColour, 2.4, []float64{11, 7})
+		c.drawText(limit.Name, plotRight-c.textWidth(limit.Name, labelSize), y-9, labelSize, limitColour, charts.FontFamilyNotoSans)
 	}
 }
 
 // drawLegend names the lines if there are several, and explains the shading if there are gaps.
-func (p *canvas) drawLegend() {
+func (c *canvas) drawLegend() {
 	x := margin
 	entry := func(name string, colour charts.Color) {
-		p.FilledRect(x, height-40, x+24, height-18, colour, colour, 0)
-		p.drawText(name, x+34, height-18, labelSize, labelColour, charts.FontFamilyNotoSans)
-		x += 34 + p.textWidth(name, labelSize) + 24
+		c.FilledRect(x, height-40, x+24, height-18, colour, colour, 0)
+		c.drawText(name, x+34, height-18, labelSize, labelColour, charts.FontFamilyNotoSans)
+		x += 34 + c.textWidth(name, labelSize) + 24
 	}
-	for i, line := range p.chart.Lines {
-		if len(p.chart.Lines) > 1 {
+	for i, line := range c.chart.Lines {
+		if len(c.chart.Lines) > 1 {
 			entry(line.Name, lineColours[i%len(lineColours)])
 		}
 	}
-	for _, point := range p.chart.Lines[0].Points {
+	for _, point := range c.chart.Lines[0].Points {
 		if point == nil {
 			entry("not seen", gapColour)
 			return

@@ -21,9 +21,9 @@ type connectLimiter struct {
 }
 
 // wait returns when the next attempt is allowed, and counts it.
-func (p *connectLimiter) wait(ctx context.Context) error {
+func (c *connectLimiter) wait(ctx context.Context) error {
 	for {
-		delay := p.tryReserveAttempt(time.Now())
+		delay := c.tryReserveAttempt(time.Now())
 		if delay <= 0 || !ops.Sleep(ctx, delay) {
 			return ctx.Err()
 		}
@@ -31,28 +31,28 @@ func (p *connectLimiter) wait(ctx context.Context) error {
 }
 
 // tryReserveAttempt counts an attempt and returns 0, or returns how long to wait before the next call.
-func (p *connectLimiter) tryReserveAttempt(now time.Time) (retryAfter time.Duration) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if delay := p.notBefore.Sub(now); delay > 0 {
+func (c *connectLimiter) tryReserveAttempt(now time.Time) (retryAfter time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if delay := c.notBefore.Sub(now); delay > 0 {
 		return delay
 	}
-	for len(p.attempts) > 0 && now.Sub(p.attempts[0]) >= p.window {
-		p.attempts = p.attempts[1:]
+	for len(c.attempts) > 0 && now.Sub(c.attempts[0]) >= c.window {
+		c.attempts = c.attempts[1:]
 	}
-	if len(p.attempts) >= p.maxAttempts {
-		return p.attempts[0].Add(p.window).Sub(now)
+	if len(c.attempts) >= c.maxAttempts {
+		return c.attempts[0].Add(c.window).Sub(now)
 	}
-	p.attempts = append(p.attempts, now)
+	c.attempts = append(c.attempts, now)
 	return 0
 }
 
 // pause allows no attempt for some time, because Slack answered with a Retry-After.
-func (p *connectLimiter) pause(d time.Duration) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if until := time.Now().Add(d); until.After(p.notBefore) {
-		p.notBefore = until
+func (c *connectLimiter) pause(d time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if until := time.Now().Add(d); until.After(c.notBefore) {
+		c.notBefore = until
 	}
 }
 

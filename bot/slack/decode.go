@@ -32,7 +32,7 @@ type envelopeRefusal struct {
 	isForm bool // the sender of a form must get an error text in the ack
 }
 
-func (r *envelopeRefusal) Error() string { return r.reason + ": " + r.detail }
+func (er *envelopeRefusal) Error() string { return er.reason + ": " + er.detail }
 
 // Values of refusal.reason.
 const (

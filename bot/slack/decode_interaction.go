@@ -54,45 +54,45 @@ func decodeInteraction(payload json.RawMessage, self ownIdentity, receivedAt tim
 }
 
 // checkSender checks that the interaction comes from a person and is meant for this bot.
-func (p *interaction) checkSender(self ownIdentity) error {
-	if p.User.ID == "" || !areValidIDs(p.User.ID, p.User.TeamID) {
+func (i *interaction) checkSender(self ownIdentity) error {
+	if i.User.ID == "" || !areValidIDs(i.User.ID, i.User.TeamID) {
 		return &envelopeRefusal{reason: reasonMalformed, detail: "an interaction without a person"}
 	}
-	if err := cmp.Or(self.checkApp(p.APIAppID), self.checkTeam(p.Team.ID, p.Enterprise.ID)); err != nil {
+	if err := cmp.Or(self.checkApp(i.APIAppID), self.checkTeam(i.Team.ID, i.Enterprise.ID)); err != nil {
 		return err
 	}
-	isListed := slices.Contains(p.AuthorizedUsers, p.User.ID) || slices.Contains(p.AuthorizedUsers, self.botUser)
-	if len(p.AuthorizedUsers) > 0 && !isListed {
+	isListed := slices.Contains(i.AuthorizedUsers, i.User.ID) || slices.Contains(i.AuthorizedUsers, self.botUser)
+	if len(i.AuthorizedUsers) > 0 && !isListed {
 		return &envelopeRefusal{reason: reasonUnauthorized, detail: "an interaction by somebody whom Slack does not list as authorised"}
 	}
 	return nil
 }
 
-func (p *interaction) personID(self ownIdentity) ops.PersonID {
-	return self.personID(p.User.ID, p.User.TeamID, p.Team.ID)
+func (i *interaction) personID(self ownIdentity) ops.PersonID {
+	return self.personID(i.User.ID, i.User.TeamID, i.Team.ID)
 }
 
 // maxButtonValueLength is Slack's limit, in characters.
 const maxButtonValueLength = 2000
 
 // decodeClick decodes a click on a button. Slack sends several actions only for inputs, so it refuses a click with more than one.
-func (p *interaction) decodeClick(self ownIdentity, receivedAt time.Time) (bot.UserAction, error) {
-	if len(p.Actions) == 0 {
+func (i *interaction) decodeClick(self ownIdentity, receivedAt time.Time) (bot.UserAction, error) {
+	if len(i.Actions) == 0 {
 		return refuse(reasonMalformed, "a click without an action")
 	}
-	if len(p.Actions) > 1 {
+	if len(i.Actions) > 1 {
 		return refuse(reasonMalformed, "a click with several actions")
 	}
-	action := p.Actions[0]
+	action := i.Actions[0]
 	if action.Type != "button" {
 		return refuse(reasonIgnored, "action "+sanitizeSlackWord(string(action.Type)))
 	}
 	name, _, _ := strings.Cut(action.ActionID, ":")
-	channel := cmp.Or(p.Channel.ID, p.Container.ChannelID)
-	message := cmp.Or(p.Container.MessageTs, p.MessageTs, p.Container.ViewID)
-	pressedAt := cmp.Or(action.ActionTs, p.ActionTs)
-	thread := cmp.Or(p.Container.ThreadTs, p.Message.Thread)
-	if thread == p.Container.MessageTs {
+	channel := cmp.Or(i.Channel.ID, i.Container.ChannelID)
+	message := cmp.Or(i.Container.MessageTs, i.MessageTs, i.Container.ViewID)
+	pressedAt := cmp.Or(action.ActionTs, i.ActionTs)
+	thread := cmp.Or(i.Container.ThreadTs, i.Message.Thread)
+	if thread == i.Container.MessageTs {
 		// The message is the first one of a thread. People see it in the channel, so answers belong there, too.
 		thread = ""
 	}
@@ -101,12 +101,12 @@ func (p *interaction) decodeClick(self ownIdentity, receivedAt time.Time) (bot.U
 		return refuse(reasonMalformed, "a click with names that are none")
 	}
 	return bot.UserAction{Click: &bot.Click{
-		IdempotencyKey: newIdempotencyKey("click", cmp.Or(channel, "home"), message, pressedAt, p.User.ID), ReceivedAt: receivedAt,
-		Who: p.personID(self), Button: replaceNUL(name), Token: replaceNUL(action.Value),
+		IdempotencyKey: newIdempotencyKey("click", cmp.Or(channel, "home"), message, pressedAt, i.User.ID), ReceivedAt: receivedAt,
+		Who: i.personID(self), Button: replaceNUL(name), Token: replaceNUL(action.Value),
 		Location: bot.Location{
 			Team: self.team, Channel: channel, IsDirectMessage: isDirectMessage(channel),
-			Thread: thread, MessageTimestamp: p.Container.MessageTs, IsEphemeral: p.Container.IsEphemeral,
-			ResponseURL: ops.Secret(p.ResponseURL), TriggerID: ops.Secret(p.TriggerID),
+			Thread: thread, MessageTimestamp: i.Container.MessageTs, IsEphemeral: i.Container.IsEphemeral,
+			ResponseURL: ops.Secret(i.ResponseURL), TriggerID: ops.Secret(i.TriggerID),
 		},
 	}}, nil
 }
@@ -160,9 +160,9 @@ type submission struct {
 }
 
 // decodeForm decodes a form. Its refusals have isForm set, so that the person sees an error: a form that closes looks accepted.
-func (p *interaction) decodeForm(self ownIdentity, receivedAt time.Time) (bot.UserAction, error) {
+func (i *interaction) decodeForm(self ownIdentity, receivedAt time.Time) (bot.UserAction, error) {
 	var f submission
-	if json.Unmarshal(p.View, &f) != nil {
+	if json.Unmarshal(i.View, &f) != nil {
 		return bot.UserAction{}, &envelopeRefusal{reason: reasonMalformed, detail: "a form that is none", isForm: true}
 	}
 	field, hasField := f.Input.Values[formFieldID][formFieldID]
@@ -170,22 +170,22 @@ func (p *interaction) decodeForm(self ownIdentity, receivedAt time.Time) (bot.Us
 	if hasField && field.Value != nil {
 		input = *field.Value
 	}
-	if !f.isValid() || !areValidIDs(p.TriggerID) || len(input) > maxInputBytes {
+	if !f.isValid() || !areValidIDs(i.TriggerID) || len(input) > maxInputBytes {
 		return bot.UserAction{}, &envelopeRefusal{reason: reasonMalformed, detail: "a form that is not one of ours", isForm: true}
 	}
 	// If a person corrects a form after an error and sends it again, its id and hash stay the same. The trigger differs; without a trigger,
 	// the input does.
 	sum := sha256.Sum256([]byte(input))
-	attempt := cmp.Or(p.TriggerID, f.Hash+"."+hex.EncodeToString(sum[:8]))
+	attempt := cmp.Or(i.TriggerID, f.Hash+"."+hex.EncodeToString(sum[:8]))
 	return bot.UserAction{Submission: &bot.FormSubmission{
-		IdempotencyKey: newIdempotencyKey("form", f.ID, attempt, p.User.ID), ReceivedAt: receivedAt, Who: p.personID(self),
+		IdempotencyKey: newIdempotencyKey("form", f.ID, attempt, i.User.ID), ReceivedAt: receivedAt, Who: i.personID(self),
 		Form: f.Form, Metadata: replaceNUL(f.State), Text: replaceNUL(input), HasNoField: !hasField,
 	}}, nil
 }
 
 // isValid checks the ids, and that the form has either no field or exactly dbbot's field with a value.
-func (f *submission) isValid() bool {
-	field, hasField := f.Input.Values[formFieldID][formFieldID]
-	isValidField := hasField && field.Value != nil || !hasField && len(f.Input.Values) == 0
-	return isValidField && f.ID != "" && f.Form != "" && areValidIDs(f.ID, f.Hash, strings.ReplaceAll(f.Form, " ", "-"))
+func (s *submission) isValid() bool {
+	field, hasField := s.Input.Values[formFieldID][formFieldID]
+	isValidField := hasField && field.Value != nil || !hasField && len(s.Input.Values) == 0
+	return isValidField && s.ID != "" && s.Form != "" && areValidIDs(s.ID, s.Hash, strings.ReplaceAll(s.Form, " ", "-"))
 }

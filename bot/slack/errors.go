@@ -68,10 +68,10 @@ type slackError struct {
 	isFatal   bool
 }
 
-func (f *slackError) Error() string { return f.userError.Message }
+func (s *slackError) Error() string { return s.userError.Message }
 
 // Unwrap lets errors.As find the *ops.Error and its cause.
-func (f *slackError) Unwrap() error { return f.userError }
+func (s *slackError) Unwrap() error { return s.userError }
 
 // explainError turns the error of a call into one that people understand. The original error stays its cause, for the log.
 func explainError(method string, err error) error {
@@ -144,8 +144,8 @@ type hostError struct {
 	err  error
 }
 
-func (a *hostError) Error() string { return a.host + ": " + a.err.Error() }
-func (a *hostError) Unwrap() error { return a.err }
+func (h *hostError) Error() string { return h.host + ": " + h.err.Error() }
+func (h *hostError) Unwrap() error { return h.err }
 
 // hostOf returns the host of an address; "" if the address is invalid.
 func hostOf(address string) string {

@@ -46,8 +46,8 @@ func newHTTPClient() *httpClient {
 }
 
 // Do sends the request once. slack-go retries it if retryPolicy allows that.
-func (c *httpClient) Do(request *http.Request) (*http.Response, error) {
-	response, connected, err := ops.SendHTTP(c.client, request)
+func (h *httpClient) Do(request *http.Request) (*http.Response, error) {
+	response, connected, err := ops.SendHTTP(h.client, request)
 	if err != nil && !connected {
 		return nil, notSentError{err}
 	}
@@ -57,7 +57,7 @@ func (c *httpClient) Do(request *http.Request) (*http.Response, error) {
 // notSentError is a failure before the connection was open, so Slack has received nothing of the request.
 type notSentError struct{ error }
 
-func (u notSentError) Unwrap() error { return u.error }
+func (n notSentError) Unwrap() error { return n.error }
 
 // retryPolicy retries after a 429, if nothing was sent, or if the method only reads: after other failures, Slack may have done what it was
 // asked. It never waits longer than the context allows.

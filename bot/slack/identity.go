@@ -88,14 +88,14 @@ func (c *Client) FetchIdentity(ctx context.Context) (Identity, error) {
 }
 
 // storeIdentityWithScopes adds the scopes, which Slack sent with the same response, and stores the result.
-func (s *clientStatus) storeIdentityWithScopes(identity Identity) Identity {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	identity.Scopes = slices.Clone(s.state.GrantedScopes)
+func (c *clientStatus) storeIdentityWithScopes(identity Identity) Identity {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	identity.Scopes = slices.Clone(c.state.GrantedScopes)
 	if len(identity.Scopes) > 0 { // Slack sends the scopes with every response; if they are absent, dbbot cannot know what is missing
 		identity.MissingScopes = missingScopes(identity.Scopes)
 	}
-	s.identity = identity
+	c.identity = identity
 	return identity
 }
 

@@ -223,22 +223,22 @@ type messageSearch struct {
 	cursor                  string
 }
 
-func (s *messageSearch) nextPage(ctx context.Context) ([]slackgo.Message, error) {
-	if s.thread != "" {
-		messages, _, next, err := s.client.web.GetConversationRepliesContext(ctx, &slackgo.GetConversationRepliesParameters{
-			ChannelID: s.channel, Timestamp: s.thread, Cursor: s.cursor, Oldest: s.oldest, Limit: findPageSize, IncludeAllMetadata: true,
+func (m *messageSearch) nextPage(ctx context.Context) ([]slackgo.Message, error) {
+	if m.thread != "" {
+		messages, _, next, err := m.client.web.GetConversationRepliesContext(ctx, &slackgo.GetConversationRepliesParameters{
+			ChannelID: m.channel, Timestamp: m.thread, Cursor: m.cursor, Oldest: m.oldest, Limit: findPageSize, IncludeAllMetadata: true,
 		})
-		s.cursor = next
+		m.cursor = next
 		return messages, explainError("conversations.replies", err)
 	}
-	response, err := s.client.web.GetConversationHistoryContext(ctx, &slackgo.GetConversationHistoryParameters{
-		ChannelID: s.channel, Cursor: s.cursor, Oldest: s.oldest, Limit: findPageSize, IncludeAllMetadata: true,
+	response, err := m.client.web.GetConversationHistoryContext(ctx, &slackgo.GetConversationHistoryParameters{
+		ChannelID: m.channel, Cursor: m.cursor, Oldest: m.oldest, Limit: findPageSize, IncludeAllMetadata: true,
 	})
 	err = checkResponse("conversations.history", err, err == nil && response.Ok, "the answer is not ok")
 	if err != nil {
 		return nil, err
 	}
-	s.cursor = response.ResponseMetaData.NextCursor
+	m.cursor = response.ResponseMetaData.NextCursor
 	return response.Messages, nil
 }
 

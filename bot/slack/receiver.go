@@ -61,61 +61,61 @@ func newReceiver(ctx context.Context, c *Client, h Handler, self ownIdentity) *r
 
 // handleFrame handles one frame of a socket. The socket's reader calls it and also answers Slack's pings, so handleFrame must not block for
 // long. A panic loses only this frame, not the socket.
-func (in *receiver) handleFrame(s *socket, f frame) {
+func (r *receiver) handleFrame(s *socket, f frame) {
 	defer func() {
 		if panicValue := recover(); panicValue != nil {
-			in.client.recordPanic("the reader", panicValue)
+			r.client.recordPanic("the reader", panicValue)
 		}
 	}()
 	receivedAt := time.Now()
 	e, err := f.decode()
-	in.client.metrics.envelopes.WithLabelValues(envelopeTypeLabel(e.Type)).Inc()
+	r.client.metrics.envelopes.WithLabelValues(envelopeTypeLabel(e.Type)).Inc()
 	switch {
 	case err != nil:
-		in.client.recordRefusedEnvelope(&envelopeRefusal{reason: reasonMalformed, detail: "a frame that is not an envelope"})
+		r.client.recordRefusedEnvelope(&envelopeRefusal{reason: reasonMalformed, detail: "a frame that is not an envelope"})
 	case e.Type == typeHello:
-		in.client.handleHello(s, e)
+		r.client.handleHello(s, e)
 	case e.Type == typeDisconnect:
-		in.client.log.Info("slack: a connection is being recycled", "reason", ops.PrintableName(e.Reason))
+		r.client.log.Info("slack: a connection is being recycled", "reason", ops.PrintableName(e.Reason))
 		s.handleCloseWarning(cmp.Or(e.Reason, "disconnect"))
 	case e.ID == "" && f.isOversized:
-		in.client.recordRefusedEnvelope(&envelopeRefusal{reason: reasonOversized, detail: "larger than 1 MiB, and without an id before its payload"})
+		r.client.recordRefusedEnvelope(&envelopeRefusal{reason: reasonOversized, detail: "larger than 1 MiB, and without an id before its payload"})
 	case e.ID == "":
-		in.client.recordRefusedEnvelope(&envelopeRefusal{reason: reasonMalformed, detail: "an envelope without an id"})
+		r.client.recordRefusedEnvelope(&envelopeRefusal{reason: reasonMalformed, detail: "an envelope without an id"})
 	default:
-		in.handleEnvelope(s, e, receivedAt)
+		r.handleEnvelope(s, e, receivedAt)
 	}
 }
 
-func (in *receiver) handleEnvelope(s *socket, e envelope, receivedAt time.Time) {
-	self := in.self
-	self.appID = in.client.status.appID()
+func (r *receiver) handleEnvelope(s *socket, e envelope, receivedAt time.Time) {
+	self := r.self
+	self.appID = r.client.status.appID()
 	action, err := decode(e, self, receivedAt)
 	e.Payload = nil // not needed any more; frees its memory while the action waits
-	if r, ok := errors.AsType[*envelopeRefusal](err); ok {
-		in.client.recordRefusedEnvelope(r)
-		in.sendAck(s, e, receivedAt, r.ackReply(e))
+	if refusal, ok := errors.AsType[*envelopeRefusal](err); ok {
+		r.client.recordRefusedEnvelope(refusal)
+		r.sendAck(s, e, receivedAt, refusal.ackReply(e))
 		return
 	}
-	if action.Submission != nil || in.handler.MustAcceptBeforeAck(action) {
-		in.queueForAcceptAndAck(pendingAcceptance{receiver: in, socket: s, envelope: e, action: action, receivedAt: receivedAt})
+	if action.Submission != nil || r.handler.MustAcceptBeforeAck(action) {
+		r.queueForAcceptAndAck(pendingAcceptance{receiver: r, socket: s, envelope: e, action: action, receivedAt: receivedAt})
 		return
 	}
-	if !in.workers.tryReserveSlot() {
-		in.refuseAction(s, e, action, receivedAt)
+	if !r.workers.tryReserveSlot() {
+		r.refuseAction(s, e, action, receivedAt)
 		return
 	}
 	// Submit even if sendAck panics: otherwise the reserved slot would stay taken forever.
-	defer in.workers.submit(func() {
-		in.runHandler(action, func(ctx context.Context) { dispatchAction(ctx, in.handler, action) })
+	defer r.workers.submit(func() {
+		r.runHandler(action, func(ctx context.Context) { dispatchAction(ctx, r.handler, action) })
 	})
-	in.sendAck(s, e, receivedAt, nil)
+	r.sendAck(s, e, receivedAt, nil)
 }
 
 // ackReply returns the reply in the ack of a refused envelope. Only a form gets one: without an error, Slack would close the form as if
 // dbbot had accepted it.
-func (r *envelopeRefusal) ackReply(e envelope) *reply {
-	if !r.isForm || !e.AcceptsReply {
+func (er *envelopeRefusal) ackReply(e envelope) *reply {
+	if !er.isForm || !e.AcceptsReply {
 		return nil
 	}
 	return newFormErrorReply(unreadableFormText)
@@ -123,62 +123,62 @@ func (r *envelopeRefusal) ackReply(e envelope) *reply {
 
 // sendAck writes the ack on the socket of the envelope. If that socket has died in the meantime, another one can take the ack, because
 // Slack identifies envelopes by their id.
-func (in *receiver) sendAck(s *socket, e envelope, receivedAt time.Time, answer *reply) {
+func (r *receiver) sendAck(s *socket, e envelope, receivedAt time.Time, answer *reply) {
 	a := ack{ID: e.ID, Answer: answer}
 	err := s.writeAck(a)
-	for _, other := range in.client.status.allSockets() {
+	for _, other := range r.client.status.allSockets() {
 		if err != nil && other != s && other.isLive() {
 			err = other.writeAck(a)
 		}
 	}
 	if err != nil {
-		in.client.log.Warn("slack: an ack could not be written", "cause", ops.Redact(err.Error()))
+		r.client.log.Warn("slack: an ack could not be written", "cause", ops.Redact(err.Error()))
 		return
 	}
-	in.client.metrics.ackSeconds.Observe(time.Since(receivedAt).Seconds())
+	r.client.metrics.ackSeconds.Observe(time.Since(receivedAt).Seconds())
 }
 
 // refuseAction tells the person that dbbot will not handle the action, because the queue is full or the program is stopping.
-func (in *receiver) refuseAction(s *socket, e envelope, a bot.UserAction, receivedAt time.Time) {
+func (r *receiver) refuseAction(s *socket, e envelope, a bot.UserAction, receivedAt time.Time) {
 	text := busyText
-	if in.isStopping.Load() {
-		in.client.recordRefusedEnvelope(&envelopeRefusal{reason: reasonStopping, detail: "the program is being stopped"})
+	if r.isStopping.Load() {
+		r.client.recordRefusedEnvelope(&envelopeRefusal{reason: reasonStopping, detail: "the program is being stopped"})
 		text = stoppingText
 	} else {
-		in.client.metrics.busyRefusals.Inc()
-		in.client.log.Warn("slack: busy", "type", envelopeTypeLabel(e.Type))
+		r.client.metrics.busyRefusals.Inc()
+		r.client.log.Warn("slack: busy", "type", envelopeTypeLabel(e.Type))
 	}
 	response := newAckReply(e, a, text)
-	in.sendAck(s, e, receivedAt, response)
+	r.sendAck(s, e, receivedAt, response)
 	if response == nil {
-		in.notify(a, bot.Post{View: answer.View{Title: "Not now", Lead: answer.PlainText(text)}})
+		r.notify(a, bot.Post{View: answer.View{Title: "Not now", Lead: answer.PlainText(text)}})
 	}
 }
 
 // notify sends a message to the person outside of the handler. Its queue is limited, so that a flood of clicks does not become a flood of
 // messages.
-func (in *receiver) notify(a bot.UserAction, post bot.Post) {
-	if !in.notifiers.tryReserveSlot() {
-		in.client.metrics.droppedNotices.Inc()
+func (r *receiver) notify(a bot.UserAction, post bot.Post) {
+	if !r.notifiers.tryReserveSlot() {
+		r.client.metrics.droppedNotices.Inc()
 		return
 	}
-	in.notifiers.submit(func() {
-		ctx, cancel := context.WithTimeout(in.handlerCtx, notifyTimeout)
+	r.notifiers.submit(func() {
+		ctx, cancel := context.WithTimeout(r.handlerCtx, notifyTimeout)
 		defer cancel()
-		if err := replyToAction(ctx, in.client, a, post); err != nil {
-			in.client.log.Warn("slack: an error message could not be sent", "cause", ops.Redact(err.Error()))
+		if err := replyToAction(ctx, r.client, a, post); err != nil {
+			r.client.log.Warn("slack: an error message could not be sent", "cause", ops.Redact(err.Error()))
 		}
 	})
 }
 
 // runHandler runs work with a timeout. If work panics, runHandler tells the person, and the program continues.
-func (in *receiver) runHandler(a bot.UserAction, work func(context.Context)) {
-	ctx, cancel := context.WithTimeout(in.handlerCtx, in.client.limits.handlerTimeout)
+func (r *receiver) runHandler(a bot.UserAction, work func(context.Context)) {
+	ctx, cancel := context.WithTimeout(r.handlerCtx, r.client.limits.handlerTimeout)
 	defer cancel()
 	defer func() {
 		if panicValue := recover(); panicValue != nil {
-			explanation := ops.ExplainError(errors.New("panic"), in.client.recordPanic("a handler", panicValue))
-			in.notify(a, bot.Post{View: answer.View{
+			explanation := ops.ExplainError(errors.New("panic"), r.client.recordPanic("a handler", panicValue))
+			r.notify(a, bot.Post{View: answer.View{
 				Title: "No answer", Severity: ops.Critical,
 				Lead: answer.PlainText(explanation.Message), Notes: []answer.Text{answer.PlainText(explanation.Hint)},
 			}})
@@ -198,16 +198,16 @@ func (c *Client) recordPanic(where string, panicValue any) (reference string) {
 
 // drain waits until the current work is done, and returns how many jobs were left when ctx ended. It waits for the acceptors first, because
 // they still add jobs to the workers.
-func (in *receiver) drain(ctx context.Context) (left int) {
-	in.acceptors.refuseNewJobs()
-	in.workers.refuseNewJobs()
-	left = in.acceptors.drain(ctx) + in.workers.drain(ctx)
-	in.notifiers.refuseNewJobs()
-	return left + in.notifiers.drain(ctx)
+func (r *receiver) drain(ctx context.Context) (left int) {
+	r.acceptors.refuseNewJobs()
+	r.workers.refuseNewJobs()
+	left = r.acceptors.drain(ctx) + r.workers.drain(ctx)
+	r.notifiers.refuseNewJobs()
+	return left + r.notifiers.drain(ctx)
 }
 
-func (in *receiver) waitForWorkers(ctx context.Context) {
-	for _, p := range []*workerPool{in.acceptors, in.workers, in.notifiers} {
+func (r *receiver) waitForWorkers(ctx context.Context) {
+	for _, p := range []*workerPool{r.acceptors, r.workers, r.notifiers} {
 		p.wait(ctx)
 	}
 }
@@ -234,29 +234,29 @@ const (
 // queueForAcceptAndAck passes an action to the acceptors. A typed Change also reserves a worker, because its plan reads from the database after
 // the ack, like a question. After a click or a form, only a call or two to Slack are left. queueForAcceptAndAck makes them at once, because Slack
 // opens a form only within three seconds after the click.
-func (in *receiver) queueForAcceptAndAck(p pendingAcceptance) {
+func (r *receiver) queueForAcceptAndAck(p pendingAcceptance) {
 	isTyped := p.action.Invocation != nil
-	if isTyped && !in.workers.tryReserveSlot() {
-		in.refuseAction(p.socket, p.envelope, p.action, p.receivedAt)
+	if isTyped && !r.workers.tryReserveSlot() {
+		r.refuseAction(p.socket, p.envelope, p.action, p.receivedAt)
 		return
 	}
-	if !in.acceptors.tryReserveSlot() {
+	if !r.acceptors.tryReserveSlot() {
 		if isTyped {
-			in.workers.releaseSlot()
+			r.workers.releaseSlot()
 		}
-		in.refuseAction(p.socket, p.envelope, p.action, p.receivedAt)
+		r.refuseAction(p.socket, p.envelope, p.action, p.receivedAt)
 		return
 	}
-	in.acceptors.submit(func() {
+	r.acceptors.submit(func() {
 		remainingWork := func() {}
 		if isTyped {
-			defer func() { in.workers.submit(remainingWork) }() // always, to free the reserved slot
+			defer func() { r.workers.submit(remainingWork) }() // always, to free the reserved slot
 		}
 		afterAck := p.acceptAndAck()
 		if afterAck == nil {
 			return
 		}
-		remainingWork = func() { in.runHandler(p.action, afterAck) }
+		remainingWork = func() { r.runHandler(p.action, afterAck) }
 		if !isTyped {
 			remainingWork()
 		}

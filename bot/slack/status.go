@@ -41,38 +41,38 @@ type clientStatus struct {
 	state         ConnectionState // without the fields that ConnectionState() computes
 }
 
-func (s *clientStatus) addSocket(x *socket) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.sockets = append(s.sockets, x)
+func (c *clientStatus) addSocket(x *socket) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.sockets = append(c.sockets, x)
 }
 
-func (s *clientStatus) removeSocket(x *socket) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.sockets = slices.DeleteFunc(s.sockets, func(y *socket) bool { return y == x })
-	s.socketEnds = append(s.socketEnds, time.Now())
+func (c *clientStatus) removeSocket(x *socket) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.sockets = slices.DeleteFunc(c.sockets, func(y *socket) bool { return y == x })
+	c.socketEnds = append(c.socketEnds, time.Now())
 }
 
 // maxCountLag is how long Slack may still count a socket after its end.
 const maxCountLag = 30 * time.Second
 
 // countRecentlyClosedSockets returns how many ended sockets Slack may still count.
-func (s *clientStatus) countRecentlyClosedSockets() int {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.socketEnds = slices.DeleteFunc(s.socketEnds, func(endedAt time.Time) bool { return time.Since(endedAt) > maxCountLag })
-	return len(s.socketEnds)
+func (c *clientStatus) countRecentlyClosedSockets() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.socketEnds = slices.DeleteFunc(c.socketEnds, func(endedAt time.Time) bool { return time.Since(endedAt) > maxCountLag })
+	return len(c.socketEnds)
 }
 
-func (s *clientStatus) allSockets() []*socket {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return slices.Clone(s.sockets)
+func (c *clientStatus) allSockets() []*socket {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.Clone(c.sockets)
 }
 
-func (s *clientStatus) countOpenSockets() (n int) {
-	for _, x := range s.allSockets() {
+func (c *clientStatus) countOpenSockets() (n int) {
+	for _, x := range c.allSockets() {
 		if x.isLive() {
 			n++
 		}
@@ -80,46 +80,46 @@ func (s *clientStatus) countOpenSockets() (n int) {
 	return n
 }
 
-func (s *clientStatus) appID() string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.state.AppID
+func (c *clientStatus) appID() string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.state.AppID
 }
 
 // setFault replaces the text of the fault, but keeps the time of the first one.
-func (s *clientStatus) setFault(err error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.state.Fault == "" {
-		s.state.Since = time.Now()
+func (c *clientStatus) setFault(err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.state.Fault == "" {
+		c.state.Since = time.Now()
 	}
-	s.state.Fault = ops.Redact(err.Error())
+	c.state.Fault = ops.Redact(err.Error())
 }
 
 // recordHello stores the data of a hello. If all wanted sockets are open, the fault is over.
-func (s *clientStatus) recordHello(e envelope, foreignConnections int) {
-	open := s.countOpenSockets()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.state.AppID = cmp.Or(e.App.ID, s.state.AppID)
-	s.state.Connections, s.state.ForeignConnections = e.ConnectionCount, foreignConnections
-	s.state.LastHelloAt = time.Now()
-	if open >= s.wantedSockets && (s.state.Fault != "" || s.state.Since.IsZero()) {
-		s.state.Fault, s.state.Since = "", time.Now()
+func (c *clientStatus) recordHello(e envelope, foreignConnections int) {
+	open := c.countOpenSockets()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.state.AppID = cmp.Or(e.App.ID, c.state.AppID)
+	c.state.Connections, c.state.ForeignConnections = e.ConnectionCount, foreignConnections
+	c.state.LastHelloAt = time.Now()
+	if open >= c.wantedSockets && (c.state.Fault != "" || c.state.Since.IsZero()) {
+		c.state.Fault, c.state.Since = "", time.Now()
 	}
 }
 
 // recordScopes stores the scopes of the bot token, which Slack sends with every response. It ignores the one method that uses the app-level
 // token.
-func (s *clientStatus) recordScopes(method string, header http.Header) {
+func (c *clientStatus) recordScopes(method string, header http.Header) {
 	scopes := splitScopes(header.Get("X-OAuth-Scopes"))
 	if len(scopes) == 0 || method == openConnectionMethod {
 		return
 	}
 	slices.Sort(scopes)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.state.GrantedScopes = scopes
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.state.GrantedScopes = scopes
 }
 
 // splitScopes splits Slack's list of scopes, which has commas and sometimes blanks between them.

@@ -38,33 +38,33 @@ func CountForeignConnections(s ConnectionState, replicas int) int {
 }
 
 // Run checks the connections regularly until ctx ends.
-func (w *TokenUseMonitor) Run(ctx context.Context) {
+func (t *TokenUseMonitor) Run(ctx context.Context) {
 	for ops.Sleep(ctx, tokenUseInterval) {
-		if err := w.ReportForeignConnections(ctx); err != nil && ctx.Err() == nil {
-			w.Log.Debug("whether another program uses the same token is not known", "cause", err)
+		if err := t.ReportForeignConnections(ctx); err != nil && ctx.Err() == nil {
+			t.Log.Debug("whether another program uses the same token is not known", "cause", err)
 		}
 	}
 }
 
 // ReportForeignConnections posts a warning once if Slack counts too many connections, unless a replica has just come or gone.
-func (w *TokenUseMonitor) ReportForeignConnections(ctx context.Context) error {
-	replicas, err := w.CountReplicas(ctx)
+func (t *TokenUseMonitor) ReportForeignConnections(ctx context.Context) error {
+	replicas, err := t.CountReplicas(ctx)
 	if err != nil || replicas == 0 { // after an outage of the state database, not even this replica may be counted
-		w.lastReplicaCount = 0 // treat the next count as a change, because some replicas may still be missing in it
+		t.lastReplicaCount = 0 // treat the next count as a change, because some replicas may still be missing in it
 		return err
 	}
-	if replicas != w.lastReplicaCount {
-		w.lastReplicaCount, w.replicasChangedAt = replicas, time.Now()
+	if replicas != t.lastReplicaCount {
+		t.lastReplicaCount, t.replicasChangedAt = replicas, time.Now()
 	}
-	s := w.ConnectionState()
+	s := t.ConnectionState()
 	foreign := CountForeignConnections(s, replicas)
 	switch {
 	case foreign == 0:
-		w.isReported = false
-	case !w.isReported && s.LastHelloAt.Sub(w.replicasChangedAt) >= replicaSettleDelay:
+		t.isReported = false
+	case !t.isReported && s.LastHelloAt.Sub(t.replicasChangedAt) >= replicaSettleDelay:
 		key := "second program " + s.LastHelloAt.UTC().Format(time.DateOnly)
-		err = w.PostOnce(ctx, key, secondProgramView(s.Connections, foreign))
-		w.isReported = err == nil
+		err = t.PostOnce(ctx, key, secondProgramView(s.Connections, foreign))
+		t.isReported = err == nil
 	}
 	return err
 }

@@ -27,63 +27,63 @@ func newWorkerPool(workers, queueLength int, reportTaken func(taken int), report
 }
 
 // tryReserveSlot reserves a slot. It returns false if there is none or the pool is closed. After true, the caller must call submit or release.
-func (p *workerPool) tryReserveSlot() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.isClosed || len(p.slots) == cap(p.slots) {
+func (w *workerPool) tryReserveSlot() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.isClosed || len(w.slots) == cap(w.slots) {
 		return false
 	}
-	p.slots <- struct{}{}
-	p.jobs.Add(1)
-	p.reportTaken(len(p.slots))
+	w.slots <- struct{}{}
+	w.jobs.Add(1)
+	w.reportTaken(len(w.slots))
 	return true
 }
 
 // submit runs a job in a reserved slot, as soon as a worker is free. It does not block.
-func (p *workerPool) submit(job func()) {
+func (w *workerPool) submit(job func()) {
 	go func() {
-		defer p.releaseSlot()
+		defer w.releaseSlot()
 		select {
-		case p.runningSlots <- struct{}{}:
-		case <-p.drained:
+		case w.runningSlots <- struct{}{}:
+		case <-w.drained:
 			return
 		}
 		defer func() {
-			<-p.runningSlots
+			<-w.runningSlots
 			if panicValue := recover(); panicValue != nil {
-				p.reportPanic(panicValue)
+				w.reportPanic(panicValue)
 			}
 		}()
 		job()
 	}()
 }
 
-func (p *workerPool) releaseSlot() {
-	<-p.slots
-	p.reportTaken(len(p.slots))
-	p.jobs.Done()
+func (w *workerPool) releaseSlot() {
+	<-w.slots
+	w.reportTaken(len(w.slots))
+	w.jobs.Done()
 }
 
 // refuseNewJobs makes reserve return false. Jobs with a slot still run.
-func (p *workerPool) refuseNewJobs() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.isClosed = true
+func (w *workerPool) refuseNewJobs() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.isClosed = true
 }
 
 // drain waits until all jobs have ended. If ctx ends first, it returns how many are left, and those that have not started never will.
-func (p *workerPool) drain(ctx context.Context) (left int) {
-	p.wait(ctx)
-	left = len(p.slots)
-	close(p.drained)
+func (w *workerPool) drain(ctx context.Context) (left int) {
+	w.wait(ctx)
+	left = len(w.slots)
+	close(w.drained)
 	return left
 }
 
 // wait waits until all jobs have ended, or ctx has ended. A job that ignores its context must not block the end of the program.
-func (p *workerPool) wait(ctx context.Context) {
+func (w *workerPool) wait(ctx context.Context) {
 	ended := make(chan struct{})
 	go func() {
-		p.jobs.Wait()
+		w.jobs.Wait()
 		close(ended)
 	}()
 	select {

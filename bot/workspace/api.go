@@ -37,7 +37,7 @@ type apiRequest struct {
 	baseURL   string // scheme and host of the app's request
 }
 
-func (r *apiRequest) botPerson(s *Server) *Person { return s.people.byID[r.app.BotUser] }
+func (a *apiRequest) botPerson(s *Server) *Person { return s.people.byID[a.app.BotUser] }
 
 // Call is a log entry for a call of the Web API or of a response URL. Tokens are masked.
 type Call struct {
@@ -129,12 +129,12 @@ func (s *Server) callMethod(r *apiRequest, header http.Header) fields {
 	return m.run(s, r)
 }
 
-func (r *apiRequest) requireScope(scope string) {
-	if r.app.hasScope(scope) {
+func (a *apiRequest) requireScope(scope string) {
+	if a.app.hasScope(scope) {
 		return
 	}
 	panic(&refusal{code: "missing_scope", extraFields: fields{
-		"needed": scope, "provided": strings.Join(r.app.grantedScopes, ","),
+		"needed": scope, "provided": strings.Join(a.app.grantedScopes, ","),
 	}})
 }
 

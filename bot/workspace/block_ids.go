@@ -11,9 +11,9 @@ type interactiveElement struct {
 
 // recordValidBlocks records blocks and their interactive elements. The blocks are already valid for some surface. The
 // result is the decoded list.
-func (j *blockKitValidator) recordValidBlocks(blocks json.RawMessage) (list any) {
+func (b *blockKitValidator) recordValidBlocks(blocks json.RawMessage) (list any) {
 	list, _ = decodeJSON(blocks)
-	j.validateBlockList("", list)
+	b.validateBlockList("", list)
 	return list
 }
 

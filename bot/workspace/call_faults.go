@@ -36,23 +36,23 @@ func (s *Server) FailCalls(f CallFault) {
 }
 
 // validate refuses a fault that can never apply, because a test with such a fault would prove nothing.
-func (f *CallFault) validate() error {
+func (c *CallFault) validate() error {
 	kinds := 0
-	for _, isSet := range []bool{f.Error != "", f.Status != 0, f.Hang, f.DropBefore, f.DropAfter} {
+	for _, isSet := range []bool{c.Error != "", c.Status != 0, c.Hang, c.DropBefore, c.DropAfter} {
 		if isSet {
 			kinds++
 		}
 	}
-	isErrorWithStatus := kinds == 2 && f.Error != "" && f.Status != 0
-	_, known := apiMethods[f.Method]
+	isErrorWithStatus := kinds == 2 && c.Error != "" && c.Status != 0
+	_, known := apiMethods[c.Method]
 	switch {
-	case f.Method == "":
+	case c.Method == "":
 		return newRefusal("fault_method_missing")
-	case !known && f.Method != "*" && f.Method != "response_url":
+	case !known && c.Method != "*" && c.Method != "response_url":
 		return newRefusal("fault_method_unknown")
 	case kinds > 1 && !isErrorWithStatus:
 		return newRefusal("fault_ambiguous")
-	case kinds == 0 && f.DelayMS <= 0:
+	case kinds == 0 && c.DelayMS <= 0:
 		return newRefusal("fault_says_nothing")
 	}
 	return nil
@@ -106,21 +106,21 @@ func (s *Server) proceedAfterDelay(ctx context.Context, f CallFault) bool {
 }
 
 // injectedRefusal returns the refusal that replaces the call's answer, or nil if the fault has none.
-func (f CallFault) injectedRefusal() error {
+func (c CallFault) injectedRefusal() error {
 	switch {
-	case f.Error == "" && f.Status == 0:
+	case c.Error == "" && c.Status == 0:
 		return nil
-	case f.Error == "" && f.Status == http.StatusTooManyRequests:
-		f.Error = "ratelimited"
+	case c.Error == "" && c.Status == http.StatusTooManyRequests:
+		c.Error = "ratelimited"
 	}
-	return &refusal{code: cmp.Or(f.Error, "status by a test"), httpStatus: f.Status}
+	return &refusal{code: cmp.Or(c.Error, "status by a test"), httpStatus: c.Status}
 }
 
 // plainTextBody returns the answer of a fault with only a status. The answer is plain text, like that of a proxy. It
 // returns "" for status 429, for which Slack answers with JSON.
-func (f CallFault) plainTextBody() string {
-	if f.Error != "" || f.Status == 0 || f.Status == http.StatusTooManyRequests {
+func (c CallFault) plainTextBody() string {
+	if c.Error != "" || c.Status == 0 || c.Status == http.StatusTooManyRequests {
 		return ""
 	}
-	return http.StatusText(f.Status) + "\n"
+	return http.StatusText(c.Status) + "\n"
 }

@@ -94,14 +94,14 @@ var (
 	parameterNamePattern = lazyRegexp(`[a-z_]+`)
 )
 
-func (c endpoint) parameterNames() []string {
-	return parameterNamePattern().FindAllString(remarkPattern().ReplaceAllString(c.parameterList, ""), -1)
+func (e endpoint) parameterNames() []string {
+	return parameterNamePattern().FindAllString(remarkPattern().ReplaceAllString(e.parameterList, ""), -1)
 }
 
 // callServerFunc calls the endpoint's function with the arguments that the request contains. Absent arguments have their zero
 // value.
-func (c endpoint) callServerFunc(ctx context.Context, s *Server, request map[string]json.RawMessage) (result any, err error) {
-	function, names := reflect.ValueOf(c.serverFunc), c.parameterNames()
+func (e endpoint) callServerFunc(ctx context.Context, s *Server, request map[string]json.RawMessage) (result any, err error) {
+	function, names := reflect.ValueOf(e.serverFunc), e.parameterNames()
 	args := []reflect.Value{reflect.ValueOf(s)}
 	for i := 1; i < function.Type().NumIn(); i++ {
 		arg := reflect.New(function.Type().In(i))

@@ -74,11 +74,11 @@ func writeLine(b *strings.Builder, name, description string) {
 	b.WriteString(strings.TrimRight(fmt.Sprintf("  %-38s %s", name, description), " ") + "\n")
 }
 
-func (s objectRule) describeSurface() string {
-	if s.onlySurface == "" {
+func (o objectRule) describeSurface() string {
+	if o.onlySurface == "" {
 		return "everywhere"
 	}
-	return string(s.onlySurface) + " only"
+	return string(o.onlySurface) + " only"
 }
 
 // wrapWords joins words to lines of at most 110 characters.

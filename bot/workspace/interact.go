@@ -32,15 +32,15 @@ func (s *Server) requireInteractionTargetFor(p *Person, viewID, channelID, ts st
 }
 
 // validatorWithBlocks returns a validator that has recorded the target's blocks and elements, including those in attachments.
-func (t interactionTarget) validatorWithBlocks() *blockKitValidator {
+func (i interactionTarget) validatorWithBlocks() *blockKitValidator {
 	j := newBlockKitValidator(anySurface)
-	if t.view != nil {
-		j.recordValidBlocks(t.view.body["blocks"])
+	if i.view != nil {
+		j.recordValidBlocks(i.view.body["blocks"])
 		return j
 	}
-	j.recordValidBlocks(t.message.Blocks)
+	j.recordValidBlocks(i.message.Blocks)
 	var attachments []struct{ Blocks json.RawMessage }
-	_ = json.Unmarshal(t.message.Attachments, &attachments) // postMessage has checked them
+	_ = json.Unmarshal(i.message.Attachments, &attachments) // postMessage has checked them
 	for _, attachment := range attachments {
 		j.recordValidBlocks(attachment.Blocks)
 	}
@@ -49,11 +49,11 @@ func (t interactionTarget) validatorWithBlocks() *blockKitValidator {
 
 // findElement finds the element that an action names, and its block. For an element in a nested block, blockID can be
 // the id of the outermost block. Without a blockID, it finds the first element with the action id.
-func (t interactionTarget) findElement(blockID, actionID string) (block, element map[string]any) {
+func (i interactionTarget) findElement(blockID, actionID string) (block, element map[string]any) {
 	if actionID == "" {
 		return nil, nil
 	}
-	for _, found := range t.validatorWithBlocks().foundElements {
+	for _, found := range i.validatorWithBlocks().foundElements {
 		isInBlock := blockID == "" || found.block["block_id"] == blockID || found.outerBlock["block_id"] == blockID
 		if isInBlock && found.element["action_id"] == actionID {
 			return found.block, found.element

@@ -42,14 +42,14 @@ func readNonEmptyContent(in *arguments) messageContent {
 	return out
 }
 
-func (c *messageContent) validateAndNormalize() {
-	if c.blocks != nil {
-		requireValidBlocks(c.blocks)
-		c.blocks = addMissingIDs(c.blocks)
+func (m *messageContent) validateAndNormalize() {
+	if m.blocks != nil {
+		requireValidBlocks(m.blocks)
+		m.blocks = addMissingIDs(m.blocks)
 	}
-	if c.attachments != nil {
+	if m.attachments != nil {
 		var list []map[string]json.RawMessage
-		refuseIf(json.Unmarshal(c.attachments, &list) != nil, "invalid_attachments")
+		refuseIf(json.Unmarshal(m.attachments, &list) != nil, "invalid_attachments")
 		refuseIf(len(list) > maxAttachments, "too_many_attachments")
 		for _, attachment := range list {
 			if attachment["blocks"] == nil {
@@ -58,18 +58,18 @@ func (c *messageContent) validateAndNormalize() {
 			requireValidBlocks(attachment["blocks"])
 			attachment["blocks"] = addMissingIDs(attachment["blocks"])
 		}
-		c.attachments = encodeJSON(list)
+		m.attachments = encodeJSON(list)
 	}
-	if c.metadata != nil {
+	if m.metadata != nil {
 		var metadata struct {
 			EventType    string         `json:"event_type"`
 			EventPayload map[string]any `json:"event_payload"`
 		}
-		err := json.Unmarshal(c.metadata, &metadata)
+		err := json.Unmarshal(m.metadata, &metadata)
 		refuseIf(err != nil || metadata.EventType == "" || metadata.EventPayload == nil, "invalid_metadata_format")
 	}
-	if utf8.RuneCountInString(c.text) > maxTextLength {
-		c.text = string([]rune(c.text)[:maxTextLength])
+	if utf8.RuneCountInString(m.text) > maxTextLength {
+		m.text = string([]rune(m.text)[:maxTextLength])
 	}
 }
 
@@ -83,8 +83,8 @@ func requireValidBlocks(blocks json.RawMessage) {
 	refuseIf(blocksTextLength(blocks) > maxBlocksTextLength, "msg_blocks_too_long")
 }
 
-func (c *messageContent) hasVisibleContent() bool {
-	return strings.TrimSpace(c.text) != "" || !isEmptyJSONList(c.blocks) || !isEmptyJSONList(c.attachments)
+func (m *messageContent) hasVisibleContent() bool {
+	return strings.TrimSpace(m.text) != "" || !isEmptyJSONList(m.blocks) || !isEmptyJSONList(m.attachments)
 }
 
 // isEmptyJSONList reports whether a JSON list is absent, malformed or empty.
@@ -94,15 +94,15 @@ func isEmptyJSONList(list json.RawMessage) bool {
 }
 
 // applyTo replaces a message's text, blocks and attachments. It keeps the message's metadata if the content has none.
-func (c *messageContent) applyTo(m *Message) {
-	m.Text, m.Blocks, m.Attachments = c.text, c.blocks, c.attachments
-	if isEmptyJSONList(m.Blocks) {
-		m.Blocks = nil
+func (m *messageContent) applyTo(message *Message) {
+	message.Text, message.Blocks, message.Attachments = m.text, m.blocks, m.attachments
+	if isEmptyJSONList(message.Blocks) {
+		message.Blocks = nil
 	}
-	if isEmptyJSONList(m.Attachments) {
-		m.Attachments = nil
+	if isEmptyJSONList(message.Attachments) {
+		message.Attachments = nil
 	}
-	if c.metadata != nil {
-		m.Metadata = c.metadata
+	if m.metadata != nil {
+		message.Metadata = m.metadata
 	}
 }

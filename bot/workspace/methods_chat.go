@@ -54,13 +54,13 @@ func (s *Server) newBotMessage(r *apiRequest, c *channel) *Message {
 }
 
 // customizeAuthor changes the name and picture of a message if the call asks for this. A scope of its own is required.
-func (r *apiRequest) customizeAuthor(m *Message) {
-	if !r.has("username") && !r.has("icon_emoji") && !r.has("icon_url") {
+func (a *apiRequest) customizeAuthor(m *Message) {
+	if !a.has("username") && !a.has("icon_emoji") && !a.has("icon_url") {
 		return
 	}
-	r.requireScope("chat:write.customize")
-	m.Username, m.Subtype = r.text("username"), "bot_message"
-	m.Icons = encodeJSON(icons{r.text("icon_emoji"), r.text("icon_url")})
+	a.requireScope("chat:write.customize")
+	m.Username, m.Subtype = a.text("username"), "bot_message"
+	m.Icons = encodeJSON(icons{a.text("icon_emoji"), a.text("icon_url")})
 }
 
 // setThread puts a message into the thread that ts belongs to. The thread must exist.

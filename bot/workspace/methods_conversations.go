@@ -20,8 +20,8 @@ var kindsByTypeName = map[string]ChannelKind{
 }
 
 // channelKindsArgument reads the argument "types" and requires the scope for each kind of conversation.
-func (r *apiRequest) channelKindsArgument() []ChannelKind {
-	names := r.list("types")
+func (a *apiRequest) channelKindsArgument() []ChannelKind {
+	names := a.list("types")
 	if len(names) == 0 {
 		names = []string{"public_channel"}
 	}
@@ -30,10 +30,10 @@ func (r *apiRequest) channelKindsArgument() []ChannelKind {
 		kind, isKnown := kindsByTypeName[name]
 		refuseIf(!isKnown, "invalid_types")
 		if kind == "" {
-			r.requireScope("mpim:read")
+			a.requireScope("mpim:read")
 			continue
 		}
-		r.requireScope(channelKinds[kind].read)
+		a.requireScope(channelKinds[kind].read)
 		out = append(out, kind)
 	}
 	return out
@@ -132,29 +132,29 @@ type historyQuery struct {
 }
 
 // historyQuery reads the arguments of a call. A cursor is the timestamp of the last message of the previous page.
-func (r *apiRequest) historyQuery() historyQuery {
+func (a *apiRequest) historyQuery() historyQuery {
 	query := historyQuery{
-		oldest: r.text("oldest"), latest: r.text("latest"), inclusive: r.isTrue("inclusive"),
-		includeMetadata: r.isTrue("include_all_metadata"), limit: r.number("limit", defaultHistoryLimit, maxHistoryLimit),
+		oldest: a.text("oldest"), latest: a.text("latest"), inclusive: a.isTrue("inclusive"),
+		includeMetadata: a.isTrue("include_all_metadata"), limit: a.number("limit", defaultHistoryLimit, maxHistoryLimit),
 	}
 	if query.oldest == "0" {
 		query.oldest = ""
 	}
-	if cursor := r.text("cursor"); cursor != "" {
+	if cursor := a.text("cursor"); cursor != "" {
 		query.latest, query.inclusive = cursor, false
 	}
 	return query
 }
 
-func (q historyQuery) matchesTS(ts string) bool {
-	if q.inclusive && (ts == q.oldest || ts == q.latest) {
+func (h historyQuery) matchesTS(ts string) bool {
+	if h.inclusive && (ts == h.oldest || ts == h.latest) {
 		return true
 	}
-	return (q.oldest == "" || ts > q.oldest) && (q.latest == "" || ts < q.latest)
+	return (h.oldest == "" || ts > h.oldest) && (h.latest == "" || ts < h.latest)
 }
 
-func (q historyQuery) apiObject(m *Message) Message {
-	if q.includeMetadata {
+func (h historyQuery) apiObject(m *Message) Message {
+	if h.includeMetadata {
 		return m.apiObject()
 	}
 	return m.apiObjectWithoutMetadata()

@@ -50,23 +50,23 @@ type pageStream struct {
 }
 
 // publish sends an event to the pages that can see it. It calls data only if a page is open or was open recently.
-func (h *pageHub) publish(name string, allowed audience, data func() any) {
-	h.lastSeq++
-	if len(h.streams) == 0 && time.Since(h.lastPageSeenAt) > recentEventsTTL {
-		h.recentEvents = ring[pageEvent]{max: maxRecentEvents}
+func (p *pageHub) publish(name string, allowed audience, data func() any) {
+	p.lastSeq++
+	if len(p.streams) == 0 && time.Since(p.lastPageSeenAt) > recentEventsTTL {
+		p.recentEvents = ring[pageEvent]{max: maxRecentEvents}
 		return
 	}
-	e := pageEvent{seq: h.lastSeq, name: name, data: encodeJSON(data()), audience: allowed}
-	h.recentEvents.add(e)
-	for p := range h.streams {
-		if p.overflowed || !p.canSee(allowed) {
+	e := pageEvent{seq: p.lastSeq, name: name, data: encodeJSON(data()), audience: allowed}
+	p.recentEvents.add(e)
+	for stream := range p.streams {
+		if stream.overflowed || !stream.canSee(allowed) {
 			continue
 		}
 		select {
-		case p.queue <- e:
+		case stream.queue <- e:
 		default:
-			p.overflowed = true
-			close(p.queue)
+			stream.overflowed = true
+			close(stream.queue)
 		}
 	}
 }
@@ -147,19 +147,19 @@ func (s *Server) serveStream(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func (e *pageEvent) write(w http.ResponseWriter) {
-	fmt.Fprintf(w, "id: %d\nevent: %s\ndata: %s\n\n", e.seq, e.name, e.data)
+func (p *pageEvent) write(w http.ResponseWriter) {
+	fmt.Fprintf(w, "id: %d\nevent: %s\ndata: %s\n\n", p.seq, p.name, p.data)
 }
 
 // missedEvents lists the events after an id for a page; reload is true where some of them are no longer known.
-func (h *pageHub) missedEvents(last string, p *pageStream) (missed []pageEvent, reload bool) {
+func (p *pageHub) missedEvents(last string, stream *pageStream) (missed []pageEvent, reload bool) {
 	seq, err := strconv.Atoi(last)
-	if last == "" || err == nil && seq == h.lastSeq {
+	if last == "" || err == nil && seq == p.lastSeq {
 		return nil, false
 	}
-	recent := h.recentEvents.all()
-	if err != nil || seq > h.lastSeq || len(recent) == 0 || recent[0].seq > seq+1 {
+	recent := p.recentEvents.all()
+	if err != nil || seq > p.lastSeq || len(recent) == 0 || recent[0].seq > seq+1 {
 		return nil, true
 	}
-	return slices.DeleteFunc(recent, func(e pageEvent) bool { return e.seq <= seq || !p.canSee(e.audience) }), false
+	return slices.DeleteFunc(recent, func(e pageEvent) bool { return e.seq <= seq || !stream.canSee(e.audience) }), false
 }

@@ -14,9 +14,9 @@ type orderedMap[T any] struct {
 	ordered []*T
 }
 
-func (x *orderedMap[T]) add(id string, item *T) {
-	x.byID[id] = item
-	x.ordered = append(x.ordered, item)
+func (o *orderedMap[T]) add(id string, item *T) {
+	o.byID[id] = item
+	o.ordered = append(o.ordered, item)
 }
 
 // findFirst returns the first item that matches, or nil.

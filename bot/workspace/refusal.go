@@ -15,7 +15,7 @@ type refusal struct {
 	retryAfter  time.Duration // the Retry-After header
 }
 
-func (f *refusal) Error() string { return f.code }
+func (r *refusal) Error() string { return r.code }
 
 func newRefusal(code string) error { return &refusal{code: code} }
 

@@ -54,16 +54,16 @@ func readArguments(r *http.Request) (*arguments, error) {
 	return in, nil
 }
 
-func (in *arguments) readJSON(body io.Reader) error {
+func (a *arguments) readJSON(body io.Reader) error {
 	raw, err := io.ReadAll(body)
 	if err != nil {
 		return newBodyRefusal(err, "invalid_json")
 	}
-	in.raw = string(raw)
+	a.raw = string(raw)
 	if len(bytes.TrimSpace(raw)) == 0 {
 		return nil
 	}
-	if err := json.Unmarshal(raw, &in.json); err != nil {
+	if err := json.Unmarshal(raw, &a.json); err != nil {
 		if json.Valid(raw) {
 			return newRefusal("json_not_object")
 		}
@@ -82,10 +82,10 @@ func newBodyRefusal(err error, code string) error {
 }
 
 // text returns a string argument. It returns numbers and booleans in JSON as text.
-func (in *arguments) text(name string) string {
-	raw, found := in.json[name]
+func (a *arguments) text(name string) string {
+	raw, found := a.json[name]
 	if !found {
-		return in.form.Get(name)
+		return a.form.Get(name)
 	}
 	var text string
 	if json.Unmarshal(raw, &text) == nil {
@@ -94,35 +94,35 @@ func (in *arguments) text(name string) string {
 	return string(raw)
 }
 
-func (in *arguments) has(name string) bool {
-	if raw, found := in.json[name]; found {
+func (a *arguments) has(name string) bool {
+	if raw, found := a.json[name]; found {
 		return string(raw) != "null"
 	}
-	return in.form.Has(name)
+	return a.form.Has(name)
 }
 
-func (in *arguments) isTrue(name string) bool {
-	text := strings.ToLower(in.text(name))
+func (a *arguments) isTrue(name string) bool {
+	text := strings.ToLower(a.text(name))
 	return text == "1" || text == "true"
 }
 
 // number returns an argument between 1 and maximum. Larger values become maximum; without the argument it returns
 // fallback.
-func (in *arguments) number(name string, fallback, maximum int) int {
-	if !in.has(name) || in.text(name) == "" {
+func (a *arguments) number(name string, fallback, maximum int) int {
+	if !a.has(name) || a.text(name) == "" {
 		return fallback
 	}
-	n, err := strconv.Atoi(in.text(name))
+	n, err := strconv.Atoi(a.text(name))
 	refuseIf(err != nil || n < 1, "invalid_limit")
 	return min(n, maximum)
 }
 
 // rawJSON returns a structured argument, or nil if the argument is absent or empty. JSON bodies contain it as JSON or
 // as a string with JSON; forms always contain a string.
-func (in *arguments) rawJSON(name string) json.RawMessage {
-	raw := in.json[name]
+func (a *arguments) rawJSON(name string) json.RawMessage {
+	raw := a.json[name]
 	if raw == nil || raw[0] == '"' {
-		raw = json.RawMessage(strings.TrimSpace(in.text(name)))
+		raw = json.RawMessage(strings.TrimSpace(a.text(name)))
 	}
 	if len(raw) == 0 || string(raw) == "null" {
 		return nil
@@ -132,12 +132,12 @@ func (in *arguments) rawJSON(name string) json.RawMessage {
 }
 
 // list returns an argument that is a comma-separated string or a JSON array.
-func (in *arguments) list(name string) []string {
+func (a *arguments) list(name string) []string {
 	var out []string
-	if json.Unmarshal(in.json[name], &out) == nil && out != nil {
+	if json.Unmarshal(a.json[name], &out) == nil && out != nil {
 		return out
 	}
-	for item := range strings.SplitSeq(in.text(name), ",") {
+	for item := range strings.SplitSeq(a.text(name), ",") {
 		if item = strings.TrimSpace(item); item != "" {
 			out = append(out, item)
 		}

@@ -31,15 +31,15 @@ type ConfigFault struct {
 	Fix     string
 }
 
-func (f ConfigFault) String() string {
-	return fmt.Sprintf("%s:%d: %s\n    %s", f.File, f.Line, f.Problem, f.Fix)
+func (c ConfigFault) String() string {
+	return fmt.Sprintf("%s:%d: %s\n    %s", c.File, c.Line, c.Problem, c.Fix)
 }
 
 type ConfigFaults []ConfigFault
 
-func (f ConfigFaults) Error() string {
-	lines := make([]string, len(f))
-	for i, fault := range f {
+func (c ConfigFaults) Error() string {
+	lines := make([]string, len(c))
+	for i, fault := range c {
 		lines[i] = fault.String()
 	}
 	return strings.Join(lines, "\n")
@@ -105,95 +105,95 @@ const maxChannelNameLength = 80
 
 // checkSeed finds the errors that decoding does not find, such as unknown ids and people in channels that they cannot
 // be in.
-func (d *yamlFile) checkSeed(in *seedFile) {
+func (y *yamlFile) checkSeed(in *seedFile) {
 	pathByID := map[string]string{}
 	teams := map[string]bool{in.Team.ID: true}
-	d.checkID(pathByID, "team.id", in.Team.ID, "T")
-	d.checkPresent("team.name", in.Team.Name)
+	y.checkID(pathByID, "team.id", in.Team.ID, "T")
+	y.checkPresent("team.name", in.Team.Name)
 	for i, t := range in.Teams {
-		d.checkID(pathByID, fmt.Sprintf("teams[%d].id", i), t.ID, "T")
+		y.checkID(pathByID, fmt.Sprintf("teams[%d].id", i), t.ID, "T")
 		teams[t.ID] = true
 	}
-	d.checkID(pathByID, "app.id", in.App.ID, "A")
-	d.checkID(pathByID, "app.bot_user", in.App.BotUser, "U", "W")
-	d.checkToken("app.bot_token", in.App.BotToken, "xoxb-")
-	d.checkToken("app.app_token", in.App.AppToken, "xapp-")
-	kinds := d.checkPeople(in, pathByID, teams)
+	y.checkID(pathByID, "app.id", in.App.ID, "A")
+	y.checkID(pathByID, "app.bot_user", in.App.BotUser, "U", "W")
+	y.checkToken("app.bot_token", in.App.BotToken, "xoxb-")
+	y.checkToken("app.app_token", in.App.AppToken, "xapp-")
+	kinds := y.checkPeople(in, pathByID, teams)
 	for i, g := range in.Usergroups {
 		path := fmt.Sprintf("usergroups[%d]", i)
-		d.checkID(pathByID, path+".id", g.ID, "S")
-		d.checkPresent(path+".handle", g.Handle)
+		y.checkID(pathByID, path+".id", g.ID, "S")
+		y.checkPresent(path+".handle", g.Handle)
 		for k, user := range g.Users {
-			d.checkKnownPerson(kinds, fmt.Sprintf("%s.users[%d]", path, k), user)
+			y.checkKnownPerson(kinds, fmt.Sprintf("%s.users[%d]", path, k), user)
 		}
 	}
-	d.checkChannels(in, pathByID, teams, kinds)
+	y.checkChannels(in, pathByID, teams, kinds)
 }
 
 // checkPeople returns the kind of each person who can be a channel member, by user id.
-func (d *yamlFile) checkPeople(in *seedFile, pathByID map[string]string, teams map[string]bool) map[string]Kind {
+func (y *yamlFile) checkPeople(in *seedFile, pathByID map[string]string, teams map[string]bool) map[string]Kind {
 	kinds := map[string]Kind{in.App.BotUser: Bot}
 	names := map[string]bool{}
 	for i, p := range in.People {
 		path := fmt.Sprintf("people[%d]", i)
-		d.checkID(pathByID, path+".id", p.ID, "U", "W")
-		d.checkPresent(path+".name", p.Name)
+		y.checkID(pathByID, path+".id", p.ID, "U", "W")
+		y.checkPresent(path+".name", p.Name)
 		if names[p.Name] {
-			d.addFault(path+".name", "Give each person another name.", "%q stands twice", p.Name)
+			y.addFault(path+".name", "Give each person another name.", "%q stands twice", p.Name)
 		}
 		names[p.Name] = true
 		allowedKinds := make([]string, len(personKinds))
 		for k, kind := range personKinds {
 			allowedKinds[k] = string(kind)
 		}
-		d.checkOneOf(path+".kind", string(p.Kind), allowedKinds...)
+		y.checkOneOf(path+".kind", string(p.Kind), allowedKinds...)
 		if _, err := time.LoadLocation(p.TZ); err != nil {
-			d.addFault(path+".tz", "Use a name such as Europe/London.", "%q is not a time zone", p.TZ)
+			y.addFault(path+".tz", "Use a name such as Europe/London.", "%q is not a time zone", p.TZ)
 		}
 		switch {
 		case p.TeamID != "" && !teams[p.TeamID]:
-			d.addFault(path+".team", "Add the team under teams.", "%q is not a known team", p.TeamID)
+			y.addFault(path+".team", "Add the team under teams.", "%q is not a known team", p.TeamID)
 		case p.Kind == External && (p.TeamID == "" || p.TeamID == in.Team.ID):
-			d.addFault(path+".team", "Name the other organisation's team.", "is needed for an external person")
+			y.addFault(path+".team", "Name the other organisation's team.", "is needed for an external person")
 		case p.Kind != External && p.TeamID != "" && p.TeamID != in.Team.ID:
-			d.addFault(path+".kind", "Write kind: external.", "must be external for a person of another team")
+			y.addFault(path+".kind", "Write kind: external.", "must be external for a person of another team")
 		}
 		kinds[p.ID] = p.Kind
 	}
 	return kinds
 }
 
-func (d *yamlFile) checkChannels(
+func (y *yamlFile) checkChannels(
 	in *seedFile, pathByID map[string]string, teams map[string]bool, kinds map[string]Kind,
 ) {
 	names, hasChannel := map[string]bool{}, map[string]bool{}
 	for i, c := range in.Channels {
 		path := fmt.Sprintf("channels[%d]", i)
-		d.checkID(pathByID, path+".id", c.ID, "C", "G")
-		d.checkOneOf(path+".kind", string(c.Kind), string(Public), string(Private))
+		y.checkID(pathByID, path+".id", c.ID, "C", "G")
+		y.checkOneOf(path+".kind", string(c.Kind), string(Public), string(Private))
 		isName := channelNamePattern().MatchString(c.Name) && utf8.RuneCountInString(c.Name) <= maxChannelNameLength
 		if !isName {
-			d.addFault(path+".name", "Use lower case, digits, - and _, at most 80, without the #.", "%q is not a channel name", c.Name)
+			y.addFault(path+".name", "Use lower case, digits, - and _, at most 80, without the #.", "%q is not a channel name", c.Name)
 		}
 		if names[c.Name] {
-			d.addFault(path+".name", "Give each channel another name.", "%q stands twice", c.Name)
+			y.addFault(path+".name", "Give each channel another name.", "%q stands twice", c.Name)
 		}
 		names[c.Name] = true
 		for k, team := range c.SharedWith {
 			if !teams[team] || team == in.Team.ID {
-				d.addFault(fmt.Sprintf("%s.shared_with[%d]", path, k), "Add the team under teams.", "%q is not another team", team)
+				y.addFault(fmt.Sprintf("%s.shared_with[%d]", path, k), "Add the team under teams.", "%q is not another team", team)
 			}
 		}
 		for k, user := range c.Members {
 			memberPath := fmt.Sprintf("%s.members[%d]", path, k)
-			if !d.checkKnownPerson(kinds, memberPath, user) {
+			if !y.checkKnownPerson(kinds, memberPath, user) {
 				continue
 			}
 			if kinds[user] == External && len(c.SharedWith) == 0 {
-				d.addFault(memberPath, "Add shared_with with the person's team.", "%q is external, and the channel is not shared", user)
+				y.addFault(memberPath, "Add shared_with with the person's team.", "%q is external, and the channel is not shared", user)
 			}
 			if kinds[user] == SingleChannelGuest && hasChannel[user] {
-				d.addFault(memberPath, "Keep the one channel, or write kind: guest.",
+				y.addFault(memberPath, "Keep the one channel, or write kind: guest.",
 					"%q is a single-channel guest and is in another channel already", user)
 			}
 			hasChannel[user] = true
@@ -201,40 +201,40 @@ func (d *yamlFile) checkChannels(
 	}
 }
 
-func (d *yamlFile) checkID(pathByID map[string]string, path, id string, prefixes ...string) {
+func (y *yamlFile) checkID(pathByID map[string]string, path, id string, prefixes ...string) {
 	if !idPattern().MatchString(id) || !slices.Contains(prefixes, id[:1]) {
 		fix := fmt.Sprintf("Write %s and capitals or digits, such as %s0ABC.", prefixes[0], prefixes[0])
-		d.addFault(path, fix, "%q is not an id", id)
+		y.addFault(path, fix, "%q is not an id", id)
 		return
 	}
 	if otherPath, isTaken := pathByID[id]; isTaken {
-		d.addFault(path, "Give each its own id.", "%q is taken by %s", id, otherPath)
+		y.addFault(path, "Give each its own id.", "%q is taken by %s", id, otherPath)
 	}
 	pathByID[id] = path
 }
 
-func (d *yamlFile) checkPresent(path, value string) {
+func (y *yamlFile) checkPresent(path, value string) {
 	if value == "" {
-		d.addFault(path, "Fill it in.", "is missing")
+		y.addFault(path, "Fill it in.", "is missing")
 	}
 }
 
-func (d *yamlFile) checkToken(path, token, prefix string) {
+func (y *yamlFile) checkToken(path, token, prefix string) {
 	if len(token) <= len(prefix) || token[:len(prefix)] != prefix {
-		d.addFault(path, "Write "+prefix+" and any text; it opens this workspace only.", "must begin with %s", prefix)
+		y.addFault(path, "Write "+prefix+" and any text; it opens this workspace only.", "must begin with %s", prefix)
 	}
 }
 
-func (d *yamlFile) checkOneOf(path, value string, allowed ...string) {
+func (y *yamlFile) checkOneOf(path, value string, allowed ...string) {
 	if value != "" && !slices.Contains(allowed, value) {
-		d.addFault(path, fmt.Sprintf("Use one of %v.", allowed), "%q is not known", value)
+		y.addFault(path, fmt.Sprintf("Use one of %v.", allowed), "%q is not known", value)
 	}
 }
 
-func (d *yamlFile) checkKnownPerson(kinds map[string]Kind, path, user string) bool {
+func (y *yamlFile) checkKnownPerson(kinds map[string]Kind, path, user string) bool {
 	_, ok := kinds[user]
 	if !ok {
-		d.addFault(path, "Add the person under people, or correct the id.", "%q is nobody here", user)
+		y.addFault(path, "Add the person under people, or correct the id.", "%q is nobody here", user)
 	}
 	return ok
 }

@@ -91,50 +91,50 @@ var (
 )
 
 // checkManifest checks the fields by the rules in Slack's manifest reference, and what Socket Mode requires.
-func (d *yamlFile) checkManifest(in *manifestFile) {
-	d.checkLength("display_information.name", in.Display.Name, 1, 35)
-	d.checkLength("display_information.description", in.Display.Description, 0, 140)
+func (y *yamlFile) checkManifest(in *manifestFile) {
+	y.checkLength("display_information.name", in.Display.Name, 1, 35)
+	y.checkLength("display_information.description", in.Display.Description, 0, 140)
 	if in.Display.LongDescription != "" {
-		d.checkLength("display_information.long_description", in.Display.LongDescription, 175, 4000)
+		y.checkLength("display_information.long_description", in.Display.LongDescription, 175, 4000)
 	}
 	if c := in.Display.Background; c != "" && !colourPattern().MatchString(c) {
-		d.addFault("display_information.background_color", `Write it as "#1d4ed8".`, "%q is not a colour", c)
+		y.addFault("display_information.background_color", `Write it as "#1d4ed8".`, "%q is not a colour", c)
 	}
-	d.checkLength("features.bot_user.display_name", in.Features.BotUser.Name, 1, 80)
+	y.checkLength("features.bot_user.display_name", in.Features.BotUser.Name, 1, 80)
 	if !in.Settings.SocketMode {
-		d.addFault("settings.socket_mode_enabled", "Write socket_mode_enabled: true; this workspace calls no request URLs.", "must be true")
+		y.addFault("settings.socket_mode_enabled", "Write socket_mode_enabled: true; this workspace calls no request URLs.", "must be true")
 	}
 	scopes := in.OAuth.Scopes.Bot
 	if len(scopes) == 0 {
-		d.addFault("oauth_config.scopes.bot", "List the scopes of the methods the app calls.", "is missing")
+		y.addFault("oauth_config.scopes.bot", "List the scopes of the methods the app calls.", "is missing")
 	}
 	if len(in.Features.Commands) > 0 && !slices.Contains(scopes, "commands") {
-		d.addFault("oauth_config.scopes.bot", "Add commands to the bot scopes.", "lacks the scope of slash commands")
+		y.addFault("oauth_config.scopes.bot", "Add commands to the bot scopes.", "lacks the scope of slash commands")
 	}
-	d.checkUnique("oauth_config.scopes.bot", scopes)
-	d.checkUnique("settings.event_subscriptions.bot_events", in.Settings.Events.Bot)
-	d.checkCommands(in)
+	y.checkUnique("oauth_config.scopes.bot", scopes)
+	y.checkUnique("settings.event_subscriptions.bot_events", in.Settings.Events.Bot)
+	y.checkCommands(in)
 	for i, event := range in.Settings.Events.Bot {
 		scope := eventScopes[event]
 		if scope != "" && !slices.Contains(scopes, scope) {
 			path := fmt.Sprintf("settings.event_subscriptions.bot_events[%d]", i)
-			d.addFault(path, "Add "+scope+" to the bot scopes.", "%s needs the scope %s", event, scope)
+			y.addFault(path, "Add "+scope+" to the bot scopes.", "%s needs the scope %s", event, scope)
 		}
 	}
 }
 
-func (d *yamlFile) checkCommands(in *manifestFile) {
+func (y *yamlFile) checkCommands(in *manifestFile) {
 	var names []string
 	for i, c := range in.Features.Commands {
 		path := fmt.Sprintf("features.slash_commands[%d]", i)
 		if !commandNamePattern().MatchString(c.Command.Command) {
-			d.addFault(path+".command", "Write / and at most 31 characters without spaces.", "%q is not a slash command", c.Command.Command)
+			y.addFault(path+".command", "Write / and at most 31 characters without spaces.", "%q is not a slash command", c.Command.Command)
 		}
-		d.checkLength(path+".description", c.Description, 1, 2000)
-		d.checkLength(path+".usage_hint", c.UsageHint, 0, 1000)
+		y.checkLength(path+".description", c.Description, 1, 2000)
+		y.checkLength(path+".usage_hint", c.UsageHint, 0, 1000)
 		names = append(names, c.Command.Command)
 	}
-	d.checkUnique("features.slash_commands", names)
+	y.checkUnique("features.slash_commands", names)
 }
 
 // eventScopes has the events that the workspace sends, and the scope that each subscription needs. An empty scope means
@@ -157,19 +157,19 @@ var eventScopes = map[string]string{
 	"user_change":             "users:read",
 }
 
-func (d *yamlFile) checkLength(path, value string, minLength, maxLength int) {
+func (y *yamlFile) checkLength(path, value string, minLength, maxLength int) {
 	switch n := utf8.RuneCountInString(value); {
 	case n == 0 && minLength > 0:
-		d.addFault(path, "Fill it in.", "is missing")
+		y.addFault(path, "Fill it in.", "is missing")
 	case n < minLength || n > maxLength:
-		d.addFault(path, fmt.Sprintf("Use %d to %d characters.", minLength, maxLength), "has %d characters", n)
+		y.addFault(path, fmt.Sprintf("Use %d to %d characters.", minLength, maxLength), "has %d characters", n)
 	}
 }
 
-func (d *yamlFile) checkUnique(path string, values []string) {
+func (y *yamlFile) checkUnique(path string, values []string) {
 	for i, v := range values {
 		if slices.Contains(values[:i], v) {
-			d.addFault(fmt.Sprintf("%s[%d]", path, i), "Remove one of them.", "%q stands twice", v)
+			y.addFault(fmt.Sprintf("%s[%d]", path, i), "Remove one of them.", "%q stands twice", v)
 		}
 	}
 }

@@ -49,74 +49,74 @@ func newSocket(s *Server, a *app, conn *websocket.Conn) *socket {
 }
 
 // run reads the app's acks until the socket ends. lifetime is the time until Slack would replace the socket.
-func (k *socket) run(lifetime time.Duration) {
-	defer k.cancel()
-	k.server.background.Go(k.writeFrames)
-	k.server.background.Go(k.sendPings)
-	k.server.registerSocket(k, lifetime)
+func (s *socket) run(lifetime time.Duration) {
+	defer s.cancel()
+	s.server.background.Go(s.writeFrames)
+	s.server.background.Go(s.sendPings)
+	s.server.registerSocket(s, lifetime)
 	for {
-		kind, frame, err := k.conn.Read(k.ctx)
+		kind, frame, err := s.conn.Read(s.ctx)
 		if err != nil {
 			break
 		}
 		if kind == websocket.MessageText {
-			k.server.handleAck(k, frame)
+			s.server.handleAck(s, frame)
 		}
 	}
-	k.server.unregisterSocket(k)
-	k.conn.CloseNow()
+	s.server.unregisterSocket(s)
+	s.conn.CloseNow()
 }
 
 // writeFrames writes the queued frames in order. After the last one it waits for the acks of the delivered envelopes,
 // at most as long as an ack can take, so that no ack is lost. Then it closes the socket.
-func (k *socket) writeFrames() {
+func (s *socket) writeFrames() {
 	for {
 		select {
-		case <-k.ctx.Done():
+		case <-s.ctx.Done():
 			return
-		case frame := <-k.outgoingFrames:
+		case frame := <-s.outgoingFrames:
 			if frame == nil {
-				k.waitForAcks()
-				k.conn.Close(websocket.StatusNormalClosure, "")
+				s.waitForAcks()
+				s.conn.Close(websocket.StatusNormalClosure, "")
 				return
 			}
-			ctx, cancel := context.WithTimeout(k.ctx, writeTimeout)
-			err := k.conn.Write(ctx, websocket.MessageText, frame)
+			ctx, cancel := context.WithTimeout(s.ctx, writeTimeout)
+			err := s.conn.Write(ctx, websocket.MessageText, frame)
 			cancel()
 			if err != nil {
-				k.cancel()
+				s.cancel()
 				return
 			}
 		}
 	}
 }
 
-func (k *socket) waitForAcks() {
+func (s *socket) waitForAcks() {
 	select {
-	case <-k.allAcked:
-	case <-time.After(k.server.cfg.Periods.Ack):
-	case <-k.ctx.Done():
+	case <-s.allAcked:
+	case <-time.After(s.server.cfg.Periods.Ack):
+	case <-s.ctx.Done():
 	}
 }
 
 // sendPings sends pings, because clients close a silent socket. It ends a socket whose client does not answer.
-func (k *socket) sendPings() {
-	tick := time.NewTicker(k.server.cfg.Periods.Ping)
+func (s *socket) sendPings() {
+	tick := time.NewTicker(s.server.cfg.Periods.Ping)
 	defer tick.Stop()
 	for {
-		k.server.mu.Lock()
-		isStopped := k.pingsStopped
-		k.server.mu.Unlock()
+		s.server.mu.Lock()
+		isStopped := s.pingsStopped
+		s.server.mu.Unlock()
 		if !isStopped {
-			ctx, cancel := context.WithTimeout(k.ctx, k.server.cfg.Periods.Pong)
-			err := k.conn.Ping(ctx)
+			ctx, cancel := context.WithTimeout(s.ctx, s.server.cfg.Periods.Pong)
+			err := s.conn.Ping(ctx)
 			cancel()
 			if err != nil {
-				k.cancel()
+				s.cancel()
 			}
 		}
 		select {
-		case <-k.ctx.Done():
+		case <-s.ctx.Done():
 			return
 		case <-tick.C:
 		}
@@ -124,56 +124,56 @@ func (k *socket) sendPings() {
 }
 
 // queueMessage queues a message for the app. Callers hold Server.mu.
-func (k *socket) queueMessage(message fields) {
-	k.queueFrame(encodeJSON(message))
+func (s *socket) queueMessage(message fields) {
+	s.queueFrame(encodeJSON(message))
 }
 
 // queueEnvelope queues an envelope for the app. Callers hold Server.mu.
-func (k *socket) queueEnvelope(e *envelope) {
-	k.Sent++
-	k.queueFrame(e.encodeFrame())
+func (s *socket) queueEnvelope(e *envelope) {
+	s.Sent++
+	s.queueFrame(e.encodeFrame())
 }
 
 // queueFrame queues a frame. If the queue is full, it ends the socket. Callers hold Server.mu.
-func (k *socket) queueFrame(frame []byte) {
-	if k.Ending {
+func (s *socket) queueFrame(frame []byte) {
+	if s.Ending {
 		return
 	}
 	select {
-	case k.outgoingFrames <- frame:
+	case s.outgoingFrames <- frame:
 	default:
-		k.kill()
+		s.kill()
 	}
 }
 
 // disconnect sends a disconnect message with a reason and more fields, and ends the socket with a close frame. The
 // socket receives no more envelopes. Callers hold Server.mu.
-func (k *socket) disconnect(reason string, extraFields fields) {
-	if k.Ending {
+func (s *socket) disconnect(reason string, extraFields fields) {
+	if s.Ending {
 		return
 	}
 	message := fields{"type": "disconnect", "reason": reason, "debug_info": fields{"host": "localhost"}}
 	maps.Copy(message, extraFields)
-	k.queueMessage(message)
-	k.queueFrame(nil)
-	k.isOpen, k.Ending = false, true
-	k.signalIfAllAcked()
+	s.queueMessage(message)
+	s.queueFrame(nil)
+	s.isOpen, s.Ending = false, true
+	s.signalIfAllAcked()
 }
 
 // signalIfAllAcked lets an ending socket close when all its envelopes are acked. Callers hold Server.mu.
-func (k *socket) signalIfAllAcked() {
-	if !k.Ending || k.Unacked > 0 {
+func (s *socket) signalIfAllAcked() {
+	if !s.Ending || s.Unacked > 0 {
 		return
 	}
 	select {
-	case <-k.allAcked:
+	case <-s.allAcked:
 	default:
-		close(k.allAcked)
+		close(s.allAcked)
 	}
 }
 
 // kill ends the socket without a message and a close frame, like a broken connection. Callers hold Server.mu.
-func (k *socket) kill() {
-	k.isOpen, k.Ending = false, true
-	k.cancel() // this also closes the connection and ends run
+func (s *socket) kill() {
+	s.isOpen, s.Ending = false, true
+	s.cancel() // this also closes the connection and ends run
 }

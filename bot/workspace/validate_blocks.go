@@ -47,13 +47,13 @@ func validateBlocks(surface Surface, raw json.RawMessage) []string {
 // Programs can call it before they send a message.
 func ValidateMessage(blocks []byte) []string { return validateBlocks(SurfaceMessage, blocks) }
 
-func (j *blockKitValidator) validateBlockList(pointer string, value any) {
+func (b *blockKitValidator) validateBlockList(pointer string, value any) {
 	limit := maxMessageBlocks
-	if j.surface != SurfaceMessage {
+	if b.surface != SurfaceMessage {
 		limit = maxViewBlocks
 	}
 	blockRule := typedObjectRule{rulesByType: blockKitRules()["blocks"], isBlock: true}
-	listRule{max: limit, itemRule: blockRule}.validate(j, pointer, value)
+	listRule{max: limit, itemRule: blockRule}.validate(b, pointer, value)
 }
 
 // decodeJSON decodes exactly one JSON value. Numbers stay as they are written.

@@ -66,11 +66,11 @@ func (blockIDRule) validate(j *blockKitValidator, pointer string, value any) {
 	j.validateUniqueID(j.blockIDs, "block_id", pointer, value)
 }
 
-func (j *blockKitValidator) validateUniqueID(usedIDs map[string]bool, fieldName, pointer string, value any) {
-	textRule{max: 255}.validate(j, pointer, value)
+func (b *blockKitValidator) validateUniqueID(usedIDs map[string]bool, fieldName, pointer string, value any) {
+	textRule{max: 255}.validate(b, pointer, value)
 	if s, _ := value.(string); s != "" {
 		if usedIDs[s] {
-			j.addFault(pointer, "`%s` %q already exists", fieldName, truncateQuote(s))
+			b.addFault(pointer, "`%s` %q already exists", fieldName, truncateQuote(s))
 		}
 		usedIDs[s] = true
 	}

@@ -60,19 +60,19 @@ type blockKitParser struct {
 
 // ensureGroup returns a group of rules. The group can be empty at first, because rules can refer to groups that follow
 // later in the file.
-func (r blockKitParser) ensureGroup(name string) map[string]objectRule {
-	if r.groups[name] == nil {
-		r.groups[name] = map[string]objectRule{}
+func (b blockKitParser) ensureGroup(name string) map[string]objectRule {
+	if b.groups[name] == nil {
+		b.groups[name] = map[string]objectRule{}
 	}
-	return r.groups[name]
+	return b.groups[name]
 }
 
-func (r blockKitParser) parseObjectRule(mapping *yaml.Node) objectRule {
+func (b blockKitParser) parseObjectRule(mapping *yaml.Node) objectRule {
 	s, shared := objectRule{fieldRules: map[string]rule{}}, objectRule{}
 	for name, value := range mappingEntries(mapping) {
 		switch name {
 		case "with":
-			shared = r.ensureGroup("sets")[value.Value]
+			shared = b.ensureGroup("sets")[value.Value]
 		case "surface":
 			s.onlySurface = Surface(value.Value)
 		case "also":
@@ -84,7 +84,7 @@ func (r blockKitParser) parseObjectRule(mapping *yaml.Node) objectRule {
 			if isRequired {
 				s.requiredFields = append(s.requiredFields, field)
 			}
-			s.fieldRules[field] = r.parseRule(strings.Fields(value.Value))
+			s.fieldRules[field] = b.parseRule(strings.Fields(value.Value))
 		}
 	}
 	s.requiredFields = append(s.requiredFields, shared.requiredFields...)
@@ -93,7 +93,7 @@ func (r blockKitParser) parseObjectRule(mapping *yaml.Node) objectRule {
 	return s
 }
 
-func (r blockKitParser) parseRule(text []string) rule {
+func (b blockKitParser) parseRule(text []string) rule {
 	kind, rest := text[0], text[1:]
 	switch kind {
 	case "text":
@@ -116,25 +116,25 @@ func (r blockKitParser) parseRule(text []string) rule {
 		return newTextObjectRule(parseLength(rest[0]), "plain_text", "mrkdwn")
 	case "list":
 		minItems, maxItems := parseRange(rest[0])
-		return listRule{min: int(minItems), max: int(maxItems), itemRule: r.parseRule(rest[1:])}
+		return listRule{min: int(minItems), max: int(maxItems), itemRule: b.parseRule(rest[1:])}
 	case "one":
 		return enumRule(rest)
 	case "a":
-		return namedObjectRule{r.ensureGroup("sets"), rest[0]}
+		return namedObjectRule{b.ensureGroup("sets"), rest[0]}
 	case "in":
-		return typedObjectRule{rulesByType: r.ensureGroup(rest[0]), allowedTypes: r.expandTypeAliases(rest[1:])}
+		return typedObjectRule{rulesByType: b.ensureGroup(rest[0]), allowedTypes: b.expandTypeAliases(rest[1:])}
 	case "block":
-		return typedObjectRule{rulesByType: r.ensureGroup("blocks"), allowedTypes: r.expandTypeAliases(rest), isBlock: true}
+		return typedObjectRule{rulesByType: b.ensureGroup("blocks"), allowedTypes: b.expandTypeAliases(rest), isBlock: true}
 	}
 	if builtin := builtinRules[kind]; builtin != nil {
 		return builtin
 	}
-	return r.parseRule(strings.Fields(r.ruleAliases[kind]))
+	return b.parseRule(strings.Fields(b.ruleAliases[kind]))
 }
 
-func (r blockKitParser) expandTypeAliases(words []string) (types []string) {
+func (b blockKitParser) expandTypeAliases(words []string) (types []string) {
 	for _, word := range words {
-		if expanded := strings.Fields(r.typeAliases[word]); len(expanded) > 0 {
+		if expanded := strings.Fields(b.typeAliases[word]); len(expanded) > 0 {
 			types = append(types, expanded...)
 		} else {
 			types = append(types, word)
@@ -174,6 +174,6 @@ type namedObjectRule struct {
 	name  string
 }
 
-func (m namedObjectRule) validate(j *blockKitValidator, pointer string, value any) {
-	m.group[m.name].validate(j, pointer, value)
+func (n namedObjectRule) validate(j *blockKitValidator, pointer string, value any) {
+	n.group[n.name].validate(j, pointer, value)
 }

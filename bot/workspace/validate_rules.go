@@ -48,9 +48,9 @@ func newBlockKitValidator(surface Surface) *blockKitValidator {
 	return &blockKitValidator{surface: surface, blockIDs: map[string]bool{}}
 }
 
-func (j *blockKitValidator) addFault(pointer, format string, args ...any) {
-	if len(j.faults) < maxFaults {
-		j.faults = append(j.faults, "[ERROR] "+fmt.Sprintf(format, args...)+" [json-pointer:"+pointer+"]")
+func (b *blockKitValidator) addFault(pointer, format string, args ...any) {
+	if len(b.faults) < maxFaults {
+		b.faults = append(b.faults, "[ERROR] "+fmt.Sprintf(format, args...)+" [json-pointer:"+pointer+"]")
 	}
 }
 
@@ -60,19 +60,19 @@ type textRule struct {
 	format   *textFormat
 }
 
-func (w textRule) validate(j *blockKitValidator, pointer string, value any) {
+func (t textRule) validate(j *blockKitValidator, pointer string, value any) {
 	s, ok := value.(string)
 	if !ok {
 		j.addFault(pointer, "must provide a string")
 		return
 	}
 	switch n := utf8.RuneCountInString(s); {
-	case n < w.min:
-		j.addFault(pointer, "must be more than %d characters", w.min-1)
-	case n > w.max:
-		j.addFault(pointer, "must be less than %d characters", w.max+1)
-	case w.format != nil && !w.format.matches(s):
-		j.addFault(pointer, "must be a valid %s", w.format.name)
+	case n < t.min:
+		j.addFault(pointer, "must be more than %d characters", t.min-1)
+	case n > t.max:
+		j.addFault(pointer, "must be less than %d characters", t.max+1)
+	case t.format != nil && !t.format.matches(s):
+		j.addFault(pointer, "must be a valid %s", t.format.name)
 	}
 }
 
@@ -116,11 +116,11 @@ func (booleanRule) validate(j *blockKitValidator, pointer string, value any) {
 
 type enumRule []string
 
-func (c enumRule) validate(j *blockKitValidator, pointer string, value any) {
+func (e enumRule) validate(j *blockKitValidator, pointer string, value any) {
 	s, ok := value.(string)
 	if !ok {
 		j.addFault(pointer, "must provide a string")
-	} else if !slices.Contains(c, s) {
+	} else if !slices.Contains(e, s) {
 		j.addFault(pointer, "must be a valid enum value")
 	}
 }
@@ -160,25 +160,25 @@ type objectRule struct {
 // reports wrong types.
 type fieldRelation func(j *blockKitValidator, pointer string, object map[string]any)
 
-func (s objectRule) validate(j *blockKitValidator, pointer string, value any) {
+func (o objectRule) validate(j *blockKitValidator, pointer string, value any) {
 	object, ok := value.(map[string]any)
 	if !ok {
 		j.addFault(pointer, "must provide an object")
 		return
 	}
-	for _, name := range s.requiredFields {
+	for _, name := range o.requiredFields {
 		if _, ok := object[name]; !ok {
 			j.addFault(pointer, "missing required field: %s", name)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(object)) {
-		if r, ok := s.fieldRules[name]; ok {
+		if r, ok := o.fieldRules[name]; ok {
 			r.validate(j, pointer+"/"+name, object[name])
 		} else if name != "type" {
 			j.addFault(pointer, "invalid additional property: %s", truncateQuote(name))
 		}
 	}
-	for _, relation := range s.relations {
+	for _, relation := range o.relations {
 		relation(j, pointer, object)
 	}
 }

@@ -145,8 +145,8 @@ func (s *Server) sendViewToPages(op string, v *view) {
 	})
 }
 
-func (r *apiRequest) viewArgument(kind string) map[string]json.RawMessage {
-	return parseView(r.rawJSON("view"), kind)
+func (a *apiRequest) viewArgument(kind string) map[string]json.RawMessage {
+	return parseView(a.rawJSON("view"), kind)
 }
 
 // readModalAndTrigger returns the modal of a call, and uses the trigger. It checks the modal first, so that an error in

@@ -22,61 +22,61 @@ type yamlFile struct {
 
 // addFault adds an error at a path. If the path does not exist in the file, the error has the line of the nearest
 // parent that exists.
-func (d *yamlFile) addFault(path, fix, problem string, args ...any) {
+func (y *yamlFile) addFault(path, fix, problem string, args ...any) {
 	parent := path
-	for parent != "" && d.lineByPath[parent] == 0 {
+	for parent != "" && y.lineByPath[parent] == 0 {
 		parent = parent[:max(strings.LastIndexAny(parent, ".["), 0)]
 	}
-	d.faults = append(d.faults, ConfigFault{
-		File: d.name, Line: max(d.lineByPath[parent], 1), Fix: fix, Problem: path + " " + fmt.Sprintf(problem, args...),
+	y.faults = append(y.faults, ConfigFault{
+		File: y.name, Line: max(y.lineByPath[parent], 1), Fix: fix, Problem: path + " " + fmt.Sprintf(problem, args...),
 	})
 }
 
 // decode decodes the file into a struct, in which each field of the file must exist. It returns false if the file is
 // empty or not valid YAML. A false result leaves the struct empty.
-func (d *yamlFile) decode(text []byte, target any) bool {
-	d.lineByPath = map[string]int{}
+func (y *yamlFile) decode(text []byte, target any) bool {
+	y.lineByPath = map[string]int{}
 	var root yaml.Node
 	loader, err := yaml.NewLoader(bytes.NewReader(text))
 	if err == nil {
 		err = loader.Load(&root)
 	}
 	if errors.Is(err, io.EOF) {
-		d.faults = append(d.faults, ConfigFault{
-			File: d.name, Line: 1, Problem: "the file is empty", Fix: "Write what it should hold, or leave the option out.",
+		y.faults = append(y.faults, ConfigFault{
+			File: y.name, Line: 1, Problem: "the file is empty", Fix: "Write what it should hold, or leave the option out.",
 		})
 		return false
 	}
 	if err != nil {
-		d.addDecodeFaults(err)
+		y.addDecodeFaults(err)
 		return false
 	}
-	d.indexAndPruneNode("", &root)
+	y.indexAndPruneNode("", &root)
 	if err := root.Load(target, yaml.WithKnownFields()); err != nil {
-		d.addDecodeFaults(err)
+		y.addDecodeFaults(err)
 	}
 	return true
 }
 
 // indexAndPruneNode fills lineByPath for a node and its children, and removes the ignored fields.
-func (d *yamlFile) indexAndPruneNode(path string, n *yaml.Node) {
-	d.lineByPath[path] = n.Line
+func (y *yamlFile) indexAndPruneNode(path string, n *yaml.Node) {
+	y.lineByPath[path] = n.Line
 	switch n.Kind {
 	case yaml.DocumentNode:
-		d.indexAndPruneNode(path, n.Content[0])
+		y.indexAndPruneNode(path, n.Content[0])
 	case yaml.MappingNode:
 		kept := n.Content[:0]
 		for i := 0; i+1 < len(n.Content); i += 2 {
 			fieldPath := strings.TrimPrefix(path+"."+n.Content[i].Value, ".")
-			if !slices.Contains(d.ignoredPaths, fieldPath) {
+			if !slices.Contains(y.ignoredPaths, fieldPath) {
 				kept = append(kept, n.Content[i], n.Content[i+1])
-				d.indexAndPruneNode(fieldPath, n.Content[i+1])
+				y.indexAndPruneNode(fieldPath, n.Content[i+1])
 			}
 		}
 		n.Content = kept
 	case yaml.SequenceNode:
 		for i, item := range n.Content {
-			d.indexAndPruneNode(fmt.Sprintf("%s[%d]", path, i), item)
+			y.indexAndPruneNode(fmt.Sprintf("%s[%d]", path, i), item)
 		}
 	}
 }
@@ -96,10 +96,10 @@ var yamlTagNames = map[string]string{
 }
 
 // addDecodeFaults adds the errors of the YAML library in words that the user understands.
-func (d *yamlFile) addDecodeFaults(err error) {
+func (y *yamlFile) addDecodeFaults(err error) {
 	add := func(line int, message string) {
 		f := ConfigFault{
-			File: d.name, Line: max(line, 1), Problem: quotationPattern().ReplaceAllString(message, "…"),
+			File: y.name, Line: max(line, 1), Problem: quotationPattern().ReplaceAllString(message, "…"),
 			Fix: "Compare it with the example: bot/workspace/seed.yml, or Slack's manifest reference.",
 		}
 		if m := unknownFieldPattern().FindStringSubmatch(message); m != nil {
@@ -108,7 +108,7 @@ func (d *yamlFile) addDecodeFaults(err error) {
 			found := cmp.Or(yamlTagNames[m[1]], "something else")
 			f.Problem = found + " stands where " + describeExpectedValue(m[2]) + " is wanted"
 		}
-		d.faults = append(d.faults, f)
+		y.faults = append(y.faults, f)
 	}
 	if several, ok := errors.AsType[*yaml.LoadErrors](err); ok {
 		for _, loadErr := range several.Errors {

@@ -71,7 +71,7 @@ func newSlackApp(cfg config.Config, log *slog.Logger) (*app, error) {
 		return nil, err
 	}
 	a.health = a.newHealthMonitor(cfg)
-	tools := a.newToolbox(cfg)
+	tools := a.newTools(cfg)
 	a.bot = bot.New(bot.Options{
 		Commands:          commands.All(tools),
 		Databases:         cfg.Targets(),
@@ -116,7 +116,7 @@ func newTerminalApp(cfg config.Config, log *slog.Logger) (*app, error) {
 	}
 	a.state.isAtTerminal = true
 	a.bot = bot.New(bot.Options{
-		Commands:    commands.All(a.newToolbox(cfg)),
+		Commands:    commands.All(a.newTools(cfg)),
 		Policy:      cfg.EffectivePolicy(),
 		Team:        func() string { return cfg.Slack.Team },
 		Coordinator: a.coordinator,
@@ -155,9 +155,9 @@ func newAppWithSharedParts(cfg config.Config, log *slog.Logger) (*app, error) {
 	return a, nil
 }
 
-// newToolbox returns everything that commands work with. Tools stay nil if they are not configured, or if a terminal does not
+// newTools returns everything that commands work with. Tools stay nil if they are not configured, or if a terminal does not
 // have them.
-func (a *app) newToolbox(cfg config.Config) commands.Tools {
+func (a *app) newTools(cfg config.Config) commands.Tools {
 	migrations := newMigrationService(cfg, a.rehearser, a.backups, a.state.showOnCard)
 	tools := commands.Tools{
 		Version:   version(),
@@ -206,7 +206,7 @@ func (a *app) newToolbox(cfg config.Config) commands.Tools {
 
 func (a *app) newHealthMonitor(cfg config.Config) *clock.HealthMonitor {
 	h := &clock.HealthMonitor{
-		Log: a.log, SlackState: a.slack.ConnectionState, ChangesBlockedReason: a.wrongAuditKeyError,
+		Log: a.log, SlackState: a.slack.ConnectionState, ChangesBlockedReason: a.checkAuditKey,
 		OnlyOnRequest: map[string]bool{}, PingInterval: healthCheckInterval, PingTimeout: databaseTimeout(cfg),
 	}
 	h.UpGauge = promauto.With(a.metrics).NewGaugeVec(prometheus.GaugeOpts{
@@ -223,9 +223,9 @@ func (a *app) newHealthMonitor(cfg config.Config) *clock.HealthMonitor {
 	return h
 }
 
-// wrongAuditKeyError returns the reason why nothing can be changed if dbbot was started with a wrong audit key, else nil.
+// checkAuditKey returns the reason why nothing can be changed if dbbot was started with a wrong audit key, else nil.
 // Waiting does not help then.
-func (a *app) wrongAuditKeyError() *ops.Error {
+func (a *app) checkAuditKey() *ops.Error {
 	_, err := a.state.currentStore()
 	if errors.Is(err, statedb.ErrWrongAuditKey) {
 		return a.state.unavailableReason.Load()

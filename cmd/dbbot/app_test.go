@@ -57,7 +57,7 @@ func TestNothingIsForgottenInTheToolbox(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			a, cfg := wired(t, tt.text, tt.withSlack)
-			if got := unfilled(a.newToolbox(cfg)); !reflect.DeepEqual(got, tt.without) {
+			if got := unfilled(a.newTools(cfg)); !reflect.DeepEqual(got, tt.without) {
 				t.Errorf("without %v; want without %v", got, tt.without)
 			}
 		})

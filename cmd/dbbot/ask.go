@@ -21,20 +21,20 @@ type askCommand struct {
 
 // Run prints the answer. The exit code follows the answer's severity: 0 if it is good, 1 for a warning or worse, 2 if dbbot
 // could not find out or did not understand the question.
-func (c askCommand) Run(ctx context.Context, p *process) error {
-	isMigration := strings.HasPrefix(strings.Join(c.Words, " "), "migrate ")
-	a, err := newTerminalAppForAnswers(c.Config, p, isMigration)
+func (a askCommand) Run(ctx context.Context, p *process) error {
+	isMigration := strings.HasPrefix(strings.Join(a.Words, " "), "migrate ")
+	app, err := newTerminalAppForAnswers(a.Config, p, isMigration)
 	if err != nil {
 		return err
 	}
-	defer a.close()
-	view, err := a.bot.AnswerTerminalQuestion(ctx, terminalUser(), command.ShellArgsToTypedLine(c.Words))
+	defer app.close()
+	view, err := app.bot.AnswerTerminalQuestion(ctx, terminalUser(), command.ShellArgsToTypedLine(a.Words))
 	if err != nil {
 		printError(p.stderr, errorForTerminal(ctx, err))
 		return exitUnknown
 	}
 	text := view.FormatText()
-	if c.JSON {
+	if a.JSON {
 		document, err := answer.MarshalDocument(view)
 		if err != nil {
 			return err

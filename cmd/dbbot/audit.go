@@ -45,8 +45,8 @@ type auditVerifier struct {
 }
 
 // Run verifies the audit. Exit code 1 means tampering only; every other obstacle is exit code 2.
-func (c auditVerifyCommand) Run(ctx context.Context, p *process) error {
-	verifier, err := c.openVerifier(ctx, p)
+func (a auditVerifyCommand) Run(ctx context.Context, p *process) error {
+	verifier, err := a.openVerifier(ctx, p)
 	if err != nil {
 		printError(p.stderr, err)
 		return exitUnknown
@@ -55,26 +55,26 @@ func (c auditVerifyCommand) Run(ctx context.Context, p *process) error {
 	return verifier.verifyAndReport(p.stdout)
 }
 
-func (c auditVerifyCommand) openVerifier(ctx context.Context, p *process) (verifier *auditVerifier, err error) {
-	checkpointFile := c.Checkpoint
-	if c.File != "" {
-		verifier, err = c.openExport(p)
+func (a auditVerifyCommand) openVerifier(ctx context.Context, p *process) (verifier *auditVerifier, err error) {
+	checkpointFile := a.Checkpoint
+	if a.File != "" {
+		verifier, err = a.openExport(p)
 		if err != nil {
 			return nil, err
 		}
 	} else {
-		cfg, store, key, err := openStateDBForAudit(ctx, c.Config, p)
+		cfg, store, key, err := openStateDBForAudit(ctx, a.Config, p)
 		if err != nil {
 			return nil, err
 		}
-		firstSeq := max(c.From, 1)
+		firstSeq := max(a.From, 1)
 		verifier = &auditVerifier{entries: store.ReadAuditChain(ctx, firstSeq), firstSeq: firstSeq, key: key, closeSource: store.Close}
 		checkpointFile = cmp.Or(checkpointFile, cfg.CheckpointFile())
 	}
 	if checkpointFile == "" {
 		return verifier, nil
 	}
-	err = c.checkCheckpointFileExists()
+	err = a.checkCheckpointFileExists()
 	if err == nil {
 		err = verifier.loadCheckpoints(checkpointFile)
 	}
@@ -84,20 +84,20 @@ func (c auditVerifyCommand) openVerifier(ctx context.Context, p *process) (verif
 	return verifier, err
 }
 
-func (c auditVerifyCommand) checkCheckpointFileExists() error {
-	if c.Checkpoint == "" {
+func (a auditVerifyCommand) checkCheckpointFileExists() error {
+	if a.Checkpoint == "" {
 		return nil
 	}
-	if _, err := os.Stat(c.Checkpoint); err != nil {
-		return newUsageError("The checkpoint file "+c.Checkpoint+" cannot be read: "+innermostErrorMessage(err)+".",
+	if _, err := os.Stat(a.Checkpoint); err != nil {
+		return newUsageError("The checkpoint file "+a.Checkpoint+" cannot be read: "+innermostErrorMessage(err)+".",
 			"Check the path after --checkpoint.")
 	}
 	return nil
 }
 
 // openExport reads no configuration: whoever verifies an export may only have that file.
-func (c auditVerifyCommand) openExport(p *process) (*auditVerifier, error) {
-	verifier := &auditVerifier{firstSeq: c.From, closeSource: func() {}}
+func (a auditVerifyCommand) openExport(p *process) (*auditVerifier, error) {
+	verifier := &auditVerifier{firstSeq: a.From, closeSource: func() {}}
 	secret, err := readSecretVariable(p, "DBBOT_AUDIT_KEY")
 	if err == nil && secret != "" {
 		verifier.key, err = audit.NewKey(secret)
@@ -106,22 +106,22 @@ func (c auditVerifyCommand) openExport(p *process) (*auditVerifier, error) {
 		return nil, err
 	}
 	var source io.Reader = os.Stdin
-	if c.File != "-" {
-		file, err := os.Open(c.File)
+	if a.File != "-" {
+		file, err := os.Open(a.File)
 		if err != nil {
-			return nil, newUsageError("The export "+c.File+" cannot be read: "+innermostErrorMessage(err)+".", "Check the path after --file.")
+			return nil, newUsageError("The export "+a.File+" cannot be read: "+innermostErrorMessage(err)+".", "Check the path after --file.")
 		}
 		source = file
 		verifier.closeSource = func() { file.Close() }
 	}
 	verifier.exportReader = audit.NewExportReader(source)
-	verifier.entries = skipEntriesWhile(verifier.exportReader.Entries, func(e audit.Entry) bool { return e.Seq < c.From })
+	verifier.entries = skipEntriesWhile(verifier.exportReader.Entries, func(e audit.Entry) bool { return e.Seq < a.From })
 	return verifier, nil
 }
 
 // loadCheckpoints reads the checkpoints of a file if they can be trusted. The key must have signed all of them. Without a
 // key, one unknown key must have signed all of them.
-func (g *auditVerifier) loadCheckpoints(path string) error {
+func (a *auditVerifier) loadCheckpoints(path string) error {
 	checkpoints, damaged, err := audit.ReadCheckpointFileIfExists(path)
 	if err != nil {
 		return newUsageError("The checkpoint file "+path+" cannot be read: "+innermostErrorMessage(err)+".",
@@ -129,7 +129,7 @@ func (g *auditVerifier) loadCheckpoints(path string) error {
 	}
 	for _, c := range checkpoints {
 		switch {
-		case g.key.IsSet() && !g.key.HasSigned(c):
+		case a.key.IsSet() && !a.key.HasSigned(c):
 			return newUsageError(fmt.Sprintf("The checkpoint of entry %d was not signed with this audit key.", c.Seq),
 				"Use the key that dbbot had at that time, or the correct checkpoint file.")
 		case c.PublicKey != checkpoints[0].PublicKey:
@@ -140,7 +140,7 @@ func (g *auditVerifier) loadCheckpoints(path string) error {
 	if len(damaged) > 0 && len(checkpoints) == 0 {
 		return newUsageError("The checkpoint file "+path+" has no valid checkpoint.", "Copy the checkpoints from the channel.")
 	}
-	g.checkpoints = checkpoints
+	a.checkpoints = checkpoints
 	return nil
 }
 
@@ -178,41 +178,41 @@ func openStateDBForAudit(ctx context.Context, configPath string, p *process) (cf
 }
 
 // verifyAndReport prints the result on the first line, and the details below.
-func (g *auditVerifier) verifyAndReport(out io.Writer) error {
-	report, err := audit.Verify(g.entries, g.firstSeq, g.key, g.checkpoints)
+func (a *auditVerifier) verifyAndReport(out io.Writer) error {
+	report, err := audit.Verify(a.entries, a.firstSeq, a.key, a.checkpoints)
 	fault, isForged := errors.AsType[*audit.ChainFault](err)
 	switch {
-	case report.Fault != nil && !g.hasGrownSinceExport(report.Fault):
+	case report.Fault != nil && !a.hasGrownSinceExport(report.Fault):
 		return reportTampering(out, report.Fault)
 	case isForged:
 		return reportTampering(out, fault)
 	case err != nil:
 		return reportUncertainty(out, ops.ExplainError(err, ops.NewReference()).Message, err)
-	case g.exportReader != nil:
-		return g.verifyExportSignature(out, report)
+	case a.exportReader != nil:
+		return a.verifyExportSignature(out, report)
 	case report.UncertaintyReason != "":
 		return reportUncertainty(out, report.UncertaintyReason+".", nil)
 	}
-	g.reportIntact(out, report)
+	a.reportIntact(out, report)
 	return nil
 }
 
 // hasGrownSinceExport reports whether a seemingly truncated chain only grew after its export. In that case, only checkpoints
 // that are newer than the export know later entries.
-func (g *auditVerifier) hasGrownSinceExport(fault *audit.ChainFault) bool {
-	if fault.Kind != audit.ChainTruncated || g.exportReader == nil || g.exportReader.Signature == nil || !g.exportReader.IsIntact {
+func (a *auditVerifier) hasGrownSinceExport(fault *audit.ChainFault) bool {
+	if fault.Kind != audit.ChainTruncated || a.exportReader == nil || a.exportReader.Signature == nil || !a.exportReader.IsIntact {
 		return false
 	}
-	signature := g.exportReader.Signature
-	return !slices.ContainsFunc(g.checkpoints, func(c audit.Checkpoint) bool {
+	signature := a.exportReader.Signature
+	return !slices.ContainsFunc(a.checkpoints, func(c audit.Checkpoint) bool {
 		return c.Seq > signature.LastSeq && c.At.Before(signature.At.Truncate(time.Second)) // checkpoints have whole seconds
 	})
 }
 
 // verifyExportSignature also checks the signature at the end of an export. The signature proves that the end was not cut
 // off, and replaces the key if there is none.
-func (g *auditVerifier) verifyExportSignature(out io.Writer, report audit.Report) error {
-	signature := g.exportReader.Signature
+func (a *auditVerifier) verifyExportSignature(out io.Writer, report audit.Report) error {
+	signature := a.exportReader.Signature
 	lastSeq := report.LastEntry.Seq
 	tampered := func(message string) error {
 		return reportTampering(out, &audit.ChainFault{Seq: lastSeq, Message: message})
@@ -223,30 +223,30 @@ func (g *auditVerifier) verifyExportSignature(out io.Writer, report audit.Report
 			"The exported file is incomplete.", lastSeq-report.EntryCount+1, lastSeq), nil)
 	case signature == nil:
 		return reportUncertainty(out, report.UncertaintyReason+".", nil)
-	case !g.exportReader.IsIntact:
+	case !a.exportReader.IsIntact:
 		return tampered("The export's signature belongs to other entries")
-	case g.key.IsSet() && report.UncertaintyReason != "":
+	case a.key.IsSet() && report.UncertaintyReason != "":
 		return reportUncertainty(out, report.UncertaintyReason+".", nil)
-	case g.key.IsSet() && signature.PublicKey != g.key.PublicKey():
+	case a.key.IsSet() && signature.PublicKey != a.key.PublicKey():
 		return tampered("The export and its entries were signed with different keys")
-	case !g.key.IsSet() && len(g.checkpoints) == 0:
+	case !a.key.IsSet() && len(a.checkpoints) == 0:
 		return reportUncertainty(out, "The export is complete and signed with the key "+signature.PublicKey+
 			". To check whose key this is, add --checkpoint or set DBBOT_AUDIT_KEY.", nil)
-	case !g.key.IsSet() && g.checkpoints[0].PublicKey != signature.PublicKey:
+	case !a.key.IsSet() && a.checkpoints[0].PublicKey != signature.PublicKey:
 		return tampered("The export and the checkpoints were signed with different keys")
 	}
-	g.reportIntact(out, report)
+	a.reportIntact(out, report)
 	return nil
 }
 
-func (g *auditVerifier) reportIntact(out io.Writer, report audit.Report) {
+func (a *auditVerifier) reportIntact(out io.Writer, report audit.Report) {
 	last := report.LastEntry
 	fmt.Fprintf(out, "OK: entries %d to %d are unchanged and complete. The last one is from %s.\n",
 		last.Seq-report.EntryCount+1, last.Seq, last.At.UTC().Format("2006-01-02 15:04:05 UTC"))
 	switch {
 	case report.CheckpointCount > 0:
 		fmt.Fprintf(out, "    They match %s.\n", ops.FormatCount(report.CheckpointCount, "checkpoint"))
-	case len(g.checkpoints) > 0:
+	case len(a.checkpoints) > 0:
 		fmt.Fprintln(out, "    All checkpoints are from earlier entries.")
 	default:
 		fmt.Fprintln(out, "    There is no checkpoint, so nobody can see whether later entries were removed.")
@@ -278,8 +278,8 @@ func (auditExportCommand) Help() string {
 }
 
 // Run writes the entries to standard output. If an entry was tampered with, the export ends before it and has no signature.
-func (c auditExportCommand) Run(ctx context.Context, p *process) error {
-	signature, err := c.recordAndWriteExport(ctx, p)
+func (a auditExportCommand) Run(ctx context.Context, p *process) error {
+	signature, err := a.recordAndWriteExport(ctx, p)
 	if fault, wrong := errors.AsType[*audit.ChainFault](err); wrong {
 		return reportTampering(p.stderr, fault)
 	}
@@ -291,12 +291,12 @@ func (c auditExportCommand) Run(ctx context.Context, p *process) error {
 	return nil
 }
 
-func (c auditExportCommand) recordAndWriteExport(ctx context.Context, p *process) (signature audit.ExportSignature, err error) {
-	since, err := parseSince(c.Since, time.Now())
+func (a auditExportCommand) recordAndWriteExport(ctx context.Context, p *process) (signature audit.ExportSignature, err error) {
+	since, err := parseSince(a.Since, time.Now())
 	if err != nil {
 		return signature, err
 	}
-	_, store, key, err := openStateDBForAudit(ctx, c.Config, p)
+	_, store, key, err := openStateDBForAudit(ctx, a.Config, p)
 	if err != nil {
 		return signature, err
 	}
@@ -305,8 +305,8 @@ func (c auditExportCommand) recordAndWriteExport(ctx context.Context, p *process
 		return signature, err
 	}
 	user, period := terminalUser(), "all of it"
-	if c.Since != "" {
-		period = "since " + c.Since
+	if a.Since != "" {
+		period = "since " + a.Since
 	}
 	err = store.RecordAuditEntry(ctx, audit.Entry{
 		Team: user.ID.Team, User: user.ID.User, Name: user.Name, Event: audit.AuditExported, Detail: "to a terminal, " + period,

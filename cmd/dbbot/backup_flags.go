@@ -20,11 +20,11 @@ type identityFlag struct {
 }
 
 // applyAgeKey sets the age key from the flag, else from the configuration, else from the environment.
-func (f identityFlag) applyAgeKey(p *process, d *service.Database) (err error) {
-	if f.Identity != "" {
-		content, err := os.ReadFile(f.Identity)
+func (i identityFlag) applyAgeKey(p *process, d *service.Database) (err error) {
+	if i.Identity != "" {
+		content, err := os.ReadFile(i.Identity)
 		if err != nil {
-			return newUsageError("The age key "+f.Identity+" cannot be read: "+innermostErrorMessage(err)+".",
+			return newUsageError("The age key "+i.Identity+" cannot be read: "+innermostErrorMessage(err)+".",
 				"Check the path after --identity.")
 		}
 		d.Identity = ops.Secret(content)
@@ -41,12 +41,12 @@ type serverFlag struct {
 }
 
 // serverURL returns the URL from the flag, else from the environment, else the first configured one, else "".
-func (f serverFlag) serverURL(p *process, configured ...ops.Secret) (ops.Secret, error) {
-	if f.Server == "" {
+func (s serverFlag) serverURL(p *process, configured ...ops.Secret) (ops.Secret, error) {
+	if s.Server == "" {
 		fromEnvironment, err := readSecretVariable(p, "DBBOT_SERVER_URL")
 		return cmp.Or(append([]ops.Secret{fromEnvironment}, configured...)...), err
 	}
-	address, err := url.Parse(f.Server)
+	address, err := url.Parse(s.Server)
 	if err != nil || address.Scheme != "postgres" && address.Scheme != "postgresql" {
 		return "", newUsageError("--server must be the URL of a PostgreSQL server.",
 			"Write postgres://user@host:5432/postgres, without a password.")
@@ -56,7 +56,7 @@ func (f serverFlag) serverURL(p *process, configured ...ops.Secret) (ops.Secret,
 		return "", newUsageError("--server contains a password, which every user of this machine can read.",
 			"Remove the password and set PGPASSWORD. Or set DBBOT_SERVER_URL to the whole URL and remove --server.")
 	}
-	return ops.Secret(f.Server), nil
+	return ops.Secret(s.Server), nil
 }
 
 func readSecretVariable(p *process, name string) (ops.Secret, error) {
@@ -67,13 +67,13 @@ func readSecretVariable(p *process, name string) (ops.Secret, error) {
 	return ops.Secret(value), nil
 }
 
-func (f serverFlag) applyBackupURL(p *process, d *service.Database) (err error) {
-	d.BackupURL, err = f.serverURL(p, d.BackupURL)
+func (s serverFlag) applyBackupURL(p *process, d *service.Database) (err error) {
+	d.BackupURL, err = s.serverURL(p, d.BackupURL)
 	return err
 }
 
-func (f serverFlag) applyRestoreURL(p *process, d *service.Database) (err error) {
-	d.RestoreURL, err = f.serverURL(p, d.RestoreURL)
+func (s serverFlag) applyRestoreURL(p *process, d *service.Database) (err error) {
+	d.RestoreURL, err = s.serverURL(p, d.RestoreURL)
 	return err
 }
 

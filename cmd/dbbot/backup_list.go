@@ -42,11 +42,11 @@ type backupJSONLine struct {
 	Kept        bool                `json:"kept"`
 }
 
-func (c backupListCommand) Run(ctx context.Context, p *process) error {
-	if err := c.setDatabaseFromArgument(c.PositionalDatabase, "The argument names "+c.PositionalDatabase); err != nil {
+func (b backupListCommand) Run(ctx context.Context, p *process) error {
+	if err := b.setDatabaseFromArgument(b.PositionalDatabase, "The argument names "+b.PositionalDatabase); err != nil {
 		return err
 	}
-	d, err := c.openStore(ctx, p, "")
+	d, err := b.openStore(ctx, p, "")
 	if err != nil {
 		return p.printBackupStoreError(ctx, err)
 	}
@@ -55,7 +55,7 @@ func (c backupListCommand) Run(ctx context.Context, p *process) error {
 	if err != nil {
 		return p.printBackupStoreError(ctx, err)
 	}
-	if c.JSON {
+	if b.JSON {
 		err = writeJSONLines(p, found, newBackupJSONLine)
 	} else {
 		_, err = fmt.Fprintln(p.stdout, backups.ListBackups(d.newStoreContents(found), d.backupRules()).FormatText())
@@ -104,17 +104,17 @@ func (backupShowCommand) Help() string {
 	return "With --json, this prints the stored manifest and the last verification. Exit codes: 0 the backup is verified, 1 it is not, 2 unknown."
 }
 
-func (c backupShowCommand) Run(ctx context.Context, p *process) error {
-	d, err := c.openStore(ctx, p, c.Backup)
+func (bsc backupShowCommand) Run(ctx context.Context, p *process) error {
+	d, err := bsc.openStore(ctx, p, bsc.Backup)
 	if err != nil {
 		return p.printBackupStoreError(ctx, err)
 	}
 	defer d.Close()
-	b, err := d.findBackup(ctx, c.Backup)
+	b, err := d.findBackup(ctx, bsc.Backup)
 	if err != nil {
 		return p.printBackupStoreError(ctx, err)
 	}
-	if c.JSON {
+	if bsc.JSON {
 		out := json.NewEncoder(p.stdout)
 		out.SetIndent("", "  ")
 		err = out.Encode(b)

@@ -40,20 +40,20 @@ Exit codes: 0 taken and read completely, 1 failed, 2 wrong usage.`
 }
 
 // Run takes a backup and verifies it.
-func (c backupNowCommand) Run(ctx context.Context, p *process) error {
-	if err := c.setDatabaseFromArgument(c.PositionalDatabase, "The argument names "+c.PositionalDatabase); err != nil {
+func (bnc backupNowCommand) Run(ctx context.Context, p *process) error {
+	if err := bnc.setDatabaseFromArgument(bnc.PositionalDatabase, "The argument names "+bnc.PositionalDatabase); err != nil {
 		return err
 	}
-	isValidName := c.Database != "" && backup.NewID(c.Database, time.Now()).Database() == c.Database
-	if c.Store != "" && !isValidName {
+	isValidName := bnc.Database != "" && backup.NewID(bnc.Database, time.Now()).Database() == bnc.Database
+	if bnc.Store != "" && !isValidName {
 		return newUsageError("--database must be a short name in lower case.", "Add, for example, --database orders. dbbot stores the backups under this name.")
 	}
-	d, err := c.openStore(ctx, p, "", c.applyAgeKey, c.applyBackupURL, c.applyFlags)
+	d, err := bnc.openStore(ctx, p, "", bnc.applyAgeKey, bnc.applyBackupURL, bnc.applyFlags)
 	if err != nil {
 		return err
 	}
 	defer d.Close()
-	if err := c.confirmNewFolder(ctx, p, d); err != nil {
+	if err := bnc.confirmNewFolder(ctx, p, d); err != nil {
 		return errorForTerminal(ctx, err)
 	}
 	progress := p.newProgressPrinter()
@@ -62,7 +62,7 @@ func (c backupNowCommand) Run(ctx context.Context, p *process) error {
 	for _, name := range removed {
 		fmt.Fprintln(p.stderr, "dbbot: removed an unfinished backup:", ops.Printable(name, maxLineLength))
 	}
-	m, err := d.TakeBackup(ctx, d.database.Name, newTerminalOrigin(c.Why), progress.update)
+	m, err := d.TakeBackup(ctx, d.database.Name, newTerminalOrigin(bnc.Why), progress.update)
 	if err != nil {
 		return errorForTerminal(ctx, err)
 	}
@@ -70,12 +70,12 @@ func (c backupNowCommand) Run(ctx context.Context, p *process) error {
 	if cleanupError != nil { // no reason to fail: the store may allow to write backups, but not to delete them
 		fmt.Fprintln(p.stderr, "dbbot: could not look for unfinished backups:", ops.Redact(cleanupError.Error()))
 	}
-	return errorForTerminal(ctx, c.verifyAndReport(ctx, p, d, m))
+	return errorForTerminal(ctx, bnc.verifyAndReport(ctx, p, d, m))
 }
 
 // confirmNewFolder asks before dbbot creates a folder: if its name is misspelt, nobody finds the backup later. A script only
 // gets a message.
-func (c backupNowCommand) confirmNewFolder(ctx context.Context, p *process, d *backupStoreSession) error {
+func (bnc backupNowCommand) confirmNewFolder(ctx context.Context, p *process, d *backupStoreSession) error {
 	folder, isFolder := strings.CutPrefix(d.store.Location(), "file://")
 	if !isFolder {
 		return nil
@@ -95,10 +95,10 @@ func (c backupNowCommand) confirmNewFolder(ctx context.Context, p *process, d *b
 	return err
 }
 
-func (c backupNowCommand) applyFlags(_ *process, d *service.Database) error {
-	d.DumpSessions = cmp.Or(c.Parallel, d.DumpSessions)
-	if len(c.EncryptTo) > 0 {
-		d.Recipients = c.EncryptTo
+func (bnc backupNowCommand) applyFlags(_ *process, d *service.Database) error {
+	d.DumpSessions = cmp.Or(bnc.Parallel, d.DumpSessions)
+	if len(bnc.EncryptTo) > 0 {
+		d.Recipients = bnc.EncryptTo
 	}
 	if d.BackupURL == "" {
 		return newUsageError("There is no database server to back up.", "Name the server with --server.")
@@ -108,7 +108,7 @@ func (c backupNowCommand) applyFlags(_ *process, d *service.Database) error {
 
 // verifyAndReport reads the new backup completely, or compares its checksum if there is no key to decrypt it, and prints the
 // result.
-func (c backupNowCommand) verifyAndReport(ctx context.Context, p *process, d *backupStoreSession, m backup.Manifest) error {
+func (bnc backupNowCommand) verifyAndReport(ctx context.Context, p *process, d *backupStoreSession, m backup.Manifest) error {
 	method := backup.VerifyByReading
 	if m.Archive.IsEncrypted && d.database.Identity == "" {
 		method = backup.VerifyByChecksum
@@ -119,7 +119,7 @@ func (c backupNowCommand) verifyAndReport(ctx context.Context, p *process, d *ba
 		return err
 	}
 	b := backup.Backup{Manifest: m, LastVerification: &v}
-	if c.JSON {
+	if bnc.JSON {
 		err = json.NewEncoder(p.stdout).Encode(b)
 	} else {
 		fmt.Fprintf(p.stdout, "%s was taken: %s, %s, in %s. It is in %s.\n", m.ID, ops.FormatCount(len(m.Contents.Tables), "table"),

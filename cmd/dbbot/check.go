@@ -30,11 +30,11 @@ type envFlag struct {
 	EnvFile string `placeholder:"FILE" help:"A file with variables, such as an application's .env. Variables that are already set take precedence."`
 }
 
-func (f envFlag) addEnvFile(env config.Environment) (config.Environment, error) {
-	if f.EnvFile == "" {
+func (e envFlag) addEnvFile(env config.Environment) (config.Environment, error) {
+	if e.EnvFile == "" {
 		return env, nil
 	}
-	return env.WithEnvFile(f.EnvFile)
+	return env.WithEnvFile(e.EnvFile)
 }
 
 type checkInstallationCommand struct{ configFlag }
@@ -116,20 +116,20 @@ type checkReport struct {
 	findings *[]ops.Finding
 }
 
-func (t checkReport) addFinding(severity ops.Severity, summary, fix string) {
-	*t.findings = append(*t.findings, ops.Finding{Title: t.title, Severity: severity, Summary: summary, Fix: fix})
+func (c checkReport) addFinding(severity ops.Severity, summary, fix string) {
+	*c.findings = append(*c.findings, ops.Finding{Title: c.title, Severity: severity, Summary: summary, Fix: fix})
 }
 
-func (t checkReport) addOK(summary string)            { t.addFinding(ops.OK, summary, "") }
-func (t checkReport) addNote(summary, fix string)     { t.addFinding(ops.NoSeverity, summary, fix) }
-func (t checkReport) addWarning(summary, fix string)  { t.addFinding(ops.Warning, summary, fix) }
-func (t checkReport) addCritical(summary, fix string) { t.addFinding(ops.Critical, summary, fix) }
+func (c checkReport) addOK(summary string)            { c.addFinding(ops.OK, summary, "") }
+func (c checkReport) addNote(summary, fix string)     { c.addFinding(ops.NoSeverity, summary, fix) }
+func (c checkReport) addWarning(summary, fix string)  { c.addFinding(ops.Warning, summary, fix) }
+func (c checkReport) addCritical(summary, fix string) { c.addFinding(ops.Critical, summary, fix) }
 
 // addError adds a critical finding, which the caller may change. Unlike a message in Slack, the finding also shows the
 // error's cause.
-func (t checkReport) addError(err error) *ops.Finding {
-	t.addCritical(err.Error(), "")
-	f := &(*t.findings)[len(*t.findings)-1]
+func (c checkReport) addError(err error) *ops.Finding {
+	c.addCritical(err.Error(), "")
+	f := &(*c.findings)[len(*c.findings)-1]
 	if marked, ok := errors.AsType[*ops.Error](err); ok {
 		f.Summary, f.Fix = marked.Message, marked.Hint
 		if marked.Cause != nil {
@@ -142,19 +142,19 @@ func (t checkReport) addError(err error) *ops.Finding {
 
 // addAsWarnings adds findings about something that dbbot can work without, so none is worse than a warning. A dash separates
 // title and summary, because ops.Redact would remove the text after the colon in "Secret JWT_SECRET:".
-func (t checkReport) addAsWarnings(findings ...ops.Finding) {
+func (c checkReport) addAsWarnings(findings ...ops.Finding) {
 	for _, f := range findings {
 		f.Summary = f.Title + " — " + f.Summary
-		f.Title = t.title
+		f.Title = c.title
 		f.Severity = min(f.Severity, ops.Warning)
-		*t.findings = append(*t.findings, f)
+		*c.findings = append(*c.findings, f)
 	}
 }
 
-func (t checkReport) addErrorAsWarning(subject string, err error) {
+func (c checkReport) addErrorAsWarning(subject string, err error) {
 	var findings []ops.Finding
 	checkReport{subject, &findings}.addError(err)
-	t.addAsWarnings(findings...)
+	c.addAsWarnings(findings...)
 }
 
 type installationCheck struct {
@@ -165,13 +165,13 @@ type installationCheck struct {
 type installationChecker struct{ config.Config }
 
 // listChecks returns all checks, in the order in which their findings are printed.
-func (c installationChecker) listChecks() []installationCheck {
-	checks := []installationCheck{{"configuration", c.checkConfigFile}, {"changes", c.checkChangeAndAuditSettings}, {"Slack", c.checkSlack}}
+func (ic installationChecker) listChecks() []installationCheck {
+	checks := []installationCheck{{"configuration", ic.checkConfigFile}, {"changes", ic.checkChangeAndAuditSettings}, {"Slack", ic.checkSlack}}
 	add := func(title string, try func(context.Context, checkReport)) {
 		checks = append(checks, installationCheck{title, try})
 	}
-	folders := c.MigrationFolders()
-	for _, d := range c.Databases {
+	folders := ic.MigrationFolders()
+	for _, d := range ic.Databases {
 		for _, role := range []struct {
 			setting string
 			url     ops.Secret
@@ -180,7 +180,7 @@ func (c installationChecker) listChecks() []installationCheck {
 				continue
 			}
 			add(d.Name+role.setting, func(ctx context.Context, report checkReport) {
-				access, isConnected := c.checkConnection(ctx, report, role.url)
+				access, isConnected := ic.checkConnection(ctx, report, role.url)
 				if isConnected && role.setting == "" {
 					access.reportReadingRoleRights(report)
 				}
@@ -188,31 +188,31 @@ func (c installationChecker) listChecks() []installationCheck {
 		}
 		if d.Migrations != nil {
 			add(d.Name+" migrations", func(_ context.Context, report checkReport) { checkMigrationFiles(report, folders[d.Name]) })
-			add(d.Name+" migrations", func(ctx context.Context, report checkReport) { c.checkMigrationAccess(ctx, report, d) })
+			add(d.Name+" migrations", func(ctx context.Context, report checkReport) { ic.checkMigrationAccess(ctx, report, d) })
 		}
 		if d.Backup != nil {
-			add(d.Name+" backups", func(ctx context.Context, report checkReport) { c.checkCanTakeBackups(ctx, report, d) })
+			add(d.Name+" backups", func(ctx context.Context, report checkReport) { ic.checkCanTakeBackups(ctx, report, d) })
 		}
 		if d.Migrations != nil || d.Backup != nil {
-			add(d.Name, func(ctx context.Context, report checkReport) { c.checkMissingRights(ctx, report, d) })
+			add(d.Name, func(ctx context.Context, report checkReport) { ic.checkMissingRights(ctx, report, d) })
 		}
 		add(d.Name, func(ctx context.Context, report checkReport) {
 			report.addAsWarnings(endpoint.Findings(endpoint.NewChecker().CheckAll(ctx, d.Health))...)
 			report.addAsWarnings(d.SecretFindings()...)
 		})
-		if provider := c.Provider(d); provider != nil {
+		if provider := ic.Provider(d); provider != nil {
 			add(d.Name, func(ctx context.Context, report checkReport) { checkProvider(ctx, report, provider) })
 		}
 	}
-	for _, a := range c.Apps {
-		add(a.Name, func(ctx context.Context, report checkReport) { c.checkVercel(ctx, report, a) })
-		add(a.Name, func(ctx context.Context, report checkReport) { c.checkSentry(ctx, report, a) })
+	for _, a := range ic.Apps {
+		add(a.Name, func(ctx context.Context, report checkReport) { ic.checkVercel(ctx, report, a) })
+		add(a.Name, func(ctx context.Context, report checkReport) { ic.checkSentry(ctx, report, a) })
 	}
-	add("status page", c.checkStatusPages)
-	if c.State.URL != "" || c.ChangesDisabledError() == nil {
-		add("state", c.checkStateDatabase)
+	add("status page", ic.checkStatusPages)
+	if ic.State.URL != "" || ic.ChangesDisabledError() == nil {
+		add("state", ic.checkStateDatabase)
 	}
-	return append(checks, installationCheck{"Redis", c.checkRedis})
+	return append(checks, installationCheck{"Redis", ic.checkRedis})
 }
 
 // runChecks runs at most maxParallel checks at the same time, and returns their findings in the order of the checks.
@@ -233,12 +233,12 @@ func runChecks(ctx context.Context, maxParallel int, checks []installationCheck)
 }
 
 // checkConfigFile reports what can be judged without a connection.
-func (c installationChecker) checkConfigFile(_ context.Context, report checkReport) {
-	report.addOK(fmt.Sprintf("%s: %s", cmp.Or(c.Path, "no file, only the environment"), ops.FormatCount(len(c.Databases), "database")))
-	if c.Policy == nil {
+func (ic installationChecker) checkConfigFile(_ context.Context, report checkReport) {
+	report.addOK(fmt.Sprintf("%s: %s", cmp.Or(ic.Path, "no file, only the environment"), ops.FormatCount(len(ic.Databases), "database")))
+	if ic.Policy == nil {
 		checkReport{"policy", report.findings}.addNote("no policy: every full member can ask questions", "")
 	}
-	*report.findings = append(*report.findings, c.Warnings()...)
+	*report.findings = append(*report.findings, ic.Warnings()...)
 }
 
 func checkMigrationFiles(report checkReport, folder migrate.Folder) {

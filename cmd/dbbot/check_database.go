@@ -54,8 +54,8 @@ FROM pg_roles r WHERE r.rolname = current_user`
 
 // checkConnection connects to a server, and reports its version and problems of the connection. It returns false if it could
 // not read the role's rights.
-func (c installationChecker) checkConnection(ctx context.Context, report checkReport, dsn ops.Secret) (access roleAccess, isConnected bool) {
-	ctx, cancel := context.WithTimeout(ctx, databaseTimeout(c.Config))
+func (ic installationChecker) checkConnection(ctx context.Context, report checkReport, dsn ops.Secret) (access roleAccess, isConnected bool) {
+	ctx, cancel := context.WithTimeout(ctx, databaseTimeout(ic.Config))
 	defer cancel()
 	startedAt := time.Now()
 	conn, err := connect.Open(ctx, connect.Options{URL: dsn, DisplayName: report.title}) // this also works behind a pooler
@@ -87,40 +87,40 @@ func (c installationChecker) checkConnection(ctx context.Context, report checkRe
 	return access, true
 }
 
-func (a roleAccess) reportVersionAndEncryptionProblems(report checkReport) {
-	if major := a.VersionNumber / 10000; major < oldestTestedVersion || major > newestTestedVersion {
+func (r roleAccess) reportVersionAndEncryptionProblems(report checkReport) {
+	if major := r.VersionNumber / 10000; major < oldestTestedVersion || major > newestTestedVersion {
 		report.addWarning(fmt.Sprintf("dbbot was tested with PostgreSQL %d to %d, but not with %d",
 			oldestTestedVersion, newestTestedVersion, major), "")
 	}
-	isRemote := a.Host != "" && a.Host[0] != '/' && !ops.IsLoopback(a.Host)
-	if !a.IsEncrypted && isRemote {
-		report.addWarning("the connection to "+a.Host+" is not encrypted: others on the network can read the data",
+	isRemote := r.Host != "" && r.Host[0] != '/' && !ops.IsLoopback(r.Host)
+	if !r.IsEncrypted && isRemote {
+		report.addWarning("the connection to "+r.Host+" is not encrypted: others on the network can read the data",
 			"Add sslmode=verify-full to its URL, and turn on ssl in PostgreSQL.")
 	}
 }
 
 // reportReadingRoleRights reports missing and dangerous rights of the role with which dbbot only reads.
-func (a roleAccess) reportReadingRoleRights(report checkReport) {
-	if !a.CanMonitor && !a.IsSuperuser {
-		report.addWarning("the role "+a.Role+" cannot read statistics and other sessions", postgres.GrantMonitorSQL(a.Role))
+func (r roleAccess) reportReadingRoleRights(report checkReport) {
+	if !r.CanMonitor && !r.IsSuperuser {
+		report.addWarning("the role "+r.Role+" cannot read statistics and other sessions", postgres.GrantMonitorSQL(r.Role))
 	}
 	const fix = "If dbbot's own tables are here, move them: `dbbot state move`. Then use a role that can only read: CREATE ROLE dbbot LOGIN PASSWORD '…' IN ROLE pg_monitor;"
 	switch {
-	case a.IsSuperuser:
-		report.addWarning("the role "+a.Role+" should only read, but is a superuser", fix)
-	case a.CanWrite:
-		report.addWarning("the role "+a.Role+" should only read, but can write to tables", fix)
-	case a.CanCreate && a.VersionNumber < restrictedPublicVersion:
-		report.addWarning("the role "+a.Role+" should only read, but can create tables, like every role up to version 14",
+	case r.IsSuperuser:
+		report.addWarning("the role "+r.Role+" should only read, but is a superuser", fix)
+	case r.CanWrite:
+		report.addWarning("the role "+r.Role+" should only read, but can write to tables", fix)
+	case r.CanCreate && r.VersionNumber < restrictedPublicVersion:
+		report.addWarning("the role "+r.Role+" should only read, but can create tables, like every role up to version 14",
 			"REVOKE CREATE ON SCHEMA public FROM PUBLIC; If that does not help: "+fix)
-	case a.CanCreate:
-		report.addWarning("the role "+a.Role+" should only read, but can create tables", fix)
+	case r.CanCreate:
+		report.addWarning("the role "+r.Role+" should only read, but can create tables", fix)
 	}
 }
 
 // checkMigrationAccess connects in the same way as a migration, and reports what would make the migration fail.
-func (c installationChecker) checkMigrationAccess(ctx context.Context, report checkReport, d config.Database) {
-	conn, err := apply.Open(ctx, newMigrationService(c.Config, nil, nil, nil).ConnectionOptions(d.Name, approval.Request{}))
+func (ic installationChecker) checkMigrationAccess(ctx context.Context, report checkReport, d config.Database) {
+	conn, err := apply.Open(ctx, newMigrationService(ic.Config, nil, nil, nil).ConnectionOptions(d.Name, approval.Request{}))
 	if errors.Is(err, ops.ErrUnavailable) { // checkConnection reports it
 		return
 	}
@@ -145,15 +145,15 @@ func (c installationChecker) checkMigrationAccess(ctx context.Context, report ch
 
 // checkMissingRights reports roles that lack rights for their work. Otherwise, people notice a table with another owner only
 // when a migration fails to alter it.
-func (c installationChecker) checkMissingRights(ctx context.Context, report checkReport, d config.Database) {
-	reader, err := postgres.NewReader([]postgres.Database{{Target: d.Target(), URL: d.URL, AnswerTimeout: c.MinServerTimeout}}, slog.New(slog.DiscardHandler))
+func (ic installationChecker) checkMissingRights(ctx context.Context, report checkReport, d config.Database) {
+	reader, err := postgres.NewReader([]postgres.Database{{Target: d.Target(), URL: d.URL, AnswerTimeout: ic.MinServerTimeout}}, slog.New(slog.DiscardHandler))
 	if err != nil {
 		report.addError(err)
 		return
 	}
 	defer reader.Close()
 	// Missing is empty if the server does not answer, which checkConnection reports.
-	missing := reader.CheckSetup(ctx, d.Name, c.Duties(d)).Missing.Value
+	missing := reader.CheckSetup(ctx, d.Name, ic.Duties(d)).Missing.Value
 	for _, account := range missing.Accounts {
 		lacksRights := slices.ContainsFunc(missing.Steps, func(step postgres.SetupStep) bool { return step.Duty == account.Duty })
 		work := map[string]string{"migrate": " migrations", "restore": " restoring"}[account.Duty]
@@ -168,8 +168,8 @@ func (c installationChecker) checkMissingRights(ctx context.Context, report chec
 }
 
 // checkCanTakeBackups finds out whether a backup could be taken now, with the same checks as before every backup.
-func (c installationChecker) checkCanTakeBackups(ctx context.Context, report checkReport, d config.Database) {
-	adapter := newBackupService(c.Config)
+func (ic installationChecker) checkCanTakeBackups(ctx context.Context, report checkReport, d config.Database) {
+	adapter := newBackupService(ic.Config)
 	defer func() { _ = adapter.Close() }() // nothing was written that could be lost
 	preview, err := adapter.Preflight(ctx, d.Name)
 	if preview.Server.DatabaseName != "" { // empty if the server did not answer, which checkConnection reports

@@ -17,8 +17,8 @@ import (
 	"github.com/dbbot/dbbot/ops/redis"
 )
 
-func (c installationChecker) checkRedis(ctx context.Context, report checkReport) {
-	url := cmp.Or(c.Redis.URL, c.AppRedisURL)
+func (ic installationChecker) checkRedis(ctx context.Context, report checkReport) {
+	url := cmp.Or(ic.Redis.URL, ic.AppRedisURL)
 	if url == "" {
 		report.addNote("not configured: dbbot keeps its rate limits in memory, which is enough for one replica", "")
 		return
@@ -33,7 +33,7 @@ func (c installationChecker) checkRedis(ctx context.Context, report checkReport)
 	if redisReport.Down != nil {
 		f := report.addError(redisReport.Down)
 		f.Severity = ops.Warning
-		if c.Redis.URL != "" {
+		if ic.Redis.URL != "" {
 			f.Summary += " Without Redis, each replica applies its own rate limits."
 		}
 		return
@@ -65,8 +65,8 @@ func checkProvider(ctx context.Context, report checkReport, provider restorepoin
 }
 
 // checkVercel tries the token of an application, and compares the project's settings with the configuration.
-func (c installationChecker) checkVercel(ctx context.Context, report checkReport, a config.App) {
-	project := vercel.New(c.VercelConfig(a))
+func (ic installationChecker) checkVercel(ctx context.Context, report checkReport, a config.App) {
+	project := vercel.New(ic.VercelConfig(a))
 	production, err := project.ReadProduction(ctx)
 	if err != nil {
 		report.addErrorAsWarning("Vercel", err)
@@ -97,11 +97,11 @@ func (c installationChecker) checkVercel(ctx context.Context, report checkReport
 	}
 }
 
-func (c installationChecker) checkSentry(ctx context.Context, report checkReport, a config.App) {
+func (ic installationChecker) checkSentry(ctx context.Context, report checkReport, a config.App) {
 	if a.Sentry == "" {
 		return
 	}
-	issues, _, err := sentry.New(c.SentryConfig(a)).ListNewIssues(ctx, time.Hour)
+	issues, _, err := sentry.New(ic.SentryConfig(a)).ListNewIssues(ctx, time.Hour)
 	if err != nil {
 		report.addErrorAsWarning("Sentry", err)
 		return
@@ -112,11 +112,11 @@ func (c installationChecker) checkSentry(ctx context.Context, report checkReport
 }
 
 // checkStatusPages waits longer for slow status pages than /db status does.
-func (c installationChecker) checkStatusPages(ctx context.Context, report checkReport) {
-	if len(c.Platform.StatusPages) == 0 {
+func (ic installationChecker) checkStatusPages(ctx context.Context, report checkReport) {
+	if len(ic.Platform.StatusPages) == 0 {
 		return
 	}
-	for _, r := range statuspage.New(c.Platform.StatusPages).ReadAllStatuses(ctx) {
+	for _, r := range statuspage.New(ic.Platform.StatusPages).ReadAllStatuses(ctx) {
 		switch {
 		case r.ReadError != nil:
 			f := report.addError(r.ReadError)

@@ -14,18 +14,18 @@ import (
 )
 
 // checkSlack tries both tokens in the same way as serve, and looks up every channel and person in the configuration.
-func (c installationChecker) checkSlack(ctx context.Context, report checkReport) {
-	if faults := c.Slack.TokenFaults(); len(faults) > 0 {
+func (ic installationChecker) checkSlack(ctx context.Context, report checkReport) {
+	if faults := ic.Slack.TokenFaults(); len(faults) > 0 {
 		for _, f := range faults {
 			checkReport{f.Field, report.findings}.addCritical(f.Problem, f.Fix)
 		}
 		return
 	}
-	if c.Slack.API != "" {
-		report.addNote("SLACK_API_URL is set, so dbbot uses "+c.Slack.API+", not Slack", "")
+	if ic.Slack.API != "" {
+		report.addNote("SLACK_API_URL is set, so dbbot uses "+ic.Slack.API+", not Slack", "")
 	}
 	client, err := slack.New(slack.Config{
-		APIURL: c.Slack.API, BotToken: c.Slack.BotToken, AppToken: c.Slack.AppToken, Team: c.Slack.Team,
+		APIURL: ic.Slack.API, BotToken: ic.Slack.BotToken, AppToken: ic.Slack.AppToken, Team: ic.Slack.Team,
 	})
 	if err != nil {
 		report.addError(err)
@@ -49,8 +49,8 @@ func (c installationChecker) checkSlack(ctx context.Context, report checkReport)
 		sockets.addOK("the app-level token works")
 	}
 	if identityError == nil {
-		c.checkSlackIDs(ctx, report, client)
-		c.checkEnoughApprovers(ctx, checkReport{"policy", report.findings}, client)
+		ic.checkSlackIDs(ctx, report, client)
+		ic.checkEnoughApprovers(ctx, checkReport{"policy", report.findings}, client)
 	}
 }
 
@@ -92,18 +92,18 @@ func (ids slackIDs) add(id, setting string) {
 
 // checkSlackIDs finds configured channels, user groups and people that do not exist or that dbbot cannot see. Otherwise,
 // alarms would reach nobody, and nobody could approve.
-func (c installationChecker) checkSlackIDs(ctx context.Context, report checkReport, client *slack.Client) {
+func (ic installationChecker) checkSlackIDs(ctx context.Context, report checkReport, client *slack.Client) {
 	channels, usergroups, people := slackIDs{}, slackIDs{}, slackIDs{}
-	channels.add(c.Slack.Channel, "slack.channel")
-	channels.add(c.Audit.Channel, "audit.channel")
-	for _, d := range c.Databases {
+	channels.add(ic.Slack.Channel, "slack.channel")
+	channels.add(ic.Audit.Channel, "audit.channel")
+	for _, d := range ic.Databases {
 		channels.add(d.Channel, "channel of "+d.Name)
 	}
-	for _, group := range slices.Sorted(maps.Keys(c.Groups)) {
-		for _, id := range c.Groups[group].Usergroups {
+	for _, group := range slices.Sorted(maps.Keys(ic.Groups)) {
+		for _, id := range ic.Groups[group].Usergroups {
 			usergroups.add(id, group)
 		}
-		for _, id := range c.Groups[group].Users {
+		for _, id := range ic.Groups[group].Users {
 			people.add(id, group)
 		}
 	}
@@ -183,18 +183,18 @@ func addLookupWarning(report checkReport, subject string, err error) {
 
 // checkEnoughApprovers finds policies whose requests can never get enough approvals, since a requester's own approval does
 // not count.
-func (c installationChecker) checkEnoughApprovers(ctx context.Context, report checkReport, client *slack.Client) {
-	for _, entry := range c.Policy {
+func (ic installationChecker) checkEnoughApprovers(ctx context.Context, report checkReport, client *slack.Client) {
+	for _, entry := range ic.Policy {
 		for _, risk := range []ops.Risk{ops.RiskOperate, ops.RiskChange, ops.RiskDestroy} {
 			rule := entry.Rules[risk]
 			if rule.Approve == nil || rule.Approve.Alone {
 				continue
 			}
-			approvers, areKnown := c.fetchGroupMembers(ctx, client, rule.Approve.By)
+			approvers, areKnown := ic.fetchGroupMembers(ctx, client, rule.Approve.By)
 			if !areKnown || len(approvers) > rule.Approve.Count {
 				continue
 			}
-			requesters, areRequestersKnown := c.fetchGroupMembers(ctx, client, rule.Allow)
+			requesters, areRequestersKnown := ic.fetchGroupMembers(ctx, client, rule.Allow)
 			maps.DeleteFunc(requesters, func(id string, _ bool) bool { return approvers[id] })
 			onlyApproversMayRequest := areRequestersKnown && len(requesters) == 0
 			hasTooFewApprovers := len(approvers) < rule.Approve.Count
@@ -211,13 +211,13 @@ func (c installationChecker) checkEnoughApprovers(ctx context.Context, report ch
 
 // fetchGroupMembers returns the ids of all people in some groups. areKnown is false if Slack did not answer, or if the
 // groups include everyone.
-func (c installationChecker) fetchGroupMembers(
+func (ic installationChecker) fetchGroupMembers(
 	ctx context.Context, client *slack.Client, groups []string,
 ) (members map[string]bool, areKnown bool) {
 	members = map[string]bool{}
 	for _, name := range groups {
-		people := slices.Clone(c.Groups[name].Users)
-		for _, id := range c.Groups[name].Usergroups {
+		people := slices.Clone(ic.Groups[name].Users)
+		for _, id := range ic.Groups[name].Usergroups {
 			roster, err := client.FetchRoster(ctx, id)
 			if err != nil { // checkUsergroup reports it
 				return nil, false

@@ -18,9 +18,9 @@ import (
 )
 
 // checkChangeAndAuditSettings reports what the configuration says about changes: whether they are possible, and who hears of problems.
-func (c installationChecker) checkChangeAndAuditSettings(_ context.Context, report checkReport) {
-	if disabled := c.ChangesDisabledError(); disabled != nil {
-		hasSchedule := slices.ContainsFunc(c.Databases, func(d config.Database) bool { return d.Backup != nil && d.Backup.Schedule != "" })
+func (ic installationChecker) checkChangeAndAuditSettings(_ context.Context, report checkReport) {
+	if disabled := ic.ChangesDisabledError(); disabled != nil {
+		hasSchedule := slices.ContainsFunc(ic.Databases, func(d config.Database) bool { return d.Backup != nil && d.Backup.Schedule != "" })
 		if hasSchedule {
 			report.addCritical(disabled.Message+" Scheduled backups do not run either.", disabled.Hint)
 		} else {
@@ -30,8 +30,8 @@ func (c installationChecker) checkChangeAndAuditSettings(_ context.Context, repo
 	}
 	report.addOK("the policy allows them, and the signed audit log records every step")
 	var withoutChannel []string
-	for _, d := range c.Databases {
-		if c.Channel(d.Name) == "" {
+	for _, d := range ic.Databases {
+		if ic.Channel(d.Name) == "" {
 			withoutChannel = append(withoutChannel, d.Name)
 		}
 	}
@@ -40,26 +40,26 @@ func (c installationChecker) checkChangeAndAuditSettings(_ context.Context, repo
 			"Set slack.channel, or channel of each database, to a channel's id. Then invite dbbot there.")
 	}
 	auditReport := checkReport{"audit", report.findings}
-	if file := c.CheckpointFile(); file != "" {
+	if file := ic.CheckpointFile(); file != "" {
 		if problem := explainUnreadableFolder(filepath.Dir(file)); problem != "" {
 			auditReport.addCritical(problem+", so no checkpoints are stored",
 				"Create the folder for the user who runs dbbot, or correct audit.file.")
 		}
-	} else if c.Audit.Channel == "" && c.Slack.Channel == "" {
+	} else if ic.Audit.Channel == "" && ic.Slack.Channel == "" {
 		auditReport.addWarning("checkpoints are not stored, so nobody can see whether the newest entries were removed",
 			"Set audit.channel, or set audit.file to a file on another machine's disk.")
 	}
-	c.checkStateKeepsServerAwake(checkReport{"state", report.findings})
+	ic.checkStateKeepsServerAwake(checkReport{"state", report.findings})
 }
 
 // checkStateKeepsServerAwake warns if dbbot's own tables keep a server awake that would suspend when idle, since dbbot reads
 // them every second.
-func (c installationChecker) checkStateKeepsServerAwake(report checkReport) {
-	stateAddress, err := connect.ParseAddress(c.StateURL())
+func (ic installationChecker) checkStateKeepsServerAwake(report checkReport) {
+	stateAddress, err := connect.ParseAddress(ic.StateURL())
 	if err != nil {
 		return
 	}
-	for _, d := range c.Databases {
+	for _, d := range ic.Databases {
 		address, err := connect.ParseAddress(d.URL)
 		if err == nil && d.SuspendsWhenIdle() && config.ServerKey(address) == config.ServerKey(stateAddress) {
 			report.addWarning("dbbot's own tables are on the server of "+d.Name+". That server never suspends, because dbbot reads them every second",
@@ -86,22 +86,22 @@ SELECT s.ready, EXISTS (SELECT FROM pg_class c JOIN pg_namespace n ON n.oid = re
 FROM (SELECT to_regnamespace('dbbot') IS NOT NULL AS ready) s`
 
 // checkStateDatabase only reads dbbot's own database. serve creates the tables there.
-func (c installationChecker) checkStateDatabase(ctx context.Context, report checkReport) {
-	url := c.StateURL()
-	c.checkConnection(ctx, report, url)
+func (ic installationChecker) checkStateDatabase(ctx context.Context, report checkReport) {
+	url := ic.StateURL()
+	ic.checkConnection(ctx, report, url)
 	if (*report.findings)[0].Severity == ops.Critical {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, databaseTimeout(c.Config))
+	ctx, cancel := context.WithTimeout(ctx, databaseTimeout(ic.Config))
 	defer cancel()
-	facts, err := c.readStateDatabase(ctx, url)
+	facts, err := ic.readStateDatabase(ctx, url)
 	if err != nil {
 		report.addError(err)
 		return
 	}
 	facts.addFindings(report)
 	address, _ := connect.ParseAddress(url) // it is valid: readStateDatabase has connected with it
-	if otherUse, _ := c.FindLogin(address, address.RoleName()); otherUse != "" {
+	if otherUse, _ := ic.FindLogin(address, address.RoleName()); otherUse != "" {
 		fix := "CREATE ROLE dbbot_state LOGIN; CREATE DATABASE dbbot OWNER dbbot_state; \\password dbbot_state"
 		if facts.HasSchema {
 			fix = strings.Join(strings.Fields(createStateOwnerSQL), " ")
@@ -118,7 +118,7 @@ SELECT format('ALTER ROUTINE %s OWNER TO dbbot_state', oid::regprocedure) FROM p
 SELECT format('ALTER TYPE %s OWNER TO dbbot_state', oid::regtype) FROM pg_type WHERE typnamespace = 'dbbot'::regnamespace AND typtype = 'e'
 LOOP EXECUTE s; END LOOP; END $$; ALTER SCHEMA dbbot OWNER TO dbbot_state; \password dbbot_state`
 
-func (c installationChecker) readStateDatabase(ctx context.Context, url ops.Secret) (facts stateDatabaseFacts, err error) {
+func (ic installationChecker) readStateDatabase(ctx context.Context, url ops.Secret) (facts stateDatabaseFacts, err error) {
 	conn, err := connect.Open(ctx, connect.Options{URL: url, DisplayName: "dbbot's own database", URLSetting: "state.url"})
 	if err != nil {
 		return facts, err
@@ -131,7 +131,7 @@ func (c installationChecker) readStateDatabase(ctx context.Context, url ops.Secr
 	}
 	isDedicated, err := connect.IsDedicatedSession(ctx, conn)
 	facts.IsPooled = !isDedicated
-	key, keyError := audit.NewKey(c.Audit.Key) // without a valid key, dbbot refuses changes anyway
+	key, keyError := audit.NewKey(ic.Audit.Key) // without a valid key, dbbot refuses changes anyway
 	if facts.HasAudit && err == nil && keyError == nil {
 		err = statedb.CheckAuditKey(ctx, conn, key)
 	}

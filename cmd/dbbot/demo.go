@@ -54,11 +54,11 @@ type demo struct {
 }
 
 // Run starts everything on this machine, only on loopback, and stops everything when ctx ends.
-func (c demoCommand) Run(ctx context.Context, p *process) error {
+func (dc demoCommand) Run(ctx context.Context, p *process) error {
 	groupCtx, stop := context.WithCancel(ctx)
 	group, running := errgroup.WithContext(groupCtx)
 	d := &demo{process: p, startedAt: time.Now(), group: group}
-	err := c.start(running, d)
+	err := dc.start(running, d)
 	if err == nil {
 		<-running.Done()
 	}
@@ -78,20 +78,20 @@ func (c demoCommand) Run(ctx context.Context, p *process) error {
 	return cleanupError
 }
 
-func (c demoCommand) start(ctx context.Context, d *demo) error {
+func (dc demoCommand) start(ctx context.Context, d *demo) error {
 	if err := checkTempDir(); err != nil {
 		return err
 	}
-	page, err := listenForPage(c.Port)
+	page, err := listenForPage(dc.Port)
 	if err != nil {
 		return err
 	}
 	d.addCleanupFunc(func() error { _ = page.Close(); return nil }) // it is already closed if the page was served
 	d.removeOrphanedServers()
-	if err := c.ensurePostgresInstalled(ctx, d); err != nil {
+	if err := dc.ensurePostgresInstalled(ctx, d); err != nil {
 		return err
 	}
-	if err := d.startShop(ctx, c.Provider, migrate.Tool(c.Tool)); err != nil {
+	if err := d.startShop(ctx, dc.Provider, migrate.Tool(dc.Tool)); err != nil {
 		return err
 	}
 	if err := d.startLocalSlack(page); err != nil {
@@ -115,7 +115,7 @@ func (c demoCommand) start(ctx context.Context, d *demo) error {
 	d.printProgress("dbbot, with %d connections to the practice Slack, and with http://%s/readyz and /metrics",
 		a.slack.ConnectionState().OpenSockets, listener.Addr())
 	fmt.Fprintf(d.process.stdout, "\nOpen %s and type /db status. Ctrl-C stops the demo.\n\n", d.slack.pageURL)
-	if !c.NoOpen {
+	if !dc.NoOpen {
 		_ = workspace.Browse(d.slack.pageURL) // a machine without a screen is no fault, and the address was printed
 	}
 	return nil
@@ -155,9 +155,9 @@ func (d *demo) removeOrphanedServers() {
 	}
 }
 
-func (c demoCommand) ensurePostgresInstalled(ctx context.Context, d *demo) error {
+func (dc demoCommand) ensurePostgresInstalled(ctx context.Context, d *demo) error {
 	_, err := privateserver.FindNewestBinaries(ctx)
-	if errors.Is(err, exec.ErrNotFound) && c.Install {
+	if errors.Is(err, exec.ErrNotFound) && dc.Install {
 		d.printProgress("installing PostgreSQL: %s", privateserver.InstallCommand())
 		if err := installPostgres(ctx, privateserver.SystemInstaller(), d.process.stderr); err != nil {
 			return err

@@ -26,8 +26,8 @@ var providerAddresses = map[string]string{
 const hiddenDatabaseSQL = " ALLOW_CONNECTIONS false IS_TEMPLATE true"
 
 // providerDatabases returns the databases that the provider hosts. Without --provider, only reporting is at Neon.
-func (s *demoShop) providerDatabases() []string {
-	if providerAddresses[s.provider] == "" {
+func (d *demoShop) providerDatabases() []string {
+	if providerAddresses[d.provider] == "" {
 		return []string{"reporting"}
 	}
 	return []string{"orders", "reporting"}
@@ -60,14 +60,14 @@ func (d *demo) copyDatabasesAndStartStateServer(ctx context.Context) error {
 
 // swapPastAndPresentDatabases replaces the provider's databases with their state before the bad release, whichever earlier time is
 // given. The zero time brings back the present state.
-func (s *demoShop) swapPastAndPresentDatabases(ctx context.Context, pastTimeOrZero time.Time) {
+func (d *demoShop) swapPastAndPresentDatabases(ctx context.Context, pastTimeOrZero time.Time) {
 	wantsEarlierState := !pastTimeOrZero.IsZero()
-	if s.isRewound == wantsEarlierState {
+	if d.isRewound == wantsEarlierState {
 		return
 	}
-	s.isRewound = wantsEarlierState
-	for _, name := range s.providerDatabases() {
-		_ = s.exec(ctx, "postgres", // it fails if the demo is just ending
+	d.isRewound = wantsEarlierState
+	for _, name := range d.providerDatabases() {
+		_ = d.exec(ctx, "postgres", // it fails if the demo is just ending
 			"ALTER DATABASE "+name+hiddenDatabaseSQL,
 			"SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = '"+name+"'",
 			fmt.Sprintf("ALTER DATABASE %s RENAME TO %[1]s_now; ALTER DATABASE %[1]s_then RENAME TO %[1]s; ALTER DATABASE %[1]s_now RENAME TO %[1]s_then", name),

@@ -96,11 +96,11 @@ var laterMigrations = []struct{ files, branch string }{{"000005*", "orders-by-da
 
 // mergeNextMigration merges the next of the later migrations if all migrations before it have run. It returns false if
 // nothing was merged.
-func (s *demoShop) mergeNextMigration(ctx context.Context) (hasMerged bool) {
-	if s.mergedCount == len(laterMigrations) {
+func (d *demoShop) mergeNextMigration(ctx context.Context) (hasMerged bool) {
+	if d.mergedCount == len(laterMigrations) {
 		return false
 	}
-	c, status, err := s.readMigrationStatus(ctx, cmp.Or(s.repositoryDir, s.cluster.Dir), 0)
+	c, status, err := d.readMigrationStatus(ctx, cmp.Or(d.repositoryDir, d.cluster.Dir), 0)
 	if err != nil {
 		return false // the demo is ending, or somebody is restoring the database
 	}
@@ -108,23 +108,23 @@ func (s *demoShop) mergeNextMigration(ctx context.Context) (hasMerged bool) {
 	if len(status.Pending)+len(status.Failed) > 0 {
 		return false
 	}
-	before := s.lastMainCommit(ctx)
-	if s.repositoryDir == "" {
-		err = s.copyEmbeddedMigrations(s.cluster.Dir, laterMigrations[s.mergedCount].files)
+	before := d.lastMainCommit(ctx)
+	if d.repositoryDir == "" {
+		err = d.copyEmbeddedMigrations(d.cluster.Dir, laterMigrations[d.mergedCount].files)
 	} else {
-		err = s.newGitCommand(ctx, 0, "merge", "--quiet", laterMigrations[s.mergedCount].branch)()
+		err = d.newGitCommand(ctx, 0, "merge", "--quiet", laterMigrations[d.mergedCount].branch)()
 	}
 	if err != nil {
 		return false // the next call tries again
 	}
-	s.mergedCount++
+	d.mergedCount++
 	// If the branch main did not change, somebody has merged gift-cards, whose version of the migration runs without a conflict.
-	s.hasSecondMigration.Store(before == "" || before != s.lastMainCommit(ctx))
+	d.hasSecondMigration.Store(before == "" || before != d.lastMainCommit(ctx))
 	return true
 }
 
 // copyEmbeddedMigrations writes the embedded migrations whose names match a pattern into dir/migrations.
-func (s *demoShop) copyEmbeddedMigrations(dir, pattern string) error {
+func (d *demoShop) copyEmbeddedMigrations(dir, pattern string) error {
 	files, err := fs.Glob(demoFiles, "demo/migrations/"+pattern)
 	if err != nil {
 		return err
@@ -134,7 +134,7 @@ func (s *demoShop) copyEmbeddedMigrations(dir, pattern string) error {
 		if err != nil {
 			return err
 		}
-		if err := s.writeMigration(dir, filepath.Base(path), sql); err != nil {
+		if err := d.writeMigration(dir, filepath.Base(path), sql); err != nil {
 			return err
 		}
 	}
@@ -142,8 +142,8 @@ func (s *demoShop) copyEmbeddedMigrations(dir, pattern string) error {
 }
 
 // migrationPrefix returns the beginning of a migration's name. Prisma and Drizzle 1.0 begin with a time.
-func (s *demoShop) migrationPrefix(number int) string {
-	if s.tool == migrate.GolangMigrate {
+func (d *demoShop) migrationPrefix(number int) string {
+	if d.tool == migrate.GolangMigrate {
 		return fmt.Sprintf("%06d", number)
 	}
 	return fmt.Sprintf("202601%02d000000", number)
@@ -151,17 +151,17 @@ func (s *demoShop) migrationPrefix(number int) string {
 
 // writeMigration writes a file with a name of golang-migrate into dir/migrations, where the shop's tool looks for it. Prisma and Drizzle 1.0
 // have a directory for each migration.
-func (s *demoShop) writeMigration(dir, name string, sql []byte) error {
+func (d *demoShop) writeMigration(dir, name string, sql []byte) error {
 	digits, title, _ := strings.Cut(name, "_")
 	number, err := strconv.Atoi(digits)
 	if err != nil {
 		return err
 	}
 	path := filepath.Join(dir, "migrations", name)
-	if s.tool != migrate.GolangMigrate {
+	if d.tool != migrate.GolangMigrate {
 		title, isUp := strings.CutSuffix(title, ".up.sql")
 		title = strings.TrimSuffix(title, ".down.sql")
-		path = filepath.Join(dir, "migrations", s.migrationPrefix(number)+"_"+title, script.Ternary(isUp, "migration.sql", "down.sql"))
+		path = filepath.Join(dir, "migrations", d.migrationPrefix(number)+"_"+title, script.Ternary(isUp, "migration.sql", "down.sql"))
 	}
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err
@@ -170,9 +170,9 @@ func (s *demoShop) writeMigration(dir, name string, sql []byte) error {
 }
 
 // newGitCommand returns a function that runs git in the repository. The date of its commits is commitAge ago.
-func (s *demoShop) newGitCommand(ctx context.Context, commitAge time.Duration, args ...string) func() error {
+func (d *demoShop) newGitCommand(ctx context.Context, commitAge time.Duration, args ...string) func() error {
 	return func() error {
-		options := []string{"-C", s.repositoryDir, "-c", "user.name=Ana", "-c", "user.email=ana@example.com"}
+		options := []string{"-C", d.repositoryDir, "-c", "user.name=Ana", "-c", "user.email=ana@example.com"}
 		cmd := exec.CommandContext(ctx, "git", append(options, args...)...)
 		commitDate := time.Now().Add(-commitAge).Format(time.RFC3339)
 		cmd.Env = append(os.Environ(), "GIT_CONFIG_GLOBAL="+os.DevNull, "GIT_COMMITTER_DATE="+commitDate)
@@ -181,29 +181,29 @@ func (s *demoShop) newGitCommand(ctx context.Context, commitAge time.Duration, a
 }
 
 // lastMainCommit returns the last commit of the branch main, or "" if there is no repository.
-func (s *demoShop) lastMainCommit(ctx context.Context) string {
-	if s.repositoryDir == "" {
+func (d *demoShop) lastMainCommit(ctx context.Context) string {
+	if d.repositoryDir == "" {
 		return ""
 	}
-	out, _ := exec.CommandContext(ctx, "git", "-C", s.repositoryDir, "rev-parse", "main").Output() // it fails if the demo is just ending
+	out, _ := exec.CommandContext(ctx, "git", "-C", d.repositoryDir, "rev-parse", "main").Output() // it fails if the demo is just ending
 	return strings.TrimSpace(string(out))
 }
 
 // deployNewMainCommit deploys the last commit of the branch main to the emulated Vercel if it is newer than lastDeployedCommit. It
 // returns the last commit.
-func (s *demoShop) deployNewMainCommit(ctx context.Context, lastDeployedCommit string) (newestCommit string) {
-	head := s.lastMainCommit(ctx)
+func (d *demoShop) deployNewMainCommit(ctx context.Context, lastDeployedCommit string) (newestCommit string) {
+	head := d.lastMainCommit(ctx)
 	if head != "" && head != lastDeployedCommit && lastDeployedCommit != "" {
 		b := newShopBuild(head[:12], "ana", "Gift cards", time.Now(), 0)
 		b.SHA = head
-		s.vercel.Deploy(b)
+		d.vercel.Deploy(b)
 	}
 	return head
 }
 
 // holdBuildsForMigrations configures Vercel like `/db deploy wait web`.
-func (s *demoShop) holdBuildsForMigrations(ctx context.Context, cfg config.Config) error {
-	if s.repositoryDir == "" {
+func (d *demoShop) holdBuildsForMigrations(ctx context.Context, cfg config.Config) error {
+	if d.repositoryDir == "" {
 		return nil
 	}
 	return vercel.New(cfg.VercelConfig(cfg.Apps[0])).SetWaitForMigrations(ctx, true)

@@ -160,55 +160,55 @@ const (
 
 // simulateEvents lets events happen around the shop while the demo runs. With the bad release, customers get an error, which
 // PostgreSQL, Vercel and Sentry each record. After a rollback, somebody pushes a fix, which Vercel holds back.
-func (s *demoShop) simulateEvents(ctx context.Context) {
+func (d *demoShop) simulateEvents(ctx context.Context) {
 	startedAt, heldSince, fixCount := time.Now(), time.Time{}, 0
-	head := s.lastMainCommit(ctx)
+	head := d.lastMainCommit(ctx)
 	reportedRelease := badRelease // Sentry already has its error
 	for ops.Sleep(ctx, checkoutInterval) {
 		now := time.Now()
-		head = s.deployNewMainCommit(ctx, head)
-		if s.mergeNextMigration(ctx) {
-			head = s.lastMainCommit(ctx) // a commit with nothing but migrations is not deployed
+		head = d.deployNewMainCommit(ctx, head)
+		if d.mergeNextMigration(ctx) {
+			head = d.lastMainCommit(ctx) // a commit with nothing but migrations is not deployed
 		}
-		if !s.canCustomersPay() {
-			s.simulateFailedCheckout(ctx, now)
+		if !d.canCustomersPay() {
+			d.simulateFailedCheckout(ctx, now)
 		}
 		// Each time that the bad release goes live again, Sentry reports its error as a new one.
-		if s.vercel.Live().ID != "dpl_"+reportedRelease {
+		if d.vercel.Live().ID != "dpl_"+reportedRelease {
 			reportedRelease = ""
 		}
-		if !s.canCustomersPay() && reportedRelease == "" {
+		if !d.canCustomersPay() && reportedRelease == "" {
 			reportedRelease = badRelease
-			s.sentry.AddIssues(emulator.Issue{
+			d.sentry.AddIssues(emulator.Issue{
 				ID: fmt.Sprintf("WEB-%d", 20+fixCount), Title: missingColumnError, Culprit: "POST /api/checkout", Level: "error",
 				FirstSeenAt: now, EventCount: 64, UserCount: 31,
 			})
 		}
 		switch {
-		case s.vercel.DeploysAutomatically():
+		case d.vercel.DeploysAutomatically():
 			heldSince = time.Time{}
 		case heldSince.IsZero():
 			heldSince = now
 		case now.Sub(heldSince) > fixDelay:
 			fixCount++
-			s.vercel.Deploy(newShopBuild(fmt.Sprintf("fix%d", fixCount), "ben", "Checkout: baskets are carts now", now, 0))
+			d.vercel.Deploy(newShopBuild(fmt.Sprintf("fix%d", fixCount), "ben", "Checkout: baskets are carts now", now, 0))
 			heldSince = now.Add(24 * time.Hour) // one fix is enough
 		}
 		if now.Sub(startedAt) > incidentDuration {
-			s.statusPage.SetOutages()
+			d.statusPage.SetOutages()
 		}
 	}
 }
 
 // simulateFailedCheckout lets a customer try to pay with the bad release.
-func (s *demoShop) simulateFailedCheckout(ctx context.Context, now time.Time) {
+func (d *demoShop) simulateFailedCheckout(ctx context.Context, now time.Time) {
 	ctx, cancel := context.WithTimeout(ctx, checkoutInterval)
 	defer cancel()
-	_ = s.runSession(ctx, clientSession{"storefront", "orders", deleteOrderInFailingPayment}) // it fails on purpose
-	s.vercel.AddLogLines(emulator.LogLine{At: now, Message: missingColumnError, Path: "/api/checkout"})
+	_ = d.runSession(ctx, clientSession{"storefront", "orders", deleteOrderInFailingPayment}) // it fails on purpose
+	d.vercel.AddLogLines(emulator.LogLine{At: now, Message: missingColumnError, Path: "/api/checkout"})
 }
 
-func (s emulatedServices) canCustomersPay() bool { return s.vercel.Live().ID != "dpl_"+badRelease }
+func (e emulatedServices) canCustomersPay() bool { return e.vercel.Live().ID != "dpl_"+badRelease }
 
 // shopHealthEndpoint is the health endpoint of the shop. Like the endpoint of a real application, it checks the services
 // that the shop needs at each request.
@@ -223,11 +223,11 @@ type healthComponent struct {
 }
 
 // ServeHTTP answers with the state of each component. If an order waits for a lock, a customer waits.
-func (h shopHealthEndpoint) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (s shopHealthEndpoint) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), time.Second)
 	defer cancel()
 	startedAt := time.Now()
-	lockWaits, err := h.countLockWaits(ctx)
+	lockWaits, err := s.countLockWaits(ctx)
 	status, code := "ok", http.StatusOK
 	components := map[string]healthComponent{
 		"database": {Status: "up", Latency: time.Since(startedAt).Seconds() * 1000},
@@ -237,7 +237,7 @@ func (h shopHealthEndpoint) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		status = "degraded"
 		components["orders"] = healthComponent{Status: "degraded"}
 	}
-	if h.canCustomersPay != nil && !h.canCustomersPay() {
+	if s.canCustomersPay != nil && !s.canCustomersPay() {
 		status, code = "down", http.StatusServiceUnavailable
 		components["checkout"] = healthComponent{Status: "down"}
 	}
@@ -250,8 +250,8 @@ func (h shopHealthEndpoint) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_ = json.NewEncoder(w).Encode(map[string]any{"status": status, "checks": components}) // the client may have gone
 }
 
-func (h shopHealthEndpoint) countLockWaits(ctx context.Context) (n int, err error) {
-	conn, err := pgx.Connect(ctx, h.databaseURL.Reveal())
+func (s shopHealthEndpoint) countLockWaits(ctx context.Context) (n int, err error) {
+	conn, err := pgx.Connect(ctx, s.databaseURL.Reveal())
 	if err != nil {
 		return 0, err
 	}

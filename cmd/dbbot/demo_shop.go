@@ -83,69 +83,69 @@ func startEmptyShopServer(ctx context.Context) (*demoShop, error) {
 	return s, err
 }
 
-func (s *demoShop) databaseURL(r databaseRole, database string) ops.Secret {
-	return ops.Secret(s.cluster.URLWithLogin(r.name, r.password, database))
+func (d *demoShop) databaseURL(r databaseRole, database string) ops.Secret {
+	return ops.Secret(d.cluster.URLWithLogin(r.name, r.password, database))
 }
 
 // createSampleData creates the databases with their rows, and returns the number of rows of each.
-func (s *demoShop) createSampleData(ctx context.Context) (orders, reporting int, err error) {
+func (d *demoShop) createSampleData(ctx context.Context) (orders, reporting int, err error) {
 	for _, step := range []struct {
 		name string
 		run  func() error
 	}{
-		{"creating the roles", func() error { return s.createRolesAndDatabases(ctx) }},
+		{"creating the roles", func() error { return d.createRolesAndDatabases(ctx) }},
 		{fmt.Sprintf("applying the first %d migrations", initialMigrationCount), func() error {
-			if s.tool == migrate.GolangMigrate {
-				if err := s.applyFirstWithGolangMigrate(); err != nil {
+			if d.tool == migrate.GolangMigrate {
+				if err := d.applyFirstWithGolangMigrate(); err != nil {
 					return err
 				}
 			}
-			return s.applyInitialMigrations(ctx)
+			return d.applyInitialMigrations(ctx)
 		}},
-		{"filling orders", func() (err error) { orders, err = s.insertSampleRows(ctx, "orders"); return err }},
-		{"filling reporting", func() (err error) { reporting, err = s.insertSampleRows(ctx, "reporting"); return err }},
-		{"letting dbbot read the log", func() error { return s.grantLogAccess(ctx) }},
+		{"filling orders", func() (err error) { orders, err = d.insertSampleRows(ctx, "orders"); return err }},
+		{"filling reporting", func() (err error) { reporting, err = d.insertSampleRows(ctx, "reporting"); return err }},
+		{"letting dbbot read the log", func() error { return d.grantLogAccess(ctx) }},
 	} {
 		if err := step.run(); err != nil {
 			return 0, 0, fmt.Errorf("%s: %w", step.name, err)
 		}
 	}
-	return orders, reporting, s.resetStatistics(ctx)
+	return orders, reporting, d.resetStatistics(ctx)
 }
 
 // resetStatistics removes the sample data's preparation from the statistics, so that they only show the workload.
-func (s *demoShop) resetStatistics(ctx context.Context) error {
+func (d *demoShop) resetStatistics(ctx context.Context) error {
 	statements := []string{"SELECT pg_stat_reset()"}
-	if s.hasStatStatements {
+	if d.hasStatStatements {
 		statements = append(statements, "SELECT pg_stat_statements_reset()")
 	}
-	return errors.Join(s.exec(ctx, "orders", statements...), s.exec(ctx, "reporting", "SELECT pg_stat_reset()"))
+	return errors.Join(d.exec(ctx, "orders", statements...), d.exec(ctx, "reporting", "SELECT pg_stat_reset()"))
 }
 
 // createRolesAndDatabases does not quote the passwords, because they consist of letters and digits.
-func (s *demoShop) createRolesAndDatabases(ctx context.Context) error {
+func (d *demoShop) createRolesAndDatabases(ctx context.Context) error {
 	statements := []string{
-		fmt.Sprintf("CREATE ROLE %s LOGIN PASSWORD '%s'", s.ownerRole.name, s.ownerRole.password),
-		fmt.Sprintf("CREATE ROLE %s LOGIN PASSWORD '%s' IN ROLE pg_monitor", s.readerRole.name, s.readerRole.password),
+		fmt.Sprintf("CREATE ROLE %s LOGIN PASSWORD '%s'", d.ownerRole.name, d.ownerRole.password),
+		fmt.Sprintf("CREATE ROLE %s LOGIN PASSWORD '%s' IN ROLE pg_monitor", d.readerRole.name, d.readerRole.password),
 		fmt.Sprintf("CREATE ROLE %s LOGIN PASSWORD '%s' CREATEDB IN ROLE pg_read_all_data, pg_signal_backend, %s",
-			s.backupRole.name, s.backupRole.password, s.ownerRole.name),
-		"CREATE DATABASE orders OWNER " + s.ownerRole.name,
-		"CREATE DATABASE reporting OWNER " + s.ownerRole.name,
-		"CREATE DATABASE dbbot OWNER " + s.readerRole.name,
+			d.backupRole.name, d.backupRole.password, d.ownerRole.name),
+		"CREATE DATABASE orders OWNER " + d.ownerRole.name,
+		"CREATE DATABASE reporting OWNER " + d.ownerRole.name,
+		"CREATE DATABASE dbbot OWNER " + d.readerRole.name,
 	}
-	if err := s.exec(ctx, "postgres", statements...); err != nil {
+	if err := d.exec(ctx, "postgres", statements...); err != nil {
 		return err
 	}
-	if !s.hasStatStatements {
+	if !d.hasStatStatements {
 		return nil
 	}
 	return errors.Join(
-		s.exec(ctx, "orders", "CREATE EXTENSION pg_stat_statements"),
-		s.exec(ctx, "reporting", "CREATE EXTENSION pg_stat_statements"))
+		d.exec(ctx, "orders", "CREATE EXTENSION pg_stat_statements"),
+		d.exec(ctx, "reporting", "CREATE EXTENSION pg_stat_statements"))
 }
 
-func (s *demoShop) exec(ctx context.Context, database string, statements ...string) error {
-	conn, err := pgx.Connect(ctx, s.cluster.URL(database))
+func (d *demoShop) exec(ctx context.Context, database string, statements ...string) error {
+	conn, err := pgx.Connect(ctx, d.cluster.URL(database))
 	if err != nil {
 		return err
 	}
@@ -159,12 +159,12 @@ func (s *demoShop) exec(ctx context.Context, database string, statements ...stri
 }
 
 // applyFirstWithGolangMigrate applies all but the last initial migration with golang-migrate itself, like a deployment.
-func (s *demoShop) applyFirstWithGolangMigrate() error {
+func (d *demoShop) applyFirstWithGolangMigrate() error {
 	source, err := iofs.New(demoFiles, "demo/migrations")
 	if err != nil {
 		return err
 	}
-	url := strings.Replace(s.databaseURL(s.ownerRole, "orders").Reveal(), "postgres://", "pgx5://", 1)
+	url := strings.Replace(d.databaseURL(d.ownerRole, "orders").Reveal(), "postgres://", "pgx5://", 1)
 	m, err := gomigrate.NewWithSourceInstance("embedded", source, url)
 	if err != nil {
 		return err
@@ -176,17 +176,17 @@ func (s *demoShop) applyFirstWithGolangMigrate() error {
 
 // insertSampleRows runs the embedded statements of one database as its owner, and returns the number of rows. It does not check
 // foreign keys: the sample rows are consistent, and the checks took more than half of the time.
-func (s *demoShop) insertSampleRows(ctx context.Context, database string) (rowCount int, err error) {
+func (d *demoShop) insertSampleRows(ctx context.Context, database string) (rowCount int, err error) {
 	sql, err := demoFiles.ReadFile("demo/" + database + ".sql")
 	if err != nil {
 		return 0, err
 	}
-	conn, err := pgx.Connect(ctx, s.cluster.URL(database))
+	conn, err := pgx.Connect(ctx, d.cluster.URL(database))
 	if err != nil {
 		return 0, err
 	}
 	defer connect.Close(conn)
-	settings := "SET session_replication_role = replica; SET ROLE " + s.ownerRole.name + ";"
+	settings := "SET session_replication_role = replica; SET ROLE " + d.ownerRole.name + ";"
 	if _, err := conn.PgConn().Exec(ctx, settings+string(sql)).ReadAll(); err != nil {
 		return 0, err
 	}
@@ -216,12 +216,12 @@ const lastMigrationAge = 44 * time.Hour
 
 // applyInitialMigrations applies the initial migrations that are still missing with dbbot, which records the time, and backdates that
 // record.
-func (s *demoShop) applyInitialMigrations(ctx context.Context) error {
-	if err := s.copyEmbeddedMigrations(s.cluster.Dir, "00000[1-4]*"); err != nil {
+func (d *demoShop) applyInitialMigrations(ctx context.Context) error {
+	if err := d.copyEmbeddedMigrations(d.cluster.Dir, "00000[1-4]*"); err != nil {
 		return err
 	}
 	const firstRequest = 1
-	c, status, err := s.readMigrationStatus(ctx, s.cluster.Dir, firstRequest)
+	c, status, err := d.readMigrationStatus(ctx, d.cluster.Dir, firstRequest)
 	if err != nil {
 		return err
 	}
@@ -237,18 +237,18 @@ func (s *demoShop) applyInitialMigrations(ctx context.Context) error {
 		return err
 	}
 	const backdateSQL = "UPDATE dbbot_migrations.steps SET started = started - interval '%[1]d s', finished = finished - interval '%[1]d s'"
-	return s.exec(ctx, "orders", fmt.Sprintf(backdateSQL, int(lastMigrationAge.Seconds())))
+	return d.exec(ctx, "orders", fmt.Sprintf(backdateSQL, int(lastMigrationAge.Seconds())))
 }
 
 // readMigrationStatus compares the migrations below dir with the database. The caller closes the connection. request is 0 if nothing will be
 // run: otherwise the status shows a running migration.
-func (s *demoShop) readMigrationStatus(ctx context.Context, dir string, request int64) (c *apply.Conn, status migrate.Status, err error) {
-	set, err := migrate.Folder{Tool: s.tool, Dir: filepath.Join(dir, "migrations")}.Load()
+func (d *demoShop) readMigrationStatus(ctx context.Context, dir string, request int64) (c *apply.Conn, status migrate.Status, err error) {
+	set, err := migrate.Folder{Tool: d.tool, Dir: filepath.Join(dir, "migrations")}.Load()
 	if err != nil {
 		return nil, status, err
 	}
 	c, err = apply.Open(ctx, apply.Options{
-		Name: "orders", URL: s.databaseURL(s.ownerRole, "orders"), Tool: s.tool, Request: request, RequestedAt: time.Now().Add(-lastMigrationAge),
+		Name: "orders", URL: d.databaseURL(d.ownerRole, "orders"), Tool: d.tool, Request: request, RequestedAt: time.Now().Add(-lastMigrationAge),
 	})
 	if err != nil {
 		return nil, status, err
@@ -269,34 +269,34 @@ type sizeLimitedServerLog struct {
 }
 
 // Write never fails, so that the server never waits for it.
-func (l *sizeLimitedServerLog) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.remainingBytes -= len(p)
-	if l.remainingBytes > 0 {
-		_, _ = l.file.Write(p)
+func (s *sizeLimitedServerLog) Write(p []byte) (int, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.remainingBytes -= len(p)
+	if s.remainingBytes > 0 {
+		_, _ = s.file.Write(p)
 	}
 	return len(p), nil
 }
 
 // openFile creates the file in a directory that only the server's user can enter.
-func (l *sizeLimitedServerLog) openFile(dir string) (path string, err error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+func (s *sizeLimitedServerLog) openFile(dir string) (path string, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	path = filepath.Join(dir, "server.log")
-	l.remainingBytes = 32 << 20
-	l.file, err = os.OpenFile(path, os.O_CREATE|os.O_WRONLY, 0o644)
+	s.remainingBytes = 32 << 20
+	s.file, err = os.OpenFile(path, os.O_CREATE|os.O_WRONLY, 0o644)
 	return path, err
 }
 
-func (l *sizeLimitedServerLog) Close() error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.remainingBytes = 0
-	if l.file == nil { // the demo ended before openFile
+func (s *sizeLimitedServerLog) Close() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.remainingBytes = 0
+	if s.file == nil { // the demo ended before openFile
 		return nil
 	}
-	return l.file.Close()
+	return s.file.Close()
 }
 
 // logPrefix has the time, the process and the database, which the function of grantLogAccess parses.
@@ -304,8 +304,8 @@ const logPrefix = "%m [%p] %d "
 
 // grantLogAccess lets dbbot's role read what the server logged about a database. The answer of /db logs tells people to
 // create the same function.
-func (s *demoShop) grantLogAccess(ctx context.Context) error {
-	path, err := s.log.openFile(s.cluster.Dir)
+func (d *demoShop) grantLogAccess(ctx context.Context) error {
+	path, err := d.log.openFile(d.cluster.Dir)
 	if err != nil {
 		return err
 	}
@@ -316,12 +316,12 @@ func (s *demoShop) grantLogAccess(ctx context.Context) error {
 				regexp_match(line, '^(\d{4}-\d\d-\d\d [\d:.]+ UTC) \[\d+\] (\S+) (LOG|WARNING|ERROR|FATAL|PANIC):  (.*)$') found
 			WHERE found[2] = current_database() $$`, "PATH", path)
 	for _, database := range []string{"orders", "reporting"} {
-		err := s.exec(ctx, database,
-			"CREATE SCHEMA dbbot_log AUTHORIZATION "+s.ownerRole.name, // a restore could not recreate a superuser's schema
+		err := d.exec(ctx, database,
+			"CREATE SCHEMA dbbot_log AUTHORIZATION "+d.ownerRole.name, // a restore could not recreate a superuser's schema
 			createFunctionSQL,
 			"REVOKE ALL ON FUNCTION dbbot_log.recent() FROM PUBLIC",
-			"GRANT USAGE ON SCHEMA dbbot_log TO "+s.readerRole.name,
-			"GRANT EXECUTE ON FUNCTION dbbot_log.recent() TO "+s.readerRole.name)
+			"GRANT USAGE ON SCHEMA dbbot_log TO "+d.readerRole.name,
+			"GRANT EXECUTE ON FUNCTION dbbot_log.recent() TO "+d.readerRole.name)
 		if err != nil {
 			return err
 		}

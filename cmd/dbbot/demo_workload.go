@@ -31,7 +31,7 @@ type clientSession struct {
 	work                      func(ctx context.Context, conn *pgx.Conn) error
 }
 
-func (s *demoShop) clientSessions() []clientSession {
+func (d *demoShop) clientSessions() []clientSession {
 	return []clientSession{
 		{"storefront", "orders", repeatWork(queryCustomerOrders)},
 		{"storefront", "orders", repeatWork(queryCustomerOrders)},
@@ -40,7 +40,7 @@ func (s *demoShop) clientSessions() []clientSession {
 		{"checkout", "orders", repeatWork(simulatePurchase)},
 		{"checkout", "orders", repeatWork(simulatePurchase)},
 		{"support-console", "orders", leaveCustomerLocked},
-		{"support-console", "orders", s.leaveOrderLocked},
+		{"support-console", "orders", d.leaveOrderLocked},
 		{"warehouse", "orders", simulateLockWait},
 		{"weekly-report", "orders", repeatWork(simulateSlowReport)},
 		{"dashboard", "reporting", repeatWork(querySalesChart)},
@@ -49,12 +49,12 @@ func (s *demoShop) clientSessions() []clientSession {
 }
 
 // keepClientSessionsRunning keeps all sessions going until ctx ends, and returns when the last one is closed.
-func (s *demoShop) keepClientSessionsRunning(ctx context.Context) {
+func (d *demoShop) keepClientSessionsRunning(ctx context.Context) {
 	var group errgroup.Group
-	for _, session := range s.clientSessions() {
+	for _, session := range d.clientSessions() {
 		group.Go(func() error {
 			for ctx.Err() == nil {
-				_ = s.runSession(ctx, session) // the server restarts, or somebody cancels the session from Slack
+				_ = d.runSession(ctx, session) // the server restarts, or somebody cancels the session from Slack
 				ops.Sleep(ctx, reconnectDelay)
 			}
 			return nil
@@ -63,8 +63,8 @@ func (s *demoShop) keepClientSessionsRunning(ctx context.Context) {
 	_ = group.Wait() // none of them returns an error
 }
 
-func (s *demoShop) runSession(ctx context.Context, session clientSession) error {
-	cfg, err := pgx.ParseConfig(s.databaseURL(s.ownerRole, session.database).Reveal())
+func (d *demoShop) runSession(ctx context.Context, session clientSession) error {
+	cfg, err := pgx.ParseConfig(d.databaseURL(d.ownerRole, session.database).Reveal())
 	if err != nil {
 		return err
 	}
@@ -154,8 +154,8 @@ func leaveTransactionOpen(ctx context.Context, conn *pgx.Conn, updateSQL string)
 }
 
 // leaveOrderLocked locks an order once the second migration is merged, so that the migration finds its table in use.
-func (s *demoShop) leaveOrderLocked(ctx context.Context, conn *pgx.Conn) error {
-	for !s.hasSecondMigration.Load() {
+func (d *demoShop) leaveOrderLocked(ctx context.Context, conn *pgx.Conn) error {
+	for !d.hasSecondMigration.Load() {
 		if !ops.Sleep(ctx, transactionInterval) {
 			return ctx.Err()
 		}

@@ -28,8 +28,8 @@ func (fetchReadinessCommand) Help() string {
 // maxReadyBytes limits how much of the answer is printed.
 const maxReadyBytes = 4 << 10
 
-func (c fetchReadinessCommand) Run(p *process) error {
-	cfg, err := config.Load(c.Config, p.env, config.Need{})
+func (f fetchReadinessCommand) Run(p *process) error {
+	cfg, err := config.Load(f.Config, p.env, config.Need{})
 	if err != nil {
 		return err
 	}

@@ -61,19 +61,19 @@ type setup struct {
 }
 
 // Run asks for everything that is not known yet, in the order in which people can answer, and does the work itself.
-func (c initCommand) Run(ctx context.Context, p *process) error {
-	if c.Dir == "" {
-		c.Dir = filepath.Dir(config.SystemFile)
-		if explainUnreadableFolder(c.Dir) != "" {
-			c.Dir = "."
+func (i initCommand) Run(ctx context.Context, p *process) error {
+	if i.Dir == "" {
+		i.Dir = filepath.Dir(config.SystemFile)
+		if explainUnreadableFolder(i.Dir) != "" {
+			i.Dir = "."
 		}
 	}
-	unlock, isLocked := lockConfigFolder(c.Dir)
+	unlock, isLocked := lockConfigFolder(i.Dir)
 	if !isLocked {
-		return newUsageError("Another `dbbot init` is running in "+c.Dir+".", "Wait until it has finished, or stop it.")
+		return newUsageError("Another `dbbot init` is running in "+i.Dir+".", "Wait until it has finished, or stop it.")
 	}
 	defer unlock()
-	s := &setup{initCommand: c, process: p, prompt: prompter{p, bufio.NewReader(p.stdin)}, unlockFolder: unlock}
+	s := &setup{initCommand: i, process: p, prompt: prompter{p, bufio.NewReader(p.stdin)}, unlockFolder: unlock}
 	steps := []func(context.Context) error{s.readConfig, s.configureDatabaseAndCreateRoles, s.askForSlackTokens, s.chooseApproversAndChannel, s.checkAndOfferToStart}
 	for _, step := range steps {
 		if err := step(ctx); err != nil {
@@ -278,31 +278,31 @@ type prompter struct {
 }
 
 // readLine returns what somebody types. isAnswered is false at the end of the input.
-func (a prompter) readLine(question string) (typed string, isAnswered bool) {
-	fmt.Fprint(a.process.stderr, question+" ")
-	typed, err := a.input.ReadString('\n')
+func (p prompter) readLine(question string) (typed string, isAnswered bool) {
+	fmt.Fprint(p.process.stderr, question+" ")
+	typed, err := p.input.ReadString('\n')
 	if err != nil {
-		fmt.Fprintln(a.process.stderr)
+		fmt.Fprintln(p.process.stderr)
 	}
 	return strings.TrimSpace(typed), err == nil || typed != ""
 }
 
 // askYesNo asks a question to which Enter means yes, and the end of the input means no.
-func (a prompter) askYesNo(question string) bool {
-	answer, isAnswered := a.readLine(question + " [Y/n]")
+func (p prompter) askYesNo(question string) bool {
+	answer, isAnswered := p.readLine(question + " [Y/n]")
 	return isAnswered && (answer == "" || strings.EqualFold(answer[:1], "y"))
 }
 
 // readSecret hides the answer while somebody types it.
-func (a prompter) readSecret(question string) ops.Secret {
-	terminal, isFile := a.process.stdin.(*os.File)
+func (p prompter) readSecret(question string) ops.Secret {
+	terminal, isFile := p.process.stdin.(*os.File)
 	if !isFile || !term.IsTerminal(int(terminal.Fd())) {
-		answer, _ := a.readLine(question)
+		answer, _ := p.readLine(question)
 		return ops.Secret(answer)
 	}
-	fmt.Fprint(a.process.stderr, question+" ")
+	fmt.Fprint(p.process.stderr, question+" ")
 	answer, _ := term.ReadPassword(int(terminal.Fd())) // after an error, the answer is empty
-	fmt.Fprintln(a.process.stderr)
+	fmt.Fprintln(p.process.stderr)
 	return ops.Secret(strings.TrimSpace(string(answer)))
 }
 
@@ -325,18 +325,18 @@ func findNamesByNumberOrPart(names []string, lowerCaseWord string) (matches []in
 }
 
 // chooseFromList lets somebody choose from a list, and returns the indexes of the chosen names. An empty answer chooses nothing.
-func (a prompter) chooseFromList(question string, names []string) []int {
+func (p prompter) chooseFromList(question string, names []string) []int {
 	for i, name := range names[:min(len(names), maxListedNames)] {
-		fmt.Fprintf(a.process.stderr, "%4d  %s\n", i+1, ops.Printable(name, 80))
+		fmt.Fprintf(p.process.stderr, "%4d  %s\n", i+1, ops.Printable(name, 80))
 	}
 	if more := len(names) - maxListedNames; more > 0 {
-		fmt.Fprintf(a.process.stderr, "      … and %d more. To choose one of them, type a part of its name\n", more)
+		fmt.Fprintf(p.process.stderr, "      … and %d more. To choose one of them, type a part of its name\n", more)
 	}
 	for {
-		answer, isAnswered := a.readLine(question)
+		answer, isAnswered := p.readLine(question)
 		chosen, problem := parseChosenNames(names, answer)
 		if problem != "" {
-			fmt.Fprintln(a.process.stderr, problem+". Type the number or more of the name.")
+			fmt.Fprintln(p.process.stderr, problem+". Type the number or more of the name.")
 		}
 		isValid := problem == "" && (len(chosen) > 0 || answer == "")
 		if isValid || !isAnswered {

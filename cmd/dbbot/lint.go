@@ -38,13 +38,13 @@ To ignore a rule for one statement, write this comment above the statement:
 Exit codes: 0 no severe finding, 1 severe findings, 2 unknown or wrong usage.`
 }
 
-func (c lintNewMigrationsCommand) Run(ctx context.Context, p *process) error {
-	dir := cmp.Or(c.Folder, ".")
+func (l lintNewMigrationsCommand) Run(ctx context.Context, p *process) error {
+	dir := cmp.Or(l.Folder, ".")
 	folders, err := migrate.FindFolders(dir)
 	if err != nil {
 		return newLintError(err)
 	}
-	server, err := c.serverURL(p)
+	server, err := l.serverURL(p)
 	if err != nil {
 		return newLintError(err)
 	}
@@ -57,18 +57,18 @@ func (c lintNewMigrationsCommand) Run(ctx context.Context, p *process) error {
 	}
 	r := report.Report{}
 	for _, folder := range folders {
-		if err := c.lintFolder(ctx, p, folder, &r); err != nil {
+		if err := l.lintFolder(ctx, p, folder, &r); err != nil {
 			return err
 		}
 	}
 	slices.SortStableFunc(r.Findings, func(a, b report.Finding) int { return severityRank(a.Severity) - severityRank(b.Severity) })
-	failRank := severityRank(lint.Severity(c.FailOn)) // -1 for never
+	failRank := severityRank(lint.Severity(l.FailOn)) // -1 for never
 	isGood := len(r.Findings) == 0 || severityRank(r.Findings[0].Severity) > failRank
-	return exitFailureUnless(r.Print(p.stdout, p.stderr, c.Format), isGood)
+	return exitFailureUnless(r.Print(p.stdout, p.stderr, l.Format), isGood)
 }
 
 // lintFolder adds the findings of one folder to the report.
-func (c lintNewMigrationsCommand) lintFolder(ctx context.Context, p *process, folder migrate.Folder, r *report.Report) error {
+func (l lintNewMigrationsCommand) lintFolder(ctx context.Context, p *process, folder migrate.Folder, r *report.Report) error {
 	set, err := folder.Load()
 	if err != nil {
 		return newLintError(err)
@@ -78,10 +78,10 @@ func (c lintNewMigrationsCommand) lintFolder(ctx context.Context, p *process, fo
 		return newUsageError(message, "Add the folder of the migrations: dbbot lint prisma/migrations")
 	}
 	var branch report.BranchChanges
-	if c.All {
+	if l.All {
 		branch = report.WithoutComparison(ctx, folder.Dir)
 	} else {
-		branch, err = report.CompareBranch(ctx, folder.Dir, c.baseCommitCandidates(p), c.targetBranch(p))
+		branch, err = report.CompareBranch(ctx, folder.Dir, l.baseCommitCandidates(p), l.targetBranch(p))
 		if err != nil {
 			return newLintError(err)
 		}
@@ -95,13 +95,13 @@ func (c lintNewMigrationsCommand) lintFolder(ctx context.Context, p *process, fo
 		r.Findings = append(r.Findings, f)
 	}
 	steps, earlier := branch.SplitSteps(set)
-	facts, err := c.readTableFacts(ctx, p, folder.Tool, steps)
+	facts, err := l.readTableFacts(ctx, p, folder.Tool, steps)
 	if err != nil {
 		return newLintError(err)
 	}
 	r.Migrations += len(steps)
 	plans := [][]lint.ParsedStep{steps}
-	if c.All { // each migration is checked as if it were the only new one
+	if l.All { // each migration is checked as if it were the only new one
 		plans = slices.Collect(slices.Chunk(steps, 1))
 	}
 	if facts.Tables == nil {
@@ -110,7 +110,7 @@ func (c lintNewMigrationsCommand) lintFolder(ctx context.Context, p *process, fo
 		earlier = nil // the server has them
 	}
 	for _, f := range lint.CheckHistory(earlier, plans, facts) {
-		if c.All && facts.Tables != nil && f.PredictsRefusal() { // the server has the migration already
+		if l.All && facts.Tables != nil && f.PredictsRefusal() { // the server has the migration already
 			continue
 		}
 		if f.AllowReason != "" {
@@ -122,10 +122,10 @@ func (c lintNewMigrationsCommand) lintFolder(ctx context.Context, p *process, fo
 			Table: f.Table, What: f.Message, Why: f.Why, Safe: f.SaferSQL,
 		})
 	}
-	if c.Rehearse == "" {
+	if l.Rehearse == "" {
 		return nil
 	}
-	findings, err := c.rehearseOnRows(ctx, p, set, steps)
+	findings, err := l.rehearseOnRows(ctx, p, set, steps)
 	if err != nil {
 		return newLintError(err)
 	}
@@ -151,9 +151,9 @@ func severityRank(s lint.Severity) int {
 }
 
 // baseCommitCandidates returns the branches and commits that the current branch may have begun from, the most likely first.
-func (c lintNewMigrationsCommand) baseCommitCandidates(p *process) []string {
-	if c.Base != "" {
-		return []string{c.Base}
+func (l lintNewMigrationsCommand) baseCommitCandidates(p *process) []string {
+	if l.Base != "" {
+		return []string{l.Base}
 	}
 	var candidates []string
 	if sha, _ := p.env("CI_MERGE_REQUEST_DIFF_BASE_SHA"); sha != "" { // set by GitLab
@@ -166,16 +166,16 @@ func (c lintNewMigrationsCommand) baseCommitCandidates(p *process) []string {
 }
 
 // targetBranch returns the target branch of a merge request at GitLab, which otherwise gives only the commit where the branch began.
-func (c lintNewMigrationsCommand) targetBranch(p *process) string {
-	if name, _ := p.env("CI_MERGE_REQUEST_TARGET_BRANCH_NAME"); name != "" && c.Base == "" {
+func (l lintNewMigrationsCommand) targetBranch(p *process) string {
+	if name, _ := p.env("CI_MERGE_REQUEST_TARGET_BRANCH_NAME"); name != "" && l.Base == "" {
 		return "origin/" + name
 	}
 	return ""
 }
 
 // readTableFacts reads the size and use of tables from the server, if one was given.
-func (c lintNewMigrationsCommand) readTableFacts(ctx context.Context, p *process, tool migrate.Tool, steps []lint.ParsedStep) (schema.Facts, error) {
-	server, err := c.serverURL(p)
+func (l lintNewMigrationsCommand) readTableFacts(ctx context.Context, p *process, tool migrate.Tool, steps []lint.ParsedStep) (schema.Facts, error) {
+	server, err := l.serverURL(p)
 	if err != nil || server == "" {
 		return schema.Facts{}, err
 	}

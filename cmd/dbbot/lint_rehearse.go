@@ -14,16 +14,16 @@ import (
 )
 
 // rehearseOnRows runs the new migrations on a copy of the rows, as dbbot.yml configures it for the database c.Rehearse.
-func (c lintNewMigrationsCommand) rehearseOnRows(ctx context.Context, p *process, set migrate.MigrationSet, steps []lint.ParsedStep) ([]report.Finding, error) {
-	env, err := c.addEnvFile(p.env)
+func (l lintNewMigrationsCommand) rehearseOnRows(ctx context.Context, p *process, set migrate.MigrationSet, steps []lint.ParsedStep) ([]report.Finding, error) {
+	env, err := l.addEnvFile(p.env)
 	if err != nil {
 		return nil, err
 	}
-	cfg, err := config.Load(c.Config, env, config.Need{})
+	cfg, err := config.Load(l.Config, env, config.Need{})
 	if err != nil {
 		return nil, err
 	}
-	database := c.Rehearse
+	database := l.Rehearse
 	backups, rehearser := newBackupService(cfg), rehearse.New(slog.New(slog.DiscardHandler))
 	defer rehearser.Close()
 	defer func() { _ = backups.Close() }() // they were only read

@@ -203,16 +203,16 @@ type stopOnBrokenPipeWriter struct {
 	stopProgram context.CancelFunc
 }
 
-func (p stopOnBrokenPipeWriter) Write(text []byte) (int, error) {
-	n, err := p.file.Write(text)
+func (s stopOnBrokenPipeWriter) Write(text []byte) (int, error) {
+	n, err := s.file.Write(text)
 	if errors.Is(err, syscall.EPIPE) {
-		p.stopProgram()
+		s.stopProgram()
 	}
 	return n, err
 }
 
 // Stat lets callers find out whether the output is a terminal.
-func (p stopOnBrokenPipeWriter) Stat() (os.FileInfo, error) { return p.file.Stat() }
+func (s stopOnBrokenPipeWriter) Stat() (os.FileInfo, error) { return s.file.Stat() }
 
 // cancelOnBrokenPipe returns the program's output and errors, and a context that ends when nobody reads one of them any more.
 func cancelOnBrokenPipe() (ctx context.Context, out, errs io.Writer) {

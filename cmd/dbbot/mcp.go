@@ -30,15 +30,15 @@ func (mcpCommand) Help() string {
 }
 
 // Run answers until the agent closes the standard input. Only protocol messages go to the standard output.
-func (c mcpCommand) Run(ctx context.Context, p *process) error {
+func (m mcpCommand) Run(ctx context.Context, p *process) error {
 	token, err := readSecretVariable(p, agentTokenVariable)
 	if err != nil {
 		return err
 	}
-	if c.URL != "" || token != "" {
-		return c.forwardToServer(ctx, p, token)
+	if m.URL != "" || token != "" {
+		return m.forwardToServer(ctx, p, token)
 	}
-	a, err := newTerminalAppForAnswers(c.Config, p, true)
+	a, err := newTerminalAppForAnswers(m.Config, p, true)
 	if err != nil {
 		return err
 	}
@@ -69,27 +69,27 @@ func (writeNopCloser) Close() error { return nil }
 // terminalDesk answers questions as the operator. It requests no changes, because a terminal has no approvers.
 type terminalDesk struct{ bot *bot.Bot }
 
-func (d terminalDesk) AnswerQuestion(ctx context.Context, line string) (answer.View, error) {
-	return d.bot.AnswerTerminalQuestion(ctx, terminalUser(), line)
+func (t terminalDesk) AnswerQuestion(ctx context.Context, line string) (answer.View, error) {
+	return t.bot.AnswerTerminalQuestion(ctx, terminalUser(), line)
 }
 
 const agentTokenVariable = "DBBOT_AGENT_TOKEN"
 
 // forwardToServer offers the tools of a dbbot that runs elsewhere, for clients that only know programs.
-func (c mcpCommand) forwardToServer(ctx context.Context, p *process, token ops.Secret) error {
+func (m mcpCommand) forwardToServer(ctx context.Context, p *process, token ops.Secret) error {
 	switch {
-	case c.URL == "":
+	case m.URL == "":
 		return newUsageError(agentTokenVariable+" is set, but not the address of dbbot.", "Add --url with the address that /db agent shows in Slack.")
 	case token == "":
 		return newUsageError(agentTokenVariable+" is not set.", "Type /db agent in Slack for a token.")
-	case !config.IsSafeForToken(c.URL):
+	case !config.IsSafeForToken(m.URL):
 		return newUsageError("--url is no address to which the token can be sent safely.", "Begin it with https://, as /db agent shows it in Slack.")
 	}
 	client := mcp.NewClient(&mcp.Implementation{Name: "dbbot mcp", Version: version()}, nil)
-	remote, err := client.Connect(ctx, &mcp.StreamableClientTransport{Endpoint: c.URL, HTTPClient: &http.Client{Transport: bearerTransport{token}}}, nil)
+	remote, err := client.Connect(ctx, &mcp.StreamableClientTransport{Endpoint: m.URL, HTTPClient: &http.Client{Transport: bearerTransport{token}}}, nil)
 	if err != nil {
 		return &ops.Error{
-			Message: "dbbot at " + c.URL + " did not accept the connection: " + innermostErrorMessage(err) + ".",
+			Message: "dbbot at " + m.URL + " did not accept the connection: " + innermostErrorMessage(err) + ".",
 			Hint:    "If the token has expired, type /db agent in Slack for a new one.", Cause: err,
 		}
 	}
@@ -108,8 +108,8 @@ func (c mcpCommand) forwardToServer(ctx context.Context, p *process, token ops.S
 
 type bearerTransport struct{ token ops.Secret }
 
-func (t bearerTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+func (b bearerTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context())
-	r.Header.Set("Authorization", "Bearer "+t.token.Reveal())
+	r.Header.Set("Authorization", "Bearer "+b.token.Reveal())
 	return http.DefaultTransport.RoundTrip(r)
 }

@@ -35,31 +35,31 @@ func (p *process) newProgressPrinter() *progressPrinter {
 }
 
 // update prints the progress if the phase has changed, or if enough time has passed since the last output.
-func (t *progressPrinter) update(phase string, done, total int64) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
+func (p *progressPrinter) update(phase string, done, total int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	now := time.Now()
-	if phase == t.phase && now.Before(t.nextUpdate) {
+	if phase == p.phase && now.Before(p.nextUpdate) {
 		return
 	}
-	t.phase, t.nextUpdate = phase, now.Add(progressLineInterval)
+	p.phase, p.nextUpdate = phase, now.Add(progressLineInterval)
 	line := phase
 	if total > 0 {
 		line = fmt.Sprintf("%s %d%%", phase, min(100*done/total, 100))
 	}
-	if !t.isTerminal {
-		fmt.Fprintln(t.output, line)
+	if !p.isTerminal {
+		fmt.Fprintln(p.output, line)
 		return
 	}
-	t.nextUpdate, t.hasOpenLine = now.Add(progressRedrawInterval), true
-	fmt.Fprint(t.output, "\r\x1b[K"+line)
+	p.nextUpdate, p.hasOpenLine = now.Add(progressRedrawInterval), true
+	fmt.Fprint(p.output, "\r\x1b[K"+line)
 }
 
-func (t *progressPrinter) removeProgressLine() {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.hasOpenLine {
-		fmt.Fprint(t.output, "\r\x1b[K")
+func (p *progressPrinter) removeProgressLine() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.hasOpenLine {
+		fmt.Fprint(p.output, "\r\x1b[K")
 	}
-	t.hasOpenLine = false
+	p.hasOpenLine = false
 }

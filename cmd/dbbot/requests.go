@@ -48,8 +48,8 @@ type requestJSONLine struct {
 	GlassBroken bool               `json:"glass_broken,omitempty"`
 }
 
-func (c listRequestsCommand) Run(ctx context.Context, p *process) error {
-	cfg, err := config.Load(c.Config, p.env, config.Need{})
+func (l listRequestsCommand) Run(ctx context.Context, p *process) error {
+	cfg, err := config.Load(l.Config, p.env, config.Need{})
 	if err != nil {
 		return err
 	}
@@ -58,22 +58,22 @@ func (c listRequestsCommand) Run(ctx context.Context, p *process) error {
 		return err
 	}
 	defer store.Close()
-	filter := approval.Filter{Limit: c.Limit}
-	if c.Which == "open" {
+	filter := approval.Filter{Limit: l.Limit}
+	if l.Which == "open" {
 		filter.States = approval.OpenStates()
 	}
-	if c.By != "" {
-		filter.Requester = ops.PersonID{Team: cfg.Slack.Team, User: c.By}
+	if l.By != "" {
+		filter.Requester = ops.PersonID{Team: cfg.Slack.Team, User: l.By}
 	}
-	if c.Database != "" {
-		filter.Databases = []string{c.Database}
+	if l.Database != "" {
+		filter.Databases = []string{l.Database}
 	}
 	found, err := store.ListRequests(ctx, filter)
 	if err != nil {
 		return err
 	}
-	if !c.JSON {
-		_, err := fmt.Fprintln(p.stdout, requests.RequestsForTerminal(c.Which, found).FormatText())
+	if !l.JSON {
+		_, err := fmt.Fprintln(p.stdout, requests.RequestsForTerminal(l.Which, found).FormatText())
 		return err
 	}
 	return writeJSONLines(p, found, newRequestJSONLine)

@@ -66,17 +66,17 @@ If a name does not end in .age, omit age. If it has no .zst, omit zstd. Extract 
 Exit codes: 0 restored, 1 failed or rows are missing, 2 wrong usage. After a failure, no partial database remains.`
 }
 
-func (c restoreCommand) Run(ctx context.Context, p *process) error {
-	words := c.Words
+func (r restoreCommand) Run(ctx context.Context, p *process) error {
+	words := r.Words
 	switch {
 	case len(words) == 3 && words[1] == "into":
-		return c.restoreBackup(ctx, p, words[0], service.Destination{Name: words[2]})
+		return r.restoreBackup(ctx, p, words[0], service.Destination{Name: words[2]})
 	case len(words) == 3 && words[1] == "over":
-		return c.restoreBackup(ctx, p, words[0], service.Destination{Name: words[2], ReplacesLive: true})
+		return r.restoreBackup(ctx, p, words[0], service.Destination{Name: words[2], ReplacesLive: true})
 	case (len(words) == 2 || len(words) == 3) && words[0] == "undo":
-		return c.undoRestore(ctx, p, words[1], strings.Join(words[2:], ""))
+		return r.undoRestore(ctx, p, words[1], strings.Join(words[2:], ""))
 	case (len(words) == 2 || len(words) == 3) && words[0] == "release":
-		return c.confirmAndDropRetainedDatabase(ctx, p, words[1], strings.Join(words[2:], ""))
+		return r.confirmAndDropRetainedDatabase(ctx, p, words[1], strings.Join(words[2:], ""))
 	}
 	return newUsageError("Unknown restore command: "+ops.Printable(strings.Join(words, " "), maxLineLength)+".",
 		"Use: <backup> into <new database>, <backup> over <live database>, undo <database>, or release <database>.")
@@ -84,12 +84,12 @@ func (c restoreCommand) Run(ctx context.Context, p *process) error {
 
 // restoreBackup restores a backup into a new database, or replaces a live one. idOrLatest is the backup's id, the beginning of
 // it, or latest.
-func (c restoreCommand) restoreBackup(ctx context.Context, p *process, idOrLatest string, to service.Destination) error {
+func (r restoreCommand) restoreBackup(ctx context.Context, p *process, idOrLatest string, to service.Destination) error {
 	setSessions := func(_ *process, d *service.Database) error {
-		d.RestoreSessions = c.Jobs
+		d.RestoreSessions = r.Jobs
 		return nil
 	}
-	d, err := c.openStore(ctx, p, idOrLatest, c.applyAgeKey, c.applyRestoreURL, setSessions)
+	d, err := r.openStore(ctx, p, idOrLatest, r.applyAgeKey, r.applyRestoreURL, setSessions)
 	if err != nil {
 		return err
 	}
@@ -104,25 +104,25 @@ func (c restoreCommand) restoreBackup(ctx context.Context, p *process, idOrLates
 	case b.Archive.IsEncrypted && d.database.Identity == "":
 		return newUsageError("The backup is encrypted, and dbbot has no key for it.", "Name the file of the age key with --identity.")
 	}
-	isDone, err := c.previewAndConfirm(ctx, p, d, b, to)
+	isDone, err := r.previewAndConfirm(ctx, p, d, b, to)
 	if isDone || err != nil {
 		return errorForTerminal(ctx, err)
 	}
 	progress := p.newProgressPrinter()
-	r, err := d.Restore(ctx, d.database.Name, b.ID, to, newTerminalOrigin(""), progress.update)
+	report, err := d.Restore(ctx, d.database.Name, b.ID, to, newTerminalOrigin(""), progress.update)
 	progress.removeProgressLine()
 	if err != nil {
-		for _, problem := range r.Problems {
+		for _, problem := range report.Problems {
 			fmt.Fprintln(p.stderr, " ", ops.Printable(problem, maxLineLength))
 		}
 		return errorForTerminal(ctx, err)
 	}
-	return c.printReport(p, b, r)
+	return r.printReport(p, b, report)
 }
 
 // previewAndConfirm prints what the restore would do, and asks before it replaces a live database. isDone is true if
 // somebody only asked for the preview.
-func (c restoreCommand) previewAndConfirm(
+func (r restoreCommand) previewAndConfirm(
 	ctx context.Context, p *process, d *backupStoreSession, b backup.Backup, to service.Destination,
 ) (isPreviewOnly bool, err error) {
 	preview, err := d.PreviewRestore(ctx, d.database.Name, b.ID, to)
@@ -149,11 +149,11 @@ func (c restoreCommand) previewAndConfirm(
 	switch {
 	case len(preview.Faults) > 0:
 		return false, preview.FaultsError()
-	case c.Look:
+	case r.Look:
 		return true, nil
 	case to.ReplacesLive:
 		consequence := "The live database " + to.Name + " will be closed and kept as " + preview.ReplacedDatabase.RetainedName + "."
-		return false, p.confirm(ctx, to.Name, c.Confirm, consequence)
+		return false, p.confirm(ctx, to.Name, r.Confirm, consequence)
 	}
 	return false, nil
 }
@@ -179,58 +179,58 @@ func printDataLoss(printLine func(format string, args ...any), preview restore.P
 }
 
 // printReport prints the result of a restore. The exit code is 1 if rows are missing.
-func (c restoreCommand) printReport(p *process, b backup.Backup, r restore.Report) error {
-	if c.JSON {
-		return exitFailureUnless(json.NewEncoder(p.stdout).Encode(r), len(r.IncompleteTables) == 0)
+func (r restoreCommand) printReport(p *process, b backup.Backup, report restore.Report) error {
+	if r.JSON {
+		return exitFailureUnless(json.NewEncoder(p.stdout).Encode(report), len(report.IncompleteTables) == 0)
 	}
-	if err := printResultAndWriteRepairScript(p, b, r); err != nil {
+	if err := printResultAndWriteRepairScript(p, b, report); err != nil {
 		return err
 	}
-	if r.RetainedName != "" {
+	if report.RetainedName != "" {
 		fmt.Fprintf(p.stdout, "The previous database is kept as %s. To undo the restore: dbbot restore undo %s. To delete the previous database: dbbot restore release %s\n",
-			r.RetainedName, r.Name, r.Name)
+			report.RetainedName, report.Name, report.Name)
 	}
-	if len(r.CreatedRoles) > 0 {
-		fmt.Fprintf(p.stdout, "Roles created without a login: %s.\n", ops.Printable(strings.Join(r.CreatedRoles, ", "), maxLineLength))
+	if len(report.CreatedRoles) > 0 {
+		fmt.Fprintf(p.stdout, "Roles created without a login: %s.\n", ops.Printable(strings.Join(report.CreatedRoles, ", "), maxLineLength))
 	}
-	for _, note := range r.Notes {
+	for _, note := range report.Notes {
 		fmt.Fprintln(p.stdout, " ", ops.Printable(note, maxLineLength))
 	}
-	return exitFailureUnless(nil, len(r.IncompleteTables) == 0)
+	return exitFailureUnless(nil, len(report.IncompleteTables) == 0)
 }
 
 // undoRestore makes the database live again that a restore has replaced. retainedName may be empty.
-func (c restoreCommand) undoRestore(ctx context.Context, p *process, database, retainedName string) error {
-	server, retained, err := c.findRetained(ctx, p, database, retainedName)
+func (r restoreCommand) undoRestore(ctx context.Context, p *process, database, retainedName string) error {
+	server, retained, err := r.findRetained(ctx, p, database, retainedName)
 	if err != nil {
 		return err
 	}
 	consequence := retained.Name + " will replace " + database + ", which is closed and kept."
-	if err := p.confirm(ctx, database, c.Confirm, consequence); err != nil {
+	if err := p.confirm(ctx, database, r.Confirm, consequence); err != nil {
 		return errorForTerminal(ctx, err)
 	}
 	progress := p.newProgressPrinter()
-	r, err := restore.UndoReplacement(ctx, server, retained.Name, progress.update)
+	report, err := restore.UndoReplacement(ctx, server, retained.Name, progress.update)
 	progress.removeProgressLine()
 	if err != nil {
 		return errorForTerminal(ctx, err)
 	}
-	if c.JSON {
-		return json.NewEncoder(p.stdout).Encode(r)
+	if r.JSON {
+		return json.NewEncoder(p.stdout).Encode(report)
 	}
-	fmt.Fprintf(p.stdout, "%s now has the data from before the restore. The restored data is kept as %s.\n", r.Name, r.RetainedName)
+	fmt.Fprintf(p.stdout, "%s now has the data from before the restore. The restored data is kept as %s.\n", report.Name, report.RetainedName)
 	return nil
 }
 
 // confirmAndDropRetainedDatabase drops the database that a restore has replaced. retainedName may be empty.
-func (c restoreCommand) confirmAndDropRetainedDatabase(ctx context.Context, p *process, database, retainedName string) error {
-	server, retained, err := c.findRetained(ctx, p, database, retainedName)
+func (r restoreCommand) confirmAndDropRetainedDatabase(ctx context.Context, p *process, database, retainedName string) error {
+	server, retained, err := r.findRetained(ctx, p, database, retainedName)
 	if err != nil {
 		return err
 	}
 	consequence := fmt.Sprintf("%s (%s) will be deleted for good. It was %s until %s UTC.",
 		retained.Name, ops.Bytes(retained.Bytes), database, retained.Since.UTC().Format("2006-01-02 15:04"))
-	if err := p.confirm(ctx, retained.Name, c.Confirm, consequence); err != nil {
+	if err := p.confirm(ctx, retained.Name, r.Confirm, consequence); err != nil {
 		return errorForTerminal(ctx, err)
 	}
 	freedBytes, err := restore.DropRetainedDatabase(ctx, server, retained.Name)
@@ -241,12 +241,12 @@ func (c restoreCommand) confirmAndDropRetainedDatabase(ctx context.Context, p *p
 }
 
 // findRetained finds the server, and on it the database that a restore has replaced.
-func (c restoreCommand) findRetained(
+func (r restoreCommand) findRetained(
 	ctx context.Context, p *process, database, retainedName string,
 ) (server restore.Target, retained restore.RetainedDatabase, err error) {
-	url, err := c.serverURL(p)
+	url, err := r.serverURL(p)
 	if err == nil && url == "" {
-		url, err = c.configuredServerURL(p)
+		url, err = r.configuredServerURL(p)
 	}
 	if err != nil {
 		return server, retained, err
@@ -257,16 +257,16 @@ func (c restoreCommand) findRetained(
 }
 
 // configuredServerURL returns the configured server for restores. A store is not needed.
-func (c restoreCommand) configuredServerURL(p *process) (ops.Secret, error) {
-	cfg, err := config.Load(c.Config, p.env, config.Need{})
+func (r restoreCommand) configuredServerURL(p *process) (ops.Secret, error) {
+	cfg, err := config.Load(r.Config, p.env, config.Need{})
 	if err != nil {
 		return "", err
 	}
-	d, err := c.selectDatabase(cfg)
+	d, err := r.selectDatabase(cfg)
 	if err != nil {
 		return "", err
 	}
-	return c.serverURL(p, d.RestoreURL, d.MigrateURL, d.BackupURL, d.URL)
+	return r.serverURL(p, d.RestoreURL, d.MigrateURL, d.BackupURL, d.URL)
 }
 
 // findRetainedDatabase returns the retained database with this name, or the last one if retainedName is empty.

@@ -36,8 +36,8 @@ func (serveCommand) Help() string {
 const shutdownTimeout = 40 * time.Second
 
 // Run answers until the program is asked to stop, or until Slack returns an error that a retry cannot solve.
-func (c serveCommand) Run(ctx context.Context, p *process) error {
-	cfg, err := c.loadCreateOrAwaitConfig(ctx, p)
+func (s serveCommand) Run(ctx context.Context, p *process) error {
+	cfg, err := s.loadCreateOrAwaitConfig(ctx, p)
 	if err != nil {
 		return err
 	}
@@ -64,13 +64,13 @@ func (c serveCommand) Run(ctx context.Context, p *process) error {
 
 // loadCreateOrAwaitConfig reads the configuration. With --wait, it waits until there is a valid one: if the program ended, its
 // container would stop, and with it the shell in which somebody writes the configuration.
-func (c serveCommand) loadCreateOrAwaitConfig(ctx context.Context, p *process) (cfg config.Config, err error) {
-	if !c.Wait {
-		return c.loadConfig(p)
+func (s serveCommand) loadCreateOrAwaitConfig(ctx context.Context, p *process) (cfg config.Config, err error) {
+	if !s.Wait {
+		return s.loadConfig(p)
 	}
 	lastMessage := ""
 	if _, isSet := p.env("DATABASE_URL"); isSet { // then dbbot needs no configuration file
-		cfg, err = c.loadConfig(p)
+		cfg, err = s.loadConfig(p)
 		if err == nil {
 			return cfg, nil
 		}
@@ -79,30 +79,30 @@ func (c serveCommand) loadCreateOrAwaitConfig(ctx context.Context, p *process) (
 	}
 	terminal, isFile := p.stdin.(*os.File)
 	isAtTerminal := isFile && term.IsTerminal(int(terminal.Fd()))
-	if isAtTerminal && c.isConfigMissing() {
+	if isAtTerminal && s.isConfigMissing() {
 		initProcess := *p
 		initProcess.becomesService = true
-		err = initCommand{Environment: "production", App: "dbbot", envFlag: c.envFlag}.Run(ctx, &initProcess)
+		err = initCommand{Environment: "production", App: "dbbot", envFlag: s.envFlag}.Run(ctx, &initProcess)
 		if err == nil {
 			err = exitSuccess // init has run the service already
 		}
 		return cfg, err
 	}
-	return c.awaitConfig(ctx, p, lastMessage)
+	return s.awaitConfig(ctx, p, lastMessage)
 }
 
-func (c serveCommand) loadConfig(p *process) (config.Config, error) {
-	return config.Load(c.Config, p.env, config.Need{Slack: true})
+func (s serveCommand) loadConfig(p *process) (config.Config, error) {
+	return config.Load(s.Config, p.env, config.Need{Slack: true})
 }
 
 // awaitConfig tries to read the configuration every few seconds. It prints an error only if it differs from the last one.
-func (c serveCommand) awaitConfig(ctx context.Context, p *process, lastMessage string) (cfg config.Config, err error) {
+func (s serveCommand) awaitConfig(ctx context.Context, p *process, lastMessage string) (cfg config.Config, err error) {
 	for {
-		unlock, isLocked := lockConfigFolder(filepath.Dir(config.FindFile(c.Config)))
+		unlock, isLocked := lockConfigFolder(filepath.Dir(config.FindFile(s.Config)))
 		if isLocked {
 			err = newUsageError("dbbot is not set up yet.", "On this machine, run: dbbot init")
-			if !c.isConfigMissing() {
-				cfg, err = c.loadConfig(p)
+			if !s.isConfigMissing() {
+				cfg, err = s.loadConfig(p)
 			}
 			unlock()
 			if err == nil {
@@ -119,8 +119,8 @@ func (c serveCommand) awaitConfig(ctx context.Context, p *process, lastMessage s
 	}
 }
 
-func (c serveCommand) isConfigMissing() bool {
-	content, err := os.ReadFile(config.FindFile(c.Config))
+func (s serveCommand) isConfigMissing() bool {
+	content, err := os.ReadFile(config.FindFile(s.Config))
 	return err != nil || config.IsBlank(content)
 }
 
@@ -181,34 +181,34 @@ func (a *app) serve(ctx context.Context, listener net.Listener) error {
 const recordTimeout = 5 * time.Second
 
 // recordProcessStart records the start of this process, and whether the policy has changed since the last start.
-func (o *storeWithQueue) recordProcessStart(ctx context.Context, cfg config.Config) error {
+func (s *storeWithQueue) recordProcessStart(ctx context.Context, cfg config.Config) error {
 	ctx, cancel := context.WithTimeout(ctx, recordTimeout)
 	defer cancel()
 	key, err := audit.NewKey(cfg.Audit.Key)
 	if err != nil {
 		return err
 	}
-	if err := statedb.CheckAuditKey(ctx, o.store.Pool(), key); err != nil {
+	if err := statedb.CheckAuditKey(ctx, s.store.Pool(), key); err != nil {
 		return err
 	}
-	last, err := o.store.FindLastStart(ctx)
+	last, err := s.store.FindLastStart(ctx)
 	if err != nil {
 		return err
 	}
 	digest := cfg.PolicyDigest()
 	if last.Seq != 0 && last.PolicyDigest != digest {
 		change := audit.Entry{Event: audit.Reconfigured, Detail: fmt.Sprintf("rules %s, before %s", digest, last.PolicyDigest)}
-		if err := o.store.RecordAuditEntry(ctx, change); err != nil {
+		if err := s.store.RecordAuditEntry(ctx, change); err != nil {
 			return err
 		}
 	}
 	start := audit.Entry{Event: audit.ProcessStarted, Detail: ops.FormatCount(len(cfg.Databases), "database") + " on " + hostname()}
-	return o.store.RecordAuditEntry(ctx, start)
+	return s.store.RecordAuditEntry(ctx, start)
 }
 
 // recordProcessStop records an orderly stop. The program also stops if that fails.
-func (o *storeWithQueue) recordProcessStop(ctx context.Context) error {
+func (s *storeWithQueue) recordProcessStop(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), recordTimeout)
 	defer cancel()
-	return o.store.RecordAuditEntry(ctx, audit.Entry{Event: audit.ProcessStopped, Detail: "on " + hostname()})
+	return s.store.RecordAuditEntry(ctx, audit.Entry{Event: audit.ProcessStopped, Detail: "on " + hostname()})
 }

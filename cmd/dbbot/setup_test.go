@@ -60,7 +60,7 @@ func (h *newcomer) configure(state, reading, migrating, backingUp, restoring str
 		h.Fatal(err)
 	}
 	h.Cleanup(h.app.close)
-	h.catalogue = commands.All(h.app.newToolbox(cfg))
+	h.catalogue = commands.All(h.app.newTools(cfg))
 	return cfg
 }
 

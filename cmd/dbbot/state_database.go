@@ -36,14 +36,14 @@ func (stateMoveCommand) Help() string {
 }
 
 // Run moves the tables, and writes their new address to the file of secrets that the service reads.
-func (c stateMoveCommand) Run(ctx context.Context, p *process) error {
-	cfg, from, key, err := openStateDBForAudit(ctx, c.Config, p)
+func (s stateMoveCommand) Run(ctx context.Context, p *process) error {
+	cfg, from, key, err := openStateDBForAudit(ctx, s.Config, p)
 	if err != nil {
 		return err
 	}
 	defer from.Close()
 	newConfig := cfg
-	newConfig.State.URL, err = c.serverURL(p)
+	newConfig.State.URL, err = s.serverURL(p)
 	if err != nil {
 		return err
 	}
@@ -60,12 +60,12 @@ func (c stateMoveCommand) Run(ctx context.Context, p *process) error {
 	if err := verifyAndMoveState(ctx, p, from, to, key); err != nil {
 		return err
 	}
-	file, err := c.writeStateURL(filepath.Dir(cfg.Path), newConfig.State.URL)
+	file, err := s.writeStateURL(filepath.Dir(cfg.Path), newConfig.State.URL)
 	if err != nil {
 		return err
 	}
 	fmt.Fprintln(p.stdout, "dbbot's own tables are moved. Their address is in "+file+". For dbbot's own server, that file is empty.")
-	reloaded, err := config.Load(c.Config, p.env, config.Need{})
+	reloaded, err := config.Load(s.Config, p.env, config.Need{})
 	if err != nil || reloaded.StateURL() != newConfig.StateURL() {
 		fmt.Fprintln(p.stdout, "The configuration still has the old address. Set state.url or DBBOT_STATE_URL to the content of that file.")
 	}
@@ -74,7 +74,7 @@ func (c stateMoveCommand) Run(ctx context.Context, p *process) error {
 
 // writeStateURL writes the address of dbbot's own database to the folder of secrets next to the configuration, and returns
 // the file.
-func (c stateMoveCommand) writeStateURL(configDir string, url ops.Secret) (file string, err error) {
+func (s stateMoveCommand) writeStateURL(configDir string, url ops.Secret) (file string, err error) {
 	secretsDir := filepath.Join(configDir, config.CredentialsDir)
 	file = filepath.Join(secretsDir, "DBBOT_STATE_URL")
 	if err := os.MkdirAll(secretsDir, 0o700); err != nil {
@@ -115,8 +115,8 @@ func (stateRestoreCommand) Help() string {
 }
 
 // Run restores the newest backup into a temporary database on the same server, and moves its tables from there.
-func (c stateRestoreCommand) Run(ctx context.Context, p *process) error {
-	cfg, err := config.Load(c.Config, p.env, config.Need{})
+func (s stateRestoreCommand) Run(ctx context.Context, p *process) error {
+	cfg, err := config.Load(s.Config, p.env, config.Need{})
 	if err != nil {
 		return err
 	}
@@ -304,21 +304,21 @@ func stateBackupSettings(cfg config.Config) (d service.Database, isConfigured bo
 
 // backUpStateIfDue takes an hourly backup of dbbot's own tables if they are on its private server, and if something was recorded
 // since the last backup.
-func (c *stateService) backUpStateIfDue(ctx context.Context) error {
-	d, isConfigured := stateBackupSettings(c.config)
-	isDue := time.Since(c.lastBackup.at) >= stateBackupInterval
-	if !isConfigured || !isDue || !privateserver.HasServerData(c.config.PrivateServerDir()) {
+func (ss *stateService) backUpStateIfDue(ctx context.Context) error {
+	d, isConfigured := stateBackupSettings(ss.config)
+	isDue := time.Since(ss.lastBackup.at) >= stateBackupInterval
+	if !isConfigured || !isDue || !privateserver.HasServerData(ss.config.PrivateServerDir()) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, stateBackupTimeout)
 	defer cancel()
-	state, err := c.currentStore()
+	state, err := ss.currentStore()
 	if err != nil {
 		return err
 	}
 	var lastSeq int64
 	err = state.BackgroundPool().QueryRow(ctx, "SELECT seq FROM dbbot.audit_head").Scan(&lastSeq)
-	if err != nil || lastSeq == c.lastBackup.seq {
+	if err != nil || lastSeq == ss.lastBackup.seq {
 		return err
 	}
 	store := service.New(nil, d)
@@ -327,7 +327,7 @@ func (c *stateService) backUpStateIfDue(ctx context.Context) error {
 	if _, err = store.TakeBackup(ctx, d.Name, origin, func(string, int64, int64) {}); err != nil {
 		return err
 	}
-	c.lastBackup.at, c.lastBackup.seq = time.Now(), lastSeq
+	ss.lastBackup.at, ss.lastBackup.seq = time.Now(), lastSeq
 	_, _, err = store.Prune(ctx, d.Name, nil)
 	return err
 }

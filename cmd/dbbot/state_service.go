@@ -70,52 +70,52 @@ func newStateService(cfg config.Config, log *slog.Logger, metrics prometheus.Reg
 	return c
 }
 
-func (c *stateService) currentStore() (*statedb.Store, error) {
-	if o := c.active.Load(); o != nil {
+func (ss *stateService) currentStore() (*statedb.Store, error) {
+	if o := ss.active.Load(); o != nil {
 		return o.store, nil
 	}
-	return nil, c.unavailableReason.Load()
+	return nil, ss.unavailableReason.Load()
 }
 
 // cardUpdateTimeout is short, because a run waits for the update of its card.
 const cardUpdateTimeout = time.Second
 
 // showOnCard shows on the card of a running request what people can do about it. The zero View removes that part of the card.
-func (c *stateService) showOnCard(r approval.Request, view answer.View) {
+func (ss *stateService) showOnCard(r approval.Request, view answer.View) {
 	ctx, cancel := context.WithTimeout(context.Background(), cardUpdateTimeout)
 	defer cancel()
-	state, err := c.currentStore()
+	state, err := ss.currentStore()
 	if err == nil {
 		err = state.SetRunningView(ctx, r.ID, r.Fence, bot.EncodeView(view))
 	}
 	if err != nil {
-		c.log.Warn("could not show on the card what the run waits for", "request", int64(r.ID), "error", err)
+		ss.log.Warn("could not show on the card what the run waits for", "request", int64(r.ID), "error", err)
 	}
 }
 
 // openAndRunQueue opens the state database, with as many attempts as necessary, and then runs the queue until ctx ends.
-func (c *stateService) openAndRunQueue(ctx context.Context) error {
-	if c.config.ChangesDisabledError() != nil {
-		close(c.firstAttemptDone)
+func (ss *stateService) openAndRunQueue(ctx context.Context) error {
+	if ss.config.ChangesDisabledError() != nil {
+		close(ss.firstAttemptDone)
 		return nil
 	}
-	finishFirstAttempt := sync.OnceFunc(func() { close(c.firstAttemptDone) })
+	finishFirstAttempt := sync.OnceFunc(func() { close(ss.firstAttemptDone) })
 	for {
-		o, err := c.openStoreAndQueue(ctx)
+		o, err := ss.openStoreAndQueue(ctx)
 		if err == nil {
-			c.active.Store(o)
-			c.log.Info("the state database is open")
+			ss.active.Store(o)
+			ss.log.Info("the state database is open")
 			finishFirstAttempt()
 			err = o.queue.Run(ctx) // returns after ctx has ended and the results of all runs are recorded
 			if err := o.recordProcessStop(ctx); err != nil {
-				c.log.Warn("could not record the stop in the audit log", "error", err)
+				ss.log.Warn("could not record the stop in the audit log", "error", err)
 			}
 			return err
 		}
 		if ctx.Err() != nil {
 			return nil
 		}
-		c.setUnavailable(err)
+		ss.setUnavailable(err)
 		finishFirstAttempt()
 		ops.Sleep(ctx, retryDelay)
 	}
@@ -123,28 +123,28 @@ func (c *stateService) openAndRunQueue(ctx context.Context) error {
 
 // waitForFirstOpenAttempt gives the state database a moment to open, so that dbbot does not refuse a change that somebody types
 // right after a deployment. The timeout is short, because questions do not need that database.
-func (c *stateService) waitForFirstOpenAttempt(ctx context.Context) {
+func (ss *stateService) waitForFirstOpenAttempt(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, firstStateOpenTimeout)
 	defer cancel()
 	select {
-	case <-c.firstAttemptDone:
+	case <-ss.firstAttemptDone:
 	case <-ctx.Done():
 	}
 }
 
 // setUnavailable stores the reason for people, and logs it if it is new.
-func (c *stateService) setUnavailable(err error) {
+func (ss *stateService) setUnavailable(err error) {
 	explanation := ops.ExplainError(err, "state")
 	reason := &ops.Error{Message: "dbbot cannot change anything at the moment. " + explanation.Message, Hint: explanation.Hint, Cause: err}
-	last := c.unavailableReason.Swap(reason)
+	last := ss.unavailableReason.Swap(reason)
 	if last == nil || last.Message != reason.Message {
-		c.log.Warn("the state database cannot be used", "error", err)
+		ss.log.Warn("the state database cannot be used", "error", err)
 	}
 }
 
-func (c *stateService) openStoreAndQueue(ctx context.Context) (*storeWithQueue, error) {
+func (ss *stateService) openStoreAndQueue(ctx context.Context) (*storeWithQueue, error) {
 	o := &storeWithQueue{}
-	cfg := useStateTablesOfEarlierVersion(ctx, c.config)
+	cfg := useStateTablesOfEarlierVersion(ctx, ss.config)
 	key, err := audit.NewKey(cfg.Audit.Key)
 	if err != nil {
 		return nil, err
@@ -155,25 +155,25 @@ func (c *stateService) openStoreAndQueue(ctx context.Context) (*storeWithQueue, 
 		}
 		return o.queue.WorkerID()
 	}
-	o.store, err = openStateDB(ctx, cfg, statedb.Options{AuditKey: key, MessagesFor: c.messagesFor, WorkerID: workerID})
+	o.store, err = openStateDB(ctx, cfg, statedb.Options{AuditKey: key, MessagesFor: ss.messagesFor, WorkerID: workerID})
 	if err != nil {
 		return nil, err
 	}
 	// recordProcessStart can fail, so it must come before job.New, which registers metrics and can do so only once.
-	if err := o.recordProcessStart(ctx, c.config); err != nil {
+	if err := o.recordProcessStart(ctx, ss.config); err != nil {
 		o.store.Close()
 		return nil, err
 	}
 	checkpoints := &clock.CheckpointPublisher{
-		Checkpointer:     audit.Checkpointer{Key: key, File: c.config.CheckpointFile(), ReadChain: o.store.ReadAuditChain},
+		Checkpointer:     audit.Checkpointer{Key: key, File: ss.config.CheckpointFile(), ReadChain: o.store.ReadAuditChain},
 		RecordAuditEntry: o.store.RecordAuditEntry,
-		PostView:         c.postInAuditChannel,
+		PostView:         ss.postInAuditChannel,
 	}
 	o.queue = job.New(ctx, job.Options{
-		Pool: o.store.BackgroundPool(), DirectURL: cfg.StateURL(), Store: o.store, Handler: c.handler,
+		Pool: o.store.BackgroundPool(), DirectURL: cfg.StateURL(), Store: o.store, Handler: ss.handler,
 		Host: hostname(), Version: version(), GracePeriod: shutdownGracePeriod,
-		MakeCheckpoint: checkpoints.VerifyAuditAndPublishCheckpoint, CheckpointInterval: c.config.Audit.CheckpointInterval,
-		RunEveryMinute: c.runEveryMinute, Log: c.log, Registry: c.metrics,
+		MakeCheckpoint: checkpoints.VerifyAuditAndPublishCheckpoint, CheckpointInterval: ss.config.Audit.CheckpointInterval,
+		RunEveryMinute: ss.runEveryMinute, Log: ss.log, Registry: ss.metrics,
 	})
 	return o, nil
 }
@@ -183,51 +183,51 @@ func hostname() string {
 	return cmp.Or(host, "an unknown host")
 }
 
-func (c *stateService) close() {
-	if o := c.active.Load(); o != nil {
+func (ss *stateService) close() {
+	if o := ss.active.Load(); o != nil {
 		o.store.Close()
 	}
 }
 
 // postInAuditChannel posts a checkpoint in the configured channel, if there is one.
-func (c *stateService) postInAuditChannel(ctx context.Context, view answer.View) error {
-	channel := cmp.Or(c.config.Audit.Channel, c.config.Slack.Channel)
+func (ss *stateService) postInAuditChannel(ctx context.Context, view answer.View) error {
+	channel := cmp.Or(ss.config.Audit.Channel, ss.config.Slack.Channel)
 	if channel == "" {
 		return nil
 	}
-	_, err := c.messenger.PostMessage(ctx, bot.Destination{Channel: channel}, ops.NewReference(), bot.Post{View: view})
+	_, err := ss.messenger.PostMessage(ctx, bot.Destination{Channel: channel}, ops.NewReference(), bot.Post{View: view})
 	return err
 }
 
 // countLiveReplicas returns the number of replicas that use the same state database, and 1 if there is no state database.
-func (c *stateService) countLiveReplicas(context.Context) (int, error) {
-	if c.config.ChangesDisabledError() != nil {
+func (ss *stateService) countLiveReplicas(context.Context) (int, error) {
+	if ss.config.ChangesDisabledError() != nil {
 		return 1, nil
 	}
-	o := c.active.Load()
+	o := ss.active.Load()
 	if o == nil {
-		return 0, c.unavailableReason.Load()
+		return 0, ss.unavailableReason.Load()
 	}
 	return o.queue.CountReplicas()
 }
 
 // lastReplicaCount returns the last known number of replicas, or 0.
-func (c *stateService) lastReplicaCount() int {
-	n, _ := c.countLiveReplicas(context.Background()) // it needs no connection
+func (ss *stateService) lastReplicaCount() int {
+	n, _ := ss.countLiveReplicas(context.Background()) // it needs no connection
 	return n
 }
 
 // postOnce posts a message in dbbot's default channel, once for all replicas and restarts.
-func (c *stateService) postOnce(ctx context.Context, key string, view answer.View) error {
-	channel := c.config.Slack.Channel
+func (ss *stateService) postOnce(ctx context.Context, key string, view answer.View) error {
+	channel := ss.config.Slack.Channel
 	if channel == "" {
 		return nil // the connections are also shown by /db ping
 	}
-	if c.config.ChangesDisabledError() != nil {
-		_, err := c.messenger.PostMessage(ctx, bot.Destination{Channel: channel}, key, bot.Post{View: view})
+	if ss.config.ChangesDisabledError() != nil {
+		_, err := ss.messenger.PostMessage(ctx, bot.Destination{Channel: channel}, key, bot.Post{View: view})
 		return err
 	}
-	state, err := c.currentStore()
+	state, err := ss.currentStore()
 	if err != nil {
 		return err
 	}
@@ -240,22 +240,22 @@ func (c *stateService) postOnce(ctx context.Context, key string, view answer.Vie
 // The methods below answer questions about requests and the audit, or return the reason why the database is not open.
 
 // currentStoreOrOpenAtTerminal returns the open database. At a terminal, the first call opens it.
-func (c *stateService) currentStoreOrOpenAtTerminal(ctx context.Context) (*statedb.Store, error) {
-	if s, err := c.currentStore(); err == nil || !c.isAtTerminal {
+func (ss *stateService) currentStoreOrOpenAtTerminal(ctx context.Context) (*statedb.Store, error) {
+	if s, err := ss.currentStore(); err == nil || !ss.isAtTerminal {
 		return s, err
 	}
-	store, err := openStateDBIfEnabled(ctx, c.config)
+	store, err := openStateDBIfEnabled(ctx, ss.config)
 	if err != nil {
 		return nil, err
 	}
-	if !c.active.CompareAndSwap(nil, &storeWithQueue{store: store}) { // a concurrent call was faster
+	if !ss.active.CompareAndSwap(nil, &storeWithQueue{store: store}) { // a concurrent call was faster
 		store.Close()
 	}
-	return c.active.Load().store, nil
+	return ss.active.Load().store, nil
 }
 
-func (c *stateService) Ping(ctx context.Context) error {
-	s, err := c.currentStoreOrOpenAtTerminal(ctx)
+func (ss *stateService) Ping(ctx context.Context) error {
+	s, err := ss.currentStoreOrOpenAtTerminal(ctx)
 	if err != nil {
 		return err
 	}
@@ -276,47 +276,47 @@ func queryState[T any](ctx context.Context, c *stateService, read func(*statedb.
 	return read(s)
 }
 
-func (c *stateService) FindRequest(ctx context.Context, id approval.RequestID) (approval.Request, error) {
-	return queryState(ctx, c, func(s *statedb.Store) (approval.Request, error) { return s.FindRequest(ctx, id) })
+func (ss *stateService) FindRequest(ctx context.Context, id approval.RequestID) (approval.Request, error) {
+	return queryState(ctx, ss, func(s *statedb.Store) (approval.Request, error) { return s.FindRequest(ctx, id) })
 }
 
 // ListRequests returns the newest requests first.
-func (c *stateService) ListRequests(ctx context.Context, f approval.Filter) ([]approval.Request, error) {
-	return queryState(ctx, c, func(s *statedb.Store) ([]approval.Request, error) { return s.ListRequests(ctx, f) })
+func (ss *stateService) ListRequests(ctx context.Context, f approval.Filter) ([]approval.Request, error) {
+	return queryState(ctx, ss, func(s *statedb.Store) ([]approval.Request, error) { return s.ListRequests(ctx, f) })
 }
 
 // ReadCardLinks returns the addresses of the messages that show the requests.
-func (c *stateService) ReadCardLinks(ctx context.Context, ids []approval.RequestID) (map[approval.RequestID]string, error) {
-	return queryState(ctx, c, func(s *statedb.Store) (map[approval.RequestID]string, error) { return s.ReadCardLinks(ctx, ids) })
+func (ss *stateService) ReadCardLinks(ctx context.Context, ids []approval.RequestID) (map[approval.RequestID]string, error) {
+	return queryState(ctx, ss, func(s *statedb.Store) (map[approval.RequestID]string, error) { return s.ReadCardLinks(ctx, ids) })
 }
 
 // ListAuditEntries returns the newest entries first.
-func (c *stateService) ListAuditEntries(ctx context.Context, f audit.Filter) ([]audit.Entry, error) {
-	return queryState(ctx, c, func(s *statedb.Store) ([]audit.Entry, error) { return s.ListAuditEntries(ctx, f) })
+func (ss *stateService) ListAuditEntries(ctx context.Context, f audit.Filter) ([]audit.Entry, error) {
+	return queryState(ctx, ss, func(s *statedb.Store) ([]audit.Entry, error) { return s.ListAuditEntries(ctx, f) })
 }
 
-func (c *stateService) ReadAlarmState(ctx context.Context) (alarm.State, error) {
-	return queryState(ctx, c, func(s *statedb.Store) (alarm.State, error) { return s.ReadAlarmState(ctx) })
+func (ss *stateService) ReadAlarmState(ctx context.Context) (alarm.State, error) {
+	return queryState(ctx, ss, func(s *statedb.Store) (alarm.State, error) { return s.ReadAlarmState(ctx) })
 }
 
-func (c *stateService) ReadHistory(ctx context.Context, database string, maxAge time.Duration) (trend.History, error) {
-	return queryState(ctx, c, func(s *statedb.Store) (trend.History, error) { return s.ReadHistory(ctx, database, maxAge) })
+func (ss *stateService) ReadHistory(ctx context.Context, database string, maxAge time.Duration) (trend.History, error) {
+	return queryState(ctx, ss, func(s *statedb.Store) (trend.History, error) { return s.ReadHistory(ctx, database, maxAge) })
 }
 
-func (c *stateService) CreateAgentToken(ctx context.Context, owner ops.Person) (ops.AgentToken, error) {
-	return queryState(ctx, c, func(s *statedb.Store) (ops.AgentToken, error) { return s.CreateAgentToken(ctx, owner) })
+func (ss *stateService) CreateAgentToken(ctx context.Context, owner ops.Person) (ops.AgentToken, error) {
+	return queryState(ctx, ss, func(s *statedb.Store) (ops.AgentToken, error) { return s.CreateAgentToken(ctx, owner) })
 }
 
-func (c *stateService) ListAgentTokens(ctx context.Context, owner ops.PersonID) ([]ops.AgentToken, error) {
-	return queryState(ctx, c, func(s *statedb.Store) ([]ops.AgentToken, error) { return s.ListAgentTokens(ctx, owner) })
+func (ss *stateService) ListAgentTokens(ctx context.Context, owner ops.PersonID) ([]ops.AgentToken, error) {
+	return queryState(ctx, ss, func(s *statedb.Store) ([]ops.AgentToken, error) { return s.ListAgentTokens(ctx, owner) })
 }
 
-func (c *stateService) RevokeAgentToken(ctx context.Context, owner ops.Person, id string) error {
-	_, err := queryState(ctx, c, func(s *statedb.Store) (struct{}, error) { return struct{}{}, s.RevokeAgentToken(ctx, owner, id) })
+func (ss *stateService) RevokeAgentToken(ctx context.Context, owner ops.Person, id string) error {
+	_, err := queryState(ctx, ss, func(s *statedb.Store) (struct{}, error) { return struct{}{}, s.RevokeAgentToken(ctx, owner, id) })
 	return err
 }
 
 // FindAgentToken returns approval.ErrNotFound if no valid token has this secret.
-func (c *stateService) FindAgentToken(ctx context.Context, secret ops.Secret) (ops.AgentToken, error) {
-	return queryState(ctx, c, func(s *statedb.Store) (ops.AgentToken, error) { return s.FindAgentToken(ctx, secret) })
+func (ss *stateService) FindAgentToken(ctx context.Context, secret ops.Secret) (ops.AgentToken, error) {
+	return queryState(ctx, ss, func(s *statedb.Store) (ops.AgentToken, error) { return s.FindAgentToken(ctx, secret) })
 }

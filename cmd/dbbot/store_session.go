@@ -36,20 +36,20 @@ type databaseArgument struct {
 
 // setDatabaseFromArgument sets the database that an argument names, and fails if --database names another one. argumentDescription describes the
 // argument for the error.
-func (f *backupStoreFlags) setDatabaseFromArgument(database, argumentDescription string) error {
-	if f.Database != "" && database != "" && f.Database != database {
+func (b *backupStoreFlags) setDatabaseFromArgument(database, argumentDescription string) error {
+	if b.Database != "" && database != "" && b.Database != database {
 		return newUsageError(ops.Printable(argumentDescription, maxLineLength)+", but --database names "+
-			ops.Printable(f.Database, maxLineLength)+".",
+			ops.Printable(b.Database, maxLineLength)+".",
 			"Remove --database, or use the same name twice.")
 	}
-	f.Database = cmp.Or(f.Database, database)
+	b.Database = cmp.Or(b.Database, database)
 	return nil
 }
 
 // setDatabaseFromID sets the database whose name is at the beginning of a backup's id.
-func (f *backupStoreFlags) setDatabaseFromID(id string) error {
+func (b *backupStoreFlags) setDatabaseFromID(id string) error {
 	database := backup.ID(id).Database()
-	return f.setDatabaseFromArgument(database, id+" is a backup of "+database)
+	return b.setDatabaseFromArgument(database, id+" is a backup of "+database)
 }
 
 // storeURL returns the URL of a store, which may be given as the path of a folder.
@@ -72,26 +72,26 @@ type databaseOption func(*process, *service.Database) error
 
 // openStore opens the store. idOrLatest is the backup for which the command needs the store: an id, the beginning of it, latest,
 // or "".
-func (f backupStoreFlags) openStore(ctx context.Context, p *process, idOrLatest string, options ...databaseOption) (*backupStoreSession, error) {
-	d := &backupStoreSession{database: service.Database{StoreURL: storeURL(f.Store), TimeZone: time.UTC}}
-	if f.Store != "" {
-		if err := f.setDatabaseFromID(idOrLatest); err != nil {
+func (b backupStoreFlags) openStore(ctx context.Context, p *process, idOrLatest string, options ...databaseOption) (*backupStoreSession, error) {
+	d := &backupStoreSession{database: service.Database{StoreURL: storeURL(b.Store), TimeZone: time.UTC}}
+	if b.Store != "" {
+		if err := b.setDatabaseFromID(idOrLatest); err != nil {
 			return nil, err
 		}
-		d.database.Name = f.Database
+		d.database.Name = b.Database
 	} else {
-		cfg, err := config.Load(f.Config, p.env, config.Need{})
+		cfg, err := config.Load(b.Config, p.env, config.Need{})
 		if err != nil {
 			fmt.Fprintln(p.stderr, "dbbot: With --store, you need no configuration file. See `dbbot restore --help`.")
 			return nil, err
 		}
 		wantedDatabase := backup.ID(idOrLatest).Database()
 		if cfg.Database(wantedDatabase).Backup != nil { // otherwise, the database had another name when the backup was taken
-			if err := f.setDatabaseFromID(idOrLatest); err != nil {
+			if err := b.setDatabaseFromID(idOrLatest); err != nil {
 				return nil, err
 			}
 		}
-		chosen, err := f.selectDatabase(cfg)
+		chosen, err := b.selectDatabase(cfg)
 		if err != nil {
 			return nil, err
 		}
@@ -109,7 +109,7 @@ func (f backupStoreFlags) openStore(ctx context.Context, p *process, idOrLatest 
 }
 
 // selectDatabase returns the configured database that --database names, or the only one with backups.
-func (f backupStoreFlags) selectDatabase(cfg config.Config) (config.Database, error) {
+func (b backupStoreFlags) selectDatabase(cfg config.Config) (config.Database, error) {
 	var databases []config.Database
 	var names []string
 	for _, d := range cfg.Databases {
@@ -118,9 +118,9 @@ func (f backupStoreFlags) selectDatabase(cfg config.Config) (config.Database, er
 			names = append(names, d.Name)
 		}
 	}
-	i := slices.Index(names, f.Database)
+	i := slices.Index(names, b.Database)
 	switch {
-	case f.Database == "" && len(databases) == 1:
+	case b.Database == "" && len(databases) == 1:
 		return databases[0], nil
 	case i >= 0:
 		return databases[i], nil
@@ -131,14 +131,14 @@ func (f backupStoreFlags) selectDatabase(cfg config.Config) (config.Database, er
 	return config.Database{}, newUsageError("Which database do you mean?", "Add --database with one of: "+strings.Join(names, ", ")+".")
 }
 
-func (d *backupStoreSession) newStoreContents(all []backup.Backup) service.StoreContents {
+func (bss *backupStoreSession) newStoreContents(all []backup.Backup) service.StoreContents {
 	return service.StoreContents{Backups: all, ReadAt: time.Now()}
 }
 
-func (d *backupStoreSession) backupRules() command.BackupRules {
+func (bss *backupStoreSession) backupRules() command.BackupRules {
 	return command.BackupRules{
-		StoreLocation: d.store.Location(), TimeZone: d.database.TimeZone,
-		Retention: d.database.Retention, VerifyPolicy: d.database.VerifyPolicy,
+		StoreLocation: bss.store.Location(), TimeZone: bss.database.TimeZone,
+		Retention: bss.database.Retention, VerifyPolicy: bss.database.VerifyPolicy,
 	}
 }
 
@@ -156,28 +156,28 @@ func (p *process) printBackupStoreError(ctx context.Context, err error) error {
 }
 
 // listBackups returns the newest backups first. If there are neither backups nor faults, the error has the cause errNoBackups.
-func (d *backupStoreSession) listBackups(ctx context.Context) (found []backup.Backup, faults []string, err error) {
-	found, faults, err = d.List(ctx, d.database.Name)
+func (bss *backupStoreSession) listBackups(ctx context.Context) (found []backup.Backup, faults []string, err error) {
+	found, faults, err = bss.List(ctx, bss.database.Name)
 	if err != nil || len(found)+len(faults) > 0 {
 		return found, faults, err
 	}
 	ofDatabase := ""
-	if d.database.Name != "" {
-		ofDatabase = " of " + ops.Printable(d.database.Name, maxLineLength)
+	if bss.database.Name != "" {
+		ofDatabase = " of " + ops.Printable(bss.database.Name, maxLineLength)
 	}
 	return nil, nil, &ops.Error{
-		Message: "There is no backup" + ofDatabase + " in " + d.store.Location() + ".", Hint: d.wrongFolderHint(ctx), Cause: errNoBackups,
+		Message: "There is no backup" + ofDatabase + " in " + bss.store.Location() + ".", Hint: bss.wrongFolderHint(ctx), Cause: errNoBackups,
 	}
 }
 
 // wrongFolderHint explains where the backups are if somebody named a folder above or below the store.
-func (d *backupStoreSession) wrongFolderHint(ctx context.Context) string {
-	if folder, ok := strings.CutPrefix(d.store.Location(), "file://"); ok {
+func (bss *backupStoreSession) wrongFolderHint(ctx context.Context) string {
+	if folder, ok := strings.CutPrefix(bss.store.Location(), "file://"); ok {
 		if _, err := os.Stat(folder); errors.Is(err, os.ErrNotExist) {
 			return "The folder " + folder + " does not exist."
 		}
 	}
-	objects, _ := d.store.List(ctx, "")
+	objects, _ := bss.store.List(ctx, "")
 	databases := map[string]bool{}
 	for _, o := range objects {
 		if path.Base(o.Name) != backup.ManifestFile {
@@ -202,27 +202,27 @@ func (d *backupStoreSession) wrongFolderHint(ctx context.Context) string {
 }
 
 // findBackup finds a backup by its id, by the beginning of its id, or, for latest, the newest one.
-func (d *backupStoreSession) findBackup(ctx context.Context, idOrLatest string) (backup.Backup, error) {
+func (bss *backupStoreSession) findBackup(ctx context.Context, idOrLatest string) (backup.Backup, error) {
 	if idOrLatest == latestBackup {
-		all, err := d.listBackupsOfOnlyDatabase(ctx)
+		all, err := bss.listBackupsOfOnlyDatabase(ctx)
 		if err != nil {
 			return backup.Backup{}, err
 		}
 		return all[0], nil
 	}
 	if backup.ID(idOrLatest).Database() != "" {
-		return d.Get(ctx, d.database.Name, backup.ID(idOrLatest))
+		return bss.Get(ctx, bss.database.Name, backup.ID(idOrLatest))
 	}
-	all, _, err := d.listBackups(ctx)
+	all, _, err := bss.listBackups(ctx)
 	if err != nil {
 		return backup.Backup{}, err
 	}
 	all = slices.DeleteFunc(all, func(b backup.Backup) bool { return !strings.HasPrefix(string(b.ID), idOrLatest) })
 	switch len(all) {
 	case 1:
-		return d.Get(ctx, d.database.Name, all[0].ID)
+		return bss.Get(ctx, bss.database.Name, all[0].ID)
 	case 0:
-		return backup.Backup{}, newUsageError("There is no complete backup "+ops.Printable(idOrLatest, maxLineLength)+" in "+d.store.Location()+".",
+		return backup.Backup{}, newUsageError("There is no complete backup "+ops.Printable(idOrLatest, maxLineLength)+" in "+bss.store.Location()+".",
 			"To list all backups: dbbot backup list")
 	}
 	return backup.Backup{}, newUsageError(fmt.Sprintf("%d backup ids begin with %s.", len(all), ops.Printable(idOrLatest, maxLineLength)),
@@ -232,11 +232,11 @@ func (d *backupStoreSession) findBackup(ctx context.Context, idOrLatest string) 
 const latestBackup = "latest"
 
 // findBackupToRestore is findBackup, except that latest skips backups whose verification failed, and prints a note about them.
-func (d *backupStoreSession) findBackupToRestore(ctx context.Context, p *process, idOrLatest string) (backup.Backup, error) {
+func (bss *backupStoreSession) findBackupToRestore(ctx context.Context, p *process, idOrLatest string) (backup.Backup, error) {
 	if idOrLatest != latestBackup {
-		return d.findBackup(ctx, idOrLatest)
+		return bss.findBackup(ctx, idOrLatest)
 	}
-	all, err := d.listBackupsOfOnlyDatabase(ctx)
+	all, err := bss.listBackupsOfOnlyDatabase(ctx)
 	if err != nil {
 		return backup.Backup{}, err
 	}
@@ -249,8 +249,8 @@ func (d *backupStoreSession) findBackupToRestore(ctx context.Context, p *process
 
 // listBackupsOfOnlyDatabase returns the newest backups first. It fails if the store has backups of several databases, because
 // latest would be ambiguous.
-func (d *backupStoreSession) listBackupsOfOnlyDatabase(ctx context.Context) ([]backup.Backup, error) {
-	all, faults, err := d.listBackups(ctx)
+func (bss *backupStoreSession) listBackupsOfOnlyDatabase(ctx context.Context) ([]backup.Backup, error) {
+	all, faults, err := bss.listBackups(ctx)
 	if err != nil {
 		return nil, err
 	}

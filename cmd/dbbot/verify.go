@@ -31,42 +31,42 @@ Without --server, dbbot only reads the backup. Without the key of an encrypted b
 Exit codes: 0 OK, 1 failed verification, 2 unknown.`
 }
 
-func (c verifyBackupCommand) Run(ctx context.Context, p *process) error {
-	v, id, err := c.openAndVerify(ctx, p)
+func (v verifyBackupCommand) Run(ctx context.Context, p *process) error {
+	verification, id, err := v.openAndVerify(ctx, p)
 	switch {
 	case err != nil:
 		printError(p.stderr, errorForTerminal(ctx, err))
 		return exitUnknown
-	case c.JSON:
+	case v.JSON:
 		err = json.NewEncoder(p.stdout).Encode(struct {
 			ID backup.ID
 			backup.Verification
-		}{id, v})
+		}{id, verification})
 	default:
-		err = c.printVerification(p, id, v)
+		err = v.printVerification(p, id, verification)
 	}
-	return exitFailureUnless(err, len(v.Problems) == 0)
+	return exitFailureUnless(err, len(verification.Problems) == 0)
 }
 
-func (c verifyBackupCommand) openAndVerify(ctx context.Context, p *process) (v backup.Verification, id backup.ID, err error) {
-	d, err := c.openStore(ctx, p, c.Backup, c.applyAgeKey, c.applyRestoreURL)
+func (v verifyBackupCommand) openAndVerify(ctx context.Context, p *process) (verification backup.Verification, id backup.ID, err error) {
+	d, err := v.openStore(ctx, p, v.Backup, v.applyAgeKey, v.applyRestoreURL)
 	if err != nil {
-		return v, "", err
+		return verification, "", err
 	}
 	defer d.Close()
-	b, err := d.findBackup(ctx, c.Backup)
+	b, err := d.findBackup(ctx, v.Backup)
 	if err != nil {
-		return v, "", err
+		return verification, "", err
 	}
-	v, err = d.verifyAndRecordBackup(ctx, p, b, c.chooseMethod(b, d))
-	return v, b.ID, err
+	verification, err = d.verifyAndRecordBackup(ctx, p, b, v.chooseMethod(b, d))
+	return verification, b.ID, err
 }
 
 // chooseMethod returns the requested method, else the most thorough one that the key and the server allow.
-func (c verifyBackupCommand) chooseMethod(b backup.Backup, d *backupStoreSession) backup.VerifyMethod {
+func (v verifyBackupCommand) chooseMethod(b backup.Backup, d *backupStoreSession) backup.VerifyMethod {
 	switch {
-	case c.How != "surest":
-		return backup.VerifyMethod(c.How)
+	case v.How != "surest":
+		return backup.VerifyMethod(v.How)
 	case b.Archive.IsEncrypted && d.database.Identity == "":
 		return backup.VerifyByChecksum
 	case d.database.RestoreURL == "":
@@ -76,18 +76,18 @@ func (c verifyBackupCommand) chooseMethod(b backup.Backup, d *backupStoreSession
 }
 
 // verifyAndRecordBackup verifies a backup. The result is stored next to the backup if the store allows it.
-func (d *backupStoreSession) verifyAndRecordBackup(
+func (bss *backupStoreSession) verifyAndRecordBackup(
 	ctx context.Context, p *process, b backup.Backup, method backup.VerifyMethod,
 ) (v backup.Verification, err error) {
 	switch {
-	case method == backup.VerifyByRestoring && d.database.RestoreURL == "":
+	case method == backup.VerifyByRestoring && bss.database.RestoreURL == "":
 		return v, newUsageError("This needs a PostgreSQL server to restore the backup on.", "Add --server, or use --how read.")
-	case method != backup.VerifyByChecksum && b.Archive.IsEncrypted && d.database.Identity == "":
+	case method != backup.VerifyByChecksum && b.Archive.IsEncrypted && bss.database.Identity == "":
 		return v, newUsageError("The backup is encrypted, and dbbot has no key for it.",
 			"Name the file of the age key with --identity, or use --how checksum.")
 	}
 	progress := p.newProgressPrinter()
-	v, err = d.VerifyAndRecord(ctx, d.database.Name, b.ID, method, newTerminalOrigin(""), progress.update)
+	v, err = bss.VerifyAndRecord(ctx, bss.database.Name, b.ID, method, newTerminalOrigin(""), progress.update)
 	progress.removeProgressLine()
 	if errors.Is(err, service.ErrNotRecorded) {
 		fmt.Fprintln(p.stderr, "dbbot:", ops.Redact(err.Error()))
@@ -96,20 +96,20 @@ func (d *backupStoreSession) verifyAndRecordBackup(
 	return v, err
 }
 
-func (c verifyBackupCommand) printVerification(p *process, id backup.ID, v backup.Verification) error {
+func (v verifyBackupCommand) printVerification(p *process, id backup.ID, verification backup.Verification) error {
 	result := map[backup.VerifyMethod]string{
 		backup.VerifyByChecksum:  "is unchanged (level checksum). It was not decrypted or restored",
 		backup.VerifyByReading:   "was read completely and is intact (level read)",
 		backup.VerifyByRestoring: "was restored and equals its manifest (level restored)",
-	}[v.Method]
-	if differences := backup.SummarizeIncompleteObjects(v.IncompleteObjects); differences != "" {
+	}[verification.Method]
+	if differences := backup.SummarizeIncompleteObjects(verification.IncompleteObjects); differences != "" {
 		result = "was restored with all rows, " + differences
 	}
-	if len(v.Problems) > 0 {
+	if len(verification.Problems) > 0 {
 		result = "FAILED verification"
 	}
-	fmt.Fprintf(p.stdout, "%s %s (%s).\n", id, result, v.Took.Round(100*time.Millisecond))
-	for _, problem := range append(v.Problems, v.Notes...) {
+	fmt.Fprintf(p.stdout, "%s %s (%s).\n", id, result, verification.Took.Round(100*time.Millisecond))
+	for _, problem := range append(verification.Problems, verification.Notes...) {
 		fmt.Fprintln(p.stdout, " ", ops.Printable(problem, maxLineLength))
 	}
 	return nil

@@ -147,7 +147,7 @@ func LongTableFiles(v View) (files []TableFile) {
 // formatCSV formats a table as described in RFC 4180, in UTF-8, with the exact values of all cells.
 func (t Table) formatCSV() []byte {
 	var b bytes.Buffer
-	header := MapSlice(t.Columns, func(c Column) string { return escapeFormulas(c.Name) })
+	header := ops.Map(t.Columns, func(c Column) string { return escapeFormulas(c.Name) })
 	rows := t.formatCells(func(cell Text) string { return escapeFormulas(cell.exactValues()) })
 	_ = csv.NewWriter(&b).WriteAll(append([][]string{header}, rows...)) // writing to memory cannot fail
 	return b.Bytes()

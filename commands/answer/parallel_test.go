@@ -3,11 +3,13 @@ package answer
 import (
 	"strings"
 	"testing"
+
+	"github.com/dbbot/dbbot/ops"
 )
 
 func TestAtOnce(t *testing.T) {
 	met, done := make(chan bool), [3]bool{}
-	RunParallel(
+	ops.RunParallel(
 		func() { met <- true; done[0] = true },
 		func() { <-met; done[1] = true }, // neither would return if they came one after another
 		func() { done[2] = true },
@@ -15,7 +17,7 @@ func TestAtOnce(t *testing.T) {
 	if done != [3]bool{true, true, true} {
 		t.Errorf("done: %v", done)
 	}
-	RunParallel()
+	ops.RunParallel()
 }
 
 func breaks() { panic("a plate fell") }
@@ -29,6 +31,6 @@ func TestAtOncePanicsHere(t *testing.T) {
 			t.Errorf("finished: %v, panic: %s", finished, text)
 		}
 	}()
-	RunParallel(breaks, func() { finished = true })
+	ops.RunParallel(breaks, func() { finished = true })
 	t.Error("no panic")
 }

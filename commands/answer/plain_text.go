@@ -31,31 +31,31 @@ type paragraphWriter struct {
 	lastWasShort bool
 }
 
-func (w *paragraphWriter) writeParagraph(lines ...string) {
-	if w.writeUnlessEmpty("\n\n", strings.Join(lines, "\n")) {
-		w.lastWasShort = false
+func (p *paragraphWriter) writeParagraph(lines ...string) {
+	if p.writeUnlessEmpty("\n\n", strings.Join(lines, "\n")) {
+		p.lastWasShort = false
 	}
 }
 
-func (w *paragraphWriter) writeGroupedLine(line string) {
+func (p *paragraphWriter) writeGroupedLine(line string) {
 	separator := "\n\n"
-	if w.lastWasShort {
+	if p.lastWasShort {
 		separator = "\n"
 	}
-	if w.writeUnlessEmpty(separator, line) {
-		w.lastWasShort = true
+	if p.writeUnlessEmpty(separator, line) {
+		p.lastWasShort = true
 	}
 }
 
 // writeUnlessEmpty skips an empty paragraph, and then returns false.
-func (w *paragraphWriter) writeUnlessEmpty(separator, paragraph string) (wasWritten bool) {
+func (p *paragraphWriter) writeUnlessEmpty(separator, paragraph string) (wasWritten bool) {
 	if strings.TrimSpace(paragraph) == "" {
 		return false
 	}
-	if w.text.Len() > 0 {
-		w.text.WriteString(separator)
+	if p.text.Len() > 0 {
+		p.text.WriteString(separator)
 	}
-	w.text.WriteString(paragraph)
+	p.text.WriteString(paragraph)
 	return true
 }
 
@@ -91,7 +91,7 @@ func formatHeadline(title string, severity ops.Severity, summary string) string 
 }
 
 func (s Section) FormatLines() []string {
-	lines := MapSlice(s.Lines, func(line Text) string { return indent + line.String() })
+	lines := ops.Map(s.Lines, func(line Text) string { return indent + line.String() })
 	return append([]string{formatHeadline(s.Title, s.Severity, s.Summary.String())}, lines...)
 }
 
@@ -112,14 +112,14 @@ func (c Chart) formatLines() []string {
 // FormatLines aligns the columns. If the table is wider than a terminal, each row becomes a paragraph with a line "name: value"
 // for each cell.
 func (t Table) formatLines() []string {
-	header := MapSlice(t.Columns, func(c Column) string { return ops.Printable(c.Name, MaxSpanRunes) })
+	header := ops.Map(t.Columns, func(c Column) string { return ops.Printable(c.Name, MaxSpanRunes) })
 	cells := append([][]string{header}, t.formatCells(Text.String)...)
 	lines := ValueIf(t.Title != "", []string{ops.Printable(t.Title, MaxSpanRunes)})
 	widths, total := measureColumns(cells)
 	if total > maxTableWidth {
 		return append(lines, formatAsParagraphs(cells)...)
 	}
-	return append(lines, MapSlice(cells, func(row []string) string { return alignRow(row, widths, t.Columns) })...)
+	return append(lines, ops.Map(cells, func(row []string) string { return alignRow(row, widths, t.Columns) })...)
 }
 
 // measureColumns returns the width of each column, and of a whole line with two spaces before each column.
@@ -166,7 +166,7 @@ func formatAsParagraphs(cells [][]string) (lines []string) {
 
 // formatCells gives each row as many cells as the table has columns.
 func (t Table) formatCells(write func(Text) string) [][]string {
-	return MapSlice(t.Rows, func(row []Text) []string {
+	return ops.Map(t.Rows, func(row []Text) []string {
 		line := make([]string, len(t.Columns))
 		for i, cell := range row[:min(len(row), len(line))] {
 			line[i] = write(cell)
@@ -175,4 +175,4 @@ func (t Table) formatCells(write func(Text) string) [][]string {
 	})
 }
 
-func FormatTexts(texts []Text) []string { return MapSlice(texts, Text.String) }
+func FormatTexts(texts []Text) []string { return ops.Map(texts, Text.String) }

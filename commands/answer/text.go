@@ -49,7 +49,7 @@ func FormatFixLines(fixes string) (lines []Text) {
 	if len(fixList) == limit+1 {
 		limit++
 	}
-	lines = MapSlice(fixList[:min(len(fixList), limit)], FormatFix)
+	lines = ops.Map(fixList[:min(len(fixList), limit)], FormatFix)
 	if hidden := len(fixList) - limit; hidden > 0 {
 		lines = append(lines, Textf("and %s", ops.FormatCount(hidden, "more line")))
 	}
@@ -97,7 +97,8 @@ const (
 	MaxQueryRunes = 120
 )
 
-func PrintableName(s string) string { return ops.Printable(s, MaxNameRunes) }
+// ShortName is like ops.PrintableName, but cuts the name to what fits a line of a message.
+func ShortName(s string) string { return ops.Printable(s, MaxNameRunes) }
 
 func LiteralSpan(s string) Span { return Span{Kind: Literal, Text: s} }
 
@@ -158,7 +159,7 @@ func TruncateLines(limit int, lines []Text, more string) []Text {
 	return lines
 }
 
-func LiteralName(s string) Span { return LiteralSpan(PrintableName(s)) }
+func LiteralName(s string) Span { return LiteralSpan(ShortName(s)) }
 
 func NonEmptyTexts(texts ...Text) []Text {
 	return slices.DeleteFunc(texts, func(t Text) bool { return len(t) == 0 })
@@ -184,7 +185,7 @@ func TitleInSentence(title string) string {
 }
 
 func NonEmptyLines(sentences ...string) []Text {
-	return MapSlice(FilterSlice(sentences, func(sentence string) bool { return strings.TrimSpace(sentence) != "" }), PlainText)
+	return ops.Map(ops.Filter(sentences, func(sentence string) bool { return strings.TrimSpace(sentence) != "" }), PlainText)
 }
 
 // Capitalize changes the first letter to upper case, except in names with an underscore like pg_stat_statements.

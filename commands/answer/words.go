@@ -61,7 +61,7 @@ func ParseView(data []byte) (v View, ok bool) {
 
 // JoinMentions mentions people, with commas between them and lastSeparator before the last.
 func JoinMentions(ids []string, lastSeparator string) Text {
-	mentions := MapSlice(ids, func(id string) Text { return Text{{Kind: Mention, Text: id}} })
+	mentions := ops.Map(ids, func(id string) Text { return Text{{Kind: Mention, Text: id}} })
 	if last := len(mentions) - 1; last > 0 {
 		mentions = []Text{JoinTexts(", ", mentions[:last]...), mentions[last]}
 	}
@@ -106,7 +106,7 @@ func ExtractCommitText(t Text) Text {
 
 // JoinNames names the first five and counts the others.
 func JoinNames(names []string) string {
-	return strings.Join(truncateNames(MapSlice(names, PrintableName), 5), ", ")
+	return strings.Join(truncateNames(ops.Map(names, ShortName), 5), ", ")
 }
 
 func SQLStateInBrackets(code string) string { return ValueIf(code != "", " ("+code+")") }
@@ -114,17 +114,17 @@ func SQLStateInBrackets(code string) string { return ValueIf(code != "", " ("+co
 func ErrorText(err error) string { return ops.ErrorMessage(err, "See dbbot's log.") }
 
 func LiteralNames(names []string) Text {
-	return TruncatedLiteralNames(MapSlice(names, PrintableName), 8)
+	return TruncatedLiteralNames(ops.Map(names, ShortName), 8)
 }
 
 // TruncatedLiteralNames lists the first names, and counts the others.
 func TruncatedLiteralNames(names []string, maxNames int) Text {
 	hidden := len(names) - maxNames
-	text := JoinTexts(", ", MapSlice(names[:min(len(names), maxNames)], func(n string) Text { return Text{LiteralSpan(n)} })...)
+	text := JoinTexts(", ", ops.Map(names[:min(len(names), maxNames)], func(n string) Text { return Text{LiteralSpan(n)} })...)
 	return append(text, Textf("%s", ValueIf(hidden > 0, fmt.Sprintf(" and %d more", hidden)))...)
 }
 
-func VersionText(version string) string { return cmp.Or(PrintableName(version), "the beginning") }
+func VersionText(version string) string { return cmp.Or(ShortName(version), "the beginning") }
 
 func CriticalVerbSuffix(n int) string { return ops.Plural(n, " is critical", " are critical") }
 
@@ -198,7 +198,7 @@ func EditDistance(a, b []rune) int {
 const DayDuration = 24 * time.Hour
 
 func PrintableLines(lines []string) []Text {
-	return MapSlice(lines, func(sentence string) Text { return PlainText(ops.Printable(sentence, MaxSpanRunes)) })
+	return ops.Map(lines, func(sentence string) Text { return PlainText(ops.Printable(sentence, MaxSpanRunes)) })
 }
 
 // SortWorstFirst keeps the order of items with the same severity.
@@ -230,12 +230,12 @@ func WithoutPublicSchema(table string) string { return strings.TrimPrefix(table,
 
 // RelationName shows the name of a table or an index, without the schema "public" to people and with it to programs.
 func RelationName(full string) Span {
-	return Span{Kind: Literal, Text: PrintableName(WithoutPublicSchema(full)), ExactValue: full}
+	return Span{Kind: Literal, Text: ShortName(WithoutPublicSchema(full)), ExactValue: full}
 }
 
 // NameCell is RelationName for tables, which have no room for the formatting of names.
 func NameCell(full string) Text {
-	return Text{{Text: PrintableName(WithoutPublicSchema(full)), ExactValue: full}}
+	return Text{{Text: ShortName(WithoutPublicSchema(full)), ExactValue: full}}
 }
 
 // utcTimestamp matches a time inside a text: "2026-11-22 21:28:03 UTC".

@@ -54,7 +54,7 @@ func (t Tools) FindDatabaseOfBackup(id string) (found ops.Target, err error) {
 	if found.Database != "" {
 		return found, nil
 	}
-	withBackups := answer.FilterSlice(t.Targets, func(d ops.Target) bool { return t.Databases[d.Database].Backups != nil })
+	withBackups := ops.Filter(t.Targets, func(d ops.Target) bool { return t.Databases[d.Database].Backups != nil })
 	switch {
 	case len(withBackups) == 1:
 		return withBackups[0], nil
@@ -102,25 +102,25 @@ func (t Tools) findBackupByIDOrTime(ctx context.Context, k databaseBackups, id s
 	return t.readBackupContents(ctx, b)
 }
 
-func (k databaseBackups) findByIDPrefixOrLatest(id string) (backup.Backup, error) {
-	if len(k.Backups) == 0 {
+func (d databaseBackups) findByIDPrefixOrLatest(id string) (backup.Backup, error) {
+	if len(d.Backups) == 0 {
 		return backup.Backup{}, &ops.Error{
-			Message: fmt.Sprintf("There is no backup of %s in %s.", answer.PrintableName(k.Target.Database), k.Rules.StoreLocation),
-			Hint:    "/db backup now " + command.QuoteArg(k.Target.Database) + " takes a backup.",
+			Message: fmt.Sprintf("There is no backup of %s in %s.", answer.ShortName(d.Target.Database), d.Rules.StoreLocation),
+			Hint:    "/db backup now " + command.QuoteArg(d.Target.Database) + " takes a backup.",
 		}
 	}
-	found := answer.FilterSlice(k.Backups, func(b backup.Backup) bool {
+	found := ops.Filter(d.Backups, func(b backup.Backup) bool {
 		return strings.HasPrefix(string(b.ID), id) ||
-			strings.HasPrefix(strings.TrimPrefix(string(b.ID), k.Target.Database+"-"), id)
+			strings.HasPrefix(strings.TrimPrefix(string(b.ID), d.Target.Database+"-"), id)
 	})
 	exact := slices.IndexFunc(found, func(b backup.Backup) bool { return string(b.ID) == id })
 	switch {
 	case id == command.Latest:
-		return k.Backups[0], nil
+		return d.Backups[0], nil
 	case exact >= 0:
 		return found[exact], nil
 	case len(found) == 0:
-		return backup.Backup{}, k.unknownBackupError(id)
+		return backup.Backup{}, d.unknownBackupError(id)
 	case len(found) == 1:
 		return found[0], nil
 	}
@@ -132,25 +132,25 @@ func (k databaseBackups) findByIDPrefixOrLatest(id string) (backup.Backup, error
 }
 
 // unknownBackupError suggests backups with a similar id, or else the newest ones.
-func (k databaseBackups) unknownBackupError(id string) error {
+func (d databaseBackups) unknownBackupError(id string) error {
 	if last, ok := parse.ParseRecentClockTime(id, time.Now()); ok {
 		return &ops.Error{
-			Message: "Which day do you mean by “" + answer.PrintableName(id) + "”? The last one was " + last.Format(command.PointTimeFormat) + " (UTC).",
+			Message: "Which day do you mean by “" + answer.ShortName(id) + "”? The last one was " + last.Format(command.PointTimeFormat) + " (UTC).",
 			Hint:    "Type the day and the time, as in that example.",
 		}
 	}
-	similarIDs := answer.SimilarNames(id, backupIDs(k.Backups))
+	similarIDs := answer.SimilarNames(id, backupIDs(d.Backups))
 	if len(similarIDs) == 0 {
-		similarIDs = backupIDs(k.Backups[:min(len(k.Backups), answer.MaxSimilarNames)])
+		similarIDs = backupIDs(d.Backups[:min(len(d.Backups), answer.MaxSimilarNames)])
 	}
 	return &ops.Error{
-		Message: fmt.Sprintf("There is no backup “%s” of %s.", ops.Printable(id, answer.MaxEchoedRunes), answer.PrintableName(k.Target.Database)),
-		Hint:    "Did you mean " + strings.Join(similarIDs, ", or ") + "? /db backup list " + command.QuoteArg(k.Target.Database) + " shows all.",
+		Message: fmt.Sprintf("There is no backup “%s” of %s.", ops.Printable(id, answer.MaxEchoedRunes), answer.ShortName(d.Target.Database)),
+		Hint:    "Did you mean " + strings.Join(similarIDs, ", or ") + "? /db backup list " + command.QuoteArg(d.Target.Database) + " shows all.",
 	}
 }
 
 func backupIDs(backups []backup.Backup) []string {
-	return answer.MapSlice(backups, func(b backup.Backup) string { return string(b.ID) })
+	return ops.Map(backups, func(b backup.Backup) string { return string(b.ID) })
 }
 
 // FindBackupBeforeOrOldest finds the newest backup from before a moment. If there is none, it takes the oldest backup.
@@ -165,14 +165,14 @@ func (t Tools) FindBackupBeforeOrOldest(ctx context.Context, wanted WantedPoint)
 var errNoBackupBefore = errors.New("all backups are younger")
 
 // findNewestUsableBefore finds the newest backup that was taken before a moment and did not fail its verification.
-func (k databaseBackups) findNewestUsableBefore(at time.Time) (backup.Backup, error) {
-	i := slices.IndexFunc(k.Backups, func(b backup.Backup) bool { return !b.Started.After(at) && !b.FailedVerification() })
+func (d databaseBackups) findNewestUsableBefore(at time.Time) (backup.Backup, error) {
+	i := slices.IndexFunc(d.Backups, func(b backup.Backup) bool { return !b.Started.After(at) && !b.FailedVerification() })
 	if i >= 0 {
-		return k.Backups[i], nil
+		return d.Backups[i], nil
 	}
 	return backup.Backup{}, &ops.Error{
-		Message: "No backup of " + answer.PrintableName(k.Target.Database) + " is from before " + at.Format("2006-01-02 15:04 UTC") + ".",
-		Hint:    "The oldest backup is " + string(k.Backups[len(k.Backups)-1].ID) + ".", Cause: errNoBackupBefore,
+		Message: "No backup of " + answer.ShortName(d.Target.Database) + " is from before " + at.Format("2006-01-02 15:04 UTC") + ".",
+		Hint:    "The oldest backup is " + string(d.Backups[len(d.Backups)-1].ID) + ".", Cause: errNoBackupBefore,
 	}
 }
 
@@ -195,7 +195,7 @@ func (t Tools) parseTimeOrLastRelease(ctx context.Context, target ops.Target, wo
 		}
 	}
 	return at, false, &ops.Error{
-		Message: "dbbot does not know when the last release that uses " + answer.PrintableName(target.Database) + " went live.",
+		Message: "dbbot does not know when the last release that uses " + answer.ShortName(target.Database) + " went live.",
 		Hint:    "Type a time instead, such as 2h.",
 	}
 }

@@ -27,7 +27,7 @@ func KeepCommand(t Tools) command.Command {
 		},
 		planView: func(_ databaseBackups, b backup.Backup) answer.View {
 			return answer.View{
-				Title: "Keep " + answer.PrintableName(string(b.ID)), Severity: ops.OK,
+				Title: "Keep " + answer.ShortName(string(b.ID)), Severity: ops.OK,
 				Lead: answer.PlainText("This backup will be kept until someone releases it, whatever the retention rules say."),
 			}
 		},
@@ -55,7 +55,7 @@ func StopKeepingBackupCommand(t Tools) command.Command {
 			return nil
 		},
 		planView: func(k databaseBackups, b backup.Backup) answer.View {
-			view := answer.View{Title: "Release " + answer.PrintableName(string(b.ID))}
+			view := answer.View{Title: "Release " + answer.ShortName(string(b.ID))}
 			decision := k.retentionAfterRelease(b)
 			if decision.Stays {
 				view.Severity, view.Lead = ops.OK, answer.PlainText("The retention rules will keep this backup for now: "+decision.Why+".")
@@ -75,14 +75,14 @@ func StopKeepingBackupCommand(t Tools) command.Command {
 }
 
 // retentionAfterRelease returns what the retention rules will decide about a kept backup once it is released.
-func (k databaseBackups) retentionAfterRelease(b backup.Backup) backup.RetentionDecision {
-	k.Backups = answer.MapSlice(k.Backups, func(other backup.Backup) backup.Backup {
+func (d databaseBackups) retentionAfterRelease(b backup.Backup) backup.RetentionDecision {
+	d.Backups = ops.Map(d.Backups, func(other backup.Backup) backup.Backup {
 		if other.ID == b.ID {
 			other.KeepReason = nil
 		}
 		return other
 	})
-	return k.retentionDecisions()[b.ID]
+	return d.retentionDecisions()[b.ID]
 }
 
 // DeleteCommand deletes one backup, but never the newest verified one.
@@ -91,7 +91,7 @@ func DeleteCommand(t Tools) command.Command {
 		tools: t, doneText: " is deleted.", checkAllowed: checkDeletable,
 		planView: func(k databaseBackups, b backup.Backup) answer.View {
 			return answer.View{
-				Title: "Delete " + answer.PrintableName(string(b.ID)), Severity: ops.Warning,
+				Title: "Delete " + answer.ShortName(string(b.ID)), Severity: ops.Warning,
 				Lead: answer.PlainText("A deleted backup cannot be recovered. " + k.describeOtherVerified(b.ID)),
 			}
 		},
@@ -111,7 +111,7 @@ func checkDeletable(k databaseBackups, b backup.Backup) error {
 	switch newest := k.NewestVerified(); {
 	case newest != nil && newest.ID == b.ID:
 		return &ops.Error{
-			Message: fmt.Sprintf("%s is the latest verified backup of %s, so dbbot does not delete it.", b.ID, answer.PrintableName(k.Target.Database)),
+			Message: fmt.Sprintf("%s is the latest verified backup of %s, so dbbot does not delete it.", b.ID, answer.ShortName(k.Target.Database)),
 			Hint:    "Take a newer backup first: /db backup now " + command.QuoteArg(k.Target.Database) + ".",
 		}
 	case b.KeepReason != nil:
@@ -174,17 +174,17 @@ func backupIdentity(b backup.Backup) approval.DatabaseIdentity {
 	return approval.DatabaseIdentity{System: b.Server.SystemID, Database: string(b.ID)}
 }
 
-func (k databaseBackups) summaryParts(b backup.Backup) []answer.Part {
+func (d databaseBackups) summaryParts(b backup.Backup) []answer.Part {
 	size := answer.FormatBytes(storedBytes(b.Manifest))
-	details := fmt.Sprintf(", %s ago; %s, %s", answer.FormatElapsed(k.ReadAt, b.Started), size, describeInventory(b.Contents))
+	details := fmt.Sprintf(", %s ago; %s, %s", answer.FormatElapsed(d.ReadAt, b.Started), size, describeInventory(b.Contents))
 	return []answer.Part{
 		answer.SectionPart("Taken", answer.Text{answer.MomentSpan(b.Started), {Text: details}}),
 		{Section: &answer.Section{Title: "Verification", Severity: verificationSeverity(b), Summary: verificationText(b)}},
-		answer.SectionPart("Kept", answer.PlainText(describeRetention(b, k.retentionDecisions()[b.ID]))),
+		answer.SectionPart("Kept", answer.PlainText(describeRetention(b, d.retentionDecisions()[b.ID]))),
 	}
 }
 
-func (s storedBackupChange) run(ctx context.Context, r approval.Request, p StoredBackupPlan, _ command.Progress) (answer.View, error) {
+func (s storedBackupChange) run(ctx context.Context, r approval.Request, p StoredBackupPlan, _ ops.Progress) (answer.View, error) {
 	if err := s.apply(ctx, s.tools.BackupEditor, p, r); err != nil {
 		return answer.View{}, err
 	}

@@ -57,12 +57,12 @@ func backupsQuestion(t Tools, about command.CommandInfo, content backupsView) co
 			return v.Word(optionalDatabasesArg.Name) != "", v.Databases(), nil
 		},
 		Answer: func(ctx context.Context, _ command.Asker, isNamed bool, targets []ops.Target) (answer.View, error) {
-			readings := answer.MapParallel(targets, func(target ops.Target) (s storeReading) {
+			readings := ops.MapParallel(targets, func(target ops.Target) (s storeReading) {
 				reads := []func(){func() { s.databaseBackups, s.fault = t.ReadDatabaseBackups(ctx, target) }}
 				if content.hasProviderBackups {
 					reads = append(reads, func() { s.provider = t.ReadProviderBackups(ctx, target) })
 				}
-				answer.RunParallel(reads...)
+				ops.RunParallel(reads...)
 				return s
 			})
 			view := answer.View{Title: content.title, Buttons: answer.RefreshAndShareButtons()}
@@ -88,7 +88,7 @@ func backupsQuestion(t Tools, about command.CommandInfo, content backupsView) co
 
 // unreadableStoreSection describes a database without a readable store, next to the sections of other databases.
 func unreadableStoreSection(k databaseBackups, err error) *answer.Section {
-	section := &answer.Section{Title: answer.PrintableName(k.Target.Database), Summary: answer.PlainText("no backups are configured")}
+	section := &answer.Section{Title: answer.ShortName(k.Target.Database), Summary: answer.PlainText("no backups are configured")}
 	if k.Rules.StoreLocation != "" {
 		section.Severity, section.Summary = ops.Unknown, answer.PlainText("could not read the store. "+answer.ErrorText(err))
 		if known, ok := errors.AsType[*ops.Error](err); ok && known.Hint != "" {
@@ -99,10 +99,10 @@ func unreadableStoreSection(k databaseBackups, err error) *answer.Section {
 }
 
 // backupHealthSection describes the newest backup of a database, and all problems of its backups.
-func (k databaseBackups) backupHealthSection() answer.Section {
-	section := answer.Section{Title: answer.PrintableName(k.Target.Database)}
-	section.Summary, section.Severity = k.describeNewestVerifiedBackup(k.Rules.MaxAge)
-	newest := k.Newest()
+func (d databaseBackups) backupHealthSection() answer.Section {
+	section := answer.Section{Title: answer.ShortName(d.Target.Database)}
+	section.Summary, section.Severity = d.describeNewestVerifiedBackup(d.Rules.MaxAge)
+	newest := d.Newest()
 	if newest != nil && !newest.PassedVerification() {
 		if newest.FailedVerification() { // even if there is an older good backup
 			section.Severity = ops.Critical
@@ -110,25 +110,25 @@ func (k databaseBackups) backupHealthSection() answer.Section {
 		section.Lines = append(section.Lines, answer.Textf("The last backup, %v, %s", LiteralBackupID(newest.ID), describeUnverified(*newest)))
 	}
 	if section.Severity > ops.OK {
-		section.Buttons = []answer.Button{command.DatabaseCallButton("backup now", k.Target)}
+		section.Buttons = []answer.Button{command.DatabaseCallButton("backup now", d.Target)}
 	}
 	section.Lines = append(section.Lines, answer.Textf("%s, %s in %s, %s.",
-		ops.FormatCount(len(k.Backups), "backup"), answer.FormatBytes(k.totalBytes()), k.Rules.StoreLocation, describeEncryption(k.Rules.Recipients)))
-	if k.SpaceWarning != "" {
+		ops.FormatCount(len(d.Backups), "backup"), answer.FormatBytes(d.totalBytes()), d.Rules.StoreLocation, describeEncryption(d.Rules.Recipients)))
+	if d.SpaceWarning != "" {
 		section.Severity = max(section.Severity, ops.Warning)
-		section.Lines = append(section.Lines, answer.PlainText(k.SpaceWarning+" Free space there, or keep fewer backups."))
+		section.Lines = append(section.Lines, answer.PlainText(d.SpaceWarning+" Free space there, or keep fewer backups."))
 	}
 	if newest != nil {
 		for _, gap := range newest.DescribeMissingData() {
 			section.Lines = append(section.Lines, answer.PlainText("Latest backup: "+ops.Printable(gap, answer.MaxSpanRunes)))
 		}
 	}
-	for _, fault := range k.Faults {
+	for _, fault := range d.Faults {
 		section.Severity = max(section.Severity, ops.Warning)
 		section.Lines = append(section.Lines, answer.PlainText("In the store: "+fault))
 	}
-	if c := k.ClusterBackup; c != nil {
-		section.Lines = append(section.Lines, k.clusterBackupLines()...)
+	if c := d.ClusterBackup; c != nil {
+		section.Lines = append(section.Lines, d.clusterBackupLines()...)
 		if c.Fault != "" {
 			section.Severity = max(section.Severity, ops.Unknown)
 		}
@@ -158,7 +158,7 @@ func ListBackups(s service.StoreContents, rules command.BackupRules) answer.View
 	for _, database := range databases {
 		k := databaseBackups{Target: ops.Target{Database: database}, Rules: rules}
 		k.ReadAt = s.ReadAt
-		k.Backups = answer.FilterSlice(s.Backups, func(b backup.Backup) bool { return b.Database == database })
+		k.Backups = ops.Filter(s.Backups, func(b backup.Backup) bool { return b.Database == database })
 		k.Rules.Recipients = k.Backups[0].Recipients
 		view.AddSection(k.backupHealthSection())
 		view.AddSection(*k.listSection(len(k.Backups)))
@@ -169,12 +169,12 @@ func ListBackups(s service.StoreContents, rules command.BackupRules) answer.View
 // maxListedBackups is how many of the newest backups an answer lists. It only counts the others.
 const maxListedBackups = 30
 
-func (k databaseBackups) listSection(maxBackups int) *answer.Section {
-	section := &answer.Section{Title: "Newest first", Buttons: k.restoreIntoButtons()}
-	decisions := k.retentionDecisions()
-	for i, b := range k.Backups {
+func (d databaseBackups) listSection(maxBackups int) *answer.Section {
+	section := &answer.Section{Title: "Newest first", Buttons: d.restoreIntoButtons()}
+	decisions := d.retentionDecisions()
+	for i, b := range d.Backups {
 		if i == maxBackups {
-			section.Lines = append(section.Lines, answer.Textf("… and %s that are older", ops.FormatCount(len(k.Backups)-i, "backup")))
+			section.Lines = append(section.Lines, answer.Textf("… and %s that are older", ops.FormatCount(len(d.Backups)-i, "backup")))
 			break
 		}
 		size := answer.FormatBytes(storedBytes(b.Manifest))
@@ -184,32 +184,32 @@ func (k databaseBackups) listSection(maxBackups int) *answer.Section {
 	return section
 }
 
-func (k databaseBackups) retentionDecisions() map[backup.ID]backup.RetentionDecision {
+func (d databaseBackups) retentionDecisions() map[backup.ID]backup.RetentionDecision {
 	decisions := map[backup.ID]backup.RetentionDecision{}
-	for _, decision := range k.Rules.Retention.DecideRetention(k.Backups, k.ReadAt, k.Rules.TimeZone) {
+	for _, decision := range d.Rules.Retention.DecideRetention(d.Backups, d.ReadAt, d.Rules.TimeZone) {
 		decisions[decision.ID] = decision
 	}
 	return decisions
 }
 
 // describeOtherVerified names the newest verified backup except one that just turned out to be bad.
-func (k databaseBackups) describeOtherVerified(excluded backup.ID) string {
-	for _, b := range k.Backups {
+func (d databaseBackups) describeOtherVerified(excluded backup.ID) string {
+	for _, b := range d.Backups {
 		if b.PassedVerification() && b.ID != excluded {
-			return fmt.Sprintf("The latest verified backup is %s, taken %s ago.", b.ID, answer.FormatElapsed(k.ReadAt, b.Started))
+			return fmt.Sprintf("The latest verified backup is %s, taken %s ago.", b.ID, answer.FormatElapsed(d.ReadAt, b.Started))
 		}
 	}
-	return "No other backup of " + answer.PrintableName(k.Target.Database) + " is verified."
+	return "No other backup of " + answer.ShortName(d.Target.Database) + " is verified."
 }
 
 // maxRestoreButtons is for how many days a list of backups has a button.
 const maxRestoreButtons = 2
 
 // restoreIntoButtons offers the newest verified backup of each of the last days. The new database gets the day as a suffix.
-func (k databaseBackups) restoreIntoButtons() (buttons []answer.Button) {
+func (d databaseBackups) restoreIntoButtons() (buttons []answer.Button) {
 	days := map[string]bool{}
-	for _, b := range k.Backups {
-		day := b.Started.In(cmp.Or(k.Rules.TimeZone, time.UTC)).Format("20060102")
+	for _, b := range d.Backups {
+		day := b.Started.In(cmp.Or(d.Rules.TimeZone, time.UTC)).Format("20060102")
 		if len(buttons) == maxRestoreButtons || !b.PassedVerification() || days[day] {
 			continue
 		}
@@ -218,10 +218,10 @@ func (k databaseBackups) restoreIntoButtons() (buttons []answer.Button) {
 		name := strings.ToLower(b.Server.DatabaseName)
 		name = name[:min(len(name), maxNameBytes-len(day)-1)] + "_" + day
 		buttons = append(buttons, answer.Button{
-			Name: "Restore into " + name, Call: command.NewCall("restore into", string(b.ID), name, k.Target.Database),
+			Name: "Restore into " + name, Call: command.NewCall("restore into", string(b.ID), name, d.Target.Database),
 			Confirm: &answer.Confirm{
 				Title: "Restore to a new database?", Yes: "Restore", No: "Go back",
-				Text: fmt.Sprintf("dbbot restores %s into the new database %s on the same server. %s does not change.", b.ID, name, k.Target.Database),
+				Text: fmt.Sprintf("dbbot restores %s into the new database %s on the same server. %s does not change.", b.ID, name, d.Target.Database),
 			},
 		})
 	}

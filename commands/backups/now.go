@@ -73,37 +73,37 @@ func (t Tools) planBackup(ctx context.Context, target ops.Target) (planned comma
 }
 
 // backupPlanView shows what will be backed up, where the backup goes, and which old backups will be deleted.
-func (k databaseBackups) backupPlanView(preview dump.Preview) answer.View {
+func (d databaseBackups) backupPlanView(preview dump.Preview) answer.View {
 	size := answer.FormatBytes(preview.TableBytes) + " in " + ops.FormatCount(preview.TableCount, "table")
-	view := answer.View{Title: "Back up " + answer.PrintableName(k.Target.Database), Lead: answer.PlainText(size + ". " + k.describeNewestDurationAndSize())}
+	view := answer.View{Title: "Back up " + answer.ShortName(d.Target.Database), Lead: answer.PlainText(size + ". " + d.describeNewestDurationAndSize())}
 	add := func(title string, severity ops.Severity, summary answer.Text) {
 		view.AddSection(answer.Section{Title: title, Severity: severity, Summary: summary})
 	}
-	method := backup.ChooseVerifyMethod(k.Rules.VerifyPolicy, k.Backups, k.canDecrypt(k.Rules.Recipients), k.ReadAt)
+	method := backup.ChooseVerifyMethod(d.Rules.VerifyPolicy, d.Backups, d.canDecrypt(d.Rules.Recipients), d.ReadAt)
 	server := preview.Server
 	add("From", ops.NoSeverity, answer.Textf("%s on PostgreSQL %s, with %s",
-		answer.PrintableName(server.DatabaseName), answer.PrintableName(server.Version), answer.PrintableName(preview.DumpProgram)))
-	add("To", ops.NoSeverity, answer.Textf("%s, %s", k.Rules.StoreLocation, describeEncryption(k.Rules.Recipients)))
+		answer.ShortName(server.DatabaseName), answer.ShortName(server.Version), answer.ShortName(preview.DumpProgram)))
+	add("To", ops.NoSeverity, answer.Textf("%s, %s", d.Rules.StoreLocation, describeEncryption(d.Rules.Recipients)))
 	add("Verification", ops.NoSeverity, answer.PlainText(map[backup.VerifyMethod]string{
 		backup.VerifyByRestoring: "restored into a scratch database and compared",
-		backup.VerifyByReading:   "read completely, but not restored (verify: " + k.Rules.VerifyPolicy + ")",
+		backup.VerifyByReading:   "read completely, but not restored (verify: " + d.Rules.VerifyPolicy + ")",
 		backup.VerifyByChecksum:  "checksum only, because dbbot has no key to decrypt it",
 	}[method]))
-	newest, severity := DescribeNewestVerified(k.NewestVerified(), k.Rules.MaxAge, k.ReadAt)
+	newest, severity := DescribeNewestVerified(d.NewestVerified(), d.Rules.MaxAge, d.ReadAt)
 	add("Until now", severity, newest)
-	if deleted := k.deletedByNextBackup(method, ""); len(deleted) > 0 {
+	if deleted := d.deletedByNextBackup(method, ""); len(deleted) > 0 {
 		add("Deleted afterwards", ops.NoSeverity, answer.LiteralNames(deleted))
 	}
-	view.Notes = answer.MapSlice(preview.Notes, answer.PlainText)
+	view.Notes = ops.Map(preview.Notes, answer.PlainText)
 	return view
 }
 
-func (k databaseBackups) canDecrypt(recipients []string) bool {
-	return len(recipients) == 0 || k.Rules.HasKey
+func (d databaseBackups) canDecrypt(recipients []string) bool {
+	return len(recipients) == 0 || d.Rules.HasKey
 }
 
-func (k databaseBackups) describeNewestDurationAndSize() string {
-	n := k.Newest()
+func (d databaseBackups) describeNewestDurationAndSize() string {
+	n := d.Newest()
 	if n == nil {
 		return "The first backup will show how long it takes."
 	}
@@ -112,17 +112,17 @@ func (k databaseBackups) describeNewestDurationAndSize() string {
 
 // deletedByNextBackup returns the ids of the backups that the retention rules will delete after the next successful backup. requester is
 // the requester of that backup, because the rules treat scheduled backups differently.
-func (k databaseBackups) deletedByNextBackup(method backup.VerifyMethod, requester string) []string {
-	next := backup.Backup{StoredAt: k.ReadAt, LastVerification: &backup.Verification{At: k.ReadAt, Method: method}}
-	next.Started, next.Finished = k.ReadAt, k.ReadAt
-	if newest := k.Newest(); newest != nil {
+func (d databaseBackups) deletedByNextBackup(method backup.VerifyMethod, requester string) []string {
+	next := backup.Backup{StoredAt: d.ReadAt, LastVerification: &backup.Verification{At: d.ReadAt, Method: method}}
+	next.Started, next.Finished = d.ReadAt, d.ReadAt
+	if newest := d.Newest(); newest != nil {
 		// The rules keep more backups if the newest one looks unusual, so give the next one the same size and duration.
 		next.Manifest = newest.Manifest
-		next.Started, next.Finished = k.ReadAt, k.ReadAt.Add(newest.Finished.Sub(newest.Started))
+		next.Started, next.Finished = d.ReadAt, d.ReadAt.Add(newest.Finished.Sub(newest.Started))
 	}
 	next.ID, next.By = "next", requester
 	var deleted []string
-	for _, decision := range k.Rules.Retention.DecideRetention(append([]backup.Backup{next}, k.Backups...), k.ReadAt, k.Rules.TimeZone) {
+	for _, decision := range d.Rules.Retention.DecideRetention(append([]backup.Backup{next}, d.Backups...), d.ReadAt, d.Rules.TimeZone) {
 		if !decision.Stays {
 			deleted = append(deleted, string(decision.ID))
 		}
@@ -132,7 +132,7 @@ func (k databaseBackups) deletedByNextBackup(method backup.VerifyMethod, request
 }
 
 // takeAndVerifyBackupThenPrune deletes old backups only after it has verified the new one.
-func (t Tools) takeAndVerifyBackupThenPrune(ctx context.Context, r approval.Request, p BackupPlan, progress command.Progress) (answer.View, error) {
+func (t Tools) takeAndVerifyBackupThenPrune(ctx context.Context, r approval.Request, p BackupPlan, progress ops.Progress) (answer.View, error) {
 	progress = command.WithRemainingTime(progress)
 	m, err := t.BackupTaker.TakeBackup(ctx, p.Alias, service.OriginOf(r), progress)
 	if err != nil {
@@ -145,7 +145,7 @@ func (t Tools) takeAndVerifyBackupThenPrune(ctx context.Context, r approval.Requ
 			Lead: describeTakenBackup(taken, " is taken and kept"),
 		}
 		return view, &ops.Error{
-			Message: answer.PrintableName(p.Alias) + " was another server or database when this was approved.", Hint: "Request it again.",
+			Message: answer.ShortName(p.Alias) + " was another server or database when this was approved.", Hint: "Request it again.",
 		}
 	}
 	view := answer.View{Title: "Backup taken", Lead: describeTakenBackup(taken, " is taken")}
@@ -169,7 +169,7 @@ func describeTakenBackup(b backup.Backup, words string) answer.Text {
 // verifyTakenBackup adds the result of the verification to the view. It returns an error if the backup is bad, and names another
 // good one.
 func (t Tools) verifyTakenBackup(ctx context.Context, r approval.Request, taken backup.Backup, view *answer.View,
-	progress command.Progress,
+	progress ops.Progress,
 ) error {
 	k, err := t.ReadDatabaseBackups(ctx, ops.Target{Database: taken.Database})
 	if err != nil {
@@ -207,7 +207,7 @@ func notVerifiedPart(id backup.ID) answer.Part {
 	}}
 }
 
-func (k databaseBackups) describeVerificationResult(id backup.ID, v backup.Verification) (_ answer.Section, badBackupErr error) {
+func (d databaseBackups) describeVerificationResult(id backup.ID, v backup.Verification) (_ answer.Section, badBackupErr error) {
 	section := answer.Section{
 		Title: "Verification", Severity: ops.OK, Summary: answer.Textf("%s, in %s", verifyLevelText[v.Method], ops.Duration(v.Took)),
 		Lines: answer.PrintableLines(v.Notes),
@@ -226,7 +226,7 @@ func (k databaseBackups) describeVerificationResult(id backup.ID, v backup.Verif
 	section.Summary = answer.Textf("%s found", ops.FormatCount(len(v.Problems), "problem"))
 	return section, &ops.Error{
 		Message: fmt.Sprintf("Backup %s failed verification: %s", id, summarizeFaults(v.Problems)),
-		Hint:    k.describeOtherVerified(id),
+		Hint:    d.describeOtherVerified(id),
 	}
 }
 
@@ -241,7 +241,7 @@ func (t Tools) pruneBackups(ctx context.Context, database string, view *answer.V
 	if len(deleted) > 0 {
 		view.AddSection(answer.Section{
 			Title:   "Deleted",
-			Summary: answer.LiteralNames(answer.MapSlice(deleted, func(id backup.ID) string { return string(id) })),
+			Summary: answer.LiteralNames(ops.Map(deleted, func(id backup.ID) string { return string(id) })),
 		})
 	}
 	if err != nil {
@@ -287,7 +287,7 @@ func (t Tools) cleanUpOrphanedBackupJob(ctx context.Context, database string, r 
 }
 
 func leftoverNotes(removed []string) []answer.Text {
-	return answer.MapSlice(removed, func(leftover string) answer.Text {
+	return ops.Map(removed, func(leftover string) answer.Text {
 		return answer.PlainText("Removed: " + ops.Printable(leftover, answer.MaxSpanRunes))
 	})
 }

@@ -49,7 +49,7 @@ func (p *ProviderBackups) section(isOnlyDatabase bool) *answer.Section {
 	}
 	finding := p.Findings()[0]
 	s := &answer.Section{
-		Title: answer.PrintableName(p.target.Database) + ", at its provider", Severity: finding.Severity, Summary: answer.PlainText(finding.Summary),
+		Title: answer.ShortName(p.target.Database) + ", at its provider", Severity: finding.Severity, Summary: answer.PlainText(finding.Summary),
 		Lines: answer.NonEmptyLines(finding.Fix),
 	}
 	if p.Fault != nil || !isOnlyDatabase {
@@ -66,7 +66,7 @@ func (p *ProviderBackups) section(isOnlyDatabase bool) *answer.Section {
 	}
 	for _, c := range p.Past.Copies {
 		if c.IsTemporary() {
-			s.Lines = append(s.Lines, answer.Text{answer.LiteralSpan(answer.PrintableName(c.Name)), {Text: " · temporary copy, since "}, answer.MomentSpan(c.CreatedAt)})
+			s.Lines = append(s.Lines, answer.Text{answer.LiteralSpan(answer.ShortName(c.Name)), {Text: " · temporary copy, since "}, answer.MomentSpan(c.CreatedAt)})
 			continue
 		}
 		release := answer.LiteralSpan("/db " + command.FormatCall(command.NewCall("restore release", p.target.Database, c.Name)))

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/dbbot/dbbot/commands/answer"
-	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup"
@@ -13,7 +12,7 @@ import (
 // TakeRequiredBackup takes the backup that a change requires. consequence begins the error if the backup fails, for example "Nothing
 // was migrated".
 func (t Tools) TakeRequiredBackup(ctx context.Context, alias string, r approval.Request, consequence string,
-	progress command.Progress,
+	progress ops.Progress,
 ) (backup.ID, error) {
 	id, err := t.RequiredBackups.TakeBackupBeforeMigration(ctx, alias, r,
 		func(phase string, done, total int64) { progress("backup first: "+phase, done, total) })

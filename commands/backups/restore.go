@@ -55,8 +55,8 @@ func (t Tools) parseRestoreOver(v command.Values) (wantedBackup, ops.Target, err
 	wanted, target, err := t.parseBackup(v)
 	if owner := t.findDatabaseByIDPrefix(wanted.id); err == nil && owner.Database != "" && owner != target {
 		err = &ops.Error{
-			Message: ops.Printable(wanted.id, answer.MaxEchoedRunes) + " is a backup of " + answer.PrintableName(owner.Database) +
-				", not of " + answer.PrintableName(target.Database) + ".",
+			Message: ops.Printable(wanted.id, answer.MaxEchoedRunes) + " is a backup of " + answer.ShortName(owner.Database) +
+				", not of " + answer.ShortName(target.Database) + ".",
 			Hint: "/db restore " + command.QuoteArg(wanted.id) + " into <name> restores it into a new database.",
 		}
 	}
@@ -129,9 +129,9 @@ func (t Tools) suggestRewindToExactTime(ctx context.Context, wanted wantedBackup
 
 // checkRestorable returns the reason why a backup cannot be restored. Only a verified backup may replace the live database. A
 // restore into a new database may use any other, because it is itself a test of the backup.
-func (k databaseBackups) checkRestorable(b backup.Backup, replacesLive bool) error {
+func (d databaseBackups) checkRestorable(b backup.Backup, replacesLive bool) error {
 	switch {
-	case !k.canDecrypt(b.Recipients):
+	case !d.canDecrypt(b.Recipients):
 		return &ops.Error{
 			Message: string(b.ID) + " is encrypted, and dbbot has no key to decrypt it.",
 			Hint:    "Set DBBOT_AGE_IDENTITY to the key, or run `dbbot restore` on a machine that has the key.",
@@ -139,12 +139,12 @@ func (k databaseBackups) checkRestorable(b backup.Backup, replacesLive bool) err
 	case b.FailedVerification() && !b.FailedOnlyForMissingRows(): // the plan shows missing rows to the approvers, so they may decide
 		return &ops.Error{
 			Message: string(b.ID) + " failed verification: " + summarizeFaults(b.LastVerification.Problems),
-			Hint:    k.describeOtherVerified(b.ID),
+			Hint:    d.describeOtherVerified(b.ID),
 		}
 	case replacesLive && b.LastVerification == nil:
 		return &ops.Error{
 			Message: string(b.ID) + " was never verified, so it cannot replace a live database.",
-			Hint:    k.describeOtherVerified(b.ID) + " To verify this one: /db backup verify " + string(b.ID),
+			Hint:    d.describeOtherVerified(b.ID) + " To verify this one: /db backup verify " + string(b.ID),
 		}
 	}
 	return nil
@@ -161,38 +161,38 @@ func incompleteBackupSections(b backup.Backup) (sections []*answer.Section) {
 	if objects := b.LastVerification.IncompleteObjects; len(objects) > 0 {
 		sections = append(sections, &answer.Section{
 			Title: "Will not be restored exactly", Severity: ops.Warning,
-			Lines: answer.PrintableLines(answer.MapSlice(objects, backup.IncompleteObject.String)),
+			Lines: answer.PrintableLines(ops.Map(objects, backup.IncompleteObject.String)),
 		})
 	}
 	return sections
 }
 
 // restorePlanView shows what the restore does. If it replaces the live database, the view first shows what is lost.
-func (k databaseBackups) restorePlanView(b backup.Backup, preview restore.Preview, exactPoint []ops.Suggestion) answer.View {
-	id, name := answer.PrintableName(string(b.ID)), answer.PrintableName(preview.Name)
+func (d databaseBackups) restorePlanView(b backup.Backup, preview restore.Preview, exactPoint []ops.Suggestion) answer.View {
+	id, name := answer.ShortName(string(b.ID)), answer.ShortName(preview.Name)
 	view := answer.View{
 		Title: fmt.Sprintf("Restore %s into %s", id, name), Severity: verificationSeverity(b),
 		Lead: answer.Textf("dbbot will restore the backup into a new database, compare it with the data at backup time, and then name it %s. "+
-			"Nothing else will change. %s", name, k.describeLastVerification(backup.VerifyByRestoring)),
+			"Nothing else will change. %s", name, d.describeLastVerification(backup.VerifyByRestoring)),
 	}
 	view.AddSections(incompleteBackupSections(b)...)
 	if preview.ReplacedDatabase != nil {
-		live := answer.PrintableName(k.Target.Database)
+		live := answer.ShortName(d.Target.Database)
 		view.Title, view.Severity = fmt.Sprintf("Restore %s over %s", id, live), ops.Critical
 		view.Lead = answer.Textf("dbbot will restore the backup into a new database, compare it, and then replace %s with it. "+
 			"The current database will be kept as %s until someone deletes it. %s",
-			live, answer.PrintableName(preview.ReplacedDatabase.RetainedName), k.describeLastVerification(backup.VerifyByRestoring))
+			live, answer.ShortName(preview.ReplacedDatabase.RetainedName), d.describeLastVerification(backup.VerifyByRestoring))
 		sessions := preview.Current.DataLoss.Sessions
 		lines := answer.PrintableLines(DescribeDataLoss(*preview.Current.DataLoss))
 		view.AddSection(answer.Section{
-			Title: "Data loss", Severity: ops.Critical, Summary: describeLossPeriod(b.Started, k.ReadAt),
+			Title: "Data loss", Severity: ops.Critical, Summary: describeLossPeriod(b.Started, d.ReadAt),
 			Lines: append(lines, answer.NonEmptyLines(answer.ValueIf(len(sessions) > 0, "The restore will end "+answer.JoinNames(sessions)+"."))...),
 		})
 	}
-	view.Parts = append(view.Parts, k.summaryParts(b)...)
+	view.Parts = append(view.Parts, d.summaryParts(b)...)
 	space := answer.ValueIf(preview.Current.FreeBytes > 0,
 		"; "+answer.FormatBytes(preview.Current.FreeBytes)+" free, about "+answer.FormatBytes(b.Server.Bytes)+" needed")
-	server := answer.Textf("PostgreSQL %d at %s%s", preview.Major, answer.PrintableName(preview.ServerAddress), space)
+	server := answer.Textf("PostgreSQL %d at %s%s", preview.Major, answer.ShortName(preview.ServerAddress), space)
 	view.Parts = append(view.Parts, answer.SectionPart("Where", server))
 	if len(preview.MissingRoles) > 0 {
 		view.AddSection(answer.Section{
@@ -200,7 +200,7 @@ func (k databaseBackups) restorePlanView(b backup.Backup, preview restore.Previe
 			Lines: answer.NonEmptyLines("The restore will create them. They cannot log in until someone allows it: ALTER ROLE … LOGIN"),
 		})
 	}
-	view.Notes = slices.Concat(answer.MapSlice(preview.Notes, answer.PlainText), answer.MapSlice(exactPoint, func(n ops.Suggestion) answer.Text {
+	view.Notes = slices.Concat(ops.Map(preview.Notes, answer.PlainText), ops.Map(exactPoint, func(n ops.Suggestion) answer.Text {
 		return answer.Text{{Text: "The provider can restore exactly that time: "}, answer.LiteralSpan("/db " + command.FormatCall(n.Call))}
 	}))
 	return view
@@ -208,7 +208,7 @@ func (k databaseBackups) restorePlanView(b backup.Backup, preview restore.Previe
 
 // restoredView shows the result of a restore, missing rows first.
 func restoredView(result restore.Report) answer.View {
-	name := answer.LiteralSpan(answer.PrintableName(result.Name))
+	name := answer.LiteralSpan(answer.ShortName(result.Name))
 	view := answer.View{
 		Title: "Restored", Severity: ops.OK,
 		Lead: answer.Text{name, {Text: " is restored. It matches the data at backup time."}},
@@ -225,22 +225,22 @@ func restoredView(result restore.Report) answer.View {
 	if len(result.IncompleteObjects) > 0 {
 		view.AddSection(answer.Section{
 			Title: "Not restored exactly", Severity: ops.Warning, Summary: answer.PlainText("the SQL below repairs what it can"),
-			Lines: answer.PrintableLines(answer.MapSlice(result.IncompleteObjects, backup.IncompleteObject.String)),
+			Lines: answer.PrintableLines(ops.Map(result.IncompleteObjects, backup.IncompleteObject.String)),
 		})
 		view.AddCode("SQL to repair it", backup.FormatRepairScript(result.IncompleteObjects))
 	}
-	view.Notes = answer.MapSlice(result.Notes, answer.PlainText)
+	view.Notes = ops.Map(result.Notes, answer.PlainText)
 	return view
 }
 
-func (t Tools) runRestore(ctx context.Context, request approval.Request, plan RestorePlan, progress command.Progress) (answer.View, error) {
+func (t Tools) runRestore(ctx context.Context, request approval.Request, plan RestorePlan, progress ops.Progress) (answer.View, error) {
 	destination := service.Destination{Name: plan.DatabaseName}
 	if plan.ReplacesLive { // the service finds the live database by its alias
 		destination = service.Destination{ReplacesLive: true}
 	}
 	result, err := t.Restores.Restore(ctx, plan.Alias, plan.ID, destination, service.OriginOf(request), command.WithRemainingTime(progress))
 	if err != nil {
-		problems := answer.MapSlice(result.Problems, func(problem string) answer.Part {
+		problems := ops.Map(result.Problems, func(problem string) answer.Part {
 			return answer.SectionPart("Problem", answer.PlainText(ops.Printable(problem, answer.MaxSpanRunes)))
 		})
 		return answer.View{Title: "Nothing changed", Lead: plan.describeUnsuccessfulRestore(result.Leftovers), Parts: problems}, err
@@ -258,7 +258,7 @@ func (t Tools) cleanUpAndInspectOrphanedRestore(ctx context.Context, request app
 		result := restore.Report{Name: run.Name, RetainedName: run.RetainedName}
 		outcome, view = command.ChangeDone, answer.View{
 			Title: "Restored", Severity: ops.OK,
-			Lead: answer.Text{answer.LiteralSpan(answer.PrintableName(plan.DatabaseName)), {Text: " has the data of the backup."}},
+			Lead: answer.Text{answer.LiteralSpan(answer.ShortName(plan.DatabaseName)), {Text: " has the data of the backup."}},
 		}
 		if run.IncompleteCount > 0 {
 			result.IncompleteObjects = []backup.IncompleteObject{{
@@ -280,18 +280,18 @@ func addUndoRestoreSection(view answer.View, alias string, result restore.Report
 	}
 	undo, release := command.NewCall("restore undo", alias, result.RetainedName), command.NewCall("restore release", alias, result.RetainedName)
 	view.AddSection(answer.Section{
-		Title: "Kept", Summary: answer.Text{{Text: "the replaced database, as "}, answer.LiteralSpan(answer.PrintableName(result.RetainedName))},
+		Title: "Kept", Summary: answer.Text{{Text: "the replaced database, as "}, answer.LiteralSpan(answer.ShortName(result.RetainedName))},
 		Lines: []answer.Text{
 			{{Text: "To undo: "}, answer.LiteralSpan("/db " + command.FormatCall(undo))},
 			{{Text: "To delete this database for good: "}, answer.LiteralSpan("/db " + command.FormatCall(release))},
 		},
 		Buttons: []answer.Button{
 			{Name: "Undo", Call: undo, Confirm: &answer.Confirm{
-				Title: "Undo the restore?", Text: answer.PrintableName(result.RetainedName) + " becomes live again.", Yes: "Request", No: "Go back",
+				Title: "Undo the restore?", Text: answer.ShortName(result.RetainedName) + " becomes live again.", Yes: "Request", No: "Go back",
 			}},
 			{Name: "Delete", Call: release, Confirm: &answer.Confirm{
 				Title: "Delete it for good?", Yes: "Request", No: "Go back",
-				Text: answer.PrintableName(result.RetainedName) + " is deleted. After that, the restore cannot be undone.",
+				Text: answer.ShortName(result.RetainedName) + " is deleted. After that, the restore cannot be undone.",
 			}},
 		},
 	})

@@ -27,9 +27,9 @@ type RestorePlan struct {
 }
 
 // approvalCovers reports whether the new plan is the same. It ignores RestoreProgram, which only old plans have.
-func (p RestorePlan) approvalCovers(newPlan RestorePlan) bool {
-	p.RestoreProgram = ""
-	return reflect.DeepEqual(p, newPlan)
+func (r RestorePlan) approvalCovers(newPlan RestorePlan) bool {
+	r.RestoreProgram = ""
+	return reflect.DeepEqual(r, newPlan)
 }
 
 func describeRestoreDifference(was, is RestorePlan) string {
@@ -38,10 +38,10 @@ func describeRestoreDifference(was, is RestorePlan) string {
 }
 
 // describeUnsuccessfulRestore says that a restore that failed or was cancelled changed nothing. leftovers describe what could not be removed.
-func (p RestorePlan) describeUnsuccessfulRestore(leftovers []string) answer.Text {
-	text, ending := answer.Text{{Text: "dbbot did not create "}, answer.LiteralSpan(answer.PrintableName(p.DatabaseName))}, ". The partial restore is deleted."
-	if p.ReplacesLive {
-		text, ending = answer.Text{answer.LiteralSpan(answer.PrintableName(p.DatabaseName)), {Text: " is unchanged"}}, ". dbbot deleted the partial restore."
+func (r RestorePlan) describeUnsuccessfulRestore(leftovers []string) answer.Text {
+	text, ending := answer.Text{{Text: "dbbot did not create "}, answer.LiteralSpan(answer.ShortName(r.DatabaseName))}, ". The partial restore is deleted."
+	if r.ReplacesLive {
+		text, ending = answer.Text{answer.LiteralSpan(answer.ShortName(r.DatabaseName)), {Text: " is unchanged"}}, ". dbbot deleted the partial restore."
 	}
 	if len(leftovers) > 0 {
 		ending = ". " + ops.Printable(strings.Join(leftovers, " "), answer.MaxSpanRunes)

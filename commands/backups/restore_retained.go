@@ -45,11 +45,11 @@ type RetainedDatabasePlan struct {
 	RetainedSince time.Time `json:"since"` // tells a later database with the same name apart
 }
 
-func (p RetainedDatabasePlan) copyReference() copyReference {
-	return copyReference{Alias: p.Alias, CopyName: p.RetainedName, Service: p.Service}
+func (r RetainedDatabasePlan) copyReference() copyReference {
+	return copyReference{Alias: r.Alias, CopyName: r.RetainedName, Service: r.Service}
 }
 
-func (s undoRestoreOrDeleteRetained) newCommand(about command.CommandInfo) command.Command {
+func (u undoRestoreOrDeleteRetained) newCommand(about command.CommandInfo) command.Command {
 	about.Args = []command.Arg{
 		{Name: "database", Kind: command.DatabaseArg, Hint: "the live database"},
 		{Name: "name", Kind: command.WordArg, Optional: true, Hint: "the previous database (default: the last one)"},
@@ -59,22 +59,22 @@ func (s undoRestoreOrDeleteRetained) newCommand(about command.CommandInfo) comma
 		Parse: func(v command.Values) (RetainedDatabasePlan, ops.Target, error) {
 			return RetainedDatabasePlan{Alias: v.Databases()[0].Database, RetainedName: v.Word("name")}, v.Databases()[0], nil
 		},
-		Plan: s.planChange, Run: s.runChange, InspectOrphaned: s.cleanUpAndInspectOrphaned,
+		Plan: u.planChange, Run: u.runChange, InspectOrphaned: u.cleanUpAndInspectOrphaned,
 	})
 }
 
 // planChange finds the retained database. Without a name, it takes the newest one.
-func (s undoRestoreOrDeleteRetained) planChange(ctx context.Context, p RetainedDatabasePlan) (planned command.PlannedChange[RetainedDatabasePlan], err error) {
+func (u undoRestoreOrDeleteRetained) planChange(ctx context.Context, p RetainedDatabasePlan) (planned command.PlannedChange[RetainedDatabasePlan], err error) {
 	target := ops.Target{Database: p.Alias}
-	database := s.tools.Databases[p.Alias]
+	database := u.tools.Databases[p.Alias]
 	isProviderCopy := restorepoint.IsCopyName(p.RetainedName) || p.RetainedName == "" && database.Backups == nil
 	if database.Provider != nil && isProviderCopy {
-		return s.planDeletionOfProviderCopy(ctx, p)
+		return u.planDeletionOfProviderCopy(ctx, p)
 	}
 	if database.Backups == nil {
 		return planned, noBackupStoreError(target)
 	}
-	replaced, identity, err := s.tools.Restores.ListReplacedDatabases(ctx, p.Alias)
+	replaced, identity, err := u.tools.Restores.ListReplacedDatabases(ctx, p.Alias)
 	if err != nil {
 		return planned, explainStoreTimeout(err)
 	}
@@ -82,19 +82,19 @@ func (s undoRestoreOrDeleteRetained) planChange(ctx context.Context, p RetainedD
 	switch {
 	case len(replaced) == 0:
 		return planned, &ops.Error{
-			Message: "There is no previous database of " + answer.PrintableName(p.Alias) + ".",
+			Message: "There is no previous database of " + answer.ShortName(p.Alias) + ".",
 			Hint:    "/db restore <id> over " + command.QuoteArg(p.Alias) + " keeps the previous database.",
 		}
 	case i < 0:
-		return planned, unknownRetainedError(p, "among the previous databases", answer.MapSlice(replaced, func(a restore.RetainedDatabase) string { return a.Name }))
-	case s.isUndo:
-		if err := s.tools.Restores.CheckLiveReplaceable(ctx, p.Alias); err != nil {
+		return planned, unknownRetainedError(p, "among the previous databases", ops.Map(replaced, func(a restore.RetainedDatabase) string { return a.Name }))
+	case u.isUndo:
+		if err := u.tools.Restores.CheckLiveReplaceable(ctx, p.Alias); err != nil {
 			return planned, explainStoreTimeout(err)
 		}
 	}
 	p.SystemID, p.Database = identity.System, identity.Database
 	p.RetainedName, p.RetainedSince = replaced[i].Name, replaced[i].Since
-	return command.PlannedChange[RetainedDatabasePlan]{Plan: p, View: s.planView(p, replaced[i]), DatabaseIdentity: identity}, nil
+	return command.PlannedChange[RetainedDatabasePlan]{Plan: p, View: u.planView(p, replaced[i]), DatabaseIdentity: identity}, nil
 }
 
 // unknownRetainedError says that a retained database or copy does not exist. location continues the sentence: "among the previous databases",
@@ -106,13 +106,13 @@ func unknownRetainedError(p RetainedDatabasePlan, location string, names []strin
 	}
 }
 
-func (s undoRestoreOrDeleteRetained) planView(p RetainedDatabasePlan, database restore.RetainedDatabase) answer.View {
+func (u undoRestoreOrDeleteRetained) planView(p RetainedDatabasePlan, database restore.RetainedDatabase) answer.View {
 	view := answer.View{
-		Title: "Delete the previous database of " + answer.PrintableName(p.Alias), Severity: ops.Warning,
-		Lead: answer.Text{answer.LiteralSpan(answer.PrintableName(database.Name)), {Text: " will be deleted. After that, the restore cannot be undone."}},
+		Title: "Delete the previous database of " + answer.ShortName(p.Alias), Severity: ops.Warning,
+		Lead: answer.Text{answer.LiteralSpan(answer.ShortName(database.Name)), {Text: " will be deleted. After that, the restore cannot be undone."}},
 	}
-	if s.isUndo {
-		view.Title, view.Severity = "Undo the restore of "+answer.PrintableName(p.Alias), ops.Critical
+	if u.isUndo {
+		view.Title, view.Severity = "Undo the restore of "+answer.ShortName(p.Alias), ops.Critical
 		view.Lead = answer.Textf("%v will replace %v again. "+
 			"Changes since the restore will be kept in a separate database.",
 			answer.LiteralName(database.Name), answer.LiteralName(p.Database))
@@ -123,49 +123,49 @@ func (s undoRestoreOrDeleteRetained) planView(p RetainedDatabasePlan, database r
 	return view
 }
 
-func (s undoRestoreOrDeleteRetained) runChange(
-	ctx context.Context, request approval.Request, plan RetainedDatabasePlan, progress command.Progress,
+func (u undoRestoreOrDeleteRetained) runChange(
+	ctx context.Context, request approval.Request, plan RetainedDatabasePlan, progress ops.Progress,
 ) (answer.View, error) {
-	if !s.isUndo {
+	if !u.isUndo {
 		progress("removing "+plan.RetainedName, 0, 0)
-		if err := s.tools.deleteCopy(ctx, plan.copyReference()); err != nil {
+		if err := u.tools.deleteCopy(ctx, plan.copyReference()); err != nil {
 			return answer.View{}, err
 		}
 		return answer.View{
 			Title: "Deleted", Severity: ops.OK,
-			Lead: answer.Text{answer.LiteralSpan(answer.PrintableName(plan.RetainedName)), {Text: " was deleted."}},
+			Lead: answer.Text{answer.LiteralSpan(answer.ShortName(plan.RetainedName)), {Text: " was deleted."}},
 		}, nil
 	}
-	result, err := s.tools.Restores.UndoRestore(ctx, plan.Alias, plan.RetainedName, service.OriginOf(request), progress)
+	result, err := u.tools.Restores.UndoRestore(ctx, plan.Alias, plan.RetainedName, service.OriginOf(request), progress)
 	if err != nil {
-		return answer.View{Title: "Nothing changed", Lead: answer.Text{answer.LiteralSpan(answer.PrintableName(plan.Database)), {Text: " is unchanged."}}}, err
+		return answer.View{Title: "Nothing changed", Lead: answer.Text{answer.LiteralSpan(answer.ShortName(plan.Database)), {Text: " is unchanged."}}}, err
 	}
 	view := answer.View{
 		Title: "Restore undone", Severity: ops.OK,
-		Lead: answer.Text{answer.LiteralSpan(answer.PrintableName(plan.Database)), {Text: " now has the data from before the restore."}},
+		Lead: answer.Text{answer.LiteralSpan(answer.ShortName(plan.Database)), {Text: " now has the data from before the restore."}},
 	}
 	return addUndoRestoreSection(view, plan.Alias, result), nil
 }
 
 // cleanUpAndInspectOrphaned first finishes or reverts what an orphaned undo began, because the live database may still refuse connections.
 // Then it looks which databases exist: after an undo, another one is retained, and after a release none.
-func (s undoRestoreOrDeleteRetained) cleanUpAndInspectOrphaned(
+func (u undoRestoreOrDeleteRetained) cleanUpAndInspectOrphaned(
 	ctx context.Context, request approval.Request, plan RetainedDatabasePlan,
 ) (command.ChangeOutcome, answer.View, error) {
 	if plan.Service != "" {
-		return s.tools.inspectOrphanedCopyDeletion(ctx, request, plan.copyReference())
+		return u.tools.inspectOrphanedCopyDeletion(ctx, request, plan.copyReference())
 	}
-	run, err := s.tools.Restores.CleanUpAndFindRestoreOutcome(ctx, plan.Alias, service.OriginOf(request))
+	run, err := u.tools.Restores.CleanUpAndFindRestoreOutcome(ctx, plan.Alias, service.OriginOf(request))
 	if err != nil {
 		return command.ChangeUnclear, answer.View{}, err
 	}
-	outcome, view, err := s.checkIfStillRetained(ctx, plan)
+	outcome, view, err := u.checkIfStillRetained(ctx, plan)
 	view.Notes = append(view.Notes, leftoverNotes(run.Repairs)...)
 	return outcome, view, err
 }
 
-func (s undoRestoreOrDeleteRetained) checkIfStillRetained(ctx context.Context, p RetainedDatabasePlan) (command.ChangeOutcome, answer.View, error) {
-	replaced, identity, err := s.tools.Restores.ListReplacedDatabases(ctx, p.Alias)
+func (u undoRestoreOrDeleteRetained) checkIfStillRetained(ctx context.Context, p RetainedDatabasePlan) (command.ChangeOutcome, answer.View, error) {
+	replaced, identity, err := u.tools.Restores.ListReplacedDatabases(ctx, p.Alias)
 	switch {
 	case err != nil:
 		return command.ChangeUnclear, answer.View{}, err
@@ -177,19 +177,19 @@ func (s undoRestoreOrDeleteRetained) checkIfStillRetained(ctx context.Context, p
 		return a.Name == p.RetainedName && a.Since.Equal(p.RetainedSince)
 	}):
 		return command.ChangeNotDone, answer.View{
-			Title: "Nothing changed", Lead: answer.Text{answer.LiteralSpan(answer.PrintableName(p.RetainedName)), {Text: " is still kept."}},
+			Title: "Nothing changed", Lead: answer.Text{answer.LiteralSpan(answer.ShortName(p.RetainedName)), {Text: " is still kept."}},
 		}, nil
 	}
 	return command.ChangeDone, answer.View{
-		Title: "Done", Severity: ops.OK, Lead: answer.Text{answer.LiteralSpan(answer.PrintableName(p.RetainedName)), {Text: " is no longer kept."}},
+		Title: "Done", Severity: ops.OK, Lead: answer.Text{answer.LiteralSpan(answer.ShortName(p.RetainedName)), {Text: " is no longer kept."}},
 	}, nil
 }
 
 // planDeletionOfProviderCopy plans the release of a copy that a provider made before rewind live. It refuses if the provider would refuse.
-func (s undoRestoreOrDeleteRetained) planDeletionOfProviderCopy(
+func (u undoRestoreOrDeleteRetained) planDeletionOfProviderCopy(
 	ctx context.Context, p RetainedDatabasePlan,
 ) (planned command.PlannedChange[RetainedDatabasePlan], err error) {
-	past, err := s.tools.Databases[p.Alias].Provider.ReadHistory(ctx)
+	past, err := u.tools.Databases[p.Alias].Provider.ReadHistory(ctx)
 	if err != nil {
 		return planned, err
 	}
@@ -198,12 +198,12 @@ func (s undoRestoreOrDeleteRetained) planDeletionOfProviderCopy(
 	switch {
 	case len(copies) == 0:
 		return planned, &ops.Error{
-			Message: past.Service + " has no previous data of " + answer.PrintableName(p.Alias) + ".",
+			Message: past.Service + " has no previous data of " + answer.ShortName(p.Alias) + ".",
 			Hint:    "/db rewind live keeps the previous data.",
 		}
 	case i < 0:
-		return planned, unknownRetainedError(p, "at "+past.Service, answer.MapSlice(copies, func(c restorepoint.Copy) string { return c.Name }))
-	case s.isUndo:
+		return planned, unknownRetainedError(p, "at "+past.Service, ops.Map(copies, func(c restorepoint.Copy) string { return c.Name }))
+	case u.isUndo:
 		live := command.NewCall(command.RewindLivePath, copies[i].Name, p.Alias)
 		return planned, &ops.Error{
 			Message: "The previous data is at " + past.Service + ".",
@@ -211,14 +211,14 @@ func (s undoRestoreOrDeleteRetained) planDeletionOfProviderCopy(
 		}
 	case copies[i].NoDeleteReason != "":
 		return planned, &ops.Error{
-			Message: past.Service + " does not delete " + answer.PrintableName(copies[i].Name) + ": " + copies[i].NoDeleteReason,
+			Message: past.Service + " does not delete " + answer.ShortName(copies[i].Name) + ": " + copies[i].NoDeleteReason,
 			Hint:    "It uses storage until then.",
 		}
 	}
 	p.Service, p.Database, p.RetainedName, p.RetainedSince = past.Service, past.Scope, copies[i].Name, copies[i].CreatedAt
 	return command.PlannedChange[RetainedDatabasePlan]{
 		Plan: p, DatabaseIdentity: providerIdentity(past), View: answer.View{
-			Title: "Delete the previous data of " + answer.PrintableName(p.Alias), Severity: ops.Warning,
+			Title: "Delete the previous data of " + answer.ShortName(p.Alias), Severity: ops.Warning,
 			Lead:  answer.Textf("%v is deleted at %s for good. Nobody can restore it after that.", answer.LiteralName(p.RetainedName), past.Service),
 			Parts: []answer.Part{answer.SectionPart("Kept since", answer.Text{answer.MomentSpan(p.RetainedSince)})},
 		},
@@ -229,13 +229,13 @@ func (s undoRestoreOrDeleteRetained) planDeletionOfProviderCopy(
 func providerCopySection(service, alias, copyName string) answer.Section {
 	release := command.NewCall("restore release", alias, copyName)
 	return answer.Section{
-		Title: "Kept", Summary: answer.Text{{Text: "the previous data is "}, answer.LiteralSpan(answer.PrintableName(copyName)), {Text: " at " + service}},
+		Title: "Kept", Summary: answer.Text{{Text: "the previous data is "}, answer.LiteralSpan(answer.ShortName(copyName)), {Text: " at " + service}},
 		Lines: []answer.Text{{{Text: "It uses storage. To delete it for good: "}, answer.LiteralSpan("/db " + command.FormatCall(release))}},
 		Buttons: []answer.Button{
 			RestoreDataButton(command.NewCall("rewind live", copyName, alias), "The previous data replaces the current data."),
 			{Name: "Delete", Call: release, Confirm: &answer.Confirm{
 				Title: "Delete it for good?", Yes: "Request", No: "Go back",
-				Text: answer.PrintableName(copyName) + " is deleted. Nobody can restore it after that.",
+				Text: answer.ShortName(copyName) + " is deleted. Nobody can restore it after that.",
 			}},
 		},
 	}

@@ -97,10 +97,10 @@ func (t Tools) schemaDifferenceParts(ctx context.Context, database string, to re
 // rewindPlanView shows first what is lost, then which databases the provider returns to the earlier moment.
 func rewindPlanView(target ops.Target, past restorepoint.History, point restorepoint.Point) answer.View {
 	retention := cmp.Or(answer.ValueIf(past.RetainsPresentState, "The provider keeps the current data as a copy."),
-		"dbbot first takes and verifies a backup of "+answer.PrintableName(target.Database)+". If that fails, nothing changes.")
+		"dbbot first takes and verifies a backup of "+answer.ShortName(target.Database)+". If that fails, nothing changes.")
 	beginning := answer.Text{{Text: past.Service + " returns " + past.Scope + " to its data from "}}
 	view := answer.View{
-		Title: "Restore earlier data of " + answer.PrintableName(target.Database), Severity: ops.Critical,
+		Title: "Restore earlier data of " + answer.ShortName(target.Database), Severity: ops.Critical,
 		Lead: slices.Concat(beginning, DescribePoint(point), answer.PlainText(". "+retention)),
 	}
 	view.AddSection(answer.Section{Title: "Lost", Severity: ops.Critical, Summary: describeLossPeriod(point.At, time.Now())})
@@ -108,7 +108,7 @@ func rewindPlanView(target ops.Target, past restorepoint.History, point restorep
 	if others := len(past.Databases) - 1; others > 0 {
 		section.Severity = ops.Critical
 		section.Lines = answer.NonEmptyLines(fmt.Sprintf("Not only %s returns: %s cannot be excluded.",
-			answer.PrintableName(target.Database), ops.FormatCount(others, "other")))
+			answer.ShortName(target.Database), ops.FormatCount(others, "other")))
 	}
 	view.AddSection(section)
 	view.AddSection(answer.Section{Title: "Migrations", Summary: answer.PlainText("those applied since then will be pending again")})
@@ -116,7 +116,7 @@ func rewindPlanView(target ops.Target, past restorepoint.History, point restorep
 	return view
 }
 
-func (t Tools) backUpIfNeededAndRewindLive(ctx context.Context, request approval.Request, plan rewindPlan, progress command.Progress) (answer.View, error) {
+func (t Tools) backUpIfNeededAndRewindLive(ctx context.Context, request approval.Request, plan rewindPlan, progress ops.Progress) (answer.View, error) {
 	provider := t.Databases[plan.Alias].Provider
 	past, err := provider.ReadHistory(ctx)
 	if err != nil {
@@ -142,11 +142,11 @@ func (t Tools) backUpIfNeededAndRewindLive(ctx context.Context, request approval
 	return plan.rewoundView(retained), nil
 }
 
-func (p rewindPlan) rewoundView(retained answer.Section) answer.View {
+func (r rewindPlan) rewoundView(retained answer.Section) answer.View {
 	view := answer.View{
-		Title: answer.PrintableName(p.Alias) + " is restored", Severity: ops.OK,
-		Lead:  answer.Text{answer.LiteralSpan(answer.PrintableName(p.Alias)), {Text: " has its data from "}, answer.MomentSpan(p.Point.At), {Text: " again."}},
-		Parts: []answer.Part{answer.SectionPart("Restored", answer.LiteralNames(p.Databases))},
+		Title: answer.ShortName(r.Alias) + " is restored", Severity: ops.OK,
+		Lead:  answer.Text{answer.LiteralSpan(answer.ShortName(r.Alias)), {Text: " has its data from "}, answer.MomentSpan(r.Point.At), {Text: " again."}},
+		Parts: []answer.Part{answer.SectionPart("Restored", answer.LiteralNames(r.Databases))},
 	}
 	view.AddSection(retained)
 	return view

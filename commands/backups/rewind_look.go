@@ -56,7 +56,7 @@ func (t Tools) planTemporaryCopy(ctx context.Context, wanted WantedPoint) (comma
 	}
 	beginning := answer.Text{{Text: past.Service + " copies " + past.Scope + " with its data from "}}
 	view := answer.View{
-		Title: "Copy earlier data of " + answer.PrintableName(wanted.Target.Database), Severity: ops.OK,
+		Title: "Copy earlier data of " + answer.ShortName(wanted.Target.Database), Severity: ops.OK,
 		Lead:  slices.Concat(beginning, DescribePoint(point), answer.PlainText(". The live data does not change. "+deletedAfterDayText)),
 		Parts: []answer.Part{answer.SectionPart("Databases in it", answer.LiteralNames(past.Databases))}, Notes: answer.NonEmptyLines(past.CopyCost),
 	}
@@ -91,12 +91,12 @@ func (t Tools) planTemporaryCopyOfBackup(ctx context.Context, wanted WantedPoint
 	if err != nil {
 		return command.PlannedChange[rewindPlan]{}, err
 	}
-	planned.View.Title = "Copy earlier data of " + answer.PrintableName(wanted.Target.Database)
+	planned.View.Title = "Copy earlier data of " + answer.ShortName(wanted.Target.Database)
 	planned.View.Lead = answer.Text{
 		{Text: "dbbot restores the backup from "},
 		answer.MomentSpan(b.Started),
 		{Text: " into the new database "},
-		answer.LiteralSpan(answer.PrintableName(copyName)),
+		answer.LiteralSpan(answer.ShortName(copyName)),
 		{Text: ". The live database does not change. " + deletedAfterDayText},
 	}
 	return command.PlannedChange[rewindPlan]{
@@ -105,7 +105,7 @@ func (t Tools) planTemporaryCopyOfBackup(ctx context.Context, wanted WantedPoint
 	}, nil
 }
 
-func (t Tools) createTemporaryCopy(ctx context.Context, request approval.Request, plan rewindPlan, progress command.Progress) (answer.View, error) {
+func (t Tools) createTemporaryCopy(ctx context.Context, request approval.Request, plan rewindPlan, progress ops.Progress) (answer.View, error) {
 	if plan.RestorePlan != nil {
 		dropAt := time.Now().Add(restorepoint.TemporaryCopyTTL).UTC().Truncate(time.Second)
 		destination := service.Destination{Name: plan.RestorePlan.DatabaseName, DropAt: dropAt}
@@ -141,7 +141,7 @@ const maxTableButtons = 3
 // restoreTableButtons lets people choose a table if several have fewer rows than the copy, because the application may have deleted the rows
 // of the others itself.
 func restoreTableButtons(difference restore.DataLoss, copyName, alias string) (buttons []answer.Button) {
-	smaller := answer.FilterSlice(difference.ChangedTables, func(t restore.TableChange) bool { return 0 <= t.LiveRows && t.LiveRows < t.BackupRows })
+	smaller := ops.Filter(difference.ChangedTables, func(t restore.TableChange) bool { return 0 <= t.LiveRows && t.LiveRows < t.BackupRows })
 	if len(smaller) < 2 {
 		return nil
 	}
@@ -149,8 +149,8 @@ func restoreTableButtons(difference restore.DataLoss, copyName, alias string) (b
 		name := strings.TrimPrefix(table.Name, "public.")
 		call := ops.CommandCall{Path: "restore rows", Args: ops.Args{"copy": copyName, "database": alias, command.TableArg: table.Name}}
 		buttons = append(buttons, answer.Button{
-			Name: "Restore " + answer.PrintableName(name), Call: call,
-			Confirm: command.NewRequestConfirm("Restore missing rows?", "dbbot copies the rows that the live table "+answer.PrintableName(name)+" lacks."),
+			Name: "Restore " + answer.ShortName(name), Call: call,
+			Confirm: command.NewRequestConfirm("Restore missing rows?", "dbbot copies the rows that the live table "+answer.ShortName(name)+" lacks."),
 		})
 	}
 	return buttons
@@ -166,15 +166,15 @@ func describeChangedTables(difference restore.DataLoss) []answer.Text {
 
 // temporaryCopyView names the copy. It does not show the address, because that would open the copy to everybody in the channel.
 func (t Tools) temporaryCopyView(view answer.View, p rewindPlan, copyName string, difference restore.DataLoss) answer.View {
-	view.Title, view.Severity = "Earlier data of "+answer.PrintableName(p.Alias), max(view.Severity, ops.OK)
+	view.Title, view.Severity = "Earlier data of "+answer.ShortName(p.Alias), max(view.Severity, ops.OK)
 	kind, access := "copy", "Its address and logins are in the console of "+p.Service+"."
 	if p.RestorePlan != nil {
 		kind, access = "database", "It is on the same server. Connect with the same address and login, and this name."
 	}
-	view.Lead = answer.Textf("The data from %v is in the %s %v.", answer.MomentSpan(p.Point.At), kind, answer.LiteralSpan(answer.PrintableName(copyName)))
+	view.Lead = answer.Textf("The data from %v is in the %s %v.", answer.MomentSpan(p.Point.At), kind, answer.LiteralSpan(answer.ShortName(copyName)))
 	until := answer.MomentSpan(time.Now().Add(restorepoint.TemporaryCopyTTL))
 	section := answer.Section{
-		Title: "Copy", Summary: answer.Text{answer.LiteralSpan(answer.PrintableName(copyName)), {Text: ", until "}, until},
+		Title: "Copy", Summary: answer.Text{answer.LiteralSpan(answer.ShortName(copyName)), {Text: ", until "}, until},
 		Lines: append(describeChangedTables(difference), answer.NonEmptyLines(access)...),
 	}
 	if t.CanRunStatements {
@@ -260,7 +260,7 @@ func (t Tools) ListTemporaryCopies(ctx context.Context, alias string) (copies []
 		if err != nil {
 			return nil, explainStoreTimeout(err)
 		}
-		copies = answer.MapSlice(databases, func(l restore.RetainedDatabase) TemporaryCopy {
+		copies = ops.Map(databases, func(l restore.RetainedDatabase) TemporaryCopy {
 			return TemporaryCopy{copyReference: copyReference{Alias: alias, CopyName: l.Name}, deleteAt: l.DropAt}
 		})
 	}
@@ -269,7 +269,7 @@ func (t Tools) ListTemporaryCopies(ctx context.Context, alias string) (copies []
 		if err != nil {
 			return nil, err
 		}
-		copies = append(copies, answer.MapSlice(answer.FilterSlice(past.Copies, restorepoint.Copy.IsTemporary), func(c restorepoint.Copy) TemporaryCopy {
+		copies = append(copies, ops.Map(ops.Filter(past.Copies, restorepoint.Copy.IsTemporary), func(c restorepoint.Copy) TemporaryCopy {
 			reference := copyReference{Alias: alias, CopyName: c.Name, Service: past.Service}
 			return TemporaryCopy{reference, c.CreatedAt.Add(restorepoint.TemporaryCopyTTL), c.Host}
 		})...)
@@ -290,7 +290,7 @@ func (t Tools) planCopyDeletion(ctx context.Context, p copyReference) (planned c
 	system := strings.ToLower(cmp.Or(planned.Plan.Service, "PostgreSQL"))
 	planned.DatabaseIdentity = approval.DatabaseIdentity{System: system, Database: p.CopyName}
 	planned.View = answer.View{
-		Title: "Delete a copy of " + answer.PrintableName(p.Alias),
+		Title: "Delete a copy of " + answer.ShortName(p.Alias),
 		Lead:  answer.Textf("%v is deleted. The live data does not change.", answer.LiteralName(p.CopyName)),
 	}
 	return planned, nil
@@ -306,21 +306,21 @@ func unknownCopyError(p copyReference, copies []TemporaryCopy) error {
 		}
 	}
 	refusal := &ops.Error{
-		Message: "There is no copy “" + ops.Printable(p.CopyName, answer.MaxEchoedRunes) + "” of " + answer.PrintableName(p.Alias) + ".",
+		Message: "There is no copy “" + ops.Printable(p.CopyName, answer.MaxEchoedRunes) + "” of " + answer.ShortName(p.Alias) + ".",
 		Hint:    "dbbot may have deleted it after its day.",
 	}
 	if len(copies) > 0 {
-		refusal.Hint = "There is " + answer.JoinNames(answer.MapSlice(copies, func(c TemporaryCopy) string { return c.CopyName })) + "."
+		refusal.Hint = "There is " + answer.JoinNames(ops.Map(copies, func(c TemporaryCopy) string { return c.CopyName })) + "."
 	}
 	return refusal
 }
 
-func (t Tools) runCopyDeletion(ctx context.Context, _ approval.Request, p copyReference, progress command.Progress) (answer.View, error) {
+func (t Tools) runCopyDeletion(ctx context.Context, _ approval.Request, p copyReference, progress ops.Progress) (answer.View, error) {
 	progress("deleting "+p.CopyName, 0, 0)
 	if err := t.deleteCopy(ctx, p); err != nil {
 		return answer.View{}, err
 	}
-	return answer.View{Title: "Deleted", Severity: ops.OK, Lead: answer.Text{answer.LiteralSpan(answer.PrintableName(p.CopyName)), {Text: " is deleted."}}}, nil
+	return answer.View{Title: "Deleted", Severity: ops.OK, Lead: answer.Text{answer.LiteralSpan(answer.ShortName(p.CopyName)), {Text: " is deleted."}}}, nil
 }
 
 // deleteCopy deletes a copy on the database's own server or at its provider.
@@ -344,7 +344,7 @@ func (t Tools) inspectOrphanedCopyDeletion(ctx context.Context, _ approval.Reque
 	if exists || err != nil {
 		return command.ChangeNotDone, answer.View{Title: "Nothing changed", Lead: answer.Textf("%v still exists.", answer.LiteralName(p.CopyName))}, err
 	}
-	return command.ChangeDone, answer.View{Title: "Deleted", Severity: ops.OK, Lead: answer.Text{answer.LiteralSpan(answer.PrintableName(p.CopyName)), {Text: " is deleted."}}}, nil
+	return command.ChangeDone, answer.View{Title: "Deleted", Severity: ops.OK, Lead: answer.Text{answer.LiteralSpan(answer.ShortName(p.CopyName)), {Text: " is deleted."}}}, nil
 }
 
 type ExpiredCopy struct {
@@ -354,8 +354,8 @@ type ExpiredCopy struct {
 
 func (t Tools) ListExpiredCopies(ctx context.Context, database string, now time.Time) ([]ExpiredCopy, error) {
 	copies, err := t.ListTemporaryCopies(ctx, database)
-	expired := answer.FilterSlice(copies, func(c TemporaryCopy) bool { return now.After(c.deleteAt) })
-	return answer.MapSlice(expired, func(c TemporaryCopy) ExpiredCopy {
+	expired := ops.Filter(copies, func(c TemporaryCopy) bool { return now.After(c.deleteAt) })
+	return ops.Map(expired, func(c TemporaryCopy) ExpiredCopy {
 		return ExpiredCopy{Name: c.CopyName, Delete: func(ctx context.Context) error { return t.deleteCopy(ctx, c.copyReference) }}
 	}), err
 }

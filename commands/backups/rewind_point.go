@@ -29,7 +29,7 @@ func parseUnambiguousPoint(v command.Values) (WantedPoint, ops.Target, error) {
 	if at, ok := parse.ParseRecentClockTime(wanted.TypedPoint, time.Now()); ok {
 		look := command.NewCall(command.RewindLookPath, at.Format(command.PointTimeFormat), wanted.Target.Database)
 		return wanted, wanted.Target, &ops.Error{
-			Message: "Which day do you mean by “" + answer.PrintableName(wanted.TypedPoint) + "”? The last one was " + at.Format(command.PointTimeFormat) + " (UTC).",
+			Message: "Which day do you mean by “" + answer.ShortName(wanted.TypedPoint) + "”? The last one was " + at.Format(command.PointTimeFormat) + " (UTC).",
 			Hint:    "For example /db " + command.FormatCall(look), Suggestions: command.CallSuggestions(look),
 		}
 	}
@@ -70,7 +70,7 @@ func (t Tools) findProviderPoint(ctx context.Context, wanted WantedPoint) (past 
 	provider := t.Databases[wanted.Target.Database].Provider
 	if provider == nil {
 		return past, point, &ops.Error{
-			Message: "No provider that can restore earlier data is configured for " + answer.PrintableName(wanted.Target.Database) + ".",
+			Message: "No provider that can restore earlier data is configured for " + answer.ShortName(wanted.Target.Database) + ".",
 			Hint:    "Use a backup instead: /db backup list " + command.QuoteArg(wanted.Target.Database),
 		}
 	}
@@ -89,7 +89,7 @@ func (t Tools) findProviderPoint(ctx context.Context, wanted WantedPoint) (past 
 	switch {
 	case !isTime:
 		err = &ops.Error{Hint: hint, Message: fmt.Sprintf("%s has no restore point “%s” of %s.",
-			past.Service, ops.Printable(wanted.TypedPoint, answer.MaxEchoedRunes), answer.PrintableName(wanted.Target.Database))}
+			past.Service, ops.Printable(wanted.TypedPoint, answer.MaxEchoedRunes), answer.ShortName(wanted.Target.Database))}
 	case at.After(time.Now()):
 		err = &ops.Error{Message: "That time is in the future.", Hint: "Times without a zone are UTC."}
 	case !past.CanRestoreMoment(at):
@@ -116,7 +116,7 @@ const (
 func (t Tools) waitUntilCopyExists(ctx context.Context, alias, copyName string) (past restorepoint.History, exists bool, err error) {
 	provider := t.Databases[alias].Provider
 	if provider == nil {
-		return past, false, &ops.Error{Message: answer.PrintableName(alias) + " no longer has a provider."}
+		return past, false, &ops.Error{Message: answer.ShortName(alias) + " no longer has a provider."}
 	}
 	for start := time.Now(); ; {
 		past, err = provider.ReadHistory(ctx)
@@ -165,7 +165,7 @@ func StateBeforeLossCommand(t Tools) command.Command {
 				view.Lead = append(answer.PlainText("dbbot still has the old rows of the changes below: press Undo. "), view.Lead...)
 				view.AddSections(changes...)
 			}
-			view.AddSections(answer.MapParallel(targets, func(target ops.Target) *answer.Section {
+			view.AddSections(ops.MapParallel(targets, func(target ops.Target) *answer.Section {
 				return new(t.StateBeforeLossSection(ctx, WantedPoint{target, wanted.TypedPoint}))
 			})...)
 			return view, nil
@@ -179,7 +179,7 @@ const maxTimeUncertainty = 15 * time.Minute
 // StateBeforeLossSection finds the newest state of a database from before a loss. It prefers a backup of dbbot, because rows can
 // be copied back from there, and otherwise takes a moment at the provider. If neither is old enough, it shows the oldest backup.
 func (t Tools) StateBeforeLossSection(ctx context.Context, wanted WantedPoint) answer.Section {
-	section := answer.Section{Title: answer.PrintableName(wanted.Target.Database)}
+	section := answer.Section{Title: answer.ShortName(wanted.Target.Database)}
 	loss, _, err := t.parseTimeOrLastRelease(ctx, wanted.Target, wanted.TypedPoint)
 	var b backup.Backup
 	hasStore := t.Databases[wanted.Target.Database].Backups != nil

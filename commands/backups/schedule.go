@@ -45,7 +45,7 @@ const NoSchedulerText = ", but it does not run, because the configuration does n
 
 // scheduleSection shows the next runs in the schedule's time zone and in the reader's.
 func (t Tools) scheduleSection(k databaseBackups) *answer.Section {
-	section := &answer.Section{Title: answer.PrintableName(k.Target.Database), Summary: answer.PlainText("no schedule is configured, so dbbot takes no backups by itself")}
+	section := &answer.Section{Title: answer.ShortName(k.Target.Database), Summary: answer.PlainText("no schedule is configured, so dbbot takes no backups by itself")}
 	if k.Rules.Schedule == "" {
 		return section
 	}

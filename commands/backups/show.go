@@ -48,7 +48,7 @@ func ShowBackup(ctx context.Context, s service.StoreContents, rules command.Back
 // BackupRequester names the person or program that requested a backup. It mentions a person only if the request confirms the name,
 // because anybody who can write to the store can change a manifest.
 func (t Tools) BackupRequester(ctx context.Context, m backup.Manifest) answer.Text {
-	requester := answer.Text{answer.LiteralSpan(answer.PrintableName(m.By))}
+	requester := answer.Text{answer.LiteralSpan(answer.ShortName(m.By))}
 	if slices.Contains([]string{"schedule", "migration", "terminal"}, m.By) {
 		requester = answer.PlainText("the " + m.By)
 	}
@@ -65,10 +65,10 @@ func (t Tools) BackupRequester(ctx context.Context, m backup.Manifest) answer.Te
 	return append(requester, answer.Span{Text: " in " + r.ID.String()})
 }
 
-func (k databaseBackups) detailView(b backup.Backup, requester answer.Text) answer.View {
+func (d databaseBackups) detailView(b backup.Backup, requester answer.Text) answer.View {
 	view := answer.View{
-		Title: "Backup " + answer.PrintableName(string(b.ID)), Severity: verificationSeverity(b),
-		Lead: k.describeAgeAndVerification(b), Buttons: answer.RefreshAndShareButtons(),
+		Title: "Backup " + answer.ShortName(string(b.ID)), Severity: verificationSeverity(b),
+		Lead: d.describeAgeAndVerification(b), Buttons: answer.RefreshAndShareButtons(),
 	}
 	add := func(title string, summary answer.Text, details ...answer.Text) {
 		view.AddSection(answer.Section{Title: title, Summary: summary, Lines: details})
@@ -76,13 +76,13 @@ func (k databaseBackups) detailView(b backup.Backup, requester answer.Text) answ
 	reason := answer.ValueIf(b.Why != "", ", because "+answer.InCurlyQuotes(ops.Printable(b.Why, parse.MaxReasonRunes)))
 	add("Taken",
 		slices.Concat(answer.Text{answer.MomentSpan(b.Started), {Text: " in " + backupDuration(b.Manifest) + " by "}}, requester, answer.PlainText(reason)),
-		answer.Textf("from %s on PostgreSQL %s with %s", answer.PrintableName(b.Server.DatabaseName), answer.PrintableName(b.Server.Version), answer.PrintableName(b.DumpProgram)))
-	k.addVerificationSection(&view, b)
+		answer.Textf("from %s on PostgreSQL %s with %s", answer.ShortName(b.Server.DatabaseName), answer.ShortName(b.Server.Version), answer.ShortName(b.DumpProgram)))
+	d.addVerificationSection(&view, b)
 	add("Contents", answer.PlainText(describeInventory(b.Contents)), missingDataAndRequirementLines(b)...)
 	add("Stored",
-		answer.Textf("%s in %s, %s", answer.FormatBytes(storedBytes(b.Manifest)), k.Rules.StoreLocation, describeEncryption(b.Recipients)),
-		k.storageLines(b)...)
-	add("Kept", answer.PlainText(describeRetention(b, k.retentionDecisions()[b.ID])), leaseLines(b, k)...)
+		answer.Textf("%s in %s, %s", answer.FormatBytes(storedBytes(b.Manifest)), d.Rules.StoreLocation, describeEncryption(b.Recipients)),
+		d.storageLines(b)...)
+	add("Kept", answer.PlainText(describeRetention(b, d.retentionDecisions()[b.ID])), leaseLines(b, d)...)
 	if table := largestTables(b.Contents.Tables); len(table.Rows) > 0 {
 		view.Parts = append(view.Parts, answer.Part{Table: &table})
 	}
@@ -90,24 +90,24 @@ func (k databaseBackups) detailView(b backup.Backup, requester answer.Text) answ
 	return view
 }
 
-func (k databaseBackups) describeAgeAndVerification(b backup.Backup) answer.Text {
-	age := answer.FormatElapsed(k.ReadAt, b.Started)
+func (d databaseBackups) describeAgeAndVerification(b backup.Backup) answer.Text {
+	age := answer.FormatElapsed(d.ReadAt, b.Started)
 	switch {
 	case b.LastVerification == nil && b.IsBeingVerified():
 		return answer.Textf("Taken %s ago. The verification is running.", age)
 	case b.LastVerification == nil:
 		return answer.Textf("Taken %s ago and never verified. It is not known whether it can be restored.", age)
 	case !b.PassedVerification():
-		return answer.Textf("Taken %s ago. It failed verification. %s", age, k.describeOtherVerified(b.ID))
+		return answer.Textf("Taken %s ago. It failed verification. %s", age, d.describeOtherVerified(b.ID))
 	}
 	return answer.Textf("Taken %s ago, %s.", age, verifyLevelText[b.LastVerification.Method])
 }
 
-func (k databaseBackups) addVerificationSection(view *answer.View, b backup.Backup) {
+func (d databaseBackups) addVerificationSection(view *answer.View, b backup.Backup) {
 	section := answer.Section{Title: "Verification", Severity: verificationSeverity(b), Summary: verificationText(b)}
 	if v := b.LastVerification; v != nil {
 		section.Summary = answer.Textf("level “%s” %v, in %s%s", string(v.Method), answer.MomentSpan(v.At), ops.Duration(v.Took),
-			answer.ValueIf(v.Server != "", ", on "+answer.PrintableName(v.Server)))
+			answer.ValueIf(v.Server != "", ", on "+answer.ShortName(v.Server)))
 		section.Lines = answer.PrintableLines(slices.Concat(v.Problems, v.Notes, []string{"The levels are checksum, read and restored."}))
 	}
 	view.AddSection(section)
@@ -133,10 +133,10 @@ func missingDataAndRequirementLines(b backup.Backup) []answer.Text {
 		if n.Dirty {
 			version += ", dirty"
 		}
-		lines = append(lines, answer.PlainText("Its migrations ("+answer.PrintableName(n.Tool)+") are at "+version+"."))
+		lines = append(lines, answer.PlainText("Its migrations ("+answer.ShortName(n.Tool)+") are at "+version+"."))
 	}
 	if extensions := b.Contents.Extensions; len(extensions) > 0 {
-		versions := answer.MapSlice(extensions, func(e backup.Extension) string { return e.Name + " " + e.Version })
+		versions := ops.Map(extensions, func(e backup.Extension) string { return e.Name + " " + e.Version })
 		lines = append(lines, append(answer.PlainText("It needs the extensions "), answer.LiteralNames(versions)...))
 	}
 	if len(b.Roles) > 0 {
@@ -146,7 +146,7 @@ func missingDataAndRequirementLines(b backup.Backup) []answer.Text {
 }
 
 // storageLines says where exactly a backup is stored, and how to check that it is intact.
-func (k databaseBackups) storageLines(b backup.Backup) []answer.Text {
+func (d databaseBackups) storageLines(b backup.Backup) []answer.Text {
 	path := fmt.Sprintf("%s/%s/%s", b.Database, b.ID, b.Archive.Name)
 	lines := []answer.Text{{answer.LiteralSpan(path), {Text: ", SHA-256 "}, answer.LiteralSpan(b.Archive.SHA256)}}
 	if b.Globals == nil {
@@ -163,9 +163,9 @@ func (k databaseBackups) storageLines(b backup.Backup) []answer.Text {
 
 // leaseLines says who needs a backup at present.
 func leaseLines(b backup.Backup, k databaseBackups) []answer.Text {
-	valid := answer.FilterSlice(b.Leases, func(l backup.Lease) bool { return l.Until.After(k.ReadAt) })
-	return answer.MapSlice(valid, func(l backup.Lease) answer.Text {
-		return answer.Textf("In use by %s, until %v at the latest.", answer.PrintableName(l.By), answer.MomentSpan(l.Until))
+	valid := ops.Filter(b.Leases, func(l backup.Lease) bool { return l.Until.After(k.ReadAt) })
+	return ops.Map(valid, func(l backup.Lease) answer.Text {
+		return answer.Textf("In use by %s, until %v at the latest.", answer.ShortName(l.By), answer.MomentSpan(l.Until))
 	})
 }
 
@@ -178,7 +178,7 @@ func largestTables(tables []backup.Table) answer.Table {
 		if t.CountError != "" {
 			rows = answer.PlainText("not counted")
 		}
-		table.Rows = append(table.Rows, []answer.Text{{answer.LiteralSpan(answer.PrintableName(t.Schema + "." + t.Name))}, rows, answer.SizeText(ops.Bytes(t.Bytes))})
+		table.Rows = append(table.Rows, []answer.Text{{answer.LiteralSpan(answer.ShortName(t.Schema + "." + t.Name))}, rows, answer.SizeText(ops.Bytes(t.Bytes))})
 	}
 	if n := len(sorted) - len(table.Rows); n > 0 {
 		table.Title += fmt.Sprintf(" (%d more)", n)

@@ -46,14 +46,14 @@ func (t Tools) ReadDatabaseBackups(ctx context.Context, target ops.Target) (k da
 }
 
 // FindByRequest returns the backup that was taken for a request, or nil.
-func (k databaseBackups) FindByRequest(r approval.Request) *backup.Backup {
-	i := slices.IndexFunc(k.Backups, func(b backup.Backup) bool {
+func (d databaseBackups) FindByRequest(r approval.Request) *backup.Backup {
+	i := slices.IndexFunc(d.Backups, func(b backup.Backup) bool {
 		return b.Request == int64(r.ID) && b.RequestedAt.Equal(r.RequestedAt)
 	})
 	if i < 0 {
 		return nil
 	}
-	return &k.Backups[i]
+	return &d.Backups[i]
 }
 
 // listBackupsNeededByRequests returns a lease for each backup that an open request needs. Requests to delete or release a backup do not need it.
@@ -88,7 +88,7 @@ func (t Tools) listBackupsNeededByRequests(ctx context.Context, database string)
 }
 
 func noBackupStoreError(target ops.Target) error {
-	name := answer.PrintableName(target.Database)
+	name := answer.ShortName(target.Database)
 	return &ops.Error{
 		Message: fmt.Sprintf("No backups are configured for %s.", name),
 		Hint: fmt.Sprintf("Add backup: {store: file:///var/backups/%s} to the database in dbbot.yml. "+
@@ -108,7 +108,7 @@ func explainStoreTimeout(err error) error {
 }
 
 func LiteralBackupID(id backup.ID) answer.Span {
-	return answer.LiteralSpan(answer.PrintableName(string(id)))
+	return answer.LiteralSpan(answer.ShortName(string(id)))
 }
 
 // storedBytes returns the size of a backup in the store, with the file of the server's roles.
@@ -184,12 +184,12 @@ func describeRetention(b backup.Backup, decision backup.RetentionDecision) strin
 
 // describeNewestVerifiedBackup describes the newest verified backup. If the very first backup is still being verified, it says so instead of
 // warning.
-func (k databaseBackups) describeNewestVerifiedBackup(maxAge time.Duration) (answer.Text, ops.Severity) {
-	newest := k.Newest()
-	if k.NewestVerified() == nil && newest != nil && newest.IsBeingVerified() {
+func (d databaseBackups) describeNewestVerifiedBackup(maxAge time.Duration) (answer.Text, ops.Severity) {
+	newest := d.Newest()
+	if d.NewestVerified() == nil && newest != nil && newest.IsBeingVerified() {
 		return answer.Text{{Text: "the first backup, "}, LiteralBackupID(newest.ID), {Text: ", is being verified"}}, ops.NoSeverity
 	}
-	return DescribeNewestVerified(k.NewestVerified(), maxAge, k.ReadAt)
+	return DescribeNewestVerified(d.NewestVerified(), maxAge, d.ReadAt)
 }
 
 // DescribeNewestVerified warns if the newest verified backup is older than maxAge. A maxAge of 0 means no limit.
@@ -328,15 +328,15 @@ func summarizeFaults(faults []string) string {
 	return faults[0] + answer.ValueIf(len(faults) > 1, fmt.Sprintf(" (and %s)", ops.FormatCount(len(faults)-1, "more problem")))
 }
 
-func (k databaseBackups) totalBytes() (bytes int64) {
-	for _, b := range k.Backups {
+func (d databaseBackups) totalBytes() (bytes int64) {
+	for _, b := range d.Backups {
 		bytes += storedBytes(b.Manifest)
 	}
 	return bytes
 }
 
-func (k databaseBackups) clusterBackupLines() []answer.Text {
-	c := k.ClusterBackup
+func (d databaseBackups) clusterBackupLines() []answer.Text {
+	c := d.ClusterBackup
 	summary := answer.PlainText("Point-in-time recovery: " + c.Name)
 	switch {
 	case c.Fault != "":
@@ -344,9 +344,9 @@ func (k databaseBackups) clusterBackupLines() []answer.Text {
 	case c.NewestBackupAt.IsZero():
 		summary = append(summary, answer.Span{Text: " has no backup"})
 	default:
-		summary = append(summary, answer.Span{Text: ", latest backup " + answer.FormatElapsed(k.ReadAt, c.NewestBackupAt) + " ago"})
+		summary = append(summary, answer.Span{Text: ", latest backup " + answer.FormatElapsed(d.ReadAt, c.NewestBackupAt) + " ago"})
 	}
-	return append([]answer.Text{summary}, answer.MapSlice(c.Details, answer.PlainText)...)
+	return append([]answer.Text{summary}, ops.Map(c.Details, answer.PlainText)...)
 }
 
 var optionalDatabasesArg = command.Arg{Name: "database", Kind: command.DatabasesArg, Optional: true, Hint: "whose backups (default: all databases)"}

@@ -44,10 +44,10 @@ type BackupTaker interface {
 	// Preflight previews the backup of a database. Its error lists everything that prevents the backup.
 	Preflight(ctx context.Context, database string) (dump.Preview, error)
 	// Take takes a backup. If it fails or is cancelled, nothing remains in the store.
-	TakeBackup(ctx context.Context, database string, origin service.Origin, progress service.Progress) (backup.Manifest, error)
+	TakeBackup(ctx context.Context, database string, origin service.Origin, progress ops.Progress) (backup.Manifest, error)
 	// Verify checks whether a backup can be restored, and stores the result next to the backup.
 	VerifyAndRecord(ctx context.Context, database string, id backup.ID, method backup.VerifyMethod, origin service.Origin,
-		progress service.Progress) (backup.Verification, error)
+		progress ops.Progress) (backup.Verification, error)
 	// Prune deletes the backups that the retention rules no longer keep, except the needed ones. It returns a sentence for each
 	// backup that it could not delete.
 	Prune(ctx context.Context, database string, needed []backup.ID) (deleted []backup.ID, spared []string, err error)
@@ -68,7 +68,7 @@ type Restorer interface {
 	// PreviewRestore says what a restore would do, and what prevents it.
 	PreviewRestore(ctx context.Context, database string, id backup.ID, to service.Destination) (restore.Preview, error)
 	Restore(
-		ctx context.Context, database string, id backup.ID, to service.Destination, origin service.Origin, progress service.Progress,
+		ctx context.Context, database string, id backup.ID, to service.Destination, origin service.Origin, progress ops.Progress,
 	) (restore.Report, error)
 	// ListReplacedDatabases lists the databases that a restore has replaced, the newest first. ListRestoredCopies lists the copies that rewind
 	// look has made.
@@ -79,7 +79,7 @@ type Restorer interface {
 	// CheckLiveReplaceable returns an error if no database may replace the live one.
 	CheckLiveReplaceable(ctx context.Context, database string) error
 	// UndoRestore makes a replaced database live again.
-	UndoRestore(ctx context.Context, database, replaced string, origin service.Origin, progress service.Progress) (restore.Report, error)
+	UndoRestore(ctx context.Context, database, replaced string, origin service.Origin, progress ops.Progress) (restore.Report, error)
 	// CleanUpAndFindRestoreOutcome removes what an orphaned run left behind, and says whether the run had finished.
 	CleanUpAndFindRestoreOutcome(ctx context.Context, database string, origin service.Origin) (restore.OrphanedRunOutcome, error)
 }
@@ -91,5 +91,5 @@ type RequiredBackupTaker interface {
 	// backup store.
 	NewestVerified(ctx context.Context, database string) (newest *backup.Backup, configured bool, err error)
 	// TakeBackupBeforeMigration takes and verifies a backup as a part of a request. It holds no lock after it returns.
-	TakeBackupBeforeMigration(ctx context.Context, database string, r approval.Request, progress service.Progress) (backup.ID, error)
+	TakeBackupBeforeMigration(ctx context.Context, database string, r approval.Request, progress ops.Progress) (backup.ID, error)
 }

@@ -38,7 +38,7 @@ func (t Tools) planVerification(ctx context.Context, w wantedBackup) (command.Pl
 		return command.PlannedChange[VerifyPlan]{}, err
 	}
 	method := backup.ChooseVerifyMethod("each", nil, k.canDecrypt(b.Recipients), k.ReadAt)
-	view := answer.View{Title: "Verify " + answer.PrintableName(string(b.ID)), Severity: ops.OK}
+	view := answer.View{Title: "Verify " + answer.ShortName(string(b.ID)), Severity: ops.OK}
 	view.Lead = answer.PlainText("dbbot restores it into a scratch database, compares it with the data at backup time, " +
 		"and drops the scratch database. " + k.describeLastVerification(method))
 	if method == backup.VerifyByChecksum {
@@ -56,8 +56,8 @@ func (t Tools) planVerification(ctx context.Context, w wantedBackup) (command.Pl
 }
 
 // describeLastVerification says how long the last verification with the same method took.
-func (k databaseBackups) describeLastVerification(method backup.VerifyMethod) string {
-	for _, b := range k.Backups {
+func (d databaseBackups) describeLastVerification(method backup.VerifyMethod) string {
+	for _, b := range d.Backups {
 		if b.LastVerification != nil && b.LastVerification.Method == method {
 			return "The last verification took " + ops.Duration(b.LastVerification.Took).String() + "."
 		}
@@ -65,7 +65,7 @@ func (k databaseBackups) describeLastVerification(method backup.VerifyMethod) st
 	return ""
 }
 
-func (t Tools) runVerification(ctx context.Context, r approval.Request, p VerifyPlan, progress command.Progress) (answer.View, error) {
+func (t Tools) runVerification(ctx context.Context, r approval.Request, p VerifyPlan, progress ops.Progress) (answer.View, error) {
 	verification, err := t.BackupTaker.VerifyAndRecord(ctx, p.Alias, p.ID, p.Method, service.OriginOf(r), command.WithRemainingTime(progress))
 	if err != nil {
 		return answer.View{Title: "Not verified", Lead: answer.PlainText("The scratch database is dropped, and " + string(p.ID) + " is unchanged.")}, err

@@ -74,33 +74,33 @@ type AppDeployments struct {
 func FetchDeployments(ctx context.Context, a App) (AppDeployments, error) {
 	r := AppDeployments{App: a}
 	var productionErr, listErr error
-	answer.RunParallel(
+	ops.RunParallel(
 		func() { r.Production, productionErr = a.Deployments.ReadProduction(ctx) },
 		func() { r.Builds, listErr = a.Deployments.ListDeployments(ctx) })
 	return r, cmp.Or(productionErr, listErr)
 }
 
 // LiveDeployment returns the deployment that visitors get. It returns false if Vercel no longer lists this deployment.
-func (r AppDeployments) LiveDeployment() (d vercel.Deployment, isListed bool) {
-	i := r.IndexOf(r.Production.LiveDeployment)
+func (a AppDeployments) LiveDeployment() (d vercel.Deployment, isListed bool) {
+	i := a.IndexOf(a.Production.LiveDeployment)
 	if i < 0 {
-		return vercel.Deployment{ID: r.Production.LiveDeployment}, false
+		return vercel.Deployment{ID: a.Production.LiveDeployment}, false
 	}
-	return r.Builds[i], true
+	return a.Builds[i], true
 }
 
 // LiveSince returns the time since when visitors get the live deployment, or zero if this is unknown.
-func (r AppDeployments) LiveSince() time.Time {
-	live, _ := r.LiveDeployment()
-	last := r.Production.LastChange
+func (a AppDeployments) LiveSince() time.Time {
+	live, _ := a.LiveDeployment()
+	last := a.Production.LastChange
 	if last.To == live.ID && last.At.After(live.ReadyAt) {
 		return last.At
 	}
 	return live.ReadyAt
 }
 
-func (r AppDeployments) IndexOf(id string) int {
-	return slices.IndexFunc(r.Builds, func(d vercel.Deployment) bool { return d.ID == id })
+func (a AppDeployments) IndexOf(id string) int {
+	return slices.IndexFunc(a.Builds, func(d vercel.Deployment) bool { return d.ID == id })
 }
 
 // issueReader lists the errors of an application that are new in a period. usual is the number of new errors in the period
@@ -114,5 +114,5 @@ func FindAppsOfDatabase(apps []App, target ops.Target) []App {
 }
 
 func (a App) Title() string {
-	return answer.PrintableName(a.Name) + ", " + answer.PrintableName(a.Target.Environment)
+	return answer.ShortName(a.Name) + ", " + answer.ShortName(a.Target.Environment)
 }

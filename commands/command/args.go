@@ -21,7 +21,7 @@ var (
 // EveryCommand replaces the name of a command in /db help all.
 const EveryCommand = "all"
 
-func (a CommandInfo) TakesDatabase() bool { return a.HasArg(DatabaseArg) || a.HasArg(DatabasesArg) }
+func (c CommandInfo) TakesDatabase() bool { return c.HasArg(DatabaseArg) || c.HasArg(DatabasesArg) }
 
 const (
 	AppliedWord    = "applied"

@@ -42,7 +42,7 @@ type BoundChange struct {
 	Plan               func(ctx context.Context) (PlannedChange[json.RawMessage], error)
 	DescribeDifference func(was, is json.RawMessage) string // may be empty
 	ApprovalCovers     func(was, is json.RawMessage) bool   // true if people approved enough for the new plan
-	Run                func(ctx context.Context, request approval.Request, plan json.RawMessage, progress Progress) (answer.View, error)
+	Run                func(ctx context.Context, request approval.Request, plan json.RawMessage, progress ops.Progress) (answer.View, error)
 	InspectOrphaned    func(ctx context.Context, request approval.Request, plan json.RawMessage) (ChangeOutcome, answer.View, error)
 }
 
@@ -105,7 +105,7 @@ func (c Change[A, P]) bind(args A) *BoundChange {
 			}
 			return c.ApprovalCovers(before, after)
 		},
-		Run: func(ctx context.Context, request approval.Request, body json.RawMessage, progress Progress) (answer.View, error) {
+		Run: func(ctx context.Context, request approval.Request, body json.RawMessage, progress ops.Progress) (answer.View, error) {
 			plan, err := DecodePlanOfSameVersion[P](body)
 			if err != nil {
 				return answer.View{}, err
@@ -187,23 +187,23 @@ func FormatCall(call ops.CommandCall) string {
 	about, isKnown := Declarations()[call.Path]
 	if !isKnown { // from another version of dbbot
 		about.Path = call.Path
-		about.Args = answer.MapSlice(slices.Sorted(maps.Keys(call.Args)), func(name string) Arg { return Arg{Name: name} })
+		about.Args = ops.Map(slices.Sorted(maps.Keys(call.Args)), func(name string) Arg { return Arg{Name: name} })
 	}
 	return about.FormatCall(call)
 }
 
-func (a CommandInfo) FormatCall(call ops.CommandCall) string {
+func (c CommandInfo) FormatCall(call ops.CommandCall) string {
 	if call.LegacyLine != "" {
 		return call.LegacyLine
 	}
 	var words []string
-	for _, arg := range a.Args {
+	for _, arg := range c.Args {
 		value, isSet := call.Args[arg.Name]
 		names, isList := value.([]string)
 		switch {
 		case !isSet:
 		case isList:
-			words = append(words, answer.MapSlice(names, QuoteArg)...)
+			words = append(words, ops.Map(names, QuoteArg)...)
 		case arg.Kind == NamedArg:
 			words = append(words, QuoteArg(arg.Name+"="+fmt.Sprint(value)))
 		case arg.Kind == ToArg || arg.Kind == FromArg:
@@ -216,7 +216,7 @@ func (a CommandInfo) FormatCall(call ops.CommandCall) string {
 			words = append(words, QuoteArg(fmt.Sprint(value)))
 		}
 	}
-	return a.joinPathAndArgs(words)
+	return c.joinPathAndArgs(words)
 }
 
 // unquotedWord matches words that need no quotes, unless they are small talk or part of a command's path.
@@ -361,14 +361,14 @@ func (c Command) DeclarationFault() string {
 }
 
 // WithAnswerNote adds a note before the notes of the answer.
-func (c BoundCall) WithAnswerNote(note answer.Text) BoundCall {
-	response := c.Answer
-	c.Answer = func(ctx context.Context, asker Asker, targets []ops.Target) (answer.View, error) {
+func (b BoundCall) WithAnswerNote(note answer.Text) BoundCall {
+	response := b.Answer
+	b.Answer = func(ctx context.Context, asker Asker, targets []ops.Target) (answer.View, error) {
 		view, err := response(ctx, asker, targets)
 		view.Notes = slices.Insert(slices.Clone(view.Notes), 0, note)
 		return view, err
 	}
-	return c
+	return b
 }
 
 // StatusTimeout limits what is read next to the databases. PingTimeout is the same for probes.

@@ -75,12 +75,9 @@ type Question[A any] struct {
 	Answer func(ctx context.Context, asker Asker, args A, targets []ops.Target) (answer.View, error)
 }
 
-// Progress reports how far a running change is. done and total are zero if unknown.
-type Progress func(phase string, done, total int64)
-
 // remainingTimeReporter adds the estimated remaining time of a phase to its name.
 type remainingTimeReporter struct {
-	forward     Progress
+	forward     ops.Progress
 	now         func() time.Time
 	phase       string
 	phaseStart  time.Time
@@ -88,23 +85,23 @@ type remainingTimeReporter struct {
 }
 
 // WithRemainingTime adds text like "about 2 minutes left" to phases with a known total.
-func WithRemainingTime(forward Progress) Progress {
+func WithRemainingTime(forward ops.Progress) ops.Progress {
 	p := &remainingTimeReporter{forward: forward, now: time.Now}
 	return p.reportProgress
 }
 
 // reportProgress needs no lock, because only one goroutine at a time calls a Progress.
-func (p *remainingTimeReporter) reportProgress(phase string, done, total int64) {
-	now := p.now()
-	if phase != p.phase {
-		p.phase, p.phaseStart, p.doneAtStart = phase, now, done
+func (r *remainingTimeReporter) reportProgress(phase string, done, total int64) {
+	now := r.now()
+	if phase != r.phase {
+		r.phase, r.phaseStart, r.doneAtStart = phase, now, done
 	}
-	elapsed, doneInPhase := now.Sub(p.phaseStart), done-p.doneAtStart
+	elapsed, doneInPhase := now.Sub(r.phaseStart), done-r.doneAtStart
 	if total > done && doneInPhase > 0 && elapsed >= answer.MinPhaseDuration {
 		remaining := time.Duration(float64(elapsed) * float64(total-done) / float64(doneInPhase))
 		phase += ", " + formatRemainingTime(remaining)
 	}
-	p.forward(phase, done, total)
+	r.forward(phase, done, total)
 }
 
 // formatRemainingTime rounds more for longer times, because the estimate is not exact.
@@ -139,7 +136,7 @@ type Change[A, P any] struct {
 	// Run is the only function that changes anything. A panic counts as a failure, and ops.ErrUnclear means that the outcome is
 	// unknown. If ctx ends, Run stops and reports how far it came. Everything that it stores in the database carries the request's
 	// number, so that InspectOrphaned can find it.
-	Run func(ctx context.Context, request approval.Request, plan P, progress Progress) (answer.View, error)
+	Run func(ctx context.Context, request approval.Request, plan P, progress ops.Progress) (answer.View, error)
 	// InspectOrphaned finds out what a Run did whose process died. It changes nothing, except that it may end a session that this
 	// Run left behind. If it returns an error, the outcome counts as unclear.
 	InspectOrphaned func(ctx context.Context, request approval.Request, plan P) (ChangeOutcome, answer.View, error)
@@ -197,9 +194,9 @@ func (a Asker) IsAllowed(risk ops.Risk, target ops.Target) bool {
 }
 
 // Usage formats a command with its arguments for the help: "status [database]", "cancel <pid> <database> [-- reason]".
-func (a CommandInfo) Usage() string {
+func (c CommandInfo) Usage() string {
 	var words []string
-	for _, arg := range a.Args {
+	for _, arg := range c.Args {
 		switch {
 		case arg.Kind == ToArg || arg.Kind == FromArg:
 			words = append(words, "["+string(arg.Kind)+" <"+arg.Name+">]")
@@ -210,24 +207,24 @@ func (a CommandInfo) Usage() string {
 			words = append(words, "<"+arg.Name+">")
 		}
 	}
-	if a.Risk != ops.RiskRead {
+	if c.Risk != ops.RiskRead {
 		words = append(words, "[-- reason]")
 	}
-	return a.joinPathAndArgs(words)
+	return c.joinPathAndArgs(words)
 }
 
 // joinPathAndArgs puts the arguments after the path. If ArgInsidePath is set, the first argument follows the path's first word.
-func (a CommandInfo) joinPathAndArgs(args []string) string {
-	if !a.ArgInsidePath || len(args) == 0 {
-		return strings.Join(append([]string{a.Path}, args...), " ")
+func (c CommandInfo) joinPathAndArgs(args []string) string {
+	if !c.ArgInsidePath || len(args) == 0 {
+		return strings.Join(append([]string{c.Path}, args...), " ")
 	}
-	first, last, _ := strings.Cut(a.Path, " ")
+	first, last, _ := strings.Cut(c.Path, " ")
 	return strings.Join(append([]string{first, args[0], last}, args[1:]...), " ")
 }
 
 // FindChoiceArg returns the name of the argument that lists a word among its few values, like "open|mine|all".
-func (a CommandInfo) FindChoiceArg(text string) string {
-	for _, arg := range a.Args {
+func (c CommandInfo) FindChoiceArg(text string) string {
+	for _, arg := range c.Args {
 		values := strings.Split(arg.Name, "|")
 		if len(values) > 1 && slices.Contains(values, strings.ToLower(text)) {
 			return arg.Name
@@ -236,7 +233,7 @@ func (a CommandInfo) FindChoiceArg(text string) string {
 	return ""
 }
 
-func (a CommandInfo) TakesDuration() bool { return a.HasArg(HoursArg) || a.HasArg(MinutesArg) }
+func (c CommandInfo) TakesDuration() bool { return c.HasArg(HoursArg) || c.HasArg(MinutesArg) }
 
 // HelpChapters are the chapters of the help, in the order of the list. They are the reasons why people come.
 var HelpChapters = []string{
@@ -244,8 +241,8 @@ var HelpChapters = []string{
 	"Back in time", "Who did what", "dbbot itself",
 }
 
-func (a CommandInfo) SummaryLine() answer.Text {
-	return answer.Text{answer.LiteralSpan(strings.TrimSuffix(a.Usage(), " [-- reason]")), {Text: ": " + a.Summary}}
+func (c CommandInfo) SummaryLine() answer.Text {
+	return answer.Text{answer.LiteralSpan(strings.TrimSuffix(c.Usage(), " [-- reason]")), {Text: ": " + c.Summary}}
 }
 
 // RiskTexts explains the risks.
@@ -259,6 +256,6 @@ var RiskTexts = map[ops.Risk]string{
 // maxPathWords is the maximum number of words in a command's path.
 const maxPathWords = 3
 
-func (a CommandInfo) HasArg(kind ArgKind) bool {
-	return slices.ContainsFunc(a.Args, func(arg Arg) bool { return arg.Kind == kind })
+func (c CommandInfo) HasArg(kind ArgKind) bool {
+	return slices.ContainsFunc(c.Args, func(arg Arg) bool { return arg.Kind == kind })
 }

@@ -15,7 +15,7 @@ func ReadingNote(at time.Time, took time.Duration) answer.Text {
 
 // DatabaseTitle is the name of a database with its environment.
 func DatabaseTitle(target ops.Target) string {
-	return answer.JoinNonEmpty(", ", answer.PrintableName(target.Database), answer.PrintableName(target.Environment))
+	return answer.JoinNonEmpty(", ", answer.ShortName(target.Database), answer.ShortName(target.Environment))
 }
 
 func MapReading[T, S any](r postgres.Reading[T], fallback S, convert func(T) S) S {
@@ -34,17 +34,17 @@ type FindingFacts struct {
 }
 
 // BuildSection combines a finding with its facts. It shows the reason of a problem first, then what to do, then the facts.
-func (v FindingFacts) BuildSection(f ops.Finding) answer.Section {
-	section := answer.Section{Title: f.Title, Severity: f.Severity, Summary: answer.PlainText(f.Summary), NeedsTitle: f.Why != ""}
-	if f.Severity == ops.OK {
-		if len(v.OkSummary) > 0 {
-			section.Summary = v.OkSummary
+func (f FindingFacts) BuildSection(finding ops.Finding) answer.Section {
+	section := answer.Section{Title: finding.Title, Severity: finding.Severity, Summary: answer.PlainText(finding.Summary), NeedsTitle: finding.Why != ""}
+	if finding.Severity == ops.OK {
+		if len(f.OkSummary) > 0 {
+			section.Summary = f.OkSummary
 		}
-		section.Lines = append(answer.ReasonAndFixLines(f), v.AlwaysLines...)
+		section.Lines = append(answer.ReasonAndFixLines(finding), f.AlwaysLines...)
 		return section
 	}
-	section.Lines = slices.Concat(answer.ReasonAndFixLines(f), v.ProblemLines, v.AlwaysLines)
-	section.Buttons = v.Buttons
+	section.Lines = slices.Concat(answer.ReasonAndFixLines(finding), f.ProblemLines, f.AlwaysLines)
+	section.Buttons = f.Buttons
 	return section
 }
 

@@ -104,7 +104,7 @@ const AllIsWellText = "All checks OK"
 // SummarizeProblems summarizes the problems and what is unknown.
 func (r Report) SummarizeProblems() answer.Text {
 	problems, unknown := r.ProblemSections(), r.SectionsWithSeverity(ops.Unknown)
-	sentences := answer.MapSlice(problems[:min(len(problems), MaxLeadProblems)], func(s answer.Section) string { return answer.Capitalize(s.Headline()) + "." })
+	sentences := ops.Map(problems[:min(len(problems), MaxLeadProblems)], func(s answer.Section) string { return answer.Capitalize(s.Headline()) + "." })
 	switch {
 	case len(problems) > MaxLeadProblems:
 		sentences = append(sentences, "Other problems: "+JoinTitles(problems[MaxLeadProblems:])+".")
@@ -123,7 +123,7 @@ func (r Report) SummarizeProblems() answer.Text {
 }
 
 func JoinTitles(sections []answer.Section) string {
-	return strings.Join(answer.MapSlice(sections, func(s answer.Section) string { return answer.TitleInSentence(s.Title) }), ", ")
+	return strings.Join(ops.Map(sections, func(s answer.Section) string { return answer.TitleInSentence(s.Title) }), ", ")
 }
 
 // mergeUnknownSections joins sections that are unknown for the same reason, for example because one right is missing.
@@ -169,7 +169,7 @@ func (r Report) OverviewSection(path string) answer.Section {
 		switch {
 		case r.Figures != nil:
 			section.Summary = r.Figures
-			buttons := slices.Concat(answer.MapSlice(r.Sections, func(s answer.Section) []answer.Button { return s.Buttons })...)
+			buttons := slices.Concat(ops.Map(r.Sections, func(s answer.Section) []answer.Button { return s.Buttons })...)
 			section.Buttons = buttons[:min(len(buttons), maxOverviewButtons)]
 		case r.OKSummary == "" && len(r.OverviewLines) > 0:
 			section.Summary, section.Lines = r.OverviewLines[0], r.OverviewLines[1:]
@@ -177,7 +177,7 @@ func (r Report) OverviewSection(path string) answer.Section {
 		return section
 	}
 	worst, shown := reasons[0], reasons[:min(len(reasons), MaxLeadProblems)]
-	section.Summary = answer.PlainText(strings.Join(answer.MapSlice(shown, answer.Section.Headline), "; "))
+	section.Summary = answer.PlainText(strings.Join(ops.Map(shown, answer.Section.Headline), "; "))
 	if r.OverviewLines == nil {
 		section.Lines = worst.Lines[:min(len(worst.Lines), maxOverviewLines)]
 	}
@@ -217,11 +217,11 @@ func AnsweringServerNotes(server postgres.Reading[postgres.Server]) []answer.Tex
 
 // DatabaseCallLiteral is a question about a database as people type it.
 func DatabaseCallLiteral(path, database string) answer.Span {
-	return answer.LiteralSpan("/db " + FormatCall(DatabaseCall(path, answer.PrintableName(database))))
+	return answer.LiteralSpan("/db " + FormatCall(DatabaseCall(path, answer.ShortName(database))))
 }
 
 func DatabaseCallButton(path string, target ops.Target) answer.Button {
-	return answer.Button{Name: answer.Capitalize(path) + " " + answer.PrintableName(target.Database), Call: DatabaseCall(path, target.Database)}
+	return answer.Button{Name: answer.Capitalize(path) + " " + answer.ShortName(target.Database), Call: DatabaseCall(path, target.Database)}
 }
 
 func NoDatabaseView(title string) answer.View {
@@ -240,7 +240,7 @@ func (r Report) WithFindingSections(findings []ops.Finding) Report {
 
 // countBySeverity returns text like "1 critical, 4 warnings, 2 unknown, 20 OK".
 func (r Report) countBySeverity() string {
-	return answer.JoinNonEmpty(", ", answer.MapSlice([]ops.Severity{ops.Critical, ops.Warning, ops.Unknown, ops.OK}, func(severity ops.Severity) string {
+	return answer.JoinNonEmpty(", ", ops.Map([]ops.Severity{ops.Critical, ops.Warning, ops.Unknown, ops.OK}, func(severity ops.Severity) string {
 		n := len(r.SectionsWithSeverity(severity))
 		return answer.CountIfAny(n, severity.String()+answer.ValueIf(severity == ops.Warning && n > 1, "s"))
 	})...)

@@ -62,7 +62,7 @@ func ReadAllRetryingAtTerminal[A any](
 				reads = append(reads, func() { results[i] = read(roundCtx, target) })
 			}
 		}
-		answer.RunParallel(reads...)
+		ops.RunParallel(reads...)
 		cancel()
 		ctx = context.WithoutCancel(ctx) // the first round may have used up the time of ctx
 	}
@@ -87,7 +87,7 @@ func BuildOverview(title, path string, reports []Report, columns ...answer.Colum
 	sectionCount := len(reports)
 	hasColumns := len(columns) > 0 && reports[0].Figures != nil // figures are easier to compare in a table
 	if sectionCount > MaxOverviewSections || hasColumns {
-		problems := answer.FilterSlice(reports, func(r Report) bool { return r.overviewSeverity() >= ops.Warning })
+		problems := ops.Filter(reports, func(r Report) bool { return r.overviewSeverity() >= ops.Warning })
 		sectionCount = min(MaxOverviewSections, len(problems))
 	}
 	var slowest time.Duration
@@ -131,7 +131,7 @@ func remainingReportsTable(reports []Report, alreadyShownCount int, columns []an
 	for _, r := range reports {
 		exactState, _ := r.Severity().MarshalText() // for programs; people read the other text
 		state := answer.Text{{Text: r.Severity().String(), ExactValue: string(exactState)}}
-		row := []answer.Text{answer.PlainText(r.shortName()), answer.PlainText(answer.PrintableName(r.Target.Environment)), state}
+		row := []answer.Text{answer.PlainText(r.shortName()), answer.PlainText(answer.ShortName(r.Target.Environment)), state}
 		if len(columns) == 0 {
 			row = append(row, r.OverviewSection("").Summary)
 		}
@@ -176,15 +176,15 @@ func describeWorstReport(reports []Report) string {
 	if worst.Down == nil {
 		text = worst.shortName() + ", " + worst.ProblemSections()[0].Headline() + "."
 	}
-	equallyBad := answer.FilterSlice(reports[1:], func(r Report) bool { return r.overviewSeverity() == worst.Severity() })
+	equallyBad := ops.Filter(reports[1:], func(r Report) bool { return r.overviewSeverity() == worst.Severity() })
 	if len(equallyBad) > 0 {
-		text += " Also: " + answer.JoinFewNames(answer.MapSlice(equallyBad, Report.shortName)) + "."
+		text += " Also: " + answer.JoinFewNames(ops.Map(equallyBad, Report.shortName)) + "."
 	}
 	return text
 }
 
 // shortName is the name without the environment.
-func (r Report) shortName() string { return cmp.Or(r.Title, answer.PrintableName(r.Target.Database)) }
+func (r Report) shortName() string { return cmp.Or(r.Title, answer.ShortName(r.Target.Database)) }
 
 // moveSharedProblemsToServerReports moves the problems that concern a whole server from the reports of its databases to a report of the server.
 func moveSharedProblemsToServerReports(reports []Report) (servers []Report) {
@@ -198,8 +198,8 @@ func moveSharedProblemsToServerReports(reports []Report) (servers []Report) {
 			reportsByServer[r.ServerAddress] = append(reportsByServer[r.ServerAddress], &reports[i])
 		}
 	}
-	servers = answer.MapSlice(order, func(address string) Report { return moveSharedProblemsToServerReport(reportsByServer[address]) })
-	servers = answer.FilterSlice(servers, func(server Report) bool { return len(server.Sections) > 0 })
+	servers = ops.Map(order, func(address string) Report { return moveSharedProblemsToServerReport(reportsByServer[address]) })
+	servers = ops.Filter(servers, func(server Report) bool { return len(server.Sections) > 0 })
 	answer.SortWorstFirst(servers, Report.Severity)
 	return servers
 }
@@ -214,7 +214,7 @@ func moveSharedProblemsToServerReport(databases []*Report) (server Report) {
 	down := 0
 	sectionCount := map[string]int{} // how many databases have the same title and summary
 	for _, r := range databases {
-		names = append(names, answer.PrintableName(r.Target.Database))
+		names = append(names, answer.ShortName(r.Target.Database))
 		server.OverviewCells = append(server.OverviewCells, answer.PlainText(r.Target.Database))
 		if r.Down != nil {
 			down++

@@ -65,105 +65,105 @@ type ScreenBuilder struct {
 	problemCount     int           // sections with a problem
 }
 
-func (g *ScreenBuilder) IsTruncated() bool { return !reflect.DeepEqual(g.View, g.FullView) }
+func (s *ScreenBuilder) IsTruncated() bool { return !reflect.DeepEqual(s.View, s.FullView) }
 
 // selectHeadlines adds the headlines of the problems, and the buttons of the first problem that has any.
-func (g *ScreenBuilder) selectHeadlines() {
+func (s *ScreenBuilder) selectHeadlines() {
 	hasButtons := false
-	for i, part := range g.Parts {
+	for i, part := range s.Parts {
 		if !answer.IsActionable(part) {
 			continue
 		}
 		if answer.IsProblem(part) {
-			g.problemCount++
+			s.problemCount++
 		}
-		g.actionableCount++
-		if g.actionableCount > MaxHeadlines {
-			g.HidesDetails = true
+		s.actionableCount++
+		if s.actionableCount > MaxHeadlines {
+			s.HidesDetails = true
 			continue
 		}
-		s := *part.Section
-		s.Lines, s.Buttons = nil, nil
+		section := *part.Section
+		section.Lines, section.Buttons = nil, nil
 		if !hasButtons {
-			s.Buttons = part.Section.Buttons
-			hasButtons = len(s.Buttons) > 0
+			section.Buttons = part.Section.Buttons
+			hasButtons = len(section.Buttons) > 0
 		}
-		g.excerpts[i] = answer.Part{Section: &s}
-		g.linesLeft -= g.excerpts[i].Height()
+		s.excerpts[i] = answer.Part{Section: &section}
+		s.linesLeft -= s.excerpts[i].Height()
 	}
 	for _, severity := range []ops.Severity{ops.Unknown, ops.OK} {
-		if len(g.sectionsWithSeverity(severity)) > 0 {
-			g.linesLeft--
+		if len(s.sectionsWithSeverity(severity)) > 0 {
+			s.linesLeft--
 		}
 	}
 }
 
 // fitLead removes the lead if it is long, or if it only repeats what the headlines count. The name of the commit always stays.
-func (g *ScreenBuilder) fitLead() {
-	for _, part := range g.excerpts {
+func (s *ScreenBuilder) fitLead() {
+	for _, part := range s.excerpts {
 		if part.Section == nil {
 			continue
 		}
 		repeatsHeadline := part.Section.Summary == nil && answer.IsProblem(part)
-		if repeatsHeadline || answer.TextHeight(g.Lead) > maxLeadLines {
-			g.Lead = answer.ExtractCommitText(g.Lead)
+		if repeatsHeadline || answer.TextHeight(s.Lead) > maxLeadLines {
+			s.Lead = answer.ExtractCommitText(s.Lead)
 		}
 	}
-	g.linesLeft -= answer.TextHeight(g.Lead)
+	s.linesLeft -= answer.TextHeight(s.Lead)
 }
 
 // selectButtons adds the buttons of the other sections, as long as there is space.
-func (g *ScreenBuilder) selectButtons() {
-	for i, part := range g.Parts {
-		s := g.excerpts[i].Section
-		if s == nil || len(s.Buttons) > 0 {
+func (s *ScreenBuilder) selectButtons() {
+	for i, part := range s.Parts {
+		section := s.excerpts[i].Section
+		if section == nil || len(section.Buttons) > 0 {
 			continue
 		}
-		if height := answer.ButtonsHeight(part.Section.Buttons); height <= g.linesLeft {
-			s.Buttons = part.Section.Buttons
-			g.linesLeft -= height
+		if height := answer.ButtonsHeight(part.Section.Buttons); height <= s.linesLeft {
+			section.Buttons = part.Section.Buttons
+			s.linesLeft -= height
 		}
 	}
 }
 
 // selectDetailLines adds the details below the headlines. The worst problem gets some lines even if there is no space left.
-func (g *ScreenBuilder) selectDetailLines() {
+func (s *ScreenBuilder) selectDetailLines() {
 	isFirst := true
-	for i, part := range g.Parts {
-		s := g.excerpts[i].Section
-		if s == nil {
+	for i, part := range s.Parts {
+		section := s.excerpts[i].Section
+		if section == nil {
 			continue
 		}
-		if isFirst && g.problemCount > 0 && len(part.Section.Lines) > 0 {
-			g.linesLeft = max(g.linesLeft, MinWorstLines)
+		if isFirst && s.problemCount > 0 && len(part.Section.Lines) > 0 {
+			s.linesLeft = max(s.linesLeft, MinWorstLines)
 		}
 		isFirst = false
-		s.Lines = g.takeFittingLines(part.Section.Lines, s.Buttons)
-		g.HidesDetails = g.HidesDetails || len(s.Lines) < len(part.Section.Lines)
+		section.Lines = s.takeFittingLines(part.Section.Lines, section.Buttons)
+		s.HidesDetails = s.HidesDetails || len(section.Lines) < len(part.Section.Lines)
 	}
 }
 
 // takeFittingLines returns the first lines for which there is space. It omits a command if one of the buttons calls this command.
-func (g *ScreenBuilder) takeFittingLines(lines []answer.Text, buttons []answer.Button) (fitting []answer.Text) {
+func (s *ScreenBuilder) takeFittingLines(lines []answer.Text, buttons []answer.Button) (fitting []answer.Text) {
 	for _, line := range lines {
 		isButton := func(b answer.Button) bool { return line.String() == "/db "+FormatCall(b.Call) }
 		if slices.ContainsFunc(buttons, isButton) {
 			continue
 		}
-		if answer.TextHeight(line) > g.linesLeft {
+		if answer.TextHeight(line) > s.linesLeft {
 			break
 		}
-		g.linesLeft -= answer.TextHeight(line)
+		s.linesLeft -= answer.TextHeight(line)
 		fitting = append(fitting, line)
 	}
 	return fitting
 }
 
 // selectCode adds as many lines of SQL as fit. It joins the SQL of all files.
-func (g *ScreenBuilder) selectCode() {
+func (s *ScreenBuilder) selectCode() {
 	var code answer.Code
 	first := -1
-	for i, part := range g.Parts {
+	for i, part := range s.Parts {
 		switch {
 		case part.Code == nil:
 		case first < 0:
@@ -177,64 +177,64 @@ func (g *ScreenBuilder) selectCode() {
 		return
 	}
 	var excerpt answer.Code
-	if lines := max(g.linesLeft, g.reservedSQLLines); lines > minTableRows {
+	if lines := max(s.linesLeft, s.reservedSQLLines); lines > minTableRows {
 		excerpt = *code.TruncateLines(min(lines, MaxSQLLines))
-		g.excerpts[first] = answer.Part{Code: &excerpt}
+		s.excerpts[first] = answer.Part{Code: &excerpt}
 	}
-	g.HidesDetails = g.HidesDetails || strings.TrimSpace(excerpt.Text) != strings.TrimSpace(code.Text)
+	s.HidesDetails = s.HidesDetails || strings.TrimSpace(excerpt.Text) != strings.TrimSpace(code.Text)
 }
 
 // selectFacts adds facts, tables and charts. Only answers without a problem have space for them.
-func (g *ScreenBuilder) selectFacts() {
-	for i, part := range g.Parts {
-		isShown := g.excerpts[i] != (answer.Part{})
+func (s *ScreenBuilder) selectFacts() {
+	for i, part := range s.Parts {
+		isShown := s.excerpts[i] != (answer.Part{})
 		isNoFact := part.Section != nil && (part.Section.Severity != ops.NoSeverity || part.Section.OnlyInFull)
 		if isShown || isNoFact || part.Code != nil {
 			continue
 		}
-		if part.Height() <= g.linesLeft {
-			g.excerpts[i] = part
-			g.linesLeft -= part.Height()
+		if part.Height() <= s.linesLeft {
+			s.excerpts[i] = part
+			s.linesLeft -= part.Height()
 			continue
 		}
-		g.HidesDetails = true
-		switch rows := g.linesLeft/answer.TableRowLines - 1; {
-		case part.Section != nil && answer.TextHeight(part.Section.FirstLine()) < g.linesLeft:
-			s := *part.Section
-			g.linesLeft -= answer.TextHeight(s.FirstLine())
-			s.Buttons, s.Lines = nil, g.takeFittingLines(s.Lines, nil)
-			g.excerpts[i] = answer.Part{Section: &s}
+		s.HidesDetails = true
+		switch rows := s.linesLeft/answer.TableRowLines - 1; {
+		case part.Section != nil && answer.TextHeight(part.Section.FirstLine()) < s.linesLeft:
+			section := *part.Section
+			s.linesLeft -= answer.TextHeight(section.FirstLine())
+			section.Buttons, section.Lines = nil, s.takeFittingLines(section.Lines, nil)
+			s.excerpts[i] = answer.Part{Section: &section}
 		case part.Table != nil && rows >= minTableRows:
-			g.excerpts[i] = answer.Part{Table: part.Table.TruncateRows(rows, "")}
+			s.excerpts[i] = answer.Part{Table: part.Table.TruncateRows(rows, "")}
 		case part.Chart != nil && i == 0:
-			g.excerpts[i] = part
+			s.excerpts[i] = part
 		}
 		return // the following parts are less important than the one that did not fit
 	}
 }
 
 // buildParts returns the selected parts in their order. One line names what could not be read, and another one what is OK.
-func (g *ScreenBuilder) buildParts() []answer.Part {
-	answer.SortWorstFirst(g.excerpts, func(p answer.Part) ops.Severity {
+func (s *ScreenBuilder) buildParts() []answer.Part {
+	answer.SortWorstFirst(s.excerpts, func(p answer.Part) ops.Severity {
 		if answer.IsActionable(p) {
 			return p.Section.Severity
 		}
 		return ops.NoSeverity
 	})
-	parts := slices.DeleteFunc(g.excerpts, func(p answer.Part) bool { return p == answer.Part{} })
-	if hidden := g.actionableCount - MaxHeadlines; hidden > 0 {
+	parts := slices.DeleteFunc(s.excerpts, func(p answer.Part) bool { return p == answer.Part{} })
+	if hidden := s.actionableCount - MaxHeadlines; hidden > 0 {
 		parts = append(parts, answer.SectionPart("", answer.Textf("and %d more", hidden)))
 	}
 	for _, severity := range []ops.Severity{ops.Unknown, ops.OK} {
-		if sections := g.sectionsWithSeverity(severity); len(sections) > 0 {
+		if sections := s.sectionsWithSeverity(severity); len(sections) > 0 {
 			parts = append(parts, answer.Part{Section: summarizeSections(sections)})
 		}
 	}
 	return parts
 }
 
-func (g *ScreenBuilder) sectionsWithSeverity(severity ops.Severity) (sections []*answer.Section) {
-	for _, part := range g.View.Parts {
+func (s *ScreenBuilder) sectionsWithSeverity(severity ops.Severity) (sections []*answer.Section) {
+	for _, part := range s.View.Parts {
 		if part.Section != nil && part.Section.Severity == severity && !part.Section.OnlyInFull && !answer.IsActionable(part) {
 			sections = append(sections, part.Section)
 		}

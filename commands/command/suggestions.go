@@ -12,7 +12,7 @@ const MaxSuggestionButtons = 5 // one row on a wide screen, and still readable o
 
 // CallSuggestions are buttons whose names are the commands as people type them.
 func CallSuggestions(calls ...ops.CommandCall) []ops.Suggestion {
-	return answer.MapSlice(calls, func(call ops.CommandCall) ops.Suggestion {
+	return ops.Map(calls, func(call ops.CommandCall) ops.Suggestion {
 		return ops.Suggestion{Name: answer.Capitalize(FormatCall(call)), Call: call}
 	})
 }

@@ -108,7 +108,7 @@ func describeSessionCounts(r postgres.Reading[postgres.SessionSummary]) string {
 
 // progressSections shows how far long commands are, for example VACUUM and CREATE INDEX. It returns nil if none runs.
 func progressSections(r postgres.Reading[[]postgres.Progress]) []answer.Section {
-	section := answer.Section{Title: "Progress", Severity: ops.OK, Lines: answer.MapSlice(r.Value, progressLine)}
+	section := answer.Section{Title: "Progress", Severity: ops.OK, Lines: ops.Map(r.Value, progressLine)}
 	switch {
 	case r.Fault != nil:
 		section.Severity, section.Summary = ops.Unknown, answer.PlainText(r.Fault.Message)
@@ -123,10 +123,10 @@ func progressSections(r postgres.Reading[[]postgres.Progress]) []answer.Section 
 func progressLine(p postgres.Progress) answer.Text {
 	progress := ": progress not visible"
 	if p.Phase != "" {
-		progress = ": " + answer.PrintableName(p.Phase) + answer.ValueIf(p.Total > 0, fmt.Sprintf(", %.0f%%", p.Percent()))
+		progress = ": " + answer.ShortName(p.Phase) + answer.ValueIf(p.Total > 0, fmt.Sprintf(", %.0f%%", p.Percent()))
 	}
 	relation := answer.ValueIf(p.Relation != "", answer.Textf(" %v", answer.LiteralName(p.Relation)))
-	return answer.Textf("%v, %s%v%s", pidText(p.PID), answer.PrintableName(p.Command), relation, progress)
+	return answer.Textf("%v, %s%v%s", pidText(p.PID), answer.ShortName(p.Command), relation, progress)
 }
 
 // busySessionsTable lists the sessions that run a statement or hold a transaction open, the longest first.
@@ -154,7 +154,7 @@ func busySessionsTable(a postgres.ActivityReport) answer.Table {
 
 func busySessionName(s postgres.BusySession) answer.Span {
 	if !s.IsClient() && s.BackendType != "" {
-		return answer.Span{Text: answer.PrintableName(s.BackendType)}
+		return answer.Span{Text: answer.ShortName(s.BackendType)}
 	}
 	return clientName(s.User, s.Application)
 }

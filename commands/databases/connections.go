@@ -24,7 +24,7 @@ func ConnectionsCommand(reader ConnectionReader) command.Command {
 func reportConnections(asker command.Asker, c postgres.ConnectionReport) command.Report {
 	s := ServerStatus{Target: c.Target, Asker: asker, Status: c.Status}
 	f := command.Report{ReportHeader: c.ReportHeader, OKSummary: s.ConnectionsFigure() + " used", Tables: []answer.Table{clientTable(c.Clients.Value)}}
-	f.Sections = answer.MapSlice(c.Findings(), func(f ops.Finding) answer.Section { return s.FindingSection(f, DescribedPIDs{}) })
+	f.Sections = ops.Map(c.Findings(), func(f ops.Finding) answer.Section { return s.FindingSection(f, DescribedPIDs{}) })
 	if c.Down == nil && c.Clients.Fault == nil {
 		f.Sections = append(f.Sections, longIdleSection(asker, c, f.Sections[0].Severity), poolerSection(c))
 	}
@@ -75,7 +75,7 @@ func clientTable(c postgres.Clients) answer.Table {
 	for _, g := range c.Groups {
 		table.Rows = append(table.Rows, []answer.Text{
 			{clientName(g.User, g.Application)},
-			answer.NonZeroText(g.Sessions), answer.PlainText(answer.PrintableName(g.Client)), answer.PlainText(answer.PrintableName(g.Database)),
+			answer.NonZeroText(g.Sessions), answer.PlainText(answer.ShortName(g.Client)), answer.PlainText(answer.ShortName(g.Database)),
 			answer.NonZeroText(g.Active), answer.NonZeroText(g.Idle), answer.NonZeroText(g.IdleInTransaction), longestIdleCell(g),
 		})
 	}

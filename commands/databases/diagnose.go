@@ -43,7 +43,7 @@ func DiagnoseCommand(reader Diagnoser, statusPages StatusPageReader, configured 
 				return diagnoseAddress(ctx, reader, configured, asker, *typed)
 			}
 			return AddProviderIncidents(ctx, statusPages, func() (answer.View, error) {
-				reports := answer.MapParallel(targets, func(target ops.Target) command.Report {
+				reports := ops.MapParallel(targets, func(target ops.Target) command.Report {
 					return DiagnosisReport(reader.Diagnose(ctx, target.Database))
 				})
 				if len(reports) == 1 {
@@ -76,7 +76,7 @@ func diagnoseAddress(
 
 // DiagnosisReport lists the cause, and then the steps in the order in which dbbot tried them.
 func DiagnosisReport(d postgres.Diagnosis) command.Report {
-	r := command.Report{KeepsOrder: true, OKSummary: answer.PrintableName(d.Target.Database) + " can be reached"}
+	r := command.Report{KeepsOrder: true, OKSummary: answer.ShortName(d.Target.Database) + " can be reached"}
 	r.Target, r.At, r.Took, r.Down = d.Target, d.At, d.Took, d.Cause
 	for _, s := range d.Steps {
 		if s.Took >= minShownDuration {

@@ -115,9 +115,9 @@ type SessionSignalPlan struct {
 	ClientAddress string     `json:"client"`
 }
 
-func (p SessionSignalPlan) signalTarget(s postgres.Signal) postgres.SignalTarget {
+func (s SessionSignalPlan) signalTarget(signal postgres.Signal) postgres.SignalTarget {
 	return postgres.SignalTarget{
-		Signal: s, SystemID: p.SystemID, Database: p.Database, PID: p.PID, SessionStart: p.SessionStart, WorkStart: p.WorkStart,
+		Signal: signal, SystemID: s.SystemID, Database: s.Database, PID: s.PID, SessionStart: s.SessionStart, WorkStart: s.WorkStart,
 	}
 }
 
@@ -157,7 +157,7 @@ func (s SessionSignalChange) plan(ctx context.Context, w wantedSession) (planned
 		return planned, &ops.Error{Message: message, Hint: "/db locks " + command.QuoteArg(w.target.Database) + " shows who blocks whom now."}
 	}
 	if !exists {
-		return refuse(fmt.Sprintf("Session %d does not exist on %s.", w.pid, answer.PrintableName(w.target.Database)))
+		return refuse(fmt.Sprintf("Session %d does not exist on %s.", w.pid, answer.ShortName(w.target.Database)))
 	}
 	if b.SessionStart != nil && w.sessionStart != nil && !w.sessionStart.Equal(*b.SessionStart) {
 		return refuse(fmt.Sprintf("Session %d has ended. Another session now has its number.", w.pid))
@@ -185,7 +185,7 @@ func (s SessionSignalChange) plan(ctx context.Context, w wantedSession) (planned
 	return planned, nil
 }
 
-func (s SessionSignalChange) run(ctx context.Context, _ approval.Request, p SessionSignalPlan, progress command.Progress) (answer.View, error) {
+func (s SessionSignalChange) run(ctx context.Context, _ approval.Request, p SessionSignalPlan, progress ops.Progress) (answer.View, error) {
 	progress(s.signalPhase, 0, 0)
 	state, err := s.sessions.SignalSession(ctx, p.Alias, p.signalTarget(s.signal), func() { progress(s.waitPhase, 0, 0) })
 	if err != nil {
@@ -242,7 +242,7 @@ func (s SessionSignalChange) PlanView(b postgres.Backend) answer.View {
 		view.AddSection(answer.Section{Title: title, Summary: summary, Lines: lines})
 	}
 	addSection("Session", answer.Textf("%v, %v", pidText(b.PID), clientName(cmp.Or(b.User, b.BackendType), b.Application)))
-	client := answer.ValueIf(b.ClientAddress != "", "from "+answer.PrintableName(b.ClientAddress)+", ")
+	client := answer.ValueIf(b.ClientAddress != "", "from "+answer.ShortName(b.ClientAddress)+", ")
 	addSection("Connected", answer.Textf("%s%v", client, momentText(b.SessionStart, "since ", "")))
 	addSection("Doing", describeSessionState(b))
 	addSection("Transaction", momentText(b.TransactionStart, "open since ", "none open"))
@@ -269,7 +269,7 @@ func describeSessionState(b postgres.Backend) answer.Text {
 	case b.State == "":
 		return answer.PlainText("no permission to read")
 	}
-	return momentText(b.StateChange, answer.PrintableName(b.State)+" since ", answer.PrintableName(b.State))
+	return momentText(b.StateChange, answer.ShortName(b.State)+" since ", answer.ShortName(b.State))
 }
 
 func describeBlockedCount(b postgres.Backend) answer.Text {
@@ -283,7 +283,7 @@ func describeBlockedCount(b postgres.Backend) answer.Text {
 }
 
 func blockedSessionLines(b postgres.Backend) []answer.Text {
-	return answer.TruncateLines(MaxShownBlocked, answer.MapSlice(b.Blocked, func(w postgres.LockWait) answer.Text {
+	return answer.TruncateLines(MaxShownBlocked, ops.Map(b.Blocked, func(w postgres.LockWait) answer.Text {
 		return answer.Textf("%v, waits %s for %v", pidText(w.PID), w.Waited, describeAwaitedLock(w))
 	}), "and %d more")
 }

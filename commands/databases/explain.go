@@ -42,7 +42,7 @@ const (
 
 // explainView shows the remarkable steps first, and then the whole plan.
 func explainView(statement string, e postgres.ExplainReport) answer.View {
-	view := answer.View{Title: "Explain " + answer.PrintableName(statement) + " of " + e.Target.Database, Buttons: answer.RefreshAndShareButtons()}
+	view := answer.View{Title: "Explain " + answer.ShortName(statement) + " of " + e.Target.Database, Buttons: answer.RefreshAndShareButtons()}
 	if e.GivenAsSQL {
 		view.Title, view.Lead = "Explain a statement on "+e.Target.Database, answer.Text{literalQuery(postgres.NormalizedSQL(statement))}
 	}

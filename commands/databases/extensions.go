@@ -49,7 +49,7 @@ func judgeExtensions(extensions []extension) ops.Finding {
 	case len(missing) > 0:
 		return ops.Finding{
 			Severity: ops.Warning,
-			Summary:  fmt.Sprintf("the files of %s are not on this server, so its functions fail", answer.PrintableName(missing[0].Name)),
+			Summary:  fmt.Sprintf("the files of %s are not on this server, so its functions fail", answer.ShortName(missing[0].Name)),
 			Fix:      "Install its package for this version of PostgreSQL, or drop the extension.",
 		}
 	case len(outdated) > 0:
@@ -58,7 +58,7 @@ func judgeExtensions(extensions []extension) ops.Finding {
 		return ops.Finding{
 			Severity: ops.Warning, Fix: "ALTER EXTENSION " + first.Name + " UPDATE;",
 			Summary: fmt.Sprintf("%s an update: %s %s can be updated to %s",
-				count, answer.PrintableName(first.Name), answer.PrintableName(first.Version), answer.PrintableName(first.NewerVersion)),
+				count, answer.ShortName(first.Name), answer.ShortName(first.Version), answer.ShortName(first.NewerVersion)),
 		}
 	}
 	return ops.Finding{Severity: ops.OK, Summary: ops.FormatCount(len(extensions), "extension") + ", none with an update"}
@@ -70,7 +70,7 @@ func extensionTable(extensions []extension) answer.Table {
 	}}
 	for _, e := range extensions {
 		table.Rows = append(table.Rows, []answer.Text{
-			answer.NameCell(e.Name), answer.NameCell(e.Version), answer.PlainText(answer.PrintableName(e.NewerVersion)), answer.NameCell(e.Schema),
+			answer.NameCell(e.Name), answer.NameCell(e.Version), answer.PlainText(answer.ShortName(e.NewerVersion)), answer.NameCell(e.Schema),
 			answer.PlainText(ops.Printable(e.Description, answer.MaxQueryRunes)),
 		})
 	}

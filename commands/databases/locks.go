@@ -56,7 +56,7 @@ func reportLocks(asker command.Asker, status postgres.Status) command.Report {
 	if idleHolders := locks.IdleAdvisoryHolders; len(idleHolders) > 0 && locks.WaitingSessions == 0 {
 		r.Sections = append(r.Sections, answer.Section{
 			Title: "Advisory locks", Summary: answer.PlainText("held by an idle session. A migration that needs this lock will fail"),
-			Lines: answer.MapSlice(idleHolders, DescribedPIDs{}.formatSessionOnce), Buttons: EndSessionButtons(asker, status.Target, idleHolders[0]),
+			Lines: ops.Map(idleHolders, DescribedPIDs{}.formatSessionOnce), Buttons: EndSessionButtons(asker, status.Target, idleHolders[0]),
 		})
 	}
 	if n := status.Counters.Value.Deadlocks; n > 0 {
@@ -76,14 +76,14 @@ func describeWaitingCount(n int) string {
 // maxStatusTreeLines limits the tree in a status. A phone does not show more, and the beginning of the tree matters most.
 const maxStatusTreeLines = 10
 
-func (t DescribedPIDs) blockedSessionsFacts(l postgres.Locks) command.FindingFacts {
+func (d DescribedPIDs) blockedSessionsFacts(l postgres.Locks) command.FindingFacts {
 	if l.WaitingSessions == 0 {
 		return command.FindingFacts{OkSummary: answer.PlainText("none")}
 	}
 	tree := l.Tree()
 	return command.FindingFacts{
 		OkSummary:    answer.PlainText(ops.FormatCount(l.WaitingSessions, "session") + " blocked, only briefly"),
-		ProblemLines: append(suggestSessionToEnd(tree), t.lockTreeLines(tree, maxStatusTreeLines)...),
+		ProblemLines: append(suggestSessionToEnd(tree), d.lockTreeLines(tree, maxStatusTreeLines)...),
 	}
 }
 
@@ -103,27 +103,27 @@ func suggestSessionToEnd(tree []*postgres.LockTreeNode) []answer.Text {
 }
 
 // lockTreeLines draws who waits for whom, in at most maxLines lines.
-func (t DescribedPIDs) lockTreeLines(tree []*postgres.LockTreeNode, maxLines int) (lines []answer.Text) {
+func (d DescribedPIDs) lockTreeLines(tree []*postgres.LockTreeNode, maxLines int) (lines []answer.Text) {
 	for _, root := range tree {
-		lines = t.appendLockBranch(lines, root, 0)
+		lines = d.appendLockBranch(lines, root, 0)
 	}
 	return answer.TruncateLines(maxLines, lines, "and %d lines more")
 }
 
 // appendLockBranch draws a session and, indented below it, the sessions that wait for it.
-func (t DescribedPIDs) appendLockBranch(lines []answer.Text, node *postgres.LockTreeNode, depth int) []answer.Text {
+func (d DescribedPIDs) appendLockBranch(lines []answer.Text, node *postgres.LockTreeNode, depth int) []answer.Text {
 	var line answer.Text
 	switch {
 	case node.Wait != nil:
-		line = append(answer.PlainText(strings.Repeat("  ", max(depth-1, 0))+"↳ "), t.formatWaitingSession(node)...)
+		line = append(answer.PlainText(strings.Repeat("  ", max(depth-1, 0))+"↳ "), d.formatWaitingSession(node)...)
 	case node.Session.PID == 0:
 		line = preparedTransactionLine(node.Session)
 	default:
-		line = t.formatSessionOnce(node.Session)
+		line = d.formatSessionOnce(node.Session)
 	}
 	lines = append(lines, line)
 	for _, waiter := range node.Waiters {
-		lines = t.appendLockBranch(lines, waiter, depth+1)
+		lines = d.appendLockBranch(lines, waiter, depth+1)
 	}
 	return lines
 }
@@ -137,8 +137,8 @@ func preparedTransactionLine(s postgres.Session) answer.Text {
 		answer.RecommendedStatement(prepared.RollbackSQL()))
 }
 
-func (t DescribedPIDs) formatWaitingSession(node *postgres.LockTreeNode) answer.Text {
-	t[node.Session.PID] = true
+func (d DescribedPIDs) formatWaitingSession(node *postgres.LockTreeNode) answer.Text {
+	d[node.Session.PID] = true
 	session := node.Session
 	return answer.Textf("%v, %v, waits %s for %v%v", pidText(session.PID), clientName(session.User, session.Application), node.Wait.Waited,
 		describeAwaitedLock(*node.Wait), lastStatementText(session))

@@ -43,7 +43,7 @@ func (t Tools) BuildConnectionProbes(targets []ops.Target) (probes []probe) {
 		probes = append(probes, func(context.Context) answer.Section { return SlackSocketsSection(t.Chat.State()) },
 			func(context.Context) answer.Section { return SlackScopesSection(t.Chat.State()) })
 	}
-	probes = append(probes, answer.MapSlice(targets, t.databaseProbe)...)
+	probes = append(probes, ops.Map(targets, t.databaseProbe)...)
 	if t.StateDatabase != nil {
 		probes = append(probes, pingProbe("state database", t.StateDatabase, ops.Critical, "no changes are possible until it answers"))
 	}
@@ -55,7 +55,7 @@ func (t Tools) BuildConnectionProbes(targets []ops.Target) (probes []probe) {
 
 // RunProbes runs all probes in parallel and returns their sections in the same order.
 func RunProbes(ctx context.Context, probes []probe) []answer.Section {
-	return answer.MapParallel(probes, func(run probe) answer.Section {
+	return ops.MapParallel(probes, func(run probe) answer.Section {
 		probeCtx, cancel := context.WithTimeout(ctx, PingTimeout)
 		defer cancel()
 		return run(probeCtx)

@@ -19,13 +19,13 @@ func AddProviderIncidents(ctx context.Context, pages StatusPageReader, buildView
 	}
 	var reports []statuspage.ProviderStatus
 	readStatuses := func() { reports = pages.ReadStatusesWithShortTimeout(ctx) }
-	answer.RunParallel(
+	ops.RunParallel(
 		func() { view, err = buildView() },
-		func() { _ = answer.CapturePanic(readStatuses) }) // the view is more important than the status pages
+		func() { _ = ops.CapturePanic(readStatuses) }) // the view is more important than the status pages
 	if err != nil {
 		return view, err
 	}
-	unreadable := answer.MapSlice(answer.FilterSlice(reports, func(r statuspage.ProviderStatus) bool { return r.IsUnreadable }),
+	unreadable := ops.Map(ops.Filter(reports, func(r statuspage.ProviderStatus) bool { return r.IsUnreadable }),
 		func(r statuspage.ProviderStatus) string { return r.Provider })
 	var incidents []answer.Part
 	for _, r := range reports {

@@ -55,9 +55,9 @@ const MaxDescribedItems = 5
 func replicaFacts(r postgres.Replication) command.FindingFacts {
 	f := command.FindingFacts{OkSummary: answer.PlainText(cmp.Or(answer.ValueIf(r.ReplicaCount > 0, ops.FormatCount(r.ReplicaCount, "replica")), "none"))}
 	for _, replica := range r.Replicas[:min(len(r.Replicas), MaxDescribedItems)] {
-		address := answer.ValueIf(replica.ClientAddress != "", " at "+answer.PrintableName(replica.ClientAddress))
+		address := answer.ValueIf(replica.ClientAddress != "", " at "+answer.ShortName(replica.ClientAddress))
 		f.AlwaysLines = append(f.AlwaysLines, answer.Textf("%v%s: %s, %s, %s",
-			answer.LiteralName(replica.Name), address, answer.PrintableName(replica.State), answer.PrintableName(replica.Sync), describeReplicaLag(replica)))
+			answer.LiteralName(replica.Name), address, answer.ShortName(replica.State), answer.ShortName(replica.Sync), describeReplicaLag(replica)))
 	}
 	return f
 }
@@ -87,7 +87,7 @@ func slotFacts(s postgres.Replication, server postgres.Server) command.FindingFa
 		f.AlwaysLines = append(f.AlwaysLines, line)
 		if !slot.Active && !server.Replica {
 			f.ProblemLines = append(f.ProblemLines,
-				answer.Textf("to drop %s and free its WAL: %v", answer.PrintableName(slot.Name), answer.RecommendedStatement(slot.DropSQL())))
+				answer.Textf("to drop %s and free its WAL: %v", answer.ShortName(slot.Name), answer.RecommendedStatement(slot.DropSQL())))
 		}
 	}
 	if s.MaxSlotWAL == 0 && len(f.ProblemLines) > 0 {
@@ -106,7 +106,7 @@ func walReceiverFacts(replication postgres.Replication) command.FindingFacts {
 	if r.Sender != "" {
 		f.AlwaysLines = append(f.AlwaysLines, answer.Textf("receives from %v", answer.LiteralName(r.Sender)))
 	}
-	conflicts := answer.JoinNonEmpty(", ", answer.MapSlice(slices.Sorted(maps.Keys(r.Conflicts)), func(reason string) string {
+	conflicts := answer.JoinNonEmpty(", ", ops.Map(slices.Sorted(maps.Keys(r.Conflicts)), func(reason string) string {
 		return answer.CountIfAny(int(r.Conflicts[reason]), "for a "+strings.ReplaceAll(reason, "_", " "))
 	})...)
 	if conflicts != "" {
@@ -159,7 +159,7 @@ func replicaTableIfMany(replicas []postgres.Replica) answer.Table {
 	for _, replica := range replicas {
 		table.Rows = append(table.Rows, []answer.Text{
 			{answer.LiteralName(replica.Name)},
-			answer.PlainText(answer.PrintableName(replica.ClientAddress)), answer.PlainText(answer.PrintableName(replica.State)), answer.PlainText(answer.PrintableName(replica.Sync)),
+			answer.PlainText(answer.ShortName(replica.ClientAddress)), answer.PlainText(answer.ShortName(replica.State)), answer.PlainText(answer.ShortName(replica.Sync)),
 			answer.SizeText(replica.UnreplayedBytes), answer.DurationText(replica.WriteLag), answer.DurationText(replica.FlushLag), answer.DurationText(replica.ReplayLag),
 		})
 	}
@@ -176,7 +176,7 @@ func slotTableIfMany(slots []postgres.Slot) answer.Table {
 	for _, slot := range slots {
 		table.Rows = append(table.Rows, []answer.Text{
 			{answer.LiteralName(slot.Name)},
-			answer.PlainText(slot.Kind), answer.PlainText(answer.PrintableName(slot.Database)),
+			answer.PlainText(slot.Kind), answer.PlainText(answer.ShortName(slot.Database)),
 			answer.PlainText(cmp.Or(answer.ValueIf(slot.Active, "yes"), "no")), answer.PlainText(slot.WALStatus), answer.SizeText(slot.KeptWAL),
 		})
 	}

@@ -17,15 +17,15 @@ type DescribedPIDs map[int]bool
 
 // formatSessionOnce describes a session: who, since when, and its last statement. If an earlier line has described the session, only its
 // pid and age follow.
-func (t DescribedPIDs) formatSessionOnce(s postgres.Session) answer.Text {
-	if t[s.PID] {
+func (d DescribedPIDs) formatSessionOnce(s postgres.Session) answer.Text {
+	if d[s.PID] {
 		return answer.Textf("%v (above)%s", pidText(s.PID), describeStateDuration(s))
 	}
-	t[s.PID] = true
+	d[s.PID] = true
 	return answer.Textf("%v, %v%s%v", pidText(s.PID), clientName(s.User, s.Application), describeStateDuration(s), lastStatementText(s))
 }
 
-func (t DescribedPIDs) LongestRunningFacts(a postgres.Activity) command.FindingFacts {
+func (d DescribedPIDs) LongestRunningFacts(a postgres.Activity) command.FindingFacts {
 	var parts []string
 	if len(a.LongestQueries) > 0 {
 		parts = append(parts, "query "+a.LongestQueries[0].QueryAge.String())
@@ -41,7 +41,7 @@ func (t DescribedPIDs) LongestRunningFacts(a postgres.Activity) command.FindingF
 	// Concat copies the lists, because concurrent requests may share them.
 	for _, s := range slices.Concat(a.LongestQueries, a.LongestTransactions) {
 		if !listed[s.PID] {
-			f.ProblemLines = append(f.ProblemLines, t.formatSessionOnce(s))
+			f.ProblemLines = append(f.ProblemLines, d.formatSessionOnce(s))
 		}
 		listed[s.PID] = true
 	}
@@ -52,12 +52,12 @@ func (t DescribedPIDs) LongestRunningFacts(a postgres.Activity) command.FindingF
 	return f
 }
 
-func (t DescribedPIDs) idleInTransactionFacts(a postgres.Activity) command.FindingFacts {
+func (d DescribedPIDs) idleInTransactionFacts(a postgres.Activity) command.FindingFacts {
 	if len(a.LongestIdle) == 0 {
 		return command.FindingFacts{OkSummary: answer.PlainText("none")}
 	}
 	idle := answer.PlainText(ops.FormatCount(a.IdleInTransaction, "session") + ", the longest " + a.LongestIdle[0].StateAge.String())
-	return command.FindingFacts{OkSummary: idle, ProblemLines: answer.MapSlice(a.LongestIdle, t.formatSessionOnce)}
+	return command.FindingFacts{OkSummary: idle, ProblemLines: ops.Map(a.LongestIdle, d.formatSessionOnce)}
 }
 
 func describeCurrentWork(s postgres.BusySession, waits map[int]postgres.LockWait) answer.Text {
@@ -80,7 +80,7 @@ func describeInactiveState(s postgres.BusySession) string {
 		"idle in transaction (aborted)": "idle in a failed transaction",
 		"fastpath function call":        "runs a function",
 		"disabled":                      "unknown: track_activities is off",
-	}[s.State], answer.PrintableName(s.State))
+	}[s.State], answer.ShortName(s.State))
 }
 
 // describeWaitEvent translates a type of wait event (PostgreSQL manual, table 28.4). The server's own name of the event follows in
@@ -97,7 +97,7 @@ func describeWaitEvent(eventType, event string) string {
 	case eventType == "" || eventType == "Lock":
 		return description
 	}
-	return strings.TrimSpace(description + " (" + answer.PrintableName(event) + ")")
+	return strings.TrimSpace(description + " (" + answer.ShortName(event) + ")")
 }
 
 func pidText(n int) answer.Text {
@@ -125,7 +125,7 @@ func lastStatementText(s postgres.Session) answer.Text {
 }
 
 func clientName(user, application string) answer.Span {
-	return answer.LiteralSpan(answer.PrintableName(user) + answer.ValueIf(application != "" && application != user, " via "+answer.PrintableName(application)))
+	return answer.LiteralSpan(answer.ShortName(user) + answer.ValueIf(application != "" && application != user, " via "+answer.ShortName(application)))
 }
 
 func literalQuery(q postgres.NormalizedSQL) answer.Span {
@@ -144,7 +144,7 @@ func describeAwaitedLock(w postgres.LockWait) answer.Text {
 	case text != "":
 		return answer.PlainText(text)
 	case w.Relation == "":
-		return answer.PlainText("a lock of kind " + answer.PrintableName(w.LockType))
+		return answer.PlainText("a lock of kind " + answer.ShortName(w.LockType))
 	}
 	return answer.Textf("table %v", answer.LiteralName(w.Relation))
 }

@@ -51,7 +51,7 @@ func nonDefaultSettingTable(v postgres.Settings) answer.Table {
 			value, defaultValue = "not shown", "" // the setting may hold a password
 		}
 		shown := answer.Span{Text: ops.Printable(value, answer.MaxQueryRunes), ExactValue: value}
-		table.Rows = append(table.Rows, []answer.Text{{answer.LiteralName(setting)}, {shown}, answer.PlainText(answer.PrintableName(defaultValue)), answer.PlainText(from)})
+		table.Rows = append(table.Rows, []answer.Text{{answer.LiteralName(setting)}, {shown}, answer.PlainText(answer.ShortName(defaultValue)), answer.PlainText(from)})
 	}
 	defaults := map[string]string{}
 	for _, s := range v.Settings {
@@ -79,15 +79,15 @@ func settingOrigin(s postgres.Setting) string {
 	case s.File == "postgresql.auto.conf":
 		return "ALTER SYSTEM"
 	case s.File != "":
-		return fmt.Sprintf("%s, line %d", answer.PrintableName(s.File), s.Line)
+		return fmt.Sprintf("%s, line %d", answer.ShortName(s.File), s.Line)
 	}
-	return answer.PrintableName(s.Source)
+	return answer.ShortName(s.Source)
 }
 
 func roleSettingScope(s postgres.RoleSetting) string {
 	switch {
 	case s.Role != "":
-		return "role " + answer.PrintableName(s.Role) + answer.ValueIf(s.InThisDatabase, " in this database")
+		return "role " + answer.ShortName(s.Role) + answer.ValueIf(s.InThisDatabase, " in this database")
 	case s.InThisDatabase:
 		return "this database"
 	}

@@ -60,11 +60,11 @@ func setupView(target ops.Target, duties []postgres.Duty, s postgres.SetupReport
 	case script != "":
 		view.Severity = ops.Warning
 		view.Lead = answer.Textf("Rights are missing. %s must run this in psql. Then run this command again.",
-			cmp.Or(answer.PrintableName(missing.Admin), "A superuser"))
+			cmp.Or(answer.ShortName(missing.Admin), "A superuser"))
 		view.AddCode("Still to do", script)
 		view.AddCode("Then set a password for each new role. psql asks for it", missing.PasswordCommands())
 	case view.Severity != ops.OK && len(missing.SuperuserStatements()) > 0:
-		view.Lead = answer.PlainText("All that " + answer.PrintableName(missing.Admin) + " may run is done.")
+		view.Lead = answer.PlainText("All that " + answer.ShortName(missing.Admin) + " may run is done.")
 	case view.Severity != ops.OK:
 		view.Lead = answer.PlainText("The server has all needed roles and rights. The configuration does not use them yet.")
 	default:
@@ -82,7 +82,7 @@ func setupView(target ops.Target, duties []postgres.Duty, s postgres.SetupReport
 	if missing.OpenSchemas.Count > 0 {
 		roles = append(roles, publicCreateRightsSection(missing.OpenSchemas))
 	}
-	view.Parts = append(view.Parts, answer.MapSlice(roles, func(s answer.Section) answer.Part { return answer.Part{Section: &s} })...)
+	view.Parts = append(view.Parts, ops.Map(roles, func(s answer.Section) answer.Part { return answer.Part{Section: &s} })...)
 	return view
 }
 
@@ -122,7 +122,7 @@ func dutySection(m postgres.MissingSetup, a postgres.DutyAccount, title, field s
 func superuserSection(m postgres.MissingSetup) answer.Section {
 	section := answer.Section{
 		Title:   "Only a superuser can run this",
-		Summary: answer.PlainText("unless the provider also allows " + answer.PrintableName(m.Admin)),
+		Summary: answer.PlainText("unless the provider also allows " + answer.ShortName(m.Admin)),
 	}
 	for _, statement := range m.SuperuserStatements() {
 		i := slices.IndexFunc(m.Steps, func(s postgres.SetupStep) bool { return s.SQL+";" == statement })
@@ -162,7 +162,7 @@ func explainMissingStep(step postgres.SetupStep) string {
 func optionalPrivilegesSection(steps []postgres.SetupStep) answer.Section {
 	return answer.Section{
 		Title: "Optional", Summary: answer.PlainText("to let dbbot see " + steps[0].Reveals + ", which may contain passwords:"),
-		Lines: answer.MapSlice(steps, func(s postgres.SetupStep) answer.Text { return answer.Text{answer.RecommendedStatement(s.SQL + ";")} }),
+		Lines: ops.Map(steps, func(s postgres.SetupStep) answer.Text { return answer.Text{answer.RecommendedStatement(s.SQL + ";")} }),
 	}
 }
 
@@ -183,7 +183,7 @@ func superuserObjectSections(m postgres.MissingSetup) []answer.Section {
 func publicCreateRightsSection(open postgres.NameList) answer.Section {
 	return answer.Section{
 		Title: "Also", Summary: answer.PlainText("everyone can create objects in " + open.String() + ". If no application needs this:"),
-		Lines: answer.MapSlice(open.First, func(schema string) answer.Text {
+		Lines: ops.Map(open.First, func(schema string) answer.Text {
 			return answer.Text{answer.RecommendedStatement("REVOKE CREATE ON SCHEMA " + schema + " FROM PUBLIC;")}
 		}),
 	}

@@ -121,11 +121,11 @@ func ServerFilesSections(files postgres.ServerFiles, t postgres.Thresholds) []an
 func temporaryFilesSections(t postgres.TemporaryFiles) []answer.Section {
 	return answer.ValueIf(t.Bytes >= minNotableBytes, []answer.Section{{
 		Title: "Temporary files now", Severity: ops.Warning, Summary: answer.SizeText(t.Bytes), NeedsTitle: true,
-		Lines: answer.MapSlice(t.Sessions, func(s postgres.SessionTemporaryFiles) answer.Text {
+		Lines: ops.Map(t.Sessions, func(s postgres.SessionTemporaryFiles) answer.Text {
 			if s.User == "" {
 				return answer.Textf("%v has ended, but its %s stay until the server restarts", pidText(s.PID), s.Bytes)
 			}
-			return answer.Textf("%v, %v in %s: %s", pidText(s.PID), clientName(s.User, s.Application), answer.PrintableName(s.Database), s.Bytes)
+			return answer.Textf("%v, %v in %s: %s", pidText(s.PID), clientName(s.User, s.Application), answer.ShortName(s.Database), s.Bytes)
 		}),
 	}})
 }
@@ -168,7 +168,7 @@ func tableSizesTable(tables []postgres.TableSize) answer.Table {
 func indexSizesTable(indexes []postgres.IndexSize) answer.Table {
 	return answer.Table{
 		Title: "Largest indexes", Columns: []answer.Column{{Name: "index"}, {Name: "size", AlignRight: true}},
-		Rows: answer.MapSlice(indexes, func(index postgres.IndexSize) []answer.Text {
+		Rows: ops.Map(indexes, func(index postgres.IndexSize) []answer.Text {
 			return []answer.Text{
 				answer.NameCell(index.Name),
 				estimatedSizeText(index.Bytes, index.IsEstimate),
@@ -244,8 +244,8 @@ func databaseSizesView(reports []postgres.DatabaseSizeReport) answer.View {
 // the hidden ones.
 func otherDatabasesTable(o postgres.OtherDatabases, grant string) (t answer.Table, notes []answer.Text) {
 	t = answer.Table{Title: "Other databases on this server", Columns: []answer.Column{{Name: "database"}, {Name: "size", AlignRight: true}}}
-	t.Rows = answer.MapSlice(o.Databases, func(d postgres.OtherDatabase) []answer.Text {
-		return []answer.Text{answer.PlainText(answer.PrintableName(d.Name)), answer.SizeText(d.Bytes)}
+	t.Rows = ops.Map(o.Databases, func(d postgres.OtherDatabase) []answer.Text {
+		return []answer.Text{answer.PlainText(answer.ShortName(d.Name)), answer.SizeText(d.Bytes)}
 	})
 	return t, answer.NonEmptyTexts(
 		answer.ValueIf(o.Hidden > 0, answer.Textf("no permission to measure %s: %v", ops.FormatCount(o.Hidden, "more database"), answer.FormatFix(grant))),

@@ -37,7 +37,7 @@ func SlowStatementsCommand(reader SlowStatementReader, configured []ops.Target) 
 			if !slices.Contains(statementOrders, order) {
 				example := append(parse.DatabaseNames(configured[:min(len(configured), 1)]), "mean")
 				return "", nil, &ops.Error{
-					Message: fmt.Sprintf("“%s” is not a database and not a sort order.", answer.PrintableName(v.Word("order"))),
+					Message: fmt.Sprintf("“%s” is not a database and not a sort order.", answer.ShortName(v.Word("order"))),
 					Hint:    "Sort orders are total, mean and calls: /db slow " + strings.Join(example, " "),
 				}
 			}
@@ -59,10 +59,10 @@ func reportSlowAndRunning(
 ) command.Report {
 	var statements postgres.SlowStatementReport
 	var activity command.Report
-	answer.RunParallel(
+	ops.RunParallel(
 		func() { statements = reader.SlowStatements(ctx, target.Database, order) },
 		func() { // if this panics, the statistics are still shown
-			_ = answer.CapturePanic(func() { activity = ReportActivity(asker, reader.Activity(ctx, target.Database)) })
+			_ = ops.CapturePanic(func() { activity = ReportActivity(asker, reader.Activity(ctx, target.Database)) })
 		})
 	r := reportSlowStatements(statements)
 	if activity.Down == nil {

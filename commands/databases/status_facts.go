@@ -117,7 +117,7 @@ const maxFigureQueryRunes = 80
 
 func serverFacts(v postgres.Server) command.FindingFacts {
 	version, _, _ := strings.Cut(v.Version, " ")
-	provider := answer.ValueIf(v.Provider != "", " on "+answer.PrintableName(string(v.Provider)))
+	provider := answer.ValueIf(v.Provider != "", " on "+answer.ShortName(string(v.Provider)))
 	text := answer.Textf("PostgreSQL %s%s, up %s", ops.PrintableName(version), provider, v.Uptime)
 	if v.SinceCrash > 0 {
 		text = answer.Textf("PostgreSQL %s%s, up %s since a crash", ops.PrintableName(version), provider, v.SinceCrash)
@@ -177,11 +177,11 @@ func deadlockAndTempFileFacts(c postgres.Counters) command.FindingFacts {
 }
 
 func replicationFacts(v postgres.Replication) command.FindingFacts {
-	replicas := answer.MapSlice(v.Replicas, func(r postgres.Replica) answer.Text {
+	replicas := ops.Map(v.Replicas, func(r postgres.Replica) answer.Text {
 		return answer.Textf("%v: %s, %s, %s behind%s",
-			answer.LiteralName(r.Name), answer.PrintableName(r.State), answer.PrintableName(r.Sync), r.UnreplayedBytes, answer.AgeIfKnown(r.ReplayLag, ", "))
+			answer.LiteralName(r.Name), answer.ShortName(r.State), answer.ShortName(r.Sync), r.UnreplayedBytes, answer.AgeIfKnown(r.ReplayLag, ", "))
 	})
-	return command.FindingFacts{OkSummary: answer.PlainText(describeReplication(v)), AlwaysLines: append(replicas, answer.MapSlice(v.Slots, slotLine)...)}
+	return command.FindingFacts{OkSummary: answer.PlainText(describeReplication(v)), AlwaysLines: append(replicas, ops.Map(v.Slots, slotLine)...)}
 }
 
 // describeReplication summarizes the replicas of a primary, or the lag of a replica, and the number of slots.
@@ -197,7 +197,7 @@ func slotLine(s postgres.Slot) answer.Text {
 	state := cmp.Or(answer.ValueIf(s.Active, "active"), "inactive"+answer.AgeIfKnown(s.InactiveFor, ", for "))
 	kept := cmp.Or(answer.ValueIf(s.IsUnused(), "keeps no WAL"), fmt.Sprintf("keeps %s of WAL (%s)", s.KeptWAL, s.WALStatus))
 	return answer.Textf("slot %v (%s): %s%s, %s", answer.LiteralName(s.Name), s.Kind, state,
-		answer.ValueIf(s.InvalidationReason != "", ", invalid: "+answer.PrintableName(s.InvalidationReason)), kept)
+		answer.ValueIf(s.InvalidationReason != "", ", invalid: "+answer.ShortName(s.InvalidationReason)), kept)
 }
 
 func sizeFacts(size postgres.Reading[postgres.Size], tables postgres.Reading[postgres.TableEstimates]) (f command.FindingFacts) {
@@ -209,7 +209,7 @@ func sizeFacts(size postgres.Reading[postgres.Size], tables postgres.Reading[pos
 	}
 	f.ProblemLines = []answer.Text{answer.Textf("about %s (estimate)", tables.Value.TotalBytes)}
 	if largest := tables.Value.Largest; len(largest) > 0 {
-		f.AlwaysLines = []answer.Text{answer.JoinTexts(", ", answer.MapSlice(largest, func(t postgres.TableEstimate) answer.Text {
+		f.AlwaysLines = []answer.Text{answer.JoinTexts(", ", ops.Map(largest, func(t postgres.TableEstimate) answer.Text {
 			return answer.Textf("%v about %s", answer.LiteralName(t.Name), t.Bytes)
 		})...)}
 	}

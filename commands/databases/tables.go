@@ -96,14 +96,14 @@ func tableOrSuggestionsView(typed string, r postgres.TableReport) (answer.View, 
 	}
 	switch {
 	case r.Down != nil:
-		return command.Report{ReportHeader: r.ReportHeader}.FullView("Table " + answer.PrintableName(typed)), nil
+		return command.Report{ReportHeader: r.ReportHeader}.FullView("Table " + answer.ShortName(typed)), nil
 	case r.Lookup.Fault != nil:
 		unread := command.Report{ReportHeader: r.ReportHeader, Sections: []answer.Section{command.UnreadSection("Table", r.Lookup.Fault)}}
-		return unread.FullView("Table " + answer.PrintableName(typed)), nil
+		return unread.FullView("Table " + answer.ShortName(typed)), nil
 	case lookup.Table != nil:
 		return tableDetailView(r), nil
 	case len(lookup.MatchingNames) > 0:
-		return suggestTables("Tables called "+answer.PrintableName(typed), "Several schemas have this table. Which one?", lookup.MatchingNames)
+		return suggestTables("Tables called "+answer.ShortName(typed), "Several schemas have this table. Which one?", lookup.MatchingNames)
 	}
 	_, nameWithoutSchema, hasSchema := strings.Cut(typed, ".")
 	if !hasSchema {
@@ -112,22 +112,22 @@ func tableOrSuggestionsView(typed string, r postgres.TableReport) (answer.View, 
 	similar := answer.SimilarNames(nameWithoutSchema, lookup.SimilarNames)
 	if len(similar) == 0 {
 		return answer.View{}, &ops.Error{
-			Message: fmt.Sprintf("There is no table called “%s” in %s.", answer.PrintableName(typed), answer.PrintableName(r.Target.Database)),
+			Message: fmt.Sprintf("There is no table called “%s” in %s.", answer.ShortName(typed), answer.ShortName(r.Target.Database)),
 			Hint:    "/db " + command.FormatCall(command.NewCall("tables", r.Target.Database)) + " lists them.",
 		}
 	}
 	question := fmt.Sprintf("There is no table called “%s”. Did you mean %s?",
-		answer.PrintableName(typed), ops.Plural(len(similar), "this one", "one of these"))
+		answer.ShortName(typed), ops.Plural(len(similar), "this one", "one of these"))
 	return suggestTables("Tables", question, similar)
 }
 
 // tableButtons creates at most five buttons, because Slack has no room for more in a line.
 func tableButtons(names []string, target ops.Target) []answer.Button {
-	return answer.MapSlice(names[:min(len(names), 5)], func(full string) answer.Button { return command.TableButton(full, target) })
+	return ops.Map(names[:min(len(names), 5)], func(full string) answer.Button { return command.TableButton(full, target) })
 }
 
 func joinRelationNames(names []string) answer.Text {
-	return answer.JoinTexts(", ", answer.MapSlice(names, func(full string) answer.Text { return answer.Text{answer.RelationName(full)} })...)
+	return answer.JoinTexts(", ", ops.Map(names, func(full string) answer.Text { return answer.Text{answer.RelationName(full)} })...)
 }
 
 // tableDetailView shows the findings about one table, then its size, structure and use.
@@ -165,7 +165,7 @@ func tableDetailView(t postgres.TableReport) answer.View {
 	if f.Table.Size.IsEstimate {
 		r.Notes = []answer.Text{answer.PlainText("Its size is from its last VACUUM or ANALYZE, because the table is locked.")}
 	}
-	return r.FullView(tableKindTitle(f.Table.Kind) + " " + answer.PrintableName(answer.WithoutPublicSchema(f.Table.Name)))
+	return r.FullView(tableKindTitle(f.Table.Kind) + " " + answer.ShortName(answer.WithoutPublicSchema(f.Table.Name)))
 }
 
 func tableKindTitle(kind postgres.TableKind) string {
@@ -188,16 +188,16 @@ func describeTableSize(f postgres.TableLookup) string {
 		answer.ValueIf(size.IndexBytes+size.TOASTBytes > 0, fmt.Sprintf(": %s of data, %s of indexes", size.RowBytes, size.IndexBytes)) +
 		answer.ValueIf(size.TOASTBytes > size.RowBytes/10, fmt.Sprintf(", %s of long values (TOAST)", size.TOASTBytes)) +
 		answer.ValueIf(t.Partitions > 0, ", in "+ops.FormatCount(t.Partitions, "partition")) +
-		answer.ValueIf(t.Partitions == 0 && t.PartitionOf != "", ", a partition of "+answer.PrintableName(answer.WithoutPublicSchema(t.PartitionOf))) +
+		answer.ValueIf(t.Partitions == 0 && t.PartitionOf != "", ", a partition of "+answer.ShortName(answer.WithoutPublicSchema(t.PartitionOf))) +
 		answer.ValueIf(t.Unlogged, ", unlogged, so a crash empties it")
 }
 
 func columnTable(columns []postgres.Column) answer.Table {
 	t := answer.Table{Title: "Columns", Columns: []answer.Column{{Name: "column"}, {Name: "type"}, {Name: "default"}}}
 	for _, c := range columns {
-		value := cmp.Or(answer.ValueIf(c.Identity, "counted up"), answer.ValueIf(c.Generated, "computed"), answer.PrintableName(string(c.Default)))
+		value := cmp.Or(answer.ValueIf(c.Identity, "counted up"), answer.ValueIf(c.Generated, "computed"), answer.ShortName(string(c.Default)))
 		t.Rows = append(t.Rows, []answer.Text{
-			answer.PlainText(answer.PrintableName(c.Name)), answer.PlainText(answer.PrintableName(c.Type) + answer.ValueIf(c.NotNull, " not null")), answer.PlainText(value),
+			answer.PlainText(answer.ShortName(c.Name)), answer.PlainText(answer.ShortName(c.Type) + answer.ValueIf(c.NotNull, " not null")), answer.PlainText(value),
 		})
 	}
 	return t
@@ -205,8 +205,8 @@ func columnTable(columns []postgres.Column) answer.Table {
 
 // indexLines describes the indexes in sentences, because a message on a phone has no room for a second table.
 func indexLines(indexes []postgres.TableIndex) []answer.Text {
-	return answer.MapSlice(indexes, func(i postgres.TableIndex) answer.Text {
-		properties := answer.JoinNonEmpty(", ", answer.PrintableName(i.Columns), answer.ValueIf(i.Primary, "primary key"), answer.ValueIf(i.Unique && !i.Primary, "unique"),
+	return ops.Map(indexes, func(i postgres.TableIndex) answer.Text {
+		properties := answer.JoinNonEmpty(", ", answer.ShortName(i.Columns), answer.ValueIf(i.Primary, "primary key"), answer.ValueIf(i.Unique && !i.Primary, "unique"),
 			answer.ValueIf(i.Partial, "for some rows"), answer.ValueIf(i.Method != "btree", i.Method),
 			answer.ValueIf(!i.Valid && !i.Building, "invalid"), answer.ValueIf(i.Building, "being built"))
 		return answer.Textf("%v on %s: %s, used %s", answer.RelationName(i.Name), properties, i.Bytes, formatTimes(i.Scans))
@@ -289,7 +289,7 @@ func privilegeLines(f postgres.TableLookup) []answer.Text {
 }
 
 func triggerLines(triggers []postgres.Trigger) []answer.Text {
-	return answer.MapSlice(triggers, func(t postgres.Trigger) answer.Text {
+	return ops.Map(triggers, func(t postgres.Trigger) answer.Text {
 		return answer.Textf("%v calls %v%s",
 			answer.LiteralName(t.Name), answer.LiteralName(answer.WithoutPublicSchema(t.Function)), answer.ValueIf(t.Disabled, ", disabled"))
 	})

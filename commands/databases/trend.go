@@ -61,44 +61,44 @@ type databaseTrend struct {
 	timeZone string
 }
 
-func (t databaseTrend) view() answer.View {
-	database := answer.PrintableName(t.target.Database)
-	view := answer.View{Title: fmt.Sprintf("%s, the last %s", database, answer.PeriodText(t.lookBack)), Buttons: answer.RefreshAndShareButtons()}
-	if len(t.Points) == 0 {
+func (d databaseTrend) view() answer.View {
+	database := answer.ShortName(d.target.Database)
+	view := answer.View{Title: fmt.Sprintf("%s, the last %s", database, answer.PeriodText(d.lookBack)), Buttons: answer.RefreshAndShareButtons()}
+	if len(d.Points) == 0 {
 		view.Lead = answer.PlainText("dbbot has no data about " + database + " for this time. " +
 			"It collects data every minute while it runs. Try again soon.")
-		if !t.OldestSampleAt.IsZero() {
-			view.Notes = []answer.Text{{{Text: "The oldest data is from "}, answer.MomentSpan(t.OldestSampleAt), {Text: "."}}}
+		if !d.OldestSampleAt.IsZero() {
+			view.Notes = []answer.Text{{{Text: "The oldest data is from "}, answer.MomentSpan(d.OldestSampleAt), {Text: "."}}}
 		}
 		return view
 	}
-	view.Lead = answer.PlainText(t.summarizeTrend())
+	view.Lead = answer.PlainText(d.summarizeTrend())
 	var emptyCharts []string
-	for _, c := range t.charts() {
+	for _, c := range d.charts() {
 		if _, _, hasValues := c.Range(); hasValues {
 			view.Parts = append(view.Parts, answer.Part{Chart: &c})
 		} else {
 			emptyCharts = append(emptyCharts, strings.ToLower(c.Title[:1])+c.Title[1:])
 		}
 	}
-	if len(t.Points) == 1 && t.Points[0].Looks == 1 {
+	if len(d.Points) == 1 && d.Points[0].Looks == 1 {
 		view.Notes = append(view.Notes, answer.PlainText(
 			"These are the first values. Rates, such as transactions a second, appear after a minute."))
 	} else if len(emptyCharts) > 0 {
 		view.Notes = append(view.Notes, answer.PlainText(
 			"No data about: "+strings.Join(emptyCharts, ", ")+". See /db status "+database+"."))
 	}
-	if t.OldestSampleAt.After(t.ReadAt.Add(-t.lookBack).Add(t.PointWidth)) {
-		view.Notes = append(view.Notes, answer.Text{{Text: "dbbot has data since "}, answer.MomentSpan(t.OldestSampleAt), {Text: "."}})
+	if d.OldestSampleAt.After(d.ReadAt.Add(-d.lookBack).Add(d.PointWidth)) {
+		view.Notes = append(view.Notes, answer.Text{{Text: "dbbot has data since "}, answer.MomentSpan(d.OldestSampleAt), {Text: "."}})
 	}
 	view.Notes = append(view.Notes, answer.PlainText(fmt.Sprintf(
-		"Each point covers %s. Connections, sessions, size and lag show the highest value, the others the mean.", answer.PeriodText(t.PointWidth))))
+		"Each point covers %s. Connections, sessions, size and lag show the highest value, the others the mean.", answer.PeriodText(d.PointWidth))))
 	return view
 }
 
-func (t databaseTrend) summarizeTrend() string {
+func (d databaseTrend) summarizeTrend() string {
 	var down, deadlocks int64
-	for _, p := range t.Points {
+	for _, p := range d.Points {
 		down += p.Looks - p.Up
 		if p.Deadlocks != nil {
 			deadlocks += *p.Deadlocks
@@ -106,26 +106,26 @@ func (t databaseTrend) summarizeTrend() string {
 	}
 	outage := "It did not answer for " + ops.FormatCount(int(down), "minute") + "."
 	deadlockCount := "There " + ops.Plural(int(deadlocks), "was", "were") + " " + ops.FormatCount(int(deadlocks), "deadlock") + "."
-	return answer.JoinNonEmpty(" ", t.describeConnections(), t.describeNotableGrowth(), t.describeUnusualThroughput(),
+	return answer.JoinNonEmpty(" ", d.describeConnections(), d.describeNotableGrowth(), d.describeUnusualThroughput(),
 		answer.ValueIf(down > 0, outage), answer.ValueIf(deadlocks > 0, deadlockCount))
 }
 
-func (t databaseTrend) describeConnections() string {
+func (d databaseTrend) describeConnections() string {
 	switch {
-	case t.LatestPoint == nil:
+	case d.LatestPoint == nil:
 		return "dbbot has no data for the last minutes."
-	case t.LatestPoint.Up == 0:
+	case d.LatestPoint.Up == 0:
 		return "It does not answer now."
-	case t.LatestPoint.Connections == nil || t.LatestPoint.Usable == nil:
+	case d.LatestPoint.Connections == nil || d.LatestPoint.Usable == nil:
 		return ""
 	}
-	now, highest := *t.LatestPoint.Connections, *t.LatestPoint.Connections
-	for _, p := range t.Points {
+	now, highest := *d.LatestPoint.Connections, *d.LatestPoint.Connections
+	for _, p := range d.Points {
 		if p.Connections != nil {
 			highest = max(highest, *p.Connections)
 		}
 	}
-	text := fmt.Sprintf("Connections are at %d of %d", now, *t.LatestPoint.Usable)
+	text := fmt.Sprintf("Connections are at %d of %d", now, *d.LatestPoint.Usable)
 	if now == highest {
 		return text + ", the highest in this time."
 	}
@@ -135,9 +135,9 @@ func (t databaseTrend) describeConnections() string {
 // minNotableGrowth is the smallest change of the size that the lead mentions, as a share of the size.
 const minNotableGrowth = 0.005
 
-func (t databaseTrend) describeNotableGrowth() string {
+func (d databaseTrend) describeNotableGrowth() string {
 	var first, last int64
-	for _, p := range t.Points {
+	for _, p := range d.Points {
 		if p.Size != nil {
 			first, last = cmp.Or(first, *p.Size), *p.Size
 		}
@@ -153,17 +153,17 @@ func (t databaseTrend) describeNotableGrowth() string {
 // minNotableFactor is by which factor the current throughput must differ from the mean before the lead mentions it.
 const minNotableFactor = 2
 
-func (t databaseTrend) describeUnusualThroughput() string {
+func (d databaseTrend) describeUnusualThroughput() string {
 	var transactions, seconds int64
-	for _, p := range t.Points {
+	for _, p := range d.Points {
 		if p.Transactions != nil && p.Seconds != nil {
 			transactions, seconds = transactions+*p.Transactions, seconds+*p.Seconds
 		}
 	}
-	if t.LatestPoint == nil || seconds == 0 || transactions == 0 {
+	if d.LatestPoint == nil || seconds == 0 || transactions == 0 {
 		return ""
 	}
-	now, isKnown := t.LatestPoint.PerSecond(t.LatestPoint.Transactions)
+	now, isKnown := d.LatestPoint.PerSecond(d.LatestPoint.Transactions)
 	mean := float64(transactions) / float64(seconds)
 	if !isKnown || now < minNotableFactor*mean && now*minNotableFactor > mean {
 		return ""
@@ -172,28 +172,28 @@ func (t databaseTrend) describeUnusualThroughput() string {
 }
 
 // charts returns the charts of a history, the most important first.
-func (t databaseTrend) charts() []answer.Chart {
+func (d databaseTrend) charts() []answer.Chart {
 	var usable *answer.ChartLimit
-	if t.LatestPoint != nil && t.LatestPoint.Usable != nil {
-		slots := float64(*t.LatestPoint.Usable)
+	if d.LatestPoint != nil && d.LatestPoint.Usable != nil {
+		slots := float64(*d.LatestPoint.Usable)
 		usable = &answer.ChartLimit{Name: answer.InNumbers.Format(slots) + " usable", Value: slots}
 	}
 	return []answer.Chart{
-		t.addTrendLines(answer.Chart{Title: "Connections", ShowsPeaks: true, Limit: usable},
+		d.addTrendLines(answer.Chart{Title: "Connections", ShowsPeaks: true, Limit: usable},
 			gaugeSeries("in use", 1, func(p trend.Point) *int64 { return p.Connections }),
 			gaugeSeries("running", 1, func(p trend.Point) *int64 { return p.Active })),
-		t.addTrendLines(answer.Chart{Title: "Transactions", Unit: answer.PerSecond},
+		d.addTrendLines(answer.Chart{Title: "Transactions", Unit: answer.PerSecond},
 			rateSeries("transactions", 1, func(p trend.Point) *int64 { return p.Transactions })),
-		t.addTrendLines(answer.Chart{Title: "Time in statements a second", Unit: answer.InSeconds},
+		d.addTrendLines(answer.Chart{Title: "Time in statements a second", Unit: answer.InSeconds},
 			rateSeries("in statements", 1000, func(p trend.Point) *int64 { return p.Spent })),
-		t.addTrendLines(answer.Chart{Title: "Blocked sessions and long transactions", ShowsPeaks: true},
+		d.addTrendLines(answer.Chart{Title: "Blocked sessions and long transactions", ShowsPeaks: true},
 			gaugeSeries("blocked", 1, func(p trend.Point) *int64 { return p.Blocked }),
 			gaugeSeries("idle in transaction", 1, func(p trend.Point) *int64 { return p.IdleInTransaction })),
-		t.addTrendLines(answer.Chart{Title: "Cache hit ratio", Unit: answer.InPercent, AxisFromLowest: true},
+		d.addTrendLines(answer.Chart{Title: "Cache hit ratio", Unit: answer.InPercent, AxisFromLowest: true},
 			chartSeries{"cache hits", trend.Point.CacheHitPercent}),
-		t.addTrendLines(answer.Chart{Title: "Size", Unit: answer.InBytes, ShowsPeaks: true, AxisFromLowest: true},
+		d.addTrendLines(answer.Chart{Title: "Size", Unit: answer.InBytes, ShowsPeaks: true, AxisFromLowest: true},
 			gaugeSeries("size", 1, func(p trend.Point) *int64 { return p.Size })),
-		t.addTrendLines(answer.Chart{Title: "Replication lag", Unit: answer.InSeconds, ShowsPeaks: true},
+		d.addTrendLines(answer.Chart{Title: "Replication lag", Unit: answer.InSeconds, ShowsPeaks: true},
 			gaugeSeries("lag", 1000, func(p trend.Point) *int64 { return p.Lag })),
 	}
 }
@@ -204,13 +204,13 @@ type chartSeries struct {
 }
 
 // addTrendLines adds lines and the time axis to a chart.
-func (t databaseTrend) addTrendLines(c answer.Chart, lines ...chartSeries) answer.Chart {
-	c.Start, c.Step, c.Zone = t.FirstPointAt, t.PointWidth, t.timeZone
-	c.Lines = answer.MapSlice(lines, func(l chartSeries) answer.ChartLine {
-		return answer.ChartLine{Name: l.name, Points: t.Series(l.valueAt)}
+func (d databaseTrend) addTrendLines(c answer.Chart, lines ...chartSeries) answer.Chart {
+	c.Start, c.Step, c.Zone = d.FirstPointAt, d.PointWidth, d.timeZone
+	c.Lines = ops.Map(lines, func(l chartSeries) answer.ChartLine {
+		return answer.ChartLine{Name: l.name, Points: d.Series(l.valueAt)}
 	})
-	if t.LatestPoint != nil {
-		if now, ok := lines[0].valueAt(*t.LatestPoint); ok {
+	if d.LatestPoint != nil {
+		if now, ok := lines[0].valueAt(*d.LatestPoint); ok {
 			c.Latest = &now
 		}
 	}

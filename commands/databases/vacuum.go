@@ -133,7 +133,7 @@ func deadRowsTable(v postgres.VacuumTables) answer.Table {
 	}}
 	for _, t := range v.Tables {
 		table.Rows = append(table.Rows, []answer.Text{
-			{{Kind: answer.Literal, Text: answer.PrintableName(t.Name), ExactValue: t.Name}},
+			{{Kind: answer.Literal, Text: answer.ShortName(t.Name), ExactValue: t.Name}},
 			answer.NonZeroText(int(t.DeadRows)), answer.NonZeroText(int(t.VacuumThreshold)), answer.NonZeroText(int(t.LiveRows)),
 			agoText(t.SinceVacuum), agoText(t.SinceAnalyze), answer.PlainText(answer.ValueIf(t.AutovacuumOff, "off")),
 		})
@@ -170,7 +170,7 @@ func reportBloat(header postgres.ReportHeader, bloat postgres.Reading[postgres.B
 	}}
 	for _, t := range bloat.Value.Tables {
 		table.Rows = append(table.Rows, []answer.Text{
-			{{Kind: answer.Literal, Text: answer.PrintableName(t.Name), ExactValue: t.Name}},
+			{{Kind: answer.Literal, Text: answer.ShortName(t.Name), ExactValue: t.Name}},
 			answer.SizeText(t.Bytes), answer.SizeText(t.EmptyBytes), answer.Textf("%.0f%%", t.EmptyPercent()),
 		})
 	}

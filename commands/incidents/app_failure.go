@@ -37,7 +37,7 @@ func (t Tools) CheckEndpointsAndFindCause(ctx context.Context, target ops.Target
 	fails := func() bool {
 		return slices.ContainsFunc(failure.EndpointAnswers, func(a endpoint.CheckResult) bool { return a.Health.Severity == ops.Critical })
 	}
-	answer.RunParallel(
+	ops.RunParallel(
 		func() {
 			defer close(answered)
 			failure.EndpointAnswers = t.Endpoints.CheckAll(ctx, t.Databases[target.Database].Endpoints)
@@ -56,7 +56,7 @@ func (t Tools) CheckEndpointsAndFindCause(ctx context.Context, target ops.Target
 			}
 			timeline.WantedTimeline = wanted
 			// The status is useful without the timeline, so a panic here must not prevent it.
-			_ = answer.CapturePanic(func() { timeline = t.readTimeline(ctx, wanted) })
+			_ = ops.CapturePanic(func() { timeline = t.readTimeline(ctx, wanted) })
 		})
 	if fails() {
 		failure.timeline = &timeline
@@ -93,34 +93,34 @@ func (t Tools) ObserveAppEndpoints(ctx context.Context, target ops.Target) (obse
 }
 
 // describeFailure says what customers cannot do, and the likeliest cause. It returns false if nothing fails.
-func (o AppFailure) describeFailure() (problem string, likeliest releases.ErrorCause, isFailing bool) {
-	if o.timeline == nil {
+func (a AppFailure) describeFailure() (problem string, likeliest releases.ErrorCause, isFailing bool) {
+	if a.timeline == nil {
 		return "", releases.ErrorCause{}, false
 	}
 	var down []string
-	for _, a := range o.EndpointAnswers {
-		for _, p := range a.Components {
+	for _, result := range a.EndpointAnswers {
+		for _, p := range result.Components {
 			if p.Severity == ops.Critical {
-				down = append(down, answer.PrintableName(p.Name))
+				down = append(down, answer.ShortName(p.Name))
 			}
 		}
 	}
-	problem = "customers cannot use " + cmp.Or(answer.JoinFewNames(down), answer.PrintableName(o.timeline.App.Name), "the application")
-	if found := o.timeline.findErrorCauses(); len(found) > 0 {
+	problem = "customers cannot use " + cmp.Or(answer.JoinFewNames(down), answer.ShortName(a.timeline.App.Name), "the application")
+	if found := a.timeline.findErrorCauses(); len(found) > 0 {
 		likeliest = found[0]
 	}
 	return problem, likeliest, true
 }
 
-func (o AppFailure) Section(asker command.Asker) (s answer.Section, isFailing bool) {
-	problem, likeliest, isFailing := o.describeFailure()
+func (a AppFailure) Section(asker command.Asker) (s answer.Section, isFailing bool) {
+	problem, likeliest, isFailing := a.describeFailure()
 	if !isFailing {
 		return s, false
 	}
 	since := answer.ValueIf(!likeliest.FirstAt.IsZero(), answer.Textf(" since %v", answer.MomentSpan(likeliest.FirstAt)))
 	return answer.Section{
-		Title: cmp.Or(answer.PrintableName(o.timeline.App.Name), answer.PrintableName(o.timeline.Target.Database)) + " fails", Severity: ops.Critical,
+		Title: cmp.Or(answer.ShortName(a.timeline.App.Name), answer.ShortName(a.timeline.Target.Database)) + " fails", Severity: ops.Critical,
 		Summary: answer.Textf("%s%v. Likely cause: %v", problem, since, likeliest.DescribeCause()),
-		Buttons: o.timeline.Releases.RemedyButtons(likeliest, asker),
+		Buttons: a.timeline.Releases.RemedyButtons(likeliest, asker),
 	}, true
 }

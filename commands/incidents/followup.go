@@ -63,9 +63,9 @@ type appErrors struct {
 func (t Tools) FindProblemsSinceChange(ctx context.Context, r approval.Request, currentAlarms alarm.State) (f FollowUp, hasData bool) {
 	a := changeEffects{request: r, elapsed: currentAlarms.ReadAt.Sub(r.EndedAt)}
 	apps := slices.DeleteFunc(slices.Clone(t.Apps), func(app command.App) bool { return app.Issues == nil || !affectsApp(r, app) })
-	answer.RunParallel(
+	ops.RunParallel(
 		func() {
-			a.apps = answer.MapParallel(apps, func(app command.App) appErrors {
+			a.apps = ops.MapParallel(apps, func(app command.App) appErrors {
 				errors := appErrors{app: app}
 				errors.issues, errors.usualCount, errors.fault = app.Issues.ListNewIssues(ctx, a.elapsed)
 				return errors
@@ -134,8 +134,8 @@ const minNotableErrorCount = 10
 
 // rankIssues sorts new errors: first those that a migration explains, then by frequency. hasProblem is true if a migration explains
 // an error, or if there are more errors than usual.
-func (a changeEffects) rankIssues(app appErrors) (issues []sentry.Issue, hasProblem bool) {
-	explanationLength := func(i sentry.Issue) int { return len(a.schema.DescribeMigrationBehindError(i.Title + " " + i.Culprit)) }
+func (c changeEffects) rankIssues(app appErrors) (issues []sentry.Issue, hasProblem bool) {
+	explanationLength := func(i sentry.Issue) int { return len(c.schema.DescribeMigrationBehindError(i.Title + " " + i.Culprit)) }
 	issues = slices.SortedStableFunc(slices.Values(app.issues), func(a, b sentry.Issue) int {
 		return cmp.Or(cmp.Compare(explanationLength(b), explanationLength(a)), cmp.Compare(b.EventCount, a.EventCount))
 	})
@@ -154,63 +154,63 @@ const (
 	maxListedIssues   = 5  // for each application
 )
 
-func (a changeEffects) buildFollowUp() FollowUp {
-	title := fmt.Sprintf("Since %s, %s", a.request.ID, ops.Printable(command.FormatRequestCall(a.request), answer.MaxCommandRunes))
+func (c changeEffects) buildFollowUp() FollowUp {
+	title := fmt.Sprintf("Since %s, %s", c.request.ID, ops.Printable(command.FormatRequestCall(c.request), answer.MaxCommandRunes))
 	thread := answer.View{Title: title, Severity: ops.Critical}
 	card := answer.Section{Title: FollowUpTitle, Severity: ops.OK}
 	var normal, problems []string
-	for _, app := range a.apps {
+	for _, app := range c.apps {
 		if app.fault != nil {
 			card.Severity = ops.Unknown
 		}
-		issues, hasProblem := a.rankIssues(app)
+		issues, hasProblem := c.rankIssues(app)
 		if !hasProblem {
 			normal = append(normal, app.describeErrorCount())
 			continue
 		}
 		worst := issues[0]
-		cause := cmp.Or(a.schema.DescribeMigrationBehindError(worst.Title+" "+worst.Culprit).String(), ops.Printable(worst.Title, maxCardErrorRunes))
+		cause := cmp.Or(c.schema.DescribeMigrationBehindError(worst.Title+" "+worst.Culprit).String(), ops.Printable(worst.Title, maxCardErrorRunes))
 		problems = append(problems, app.describeErrorCount()+": "+cause)
 		thread.AddSection(answer.Section{
-			Title: answer.PrintableName(app.app.Name), Severity: ops.Critical, Summary: answer.PlainText(app.describeErrorCount()),
-			Lines: answer.MapSlice(issues[:min(len(issues), maxListedIssues)], a.schema.DescribeIssueFrequencyAndCause),
+			Title: answer.ShortName(app.app.Name), Severity: ops.Critical, Summary: answer.PlainText(app.describeErrorCount()),
+			Lines: ops.Map(issues[:min(len(issues), maxListedIssues)], c.schema.DescribeIssueFrequencyAndCause),
 		})
-		thread.Buttons = append(thread.Buttons, answer.Button{Name: "Timeline " + answer.PrintableName(app.app.Name), Call: command.NewCall("timeline", app.app.Name)})
+		thread.Buttons = append(thread.Buttons, answer.Button{Name: "Timeline " + answer.ShortName(app.app.Name), Call: command.NewCall("timeline", app.app.Name)})
 	}
-	database, databaseProblems := a.databaseRegressionSection()
+	database, databaseProblems := c.databaseRegressionSection()
 	problems = append(problems, databaseProblems...)
 	if len(databaseProblems) > 0 {
 		thread.AddSection(database)
-		thread.Buttons = append(thread.Buttons, command.DatabaseCallButton("status", a.request.Target))
-	} else if a.databaseCompared {
+		thread.Buttons = append(thread.Buttons, command.DatabaseCallButton("status", c.request.Target))
+	} else if c.databaseCompared {
 		normal = append(normal, "the database is unchanged")
 	}
 	if len(problems) == 0 {
 		card.Summary = answer.PlainText(strings.Join(normal, ", ") + ", for " + answer.PeriodText(FollowUpDuration))
-		if a.elapsed < FollowUpDuration {
-			card.Summary = answer.Textf("%s, checked until %v", strings.Join(normal, ", "), answer.MomentSpan(a.request.EndedAt.Add(FollowUpDuration)))
+		if c.elapsed < FollowUpDuration {
+			card.Summary = answer.Textf("%s, checked until %v", strings.Join(normal, ", "), answer.MomentSpan(c.request.EndedAt.Add(FollowUpDuration)))
 		}
 		return FollowUp{CardSection: card}
 	}
-	if len(a.apps) == 1 && a.request.Command == "deploy promote" { // after a migration, older code may fit even less
-		rollback := command.CallButton(command.AppCall("deploy rollback", a.apps[0].app.Name))
+	if len(c.apps) == 1 && c.request.Command == "deploy promote" { // after a migration, older code may fit even less
+		rollback := command.CallButton(command.AppCall("deploy rollback", c.apps[0].app.Name))
 		rollback.Style = answer.Danger
 		thread.Buttons = append([]answer.Button{rollback}, thread.Buttons...)
 	}
 	card.Severity, card.Summary = ops.Critical, answer.PlainText(strings.Join(problems, "; "))
-	thread.Lead = answer.Textf("%s. %v requested that change.", answer.Capitalize(strings.Join(problems, "; ")), command.RequesterText(a.request))
+	thread.Lead = answer.Textf("%s. %v requested that change.", answer.Capitalize(strings.Join(problems, "; ")), command.RequesterText(c.request))
 	return FollowUp{CardSection: card, ThreadView: &thread}
 }
 
 // databaseRegressionSection describes how the database is worse than before the change. problems has a half sentence for each line.
-func (a changeEffects) databaseRegressionSection() (section answer.Section, problems []string) {
-	section = answer.Section{Title: answer.PrintableName(a.request.Target.Database), Severity: ops.Warning, Summary: answer.PlainText("has changed for the worse")}
-	for _, found := range a.alarms {
+func (c changeEffects) databaseRegressionSection() (section answer.Section, problems []string) {
+	section = answer.Section{Title: answer.ShortName(c.request.Target.Database), Severity: ops.Warning, Summary: answer.PlainText("has changed for the worse")}
+	for _, found := range c.alarms {
 		problems = append(problems, strings.TrimSuffix(found.Problem, "."))
 		section.Severity = max(section.Severity, alarmSeverity([]alarm.Alarm{found}))
 		section.Lines = append(section.Lines, answer.Textf("%s Detected %v", alarmSentence(found), answer.MomentSpan(found.FirstSeenAt)))
 	}
-	for _, regression := range a.databaseRegressions {
+	for _, regression := range c.databaseRegressions {
 		problems = append(problems, regression)
 		section.Lines = append(section.Lines, answer.PlainText(answer.Capitalize(regression)+"."))
 	}
@@ -221,7 +221,7 @@ func (a changeEffects) databaseRegressionSection() (section answer.Section, prob
 func (a appErrors) describeErrorCount() string {
 	switch {
 	case a.fault != nil:
-		return "the errors of " + answer.PrintableName(a.app.Name) + " could not be read"
+		return "the errors of " + answer.ShortName(a.app.Name) + " could not be read"
 	case len(a.issues) == 0:
 		return "no new errors"
 	case a.usualCount < 0:
@@ -233,10 +233,10 @@ func (a appErrors) describeErrorCount() string {
 // activityTotals sums up the readings of a database over some time.
 type activityTotals struct{ unansweredSamples, samples, transactions, rollbacks, deadlocks int64 }
 
-func (t *activityTotals) addPoint(p trend.Point) {
-	t.samples += p.Looks
-	t.unansweredSamples += p.Looks - p.Up
-	counters := map[*int64]*int64{&t.transactions: p.Transactions, &t.rollbacks: p.Rollbacks, &t.deadlocks: p.Deadlocks}
+func (a *activityTotals) addPoint(p trend.Point) {
+	a.samples += p.Looks
+	a.unansweredSamples += p.Looks - p.Up
+	counters := map[*int64]*int64{&a.transactions: p.Transactions, &a.rollbacks: p.Rollbacks, &a.deadlocks: p.Deadlocks}
 	for total, count := range counters {
 		if count != nil {
 			*total += *count
@@ -244,8 +244,8 @@ func (t *activityTotals) addPoint(p trend.Point) {
 	}
 }
 
-func (s activityTotals) rollbackPercent() float64 {
-	return 100 * float64(s.rollbacks) / float64(max(s.transactions, 1))
+func (a activityTotals) rollbackPercent() float64 {
+	return 100 * float64(a.rollbacks) / float64(max(a.transactions, 1))
 }
 
 // A database is worse than before if it exceeds all of these limits. The duration of transactions does not count, because a single

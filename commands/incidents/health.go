@@ -19,14 +19,14 @@ func HealthCommand(t Tools) command.Command {
 	}, func(ctx context.Context, _ command.Asker, targets []ops.Target) (answer.View, error) {
 		var reports []command.Report
 		var unmonitored []string
-		results := answer.MapParallel(targets, func(target ops.Target) []endpoint.CheckResult {
+		results := ops.MapParallel(targets, func(target ops.Target) []endpoint.CheckResult {
 			return t.Endpoints.CheckAll(ctx, t.Databases[target.Database].Endpoints)
 		})
 		for i, answers := range results {
 			if len(answers) == 0 {
-				unmonitored = append(unmonitored, answer.PrintableName(targets[i].Database))
+				unmonitored = append(unmonitored, answer.ShortName(targets[i].Database))
 			}
-			reports = append(reports, answer.MapSlice(answers, func(a endpoint.CheckResult) command.Report { return endpointReport(targets[i], a) })...)
+			reports = append(reports, ops.Map(answers, func(a endpoint.CheckResult) command.Report { return endpointReport(targets[i], a) })...)
 		}
 		if len(reports) == 0 {
 			return answer.View{
@@ -45,7 +45,7 @@ func HealthCommand(t Tools) command.Command {
 // endpointReport shows the problem and its fix first, then each component that has a problem, and the other components on one line.
 func endpointReport(target ops.Target, a endpoint.CheckResult) command.Report {
 	_, address, _ := strings.Cut(a.Address, "://")
-	r := command.Report{Title: answer.PrintableName(target.Database) + ", " + ops.Printable(address, 2*answer.MaxNameRunes), OKSummary: a.Health.Summary}
+	r := command.Report{Title: answer.ShortName(target.Database) + ", " + ops.Printable(address, 2*answer.MaxNameRunes), OKSummary: a.Health.Summary}
 	r.At, r.Took = a.CheckedAt, a.Took
 	r.Sections = []answer.Section{{Severity: max(a.Health.Severity, a.Encryption.Severity), Summary: answer.PlainText(a.Health.Summary)}}
 	isEncryptionWorse := a.Health.Severity != r.Severity()
@@ -58,11 +58,11 @@ func endpointReport(target ops.Target, a endpoint.CheckResult) command.Report {
 	for _, component := range a.Components {
 		duration := answer.ValueIf(component.Took != 0, " ("+ops.FormatMilliseconds(component.Took)+")")
 		if component.Severity == ops.OK {
-			healthy = append(healthy, answer.PrintableName(component.Name)+duration)
+			healthy = append(healthy, answer.ShortName(component.Name)+duration)
 			continue
 		}
 		status := cmp.Or(component.StatusWord, "an unknown status")
-		r.OverviewLines = append(r.OverviewLines, answer.Textf("%v: %s%s", answer.StrongSpan(answer.PrintableName(component.Name)), status, duration))
+		r.OverviewLines = append(r.OverviewLines, answer.Textf("%v: %s%s", answer.StrongSpan(answer.ShortName(component.Name)), status, duration))
 	}
 	showsEncryption := a.Encryption.Summary != "" && !isEncryptionWorse
 	r.OverviewLines = append(r.OverviewLines, answer.NonEmptyTexts(

@@ -76,14 +76,14 @@ func groupAlarms(alarms []alarm.Alarm) (groups []alarmGroup) {
 }
 
 // describe says in one or two sentences what is wrong. It names the database if the incident is about several.
-func (t alarmGroup) describe(incident alarm.Incident) string {
-	first, database := alarmSentence(t.alarms[0]), t.alarms[0].Database
-	if len(t.alarms) == 1 {
+func (ag alarmGroup) describe(incident alarm.Incident) string {
+	first, database := alarmSentence(ag.alarms[0]), ag.alarms[0].Database
+	if len(ag.alarms) == 1 {
 		needsName := len(incident.Databases()) > 1 && !strings.Contains(first, database)
-		return answer.ValueIf(needsName, answer.PrintableName(database)+": ") + first
+		return answer.ValueIf(needsName, answer.ShortName(database)+": ") + first
 	}
-	names := answer.MapSlice(t.alarms, func(a alarm.Alarm) string { return answer.PrintableName(a.Database) })
-	return fmt.Sprintf("%s %s: %s. Of %s: %s", ops.FormatCount(len(names), "database"), t.pluralText, answer.JoinFewNames(names), names[0], first)
+	names := ops.Map(ag.alarms, func(a alarm.Alarm) string { return answer.ShortName(a.Database) })
+	return fmt.Sprintf("%s %s: %s. Of %s: %s", ops.FormatCount(len(names), "database"), ag.pluralText, answer.JoinFewNames(names), names[0], first)
 }
 
 // alarmSentence does not capitalize a sentence that begins with the name of the database.
@@ -95,14 +95,14 @@ func alarmSentence(a alarm.Alarm) string {
 	return answer.Capitalize(sentence)
 }
 
-func (t alarmGroup) firstSeenAt() time.Time {
-	first := slices.MinFunc(t.alarms, func(a, b alarm.Alarm) int { return a.FirstSeenAt.Compare(b.FirstSeenAt) })
+func (ag alarmGroup) firstSeenAt() time.Time {
+	first := slices.MinFunc(ag.alarms, func(a, b alarm.Alarm) int { return a.FirstSeenAt.Compare(b.FirstSeenAt) })
 	return first.FirstSeenAt
 }
 
 // recoveredAt returns the time since when all databases of the group have been fine again.
-func (t alarmGroup) recoveredAt() time.Time {
-	return *slices.MaxFunc(t.alarms, func(a, b alarm.Alarm) int { return a.GoodSince.Compare(*b.GoodSince) }).GoodSince
+func (ag alarmGroup) recoveredAt() time.Time {
+	return *slices.MaxFunc(ag.alarms, func(a, b alarm.Alarm) int { return a.GoodSince.Compare(*b.GoodSince) }).GoodSince
 }
 
 // IncidentView is the message of an incident, which dbbot keeps up to date. The worst problem comes first.
@@ -122,10 +122,10 @@ func IncidentView(i alarm.Incident) answer.View {
 	}
 	// Nothing is known about databases that do not answer, so their other alarms may not have recovered.
 	isUnreachable := func(a alarm.Alarm) bool { return a.Condition == alarm.Unreachable }
-	unreachable := alarm.Incident{Alarms: answer.FilterSlice(i.ActiveAlarms(), isUnreachable)}.Databases()
-	recovered := answer.FilterSlice(i.RecoveredAlarms(), func(a alarm.Alarm) bool { return !slices.Contains(unreachable, a.Database) })
+	unreachable := alarm.Incident{Alarms: ops.Filter(i.ActiveAlarms(), isUnreachable)}.Databases()
+	recovered := ops.Filter(i.RecoveredAlarms(), func(a alarm.Alarm) bool { return !slices.Contains(unreachable, a.Database) })
 	for _, t := range groupAlarms(recovered) {
-		names := answer.JoinFewNames(answer.MapSlice(alarm.Incident{Alarms: t.alarms}.Databases(), answer.PrintableName))
+		names := answer.JoinFewNames(ops.Map(alarm.Incident{Alarms: t.alarms}.Databases(), answer.ShortName))
 		severity, state, remark := describeRecovery(t.alarms)
 		summary := answer.Textf("%s%s since %v%s", answer.ValueIf(len(i.Databases()) > 1, names+": "), state, answer.MomentSpan(t.recoveredAt()), remark)
 		view.AddSection(answer.Section{Title: t.title, Severity: severity, Summary: summary})
@@ -134,8 +134,8 @@ func IncidentView(i alarm.Incident) answer.View {
 	return view
 }
 
-func (t alarmGroup) severity() ops.Severity {
-	if t.alarms[0].Condition.IsUrgent() {
+func (ag alarmGroup) severity() ops.Severity {
+	if ag.alarms[0].Condition.IsUrgent() {
 		return ops.Critical
 	}
 	return ops.Warning
@@ -144,7 +144,7 @@ func (t alarmGroup) severity() ops.Severity {
 func incidentTitle(i alarm.Incident) string {
 	names := i.Databases()
 	if len(names) == 1 {
-		return answer.PrintableName(names[0])
+		return answer.ShortName(names[0])
 	}
 	return ops.FormatCount(len(names), "database")
 }
@@ -203,9 +203,9 @@ func incidentButtons(i alarm.Incident, worst alarmGroup) []answer.Button {
 	return buttons
 }
 
-func (t alarmGroup) questionButtons() []answer.Button {
-	return answer.MapSlice(slices.Compact([]string{t.helpfulQuestion, "status"}), func(path string) answer.Button {
-		return command.CallButton(command.DatabaseCall(path, t.alarms[0].Database))
+func (ag alarmGroup) questionButtons() []answer.Button {
+	return ops.Map(slices.Compact([]string{ag.helpfulQuestion, "status"}), func(path string) answer.Button {
+		return command.CallButton(command.DatabaseCall(path, ag.alarms[0].Database))
 	})
 }
 
@@ -216,7 +216,7 @@ func IncidentUpdateView(update alarm.IncidentUpdate, now time.Time) answer.View 
 	if endedAt, hasEnded := i.EndedAt(); hasEnded {
 		names := i.Databases()
 		_, state, remark := describeRecovery(i.RecoveredAlarms())
-		return answer.View{Lead: answer.PlainText(fmt.Sprintf("🟢 %s%s %s%s%s.", answer.JoinFewNames(answer.MapSlice(names, answer.PrintableName)),
+		return answer.View{Lead: answer.PlainText(fmt.Sprintf("🟢 %s%s %s%s%s.", answer.JoinFewNames(ops.Map(names, answer.ShortName)),
 			ops.Plural(len(names), " is", " are"), state, describeIncidentDuration(i, endedAt), remark))}
 	}
 	active := alarm.Incident{Alarms: i.ActiveAlarms()}
@@ -233,7 +233,7 @@ func IncidentUpdateView(update alarm.IncidentUpdate, now time.Time) answer.View 
 	default:
 		state += ", acknowledged " + answer.FormatElapsed(now, i.AcknowledgedBy.At) + " ago"
 	}
-	return answer.View{Lead: answer.PlainText(fmt.Sprintf("🔴 %s: %s. %s", answer.JoinFewNames(answer.MapSlice(names, answer.PrintableName)), state, worst.describe(active)))}
+	return answer.View{Lead: answer.PlainText(fmt.Sprintf("🔴 %s: %s. %s", answer.JoinFewNames(ops.Map(names, answer.ShortName)), state, worst.describe(active)))}
 }
 
 // describeRecovery describes alarms that have ended. A value that is no longer critical may still need attention. Then the remark
@@ -241,7 +241,7 @@ func IncidentUpdateView(update alarm.IncidentUpdate, now time.Time) answer.View 
 func describeRecovery(alarms []alarm.Alarm) (severity ops.Severity, state, remark string) {
 	for _, a := range alarms {
 		if a.Remark != "" {
-			return ops.Warning, "no longer critical", ". Warning: " + answer.PrintableName(a.Database) + ", " + a.Remark
+			return ops.Warning, "no longer critical", ". Warning: " + answer.ShortName(a.Database) + ", " + a.Remark
 		}
 	}
 	return ops.OK, "OK again", ""
@@ -279,7 +279,7 @@ func StateDatabaseDownView(down []alarm.Observation, began time.Time, reason *op
 }
 
 func newAlarms(down []alarm.Observation, since time.Time) []alarm.Alarm {
-	return answer.MapSlice(down, func(o alarm.Observation) alarm.Alarm { return alarm.Alarm{Observation: o, FirstSeenAt: since} })
+	return ops.Map(down, func(o alarm.Observation) alarm.Alarm { return alarm.Alarm{Observation: o, FirstSeenAt: since} })
 }
 
 // MoreDatabasesDownView is a new message about further databases that do not answer, because Slack notifies nobody when dbbot

@@ -88,7 +88,7 @@ func (w wantedLogs) appLogView(ctx context.Context) (answer.View, error) {
 	var logErr, buildErr error
 	var failed *vercel.Deployment
 	var output []string
-	answer.RunParallel(
+	ops.RunParallel(
 		func() {
 			lines, isTruncated, logErr = w.app.Deployments.FetchLog(ctx, time.Now().Add(-w.lookBack))
 		},
@@ -203,11 +203,11 @@ func groupLogLines(lines []logsource.Line, groupKey func(message string) string)
 
 const maxLogMessageRunes = 160 // characters
 
-func (g logGroup) section() answer.Section {
-	paths := answer.JoinFewNames(answer.MapSlice(g.requestPaths, answer.PrintableName))
+func (l logGroup) section() answer.Section {
+	paths := answer.JoinFewNames(ops.Map(l.requestPaths, answer.ShortName))
 	return answer.Section{
-		Title: ops.Printable(g.Message, maxLogMessageRunes), Severity: logSeverities[g.Severity],
-		Summary: answer.PlainText(ops.FormatCount(g.count, "time") + answer.ValueIf(paths != "", ", at "+paths)),
+		Title: ops.Printable(l.Message, maxLogMessageRunes), Severity: logSeverities[l.Severity],
+		Summary: answer.PlainText(ops.FormatCount(l.count, "time") + answer.ValueIf(paths != "", ", at "+paths)),
 	}
 }
 
@@ -234,7 +234,7 @@ func (t Tools) serverLogView(ctx context.Context, w wantedLogs) answer.View {
 	var isTruncated bool
 	var providerErr error
 	provider, hasProvider := command.FindProviderFeature[logsource.Service](t.Databases[w.target.Database])
-	answer.RunParallel(
+	ops.RunParallel(
 		func() {
 			header, serverLog = postgres.QueryFile[[]postgres.ServerLogLine](ctx, t.Reader, w.target.Database, "server_log")
 		},
@@ -319,6 +319,6 @@ func (t Tools) addLogAlternatives(view *answer.View, target ops.Target, server p
 	}
 	if !isKnown {
 		view.AddCode("To let dbbot read it, set logging_collector = on and log_destination = 'jsonlog', restart PostgreSQL, and run this as a superuser in "+
-			answer.PrintableName(target.Database), postgres.ServerLogSetupSQL(server.User))
+			answer.ShortName(target.Database), postgres.ServerLogSetupSQL(server.User))
 	}
 }

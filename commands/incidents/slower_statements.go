@@ -31,8 +31,8 @@ type DatabaseChange struct {
 }
 
 // Overlaps reports whether two changes of the same database happened at the same time, as a release and its migration do.
-func (c DatabaseChange) Overlaps(other DatabaseChange) bool {
-	return c.Target == other.Target && !c.StartedAt.After(other.EndedAt) && !other.StartedAt.After(c.EndedAt)
+func (d DatabaseChange) Overlaps(other DatabaseChange) bool {
+	return d.Target == other.Target && !d.StartedAt.After(other.EndedAt) && !other.StartedAt.After(d.EndedAt)
 }
 
 // RequestedChange returns the change that a request has made. Its name is the commit that the request has released or migrated to, or else the
@@ -188,7 +188,7 @@ func (t Tools) addMissingIndex(view *answer.View, change DatabaseChange, index m
 	buttonName := "Request index"
 	if index.droppedName != "" {
 		buttonName = "Restore index"
-		view.Lead = append(view.Lead, answer.Textf(" %v dropped the index %v.", change.Name, answer.LiteralSpan(answer.PrintableName(index.droppedName)))...)
+		view.Lead = append(view.Lead, answer.Textf(" %v dropped the index %v.", change.Name, answer.LiteralSpan(answer.ShortName(index.droppedName)))...)
 	} else {
 		view.Lead = append(view.Lead, answer.Textf(" An index on %s is missing.", index.columns)...)
 	}

@@ -98,8 +98,8 @@ func (t Tools) readTimeline(ctx context.Context, wanted WantedTimeline) Timeline
 		})
 	}
 	var faults []error
-	answer.RunParallel(
-		func() { faults = answer.MapParallel(reads, func(read func() error) error { return read() }) },
+	ops.RunParallel(
+		func() { faults = ops.MapParallel(reads, func(read func() error) error { return read() }) },
 		func() { p.ServerErrors = t.readServerErrors(ctx, wanted.Target, p.Since) },
 		func() {
 			if t.StatusPages != nil {
@@ -128,25 +128,25 @@ const (
 )
 
 // View has a section for each deployment, with the events while this deployment was live.
-func (p TimelineData) View(asker command.Asker) answer.View {
-	title := cmp.Or(answer.ValueIf(p.App.Name != "", p.App.Title()), command.DatabaseTitle(p.Target))
+func (t TimelineData) View(asker command.Asker) answer.View {
+	title := cmp.Or(answer.ValueIf(t.App.Name != "", t.App.Title()), command.DatabaseTitle(t.Target))
 	view := answer.View{
-		Title:    fmt.Sprintf("Timeline of %s: the last %s", title, answer.PeriodText(p.Now.Sub(p.Since))),
+		Title:    fmt.Sprintf("Timeline of %s: the last %s", title, answer.PeriodText(t.Now.Sub(t.Since))),
 		Severity: ops.OK, Buttons: answer.RefreshAndShareButtons(),
 	}
-	view.Parts = answer.MapSlice(p.causeSections(asker), func(s answer.Section) answer.Part { return answer.Part{Section: &s} })
-	periods := p.groupEventsByLiveDeployment()
+	view.Parts = ops.Map(t.causeSections(asker), func(s answer.Section) answer.Part { return answer.Part{Section: &s} })
+	periods := t.groupEventsByLiveDeployment()
 	for i, period := range periods {
-		view.Severity = max(view.Severity, p.currentSeverity(period))
+		view.Severity = max(view.Severity, t.currentSeverity(period))
 		if i < maxShownPeriods {
-			view.AddSection(p.periodSection(period))
+			view.AddSection(t.periodSection(period))
 		}
 	}
-	view.Lead = p.describeNewErrorCount(periods)
+	view.Lead = t.describeNewErrorCount(periods)
 	if hidden := len(periods) - maxShownPeriods; hidden > 0 {
 		view.Notes = append(view.Notes, answer.Textf("%s without a problem are not shown.", ops.FormatCount(hidden, "deployment")))
 	}
-	for _, fault := range p.unreadNotes {
+	for _, fault := range t.unreadNotes {
 		view.Severity = max(view.Severity, ops.Unknown)
 		view.Notes = append(view.Notes, answer.PlainText(fault))
 	}
@@ -154,14 +154,14 @@ func (p TimelineData) View(asker command.Asker) answer.View {
 }
 
 // describeNewErrorCount compares the number of new errors with the period before.
-func (p TimelineData) describeNewErrorCount(periods []releases.LivePeriod) answer.Text {
-	period := answer.PeriodText(p.Now.Sub(p.Since))
+func (t TimelineData) describeNewErrorCount(periods []releases.LivePeriod) answer.Text {
+	period := answer.PeriodText(t.Now.Sub(t.Since))
 	switch {
-	case p.App.Issues != nil && p.UsualIssueCount >= 0:
-		previous := cmp.Or(answer.ValueIf(p.Hours == answer.HoursPerDay, "the day before"), "in the "+period+" before")
-		return answer.Textf("%s in %s (%d %s).", ops.FormatCount(len(p.NewIssues), "new error"), period, p.UsualIssueCount, previous)
-	case len(p.NewIssues) > 0:
-		return answer.Textf("%s in %s.", ops.FormatCount(len(p.NewIssues), "new error"), period)
+	case t.App.Issues != nil && t.UsualIssueCount >= 0:
+		previous := cmp.Or(answer.ValueIf(t.Hours == answer.HoursPerDay, "the day before"), "in the "+period+" before")
+		return answer.Textf("%s in %s (%d %s).", ops.FormatCount(len(t.NewIssues), "new error"), period, t.UsualIssueCount, previous)
+	case len(t.NewIssues) > 0:
+		return answer.Textf("%s in %s.", ops.FormatCount(len(t.NewIssues), "new error"), period)
 	case len(periods) > 0:
 		return answer.PlainText("No problems.")
 	}
@@ -172,9 +172,9 @@ func (p TimelineData) describeNewErrorCount(periods []releases.LivePeriod) answe
 const maxShownCauses = 2
 
 // causeSections explain the errors with the changes that fit them. The first section has the buttons that help.
-func (p TimelineData) causeSections(asker command.Asker) (sections []answer.Section) {
+func (t TimelineData) causeSections(asker command.Asker) (sections []answer.Section) {
 	shownReleases := map[string]bool{}
-	for _, cause := range p.findErrorCauses() {
+	for _, cause := range t.findErrorCauses() {
 		isFirst := len(sections) == 0
 		if len(sections) == maxShownCauses || !isFirst && !cause.IsKnown() {
 			break
@@ -185,11 +185,11 @@ func (p TimelineData) causeSections(asker command.Asker) (sections []answer.Sect
 		section := answer.Section{
 			Title: "Likely cause", Severity: ops.Critical, Summary: cause.DescribeCause(), Lines: []answer.Text{cause.DescribeOccurrences()},
 		}
-		if ended := p.Releases.DescribeNoLongerLive(cause.Release); ended != nil {
+		if ended := t.Releases.DescribeNoLongerLive(cause.Release); ended != nil {
 			section.Severity, section.Lines = ops.Warning, append(section.Lines, ended)
 		}
 		if isFirst {
-			section.Buttons = p.Releases.RemedyButtons(cause, asker)
+			section.Buttons = t.Releases.RemedyButtons(cause, asker)
 		}
 		shownReleases[cause.Release.ID] = true
 		sections = append(sections, section)
@@ -198,22 +198,22 @@ func (p TimelineData) causeSections(asker command.Asker) (sections []answer.Sect
 }
 
 // currentSeverity is at most a warning for a deployment that is not live any more, because nobody needs to act.
-func (p TimelineData) currentSeverity(period releases.LivePeriod) ops.Severity {
-	if period.Deployment.ID != p.Releases.Production.LiveDeployment {
+func (t TimelineData) currentSeverity(period releases.LivePeriod) ops.Severity {
+	if period.Deployment.ID != t.Releases.Production.LiveDeployment {
 		return min(period.Severity(), ops.Warning)
 	}
 	return period.Severity()
 }
 
-func (p TimelineData) periodSection(period releases.LivePeriod) answer.Section {
-	section := answer.Section{Title: "Before that", Severity: p.currentSeverity(period)}
+func (t TimelineData) periodSection(period releases.LivePeriod) answer.Section {
+	section := answer.Section{Title: "Before that", Severity: t.currentSeverity(period)}
 	switch {
 	case period.Deployment.ID != "":
 		section.Title = releases.DeploymentName(period.Deployment).String()
 		author := answer.ValueIf(period.Deployment.Author != "", ", by "+period.Deployment.Author)
 		section.Summary = answer.Textf("live since %v%s", answer.MomentSpan(period.StartedAt), author)
-	case p.App.Name == "":
-		section.Title = answer.PrintableName(p.Target.Database)
+	case t.App.Name == "":
+		section.Title = answer.ShortName(t.Target.Database)
 	}
 	first := max(0, len(period.Events)-maxShownEvents)
 	if first > 0 {

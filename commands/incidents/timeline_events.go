@@ -22,13 +22,13 @@ import (
 )
 
 // collectEvents returns everything that happened in the period in the order of time, except the releases: they are the LivePeriods.
-func (p TimelineData) collectEvents() (events []releases.TimelineEvent) {
+func (t TimelineData) collectEvents() (events []releases.TimelineEvent) {
 	add := func(at time.Time, severity ops.Severity, text ...answer.Span) {
-		if at.After(p.Since) && !at.After(p.Now) {
+		if at.After(t.Since) && !at.After(t.Now) {
 			events = append(events, releases.TimelineEvent{At: at, Severity: severity, Text: text})
 		}
 	}
-	for _, d := range p.Releases.Builds {
+	for _, d := range t.Releases.Builds {
 		switch {
 		case d.State == vercel.Failed:
 			add(d.CreatedAt, ops.Warning, slices.Concat(answer.PlainText("the build of "), releases.DeploymentName(d), answer.PlainText(" failed"))...)
@@ -36,20 +36,20 @@ func (p TimelineData) collectEvents() (events []releases.TimelineEvent) {
 			add(d.ReadyAt, ops.NoSeverity, append(releases.DeploymentName(d), answer.Span{Text: " is ready, but not live yet"})...)
 		}
 	}
-	for _, r := range p.Releases.Schema.Applied {
+	for _, r := range t.Releases.Schema.Applied {
 		text, severity := answer.Text{{Text: "migration "}, answer.LiteralName(r.Name)}, ops.NoSeverity
 		for _, b := range r.BreakingChanges() {
 			text, severity = append(text, answer.Span{Text: " " + b.Summary()}), ops.Warning
 		}
 		add(r.EndedAt, severity, text...)
 	}
-	for _, v := range p.Variables.All {
+	for _, v := range t.Variables.All {
 		add(v.ChangedAt, ops.NoSeverity, answer.Span{Text: "variable "}, answer.LiteralSpan(v.Name), answer.Span{Text: " was set"})
 	}
-	for _, i := range p.NewIssues {
-		add(i.FirstSeenAt, releases.IssueSeverity(i), p.Releases.Schema.DescribeIssueFrequencyAndCause(i)...)
+	for _, i := range t.NewIssues {
+		add(i.FirstSeenAt, releases.IssueSeverity(i), t.Releases.Schema.DescribeIssueFrequencyAndCause(i)...)
 	}
-	for _, r := range p.Requests {
+	for _, r := range t.Requests {
 		if !r.State.IsOpen() && !r.StartedAt.IsZero() && !hasOwnTimelineEvent(r) {
 			severity := ops.NoSeverity
 			if r.State != "succeeded" || r.Risk == ops.RiskDestroy {
@@ -58,9 +58,9 @@ func (p TimelineData) collectEvents() (events []releases.TimelineEvent) {
 			add(r.EndedAt, severity, answer.Textf("%s: %s, requested by %v", requests.RequestTitle(r), r.State, command.RequesterText(r))...)
 		}
 	}
-	for _, incident := range slices.Concat(p.Alarms.RecentlyEnded, p.Alarms.Open) {
+	for _, incident := range slices.Concat(t.Alarms.RecentlyEnded, t.Alarms.Open) {
 		for _, alert := range incident.Alarms {
-			if alert.Database != p.Target.Database {
+			if alert.Database != t.Target.Database {
 				continue
 			}
 			severity, suffix := ops.Critical, ""
@@ -70,7 +70,7 @@ func (p TimelineData) collectEvents() (events []releases.TimelineEvent) {
 			add(alert.FirstSeenAt, severity, answer.Span{Text: alarmSentence(alert) + suffix})
 		}
 	}
-	for _, event := range slices.Concat(p.loggedErrorEvents(), p.providerIncidentEvents()) {
+	for _, event := range slices.Concat(t.loggedErrorEvents(), t.providerIncidentEvents()) {
 		add(event.At, event.Severity, event.Text...)
 	}
 	slices.SortStableFunc(events, func(a, b releases.TimelineEvent) int { return a.At.Compare(b.At) })
@@ -79,9 +79,9 @@ func (p TimelineData) collectEvents() (events []releases.TimelineEvent) {
 
 // groupEventsByLiveDeployment assigns the events to the deployments that were live at the time. It returns the worst period first, and
 // newer ones before older ones.
-func (p TimelineData) groupEventsByLiveDeployment() []releases.LivePeriod {
-	periods := append([]releases.LivePeriod{{}}, p.Releases.LivePeriods()...)
-	for _, event := range p.collectEvents() {
+func (t TimelineData) groupEventsByLiveDeployment() []releases.LivePeriod {
+	periods := append([]releases.LivePeriod{{}}, t.Releases.LivePeriods()...)
+	for _, event := range t.collectEvents() {
 		current := 0
 		for i, period := range periods {
 			if !period.StartedAt.After(event.At) {
@@ -91,7 +91,7 @@ func (p TimelineData) groupEventsByLiveDeployment() []releases.LivePeriod {
 		periods[current].Events = append(periods[current].Events, event)
 	}
 	isIrrelevant := func(period releases.LivePeriod) bool {
-		return len(period.Events) == 0 && !period.StartedAt.After(p.Since)
+		return len(period.Events) == 0 && !period.StartedAt.After(t.Since)
 	}
 	periods = slices.DeleteFunc(periods, isIrrelevant)
 	slices.SortStableFunc(periods, func(a, b releases.LivePeriod) int {
@@ -124,23 +124,23 @@ const maxShownLogErrors = 3
 
 // loggedErrorEvents groups the logged errors by their meaning, and dates each group by its first error. It omits errors that Sentry or
 // the other log already has.
-func (p TimelineData) loggedErrorEvents() (events []releases.TimelineEvent) {
+func (t TimelineData) loggedErrorEvents() (events []releases.TimelineEvent) {
 	shown := map[string]bool{}
-	for _, i := range p.NewIssues {
-		shown[p.errorGroupKey(i.Title+" "+i.Culprit)] = true
-		shown[p.errorGroupKey(i.Title)] = true
+	for _, i := range t.NewIssues {
+		shown[t.errorGroupKey(i.Title+" "+i.Culprit)] = true
+		shown[t.errorGroupKey(i.Title)] = true
 	}
 	for _, log := range []struct {
 		author string
 		lines  []logsource.Line
-	}{{"the application", p.AppErrors}, {"PostgreSQL", p.ServerErrors}} {
-		isKnown := func(l logsource.Line) bool { return shown[p.errorGroupKey(l.Message)] || l.At.IsZero() }
-		kinds := groupLogLines(slices.DeleteFunc(slices.Clone(log.lines), isKnown), p.errorGroupKey)
+	}{{"the application", t.AppErrors}, {"PostgreSQL", t.ServerErrors}} {
+		isKnown := func(l logsource.Line) bool { return shown[t.errorGroupKey(l.Message)] || l.At.IsZero() }
+		kinds := groupLogLines(slices.DeleteFunc(slices.Clone(log.lines), isKnown), t.errorGroupKey)
 		for _, kind := range kinds[:min(len(kinds), maxShownLogErrors)] {
-			shown[p.errorGroupKey(kind.Message)] = true
+			shown[t.errorGroupKey(kind.Message)] = true
 			text := log.author + " logged " + answer.InCurlyQuotes(kind.Message) + ", " + ops.FormatCount(kind.count, "time")
 			event := releases.TimelineEvent{At: kind.firstAt, Severity: ops.Warning, Text: answer.PlainText(text)}
-			if cause := p.Releases.Schema.DescribeMigrationBehindError(kind.Message); cause != nil {
+			if cause := t.Releases.Schema.DescribeMigrationBehindError(kind.Message); cause != nil {
 				event.Severity, event.Text = ops.Critical, slices.Concat(event.Text, answer.PlainText(": "), cause)
 			}
 			events = append(events, event)
@@ -151,16 +151,16 @@ func (p TimelineData) loggedErrorEvents() (events []releases.TimelineEvent) {
 
 // errorGroupKey is equal for errors with the same cause. It is the migration that explains the error, or else the message without
 // its numbers.
-func (p TimelineData) errorGroupKey(message string) string {
-	return cmp.Or(p.Releases.Schema.DescribeMigrationBehindError(message).String(), maskNumbers(message))
+func (t TimelineData) errorGroupKey(message string) string {
+	return cmp.Or(t.Releases.Schema.DescribeMigrationBehindError(message).String(), maskNumbers(message))
 }
 
 // providerIncidentEvents returns the incidents of the status pages. An incident without a time gets the current time.
-func (p TimelineData) providerIncidentEvents() (events []releases.TimelineEvent) {
-	for _, r := range p.Incidents {
+func (t TimelineData) providerIncidentEvents() (events []releases.TimelineEvent) {
+	for _, r := range t.Incidents {
 		for _, i := range r.Incidents {
 			text := answer.PlainText(r.Provider + " reports an incident: " + answer.InCurlyQuotes(i.Title))
-			events = append(events, releases.TimelineEvent{At: cmp.Or(i.Since, p.Now), Severity: ops.Warning, Text: text})
+			events = append(events, releases.TimelineEvent{At: cmp.Or(i.Since, t.Now), Severity: ops.Warning, Text: text})
 		}
 	}
 	return events
@@ -186,15 +186,15 @@ type TimelineData struct {
 
 // findErrorCauses finds the causes of all known errors. Of PostgreSQL's own errors it uses only those that name an object which a
 // migration changed, because the others can have any reason.
-func (p TimelineData) findErrorCauses() []releases.ErrorCause {
-	errors := releases.ToCustomerErrors(p.NewIssues)
-	server := slices.DeleteFunc(slices.Clone(p.ServerErrors), func(l logsource.Line) bool {
-		return p.Releases.Schema.DescribeMigrationBehindError(l.Message) == nil
+func (t TimelineData) findErrorCauses() []releases.ErrorCause {
+	errors := releases.ToCustomerErrors(t.NewIssues)
+	server := slices.DeleteFunc(slices.Clone(t.ServerErrors), func(l logsource.Line) bool {
+		return t.Releases.Schema.DescribeMigrationBehindError(l.Message) == nil
 	})
-	for _, group := range groupLogLines(slices.Concat(server, p.AppErrors), p.errorGroupKey) {
+	for _, group := range groupLogLines(slices.Concat(server, t.AppErrors), t.errorGroupKey) {
 		errors = append(errors, releases.CustomerError{Text: group.Message, FirstAt: group.firstAt, Count: group.count})
 	}
-	return p.Releases.FindCauses(errors)
+	return t.Releases.FindCauses(errors)
 }
 
 // WantedTimeline says what the timeline shows. Without an application, it shows only the database.

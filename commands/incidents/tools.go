@@ -5,7 +5,6 @@ import (
 	"context"
 	"maps"
 
-	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/commands/releases"
@@ -44,9 +43,9 @@ type EndpointReader interface {
 // whichAppOrDatabaseError asks which application the person means, or which database without an application. It offers a button
 // for each.
 func (t Tools) whichAppOrDatabaseError(path string, args ops.Args) error {
-	calls := answer.MapSlice(t.Apps, func(app command.App) ops.CommandCall { return command.AppCall(path, app.Name) })
-	withoutApp := answer.FilterSlice(t.Targets, func(d ops.Target) bool { return len(command.FindAppsOfDatabase(t.Apps, d)) == 0 })
-	calls = append(calls, answer.MapSlice(withoutApp, func(d ops.Target) ops.CommandCall { return command.DatabaseCall(path, d.Database) })...)
+	calls := ops.Map(t.Apps, func(app command.App) ops.CommandCall { return command.AppCall(path, app.Name) })
+	withoutApp := ops.Filter(t.Targets, func(d ops.Target) bool { return len(command.FindAppsOfDatabase(t.Apps, d)) == 0 })
+	calls = append(calls, ops.Map(withoutApp, func(d ops.Target) ops.CommandCall { return command.DatabaseCall(path, d.Database) })...)
 	if len(calls) == 0 {
 		return &ops.Error{Message: "No database is configured here.", Hint: "dbbot's operator adds them to dbbot.yml, under databases."}
 	}

@@ -48,7 +48,7 @@ func AlarmStatusCommand(t Tools) command.Command {
 		}
 		switch {
 		case len(targets) == 1:
-			view.Title += " of " + answer.PrintableName(targets[0].Database)
+			view.Title += " of " + answer.ShortName(targets[0].Database)
 			view.Parts = append(view.Parts, ruleSections(t.Databases[targets[0].Database])...)
 		case len(targets) > 1:
 			view.Notes = []answer.Text{answer.Textf("Rules: %v", command.DatabaseCallLiteral("watch", targets[0].Database))}
@@ -63,7 +63,7 @@ func summarizeAlarms(state alarm.State, targets []ops.Target) (ops.Severity, ans
 	for _, target := range targets {
 		alarms := state.OpenAlarms(target.Database)
 		if len(alarms) > 0 {
-			affected = append(affected, answer.PrintableName(target.Database))
+			affected = append(affected, answer.ShortName(target.Database))
 			severity = max(severity, alarmSeverity(alarms))
 		}
 	}
@@ -93,7 +93,7 @@ func alarmSeverity(alarms []alarm.Alarm) ops.Severity {
 // alarmStatusSection shows the alarms of one database and the channel that receives them. isKnown is false if the state could not be read.
 func (t Tools) alarmStatusSection(target ops.Target, state alarm.State, isKnown bool) answer.Section {
 	database := t.Databases[target.Database]
-	section := answer.Section{Title: answer.PrintableName(target.Database), Severity: ops.OK}
+	section := answer.Section{Title: answer.ShortName(target.Database), Severity: ops.OK}
 	audience := answer.Textf("posted in %v", answer.Span{Kind: answer.Channel, Text: database.Channel})
 	if database.Channel == "" {
 		audience = answer.PlainText("no notifications: no channel is configured for this database or for slack")

@@ -26,7 +26,7 @@ func (t Tools) readBackupRequirement(ctx context.Context, target ops.Target, ris
 	b := backupRequirement{database: target.Database, rule: t.Policy.Rule(risk, target), now: time.Now()}
 	ctx, cancel := context.WithTimeout(ctx, planReadTimeout)
 	defer cancel()
-	answer.RunParallel(
+	ops.RunParallel(
 		func() { b.restorePoint = t.previewRestorePointOrRequireBackup(ctx, target, &b.rule) },
 		func() {
 			if t.RequiredBackups == nil {
@@ -39,7 +39,7 @@ func (t Tools) readBackupRequirement(ctx context.Context, target ops.Target, ris
 
 // checkFulfilled returns an error if the policy forbids the migration, because a required backup or restore point is missing.
 func (b backupRequirement) checkFulfilled() error {
-	name := answer.PrintableName(b.database)
+	name := answer.ShortName(b.database)
 	var requirement string
 	switch {
 	case b.restorePoint.Fault != nil:
@@ -121,14 +121,14 @@ func (b backupRequirement) section(irreversible []string) *answer.Section {
 }
 
 // requirementSections are the sections of a plan about its backup, its restore point, and additional approvals.
-func (a migrationPreview) requirementSections() []*answer.Section {
-	irreversible := a.stepsThatOnlyBackupUndoes()
-	restorePoint := restorePointSection(a.backup.restorePoint, irreversible)
+func (m migrationPreview) requirementSections() []*answer.Section {
+	irreversible := m.stepsThatOnlyBackupUndoes()
+	restorePoint := restorePointSection(m.backup.restorePoint, irreversible)
 	if restorePoint != nil {
 		irreversible = nil // the restore point undoes them
 	}
-	sections := []*answer.Section{restorePoint, a.backup.section(irreversible)}
-	if usual := a.backup.rule.Approve; a.isSevere() && usual.ForSeverity(true) != usual {
+	sections := []*answer.Section{restorePoint, m.backup.section(irreversible)}
+	if usual := m.backup.rule.Approve; m.isSevere() && usual.ForSeverity(true) != usual {
 		sections = append(sections, &answer.Section{
 			Title: "More approvals", Severity: ops.Critical,
 			Summary: answer.Textf("the linter found severe problems, so %d must approve, not %d", usual.ForSeverity(true).Count, usual.Count),
@@ -185,7 +185,7 @@ type recoveryPoint struct {
 }
 
 // createRecoveryPoint creates the backup and the restore point of the plan. If that fails, the migration must not run.
-func (t Tools) createRecoveryPoint(ctx context.Context, r approval.Request, p MigrationPlan, progress command.Progress) (created recoveryPoint, err error) {
+func (t Tools) createRecoveryPoint(ctx context.Context, r approval.Request, p MigrationPlan, progress ops.Progress) (created recoveryPoint, err error) {
 	if p.Backup == policy.BeforeMigration {
 		progress("taking a backup", 0, 0)
 		created.backupID, err = t.Backups.TakeRequiredBackup(ctx, p.Alias, r, "Nothing was migrated", progress)
@@ -233,31 +233,31 @@ func (t Tools) readDatabaseTime(ctx context.Context, database string) (time.Time
 }
 
 // addRecoverySection adds buttons to the result of a migration, with which people can look at the earlier data or restore it.
-func (m recoveryPoint) addRecoverySection(view answer.View, alias string) answer.View {
-	if m.backupID != "" {
-		view.Notes = append(view.Notes, answer.Text{{Text: "Backup taken and verified before: "}, backups.LiteralBackupID(m.backupID)})
+func (r recoveryPoint) addRecoverySection(view answer.View, alias string) answer.View {
+	if r.backupID != "" {
+		view.Notes = append(view.Notes, answer.Text{{Text: "Backup taken and verified before: "}, backups.LiteralBackupID(r.backupID)})
 	}
 	if view.Title == "" { // nothing has run
 		return view
 	}
-	section := answer.Section{Title: "Restore point", Severity: ops.OK, Summary: answer.Textf("the backup %v", backups.LiteralBackupID(m.backupID))}
-	path, point := "restore over", string(m.backupID)
+	section := answer.Section{Title: "Restore point", Severity: ops.OK, Summary: answer.Textf("the backup %v", backups.LiteralBackupID(r.backupID))}
+	path, point := "restore over", string(r.backupID)
 	warning := "The live database loses all changes since this backup."
 	switch {
-	case m.past.Service != "":
-		path, point = command.RewindLivePath, cmp.Or(m.restorePoint.Name, answer.FormatExactTime(m.restorePoint.At))
-		warning = backups.DataLossWarning(m.restorePoint.At)
-		section.Summary = append(backups.DescribePoint(m.restorePoint), answer.Span{Text: ", at " + m.past.Service})
-		if !m.restorePoint.ExpiresAt.IsZero() {
-			section.Lines = []answer.Text{answer.Textf("It is kept until %v.", answer.MomentSpan(m.restorePoint.ExpiresAt))}
+	case r.past.Service != "":
+		path, point = command.RewindLivePath, cmp.Or(r.restorePoint.Name, answer.FormatExactTime(r.restorePoint.At))
+		warning = backups.DataLossWarning(r.restorePoint.At)
+		section.Summary = append(backups.DescribePoint(r.restorePoint), answer.Span{Text: ", at " + r.past.Service})
+		if !r.restorePoint.ExpiresAt.IsZero() {
+			section.Lines = []answer.Text{answer.Textf("It is kept until %v.", answer.MomentSpan(r.restorePoint.ExpiresAt))}
 		}
-	case m.backupID == "":
+	case r.backupID == "":
 		return view
 	}
-	if m.past.NoCopyReason == "" {
+	if r.past.NoCopyReason == "" {
 		section.Buttons = append(section.Buttons, answer.Button{Name: backups.ViewPastDataButtonName, Call: command.NewCall(command.RewindLookPath, point, alias)})
 	}
-	if m.past.NoRestoreReason == "" {
+	if r.past.NoRestoreReason == "" {
 		section.Buttons = append(section.Buttons, backups.RestoreDataButton(command.NewCall(path, point, alias), warning))
 	}
 	view.AddSection(section)

@@ -33,7 +33,7 @@ func newForceEdit(s DatabaseMigrations, w wantedHistoryEdit) (e historyEdit, err
 	}
 	e.view = s.historyEditView(e, "Force "+answer.VersionText(e.To),
 		"dbbot cannot verify this. The approvers confirm that the tables match this version.")
-	pending := answer.FilterSlice(s.Set.Migrations, func(o migrate.Migration) bool { return e.To == "" || o.Version > m.Version })
+	pending := ops.Filter(s.Set.Migrations, func(o migrate.Migration) bool { return e.To == "" || o.Version > m.Version })
 	next := answer.PlainText("nothing is pending")
 	if len(pending) > 0 {
 		next = append(answer.PlainText("migrate up runs "), answer.LiteralNames(migrate.Names(pending))...)
@@ -108,7 +108,7 @@ func parseMigrationResolution(v command.Values) (wantedHistoryEdit, ops.Target, 
 	}
 	return w, w.target, &ops.Error{
 		Message: "Choose applied or rolled-back.",
-		Hint:    "For example: /db migrate resolve " + answer.PrintableName(w.versionOrName) + " rolled-back",
+		Hint:    "For example: /db migrate resolve " + answer.ShortName(w.versionOrName) + " rolled-back",
 	}
 }
 
@@ -125,13 +125,13 @@ func newResolveEdit(s DatabaseMigrations, w wantedHistoryEdit) (e historyEdit, e
 		return e, err
 	}
 	e.migrations, e.To, e.Applied = []migrate.Migration{m}, s.Status.VersionAfterMark(m, w.applied), w.applied
-	e.StillFailed = answer.FilterSlice(s.Status.Failed, func(failed string) bool { return failed != m.Name })
+	e.StillFailed = ops.Filter(s.Status.Failed, func(failed string) bool { return failed != m.Name })
 	state, effect := "rolled back", "It will be pending again, and the next migrate up will run all of it."
 	if w.applied {
 		state = "applied"
 		effect = "dbbot cannot verify this. Approve only if all of it was applied, because migrate up will skip it."
 	}
-	e.view = s.historyEditView(e, "Mark "+answer.PrintableName(m.Name)+" as "+state, effect)
+	e.view = s.historyEditView(e, "Mark "+answer.ShortName(m.Name)+" as "+state, effect)
 	if m.Up != nil {
 		byteLimit := MaxShownSQLBytes
 		e.view.Parts = append(e.view.Parts, answer.Part{Code: new(redactedFileSQL(m.Up, &byteLimit))})
@@ -188,29 +188,29 @@ type migrationNameAndSum struct {
 }
 
 // newAcceptEdit builds an edit that changes only dbbot's own record of accepted differences.
-func (s DatabaseMigrations) newAcceptEdit(migrations []migrate.Migration, err error) (historyEdit, error) {
-	plan := HistoryEditPlan{To: s.Status.CurrentVersion, StillFailed: s.Status.Failed, AcceptsDifferences: true}
+func (d DatabaseMigrations) newAcceptEdit(migrations []migrate.Migration, err error) (historyEdit, error) {
+	plan := HistoryEditPlan{To: d.Status.CurrentVersion, StillFailed: d.Status.Failed, AcceptsDifferences: true}
 	return historyEdit{migrations: migrations, HistoryEditPlan: plan}, err
 }
 
-func (b historyEditChange) newCommand(about command.CommandInfo, parse func(command.Values) (wantedHistoryEdit, ops.Target, error)) command.Command {
+func (h historyEditChange) newCommand(about command.CommandInfo, parse func(command.Values) (wantedHistoryEdit, ops.Target, error)) command.Command {
 	return command.ChangeCommand(command.Change[wantedHistoryEdit, HistoryEditPlan]{
-		CommandInfo: about, Parse: parse, Plan: b.plan, Run: b.run, InspectOrphaned: b.inspectOrphaned,
+		CommandInfo: about, Parse: parse, Plan: h.plan, Run: h.run, InspectOrphaned: h.inspectOrphaned,
 	})
 }
 
-func (b historyEditChange) plan(ctx context.Context, w wantedHistoryEdit) (planned command.PlannedChange[HistoryEditPlan], err error) {
-	s, err := b.tools.ReadDatabaseMigrations(ctx, w.target)
+func (h historyEditChange) plan(ctx context.Context, w wantedHistoryEdit) (planned command.PlannedChange[HistoryEditPlan], err error) {
+	s, err := h.tools.ReadDatabaseMigrations(ctx, w.target)
 	if err != nil {
 		return planned, err
 	}
-	e, err := b.newEdit(s, w)
+	e, err := h.newEdit(s, w)
 	if err != nil {
 		return planned, err
 	}
 	e.Alias, e.SystemID, e.Database = s.Target.Database, s.server.System, s.server.Database
 	e.HistorySchema, e.Tool = s.server.Schema, s.Set.Tool
-	e.From, e.Failed, e.Migrations = s.Status.CurrentVersion, s.Status.Failed, answer.MapSlice(e.migrations, newMigrationNameAndSum)
+	e.From, e.Failed, e.Migrations = s.Status.CurrentVersion, s.Status.Failed, ops.Map(e.migrations, newMigrationNameAndSum)
 	return command.PlannedChange[HistoryEditPlan]{Plan: e.HistoryEditPlan, View: e.view, DatabaseIdentity: s.databaseIdentity()}, nil
 }
 
@@ -222,8 +222,8 @@ func newMigrationNameAndSum(m migrate.Migration) migrationNameAndSum {
 	return f
 }
 
-func (b historyEditChange) run(ctx context.Context, r approval.Request, p HistoryEditPlan, progress command.Progress) (answer.View, error) {
-	files := b.tools.ReadMigrationFiles(ctx, b.tools.Databases[p.Alias].Migrations)
+func (h historyEditChange) run(ctx context.Context, r approval.Request, p HistoryEditPlan, progress ops.Progress) (answer.View, error) {
+	files := h.tools.ReadMigrationFiles(ctx, h.tools.Databases[p.Alias].Migrations)
 	if files.Err != nil {
 		return answer.View{}, files.Err
 	}
@@ -247,25 +247,25 @@ func (b historyEditChange) run(ctx context.Context, r approval.Request, p Histor
 			}
 		case p.AcceptsDifferences:
 			return writer.AcceptDifferences(ctx, migrations)
-		case b.isBaseline:
+		case h.isBaseline:
 			return writer.BaselineMigrations(ctx, migrations)
 		case p.Tool == migrate.GolangMigrate:
 			return writer.ForceVersion(ctx, p.To)
 		}
 		return writer.MarkAppliedOrRolledBack(ctx, migrations[0], p.Applied)
 	}
-	err = b.tools.Migrator.EditHistory(ctx, p.Alias, r, identity, apply.Progress(progress), edit)
+	err = h.tools.Migrator.EditHistory(ctx, p.Alias, r, identity, ops.Progress(progress), edit)
 	if err != nil {
 		return answer.View{}, err
 	}
-	result := cmp.Or(b.doneText, answer.PrintableName(p.Alias)+" is now at "+answer.VersionText(p.To)+".")
+	result := cmp.Or(h.doneText, answer.ShortName(p.Alias)+" is now at "+answer.VersionText(p.To)+".")
 	return answer.View{Title: "History updated", Severity: ops.OK, Lead: answer.PlainText(result + " No SQL was run.")}, nil
 }
 
 // findUnchangedMigrations finds the migrations of the plan in the folder. It returns an error if a file has changed since the
 // approval. A migration that only the history contains has no file to compare.
-func (p HistoryEditPlan) findUnchangedMigrations(set migrate.MigrationSet) (migrations []migrate.Migration, err error) {
-	for _, wanted := range p.Migrations {
+func (h HistoryEditPlan) findUnchangedMigrations(set migrate.MigrationSet) (migrations []migrate.Migration, err error) {
+	for _, wanted := range h.Migrations {
 		i := slices.IndexFunc(set.Migrations, func(m migrate.Migration) bool { return m.Name == wanted.Name })
 		m := migrate.Migration{Name: wanted.Name}
 		if i >= 0 {
@@ -273,7 +273,7 @@ func (p HistoryEditPlan) findUnchangedMigrations(set migrate.MigrationSet) (migr
 		}
 		if newMigrationNameAndSum(m) != wanted {
 			return nil, &ops.Error{
-				Message: answer.PrintableName(wanted.Name) + " has changed since the approval. Nothing was changed.",
+				Message: answer.ShortName(wanted.Name) + " has changed since the approval. Nothing was changed.",
 				Hint:    "Request it again to see the new content.",
 			}
 		}
@@ -283,15 +283,15 @@ func (p HistoryEditPlan) findUnchangedMigrations(set migrate.MigrationSet) (migr
 }
 
 // inspectOrphaned compares the history with its content before the change and with the planned content.
-func (b historyEditChange) inspectOrphaned(ctx context.Context, _ approval.Request, p HistoryEditPlan) (command.ChangeOutcome, answer.View, error) {
+func (h historyEditChange) inspectOrphaned(ctx context.Context, _ approval.Request, p HistoryEditPlan) (command.ChangeOutcome, answer.View, error) {
 	identity := approval.DatabaseIdentity{System: p.SystemID, Database: p.Database}
-	history, otherServer, err := b.tools.readMigrationHistoryIfSameServer(ctx, p.Alias, identity, "it")
+	history, otherServer, err := h.tools.readMigrationHistoryIfSameServer(ctx, p.Alias, identity, "it")
 	if err != nil || otherServer.Title != "" {
 		return command.ChangeUnclear, otherServer, err
 	}
 	current := migrate.MigrationSet{Tool: p.Tool}.CompareWith(history)
 	state := describeHistoryState(p.Tool, current.CurrentVersion, current.Failed)
-	view := answer.View{Title: "The migration history", Lead: answer.Textf("%s is at %s.", answer.PrintableName(p.Alias), state)}
+	view := answer.View{Title: "The migration history", Lead: answer.Textf("%s is at %s.", answer.ShortName(p.Alias), state)}
 	isMissing := func(m migrationNameAndSum) bool {
 		return !slices.Contains(history.Accepted, migrate.AcceptedDifference(m))
 	}
@@ -320,12 +320,12 @@ func describeHistoryState(tool migrate.Tool, version string, failed []string) st
 	return answer.VersionText(version) + ", and " + answer.JoinNames(failed) + " failed"
 }
 
-func (s DatabaseMigrations) historyEditView(e historyEdit, title, effect string) answer.View {
+func (d DatabaseMigrations) historyEditView(e historyEdit, title, effect string) answer.View {
 	view := answer.View{Title: title, Lead: answer.PlainText(effect + " Only the migration history changes. No SQL is run.")}
 	addState := func(title, version string, failed []string) {
-		view.AddSection(answer.Section{Title: title, Summary: answer.PlainText(describeHistoryState(s.Set.Tool, version, failed))})
+		view.AddSection(answer.Section{Title: title, Summary: answer.PlainText(describeHistoryState(d.Set.Tool, version, failed))})
 	}
-	addState("Recorded now", s.Status.CurrentVersion, s.Status.Failed)
+	addState("Recorded now", d.Status.CurrentVersion, d.Status.Failed)
 	addState("After this", e.To, e.StillFailed)
 	return view
 }

@@ -14,15 +14,15 @@ import (
 )
 
 // planDefer lists the last pending migrations that only drop and rename. It returns an error if there are none.
-func (s DatabaseMigrations) planDefer() ([]migrate.Migration, error) {
-	return s.Status.PlanDeferTrailingPending(func(m migrate.Migration) bool { return m.Up != nil && lint.OnlyDropsAndRenames(m.Up.SQL) })
+func (d DatabaseMigrations) planDefer() ([]migrate.Migration, error) {
+	return d.Status.PlanDeferTrailingPending(func(m migrate.Migration) bool { return m.Up != nil && lint.OnlyDropsAndRenames(m.Up.SQL) })
 }
 
 // liveCodeWarningSection warns if live code may use something that the steps drop or rename. If the new code does not need these steps, it
 // has a button that defers them until after the release. It returns nil if all live code already knows these migrations.
 func (t Tools) liveCodeWarningSection(ctx context.Context, s DatabaseMigrations, steps []apply.PreparedStep) *answer.Section {
-	up := answer.FilterSlice(steps, func(s apply.PreparedStep) bool { return !s.Step.Down })
-	breaks, _ := lint.FindBreakingChanges(answer.MapSlice(up, func(s apply.PreparedStep) lint.AppliedFile {
+	up := ops.Filter(steps, func(s apply.PreparedStep) bool { return !s.Step.Down })
+	breaks, _ := lint.FindBreakingChanges(ops.Map(up, func(s apply.PreparedStep) lint.AppliedFile {
 		return lint.AppliedFile{Name: s.Step.Migration.Name, SQL: s.Step.File().SQL}
 	}))
 	var migrations, usedObjects, omittedColumns []string

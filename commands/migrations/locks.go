@@ -18,31 +18,31 @@ import (
 
 // blockingLines lists the statements that block other sessions, with the size and use of each table. Statements that block nobody
 // are only counted.
-func (a migrationPreview) blockingLines(step int) (lines []answer.Text) {
+func (m migrationPreview) blockingLines(step int) (lines []answer.Text) {
 	nonBlocking, sizeShown := 0, map[string]bool{}
-	for i, statement := range a.steps[step].Script.Statements {
-		if i < a.steps[step].Step.AppliedStatements { // already applied, and not run again
+	for i, statement := range m.steps[step].Script.Statements {
+		if i < m.steps[step].Step.AppliedStatements { // already applied, and not run again
 			continue
 		}
 		blocking := 0
-		for _, lock := range a.workByStep[step][i].Locks {
+		for _, lock := range m.workByStep[step][i].Locks {
 			effect := describeLockEffect(lock)
 			if effect == "" {
 				continue
 			}
 			blocking++
 			if !sizeShown[lock.Relation] { // once per file
-				effect += a.tableSizeAndUseInBrackets(lock.Relation)
+				effect += m.tableSizeAndUseInBrackets(lock.Relation)
 				sizeShown[lock.Relation] = true
 			}
 			lines = append(lines, answer.Text{{Text: fmt.Sprintf("Line %d, ", statement.Line)}, answer.LiteralSpan(statement.Tag), {Text: ": " + effect}})
 		}
 		if blocking == 0 {
 			nonBlocking++
-		} else if estimate := a.workByStep[step][i].Estimate; estimate.Duration >= time.Second {
+		} else if estimate := m.workByStep[step][i].Estimate; estimate.Duration >= time.Second {
 			lines = append(lines, answer.PlainText("That takes "+estimate.String()+"."))
 		}
-		lines = append(lines, a.rehearsedDurationLines(step, i)...)
+		lines = append(lines, m.rehearsedDurationLines(step, i)...)
 	}
 	switch {
 	case nonBlocking > 0 && len(lines) > 0:
@@ -68,7 +68,7 @@ func describeLockEffect(l lint.Lock) string {
 	case l.Scan:
 		reason = " while it reads every row"
 	}
-	table := answer.PrintableName(strings.TrimPrefix(l.Relation, "public."))
+	table := answer.ShortName(strings.TrimPrefix(l.Relation, "public."))
 	switch blocked := l.BlockedAccess(); {
 	case blocked != "":
 		return answer.ValueIf(reason == "", "briefly ") + "blocks " + blocked + " of " + table + reason
@@ -78,8 +78,8 @@ func describeLockEffect(l lint.Lock) string {
 	return ""
 }
 
-func (a migrationPreview) tableSizeAndUseInBrackets(key string) string {
-	t, known := a.facts.Tables[key]
+func (m migrationPreview) tableSizeAndUseInBrackets(key string) string {
+	t, known := m.facts.Tables[key]
 	if !known {
 		return ""
 	}
@@ -93,21 +93,21 @@ func describeTableUse(t schema.Table) string {
 }
 
 // lockHolderWarning names the session for which the run will have to wait, and the command that ends this session.
-func (a migrationPreview) lockHolderWarning() string {
-	i := slices.IndexFunc(a.findings, func(f lint.Finding) bool { return f.Holder != nil && f.AllowReason == "" })
+func (m migrationPreview) lockHolderWarning() string {
+	i := slices.IndexFunc(m.findings, func(f lint.Finding) bool { return f.Holder != nil && f.AllowReason == "" })
 	if i < 0 {
 		return ""
 	}
-	f := a.findings[i]
+	f := m.findings[i]
 	return strings.TrimSuffix(f.Message, ".") + ". The run will wait for it and may fail." +
-		answer.ValueIf(f.Holder.PID != 0, fmt.Sprintf(" To end it: /db terminate %d %s.", f.Holder.PID, command.QuoteArg(a.Target.Database)))
+		answer.ValueIf(f.Holder.PID != 0, fmt.Sprintf(" To end it: /db terminate %d %s.", f.Holder.PID, command.QuoteArg(m.Target.Database)))
 }
 
 // endLockHolderButtons are buttons that end the sessions for which the run would wait. They include only the buttons that the
 // asker may press.
-func (a migrationPreview) endLockHolderButtons(asker command.Asker) (buttons []answer.Button) {
+func (m migrationPreview) endLockHolderButtons(asker command.Asker) (buttons []answer.Button) {
 	offered := map[int]bool{}
-	for _, f := range a.findings {
+	for _, f := range m.findings {
 		h := f.Holder
 		if h == nil || h.PID == 0 || offered[h.PID] || len(offered) == databases.MaxEndableSessions {
 			continue
@@ -116,7 +116,7 @@ func (a migrationPreview) endLockHolderButtons(asker command.Asker) (buttons []a
 		session := postgres.Session{
 			PID: h.PID, State: h.State, SessionStart: &h.SessionStart, TransactionStart: &h.TransactionStart, QueryStart: &h.QueryStart,
 		}
-		for _, b := range databases.EndSessionButtons(asker, a.Target, session) {
+		for _, b := range databases.EndSessionButtons(asker, m.Target, session) {
 			b.Reason = strings.TrimSuffix(f.Message, ".")
 			buttons = append(buttons, b)
 		}
@@ -125,18 +125,18 @@ func (a migrationPreview) endLockHolderButtons(asker command.Asker) (buttons []a
 }
 
 // wholeFileTraceLines shows the locks of a file that could only be traced as a whole, and why a file was not rehearsed.
-func (a migrationPreview) wholeFileTraceLines(step int) []answer.Text {
-	if step >= len(a.rehearsal.Steps) {
+func (m migrationPreview) wholeFileTraceLines(step int) []answer.Text {
+	if step >= len(m.rehearsal.Steps) {
 		return nil
 	}
-	trace := a.rehearsal.Steps[step]
+	trace := m.rehearsal.Steps[step]
 	lines := answer.NonEmptyLines(answer.ValueIf(trace.RefusalReason != "", "Not rehearsed: "+trace.RefusalReason))
-	if a.steps[step].Script.Mode != script.AsWritten || trace.WholeFile == nil {
+	if m.steps[step].Script.Mode != script.AsWritten || trace.WholeFile == nil {
 		return lines
 	}
 	for _, lock := range trace.WholeFile.Trace.Locks {
 		if effect := describeLockEffect(lock); effect != "" {
-			lines = append(lines, answer.PlainText("In the rehearsal: "+effect+a.tableSizeAndUseInBrackets(lock.Relation)))
+			lines = append(lines, answer.PlainText("In the rehearsal: "+effect+m.tableSizeAndUseInBrackets(lock.Relation)))
 		}
 	}
 	return lines

@@ -73,7 +73,7 @@ const maxBranchAge = 2 * time.Minute
 
 // GitRepositoryAccessView says that dbbot cannot read the repository, or, without a reason, that it can again.
 func GitRepositoryAccessView(target ops.Target, unreadableReasonOrEmpty string) answer.View {
-	name := answer.PrintableName(target.Database)
+	name := answer.ShortName(target.Database)
 	if unreadableReasonOrEmpty == "" {
 		return answer.View{Title: "dbbot reads the repository of " + name + " again", Severity: ops.OK}
 	}
@@ -86,7 +86,7 @@ func GitRepositoryAccessView(target ops.Target, unreadableReasonOrEmpty string) 
 // RehearsedMergedMigrationsView is the card about merged migrations, with the plan and a button to request it. request is the request that
 // somebody has made, or zero. isStale means that nobody has made one for a day.
 func (t Tools) RehearsedMergedMigrationsView(ctx context.Context, m MergedMigrations, request approval.RequestID, isStale bool) answer.View {
-	title := "Merged for " + answer.PrintableName(m.target.Database)
+	title := "Merged for " + answer.ShortName(m.target.Database)
 	switch {
 	case m.PendingCount == 0 && m.ReleaseIsLive:
 		return answer.View{Title: title + ": the release is live", Severity: ops.OK, Lead: answer.PlainText("A newer card offers the migrations that waited for it.")}
@@ -124,7 +124,7 @@ func (t Tools) RehearsedMergedMigrationsView(ctx context.Context, m MergedMigrat
 	}
 	for _, app := range command.FindAppsOfDatabase(t.Apps, m.target) {
 		if app.ReleaseAfterMigrations {
-			view.Notes = append(view.Notes, answer.PlainText("Releases of "+answer.PrintableName(app.Name)+" that need it go live automatically after it has run."))
+			view.Notes = append(view.Notes, answer.PlainText("Releases of "+answer.ShortName(app.Name)+" that need it go live automatically after it has run."))
 		}
 	}
 	return view

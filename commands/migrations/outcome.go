@@ -28,7 +28,7 @@ func migrationOutcomeView(plan MigrationPlan, report apply.Report, err error) an
 			view.Title = ops.FormatCount(len(plan.Steps), "migration") + " undone"
 		}
 		last := plan.Steps[len(plan.Steps)-1]
-		view.Lead = answer.Textf("%s is now at %s.", answer.PrintableName(plan.Alias), describeVersionAfter(plan.Tool, last.Name, last.To, last.Down))
+		view.Lead = answer.Textf("%s is now at %s.", answer.ShortName(plan.Alias), describeVersionAfter(plan.Tool, last.Name, last.To, last.Down))
 	case len(report.FinishedSteps) == 0 && report.Failure == nil:
 		return answer.View{}
 	default:
@@ -45,7 +45,7 @@ func migrationOutcomeView(plan MigrationPlan, report apply.Report, err error) an
 	if report.Failure != nil {
 		addMigrationFailure(&view, plan.Alias, *report.Failure)
 	}
-	view.Notes = answer.MapSlice(report.Notes, answer.PlainText)
+	view.Notes = ops.Map(report.Notes, answer.PlainText)
 	return view
 }
 
@@ -57,9 +57,9 @@ func describeReachedVersion(plan MigrationPlan, report apply.Report) string {
 		version = describeVersionAfter(plan.Tool, last.Migration.Name, last.To, last.Down)
 	}
 	if report.Failure == nil || report.Failure.NothingRemains || len(report.FinishedSteps) == len(plan.Steps) {
-		return fmt.Sprintf("%s is at %s.", answer.PrintableName(plan.Alias), version)
+		return fmt.Sprintf("%s is at %s.", answer.ShortName(plan.Alias), version)
 	}
-	return fmt.Sprintf("%s is between %s and %s.", answer.PrintableName(plan.Alias), version, answer.VersionText(plan.Steps[len(report.FinishedSteps)].To))
+	return fmt.Sprintf("%s is between %s and %s.", answer.ShortName(plan.Alias), version, answer.VersionText(plan.Steps[len(report.FinishedSteps)].To))
 }
 
 // lockNotAvailableCode is the SQLSTATE of a lock timeout. dbbot writes the message and the hint for it, because it knows which
@@ -161,17 +161,17 @@ type repairChoice struct {
 
 // failedSection shows the failed migration and the commands that repair its state. Only a person can see which of the choices is
 // true. The section has buttons if the asker may use them.
-func (s DatabaseMigrations) failedSection(asker command.Asker) *answer.Section {
-	position := answer.LiteralNames(s.Status.Failed)
-	if s.Set.Tool == migrate.GolangMigrate { // it records only the version that it was migrating to
+func (d DatabaseMigrations) failedSection(asker command.Asker) *answer.Section {
+	position := answer.LiteralNames(d.Status.Failed)
+	if d.Set.Tool == migrate.GolangMigrate { // it records only the version that it was migrating to
 		position = append(answer.PlainText("on the way to version "), position...)
 	}
-	canRepair := asker.IsAllowed(ops.RiskDestroy, s.Target)
+	canRepair := asker.IsAllowed(ops.RiskDestroy, d.Target)
 	section := &answer.Section{
 		Title: "Failed", Severity: ops.Critical, Summary: position,
 		Lines: []answer.Text{answer.PlainText("Migrations are stopped. Check the tables, then choose what is true:")},
 	}
-	for _, c := range s.repairChoices() {
+	for _, c := range d.repairChoices() {
 		section.Lines = append(section.Lines, answer.Text{{Text: c.introduction()}, answer.LiteralSpan("/db " + command.FormatCall(c.call))})
 		if canRepair {
 			section.Buttons = append(section.Buttons, c.confirmedButton())
@@ -180,33 +180,33 @@ func (s DatabaseMigrations) failedSection(asker command.Asker) *answer.Section {
 	return section
 }
 
-func (c repairChoice) introduction() string {
-	if c.purpose != "" {
-		return answer.Capitalize(c.assumedState) + ". " + c.purpose + ": "
+func (r repairChoice) introduction() string {
+	if r.purpose != "" {
+		return answer.Capitalize(r.assumedState) + ". " + r.purpose + ": "
 	}
-	return "If " + c.assumedState + ": "
+	return "If " + r.assumedState + ": "
 }
 
-func (c repairChoice) confirmedButton() answer.Button {
+func (r repairChoice) confirmedButton() answer.Button {
 	title, effect, yes := "Update the history?", "Only the migration history changes. No SQL is run.", "Update history"
-	if c.runsSQL {
+	if r.runsSQL {
 		title, effect, yes = "Resume it?", "The plan shows what will run.", "Resume"
 	}
-	confirm := answer.Confirm{Title: title, Text: answer.Capitalize(c.assumedState) + ". " + effect, Yes: yes, No: "Go back"}
-	return answer.Button{Name: c.buttonName, Call: c.call, Confirm: &confirm}
+	confirm := answer.Confirm{Title: title, Text: answer.Capitalize(r.assumedState) + ". " + effect, Yes: yes, No: "Go back"}
+	return answer.Button{Name: r.buttonName, Call: r.call, Confirm: &confirm}
 }
 
-func (s DatabaseMigrations) countAsAppliedChoice(migration string) repairChoice {
+func (d DatabaseMigrations) countAsAppliedChoice(migration string) repairChoice {
 	return repairChoice{
 		assumedState: "it was fully applied", buttonName: "Mark as applied",
-		call: command.NewCall("migrate resolve", migration, command.AppliedWord, s.Target.Database),
+		call: command.NewCall("migrate resolve", migration, command.AppliedWord, d.Target.Database),
 	}
 }
 
 // repairChoices are the possible states of the first failed migration. If the migration can be resumed, that is the first choice.
-func (s DatabaseMigrations) repairChoices() []repairChoice {
-	resumable, canResume := s.Status.FindResumableMigration()
-	historyChoices := s.historyRepairChoices(canResume)
+func (d DatabaseMigrations) repairChoices() []repairChoice {
+	resumable, canResume := d.Status.FindResumableMigration()
+	historyChoices := d.historyRepairChoices(canResume)
 	if !canResume {
 		return historyChoices
 	}
@@ -222,18 +222,18 @@ func (s DatabaseMigrations) repairChoices() []repairChoice {
 		claim = fmt.Sprintf("the first %d of its %d statements were applied",
 			resumable.AppliedStatements, resumable.TotalStatements)
 	}
-	up := ops.CommandCall{Path: "migrate up", Args: ops.Args{"n": 1, command.RequiredDatabaseArg.Name: s.Target.Database}}
+	up := ops.CommandCall{Path: "migrate up", Args: ops.Args{"n": 1, command.RequiredDatabaseArg.Name: d.Target.Database}}
 	resume := repairChoice{assumedState: claim, purpose: purpose, buttonName: "Resume", call: up, runsSQL: true}
 	return append([]repairChoice{resume}, historyChoices...)
 }
 
 // historyRepairChoices are the choices that only correct the migration history. wasGoingUp excludes the versions that only a down
 // migration could have reached.
-func (s DatabaseMigrations) historyRepairChoices(wasGoingUp bool) []repairChoice {
-	failed, database := s.Status.Failed[0], s.Target.Database
-	if s.Set.Tool != migrate.GolangMigrate {
+func (d DatabaseMigrations) historyRepairChoices(wasGoingUp bool) []repairChoice {
+	failed, database := d.Status.Failed[0], d.Target.Database
+	if d.Set.Tool != migrate.GolangMigrate {
 		return []repairChoice{
-			s.countAsAppliedChoice(failed),
+			d.countAsAppliedChoice(failed),
 			{
 				assumedState: "none of it was applied", buttonName: "Mark as rolled back",
 				call: command.NewCall("migrate resolve", failed, command.RolledBackWord, database),
@@ -242,11 +242,11 @@ func (s DatabaseMigrations) historyRepairChoices(wasGoingUp bool) []repairChoice
 	}
 	// golang-migrate records the version that it was migrating to. So the up migration to this version failed, or the down
 	// migration to it.
-	position := slices.IndexFunc(s.Set.Migrations, func(m migrate.Migration) bool { return strconv.FormatUint(m.Version, 10) == failed })
+	position := slices.IndexFunc(d.Set.Migrations, func(m migrate.Migration) bool { return strconv.FormatUint(m.Version, 10) == failed })
 	if position < 0 && failed != "-1" {
 		return nil // the folder does not contain this version
 	}
-	last := min(position+1, len(s.Set.Migrations)-1)
+	last := min(position+1, len(d.Set.Migrations)-1)
 	if wasGoingUp {
 		last = position
 	}
@@ -254,8 +254,8 @@ func (s DatabaseMigrations) historyRepairChoices(wasGoingUp bool) []repairChoice
 	for i := max(position-1, -1); i <= last; i++ {
 		version, claim := migrate.NoVersion, "the tables match the state before the first migration"
 		if i >= 0 {
-			version = strconv.FormatUint(s.Set.Migrations[i].Version, 10)
-			claim = "the tables match the state after " + answer.PrintableName(s.Set.Migrations[i].Name)
+			version = strconv.FormatUint(d.Set.Migrations[i].Version, 10)
+			claim = "the tables match the state after " + answer.ShortName(d.Set.Migrations[i].Name)
 		}
 		choices = append(choices, repairChoice{assumedState: claim, buttonName: "Force " + version, call: command.NewCall("migrate force", version, database)})
 	}
@@ -279,16 +279,16 @@ func describeResumption(s apply.PreparedStep) string {
 
 // halfBuiltIndexes are the invalid indexes that an earlier attempt left and that this step builds again with CREATE INDEX
 // CONCURRENTLY. dbbot removes them first, because their names are still taken.
-func (a migrationPreview) halfBuiltIndexes(s apply.PreparedStep) []string {
+func (m migrationPreview) halfBuiltIndexes(s apply.PreparedStep) []string {
 	var broken []string // only of the tables that the steps name, if their facts could be read
-	for _, table := range a.facts.Tables {
+	for _, table := range m.facts.Tables {
 		for _, index := range table.Indexes {
 			if !index.Valid {
 				broken = append(broken, index.Name)
 			}
 		}
 	}
-	return answer.FilterSlice(answer.MapSlice(s.Script.Statements, apply.ConcurrentIndexName),
+	return ops.Filter(ops.Map(s.Script.Statements, apply.ConcurrentIndexName),
 		func(name string) bool { return name != "" && slices.Contains(broken, name) })
 }
 

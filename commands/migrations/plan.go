@@ -62,14 +62,14 @@ func PlanCommand(t Tools) command.Command {
 }
 
 // policyRefusals are the reasons why the policy allows nobody to request this migration now.
-func (a migrationPreview) policyRefusals() (reasons []string) {
-	if err := a.backup.checkFulfilled(); err != nil {
+func (m migrationPreview) policyRefusals() (reasons []string) {
+	if err := m.backup.checkFulfilled(); err != nil {
 		reasons = append(reasons, answer.ErrorText(err))
 	}
-	if err := checkReadableSQL(answer.MapSlice(a.steps, func(s apply.PreparedStep) migrate.Step { return s.Step }), a.backup.rule); err != nil {
+	if err := checkReadableSQL(ops.Map(m.steps, func(s apply.PreparedStep) migrate.Step { return s.Step }), m.backup.rule); err != nil {
 		reasons = append(reasons, answer.ErrorText(err))
 	}
-	if closed, opens, err := a.backup.rule.Windows.IsClosed(a.backup.now); closed && err == nil {
+	if closed, opens, err := m.backup.rule.Windows.IsClosed(m.backup.now); closed && err == nil {
 		reasons = append(reasons, "The policy allows no migrations until "+
 			opens.Format("Monday, 2 January, 15:04")+" ("+opens.Location().String()+").")
 	}
@@ -77,17 +77,17 @@ func (a migrationPreview) policyRefusals() (reasons []string) {
 }
 
 // answerView is the plan as an answer. It is complete at a terminal, and truncated to Slack's limits in a chat.
-func (a migrationPreview) answerView(asker command.Asker) answer.View {
-	view := a.planView()
-	view.Notes = append(view.Notes, answer.MapSlice(a.policyRefusals(),
+func (m migrationPreview) answerView(asker command.Asker) answer.View {
+	view := m.planView()
+	view.Notes = append(view.Notes, ops.Map(m.policyRefusals(),
 		func(why string) answer.Text { return answer.PlainText("migrate up is refused now. " + why) })...)
-	view.Buttons = append(a.endLockHolderButtons(asker), answer.RefreshAndShareButtons()...)
+	view.Buttons = append(m.endLockHolderButtons(asker), answer.RefreshAndShareButtons()...)
 	if !asker.AtTerminal {
 		var truncated string
 		view, truncated = answer.TruncateForMessage(view)
 		if truncated != "" {
 			view.Notes = append(view.Notes, answer.Text{
-				{Text: "To get the full plan as a file, use "}, answer.LiteralSpan("/db migrate up " + command.QuoteArg(a.Target.Database)), {Text: "."},
+				{Text: "To get the full plan as a file, use "}, answer.LiteralSpan("/db migrate up " + command.QuoteArg(m.Target.Database)), {Text: "."},
 			})
 		}
 	}
@@ -125,7 +125,7 @@ func (t Tools) previewAndRehearseMigration(
 			Hint:    a.unrunnableFileHint(runnable),
 		}
 	}
-	answer.RunParallel(
+	ops.RunParallel(
 		func() { a.rehearse(ctx, t, wanted) },
 		func() { a.backup = t.readBackupRequirement(ctx, wanted.target, risk) },
 		func() { a.liveCode = t.liveCodeWarningSection(ctx, a.DatabaseMigrations, a.steps) },

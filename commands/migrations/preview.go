@@ -77,13 +77,13 @@ type migrationPreview struct {
 }
 
 // prepareStepsIfUnchanged finds the files of the plan in a folder that was read again. It fails if a file is missing or has changed.
-func (p MigrationPlan) prepareStepsIfUnchanged(set migrate.MigrationSet) ([]apply.PreparedStep, error) {
+func (m MigrationPlan) prepareStepsIfUnchanged(set migrate.MigrationSet) ([]apply.PreparedStep, error) {
 	var steps []migrate.Step
-	for _, wanted := range p.Steps {
+	for _, wanted := range m.Steps {
 		step := migrate.Step{
 			Down: wanted.Down, From: wanted.From, To: wanted.To, Resume: wanted.Resume, AppliedStatements: wanted.AppliedStatements,
 		}
-		i := slices.IndexFunc(set.Migrations, func(m migrate.Migration) bool { return m.Name == wanted.Name })
+		i := slices.IndexFunc(set.Migrations, func(migration migrate.Migration) bool { return migration.Name == wanted.Name })
 		if i >= 0 {
 			step.Migration = set.Migrations[i]
 		}
@@ -104,7 +104,7 @@ func (p MigrationPlan) prepareStepsIfUnchanged(set migrate.MigrationSet) ([]appl
 	}
 	prepared := apply.ParseSteps(steps)
 	for i := range prepared {
-		prepared[i].IndexesToRemove = p.Steps[i].IndexesToRemove
+		prepared[i].IndexesToRemove = m.Steps[i].IndexesToRemove
 	}
 	return prepared, nil
 }
@@ -112,74 +112,74 @@ func (p MigrationPlan) prepareStepsIfUnchanged(set migrate.MigrationSet) ([]appl
 // describeVersionAfter names the version after a step, or its migration if people know the tool's migrations by their names.
 func describeVersionAfter(tool migrate.Tool, migration, version string, isDown bool) string {
 	if tool.Definition().UsesNames && !isDown {
-		return answer.PrintableName(migration)
+		return answer.ShortName(migration)
 	}
 	return answer.VersionText(version)
 }
 
 // findingsOfSeverity excludes findings that a comment in the file allows.
-func (a migrationPreview) findingsOfSeverity(severity lint.Severity) []lint.Finding {
-	return answer.FilterSlice(a.findings, func(f lint.Finding) bool { return f.Severity == severity && f.AllowReason == "" })
+func (m migrationPreview) findingsOfSeverity(severity lint.Severity) []lint.Finding {
+	return ops.Filter(m.findings, func(f lint.Finding) bool { return f.Severity == severity && f.AllowReason == "" })
 }
 
-func (a migrationPreview) countFindings(severity lint.Severity) int {
-	return len(a.findingsOfSeverity(severity))
+func (m migrationPreview) countFindings(severity lint.Severity) int {
+	return len(m.findingsOfSeverity(severity))
 }
 
-func (a migrationPreview) isSevere() bool {
-	return a.countFindings(lint.Severe) > 0 || a.rehearsal.Failure != nil
+func (m migrationPreview) isSevere() bool {
+	return m.countFindings(lint.Severe) > 0 || m.rehearsal.Failure != nil
 }
 
-func (a migrationPreview) severity() ops.Severity {
+func (m migrationPreview) severity() ops.Severity {
 	worst := ops.OK
-	if a.factsError != "" || len(a.Status.BranchConflicts()) > 0 { // the linter could not check everything
+	if m.factsError != "" || len(m.Status.BranchConflicts()) > 0 { // the linter could not check everything
 		worst = ops.Warning
 	}
-	for i := range a.steps {
-		worst = max(worst, a.stepSeverity(i))
+	for i := range m.steps {
+		worst = max(worst, m.stepSeverity(i))
 	}
 	return worst
 }
 
 // stepSeverity is the severity of the step's worst finding. A file that could not be parsed is at least a warning.
-func (a migrationPreview) stepSeverity(step int) ops.Severity {
-	severity := severityOfFinding(lint.Finding{Severity: lint.WorstUnallowedSeverity(a.stepFindings(step))})
-	if failed := a.rehearsal.Failure; failed != nil && failed.Step == step {
+func (m migrationPreview) stepSeverity(step int) ops.Severity {
+	severity := severityOfFinding(lint.Finding{Severity: lint.WorstUnallowedSeverity(m.stepFindings(step))})
+	if failed := m.rehearsal.Failure; failed != nil && failed.Step == step {
 		severity = ops.Critical
 	}
-	if a.steps[step].Script.ParseError != "" || len(a.steps[step].Script.PrismaWarnings) > 0 {
+	if m.steps[step].Script.ParseError != "" || len(m.steps[step].Script.PrismaWarnings) > 0 {
 		severity = max(severity, ops.Warning)
 	}
 	return max(severity, ops.OK)
 }
 
-func (a migrationPreview) stepFindings(step int) []lint.Finding {
-	return answer.FilterSlice(a.findings, func(f lint.Finding) bool { return f.Step == step })
+func (m migrationPreview) stepFindings(step int) []lint.Finding {
+	return ops.Filter(m.findings, func(f lint.Finding) bool { return f.Step == step })
 }
 
 // irreversibleSteps are the names of the migrations that have no down migration.
-func (a migrationPreview) irreversibleSteps() []string {
-	irreversible := answer.FilterSlice(a.steps, func(s apply.PreparedStep) bool { return !s.Step.Down && !s.Step.Migration.IsReversible() })
-	return answer.MapSlice(irreversible, func(s apply.PreparedStep) string { return s.Step.Migration.Name })
+func (m migrationPreview) irreversibleSteps() []string {
+	irreversible := ops.Filter(m.steps, func(s apply.PreparedStep) bool { return !s.Step.Down && !s.Step.Migration.IsReversible() })
+	return ops.Map(irreversible, func(s apply.PreparedStep) string { return s.Step.Migration.Name })
 }
 
 // stepsThatOnlyBackupUndoes are the names of the migrations without a down migration, and of those that lose data, which no down migration
 // brings back.
-func (a migrationPreview) stepsThatOnlyBackupUndoes() (names []string) {
-	for i, s := range a.steps {
-		if a.losesData(i) || !s.Step.Down && !s.Step.Migration.IsReversible() {
+func (m migrationPreview) stepsThatOnlyBackupUndoes() (names []string) {
+	for i, s := range m.steps {
+		if m.losesData(i) || !s.Step.Down && !s.Step.Migration.IsReversible() {
 			names = append(names, s.Step.Migration.Name)
 		}
 	}
 	return names
 }
 
-func (a migrationPreview) losesData(step int) bool {
-	return slices.ContainsFunc(a.findings, func(f lint.Finding) bool { return f.Step == step && f.LosesData })
+func (m migrationPreview) losesData(step int) bool {
+	return slices.ContainsFunc(m.findings, func(f lint.Finding) bool { return f.Step == step && f.LosesData })
 }
 
-func (a migrationPreview) dataLossFindings() []lint.Finding {
-	return answer.FilterSlice(a.findings, func(f lint.Finding) bool { return f.LosesData })
+func (m migrationPreview) dataLossFindings() []lint.Finding {
+	return ops.Filter(m.findings, func(f lint.Finding) bool { return f.LosesData })
 }
 
 func lineNumberSuffix(line int) string {

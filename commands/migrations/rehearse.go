@@ -18,26 +18,26 @@ import (
 
 // rehearse runs the steps in a scratch database if that is configured. Nobody has approved this SQL yet, so dbbot runs it only
 // for people who may request the migration.
-func (a *migrationPreview) rehearse(ctx context.Context, t Tools, wanted wantedSteps) {
-	a.tracedSteps = apply.ToParsedSteps(a.steps)
-	a.rehearsalConfigured = t.Rehearsals != nil && t.Rehearsals.CanRehearse(a.Target.Database)
-	if !a.rehearsalConfigured {
+func (m *migrationPreview) rehearse(ctx context.Context, t Tools, wanted wantedSteps) {
+	m.tracedSteps = apply.ToParsedSteps(m.steps)
+	m.rehearsalConfigured = t.Rehearsals != nil && t.Rehearsals.CanRehearse(m.Target.Database)
+	if !m.rehearsalConfigured {
 		return
 	}
 	switch {
-	case a.steps[0].Step.Resume: // the schema that the scratch database copies already has the first statements
-		a.rehearsal.RefusalReason = "The run continues in the middle of a file."
+	case m.steps[0].Step.Resume: // the schema that the scratch database copies already has the first statements
+		m.rehearsal.RefusalReason = "The run continues in the middle of a file."
 		return
 	case wanted.skipsRehearsal:
-		a.rehearsal.RefusalReason = "Rehearsals run in Slack, for people who may request the migration."
+		m.rehearsal.RefusalReason = "Rehearsals run in Slack, for people who may request the migration."
 		return
 	}
-	a.rehearsal = t.Rehearsals.Rehearse(ctx, a.Target.Database, a.tracedSteps)
-	for i := range a.tracedSteps {
-		step := &a.tracedSteps[i]
+	m.rehearsal = t.Rehearsals.Rehearse(ctx, m.Target.Database, m.tracedSteps)
+	for i := range m.tracedSteps {
+		step := &m.tracedSteps[i]
 		step.Traces = make([]*lint.StatementTrace, len(step.Script.Statements))
 		for n := range step.Traces {
-			if s, traced := a.rehearsal.StatementAt(i, n); traced {
+			if s, traced := m.rehearsal.StatementAt(i, n); traced {
 				step.Traces[n] = &s.Trace
 			}
 		}
@@ -45,15 +45,15 @@ func (a *migrationPreview) rehearse(ctx context.Context, t Tools, wanted wantedS
 }
 
 // readFactsOfLockedTables also reads the sizes of tables that the rehearsal locked and that no file names.
-func (a *migrationPreview) readFactsOfLockedTables(ctx context.Context, t Tools) {
-	if a.facts.Tables == nil {
+func (m *migrationPreview) readFactsOfLockedTables(ctx context.Context, t Tools) {
+	if m.facts.Tables == nil {
 		return
 	}
 	var names []string
-	for _, step := range a.rehearsal.Steps {
+	for _, step := range m.rehearsal.Steps {
 		for _, s := range step.Statements {
 			for _, l := range s.Trace.Locks {
-				if _, known := a.facts.Tables[l.Relation]; !known {
+				if _, known := m.facts.Tables[l.Relation]; !known {
 					names = append(names, strings.SplitN(l.Relation, ".", 2)[1])
 				}
 			}
@@ -62,10 +62,10 @@ func (a *migrationPreview) readFactsOfLockedTables(ctx context.Context, t Tools)
 	if len(names) == 0 {
 		return
 	}
-	names = append(mentionedRelations(a.steps), names...)
-	facts, err := t.Migrator.ReadFacts(ctx, a.Target.Database, names, apply.ToParsedSteps(a.steps))
+	names = append(mentionedRelations(m.steps), names...)
+	facts, err := t.Migrator.ReadFacts(ctx, m.Target.Database, names, apply.ToParsedSteps(m.steps))
 	if err == nil { // otherwise these sizes stay unknown
-		a.facts = facts
+		m.facts = facts
 	}
 }
 
@@ -78,21 +78,21 @@ var refusalHints = map[string]string{
 
 // checkCanSucceed refuses a request that would certainly fail, either because the catalogue of the real database shows it, or
 // because the rehearsal failed.
-func (a migrationPreview) checkCanSucceed() error {
-	for _, finding := range a.findings {
+func (m migrationPreview) checkCanSucceed() error {
+	for _, finding := range m.findings {
 		if hint, certain := refusalHints[finding.Rule]; certain && finding.PredictsRefusal() {
-			file := ops.Printable(a.steps[finding.Step].Step.File().Path, answer.MaxNameRunes) + lineNumberSuffix(finding.Line)
+			file := ops.Printable(m.steps[finding.Step].Step.File().Path, answer.MaxNameRunes) + lineNumberSuffix(finding.Line)
 			return &ops.Error{Message: file + ": " + finding.Message, Hint: cmp.Or(finding.SaferSQL, hint)}
 		}
 	}
-	f := a.rehearsal.Failure
+	f := m.rehearsal.Failure
 	if f == nil || !f.Certain {
 		return nil
 	}
-	file := ops.Printable(a.steps[f.Step].Step.File().Path, answer.MaxNameRunes) + lineNumberSuffix(f.Line)
+	file := ops.Printable(m.steps[f.Step].Step.File().Path, answer.MaxNameRunes) + lineNumberSuffix(f.Line)
 	return &ops.Error{
-		Message: fmt.Sprintf("%s would fail: %s. dbbot tried it in %s.", file, a.rehearsalErrorText(), a.describeScratchDatabase()),
-		Hint:    "Fix the file, then request it again. For the full plan: /db migrate plan " + command.QuoteArg(a.Target.Database) + ".",
+		Message: fmt.Sprintf("%s would fail: %s. dbbot tried it in %s.", file, m.rehearsalErrorText(), m.describeScratchDatabase()),
+		Hint:    "Fix the file, then request it again. For the full plan: /db migrate plan " + command.QuoteArg(m.Target.Database) + ".",
 	}
 }
 
@@ -113,32 +113,32 @@ func (t Tools) dropOrphanedDatabasesAndReport(ctx context.Context, target ops.Ta
 	case len(orphaned) > 0:
 		view.AddWithSeverity(&answer.Section{
 			Title: "Old scratch databases", Severity: ops.Warning, Summary: answer.PlainText(ops.FormatCount(len(orphaned), "scratch database")),
-			Lines: append(answer.MapSlice(orphaned, func(l rehearse.OrphanedDatabase) answer.Text { return answer.PlainText(l.String()) }),
+			Lines: append(ops.Map(orphaned, func(l rehearse.OrphanedDatabase) answer.Text { return answer.PlainText(l.String()) }),
 				answer.PlainText("dbbot drops the unused ones now, and the others later.")),
 		})
 	}
 	return view
 }
 
-func (a migrationPreview) rehearsalErrorText() string {
-	f := a.rehearsal.Failure
+func (m migrationPreview) rehearsalErrorText() string {
+	f := m.rehearsal.Failure
 	return strings.TrimSpace(strings.TrimSuffix(f.Message, ".") + answer.SQLStateInBrackets(f.Code))
 }
 
-func (a migrationPreview) describeScratchDatabase() string {
-	return "a scratch database on " + a.rehearsal.Server +
-		cmp.Or(answer.ValueIf(a.rehearsal.HasRows, ", a copy with its rows"), ", made from the schema, without rows")
+func (m migrationPreview) describeScratchDatabase() string {
+	return "a scratch database on " + m.rehearsal.Server +
+		cmp.Or(answer.ValueIf(m.rehearsal.HasRows, ", a copy with its rows"), ", made from the schema, without rows")
 }
 
 // rehearsalFailureSection says which statement failed in the rehearsal, and whether the real run would fail too.
-func (a migrationPreview) rehearsalFailureSection() *answer.Section {
-	f := a.rehearsal.Failure
+func (m migrationPreview) rehearsalFailureSection() *answer.Section {
+	f := m.rehearsal.Failure
 	if f == nil {
 		return nil
 	}
-	step := a.steps[f.Step]
+	step := m.steps[f.Step]
 	section := answer.Section{Title: "The rehearsal failed", Severity: ops.Critical}
-	section.Summary = answer.Text{answer.StrongSpan(answer.PrintableName(step.Step.Migration.Name)), {Text: lineNumberSuffix(f.Line) + ": " + a.rehearsalErrorText()}}
+	section.Summary = answer.Text{answer.StrongSpan(answer.ShortName(step.Step.Migration.Name)), {Text: lineNumberSuffix(f.Line) + ": " + m.rehearsalErrorText()}}
 	if f.Statement >= 0 && f.Statement < len(step.Script.Statements) {
 		section.Lines = append(section.Lines, answer.Text{answer.LiteralSpan(ops.Printable(step.Script.Statements[f.Statement].DisplayText(), maxSQLRunes))})
 	}
@@ -146,7 +146,7 @@ func (a migrationPreview) rehearsalFailureSection() *answer.Section {
 	if f.Certain {
 		doubt = "The real database would also refuse it."
 	}
-	behind := len(a.steps) - f.Step - 1
+	behind := len(m.steps) - f.Step - 1
 	after := fmt.Sprintf("%s after it %s not rehearsed.", ops.FormatCount(behind, "file"), ops.Plural(behind, "was", "were"))
 	section.Lines = append(section.Lines,
 		answer.NonEmptyLines(answer.ValueIf(f.Hint != "", "PostgreSQL's hint: "+f.Hint), doubt, answer.ValueIf(behind > 0, after))...)
@@ -154,18 +154,18 @@ func (a migrationPreview) rehearsalFailureSection() *answer.Section {
 }
 
 // rehearsalLead summarizes the rehearsal in a sentence. It is empty if the rehearsal was not complete.
-func (a migrationPreview) rehearsalLead() string {
-	trace := a.rehearsal
+func (m migrationPreview) rehearsalLead() string {
+	trace := m.rehearsal
 	if trace.Failure != nil {
 		return "It failed in a rehearsal."
 	}
 	wasFileSkipped := slices.ContainsFunc(trace.Steps, func(s rehearse.Step) bool { return s.RefusalReason != "" })
-	isIncomplete := trace.IsRunning || trace.StopReason != "" || len(trace.Steps) < len(a.steps)
+	isIncomplete := trace.IsRunning || trace.StopReason != "" || len(trace.Steps) < len(m.steps)
 	if isIncomplete || wasFileSkipped {
 		return ""
 	}
-	refused := slices.ContainsFunc(a.findings, lint.Finding.PredictsRefusal)
-	return "It succeeded in a rehearsal" + answer.ValueIf(!a.rehearsal.HasRows, " without rows") +
+	refused := slices.ContainsFunc(m.findings, lint.Finding.PredictsRefusal)
+	return "It succeeded in a rehearsal" + answer.ValueIf(!m.rehearsal.HasRows, " without rows") +
 		answer.ValueIf(refused, ", but the real database refuses it") + "."
 }
 
@@ -173,20 +173,20 @@ func (a migrationPreview) rehearsalLead() string {
 const maxShownSchemaChanges = 12
 
 // schemaChangeSection lists the differences of the schema before and after the rehearsal. It is nil if there are none.
-func (a migrationPreview) schemaChangeSection() *answer.Section {
-	if len(a.rehearsal.Changes) == 0 {
+func (m migrationPreview) schemaChangeSection() *answer.Section {
+	if len(m.rehearsal.Changes) == 0 {
 		return nil
 	}
 	section := answer.Section{Title: "Schema changes"}
 	var summary []string
 	for _, action := range []rehearse.Action{rehearse.Removed, rehearse.Altered, rehearse.Added} {
-		changes := answer.FilterSlice(a.rehearsal.Changes, func(c rehearse.Change) bool { return c.Action == action })
+		changes := ops.Filter(m.rehearsal.Changes, func(c rehearse.Change) bool { return c.Action == action })
 		if len(changes) == 0 {
 			continue
 		}
 		summary = append(summary, fmt.Sprintf("%d %s", len(changes), action))
 		line := append(answer.PlainText(string(action)+": "),
-			answer.TruncatedLiteralNames(answer.MapSlice(changes, func(c rehearse.Change) string { return c.Kind + " " + c.Name }), maxShownSchemaChanges)...)
+			answer.TruncatedLiteralNames(ops.Map(changes, func(c rehearse.Change) string { return c.Kind + " " + c.Name }), maxShownSchemaChanges)...)
 		section.Lines = append(section.Lines, line)
 	}
 	section.Summary = answer.PlainText(strings.Join(summary, ", ") + ", in the rehearsal")
@@ -197,17 +197,17 @@ func (a migrationPreview) schemaChangeSection() *answer.Section {
 const minNotableDuration = 100 * time.Millisecond
 
 // rehearsedDurationLines says how long a statement took in the rehearsal. It says nothing if the scratch database had no rows.
-func (a migrationPreview) rehearsedDurationLines(step, statement int) []answer.Text {
-	s, _ := a.rehearsal.StatementAt(step, statement)
-	return answer.NonEmptyLines(answer.ValueIf(a.rehearsal.HasRows && s.Took >= minNotableDuration,
+func (m migrationPreview) rehearsedDurationLines(step, statement int) []answer.Text {
+	s, _ := m.rehearsal.StatementAt(step, statement)
+	return answer.NonEmptyLines(answer.ValueIf(m.rehearsal.HasRows && s.Took >= minNotableDuration,
 		fmt.Sprintf("It took %s on a copy of the rows.", ops.Duration(s.Took))))
 }
 
 // rehearsalNotes say where the rehearsal ran, how long it took, what the scratch database lacked, and why results are missing.
-func (a migrationPreview) rehearsalNotes() []answer.Text {
-	trace := a.rehearsal
+func (m migrationPreview) rehearsalNotes() []answer.Text {
+	trace := m.rehearsal
 	switch {
-	case !a.rehearsalConfigured:
+	case !m.rehearsalConfigured:
 		return []answer.Text{answer.PlainText("Not rehearsed. Blocking is estimated by the linter's rules.")}
 	case trace.RefusalReason != "":
 		return []answer.Text{answer.PlainText("Not rehearsed. Blocking is estimated by the linter's rules. " + trace.RefusalReason)}
@@ -215,7 +215,7 @@ func (a migrationPreview) rehearsalNotes() []answer.Text {
 		return []answer.Text{answer.PlainText("The rehearsal is starting. Until then, blocking is estimated by the linter's rules. Ask again in a moment.")}
 	}
 	return answer.NonEmptyLines(
-		fmt.Sprintf("Rehearsed in %s (PostgreSQL %d)%s.", a.describeScratchDatabase(), trace.Version/10000,
+		fmt.Sprintf("Rehearsed in %s (PostgreSQL %d)%s.", m.describeScratchDatabase(), trace.Version/10000,
 			answer.ValueIf(trace.Took > 0, fmt.Sprintf(", in %.1f s", trace.Took.Seconds()))),
 		answer.ValueIf(trace.IsRunning, "The rehearsal is still running. The rest is estimated by the linter's rules. Ask again in a moment."),
 		answer.ValueIf(!trace.IsRunning && trace.StopReason != "", "The rehearsal stopped. The rest is estimated by the linter's rules. "+

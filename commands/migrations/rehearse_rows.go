@@ -83,10 +83,10 @@ func rowRehearsalSection(trace rehearse.Trace, steps []apply.PreparedStep, shows
 	}
 	section := answer.Section{Title: rowRehearsalTitle, Severity: ops.OK}
 	section.Summary = answer.Textf("%s on the rows from %v.", ops.Duration(trace.StatementTime()), answer.MomentSpan(trace.RowsAt))
-	waits := answer.FilterSlice(trace.TableWaits(), func(w rehearse.TableWait) bool { return w.Duration >= minNotableWait })
+	waits := ops.Filter(trace.TableWaits(), func(w rehearse.TableWait) bool { return w.Duration >= minNotableWait })
 	for i, wait := range waits {
 		text := fmt.Sprintf("%s %s %s would wait %s.", answer.Capitalize(wait.Access), cmp.Or(answer.ValueIf(wait.Access == "writes", "to"), "of"),
-			answer.PrintableName(strings.TrimPrefix(wait.Relation, "public.")), ops.Duration(wait.Duration))
+			answer.ShortName(strings.TrimPrefix(wait.Relation, "public.")), ops.Duration(wait.Duration))
 		if i == 0 {
 			section.Summary = append(section.Summary, answer.Span{Text: " " + text})
 		} else {
@@ -102,7 +102,7 @@ func rowRehearsalSection(trace rehearse.Trace, steps []apply.PreparedStep, shows
 	for i, step := range trace.Steps {
 		if step.RefusalReason != "" {
 			section.Severity = ops.Unknown
-			section.Lines = append(section.Lines, answer.PlainText("Not tried: "+answer.PrintableName(steps[i].Step.Migration.Name)+". "+step.RefusalReason))
+			section.Lines = append(section.Lines, answer.PlainText("Not tried: "+answer.ShortName(steps[i].Step.Migration.Name)+". "+step.RefusalReason))
 		}
 	}
 	return section
@@ -110,7 +110,7 @@ func rowRehearsalSection(trace rehearse.Trace, steps []apply.PreparedStep, shows
 
 func rowFailureSection(trace rehearse.Trace, step apply.PreparedStep, showsAllKeys bool) answer.Section {
 	f := trace.Failure
-	where := answer.PrintableName(step.Step.Migration.Name) + lineNumberSuffix(f.Line)
+	where := answer.ShortName(step.Step.Migration.Name) + lineNumberSuffix(f.Line)
 	message := strings.TrimSpace(strings.TrimSuffix(f.Message, ".") + answer.SQLStateInBrackets(f.Code))
 	section := answer.Section{Title: "Fails on real rows", Severity: ops.Critical}
 	if f.Rows == nil {

@@ -62,7 +62,7 @@ func (t Tools) planRestoreMissingRows(ctx context.Context, plan rowChangePlan) (
 		}
 		section.Lines = append(section.Lines, describeDifference(difference)...)
 	}
-	copyName, live := answer.PrintableName(plan.CopyName), answer.PrintableName(plan.Alias)
+	copyName, live := answer.ShortName(plan.CopyName), answer.ShortName(plan.Alias)
 	if plan.RowCount == 0 && changedRows > 0 {
 		call := ops.CommandCall{Path: "restore rows", Args: ops.Args{"copy": plan.CopyName, "database": plan.Alias, restoreChangedFlag: restoreChangedFlag}}
 		if plan.Table != "" {

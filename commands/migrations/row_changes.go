@@ -72,9 +72,9 @@ func describeRowDifference(was, is rowChangePlan) string {
 }
 
 // toPlannedChange adds the identity of the server to the plan.
-func (p rowChangePlan) toPlannedChange(s apply.Server, v answer.View) command.PlannedChange[rowChangePlan] {
-	p.SystemID, p.Database = s.System, s.Database
-	return command.PlannedChange[rowChangePlan]{Plan: p, View: v, DatabaseIdentity: approval.DatabaseIdentity{System: s.System, Database: s.Database}}
+func (r rowChangePlan) toPlannedChange(s apply.Server, v answer.View) command.PlannedChange[rowChangePlan] {
+	r.SystemID, r.Database = s.System, s.Database
+	return command.PlannedChange[rowChangePlan]{Plan: r, View: v, DatabaseIdentity: approval.DatabaseIdentity{System: s.System, Database: s.Database}}
 }
 
 // statementStepName replaces the name of a migration in messages.
@@ -82,15 +82,15 @@ const statementStepName = "the statement"
 
 // asMigrationStep converts the plan to a migration of one statement. A plan without SQL gets a placeholder, which only appears in
 // the record.
-func (p rowChangePlan) asMigrationStep() (apply.PreparedStep, script.Statement) {
-	sql := cmp.Or(p.SQL, "UPDATE kept SET was = became")
+func (r rowChangePlan) asMigrationStep() (apply.PreparedStep, script.Statement) {
+	sql := cmp.Or(r.SQL, "UPDATE kept SET was = became")
 	sum := sha256.Sum256([]byte(sql))
 	file := &migrate.File{Path: statementStepName, SQL: []byte(sql), Sum: hex.EncodeToString(sum[:])}
 	step := apply.ParseSteps([]migrate.Step{{Migration: migrate.Migration{Name: statementStepName, Up: file}}})[0]
 	return step, step.Script.Statements[0]
 }
 
-func (t Tools) runStatementOrRestoreRows(ctx context.Context, request approval.Request, plan rowChangePlan, progress command.Progress) (answer.View, error) {
+func (t Tools) runStatementOrRestoreRows(ctx context.Context, request approval.Request, plan rowChangePlan, progress ops.Progress) (answer.View, error) {
 	step, statement := plan.asMigrationStep()
 	undoTable, maxRows := tablerows.UndoTable{Request: int64(request.ID), RequestedAt: request.RequestedAt}, maxApprovedRows(plan.RowCount)
 	var result tablerows.ChangeResult
@@ -131,13 +131,13 @@ func (t Tools) runStatementOrRestoreRows(ctx context.Context, request approval.R
 }
 
 // resultView shows the number of changed rows, and how to undo the change.
-func (p rowChangePlan) resultView(request approval.Request, result tablerows.ChangeResult) answer.View {
-	_, statement := p.asMigrationStep()
+func (r rowChangePlan) resultView(request approval.Request, result tablerows.ChangeResult) answer.View {
+	_, statement := r.asMigrationStep()
 	view, button := answer.View{Title: statement.Tag + " done", Severity: ops.OK}, undoButton(request)
 	if result.Rows > 0 {
 		view.Lead = answer.PlainText(answer.FormatGroupedCount(result.Rows, "row") + " changed.")
 	}
-	if p.SQL == "" {
+	if r.SQL == "" {
 		view.Title, button.Name = "Rows restored", "Undo"
 		view.Lead = answer.PlainText(cmp.Or(answer.ValueIf(result.Rows > 0, answer.FormatGroupedCount(result.Rows, "row")), "The rows") +
 			ops.Plural(int(result.Rows), " is", " are") + " restored.")
@@ -164,12 +164,12 @@ func (p rowChangePlan) resultView(request approval.Request, result tablerows.Cha
 			section.Title, section.Summary[0].Text, section.Buttons[0].Name = "Undo", "possible until ", "Remove new rows"
 		}
 		view.AddSection(section)
-	case p.UndoSQL != "":
-		undo := ops.Printable(p.UndoSQL, maxSQLRunes)
+	case r.UndoSQL != "":
+		undo := ops.Printable(r.UndoSQL, maxSQLRunes)
 		confirm := command.NewRequestConfirm("Request the undo?", "This requests: "+undo+".")
 		view.AddSection(answer.Section{
 			Title: "Undo", Summary: answer.Text{answer.LiteralSpan(undo)},
-			Buttons: []answer.Button{{Name: "Undo", Call: command.NewCall("run", p.UndoSQL, p.Alias), Confirm: confirm}},
+			Buttons: []answer.Button{{Name: "Undo", Call: command.NewCall("run", r.UndoSQL, r.Alias), Confirm: confirm}},
 		})
 	}
 	return view
@@ -229,7 +229,7 @@ func (t Tools) planUndo(ctx context.Context, plan rowChangePlan) (planned comman
 	}
 	if request.Target.Database != plan.Alias {
 		return planned, &ops.Error{Message: fmt.Sprintf("%s was about %s, not about %s.",
-			request.ID, answer.PrintableName(request.Target.Database), answer.PrintableName(plan.Alias))}
+			request.ID, answer.ShortName(request.Target.Database), answer.ShortName(plan.Alias))}
 	}
 	plan.UndoTable.RequestedAt = request.RequestedAt.UTC()
 	var preview tablerows.UndoPreview
@@ -258,7 +258,7 @@ func (t Tools) planUndo(ctx context.Context, plan rowChangePlan) (planned comman
 	view := answer.View{
 		Title: "Restore the rows of " + request.ID.String(), Severity: ops.OK,
 		Lead: answer.Textf("%s of %s %s to the state from before “%s”.",
-			answer.FormatGroupedCount(plan.RowCount, "row"), answer.PrintableName(answer.JoinNames(preview.Tables)),
+			answer.FormatGroupedCount(plan.RowCount, "row"), answer.ShortName(answer.JoinNames(preview.Tables)),
 			ops.Plural(int(plan.RowCount), "returns", "return"), ops.Printable(command.FormatRequestCall(request), maxSQLRunes)),
 	}
 	if preview.ChangedSince > 0 {
@@ -283,12 +283,12 @@ func (t Tools) connectToTemporaryCopy(ctx context.Context, database, copyName st
 	case i < 0:
 		look := command.NewCall(command.RewindLookPath, command.Latest, database)
 		return connection, &ops.Error{
-			Message: "There is no copy " + answer.PrintableName(copyName) + " of " + answer.PrintableName(database) + ".",
+			Message: "There is no copy " + answer.ShortName(copyName) + " of " + answer.ShortName(database) + ".",
 			Hint:    "/db " + command.FormatCall(look) + " creates one.", Suggestions: []ops.Suggestion{{Name: backups.ViewPastDataButtonName, Call: look}},
 		}
 	case copies[i].Service != "" && copies[i].ProviderHost == "":
 		return connection, &ops.Error{
-			Message: copies[i].Service + " has no address yet for " + answer.PrintableName(copyName) + ".",
+			Message: copies[i].Service + " has no address yet for " + answer.ShortName(copyName) + ".",
 			Hint:    "Try again in a minute.",
 		}
 	}

@@ -53,7 +53,7 @@ func planDownSteps(status migrate.Status, wanted wantedSteps) ([]migrate.Step, e
 	steps, err := status.PlanGoto(wanted.toVersion)
 	if err == nil && !steps[0].Down {
 		return nil, &ops.Error{
-			Message: answer.PrintableName(wanted.toVersion) + " is newer than the current version.",
+			Message: answer.ShortName(wanted.toVersion) + " is newer than the current version.",
 			Hint:    "/db migrate up to " + command.QuoteArg(wanted.toVersion) + " applies it.",
 		}
 	}
@@ -80,11 +80,11 @@ type migrationChange struct {
 	chooseSteps stepChooser
 }
 
-func (s migrationChange) newCommand(about command.CommandInfo, parse func(command.Values) (wantedSteps, ops.Target, error)) command.Command {
-	s.risk = about.Risk
+func (m migrationChange) newCommand(about command.CommandInfo, parse func(command.Values) (wantedSteps, ops.Target, error)) command.Command {
+	m.risk = about.Risk
 	return command.ChangeCommand(command.Change[wantedSteps, MigrationPlan]{
-		CommandInfo: about, Parse: parse, Plan: s.planAndRehearseMigration, DescribeDifference: describeMigrationDifference, Run: s.createRecoveryPointAndMigrate,
-		InspectOrphaned: s.endAndInspectOrphanedRun,
+		CommandInfo: about, Parse: parse, Plan: m.planAndRehearseMigration, DescribeDifference: describeMigrationDifference, Run: m.createRecoveryPointAndMigrate,
+		InspectOrphaned: m.endAndInspectOrphanedRun,
 	})
 }
 
@@ -124,8 +124,8 @@ func hasSameRestorePoint(a, b MigrationPlan) bool {
 	return *a.RestorePoint == *b.RestorePoint
 }
 
-func (s migrationChange) planAndRehearseMigration(ctx context.Context, wanted wantedSteps) (command.PlannedChange[MigrationPlan], error) {
-	a, err := s.tools.previewAndRehearseMigration(ctx, wanted, s.risk, s.tools.withReadableSQL(s.risk, s.chooseSteps))
+func (m migrationChange) planAndRehearseMigration(ctx context.Context, wanted wantedSteps) (command.PlannedChange[MigrationPlan], error) {
+	a, err := m.tools.previewAndRehearseMigration(ctx, wanted, m.risk, m.tools.withReadableSQL(m.risk, m.chooseSteps))
 	if err != nil {
 		return command.PlannedChange[MigrationPlan]{}, err
 	}
@@ -140,26 +140,26 @@ func (s migrationChange) planAndRehearseMigration(ctx context.Context, wanted wa
 	}, nil
 }
 
-func (a migrationPreview) buildPlan() MigrationPlan {
+func (m migrationPreview) buildPlan() MigrationPlan {
 	p := MigrationPlan{
-		Alias: a.Target.Database, SystemID: a.server.System, Database: a.server.Database, HistorySchema: a.server.Schema, Tool: a.Set.Tool,
-		From: a.steps[0].Step.From, To: a.steps[len(a.steps)-1].Step.To,
-		Backup: a.backup.rule.Backup, RestorePoint: plannedPointOf(a.backup.restorePoint),
+		Alias: m.Target.Database, SystemID: m.server.System, Database: m.server.Database, HistorySchema: m.server.Schema, Tool: m.Set.Tool,
+		From: m.steps[0].Step.From, To: m.steps[len(m.steps)-1].Step.To,
+		Backup: m.backup.rule.Backup, RestorePoint: plannedPointOf(m.backup.restorePoint),
 	}
-	p.Steps = answer.MapSlice(a.steps, func(s apply.PreparedStep) plannedStep {
+	p.Steps = ops.Map(m.steps, func(s apply.PreparedStep) plannedStep {
 		file := s.Step.File()
 		return plannedStep{
 			Name: s.Step.Migration.Name, Down: s.Step.Down, From: s.Step.From, To: s.Step.To,
 			File: file.Path, Sum: file.Sum, Bytes: len(file.SQL), Mode: s.Script.Mode,
-			Resume: s.Step.Resume, AppliedStatements: s.Step.AppliedStatements, IndexesToRemove: a.halfBuiltIndexes(s),
+			Resume: s.Step.Resume, AppliedStatements: s.Step.AppliedStatements, IndexesToRemove: m.halfBuiltIndexes(s),
 		}
 	})
 	return p
 }
 
-func (s migrationChange) createRecoveryPointAndMigrate(ctx context.Context, request approval.Request, plan MigrationPlan, progress command.Progress) (answer.View, error) {
+func (m migrationChange) createRecoveryPointAndMigrate(ctx context.Context, request approval.Request, plan MigrationPlan, progress ops.Progress) (answer.View, error) {
 	progress("reading the files", 0, 0)
-	files := s.tools.ReadMigrationFiles(ctx, s.tools.Databases[plan.Alias].Migrations)
+	files := m.tools.ReadMigrationFiles(ctx, m.tools.Databases[plan.Alias].Migrations)
 	if files.Err != nil {
 		return answer.View{}, files.Err
 	}
@@ -167,7 +167,7 @@ func (s migrationChange) createRecoveryPointAndMigrate(ctx context.Context, requ
 	if err != nil {
 		return answer.View{}, err
 	}
-	recoveryPoint, err := s.tools.createRecoveryPoint(ctx, request, plan, progress)
+	recoveryPoint, err := m.tools.createRecoveryPoint(ctx, request, plan, progress)
 	if err != nil && ctx.Err() != nil { // a backup that failed by itself reports its own error
 		return answer.View{
 			Title: "Nothing was migrated",
@@ -178,12 +178,12 @@ func (s migrationChange) createRecoveryPointAndMigrate(ctx context.Context, requ
 		return answer.View{}, err
 	}
 	identity := approval.DatabaseIdentity{System: plan.SystemID, Database: plan.Database}
-	report, err := s.tools.Migrator.RunSteps(ctx, plan.Alias, request, identity, steps, apply.Progress(progress))
+	report, err := m.tools.Migrator.RunSteps(ctx, plan.Alias, request, identity, steps, ops.Progress(progress))
 	view := migrationOutcomeView(plan, report, err)
 	if view.Title != "" {
 		view.Lead = append(view.Lead, describeCommit(files.Set.Commit)...)
 		if err != nil {
-			view.AddSections(s.tools.migrationRepairSection(ctx, plan.Alias))
+			view.AddSections(m.tools.migrationRepairSection(ctx, plan.Alias))
 		}
 	}
 	changedNothing := len(report.FinishedSteps) == 0 && report.Failure != nil && report.Failure.NothingRemains
@@ -194,13 +194,13 @@ func (s migrationChange) createRecoveryPointAndMigrate(ctx context.Context, requ
 }
 
 // endAndInspectOrphanedRun finds out how much of an orphaned run was applied. Every finished step has left a row in the target database.
-func (s migrationChange) endAndInspectOrphanedRun(ctx context.Context, request approval.Request, plan MigrationPlan) (command.ChangeOutcome, answer.View, error) {
+func (m migrationChange) endAndInspectOrphanedRun(ctx context.Context, request approval.Request, plan MigrationPlan) (command.ChangeOutcome, answer.View, error) {
 	identity := approval.DatabaseIdentity{System: plan.SystemID, Database: plan.Database}
-	_, otherServerView, err := s.tools.readMigrationHistoryIfSameServer(ctx, plan.Alias, identity, "the migration")
+	_, otherServerView, err := m.tools.readMigrationHistoryIfSameServer(ctx, plan.Alias, identity, "the migration")
 	if err != nil || otherServerView.Title != "" {
 		return command.ChangeUnclear, otherServerView, err
 	}
-	result, err := s.tools.Migrator.InspectOrphanedRun(ctx, plan.Alias, request, len(plan.Steps))
+	result, err := m.tools.Migrator.InspectOrphanedRun(ctx, plan.Alias, request, len(plan.Steps))
 	if err != nil {
 		return command.ChangeUnclear, answer.View{}, err
 	}
@@ -209,7 +209,7 @@ func (s migrationChange) endAndInspectOrphanedRun(ctx context.Context, request a
 		view.AddSection(answer.Section{Title: index, Severity: ops.Warning, Summary: answer.PlainText("unfinished index")})
 	}
 	if result.Outcome != apply.NoStepDone {
-		view = s.tools.findRecoveryPoint(ctx, request, plan).addRecoverySection(view, plan.Alias)
+		view = m.tools.findRecoveryPoint(ctx, request, plan).addRecoverySection(view, plan.Alias)
 	}
 	switch result.Outcome {
 	case apply.AllStepsDone:
@@ -217,6 +217,6 @@ func (s migrationChange) endAndInspectOrphanedRun(ctx context.Context, request a
 	case apply.NoStepDone:
 		return command.ChangeNotDone, view, nil
 	}
-	view.AddSections(s.tools.migrationRepairSection(ctx, plan.Alias))
+	view.AddSections(m.tools.migrationRepairSection(ctx, plan.Alias))
 	return command.ChangeUnclear, view, nil
 }

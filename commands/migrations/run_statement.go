@@ -183,7 +183,7 @@ func (t Tools) planStatement(ctx context.Context, wanted wantedStatement) (plann
 		}
 	}
 	plan.RowCount = effect.TotalRows()
-	view := answer.View{Title: answer.Capitalize(wanted.Tag) + " on " + answer.PrintableName(wanted.target.Database), Severity: preview.severity()}
+	view := answer.View{Title: answer.Capitalize(wanted.Tag) + " on " + answer.ShortName(wanted.target.Database), Severity: preview.severity()}
 	severe := preview.isSevere()
 	switch {
 	case wanted.Kind() != script.KindRows:
@@ -243,7 +243,7 @@ func describeAffectedRows(tag string, effect tablerows.StatementEffect) answer.T
 	kept := cmp.Or(answer.ValueIf(tag == "INSERT", "You can undo this for a week."), "The current rows are kept in the database for a week.")
 	text = append(text, answer.Textf(kept+" If more than %s would change, everything is undone.",
 		ops.FormatCount(int(maxApprovedRows(effect.TotalRows())), "row"))...)
-	triggers := fmt.Sprintf(" dbbot does not keep what the triggers (%s) change elsewhere.", answer.PrintableName(strings.Join(effect.Triggers, ", ")))
+	triggers := fmt.Sprintf(" dbbot does not keep what the triggers (%s) change elsewhere.", answer.ShortName(strings.Join(effect.Triggers, ", ")))
 	text = append(text, answer.Textf("%s", answer.ValueIf(len(effect.Triggers) > 0, triggers))...)
 	return text
 }
@@ -266,7 +266,7 @@ func (t Tools) statementAsMigrationView(ctx context.Context, wanted wantedStatem
 	words := strings.Fields(wanted.sql)
 	path := files.Set.NewMigrationPath(dir.Dir, strings.Join(words[:min(len(words), maxNameWords)], " "), time.Now())
 	return answer.View{
-		Title: "A migration for " + answer.PrintableName(wanted.target.Database), Buttons: answer.RefreshAndShareButtons()[1:],
+		Title: "A migration for " + answer.ShortName(wanted.target.Database), Buttons: answer.RefreshAndShareButtons()[1:],
 		Lead: append(answer.PlainText("This changes the schema, so it needs a "+string(dir.Tool)+" migration. Nothing was run. "+
 			"Add this file to the repository. After the merge, apply it with "),
 			command.DatabaseCallLiteral("migrate up", wanted.target.Database), answer.Span{Text: "."}),

@@ -49,14 +49,14 @@ func SeriesCommand(t Tools) command.Command {
 	})
 }
 
-func (p seriesPlan) checkLimits() error {
+func (s seriesPlan) checkLimits() error {
 	maxMinutes := int(maxSeriesDuration.Minutes())
 	switch {
-	case len(p.Tables) == 0:
+	case len(s.Tables) == 0:
 		return &ops.Error{Message: "A series needs at least one table.", Hint: "For example: series 200 30m carts users orders"}
-	case p.Rows < 1 || p.Rows > tablerows.MaxRows:
+	case s.Rows < 1 || s.Rows > tablerows.MaxRows:
 		return &ops.Error{Message: fmt.Sprintf("A series can change 1 to %d rows.", tablerows.MaxRows), Hint: "Request fewer rows, or write a migration."}
-	case p.Minutes < 1 || p.Minutes > maxMinutes:
+	case s.Minutes < 1 || s.Minutes > maxMinutes:
 		return &ops.Error{Message: fmt.Sprintf("A series can last 1 to %d minutes.", maxMinutes), Hint: "Request another series later."}
 	}
 	return nil
@@ -74,7 +74,7 @@ func (t Tools) planSeries(ctx context.Context, wanted requestedSeries) (planned 
 	if err != nil {
 		return planned, err
 	}
-	open := answer.FilterSlice(running, func(r approval.Request) bool { return r.Command == approval.SeriesCommand })
+	open := ops.Filter(running, func(r approval.Request) bool { return r.Command == approval.SeriesCommand })
 	if len(open) >= maxOpenSeries {
 		return planned, &ops.Error{Message: fmt.Sprintf("%d series are open, the most at a time.", len(open)), Hint: "Wait until one ends: /db requests."}
 	}
@@ -84,9 +84,9 @@ func (t Tools) planSeries(ctx context.Context, wanted requestedSeries) (planned 
 	}
 	plan.SystemID, plan.Database = server.System, server.Database
 	view := answer.View{
-		Title: "Series of statements on " + answer.PrintableName(plan.Alias), Severity: ops.OK,
+		Title: "Series of statements on " + answer.ShortName(plan.Alias), Severity: ops.OK,
 		Lead: answer.Textf("The requester and their coding agents can change up to %s of %s for %s. Each INSERT, UPDATE or DELETE runs without another approval.",
-			answer.FormatGroupedCount(plan.Rows, "row"), strings.Join(answer.MapSlice(plan.Tables, formatTableName), ", "), ops.Duration(time.Duration(plan.Minutes)*time.Minute)),
+			answer.FormatGroupedCount(plan.Rows, "row"), strings.Join(ops.Map(plan.Tables, formatTableName), ", "), ops.Duration(time.Duration(plan.Minutes)*time.Minute)),
 		Notes: []answer.Text{answer.PlainText("The previous rows are kept for a week. You can restore all of them with one button.")},
 	}
 	return command.PlannedChange[seriesPlan]{
@@ -95,11 +95,11 @@ func (t Tools) planSeries(ctx context.Context, wanted requestedSeries) (planned 
 }
 
 func formatTableName(quoted string) string {
-	return answer.PrintableName(answer.WithoutPublicSchema(strings.ReplaceAll(quoted, `"`, "")))
+	return answer.ShortName(answer.WithoutPublicSchema(strings.ReplaceAll(quoted, `"`, "")))
 }
 
 // runSeries changes nothing by itself. It waits until the series ends, and reports what its statements have changed.
-func (t Tools) runSeries(ctx context.Context, request approval.Request, plan seriesPlan, progress command.Progress) (answer.View, error) {
+func (t Tools) runSeries(ctx context.Context, request approval.Request, plan seriesPlan, progress ops.Progress) (answer.View, error) {
 	openCtx, cancel := context.WithDeadline(ctx, request.SeriesEnd())
 	defer cancel()
 	var changed []tablerows.ChangedTable
@@ -150,9 +150,9 @@ func (t Tools) readSeriesChanges(ctx context.Context, series approval.Request) (
 	return changed, err
 }
 
-func (p seriesPlan) describeChanges(changed []tablerows.ChangedTable) string {
-	text := fmt.Sprintf("%d of %s changed", tablerows.SumChangedRows(changed), answer.FormatGroupedCount(p.Rows, "row"))
-	names := answer.MapSlice(changed, func(t tablerows.ChangedTable) string {
+func (s seriesPlan) describeChanges(changed []tablerows.ChangedTable) string {
+	text := fmt.Sprintf("%d of %s changed", tablerows.SumChangedRows(changed), answer.FormatGroupedCount(s.Rows, "row"))
+	names := ops.Map(changed, func(t tablerows.ChangedTable) string {
 		return fmt.Sprintf("%s: %d", formatTableName(t.Table), t.Rows)
 	})
 	return text + answer.ValueIf(len(names) > 0, " ("+answer.JoinNames(names)+")")

@@ -57,11 +57,11 @@ func (t Tools) readDatabaseMigrationsAfterMerge(ctx context.Context, target ops.
 	database := t.Databases[target.Database]
 	if !database.HasMigrations() {
 		return s, &ops.Error{
-			Message: fmt.Sprintf("No folder of migrations is configured for %s.", answer.PrintableName(target.Database)),
+			Message: fmt.Sprintf("No folder of migrations is configured for %s.", answer.ShortName(target.Database)),
 			Hint:    "Set migrations: {tool: …, dir: …} of the database in dbbot.yml.",
 		}
 	}
-	answer.RunParallel(
+	ops.RunParallel(
 		func() { files = t.readMigrationFilesAfterMerge(ctx, target, database.Migrations, revision) },
 		func() { s.server, history, historyErr = t.Migrator.ReadHistory(ctx, target.Database) })
 	switch {
@@ -105,7 +105,7 @@ func describeCommit(c *migrate.Commit) answer.Text {
 func (t Tools) readMigrationFilesAfterMerge(ctx context.Context, target ops.Target, folder migrate.Folder, revision string) FolderReading {
 	if revision != "" && folder.Repository == nil {
 		return FolderReading{Err: &ops.Error{
-			Message: "The migrations of " + answer.PrintableName(target.Database) + " are in a folder on dbbot's machine, which has no branches.",
+			Message: "The migrations of " + answer.ShortName(target.Database) + " are in a folder on dbbot's machine, which has no branches.",
 			Hint:    "To read branches, set migrations: {…, git: {url: …}} in dbbot.yml.",
 		}}
 	}
@@ -115,7 +115,7 @@ func (t Tools) readMigrationFilesAfterMerge(ctx context.Context, target ops.Targ
 	changed := folder
 	changed.Revision = revision
 	var current, merged FolderReading
-	answer.RunParallel(
+	ops.RunParallel(
 		func() { current = t.ReadMigrationFiles(ctx, folder) },
 		func() { merged = t.ReadMigrationFiles(ctx, changed) })
 	if merged.Err == nil {
@@ -124,8 +124,8 @@ func (t Tools) readMigrationFilesAfterMerge(ctx context.Context, target ops.Targ
 	return merged
 }
 
-func (s DatabaseMigrations) databaseIdentity() approval.DatabaseIdentity {
-	return approval.DatabaseIdentity{System: s.server.System, Database: s.server.Database}
+func (d DatabaseMigrations) databaseIdentity() approval.DatabaseIdentity {
+	return approval.DatabaseIdentity{System: d.server.System, Database: d.server.Database}
 }
 
 // MigrationsTopic is a topic like those of package postgres. It is here because it needs the folder, too.
@@ -153,7 +153,7 @@ func ReadFolder(ctx context.Context, folder migrate.Folder, read func() (migrate
 	key := fmt.Sprintf("%s %s %s %p", folder.Tool, folder.Dir, folder.Revision, folder.Repository)
 	done := folderReads.DoChan(key, func() (any, error) {
 		var f FolderReading
-		f.panic = answer.CapturePanic(func() { f.Set, f.Err = read() })
+		f.panic = ops.CapturePanic(func() { f.Set, f.Err = read() })
 		return f, nil
 	})
 	select {
@@ -269,9 +269,9 @@ func (m MigrationState) Facts() (f command.FindingFacts) {
 	position := answer.PlainText("no migration has been applied yet")
 	switch {
 	case m.Status.CurrentVersion != "" && !m.Set.Tool.Definition().UsesNames:
-		position = answer.Text{{Text: "at version "}, answer.LiteralSpan(answer.PrintableName(m.Status.CurrentVersion))}
+		position = answer.Text{{Text: "at version "}, answer.LiteralSpan(answer.ShortName(m.Status.CurrentVersion))}
 	case m.Status.CurrentVersion != "":
-		position = answer.Text{{Text: "at "}, answer.LiteralSpan(answer.PrintableName(m.Status.CurrentName()))}
+		position = answer.Text{{Text: "at "}, answer.LiteralSpan(answer.ShortName(m.Status.CurrentName()))}
 	}
 	position = append(position, m.DescribeLastMigrationInFolder()...)
 	f = command.FindingFacts{OkSummary: position, ProblemLines: []answer.Text{position}}
@@ -293,7 +293,7 @@ func (m MigrationState) DescribeLastMigrationInFolder() answer.Text {
 	if !m.Set.Tool.Definition().UsesNames {
 		last, _, _ = strings.Cut(last, "_")
 	}
-	return answer.Text{{Text: ", latest in the folder: "}, answer.LiteralSpan(answer.PrintableName(last))}
+	return answer.Text{{Text: ", latest in the folder: "}, answer.LiteralSpan(answer.ShortName(last))}
 }
 
 // accessTopic is the title of PendingAccessFindings.
@@ -311,7 +311,7 @@ func (t Tools) PendingAccessFindings(ctx context.Context, s DatabaseMigrations) 
 	if err != nil {
 		return []ops.Finding{{Title: accessTopic, Severity: ops.Unknown, Summary: strings.TrimSuffix(answer.ErrorText(err), ".")}}
 	}
-	changes := answer.FilterSlice(lint.Check(apply.ToParsedSteps(steps), facts), lint.Finding.ChangesAccess)
+	changes := ops.Filter(lint.Check(apply.ToParsedSteps(steps), facts), lint.Finding.ChangesAccess)
 	if len(changes) == 0 {
 		return nil
 	}
@@ -330,11 +330,11 @@ func severityOfFinding(f lint.Finding) ops.Severity {
 
 // unrunnableSection lists the pending files that cannot be run, each with the reason that migrate plan gives. It is nil if all
 // can run.
-func (s DatabaseMigrations) unrunnableSection() *answer.Section {
+func (d DatabaseMigrations) unrunnableSection() *answer.Section {
 	section := answer.Section{Title: "Cannot run", Severity: ops.Critical, Reasons: map[string]string{}}
 	var names []string
 	bytesLeft, runnable := maxParsedBytes, 0
-	for i, m := range s.Status.Pending {
+	for i, m := range d.Status.Pending {
 		if m.Up == nil || len(m.Up.SQL) > bytesLeft {
 			continue
 		}
@@ -342,7 +342,7 @@ func (s DatabaseMigrations) unrunnableSection() *answer.Section {
 		if reason := script.RefusalReason(m.Up.SQL); reason != "" {
 			if names == nil {
 				runnable = i
-				if _, resumes := s.Status.FindResumableMigration(); resumes { // the failed migration runs before the pending ones
+				if _, resumes := d.Status.FindResumableMigration(); resumes { // the failed migration runs before the pending ones
 					runnable++
 				}
 			}
@@ -354,18 +354,18 @@ func (s DatabaseMigrations) unrunnableSection() *answer.Section {
 	if len(names) == 0 {
 		return nil
 	}
-	section.Summary, section.Lines = answer.LiteralNames(names), append(section.Lines, answer.PlainText(s.unrunnableFileHint(runnable)))
+	section.Summary, section.Lines = answer.LiteralNames(names), append(section.Lines, answer.PlainText(d.unrunnableFileHint(runnable)))
 	return &section
 }
 
 // unrunnableFileHint says that a file that cannot run also stops all files after it. The given number of pending migrations come
 // before it and can run.
-func (s DatabaseMigrations) unrunnableFileHint(runnable int) string {
+func (d DatabaseMigrations) unrunnableFileHint(runnable int) string {
 	if runnable == 0 {
 		return "Fix this file first."
 	}
 	return fmt.Sprintf("Fix this file first. Only the migrations before it can run: /db migrate up %d %s.",
-		runnable, command.QuoteArg(s.Target.Database))
+		runnable, command.QuoteArg(d.Target.Database))
 }
 
 // maxParsedBytes limits the size of the pending files that migrate status parses. migrate plan parses all of them.

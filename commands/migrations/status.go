@@ -27,13 +27,13 @@ func StatusCommand(t Tools) command.Command {
 }
 
 // statusView lists the worst findings first.
-func (s DatabaseMigrations) statusView(asker command.Asker, running *answer.Section) answer.View {
-	v := s.Status
+func (d DatabaseMigrations) statusView(asker command.Asker, running *answer.Section) answer.View {
+	v := d.Status
 	view := answer.View{
-		Title: "Migrations of " + command.DatabaseTitle(s.Target), Lead: append(answer.PlainText(s.progressSummary()), describeCommit(s.Set.Commit)...),
+		Title: "Migrations of " + command.DatabaseTitle(d.Target), Lead: append(answer.PlainText(d.progressSummary()), describeCommit(d.Set.Commit)...),
 		Buttons: answer.RefreshAndShareButtons(), Severity: ops.OK,
 	}
-	if s.Set.UnreachableReason() != "" {
+	if d.Set.UnreachableReason() != "" {
 		view.Severity = ops.Unknown
 	}
 	addList := func(title string, severity ops.Severity, names []string, meaning string) {
@@ -43,121 +43,121 @@ func (s DatabaseMigrations) statusView(asker command.Asker, running *answer.Sect
 	}
 	view.AddWithSeverity(running)
 	if len(v.Failed) > 0 {
-		view.AddWithSeverity(s.failedSection(asker))
+		view.AddWithSeverity(d.failedSection(asker))
 	}
 	for _, fault := range v.Faults {
 		view.AddWithSeverity(&answer.Section{Title: "Problem", Severity: ops.Critical, Summary: answer.PlainText(fault)})
 	}
-	view.AddWithSeverity(s.branchConflictSection())
+	view.AddWithSeverity(d.branchConflictSection())
 	for _, renamed := range v.Renamed {
-		view.AddWithSeverity(s.alreadyRanSection(asker, renamed))
+		view.AddWithSeverity(d.alreadyRanSection(asker, renamed))
 	}
-	view.AddWithSeverity(s.unrunnableSection())
-	addList("Not in the folder", ops.Warning, v.MissingFromFolder, s.explainMissingFiles())
+	view.AddWithSeverity(d.unrunnableSection())
+	addList("Not in the folder", ops.Warning, v.MissingFromFolder, d.explainMissingFiles())
 	addList("Edited", ops.Warning, v.Edited, "The file has changed since it was applied."+
-		answer.ValueIf(s.Set.Tool == migrate.Drizzle, " drizzle-kit does not notice that."))
-	addList(s.describeOutOfOrder())
+		answer.ValueIf(d.Set.Tool == migrate.Drizzle, " drizzle-kit does not notice that."))
+	addList(d.describeOutOfOrder())
 	addList("Ignored files", ops.Warning, v.IgnoredFiles,
-		string(s.Set.Tool)+" ignores files with such names.")
+		string(d.Set.Tool)+" ignores files with such names.")
 	if len(v.Pending) > 0 {
-		view.Buttons = append([]answer.Button{command.DatabaseCallButton("migrate plan", s.Target)}, view.Buttons...)
+		view.Buttons = append([]answer.Button{command.DatabaseCallButton("migrate plan", d.Target)}, view.Buttons...)
 	}
 	addList("Pending", ops.Warning, migrate.Names(v.Pending),
-		"Preview them with /db migrate plan "+command.QuoteArg(s.Target.Database)+".")
+		"Preview them with /db migrate plan "+command.QuoteArg(d.Target.Database)+".")
 	addList("After the release", ops.NoSeverity, migrate.Names(v.DeferredMigrations()),
 		"They wait for the release that no longer uses what they drop. dbbot offers them then.")
-	addList("No down migration", ops.NoSeverity, s.recentIrreversible(), "")
+	addList("No down migration", ops.NoSeverity, d.recentIrreversible(), "")
 	addList("Possibly never run", ops.NoSeverity, v.Unconfirmed,
 		"Older than the version, but not applied by dbbot. Somebody may have run them by hand.")
 	if _, err := v.PlanAcceptDifferences(); err == nil {
 		view.Notes = append(view.Notes, answer.Text{
-			{Text: "If these differences are intended, for example after a squash, accept them: "}, answer.LiteralSpan("/db migrate accept " + command.QuoteArg(s.Target.Database)), {Text: "."},
+			{Text: "If these differences are intended, for example after a squash, accept them: "}, answer.LiteralSpan("/db migrate accept " + command.QuoteArg(d.Target.Database)), {Text: "."},
 		})
 	}
-	view.Notes = append(view.Notes, answer.MapSlice(v.Notes, answer.PlainText)...)
+	view.Notes = append(view.Notes, ops.Map(v.Notes, answer.PlainText)...)
 	return view
 }
 
 // branchConflictSection is nil if no migrations contradict each other.
-func (s DatabaseMigrations) branchConflictSection() *answer.Section {
-	conflicts := s.Status.BranchConflicts()
+func (d DatabaseMigrations) branchConflictSection() *answer.Section {
+	conflicts := d.Status.BranchConflicts()
 	if len(conflicts) == 0 {
 		return nil
 	}
 	return &answer.Section{
 		Title: "Contradicting branches", Severity: ops.Warning, Summary: answer.PlainText(ops.FormatCount(len(conflicts), "conflict")),
-		Lines: answer.MapSlice(conflicts, answer.PlainText),
+		Lines: ops.Map(conflicts, answer.PlainText),
 	}
 }
 
 // alreadyRanSection shows a pending migration that the database has already applied under another name, with a button that marks
 // this migration as applied.
-func (s DatabaseMigrations) alreadyRanSection(asker command.Asker, renamed migrate.RenamedMigration) *answer.Section {
-	fault := s.Status.AlreadyRanError(renamed)
+func (d DatabaseMigrations) alreadyRanSection(asker command.Asker, renamed migrate.RenamedMigration) *answer.Section {
+	fault := d.Status.AlreadyRanError(renamed)
 	section := &answer.Section{
 		Title: "Already applied", Severity: ops.Critical, Summary: answer.LiteralNames([]string{renamed.Name}),
 		Lines: []answer.Text{answer.PlainText(fault.Message), answer.PlainText(fault.Hint)},
 	}
-	if asker.IsAllowed(ops.RiskDestroy, s.Target) && s.Set.Tool != migrate.GolangMigrate {
-		section.Buttons = []answer.Button{s.countAsAppliedChoice(renamed.Name).confirmedButton()}
+	if asker.IsAllowed(ops.RiskDestroy, d.Target) && d.Set.Tool != migrate.GolangMigrate {
+		section.Buttons = []answer.Button{d.countAsAppliedChoice(renamed.Name).confirmedButton()}
 	}
 	return section
 }
 
 // explainMissingFiles says what it means that the database has applied versions without a file. Supabase applies nothing as long
 // as one is missing.
-func (s DatabaseMigrations) explainMissingFiles() string {
+func (d DatabaseMigrations) explainMissingFiles() string {
 	question := "The database has this migration, but the folder does not. Check that the folder is right and up to date."
-	return question + answer.ValueIf(s.Set.Tool == migrate.Supabase, " Nothing runs until this is fixed.")
+	return question + answer.ValueIf(d.Set.Tool == migrate.Supabase, " Nothing runs until this is fixed.")
 }
 
 // describeOutOfOrder explains skipped migrations that are older than the last applied one. Each tool treats them differently.
-func (s DatabaseMigrations) describeOutOfOrder() (title string, severity ops.Severity, names []string, meaning string) {
-	switch s.Set.Tool {
+func (d DatabaseMigrations) describeOutOfOrder() (title string, severity ops.Severity, names []string, meaning string) {
+	switch d.Set.Tool {
 	case migrate.Prisma:
-		return "Out of order", ops.Warning, s.Status.OutOfOrder, "Older than applied ones, but pending. The next migrate up applies them."
+		return "Out of order", ops.Warning, d.Status.OutOfOrder, "Older than applied ones, but pending. The next migrate up applies them."
 	case migrate.Drizzle:
-		return "Out of order", ops.Warning, s.Status.OutOfOrder,
+		return "Out of order", ops.Warning, d.Status.OutOfOrder,
 			"Older than applied ones, but pending. The next migrate up applies them. drizzle-kit before 1.0 skips them without a message."
 	case migrate.Supabase:
-		return "Out of order", ops.Warning, s.Status.OutOfOrder,
+		return "Out of order", ops.Warning, d.Status.OutOfOrder,
 			"Older than applied ones, but pending. The next migrate up applies them, like supabase db push --include-all."
 	}
-	return "Never run", ops.Warning, s.Status.OutOfOrder, "Older than the current version, so the tool ignores them. Give them a higher number."
+	return "Never run", ops.Warning, d.Status.OutOfOrder, "Older than the current version, so the tool ignores them. Give them a higher number."
 }
 
-func (s DatabaseMigrations) progressSummary() string {
-	v := s.Status
+func (d DatabaseMigrations) progressSummary() string {
+	v := d.Status
 	position := "Nothing applied yet"
 	switch {
-	case v.CurrentVersion != "" && !s.Set.Tool.Definition().UsesNames:
-		position = "Version " + answer.PrintableName(v.CurrentVersion)
+	case v.CurrentVersion != "" && !d.Set.Tool.Definition().UsesNames:
+		position = "Version " + answer.ShortName(v.CurrentVersion)
 	case v.CurrentVersion != "":
-		position = "At " + answer.PrintableName(v.CurrentName())
+		position = "At " + answer.ShortName(v.CurrentName())
 	}
 	switch {
 	case v.Running != nil && v.Running.TotalStatements > 0:
-		position = "Running: " + answer.PrintableName(v.Running.Name)
-	case len(v.Failed) > 0 && s.Set.Tool == migrate.GolangMigrate:
+		position = "Running: " + answer.ShortName(v.Running.Name)
+	case len(v.Failed) > 0 && d.Set.Tool == migrate.GolangMigrate:
 		position += ", dirty"
 	}
-	if len(v.Pending) == 0 && s.Set.UnreachableReason() != "" {
-		return fmt.Sprintf("%s (%s): %d applied. Pending migrations are unknown.", position, s.Set.Tool, len(v.Applied))
+	if len(v.Pending) == 0 && d.Set.UnreachableReason() != "" {
+		return fmt.Sprintf("%s (%s): %d applied. Pending migrations are unknown.", position, d.Set.Tool, len(v.Applied))
 	}
-	return fmt.Sprintf("%s (%s): %d applied, %d pending.", position, s.Set.Tool, len(v.Applied), len(v.Pending))
+	return fmt.Sprintf("%s (%s): %d applied, %d pending.", position, d.Set.Tool, len(v.Applied), len(v.Pending))
 }
 
 // recentIrreversible are the pending migrations and the last applied one, if they have no down migration. Older ones are rarely
 // undone, so they are not listed.
-func (s DatabaseMigrations) recentIrreversible() []string {
-	if s.Set.Tool == migrate.Supabase { // no migration of Supabase has a down migration
+func (d DatabaseMigrations) recentIrreversible() []string {
+	if d.Set.Tool == migrate.Supabase { // no migration of Supabase has a down migration
 		return nil
 	}
-	candidates := migrate.Names(s.Status.Pending)
-	if n := len(s.Status.Applied); n > 0 {
-		candidates = append(candidates, s.Status.Applied[n-1].Name)
+	candidates := migrate.Names(d.Status.Pending)
+	if n := len(d.Status.Applied); n > 0 {
+		candidates = append(candidates, d.Status.Applied[n-1].Name)
 	}
-	return slices.DeleteFunc(candidates, func(name string) bool { return !slices.Contains(s.Status.Irreversible, name) })
+	return slices.DeleteFunc(candidates, func(name string) bool { return !slices.Contains(d.Status.Irreversible, name) })
 }
 
 const maxShownMigrationRequests = 12 // the newest
@@ -208,9 +208,9 @@ func (t Tools) listMigrationRequests(ctx context.Context, target ops.Target) (_ 
 }
 
 // stepLinesOfRequest lists the steps that this request has left in the target database.
-func (s DatabaseMigrations) stepLinesOfRequest(r approval.Request) []answer.Text {
-	steps := answer.FilterSlice(s.RecordedSteps, func(step migrate.RecordedStep) bool { return isStepOfRequest(step, r) })
-	return answer.MapSlice(steps, func(step migrate.RecordedStep) answer.Text {
+func (d DatabaseMigrations) stepLinesOfRequest(r approval.Request) []answer.Text {
+	steps := ops.Filter(d.RecordedSteps, func(step migrate.RecordedStep) bool { return isStepOfRequest(step, r) })
+	return ops.Map(steps, func(step migrate.RecordedStep) answer.Text {
 		return answer.Textf("%v %s in %s", answer.LiteralName(step.Name), cmp.Or(answer.ValueIf(step.Down, "down"), "up"), ops.Duration(step.Took))
 	})
 }
@@ -221,10 +221,10 @@ func isStepOfRequest(step migrate.RecordedStep, request approval.Request) bool {
 }
 
 // appliedWithoutRequestSection lists the applied migrations that none of these requests applied. It is nil if there are none.
-func (s DatabaseMigrations) appliedWithoutRequestSection(requests []approval.Request) *answer.Section {
+func (d DatabaseMigrations) appliedWithoutRequestSection(requests []approval.Request) *answer.Section {
 	var names []string
-	for _, migration := range slices.Backward(s.Status.Applied) {
-		wasRequested := slices.ContainsFunc(s.RecordedSteps, func(step migrate.RecordedStep) bool {
+	for _, migration := range slices.Backward(d.Status.Applied) {
+		wasRequested := slices.ContainsFunc(d.RecordedSteps, func(step migrate.RecordedStep) bool {
 			isUp := step.Name == migration.Name && !step.Down
 			return isUp && slices.ContainsFunc(requests, func(r approval.Request) bool { return isStepOfRequest(step, r) })
 		})
@@ -237,6 +237,6 @@ func (s DatabaseMigrations) appliedWithoutRequestSection(requests []approval.Req
 	}
 	return &answer.Section{
 		Title: "Applied outside dbbot", Summary: answer.LiteralNames(names),
-		Lines: answer.NonEmptyLines("By " + string(s.Set.Tool) + " itself, by hand, or for a request that is not stored here."),
+		Lines: answer.NonEmptyLines("By " + string(d.Set.Tool) + " itself, by hand, or for a request that is not stored here."),
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/requests"
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
@@ -41,12 +42,12 @@ type Migrator interface {
 	ReadFacts(ctx context.Context, database string, names []string, steps []lint.ParsedStep) (schema.Facts, error)
 	// RunSteps refuses to run on another server than the approved one.
 	RunSteps(ctx context.Context, database string, r approval.Request, identity approval.DatabaseIdentity,
-		steps []apply.PreparedStep, progress apply.Progress) (apply.Report, error)
+		steps []apply.PreparedStep, progress ops.Progress) (apply.Report, error)
 	// InspectOrphanedRun ends what a dead process left running, and finds out how many of its steps ran.
 	InspectOrphanedRun(ctx context.Context, database string, r approval.Request, stepCount int) (apply.OrphanedRun, error)
 	// EditHistory calls edit while it holds the locks of the migration tools. It refuses another server than the approved one.
 	EditHistory(ctx context.Context, database string, r approval.Request, identity approval.DatabaseIdentity,
-		progress apply.Progress, edit func(context.Context, apply.HistoryWriter) error) error
+		progress ops.Progress, edit func(context.Context, apply.HistoryWriter) error) error
 }
 
 // Rehearser runs migrations in a scratch database and reports the locks, errors and schema changes that it observed.
@@ -71,7 +72,7 @@ type StatementRunner interface {
 	ReadFacts(ctx context.Context, database string, names []string, steps []lint.ParsedStep) (schema.Facts, error)
 	RunSteps(
 		ctx context.Context, database string, request approval.Request, identity approval.DatabaseIdentity, steps []apply.PreparedStep,
-		progress apply.Progress,
+		progress ops.Progress,
 	) (apply.Report, error)
 	InspectOrphanedRun(ctx context.Context, database string, request approval.Request, steps int) (apply.OrphanedRun, error)
 }

@@ -50,14 +50,14 @@ func checkReadableSQL(steps []migrate.Step, rule policy.Rule) error {
 }
 
 // planView shows the plan: data loss and risks first, then for each file what it does, who waits, and its SQL.
-func (a migrationPreview) planView() answer.View {
-	view := answer.View{Title: a.title(), Severity: a.severity(), Lead: append(answer.PlainText(a.summarizeRisks()), describeCommit(a.Set.Commit)...)}
-	view.AddSections(a.rehearsalFailureSection(), a.dataLossSection(), a.branchConflictSection(), a.riskSection(), a.liveCode)
-	view.AddSections(a.requirementSections()...)
-	view.AddSections(a.schemaChangeSection())
+func (m migrationPreview) planView() answer.View {
+	view := answer.View{Title: m.title(), Severity: m.severity(), Lead: append(answer.PlainText(m.summarizeRisks()), describeCommit(m.Set.Commit)...)}
+	view.AddSections(m.rehearsalFailureSection(), m.dataLossSection(), m.branchConflictSection(), m.riskSection(), m.liveCode)
+	view.AddSections(m.requirementSections()...)
+	view.AddSections(m.schemaChangeSection())
 	bytesLeft, linesLeft := MaxShownSQLBytes, maxStatementLines
-	for i, s := range a.steps {
-		section := a.stepSection(i, s)
+	for i, s := range m.steps {
+		section := m.stepSection(i, s)
 		if count := len(section.Lines); count > linesLeft {
 			section.Lines = append(section.Lines[:linesLeft],
 				answer.Textf("… %s more about this file are not shown: it is too long", ops.FormatCount(count-linesLeft, "line")))
@@ -68,49 +68,49 @@ func (a migrationPreview) planView() answer.View {
 		code := redactedFileSQL(s.Step.File(), &bytesLeft)
 		view.Parts = append(view.Parts, answer.Part{Section: &section}, answer.Part{Code: &code})
 	}
-	view.AddSections(a.executionNotesSection())
+	view.AddSections(m.executionNotesSection())
 	return view
 }
 
-func (a migrationPreview) title() string {
-	first, last := a.steps[0].Step, a.steps[len(a.steps)-1].Step
+func (m migrationPreview) title() string {
+	first, last := m.steps[0].Step, m.steps[len(m.steps)-1].Step
 	direction := cmp.Or(answer.ValueIf(first.Down, "Down"), "Up")
-	if a.Set.Tool != migrate.GolangMigrate {
-		return fmt.Sprintf("%s to %s", direction, describeVersionAfter(a.Set.Tool, last.Migration.Name, last.To, last.Down))
+	if m.Set.Tool != migrate.GolangMigrate {
+		return fmt.Sprintf("%s to %s", direction, describeVersionAfter(m.Set.Tool, last.Migration.Name, last.To, last.Down))
 	}
 	return fmt.Sprintf("%s from %s to %s", direction, answer.VersionText(first.From), answer.VersionText(last.To))
 }
 
-func (a migrationPreview) summarizeRisks() string {
-	severe, warnings, irreversible := a.countFindings(lint.Severe), a.countFindings(lint.Warning), a.irreversibleSteps()
+func (m migrationPreview) summarizeRisks() string {
+	severe, warnings, irreversible := m.countFindings(lint.Severe), m.countFindings(lint.Warning), m.irreversibleSteps()
 	linterWarnings := answer.JoinNonEmpty(", ",
 		answer.ValueIf(severe > 0, fmt.Sprintf("%d severe", severe)),
 		answer.ValueIf(warnings > 0, ops.FormatCount(warnings, "warning")))
 	return answer.JoinNonEmpty(" ",
-		a.lockHolderWarning(),
-		ops.FormatCount(len(a.steps), "migration")+".",
-		answer.ValueIf(len(a.dataLossFindings()) > 0, "Data will be lost."),
+		m.lockHolderWarning(),
+		ops.FormatCount(len(m.steps), "migration")+".",
+		answer.ValueIf(len(m.dataLossFindings()) > 0, "Data will be lost."),
 		cmp.Or(answer.ValueIf(linterWarnings != "", "The linter warns: "+linterWarnings+"."),
-			answer.ValueIf(a.factsError != "", "The linter could not check the tables."), "No linter warnings."),
-		a.rehearsalLead(),
+			answer.ValueIf(m.factsError != "", "The linter could not check the tables."), "No linter warnings."),
+		m.rehearsalLead(),
 		answer.ValueIf(len(irreversible) > 0, "No down migration: "+answer.JoinNames(irreversible)+"."))
 }
 
 // dataLossSection lists the statements that lose data. It is nil if there are none.
-func (a migrationPreview) dataLossSection() *answer.Section {
-	losses := a.dataLossFindings()
+func (m migrationPreview) dataLossSection() *answer.Section {
+	losses := m.dataLossFindings()
 	if len(losses) == 0 {
 		return nil
 	}
 	section := &answer.Section{Title: "Data loss", Severity: ops.Critical, Summary: answer.PlainText(ops.FormatCount(len(losses), "statement"))}
 	for _, f := range losses {
-		step, size := a.steps[f.Step], a.tableSizeAndUseInBrackets(f.Table)
+		step, size := m.steps[f.Step], m.tableSizeAndUseInBrackets(f.Table)
 		if f.HasTableSize { // the message already has the size
-			use := strings.TrimPrefix(describeTableUse(a.facts.Tables[f.Table]), ", ")
+			use := strings.TrimPrefix(describeTableUse(m.facts.Tables[f.Table]), ", ")
 			size = answer.ValueIf(use != "", " ("+use+")")
 		}
 		section.Lines = append(section.Lines, answer.Text{
-			{Kind: answer.Strong, Text: answer.PrintableName(step.Step.Migration.Name)},
+			{Kind: answer.Strong, Text: answer.ShortName(step.Step.Migration.Name)},
 			{Text: lineNumberSuffix(f.Line) + ": "},
 			{Text: strings.TrimSuffix(f.Message, ".") + size + "."},
 		})
@@ -123,19 +123,19 @@ func (a migrationPreview) dataLossSection() *answer.Section {
 const maxShownRisks = 5
 
 // riskSection lists the linter's warnings of all files, without repetitions and the severe ones first. It is nil if there are none.
-func (a migrationPreview) riskSection() *answer.Section {
+func (m migrationPreview) riskSection() *answer.Section {
 	section := &answer.Section{Title: "Risks", Severity: ops.Warning}
-	if a.countFindings(lint.Severe) > 0 {
+	if m.countFindings(lint.Severe) > 0 {
 		section.Severity = ops.Critical
 	}
 	var messages []string
-	for _, f := range slices.Concat(a.findingsOfSeverity(lint.Severe), a.findingsOfSeverity(lint.Warning)) {
+	for _, f := range slices.Concat(m.findingsOfSeverity(lint.Severe), m.findingsOfSeverity(lint.Warning)) {
 		if f.LosesData || slices.Contains(messages, f.Message) {
 			continue
 		}
 		messages = append(messages, f.Message)
 		if len(messages) <= maxShownRisks {
-			section.Lines = append(section.Lines, answer.PlainText(f.Message+a.describeDuration(f)))
+			section.Lines = append(section.Lines, answer.PlainText(f.Message+m.describeDuration(f)))
 		}
 	}
 	if len(messages) == 0 {
@@ -148,14 +148,14 @@ func (a migrationPreview) riskSection() *answer.Section {
 }
 
 // describeDuration says how long the statement of a finding takes: as measured in a rehearsal with rows, otherwise as estimated.
-func (a migrationPreview) describeDuration(f lint.Finding) string {
+func (m migrationPreview) describeDuration(f lint.Finding) string {
 	if f.Statement < 0 || f.Holder != nil || f.PredictsRefusal() {
 		return ""
 	}
-	if s, traced := a.rehearsal.StatementAt(f.Step, f.Statement); traced && a.rehearsal.HasRows {
+	if s, traced := m.rehearsal.StatementAt(f.Step, f.Statement); traced && m.rehearsal.HasRows {
 		return " It took " + ops.FormatMilliseconds(s.Took) + " on a copy of the rows."
 	}
-	if estimate := a.workByStep[f.Step][f.Statement].Estimate; estimate.Duration > 0 {
+	if estimate := m.workByStep[f.Step][f.Statement].Estimate; estimate.Duration > 0 {
 		duration, _, _ := strings.Cut(estimate.String(), " (") // the lines of the file explain the estimate
 		return " That takes " + duration + "."
 	}
@@ -163,25 +163,25 @@ func (a migrationPreview) describeDuration(f lint.Finding) string {
 }
 
 // stepSection shows how a step runs, who waits for it, and what the linter found.
-func (a migrationPreview) stepSection(i int, s apply.PreparedStep) answer.Section {
-	isOutOfOrder := !s.Step.Down && slices.Contains(a.Status.OutOfOrder, s.Step.Migration.Name)
+func (m migrationPreview) stepSection(i int, s apply.PreparedStep) answer.Section {
+	isOutOfOrder := !s.Step.Down && slices.Contains(m.Status.OutOfOrder, s.Step.Migration.Name)
 	section := answer.Section{
-		Title: s.Step.Migration.Name, Severity: a.stepSeverity(i), Summary: answer.PlainText(a.describeRunMode(i, s)), OnlyInFull: true,
+		Title: s.Step.Migration.Name, Severity: m.stepSeverity(i), Summary: answer.PlainText(m.describeRunMode(i, s)), OnlyInFull: true,
 		Lines: answer.NonEmptyLines(answer.ValueIf(s.Script.ParseError != "", "Not analysed, so treat it as risky: "+s.Script.ParseError),
 			answer.ValueIf(isOutOfOrder, "It is older than the last applied migration.")),
 	}
 	section.Lines = slices.Concat(section.Lines,
-		answer.MapSlice(a.halfBuiltIndexes(s), func(index string) answer.Text {
+		ops.Map(m.halfBuiltIndexes(s), func(index string) answer.Text {
 			return answer.Textf("dbbot first drops the unfinished index %v of an earlier attempt.", answer.LiteralName(index))
 		}),
-		answer.MapSlice(s.Script.PrismaWarnings, func(warning string) answer.Text {
+		ops.Map(s.Script.PrismaWarnings, func(warning string) answer.Text {
 			return answer.PlainText("Prisma warns: " + ops.Printable(warning, maxSQLRunes))
 		}),
-		a.wholeFileTraceLines(i), a.blockingLines(i), a.findingLines(a.stepFindings(i)))
+		m.wholeFileTraceLines(i), m.blockingLines(i), m.findingLines(m.stepFindings(i)))
 	return section
 }
 
-func (a migrationPreview) describeRunMode(step int, s apply.PreparedStep) string {
+func (m migrationPreview) describeRunMode(step int, s apply.PreparedStep) string {
 	description := ops.FormatCount(len(s.Script.Statements), "statement")
 	switch {
 	case s.Step.Resume:
@@ -197,16 +197,16 @@ func (a migrationPreview) describeRunMode(step int, s apply.PreparedStep) string
 	default:
 		description += ", in the file's own transactions"
 	}
-	canBeUndone := !s.Step.Down && s.Step.Migration.IsReversible() && !a.losesData(step)
+	canBeUndone := !s.Step.Down && s.Step.Migration.IsReversible() && !m.losesData(step)
 	return description + answer.ValueIf(canBeUndone, "; can be undone")
 }
 
-func (a migrationPreview) findingLines(findings []lint.Finding) []answer.Text {
-	return slices.Concat(answer.MapSlice(findings, a.linesOfFinding)...)
+func (m migrationPreview) findingLines(findings []lint.Finding) []answer.Text {
+	return slices.Concat(ops.Map(findings, m.linesOfFinding)...)
 }
 
-func (a migrationPreview) linesOfFinding(f lint.Finding) []answer.Text {
-	message := strings.TrimSpace(f.Message + answer.ValueIf(!a.isBlockingDescribed(f), " "+f.Why))
+func (m migrationPreview) linesOfFinding(f lint.Finding) []answer.Text {
+	message := strings.TrimSpace(f.Message + answer.ValueIf(!m.isBlockingDescribed(f), " "+f.Why))
 	if f.AllowReason != "" {
 		reason := answer.InCurlyQuotes(ops.Printable(f.AllowReason, maxSQLRunes))
 		return []answer.Text{answer.PlainText("allowed by the file, " + f.Rule + ": " + message + " The file says: " + reason)}
@@ -226,8 +226,8 @@ func (a migrationPreview) linesOfFinding(f lint.Finding) []answer.Text {
 }
 
 // isBlockingDescribed reports whether the lines about the statement already say who waits for it.
-func (a migrationPreview) isBlockingDescribed(f lint.Finding) bool {
-	return f.Statement >= 0 && slices.ContainsFunc(a.workByStep[f.Step][f.Statement].Locks, func(l lint.Lock) bool {
+func (m migrationPreview) isBlockingDescribed(f lint.Finding) bool {
+	return f.Statement >= 0 && slices.ContainsFunc(m.workByStep[f.Step][f.Statement].Locks, func(l lint.Lock) bool {
 		return l.Relation == f.Table && describeLockEffect(l) != ""
 	})
 }
@@ -249,13 +249,13 @@ func redactedFileSQL(file *migrate.File, bytesLeft *int) answer.Code {
 }
 
 // executionNotesSection explains how the steps run and where the facts come from.
-func (a migrationPreview) executionNotesSection() *answer.Section {
+func (m migrationPreview) executionNotesSection() *answer.Section {
 	lines := slices.Concat(
 		answer.NonEmptyLines("Each statement waits at most 2 s for a lock, then retries later.",
-			answer.ValueIf(a.factsError != "", "The table sizes could not be read: "+a.factsError)),
-		a.rehearsalNotes(), answer.MapSlice(a.Status.Notes, answer.PlainText))
+			answer.ValueIf(m.factsError != "", "The table sizes could not be read: "+m.factsError)),
+		m.rehearsalNotes(), ops.Map(m.Status.Notes, answer.PlainText))
 	return &answer.Section{
-		Title: "How it runs", Summary: answer.Textf("%s, PostgreSQL %d", a.Set.Tool, a.server.Version/10000),
+		Title: "How it runs", Summary: answer.Textf("%s, PostgreSQL %d", m.Set.Tool, m.server.Version/10000),
 		Lines: lines, OnlyInFull: true,
 	}
 }

@@ -54,10 +54,10 @@ func (t Tools) unknownErrorView(ctx context.Context, asker command.Asker, target
 // errorCauseView explains the error with the facts of the database in which it happened, and shows current problems that may be the
 // reason.
 func (t Tools) errorCauseView(ctx context.Context, asker command.Asker, pasted errorcause.Error, targets []ops.Target) answer.View {
-	reports := answer.MapParallel(targets, func(target ops.Target) postgres.ErrorReport {
+	reports := ops.MapParallel(targets, func(target ops.Target) postgres.ErrorReport {
 		return t.ErrorFacts.ReadErrorFacts(ctx, target.Database, pasted)
 	})
-	if matching := answer.FilterSlice(reports, postgres.ErrorReport.KnowsNames); len(matching) > 0 {
+	if matching := ops.Filter(reports, postgres.ErrorReport.KnowsNames); len(matching) > 0 {
 		reports = matching
 	}
 	if len(reports) == 0 { // no database is configured

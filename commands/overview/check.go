@@ -24,9 +24,9 @@ func CheckCommand(t Tools) command.Command {
 	}, func(ctx context.Context, _ command.Asker, targets []ops.Target) (answer.View, error) {
 		var reports []command.Report
 		var redisFindings []ops.Finding
-		answer.RunParallel(
+		ops.RunParallel(
 			func() {
-				reports = answer.MapParallel(targets, func(target ops.Target) command.Report { return t.runChecklist(ctx, target) })
+				reports = ops.MapParallel(targets, func(target ops.Target) command.Report { return t.runChecklist(ctx, target) })
 			},
 			func() { redisFindings = t.redisFindings(ctx) })
 		if len(reports) == 1 {
@@ -43,7 +43,7 @@ func CheckCommand(t Tools) command.Command {
 func (t Tools) runChecklist(ctx context.Context, target ops.Target) command.Report {
 	var database postgres.ReadinessReport
 	var backups, provider, migrations, releases, endpoints []ops.Finding
-	answer.RunParallel(
+	ops.RunParallel(
 		func() { database = t.Reader.Readiness(ctx, target.Database) },
 		func() { backups = backupChecklistFindings(t.Backups.ReadBackupState(ctx, target)) },
 		func() { provider = t.providerAndSecretFindings(ctx, target) },

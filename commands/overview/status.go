@@ -53,12 +53,12 @@ func (t Tools) DatabaseStatusView(ctx context.Context, asker command.Asker, targ
 	var s DatabaseStatus
 	var redis, dbbot command.Report
 	var charts []answer.Part
-	answer.RunParallel(
+	ops.RunParallel(
 		func() { s = t.ReadDatabaseStatus(ctx, target) },
 		func() { redis = t.Servers.ReportRedis(ctx) },
 		func() { dbbot = t.ReportDbbot(ctx) },
 		func() { // if this panics, the status is still shown
-			_ = answer.CapturePanic(func() { charts = t.Servers.StatusCharts(ctx, asker, target) })
+			_ = ops.CapturePanic(func() { charts = t.Servers.StatusCharts(ctx, asker, target) })
 		})
 	s.Asker = asker
 	r := s.BuildReport()
@@ -73,7 +73,7 @@ func (t Tools) DatabaseStatusView(ctx context.Context, asker command.Asker, targ
 func (t Tools) StatusOverview(ctx context.Context, asker command.Asker, targets []ops.Target) answer.View {
 	var statuses []DatabaseStatus
 	var redis, dbbot command.Report
-	answer.RunParallel(
+	ops.RunParallel(
 		func() {
 			statuses = command.ReadAllRetryingAtTerminal(ctx, asker, targets, t.ReadDatabaseStatus, DatabaseStatus.IsIncomplete)
 		},
@@ -84,7 +84,7 @@ func (t Tools) StatusOverview(ctx context.Context, asker command.Asker, targets 
 		s.Asker = asker
 		reports[i] = s.BuildReport()
 	}
-	reports = append(reports, answer.FilterSlice([]command.Report{redis, dbbot}, func(r command.Report) bool {
+	reports = append(reports, ops.Filter([]command.Report{redis, dbbot}, func(r command.Report) bool {
 		return len(statuses) > 0 && r.Severity() != ops.OK
 	})...)
 	view := command.BuildOverview("Status", "status", reports, answer.Column{Name: "connections", AlignRight: true}, answer.Column{Name: "size", AlignRight: true})
@@ -101,11 +101,11 @@ type DatabaseStatus struct {
 }
 
 // IsIncomplete reports whether the time was too short to read everything.
-func (s DatabaseStatus) IsIncomplete() bool {
-	if s.Status.Down != nil {
-		return postgres.DownSeverity(s.Status.Down) == ops.Unknown
+func (d DatabaseStatus) IsIncomplete() bool {
+	if d.Status.Down != nil {
+		return postgres.DownSeverity(d.Status.Down) == ops.Unknown
 	}
-	return s.Status.Incomplete
+	return d.Status.Incomplete
 }
 
 // ReadDatabaseStatus reads in parallel the database, its migration files, its backups, and the state of its application and provider.
@@ -113,7 +113,7 @@ func (t Tools) ReadDatabaseStatus(ctx context.Context, target ops.Target) Databa
 	s, files := DatabaseStatus{ServerStatus: databases.ServerStatus{Target: target}}, migrations.FolderReading{}
 	var releases, providerFindings []ops.Finding
 	database := t.Databases[target.Database]
-	answer.RunParallel(
+	ops.RunParallel(
 		func() { s.Status = t.Reader.Status(ctx, target.Database) },
 		func() {
 			if database.HasMigrations() {
@@ -146,30 +146,30 @@ func criticalFindings(checks []ops.Finding) []ops.Finding {
 }
 
 // BuildReport shows the sections and, in an overview, the key figures.
-func (s DatabaseStatus) BuildReport() command.Report {
-	r := command.Report{ReportHeader: s.Status.ReportHeader, Sections: s.sections()}
+func (d DatabaseStatus) BuildReport() command.Report {
+	r := command.Report{ReportHeader: d.Status.ReportHeader, Sections: d.sections()}
 	reasons := r.ProblemSections()
-	figures := s.keyFigures(reasons[:min(len(reasons), command.MaxLeadProblems)])
+	figures := d.keyFigures(reasons[:min(len(reasons), command.MaxLeadProblems)])
 	if unknown := command.JoinTitles(r.SectionsWithSeverity(ops.Unknown)); unknown != "" {
 		figures = append(figures, "unknown: "+unknown)
 	}
 	r.OverviewLines = []answer.Text{answer.PlainText(strings.Join(figures, " · "))}
 	r.OverviewCells = []answer.Text{
-		command.MapReading(s.Status.Connections, nil, func(v postgres.Connections) answer.Text { return answer.Textf("%d", v.Used) }),
-		command.MapReading(s.Status.Size, nil, func(v postgres.Size) answer.Text { return answer.SizeText(v.Bytes) }),
+		command.MapReading(d.Status.Connections, nil, func(v postgres.Connections) answer.Text { return answer.Textf("%d", v.Used) }),
+		command.MapReading(d.Status.Size, nil, func(v postgres.Size) answer.Text { return answer.SizeText(v.Bytes) }),
 	}
 	return r
 }
 
 // findingsWorstFirst keeps the order of findings with the same severity. Only a restart of the server comes last, because every
 // other problem is more important.
-func (s DatabaseStatus) findingsWorstFirst() []ops.Finding {
+func (d DatabaseStatus) findingsWorstFirst() []ops.Finding {
 	isServer := func(f ops.Finding) bool {
-		return f.Title == postgres.ServerTopic && f.Severity != ops.OK && !s.Status.Server.Value.HasCrashed()
+		return f.Title == postgres.ServerTopic && f.Severity != ops.OK && !d.Status.Server.Value.HasCrashed()
 	}
-	findings := slices.DeleteFunc(slices.Clone(s.Findings), isServer)
-	if i := slices.IndexFunc(s.Findings, isServer); i >= 0 {
-		findings = append(findings, s.Findings[i])
+	findings := slices.DeleteFunc(slices.Clone(d.Findings), isServer)
+	if i := slices.IndexFunc(d.Findings, isServer); i >= 0 {
+		findings = append(findings, d.Findings[i])
 	}
 	answer.SortWorstFirst(findings, func(f ops.Finding) ops.Severity { return f.Severity })
 	return findings
@@ -207,61 +207,61 @@ func addAppFailures(v *answer.View, asker command.Asker, statuses ...DatabaseSta
 }
 
 // sections of the report, worst first. If the database is down, they show only what dbbot knows without the database.
-func (s DatabaseStatus) sections() (sections []answer.Section) {
+func (d DatabaseStatus) sections() (sections []answer.Section) {
 	described := databases.DescribedPIDs{}
-	for _, f := range s.findingsWorstFirst() {
-		if f.Title == postgres.LocksTopic && f.Severity == ops.OK && s.Status.Locks.Value.WaitingSessions > 0 {
+	for _, f := range d.findingsWorstFirst() {
+		if f.Title == postgres.LocksTopic && f.Severity == ops.OK && d.Status.Locks.Value.WaitingSessions > 0 {
 			continue // the section about blocked sessions already says it
 		}
-		sections = append(sections, s.findingSection(f, described))
+		sections = append(sections, d.findingSection(f, described))
 	}
-	if s.Status.Down == nil && !s.Migrations.Configured {
+	if d.Status.Down == nil && !d.Migrations.Configured {
 		sections = append(sections, answer.Section{Title: migrations.MigrationsTopic, Summary: answer.PlainText("no folder is configured")})
 	}
-	if !s.backups.Configured {
+	if !d.backups.Configured {
 		sections = append(sections, answer.Section{Title: backups.BackupsTopic, Summary: answer.PlainText("not configured in dbbot")})
 	}
 	return sections
 }
 
 // findingSection adds facts to a finding, also to those about migrations and backups.
-func (s DatabaseStatus) findingSection(f ops.Finding, described databases.DescribedPIDs) answer.Section {
+func (d DatabaseStatus) findingSection(f ops.Finding, described databases.DescribedPIDs) answer.Section {
 	switch f.Title {
 	case migrations.MigrationsTopic:
-		facts := s.Migrations.Facts()
-		facts.Buttons = answer.ValueIf(len(s.Migrations.Status.Pending) > 0, []answer.Button{command.DatabaseCallButton("migrate plan", s.Target)})
+		facts := d.Migrations.Facts()
+		facts.Buttons = answer.ValueIf(len(d.Migrations.Status.Pending) > 0, []answer.Button{command.DatabaseCallButton("migrate plan", d.Target)})
 		return facts.BuildSection(f)
 	case backups.BackupsTopic:
-		facts := s.backups.Facts()
-		_, newest := backups.DescribeNewestVerified(s.backups.NewestVerified(), s.backups.Rules.MaxAge, s.backups.ReadAt)
-		facts.Buttons = answer.ValueIf(newest != ops.OK && s.backups.Fault == nil, []answer.Button{command.DatabaseCallButton("backup now", s.Target)})
+		facts := d.backups.Facts()
+		_, newest := backups.DescribeNewestVerified(d.backups.NewestVerified(), d.backups.Rules.MaxAge, d.backups.ReadAt)
+		facts.Buttons = answer.ValueIf(newest != ops.OK && d.backups.Fault == nil, []answer.Button{command.DatabaseCallButton("backup now", d.Target)})
 		return facts.BuildSection(f)
 	}
-	return s.ServerStatus.FindingSection(f, described)
+	return d.ServerStatus.FindingSection(f, described)
 }
 
 // keyFigures are the most important numbers of a database, without those that the given reasons already mention.
-func (s DatabaseStatus) keyFigures(alreadyShownSections []answer.Section) []string {
+func (d DatabaseStatus) keyFigures(alreadyShownSections []answer.Section) []string {
 	unlessReason := func(topic, figure string) string {
 		return answer.ValueIf(!slices.ContainsFunc(alreadyShownSections, func(s answer.Section) bool { return s.Title == topic }), figure)
 	}
-	v := s.Status
+	v := d.Status
 	role := func(v postgres.Server) string {
 		return "up, " + cmp.Or(answer.ValueIf(v.Replica, "replica"), "primary")
 	}
 	catalogueSize := func(v postgres.TableEstimates) string { return "about " + v.TotalBytes.String() }
 	return slices.DeleteFunc([]string{
 		command.MapReading(v.Server, "role unknown", role),
-		unlessReason(postgres.ConnectionsTopic, s.ConnectionsFigure()),
+		unlessReason(postgres.ConnectionsTopic, d.ConnectionsFigure()),
 		// The catalogue has an estimate if the files cannot be measured.
 		command.MapReading(v.Size, command.MapReading(v.Tables, "size unknown", catalogueSize), func(v postgres.Size) string { return v.Bytes.String() }),
-		answer.ValueIf(!slices.ContainsFunc(alreadyShownSections, s.IsAboutOldestTransaction), s.OldestTransactionFigure()),
-		unlessReason(postgres.LongestRunningTopic, s.SlowQueryFigure()),
+		answer.ValueIf(!slices.ContainsFunc(alreadyShownSections, d.IsAboutOldestTransaction), d.OldestTransactionFigure()),
+		unlessReason(postgres.LongestRunningTopic, d.SlowQueryFigure()),
 		unlessReason(postgres.BlockedTopic, command.MapReading(v.Locks, "locks unknown", func(v postgres.Locks) string {
 			return cmp.Or(answer.CountIfAny(v.WaitingSessions, "blocked"), "none blocked")
 		})),
-		s.ReplicationFigure(), // the reason may be about a slot, which this figure does not mention
-		unlessReason(migrations.MigrationsTopic, s.Migrations.ShortStatus()),
-		unlessReason(backups.BackupsTopic, s.backups.ShortStatus()),
+		d.ReplicationFigure(), // the reason may be about a slot, which this figure does not mention
+		unlessReason(migrations.MigrationsTopic, d.Migrations.ShortStatus()),
+		unlessReason(backups.BackupsTopic, d.backups.ShortStatus()),
 	}, func(figure string) bool { return figure == "" })
 }

@@ -82,7 +82,7 @@ func (c CommandSet) assignWords(about command.CommandInfo, rest []Word) (v comma
 			rest = c.assignAfterPreposition(&v, arg, rest)
 		}
 	}
-	left = answer.FilterSlice(rest, func(w Word) bool {
+	left = ops.Filter(rest, func(w Word) bool {
 		return !slices.ContainsFunc(about.Args, func(arg command.Arg) bool { return tryAssignWord(&v, c, about, arg, w) })
 	})
 	return v, left
@@ -271,9 +271,9 @@ func (c CommandSet) expandEnvironmentToDatabases(about command.CommandInfo, rest
 		}
 	}
 	for i, w := range rest {
-		databases := answer.FilterSlice(c.databasesInEnvironment(w), func(t ops.Target) bool { return len(named) == 0 || slices.Contains(named, t) })
+		databases := ops.Filter(c.databasesInEnvironment(w), func(t ops.Target) bool { return len(named) == 0 || slices.Contains(named, t) })
 		if len(databases) > 0 {
-			words := answer.MapSlice(databases, func(t ops.Target) Word { return Word{Text: t.Database, Quoted: true} })
+			words := ops.Map(databases, func(t ops.Target) Word { return Word{Text: t.Database, Quoted: true} })
 			return slices.Concat(rest[:i], words, rest[i+1:])
 		}
 	}
@@ -313,7 +313,7 @@ func (c CommandSet) severalNamesError(about command.CommandInfo, v command.Value
 	if app := v.Word(command.RequiredAppArg.Name); app != "" {
 		kind, named = "application", []Word{{Text: app, Quoted: true}}
 	}
-	named = append(named, answer.MapSlice(v.Targets, func(t ops.Target) Word { return Word{Text: t.Database, Quoted: true} })...)
+	named = append(named, ops.Map(v.Targets, func(t ops.Target) Word { return Word{Text: t.Database, Quoted: true} })...)
 	var calls []ops.CommandCall
 	for _, w := range append(named, others...) {
 		values := command.Values{Args: maps.Clone(v.Args)}
@@ -326,7 +326,7 @@ func (c CommandSet) severalNamesError(about command.CommandInfo, v command.Value
 	}
 	return &ops.Error{
 		Message:     fmt.Sprintf("“%s” takes one %s at a time.", about.Path, kind),
-		Hint:        "Type one command for each: /db " + strings.Join(answer.MapSlice(calls, about.FormatCall), ", then /db ") + ".",
+		Hint:        "Type one command for each: /db " + strings.Join(ops.Map(calls, about.FormatCall), ", then /db ") + ".",
 		Suggestions: command.CallSuggestions(c.filterCompleteCalls(calls)...),
 	}
 }

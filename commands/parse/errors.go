@@ -48,14 +48,14 @@ func (c CommandSet) unknownCommandError(words []Word) error {
 
 // FormatTypedWords repeats words to the person who typed them, without passwords.
 func FormatTypedWords(words []Word) string {
-	return ops.Printable(ops.Redact(strings.Join(answer.MapSlice(words, Word.visibleText), " ")), answer.MaxEchoedRunes)
+	return ops.Printable(ops.Redact(strings.Join(ops.Map(words, Word.visibleText), " ")), answer.MaxEchoedRunes)
 }
 
 // listConfiguredNames lists the configured databases or applications, depending on the kind of the argument. section is their key in
 // the configuration file.
 func (c CommandSet) listConfiguredNames(arg command.Arg) (kind, section string, names []string) {
 	if arg.Kind == command.AppArg {
-		return "application", "apps", answer.MapSlice(c.apps, func(a command.App) string { return a.Name })
+		return "application", "apps", ops.Map(c.apps, func(a command.App) string { return a.Name })
 	}
 	return "database", "databases", c.databaseNames()
 }

@@ -26,11 +26,11 @@ func (c CommandSet) interpretWords(words []Word) (command.BoundCall, error) {
 		}
 		return m.Path == "run" && !mayBeStatement // "run the migration"
 	})
-	questions := answer.FilterSlice(matches, func(m phraseMatch) bool { return !m.IsChange })
+	questions := ops.Filter(matches, func(m phraseMatch) bool { return !m.IsChange })
 	if len(questions) > 0 && slices.Contains(questionStartWords, strings.ToLower(words[0].Text)) { // "did my migration run?"
 		matches = questions
 	}
-	exactMatches := answer.FilterSlice(matches, func(m phraseMatch) bool {
+	exactMatches := ops.Filter(matches, func(m phraseMatch) bool {
 		isPartOfBest := len(matches[0].stems) > len(m.stems) && matches[0].containsWords(m.text) // "tables" in "largest tables"
 		isOnlyChange := m.IsChange && !matches[0].IsChange
 		return m.isExact && !c.asksAboutPast(m) && (!isPartOfBest || isOnlyChange)
@@ -303,7 +303,7 @@ func isCallForHelp(rest []Word) bool {
 // isComplaint reports whether a sentence without a known phrase is about something that people use, or asks for help. The status
 // then shows what is wrong.
 func isComplaint(words []Word) bool {
-	texts := answer.MapSlice(words, func(w Word) string { return answer.ValueIf(!w.Quoted, strings.ToLower(w.Text)) })
+	texts := ops.Map(words, func(w Word) string { return answer.ValueIf(!w.Quoted, strings.ToLower(w.Text)) })
 	isSubject := func(text string) bool { return text == "help" || slices.Contains(command.ComplaintSubjects, text) }
 	return len(texts) > 1 && !slices.Contains(texts, "table") && slices.ContainsFunc(texts, isSubject)
 }
@@ -316,7 +316,7 @@ func (c CommandSet) namesOnlyDatabases(words []Word) bool {
 
 // interpretProblem answers a sentence that reports a problem. It returns false if the words report none, or begin with a command.
 func (c CommandSet) interpretProblem(words []Word, matches []phraseMatch) (_ command.BoundCall, isProblem bool, _ error) {
-	texts := answer.MapSlice(words, func(w Word) string {
+	texts := ops.Map(words, func(w Word) string {
 		return answer.ValueIf(!w.Quoted, strings.ReplaceAll(strings.ToLower(stripAccents(w.Text)), "'", ""))
 	})
 	if asksToUndo(texts) && c.indexOf("requests") >= 0 {

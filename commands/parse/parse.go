@@ -167,7 +167,7 @@ func (c CommandSet) suggestCommandForSQL(button, path, sql string) (suggestions 
 func (c CommandSet) splitDatabaseLists(words []Word) (split []Word) {
 	for _, w := range words {
 		names := strings.FieldsFunc(w.Text, func(r rune) bool { return strings.ContainsRune(",;/+&", r) })
-		parts := answer.MapSlice(names, func(name string) Word { return Word{Text: name} })
+		parts := ops.Map(names, func(name string) Word { return Word{Text: name} })
 		isOtherWord := func(part Word) bool {
 			_, isDatabase := c.findDatabase(part)
 			return !isDatabase

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 )
@@ -27,7 +26,7 @@ func (c CommandSet) indexOf(path string) int {
 }
 
 func (c CommandSet) Commands() []command.CommandInfo {
-	return answer.MapSlice(c.commands, func(c command.Command) command.CommandInfo { return c.CommandInfo })
+	return ops.Map(c.commands, func(c command.Command) command.CommandInfo { return c.CommandInfo })
 }
 
 // databaseIndex finds databases by name: first by the exact name, then in any case, then without accents. It is an index because
@@ -52,9 +51,9 @@ func databaseNameKeys(name string) [3]string {
 	return [3]string{name, strings.ToLower(name), strings.ToLower(stripAccents(name))}
 }
 
-func (i databaseIndex) find(name string) (ops.Target, bool) {
+func (d databaseIndex) find(name string) (ops.Target, bool) {
 	for level, key := range databaseNameKeys(name) {
-		if target, ok := i[level][key]; ok {
+		if target, ok := d[level][key]; ok {
 			return target, true
 		}
 	}

@@ -32,7 +32,7 @@ const (
 func (t Tools) FetchDeploymentsMigrationsAndErrors(ctx context.Context, app command.App) (r AppReleases, err error) {
 	var schema SchemaHistory
 	var issues []sentry.Issue
-	answer.RunParallel(
+	ops.RunParallel(
 		func() { r.AppDeployments, err = command.FetchDeployments(ctx, app) },
 		func() { schema = t.ReadSchemaHistory(ctx, app.Target) },
 		func() {
@@ -47,19 +47,19 @@ func (t Tools) FetchDeploymentsMigrationsAndErrors(ctx context.Context, app comm
 }
 
 // isNewerThanLive compares the times at which the builds began.
-func (r AppReleases) isNewerThanLive(d vercel.Deployment) bool {
-	live, isListed := r.LiveDeployment()
+func (a AppReleases) isNewerThanLive(d vercel.Deployment) bool {
+	live, isListed := a.LiveDeployment()
 	return isListed && d.CreatedAt.After(live.CreatedAt)
 }
 
 const minSHALength = 4 // the fewest characters that identify a commit
 
 // findDeployment finds a deployment by its id, its address or the beginning of its commit.
-func (r AppReleases) findDeployment(word string) (vercel.Deployment, error) {
+func (a AppReleases) findDeployment(word string) (vercel.Deployment, error) {
 	id := strings.TrimPrefix(strings.TrimPrefix(word, "https://"), "http://")
 	id = strings.ToLower(strings.TrimRight(id, "/"))
 	var matches []vercel.Deployment
-	for _, d := range r.Builds {
+	for _, d := range a.Builds {
 		switch {
 		case strings.EqualFold(d.ID, id), strings.EqualFold(d.Host, id):
 			return d, nil
@@ -71,31 +71,33 @@ func (r AppReleases) findDeployment(word string) (vercel.Deployment, error) {
 	switch {
 	case len(matches) == 0:
 		name := ops.Printable(ops.Redact(word), answer.MaxEchoedRunes)
-		message := fmt.Sprintf("%s has no production deployment “%s”.", answer.PrintableName(r.App.Name), name)
-		return vercel.Deployment{}, r.newDeploymentError(message)
+		message := fmt.Sprintf("%s has no production deployment “%s”.", answer.ShortName(a.App.Name), name)
+		return vercel.Deployment{}, a.newDeploymentError(message)
 	case slices.ContainsFunc(matches, isOtherCommit):
-		err := r.newDeploymentError(fmt.Sprintf("“%s” matches several commits.", ops.Printable(word, answer.MaxEchoedRunes)))
+		err := a.newDeploymentError(fmt.Sprintf("“%s” matches several commits.", ops.Printable(word, answer.MaxEchoedRunes)))
 		err.Hint = "Enter more characters."
 		return vercel.Deployment{}, err
 	}
 	// There may be several builds of one commit.
-	return slices.MaxFunc(matches, func(a, b vercel.Deployment) int { return cmp.Compare(r.lookupPriority(a), r.lookupPriority(b)) }), nil
+	return slices.MaxFunc(matches, func(deployment, b vercel.Deployment) int {
+		return cmp.Compare(a.lookupPriority(deployment), a.lookupPriority(b))
+	}), nil
 }
 
 // lookupPriority ranks the builds of the same commit: people mean a build that visitors had, rather than one that failed.
-func (r AppReleases) lookupPriority(d vercel.Deployment) int {
+func (a AppReleases) lookupPriority(d vercel.Deployment) int {
 	switch {
 	case d.CanRollBackTo:
 		return 2
-	case d.State == vercel.Ready && d.ID != r.Production.LiveDeployment:
+	case d.State == vercel.Ready && d.ID != a.Production.LiveDeployment:
 		return 1
 	}
 	return 0
 }
 
 // newDeploymentError builds an error with a button that lists the deployments.
-func (r AppReleases) newDeploymentError(message string) *ops.Error {
-	list := command.NewCall("deploy list", r.App.Name)
+func (a AppReleases) newDeploymentError(message string) *ops.Error {
+	list := command.NewCall("deploy list", a.App.Name)
 	return &ops.Error{
 		Message: message, Hint: "To see all deployments: /db " + command.FormatCall(list),
 		Suggestions: []ops.Suggestion{{Name: "Deployments", Call: list}},
@@ -104,13 +106,13 @@ func (r AppReleases) newDeploymentError(message string) *ops.Error {
 
 // deploymentCall builds a command about a deployment. It names the deployment by its commit, or by its id if there are several
 // builds of the commit.
-func (r AppReleases) deploymentCall(path string, d vercel.Deployment) ops.CommandCall {
+func (a AppReleases) deploymentCall(path string, d vercel.Deployment) ops.CommandCall {
 	word := d.ShortName()
-	found, err := r.findDeployment(word)
+	found, err := a.findDeployment(word)
 	if err != nil || found.ID != d.ID {
 		word = d.ID
 	}
-	return command.NewCall(path, word, r.App.Name)
+	return command.NewCall(path, word, a.App.Name)
 }
 
 // DeploymentName returns text like "1f0c3ab “Checkout: new total”".

@@ -23,7 +23,7 @@ func (t Tools) findBranchService(target ops.Target) (branchService, error) {
 		return service, nil
 	}
 	return nil, &ops.Error{
-		Message: "dbbot cannot see branches of " + answer.PrintableName(target.Database) + ".",
+		Message: "dbbot cannot see branches of " + answer.ShortName(target.Database) + ".",
 		Hint:    "Only databases at Neon have branches. dbbot's operator sets provider: neon://project.",
 	}
 }
@@ -75,7 +75,7 @@ func unusedBranchesView(target ops.Target, b neon.BranchUsage) answer.View {
 	for _, branch := range b.Retained {
 		release := command.NewCall("restore release", target.Database, branch.Name)
 		view.AddSection(answer.Section{
-			Title:   answer.PrintableName(branch.Name),
+			Title:   answer.ShortName(branch.Name),
 			Summary: answer.Textf("the data from before a restore, kept since %v, %v", answer.MomentSpan(branch.LastUsedAt), answer.SizeText(branch.Size)),
 			Lines:   []answer.Text{answer.Textf("To delete it for good: %v", answer.LiteralSpan("/db "+command.FormatCall(release)))},
 		})
@@ -91,7 +91,7 @@ func theseBranchesText(n int) string {
 func unusedBranchesTable(branches []neon.OtherBranch) answer.Table {
 	return answer.Table{
 		Title: "Longest unused first", Columns: []answer.Column{{Name: "branch"}, {Name: "last used"}, {Name: "size", AlignRight: true}},
-		Rows: answer.MapSlice(branches, func(branch neon.OtherBranch) []answer.Text {
+		Rows: ops.Map(branches, func(branch neon.OtherBranch) []answer.Text {
 			return []answer.Text{{answer.LiteralName(branch.Name)}, {answer.MomentSpan(branch.LastUsedAt)}, answer.SizeText(branch.Size)}
 		}),
 	}
@@ -153,9 +153,9 @@ func (t Tools) planUnusedBranchDeletion(ctx context.Context, w wantedNeonBranche
 				"/db branches " + command.QuoteArg(w.target.Database) + " lists unused branches.",
 		}
 	}
-	plan := neonBranchDeletionPlan{w.target.Database, answer.MapSlice(stale, func(b neon.OtherBranch) string { return b.ID })}
+	plan := neonBranchDeletionPlan{w.target.Database, ops.Map(stale, func(b neon.OtherBranch) string { return b.ID })}
 	view := answer.View{
-		Title: "Delete preview branches of " + answer.PrintableName(w.target.Database), Severity: ops.Warning,
+		Title: "Delete preview branches of " + answer.ShortName(w.target.Database), Severity: ops.Warning,
 		Lead: answer.Textf("Neon deletes %s, unused for a week. Deployments that use %s stop working.",
 			theseBranchesText(len(stale)), ops.Plural(len(stale), "it", "them")),
 		Notes: []answer.Text{answer.PlainText("If the project has Neon's branch recovery, you can recover a deleted branch in Neon's console for seven days.")},
@@ -165,7 +165,7 @@ func (t Tools) planUnusedBranchDeletion(ctx context.Context, w wantedNeonBranche
 	return command.PlannedChange[neonBranchDeletionPlan]{Plan: plan, View: view, DatabaseIdentity: identity}, nil
 }
 
-func (t Tools) runBranchDeletion(ctx context.Context, _ approval.Request, p neonBranchDeletionPlan, progress command.Progress) (answer.View, error) {
+func (t Tools) runBranchDeletion(ctx context.Context, _ approval.Request, p neonBranchDeletionPlan, progress ops.Progress) (answer.View, error) {
 	service, err := t.findBranchService(ops.Target{Database: p.Alias})
 	if err != nil {
 		return answer.View{}, err

@@ -33,9 +33,9 @@ type ErrorCause struct {
 }
 
 // IsCertain returns true if the error names an object that the migration changed. Other errors only began soon after a change.
-func (c ErrorCause) IsCertain() bool { return c.migrationEffect != "" }
+func (e ErrorCause) IsCertain() bool { return e.migrationEffect != "" }
 
-func (c ErrorCause) IsKnown() bool { return c.Release.ID+c.migration != "" }
+func (e ErrorCause) IsKnown() bool { return e.Release.ID+e.migration != "" }
 
 func ToCustomerErrors(issues []sentry.Issue) (errors []CustomerError) {
 	for _, i := range issues {
@@ -48,11 +48,11 @@ func ToCustomerErrors(issues []sentry.Issue) (errors []CustomerError) {
 
 // FindCauses finds a cause for each error and merges errors with the same cause. Causes in the live release come first, then certain
 // causes, then the most frequent errors.
-func (r AppReleases) FindCauses(errors []CustomerError) (causes []ErrorCause) {
-	live := r.LivePeriods()
-	slices.SortStableFunc(errors, func(a, b CustomerError) int { return a.FirstAt.Compare(b.FirstAt) })
+func (a AppReleases) FindCauses(errors []CustomerError) (causes []ErrorCause) {
+	live := a.LivePeriods()
+	slices.SortStableFunc(errors, func(customerError, b CustomerError) int { return customerError.FirstAt.Compare(b.FirstAt) })
 	for _, e := range errors {
-		found := r.findReleaseAndMigrationBehindError(e, live)
+		found := a.findReleaseAndMigrationBehindError(e, live)
 		i := slices.IndexFunc(causes, found.isSameCause)
 		if i < 0 {
 			causes = append(causes, found)
@@ -70,23 +70,23 @@ func (r AppReleases) FindCauses(errors []CustomerError) (causes []ErrorCause) {
 		if c.IsCertain() {
 			rank += 2
 		}
-		if c.IsKnown() && c.Release.ID == r.Production.LiveDeployment {
+		if c.IsKnown() && c.Release.ID == a.Production.LiveDeployment {
 			rank += 4
 		}
 		return rank
 	}
-	slices.SortStableFunc(causes, func(a, b ErrorCause) int {
-		return cmp.Or(cmp.Compare(rank(b), rank(a)), cmp.Compare(b.Count, a.Count))
+	slices.SortStableFunc(causes, func(cause, b ErrorCause) int {
+		return cmp.Or(cmp.Compare(rank(b), rank(cause)), cmp.Compare(b.Count, cause.Count))
 	})
 	return causes
 }
 
-func (c ErrorCause) isSameCause(o ErrorCause) bool {
-	isSameChange := c.migration == o.migration && c.migrationEffect == o.migrationEffect
-	return c.IsKnown() && isSameChange && (c.IsCertain() || c.Release.ID == o.Release.ID)
+func (e ErrorCause) isSameCause(o ErrorCause) bool {
+	isSameChange := e.migration == o.migration && e.migrationEffect == o.migrationEffect
+	return e.IsKnown() && isSameChange && (e.IsCertain() || e.Release.ID == o.Release.ID)
 }
 
-func (r AppReleases) findReleaseAndMigrationBehindError(c CustomerError, live []LivePeriod) ErrorCause {
+func (a AppReleases) findReleaseAndMigrationBehindError(c CustomerError, live []LivePeriod) ErrorCause {
 	found := ErrorCause{CustomerError: c}
 	var liveSince time.Time
 	for _, period := range live {
@@ -95,17 +95,17 @@ func (r AppReleases) findReleaseAndMigrationBehindError(c CustomerError, live []
 		}
 	}
 	isNamed := false
-	found.migration, found.migrationEffect, isNamed = r.Schema.findMigrationBehindError(c.Text)
+	found.migration, found.migrationEffect, isNamed = a.Schema.findMigrationBehindError(c.Text)
 	if isNamed {
 		return found
 	}
 	// A rollback brings back a release that visitors had before, so that release is not the cause.
-	last := r.Production.LastChange
+	last := a.Production.LastChange
 	cameByRollback := last.Kind == vercel.Rollback && last.At.Equal(liveSince)
 	if cameByRollback || !isShortlyBefore(liveSince, c.FirstAt) {
 		found.Release = vercel.Deployment{}
 	}
-	for _, applied := range r.Schema.Applied {
+	for _, applied := range a.Schema.Applied {
 		if isShortlyBefore(applied.EndedAt, c.FirstAt) {
 			found.migration = applied.Name
 		}
@@ -118,47 +118,47 @@ func isShortlyBefore(change, at time.Time) bool {
 }
 
 // errorsOfRelease returns the errors that began with a release.
-func (r AppReleases) errorsOfRelease(id string) []ErrorCause {
-	return slices.DeleteFunc(r.FindCauses(ToCustomerErrors(r.Issues)), func(c ErrorCause) bool { return c.Release.ID != id })
+func (a AppReleases) errorsOfRelease(id string) []ErrorCause {
+	return slices.DeleteFunc(a.FindCauses(ToCustomerErrors(a.Issues)), func(c ErrorCause) bool { return c.Release.ID != id })
 }
 
 // countReasonsAgainstRelease counts the reasons not to give a release to visitors again. A release that was rolled back always has more of them
 // than one that only has errors.
-func (r AppReleases) countReasonsAgainstRelease(d vercel.Deployment) int {
-	last := r.Production.LastChange
+func (a AppReleases) countReasonsAgainstRelease(d vercel.Deployment) int {
+	last := a.Production.LastChange
 	if last.Kind == vercel.Rollback && last.From == d.ID {
-		return 1 + len(r.Issues)
+		return 1 + len(a.Issues)
 	}
-	return len(r.errorsOfRelease(d.ID))
+	return len(a.errorsOfRelease(d.ID))
 }
 
 // DescribeCause returns a text that follows "Likely cause: ".
-func (c ErrorCause) DescribeCause() answer.Text {
-	release, migration := answer.Textf("release %v", DeploymentName(c.Release)), answer.Textf("migration %v", answer.LiteralName(c.migration))
+func (e ErrorCause) DescribeCause() answer.Text {
+	release, migration := answer.Textf("release %v", DeploymentName(e.Release)), answer.Textf("migration %v", answer.LiteralName(e.migration))
 	switch {
-	case c.IsCertain() && c.Release.ID != "":
-		return answer.Textf("%v does not fit the database: %v %s.", release, migration, c.migrationEffect)
-	case c.IsCertain():
-		return answer.Textf("%v %s.", migration, c.migrationEffect)
-	case c.Release.ID != "" && c.migration != "":
+	case e.IsCertain() && e.Release.ID != "":
+		return answer.Textf("%v does not fit the database: %v %s.", release, migration, e.migrationEffect)
+	case e.IsCertain():
+		return answer.Textf("%v %s.", migration, e.migrationEffect)
+	case e.Release.ID != "" && e.migration != "":
 		return answer.Textf("%v or %v: the errors began soon after both.", release, migration)
-	case c.Release.ID != "":
+	case e.Release.ID != "":
 		return answer.Textf("%v: the errors began soon after it went live.", release)
-	case c.migration != "":
+	case e.migration != "":
 		return answer.Textf("%v: the errors began soon after it ran.", migration)
 	}
 	return answer.PlainText("unknown. No release and no migration in the hour before.")
 }
 
-func (c ErrorCause) DescribeOccurrences() answer.Text {
-	people := answer.ValueIf(c.users > 0, fmt.Sprintf(", %d %s affected", c.users, ops.Plural(c.users, "person", "people")))
-	return answer.Textf("First error %v. %s%s", answer.MomentSpan(c.FirstAt), ops.FormatCount(c.Count, "time"), people)
+func (e ErrorCause) DescribeOccurrences() answer.Text {
+	people := answer.ValueIf(e.users > 0, fmt.Sprintf(", %d %s affected", e.users, ops.Plural(e.users, "person", "people")))
+	return answer.Textf("First error %v. %s%s", answer.MomentSpan(e.FirstAt), ops.FormatCount(e.Count, "time"), people)
 }
 
 // DescribeNoLongerLive says why a release is no longer live. It returns nil for the live release.
-func (r AppReleases) DescribeNoLongerLive(d vercel.Deployment) answer.Text {
-	switch last := r.Production.LastChange; {
-	case d.ID == "" || d.ID == r.Production.LiveDeployment:
+func (a AppReleases) DescribeNoLongerLive(d vercel.Deployment) answer.Text {
+	switch last := a.Production.LastChange; {
+	case d.ID == "" || d.ID == a.Production.LiveDeployment:
 		return nil
 	case last.Kind == vercel.Rollback && last.From == d.ID:
 		return answer.Text{{Text: "That release was rolled back "}, answer.MomentSpan(last.At), {Text: "."}}
@@ -168,21 +168,21 @@ func (r AppReleases) DescribeNoLongerLive(d vercel.Deployment) answer.Text {
 
 // RemedyButtons returns the one button that helps most: request the migration that the live release needs, roll back to a release
 // without known errors that fits the database, or promote a waiting release.
-func (r AppReleases) RemedyButtons(c ErrorCause, asker command.Asker) []answer.Button {
-	if c.Release.ID == "" || c.Release.ID != r.Production.LiveDeployment || !asker.IsAllowed(ops.RiskChange, r.App.Target) {
+func (a AppReleases) RemedyButtons(c ErrorCause, asker command.Asker) []answer.Button {
+	if c.Release.ID == "" || c.Release.ID != a.Production.LiveDeployment || !asker.IsAllowed(ops.RiskChange, a.App.Target) {
 		return nil
 	}
 	if c.migrationEffect == notRunYetText {
-		up := command.DatabaseCall("migrate up", r.App.Target.Database)
+		up := command.DatabaseCall("migrate up", a.App.Target.Database)
 		return []answer.Button{{Name: "Request migration", Style: answer.Primary, Call: up}}
 	}
-	d, err := findRollbackTarget(r)
-	if err == nil && r.countReasonsAgainstRelease(d) == 0 && !r.Schema.migrationsUnknownTo(d).hasCertainBreak() {
-		return []answer.Button{{Name: "Roll back to " + d.ShortName(), Style: answer.Primary, Call: r.deploymentCall("deploy rollback", d)}}
+	d, err := findRollbackTarget(a)
+	if err == nil && a.countReasonsAgainstRelease(d) == 0 && !a.Schema.migrationsUnknownTo(d).hasCertainBreak() {
+		return []answer.Button{{Name: "Roll back to " + d.ShortName(), Style: answer.Primary, Call: a.deploymentCall("deploy rollback", d)}}
 	}
-	d, err = findNewestWaiting(r)
-	if err == nil && !d.WaitsForChecks && r.countReasonsAgainstRelease(d) == 0 {
-		return []answer.Button{{Name: "Promote " + d.ShortName(), Style: answer.Primary, Call: r.deploymentCall("deploy promote", d)}}
+	d, err = findNewestWaiting(a)
+	if err == nil && !d.WaitsForChecks && a.countReasonsAgainstRelease(d) == 0 {
+		return []answer.Button{{Name: "Promote " + d.ShortName(), Style: answer.Primary, Call: a.deploymentCall("deploy promote", d)}}
 	}
 	return nil
 }
@@ -194,11 +194,11 @@ type TimelineEvent struct {
 }
 
 // BreakingChanges are the changes of a migration that certainly break code from before it.
-func (r appliedFile) BreakingChanges() []lint.BreakingChange {
-	if r.File == nil {
+func (a appliedFile) BreakingChanges() []lint.BreakingChange {
+	if a.File == nil {
 		return nil
 	}
-	changes, _ := lint.FindBreakingChanges([]lint.AppliedFile{{Name: r.Name, SQL: r.File.SQL}})
+	changes, _ := lint.FindBreakingChanges([]lint.AppliedFile{{Name: a.Name, SQL: a.File.SQL}})
 	return slices.DeleteFunc(changes, func(b lint.BreakingChange) bool { return !b.BreaksOlderCode() })
 }
 
@@ -266,23 +266,23 @@ type LivePeriod struct {
 	Events     []TimelineEvent
 }
 
-func (e LivePeriod) Severity() (worst ops.Severity) {
-	for _, event := range e.Events {
+func (l LivePeriod) Severity() (worst ops.Severity) {
+	for _, event := range l.Events {
 		worst = max(worst, event.Severity)
 	}
 	return worst
 }
 
 // LivePeriods returns the releases that visitors had, oldest first.
-func (r AppReleases) LivePeriods() (periods []LivePeriod) {
-	released := answer.FilterSlice(r.Builds, func(d vercel.Deployment) bool { return d.WasLive && d.State == vercel.Ready })
-	periods = answer.MapSlice(released, func(d vercel.Deployment) LivePeriod { return LivePeriod{Deployment: d, StartedAt: d.ReadyAt} })
-	if last := r.Production.LastChange; last.Status == "succeeded" {
-		if i := r.IndexOf(last.To); i >= 0 {
-			periods = append(periods, LivePeriod{Deployment: r.Builds[i], StartedAt: last.At})
+func (a AppReleases) LivePeriods() (periods []LivePeriod) {
+	released := ops.Filter(a.Builds, func(d vercel.Deployment) bool { return d.WasLive && d.State == vercel.Ready })
+	periods = ops.Map(released, func(d vercel.Deployment) LivePeriod { return LivePeriod{Deployment: d, StartedAt: d.ReadyAt} })
+	if last := a.Production.LastChange; last.Status == "succeeded" {
+		if i := a.IndexOf(last.To); i >= 0 {
+			periods = append(periods, LivePeriod{Deployment: a.Builds[i], StartedAt: last.At})
 		}
 	}
-	slices.SortFunc(periods, func(a, b LivePeriod) int { return a.StartedAt.Compare(b.StartedAt) })
+	slices.SortFunc(periods, func(period, b LivePeriod) int { return period.StartedAt.Compare(b.StartedAt) })
 	return periods
 }
 
@@ -293,7 +293,7 @@ func findNewestWaiting(r AppReleases) (vercel.Deployment, error) {
 			return d, nil
 		}
 	}
-	return vercel.Deployment{}, r.newDeploymentError("No newer deployment of " + answer.PrintableName(r.App.Name) +
+	return vercel.Deployment{}, r.newDeploymentError("No newer deployment of " + answer.ShortName(r.App.Name) +
 		" is ready: the newest one is live.")
 }
 
@@ -303,7 +303,7 @@ func findRollbackTarget(r AppReleases) (vercel.Deployment, error) {
 		return !d.CanRollBackTo || r.isNewerThanLive(d) || d.ID == r.Production.LiveDeployment
 	})
 	if len(older) == 0 {
-		return vercel.Deployment{}, r.newDeploymentError("Vercel has no older deployment of " + answer.PrintableName(r.App.Name) + " to go back to.")
+		return vercel.Deployment{}, r.newDeploymentError("Vercel has no older deployment of " + answer.ShortName(r.App.Name) + " to go back to.")
 	}
 	return slices.MinFunc(older, func(a, b vercel.Deployment) int {
 		return cmp.Compare(r.countReasonsAgainstRelease(a), r.countReasonsAgainstRelease(b))

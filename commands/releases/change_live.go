@@ -73,9 +73,9 @@ type deployPlan struct {
 	FromLiveSince   time.Time         `json:"since,omitzero"` // since when visitors have had From
 }
 
-func (p deployPlan) productionChange(note string) vercel.ProductionChange {
+func (d deployPlan) productionChange(note string) vercel.ProductionChange {
 	return vercel.ProductionChange{
-		Kind: p.Kind, DeploymentID: p.To, PreviousChangeAt: p.LastChangeAt, KeepsStaging: p.ManualPromotion, Note: note,
+		Kind: d.Kind, DeploymentID: d.To, PreviousChangeAt: d.LastChangeAt, KeepsStaging: d.ManualPromotion, Note: note,
 	}
 }
 
@@ -134,12 +134,12 @@ func (t Tools) planDeploymentChange(ctx context.Context, wanted deployPlan) (pla
 }
 
 // findWantedDeployment finds the wanted deployment. It returns an error if this deployment cannot go live.
-func (p deployPlan) findWantedDeployment(r AppReleases) (to vercel.Deployment, err error) {
-	isRelative := slices.Contains([]string{"previous", "last", "latest"}, strings.ToLower(p.To))
+func (d deployPlan) findWantedDeployment(r AppReleases) (to vercel.Deployment, err error) {
+	isRelative := slices.Contains([]string{"previous", "last", "latest"}, strings.ToLower(d.To))
 	switch {
-	case p.To != "" && !isRelative:
-		to, err = r.findDeployment(p.To)
-	case p.Kind == vercel.Promote && !strings.EqualFold(p.To, "previous"):
+	case d.To != "" && !isRelative:
+		to, err = r.findDeployment(d.To)
+	case d.Kind == vercel.Promote && !strings.EqualFold(d.To, "previous"):
 		to, err = findNewestWaiting(r)
 	default:
 		to, err = findRollbackTarget(r)
@@ -153,18 +153,18 @@ func (p deployPlan) findWantedDeployment(r AppReleases) (to vercel.Deployment, e
 		return to, r.newDeploymentError("The build of " + DeploymentName(to).String() + " failed, so it cannot go live.")
 	case to.State != vercel.Ready:
 		return to, r.newDeploymentError(DeploymentName(to).String() + " is not ready.")
-	case p.Kind == vercel.Rollback:
+	case d.Kind == vercel.Rollback:
 		return to, checkCanRollBackTo(r, to)
 	}
 	return to, nil
 }
 
 // describePushesAfter says whether new pushes will go live after a rollback or a promotion.
-func (r AppReleases) describePushesAfter(kind vercel.ChangeKind) answer.Text {
+func (a AppReleases) describePushesAfter(kind vercel.ChangeKind) answer.Text {
 	switch {
 	case kind == vercel.Rollback:
-		return answer.Textf("After this, new pushes do not go live until someone promotes a deployment: %v", promoteCommandText(r.App.Name))
-	case !r.Production.DeploysAutomatically && !r.Production.HoldsPushesSinceRollback():
+		return answer.Textf("After this, new pushes do not go live until someone promotes a deployment: %v", promoteCommandText(a.App.Name))
+	case !a.Production.DeploysAutomatically && !a.Production.HoldsPushesSinceRollback():
 		return answer.PlainText("New pushes still go live only when someone promotes them.")
 	}
 	return answer.PlainText("After this, new pushes go live automatically.")
@@ -185,9 +185,9 @@ func (t Tools) deploymentChangePlanView(ctx context.Context, kind vercel.ChangeK
 			Summary: causes[0].DescribeCause(), Lines: []answer.Text{causes[0].DescribeOccurrences()},
 		}
 	}
-	view := answer.View{Title: fmt.Sprintf("Promote %s of %s", to.ShortName(), answer.PrintableName(r.App.Name)), Lead: r.describePushesAfter(kind)}
+	view := answer.View{Title: fmt.Sprintf("Promote %s of %s", to.ShortName(), answer.ShortName(r.App.Name)), Lead: r.describePushesAfter(kind)}
 	if kind == vercel.Rollback {
-		view.Title = fmt.Sprintf("Roll %s back to %s", answer.PrintableName(r.App.Name), to.ShortName())
+		view.Title = fmt.Sprintf("Roll %s back to %s", answer.ShortName(r.App.Name), to.ShortName())
 	}
 	view.AddWithSeverity(&database)
 	for _, c := range causes {
@@ -221,7 +221,7 @@ func (t Tools) deploymentChangePlanView(ctx context.Context, kind vercel.ChangeK
 	return view
 }
 
-func (t Tools) runDeploymentChange(ctx context.Context, request approval.Request, p deployPlan, progress command.Progress) (answer.View, error) {
+func (t Tools) runDeploymentChange(ctx context.Context, request approval.Request, p deployPlan, progress ops.Progress) (answer.View, error) {
 	app, _ := command.FindApp(t.Apps, p.App)
 	progress("checking for new migrations", 0, 0)
 	if history := t.ReadSchemaHistory(ctx, app.Target); history.Fault == nil {
@@ -242,7 +242,7 @@ func (t Tools) runDeploymentChange(ctx context.Context, request approval.Request
 // liveDeploymentView reads which deployment visitors get after a change, and whether new pushes go live.
 func (t Tools) liveDeploymentView(ctx context.Context, p deployPlan) answer.View {
 	app, _ := command.FindApp(t.Apps, p.App)
-	name, planned := answer.PrintableName(p.App), vercel.Deployment{ID: p.To, Commit: vercel.Commit{SHA: p.Commit}}
+	name, planned := answer.ShortName(p.App), vercel.Deployment{ID: p.To, Commit: vercel.Commit{SHA: p.Commit}}
 	list := answer.LiteralSpan("/db " + command.FormatCall(command.NewCall("deploy list", p.App)))
 	production, err := app.Deployments.ReadProduction(ctx)
 	switch {
@@ -255,7 +255,7 @@ func (t Tools) liveDeploymentView(ctx context.Context, p deployPlan) answer.View
 		return answer.View{
 			Title: name + " does not run " + planned.ShortName() + " yet", Severity: ops.Warning,
 			Lead: answer.Textf("Vercel has finished the change, but %s still shows another deployment. Check again in a minute: %v",
-				cmp.Or(answer.PrintableName(production.Domain), name), list),
+				cmp.Or(answer.ShortName(production.Domain), name), list),
 		}
 	}
 	view := answer.View{Title: name + " runs " + planned.ShortName(), Severity: ops.OK}
@@ -286,7 +286,7 @@ func (t Tools) addEarlierDataSection(view *answer.View, p deployPlan) {
 	}
 	since := p.FromLiveSince.UTC().Format(command.PointTimeFormat)
 	view.AddSection(answer.Section{
-		Title: "Data", Summary: answer.PlainText("the data that the release wrote to " + answer.PrintableName(app.Target.Database) + " is unchanged"),
+		Title: "Data", Summary: answer.PlainText("the data that the release wrote to " + answer.ShortName(app.Target.Database) + " is unchanged"),
 		Buttons: []answer.Button{{Name: backups.ViewPastDataButtonName, Call: command.NewCall("rewind look", since, app.Target.Database)}},
 	})
 }
@@ -334,7 +334,7 @@ func (t Tools) waitForOrphanedDeploymentChange(ctx context.Context, _ approval.R
 	unclear := func(reason string) (command.ChangeOutcome, answer.View, error) {
 		list := answer.LiteralSpan("/db " + command.FormatCall(command.NewCall("deploy list", p.App)))
 		return command.ChangeUnclear, answer.View{
-			Title: "Unknown which deployment of " + answer.PrintableName(p.App) + " is live",
+			Title: "Unknown which deployment of " + answer.ShortName(p.App) + " is live",
 			Lead:  answer.Textf("%s To see what is live: %v", reason, list),
 		}, nil
 	}

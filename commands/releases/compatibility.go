@@ -60,7 +60,7 @@ func (t Tools) ReadSchemaHistory(ctx context.Context, target ops.Target) (s Sche
 				endedAt[step.Name] = step.At.Add(step.Took)
 			}
 		}
-		s.Applied = answer.MapSlice(s.migrations.Status.Applied, func(m migrate.Migration) appliedFile {
+		s.Applied = ops.Map(s.migrations.Status.Applied, func(m migrate.Migration) appliedFile {
 			return appliedFile{Name: m.Name, File: m.Up, EndedAt: endedAt[m.Name]}
 		})
 	}
@@ -94,19 +94,19 @@ type laterMigrations struct {
 }
 
 // addFilesAndBreakingChanges adds files that certainly ran later, and finds their breaking changes.
-func (m *laterMigrations) addFilesAndBreakingChanges(files []appliedFile) {
+func (l *laterMigrations) addFilesAndBreakingChanges(files []appliedFile) {
 	var applied []lint.AppliedFile
 	for _, f := range files {
-		m.Names = append(m.Names, f.Name)
+		l.Names = append(l.Names, f.Name)
 		if f.File == nil {
-			m.unreadFiles = append(m.unreadFiles, f.Name)
+			l.unreadFiles = append(l.unreadFiles, f.Name)
 			applied = append(applied, lint.AppliedFile{Name: f.Name})
 		} else {
 			applied = append(applied, lint.AppliedFile{Name: f.Name, SQL: f.File.SQL})
 		}
 	}
 	breaks, unread := lint.FindBreakingChanges(applied)
-	m.breakingChanges, m.unreadFiles = breaks, append(m.unreadFiles, unread...)
+	l.breakingChanges, l.unreadFiles = breaks, append(l.unreadFiles, unread...)
 }
 
 // migrationsUnknownTo returns the migrations that ran without being in a deployment's commit. If the commit is unknown, it returns
@@ -121,7 +121,7 @@ func (s SchemaHistory) migrationsUnknownTo(d vercel.Deployment) (later laterMigr
 		return later
 	}
 	inCommit, inDatabase := migrate.Names(files.Set.Migrations), migrate.Names(s.migrations.Status.Applied)
-	later.addFilesAndBreakingChanges(answer.FilterSlice(s.Applied, func(f appliedFile) bool {
+	later.addFilesAndBreakingChanges(ops.Filter(s.Applied, func(f appliedFile) bool {
 		wasReverted := f.isDown && !slices.Contains(inDatabase, f.Name)
 		return slices.Contains(inCommit, f.Name) == wasReverted
 	}))
@@ -158,8 +158,8 @@ func timestampInName(name string) time.Time {
 	return createdAt
 }
 
-func (s laterMigrations) hasCertainBreak() bool {
-	return slices.ContainsFunc(s.breakingChanges, lint.BreakingChange.BreaksOlderCode)
+func (l laterMigrations) hasCertainBreak() bool {
+	return slices.ContainsFunc(l.breakingChanges, lint.BreakingChange.BreaksOlderCode)
 }
 
 // A card lists at most so many problems of older code with the database.
@@ -179,7 +179,7 @@ func (s SchemaHistory) CompatibilitySection(d vercel.Deployment) answer.Section 
 		section.Severity, section.Summary = ops.Unknown, answer.PlainText("could not check which migrations have run since: "+answer.ErrorText(later.fault))
 		return section
 	}
-	database := answer.PrintableName(s.migrations.Target.Database)
+	database := answer.ShortName(s.migrations.Target.Database)
 	ran := fmt.Sprintf("%s ran on %s since this build", ops.FormatCount(len(later.Names), "migration"), database)
 	switch {
 	case len(later.Names) == 0 && later.hasUndatedFiles:
@@ -211,5 +211,5 @@ func (s SchemaHistory) CompatibilitySection(d vercel.Deployment) answer.Section 
 }
 
 func breakingChangeLines(breaks []lint.BreakingChange, maxLines int) []answer.Text {
-	return answer.TruncateLines(maxLines, answer.MapSlice(breaks, func(b lint.BreakingChange) answer.Text { return answer.PlainText(b.String()) }), "… %d more")
+	return answer.TruncateLines(maxLines, ops.Map(breaks, func(b lint.BreakingChange) answer.Text { return answer.PlainText(b.String()) }), "… %d more")
 }

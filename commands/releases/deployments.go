@@ -24,12 +24,12 @@ func describeBuild(d vercel.Deployment) answer.Text {
 }
 
 // describeHeldPushes says why new pushes do not go live, and how to change that. It returns nil if they go live.
-func (r AppReleases) describeHeldPushes() answer.Text {
-	promote := answer.LiteralSpan("/db " + command.FormatCall(command.AppCall("deploy promote", r.App.Name)))
+func (a AppReleases) describeHeldPushes() answer.Text {
+	promote := answer.LiteralSpan("/db " + command.FormatCall(command.AppCall("deploy promote", a.App.Name)))
 	switch {
-	case r.Production.HoldsPushesSinceRollback():
-		return answer.Textf("Since the rollback %v, new pushes do not go live. To change that: %v", answer.MomentSpan(r.Production.LastChange.At), promote)
-	case !r.Production.DeploysAutomatically:
+	case a.Production.HoldsPushesSinceRollback():
+		return answer.Textf("Since the rollback %v, new pushes do not go live. To change that: %v", answer.MomentSpan(a.Production.LastChange.At), promote)
+	case !a.Production.DeploysAutomatically:
 		return answer.Textf("New pushes go live only when someone promotes them: %v", promote)
 	}
 	return nil
@@ -71,7 +71,7 @@ func FetchRollbackHold(ctx context.Context, a command.App) (hold rollbackHold, e
 	promote.Style = answer.Primary
 	hold.NewestReadyAt = newest.ReadyAt
 	hold.View = answer.View{
-		Title: "A deployment of " + answer.PrintableName(a.Name) + " waits", Severity: ops.Warning,
+		Title: "A deployment of " + answer.ShortName(a.Name) + " waits", Severity: ops.Warning,
 		Buttons: []answer.Button{promote, command.CallButton(command.AppCall("deploy list", a.Name))},
 		Lead: answer.Textf("%v %v, is ready but not live. Since the rollback %v, new pushes do not go live. Promote this deployment to change that.",
 			DeploymentName(newest), describeBuild(newest), answer.MomentSpan(hold.Since)),
@@ -82,15 +82,15 @@ func FetchRollbackHold(ctx context.Context, a command.App) (hold rollbackHold, e
 	return hold, nil
 }
 
-func (r AppReleases) noDeploymentWaitsView(endedAt time.Time) answer.View {
-	live, _ := r.LiveDeployment()
+func (a AppReleases) noDeploymentWaitsView(endedAt time.Time) answer.View {
+	live, _ := a.LiveDeployment()
 	since := answer.ValueIf(!endedAt.IsZero(), answer.Textf(" since %v", answer.MomentSpan(endedAt)))
 	pushes := "go live only when someone promotes them."
-	if r.Production.DeploysAutomatically {
+	if a.Production.DeploysAutomatically {
 		pushes = "go live automatically again."
 	}
 	return answer.View{
-		Title: "No deployment of " + answer.PrintableName(r.App.Name) + " is waiting", Severity: ops.OK,
+		Title: "No deployment of " + answer.ShortName(a.App.Name) + " is waiting", Severity: ops.OK,
 		Lead: answer.Textf("Live now: %v%v. New pushes %s", DeploymentName(live), since, pushes),
 	}
 }
@@ -117,7 +117,7 @@ func DeployListCommand(t Tools) command.Command {
 				}
 				apps = []command.App{app}
 			}
-			return apps, answer.MapSlice(apps, func(app command.App) ops.Target { return app.Target }), nil
+			return apps, ops.Map(apps, func(app command.App) ops.Target { return app.Target }), nil
 		},
 		Answer: func(ctx context.Context, asker command.Asker, apps []command.App, allowed []ops.Target) (answer.View, error) {
 			start := time.Now()
@@ -140,11 +140,11 @@ func DeployListCommand(t Tools) command.Command {
 // affected.
 func (t Tools) liveDeploymentsView(ctx context.Context, apps []command.App) answer.View {
 	view := answer.View{Title: "Deployments", Buttons: answer.RefreshAndShareButtons(), Severity: ops.OK}
-	view.AddWithSeverity(answer.MapParallel(apps, func(app command.App) *answer.Section {
+	view.AddWithSeverity(ops.MapParallel(apps, func(app command.App) *answer.Section {
 		r, err := t.FetchDeploymentsMigrationsAndErrors(ctx, app)
 		section := &answer.Section{
 			Title:   app.Title(),
-			Buttons: []answer.Button{{Name: "Deployments of " + answer.PrintableName(app.Name), Call: command.NewCall("deploy list", app.Name)}},
+			Buttons: []answer.Button{{Name: "Deployments of " + answer.ShortName(app.Name), Call: command.NewCall("deploy list", app.Name)}},
 		}
 		if err != nil {
 			section.Severity, section.Summary = ops.Unknown, answer.PlainText(answer.ErrorText(err))
@@ -163,55 +163,55 @@ func (t Tools) liveDeploymentsView(ctx context.Context, apps []command.App) answ
 	return view
 }
 
-func (r AppReleases) view(asker command.Asker) answer.View {
-	view := answer.View{Title: "Deployments of " + r.App.Title(), Severity: ops.OK, Buttons: answer.RefreshAndShareButtons()}
-	live, isListed := r.LiveDeployment()
+func (a AppReleases) view(asker command.Asker) answer.View {
+	view := answer.View{Title: "Deployments of " + a.App.Title(), Severity: ops.OK, Buttons: answer.RefreshAndShareButtons()}
+	live, isListed := a.LiveDeployment()
 	switch {
-	case r.Production.LiveDeployment == "":
+	case a.Production.LiveDeployment == "":
 		view.Severity, view.Lead = ops.Warning, answer.PlainText("Nothing is live: there is no production deployment.")
 	case !isListed:
 		view.Lead = answer.Textf("Live now: %v, which is too old for Vercel's list.", answer.LiteralSpan(live.ID))
 	default:
 		view.Lead = answer.Textf("Live now: %v.", DeploymentName(live))
 	}
-	if held := r.describeHeldPushes(); held != nil {
+	if held := a.describeHeldPushes(); held != nil {
 		view.Severity, view.Lead = ops.Warning, append(append(view.Lead, answer.Span{Text: " "}), held...)
 	}
-	canChange := asker.IsAllowed(ops.RiskChange, r.App.Target)
+	canChange := asker.IsAllowed(ops.RiskChange, a.App.Target)
 	buttonCount := 0
-	newest := r.Builds[:min(len(r.Builds), maxShownDeployments)]
-	sections := answer.MapParallel(newest, r.deploymentSection) // parallel, because this reads the migrations of each commit
+	newest := a.Builds[:min(len(a.Builds), maxShownDeployments)]
+	sections := ops.MapParallel(newest, a.deploymentSection) // parallel, because this reads the migrations of each commit
 	for i, d := range newest {
 		section := sections[i]
-		if button, isUseful := r.goLiveButton(d); isUseful && canChange && buttonCount < maxRollbackButtons {
+		if button, isUseful := a.goLiveButton(d); isUseful && canChange && buttonCount < maxRollbackButtons {
 			section.Buttons = []answer.Button{button}
 			buttonCount++
 		}
 		if i == 0 && d.State == vercel.Failed {
 			view.Lead = append(view.Lead, answer.Span{Text: " The newest build failed."})
 		}
-		if i == 0 || d.ID == r.Production.LiveDeployment {
+		if i == 0 || d.ID == a.Production.LiveDeployment {
 			view.Severity = max(view.Severity, section.Severity)
 		}
 		view.AddSection(section)
 	}
-	olderCount := len(r.Builds) - maxShownDeployments
+	olderCount := len(a.Builds) - maxShownDeployments
 	view.Notes = answer.NonEmptyLines(
-		answer.ValueIf(r.Schema.Fault != nil, "Could not check if older code still fits the database: "+answer.ErrorText(r.Schema.Fault)),
+		answer.ValueIf(a.Schema.Fault != nil, "Could not check if older code still fits the database: "+answer.ErrorText(a.Schema.Fault)),
 		answer.ValueIf(olderCount > 0, fmt.Sprintf("%d older deployments are not shown. To roll back to one, enter its commit.", olderCount)))
 	return view
 }
 
 // deploymentSection describes a deployment. For older deployments it also says whether their code still fits the database.
-func (r AppReleases) deploymentSection(d vercel.Deployment) answer.Section {
+func (a AppReleases) deploymentSection(d vercel.Deployment) answer.Section {
 	section := answer.Section{Title: DeploymentName(d).String(), Summary: describeBuild(d)}
 	addState := func(severity ops.Severity, state string) {
 		section.Severity, section.Summary = severity, append(answer.PlainText(state+", "), section.Summary...)
 	}
 	switch {
-	case d.ID == r.Production.LiveDeployment:
+	case d.ID == a.Production.LiveDeployment:
 		addState(ops.OK, "live")
-		if causes := r.errorsOfRelease(d.ID); len(causes) > 0 {
+		if causes := a.errorsOfRelease(d.ID); len(causes) > 0 {
 			section.Severity = ops.Critical
 			section.Lines = []answer.Text{answer.Textf("Customers see errors. Likely cause: %v %v.", causes[0].DescribeCause(), causes[0].DescribeOccurrences())}
 		}
@@ -226,17 +226,17 @@ func (r AppReleases) deploymentSection(d vercel.Deployment) answer.Section {
 		addState(ops.OK, "going live gradually (rolling release)")
 	case !d.WasLive:
 		addState(ops.NoSeverity, "ready, not live yet")
-		section.Lines = answer.NonEmptyLines(r.explainNotLive(d))
-	case r.Production.HoldsPushesSinceRollback() && r.Production.LastChange.From == d.ID:
+		section.Lines = answer.NonEmptyLines(a.explainNotLive(d))
+	case a.Production.HoldsPushesSinceRollback() && a.Production.LastChange.From == d.ID:
 		addState(ops.Warning, "rolled back")
 	default:
 		addState(ops.NoSeverity, "was live")
 	}
-	canBeLive := d.CanRollBackTo || d.ID == r.Production.LiveDeployment
-	if !canBeLive || r.Schema.Fault != nil || r.isNewerThanLive(d) {
+	canBeLive := d.CanRollBackTo || d.ID == a.Production.LiveDeployment
+	if !canBeLive || a.Schema.Fault != nil || a.isNewerThanLive(d) {
 		return section
 	}
-	breaks := r.Schema.migrationsUnknownTo(d).breakingChanges
+	breaks := a.Schema.migrationsUnknownTo(d).breakingChanges
 	if len(breaks) > 1 {
 		section.Lines = append(section.Lines, answer.Textf("%s And %d similar changes.", breaks[0], len(breaks)-1))
 	} else {
@@ -246,9 +246,9 @@ func (r AppReleases) deploymentSection(d vercel.Deployment) answer.Section {
 }
 
 // explainNotLive says why a ready build is not live. It returns "" if no new build goes live, because the view explains that first.
-func (r AppReleases) explainNotLive(d vercel.Deployment) string {
+func (a AppReleases) explainNotLive(d vercel.Deployment) string {
 	switch {
-	case r.describeHeldPushes() != nil || !r.isNewerThanLive(d):
+	case a.describeHeldPushes() != nil || !a.isNewerThanLive(d):
 		return ""
 	case d.WaitsForChecks:
 		return "It waits for Vercel's checks, for example until its migrations have run."
@@ -260,13 +260,13 @@ func (r AppReleases) explainNotLive(d vercel.Deployment) string {
 }
 
 // goLiveButton builds the button that makes a deployment live. It returns false if people should not do this.
-func (r AppReleases) goLiveButton(d vercel.Deployment) (b answer.Button, isUseful bool) {
+func (a AppReleases) goLiveButton(d vercel.Deployment) (b answer.Button, isUseful bool) {
 	switch {
-	case d.State != vercel.Ready || d.ID == r.Production.LiveDeployment || d.IsRolling || d.WaitsForChecks:
+	case d.State != vercel.Ready || d.ID == a.Production.LiveDeployment || d.IsRolling || d.WaitsForChecks:
 		return b, false
-	case r.isNewerThanLive(d):
-		return answer.Button{Name: "Promote " + d.ShortName(), Call: r.deploymentCall("deploy promote", d)}, true
+	case a.isNewerThanLive(d):
+		return answer.Button{Name: "Promote " + d.ShortName(), Call: a.deploymentCall("deploy promote", d)}, true
 	}
-	rollback := answer.Button{Name: "Roll back to " + d.ShortName(), Call: r.deploymentCall("deploy rollback", d)}
-	return rollback, d.CanRollBackTo && r.countReasonsAgainstRelease(d) == 0
+	rollback := answer.Button{Name: "Roll back to " + d.ShortName(), Call: a.deploymentCall("deploy rollback", d)}
+	return rollback, d.CanRollBackTo && a.countReasonsAgainstRelease(d) == 0
 }

@@ -30,7 +30,7 @@ func EnvCommand(t Tools) command.Command {
 			var variables vercel.Variables
 			var variablesErr, productionErr error
 			r.App = app
-			answer.RunParallel(
+			ops.RunParallel(
 				func() { variables, variablesErr = app.Deployments.ListVariables(ctx) },
 				func() { r.Production, productionErr = app.Deployments.ReadProduction(ctx) },
 				// Without the builds, dbbot cannot say which variables are newer than the live one.
@@ -57,9 +57,9 @@ type variableState struct {
 }
 
 // variablesView has a section for each problem, and a table of all variables.
-func (r AppReleases) variablesView(variables vercel.Variables) answer.View {
-	view := answer.View{Title: "Variables of " + r.App.Title(), Severity: ops.OK, Buttons: answer.RefreshAndShareButtons()}
-	appVariables := r.listVariables(variables)
+func (a AppReleases) variablesView(variables vercel.Variables) answer.View {
+	view := answer.View{Title: "Variables of " + a.App.Title(), Severity: ops.OK, Buttons: answer.RefreshAndShareButtons()}
+	appVariables := a.listVariables(variables)
 	if len(appVariables) == 0 {
 		view.Lead = answer.PlainText("No variable is set.")
 		return view
@@ -88,11 +88,11 @@ func (r AppReleases) variablesView(variables vercel.Variables) answer.View {
 			view.AddWithSeverity(&answer.Section{Title: v.name, Severity: state.severity, Summary: since})
 		}
 	}
-	slices.SortStableFunc(view.Parts, func(a, b answer.Part) int { return cmp.Compare(b.Section.Severity, a.Section.Severity) })
+	slices.SortStableFunc(view.Parts, func(part, b answer.Part) int { return cmp.Compare(b.Section.Severity, part.Section.Severity) })
 	view.AddTable(table)
 	view.Lead = answer.PlainText(variablesLead(missing, stale, len(appVariables)))
 	view.Notes = answer.NonEmptyLines(
-		answer.ValueIf(len(r.App.RequiredVariables) == 0, "dbbot does not know which variables the application needs. "+
+		answer.ValueIf(len(a.App.RequiredVariables) == 0, "dbbot does not know which variables the application needs. "+
 			"dbbot's operator can list them in the application's env setting."),
 		answer.ValueIf(variables.HiddenCount > 0, fmt.Sprintf("The token cannot see %s of production.", ops.FormatCount(variables.HiddenCount, "variable"))),
 		answer.ValueIf(variables.LacksShared, "Variables that the team shares could not be read. "+
@@ -101,24 +101,24 @@ func (r AppReleases) variablesView(variables vercel.Variables) answer.View {
 }
 
 // missingVariableFindings reports the required variables that are missing in production.
-func (r AppReleases) missingVariableFindings(ctx context.Context) []ops.Finding {
-	if len(r.App.RequiredVariables) == 0 {
+func (a AppReleases) missingVariableFindings(ctx context.Context) []ops.Finding {
+	if len(a.App.RequiredVariables) == 0 {
 		return nil
 	}
-	f := ops.Finding{Title: "Variables of " + r.App.Name, Severity: ops.OK, Summary: "all required variables are set"}
-	variables, err := r.App.Deployments.ListVariables(ctx)
+	f := ops.Finding{Title: "Variables of " + a.App.Name, Severity: ops.OK, Summary: "all required variables are set"}
+	variables, err := a.App.Deployments.ListVariables(ctx)
 	if err != nil {
 		f.Severity, f.Summary = ops.Unknown, answer.ErrorText(err)
 		return []ops.Finding{f}
 	}
-	missing := answer.FilterSlice(r.listVariables(variables), func(v appVariable) bool {
+	missing := ops.Filter(a.listVariables(variables), func(v appVariable) bool {
 		return v.byEnvironment[vercel.ForProduction].severity == ops.Critical
 	})
 	if len(missing) > 0 {
-		names := answer.JoinNames(answer.MapSlice(missing, func(v appVariable) string { return v.name }))
+		names := answer.JoinNames(ops.Map(missing, func(v appVariable) string { return v.name }))
 		f.Severity, f.Summary = ops.Critical, names+ops.Plural(len(missing), " is", " are")+" missing in production"
 		f.Why = "Features that need it fail for visitors."
-		command.SetFixCall(&f, command.AppCall("env", r.App.Name))
+		command.SetFixCall(&f, command.AppCall("env", a.App.Name))
 	}
 	return []ops.Finding{f}
 }
@@ -136,22 +136,22 @@ func variablesLead(missing, stale, total int) string {
 const notInEffect = "not in effect"
 
 // listVariables lists the required variables first, and then the others, each sorted by name.
-func (r AppReleases) listVariables(variables vercel.Variables) []appVariable {
-	others := answer.FilterSlice(variables.All, func(v vercel.Variable) bool { return !slices.Contains(r.App.RequiredVariables, v.Name) })
-	names := answer.MapSlice(others, func(v vercel.Variable) string { return v.Name })
+func (a AppReleases) listVariables(variables vercel.Variables) []appVariable {
+	others := ops.Filter(variables.All, func(v vercel.Variable) bool { return !slices.Contains(a.App.RequiredVariables, v.Name) })
+	names := ops.Map(others, func(v vercel.Variable) string { return v.Name })
 	slices.Sort(names)
-	names = slices.Concat(slices.Sorted(slices.Values(r.App.RequiredVariables)), names)
-	return answer.MapSlice(slices.Compact(names), func(name string) appVariable {
-		isRequired := slices.Contains(r.App.RequiredVariables, name)
+	names = slices.Concat(slices.Sorted(slices.Values(a.App.RequiredVariables)), names)
+	return ops.Map(slices.Compact(names), func(name string) appVariable {
+		isRequired := slices.Contains(a.App.RequiredVariables, name)
 		v := appVariable{name: name, required: isRequired, byEnvironment: map[vercel.Environment]variableState{}}
 		for _, e := range vercel.Environments() {
-			v.byEnvironment[e] = r.variableStateIn(v, e, variables)
+			v.byEnvironment[e] = a.variableStateIn(v, e, variables)
 		}
 		return v
 	})
 }
 
-func (r AppReleases) variableStateIn(variable appVariable, e vercel.Environment, variables vercel.Variables) variableState {
+func (a AppReleases) variableStateIn(variable appVariable, e vercel.Environment, variables vercel.Variables) variableState {
 	state := variableState{state: "–"}
 	isProduction := e == vercel.ForProduction
 	isUsed := slices.ContainsFunc(variables.All, func(v vercel.Variable) bool { return slices.Contains(v.Environments, e) })
@@ -174,7 +174,7 @@ func (r AppReleases) variableStateIn(variable appVariable, e vercel.Environment,
 			state = variableState{state: "set", newest: v}
 		}
 	}
-	live, isListed := r.LiveDeployment()
+	live, isListed := a.LiveDeployment()
 	isNewerThanBuild := isProduction && isListed && state.newest.ChangedAt.After(live.CreatedAt)
 	switch {
 	case state.state == "set" && isNewerThanBuild:

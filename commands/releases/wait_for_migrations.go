@@ -63,7 +63,7 @@ func (t Tools) ReleaseNewestMigratedBuild(
 			outcome.Blocked, outcome.BlockedReason = d, reason
 			return outcome, err
 		}
-		older := answer.MapSlice(waiting[i+1:], func(o vercel.Deployment) string { return o.ID })
+		older := ops.Map(waiting[i+1:], func(o vercel.Deployment) string { return o.ID })
 		release, err := app.Deployments.ReleaseDeployment(ctx, d.ID, older, func() error { return beforeRelease(d) })
 		if err != nil {
 			return outcome, err
@@ -148,7 +148,7 @@ func (t Tools) explainWhyBuildWaits(ctx context.Context, target ops.Target, d ve
 		return "Could not check if its migrations have run. " + ops.ErrorMessage(err, "See dbbot's log.")
 	}
 	merged := migrate.Names(branch.Set.Migrations)
-	missing := answer.FilterSlice(migrate.Names(own.Set.Migrations), func(name string) bool { return !slices.Contains(merged, name) })
+	missing := ops.Filter(migrate.Names(own.Set.Migrations), func(name string) bool { return !slices.Contains(merged, name) })
 	switch {
 	case len(own.Set.Faults) > 0:
 		return own.Set.Faults[0]
@@ -161,7 +161,7 @@ func (t Tools) explainWhyBuildWaits(ctx context.Context, target ops.Target, d ve
 // MigratedReleaseView announces a build that went live after its migrations.
 func MigratedReleaseView(app command.App, live vercel.Deployment) answer.View {
 	return answer.View{
-		Title: answer.PrintableName(app.Name) + " runs " + live.ShortName(), Severity: ops.OK,
+		Title: answer.ShortName(app.Name) + " runs " + live.ShortName(), Severity: ops.OK,
 		Lead: append(DeploymentName(live), answer.Span{Text: " is live. Its migrations ran first."}),
 	}
 }
@@ -169,7 +169,7 @@ func MigratedReleaseView(app command.App, live vercel.Deployment) answer.View {
 // BlockedReleaseView announces a build that needs a person.
 func BlockedReleaseView(app command.App, r ReleaseOutcome) answer.View {
 	return answer.View{
-		Title: "A build of " + answer.PrintableName(app.Name) + " is waiting", Severity: ops.Warning,
+		Title: "A build of " + answer.ShortName(app.Name) + " is waiting", Severity: ops.Warning,
 		Lead:    append(DeploymentName(r.Blocked), answer.Span{Text: " is not live. " + r.BlockedReason}),
 		Buttons: []answer.Button{command.CallButton(command.AppCall("deploy promote", app.Name)), command.CallButton(command.AppCall("deploy list", app.Name))},
 	}
@@ -209,13 +209,13 @@ func (t Tools) checkMigrationsRan(ctx context.Context, app command.App, d vercel
 // ReleaseFindings checks the live releases on a database: whether their migrations ran, whether their variables fit, and whether
 // their build runs migrations without approval. /db check shows all findings, and /db status the critical ones.
 func (t Tools) ReleaseFindings(ctx context.Context, target ops.Target) []ops.Finding {
-	return slices.Concat(answer.MapParallel(command.FindAppsOfDatabase(t.Apps, target), func(app command.App) (findings []ops.Finding) {
+	return slices.Concat(ops.MapParallel(command.FindAppsOfDatabase(t.Apps, target), func(app command.App) (findings []ops.Finding) {
 		releases, err := command.FetchDeployments(ctx, app)
 		if err != nil || releases.Production.LiveDeployment == "" { // deploy list shows the reason
 			return nil
 		}
 		var variableFindings []ops.Finding
-		answer.RunParallel(
+		ops.RunParallel(
 			func() {
 				command, err := app.Deployments.FindBuildMigration(ctx, releases.Production.LiveDeployment)
 				if err == nil && command != "" {
@@ -283,12 +283,12 @@ func SetWaitForMigrationsCommand(t Tools) command.Command {
 	view := func(plan waitForMigrationsPlan) answer.View {
 		if !plan.WaitsForMigrations {
 			return answer.View{
-				Title: "Builds of " + answer.PrintableName(plan.App) + " go live without waiting", Severity: ops.Warning,
+				Title: "Builds of " + answer.ShortName(plan.App) + " go live without waiting", Severity: ops.Warning,
 				Lead: answer.PlainText("Code may go live before its migrations."),
 			}
 		}
 		return answer.View{
-			Title: "Builds of " + answer.PrintableName(plan.App) + " wait for their migrations", Severity: ops.OK,
+			Title: "Builds of " + answer.ShortName(plan.App) + " wait for their migrations", Severity: ops.OK,
 			Lead: answer.PlainText("Vercel puts a production build live after dbbot confirms that its migrations ran. " +
 				"dbbot checks every minute."),
 		}
@@ -306,7 +306,7 @@ func SetWaitForMigrationsCommand(t Tools) command.Command {
 			app, _ := command.FindApp(t.Apps, plan.App) // Parse has checked the name, here and below
 			if !app.ReleaseAfterMigrations && plan.WaitsForMigrations {
 				return command.PlannedChange[waitForMigrationsPlan]{}, &ops.Error{
-					Message: "dbbot does not control the releases of " + answer.PrintableName(plan.App) + ".",
+					Message: "dbbot does not control the releases of " + answer.ShortName(plan.App) + ".",
 					Hint:    "dbbot's operator sets release: after migrations for this application.",
 				}
 			}
@@ -317,7 +317,7 @@ func SetWaitForMigrationsCommand(t Tools) command.Command {
 			identity := approval.DatabaseIdentity{System: "vercel", Database: plan.App}
 			return command.PlannedChange[waitForMigrationsPlan]{Plan: plan, View: view(plan), DatabaseIdentity: identity}, err
 		},
-		Run: func(ctx context.Context, _ approval.Request, plan waitForMigrationsPlan, _ command.Progress) (answer.View, error) {
+		Run: func(ctx context.Context, _ approval.Request, plan waitForMigrationsPlan, _ ops.Progress) (answer.View, error) {
 			app, _ := command.FindApp(t.Apps, plan.App)
 			if err := app.Deployments.SetWaitForMigrations(ctx, plan.WaitsForMigrations); err != nil {
 				return answer.View{}, err

@@ -79,7 +79,7 @@ func ApprovalsCommand(t Tools) command.Command {
 const maxListedApprovals = 200
 
 func approvalsView(asker command.Asker, entries []audit.Entry) answer.View {
-	byPeople := answer.FilterSlice(entries, func(e audit.Entry) bool { return e.FromState != "" }) // others needed no approval
+	byPeople := ops.Filter(entries, func(e audit.Entry) bool { return e.FromState != "" }) // others needed no approval
 	view := answer.View{Title: "Approvals", Buttons: answer.RefreshAndShareButtons()}
 	view.Lead = answer.Textf("%s in the last 31 days.", ops.FormatCount(len(byPeople), "approval"))
 	for _, e := range byPeople[:min(len(byPeople), MaxAuditEntries)] {

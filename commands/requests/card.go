@@ -200,7 +200,7 @@ func withoutDeferParts(plan answer.View) answer.View {
 // embedView converts a view to parts of another one, without its buttons.
 func embedView(title string, v answer.View) []answer.Part {
 	parts := append([]answer.Part{answer.SectionPart(cmp.Or(v.Title, title), v.Lead)}, command.WithoutButtons(v).Parts...)
-	return append(parts, answer.MapSlice(v.Notes, func(note answer.Text) answer.Part { return answer.SectionPart("", note) })...)
+	return append(parts, ops.Map(v.Notes, func(note answer.Text) answer.Part { return answer.SectionPart("", note) })...)
 }
 
 // requestOriginNotes connects the card with the audit record.

@@ -29,7 +29,7 @@ func PartsWithButtons(r approval.Request) (parts []answer.Part) {
 	if r.State == approval.Running {
 		return parts
 	}
-	return append(parts, answer.FilterSlice(view.Parts, isChoice)...)
+	return append(parts, ops.Filter(view.Parts, isChoice)...)
 }
 
 // blockerParts lists the sessions that block an open request: those that the plan found, or those that the run waits for now.

@@ -203,5 +203,5 @@ func requestDetailView(r approval.Request, link string, atTerminal bool) answer.
 }
 
 func RequestIDs(list []approval.Request) []approval.RequestID {
-	return answer.MapSlice(list, func(r approval.Request) approval.RequestID { return r.ID })
+	return ops.Map(list, func(r approval.Request) approval.RequestID { return r.ID })
 }

@@ -153,12 +153,12 @@ type State struct {
 const MaxCheckAge = 5 * time.Minute
 
 // CheckFreshness returns an error if the state database has stored no check for a while, because the state may then be outdated.
-func (b State) CheckFreshness() error {
-	if b.CheckedAt.IsZero() || b.ReadAt.Sub(b.CheckedAt) <= MaxCheckAge {
+func (state State) CheckFreshness() error {
+	if state.CheckedAt.IsZero() || state.ReadAt.Sub(state.CheckedAt) <= MaxCheckAge {
 		return nil
 	}
 	return &ops.Error{
-		Message: "dbbot's own database has stored no check for " + ops.Duration(b.ReadAt.Sub(b.CheckedAt)).String() + ".",
+		Message: "dbbot's own database has stored no check for " + ops.Duration(state.ReadAt.Sub(state.CheckedAt)).String() + ".",
 		Hint:    "Check whether its disk is full or it is read-only: /db ping",
 	}
 }
@@ -264,8 +264,8 @@ func sortByUrgency(alarms []Alarm) {
 }
 
 // FindIncident returns the open incident with this button token.
-func (b State) FindIncident(token string) (Incident, bool) {
-	for _, i := range b.Open {
+func (state State) FindIncident(token string) (Incident, bool) {
+	for _, i := range state.Open {
 		if i.ButtonToken == token {
 			return i, true
 		}
@@ -274,8 +274,8 @@ func (b State) FindIncident(token string) (Incident, bool) {
 }
 
 // OpenAlarms returns the alarms of a database that are not over, the most urgent first.
-func (b State) OpenAlarms(database string) (alarms []Alarm) {
-	for _, i := range b.Open {
+func (state State) OpenAlarms(database string) (alarms []Alarm) {
+	for _, i := range state.Open {
 		alarms = append(alarms, i.filterAlarms(func(a Alarm) bool { return !a.IsOver && a.Database == database })...)
 	}
 	sortByUrgency(alarms)
@@ -287,26 +287,26 @@ const acknowledgedReminderDelay = 4 * time.Hour
 
 // Acknowledge records that somebody takes care of the incident, which postpones the reminders. ok is false if no open incident has this
 // token.
-func (b State) Acknowledge(token string, response Response) (_ State, _ IncidentUpdate, ok bool) {
-	return b.applyResponse(token, response.At, func(i *Incident) {
+func (state State) Acknowledge(token string, response Response) (_ State, _ IncidentUpdate, ok bool) {
+	return state.applyResponse(token, response.At, func(i *Incident) {
 		i.AcknowledgedBy, i.SnoozedBy, i.RemindAt = &response, nil, response.At.Add(acknowledgedReminderDelay)
 	})
 }
 
 // Snooze stops messages about the incident for a while. If the incident still continues then, people get a reminder.
-func (b State) Snooze(token string, response Response, duration time.Duration) (_ State, _ IncidentUpdate, ok bool) {
+func (state State) Snooze(token string, response Response, duration time.Duration) (_ State, _ IncidentUpdate, ok bool) {
 	now := response.At
 	response.At = now.Add(duration)
-	return b.applyResponse(token, now, func(i *Incident) { i.SnoozedBy, i.RemindAt = &response, response.At })
+	return state.applyResponse(token, now, func(i *Incident) { i.SnoozedBy, i.RemindAt = &response, response.At })
 }
 
-func (b State) applyResponse(token string, now time.Time, applyResponse func(*Incident)) (State, IncidentUpdate, bool) {
-	b = b.clone()
-	position := slices.IndexFunc(b.Open, func(i Incident) bool { return i.ButtonToken == token })
+func (state State) applyResponse(token string, now time.Time, applyResponse func(*Incident)) (State, IncidentUpdate, bool) {
+	state = state.clone()
+	position := slices.IndexFunc(state.Open, func(i Incident) bool { return i.ButtonToken == token })
 	if position < 0 {
-		return b, IncidentUpdate{}, false
+		return state, IncidentUpdate{}, false
 	}
-	applyResponse(&b.Open[position])
-	b.Open[position].markMessageUpdated(now)
-	return b, IncidentUpdate{IncidentChanged, b.Open[position]}, true
+	applyResponse(&state.Open[position])
+	state.Open[position].markMessageUpdated(now)
+	return state, IncidentUpdate{IncidentChanged, state.Open[position]}, true
 }

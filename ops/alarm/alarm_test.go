@@ -38,16 +38,16 @@ func (w *alarmTest) evaluate(observations ...Observation) string {
 }
 
 // String returns for example "began 1: orders unreachable, reporting unreachable (good)".
-func (n IncidentUpdate) String() string {
+func (i IncidentUpdate) String() string {
 	var alarms []string
-	for _, a := range n.Incident.OpenAlarms() {
+	for _, a := range i.Incident.OpenAlarms() {
 		text := a.Database + " " + string(a.Condition)
 		if a.GoodSince != nil {
 			text += " (good)"
 		}
 		alarms = append(alarms, text)
 	}
-	return strings.TrimSuffix(fmt.Sprintf("%s %d: %s", n.Kind, n.Incident.ID, strings.Join(alarms, ", ")), ": ")
+	return strings.TrimSuffix(fmt.Sprintf("%s %d: %s", i.Kind, i.Incident.ID, strings.Join(alarms, ", ")), ": ")
 }
 
 func withProblem(database string, condition Condition) Observation {

@@ -65,8 +65,8 @@ type Evaluation struct {
 }
 
 // Evaluate updates the state with the result of a check. It does not modify b.
-func (b State) Evaluate(result CheckResult, now time.Time) Evaluation {
-	s := &evaluator{State: b.clone(), CheckResult: result, now: now, updateKinds: map[int64]UpdateKind{}}
+func (state State) Evaluate(result CheckResult, now time.Time) Evaluation {
+	s := &evaluator{State: state.clone(), CheckResult: result, now: now, updateKinds: map[int64]UpdateKind{}}
 	if result.IsComplete {
 		s.CheckedAt = now
 	}
@@ -85,12 +85,12 @@ func (b State) Evaluate(result CheckResult, now time.Time) Evaluation {
 }
 
 // clone copies everything that Evaluate, Acknowledge and Snooze modify.
-func (b State) clone() State {
-	b.Pending, b.Open, b.RecentlyEnded = slices.Clone(b.Pending), slices.Clone(b.Open), slices.Clone(b.RecentlyEnded)
-	for i := range b.Open {
-		b.Open[i].Alarms = slices.Clone(b.Open[i].Alarms)
+func (state State) clone() State {
+	state.Pending, state.Open, state.RecentlyEnded = slices.Clone(state.Pending), slices.Clone(state.Open), slices.Clone(state.RecentlyEnded)
+	for i := range state.Open {
+		state.Open[i].Alarms = slices.Clone(state.Open[i].Alarms)
 	}
-	return b
+	return state
 }
 
 // evaluator is the state of one call of Evaluate.
@@ -110,148 +110,148 @@ type openAlarm struct {
 	incident *Incident
 }
 
-func (s *evaluator) findOpenAlarm(observation Observation) *openAlarm {
-	for i := range s.Open {
-		for j := range s.Open[i].Alarms {
-			a := &s.Open[i].Alarms[j]
+func (e *evaluator) findOpenAlarm(observation Observation) *openAlarm {
+	for i := range e.Open {
+		for j := range e.Open[i].Alarms {
+			a := &e.Open[i].Alarms[j]
 			if a.isSameProblem(Alarm{Observation: observation}) && !a.IsOver {
-				return &openAlarm{a, &s.Open[i]}
+				return &openAlarm{a, &e.Open[i]}
 			}
 		}
 	}
 	return nil
 }
 
-func (s *evaluator) endUnwatchedAlarmsAndForgetOld() {
-	s.Pending = slices.DeleteFunc(s.Pending, func(a Alarm) bool { return s.now.Sub(a.LastSeenAt) > unwatchedTimeout })
-	s.RecentlyEnded = slices.DeleteFunc(s.RecentlyEnded, func(i Incident) bool {
+func (e *evaluator) endUnwatchedAlarmsAndForgetOld() {
+	e.Pending = slices.DeleteFunc(e.Pending, func(a Alarm) bool { return e.now.Sub(a.LastSeenAt) > unwatchedTimeout })
+	e.RecentlyEnded = slices.DeleteFunc(e.RecentlyEnded, func(i Incident) bool {
 		endedAt, _ := i.EndedAt()
-		return s.now.Sub(endedAt) > recurrenceWindow
+		return e.now.Sub(endedAt) > recurrenceWindow
 	})
-	for i := range s.Open {
-		for j := range s.Open[i].Alarms {
-			a := &s.Open[i].Alarms[j]
-			unwatchedFor := s.now.Sub(a.WatchedAt)
+	for i := range e.Open {
+		for j := range e.Open[i].Alarms {
+			a := &e.Open[i].Alarms[j]
+			unwatchedFor := e.now.Sub(a.WatchedAt)
 			switch {
 			case a.IsOver:
-			case s.IsWatched(a.Database, a.Condition) || a.WatchedAt.IsZero():
+			case e.IsWatched(a.Database, a.Condition) || a.WatchedAt.IsZero():
 				if unwatchedFor > minCheckInterval {
-					a.WatchedAt = s.now
+					a.WatchedAt = e.now
 				}
 			case unwatchedFor > unwatchedTimeout:
-				a.GoodSince, a.IsUnwatched = &s.now, true
-				s.endAlarm(&openAlarm{a, &s.Open[i]})
+				a.GoodSince, a.IsUnwatched = &e.now, true
+				e.endAlarm(&openAlarm{a, &e.Open[i]})
 			}
 		}
 	}
 }
 
-func (s *evaluator) markIncidentChanged(id int64) {
-	if s.updateKinds[id] == "" {
-		s.updateKinds[id] = IncidentChanged
+func (e *evaluator) markIncidentChanged(id int64) {
+	if e.updateKinds[id] == "" {
+		e.updateKinds[id] = IncidentChanged
 	}
 }
 
-func (s *evaluator) endAlarm(open *openAlarm) {
+func (e *evaluator) endAlarm(open *openAlarm) {
 	open.IsOver = true
-	s.cleared = append(s.cleared, *open.Alarm)
-	s.markIncidentChanged(open.incident.ID)
+	e.cleared = append(e.cleared, *open.Alarm)
+	e.markIncidentChanged(open.incident.ID)
 }
 
 // updateAlarm updates an alarm with a new observation: the problem continues, has just disappeared, or has been absent for long enough.
-func (s *evaluator) updateAlarm(open *openAlarm, observation Observation) {
+func (e *evaluator) updateAlarm(open *openAlarm, observation Observation) {
 	if observation.Problem != "" {
 		if open.GoodSince != nil {
-			s.markIncidentChanged(open.incident.ID) // the message says that the problem has disappeared
+			e.markIncidentChanged(open.incident.ID) // the message says that the problem has disappeared
 		}
-		open.Observation, open.LastSeenAt, open.GoodSince = observation, s.now, nil
+		open.Observation, open.LastSeenAt, open.GoodSince = observation, e.now, nil
 		return
 	}
 	clearDelay := open.incident.clearDelay(open.Condition)
 	if open.GoodSince == nil {
-		if clearDelay > 0 && s.now.Sub(open.LastSeenAt) < recoveryDelay {
+		if clearDelay > 0 && e.now.Sub(open.LastSeenAt) < recoveryDelay {
 			return
 		}
-		open.GoodSince = &s.now
-		s.markIncidentChanged(open.incident.ID)
+		open.GoodSince = &e.now
+		e.markIncidentChanged(open.incident.ID)
 	}
-	if s.now.Sub(*open.GoodSince) >= clearDelay {
-		s.endAlarm(open)
+	if e.now.Sub(*open.GoodSince) >= clearDelay {
+		e.endAlarm(open)
 	}
 }
 
 // raiseAlarmIfDue raises an alarm if the problem has lasted for long enough. Otherwise it remembers the problem for the next check.
-func (s *evaluator) raiseAlarmIfDue(observation Observation) {
-	a := Alarm{Observation: observation, FirstSeenAt: s.now, LastSeenAt: s.now, WatchedAt: s.now}
-	if i := slices.IndexFunc(s.Pending, a.isSameProblem); i >= 0 {
-		a.FirstSeenAt = s.Pending[i].FirstSeenAt
-		s.Pending = slices.Delete(s.Pending, i, i+1)
+func (e *evaluator) raiseAlarmIfDue(observation Observation) {
+	a := Alarm{Observation: observation, FirstSeenAt: e.now, LastSeenAt: e.now, WatchedAt: e.now}
+	if i := slices.IndexFunc(e.Pending, a.isSameProblem); i >= 0 {
+		a.FirstSeenAt = e.Pending[i].FirstSeenAt
+		e.Pending = slices.Delete(e.Pending, i, i+1)
 	}
 	switch {
 	case observation.Problem == "":
-	case s.now.Sub(a.FirstSeenAt) < findRule(observation.Condition).RaiseDelay:
-		s.Pending = append(s.Pending, a)
+	case e.now.Sub(a.FirstSeenAt) < findRule(observation.Condition).RaiseDelay:
+		e.Pending = append(e.Pending, a)
 	default:
-		s.assignToIncident(a)
+		e.assignToIncident(a)
 	}
 }
 
 // assignToIncident adds a new alarm to a recent incident with the same database or the same condition, or else starts a new incident. So a
 // server that is down, or a store with the backups of all databases, is one message however many databases it has. An incident that has
 // just ended continues if its problem comes back.
-func (s *evaluator) assignToIncident(a Alarm) {
-	channel := s.ChannelOf(a.Database)
-	s.raised = append(s.raised, a)
-	canInclude := func(i Incident) bool { return i.Channel == channel && i.canIncludeAlarm(a, s.now) }
-	if open := slices.IndexFunc(s.Open, canInclude); open >= 0 {
-		s.addToIncident(&s.Open[open], a)
+func (e *evaluator) assignToIncident(a Alarm) {
+	channel := e.ChannelOf(a.Database)
+	e.raised = append(e.raised, a)
+	canInclude := func(i Incident) bool { return i.Channel == channel && i.canIncludeAlarm(a, e.now) }
+	if open := slices.IndexFunc(e.Open, canInclude); open >= 0 {
+		e.addToIncident(&e.Open[open], a)
 		return
 	}
-	canReopen := func(i Incident) bool { return i.Channel == channel && i.canReopenFor(a, s.now) }
-	if ended := slices.IndexFunc(s.RecentlyEnded, canReopen); ended >= 0 {
-		i := s.RecentlyEnded[ended]
-		s.RecentlyEnded = slices.Delete(s.RecentlyEnded, ended, ended+1)
-		s.reopenIncident(i, a)
+	canReopen := func(i Incident) bool { return i.Channel == channel && i.canReopenFor(a, e.now) }
+	if ended := slices.IndexFunc(e.RecentlyEnded, canReopen); ended >= 0 {
+		i := e.RecentlyEnded[ended]
+		e.RecentlyEnded = slices.Delete(e.RecentlyEnded, ended, ended+1)
+		e.reopenIncident(i, a)
 		return
 	}
-	s.LastIncidentID++
+	e.LastIncidentID++
 	i := Incident{
-		ID: s.LastIncidentID, Channel: channel, ButtonToken: s.NewToken(), BeganAt: s.now, MessageUpdatedAt: s.now,
+		ID: e.LastIncidentID, Channel: channel, ButtonToken: e.NewToken(), BeganAt: e.now, MessageUpdatedAt: e.now,
 		Alarms: []Alarm{a},
 	}
-	i.restartNotifications(s.now)
-	s.Open = append(s.Open, i)
-	s.updateKinds[s.LastIncidentID] = IncidentBegan
+	i.restartNotifications(e.now)
+	e.Open = append(e.Open, i)
+	e.updateKinds[e.LastIncidentID] = IncidentBegan
 }
 
 // addToIncident notifies people again if the alarm is more urgent than what they know.
-func (s *evaluator) addToIncident(i *Incident, a Alarm) {
-	s.markIncidentChanged(i.ID)
-	mustNotify := i.mustNotifyAgain(a, s.now)
+func (e *evaluator) addToIncident(i *Incident, a Alarm) {
+	e.markIncidentChanged(i.ID)
+	mustNotify := i.mustNotifyAgain(a, e.now)
 	i.addAlarm(a)
 	if !mustNotify {
 		return
 	}
-	i.restartNotifications(s.now)
-	if s.updateKinds[i.ID] == IncidentChanged {
-		s.updateKinds[i.ID] = IncidentWorsened
+	i.restartNotifications(e.now)
+	if e.updateKinds[i.ID] == IncidentChanged {
+		e.updateKinds[i.ID] = IncidentWorsened
 	}
 }
 
 // reopenIncident continues an incident that was over. It notifies people again, because whoever took care of it may be away. A snooze stays
 // in force.
-func (s *evaluator) reopenIncident(i Incident, a Alarm) {
+func (e *evaluator) reopenIncident(i Incident, a Alarm) {
 	i.RecurrenceCount++
 	i.HasOtherAlarms = false
-	s.updateKinds[i.ID] = IncidentChanged
-	mustNotify := !i.isSnoozed(s.now) || i.mustNotifyAgain(a, s.now)
+	e.updateKinds[i.ID] = IncidentChanged
+	mustNotify := !i.isSnoozed(e.now) || i.mustNotifyAgain(a, e.now)
 	i.Alarms = slices.Clone(i.Alarms)
 	i.addAlarm(a)
 	if mustNotify {
-		i.restartNotifications(s.now)
-		s.updateKinds[i.ID] = IncidentRecurred
+		i.restartNotifications(e.now)
+		e.updateKinds[i.ID] = IncidentRecurred
 	}
-	s.Open = append(s.Open, i)
+	e.Open = append(e.Open, i)
 }
 
 // addAlarm replaces an earlier alarm with the same database and condition. So an incident does not grow if a condition comes and goes.
@@ -317,19 +317,19 @@ func (i Incident) canIncludeAlarm(a Alarm, now time.Time) bool {
 }
 
 // buildEvaluation closes incidents that are over, and decides which incidents need a message.
-func (s *evaluator) buildEvaluation() Evaluation {
+func (e *evaluator) buildEvaluation() Evaluation {
 	var updates []IncidentUpdate
-	s.allOpen = slices.Clone(s.Open)
-	open := s.Open[:0]
-	for _, i := range s.Open {
+	e.allOpen = slices.Clone(e.Open)
+	open := e.Open[:0]
+	for _, i := range e.Open {
 		i.removeUnwatched()
-		kind := s.decideUpdateAndScheduleReminder(&i)
+		kind := e.decideUpdateAndScheduleReminder(&i)
 		if kind == IncidentEnded {
-			i.HasOtherAlarms = s.hasOtherOpenAlarm(i)
+			i.HasOtherAlarms = e.hasOtherOpenAlarm(i)
 		}
 		if kind != "" {
-			s.refreshRemarks(&i)
-			i.markMessageUpdated(s.now)
+			e.refreshRemarks(&i)
+			i.markMessageUpdated(e.now)
 			updates = append(updates, IncidentUpdate{kind, i})
 		}
 		_, isOver := i.EndedAt()
@@ -337,16 +337,16 @@ func (s *evaluator) buildEvaluation() Evaluation {
 		case !isOver:
 			open = append(open, i)
 		case kind == IncidentEnded:
-			s.RecentlyEnded = append(s.RecentlyEnded, i)
+			e.RecentlyEnded = append(e.RecentlyEnded, i)
 		}
 	}
-	s.Open = open
-	return Evaluation{s.State, updates, s.raised, s.cleared}
+	e.Open = open
+	return Evaluation{e.State, updates, e.raised, e.cleared}
 }
 
 // hasOtherOpenAlarm reports whether one of the incident's databases has an open alarm of another incident.
-func (s *evaluator) hasOtherOpenAlarm(ended Incident) bool {
-	return slices.ContainsFunc(s.allOpen, func(i Incident) bool {
+func (e *evaluator) hasOtherOpenAlarm(ended Incident) bool {
+	return slices.ContainsFunc(e.allOpen, func(i Incident) bool {
 		return i.ID != ended.ID && slices.ContainsFunc(i.OpenAlarms(), func(a Alarm) bool { return slices.Contains(ended.Databases(), a.Database) })
 	})
 }

@@ -6,34 +6,34 @@ import (
 )
 
 // decideUpdateAndScheduleReminder returns the kind of update that an incident needs, or an empty string. It schedules the next reminder if this update is one.
-func (s *evaluator) decideUpdateAndScheduleReminder(i *Incident) UpdateKind {
+func (e *evaluator) decideUpdateAndScheduleReminder(i *Incident) UpdateKind {
 	_, isOver := i.EndedAt()
 	_, hasRecovered := i.ExpectedEnd()
 	if i.RemindAt.IsZero() { // an earlier version stopped its reminders
 		i.RemindAt = i.NotifiedAt.Add(reminderDelays[len(reminderDelays)-1])
 	}
-	isReminderDue := i.IsUrgent() && !s.now.Before(i.RemindAt)
-	kind := s.updateKinds[i.ID]
+	isReminderDue := i.IsUrgent() && !e.now.Before(i.RemindAt)
+	kind := e.updateKinds[i.ID]
 	switch {
 	case isOver && i.Alarms[0].IsUnwatched:
 		return IncidentUnwatched
 	case isOver:
 		return IncidentEnded
 	case isReminderDue && !hasRecovered:
-		i.scheduleReminder(s.now)
+		i.scheduleReminder(e.now)
 		return IncidentReminder
-	case kind == "" && i.needsMessageUpdate(s.now):
+	case kind == "" && i.needsMessageUpdate(e.now):
 		return IncidentChanged
 	}
 	return kind
 }
 
 // refreshRemarks copies the remarks of the present observations into the incident's alarms.
-func (s *evaluator) refreshRemarks(i *Incident) {
+func (e *evaluator) refreshRemarks(i *Incident) {
 	for n, a := range i.Alarms {
-		present := slices.IndexFunc(s.Observations, func(o Observation) bool { return a.isSameProblem(Alarm{Observation: o}) })
+		present := slices.IndexFunc(e.Observations, func(o Observation) bool { return a.isSameProblem(Alarm{Observation: o}) })
 		if present >= 0 {
-			i.Alarms[n].Remark = s.Observations[present].Remark
+			i.Alarms[n].Remark = e.Observations[present].Remark
 		}
 	}
 }

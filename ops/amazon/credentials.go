@@ -47,29 +47,29 @@ type credentialProvider struct {
 	isTemporary bool // the credentials expire
 }
 
-func (l *credentialProvider) IsExpired() bool {
-	return !l.isFound || l.isTemporary && l.Expiry.IsExpired()
+func (c *credentialProvider) IsExpired() bool {
+	return !c.isFound || c.isTemporary && c.Expiry.IsExpired()
 }
 
 // Retrieve is the older form of RetrieveWithCredContext, which the interface requires.
-func (l *credentialProvider) Retrieve() (credentials.Value, error) {
-	return l.RetrieveWithCredContext(&credentials.CredContext{})
+func (c *credentialProvider) Retrieve() (credentials.Value, error) {
+	return c.RetrieveWithCredContext(&credentials.CredContext{})
 }
 
 // RetrieveWithCredContext finds credentials. The result is anonymous if none are configured.
-func (l *credentialProvider) RetrieveWithCredContext(cc *credentials.CredContext) (credentials.Value, error) {
-	value, err := l.findCredentials(cc)
+func (c *credentialProvider) RetrieveWithCredContext(cc *credentials.CredContext) (credentials.Value, error) {
+	value, err := c.findCredentials(cc)
 	if err != nil {
 		return value, err
 	}
-	l.isFound, l.isTemporary = true, !value.Expiration.IsZero()
-	if l.isTemporary {
-		l.SetExpiration(value.Expiration, credentials.DefaultExpiryWindow)
+	c.isFound, c.isTemporary = true, !value.Expiration.IsZero()
+	if c.isTemporary {
+		c.SetExpiration(value.Expiration, credentials.DefaultExpiryWindow)
 	}
 	return value, nil
 }
 
-func (l *credentialProvider) findCredentials(cc *credentials.CredContext) (credentials.Value, error) {
+func (c *credentialProvider) findCredentials(cc *credentials.CredContext) (credentials.Value, error) {
 	key := cmp.Or(os.Getenv("AWS_ACCESS_KEY_ID"), os.Getenv("AWS_ACCESS_KEY"))
 	secret := cmp.Or(os.Getenv("AWS_SECRET_ACCESS_KEY"), os.Getenv("AWS_SECRET_KEY"))
 	if (key == "") != (secret == "") {

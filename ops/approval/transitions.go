@@ -56,9 +56,9 @@ func NewRequest(r Request, now time.Time) (Transition, error) {
 }
 
 // approve sets the state Approved and the time until which the run may start.
-func (m *Transition) approve(event Event, now time.Time) {
-	m.Event, m.After.State, m.After.DecidedAt = event, Approved, now
-	m.After.ExpiresAt = now.Add(m.After.WaitTimeout(Approved))
+func (t *Transition) approve(event Event, now time.Time) {
+	t.Event, t.After.State, t.After.DecidedAt = event, Approved, now
+	t.After.ExpiresAt = now.Add(t.After.WaitTimeout(Approved))
 }
 
 // WaitTimeout returns how long a request may wait for approvals (Pending), or for its run (Approved).
@@ -80,8 +80,8 @@ func (r Request) newTransition(event Event) Transition {
 	return Transition{Before: r, After: after, Event: event}
 }
 
-func (m *Transition) end(state State, reason string, now time.Time) {
-	m.After.State, m.After.StateReason, m.After.EndedAt, m.After.WaitsFor = state, sanitizeReason(reason), now, 0
+func (t *Transition) end(state State, reason string, now time.Time) {
+	t.After.State, t.After.StateReason, t.After.EndedAt, t.After.WaitsFor = state, sanitizeReason(reason), now, 0
 }
 
 // Expire ends a pending request whose time is over. Before that, it returns ErrNotDue.
@@ -120,8 +120,8 @@ func (r Request) RemindOrExpire(now time.Time) (Transition, error) {
 
 // FollowUpWork returns the work that a transition causes. The store adds the delivery of messages and the next request that waits for the
 // database.
-func (m Transition) FollowUpWork() (work []Work) {
-	if r := m.After; r.State == Approved && m.Before.State != Approved {
+func (t Transition) FollowUpWork() (work []Work) {
+	if r := t.After; r.State == Approved && t.Before.State != Approved {
 		kind := WorkRunRequest
 		if OnlyEndsSession(r.Command) {
 			kind = WorkEndSession
@@ -184,11 +184,11 @@ func (r Request) validate() error {
 }
 
 // isValid accepts either complete requirements or none at all, so that an incomplete value never means "nobody must approve".
-func (t RequiredApprovals) isValid() bool {
-	if t.Count == 0 {
-		return len(t.Groups) == 0 && !t.RequesterSuffices && !t.AllowsBreakGlass && t.Timeout >= 0
+func (r RequiredApprovals) isValid() bool {
+	if r.Count == 0 {
+		return len(r.Groups) == 0 && !r.RequesterSuffices && !r.AllowsBreakGlass && r.Timeout >= 0
 	}
-	return t.Count > 0 && len(t.Groups) > 0 && t.Timeout > 0
+	return r.Count > 0 && len(r.Groups) > 0 && r.Timeout > 0
 }
 
 // hasRequiredApprovals reports whether the request may run: enough people other than the requester have approved, one person broke the

@@ -142,13 +142,13 @@ func (r Request) newPersonTransition(event Event, v Voter) Transition {
 }
 
 // setVote replaces the person's earlier vote, if there is one.
-func (m *Transition) setVote(v Vote) {
-	i := slices.IndexFunc(m.After.Votes, func(old Vote) bool { return old.By == v.By })
+func (t *Transition) setVote(v Vote) {
+	i := slices.IndexFunc(t.After.Votes, func(old Vote) bool { return old.By == v.By })
 	if i < 0 {
-		m.After.Votes = append(m.After.Votes, v)
+		t.After.Votes = append(t.After.Votes, v)
 		return
 	}
-	m.After.Votes[i] = v
+	t.After.Votes[i] = v
 }
 
 // isOverdue reports whether a pending request has expired although no transition has recorded that yet.

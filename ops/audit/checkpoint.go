@@ -129,8 +129,8 @@ type Checkpointer struct {
 // important has happened since the last checkpoint of any process; starts and stops of processes are not important, so that they cause no
 // messages. If somebody has tampered with the chain, the error is a *ChainFault, and there is no new checkpoint. VerifyAndStoreCheckpoint is not safe
 // for concurrent use.
-func (a *Checkpointer) VerifyAndStoreCheckpoint(ctx context.Context, now time.Time) (c Checkpoint, signed bool, err error) {
-	last, err := a.findLastCheckpoint()
+func (c *Checkpointer) VerifyAndStoreCheckpoint(ctx context.Context, now time.Time) (checkpoint Checkpoint, signed bool, err error) {
+	last, err := c.findLastCheckpoint()
 	if err != nil {
 		return Checkpoint{}, false, err
 	}
@@ -140,12 +140,12 @@ func (a *Checkpointer) VerifyAndStoreCheckpoint(ctx context.Context, now time.Ti
 	}
 	fromSeq := max(last.Seq, 1)
 	hasImportantEntry := false
-	entries := inspectChain(a.ReadChain(ctx, fromSeq), func(e Entry) error {
+	entries := inspectChain(c.ReadChain(ctx, fromSeq), func(e Entry) error {
 		isImportant := e.Event != ProcessStarted && e.Event != ProcessStopped
 		hasImportantEntry = hasImportantEntry || e.Seq > last.Seq && isImportant
 		return nil
 	})
-	report, err := Verify(entries, fromSeq, a.Key, checkpoints)
+	report, err := Verify(entries, fromSeq, c.Key, checkpoints)
 	switch {
 	case err != nil:
 		return Checkpoint{}, false, err
@@ -159,17 +159,17 @@ func (a *Checkpointer) VerifyAndStoreCheckpoint(ctx context.Context, now time.Ti
 	case report.LastEntry.Event == Checkpointed, report.LastEntry.Seq == last.Seq, !hasImportantEntry:
 		return Checkpoint{}, false, nil
 	}
-	c = a.Key.SignCheckpoint(report.LastEntry, now)
-	if a.File != "" {
-		if err := AppendCheckpoint(a.File, c); err != nil {
-			return c, false, &ops.Error{
+	checkpoint = c.Key.SignCheckpoint(report.LastEntry, now)
+	if c.File != "" {
+		if err := AppendCheckpoint(c.File, checkpoint); err != nil {
+			return checkpoint, false, &ops.Error{
 				Message: "The checkpoint of the audit log could not be written to its file.",
 				Hint:    "Check audit.file: its folder, its owner and the free space.", Cause: err,
 			}
 		}
 	}
-	a.last = c
-	return c, true, nil
+	c.last = checkpoint
+	return checkpoint, true, nil
 }
 
 // inspectChain returns the same entries and calls inspect for each of them. An error of inspect replaces the entry's error.
@@ -187,21 +187,21 @@ func inspectChain(chain iter.Seq2[Entry, error], inspect func(Entry) error) iter
 }
 
 // findLastCheckpoint returns the latest checkpoint with a signature of this key. Checkpoints of other keys prove nothing.
-func (a *Checkpointer) findLastCheckpoint() (Checkpoint, error) {
-	last := a.last
-	if a.File == "" {
+func (c *Checkpointer) findLastCheckpoint() (Checkpoint, error) {
+	last := c.last
+	if c.File == "" {
 		return last, nil
 	}
-	checkpoints, _, err := ReadCheckpointFileIfExists(a.File)
+	checkpoints, _, err := ReadCheckpointFileIfExists(c.File)
 	if err != nil {
 		return last, &ops.Error{
-			Message: fmt.Sprintf("The checkpoint file %s cannot be read.", ops.Printable(a.File, maxWordLength)),
+			Message: fmt.Sprintf("The checkpoint file %s cannot be read.", ops.Printable(c.File, maxWordLength)),
 			Hint:    "audit.file must belong to the user that runs dbbot.", Cause: err,
 		}
 	}
-	for _, c := range checkpoints {
-		if a.Key.HasSigned(c) && c.Seq > last.Seq {
-			last = c
+	for _, checkpoint := range checkpoints {
+		if c.Key.HasSigned(checkpoint) && checkpoint.Seq > last.Seq {
+			last = checkpoint
 		}
 	}
 	return last, nil

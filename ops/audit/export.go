@@ -30,13 +30,13 @@ type ExportSignature struct {
 }
 
 // HasValidSignature checks the signature against the public key in the line itself.
-func (c ExportSignature) HasValidSignature() bool {
-	return verifySignature(c.PublicKey, c.signedBytes(), c.Signature)
+func (e ExportSignature) HasValidSignature() bool {
+	return verifySignature(e.PublicKey, e.signedBytes(), e.Signature)
 }
 
-func (c ExportSignature) signedBytes() []byte {
-	data := appendNumber(appendNumber(appendText(nil, "dbbot-export-v1"), c.FirstSeq), c.LastSeq)
-	return appendText(appendNumber(appendText(data, c.Digest), c.At.UnixMicro()), c.PublicKey)
+func (e ExportSignature) signedBytes() []byte {
+	data := appendNumber(appendNumber(appendText(nil, "dbbot-export-v1"), e.FirstSeq), e.LastSeq)
+	return appendText(appendNumber(appendText(data, e.Digest), e.At.UnixMicro()), e.PublicKey)
 }
 
 // hexBytes are written in hex, so that people can compare them.
@@ -122,26 +122,26 @@ func NewExportReader(r io.Reader) *ExportReader { return &ExportReader{source: r
 
 // Entries yields the entries. It works only once. If dbbot did not write a line, the error is a *ChainFault; if that is the first line, the
 // file is no export.
-func (r *ExportReader) Entries(yield func(Entry, error) bool) {
+func (e *ExportReader) Entries(yield func(Entry, error) bool) {
 	sum, firstSeq, lastSeq := sha256.New(), int64(0), int64(0)
-	lines := bufio.NewScanner(r.source)
+	lines := bufio.NewScanner(e.source)
 	lines.Buffer(nil, maxLineBytes)
 	for n := 1; lines.Scan(); n++ {
-		var e Entry
-		err := e.UnmarshalJSON(lines.Bytes())
-		if err == nil && r.Signature == nil {
+		var entry Entry
+		err := entry.UnmarshalJSON(lines.Bytes())
+		if err == nil && e.Signature == nil {
 			sum.Write(append(lines.Bytes(), '\n'))
-			lastSeq = e.Seq
+			lastSeq = entry.Seq
 			if n == 1 {
-				firstSeq = e.Seq
+				firstSeq = entry.Seq
 			}
-			if !yield(e, nil) {
+			if !yield(entry, nil) {
 				return
 			}
 			continue
 		}
 		signature, ok := parseSignatureLine(lines.Bytes())
-		if !ok || r.Signature != nil {
+		if !ok || e.Signature != nil {
 			err := error(&ChainFault{lastSeq + 1, EntryChanged, fmt.Sprintf("Line %d was changed", n)})
 			if n == 1 {
 				err = errors.New("this is not an export of dbbot: its first line is not an entry")
@@ -150,7 +150,7 @@ func (r *ExportReader) Entries(yield func(Entry, error) bool) {
 			return
 		}
 		coversEntries := signature.FirstSeq == firstSeq && signature.LastSeq == lastSeq && signature.Digest == digest(sum)
-		r.Signature, r.IsIntact = &signature, coversEntries && signature.HasValidSignature()
+		e.Signature, e.IsIntact = &signature, coversEntries && signature.HasValidSignature()
 	}
 	if err := lines.Err(); err != nil {
 		yield(Entry{}, err)

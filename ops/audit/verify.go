@@ -14,7 +14,7 @@ type ChainFault struct {
 	Message string // a sentence without a full stop
 }
 
-func (f *ChainFault) Error() string { return f.Message }
+func (c *ChainFault) Error() string { return c.Message }
 
 // FaultKind says how somebody must have changed the chain.
 type FaultKind string

@@ -20,16 +20,16 @@ type IncompleteObject struct {
 	IsExtension  bool `json:"-"`
 }
 
-func (o IncompleteObject) String() string {
-	if o.State == "" {
-		return o.Object + "."
+func (i IncompleteObject) String() string {
+	if i.State == "" {
+		return i.Object + "."
 	}
-	sentence := o.Object + " is " + o.State
-	if o.Why != "" {
-		sentence += ": " + o.Why
+	sentence := i.Object + " is " + i.State
+	if i.Why != "" {
+		sentence += ": " + i.Why
 	}
-	if o.SQLState != "" {
-		sentence += " (" + o.SQLState + ")"
+	if i.SQLState != "" {
+		sentence += " (" + i.SQLState + ")"
 	}
 	return sentence + "."
 }

@@ -40,16 +40,16 @@ const anomalyPauseTTL = 14 * 24 * time.Hour
 // The newest verified backup and all newer ones always stay. Older backups follow the rules even while the newest ones
 // fail verification, because otherwise the store would fill up when verification fails every night. All backups stay
 // for a while if the newest one is unusual, and always if there are no rules.
-func (k RetentionRules) DecideRetention(backups []Backup, now time.Time, zone *time.Location) []RetentionDecision {
+func (r RetentionRules) DecideRetention(backups []Backup, now time.Time, zone *time.Location) []RetentionDecision {
 	backups = slices.Clone(backups)
 	SortNewestFirst(backups, now)
 	newestPassed := slices.IndexFunc(backups, Backup.PassedVerification)
 	newestVerified := slices.IndexFunc(backups, Backup.IsVerified)
 	verified := slices.DeleteFunc(slices.Clone(backups), func(b Backup) bool { return !b.PassedVerification() })
 	notFailed := slices.DeleteFunc(slices.Clone(backups), Backup.FailedVerification)
-	verifiedReasons := k.reasonsToKeep(verified, zone)
-	notFailedReasons := k.reasonsToKeep(notFailed, zone)
-	pause := k.reasonToPauseDeletion(backups, notFailed, now)
+	verifiedReasons := r.reasonsToKeep(verified, zone)
+	notFailedReasons := r.reasonsToKeep(notFailed, zone)
+	pause := r.reasonToPauseDeletion(backups, notFailed, now)
 	decisions := make([]RetentionDecision, len(backups))
 	for i, b := range backups {
 		reason := cmp.Or(retentionExemptionReason(b, now), reasonToKeepAsNewest(i, newestPassed, newestVerified), verifiedReasons[b.ID], notFailedReasons[b.ID], pause)
@@ -105,8 +105,8 @@ func reasonToKeepAsNewest(index, newestPassed, newestVerified int) string {
 }
 
 // reasonToPauseDeletion returns why no backup may be deleted now, or nothing if the rules apply. Both lists are newest first.
-func (k RetentionRules) reasonToPauseDeletion(backups, notFailed []Backup, now time.Time) string {
-	if k == (RetentionRules{}) {
+func (r RetentionRules) reasonToPauseDeletion(backups, notFailed []Backup, now time.Time) string {
+	if r == (RetentionRules{}) {
 		return "no retention rules are set"
 	}
 	if IsStoreSharedByInstallations(backups) {
@@ -129,23 +129,23 @@ type periodRule struct {
 // reasonsToKeep returns the backups that a rule keeps, with the reason. backups are newest first. The rules run again
 // for only the regular backups (by the schedule, or by a script at a terminal), so that backups by hand or before a
 // migration take no place from them.
-func (k RetentionRules) reasonsToKeep(backups []Backup, zone *time.Location) map[ID]string {
-	reasons := k.applyPeriodRules(backups, zone)
+func (r RetentionRules) reasonsToKeep(backups []Backup, zone *time.Location) map[ID]string {
+	reasons := r.applyPeriodRules(backups, zone)
 	for _, makers := range [][]string{{"schedule", "terminal"}, {"schedule"}} {
 		regular := slices.DeleteFunc(slices.Clone(backups), func(b Backup) bool { return !slices.Contains(makers, b.By) })
-		maps.Copy(reasons, k.applyPeriodRules(regular, zone))
+		maps.Copy(reasons, r.applyPeriodRules(regular, zone))
 	}
 	return reasons
 }
 
-func (k RetentionRules) applyPeriodRules(backups []Backup, zone *time.Location) (keepReasons map[ID]string) {
+func (r RetentionRules) applyPeriodRules(backups []Backup, zone *time.Location) (keepReasons map[ID]string) {
 	reasons := map[ID]string{}
 	for _, rule := range []periodRule{
-		{k.Last, "one of the last", nil},
-		{k.Daily, "the last of a day", func(t time.Time) string { return t.Format(time.DateOnly) }},
-		{k.Weekly, "the last of a week", func(t time.Time) string { year, week := t.ISOWeek(); return fmt.Sprint(year, " ", week) }},
-		{k.Monthly, "the last of a month", func(t time.Time) string { return t.Format("2006-01") }},
-		{k.Yearly, "the last of a year", func(t time.Time) string { return t.Format("2006") }},
+		{r.Last, "one of the last", nil},
+		{r.Daily, "the last of a day", func(t time.Time) string { return t.Format(time.DateOnly) }},
+		{r.Weekly, "the last of a week", func(t time.Time) string { year, week := t.ISOWeek(); return fmt.Sprint(year, " ", week) }},
+		{r.Monthly, "the last of a month", func(t time.Time) string { return t.Format("2006-01") }},
+		{r.Yearly, "the last of a year", func(t time.Time) string { return t.Format("2006") }},
 	} {
 		seen := map[string]bool{}
 		for _, b := range backups {

@@ -235,15 +235,15 @@ var cronFields = [...]cronField{
 const starBit = 1 << 63
 
 // parseList returns the numbers of a comma-separated list, with one bit for each.
-func (f cronField) parseList(list string) (bits uint64, err error) {
+func (c cronField) parseList(list string) (bits uint64, err error) {
 	for item := range strings.SplitSeq(list, ",") {
-		itemBits, ok := f.parseItem(item)
+		itemBits, ok := c.parseItem(item)
 		if !ok {
-			return 0, fmt.Errorf("is not a schedule: its %s goes from %d to %d", f.name, f.low, f.high)
+			return 0, fmt.Errorf("is not a schedule: its %s goes from %d to %d", c.name, c.low, c.high)
 		}
 		bits |= itemBits
 	}
-	if f.name == "day" || f.name == "weekday" {
+	if c.name == "day" || c.name == "weekday" {
 		bits &^= starBit
 		if strings.HasPrefix(list, "*") {
 			bits |= starBit
@@ -253,7 +253,7 @@ func (f cronField) parseList(list string) (bits uint64, err error) {
 }
 
 // parseItem parses one item of a list: a number, a range or a star, which may have a step ("1-9/2").
-func (f cronField) parseItem(item string) (bits uint64, ok bool) {
+func (c cronField) parseItem(item string) (bits uint64, ok bool) {
 	span, stepText, hasStep := strings.Cut(item, "/")
 	step := 1
 	if hasStep {
@@ -262,14 +262,14 @@ func (f cronField) parseItem(item string) (bits uint64, ok bool) {
 			return 0, false
 		}
 	}
-	from, to := f.low, f.high
+	from, to := c.low, c.high
 	isStar := span == "*"
 	if !isStar {
 		first, last, isRange := strings.Cut(span, "-")
-		from, ok = f.parseNumber(first)
+		from, ok = c.parseNumber(first)
 		to = from
 		if ok && isRange {
-			to, ok = f.parseNumber(last)
+			to, ok = c.parseNumber(last)
 		}
 		if !ok || from > to || hasStep && !isRange {
 			return 0, false
@@ -284,12 +284,12 @@ func (f cronField) parseItem(item string) (bits uint64, ok bool) {
 	return bits, true
 }
 
-func (f cronField) parseNumber(word string) (n int, ok bool) {
-	if i := slices.Index(f.names, strings.ToLower(word)); i >= 0 {
-		return f.low + i, true
+func (c cronField) parseNumber(word string) (n int, ok bool) {
+	if i := slices.Index(c.names, strings.ToLower(word)); i >= 0 {
+		return c.low + i, true
 	}
 	n, err := strconv.Atoi(word)
-	return n, err == nil && n >= f.low && n <= f.high
+	return n, err == nil && n >= c.low && n <= c.high
 }
 
 // A verification counts as daily or weekly if it is younger than this. Both are shorter than the period, since a

@@ -83,30 +83,30 @@ func newCache[V any](ttl time.Duration, maxItems, maxSize int, sizeOf func(V) in
 	return cache[V]{ttl: ttl, maxItems: maxItems, maxSize: maxSize, sizeOf: sizeOf, items: map[string]*list.Element{}, order: list.New()}
 }
 
-func (s *cache[V]) get(key string, now time.Time) (value V, found bool) {
-	e, found := s.items[key]
+func (c *cache[V]) get(key string, now time.Time) (value V, found bool) {
+	e, found := c.items[key]
 	if !found || !now.Before(e.Value.(item[V]).expiresAt) {
 		return value, false
 	}
 	return e.Value.(item[V]).value, true
 }
 
-func (s *cache[V]) put(key string, value V, now time.Time) {
-	if e, found := s.items[key]; found {
-		s.remove(e)
+func (c *cache[V]) put(key string, value V, now time.Time) {
+	if e, found := c.items[key]; found {
+		c.remove(e)
 	}
-	s.items[key] = s.order.PushBack(item[V]{key, value, now.Add(s.ttl)})
-	s.usedSize += s.sizeOf(value)
-	for e := s.order.Front(); e != nil; e = s.order.Front() {
-		if len(s.items) <= s.maxItems && s.usedSize <= s.maxSize && now.Before(e.Value.(item[V]).expiresAt) {
+	c.items[key] = c.order.PushBack(item[V]{key, value, now.Add(c.ttl)})
+	c.usedSize += c.sizeOf(value)
+	for e := c.order.Front(); e != nil; e = c.order.Front() {
+		if len(c.items) <= c.maxItems && c.usedSize <= c.maxSize && now.Before(e.Value.(item[V]).expiresAt) {
 			return
 		}
-		s.remove(e)
+		c.remove(e)
 	}
 }
 
-func (s *cache[V]) remove(e *list.Element) {
-	old := s.order.Remove(e).(item[V])
-	delete(s.items, old.key)
-	s.usedSize -= s.sizeOf(old.value)
+func (c *cache[V]) remove(e *list.Element) {
+	old := c.order.Remove(e).(item[V])
+	delete(c.items, old.key)
+	c.usedSize -= c.sizeOf(old.value)
 }

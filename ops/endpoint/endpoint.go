@@ -59,7 +59,7 @@ func NewChecker() *Checker {
 }
 
 // Check checks one endpoint. It always returns a result, at the latest after CheckTimeout or when ctx ends.
-func (v *Checker) Check(ctx context.Context, address string) CheckResult {
+func (c *Checker) Check(ctx context.Context, address string) CheckResult {
 	ctx, cancel := context.WithTimeout(ctx, CheckTimeout)
 	defer cancel()
 	p := probe{startedAt: time.Now()}
@@ -72,7 +72,7 @@ func (v *Checker) Check(ctx context.Context, address string) CheckResult {
 		return result
 	}
 	result.Address, result.Host = printableURL(u), u.Hostname()
-	p.sendRequest(ctx, v.transport, u)
+	p.sendRequest(ctx, c.transport, u)
 	result.Took = time.Since(result.CheckedAt)
 	if p.response != nil {
 		result.StatusCode = p.response.StatusCode
@@ -83,11 +83,11 @@ func (v *Checker) Check(ctx context.Context, address string) CheckResult {
 }
 
 // CheckAll checks several endpoints at the same time. The results are in the order of the addresses.
-func (v *Checker) CheckAll(ctx context.Context, addresses []string) []CheckResult {
+func (c *Checker) CheckAll(ctx context.Context, addresses []string) []CheckResult {
 	results := make([]CheckResult, len(addresses))
 	var checks sync.WaitGroup
 	for i, address := range addresses {
-		checks.Go(func() { results[i] = v.Check(ctx, address) })
+		checks.Go(func() { results[i] = c.Check(ctx, address) })
 	}
 	checks.Wait()
 	return results
@@ -123,46 +123,46 @@ type probe struct {
 	certificateError error // why the certificate was refused
 }
 
-func (v *probe) sendRequest(ctx context.Context, transport http.RoundTripper, target *url.URL) {
-	v.firstURL, v.finalURL = target, target
+func (p *probe) sendRequest(ctx context.Context, transport http.RoundTripper, target *url.URL) {
+	p.firstURL, p.finalURL = target, target
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(info httptrace.GotConnInfo) {
 		if peer, err := netip.ParseAddrPort(info.Conn.RemoteAddr().String()); err == nil {
-			v.peerAddress = peer.Addr().Unmap()
+			p.peerAddress = peer.Addr().Unmap()
 		}
 	}})
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, target.String(), nil)
 	if err != nil {
-		v.err = err
+		p.err = err
 		return
 	}
 	request.Header.Set("Accept", "application/health+json, application/json;q=0.9, */*;q=0.5")
 	request.Header.Set("User-Agent", "dbbot")
-	client := http.Client{Transport: transport, CheckRedirect: v.checkRedirect}
+	client := http.Client{Transport: transport, CheckRedirect: p.checkRedirect}
 	response, err := client.Do(request)
 	if refused, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
-		v.certificates, v.certificateError = refused.UnverifiedCertificates, refused.Err
+		p.certificates, p.certificateError = refused.UnverifiedCertificates, refused.Err
 	}
 	if err != nil {
-		v.err = err
+		p.err = err
 		return
 	}
 	defer response.Body.Close()
-	v.response = response
+	p.response = response
 	if response.TLS != nil {
-		v.certificates = response.TLS.PeerCertificates
+		p.certificates = response.TLS.PeerCertificates
 	}
-	v.body, v.err = io.ReadAll(io.LimitReader(response.Body, maxBodyBytes))
+	p.body, p.err = io.ReadAll(io.LimitReader(response.Body, maxBodyBytes))
 }
 
 // checkRedirect follows redirects only to the configured host, and never from HTTPS to HTTP. Otherwise, somebody who can
 // change a redirect could make dbbot send requests to any address.
-func (v *probe) checkRedirect(next *http.Request, via []*http.Request) error {
-	isDowngrade := v.finalURL.Scheme == "https" && next.URL.Scheme != "https"
-	isOtherHost := next.URL.Hostname() != v.firstURL.Hostname()
+func (p *probe) checkRedirect(next *http.Request, via []*http.Request) error {
+	isDowngrade := p.finalURL.Scheme == "https" && next.URL.Scheme != "https"
+	isOtherHost := next.URL.Hostname() != p.firstURL.Hostname()
 	if isDowngrade || isOtherHost || len(via) > maxRedirects {
 		return http.ErrUseLastResponse
 	}
-	v.finalURL = next.URL
+	p.finalURL = next.URL
 	return nil
 }
 

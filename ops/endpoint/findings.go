@@ -15,12 +15,12 @@ import (
 )
 
 // healthFinding judges the answer of the endpoint, or explains why there is none.
-func (v *probe) healthFinding(took time.Duration) (ops.Finding, []Component) {
-	if v.err != nil {
-		return v.unreachableFinding(), nil
+func (p *probe) healthFinding(took time.Duration) (ops.Finding, []Component) {
+	if p.err != nil {
+		return p.unreachableFinding(), nil
 	}
-	status := v.response.StatusCode
-	report := parseReport(v.body)
+	status := p.response.StatusCode
+	report := parseReport(p.body)
 	f := ops.Finding{Severity: ops.OK, Summary: fmt.Sprintf("%d in %s", status, ops.FormatMilliseconds(took))}
 	setFinding := func(severity ops.Severity, detail, why, fix string) {
 		f.Severity, f.Why, f.Fix = severity, why, fix
@@ -30,10 +30,10 @@ func (v *probe) healthFinding(took time.Duration) (ops.Finding, []Component) {
 	}
 	const logFix = "Check the application's log."
 	failing := describeFailing(report.components)
-	mayBeAnyPage := report.isWebPage && !slices.Contains([]string{"", "/", "/up"}, v.finalURL.Path) // Rails and Laravel have a health page at /up
+	mayBeAnyPage := report.isWebPage && !slices.Contains([]string{"", "/", "/up"}, p.finalURL.Path) // Rails and Laravel have a health page at /up
 	switch {
 	case status >= 300 && status < 400:
-		setFinding(ops.Warning, "a redirect to "+v.redirectTarget()+", which was not followed", "A redirect does not show whether the application is healthy.",
+		setFinding(ops.Warning, "a redirect to "+p.redirectTarget()+", which was not followed", "A redirect does not show whether the application is healthy.",
 			"Let the health endpoint answer without login or redirect, or correct its address.")
 	case status == http.StatusUnauthorized, status == http.StatusForbidden:
 		setFinding(ops.Unknown, "it requires a login", "Other monitoring tools see no more than this.", "Let it answer without a login. Details may still require one.")
@@ -62,8 +62,8 @@ func (v *probe) healthFinding(took time.Duration) (ops.Finding, []Component) {
 }
 
 // redirectTarget returns the address of a redirect, without its secrets.
-func (v *probe) redirectTarget() string {
-	target, err := v.response.Location()
+func (p *probe) redirectTarget() string {
+	target, err := p.response.Location()
 	if err != nil {
 		return "nowhere"
 	}
@@ -87,42 +87,42 @@ var unreachableTexts = ops.ErrorTexts[string]{
 
 // unreachableFinding explains why there was no answer. It does not show the text of the error, which contains the whole
 // address.
-func (v *probe) unreachableFinding() ops.Finding {
-	fault := unreachableTexts.Explain(v.failureCode(), v.err)
+func (p *probe) unreachableFinding() ops.Finding {
+	fault := unreachableTexts.Explain(p.failureCode(), p.err)
 	return ops.Finding{Severity: ops.Critical, Summary: fault.Message, Why: "The application is down, or dbbot cannot reach it.", Fix: fault.Hint}
 }
 
-func (v *probe) failureCode() string {
-	text := v.err.Error() // net/http has no types for some errors
+func (p *probe) failureCode() string {
+	text := p.err.Error() // net/http has no types for some errors
 	switch {
-	case v.certificateError != nil:
+	case p.certificateError != nil:
 		return certificateRefused
 	case strings.Contains(text, "HTTP response to HTTPS client"):
 		return ops.NoTLS
-	case errors.Is(v.err, context.DeadlineExceeded), errors.Is(v.err, context.Canceled):
+	case errors.Is(p.err, context.DeadlineExceeded), errors.Is(p.err, context.Canceled):
 		return ops.NoAnswer
 	case strings.Contains(text, "server closed idle connection"):
 		return ops.ConnectionClosed
 	}
-	return ops.ConnectionFailureCode(v.err)
+	return ops.ConnectionFailureCode(p.err)
 }
 
 // encryptionFinding judges whether the connection is encrypted, and its certificate.
-func (v *probe) encryptionFinding() ops.Finding {
+func (p *probe) encryptionFinding() ops.Finding {
 	const title = "HTTPS"
 	switch {
-	case len(v.certificates) > 0:
-		check := ops.SummarizeCertificate(v.certificates, v.certificateError).Finding(title, v.startedAt)
-		if check.Severity == ops.OK && v.firstURL.Scheme == "http" {
+	case len(p.certificates) > 0:
+		check := ops.SummarizeCertificate(p.certificates, p.certificateError).Finding(title, p.startedAt)
+		if check.Severity == ops.OK && p.firstURL.Scheme == "http" {
 			check.Summary += ", and http redirects there"
 		}
 		return check
-	case v.finalURL.Scheme == "https":
+	case p.finalURL.Scheme == "https":
 		return ops.Finding{
 			Title: title, Severity: ops.Unknown, Summary: "no certificate received", Why: "TLS did not start.",
 			Fix: "First fix why the endpoint does not answer.",
 		}
-	case v.isPublic():
+	case p.isPublic():
 		return ops.Finding{
 			Title: title, Severity: ops.Critical, Summary: "plain http on a public host",
 			Why: "Anyone on the network path can read and change all data, including passwords.", Fix: "Serve it over HTTPS, and redirect http there.",
@@ -139,9 +139,9 @@ var privateHostPattern = lazyregexp.New(`^[^.]*$|\.(?:localhost|local|internal|t
 var carrierNATRange = netip.MustParsePrefix("100.64.0.0/10")
 
 // isPublic reports whether the host can be reached from the internet, as far as its name and address tell.
-func (v *probe) isPublic() bool {
-	host := strings.ToLower(strings.TrimSuffix(v.finalURL.Hostname(), "."))
-	address := v.peerAddress
+func (p *probe) isPublic() bool {
+	host := strings.ToLower(strings.TrimSuffix(p.finalURL.Hostname(), "."))
+	address := p.peerAddress
 	if ip, err := netip.ParseAddr(host); err == nil {
 		address = ip.Unmap()
 	} else if privateHostPattern.MatchString(host) {

@@ -327,11 +327,11 @@ func (p *progressReporter) setProgress(phase string, done, total int64) {
 
 // confirmOwnership writes once before the run begins. If it returns nil, the run may begin. It retries while the state
 // database is unavailable, but not for so long that a late run would surprise people.
-func (w *progressReporter) confirmOwnership(ctx context.Context) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, w.queue.timings.startTimeout, causeStaleCheck)
+func (p *progressReporter) confirmOwnership(ctx context.Context) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, p.queue.timings.startTimeout, causeStaleCheck)
 	defer cancel()
 	for delay := minRetryDelay; ; delay = min(2*delay, maxRetryDelay) {
-		err := w.reportAndCancelIfAsked()
+		err := p.reportAndCancelIfAsked()
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
@@ -344,13 +344,13 @@ func (w *progressReporter) confirmOwnership(ctx context.Context) error {
 }
 
 // startReporting reports the progress regularly in the background until the caller calls stop.
-func (w *progressReporter) startReporting(ctx context.Context) (stop func()) {
+func (p *progressReporter) startReporting(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	var reporting sync.WaitGroup
-	troubles := troubleLog{log: w.queue.Log.With("request", w.request.ID)}
+	troubles := troubleLog{log: p.queue.Log.With("request", p.request.ID)}
 	reporting.Go(func() {
-		for ops.Sleep(ctx, w.queue.timings.reportInterval) {
-			if err := w.reportAndCancelIfAsked(); err != nil {
+		for ops.Sleep(ctx, p.queue.timings.reportInterval) {
+			if err := p.reportAndCancelIfAsked(); err != nil {
 				troubles.warnOnce("progress was not stored", err)
 			}
 		}
@@ -360,18 +360,18 @@ func (w *progressReporter) startReporting(ctx context.Context) (stop func()) {
 
 // reportAndCancelIfAsked writes the newest progress under the run's fence number, and cancels the run if somebody asked for that or
 // another worker has taken over.
-func (w *progressReporter) reportAndCancelIfAsked() error {
-	ctx, cancel := context.WithTimeout(w.queue.recordCtx, updateTimeout)
+func (p *progressReporter) reportAndCancelIfAsked() error {
+	ctx, cancel := context.WithTimeout(p.queue.recordCtx, updateTimeout)
 	defer cancel()
-	w.mu.Lock()
-	latest := w.latest
-	w.mu.Unlock()
-	cancellation, err := w.queue.Store.ReportProgress(ctx, w.request.ID, w.request.Fence, latest)
+	p.mu.Lock()
+	latest := p.latest
+	p.mu.Unlock()
+	cancellation, err := p.queue.Store.ReportProgress(ctx, p.request.ID, p.request.Fence, latest)
 	switch {
 	case errors.Is(err, approval.ErrStaleFence):
-		w.cancelRun(causeTakenOver)
+		p.cancelRun(causeTakenOver)
 	case err == nil && cancellation != nil:
-		w.cancelRun(&CancelCause{By: cancellation.By, Why: cancellation.Why})
+		p.cancelRun(&CancelCause{By: cancellation.By, Why: cancellation.Why})
 	}
 	return err
 }

@@ -42,10 +42,10 @@ func newTaskTracker() *taskTracker {
 
 // claim adds the task and returns true if it is not running here yet. Otherwise it returns false, and with
 // repeatIfRunning the running task is repeated afterwards.
-func (h *taskTracker) claim(t task, repeatIfRunning bool) bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if state := h.tasks[t]; state != nil {
+func (tt *taskTracker) claim(t task, repeatIfRunning bool) bool {
+	tt.mu.Lock()
+	defer tt.mu.Unlock()
+	if state := tt.tasks[t]; state != nil {
 		if repeatIfRunning {
 			select {
 			case state.changed <- struct{}{}:
@@ -54,37 +54,37 @@ func (h *taskTracker) claim(t task, repeatIfRunning bool) bool {
 		}
 		return false
 	}
-	if len(h.tasks) >= maxTasks {
+	if len(tt.tasks) >= maxTasks {
 		return false
 	}
-	h.tasks[t] = &taskState{changed: make(chan struct{}, 1)}
+	tt.tasks[t] = &taskState{changed: make(chan struct{}, 1)}
 	return true
 }
 
-func (h *taskTracker) has(t task) bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.tasks[t] != nil
+func (tt *taskTracker) has(t task) bool {
+	tt.mu.Lock()
+	defer tt.mu.Unlock()
+	return tt.tasks[t] != nil
 }
 
 // releaseUnlessChanged removes the task, unless something has changed and it must be repeated; then it returns false.
-func (h *taskTracker) releaseUnlessChanged(t task) bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
+func (tt *taskTracker) releaseUnlessChanged(t task) bool {
+	tt.mu.Lock()
+	defer tt.mu.Unlock()
 	select {
-	case <-h.tasks[t].changed:
+	case <-tt.tasks[t].changed:
 		return false
 	default:
-		h.remove(t)
+		tt.remove(t)
 		return true
 	}
 }
 
 // waitForChangeOrDelay waits until something changes, or for the given delay at most. It returns false if ctx ends first.
-func (h *taskTracker) waitForChangeOrDelay(ctx context.Context, t task, delay time.Duration) (mayContinue bool) {
-	h.mu.Lock()
-	changed := h.tasks[t].changed
-	h.mu.Unlock()
+func (tt *taskTracker) waitForChangeOrDelay(ctx context.Context, t task, delay time.Duration) (mayContinue bool) {
+	tt.mu.Lock()
+	changed := tt.tasks[t].changed
+	tt.mu.Unlock()
 	select {
 	case <-time.After(delay):
 	case <-changed:
@@ -95,53 +95,53 @@ func (h *taskTracker) waitForChangeOrDelay(ctx context.Context, t task, delay ti
 }
 
 // release removes the task even if something has changed. Other replicas find the work.
-func (h *taskTracker) release(t task) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.remove(t)
+func (tt *taskTracker) release(t task) {
+	tt.mu.Lock()
+	defer tt.mu.Unlock()
+	tt.remove(t)
 }
 
-func (h *taskTracker) remove(t task) {
-	delete(h.tasks, t)
-	close(h.taskReleased)
-	h.taskReleased = make(chan struct{})
+func (tt *taskTracker) remove(t task) {
+	delete(tt.tasks, t)
+	close(tt.taskReleased)
+	tt.taskReleased = make(chan struct{})
 }
 
-func (h *taskTracker) setCancel(t task, cancelRun context.CancelCauseFunc) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.tasks[t].cancelRun = cancelRun
+func (tt *taskTracker) setCancel(t task, cancelRun context.CancelCauseFunc) {
+	tt.mu.Lock()
+	defer tt.mu.Unlock()
+	tt.tasks[t].cancelRun = cancelRun
 }
 
 // cancelFunc returns the function that cancels the task, or nil if the task does not run in this process.
-func (h *taskTracker) cancelFunc(t task) context.CancelCauseFunc {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if state := h.tasks[t]; state != nil {
+func (tt *taskTracker) cancelFunc(t task) context.CancelCauseFunc {
+	tt.mu.Lock()
+	defer tt.mu.Unlock()
+	if state := tt.tasks[t]; state != nil {
 		return state.cancelRun
 	}
 	return nil
 }
 
 // waitUntilIdle waits until no task is left. It returns false if ctx ends first.
-func (h *taskTracker) waitUntilIdle(ctx context.Context) bool {
-	return h.waitUntilNone(ctx, func(task) bool { return true })
+func (tt *taskTracker) waitUntilIdle(ctx context.Context) bool {
+	return tt.waitUntilNone(ctx, func(task) bool { return true })
 }
 
 // waitUntilOnlyRepeatable waits until only tasks are left that can be done again. It returns false if ctx ends first.
-func (h *taskTracker) waitUntilOnlyRepeatable(ctx context.Context) bool {
-	return h.waitUntilNone(ctx, func(t task) bool { return !t.isRepeatable() })
+func (tt *taskTracker) waitUntilOnlyRepeatable(ctx context.Context) bool {
+	return tt.waitUntilNone(ctx, func(t task) bool { return !t.isRepeatable() })
 }
 
-func (h *taskTracker) waitUntilNone(ctx context.Context, matches func(task) bool) bool {
+func (tt *taskTracker) waitUntilNone(ctx context.Context, matches func(task) bool) bool {
 	for {
-		h.mu.Lock()
+		tt.mu.Lock()
 		isLeft := false
-		taskReleased := h.taskReleased
-		for t := range h.tasks {
+		taskReleased := tt.taskReleased
+		for t := range tt.tasks {
 			isLeft = isLeft || matches(t)
 		}
-		h.mu.Unlock()
+		tt.mu.Unlock()
 		if !isLeft {
 			return true
 		}

@@ -51,8 +51,8 @@ func (q *Queue) updateRequest(ctx context.Context, id approval.RequestID, decide
 // *ops.Error of the store must not be taken for a refusal of the request.
 type unavailableError struct{ lastError string }
 
-func (e *unavailableError) Error() string {
-	return "the state database did not store the step in time: " + e.lastError
+func (u *unavailableError) Error() string {
+	return "the state database did not store the step in time: " + u.lastError
 }
 
 // troubleLog logs repeated errors only once, until reset is called or the error changes.
@@ -61,21 +61,21 @@ type troubleLog struct {
 	lastError string
 }
 
-func (n *troubleLog) warnOnce(message string, err error) {
+func (t *troubleLog) warnOnce(message string, err error) {
 	text := ops.Redact(err.Error())
-	if text != n.lastError {
-		n.log.Warn(message, "error", text)
-		n.lastError = text
+	if text != t.lastError {
+		t.log.Warn(message, "error", text)
+		t.lastError = text
 	}
 }
 
-func (n *troubleLog) reset() { n.lastError = "" }
+func (t *troubleLog) reset() { t.lastError = "" }
 
 // panicError replaces a panic. The log has the cause under the reference.
 type panicError struct{ reference string }
 
-func (e *panicError) Error() string {
-	return "dbbot had an internal error. The cause is in its log under " + e.reference + "."
+func (p *panicError) Error() string {
+	return "dbbot had an internal error. The cause is in its log under " + p.reference + "."
 }
 
 func (q *Queue) catchPanic(action string, do func() error) (err error) {

@@ -39,7 +39,7 @@ const (
 	drizzle1FileName = "migration.sql"
 )
 
-func (t drizzle) readFolder(r *folderReader, entries []fs.DirEntry) error {
+func (d drizzle) readFolder(r *folderReader, entries []fs.DirEntry) error {
 	journal, err := r.readBytes(drizzleJournal)
 	if _, isTooLarge := errors.AsType[*ops.Error](err); isTooLarge {
 		return err
@@ -49,13 +49,13 @@ func (t drizzle) readFolder(r *folderReader, entries []fs.DirEntry) error {
 		if err == nil {
 			r.addFault("The folder has the formats of Drizzle 1.0 and of older versions. Drizzle 1.0 refuses it until " + drizzleJournal + " is deleted.")
 		}
-		return t.readDirectories(r, entries)
+		return d.readDirectories(r, entries)
 	}
 	if err != nil {
 		r.addFault(drizzleJournal + " cannot be read: " + fileErrorText(err) + ".")
 		return nil
 	}
-	return t.readJournal(r, journal, entries)
+	return d.readJournal(r, journal, entries)
 }
 
 type drizzleJournalContent struct {
@@ -124,8 +124,8 @@ func (drizzle) readJournal(r *folderReader, text []byte, entries []fs.DirEntry) 
 var drizzle1DirectoryName = lazyregexp.New(`^([0-9]{14})(?:_|$)`)
 
 // isDrizzle1Migration reports whether an entry is a migration of Drizzle 1.0, which has a snapshot if drizzle-kit wrote it.
-func (r *folderReader) isDrizzle1Migration(e fs.DirEntry) bool {
-	return e.IsDir() && r.fileExists(path.Join(e.Name(), drizzle1FileName))
+func (f *folderReader) isDrizzle1Migration(e fs.DirEntry) bool {
+	return e.IsDir() && f.fileExists(path.Join(e.Name(), drizzle1FileName))
 }
 
 // readDirectories reads all directories that have a migration.sql, sorted by name.
@@ -165,55 +165,55 @@ func parseDrizzleDirectoryName(name string) (milliseconds uint64, err error) {
 	return uint64(at.UnixMilli()), err
 }
 
-func (r *folderReader) readOptionalFile(name string) (*File, error) {
-	if !r.fileExists(name) {
+func (f *folderReader) readOptionalFile(name string) (*File, error) {
+	if !f.fileExists(name) {
 		return nil, nil
 	}
-	return r.readFileOrAddFault(name)
+	return f.readFileOrAddFault(name)
 }
 
 // checkDrizzleDialect reports a folder for another kind of database. Versions before 1.0 write postgresql, later ones postgres.
-func (r *folderReader) checkDrizzleDialect(dialect string) {
+func (f *folderReader) checkDrizzleDialect(dialect string) {
 	if dialect != "" && dialect != "postgresql" && dialect != "postgres" {
-		r.addFault("These migrations are for " + ops.PrintableName(dialect) + ", not for PostgreSQL.")
+		f.addFault("These migrations are for " + ops.PrintableName(dialect) + ", not for PostgreSQL.")
 	}
 }
 
 // findDrizzleFile returns a file by which drizzle-kit's folders are recognized, or "". Versions before 1.0 write a journal, later ones a
 // snapshot for each migration.
-func (r *folderReader) findDrizzleFile(dir string, entries []fs.DirEntry) string {
+func (f *folderReader) findDrizzleFile(dir string, entries []fs.DirEntry) string {
 	journal := path.Join(dir, drizzleJournal)
-	if r.fileExists(journal) {
+	if f.fileExists(journal) {
 		return journal
 	}
 	for _, e := range entries {
 		migration := path.Join(dir, e.Name())
 		snapshot := path.Join(migration, "snapshot.json")
-		if e.IsDir() && r.fileExists(snapshot) && r.fileExists(path.Join(migration, drizzle1FileName)) {
+		if e.IsDir() && f.fileExists(snapshot) && f.fileExists(path.Join(migration, drizzle1FileName)) {
 			return snapshot
 		}
 	}
 	return ""
 }
 
-func (r *folderReader) fileExists(name string) bool {
-	_, err := fs.Stat(r.files, name)
+func (f *folderReader) fileExists(name string) bool {
+	_, err := fs.Stat(f.files, name)
 	return err == nil
 }
 
 // checkDrizzleFolder refuses a folder of Drizzle for another tool, whose history is empty: dbbot would run migrations again that Drizzle
 // has applied. The Supabase CLI can run what drizzle-kit has written, so that such a folder has a note instead.
-func (r *folderReader) checkDrizzleFolder(entries []fs.DirEntry) error {
-	if r.set.Tool == Drizzle || r.findDrizzleFile(".", entries) == "" {
+func (f *folderReader) checkDrizzleFolder(entries []fs.DirEntry) error {
+	if f.set.Tool == Drizzle || f.findDrizzleFile(".", entries) == "" {
 		return nil
 	}
-	if r.set.Tool == Supabase {
-		r.addNote("drizzle-kit wrote this folder. If drizzle-kit also runs these migrations, set migrations.tool to drizzle: " +
+	if f.set.Tool == Supabase {
+		f.addNote("drizzle-kit wrote this folder. If drizzle-kit also runs these migrations, set migrations.tool to drizzle: " +
 			"the history of the Supabase CLI does not have them.")
 		return nil
 	}
 	return &ops.Error{
-		Message: "This is a folder of Drizzle, but migrations.tool is " + string(r.set.Tool) + ".",
+		Message: "This is a folder of Drizzle, but migrations.tool is " + string(f.set.Tool) + ".",
 		Hint:    "Set migrations.tool to drizzle in dbbot's file.",
 	}
 }

@@ -18,16 +18,16 @@ type BranchConflict struct {
 	Changes    [2]string // what contradicts, for example "drop column public.orders.note"
 }
 
-func (c BranchConflict) String() string {
+func (b BranchConflict) String() string {
 	describe := func(i int) string {
-		return ops.PrintableName(c.Migrations[i]) + " (" + ops.PrintableName(c.Changes[i]) + ")"
+		return ops.PrintableName(b.Migrations[i]) + " (" + ops.PrintableName(b.Changes[i]) + ")"
 	}
 	return describe(0) + " and " + describe(1) + " are from two branches and contradict each other. drizzle-kit migrate refuses this folder."
 }
 
 // Advice returns the next step. isRemovable reports whether a migration has not run yet, so that its folder can be deleted.
-func (c BranchConflict) Advice(isRemovable func(name string) bool) string {
-	removable := slices.DeleteFunc(c.Migrations[:2:2], func(name string) bool { return !isRemovable(name) })
+func (b BranchConflict) Advice(isRemovable func(name string) bool) string {
+	removable := slices.DeleteFunc(b.Migrations[:2:2], func(name string) bool { return !isRemovable(name) })
 	switch len(removable) {
 	case 2:
 		return "drizzle-kit generate --fix-conflicts replaces both with a new migration."
@@ -57,20 +57,20 @@ type drizzleChange struct {
 	SQLHash         string // empty if the statement cannot run twice
 }
 
-func (c drizzleChange) String() string {
-	return strings.ReplaceAll(c.StatementType, "_", " ") + " " + strings.Join(c.StatementTarget[min(1, len(c.StatementTarget)):], ".")
+func (d drizzleChange) String() string {
+	return strings.ReplaceAll(d.StatementType, "_", " ") + " " + strings.Join(d.StatementTarget[min(1, len(d.StatementTarget)):], ".")
 }
 
 // readDrizzleSnapshot reads the beginning of a snapshot, up to the schema, which has most of its bytes. Snapshots of another format have
 // no changes, so that they contradict nothing.
-func (r *folderReader) readDrizzleSnapshot(migration string) (*drizzleSnapshot, error) {
-	f, err := r.files.Open(path.Join(migration, "snapshot.json"))
+func (f *folderReader) readDrizzleSnapshot(migration string) (*drizzleSnapshot, error) {
+	file, err := f.files.Open(path.Join(migration, "snapshot.json"))
 	if err != nil {
 		return nil, err
 	}
-	defer f.Close()
+	defer file.Close()
 	s := &drizzleSnapshot{migration: migration}
-	decoder := json.NewDecoder(io.LimitReader(f, int64(r.limits.fileBytes)))
+	decoder := json.NewDecoder(io.LimitReader(file, int64(f.limits.fileBytes)))
 	_, err = decoder.Token()
 	for err == nil && decoder.More() {
 		var key json.Token
@@ -96,10 +96,10 @@ func (r *folderReader) readDrizzleSnapshot(migration string) (*drizzleSnapshot, 
 
 // findBranchConflicts compares the migrations of each pair of branches as drizzle-kit check does: a branch must not change what the other
 // one changes or needs.
-func (r *folderReader) findBranchConflicts() (conflicts []BranchConflict) {
+func (f *folderReader) findBranchConflicts() (conflicts []BranchConflict) {
 	byID, hasChild := map[string]*drizzleSnapshot{}, map[string]bool{}
-	for _, m := range r.set.Migrations {
-		s, err := r.readDrizzleSnapshot(m.Name)
+	for _, m := range f.set.Migrations {
+		s, err := f.readDrizzleSnapshot(m.Name)
 		if err != nil { // directories that people create have none
 			continue
 		}

@@ -44,8 +44,8 @@ func FindDrizzleConfig(migrationsDir string) (c DrizzleConfig, err error) {
 	return DrizzleConfig{}, nil
 }
 
-func (c *DrizzleConfig) readSettings(text []byte) {
-	c.HasSchemaFilter = drizzleSchemaFilter.Match(text)
+func (d *DrizzleConfig) readSettings(text []byte) {
+	d.HasSchemaFilter = drizzleSchemaFilter.Match(text)
 	settings := drizzleMigrationSettings.FindSubmatch(text)
 	if settings == nil {
 		return
@@ -58,6 +58,6 @@ func (c *DrizzleConfig) readSettings(text []byte) {
 		schema = string(match[1])
 	}
 	if (HistoryTable{schema, table}) != drizzleDefinition.HistoryTable {
-		c.Table = schema + "." + table
+		d.Table = schema + "." + table
 	}
 }

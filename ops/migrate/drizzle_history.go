@@ -32,7 +32,7 @@ func drizzle1Name(m Migration) string {
 
 // compareFolderWithHistory compares the folder with the rows of Drizzle's table. Drizzle before 1.0 silently skips all migrations that are older than the
 // newest row; dbbot runs those that are newer than the oldest row. Those before the oldest row may be a part of the first schema.
-func (t drizzle) compareFolderWithHistory(v *Status) {
+func (d drizzle) compareFolderWithHistory(v *Status) {
 	rows := slices.Clone(v.history.Rows)
 	oldest, newest := "", ""
 	for _, row := range rows {
@@ -49,8 +49,8 @@ func (t drizzle) compareFolderWithHistory(v *Status) {
 	isFormat1 := len(v.set.Migrations) > 0 && v.set.Migrations[0].HasOwnDirectory()
 	isUsed := make([]bool, len(rows))
 	for _, m := range v.set.Migrations {
-		i := t.findRow(rows, isUsed, m)
-		version := t.RecordedVersion(m)
+		i := d.findRow(rows, isUsed, m)
+		version := d.RecordedVersion(m)
 		switch {
 		case i >= 0:
 			v.addAppliedDrizzleMigration(m, rows[i])
@@ -94,8 +94,8 @@ func nameOfDrizzleRow(row HistoryRow) string {
 
 // findRow returns the index of the row that belongs to a migration, or -1. It has the migration's name, its time or its checksum, in this
 // order, as Drizzle 1.0 looks for it.
-func (t drizzle) findRow(rows []HistoryRow, isUsed []bool, m Migration) int {
-	name, version := drizzle1Name(m), t.RecordedVersion(m)
+func (d drizzle) findRow(rows []HistoryRow, isUsed []bool, m Migration) int {
+	name, version := drizzle1Name(m), d.RecordedVersion(m)
 	for _, matches := range []func(HistoryRow) bool{
 		func(row HistoryRow) bool { return row.Name == name },
 		func(row HistoryRow) bool { return row.Version == version && row.Checksum == m.Up.Sum },
@@ -111,19 +111,19 @@ func (t drizzle) findRow(rows []HistoryRow, isUsed []bool, m Migration) int {
 	return -1
 }
 
-func (v *Status) addAppliedDrizzleMigration(m Migration, row HistoryRow) {
+func (s *Status) addAppliedDrizzleMigration(m Migration, row HistoryRow) {
 	if row.Dirty {
 		return
 	}
-	v.Applied = append(v.Applied, m)
+	s.Applied = append(s.Applied, m)
 	if row.Checksum != "" && m.Up.Sum != "" && !MatchesSumIgnoringLineEndings(row.Checksum, m.Up.SQL) {
-		v.Edited = append(v.Edited, m.Name)
+		s.Edited = append(s.Edited, m.Name)
 	}
 }
 
 // addDrizzleNotes says what Drizzle itself will do differently from what people expect.
-func (v *Status) addDrizzleNotes(rows []HistoryRow, isUsed []bool, isFormat1 bool) {
-	if len(v.set.Migrations) == 0 {
+func (s *Status) addDrizzleNotes(rows []HistoryRow, isUsed []bool, isFormat1 bool) {
+	if len(s.set.Migrations) == 0 {
 		return
 	}
 	for i, row := range rows {
@@ -131,15 +131,15 @@ func (v *Status) addDrizzleNotes(rows []HistoryRow, isUsed []bool, isFormat1 boo
 			continue
 		}
 		name := ops.PrintableName(nameOfDrizzleRow(row))
-		isNewest := row.Version == v.CurrentVersion
+		isNewest := row.Version == s.CurrentVersion
 		hasOldTable := row.Name == "" && !row.LacksName && row.Checksum != ""
 		switch {
 		case isUsed[i]:
 		case !isFormat1 && isNewest:
-			v.Notes = append(v.Notes, "drizzle-kit skips all migrations that were generated before "+formatDrizzleTime(row.Version)+
+			s.Notes = append(s.Notes, "drizzle-kit skips all migrations that were generated before "+formatDrizzleTime(row.Version)+
 				", because the history has a migration of that time. The folder does not have it.")
 		case isFormat1 && hasOldTable:
-			v.Notes = append(v.Notes, "Drizzle 1.0 will refuse this history, because "+name+" has no file.")
+			s.Notes = append(s.Notes, "Drizzle 1.0 will refuse this history, because "+name+" has no file.")
 		}
 	}
 }
@@ -192,11 +192,11 @@ func (drizzle) StartCheck(s HistoryStep) HistoryStatement {
 	return HistoryStatement{SQL: "SELECT FROM " + s.Table + " t WHERE " + drizzleVersionSQL + " = $1 AND t.hash = $2", Args: []any{version, s.Migration.Up.Sum}, Rows: rows}
 }
 
-func (t drizzle) UnfinishedRow(s HistoryStep) HistoryStatement { return t.StartCheck(s) }
+func (d drizzle) UnfinishedRow(s HistoryStep) HistoryStatement { return d.StartCheck(s) }
 
 // Start keeps Drizzle away until the end of the transaction. The first lock waits for a run of Drizzle that has recorded a migration. The
 // second one makes a new run wait, which begins with reading the table. It also waits for pg_dump, so that dbbot soon goes on without it.
-func (t drizzle) Start(s HistoryStep) []HistoryStatement {
+func (d drizzle) Start(s HistoryStep) []HistoryStatement {
 	const lockSQL = `DO $lock$
 DECLARE usual text := current_setting('lock_timeout');
 BEGIN
@@ -208,20 +208,20 @@ END $lock$`
 	return []HistoryStatement{
 		{SQL: "LOCK TABLE " + s.Table + " IN SHARE ROW EXCLUSIVE MODE"},
 		{SQL: strings.Replace(lockSQL, "TABLE_NAME", s.Table, 1)},
-		t.StartCheck(s),
+		d.StartCheck(s),
 	}
 }
 
-func (t drizzle) End(s HistoryStep) []HistoryStatement {
+func (d drizzle) End(s HistoryStep) []HistoryStatement {
 	if s.Down {
-		return t.MarkRolledBack(s.Table, s.Migration)
+		return d.MarkRolledBack(s.Table, s.Migration)
 	}
-	return t.insertRow(s.Table, s.Migration)
+	return d.insertRow(s.Table, s.Migration)
 }
 
 // MarkApplied replaces the migration's row, because Drizzle 1.0 does not recognize a row without a name.
-func (t drizzle) MarkApplied(table string, m Migration) []HistoryStatement {
-	return append(t.MarkRolledBack(table, m), t.insertRow(table, m)...)
+func (d drizzle) MarkApplied(table string, m Migration) []HistoryStatement {
+	return append(d.MarkRolledBack(table, m), d.insertRow(table, m)...)
 }
 
 // insertRow writes the row that Drizzle writes, with the time of the file and not of the run: Drizzle before 1.0 skips everything that
@@ -235,6 +235,6 @@ func (drizzle) insertRow(table string, m Migration) []HistoryStatement {
 	}}
 }
 
-func (t drizzle) MarkRolledBack(table string, m Migration) []HistoryStatement {
-	return buildChange("DELETE FROM "+table+" t WHERE "+drizzleVersionSQL+" = $1", t.RecordedVersion(m))
+func (d drizzle) MarkRolledBack(table string, m Migration) []HistoryStatement {
+	return buildChange("DELETE FROM "+table+" t WHERE "+drizzleVersionSQL+" = $1", d.RecordedVersion(m))
 }

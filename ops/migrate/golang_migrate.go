@@ -58,7 +58,7 @@ func (golangMigrate) readFolder(r *folderReader, entries []fs.DirEntry) error {
 }
 
 // addGolangMigrateFile adds a file to the migration of its version. The up file gives the migration its name.
-func (r *folderReader) addGolangMigrateFile(byVersion map[uint64]*Migration, m *source.Migration, file *File) {
+func (f *folderReader) addGolangMigrateFile(byVersion map[uint64]*Migration, m *source.Migration, file *File) {
 	name := file.Path[:strings.Index(file.Path, "_")] + "_" + m.Identifier
 	migration := byVersion[uint64(m.Version)]
 	if migration == nil {
@@ -71,7 +71,7 @@ func (r *folderReader) addGolangMigrateFile(byVersion map[uint64]*Migration, m *
 		migration.Name = name
 	}
 	if *target != nil {
-		r.addFault(fmt.Sprintf("Version %d has two %s files: %s and %s.", m.Version, m.Direction,
+		f.addFault(fmt.Sprintf("Version %d has two %s files: %s and %s.", m.Version, m.Direction,
 			ops.PrintableName((*target).Path), ops.PrintableName(file.Path)))
 		migration.Name = cmp.Or((*target).golangMigrationName(), migration.Name)
 		return
@@ -88,13 +88,13 @@ func (f *File) golangMigrationName() string {
 }
 
 // noteMisnamedGolangMigrateFile reports a file that somebody may have meant as a migration, with its correct name if that is clear.
-func (r *folderReader) noteMisnamedGolangMigrateFile(e fs.DirEntry) {
+func (f *folderReader) noteMisnamedGolangMigrateFile(e fs.DirEntry) {
 	corrected := correctGolangMigrateFileName(e.Name())
 	if corrected != "" || strings.EqualFold(extension(e.Name()), ".sql") {
-		r.set.IgnoredFiles = append(r.set.IgnoredFiles, e.Name())
+		f.set.IgnoredFiles = append(f.set.IgnoredFiles, e.Name())
 	}
 	if corrected != "" && !e.IsDir() {
-		r.addNote("golang-migrate ignores " + ops.PrintableName(e.Name()) + ". Rename it to " + ops.PrintableName(corrected) + ".")
+		f.addNote("golang-migrate ignores " + ops.PrintableName(e.Name()) + ". Rename it to " + ops.PrintableName(corrected) + ".")
 	}
 }
 
@@ -137,10 +137,10 @@ func (golangMigrate) compareFolderWithHistory(v *Status) {
 }
 
 // compareRecordedSteps compares the older files, up to the current version, with the steps that dbbot recorded.
-func (v *Status) compareRecordedSteps(older []Migration, currentVersion uint64) {
+func (s *Status) compareRecordedSteps(older []Migration, currentVersion uint64) {
 	lastSteps := map[uint64]RecordedStep{} // the newest step of each version
 	var firstVersion *uint64               // the lowest version that dbbot recorded; nil if there is none
-	for _, step := range v.history.RecordedSteps {
+	for _, step := range s.history.RecordedSteps {
 		if version, ok := step.versionNumber(); ok {
 			lastSteps[version] = step
 			if firstVersion == nil || version < *firstVersion {
@@ -154,31 +154,31 @@ func (v *Status) compareRecordedSteps(older []Migration, currentVersion uint64) 
 		isApplied := isRecorded && !step.Down
 		inFolder[m.Version] = true
 		switch {
-		case isApplied && step.Name != m.Name && v.hasUpFileWithSum(step.Sum):
-			v.OutOfOrder = append(v.OutOfOrder, m.Name) // the migration that had this version has another version now
+		case isApplied && step.Name != m.Name && s.hasUpFileWithSum(step.Sum):
+			s.OutOfOrder = append(s.OutOfOrder, m.Name) // the migration that had this version has another version now
 			continue
 		case isApplied:
 			if isEdited(step.Sum, m.Up) {
-				v.Edited = append(v.Edited, m.Name)
+				s.Edited = append(s.Edited, m.Name)
 			}
-		case v.wasSkipped(m.Version):
-			v.OutOfOrder = append(v.OutOfOrder, m.Name)
+		case s.wasSkipped(m.Version):
+			s.OutOfOrder = append(s.OutOfOrder, m.Name)
 			continue
 		case isRecorded || firstVersion != nil && m.Version > *firstVersion:
-			v.Unconfirmed = append(v.Unconfirmed, m.Name)
+			s.Unconfirmed = append(s.Unconfirmed, m.Name)
 		}
-		v.Applied = append(v.Applied, m)
+		s.Applied = append(s.Applied, m)
 	}
 	for version, step := range lastSteps {
 		if version < currentVersion && !inFolder[version] && !step.Down {
-			v.MissingFromFolder = append(v.MissingFromFolder, step.Name)
+			s.MissingFromFolder = append(s.MissingFromFolder, step.Name)
 		}
 	}
-	slices.Sort(v.MissingFromFolder)
+	slices.Sort(s.MissingFromFolder)
 }
 
-func (v *Status) hasUpFileWithSum(sum string) bool {
-	return slices.ContainsFunc(v.set.Migrations, func(m Migration) bool { return m.Up != nil && m.Up.Sum == sum })
+func (s *Status) hasUpFileWithSum(sum string) bool {
+	return slices.ContainsFunc(s.set.Migrations, func(m Migration) bool { return m.Up != nil && m.Up.Sum == sum })
 }
 
 // isEdited reports whether a file has changed since it had the checksum. Other line endings and a byte order mark are no change.
@@ -194,9 +194,9 @@ var byteOrderMark = []byte("\xef\xbb\xbf")
 
 // wasSkipped reports whether dbbot went from an older version to a newer one without this version, and has not run this version
 // since. The file did not exist then, and golang-migrate never goes back to apply it.
-func (v *Status) wasSkipped(version uint64) bool {
+func (s *Status) wasSkipped(version uint64) bool {
 	skipped := false
-	for _, step := range v.history.RecordedSteps {
+	for _, step := range s.history.RecordedSteps {
 		to, ok := step.versionNumber()
 		if !ok {
 			continue
@@ -219,8 +219,8 @@ func (v *Status) wasSkipped(version uint64) bool {
 // golangNilVersion is the version that golang-migrate stores if the down migration of the first version failed.
 const golangNilVersion = "-1"
 
-func (v Status) dirtyVersionError() *ops.Error {
-	version := v.Failed[0]
+func (s Status) dirtyVersionError() *ops.Error {
+	version := s.Failed[0]
 	if version == golangNilVersion {
 		return &ops.Error{
 			Message: "The down migration of the first version failed. golang-migrate runs nothing more.",

@@ -110,24 +110,24 @@ type folderReader struct {
 
 // readFileOrAddFault reads a file that the tool would run. If the file cannot be read, readFileOrAddFault reports a fault and returns a File
 // without content, so that people still see the other migrations. Only a folder that exceeds the limits is an error.
-func (r *folderReader) readFileOrAddFault(path string) (*File, error) {
-	r.fileCount++
-	if r.fileCount > r.limits.files {
+func (f *folderReader) readFileOrAddFault(path string) (*File, error) {
+	f.fileCount++
+	if f.fileCount > f.limits.files {
 		return nil, &ops.Error{
-			Message: "The migrations folder has more than " + ops.FormatCount(r.limits.files, "file") + ".",
+			Message: "The migrations folder has more than " + ops.FormatCount(f.limits.files, "file") + ".",
 			Hint:    "Is it the right folder?",
 		}
 	}
 	file := &File{Path: path}
-	sql, err := r.readBytes(path)
+	sql, err := f.readBytes(path)
 	if limitError, ok := errors.AsType[*ops.Error](err); ok {
 		return nil, limitError
 	}
 	if err != nil {
-		r.addFault(ops.PrintableName(path) + " cannot be read: " + fileErrorText(err) + ".")
+		f.addFault(ops.PrintableName(path) + " cannot be read: " + fileErrorText(err) + ".")
 		return file, nil
 	}
-	if r.dropsByteOrderMark {
+	if f.dropsByteOrderMark {
 		sql = bytes.TrimPrefix(sql, byteOrderMark)
 	}
 	sum := sha256.Sum256(sql)
@@ -143,8 +143,8 @@ var (
 )
 
 // readBytes reads a regular file. It does not open a pipe or a device, since reading may never end.
-func (r *folderReader) readBytes(path string) ([]byte, error) {
-	info, err := fs.Stat(r.files, path)
+func (f *folderReader) readBytes(path string) ([]byte, error) {
+	info, err := fs.Stat(f.files, path)
 	switch {
 	case err != nil:
 		return nil, err
@@ -153,21 +153,21 @@ func (r *folderReader) readBytes(path string) ([]byte, error) {
 	case !info.Mode().IsRegular():
 		return nil, errNotRegularFile
 	}
-	f, err := r.files.Open(path)
+	file, err := f.files.Open(path)
 	if err != nil {
 		return nil, err
 	}
-	defer f.Close()
-	sql, err := io.ReadAll(io.LimitReader(f, int64(r.limits.fileBytes)+1)) // info.Size() is no limit, since the file may grow
+	defer file.Close()
+	sql, err := io.ReadAll(io.LimitReader(file, int64(f.limits.fileBytes)+1)) // info.Size() is no limit, since the file may grow
 	if err != nil {
 		return nil, err
 	}
-	r.totalBytes += int64(len(sql))
+	f.totalBytes += int64(len(sql))
 	switch {
-	case len(sql) > r.limits.fileBytes:
-		return nil, sizeError("The migration file "+ops.PrintableName(path), r.limits.fileBytes)
-	case r.totalBytes > int64(r.limits.folderBytes):
-		return nil, sizeError("The migrations folder", r.limits.folderBytes)
+	case len(sql) > f.limits.fileBytes:
+		return nil, sizeError("The migration file "+ops.PrintableName(path), f.limits.fileBytes)
+	case f.totalBytes > int64(f.limits.folderBytes):
+		return nil, sizeError("The migrations folder", f.limits.folderBytes)
 	case bytes.HasPrefix(sql, lfsPointerPrefix):
 		return nil, errLFSPointer
 	}
@@ -181,8 +181,8 @@ func sizeError(subject string, maxBytes int) error {
 	}
 }
 
-func (r *folderReader) addFault(sentence string) { r.set.Faults = append(r.set.Faults, sentence) }
-func (r *folderReader) addNote(sentence string)  { r.set.Notes = append(r.set.Notes, sentence) }
+func (f *folderReader) addFault(sentence string) { f.set.Faults = append(f.set.Faults, sentence) }
+func (f *folderReader) addNote(sentence string)  { f.set.Notes = append(f.set.Notes, sentence) }
 
 // misspelledGolangFile matches names that somebody probably meant for golang-migrate: with other separators, in upper case or
 // without the extension.

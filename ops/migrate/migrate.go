@@ -111,42 +111,44 @@ func Names(migrations []Migration) []string {
 
 // UnreachableReason returns why the folder's repository cannot be reached now, as a sentence. The result is empty if it can be
 // reached.
-func (s MigrationSet) UnreachableReason() string {
-	if s.Commit == nil {
+func (m MigrationSet) UnreachableReason() string {
+	if m.Commit == nil {
 		return ""
 	}
-	return s.Commit.UnreachableReason
+	return m.Commit.UnreachableReason
 }
 
 // PendingUnknownError returns the error for a folder whose repository cannot be reached: it may have newer migrations than
 // dbbot knows.
-func (s MigrationSet) PendingUnknownError() *ops.Error {
+func (m MigrationSet) PendingUnknownError() *ops.Error {
 	return &ops.Error{
-		Message: "It is not known whether migrations are pending: " + s.UnreachableReason(),
-		Hint:    "None were pending at " + s.Commit.ShortID() + ", which dbbot read " + s.Commit.ConfirmedAt.UTC().Format("2006-01-02 15:04 UTC") + ".",
+		Message: "It is not known whether migrations are pending: " + m.UnreachableReason(),
+		Hint:    "None were pending at " + m.Commit.ShortID() + ", which dbbot read " + m.Commit.ConfirmedAt.UTC().Format("2006-01-02 15:04 UTC") + ".",
 		Cause:   ops.ErrUnavailable,
 	}
 }
 
 // IsPendingUnknown reports whether no known migration is pending, but the repository, which cannot be reached, may have newer ones.
-func (v Status) IsPendingUnknown() bool {
-	return len(v.Pending) == 0 && v.set.UnreachableReason() != ""
+func (s Status) IsPendingUnknown() bool {
+	return len(s.Pending) == 0 && s.set.UnreachableReason() != ""
 }
 
 // MergeInto returns the migrations of the branch after a merge of s, which are those of a pull request. If both have a
 // migration, the result has the one of s.
-func (s MigrationSet) MergeInto(branch MigrationSet) MigrationSet {
-	s.Migrations = slices.Clone(s.Migrations)
-	for _, m := range branch.Migrations {
-		isSame := func(o Migration) bool { return o.Name == m.Name || m.Version != 0 && o.Version == m.Version }
-		if !slices.ContainsFunc(s.Migrations, isSame) {
-			s.Migrations = append(s.Migrations, m)
+func (m MigrationSet) MergeInto(branch MigrationSet) MigrationSet {
+	m.Migrations = slices.Clone(m.Migrations)
+	for _, migration := range branch.Migrations {
+		isSame := func(o Migration) bool {
+			return o.Name == migration.Name || migration.Version != 0 && o.Version == migration.Version
+		}
+		if !slices.ContainsFunc(m.Migrations, isSame) {
+			m.Migrations = append(m.Migrations, migration)
 		}
 	}
-	slices.SortFunc(s.Migrations, func(a, b Migration) int {
+	slices.SortFunc(m.Migrations, func(a, b Migration) int {
 		return cmp.Or(cmp.Compare(a.Version, b.Version), cmp.Compare(a.Name, b.Name))
 	})
-	return s
+	return m
 }
 
 // HistoryTable is the table in which a tool keeps its migration history. Schema is empty if the search path decides.
@@ -216,9 +218,9 @@ var nonNameCharacters = lazyregexp.New(`[^a-z0-9]+`)
 
 // NewMigrationPath returns the path of a new migration, with the name that the tool would give it. For golang-migrate, the
 // version has the form of the existing ones: a sequence number, seconds since 1970 or a time.
-func (s MigrationSet) NewMigrationPath(dir, title string, now time.Time) string {
+func (m MigrationSet) NewMigrationPath(dir, title string, now time.Time) string {
 	const maxNameLength = 50
 	name := strings.Trim(nonNameCharacters.ReplaceAllString(strings.ToLower(title), "_"), "_")
 	name = strings.TrimRight(name[:min(len(name), maxNameLength)], "_")
-	return path.Join(dir, s.Tool.Definition().newFilePath(s.Migrations, now, name))
+	return path.Join(dir, m.Tool.Definition().newFilePath(m.Migrations, now, name))
 }

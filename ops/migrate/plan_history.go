@@ -9,29 +9,29 @@ import (
 // PlanForceRecordedVersion returns the migration whose version will be recorded as applied and clean, without running anything. For NoVersion,
 // the result is the zero Migration. golang-migrate itself accepts any number, but it cannot continue from a version that the
 // folder does not have, so PlanForceRecordedVersion refuses such a version. Errors are *ops.Error.
-func (v Status) PlanForceRecordedVersion(to string) (Migration, error) {
-	definition := v.Tool.Definition()
+func (s Status) PlanForceRecordedVersion(to string) (Migration, error) {
+	definition := s.Tool.Definition()
 	if !definition.StoresOnlyVersion {
 		return Migration{}, &ops.Error{
 			Message: definition.DisplayName + " has no force.",
 			Hint:    "Use migrate resolve to mark one migration as applied or rolled back.",
 		}
 	}
-	if err := v.checkCanChangeHistory(); err != nil {
+	if err := s.checkCanChangeHistory(); err != nil {
 		return Migration{}, err
 	}
 	var m Migration
 	version := ""
 	if to != NoVersion && to != golangNilVersion {
 		var err error
-		m, err = v.requireMigration(to)
+		m, err = s.requireMigration(to)
 		if err != nil {
 			return m, err
 		}
-		version = v.RecordedVersion(m)
+		version = s.RecordedVersion(m)
 	}
-	if len(v.Failed) == 0 && version == v.CurrentVersion {
-		return m, &ops.Error{Message: "The database is already at " + v.versionText() + " and not dirty."}
+	if len(s.Failed) == 0 && version == s.CurrentVersion {
+		return m, &ops.Error{Message: "The database is already at " + s.versionText() + " and not dirty."}
 	}
 	return m, nil
 }
@@ -39,30 +39,30 @@ func (v Status) PlanForceRecordedVersion(to string) (Migration, error) {
 // VersionToForce returns the version to force so that a migration counts as applied, or no longer counts as applied.
 // golang-migrate stores only one version and counts all migrations up to it, so only the last one can be taken out. Errors are
 // *ops.Error.
-func (v Status) VersionToForce(name string, markAsApplied bool) (version string, _ error) {
-	m, err := v.requireMigration(name)
+func (s Status) VersionToForce(name string, markAsApplied bool) (version string, _ error) {
+	m, err := s.requireMigration(name)
 	if err != nil || markAsApplied {
 		return m.Name, err
 	}
-	if v.RecordedVersion(m) != v.CurrentVersion {
+	if s.RecordedVersion(m) != s.CurrentVersion {
 		return "", &ops.Error{
-			Message: "The database is at " + v.versionText() + ", and golang-migrate counts all migrations up to that version.",
+			Message: "The database is at " + s.versionText() + ", and golang-migrate counts all migrations up to that version.",
 			Hint:    "Undo the last ones with migrate down, or record another version with migrate force.",
 		}
 	}
-	if i := slices.IndexFunc(v.set.Migrations, func(o Migration) bool { return o.Name == m.Name }); i > 0 {
-		return v.set.Migrations[i-1].Name, nil
+	if i := slices.IndexFunc(s.set.Migrations, func(o Migration) bool { return o.Name == m.Name }); i > 0 {
+		return s.set.Migrations[i-1].Name, nil
 	}
 	return NoVersion, nil
 }
 
 // checkCanChangeHistory returns an error while a migration runs, or if the folder or the history has faults.
-func (v Status) checkCanChangeHistory() error {
-	if v.Running != nil {
-		return v.runningError()
+func (s Status) checkCanChangeHistory() error {
+	if s.Running != nil {
+		return s.runningError()
 	}
-	if len(v.Faults) > 0 {
-		return &ops.Error{Message: v.Faults[0], Hint: "Fix this first" + otherFaultsText(len(v.Faults)-1) + "."}
+	if len(s.Faults) > 0 {
+		return &ops.Error{Message: s.Faults[0], Hint: "Fix this first" + otherFaultsText(len(s.Faults)-1) + "."}
 	}
 	return nil
 }
@@ -70,17 +70,17 @@ func (v Status) checkCanChangeHistory() error {
 // PlanMarkAppliedOrRolledBack returns the migration that will be marked as applied or as rolled back. It refuses what prisma migrate resolve
 // (with the same error codes) and supabase migration repair refuse. To mark a migration as applied, the folder must have it. To
 // mark it as rolled back, it must have failed. Errors are *ops.Error.
-func (v Status) PlanMarkAppliedOrRolledBack(name string, markAsApplied bool) (Migration, error) {
-	if err := v.checkCanChangeHistory(); err != nil {
+func (s Status) PlanMarkAppliedOrRolledBack(name string, markAsApplied bool) (Migration, error) {
+	if err := s.checkCanChangeHistory(); err != nil {
 		return Migration{}, err
 	}
-	if v.Tool.Definition().OmitsFailures {
-		return v.planRepair(name, markAsApplied)
+	if s.Tool.Definition().OmitsFailures {
+		return s.planRepair(name, markAsApplied)
 	}
 	displayName := ops.PrintableName(name)
-	rows := slices.DeleteFunc(slices.Clone(v.history.Rows), func(r HistoryRow) bool { return r.Name != name })
+	rows := slices.DeleteFunc(slices.Clone(s.history.Rows), func(r HistoryRow) bool { return r.Name != name })
 	if markAsApplied {
-		m, err := v.requireMigration(name)
+		m, err := s.requireMigration(name)
 		if err == nil && slices.ContainsFunc(rows, HistoryRow.isApplied) {
 			err = &ops.Error{Message: displayName + " is already applied (P3008)."}
 		}
@@ -97,24 +97,24 @@ func (v Status) PlanMarkAppliedOrRolledBack(name string, markAsApplied bool) (Mi
 	case !slices.ContainsFunc(rows, HistoryRow.hasFailed):
 		return Migration{}, &ops.Error{Message: displayName + " is already marked as rolled back."}
 	}
-	m, _ := v.findMigration(name)
+	m, _ := s.findMigration(name)
 	m.Name = name
 	return m, nil
 }
 
 // planRepair returns the migration whose row will be added or removed, for a tool whose table has only applied migrations. It refuses
 // what supabase migration repair refuses: a migration without a file cannot count as applied.
-func (v Status) planRepair(name string, markAsApplied bool) (Migration, error) {
-	m, found := v.findMigration(name)
+func (s Status) planRepair(name string, markAsApplied bool) (Migration, error) {
+	m, found := s.findMigration(name)
 	if !found && markAsApplied {
-		return v.requireMigration(name)
+		return s.requireMigration(name)
 	}
 	if !found {
 		m = Migration{Name: name}
 	}
-	row := slices.IndexFunc(v.history.Rows, func(r HistoryRow) bool { return r.Version == v.RecordedVersion(m) })
+	row := slices.IndexFunc(s.history.Rows, func(r HistoryRow) bool { return r.Version == s.RecordedVersion(m) })
 	switch {
-	case row >= 0 && markAsApplied && !v.history.Rows[row].Dirty && !v.history.Rows[row].LacksName:
+	case row >= 0 && markAsApplied && !s.history.Rows[row].Dirty && !s.history.Rows[row].LacksName:
 		return m, &ops.Error{Message: ops.PrintableName(m.Name) + " is already applied."}
 	case row < 0 && !markAsApplied:
 		return m, &ops.Error{Message: ops.PrintableName(name) + " is not in the migration history, so it cannot be removed."}
@@ -122,44 +122,44 @@ func (v Status) planRepair(name string, markAsApplied bool) (Migration, error) {
 	return m, nil
 }
 
-func (v Status) VersionAfterMark(m Migration, markAsApplied bool) string {
-	omitsFailures := v.Tool.Definition().OmitsFailures
+func (s Status) VersionAfterMark(m Migration, markAsApplied bool) string {
+	omitsFailures := s.Tool.Definition().OmitsFailures
 	switch {
 	case !omitsFailures && markAsApplied:
 		return m.Name
 	case !omitsFailures:
-		return v.CurrentVersion
+		return s.CurrentVersion
 	}
 	version := ""
-	for _, row := range v.history.Rows {
-		if !row.Dirty && row.Version != v.RecordedVersion(m) {
+	for _, row := range s.history.Rows {
+		if !row.Dirty && row.Version != s.RecordedVersion(m) {
 			version = max(version, row.Version)
 		}
 	}
 	if markAsApplied {
-		version = max(version, v.RecordedVersion(m))
+		version = max(version, s.RecordedVersion(m))
 	}
 	return version
 }
 
 // PlanBaseline returns the migrations that will be recorded as applied, up to the named one. The database has their tables, but
 // no migration history. Errors are *ops.Error.
-func (v Status) PlanBaseline(to string) ([]Migration, error) {
-	if err := v.checkCanChangeHistory(); err != nil {
+func (s Status) PlanBaseline(to string) ([]Migration, error) {
+	if err := s.checkCanChangeHistory(); err != nil {
 		return nil, err
 	}
-	if len(v.history.Rows) > 0 {
+	if len(s.history.Rows) > 0 {
 		return nil, &ops.Error{
-			Message: "The database already has a migration history, at " + v.versionText() + ".",
+			Message: "The database already has a migration history, at " + s.versionText() + ".",
 			Hint:    "See migrate status.",
 		}
 	}
-	m, err := v.requireMigration(to)
+	m, err := s.requireMigration(to)
 	if err != nil {
 		return nil, err
 	}
-	i := slices.IndexFunc(v.set.Migrations, func(o Migration) bool { return o.Name == m.Name })
-	return v.set.Migrations[:i+1], nil
+	i := slices.IndexFunc(s.set.Migrations, func(o Migration) bool { return o.Name == m.Name })
+	return s.set.Migrations[:i+1], nil
 }
 
 // AcceptedDifference is a difference between the folder and the migration history that somebody has accepted, for example after
@@ -170,36 +170,36 @@ type AcceptedDifference struct {
 }
 
 // isAccepted reports whether somebody has accepted the migration with its present file.
-func (v Status) isAccepted(name string) bool {
-	return slices.ContainsFunc(v.history.Accepted, func(a AcceptedDifference) bool {
-		m, found := v.findMigration(name)
+func (s Status) isAccepted(name string) bool {
+	return slices.ContainsFunc(s.history.Accepted, func(a AcceptedDifference) bool {
+		m, found := s.findMigration(name)
 		return a.Name == name && (!found || m.Up == nil || !isEdited(a.Sum, m.Up))
 	})
 }
 
 // removeAcceptedDifferences removes accepted differences from the status. A difference appears again if its file has changed since.
-func (v *Status) removeAcceptedDifferences() {
-	for _, names := range []*[]string{&v.MissingFromFolder, &v.Edited, &v.Unconfirmed} {
-		*names = slices.DeleteFunc(*names, v.isAccepted)
+func (s *Status) removeAcceptedDifferences() {
+	for _, names := range []*[]string{&s.MissingFromFolder, &s.Edited, &s.Unconfirmed} {
+		*names = slices.DeleteFunc(*names, s.isAccepted)
 	}
-	if v.Tool.Definition().StoresOnlyVersion { // the other tools still apply these migrations
-		v.OutOfOrder = slices.DeleteFunc(v.OutOfOrder, v.isAccepted)
+	if s.Tool.Definition().StoresOnlyVersion { // the other tools still apply these migrations
+		s.OutOfOrder = slices.DeleteFunc(s.OutOfOrder, s.isAccepted)
 	}
 }
 
 // DeferredMigrations returns the migrations at the end of Pending that somebody has accepted to run only after a release. Migrations that
 // ran before and were undone do not count, since the application needs them.
-func (v Status) DeferredMigrations() []Migration {
-	return v.trailingPending(func(m Migration) bool {
-		ran := slices.ContainsFunc(v.history.RecordedSteps, func(s RecordedStep) bool { return s.Name == m.Name })
-		return !ran && v.isAccepted(m.Name)
+func (s Status) DeferredMigrations() []Migration {
+	return s.trailingPending(func(m Migration) bool {
+		ran := slices.ContainsFunc(s.history.RecordedSteps, func(step RecordedStep) bool { return step.Name == m.Name })
+		return !ran && s.isAccepted(m.Name)
 	})
 }
 
 // PlanDeferTrailingPending returns the migrations at the end of Pending that can run after a release, since the new code does not need them.
 // Errors are *ops.Error.
-func (v Status) PlanDeferTrailingPending(canRunAfterRelease func(Migration) bool) ([]Migration, error) {
-	deferrable := v.trailingPending(canRunAfterRelease)
+func (s Status) PlanDeferTrailingPending(canRunAfterRelease func(Migration) bool) ([]Migration, error) {
+	deferrable := s.trailingPending(canRunAfterRelease)
 	if len(deferrable) == 0 {
 		return nil, &ops.Error{
 			Message: "No pending migration can run after the release: the last one does more than drop and rename.",
@@ -210,32 +210,32 @@ func (v Status) PlanDeferTrailingPending(canRunAfterRelease func(Migration) bool
 }
 
 // trailingPending returns the longest end of Pending in which all migrations match.
-func (v Status) trailingPending(matches func(Migration) bool) []Migration {
-	n := len(v.Pending)
-	for n > 0 && matches(v.Pending[n-1]) {
+func (s Status) trailingPending(matches func(Migration) bool) []Migration {
+	n := len(s.Pending)
+	for n > 0 && matches(s.Pending[n-1]) {
 		n--
 	}
-	return v.Pending[n:]
+	return s.Pending[n:]
 }
 
 // PlanAcceptDifferences returns the differences between the folder and the migration history. Once accepted, the status no longer shows
 // them. Errors are *ops.Error.
-func (v Status) PlanAcceptDifferences() (differing []Migration, err error) {
-	if err := v.checkCanChangeHistory(); err != nil {
+func (s Status) PlanAcceptDifferences() (differing []Migration, err error) {
+	if err := s.checkCanChangeHistory(); err != nil {
 		return nil, err
 	}
-	if v.isAtUnknownVersion() {
+	if s.isAtUnknownVersion() {
 		return nil, &ops.Error{
-			Message: "The database is at version " + v.versionText() + ", which is not in the folder.",
+			Message: "The database is at version " + s.versionText() + ", which is not in the folder.",
 			Hint:    "First force a version of the folder. Then accept the other differences.",
 		}
 	}
-	names := slices.Concat(v.MissingFromFolder, v.Edited, v.Unconfirmed)
-	if v.Tool.Definition().StoresOnlyVersion {
-		names = append(names, v.OutOfOrder...)
+	names := slices.Concat(s.MissingFromFolder, s.Edited, s.Unconfirmed)
+	if s.Tool.Definition().StoresOnlyVersion {
+		names = append(names, s.OutOfOrder...)
 	}
 	for _, name := range names {
-		m, _ := v.findMigration(name)
+		m, _ := s.findMigration(name)
 		m.Name = name
 		differing = append(differing, m)
 	}

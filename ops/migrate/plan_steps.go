@@ -28,19 +28,19 @@ func (s Step) File() *File {
 
 // PlanUp returns the next n steps up, the steps up to a migration, or all steps for (0, ""). If dbbot can continue a failed
 // migration, the first step does that. Errors are *ops.Error. They also say that nothing is pending.
-func (v Status) PlanUp(stepCount int, lastMigration string) ([]Step, error) {
-	refusal := v.Tool.Definition().existingTablesRefusal
-	resumeStep := v.findResumeStep()
-	waiting := v.Pending
-	pendingText := formatCountWithVerb(len(v.Pending), "migration")
-	notPending := &ops.Error{Message: "the database is at " + v.versionText() + ".", Hint: "migrate goto moves to any version, up or down."}
+func (s Status) PlanUp(stepCount int, lastMigration string) ([]Step, error) {
+	refusal := s.Tool.Definition().existingTablesRefusal
+	resumeStep := s.findResumeStep()
+	waiting := s.Pending
+	pendingText := formatCountWithVerb(len(s.Pending), "migration")
+	notPending := &ops.Error{Message: "the database is at " + s.versionText() + ".", Hint: "migrate goto moves to any version, up or down."}
 	if resumeStep != nil {
-		waiting = append([]Migration{resumeStep.Migration}, v.Pending...)
+		waiting = append([]Migration{resumeStep.Migration}, s.Pending...)
 		pendingText = "one failed, and " + pendingText
 		notPending = &ops.Error{Message: ops.PrintableName(resumeStep.Migration.Name) + " failed and must continue first."}
-	} else if err := v.checkCanRun(); err != nil {
+	} else if err := s.checkCanRun(); err != nil {
 		return nil, err
-	} else if refusal != "" && v.history.TableMissing && v.history.HasApplicationTables {
+	} else if refusal != "" && s.history.TableMissing && s.history.HasApplicationTables {
 		return nil, &ops.Error{
 			Message: "The database already has tables, but " + refusal + ".",
 			Hint:    "Mark the migrations of these tables as applied with migrate baseline.",
@@ -48,7 +48,7 @@ func (v Status) PlanUp(stepCount int, lastMigration string) ([]Step, error) {
 	}
 	switch {
 	case lastMigration != "":
-		m, err := v.requireMigration(lastMigration)
+		m, err := s.requireMigration(lastMigration)
 		if err != nil {
 			return nil, err
 		}
@@ -57,19 +57,19 @@ func (v Status) PlanUp(stepCount int, lastMigration string) ([]Step, error) {
 			return nil, &ops.Error{Message: ops.PrintableName(m.Name) + " is not pending: " + notPending.Message, Hint: notPending.Hint}
 		}
 		waiting = waiting[:i+1]
-	case len(waiting) == 0 && v.IsPendingUnknown():
-		return nil, v.set.PendingUnknownError()
+	case len(waiting) == 0 && s.IsPendingUnknown():
+		return nil, s.set.PendingUnknownError()
 	case len(waiting) == 0:
-		return nil, &ops.Error{Message: "Nothing is pending: the database is at " + v.versionText() + ".", Hint: v.nothingPendingHint()}
+		return nil, &ops.Error{Message: "Nothing is pending: the database is at " + s.versionText() + ".", Hint: s.nothingPendingHint()}
 	case stepCount < 0 || stepCount > len(waiting):
 		return nil, &ops.Error{Message: fmt.Sprintf("%d cannot be applied: %s pending.", stepCount, pendingText)}
 	case stepCount > 0:
 		waiting = waiting[:stepCount]
 	}
 	if resumeStep == nil {
-		return v.buildUpSteps(v.CurrentVersion, waiting)
+		return s.buildUpSteps(s.CurrentVersion, waiting)
 	}
-	steps, err := v.buildUpSteps(resumeStep.To, waiting[1:])
+	steps, err := s.buildUpSteps(resumeStep.To, waiting[1:])
 	return append([]Step{*resumeStep}, steps...), err
 }
 
@@ -78,11 +78,11 @@ func formatCountWithVerb(n int, noun string) string {
 	return ops.FormatCount(n, noun) + ops.Plural(n, " is", " are")
 }
 
-func (v Status) buildUpSteps(from string, pending []Migration) ([]Step, error) {
+func (s Status) buildUpSteps(from string, pending []Migration) ([]Step, error) {
 	steps := []Step{}
 	for _, m := range pending {
-		if i := slices.IndexFunc(v.Renamed, func(r RenamedMigration) bool { return r.Name == m.Name }); i >= 0 {
-			return nil, v.AlreadyRanError(v.Renamed[i])
+		if i := slices.IndexFunc(s.Renamed, func(r RenamedMigration) bool { return r.Name == m.Name }); i >= 0 {
+			return nil, s.AlreadyRanError(s.Renamed[i])
 		}
 		if m.Up == nil {
 			return nil, &ops.Error{
@@ -90,7 +90,7 @@ func (v Status) buildUpSteps(from string, pending []Migration) ([]Step, error) {
 				Hint:    "Add the file. It may be empty.",
 			}
 		}
-		step := Step{Migration: m, From: from, To: v.RecordedVersion(m)}
+		step := Step{Migration: m, From: from, To: s.RecordedVersion(m)}
 		steps = append(steps, step)
 		from = step.To
 	}
@@ -98,50 +98,50 @@ func (v Status) buildUpSteps(from string, pending []Migration) ([]Step, error) {
 }
 
 // RecordedVersion returns the version or name that the tool stores in its table for a migration.
-func (v Status) RecordedVersion(m Migration) string { return v.Tool.Definition().RecordedVersion(m) }
+func (s Status) RecordedVersion(m Migration) string { return s.Tool.Definition().RecordedVersion(m) }
 
 // PlanDown returns the steps that undo the last n migrations, newest first. The order is that of the versions or, for Prisma,
 // that in which they were applied. PlanDown refuses all steps if one of the migrations has no down migration.
-func (v Status) PlanDown(stepCount int) ([]Step, error) {
-	if err := v.checkCanRun(); err != nil {
+func (s Status) PlanDown(stepCount int) ([]Step, error) {
+	if err := s.checkCanRun(); err != nil {
 		return nil, err
 	}
-	applied := v.Tool.Definition().appliedNewestFirst(v)
+	applied := s.Tool.Definition().appliedNewestFirst(s)
 	switch {
 	case len(applied) == 0:
 		return nil, &ops.Error{Message: "There is no applied migration to undo."}
 	case stepCount < 1 || stepCount > len(applied):
 		return nil, &ops.Error{Message: fmt.Sprintf("%d cannot be undone: %s applied.", stepCount, formatCountWithVerb(len(applied), "migration"))}
 	}
-	return v.buildDownSteps(applied, stepCount)
+	return s.buildDownSteps(applied, stepCount)
 }
 
 // buildDownSteps returns the steps that undo the first n of the applied migrations, which are sorted newest first.
-func (v Status) buildDownSteps(applied []Migration, stepCount int) ([]Step, error) {
+func (s Status) buildDownSteps(applied []Migration, stepCount int) ([]Step, error) {
 	var steps []Step
 	for i, m := range applied[:stepCount] {
-		if err := v.checkReversible(m); err != nil {
+		if err := s.checkReversible(m); err != nil {
 			return nil, err
 		}
-		step := Step{Migration: m, Down: true, From: v.RecordedVersion(m)}
+		step := Step{Migration: m, Down: true, From: s.RecordedVersion(m)}
 		if i+1 < len(applied) {
-			step.To = v.RecordedVersion(applied[i+1])
+			step.To = s.RecordedVersion(applied[i+1])
 		}
 		steps = append(steps, step)
 	}
 	return steps, nil
 }
 
-func (v Status) checkReversible(m Migration) error {
+func (s Status) checkReversible(m Migration) error {
 	name := ops.PrintableName(m.Name)
 	switch {
-	case slices.Contains(v.OutOfOrder, m.Name):
+	case slices.Contains(s.OutOfOrder, m.Name):
 		return &ops.Error{
 			Message: name + " never ran, so its down migration must not run.",
-			Hint:    "To run it, give the file a number above " + v.versionText() + ".",
+			Hint:    "To run it, give the file a number above " + s.versionText() + ".",
 		}
 	case m.Down == nil:
-		definition := v.Tool.Definition()
+		definition := s.Tool.Definition()
 		return &ops.Error{Message: name + " " + definition.missingDownReason + ".", Hint: definition.missingDownHint}
 	case !m.IsReversible():
 		return &ops.Error{
@@ -153,51 +153,51 @@ func (v Status) checkReversible(m Migration) error {
 }
 
 // PlanGoto returns the steps up or down to a migration of the folder. For NoVersion, it returns the steps that undo all migrations.
-func (v Status) PlanGoto(to string) ([]Step, error) {
-	if err := v.checkCanRun(); err != nil {
+func (s Status) PlanGoto(to string) ([]Step, error) {
+	if err := s.checkCanRun(); err != nil {
 		return nil, err
 	}
-	applied := v.Tool.Definition().appliedNewestFirst(v)
+	applied := s.Tool.Definition().appliedNewestFirst(s)
 	if to == NoVersion {
-		return v.PlanDown(len(applied))
+		return s.PlanDown(len(applied))
 	}
-	m, err := v.requireMigration(to)
+	m, err := s.requireMigration(to)
 	if err != nil {
 		return nil, err
 	}
 	i := slices.IndexFunc(applied, func(a Migration) bool { return a.Name == m.Name })
 	switch {
 	case i == 0:
-		return nil, &ops.Error{Message: "The database is already at " + v.versionText() + "."}
+		return nil, &ops.Error{Message: "The database is already at " + s.versionText() + "."}
 	case i > 0:
-		return v.buildDownSteps(applied, i)
+		return s.buildDownSteps(applied, i)
 	}
-	return v.PlanUp(0, m.Name)
+	return s.PlanUp(0, m.Name)
 }
 
 // NoVersion is the word for the state before the first migration. People type it instead of a version.
 const NoVersion = "none"
 
 // checkCanRun returns an *ops.Error if no migration may run.
-func (v Status) checkCanRun() error {
-	definition := v.Tool.Definition()
-	isFileMissing := definition.NeedsAppliedFiles && len(v.MissingFromFolder) > 0
+func (s Status) checkCanRun() error {
+	definition := s.Tool.Definition()
+	isFileMissing := definition.NeedsAppliedFiles && len(s.MissingFromFolder) > 0
 	switch {
-	case v.Running != nil:
-		return v.runningError()
-	case len(v.Faults) > 0:
-		return &ops.Error{Message: v.Faults[0], Hint: "Fix this first" + otherFaultsText(len(v.Faults)-1) + "."}
-	case len(v.Failed) > 0 && definition.StoresOnlyVersion:
-		return v.dirtyVersionError()
-	case len(v.Failed) > 0:
-		return v.failedMigrationError()
-	case len(v.Renamed) > 0 && (v.isAtUnknownVersion() || isFileMissing): // the rename is the cause of the other two errors
-		return v.AlreadyRanError(v.Renamed[0])
+	case s.Running != nil:
+		return s.runningError()
+	case len(s.Faults) > 0:
+		return &ops.Error{Message: s.Faults[0], Hint: "Fix this first" + otherFaultsText(len(s.Faults)-1) + "."}
+	case len(s.Failed) > 0 && definition.StoresOnlyVersion:
+		return s.dirtyVersionError()
+	case len(s.Failed) > 0:
+		return s.failedMigrationError()
+	case len(s.Renamed) > 0 && (s.isAtUnknownVersion() || isFileMissing): // the rename is the cause of the other two errors
+		return s.AlreadyRanError(s.Renamed[0])
 	case isFileMissing:
-		return v.missingFilesError()
-	case v.isAtUnknownVersion():
+		return s.missingFilesError()
+	case s.isAtUnknownVersion():
 		return &ops.Error{
-			Message: "The database is at version " + v.versionText() + ", which is not in the folder. " +
+			Message: "The database is at version " + s.versionText() + ", which is not in the folder. " +
 				"golang-migrate cannot continue from there.",
 			Hint: "Check that the folder is right and up to date. Otherwise restore the file, or force a version of the folder.",
 		}
@@ -207,20 +207,20 @@ func (v Status) checkCanRun() error {
 
 // failedMigrationError returns the error for a failed migration. A tool that does not know of the failure would not stop there, but
 // dbbot does.
-func (v Status) failedMigrationError() *ops.Error {
-	definition := v.Tool.Definition()
+func (s Status) failedMigrationError() *ops.Error {
+	definition := s.Tool.Definition()
 	toolName := definition.DisplayName
 	if definition.OmitsFailures {
 		toolName = "dbbot"
 	}
 	return &ops.Error{
-		Message: "Migration " + ops.JoinNames(v.Failed, len(v.Failed)) + " failed. " + toolName + " runs nothing more.",
+		Message: "Migration " + ops.JoinNames(s.Failed, len(s.Failed)) + " failed. " + toolName + " runs nothing more.",
 		Hint:    "Check the tables, then mark it as applied or rolled back with migrate resolve.",
 	}
 }
 
-func (v Status) runningError() *ops.Error {
-	return &ops.Error{Message: v.Running.String(), Hint: "Wait until it ends. migrate status shows its progress."}
+func (s Status) runningError() *ops.Error {
+	return &ops.Error{Message: s.Running.String(), Hint: "Wait until it ends. migrate status shows its progress."}
 }
 
 func otherFaultsText(n int) string {
@@ -231,45 +231,45 @@ func otherFaultsText(n int) string {
 }
 
 // isAtUnknownVersion reports whether the folder does not have the current version of golang-migrate.
-func (v Status) isAtUnknownVersion() bool {
-	if !v.Tool.Definition().StoresOnlyVersion || v.CurrentVersion == "" {
+func (s Status) isAtUnknownVersion() bool {
+	if !s.Tool.Definition().StoresOnlyVersion || s.CurrentVersion == "" {
 		return false
 	}
-	_, found := v.findMigration(v.CurrentVersion)
+	_, found := s.findMigration(s.CurrentVersion)
 	return !found
 }
 
-func (v Status) requireMigration(nameOrVersion string) (Migration, error) {
-	if m, ok := v.findMigration(nameOrVersion); ok {
+func (s Status) requireMigration(nameOrVersion string) (Migration, error) {
+	if m, ok := s.findMigration(nameOrVersion); ok {
 		return m, nil
 	}
 	prefix := "The folder has no version "
-	if v.Tool.Definition().UsesNames {
+	if s.Tool.Definition().UsesNames {
 		prefix = "The folder has no migration "
 	}
-	return Migration{}, &ops.Error{Message: prefix + ops.PrintableName(nameOrVersion) + ".", Hint: v.lastMigrationHint()}
+	return Migration{}, &ops.Error{Message: prefix + ops.PrintableName(nameOrVersion) + ".", Hint: s.lastMigrationHint()}
 }
 
-func (v Status) lastMigrationHint() string {
-	if len(v.set.Migrations) == 0 {
+func (s Status) lastMigrationHint() string {
+	if len(s.set.Migrations) == 0 {
 		return "It is empty."
 	}
-	return "The last one is " + ops.PrintableName(v.set.Migrations[len(v.set.Migrations)-1].Name) + "."
+	return "The last one is " + ops.PrintableName(s.set.Migrations[len(s.set.Migrations)-1].Name) + "."
 }
 
 // versionText returns the current version for use in a sentence.
-func (v Status) versionText() string {
-	return cmp.Or(ops.PrintableName(v.CurrentName()), "the beginning")
+func (s Status) versionText() string {
+	return cmp.Or(ops.PrintableName(s.CurrentName()), "the beginning")
 }
 
 // nothingPendingHint names migrations and files that somebody may expect to be pending, although the tool will not apply them.
-func (v Status) nothingPendingHint() string {
+func (s Status) nothingPendingHint() string {
 	var hints []string
-	if perhapsNeverRun := slices.Concat(v.OutOfOrder, v.Unconfirmed); len(perhapsNeverRun) > 0 {
+	if perhapsNeverRun := slices.Concat(s.OutOfOrder, s.Unconfirmed); len(perhapsNeverRun) > 0 {
 		hints = append(hints, "Older, and possibly never applied: "+ops.JoinNames(perhapsNeverRun, len(perhapsNeverRun))+".")
 	}
-	if len(v.IgnoredFiles) > 0 {
-		hints = append(hints, "The tool ignores "+ops.JoinNames(v.IgnoredFiles, len(v.IgnoredFiles))+".")
+	if len(s.IgnoredFiles) > 0 {
+		hints = append(hints, "The tool ignores "+ops.JoinNames(s.IgnoredFiles, len(s.IgnoredFiles))+".")
 	}
 	return strings.Join(hints, " ")
 }

@@ -63,13 +63,13 @@ const prisma8Message = "dbbot does not support the new format of Prisma 8 yet (o
 	"It supports Prisma 5 to 7."
 
 // isPrisma8 reports whether a directory is a migration of Prisma 8 or contains some. Prisma 8 makes a folder for each application.
-func (r *folderReader) isPrisma8(dir string) bool {
-	if _, err := fs.Stat(r.files, dir+"/migration.sql"); err == nil {
+func (f *folderReader) isPrisma8(dir string) bool {
+	if _, err := fs.Stat(f.files, dir+"/migration.sql"); err == nil {
 		return false
 	}
 	for _, levels := range []string{"/", "/*/", "/*/*/", "/*/*/*/"} {
 		for _, name := range []string{"ops.json", "migration.json"} {
-			if found, _ := fs.Glob(r.files, dir+levels+name); len(found) > 0 { // an error means that dir is not a valid pattern
+			if found, _ := fs.Glob(f.files, dir+levels+name); len(found) > 0 { // an error means that dir is not a valid pattern
 				return true
 			}
 		}
@@ -77,40 +77,40 @@ func (r *folderReader) isPrisma8(dir string) bool {
 	return false
 }
 
-func (r *folderReader) readPrismaMigration(name string) (m Migration, err error) {
+func (f *folderReader) readPrismaMigration(name string) (m Migration, err error) {
 	m.Name = name
 	upPath := name + "/migration.sql"
-	if _, statErr := fs.Stat(r.files, upPath); errors.Is(statErr, fs.ErrNotExist) {
+	if _, statErr := fs.Stat(f.files, upPath); errors.Is(statErr, fs.ErrNotExist) {
 		fault := "Directory " + ops.PrintableName(name) + " has no migration.sql."
-		if found, _ := fs.Glob(r.files, name+"/*/migration.sql"); len(found) > 0 { // an error means that name is not a valid pattern
+		if found, _ := fs.Glob(f.files, name+"/*/migration.sql"); len(found) > 0 { // an error means that name is not a valid pattern
 			fault += " Its subdirectories have one: set dir to this directory."
 		}
-		r.addFault(fault)
+		f.addFault(fault)
 		m.Up = &File{Path: upPath}
 	} else {
-		m.Up, err = r.readFileOrAddFault(upPath)
+		m.Up, err = f.readFileOrAddFault(upPath)
 		if err != nil {
 			return m, err
 		}
 	}
-	if _, err := fs.Lstat(r.files, name+"/down.sql"); err == nil {
-		m.Down, err = r.readFileOrAddFault(name + "/down.sql")
+	if _, err := fs.Lstat(f.files, name+"/down.sql"); err == nil {
+		m.Down, err = f.readFileOrAddFault(name + "/down.sql")
 		return m, err
 	}
 	return m, nil
 }
 
 // checkPrismaRootFile checks an entry that is not a directory. Prisma reads only migration_lock.toml.
-func (r *folderReader) checkPrismaRootFile(e fs.DirEntry) error {
+func (f *folderReader) checkPrismaRootFile(e fs.DirEntry) error {
 	switch {
 	case e.Name() == "migration_lock.toml":
-		lock, err := r.readFileOrAddFault(e.Name())
+		lock, err := f.readFileOrAddFault(e.Name())
 		if err != nil {
 			return err
 		}
-		r.checkPrismaProvider(lock.SQL)
+		f.checkPrismaProvider(lock.SQL)
 	case strings.EqualFold(extension(e.Name()), ".sql") || e.Type()&fs.ModeSymlink != 0:
-		r.set.IgnoredFiles = append(r.set.IgnoredFiles, e.Name())
+		f.set.IgnoredFiles = append(f.set.IgnoredFiles, e.Name())
 	}
 	return nil
 }
@@ -128,9 +128,9 @@ func otherDatabaseKind(file []byte) string {
 }
 
 // checkPrismaProvider reports a folder for another kind of database, which Prisma refuses (P3019).
-func (r *folderReader) checkPrismaProvider(lock []byte) {
+func (f *folderReader) checkPrismaProvider(lock []byte) {
 	if kind := otherDatabaseKind(lock); kind != "" {
-		r.addFault("migration_lock.toml says that these migrations are for " + ops.PrintableName(kind) + ", not for PostgreSQL.")
+		f.addFault("migration_lock.toml says that these migrations are for " + ops.PrintableName(kind) + ", not for PostgreSQL.")
 	}
 }
 
@@ -144,17 +144,17 @@ func (prisma) compareFolderWithHistory(v *Status) {
 }
 
 // setVersionAndFailedFromPrismaRows returns the row that counts for each name. The row of a failed migration is dirty. setVersionAndFailedFromPrismaRows also sets Failed and CurrentVersion.
-func (v *Status) setVersionAndFailedFromPrismaRows() (rowsByName map[string]HistoryRow) {
+func (s *Status) setVersionAndFailedFromPrismaRows() (rowsByName map[string]HistoryRow) {
 	rows := map[string]HistoryRow{}
-	for _, row := range v.history.Rows {
+	for _, row := range s.history.Rows {
 		switch {
 		case row.hasFailed():
 			row.Dirty = true
-			if !slices.Contains(v.Failed, row.Name) {
-				v.Failed = append(v.Failed, row.Name)
+			if !slices.Contains(s.Failed, row.Name) {
+				s.Failed = append(s.Failed, row.Name)
 			}
 		case row.isApplied():
-			v.CurrentVersion = row.Name
+			s.CurrentVersion = row.Name
 		default:
 			continue
 		}

@@ -20,23 +20,23 @@ type RenamedMigration struct {
 
 // findRenamedMigrations finds renamed migrations by their SQL or, failing that, by their titles. It ignores files without statements,
 // since many of them may be equal.
-func (v *Status) findRenamedMigrations() {
-	missingNames := v.missingFilesBySum()
+func (s *Status) findRenamedMigrations() {
+	missingNames := s.missingFilesBySum()
 	if len(missingNames) == 0 {
 		return
 	}
-	for _, m := range v.Pending {
+	for _, m := range s.Pending {
 		if m.Up == nil || m.Up.IsBlank() {
 			continue
 		}
-		if oldNames := v.findJoinedFiles(m.Up.SQL, missingNames); oldNames != nil {
-			v.Renamed = append(v.Renamed, RenamedMigration{Name: m.Name, OldNames: oldNames})
+		if oldNames := s.findJoinedFiles(m.Up.SQL, missingNames); oldNames != nil {
+			s.Renamed = append(s.Renamed, RenamedMigration{Name: m.Name, OldNames: oldNames})
 			continue
 		}
 		title := migrationTitle(m.Name)
 		for _, name := range missingNames {
 			if title != "" && title == migrationTitle(name) {
-				v.Renamed = append(v.Renamed, RenamedMigration{m.Name, []string{name}, true})
+				s.Renamed = append(s.Renamed, RenamedMigration{m.Name, []string{name}, true})
 				break
 			}
 		}
@@ -48,10 +48,10 @@ func migrationTitle(name string) string { return strings.TrimLeft(name, "0123456
 
 // missingFilesBySum returns the names of migrations that the database ran and the folder does not have. The keys are the
 // checksums of their SQL.
-func (v *Status) missingFilesBySum() (namesBySum map[string]string) {
+func (s *Status) missingFilesBySum() (namesBySum map[string]string) {
 	missingNames := map[string]string{}
-	for name, sum := range v.Tool.Definition().appliedChecksumsForRenames(v) {
-		m, found := v.findMigration(name)
+	for name, sum := range s.Tool.Definition().appliedChecksumsForRenames(s) {
+		m, found := s.findMigration(name)
 		if sum != "" && (!found || m.Name != name) {
 			missingNames[sum] = name
 		}
@@ -67,7 +67,7 @@ const (
 
 // findJoinedFiles returns the names of the files that sql consists of, one after the other. Line endings do not matter. The
 // result is nil if sql has other SQL, too.
-func (v *Status) findJoinedFiles(sql []byte, namesBySum map[string]string) []string {
+func (s *Status) findJoinedFiles(sql []byte, namesBySum map[string]string) []string {
 	for sum, name := range namesBySum {
 		if MatchesSumIgnoringLineEndings(sum, sql) {
 			return []string{name}
@@ -77,7 +77,7 @@ func (v *Status) findJoinedFiles(sql []byte, namesBySum map[string]string) []str
 	for _, text := range [][]byte{sql, unix, bytes.ReplaceAll(unix, []byte("\n"), []byte("\r\n"))} {
 		var names []string
 		for len(text) <= maxJoinedBytes && ops.FirstSQLTokenOffset(text) < len(text) {
-			name, rest := v.cutMatchingFile(text, namesBySum)
+			name, rest := s.cutMatchingFile(text, namesBySum)
 			if name == "" {
 				names = nil
 				break
@@ -93,8 +93,8 @@ func (v *Status) findJoinedFiles(sql []byte, namesBySum map[string]string) []str
 
 // cutMatchingFile returns the name of the file with which sql begins, and the SQL behind that file. It skips comment lines before
 // the file.
-func (v *Status) cutMatchingFile(sql []byte, sums map[string]string) (name string, rest []byte) {
-	ignoredCharacters := v.Tool.Definition().ignoredCharacters
+func (s *Status) cutMatchingFile(sql []byte, sums map[string]string) (name string, rest []byte) {
+	ignoredCharacters := s.Tool.Definition().ignoredCharacters
 	for range maxAddedComments {
 		sum, end := sha256.New(), 0
 		for line := range bytes.Lines(sql) {
@@ -118,10 +118,10 @@ func (v *Status) cutMatchingFile(sql []byte, sums map[string]string) (name strin
 
 // AlreadyRanError returns the error for a migration that would run a second time. Its hint names the command that marks the
 // migration as applied.
-func (v Status) AlreadyRanError(renamed RenamedMigration) *ops.Error {
+func (s Status) AlreadyRanError(renamed RenamedMigration) *ops.Error {
 	hint := "migrate resolve " + ops.PrintableName(renamed.Name) + " applied marks it as applied"
-	if v.Tool.Definition().StoresOnlyVersion {
-		hint = v.markAppliedHint(renamed.Name)
+	if s.Tool.Definition().StoresOnlyVersion {
+		hint = s.markAppliedHint(renamed.Name)
 	}
 	oldNames := ops.JoinNames(renamed.OldNames, len(renamed.OldNames))
 	if renamed.Edited {
@@ -138,18 +138,18 @@ func (v Status) AlreadyRanError(renamed RenamedMigration) *ops.Error {
 
 // markAppliedHint says how golang-migrate's history can get the migration. golang-migrate stores only one version, so the migrations
 // before this one must run first.
-func (v Status) markAppliedHint(name string) string {
-	m, _ := v.findMigration(name)
-	hint := "migrate force " + v.RecordedVersion(m) + " marks it as applied"
-	i := slices.IndexFunc(v.Pending, func(p Migration) bool { return p.Name == name })
+func (s Status) markAppliedHint(name string) string {
+	m, _ := s.findMigration(name)
+	hint := "migrate force " + s.RecordedVersion(m) + " marks it as applied"
+	i := slices.IndexFunc(s.Pending, func(p Migration) bool { return p.Name == name })
 	if i == 0 {
 		return hint
 	}
-	hint = "migrate up to " + v.RecordedVersion(v.Pending[i-1]) + " runs the migrations before it. Then " + hint
-	if v.isAtUnknownVersion() {
+	hint = "migrate up to " + s.RecordedVersion(s.Pending[i-1]) + " runs the migrations before it. Then " + hint
+	if s.isAtUnknownVersion() {
 		last := NoVersion
-		if n := len(v.Applied); n > 0 {
-			last = v.RecordedVersion(v.Applied[n-1])
+		if n := len(s.Applied); n > 0 {
+			last = s.RecordedVersion(s.Applied[n-1])
 		}
 		hint = "migrate force " + last + " sets a version of the folder. Then " + hint
 	}

@@ -39,18 +39,18 @@ const otherTool = "another tool"
 
 // explainEmptyFolder adds a fault if the folder has files but no migration of its tool. The reason may be files of another
 // tool, migrations in a folder below, or file names that the tool ignores. An empty folder has no fault.
-func (r *folderReader) explainEmptyFolder() {
-	supported, found := r.searchForTools()
+func (f *folderReader) explainEmptyFolder() {
+	supported, found := f.searchForTools()
 	if len(supported) > 0 {
 		found = supported[0]
 	}
 	if found.name == prisma8Tool {
-		r.addFault(prisma8Message)
+		f.addFault(prisma8Message)
 	} else if found.name != "" {
-		r.addFault("The folder has no " + string(r.set.Tool) + " migrations. " + found.configurationHint(r.set.Tool))
-	} else if len(r.set.IgnoredFiles) > 0 {
-		ignoredNames := ops.JoinNames(r.set.IgnoredFiles, len(r.set.IgnoredFiles))
-		r.addFault("The folder has no " + string(r.set.Tool) + " migrations. " + string(r.set.Tool) + " ignores " + ignoredNames + ".")
+		f.addFault("The folder has no " + string(f.set.Tool) + " migrations. " + found.configurationHint(f.set.Tool))
+	} else if len(f.set.IgnoredFiles) > 0 {
+		ignoredNames := ops.JoinNames(f.set.IgnoredFiles, len(f.set.IgnoredFiles))
+		f.addFault("The folder has no " + string(f.set.Tool) + " migrations. " + string(f.set.Tool) + " ignores " + ignoredNames + ".")
 	}
 }
 
@@ -120,12 +120,12 @@ func FindFolderAndTool(dir string) (Folder, error) {
 // otherDatabasePath matches the path of migrations for another kind of database. golang-migrate also supports these.
 var otherDatabasePath = lazyregexp.New(`(?i)(?:^|[^a-z])(?:clickhouse|mysql|mariadb|sqlite3?|mssql|sqlserver|cassandra|mongo(?:db)?)(?:[^a-z]|$)`)
 
-func (r *folderReader) isForOtherDatabase(dir string) bool {
+func (f *folderReader) isForOtherDatabase(dir string) bool {
 	if otherDatabasePath.MatchString(dir) {
 		return true
 	}
 	for _, name := range []string{"migration_lock.toml", drizzleJournal} {
-		text, _ := r.readBytes(path.Join(dir, name)) // empty if there is no such file
+		text, _ := f.readBytes(path.Join(dir, name)) // empty if there is no such file
 		if otherDatabaseKind(text) != "" {
 			return true
 		}
@@ -141,27 +141,27 @@ type detectedTool struct{ dir, file, name string }
 
 // searchForTools searches the folder, and the folders below, for migrations of tools that dbbot supports. other is the first other tool
 // that it has found. Without any tool, other may be a folder with SQL files of unknown purpose.
-func (r *folderReader) searchForTools() (supported []detectedTool, other detectedTool) {
-	supported, other = r.searchLevels(maxSearchDepth, false)
-	if len(supported) == 0 && other.name == "" && r.schemaFile == "" && len(r.set.IgnoredFiles) == 0 {
-		return r.searchLevels(maxAnySQLDepth, true)
+func (f *folderReader) searchForTools() (supported []detectedTool, other detectedTool) {
+	supported, other = f.searchLevels(maxSearchDepth, false)
+	if len(supported) == 0 && other.name == "" && f.schemaFile == "" && len(f.set.IgnoredFiles) == 0 {
+		return f.searchLevels(maxAnySQLDepth, true)
 	}
 	return supported, other
 }
 
 // searchLevels searches level by level, and not below a folder with migrations.
-func (r *folderReader) searchLevels(maxDepth int, matchesAnySQL bool) (supported []detectedTool, other detectedTool) {
+func (f *folderReader) searchLevels(maxDepth int, matchesAnySQL bool) (supported []detectedTool, other detectedTool) {
 	remaining := maxSearchedEntries
 	level := []string{"."}
 	for depth := 0; depth <= maxDepth && len(level) > 0; depth++ {
 		var nextLevel []string
 		for _, dir := range level {
-			entries, err := fs.ReadDir(r.files, dir)
+			entries, err := fs.ReadDir(f.files, dir)
 			remaining -= len(entries)
 			if err != nil || remaining < 0 {
 				continue
 			}
-			found := r.detectFolder(dir, entries, matchesAnySQL)
+			found := f.detectFolder(dir, entries, matchesAnySQL)
 			if Tool(found.name).IsSupported() {
 				supported = append(supported, found)
 				continue
@@ -170,8 +170,8 @@ func (r *folderReader) searchLevels(maxDepth int, matchesAnySQL bool) (supported
 				other = found
 			}
 			for _, e := range entries {
-				if r.schemaFile == "" && schemaFileName.MatchString(e.Name()) {
-					r.schemaFile = path.Join(dir, e.Name())
+				if f.schemaFile == "" && schemaFileName.MatchString(e.Name()) {
+					f.schemaFile = path.Join(dir, e.Name())
 				}
 				if e.IsDir() && !skippedFolder.MatchString(e.Name()) {
 					nextLevel = append(nextLevel, path.Join(dir, e.Name()))
@@ -187,8 +187,8 @@ func (r *folderReader) searchLevels(maxDepth int, matchesAnySQL bool) (supported
 var skippedFolder = lazyregexp.New(`(?i)^(?:\..*|node_modules|vendor|dist|build|target|testdata|tests?|__tests__|e2e|fixtures|examples?|demo)$`)
 
 // detectFolder returns the tool to which a folder belongs.
-func (r *folderReader) detectFolder(dir string, entries []fs.DirEntry, matchesAnySQL bool) detectedTool {
-	if file := r.findDrizzleFile(dir, entries); file != "" {
+func (f *folderReader) detectFolder(dir string, entries []fs.DirEntry, matchesAnySQL bool) detectedTool {
+	if file := f.findDrizzleFile(dir, entries); file != "" {
 		return detectedTool{dir, file, string(Drizzle)}
 	}
 	sampled := 0
@@ -196,10 +196,10 @@ func (r *folderReader) detectFolder(dir string, entries []fs.DirEntry, matchesAn
 		isSQL := !e.IsDir() && strings.EqualFold(extension(e.Name()), ".sql")
 		var sql []byte
 		if isSQL && sampled < maxSampledSQLFiles {
-			sql, _ = r.readBytes(path.Join(dir, e.Name())) // if this fails, only the name counts
+			sql, _ = f.readBytes(path.Join(dir, e.Name())) // if this fails, only the name counts
 			sampled++
 		}
-		tool := r.detectTool(dir, e, sql)
+		tool := f.detectTool(dir, e, sql)
 		if tool == "" && isSQL && matchesAnySQL {
 			tool = otherTool
 		}
@@ -211,15 +211,15 @@ func (r *folderReader) detectFolder(dir string, entries []fs.DirEntry, matchesAn
 }
 
 // configurationHint says which settings would match the migrations that were found, or which tools dbbot supports.
-func (t detectedTool) configurationHint(configured Tool) string {
-	sentence := "Found migrations of " + t.name + ": " + ops.PrintableName(t.file)
+func (d detectedTool) configurationHint(configured Tool) string {
+	sentence := "Found migrations of " + d.name + ": " + ops.PrintableName(d.file)
 	switch {
-	case t.name == string(configured) && t.dir != ".":
-		return "Set dir to " + ops.PrintableName(t.dir) + "."
-	case Tool(t.name).IsSupported():
-		sentence += ". Set tool: " + t.name
-		if t.dir != "." {
-			sentence += " and dir: " + ops.PrintableName(t.dir)
+	case d.name == string(configured) && d.dir != ".":
+		return "Set dir to " + ops.PrintableName(d.dir) + "."
+	case Tool(d.name).IsSupported():
+		sentence += ". Set tool: " + d.name
+		if d.dir != "." {
+			sentence += " and dir: " + ops.PrintableName(d.dir)
 		}
 		return sentence + "."
 	}
@@ -228,26 +228,26 @@ func (t detectedTool) configurationHint(configured Tool) string {
 
 // detectTool returns the name of the tool to which a directory entry belongs, or "" if the entry does not tell. sql is the content of an
 // SQL file.
-func (r *folderReader) detectTool(dir string, e fs.DirEntry, sql []byte) string {
+func (f *folderReader) detectTool(dir string, e fs.DirEntry, sql []byte) string {
 	name := e.Name()
 	if e.IsDir() {
-		if r.fileExists(path.Join(dir, name, "migration.sql")) {
+		if f.fileExists(path.Join(dir, name, "migration.sql")) {
 			return string(Prisma)
 		}
 		mayBePrisma8 := dir == "." || name == "migrations" || path.Base(dir) == "migrations"
-		if mayBePrisma8 && r.isPrisma8(path.Join(dir, name)) {
+		if mayBePrisma8 && f.isPrisma8(path.Join(dir, name)) {
 			return prisma8Tool
 		}
 		return ""
 	}
-	if supabaseFileName.MatchString(name) && r.isSupabaseFolder(dir) {
+	if supabaseFileName.MatchString(name) && f.isSupabaseFolder(dir) {
 		return string(Supabase)
 	}
 	if _, err := source.Parse(name); err == nil {
 		return string(GolangMigrate)
 	}
 	switch {
-	case name == "migration_lock.toml" && r.set.Tool != Prisma:
+	case name == "migration_lock.toml" && f.set.Tool != Prisma:
 		return string(Prisma)
 	case otherToolFileName.MatchString(name), otherToolLine.Match(sql):
 		return otherTool

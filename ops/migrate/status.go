@@ -43,42 +43,42 @@ type Status struct {
 }
 
 // BranchConflicts returns the migrations of the folder that contradict each other, with what to do in this database.
-func (v Status) BranchConflicts() (sentences []string) {
-	isPending := func(name string) bool { return slices.Contains(Names(v.Pending), name) }
-	for _, c := range v.set.BranchConflicts {
+func (s Status) BranchConflicts() (sentences []string) {
+	isPending := func(name string) bool { return slices.Contains(Names(s.Pending), name) }
+	for _, c := range s.set.BranchConflicts {
 		sentences = append(sentences, c.String()+" "+c.Advice(isPending))
 	}
 	return sentences
 }
 
 // CurrentName returns CurrentVersion, or the name of its migration if people know the tool's migrations by their names.
-func (v Status) CurrentName() string {
-	if v.currentName != "" {
-		return v.currentName
+func (s Status) CurrentName() string {
+	if s.currentName != "" {
+		return s.currentName
 	}
-	if v.Tool.Definition().UsesNames {
-		for _, m := range v.Applied {
-			if v.RecordedVersion(m) == v.CurrentVersion {
+	if s.Tool.Definition().UsesNames {
+		for _, m := range s.Applied {
+			if s.RecordedVersion(m) == s.CurrentVersion {
 				return m.Name
 			}
 		}
 	}
-	return v.CurrentVersion
+	return s.CurrentVersion
 }
 
-func (s MigrationSet) CompareWith(h History) Status {
+func (m MigrationSet) CompareWith(h History) Status {
 	v := Status{
-		Tool: s.Tool, set: s, history: h,
-		Faults: slices.Clone(s.Faults), IgnoredFiles: s.IgnoredFiles, Notes: slices.Clone(s.Notes),
+		Tool: m.Tool, set: m, history: h,
+		Faults: slices.Clone(m.Faults), IgnoredFiles: m.IgnoredFiles, Notes: slices.Clone(m.Notes),
 	}
 	v.reportAndUseMisplacedHistory()
-	s.Tool.Definition().compareFolderWithHistory(&v)
+	m.Tool.Definition().compareFolderWithHistory(&v)
 	v.findRenamedMigrations()
 	v.clearFailedWhileRunning()
 	v.removeAcceptedDifferences()
-	for _, m := range s.Migrations {
-		if !m.IsReversible() {
-			v.Irreversible = append(v.Irreversible, m.Name)
+	for _, migration := range m.Migrations {
+		if !migration.IsReversible() {
+			v.Irreversible = append(v.Irreversible, migration.Name)
 		}
 	}
 	return v
@@ -86,47 +86,47 @@ func (s MigrationSet) CompareWith(h History) Status {
 
 // compareEachMigration compares the files with the rows of the tool's table, for tools that have a row for each migration. A
 // failed migration has a dirty row, and is neither applied nor pending. newestAppliedVersion is the highest applied version, if the caller knows it already.
-func (v *Status) compareEachMigration(rows map[string]HistoryRow, newestAppliedVersion string, matches func(sum string, sql []byte) bool) {
-	for _, m := range v.set.Migrations {
-		version := v.RecordedVersion(m)
+func (s *Status) compareEachMigration(rows map[string]HistoryRow, newestAppliedVersion string, matches func(sum string, sql []byte) bool) {
+	for _, m := range s.set.Migrations {
+		version := s.RecordedVersion(m)
 		row, found := rows[version]
 		delete(rows, version)
 		switch {
 		case !found:
-			v.Pending = append(v.Pending, m)
+			s.Pending = append(s.Pending, m)
 			continue
 		case row.Dirty:
 			continue
 		case row.Checksum != "" && m.Up.Sum != "" && !matches(row.Checksum, m.Up.SQL):
-			v.Edited = append(v.Edited, m.Name)
+			s.Edited = append(s.Edited, m.Name)
 		}
-		v.Applied = append(v.Applied, m)
+		s.Applied = append(s.Applied, m)
 		newestAppliedVersion = max(newestAppliedVersion, version)
 	}
 	for name, row := range rows {
 		if !row.Dirty {
-			v.MissingFromFolder = append(v.MissingFromFolder, name)
+			s.MissingFromFolder = append(s.MissingFromFolder, name)
 		}
 	}
-	slices.Sort(v.MissingFromFolder)
-	for _, m := range v.Pending {
-		if v.RecordedVersion(m) < newestAppliedVersion {
-			v.OutOfOrder = append(v.OutOfOrder, m.Name)
+	slices.Sort(s.MissingFromFolder)
+	for _, m := range s.Pending {
+		if s.RecordedVersion(m) < newestAppliedVersion {
+			s.OutOfOrder = append(s.OutOfOrder, m.Name)
 		}
 	}
 }
 
 // findMigration finds a migration by its name or by its version. For golang-migrate, leading zeros of the version do not matter.
-func (v Status) findMigration(nameOrVersion string) (Migration, bool) {
-	for _, m := range v.set.Migrations {
+func (s Status) findMigration(nameOrVersion string) (Migration, bool) {
+	for _, m := range s.set.Migrations {
 		if m.Name == nameOrVersion {
 			return m, true
 		}
 	}
 	version, ok := leadingNumber(nameOrVersion)
 	isVersion := ok && isNumber(nameOrVersion)
-	definition := v.Tool.Definition()
-	for _, m := range v.set.Migrations {
+	definition := s.Tool.Definition()
+	for _, m := range s.set.Migrations {
 		isMatch := isVersion && m.Version == version
 		if !definition.StoresOnlyVersion {
 			isMatch = definition.RecordedVersion(m) == nameOrVersion
@@ -146,14 +146,14 @@ func isNumber(s string) bool {
 // reportAndUseMisplacedHistory reports if the migration history is not where the tool looks. If the tool's table is missing or empty,
 // but another schema has such a table, reportAndUseMisplacedHistory adds a fault, since to begin with the first file could run
 // everything twice.
-func (v *Status) reportAndUseMisplacedHistory() {
-	for _, note := range []string{v.history.MovedTableNote, v.history.MisplacedRecordNote} {
+func (s *Status) reportAndUseMisplacedHistory() {
+	for _, note := range []string{s.history.MovedTableNote, s.history.MisplacedRecordNote} {
 		if note != "" {
-			v.Notes = append(v.Notes, note)
+			s.Notes = append(s.Notes, note)
 		}
 	}
-	found := slices.DeleteFunc(slices.Clone(v.history.OtherHistoryTables), func(t OtherHistoryTable) bool {
-		return !v.Tool.Definition().StoresOnlyVersion && !slices.ContainsFunc(t.Rows, v.hasMigrationOf)
+	found := slices.DeleteFunc(slices.Clone(s.history.OtherHistoryTables), func(t OtherHistoryTable) bool {
+		return !s.Tool.Definition().StoresOnlyVersion && !slices.ContainsFunc(t.Rows, s.hasMigrationOf)
 	})
 	if len(found) == 0 {
 		return
@@ -163,26 +163,26 @@ func (v *Status) reportAndUseMisplacedHistory() {
 		tables = append(tables, t.Table)
 	}
 	_, tableName, _ := strings.Cut(tables[0], ".")
-	v.Faults = append(v.Faults, "There is no migration history where "+string(v.Tool)+" looks, but "+
+	s.Faults = append(s.Faults, "There is no migration history where "+string(s.Tool)+" looks, but "+
 		ops.JoinNames(tables, len(tables))+" "+ops.Plural(len(tables), "has", "have")+" one. Has the search path changed? "+
 		"To continue there, set migrations.table to "+ops.PrintableName(tables[0])+". "+
 		"To start a new history, set it to schema."+ops.PrintableName(tableName)+".")
 	if len(found) == 1 { // people then see the status according to this table
-		v.history.Rows = found[0].Rows
+		s.history.Rows = found[0].Rows
 	}
 }
 
 // hasMigrationOf reports whether the folder has the migration of a row of Prisma's table. Several applications often share a
 // database, each with its own schema.
-func (v *Status) hasMigrationOf(r HistoryRow) bool {
-	return slices.ContainsFunc(v.set.Migrations, func(m Migration) bool { return m.Name == r.Name })
+func (s *Status) hasMigrationOf(r HistoryRow) bool {
+	return slices.ContainsFunc(s.set.Migrations, func(m Migration) bool { return m.Name == r.Name })
 }
 
 // clearFailedWhileRunning clears Failed while a migration runs, since the tools store the same for a running and a failed migration.
-func (v *Status) clearFailedWhileRunning() {
-	v.Running = v.history.Running
-	if v.Running != nil {
-		v.Failed = nil
+func (s *Status) clearFailedWhileRunning() {
+	s.Running = s.history.Running
+	if s.Running != nil {
+		s.Failed = nil
 	}
 }
 
@@ -201,9 +201,9 @@ type HistoryRow struct {
 }
 
 // hasFailed reports whether Prisma refuses to continue because of this row (P3009).
-func (r HistoryRow) hasFailed() bool { return r.Finished == nil && r.RolledBack == nil }
+func (h HistoryRow) hasFailed() bool { return h.Finished == nil && h.RolledBack == nil }
 
-func (r HistoryRow) isApplied() bool { return r.Finished != nil && r.RolledBack == nil }
+func (h HistoryRow) isApplied() bool { return h.Finished != nil && h.RolledBack == nil }
 
 // RecordedStep is a step that dbbot ran, as dbbot recorded it in the target database.
 type RecordedStep struct {
@@ -217,7 +217,7 @@ type RecordedStep struct {
 }
 
 // versionNumber returns the number at the start of golang-migrate's names.
-func (o RecordedStep) versionNumber() (uint64, bool) { return leadingNumber(o.Name) }
+func (r RecordedStep) versionNumber() (uint64, bool) { return leadingNumber(r.Name) }
 
 func leadingNumber(name string) (number uint64, ok bool) {
 	n := 0
@@ -305,38 +305,38 @@ func (p PartialMigration) matchesStartOf(file *File) bool {
 
 // findResumeStep returns the step that continues a failed migration after its last applied statement. The result is nil if no
 // migration failed, if nobody knows how far it came, or if the applied part of its file has changed.
-func (v Status) findResumeStep() *Step {
-	partial := v.history.Partial
-	if partial == nil || len(v.Failed) != 1 || len(v.Faults) > 0 {
+func (s Status) findResumeStep() *Step {
+	partial := s.history.Partial
+	if partial == nil || len(s.Failed) != 1 || len(s.Faults) > 0 {
 		return nil
 	}
-	m, found := v.findMigration(partial.Name)
+	m, found := s.findMigration(partial.Name)
 	if !found || m.Up == nil {
 		return nil
 	}
-	if !partial.matchesStartOf(m.Up) || v.RecordedVersion(m) != partial.To {
+	if !partial.matchesStartOf(m.Up) || s.RecordedVersion(m) != partial.To {
 		return nil
 	}
 	return &Step{Migration: m, From: partial.From, To: partial.To, Resume: true, AppliedStatements: partial.AppliedStatements}
 }
 
 // FindResumableMigration returns the failed migration that PlanUp can continue. found is false if there is none.
-func (v Status) FindResumableMigration() (partial PartialMigration, found bool) {
-	if v.findResumeStep() == nil {
+func (s Status) FindResumableMigration() (partial PartialMigration, found bool) {
+	if s.findResumeStep() == nil {
 		return PartialMigration{}, false
 	}
-	return *v.history.Partial, true
+	return *s.history.Partial, true
 }
 
 // CanBeginStep reports whether the database is at the point where the step begins: at the version before it or, for a resumed step,
 // after the last statement that was applied.
-func (v Status) CanBeginStep(s Step) bool {
-	if !s.Resume {
-		return len(v.Failed) == 0 && v.CurrentVersion == s.From
+func (s Status) CanBeginStep(step Step) bool {
+	if !step.Resume {
+		return len(s.Failed) == 0 && s.CurrentVersion == step.From
 	}
-	partial := v.history.Partial
-	if partial == nil || len(v.Failed) != 1 || partial.Name != s.Migration.Name {
+	partial := s.history.Partial
+	if partial == nil || len(s.Failed) != 1 || partial.Name != step.Migration.Name {
 		return false
 	}
-	return partial.matchesStartOf(s.File()) && partial.To == s.To && partial.AppliedStatements == s.AppliedStatements
+	return partial.matchesStartOf(step.File()) && partial.To == step.To && partial.AppliedStatements == step.AppliedStatements
 }

@@ -48,7 +48,7 @@ type supabase struct {
 }
 
 // readFolder reads the files that the Supabase CLI sees. The CLI compares versions as text.
-func (t supabase) readFolder(r *folderReader, entries []fs.DirEntry) error {
+func (s supabase) readFolder(r *folderReader, entries []fs.DirEntry) error {
 	r.dropsByteOrderMark = true
 	for i, e := range entries {
 		name := e.Name()
@@ -70,14 +70,14 @@ func (t supabase) readFolder(r *folderReader, entries []fs.DirEntry) error {
 		}
 		r.set.Migrations = append(r.set.Migrations, Migration{Name: strings.TrimSuffix(name, ".sql"), Up: file})
 	}
-	slices.SortStableFunc(r.set.Migrations, func(a, b Migration) int { return cmp.Compare(t.RecordedVersion(a), t.RecordedVersion(b)) })
+	slices.SortStableFunc(r.set.Migrations, func(a, b Migration) int { return cmp.Compare(s.RecordedVersion(a), s.RecordedVersion(b)) })
 	for i, m := range r.set.Migrations {
 		if i == 0 {
 			continue
 		}
 		previous := r.set.Migrations[i-1]
-		version := t.RecordedVersion(m)
-		if version == t.RecordedVersion(previous) {
+		version := s.RecordedVersion(m)
+		if version == s.RecordedVersion(previous) {
 			r.addFault("Version " + version + " has two files: " + ops.PrintableName(previous.Up.Path) + " and " +
 				ops.PrintableName(m.Up.Path) + ". The Supabase CLI fails at the second one.")
 		}
@@ -94,21 +94,21 @@ func isSkippedSupabaseInitFile(name string) bool {
 	return err == nil && version < supabaseInitSkippedUntil
 }
 
-func (r *folderReader) noteMisnamedSupabaseFile(name string) {
+func (f *folderReader) noteMisnamedSupabaseFile(name string) {
 	if !strings.EqualFold(extension(name), ".sql") {
 		return
 	}
-	r.set.IgnoredFiles = append(r.set.IgnoredFiles, name)
+	f.set.IgnoredFiles = append(f.set.IgnoredFiles, name)
 	if match := misspelledSupabaseFile.FindStringSubmatch(name); match != nil {
 		corrected := match[1] + "_" + match[2] + ".sql"
-		r.addNote("The Supabase CLI ignores " + ops.PrintableName(name) + ". Rename it to " + ops.PrintableName(corrected) + ".")
+		f.addNote("The Supabase CLI ignores " + ops.PrintableName(name) + ". Rename it to " + ops.PrintableName(corrected) + ".")
 	}
 }
 
 // isSupabaseFolder reports whether dir, which is relative to the folder, is supabase/migrations. The Supabase CLI keeps its
 // migrations there.
-func (r *folderReader) isSupabaseFolder(dir string) bool {
-	fullPath := path.Join(filepath.ToSlash(r.configuredDir), dir)
+func (f *folderReader) isSupabaseFolder(dir string) bool {
+	fullPath := path.Join(filepath.ToSlash(f.configuredDir), dir)
 	return path.Base(fullPath) == "migrations" && path.Base(path.Dir(fullPath)) == "supabase"
 }
 
@@ -162,12 +162,12 @@ func removeCharacters(sql []byte, characters string) []byte {
 const supabaseIgnoredCharacters = " \t\r\n\f\v;"
 
 // missingFilesError returns the error for applied versions that have no file. The Supabase CLI refuses to continue then.
-func (v Status) missingFilesError() *ops.Error {
+func (s Status) missingFilesError() *ops.Error {
 	return &ops.Error{
-		Message: "The folder lacks " + ops.JoinNames(v.MissingFromFolder, len(v.MissingFromFolder)) +
+		Message: "The folder lacks " + ops.JoinNames(s.MissingFromFolder, len(s.MissingFromFolder)) +
 			", which the database has applied. The Supabase CLI refuses to continue.",
 		Hint: "Check that the folder is right and up to date. If this is intended, use migrate accept. To correct the history, use migrate resolve " +
-			ops.PrintableName(v.MissingFromFolder[0]) + " rolled-back.",
+			ops.PrintableName(s.MissingFromFolder[0]) + " rolled-back.",
 	}
 }
 
@@ -213,7 +213,7 @@ func (supabase) StartCheck(s HistoryStep) HistoryStatement {
 	return HistoryStatement{SQL: "SELECT FROM " + s.Table + " WHERE version = $1", Args: []any{s.To}, Rows: NoRow}
 }
 
-func (t supabase) UnfinishedRow(s HistoryStep) HistoryStatement { return t.StartCheck(s) }
+func (s supabase) UnfinishedRow(step HistoryStep) HistoryStatement { return s.StartCheck(step) }
 
 // Start makes the CLI wait until the end of the transaction, and then fail. Without a lock it could run the file at the same time.
 func (supabase) Start(s HistoryStep) []HistoryStatement {
@@ -222,7 +222,9 @@ func (supabase) Start(s HistoryStep) []HistoryStatement {
 	}}
 }
 
-func (t supabase) End(s HistoryStep) []HistoryStatement { return t.MarkApplied(s.Table, s.Migration) }
+func (s supabase) End(step HistoryStep) []HistoryStatement {
+	return s.MarkApplied(step.Table, step.Migration)
+}
 
 // MarkApplied returns the row that the CLI writes for an applied migration, and that its repair command writes to mark one as applied.
 func (supabase) MarkApplied(table string, m Migration) []HistoryStatement {
@@ -232,6 +234,6 @@ func (supabase) MarkApplied(table string, m Migration) []HistoryStatement {
 		version, name, script.SplitAsSupabase(string(m.Up.SQL)))
 }
 
-func (t supabase) MarkRolledBack(table string, m Migration) []HistoryStatement {
-	return buildChange("DELETE FROM "+table+" WHERE version = $1", t.RecordedVersion(m))
+func (s supabase) MarkRolledBack(table string, m Migration) []HistoryStatement {
+	return buildChange("DELETE FROM "+table+" WHERE version = $1", s.RecordedVersion(m))
 }

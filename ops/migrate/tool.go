@@ -148,8 +148,8 @@ const (
 	OneRow
 )
 
-func (c RowCount) Allows(n int64) bool {
-	return c == AnyRows || c == NoRow && n == 0 || c == OneRow && n == 1
+func (r RowCount) Allows(n int64) bool {
+	return r == AnyRows || r == NoRow && n == 0 || r == OneRow && n == 1
 }
 
 // noToolDefinition has a table that never exists.

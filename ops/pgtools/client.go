@@ -149,19 +149,19 @@ func findExecutable(path string) (programFile, bool) {
 var versionCache sync.Map // programFile to string
 
 // readVersion runs the program with --version, once for each content of the file.
-func (f programFile) readVersion() string {
-	if version, ok := versionCache.Load(f); ok {
+func (p programFile) readVersion() string {
+	if version, ok := versionCache.Load(p); ok {
 		return version.(string)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), versionTimeout)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, f.path, "--version")
+	cmd := exec.CommandContext(ctx, p.path, "--version")
 	cmd.Env = buildEnvironment()
 	out, err := cmd.Output()
 	if err != nil { // do not cache the failure
 		return ""
 	}
-	versionCache.Store(f, string(out))
+	versionCache.Store(p, string(out))
 	return string(out)
 }
 

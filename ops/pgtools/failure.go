@@ -77,24 +77,24 @@ type stderrReader struct {
 func newStderrReader(onLine func(string)) *stderrReader { return &stderrReader{onLine: onLine} }
 
 // maskPassword makes addLine hide the password. It ignores passwords under four characters, which would match parts of words.
-func (t *stderrReader) maskPassword(password string) {
+func (s *stderrReader) maskPassword(password string) {
 	if len(password) >= 4 {
-		t.password = password
+		s.password = password
 	}
 }
 
-func (t *stderrReader) readToEnd() {
-	reader := bufio.NewReaderSize(t.pipe, maxLineBytes)
+func (s *stderrReader) readToEnd() {
+	reader := bufio.NewReaderSize(s.pipe, maxLineBytes)
 	for {
 		line, err := reader.ReadSlice('\n')
 		if len(line) > 0 {
-			t.addLine(string(line))
+			s.addLine(string(line))
 		}
 		for errors.Is(err, bufio.ErrBufferFull) { // skip the rest of a long line
 			_, err = reader.ReadSlice('\n')
 		}
 		if err != nil {
-			_, _ = io.Copy(io.Discard, t.pipe) // the pipe is empty or closed
+			_, _ = io.Copy(io.Discard, s.pipe) // the pipe is empty or closed
 			return
 		}
 	}
@@ -103,25 +103,25 @@ func (t *stderrReader) readToEnd() {
 // copyRowPattern matches a row of a table in the context of an error of COPY.
 var copyRowPattern = lazyregexp.New(`(COPY .*, line \d+(?:, column [^:]*)?: ).*`)
 
-func (t *stderrReader) addLine(line string) {
-	if t.password != "" {
-		line = strings.ReplaceAll(line, t.password, "***")
+func (s *stderrReader) addLine(line string) {
+	if s.password != "" {
+		line = strings.ReplaceAll(line, s.password, "***")
 	}
 	line = copyRowPattern.ReplaceAllString(ops.Redact(strings.TrimRight(line, "\r\n")), `$1***`)
 	line = ops.Printable(line, maxLineBytes)
-	t.mu.Lock()
-	t.lastLines = append(t.lastLines, line)
-	if len(t.lastLines) > maxTailLines {
-		t.lastLines = t.lastLines[1:]
+	s.mu.Lock()
+	s.lastLines = append(s.lastLines, line)
+	if len(s.lastLines) > maxTailLines {
+		s.lastLines = s.lastLines[1:]
 	}
-	t.mu.Unlock()
-	if t.onLine != nil {
-		t.onLine(line)
+	s.mu.Unlock()
+	if s.onLine != nil {
+		s.onLine(line)
 	}
 }
 
-func (t *stderrReader) copyLastLines() []string {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return append([]string(nil), t.lastLines...)
+func (s *stderrReader) copyLastLines() []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return append([]string(nil), s.lastLines...)
 }

@@ -75,14 +75,14 @@ const (
 	maxReadDelay  = 8 * time.Millisecond
 )
 
-func (g *batchReader) Read(p []byte) (int, error) {
-	time.Sleep(g.delay) // 0 does not wait
-	n, err := g.pipe.Read(p)
+func (b *batchReader) Read(p []byte) (int, error) {
+	time.Sleep(b.delay) // 0 does not wait
+	n, err := b.pipe.Read(p)
 	switch {
 	case n < minStreamRead || n > pipeBufferSize/2: // a short answer, or the pipe is almost full
-		g.delay /= 4
+		b.delay /= 4
 	case n < pipeBufferSize/4:
-		g.delay = min(max(2*g.delay, minReadDelay), maxReadDelay)
+		b.delay = min(max(2*b.delay, minReadDelay), maxReadDelay)
 	}
 	return n, err
 }

@@ -49,26 +49,26 @@ func createSecretFiles(texts ...string) (*secretFiles, error) {
 }
 
 // rewriteFirst replaces the content of the first file. The next process that opens the file sees it.
-func (h *secretFiles) rewriteFirst(text string) error {
-	if _, err := h.files[0].WriteAt([]byte(text), 0); err != nil {
+func (s *secretFiles) rewriteFirst(text string) error {
+	if _, err := s.files[0].WriteAt([]byte(text), 0); err != nil {
 		return err
 	}
-	return h.files[0].Truncate(int64(len(text)))
+	return s.files[0].Truncate(int64(len(text)))
 }
 
-func (h *secretFiles) inheritedFiles() []*os.File { return h.files }
+func (s *secretFiles) inheritedFiles() []*os.File { return s.files }
 
 // pathForGrandchildren returns the path of the first file for a program that a shell of the child starts, because that shell may close
 // inherited files.
-func (h *secretFiles) pathForGrandchildren() string {
-	if h == nil {
+func (s *secretFiles) pathForGrandchildren() string {
+	if s == nil {
 		return nonexistentPath
 	}
-	return strings.Replace(h.paths[0], "self", "$PPID", 1)
+	return strings.Replace(s.paths[0], "self", "$PPID", 1)
 }
 
-func (h *secretFiles) release() {
-	if h != nil {
-		closeFiles(h.files)
+func (s *secretFiles) release() {
+	if s != nil {
+		closeFiles(s.files)
 	}
 }

@@ -27,11 +27,11 @@ var ErrNeverOpen = errors.New("all hours are closed")
 
 // IsClosed reports whether the hours are closed at a moment, and when they open again, to the minute. It returns ErrNeverOpen if they
 // do not open again. If the hours are invalid, which Validate reports, everything is closed.
-func (w *ClosedHours) IsClosed(now time.Time) (isClosed bool, opensAt time.Time, err error) {
-	if w == nil {
+func (c *ClosedHours) IsClosed(now time.Time) (isClosed bool, opensAt time.Time, err error) {
+	if c == nil {
 		return false, now, nil
 	}
-	zone, windows, err := w.parse()
+	zone, windows, err := c.parse()
 	if err != nil {
 		return true, now, err
 	}
@@ -63,17 +63,17 @@ type closedWindow struct {
 
 // endIfInside returns the end of the window if a moment lies in it. It follows local time: when the clocks change, an hour that
 // occurs twice is closed twice, and an hour that does not exist is skipped.
-func (w closedWindow) endIfInside(at time.Time) (end time.Time, isInside bool) {
+func (c closedWindow) endIfInside(at time.Time) (end time.Time, isInside bool) {
 	minute := at.Hour()*60 + at.Minute()
 	_, offset := at.Zone()
 	for _, daysAgo := range []int{0, 1} { // a window may have begun yesterday
 		year, month, day := at.AddDate(0, 0, -daysAgo).Date()
 		minuteSinceStart := minute + daysAgo*minutesOfDay
-		isInMinutes := minuteSinceStart >= w.fromMinute && minuteSinceStart < w.toMinute
-		if !isInMinutes || !w.beginsOn(time.Date(year, month, day, 0, 0, 0, 0, time.UTC)) {
+		isInMinutes := minuteSinceStart >= c.fromMinute && minuteSinceStart < c.toMinute
+		if !isInMinutes || !c.beginsOn(time.Date(year, month, day, 0, 0, 0, 0, time.UTC)) {
 			continue
 		}
-		end = time.Date(year, month, day, 0, w.toMinute, 0, 0, at.Location())
+		end = time.Date(year, month, day, 0, c.toMinute, 0, 0, at.Location())
 		_, endOffset := end.Zone()
 		if !end.After(at) || endOffset != offset { // the clocks change before the end, which may not exist: go on minute by minute
 			end = at.Truncate(time.Minute).Add(time.Minute)
@@ -83,22 +83,22 @@ func (w closedWindow) endIfInside(at time.Time) (end time.Time, isInside bool) {
 	return at, false
 }
 
-func (w closedWindow) beginsOn(date time.Time) bool {
-	if !w.lastDate.IsZero() {
-		return !date.Before(w.firstDate) && !date.After(w.lastDate)
+func (c closedWindow) beginsOn(date time.Time) bool {
+	if !c.lastDate.IsZero() {
+		return !date.Before(c.firstDate) && !date.After(c.lastDate)
 	}
-	return w.days[date.Weekday()]
+	return c.days[date.Weekday()]
 }
 
 const minutesOfDay = 24 * 60
 
 // parse parses the time zone and all windows, also those of others. The error quotes the invalid value.
-func (w *ClosedHours) parse() (zone *time.Location, windows []closedWindow, err error) {
-	zone, err = time.LoadLocation(w.Zone)
-	if err != nil || w.Zone == "Local" {
-		return nil, nil, fmt.Errorf("%q is not a time zone", w.Zone)
+func (c *ClosedHours) parse() (zone *time.Location, windows []closedWindow, err error) {
+	zone, err = time.LoadLocation(c.Zone)
+	if err != nil || c.Zone == "Local" {
+		return nil, nil, fmt.Errorf("%q is not a time zone", c.Zone)
 	}
-	for _, text := range w.Closed {
+	for _, text := range c.Closed {
 		window, err := parseWindow(text)
 		if err != nil {
 			return nil, nil, fmt.Errorf("%q %w", text, err)
@@ -106,10 +106,10 @@ func (w *ClosedHours) parse() (zone *time.Location, windows []closedWindow, err 
 		window.zone = zone
 		windows = append(windows, window)
 	}
-	if w.others == nil {
+	if c.others == nil {
 		return zone, windows, nil
 	}
-	_, otherWindows, err := w.others.parse()
+	_, otherWindows, err := c.others.parse()
 	return zone, append(windows, otherWindows...), err
 }
 
@@ -171,7 +171,7 @@ func parseHours(word string) (from, to int, err error) {
 }
 
 // parseDays parses weekdays such as "sat", "mon-thu" or "mon,wed".
-func (w *closedWindow) parseDays(word string) error {
+func (c *closedWindow) parseDays(word string) error {
 	for item := range strings.SplitSeq(word, ",") {
 		first, last, isRange := strings.Cut(item, "-")
 		from, to := parseWeekday(first), parseWeekday(last)
@@ -182,7 +182,7 @@ func (w *closedWindow) parseDays(word string) error {
 			return errors.New("has an invalid weekday")
 		}
 		for d := from; ; d = (d + 1) % len(weekdays) {
-			w.days[d] = true
+			c.days[d] = true
 			if d == to {
 				break
 			}

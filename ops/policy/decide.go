@@ -95,11 +95,11 @@ func (p Policy) MissingRosters(person ops.Person, team string, rosters Rosters, 
 
 // isValid returns false for required approvals that could be mistaken for "nobody has to approve". Validate reports such a
 // mistake, and Decide refuses the request nevertheless.
-func (c *RequiredApprovals) isValid() bool {
-	if c == nil {
+func (r *RequiredApprovals) isValid() bool {
+	if r == nil {
 		return true
 	}
-	return c.Count >= 1 && len(c.By) > 0 && c.Within >= 0
+	return r.Count >= 1 && len(r.By) > 0 && r.Within >= 0
 }
 
 // approvalsForPerson returns the approvals that one person needs, with the default timeout. Alone stays true only if the
@@ -118,11 +118,11 @@ func (p Policy) approvalsForPerson(c *RequiredApprovals, user string, rosters Ro
 
 // ForAgent returns the approvals that a change by a coding agent needs. Another person than the agent's owner must always approve: if the
 // policy does not say who, then somebody who could request the change.
-func (c *RequiredApprovals) ForAgent(rule Rule) *RequiredApprovals {
-	if c == nil {
+func (r *RequiredApprovals) ForAgent(rule Rule) *RequiredApprovals {
+	if r == nil {
 		return &RequiredApprovals{By: slices.Clone(rule.Allow), Count: 1, Within: defaultApprovalTimeout}
 	}
-	required := *c
+	required := *r
 	required.Alone, required.BreakGlass = false, false
 	return &required
 }

@@ -66,12 +66,12 @@ type RequiredApprovals struct {
 
 // ForSeverity returns the approvals for a plan with or without severe findings of the linter. If severe findings require more
 // people, nobody may act alone.
-func (c *RequiredApprovals) ForSeverity(isSevere bool) *RequiredApprovals {
-	if c == nil || !isSevere || c.Severe <= c.Count {
-		return c
+func (r *RequiredApprovals) ForSeverity(isSevere bool) *RequiredApprovals {
+	if r == nil || !isSevere || r.Severe <= r.Count {
+		return r
 	}
-	stricter := *c
-	stricter.Count, stricter.Alone = c.Severe, false
+	stricter := *r
+	stricter.Count, stricter.Alone = r.Severe, false
 	return &stricter
 }
 

@@ -79,12 +79,12 @@ func (p Policy) ShowsRowKeys(t ops.Target) bool {
 }
 
 // checkStatements finds unknown words, and "off" next to other words.
-func (c *validator) checkStatements(path string, s StatementKinds) {
+func (v *validator) checkStatements(path string, s StatementKinds) {
 	known := append([]string{noStatements, rowKeyValues}, allStatementKinds...)
 	for i, word := range s {
 		isOffNextToOthers := word == noStatements && len(s) > 1
 		if isOffNextToOthers || !slices.Contains(known, word) {
-			c.addFault(fmt.Sprintf("%s.run[%d]", path, i), word, "is not a kind of statement",
+			v.addFault(fmt.Sprintf("%s.run[%d]", path, i), word, "is not a kind of statement",
 				"Write off alone, or a list of "+strings.Join(append(allStatementKinds, rowKeyValues), ", ")+".")
 		}
 	}

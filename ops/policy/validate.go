@@ -34,8 +34,8 @@ type validator struct {
 	faults []Fault
 }
 
-func (c *validator) addFault(path, value, problem, fix string) {
-	c.faults = append(c.faults, Fault{path, value, problem, fix})
+func (v *validator) addFault(path, value, problem, fix string) {
+	v.faults = append(v.faults, Fault{path, value, problem, fix})
 }
 
 // Validate returns all mistakes at once: first those of the groups, then those of the entries in the order of the file. A
@@ -54,22 +54,22 @@ func (p Policy) Validate() []Fault {
 	return c.faults
 }
 
-func (c *validator) checkGroup(path, name string, g Group) {
+func (v *validator) checkGroup(path, name string, g Group) {
 	if name == Everyone {
-		c.addFault(path, "", "the name everyone is reserved for all full members of the workspace", "Choose another name.")
+		v.addFault(path, "", "the name everyone is reserved for all full members of the workspace", "Choose another name.")
 	}
 	if len(g.Users)+len(g.Usergroups) == 0 {
-		c.addFault(path, "", "the group is empty", "List users or usergroups, or remove the group.")
+		v.addFault(path, "", "the group is empty", "List users or usergroups, or remove the group.")
 	}
 	for i, id := range g.Users {
 		if !userIDPattern.MatchString(id) {
-			c.addFault(fmt.Sprintf("%s.users[%d]", path, i), id, "is not a Slack member id",
+			v.addFault(fmt.Sprintf("%s.users[%d]", path, i), id, "is not a Slack member id",
 				"In Slack, open the profile, then Copy member ID. It begins with U or W.")
 		}
 	}
 	for i, id := range g.Usergroups {
 		if !usergroupIDPattern.MatchString(id) {
-			c.addFault(fmt.Sprintf("%s.usergroups[%d]", path, i), id, "is not the id of a Slack user group",
+			v.addFault(fmt.Sprintf("%s.usergroups[%d]", path, i), id, "is not the id of a Slack user group",
 				"Copy the id from the end of the group's address in Slack. It begins with S.")
 		}
 	}
@@ -77,19 +77,19 @@ func (c *validator) checkGroup(path, name string, g Group) {
 
 // checkEnvironments finds entries without environments, and environments that can never match because an earlier entry names
 // them or "*". The author of such an entry believes that it applies.
-func (c *validator) checkEnvironments(path string, e Entry, pathByEnvironment map[string]string) {
+func (v *validator) checkEnvironments(path string, e Entry, pathByEnvironment map[string]string) {
 	if len(e.Environments) == 0 {
-		c.addFault(path+".environments", "", "no environment is named", `List the environments, or "*" for all others.`)
+		v.addFault(path+".environments", "", "no environment is named", `List the environments, or "*" for all others.`)
 	}
 	for i, name := range e.Environments {
 		namePath := fmt.Sprintf("%s.environments[%d]", path, i)
 		if name == "" {
-			c.addFault(namePath, "", "the name is empty", `Write the environment's name, or "*".`)
+			v.addFault(namePath, "", "the name is empty", `Write the environment's name, or "*".`)
 			continue
 		}
 		for _, earlierName := range []string{name, AnyEnvironment} {
 			if earlierPath, isTaken := pathByEnvironment[earlierName]; isTaken {
-				c.addFault(namePath, name, "never applies: "+earlierPath+" comes first and includes it",
+				v.addFault(namePath, name, "never applies: "+earlierPath+" comes first and includes it",
 					"dbbot uses the first entry that matches. Move this entry up or remove it.")
 				break
 			}
@@ -100,77 +100,77 @@ func (c *validator) checkEnvironments(path string, e Entry, pathByEnvironment ma
 	}
 }
 
-func (c *validator) checkRules(path string, e Entry) {
+func (v *validator) checkRules(path string, e Entry) {
 	isRiskOfChange := e.RestoreInto != ops.RiskRead && slices.Contains(ops.Risks(), e.RestoreInto)
 	if e.RestoreInto != "" && !isRiskOfChange {
-		c.addFault(path+".restore_into", string(e.RestoreInto), "is not a risk of a change", "Write operate, change or destroy.")
+		v.addFault(path+".restore_into", string(e.RestoreInto), "is not a risk of a change", "Write operate, change or destroy.")
 	}
-	c.checkStatements(path, e.Run)
+	v.checkStatements(path, e.Run)
 	for _, risk := range ops.Risks() {
 		if rule, found := e.Rules[risk]; found {
-			c.checkRule(path+"."+string(risk), risk, rule)
+			v.checkRule(path+"."+string(risk), risk, rule)
 		}
 	}
 	for _, risk := range slices.Sorted(maps.Keys(e.Rules)) {
 		if !slices.Contains(ops.Risks(), risk) {
-			c.addFault(path+"."+string(risk), string(risk), "is not a risk", "The risks are read, operate, change and destroy.")
+			v.addFault(path+"."+string(risk), string(risk), "is not a risk", "The risks are read, operate, change and destroy.")
 		}
 	}
 }
 
-func (c *validator) checkRule(path string, risk ops.Risk, r Rule) {
-	c.checkGroupNames(path+".allow", r.Allow, "nobody is allowed", "List groups or everyone. To allow nobody, remove the rule.")
-	c.checkConditions(path, risk, r)
+func (v *validator) checkRule(path string, risk ops.Risk, r Rule) {
+	v.checkGroupNames(path+".allow", r.Allow, "nobody is allowed", "List groups or everyone. To allow nobody, remove the rule.")
+	v.checkConditions(path, risk, r)
 	if r.Approve == nil {
 		return
 	}
 	path += ".approve"
 	if risk == ops.RiskRead {
-		c.addFault(path, "", "questions need no approval", "Remove approve here, or allow fewer groups.")
+		v.addFault(path, "", "questions need no approval", "Remove approve here, or allow fewer groups.")
 	}
-	c.checkGroupNames(path+".by", r.Approve.By, "no approvers are named", "List the groups whose members can approve.")
+	v.checkGroupNames(path+".by", r.Approve.By, "no approvers are named", "List the groups whose members can approve.")
 	if r.Approve.Within < 0 {
-		c.addFault(path+".within", r.Approve.Within.String(), "is negative", "Write a duration such as 30m.")
+		v.addFault(path+".within", r.Approve.Within.String(), "is negative", "Write a duration such as 30m.")
 	}
-	c.checkApprovalExceptions(path, *r.Approve)
-	c.checkSevereCount(path+".severe", risk, *r.Approve)
+	v.checkApprovalExceptions(path, *r.Approve)
+	v.checkSevereCount(path+".severe", risk, *r.Approve)
 	if r.Approve.Count < 1 {
-		c.addFault(path+".count", strconv.Itoa(r.Approve.Count), "must be at least 1", "Write how many people must approve.")
+		v.addFault(path+".count", strconv.Itoa(r.Approve.Count), "must be at least 1", "Write how many people must approve.")
 	}
-	c.checkEnoughApprovers(path+".count", r.Approve.Count, r.Approve.By)
+	v.checkEnoughApprovers(path+".count", r.Approve.Count, r.Approve.By)
 }
 
 // checkEnoughApprovers finds a number of approvals that is larger than the number of possible approvers.
-func (c *validator) checkEnoughApprovers(path string, requiredCount int, approvers []string) {
-	people, isKnown := c.countPeople(approvers)
+func (v *validator) checkEnoughApprovers(path string, requiredCount int, approvers []string) {
+	people, isKnown := v.countPeople(approvers)
 	if isKnown && people > 0 && people < requiredCount {
-		c.addFault(path, strconv.Itoa(requiredCount), fmt.Sprintf("is too high: the groups under by have only %d", people),
+		v.addFault(path, strconv.Itoa(requiredCount), fmt.Sprintf("is too high: the groups under by have only %d", people),
 			"Add people to the groups, or reduce the number.")
 	}
 }
 
 // checkApprovalExceptions finds exceptions that would make approvals meaningless, or that have no effect.
-func (c *validator) checkApprovalExceptions(path string, a RequiredApprovals) {
+func (v *validator) checkApprovalExceptions(path string, a RequiredApprovals) {
 	mayEveryoneApprove := slices.Contains(a.By, Everyone)
 	if a.Alone && mayEveryoneApprove {
-		c.addFault(path+".alone", "true", "has the effect that nothing needs approval, because everyone can approve", "Name the groups under by, or remove approve.")
+		v.addFault(path+".alone", "true", "has the effect that nothing needs approval, because everyone can approve", "Name the groups under by, or remove approve.")
 	}
 	if a.BreakGlass && mayEveryoneApprove {
-		c.addFault(path+".break_glass", "true", "lets everyone approve their own requests", "Name the groups under by, or remove break_glass.")
+		v.addFault(path+".break_glass", "true", "lets everyone approve their own requests", "Name the groups under by, or remove break_glass.")
 	}
 	if a.Alone && a.BreakGlass && a.Count == 1 && !mayEveryoneApprove {
-		c.addFault(path+".break_glass", "true", "has no effect: with alone, the same people need no approval",
+		v.addFault(path+".break_glass", "true", "has no effect: with alone, the same people need no approval",
 			"Remove one of the two.")
 	}
 }
 
-func (c *validator) checkGroupNames(path string, names []string, emptyProblem, emptyFix string) {
+func (v *validator) checkGroupNames(path string, names []string, emptyProblem, emptyFix string) {
 	if len(names) == 0 {
-		c.addFault(path, "", emptyProblem, emptyFix)
+		v.addFault(path, "", emptyProblem, emptyFix)
 	}
 	for i, name := range names {
-		if _, defined := c.Groups[name]; !defined && name != Everyone {
-			c.addFault(fmt.Sprintf("%s[%d]", path, i), name, "is not defined under groups", "Define it under groups, or use everyone.")
+		if _, defined := v.Groups[name]; !defined && name != Everyone {
+			v.addFault(fmt.Sprintf("%s[%d]", path, i), name, "is not defined under groups", "Define it under groups, or use everyone.")
 		}
 	}
 }
@@ -195,71 +195,71 @@ func (p Policy) countPeople(groups []string) (count int, isKnown bool) {
 func isMigrationRisk(risk ops.Risk) bool { return risk == ops.RiskChange || risk == ops.RiskDestroy }
 
 // checkConditions finds conditions that do not fit the risk of the rule, or that have no effect.
-func (c *validator) checkConditions(path string, risk ops.Risk, r Rule) {
+func (v *validator) checkConditions(path string, risk ops.Risk, r Rule) {
 	const fix = "Write it under change or destroy, where migrations are."
 	if r.Windows != nil {
-		c.checkWindows(path+".windows", risk, *r.Windows)
+		v.checkWindows(path+".windows", risk, *r.Windows)
 	}
 	if r.Private && risk != ops.RiskRead {
-		c.addFault(path+".private", "true", "has no effect here: it is only for answers", "Write it under read.")
+		v.addFault(path+".private", "true", "has no effect here: it is only for answers", "Write it under read.")
 	}
 	backupPath := path + ".require_backup"
 	switch {
 	case r.RequireBackup < 0:
-		c.addFault(backupPath, r.RequireBackup.String(), "is negative", "Write a duration such as 24h.")
+		v.addFault(backupPath, r.RequireBackup.String(), "is negative", "Write a duration such as 24h.")
 	case r.RequireBackup > 0 && !isMigrationRisk(risk):
-		c.addFault(backupPath, r.RequireBackup.String(), "has no effect here: it is only for migrations", fix)
+		v.addFault(backupPath, r.RequireBackup.String(), "has no effect here: it is only for migrations", fix)
 	case r.RequireBackup > 0 && r.Backup == BeforeMigration:
-		c.addFault(backupPath, r.RequireBackup.String(), "has no effect with backup: before, which always takes a new backup",
+		v.addFault(backupPath, r.RequireBackup.String(), "has no effect with backup: before, which always takes a new backup",
 			"Remove one of the two.")
 	}
 	for _, option := range []struct{ name, value string }{{".backup", r.Backup}, {".restore_point", r.RestorePoint}} {
 		switch {
 		case option.value != "" && option.value != BeforeMigration:
-			c.addFault(path+option.name, option.value, "is not a known value", "Write before, or remove it.")
+			v.addFault(path+option.name, option.value, "is not a known value", "Write before, or remove it.")
 		case option.value == BeforeMigration && !isMigrationRisk(risk):
-			c.addFault(path+option.name, option.value, "has no effect here: it is only for migrations", fix)
+			v.addFault(path+option.name, option.value, "has no effect here: it is only for migrations", fix)
 		}
 	}
 }
 
-func (c *validator) checkWindows(path string, risk ops.Risk, w ClosedHours) {
+func (v *validator) checkWindows(path string, risk ops.Risk, w ClosedHours) {
 	if risk == ops.RiskRead {
-		c.addFault(path, "", "questions are always allowed", "Remove windows here.")
+		v.addFault(path, "", "questions are always allowed", "Remove windows here.")
 	}
 	if _, err := time.LoadLocation(w.Zone); err != nil || w.Zone == "Local" {
-		c.addFault(path+".zone", w.Zone, "is not a time zone", "Write a name such as Europe/Berlin, or leave it out for UTC.")
+		v.addFault(path+".zone", w.Zone, "is not a time zone", "Write a name such as Europe/Berlin, or leave it out for UTC.")
 	}
 	if len(w.Closed) == 0 {
-		c.addFault(path+".closed", "", "no time is closed", `List days and hours such as "Sat" or "Fri 16:00-24:00", or remove windows.`)
+		v.addFault(path+".closed", "", "no time is closed", `List days and hours such as "Sat" or "Fri 16:00-24:00", or remove windows.`)
 	}
 	areAllValid := true
 	for i, window := range w.Closed {
 		if _, err := parseWindow(window); err != nil {
 			areAllValid = false
-			c.addFault(fmt.Sprintf("%s.closed[%d]", path, i), window, err.Error(),
+			v.addFault(fmt.Sprintf("%s.closed[%d]", path, i), window, err.Error(),
 				`Write it like "Sat", "Fri 16:00-24:00", "Mon-Thu 22:00-06:00", "12:00-13:00", "2026-12-24" or "2026-12-20..2027-01-02".`)
 		}
 	}
 	weekInUTC := ClosedHours{Closed: w.Closed} // every week is the same, so any start and any time zone will do
 	_, _, err := weekInUTC.IsClosed(time.Unix(0, 0))
 	if areAllValid && errors.Is(err, ErrNeverOpen) {
-		c.addFault(path+".closed", "", "closes all hours", "Leave some hours open. To allow nothing, remove the rule.")
+		v.addFault(path+".closed", "", "closes all hours", "Leave some hours open. To allow nothing, remove the rule.")
 	}
 }
 
 // checkSevereCount finds a number of approvals for severe findings that nobody can reach, or that changes nothing.
-func (c *validator) checkSevereCount(path string, risk ops.Risk, a RequiredApprovals) {
+func (v *validator) checkSevereCount(path string, risk ops.Risk, a RequiredApprovals) {
 	if a.Severe == 0 {
 		return
 	}
 	value := strconv.Itoa(a.Severe)
 	switch {
 	case !isMigrationRisk(risk):
-		c.addFault(path, value, "has no effect here: only migrations are checked", "Write it under change or destroy.")
+		v.addFault(path, value, "has no effect here: only migrations are checked", "Write it under change or destroy.")
 	case a.Severe <= a.Count:
-		c.addFault(path, value, "has no effect: it must be larger than count", "Write a larger number, or remove it.")
+		v.addFault(path, value, "has no effect: it must be larger than count", "Write a larger number, or remove it.")
 	default:
-		c.checkEnoughApprovers(path, a.Severe, a.By)
+		v.checkEnoughApprovers(path, a.Severe, a.By)
 	}
 }

@@ -38,17 +38,17 @@ type BusySession struct {
 // clientBackend is the backend type of an application's session. All other types are processes of the server itself.
 const clientBackend = "client backend"
 
-func (s BusySession) IsClient() bool { return s.BackendType == clientBackend }
+func (b BusySession) IsClient() bool { return b.BackendType == clientBackend }
 
 // BusyFor returns the age of the transaction, or else of the running query, or else of the current state.
-func (s BusySession) BusyFor() ops.Duration {
+func (b BusySession) BusyFor() ops.Duration {
 	switch {
-	case s.TransactionAge > 0:
-		return s.TransactionAge
-	case s.State == "active":
-		return s.QueryAge
+	case b.TransactionAge > 0:
+		return b.TransactionAge
+	case b.State == "active":
+		return b.QueryAge
 	}
-	return s.StateAge
+	return b.StateAge
 }
 
 type Progress struct {
@@ -84,8 +84,8 @@ type LockTreeNode struct {
 }
 
 // CountWaiters counts the sessions that wait for this one, directly or indirectly.
-func (k *LockTreeNode) CountWaiters() (n int) {
-	for _, w := range k.Waiters {
+func (l *LockTreeNode) CountWaiters() (n int) {
+	for _, w := range l.Waiters {
 		n += 1 + w.Wait.UnlistedCount + w.CountWaiters()
 	}
 	return n
@@ -123,31 +123,31 @@ var (
 // one of its waiters wants to lock a whole table while most other sessions queue behind that waiter, the result is the waiter:
 // its command has not begun and can be repeated. The result is nil if ending one session would not help: when many sessions
 // update the same row in turn, another one holds the row a moment later.
-func (k *LockTreeNode) BestSessionToEnd() *LockTreeNode {
-	isIdle := strings.HasPrefix(k.Session.State, "idle in transaction")
+func (l *LockTreeNode) BestSessionToEnd() *LockTreeNode {
+	isIdle := strings.HasPrefix(l.Session.State, "idle in transaction")
 	if !isIdle {
-		for _, w := range k.Waiters {
-			hasMostWaiters := w.CountWaiters() > 0 && 2*w.CountWaiters() >= k.CountWaiters()-1
+		for _, w := range l.Waiters {
+			hasMostWaiters := w.CountWaiters() > 0 && 2*w.CountWaiters() >= l.CountWaiters()-1
 			if w.Wait.LockType == "relation" && hasMostWaiters {
 				return w
 			}
 		}
 	}
-	hasQueue := slices.ContainsFunc(k.Waiters, func(w *LockTreeNode) bool { return lockQueues[w.Wait.LockType].isAlwaysQueue })
+	hasQueue := slices.ContainsFunc(l.Waiters, func(w *LockTreeNode) bool { return lockQueues[w.Wait.LockType].isAlwaysQueue })
 	if hasQueue && !isIdle {
 		return nil
 	}
-	longest := k.LongestWait()
+	longest := l.LongestWait()
 	isShortWait := longest > 0 && longest < ops.Duration(time.Second)
-	if isShortWait && k.CountWaiters() >= minLockQueue {
+	if isShortWait && l.CountWaiters() >= minLockQueue {
 		return nil
 	}
-	return k
+	return l
 }
 
 // LongestWait is the longest time that a session has waited for this one, directly or indirectly.
-func (k *LockTreeNode) LongestWait() (age ops.Duration) {
-	for _, w := range k.Waiters {
+func (l *LockTreeNode) LongestWait() (age ops.Duration) {
+	for _, w := range l.Waiters {
 		age = max(age, w.Wait.Waited, w.LongestWait())
 	}
 	return age
@@ -203,17 +203,17 @@ type lockTreeBuilder struct {
 	placed           map[int]bool
 }
 
-func (t lockTreeBuilder) sessionOf(pid int) Session {
-	s := t.sessionsByPID[pid]
+func (l lockTreeBuilder) sessionOf(pid int) Session {
+	s := l.sessionsByPID[pid]
 	s.PID = pid
 	return s
 }
 
-func (t lockTreeBuilder) addWaiters(k *LockTreeNode) *LockTreeNode {
-	t.placed[k.Session.PID] = true
-	for _, w := range t.waitersByBlocker[k.Session.PID] {
-		if !t.placed[w.PID] {
-			k.Waiters = append(k.Waiters, t.addWaiters(&LockTreeNode{Session: t.sessionOf(w.PID), Wait: w}))
+func (l lockTreeBuilder) addWaiters(k *LockTreeNode) *LockTreeNode {
+	l.placed[k.Session.PID] = true
+	for _, w := range l.waitersByBlocker[k.Session.PID] {
+		if !l.placed[w.PID] {
+			k.Waiters = append(k.Waiters, l.addWaiters(&LockTreeNode{Session: l.sessionOf(w.PID), Wait: w}))
 		}
 	}
 	return k

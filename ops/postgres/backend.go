@@ -231,41 +231,41 @@ const minOverdueXIDAge = 100_000
 
 // isOverdue reports whether the blocker has lasted longer than a transaction should, or whether VACUUM has run since it began
 // on a table of late and had to leave dead rows there. tablesWithDeadRows are tables with many dead rows.
-func (h VacuumBlocker) isOverdue(t Thresholds, tablesWithDeadRows []VacuumTable) bool {
-	if h.HeldFor == 0 {
-		return h.XIDAge >= minOverdueXIDAge || h.IsUnreadSlot && len(tablesWithDeadRows) > 0
+func (v VacuumBlocker) isOverdue(t Thresholds, tablesWithDeadRows []VacuumTable) bool {
+	if v.HeldFor == 0 {
+		return v.XIDAge >= minOverdueXIDAge || v.IsUnreadSlot && len(tablesWithDeadRows) > 0
 	}
-	wasVacuumedSince := func(table VacuumTable) bool { return table.SinceVacuum > 0 && table.SinceVacuum < h.HeldFor }
-	return h.HeldFor >= ops.Duration(t.TransactionWarning) || slices.ContainsFunc(tablesWithDeadRows, wasVacuumedSince)
+	wasVacuumedSince := func(table VacuumTable) bool { return table.SinceVacuum > 0 && table.SinceVacuum < v.HeldFor }
+	return v.HeldFor >= ops.Duration(t.TransactionWarning) || slices.ContainsFunc(tablesWithDeadRows, wasVacuumedSince)
 }
 
 // describe names the blocker in words that fit into a sentence.
-func (h VacuumBlocker) describe() string {
-	name := ops.Printable(h.Name, maxNameLength)
+func (v VacuumBlocker) describe() string {
+	name := ops.Printable(v.Name, maxNameLength)
 	switch {
-	case h.Kind == VacuumBlockerReplica:
+	case v.Kind == VacuumBlockerReplica:
 		return "a query on the replica " + name
-	case h.Kind == VacuumBlockerSlot && h.IsUnreadSlot:
+	case v.Kind == VacuumBlockerSlot && v.IsUnreadSlot:
 		return "the slot " + name + ", which is inactive,"
-	case h.CatalogOnly:
+	case v.CatalogOnly:
 		return "the slot " + name + ", whose consumer is behind,"
-	case h.Kind == VacuumBlockerSlot:
+	case v.Kind == VacuumBlockerSlot:
 		return "a query on the replica of the slot " + name
-	case h.Kind == VacuumBlockerPrepared:
+	case v.Kind == VacuumBlockerPrepared:
 		return "the prepared transaction " + name
 	}
 	return "session " + name
 }
 
-func (h VacuumBlocker) releaseHint() string {
+func (v VacuumBlocker) releaseHint() string {
 	switch {
-	case h.Kind == VacuumBlockerPrepared:
-		return fmt.Sprintf("To roll it back: `%s` To commit it, use COMMIT PREPARED.", PreparedTransaction{Name: h.Name}.RollbackSQL())
-	case h.Kind == VacuumBlockerSlot && h.IsUnreadSlot:
-		return fmt.Sprintf("Restart its consumer, or drop the slot: `%s`", Slot{Name: h.Name}.DropSQL())
-	case h.CatalogOnly:
+	case v.Kind == VacuumBlockerPrepared:
+		return fmt.Sprintf("To roll it back: `%s` To commit it, use COMMIT PREPARED.", PreparedTransaction{Name: v.Name}.RollbackSQL())
+	case v.Kind == VacuumBlockerSlot && v.IsUnreadSlot:
+		return fmt.Sprintf("Restart its consumer, or drop the slot: `%s`", Slot{Name: v.Name}.DropSQL())
+	case v.CatalogOnly:
 		return "Let its consumer catch up."
-	case h.Kind == VacuumBlockerSlot, h.Kind == VacuumBlockerReplica:
+	case v.Kind == VacuumBlockerSlot, v.Kind == VacuumBlockerReplica:
 		return "End the longest query there. With hot_standby_feedback = off, the replica cancels such queries itself."
 	}
 	return "VACUUM can remove them after its transaction ends."

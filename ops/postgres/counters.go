@@ -24,24 +24,24 @@ type CounterValues struct {
 	TempBytes  ops.Bytes `json:"temp_bytes"`
 }
 
-func (t CounterValues) Transactions() int64 { return t.Commits + t.Rollbacks }
+func (c CounterValues) Transactions() int64 { return c.Commits + c.Rollbacks }
 
-func (t CounterValues) RollbackPercent() float64 { return percent(t.Rollbacks, t.Transactions()) }
+func (c CounterValues) RollbackPercent() float64 { return percent(c.Rollbacks, c.Transactions()) }
 
-func (t CounterValues) CacheHitPercent() float64 {
-	return percent(t.BlocksHit, t.BlocksHit+t.BlocksRead)
+func (c CounterValues) CacheHitPercent() float64 {
+	return percent(c.BlocksHit, c.BlocksHit+c.BlocksRead)
 }
 
-func (t CounterValues) minus(o CounterValues) CounterValues {
+func (c CounterValues) minus(o CounterValues) CounterValues {
 	return CounterValues{
-		t.Commits - o.Commits, t.Rollbacks - o.Rollbacks, t.BlocksRead - o.BlocksRead, t.BlocksHit - o.BlocksHit,
-		t.Deadlocks - o.Deadlocks, t.TempFiles - o.TempFiles, t.TempBytes - o.TempBytes,
+		c.Commits - o.Commits, c.Rollbacks - o.Rollbacks, c.BlocksRead - o.BlocksRead, c.BlocksHit - o.BlocksHit,
+		c.Deadlocks - o.Deadlocks, c.TempFiles - o.TempFiles, c.TempBytes - o.TempBytes,
 	}
 }
 
 // hasNegative reports whether a counter has decreased, which means that the statistics were reset in between.
-func (t CounterValues) hasNegative() bool {
-	return min(t.Commits, t.Rollbacks, t.BlocksRead, t.BlocksHit, t.Deadlocks, t.TempFiles, int64(t.TempBytes)) < 0
+func (c CounterValues) hasNegative() bool {
+	return min(c.Commits, c.Rollbacks, c.BlocksRead, c.BlocksHit, c.Deadlocks, c.TempFiles, int64(c.TempBytes)) < 0
 }
 
 // Checkpoints counts the checkpoints of the whole server since the statistics were reset.
@@ -87,25 +87,25 @@ type timedValue[T any] struct {
 }
 
 // rememberAndGetEarlier remembers a value and returns an earlier one that is at least minAge old. ok is false if there is none.
-func (r *earlierValues[T]) rememberAndGetEarlier(value T, now time.Time, minAge time.Duration) (before T, age ops.Duration, ok bool) {
-	if now.Sub(r.newer.readAt) >= minAge {
-		r.older, r.newer = r.newer, timedValue[T]{value, now}
+func (e *earlierValues[T]) rememberAndGetEarlier(value T, now time.Time, minAge time.Duration) (before T, age ops.Duration, ok bool) {
+	if now.Sub(e.newer.readAt) >= minAge {
+		e.older, e.newer = e.newer, timedValue[T]{value, now}
 	}
-	if r.older.readAt.IsZero() {
+	if e.older.readAt.IsZero() {
 		return before, 0, false
 	}
-	return r.older.value, ops.Duration(now.Sub(r.older.readAt)), true
+	return e.older.value, ops.Duration(now.Sub(e.older.readAt)), true
 }
 
-func (m *statusHistory) fillChanges(s *Status, now time.Time) {
-	if s.Counters.Fault == nil {
-		m.fillRecentCounters(&s.Counters.Value, now)
+func (s *statusHistory) fillChanges(status *Status, now time.Time) {
+	if status.Counters.Fault == nil {
+		s.fillRecentCounters(&status.Counters.Value, now)
 	}
-	m.sizes.fillDatabaseGrowth(&s.Size, now)
+	s.sizes.fillDatabaseGrowth(&status.Size, now)
 }
 
-func (m *statusHistory) fillRecentCounters(c *Counters, now time.Time) {
-	before, age, ok := m.counters.rememberAndGetEarlier(c.CounterValues, now, minRatePeriod)
+func (s *statusHistory) fillRecentCounters(c *Counters, now time.Time) {
+	before, age, ok := s.counters.rememberAndGetEarlier(c.CounterValues, now, minRatePeriod)
 	if !ok {
 		return
 	}

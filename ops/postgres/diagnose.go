@@ -74,23 +74,23 @@ type diagnosisRun struct {
 
 // runStep runs one check, appends its finding to the steps and reports whether the diagnosis can go on. It explains the
 // check's error in the same words as the rest of dbbot.
-func (r *diagnosisRun) runStep(title string, check func(*ops.Finding) error) (succeeded bool) {
+func (d *diagnosisRun) runStep(title string, check func(*ops.Finding) error) (succeeded bool) {
 	start := time.Now()
 	finding := ops.Finding{Title: title, Severity: ops.OK}
 	err := check(&finding)
 	if err != nil {
 		fault, isExplained := errors.AsType[*ops.Error](err)
 		if !isExplained {
-			fault = r.ExplainError(err)
+			fault = d.ExplainError(err)
 		}
-		r.failStep(&finding, fault)
+		d.failStep(&finding, fault)
 	}
-	r.steps = append(r.steps, DiagnosisStep{Finding: finding, Took: time.Since(start)})
+	d.steps = append(d.steps, DiagnosisStep{Finding: finding, Took: time.Since(start)})
 	return err == nil
 }
 
-func (r *diagnosisRun) failStep(f *ops.Finding, fault *ops.Error) {
-	r.cause = fault
+func (d *diagnosisRun) failStep(f *ops.Finding, fault *ops.Error) {
+	d.cause = fault
 	f.Severity, f.Summary, f.Fix = ops.Critical, cmp.Or(f.Summary, "failed at this step"), fault.Hint
 }
 
@@ -113,27 +113,27 @@ var stepByRefusal = map[string]string{
 
 // checkLoginAndSession logs in as dbbot does and then checks the session. The time until the server has accepted the password counts for
 // the step Login, the rest for the step Database.
-func (r *diagnosisRun) checkLoginAndSession(ctx context.Context, t Thresholds) {
+func (d *diagnosisRun) checkLoginAndSession(ctx context.Context, t Thresholds) {
 	start := time.Now()
-	loggedInAt := r.recordLoginTime()
-	_, err := r.Connect(ctx)
+	loggedInAt := d.recordLoginTime()
+	_, err := d.Connect(ctx)
 	took := time.Since(start)
 	if at := loggedInAt.Load(); at != nil {
-		login := ops.Finding{Title: "Login", Severity: ops.OK, Summary: "as " + ops.PrintableName(r.Driver.User)}
+		login := ops.Finding{Title: "Login", Severity: ops.OK, Summary: "as " + ops.PrintableName(d.Driver.User)}
 		loginTook := at.Sub(start)
-		r.steps = append(r.steps, DiagnosisStep{Finding: login, Took: loginTook})
+		d.steps = append(d.steps, DiagnosisStep{Finding: login, Took: loginTook})
 		took -= loginTook
 	}
 	if err != nil {
 		failed := ops.Finding{Title: cmp.Or(stepByRefusal[connect.RefusalCode(err)], "Login")}
-		r.failStep(&failed, r.ExplainError(err))
-		r.steps = append(r.steps, DiagnosisStep{Finding: failed, Took: took})
+		d.failStep(&failed, d.ExplainError(err))
+		d.steps = append(d.steps, DiagnosisStep{Finding: failed, Took: took})
 		return
 	}
-	defer r.Close()
-	database := ops.Finding{Title: "Database", Severity: ops.OK, Summary: ops.PrintableName(r.Driver.Database)}
-	r.steps = append(r.steps, DiagnosisStep{Finding: database, Took: took})
-	r.checkRightsPoolerAndSlots(ctx, t)
+	defer d.Close()
+	database := ops.Finding{Title: "Database", Severity: ops.OK, Summary: ops.PrintableName(d.Driver.Database)}
+	d.steps = append(d.steps, DiagnosisStep{Finding: database, Took: took})
+	d.checkRightsPoolerAndSlots(ctx, t)
 }
 
 type sessionReadings struct {
@@ -148,21 +148,21 @@ type writeMode struct {
 	Source   string `json:"source"` // source of the setting default_transaction_read_only: default, user, client …
 }
 
-func (r *diagnosisRun) checkRightsPoolerAndSlots(ctx context.Context, t Thresholds) {
+func (d *diagnosisRun) checkRightsPoolerAndSlots(ctx context.Context, t Thresholds) {
 	var readings sessionReadings
 	queries := toAskDirectly(&readings.Server.Value,
 		queryInto(serverQueryFile, &readings.Server),
 		queryInto("connections", &readings.Connections),
 		queryInto("diagnose", &readings.WriteMode),
-		queryInto("rights", &readings.MissingPrivileges).withArgs(strconv.FormatBool(r.readsMigrations)))
+		queryInto("rights", &readings.MissingPrivileges).withArgs(strconv.FormatBool(d.readsMigrations)))
 	start := time.Now()
-	err := r.Run(ctx, queries)
+	err := d.Run(ctx, queries)
 	took := time.Since(start)
 	if err != nil {
-		r.runStep("Questions", func(*ops.Finding) error { return err })
+		d.runStep("Questions", func(*ops.Finding) error { return err })
 		return
 	}
-	describePooler := func(f *ops.Finding) { f.Summary = r.testAndDescribePooler(ctx, readings.Server.Value) }
+	describePooler := func(f *ops.Finding) { f.Summary = d.testAndDescribePooler(ctx, readings.Server.Value) }
 	checkSlots := func(f *ops.Finding) { readings.checkConnectionSlots(f, t) }
 	for _, finding := range []ops.Finding{
 		checkUnlessReadFailed("Rights", readings.checkPrivileges, readings.Server.Fault, readings.MissingPrivileges.Fault),
@@ -170,14 +170,14 @@ func (r *diagnosisRun) checkRightsPoolerAndSlots(ctx context.Context, t Threshol
 		checkUnlessReadFailed("Writing", readings.checkWriting, readings.Server.Fault, readings.WriteMode.Fault),
 		checkUnlessReadFailed("Connections", checkSlots, readings.Connections.Fault),
 	} {
-		r.steps = append(r.steps, DiagnosisStep{Finding: finding, Took: took})
+		d.steps = append(d.steps, DiagnosisStep{Finding: finding, Took: took})
 		took = 0 // one round trip read them all, and the first step shows its time
 	}
 }
 
-func (in sessionReadings) checkPrivileges(f *ops.Finding) {
+func (s sessionReadings) checkPrivileges(f *ops.Finding) {
 	var hidden, grants []string
-	for _, step := range in.MissingPrivileges.Value {
+	for _, step := range s.MissingPrivileges.Value {
 		grants = append(grants, step.SQL+";")
 		if !slices.Contains(hidden, step.Reveals) {
 			hidden = append(hidden, step.Reveals)
@@ -188,18 +188,18 @@ func (in sessionReadings) checkPrivileges(f *ops.Finding) {
 		f.Summary = "sufficient to see all but " + strings.Join(hidden, ", and ")
 		f.Fix = strings.Join(grants, "\n")
 	}
-	if !in.Server.Value.SeesAllSessions {
+	if !s.Server.Value.SeesAllSessions {
 		f.Severity, f.Summary, f.Why = ops.Warning, "without pg_monitor", "dbbot cannot see what other roles do."
 	}
 }
 
-func (in sessionReadings) checkWriting(f *ops.Finding) {
-	source := in.WriteMode.Value.Source
+func (s sessionReadings) checkWriting(f *ops.Finding) {
+	source := s.WriteMode.Value.Source
 	switch {
-	case in.Server.Value.Replica:
+	case s.Server.Value.Replica:
 		f.Severity, f.Summary, f.Why = ops.Warning, "a replica: it is read-only", "Applications that write need the primary."
 		f.Fix = "If this should be the primary, a failover has happened, or the URL names the wrong host."
-	case !in.WriteMode.Value.ReadOnly:
+	case !s.WriteMode.Value.ReadOnly:
 		f.Summary = "possible"
 	case source == "user", source == "database user", source == "client":
 		f.Summary = "possible, but dbbot's own sessions are read-only"
@@ -210,8 +210,8 @@ func (in sessionReadings) checkWriting(f *ops.Finding) {
 	}
 }
 
-func (in sessionReadings) checkConnectionSlots(f *ops.Finding, t Thresholds) {
-	c := in.Connections.Value
+func (s sessionReadings) checkConnectionSlots(f *ops.Finding, t Thresholds) {
+	c := s.Connections.Value
 	f.Summary = fmt.Sprintf("%d of %d used", c.Used, c.UsableSlots())
 	if share := percent(int64(c.Used), int64(c.UsableSlots())); share >= t.ConnectionsWarning {
 		f.Severity, f.Why, f.Fix = ops.Warning, "When none is free, nobody else can connect.", connect.NoSlotLeftHint

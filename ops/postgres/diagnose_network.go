@@ -26,15 +26,15 @@ import (
 
 // checkNetwork runs the steps that need no user name and no password: the address, DNS, TCP and TLS. It reports whether all
 // of them succeeded.
-func (r *diagnosisRun) checkNetwork(ctx context.Context) (succeeded bool) {
-	address := ops.Finding{Title: "Address", Severity: ops.OK, Summary: r.describeAddress()}
-	if unknown := connect.DescribeUnknownParameters(r.UnknownParameters); unknown != "" {
+func (d *diagnosisRun) checkNetwork(ctx context.Context) (succeeded bool) {
+	address := ops.Finding{Title: "Address", Severity: ops.OK, Summary: d.describeAddress()}
+	if unknown := connect.DescribeUnknownParameters(d.UnknownParameters); unknown != "" {
 		address.Severity, address.Why, address.Fix = ops.Warning, unknown, "Correct their names, or remove them."
 	}
-	r.steps = append(r.steps, DiagnosisStep{Finding: address})
+	d.steps = append(d.steps, DiagnosisStep{Finding: address})
 	var addresses []hostAddress
-	isResolved := r.runStep("DNS", func(f *ops.Finding) (err error) {
-		addresses, f.Summary, err = r.lookUpHosts(ctx)
+	isResolved := d.runStep("DNS", func(f *ops.Finding) (err error) {
+		addresses, f.Summary, err = d.lookUpHosts(ctx)
 		return err
 	})
 	if !isResolved {
@@ -42,8 +42,8 @@ func (r *diagnosisRun) checkNetwork(ctx context.Context) (succeeded bool) {
 	}
 	var conn net.Conn
 	var dialled hostAddress
-	isConnected := r.runStep("TCP", func(f *ops.Finding) (err error) {
-		conn, dialled, f.Summary, err = r.dialFirstReachable(ctx, addresses)
+	isConnected := d.runStep("TCP", func(f *ops.Finding) (err error) {
+		conn, dialled, f.Summary, err = d.dialFirstReachable(ctx, addresses)
 		return err
 	})
 	if !isConnected {
@@ -53,12 +53,12 @@ func (r *diagnosisRun) checkNetwork(ctx context.Context) (succeeded bool) {
 	if dialled.network == "unix" {
 		return true
 	}
-	return r.runStep("TLS", func(f *ops.Finding) error { return r.checkTLS(ctx, conn, dialled, f) })
+	return d.runStep("TLS", func(f *ops.Finding) error { return d.checkTLS(ctx, conn, dialled, f) })
 }
 
 // describeAddress shows the configured hosts, database and role, without secrets.
-func (r *diagnosisRun) describeAddress() string {
-	c := r.Driver
+func (d *diagnosisRun) describeAddress() string {
+	c := d.Driver
 	hosts := []string{net.JoinHostPort(c.Host, strconv.Itoa(int(c.Port)))}
 	for _, fallback := range c.Fallbacks {
 		host := net.JoinHostPort(fallback.Host, strconv.Itoa(int(fallback.Port)))
@@ -67,8 +67,8 @@ func (r *diagnosisRun) describeAddress() string {
 		}
 	}
 	description := strings.Join(hosts, ", ")
-	if r.Config.URLSetting != typedAddressSetting {
-		description += fmt.Sprintf(", database %s, role %s, from %s", c.Database, c.User, r.Config.URLSetting)
+	if d.Config.URLSetting != typedAddressSetting {
+		description += fmt.Sprintf(", database %s, role %s, from %s", c.Database, c.User, d.Config.URLSetting)
 	}
 	return ops.RedactedExcerpt(description)
 }
@@ -81,10 +81,10 @@ type hostAddress struct {
 }
 
 // lookUpHosts finds the addresses of every host in the URL. It fails only if no host has an address.
-func (r *diagnosisRun) lookUpHosts(ctx context.Context) (addresses []hostAddress, summary string, err error) {
+func (d *diagnosisRun) lookUpHosts(ctx context.Context) (addresses []hostAddress, summary string, err error) {
 	var descriptions []string
 	var lookedUp []string
-	hosts := append([]*pgconn.FallbackConfig{{Host: r.Driver.Host, Port: r.Driver.Port}}, r.Driver.Fallbacks...)
+	hosts := append([]*pgconn.FallbackConfig{{Host: d.Driver.Host, Port: d.Driver.Port}}, d.Driver.Fallbacks...)
 	for _, h := range hosts {
 		key := h.Host + ":" + strconv.Itoa(int(h.Port))
 		if slices.Contains(lookedUp, key) { // pgconn lists a host twice if it is tried with and without TLS
@@ -97,7 +97,7 @@ func (r *diagnosisRun) lookUpHosts(ctx context.Context) (addresses []hostAddress
 			descriptions = append(descriptions, "a socket on this machine")
 			continue
 		}
-		ips, lookupErr := r.Driver.LookupFunc(ctx, h.Host)
+		ips, lookupErr := d.Driver.LookupFunc(ctx, h.Host)
 		if lookupErr != nil {
 			err = errors.Join(err, lookupErr)
 			descriptions = append(descriptions, ops.PrintableName(h.Host)+" has no address")
@@ -112,7 +112,7 @@ func (r *diagnosisRun) lookUpHosts(ctx context.Context) (addresses []hostAddress
 	if len(addresses) > 0 {
 		err = nil // one of several hosts is enough
 	}
-	if net.ParseIP(r.Driver.Host) != nil && len(lookedUp) == 1 {
+	if net.ParseIP(d.Driver.Host) != nil && len(lookedUp) == 1 {
 		descriptions = []string{"not needed"}
 	}
 	return addresses, ops.RedactedExcerpt(strings.Join(descriptions, ", ")), err
@@ -126,10 +126,10 @@ func describeIPFamily(ip string) string {
 }
 
 // dialFirstReachable connects to the first address that accepts a connection, as PostgreSQL's clients do.
-func (r *diagnosisRun) dialFirstReachable(ctx context.Context, addresses []hostAddress) (conn net.Conn, dialled hostAddress, summary string, err error) {
+func (d *diagnosisRun) dialFirstReachable(ctx context.Context, addresses []hostAddress) (conn net.Conn, dialled hostAddress, summary string, err error) {
 	var tried []string
 	for _, a := range addresses {
-		conn, dialErr := r.Driver.DialFunc(ctx, a.network, a.address)
+		conn, dialErr := d.Driver.DialFunc(ctx, a.network, a.address)
 		if dialErr == nil {
 			return conn, a, ops.PrintableName(a.address) + " accepts the connection", nil
 		}
@@ -141,7 +141,7 @@ func (r *diagnosisRun) dialFirstReachable(ctx context.Context, addresses []hostA
 	hasNoRoute := errors.Is(err, syscall.ENETUNREACH) || errors.Is(err, syscall.EHOSTUNREACH) || errors.Is(err, syscall.EADDRNOTAVAIL)
 	if !hasIPv4 && hasNoRoute {
 		err = &ops.Error{
-			Message: r.PrintableName() + " has only IPv6 addresses, and this machine cannot reach them.",
+			Message: d.PrintableName() + " has only IPv6 addresses, and this machine cannot reach them.",
 			Hint:    "Use an address with IPv4, such as the provider's pooler, or enable IPv6 on this machine.", Cause: err,
 		}
 	}
@@ -153,11 +153,11 @@ const sslRequest = 80877103
 
 // checkTLS asks the server for TLS as a client does, and verifies the certificate as far as the URL demands. If the URL
 // demands less than full verification, the finding also says what full verification would find.
-func (r *diagnosisRun) checkTLS(ctx context.Context, conn net.Conn, dialled hostAddress, f *ops.Finding) error {
-	encryption, isLocal := encryptionByTLS(r.Driver), isLocalHost(r.Driver.Host)
+func (d *diagnosisRun) checkTLS(ctx context.Context, conn net.Conn, dialled hostAddress, f *ops.Finding) error {
+	encryption, isLocal := encryptionByTLS(d.Driver), isLocalHost(d.Driver.Host)
 	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) }) // interrupts a blocked read
 	defer stop()
-	isOffered, err := r.requestTLS(conn)
+	isOffered, err := d.requestTLS(conn)
 	if err != nil {
 		return cmp.Or(ctx.Err(), err)
 	}
@@ -171,7 +171,7 @@ func (r *diagnosisRun) checkTLS(ctx context.Context, conn net.Conn, dialled host
 		}
 		return nil
 	}
-	config := r.Driver.TLSConfig.Clone()
+	config := d.Driver.TLSConfig.Clone()
 	if config == nil {
 		config = &tls.Config{ServerName: dialled.host}
 	}
@@ -210,8 +210,8 @@ func judgeEncryption(f *ops.Finding, encryption Encryption, isLocal bool, chain 
 	return nil
 }
 
-func (r *diagnosisRun) requestTLS(conn net.Conn) (isTLSAccepted bool, _ error) {
-	if r.Driver.SSLNegotiation == "direct" {
+func (d *diagnosisRun) requestTLS(conn net.Conn) (isTLSAccepted bool, _ error) {
+	if d.Driver.SSLNegotiation == "direct" {
 		return true, nil
 	}
 	const requestBytes = 8
@@ -231,7 +231,7 @@ func (r *diagnosisRun) requestTLS(conn net.Conn) (isTLSAccepted bool, _ error) {
 		return false, nil
 	}
 	return false, &ops.Error{
-		Message: r.PrintableName() + " is unreachable: another program answers at that port.",
+		Message: d.PrintableName() + " is unreachable: another program answers at that port.",
 		Hint:    "Correct the port in the URL.",
 	}
 }
@@ -255,10 +255,10 @@ var authenticationOK = [...]byte{'R', 0, 0, 0, 8, 0, 0, 0, 0}
 
 // recordLoginTime returns a pointer that will hold the time at which the server accepts the login. A later refusal is not about
 // the role or its password.
-func (r *diagnosisRun) recordLoginTime() (futureLoginTime *atomic.Pointer[time.Time]) {
+func (d *diagnosisRun) recordLoginTime() (futureLoginTime *atomic.Pointer[time.Time]) {
 	loggedInAt := new(atomic.Pointer[time.Time])
-	build := r.Driver.BuildFrontend
-	r.Driver.BuildFrontend = func(reader io.Reader, writer io.Writer) *pgproto3.Frontend {
+	build := d.Driver.BuildFrontend
+	d.Driver.BuildFrontend = func(reader io.Reader, writer io.Writer) *pgproto3.Frontend {
 		return build(&loginDetector{Reader: reader, loggedInAt: loggedInAt}, writer)
 	}
 	return loggedInAt
@@ -271,19 +271,19 @@ type loginDetector struct {
 	matchedBytes int // how much of authenticationOK the last bytes match
 }
 
-func (d *loginDetector) Read(b []byte) (n int, err error) {
-	n, err = d.Reader.Read(b)
-	for i := 0; i < n && d.loggedInAt.Load() == nil; i++ {
+func (l *loginDetector) Read(b []byte) (n int, err error) {
+	n, err = l.Reader.Read(b)
+	for i := 0; i < n && l.loggedInAt.Load() == nil; i++ {
 		switch {
-		case b[i] == authenticationOK[d.matchedBytes]:
-			d.matchedBytes++
+		case b[i] == authenticationOK[l.matchedBytes]:
+			l.matchedBytes++
 		case b[i] == authenticationOK[0]:
-			d.matchedBytes = 1
+			l.matchedBytes = 1
 		default:
-			d.matchedBytes = 0
+			l.matchedBytes = 0
 		}
-		if d.matchedBytes == len(authenticationOK) {
-			d.loggedInAt.Store(new(time.Now()))
+		if l.matchedBytes == len(authenticationOK) {
+			l.loggedInAt.Store(new(time.Now()))
 		}
 	}
 	return n, err

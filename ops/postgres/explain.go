@@ -40,8 +40,8 @@ type StatementMatch struct {
 	Query     NormalizedSQL       `json:"-"`
 }
 
-func (f StatementMatch) MeanTime() ops.Duration {
-	return ops.Duration(f.TotalTime) / ops.Duration(max(f.Calls, 1))
+func (s StatementMatch) MeanTime() ops.Duration {
+	return ops.Duration(s.TotalTime) / ops.Duration(max(s.Calls, 1))
 }
 
 // statementMatchText is a StatementMatch with the text that the server has.

@@ -131,20 +131,20 @@ type IndexFinding struct {
 
 // FindingsByProblem says what to do about the indexes, the worst problem first. The pieces of advice fit together: if somebody
 // follows all of them, every query still has the indexes that it uses. It does no I/O.
-func (x IndexReport) FindingsByProblem() []IndexProblemGroup {
-	if x.Down != nil {
+func (i IndexReport) FindingsByProblem() []IndexProblemGroup {
+	if i.Down != nil {
 		return nil
 	}
 	a := dropAdvice{dropped: map[string]bool{}, needed: map[string]bool{}}
-	adviseUnused := func(g *IndexProblemGroup, u UnusedIndexes) { a.adviseUnused(g, u, x.Promoted, x.Server.Value.Replica) }
-	adviseBloated := func(g *IndexProblemGroup, b BloatedIndexes) { a.adviseBloated(g, b, x.Server.Value.User) }
+	adviseUnused := func(g *IndexProblemGroup, u UnusedIndexes) { a.adviseUnused(g, u, i.Promoted, i.Server.Value.Replica) }
+	adviseBloated := func(g *IndexProblemGroup, b BloatedIndexes) { a.adviseBloated(g, b, i.Server.Value.User) }
 	return []IndexProblemGroup{ // in this order, because each step depends on what was advised before
-		judgeIndexes(InvalidIndex, x.Invalid, a.adviseInvalid),
-		judgeIndexes(MissingIndex, x.Missing, adviseMissing),
-		judgeIndexes(DuplicateIndex, x.Redundant, a.adviseDuplicate),
-		judgeIndexes(UnusedIndex, x.Unused, adviseUnused),
-		judgeIndexes(OverlappingIndex, x.Redundant, a.adviseOverlapping),
-		judgeIndexes(BloatedIndex, x.Bloated, adviseBloated),
+		judgeIndexes(InvalidIndex, i.Invalid, a.adviseInvalid),
+		judgeIndexes(MissingIndex, i.Missing, adviseMissing),
+		judgeIndexes(DuplicateIndex, i.Redundant, a.adviseDuplicate),
+		judgeIndexes(UnusedIndex, i.Unused, adviseUnused),
+		judgeIndexes(OverlappingIndex, i.Redundant, a.adviseOverlapping),
+		judgeIndexes(BloatedIndex, i.Bloated, adviseBloated),
 	}
 }
 
@@ -168,7 +168,7 @@ func judgeIndexes[T any](problem IndexProblem, r Reading[T], advise func(*IndexP
 // one.
 type dropAdvice struct{ dropped, needed map[string]bool }
 
-func (a dropAdvice) adviseInvalid(g *IndexProblemGroup, l IndexList) {
+func (d dropAdvice) adviseInvalid(g *IndexProblemGroup, l IndexList) {
 	g.Why, g.MoreCount = "no query uses it, and it slows down every write", l.Count-len(l.Indexes)
 	for _, i := range l.Indexes {
 		f := IndexFinding{Index: i.Name, Table: i.Table, Bytes: i.Bytes, Fix: repairIndexSQL(i.Name)}
@@ -181,7 +181,7 @@ func (a dropAdvice) adviseInvalid(g *IndexProblemGroup, l IndexList) {
 		case i.Unique:
 			f.Why = "unique, but does not prevent duplicates. First remove the duplicate rows"
 		}
-		a.dropped[i.Name] = true
+		d.dropped[i.Name] = true
 		g.Findings = append(g.Findings, f)
 	}
 }
@@ -204,27 +204,27 @@ func adviseMissing(g *IndexProblemGroup, m MissingIndexes) {
 	}
 }
 
-func (a dropAdvice) adviseDuplicate(g *IndexProblemGroup, l IndexList) {
+func (d dropAdvice) adviseDuplicate(g *IndexProblemGroup, l IndexList) {
 	g.Why = "every write updates the same index twice"
-	duplicates := filter(l.Indexes, func(i Index) bool { return i.IsDuplicate })
+	duplicates := ops.Filter(l.Indexes, func(i Index) bool { return i.IsDuplicate })
 	g.MoreCount = max(0, l.DuplicateCount-len(duplicates))
-	a.adviseRedundant(g, duplicates)
+	d.adviseRedundant(g, duplicates)
 }
 
 // adviseOverlapping advises to drop indexes whose columns are the first columns of another index.
-func (a dropAdvice) adviseOverlapping(g *IndexProblemGroup, l IndexList) {
+func (d dropAdvice) adviseOverlapping(g *IndexProblemGroup, l IndexList) {
 	g.Why = "a longer index covers the same queries"
-	overlapping := filter(l.Indexes, func(i Index) bool { return !i.IsDuplicate })
+	overlapping := ops.Filter(l.Indexes, func(i Index) bool { return !i.IsDuplicate })
 	g.MoreCount = max(0, l.Count-l.DuplicateCount-len(overlapping))
-	a.adviseRedundant(g, filter(overlapping, func(i Index) bool { return i.Bytes >= minIndexBytes }))
+	d.adviseRedundant(g, ops.Filter(overlapping, func(i Index) bool { return i.Bytes >= minIndexBytes }))
 }
 
-func (a dropAdvice) adviseRedundant(g *IndexProblemGroup, redundant []Index) {
+func (d dropAdvice) adviseRedundant(g *IndexProblemGroup, redundant []Index) {
 	for _, i := range redundant {
-		if a.dropped[i.Name] || a.needed[i.Name] || a.dropped[i.CoveredBy] {
+		if d.dropped[i.Name] || d.needed[i.Name] || d.dropped[i.CoveredBy] {
 			continue
 		}
-		a.dropped[i.Name], a.needed[i.CoveredBy] = true, true
+		d.dropped[i.Name], d.needed[i.CoveredBy] = true, true
 		g.Findings = append(g.Findings, IndexFinding{
 			Index: i.Name, Table: i.Table, Bytes: i.Bytes, RelatedTo: i.CoveredBy, Fix: dropIndexSQL(i), SavedBytes: i.Bytes,
 		})
@@ -233,7 +233,7 @@ func (a dropAdvice) adviseRedundant(g *IndexProblemGroup, redundant []Index) {
 
 // adviseUnused counts from the promotion if the server was a replica: what a replica has counted says nothing about the queries
 // of a primary.
-func (a dropAdvice) adviseUnused(g *IndexProblemGroup, u UnusedIndexes, promoted Reading[ops.Duration], isReplica bool) {
+func (d dropAdvice) adviseUnused(g *IndexProblemGroup, u UnusedIndexes, promoted Reading[ops.Duration], isReplica bool) {
 	period, suffix := u.SinceReset, ""
 	sincePromotion := promoted.Value
 	if !isReplica && sincePromotion > 0 && sincePromotion < period {
@@ -248,8 +248,8 @@ func (a dropAdvice) adviseUnused(g *IndexProblemGroup, u UnusedIndexes, promoted
 	}
 	g.Why, g.MoreCount = fmt.Sprintf("no query read it in %s", period), u.Count-len(u.Indexes)
 	for _, i := range u.Indexes {
-		if !a.dropped[i.Name] && !a.needed[i.Name] {
-			a.dropped[i.Name] = true
+		if !d.dropped[i.Name] && !d.needed[i.Name] {
+			d.dropped[i.Name] = true
 			g.Findings = append(g.Findings, IndexFinding{Index: i.Name, Table: i.Table, Bytes: i.Bytes, Fix: dropIndexSQL(i), SavedBytes: i.Bytes})
 		}
 	}
@@ -265,10 +265,10 @@ func (a dropAdvice) adviseUnused(g *IndexProblemGroup, u UnusedIndexes, promoted
 	}
 }
 
-func (a dropAdvice) adviseBloated(g *IndexProblemGroup, b BloatedIndexes, role string) {
+func (d dropAdvice) adviseBloated(g *IndexProblemGroup, b BloatedIndexes, role string) {
 	g.Why, g.MoreCount = "mostly empty pages, which slow down every search", b.Count-len(b.Indexes)
 	for _, i := range b.Indexes {
-		if a.dropped[i.Name] {
+		if d.dropped[i.Name] {
 			continue
 		}
 		g.Findings = append(g.Findings, IndexFinding{
@@ -287,12 +287,12 @@ func (a dropAdvice) adviseBloated(g *IndexProblemGroup, b BloatedIndexes, role s
 }
 
 // FormatCount returns a number of indexes with the problem: "2 unused indexes".
-func (k IndexProblem) FormatCount(n int) string {
-	if k == MissingIndex {
+func (i IndexProblem) FormatCount(n int) string {
+	if i == MissingIndex {
 		return ops.FormatCount(n, "foreign key") + " without an index"
 	}
 	words := map[IndexProblem]string{InvalidIndex: "broken", DuplicateIndex: "duplicate"}
-	return fmt.Sprintf("%d %s %s", n, cmp.Or(words[k], strings.ToLower(string(k))), ops.Plural(n, "index", "indexes"))
+	return fmt.Sprintf("%d %s %s", n, cmp.Or(words[i], strings.ToLower(string(i))), ops.Plural(n, "index", "indexes"))
 }
 
 // dropIndexSQL returns the statement that drops an index. It does not block writes, except for partitioned tables, where

@@ -107,20 +107,20 @@ func addProblemIfOlder(f *ops.Finding, age ops.Duration, warning, critical time.
 const crashWarningPeriod = ops.Duration(24 * time.Hour)
 
 // HasCrashed reports whether a crash has ended all sessions lately.
-func (v Server) HasCrashed() bool { return v.SinceCrash > 0 && v.SinceCrash < crashWarningPeriod }
+func (s Server) HasCrashed() bool { return s.SinceCrash > 0 && s.SinceCrash < crashWarningPeriod }
 
-func (v Server) judge(f *ops.Finding, t Thresholds) {
+func (s Server) judge(f *ops.Finding, t Thresholds) {
 	switch {
-	case v.HasCrashed():
+	case s.HasCrashed():
 		fix := "Check the server's log for the cause, often a lack of memory."
-		if v.EmptiedTables.Count > 0 {
-			fix += " The crash emptied the unlogged " + ops.Plural(v.EmptiedTables.Count, "table ", "tables ") + v.EmptiedTables.String() + "."
+		if s.EmptiedTables.Count > 0 {
+			fix += " The crash emptied the unlogged " + ops.Plural(s.EmptiedTables.Count, "table ", "tables ") + s.EmptiedTables.String() + "."
 		}
-		addProblem(f, ops.Warning, fix, "PostgreSQL crashed and recovered %s ago, which ended all sessions", v.SinceCrash)
-	case time.Duration(v.Uptime) < t.RestartWarning:
-		addProblem(f, ops.Warning, "If nobody restarted the server, check its log.", "started %s ago", v.Uptime)
+		addProblem(f, ops.Warning, fix, "PostgreSQL crashed and recovered %s ago, which ended all sessions", s.SinceCrash)
+	case time.Duration(s.Uptime) < t.RestartWarning:
+		addProblem(f, ops.Warning, "If nobody restarted the server, check its log.", "started %s ago", s.Uptime)
 	}
-	if n := majorVersion(v.Version); n < oldestVersion {
+	if n := majorVersion(s.Version); n < oldestVersion {
 		addProblem(f, ops.Warning, "", "dbbot is not tested with PostgreSQL %d, only with %d to %d", n, oldestVersion, newestVersion)
 	}
 }
@@ -174,33 +174,33 @@ func (c Counters) judgeDeadlocksAndTempFiles(f *ops.Finding, t Thresholds) {
 const usableXIDs = math.MaxInt32 - 3_000_000
 
 // UsedPercent is the used share of the transaction ids or of the multixact ids, whichever is greater.
-func (v Wraparound) UsedPercent() float64 { return percent(max(v.XIDAge, v.MultixactAge), usableXIDs) }
+func (w Wraparound) UsedPercent() float64 { return percent(max(w.XIDAge, w.MultixactAge), usableXIDs) }
 
-func (v Wraparound) judge(f *ops.Finding, t Thresholds) {
+func (w Wraparound) judge(f *ops.Finding, t Thresholds) {
 	fix := "Find out what prevents the freezing of rows."
-	if v.FreezeBlocker != nil && v.FreezeBlocker.isOverdue(t, nil) {
-		blocker := v.FreezeBlocker.describe() + v.BlockerDatabaseSuffix()
-		fix = fmt.Sprintf("First, %s must release old rows. %s", blocker, v.FreezeBlocker.releaseHint())
+	if w.FreezeBlocker != nil && w.FreezeBlocker.isOverdue(t, nil) {
+		blocker := w.FreezeBlocker.describe() + w.BlockerDatabaseSuffix()
+		fix = fmt.Sprintf("First, %s must release old rows. %s", blocker, w.FreezeBlocker.releaseHint())
 	}
-	fix += " Then run `VACUUM`" + v.databaseSuffix() + ". Leave out FREEZE, because it takes longer."
-	addProblemIfAbove(f, v.UsedPercent(), t.WraparoundWarning, t.WraparoundCritical, fix,
-		"%.0f%% of the transaction ids are used%s. At 100%%, PostgreSQL refuses writes", v.UsedPercent(), v.databaseSuffix())
+	fix += " Then run `VACUUM`" + w.databaseSuffix() + ". Leave out FREEZE, because it takes longer."
+	addProblemIfAbove(f, w.UsedPercent(), t.WraparoundWarning, t.WraparoundCritical, fix,
+		"%.0f%% of the transaction ids are used%s. At 100%%, PostgreSQL refuses writes", w.UsedPercent(), w.databaseSuffix())
 }
 
 // BlockerDatabaseSuffix names the database of a blocking session or prepared transaction, which can only be ended from there. It is
 // empty if that is this database.
-func (v Wraparound) BlockerDatabaseSuffix() string {
-	b := v.FreezeBlocker
+func (w Wraparound) BlockerDatabaseSuffix() string {
+	b := w.FreezeBlocker
 	isTransaction := b != nil && (b.Kind == VacuumBlockerSession || b.Kind == VacuumBlockerPrepared)
 	if !isTransaction {
 		return ""
 	}
-	return v.databaseSuffix()
+	return w.databaseSuffix()
 }
 
 // databaseSuffix names the oldest database. It is empty if that is this database.
-func (v Wraparound) databaseSuffix() string {
-	return wrapName(" in the database ", v.OldestDatabase, "")
+func (w Wraparound) databaseSuffix() string {
+	return wrapName(" in the database ", w.OldestDatabase, "")
 }
 
 // wrapName puts text before and after a name. It is empty if the name is.
@@ -212,13 +212,13 @@ func wrapName(before, name, after string) string {
 }
 
 // judge compares the size with size_bad and with Neon's limit. PostgreSQL cannot tell how much space is left on a disk.
-func (v Size) judge(f *ops.Finding, t Thresholds) {
-	if t.SizeCritical > 0 && int64(v.Bytes) >= t.SizeCritical {
-		addProblem(f, ops.Critical, "Delete data, or raise size_bad.", "the database has %s, and its limit is %s", v.Bytes, ops.Bytes(t.SizeCritical))
+func (s Size) judge(f *ops.Finding, t Thresholds) {
+	if t.SizeCritical > 0 && int64(s.Bytes) >= t.SizeCritical {
+		addProblem(f, ops.Critical, "Delete data, or raise size_bad.", "the database has %s, and its limit is %s", s.Bytes, ops.Bytes(t.SizeCritical))
 	}
-	addProblemIfAbove(f, percent(int64(v.BranchBytes), int64(v.BranchLimit)), usageWarningPercent, usageCriticalPercent,
+	addProblemIfAbove(f, percent(int64(s.BranchBytes), int64(s.BranchLimit)), usageWarningPercent, usageCriticalPercent,
 		"Drop or truncate unused tables, or choose a larger plan in Neon's console.",
-		"%s of Neon's limit of %s are used. At the limit, every INSERT fails", v.BranchBytes, v.BranchLimit)
+		"%s of Neon's limit of %s are used. At the limit, every INSERT fails", s.BranchBytes, s.BranchLimit)
 }
 
 func (c Checkpoints) judge(f *ops.Finding, t Thresholds) {
@@ -261,8 +261,8 @@ type longRunning struct {
 	fix, summary      string
 }
 
-func (r longRunning) judge(f *ops.Finding) {
-	addProblemIfOlder(f, r.age, r.warning, r.critical, r.fix, "%s", r.summary)
+func (l longRunning) judge(f *ops.Finding) {
+	addProblemIfOlder(f, l.age, l.warning, l.critical, l.fix, "%s", l.summary)
 }
 
 // listLongestRunning returns the longest query, the oldest transaction and the oldest prepared transaction.

@@ -100,45 +100,45 @@ func ConcernsServer(topic string, isSameEverywhere bool) bool {
 func (s Status) latentRiskFindings(t Thresholds) []ops.Finding {
 	s.Thresholds = t
 	checklist := ReadinessReport{ReportHeader: s.ReportHeader, LatentRisks: s.LatentRisks}
-	return filter(checklist.Findings(s.At), func(f ops.Finding) bool {
+	return ops.Filter(checklist.Findings(s.At), func(f ops.Finding) bool {
 		return f.Severity == ops.Critical || f.Severity != ops.OK && slices.Contains(warningTopics, f.Title)
 	})
 }
 
 // defectFindings are the first findings of the readiness checklist.
-func (s LatentRisks) defectFindings() (findings []ops.Finding) {
-	d := s.Defects.Value
+func (l LatentRisks) defectFindings() (findings []ops.Finding) {
+	d := l.Defects.Value
 	if d.InvalidSettingLines != nil {
 		checkFiles := func(DatabaseDefects) ops.Finding { return checkSettingFiles(d.InvalidSettingLines) }
-		findings = append(findings, CheckReading("Configuration files", s.Defects, checkFiles))
+		findings = append(findings, CheckReading("Configuration files", l.Defects, checkFiles))
 	}
 	return append(findings,
-		CheckReading(WritesTopic, s.Defects, DatabaseDefects.checkWritable),
-		CheckReading(NextIDsTopic, s.NextIDs, checkNextIDs),
-		CheckReading(NextPartitionsTopic, s.NextPartitions, checkNextPartitions),
-		checkCondition(PublishedTablesTopic, s.Defects.Fault, d.PublishedWithoutKey.Count == 0, "every row has a replica identity", ops.Finding{
+		CheckReading(WritesTopic, l.Defects, DatabaseDefects.checkWritable),
+		CheckReading(NextIDsTopic, l.NextIDs, checkNextIDs),
+		CheckReading(NextPartitionsTopic, l.NextPartitions, checkNextPartitions),
+		checkCondition(PublishedTablesTopic, l.Defects.Fault, d.PublishedWithoutKey.Count == 0, "every row has a replica identity", ops.Finding{
 			Severity: ops.Critical,
 			Summary:  "UPDATE and DELETE fail for " + d.PublishedWithoutKey.String(),
 			Why:      "The table is published, but has no key that identifies its rows for subscribers.",
 			Fix:      d.PublishedWithoutKey.formatEach("ALTER TABLE %s REPLICA IDENTITY FULL;") + "\nOr add a primary key.",
 		}),
-		checkCondition(CollationTopic, s.Defects.Fault, d.ChangedCollation == "", "unchanged since the indexes were built", ops.Finding{
+		checkCondition(CollationTopic, l.Defects.Fault, d.ChangedCollation == "", "unchanged since the indexes were built", ops.Finding{
 			Summary: "the server's text order has changed since the indexes were built (collation " + ops.Printable(d.ChangedCollation, maxNameLength) + ")",
 			Why:     "Queries may miss rows, and unique indexes may allow duplicates.",
 			Fix:     "REINDEX DATABASE " + d.Database + ";\nALTER DATABASE " + d.Database + " REFRESH COLLATION VERSION;",
 		}),
-		checkCondition(PartitionsTopic, s.Defects.Fault, d.DetachingPartitions.Count == 0, "no unfinished DETACH", ops.Finding{
+		checkCondition(PartitionsTopic, l.Defects.Fault, d.DetachingPartitions.Count == 0, "no unfinished DETACH", ops.Finding{
 			Summary: d.DetachingPartitions.String() + " is only partly detached",
 			Why:     "Queries of the whole table miss its rows, and no other partition can be detached.",
 			Fix:     d.DetachingPartitions.fixSQL(),
 		}),
-		checkCondition(ExtensionVersionsTopic, s.Defects.Fault, d.OutdatedExtensions.Count == 0, "up to date", ops.Finding{
+		checkCondition(ExtensionVersionsTopic, l.Defects.Fault, d.OutdatedExtensions.Count == 0, "up to date", ops.Finding{
 			Summary: d.OutdatedExtensions.String() + ": older than the files on the server",
 			Why:     "Its functions may fail, or lack bug fixes.",
 			Fix:     d.OutdatedExtensions.formatEach("ALTER EXTENSION %s UPDATE;"),
 		}),
-		CheckReading(AutovacuumTopic, s.Autovacuum, Autovacuum.check),
-		CheckReading(SubscriptionsTopic, s.Subscriptions, func(subscriptions []Subscription) ops.Finding {
+		CheckReading(AutovacuumTopic, l.Autovacuum, Autovacuum.check),
+		CheckReading(SubscriptionsTopic, l.Subscriptions, func(subscriptions []Subscription) ops.Finding {
 			return findingFromJudge("all work", "Changes from the publisher do not arrive.", func(f *ops.Finding) { judgeSubscriptions(f, subscriptions) })
 		}))
 }
@@ -159,13 +159,13 @@ func findingFromJudge(okSummary, why string, judge func(*ops.Finding)) ops.Findi
 	return f
 }
 
-func (h DatabaseDefects) checkWritable() ops.Finding {
-	fix := fmt.Sprintf("ALTER DATABASE %s RESET default_transaction_read_only;", h.Database)
-	switch h.ReadOnly {
+func (d DatabaseDefects) checkWritable() ops.Finding {
+	fix := fmt.Sprintf("ALTER DATABASE %s RESET default_transaction_read_only;", d.Database)
+	switch d.ReadOnly {
 	case "":
 		return okFinding("allowed")
 	case "server":
 		fix = "First check whether the disk is full: some providers set this then.\nALTER SYSTEM SET default_transaction_read_only = off;" + reloadSQL
 	}
-	return ops.Finding{Severity: ops.Critical, Summary: "the " + h.ReadOnly + " is set to read-only", Why: "Every INSERT, UPDATE and DELETE fails.", Fix: fix}
+	return ops.Finding{Severity: ops.Critical, Summary: "the " + d.ReadOnly + " is set to read-only", Why: "Every INSERT, UPDATE and DELETE fails.", Fix: fix}
 }

@@ -58,23 +58,23 @@ func (r *Reader) ReadErrorFacts(ctx context.Context, name string, e errorcause.E
 }
 
 // KnowsNames reports whether the database has an object or a role that the error names.
-func (v ErrorReport) KnowsNames() bool {
-	f := v.Facts.Value
+func (er ErrorReport) KnowsNames() bool {
+	f := er.Facts.Value
 	return len(f.Tables) > 0 || f.Constraint != nil || f.DamagedTable != "" || f.Role != nil
 }
 
 // Explain returns the cause of an error and its fix, as exactly as the facts allow.
-func (v ErrorReport) Explain(e errorcause.Error) (cause, fix string) {
+func (er ErrorReport) Explain(e errorcause.Error) (cause, fix string) {
 	cause, fix = e.Explain(e.Cause), e.Explain(e.Fix)
-	if v.Down != nil || v.Facts.Fault != nil {
+	if er.Down != nil || er.Facts.Fault != nil {
 		return cause, fix
 	}
-	f := v.Facts.Value
+	f := er.Facts.Value
 	switch {
 	case e.Names["role"] != "":
 		return f.explainLogin(e.Names["role"], cause, fix)
 	case f.Constraint != nil:
-		return v.explainConstraint(*f.Constraint, cause, fix)
+		return er.explainConstraint(*f.Constraint, cause, fix)
 	case f.DamagedTable != "":
 		return "The table " + ops.PrintableName(f.DamagedTable) + " is damaged on the server's disk.", fix
 	case f.DamagedDatabase != "":
@@ -88,9 +88,9 @@ func (v ErrorReport) Explain(e errorcause.Error) (cause, fix string) {
 	return cause, fix
 }
 
-func (f ErrorFacts) explainLogin(name, cause, fix string) (exactCause, exactFix string) {
+func (e ErrorFacts) explainLogin(name, cause, fix string) (exactCause, exactFix string) {
 	shown := ops.PrintableName(name)
-	switch role := f.Role; {
+	switch role := e.Role; {
 	case role == nil:
 		return "This server has no role " + shown + ".", "Correct the user in the application's DATABASE_URL, or create the role."
 	case !role.CanLogin:
@@ -104,13 +104,13 @@ func (f ErrorFacts) explainLogin(name, cause, fix string) (exactCause, exactFix 
 	return cause + " The role exists and its password has not expired.", fix
 }
 
-func (v ErrorReport) explainConstraint(c ErrorConstraint, cause, fix string) (exactCause, exactFix string) {
+func (er ErrorReport) explainConstraint(c ErrorConstraint, cause, fix string) (exactCause, exactFix string) {
 	table := ops.PrintableName(c.Table)
-	isBehind := c.Sequence != "" && slices.Contains(v.NextIDs.Value.First, c.Sequence)
+	isBehind := c.Sequence != "" && slices.Contains(er.NextIDs.Value.First, c.Sequence)
 	switch {
 	case isBehind:
 		return "The sequence " + ops.PrintableName(c.Sequence) + " is behind its table " + table + ", so new rows get ids that already exist.", c.RepairSQL + ";"
-	case c.Sequence != "" && v.NextIDs.Fault != nil:
+	case c.Sequence != "" && er.NextIDs.Fault != nil:
 		return cause + " dbbot cannot check whether the sequence " + ops.PrintableName(c.Sequence) + " is behind " + table + ".", "If it is: " + c.RepairSQL + ";"
 	}
 	return cause + " It belongs to " + table + ": " + ops.Printable(c.Definition, maxDefinitionLength) + ".", fix

@@ -210,11 +210,11 @@ func removeDuplicates(remarks []PlanRemark) (unique []PlanRemark) {
 }
 
 // tableOf returns the table that a node reads. It returns the zero value if the node reads none, or a system table.
-func (s PlanContext) tableOf(node *PlanNode) PlanTable {
+func (p PlanContext) tableOf(node *PlanNode) PlanTable {
 	if node.Table == "" || node.NodeType == "ModifyTable" {
 		return PlanTable{}
 	}
-	for _, t := range s.Tables {
+	for _, t := range p.Tables {
 		if t.Name == node.Table && t.Schema == node.Schema {
 			return t
 		}
@@ -223,7 +223,7 @@ func (s PlanContext) tableOf(node *PlanNode) PlanTable {
 }
 
 // remarkOnFullRead returns a remark if a node reads the whole table, but only a few rows pass its filter or match in a join.
-func (t PlanTable) remarkOnFullRead(node, parent *PlanNode) []PlanRemark {
+func (p PlanTable) remarkOnFullRead(node, parent *PlanNode) []PlanRemark {
 	condition, keptRows := node.Filter, node.Rows
 	isJoined := parent != nil && parent.NodeType == "Hash Join" && parent.Children[0] == node
 	if condition == "" && isJoined {
@@ -232,32 +232,32 @@ func (t PlanTable) remarkOnFullRead(node, parent *PlanNode) []PlanRemark {
 	if node.Parallel && node.sharingProcesses > 0 {
 		keptRows *= node.sharingProcesses
 	}
-	if condition == "" || keptRows*100 > t.Rows*maxIndexablePercent {
+	if condition == "" || keptRows*100 > p.Rows*maxIndexablePercent {
 		return nil
 	}
 	r := PlanRemark{
-		Problem: fmt.Sprintf("It reads all %s rows of %s to keep about %s.", ops.FormatRounded(t.Rows), ops.PrintableName(t.Name), ops.FormatRounded(keptRows)),
+		Problem: fmt.Sprintf("It reads all %s rows of %s to keep about %s.", ops.FormatRounded(p.Rows), ops.PrintableName(p.Name), ops.FormatRounded(keptRows)),
 	}
 	columns := indexableColumns(string(condition), node.Alias)
 	switch {
 	case len(columns) == 0 && strings.Contains(string(condition), " ~~"):
 		r.Fix = "For LIKE with a leading %, only an index of the extension pg_trgm helps."
 	case len(columns) == 0:
-	case t.indexStartingWith(columns[0]) != "":
-		index := ops.PrintableName(t.indexStartingWith(columns[0]))
+	case p.indexStartingWith(columns[0]) != "":
+		index := ops.PrintableName(p.indexStartingWith(columns[0]))
 		r.Fix = fmt.Sprintf("The index %s begins with %s, but PostgreSQL does not expect it to help.", index, ops.PrintableName(columns[0]))
 	default:
-		r.Fix = ops.Printable(fmt.Sprintf("CREATE INDEX CONCURRENTLY ON %s (%s);", t.SQL, strings.Join(columns, ", ")), maxIndexSQLLength)
+		r.Fix = ops.Printable(fmt.Sprintf("CREATE INDEX CONCURRENTLY ON %s (%s);", p.SQL, strings.Join(columns, ", ")), maxIndexSQLLength)
 	}
 	return []PlanRemark{r}
 }
 
 // indexStartingWith returns the name of an index whose first column is this one, or an empty string. column is quoted for SQL.
-func (t PlanTable) indexStartingWith(column string) string {
+func (p PlanTable) indexStartingWith(column string) string {
 	if strings.HasPrefix(column, `"`) {
 		column = strings.ReplaceAll(column[1:len(column)-1], `""`, `"`)
 	}
-	for _, i := range t.Indexes {
+	for _, i := range p.Indexes {
 		if len(i.Columns) > 0 && i.Columns[0] == column {
 			return i.Name
 		}
@@ -308,9 +308,9 @@ func isInsideCall(before, after string) bool {
 }
 
 // remarkOnNestedLoop returns a remark if the inner side of a nested loop runs for many rows.
-func (s PlanContext) remarkOnNestedLoop(node *PlanNode) []PlanRemark {
+func (p PlanContext) remarkOnNestedLoop(node *PlanNode) []PlanRemark {
 	outer, inner := node.Children[0], node.Children[1]
-	table := s.tableOf(inner)
+	table := p.tableOf(inner)
 	switch {
 	case inner.NodeType == "Seq Scan" && outer.Rows >= 100 && table.Rows >= 1000:
 		return []PlanRemark{{Problem: fmt.Sprintf("It reads all of %s again for each of %s rows.", ops.PrintableName(table.Name), ops.FormatRounded(outer.Rows))}}
@@ -322,14 +322,14 @@ func (s PlanContext) remarkOnNestedLoop(node *PlanNode) []PlanRemark {
 
 // remarkOnMemory returns a remark if a sort or a hash table needs more memory than work_mem allows. It skips sorts below a LIMIT,
 // which keep only the first rows.
-func (s PlanContext) remarkOnMemory(node *PlanNode) []PlanRemark {
-	needed, allowed := ops.Bytes(node.Rows*node.Width), s.WorkMem
+func (p PlanContext) remarkOnMemory(node *PlanNode) []PlanRemark {
+	needed, allowed := ops.Bytes(node.Rows*node.Width), p.WorkMem
 	var operation string
 	switch {
 	case node.NodeType == "Sort" && !node.isLimited:
 		operation = "Sorting"
 	case node.NodeType == "Hash", node.NodeType == "Aggregate" && node.Strategy == "Hashed":
-		operation, allowed = "Hashing", ops.Bytes(float64(s.WorkMem)*s.HashMemMultiplier)
+		operation, allowed = "Hashing", ops.Bytes(float64(p.WorkMem)*p.HashMemMultiplier)
 	default:
 		return nil
 	}

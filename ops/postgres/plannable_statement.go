@@ -14,8 +14,8 @@ import (
 )
 
 // IsPlannable reports whether the statement begins with a keyword for which PostgreSQL makes a plan.
-func (s NormalizedSQL) IsPlannable() bool {
-	first, _, _ := strings.Cut(strings.TrimLeft(string(s), "( "), " ")
+func (n NormalizedSQL) IsPlannable() bool {
+	first, _, _ := strings.Cut(strings.TrimLeft(string(n), "( "), " ")
 	switch strings.ToUpper(first) {
 	case "SELECT", "INSERT", "UPDATE", "DELETE", "MERGE", "VALUES", "WITH", "TABLE":
 		return true

@@ -11,6 +11,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
@@ -77,14 +78,14 @@ func missingPrivilegesQuery() string {
 	queries := make([]string, len(privileges))
 	for i, p := range privileges {
 		queries[i] = fmt.Sprintf("SELECT %d AS place, duty, format(%s, quote_ident(name), it) AS sql, %s AS brings, %t AS optional\n  FROM (%s) lacking (duty, name, it)",
-			firstPlace+i, connect.QuoteLiteral(p.grantTemplate), connect.QuoteLiteral(p.reveals), p.optional, p.missingSQL)
+			firstPlace+i, ops.QuoteLiteral(p.grantTemplate), ops.QuoteLiteral(p.reveals), p.optional, p.missingSQL)
 	}
 	return strings.Join(queries, "\n  UNION ALL ")
 }
 
 // grantSQL returns the statement that grants the privilege to a role. object must be quoted for SQL.
-func (r privilege) grantSQL(role, object string) string {
-	return strings.NewReplacer("%1$s", printableIdent(role), "%2$s", object).Replace(r.grantTemplate) + ";"
+func (p privilege) grantSQL(role, object string) string {
+	return strings.NewReplacer("%1$s", printableIdent(role), "%2$s", object).Replace(p.grantTemplate) + ";"
 }
 
 // GrantMonitorSQL returns the statement that lets a role see what other roles do.
@@ -128,8 +129,8 @@ func explainDeniedRead(q query, server Server, err error) (message, hint string)
 }
 
 // callsFunction reports whether the query uses this name as a function, and not as a table or view.
-func (s query) callsFunction(name string) bool {
-	return strings.Contains(strings.Join(s.statements(s.sentFor), " "), name+"(")
+func (q query) callsFunction(name string) bool {
+	return strings.Contains(strings.Join(q.statements(q.sentFor), " "), name+"(")
 }
 
 // Duty is one kind of work that dbbot does in a database, with the role that the configuration has for it.
@@ -226,7 +227,7 @@ func (m MissingSetup) transferOwnershipSQL() string {
     WHERE rolsuper AND relkind IN ('r', 'p', 'v', 'm', 'S') AND relnamespace::regnamespace::text IN (SELECT quote_ident(s) FROM unnest(ARRAY[%s]) s)
       AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = 'pg_class'::regclass AND objid = c.oid AND deptype IN ('a', 'i', 'e'))
   LOOP EXECUTE format('ALTER TABLE %%s OWNER TO %%I', one, %s); END LOOP;
-END `, joinFormatted(m.Schemas, ", ", connect.QuoteLiteral), connect.QuoteLiteral(m.NewOwner))
+END `, joinFormatted(m.Schemas, ", ", ops.QuoteLiteral), ops.QuoteLiteral(m.NewOwner))
 	tag := "$do$"
 	for strings.Contains(body, tag) { // a quoted name may contain the tag
 		tag = "$" + tag[1:len(tag)-1] + "o$"

@@ -96,16 +96,16 @@ func (s Server) adaptFindings(findings []ops.Finding) []ops.Finding {
 }
 
 // adaptFinding returns OK if the provider takes care of a problem, or else replaces a fix that only the provider could apply.
-func (h Provider) adaptFinding(f ops.Finding) ops.Finding {
-	summary, isHandled := providerHandledChecks[h][f.Title]
+func (p Provider) adaptFinding(f ops.Finding) ops.Finding {
+	summary, isHandled := providerHandledChecks[p][f.Title]
 	if f.Title == checksumsTopic {
-		summary, isHandled = cmp.Or(summary, "off: this is up to "+string(h)+", which has the disks"), f.Severity != ops.Critical
+		summary, isHandled = cmp.Or(summary, "off: this is up to "+string(p)+", which has the disks"), f.Severity != ops.Critical
 	}
 	if isHandled {
 		return ops.Finding{Title: f.Title, Severity: ops.OK, Summary: summary}
 	}
 	if fix, hasFix := providerFixes[f.Title]; hasFix {
-		f.Fix = strings.ReplaceAll(fix, "%s", string(h))
+		f.Fix = strings.ReplaceAll(fix, "%s", string(p))
 	}
 	return f
 }
@@ -135,12 +135,12 @@ func isPooled(conn *ask.Conn, server Server) bool {
 }
 
 // testAndDescribePooler says whether there is a pooler, and opens another connection to test whether a client keeps its session.
-func (r *diagnosisRun) testAndDescribePooler(ctx context.Context, server Server) (description string) {
-	pooler := poolerByAddress(r.Driver.Host, r.Driver.Port)
-	if pooler == "" && server.BackendPID == r.Session().PID() {
+func (d *diagnosisRun) testAndDescribePooler(ctx context.Context, server Server) (description string) {
+	pooler := poolerByAddress(d.Driver.Host, d.Driver.Port)
+	if pooler == "" && server.BackendPID == d.Session().PID() {
 		return "none: dbbot is connected directly"
 	}
-	conn, err := connect.Open(ctx, r.Config.Options)
+	conn, err := connect.Open(ctx, d.Config.Options)
 	if err == nil {
 		defer connect.Close(conn)
 		isDedicated, err := connect.IsDedicatedSession(ctx, conn)
@@ -174,7 +174,7 @@ func encryptionOf(c *pgconn.Config) Encryption {
 // for each attempt to connect.
 func encryptionByTLS(c *pgconn.Config) Encryption {
 	attempts := append([]*pgconn.FallbackConfig{{TLSConfig: c.TLSConfig}}, c.Fallbacks...)
-	encrypted := filter(attempts, func(a *pgconn.FallbackConfig) bool { return a.TLSConfig != nil })
+	encrypted := ops.Filter(attempts, func(a *pgconn.FallbackConfig) bool { return a.TLSConfig != nil })
 	switch {
 	case len(encrypted) == 0:
 		return NotEncrypted

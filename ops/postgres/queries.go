@@ -139,11 +139,11 @@ func generatedQuery[T any](name string, r *Reading[T], statements func(version i
 	return query{fileName: name, generateStatements: statements, storeAnswer: store}
 }
 
-func (s query) withArgs(args ...string) query {
+func (q query) withArgs(args ...string) query {
 	for _, arg := range args {
-		s.args = append(s.args, []byte(arg))
+		q.args = append(q.args, []byte(arg))
 	}
-	return s
+	return q
 }
 
 func (r *Reading[T]) setAnswer(section string, answer []byte, fault *ops.Error) {
@@ -156,33 +156,33 @@ func (r *Reading[T]) setAnswer(section string, answer []byte, fault *ops.Error) 
 	}
 }
 
-func (s query) withPreludes(preludes ...string) query {
-	s.preludes = preludes
-	return s
+func (q query) withPreludes(preludes ...string) query {
+	q.preludes = preludes
+	return q
 }
 
 var sqlComment = lazyregexp.New(`(?m)^--.*\n`)
 
 // statements returns the SQL for a server. Only the last statement gives the answer.
-func (s query) statements(server ask.Server) []string {
+func (q query) statements(server ask.Server) []string {
 	version := majorVersion(server.Version)
-	if s.generateStatements != nil {
-		return s.generateStatements(version)
+	if q.generateStatements != nil {
+		return q.generateStatements(version)
 	}
-	sql := sqlComment.ReplaceAllString(s.fileText(), "")
+	sql := sqlComment.ReplaceAllString(q.fileText(), "")
 	if server.HidesWALPosition {
 		sql = walPositionRemover.Replace(sql)
 	}
-	if s.historyTable != "" {
-		sql = historyTableClause.ReplaceAllLiteralString(sql, "FROM "+connect.QuoteIdent(s.historyTable)+" TABLESAMPLE")
+	if q.historyTable != "" {
+		sql = historyTableClause.ReplaceAllLiteralString(sql, "FROM "+connect.QuoteIdent(q.historyTable)+" TABLESAMPLE")
 	}
 	sql = strings.ReplaceAll(sql, statStatementsPlaceholder, server.StatStatementsSchema)
-	return append(slices.Clone(s.preludes), expandPlaceholders(sql, version))
+	return append(slices.Clone(q.preludes), expandPlaceholders(sql, version))
 }
 
 // fileText returns the text of the query's file, or an empty string if the query has no file.
-func (s query) fileText() string {
-	sql, _ := queryFiles.ReadFile("sql/" + s.fileName + ".sql") // statusQuery has checked that the file exists
+func (q query) fileText() string {
+	sql, _ := queryFiles.ReadFile("sql/" + q.fileName + ".sql") // statusQuery has checked that the file exists
 	return string(sql)
 }
 
@@ -191,12 +191,12 @@ func (s query) fileText() string {
 // defaultSearchPathSQL).
 const statStatementsPlaceholder = "{{schema of pg_stat_statements}}"
 
-func (s query) usesStatStatements() bool {
-	return strings.Contains(s.fileText(), statStatementsPlaceholder)
+func (q query) usesStatStatements() bool {
+	return strings.Contains(q.fileText(), statStatementsPlaceholder)
 }
 
-func (s query) usesWALPosition() bool {
-	return walPositionRemover.Replace(s.fileText()) != s.fileText()
+func (q query) usesWALPosition() bool {
+	return walPositionRemover.Replace(q.fileText()) != q.fileText()
 }
 
 // historyTableClause matches the part of a migration history query that names the tool's usual table.
@@ -205,7 +205,7 @@ var historyTableClause = lazyregexp.New(`FROM \w+ TABLESAMPLE`)
 // historyFilePrefix begins the names of the queries that read the migration history. The name of the tool follows.
 const historyFilePrefix = "migrations_"
 
-func (s query) readsHistory() bool { return strings.HasPrefix(s.fileName, historyFilePrefix) }
+func (q query) readsHistory() bool { return strings.HasPrefix(q.fileName, historyFilePrefix) }
 
 func unreadableAnswerError(file string, err error) *ops.Error {
 	return &ops.Error{
@@ -229,8 +229,8 @@ func addHistoryTableLookup(queries []query, d Database) []query {
 		pathSQL := findTableSchemaSQL(tableName)
 		if d.HistorySchema != "" {
 			table := pgx.Identifier{d.HistorySchema, tableName}.Sanitize()
-			pathSQL = "SELECT pg_catalog.set_config('search_path', " + connect.QuoteLiteral(connect.QuoteIdent(d.HistorySchema)) + ", true), " +
-				"pg_catalog.to_regclass(" + connect.QuoteLiteral(table) + "::pg_catalog.text)"
+			pathSQL = "SELECT pg_catalog.set_config('search_path', " + ops.QuoteLiteral(connect.QuoteIdent(d.HistorySchema)) + ", true), " +
+				"pg_catalog.to_regclass(" + ops.QuoteLiteral(table) + "::pg_catalog.text)"
 		}
 		q.preludes = append(slices.Clone(q.preludes), pathSQL)
 	}
@@ -240,7 +240,7 @@ func addHistoryTableLookup(queries []query, d Database) []query {
 // findTableSchemaSQL returns a statement for a table that is not on the search path: if exactly one schema has a table of this
 // name, the statement sets the search path to that schema. It ignores dbbot's own schema.
 func findTableSchemaSQL(table string) string {
-	name, identifier := connect.QuoteLiteral(table), connect.QuoteLiteral(connect.QuoteIdent(table))
+	name, identifier := ops.QuoteLiteral(table), ops.QuoteLiteral(connect.QuoteIdent(table))
 	return "SELECT pg_catalog.set_config('search_path', found.path, true), " +
 		"pg_catalog.to_regclass(pg_catalog.concat(found.path, '.', " + identifier + "::pg_catalog.text)) FROM (" +
 		"SELECT pg_catalog.min(pg_catalog.quote_ident(n.nspname::pg_catalog.text)) AS path, pg_catalog.count(*) AS many " +

@@ -34,7 +34,7 @@ type FixableNames struct {
 	Fixes []string `json:"mends"` // without semicolons
 }
 
-func (m FixableNames) fixSQL() string { return strings.Join(m.Fixes, ";\n") + ";" }
+func (f FixableNames) fixSQL() string { return strings.Join(f.Fixes, ";\n") + ";" }
 
 // SafetySettings are settings of the server that concern security, durability and time limits.
 type SafetySettings struct {
@@ -249,11 +249,11 @@ func joinFormatted[T any](values []T, separator string, format func(T) string) s
 	return strings.Join(texts, separator)
 }
 
-func (v Wraparound) check(t Thresholds) ops.Finding {
-	f := okFinding("%.0f%% used", v.UsedPercent())
-	v.judge(&f, t)
+func (w Wraparound) check(t Thresholds) ops.Finding {
+	f := okFinding("%.0f%% used", w.UsedPercent())
+	w.judge(&f, t)
 	if f.Severity != ops.OK {
-		f.Summary = fmt.Sprintf("%.0f%% used%s", v.UsedPercent(), v.databaseSuffix())
+		f.Summary = fmt.Sprintf("%.0f%% used%s", w.UsedPercent(), w.databaseSuffix())
 		f.Why = "When all are used, PostgreSQL refuses writes."
 	}
 	return f
@@ -269,22 +269,22 @@ const (
 // maxSequencesRead is the number of sequences that ready_sequences.sql reads at most.
 const maxSequencesRead = 500
 
-func (v SequenceUsage) check(user string) ops.Finding {
-	almostFull := filter(v.Fullest, func(s Sequence) bool { return s.UsedPercent >= sequenceWarningPercent })
+func (s SequenceUsage) check(user string) ops.Finding {
+	almostFull := ops.Filter(s.Fullest, func(sequence Sequence) bool { return sequence.UsedPercent >= sequenceWarningPercent })
 	if len(almostFull) > 0 {
 		return joinAlmostFullFindings(almostFull)
 	}
-	if v.Hidden > 0 {
-		grants := joinFormatted(v.Schemas, "\n", func(schema string) string { return selectOnSequences.grantSQL(user, schema) })
-		return ops.Finding{Severity: ops.Unknown, Summary: ops.FormatCount(v.Hidden, "sequence") + " cannot be read", Fix: grants}
+	if s.Hidden > 0 {
+		grants := joinFormatted(s.Schemas, "\n", func(schema string) string { return selectOnSequences.grantSQL(user, schema) })
+		return ops.Finding{Severity: ops.Unknown, Summary: ops.FormatCount(s.Hidden, "sequence") + " cannot be read", Fix: grants}
 	}
-	if len(v.Fullest) == 0 {
+	if len(s.Fullest) == 0 {
 		return okFinding("all have values left")
 	}
-	if v.LimitedCount > maxSequencesRead {
-		return okFinding("of the %d with the fastest growing tables, the fullest has used %.0f%% of its values", maxSequencesRead, v.Fullest[0].UsedPercent)
+	if s.LimitedCount > maxSequencesRead {
+		return okFinding("of the %d with the fastest growing tables, the fullest has used %.0f%% of its values", maxSequencesRead, s.Fullest[0].UsedPercent)
 	}
-	return okFinding("the fullest has used %.0f%% of its values", v.Fullest[0].UsedPercent)
+	return okFinding("the fullest has used %.0f%% of its values", s.Fullest[0].UsedPercent)
 }
 
 // joinAlmostFullFindings names every sequence that is almost full. If it named only the fullest one, the next one would come as a

@@ -46,9 +46,9 @@ func checkDurability(s Reading[SafetySettings]) ops.Finding {
 }
 
 // checkChecksums reports damage that the server has found, and settings that hide damage.
-func (v SafetySettings) checkChecksums() ops.Finding {
+func (s SafetySettings) checkChecksums() ops.Finding {
 	const findDamageFix = "Keep your old backups. Then find the damaged tables with pg_amcheck, and restore them from a backup."
-	switch failures := v.ChecksumFailures; {
+	switch failures := s.ChecksumFailures; {
 	case failures.Count > 0:
 		databases := NameList{Count: len(failures.Databases), First: failures.Databases}
 		return ops.Finding{
@@ -57,12 +57,12 @@ func (v SafetySettings) checkChecksums() ops.Finding {
 				formatAgo(failures.SinceLast, ", the last ")),
 			Why: "A disk or memory fault has damaged data. Queries that read it fail.", Fix: findDamageFix,
 		}
-	case v.ZeroesDamagedPages:
+	case s.ZeroesDamagedPages:
 		return ops.Finding{
 			Severity: ops.Critical, Summary: "zero_damaged_pages is on",
 			Why: "PostgreSQL deletes the rows of damaged pages without an error.", Fix: "ALTER SYSTEM SET zero_damaged_pages = off;" + reloadSQL,
 		}
-	case v.Checksums:
+	case s.Checksums:
 		return okFinding("on, no failures counted")
 	}
 	return ops.Finding{
@@ -71,36 +71,36 @@ func (v SafetySettings) checkChecksums() ops.Finding {
 	}
 }
 
-func (v SafetySettings) checkTLS() ops.Finding {
+func (s SafetySettings) checkTLS() ops.Finding {
 	switch {
-	case v.SSL:
+	case s.SSL:
 		return okFinding("on")
-	case v.listensLocally():
+	case s.listensLocally():
 		return okFinding("off, but it listens only on its own machine")
 	}
 	return ops.Finding{
 		Severity: ops.Warning,
-		Summary:  "off, although it listens on " + ops.PrintableName(v.ListenAddresses),
+		Summary:  "off, although it listens on " + ops.PrintableName(s.ListenAddresses),
 		Why:      "Passwords and rows cross the network unencrypted.",
 		Fix: "First put server.crt and server.key into its data directory. Without them, it does not start again.\n" +
 			"ALTER SYSTEM SET ssl = on;\nSELECT pg_reload_conf();\nThen replace host with hostssl in pg_hba.conf.",
 	}
 }
 
-func (v SafetySettings) listensLocally() bool {
+func (s SafetySettings) listensLocally() bool {
 	isRemote := func(address string) bool { return !isLocalHost(strings.TrimSpace(address)) }
-	return !slices.ContainsFunc(strings.Split(v.ListenAddresses, ","), isRemote)
+	return !slices.ContainsFunc(strings.Split(s.ListenAddresses, ","), isRemote)
 }
 
-func (v SafetySettings) checkStatStatements() ops.Finding {
+func (s SafetySettings) checkStatStatements() ops.Finding {
 	f := ops.Finding{
 		Severity: ops.Warning, Why: "Without it, nobody can see which statements take the most time.",
 		Fix: "CREATE EXTENSION pg_stat_statements;",
 	}
 	switch {
-	case v.HasStatStatements && v.LoadsStatStatements:
+	case s.HasStatStatements && s.LoadsStatStatements:
 		return okFinding("pg_stat_statements is on")
-	case v.LoadsStatStatements:
+	case s.LoadsStatStatements:
 		f.Summary = "pg_stat_statements is loaded, but not created in this database"
 	default:
 		f.Summary = "pg_stat_statements is not loaded"
@@ -112,11 +112,11 @@ func (v SafetySettings) checkStatStatements() ops.Finding {
 // checkTimeouts checks that the roles that work in this database have timeouts. A timeout for the whole server would also end
 // backups, which may take hours. lock_timeout is not checked: it matters only for schema changes, dbbot's migrations set their own,
 // and statement_timeout ends all others.
-func (v SafetySettings) checkTimeouts() ops.Finding {
+func (s SafetySettings) checkTimeouts() ops.Finding {
 	var fixes []string
 	hiddenTimeout := ""
 	timeoutsByRoles := map[string][]string{} // the missing timeouts, by the names of the roles that lack them
-	for _, t := range v.Timeouts {
+	for _, t := range s.Timeouts {
 		if t.HiddenRoles > 0 {
 			hiddenTimeout = t.Name
 		}
@@ -125,7 +125,7 @@ func (v SafetySettings) checkTimeouts() ops.Finding {
 			timeoutsByRoles[roles] = append(timeoutsByRoles[roles], t.Name)
 		}
 		for _, role := range t.RolesWithout.First {
-			fixes = append(fixes, fmt.Sprintf("ALTER ROLE %s IN DATABASE %s SET %s = '%s';", role, v.Database, t.Name, suggestedTimeouts[t.Name]))
+			fixes = append(fixes, fmt.Sprintf("ALTER ROLE %s IN DATABASE %s SET %s = '%s';", role, s.Database, t.Name, suggestedTimeouts[t.Name]))
 		}
 	}
 	var missing []string
@@ -170,40 +170,40 @@ func (c Connections) checkPoolerNeed(t Thresholds, isPooled bool) ops.Finding {
 	}
 }
 
-func (v LoginRoles) checkSuperusers() ops.Finding {
+func (l LoginRoles) checkSuperusers() ops.Finding {
 	switch {
-	case v.Superusers.Count > 0:
+	case l.Superusers.Count > 0:
 		return ops.Finding{
-			Severity: ops.Warning, Summary: "other superusers with login: " + v.Superusers.String(),
+			Severity: ops.Warning, Summary: "other superusers with login: " + l.Superusers.String(),
 			Why: "Anyone with one of their passwords controls all databases and the machine.",
-			Fix: v.Superusers.formatEach("ALTER ROLE %s NOSUPERUSER;"),
+			Fix: l.Superusers.formatEach("ALTER ROLE %s NOSUPERUSER;"),
 		}
-	case v.ServerAccess.Count > 0:
+	case l.ServerAccess.Count > 0:
 		return ops.Finding{
-			Severity: ops.Warning, Summary: v.ServerAccess.String() + " can run programs or write files on the server",
+			Severity: ops.Warning, Summary: l.ServerAccess.String() + " can run programs or write files on the server",
 			Why: "This equals superuser rights.",
-			Fix: v.ServerAccess.fixSQL(),
+			Fix: l.ServerAccess.fixSQL(),
 		}
 	}
 	return okFinding("only the first one")
 }
 
-func (v LoginRoles) checkPasswordExpiry() ops.Finding {
+func (l LoginRoles) checkPasswordExpiry() ops.Finding {
 	switch {
-	case v.ExpiringPasswords.Count > 0:
+	case l.ExpiringPasswords.Count > 0:
 		return ops.Finding{
-			Severity: ops.Warning, Summary: "within two weeks that of " + v.ExpiringPasswords.String() + " ends",
+			Severity: ops.Warning, Summary: "within two weeks that of " + l.ExpiringPasswords.String() + " ends",
 			Why: "After that, the role cannot log in.",
-			Fix: v.ExpiringPasswords.formatEach("ALTER ROLE %s VALID UNTIL 'infinity';") + "\nOr set a new password with a later expiry.",
+			Fix: l.ExpiringPasswords.formatEach("ALTER ROLE %s VALID UNTIL 'infinity';") + "\nOr set a new password with a later expiry.",
 		}
-	case v.ExpiredPasswords.Count > 0:
+	case l.ExpiredPasswords.Count > 0:
 		return ops.Finding{
-			Severity: ops.Warning, Summary: "that of " + v.ExpiredPasswords.String() + " has ended",
+			Severity: ops.Warning, Summary: "that of " + l.ExpiredPasswords.String() + " has ended",
 			Why: "Either the role is unused, or someone cannot log in and needs a later expiry.",
-			Fix: v.ExpiredPasswords.formatEach("ALTER ROLE %s NOLOGIN;") + "\nOr VALID UNTIL 'infinity', if someone needs the role.",
+			Fix: l.ExpiredPasswords.formatEach("ALTER ROLE %s NOLOGIN;") + "\nOr VALID UNTIL 'infinity', if someone needs the role.",
 		}
-	case v.NeverExpiringCount > 0:
-		return okFinding("none has expired, and %s never will", ops.FormatCount(v.NeverExpiringCount, "role"))
+	case l.NeverExpiringCount > 0:
+		return okFinding("none has expired, and %s never will", ops.FormatCount(l.NeverExpiringCount, "role"))
 	}
 	return okFinding("none has expired")
 }
@@ -227,17 +227,17 @@ func checkPasswordHashes(passwords Reading[NameList], settings Reading[SafetySet
 	})
 }
 
-func (o ReaderRole) checkExcessRights(user, database string) ops.Finding {
+func (r ReaderRole) checkExcessRights(user, database string) ops.Finding {
 	var rights []string
-	if o.IsSuperuser {
+	if r.IsSuperuser {
 		rights = []string{"is a superuser"}
 	} else {
-		if len(o.Attributes) > 0 {
-			rights = append(rights, "has "+strings.Join(o.Attributes, ", "))
+		if len(r.Attributes) > 0 {
+			rights = append(rights, "has "+strings.Join(r.Attributes, ", "))
 		}
-		if o.OwnsObjects {
+		if r.OwnsObjects {
 			rights = append(rights, "owns objects here")
-		} else if o.CanWrite {
+		} else if r.CanWrite {
 			rights = append(rights, "can write to tables")
 		}
 	}
@@ -251,32 +251,32 @@ func (o ReaderRole) checkExcessRights(user, database string) ops.Finding {
 	}
 }
 
-func (v RowSecurity) checkPolicies() ops.Finding {
+func (r RowSecurity) checkPolicies() ops.Finding {
 	switch {
-	case v.InactivePolicies.Count > 0:
+	case r.InactivePolicies.Count > 0:
 		return ops.Finding{
-			Severity: ops.Critical, Summary: "off for tables that have policies (" + v.InactivePolicies.String() + ")",
+			Severity: ops.Critical, Summary: "off for tables that have policies (" + r.InactivePolicies.String() + ")",
 			Why: "The policies have no effect: anyone with rights on the table sees all rows. Once row security is on, roles without a policy see no rows.",
-			Fix: v.InactivePolicies.formatEach("ALTER TABLE %s ENABLE ROW LEVEL SECURITY;"),
+			Fix: r.InactivePolicies.formatEach("ALTER TABLE %s ENABLE ROW LEVEL SECURITY;"),
 		}
-	case v.SecuredTables == 0:
+	case r.SecuredTables == 0:
 		return okFinding("no table uses it")
 	}
 	return okFinding("on for all tables with policies")
 }
 
-func (v RowSecurity) checkViews(version int) ops.Finding {
+func (r RowSecurity) checkViews(version int) ops.Finding {
 	fix := "ALTER VIEW %s SET (security_invoker = true);"
 	if version < 15 { // PostgreSQL 15 introduced security_invoker
 		fix = "ALTER VIEW %s OWNER TO …; -- a role that the policies apply to"
 	}
-	if v.BypassingViews.Count == 0 {
+	if r.BypassingViews.Count == 0 {
 		return okFinding("no view bypasses it")
 	}
 	return ops.Finding{
-		Severity: ops.Warning, Summary: "views show rows that policies hide: " + v.BypassingViews.String(),
+		Severity: ops.Warning, Summary: "views show rows that policies hide: " + r.BypassingViews.String(),
 		Why: "A view reads with its owner's rights, and the policies do not apply to this owner. With security_invoker, callers also need rights on the tables.",
-		Fix: v.BypassingViews.formatEach(fix),
+		Fix: r.BypassingViews.formatEach(fix),
 	}
 }
 

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
 // Replication holds the replicas and slots of a server and, on a replica, how far it is behind.
@@ -51,7 +50,7 @@ type Slot struct {
 func (s Slot) IsUnused() bool { return s.WALStatus == "" }
 
 func (s Slot) DropSQL() string {
-	return "SELECT pg_drop_replication_slot(" + connect.QuoteLiteral(s.Name) + ");"
+	return "SELECT pg_drop_replication_slot(" + ops.QuoteLiteral(s.Name) + ");"
 }
 
 // WALReceiver holds what a replica knows about its own replication.
@@ -66,21 +65,21 @@ type WALReceiver struct {
 
 // Lag is how far the replica is behind. The age of the last replayed commit counts only if received WAL is waiting or nothing
 // streams. Otherwise it only means that the primary has committed nothing since.
-func (r WALReceiver) Lag() ops.Duration {
-	if r.Streaming && r.UnreplayedBytes == 0 {
+func (w WALReceiver) Lag() ops.Duration {
+	if w.Streaming && w.UnreplayedBytes == 0 {
 		return 0
 	}
-	return r.SinceLastReplay
+	return w.SinceLastReplay
 }
 
 // String says how far the replica is behind: in time if that is known, or else in WAL.
-func (r WALReceiver) String() string {
-	behind := r.Lag().String()
+func (w WALReceiver) String() string {
+	behind := w.Lag().String()
 	switch {
-	case r.Lag() > 0:
-	case r.UnreplayedBytes > 0: // no commit was replayed since the start, so the time is unknown
-		behind = r.UnreplayedBytes.String()
-	case r.Streaming:
+	case w.Lag() > 0:
+	case w.UnreplayedBytes > 0: // no commit was replayed since the start, so the time is unknown
+		behind = w.UnreplayedBytes.String()
+	case w.Streaming:
 		return "up to date with its primary"
 	default:
 		behind = "an unknown time"
@@ -122,13 +121,15 @@ const (
 )
 
 // Findings judges whether the copies keep up and whether WAL piles up for them, by the same rules as a status.
-func (v ReplicationReport) Findings() []ops.Finding {
-	return v.Server.Value.adaptFindings([]ops.Finding{
-		judgeReading(ReplicasTopic, v.Replication, func(f *ops.Finding, r Replication) { r.judgeReplicas(f, v.Thresholds, v.GrantMonitorSQL()) }),
-		judgeReading(SlotsTopic, v.Replication, func(f *ops.Finding, r Replication) { r.judgeSlots(f, v.Thresholds) }),
-		judgeReading(ThisReplicaTopic, v.Replication, func(f *ops.Finding, r Replication) { r.Receiver.judge(f, v.Thresholds) }),
-		judgeReading(SubscriptionsTopic, v.Subscriptions, judgeSubscriptions),
-		judgeReading(ArchivingTopic, v.Archiver, func(f *ops.Finding, _ Archiver) { v.Archiving.judge(f, v.Thresholds) }),
+func (r ReplicationReport) Findings() []ops.Finding {
+	return r.Server.Value.adaptFindings([]ops.Finding{
+		judgeReading(ReplicasTopic, r.Replication, func(f *ops.Finding, replication Replication) {
+			replication.judgeReplicas(f, r.Thresholds, r.GrantMonitorSQL())
+		}),
+		judgeReading(SlotsTopic, r.Replication, func(f *ops.Finding, replication Replication) { replication.judgeSlots(f, r.Thresholds) }),
+		judgeReading(ThisReplicaTopic, r.Replication, func(f *ops.Finding, replication Replication) { replication.Receiver.judge(f, r.Thresholds) }),
+		judgeReading(SubscriptionsTopic, r.Subscriptions, judgeSubscriptions),
+		judgeReading(ArchivingTopic, r.Archiver, func(f *ops.Finding, _ Archiver) { r.Archiving.judge(f, r.Thresholds) }),
 	})
 }
 
@@ -216,18 +217,18 @@ func (s Slot) keepsTooMuchWAL(t Thresholds) bool {
 }
 
 // judge judges a replica. r is nil on a primary.
-func (r *WALReceiver) judge(f *ops.Finding, t Thresholds) {
+func (w *WALReceiver) judge(f *ops.Finding, t Thresholds) {
 	switch {
-	case r == nil:
+	case w == nil:
 		return
-	case r.Paused:
+	case w.Paused:
 		addProblem(f, ops.Warning, "SELECT pg_wal_replay_resume();", "replay is paused on this replica")
-	case !r.Streaming:
+	case !w.Streaming:
 		addProblem(f, ops.Warning, "Is the primary up, and is primary_conninfo still correct?", "this replica receives nothing from its primary")
 	}
-	addProblemIfAbove(f, float64(r.UnreplayedBytes), float64(t.LagBytesWarning), float64(t.LagBytesCritical), "",
-		"this replica has %s of WAL to replay", r.UnreplayedBytes)
-	addProblemIfOlder(f, r.Lag(), t.LagWarning, t.LagCritical, "", "this replica is %s behind", r.Lag())
+	addProblemIfAbove(f, float64(w.UnreplayedBytes), float64(t.LagBytesWarning), float64(t.LagBytesCritical), "",
+		"this replica has %s of WAL to replay", w.UnreplayedBytes)
+	addProblemIfOlder(f, w.Lag(), t.LagWarning, t.LagCritical, "", "this replica is %s behind", w.Lag())
 }
 
 type Archiving struct {

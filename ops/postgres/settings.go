@@ -169,7 +169,7 @@ func (s Settings) checkSharedBuffers(size Reading[Size]) ops.Finding {
 }
 
 func (s Settings) checkPendingRestart() ops.Finding {
-	waiting := filter(s.Settings, func(setting Setting) bool { return setting.PendingRestart })
+	waiting := ops.Filter(s.Settings, func(setting Setting) bool { return setting.PendingRestart })
 	if len(waiting) == 0 {
 		return okFinding("no changes are waiting")
 	}
@@ -196,7 +196,7 @@ func checkSettingFiles(lines []SettingLine) ops.Finding {
 }
 
 func checkPendingReload(lines []SettingLine) ops.Finding {
-	waiting := filter(lines, func(line SettingLine) bool {
+	waiting := ops.Filter(lines, func(line SettingLine) bool {
 		return line.FileValue != nil && line.RunningValue != nil && !isSameSetting(*line.FileValue, *line.RunningValue, line.Kind, line.Unit)
 	})
 	if len(waiting) == 0 {

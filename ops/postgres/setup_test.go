@@ -53,7 +53,7 @@ func TestSetupPrintsExactlyWhatRemains(t *testing.T) {
 					"ALTER TABLE orders ENABLE ROW LEVEL SECURITY", "DROP EXTENSION pg_stat_statements")
 				if owner != "postgres" {
 					name := connect.QuoteIdent(owner)
-					do(t, super, "CREATE ROLE "+name, fmt.Sprintf("DO $$ BEGIN EXECUTE format('ALTER DATABASE %%I OWNER TO %%I', current_database(), %s); END $$", connect.QuoteLiteral(owner)),
+					do(t, super, "CREATE ROLE "+name, fmt.Sprintf("DO $$ BEGIN EXECUTE format('ALTER DATABASE %%I OWNER TO %%I', current_database(), %s); END $$", ops.QuoteLiteral(owner)),
 						"ALTER TABLE orders OWNER TO "+name, "ALTER SCHEMA public OWNER TO "+name)
 				}
 				duties := []Duty{

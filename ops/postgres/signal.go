@@ -78,19 +78,19 @@ const (
 
 // isSettled reports whether the signal has had its effect, so that waiting makes no sense. WorkEnded does not settle
 // TerminateSession, because the transaction of a terminated session ends a moment before the session.
-func (a SignalTarget) isSettled(state TargetState) bool {
-	return state == SessionEnded || state == TargetReplaced || state == WorkEnded && a.Signal == CancelQuery
+func (s SignalTarget) isSettled(state TargetState) bool {
+	return state == SessionEnded || state == TargetReplaced || state == WorkEnded && s.Signal == CancelQuery
 }
 
 // stateIn compares the target with the session that has its pid now.
-func (a SignalTarget) stateIn(b Backend) TargetState {
-	isOtherSession := b.SessionStart != nil && !b.SessionStart.Equal(a.SessionStart)
+func (s SignalTarget) stateIn(b Backend) TargetState {
+	isOtherSession := b.SessionStart != nil && !b.SessionStart.Equal(s.SessionStart)
 	switch {
-	case b.SystemID != a.SystemID || b.Database != a.Database:
+	case b.SystemID != s.SystemID || b.Database != s.Database:
 		return TargetReplaced
 	case b.PID == 0 || isOtherSession:
 		return SessionEnded
-	case !isSameTime(b.signalledWorkStart(a.Signal), a.WorkStart):
+	case !isSameTime(b.signalledWorkStart(s.Signal), s.WorkStart):
 		return WorkEnded
 	}
 	return TargetRunning

@@ -160,22 +160,22 @@ type sizeHistory struct {
 	tables   earlierValues[map[string]ops.Bytes]
 }
 
-func (g *sizeHistory) fillDatabaseAndTableGrowth(s *SizeReport, now time.Time) {
-	g.fillDatabaseGrowth(&s.Size, now)
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if s.Tables.Fault != nil {
+func (s *sizeHistory) fillDatabaseAndTableGrowth(report *SizeReport, now time.Time) {
+	s.fillDatabaseGrowth(&report.Size, now)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if report.Tables.Fault != nil {
 		return
 	}
 	measured := map[string]ops.Bytes{}
-	for _, t := range s.Tables.Value.Largest {
+	for _, t := range report.Tables.Value.Largest {
 		if !t.IsEstimate {
 			measured[t.Name] = t.TotalBytes()
 		}
 	}
-	before, age, ok := g.tables.rememberAndGetEarlier(measured, now, minGrowthPeriod)
-	for i := range s.Tables.Value.Largest {
-		t := &s.Tables.Value.Largest[i]
+	before, age, ok := s.tables.rememberAndGetEarlier(measured, now, minGrowthPeriod)
+	for i := range report.Tables.Value.Largest {
+		t := &report.Tables.Value.Largest[i]
 		bytesBefore, known := before[t.Name]
 		if ok && known && !t.IsEstimate {
 			t.Growth = &Growth{Bytes: t.TotalBytes() - bytesBefore, Period: age}
@@ -183,13 +183,13 @@ func (g *sizeHistory) fillDatabaseAndTableGrowth(s *SizeReport, now time.Time) {
 	}
 }
 
-func (g *sizeHistory) fillDatabaseGrowth(size *Reading[Size], now time.Time) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
+func (s *sizeHistory) fillDatabaseGrowth(size *Reading[Size], now time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	if size.Fault != nil {
 		return
 	}
-	if before, age, ok := g.database.rememberAndGetEarlier(size.Value.Bytes, now, minGrowthPeriod); ok {
+	if before, age, ok := s.database.rememberAndGetEarlier(size.Value.Bytes, now, minGrowthPeriod); ok {
 		size.Value.Growth = &Growth{Bytes: size.Value.Bytes - before, Period: age}
 	}
 }

@@ -145,24 +145,24 @@ type rememberedStats struct {
 }
 
 // rememberAndGetEarlierStats remembers the current counters, and returns earlier ones to compare them with. period is 0 if there are none.
-func (m *statementHistory) rememberAndGetEarlierStats(c StatementStats, now time.Time) (before rememberedStats, period ops.Duration) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	before, period, _ = m.stats.rememberAndGetEarlier(rememberedStats{c.ID, c.Calls, c.TotalTimes}, now, minStatsPeriod)
+func (s *statementHistory) rememberAndGetEarlierStats(c StatementStats, now time.Time) (before rememberedStats, period ops.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	before, period, _ = s.stats.rememberAndGetEarlier(rememberedStats{c.ID, c.Calls, c.TotalTimes}, now, minStatsPeriod)
 	return before, period
 }
 
 // fillWorstStatements fills in the worst statements, without those that dbbot already knows as its own. It returns the ids of
 // statements whose text is still unknown.
-func (m *statementHistory) fillWorstStatements(s *SlowStatementReport, before rememberedStats, period ops.Duration) (unknownIDs []int64) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	stats := s.Stats.Value
+func (s *statementHistory) fillWorstStatements(report *SlowStatementReport, before rememberedStats, period ops.Duration) (unknownIDs []int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	stats := report.Stats.Value
 	var total, recent []StatementCost
 	totalTime, recentTime := ops.Duration(stats.TotalTime), ops.Duration(0)
 	for i, id := range stats.ID {
 		cost := stats.costAt(i)
-		if m.dbbotIDs[id] {
+		if s.dbbotIDs[id] {
 			totalTime -= cost.TotalTime
 			continue
 		}
@@ -173,33 +173,33 @@ func (m *statementHistory) fillWorstStatements(s *SlowStatementReport, before re
 			recentTime += cost.TotalTime
 		}
 	}
-	s.Total = StatementCosts{Period: stats.SinceReset, TotalTime: max(totalTime, 0)}
-	s.Total.Worst, unknownIDs = m.worstWithTexts(m.mergeSimilarStatements(total), s.Order, maxWorstTotal, s.Total.TotalTime)
+	report.Total = StatementCosts{Period: stats.SinceReset, TotalTime: max(totalTime, 0)}
+	report.Total.Worst, unknownIDs = s.worstWithTexts(s.mergeSimilarStatements(total), report.Order, maxWorstTotal, report.Total.TotalTime)
 	if period > 0 {
 		var unknownRecentIDs []int64
-		s.Recent = &StatementCosts{Period: period, TotalTime: recentTime}
-		s.Recent.Worst, unknownRecentIDs = m.worstWithTexts(m.mergeSimilarStatements(recent), s.Order, maxWorstRecent, recentTime)
+		report.Recent = &StatementCosts{Period: period, TotalTime: recentTime}
+		report.Recent.Worst, unknownRecentIDs = s.worstWithTexts(s.mergeSimilarStatements(recent), report.Order, maxWorstRecent, recentTime)
 		unknownIDs = append(unknownIDs, unknownRecentIDs...)
 	}
 	return unknownIDs
 }
 
 // mergeSimilarStatements adds up statements that differ only in the length of a list, such as IN ($1, $2) and IN ($1, $2, $3).
-func (m *statementHistory) mergeSimilarStatements(statements []StatementCost) []StatementCost {
+func (s *statementHistory) mergeSimilarStatements(statements []StatementCost) []StatementCost {
 	positions, merged := map[int64]int{}, statements[:0]
-	for _, s := range statements {
-		groupID, isInGroup := m.groupIDs[s.ID]
+	for _, cost := range statements {
+		groupID, isInGroup := s.groupIDs[cost.ID]
 		if !isInGroup {
-			merged = append(merged, s)
+			merged = append(merged, cost)
 			continue
 		}
 		if i, isMerged := positions[groupID]; isMerged {
-			merged[i].add(s)
+			merged[i].add(cost)
 			continue
 		}
 		positions[groupID] = len(merged)
-		s.ID = groupID
-		merged = append(merged, s)
+		cost.ID = groupID
+		merged = append(merged, cost)
 	}
 	return merged
 }
@@ -217,12 +217,12 @@ func (s *StatementCost) add(o StatementCost) {
 }
 
 // worstWithTexts returns the worst statements with their texts. If a text is unknown, it also returns the ids of the texts to read.
-func (m *statementHistory) worstWithTexts(statements []StatementCost, order StatementOrder, maxCount int, allStatementsTime ops.Duration) (worst []StatementCost, unknownIDs []int64) {
+func (s *statementHistory) worstWithTexts(statements []StatementCost, order StatementOrder, maxCount int, allStatementsTime ops.Duration) (worst []StatementCost, unknownIDs []int64) {
 	worst, ids := pickWorst(statements, order, maxCount)
 	worst = slices.Clone(worst) // so that the report does not keep the whole list in memory
 	isTextMissing := false
 	for i := range worst {
-		text, known := m.texts[worst[i].ID]
+		text, known := s.texts[worst[i].ID]
 		worst[i].Query, worst[i].AllStatementsTime = text, allStatementsTime
 		isTextMissing = isTextMissing || !known
 	}
@@ -234,27 +234,27 @@ func (m *statementHistory) worstWithTexts(statements []StatementCost, order Stat
 
 // costSince returns what a statement has cost since it was remembered. If its counter is lower than before, the server has
 // dropped the statement and counted it anew.
-func (t rememberedStats) costSince(s StatementCost) (calls int64, totalTime ops.Duration) {
-	i, found := slices.BinarySearch(t.id, s.ID)
-	if !found || t.calls[i] > s.Calls {
+func (r rememberedStats) costSince(s StatementCost) (calls int64, totalTime ops.Duration) {
+	i, found := slices.BinarySearch(r.id, s.ID)
+	if !found || r.calls[i] > s.Calls {
 		return s.Calls, s.TotalTime
 	}
-	return s.Calls - t.calls[i], max(s.TotalTime-ops.Duration(t.totalTimes[i]), 0)
+	return s.Calls - r.calls[i], max(s.TotalTime-ops.Duration(r.totalTimes[i]), 0)
 }
 
 // rememberTexts remembers the texts that were read for these ids. A text that the server no longer has is remembered as empty.
-func (m *statementHistory) rememberTexts(ids []int64, t statementTexts) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.texts == nil || len(m.texts)+len(ids) > maxRememberedTexts {
-		m.texts = map[int64]NormalizedSQL{}
+func (s *statementHistory) rememberTexts(ids []int64, t statementTexts) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.texts == nil || len(s.texts)+len(ids) > maxRememberedTexts {
+		s.texts = map[int64]NormalizedSQL{}
 	}
-	m.dbbotIDs, m.groupIDs = make(map[int64]bool, len(t.DbbotIDs)), t.GroupIDs
+	s.dbbotIDs, s.groupIDs = make(map[int64]bool, len(t.DbbotIDs)), t.GroupIDs
 	for _, id := range t.DbbotIDs {
-		m.dbbotIDs[id] = true
+		s.dbbotIDs[id] = true
 	}
 	for _, id := range ids {
-		m.texts[id] = t.Texts[id]
+		s.texts[id] = t.Texts[id]
 	}
 }
 
@@ -289,24 +289,24 @@ type statementColumns struct {
 // millisecondDuration is a duration that JSON has in milliseconds, as in pg_stat_statements.
 type millisecondDuration ops.Duration
 
-func (a *millisecondDuration) UnmarshalJSON(b []byte) error {
+func (m *millisecondDuration) UnmarshalJSON(b []byte) error {
 	var ms float64
 	err := json.Unmarshal(b, &ms)
-	*a = millisecondDuration(ms * float64(time.Millisecond))
+	*m = millisecondDuration(ms * float64(time.Millisecond))
 	return err
 }
 
 // HiddenPercent is the share of time that went to statements which dbbot's role may not see.
-func (c StatementStats) HiddenPercent() float64 {
-	return percent(int64(c.HiddenTime), int64(c.TotalTime))
+func (s StatementStats) HiddenPercent() float64 {
+	return percent(int64(s.HiddenTime), int64(s.TotalTime))
 }
 
-func (c StatementStats) costAt(i int) StatementCost {
+func (s StatementStats) costAt(i int) StatementCost {
 	return StatementCost{
-		ID: c.ID[i], Calls: c.Calls[i], Rows: c.Rows[i],
-		TotalTime: ops.Duration(c.TotalTimes[i]), MaxTime: ops.Duration(c.MaxTimes[i]), Deviation: ops.Duration(c.Deviation[i]),
-		BlocksHit: c.BlocksHit[i], BlocksRead: c.BlocksRead[i], TempBytes: ops.Bytes(c.TempBlocks[i]) * c.BlockSize,
-		IOTime: ops.Duration(c.IOTimes[i]), JITTime: ops.Duration(c.JITTimes[i]),
+		ID: s.ID[i], Calls: s.Calls[i], Rows: s.Rows[i],
+		TotalTime: ops.Duration(s.TotalTimes[i]), MaxTime: ops.Duration(s.MaxTimes[i]), Deviation: ops.Duration(s.Deviation[i]),
+		BlocksHit: s.BlocksHit[i], BlocksRead: s.BlocksRead[i], TempBytes: ops.Bytes(s.TempBlocks[i]) * s.BlockSize,
+		IOTime: ops.Duration(s.IOTimes[i]), JITTime: ops.Duration(s.JITTimes[i]),
 	}
 }
 
@@ -324,14 +324,14 @@ func formatArray(ids []int64) string {
 }
 
 // skipKnownStatementTexts changes the statements query of a status so that it does not read texts which dbbot remembers.
-func (m *statementHistory) skipKnownStatementTexts(queries []query) []query {
+func (s *statementHistory) skipKnownStatementTexts(queries []query) []query {
 	i := slices.IndexFunc(queries, func(q query) bool { return q.fileName == "statements" })
 	if i < 0 {
 		return queries
 	}
-	m.mu.Lock()
-	texts, dbbotIDs := maps.Clone(m.texts), slices.Collect(maps.Keys(m.dbbotIDs))
-	m.mu.Unlock()
+	s.mu.Lock()
+	texts, dbbotIDs := maps.Clone(s.texts), slices.Collect(maps.Keys(s.dbbotIDs))
+	s.mu.Unlock()
 	var knownIDs []int64
 	for id, text := range texts {
 		if text != "" {
@@ -340,17 +340,17 @@ func (m *statementHistory) skipKnownStatementTexts(queries []query) []query {
 	}
 	q := queries[i].withArgs(formatArray(dbbotIDs), formatArray(knownIDs))
 	store := q.storeAnswer
-	q.storeAnswer = func(s *Status, answer []byte, fault *ops.Error) {
-		store(s, answer, fault)
-		if s.Statements.Fault == nil {
-			m.fillAndRememberTexts(s.Statements.Value.Top, answer, texts)
+	q.storeAnswer = func(status *Status, answer []byte, fault *ops.Error) {
+		store(status, answer, fault)
+		if status.Statements.Fault == nil {
+			s.fillAndRememberTexts(status.Statements.Value.Top, answer, texts)
 		}
 	}
 	return slices.Concat(queries[:i], []query{q}, queries[i+1:])
 }
 
 // fillAndRememberTexts adds the texts to the statements: those in the answer, and those that were known before.
-func (m *statementHistory) fillAndRememberTexts(top []Statement, answer []byte, knownTexts map[int64]NormalizedSQL) {
+func (s *statementHistory) fillAndRememberTexts(top []Statement, answer []byte, knownTexts map[int64]NormalizedSQL) {
 	var received statementTexts
 	if json.Unmarshal(answer, &received) != nil {
 		return // storing the answer has failed already, and the section shows that fault
@@ -366,6 +366,6 @@ func (m *statementHistory) fillAndRememberTexts(top []Statement, answer []byte, 
 	}
 	hasTexts := len(received.DbbotIDs)+len(received.Texts) > 0
 	if hasTexts {
-		m.rememberTexts(ids, received)
+		s.rememberTexts(ids, received)
 	}
 }

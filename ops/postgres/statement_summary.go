@@ -11,10 +11,10 @@ import (
 var commandAndTable = lazyregexp.New(`(?is)^(SELECT .*? FROM|DELETE FROM|INSERT INTO|UPDATE) (?:ONLY )?((?:"[^"]*"|[^\s",()])+)`)
 
 // Summarize returns what a statement does to which table: "SELECT … FROM orders". It returns the whole text if that is not clear.
-func (s NormalizedSQL) Summarize() string {
+func (n NormalizedSQL) Summarize() string {
 	var outside strings.Builder // the text without what is in brackets
 	depth := 0
-	for rest := string(s); rest != ""; {
+	for rest := string(n); rest != ""; {
 		_, size := ops.NextSQLToken(rest)
 		token := rest[:size]
 		rest = rest[size:]
@@ -30,7 +30,7 @@ func (s NormalizedSQL) Summarize() string {
 	}
 	match := commandAndTable.FindStringSubmatch(outside.String())
 	if match == nil {
-		return string(s)
+		return string(n)
 	}
 	command := strings.ToUpper(match[1])
 	if strings.HasPrefix(command, "SELECT") {

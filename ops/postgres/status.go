@@ -7,7 +7,6 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
 // ReportHeader says which database was read and when, and which server answered. Every report embeds it.
@@ -23,7 +22,7 @@ type ReportHeader struct {
 	ServerAddress string     // databases of the same server share its problems
 }
 
-func (a ReportHeader) GrantMonitorSQL() string { return GrantMonitorSQL(a.Server.Value.User) }
+func (r ReportHeader) GrantMonitorSQL() string { return GrantMonitorSQL(r.Server.Value.User) }
 
 // Status is what one status read found. It is plain data; StatusFindings judges it.
 type Status struct {
@@ -180,7 +179,7 @@ type PreparedTransaction struct {
 }
 
 func (p PreparedTransaction) RollbackSQL() string {
-	return "ROLLBACK PREPARED " + connect.QuoteLiteral(p.Name) + ";"
+	return "ROLLBACK PREPARED " + ops.QuoteLiteral(p.Name) + ";"
 }
 
 // Locks holds who waits for whom, and how full the server's lock table is.
@@ -297,12 +296,12 @@ type NormalizedSQL string
 const hiddenQueryText = "<insufficient privilege>"
 
 // UnmarshalJSON normalizes the text that the server sent.
-func (s *NormalizedSQL) UnmarshalJSON(b []byte) error {
+func (n *NormalizedSQL) UnmarshalJSON(b []byte) error {
 	var text string
 	if err := json.Unmarshal(b, &text); err != nil {
 		return err
 	}
-	*s = normalizeSQL(text)
+	*n = normalizeSQL(text)
 	return nil
 }
 

@@ -46,10 +46,10 @@ func (d *database) clearCurrentStatus() {
 }
 
 // await returns what is known when the read has finished, when its time is over or when ctx ends.
-func (r *statusRead) await(ctx context.Context) (s Status) {
-	outcome := r.Await(ctx, func() { s = *r.status })
-	s.ReportHeader = r.database.header(outcome, s.Server)
-	return s
+func (s *statusRead) await(ctx context.Context) (status Status) {
+	outcome := s.Await(ctx, func() { status = *s.status })
+	status.ReportHeader = s.database.header(outcome, status.Server)
+	return status
 }
 
 // runQueries runs queries on a database in one round trip. Each query stores its own answer. Like Status, it never fails, and

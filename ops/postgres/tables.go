@@ -116,10 +116,10 @@ type Column struct {
 type RedactedSchemaSQL string
 
 // UnmarshalJSON redacts secrets in the text that the server sent.
-func (d *RedactedSchemaSQL) UnmarshalJSON(b []byte) error {
+func (r *RedactedSchemaSQL) UnmarshalJSON(b []byte) error {
 	var text string
 	err := json.Unmarshal(b, &text)
-	*d = RedactedSchemaSQL(ops.Redact(text))
+	*r = RedactedSchemaSQL(ops.Redact(text))
 	return err
 }
 
@@ -175,46 +175,46 @@ const (
 const LockedTopic = "Locked"
 
 // Findings lists the problems of a table, each with its fix. It does no I/O.
-func (f TableLookup) Findings() (findings []ops.Finding) {
-	t := f.Table
-	if t == nil || t.Kind == PlainView || t.Kind == ForeignTable {
+func (t TableLookup) Findings() (findings []ops.Finding) {
+	properties := t.Table
+	if properties == nil || properties.Kind == PlainView || properties.Kind == ForeignTable {
 		return nil
 	}
 	warn := func(title, fix, why, summary string, args ...any) {
 		findings = append(findings, ops.Finding{Title: title, Severity: ops.Warning, Summary: fmt.Sprintf(summary, args...), Why: why, Fix: fix})
 	}
-	if t.Locked {
+	if properties.Locked {
 		warn(LockedTopic, "", "Reads and writes of this table wait.", "a session holds or waits for a lock that blocks reads and writes")
 	}
-	for _, i := range f.Indexes {
-		if !i.Valid && !i.Building && t.Kind != PartitionedTable {
+	for _, i := range t.Indexes {
+		if !i.Valid && !i.Building && properties.Kind != PartitionedTable {
 			warn("Invalid index", repairIndexSQL(i.Name), "No query uses it, but it slows down every write.", "the build of %s failed", i.Name)
 		}
 	}
-	hasPrimaryKey := slices.ContainsFunc(f.Indexes, func(i TableIndex) bool { return i.Primary })
-	if !hasPrimaryKey && t.Kind != MaterializedView {
+	hasPrimaryKey := slices.ContainsFunc(t.Indexes, func(i TableIndex) bool { return i.Primary })
+	if !hasPrimaryKey && properties.Kind != MaterializedView {
 		warn("No primary key", "", "Its rows cannot be identified, and logical replication cannot change them.", "no column identifies a row")
 	}
-	for _, name := range f.UnvalidatedConstraints {
-		warn("Unvalidated constraint", fmt.Sprintf("ALTER TABLE %s VALIDATE CONSTRAINT %s;", t.Name, name),
+	for _, name := range t.UnvalidatedConstraints {
+		warn("Unvalidated constraint", fmt.Sprintf("ALTER TABLE %s VALIDATE CONSTRAINT %s;", properties.Name, name),
 			"Old rows may violate it.", "%s applies only to new rows", name)
 	}
-	deadPercent := percent(f.Activity.DeadRows, f.Activity.LiveRows+f.Activity.DeadRows)
-	if f.Activity.DeadRows >= minDeadRows && deadPercent >= deadRowsWarningPercent {
-		warn("Dead rows", "VACUUM (ANALYZE) "+t.Name+";", "They use disk space and slow down reads.", "%.0f%% of its rows are dead", deadPercent)
+	deadPercent := percent(t.Activity.DeadRows, t.Activity.LiveRows+t.Activity.DeadRows)
+	if t.Activity.DeadRows >= minDeadRows && deadPercent >= deadRowsWarningPercent {
+		warn("Dead rows", "VACUUM (ANALYZE) "+properties.Name+";", "They use disk space and slow down reads.", "%.0f%% of its rows are dead", deadPercent)
 	}
-	wasAnalyzed := f.Activity.SinceAnalyze > 0 || f.Activity.SinceAutoanalyze > 0
-	if !wasAnalyzed && f.Activity.LiveRows >= minNotableRows {
-		warn("Never analysed", "ANALYZE "+t.Name+";", "Without statistics the planner guesses.", "it has no statistics")
+	wasAnalyzed := t.Activity.SinceAnalyze > 0 || t.Activity.SinceAutoanalyze > 0
+	if !wasAnalyzed && t.Activity.LiveRows >= minNotableRows {
+		warn("Never analysed", "ANALYZE "+properties.Name+";", "Without statistics the planner guesses.", "it has no statistics")
 	}
-	for _, parameter := range t.StorageParameters {
+	for _, parameter := range properties.StorageParameters {
 		name, value, _ := strings.Cut(parameter, "=")
 		if name == "autovacuum_enabled" && isFalse(value) {
-			warn("Autovacuum", fmt.Sprintf("ALTER TABLE %s RESET (autovacuum_enabled);", t.Name),
+			warn("Autovacuum", fmt.Sprintf("ALTER TABLE %s RESET (autovacuum_enabled);", properties.Name),
 				"Dead rows stay until the table's transaction ids run out.", "disabled for this table")
 		}
 	}
-	if t.RowSecurity && t.Policies == 0 {
+	if properties.RowSecurity && properties.Policies == 0 {
 		warn("Row level security", "", "Everyone except its owner sees an empty table.", "enabled without a policy")
 	}
 	return findings

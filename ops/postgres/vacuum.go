@@ -54,8 +54,8 @@ type VacuumTable struct {
 	SinceAnalyze ops.Duration `json:"analyzed"`
 }
 
-func (t VacuumTable) IsOverdue() bool {
-	return t.DeadRows >= minNotableRows && t.DeadRows >= overdueFactor*max(t.VacuumThreshold, 1)
+func (v VacuumTable) IsOverdue() bool {
+	return v.DeadRows >= minNotableRows && v.DeadRows >= overdueFactor*max(v.VacuumThreshold, 1)
 }
 
 // TableAge is the age of a table's oldest row that is not frozen, in transactions.
@@ -94,7 +94,7 @@ type TableBloat struct {
 	EmptyBytes ops.Bytes `json:"empty"`
 }
 
-func (e TableBloat) EmptyPercent() float64 { return percent(int64(e.EmptyBytes), int64(e.Bytes)) }
+func (t TableBloat) EmptyPercent() float64 { return percent(int64(t.EmptyBytes), int64(t.Bytes)) }
 
 // VacuumState reads the dead rows and the state of autovacuum, in one round trip. Like Status, it never fails.
 func (r *Reader) VacuumState(ctx context.Context, name string) (v VacuumReport) {
@@ -142,11 +142,11 @@ func (a Autovacuum) judge(f *ops.Finding, tables VacuumTables) {
 		addProblem(f, ops.Critical, "ALTER SYSTEM SET autovacuum = on; ALTER SYSTEM SET track_counts = on; SELECT pg_reload_conf();",
 			"autovacuum is off: dead rows accumulate, and transaction ids run out")
 	}
-	off := filter(tables.Tables, func(t VacuumTable) bool { return t.AutovacuumOff })
+	off := ops.Filter(tables.Tables, func(t VacuumTable) bool { return t.AutovacuumOff })
 	if len(off) > 0 {
 		addProblem(f, ops.Warning, "ALTER TABLE "+off[0].Name+" RESET (autovacuum_enabled);", "autovacuum is disabled for %s", summarizeTables(off))
 	}
-	overdue := filter(tables.Tables, VacuumTable.IsOverdue)
+	overdue := ops.Filter(tables.Tables, VacuumTable.IsOverdue)
 	if a.BusyWorkers >= a.MaxWorkers && len(overdue) > 0 {
 		addProblem(f, ops.Warning, "Raise autovacuum_vacuum_cost_limit, so that each worker is faster, or autovacuum_max_workers.",
 			"all %d autovacuum workers are busy, and these must wait: %s", a.MaxWorkers, summarizeTables(overdue))
@@ -156,7 +156,7 @@ func (a Autovacuum) judge(f *ops.Finding, tables VacuumTables) {
 // OverdueBlocker returns the transaction, replica or slot for which dead rows have been kept for too long. It returns nil if there is none.
 func (v VacuumReport) OverdueBlocker() *VacuumBlocker {
 	b := v.Wraparound.Value.VacuumBlocker
-	if b == nil || !b.isOverdue(v.Thresholds, filter(v.Tables.Value.Tables, VacuumTable.IsOverdue)) {
+	if b == nil || !b.isOverdue(v.Thresholds, ops.Filter(v.Tables.Value.Tables, VacuumTable.IsOverdue)) {
 		return nil
 	}
 	return b
@@ -167,7 +167,7 @@ func (v VacuumTables) judgeDeadRows(f *ops.Finding, blocker *VacuumBlocker) {
 	if blocker != nil {
 		addProblem(f, ops.Warning, blocker.releaseHint(), "%s prevents the removal of dead rows", blocker.describe())
 	}
-	overdue := filter(v.Tables, VacuumTable.IsOverdue)
+	overdue := ops.Filter(v.Tables, VacuumTable.IsOverdue)
 	if len(overdue) > 0 {
 		first := overdue[0]
 		addProblem(f, ops.Warning, "VACUUM (ANALYZE) "+first.Name+";",
@@ -176,7 +176,7 @@ func (v VacuumTables) judgeDeadRows(f *ops.Finding, blocker *VacuumBlocker) {
 }
 
 func (v VacuumTables) judgePlannerStatistics(f *ops.Finding) {
-	unknown := filter(v.Tables, func(t VacuumTable) bool {
+	unknown := ops.Filter(v.Tables, func(t VacuumTable) bool {
 		return t.NeverAnalyzed && (t.LiveRows >= minNotableRows || t.Bytes >= minNotableBytes)
 	})
 	if len(unknown) > 0 {
@@ -192,7 +192,7 @@ func (v VacuumTables) judgePlannerStatistics(f *ops.Finding) {
 func BloatFinding(r Reading[Bloat]) ops.Finding {
 	isBloated := func(t TableBloat) bool { return t.EmptyBytes >= minEmptyBytes && t.EmptyPercent() >= minEmptyPercent }
 	return judgeReading(BloatTopic, r, func(f *ops.Finding, b Bloat) {
-		bloated := filter(b.Tables, isBloated)
+		bloated := ops.Filter(b.Tables, isBloated)
 		if len(bloated) == 0 {
 			return
 		}
@@ -200,15 +200,6 @@ func BloatFinding(r Reading[Bloat]) ops.Finding {
 		addProblem(f, ops.Warning, "New rows reuse this space. VACUUM FULL "+worst.Name+" frees it, but blocks reads and writes meanwhile. pg_repack does not block.",
 			"about %.0f%% of %s is empty, %s", worst.EmptyPercent(), ops.Printable(worst.Name, maxNameLength), worst.EmptyBytes)
 	})
-}
-
-func filter[T any](values []T, isIncluded func(T) bool) (included []T) {
-	for _, v := range values {
-		if isIncluded(v) {
-			included = append(included, v)
-		}
-	}
-	return included
 }
 
 // summarizeTables returns the name of the first table and the number of the others.

@@ -47,8 +47,8 @@ func LimitOptions(o *redis.UniversalOptions, timeout time.Duration, maxConnectio
 // are about the client's own retries, and the caller reports the errors that matter.
 type ClientLogger struct{ Logger *slog.Logger }
 
-func (l ClientLogger) Printf(ctx context.Context, format string, v ...any) {
-	l.Logger.DebugContext(ctx, "Redis client: "+ops.Redact(fmt.Sprintf(format, v...)))
+func (c ClientLogger) Printf(ctx context.Context, format string, v ...any) {
+	c.Logger.DebugContext(ctx, "Redis client: "+ops.Redact(fmt.Sprintf(format, v...)))
 }
 
 const loginHint = "Correct them in the Redis URL. With Sentinels, the part before @ is for the Sentinels, and ?username=…&password=… is for Redis."

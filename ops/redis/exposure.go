@@ -133,23 +133,23 @@ type tlsDetectingConn struct {
 }
 
 // Read checks the first answer of the server.
-func (c *tlsDetectingConn) Read(p []byte) (int, error) {
-	n, err := c.Conn.Read(p)
-	if c.hasRead {
+func (t *tlsDetectingConn) Read(p []byte) (int, error) {
+	n, err := t.Conn.Read(p)
+	if t.hasRead {
 		return n, err
 	}
-	c.hasRead = n > 0 || err != nil
+	t.hasRead = n > 0 || err != nil
 	isTLSAlert := n > 0 && p[0] == tlsAlert
 	isClosed := n == 0 && (errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET))
-	if isTLSAlert || isClosed && speaksTLS(c.address) {
+	if isTLSAlert || isClosed && speaksTLS(t.address) {
 		return 0, errSpeaksTLS
 	}
 	return n, err
 }
 
 // SyscallConn lets the Redis client check whether the server has closed an idle connection.
-func (c *tlsDetectingConn) SyscallConn() (syscall.RawConn, error) {
-	raw, ok := c.Conn.(syscall.Conn)
+func (t *tlsDetectingConn) SyscallConn() (syscall.RawConn, error) {
+	raw, ok := t.Conn.(syscall.Conn)
 	if !ok {
 		return nil, errors.ErrUnsupported
 	}

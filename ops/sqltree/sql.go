@@ -6,6 +6,7 @@ import (
 
 	pg "github.com/pganalyze/pg_query_go/v6"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 )
 
@@ -29,10 +30,8 @@ func QuoteIdentifier(name string) string {
 	return `"` + strings.ReplaceAll(name, `"`, `""`) + `"`
 }
 
-func QuoteLiteral(text string) string { return "'" + strings.ReplaceAll(text, "'", "''") + "'" }
-
 func QuoteIdentifiers(names []string) string {
-	return strings.Join(Map(names, QuoteIdentifier), ", ")
+	return strings.Join(ops.Map(names, QuoteIdentifier), ", ")
 }
 
 func isReservedKeyword(name string) bool {

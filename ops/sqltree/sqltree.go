@@ -36,13 +36,6 @@ func WalkMessages(m protoreflect.Message, visit func(protoreflect.Message)) {
 	})
 }
 
-func Map[A, B any](items []A, convert func(A) B) (results []B) {
-	for _, item := range items {
-		results = append(results, convert(item))
-	}
-	return results
-}
-
 // StringValues returns the values of the nodes that are strings.
 func StringValues(items []*pg.Node) []string {
 	var values []string

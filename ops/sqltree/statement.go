@@ -4,11 +4,13 @@ import (
 	"slices"
 
 	pg "github.com/pganalyze/pg_query_go/v6"
+
+	"github.com/dbbot/dbbot/ops"
 )
 
 // AlterCommands returns the commands of an ALTER TABLE, or nil for other statements.
 func AlterCommands(n *pg.Node) []*pg.AlterTableCmd {
-	return Map(n.GetAlterTableStmt().GetCmds(), (*pg.Node).GetAlterTableCmd)
+	return ops.Map(n.GetAlterTableStmt().GetCmds(), (*pg.Node).GetAlterTableCmd)
 }
 
 func HasAlterCommand(n *pg.Node, kind pg.AlterTableType) bool {

@@ -150,19 +150,19 @@ func newButtonToken(id approval.RequestID) string {
 
 // matchesPress reports whether the press came from the place where the token is valid. Before dbbot has recorded where
 // it posted the message, it can compare only the channel. That is enough, because the token appears nowhere else.
-func (s tokenLocation) matchesPress(press approval.ButtonPress, request approval.RequestID) bool {
+func (t tokenLocation) matchesPress(press approval.ButtonPress, request approval.RequestID) bool {
 	_, tokenRequest, hasRequest := strings.Cut(press.Token, "-") // Tokens until December 2026 do not contain the request.
 	switch {
 	case hasRequest && tokenRequest != strconv.FormatInt(int64(request), 10):
 		return false
-	case s.member != "":
-		return press.Channel == "" && press.MessageTimestamp == "" && press.Who == ops.PersonID{Team: s.team, User: s.member}
+	case t.member != "":
+		return press.Channel == "" && press.MessageTimestamp == "" && press.Who == ops.PersonID{Team: t.team, User: t.member}
 	case press.Channel == "" || press.MessageTimestamp == "":
 		return false
-	case s.timestamp != "":
-		return press.Channel == s.channel && press.MessageTimestamp == s.timestamp
+	case t.timestamp != "":
+		return press.Channel == t.channel && press.MessageTimestamp == t.timestamp
 	}
-	return press.Channel == s.recipient || press.Who.User == s.recipient
+	return press.Channel == t.recipient || press.Who.User == t.recipient
 }
 
 // refuseInvalidButton records the press of an unknown or misplaced button in the audit, and returns refusal.

@@ -12,7 +12,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
 // CopyConnection is a connection to a copy of the database from an earlier time.
@@ -150,20 +149,20 @@ func (c CopyConnection) matchTable(ctx context.Context, live *pgx.Conn, oid uint
 }
 
 // keepCommonColumns removes the columns that only one of the tables has.
-func (d *TableDifference) keepCommonColumns() {
+func (td *TableDifference) keepCommonColumns() {
 	var common []column
-	for i, c := range d.copied.Columns {
-		at := slices.IndexFunc(d.table.Columns, func(live column) bool { return live.Name == c.Name })
+	for i, c := range td.copied.Columns {
+		at := slices.IndexFunc(td.table.Columns, func(live column) bool { return live.Name == c.Name })
 		if at < 0 {
 			continue
 		}
-		if live := d.table.Columns[at]; live.Type != c.Type && !strings.Contains(live.Type, ".") { // the copy may lack a type of the application
-			d.copied.Columns[i].convertTo = live.Type
+		if live := td.table.Columns[at]; live.Type != c.Type && !strings.Contains(live.Type, ".") { // the copy may lack a type of the application
+			td.copied.Columns[i].convertTo = live.Type
 		}
-		common = append(common, d.table.Columns[at])
+		common = append(common, td.table.Columns[at])
 	}
-	d.table.Columns = common
-	d.copied.Columns = slices.DeleteFunc(d.copied.Columns, func(c column) bool {
+	td.table.Columns = common
+	td.copied.Columns = slices.DeleteFunc(td.copied.Columns, func(c column) bool {
 		return !slices.ContainsFunc(common, func(live column) bool { return live.Name == c.Name })
 	})
 }
@@ -185,12 +184,12 @@ func sortParentsFirst[T any](items []T, tableOf func(T) table) (sorted []T) {
 type rowDigest struct{ key, digest string }
 
 // compareRows reads both tables in the order of their keys and compares the rows.
-func (m *TableDifference) compareRows(ctx context.Context, live, copied *pgx.Conn) error {
+func (td *TableDifference) compareRows(ctx context.Context, live, copied *pgx.Conn) error {
 	query := func(conn *pgx.Conn, t table) pgx.Rows {
 		rows, _ := conn.Query(ctx, fmt.Sprintf(`SELECT %s::text COLLATE "C" AS key, pg_catalog.md5(%s::text) FROM %s t ORDER BY key`, t.keyJSONSQL(), t.rowJSONSQL(), t.Name))
 		return rows
 	}
-	copiedRows, liveRows := query(copied, m.copied), query(live, m.table)
+	copiedRows, liveRows := query(copied, td.copied), query(live, td.table)
 	defer copiedRows.Close()
 	defer liveRows.Close()
 	next := func(rows pgx.Rows) (r rowDigest, ok bool, err error) {
@@ -204,7 +203,7 @@ func (m *TableDifference) compareRows(ctx context.Context, live, copied *pgx.Con
 		var copiedRow rowDigest
 		var hasCopiedRow bool
 		copiedRow, hasCopiedRow, err = next(copiedRows)
-		if err != nil || !hasCopiedRow || len(m.missingKeys)+len(m.changedKeys) > maxCopiedRows {
+		if err != nil || !hasCopiedRow || len(td.missingKeys)+len(td.changedKeys) > maxCopiedRows {
 			break
 		}
 		for hasLiveRow && liveRow.key < copiedRow.key && err == nil {
@@ -212,15 +211,15 @@ func (m *TableDifference) compareRows(ctx context.Context, live, copied *pgx.Con
 		}
 		switch {
 		case !hasLiveRow || liveRow.key > copiedRow.key:
-			m.missingKeys = append(m.missingKeys, copiedRow.key)
+			td.missingKeys = append(td.missingKeys, copiedRow.key)
 		case liveRow.digest != copiedRow.digest:
-			m.changedKeys = append(m.changedKeys, copiedRow.key)
+			td.changedKeys = append(td.changedKeys, copiedRow.key)
 		}
 	}
-	m.MissingRows, m.ChangedRows = int64(len(m.missingKeys)), int64(len(m.changedKeys))
-	if m.table.hasOpaqueKey() {
-		for _, key := range m.changedKeys[:min(len(m.changedKeys), maxSampleKeys)] {
-			m.SampleKeys = append(m.SampleKeys, formatKey(key))
+	td.MissingRows, td.ChangedRows = int64(len(td.missingKeys)), int64(len(td.changedKeys))
+	if td.table.hasOpaqueKey() {
+		for _, key := range td.changedKeys[:min(len(td.changedKeys), maxSampleKeys)] {
+			td.SampleKeys = append(td.SampleKeys, formatKey(key))
 		}
 	}
 	return err
@@ -245,7 +244,7 @@ const copyBatchRows = 500
 // CopyMissingRows inserts the rows that the live tables lack, and records them so that UndoChanges can remove them. It also restores the
 // references to them that their deletion has cleared. With includeChanged, it gives changed rows their old values, too. If more than maxRows
 // are concerned, it changes nothing. No trigger runs, and sequences continue after the copied rows.
-func (k UndoTable) CopyMissingRows(from CopyConnection, onlyTable string, includeChanged bool, maxRows int64, result *ChangeResult) TxFunc {
+func (u UndoTable) CopyMissingRows(from CopyConnection, onlyTable string, includeChanged bool, maxRows int64, result *ChangeResult) TxFunc {
 	var differences []TableDifference
 	fetchRows := func(ctx context.Context, tx *pgx.Conn) (rows int64, err error) {
 		differences, err = from.findMissingRows(ctx, tx, onlyTable)
@@ -257,22 +256,22 @@ func (k UndoTable) CopyMissingRows(from CopyConnection, onlyTable string, includ
 			if includeChanged {
 				keys = slices.Concat(keys, difference.changedKeys)
 			}
-			if err := k.addRowsFromCopy(ctx, tx, from.Conn, difference, keys); err != nil {
+			if err := u.addRowsFromCopy(ctx, tx, from.Conn, difference, keys); err != nil {
 				return rows, err
 			}
 		}
 		err = from.visitClearedReferences(ctx, differences, func(reference clearedReference) error {
-			_, err := tx.Exec(ctx, reference.selectSQL("INSERT INTO "+k.String()+" (relation, key, was, became) SELECT "+connect.QuoteLiteral(reference.child.Name)+
+			_, err := tx.Exec(ctx, reference.selectSQL("INSERT INTO "+u.String()+" (relation, key, was, became) SELECT "+ops.QuoteLiteral(reference.child.Name)+
 				", key, now, now || reference")+" ON CONFLICT DO NOTHING", reference.keys, reference.values)
 			return err
 		})
 		if err == nil {
-			err = tx.QueryRow(ctx, "SELECT count(*) FROM "+k.String()).Scan(&rows)
+			err = tx.QueryRow(ctx, "SELECT count(*) FROM "+u.String()).Scan(&rows)
 		}
 		return rows, err
 	}
 	change := func(ctx context.Context, tx *pgx.Conn) (int64, error) {
-		conflicts, err := k.insertAndUpdateQuietly(ctx, tx, differences)
+		conflicts, err := u.insertAndUpdateQuietly(ctx, tx, differences)
 		if err != nil {
 			return 0, err
 		}
@@ -280,17 +279,17 @@ func (k UndoTable) CopyMissingRows(from CopyConnection, onlyTable string, includ
 			result.Rows -= conflict.rows
 			result.Conflicts = append(result.Conflicts, fmt.Sprintf("%s (%s)", ops.PrintableName(conflict.table), ops.FormatCount(int(conflict.rows), "row")))
 		}
-		return k.saveResultingRows(ctx, tx)
+		return u.saveResultingRows(ctx, tx)
 	}
-	return k.saveRowsThenChange(maxRows, result, fetchRows, change)
+	return u.saveRowsThenChange(maxRows, result, fetchRows, change)
 }
 
 // addRowsFromCopy copies rows into the undo table, as the state that the live table will get.
-func (k UndoTable) addRowsFromCopy(ctx context.Context, tx, copied *pgx.Conn, m TableDifference, keys []string) error {
+func (u UndoTable) addRowsFromCopy(ctx context.Context, tx, copied *pgx.Conn, m TableDifference, keys []string) error {
 	selectSQL := fmt.Sprintf("SELECT %s::text, %s::text FROM %s t WHERE %s", m.copied.keyJSONSQL(), m.copied.rowJSONSQL(), m.Table, m.copied.hasKeySQL("$1"))
 	insertSQL := fmt.Sprintf(`INSERT INTO %s (relation, key, was, became) SELECT %s, key, (SELECT %s FROM %s t WHERE %s), state
 		FROM (SELECT %[2]s::text AS relation, key::jsonb, state::jsonb FROM ROWS FROM (pg_catalog.unnest($1::text[]), pg_catalog.unnest($2::text[])) u(key, state)) k`,
-		k, connect.QuoteLiteral(m.Table), m.table.rowJSONSQL(), m.Table, m.table.matchesStoredRowSQL())
+		u, ops.QuoteLiteral(m.Table), m.table.rowJSONSQL(), m.Table, m.table.matchesStoredRowSQL())
 	for batch := range slices.Chunk(keys, copyBatchRows) {
 		found, _ := copied.Query(ctx, selectSQL, batch)
 		var foundKeys, states []string

@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
@@ -37,8 +38,8 @@ type conflictingRows struct {
 
 // insertAndUpdateQuietly gives the live tables the rows of the undo table. It skips rows whose unique values somebody else has by now, and the
 // rows that refer to them. It removes the skipped rows from the undo table.
-func (k UndoTable) insertAndUpdateQuietly(ctx context.Context, tx *pgx.Conn, differences []TableDifference) (conflicts []conflictingRows, err error) {
-	tables, err := k.readSavedTables(ctx, tx)
+func (u UndoTable) insertAndUpdateQuietly(ctx context.Context, tx *pgx.Conn, differences []TableDifference) (conflicts []conflictingRows, err error) {
+	tables, err := u.readSavedTables(ctx, tx)
 	if err != nil {
 		return nil, err
 	}
@@ -53,8 +54,8 @@ func (k UndoTable) insertAndUpdateQuietly(ctx context.Context, tx *pgx.Conn, dif
 		if err != nil {
 			return nil, err
 		}
-		skipped, err := k.insertRows(ctx, tx, t, tables[i+1:])
-		if update := k.updateRowsSQL(t); err == nil && update != "" {
+		skipped, err := u.insertRows(ctx, tx, t, tables[i+1:])
+		if update := u.updateRowsSQL(t); err == nil && update != "" {
 			_, err = tx.Exec(ctx, update)
 		}
 		if err == nil {
@@ -88,10 +89,10 @@ func disableTriggersAndRules(ctx context.Context, tx *pgx.Conn, tableName string
 }
 
 // insertRows inserts the new rows of a table. later are the tables that do not have theirs yet.
-func (k UndoTable) insertRows(ctx context.Context, tx *pgx.Conn, t table, later []table) (skippedRows int64, err error) {
-	isOfTable := "k.relation = " + connect.QuoteLiteral(t.Name)
+func (u UndoTable) insertRows(ctx context.Context, tx *pgx.Conn, t table, later []table) (skippedRows int64, err error) {
+	isOfTable := "k.relation = " + ops.QuoteLiteral(t.Name)
 	skipRows := func(condition string) error {
-		tag, err := tx.Exec(ctx, fmt.Sprintf("DELETE FROM %s k WHERE %s AND %s", k, isOfTable, condition))
+		tag, err := tx.Exec(ctx, fmt.Sprintf("DELETE FROM %s k WHERE %s AND %s", u, isOfTable, condition))
 		skippedRows += tag.RowsAffected()
 		return err
 	}
@@ -105,7 +106,7 @@ func (k UndoTable) insertRows(ctx context.Context, tx *pgx.Conn, t table, later 
 	insertRowsWhere := func(condition string) (pgconn.CommandTag, error) {
 		return tx.Exec(ctx, fmt.Sprintf("INSERT INTO %s (%s) OVERRIDING SYSTEM VALUE SELECT %s FROM %s k WHERE %s AND k.was IS NULL AND %s ORDER BY n ON CONFLICT DO NOTHING",
 			t.Name, joinWithCommas(names, connect.QuoteIdent), joinWithCommas(names, func(name string) string { return t.storedValueSQL("became", name) }),
-			k, isOfTable, condition))
+			u, isOfTable, condition))
 	}
 	lacksOwnParent := t.lacksParentSQL(func(parent string) bool { return parent == t.Name })
 	if err := insertAllOrParentsFirst(ctx, tx, insertRowsWhere, lacksOwnParent); err != nil {
@@ -151,7 +152,7 @@ func (t table) lacksParentSQL(isChecked func(parent string) bool) string {
 			value := t.storedValueSQL("became", name)
 			isParent = append(isParent, "t."+connect.QuoteIdent(f.ReferencedColumns[i])+" = "+value)
 			isSet = append(isSet, value+" IS NOT NULL")
-			isItself = append(isItself, "k.became->"+connect.QuoteLiteral(name)+" = k.became->"+connect.QuoteLiteral(f.ReferencedColumns[i]))
+			isItself = append(isItself, "k.became->"+ops.QuoteLiteral(name)+" = k.became->"+ops.QuoteLiteral(f.ReferencedColumns[i]))
 		}
 		if f.Parent == t.Name {
 			isSet = append(isSet, "("+strings.Join(isItself, " AND ")+") IS NOT TRUE")

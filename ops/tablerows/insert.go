@@ -9,7 +9,6 @@ import (
 	pg "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/sqltree"
 )
 
@@ -79,7 +78,7 @@ func countNewRows(ctx context.Context, tx *pgx.Conn, insert *pg.InsertStmt) (row
 }
 
 // runInsert runs the INSERT and saves the new rows, so that UndoChanges can remove them. If there are more than maxRows, it changes nothing.
-func (k UndoTable) runInsert(s Statement, maxRows int64, result *ChangeResult) TxFunc {
+func (u UndoTable) runInsert(s Statement, maxRows int64, result *ChangeResult) TxFunc {
 	insertRows := func(ctx context.Context, tx *pgx.Conn) (rows int64, err error) {
 		insert, err := s.parseInsert()
 		if err != nil {
@@ -90,13 +89,13 @@ func (k UndoTable) runInsert(s Statement, maxRows int64, result *ChangeResult) T
 			return 0, err
 		}
 		const insertSQL = "WITH added AS (%s\nRETURNING *) INSERT INTO %s (relation, key, became) SELECT %s, %s, %s FROM added t" // the statement may end with a comment
-		sql := fmt.Sprintf(insertSQL, strings.TrimSpace(s.SQL), k, connect.QuoteLiteral(t.Name), t.keyJSONSQL(), t.rowJSONSQL())
+		sql := fmt.Sprintf(insertSQL, strings.TrimSpace(s.SQL), u, ops.QuoteLiteral(t.Name), t.keyJSONSQL(), t.rowJSONSQL())
 		tag, err := tx.Exec(ctx, sql, pgx.QueryExecModeSimpleProtocol)
 		return tag.RowsAffected(), err
 	}
 	saveResults := func(ctx context.Context, tx *pgx.Conn) (int64, error) {
-		_, err := k.saveResultingRows(ctx, tx)
+		_, err := u.saveResultingRows(ctx, tx)
 		return 0, err
 	}
-	return k.saveRowsThenChange(maxRows, result, insertRows, saveResults)
+	return u.saveRowsThenChange(maxRows, result, insertRows, saveResults)
 }

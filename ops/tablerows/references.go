@@ -8,7 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops"
 )
 
 // clearedReference has rows that referred to missing rows. PostgreSQL has cleared their references when those were deleted.
@@ -19,15 +19,15 @@ type clearedReference struct {
 }
 
 // selectSQL completes a query with the live rows whose foreign key has the cleared values now. $1 are the keys, and $2 the references.
-func (r clearedReference) selectSQL(selectClause string) string {
+func (c clearedReference) selectSQL(selectClause string) string {
 	isCleared := []string{"NOT now @> reference"}
-	for i, name := range r.foreignKey.Columns { // PostgreSQL may clear only some of them
+	for i, name := range c.foreignKey.Columns { // PostgreSQL may clear only some of them
 		isCleared = append(isCleared, fmt.Sprintf("(now->>%s IS NOT DISTINCT FROM (%s)::text OR now->%[1]s = reference->%[1]s)",
-			connect.QuoteLiteral(name), r.foreignKey.ClearedValuesSQL[i]))
+			ops.QuoteLiteral(name), c.foreignKey.ClearedValuesSQL[i]))
 	}
 	return fmt.Sprintf(`%s FROM (SELECT key, reference, (SELECT %s FROM %s t WHERE %s) AS now
 		FROM (SELECT %s::text AS relation, key::jsonb, reference::jsonb FROM ROWS FROM (pg_catalog.unnest($1::text[]), pg_catalog.unnest($2::text[])) u(key, reference)) k) found
-		WHERE now IS NOT NULL AND %s`, selectClause, r.child.rowJSONSQL(), r.child.Name, r.child.matchesStoredRowSQL(), connect.QuoteLiteral(r.child.Name), strings.Join(isCleared, " AND "))
+		WHERE now IS NOT NULL AND %s`, selectClause, c.child.rowJSONSQL(), c.child.Name, c.child.matchesStoredRowSQL(), ops.QuoteLiteral(c.child.Name), strings.Join(isCleared, " AND "))
 }
 
 // visitClearedReferences finds the rows of the copy that refer to missing rows, and calls visit for each foreign key that clears references.

@@ -35,16 +35,16 @@ func SumChangedRows(tables []ChangedTable) (rows int64) {
 }
 
 // Check returns an *ops.Error if a series with these changes exceeds its limits.
-func (l SeriesLimits) Check(changed []ChangedTable) error {
+func (s SeriesLimits) Check(changed []ChangedTable) error {
 	const hint = "Request this statement without the series, so that people approve it."
 	for _, t := range changed {
-		if !slices.Contains(l.Tables, t.Table) {
+		if !slices.Contains(s.Tables, t.Table) {
 			return &ops.Error{Message: "This changes " + ops.PrintableName(t.Table) + ", which is not in the series. Nothing was changed.", Hint: hint}
 		}
 	}
-	if rows := SumChangedRows(changed); rows > l.Rows {
+	if rows := SumChangedRows(changed); rows > s.Rows {
 		return &ops.Error{
-			Message: fmt.Sprintf("A statement did not run: with it, the series would change %s. Its limit is %d.", ops.FormatCount(int(rows), "row"), l.Rows),
+			Message: fmt.Sprintf("A statement did not run: with it, the series would change %s. Its limit is %d.", ops.FormatCount(int(rows), "row"), s.Rows),
 			Hint:    hint, Cause: ErrSeriesLimit,
 		}
 	}
@@ -79,27 +79,27 @@ func FindRestorableTables(typedNames []string) func(context.Context, *pgx.Conn) 
 }
 
 // ReadSeriesChanges returns what a series has changed so far. k is the undo table of the whole series.
-func (k UndoTable) ReadSeriesChanges(ctx context.Context, tx *pgx.Conn) ([]ChangedTable, error) {
+func (u UndoTable) ReadSeriesChanges(ctx context.Context, tx *pgx.Conn) ([]ChangedTable, error) {
 	var exists bool
-	err := tx.QueryRow(ctx, "SELECT pg_catalog.to_regclass($1) IS NOT NULL", k.String()).Scan(&exists)
+	err := tx.QueryRow(ctx, "SELECT pg_catalog.to_regclass($1) IS NOT NULL", u.String()).Scan(&exists)
 	if err != nil || !exists { // no statement has run
 		return nil, err
 	}
-	found, _ := tx.Query(ctx, "SELECT relation, sum(changes)::bigint FROM "+k.String()+" GROUP BY relation ORDER BY relation")
+	found, _ := tx.Query(ctx, "SELECT relation, sum(changes)::bigint FROM "+u.String()+" GROUP BY relation ORDER BY relation")
 	return pgx.CollectRows(found, pgx.RowToStructByPos[ChangedTable])
 }
 
 // AddToSeries returns a TxFunc that calls run, which changes rows and saves them in k, and adds them to the undo table of the series. So people
 // can undo the whole series, and its rows are counted in the transaction that changes them. The TxFunc returns an error if the series then
 // exceeds its limits, or if something has changed that dbbot could not restore.
-func (k UndoTable) AddToSeries(series UndoTable, limits SeriesLimits, run TxFunc) TxFunc {
+func (u UndoTable) AddToSeries(series UndoTable, limits SeriesLimits, run TxFunc) TxFunc {
 	return func(ctx context.Context, tx *pgx.Conn) error {
 		before, err := countTransactionChanges(ctx, tx)
 		if err == nil {
 			err = run(ctx, tx)
 		}
 		if err == nil {
-			err = k.checkEveryChangeSaved(ctx, tx, before)
+			err = u.checkEveryChangeSaved(ctx, tx, before)
 		}
 		if err != nil {
 			return err
@@ -108,7 +108,7 @@ func (k UndoTable) AddToSeries(series UndoTable, limits SeriesLimits, run TxFunc
 		_, err = tx.Exec(ctx, fmt.Sprintf(`CREATE TABLE IF NOT EXISTS %[1]s (LIKE %[2]s INCLUDING ALL, changes int NOT NULL DEFAULT 1);
 			INSERT INTO %[1]s AS kept (relation, key, was, became) SELECT relation, key, was, became FROM %[2]s ORDER BY n
 			ON CONFLICT (relation, key) DO UPDATE SET became = excluded.became, changes = kept.changes + 1,
-				was = CASE WHEN kept.became IS NOT DISTINCT FROM excluded.was THEN kept.was ELSE excluded.was END`, series, k), pgx.QueryExecModeSimpleProtocol)
+				was = CASE WHEN kept.became IS NOT DISTINCT FROM excluded.was THEN kept.was ELSE excluded.was END`, series, u), pgx.QueryExecModeSimpleProtocol)
 		if err != nil {
 			return err
 		}
@@ -138,12 +138,12 @@ func countTransactionChanges(ctx context.Context, tx *pgx.Conn) (map[string]int6
 }
 
 // checkEveryChangeSaved returns an error if other rows have changed than k has saved. Only triggers can do that.
-func (k UndoTable) checkEveryChangeSaved(ctx context.Context, tx *pgx.Conn, before map[string]int64) error {
+func (u UndoTable) checkEveryChangeSaved(ctx context.Context, tx *pgx.Conn, before map[string]int64) error {
 	unsaved, err := countTransactionChanges(ctx, tx)
 	if err != nil {
 		return err
 	}
-	found, _ := tx.Query(ctx, "SELECT relation, count(*) FROM "+k.String()+" GROUP BY relation")
+	found, _ := tx.Query(ctx, "SELECT relation, count(*) FROM "+u.String()+" GROUP BY relation")
 	saved, err := pgx.CollectRows(found, pgx.RowToStructByPos[ChangedTable])
 	for _, t := range saved {
 		unsaved[t.Table] -= t.Rows

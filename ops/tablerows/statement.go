@@ -36,12 +36,12 @@ type ReferencingTable struct {
 	Deleted bool // false if PostgreSQL only sets the referring columns
 }
 
-func (c StatementEffect) TotalRows() int64 { return SumChangedRows(c.ChangedTables()) }
+func (s StatementEffect) TotalRows() int64 { return SumChangedRows(s.ChangedTables()) }
 
 // ChangedTables returns the rows of each table that change.
-func (c StatementEffect) ChangedTables() []ChangedTable {
-	changed := []ChangedTable{{c.Table, c.Rows}}
-	for _, other := range c.ReferencingTables {
+func (s StatementEffect) ChangedTables() []ChangedTable {
+	changed := []ChangedTable{{s.Table, s.Rows}}
+	for _, other := range s.ReferencingTables {
 		changed = append(changed, ChangedTable{other.Table, other.Rows})
 	}
 	return changed
@@ -181,9 +181,9 @@ func checkNotReferenced(ctx context.Context, tx *pgx.Conn, affected []affectedTa
 }
 
 // buildRowCondition returns a condition on the statement's own table that selects the rows that the statement changes.
-func (p statementParts) buildRowCondition(t table) (string, error) {
-	alias := p.relation.GetRelname()
-	if a := p.relation.GetAlias(); a != nil {
+func (s statementParts) buildRowCondition(t table) (string, error) {
+	alias := s.relation.GetRelname()
+	if a := s.relation.GetAlias(); a != nil {
 		alias = a.GetAliasname()
 	}
 	tree, err := pg.Parse("SELECT")
@@ -191,8 +191,8 @@ func (p statementParts) buildRowCondition(t table) (string, error) {
 		return "", err
 	}
 	query := tree.GetStmts()[0].GetStmt().GetSelectStmt()
-	query.FromClause = append([]*pg.Node{{Node: &pg.Node_RangeVar{RangeVar: p.relation}}}, p.from...)
-	query.WhereClause, query.WithClause = p.where, p.with
+	query.FromClause = append([]*pg.Node{{Node: &pg.Node_RangeVar{RangeVar: s.relation}}}, s.from...)
+	query.WhereClause, query.WithClause = s.where, s.with
 	for _, name := range t.KeyColumns {
 		column := &pg.ColumnRef{Fields: []*pg.Node{pg.MakeStrNode(alias), pg.MakeStrNode(name)}}
 		query.TargetList = append(query.TargetList, pg.MakeResTargetNodeWithVal(&pg.Node{Node: &pg.Node_ColumnRef{ColumnRef: column}}, 0))
@@ -327,24 +327,24 @@ func (t table) hasOpaqueKey() bool {
 	})
 }
 
-func (c affectedTable) readSampleKeys(ctx context.Context, tx *pgx.Conn) ([]string, error) {
-	columns := joinWithCommas(c.KeyColumns, rowColumnSQL)
-	found, _ := tx.Query(ctx, fmt.Sprintf("SELECT pg_catalog.concat_ws(', ', %s) FROM %s t WHERE %s ORDER BY %s LIMIT %d", columns, c.Name, c.where, columns, maxSampleKeys))
+func (a affectedTable) readSampleKeys(ctx context.Context, tx *pgx.Conn) ([]string, error) {
+	columns := joinWithCommas(a.KeyColumns, rowColumnSQL)
+	found, _ := tx.Query(ctx, fmt.Sprintf("SELECT pg_catalog.concat_ws(', ', %s) FROM %s t WHERE %s ORDER BY %s LIMIT %d", columns, a.Name, a.where, columns, maxSampleKeys))
 	return pgx.CollectRows(found, pgx.RowTo[string])
 }
 
 // SaveRowsThenRunStatement saves the affected rows and runs the statement. It changes nothing if more than maxRows are affected, or if the statement
 // changes other rows than those that were saved.
-func (k UndoTable) SaveRowsThenRunStatement(s Statement, maxRows int64, result *ChangeResult) TxFunc {
+func (u UndoTable) SaveRowsThenRunStatement(s Statement, maxRows int64, result *ChangeResult) TxFunc {
 	if s.Node.GetInsertStmt() != nil {
-		return k.runInsert(s, maxRows, result)
+		return u.runInsert(s, maxRows, result)
 	}
 	var ownRows int64 // affected rows of the statement's own table
 	saveRows := func(ctx context.Context, tx *pgx.Conn) (rows int64, err error) {
 		affected, err := findAffectedTables(ctx, tx, s.Node)
 		for i, t := range affected {
 			const insertSQL = "INSERT INTO %s (relation, key, was) SELECT %s, %s, %s FROM %s t WHERE %s LIMIT %d FOR UPDATE OF t ON CONFLICT DO NOTHING"
-			tag, err := tx.Exec(ctx, fmt.Sprintf(insertSQL, k, connect.QuoteLiteral(t.Name), t.keyJSONSQL(), t.rowJSONSQL(), t.Name, t.where, MaxRows+1))
+			tag, err := tx.Exec(ctx, fmt.Sprintf(insertSQL, u, ops.QuoteLiteral(t.Name), t.keyJSONSQL(), t.rowJSONSQL(), t.Name, t.where, MaxRows+1))
 			if err != nil {
 				return rows, err
 			}
@@ -367,8 +367,8 @@ func (k UndoTable) SaveRowsThenRunStatement(s Statement, maxRows int64, result *
 				Hint: "Request it again. If it fails again, write a migration.",
 			}
 		}
-		_, err = k.saveResultingRows(ctx, tx)
+		_, err = u.saveResultingRows(ctx, tx)
 		return 0, err
 	}
-	return k.saveRowsThenChange(maxRows, result, saveRows, runStatement)
+	return u.saveRowsThenChange(maxRows, result, saveRows, runStatement)
 }

@@ -53,7 +53,7 @@ type cascade struct {
 	ClearedValuesSQL  []string `json:"Cleared"` // what each column gets if PostgreSQL sets it
 }
 
-func (f cascade) clearsReferences() bool { return !f.DeletesRows && !f.BlocksDelete }
+func (c cascade) clearsReferences() bool { return !c.DeletesRows && !c.BlocksDelete }
 
 // foreignKey is a reference from the table to another table, or to itself.
 type foreignKey struct {
@@ -116,7 +116,7 @@ func (t table) columnsJSONSQL(names []string) string {
 		}
 		return rowColumnSQL(name) + "::text"
 	})
-	return "pg_catalog.jsonb_object(ARRAY[" + joinWithCommas(names, connect.QuoteLiteral) + "]::text[], ARRAY[" + values + "])"
+	return "pg_catalog.jsonb_object(ARRAY[" + joinWithCommas(names, ops.QuoteLiteral) + "]::text[], ARRAY[" + values + "])"
 }
 
 func (t table) keyJSONSQL() string { return t.columnsJSONSQL(t.KeyColumns) }
@@ -139,7 +139,7 @@ func (t table) columnNames(filter func(column) bool) (names []string) {
 func (t table) storedValueSQL(field, name string) string {
 	for _, c := range t.Columns {
 		if c.Name == name {
-			return "(k." + field + "->>" + connect.QuoteLiteral(name) + ")::" + c.Type
+			return "(k." + field + "->>" + ops.QuoteLiteral(name) + ")::" + c.Type
 		}
 	}
 	return "NULL"
@@ -151,7 +151,7 @@ func (t table) matchesStoredRowSQL() string {
 	for i, name := range t.KeyColumns {
 		conditions[i] = "t." + connect.QuoteIdent(name) + " = " + t.storedValueSQL("key", name)
 	}
-	return "k.relation = " + connect.QuoteLiteral(t.Name) + " AND " + strings.Join(conditions, " AND ")
+	return "k.relation = " + ops.QuoteLiteral(t.Name) + " AND " + strings.Join(conditions, " AND ")
 }
 
 // FindIndexUndoStatement returns a TxFunc that stores in undoSQL the statement that undoes CREATE INDEX or DROP INDEX. The TxFunc returns an

@@ -29,23 +29,23 @@ type UndoTable struct {
 	RequestedAt time.Time `json:"Asked"` // the number may repeat in another installation, so the table's name contains the time too
 }
 
-func (k UndoTable) tableName() string {
-	return fmt.Sprintf("%s%d_%x", undoTablePrefix, k.Request, k.RequestedAt.UnixMicro())
+func (u UndoTable) tableName() string {
+	return fmt.Sprintf("%s%d_%x", undoTablePrefix, u.Request, u.RequestedAt.UnixMicro())
 }
 
-func (k UndoTable) String() string { return pgx.Identifier{undoSchema, k.tableName()}.Sanitize() }
+func (u UndoTable) String() string { return pgx.Identifier{undoSchema, u.tableName()}.Sanitize() }
 
 // createTable creates the table. It makes the session write times in ISO form, but read them in the role's own form, because a statement may
 // contain some.
-func (k UndoTable) createTable(ctx context.Context, tx *pgx.Conn) error {
-	_, err := tx.Exec(ctx, "CREATE TABLE "+k.String()+` (n bigint GENERATED ALWAYS AS IDENTITY, relation text NOT NULL, key jsonb NOT NULL, was jsonb, became jsonb,
+func (u UndoTable) createTable(ctx context.Context, tx *pgx.Conn) error {
+	_, err := tx.Exec(ctx, "CREATE TABLE "+u.String()+` (n bigint GENERATED ALWAYS AS IDENTITY, relation text NOT NULL, key jsonb NOT NULL, was jsonb, became jsonb,
 		PRIMARY KEY (relation, key)); SET LOCAL datestyle = 'ISO'; SET LOCAL intervalstyle = 'postgres'; SET LOCAL row_security = off`, pgx.QueryExecModeSimpleProtocol)
 	return err
 }
 
 // readSavedTables returns the tables that have saved rows. Each one comes after the tables to which it refers.
-func (k UndoTable) readSavedTables(ctx context.Context, tx *pgx.Conn) (tables []table, err error) {
-	found, _ := tx.Query(ctx, "SELECT pg_catalog.to_regclass(relation)::oid::bigint, relation FROM "+k.String()+" GROUP BY relation ORDER BY min(n)")
+func (u UndoTable) readSavedTables(ctx context.Context, tx *pgx.Conn) (tables []table, err error) {
+	found, _ := tx.Query(ctx, "SELECT pg_catalog.to_regclass(relation)::oid::bigint, relation FROM "+u.String()+" GROUP BY relation ORDER BY min(n)")
 	type savedTable struct {
 		OID  *int64
 		Name string
@@ -60,7 +60,7 @@ func (k UndoTable) readSavedTables(ctx context.Context, tx *pgx.Conn) (tables []
 			return nil, err
 		}
 		var savedColumns []string
-		err = tx.QueryRow(ctx, "SELECT ARRAY(SELECT jsonb_object_keys(coalesce(was, became))) FROM "+k.String()+" WHERE relation = $1 LIMIT 1", saved.Name).Scan(&savedColumns)
+		err = tx.QueryRow(ctx, "SELECT ARRAY(SELECT jsonb_object_keys(coalesce(was, became))) FROM "+u.String()+" WHERE relation = $1 LIMIT 1", saved.Name).Scan(&savedColumns)
 		if err != nil {
 			return nil, err
 		}
@@ -69,7 +69,7 @@ func (k UndoTable) readSavedTables(ctx context.Context, tx *pgx.Conn) (tables []
 		if len(t.Columns) != len(savedColumns) {
 			return nil, &ops.Error{
 				Message: ops.PrintableName(saved.Name) + " no longer has all columns of the saved rows.",
-				Hint:    "The saved rows are in " + k.String() + ", as JSON.",
+				Hint:    "The saved rows are in " + u.String() + ", as JSON.",
 			}
 		}
 		tables = append(tables, t)
@@ -78,33 +78,33 @@ func (k UndoTable) readSavedTables(ctx context.Context, tx *pgx.Conn) (tables []
 }
 
 // saveResultingRows saves the rows as they are after the change, and returns how many differ from what the undo table expected.
-func (k UndoTable) saveResultingRows(ctx context.Context, tx *pgx.Conn) (unexpectedRows int64, err error) {
-	tables, err := k.readSavedTables(ctx, tx)
+func (u UndoTable) saveResultingRows(ctx context.Context, tx *pgx.Conn) (unexpectedRows int64, err error) {
+	tables, err := u.readSavedTables(ctx, tx)
 	if err != nil {
 		return 0, err
 	}
 	var names []string
 	for _, t := range tables {
 		tag, err := tx.Exec(ctx, fmt.Sprintf(`WITH found AS MATERIALIZED (SELECT n, (SELECT %s FROM %s t WHERE %s) AS now FROM %s k WHERE relation = %s)
-			UPDATE %[4]s k SET became = now FROM found WHERE k.n = found.n AND became IS DISTINCT FROM now`, t.rowJSONSQL(), t.Name, t.matchesStoredRowSQL(), k, connect.QuoteLiteral(t.Name)))
+			UPDATE %[4]s k SET became = now FROM found WHERE k.n = found.n AND became IS DISTINCT FROM now`, t.rowJSONSQL(), t.Name, t.matchesStoredRowSQL(), u, ops.QuoteLiteral(t.Name)))
 		if err != nil {
 			return 0, err
 		}
 		unexpectedRows += tag.RowsAffected()
 		names = append(names, t.Name)
 	}
-	return unexpectedRows, k.checkSizeAndGrantReading(ctx, tx, names)
+	return unexpectedRows, u.checkSizeAndGrantReading(ctx, tx, names)
 }
 
 // checkSizeAndGrantReading returns an error if the saved rows are too large. Roles that may read all of the tables may then read the saved rows
 // too, because otherwise their backups would fail.
-func (k UndoTable) checkSizeAndGrantReading(ctx context.Context, tx *pgx.Conn, tables []string) error {
+func (u UndoTable) checkSizeAndGrantReading(ctx context.Context, tx *pgx.Conn, tables []string) error {
 	var bytes int64
 	var readers *string
 	err := tx.QueryRow(ctx, `SELECT pg_catalog.pg_total_relation_size($1::regclass), (SELECT string_agg(CASE grantee WHEN 0 THEN 'PUBLIC' ELSE quote_ident(pg_get_userbyid(grantee)) END, ', ')
 		FROM (SELECT a.grantee FROM pg_class c, aclexplode(c.relacl) a WHERE c.oid = ANY ($2::regclass[]) AND a.privilege_type = 'SELECT'
 			AND (NOT c.relrowsecurity OR a.grantee IN (SELECT oid FROM pg_roles WHERE rolbypassrls)) GROUP BY a.grantee HAVING count(DISTINCT c.oid) = cardinality($2)) may)`,
-		k.String(), tables).Scan(&bytes, &readers)
+		u.String(), tables).Scan(&bytes, &readers)
 	if err == nil && bytes > maxUndoBytes {
 		err = &ops.Error{
 			Message: fmt.Sprintf("The rows are larger than %s, the most that dbbot can undo. Nothing was changed.", ops.Bytes(maxUndoBytes)),
@@ -112,7 +112,7 @@ func (k UndoTable) checkSizeAndGrantReading(ctx context.Context, tx *pgx.Conn, t
 		}
 	}
 	if err == nil && readers != nil {
-		_, err = tx.Exec(ctx, "GRANT SELECT ON "+k.String()+" TO "+*readers)
+		_, err = tx.Exec(ctx, "GRANT SELECT ON "+u.String()+" TO "+*readers)
 	}
 	return err
 }
@@ -135,11 +135,11 @@ type ChangeResult struct {
 
 // saveRowsThenChange returns a TxFunc that creates the undo table, fills it with saveRows and then calls change. It returns an error before
 // the change if more than maxRows are affected. change returns the number of rows that a trigger altered.
-func (k UndoTable) saveRowsThenChange(
+func (u UndoTable) saveRowsThenChange(
 	maxRows int64, result *ChangeResult, saveRows, change func(context.Context, *pgx.Conn) (int64, error),
 ) TxFunc {
 	return func(ctx context.Context, tx *pgx.Conn) (err error) {
-		if err = k.createTable(ctx, tx); err != nil {
+		if err = u.createTable(ctx, tx); err != nil {
 			return err
 		}
 		result.Rows, err = saveRows(ctx, tx)
@@ -164,27 +164,27 @@ type UndoPreview struct {
 }
 
 // savedAndCurrentRowsSQL returns a subquery with the saved rows of a table and, in the column now, the current row.
-func (k UndoTable) savedAndCurrentRowsSQL(t table) string {
+func (u UndoTable) savedAndCurrentRowsSQL(t table) string {
 	return fmt.Sprintf("(SELECT k.*, (SELECT %s FROM %s t WHERE %s) AS now FROM %s k WHERE relation = %s)",
-		t.rowJSONSQL(), t.Name, t.matchesStoredRowSQL(), k, connect.QuoteLiteral(t.Name))
+		t.rowJSONSQL(), t.Name, t.matchesStoredRowSQL(), u, ops.QuoteLiteral(t.Name))
 }
 
-func (k UndoTable) PreviewUndo(ctx context.Context, tx *pgx.Conn) (b UndoPreview, err error) {
+func (u UndoTable) PreviewUndo(ctx context.Context, tx *pgx.Conn) (b UndoPreview, err error) {
 	var exists bool
-	if err := tx.QueryRow(ctx, "SELECT pg_catalog.to_regclass($1) IS NOT NULL", k.String()).Scan(&exists); err != nil {
+	if err := tx.QueryRow(ctx, "SELECT pg_catalog.to_regclass($1) IS NOT NULL", u.String()).Scan(&exists); err != nil {
 		return b, err
 	}
 	if !exists {
 		return b, &ops.Error{
-			Message: fmt.Sprintf("No rows of #%d are kept. dbbot keeps them for a week.", k.Request),
+			Message: fmt.Sprintf("No rows of #%d are kept. dbbot keeps them for a week.", u.Request),
 			Hint:    "A backup may have them: /db backup list.",
 		}
 	}
-	tables, err := k.readSavedTables(ctx, tx)
+	tables, err := u.readSavedTables(ctx, tx)
 	for _, t := range tables {
 		var restorable, changedSince int64
 		err := tx.QueryRow(ctx, `SELECT count(*) FILTER (WHERE now IS DISTINCT FROM was AND now IS NOT DISTINCT FROM became),
-			count(*) FILTER (WHERE now IS DISTINCT FROM was AND now IS DISTINCT FROM became) FROM `+k.savedAndCurrentRowsSQL(t)+" kept").Scan(&restorable, &changedSince)
+			count(*) FILTER (WHERE now IS DISTINCT FROM was AND now IS DISTINCT FROM became) FROM `+u.savedAndCurrentRowsSQL(t)+" kept").Scan(&restorable, &changedSince)
 		if err != nil {
 			return b, err
 		}
@@ -197,7 +197,7 @@ func (k UndoTable) PreviewUndo(ctx context.Context, tx *pgx.Conn) (b UndoPreview
 
 // UndoChanges restores the rows of an earlier request. It skips rows that somebody has changed since, unless includeChangedSince is set. It
 // saves the rows first, so it can be undone too.
-func (k UndoTable) UndoChanges(earlier UndoTable, includeChangedSince bool, maxRows int64, result *ChangeResult) TxFunc {
+func (u UndoTable) UndoChanges(earlier UndoTable, includeChangedSince bool, maxRows int64, result *ChangeResult) TxFunc {
 	saveRows := func(ctx context.Context, tx *pgx.Conn) (rows int64, err error) {
 		tables, err := earlier.readSavedTables(ctx, tx)
 		for _, t := range tables {
@@ -205,7 +205,7 @@ func (k UndoTable) UndoChanges(earlier UndoTable, includeChangedSince bool, maxR
 				return rows, err
 			}
 			tag, err := tx.Exec(ctx, fmt.Sprintf(`INSERT INTO %s (relation, key, was, became) SELECT relation, key, now, was FROM %s kept
-				WHERE now IS DISTINCT FROM was AND ($1 OR now IS NOT DISTINCT FROM became) ORDER BY n`, k, earlier.savedAndCurrentRowsSQL(t)), includeChangedSince)
+				WHERE now IS DISTINCT FROM was AND ($1 OR now IS NOT DISTINCT FROM became) ORDER BY n`, u, earlier.savedAndCurrentRowsSQL(t)), includeChangedSince)
 			if err != nil {
 				return rows, err
 			}
@@ -213,43 +213,43 @@ func (k UndoTable) UndoChanges(earlier UndoTable, includeChangedSince bool, maxR
 		}
 		return rows, err
 	}
-	return k.saveRowsThenChange(maxRows, result, saveRows, k.applyStoredRowStates)
+	return u.saveRowsThenChange(maxRows, result, saveRows, u.applyStoredRowStates)
 }
 
 // applyStoredRowStates gives the tables the rows that the undo table has in became. It inserts parents before the rows that refer to them, and
 // deletes in the opposite order.
-func (k UndoTable) applyStoredRowStates(ctx context.Context, tx *pgx.Conn) (unexpectedRows int64, err error) {
-	tables, err := k.readSavedTables(ctx, tx)
+func (u UndoTable) applyStoredRowStates(ctx context.Context, tx *pgx.Conn) (unexpectedRows int64, err error) {
+	tables, err := u.readSavedTables(ctx, tx)
 	if err != nil {
 		return 0, err
 	}
 	var statements []string
 	for _, t := range tables {
 		newValueSQL := func(name string) string { return t.storedValueSQL("became", name) }
-		if update := k.updateRowsSQL(t); update != "" {
+		if update := u.updateRowsSQL(t); update != "" {
 			statements = append(statements, update)
 		}
 		names := t.columnNames(func(column) bool { return true })
 		statements = append(statements, fmt.Sprintf("INSERT INTO %s (%s) OVERRIDING SYSTEM VALUE SELECT %s FROM %s k WHERE relation = %s AND was IS NULL ORDER BY n",
-			t.Name, joinWithCommas(names, connect.QuoteIdent), joinWithCommas(names, newValueSQL), k, connect.QuoteLiteral(t.Name)))
+			t.Name, joinWithCommas(names, connect.QuoteIdent), joinWithCommas(names, newValueSQL), u, ops.QuoteLiteral(t.Name)))
 	}
 	for _, t := range slices.Backward(tables) {
-		statements = append(statements, fmt.Sprintf("DELETE FROM %s t USING %s k WHERE %s AND became IS NULL", t.Name, k, t.matchesStoredRowSQL()))
+		statements = append(statements, fmt.Sprintf("DELETE FROM %s t USING %s k WHERE %s AND became IS NULL", t.Name, u, t.matchesStoredRowSQL()))
 	}
 	if _, err := tx.Exec(ctx, strings.Join(statements, ";\n"), pgx.QueryExecModeSimpleProtocol); err != nil {
 		return 0, err
 	}
-	return k.saveResultingRows(ctx, tx)
+	return u.saveResultingRows(ctx, tx)
 }
 
 // updateRowsSQL returns a statement that gives existing rows their stored state. It is empty if the table has no column to change.
-func (k UndoTable) updateRowsSQL(t table) string {
+func (u UndoTable) updateRowsSQL(t table) string {
 	changeable := t.columnNames(func(c column) bool { return !c.AlwaysGenerated && !slices.Contains(t.KeyColumns, c.Name) })
 	if len(changeable) == 0 {
 		return ""
 	}
 	assignments := joinWithCommas(changeable, func(name string) string { return connect.QuoteIdent(name) + " = " + t.storedValueSQL("became", name) })
-	return fmt.Sprintf("UPDATE %s t SET %s FROM %s k WHERE %s AND was IS NOT NULL AND became IS NOT NULL", t.Name, assignments, k, t.matchesStoredRowSQL())
+	return fmt.Sprintf("UPDATE %s t SET %s FROM %s k WHERE %s AND was IS NOT NULL AND became IS NOT NULL", t.Name, assignments, u, t.matchesStoredRowSQL())
 }
 
 // DropExpiredUndoTables drops the undo tables that are older than UndoTTL.

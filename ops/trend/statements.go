@@ -150,16 +150,16 @@ type statementPeriod struct {
 	seconds float64
 }
 
-func (p statementPeriod) callsPerSecond() float64 { return float64(p.total.Calls) / max(p.seconds, 1) }
+func (s statementPeriod) callsPerSecond() float64 { return float64(s.total.Calls) / max(s.seconds, 1) }
 
 // costsSince returns nothing if the counters began anew in between. It leaves out statements that the earlier reading does not have,
 // because they were evicted or cheap, unless the earlier reading is the beginning of the counters.
-func (r StatementReading) costsSince(earlier StatementReading) statementPeriod {
-	p := statementPeriod{costs: map[int64]StatementCost{}, seconds: r.At.Sub(earlier.At).Seconds()}
-	if !r.ServerStartedAt.Equal(earlier.ServerStartedAt) || !r.CountedSince.Equal(earlier.CountedSince) {
+func (s StatementReading) costsSince(earlier StatementReading) statementPeriod {
+	p := statementPeriod{costs: map[int64]StatementCost{}, seconds: s.At.Sub(earlier.At).Seconds()}
+	if !s.ServerStartedAt.Equal(earlier.ServerStartedAt) || !s.CountedSince.Equal(earlier.CountedSince) {
 		return p
 	}
-	for id, cost := range r.Statements {
+	for id, cost := range s.Statements {
 		before, isKnown := earlier.Statements[id]
 		cost.Calls -= before.Calls
 		cost.Milliseconds -= before.Milliseconds
@@ -179,9 +179,9 @@ func (r StatementReading) costsSince(earlier StatementReading) statementPeriod {
 }
 
 // beginning is the reading that would have been taken when the server began to count.
-func (r StatementReading) beginning() StatementReading {
-	began := r.At.Add(-toDuration(1000 * r.CountedSeconds))
-	return StatementReading{At: began, ServerStartedAt: r.ServerStartedAt, CountedSince: r.CountedSince}
+func (s StatementReading) beginning() StatementReading {
+	began := s.At.Add(-toDuration(1000 * s.CountedSeconds))
+	return StatementReading{At: began, ServerStartedAt: s.ServerStartedAt, CountedSince: s.CountedSince}
 }
 
 // callCost is the average of a statement's calls in one period, or the highest averages of several periods.
@@ -190,9 +190,9 @@ type callCost struct {
 	calls                      int64 // in one period
 }
 
-func (c StatementCost) perCall() callCost {
-	calls := float64(c.Calls)
-	return callCost{milliseconds: c.Milliseconds / calls, blocks: float64(c.Blocks) / calls, rows: float64(c.Rows) / calls, calls: c.Calls}
+func (s StatementCost) perCall() callCost {
+	calls := float64(s.Calls)
+	return callCost{milliseconds: s.Milliseconds / calls, blocks: float64(s.Blocks) / calls, rows: float64(s.Rows) / calls, calls: s.Calls}
 }
 
 // usualCosts are the highest values of the periods before a change, so that what happens once a day is usual.

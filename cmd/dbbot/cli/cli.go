@@ -32,7 +32,7 @@ type UsageError struct {
 	Path    string // the last valid sub-command, whose --help shows more
 }
 
-func (m *UsageError) Error() string { return m.Message }
+func (u *UsageError) Error() string { return u.Message }
 
 // commandNode is a command or a group of commands.
 type commandNode struct {
@@ -95,8 +95,8 @@ func Parse(root any, name, about string, args []string) (command any, help strin
 	return n.value.Addr().Interface(), "", nil
 }
 
-func (n *commandNode) childNames() (names []string) {
-	for _, child := range n.children {
+func (c *commandNode) childNames() (names []string) {
+	for _, child := range c.children {
 		names = append(names, child.path[strings.LastIndexByte(child.path, ' ')+1:])
 	}
 	return names
@@ -113,8 +113,8 @@ func formatSuggestion(word string, known []string, dashes string) string {
 
 func quoteWords(words []string) string { return `"` + strings.Join(words, `", "`) + `"` }
 
-func (n *commandNode) setArguments(args []string) error {
-	for _, a := range n.arguments {
+func (c *commandNode) setArguments(args []string) error {
+	for _, a := range c.arguments {
 		switch {
 		case len(args) == 0 && !a.optional:
 			return fmt.Errorf("expected %q", a.formatUsage())
@@ -130,7 +130,7 @@ func (n *commandNode) setArguments(args []string) error {
 	if len(args) > 0 {
 		return errors.New("unexpected argument " + args[0])
 	}
-	for _, rule := range n.enums {
+	for _, rule := range c.enums {
 		if value := rule.value.String(); !slices.Contains(rule.allowed, value) {
 			return fmt.Errorf("%s must be one of %s, not %q", rule.name, quoteWords(rule.allowed), value)
 		}
@@ -139,14 +139,14 @@ func (n *commandNode) setArguments(args []string) error {
 }
 
 // explainError replaces pflag's messages with better ones.
-func (n *commandNode) explainError(err error) string {
+func (c *commandNode) explainError(err error) string {
 	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
 		name := unknown.GetSpecifiedName()
 		if unknown.GetSpecifiedShortnames() != "" {
 			return "unknown flag -" + name
 		}
 		var known []string
-		n.flags.VisitAll(func(f *pflag.Flag) { known = append(known, f.Name) })
+		c.flags.VisitAll(func(f *pflag.Flag) { known = append(known, f.Name) })
 		return "unknown flag --" + name + formatSuggestion(name, known, "--")
 	}
 	if missing, ok := errors.AsType[*pflag.ValueRequiredError](err); ok {
@@ -173,11 +173,11 @@ func CompletionWords(root any, name string) map[string][]string {
 	return words
 }
 
-func (n *commandNode) addCompletionWords(root string, words map[string][]string) {
-	names := n.childNames()
-	n.flags.VisitAll(func(f *pflag.Flag) { names = append(names, "--"+f.Name) })
-	words[strings.TrimSpace(strings.TrimPrefix(n.path, root))] = append(names, "--help")
-	for _, child := range n.children {
+func (c *commandNode) addCompletionWords(root string, words map[string][]string) {
+	names := c.childNames()
+	c.flags.VisitAll(func(f *pflag.Flag) { names = append(names, "--"+f.Name) })
+	words[strings.TrimSpace(strings.TrimPrefix(c.path, root))] = append(names, "--help")
+	for _, child := range c.children {
 		child.addCompletionWords(root, words)
 	}
 }
@@ -194,7 +194,7 @@ func newCommandNode(path, summary string, value reflect.Value) *commandNode {
 var innerCapitalPattern = lazyregexp.New(`\B[A-Z]`)
 
 // addFields adds the fields of a struct, and of structs that are embedded in it.
-func (n *commandNode) addFields(value reflect.Value) {
+func (c *commandNode) addFields(value reflect.Value) {
 	for i := range value.NumField() {
 		field, v := value.Type().Field(i), value.Field(i)
 		tag := field.Tag
@@ -203,45 +203,45 @@ func (n *commandNode) addFields(value reflect.Value) {
 		_, isArgument := tag.Lookup("arg")
 		switch {
 		case field.Anonymous:
-			n.addFields(v)
+			c.addFields(v)
 		case isCommand:
-			n.children = append(n.children, newCommandNode(n.path+" "+name, tag.Get("help"), v))
+			c.children = append(c.children, newCommandNode(c.path+" "+name, tag.Get("help"), v))
 		case isArgument:
 			_, isOptional := tag.Lookup("optional")
 			if defaultValue := tag.Get("default"); defaultValue != "" {
 				v.SetString(defaultValue)
 			}
 			a := argument{name: name, help: tag.Get("help"), optional: isOptional, value: v}
-			n.arguments = append(n.arguments, a)
-			n.addEnumRule(a.formatUsage(), tag, v)
+			c.arguments = append(c.arguments, a)
+			c.addEnumRule(a.formatUsage(), tag, v)
 		default:
-			n.addFlag(name, tag, v)
+			c.addFlag(name, tag, v)
 		}
 	}
 }
 
-func (n *commandNode) addFlag(name string, tag reflect.StructTag, v reflect.Value) {
+func (c *commandNode) addFlag(name string, tag reflect.StructTag, v reflect.Value) {
 	short, help := tag.Get("short"), tag.Get("help")
 	switch target := v.Addr().Interface().(type) {
 	case *string:
-		if n.addEnumRule("--"+name, tag, v) {
+		if c.addEnumRule("--"+name, tag, v) {
 			help += " One of " + strings.ReplaceAll(tag.Get("enum"), ",", ", ") + "."
 		}
-		n.flags.StringVarP(target, name, short, "", help)
+		c.flags.StringVarP(target, name, short, "", help)
 	case *[]string:
-		n.flags.StringSliceVarP(target, name, short, nil, help)
+		c.flags.StringSliceVarP(target, name, short, nil, help)
 	case *bool:
-		n.flags.BoolVarP(target, name, short, false, help)
+		c.flags.BoolVarP(target, name, short, false, help)
 	case *int:
-		n.flags.IntVarP(target, name, short, 0, help)
+		c.flags.IntVarP(target, name, short, 0, help)
 	case *int64:
-		n.flags.Int64VarP(target, name, short, 0, help)
+		c.flags.Int64VarP(target, name, short, 0, help)
 	case *uint16:
-		n.flags.Uint16VarP(target, name, short, 0, help)
+		c.flags.Uint16VarP(target, name, short, 0, help)
 	default:
 		panic(fmt.Sprintf("cli: --%s cannot be a %s", name, v.Type()))
 	}
-	f := n.flags.Lookup(name)
+	f := c.flags.Lookup(name)
 	f.Annotations = map[string][]string{"placeholder": {tag.Get("placeholder")}}
 	if defaultValue := tag.Get("default"); defaultValue != "" {
 		if err := f.Value.Set(defaultValue); err != nil {
@@ -254,10 +254,10 @@ func (n *commandNode) addFlag(name string, tag reflect.StructTag, v reflect.Valu
 }
 
 // addEnumRule adds a rule if the tag limits the values. It returns false if any value is allowed.
-func (n *commandNode) addEnumRule(name string, tag reflect.StructTag, value reflect.Value) (hasEnum bool) {
+func (c *commandNode) addEnumRule(name string, tag reflect.StructTag, value reflect.Value) (hasEnum bool) {
 	words, isLimited := tag.Lookup("enum")
 	if isLimited {
-		n.enums = append(n.enums, enumRule{name, strings.Split(words, ","), value})
+		c.enums = append(c.enums, enumRule{name, strings.Split(words, ","), value})
 	}
 	return isLimited
 }

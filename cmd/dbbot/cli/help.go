@@ -14,41 +14,41 @@ const (
 	maxNameWidth = 32
 )
 
-func (n *commandNode) formatHelp() string {
+func (c *commandNode) formatHelp() string {
 	var b strings.Builder
-	b.WriteString("Usage: " + n.path + n.formatUsage() + "\n\n" + wrapText(n.summary, "") + "\n")
-	if more, ok := n.value.Addr().Interface().(interface{ Help() string }); ok {
+	b.WriteString("Usage: " + c.path + c.formatUsage() + "\n\n" + wrapText(c.summary, "") + "\n")
+	if more, ok := c.value.Addr().Interface().(interface{ Help() string }); ok {
 		b.WriteString("\n" + wrapParagraphs(more.Help()) + "\n")
 	}
 	var rows [][2]string
-	for _, a := range n.arguments {
+	for _, a := range c.arguments {
 		rows = append(rows, [2]string{a.formatUsage(), a.help})
 	}
 	writeHelpSection(&b, "Arguments", rows)
 	rows = nil
-	n.flags.VisitAll(func(f *pflag.Flag) { rows = append(rows, [2]string{formatFlagUsage(f), f.Usage}) })
+	c.flags.VisitAll(func(f *pflag.Flag) { rows = append(rows, [2]string{formatFlagUsage(f), f.Usage}) })
 	if len(rows) == 0 {
 		rows = [][2]string{{"-h, --help", "Show this help."}}
 	}
 	writeHelpSection(&b, "Flags", rows)
 	rows = nil
-	n.visitCommands(func(leaf *commandNode) {
+	c.visitCommands(func(leaf *commandNode) {
 		_, typed, _ := strings.Cut(leaf.path, " ")
 		rows = append(rows, [2]string{typed, leaf.summary})
 	})
 	writeHelpSection(&b, "Commands", rows)
-	if len(n.children) > 0 {
-		b.WriteString("\nDetails: `" + n.path + " <command> --help`\n")
+	if len(c.children) > 0 {
+		b.WriteString("\nDetails: `" + c.path + " <command> --help`\n")
 	}
 	return b.String()
 }
 
-func (n *commandNode) formatUsage() string {
-	if len(n.children) > 0 {
+func (c *commandNode) formatUsage() string {
+	if len(c.children) > 0 {
 		return " <command>"
 	}
 	var b strings.Builder
-	for _, a := range n.arguments {
+	for _, a := range c.arguments {
 		b.WriteString(" " + a.formatUsage())
 	}
 	return b.String() + " [flags]"
@@ -80,8 +80,8 @@ func formatFlagUsage(f *pflag.Flag) string {
 }
 
 // visitCommands calls visit for all commands of a group, including those of inner groups.
-func (n *commandNode) visitCommands(visit func(*commandNode)) {
-	for _, child := range n.children {
+func (c *commandNode) visitCommands(visit func(*commandNode)) {
+	for _, child := range c.children {
 		if len(child.children) == 0 {
 			visit(child)
 		}

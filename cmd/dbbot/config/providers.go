@@ -204,33 +204,33 @@ type restoreGuard struct {
 const identityTimeout = 10 * time.Second
 
 // Unwrap returns the service itself, for callers that need more than the interface restorepoint.Service.
-func (s restoreGuard) Unwrap() restorepoint.Service { return s.Service }
+func (r restoreGuard) Unwrap() restorepoint.Service { return r.Service }
 
 // ReadHistory adds the reason why a restore is refused, so that people know before they approve it.
-func (s restoreGuard) ReadHistory(ctx context.Context) (restorepoint.History, error) {
-	past, err := s.Service.ReadHistory(ctx)
-	if err == nil && past.NoRestoreReason == "" && s.stateURL() != "" {
-		past.NoRestoreReason = s.explainStateLoss(ctx, past)
+func (r restoreGuard) ReadHistory(ctx context.Context) (restorepoint.History, error) {
+	past, err := r.Service.ReadHistory(ctx)
+	if err == nil && past.NoRestoreReason == "" && r.stateURL() != "" {
+		past.NoRestoreReason = r.explainStateLoss(ctx, past)
 	}
 	return past, err
 }
 
 // RestoreInPlace checks again, because the configuration may have changed since the approval.
-func (s restoreGuard) RestoreInPlace(ctx context.Context, to restorepoint.Point, keptName string, progress restorepoint.ProgressFunc) error {
-	past, err := s.ReadHistory(ctx)
+func (r restoreGuard) RestoreInPlace(ctx context.Context, to restorepoint.Point, keptName string, progress restorepoint.ProgressFunc) error {
+	past, err := r.ReadHistory(ctx)
 	if err == nil && past.NoRestoreReason != "" {
 		err = &ops.Error{Message: past.NoRestoreReason, Hint: "dbbot's operator must set state.url to a database on another server."}
 	}
 	if err != nil {
 		return err
 	}
-	return s.Service.RestoreInPlace(ctx, to, keptName, progress)
+	return r.Service.RestoreInPlace(ctx, to, keptName, progress)
 }
 
 // explainStateLoss returns why a restore would also affect dbbot's own tables, or that it cannot find out. It returns "" if
 // the tables are safe.
-func (s restoreGuard) explainStateLoss(ctx context.Context, past restorepoint.History) string {
-	stateAddress, fault := connect.ParseAddress(s.stateURL())
+func (r restoreGuard) explainStateLoss(ctx context.Context, past restorepoint.History) string {
+	stateAddress, fault := connect.ParseAddress(r.stateURL())
 	if fault != nil || !past.IsWholeServer && !slices.Contains(past.Databases, stateAddress.Database) {
 		return ""
 	}
@@ -239,11 +239,11 @@ func (s restoreGuard) explainStateLoss(ctx context.Context, past restorepoint.Hi
 	var liveID, stateID string
 	group, groupCtx := errgroup.WithContext(ctx)
 	group.Go(func() (err error) {
-		liveID, err = s.readServerID(groupCtx, s.liveURL, "the live database")
+		liveID, err = r.readServerID(groupCtx, r.liveURL, "the live database")
 		return err
 	})
 	group.Go(func() (err error) {
-		stateID, err = s.readServerID(groupCtx, s.stateURL(), "the database of dbbot's own tables")
+		stateID, err = r.readServerID(groupCtx, r.stateURL(), "the database of dbbot's own tables")
 		return err
 	})
 	err := group.Wait()
@@ -258,13 +258,13 @@ func (s restoreGuard) explainStateLoss(ctx context.Context, past restorepoint.Hi
 	return ""
 }
 
-func (s restoreGuard) readServerID(ctx context.Context, url ops.Secret, name string) (string, error) {
-	if id, isCached := s.serverIDs.Load(url); isCached {
+func (r restoreGuard) readServerID(ctx context.Context, url ops.Secret, name string) (string, error) {
+	if id, isCached := r.serverIDs.Load(url); isCached {
 		return id.(string), nil
 	}
 	id, err := connect.ReadServerIdentity(ctx, url, name)
 	if err == nil {
-		s.serverIDs.Store(url, id)
+		r.serverIDs.Store(url, id)
 	}
 	return id, err
 }

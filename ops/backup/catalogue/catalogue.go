@@ -89,11 +89,11 @@ type backupFolder struct {
 	omitContents bool                     // read the manifest without its Contents
 }
 
-func (s backupFolder) hasFile(file string) bool { _, ok := s.objects[file]; return ok }
+func (b backupFolder) hasFile(file string) bool { _, ok := b.objects[file]; return ok }
 
 // lastModified returns the time of the last change to any file in the folder.
-func (s backupFolder) lastModified() (latest time.Time) {
-	for _, o := range s.objects {
+func (b backupFolder) lastModified() (latest time.Time) {
+	for _, o := range b.objects {
 		if o.Modified.After(latest) {
 			latest = o.Modified
 		}

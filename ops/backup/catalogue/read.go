@@ -134,12 +134,12 @@ func (c *Catalogue) readVerificationKeepReasonAndLeases(ctx context.Context, fol
 
 // findDefect compares a manifest with the folder's listing, which costs no further request. It describes the first
 // difference, or returns nothing.
-func (folder backupFolder) findDefect(m backup.Manifest) string {
-	if m.ID != folder.id {
+func (b backupFolder) findDefect(m backup.Manifest) string {
+	if m.ID != b.id {
 		return "its manifest belongs to " + ops.PrintableName(string(m.ID))
 	}
 	for _, f := range m.Files() {
-		o, exists := folder.objects[f.Name]
+		o, exists := b.objects[f.Name]
 		if !exists {
 			return "its file " + ops.PrintableName(f.Name) + " is missing"
 		}

@@ -19,11 +19,11 @@ import (
 )
 
 // dumpArchive dumps the database into the store, and returns the contents of the archive.
-func (t *backupRun) dumpArchive(ctx context.Context, monitor *dumpMonitor) (backup.File, dumpfile.Contents, error) {
+func (b *backupRun) dumpArchive(ctx context.Context, monitor *dumpMonitor) (backup.File, dumpfile.Contents, error) {
 	var contents dumpfile.Contents
-	file := t.newFileDescription("archive.dump", "custom", !t.preflight.compressesItself)
-	f, err := t.storeFile(ctx, monitor, file, t.estimateArchiveSize(), func(ctx context.Context, w io.Writer) (err error) {
-		contents, err = t.dumpAndParseArchive(ctx, monitor, w)
+	file := b.newFileDescription("archive.dump", "custom", !b.preflight.compressesItself)
+	f, err := b.storeFile(ctx, monitor, file, b.estimateArchiveSize(), func(ctx context.Context, w io.Writer) (err error) {
+		contents, err = b.dumpAndParseArchive(ctx, monitor, w)
 		return err
 	})
 	if err == nil {
@@ -33,8 +33,8 @@ func (t *backupRun) dumpArchive(ctx context.Context, monitor *dumpMonitor) (back
 }
 
 // newFileDescription describes a new file of this backup. Its name shows the compression and encryption.
-func (t *backupRun) newFileDescription(name, format string, hasZstdLayer bool) backup.File {
-	f := backup.File{Name: name, Format: format, HasZstdLayer: hasZstdLayer, IsEncrypted: len(t.preflight.recipients) > 0}
+func (b *backupRun) newFileDescription(name, format string, hasZstdLayer bool) backup.File {
+	f := backup.File{Name: name, Format: format, HasZstdLayer: hasZstdLayer, IsEncrypted: len(b.preflight.recipients) > 0}
 	if f.HasZstdLayer {
 		f.Name += ".zst"
 	}
@@ -45,30 +45,30 @@ func (t *backupRun) newFileDescription(name, format string, hasZstdLayer bool) b
 }
 
 // estimateArchiveSize returns an upper limit for the size of the archive, which is smaller than the database.
-func (t *backupRun) estimateArchiveSize() int64 { return t.preflight.preview.Server.Bytes }
+func (b *backupRun) estimateArchiveSize() int64 { return b.preflight.preview.Server.Bytes }
 
 // dumpArguments returns the arguments for every run of pg_dump. Compression is pg_dump's own zstd if it supports that,
 // and otherwise our own. gzip takes more than three times as long and produces a larger file (measured). Names and rows
 // have the database's encoding, whatever role and database have set.
-func (t *backupRun) dumpArguments(format string) []string {
+func (b *backupRun) dumpArguments(format string) []string {
 	compression := "0"
-	if t.preflight.compressesItself {
+	if b.preflight.compressesItself {
 		compression = "zstd:" + strconv.Itoa(zstdLevel)
 	}
 	return []string{
 		"--format=" + format,
 		"--compress=" + compression,
-		"--encoding=" + t.preflight.preview.Server.Encoding,
-		"--snapshot=" + t.manifest.Snapshot,
+		"--encoding=" + b.preflight.preview.Server.Encoding,
+		"--snapshot=" + b.manifest.Snapshot,
 		"--exclude-table=dbbot_migrations.kept_*", // old rows that dbbot keeps for a week to undo changes; inventory.sql omits them, too
 		"--verbose",
-		"--lock-wait-timeout=" + strconv.FormatInt(t.timeouts.tableLocks.Milliseconds(), 10),
+		"--lock-wait-timeout=" + strconv.FormatInt(b.timeouts.tableLocks.Milliseconds(), 10),
 	}
 }
 
 // dumpAndParseArchive runs pg_dump and writes the archive to w. Meanwhile it reads the archive to check that it is complete,
 // and to count its rows.
-func (t *backupRun) dumpAndParseArchive(ctx context.Context, monitor *dumpMonitor, w io.Writer) (dumpfile.Contents, error) {
+func (b *backupRun) dumpAndParseArchive(ctx context.Context, monitor *dumpMonitor, w io.Writer) (dumpfile.Contents, error) {
 	pipeReader, pipeWriter := io.Pipe()
 	var contents dumpfile.Contents
 	var readErr error
@@ -77,9 +77,9 @@ func (t *backupRun) dumpAndParseArchive(ctx context.Context, monitor *dumpMonito
 		contents, readErr = dumpfile.ReadContentsAndCountRows(io.TeeReader(pipeReader, w))
 		pipeReader.CloseWithError(errorOrClosedPipe(readErr))
 	})
-	dump := t.runSingleDump
-	if t.options.ParallelSessions > 1 {
-		dump = t.runParallelDump
+	dump := b.runSingleDump
+	if b.options.ParallelSessions > 1 {
+		dump = b.runParallelDump
 	}
 	err := dump(ctx, monitor, addCrashPoint(ctx, pipeWriter))
 	monitor.dumpEnded.fire()
@@ -93,10 +93,10 @@ func (t *backupRun) dumpAndParseArchive(ctx context.Context, monitor *dumpMonito
 }
 
 // runSingleDump runs pg_dump with one session, which writes a stream.
-func (t *backupRun) runSingleDump(ctx context.Context, monitor *dumpMonitor, w io.Writer) error {
-	c := t.newCommand(t.preflight.programs.DumpPath, t.dumpArguments("custom")...)
+func (b *backupRun) runSingleDump(ctx context.Context, monitor *dumpMonitor, w io.Writer) error {
+	c := b.newCommand(b.preflight.programs.DumpPath, b.dumpArguments("custom")...)
 	c.Stdout = w
-	c.OnStderrLine = t.newDumpOutputListener(monitor)
+	c.OnStderrLine = b.newDumpOutputListener(monitor)
 	return pgtools.Run(ctx, c)
 }
 
@@ -118,7 +118,7 @@ func addCrashPoint(ctx context.Context, w io.Writer) io.Writer {
 }
 
 // newDumpOutputListener returns a function that reads pg_dump's messages to follow its progress.
-func (t *backupRun) newDumpOutputListener(monitor *dumpMonitor) func(string) {
+func (b *backupRun) newDumpOutputListener(monitor *dumpMonitor) func(string) {
 	return func(line string) {
 		monitor.markServerActive()
 		if strings.Contains(line, "last built-in OID is ") { // the first message after pg_dump has imported the snapshot
@@ -145,13 +145,13 @@ func supportsZstd(ctx context.Context, p pgtools.Programs) bool {
 
 // checkArchiveAndCopyRowCounts compares the contents of the archive with the inventory of its snapshot, and copies the row counts into
 // the manifest.
-func (t *backupRun) checkArchiveAndCopyRowCounts(ctx context.Context, contents dumpfile.Contents) error {
-	if err := t.checkStoredSizes(ctx); err != nil {
+func (b *backupRun) checkArchiveAndCopyRowCounts(ctx context.Context, contents dumpfile.Contents) error {
+	if err := b.checkStoredSizes(ctx); err != nil {
 		return err
 	}
-	want := &t.manifest.Contents
+	want := &b.manifest.Contents
 	if want.ListingError != "" {
-		want.Tables = tablesInArchive(contents, t.manifest.Server.Encoding)
+		want.Tables = tablesInArchive(contents, b.manifest.Server.Encoding)
 		want.LargeObjects = contents.LargeObjectCount
 	}
 	byOID := map[uint32]*dumpfile.Entry{}
@@ -192,8 +192,8 @@ func tablesInArchive(c dumpfile.Contents, encoding string) (tables []backup.Tabl
 }
 
 // checkStoredSizes checks that the store lists all files with their full size.
-func (t *backupRun) checkStoredSizes(ctx context.Context) error {
-	listed, err := t.options.Store.List(ctx, t.id.Folder()+"/")
+func (b *backupRun) checkStoredSizes(ctx context.Context) error {
+	listed, err := b.options.Store.List(ctx, b.id.Folder()+"/")
 	if err != nil {
 		return storeError{err}
 	}
@@ -201,8 +201,8 @@ func (t *backupRun) checkStoredSizes(ctx context.Context) error {
 	for _, object := range listed {
 		sizes[object.Name] = object.Size
 	}
-	for _, f := range t.manifest.Files() {
-		size, exists := sizes[t.id.FilePath(f.Name)]
+	for _, f := range b.manifest.Files() {
+		size, exists := sizes[b.id.FilePath(f.Name)]
 		if !exists || size != f.Size {
 			return storeError{fmt.Errorf("%s should have %d bytes, but has %d", f.Name, f.Size, size)}
 		}
@@ -212,15 +212,15 @@ func (t *backupRun) checkStoredSizes(ctx context.Context) error {
 
 // dumpGlobals stores the roles, their memberships and the tablespaces, which belong to no single database. It includes
 // password hashes only if the role may read them and the file is encrypted.
-func (t *backupRun) dumpGlobals(ctx context.Context) (globalsFile *backup.File, includesPasswords bool, _ error) {
-	hasPasswords := t.preflight.preview.HasPasswords
-	args := []string{"--globals-only", "--database=" + pgtools.DatabaseConninfo(t.preflight.preview.Server.DatabaseName)}
+func (b *backupRun) dumpGlobals(ctx context.Context) (globalsFile *backup.File, includesPasswords bool, _ error) {
+	hasPasswords := b.preflight.preview.HasPasswords
+	args := []string{"--globals-only", "--database=" + pgtools.DatabaseConninfo(b.preflight.preview.Server.DatabaseName)}
 	if !hasPasswords {
 		args = append(args, "--no-role-passwords")
 	}
-	file := t.newFileDescription("globals.sql", "sql", true)
-	stored, err := t.storeFile(ctx, t.newMonitor(), file, 0, func(ctx context.Context, w io.Writer) error {
-		c := t.newCommand(t.preflight.programs.DumpAllPath, args...)
+	file := b.newFileDescription("globals.sql", "sql", true)
+	stored, err := b.storeFile(ctx, b.newMonitor(), file, 0, func(ctx context.Context, w io.Writer) error {
+		c := b.newCommand(b.preflight.programs.DumpAllPath, args...)
 		c.Stdout = w
 		return pgtools.Run(ctx, c)
 	})

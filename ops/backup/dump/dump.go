@@ -72,9 +72,6 @@ func (o Options) findPrograms(major int) (pgtools.Programs, error) {
 	return pgtools.FindProgramsOrNewer(major)
 }
 
-// Progress receives progress reports: a phase for people, and bytes of table data.
-type Progress func(phase string, done, total int64)
-
 // The phases in their order. A name of whom dbbot waits for follows PhaseWaiting.
 const (
 	PhaseWaiting  = "waiting for "
@@ -86,7 +83,7 @@ const (
 // TakeBackup takes a backup and returns its manifest as soon as the backup is complete in the store. If TakeBackup fails, it leaves
 // no files, sessions, locks or programs behind. Errors for people are *ops.Error. If ctx ends, TakeBackup returns within
 // seconds.
-func TakeBackup(ctx context.Context, o Options, progress Progress) (backup.Manifest, error) {
+func TakeBackup(ctx context.Context, o Options, progress ops.Progress) (backup.Manifest, error) {
 	if progress == nil {
 		progress = func(string, int64, int64) {}
 	}
@@ -115,7 +112,7 @@ const (
 type backupRun struct {
 	options   Options
 	timeouts  timeouts
-	progress  Progress
+	progress  ops.Progress
 	preflight *preflightCheck // its connection holds the lock and reads the progress
 	snapshot  *snapshot
 	id        backup.ID
@@ -128,64 +125,64 @@ type backupRun struct {
 	lockHolder  string   // a session that blocked pg_dump
 }
 
-func (t *backupRun) run(ctx context.Context) (backup.Manifest, error) {
-	t.initManifest()
-	t.preflight = runPreflight(ctx, t.options)
-	defer t.closeSessions()
-	if err := t.preflight.combineFaults(t.options); err != nil {
-		return t.manifest, err
+func (b *backupRun) run(ctx context.Context) (backup.Manifest, error) {
+	b.initManifest()
+	b.preflight = runPreflight(ctx, b.options)
+	defer b.closeSessions()
+	if err := b.preflight.combineFaults(b.options); err != nil {
+		return b.manifest, err
 	}
-	if err := t.acquireLockAndAwaitMigrations(ctx); err != nil {
-		return t.manifest, err
+	if err := b.acquireLockAndAwaitMigrations(ctx); err != nil {
+		return b.manifest, err
 	}
-	if err := t.preflight.setLockSessionName(ctx, applicationName(t.id)); err != nil {
-		return t.manifest, err
+	if err := b.preflight.setLockSessionName(ctx, applicationName(b.id)); err != nil {
+		return b.manifest, err
 	}
 	ops.MarkCrashPoint(ctx, "backup locked")
 	var err error
-	t.snapshot, err = t.exportSnapshot(ctx)
+	b.snapshot, err = b.exportSnapshot(ctx)
 	if err != nil {
-		return t.manifest, err
+		return b.manifest, err
 	}
 	ops.MarkCrashPoint(ctx, "backup snapshot")
-	contents, err := t.dumpArchiveAndGlobals(ctx)
+	contents, err := b.dumpArchiveAndGlobals(ctx)
 	if err != nil {
-		return t.manifest, err
+		return b.manifest, err
 	}
-	t.reportProgress(PhaseChecking, 0, 0)
-	if err := t.checkArchiveAndCopyRowCounts(ctx, contents); err != nil {
-		return t.manifest, err
+	b.reportProgress(PhaseChecking, 0, 0)
+	if err := b.checkArchiveAndCopyRowCounts(ctx, contents); err != nil {
+		return b.manifest, err
 	}
 	ops.MarkCrashPoint(ctx, "backup checked")
-	err = t.storeManifest(ctx) // also sets Finished
-	return t.manifest, err
+	err = b.storeManifest(ctx) // also sets Finished
+	return b.manifest, err
 }
 
 // initManifest fills in everything that is known before the first connection.
-func (t *backupRun) initManifest() {
-	o := t.options
+func (b *backupRun) initManifest() {
+	o := b.options
 	now := time.Now().UTC()
-	t.id = o.ID
-	if t.id == "" {
-		t.id = backup.NewID(o.Database, now)
+	b.id = o.ID
+	if b.id == "" {
+		b.id = backup.NewID(o.Database, now)
 	}
-	t.manifest = backup.Manifest{
-		Format: backup.ManifestFormat, ID: t.id, Database: o.Database, Environment: o.Environment, Started: now.Truncate(time.Millisecond),
+	b.manifest = backup.Manifest{
+		Format: backup.ManifestFormat, ID: b.id, Database: o.Database, Environment: o.Environment, Started: now.Truncate(time.Millisecond),
 		By: o.By, Request: o.Request, RequestedAt: o.RequestedAt.UTC(), Why: o.Why, Recipients: o.Recipients,
 	}
 }
 
 // dumpArchiveAndGlobals dumps the archive and the globals and lists the contents of the snapshot, all in parallel. The first
 // failure stops the others.
-func (t *backupRun) dumpArchiveAndGlobals(ctx context.Context) (dumpfile.Contents, error) {
-	t.manifest.DumpProgram = t.preflight.programs.Version
-	t.dumpStarted = time.Now()
-	if connect.AcceptsStartupSettings(t.preflight.lockSession) {
-		t.manifest.MonetaryLocale = monetaryLocale
+func (b *backupRun) dumpArchiveAndGlobals(ctx context.Context) (dumpfile.Contents, error) {
+	b.manifest.DumpProgram = b.preflight.programs.Version
+	b.dumpStarted = time.Now()
+	if connect.AcceptsStartupSettings(b.preflight.lockSession) {
+		b.manifest.MonetaryLocale = monetaryLocale
 	}
 	var contents dumpfile.Contents
 	g, ctx := errgroup.WithContext(ctx)
-	monitor := t.newMonitor()
+	monitor := b.newMonitor()
 	g.Go(func() (err error) {
 		defer monitor.dumpEnded.fire()
 		select {
@@ -193,54 +190,54 @@ func (t *backupRun) dumpArchiveAndGlobals(ctx context.Context) (dumpfile.Content
 		case <-ctx.Done():
 			return nil // the goroutine that failed returns the error
 		}
-		t.manifest.Archive, contents, err = t.dumpArchive(ctx, monitor)
+		b.manifest.Archive, contents, err = b.dumpArchive(ctx, monitor)
 		return err
 	})
 	g.Go(func() (err error) {
-		t.manifest.Globals, t.manifest.HasPasswords, err = t.dumpGlobals(ctx)
+		b.manifest.Globals, b.manifest.HasPasswords, err = b.dumpGlobals(ctx)
 		return err
 	})
 	g.Go(func() (err error) {
-		t.manifest.Contents, err = t.snapshot.readInventory(ctx)
+		b.manifest.Contents, err = b.snapshot.readInventory(ctx)
 		if err != nil {
 			return err
 		}
 		ops.MarkCrashPoint(ctx, "backup listed")
 		monitor.inventoryRead.fire()
-		if _, err := t.snapshot.tx.Exec(ctx, "SET LOCAL max_parallel_workers_per_gather = 0"); err != nil { // leaves processors to the application
+		if _, err := b.snapshot.tx.Exec(ctx, "SET LOCAL max_parallel_workers_per_gather = 0"); err != nil { // leaves processors to the application
 			return err
 		}
 		// A lost connection is an error. A table that cannot be hashed only is not compared later.
-		err = inventory.HashRows(ctx, t.snapshot.tx, &t.manifest.Contents, nil, func(int64, int64) {})
-		if err != nil && ctx.Err() == nil && t.snapshot.conn.IsClosed() {
+		err = inventory.HashRows(ctx, b.snapshot.tx, &b.manifest.Contents, nil, func(int64, int64) {})
+		if err != nil && ctx.Err() == nil && b.snapshot.conn.IsClosed() {
 			return err
 		}
-		t.snapshot.awaitImportAndClose(ctx, monitor)
+		b.snapshot.awaitImportAndClose(ctx, monitor)
 		return nil
 	})
-	g.Go(func() error { return t.reportProgressUntilDumpEnds(ctx, monitor) })
+	g.Go(func() error { return b.reportProgressUntilDumpEnds(ctx, monitor) })
 	err := g.Wait()
 	return contents, err
 }
 
 // reportProgress calls progress, but never twice at the same time.
-func (t *backupRun) reportProgress(phase string, done, total int64) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.progress(phase, done, total)
+func (b *backupRun) reportProgress(phase string, done, total int64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.progress(phase, done, total)
 }
 
 // closeSessions closes all sessions of the backup and waits until the server has ended them.
-func (t *backupRun) closeSessions() {
-	if t.snapshot != nil {
-		t.snapshot.close()
+func (b *backupRun) closeSessions() {
+	if b.snapshot != nil {
+		b.snapshot.close()
 	}
-	t.preflight.awaitOrEndBackupSessions()
-	t.preflight.close()
+	b.preflight.awaitOrEndBackupSessions()
+	b.preflight.close()
 }
 
-func (t *backupRun) newCommand(path string, args ...string) pgtools.Command {
-	c := t.preflight.newCommand(t.options, applicationName(t.id))
+func (b *backupRun) newCommand(path string, args ...string) pgtools.Command {
+	c := b.preflight.newCommand(b.options, applicationName(b.id))
 	c.Path, c.Args = path, args
 	return c
 }

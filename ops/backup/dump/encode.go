@@ -38,27 +38,27 @@ type fileEncoder struct {
 }
 
 // addEncodingLayers creates the layers. Somebody must read the output already, because age writes its header at once.
-func (e *fileEncoder) addEncodingLayers(f backup.File, recipients []age.Recipient) error {
-	buffer := bufio.NewWriterSize(writerFunc(e.writeToStore), storeBufferSize)
-	e.input = buffer
-	e.layers = []io.Closer{flushingCloser{buffer}}
-	if f.IsEncrypted {
-		encryptor, err := age.Encrypt(e.input, recipients...)
+func (f *fileEncoder) addEncodingLayers(file backup.File, recipients []age.Recipient) error {
+	buffer := bufio.NewWriterSize(writerFunc(f.writeToStore), storeBufferSize)
+	f.input = buffer
+	f.layers = []io.Closer{flushingCloser{buffer}}
+	if file.IsEncrypted {
+		encryptor, err := age.Encrypt(f.input, recipients...)
 		if err != nil {
 			return fmt.Errorf("encryption: %w", err)
 		}
-		e.input = encryptor
-		e.layers = append([]io.Closer{encryptor}, e.layers...)
+		f.input = encryptor
+		f.layers = append([]io.Closer{encryptor}, f.layers...)
 	}
-	if f.HasZstdLayer {
-		compressor := newZstdWriter(e.input)
-		if e.zstdWorkers > 1 {
-			if err := compressor.SetNbWorkers(e.zstdWorkers); err != nil {
+	if file.HasZstdLayer {
+		compressor := newZstdWriter(f.input)
+		if f.zstdWorkers > 1 {
+			if err := compressor.SetNbWorkers(f.zstdWorkers); err != nil {
 				return fmt.Errorf("compression: %w", err)
 			}
 		}
-		e.input = compressor
-		e.layers = append([]io.Closer{compressor}, e.layers...)
+		f.input = compressor
+		f.layers = append([]io.Closer{compressor}, f.layers...)
 	}
 	return nil
 }
@@ -80,24 +80,24 @@ func newZstdWriter(output io.Writer) *zstdWriter {
 
 const checksumFlag = 1 << 2 // in the byte after the magic number
 
-func (w *zstdWriter) writeWithChecksumFlag(data []byte) (int, error) {
-	if !w.headerWritten && len(data) > 4 {
+func (z *zstdWriter) writeWithChecksumFlag(data []byte) (int, error) {
+	if !z.headerWritten && len(data) > 4 {
 		data[4] |= checksumFlag
-		w.headerWritten = true
+		z.headerWritten = true
 	}
-	return w.output.Write(data)
+	return z.output.Write(data)
 }
 
-func (w *zstdWriter) Write(data []byte) (int, error) {
-	_, _ = w.checksum.Write(data) // never fails
-	return w.Writer.Write(data)
+func (z *zstdWriter) Write(data []byte) (int, error) {
+	_, _ = z.checksum.Write(data) // never fails
+	return z.Writer.Write(data)
 }
 
-func (w *zstdWriter) Close() error {
-	if err := w.Writer.Close(); err != nil {
+func (z *zstdWriter) Close() error {
+	if err := z.Writer.Close(); err != nil {
 		return err
 	}
-	_, err := w.output.Write(binary.LittleEndian.AppendUint32(nil, uint32(w.checksum.Sum64()))) // #nosec G115: only the lower half belongs to the format
+	_, err := z.output.Write(binary.LittleEndian.AppendUint32(nil, uint32(z.checksum.Sum64()))) // #nosec G115: only the lower half belongs to the format
 	return err
 }
 
@@ -110,39 +110,39 @@ type flushingCloser struct{ *bufio.Writer }
 
 func (f flushingCloser) Close() error { return f.Flush() }
 
-func (e *fileEncoder) Write(p []byte) (int, error) {
-	n, err := e.input.Write(p)
-	e.rawBytes += int64(n)
+func (f *fileEncoder) Write(p []byte) (int, error) {
+	n, err := f.input.Write(p)
+	f.rawBytes += int64(n)
 	return n, err
 }
 
 // Close writes the end of each layer. Without it the file is unreadable. A second call does nothing.
-func (e *fileEncoder) Close() (err error) {
-	defer func() { e.layers = nil }()
-	for _, layer := range e.layers {
+func (f *fileEncoder) Close() (err error) {
+	defer func() { f.layers = nil }()
+	for _, layer := range f.layers {
 		err = errors.Join(err, layer.Close())
 	}
 	return err
 }
 
 // writeToStore writes encoded data to the store and updates checksum and size.
-func (e *fileEncoder) writeToStore(p []byte) (int, error) {
+func (f *fileEncoder) writeToStore(p []byte) (int, error) {
 	if len(p) == 0 { // zstd has no output yet; writing nothing to a pipe would wait for a reader
 		return 0, nil
 	}
-	n, err := e.output.Write(p)
-	e.checksum.Write(p[:n])
-	e.storedBytes += int64(n)
+	n, err := f.output.Write(p)
+	f.checksum.Write(p[:n])
+	f.storedBytes += int64(n)
 	return n, err
 }
 
 type writerFunc func([]byte) (int, error)
 
-func (f writerFunc) Write(p []byte) (int, error) { return f(p) }
+func (w writerFunc) Write(p []byte) (int, error) { return w(p) }
 
 // storeFile streams the output of produce into the store as a file of this backup. The store completes the file only if
 // produce and all layers succeed. The first failure stops everything.
-func (t *backupRun) storeFile(
+func (b *backupRun) storeFile(
 	ctx context.Context, monitor *dumpMonitor, f backup.File, estimatedSize int64, produce func(context.Context, io.Writer) error,
 ) (backup.File, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -151,20 +151,20 @@ func (t *backupRun) storeFile(
 	encoder := &fileEncoder{
 		checksum:    sha256.New(),
 		output:      monitor.trackStoreWrites(pipeWriter),
-		zstdWorkers: min(t.options.ParallelSessions, runtime.GOMAXPROCS(0)),
+		zstdWorkers: min(b.options.ParallelSessions, runtime.GOMAXPROCS(0)),
 	}
-	name := t.registerFileForCleanup(f.Name)
+	name := b.registerFileForCleanup(f.Name)
 	stored := make(chan storeResult, 1)
 	isWritten := &atomic.Bool{}
 	go func() {
-		size, err := t.options.Store.Put(ctx, name, pipeReader, estimatedSize)
+		size, err := b.options.Store.Put(ctx, name, pipeReader, estimatedSize)
 		endedEarly := !isWritten.Load()
 		pipeReader.CloseWithError(errorOrClosedPipe(err))
 		stored <- storeResult{size, err, endedEarly}
 	}()
 	defer context.AfterFunc(ctx, func() { pipeReader.CloseWithError(context.Cause(ctx)) })()
 	defer monitor.cancelOnStall(cancel)()
-	err := encoder.addEncodingLayers(f, t.preflight.recipients)
+	err := encoder.addEncodingLayers(f, b.preflight.recipients)
 	if err == nil {
 		err = produce(ctx, monitor.trackServerActivity(encoder))
 	}
@@ -177,7 +177,7 @@ func (t *backupRun) storeFile(
 		_ = encoder.Close() // stops the threads of zstd; nothing can be written any more
 		cancel(err)
 	}
-	return t.awaitStoredFile(ctx, f, encoder, stored, err)
+	return b.awaitStoredFile(ctx, f, encoder, stored, err)
 }
 
 type storeResult struct {
@@ -188,10 +188,10 @@ type storeResult struct {
 
 // awaitStoredFile waits until the store has completed the file, and compares the store's size with ours. writeErr is the
 // error of our own side, if any.
-func (t *backupRun) awaitStoredFile(
+func (b *backupRun) awaitStoredFile(
 	ctx context.Context, f backup.File, encoder *fileEncoder, stored <-chan storeResult, writeErr error,
 ) (backup.File, error) {
-	result, err := awaitStoreResult(ctx, t.timeouts.storeCompletion, stored)
+	result, err := awaitStoreResult(ctx, b.timeouts.storeCompletion, stored)
 	if writeErr != nil {
 		isCausedByStore := result.endedEarly && (errors.Is(writeErr, result.err) || errors.Is(writeErr, io.ErrClosedPipe))
 		if isCausedByStore {

@@ -19,23 +19,23 @@ import (
 
 // explainFailure explains for people why there is no backup, and which files remain. If err contains several errors,
 // the first known one counts.
-func (t *backupRun) explainFailure(ctx context.Context, err error) error {
-	explained := t.explainCause(ctx, err)
-	if len(explained.Message) > 0 && t.preflight != nil && len(t.preflight.faults) == 0 {
-		explained.Message += " " + t.describeLeftovers(err)
+func (b *backupRun) explainFailure(ctx context.Context, err error) error {
+	explained := b.explainCause(ctx, err)
+	if len(explained.Message) > 0 && b.preflight != nil && len(b.preflight.faults) == 0 {
+		explained.Message += " " + b.describeLeftovers(err)
 	}
 	return explained
 }
 
-func (t *backupRun) describeLeftovers(err error) string {
+func (b *backupRun) describeLeftovers(err error) string {
 	if leftover, hasFiles := errors.AsType[leftoverFilesError](err); hasFiles {
-		return "dbbot will delete these remains in " + t.options.Store.Location() + " at its next start: " + leftover.names + "."
+		return "dbbot will delete these remains in " + b.options.Store.Location() + " at its next start: " + leftover.names + "."
 	}
 	return "Nothing was stored."
 }
 
-func (t *backupRun) explainCause(ctx context.Context, err error) *ops.Error {
-	name := t.options.printableName()
+func (b *backupRun) explainCause(ctx context.Context, err error) *ops.Error {
+	name := b.options.printableName()
 	fault := &ops.Error{Message: "The backup of " + name + " failed: " + formatReason(err), Hint: hintForSQLState(err), Cause: err}
 	failure, hasProgramFailed := errors.AsType[*pgtools.Failure](err)
 	store, isStoreError := errors.AsType[storeError](err)
@@ -43,24 +43,24 @@ func (t *backupRun) explainCause(ctx context.Context, err error) *ops.Error {
 	damage, isDamaged := errors.AsType[damagedArchiveError](err)
 	switch {
 	case errors.Is(err, errStoreStalled):
-		fault.Message = "The backup of " + name + " failed: the store " + t.options.Store.Location() + " accepted no data for " + t.timeouts.storeStall.String() + "."
+		fault.Message = "The backup of " + name + " failed: the store " + b.options.Store.Location() + " accepted no data for " + b.timeouts.storeStall.String() + "."
 		fault.Hint = "Check the store and the network, then try again."
 	case errors.Is(err, errServerSilent):
-		fault.Message = "The backup of " + name + " failed: the server sent no data for " + t.timeouts.serverSilence.String() + "."
+		fault.Message = "The backup of " + name + " failed: the server sent no data for " + b.timeouts.serverSilence.String() + "."
 		fault.Hint = "Check the server: /db status"
 	case errors.Is(err, errTooLong):
-		fault.Message = "The backup of " + name + " was cancelled after " + t.timeouts.total.String() + "."
+		fault.Message = "The backup of " + name + " was cancelled after " + b.timeouts.total.String() + "."
 		fault.Hint = "Use pgBackRest for a database of this size."
 	case ctx.Err() != nil:
 		fault.Message = "The backup of " + name + " was cancelled."
 		fault.Hint = ""
 		fault.Cause = errors.Join(context.Cause(ctx), err)
 	case isStoreError:
-		t.explainStoreFailure(fault, store)
+		b.explainStoreFailure(fault, store)
 	case connect.SQLState(err) == pgerrcode.LockNotAvailable:
-		t.explainLockTimeout(fault)
+		b.explainLockTimeout(fault)
 	case hasProgramFailed:
-		t.explainProgramFailure(fault, failure)
+		b.explainProgramFailure(fault, failure)
 	case isDamaged:
 		fault.Message = "pg_dump reported success, but the backup is damaged: " + damage.Error() + "."
 		fault.Hint = "Try again. If it fails again, check the server's log."
@@ -75,40 +75,40 @@ func (t *backupRun) explainCause(ctx context.Context, err error) *ops.Error {
 	return fault
 }
 
-func (t *backupRun) explainStoreFailure(fault *ops.Error, store storeError) {
-	fault.Message = "The store " + t.options.Store.Location() + " refused the backup of " + t.options.printableName() + "."
+func (b *backupRun) explainStoreFailure(fault *ops.Error, store storeError) {
+	fault.Message = "The store " + b.options.Store.Location() + " refused the backup of " + b.options.printableName() + "."
 	if reason, ok := errors.AsType[*ops.Error](store.error); ok {
 		fault.Message = strings.TrimSuffix(fault.Message, ".") + ": " + reason.Message
 		fault.Hint = reason.Hint
 	}
 }
 
-func (t *backupRun) explainLockTimeout(fault *ops.Error) {
-	fault.Message = "A table of " + t.options.printableName() + " stayed locked for " + t.timeouts.tableLocks.String() + ", so the backup was ended."
+func (b *backupRun) explainLockTimeout(fault *ops.Error) {
+	fault.Message = "A table of " + b.options.printableName() + " stayed locked for " + b.timeouts.tableLocks.String() + ", so the backup was ended."
 	fault.Hint = "See who holds the lock: /db locks"
-	if blocker := t.lastTableLockHolder(); blocker != "" {
+	if blocker := b.lastTableLockHolder(); blocker != "" {
 		fault.Message = strings.TrimSuffix(fault.Message, ".") + ": " + blocker + " has it."
 	}
 }
 
 // explainProgramFailure explains the failure of a client program with its own messages. The programs report in English here,
 // but the server's messages have the language of lc_messages. Only names and statements in them can be recognized.
-func (t *backupRun) explainProgramFailure(fault *ops.Error, failure *pgtools.Failure) {
+func (b *backupRun) explainProgramFailure(fault *ops.Error, failure *pgtools.Failure) {
 	output := strings.Join(failure.StderrTail, "\n")
 	fault.Hint = ""
 	switch {
 	case strings.Contains(output, locksSetting):
-		fault.Message = "The server has too few locks for all tables of " + t.options.printableName() + " at once."
+		fault.Message = "The server has too few locks for all tables of " + b.options.printableName() + " at once."
 		fault.Hint = moreLocksHint
-	case strings.Contains(output, "LOCK TABLE") && t.hasWaitedForLocks():
-		t.explainLockTimeout(fault)
-	case t.isConflict(failure):
-		fault.Message = "Somebody changed or dropped tables of " + t.options.printableName() + " while the backup began. " +
+	case strings.Contains(output, "LOCK TABLE") && b.hasWaitedForLocks():
+		b.explainLockTimeout(fault)
+	case b.isConflict(failure):
+		fault.Message = "Somebody changed or dropped tables of " + b.options.printableName() + " while the backup began. " +
 			failure.Program + ": " + strings.TrimSuffix(ops.RedactedExcerpt(failure.FirstErrorOrLastLine()), ".") + "."
 		fault.Hint = "Try again when the change has ended: /db backup now."
 	case strings.Contains(output, "server closed the connection"), strings.Contains(output, "connection to server was lost"),
 		strings.Contains(output, "terminating connection due to administrator command"):
-		fault.Message = "The connection to " + t.options.printableName() + " was lost during the backup."
+		fault.Message = "The connection to " + b.options.printableName() + " was lost during the backup."
 		fault.Hint = "Was the server restarted? Try again: /db backup now."
 	case failure.Signal != 0:
 		fault.Message = failure.Program + " was killed by the signal " + failure.Signal.String() + "."
@@ -131,9 +131,9 @@ func (t *backupRun) explainProgramFailure(fault *ops.Error, failure *pgtools.Fai
 var conflictMessages = []string{"LOCK TABLE", "could not obtain lock on relation", "could not open relation with OID", "cache lookup failed", "last_value, is_called"}
 
 // isConflict reports whether pg_dump failed because somebody changed or dropped a table at the same time, so that another attempt can succeed.
-func (t *backupRun) isConflict(err error) bool {
+func (b *backupRun) isConflict(err error) bool {
 	failure, hasProgramFailed := errors.AsType[*pgtools.Failure](err)
-	if !hasProgramFailed || failure.Signal != 0 || t.hasWaitedForLocks() {
+	if !hasProgramFailed || failure.Signal != 0 || b.hasWaitedForLocks() {
 		return false
 	}
 	output := strings.Join(failure.StderrTail, "\n")
@@ -141,14 +141,14 @@ func (t *backupRun) isConflict(err error) bool {
 }
 
 // hasWaitedForLocks reports whether pg_dump has run long enough to give up waiting for a lock.
-func (t *backupRun) hasWaitedForLocks() bool {
-	return t.lastTableLockHolder() != "" && time.Since(t.dumpStarted) >= t.timeouts.tableLocks
+func (b *backupRun) hasWaitedForLocks() bool {
+	return b.lastTableLockHolder() != "" && time.Since(b.dumpStarted) >= b.timeouts.tableLocks
 }
 
-func (t *backupRun) lastTableLockHolder() string {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.lockHolder
+func (b *backupRun) lastTableLockHolder() string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.lockHolder
 }
 
 // formatReason formats the reason of a failure as the end of a sentence, in the words of PostgreSQL or the operating

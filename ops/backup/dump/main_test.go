@@ -70,7 +70,7 @@ type world struct {
 	Options
 	dir      string
 	identity *age.X25519Identity
-	told     Progress // of a busy one
+	told     ops.Progress // of a busy one
 }
 
 func newWorld(tb testing.TB, url string) *world {

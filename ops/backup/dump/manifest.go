@@ -17,28 +17,28 @@ import (
 const removeTimeout = 30 * time.Second
 
 // registerFileForCleanup returns the name of a file in the store, and remembers to delete the file if the backup fails.
-func (t *backupRun) registerFileForCleanup(file string) (storeName string) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	name := t.id.FilePath(file)
-	t.storedNames = append(t.storedNames, name)
+func (b *backupRun) registerFileForCleanup(file string) (storeName string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	name := b.id.FilePath(file)
+	b.storedNames = append(b.storedNames, name)
 	return name
 }
 
 // storeManifest writes the manifest, which completes the backup.
-func (t *backupRun) storeManifest(ctx context.Context) error {
-	t.manifest.Finished = time.Now().UTC().Truncate(time.Millisecond)
-	text, err := json.MarshalIndent(t.manifest, "", "\t")
+func (b *backupRun) storeManifest(ctx context.Context) error {
+	b.manifest.Finished = time.Now().UTC().Truncate(time.Millisecond)
+	text, err := json.MarshalIndent(b.manifest, "", "\t")
 	if err != nil {
 		return err
 	}
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, t.timeouts.storeCompletion, errStoreStalled)
+	ctx, cancel := context.WithTimeoutCause(ctx, b.timeouts.storeCompletion, errStoreStalled)
 	defer cancel()
 	ops.MarkCrashPoint(ctx, "backup manifest")
-	size, err := t.options.Store.Put(ctx, t.registerFileForCleanup(backup.ManifestFile), bytes.NewReader(text), int64(len(text)))
+	size, err := b.options.Store.Put(ctx, b.registerFileForCleanup(backup.ManifestFile), bytes.NewReader(text), int64(len(text)))
 	if err == nil && size != int64(len(text)) {
 		err = fmt.Errorf("it took %d bytes of %d", size, len(text))
 	}
@@ -51,17 +51,17 @@ func (t *backupRun) storeManifest(ctx context.Context) error {
 
 // removeStoredFiles deletes the files of a failed backup. It deletes the manifest first, because without it there is no
 // backup.
-func (t *backupRun) removeStoredFiles() error {
+func (b *backupRun) removeStoredFiles() error {
 	ctx, cancel := context.WithTimeout(context.Background(), removeTimeout)
 	defer cancel()
-	t.mu.Lock()
-	defer t.mu.Unlock()
+	b.mu.Lock()
+	defer b.mu.Unlock()
 	var remaining []string
 	var deleteErr error
-	for i := len(t.storedNames) - 1; i >= 0; i-- {
-		err := t.options.Store.Delete(ctx, t.storedNames[i])
+	for i := len(b.storedNames) - 1; i >= 0; i-- {
+		err := b.options.Store.Delete(ctx, b.storedNames[i])
 		if err != nil {
-			remaining = append(remaining, t.storedNames[i])
+			remaining = append(remaining, b.storedNames[i])
 			deleteErr = errors.Join(deleteErr, err)
 		}
 	}

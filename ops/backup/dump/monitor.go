@@ -28,8 +28,8 @@ type dumpMonitor struct {
 	startedTables []string // tables that pg_dump has begun to copy since the last call of takeStartedTables
 }
 
-func (t *backupRun) newMonitor() *dumpMonitor {
-	m := &dumpMonitor{timeouts: t.timeouts, inventoryRead: newOnceEvent(), snapshotImported: newOnceEvent(), dumpEnded: newOnceEvent()}
+func (b *backupRun) newMonitor() *dumpMonitor {
+	m := &dumpMonitor{timeouts: b.timeouts, inventoryRead: newOnceEvent(), snapshotImported: newOnceEvent(), dumpEnded: newOnceEvent()}
 	m.markServerActive()
 	return m
 }
@@ -42,38 +42,38 @@ type onceEvent struct {
 
 func newOnceEvent() onceEvent { return onceEvent{&sync.Once{}, make(chan struct{})} }
 
-func (e onceEvent) fire() { e.once.Do(func() { close(e.done) }) }
+func (o onceEvent) fire() { o.once.Do(func() { close(o.done) }) }
 
-func (w *dumpMonitor) markServerActive() { w.lastServerActivity.Store(time.Now().UnixNano()) }
+func (d *dumpMonitor) markServerActive() { d.lastServerActivity.Store(time.Now().UnixNano()) }
 
-func (m *dumpMonitor) trackServerActivity(w io.Writer) io.Writer {
+func (d *dumpMonitor) trackServerActivity(w io.Writer) io.Writer {
 	return writerFunc(func(p []byte) (int, error) {
-		defer m.markServerActive() // after the write, so that the store's time does not count as silence of the server
+		defer d.markServerActive() // after the write, so that the store's time does not count as silence of the server
 		return w.Write(p)
 	})
 }
 
 // trackStoreWrites returns a writer that measures how long the store needs for a write.
-func (m *dumpMonitor) trackStoreWrites(w io.Writer) io.Writer {
+func (d *dumpMonitor) trackStoreWrites(w io.Writer) io.Writer {
 	return writerFunc(func(p []byte) (int, error) {
-		m.storeWriteSince.Store(time.Now().UnixNano())
-		defer m.storeWriteSince.Store(0)
+		d.storeWriteSince.Store(time.Now().UnixNano())
+		defer d.storeWriteSince.Store(0)
 		return w.Write(p)
 	})
 }
 
 // cancelOnStall calls cancel if the server or the store stalls, until the caller calls stopWatching.
-func (m *dumpMonitor) cancelOnStall(cancel context.CancelCauseFunc) (stopWatching func()) {
+func (d *dumpMonitor) cancelOnStall(cancel context.CancelCauseFunc) (stopWatching func()) {
 	stopRequest, stopped := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(stopped)
-		ticker := time.Tick(min(m.timeouts.storeStall, m.timeouts.serverSilence) / 4)
+		ticker := time.Tick(min(d.timeouts.storeStall, d.timeouts.serverSilence) / 4)
 		for {
 			select {
 			case <-stopRequest:
 				return
 			case now := <-ticker:
-				if cause := m.findStall(now.UnixNano()); cause != nil {
+				if cause := d.findStall(now.UnixNano()); cause != nil {
 					cancel(cause)
 				}
 			}
@@ -82,12 +82,12 @@ func (m *dumpMonitor) cancelOnStall(cancel context.CancelCauseFunc) (stopWatchin
 	return func() { close(stopRequest); <-stopped }
 }
 
-func (m *dumpMonitor) findStall(now int64) error {
-	writeSince := m.storeWriteSince.Load()
+func (d *dumpMonitor) findStall(now int64) error {
+	writeSince := d.storeWriteSince.Load()
 	switch {
-	case writeSince != 0 && now-writeSince > m.timeouts.storeStall.Nanoseconds():
+	case writeSince != 0 && now-writeSince > d.timeouts.storeStall.Nanoseconds():
 		return errStoreStalled
-	case writeSince == 0 && now-m.lastServerActivity.Load() > m.timeouts.serverSilence.Nanoseconds():
+	case writeSince == 0 && now-d.lastServerActivity.Load() > d.timeouts.serverSilence.Nanoseconds():
 		return errServerSilent
 	}
 	return nil

@@ -102,8 +102,8 @@ func newProbeName(database string) string { return database + "/" + probePrefix 
 
 // awaitOrEndBackupSessions waits until the server has ended all sessions of this backup. A session of pg_dump can outlive
 // the program, because the server notices its end only later. awaitOrEndBackupSessions ends the sessions that remain.
-func (s *preflightCheck) awaitOrEndBackupSessions() {
-	if s.lockSession == nil || s.lockSession.IsClosed() {
+func (p *preflightCheck) awaitOrEndBackupSessions() {
+	if p.lockSession == nil || p.lockSession.IsClosed() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), sessionEndTimeout)
@@ -112,12 +112,12 @@ func (s *preflightCheck) awaitOrEndBackupSessions() {
 	for range maxSessionChecks {
 		var remaining int
 		const countSQL = "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND pid <> pg_backend_pid() AND " + condition
-		err := s.lockSession.QueryRow(ctx, countSQL, s.applicationName).Scan(&remaining)
+		err := p.lockSession.QueryRow(ctx, countSQL, p.applicationName).Scan(&remaining)
 		if err != nil || remaining == 0 || !ops.Sleep(ctx, minLockRetryDelay) {
 			return
 		}
 	}
-	_, _ = connect.EndOrphanedSessions(ctx, s.lockSession, condition, s.applicationName) // the next RemoveOrphanedBackupParts ends the others
+	_, _ = connect.EndOrphanedSessions(ctx, p.lockSession, condition, p.applicationName) // the next RemoveOrphanedBackupParts ends the others
 }
 
 const (

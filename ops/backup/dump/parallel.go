@@ -27,7 +27,7 @@ import (
 // pg_dump can use several sessions only if it writes a folder. dbbot reads the files of this folder while they grow,
 // deletes them, and writes the same archive that a single session would have written.
 
-func (t *backupRun) runParallelDump(ctx context.Context, monitor *dumpMonitor, w io.Writer) error {
+func (b *backupRun) runParallelDump(ctx context.Context, monitor *dumpMonitor, w io.Writer) error {
 	tempFolder, err := workdir.Create(0)
 	if err != nil {
 		return err
@@ -41,20 +41,20 @@ func (t *backupRun) runParallelDump(ctx context.Context, monitor *dumpMonitor, w
 		dumpEnded:       newOnceEvent(),
 		finishedEntries: map[string]bool{},
 	}
-	if t.preflight.compressesItself {
+	if b.preflight.compressesItself {
 		folder.fileSuffix = ".zst"
 	}
 	sent := make(chan error, 1)
 	go func() {
-		err := folder.sendArchiveWhileDumping(w, t.preflight.copyProgress.estimateCompletionOrder(t.options.ParallelSessions))
+		err := folder.sendArchiveWhileDumping(w, b.preflight.copyProgress.estimateCompletionOrder(b.options.ParallelSessions))
 		if err != nil {
 			cancel(err)
 		}
 		sent <- err
 	}()
-	args := append(t.dumpArguments("directory"), "--jobs="+strconv.Itoa(t.options.ParallelSessions), "--no-sync", "--file="+folder.dir)
-	c := t.newCommand(t.preflight.programs.DumpPath, args...)
-	listen := t.newDumpOutputListener(monitor)
+	args := append(b.dumpArguments("directory"), "--jobs="+strconv.Itoa(b.options.ParallelSessions), "--no-sync", "--file="+folder.dir)
+	c := b.newCommand(b.preflight.programs.DumpPath, args...)
+	listen := b.newDumpOutputListener(monitor)
 	c.OnStderrLine = func(line string) {
 		listen(line)
 		folder.recordFinishedEntry(line)
@@ -71,8 +71,8 @@ func (t *backupRun) runParallelDump(ctx context.Context, monitor *dumpMonitor, w
 		select {
 		case err := <-sent:
 			return err
-		case <-time.After(t.timeouts.pollInterval):
-			t.reportProgress(PhaseSending, folder.sentBytes.Load(), totalBytes)
+		case <-time.After(b.timeouts.pollInterval):
+			b.reportProgress(PhaseSending, folder.sentBytes.Load(), totalBytes)
 		}
 	}
 }
@@ -92,12 +92,12 @@ type dumpFolder struct {
 const filePollInterval = 20 * time.Millisecond
 
 // sendArchiveWhileDumping writes the archive to w while pg_dump still writes the folder. sessionBytesAtCompletion comes from estimateCompletionOrder.
-func (f *dumpFolder) sendArchiveWhileDumping(w io.Writer, sessionBytesAtCompletion map[uint32]int64) error {
-	if !f.waitForTableOfContents() {
-		return context.Cause(f.ctx)
+func (d *dumpFolder) sendArchiveWhileDumping(w io.Writer, sessionBytesAtCompletion map[uint32]int64) error {
+	if !d.waitForTableOfContents() {
+		return context.Cause(d.ctx)
 	}
 	err := dumpfile.DirectoryArchive{
-		Dir: f.dir,
+		Dir: d.dir,
 		CompletionOrder: func(e *dumpfile.Entry) int64 {
 			if e.Kind == dumpfile.KindLargeObjects {
 				return math.MaxInt64 // no size says when they are complete
@@ -105,11 +105,11 @@ func (f *dumpFolder) sendArchiveWhileDumping(w io.Writer, sessionBytesAtCompleti
 			return sessionBytesAtCompletion[e.OID]
 		},
 		OpenData: func(e *dumpfile.Entry) io.ReadCloser {
-			path := filepath.Join(f.dir, filepath.Base(e.DataFile))
+			path := filepath.Join(d.dir, filepath.Base(e.DataFile))
 			if e.Kind != dumpfile.KindLargeObjects {
-				path += f.fileSuffix
+				path += d.fileSuffix
 			}
-			return &growingSelfDeletingFile{dumpFolder: f, path: path, entryNumber: strconv.Itoa(e.ID)}
+			return &growingSelfDeletingFile{dumpFolder: d, path: path, entryNumber: strconv.Itoa(e.ID)}
 		},
 	}.WriteAsCustomAndDelete(w)
 	switch {
@@ -127,13 +127,13 @@ func (f *dumpFolder) sendArchiveWhileDumping(w io.Writer, sessionBytesAtCompleti
 // estimateCompletionOrder returns a number for each table that orders the tables by the time at which their data will
 // probably be complete. The number is how many bytes the table's session has written by then. pg_dump begins with the
 // largest tables.
-func (p *copyProgress) estimateCompletionOrder(sessionCount int) (sessionBytesAtCompletion map[uint32]int64) {
-	tables := slices.SortedFunc(maps.Keys(p.byOID), func(a, b uint32) int { return cmp.Compare(p.byOID[b].bytes, p.byOID[a].bytes) })
+func (c *copyProgress) estimateCompletionOrder(sessionCount int) (sessionBytesAtCompletion map[uint32]int64) {
+	tables := slices.SortedFunc(maps.Keys(c.byOID), func(a, b uint32) int { return cmp.Compare(c.byOID[b].bytes, c.byOID[a].bytes) })
 	completion := map[uint32]int64{}
 	written := make([]int64, sessionCount)
 	for _, oid := range tables {
 		session := slices.Index(written, slices.Min(written))
-		written[session] += p.byOID[oid].bytes
+		written[session] += c.byOID[oid].bytes
 		completion[oid] = written[session]
 	}
 	return completion
@@ -141,12 +141,12 @@ func (p *copyProgress) estimateCompletionOrder(sessionCount int) (sessionBytesAt
 
 // waitForTableOfContents waits for the first data file, because the table of contents is complete then. It returns false if ctx
 // ends first.
-func (f *dumpFolder) waitForTableOfContents() bool {
-	for !f.isEntryFinished("") {
-		if files, _ := os.ReadDir(f.dir); len(files) > 1 { // the folder does not exist before pg_dump creates it
+func (d *dumpFolder) waitForTableOfContents() bool {
+	for !d.isEntryFinished("") {
+		if files, _ := os.ReadDir(d.dir); len(files) > 1 { // the folder does not exist before pg_dump creates it
 			break
 		}
-		if !ops.Sleep(f.ctx, filePollInterval) {
+		if !ops.Sleep(d.ctx, filePollInterval) {
 			return false
 		}
 	}
@@ -154,34 +154,34 @@ func (f *dumpFolder) waitForTableOfContents() bool {
 }
 
 // recordFinishedEntry reads from pg_dump's messages which entries have complete data.
-func (f *dumpFolder) recordFinishedEntry(line string) {
+func (d *dumpFolder) recordFinishedEntry(line string) {
 	_, item, isFinished := strings.Cut(line, "finished item ")
 	if isFinished {
 		number, _, _ := strings.Cut(item, " ")
-		f.mu.Lock()
-		defer f.mu.Unlock()
-		f.finishedEntries[number] = true
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		d.finishedEntries[number] = true
 	}
 }
 
 // isEntryFinished reports whether the data of an entry are complete. They always are after pg_dump has ended.
-func (f *dumpFolder) isEntryFinished(number string) bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
+func (d *dumpFolder) isEntryFinished(number string) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	select {
-	case <-f.dumpEnded.done:
+	case <-d.dumpEnded.done:
 		return true
 	default:
-		return f.finishedEntries[number]
+		return d.finishedEntries[number]
 	}
 }
 
 // countArchiveBytes returns the size of the whole archive, including the files that were sent and deleted.
-func (f *dumpFolder) countArchiveBytes() int64 {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	size := f.removedBytes
-	files, _ := os.ReadDir(f.dir) // an error only affects the progress report
+func (d *dumpFolder) countArchiveBytes() int64 {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	size := d.removedBytes
+	files, _ := os.ReadDir(d.dir) // an error only affects the progress report
 	for _, file := range files {
 		if info, err := file.Info(); err == nil {
 			size += info.Size()
@@ -237,7 +237,7 @@ func (g *growingSelfDeletingFile) Close() error {
 }
 
 // checkTempSpace checks that the temporary folder has enough space for a dump with several sessions.
-func (s *preflightCheck) checkTempSpace(o Options) error {
+func (p *preflightCheck) checkTempSpace(o Options) error {
 	if o.ParallelSessions <= 1 {
 		return nil
 	}
@@ -248,13 +248,13 @@ func (s *preflightCheck) checkTempSpace(o Options) error {
 		}
 	}
 	freeBytes := workdir.FreeBytes(os.TempDir())
-	if freeBytes < s.preview.TableBytes {
+	if freeBytes < p.preview.TableBytes {
 		return &ops.Error{
 			Message: fmt.Sprintf("With parallel: %d, the dump first needs space in %s, which has %d MB free. The tables have %d MB.",
-				o.ParallelSessions, os.TempDir(), freeBytes>>20, s.preview.TableBytes>>20),
+				o.ParallelSessions, os.TempDir(), freeBytes>>20, p.preview.TableBytes>>20),
 			Hint: "Set TMPDIR to a folder with enough space, or remove parallel: from dbbot.yml.",
 		}
 	}
-	s.addNote("With parallel:, pg_dump first writes unencrypted files to " + os.TempDir() + ". dbbot deletes them afterwards.")
+	p.addNote("With parallel:, pg_dump first writes unencrypted files to " + os.TempDir() + ". dbbot deletes them afterwards.")
 	return nil
 }

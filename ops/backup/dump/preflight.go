@@ -58,13 +58,13 @@ func Preflight(ctx context.Context, o Options) (Preview, error) {
 	return s.preview, s.combineFaults(o)
 }
 
-func (s *preflightCheck) newCommand(o Options, application string) pgtools.Command {
+func (p *preflightCheck) newCommand(o Options, application string) pgtools.Command {
 	return pgtools.Command{
 		URL:             o.URL,
-		Endpoint:        s.serverLocation.Endpoint,
+		Endpoint:        p.serverLocation.Endpoint,
 		ApplicationName: application,
-		SessionOptions:  sessionOptions(s.preview.Server.Major),
-		OmitSettings:    !connect.AcceptsStartupSettings(s.lockSession),
+		SessionOptions:  sessionOptions(p.preview.Server.Major),
+		OmitSettings:    !connect.AcceptsStartupSettings(p.lockSession),
 	}
 }
 
@@ -102,7 +102,7 @@ func runPreflight(ctx context.Context, o Options) *preflightCheck {
 }
 
 // addFault adds an error to the faults. If the error is not meant for people, addFault explains it.
-func (s *preflightCheck) addFault(err error) {
+func (p *preflightCheck) addFault(err error) {
 	if err == nil {
 		return
 	}
@@ -110,94 +110,94 @@ func (s *preflightCheck) addFault(err error) {
 	if !ok {
 		fault = &ops.Error{Message: "A check before the backup failed: " + formatReason(err), Cause: err}
 	}
-	s.faults = append(s.faults, fault)
+	p.faults = append(p.faults, fault)
 }
 
-func (s *preflightCheck) connectAndCheckServer(ctx context.Context, o Options) {
+func (p *preflightCheck) connectAndCheckServer(ctx context.Context, o Options) {
 	var err error
-	s.lockSession, s.serverLocation, err = openSession(ctx, o, s.applicationName, serverLocation{})
+	p.lockSession, p.serverLocation, err = openSession(ctx, o, p.applicationName, serverLocation{})
 	if err != nil {
-		s.addFault(err)
+		p.addFault(err)
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	err = pgx.BeginTxFunc(ctx, s.lockSession, pgx.TxOptions{AccessMode: pgx.ReadOnly}, func(tx pgx.Tx) error {
+	err = pgx.BeginTxFunc(ctx, p.lockSession, pgx.TxOptions{AccessMode: pgx.ReadOnly}, func(tx pgx.Tx) error {
 		properties, err := inventory.ReadDatabaseProperties(ctx, tx)
-		s.preview.Server = properties.Server
-		s.preview.Properties = properties
-		return errors.Join(err, s.checkRights(ctx, tx, o), s.readExtensions(ctx, tx))
+		p.preview.Server = properties.Server
+		p.preview.Properties = properties
+		return errors.Join(err, p.checkRights(ctx, tx, o), p.readExtensions(ctx, tx))
 	})
 	if err != nil {
-		s.addFault(&ops.Error{
+		p.addFault(&ops.Error{
 			Message: "dbbot could not read the catalogue of " + o.printableName() + ": " + formatReason(err),
 			Hint:    hintForSQLState(err), Cause: err,
 		})
 		return
 	}
-	s.copyProgress, err = readTableSizes(ctx, s.lockSession)
+	p.copyProgress, err = readTableSizes(ctx, p.lockSession)
 	if err != nil {
-		s.addFault(o.connectOptions().ExplainError(err))
+		p.addFault(o.connectOptions().ExplainError(err))
 		return
 	}
-	s.preview.TableBytes = s.copyProgress.totalBytes
-	s.programs, err = o.findPrograms(s.preview.Server.Major)
+	p.preview.TableBytes = p.copyProgress.totalBytes
+	p.programs, err = o.findPrograms(p.preview.Server.Major)
 	if err != nil {
-		s.addFault(err)
+		p.addFault(err)
 		return
 	}
-	s.preview.DumpProgram = s.programs.Version
-	s.compressesItself = supportsZstd(ctx, s.programs)
-	s.addFault(s.checkTempSpace(o))
+	p.preview.DumpProgram = p.programs.Version
+	p.compressesItself = supportsZstd(ctx, p.programs)
+	p.addFault(p.checkTempSpace(o))
 }
 
 // readExtensions reads the extensions that a restore will need on its server.
-func (s *preflightCheck) readExtensions(ctx context.Context, tx pgx.Tx) (err error) {
+func (p *preflightCheck) readExtensions(ctx context.Context, tx pgx.Tx) (err error) {
 	rows, _ := tx.Query(ctx, "SELECT extname::text, extversion, extnamespace::regnamespace::text FROM pg_extension ORDER BY extname")
-	s.preview.Extensions, err = pgx.CollectRows(rows, pgx.RowToStructByPos[backup.Extension])
+	p.preview.Extensions, err = pgx.CollectRows(rows, pgx.RowToStructByPos[backup.Extension])
 	return err
 }
 
 // parseRecipients parses the keys to encrypt to. Each invalid key is a fault, because no backup may be encrypted to
 // fewer keys than configured.
-func (s *preflightCheck) parseRecipients(keys []string) {
+func (p *preflightCheck) parseRecipients(keys []string) {
 	for i, key := range keys {
 		recipients, err := age.ParseRecipients(strings.NewReader(key))
 		if err != nil || len(recipients) != 1 {
-			s.addFault(&ops.Error{ // the message does not contain the key, because it may be a secret one
+			p.addFault(&ops.Error{ // the message does not contain the key, because it may be a secret one
 				Message: fmt.Sprintf("Key %d of encrypt_to is not an age public key.", i+1), Hint: "A public key begins with age1. Print yours with age-keygen -y.", Cause: err,
 			})
 			continue
 		}
 		if problem, fix := backup.RejectExampleKey(key); problem != "" {
-			s.addFault(&ops.Error{Message: fmt.Sprintf("Key %d of encrypt_to %s.", i+1, problem), Hint: fix})
+			p.addFault(&ops.Error{Message: fmt.Sprintf("Key %d of encrypt_to %s.", i+1, problem), Hint: fix})
 		}
-		s.recipients = append(s.recipients, recipients[0])
+		p.recipients = append(p.recipients, recipients[0])
 	}
 	if problem, fix := backup.RejectIncompatibleKeys(keys); problem != "" {
-		s.addFault(&ops.Error{Message: "The setting encrypt_to " + problem + ".", Hint: fix})
+		p.addFault(&ops.Error{Message: "The setting encrypt_to " + problem + ".", Hint: fix})
 	}
 }
 
-func (s *preflightCheck) addEncryptionNotes() {
-	switch s.preview.RecipientCount {
+func (p *preflightCheck) addEncryptionNotes() {
+	switch p.preview.RecipientCount {
 	case 0:
-		s.addNote("The backup is not encrypted, so it contains no passwords of roles.")
+		p.addNote("The backup is not encrypted, so it contains no passwords of roles.")
 	case 1:
-		s.addNote("The backup is encrypted to one key. Without this key, nobody can restore it.")
+		p.addNote("The backup is encrypted to one key. Without this key, nobody can restore it.")
 	}
 }
 
-func (s *preflightCheck) addNote(words string) { s.preview.Notes = append(s.preview.Notes, words) }
+func (p *preflightCheck) addNote(words string) { p.preview.Notes = append(p.preview.Notes, words) }
 
 // combineFaults combines all faults in one error. It returns nil if there are none.
-func (s *preflightCheck) combineFaults(o Options) error {
-	if len(s.faults) == 0 {
+func (p *preflightCheck) combineFaults(o Options) error {
+	if len(p.faults) == 0 {
 		return nil
 	}
-	combined := &ops.Error{Cause: s.faults}
+	combined := &ops.Error{Cause: p.faults}
 	var hints []string
-	for _, fault := range s.faults {
+	for _, fault := range p.faults {
 		combined.Message += " " + fault.Message
 		if fault.Hint != "" {
 			hints = append(hints, fault.Hint)
@@ -209,9 +209,9 @@ func (s *preflightCheck) combineFaults(o Options) error {
 }
 
 // close closes the connection, which releases the lock.
-func (s *preflightCheck) close() {
-	if s.lockSession != nil {
-		connect.Close(s.lockSession)
+func (p *preflightCheck) close() {
+	if p.lockSession != nil {
+		connect.Close(p.lockSession)
 	}
 }
 
@@ -254,22 +254,22 @@ var rightsSQL string
 const extraSessions = 3
 
 // checkRights finds data that the role may not read. pg_dump would stop at the first of them, perhaps after an hour.
-func (s *preflightCheck) checkRights(ctx context.Context, tx pgx.Tx, o Options) error {
+func (p *preflightCheck) checkRights(ctx context.Context, tx pgx.Tx, o Options) error {
 	var deniedRelations, hiddenTables, deniedLargeObjects, freeConnections int
 	var deniedNames, hiddenNames []string
 	var hasSubscriptions, isForcedForOwner bool
 	err := tx.QueryRow(ctx, rightsSQL).Scan(
-		&s.preview.ReadingRole, &s.preview.TableCount,
+		&p.preview.ReadingRole, &p.preview.TableCount,
 		&deniedRelations, &deniedNames, &hiddenTables, &hiddenNames, &isForcedForOwner, &deniedLargeObjects,
-		&s.preview.HasPasswords, &hasSubscriptions, &freeConnections,
+		&p.preview.HasPasswords, &hasSubscriptions, &freeConnections,
 	)
 	if err != nil {
 		return err
 	}
-	role := ops.PrintableName(s.preview.ReadingRole)
-	s.preview.HasPasswords = s.preview.HasPasswords && len(o.Recipients) > 0
+	role := ops.PrintableName(p.preview.ReadingRole)
+	p.preview.HasPasswords = p.preview.HasPasswords && len(o.Recipients) > 0
 	if deniedRelations > 0 {
-		s.addFault(&ops.Error{
+		p.addFault(&ops.Error{
 			Message: fmt.Sprintf("Role %s cannot read %d of the tables and sequences: %s.", role, deniedRelations, ops.JoinNames(deniedNames, deniedRelations)),
 			Hint:    "GRANT pg_read_all_data TO " + role + ". Or grant SELECT, and USAGE of the schema.",
 		})
@@ -279,26 +279,26 @@ func (s *preflightCheck) checkRights(ctx context.Context, tx pgx.Tx, o Options) 
 		if isForcedForOwner {
 			alternative = "If nobody can grant that: ALTER TABLE … NO FORCE ROW LEVEL SECURITY, and take backups as the tables' owner."
 		}
-		s.addFault(&ops.Error{
+		p.addFault(&ops.Error{
 			Message: fmt.Sprintf("Row security would hide rows of %s from role %s: %s.", ops.FormatCount(hiddenTables, "table"), role, ops.JoinNames(hiddenNames, hiddenTables)),
 			Hint:    "ALTER ROLE " + role + " BYPASSRLS. " + alternative,
 		})
 	}
 	if deniedLargeObjects > 0 {
-		s.addFault(&ops.Error{
+		p.addFault(&ops.Error{
 			Message: fmt.Sprintf("Role %s cannot read %s.", role, ops.FormatCount(deniedLargeObjects, "large object")),
 			Hint:    "Grant SELECT on them, or make the role a member of their owner.",
 		})
 	}
 	neededConnections := extraSessions + max(1, o.ParallelSessions)
 	if freeConnections < neededConnections {
-		s.addFault(&ops.Error{
+		p.addFault(&ops.Error{
 			Message: fmt.Sprintf("The server has %s left, but a backup needs %d.", ops.FormatCount(max(0, freeConnections), "connection"), neededConnections),
 			Hint:    "End idle sessions (/db activity), or raise max_connections.",
 		})
 	}
 	if hasSubscriptions {
-		s.addNote("The backup contains no subscriptions, because only a superuser can read them.")
+		p.addNote("The backup contains no subscriptions, because only a superuser can read them.")
 	}
 	return nil
 }

@@ -26,18 +26,18 @@ type tableProgress struct {
 	copiedShare   float64 // between 0 and 1, while the table is being copied
 }
 
-func (w *dumpMonitor) addStartedTable(name string) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.startedTables = append(w.startedTables, name)
+func (d *dumpMonitor) addStartedTable(name string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.startedTables = append(d.startedTables, name)
 }
 
 // takeStartedTables returns the tables that were added since its last call.
-func (w *dumpMonitor) takeStartedTables() []string {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	names := w.startedTables
-	w.startedTables = nil
+func (d *dumpMonitor) takeStartedTables() []string {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	names := d.startedTables
+	d.startedTables = nil
 	return names
 }
 
@@ -46,26 +46,26 @@ var errLockSessionLost = errors.New("the session that holds the lock was lost")
 // reportProgressUntilDumpEnds reports the progress until the dump has ended. Each table counts by its size. For a table that is being
 // copied, reportProgressUntilDumpEnds compares the rows that the server has sent with its estimate. It also records which session
 // blocks pg_dump.
-func (t *backupRun) reportProgressUntilDumpEnds(ctx context.Context, monitor *dumpMonitor) error {
-	tables := t.preflight.copyProgress
-	ticker := time.Tick(t.timeouts.pollInterval)
+func (b *backupRun) reportProgressUntilDumpEnds(ctx context.Context, monitor *dumpMonitor) error {
+	tables := b.preflight.copyProgress
+	ticker := time.Tick(b.timeouts.pollInterval)
 	maxDone := int64(0)
-	t.reportProgress(PhaseCopying, 0, tables.totalBytes)
+	b.reportProgress(PhaseCopying, 0, tables.totalBytes)
 	for {
 		select {
 		case <-monitor.dumpEnded.done:
 			// Check the lock session a last time: if it was lost, somebody may have migrated the database during the
 			// dump.
-			if _, err := t.readProgressAndBlocker(ctx, monitor, tables); err != nil && ctx.Err() == nil {
+			if _, err := b.readProgressAndBlocker(ctx, monitor, tables); err != nil && ctx.Err() == nil {
 				return errors.Join(errLockSessionLost, err)
 			}
-			t.reportProgress(PhaseCopying, tables.totalBytes, tables.totalBytes)
+			b.reportProgress(PhaseCopying, tables.totalBytes, tables.totalBytes)
 			return nil
 		case <-ctx.Done():
 			return nil
 		case <-ticker:
 		}
-		done, err := t.readProgressAndBlocker(ctx, monitor, tables)
+		done, err := b.readProgressAndBlocker(ctx, monitor, tables)
 		if err != nil {
 			if ctx.Err() != nil {
 				return nil
@@ -76,7 +76,7 @@ func (t *backupRun) reportProgressUntilDumpEnds(ctx context.Context, monitor *du
 			maxDone = done
 			monitor.markServerActive()
 		}
-		t.reportProgress(PhaseCopying, maxDone, tables.totalBytes)
+		b.reportProgress(PhaseCopying, maxDone, tables.totalBytes)
 	}
 }
 
@@ -125,7 +125,7 @@ func readTableSizesUsing(ctx context.Context, conn *pgx.Conn, sizeSQL string) (*
 }
 
 // readProgressAndBlocker reads the progress and the session that blocks pg_dump, with one query.
-func (t *backupRun) readProgressAndBlocker(ctx context.Context, monitor *dumpMonitor, tables *copyProgress) (copiedTotal int64, err error) {
+func (b *backupRun) readProgressAndBlocker(ctx context.Context, monitor *dumpMonitor, tables *copyProgress) (copiedTotal int64, err error) {
 	for _, name := range monitor.takeStartedTables() {
 		if table := tables.byName[name]; table != nil {
 			table.started = true
@@ -136,14 +136,14 @@ func (t *backupRun) readProgressAndBlocker(ctx context.Context, monitor *dumpMon
 	var oids []uint32
 	var copiedRows, copiedBytes []int64
 	var blocker ops.LockHolder
-	err = t.preflight.lockSession.QueryRow(ctx, progressSQL, t.preflight.applicationName).Scan(
+	err = b.preflight.lockSession.QueryRow(ctx, progressSQL, b.preflight.applicationName).Scan(
 		&oids, &copiedRows, &copiedBytes,
 		&blocker.PID, &blocker.Application, &blocker.Role, &blocker.Client, &blocker.ConnectedAt,
 	)
 	if err != nil {
 		return 0, err
 	}
-	t.setTableLockHolder(blocker)
+	b.setTableLockHolder(blocker)
 	copying := map[*tableProgress]float64{}
 	for i, oid := range oids {
 		if table := tables.byOID[oid]; table != nil {
@@ -177,8 +177,8 @@ func (t *tableProgress) updateCopiedShare(rows, bytes int64) float64 {
 
 // sumCopiedBytes adds up the copied bytes. copying has the tables that are being copied, with their copied share. All
 // other tables that were started are finished.
-func (p *copyProgress) sumCopiedBytes(copying map[*tableProgress]float64) (done int64) {
-	for _, table := range p.byOID {
+func (c *copyProgress) sumCopiedBytes(copying map[*tableProgress]float64) (done int64) {
+	for _, table := range c.byOID {
 		share, isCopying := copying[table]
 		switch {
 		case isCopying:
@@ -191,10 +191,10 @@ func (p *copyProgress) sumCopiedBytes(copying map[*tableProgress]float64) (done 
 }
 
 // setTableLockHolder remembers the session that blocks pg_dump, for the error message if pg_dump gives up.
-func (t *backupRun) setTableLockHolder(holder ops.LockHolder) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
+func (b *backupRun) setTableLockHolder(holder ops.LockHolder) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
 	if holder.PID != nil {
-		t.lockHolder = holder.String()
+		b.lockHolder = holder.String()
 	}
 }

@@ -159,9 +159,9 @@ func checkAndConfigureSession(ctx context.Context, o Options, conn *pgx.Conn) (o
 
 // setLockSessionName gives the lock session the application name of this backup after it has the lock. If a session has
 // such a name while nobody holds the lock, its process is dead.
-func (s *preflightCheck) setLockSessionName(ctx context.Context, name string) error {
-	s.applicationName = name
-	_, err := s.lockSession.Exec(ctx, "SELECT set_config('application_name', $1, false)", name)
+func (p *preflightCheck) setLockSessionName(ctx context.Context, name string) error {
+	p.applicationName = name
+	_, err := p.lockSession.Exec(ctx, "SELECT set_config('application_name', $1, false)", name)
 	return err
 }
 
@@ -174,13 +174,13 @@ var errLockTimeout = fmt.Errorf("%w: locked by another", context.DeadlineExceede
 // acquireLockAndAwaitMigrations takes dbbot's lock in the database, so that no other backup and no migration by dbbot runs at the same
 // time. It also waits until a migration tool that somebody runs by hand has finished. The progress report and the error
 // name whom it waits for.
-func (t *backupRun) acquireLockAndAwaitMigrations(ctx context.Context) error {
-	waitCtx, cancel := context.WithTimeoutCause(ctx, t.timeouts.advisoryLock, errLockTimeout)
+func (b *backupRun) acquireLockAndAwaitMigrations(ctx context.Context) error {
+	waitCtx, cancel := context.WithTimeoutCause(ctx, b.timeouts.advisoryLock, errLockTimeout)
 	defer cancel()
-	toolLocks := t.migrationToolLockKeys(waitCtx)
+	toolLocks := b.migrationToolLockKeys(waitCtx)
 	isLocked, holder := false, "a session"
 	for delay := minLockRetryDelay; ; delay = min(2*delay, maxLockRetryDelay) {
-		blocker, err := t.tryLockAndFindBlocker(waitCtx, toolLocks, &isLocked)
+		blocker, err := b.tryLockAndFindBlocker(waitCtx, toolLocks, &isLocked)
 		if blocker == "" && err == nil {
 			return nil
 		}
@@ -189,7 +189,7 @@ func (t *backupRun) acquireLockAndAwaitMigrations(ctx context.Context) error {
 		} else if waitCtx.Err() == nil {
 			return err
 		}
-		t.reportProgress(PhaseWaiting+holder, 0, 0)
+		b.reportProgress(PhaseWaiting+holder, 0, 0)
 		if ops.Sleep(waitCtx, delay) {
 			continue
 		}
@@ -197,7 +197,7 @@ func (t *backupRun) acquireLockAndAwaitMigrations(ctx context.Context) error {
 			return context.Cause(ctx)
 		}
 		return &ops.Error{
-			Message: "A migration or another backup of " + t.options.printableName() + " is running: " + holder + ".",
+			Message: "A migration or another backup of " + b.options.printableName() + " is running: " + holder + ".",
 			Hint:    "Wait until it ends, or see what it does: /db locks", Cause: errLockTimeout,
 		}
 	}
@@ -205,9 +205,9 @@ func (t *backupRun) acquireLockAndAwaitMigrations(ctx context.Context) error {
 
 // tryLockAndFindBlocker tries to take dbbot's lock, unless hasOwnLock says that it has it. It returns who holds that lock or one of the
 // migration tool's locks. blocker is empty if nobody blocks the backup.
-func (t *backupRun) tryLockAndFindBlocker(ctx context.Context, migrationToolLockKeys []int64, hasOwnLock *bool) (blocker string, err error) {
+func (b *backupRun) tryLockAndFindBlocker(ctx context.Context, migrationToolLockKeys []int64, hasOwnLock *bool) (blocker string, err error) {
 	if !*hasOwnLock {
-		err := t.preflight.lockSession.QueryRow(ctx, "SELECT pg_try_advisory_lock($1)", ops.DatabaseLockKey).Scan(hasOwnLock)
+		err := b.preflight.lockSession.QueryRow(ctx, "SELECT pg_try_advisory_lock($1)", ops.DatabaseLockKey).Scan(hasOwnLock)
 		if err != nil {
 			return "somebody", err
 		}
@@ -216,25 +216,25 @@ func (t *backupRun) tryLockAndFindBlocker(ctx context.Context, migrationToolLock
 	if !*hasOwnLock {
 		keys = []int64{ops.DatabaseLockKey}
 	}
-	return findLockHolder(ctx, t.preflight.lockSession, keys)
+	return findLockHolder(ctx, b.preflight.lockSession, keys)
 }
 
-func (t *backupRun) migrationToolLockKeys(ctx context.Context) []int64 {
-	if t.options.MigrationTool == "" {
+func (b *backupRun) migrationToolLockKeys(ctx context.Context) []int64 {
+	if b.options.MigrationTool == "" {
 		return nil
 	}
-	table := t.options.HistoryTable
+	table := b.options.HistoryTable
 	if table.Schema == "" {
-		table.Schema = t.firstSearchPathSchema(ctx)
+		table.Schema = b.firstSearchPathSchema(ctx)
 	}
-	return t.options.MigrationTool.Definition().LockKeys(t.preflight.preview.Server.DatabaseName, table)
+	return b.options.MigrationTool.Definition().LockKeys(b.preflight.preview.Server.DatabaseName, table)
 }
 
 // firstSearchPathSchema returns the schema in which the migration tool creates its table. It is empty if the search path names no schema that
 // exists.
-func (t *backupRun) firstSearchPathSchema(ctx context.Context) (schema string) {
-	err := pgx.BeginFunc(ctx, t.preflight.lockSession, func(tx pgx.Tx) error {
-		if _, err := tx.Exec(ctx, setSearchPathSQL, t.preflight.serverLocation.searchPath); err != nil {
+func (b *backupRun) firstSearchPathSchema(ctx context.Context) (schema string) {
+	err := pgx.BeginFunc(ctx, b.preflight.lockSession, func(tx pgx.Tx) error {
+		if _, err := tx.Exec(ctx, setSearchPathSQL, b.preflight.serverLocation.searchPath); err != nil {
 			return err
 		}
 		return tx.QueryRow(ctx, "SELECT coalesce(pg_catalog.current_schema()::pg_catalog.text, '')").Scan(&schema)

@@ -25,26 +25,26 @@ type snapshot struct {
 
 // exportSnapshot begins the transaction and exports its snapshot. It also reads the state of the migrations and the
 // properties of the database.
-func (t *backupRun) exportSnapshot(ctx context.Context) (*snapshot, error) {
-	conn, _, err := openSession(ctx, t.options, t.preflight.applicationName, t.preflight.serverLocation)
+func (b *backupRun) exportSnapshot(ctx context.Context) (*snapshot, error) {
+	conn, _, err := openSession(ctx, b.options, b.preflight.applicationName, b.preflight.serverLocation)
 	if err != nil {
 		return nil, err
 	}
-	s := &snapshot{conn: conn, hasWorkers: t.options.ParallelSessions > 1}
+	s := &snapshot{conn: conn, hasWorkers: b.options.ParallelSessions > 1}
 	s.tx, err = conn.BeginTx(ctx, pgx.TxOptions{IsoLevel: pgx.RepeatableRead, AccessMode: pgx.ReadOnly})
 	if err == nil {
 		const exportSQL = "SELECT pg_export_snapshot() FROM set_config('lock_timeout', $1::text, true)"
-		lockTimeout := strconv.FormatInt(t.timeouts.tableLocks.Milliseconds(), 10)
-		err = s.tx.QueryRow(ctx, exportSQL, lockTimeout).Scan(&t.manifest.Snapshot)
+		lockTimeout := strconv.FormatInt(b.timeouts.tableLocks.Milliseconds(), 10)
+		err = s.tx.QueryRow(ctx, exportSQL, lockTimeout).Scan(&b.manifest.Snapshot)
 	}
 	if err == nil { // PostgreSQL may reject the query, because a table of that name can belong to another tool
 		err = inventory.RunInRolledBackSavepoint(ctx, s.tx, func() (err error) {
-			t.manifest.Migration, err = readMigrationState(ctx, s.tx, t.options, t.preflight.serverLocation.searchPath)
+			b.manifest.Migration, err = readMigrationState(ctx, s.tx, b.options, b.preflight.serverLocation.searchPath)
 			return err
-		}, func(string) { t.manifest.Migration = nil })
+		}, func(string) { b.manifest.Migration = nil })
 	}
 	if err == nil {
-		t.manifest.DatabaseProperties, err = inventory.ReadDatabaseProperties(ctx, s.tx)
+		b.manifest.DatabaseProperties, err = inventory.ReadDatabaseProperties(ctx, s.tx)
 	}
 	if err != nil {
 		s.close()

@@ -37,8 +37,8 @@ const (
 // WriteAsCustomAndDelete writes the same archive in the custom format, as a single session of pg_dump would have written it: the
 // table of contents, followed by the data. It deletes each file after reading it, since the disk may not have room for
 // both.
-func (a DirectoryArchive) WriteAsCustomAndDelete(w io.Writer) error {
-	toc, err := os.ReadFile(filepath.Join(a.Dir, "toc.dat"))
+func (d DirectoryArchive) WriteAsCustomAndDelete(w io.Writer) error {
+	toc, err := os.ReadFile(filepath.Join(d.Dir, "toc.dat"))
 	if errors.Is(err, fs.ErrNotExist) {
 		return ErrNoArchive
 	}
@@ -46,22 +46,22 @@ func (a DirectoryArchive) WriteAsCustomAndDelete(w io.Writer) error {
 		return err
 	}
 	out := &customWriter{to: w, buffer: make([]byte, bufferSize)}
-	data, err := out.writeTableOfContents(toc, a.CompletionOrder)
+	data, err := out.writeTableOfContents(toc, d.CompletionOrder)
 	for i := 0; err == nil && i < len(data); i++ {
-		err = a.moveEntryData(out, data[i])
+		err = d.moveEntryData(out, data[i])
 	}
 	return err
 }
 
-func (a DirectoryArchive) moveEntryData(out *customWriter, e *Entry) error {
-	openData := a.OpenData
+func (d DirectoryArchive) moveEntryData(out *customWriter, e *Entry) error {
+	openData := d.OpenData
 	if openData == nil {
-		openData = a.openSelfDeletingDataFile
+		openData = d.openSelfDeletingDataFile
 	}
 	data := openData(e)
 	defer data.Close()
 	if e.Kind == KindLargeObjects {
-		return out.moveLargeObjects(e, a.Dir, data)
+		return out.moveLargeObjects(e, d.Dir, data)
 	}
 	if _, err := out.to.Write(out.appendInt([]byte{dataBlock}, e.ID)); err != nil {
 		return err
@@ -71,8 +71,8 @@ func (a DirectoryArchive) moveEntryData(out *customWriter, e *Entry) error {
 
 // openSelfDeletingDataFile opens the file with an entry's data. A missing file counts as empty: the comparison of the tables will
 // find the missing rows.
-func (a DirectoryArchive) openSelfDeletingDataFile(e *Entry) io.ReadCloser {
-	file, err := openSelfDeletingFile(a.Dir, e.DataFile)
+func (d DirectoryArchive) openSelfDeletingDataFile(e *Entry) io.ReadCloser {
+	file, err := openSelfDeletingFile(d.Dir, e.DataFile)
 	if err != nil {
 		return io.NopCloser(strings.NewReader(""))
 	}
@@ -82,9 +82,9 @@ func (a DirectoryArchive) openSelfDeletingDataFile(e *Entry) io.ReadCloser {
 // selfDeletingFile is a file that is deleted when it is closed.
 type selfDeletingFile struct{ *os.File }
 
-func (p selfDeletingFile) Close() error {
-	_ = os.Remove(p.Name()) // if this fails, the file is deleted with its folder
-	return p.File.Close()
+func (s selfDeletingFile) Close() error {
+	_ = os.Remove(s.Name()) // if this fails, the file is deleted with its folder
+	return s.File.Close()
 }
 
 // openSelfDeletingFile opens a data file. The name in the table of contents lacks the suffix of a compressed file.
@@ -108,12 +108,12 @@ type customWriter struct {
 // writeTableOfContents writes the table of contents and returns the entries whose data must follow, in the order in which they
 // must follow. A restore inserts the data in the order of the table of contents, so a reader of a stream needs them in
 // the same order.
-func (w *customWriter) writeTableOfContents(toc []byte, completionOrder func(*Entry) int64) (dataEntries []*Entry, err error) {
+func (c *customWriter) writeTableOfContents(toc []byte, completionOrder func(*Entry) int64) (dataEntries []*Entry, err error) {
 	r := newReader(bytes.NewReader(toc))
 	if !r.readHeader() {
 		return nil, cmp.Or(r.readError(), ErrUnknownFormat)
 	}
-	w.intSize = r.intSize
+	c.intSize = r.intSize
 	count := r.readInt()
 	out := slices.Clone(toc[:r.position()])
 	out[formatOffset] = customFormat
@@ -148,7 +148,7 @@ func (w *customWriter) writeTableOfContents(toc []byte, completionOrder func(*En
 		out = append(out, state)
 		out = append(out, make([]byte, r.offsetSize)...)
 	}
-	_, err = w.to.Write(out)
+	_, err = c.to.Write(out)
 	return dataEntries, err
 }
 
@@ -162,8 +162,8 @@ func (r *Reader) restoreRank(e *Entry) int {
 }
 
 // moveLargeObjects writes the large objects in list. Each of them has its own file in dir.
-func (w *customWriter) moveLargeObjects(e *Entry, dir string, list io.Reader) error {
-	if _, err := w.to.Write(w.appendInt([]byte{largeObjectsBlock}, e.ID)); err != nil {
+func (c *customWriter) moveLargeObjects(e *Entry, dir string, list io.Reader) error {
+	if _, err := c.to.Write(c.appendInt([]byte{largeObjectsBlock}, e.ID)); err != nil {
 		return err
 	}
 	lines := bufio.NewScanner(list)
@@ -177,50 +177,50 @@ func (w *customWriter) moveLargeObjects(e *Entry, dir string, list io.Reader) er
 		if err != nil {
 			return err
 		}
-		_, err = w.to.Write(w.appendInt(nil, int(int32(oid)))) // #nosec G115: as pg_dump writes it
+		_, err = c.to.Write(c.appendInt(nil, int(int32(oid)))) // #nosec G115: as pg_dump writes it
 		if err == nil {
-			err = w.writeChunks(file)
+			err = c.writeChunks(file)
 		}
 		file.Close()
 		if err != nil {
 			return err
 		}
 	}
-	_, err := w.to.Write(w.appendInt(nil, 0))
+	_, err := c.to.Write(c.appendInt(nil, 0))
 	return errors.Join(lines.Err(), err)
 }
 
 // writeChunks writes data in chunks, each after its length, and a length of 0 at the end.
-func (w *customWriter) writeChunks(data io.Reader) error {
+func (c *customWriter) writeChunks(data io.Reader) error {
 	for {
-		n, err := data.Read(w.buffer)
+		n, err := data.Read(c.buffer)
 		isEOF := errors.Is(err, io.EOF)
 		if err != nil && !isEOF {
 			return err
 		}
 		if n > 0 {
-			if _, err := w.to.Write(w.appendInt(nil, n)); err != nil {
+			if _, err := c.to.Write(c.appendInt(nil, n)); err != nil {
 				return err
 			}
-			if _, err := w.to.Write(w.buffer[:n]); err != nil {
+			if _, err := c.to.Write(c.buffer[:n]); err != nil {
 				return err
 			}
 		}
 		if isEOF {
-			_, err := w.to.Write(w.appendInt(nil, 0))
+			_, err := c.to.Write(c.appendInt(nil, 0))
 			return err
 		}
 	}
 }
 
 // appendInt appends a number in the format that Reader.readInt reads.
-func (w *customWriter) appendInt(data []byte, n int) []byte {
+func (c *customWriter) appendInt(data []byte, n int) []byte {
 	sign := byte(0)
 	if n < 0 {
 		sign, n = 1, -n
 	}
 	data = append(data, sign)
-	for range w.intSize {
+	for range c.intSize {
 		data = append(data, byte(n)) // #nosec G115: byte by byte
 		n >>= 8
 	}

@@ -74,21 +74,21 @@ type tableQuery struct {
 
 // runForAllTables queries small tables in batches. If PostgreSQL rejects a batch, runForAllTables queries each of its tables
 // separately.
-func (c tableQuery) runForAllTables(
+func (t tableQuery) runForAllTables(
 	ctx context.Context, tables []backup.Table, relations map[[2]string]relationSQL, progress func(done, total int64),
 ) error {
 	var done, total int64
-	for _, t := range tables {
-		total += t.Bytes
+	for _, table := range tables {
+		total += table.Bytes
 	}
 	progress(0, total)
 	for len(tables) > 0 {
 		n, size := nextBatch(tables)
 		isRejected := false
-		err := RunInRolledBackSavepoint(ctx, c.tx, func() error { return c.runBatch(ctx, tables[:n], relations) }, func(string) { isRejected = true })
+		err := RunInRolledBackSavepoint(ctx, t.tx, func() error { return t.runBatch(ctx, tables[:n], relations) }, func(string) { isRejected = true })
 		if isRejected {
 			for i := 0; err == nil && i < n; i++ {
-				err = c.runForFirstTableWithFallback(ctx, tables[i:], relations)
+				err = t.runForFirstTableWithFallback(ctx, tables[i:], relations)
 			}
 		}
 		if err != nil {
@@ -101,34 +101,34 @@ func (c tableQuery) runForAllTables(
 	return nil
 }
 
-func (c tableQuery) runBatch(ctx context.Context, tables []backup.Table, relations map[[2]string]relationSQL) error {
+func (t tableQuery) runBatch(ctx context.Context, tables []backup.Table, relations map[[2]string]relationSQL) error {
 	parts := make([]string, len(tables))
-	for i, t := range tables {
-		parts[i] = c.buildSQL(i, t, relations[[2]string{t.Schema, t.Name}])
+	for i, table := range tables {
+		parts[i] = t.buildSQL(i, table, relations[[2]string{table.Schema, table.Name}])
 	}
-	rows, _ := c.tx.Query(ctx, strings.Join(parts, " UNION ALL "), pgx.QueryExecModeExec) // ForEachRow has its error
+	rows, _ := t.tx.Query(ctx, strings.Join(parts, " UNION ALL "), pgx.QueryExecModeExec) // ForEachRow has its error
 	var n int
 	var answer string
-	_, err := pgx.ForEachRow(rows, []any{&n, &answer}, func() error { return c.storeAnswer(&tables[n], answer) })
+	_, err := pgx.ForEachRow(rows, []any{&n, &answer}, func() error { return t.storeAnswer(&tables[n], answer) })
 	return err
 }
 
 // runForFirstTableWithFallback queries the first of the tables, and uses the fallback if PostgreSQL rejects the query. If the
 // fallback is rejected too, the table's CountError says why.
-func (c tableQuery) runForFirstTableWithFallback(ctx context.Context, tables []backup.Table, relations map[[2]string]relationSQL) error {
-	t := &tables[0]
+func (t tableQuery) runForFirstTableWithFallback(ctx context.Context, tables []backup.Table, relations map[[2]string]relationSQL) error {
+	table := &tables[0]
 	rejection := ""
 	setRejection := func(message string) { rejection = message }
-	err := RunInRolledBackSavepoint(ctx, c.tx, func() error { return c.runBatch(ctx, tables[:1], relations) }, setRejection)
+	err := RunInRolledBackSavepoint(ctx, t.tx, func() error { return t.runBatch(ctx, tables[:1], relations) }, setRejection)
 	if err != nil || rejection == "" {
 		return err
 	}
-	if c.fallback == nil {
+	if t.fallback == nil {
 		return nil
 	}
 	rejection = ""
-	err = RunInRolledBackSavepoint(ctx, c.tx, func() error { return c.fallback(ctx, t, relations[[2]string{t.Schema, t.Name}]) }, setRejection)
-	t.CountError = rejection
+	err = RunInRolledBackSavepoint(ctx, t.tx, func() error { return t.fallback(ctx, table, relations[[2]string{table.Schema, table.Name}]) }, setRejection)
+	table.CountError = rejection
 	return err
 }
 

@@ -161,8 +161,8 @@ func addDecimal(sum *big.Int, digits string) bool {
 }
 
 // isComparableWith reports whether both tables have the same number of rows, and hashes that can be compared.
-func (c tableContents) isComparableWith(other tableContents) bool {
-	return c.isHashed && other.isHashed && c.rows == other.rows
+func (t tableContents) isComparableWith(other tableContents) bool {
+	return t.isHashed && other.isHashed && t.rows == other.rows
 }
 
 // FindRecomputedObjects names the objects whose rows or values PostgreSQL has computed again in a restore, with another result.

@@ -123,10 +123,10 @@ type truncatingWriter struct {
 }
 
 // Write accepts all of p, because a program would hang if nobody read its output.
-func (l *truncatingWriter) Write(p []byte) (int, error) {
-	keep := p[:min(len(p), l.remaining)]
-	l.remaining -= len(keep)
-	if _, err := l.to.Write(keep); err != nil {
+func (t *truncatingWriter) Write(p []byte) (int, error) {
+	keep := p[:min(len(p), t.remaining)]
+	t.remaining -= len(keep)
+	if _, err := t.to.Write(keep); err != nil {
 		return 0, err
 	}
 	return len(p), nil

@@ -28,7 +28,7 @@ type archive struct {
 
 // startFetchingArchive starts to copy the archive from the store to a temporary file, and returns as soon as the table of
 // contents was read. waitUntilFetched waits for the rest.
-func (s Source) startFetchingArchive(ctx context.Context, progress Progress) (a *archive, err error) {
+func (s Source) startFetchingArchive(ctx context.Context, progress ops.Progress) (a *archive, err error) {
 	f := s.Backup.Archive
 	a = &archive{source: s, dataOffsets: map[int]int64{}}
 	ctx, a.stopFetching = context.WithCancel(ctx)

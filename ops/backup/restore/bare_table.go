@@ -21,11 +21,11 @@ const mutableFunctionsSQL = `SELECT p.oid::regprocedure::text FROM pg_proc p JOI
 
 // createWithImmutableFunctions creates an object whose expression calls a function that was declared immutable in the source. pg_dump does not
 // dump such a change if the function belongs to an extension.
-func (m *restoreRun) createWithImmutableFunctions(ctx context.Context, sql string, createErr error) (isCreated bool) {
+func (r *restoreRun) createWithImmutableFunctions(ctx context.Context, sql string, createErr error) (isCreated bool) {
 	if connect.SQLState(createErr) != pgerrcode.InvalidObjectDefinition {
 		return false
 	}
-	rows, _ := m.mainSession.Query(ctx, mutableFunctionsSQL, sql) // CollectRows has its error
+	rows, _ := r.mainSession.Query(ctx, mutableFunctionsSQL, sql) // CollectRows has its error
 	functions, err := pgx.CollectRows(rows, pgx.RowTo[string])
 	if err != nil {
 		return false
@@ -39,8 +39,8 @@ func (m *restoreRun) createWithImmutableFunctions(ctx context.Context, sql strin
 		for _, function := range functions {
 			change += "ALTER FUNCTION " + function + " IMMUTABLE; "
 		}
-		if change != "" && m.execWithSearchPath(ctx, change+sql, "") == nil {
-			m.outcome.notes = append(m.outcome.notes, "dbbot declared "+strings.Join(functions, " and ")+" immutable, as in the source.")
+		if change != "" && r.execWithSearchPath(ctx, change+sql, "") == nil {
+			r.outcome.notes = append(r.outcome.notes, "dbbot declared "+strings.Join(functions, " and ")+" immutable, as in the source.")
 			return true
 		}
 	}
@@ -49,47 +49,47 @@ func (m *restoreRun) createWithImmutableFunctions(ctx context.Context, sql strin
 
 // createBareTables creates tables without the parts that PostgreSQL rejects, so that their rows have a place. It returns the scripts of the
 // other entries. The missing parts are tried again after the rows were copied.
-func (m *restoreRun) createBareTables(ctx context.Context, scripts []entryScript) (others []entryScript) {
+func (r *restoreRun) createBareTables(ctx context.Context, scripts []entryScript) (others []entryScript) {
 	for _, script := range scripts {
-		if script.Kind != "TABLE" || !m.createBareTable(ctx, script) {
+		if script.Kind != "TABLE" || !r.createBareTable(ctx, script) {
 			others = append(others, script)
 		}
 	}
 	return others
 }
 
-func (m *restoreRun) createBareTable(ctx context.Context, script entryScript) (isCreated bool) {
+func (r *restoreRun) createBareTable(ctx context.Context, script entryScript) (isCreated bool) {
 	tree, err := pg.Parse(script.CreateSQL)
 	if err != nil || tree.GetStmts()[0].GetStmt().GetCreateStmt() == nil {
-		return m.createTextTable(ctx, script)
+		return r.createTextTable(ctx, script)
 	}
 	statement := tree.GetStmts()[0].GetStmt()
-	parts := removeTableParts(statement.GetCreateStmt(), func(t *pg.TypeName) bool { return m.typeExists(ctx, sqltree.TypeSQL(t)) })
+	parts := removeTableParts(statement.GetCreateStmt(), func(t *pg.TypeName) bool { return r.typeExists(ctx, sqltree.TypeSQL(t)) })
 	for _, other := range tree.GetStmts()[1:] { // changes of columns
 		parts = append(parts, sqltree.Deparse(other.GetStmt()))
 	}
-	if m.execWithSearchPath(ctx, sqltree.Deparse(statement), "") != nil {
-		return m.createTextTable(ctx, script)
+	if r.execWithSearchPath(ctx, sqltree.Deparse(statement), "") != nil {
+		return r.createTextTable(ctx, script)
 	}
-	m.addTablePartsLater(ctx, script, parts)
+	r.addTablePartsLater(ctx, script, parts)
 	return true
 }
 
 // addTablePartsLater adds those parts to a new table that PostgreSQL accepts. It tries the others again after the rows were copied.
-func (m *restoreRun) addTablePartsLater(ctx context.Context, script entryScript, parts []string) {
+func (r *restoreRun) addTablePartsLater(ctx context.Context, script entryScript, parts []string) {
 	for _, sql := range append(parts, script.ownerSQL) {
-		if sql != "" && m.execWithSearchPath(ctx, sql, "") != nil {
+		if sql != "" && r.execWithSearchPath(ctx, sql, "") != nil {
 			entry := &dumpfile.Entry{Name: "part of " + script.displayName()}
 			if addConstraintPattern.MatchString(sql) {
 				entry.Kind, entry.Name = kindDroppedConstraint, describeRecreateStatement(sql)
 			}
-			m.missingParts = append(m.missingParts, entryScript{Entry: entry, statements: []string{sql}})
+			r.missingParts = append(r.missingParts, entryScript{Entry: entry, statements: []string{sql}})
 		}
 	}
 }
 
-func (m *restoreRun) typeExists(ctx context.Context, name string) (exists bool) {
-	err := m.mainSession.QueryRow(ctx, "SELECT to_regtype($1) IS NOT NULL", name).Scan(&exists)
+func (r *restoreRun) typeExists(ctx context.Context, name string) (exists bool) {
+	err := r.mainSession.QueryRow(ctx, "SELECT to_regtype($1) IS NOT NULL", name).Scan(&exists)
 	return err == nil && exists
 }
 
@@ -144,14 +144,14 @@ func removeTableParts(create *pg.CreateStmt, typeExists func(*pg.TypeName) bool)
 }
 
 // createTextTable creates a table with the columns that its rows in the archive have, all as text. That always succeeds if the schema exists.
-func (m *restoreRun) createTextTable(ctx context.Context, script entryScript) (isCreated bool) {
-	i := slices.IndexFunc(m.archive.Entries, func(e *dumpfile.Entry) bool {
+func (r *restoreRun) createTextTable(ctx context.Context, script entryScript) (isCreated bool) {
+	i := slices.IndexFunc(r.archive.Entries, func(e *dumpfile.Entry) bool {
 		return e.Kind == dumpfile.KindTableData && e.Schema == script.Schema && e.Name == script.Name
 	})
 	if i < 0 {
 		return false
 	}
-	tree, err := pg.Parse(m.archive.Entries[i].CopySQL)
+	tree, err := pg.Parse(r.archive.Entries[i].CopySQL)
 	if err != nil {
 		return false
 	}
@@ -161,11 +161,11 @@ func (m *restoreRun) createTextTable(ctx context.Context, script entryScript) (i
 		columns = append(columns, sqltree.QuoteIdentifier(column.GetString_().GetSval())+" text")
 	}
 	createSQL := "CREATE TABLE " + sqltree.RangeVarSQL(copied.GetRelation()) + " (" + strings.Join(columns, ", ") + ");"
-	failure := m.execWithSearchPath(ctx, strings.TrimSpace(script.CreateSQL), "")
-	if m.execWithSearchPath(ctx, createSQL, "") != nil {
+	failure := r.execWithSearchPath(ctx, strings.TrimSpace(script.CreateSQL), "")
+	if r.execWithSearchPath(ctx, createSQL, "") != nil {
 		return false
 	}
-	m.outcome.incompleteObjects = append(m.outcome.incompleteObjects,
+	r.outcome.incompleteObjects = append(r.outcome.incompleteObjects,
 		newIncompleteObject(script.displayName(), "restored with text columns", "/* "+strings.TrimSpace(script.CreateSQL)+" */", failure))
 	return true
 }

@@ -23,13 +23,13 @@ var (
 // createWithNearestCollation creates an object whose statement needs a locale that the server lacks. It uses the
 // nearest existing locale, because a table without its collation is better than no table. The outcome names the
 // replacement.
-func (m *restoreRun) createWithNearestCollation(ctx context.Context, sql string, createErr error) (isCreated bool) {
+func (r *restoreRun) createWithNearestCollation(ctx context.Context, sql string, createErr error) (isCreated bool) {
 	if !scratchdb.IsUnknownLocale(createErr) {
 		return false
 	}
 	var replacements []backup.IncompleteObject
 	replaceLocale := func(locale string) string {
-		nearest, err := scratchdb.FindNearestLocale(ctx, m.mainSession, locale, m.archive.source.Backup.Server.Encoding)
+		nearest, err := scratchdb.FindNearestLocale(ctx, r.mainSession, locale, r.archive.source.Backup.Server.Encoding)
 		if err != nil || nearest == locale {
 			return locale
 		}
@@ -47,21 +47,21 @@ func (m *restoreRun) createWithNearestCollation(ctx context.Context, sql string,
 		const existsSQL = `SELECT EXISTS (SELECT FROM pg_collation WHERE quote_ident(collname) = $1 OR collname = $1
 			AND collencoding IN (-1, pg_char_to_encoding(getdatabaseencoding())))`
 		var exists bool
-		err := m.mainSession.QueryRow(ctx, existsSQL, name).Scan(&exists)
+		err := r.mainSession.QueryRow(ctx, existsSQL, name).Scan(&exists)
 		if err != nil || exists {
 			return text
 		}
 		return "COLLATE pg_catalog." + connect.QuoteIdent(replaceLocale(strings.Trim(name, `"`)))
 	})
 	if parts := createCollationPattern.FindStringSubmatch(sql); parts != nil {
-		changedSQL = parts[1] + " (provider = libc, locale = " + connect.QuoteLiteral(replaceLocale(parts[2])) + ");"
+		changedSQL = parts[1] + " (provider = libc, locale = " + ops.QuoteLiteral(replaceLocale(parts[2])) + ");"
 	}
-	if len(replacements) == 0 || m.execWithSearchPath(ctx, changedSQL, "") != nil {
+	if len(replacements) == 0 || r.execWithSearchPath(ctx, changedSQL, "") != nil {
 		return false
 	}
 	for _, replacement := range replacements {
-		if !slices.Contains(m.outcome.incompleteObjects, replacement) {
-			m.outcome.incompleteObjects = append(m.outcome.incompleteObjects, replacement)
+		if !slices.Contains(r.outcome.incompleteObjects, replacement) {
+			r.outcome.incompleteObjects = append(r.outcome.incompleteObjects, replacement)
 		}
 	}
 	return true

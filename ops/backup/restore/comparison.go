@@ -14,25 +14,25 @@ import (
 
 // startHashingIfLarge hashes a table that has its rows, while other sessions still copy rows and build indexes. It does nothing if the table
 // may still get columns. analyseAndReadInventory hashes all tables that have no hash by then.
-func (m *restoreRun) startHashingIfLarge(ctx context.Context, e *dumpfile.Entry) {
-	saved, _ := m.findSavedTable(e)
-	isCompared := m.selectedTables == nil
-	if !isCompared || !m.isWorthSeveralSessions(saved) || len(m.missingParts) > 0 {
+func (r *restoreRun) startHashingIfLarge(ctx context.Context, e *dumpfile.Entry) {
+	saved, _ := r.findSavedTable(e)
+	isCompared := r.selectedTables == nil
+	if !isCompared || !r.isWorthSeveralSessions(saved) || len(r.missingParts) > 0 {
 		return
 	}
-	m.runInIdleSession(ctx, func(conn *pgx.Conn) error {
+	r.runInIdleSession(ctx, func(conn *pgx.Conn) error {
 		var hash string
 		// The session has the encoding of the archive.
-		begin := pgx.TxOptions{BeginQuery: "BEGIN READ ONLY; " + m.limitWorkersSQL() + "SET LOCAL client_encoding = UTF8"}
+		begin := pgx.TxOptions{BeginQuery: "BEGIN READ ONLY; " + r.limitWorkersSQL() + "SET LOCAL client_encoding = UTF8"}
 		err := pgx.BeginTxFunc(ctx, conn, begin, func(tx pgx.Tx) (err error) {
 			hash, err = inventory.HashTable(ctx, tx, saved)
 			return err
 		})
-		m.mu.Lock()
-		defer m.mu.Unlock()
+		r.mu.Lock()
+		defer r.mu.Unlock()
 		key := [2]string{saved.Schema, saved.Name}
-		if copied, hasAllRows := m.copiedTables[key]; hasAllRows {
-			m.copiedTables[key] = backup.Table{Rows: copied.Rows, Hash: hash}
+		if copied, hasAllRows := r.copiedTables[key]; hasAllRows {
+			r.copiedTables[key] = backup.Table{Rows: copied.Rows, Hash: hash}
 		}
 		return err
 	})
@@ -40,20 +40,20 @@ func (m *restoreRun) startHashingIfLarge(ctx context.Context, e *dumpfile.Entry)
 
 // analyseAndReadInventory reads the inventory of the restored database. If people will use the database, other sessions analyse
 // its tables at the same time.
-func (m *restoreRun) analyseAndReadInventory(ctx context.Context) (restored backup.Inventory, err error) {
-	b := m.archive.source.Backup
-	err = m.runAndAwaitWorkers(ctx, func(ctx context.Context) error {
-		if m.mark.Purpose == purposeRestore {
-			m.reportProgress("analysing", 0, 0)
-			if err := m.analyseTables(ctx); err != nil {
+func (r *restoreRun) analyseAndReadInventory(ctx context.Context) (restored backup.Inventory, err error) {
+	b := r.archive.source.Backup
+	err = r.runAndAwaitWorkers(ctx, func(ctx context.Context) error {
+		if r.mark.Purpose == purposeRestore {
+			r.reportProgress("analysing", 0, 0)
+			if err := r.analyseTables(ctx); err != nil {
 				return err
 			}
 		}
-		return m.readInSnapshot(ctx, func(tx pgx.Tx) error {
+		return r.readInSnapshot(ctx, func(tx pgx.Tx) error {
 			restored, err = inventory.Read(ctx, tx, false, nil)
 			if err == nil {
-				uncounted := m.applyCopiedCountsAndHashes(restored.Tables)
-				err = inventory.CountRows(ctx, tx, uncounted, func(done, total int64) { m.reportProgress("comparing", done, total) })
+				uncounted := r.applyCopiedCountsAndHashes(restored.Tables)
+				err = inventory.CountRows(ctx, tx, uncounted, func(done, total int64) { r.reportProgress("comparing", done, total) })
 			}
 			if err == nil && len(b.Contents.ExtensionTables) > 0 {
 				err = inventory.CountExtensionRowsOmittingEmpty(ctx, tx, &restored)
@@ -61,17 +61,17 @@ func (m *restoreRun) analyseAndReadInventory(ctx context.Context) (restored back
 			if err != nil {
 				return err
 			}
-			return inventory.HashRows(ctx, tx, &restored, &b.Contents, func(done, total int64) { m.reportProgress("comparing all values", done, total) })
+			return inventory.HashRows(ctx, tx, &restored, &b.Contents, func(done, total int64) { r.reportProgress("comparing all values", done, total) })
 		})
 	})
 	return restored, err
 }
 
 // applyCopiedCountsAndHashes returns the tables that must still be counted.
-func (m *restoreRun) applyCopiedCountsAndHashes(tables []backup.Table) (uncountedTables []backup.Table) {
+func (r *restoreRun) applyCopiedCountsAndHashes(tables []backup.Table) (uncountedTables []backup.Table) {
 	counted := 0
 	for i, t := range tables {
-		if copied, ok := m.copiedTables[[2]string{t.Schema, t.Name}]; ok {
+		if copied, ok := r.copiedTables[[2]string{t.Schema, t.Name}]; ok {
 			tables[i].Rows, tables[i].Hash = copied.Rows, copied.Hash
 			tables[i], tables[counted] = tables[counted], tables[i]
 			counted++
@@ -81,8 +81,8 @@ func (m *restoreRun) applyCopiedCountsAndHashes(tables []backup.Table) (uncounte
 }
 
 // readInSnapshot calls do with a read-only transaction in the scratch database.
-func (d *scratchDatabase) readInSnapshot(ctx context.Context, do func(pgx.Tx) error) error {
-	conn, err := d.openSession(ctx, d.name)
+func (s *scratchDatabase) readInSnapshot(ctx context.Context, do func(pgx.Tx) error) error {
+	conn, err := s.openSession(ctx, s.name)
 	if err != nil {
 		return err
 	}
@@ -92,25 +92,25 @@ func (d *scratchDatabase) readInSnapshot(ctx context.Context, do func(pgx.Tx) er
 
 // addDifferences compares the inventories and adds all differences that the outcome does not contain yet. Missing rows
 // are worse than other differences, so they are listed separately.
-func (o *restoreOutcome) addDifferences(want, got backup.Inventory) {
+func (r *restoreOutcome) addDifferences(want, got backup.Inventory) {
 	rows := func(i backup.Inventory) backup.Inventory {
 		return backup.Inventory{Tables: i.Tables, Sequences: i.Sequences, LargeObjects: i.LargeObjects}
 	}
-	o.incompleteTables = append(o.incompleteTables, inventory.Compare(rows(want), rows(got), o.refusedTables...)...)
+	r.incompleteTables = append(r.incompleteTables, inventory.Compare(rows(want), rows(got), r.refusedTables...)...)
 	// The extension itself may have inserted the rows.
 	notRestored := slices.DeleteFunc(slices.Clone(want.ExtensionTables), func(w backup.Table) bool {
 		hasSameCount := func(g backup.Table) bool { return g.NameWithRowCount() == w.NameWithRowCount() }
 		return w.CountError == "" && slices.ContainsFunc(got.ExtensionTables, hasSameCount)
 	})
-	o.excludedRows = backup.Inventory{ExtensionTables: notRestored}.DescribeExcludedExtensionRows()
+	r.excludedRows = backup.Inventory{ExtensionTables: notRestored}.DescribeExcludedExtensionRows()
 	objects := func(i backup.Inventory) backup.Inventory {
 		return backup.Inventory{Extensions: i.Extensions, ObjectCounts: i.ObjectCounts, ObjectDigests: i.ObjectDigests}
 	}
-	if len(o.incompleteObjects) == 0 { // otherwise the incomplete objects explain the differences
-		o.differences = inventory.Compare(objects(want), objects(got))
+	if len(r.incompleteObjects) == 0 { // otherwise the incomplete objects explain the differences
+		r.differences = inventory.Compare(objects(want), objects(got))
 	}
-	o.incompleteObjects = append(o.incompleteObjects, inventory.FindRecomputedObjects(want, got)...)
+	r.incompleteObjects = append(r.incompleteObjects, inventory.FindRecomputedObjects(want, got)...)
 	if uncompared := want.DescribeUncomparedValues(); uncompared != "" {
-		o.notes = append(o.notes, uncompared)
+		r.notes = append(r.notes, uncompared)
 	}
 }

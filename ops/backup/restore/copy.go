@@ -39,7 +39,7 @@ type restoreRun struct {
 	isArchiveScanned      atomic.Bool                // all tables with rows are tasks
 
 	mu               sync.Mutex
-	progress         Progress
+	progress         ops.Progress
 	restoredEntries  map[int]bool               // by entry ID
 	copiedTables     map[[2]string]backup.Table // by schema and name, with only the rows that the server has reported for COPY, and sometimes their hash
 	refusedTables    []*dumpfile.Entry
@@ -55,29 +55,29 @@ type restoreRun struct {
 
 // newRun opens the sessions of a restore. Their number depends on the size of the database and on the server's free
 // connections.
-func (d *scratchDatabase) newRun(
-	ctx context.Context, a *archive, withoutOwners bool, omits func(*dumpfile.Entry) bool, progress Progress,
+func (s *scratchDatabase) newRun(
+	ctx context.Context, a *archive, withoutOwners bool, omits func(*dumpfile.Entry) bool, progress ops.Progress,
 ) (*restoreRun, error) {
 	m := &restoreRun{
-		scratchDatabase: d, archive: a, withoutOwners: withoutOwners, shouldOmit: omits, progress: progress, restoredEntries: map[int]bool{},
+		scratchDatabase: s, archive: a, withoutOwners: withoutOwners, shouldOmit: omits, progress: progress, restoredEntries: map[int]bool{},
 		savedTables: map[[2]string]backup.Table{}, copiedTables: map[[2]string]backup.Table{},
 	}
 	for _, t := range a.source.Backup.Contents.Tables {
 		m.totalRows += t.Rows
 		m.savedTables[[2]string{t.Schema, t.Name}] = t
 	}
-	sessions, err := d.chooseSessionCount(ctx, a.source.Backup.Server.Bytes)
+	sessions, err := s.chooseSessionCount(ctx, a.source.Backup.Server.Bytes)
 	if a.stream != nil {
 		sessions = 1
 	}
 	m.idleSessions = make(chan *pgx.Conn, sessions)
-	m.usesAllProcessors = d.isLocal() && sessions >= runtime.NumCPU()
+	m.usesAllProcessors = s.isLocal() && sessions >= runtime.NumCPU()
 	// Without search_path, since the scripts of extensions need the search path of the database.
-	serverCopy := *d.server
+	serverCopy := *s.server
 	serverCopy.options.Settings = maps.Clone(sessionSettings)
 	delete(serverCopy.options.Settings, "search_path")
 	for n := 0; n < sessions && err == nil; n++ {
-		m.mainSession, err = serverCopy.openSession(ctx, d.name)
+		m.mainSession, err = serverCopy.openSession(ctx, s.name)
 		if err != nil {
 			break
 		}
@@ -96,47 +96,47 @@ func (d *scratchDatabase) newRun(
 
 // copyAllData copies all rows and large objects while the archive still arrives. It builds the indexes of a table as
 // soon as the table has its rows. extensionData has the entries whose tables an extension may have filled already.
-func (m *restoreRun) copyAllData(ctx context.Context, indexes map[int][]entryScript, extensionData map[int]bool) error {
-	defer m.isArchiveScanned.Store(true)
-	for copied := 0; m.selectedTables == nil || copied < len(m.selectedTables); {
-		e, err := m.archive.nextData()
+func (r *restoreRun) copyAllData(ctx context.Context, indexes map[int][]entryScript, extensionData map[int]bool) error {
+	defer r.isArchiveScanned.Store(true)
+	for copied := 0; r.selectedTables == nil || copied < len(r.selectedTables); {
+		e, err := r.archive.nextData()
 		if errors.Is(err, io.EOF) {
 			return nil
 		}
 		if err != nil {
-			return m.archive.explainReadError(err)
+			return r.archive.explainReadError(err)
 		}
-		if m.shouldOmit(e) {
+		if r.shouldOmit(e) {
 			continue
 		}
 		copied++
-		data := m.archive.openCurrentData(e)
+		data := r.archive.openCurrentData(e)
 		load := func(conn *pgx.Conn) error {
 			if e.Kind == dumpfile.KindLargeObjects {
-				return m.copyLargeObjects(ctx, conn, e, data)
+				return r.copyLargeObjects(ctx, conn, e, data)
 			}
 			ops.MarkCrashPoint(ctx, "copying a table")
-			err := m.copyTable(ctx, conn, e, data, "", !extensionData[e.ID])
+			err := r.copyTable(ctx, conn, e, data, "", !extensionData[e.ID])
 			if err == nil {
-				err = m.buildConstraintsThenIndexes(ctx, conn, indexes[e.ID])
-				m.startHashingIfLarge(ctx, e)
+				err = r.buildConstraintsThenIndexes(ctx, conn, indexes[e.ID])
+				r.startHashingIfLarge(ctx, e)
 				return err
 			}
 			if isServerFailure(err) {
 				return err
 			}
-			m.mu.Lock()
-			defer m.mu.Unlock()
-			m.refusedTables = append(m.refusedTables, e)
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			r.refusedTables = append(r.refusedTables, e)
 			return nil
 		}
-		if m.archive.stream == nil {
-			m.runInIdleSession(ctx, load)
+		if r.archive.stream == nil {
+			r.runInIdleSession(ctx, load)
 			continue
 		}
-		conn := <-m.idleSessions // the data of a stream can be read only once, so wait for them
+		conn := <-r.idleSessions // the data of a stream can be read only once, so wait for them
 		err = load(conn)
-		m.idleSessions <- conn
+		r.idleSessions <- conn
 		if err != nil {
 			return err
 		}
@@ -145,31 +145,31 @@ func (m *restoreRun) copyAllData(ctx context.Context, indexes map[int][]entryScr
 }
 
 // addCopiedRows adds to the number of copied rows and reports the progress.
-func (m *restoreRun) addCopiedRows(rows int64) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.copiedRows += rows
-	m.progress("copying rows", min(m.copiedRows, m.totalRows), m.totalRows)
+func (r *restoreRun) addCopiedRows(rows int64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.copiedRows += rows
+	r.progress("copying rows", min(r.copiedRows, r.totalRows), r.totalRows)
 }
 
 // reportProgress calls the progress function, but never twice at the same time.
-func (m *restoreRun) reportProgress(phase string, done, total int64) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.progress(phase, done, total)
+func (r *restoreRun) reportProgress(phase string, done, total int64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.progress(phase, done, total)
 }
 
 // largeObjectPartSize is the number of bytes in one write to a large object.
 const largeObjectPartSize = 1 << 20
 
 // copyLargeObjects writes the contents of large objects that already exist.
-func (m *restoreRun) copyLargeObjects(ctx context.Context, conn *pgx.Conn, e *dumpfile.Entry, data io.Reader) error {
+func (r *restoreRun) copyLargeObjects(ctx context.Context, conn *pgx.Conn, e *dumpfile.Entry, data io.Reader) error {
 	if _, err := conn.Exec(ctx, "BEGIN"); err != nil {
 		return err
 	}
 	part := make([]byte, largeObjectPartSize)
 	var writeErr error
-	err := m.archive.ReadLargeObjects(data, func(oid uint32, content io.Reader) error {
+	err := r.archive.ReadLargeObjects(data, func(oid uint32, content io.Reader) error {
 		for offset := 0; ; {
 			n, err := io.ReadFull(content, part)
 			if n > 0 && writeErr == nil {
@@ -185,7 +185,7 @@ func (m *restoreRun) copyLargeObjects(ctx context.Context, conn *pgx.Conn, e *du
 		}
 	})
 	if err != nil {
-		return m.archive.explainReadError(err)
+		return r.archive.explainReadError(err)
 	}
 	if writeErr == nil {
 		_, writeErr = conn.Exec(ctx, "COMMIT")
@@ -195,17 +195,17 @@ func (m *restoreRun) copyLargeObjects(ctx context.Context, conn *pgx.Conn, e *du
 
 // buildConstraintsThenIndexes builds the indexes of a table that has its rows. It adds constraints first and one after another,
 // because each of them locks the table.
-func (m *restoreRun) buildConstraintsThenIndexes(ctx context.Context, conn *pgx.Conn, scripts []entryScript) error {
+func (r *restoreRun) buildConstraintsThenIndexes(ctx context.Context, conn *pgx.Conn, scripts []entryScript) error {
 	for _, script := range scripts {
 		if script.Kind == "CONSTRAINT" {
-			if err := m.tryRestoreEntry(ctx, conn, script); err != nil {
+			if err := r.tryRestoreEntry(ctx, conn, script); err != nil {
 				return err
 			}
 		}
 	}
 	for _, script := range scripts {
 		if script.Kind != "CONSTRAINT" {
-			m.runInIdleSession(ctx, func(conn *pgx.Conn) error { return m.tryRestoreEntry(ctx, conn, script) })
+			r.runInIdleSession(ctx, func(conn *pgx.Conn) error { return r.tryRestoreEntry(ctx, conn, script) })
 		}
 	}
 	return nil
@@ -213,21 +213,21 @@ func (m *restoreRun) buildConstraintsThenIndexes(ctx context.Context, conn *pgx.
 
 // tryRestoreEntry restores an entry with the same statements as pg_restore, in one transaction. If PostgreSQL rejects them, it
 // returns no error, because retryEntries tries the entry again later.
-func (m *restoreRun) tryRestoreEntry(ctx context.Context, conn *pgx.Conn, script entryScript) error {
+func (r *restoreRun) tryRestoreEntry(ctx context.Context, conn *pgx.Conn, script entryScript) error {
 	ops.MarkCrashPoint(ctx, "filling")
-	if _, err := conn.Exec(ctx, m.limitWorkersSQL()+script.placementSQL+strings.Join(script.statements, "\n")+"\n"+script.ownerSQL); err != nil {
+	if _, err := conn.Exec(ctx, r.limitWorkersSQL()+script.placementSQL+strings.Join(script.statements, "\n")+"\n"+script.ownerSQL); err != nil {
 		if isServerFailure(err) {
 			return err
 		}
 		return nil
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.restoredEntries[script.ID] = true
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.restoredEntries[script.ID] = true
 	if slices.Contains(slowKinds, script.Kind) {
-		m.builtCount++
-		if m.copiedRows >= m.totalRows {
-			m.progress("building indexes and constraints", m.builtCount, m.buildTotal)
+		r.builtCount++
+		if r.copiedRows >= r.totalRows {
+			r.progress("building indexes and constraints", r.builtCount, r.buildTotal)
 		}
 	}
 	return nil

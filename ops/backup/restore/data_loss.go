@@ -52,7 +52,7 @@ func estimateRows(ctx context.Context, tx pgx.Tx, tables []backup.Table) error {
 
 // compareTablesWithBackup finds the tables that the backup lacks or has with another number of rows. Only the first exactlyCounted
 // tables of live have exact row counts.
-func (l *DataLoss) compareTablesWithBackup(saved, live backup.Inventory, exactlyCounted int) {
+func (d *DataLoss) compareTablesWithBackup(saved, live backup.Inventory, exactlyCounted int) {
 	hasEqualTotal := inventory.PartitionsWithEqualParentTotal(saved.Tables, live.Tables)
 	backupRows := map[[2]string]int64{}
 	for _, t := range saved.Tables {
@@ -62,22 +62,22 @@ func (l *DataLoss) compareTablesWithBackup(saved, live backup.Inventory, exactly
 		name := ops.PrintableName(t.Schema) + "." + ops.PrintableName(t.Name)
 		rows, exists := backupRows[[2]string{t.Schema, t.Name}]
 		if !exists {
-			l.MissingTables = append(l.MissingTables, name)
+			d.MissingTables = append(d.MissingTables, name)
 		} else if rows != t.Rows && !hasEqualTotal[name] {
-			l.ChangedTables = append(l.ChangedTables, TableChange{Name: name, BackupRows: rows, LiveRows: t.Rows, IsEstimate: i >= exactlyCounted})
+			d.ChangedTables = append(d.ChangedTables, TableChange{Name: name, BackupRows: rows, LiveRows: t.Rows, IsEstimate: i >= exactlyCounted})
 		}
 	}
-	slices.Sort(l.MissingTables)
-	slices.SortStableFunc(l.ChangedTables, func(a, b TableChange) int { return cmp.Compare(b.difference(), a.difference()) })
-	l.ChangedTables = truncateList(l.ChangedTables)
-	l.MissingTables = truncateList(l.MissingTables)
+	slices.Sort(d.MissingTables)
+	slices.SortStableFunc(d.ChangedTables, func(a, b TableChange) int { return cmp.Compare(b.difference(), a.difference()) })
+	d.ChangedTables = truncateList(d.ChangedTables)
+	d.MissingTables = truncateList(d.MissingTables)
 }
 
-func (c TableChange) difference() int64 {
-	if c.LiveRows == unknownRows {
+func (t TableChange) difference() int64 {
+	if t.LiveRows == unknownRows {
 		return 0
 	}
-	return max(c.LiveRows-c.BackupRows, c.BackupRows-c.LiveRows)
+	return max(t.LiveRows-t.BackupRows, t.BackupRows-t.LiveRows)
 }
 
 // maxListed limits the number of tables or sessions in a preview.

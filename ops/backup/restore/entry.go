@@ -76,8 +76,8 @@ func readApplicationSearchPath(ctx context.Context, conn *pgx.Conn, properties b
 
 // execWithSearchPath runs statements in one transaction. A path that is not empty is the application's search path, in which
 // functions of the backup may find names without a schema.
-func (m *restoreRun) execWithSearchPath(ctx context.Context, sql, path string) error {
-	_, err := m.mainSession.Exec(ctx, strings.TrimPrefix(setSearchPathSQL(path)+"; ", "; ")+sql)
+func (r *restoreRun) execWithSearchPath(ctx context.Context, sql, path string) error {
+	_, err := r.mainSession.Exec(ctx, strings.TrimPrefix(setSearchPathSQL(path)+"; ", "; ")+sql)
 	return err
 }
 
@@ -91,9 +91,9 @@ func setSearchPathSQL(path string) string {
 }
 
 // retryEntries restores entries and repeats the failed ones until no more succeed, since one entry may need another.
-func (m *restoreRun) retryEntries(ctx context.Context, scripts []entryScript) (err error) {
+func (r *restoreRun) retryEntries(ctx context.Context, scripts []entryScript) (err error) {
 	for len(scripts) > 0 {
-		m.applicationSearchPath, err = readApplicationSearchPath(ctx, m.mainSession, m.archive.source.Backup.DatabaseProperties)
+		r.applicationSearchPath, err = readApplicationSearchPath(ctx, r.mainSession, r.archive.source.Backup.DatabaseProperties)
 		if err != nil {
 			return err
 		}
@@ -101,7 +101,7 @@ func (m *restoreRun) retryEntries(ctx context.Context, scripts []entryScript) (e
 		var incomplete []backup.IncompleteObject
 		for _, script := range scripts {
 			ops.MarkCrashPoint(ctx, "filling")
-			failed, err := m.restoreEntry(ctx, script)
+			failed, err := r.restoreEntry(ctx, script)
 			if err != nil {
 				return err
 			}
@@ -119,10 +119,10 @@ func (m *restoreRun) retryEntries(ctx context.Context, scripts []entryScript) (e
 			incomplete = append(incomplete, failed...)
 		}
 		if len(failedScripts) == len(scripts) { // none can be created completely
-			failedScripts = m.createBareTables(ctx, scripts)
+			failedScripts = r.createBareTables(ctx, scripts)
 		}
 		if len(failedScripts) == len(scripts) {
-			m.outcome.incompleteObjects = append(m.outcome.incompleteObjects, incomplete...)
+			r.outcome.incompleteObjects = append(r.outcome.incompleteObjects, incomplete...)
 			return nil
 		}
 		scripts = failedScripts
@@ -147,9 +147,9 @@ var addConstraintPattern = lazyregexp.New(`(?s)^ALTER (?:TABLE|DOMAIN) .* ADD CO
 
 // restoreEntry restores one entry in any possible way, and returns the parts that are incomplete. It returns an error
 // only if the server fails.
-func (m *restoreRun) restoreEntry(ctx context.Context, script entryScript) (incomplete []backup.IncompleteObject, err error) {
+func (r *restoreRun) restoreEntry(ctx context.Context, script entryScript) (incomplete []backup.IncompleteObject, err error) {
 	for _, sql := range script.statements {
-		object, err := m.runStatementWithFallbacks(ctx, script, sql)
+		object, err := r.runStatementWithFallbacks(ctx, script, sql)
 		if err != nil {
 			return nil, err
 		}
@@ -161,13 +161,13 @@ func (m *restoreRun) restoreEntry(ctx context.Context, script entryScript) (inco
 	if script.ownerSQL == "" || isLeftOut {
 		return incomplete, nil
 	}
-	ownerErr := m.changeOwner(ctx, script)
+	ownerErr := r.changeOwner(ctx, script)
 	if isServerFailure(ownerErr) {
 		return nil, ownerErr
 	}
 	if ownerErr != nil {
-		state := "owned by " + ops.PrintableName(m.Role)
-		m.outcome.incompleteObjects = append(m.outcome.incompleteObjects, newIncompleteObject(script.displayName(), state, script.ownerSQL, ownerErr))
+		state := "owned by " + ops.PrintableName(r.Role)
+		r.outcome.incompleteObjects = append(r.outcome.incompleteObjects, newIncompleteObject(script.displayName(), state, script.ownerSQL, ownerErr))
 	}
 	return incomplete, nil
 }
@@ -178,23 +178,23 @@ const stateLeftOut = "left out"
 // runStatementWithFallbacks runs one statement of an entry. If PostgreSQL rejects the statement, runStatementWithFallbacks tries it
 // without the tablespace, with the application's search path, with another collation, and without checking existing
 // rows. It returns nil if the object is complete.
-func (m *restoreRun) runStatementWithFallbacks(ctx context.Context, script entryScript, sql string) (*backup.IncompleteObject, error) {
-	failure := m.execWithSearchPath(ctx, script.placementSQL+sql, "")
+func (r *restoreRun) runStatementWithFallbacks(ctx context.Context, script entryScript, sql string) (*backup.IncompleteObject, error) {
+	failure := r.execWithSearchPath(ctx, script.placementSQL+sql, "")
 	if failure != nil && script.placementSQL != "" && !isServerFailure(failure) {
-		failure = m.execWithSearchPath(ctx, sql, "")
+		failure = r.execWithSearchPath(ctx, sql, "")
 	}
-	mayNeedPath := slices.Contains(undefinedNameCodes, connect.SQLState(failure)) && m.applicationSearchPath != ""
-	if mayNeedPath && m.execWithSearchPath(ctx, sql, m.applicationSearchPath) == nil {
-		m.addSearchPathNote(ctx, script.displayName(), sql)
+	mayNeedPath := slices.Contains(undefinedNameCodes, connect.SQLState(failure)) && r.applicationSearchPath != ""
+	if mayNeedPath && r.execWithSearchPath(ctx, sql, r.applicationSearchPath) == nil {
+		r.addSearchPathNote(ctx, script.displayName(), sql)
 		return nil, nil
 	}
-	if m.createWithNearestCollation(ctx, sql, failure) || m.createWithImmutableFunctions(ctx, sql, failure) {
+	if r.createWithNearestCollation(ctx, sql, failure) || r.createWithImmutableFunctions(ctx, sql, failure) {
 		return nil, nil
 	}
 	state := cmp.Or(script.failedState, stateLeftOut)
 	code := connect.SQLState(failure)
 	isViolated := code == pgerrcode.ForeignKeyViolation || code == pgerrcode.CheckViolation
-	if isViolated && addConstraintPattern.MatchString(sql) && m.execWithSearchPath(ctx, strings.TrimSuffix(sql, ";")+" NOT VALID;", "") == nil {
+	if isViolated && addConstraintPattern.MatchString(sql) && r.execWithSearchPath(ctx, strings.TrimSuffix(sql, ";")+" NOT VALID;", "") == nil {
 		state = stateNotValidated
 		sql = validateConstraintSQL(sql)
 	}
@@ -210,11 +210,11 @@ func (m *restoreRun) runStatementWithFallbacks(ctx context.Context, script entry
 	case isGrant || isColumnChange:
 		state = "not as it was"
 	case strings.HasPrefix(sql, alterLargeObject):
-		state = "owned by " + ops.PrintableName(m.Role)
+		state = "owned by " + ops.PrintableName(r.Role)
 	}
 	object := newIncompleteObject(script.displayName(), state, sql, failure)
 	if mayNeedPath {
-		object.CauseFixSQL = m.buildFunctionFixSQL(ctx, sql)
+		object.CauseFixSQL = r.buildFunctionFixSQL(ctx, sql)
 	}
 	object.IsExtension = script.Kind == "EXTENSION"
 	// A constraint that existing rows violate did not protect the data before either.
@@ -224,8 +224,8 @@ func (m *restoreRun) runStatementWithFallbacks(ctx context.Context, script entry
 
 // changeOwner gives an object to its owner. PostgreSQL allows that only if the owner may create objects in the schema,
 // which may have changed since the object was created. changeOwner then grants this privilege for a moment.
-func (m *restoreRun) changeOwner(ctx context.Context, script entryScript) error {
-	failure := m.execWithSearchPath(ctx, script.ownerSQL, "")
+func (r *restoreRun) changeOwner(ctx context.Context, script entryScript) error {
+	failure := r.execWithSearchPath(ctx, script.ownerSQL, "")
 	const ownerClause = " OWNER TO "
 	ownerIndex := strings.LastIndex(script.ownerSQL, ownerClause)
 	if connect.SQLState(failure) != pgerrcode.InsufficientPrivilege || script.Schema == "" || ownerIndex < 0 {
@@ -233,7 +233,7 @@ func (m *restoreRun) changeOwner(ctx context.Context, script entryScript) error 
 	}
 	owner := strings.TrimSuffix(script.ownerSQL[ownerIndex+len(ownerClause):], ";")
 	privilege := " CREATE ON SCHEMA " + connect.QuoteIdent(script.Schema)
-	if m.execWithSearchPath(ctx, "GRANT"+privilege+" TO "+owner+"; "+script.ownerSQL+" REVOKE"+privilege+" FROM "+owner, "") == nil {
+	if r.execWithSearchPath(ctx, "GRANT"+privilege+" TO "+owner+"; "+script.ownerSQL+" REVOKE"+privilege+" FROM "+owner, "") == nil {
 		return nil
 	}
 	return failure
@@ -241,9 +241,9 @@ func (m *restoreRun) changeOwner(ctx context.Context, script entryScript) error 
 
 // isConsequenceOfMissingObject reports whether a comment or privilege failed only because its object is missing. The outcome names
 // that object already.
-func (p entryScript) isConsequenceOfMissingObject(failure error) bool {
+func (e entryScript) isConsequenceOfMissingObject(failure error) bool {
 	missingObjectCodes := []string{pgerrcode.UndefinedTable, pgerrcode.UndefinedFunction, pgerrcode.InvalidSchemaName}
-	return (p.Kind == "ACL" || p.Kind == "COMMENT") && slices.Contains(missingObjectCodes, connect.SQLState(failure))
+	return (e.Kind == "ACL" || e.Kind == "COMMENT") && slices.Contains(missingObjectCodes, connect.SQLState(failure))
 }
 
 // namedConstraintPattern matches the beginning of a statement that adds a constraint. Its groups are the ALTER
@@ -287,20 +287,20 @@ const fixFunctionsSQL = `SELECT coalesce(string_agg(format('ALTER FUNCTION %s SE
 			FROM pg_class v WHERE relkind = 'm' AND $1 LIKE 'REFRESH MATERIALIZED VIEW %' || v.oid::regclass || '%')) > 0`
 
 // buildFunctionFixSQL returns the SQL that fixes the functions of an object that failed because of names without a schema.
-func (m *restoreRun) buildFunctionFixSQL(ctx context.Context, sql string) (fix string) {
+func (r *restoreRun) buildFunctionFixSQL(ctx context.Context, sql string) (fix string) {
 	// An error is ignored: the object is then reported without a fix.
-	_ = m.mainSession.QueryRow(ctx, fixFunctionsSQL, sql, m.applicationSearchPath).Scan(&fix)
+	_ = r.mainSession.QueryRow(ctx, fixFunctionsSQL, sql, r.applicationSearchPath).Scan(&fix)
 	return fix
 }
 
 // addSearchPathNote adds a note about an object that pg_restore could not create, with a fix.
-func (m *restoreRun) addSearchPathNote(ctx context.Context, object, sql string) {
+func (r *restoreRun) addSearchPathNote(ctx context.Context, object, sql string) {
 	note := fmt.Sprintf("The %s needs the application's search path, which pg_restore does not have. "+
 		"A function uses a name without its schema.", object)
-	if fix := m.buildFunctionFixSQL(ctx, sql); fix != "" {
+	if fix := r.buildFunctionFixSQL(ctx, sql); fix != "" {
 		note += " Run this in the live database: " + fix
 	}
-	if !slices.Contains(m.outcome.notes, note) { // a table can need it for its columns and for its rows
-		m.outcome.notes = append(m.outcome.notes, note)
+	if !slices.Contains(r.outcome.notes, note) { // a table can need it for its columns and for its rows
+		r.outcome.notes = append(r.outcome.notes, note)
 	}
 }

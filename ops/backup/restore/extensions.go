@@ -11,13 +11,13 @@ import (
 
 // findExtensionData returns the data entries whose tables an extension creates. pg_dump does not dump such a table, but
 // its configuration rows.
-func (m *restoreRun) findExtensionData() (dataEntryIDs map[int]bool) {
+func (r *restoreRun) findExtensionData() (dataEntryIDs map[int]bool) {
 	isDumped := map[[2]string]bool{}
 	extensionData := map[int]bool{}
-	for _, e := range m.archive.Entries { // the archive has tables before their data
+	for _, e := range r.archive.Entries { // the archive has tables before their data
 		name := [2]string{e.Schema, e.Name}
 		isDumped[name] = isDumped[name] || e.Kind == "TABLE"
-		if e.Kind == dumpfile.KindTableData && !isDumped[name] && !m.shouldOmit(e) {
+		if e.Kind == dumpfile.KindTableData && !isDumped[name] && !r.shouldOmit(e) {
 			extensionData[e.ID] = true
 		}
 	}
@@ -34,15 +34,15 @@ const deleteExtensionRowsSQL = `SELECT format('DELETE FROM %s %s', c.oid::regcla
 
 // deleteExtensionRows deletes the rows that an extension has just inserted and the backup contains, too. If some of
 // them cannot be deleted, the conflicting rows of the backup will be rejected and reported.
-func (m *restoreRun) deleteExtensionRows(ctx context.Context, dataEntryIDs map[int]bool) error {
+func (r *restoreRun) deleteExtensionRows(ctx context.Context, dataEntryIDs map[int]bool) error {
 	var names []string
 	for id := range dataEntryIDs {
-		names = append(names, m.archive.Tables[id].Schema+" "+m.archive.Tables[id].Name)
+		names = append(names, r.archive.Tables[id].Schema+" "+r.archive.Tables[id].Name)
 	}
-	rows, _ := m.mainSession.Query(ctx, deleteExtensionRowsSQL, names, m.IsSuperuser) // CollectRows has its error
+	rows, _ := r.mainSession.Query(ctx, deleteExtensionRowsSQL, names, r.IsSuperuser) // CollectRows has its error
 	statements, err := pgx.CollectRows(rows, pgx.RowTo[string])
 	prefix := ""
-	if m.IsSuperuser { // disables the extension's triggers and foreign keys
+	if r.IsSuperuser { // disables the extension's triggers and foreign keys
 		prefix = "SET LOCAL session_replication_role = replica; "
 	}
 	// Repeat while statements succeed, because rows of one table may refer to rows of another.
@@ -52,7 +52,7 @@ func (m *restoreRun) deleteExtensionRows(ctx context.Context, dataEntryIDs map[i
 			if err != nil {
 				return false
 			}
-			deleteErr := m.execWithSearchPath(ctx, prefix+sql, "")
+			deleteErr := r.execWithSearchPath(ctx, prefix+sql, "")
 			if isServerFailure(deleteErr) {
 				err = deleteErr
 				return false

@@ -62,21 +62,21 @@ type growingFileReader struct {
 	offset int64
 }
 
-func (f *growingFileReader) Read(p []byte) (int, error) {
-	f.mu.Lock()
-	for f.offset == f.size && !f.isComplete {
-		f.changed.Wait()
+func (g *growingFileReader) Read(p []byte) (int, error) {
+	g.mu.Lock()
+	for g.offset == g.size && !g.isComplete {
+		g.changed.Wait()
 	}
-	available := f.size - f.offset
-	err := f.err
-	f.mu.Unlock()
+	available := g.size - g.offset
+	err := g.err
+	g.mu.Unlock()
 	switch {
 	case err != nil:
 		return 0, err
 	case available == 0:
 		return 0, io.EOF
 	}
-	n, err := f.file.ReadAt(p[:min(int64(len(p)), available)], f.offset)
-	f.offset += int64(n)
+	n, err := g.file.ReadAt(p[:min(int64(len(p)), available)], g.offset)
+	g.offset += int64(n)
 	return n, err
 }

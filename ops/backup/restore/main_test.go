@@ -124,11 +124,11 @@ func (m memory) Location() string { return "memory" }
 func (m memory) Close() error { return nil }
 
 // These are short forms for the most frequent operations in tests.
-func Into(ctx context.Context, s Source, t Target, progress Progress) (Report, error) {
+func Into(ctx context.Context, s Source, t Target, progress ops.Progress) (Report, error) {
 	return Restore(ctx, s, t, progress)
 }
 
-func Over(ctx context.Context, s Source, t Target, progress Progress) (Report, error) {
+func Over(ctx context.Context, s Source, t Target, progress ops.Progress) (Report, error) {
 	t.ReplacesLive = true
 	return Restore(ctx, s, t, progress)
 }

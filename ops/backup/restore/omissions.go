@@ -13,7 +13,6 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/dumpfile"
-	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
 // omissions decides which entries cannot or need not be restored on this server.
@@ -33,9 +32,9 @@ type omissions struct {
 var singleDatabaseExtensions = map[string]string{"pg_cron": "cron"}
 
 // isOfSingleDatabaseExtension reports whether an entry belongs to an omitted extension in singleDatabaseExtensions.
-func (l omissions) isOfSingleDatabaseExtension(e *dumpfile.Entry) bool {
+func (o omissions) isOfSingleDatabaseExtension(e *dumpfile.Entry) bool {
 	for name, schema := range singleDatabaseExtensions {
-		if _, isOmitted := l.extensions[name]; isOmitted && (e.Schema == schema || e.Name == "SCHEMA "+schema) {
+		if _, isOmitted := o.extensions[name]; isOmitted && (e.Schema == schema || e.Name == "SCHEMA "+schema) {
 			return true
 		}
 	}
@@ -53,53 +52,53 @@ func subjectKind(e *dumpfile.Entry) string {
 	return ""
 }
 
-func (l omissions) shouldOmit(e *dumpfile.Entry) bool {
+func (o omissions) shouldOmit(e *dumpfile.Entry) bool {
 	switch e.Kind {
 	case "DATABASE", "DATABASE PROPERTIES", "ENCODING", "STDSTRINGS", "SEARCHPATH": // applyProperties sets these
 		return true
 	case dumpfile.KindTableData, "SEQUENCE SET", "ACL":
-		return l.isOfSingleDatabaseExtension(e) || subjectKind(e) == "DATABASE"
+		return o.isOfSingleDatabaseExtension(e) || subjectKind(e) == "DATABASE"
 	case "EXTENSION":
 		return singleDatabaseExtensions[e.Name] != ""
 	case "COMMENT", "SECURITY LABEL":
 		kind := subjectKind(e)
 		// Creating an extension also writes its comment, which only its owner may change.
-		return kind == "EXTENSION" || l.shouldOmit(&dumpfile.Entry{Kind: kind})
+		return kind == "EXTENSION" || o.shouldOmit(&dumpfile.Entry{Kind: kind})
 	case "SUBSCRIPTION", "SUBSCRIPTION TABLE": // two databases would receive the same changes
 		return true
 	case "PUBLICATION", "PUBLICATION TABLE", "PUBLICATION TABLES IN SCHEMA":
-		return l.isScratch || l.omitsPublications
+		return o.isScratch || o.omitsPublications
 	case "DEFAULT ACL":
-		return !l.isSuperuser && (l.isScratch || l.foreignRoles[e.Owner]) // only members may change a role's default privileges
+		return !o.isSuperuser && (o.isScratch || o.foreignRoles[e.Owner]) // only members may change a role's default privileges
 	case "POLICY", "USER MAPPING":
-		return l.isScratch && len(l.missingRoles) > 0
+		return o.isScratch && len(o.missingRoles) > 0
 	}
 	return false
 }
 
 // detectForeignPublications sets omitsPublications, for which the archive's table of contents is needed.
-func (l *omissions) detectForeignPublications(entries []*dumpfile.Entry) {
+func (o *omissions) detectForeignPublications(entries []*dumpfile.Entry) {
 	for _, e := range entries {
-		isForeign := !l.isSuperuser && l.foreignRoles[e.Owner]
+		isForeign := !o.isSuperuser && o.foreignRoles[e.Owner]
 		if e.Kind == "PUBLICATION" && isForeign {
-			l.omitsPublications = true
+			o.omitsPublications = true
 		}
 	}
 }
 
 // omissionNotes returns a sentence about each omission that people should know.
-func (l omissions) omissionNotes(entries []*dumpfile.Entry) (notes []string) {
+func (o omissions) omissionNotes(entries []*dumpfile.Entry) (notes []string) {
 	for _, e := range entries {
-		if !l.shouldOmit(e) {
+		if !o.shouldOmit(e) {
 			continue
 		}
 		name := ops.PrintableName(e.Name)
 		switch {
 		case e.Kind == "EXTENSION":
 			notes = append(notes, "Not restored: the extension "+name+", "+jobsOmittedReason+".")
-		case e.Kind == "PUBLICATION" && !l.isScratch:
+		case e.Kind == "PUBLICATION" && !o.isScratch:
 			notes = append(notes, "Not restored: the publication "+name+". One publication belongs to a role that dbbot's role is not a member of.")
-		case e.Kind == "DEFAULT ACL" && !l.isScratch:
+		case e.Kind == "DEFAULT ACL" && !o.isScratch:
 			notes = append(notes, "Not restored: the default privileges of "+ops.PrintableName(e.Owner)+", because dbbot's role is not a member of it.")
 		case e.Kind == "SUBSCRIPTION":
 			notes = append(notes, "Not restored: the subscription "+name+", because two databases would receive the same changes.")
@@ -117,7 +116,7 @@ const jobsOmittedReason = "with its jobs, because only one database of a server 
 
 // expectedInventory returns the part of a backup's inventory that a restore should produce. Definitions can only be
 // compared between servers of the same major version.
-func (l omissions) expectedInventory(saved backup.Inventory, entries []*dumpfile.Entry, sameMajor bool) backup.Inventory {
+func (o omissions) expectedInventory(saved backup.Inventory, entries []*dumpfile.Entry, sameMajor bool) backup.Inventory {
 	want := saved
 	want.ObjectCounts = maps.Clone(saved.ObjectCounts)
 	want.ObjectDigests = maps.Clone(saved.ObjectDigests)
@@ -125,7 +124,7 @@ func (l omissions) expectedInventory(saved backup.Inventory, entries []*dumpfile
 		want.ObjectDigests = nil
 	}
 	for _, e := range entries {
-		if l.shouldOmit(e) {
+		if o.shouldOmit(e) {
 			delete(want.ObjectCounts, inventoryKinds[e.Kind])
 			delete(want.ObjectDigests, inventoryKinds[e.Kind])
 		}
@@ -188,7 +187,7 @@ func omittedCronJob(job map[string]string) backup.IncompleteObject {
 	return backup.IncompleteObject{
 		Object: "pg_cron job " + ops.PrintableName(name), State: "left out",
 		RepairSQL: fmt.Sprintf("SELECT cron.schedule_in_database(%s, %s, %s, %s, %s, %s);",
-			connect.QuoteLiteral(name), connect.QuoteLiteral(job["schedule"]), connect.QuoteLiteral(job["command"]),
-			connect.QuoteLiteral(job["database"]), connect.QuoteLiteral(job["username"]), active),
+			ops.QuoteLiteral(name), ops.QuoteLiteral(job["schedule"]), ops.QuoteLiteral(job["command"]),
+			ops.QuoteLiteral(job["database"]), ops.QuoteLiteral(job["username"]), active),
 	}
 }

@@ -59,31 +59,31 @@ func phaseOf(e *dumpfile.Entry, isAfterRows bool) int {
 
 // buildScriptsByPhase returns the scripts of all entries except data, by phase. tableIndexes has those indexes that need only
 // the rows of one table, by the ID of the table's data entry.
-func (m *restoreRun) buildScriptsByPhase() (phases [phaseCount][]entryScript, tableIndexes map[int][]entryScript) {
+func (r *restoreRun) buildScriptsByPhase() (phases [phaseCount][]entryScript, tableIndexes map[int][]entryScript) {
 	tableIndexes = map[int][]entryScript{}
 	dataEntries := map[int]int{} // IDs of the data entries, by the ID of their table
-	if !m.withoutOwners && m.Major > 14 && strings.HasPrefix(m.archive.source.Backup.DumpProgram, "pg_dump (PostgreSQL) 14.") {
+	if !r.withoutOwners && r.Major > 14 && strings.HasPrefix(r.archive.source.Backup.DumpProgram, "pg_dump (PostgreSQL) 14.") {
 		// Before version 15, everybody could create objects in the schema public. Dumps contain only differences from
 		// the server's default.
 		publicSchema := &dumpfile.Entry{Kind: "ACL", Name: "SCHEMA public"}
 		phases[phaseGrants] = append(phases[phaseGrants], entryScript{Entry: publicSchema, statements: []string{"GRANT CREATE ON SCHEMA public TO PUBLIC;"}})
 	}
-	for _, e := range m.archive.Entries {
+	for _, e := range r.archive.Entries {
 		if e.Kind == dumpfile.KindTableData {
 			if len(e.Dependencies) == 1 {
 				dataEntries[e.Dependencies[0]] = e.ID
 			}
 			continue
 		}
-		isOmittedGrant := m.withoutOwners && (e.Kind == "ACL" || e.Kind == "DEFAULT ACL")
-		if m.shouldOmit(e) || e.Kind == dumpfile.KindLargeObjects || isOmittedGrant {
+		isOmittedGrant := r.withoutOwners && (e.Kind == "ACL" || e.Kind == "DEFAULT ACL")
+		if r.shouldOmit(e) || e.Kind == dumpfile.KindLargeObjects || isOmittedGrant {
 			continue
 		}
-		script := m.buildEntryScript(e)
+		script := r.buildEntryScript(e)
 		phase := phaseOf(e, len(dataEntries) > 0)
 		phases[phase] = append(phases[phase], script)
 		if slices.Contains(slowKinds, e.Kind) {
-			m.buildTotal++
+			r.buildTotal++
 		}
 		// An index depends on its table once for each column.
 		if phase == phaseIndexes && len(slices.Compact(slices.Clone(e.Dependencies))) == 1 {
@@ -98,14 +98,14 @@ func (m *restoreRun) buildScriptsByPhase() (phases [phaseCount][]entryScript, ta
 
 // restoreEntriesOfPhase restores entries in the order of the archive, and slow ones in all sessions. It returns those that
 // PostgreSQL rejected.
-func (m *restoreRun) restoreEntriesOfPhase(ctx context.Context, scripts []entryScript) (rejected []entryScript, _ error) {
-	isRestored := func(script entryScript) bool { return m.restoredEntries[script.ID] }
+func (r *restoreRun) restoreEntriesOfPhase(ctx context.Context, scripts []entryScript) (rejected []entryScript, _ error) {
+	isRestored := func(script entryScript) bool { return r.restoredEntries[script.ID] }
 	remaining := slices.DeleteFunc(scripts, isRestored)
-	err := m.runAndAwaitWorkers(ctx, func(ctx context.Context) error {
+	err := r.runAndAwaitWorkers(ctx, func(ctx context.Context) error {
 		for _, script := range remaining {
 			if slices.Contains(slowKinds, script.Kind) {
-				m.runInIdleSession(ctx, func(conn *pgx.Conn) error { return m.tryRestoreEntry(ctx, conn, script) })
-			} else if err := m.tryRestoreEntry(ctx, m.mainSession, script); err != nil {
+				r.runInIdleSession(ctx, func(conn *pgx.Conn) error { return r.tryRestoreEntry(ctx, conn, script) })
+			} else if err := r.tryRestoreEntry(ctx, r.mainSession, script); err != nil {
 				return err
 			}
 		}
@@ -115,51 +115,51 @@ func (m *restoreRun) restoreEntriesOfPhase(ctx context.Context, scripts []entryS
 }
 
 // restoreAllBeforeRowSecurity restores everything that must exist before the rows are counted.
-func (m *restoreRun) restoreAllBeforeRowSecurity(ctx context.Context, phases [phaseCount][]entryScript, tableIndexes map[int][]entryScript) error {
-	failed, err := m.restoreEntriesOfPhase(ctx, phases[phaseBeforeRows])
+func (r *restoreRun) restoreAllBeforeRowSecurity(ctx context.Context, phases [phaseCount][]entryScript, tableIndexes map[int][]entryScript) error {
+	failed, err := r.restoreEntriesOfPhase(ctx, phases[phaseBeforeRows])
 	if err == nil {
-		err = m.retryEntries(ctx, failed)
+		err = r.retryEntries(ctx, failed)
 	}
 	if err == nil {
-		m.applicationSearchPath, err = readApplicationSearchPath(ctx, m.mainSession, m.archive.source.Backup.DatabaseProperties)
+		r.applicationSearchPath, err = readApplicationSearchPath(ctx, r.mainSession, r.archive.source.Backup.DatabaseProperties)
 	}
-	extensionData := m.findExtensionData()
+	extensionData := r.findExtensionData()
 	if err == nil {
-		err = m.deleteExtensionRows(ctx, extensionData)
+		err = r.deleteExtensionRows(ctx, extensionData)
 	}
 	if err == nil {
-		err = m.runAndAwaitWorkers(ctx, func(ctx context.Context) error { return m.copyAllData(ctx, tableIndexes, extensionData) })
+		err = r.runAndAwaitWorkers(ctx, func(ctx context.Context) error { return r.copyAllData(ctx, tableIndexes, extensionData) })
 	}
-	if err == nil && m.selectedTables == nil {
-		err = m.archive.waitUntilFetched()
+	if err == nil && r.selectedTables == nil {
+		err = r.archive.waitUntilFetched()
 	}
 	if err != nil {
 		return err
 	}
-	recreated, err := m.retryRefusedTables(ctx, m.refusedTables)
-	failed = slices.Concat(m.missingParts, recreated)
+	recreated, err := r.retryRefusedTables(ctx, r.refusedTables)
+	failed = slices.Concat(r.missingParts, recreated)
 	for _, scripts := range phases[phaseIndexes:phaseRowSecurity] {
 		if err != nil {
 			return err
 		}
 		var failedScripts []entryScript
-		failedScripts, err = m.restoreEntriesOfPhase(ctx, scripts)
+		failedScripts, err = r.restoreEntriesOfPhase(ctx, scripts)
 		failed = append(failed, failedScripts...)
-		if err == nil && !m.hasIndexes { // after the first of these phases
-			m.hasIndexes = true
-			recreated, err = m.retryRefusedTables(ctx, m.awaitingIndexes)
+		if err == nil && !r.hasIndexes { // after the first of these phases
+			r.hasIndexes = true
+			recreated, err = r.retryRefusedTables(ctx, r.awaitingIndexes)
 			failed = append(failed, recreated...)
 		}
 	}
 	if err != nil {
 		return err
 	}
-	return m.retryEntries(ctx, failed)
+	return r.retryEntries(ctx, failed)
 }
 
-func (m *restoreRun) retryRefusedTables(ctx context.Context, tables []*dumpfile.Entry) (recreateScripts []entryScript, _ error) {
+func (r *restoreRun) retryRefusedTables(ctx context.Context, tables []*dumpfile.Entry) (recreateScripts []entryScript, _ error) {
 	for _, e := range tables {
-		scripts, err := m.retryRowsDroppingObstacles(ctx, e)
+		scripts, err := r.retryRowsDroppingObstacles(ctx, e)
 		if err != nil {
 			return nil, err
 		}
@@ -173,13 +173,13 @@ func (m *restoreRun) retryRefusedTables(ctx context.Context, tables []*dumpfile.
 const keepOwners, omitOwners = false, true
 
 // restoreAndCompareArchive restores an archive into the scratch database and compares the result with the manifest.
-func (d *scratchDatabase) restoreAndCompareArchive(
-	ctx context.Context, a *archive, withoutOwners bool, omitted omissions, progress Progress,
+func (s *scratchDatabase) restoreAndCompareArchive(
+	ctx context.Context, a *archive, withoutOwners bool, omitted omissions, progress ops.Progress,
 ) (restoreOutcome, error) {
-	if err := d.applySourceSettings(ctx, a.source.Backup); err != nil {
+	if err := s.applySourceSettings(ctx, a.source.Backup); err != nil {
 		return restoreOutcome{}, err
 	}
-	run, err := d.newRun(ctx, a, withoutOwners, omitted.shouldOmit, progress)
+	run, err := s.newRun(ctx, a, withoutOwners, omitted.shouldOmit, progress)
 	if err != nil {
 		return restoreOutcome{}, err
 	}
@@ -193,8 +193,8 @@ func (d *scratchDatabase) restoreAndCompareArchive(
 	if err != nil {
 		return restoreOutcome{}, err
 	}
-	if d.localeNote != "" {
-		run.outcome.notes = append(run.outcome.notes, d.localeNote)
+	if s.localeNote != "" {
+		run.outcome.notes = append(run.outcome.notes, s.localeNote)
 	}
 	if n := len(run.unanalysedTables); n > 0 {
 		run.outcome.notes = append(run.outcome.notes, "Queries may be slow until ANALYZE succeeds, which failed for "+ops.JoinNames(run.unanalysedTables, n)+".")
@@ -207,7 +207,7 @@ func (d *scratchDatabase) restoreAndCompareArchive(
 		}
 	}
 	if lateEntries > 0 { // these entries change the list of objects, but no row counts
-		err = d.readInSnapshot(ctx, func(tx pgx.Tx) error {
+		err = s.readInSnapshot(ctx, func(tx pgx.Tx) error {
 			updated, err := inventory.Read(ctx, tx, false, nil)
 			updated.Tables = restored.Tables
 			updated.MaterializedViews = restored.MaterializedViews
@@ -219,7 +219,7 @@ func (d *scratchDatabase) restoreAndCompareArchive(
 			return restoreOutcome{}, err
 		}
 	}
-	isSameMajor := d.Major == a.source.Backup.Server.Major
+	isSameMajor := s.Major == a.source.Backup.Server.Major
 	run.outcome.addDifferences(omitted.expectedInventory(a.source.Backup.Contents, a.Entries, isSameMajor), restored)
 	return run.outcome, nil
 }

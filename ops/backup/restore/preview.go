@@ -53,27 +53,27 @@ func PreviewRestore(ctx context.Context, s Source, t Target) (Preview, error) {
 	return preview, withContextCause(ctx, err)
 }
 
-func (r *Preview) addFault(format string, args ...any) {
-	r.Faults = append(r.Faults, fmt.Sprintf(format, args...))
+func (p *Preview) addFault(format string, args ...any) {
+	p.Faults = append(p.Faults, fmt.Sprintf(format, args...))
 }
 
 // addLastingNote adds a note that still applies after the restore.
-func (r *Preview) addLastingNote(format string, args ...any) {
-	r.Notes = append(r.Notes, fmt.Sprintf(format, args...))
-	r.lastingNotes = append(r.lastingNotes, r.Notes[len(r.Notes)-1])
+func (p *Preview) addLastingNote(format string, args ...any) {
+	p.Notes = append(p.Notes, fmt.Sprintf(format, args...))
+	p.lastingNotes = append(p.lastingNotes, p.Notes[len(p.Notes)-1])
 }
 
 // addNote adds a note that applies only before the restore. The report of the restore will show what really happened.
-func (r *Preview) addNote(format string, args ...any) {
-	r.Notes = append(r.Notes, fmt.Sprintf(format, args...))
+func (p *Preview) addNote(format string, args ...any) {
+	p.Notes = append(p.Notes, fmt.Sprintf(format, args...))
 }
 
 // FaultsError combines all faults in one error. It returns nil if there are none.
-func (r Preview) FaultsError() error {
-	if len(r.Faults) == 0 {
+func (p Preview) FaultsError() error {
+	if len(p.Faults) == 0 {
 		return nil
 	}
-	return &ops.Error{Message: strings.Join(r.Faults, " "), Hint: "Nothing was changed."}
+	return &ops.Error{Message: strings.Join(p.Faults, " "), Hint: "Nothing was changed."}
 }
 
 // withContextCause adds the reason why ctx has ended, if it has, in front of err.
@@ -114,7 +114,7 @@ func (s *server) previewWithoutExtensionsOrReplacement(ctx context.Context, sour
 		preview.addNote("%s A restore skips what needs the newer version, and names it.", older)
 	}
 	if !s.CanCreateDatabases {
-		preview.addFault("The role %s cannot create databases: ALTER ROLE %s CREATEDB.", ops.PrintableName(s.Role), s.quoteNames(ctx, s.Role))
+		preview.addFault("The role %s cannot create databases: ALTER ROLE %s CREATEDB.", ops.PrintableName(s.Role), s.formatNamesForHint(ctx, s.Role))
 	}
 	if excluded := b.DescribeExcludedExtensionRows(); excluded != "" {
 		preview.addNote("%s", excluded)
@@ -145,13 +145,13 @@ var monitoringExtensions = []string{
 
 // addExtensionNotes says which extensions may be missing after the restore. Managed services let roles create
 // extensions that PostgreSQL's catalogue reserves for superusers, so the result is not certain.
-func (r *Preview) addExtensionNotes() {
+func (p *Preview) addExtensionNotes() {
 	notInstalled := map[string]bool{}
 	restricted := map[string]bool{}
-	for name, isInstalled := range r.omissions.extensions {
+	for name, isInstalled := range p.omissions.extensions {
 		switch {
 		case singleDatabaseExtensions[name] != "":
-			r.addNote("The extension %s is not restored, %s.", ops.PrintableName(name), jobsOmittedReason)
+			p.addNote("The extension %s is not restored, %s.", ops.PrintableName(name), jobsOmittedReason)
 		case isInstalled:
 			restricted[name] = true
 		default:
@@ -159,10 +159,10 @@ func (r *Preview) addExtensionNotes() {
 		}
 	}
 	if len(notInstalled) > 0 {
-		r.addNote("These extensions are not installed on that server: %s. Install them first. Otherwise, the restore skips them and everything that needs them.", joinNames(notInstalled))
+		p.addNote("These extensions are not installed on that server: %s. Install them first. Otherwise, the restore skips them and everything that needs them.", joinNames(notInstalled))
 	}
 	if len(restricted) > 0 {
-		r.addNote("Only a superuser can create these extensions, unless the service allows it: %s. If that fails, the restore skips them and everything that needs them.", joinNames(restricted))
+		p.addNote("Only a superuser can create these extensions, unless the service allows it: %s. If that fails, the restore skips them and everything that needs them.", joinNames(restricted))
 	}
 }
 
@@ -204,21 +204,21 @@ func (s *server) checkRoles(ctx context.Context, b backup.Backup, preview *Previ
 	if len(preview.foreignOwners) > 0 {
 		preview.FallbackOwner = s.Role
 		preview.addNote("Objects of %s will belong to %s. To keep the owner: GRANT %s TO %s.",
-			ops.RedactedExcerpt(strings.Join(preview.foreignOwners, ", ")), ops.PrintableName(s.Role), s.quoteNames(ctx, preview.foreignOwners...), s.quoteNames(ctx, s.Role))
+			ops.RedactedExcerpt(strings.Join(preview.foreignOwners, ", ")), ops.PrintableName(s.Role), s.formatNamesForHint(ctx, preview.foreignOwners...), s.formatNamesForHint(ctx, s.Role))
 	}
 	return nil
 }
 
-// quoteNames returns a list of names as SQL, with quotes only where they are necessary.
-func (s *server) quoteNames(ctx context.Context, names ...string) string {
+// formatNamesForHint lists names for SQL in a message: quoted where necessary, redacted and shortened.
+func (s *server) formatNamesForHint(ctx context.Context, names ...string) string {
 	list := strings.Join(names, ", ")
 	const quoteSQL = "SELECT string_agg(quote_ident(name), ', ' ORDER BY n) FROM unnest($1::text[]) WITH ORDINALITY all_of (name, n)"
 	_ = s.conn.QueryRow(ctx, quoteSQL, names).Scan(&list) // if this fails, the names stay unquoted
 	return ops.RedactedExcerpt(list)
 }
 
-// joinRoles makes dbbot's role a member of the roles, so that it can give them their objects.
-func (s *server) joinRoles(ctx context.Context, roles []string) error {
+// grantRolesToSelf makes dbbot's role a member of the roles, so that it can give them their objects.
+func (s *server) grantRolesToSelf(ctx context.Context, roles []string) error {
 	for _, name := range roles {
 		sql := "GRANT " + connect.QuoteIdent(name) + " TO CURRENT_USER"
 		if s.Major >= 16 {

@@ -19,29 +19,29 @@ import (
 
 // applyProperties gives the scratch database the properties of the backed-up or live database: settings, privileges and
 // connection limit. notes name what dbbot's role may not set, with the SQL to set it later.
-func (d *scratchDatabase) applyProperties(ctx context.Context, properties backup.DatabaseProperties) (notes []string, err error) {
-	name := connect.QuoteIdent(d.name)
-	useFinalName := func(text string) string { return strings.ReplaceAll(text, name, connect.QuoteIdent(d.target.Name)) }
+func (s *scratchDatabase) applyProperties(ctx context.Context, properties backup.DatabaseProperties) (notes []string, err error) {
+	name := connect.QuoteIdent(s.name)
+	useFinalName := func(text string) string { return strings.ReplaceAll(text, name, connect.QuoteIdent(s.target.Name)) }
 	addNote := func(note string) { notes = append(notes, useFinalName(note)) }
 	try := func(subject, sql, manualSQL string) {
-		failure := d.exec(ctx, queryTimeout, sql)
+		failure := s.exec(ctx, queryTimeout, sql)
 		if failure == nil || ctx.Err() != nil {
 			return
 		}
 		notes = append(notes, subject+" could not be set: "+formatReason(failure)+". To set it: "+useFinalName(cmp.Or(manualSQL, sql))+";")
 	}
 	// Remove the temporary settings of applySourceSettings.
-	err = d.exec(ctx, queryTimeout, "ALTER ROLE CURRENT_USER IN DATABASE "+name+" RESET ALL")
+	err = s.exec(ctx, queryTimeout, "ALTER ROLE CURRENT_USER IN DATABASE "+name+" RESET ALL")
 	if err != nil {
 		return nil, explainServerError(err)
 	}
-	d.applySettings(ctx, "Setting of the database", "DATABASE "+name, properties.Settings, try, addNote)
+	s.applySettings(ctx, "Setting of the database", "DATABASE "+name, properties.Settings, try, addNote)
 	for _, role := range slices.Sorted(maps.Keys(properties.RoleSettings)) {
 		subject := "Setting of the role " + ops.PrintableName(role)
-		d.applySettings(ctx, subject, "ROLE "+connect.QuoteIdent(role)+" IN DATABASE "+name, properties.RoleSettings[role], try, addNote)
+		s.applySettings(ctx, subject, "ROLE "+connect.QuoteIdent(role)+" IN DATABASE "+name, properties.RoleSettings[role], try, addNote)
 	}
 	if properties.Privileges != nil {
-		grants, err := d.buildGrantSQL(ctx, properties.Privileges)
+		grants, err := s.buildGrantSQL(ctx, properties.Privileges)
 		if err != nil {
 			return notes, explainServerError(err)
 		}
@@ -55,10 +55,10 @@ func (d *scratchDatabase) applyProperties(ctx context.Context, properties backup
 
 // buildGrantSQL returns statements that set exactly the given privileges. They have the format of PostgreSQL's
 // catalogue ("app=c/owner").
-func (d *scratchDatabase) buildGrantSQL(ctx context.Context, privileges []string) (sql string, err error) {
-	rows, _ := d.conn.Query(ctx, `SELECT CASE grantee WHEN 0 THEN '' ELSE pg_get_userbyid(grantee)::text END, privilege_type, is_grantable
+func (s *scratchDatabase) buildGrantSQL(ctx context.Context, privileges []string) (sql string, err error) {
+	rows, _ := s.conn.Query(ctx, `SELECT CASE grantee WHEN 0 THEN '' ELSE pg_get_userbyid(grantee)::text END, privilege_type, is_grantable
 		FROM aclexplode($1::text[]::aclitem[])`, privileges) // ForEachRow has its error
-	sql = "REVOKE ALL ON DATABASE " + connect.QuoteIdent(d.name) + " FROM PUBLIC"
+	sql = "REVOKE ALL ON DATABASE " + connect.QuoteIdent(s.name) + " FROM PUBLIC"
 	var grantee, privilege string
 	var hasGrantOption bool
 	_, err = pgx.ForEachRow(rows, []any{&grantee, &privilege, &hasGrantOption}, func() error {
@@ -66,7 +66,7 @@ func (d *scratchDatabase) buildGrantSQL(ctx context.Context, privileges []string
 		if grantee != "" {
 			recipient = connect.QuoteIdent(grantee)
 		}
-		sql += "; GRANT " + privilege + " ON DATABASE " + connect.QuoteIdent(d.name) + " TO " + recipient
+		sql += "; GRANT " + privilege + " ON DATABASE " + connect.QuoteIdent(s.name) + " TO " + recipient
 		if hasGrantOption && grantee != "" {
 			sql += " WITH GRANT OPTION"
 		}
@@ -87,7 +87,7 @@ func (s *server) createRoles(ctx context.Context, names []string, id backup.ID) 
 			return created, explainServerError(err)
 		}
 		sql := "CREATE ROLE " + connect.QuoteIdent(name) + " NOLOGIN; " +
-			"COMMENT ON ROLE " + connect.QuoteIdent(name) + " IS " + connect.QuoteLiteral(mark.String())
+			"COMMENT ON ROLE " + connect.QuoteIdent(name) + " IS " + ops.QuoteLiteral(mark.String())
 		if !s.IsSuperuser {
 			sql += "; GRANT " + connect.QuoteIdent(name) + " TO CURRENT_USER" // only a member can give objects to the role
 		}
@@ -104,7 +104,7 @@ func (s *server) createRoles(ctx context.Context, names []string, id backup.ID) 
 func (s *server) unmarkRoles(ctx context.Context, names []string, id backup.ID) {
 	for _, name := range names {
 		comment := "Created by dbbot to restore " + string(id) + "."
-		_ = s.exec(context.WithoutCancel(ctx), queryTimeout, "COMMENT ON ROLE "+connect.QuoteIdent(name)+" IS "+connect.QuoteLiteral(comment))
+		_ = s.exec(context.WithoutCancel(ctx), queryTimeout, "COMMENT ON ROLE "+connect.QuoteIdent(name)+" IS "+ops.QuoteLiteral(comment))
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/dumpfile"
 	"github.com/dbbot/dbbot/ops/backup/inventory"
@@ -14,7 +15,7 @@ import (
 
 // VerifyByChecksum reads all files of a backup and compares their checksums, for which it needs no key. It returns a
 // sentence for each problem. An error means that the backup could not be checked.
-func VerifyByChecksum(ctx context.Context, s Source, progress Progress) (foundProblems []string, _ error) {
+func VerifyByChecksum(ctx context.Context, s Source, progress ops.Progress) (foundProblems []string, _ error) {
 	var problems []string
 	for _, f := range s.Backup.Files() {
 		fileProblems, err := s.verifyFile(ctx, f, keepEncoded, progress)
@@ -29,7 +30,7 @@ func VerifyByChecksum(ctx context.Context, s Source, progress Progress) (foundPr
 // VerifyByReading decrypts, decompresses and reads a backup completely, and compares the archive's rows with the
 // manifest. It needs no server. Like VerifyByChecksum, it returns a sentence for each problem. If the backup is
 // encrypted and there is no key, it compares only the checksums.
-func VerifyByReading(ctx context.Context, s Source, progress Progress) (foundProblems []string, _ error) {
+func VerifyByReading(ctx context.Context, s Source, progress ops.Progress) (foundProblems []string, _ error) {
 	if s.lacksIdentity() {
 		return VerifyByChecksum(ctx, s, progress)
 	}
@@ -43,7 +44,7 @@ func VerifyByReading(ctx context.Context, s Source, progress Progress) (foundPro
 
 // verifyGlobals reads the roles and settings of the cluster. It checks only the encoding, because they are a script that
 // only psql could parse.
-func (s Source) verifyGlobals(ctx context.Context, progress Progress) ([]string, error) {
+func (s Source) verifyGlobals(ctx context.Context, progress ops.Progress) ([]string, error) {
 	if s.Backup.Globals == nil {
 		return nil, nil
 	}
@@ -51,7 +52,7 @@ func (s Source) verifyGlobals(ctx context.Context, progress Progress) ([]string,
 }
 
 // verifyFile reads a file completely and returns a sentence for each problem.
-func (s Source) verifyFile(ctx context.Context, f backup.File, decode bool, progress Progress) (foundProblems []string, _ error) {
+func (s Source) verifyFile(ctx context.Context, f backup.File, decode bool, progress ops.Progress) (foundProblems []string, _ error) {
 	in, err := s.openFile(ctx, f, decode, func(done int64) { progress("reading "+f.Name, done, f.Size) })
 	if err == nil {
 		defer in.Close()
@@ -61,7 +62,7 @@ func (s Source) verifyFile(ctx context.Context, f backup.File, decode bool, prog
 }
 
 // verifyArchive reads the archive completely and compares its contents with the manifest.
-func (s Source) verifyArchive(ctx context.Context, progress Progress) (foundProblems []string, _ error) {
+func (s Source) verifyArchive(ctx context.Context, progress ops.Progress) (foundProblems []string, _ error) {
 	f := s.Backup.Archive
 	in, err := s.openFile(ctx, f, decodeFile, func(done int64) { progress("reading "+f.Name, done, f.Size) })
 	if err != nil {
@@ -137,7 +138,7 @@ const directoryFormat = "directory"
 // VerifyByRestoringIfPossible verifies a backup as thoroughly as possible. It restores the backup into a scratch database, compares that
 // with the manifest, and always removes it. Without a key, it compares only the checksums and adds a note. An error
 // means that the backup could not be verified.
-func VerifyByRestoringIfPossible(ctx context.Context, s Source, t Target, progress Progress) (backup.Verification, error) {
+func VerifyByRestoringIfPossible(ctx context.Context, s Source, t Target, progress ops.Progress) (backup.Verification, error) {
 	started := time.Now()
 	v := backup.Verification{At: started.UTC(), By: t.By, Method: backup.VerifyByRestoring}
 	var err error
@@ -156,7 +157,7 @@ func VerifyByRestoringIfPossible(ctx context.Context, s Source, t Target, progre
 	return v, nil
 }
 
-func VerifyByMethod(ctx context.Context, s Source, t Target, method backup.VerifyMethod, progress Progress) (backup.Verification, error) {
+func VerifyByMethod(ctx context.Context, s Source, t Target, method backup.VerifyMethod, progress ops.Progress) (backup.Verification, error) {
 	if method == backup.VerifyByRestoring {
 		return VerifyByRestoringIfPossible(ctx, s, t, progress)
 	}

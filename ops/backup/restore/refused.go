@@ -33,25 +33,25 @@ type refusedTable struct {
 
 // retryRowsDroppingObstacles copies the rows of a rejected table again, after all other tables have theirs. It drops whatever rejects
 // the rows, and returns scripts that recreate it later. If the table stays empty, the outcome says so.
-func (m *restoreRun) retryRowsDroppingObstacles(ctx context.Context, e *dumpfile.Entry) (recreateScripts []entryScript, _ error) {
+func (r *restoreRun) retryRowsDroppingObstacles(ctx context.Context, e *dumpfile.Entry) (recreateScripts []entryScript, _ error) {
 	t := &refusedTable{name: copiedTableName(e.CopySQL)}
 	var failure error
 	for range maxRelaxations {
-		data, closeData, err := m.archive.reopenData(ctx, e)
+		data, closeData, err := r.archive.reopenData(ctx, e)
 		if err != nil {
 			return nil, err
 		}
 		const isEmpty = false // so that copyTable neither truncates the table nor freezes its rows
 		if t.mergesRows {
-			failure = m.mergeRows(ctx, e, data, t.name)
+			failure = r.mergeRows(ctx, e, data, t.name)
 		} else {
-			failure = m.copyTable(ctx, m.mainSession, e, data, t.searchPath, isEmpty)
+			failure = r.copyTable(ctx, r.mainSession, e, data, t.searchPath, isEmpty)
 		}
 		closeData()
 		if failure == nil || isServerFailure(failure) {
 			break
 		}
-		canRetry, err := m.dropObstacle(ctx, t, failure)
+		canRetry, err := r.dropObstacle(ctx, t, failure)
 		if err != nil {
 			return nil, err
 		}
@@ -62,14 +62,14 @@ func (m *restoreRun) retryRowsDroppingObstacles(ctx context.Context, e *dumpfile
 	if isServerFailure(failure) {
 		return nil, failure
 	}
-	if connect.SQLState(failure) == pgerrcode.UndefinedTable && !m.hasIndexes {
-		m.awaitingIndexes = append(m.awaitingIndexes, e)
+	if connect.SQLState(failure) == pgerrcode.UndefinedTable && !r.hasIndexes {
+		r.awaitingIndexes = append(r.awaitingIndexes, e)
 	} else if failure != nil {
 		object := newIncompleteObject(e.Schema+"."+e.Name, "", "", failure)
-		m.outcome.refusedTables = append(m.outcome.refusedTables, [2]string{e.Schema, e.Name})
-		m.outcome.incompleteTables = append(m.outcome.incompleteTables, fmt.Sprintf("The rows of table %s are missing: %s (%s).", object.Object, object.Why, object.SQLState))
+		r.outcome.refusedTables = append(r.outcome.refusedTables, [2]string{e.Schema, e.Name})
+		r.outcome.incompleteTables = append(r.outcome.incompleteTables, fmt.Sprintf("The rows of table %s are missing: %s (%s).", object.Object, object.Why, object.SQLState))
 	} else if t.searchPath != "" {
-		m.addSearchPathNote(ctx, "table "+e.Schema+"."+e.Name, m.readDefaultsAndConstraints(ctx, t))
+		r.addSearchPathNote(ctx, "table "+e.Schema+"."+e.Name, r.readDefaultsAndConstraints(ctx, t))
 	}
 	for _, column := range t.nullableColumns {
 		t.recreateSQL = append(t.recreateSQL, "ALTER TABLE "+t.name+" ALTER "+connect.QuoteIdent(column)+" SET NOT NULL;")
@@ -77,7 +77,7 @@ func (m *restoreRun) retryRowsDroppingObstacles(ctx context.Context, e *dumpfile
 	var scripts []entryScript
 	for _, sql := range t.recreateSQL {
 		if strings.Contains(sql, " GENERATED ALWAYS AS ") { // now, because its indexes follow
-			m.recreateGeneratedColumn(ctx, e, sql)
+			r.recreateGeneratedColumn(ctx, e, sql)
 			continue
 		}
 		scripts = append(scripts, entryScript{Entry: &dumpfile.Entry{Kind: kindDroppedConstraint, Name: describeRecreateStatement(sql)}, statements: []string{sql}})
@@ -92,9 +92,9 @@ const conflictClauseSQL = `SELECT coalesce((SELECT 'ON CONFLICT (' || string_agg
 	WHERE attrelid = $1::text::regclass AND attnum > 0 AND NOT attisdropped), 'ON CONFLICT DO NOTHING')`
 
 // mergeRows copies the rows of a table to which an extension has added some of the same rows.
-func (m *restoreRun) mergeRows(ctx context.Context, e *dumpfile.Entry, data io.Reader, name string) error {
+func (r *restoreRun) mergeRows(ctx context.Context, e *dumpfile.Entry, data io.Reader, name string) error {
 	var onConflict string
-	if err := m.mainSession.QueryRow(ctx, conflictClauseSQL, name).Scan(&onConflict); err != nil {
+	if err := r.mainSession.QueryRow(ctx, conflictClauseSQL, name).Scan(&onConflict); err != nil {
 		return err
 	}
 	const stagingTable = "pg_temp.dbbot_rows"
@@ -102,36 +102,36 @@ func (m *restoreRun) mergeRows(ctx context.Context, e *dumpfile.Entry, data io.R
 	copied.CopySQL = strings.Replace(e.CopySQL, "COPY "+name, "COPY "+stagingTable, 1)
 	_, columns, _ := strings.Cut(strings.TrimSpace(copied.CopySQL), stagingTable)
 	columns, _, _ = strings.Cut(columns, " FROM stdin")
-	err := m.execWithSearchPath(ctx, "CREATE TEMP TABLE dbbot_rows (LIKE "+name+")", "")
+	err := r.execWithSearchPath(ctx, "CREATE TEMP TABLE dbbot_rows (LIKE "+name+")", "")
 	if err == nil {
-		err = m.copyTable(ctx, m.mainSession, &copied, data, "", false)
+		err = r.copyTable(ctx, r.mainSession, &copied, data, "", false)
 	}
 	if err == nil {
 		selected := strings.Trim(strings.TrimSpace(columns), "()")
-		err = m.execWithSearchPath(ctx, "INSERT INTO "+name+columns+" OVERRIDING SYSTEM VALUE SELECT "+selected+" FROM "+stagingTable+" "+onConflict, "")
+		err = r.execWithSearchPath(ctx, "INSERT INTO "+name+columns+" OVERRIDING SYSTEM VALUE SELECT "+selected+" FROM "+stagingTable+" "+onConflict, "")
 	}
-	return errors.Join(err, m.execWithSearchPath(ctx, "DROP TABLE IF EXISTS "+stagingTable, ""))
+	return errors.Join(err, r.execWithSearchPath(ctx, "DROP TABLE IF EXISTS "+stagingTable, ""))
 }
 
 // recreateGeneratedColumn computes a column again. If its function still fails, the column is left out, or stays empty if a view needs it.
-func (m *restoreRun) recreateGeneratedColumn(ctx context.Context, e *dumpfile.Entry, sql string) {
-	failure := m.execWithSearchPath(ctx, sql, "")
+func (r *restoreRun) recreateGeneratedColumn(ctx context.Context, e *dumpfile.Entry, sql string) {
+	failure := r.execWithSearchPath(ctx, sql, "")
 	if failure == nil {
 		return
 	}
 	state := stateLeftOut
 	dropSQL, definition, _ := strings.Cut(sql, ", ADD ")
-	if m.execWithSearchPath(ctx, dropSQL, "") == nil {
+	if r.execWithSearchPath(ctx, dropSQL, "") == nil {
 		sql = "ALTER TABLE " + copiedTableName(e.CopySQL) + " ADD " + definition
 	} else {
 		state = "empty"
-		m.outcome.refusedTables = append(m.outcome.refusedTables, [2]string{e.Schema, e.Name}) // its values cannot be compared
+		r.outcome.refusedTables = append(r.outcome.refusedTables, [2]string{e.Schema, e.Name}) // its values cannot be compared
 	}
-	m.outcome.incompleteObjects = append(m.outcome.incompleteObjects, newIncompleteObject("generated column of "+e.Schema+"."+e.Name, state, sql, failure))
+	r.outcome.incompleteObjects = append(r.outcome.incompleteObjects, newIncompleteObject("generated column of "+e.Schema+"."+e.Name, state, sql, failure))
 }
 
 // dropObstacle drops whatever has rejected the rows. It returns false if no further attempt can help.
-func (m *restoreRun) dropObstacle(ctx context.Context, t *refusedTable, failure error) (canRetry bool, err error) {
+func (r *restoreRun) dropObstacle(ctx context.Context, t *refusedTable, failure error) (canRetry bool, err error) {
 	serverError, ok := errors.AsType[*pgconn.PgError](failure)
 	if !ok {
 		return false, nil
@@ -139,24 +139,24 @@ func (m *restoreRun) dropObstacle(ctx context.Context, t *refusedTable, failure 
 	hasNullableColumn := slices.Contains(t.nullableColumns, serverError.ColumnName)
 	switch {
 	case slices.Contains(undefinedNameCodes, serverError.Code) && t.searchPath == "":
-		t.searchPath = m.applicationSearchPath
+		t.searchPath = r.applicationSearchPath
 		return t.searchPath != "", nil
 	case serverError.Code == pgerrcode.UndefinedTable: // the table itself could not be created
 		return false, nil
 	case serverError.Code == pgerrcode.NotNullViolation && serverError.ColumnName != "" && !hasNullableColumn:
 		t.nullableColumns = append(t.nullableColumns, serverError.ColumnName)
-		return true, m.execWithSearchPath(ctx, "ALTER TABLE "+t.name+" ALTER "+connect.QuoteIdent(serverError.ColumnName)+" DROP NOT NULL", "")
+		return true, r.execWithSearchPath(ctx, "ALTER TABLE "+t.name+" ALTER "+connect.QuoteIdent(serverError.ColumnName)+" DROP NOT NULL", "")
 	case serverError.Code == pgerrcode.CheckViolation && serverError.DataTypeName != "" && serverError.ConstraintName != "":
-		return true, m.dropDomainConstraint(ctx, t, serverError)
+		return true, r.dropDomainConstraint(ctx, t, serverError)
 	case serverError.Code == pgerrcode.UniqueViolation && !t.mergesRows: // an extension has inserted some of the rows
 		t.mergesRows = true
 		return true, nil
 	case !t.checksDropped:
 		t.checksDropped = true
-		return true, m.suspendTableParts(ctx, t, checksSQL)
+		return true, r.suspendTableParts(ctx, t, checksSQL)
 	case !t.columnsEmptied:
 		t.columnsEmptied = true
-		return true, m.suspendTableParts(ctx, t, generatedColumnsSQL)
+		return true, r.suspendTableParts(ctx, t, generatedColumnsSQL)
 	}
 	return false, nil
 }
@@ -178,8 +178,8 @@ const generatedColumnsSQL = `SELECT format('ALTER TABLE %s ALTER %I DROP EXPRESS
 	FROM pg_attribute JOIN pg_attrdef ON (adrelid, adnum) = (attrelid, attnum) WHERE attrelid = $1::text::regclass AND attgenerated = 's'`
 
 // suspendTableParts runs the first statement of each row that partsSQL finds, and remembers the second.
-func (m *restoreRun) suspendTableParts(ctx context.Context, t *refusedTable, partsSQL string) error {
-	rows, _ := m.mainSession.Query(ctx, partsSQL, t.name) // ForEachRow has its error
+func (r *restoreRun) suspendTableParts(ctx context.Context, t *refusedTable, partsSQL string) error {
+	rows, _ := r.mainSession.Query(ctx, partsSQL, t.name) // ForEachRow has its error
 	var drops []string
 	var drop, add string
 	_, err := pgx.ForEachRow(rows, []any{&drop, &add}, func() error {
@@ -190,21 +190,21 @@ func (m *restoreRun) suspendTableParts(ctx context.Context, t *refusedTable, par
 	if err != nil || drops == nil {
 		return err
 	}
-	return m.execWithSearchPath(ctx, strings.Join(drops, "; "), "")
+	return r.execWithSearchPath(ctx, strings.Join(drops, "; "), "")
 }
 
-func (m *restoreRun) dropDomainConstraint(ctx context.Context, t *refusedTable, violation *pgconn.PgError) error {
+func (r *restoreRun) dropDomainConstraint(ctx context.Context, t *refusedTable, violation *pgconn.PgError) error {
 	const constraintSQL = `SELECT format('ALTER DOMAIN %s DROP CONSTRAINT %I', contypid::regtype, conname),
 			format('ALTER DOMAIN %s ADD CONSTRAINT %I %s;', contypid::regtype, conname, pg_get_constraintdef(oid))
 		FROM pg_constraint WHERE contypid = $1::text::regtype AND conname = $2`
 	domain := connect.QuoteIdent(violation.SchemaName) + "." + connect.QuoteIdent(violation.DataTypeName)
 	var drop, add string
-	err := m.mainSession.QueryRow(ctx, constraintSQL, domain, violation.ConstraintName).Scan(&drop, &add)
+	err := r.mainSession.QueryRow(ctx, constraintSQL, domain, violation.ConstraintName).Scan(&drop, &add)
 	if err != nil {
 		return err
 	}
 	t.recreateSQL = append(t.recreateSQL, add)
-	return m.execWithSearchPath(ctx, drop, "")
+	return r.execWithSearchPath(ctx, drop, "")
 }
 
 // describeRecreateStatement returns the name of the constraint that a statement adds, for people: "fitting of public.size".
@@ -219,9 +219,9 @@ func describeRecreateStatement(sql string) string {
 
 // readDefaultsAndConstraints returns all default values and constraints of a table as text. They may call the function that needs
 // the application's search path.
-func (m *restoreRun) readDefaultsAndConstraints(ctx context.Context, t *refusedTable) (expressions string) {
+func (r *restoreRun) readDefaultsAndConstraints(ctx context.Context, t *refusedTable) (expressions string) {
 	const expressionsSQL = `SELECT concat((SELECT string_agg(pg_get_expr(adbin, adrelid), ' ') FROM pg_attrdef WHERE adrelid = $1::text::regclass),
 		(SELECT string_agg(pg_get_constraintdef(oid), ' ') FROM pg_constraint WHERE conrelid = $1::text::regclass))`
-	_ = m.mainSession.QueryRow(ctx, expressionsSQL, t.name).Scan(&expressions) // optional: they only improve a note
+	_ = r.mainSession.QueryRow(ctx, expressionsSQL, t.name).Scan(&expressions) // optional: they only improve a note
 	return expressions + strings.Join(t.recreateSQL, " ")
 }

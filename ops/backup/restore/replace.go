@@ -77,7 +77,7 @@ func (s *server) checkOwnerChanges(ctx context.Context, live *pgx.Conn, preview 
 	err := live.QueryRow(ctx, ownersSQL, preview.foreignOwners).Scan(&owners)
 	if len(owners) > 0 {
 		preview.addFault("dbbot could not restore the tables' owner %s: GRANT %s TO %s, or use a superuser in restore_url.",
-			ops.RedactedExcerpt(strings.Join(owners, ", ")), s.quoteNames(ctx, owners...), s.quoteNames(ctx, s.Role))
+			ops.RedactedExcerpt(strings.Join(owners, ", ")), s.formatNamesForHint(ctx, owners...), s.formatNamesForHint(ctx, s.Role))
 	}
 	return explainServerError(err)
 }
@@ -230,7 +230,7 @@ func (r *Report) checkMayReplace(b backup.Backup) error {
 }
 
 // replaceLiveDatabase restores into a scratch database and then exchanges it for the live database.
-func (s *server) replaceLiveDatabase(ctx context.Context, source Source, preview Preview, report *Report, progress Progress) error {
+func (s *server) replaceLiveDatabase(ctx context.Context, source Source, preview Preview, report *Report, progress ops.Progress) error {
 	live := s.target.Name
 	guard, err := s.lockLiveDatabase(ctx, live, progress)
 	if err != nil {

@@ -36,9 +36,6 @@ type Target struct {
 	lockTimeout time.Duration // replaces liveLockTimeout in tests
 }
 
-// Progress receives progress reports. The unit of done and total depends on the phase.
-type Progress = func(phase string, done, total int64)
-
 // parseIdentities parses the decryption keys. Its error contains no part of them.
 func (s Source) parseIdentities() ([]age.Identity, error) {
 	identities, err := age.ParseIdentities(strings.NewReader(s.Identity.Reveal()))

@@ -105,7 +105,7 @@ func (s *server) findRetainedDatabase(ctx context.Context, name string) (Retaine
 
 // UndoReplacement makes a replaced database the live one again. The database that is live now is closed and retained with
 // everything that was written since. Errors are *ops.Error or the cause of ctx. After an error, nothing has changed.
-func UndoReplacement(ctx context.Context, t Target, name string, progress Progress) (Report, error) {
+func UndoReplacement(ctx context.Context, t Target, name string, progress ops.Progress) (Report, error) {
 	started := time.Now()
 	s, report, err := connectLockAndCleanUp(ctx, t, "of "+backup.ID(name))
 	if err != nil {
@@ -124,7 +124,7 @@ func UndoReplacement(ctx context.Context, t Target, name string, progress Progre
 	return report, nil
 }
 
-func (s *server) undoReplacement(ctx context.Context, retained RetainedDatabase, report *Report, progress Progress) error {
+func (s *server) undoReplacement(ctx context.Context, retained RetainedDatabase, report *Report, progress ops.Progress) error {
 	if s.target.Name == s.conn.Config().Database {
 		return &ops.Error{
 			Message: ops.PrintableName(retained.LiveName) + " cannot be renamed, because restore_url connects to it.",

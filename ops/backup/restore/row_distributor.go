@@ -22,39 +22,39 @@ type rowDistributor struct {
 	consumeErr error     // the first error of a consumer
 }
 
-func (d *rowDistributor) hasRows() bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.endErr == nil
+func (r *rowDistributor) hasRows() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.endErr == nil
 }
 
 // readParts passes whole rows to consume, which no other consumer gets. They end early if shouldPause reports true. If there are no more rows,
 // readParts does nothing. If consume fails, the rows of all other consumers end, too.
-func (d *rowDistributor) readParts(shouldPause func() bool, consume func(io.Reader) error) {
-	d.mu.Lock()
-	if d.endErr != nil {
-		d.mu.Unlock()
+func (r *rowDistributor) readParts(shouldPause func() bool, consume func(io.Reader) error) {
+	r.mu.Lock()
+	if r.endErr != nil {
+		r.mu.Unlock()
 		return
 	}
-	d.readers.Add(1)
-	defer d.readers.Done()
-	d.mu.Unlock()
-	r := &partReader{rowDistributor: d, buffer: make([]byte, d.partSize), shouldPause: shouldPause}
-	err := consume(r)
-	if !r.isInRow {
-		d.mu.Lock()
+	r.readers.Add(1)
+	defer r.readers.Done()
+	r.mu.Unlock()
+	reader := &partReader{rowDistributor: r, buffer: make([]byte, r.partSize), shouldPause: shouldPause}
+	err := consume(reader)
+	if !reader.isInRow {
+		r.mu.Lock()
 	}
-	defer d.mu.Unlock()
-	d.consumeErr = cmp.Or(d.consumeErr, err)
+	defer r.mu.Unlock()
+	r.consumeErr = cmp.Or(r.consumeErr, err)
 	if err != nil {
-		d.endErr = cmp.Or(d.endErr, io.EOF)
+		r.endErr = cmp.Or(r.endErr, io.EOF)
 	}
 }
 
 // waitForReaders returns the first error of a consumer. The rows must have ended.
-func (d *rowDistributor) waitForReaders() error {
-	d.readers.Wait()
-	return d.consumeErr
+func (r *rowDistributor) waitForReaders() error {
+	r.readers.Wait()
+	return r.consumeErr
 }
 
 type partReader struct {
@@ -65,47 +65,47 @@ type partReader struct {
 	isInRow     bool   // the part ends within a long row. Until the row ends, this reader holds the lock.
 }
 
-func (r *partReader) Read(p []byte) (int, error) {
-	if len(r.unread) == 0 {
-		if err := r.readPart(); err != nil {
+func (pr *partReader) Read(p []byte) (int, error) {
+	if len(pr.unread) == 0 {
+		if err := pr.readPart(); err != nil {
 			return 0, err
 		}
 	}
-	n := copy(p, r.unread)
-	r.unread = r.unread[n:]
+	n := copy(p, pr.unread)
+	pr.unread = pr.unread[n:]
 	return n, nil
 }
 
-func (r *partReader) readPart() error {
-	beginsInRow := r.isInRow
+func (pr *partReader) readPart() error {
+	beginsInRow := pr.isInRow
 	if !beginsInRow {
-		if r.shouldPause() {
+		if pr.shouldPause() {
 			return io.EOF
 		}
-		r.mu.Lock()
+		pr.mu.Lock()
 	}
-	r.isInRow = false
-	if r.endErr == nil {
-		r.unread, r.endErr = r.fillBuffer(beginsInRow)
+	pr.isInRow = false
+	if pr.endErr == nil {
+		pr.unread, pr.endErr = pr.fillBuffer(beginsInRow)
 	}
-	err := r.endErr
-	if !r.isInRow {
-		r.mu.Unlock()
+	err := pr.endErr
+	if !pr.isInRow {
+		pr.mu.Unlock()
 	}
-	if len(r.unread) > 0 {
+	if len(pr.unread) > 0 {
 		return nil
 	}
 	return err
 }
 
 // fillBuffer returns the next part. It ends with a row, unless the row is longer than the buffer.
-func (r *partReader) fillBuffer(beginsInRow bool) (part []byte, err error) {
-	known := copy(r.buffer, r.incomplete)
-	r.incomplete = r.incomplete[:0]
-	n, err := io.ReadFull(r.source, r.buffer[known:])
-	part, hasEnd := cutEndMarker(r.buffer[:known+n], beginsInRow)
+func (pr *partReader) fillBuffer(beginsInRow bool) (part []byte, err error) {
+	known := copy(pr.buffer, pr.incomplete)
+	pr.incomplete = pr.incomplete[:0]
+	n, err := io.ReadFull(pr.source, pr.buffer[known:])
+	part, hasEnd := cutEndMarker(pr.buffer[:known+n], beginsInRow)
 	if hasEnd && err == nil {
-		_, err = io.Copy(io.Discard, r.source) // finds damage after the last row
+		_, err = io.Copy(io.Discard, pr.source) // finds damage after the last row
 		err = cmp.Or(err, io.EOF)
 	}
 	if errors.Is(err, io.ErrUnexpectedEOF) { // of ReadFull; the source remembers its own errors
@@ -116,10 +116,10 @@ func (r *partReader) fillBuffer(beginsInRow bool) (part []byte, err error) {
 	}
 	end := bytes.LastIndexByte(part, '\n') + 1
 	if end == 0 {
-		r.isInRow = true
+		pr.isInRow = true
 		return part, nil
 	}
-	r.incomplete = append(r.incomplete, part[end:]...)
+	pr.incomplete = append(pr.incomplete, part[end:]...)
 	return part[:end], nil
 }
 

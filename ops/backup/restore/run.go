@@ -59,7 +59,7 @@ func connectLockAndCleanUp(ctx context.Context, t Target, id backup.ID) (*server
 // If t.ReplacesLive is set, the result replaces the live database and gets the live database's settings, owner and
 // privileges. Restore ends the sessions and renames both databases in one transaction. The old database stays closed
 // under a name with the date until DropRetainedDatabase drops it or UndoReplacement brings it back.
-func Restore(ctx context.Context, s Source, t Target, progress Progress) (r Report, err error) {
+func Restore(ctx context.Context, s Source, t Target, progress ops.Progress) (r Report, err error) {
 	started := time.Now()
 	server, r, err := connectLockAndCleanUp(ctx, t, s.Backup.ID)
 	if err != nil {
@@ -91,7 +91,7 @@ func Restore(ctx context.Context, s Source, t Target, progress Progress) (r Repo
 // removes the database and the roles.
 func (s *server) restoreIntoScratch(
 	ctx context.Context, source Source, preview Preview, properties backup.DatabaseProperties,
-	report *Report, progress Progress, finish func(*scratchDatabase) error,
+	report *Report, progress ops.Progress, finish func(*scratchDatabase) error,
 ) (err error) {
 	a, err := source.startFetchingArchive(ctx, progress)
 	if err != nil {
@@ -100,7 +100,7 @@ func (s *server) restoreIntoScratch(
 	defer a.close()
 	preview.omissions.detectForeignPublications(a.Entries)
 	report.Notes = append(append(report.Notes, preview.lastingNotes...), a.restoreNotes(preview.omissions)...)
-	if err := s.joinRoles(ctx, preview.rolesToJoin); err != nil {
+	if err := s.grantRolesToSelf(ctx, preview.rolesToJoin); err != nil {
 		return err
 	}
 	report.CreatedRoles, err = s.createRoles(ctx, preview.MissingRoles, source.Backup.ID)
@@ -128,28 +128,28 @@ func (s *server) restoreIntoScratch(
 	return nil
 }
 
-func (d *scratchDatabase) fillAndConfigure(
-	ctx context.Context, b backup.Backup, a *archive, preview Preview, properties backup.DatabaseProperties, report *Report, progress Progress,
+func (s *scratchDatabase) fillAndConfigure(
+	ctx context.Context, b backup.Backup, a *archive, preview Preview, properties backup.DatabaseProperties, report *Report, progress ops.Progress,
 ) error {
-	finalName := connect.QuoteIdent(d.target.Name)
+	finalName := connect.QuoteIdent(s.target.Name)
 	owner := connect.QuoteIdent(properties.Owner)
-	err := d.exec(ctx, queryTimeout, "ALTER DATABASE "+connect.QuoteIdent(d.name)+" OWNER TO "+owner)
+	err := s.exec(ctx, queryTimeout, "ALTER DATABASE "+connect.QuoteIdent(s.name)+" OWNER TO "+owner)
 	if err != nil && connect.SQLState(err) == "" {
 		return explainServerError(err)
 	}
 	if err != nil {
-		state := "owned by " + ops.PrintableName(d.Role)
+		state := "owned by " + ops.PrintableName(s.Role)
 		repairSQL := "ALTER DATABASE " + finalName + " OWNER TO " + owner + ";"
 		report.IncompleteObjects = append(report.IncompleteObjects, newIncompleteObject("the database itself", state, repairSQL, err))
 	}
-	if d.tablespace != properties.Tablespace {
+	if s.tablespace != properties.Tablespace {
 		report.IncompleteObjects = append(report.IncompleteObjects, backup.IncompleteObject{
 			Object:    "the database itself",
-			State:     "not in the tablespace " + ops.PrintableName(properties.Tablespace) + ", which " + ops.PrintableName(d.Role) + " cannot use",
+			State:     "not in the tablespace " + ops.PrintableName(properties.Tablespace) + ", which " + ops.PrintableName(s.Role) + " cannot use",
 			RepairSQL: "ALTER DATABASE " + finalName + " SET TABLESPACE " + connect.QuoteIdent(properties.Tablespace) + ";",
 		})
 	}
-	outcome, err := d.restoreAndCompareArchive(ctx, a, keepOwners, preview.omissions, progress)
+	outcome, err := s.restoreAndCompareArchive(ctx, a, keepOwners, preview.omissions, progress)
 	if err != nil {
 		return report.recordAndExplainDamage(err)
 	}
@@ -168,9 +168,9 @@ func (d *scratchDatabase) fillAndConfigure(
 	for _, difference := range outcome.differences {
 		report.IncompleteObjects = append(report.IncompleteObjects, backup.IncompleteObject{Object: strings.TrimSuffix(difference, ".")})
 	}
-	d.mark.IncompleteCount = len(report.IncompleteTables) + len(report.IncompleteObjects)
+	s.mark.IncompleteCount = len(report.IncompleteTables) + len(report.IncompleteObjects)
 	ops.MarkCrashPoint(ctx, "compared")
-	notes, err := d.applyProperties(ctx, properties)
+	notes, err := s.applyProperties(ctx, properties)
 	report.Notes = append(report.Notes, notes...)
 	ops.MarkCrashPoint(ctx, "framed")
 	return err
@@ -190,36 +190,36 @@ func (r *Report) recordAndExplainDamage(err error) error {
 	}
 }
 
-func (d *scratchDatabase) renameToTargetAndOpen(ctx context.Context, comment string, r *Report) error {
-	d.mark.Purpose = purposeRestored
+func (s *scratchDatabase) renameToTargetAndOpen(ctx context.Context, comment string, r *Report) error {
+	s.mark.Purpose = purposeRestored
 	if comment != "" {
-		d.mark.OriginalComment = &comment
+		s.mark.OriginalComment = &comment
 	}
-	if err := d.refuseConnections(ctx, d.name); err != nil {
+	if err := s.refuseConnections(ctx, s.name); err != nil {
 		return explainServerError(err)
 	}
-	if err := d.endSessions(ctx, d.name); err != nil {
+	if err := s.endSessions(ctx, s.name); err != nil {
 		return explainServerError(err)
 	}
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	finalComment := d.mark.String()
-	if d.target.Request == 0 && d.mark.DropAt.IsZero() { // nobody needs the mark
+	finalComment := s.mark.String()
+	if s.target.Request == 0 && s.mark.DropAt.IsZero() { // nobody needs the mark
 		finalComment = comment
 	}
-	scratchName := connect.QuoteIdent(d.name)
-	err := d.exec(context.WithoutCancel(ctx), queryTimeout, "COMMENT ON DATABASE "+scratchName+" IS "+connect.QuoteLiteral(finalComment)+
+	scratchName := connect.QuoteIdent(s.name)
+	err := s.exec(context.WithoutCancel(ctx), queryTimeout, "COMMENT ON DATABASE "+scratchName+" IS "+ops.QuoteLiteral(finalComment)+
 		"; ALTER DATABASE "+scratchName+" ALLOW_CONNECTIONS true"+
-		"; ALTER DATABASE "+scratchName+" RENAME TO "+connect.QuoteIdent(d.target.Name))
-	if err != nil && d.hasComment(ctx, d.target.Name, finalComment) { // the statements succeeded, and only the reply was lost
+		"; ALTER DATABASE "+scratchName+" RENAME TO "+connect.QuoteIdent(s.target.Name))
+	if err != nil && s.hasComment(ctx, s.target.Name, finalComment) { // the statements succeeded, and only the reply was lost
 		err = nil
 	}
 	if err != nil {
 		return explainServerError(err)
 	}
 	ops.MarkCrashPoint(ctx, "renamed")
-	r.Name = d.target.Name
+	r.Name = s.target.Name
 	return nil
 }
 

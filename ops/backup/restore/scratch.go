@@ -49,18 +49,18 @@ const (
 	purposeRole      purpose = "role"     // a role that a restore has created
 )
 
-func (m databaseMark) isOfRequest(t Target) bool {
-	return m.Request == t.Request && m.RequestedAt.Equal(t.RequestedAt)
+func (d databaseMark) isOfRequest(t Target) bool {
+	return d.Request == t.Request && d.RequestedAt.Equal(t.RequestedAt)
 }
 
 // String returns the comment with the mark. For a restored database, the original comment comes before the mark.
-func (m databaseMark) String() string {
-	if m.Purpose == purposeRestored && m.OriginalComment != nil {
-		comment := *m.OriginalComment
-		m.OriginalComment = nil
-		return comment + "\n" + m.String()
+func (d databaseMark) String() string {
+	if d.Purpose == purposeRestored && d.OriginalComment != nil {
+		comment := *d.OriginalComment
+		d.OriginalComment = nil
+		return comment + "\n" + d.String()
 	}
-	text, _ := json.Marshal(m) // plain data cannot fail
+	text, _ := json.Marshal(d) // plain data cannot fail
 	return string(text)
 }
 
@@ -134,18 +134,18 @@ func (s *server) createScratchDatabase(ctx context.Context, b backup.Backup, tab
 
 // createWithLocaleOrNearest creates the database. If the server lacks the backup's locale, it uses the nearest one and sets
 // localeNote.
-func (d *scratchDatabase) createWithLocaleOrNearest(ctx context.Context, source backup.Server) error {
+func (s *scratchDatabase) createWithLocaleOrNearest(ctx context.Context, source backup.Server) error {
 	ctx, cancel := context.WithTimeout(ctx, createTimeout)
 	defer cancel()
 	options := ""
-	if d.tablespace != "" {
-		options = " TABLESPACE " + connect.QuoteIdent(d.tablespace)
+	if s.tablespace != "" {
+		options = " TABLESPACE " + connect.QuoteIdent(s.tablespace)
 	}
-	otherLocale, err := scratchdb.CreateEmpty(ctx, d.conn, d.name, options, scratchdb.Locale{
+	otherLocale, err := scratchdb.CreateEmpty(ctx, s.conn, s.name, options, scratchdb.Locale{
 		Encoding: source.Encoding, Collation: source.Collation, Ctype: source.Ctype, Provider: source.LocaleProvider, Locale: source.Locale,
 	})
 	if otherLocale != "" {
-		d.localeNote = fmt.Sprintf("This server lacks the locale %s, so it sorts text like %s.",
+		s.localeNote = fmt.Sprintf("This server lacks the locale %s, so it sorts text like %s.",
 			ops.PrintableName(cmp.Or(source.Locale, source.Collation)), ops.PrintableName(otherLocale))
 	}
 	return err
@@ -170,27 +170,27 @@ func (s *server) explainCreateError(err error, source backup.Server) error {
 	return explainServerError(err)
 }
 
-func (d *scratchDatabase) writeMark(ctx context.Context) error {
-	return d.exec(ctx, queryTimeout, "COMMENT ON DATABASE "+connect.QuoteIdent(d.name)+" IS "+connect.QuoteLiteral(d.mark.String()))
+func (s *scratchDatabase) writeMark(ctx context.Context) error {
+	return s.exec(ctx, queryTimeout, "COMMENT ON DATABASE "+connect.QuoteIdent(s.name)+" IS "+ops.QuoteLiteral(s.mark.String()))
 }
 
 // drop drops the database and ends its sessions. It works even if ctx has ended or the connection was lost.
-func (d *scratchDatabase) drop(ctx context.Context) error {
+func (s *scratchDatabase) drop(ctx context.Context) error {
 	ctx = context.WithoutCancel(ctx)
 	connectCtx, cancel := context.WithTimeout(ctx, reconnectTimeout)
 	defer cancel()
-	err := d.ensureConnected(connectCtx)
+	err := s.ensureConnected(connectCtx)
 	if err == nil {
 		ops.MarkCrashPoint(ctx, "dropping")
-		err = d.exec(ctx, createTimeout, scratchdb.DropSQL(d.name))
+		err = s.exec(ctx, createTimeout, scratchdb.DropSQL(s.name))
 	}
 	if err != nil {
 		return &ops.Error{
-			Message: "The scratch database " + d.name + " could not be dropped.",
+			Message: "The scratch database " + s.name + " could not be dropped.",
 			Hint:    "dbbot tries again before its next backup or restore. You can also drop it yourself.", Cause: err,
 		}
 	}
-	_ = d.exec(ctx, queryTimeout, scratchdb.OwnerLockSQL("pg_advisory_unlock", d.name)) // if this fails, the lock ends with the session
+	_ = s.exec(ctx, queryTimeout, scratchdb.OwnerLockSQL("pg_advisory_unlock", s.name)) // if this fails, the lock ends with the session
 	return nil
 }
 
@@ -233,7 +233,7 @@ func (s *server) removeOldMarks(ctx context.Context) error {
 	})
 	for name, comment := range comments {
 		// Only the owner can change a comment, and the old one does no harm.
-		_ = s.exec(ctx, queryTimeout, "COMMENT ON DATABASE "+connect.QuoteIdent(name)+" IS "+connect.QuoteLiteral(comment))
+		_ = s.exec(ctx, queryTimeout, "COMMENT ON DATABASE "+connect.QuoteIdent(name)+" IS "+ops.QuoteLiteral(comment))
 	}
 	return err
 }
@@ -267,16 +267,16 @@ func (s *server) dropOrphanAndReopenLive(ctx context.Context, d *scratchDatabase
 	return append(repairs, "Dropped the database "+d.name+" of "+d.mark.describeWork()+"."), nil
 }
 
-func (m databaseMark) describeWork() string {
-	switch m.Purpose {
+func (d databaseMark) describeWork() string {
+	switch d.Purpose {
 	case "":
 		return "an interrupted process"
 	case purposeVerify:
-		return "an interrupted verification of " + ops.PrintableName(string(m.Backup))
+		return "an interrupted verification of " + ops.PrintableName(string(d.Backup))
 	case purposeRehearsal:
-		return "an interrupted rehearsal with rows of " + ops.PrintableName(string(m.Backup))
+		return "an interrupted rehearsal with rows of " + ops.PrintableName(string(d.Backup))
 	}
-	return "an interrupted restore of " + ops.PrintableName(string(m.Backup))
+	return "an interrupted restore of " + ops.PrintableName(string(d.Backup))
 }
 
 // CleanUpOrphanedRestores removes the remains of dead processes on a server and in this machine's temporary folders, and reopens

@@ -17,11 +17,11 @@ type entryScript struct {
 }
 
 // buildEntryScript builds the SQL for an entry (like _printTocEntry in pg_backup_archiver.c).
-func (m *restoreRun) buildEntryScript(e *dumpfile.Entry) entryScript {
+func (r *restoreRun) buildEntryScript(e *dumpfile.Entry) entryScript {
 	p := entryScript{Entry: e, statements: []string{strings.TrimSpace(e.CreateSQL)}}
-	if !m.withoutOwners {
+	if !r.withoutOwners {
 		p.ownerSQL = e.ChangeOwnerSQL(connect.QuoteIdent(e.Owner))
-		if e.Tablespace != "" && m.SystemID == m.archive.source.Backup.Server.SystemID {
+		if e.Tablespace != "" && r.SystemID == r.archive.source.Backup.Server.SystemID {
 			p.placementSQL = "SET LOCAL default_tablespace = " + connect.QuoteIdent(e.Tablespace) + "; "
 		}
 	}
@@ -36,13 +36,13 @@ func (m *restoreRun) buildEntryScript(e *dumpfile.Entry) entryScript {
 		p.statements = nil
 		for _, oid := range strings.Fields(largeObjectIDs(e)) {
 			p.statements = append(p.statements, "SELECT pg_catalog.lo_create("+oid+");")
-			if !m.withoutOwners {
+			if !r.withoutOwners {
 				p.statements = append(p.statements, alterLargeObject+oid+" OWNER TO "+connect.QuoteIdent(e.Owner)+";")
 			}
 		}
 	case e.Kind == "ACL" || e.Kind == "DEFAULT ACL":
 		p.statements = nil
-		for statement := range strings.SplitSeq(m.expandLargeObjectGrants(e), ";\n") {
+		for statement := range strings.SplitSeq(r.expandLargeObjectGrants(e), ";\n") {
 			statement = strings.TrimSuffix(strings.TrimSpace(statement), ";")
 			if statement != "" {
 				p.statements = append(p.statements, statement+";")
@@ -60,7 +60,7 @@ const alterLargeObject = "ALTER LARGE OBJECT "
 
 // isLargeObject reports whether the entry creates large objects. Since PostgreSQL 17, one entry can create many of
 // them.
-func (p entryScript) isLargeObject() bool { return p.Kind == "BLOB" || p.Kind == "BLOB METADATA" }
+func (e entryScript) isLargeObject() bool { return e.Kind == "BLOB" || e.Kind == "BLOB METADATA" }
 
 // largeObjectIDs returns the OIDs of the large objects of an entry, separated by spaces.
 func largeObjectIDs(e *dumpfile.Entry) string {
@@ -72,12 +72,12 @@ func largeObjectIDs(e *dumpfile.Entry) string {
 
 // expandLargeObjectGrants returns the privileges of an entry for each of its large objects. The archive contains them
 // only for the first one.
-func (m *restoreRun) expandLargeObjectGrants(e *dumpfile.Entry) string {
+func (r *restoreRun) expandLargeObjectGrants(e *dumpfile.Entry) string {
 	if !strings.HasPrefix(e.Name, "LARGE OBJECTS ") {
 		return e.CreateSQL
 	}
 	grants := ""
-	for _, metadata := range m.archive.Entries {
+	for _, metadata := range r.archive.Entries {
 		if len(e.Dependencies) == 0 || metadata.ID != e.Dependencies[0] {
 			continue
 		}
@@ -102,19 +102,19 @@ var kindsNamedByTable = map[string]bool{
 }
 
 // displayName returns the name of the entry's object for people: "foreign key has_parent of public.child".
-func (p entryScript) displayName() string {
-	kindName, hasName := kindNames[p.Kind]
+func (e entryScript) displayName() string {
+	kindName, hasName := kindNames[e.Kind]
 	if !hasName {
-		kindName = strings.ToLower(p.Kind)
+		kindName = strings.ToLower(e.Kind)
 	}
-	name := p.Name
-	if p.Kind == "ACL" || p.Kind == "COMMENT" { // "TABLE orders"
+	name := e.Name
+	if e.Kind == "ACL" || e.Kind == "COMMENT" { // "TABLE orders"
 		objectKind, rest, _ := strings.Cut(name, " ")
 		name = strings.ToLower(objectKind) + " " + rest
-	} else if p.Schema != "" {
-		name = p.Schema + "." + name
+	} else if e.Schema != "" {
+		name = e.Schema + "." + name
 	}
-	if table, object, hasTable := strings.Cut(name, " "); hasTable && kindsNamedByTable[p.Kind] {
+	if table, object, hasTable := strings.Cut(name, " "); hasTable && kindsNamedByTable[e.Kind] {
 		name = object + " of " + table
 	}
 	return strings.TrimSpace(kindName + " " + name)

@@ -39,56 +39,56 @@ const indexMemorySQL = `SELECT set_config('maintenance_work_mem', greatest(pg_si
 const restoreSessionSQL = `; SET check_function_bodies = off; SET row_security = off; SET xmloption = content; SET lock_timeout = 0; SET client_min_messages = warning;
 	SET synchronous_commit = off; SET default_tablespace = ''; SET default_table_access_method = heap`
 
-func (m *restoreRun) closeSessions() {
-	for len(m.idleSessions) > 0 {
-		connect.Close(<-m.idleSessions)
+func (r *restoreRun) closeSessions() {
+	for len(r.idleSessions) > 0 {
+		connect.Close(<-r.idleSessions)
 	}
 }
 
 // runAndAwaitWorkers runs do, which starts work in other sessions with runInIdleSession, and waits until everything has
 // finished.
-func (m *restoreRun) runAndAwaitWorkers(ctx context.Context, do func(ctx context.Context) error) error {
+func (r *restoreRun) runAndAwaitWorkers(ctx context.Context, do func(ctx context.Context) error) error {
 	var workerCtx context.Context
-	m.workers, workerCtx = errgroup.WithContext(ctx)
-	m.workers.Go(func() error { return do(workerCtx) })
-	if m.workers.Wait() != nil {
+	r.workers, workerCtx = errgroup.WithContext(ctx)
+	r.workers.Go(func() error { return do(workerCtx) })
+	if r.workers.Wait() != nil {
 		return context.Cause(workerCtx)
 	}
 	return nil
 }
 
 // runInIdleSession runs do in the next session that becomes idle, without waiting for it.
-func (m *restoreRun) runInIdleSession(ctx context.Context, do func(*pgx.Conn) error) {
-	m.unfinishedTasks.Add(1)
-	m.workers.Go(func() error {
-		defer m.unfinishedTasks.Add(-1)
+func (r *restoreRun) runInIdleSession(ctx context.Context, do func(*pgx.Conn) error) {
+	r.unfinishedTasks.Add(1)
+	r.workers.Go(func() error {
+		defer r.unfinishedTasks.Add(-1)
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)
-		case conn := <-m.idleSessions:
+		case conn := <-r.idleSessions:
 			err := do(conn)
 			if err != nil {
-				m.archive.stopFetching() // another goroutine may be waiting for data
+				r.archive.stopFetching() // another goroutine may be waiting for data
 			}
-			m.idleSessions <- conn
+			r.idleSessions <- conn
 			return err
 		}
 	})
 }
 
-func (m *restoreRun) areAllSessionsBusy() bool {
-	return int(m.unfinishedTasks.Load()) >= cap(m.idleSessions)
+func (r *restoreRun) areAllSessionsBusy() bool {
+	return int(r.unfinishedTasks.Load()) >= cap(r.idleSessions)
 }
 
 // hasSpareSession reports whether a session has nothing to do, and will get no table from the archive.
-func (m *restoreRun) hasSpareSession() bool {
-	return m.isArchiveScanned.Load() && !m.areAllSessionsBusy()
+func (r *restoreRun) hasSpareSession() bool {
+	return r.isArchiveScanned.Load() && !r.areAllSessionsBusy()
 }
 
 // limitWorkersSQL keeps the server from starting parallel workers for the rest of a transaction while the sessions use all of its processors.
 // Workers would then only add the work of merging their results. dbbot knows the processors only if the server is on its own machine.
-func (m *restoreRun) limitWorkersSQL() string {
-	if !m.usesAllProcessors || !m.areAllSessionsBusy() {
+func (r *restoreRun) limitWorkersSQL() string {
+	if !r.usesAllProcessors || !r.areAllSessionsBusy() {
 		return ""
 	}
 	return "SET LOCAL max_parallel_maintenance_workers = 0; SET LOCAL max_parallel_workers_per_gather = 0; "

@@ -27,13 +27,13 @@ var hinderingSettings = []string{"role", "default_transaction_isolation", "defau
 // applySourceSettings applies the settings with which the rows were written, before the first row arrives, like
 // pg_restore -C. It sets them for dbbot's role in this database, which has priority over all other levels.
 // applyProperties removes them.
-func (d *scratchDatabase) applySourceSettings(ctx context.Context, b backup.Backup) error {
+func (s *scratchDatabase) applySourceSettings(ctx context.Context, b backup.Backup) error {
 	settings := append([]string{`search_path="$user", public`}, b.Settings...)
 	for _, role := range slices.Sorted(maps.Keys(b.RoleSettings)) {
 		for _, setting := range b.RoleSettings[role] {
 			name, _, _ := strings.Cut(setting, "=")
-			isOwnRole := role == d.Role
-			isSet := slices.ContainsFunc(settings, func(s string) bool { return strings.HasPrefix(s, name+"=") })
+			isOwnRole := role == s.Role
+			isSet := slices.ContainsFunc(settings, func(text string) bool { return strings.HasPrefix(text, name+"=") })
 			// A generated column may need a custom setting ("app.tenant") that only the application's role has.
 			isMissingCustom := strings.Contains(name, ".") && !isSet
 			if isOwnRole || isMissingCustom {
@@ -45,7 +45,7 @@ func (d *scratchDatabase) applySourceSettings(ctx context.Context, b backup.Back
 	if b.MonetaryLocale != "" {
 		settings = append(settings, "lc_monetary="+b.MonetaryLocale)
 	}
-	if d.IsSuperuser && d.Major >= 17 {
+	if s.IsSuperuser && s.Major >= 17 {
 		settings = append(settings, "event_triggers=off")
 	}
 	for _, setting := range settings {
@@ -53,12 +53,12 @@ func (d *scratchDatabase) applySourceSettings(ctx context.Context, b backup.Back
 		if slices.Contains(hinderingSettings, strings.ToLower(name)) {
 			continue
 		}
-		setting, _ = d.omitMissingLibraries(ctx, setting)
+		setting, _ = s.omitMissingLibraries(ctx, setting)
 		if setting == "" {
 			continue
 		}
-		sql, _ := buildSetSQL("ROLE CURRENT_USER IN DATABASE "+connect.QuoteIdent(d.name), setting)
-		err := d.exec(ctx, queryTimeout, sql)
+		sql, _ := buildSetSQL("ROLE CURRENT_USER IN DATABASE "+connect.QuoteIdent(s.name), setting)
+		err := s.exec(ctx, queryTimeout, sql)
 		if err != nil && connect.SQLState(err) == "" { // applyProperties reports the settings that PostgreSQL rejects
 			return explainServerError(err)
 		}
@@ -68,12 +68,12 @@ func (d *scratchDatabase) applySourceSettings(ctx context.Context, b backup.Back
 
 // omitMissingLibraries removes the libraries that this server cannot load from a setting, and returns their names.
 // remaining is empty if no library is left.
-func (d *scratchDatabase) omitMissingLibraries(ctx context.Context, setting string) (remaining string, missing []string) {
+func (s *scratchDatabase) omitMissingLibraries(ctx context.Context, setting string) (remaining string, missing []string) {
 	name, value, _ := strings.Cut(setting, "=")
 	if !slices.Contains(librarySettings, strings.ToLower(name)) {
 		return setting, nil
 	}
-	conn, err := d.openSession(ctx, d.conn.Config().Database)
+	conn, err := s.openSession(ctx, s.conn.Config().Database)
 	if err != nil { // the next use of the database will report the error
 		return setting, nil
 	}
@@ -81,7 +81,7 @@ func (d *scratchDatabase) omitMissingLibraries(ctx context.Context, setting stri
 	var libraries []string
 	for library := range strings.SplitSeq(value, ",") {
 		library = strings.TrimSpace(library)
-		_, err := conn.Exec(ctx, "LOAD "+connect.QuoteLiteral(strings.Trim(library, `"`)))
+		_, err := conn.Exec(ctx, "LOAD "+ops.QuoteLiteral(strings.Trim(library, `"`)))
 		if code := connect.SQLState(err); code != "" && code != pgerrcode.InsufficientPrivilege {
 			missing = append(missing, library)
 		} else if library != "" {
@@ -100,21 +100,21 @@ func buildSetSQL(subject, setting string) (sql, manualSQL string) {
 	name, value, _ := strings.Cut(setting, "=")
 	alter := "ALTER " + subject + " SET " + pgx.Identifier(strings.Split(name, ".")).Sanitize() // the setting of an extension has a dot
 	if !slices.Contains(listSettings, strings.ToLower(name)) {
-		return alter + " TO " + connect.QuoteLiteral(value), ""
+		return alter + " TO " + ops.QuoteLiteral(value), ""
 	}
-	setSQL := "SELECT set_config(" + connect.QuoteLiteral(name) + ", " + connect.QuoteLiteral(value) + ", true); " + alter + " FROM CURRENT"
+	setSQL := "SELECT set_config(" + ops.QuoteLiteral(name) + ", " + ops.QuoteLiteral(value) + ", true); " + alter + " FROM CURRENT"
 	return setSQL, alter + " TO " + value
 }
 
 // applySettings applies the settings of the database, or of a role in it, with try. owner begins the description of
 // each setting, and subject is the object of ALTER. addNote receives a note about missing libraries.
-func (d *scratchDatabase) applySettings(
+func (s *scratchDatabase) applySettings(
 	ctx context.Context, owner, subject string, settings []string, try func(description, sql, manualSQL string), addNote func(string),
 ) {
 	for _, setting := range settings {
 		name, _, _ := strings.Cut(setting, "=")
 		description := fmt.Sprintf("%s, %s", owner, ops.PrintableName(name))
-		remaining, missing := d.omitMissingLibraries(ctx, setting)
+		remaining, missing := s.omitMissingLibraries(ctx, setting)
 		if len(missing) > 0 {
 			_, manualSQL := buildSetSQL(subject, setting)
 			addNote(fmt.Sprintf("%s was set without %s, which this server lacks, because otherwise nobody could connect. Install it, then run: %s;",

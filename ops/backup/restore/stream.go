@@ -91,70 +91,70 @@ func (s Source) openFile(ctx context.Context, f backup.File, decode bool, progre
 	return in, nil
 }
 
-func (in *backupFileReader) addDecryptionLayer(keys []age.Identity) {
-	in.layerName = "decrypted"
-	decrypted, err := age.Decrypt(in.decoded, keys...)
+func (b *backupFileReader) addDecryptionLayer(keys []age.Identity) {
+	b.layerName = "decrypted"
+	decrypted, err := age.Decrypt(b.decoded, keys...)
 	if err == nil {
-		in.decoded = decrypted
+		b.decoded = decrypted
 		return
 	}
 	if _, ok := errors.AsType[*age.NoIdentityMatchError](err); ok {
-		in.layerName = "decrypted with dbbot's age key"
+		b.layerName = "decrypted with dbbot's age key"
 	}
-	in.endErr = in.readRestAndVerify(err)
+	b.endErr = b.readRestAndVerify(err)
 }
 
 // storedReader is the lowest layer of a backupFileReader. It reads the stored bytes and updates the checksum.
 type storedReader backupFileReader
 
-func (in *storedReader) Read(p []byte) (int, error) {
-	n, err := in.stored.Read(p)
-	in.storedBytes += int64(n)
-	in.checksum.Write(p[:n])
+func (s *storedReader) Read(p []byte) (int, error) {
+	n, err := s.stored.Read(p)
+	s.storedBytes += int64(n)
+	s.checksum.Write(p[:n])
 	if err != nil && !errors.Is(err, io.EOF) {
-		in.storeErr = err
+		s.storeErr = err
 	}
-	in.progress(in.storedBytes)
+	s.progress(s.storedBytes)
 	return n, err
 }
 
-func (in *backupFileReader) Read(p []byte) (int, error) {
-	in.mu.Lock()
-	defer in.mu.Unlock()
-	if in.endErr != nil {
-		return 0, in.endErr
+func (b *backupFileReader) Read(p []byte) (int, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.endErr != nil {
+		return 0, b.endErr
 	}
-	n, err := in.decoded.Read(p)
-	in.decodedBytes += int64(n)
+	n, err := b.decoded.Read(p)
+	b.decodedBytes += int64(n)
 	if err != nil {
-		in.endErr = in.readRestAndVerify(err)
+		b.endErr = b.readRestAndVerify(err)
 	}
-	return n, in.endErr
+	return n, b.endErr
 }
 
 // readRestAndVerify returns the result of reading the file. decodeErr is the error of the last layer. readRestAndVerify first reads the
 // remaining stored bytes to complete the checksum.
-func (in *backupFileReader) readRestAndVerify(decodeErr error) (eofIfValid error) {
-	if in.storeErr == nil {
-		_, _ = io.Copy(io.Discard, (*storedReader)(in)) // storeErr has the error
+func (b *backupFileReader) readRestAndVerify(decodeErr error) (eofIfValid error) {
+	if b.storeErr == nil {
+		_, _ = io.Copy(io.Discard, (*storedReader)(b)) // storeErr has the error
 	}
-	if in.storeErr != nil {
-		return in.storeErr
+	if b.storeErr != nil {
+		return b.storeErr
 	}
 	var problems []string
 	addProblem := func(format string, args ...any) { problems = append(problems, fmt.Sprintf(format, args...)) }
 	switch {
-	case in.storedBytes != in.file.Size:
-		addProblem("%s has %s instead of %d.", in.file.Name, ops.FormatCount(int(in.storedBytes), "byte"), in.file.Size)
-	case hex.EncodeToString(in.checksum.Sum(nil)) != in.file.SHA256:
-		addProblem("%s was changed: its SHA-256 is different.", in.file.Name)
+	case b.storedBytes != b.file.Size:
+		addProblem("%s has %s instead of %d.", b.file.Name, ops.FormatCount(int(b.storedBytes), "byte"), b.file.Size)
+	case hex.EncodeToString(b.checksum.Sum(nil)) != b.file.SHA256:
+		addProblem("%s was changed: its SHA-256 is different.", b.file.Name)
 	}
 	if !errors.Is(decodeErr, io.EOF) {
-		addProblem("%s cannot be %s.", in.file.Name, in.layerName)
+		addProblem("%s cannot be %s.", b.file.Name, b.layerName)
 	} else {
-		isDecoded := in.layerName != "read" && in.file.UncompressedSize != 0
-		if isDecoded && in.decodedBytes != in.file.UncompressedSize {
-			addProblem("%s unpacks to %s instead of %d.", in.file.Name, ops.FormatCount(int(in.decodedBytes), "byte"), in.file.UncompressedSize)
+		isDecoded := b.layerName != "read" && b.file.UncompressedSize != 0
+		if isDecoded && b.decodedBytes != b.file.UncompressedSize {
+			addProblem("%s unpacks to %s instead of %d.", b.file.Name, ops.FormatCount(int(b.decodedBytes), "byte"), b.file.UncompressedSize)
 		}
 	}
 	if len(problems) > 0 {
@@ -163,26 +163,26 @@ func (in *backupFileReader) readRestAndVerify(decodeErr error) (eofIfValid error
 	return io.EOF
 }
 
-func (in *backupFileReader) writeAllTo(w io.Writer) error {
-	_, err := io.CopyBuffer(struct{ io.Writer }{w}, struct{ io.Reader }{in}, make([]byte, 1<<20))
+func (b *backupFileReader) writeAllTo(w io.Writer) error {
+	_, err := io.CopyBuffer(struct{ io.Writer }{w}, struct{ io.Reader }{b}, make([]byte, 1<<20))
 	return err
 }
 
 // readToEnd reads the rest of the file. It returns nil if the whole file is correct.
-func (in *backupFileReader) readToEnd() error {
-	_, err := io.Copy(io.Discard, in)
+func (b *backupFileReader) readToEnd() error {
+	_, err := io.Copy(io.Discard, b)
 	return err
 }
 
 // Close stops reading. A later Read returns io.ErrClosedPipe, unless the file had ended before.
-func (in *backupFileReader) Close() {
-	in.mu.Lock()
-	defer in.mu.Unlock()
-	for _, c := range in.decoders {
+func (b *backupFileReader) Close() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, c := range b.decoders {
 		_ = c.Close() // a decompressor, whose errors Read has returned
 	}
-	_ = in.stored.Close()
-	if in.endErr == nil {
-		in.endErr = io.ErrClosedPipe
+	_ = b.stored.Close()
+	if b.endErr == nil {
+		b.endErr = io.ErrClosedPipe
 	}
 }

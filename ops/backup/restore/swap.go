@@ -29,7 +29,7 @@ const liveLockTimeout = 15 * time.Second
 
 // lockLiveDatabase takes the lock that keeps migrations and backups away from the live database until the returned session
 // ends.
-func (s *server) lockLiveDatabase(ctx context.Context, live string, progress Progress) (lockSession *pgx.Conn, _ error) {
+func (s *server) lockLiveDatabase(ctx context.Context, live string, progress ops.Progress) (lockSession *pgx.Conn, _ error) {
 	conn, err := s.openSession(ctx, live)
 	if err != nil {
 		return nil, err
@@ -60,10 +60,10 @@ func (s *server) lockLiveDatabase(ctx context.Context, live string, progress Pro
 // swapWithLiveDatabase replaces the live database with d. The old live database gets the name newName and a mark with the given
 // purpose. liveLockSession is the session that has the lock of lockLiveDatabase. swapWithLiveDatabase closes it last. After an error,
 // the live database accepts connections again under its own name, unless the error is ErrLiveClosed.
-func (d *scratchDatabase) swapWithLiveDatabase(
-	ctx context.Context, liveLockSession *pgx.Conn, newNameOfOldLive string, oldLivePurpose purpose, progress Progress,
+func (s *scratchDatabase) swapWithLiveDatabase(
+	ctx context.Context, liveLockSession *pgx.Conn, newNameOfOldLive string, oldLivePurpose purpose, progress ops.Progress,
 ) (string, error) {
-	live := d.target.Name
+	live := s.target.Name
 	err := liveLockSession.Ping(ctx)
 	if ctx.Err() != nil {
 		return "", context.Cause(ctx)
@@ -75,24 +75,24 @@ func (d *scratchDatabase) swapWithLiveDatabase(
 		}
 	}
 	progress("replacing "+ops.PrintableName(live), 0, 0)
-	d.mark.IsSwapping = true
-	d.mark.LiveName = live
-	if err := d.writeMark(ctx); err != nil { // if this process dies, others use the mark to reopen the live database
+	s.mark.IsSwapping = true
+	s.mark.LiveName = live
+	if err := s.writeMark(ctx); err != nil { // if this process dies, others use the mark to reopen the live database
 		return "", explainServerError(err)
 	}
 	ops.MarkCrashPoint(ctx, "marked")
-	err = d.refuseConnections(ctx, d.name)
+	err = s.refuseConnections(ctx, s.name)
 	if err == nil {
-		err = d.endSessions(ctx, d.name)
+		err = s.endSessions(ctx, s.name)
 	}
 	if err == nil {
-		err = d.closeLiveDatabase(ctx, live, liveLockSession)
+		err = s.closeLiveDatabase(ctx, live, liveLockSession)
 	}
 	if err == nil {
-		err = d.exchangeNamesWithLive(ctx, live, newNameOfOldLive, oldLivePurpose)
+		err = s.exchangeNamesWithLive(ctx, live, newNameOfOldLive, oldLivePurpose)
 	}
 	if err != nil {
-		if _, reopenErr := d.reopenLiveDatabase(ctx, live); reopenErr != nil { // the more important error comes first
+		if _, reopenErr := s.reopenLiveDatabase(ctx, live); reopenErr != nil { // the more important error comes first
 			return "", errors.Join(reopenErr, ErrLiveClosed, explainServerError(err))
 		}
 		return "", explainServerError(err)
@@ -102,13 +102,13 @@ func (d *scratchDatabase) swapWithLiveDatabase(
 }
 
 // closeLiveDatabase closes the live database for new connections and ends its sessions. It closes lockSessionToClose just before the others.
-func (d *scratchDatabase) closeLiveDatabase(ctx context.Context, live string, lockSessionToClose *pgx.Conn) error {
-	if err := d.refuseConnections(ctx, live); err != nil {
+func (s *scratchDatabase) closeLiveDatabase(ctx context.Context, live string, lockSessionToClose *pgx.Conn) error {
+	if err := s.refuseConnections(ctx, live); err != nil {
 		return err
 	}
 	ops.MarkCrashPoint(ctx, "closed")
 	connect.Close(lockSessionToClose)
-	if err := d.endSessions(ctx, live); err != nil {
+	if err := s.endSessions(ctx, live); err != nil {
 		return err
 	}
 	ops.MarkCrashPoint(ctx, "emptied")
@@ -151,19 +151,19 @@ func (s *server) endSessions(ctx context.Context, database string) error {
 }
 
 // exchangeNamesWithLive renames both databases, opens the new live one and sets the comments, all in one transaction.
-func (d *scratchDatabase) exchangeNamesWithLive(ctx context.Context, live, newName string, oldLivePurpose purpose) error {
+func (s *scratchDatabase) exchangeNamesWithLive(ctx context.Context, live, newName string, oldLivePurpose purpose) error {
 	var liveComment *string
-	if err := d.conn.QueryRow(ctx, commentSQL, live).Scan(&liveComment); err != nil {
+	if err := s.conn.QueryRow(ctx, commentSQL, live).Scan(&liveComment); err != nil {
 		return err
 	}
-	liveMark := d.mark
+	liveMark := s.mark
 	liveMark.Purpose = oldLivePurpose
 	liveMark.IsSwapping = false
 	liveMark.OriginalComment = liveComment
 	liveMark.LiveName = live
-	liveMark.Request = d.target.Request
-	liveMark.RequestedAt = d.target.RequestedAt
-	liveMark.By = d.target.By
+	liveMark.Request = s.target.Request
+	liveMark.RequestedAt = s.target.RequestedAt
+	liveMark.By = s.target.By
 	liveMark.At = time.Now().UTC().Truncate(time.Millisecond)
 	if m, isMarked := parseMark(liveComment); isMarked { // an older mark does not apply any more
 		liveMark.OriginalComment = m.OriginalComment
@@ -171,22 +171,22 @@ func (d *scratchDatabase) exchangeNamesWithLive(ctx context.Context, live, newNa
 	// The live database keeps its comment: it is now the comment of the database that replaces it.
 	kept := liveMark.OriginalComment
 	comment := " IS NULL"
-	if d.mark.Purpose == purposeReplaced {
-		kept = d.mark.OriginalComment
+	if s.mark.Purpose == purposeReplaced {
+		kept = s.mark.OriginalComment
 	}
 	if kept != nil {
-		comment = " IS " + connect.QuoteLiteral(*kept)
+		comment = " IS " + ops.QuoteLiteral(*kept)
 	}
 	sql := "ALTER DATABASE " + connect.QuoteIdent(live) + " RENAME TO " + connect.QuoteIdent(newName) +
-		"; ALTER DATABASE " + connect.QuoteIdent(d.name) + " RENAME TO " + connect.QuoteIdent(live) +
+		"; ALTER DATABASE " + connect.QuoteIdent(s.name) + " RENAME TO " + connect.QuoteIdent(live) +
 		"; ALTER DATABASE " + connect.QuoteIdent(live) + " ALLOW_CONNECTIONS true" +
 		"; COMMENT ON DATABASE " + connect.QuoteIdent(live) + comment +
-		"; COMMENT ON DATABASE " + connect.QuoteIdent(newName) + " IS " + connect.QuoteLiteral(liveMark.String())
+		"; COMMENT ON DATABASE " + connect.QuoteIdent(newName) + " IS " + ops.QuoteLiteral(liveMark.String())
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	err := d.exec(context.WithoutCancel(ctx), queryTimeout, sql)
-	if err != nil && d.hasComment(ctx, newName, liveMark.String()) { // the statements succeeded, and only the reply was lost
+	err := s.exec(context.WithoutCancel(ctx), queryTimeout, sql)
+	if err != nil && s.hasComment(ctx, newName, liveMark.String()) { // the statements succeeded, and only the reply was lost
 		return nil
 	}
 	return err

@@ -32,20 +32,20 @@ type tableCopy struct {
 
 // copyTable copies all rows of a table, or none. If mayTruncate is set, the table has no other rows afterwards. It then has as many rows as
 // the server reports, and they need not be counted.
-func (m *restoreRun) copyTable(ctx context.Context, conn *pgx.Conn, e *dumpfile.Entry, data io.Reader, searchPath string, mayTruncate bool) error {
+func (r *restoreRun) copyTable(ctx context.Context, conn *pgx.Conn, e *dumpfile.Entry, data io.Reader, searchPath string, mayTruncate bool) error {
 	c := tableCopy{
 		table: copiedTableName(e.CopySQL), beginSQL: "BEGIN" + setSearchPathSQL(searchPath), copySQL: strings.TrimSuffix(strings.TrimSpace(e.CopySQL), ";"),
 	}
 	// pg_dump may write COPY statements for the root of a partition, which must not be truncated.
 	isOwnTable := strings.ReplaceAll(c.table, `"`, "") == strings.ReplaceAll(e.Schema+"."+e.Name, `"`, "")
 	c.freezesRows = mayTruncate && isOwnTable
-	saved, isKnown := m.findSavedTable(e)
+	saved, isKnown := r.findSavedTable(e)
 	var copied int64
 	var readErr error
-	err := m.archive.ReadRows(data, func(rows io.Reader) (err error) {
-		source := &countingReader{Reader: rows, onRows: m.addCopiedRows}
-		if c.freezesRows && m.isWorthSeveralSessions(saved) {
-			copied, err = m.copyLargeTable(ctx, conn, c, source)
+	err := r.archive.ReadRows(data, func(rows io.Reader) (err error) {
+		source := &countingReader{Reader: rows, onRows: r.addCopiedRows}
+		if c.freezesRows && r.isWorthSeveralSessions(saved) {
+			copied, err = r.copyLargeTable(ctx, conn, c, source)
 		} else {
 			copied, err = c.copyAndCommit(ctx, conn, source)
 		}
@@ -53,39 +53,39 @@ func (m *restoreRun) copyTable(ctx context.Context, conn *pgx.Conn, e *dumpfile.
 		return err
 	})
 	if readErr != nil {
-		return m.archive.explainReadError(readErr)
+		return r.archive.explainReadError(readErr)
 	}
 	if err == nil && c.freezesRows && isKnown {
-		m.mu.Lock()
-		defer m.mu.Unlock()
-		m.copiedTables[[2]string{saved.Schema, saved.Name}] = backup.Table{Rows: copied}
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.copiedTables[[2]string{saved.Schema, saved.Name}] = backup.Table{Rows: copied}
 	}
 	return err
 }
 
-func (m *restoreRun) isWorthSeveralSessions(saved backup.Table) bool {
-	return saved.Bytes >= minLargeTableBytes && cap(m.idleSessions) > 1
+func (r *restoreRun) isWorthSeveralSessions(saved backup.Table) bool {
+	return saved.Bytes >= minLargeTableBytes && cap(r.idleSessions) > 1
 }
 
 // findSavedTable returns what the manifest says about the table of a data entry.
-func (m *restoreRun) findSavedTable(e *dumpfile.Entry) (saved backup.Table, isKnown bool) {
-	encoding := m.archive.source.Backup.Server.Encoding
+func (r *restoreRun) findSavedTable(e *dumpfile.Entry) (saved backup.Table, isKnown bool) {
+	encoding := r.archive.source.Backup.Server.Encoding
 	if !inventory.CanDecodeName(e.Schema+e.Name, encoding) {
 		return saved, false
 	}
-	saved, isKnown = m.savedTables[[2]string{inventory.DecodeName(e.Schema, encoding), inventory.DecodeName(e.Name, encoding)}]
+	saved, isKnown = r.savedTables[[2]string{inventory.DecodeName(e.Schema, encoding), inventory.DecodeName(e.Name, encoding)}]
 	return saved, isKnown
 }
 
-func (c tableCopy) copyAndCommit(ctx context.Context, conn *pgx.Conn, rows io.Reader) (copied int64, err error) {
-	if c.freezesRows {
-		c.beginSQL += "; TRUNCATE ONLY " + c.table
-		c.copySQL += " WITH (FREEZE)"
+func (t tableCopy) copyAndCommit(ctx context.Context, conn *pgx.Conn, rows io.Reader) (copied int64, err error) {
+	if t.freezesRows {
+		t.beginSQL += "; TRUNCATE ONLY " + t.table
+		t.copySQL += " WITH (FREEZE)"
 	}
 	var tag pgconn.CommandTag
-	_, err = conn.Exec(ctx, c.beginSQL)
+	_, err = conn.Exec(ctx, t.beginSQL)
 	if err == nil {
-		tag, err = conn.PgConn().CopyFrom(ctx, rows, c.copySQL)
+		tag, err = conn.PgConn().CopyFrom(ctx, rows, t.copySQL)
 	}
 	if isServerFailure(err) {
 		return 0, err
@@ -100,7 +100,7 @@ func (c tableCopy) copyAndCommit(ctx context.Context, conn *pgx.Conn, rows io.Re
 
 // copyLargeTable copies frozen rows in conn until another session has nothing to do. Then it commits, because other sessions cannot
 // write to a table with a pending TRUNCATE, and all idle sessions copy the rest together.
-func (m *restoreRun) copyLargeTable(ctx context.Context, conn *pgx.Conn, c tableCopy, source io.Reader) (int64, error) {
+func (r *restoreRun) copyLargeTable(ctx context.Context, conn *pgx.Conn, c tableCopy, source io.Reader) (int64, error) {
 	rows := &rowDistributor{source: source, partSize: sharedPartSize}
 	var copied atomic.Int64
 	copyParts := func(c tableCopy, conn *pgx.Conn, shouldPause func() bool) {
@@ -110,11 +110,11 @@ func (m *restoreRun) copyLargeTable(ctx context.Context, conn *pgx.Conn, c table
 			return err
 		})
 	}
-	copyParts(c, conn, m.hasSpareSession)
+	copyParts(c, conn, r.hasSpareSession)
 	c.freezesRows = false
-	for range cap(m.idleSessions) - 1 {
+	for range cap(r.idleSessions) - 1 {
 		if rows.hasRows() {
-			m.runInIdleSession(ctx, func(helper *pgx.Conn) error {
+			r.runInIdleSession(ctx, func(helper *pgx.Conn) error {
 				copyParts(c, helper, neverPause)
 				return nil
 			})
@@ -149,11 +149,11 @@ type countingReader struct {
 	readErr error
 }
 
-func (s *countingReader) Read(p []byte) (int, error) {
-	n, err := s.Reader.Read(p)
-	s.onRows(int64(bytes.Count(p[:n], []byte{'\n'})))
+func (c *countingReader) Read(p []byte) (int, error) {
+	n, err := c.Reader.Read(p)
+	c.onRows(int64(bytes.Count(p[:n], []byte{'\n'})))
 	if err != nil && !errors.Is(err, io.EOF) {
-		s.readErr = err
+		c.readErr = err
 	}
 	return n, err
 }

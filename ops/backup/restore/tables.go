@@ -74,10 +74,10 @@ func explainDamage(err error) error {
 }
 
 // restoreTables restores everything except for owners, privileges, event triggers, large objects, and the rows of other tables.
-func (d *scratchDatabase) restoreTables(ctx context.Context, a *archive, tables map[int]bool) error {
-	omitted, err := d.findOmissions(ctx, a.source.Backup)
+func (s *scratchDatabase) restoreTables(ctx context.Context, a *archive, tables map[int]bool) error {
+	omitted, err := s.findOmissions(ctx, a.source.Backup)
 	if err == nil {
-		err = d.applySourceSettings(ctx, a.source.Backup)
+		err = s.applySourceSettings(ctx, a.source.Backup)
 	}
 	if err != nil {
 		return err
@@ -88,7 +88,7 @@ func (d *scratchDatabase) restoreTables(ctx context.Context, a *archive, tables 
 		isOtherTable := e.Kind == dumpfile.KindTableData && !tables[e.ID]
 		return isOtherTable || e.Kind == dumpfile.KindLargeObjects || omitted.shouldOmit(e)
 	}
-	run, err := d.newRun(ctx, a, omitOwners, shouldOmit, func(string, int64, int64) {})
+	run, err := s.newRun(ctx, a, omitOwners, shouldOmit, func(string, int64, int64) {})
 	if err != nil {
 		return err
 	}

@@ -32,18 +32,18 @@ func removeOrphanedFolders() (repairs []string) {
 }
 
 // writeAsCustom converts an archive in the directory format, which is stored as a tar, to the custom format.
-func (p tempFolder) writeAsCustom(in *backupFileReader, w io.Writer) error {
-	if err := p.unpackTar(in); err != nil {
+func (t tempFolder) writeAsCustom(in *backupFileReader, w io.Writer) error {
+	if err := t.unpackTar(in); err != nil {
 		return err
 	}
-	return dumpfile.DirectoryArchive{Dir: p.archivePath()}.WriteAsCustomAndDelete(w)
+	return dumpfile.DirectoryArchive{Dir: t.archivePath()}.WriteAsCustomAndDelete(w)
 }
 
-func (p tempFolder) archivePath() string { return filepath.Join(p.Dir, "archive") }
+func (t tempFolder) archivePath() string { return filepath.Join(t.Dir, "archive") }
 
 // unpackTar unpacks the tar into archivePath and reads the stream to its end.
-func (p tempFolder) unpackTar(in *backupFileReader) error {
-	if err := os.Mkdir(p.archivePath(), 0o700); err != nil {
+func (t tempFolder) unpackTar(in *backupFileReader) error {
+	if err := os.Mkdir(t.archivePath(), 0o700); err != nil {
 		return err
 	}
 	files := tar.NewReader(in)
@@ -53,7 +53,7 @@ func (p tempFolder) unpackTar(in *backupFileReader) error {
 			return in.readToEnd()
 		}
 		if err == nil {
-			err = p.unpackFile(header, files)
+			err = t.unpackFile(header, files)
 		}
 		if err != nil {
 			return in.explainUnpackError(err)
@@ -64,20 +64,20 @@ func (p tempFolder) unpackTar(in *backupFileReader) error {
 
 // explainUnpackError explains why an archive cannot be unpacked. The reason can be the disk, the stream, or the
 // contents of the tar.
-func (in *backupFileReader) explainUnpackError(err error) error {
+func (b *backupFileReader) explainUnpackError(err error) error {
 	if _, ok := errors.AsType[*fs.PathError](err); ok {
 		return explainFullDisk(err)
 	}
-	if finishErr := in.readToEnd(); finishErr != nil {
+	if finishErr := b.readToEnd(); finishErr != nil {
 		return finishErr
 	}
 	if d, ok := errors.AsType[*damageError](err); ok {
 		return d
 	}
-	return &damageError{[]string{in.file.Name + " cannot be unpacked."}}
+	return &damageError{[]string{b.file.Name + " cannot be unpacked."}}
 }
 
-func (p tempFolder) unpackFile(header *tar.Header, content io.Reader) error {
+func (t tempFolder) unpackFile(header *tar.Header, content io.Reader) error {
 	folder, name := path.Split(path.Clean(header.Name)) // all files may be in one common folder
 	if header.Typeflag == tar.TypeDir {
 		return nil
@@ -86,7 +86,7 @@ func (p tempFolder) unpackFile(header *tar.Header, content io.Reader) error {
 	if header.Typeflag != tar.TypeReg || strings.Count(folder, "/") > 1 || isOutside {
 		return &damageError{[]string{"The archive contains an unexpected file: " + ops.PrintableName(header.Name) + "."}}
 	}
-	f, err := os.OpenFile(filepath.Join(p.archivePath(), name), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	f, err := os.OpenFile(filepath.Join(t.archivePath(), name), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return err
 	}

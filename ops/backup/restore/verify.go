@@ -13,7 +13,7 @@ import (
 
 // verifyByRestoring restores the backup into a scratch database and compares it with the manifest. It always removes
 // the scratch database. If the server cannot restore the backup, it only reads it.
-func (s Source) verifyByRestoring(ctx context.Context, t Target, v *backup.Verification, progress Progress) (err error) {
+func (s Source) verifyByRestoring(ctx context.Context, t Target, v *backup.Verification, progress ops.Progress) (err error) {
 	server, err := connectServer(ctx, t, t.applicationName(s.Backup.ID))
 	if err != nil {
 		return err
@@ -149,9 +149,9 @@ func (s *server) findOmissions(ctx context.Context, b backup.Backup) (omissions,
 }
 
 // missingExtensions returns the extensions that are not installed and that data may need.
-func (l omissions) missingExtensions() map[string]bool {
+func (o omissions) missingExtensions() map[string]bool {
 	missing := map[string]bool{}
-	for name, isInstalled := range l.extensions {
+	for name, isInstalled := range o.extensions {
 		if !isInstalled && !slices.Contains(monitoringExtensions, name) {
 			missing[name] = true
 		}

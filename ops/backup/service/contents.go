@@ -87,7 +87,7 @@ func (s *Service) NewestVerified(ctx context.Context, database string) (newest *
 }
 
 // TakeBackupBeforeMigration takes a backup before a migration, and verifies it as configured.
-func (s *Service) TakeBackupBeforeMigration(ctx context.Context, database string, r approval.Request, progress Progress) (backup.ID, error) {
+func (s *Service) TakeBackupBeforeMigration(ctx context.Context, database string, r approval.Request, progress ops.Progress) (backup.ID, error) {
 	origin := OriginOf(r)
 	origin.By = backup.ByMigration
 	origin.Why = "before " + r.ID.String()

@@ -59,7 +59,7 @@ func (s *Service) CheckRestorability(ctx context.Context, database string, previ
 }
 
 func (s *Service) Restore(
-	ctx context.Context, database string, id backup.ID, destination Destination, origin Origin, progress Progress,
+	ctx context.Context, database string, id backup.ID, destination Destination, origin Origin, progress ops.Progress,
 ) (restore.Report, error) {
 	target, err := s.resolveRestoreTarget(ctx, database, origin, destination)
 	if err != nil {
@@ -155,7 +155,7 @@ func (s *Service) ListReplacedDatabases(ctx context.Context, database string) (_
 }
 
 // UndoRestore makes a replaced database the live one again.
-func (s *Service) UndoRestore(ctx context.Context, database, replaced string, origin Origin, progress Progress) (restore.Report, error) {
+func (s *Service) UndoRestore(ctx context.Context, database, replaced string, origin Origin, progress ops.Progress) (restore.Report, error) {
 	target, err := s.resolveRestoreTarget(ctx, database, origin, Destination{ReplacesLive: true})
 	if err != nil {
 		return restore.Report{}, err

@@ -61,9 +61,6 @@ func OriginOf(r approval.Request) Origin {
 	return origin
 }
 
-// Progress receives progress reports. The unit of done and total depends on the phase.
-type Progress = func(phase string, done, total int64)
-
 // Service performs all operations on backups. It opens each store on first use and keeps it open, because its catalogue
 // has a cache. It is safe for concurrent use.
 type Service struct {

@@ -41,7 +41,7 @@ func (s *Service) Preflight(ctx context.Context, database string) (dump.Preview,
 }
 
 // TakeBackup takes a backup. If ctx ends before that, nothing remains in the store.
-func (s *Service) TakeBackup(ctx context.Context, database string, origin Origin, progress Progress) (backup.Manifest, error) {
+func (s *Service) TakeBackup(ctx context.Context, database string, origin Origin, progress ops.Progress) (backup.Manifest, error) {
 	_, options, err := s.dumpOptions(ctx, database, origin)
 	if err != nil {
 		return backup.Manifest{}, err
@@ -88,7 +88,7 @@ func (s *Service) keepLastBackupUntilLossEnds(ctx context.Context, database stri
 }
 
 // TakeAndVerify takes a backup and verifies it as configured. It returns an error if the verification finds a problem.
-func (s *Service) TakeAndVerify(ctx context.Context, database string, origin Origin, progress Progress) (backup.ID, error) {
+func (s *Service) TakeAndVerify(ctx context.Context, database string, origin Origin, progress ops.Progress) (backup.ID, error) {
 	manifest, err := s.TakeBackup(ctx, database, origin, progress)
 	if err != nil {
 		return "", err
@@ -151,7 +151,7 @@ var ErrNotRecorded = errors.New("the result of the verification could not be sto
 // VerifyAndRecord checks whether a backup can be restored, and stores the result beside it. If the error is ErrNotRecorded, the
 // returned verification is valid all the same.
 func (s *Service) VerifyAndRecord(
-	ctx context.Context, database string, id backup.ID, method backup.VerifyMethod, origin Origin, progress Progress,
+	ctx context.Context, database string, id backup.ID, method backup.VerifyMethod, origin Origin, progress ops.Progress,
 ) (v backup.Verification, err error) {
 	leased, err := s.leaseBackup(ctx, database, id, backup.VerifierPrefix+readerName(origin))
 	if err != nil {

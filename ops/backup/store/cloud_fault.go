@@ -19,8 +19,8 @@ type statusError struct {
 	code, message string // the provider's own
 }
 
-func (r *statusError) Error() string {
-	return strings.TrimSpace(http.StatusText(r.status) + " " + r.code + " " + r.message)
+func (s *statusError) Error() string {
+	return strings.TrimSpace(http.StatusText(s.status) + " " + s.code + " " + s.message)
 }
 
 func isStatus(err error, status int) bool {

@@ -32,28 +32,28 @@ type googleReader struct {
 	failedAttempts   int    // since the last byte arrived
 }
 
-func (r *googleReader) reopenAtOffset() error {
-	request := googleRequest{method: http.MethodGet, url: r.store.objectURL(r.name) + "?alt=media", header: map[string]string{}}
-	if r.generation != "" {
-		request.url += "&generation=" + r.generation
-		request.header["Range"] = fmt.Sprintf("bytes=%d-", r.offset)
+func (g *googleReader) reopenAtOffset() error {
+	request := googleRequest{method: http.MethodGet, url: g.store.objectURL(g.name) + "?alt=media", header: map[string]string{}}
+	if g.generation != "" {
+		request.url += "&generation=" + g.generation
+		request.header["Range"] = fmt.Sprintf("bytes=%d-", g.offset)
 	}
 	for {
-		response, err := r.store.openResponse(r.ctx, request)
+		response, err := g.store.openResponse(g.ctx, request)
 		if err != nil {
-			if isRetryable(err) && r.store.waitToRetry(r.ctx, r.failedAttempts) {
-				r.failedAttempts++
+			if isRetryable(err) && g.store.waitToRetry(g.ctx, g.failedAttempts) {
+				g.failedAttempts++
 				continue
 			}
 			return err
 		}
-		if r.offset > 0 && response.StatusCode != http.StatusPartialContent {
+		if g.offset > 0 && response.StatusCode != http.StatusPartialContent {
 			response.Body.Close()
 			return errors.New("the store cannot continue an interrupted read")
 		}
-		r.body = response.Body
-		r.generation = cmp.Or(r.generation, response.Header.Get("X-Goog-Generation"))
-		r.expectedChecksum = cmp.Or(r.expectedChecksum, findCRC32C(response.Header))
+		g.body = response.Body
+		g.generation = cmp.Or(g.generation, response.Header.Get("X-Goog-Generation"))
+		g.expectedChecksum = cmp.Or(g.expectedChecksum, findCRC32C(response.Header))
 		return nil
 	}
 }
@@ -71,33 +71,33 @@ func findCRC32C(header http.Header) string {
 }
 
 // Read reads from the current connection, and opens another one if it breaks.
-func (r *googleReader) Read(p []byte) (int, error) {
+func (g *googleReader) Read(p []byte) (int, error) {
 	for {
-		n, err := r.body.Read(p)
-		r.offset += int64(n)
-		r.checksum = crc32.Update(r.checksum, crc32cTable, p[:n])
+		n, err := g.body.Read(p)
+		g.offset += int64(n)
+		g.checksum = crc32.Update(g.checksum, crc32cTable, p[:n])
 		if n > 0 {
-			r.failedAttempts = 0
+			g.failedAttempts = 0
 		}
 		switch {
 		case err == nil:
 			return n, nil
 		case errors.Is(err, io.EOF):
-			if r.expectedChecksum != "" && r.expectedChecksum != formatCRC32C(r.checksum) {
+			if g.expectedChecksum != "" && g.expectedChecksum != formatCRC32C(g.checksum) {
 				return n, &ops.Error{
-					Message: r.name + " in " + r.store.location + " is damaged: its checksum does not match.",
+					Message: g.name + " in " + g.store.location + " is damaged: its checksum does not match.",
 					Hint:    "Try again. If that does not help, take another backup.",
 				}
 			}
 			return n, io.EOF
-		case r.generation == "" || !r.store.waitToRetry(r.ctx, r.failedAttempts):
+		case g.generation == "" || !g.store.waitToRetry(g.ctx, g.failedAttempts):
 			return n, err
 		}
-		r.failedAttempts++
-		r.body.Close()
-		r.body = http.NoBody
-		if err := r.reopenAtOffset(); err != nil {
-			return n, r.store.explainError(r.ctx, "read", err)
+		g.failedAttempts++
+		g.body.Close()
+		g.body = http.NoBody
+		if err := g.reopenAtOffset(); err != nil {
+			return n, g.store.explainError(g.ctx, "read", err)
 		}
 		if n > 0 {
 			return n, nil
@@ -105,7 +105,7 @@ func (r *googleReader) Read(p []byte) (int, error) {
 	}
 }
 
-func (r *googleReader) Close() error { return r.body.Close() }
+func (g *googleReader) Close() error { return g.body.Close() }
 
 // googleRequest is a request to Google that can be sent several times.
 type googleRequest struct {

@@ -59,36 +59,36 @@ func (g googleStore) Put(ctx context.Context, name string, r io.Reader, _ int64)
 	return source.bytesRead, g.explainError(ctx, "write", err)
 }
 
-func (u *googleUpload) uploadAll(ctx context.Context, source *uploadReader) error {
-	buffer, err := readFirstBytes(source, u.chunkSize)
+func (g *googleUpload) uploadAll(ctx context.Context, source *uploadReader) error {
+	buffer, err := readFirstBytes(source, g.chunkSize)
 	for n := len(buffer); ; n, err = io.ReadFull(source, buffer) {
 		if source.sourceErr != nil {
 			return source.sourceErr
 		}
-		u.checksum = crc32.Update(u.checksum, crc32cTable, buffer[:n])
-		if u.sessionURL == "" {
-			if err := u.startSession(ctx); err != nil {
+		g.checksum = crc32.Update(g.checksum, crc32cTable, buffer[:n])
+		if g.sessionURL == "" {
+			if err := g.startSession(ctx); err != nil {
 				return err
 			}
 		}
 		if err != nil {
-			return u.sendLastChunk(ctx, buffer[:n])
+			return g.sendLastChunk(ctx, buffer[:n])
 		}
-		if _, err := u.sendChunkWithRetries(ctx, buffer, "*"); err != nil {
+		if _, err := g.sendChunkWithRetries(ctx, buffer, "*"); err != nil {
 			return err
 		}
 	}
 }
 
-func (u *googleUpload) startSession(ctx context.Context) error {
-	address := u.apiURL + "/upload/storage/v1/b/" + url.PathEscape(u.bucketName) + "/o?uploadType=resumable&name=" + url.QueryEscape(u.prefix+u.name)
+func (g *googleUpload) startSession(ctx context.Context) error {
+	address := g.apiURL + "/upload/storage/v1/b/" + url.PathEscape(g.bucketName) + "/o?uploadType=resumable&name=" + url.QueryEscape(g.prefix+g.name)
 	header := map[string]string{"Content-Type": "application/json", "X-Upload-Content-Type": "application/octet-stream"}
-	response, err := u.googleStore.sendWithRetries(ctx, googleRequest{method: http.MethodPost, url: address, header: header, body: []byte("{}")})
+	response, err := g.googleStore.sendWithRetries(ctx, googleRequest{method: http.MethodPost, url: address, header: header, body: []byte("{}")})
 	if err != nil {
 		return err
 	}
-	u.sessionURL = response.header.Get("Location")
-	if u.sessionURL == "" {
+	g.sessionURL = response.header.Get("Location")
+	if g.sessionURL == "" {
 		return errors.New("Google Cloud Storage returned no address for the upload") //lint:ignore ST1005 a name begins with a capital
 	}
 	return nil
@@ -96,7 +96,7 @@ func (u *googleUpload) startSession(ctx context.Context) error {
 
 // sendLastChunk sends the last chunk, which creates the object. From here on, a cancelled ctx only stops a server that
 // does not answer within cancelGracePeriod.
-func (u *googleUpload) sendLastChunk(ctx context.Context, content []byte) error {
+func (g *googleUpload) sendLastChunk(ctx context.Context, content []byte) error {
 	if err := context.Cause(ctx); err != nil {
 		return err
 	}
@@ -104,15 +104,15 @@ func (u *googleUpload) sendLastChunk(ctx context.Context, content []byte) error 
 	defer cancel()
 	stop := context.AfterFunc(ctx, func() { time.AfterFunc(cancelGracePeriod, cancel) })
 	defer stop()
-	object, err := u.sendChunkWithRetries(uploadCtx, content, strconv.FormatInt(u.confirmedBytes+int64(len(content)), 10))
+	object, err := g.sendChunkWithRetries(uploadCtx, content, strconv.FormatInt(g.confirmedBytes+int64(len(content)), 10))
 	if err != nil {
 		return err
 	}
-	u.sessionURL = "" // the session has ended
-	if object.CRC32C != "" && object.CRC32C != formatCRC32C(u.checksum) {
-		_, err := u.googleStore.sendWithRetries(uploadCtx, googleRequest{method: http.MethodDelete, url: u.objectURL(u.name)})
+	g.sessionURL = "" // the session has ended
+	if object.CRC32C != "" && object.CRC32C != formatCRC32C(g.checksum) {
+		_, err := g.googleStore.sendWithRetries(uploadCtx, googleRequest{method: http.MethodDelete, url: g.objectURL(g.name)})
 		return errors.Join(&ops.Error{
-			Message: "The upload to " + u.location + " was damaged: the checksums differ.", Hint: "Try again. The damaged file was deleted.",
+			Message: "The upload to " + g.location + " was damaged: the checksums differ.", Hint: "Try again. The damaged file was deleted.",
 		}, err)
 	}
 	return nil
@@ -120,19 +120,19 @@ func (u *googleUpload) sendLastChunk(ctx context.Context, content []byte) error 
 
 // sendChunkWithRetries sends one chunk. Google may accept only a part of it at a time. total is the size of the object, or a star
 // before the last chunk. After a failure, sendChunkWithRetries asks how many bytes Google has, and sends the rest.
-func (u *googleUpload) sendChunkWithRetries(ctx context.Context, content []byte, total string) (object googleObject, err error) {
-	end := u.confirmedBytes + int64(len(content))
+func (g *googleUpload) sendChunkWithRetries(ctx context.Context, content []byte, total string) (object googleObject, err error) {
+	end := g.confirmedBytes + int64(len(content))
 	failures := 0
 	queryStatus := false // only ask how many bytes have arrived
 	for {
-		rest := content[int64(len(content))-(end-u.confirmedBytes):]
-		request := u.buildChunkRequest(rest, total)
+		rest := content[int64(len(content))-(end-g.confirmedBytes):]
+		request := g.buildChunkRequest(rest, total)
 		if queryStatus {
-			request = u.buildStatusRequest(total)
+			request = g.buildStatusRequest(total)
 		}
-		response, err := u.sendOnce(ctx, request)
+		response, err := g.sendOnce(ctx, request)
 		if err != nil {
-			if !isRetryable(err) || !u.waitToRetry(ctx, failures) {
+			if !isRetryable(err) || !g.waitToRetry(ctx, failures) {
 				return object, err
 			}
 			failures++
@@ -140,21 +140,21 @@ func (u *googleUpload) sendChunkWithRetries(ctx context.Context, content []byte,
 			continue
 		}
 		if response.status != http.StatusPermanentRedirect {
-			u.confirmedBytes = end
+			g.confirmedBytes = end
 			return object, json.Unmarshal(response.body, &object)
 		}
-		before := u.confirmedBytes
-		u.confirmedBytes, err = parseReceivedRange(response.header.Get("Range"))
-		if err != nil || u.confirmedBytes < before || u.confirmedBytes > end {
-			return object, cmp.Or(err, fmt.Errorf("%s lost a part of the upload", u.location))
+		before := g.confirmedBytes
+		g.confirmedBytes, err = parseReceivedRange(response.header.Get("Range"))
+		if err != nil || g.confirmedBytes < before || g.confirmedBytes > end {
+			return object, cmp.Or(err, fmt.Errorf("%s lost a part of the upload", g.location))
 		}
 		switch {
-		case u.confirmedBytes == end && total == "*":
+		case g.confirmedBytes == end && total == "*":
 			return object, nil
-		case u.confirmedBytes > before:
+		case g.confirmedBytes > before:
 			failures = 0
 		case !queryStatus: // Google accepted nothing
-			if !u.waitToRetry(ctx, failures) {
+			if !g.waitToRetry(ctx, failures) {
 				return object, &statusError{status: http.StatusServiceUnavailable}
 			}
 			failures++
@@ -164,20 +164,20 @@ func (u *googleUpload) sendChunkWithRetries(ctx context.Context, content []byte,
 }
 
 // buildStatusRequest builds a request that asks how many bytes have arrived.
-func (u *googleUpload) buildStatusRequest(total string) googleRequest {
+func (g *googleUpload) buildStatusRequest(total string) googleRequest {
 	header := map[string]string{"Content-Range": "bytes */" + total}
-	return googleRequest{method: http.MethodPut, url: u.sessionURL, header: header}
+	return googleRequest{method: http.MethodPut, url: g.sessionURL, header: header}
 }
 
-func (u *googleUpload) buildChunkRequest(content []byte, total string) googleRequest {
-	r := googleRequest{method: http.MethodPut, url: u.sessionURL, header: map[string]string{}, body: content}
+func (g *googleUpload) buildChunkRequest(content []byte, total string) googleRequest {
+	r := googleRequest{method: http.MethodPut, url: g.sessionURL, header: map[string]string{}, body: content}
 	if len(content) == 0 {
 		r.header["Content-Range"] = "bytes */" + total
 	} else {
-		r.header["Content-Range"] = fmt.Sprintf("bytes %d-%d/%s", u.confirmedBytes, u.confirmedBytes+int64(len(content))-1, total)
+		r.header["Content-Range"] = fmt.Sprintf("bytes %d-%d/%s", g.confirmedBytes, g.confirmedBytes+int64(len(content))-1, total)
 	}
 	if total != "*" {
-		r.header["X-Goog-Hash"] = "crc32c=" + formatCRC32C(u.checksum)
+		r.header["X-Goog-Hash"] = "crc32c=" + formatCRC32C(g.checksum)
 	}
 	return r
 }
@@ -193,11 +193,11 @@ func parseReceivedRange(header string) (receivedBytes int64, _ error) {
 }
 
 // abort deletes an unfinished upload. It ignores errors, because Google deletes unfinished uploads after a week.
-func (u *googleUpload) abort(ctx context.Context) {
-	if u.sessionURL == "" {
+func (g *googleUpload) abort(ctx context.Context) {
+	if g.sessionURL == "" {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cancelGracePeriod)
 	defer cancel()
-	_, _ = u.sendOnce(ctx, googleRequest{method: http.MethodDelete, url: u.sessionURL}) // Google answers with status 499 on success
+	_, _ = g.sendOnce(ctx, googleRequest{method: http.MethodDelete, url: g.sessionURL}) // Google answers with status 499 on success
 }

@@ -97,7 +97,7 @@ func parseS3EndpointAndOptions(query url.Values) (host string, clientOptions *mi
 	return server.Host, options, nil
 }
 
-func (b s3Store) Put(ctx context.Context, name string, r io.Reader, estimate int64) (int64, error) {
+func (s s3Store) Put(ctx context.Context, name string, r io.Reader, estimate int64) (int64, error) {
 	if err := checkName(name); err != nil {
 		return 0, err
 	}
@@ -108,36 +108,36 @@ func (b s3Store) Put(ctx context.Context, name string, r io.Reader, estimate int
 	}
 	if err != nil { // the end of the source, so that head is the whole file
 		options := minio.PutObjectOptions{DisableMultipart: true, SendContentMd5: true}
-		_, err = b.client.Client.PutObject(ctx, b.bucketName, b.prefix+name, bytes.NewReader(head), int64(len(head)), options)
-		return source.bytesRead, b.explainError(ctx, "write", err)
+		_, err = s.client.Client.PutObject(ctx, s.bucketName, s.prefix+name, bytes.NewReader(head), int64(len(head)), options)
+		return source.bytesRead, s.explainError(ctx, "write", err)
 	}
-	err = b.uploadInParts(ctx, name, source, head, b.choosePartSize(estimate))
+	err = s.uploadInParts(ctx, name, source, head, s.choosePartSize(estimate))
 	return source.bytesRead, err
 }
 
-func (b s3Store) Get(ctx context.Context, name string) (io.ReadCloser, error) {
+func (s s3Store) Get(ctx context.Context, name string) (io.ReadCloser, error) {
 	if err := checkName(name); err != nil {
 		return nil, err
 	}
-	r := &s3Reader{store: b, ctx: ctx, name: name}
+	r := &s3Reader{store: s, ctx: ctx, name: name}
 	if err := r.reopenAtOffset(); err != nil {
 		if minio.ToErrorResponse(err).Code == minio.NoSuchKey {
-			return nil, fmt.Errorf("%s in %s: %w", name, b.location, backup.ErrMissing)
+			return nil, fmt.Errorf("%s in %s: %w", name, s.location, backup.ErrMissing)
 		}
-		return nil, b.explainError(ctx, "read", err)
+		return nil, s.explainError(ctx, "read", err)
 	}
 	return contextReadCloser{r, ctx}, nil
 }
 
-func (b s3Store) List(ctx context.Context, prefix string) (objects []backup.Object, err error) {
+func (s s3Store) List(ctx context.Context, prefix string) (objects []backup.Object, err error) {
 	if err := checkPrefix(prefix); err != nil {
 		return nil, err
 	}
-	for o := range b.client.ListObjectsIter(ctx, b.bucketName, minio.ListObjectsOptions{Prefix: b.prefix + prefix, Recursive: true}) {
+	for o := range s.client.ListObjectsIter(ctx, s.bucketName, minio.ListObjectsOptions{Prefix: s.prefix + prefix, Recursive: true}) {
 		if o.Err != nil {
-			return nil, b.explainError(ctx, "list", o.Err)
+			return nil, s.explainError(ctx, "list", o.Err)
 		}
-		if name := strings.TrimPrefix(o.Key, b.prefix); checkName(name) == nil {
+		if name := strings.TrimPrefix(o.Key, s.prefix); checkName(name) == nil {
 			objects = append(objects, backup.Object{Name: name, Size: o.Size, Modified: o.LastModified.UTC(), ETag: o.ETag})
 		}
 	}
@@ -145,30 +145,30 @@ func (b s3Store) List(ctx context.Context, prefix string) (objects []backup.Obje
 }
 
 // Delete deletes a file. S3 returns no error if it does not exist.
-func (b s3Store) Delete(ctx context.Context, name string) error {
+func (s s3Store) Delete(ctx context.Context, name string) error {
 	if err := cmp.Or(checkName(name), context.Cause(ctx)); err != nil {
 		return err
 	}
-	return b.explainError(ctx, "delete", b.client.RemoveObject(ctx, b.bucketName, b.prefix+name, minio.RemoveObjectOptions{}))
+	return s.explainError(ctx, "delete", s.client.RemoveObject(ctx, s.bucketName, s.prefix+name, minio.RemoveObjectOptions{}))
 }
 
 // RemoveUnfinishedUploads removes the parts of uploads that began longer ago than age and never ended.
-func (b s3Store) RemoveUnfinishedUploads(ctx context.Context, prefix string, age time.Duration) (removed []string, err error) {
+func (s s3Store) RemoveUnfinishedUploads(ctx context.Context, prefix string, age time.Duration) (removed []string, err error) {
 	if err := checkPrefix(prefix); err != nil {
 		return nil, err
 	}
-	for upload := range b.client.ListIncompleteUploads(ctx, b.bucketName, b.prefix+prefix, true) {
+	for upload := range s.client.ListIncompleteUploads(ctx, s.bucketName, s.prefix+prefix, true) {
 		if upload.Err != nil {
-			return removed, b.explainError(ctx, "sweep", upload.Err)
+			return removed, s.explainError(ctx, "sweep", upload.Err)
 		}
 		if time.Since(upload.Initiated) < age {
 			continue
 		}
-		err := b.client.AbortMultipartUpload(ctx, b.bucketName, upload.Key, upload.UploadID)
+		err := s.client.AbortMultipartUpload(ctx, s.bucketName, upload.Key, upload.UploadID)
 		if err != nil && minio.ToErrorResponse(err).Code != minio.NoSuchUpload {
-			return removed, b.explainError(ctx, "sweep", err)
+			return removed, s.explainError(ctx, "sweep", err)
 		}
-		removed = append(removed, strings.TrimPrefix(upload.Key, b.prefix))
+		removed = append(removed, strings.TrimPrefix(upload.Key, s.prefix))
 	}
 	return removed, context.Cause(ctx)
 }

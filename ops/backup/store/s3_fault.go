@@ -57,7 +57,7 @@ var s3CodeSynonyms = map[string]string{
 }
 
 // explainError converts an error of S3 to a message for people, with the reason that the server gave.
-func (b s3Store) explainError(ctx context.Context, action string, err error) error {
+func (s s3Store) explainError(ctx context.Context, action string, err error) error {
 	if err == nil {
 		return nil
 	}
@@ -68,19 +68,19 @@ func (b s3Store) explainError(ctx context.Context, action string, err error) err
 		return shown
 	}
 	response, _ := errors.AsType[minio.ErrorResponse](err)
-	code := b.errorCode(response, err)
+	code := s.errorCode(response, err)
 	if code == "" {
 		return err
 	}
 	explained := s3ErrorTexts.Explain(code, err,
-		"{bucket}", b.bucketName, "{host}", b.host, "{location}", b.location, "{action}", action,
+		"{bucket}", s.bucketName, "{host}", s.host, "{location}", s.location, "{action}", action,
 		"{permissions}", permissionsByAction[action], "{region}", cmp.Or(ops.Printable(response.Region, maxQuotedLength), "…"))
 	explained.Message += formatStoreReason(response.Code, response.Message)
 	return explained
 }
 
 // errorCode returns the code of an error for s3ErrorTexts. It is empty if neither the server nor the network is the reason.
-func (b s3Store) errorCode(response minio.ErrorResponse, err error) string {
+func (s s3Store) errorCode(response minio.ErrorResponse, err error) string {
 	code := cmp.Or(s3CodeSynonyms[response.Code], response.Code)
 	_, isKnown := s3ErrorTexts[code]
 	isDenied := response.Code == minio.AccessDenied || response.StatusCode == http.StatusForbidden || response.StatusCode == http.StatusUnauthorized
@@ -91,7 +91,7 @@ func (b s3Store) errorCode(response minio.ErrorResponse, err error) string {
 	case isKnown && code != "":
 		return code
 	case isDenied:
-		credentials, credentialsErr := b.client.GetCreds()
+		credentials, credentialsErr := s.client.GetCreds()
 		if credentialsErr == nil && credentials.SignerType.IsAnonymous() {
 			return noCredentials
 		}

@@ -49,20 +49,20 @@ type multipartUpload struct {
 // uploadInParts sends head and the rest of the source in parts, and then creates the object from them. If a step fails,
 // it deletes the parts. It does not use the client's own multipart upload: that cancels the parts in progress when
 // another one fails, and a server may then keep a part that it was still writing.
-func (b s3Store) uploadInParts(ctx context.Context, name string, source *uploadReader, head []byte, partSize int64) error {
+func (s s3Store) uploadInParts(ctx context.Context, name string, source *uploadReader, head []byte, partSize int64) error {
 	uploadCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	stop := context.AfterFunc(ctx, func() { time.AfterFunc(cancelGracePeriod, cancel) })
 	defer stop()
-	id, err := b.client.NewMultipartUpload(uploadCtx, b.bucketName, b.prefix+name, minio.PutObjectOptions{})
+	id, err := s.client.NewMultipartUpload(uploadCtx, s.bucketName, s.prefix+name, minio.PutObjectOptions{})
 	if err != nil {
-		return b.explainError(ctx, "write", err)
+		return s.explainError(ctx, "write", err)
 	}
-	upload := &multipartUpload{s3Store: b, name: name, uploadID: id}
+	upload := &multipartUpload{s3Store: s, name: name, uploadID: id}
 	err = upload.sendParts(uploadCtx, io.MultiReader(bytes.NewReader(head), source), partSize)
-	err = cmp.Or(source.sourceErr, context.Cause(ctx), b.explainError(ctx, "write", err))
+	err = cmp.Or(source.sourceErr, context.Cause(ctx), s.explainError(ctx, "write", err))
 	if err == nil {
-		err = b.explainError(context.WithoutCancel(ctx), "write", upload.complete(ctx))
+		err = s.explainError(context.WithoutCancel(ctx), "write", upload.complete(ctx))
 	}
 	if err != nil {
 		return errors.Join(err, upload.abort(ctx))
@@ -71,7 +71,7 @@ func (b s3Store) uploadInParts(ctx context.Context, name string, source *uploadR
 }
 
 // sendParts reads and sends all parts, and waits until they are sent.
-func (p *multipartUpload) sendParts(ctx context.Context, source io.Reader, partSize int64) error {
+func (m *multipartUpload) sendParts(ctx context.Context, source io.Reader, partSize int64) error {
 	freeBuffers := make(chan []byte, parallelUploads)
 	for range parallelUploads {
 		freeBuffers <- nil
@@ -84,73 +84,73 @@ func (p *multipartUpload) sendParts(ctx context.Context, source io.Reader, partS
 		}
 		var length int
 		length, err = io.ReadFull(source, buffer)
-		if length == 0 || errors.Is(err, errSourceFailed) || p.firstError() != nil {
+		if length == 0 || errors.Is(err, errSourceFailed) || m.firstError() != nil {
 			break
 		}
-		if n > p.maxParts {
+		if n > m.maxParts {
 			err = minio.ErrorResponse{Code: minio.EntityTooLarge}
 			break
 		}
-		p.partUploads.Go(func() error {
+		m.partUploads.Go(func() error {
 			defer func() { freeBuffers <- buffer }()
-			return p.sendPart(ctx, n, buffer[:length])
+			return m.sendPart(ctx, n, buffer[:length])
 		})
 	}
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) { // ReadFull returns these errors for the last part, which is shorter
 		err = nil
 	}
-	return cmp.Or(p.partUploads.Wait(), err)
+	return cmp.Or(m.partUploads.Wait(), err)
 }
 
 // sendPart sends one part. The client retries if that can help.
-func (p *multipartUpload) sendPart(ctx context.Context, partNumber int, content []byte) error {
+func (m *multipartUpload) sendPart(ctx context.Context, partNumber int, content []byte) error {
 	sum := md5.Sum(content) // S3 demands a checksum if the bucket has Object Lock
 	options := minio.PutObjectPartOptions{Md5Base64: base64.StdEncoding.EncodeToString(sum[:])}
-	sent, err := p.client.PutObjectPart(ctx, p.s3Store.bucketName, p.prefix+p.name, p.uploadID, partNumber, bytes.NewReader(content), int64(len(content)), options)
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.completedParts = append(p.completedParts, minio.CompletePart{PartNumber: partNumber, ETag: sent.ETag})
-	p.firstErr = cmp.Or(p.firstErr, err)
+	sent, err := m.client.PutObjectPart(ctx, m.s3Store.bucketName, m.prefix+m.name, m.uploadID, partNumber, bytes.NewReader(content), int64(len(content)), options)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.completedParts = append(m.completedParts, minio.CompletePart{PartNumber: partNumber, ETag: sent.ETag})
+	m.firstErr = cmp.Or(m.firstErr, err)
 	return err
 }
 
-func (p *multipartUpload) firstError() error {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.firstErr
+func (m *multipartUpload) firstError() error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.firstErr
 }
 
 // complete creates the object from the parts. It ignores a cancelled ctx, because an interrupted request would leave
 // the result unknown.
-func (p *multipartUpload) complete(ctx context.Context) error {
+func (m *multipartUpload) complete(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), completeTimeout)
 	defer cancel()
-	slices.SortFunc(p.completedParts, func(a, b minio.CompletePart) int { return cmp.Compare(a.PartNumber, b.PartNumber) })
-	_, err := p.client.CompleteMultipartUpload(ctx, p.s3Store.bucketName, p.prefix+p.name, p.uploadID, p.completedParts, minio.PutObjectOptions{})
+	slices.SortFunc(m.completedParts, func(a, b minio.CompletePart) int { return cmp.Compare(a.PartNumber, b.PartNumber) })
+	_, err := m.client.CompleteMultipartUpload(ctx, m.s3Store.bucketName, m.prefix+m.name, m.uploadID, m.completedParts, minio.PutObjectOptions{})
 	return err
 }
 
 // abort deletes the parts. It returns an error if parts may remain, because they cost money and are invisible in
 // listings.
-func (p *multipartUpload) abort(ctx context.Context) error {
+func (m *multipartUpload) abort(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
 	defer cancel()
-	err := p.client.AbortMultipartUpload(ctx, p.s3Store.bucketName, p.prefix+p.name, p.uploadID)
+	err := m.client.AbortMultipartUpload(ctx, m.s3Store.bucketName, m.prefix+m.name, m.uploadID)
 	if err == nil || minio.ToErrorResponse(err).Code == minio.NoSuchUpload {
 		return nil
 	}
 	return &ops.Error{
-		Message: "Parts of an unfinished upload may remain in " + p.location + ".",
+		Message: "Parts of an unfinished upload may remain in " + m.location + ".",
 		Hint:    "The key needs s3:AbortMultipartUpload and s3:ListBucketMultipartUploads. The next cleanup then removes them.", Cause: err,
 	}
 }
 
 // choosePartSize returns a part size with which a file fits even if it is a quarter larger than estimated.
-func (b s3Store) choosePartSize(estimatedSize int64) int64 {
+func (s s3Store) choosePartSize(estimatedSize int64) int64 {
 	if estimatedSize <= 0 {
-		return b.partSize
+		return s.partSize
 	}
 	const mib = 1 << 20
 	needed := estimatedSize/maxParts + estimatedSize/maxParts/4
-	return max(min(minPartSize, b.partSize), (needed+mib-1)/mib*mib)
+	return max(min(minPartSize, s.partSize), (needed+mib-1)/mib*mib)
 }

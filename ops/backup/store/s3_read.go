@@ -24,22 +24,22 @@ type s3Reader struct {
 	failedAttempts int    // since the last byte arrived
 }
 
-func (r *s3Reader) reopenAtOffset() error {
+func (s *s3Reader) reopenAtOffset() error {
 	var options minio.GetObjectOptions
-	if r.offset > 0 {
-		if err := errors.Join(options.SetRange(r.offset, 0), options.SetMatchETag(r.etag)); err != nil {
+	if s.offset > 0 {
+		if err := errors.Join(options.SetRange(s.offset, 0), options.SetMatchETag(s.etag)); err != nil {
 			return err
 		}
 	}
-	body, object, header, err := r.store.client.GetObject(r.ctx, r.store.bucketName, r.store.prefix+r.name, options)
+	body, object, header, err := s.store.client.GetObject(s.ctx, s.store.bucketName, s.store.prefix+s.name, options)
 	if err != nil {
 		return err
 	}
-	isContinued := strings.HasPrefix(header.Get("Content-Range"), fmt.Sprintf("bytes %d-", r.offset))
+	isContinued := strings.HasPrefix(header.Get("Content-Range"), fmt.Sprintf("bytes %d-", s.offset))
 	switch {
-	case r.offset == 0:
-		r.size, r.etag = object.Size, object.ETag
-	case object.ETag != r.etag: // some servers ignore If-Match
+	case s.offset == 0:
+		s.size, s.etag = object.Size, object.ETag
+	case object.ETag != s.etag: // some servers ignore If-Match
 		err = minio.ErrorResponse{StatusCode: http.StatusPreconditionFailed}
 	case !isContinued:
 		err = errors.New("the store cannot continue an interrupted read")
@@ -47,33 +47,33 @@ func (r *s3Reader) reopenAtOffset() error {
 	if err != nil {
 		return errors.Join(err, body.Close())
 	}
-	r.body = body
+	s.body = body
 	return nil
 }
 
 // Read reads from the current connection, and opens another one if it breaks.
-func (r *s3Reader) Read(p []byte) (int, error) {
+func (s *s3Reader) Read(p []byte) (int, error) {
 	for {
-		n, err := r.body.Read(p)
-		r.offset += int64(n)
+		n, err := s.body.Read(p)
+		s.offset += int64(n)
 		if n > 0 {
-			r.failedAttempts = 0
+			s.failedAttempts = 0
 		}
-		isComplete := errors.Is(err, io.EOF) && r.offset >= r.size
+		isComplete := errors.Is(err, io.EOF) && s.offset >= s.size
 		if err == nil || isComplete {
 			return n, err
 		}
 		if errors.Is(err, io.EOF) {
 			err = io.ErrUnexpectedEOF
 		}
-		if r.etag == "" || !r.store.waitToRetry(r.ctx, r.failedAttempts) {
-			return n, r.store.explainError(r.ctx, "read", err)
+		if s.etag == "" || !s.store.waitToRetry(s.ctx, s.failedAttempts) {
+			return n, s.store.explainError(s.ctx, "read", err)
 		}
-		r.failedAttempts++
-		r.body.Close()
-		r.body = http.NoBody
-		if err := r.reopenAtOffset(); err != nil {
-			return n, r.explainContinuation(err)
+		s.failedAttempts++
+		s.body.Close()
+		s.body = http.NoBody
+		if err := s.reopenAtOffset(); err != nil {
+			return n, s.explainContinuation(err)
 		}
 		if n > 0 {
 			return n, nil
@@ -81,11 +81,11 @@ func (r *s3Reader) Read(p []byte) (int, error) {
 	}
 }
 
-func (r *s3Reader) explainContinuation(err error) error {
+func (s *s3Reader) explainContinuation(err error) error {
 	if minio.ToErrorResponse(err).StatusCode == http.StatusPreconditionFailed {
-		return &ops.Error{Message: r.name + " in " + r.store.location + " was replaced while dbbot read it.", Hint: "Try again.", Cause: err}
+		return &ops.Error{Message: s.name + " in " + s.store.location + " was replaced while dbbot read it.", Hint: "Try again.", Cause: err}
 	}
-	return r.store.explainError(r.ctx, "read", err)
+	return s.store.explainError(s.ctx, "read", err)
 }
 
-func (r *s3Reader) Close() error { return r.body.Close() }
+func (s *s3Reader) Close() error { return s.body.Close() }

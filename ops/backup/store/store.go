@@ -203,26 +203,26 @@ type uploadReader struct {
 // after io.ErrUnexpectedEOF from a truncated stream, minio-go stored the first half.
 var errSourceFailed = errors.New("the data to store could not be read")
 
-func (r *uploadReader) Read(p []byte) (int, error) {
-	if r.sourceErr == nil {
-		r.sourceErr = context.Cause(r.ctx)
+func (u *uploadReader) Read(p []byte) (int, error) {
+	if u.sourceErr == nil {
+		u.sourceErr = context.Cause(u.ctx)
 	}
-	if r.sourceErr != nil {
+	if u.sourceErr != nil {
 		return 0, errSourceFailed
 	}
-	n, err := r.from.Read(p)
-	r.bytesRead += int64(n)
+	n, err := u.from.Read(p)
+	u.bytesRead += int64(n)
 	if err == nil {
 		return n, nil
 	}
-	if contextErr := context.Cause(r.ctx); contextErr != nil {
+	if contextErr := context.Cause(u.ctx); contextErr != nil {
 		err = contextErr
 	}
 	//lint:ignore errorlint only an unwrapped io.EOF is the end; a wrapped one is a failure
 	if err == io.EOF {
 		return n, io.EOF
 	}
-	r.sourceErr = err
+	u.sourceErr = err
 	return n, errSourceFailed
 }
 
@@ -247,12 +247,12 @@ type contextReadCloser struct {
 	ctx context.Context
 }
 
-func (r contextReadCloser) Read(p []byte) (int, error) {
-	if err := context.Cause(r.ctx); err != nil {
+func (c contextReadCloser) Read(p []byte) (int, error) {
+	if err := context.Cause(c.ctx); err != nil {
 		return 0, err
 	}
-	n, err := r.ReadCloser.Read(p)
-	if contextErr := context.Cause(r.ctx); err != nil && contextErr != nil {
+	n, err := c.ReadCloser.Read(p)
+	if contextErr := context.Cause(c.ctx); err != nil && contextErr != nil {
 		err = contextErr
 	}
 	return n, err

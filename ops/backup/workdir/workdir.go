@@ -100,7 +100,7 @@ func RemoveOrphanedFolders() (removed []string) {
 	return removed
 }
 
-func (p *Folder) Remove() {
-	_ = os.RemoveAll(p.Dir) // if this fails, the next Create removes the folder
-	_ = p.lock.Close()
+func (f *Folder) Remove() {
+	_ = os.RemoveAll(f.Dir) // if this fails, the next Create removes the folder
+	_ = f.lock.Close()
 }

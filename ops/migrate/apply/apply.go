@@ -114,9 +114,6 @@ func ParseSteps(steps []migrate.Step) []PreparedStep {
 	return prepared
 }
 
-// Progress is called with the current phase of a run. done and total count statements.
-type Progress func(phase string, done, total int64)
-
 // Report says what a run has done. It is complete even if the run returned an error.
 type Report struct {
 	FinishedSteps []FinishedStep
@@ -134,7 +131,7 @@ type FinishedStep struct {
 // run is the state of one call of Conn.Run.
 type run struct {
 	*Conn
-	progress        Progress
+	progress        ops.Progress
 	existing        existingTables
 	report          Report
 	doneStatements  int64 // statements of the finished steps
@@ -147,7 +144,7 @@ type run struct {
 // Run applies the steps in order and stops at the first that fails. Call Lock before. Run returns an *ops.Error, which
 // wraps ops.ErrOutcomeUnclear if nobody knows whether the last step was applied, and the context's cause if the run was
 // stopped. The report is complete in every case.
-func (c *Conn) Run(ctx context.Context, steps []PreparedStep, progress Progress) (Report, error) {
+func (c *Conn) Run(ctx context.Context, steps []PreparedStep, progress ops.Progress) (Report, error) {
 	r := &run{Conn: c, progress: progress}
 	defer r.closeWatcher()
 	for _, s := range steps {

@@ -302,10 +302,10 @@ type planNode struct {
 // writtenRows adds up the rows that reach the writing nodes. From PostgreSQL 14 on, a writing node has one "Outer"
 // child with these rows and reports 0 rows for itself. Before, it had one "Member" child for each partition. Other
 // children belong to subqueries.
-func (n planNode) writtenRows() (sum float64) {
-	for _, child := range n.Plans {
+func (p planNode) writtenRows() (sum float64) {
+	for _, child := range p.Plans {
 		isInput := child.ParentRelationship == "Outer" || child.ParentRelationship == "Member"
-		if n.Type == "ModifyTable" && isInput {
+		if p.Type == "ModifyTable" && isInput {
 			sum += child.Rows
 		}
 		sum += child.writtenRows()

@@ -111,7 +111,7 @@ func (c *Conn) historySQL(existing existingTables) string {
 	}
 	if existing.hasAccepted {
 		accepted = "(SELECT json_agg(json_build_object('Name', name, 'Sum', sum)) FROM " + acceptedDifferencesTable.sql() +
-			" WHERE history = " + quoteLiteral(c.toolTable.sql()) + ")"
+			" WHERE history = " + ops.QuoteLiteral(c.toolTable.sql()) + ")"
 	}
 	return "SELECT " + toolRows + ", " + recordedSteps + ", " + partial + ", " + accepted
 }

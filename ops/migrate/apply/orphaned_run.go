@@ -153,22 +153,22 @@ func (c *Conn) findInvalidIndexes(ctx context.Context) ([]string, error) {
 	return names, err
 }
 
-func (f OrphanedRun) String() string {
+func (o OrphanedRun) String() string {
 	switch {
-	case f.Interrupted != nil && f.Interrupted.OwnTransactions:
+	case o.Interrupted != nil && o.Interrupted.OwnTransactions:
 		return fmt.Sprintf("%s failed. It has its own transactions, so check which part was applied.",
-			ops.PrintableName(f.Interrupted.Name))
-	case f.Interrupted != nil:
+			ops.PrintableName(o.Interrupted.Name))
+	case o.Interrupted != nil:
 		return fmt.Sprintf("%s failed after %d of its %d statements. The next one may also have had an effect.",
-			ops.PrintableName(f.Interrupted.Name), f.Interrupted.AppliedStatements, f.Interrupted.TotalStatements)
-	case f.Outcome == AllStepsDone:
+			ops.PrintableName(o.Interrupted.Name), o.Interrupted.AppliedStatements, o.Interrupted.TotalStatements)
+	case o.Outcome == AllStepsDone:
 		return "Everything was applied."
-	case f.Outcome == NoStepDone:
+	case o.Outcome == NoStepDone:
 		return "Nothing was applied."
 	}
-	last := f.FinishedSteps[len(f.FinishedSteps)-1]
+	last := o.FinishedSteps[len(o.FinishedSteps)-1]
 	return fmt.Sprintf("Applied: %s, up to %s. The others left no changes.",
-		ops.FormatCount(len(f.FinishedSteps), "migration"), ops.PrintableName(last.Name))
+		ops.FormatCount(len(o.FinishedSteps), "migration"), ops.PrintableName(last.Name))
 }
 
 // reportAndRecordFailedFile reports a file that was recorded as begun and did not finish. It removes that record only if

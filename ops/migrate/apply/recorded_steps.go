@@ -21,7 +21,7 @@ func (c *Conn) queueStepRecord(b *pgx.Batch, stepIndex int, p PreparedStep) {
 	aliasColumns, aliasValues := "", ""
 	if c.recordHasAlias {
 		aliasColumns = ", alias, history"
-		aliasValues = ", " + quoteLiteral(c.options.Name) + ", " + quoteLiteral(c.toolTable.sql())
+		aliasValues = ", " + ops.QuoteLiteral(c.options.Name) + ", " + ops.QuoteLiteral(c.toolTable.sql())
 	}
 	b.Queue("INSERT INTO "+c.recordTable.sql()+` (request, asked, step, name, sum, down, from_version, to_version,
 			statements, whole, done, mark, started`+aliasColumns+`)
@@ -108,7 +108,7 @@ type recordTables struct {
 	olderHasAlias       bool // olderStepsTable has the columns alias and history
 }
 
-func (t recordTables) hasRecordedSteps() bool { return t.isReadable || t.hasOlderTable }
+func (r recordTables) hasRecordedSteps() bool { return r.isReadable || r.hasOlderTable }
 
 func (c *Conn) findAndChooseRecordTable(ctx context.Context) (t recordTables, err error) {
 	older := tableName{c.toolTable.schema, olderStepsTable}
@@ -173,7 +173,7 @@ func (c *Conn) recordedStepsSQL(t recordTables) string {
 	var queries []string
 	if t.isReadable {
 		queries = append(queries, "SELECT "+recordedStepColumns+", mark, objects FROM "+recordedStepsTable.sql()+
-			" WHERE history IS NULL OR history = "+quoteLiteral(c.toolTable.sql()))
+			" WHERE history IS NULL OR history = "+ops.QuoteLiteral(c.toolTable.sql()))
 	}
 	if t.hasOlderTable {
 		newerColumns := script.Ternary(t.olderIsComplete, ", mark, objects", ", NULL::bigint AS mark, NULL::jsonb AS objects")
@@ -182,9 +182,7 @@ func (c *Conn) recordedStepsSQL(t recordTables) string {
 	return "(" + strings.Join(queries, " UNION ALL ") + ")"
 }
 
-// quoteLiteral quotes a string for SQL. It relies on standard_conforming_strings = on.
-func quoteLiteral(text string) string { return "'" + strings.ReplaceAll(text, "'", "''") + "'" }
-
+// ops.QuoteLiteral quotes a string for SQL. It relies on standard_conforming_strings = on.
 // createRecordTableSQL creates what is missing of dbbot's record. Everybody may read the record: it contains only
 // names, and a backup must not fail because of it.
 func (c *Conn) createRecordTableSQL(t recordTables) string {
@@ -242,7 +240,7 @@ func (r *run) moveRecordedStepsToOwnSchema(ctx context.Context) error {
 		newerColumns := script.Ternary(r.existing.olderIsComplete, "mark, objects", "NULL::bigint, NULL::jsonb")
 		sql = r.createRecordTableSQL(r.existing.recordTables) +
 			"INSERT INTO " + recordedStepsTable.sql() + " (" + recordedStepColumns + ", mark, objects, history) SELECT " + recordedStepColumns +
-			", " + newerColumns + ", " + quoteLiteral(r.toolTable.sql()) + " FROM " + older + " ON CONFLICT DO NOTHING;\n" +
+			", " + newerColumns + ", " + ops.QuoteLiteral(r.toolTable.sql()) + " FROM " + older + " ON CONFLICT DO NOTHING;\n" +
 			"DROP TABLE " + older + ";\nCREATE VIEW " + older + " AS SELECT " + recordedStepColumns + ", mark, objects FROM " + recordedStepsTable.sql()
 	case r.existing.hasOlderView && r.existing.isReadable:
 		var isExpired bool

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
@@ -32,7 +33,7 @@ func supabases(tb testing.TB) (url string) {
 	rows, _ := theCLIs(tb)
 	url = clustertest.NewDatabase(tb)
 	clustertest.Exec(tb, url, "CREATE SCHEMA supabase_migrations", "CREATE TABLE supabase_migrations.schema_migrations (version text NOT NULL PRIMARY KEY, statements text[], name text)",
-		"INSERT INTO supabase_migrations.schema_migrations SELECT * FROM json_populate_recordset(NULL::supabase_migrations.schema_migrations, "+quoteLiteral(rows)+")")
+		"INSERT INTO supabase_migrations.schema_migrations SELECT * FROM json_populate_recordset(NULL::supabase_migrations.schema_migrations, "+ops.QuoteLiteral(rows)+")")
 	return url
 }
 

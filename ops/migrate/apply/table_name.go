@@ -15,16 +15,16 @@ import (
 
 type tableName struct{ schema, table string }
 
-func (p tableName) sql() string { return pgx.Identifier{p.schema, p.table}.Sanitize() }
+func (t tableName) sql() string { return pgx.Identifier{t.schema, t.table}.Sanitize() }
 
 // oidSQL returns an expression for the oid of one of dbbot's own tables. It is NULL if the table does not exist, or if
 // the role may not use its schema; in the latter case to_regclass would fail.
-func (p tableName) oidSQL() string {
-	return "(SELECT c.oid FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE n.nspname = " + quoteLiteral(p.schema) +
-		" AND c.relname = " + quoteLiteral(p.table) + " AND has_schema_privilege(n.oid, 'USAGE'))"
+func (t tableName) oidSQL() string {
+	return "(SELECT c.oid FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE n.nspname = " + ops.QuoteLiteral(t.schema) +
+		" AND c.relname = " + ops.QuoteLiteral(t.table) + " AND has_schema_privilege(n.oid, 'USAGE'))"
 }
 
-func (p tableName) String() string { return p.schema + "." + p.table }
+func (t tableName) String() string { return t.schema + "." + t.table }
 
 // locateToolTable finds the tool's history table. The tool searches only the first schema of the search path, and
 // starts a new history if that schema has none, for example after a change of the search path. For golang-migrate,

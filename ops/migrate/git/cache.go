@@ -81,9 +81,9 @@ func (r *Repository) ReadFolderOrLastKnown(dir, revision string) (fs.FS, migrate
 	return last.openFiles()
 }
 
-func (s folderSnapshot) openFiles() (fs.FS, migrate.Commit, error) {
-	files, err := zip.NewReader(bytes.NewReader(s.files), int64(len(s.files)))
-	return files, s.commit, err
+func (f folderSnapshot) openFiles() (fs.FS, migrate.Commit, error) {
+	files, err := zip.NewReader(bytes.NewReader(f.files), int64(len(f.files)))
+	return files, f.commit, err
 }
 
 // readFromCache returns the last read state of a folder. For the configured branch, any dbbot process on this machine may have

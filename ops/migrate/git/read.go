@@ -79,23 +79,23 @@ func (r *Repository) isForcePush(ctx context.Context, previousCommit, newCommit 
 	return err == nil && !hasPrevious
 }
 
-func (w scratchRepository) initAndFetchRevision(ctx context.Context, depth int, filterFlag string, target revision) error {
+func (s scratchRepository) initAndFetchRevision(ctx context.Context, depth int, filterFlag string, target revision) error {
 	format := "sha1"
 	if len(target.id) == sha256IDLength {
 		format = "sha256"
 	}
-	_, err := w.runGit(ctx, nil, "init", "--quiet", "--bare", "--template=", "--object-format="+format, w.gitDir())
+	_, err := s.runGit(ctx, nil, "init", "--quiet", "--bare", "--template=", "--object-format="+format, s.gitDir())
 	if err == nil {
-		_, err = w.runGit(ctx, nil, "fetch", "--quiet", "--no-tags", "--depth="+strconv.Itoa(depth), filterFlag, "origin", target.refOrID())
+		_, err = s.runGit(ctx, nil, "fetch", "--quiet", "--no-tags", "--depth="+strconv.Itoa(depth), filterFlag, "origin", target.refOrID())
 	}
 	return err
 }
 
-func (w scratchRepository) readFetchedCommit(ctx context.Context) (c migrate.Commit, err error) {
-	out, err := w.runGit(ctx, nil, "show", "--no-patch", "--format=%H%x00%ct%x00%ae%x00%an%x00%s", "FETCH_HEAD^{commit}")
+func (s scratchRepository) readFetchedCommit(ctx context.Context) (c migrate.Commit, err error) {
+	out, err := s.runGit(ctx, nil, "show", "--no-patch", "--format=%H%x00%ct%x00%ae%x00%an%x00%s", "FETCH_HEAD^{commit}")
 	parts := strings.SplitN(strings.TrimSpace(string(out)), "\x00", 5)
 	if err != nil || len(parts) < 5 {
-		return c, cmp.Or(err, error(&ops.Error{Message: w.String() + " did not return the commit."}))
+		return c, cmp.Or(err, error(&ops.Error{Message: s.String() + " did not return the commit."}))
 	}
 	seconds, _ := strconv.ParseInt(parts[1], 10, 64) // git writes a valid number
 	return migrate.Commit{
@@ -104,7 +104,7 @@ func (w scratchRepository) readFetchedCommit(ctx context.Context) (c migrate.Com
 		Email:       ops.PrintableName(parts[2]),
 		Author:      ops.PrintableName(parts[3]),
 		Subject:     ops.PrintableName(ops.Redact(parts[4])),
-		URL:         w.commitURL(parts[0]),
+		URL:         s.commitURL(parts[0]),
 		ConfirmedAt: time.Now(),
 	}, nil
 }
@@ -113,9 +113,9 @@ func (w scratchRepository) readFetchedCommit(ctx context.Context) (c migrate.Com
 type treeEntry struct{ mode, id, path string }
 
 // listFolderRecursively returns all entries in the folder and below it, with paths relative to the folder.
-func (w scratchRepository) listFolderRecursively(ctx context.Context, dir string) ([]treeEntry, error) {
+func (s scratchRepository) listFolderRecursively(ctx context.Context, dir string) ([]treeEntry, error) {
 	prefix := strings.TrimPrefix(dir+"/", "./") // empty for the root of the repository
-	entries, err := w.listTreeEntries(ctx, recursive, prefix)
+	entries, err := s.listTreeEntries(ctx, recursive, prefix)
 	if err != nil {
 		return nil, err
 	}
@@ -126,7 +126,7 @@ func (w scratchRepository) listFolderRecursively(ctx context.Context, dir string
 		}
 	}
 	if len(entries) == 0 && dir != "." {
-		return nil, w.missingFolderError(ctx, dir)
+		return nil, s.missingFolderError(ctx, dir)
 	}
 	for i := range entries {
 		entries[i].path = strings.TrimPrefix(entries[i].path, prefix)
@@ -141,10 +141,10 @@ const (
 )
 
 // listTreeEntries returns the entries of the fetched tree at the paths. An empty path stands for the whole tree.
-func (w scratchRepository) listTreeEntries(ctx context.Context, recursionFlag string, paths ...string) (entries []treeEntry, err error) {
+func (s scratchRepository) listTreeEntries(ctx context.Context, recursionFlag string, paths ...string) (entries []treeEntry, err error) {
 	args := append([]string{"ls-tree", "-z", recursionFlag, "FETCH_HEAD", "--"}, paths...)
 	args = slices.DeleteFunc(args, func(arg string) bool { return arg == "" })
-	out, err := w.runGit(ctx, nil, args...)
+	out, err := s.runGit(ctx, nil, args...)
 	for line := range strings.SplitSeq(string(out), "\x00") {
 		attributes, name, _ := strings.Cut(line, "\t")
 		if fields := strings.Fields(attributes); len(fields) == 3 {
@@ -155,12 +155,12 @@ func (w scratchRepository) listTreeEntries(ctx context.Context, recursionFlag st
 }
 
 // missingFolderError returns why a folder has no files: it does not exist, it is a link, or it is in a submodule.
-func (w scratchRepository) missingFolderError(ctx context.Context, dir string) error {
+func (s scratchRepository) missingFolderError(ctx context.Context, dir string) error {
 	var dirAndParents []string
 	for parent := dir; parent != "."; parent = path.Dir(parent) {
 		dirAndParents = append(dirAndParents, parent)
 	}
-	entries, err := w.listTreeEntries(ctx, notRecursive, dirAndParents...)
+	entries, err := s.listTreeEntries(ctx, notRecursive, dirAndParents...)
 	if err != nil {
 		return err
 	}
@@ -168,18 +168,18 @@ func (w scratchRepository) missingFolderError(ctx context.Context, dir string) e
 		switch e.mode {
 		case submoduleMode:
 			return &ops.Error{
-				Message: ops.PrintableName(e.path) + " is a submodule of " + w.String() + ".",
+				Message: ops.PrintableName(e.path) + " is a submodule of " + s.String() + ".",
 				Hint:    "Set migrations.git.url to that repository.",
 			}
 		case linkMode:
 			return &ops.Error{
-				Message: ops.PrintableName(e.path) + " is a symbolic link in " + w.String() + ", which dbbot does not follow.",
+				Message: ops.PrintableName(e.path) + " is a symbolic link in " + s.String() + ", which dbbot does not follow.",
 				Hint:    "Set migrations.dir to the folder itself.",
 			}
 		}
 	}
 	return &ops.Error{
-		Message: w.String() + " has no folder " + ops.PrintableName(dir) + ".",
+		Message: s.String() + " has no folder " + ops.PrintableName(dir) + ".",
 		Hint:    "Set migrations.dir to the folder inside the repository.",
 	}
 }
@@ -197,8 +197,8 @@ func blobIDs(entries []treeEntry) (ids []string) {
 
 // fetchMissingFiles fetches the files that the scratch repository does not have yet, all at once. Otherwise git would fetch each of
 // them in a separate request.
-func (w scratchRepository) fetchMissingFiles(ctx context.Context, entries []treeEntry) error {
-	out, err := w.runGit(ctx, nil, "cat-file", "--batch-all-objects", "--batch-check=%(objectname)")
+func (s scratchRepository) fetchMissingFiles(ctx context.Context, entries []treeEntry) error {
+	out, err := s.runGit(ctx, nil, "cat-file", "--batch-all-objects", "--batch-check=%(objectname)")
 	if err != nil {
 		return err
 	}
@@ -210,15 +210,15 @@ func (w scratchRepository) fetchMissingFiles(ctx context.Context, entries []tree
 	if len(missing) == 0 {
 		return nil
 	}
-	_, err = w.runGit(ctx, strings.NewReader(strings.Join(missing, "\n")+"\n"), "-c", "fetch.negotiationAlgorithm=noop", "fetch", "--quiet",
+	_, err = s.runGit(ctx, strings.NewReader(strings.Join(missing, "\n")+"\n"), "-c", "fetch.negotiationAlgorithm=noop", "fetch", "--quiet",
 		"--no-tags", "--no-write-fetch-head", "--recurse-submodules=no", "--filter=blob:none", "--stdin", "origin")
 	return err
 }
 
 // zipFiles returns a ZIP archive with the unchanged files. Its comment is the commit, as JSON.
-func (w scratchRepository) zipFiles(ctx context.Context, entries []treeEntry, c migrate.Commit) ([]byte, error) {
+func (s scratchRepository) zipFiles(ctx context.Context, entries []treeEntry, c migrate.Commit) ([]byte, error) {
 	ids := blobIDs(entries)
-	out, err := w.runGit(ctx, strings.NewReader(strings.Join(ids, "\n")+"\n"), "cat-file", "--batch")
+	out, err := s.runGit(ctx, strings.NewReader(strings.Join(ids, "\n")+"\n"), "cat-file", "--batch")
 	if err != nil {
 		return nil, err
 	}

@@ -35,8 +35,8 @@ const (
 )
 
 // resolveRevision finds a branch, a tag, a pull request or a commit. For an empty name, it finds the configured branch.
-func (w scratchRepository) resolveRevision(ctx context.Context, revisionName string) (revision, error) {
-	name := copiedRevision.ReplaceAllString(cmp.Or(revisionName, w.Branch), "$1")
+func (s scratchRepository) resolveRevision(ctx context.Context, revisionName string) (revision, error) {
+	name := copiedRevision.ReplaceAllString(cmp.Or(revisionName, s.Branch), "$1")
 	isCompleteID := len(name) == sha1IDLength || len(name) == sha256IDLength
 	if isCompleteID && commitID.MatchString(name) {
 		return revision{id: name}, nil
@@ -47,7 +47,7 @@ func (w scratchRepository) resolveRevision(ctx context.Context, revisionName str
 		n := pullRequestMatch[1]
 		refs = append(refs, "refs/pull/"+n+"/head", "refs/merge-requests/"+n+"/head", "refs/pull-requests/"+n+"/from")
 	}
-	ids, err := w.listRemoteRefs(ctx, append(refs, "HEAD")...)
+	ids, err := s.listRemoteRefs(ctx, append(refs, "HEAD")...)
 	if err != nil {
 		return revision{}, err
 	}
@@ -65,17 +65,17 @@ func (w scratchRepository) resolveRevision(ctx context.Context, revisionName str
 	}
 	if revisionName == "" {
 		return revision{}, &ops.Error{
-			Message: w.String() + " has no branch " + ops.PrintableName(name) + ".",
+			Message: s.String() + " has no branch " + ops.PrintableName(name) + ".",
 			Hint:    "If it was deleted or renamed, set migrations.git.branch.",
 		}
 	}
-	return w.findSimilarRevision(ctx, name)
+	return s.findSimilarRevision(ctx, name)
 }
 
 // listRemoteRefs returns the commit ids of the refs with these names, or of all refs if there are no names. The key "ref: HEAD" has
 // the name of the default branch.
-func (w scratchRepository) listRemoteRefs(ctx context.Context, names ...string) (idsByRef map[string]string, _ error) {
-	out, err := w.runGit(ctx, nil, append([]string{"ls-remote", "--quiet", "--symref", "origin"}, names...)...)
+func (s scratchRepository) listRemoteRefs(ctx context.Context, names ...string) (idsByRef map[string]string, _ error) {
+	out, err := s.runGit(ctx, nil, append([]string{"ls-remote", "--quiet", "--symref", "origin"}, names...)...)
 	ids := map[string]string{}
 	for line := range strings.Lines(string(out)) {
 		id, ref, _ := strings.Cut(strings.TrimSpace(line), "\t")
@@ -89,8 +89,8 @@ func (w scratchRepository) listRemoteRefs(ctx context.Context, names ...string) 
 
 // findSimilarRevision finds a branch whose name has other capitals, since phones change them, or a commit whose id begins with
 // the name. The commit must be the newest of a branch or pull request, or belong to the configured branch.
-func (w scratchRepository) findSimilarRevision(ctx context.Context, name string) (revision, error) {
-	tips, err := w.listRemoteRefs(ctx)
+func (s scratchRepository) findSimilarRevision(ctx context.Context, name string) (revision, error) {
+	tips, err := s.listRemoteRefs(ctx)
 	if err != nil {
 		return revision{}, err
 	}
@@ -101,7 +101,7 @@ func (w scratchRepository) findSimilarRevision(ctx context.Context, name string)
 	}
 	idPrefix := strings.ToLower(name)
 	if !commitID.MatchString(idPrefix) {
-		message := w.String() + " has no branch or pull request " + ops.PrintableName(name) + "."
+		message := s.String() + " has no branch or pull request " + ops.PrintableName(name) + "."
 		hint := "Was it deleted or renamed? For a fork, name its pull request, for example #12."
 		return revision{}, &ops.Error{Message: message, Hint: hint}
 	}
@@ -110,12 +110,12 @@ func (w scratchRepository) findSimilarRevision(ctx context.Context, name string)
 	if i := slices.IndexFunc(ids, matches); i >= 0 {
 		return revision{id: ids[i]}, nil
 	}
-	branch := revision{ref: cmp.Or(w.Branch, "HEAD"), id: cmp.Or(tips["refs/heads/"+w.Branch], tips["HEAD"])}
-	id, err := w.findAncestor(ctx, branch, matches)
+	branch := revision{ref: cmp.Or(s.Branch, "HEAD"), id: cmp.Or(tips["refs/heads/"+s.Branch], tips["HEAD"])}
+	id, err := s.findAncestor(ctx, branch, matches)
 	if id != "" || err != nil {
 		return revision{id: id}, err
 	}
-	message := w.String() + " has no commit " + ops.PrintableName(idPrefix) + "."
+	message := s.String() + " has no commit " + ops.PrintableName(idPrefix) + "."
 	return revision{}, &ops.Error{Message: message, Hint: "A force push may have removed it. Name a branch or a pull request."}
 }
 
@@ -124,12 +124,12 @@ func (w scratchRepository) findSimilarRevision(ctx context.Context, name string)
 var searchDepths = []int{50, 2000}
 
 // findAncestor returns the newest matching commit among a commit and its ancestors, or an empty string.
-func (w scratchRepository) findAncestor(ctx context.Context, start revision, matches func(id string) bool) (string, error) {
+func (s scratchRepository) findAncestor(ctx context.Context, start revision, matches func(id string) bool) (string, error) {
 	for _, depth := range searchDepths {
-		if err := w.initAndFetchRevision(ctx, depth, "--filter=tree:0", start); err != nil {
+		if err := s.initAndFetchRevision(ctx, depth, "--filter=tree:0", start); err != nil {
 			return "", err
 		}
-		out, err := w.runGit(ctx, nil, "rev-list", "FETCH_HEAD")
+		out, err := s.runGit(ctx, nil, "rev-list", "FETCH_HEAD")
 		if err != nil {
 			return "", err
 		}

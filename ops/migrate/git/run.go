@@ -58,16 +58,16 @@ func (r *Repository) removeOldScratchRepositories() {
 	}
 }
 
-func (w scratchRepository) remove()        { _ = os.RemoveAll(w.dir) }
-func (w scratchRepository) gitDir() string { return filepath.Join(w.dir, "repository") }
+func (s scratchRepository) remove()        { _ = os.RemoveAll(s.dir) }
+func (s scratchRepository) gitDir() string { return filepath.Join(s.dir, "repository") }
 
 // gitConfig returns git's configuration. git need not maintain a repository that dbbot soon deletes, or wait until the disk has
 // written it. The other settings are for a repository in a folder. There, git is also the server: it must allow partial
 // fetches, and repositories of other users.
-func (w scratchRepository) gitConfig() string {
+func (s scratchRepository) gitConfig() string {
 	config := "[core]\n\tfsync = none\n[maintenance]\n\tauto = false\n" +
 		"[uploadpack]\n\tallowFilter = true\n\tallowAnySHA1InWant = true\n[safe]\n"
-	if host, path := w.hostAndPath(); host == "" {
+	if host, path := s.hostAndPath(); host == "" {
 		for _, suffix := range []string{"", "/.git", ".git"} {
 			config += fmt.Sprintf("\tdirectory = %q\n", "/"+path+suffix)
 		}
@@ -77,9 +77,9 @@ func (w scratchRepository) gitConfig() string {
 
 // environment returns git's environment variables. They contain the token, so that it is neither on the disk nor among the
 // arguments. They also keep git from asking for passwords and from reading other configuration.
-func (w scratchRepository) environment() []string {
+func (s scratchRepository) environment() []string {
 	env := []string{
-		"HOME=" + w.dir, "GIT_CONFIG_GLOBAL=" + filepath.Join(w.dir, "config"), "GIT_CONFIG_NOSYSTEM=1",
+		"HOME=" + s.dir, "GIT_CONFIG_GLOBAL=" + filepath.Join(s.dir, "config"), "GIT_CONFIG_NOSYSTEM=1",
 		"GIT_TERMINAL_PROMPT=0", "GIT_ASKPASS=true", "GIT_ALLOW_PROTOCOL=https:ssh:file", "GIT_PROTOCOL_FROM_USER=0",
 	}
 	for _, name := range []string{"HTTPS_PROXY", "https_proxy", "NO_PROXY", "no_proxy"} { // dbbot itself uses these, too
@@ -91,11 +91,11 @@ func (w scratchRepository) environment() []string {
 		env = append(env, "GIT_SSL_CAINFO="+certFile)
 	}
 	ssh := "ssh -o BatchMode=yes -o StrictHostKeyChecking=yes -o ConnectTimeout=10"
-	if w.Key != "" {
+	if s.Key != "" {
 		ssh += " -o IdentitiesOnly=yes -i " + pgtools.SecretFilePath
 	}
-	if host, _ := w.hostAndPath(); w.Token != "" && strings.HasPrefix(w.URL, "https://") {
-		login := base64.StdEncoding.EncodeToString([]byte(w.tokenUserName() + ":" + w.Token.Reveal()))
+	if host, _ := s.hostAndPath(); s.Token != "" && strings.HasPrefix(s.URL, "https://") {
+		login := base64.StdEncoding.EncodeToString([]byte(s.tokenUserName() + ":" + s.Token.Reveal()))
 		env = append(env,
 			"GIT_CONFIG_COUNT=1",
 			"GIT_CONFIG_KEY_0=http.https://"+host+"/.extraHeader",
@@ -105,28 +105,28 @@ func (w scratchRepository) environment() []string {
 	return append(env, "GIT_SSH_COMMAND="+ssh)
 }
 
-func (w scratchRepository) runGit(ctx context.Context, stdin io.Reader, args ...string) ([]byte, error) {
+func (s scratchRepository) runGit(ctx context.Context, stdin io.Reader, args ...string) ([]byte, error) {
 	path, err := exec.LookPath("git")
 	if err != nil {
 		return nil, &ops.Error{
-			Message: "dbbot needs git to read " + w.String() + ", but git is not installed.",
+			Message: "dbbot needs git to read " + s.String() + ", but git is not installed.",
 			Hint:    "Install the package git where dbbot runs.", Cause: err,
 		}
 	}
 	out := &boundedBuffer{}
-	options := []string{"-c", "remote.origin.url=" + w.URL}
+	options := []string{"-c", "remote.origin.url=" + s.URL}
 	if args[0] != "ls-remote" { // this command needs no local repository
-		options = append(options, "--git-dir="+w.gitDir(),
+		options = append(options, "--git-dir="+s.gitDir(),
 			"-c", "remote.origin.promisor=true", "-c", "remote.origin.partialclonefilter=blob:none")
 	}
-	key := w.Key
+	key := s.Key
 	if key != "" {
 		key += "\n" // ssh needs a newline at the end, which most environment variables do not have
 	}
 	err = pgtools.Run(ctx, pgtools.Command{
-		Path: path, Args: append(options, args...), Env: w.environment(), SecretFileContent: key, Stdin: stdin, Stdout: out,
+		Path: path, Args: append(options, args...), Env: s.environment(), SecretFileContent: key, Stdin: stdin, Stdout: out,
 	})
-	return out.Bytes(), w.explainError(err)
+	return out.Bytes(), s.explainError(err)
 }
 
 // boundedBuffer stores git's output, up to the limits for a migration folder.
@@ -164,11 +164,11 @@ const tokenHint = "Set GIT_TOKEN, or GIT_TOKEN_FILE, where dbbot runs, to a toke
 	"Also check migrations.git.url."
 
 // explainError converts an error of git to an *ops.Error for people.
-func (w scratchRepository) explainError(err error) error {
+func (s scratchRepository) explainError(err error) error {
 	failure, hasFailure := errors.AsType[*pgtools.Failure](err)
 	if !hasFailure {
 		if errors.Is(err, context.DeadlineExceeded) {
-			return &ops.Error{Message: w.String() + " did not answer in time.", Cause: errors.Join(ops.ErrUnavailable, err)}
+			return &ops.Error{Message: s.String() + " did not answer in time.", Cause: errors.Join(ops.ErrUnavailable, err)}
 		}
 		return err
 	}
@@ -178,14 +178,14 @@ func (w scratchRepository) explainError(err error) error {
 			continue
 		}
 		message := known.message
-		if message == refusedTokenText && w.Token == "" {
+		if message == refusedTokenText && s.Token == "" {
 			message = "%s does not exist or is not public."
 		}
-		return &ops.Error{Message: fmt.Sprintf(message, w.String()), Hint: known.hint, Cause: err}
+		return &ops.Error{Message: fmt.Sprintf(message, s.String()), Hint: known.hint, Cause: err}
 	}
 	reason := cmp.Or(ops.RedactedExcerpt(strings.TrimSuffix(failure.FirstErrorOrLastLine(), ".")), "git gave no reason")
 	return &ops.Error{
-		Message: w.String() + " could not be read: " + reason + ".",
+		Message: s.String() + " could not be read: " + reason + ".",
 		Cause:   errors.Join(ops.ErrUnavailable, err),
 	}
 }

@@ -19,33 +19,33 @@ func QueriesToAnalyze(steps []ParsedStep, f schema.Facts) []string {
 }
 
 // findAnalysisError finds a statement that PostgreSQL refuses when it analyzes its names and types.
-func (s *judgedStatement) findAnalysisError() Finding {
-	isInDoBlock := s.file.Script.Statements[s.index].Node.GetDoStmt() != nil // its variables are no columns
-	if isInDoBlock || len(s.Text) > maxInsertBytes || s.HasSecret() || !s.schema.ResolvesNamesAsBeforePlan(s.Node) {
+func (j *judgedStatement) findAnalysisError() Finding {
+	isInDoBlock := j.file.Script.Statements[j.index].Node.GetDoStmt() != nil // its variables are no columns
+	if isInDoBlock || len(j.Text) > maxInsertBytes || j.HasSecret() || !j.schema.ResolvesNamesAsBeforePlan(j.Node) {
 		return Finding{}
 	}
-	for _, query := range s.queriesWithSameNames() {
-		problem, isAnalyzed := s.schema.AnalyzedQueries[query]
+	for _, query := range j.queriesWithSameNames() {
+		problem, isAnalyzed := j.schema.AnalyzedQueries[query]
 		if problem != "" {
 			return Finding{}.withMessage("PostgreSQL says: %s.", truncateText(problem))
 		}
-		if !isAnalyzed && len(s.plan.queriesToAnalyze) < maxCountQueries {
-			s.plan.queriesToAnalyze = append(s.plan.queriesToAnalyze, query)
+		if !isAnalyzed && len(j.plan.queriesToAnalyze) < maxCountQueries {
+			j.plan.queriesToAnalyze = append(j.plan.queriesToAnalyze, query)
 		}
 	}
 	return Finding{}
 }
 
 // queriesWithSameNames returns the statement if it is a query or changes rows. For others, it returns queries with their expressions.
-func (s *judgedStatement) queriesWithSameNames() (queries []string) {
+func (j *judgedStatement) queriesWithSameNames() (queries []string) {
 	conditionQuery := func(r *pg.RangeVar, condition *pg.Node) {
 		if condition != nil {
 			queries = append(queries, "SELECT FROM "+sqltree.RangeVarSQL(r)+" WHERE "+sqltree.ExpressionSQL(condition))
 		}
 	}
-	switch n := s.Node.GetNode().(type) {
+	switch n := j.Node.GetNode().(type) {
 	case *pg.Node_SelectStmt, *pg.Node_InsertStmt, *pg.Node_UpdateStmt, *pg.Node_DeleteStmt, *pg.Node_MergeStmt:
-		return []string{s.Text}
+		return []string{j.Text}
 	case *pg.Node_ViewStmt:
 		return []string{sqltree.Deparse(n.ViewStmt.GetQuery())}
 	case *pg.Node_CreateTableAsStmt:
@@ -64,15 +64,15 @@ func (s *judgedStatement) queriesWithSameNames() (queries []string) {
 		conditionQuery(n.CreatePolicyStmt.GetTable(), n.CreatePolicyStmt.GetWithCheck())
 	case *pg.Node_CreateStmt:
 		for _, e := range n.CreateStmt.GetTableElts() {
-			queries = append(queries, s.newColumnQueries(e.GetColumnDef())...)
+			queries = append(queries, j.newColumnQueries(e.GetColumnDef())...)
 		}
 	case *pg.Node_AlterTableStmt:
-		addsColumn := sqltree.HasAlterCommand(s.Node, pg.AlterTableType_AT_AddColumn) // other commands may use it
-		for _, c := range sqltree.AlterCommands(s.Node) {
-			queries = append(queries, s.newColumnQueries(c.GetDef().GetColumnDef())...)
+		addsColumn := sqltree.HasAlterCommand(j.Node, pg.AlterTableType_AT_AddColumn) // other commands may use it
+		for _, c := range sqltree.AlterCommands(j.Node) {
+			queries = append(queries, j.newColumnQueries(c.GetDef().GetColumnDef())...)
 			if !addsColumn {
 				conditionQuery(n.AlterTableStmt.GetRelation(), c.GetDef().GetConstraint().GetRawExpr())
-				queries = append(queries, s.changedColumnQueries(c)...)
+				queries = append(queries, j.changedColumnQueries(c)...)
 			}
 		}
 	}
@@ -80,7 +80,7 @@ func (s *judgedStatement) queriesWithSameNames() (queries []string) {
 }
 
 // newColumnQueries returns queries for the default of a new column, and for its reference to another table.
-func (s *judgedStatement) newColumnQueries(d *pg.ColumnDef) (queries []string) {
+func (j *judgedStatement) newColumnQueries(d *pg.ColumnDef) (queries []string) {
 	name := sqltree.UnqualifiedTypeName(d.GetTypeName())
 	typeName := sqltree.SerialTypes[name]
 	if typeName == "" && name != "" {
@@ -90,14 +90,14 @@ func (s *judgedStatement) newColumnQueries(d *pg.ColumnDef) (queries []string) {
 		queries = append(queries, castQuery(c.GetRawExpr(), typeName))
 	}
 	if c := sqltree.FindConstraint(d, pg.ConstrType_CONSTR_FOREIGN); c != nil {
-		queries = append(queries, s.referenceQuery(c, typeName)...)
+		queries = append(queries, j.referenceQuery(c, typeName)...)
 	}
 	return queries
 }
 
 // changedColumnQueries returns queries for the new default of a column, for USING, and for a new foreign key.
-func (s *judgedStatement) changedColumnQueries(c *pg.AlterTableCmd) []string {
-	t := s.schema.Tables[s.alteredTable()]
+func (j *judgedStatement) changedColumnQueries(c *pg.AlterTableCmd) []string {
+	t := j.schema.Tables[j.alteredTable()]
 	column, isKnown := t.Column(c.GetName())
 	foreignKey := c.GetDef().GetConstraint()
 	switch {
@@ -105,11 +105,11 @@ func (s *judgedStatement) changedColumnQueries(c *pg.AlterTableCmd) []string {
 		return []string{castQuery(c.GetDef(), column.Type)}
 	case c.GetSubtype() == pg.AlterTableType_AT_AlterColumnType && c.GetDef().GetColumnDef().GetRawDefault() != nil:
 		d := c.GetDef().GetColumnDef()
-		return []string{castQuery(d.GetRawDefault(), sqltree.TypeSQL(d.GetTypeName())) + " FROM " + sqltree.RangeVarSQL(s.Node.GetAlterTableStmt().GetRelation())}
+		return []string{castQuery(d.GetRawDefault(), sqltree.TypeSQL(d.GetTypeName())) + " FROM " + sqltree.RangeVarSQL(j.Node.GetAlterTableStmt().GetRelation())}
 	case len(foreignKey.GetFkAttrs()) == 1:
 		column, isKnown = t.Column(sqltree.StringValues(foreignKey.GetFkAttrs())[0])
 		if isKnown {
-			return s.referenceQuery(foreignKey, column.Type)
+			return j.referenceQuery(foreignKey, column.Type)
 		}
 	}
 	return nil
@@ -121,8 +121,8 @@ func castQuery(value *pg.Node, typeName string) string {
 }
 
 // referenceQuery compares the referenced column with a value of the referring column's type.
-func (s *judgedStatement) referenceQuery(foreignKey *pg.Constraint, typeName string) []string {
-	t, isKnown := s.schema.Tables[s.schema.KeyOfRelation(foreignKey.GetPktable())]
+func (j *judgedStatement) referenceQuery(foreignKey *pg.Constraint, typeName string) []string {
+	t, isKnown := j.schema.Tables[j.schema.KeyOfRelation(foreignKey.GetPktable())]
 	columns := sqltree.StringValues(foreignKey.GetPkAttrs())
 	if len(columns) == 0 {
 		columns = t.PrimaryKey()

@@ -93,48 +93,48 @@ type trackedObjects []*trackedObject
 
 // findOrAdd returns the object that has the name now. If there is none yet, older code uses the object, so findOrAdd adds it
 // with this name.
-func (o *trackedObjects) findOrAdd(name string) *trackedObject {
-	i := slices.IndexFunc(*o, func(object *trackedObject) bool { return object.currentName == name })
+func (t *trackedObjects) findOrAdd(name string) *trackedObject {
+	i := slices.IndexFunc(*t, func(object *trackedObject) bool { return object.currentName == name })
 	if i >= 0 {
-		return (*o)[i]
+		return (*t)[i]
 	}
 	added := &trackedObject{oldName: name, currentName: name}
-	*o = append(*o, added)
+	*t = append(*t, added)
 	return added
 }
 
-func (b *changeTracker) newChange(object string, kind ChangeKind, newValue string) BreakingChange {
-	return BreakingChange{Migration: b.migration, Statement: b.statement, Object: object, Kind: kind, NewValue: newValue}
+func (c *changeTracker) newChange(object string, kind ChangeKind, newValue string) BreakingChange {
+	return BreakingChange{Migration: c.migration, Statement: c.statement, Object: object, Kind: kind, NewValue: newValue}
 }
 
 // findTable returns a table. Older code does not use it if an earlier file of the same plan has created it.
-func (b *changeTracker) findTable(key string) *trackedObject {
-	count := len(b.tables)
-	t := b.tables.findOrAdd(key)
-	if len(b.tables) > count && b.schema.IsCreated(key) {
+func (c *changeTracker) findTable(key string) *trackedObject {
+	count := len(c.tables)
+	t := c.tables.findOrAdd(key)
+	if len(c.tables) > count && c.schema.IsCreated(key) {
 		t.oldName = ""
 	}
 	return t
 }
 
 // findColumn returns a column, with what the facts say about it.
-func (b *changeTracker) findColumn(t *trackedObject, name string) *trackedObject {
+func (c *changeTracker) findColumn(t *trackedObject, name string) *trackedObject {
 	count := len(t.columns)
-	c := t.columns.findOrAdd(name)
-	known, exists := b.schema.FindColumn(t.currentName, name)
+	object := t.columns.findOrAdd(name)
+	known, exists := c.schema.FindColumn(t.currentName, name)
 	if len(t.columns) > count && exists {
-		c.isRequired, c.hasDefault = known.NotNull, known.HasDefault
+		object.isRequired, object.hasDefault = known.NotNull, known.HasDefault
 		if known.AddedByPlan {
-			c.oldName = ""
+			object.oldName = ""
 		}
 	}
-	return c
+	return object
 }
 
 // isNameTaken reports whether another object now has the old name. Code that uses the name then still works, for example after two tables
 // have swapped their names.
-func (o trackedObjects) isNameTaken(object *trackedObject) bool {
-	return slices.ContainsFunc(o, func(other *trackedObject) bool {
+func (t trackedObjects) isNameTaken(object *trackedObject) bool {
+	return slices.ContainsFunc(t, func(other *trackedObject) bool {
 		takesOldName := other.currentName == object.oldName
 		givesNewName := other.oldName == object.currentName && other.oldName != ""
 		return other != object && (takesOldName || givesNewName)
@@ -147,42 +147,42 @@ func (t *trackedObject) columnName(column string) string {
 }
 
 // trackCreated records a new table or view. If older code uses its name, the new object replaces the old one.
-func (b *changeTracker) trackCreated(key string) {
-	for _, replaced := range b.tables {
+func (c *changeTracker) trackCreated(key string) {
+	for _, replaced := range c.tables {
 		if replaced.oldName == key && replaced.change.Kind != "" {
 			replaced.change = BreakingChange{}
 			replaced.oldName = "" // nobody compares the columns of the old and the new object
 		}
 	}
-	b.tables.findOrAdd(key).oldName = ""
+	c.tables.findOrAdd(key).oldName = ""
 }
 
 // forgetDropped removes the drop of an object that a statement creates again, for example a function with another body.
-func (b *changeTracker) forgetDropped(n *pg.Node) {
-	key, _ := b.schema.CreatedObject(n)
-	if i := slices.Index(b.otherKeys, key); key != "" && i >= 0 {
-		b.others, b.otherKeys = slices.Delete(b.others, i, i+1), slices.Delete(b.otherKeys, i, i+1)
+func (c *changeTracker) forgetDropped(n *pg.Node) {
+	key, _ := c.schema.CreatedObject(n)
+	if i := slices.Index(c.otherKeys, key); key != "" && i >= 0 {
+		c.others, c.otherKeys = slices.Delete(c.others, i, i+1), slices.Delete(c.otherKeys, i, i+1)
 	}
 }
 
-func (b *changeTracker) addOther(key string, change BreakingChange) {
-	b.others, b.otherKeys = append(b.others, change), append(b.otherKeys, key)
+func (c *changeTracker) addOther(key string, change BreakingChange) {
+	c.others, c.otherKeys = append(c.others, change), append(c.otherKeys, key)
 }
 
-func (b *changeTracker) trackTableRename(oldName, newName string) {
-	t := b.findTable(oldName)
+func (c *changeTracker) trackTableRename(oldName, newName string) {
+	t := c.findTable(oldName)
 	t.currentName = newName
 	t.change = BreakingChange{}
 	if t.oldName != newName {
-		t.change = b.newChange("the table "+displayName(t.oldName), Renamed, displayName(newName))
+		t.change = c.newChange("the table "+displayName(t.oldName), Renamed, displayName(newName))
 	}
 }
 
 // collectChanges returns the changes of tables, sorted by the old names, and then those of other objects.
-func (b *changeTracker) collectChanges() (changes []BreakingChange) {
-	slices.SortStableFunc(b.tables, func(x, y *trackedObject) int { return cmp.Compare(displayName(x.oldName), displayName(y.oldName)) })
-	for _, t := range b.tables {
-		if t.oldName == "" || b.tables.isNameTaken(t) {
+func (c *changeTracker) collectChanges() (changes []BreakingChange) {
+	slices.SortStableFunc(c.tables, func(x, y *trackedObject) int { return cmp.Compare(displayName(x.oldName), displayName(y.oldName)) })
+	for _, t := range c.tables {
+		if t.oldName == "" || c.tables.isNameTaken(t) {
 			continue
 		}
 		for _, change := range t.breakingChanges() {
@@ -192,7 +192,7 @@ func (b *changeTracker) collectChanges() (changes []BreakingChange) {
 			}
 		}
 	}
-	return append(changes, b.others...)
+	return append(changes, c.others...)
 }
 
 // breakingChanges returns the changes of a table and its columns. Some may be zero.
@@ -214,41 +214,41 @@ func (t *trackedObject) breakingChanges() []BreakingChange {
 	return append(changes, t.constrained)
 }
 
-func (b *changeTracker) trackStatement(n *pg.Node) {
+func (c *changeTracker) trackStatement(n *pg.Node) {
 	var f schema.Facts
-	b.forgetDropped(n)
+	c.forgetDropped(n)
 	if r := sqltree.CreatedRelation(n); r != nil && n.GetCreateSeqStmt() == nil {
-		b.trackCreated(f.KeyOfRelation(r))
+		c.trackCreated(f.KeyOfRelation(r))
 	}
 	switch n := n.GetNode().(type) {
 	case *pg.Node_AlterTableStmt:
 		if kind := n.AlterTableStmt.GetObjtype(); kind == pg.ObjectType_OBJECT_INDEX || kind == pg.ObjectType_OBJECT_SEQUENCE {
 			return
 		}
-		table := b.findTable(f.KeyOfRelation(n.AlterTableStmt.GetRelation()))
-		for _, c := range n.AlterTableStmt.GetCmds() {
-			b.trackAlterCommand(table, c.GetAlterTableCmd())
+		table := c.findTable(f.KeyOfRelation(n.AlterTableStmt.GetRelation()))
+		for _, node := range n.AlterTableStmt.GetCmds() {
+			c.trackAlterCommand(table, node.GetAlterTableCmd())
 		}
 	case *pg.Node_RenameStmt:
-		b.trackRename(n.RenameStmt)
+		c.trackRename(n.RenameStmt)
 	case *pg.Node_DropStmt:
 		for _, o := range n.DropStmt.GetObjects() {
-			b.trackDropped(n.DropStmt.GetRemoveType(), o)
+			c.trackDropped(n.DropStmt.GetRemoveType(), o)
 		}
 	case *pg.Node_IndexStmt:
-		t := b.findTable(f.KeyOfRelation(n.IndexStmt.GetRelation()))
+		t := c.findTable(f.KeyOfRelation(n.IndexStmt.GetRelation()))
 		if n.IndexStmt.GetUnique() {
-			t.constrained = b.newChange(displayName(t.oldName), Constrained, "")
+			t.constrained = c.newChange(displayName(t.oldName), Constrained, "")
 		}
 	case *pg.Node_AlterObjectSchemaStmt:
 		m := n.AlterObjectSchemaStmt
 		if r := m.GetRelation(); r != nil && m.GetObjectType() != pg.ObjectType_OBJECT_SEQUENCE {
-			b.trackTableRename(f.KeyOfRelation(r), schema.RelationKey(m.GetNewschema(), r.GetRelname()))
+			c.trackTableRename(f.KeyOfRelation(r), schema.RelationKey(m.GetNewschema(), r.GetRelname()))
 		}
 	case *pg.Node_AlterEnumStmt:
 		if e := n.AlterEnumStmt; e.GetOldVal() != "" {
 			value := "the value " + ops.PrintableName(e.GetOldVal()) + " of " + displayName(f.KeyOfNameParts(sqltree.StringValues(e.GetTypeName())))
-			b.addOther("", b.newChange(value, Renamed, ops.PrintableName(e.GetNewVal())))
+			c.addOther("", c.newChange(value, Renamed, ops.PrintableName(e.GetNewVal())))
 		}
 	}
 }
@@ -272,32 +272,32 @@ func describeOtherObject(kind pg.ObjectType, o *pg.Node) string {
 	return "the " + otherObjectKinds[kind] + " " + displayName(schema.Facts{}.KeyOfNameParts(names))
 }
 
-func (b *changeTracker) trackDropped(kind pg.ObjectType, o *pg.Node) {
+func (c *changeTracker) trackDropped(kind pg.ObjectType, o *pg.Node) {
 	switch kind {
 	case pg.ObjectType_OBJECT_TABLE, pg.ObjectType_OBJECT_VIEW, pg.ObjectType_OBJECT_MATVIEW, pg.ObjectType_OBJECT_FOREIGN_TABLE:
-		t := b.findTable(schema.Facts{}.KeyOfNode(o))
-		t.change = b.newChange("the table "+displayName(t.oldName), Dropped, "")
+		t := c.findTable(schema.Facts{}.KeyOfNode(o))
+		t.change = c.newChange("the table "+displayName(t.oldName), Dropped, "")
 		t.currentName = ""
 	default:
 		if name := describeOtherObject(kind, o); name != "" {
-			b.addOther(b.schema.KeyOfObject(kind, o), b.newChange(name, Dropped, ""))
+			c.addOther(c.schema.KeyOfObject(kind, o), c.newChange(name, Dropped, ""))
 		}
 	}
 }
 
-func (b *changeTracker) trackRename(r *pg.RenameStmt) {
+func (c *changeTracker) trackRename(r *pg.RenameStmt) {
 	key := schema.Facts{}.KeyOfRelation(r.GetRelation())
 	switch kind := r.GetRenameType(); kind {
 	case pg.ObjectType_OBJECT_TABLE, pg.ObjectType_OBJECT_VIEW, pg.ObjectType_OBJECT_MATVIEW, pg.ObjectType_OBJECT_FOREIGN_TABLE:
 		schemaName, _ := schema.SplitKey(key)
-		b.trackTableRename(key, schema.RelationKey(schemaName, r.GetNewname()))
+		c.trackTableRename(key, schema.RelationKey(schemaName, r.GetNewname()))
 	case pg.ObjectType_OBJECT_COLUMN:
-		t := b.findTable(key)
-		c := b.findColumn(t, r.GetSubname())
-		c.currentName = r.GetNewname()
-		c.change = BreakingChange{}
-		if c.oldName != c.currentName {
-			c.change = b.newChange(t.columnName(c.oldName), Renamed, ops.PrintableName(c.currentName))
+		t := c.findTable(key)
+		object := c.findColumn(t, r.GetSubname())
+		object.currentName = r.GetNewname()
+		object.change = BreakingChange{}
+		if object.oldName != object.currentName {
+			object.change = c.newChange(t.columnName(object.oldName), Renamed, ops.PrintableName(object.currentName))
 		}
 	case pg.ObjectType_OBJECT_SCHEMA, pg.ObjectType_OBJECT_TYPE, pg.ObjectType_OBJECT_SEQUENCE,
 		pg.ObjectType_OBJECT_FUNCTION, pg.ObjectType_OBJECT_PROCEDURE:
@@ -305,14 +305,14 @@ func (b *changeTracker) trackRename(r *pg.RenameStmt) {
 		if kind == pg.ObjectType_OBJECT_SEQUENCE {
 			name = "the sequence " + displayName(key)
 		}
-		b.addOther(b.schema.KeyOfObject(kind, sqltree.RenamedObject(r)), b.newChange(name, Renamed, ops.PrintableName(r.GetNewname())))
+		c.addOther(c.schema.KeyOfObject(kind, sqltree.RenamedObject(r)), c.newChange(name, Renamed, ops.PrintableName(r.GetNewname())))
 	}
 }
 
-func (b *changeTracker) trackAlterCommand(t *trackedObject, c *pg.AlterTableCmd) {
-	switch c.GetSubtype() {
+func (c *changeTracker) trackAlterCommand(t *trackedObject, cmd *pg.AlterTableCmd) {
+	switch cmd.GetSubtype() {
 	case pg.AlterTableType_AT_AddColumn:
-		d := c.GetDef().GetColumnDef()
+		d := cmd.GetDef().GetColumnDef()
 		i := slices.IndexFunc(t.columns, func(column *trackedObject) bool {
 			return column.oldName == d.GetColname() && column.currentName != column.oldName
 		})
@@ -323,32 +323,32 @@ func (b *changeTracker) trackAlterCommand(t *trackedObject, c *pg.AlterTableCmd)
 		}
 		t.columns = append(t.columns, &trackedObject{
 			currentName: d.GetColname(),
-			change:      BreakingChange{Migration: b.migration, Statement: b.statement},
+			change:      BreakingChange{Migration: c.migration, Statement: c.statement},
 			isRequired:  sqltree.IsNotNullColumn(d),
 			hasDefault:  sqltree.HasAutomaticValue(d),
 		})
 	case pg.AlterTableType_AT_DropColumn:
-		col := b.findColumn(t, c.GetName())
-		col.change = b.newChange(t.columnName(col.oldName), Dropped, "")
+		col := c.findColumn(t, cmd.GetName())
+		col.change = c.newChange(t.columnName(col.oldName), Dropped, "")
 		col.currentName = ""
 	case pg.AlterTableType_AT_AlterColumnType:
-		if col := b.findColumn(t, c.GetName()); col.oldName != "" && col.change.Kind == "" {
-			col.change = b.newChange(t.columnName(col.oldName), Retyped, sqltree.DisplayType(c.GetDef().GetColumnDef().GetTypeName()))
+		if col := c.findColumn(t, cmd.GetName()); col.oldName != "" && col.change.Kind == "" {
+			col.change = c.newChange(t.columnName(col.oldName), Retyped, sqltree.DisplayType(cmd.GetDef().GetColumnDef().GetTypeName()))
 		}
 	case pg.AlterTableType_AT_SetNotNull, pg.AlterTableType_AT_DropNotNull:
-		col := b.findColumn(t, c.GetName())
-		col.isRequired = c.GetSubtype() == pg.AlterTableType_AT_SetNotNull
+		col := c.findColumn(t, cmd.GetName())
+		col.isRequired = cmd.GetSubtype() == pg.AlterTableType_AT_SetNotNull
 		if col.oldName == "" {
-			col.change.Migration, col.change.Statement = b.migration, b.statement
+			col.change.Migration, col.change.Statement = c.migration, c.statement
 		} else if col.isRequired {
-			t.constrained = b.newChange(displayName(t.oldName), Constrained, "")
+			t.constrained = c.newChange(displayName(t.oldName), Constrained, "")
 		}
 	case pg.AlterTableType_AT_ColumnDefault:
-		col := b.findColumn(t, c.GetName())
-		col.hasDefault = c.GetDef() != nil
+		col := c.findColumn(t, cmd.GetName())
+		col.hasDefault = cmd.GetDef() != nil
 		col.losesDefault = !col.hasDefault
-		col.change.Migration, col.change.Statement = b.migration, b.statement
+		col.change.Migration, col.change.Statement = c.migration, c.statement
 	case pg.AlterTableType_AT_AddConstraint:
-		t.constrained = b.newChange(displayName(t.oldName), Constrained, "")
+		t.constrained = c.newChange(displayName(t.oldName), Constrained, "")
 	}
 }

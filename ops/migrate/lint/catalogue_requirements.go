@@ -7,6 +7,7 @@ import (
 
 	pg "github.com/pganalyze/pg_query_go/v6"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/migrate/script"
 	"github.com/dbbot/dbbot/ops/sqltree"
@@ -15,7 +16,7 @@ import (
 // namedRequirement is for an object that one column of a catalogue names. condition ends with that column.
 func namedRequirement(use objectUse, kind, condition, name string) catalogueRequirement {
 	return catalogueRequirement{
-		query: "SELECT FROM pg_catalog." + condition + " = " + sqltree.QuoteLiteral(name),
+		query: "SELECT FROM pg_catalog." + condition + " = " + ops.QuoteLiteral(name),
 		use:   use, description: kind + " " + truncateName(name), name: name,
 	}
 }
@@ -26,7 +27,7 @@ func enumValueRequirements(n *pg.AlterEnumStmt) (requirements []catalogueRequire
 	add := func(use objectUse, label string) {
 		requirements = append(requirements, catalogueRequirement{
 			query: "SELECT FROM pg_catalog.pg_enum e JOIN pg_catalog.pg_type t ON t.oid = e.enumtypid WHERE t.typname = " +
-				sqltree.QuoteLiteral(typeName) + " AND e.enumlabel = " + sqltree.QuoteLiteral(label),
+				ops.QuoteLiteral(typeName) + " AND e.enumlabel = " + ops.QuoteLiteral(label),
 			use: use, description: "The value " + truncateName(label) + " of the enum " + truncateName(typeName), name: typeName,
 		})
 	}
@@ -40,7 +41,7 @@ func enumValueRequirements(n *pg.AlterEnumStmt) (requirements []catalogueRequire
 }
 
 // publicationRequirements is for tables that a publication gets or loses.
-func (s *judgedStatement) publicationRequirements(n *pg.AlterPublicationStmt) []catalogueRequirement {
+func (j *judgedStatement) publicationRequirements(n *pg.AlterPublicationStmt) []catalogueRequirement {
 	requirements := []catalogueRequirement{namedRequirement(needsObject, "The publication", "pg_publication WHERE pubname", n.GetPubname())}
 	uses := map[pg.AlterPublicationAction]objectUse{
 		pg.AlterPublicationAction_AP_AddObjects: createsObject, pg.AlterPublicationAction_AP_DropObjects: dropsObject,
@@ -48,9 +49,9 @@ func (s *judgedStatement) publicationRequirements(n *pg.AlterPublicationStmt) []
 	for _, o := range n.GetPubobjects() {
 		table := o.GetPublicationObjSpec().GetPubtable().GetRelation()
 		if use := uses[n.GetAction()]; use != "" && table != nil {
-			r := s.tablePartRequirement(use, table, "", "pg_publication_rel r JOIN pg_catalog.pg_publication p ON p.oid = r.prpubid WHERE p.pubname = "+
-				sqltree.QuoteLiteral(n.GetPubname())+" AND r.prrelid")
-			r.problem = fmt.Sprintf("%s %s in the publication %s.", displayName(s.schema.KeyOfRelation(table)),
+			r := j.tablePartRequirement(use, table, "", "pg_publication_rel r JOIN pg_catalog.pg_publication p ON p.oid = r.prpubid WHERE p.pubname = "+
+				ops.QuoteLiteral(n.GetPubname())+" AND r.prrelid")
+			r.problem = fmt.Sprintf("%s %s in the publication %s.", displayName(j.schema.KeyOfRelation(table)),
 				script.Ternary(use == createsObject, "is already", "is not"), truncateName(n.GetPubname()))
 			requirements = append(requirements, r)
 		}
@@ -84,23 +85,23 @@ func droppedFunctionRequirements(d *pg.DropStmt) (requirements []catalogueRequir
 }
 
 // functionRequirements is for the language of a function, and for an existing function that CREATE OR REPLACE cannot change.
-func (s *judgedStatement) functionRequirements(n *pg.CreateFunctionStmt) (requirements []catalogueRequirement) {
+func (j *judgedStatement) functionRequirements(n *pg.CreateFunctionStmt) (requirements []catalogueRequirement) {
 	if option := script.FindOption(n.GetOptions(), "language"); option != nil {
 		requirements = append(requirements, namedRequirement(needsObject, "The language", "pg_language WHERE lanname", option.GetArg().GetString_().GetSval()))
 	}
-	key, mayReplace := s.schema.CreatedObject(s.Node)
-	if !mayReplace || !s.schema.ResolvesNamesAsBeforePlan(s.Node) {
+	key, mayReplace := j.schema.CreatedObject(j.Node)
+	if !mayReplace || !j.schema.ResolvesNamesAsBeforePlan(j.Node) {
 		return requirements
 	}
-	names := sqltree.Map(n.GetParameters(), func(p *pg.Node) string { return sqltree.QuoteLiteral(p.GetFunctionParameter().GetName()) })
+	names := ops.Map(n.GetParameters(), func(p *pg.Node) string { return ops.QuoteLiteral(p.GetFunctionParameter().GetName()) })
 	conditions := []string{"EXISTS (SELECT FROM pg_catalog.unnest(proargnames) WITH ORDINALITY a (name, n) " +
 		"WHERE name <> '' AND name IS DISTINCT FROM (ARRAY[" + strings.Join(names, ", ") + "]::text[])[n])"}
 	if n.GetReturnType() != nil {
-		conditions = append(conditions, "prorettype <> pg_catalog.to_regtype("+sqltree.QuoteLiteral(strings.TrimPrefix(sqltree.TypeSQL(n.GetReturnType()), "SETOF "))+")")
+		conditions = append(conditions, "prorettype <> pg_catalog.to_regtype("+ops.QuoteLiteral(strings.TrimPrefix(sqltree.TypeSQL(n.GetReturnType()), "SETOF "))+")")
 	}
 	_, name, _ := schema.SplitObjectKey(key)
 	return append(requirements, catalogueRequirement{
-		query: "SELECT FROM pg_catalog.pg_proc WHERE oid = pg_catalog.to_regprocedure(" + sqltree.QuoteLiteral(strings.TrimPrefix(key, "function ")) + ") AND (" +
+		query: "SELECT FROM pg_catalog.pg_proc WHERE oid = pg_catalog.to_regprocedure(" + ops.QuoteLiteral(strings.TrimPrefix(key, "function ")) + ") AND (" +
 			strings.Join(conditions, " OR ") + ")",
 		use: createsObject, problem: "CREATE OR REPLACE cannot change the return type or the parameter names of " + displayName(name) + ".",
 		saferSQL: "DROP FUNCTION " + strings.TrimPrefix(key, "function ") + "; -- before it",

@@ -46,23 +46,23 @@ type judgedStatement struct {
 }
 
 // checkFile checks the statements of a file one after the other, and updates the schema after each.
-func (c *planCheck) checkFile(p ParsedStep) (findings []Finding, work []StatementWork) {
-	c.schema.ResetSessionForFile()
-	changes := newChangeTracker(c.schema)
+func (p *planCheck) checkFile(step ParsedStep) (findings []Finding, work []StatementWork) {
+	p.schema.ResetSessionForFile()
+	changes := newChangeTracker(p.schema)
 	file := judgedStatement{
 		changes:     &changes,
 		index:       wholeFile,
-		file:        p,
-		schema:      c.schema,
-		transaction: newTransactionState(p.Script.Mode == script.InTransaction),
-		plan:        c,
+		file:        step,
+		schema:      p.schema,
+		transaction: newTransactionState(step.Script.Mode == script.InTransaction),
+		plan:        p,
 		access:      &accessTracker{changedBy: map[roleAccess]int{}},
 		reported:    map[string]bool{},
 
-		findLastSequenceStart: sync.OnceValue(func() int { return findLastSequenceStart(p.Script.Statements) }),
+		findLastSequenceStart: sync.OnceValue(func() int { return findLastSequenceStart(step.Script.Statements) }),
 	}
-	for i, s := range p.Script.Statements {
-		if i > 0 && s.Node == p.Script.Statements[i-1].Node { // another INSERT into the same columns
+	for i, s := range step.Script.Statements {
+		if i > 0 && s.Node == step.Script.Statements[i-1].Node { // another INSERT into the same columns
 			work = append(work, work[i-1])
 			continue
 		}
@@ -75,20 +75,20 @@ func (c *planCheck) checkFile(p ParsedStep) (findings []Finding, work []Statemen
 }
 
 // checkStatement checks a statement of the file or, for a DO block, the statements that it may run.
-func (s judgedStatement) checkStatement(index int, statement script.Statement) (findings []Finding, work StatementWork) {
-	isAlreadyApplied := index < s.file.Step.AppliedStatements
+func (j judgedStatement) checkStatement(index int, statement script.Statement) (findings []Finding, work StatementWork) {
+	isAlreadyApplied := index < j.file.Step.AppliedStatements
 	for _, executed := range statement.ExecutedStatements() {
-		executed.Node = s.schema.QualifyNames(executed.Node)
-		judged := s
+		executed.Node = j.schema.QualifyNames(executed.Node)
+		judged := j
 		judged.index, judged.Statement = index, executed
-		judged.locks = s.file.TracedOrExpectedLocks(index, executed, s.schema.Facts)
+		judged.locks = j.file.TracedOrExpectedLocks(index, executed, j.schema.Facts)
 		for n, l := range judged.locks {
-			judged.locks[n].New = l.New || s.schema.IsCreated(l.Relation) // nobody waits for a relation that the plan creates
+			judged.locks[n].New = l.New || j.schema.IsCreated(l.Relation) // nobody waits for a relation that the plan creates
 		}
 		if judged.isSkippedByDoBlock() {
 			continue
 		}
-		estimate, _ := estimateDuration(executed, judged.locks, s.schema.Facts)
+		estimate, _ := estimateDuration(executed, judged.locks, j.schema.Facts)
 		work = work.merge(judged.locks, estimate)
 		if !isAlreadyApplied {
 			judged.applyRules()
@@ -105,14 +105,14 @@ func (s judgedStatement) checkStatement(index int, statement script.Statement) (
 }
 
 // markReportedIfNew returns true only for the first call with this rule and table in the file.
-func (s *judgedStatement) markReportedIfNew(rule, table string) (wasNew bool) {
+func (j *judgedStatement) markReportedIfNew(rule, table string) (wasNew bool) {
 	key := rule + " " + table
-	isFirst := !s.reported[key]
-	s.reported[key] = true
+	isFirst := !j.reported[key]
+	j.reported[key] = true
 	return isFirst
 }
 
 // alteredTable returns the key of the relation that an ALTER TABLE changes, or "" for other statements.
-func (s *judgedStatement) alteredTable() string {
-	return s.schema.KeyOfRelation(s.Node.GetAlterTableStmt().GetRelation())
+func (j *judgedStatement) alteredTable() string {
+	return j.schema.KeyOfRelation(j.Node.GetAlterTableStmt().GetRelation())
 }

@@ -124,13 +124,13 @@ func combineConditions(conditions []*pg.Node) *pg.Node {
 
 // estimateChangedRows returns how many rows a statement changes: the planner's estimate, or a limit that follows from the
 // conditions. Without both, it returns the number of rows in the table.
-func (s *judgedStatement) estimateChangedRows(key string) int64 {
-	if rows, found := s.schema.EstimatedRows[rowEstimateQuery(s.Statement, s.plan.addedColumns)]; found {
+func (j *judgedStatement) estimateChangedRows(key string) int64 {
+	if rows, found := j.schema.EstimatedRows[rowEstimateQuery(j.Statement, j.plan.addedColumns)]; found {
 		return rows
 	}
-	tableRows := s.schema.TableWithPartitions(key).RowCount()
-	where, otherTables := searchCondition(s.Node)
-	if rows := maxRowsByUniqueKey(s.schema.Facts, key, where); rows > 0 && len(otherTables) == 0 {
+	tableRows := j.schema.TableWithPartitions(key).RowCount()
+	where, otherTables := searchCondition(j.Node)
+	if rows := maxRowsByUniqueKey(j.schema.Facts, key, where); rows > 0 && len(otherTables) == 0 {
 		return min(rows, max(tableRows, 1))
 	}
 	return tableRows
@@ -181,13 +181,13 @@ func hasIndexFor(f schema.Facts, key string, n *pg.Node) bool {
 
 // isLongWorkOn reports whether the statement's work on the rows of a table takes long: it changes many rows, or searches a large
 // table without an index.
-func (s *judgedStatement) isLongWorkOn(l Lock) bool {
-	key, _ := changedTable(s.Node, s.schema.Facts)
-	if key != l.Relation && !s.schema.IsPartition(key, l.Relation) {
+func (j *judgedStatement) isLongWorkOn(l Lock) bool {
+	key, _ := changedTable(j.Node, j.schema.Facts)
+	if key != l.Relation && !j.schema.IsPartition(key, l.Relation) {
 		return l.Rewrite || l.Scan
 	}
-	isLargeScan := l.Scan && s.schema.Tables[l.Relation].RowCount() >= smallTableRows
-	return isLargeScan || s.estimateChangedRows(l.Relation) >= smallTableRows
+	isLargeScan := l.Scan && j.schema.Tables[l.Relation].RowCount() >= smallTableRows
+	return isLargeScan || j.estimateChangedRows(l.Relation) >= smallTableRows
 }
 
 // Estimate is the expected time of a statement, calculated from the size of the rows that it reads or writes.

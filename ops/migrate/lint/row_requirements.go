@@ -34,7 +34,7 @@ type RowRequirement struct {
 // primary key. It is needed for foreign keys that do not name the referenced columns.
 func RowRequirements(n *pg.Node, primaryKey func(*pg.RangeVar) []string) (requirements []RowRequirement) {
 	if i := n.GetIndexStmt(); i.GetUnique() {
-		keys := sqltree.Map(i.GetIndexParams(), func(p *pg.Node) string {
+		keys := ops.Map(i.GetIndexParams(), func(p *pg.Node) string {
 			if e := p.GetIndexElem().GetExpr(); e != nil {
 				return "(" + sqltree.ExpressionSQL(e) + ")"
 			}
@@ -63,7 +63,7 @@ func constraintRequirements(relation *pg.RangeVar, con *pg.Constraint, primaryKe
 	if con.GetSkipValidation() || con.GetIndexname() != "" {
 		return nil
 	}
-	keys := sqltree.Map(sqltree.StringValues(con.GetKeys()), sqltree.QuoteIdentifier)
+	keys := ops.Map(sqltree.StringValues(con.GetKeys()), sqltree.QuoteIdentifier)
 	switch con.GetContype() {
 	case pg.ConstrType_CONSTR_CHECK:
 		return []RowRequirement{{
@@ -108,7 +108,7 @@ func uniqueRequirement(table *pg.RangeVar, columns []string, areNullsEqual bool,
 		conditions = append(conditions, "("+sqltree.ExpressionSQL(where)+")")
 	}
 	if !areNullsEqual {
-		conditions = append(conditions, sqltree.Map(columns, func(c string) string { return c + " IS NOT NULL" })...)
+		conditions = append(conditions, ops.Map(columns, func(c string) string { return c + " IS NOT NULL" })...)
 	}
 	keys, from := strings.Join(columns, ", "), sqltree.RangeVarSQL(table)
 	if len(conditions) > 0 {
@@ -167,7 +167,7 @@ func foreignKeyRequirement(table string, con *pg.Constraint, primaryKey func(*pg
 		problem:         referencedTable + " has no such row",
 		referencedTable: con.GetPktable(),
 	}
-	isNotNull := sqltree.Map(columns, func(name string) string { return "o." + sqltree.QuoteIdentifier(name) + " IS NOT NULL" })
+	isNotNull := ops.Map(columns, func(name string) string { return "o." + sqltree.QuoteIdentifier(name) + " IS NOT NULL" })
 	from := table + " o WHERE " + strings.Join(isNotNull, " AND ")
 	requirement.referringRowsSQL = fmt.Sprintf("SELECT %s, count(*) FROM %s GROUP BY %s", keys, from, keys)
 	if len(referencedColumns) != len(columns) {
@@ -185,13 +185,13 @@ func foreignKeyRequirement(table string, con *pg.Constraint, primaryKey func(*pg
 
 // partitionRequirements finds rows in the wrong partition: rows outside the bounds of a table that becomes a partition, and
 // rows of the default partition that belong to the new one.
-func (s *judgedStatement) partitionRequirements() (requirements []RowRequirement) {
+func (j *judgedStatement) partitionRequirements() (requirements []RowRequirement) {
 	add := func(parent string, bounds *pg.PartitionBoundSpec, attached string) {
-		isWithinBounds := partitionBoundsSQL(s.schema.Facts, parent, bounds)
+		isWithinBounds := partitionBoundsSQL(j.schema.Facts, parent, bounds)
 		if isWithinBounds == "" {
 			return
 		}
-		if _, exists := s.schema.Tables[attached]; exists {
+		if _, exists := j.schema.Tables[attached]; exists {
 			requirements = append(requirements, RowRequirement{
 				Code:             pgerrcode.CheckViolation,
 				OffendingRowsSQL: "SELECT * FROM " + sqltree.TableSQL(schema.SplitKey(attached)) + " WHERE NOT (" + isWithinBounds + ")",
@@ -199,7 +199,7 @@ func (s *judgedStatement) partitionRequirements() (requirements []RowRequirement
 				Table:            attached,
 			})
 		}
-		if defaultPartition := s.schema.DefaultPartition(parent); defaultPartition != "" {
+		if defaultPartition := j.schema.DefaultPartition(parent); defaultPartition != "" {
 			requirements = append(requirements, RowRequirement{
 				Code:             pgerrcode.CheckViolation,
 				OffendingRowsSQL: "SELECT * FROM " + sqltree.TableSQL(schema.SplitKey(defaultPartition)) + " WHERE " + isWithinBounds,
@@ -208,12 +208,12 @@ func (s *judgedStatement) partitionRequirements() (requirements []RowRequirement
 			})
 		}
 	}
-	if c := s.Node.GetCreateStmt(); c.GetPartbound() != nil {
-		add(s.schema.KeyOfRelation(c.GetInhRelations()[0].GetRangeVar()), c.GetPartbound(), "")
+	if c := j.Node.GetCreateStmt(); c.GetPartbound() != nil {
+		add(j.schema.KeyOfRelation(c.GetInhRelations()[0].GetRangeVar()), c.GetPartbound(), "")
 	}
-	for _, c := range sqltree.AlterCommands(s.Node) {
+	for _, c := range sqltree.AlterCommands(j.Node) {
 		if p := c.GetDef().GetPartitionCmd(); p.GetBound() != nil {
-			add(s.alteredTable(), p.GetBound(), s.schema.KeyOfRelation(p.GetName()))
+			add(j.alteredTable(), p.GetBound(), j.schema.KeyOfRelation(p.GetName()))
 		}
 	}
 	return requirements
@@ -271,49 +271,49 @@ func checkOffendingRows(s *judgedStatement) {
 }
 
 // countRows returns the number of offending rows from the facts. If they lack it, countRows adds the query to those that dbbot runs.
-func (s *judgedStatement) countRows(r RowRequirement) (rows int64, isCounted bool) {
+func (j *judgedStatement) countRows(r RowRequirement) (rows int64, isCounted bool) {
 	hasCounts := strings.Contains(r.OffendingRowsSQL, "count(*)")
 	total := script.Ternary(hasCounts, "coalesce(sum(count), 0)::bigint", "count(*)")
 	countQuery := fmt.Sprintf("SELECT %s FROM (%s LIMIT %d) r", total, r.OffendingRowsSQL, maxCountedRows)
-	rows, isCounted = s.schema.CountedRows[countQuery]
-	if !isCounted && s.canCountRowsBeforePlan(r) {
-		s.plan.countQueries = append(s.plan.countQueries, countQuery)
+	rows, isCounted = j.schema.CountedRows[countQuery]
+	if !isCounted && j.canCountRowsBeforePlan(r) {
+		j.plan.countQueries = append(j.plan.countQueries, countQuery)
 	}
 	return rows, isCounted
 }
 
 // reportOffendingRowsOrQueueCount adds a finding if the facts have a count of offending rows. Otherwise it adds the query for this count, if
 // dbbot may run it.
-func (s *judgedStatement) reportOffendingRowsOrQueueCount(r RowRequirement) {
-	rows, isCounted := s.countRows(r)
+func (j *judgedStatement) reportOffendingRowsOrQueueCount(r RowRequirement) {
+	rows, isCounted := j.countRows(r)
 	f := Finding{Table: r.Table, OffendingRowsSQL: r.OffendingRowsSQL + ";"}
-	if s.HasSecret() {
+	if j.HasSecret() {
 		f.OffendingRowsSQL = ""
 	}
-	existing, existed := s.schema.TableBeforePlan(r.Table)
-	isUncounted := !isCounted && s.schema.CountedRows != nil && !r.isOptional
+	existing, existed := j.schema.TableBeforePlan(r.Table)
+	isUncounted := !isCounted && j.schema.CountedRows != nil && !r.isOptional
 	switch {
-	case isUncounted && existed && existing.RowCount() > 0 && !s.areRowsKnown(r.Table):
+	case isUncounted && existed && existing.RowCount() > 0 && !j.areRowsKnown(r.Table):
 		f.Severity = Warning
 		f.Why = "PostgreSQL refuses the statement if there are any."
-		s.addRelevantFinding(f.withMessage("Earlier statements change %s, so dbbot could not count the conflicting rows: %s.", displayName(f.Table), r.problem))
+		j.addRelevantFinding(f.withMessage("Earlier statements change %s, so dbbot could not count the conflicting rows: %s.", displayName(f.Table), r.problem))
 	case rows == CountTimedOut:
 		f.Severity = Warning
 		f.Why = "PostgreSQL refuses the statement if there are any."
-		s.addRelevantFinding(f.withMessage("It took too long to count the conflicting rows of %s: %s.", displayName(f.Table), r.problem))
+		j.addRelevantFinding(f.withMessage("It took too long to count the conflicting rows of %s: %s.", displayName(f.Table), r.problem))
 	case rows > 0:
 		count := script.Ternary(rows >= maxCountedRows, "At least ", "") + ops.FormatCount(int(rows), "row")
 		verb := ops.Plural(int(rows), "conflicts", "conflict")
-		s.addRelevantFinding(f.withMessage("%s of %s %s: %s.", count, displayName(f.Table), verb, r.problem))
+		j.addRelevantFinding(f.withMessage("%s of %s %s: %s.", count, displayName(f.Table), verb, r.problem))
 	}
 }
 
 // convertValidateToAdd returns the statement. If it validates a constraint, the result adds the same constraint instead, since both
 // check the same rows.
-func (s *judgedStatement) convertValidateToAdd() *pg.Node {
-	for _, c := range sqltree.AlterCommands(s.Node) {
-		table := s.alteredTable()
-		con, found := s.schema.Tables[table].Constraint(c.GetName())
+func (j *judgedStatement) convertValidateToAdd() *pg.Node {
+	for _, c := range sqltree.AlterCommands(j.Node) {
+		table := j.alteredTable()
+		con, found := j.schema.Tables[table].Constraint(c.GetName())
 		if c.GetSubtype() != pg.AlterTableType_AT_ValidateConstraint || !found || con.Valid {
 			continue
 		}
@@ -322,7 +322,7 @@ func (s *judgedStatement) convertValidateToAdd() *pg.Node {
 			return tree.GetStmts()[0].GetStmt()
 		}
 	}
-	return s.Node
+	return j.Node
 }
 
 // harmlessFunctions change nothing, although their results differ or need all rows.
@@ -330,9 +330,9 @@ var harmlessFunctions = []string{"count", "max", "min", "gen_random_uuid", "rand
 
 // canCountRowsBeforePlan reports whether dbbot may run the query before the plan: its tables are as they were before the plan, and the
 // query runs only PostgreSQL's own code.
-func (s *judgedStatement) canCountRowsBeforePlan(r RowRequirement) bool {
+func (j *judgedStatement) canCountRowsBeforePlan(r RowRequirement) bool {
 	tree, err := pg.Parse(r.OffendingRowsSQL)
-	if err != nil || s.schema.RanUnknownCode() {
+	if err != nil || j.schema.RanUnknownCode() {
 		return false
 	}
 	canRun := true
@@ -344,9 +344,9 @@ func (s *judgedStatement) canCountRowsBeforePlan(r RowRequirement) bool {
 			return
 		}
 		key := schema.RelationKey(relation.GetSchemaname(), relation.GetRelname())
-		t, existed := s.schema.TableBeforePlan(key)
-		isReadAsChanged := key == r.Table && s.areRowsKnown(key)
-		canRun = canRun && existed && (isReadAsChanged || !s.schema.HaveRowsChanged(key))
+		t, existed := j.schema.TableBeforePlan(key)
+		isReadAsChanged := key == r.Table && j.areRowsKnown(key)
+		canRun = canRun && existed && (isReadAsChanged || !j.schema.HaveRowsChanged(key))
 		for _, c := range t.Columns {
 			if !r.runsSystemCodeOnly && !strings.HasPrefix(c.TypeKey, schema.SystemSchema+".") {
 				customColumns = append(customColumns, c.Name)

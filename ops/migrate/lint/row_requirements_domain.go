@@ -6,6 +6,7 @@ import (
 	pg "github.com/pganalyze/pg_query_go/v6"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/sqltree"
 )
@@ -21,8 +22,8 @@ const columnPlaceholder = "dbbot_column"
 
 // checkDomainValues finds columns with values that a new constraint of their domain refuses. The facts have only the tables that the
 // statements name, so PostgreSQL looks for the columns.
-func (s *judgedStatement) checkDomainValues() {
-	d := s.Node.GetAlterDomainStmt()
+func (j *judgedStatement) checkDomainValues() {
+	d := j.Node.GetAlterDomainStmt()
 	condition := ""
 	switch added := d.GetDef().GetConstraint(); {
 	case d.GetSubtype() == domainSetNotNull:
@@ -32,23 +33,23 @@ func (s *judgedStatement) checkDomainValues() {
 	default:
 		return
 	}
-	key := s.schema.KeyOfNamedObject("type", sqltree.StringValues(d.GetTypeName()), "")
+	key := j.schema.KeyOfNamedObject("type", sqltree.StringValues(d.GetTypeName()), "")
 	_, name, _ := schema.SplitObjectKey(key)
 	const columnsSQL = `SELECT FROM pg_catalog.pg_attribute a JOIN pg_catalog.pg_class c ON c.oid = a.attrelid
 WHERE a.atttypid = pg_catalog.to_regtype(%s) AND NOT a.attisdropped AND c.relkind IN ('r', 'm') AND (pg_catalog.xpath('/table/row/n/text()',
 pg_catalog.query_to_xml('SELECT count(*) AS n FROM ' || a.attrelid::pg_catalog.regclass || ' WHERE ' ||
 pg_catalog.replace(%s, '%s', pg_catalog.quote_ident(a.attname)), false, false, '')))[1]::text <> '0'`
-	typeName := sqltree.QuoteLiteral(sqltree.TableSQL(schema.SplitKey(name)))
+	typeName := ops.QuoteLiteral(sqltree.TableSQL(schema.SplitKey(name)))
 	hasConflict, isKnown := false, false
-	if schema.FirstVolatileFunction(d.GetDef()) == "" && s.schema.ResolvesNamesAsBeforePlan(s.Node) {
-		hasConflict, isKnown = s.readOrQueueExistence(fmt.Sprintf(columnsSQL, typeName, sqltree.QuoteLiteral(condition), columnPlaceholder))
+	if schema.FirstVolatileFunction(d.GetDef()) == "" && j.schema.ResolvesNamesAsBeforePlan(j.Node) {
+		hasConflict, isKnown = j.readOrQueueExistence(fmt.Sprintf(columnsSQL, typeName, ops.QuoteLiteral(condition), columnPlaceholder))
 	}
 	switch {
 	case hasConflict:
-		s.addRelevantFinding(Finding{}.withMessage("A column of the domain %s has values that the new constraint refuses.", displayName(name)))
-	case !isKnown && s.schema.CountedRows != nil && !s.schema.IsCreated(key):
+		j.addRelevantFinding(Finding{}.withMessage("A column of the domain %s has values that the new constraint refuses.", displayName(name)))
+	case !isKnown && j.schema.CountedRows != nil && !j.schema.IsCreated(key):
 		f := Finding{Severity: Warning, Why: "PostgreSQL refuses the statement if there are any."}
-		s.addRelevantFinding(f.withMessage("dbbot could not look for values of the domain %s that the new constraint refuses.", displayName(name)))
+		j.addRelevantFinding(f.withMessage("dbbot could not look for values of the domain %s that the new constraint refuses.", displayName(name)))
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 
 	pg "github.com/pganalyze/pg_query_go/v6"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/migrate/script"
 	"github.com/dbbot/dbbot/ops/sqltree"
@@ -28,16 +29,16 @@ func checkSequenceReturnsExisting(s *judgedStatement) {
 
 // lastValueSQL returns the last number that a sequence has returned.
 func lastValueSQL(sequenceKey string) string {
-	return "coalesce(pg_catalog.pg_sequence_last_value(" + sqltree.QuoteLiteral(sqltree.TableSQL(schema.SplitKey(sequenceKey))) + "), 0)"
+	return "coalesce(pg_catalog.pg_sequence_last_value(" + ops.QuoteLiteral(sqltree.TableSQL(schema.SplitKey(sequenceKey))) + "), 0)"
 }
 
 // insertedNumberRequirements finds numbers in an INSERT that the sequence of their column has not returned yet.
-func (s *judgedStatement) insertedNumberRequirements() (requirements []RowRequirement) {
-	key := s.schema.KeyOfRelation(s.Node.GetInsertStmt().GetRelation())
-	rows, names := s.insertedRows()
+func (j *judgedStatement) insertedNumberRequirements() (requirements []RowRequirement) {
+	key := j.schema.KeyOfRelation(j.Node.GetInsertStmt().GetRelation())
+	rows, names := j.insertedRows()
 	for i, name := range names {
-		c, _ := s.schema.Tables[key].Column(name)
-		isUnique := slices.ContainsFunc(s.schema.Tables[key].Indexes, func(i schema.Index) bool { return i.Unique && slices.Equal(i.Columns, []string{name}) })
+		c, _ := j.schema.Tables[key].Column(name)
+		isUnique := slices.ContainsFunc(j.schema.Tables[key].Indexes, func(i schema.Index) bool { return i.Unique && slices.Equal(i.Columns, []string{name}) })
 		if c.Sequence == "" || !isUnique {
 			continue
 		}
@@ -58,12 +59,12 @@ func (s *judgedStatement) insertedNumberRequirements() (requirements []RowRequir
 	return requirements
 }
 
-func (s *judgedStatement) sequenceRequirements() []RowRequirement {
-	restarted := s.findRestartedSequence()
+func (j *judgedStatement) sequenceRequirements() []RowRequirement {
+	restarted := j.findRestartedSequence()
 	if restarted.nextValueSQL == "" {
 		return nil
 	}
-	for key, t := range s.schema.Tables {
+	for key, t := range j.schema.Tables {
 		for _, c := range t.Columns {
 			if !restarted.belongsTo(key, c) {
 				continue
@@ -95,19 +96,19 @@ func (r restartedSequence) belongsTo(table string, c schema.Column) bool {
 	return name != "" && name == r.sequence.GetRelname() && hasSchema
 }
 
-func (s *judgedStatement) findRestartedSequence() (r restartedSequence) {
-	if n := s.Node.GetAlterSeqStmt(); n != nil {
+func (j *judgedStatement) findRestartedSequence() (r restartedSequence) {
+	if n := j.Node.GetAlterSeqStmt(); n != nil {
 		return restartedSequence{sequence: n.GetSequence(), nextValueSQL: restartValueSQL(n.GetOptions())}
 	}
-	for _, c := range sqltree.AlterCommands(s.Node) {
-		if sequence := s.existingSequenceOfDefault(c.GetDef()); c.GetSubtype() == pg.AlterTableType_AT_ColumnDefault && sequence != "" {
-			return restartedSequence{table: s.alteredTable(), column: c.GetName(), nextValueSQL: lastValueSQL(sequence) + " + 1"}
+	for _, c := range sqltree.AlterCommands(j.Node) {
+		if sequence := j.existingSequenceOfDefault(c.GetDef()); c.GetSubtype() == pg.AlterTableType_AT_ColumnDefault && sequence != "" {
+			return restartedSequence{table: j.alteredTable(), column: c.GetName(), nextValueSQL: lastValueSQL(sequence) + " + 1"}
 		}
 		if c.GetSubtype() == pg.AlterTableType_AT_SetIdentity {
-			return restartedSequence{table: s.alteredTable(), column: c.GetName(), nextValueSQL: restartValueSQL(c.GetDef().GetList().GetItems())}
+			return restartedSequence{table: j.alteredTable(), column: c.GetName(), nextValueSQL: restartValueSQL(c.GetDef().GetList().GetItems())}
 		}
 	}
-	query := s.Node.GetSelectStmt()
+	query := j.Node.GetSelectStmt()
 	if len(query.GetTargetList()) != 1 {
 		return r
 	}
@@ -117,7 +118,7 @@ func (s *judgedStatement) findRestartedSequence() (r restartedSequence) {
 	}
 	relation, column := schema.SequenceOfCall(call)
 	if column != "" {
-		r.table, r.column = s.schema.KeyOfRelation(relation), column
+		r.table, r.column = j.schema.KeyOfRelation(relation), column
 	}
 	r.sequence = relation
 	value := strings.TrimSuffix(sqltree.SelectSQL(call.GetArgs()[1], query.GetFromClause(), query.GetWhereClause()), ";")
@@ -127,16 +128,16 @@ func (s *judgedStatement) findRestartedSequence() (r restartedSequence) {
 }
 
 // existingSequenceOfDefault returns the sequence in nextval('…'), unless the plan creates it.
-func (s *judgedStatement) existingSequenceOfDefault(value *pg.Node) string {
+func (j *judgedStatement) existingSequenceOfDefault(value *pg.Node) string {
 	call := value.GetFuncCall()
-	if sqltree.UnqualifiedName(call.GetFuncname()) != "nextval" || len(call.GetArgs()) != 1 || !s.schema.ResolvesNamesAsBeforePlan(value) {
+	if sqltree.UnqualifiedName(call.GetFuncname()) != "nextval" || len(call.GetArgs()) != 1 || !j.schema.ResolvesNamesAsBeforePlan(value) {
 		return ""
 	}
 	name := call.GetArgs()[0]
 	if cast := name.GetTypeCast(); cast != nil {
 		name = cast.GetArg()
 	}
-	return s.schema.KeyOfNameParts(schema.ParseIdentifiers(strings.ReplaceAll(sqltree.StringConstant(name), ".", ",")))
+	return j.schema.KeyOfNameParts(schema.ParseIdentifiers(strings.ReplaceAll(sqltree.StringConstant(name), ".", ",")))
 }
 
 // restartValueSQL returns the value of RESTART WITH, or "" if the options have no RESTART.

@@ -36,11 +36,11 @@ const (
 
 var textTypes = []string{schema.SystemSchema + ".text", schema.SystemSchema + ".varchar", schema.SystemSchema + ".bpchar"}
 
-func (s *judgedStatement) typeChangeRequirements() (requirements []RowRequirement) {
-	key := s.alteredTable()
-	for _, c := range sqltree.AlterCommands(s.Node) {
+func (j *judgedStatement) typeChangeRequirements() (requirements []RowRequirement) {
+	key := j.alteredTable()
+	for _, c := range sqltree.AlterCommands(j.Node) {
 		d := c.GetDef().GetColumnDef()
-		column, known := s.schema.Tables[key].Column(c.GetName())
+		column, known := j.schema.Tables[key].Column(c.GetName())
 		using := d.GetRawDefault()
 		if textCast := using.GetTypeCast().GetArg().GetTypeCast(); sqltree.UnqualifiedTypeName(textCast.GetTypeName()) == "text" {
 			using = textCast.GetArg() // Prisma casts values to text first
@@ -49,7 +49,7 @@ func (s *judgedStatement) typeChangeRequirements() (requirements []RowRequiremen
 		if !changesOldValues || schema.UsingChangesValues(using, c.GetName(), d.GetTypeName()) {
 			continue
 		}
-		requirement, condition := s.requirementForNewType(column, d.GetTypeName())
+		requirement, condition := j.requirementForNewType(column, d.GetTypeName())
 		if condition != "" {
 			requirement.Table, requirement.Columns = key, []string{column.Name}
 			requirement.OffendingRowsSQL = "SELECT * FROM " + sqltree.TableSQL(schema.SplitKey(key)) + " WHERE " + condition
@@ -61,11 +61,11 @@ func (s *judgedStatement) typeChangeRequirements() (requirements []RowRequiremen
 
 // requirementForNewType returns the requirement for a column's new type, and the condition that offending rows meet. The condition
 // is empty if the type accepts all values, or if no condition can tell.
-func (s *judgedStatement) requirementForNewType(column schema.Column, newType *pg.TypeName) (r RowRequirement, condition string) {
-	from, to := s.schema.StoredTypes(column, newType)
+func (j *judgedStatement) requirementForNewType(column schema.Column, newType *pg.TypeName) (r RowRequirement, condition string) {
+	from, to := j.schema.StoredTypes(column, newType)
 	name, typeName := sqltree.QuoteIdentifier(column.Name), sqltree.TypeSQL(newType)
 	isInteger := integerRanges[from.Key] != "" || from.Key == schema.SystemSchema+".numeric"
-	labels := s.schema.EnumLabelsSQL(newType)
+	labels := j.schema.EnumLabelsSQL(newType)
 	switch {
 	case from.IsArray || to.IsArray:
 	case labels != "":
@@ -93,7 +93,7 @@ func (s *judgedStatement) requirementForNewType(column schema.Column, newType *p
 	case slices.Contains(textTypes, from.Key) && !slices.Contains(textTypes, to.Key):
 		r = RowRequirement{Code: pgerrcode.InvalidTextRepresentation, problem: name + " is no " + typeName}
 		condition = fmt.Sprintf("NOT pg_input_is_valid(%s::text, '%s')", name, typeName)
-		if s.schema.Version < 16 {
+		if j.schema.Version < 16 {
 			condition = strings.ReplaceAll(invalidTextConditions[to.Key], "$1", name)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	pg "github.com/pganalyze/pg_query_go/v6"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/sqltree"
@@ -22,37 +23,37 @@ const (
 )
 
 // requirementsForRowChange returns requirements of an INSERT, UPDATE or DELETE. An UPDATE or DELETE that joins other tables has none.
-func (s *judgedStatement) requirementsForRowChange() []RowRequirement {
-	n := s.schema.AddSchemasToNames(s.Node)
+func (j *judgedStatement) requirementsForRowChange() []RowRequirement {
+	n := j.schema.AddSchemasToNames(j.Node)
 	_, otherTables := searchCondition(n)
 	switch {
-	case len(s.plan.countQueries) >= maxCountQueries:
+	case len(j.plan.countQueries) >= maxCountQueries:
 	case n.GetInsertStmt() != nil:
-		return append(s.uniqueKeyRequirementsForInsert(n.GetInsertStmt()), s.referenceRequirementsForInsert()...)
+		return append(j.uniqueKeyRequirementsForInsert(n.GetInsertStmt()), j.referenceRequirementsForInsert()...)
 	case n.GetUpdateStmt() != nil && len(otherTables) > 0:
-		return s.uniqueRequirementsForUpdate(n.GetUpdateStmt())
+		return j.uniqueRequirementsForUpdate(n.GetUpdateStmt())
 	case n.GetUpdateStmt() != nil:
-		return append(s.constraintRequirementsForUpdate(n.GetUpdateStmt()), s.uniqueRequirementsForUpdate(n.GetUpdateStmt())...)
+		return append(j.constraintRequirementsForUpdate(n.GetUpdateStmt()), j.uniqueRequirementsForUpdate(n.GetUpdateStmt())...)
 	case len(otherTables) > 0:
 	case n.GetDeleteStmt() != nil:
-		return s.referenceRequirementsForDelete(n.GetDeleteStmt())
+		return j.referenceRequirementsForDelete(n.GetDeleteStmt())
 	}
 	return nil
 }
 
-func (s *judgedStatement) uniqueKeyRequirementsForInsert(n *pg.InsertStmt) (requirements []RowRequirement) {
+func (j *judgedStatement) uniqueKeyRequirementsForInsert(n *pg.InsertStmt) (requirements []RowRequirement) {
 	if n.GetOnConflictClause() != nil {
 		return nil
 	}
-	rows, names := s.insertedRows()
-	key := s.schema.KeyOfRelation(n.GetRelation())
-	t := s.schema.Tables[key]
+	rows, names := j.insertedRows()
+	key := j.schema.KeyOfRelation(n.GetRelation())
+	t := j.schema.Tables[key]
 	for _, i := range t.Indexes {
 		if !i.Unique || !i.Valid || i.Partial {
 			continue
 		}
 		if insertsFromSelect(n) && !slices.ContainsFunc(i.Columns, func(c string) bool { return !slices.Contains(names, c) }) {
-			isEqual := sqltree.Map(sqltree.Map(i.Columns, sqltree.QuoteIdentifier), func(c string) string { return "n." + c + " = o." + c })
+			isEqual := ops.Map(ops.Map(i.Columns, sqltree.QuoteIdentifier), func(c string) string { return "n." + c + " = o." + c })
 			requirements = append(requirements, RowRequirement{
 				OffendingRowsSQL: "SELECT * FROM " + sqltree.TableSQL(schema.SplitKey(key)) + " o WHERE EXISTS (SELECT FROM (" + strings.TrimSuffix(sqltree.Deparse(n.GetSelectStmt()), ";") +
 					") n (" + sqltree.QuoteIdentifiers(names) + ") WHERE " + strings.Join(isEqual, " AND ") + ")",
@@ -61,7 +62,7 @@ func (s *judgedStatement) uniqueKeyRequirementsForInsert(n *pg.InsertStmt) (requ
 			})
 			continue
 		}
-		conditions := sqltree.Map(rows, func(row *pg.Node) string {
+		conditions := ops.Map(rows, func(row *pg.Node) string {
 			return sameKeyCondition(t, i.Columns, names, row.GetList().GetItems())
 		})
 		if len(conditions) == 0 || slices.Contains(conditions, "") {
@@ -78,16 +79,16 @@ func (s *judgedStatement) uniqueKeyRequirementsForInsert(n *pg.InsertStmt) (requ
 }
 
 // insertedRows returns the rows of an INSERT … VALUES, and the names of their columns.
-func (s *judgedStatement) insertedRows() (rows []*pg.Node, names []string) {
-	n := s.Node.GetInsertStmt()
-	if n == nil || len(s.Text) > maxInsertBytes {
+func (j *judgedStatement) insertedRows() (rows []*pg.Node, names []string) {
+	n := j.Node.GetInsertStmt()
+	if n == nil || len(j.Text) > maxInsertBytes {
 		return nil, nil
 	}
 	names = targetColumns(n.GetCols())
 	if len(names) == 0 {
-		names = sqltree.Map(s.schema.Tables[s.schema.KeyOfRelation(n.GetRelation())].Columns, func(c schema.Column) string { return c.Name })
+		names = ops.Map(j.schema.Tables[j.schema.KeyOfRelation(n.GetRelation())].Columns, func(c schema.Column) string { return c.Name })
 	}
-	tree, err := pg.Parse(s.Text) // the node has only the first row
+	tree, err := pg.Parse(j.Text) // the node has only the first row
 	if err != nil {
 		return nil, names
 	}
@@ -95,10 +96,10 @@ func (s *judgedStatement) insertedRows() (rows []*pg.Node, names []string) {
 }
 
 // referenceRequirementsForInsert finds new rows that refer to a row that does not exist.
-func (s *judgedStatement) referenceRequirementsForInsert() (requirements []RowRequirement) {
-	rows, names := s.insertedRows()
-	key := s.schema.KeyOfRelation(s.Node.GetInsertStmt().GetRelation())
-	t := s.schema.Tables[key]
+func (j *judgedStatement) referenceRequirementsForInsert() (requirements []RowRequirement) {
+	rows, names := j.insertedRows()
+	key := j.schema.KeyOfRelation(j.Node.GetInsertStmt().GetRelation())
+	t := j.schema.Tables[key]
 	for _, con := range t.Constraints {
 		isMissing := missingReferenceCondition(con)
 		if isMissing == "" || con.ReferencedTable == key { // the INSERT may add the other row, too
@@ -106,7 +107,7 @@ func (s *judgedStatement) referenceRequirementsForInsert() (requirements []RowRe
 		}
 		var newRows []string
 		for _, row := range rows {
-			values := sqltree.Map(con.Columns, func(name string) string {
+			values := ops.Map(con.Columns, func(name string) string {
 				i, c := slices.Index(names, name), schema.Column{}
 				if c, _ = t.Column(name); i < 0 || i >= len(row.GetList().GetItems()) || row.GetList().GetItems()[i].GetSetToDefault() != nil {
 					return "NULL"
@@ -157,10 +158,10 @@ func sameKeyCondition(t schema.Table, keyColumns, names []string, values []*pg.N
 
 // constraintRequirementsForUpdate finds rows whose new values a constraint refuses. A constraint that is NOT VALID counts, too, since
 // PostgreSQL checks it for all rows that it writes.
-func (s *judgedStatement) constraintRequirementsForUpdate(n *pg.UpdateStmt) (requirements []RowRequirement) {
-	key, newValues := s.schema.KeyOfRelation(n.GetRelation()), map[string]string{}
+func (j *judgedStatement) constraintRequirementsForUpdate(n *pg.UpdateStmt) (requirements []RowRequirement) {
+	key, newValues := j.schema.KeyOfRelation(n.GetRelation()), map[string]string{}
 	add := func(columns []string, refusedCondition, problem string) {
-		values := sqltree.Map(columns, func(name string) string { return cmp.Or(newValues[name], sqltree.QuoteIdentifier(name)) })
+		values := ops.Map(columns, func(name string) string { return cmp.Or(newValues[name], sqltree.QuoteIdentifier(name)) })
 		updatedRows := "SELECT " + strings.Join(values, ", ") + " FROM " + fromAndWhereSQL(n.GetRelation(), n.GetWhereClause())
 		requirements = append(requirements, RowRequirement{
 			OffendingRowsSQL: "SELECT * FROM (" + updatedRows + ") r WHERE " + refusedCondition,
@@ -168,7 +169,7 @@ func (s *judgedStatement) constraintRequirementsForUpdate(n *pg.UpdateStmt) (req
 			Table:            key,
 		})
 	}
-	t := s.schema.Tables[key]
+	t := j.schema.Tables[key]
 	for _, target := range n.GetTargetList() {
 		c, _ := t.Column(target.GetResTarget().GetName())
 		value := sqltree.ExpressionSQL(target.GetResTarget().GetVal())
@@ -191,16 +192,16 @@ func (s *judgedStatement) constraintRequirementsForUpdate(n *pg.UpdateStmt) (req
 }
 
 // uniqueRequirementsForUpdate finds keys that several rows have after the UPDATE, for example because it changes names to lower case.
-func (s *judgedStatement) uniqueRequirementsForUpdate(n *pg.UpdateStmt) (requirements []RowRequirement) {
-	key, written := s.schema.KeyOfRelation(n.GetRelation()), targetColumns(n.GetTargetList())
-	updatedRows := rowsAfterStatementSQL(s.schema.Tables[key], &pg.Node{Node: &pg.Node_UpdateStmt{UpdateStmt: n}}, "SELECT * FROM "+sqltree.RangeVarSQL(n.GetRelation()))
-	for _, i := range s.schema.Tables[key].Indexes {
+func (j *judgedStatement) uniqueRequirementsForUpdate(n *pg.UpdateStmt) (requirements []RowRequirement) {
+	key, written := j.schema.KeyOfRelation(n.GetRelation()), targetColumns(n.GetTargetList())
+	updatedRows := rowsAfterStatementSQL(j.schema.Tables[key], &pg.Node{Node: &pg.Node_UpdateStmt{UpdateStmt: n}}, "SELECT * FROM "+sqltree.RangeVarSQL(n.GetRelation()))
+	for _, i := range j.schema.Tables[key].Indexes {
 		isWritten := slices.ContainsFunc(written, func(name string) bool { return slices.Contains(i.Columns, name) })
 		if !isWritten || !i.Unique || !i.Valid || i.Partial || slices.Contains(i.Columns, "") {
 			continue
 		}
 		updated := &pg.RangeVar{Relname: "updated"}
-		r := uniqueRequirement(updated, sqltree.Map(i.Columns, sqltree.QuoteIdentifier), false, nil)
+		r := uniqueRequirement(updated, ops.Map(i.Columns, sqltree.QuoteIdentifier), false, nil)
 		r.OffendingRowsSQL = strings.Replace(r.OffendingRowsSQL, "FROM updated", "FROM ("+updatedRows+") updated", 1)
 		r.Table = key
 		requirements = append(requirements, r)
@@ -216,11 +217,11 @@ var (
 )
 
 // referenceRequirementsForDelete finds rows that refer to a deleted row and would stay.
-func (s *judgedStatement) referenceRequirementsForDelete(n *pg.DeleteStmt) (requirements []RowRequirement) {
-	key := s.schema.KeyOfRelation(n.GetRelation())
+func (j *judgedStatement) referenceRequirementsForDelete(n *pg.DeleteStmt) (requirements []RowRequirement) {
+	key := j.schema.KeyOfRelation(n.GetRelation())
 	deletedRows := fromAndWhereSQL(n.GetRelation(), n.GetWhereClause())
-	for _, other := range s.schema.ReferencingTables(key) {
-		for _, c := range s.schema.Tables[other].Constraints {
+	for _, other := range j.schema.ReferencingTables(key) {
+		for _, c := range j.schema.Tables[other].Constraints {
 			match := referencedColumnsPattern.FindStringSubmatch(c.Definition)
 			if c.ReferencedTable != key || other == key || match == nil {
 				continue

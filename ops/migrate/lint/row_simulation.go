@@ -7,6 +7,7 @@ import (
 
 	pg "github.com/pganalyze/pg_query_go/v6"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/sqltree"
 )
@@ -19,18 +20,18 @@ type rowChanges struct {
 }
 
 // recordRowChanges records which rows the statement changes.
-func (s *judgedStatement) recordRowChanges() {
-	n := s.schema.AddSchemasToNames(s.Node)
-	changed := s.schema.KeyOfRelation(cmp.Or(n.GetUpdateStmt().GetRelation(), n.GetDeleteStmt().GetRelation()))
-	for _, l := range s.locks {
+func (j *judgedStatement) recordRowChanges() {
+	n := j.schema.AddSchemasToNames(j.Node)
+	changed := j.schema.KeyOfRelation(cmp.Or(n.GetUpdateStmt().GetRelation(), n.GetDeleteStmt().GetRelation()))
+	for _, l := range j.locks {
 		if l.Mode != RowExclusive {
 			continue
 		}
-		c := s.plan.rowChanges[l.Relation]
+		c := j.plan.rowChanges[l.Relation]
 		c.statements = append(c.statements[:len(c.statements):len(c.statements)], n)
-		isPartitioned := len(s.schema.Tables[l.Relation].Partitions) > 0
+		isPartitioned := len(j.schema.Tables[l.Relation].Partitions) > 0
 		c.isUnknown = c.isUnknown || l.Relation != changed || isPartitioned || !canSimulateChange(n)
-		s.plan.rowChanges[l.Relation] = c
+		j.plan.rowChanges[l.Relation] = c
 	}
 }
 
@@ -50,15 +51,15 @@ func canSimulateChange(n *pg.Node) bool {
 
 // rowsAfterPlanSQL returns a query for the rows that the table has after the previous statements of the plan. It returns "" if these have
 // added no columns and changed no rows, or if nobody knows the rows.
-func (s *judgedStatement) rowsAfterPlanSQL(key string) string {
-	t := s.schema.WithAddedColumns(key, s.Node)
+func (j *judgedStatement) rowsAfterPlanSQL(key string) string {
+	t := j.schema.WithAddedColumns(key, j.Node)
 	addedColumns := ""
 	for _, c := range t.Columns {
 		if c.FilledValueSQL != "" {
 			addedColumns += ", " + c.FilledValueSQL + " AS " + sqltree.QuoteIdentifier(c.Name)
 		}
 	}
-	changes := s.plan.rowChanges[key]
+	changes := j.plan.rowChanges[key]
 	if addedColumns == "" && len(changes.statements) == 0 || changes.isUnknown {
 		return ""
 	}
@@ -86,7 +87,7 @@ func rowsAfterStatementSQL(t schema.Table, n *pg.Node, rows string) string {
 		}
 		newValues[target.GetResTarget().GetName()] = value
 	}
-	columns := sqltree.Map(t.Columns, func(c schema.Column) string {
+	columns := ops.Map(t.Columns, func(c schema.Column) string {
 		name := sqltree.QuoteIdentifier(c.Name)
 		if newValues[c.Name] == "" {
 			return alias + "." + name
@@ -108,8 +109,8 @@ func matchSQL(otherTables []*pg.Node, where *pg.Node) string {
 }
 
 // readFromRowsAfterPlan changes a query so that it reads the rows that the table will have after the previous statements of the plan.
-func (s *judgedStatement) readFromRowsAfterPlan(query, key string) string {
-	rows := s.rowsAfterPlanSQL(key)
+func (j *judgedStatement) readFromRowsAfterPlan(query, key string) string {
+	rows := j.rowsAfterPlanSQL(key)
 	if rows == "" {
 		return query
 	}
@@ -119,7 +120,7 @@ func (s *judgedStatement) readFromRowsAfterPlan(query, key string) string {
 }
 
 // areRowsKnown reports whether dbbot knows the rows that the table will have after the previous statements of the plan.
-func (s *judgedStatement) areRowsKnown(key string) bool {
-	changes := s.plan.rowChanges[key]
-	return !s.schema.HaveRowsChanged(key) || len(changes.statements) > 0 && !changes.isUnknown
+func (j *judgedStatement) areRowsKnown(key string) bool {
+	changes := j.plan.rowChanges[key]
+	return !j.schema.HaveRowsChanged(key) || len(changes.statements) > 0 && !changes.isUnknown
 }

@@ -84,8 +84,8 @@ type StatementWork struct {
 }
 
 // merge adds the work of another statement of the same DO block.
-func (w StatementWork) merge(locks []Lock, e Estimate) StatementWork {
-	merged := lockCollector{locks: w.Locks}
+func (s StatementWork) merge(locks []Lock, e Estimate) StatementWork {
+	merged := lockCollector{locks: s.Locks}
 	for _, l := range locks {
 		lock := merged.addLock(l.Mode, l.Relation)
 		lock.Rewrite = lock.Rewrite || l.Rewrite
@@ -93,9 +93,9 @@ func (w StatementWork) merge(locks []Lock, e Estimate) StatementWork {
 		lock.New = l.New
 	}
 	return StatementWork{merged.locks, Estimate{
-		Duration:       w.Estimate.Duration + e.Duration,
-		Bytes:          w.Estimate.Bytes + e.Bytes,
-		BytesPerSecond: max(w.Estimate.BytesPerSecond, e.BytesPerSecond),
+		Duration:       s.Estimate.Duration + e.Duration,
+		Bytes:          s.Estimate.Bytes + e.Bytes,
+		BytesPerSecond: max(s.Estimate.BytesPerSecond, e.BytesPerSecond),
 	}}
 }
 
@@ -105,13 +105,13 @@ func CheckAndEstimate(steps []ParsedStep, f schema.Facts) (_ []Finding, workBySt
 	return newPlanCheck(steps, f).checkSteps(steps, 0)
 }
 
-func (c *planCheck) checkSteps(steps []ParsedStep, firstStep int) (findings []Finding, workByStep [][]StatementWork) {
-	for i, p := range steps {
-		fileFindings, fileWork := c.checkFile(p)
+func (p *planCheck) checkSteps(steps []ParsedStep, firstStep int) (findings []Finding, workByStep [][]StatementWork) {
+	for i, step := range steps {
+		fileFindings, fileWork := p.checkFile(step)
 		for n := range fileFindings {
 			fileFindings[n].Step = firstStep + i
 		}
-		findings = append(findings, applyAllowComments(fileFindings, p.Script, firstStep+i)...)
+		findings = append(findings, applyAllowComments(fileFindings, step.Script, firstStep+i)...)
 		workByStep = append(workByStep, fileWork)
 	}
 	return findings, workByStep
@@ -232,36 +232,36 @@ func (r rule) withExpectedLock(expectsLock func(Lock) bool) rule {
 const wholeFile = -1
 
 // applyRules runs the rules for a statement or, if index is wholeFile, those for the file.
-func (s *judgedStatement) applyRules() {
-	for _, s.rule = range rules {
-		if s.rule.judgesFile == (s.index == wholeFile) {
-			s.rule.judge(s)
+func (j *judgedStatement) applyRules() {
+	for _, j.rule = range rules {
+		if j.rule.judgesFile == (j.index == wholeFile) {
+			j.rule.judge(j)
 		}
 	}
 }
 
 // addRelevantFinding completes a finding with the severity and the reason of its rule, and adds it. It drops a finding without a
 // message, for a table that does not matter, or that a rehearsal disproved.
-func (s *judgedStatement) addRelevantFinding(f Finding) {
-	severity, matters := s.rule.severityFor(s.schema, f)
-	if f.Message == "" || !matters || s.isDisprovedByTrace(f.Table) {
+func (j *judgedStatement) addRelevantFinding(f Finding) {
+	severity, matters := j.rule.severityFor(j.schema, f)
+	if f.Message == "" || !matters || j.isDisprovedByTrace(f.Table) {
 		return
 	}
-	f.Rule = s.rule.name
+	f.Rule = j.rule.name
 	f.Severity = severity
-	f.Why = cmp.Or(f.Why, s.rule.why)
-	f.command = s.command
-	if !s.rule.judgesFile {
-		f.Statement = s.index
+	f.Why = cmp.Or(f.Why, j.rule.why)
+	f.command = j.command
+	if !j.rule.judgesFile {
+		f.Statement = j.index
 	}
 	if f.Statement >= 0 {
-		f.Line = s.file.Script.Statements[f.Statement].Line
+		f.Line = j.file.Script.Statements[f.Statement].Line
 	}
-	if s.blockIgnoresErrors() && f.PredictsRefusal() {
+	if j.blockIgnoresErrors() && f.PredictsRefusal() {
 		f.Severity = Warning
 		f.Why = "PostgreSQL refuses the statement, and the block continues without it."
 	}
-	s.findings = append(s.findings, f)
+	j.findings = append(j.findings, f)
 }
 
 func (r rule) severityFor(schema *schema.State, f Finding) (severity Severity, matters bool) {

@@ -9,6 +9,7 @@ import (
 
 	pg "github.com/pganalyze/pg_query_go/v6"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/migrate/script"
@@ -25,21 +26,21 @@ type accessTracker struct {
 type roleAccess struct{ relation, role, privilege string }
 
 // applyToSchema updates the schema as the statement does, and records which access the statement changes.
-func (s *judgedStatement) applyToSchema() {
-	relations := s.schema.RelationsWithChangedAccess(s.Node)
+func (j *judgedStatement) applyToSchema() {
+	relations := j.schema.RelationsWithChangedAccess(j.Node)
 	if len(relations) == 0 {
-		s.schema.Apply(s.Statement, s.index)
+		j.schema.Apply(j.Statement, j.index)
 		return
 	}
-	s.schema.AssumeRelations(s.Node, relations)
-	before := s.schema.CloneAccess()
-	if s.access.before == nil {
-		s.access.before = before
+	j.schema.AssumeRelations(j.Node, relations)
+	before := j.schema.CloneAccess()
+	if j.access.before == nil {
+		j.access.before = before
 	}
-	s.schema.Apply(s.Statement, s.index)
-	for _, a := range listRoleAccess(before, s.schema, relations) {
-		if !isSameAccess(before.RowAccess(a.relation, a.role, a.privilege), s.schema.RowAccess(a.relation, a.role, a.privilege)) {
-			s.access.changedBy[a] = s.index
+	j.schema.Apply(j.Statement, j.index)
+	for _, a := range listRoleAccess(before, j.schema, relations) {
+		if !isSameAccess(before.RowAccess(a.relation, a.role, a.privilege), j.schema.RowAccess(a.relation, a.role, a.privilege)) {
+			j.access.changedBy[a] = j.index
 		}
 	}
 }
@@ -94,7 +95,7 @@ func checkChangedAccess(s *judgedStatement) {
 	tables, rolesByText := map[accessChange][]string{}, map[string][]string{}
 	for c, sameRoles := range roles {
 		table := c.relation
-		c.relation, c.roles = "", joinRoles(sameRoles)
+		c.relation, c.roles = "", formatRoleList(sameRoles)
 		rolesByText[c.roles] = sameRoles
 		tables[c] = append(tables[c], table)
 	}
@@ -109,18 +110,18 @@ func checkChangedAccess(s *judgedStatement) {
 
 // isJudgedAsNewRelation reports whether another rule checks who can access the relation, since the file has created it. A policy that
 // opens a new table to everybody is a change all the same.
-func (s *judgedStatement) isJudgedAsNewRelation(a roleAccess, after schema.RowAccess) bool {
-	_, isRecreated := s.schema.RecreatedObjects()[a.relation]
-	isOpenedByPolicy := after.Level == schema.AllRows && isPublicRole(a.role) && s.schema.AccessTo(a.relation).HasRowSecurity
-	return isRecreated && !(s.schema.IsCreated(a.relation) && isOpenedByPolicy)
+func (j *judgedStatement) isJudgedAsNewRelation(a roleAccess, after schema.RowAccess) bool {
+	_, isRecreated := j.schema.RecreatedObjects()[a.relation]
+	isOpenedByPolicy := after.Level == schema.AllRows && isPublicRole(a.role) && j.schema.AccessTo(a.relation).HasRowSecurity
+	return isRecreated && !(j.schema.IsCreated(a.relation) && isOpenedByPolicy)
 }
 
-func (s *judgedStatement) addAccessFinding(c accessChange, roles, tables []string) {
-	tag, table := s.file.Script.Statements[c.statement].Tag, displayName(tables[0])
+func (j *judgedStatement) addAccessFinding(c accessChange, roles, tables []string) {
+	tag, table := j.file.Script.Statements[c.statement].Tag, displayName(tables[0])
 	f := Finding{Table: tables[0], Statement: c.statement, Severity: Note, Why: cmp.Or(publicKeyWarning(roles), "Check that this is intended.")}
 	if len(tables) > 1 {
 		f.Table = ""
-		table = fmt.Sprintf("%d tables (%s)", len(tables), truncateText(strings.Join(sqltree.Map(tables, displayName), ", ")))
+		table = fmt.Sprintf("%d tables (%s)", len(tables), truncateText(strings.Join(ops.Map(tables, displayName), ", ")))
 	}
 	arePublic := !slices.ContainsFunc(roles, func(role string) bool { return !isPublicRole(role) })
 	isSideEffect := tag != "GRANT" && tag != "REVOKE" && tag != "CREATE POLICY" && tag != "ALTER POLICY" // the statement does not name the roles
@@ -130,7 +131,7 @@ func (s *judgedStatement) addAccessFinding(c accessChange, roles, tables []strin
 		isCertain := isSideEffect && !arePublic && c.roles != schema.OtherRoles
 		f.Severity = script.Ternary(isCertain, Severe, Warning)
 		f.Why = "Code that connects with these roles fails."
-		if s.schema.AccessTo(tables[0]).HasRowSecurity && tag != "REVOKE" {
+		if j.schema.AccessTo(tables[0]).HasRowSecurity && tag != "REVOKE" {
 			f.Why = "No policy allows it. Queries find no rows, and report no error."
 			f.SaferSQL = "-- in the same file: CREATE POLICY … ON " + relationSQL(tables[0]) + " for these roles"
 		}
@@ -148,7 +149,7 @@ func (s *judgedStatement) addAccessFinding(c accessChange, roles, tables []strin
 	default:
 		f = f.withMessage("%s can now %s the rows of %s that a policy allows.", c.roles, c.verbs, table)
 	}
-	s.addRelevantFinding(f)
+	j.addRelevantFinding(f)
 }
 
 // publicRoles are the roles of Supabase that anybody can use from outside.
@@ -167,9 +168,9 @@ func publicKeyWarning(roles []string) string {
 	return ""
 }
 
-// joinRoles lists roles for a sentence, for example "anon and web".
-func joinRoles(roles []string) string {
-	names := sqltree.Map(slices.Sorted(slices.Values(roles)), func(role string) string {
+// formatRoleList lists roles for a sentence, for example "anon and web".
+func formatRoleList(roles []string) string {
+	names := ops.Map(slices.Sorted(slices.Values(roles)), func(role string) string {
 		return script.Ternary(role == "", "Every role", truncateName(role))
 	})
 	names = slices.Compact(names)
@@ -205,41 +206,41 @@ func checkExposedRows(s *judgedStatement) {
 	}
 }
 
-func (s *judgedStatement) findExposedRelation(key string, n *pg.Node) Finding {
-	if !s.schema.IsCreated(key) && n.GetViewStmt() == nil { // the file drops it, or IF NOT EXISTS skips it
+func (j *judgedStatement) findExposedRelation(key string, n *pg.Node) Finding {
+	if !j.schema.IsCreated(key) && n.GetViewStmt() == nil { // the file drops it, or IF NOT EXISTS skips it
 		return Finding{}
 	}
 	if v := n.GetViewStmt(); v != nil {
-		if slices.Contains(s.schema.AccessTo(key).Options, "security_invoker") {
+		if slices.Contains(j.schema.AccessTo(key).Options, "security_invoker") {
 			return Finding{}
 		}
-		f := s.findExposedSource(key, n, "%s can read rows of %s through the view %s.")
+		f := j.findExposedSource(key, n, "%s can read rows of %s through the view %s.")
 		f.Why = "The view reads with its owner's rights, so row security does not apply."
-		f.SaferSQL = script.Ternary(s.schema.Version == 0 || s.schema.Version >= 15,
+		f.SaferSQL = script.Ternary(j.schema.Version == 0 || j.schema.Version >= 15,
 			"ALTER VIEW "+relationSQL(key)+" SET (security_invoker = true);", "REVOKE SELECT ON "+relationSQL(key)+" FROM anon, authenticated;")
 		return f
 	}
-	if f := s.findExposedCopy(key, n); f.Message != "" && n.GetCreateStmt() == nil { // a new empty table only refers to others
+	if f := j.findExposedCopy(key, n); f.Message != "" && n.GetCreateStmt() == nil { // a new empty table only refers to others
 		return f
 	}
 	isOpen := func(role string) bool {
-		return isPublicRole(role) && s.schema.RowAccess(key, role, "SELECT").Level == schema.AllRows
+		return isPublicRole(role) && j.schema.RowAccess(key, role, "SELECT").Level == schema.AllRows
 	}
-	roles := slices.DeleteFunc(s.schema.RolesWithAccess(key), func(role string) bool { return !isOpen(role) })
-	if !s.schema.ExposesNewTables || s.schema.AccessTo(key).HasRowSecurity || len(roles) == 0 {
+	roles := slices.DeleteFunc(j.schema.RolesWithAccess(key), func(role string) bool { return !isOpen(role) })
+	if !j.schema.ExposesNewTables || j.schema.AccessTo(key).HasRowSecurity || len(roles) == 0 {
 		return Finding{}
 	}
 	f := Finding{Table: key, Why: publicKeyWarning(roles), SaferSQL: alterTableSQL(key, "ENABLE ROW LEVEL SECURITY") + " -- and create its policies"}
-	return f.withMessage("%s can read all rows of the new table %s. It has no row security.", joinRoles(roles), displayName(key))
+	return f.withMessage("%s can read all rows of the new table %s. It has no row security.", formatRoleList(roles), displayName(key))
 }
 
 // findOwnerRights finds an existing view or function that works with the rights of its owner after the statement.
-func (s *judgedStatement) findOwnerRights(n *pg.Node) Finding {
+func (j *judgedStatement) findOwnerRights(n *pg.Node) Finding {
 	f := Finding{Severity: Warning, Why: "Row security of its tables then does not apply to its users."}
 	for _, c := range sqltree.AlterCommands(n) {
-		key := s.schema.KeyOfRelation(n.GetAlterTableStmt().GetRelation())
+		key := j.schema.KeyOfRelation(n.GetAlterTableStmt().GetRelation())
 		changesOption := script.HasOption(c.GetDef().GetList().GetItems(), "security_invoker")
-		if changesOption && !slices.Contains(s.schema.AccessTo(key).Options, "security_invoker") {
+		if changesOption && !slices.Contains(j.schema.AccessTo(key).Options, "security_invoker") {
 			f.Table = key
 			return f.withMessage("The view %s now reads with its owner's rights.", displayName(key))
 		}
@@ -252,11 +253,11 @@ func (s *judgedStatement) findOwnerRights(n *pg.Node) Finding {
 }
 
 // findExposedCopy finds a table that gets the rows of a protected one.
-func (s *judgedStatement) findExposedCopy(key string, n *pg.Node) Finding {
-	f := s.findExposedSource(key, n, "%s can read the copied rows of %s in %s.")
+func (j *judgedStatement) findExposedCopy(key string, n *pg.Node) Finding {
+	f := j.findExposedSource(key, n, "%s can read the copied rows of %s in %s.")
 	f.Severity = Severe
 	f.SaferSQL = alterTableSQL(key, "ENABLE ROW LEVEL SECURITY") + " -- in the same file"
-	if s.schema.Tables[key].Kind == schema.MaterialisedView || n.GetCreateTableAsStmt().GetObjtype() == pg.ObjectType_OBJECT_MATVIEW {
+	if j.schema.Tables[key].Kind == schema.MaterialisedView || n.GetCreateTableAsStmt().GetObjtype() == pg.ObjectType_OBJECT_MATVIEW {
 		f.SaferSQL = "REVOKE ALL ON " + relationSQL(key) + " FROM PUBLIC, anon, authenticated;"
 	}
 	return f
@@ -264,22 +265,22 @@ func (s *judgedStatement) findExposedCopy(key string, n *pg.Node) Finding {
 
 // findExposedSource finds a table with row security whose rows more roles can read in another relation. The format gets the roles, the
 // table and the relation.
-func (s *judgedStatement) findExposedSource(key string, n *pg.Node, format string) Finding {
+func (j *judgedStatement) findExposedSource(key string, n *pg.Node, format string) Finding {
 	for _, name := range schema.NamesInStatements(n) {
-		source := s.schema.KeyOfNameParts([]string{name.Schema, name.Name}[script.Ternary(name.Schema == "", 1, 0):])
+		source := j.schema.KeyOfNameParts([]string{name.Schema, name.Name}[script.Ternary(name.Schema == "", 1, 0):])
 		if strings.HasPrefix(source, "auth.") { // Supabase's own tables, which no migration creates
-			s.schema.AssumeRelations(n, []string{source})
+			j.schema.AssumeRelations(n, []string{source})
 		}
-		if source == key || !s.schema.AccessTo(source).HasRowSecurity {
+		if source == key || !j.schema.AccessTo(source).HasRowSecurity {
 			continue
 		}
 		canReadMore := func(role string) bool {
-			return s.schema.RowAccess(key, role, "SELECT").Level > s.schema.RowAccess(source, role, "SELECT").Level
+			return j.schema.RowAccess(key, role, "SELECT").Level > j.schema.RowAccess(source, role, "SELECT").Level
 		}
-		roles := slices.DeleteFunc(s.schema.RolesWithAccess(key), func(role string) bool { return !canReadMore(role) })
+		roles := slices.DeleteFunc(j.schema.RolesWithAccess(key), func(role string) bool { return !canReadMore(role) })
 		if len(roles) > 0 {
 			f := Finding{Table: key, Why: cmp.Or(publicKeyWarning(roles), "Row security does not protect them there.")}
-			return f.withMessage(format, joinRoles(roles), displayName(source), displayName(key))
+			return f.withMessage(format, formatRoleList(roles), displayName(source), displayName(key))
 		}
 	}
 	return Finding{}
@@ -287,9 +288,9 @@ func (s *judgedStatement) findExposedSource(key string, n *pg.Node, format strin
 
 // findExposedFunction finds a function that everyone can call and that reads or writes with the rights of its owner. Functions that ask
 // who calls them, and those of triggers, are fine.
-func (s *judgedStatement) findExposedFunction(n *pg.Node) Finding {
+func (j *judgedStatement) findExposedFunction(n *pg.Node) Finding {
 	options := n.GetCreateFunctionStmt().GetOptions()
-	key, _ := s.schema.CreatedObject(n)
+	key, _ := j.schema.CreatedObject(n)
 	body := strings.ToLower(strings.Join(sqltree.NameParts(script.FindOption(options, "as").GetArg()), " "))
 	isTriggerFunction := strings.HasSuffix(sqltree.UnqualifiedTypeName(n.GetCreateFunctionStmt().GetReturnType()), "trigger")
 	isSecurityDefiner := script.FindOption(options, "security").GetArg().GetBoolean().GetBoolval()
@@ -299,19 +300,19 @@ func (s *judgedStatement) findExposedFunction(n *pg.Node) Finding {
 	_, name, _ := schema.SplitObjectKey(key)
 	schemaName, _ := schema.SplitKey(name)
 	canCall := func(role string) bool {
-		hasSchema := s.schema.HasRight(role, "USAGE", s.schema.AccessTo("schema "+schemaName)) || s.schema.AccessTo("schema "+schemaName).Owner == ""
-		return hasSchema && slices.ContainsFunc(s.schema.AccessTo(key).Grants, func(g schema.Grant) bool { return g.Role == role && g.Right == "EXECUTE" })
+		hasSchema := j.schema.HasRight(role, "USAGE", j.schema.AccessTo("schema "+schemaName)) || j.schema.AccessTo("schema "+schemaName).Owner == ""
+		return hasSchema && slices.ContainsFunc(j.schema.AccessTo(key).Grants, func(g schema.Grant) bool { return g.Role == role && g.Right == "EXECUTE" })
 	}
 	roles := slices.DeleteFunc(append([]string{""}, publicRoles...), func(role string) bool { return !canCall(role) })
 	if len(roles) == 0 {
 		return Finding{}
 	}
 	f := Finding{
-		Severity: script.Ternary(s.schema.ExposesNewTables, Warning, Note),
+		Severity: script.Ternary(j.schema.ExposesNewTables, Warning, Note),
 		Why:      "It runs with its owner's rights, so row security does not apply.",
-		SaferSQL: "REVOKE EXECUTE ON " + objectSQL(key) + " FROM PUBLIC" + script.Ternary(s.schema.ExposesNewTables, ", anon, authenticated;", ";"),
+		SaferSQL: "REVOKE EXECUTE ON " + objectSQL(key) + " FROM PUBLIC" + script.Ternary(j.schema.ExposesNewTables, ", anon, authenticated;", ";"),
 	}
-	return f.withMessage("%s can call %s.", joinRoles(roles[:1]), displayObject(key))
+	return f.withMessage("%s can call %s.", formatRoleList(roles[:1]), displayObject(key))
 }
 
 var (

@@ -8,6 +8,7 @@ import (
 	pg "github.com/pganalyze/pg_query_go/v6"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/migrate/script"
 	"github.com/dbbot/dbbot/ops/sqltree"
@@ -34,52 +35,52 @@ type catalogueRequirement struct {
 
 // findCatalogueConflict finds a policy, trigger, role, enum value, extension or type that exists already or is missing. The facts do not
 // have these objects, so dbbot counts them together with the conflicting rows.
-func (s *judgedStatement) findCatalogueConflict() (f Finding) {
-	if s.IsConditional || s.HandledErrors != "" {
+func (j *judgedStatement) findCatalogueConflict() (f Finding) {
+	if j.IsConditional || j.HandledErrors != "" {
 		return f
 	}
-	for _, r := range s.catalogueRequirements() {
-		exists, isKnown := s.plan.knownObjects[r.query]
-		if !isKnown && r.name != "" && s.schema.MayHaveCreated(r.name) {
+	for _, r := range j.catalogueRequirements() {
+		exists, isKnown := j.plan.knownObjects[r.query]
+		if !isKnown && r.name != "" && j.schema.MayHaveCreated(r.name) {
 			continue
 		}
 		if !isKnown {
-			exists, isKnown = s.readOrQueueExistence(r.query)
+			exists, isKnown = j.readOrQueueExistence(r.query)
 		}
 		mustExist := r.use != createsObject
 		if isKnown && exists != mustExist && f.Message == "" {
 			message := cmp.Or(r.problem, r.description+script.Ternary(exists, " already exists.", " does not exist."))
 			f = Finding{Message: message, SaferSQL: r.saferSQL, alreadyExists: exists}
 		}
-		s.plan.knownObjects[r.query] = r.use != dropsObject
+		j.plan.knownObjects[r.query] = r.use != dropsObject
 	}
 	return f
 }
 
 // readOrQueueExistence returns whether the query found an object before the plan. If the facts do not have that, it queues the query.
-func (s *judgedStatement) readOrQueueExistence(query string) (exists, isKnown bool) {
+func (j *judgedStatement) readOrQueueExistence(query string) (exists, isKnown bool) {
 	countQuery := "SELECT count(*) FROM (" + query + ") r"
-	count, isCounted := s.schema.CountedRows[countQuery]
-	if !isCounted && len(s.plan.countQueries) < maxCountQueries {
-		s.plan.countQueries = append(s.plan.countQueries, countQuery)
+	count, isCounted := j.schema.CountedRows[countQuery]
+	if !isCounted && len(j.plan.countQueries) < maxCountQueries {
+		j.plan.countQueries = append(j.plan.countQueries, countQuery)
 	}
 	return count > 0, isCounted && count != CountTimedOut
 }
 
-func (s *judgedStatement) catalogueRequirements() (requirements []catalogueRequirement) {
-	switch n := s.Node.GetNode().(type) {
+func (j *judgedStatement) catalogueRequirements() (requirements []catalogueRequirement) {
+	switch n := j.Node.GetNode().(type) {
 	case *pg.Node_CreatePolicyStmt:
-		requirements = append(requirements, s.policyRequirement(createsObject, n.CreatePolicyStmt.GetTable(), n.CreatePolicyStmt.GetPolicyName()))
+		requirements = append(requirements, j.policyRequirement(createsObject, n.CreatePolicyStmt.GetTable(), n.CreatePolicyStmt.GetPolicyName()))
 	case *pg.Node_AlterPolicyStmt:
-		requirements = append(requirements, s.policyRequirement(needsObject, n.AlterPolicyStmt.GetTable(), n.AlterPolicyStmt.GetPolicyName()))
+		requirements = append(requirements, j.policyRequirement(needsObject, n.AlterPolicyStmt.GetTable(), n.AlterPolicyStmt.GetPolicyName()))
 	case *pg.Node_CreateTrigStmt:
 		if !n.CreateTrigStmt.GetReplace() {
-			requirements = append(requirements, s.triggerRequirement(createsObject, n.CreateTrigStmt.GetRelation(), n.CreateTrigStmt.GetTrigname()))
+			requirements = append(requirements, j.triggerRequirement(createsObject, n.CreateTrigStmt.GetRelation(), n.CreateTrigStmt.GetTrigname()))
 		}
 		requirements = append(requirements, namedRequirement(needsObject, "The trigger function",
 			"pg_proc WHERE prorettype = 'pg_catalog.trigger'::pg_catalog.regtype AND proname", sqltree.UnqualifiedName(n.CreateTrigStmt.GetFuncname())))
 	case *pg.Node_DropStmt:
-		requirements = append(s.droppedTablePartRequirements(n.DropStmt), droppedFunctionRequirements(n.DropStmt)...)
+		requirements = append(j.droppedTablePartRequirements(n.DropStmt), droppedFunctionRequirements(n.DropStmt)...)
 	case *pg.Node_AlterEnumStmt:
 		requirements = enumValueRequirements(n.AlterEnumStmt)
 	case *pg.Node_CreateExtensionStmt:
@@ -89,12 +90,12 @@ func (s *judgedStatement) catalogueRequirements() (requirements []catalogueRequi
 	case *pg.Node_CreatePublicationStmt:
 		requirements = append(requirements, namedRequirement(createsObject, "The publication", "pg_publication WHERE pubname", n.CreatePublicationStmt.GetPubname()))
 	case *pg.Node_AlterPublicationStmt:
-		requirements = s.publicationRequirements(n.AlterPublicationStmt)
+		requirements = j.publicationRequirements(n.AlterPublicationStmt)
 	case *pg.Node_CreateSeqStmt:
 		if !n.CreateSeqStmt.GetIfNotExists() {
-			key := s.schema.KeyOfNewRelation(n.CreateSeqStmt.GetSequence())
+			key := j.schema.KeyOfNewRelation(n.CreateSeqStmt.GetSequence())
 			requirements = append(requirements, catalogueRequirement{
-				query: "SELECT WHERE pg_catalog.to_regclass(" + sqltree.QuoteLiteral(sqltree.TableSQL(schema.SplitKey(key))) + ") IS NOT NULL",
+				query: "SELECT WHERE pg_catalog.to_regclass(" + ops.QuoteLiteral(sqltree.TableSQL(schema.SplitKey(key))) + ") IS NOT NULL",
 				use:   createsObject, description: "The sequence " + displayName(key), name: n.CreateSeqStmt.GetSequence().GetRelname(),
 			})
 		}
@@ -102,41 +103,41 @@ func (s *judgedStatement) catalogueRequirements() (requirements []catalogueRequi
 		requirements = indexRequirements(n.IndexStmt)
 	case *pg.Node_AlterTableStmt:
 		// If the plan changes the publication, its tables are unknown.
-		if sqltree.HasAlterCommand(s.Node, pg.AlterTableType_AT_SetUnLogged) && s.schema.ResolvesNamesAsBeforePlan(s.Node) {
-			r := s.tablePartRequirement(createsObject, n.AlterTableStmt.GetRelation(), "", "pg_publication_rel WHERE prrelid")
+		if sqltree.HasAlterCommand(j.Node, pg.AlterTableType_AT_SetUnLogged) && j.schema.ResolvesNamesAsBeforePlan(j.Node) {
+			r := j.tablePartRequirement(createsObject, n.AlterTableStmt.GetRelation(), "", "pg_publication_rel WHERE prrelid")
 			r.name = "pg_publication_rel"
-			r.problem = displayName(s.alteredTable()) + " is in a publication, so it cannot become UNLOGGED."
+			r.problem = displayName(j.alteredTable()) + " is in a publication, so it cannot become UNLOGGED."
 			requirements = append(requirements, r)
 		}
 	case *pg.Node_CreateFunctionStmt:
-		requirements = s.functionRequirements(n.CreateFunctionStmt)
+		requirements = j.functionRequirements(n.CreateFunctionStmt)
 	}
-	return append(requirements, s.roleAndTypeRequirements()...)
+	return append(requirements, j.roleAndTypeRequirements()...)
 }
 
-func (s *judgedStatement) policyRequirement(use objectUse, table *pg.RangeVar, name string) catalogueRequirement {
-	return s.tablePartRequirement(use, table, "policy "+truncateName(name), "pg_policy WHERE polname = "+sqltree.QuoteLiteral(name)+" AND polrelid")
+func (j *judgedStatement) policyRequirement(use objectUse, table *pg.RangeVar, name string) catalogueRequirement {
+	return j.tablePartRequirement(use, table, "policy "+truncateName(name), "pg_policy WHERE polname = "+ops.QuoteLiteral(name)+" AND polrelid")
 }
 
-func (s *judgedStatement) triggerRequirement(use objectUse, table *pg.RangeVar, name string) catalogueRequirement {
-	return s.tablePartRequirement(use, table, "trigger "+truncateName(name), "pg_trigger WHERE tgname = "+sqltree.QuoteLiteral(name)+" AND tgrelid")
+func (j *judgedStatement) triggerRequirement(use objectUse, table *pg.RangeVar, name string) catalogueRequirement {
+	return j.tablePartRequirement(use, table, "trigger "+truncateName(name), "pg_trigger WHERE tgname = "+ops.QuoteLiteral(name)+" AND tgrelid")
 }
 
-func (s *judgedStatement) tablePartRequirement(use objectUse, table *pg.RangeVar, part, condition string) catalogueRequirement {
-	key := s.schema.KeyOfRelation(table)
-	tableName := sqltree.QuoteLiteral(sqltree.TableSQL(schema.SplitKey(key)))
+func (j *judgedStatement) tablePartRequirement(use objectUse, table *pg.RangeVar, part, condition string) catalogueRequirement {
+	key := j.schema.KeyOfRelation(table)
+	tableName := ops.QuoteLiteral(sqltree.TableSQL(schema.SplitKey(key)))
 	return catalogueRequirement{
 		query: "SELECT FROM pg_catalog." + condition + " = pg_catalog.to_regclass(" + tableName + ")",
 		use:   use, description: "The " + part + " of " + displayName(key),
 	}
 }
 
-func (s *judgedStatement) droppedTablePartRequirements(d *pg.DropStmt) (requirements []catalogueRequirement) {
-	newRequirement := s.policyRequirement
+func (j *judgedStatement) droppedTablePartRequirements(d *pg.DropStmt) (requirements []catalogueRequirement) {
+	newRequirement := j.policyRequirement
 	switch d.GetRemoveType() {
 	case pg.ObjectType_OBJECT_POLICY:
 	case pg.ObjectType_OBJECT_TRIGGER:
-		newRequirement = s.triggerRequirement
+		newRequirement = j.triggerRequirement
 	default:
 		return nil
 	}
@@ -148,7 +149,7 @@ func (s *judgedStatement) droppedTablePartRequirements(d *pg.DropStmt) (requirem
 		n := len(parts)
 		r := newRequirement(dropsObject, &pg.RangeVar{Schemaname: parts[n-3], Relname: parts[n-2]}, parts[n-1])
 		if d.GetMissingOk() {
-			s.plan.knownObjects[r.query] = false
+			j.plan.knownObjects[r.query] = false
 		} else {
 			requirements = append(requirements, r)
 		}
@@ -157,14 +158,14 @@ func (s *judgedStatement) droppedTablePartRequirements(d *pg.DropStmt) (requirem
 }
 
 // roleAndTypeRequirements returns the roles, the types of columns and the functions that the statement names.
-func (s *judgedStatement) roleAndTypeRequirements() (requirements []catalogueRequirement) {
-	if r := s.Node.GetCreateRoleStmt(); r != nil {
+func (j *judgedStatement) roleAndTypeRequirements() (requirements []catalogueRequirement) {
+	if r := j.Node.GetCreateRoleStmt(); r != nil {
 		return []catalogueRequirement{roleRequirement(createsObject, r.GetRole())}
 	}
-	if s.Node.GetDropRoleStmt() != nil {
+	if j.Node.GetDropRoleStmt() != nil {
 		return nil
 	}
-	sqltree.WalkMessages(s.Node.ProtoReflect(), func(m protoreflect.Message) {
+	sqltree.WalkMessages(j.Node.ProtoReflect(), func(m protoreflect.Message) {
 		switch m := m.Interface().(type) {
 		case *pg.RoleSpec:
 			if m.GetRoletype() == pg.RoleSpecType_ROLESPEC_CSTRING {
@@ -172,7 +173,7 @@ func (s *judgedStatement) roleAndTypeRequirements() (requirements []catalogueReq
 			}
 		case *pg.FuncCall:
 			name := sqltree.UnqualifiedName(m.GetFuncname())
-			isAnalyzed := s.schema.ResolvesNamesAsBeforePlan(s.Node) // by findAnalysisError
+			isAnalyzed := j.schema.ResolvesNamesAsBeforePlan(j.Node) // by findAnalysisError
 			if !isAnalyzed && !schema.IsStableFunction(name) && !slices.Contains(harmlessFunctions, name) {
 				requirements = append(requirements, namedRequirement(needsObject, "The function", "pg_proc WHERE proname", name))
 			}
@@ -180,7 +181,7 @@ func (s *judgedStatement) roleAndTypeRequirements() (requirements []catalogueReq
 			name := sqltree.UnqualifiedTypeName(m.GetTypeName())
 			if name != "" && sqltree.SerialTypes[name] == "" && !slices.Contains(systemTypes, name) {
 				requirements = append(requirements, catalogueRequirement{
-					query: "SELECT FROM pg_catalog.pg_type WHERE typname = " + sqltree.QuoteLiteral(name),
+					query: "SELECT FROM pg_catalog.pg_type WHERE typname = " + ops.QuoteLiteral(name),
 					use:   needsObject, description: "The type " + truncateName(name), name: name,
 				})
 			}
@@ -191,7 +192,7 @@ func (s *judgedStatement) roleAndTypeRequirements() (requirements []catalogueReq
 
 func roleRequirement(use objectUse, name string) catalogueRequirement {
 	return catalogueRequirement{
-		query: "SELECT FROM pg_catalog.pg_roles WHERE rolname = " + sqltree.QuoteLiteral(name), use: use, description: "The role " + truncateName(name),
+		query: "SELECT FROM pg_catalog.pg_roles WHERE rolname = " + ops.QuoteLiteral(name), use: use, description: "The role " + truncateName(name),
 	}
 }
 
@@ -244,16 +245,16 @@ func checkNewEnumValue(s *judgedStatement) {
 type typedConstant struct{ value, typeName string }
 
 // findTypedConstants returns the strings in a statement whose type follows from a cast or from a column.
-func (s *judgedStatement) findTypedConstants() (constants []typedConstant) {
+func (j *judgedStatement) findTypedConstants() (constants []typedConstant) {
 	tables := map[string]bool{}
-	sqltree.WalkMessages(s.Node.ProtoReflect(), func(m protoreflect.Message) {
+	sqltree.WalkMessages(j.Node.ProtoReflect(), func(m protoreflect.Message) {
 		if r, isRelation := m.Interface().(*pg.RangeVar); isRelation {
-			tables[s.schema.KeyOfRelation(r)] = true
+			tables[j.schema.KeyOfRelation(r)] = true
 		}
 	})
 	columnType := func(name string) string {
 		for key := range tables {
-			if c, found := s.schema.Tables[key].Column(name); found {
+			if c, found := j.schema.Tables[key].Column(name); found {
 				_, typeName := schema.SplitKey(c.TypeKey)
 				return typeName
 			}
@@ -267,7 +268,7 @@ func (s *judgedStatement) findTypedConstants() (constants []typedConstant) {
 			}
 		}
 	}
-	visitTypedValues(s.Node, columnType, add)
+	visitTypedValues(j.Node, columnType, add)
 	return constants
 }
 

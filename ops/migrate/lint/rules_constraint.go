@@ -8,6 +8,7 @@ import (
 	pg "github.com/pganalyze/pg_query_go/v6"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/migrate/script"
@@ -107,13 +108,13 @@ func checkReferencedTableLocks(s *judgedStatement) {
 }
 
 // addBriefLockFinding adds a finding about a short lock on an existing table. It is only a note unless the table is busy.
-func (s *judgedStatement) addBriefLockFinding(f Finding) {
+func (j *judgedStatement) addBriefLockFinding(f Finding) {
 	f.Severity = Note
-	if s.schema.TableWithPartitions(f.Table).IsBusy() {
+	if j.schema.TableWithPartitions(f.Table).IsBusy() {
 		f.Severity = Warning
 	}
-	if s.schema.ExistedBeforePlan(f.Table) {
-		s.addRelevantFinding(f)
+	if j.schema.ExistedBeforePlan(f.Table) {
+		j.addRelevantFinding(f)
 	}
 }
 
@@ -166,28 +167,28 @@ func checkDroppedForeignKeyLocks(s *judgedStatement) {
 
 // mayShareForeignKey reports whether there may be a foreign key between two tables. Without one, the other relation, for example a
 // view, is locked for another reason.
-func (s *judgedStatement) mayShareForeignKey(table, other string) bool {
-	t, known := s.schema.Tables[table]
-	if !known || slices.Contains(s.schema.ReferencingTables(table), other) {
+func (j *judgedStatement) mayShareForeignKey(table, other string) bool {
+	t, known := j.schema.Tables[table]
+	if !known || slices.Contains(j.schema.ReferencingTables(table), other) {
 		return true
 	}
 	return slices.ContainsFunc(t.Constraints, func(c schema.Constraint) bool { return c.ReferencedTable == other })
 }
 
 // isTableDropped reports whether the statement drops the table, its parent or one of its partitions.
-func (s *judgedStatement) isTableDropped(key string) bool {
-	return slices.ContainsFunc(s.Node.GetDropStmt().GetObjects(), func(o *pg.Node) bool {
-		dropped := s.schema.KeyOfNode(o)
-		return dropped == key || s.schema.IsPartition(dropped, key) || s.schema.Tables[dropped].Parent == key
+func (j *judgedStatement) isTableDropped(key string) bool {
+	return slices.ContainsFunc(j.Node.GetDropStmt().GetObjects(), func(o *pg.Node) bool {
+		dropped := j.schema.KeyOfNode(o)
+		return dropped == key || j.schema.IsPartition(dropped, key) || j.schema.Tables[dropped].Parent == key
 	})
 }
 
 // isAttachedOrDetached reports whether the statement attaches or detaches the table, or its parent, as a partition.
-func (s *judgedStatement) isAttachedOrDetached(key string) bool {
-	return slices.ContainsFunc(sqltree.AlterCommands(s.Node), func(c *pg.AlterTableCmd) bool {
+func (j *judgedStatement) isAttachedOrDetached(key string) bool {
+	return slices.ContainsFunc(sqltree.AlterCommands(j.Node), func(c *pg.AlterTableCmd) bool {
 		partition := c.GetDef().GetPartitionCmd().GetName()
-		table := s.schema.KeyOfRelation(partition)
-		return partition != nil && (table == key || s.schema.IsPartition(table, key))
+		table := j.schema.KeyOfRelation(partition)
+		return partition != nil && (table == key || j.schema.IsPartition(table, key))
 	})
 }
 
@@ -291,7 +292,7 @@ func checkSequenceStart(s *judgedStatement) {
 	if s.findLastSequenceStart() >= 0 || !s.markReportedIfNew("numbers", table) {
 		return
 	}
-	sequence = cmp.Or(sequence, "pg_get_serial_sequence("+sqltree.QuoteLiteral(relationSQL(table))+", "+sqltree.QuoteLiteral(column)+")")
+	sequence = cmp.Or(sequence, "pg_get_serial_sequence("+ops.QuoteLiteral(relationSQL(table))+", "+ops.QuoteLiteral(column)+")")
 	lastValue := "(SELECT max(" + sqltree.QuoteIdentifier(column) + ") FROM " + relationSQL(table) + ")"
 	f := Finding{Table: table, SaferSQL: "SELECT setval(" + sequence + ", " + lastValue + "); -- after it, in the same file"}
 	if s.Node.GetInsertStmt() != nil { // nobody uses the new table yet, and it has few rows
@@ -303,10 +304,10 @@ func checkSequenceStart(s *judgedStatement) {
 
 // findKeyColumnWithNewSequence finds a unique column with values to which the statement gives a new sequence. The result sequence is a SQL
 // string, or empty for an identity column.
-func (s *judgedStatement) findKeyColumnWithNewSequence() (table, column, sequence string) {
-	table = s.alteredTable()
-	t := s.schema.Tables[table]
-	for _, c := range sqltree.AlterCommands(s.Node) {
+func (j *judgedStatement) findKeyColumnWithNewSequence() (table, column, sequence string) {
+	table = j.alteredTable()
+	t := j.schema.Tables[table]
+	for _, c := range sqltree.AlterCommands(j.Node) {
 		isUniqueKey := func(i schema.Index) bool { return i.Unique && slices.Contains(i.Columns, c.GetName()) }
 		if t.RowCount() == 0 || !slices.ContainsFunc(t.Indexes, isUniqueKey) {
 			continue
@@ -316,9 +317,9 @@ func (s *judgedStatement) findKeyColumnWithNewSequence() (table, column, sequenc
 		}
 		sqltree.Walk(c.GetDef(), func(n *pg.Node) { // nextval('…')
 			name := n.GetAConst().GetSval().GetSval()
-			key := s.schema.KeyOfNameParts(schema.ParseIdentifiers(strings.ReplaceAll(name, ".", ",")))
-			if name != "" && s.schema.IsCreated(key) {
-				column, sequence = c.GetName(), sqltree.QuoteLiteral(name)
+			key := j.schema.KeyOfNameParts(schema.ParseIdentifiers(strings.ReplaceAll(name, ".", ",")))
+			if name != "" && j.schema.IsCreated(key) {
+				column, sequence = c.GetName(), ops.QuoteLiteral(name)
 			}
 		})
 	}
@@ -326,15 +327,15 @@ func (s *judgedStatement) findKeyColumnWithNewSequence() (table, column, sequenc
 }
 
 // findInsertIntoNewSerial finds a serial or identity column of a table from the same file for which the INSERT gives values.
-func (s *judgedStatement) findInsertIntoNewSerial() (table, column string) {
-	insert := s.Node.GetInsertStmt()
-	key := s.schema.KeyOfRelation(insert.GetRelation())
-	if insert == nil || !s.schema.IsCreated(key) {
+func (j *judgedStatement) findInsertIntoNewSerial() (table, column string) {
+	insert := j.Node.GetInsertStmt()
+	key := j.schema.KeyOfRelation(insert.GetRelation())
+	if insert == nil || !j.schema.IsCreated(key) {
 		return "", ""
 	}
-	for _, earlier := range s.file.Script.Statements[:s.index] {
+	for _, earlier := range j.file.Script.Statements[:j.index] {
 		created := earlier.Node.GetCreateStmt()
-		if created == nil || s.schema.KeyOfRelation(created.GetRelation()) != key {
+		if created == nil || j.schema.KeyOfRelation(created.GetRelation()) != key {
 			continue
 		}
 		for _, e := range created.GetTableElts() {
@@ -360,9 +361,9 @@ func checkTypeRewrite(s *judgedStatement, table string, c *pg.AlterTableCmd) {
 }
 
 // describeTypeChange returns a sentence about a column's new type, without the full stop.
-func (s *judgedStatement) describeTypeChange(table string, c *pg.AlterTableCmd) string {
+func (j *judgedStatement) describeTypeChange(table string, c *pg.AlterTableCmd) string {
 	to := sqltree.DisplayType(c.GetDef().GetColumnDef().GetTypeName())
-	if old, known := s.schema.Tables[table].Column(c.GetName()); known {
+	if old, known := j.schema.Tables[table].Column(c.GetName()); known {
 		return "The type of " + truncateName(c.GetName()) + " in " + displayName(table) + " changes from " + old.Type + " to " + to
 	}
 	return "The type of " + truncateName(c.GetName()) + " in " + displayName(table) + " becomes " + to

@@ -23,20 +23,20 @@ func checkGrants(s *judgedStatement) {
 		g := n.AlterDefaultPrivilegesStmt.GetAction()
 		if roles := s.schema.RoleNames(g.GetGrantees()); g.GetIsGrant() && slices.ContainsFunc(roles, isPublicRole) {
 			f := Finding{Severity: Warning, Why: publicKeyWarning(roles)}
-			s.addRelevantFinding(f.withMessage("%s can use all future %s.", joinRoles(roles), objectTypeWord(g.GetObjtype())+"s"))
+			s.addRelevantFinding(f.withMessage("%s can use all future %s.", formatRoleList(roles), objectTypeWord(g.GetObjtype())+"s"))
 		}
 	case *pg.Node_GrantRoleStmt:
 		s.checkMembership(n.GrantRoleStmt)
 	}
 }
 
-func (s *judgedStatement) checkMembership(g *pg.GrantRoleStmt) {
-	members := s.schema.RoleNames(g.GetGranteeRoles())
+func (j *judgedStatement) checkMembership(g *pg.GrantRoleStmt) {
+	members := j.schema.RoleNames(g.GetGranteeRoles())
 	for _, granted := range g.GetGrantedRoles() {
 		role := granted.GetAccessPriv().GetPrivName()
 		changed := slices.DeleteFunc(slices.Clone(members), func(member string) bool {
-			isKnown := s.schema.Role != ""
-			return isKnown && s.schema.HasRole(member, role) == g.GetIsGrant()
+			isKnown := j.schema.Role != ""
+			return isKnown && j.schema.HasRole(member, role) == g.GetIsGrant()
 		})
 		if len(changed) == 0 {
 			continue
@@ -44,31 +44,31 @@ func (s *judgedStatement) checkMembership(g *pg.GrantRoleStmt) {
 		f := Finding{Severity: Note}
 		if !g.GetIsGrant() {
 			f.Severity = Warning
-			s.addRelevantFinding(f.withMessage("%s can no longer use the privileges of %s.", joinRoles(changed), truncateName(role)))
+			j.addRelevantFinding(f.withMessage("%s can no longer use the privileges of %s.", formatRoleList(changed), truncateName(role)))
 			continue
 		}
-		isPowerful := slices.Contains(s.schema.Superusers, role) || slices.Contains(s.schema.BypassRLSRoles, role)
+		isPowerful := slices.Contains(j.schema.Superusers, role) || slices.Contains(j.schema.BypassRLSRoles, role)
 		if isPowerful || slices.ContainsFunc(changed, isPublicRole) {
 			f.Severity = Warning
 		}
-		s.addRelevantFinding(f.withMessage("%s can now use the privileges of %s.", joinRoles(changed), truncateName(role)))
+		j.addRelevantFinding(f.withMessage("%s can now use the privileges of %s.", formatRoleList(changed), truncateName(role)))
 	}
 }
 
 // checkObjectGrant reports a GRANT or REVOKE only if it changes something, as far as the facts show this.
-func (s *judgedStatement) checkObjectGrant(g *pg.GrantStmt) {
-	roles := s.schema.RoleNames(g.GetGrantees())
+func (j *judgedStatement) checkObjectGrant(g *pg.GrantStmt) {
+	roles := j.schema.RoleNames(g.GetGrantees())
 	right := map[pg.ObjectType]string{pg.ObjectType_OBJECT_SCHEMA: "USAGE", pg.ObjectType_OBJECT_TYPE: "USAGE", pg.ObjectType_OBJECT_DOMAIN: "USAGE"}[g.GetObjtype()]
 	if right == "" {
 		right = "EXECUTE"
 	}
 	for _, o := range g.GetObjects() {
-		key := s.schema.KeyOfObject(g.GetObjtype(), o)
-		access := s.schema.AccessTo(key)
+		key := j.schema.KeyOfObject(g.GetObjtype(), o)
+		access := j.schema.AccessTo(key)
 		isKnown := access.Owner != "" && g.GetTargtype() == pg.GrantTargetType_ACL_TARGET_OBJECT
 		changed := slices.DeleteFunc(slices.Clone(roles), func(role string) bool {
 			hasRight := slices.Contains(access.Grants, schema.Grant{Role: role, Right: right})
-			return isKnown && hasRight == g.GetIsGrant() || s.schema.IsCreated(key) && !g.GetIsGrant()
+			return isKnown && hasRight == g.GetIsGrant() || j.schema.IsCreated(key) && !g.GetIsGrant()
 		})
 		name := displayObject(key)
 		if key == "" || g.GetTargtype() != pg.GrantTargetType_ACL_TARGET_OBJECT {
@@ -78,9 +78,9 @@ func (s *judgedStatement) checkObjectGrant(g *pg.GrantStmt) {
 		case len(changed) == 0:
 		case g.GetIsGrant():
 			severity := script.Ternary(slices.ContainsFunc(changed, isPublicRole), Warning, Note)
-			s.addRelevantFinding(Finding{Severity: severity, Why: publicKeyWarning(changed)}.withMessage("%s can now use %s.", joinRoles(changed), name))
+			j.addRelevantFinding(Finding{Severity: severity, Why: publicKeyWarning(changed)}.withMessage("%s can now use %s.", formatRoleList(changed), name))
 		case slices.ContainsFunc(changed, func(role string) bool { return role != "" }): // a migration often revokes from PUBLIC before it grants to some roles
-			s.addRelevantFinding(Finding{Severity: Warning}.withMessage("%s can no longer use %s.", joinRoles(changed), name))
+			j.addRelevantFinding(Finding{Severity: Warning}.withMessage("%s can no longer use %s.", formatRoleList(changed), name))
 		}
 	}
 }

@@ -8,15 +8,16 @@ import (
 
 	pg "github.com/pganalyze/pg_query_go/v6"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/sqltree"
 )
 
 // findMutableExpression finds an index or a generated column whose values may change without the row, for example with the time zone.
 // PostgreSQL allows only immutable functions there.
-func (s *judgedStatement) findMutableExpression() (f Finding) {
-	t := s.schema.Tables[s.schema.KeyOfRelation(cmp.Or(s.Node.GetIndexStmt().GetRelation(), s.Node.GetAlterTableStmt().GetRelation()))]
-	for _, expression := range immutableExpressions(s.Node) {
+func (j *judgedStatement) findMutableExpression() (f Finding) {
+	t := j.schema.Tables[j.schema.KeyOfRelation(cmp.Or(j.Node.GetIndexStmt().GetRelation(), j.Node.GetAlterTableStmt().GetRelation()))]
+	for _, expression := range immutableExpressions(j.Node) {
 		sqltree.Walk(expression, func(n *pg.Node) {
 			if f.Message != "" {
 				return
@@ -32,8 +33,8 @@ func (s *judgedStatement) findMutableExpression() (f Finding) {
 					f.SaferSQL = ""
 				}
 				f = f.withMessage("The cast of %s from %s to %s depends on settings, but PostgreSQL allows only immutable expressions there.", truncateName(column.Name), from, to)
-			case n.GetFuncCall() != nil && s.schema.ResolvesNamesAsBeforePlan(n):
-				f = s.findMutableFunction(t, n.GetFuncCall())
+			case n.GetFuncCall() != nil && j.schema.ResolvesNamesAsBeforePlan(n):
+				f = j.findMutableFunction(t, n.GetFuncCall())
 			}
 		})
 	}
@@ -75,20 +76,20 @@ var commonImmutableFunctions = strings.Fields("lower upper btrim length md5 abs"
 
 // findMutableFunction asks the catalogue for an immutable function with this name and number of arguments. If an argument is a timestamptz
 // column, the function must accept one. A function in SQL also counts, because PostgreSQL may replace its call by its body.
-func (s *judgedStatement) findMutableFunction(t schema.Table, call *pg.FuncCall) Finding {
+func (j *judgedStatement) findMutableFunction(t schema.Table, call *pg.FuncCall) Finding {
 	name := sqltree.UnqualifiedName(call.GetFuncname())
 	if slices.Contains(commonImmutableFunctions, name) {
 		return Finding{}
 	}
 	query := fmt.Sprintf("SELECT FROM pg_catalog.pg_proc WHERE proname = %s AND (provolatile = 'i' OR prolang = (SELECT oid FROM pg_catalog.pg_language WHERE lanname = 'sql')) AND (pronargs - pronargdefaults <= %d AND pronargs >= %[2]d OR provariadic <> 0)",
-		sqltree.QuoteLiteral(name), len(call.GetArgs()))
+		ops.QuoteLiteral(name), len(call.GetArgs()))
 	for _, argument := range call.GetArgs() {
 		column, _ := t.Column(sqltree.UnqualifiedName(argument.GetColumnRef().GetFields()))
 		if column.ResolveTypeKey() == schema.SystemSchema+".timestamptz" {
 			query += " AND ('pg_catalog.timestamptz'::pg_catalog.regtype = ANY (proargtypes) OR 'pg_catalog.anyelement'::pg_catalog.regtype = ANY (proargtypes))"
 		}
 	}
-	exists, isKnown := s.readOrQueueExistence(query)
+	exists, isKnown := j.readOrQueueExistence(query)
 	if exists || !isKnown {
 		return Finding{}
 	}

@@ -13,13 +13,13 @@ var compatibilityRules = []string{"rename-column", "rename", "function-dropped",
 
 // removeRepairedFindings removes findings about names that exist again at the end of the file. For example, the file may rename a table
 // and create a view with the old name, or drop a function and create it again.
-func (s *judgedStatement) removeRepairedFindings(findings []Finding) []Finding {
+func (j *judgedStatement) removeRepairedFindings(findings []Finding) []Finding {
 	changedBy := map[int]bool{}
-	for _, change := range s.changes.collectChanges() {
+	for _, change := range j.changes.collectChanges() {
 		changedBy[change.Statement] = true
 	}
 	return slices.DeleteFunc(findings, func(f Finding) bool {
-		isDrop := s.file.Script.Statements[max(0, f.Statement)].Node.GetCreateEnumStmt() == nil // Prisma's way to remove values begins with a new enum
+		isDrop := j.file.Script.Statements[max(0, f.Statement)].Node.GetCreateEnumStmt() == nil // Prisma's way to remove values begins with a new enum
 		return slices.Contains(compatibilityRules, f.Rule) && !changedBy[f.Statement] && isDrop
 	})
 }

@@ -15,9 +15,9 @@ import (
 const usersFailText = "Code that still uses it fails."
 
 // markDataLoss marks a finding about lost rows or values. An empty table loses nothing, so its finding is only a warning.
-func (s *judgedStatement) markDataLoss(f Finding) Finding {
-	_, known := s.schema.Tables[f.Table]
-	_, hasContent := severityBySize(s.schema.TableWithPartitions(f.Table))
+func (j *judgedStatement) markDataLoss(f Finding) Finding {
+	_, known := j.schema.Tables[f.Table]
+	_, hasContent := severityBySize(j.schema.TableWithPartitions(f.Table))
 	if known && !hasContent {
 		f.Severity = Warning
 		f.Why = "It is empty now. " + usersFailText
@@ -203,21 +203,21 @@ func holdsForAllIDs(condition *pg.Node) bool {
 }
 
 // matchesEveryRow reports whether the condition of an UPDATE or DELETE chooses all rows of the table, as counted before the plan.
-func (s *judgedStatement) matchesEveryRow(key string) bool {
-	n := s.schema.AddSchemasToNames(s.Node)
+func (j *judgedStatement) matchesEveryRow(key string) bool {
+	n := j.schema.AddSchemasToNames(j.Node)
 	relation := cmp.Or(n.GetUpdateStmt().GetRelation(), n.GetDeleteStmt().GetRelation())
-	if relation == nil || s.schema.TableWithPartitions(key).RowCount() < 2 || len(s.plan.countQueries) >= maxCountQueries {
+	if relation == nil || j.schema.TableWithPartitions(key).RowCount() < 2 || len(j.plan.countQueries) >= maxCountQueries {
 		return false
 	}
 	where, otherTables := searchCondition(n)
 	query := "SELECT 1 FROM " + fromAndWhereSQL(relation, nil) + " WHERE " + matchSQL(otherTables, where) + " IS NOT TRUE"
-	otherRows, isCounted := s.countRows(RowRequirement{OffendingRowsSQL: query, Table: key})
+	otherRows, isCounted := j.countRows(RowRequirement{OffendingRowsSQL: query, Table: key})
 	return isCounted && otherRows == 0
 }
 
 // overwritesValues reports whether an UPDATE replaces old values. If it only fills columns that the plan adds, it does not.
-func (s *judgedStatement) overwritesValues(key string, u *pg.UpdateStmt) bool {
-	if !s.schema.ExistedBeforePlan(key) {
+func (j *judgedStatement) overwritesValues(key string, u *pg.UpdateStmt) bool {
+	if !j.schema.ExistedBeforePlan(key) {
 		return false
 	}
 	onlyFills := map[string]bool{}
@@ -227,7 +227,7 @@ func (s *judgedStatement) overwritesValues(key string, u *pg.UpdateStmt) bool {
 		}
 	}
 	return slices.ContainsFunc(targetColumns(u.GetTargetList()), func(name string) bool {
-		column, _ := s.schema.Tables[key].Column(name)
+		column, _ := j.schema.Tables[key].Column(name)
 		return !column.AddedByPlan && !onlyFills[name]
 	})
 }

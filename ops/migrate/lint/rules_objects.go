@@ -7,17 +7,18 @@ import (
 	pg "github.com/pganalyze/pg_query_go/v6"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/migrate/script"
 	"github.com/dbbot/dbbot/ops/sqltree"
 )
 
 // findMissingConflictIndex finds ON CONFLICT (columns) for which there is no unique index.
-func (s *judgedStatement) findMissingConflictIndex(n *pg.InsertStmt) Finding {
+func (j *judgedStatement) findMissingConflictIndex(n *pg.InsertStmt) Finding {
 	infer := n.GetOnConflictClause().GetInfer()
-	key := s.schema.KeyOfRelation(n.GetRelation())
-	t, known := s.schema.Tables[key]
-	columns := sqltree.Map(infer.GetIndexElems(), func(e *pg.Node) string { return e.GetIndexElem().GetName() })
+	key := j.schema.KeyOfRelation(n.GetRelation())
+	t, known := j.schema.Tables[key]
+	columns := ops.Map(infer.GetIndexElems(), func(e *pg.Node) string { return e.GetIndexElem().GetName() })
 	if !known || infer == nil {
 		return Finding{}
 	}
@@ -46,13 +47,13 @@ func hasUniqueIndex(t schema.Table, columns []string, allowsPartial bool) bool {
 }
 
 // findMissingReferencedKey finds a foreign key to columns without a unique index.
-func (s *judgedStatement) findMissingReferencedKey() (f Finding) {
-	sqltree.WalkMessages(s.Node.ProtoReflect(), func(m protoreflect.Message) {
+func (j *judgedStatement) findMissingReferencedKey() (f Finding) {
+	sqltree.WalkMessages(j.Node.ProtoReflect(), func(m protoreflect.Message) {
 		con, _ := m.Interface().(*pg.Constraint)
-		key := s.schema.KeyOfRelation(con.GetPktable())
-		t, isKnown := s.schema.Tables[key]
+		key := j.schema.KeyOfRelation(con.GetPktable())
+		t, isKnown := j.schema.Tables[key]
 		columns := sqltree.StringValues(con.GetPkAttrs())
-		if con.GetPktable() == nil || !isKnown || key == s.alteredTable() || hasUniqueIndex(t, columns, false) {
+		if con.GetPktable() == nil || !isKnown || key == j.alteredTable() || hasUniqueIndex(t, columns, false) {
 			return
 		}
 		if len(columns) > 0 {
@@ -65,43 +66,43 @@ func (s *judgedStatement) findMissingReferencedKey() (f Finding) {
 }
 
 // findMissingSchema finds a new relation in a schema that does not exist.
-func (s *judgedStatement) findMissingSchema() Finding {
-	name := sqltree.CreatedRelation(s.Node).GetSchemaname()
-	if name == "" || s.schema.Schemas == nil || slices.Contains(s.schema.Schemas, name) || s.schema.MayHaveCreated(name) {
+func (j *judgedStatement) findMissingSchema() Finding {
+	name := sqltree.CreatedRelation(j.Node).GetSchemaname()
+	if name == "" || j.schema.Schemas == nil || slices.Contains(j.schema.Schemas, name) || j.schema.MayHaveCreated(name) {
 		return Finding{}
 	}
 	return Finding{SaferSQL: "CREATE SCHEMA " + sqltree.QuoteIdentifier(name) + "; -- before it"}.withMessage("There is no schema %s.", truncateName(name))
 }
 
 // findUnloggedPublication finds an UNLOGGED table that a publication gets.
-func (s *judgedStatement) findUnloggedPublication() Finding {
-	objects := s.Node.GetCreatePublicationStmt().GetPubobjects()
-	if n := s.Node.GetAlterPublicationStmt(); n.GetAction() != pg.AlterPublicationAction_AP_DropObjects {
+func (j *judgedStatement) findUnloggedPublication() Finding {
+	objects := j.Node.GetCreatePublicationStmt().GetPubobjects()
+	if n := j.Node.GetAlterPublicationStmt(); n.GetAction() != pg.AlterPublicationAction_AP_DropObjects {
 		objects = append(objects, n.GetPubobjects()...)
 	}
 	for _, o := range objects {
-		key := s.schema.KeyOfRelation(o.GetPublicationObjSpec().GetPubtable().GetRelation())
-		if s.schema.Tables[key].Unlogged {
+		key := j.schema.KeyOfRelation(o.GetPublicationObjSpec().GetPubtable().GetRelation())
+		if j.schema.Tables[key].Unlogged {
 			return Finding{Table: key}.withMessage("%s is UNLOGGED, so it cannot be in a publication.", displayName(key))
 		}
 	}
 	return Finding{}
 }
 
-func (s *judgedStatement) findCommentConflict(n *pg.CommentStmt) Finding {
-	key := s.schema.KeyOfNameParts(sqltree.CommentedRelation(n))
+func (j *judgedStatement) findCommentConflict(n *pg.CommentStmt) Finding {
+	key := j.schema.KeyOfNameParts(sqltree.CommentedRelation(n))
 	names := sqltree.NameParts(n.GetObject())
-	if n.GetObjtype() != pg.ObjectType_OBJECT_COLUMN || s.schema.IsNewRelation(key) { // it may be a composite type
+	if n.GetObjtype() != pg.ObjectType_OBJECT_COLUMN || j.schema.IsNewRelation(key) { // it may be a composite type
 		return Finding{}
 	}
-	return s.findMissingColumn(rangeVarOf(key), names[len(names)-1])
+	return j.findMissingColumn(rangeVarOf(key), names[len(names)-1])
 }
 
 // findTruncateConflict finds a table that refers to a truncated one and keeps its rows.
-func (s *judgedStatement) findTruncateConflict(n *pg.TruncateStmt) Finding {
-	truncated := sqltree.Map(n.GetRelations(), s.schema.KeyOfNode)
+func (j *judgedStatement) findTruncateConflict(n *pg.TruncateStmt) Finding {
+	truncated := ops.Map(n.GetRelations(), j.schema.KeyOfNode)
 	for _, key := range truncated {
-		for _, other := range s.schema.ReferencingTables(key) {
+		for _, other := range j.schema.ReferencingTables(key) {
 			if n.GetBehavior() != pg.DropBehavior_DROP_CASCADE && !slices.Contains(truncated, other) {
 				return Finding{Table: key}.withMessage("%s refers to %s. PostgreSQL truncates them only together.", displayName(other), displayName(key))
 			}

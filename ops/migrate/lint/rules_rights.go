@@ -9,6 +9,7 @@ import (
 	pg "github.com/pganalyze/pg_query_go/v6"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/migrate/script"
 	"github.com/dbbot/dbbot/ops/sqltree"
@@ -25,20 +26,20 @@ var requiredRights = map[string]string{
 
 // requiredRight returns the right that a statement needs on a relation that it locks. The right is empty for ownership.
 // isNeeded is false if the statement needs none.
-func (s *judgedStatement) requiredRight(l Lock) (right string, isNeeded bool) {
-	isOtherTable := s.Node.GetCreateStmt() != nil
-	if altered := s.alteredTable(); altered != "" {
-		isOtherTable = l.Relation != altered && !s.schema.IsPartition(altered, l.Relation) && !s.isAttachedOrDetached(l.Relation)
+func (j *judgedStatement) requiredRight(l Lock) (right string, isNeeded bool) {
+	isOtherTable := j.Node.GetCreateStmt() != nil
+	if altered := j.alteredTable(); altered != "" {
+		isOtherTable = l.Relation != altered && !j.schema.IsPartition(altered, l.Relation) && !j.isAttachedOrDetached(l.Relation)
 	}
 	switch {
 	case l.Mode == ShareRowExclusive && isOtherTable: // a new foreign key refers to it
 		return "REFERENCES", true
-	case s.Node.GetAlterTableStmt() != nil && isOtherTable, s.Tag == "DROP TABLE" && !s.isTableDropped(l.Relation):
+	case j.Node.GetAlterTableStmt() != nil && isOtherTable, j.Tag == "DROP TABLE" && !j.isTableDropped(l.Relation):
 		return "", false
-	case s.Node.GetLockStmt() != nil, s.Node.GetVacuumStmt() != nil, s.Node.GetCopyStmt() != nil:
+	case j.Node.GetLockStmt() != nil, j.Node.GetVacuumStmt() != nil, j.Node.GetCopyStmt() != nil:
 		return "", false
 	}
-	return requiredRights[s.Tag], true
+	return requiredRights[j.Tag], true
 }
 
 // ungrantableRights are rights that only the owner can have.
@@ -48,13 +49,13 @@ var ungrantableRights = []string{"DROP", "DROP TRIGGER", "POLICY", "MAINTAIN"}
 type objectRight struct{ key, right string }
 
 // requiredObjectRights returns the rights that a statement needs besides its rights on relations.
-func (s *judgedStatement) requiredObjectRights() (rights []objectRight) {
-	created, mayReplace := s.schema.CreatedObject(s.Node)
+func (j *judgedStatement) requiredObjectRights() (rights []objectRight) {
+	created, mayReplace := j.schema.CreatedObject(j.Node)
 	if mayReplace {
 		rights = append(rights, objectRight{created, ""})
 	}
-	if r := sqltree.CreatedRelation(s.Node); r != nil && r.GetRelpersistence() != "t" {
-		created = "table " + s.schema.KeyOfRelation(r)
+	if r := sqltree.CreatedRelation(j.Node); r != nil && r.GetRelpersistence() != "t" {
+		created = "table " + j.schema.KeyOfRelation(r)
 	}
 	if _, name, _ := strings.Cut(created, " "); strings.Contains(name, ".") {
 		schemaName, _ := schema.SplitKey(name)
@@ -63,7 +64,7 @@ func (s *judgedStatement) requiredObjectRights() (rights []objectRight) {
 	var kind pg.ObjectType
 	var objects []*pg.Node
 	right := ""
-	switch n := s.Node.GetNode().(type) {
+	switch n := j.Node.GetNode().(type) {
 	case *pg.Node_DropStmt:
 		kind, objects, right = n.DropStmt.GetRemoveType(), n.DropStmt.GetObjects(), "DROP"
 	case *pg.Node_RenameStmt:
@@ -74,10 +75,10 @@ func (s *judgedStatement) requiredObjectRights() (rights []objectRight) {
 		f := &pg.Node{Node: &pg.Node_ObjectWithArgs{ObjectWithArgs: n.AlterFunctionStmt.GetFunc()}}
 		kind, objects = pg.ObjectType_OBJECT_FUNCTION, []*pg.Node{f}
 	case *pg.Node_AlterEnumStmt:
-		return []objectRight{{s.schema.KeyOfNamedObject("type", sqltree.StringValues(n.AlterEnumStmt.GetTypeName()), ""), ""}}
+		return []objectRight{{j.schema.KeyOfNamedObject("type", sqltree.StringValues(n.AlterEnumStmt.GetTypeName()), ""), ""}}
 	}
 	for _, o := range objects {
-		if key := s.schema.KeyOfObject(kind, o); key != "" {
+		if key := j.schema.KeyOfObject(kind, o); key != "" {
 			rights = append(rights, objectRight{key, right})
 		}
 	}
@@ -205,7 +206,7 @@ func findMissingGrants(f schema.Facts, key string, expected []schema.Grant, a sc
 		}
 	}
 	names := slices.Sorted(maps.Keys(rights))
-	grants := sqltree.Map(names, func(role string) string {
+	grants := ops.Map(names, func(role string) string {
 		return fmt.Sprintf("GRANT %s ON %s TO %s;", strings.Join(rights[role], ", "), objectSQL(key), role)
 	})
 	return truncateText(strings.Join(names, ", ")), joinLines(grants...)
@@ -280,9 +281,9 @@ func checkTriggersOff(s *judgedStatement) {
 }
 
 // enablesTriggerLater reports whether a later statement of the file enables the trigger again.
-func (s *judgedStatement) enablesTriggerLater(name string) bool {
-	return slices.ContainsFunc(s.file.Script.Statements[s.index:], func(later script.Statement) bool {
-		isSameTable := s.schema.KeyOfRelation(later.Node.GetAlterTableStmt().GetRelation()) == s.alteredTable()
+func (j *judgedStatement) enablesTriggerLater(name string) bool {
+	return slices.ContainsFunc(j.file.Script.Statements[j.index:], func(later script.Statement) bool {
+		isSameTable := j.schema.KeyOfRelation(later.Node.GetAlterTableStmt().GetRelation()) == j.alteredTable()
 		return isSameTable && slices.ContainsFunc(sqltree.AlterCommands(later.Node), func(c *pg.AlterTableCmd) bool {
 			kind := c.GetSubtype()
 			enablesAll := kind == pg.AlterTableType_AT_EnableTrigAll || kind == pg.AlterTableType_AT_EnableTrigUser

@@ -7,6 +7,7 @@ import (
 
 	pg "github.com/pganalyze/pg_query_go/v6"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/migrate/script"
@@ -90,33 +91,33 @@ func (f Finding) withExistingObject(format string, args ...any) Finding {
 
 // isSkippedByDoBlock reports whether a DO block probably skips the statement: the statement does not fit the schema, and the
 // block has a condition or handles the error. Such blocks usually exist so that the file can run twice.
-func (s *judgedStatement) isSkippedByDoBlock() bool {
-	if !s.IsConditional && s.HandledErrors == "" {
+func (j *judgedStatement) isSkippedByDoBlock() bool {
+	if !j.IsConditional && j.HandledErrors == "" {
 		return false
 	}
-	checkSchemaConflicts(s)
-	findings := s.findings
-	s.findings = nil
+	checkSchemaConflicts(j)
+	findings := j.findings
+	j.findings = nil
 	if len(findings) == 0 {
 		return false
 	}
-	delete(s.reported, "does-not-fit ")
+	delete(j.reported, "does-not-fit ")
 	errorPrefix := script.Ternary(findings[0].alreadyExists, "duplicate_", "undefined_")
-	return s.IsConditional || strings.Contains(s.HandledErrors, errorPrefix) || s.blockIgnoresErrors()
+	return j.IsConditional || strings.Contains(j.HandledErrors, errorPrefix) || j.blockIgnoresErrors()
 }
 
 // blockIgnoresErrors reports whether the statement's DO block continues after most errors.
-func (s *judgedStatement) blockIgnoresErrors() bool {
-	return broadErrorName.MatchString(s.HandledErrors)
+func (j *judgedStatement) blockIgnoresErrors() bool {
+	return broadErrorName.MatchString(j.HandledErrors)
 }
 
 var broadErrorName = lazyregexp.New(`others|insufficient_privilege|_violation`)
 
 // addSchemaConflict adds the finding that PostgreSQL refuses the statement. It adds only one for each file, since the file ends at the
 // first error.
-func (s *judgedStatement) addSchemaConflict(f Finding) {
-	if f.Message != "" && s.markReportedIfNew("does-not-fit", "") {
-		s.addRelevantFinding(f)
+func (j *judgedStatement) addSchemaConflict(f Finding) {
+	if f.Message != "" && j.markReportedIfNew("does-not-fit", "") {
+		j.addRelevantFinding(f)
 	}
 }
 
@@ -130,37 +131,37 @@ func canRefreshConcurrently(t schema.Table) bool {
 }
 
 // findIndexConflict finds a column that does not exist or an index that exists already.
-func (s *judgedStatement) findIndexConflict(n *pg.IndexStmt) Finding {
-	columns := sqltree.Map(n.GetIndexParams(), func(p *pg.Node) string { return p.GetIndexElem().GetName() })
-	schemaName, _ := schema.SplitKey(s.schema.KeyOfRelation(n.GetRelation()))
-	table := s.schema.TableOfIndex(schema.RelationKey(schemaName, n.GetIdxname()))
+func (j *judgedStatement) findIndexConflict(n *pg.IndexStmt) Finding {
+	columns := ops.Map(n.GetIndexParams(), func(p *pg.Node) string { return p.GetIndexElem().GetName() })
+	schemaName, _ := schema.SplitKey(j.schema.KeyOfRelation(n.GetRelation()))
+	table := j.schema.TableOfIndex(schema.RelationKey(schemaName, n.GetIdxname()))
 	// An invalid index is no conflict, since dbbot first removes what an earlier attempt left.
 	isSameValidIndex := func(i schema.Index) bool { return i.Name == n.GetIdxname() && i.Valid }
 	// If a run ended after the statement but before dbbot recorded this, the index exists, and the next run continues after it.
-	mayBeBuilt := s.file.Step.Resume && s.index == s.file.Step.AppliedStatements
-	if slices.ContainsFunc(s.schema.Tables[table].Indexes, isSameValidIndex) && !n.GetIfNotExists() && !mayBeBuilt {
+	mayBeBuilt := j.file.Step.Resume && j.index == j.file.Step.AppliedStatements
+	if slices.ContainsFunc(j.schema.Tables[table].Indexes, isSameValidIndex) && !n.GetIfNotExists() && !mayBeBuilt {
 		return Finding{Table: table}.withExistingObject("%s already has an index %s.", displayName(table), truncateName(n.GetIdxname()))
 	}
-	return s.findMissingColumn(n.GetRelation(), columns...)
+	return j.findMissingColumn(n.GetRelation(), columns...)
 }
 
 // findNameConflict finds an existing relation with the name of a new one. hasIfNotExists is true if the statement has IF NOT EXISTS.
-func (s *judgedStatement) findNameConflict(r *pg.RangeVar, hasIfNotExists bool) Finding {
-	key := s.schema.KeyOfNewRelation(r)
-	_, exists := s.schema.Tables[key]
+func (j *judgedStatement) findNameConflict(r *pg.RangeVar, hasIfNotExists bool) Finding {
+	key := j.schema.KeyOfNewRelation(r)
+	_, exists := j.schema.Tables[key]
 	isTemporary := r.GetRelpersistence() == "t"
-	if hasIfNotExists || isTemporary || !exists && !s.schema.IsCreated(key) {
+	if hasIfNotExists || isTemporary || !exists && !j.schema.IsCreated(key) {
 		return Finding{}
 	}
 	return Finding{Table: key}.withExistingObject("%s already exists.", displayName(key))
 }
 
 // findMissingColumn finds a column that the table does not have, or a missing table.
-func (s *judgedStatement) findMissingColumn(r *pg.RangeVar, names ...string) Finding {
-	key := s.schema.KeyOfRelation(r)
-	t, known := s.schema.Tables[key]
+func (j *judgedStatement) findMissingColumn(r *pg.RangeVar, names ...string) Finding {
+	key := j.schema.KeyOfRelation(r)
+	t, known := j.schema.Tables[key]
 	if !known {
-		return s.missingTableFinding(key)
+		return j.missingTableFinding(key)
 	}
 	for _, name := range names {
 		if _, exists := t.Column(name); name != "" && !exists {
@@ -172,10 +173,10 @@ func (s *judgedStatement) findMissingColumn(r *pg.RangeVar, names ...string) Fin
 
 // missingTableFinding returns the finding for a table that does not exist. It returns none if something of the plan may have
 // created the table, or if the table may belong to PostgreSQL.
-func (s *judgedStatement) missingTableFinding(key string) Finding {
+func (j *judgedStatement) missingTableFinding(key string) Finding {
 	schemaName, name := schema.SplitKey(key)
 	isSystemTable := strings.HasPrefix(name, "pg_") || strings.HasPrefix(schemaName, "pg_") || schemaName == "information_schema"
-	if s.schema.MayHaveCreated(name) || isSystemTable {
+	if j.schema.MayHaveCreated(name) || isSystemTable {
 		return Finding{}
 	}
 	return Finding{Table: key}.withMessage("There is no table %s.", displayName(key))
@@ -183,15 +184,15 @@ func (s *judgedStatement) missingTableFinding(key string) Finding {
 
 // findAlterConflict finds a contradiction between a command of ALTER TABLE and the table: a column or constraint that is missing
 // or exists already, a type change without a cast, or an object that needs the column.
-func (s *judgedStatement) findAlterConflict(table string, c *pg.AlterTableCmd) Finding {
-	t, known := s.schema.Tables[table]
+func (j *judgedStatement) findAlterConflict(table string, c *pg.AlterTableCmd) Finding {
+	t, known := j.schema.Tables[table]
 	if !known {
-		if s.Node.GetAlterTableStmt().GetMissingOk() {
+		if j.Node.GetAlterTableStmt().GetMissingOk() {
 			return Finding{}
 		}
-		return s.missingTableFinding(table)
+		return j.missingTableFinding(table)
 	}
-	if c.GetMissingOk() || s.hasRelatedCommand(c) {
+	if c.GetMissingOk() || j.hasRelatedCommand(c) {
 		return Finding{}
 	}
 	d, f := c.GetDef().GetColumnDef(), Finding{Table: table}
@@ -204,26 +205,26 @@ func (s *judgedStatement) findAlterConflict(table string, c *pg.AlterTableCmd) F
 			return f.withExistingObject("%s already has a constraint %s.", displayName(table), truncateName(constraint))
 		}
 		isPrimaryKey := c.GetDef().GetConstraint().GetContype() == pg.ConstrType_CONSTR_PRIMARY
-		if isPrimaryKey && len(t.PrimaryKey()) > 0 && !sqltree.HasAlterCommand(s.Node, pg.AlterTableType_AT_DropConstraint) {
+		if isPrimaryKey && len(t.PrimaryKey()) > 0 && !sqltree.HasAlterCommand(j.Node, pg.AlterTableType_AT_DropConstraint) {
 			return f.withExistingObject("%s already has a primary key.", displayName(table))
 		}
-		if key := s.schema.KeyOfRelation(c.GetDef().GetConstraint().GetPktable()); key != table && !t.Unlogged && s.schema.Tables[key].Unlogged {
+		if key := j.schema.KeyOfRelation(c.GetDef().GetConstraint().GetPktable()); key != table && !t.Unlogged && j.schema.Tables[key].Unlogged {
 			return f.withUnloggedReference(table, key)
 		}
 	case pg.AlterTableType_AT_SetLogged:
 		for _, con := range t.Constraints {
-			if key := con.ReferencedTable; key != table && t.Unlogged && s.schema.Tables[key].Unlogged {
+			if key := con.ReferencedTable; key != table && t.Unlogged && j.schema.Tables[key].Unlogged {
 				return f.withUnloggedReference(table, key)
 			}
 		}
 	case pg.AlterTableType_AT_SetUnLogged:
-		for _, key := range s.schema.ReferencingTables(table) {
-			if key != table && !t.Unlogged && !s.schema.Tables[key].Unlogged {
+		for _, key := range j.schema.ReferencingTables(table) {
+			if key != table && !t.Unlogged && !j.schema.Tables[key].Unlogged {
 				return f.withUnloggedReference(key, table)
 			}
 		}
 	case pg.AlterTableType_AT_DropConstraint:
-		if !hasConstraint && s.schema.Version < 18 { // since PostgreSQL 18, NOT NULL is a constraint, too
+		if !hasConstraint && j.schema.Version < 18 { // since PostgreSQL 18, NOT NULL is a constraint, too
 			return f.withMessage("%s has no constraint %s.", displayName(table), truncateName(constraint))
 		}
 	case pg.AlterTableType_AT_AddColumn:
@@ -234,7 +235,7 @@ func (s *judgedStatement) findAlterConflict(table string, c *pg.AlterTableCmd) F
 		if !hasColumn {
 			return f.withMessage("%s has no column %s.", displayName(table), truncateName(c.GetName()))
 		}
-		return s.findColumnChangeConflict(table, column, c)
+		return j.findColumnChangeConflict(table, column, c)
 	}
 	return Finding{}
 }
@@ -245,12 +246,12 @@ func (f Finding) withUnloggedReference(logged, unlogged string) Finding {
 }
 
 // findColumnChangeConflict finds a new type without a cast, or an object that needs the column that the command changes or drops.
-func (s *judgedStatement) findColumnChangeConflict(table string, column schema.Column, c *pg.AlterTableCmd) Finding {
+func (j *judgedStatement) findColumnChangeConflict(table string, column schema.Column, c *pg.AlterTableCmd) Finding {
 	newType := c.GetDef().GetColumnDef().GetTypeName()
 	isDrop := c.GetSubtype() == pg.AlterTableType_AT_DropColumn && c.GetBehavior() != pg.DropBehavior_DROP_CASCADE
 	isTypeChange := c.GetSubtype() == pg.AlterTableType_AT_AlterColumnType
 	hasUsing := c.GetDef().GetColumnDef().GetRawDefault() != nil
-	if isTypeChange && !hasUsing && !sqltree.IsSerial(newType) && !s.schema.CastsAutomatically(column, newType) {
+	if isTypeChange && !hasUsing && !sqltree.IsSerial(newType) && !j.schema.CastsAutomatically(column, newType) {
 		name, typeName := sqltree.QuoteIdentifier(column.Name), sqltree.TypeSQL(newType)
 		f := Finding{
 			Table:    table,
@@ -265,10 +266,10 @@ func (s *judgedStatement) findColumnChangeConflict(table string, column schema.C
 	if !isDrop && !isTypeChange {
 		return Finding{}
 	}
-	for _, dependent := range s.schema.RemainingDependents(table) {
+	for _, dependent := range j.schema.RemainingDependents(table) {
 		isConstraint := strings.HasPrefix(dependent.Description, "constraint ") // PostgreSQL adapts constraints to a new type
 		if dependent.Column == column.Name && (isDrop || !isConstraint) {
-			return s.dependentFinding(dependent, "the column "+truncateName(column.Name)+" of "+displayName(table))
+			return j.dependentFinding(dependent, "the column "+truncateName(column.Name)+" of "+displayName(table))
 		}
 	}
 	return Finding{}
@@ -276,14 +277,14 @@ func (s *judgedStatement) findColumnChangeConflict(table string, column schema.C
 
 // hasRelatedCommand reports whether another command of the statement creates or drops the same object. PostgreSQL then runs the
 // commands in a suitable order.
-func (s *judgedStatement) hasRelatedCommand(c *pg.AlterTableCmd) bool {
+func (j *judgedStatement) hasRelatedCommand(c *pg.AlterTableCmd) bool {
 	name := func(c *pg.AlterTableCmd) string {
 		return cmp.Or(c.GetName(), c.GetDef().GetColumnDef().GetColname(), c.GetDef().GetConstraint().GetConname())
 	}
-	return slices.ContainsFunc(sqltree.AlterCommands(s.Node), func(o *pg.AlterTableCmd) bool { return o != c && name(o) == name(c) })
+	return slices.ContainsFunc(sqltree.AlterCommands(j.Node), func(o *pg.AlterTableCmd) bool { return o != c && name(o) == name(c) })
 }
 
-func (s *judgedStatement) dependentFinding(d schema.Dependent, object string) Finding {
+func (j *judgedStatement) dependentFinding(d schema.Dependent, object string) Finding {
 	dependent := truncateText(strings.TrimPrefix(d.Description, "rule _RETURN on "))
 	f := Finding{}.withMessage("%s needs %s.", strings.ToUpper(dependent[:1])+dependent[1:], object)
 	if view, isView := strings.CutPrefix(dependent, "view "); isView {
@@ -294,7 +295,7 @@ func (s *judgedStatement) dependentFinding(d schema.Dependent, object string) Fi
 
 // findDropConflict finds objects that PostgreSQL does not drop, since they do not exist or another object needs them. With
 // CASCADE, or if the statement drops the other object, too, PostgreSQL does drop them.
-func (s *judgedStatement) findDropConflict(d *pg.DropStmt) Finding {
+func (j *judgedStatement) findDropConflict(d *pg.DropStmt) Finding {
 	var droppedNames []string
 	for _, o := range d.GetObjects() {
 		if names := sqltree.NameParts(o); len(names) > 0 {
@@ -302,30 +303,30 @@ func (s *judgedStatement) findDropConflict(d *pg.DropStmt) Finding {
 		}
 	}
 	for _, o := range d.GetObjects() {
-		key := s.schema.KeyOfObject(d.GetRemoveType(), o)
+		key := j.schema.KeyOfObject(d.GetRemoveType(), o)
 		switch d.GetRemoveType() {
 		case pg.ObjectType_OBJECT_TABLE, pg.ObjectType_OBJECT_VIEW, pg.ObjectType_OBJECT_MATVIEW:
-			key = s.schema.KeyOfNode(o)
-			if _, known := s.schema.Tables[key]; !known && !d.GetMissingOk() {
-				return s.missingTableFinding(key)
+			key = j.schema.KeyOfNode(o)
+			if _, known := j.schema.Tables[key]; !known && !d.GetMissingOk() {
+				return j.missingTableFinding(key)
 			}
 		case pg.ObjectType_OBJECT_INDEX:
-			if f := s.findConstraintNeedingIndex(s.schema.KeyOfNode(o)); f.Message != "" {
+			if f := j.findConstraintNeedingIndex(j.schema.KeyOfNode(o)); f.Message != "" {
 				return f
 			}
 		}
-		dependents := s.schema.RemainingDependents(key, droppedNames...)
+		dependents := j.schema.RemainingDependents(key, droppedNames...)
 		if len(dependents) > 0 && d.GetBehavior() != pg.DropBehavior_DROP_CASCADE {
-			return s.dependentFinding(dependents[0], displayObject(key))
+			return j.dependentFinding(dependents[0], displayObject(key))
 		}
 	}
 	return Finding{}
 }
 
-func (s *judgedStatement) findConstraintNeedingIndex(key string) Finding {
+func (j *judgedStatement) findConstraintNeedingIndex(key string) Finding {
 	_, name := schema.SplitKey(key)
-	table := s.schema.TableOfIndex(key)
-	for _, i := range s.schema.Tables[table].Indexes {
+	table := j.schema.TableOfIndex(key)
+	for _, i := range j.schema.Tables[table].Indexes {
 		if i.Name == name && i.IsRequired {
 			f := Finding{Table: table, SaferSQL: alterTableSQL(table, "DROP CONSTRAINT %s", sqltree.QuoteIdentifier(name))}
 			return f.withMessage("The index %s belongs to a constraint.", truncateName(name))
@@ -335,14 +336,14 @@ func (s *judgedStatement) findConstraintNeedingIndex(key string) Finding {
 }
 
 // findViewConflict finds a column that CREATE OR REPLACE VIEW would drop or rename. PostgreSQL refuses both.
-func (s *judgedStatement) findViewConflict(v *pg.ViewStmt) Finding {
-	key := s.schema.KeyOfRelation(v.GetView())
+func (j *judgedStatement) findViewConflict(v *pg.ViewStmt) Finding {
+	key := j.schema.KeyOfRelation(v.GetView())
 	targets := v.GetQuery().GetSelectStmt().GetTargetList()
-	if s.schema.Tables[key].Kind != schema.View || len(v.GetAliases()) > 0 || len(targets) == 0 {
+	if j.schema.Tables[key].Kind != schema.View || len(v.GetAliases()) > 0 || len(targets) == 0 {
 		return Finding{}
 	}
 	f := Finding{Table: key, SaferSQL: "DROP VIEW " + relationSQL(key) + "; -- before it, and grant the privileges again after it"}
-	for i, c := range s.schema.Tables[key].Columns {
+	for i, c := range j.schema.Tables[key].Columns {
 		if i >= len(targets) {
 			return f.withMessage("The view %s would lose its column %s.", displayName(key), truncateName(c.Name))
 		}

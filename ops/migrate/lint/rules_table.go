@@ -230,11 +230,11 @@ func checkDropUsedIndex(s *judgedStatement) {
 	}
 }
 
-func (s *judgedStatement) reportDroppedIndexIfUsed(table, name string) {
-	index, found := s.schema.Tables[table].Index(name)
-	others := slices.Clone(s.schema.Tables[table].Indexes)
-	for _, later := range s.file.Script.Statements[s.index:] {
-		if n := later.Node.GetIndexStmt(); n != nil && s.schema.KeyOfRelation(n.GetRelation()) == table {
+func (j *judgedStatement) reportDroppedIndexIfUsed(table, name string) {
+	index, found := j.schema.Tables[table].Index(name)
+	others := slices.Clone(j.schema.Tables[table].Indexes)
+	for _, later := range j.file.Script.Statements[j.index:] {
+		if n := later.Node.GetIndexStmt(); n != nil && j.schema.KeyOfRelation(n.GetRelation()) == table {
 			created := schema.NewIndex(table, n)
 			created.Name += " " // it may have the name of the dropped index
 			others = append(others, created)
@@ -242,7 +242,7 @@ func (s *judgedStatement) reportDroppedIndexIfUsed(table, name string) {
 	}
 	if found && index.UseCount >= minIndexUses && !hasReplacement(index, others) {
 		uses := ops.FormatCount(int(index.UseCount), "time")
-		s.addRelevantFinding(Finding{Table: table}.withMessage("The index %s is dropped, but queries have used it %s.", truncateName(name), uses))
+		j.addRelevantFinding(Finding{Table: table}.withMessage("The index %s is dropped, but queries have used it %s.", truncateName(name), uses))
 	}
 }
 

@@ -17,21 +17,21 @@ func rewritesRows(l Lock) bool { return l.Rewrite }
 func readsRows(l Lock) bool { return l.Rewrite || l.Scan }
 
 // isDisprovedByTrace reports whether the rule expects a lock on the table that a rehearsal did not show.
-func (s *judgedStatement) isDisprovedByTrace(table string) bool {
-	if s.rule.expectsLock == nil || s.rehearsalTrace() == nil {
+func (j *judgedStatement) isDisprovedByTrace(table string) bool {
+	if j.rule.expectsLock == nil || j.rehearsalTrace() == nil {
 		return false
 	}
-	return !slices.ContainsFunc(s.locks, func(l Lock) bool {
-		return (l.Relation == table || s.schema.IsPartition(table, l.Relation)) && s.rule.expectsLock(l)
+	return !slices.ContainsFunc(j.locks, func(l Lock) bool {
+		return (l.Relation == table || j.schema.IsPartition(table, l.Relation)) && j.rule.expectsLock(l)
 	})
 }
 
 // rehearsalTrace returns the statement's trace from a rehearsal, or nil.
-func (s *judgedStatement) rehearsalTrace() *StatementTrace {
-	if s.index >= len(s.file.Traces) {
+func (j *judgedStatement) rehearsalTrace() *StatementTrace {
+	if j.index >= len(j.file.Traces) {
 		return nil
 	}
-	return s.file.Traces[s.index]
+	return j.file.Traces[j.index]
 }
 
 // checkUnforeseenLocks reports locks and rewrites that a rehearsal showed, but the rules did not expect. A weaker lock than
@@ -102,28 +102,28 @@ func findLock(locks []Lock, relation string) (l Lock, found bool) {
 }
 
 // correctExpectedLocks replaces the expected locks by those from the rehearsal, as far as it could show them.
-func (t *StatementTrace) correctExpectedLocks(statement script.Statement, expectedLocks []Lock) []Lock {
+func (s *StatementTrace) correctExpectedLocks(statement script.Statement, expectedLocks []Lock) []Lock {
 	var locks []Lock
 	for _, expected := range expectedLocks {
-		traced, isTraced := findLock(t.Locks, expected.Relation)
-		heldMode := t.HeldModes[expected.Relation]
+		traced, isTraced := findLock(s.Locks, expected.Relation)
+		heldMode := s.HeldModes[expected.Relation]
 		switch {
 		case expected.New: // a rehearsal has no locks on new relations
 			locks = append(locks, expected)
 		case isTraced && strongerLockMode(heldMode, traced.Mode) == heldMode: // the earlier lock hides the mode of the statement's own lock
-			expected.Scan = t.scansRelation(statement, expected, traced)
+			expected.Scan = s.scansRelation(statement, expected, traced)
 			expected.Rewrite = traced.Rewrite
 			locks = append(locks, expected)
 		case isTraced:
-			traced.Scan = t.scansRelation(statement, expected, traced)
+			traced.Scan = s.scansRelation(statement, expected, traced)
 			locks = append(locks, traced)
 		case heldMode != "" && strongerLockMode(heldMode, expected.Mode) == heldMode:
-			expected.Scan = t.scansRelation(statement, expected, Lock{})
+			expected.Scan = s.scansRelation(statement, expected, Lock{})
 			expected.Rewrite = false
 			locks = append(locks, expected)
 		}
 	}
-	for _, traced := range t.Locks {
+	for _, traced := range s.Locks {
 		if _, isExpected := findLock(expectedLocks, traced.Relation); isExpected {
 			continue
 		}
@@ -131,7 +131,7 @@ func (t *StatementTrace) correctExpectedLocks(statement script.Statement, expect
 			continue
 		}
 		traced.Mode = cmp.Or(traced.Mode, AccessExclusive) // a rewrite always needs this mode
-		traced.Scan = t.scansRelation(statement, Lock{}, traced)
+		traced.Scan = s.scansRelation(statement, Lock{}, traced)
 		locks = append(locks, traced)
 	}
 	return locks
@@ -140,9 +140,9 @@ func (t *StatementTrace) correctExpectedLocks(statement script.Statement, expect
 // scansRelation reports whether the statement will read all rows of a relation. The rehearsal decides if it had rows. On empty
 // tables, PostgreSQL skips the check of a foreign key, and the planner finds rows in another way, so there the expected lock
 // counts, too.
-func (t *StatementTrace) scansRelation(statement script.Statement, expected, traced Lock) bool {
+func (s *StatementTrace) scansRelation(statement script.Statement, expected, traced Lock) bool {
 	switch {
-	case t.HadRows:
+	case s.HadRows:
 		return traced.Scan
 	case sqltree.UsesPlanner(statement.Node), statement.Node.GetDoStmt() != nil && traced.BlockedAccess() == "":
 		return expected.Scan

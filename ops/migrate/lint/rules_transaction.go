@@ -12,7 +12,6 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/migrate/script"
-	"github.com/dbbot/dbbot/ops/sqltree"
 )
 
 // checkWorkWhileLocked reports long work on a table while an earlier lock of the transaction blocks users of the same or another table.
@@ -41,9 +40,9 @@ func checkWorkWhileLocked(s *judgedStatement) {
 
 // worksLongOn reports whether the statement's time depends on the size of the locked table. A lock without a mode comes from
 // tablesScannedByInsert.
-func (s *judgedStatement) worksLongOn(l Lock) bool {
-	if changesQueriedRows(s.Node) {
-		return l.Mode == "" || s.isLongWorkOn(l)
+func (j *judgedStatement) worksLongOn(l Lock) bool {
+	if changesQueriedRows(j.Node) {
+		return l.Mode == "" || j.isLongWorkOn(l)
 	}
 	return l.Rewrite || l.Scan
 }
@@ -65,9 +64,9 @@ func tablesScannedByInsert(n *pg.Node, f schema.Facts) (locks []Lock) {
 
 // findBlockedTable returns a table that an earlier statement blocks. It ignores the table on which this statement works if this
 // statement blocks the table anyway.
-func (s *judgedStatement) findBlockedTable(blockedBy map[string]int, work Lock, access string) string {
+func (j *judgedStatement) findBlockedTable(blockedBy map[string]int, work Lock, access string) string {
 	for _, table := range slices.Sorted(maps.Keys(blockedBy)) {
-		blocksItself := slices.ContainsFunc(s.locks, func(l Lock) bool {
+		blocksItself := slices.ContainsFunc(j.locks, func(l Lock) bool {
 			return l.Relation == table && strings.HasSuffix(l.BlockedAccess(), access)
 		})
 		if table != work.Relation || !blocksItself {
@@ -184,7 +183,7 @@ var conflictingModes = map[string][]string{
 func checkPendingTriggerEvents(s *judgedStatement) {
 	n := s.Node
 	relation := cmp.Or(n.GetAlterTableStmt().GetRelation(), n.GetIndexStmt().GetRelation(), n.GetClusterStmt().GetRelation())
-	changedTables := append(sqltree.Map(n.GetTruncateStmt().GetRelations(), s.schema.KeyOfNode), s.schema.KeyOfRelation(relation))
+	changedTables := append(ops.Map(n.GetTruncateStmt().GetRelations(), s.schema.KeyOfNode), s.schema.KeyOfRelation(relation))
 	for _, key := range slices.Sorted(maps.Keys(s.transaction.pendingChecks)) {
 		if slices.Contains(changedTables, key) || s.Tag == "DROP TABLE" && s.isTableDropped(key) {
 			f := Finding{Table: key, SaferSQL: "SET CONSTRAINTS ALL IMMEDIATE; -- before it"}

@@ -8,6 +8,7 @@ import (
 	pg "github.com/pganalyze/pg_query_go/v6"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/migrate/script"
 	"github.com/dbbot/dbbot/ops/sqltree"
@@ -46,8 +47,8 @@ func removeRepeatedSaferSQLLines(findings []Finding) []Finding {
 
 // addOtherCommandsToSaferSQL completes the advice for an ALTER TABLE with several commands. Commands without advice of their own go
 // first. But if a new constraint replaces one that the statement drops, the old constraint stays until the new index exists.
-func (s *judgedStatement) addOtherCommandsToSaferSQL() {
-	alter, findings := s.Node.GetAlterTableStmt(), s.findings
+func (j *judgedStatement) addOtherCommandsToSaferSQL() {
+	alter, findings := j.Node.GetAlterTableStmt(), j.findings
 	hasSQL := func(f Finding) bool {
 		return f.command != nil && f.SaferSQL != "" && !strings.HasPrefix(f.SaferSQL, "--")
 	}
@@ -55,7 +56,7 @@ func (s *judgedStatement) addOtherCommandsToSaferSQL() {
 	if len(alter.GetCmds()) < 2 || first < 0 {
 		return
 	}
-	key := s.alteredTable()
+	key := j.alteredTable()
 	otherCommands := &pg.AlterTableStmt{Relation: rangeVarOf(key), Objtype: alter.GetObjtype()}
 	drops := proto.Clone(otherCommands).(*pg.AlterTableStmt)
 	safer := findings[first].SaferSQL
@@ -98,7 +99,7 @@ const maxShownPartitions = 3
 // firstLeafPartitionsSQL returns the SQL of write for the first partitions, and a comment with the number of the others.
 func firstLeafPartitionsSQL(f schema.Facts, key string, write func(leaf string) string) []string {
 	leaves := leafPartitions(f, key)
-	lines := sqltree.Map(leaves[:min(len(leaves), maxShownPartitions)], write)
+	lines := ops.Map(leaves[:min(len(leaves), maxShownPartitions)], write)
 	if others := len(leaves) - maxShownPartitions; others > 0 {
 		lines = append(lines, fmt.Sprintf("-- and the same for the other %d partitions", others))
 	}
@@ -221,8 +222,8 @@ func createIndexThenConstraintSQL(f schema.Facts, key, name string, con *pg.Cons
 		Unique:               true,
 		Concurrent:           true,
 		NullsNotDistinct:     con.GetNullsNotDistinct(),
-		IndexParams:          sqltree.Map(con.GetKeys(), element),
-		IndexIncludingParams: sqltree.Map(con.GetIncluding(), element),
+		IndexParams:          ops.Map(con.GetKeys(), element),
+		IndexIncludingParams: ops.Map(con.GetIncluding(), element),
 	}
 	kind := script.Ternary(con.GetContype() == pg.ConstrType_CONSTR_PRIMARY, "PRIMARY KEY", "UNIQUE")
 	options := script.Ternary(con.GetDeferrable(), " DEFERRABLE", "") +

@@ -29,7 +29,7 @@ func displayObject(key string) string {
 // MentionedNames returns the relations and functions that the steps name, existing or not, without duplicates. Facts must describe
 // those that exist, the tables of the indexes, and the related partitions and foreign keys.
 func MentionedNames(steps []ParsedStep) []schema.RelationName {
-	return schema.NamesInStatements(sqltree.Map(allStatements(steps), func(s script.Statement) *pg.Node { return s.Node })...)
+	return schema.NamesInStatements(ops.Map(allStatements(steps), func(s script.Statement) *pg.Node { return s.Node })...)
 }
 
 // MentionedRelations is like MentionedNames, without the schemas.

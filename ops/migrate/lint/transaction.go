@@ -29,81 +29,81 @@ func newTransactionState(isOpen bool) *transactionState {
 }
 
 // trackTransaction records the effects of the statement that matter until the transaction ends.
-func (s *judgedStatement) trackTransaction() {
-	if sqltree.IsTransactionBoundary(s.Node) {
-		*s.transaction = *newTransactionState(sqltree.BeginsTransaction(s.Node))
+func (j *judgedStatement) trackTransaction() {
+	if sqltree.IsTransactionBoundary(j.Node) {
+		*j.transaction = *newTransactionState(sqltree.BeginsTransaction(j.Node))
 		return
 	}
-	s.trackBlockedTables()
-	s.trackDeferredConstraintChecks()
-	for _, c := range sqltree.AlterCommands(s.Node) {
+	j.trackBlockedTables()
+	j.trackDeferredConstraintChecks()
+	for _, c := range sqltree.AlterCommands(j.Node) {
 		if con := c.GetDef().GetConstraint(); con.GetSkipValidation() {
-			key := s.alteredTable()
-			s.transaction.notValidConstraints[key+" "+schema.ConstraintName(key, con)] = s.index
+			key := j.alteredTable()
+			j.transaction.notValidConstraints[key+" "+schema.ConstraintName(key, con)] = j.index
 		}
 	}
 }
 
 // trackBlockedTables records which tables the transaction blocks, and which rows may have changed.
-func (s *judgedStatement) trackBlockedTables() {
-	for _, l := range s.locks {
-		if l.Mode == RowExclusive || s.Node.GetTruncateStmt() != nil {
-			s.schema.MarkRowsChanged(l.Relation)
+func (j *judgedStatement) trackBlockedTables() {
+	for _, l := range j.locks {
+		if l.Mode == RowExclusive || j.Node.GetTruncateStmt() != nil {
+			j.schema.MarkRowsChanged(l.Relation)
 		}
-		if !s.schema.ExistedBeforePlan(l.Relation) {
+		if !j.schema.ExistedBeforePlan(l.Relation) {
 			continue
 		}
-		if _, isBlocked := s.transaction.readsBlockedBy[l.Relation]; !isBlocked && l.Mode == AccessExclusive {
-			s.transaction.readsBlockedBy[l.Relation] = s.index
+		if _, isBlocked := j.transaction.readsBlockedBy[l.Relation]; !isBlocked && l.Mode == AccessExclusive {
+			j.transaction.readsBlockedBy[l.Relation] = j.index
 		}
-		if _, isBlocked := s.transaction.writesBlockedBy[l.Relation]; !isBlocked && l.BlockedAccess() != "" {
-			s.transaction.writesBlockedBy[l.Relation] = s.index
+		if _, isBlocked := j.transaction.writesBlockedBy[l.Relation]; !isBlocked && l.BlockedAccess() != "" {
+			j.transaction.writesBlockedBy[l.Relation] = j.index
 		}
 	}
 }
 
 // trackDeferredConstraintChecks records tables whose new rows PostgreSQL checks only at the end of the transaction.
-func (s *judgedStatement) trackDeferredConstraintChecks() {
-	if set := s.Node.GetConstraintsSetStmt(); set != nil {
-		s.transaction.allDeferred = set.GetDeferred()
-		s.transaction.allImmediate = !set.GetDeferred()
-		if s.transaction.allImmediate {
-			clear(s.transaction.pendingChecks)
+func (j *judgedStatement) trackDeferredConstraintChecks() {
+	if set := j.Node.GetConstraintsSetStmt(); set != nil {
+		j.transaction.allDeferred = set.GetDeferred()
+		j.transaction.allImmediate = !set.GetDeferred()
+		if j.transaction.allImmediate {
+			clear(j.transaction.pendingChecks)
 		}
 	}
-	key, _ := changedTable(s.Node, s.schema.Facts)
-	if n := s.Node.GetInsertStmt(); n != nil {
-		key = s.schema.KeyOfRelation(n.GetRelation())
+	key, _ := changedTable(j.Node, j.schema.Facts)
+	if n := j.Node.GetInsertStmt(); n != nil {
+		key = j.schema.KeyOfRelation(n.GetRelation())
 	}
-	if _, isPending := s.transaction.pendingChecks[key]; isPending || !s.transaction.isOpen || !s.hasDeferredCheck(key) {
+	if _, isPending := j.transaction.pendingChecks[key]; isPending || !j.transaction.isOpen || !j.hasDeferredCheck(key) {
 		return
 	}
-	if s.Tag == "INSERT" || s.schema.TableWithPartitions(key).RowCount() > 0 {
-		s.transaction.pendingChecks[key] = s.index
+	if j.Tag == "INSERT" || j.schema.TableWithPartitions(key).RowCount() > 0 {
+		j.transaction.pendingChecks[key] = j.index
 	}
 }
 
-func (s *judgedStatement) hasDeferredCheck(key string) bool {
+func (j *judgedStatement) hasDeferredCheck(key string) bool {
 	isDeferred := func(c schema.Constraint) bool {
-		return !s.transaction.allImmediate && (c.Deferred || c.Deferrable && s.transaction.allDeferred)
+		return !j.transaction.allImmediate && (c.Deferred || c.Deferrable && j.transaction.allDeferred)
 	}
-	writtenColumns := assignedColumns(s.Node)
+	writtenColumns := assignedColumns(j.Node)
 	isWritten := func(c schema.Constraint) bool {
 		return slices.ContainsFunc(writtenColumns, func(name string) bool { return slices.Contains(c.Columns, name) })
 	}
-	for _, c := range s.schema.Tables[key].Constraints {
+	for _, c := range j.schema.Tables[key].Constraints {
 		events, _, _ := strings.Cut(c.Definition, " ON ")
-		checksReference := c.Kind == schema.ForeignKey && (s.Tag == "INSERT" || s.Tag == "UPDATE" && isWritten(c))
-		runsTrigger := c.Kind == schema.ConstraintTrigger && strings.Contains(events, s.Tag)
+		checksReference := c.Kind == schema.ForeignKey && (j.Tag == "INSERT" || j.Tag == "UPDATE" && isWritten(c))
+		runsTrigger := c.Kind == schema.ConstraintTrigger && strings.Contains(events, j.Tag)
 		if isDeferred(c) && (checksReference || runsTrigger) {
 			return true
 		}
 	}
-	if s.Tag != "DELETE" {
+	if j.Tag != "DELETE" {
 		return false
 	}
-	for _, other := range s.schema.ReferencingTables(key) {
-		for _, c := range s.schema.Tables[other].Constraints {
+	for _, other := range j.schema.ReferencingTables(key) {
+		for _, c := range j.schema.Tables[other].Constraints {
 			hasAction := strings.Contains(c.Definition, "ON DELETE") // PostgreSQL runs the action at once
 			if c.ReferencedTable == key && isDeferred(c) && !hasAction {
 				return true

@@ -30,34 +30,34 @@ const discardSQL = "DISCARD ALL"
 
 // runSteps runs the steps in order until one fails, and writes the failure into the trace. It returns only errors that
 // are not the files' fault.
-func (p *fileRunner) runSteps(ctx context.Context, steps []lint.ParsedStep) error {
+func (f *fileRunner) runSteps(ctx context.Context, steps []lint.ParsedStep) error {
 	for i, s := range steps {
-		if err := p.exec(ctx, discardSQL); err != nil {
+		if err := f.exec(ctx, discardSQL); err != nil {
 			return err
 		}
-		if err := p.exec(ctx, p.settingsSQL); err != nil {
+		if err := f.exec(ctx, f.settingsSQL); err != nil {
 			return err
 		}
-		refusalReason := cmp.Or(externalAccessReason(s), p.missingExtensionReason(s))
-		p.updateTrace(func(t *Trace) { t.Steps = append(t.Steps, Step{RefusalReason: refusalReason}) })
+		refusalReason := cmp.Or(externalAccessReason(s), f.missingExtensionReason(s))
+		f.updateTrace(func(t *Trace) { t.Steps = append(t.Steps, Step{RefusalReason: refusalReason}) })
 		if refusalReason != "" {
 			continue
 		}
-		statementIndex, err := p.runFile(ctx, s)
+		statementIndex, err := f.runFile(ctx, s)
 		if errors.Is(err, errChangesShared) {
-			p.updateTrace(func(t *Trace) {
+			f.updateTrace(func(t *Trace) {
 				t.Steps[len(t.Steps)-1].RefusalReason = "It changes objects that all databases share."
 			})
-			err = p.exec(ctx, "ROLLBACK")
+			err = f.exec(ctx, "ROLLBACK")
 		}
 		if err == nil {
 			continue
 		}
-		if wasInterrupted(ctx, p.conn, err) {
+		if wasInterrupted(ctx, f.conn, err) {
 			return err
 		}
 		failure := newFailure(i, statementIndex, s, err)
-		p.updateTrace(func(t *Trace) { t.Failure = &failure })
+		f.updateTrace(func(t *Trace) { t.Failure = &failure })
 		return nil
 	}
 	return nil
@@ -65,10 +65,10 @@ func (p *fileRunner) runSteps(ctx context.Context, steps []lint.ParsedStep) erro
 
 // missingExtensionReason returns a sentence if the file needs an extension that the real database has and the scratch
 // database lacks. Otherwise it returns "".
-func (p *fileRunner) missingExtensionReason(s lint.ParsedStep) string {
+func (f *fileRunner) missingExtensionReason(s lint.ParsedStep) string {
 	for _, statement := range s.Script.Statements {
 		name := statement.Node.GetCreateExtensionStmt().GetExtname()
-		if slices.Contains(p.missingExtensions, name) {
+		if slices.Contains(f.missingExtensions, name) {
 			return "It needs the extension " + ops.PrintableName(name) + ", which the scratch database lacks."
 		}
 	}
@@ -89,38 +89,38 @@ func wasInterrupted(ctx context.Context, c *pgx.Conn, err error) bool {
 var errLocksUnread = errors.New("the locks could not be read")
 
 // runFile runs one file as a real run would. If it returns an error, failedStatement is the statement that failed.
-func (p *fileRunner) runFile(ctx context.Context, s lint.ParsedStep) (failedStatement int, err error) {
+func (f *fileRunner) runFile(ctx context.Context, s lint.ParsedStep) (failedStatement int, err error) {
 	switch {
 	case len(s.Script.Statements) == 0:
-		return -1, p.runWholeFile(ctx, string(s.Step.File().SQL))
+		return -1, f.runWholeFile(ctx, string(s.Step.File().SQL))
 	case s.Script.Mode == script.InTransaction:
-		return p.runInTransaction(ctx, s.Script.Statements)
+		return f.runInTransaction(ctx, s.Script.Statements)
 	}
 	for n, statement := range s.Script.Statements {
 		if n < s.Step.AppliedStatements {
-			p.addStatement(Statement{})
+			f.addStatement(Statement{})
 			continue
 		}
-		if err := p.runStatement(ctx, statement); err != nil {
+		if err := f.runStatement(ctx, statement); err != nil {
 			return n, err
 		}
 	}
-	if p.conn.PgConn().TxStatus() != 'I' { // a real run rolls back what the file leaves open
-		return len(s.Script.Statements), p.exec(ctx, "ROLLBACK")
+	if f.conn.PgConn().TxStatus() != 'I' { // a real run rolls back what the file leaves open
+		return len(s.Script.Statements), f.exec(ctx, "ROLLBACK")
 	}
 	return 0, nil
 }
 
-func (p *fileRunner) runInTransaction(ctx context.Context, statements []script.Statement) (failedStatement int, err error) {
-	if err := p.beginTransaction(ctx); err != nil {
+func (f *fileRunner) runInTransaction(ctx context.Context, statements []script.Statement) (failedStatement int, err error) {
+	if err := f.beginTransaction(ctx); err != nil {
 		return 0, err
 	}
 	for n, statement := range statements {
-		if err := p.runTraced(ctx, statement); err != nil {
+		if err := f.runTraced(ctx, statement); err != nil {
 			return n, err
 		}
 	}
-	return len(statements), p.commitUnlessShared(ctx)
+	return len(statements), f.commitUnlessShared(ctx)
 }
 
 // errChangesShared means that a transaction has changed what all databases of the server share, although that was not
@@ -137,17 +137,17 @@ const changesSharedSQL = `SELECT EXISTS (SELECT FROM pg_catalog.pg_locks WHERE l
 	OR EXISTS (SELECT FROM pg_catalog.pg_db_role_setting WHERE xmin = pg_catalog.pg_current_xact_id_if_assigned()::xid)`
 
 // commitUnlessShared commits, unless the file has changed anything outside the scratch database.
-func (p *fileRunner) commitUnlessShared(ctx context.Context) error {
-	if err := p.checkChangesNothingShared(ctx); err != nil {
+func (f *fileRunner) commitUnlessShared(ctx context.Context) error {
+	if err := f.checkChangesNothingShared(ctx); err != nil {
 		return err
 	}
-	return p.exec(ctx, "COMMIT")
+	return f.exec(ctx, "COMMIT")
 }
 
 // checkChangesNothingShared returns errChangesShared if the transaction has changed anything outside its database.
-func (p *fileRunner) checkChangesNothingShared(ctx context.Context) error {
+func (f *fileRunner) checkChangesNothingShared(ctx context.Context) error {
 	var changesShared bool
-	if err := p.conn.QueryRow(ctx, changesSharedSQL).Scan(&changesShared); err != nil {
+	if err := f.conn.QueryRow(ctx, changesSharedSQL).Scan(&changesShared); err != nil {
 		return errors.Join(errLocksUnread, err)
 	}
 	if changesShared {
@@ -158,97 +158,97 @@ func (p *fileRunner) checkChangesNothingShared(ctx context.Context) error {
 
 // runStatement runs a statement of a file that is not one transaction. The statement runs in the transaction that the
 // file has begun, otherwise in one of its own, or without one if PostgreSQL forbids that.
-func (p *fileRunner) runStatement(ctx context.Context, s script.Statement) error {
-	isInTransaction := p.conn.PgConn().TxStatus() != 'I'
+func (f *fileRunner) runStatement(ctx context.Context, s script.Statement) error {
+	isInTransaction := f.conn.PgConn().TxStatus() != 'I'
 	isCommit := s.Node.GetTransactionStmt().GetKind() == pg.TransactionStmtKind_TRANS_STMT_COMMIT
 	switch {
 	case isInTransaction && isCommit:
-		if err := p.checkChangesNothingShared(ctx); err != nil {
+		if err := f.checkChangesNothingShared(ctx); err != nil {
 			return err
 		}
-		return p.runUntraced(ctx, s)
+		return f.runUntraced(ctx, s)
 	case s.Node.GetTransactionStmt() != nil, s.ForbidsTransaction:
-		return p.runUntraced(ctx, s)
+		return f.runUntraced(ctx, s)
 	case isInTransaction:
-		return p.runTraced(ctx, s)
+		return f.runTraced(ctx, s)
 	}
-	_, err := p.runInTransaction(ctx, []script.Statement{s})
+	_, err := f.runInTransaction(ctx, []script.Statement{s})
 	return err
 }
 
-func (p *fileRunner) beginTransaction(ctx context.Context) error {
-	if err := p.exec(ctx, "BEGIN"); err != nil {
+func (f *fileRunner) beginTransaction(ctx context.Context) error {
+	if err := f.exec(ctx, "BEGIN"); err != nil {
 		return err
 	}
-	return p.resetLocksAndScanCounts(ctx)
+	return f.resetLocksAndScanCounts(ctx)
 }
 
 // runTraced runs a statement in the open transaction, and adds what it locked, rewrote and scanned to the trace.
-func (p *fileRunner) runTraced(ctx context.Context, s script.Statement) error {
+func (f *fileRunner) runTraced(ctx context.Context, s script.Statement) error {
 	startedAt := time.Now()
-	if err := p.exec(ctx, s.Text); err != nil {
+	if err := f.exec(ctx, s.Text); err != nil {
 		return err
 	}
 	took := time.Since(startedAt)
-	if p.conn.PgConn().TxStatus() != 'T' { // a procedure has ended the transaction
-		p.addStatement(Statement{Took: took})
+	if f.conn.PgConn().TxStatus() != 'T' { // a procedure has ended the transaction
+		f.addStatement(Statement{Took: took})
 		return nil
 	}
 	// TRUNCATE gives a table a new file too, but an empty one, so this is not a rewrite.
 	isTruncate := s.Node.GetTruncateStmt() != nil
-	trace, err := p.traceLastStatement(ctx, isTruncate)
+	trace, err := f.traceLastStatement(ctx, isTruncate)
 	if err != nil {
 		return errors.Join(errLocksUnread, err)
 	}
-	p.addStatement(Statement{Traced: true, Trace: trace, Took: took})
+	f.addStatement(Statement{Traced: true, Trace: trace, Took: took})
 	return nil
 }
 
 // runUntraced runs a statement that releases its locks when it ends, so that they cannot be traced.
-func (p *fileRunner) runUntraced(ctx context.Context, s script.Statement) error {
+func (f *fileRunner) runUntraced(ctx context.Context, s script.Statement) error {
 	startedAt := time.Now()
-	if err := p.exec(ctx, s.Text); err != nil {
+	if err := f.exec(ctx, s.Text); err != nil {
 		return err
 	}
-	p.addStatement(Statement{Took: time.Since(startedAt)})
-	if err := p.refreshFileNodes(ctx); err != nil {
+	f.addStatement(Statement{Took: time.Since(startedAt)})
+	if err := f.refreshFileNodes(ctx); err != nil {
 		return errors.Join(errLocksUnread, err)
 	}
-	return p.resetLocksAndScanCounts(ctx)
+	return f.resetLocksAndScanCounts(ctx)
 }
 
 // runWholeFile runs a file that could not be parsed, in one transaction if the file allows that.
-func (p *fileRunner) runWholeFile(ctx context.Context, sql string) error {
-	if err := p.beginTransaction(ctx); err != nil {
+func (f *fileRunner) runWholeFile(ctx context.Context, sql string) error {
+	if err := f.beginTransaction(ctx); err != nil {
 		return err
 	}
 	startedAt := time.Now()
-	if err := p.exec(ctx, sql); err != nil {
+	if err := f.exec(ctx, sql); err != nil {
 		return err
 	}
-	if p.conn.PgConn().TxStatus() != 'T' {
+	if f.conn.PgConn().TxStatus() != 'T' {
 		return nil
 	}
 	const isTruncate = false
-	trace, err := p.traceLastStatement(ctx, isTruncate)
+	trace, err := f.traceLastStatement(ctx, isTruncate)
 	if err != nil {
 		return errors.Join(errLocksUnread, err)
 	}
 	took := time.Since(startedAt)
-	p.updateTrace(func(t *Trace) {
+	f.updateTrace(func(t *Trace) {
 		t.Steps[len(t.Steps)-1].WholeFile = &Statement{Traced: true, Trace: trace, Took: took}
 	})
-	return p.commitUnlessShared(ctx)
+	return f.commitUnlessShared(ctx)
 }
 
-func (p *fileRunner) addStatement(s Statement) {
-	p.updateTrace(func(t *Trace) {
+func (f *fileRunner) addStatement(s Statement) {
+	f.updateTrace(func(t *Trace) {
 		last := &t.Steps[len(t.Steps)-1]
 		last.Statements = append(last.Statements, s)
 	})
 }
 
 // exec sends SQL exactly as it is, and discards the rows as they come.
-func (p *fileRunner) exec(ctx context.Context, sql string) error {
-	return p.conn.PgConn().Exec(ctx, sql).Close()
+func (f *fileRunner) exec(ctx context.Context, sql string) error {
+	return f.conn.PgConn().Exec(ctx, sql).Close()
 }

@@ -36,12 +36,12 @@ type OffendingRows struct {
 
 // findOffendingRows returns nil if the statement failed for another reason than some rows. The linter knows a query for most kinds of conflict.
 // For the others, PostgreSQL runs the statement on parts of the table.
-func (s *rehearsalRun) findOffendingRows(ctx context.Context, copyURL ops.Secret, f Failure) *OffendingRows {
-	step := s.steps[f.Step]
+func (r *rehearsalRun) findOffendingRows(ctx context.Context, copyURL ops.Secret, f Failure) *OffendingRows {
+	step := r.steps[f.Step]
 	if f.Statement < 0 || f.Statement >= len(step.Script.Statements) || !canBeCausedByRows(f.Code) {
 		return nil
 	}
-	if err := s.repeatRolledBackStatements(ctx, step.Script, f.Statement); err != nil {
+	if err := r.repeatRolledBackStatements(ctx, step.Script, f.Statement); err != nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, offendingRowsTimeout)
@@ -49,15 +49,15 @@ func (s *rehearsalRun) findOffendingRows(ctx context.Context, copyURL ops.Secret
 	failed, earlier := step, step
 	failed.Script.Statements, failed.Step.AppliedStatements = step.Script.Statements[f.Statement:f.Statement+1], 0
 	earlier.Script.Statements = step.Script.Statements[:f.Statement]
-	found := s.queryOffendingRows(ctx, copyURL, failed, f)
-	if probed := s.probeOffendingRows(ctx, failed.Script.Statements[0].Node); probed.Count > found.Count {
+	found := r.queryOffendingRows(ctx, copyURL, failed, f)
+	if probed := r.probeOffendingRows(ctx, failed.Script.Statements[0].Node); probed.Count > found.Count {
 		found = probed
 	}
 	if found.Count == 0 {
 		return nil
 	}
 	_, name := schema.SplitKey(found.Table)
-	usedEarlier := lint.MentionedNames(append(slices.Clone(s.steps[:f.Step]), earlier))
+	usedEarlier := lint.MentionedNames(append(slices.Clone(r.steps[:f.Step]), earlier))
 	found.IsRepairInFile = slices.ContainsFunc(usedEarlier, func(n schema.RelationName) bool { return n.Name == name })
 	found.Table = ops.PrintableName(strings.TrimPrefix(found.Table, "public."))
 	return &found
@@ -69,8 +69,8 @@ func canBeCausedByRows(code string) bool {
 }
 
 // repeatRolledBackStatements gives the copy the state that the failed statement has seen.
-func (s *rehearsalRun) repeatRolledBackStatements(ctx context.Context, file script.Script, failedStatement int) error {
-	if s.conn.PgConn().TxStatus() == 'I' {
+func (r *rehearsalRun) repeatRolledBackStatements(ctx context.Context, file script.Script, failedStatement int) error {
+	if r.conn.PgConn().TxStatus() == 'I' {
 		return nil
 	}
 	earlier := file.Statements[:failedStatement]
@@ -80,8 +80,8 @@ func (s *rehearsalRun) repeatRolledBackStatements(ctx context.Context, file scri
 			first = script.Ternary(sqltree.BeginsTransaction(statement.Node), i+1, len(earlier))
 		}
 	}
-	texts := sqltree.Map(earlier[first:], func(statement script.Statement) string { return statement.Text })
-	runner := fileRunner{lockTracer: &lockTracer{conn: s.conn}}
+	texts := ops.Map(earlier[first:], func(statement script.Statement) string { return statement.Text })
+	runner := fileRunner{lockTracer: &lockTracer{conn: r.conn}}
 	for _, sql := range slices.Concat([]string{"ROLLBACK", "BEGIN"}, texts) {
 		if err := runner.exec(ctx, sql); err != nil {
 			return err
@@ -91,8 +91,8 @@ func (s *rehearsalRun) repeatRolledBackStatements(ctx context.Context, file scri
 }
 
 // queryOffendingRows runs the linter's queries for a step with one statement. The result is empty if none of them finds a row.
-func (s *rehearsalRun) queryOffendingRows(ctx context.Context, copyURL ops.Secret, step lint.ParsedStep, f Failure) OffendingRows {
-	c, err := apply.Open(ctx, apply.Options{Name: s.options.Name, URL: copyURL, Setting: "rehearsal_url", Tool: s.options.Tool, Table: s.options.Table})
+func (r *rehearsalRun) queryOffendingRows(ctx context.Context, copyURL ops.Secret, step lint.ParsedStep, f Failure) OffendingRows {
+	c, err := apply.Open(ctx, apply.Options{Name: r.options.Name, URL: copyURL, Setting: "rehearsal_url", Tool: r.options.Tool, Table: r.options.Table})
 	if err != nil {
 		return OffendingRows{}
 	}
@@ -101,24 +101,24 @@ func (s *rehearsalRun) queryOffendingRows(ctx context.Context, copyURL ops.Secre
 	if err != nil {
 		return OffendingRows{}
 	}
-	for _, r := range lint.ListRowRequirements(step, facts) {
-		isOtherColumn := f.columnName != "" && len(r.Columns) > 0 && !slices.Contains(r.Columns, f.columnName)
-		if r.Code != f.Code || isOtherColumn {
+	for _, requirement := range lint.ListRowRequirements(step, facts) {
+		isOtherColumn := f.columnName != "" && len(requirement.Columns) > 0 && !slices.Contains(requirement.Columns, f.columnName)
+		if requirement.Code != f.Code || isOtherColumn {
 			continue
 		}
-		table, err := s.readKeyedTable(ctx, sqltree.TableSQL(schema.SplitKey(r.Table)))
+		table, err := r.readKeyedTable(ctx, sqltree.TableSQL(schema.SplitKey(requirement.Table)))
 		if err != nil {
 			continue
 		}
-		query := r.OffendingRowsSQL
+		query := requirement.OffendingRowsSQL
 		// The linter counts duplicates and missing references by value: SELECT a, b, count(*) FROM … GROUP BY a, b.
 		if values, rest, isGrouped := strings.Cut(strings.TrimPrefix(query, "SELECT "), ", count(*) FROM "); isGrouped {
 			query = fmt.Sprintf("SELECT * FROM %s WHERE (%s) IN (SELECT %[2]s FROM %s)", table.sql, values, rest)
 		}
-		rows, err := s.readOffendingRows(ctx, table, query)
+		rows, err := r.readOffendingRows(ctx, table, query)
 		if err == nil && rows.Count > 0 {
 			_, condition, _ := strings.Cut(query, " WHERE ")
-			rows.RepairSQL = rows.buildRepairSQL(table, condition, r, facts.Tables[r.Table])
+			rows.RepairSQL = rows.buildRepairSQL(table, condition, requirement, facts.Tables[requirement.Table])
 			return rows
 		}
 	}
@@ -141,19 +141,19 @@ const keyedTableSQL = `SELECT n.nspname || '.' || c.relname, c.oid::regclass::te
 		WHERE i.indrelid = c.oid AND i.indisprimary AND k.place <= i.indnkeyatts AND a.attrelid = c.oid AND a.attnum = k.number) k
 	WHERE c.oid = $1::text::regclass`
 
-func (s *rehearsalRun) readKeyedTable(ctx context.Context, nameSQL string) (t keyedTable, err error) {
-	err = s.conn.QueryRow(ctx, keyedTableSQL, nameSQL).Scan(&t.key, &t.sql, &t.keyColumns, &t.areKeysOpaque)
+func (r *rehearsalRun) readKeyedTable(ctx context.Context, nameSQL string) (t keyedTable, err error) {
+	err = r.conn.QueryRow(ctx, keyedTableSQL, nameSQL).Scan(&t.key, &t.sql, &t.keyColumns, &t.areKeysOpaque)
 	return t, err
 }
 
 // readOffendingRows counts the rows of a query, and reads their first keys.
-func (s *rehearsalRun) readOffendingRows(ctx context.Context, table keyedTable, query string) (OffendingRows, error) {
+func (r *rehearsalRun) readOffendingRows(ctx context.Context, table keyedTable, query string) (OffendingRows, error) {
 	rows := OffendingRows{Table: table.key, AreKeysOpaque: table.areKeysOpaque}
-	if err := s.conn.QueryRow(ctx, "SELECT count(*) FROM ("+query+") r").Scan(&rows.Count); err != nil || len(table.keyColumns) == 0 {
+	if err := r.conn.QueryRow(ctx, "SELECT count(*) FROM ("+query+") r").Scan(&rows.Count); err != nil || len(table.keyColumns) == 0 {
 		return rows, err
 	}
 	keysSQL := fmt.Sprintf("SELECT array_agg(k) FROM (SELECT concat_ws(', ', %s) AS k FROM (%s) r ORDER BY %[1]s LIMIT %[3]d) k",
 		strings.Join(table.keyColumns, ", "), query, maxOffendingKeys)
-	_ = s.conn.QueryRow(ctx, keysSQL).Scan(&rows.Keys) // some queries of the linter lack the keys
+	_ = r.conn.QueryRow(ctx, keysSQL).Scan(&rows.Keys) // some queries of the linter lack the keys
 	return rows, nil
 }

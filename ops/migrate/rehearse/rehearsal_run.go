@@ -38,147 +38,147 @@ type rehearsalRun struct {
 	hasSameSchema bool // the schema equals the real one, except for missing extensions
 }
 
-func (s *rehearsalRun) applicationName() string { return "dbbot rehearsal " + s.id }
+func (r *rehearsalRun) applicationName() string { return "dbbot rehearsal " + r.id }
 
 // run does the whole rehearsal. The trace has what people should know; the returned error is for the log.
-func (s *rehearsalRun) run(ctx context.Context) error {
+func (r *rehearsalRun) run(ctx context.Context) error {
 	var err error
-	s.real, err = openRealDatabase(ctx, s.options, s.applicationName())
+	r.real, err = openRealDatabase(ctx, r.options, r.applicationName())
 	if err != nil {
-		return s.recordRefusal(ensureMessage(err, "The schema of the database could not be read.", ""))
+		return r.recordRefusal(ensureMessage(err, "The schema of the database could not be read.", ""))
 	}
-	defer connect.Close(s.real.Conn)
-	s.key += " " + s.real.schema.fingerprint(nil)
-	if trace, ok := s.rehearser.findCachedTrace(s.key); ok {
-		s.rehearsal.updateTrace(func(t *Trace) { *t = trace })
+	defer connect.Close(r.real.Conn)
+	r.key += " " + r.real.schema.fingerprint(nil)
+	if trace, ok := r.rehearser.findCachedTrace(r.key); ok {
+		r.rehearsal.updateTrace(func(t *Trace) { *t = trace })
 		return nil
 	}
-	s.scratchServer, err = openScratchServer(ctx, s.options, s.real, s.applicationName())
+	r.scratchServer, err = openScratchServer(ctx, r.options, r.real, r.applicationName())
 	if err != nil {
-		return s.recordRefusal(err)
+		return r.recordRefusal(err)
 	}
-	defer func() { connect.Close(s.scratchServer.adminConn) }()
-	s.rehearser.removeOrphanedDatabases(ctx, s.options, s.scratchServer.adminConn)
+	defer func() { connect.Close(r.scratchServer.adminConn) }()
+	r.rehearser.removeOrphanedDatabases(ctx, r.options, r.scratchServer.adminConn)
 	scratch := &scratchDatabase{
-		adminConn: s.scratchServer.adminConn, connectOptions: s.scratchServer.connectOptions, name: scratchPrefix + s.id,
+		adminConn: r.scratchServer.adminConn, connectOptions: r.scratchServer.connectOptions, name: scratchPrefix + r.id,
 	}
 	defer func() {
-		s.releaseWaiting()
+		r.releaseWaiting()
 		if err := scratch.dropWithRetries(ctx); err != nil {
-			s.rehearser.log.Warn("rehearsal: a scratch database stays behind", "name", scratch.name, "cause", ops.Redact(err.Error()))
+			r.rehearser.log.Warn("rehearsal: a scratch database stays behind", "name", scratch.name, "cause", ops.Redact(err.Error()))
 		}
 	}()
 	defer func() {
-		if s.conn != nil {
-			connect.Close(s.conn)
+		if r.conn != nil {
+			connect.Close(r.conn)
 		}
 	}()
-	if err := s.createAndFillScratchDatabase(ctx, scratch); err != nil {
-		return s.recordRefusal(preparationError(ctx, err))
+	if err := r.createAndFillScratchDatabase(ctx, scratch); err != nil {
+		return r.recordRefusal(preparationError(ctx, err))
 	}
-	return s.runFiles(ctx, scratch)
+	return r.runFiles(ctx, scratch)
 }
 
 // recordRefusal writes into the trace why the rehearsal ended before its first statement.
-func (s *rehearsalRun) recordRefusal(err error) error {
-	s.rehearsal.updateTrace(func(t *Trace) {
+func (r *rehearsalRun) recordRefusal(err error) error {
+	r.rehearsal.updateTrace(func(t *Trace) {
 		t.RefusalReason = ops.ErrorMessageWithHint(err, "It could not be prepared. See dbbot's log.")
 	})
 	return err
 }
 
 // createAndFillScratchDatabase creates the scratch database, as a copy with rows if possible, otherwise with the real schema.
-func (s *rehearsalRun) createAndFillScratchDatabase(ctx context.Context, scratch *scratchDatabase) error {
-	err := scratch.lockAndCreate(ctx, s.options, s.real.locale, s.scratchServer.templateDatabase)
+func (r *rehearsalRun) createAndFillScratchDatabase(ctx context.Context, scratch *scratchDatabase) error {
+	err := scratch.lockAndCreate(ctx, r.options, r.real.locale, r.scratchServer.templateDatabase)
 	isCopyRefused := connect.SQLState(err) == pgerrcode.ObjectInUse || connect.SQLState(err) == pgerrcode.InsufficientPrivilege
-	if s.scratchServer.templateDatabase != "" && isCopyRefused {
-		s.scratchServer.templateDatabase = ""
-		s.scratchServer.noRowsReason = templateInUse
-		err = scratch.lockAndCreate(ctx, s.options, s.real.locale, "")
+	if r.scratchServer.templateDatabase != "" && isCopyRefused {
+		r.scratchServer.templateDatabase = ""
+		r.scratchServer.noRowsReason = templateInUse
+		err = scratch.lockAndCreate(ctx, r.options, r.real.locale, "")
 	}
 	if err != nil {
 		return err
 	}
-	s.rehearsal.updateTrace(func(t *Trace) {
-		t.Server = s.scratchServer.describe()
-		t.HasRows = s.scratchServer.templateDatabase != ""
-		t.Version = s.scratchServer.version
+	r.rehearsal.updateTrace(func(t *Trace) {
+		t.Server = r.scratchServer.describe()
+		t.HasRows = r.scratchServer.templateDatabase != ""
+		t.Version = r.scratchServer.version
 	})
-	s.switchToRealRoleIfPossible(ctx, scratch)
-	s.conn, err = s.openSession(ctx, scratch)
+	r.switchToRealRoleIfPossible(ctx, scratch)
+	r.conn, err = r.openSession(ctx, scratch)
 	if err != nil {
 		return err
 	}
-	if s.scratchServer.templateDatabase != "" {
+	if r.scratchServer.templateDatabase != "" {
 		return nil // The copy has the schema already.
 	}
-	schema, err := dumpSchema(ctx, s.options, s.real, s.applicationName())
+	schema, err := dumpSchema(ctx, r.options, r.real, r.applicationName())
 	if err != nil {
 		return err
 	}
-	return s.restoreSchema(ctx, scratch, schema)
+	return r.restoreSchema(ctx, scratch, schema)
 }
 
 // runFiles runs the files in the prepared database, and completes the trace.
-func (s *rehearsalRun) runFiles(ctx context.Context, scratch *scratchDatabase) error {
-	conn := s.conn
-	if err := dropExternalObjects(ctx, conn, &s.missing); err != nil {
-		return s.recordRefusal(fmt.Errorf("what reaches beyond the scratch database: %w", err))
+func (r *rehearsalRun) runFiles(ctx context.Context, scratch *scratchDatabase) error {
+	conn := r.conn
+	if err := dropExternalObjects(ctx, conn, &r.missing); err != nil {
+		return r.recordRefusal(fmt.Errorf("what reaches beyond the scratch database: %w", err))
 	}
 	if err := refreshMaterialisedViews(ctx, conn); err != nil {
-		return s.recordRefusal(fmt.Errorf("materialised views: %w", err))
+		return r.recordRefusal(fmt.Errorf("materialised views: %w", err))
 	}
-	s.rehearsal.updateTrace(func(t *Trace) {
-		t.Missing = s.missing.describe()
-		if s.scratchServer.noRowsReason != "" {
-			t.Missing = append(t.Missing, "the rows of rehearsal_url, because "+s.scratchServer.noRowsReason)
+	r.rehearsal.updateTrace(func(t *Trace) {
+		t.Missing = r.missing.describe()
+		if r.scratchServer.noRowsReason != "" {
+			t.Missing = append(t.Missing, "the rows of rehearsal_url, because "+r.scratchServer.noRowsReason)
 		}
 	})
 	before, err := readSchemaAndClearSearchPath(ctx, conn)
 	if err != nil {
-		return s.recordRefusal(err)
+		return r.recordRefusal(err)
 	}
-	s.hasSameSchema = before.fingerprint(s.missing.extensions) == s.real.schema.fingerprint(s.missing.extensions)
-	if s.scratchServer.templateDatabase == "" {
-		s.hasRealRights, err = s.copyOwnersAndPrivileges(ctx, conn)
+	r.hasSameSchema = before.fingerprint(r.missing.extensions) == r.real.schema.fingerprint(r.missing.extensions)
+	if r.scratchServer.templateDatabase == "" {
+		r.hasRealRights, err = r.copyOwnersAndPrivileges(ctx, conn)
 		if err != nil {
-			return s.recordRefusal(fmt.Errorf("owners and privileges: %w", err))
+			return r.recordRefusal(fmt.Errorf("owners and privileges: %w", err))
 		}
 	}
-	watcher, err := newLockTracer(ctx, conn, s.scratchServer.templateDatabase != "")
+	watcher, err := newLockTracer(ctx, conn, r.scratchServer.templateDatabase != "")
 	if err != nil {
-		return s.recordRefusal(err)
+		return r.recordRefusal(err)
 	}
 	runner := &fileRunner{
-		lockTracer: watcher, updateTrace: s.rehearsal.updateTrace, missingExtensions: s.missing.extensions,
-		settingsSQL: s.settingsSQL(),
+		lockTracer: watcher, updateTrace: r.rehearsal.updateTrace, missingExtensions: r.missing.extensions,
+		settingsSQL: r.settingsSQL(),
 	}
 	ctx, cancelRun := context.WithCancelCause(ctx)
-	stopWatching := s.cancelIfTooLarge(ctx, cancelRun, scratch)
+	stopWatching := r.cancelIfTooLarge(ctx, cancelRun, scratch)
 	defer stopWatching()
-	err = runner.runSteps(ctx, s.steps)
-	if err == nil && s.rehearsal.allStepsPassed() {
-		err = s.recordSchemaChanges(ctx, conn, before)
+	err = runner.runSteps(ctx, r.steps)
+	if err == nil && r.rehearsal.allStepsPassed() {
+		err = r.recordSchemaChanges(ctx, conn, before)
 	}
-	s.rehearsal.updateTrace(func(t *Trace) {
-		t.Took = time.Since(s.startedAt)
+	r.rehearsal.updateTrace(func(t *Trace) {
+		t.Took = time.Since(r.startedAt)
 		if err != nil {
-			t.StopReason = s.stopReason(ctx)
+			t.StopReason = r.stopReason(ctx)
 		}
 		if t.Failure != nil {
-			t.Failure.judgeCertainty(s.collectConditions(t))
+			t.Failure.judgeCertainty(r.collectConditions(t))
 		}
 	})
-	if err == nil && !s.isOnCopiedRows {
-		s.rehearser.cacheTrace(s.key, s.rehearsal.copyTrace())
+	if err == nil && !r.isOnCopiedRows {
+		r.rehearser.cacheTrace(r.key, r.rehearsal.copyTrace())
 	}
 	return err
 }
 
-func (s *rehearsalRun) recordSchemaChanges(ctx context.Context, c *pgx.Conn, before schemaChecksums) error {
+func (r *rehearsalRun) recordSchemaChanges(ctx context.Context, c *pgx.Conn, before schemaChecksums) error {
 	after, err := readSchemaAndClearSearchPath(ctx, c)
 	if err == nil {
-		s.rehearsal.updateTrace(func(t *Trace) { t.Changes = compareSchemas(before, after) })
+		r.rehearsal.updateTrace(func(t *Trace) { t.Changes = compareSchemas(before, after) })
 	}
 	return err
 }
@@ -190,7 +190,7 @@ var errWroteTooMuch = errors.New("it wrote more than a rehearsal may")
 
 // cancelIfTooLarge cancels the run if the scratch database has grown by more than maxWrittenBytes. Copied tables may be written twice: once
 // for a new version of each row, and once for its indexes. cancelIfTooLarge checks the size in the background until the caller calls stop.
-func (s *rehearsalRun) cancelIfTooLarge(ctx context.Context, cancelRun context.CancelCauseFunc, scratch *scratchDatabase) (stop func()) {
+func (r *rehearsalRun) cancelIfTooLarge(ctx context.Context, cancelRun context.CancelCauseFunc, scratch *scratchDatabase) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var watching sync.WaitGroup
 	watching.Go(func() {
@@ -204,15 +204,15 @@ func (s *rehearsalRun) cancelIfTooLarge(ctx context.Context, cancelRun context.C
 			if initialBytes < 0 {
 				initialBytes = bytes
 			}
-			limit := s.rehearser.maxWrittenBytes
-			if s.isOnCopiedRows {
+			limit := r.rehearser.maxWrittenBytes
+			if r.isOnCopiedRows {
 				limit = max(limit, 2*initialBytes)
 			}
 			if bytes-initialBytes > limit {
 				cancelRun(errWroteTooMuch)
 				return
 			}
-			if !ops.Sleep(ctx, s.rehearser.sizeCheckInterval) {
+			if !ops.Sleep(ctx, r.rehearser.sizeCheckInterval) {
 				return
 			}
 		}
@@ -220,55 +220,55 @@ func (s *rehearsalRun) cancelIfTooLarge(ctx context.Context, cancelRun context.C
 	return func() { cancel(); watching.Wait() }
 }
 
-func (s *rehearsalRun) stopReason(ctx context.Context) string {
+func (r *rehearsalRun) stopReason(ctx context.Context) string {
 	switch {
 	case errors.Is(context.Cause(ctx), errClosing):
 		return closingReason
 	case errors.Is(context.Cause(ctx), errWroteTooMuch):
-		return "It wrote more than " + script.Ternary(s.isOnCopiedRows, "twice the size of the tables.", "1 GB.")
+		return "It wrote more than " + script.Ternary(r.isOnCopiedRows, "twice the size of the tables.", "1 GB.")
 	case ctx.Err() != nil:
-		return fmt.Sprintf("It took longer than %.0f seconds.", s.timeout.Seconds())
+		return fmt.Sprintf("It took longer than %.0f seconds.", r.timeout.Seconds())
 	}
 	return "The rehearsal server stopped it."
 }
 
-func (s *rehearsalRun) collectConditions(t *Trace) failureConditions {
-	isOnRealServer := s.scratchServer.isRealServer
+func (r *rehearsalRun) collectConditions(t *Trace) failureConditions {
+	isOnRealServer := r.scratchServer.isRealServer
 	return failureConditions{
-		sameServer: isOnRealServer, sameVersion: s.scratchServer.version/10000 == s.real.version/10000,
-		hasRows: t.HasRows, sameSchema: s.hasSameSchema, missing: s.missing,
-		hasRealRights:      isOnRealServer && s.hasRealRights && !s.usesOtherRole,
+		sameServer: isOnRealServer, sameVersion: r.scratchServer.version/10000 == r.real.version/10000,
+		hasRows: t.HasRows, sameSchema: r.hasSameSchema, missing: r.missing,
+		hasRealRights:      isOnRealServer && r.hasRealRights && !r.usesOtherRole,
 		earlierFileRefused: slices.ContainsFunc(t.Steps[:t.Failure.Step], func(step Step) bool { return step.RefusalReason != "" }),
 	}
 }
 
 // sessionSettings returns the settings of the session in which the files run.
-func (s *rehearsalRun) sessionSettings() map[string]string {
-	searchPath := s.real.currentSchemas
-	if s.scratchServer.isRealServer && !s.usesOtherRole {
-		searchPath = s.real.searchPath // It may contain "$user", which SET ROLE changes.
+func (r *rehearsalRun) sessionSettings() map[string]string {
+	searchPath := r.real.currentSchemas
+	if r.scratchServer.isRealServer && !r.usesOtherRole {
+		searchPath = r.real.searchPath // It may contain "$user", which SET ROLE changes.
 	}
 	return map[string]string{
-		"search_path": searchPath, "TimeZone": s.real.timeZone, "standard_conforming_strings": "on", "synchronous_commit": "off",
-		"lock_timeout": milliseconds(lockTimeout), "statement_timeout": milliseconds(s.timeout),
+		"search_path": searchPath, "TimeZone": r.real.timeZone, "standard_conforming_strings": "on", "synchronous_commit": "off",
+		"lock_timeout": milliseconds(lockTimeout), "statement_timeout": milliseconds(r.timeout),
 		"idle_in_transaction_session_timeout": milliseconds(idleTimeout),
 		"client_connection_check_interval":    "1000",
 	}
 }
 
 // settingsSQL repeats the settings of the session. It limits temporary files if the role is a superuser. Others may not set this limit.
-func (s *rehearsalRun) settingsSQL() string {
+func (r *rehearsalRun) settingsSQL() string {
 	maxTempBytes := int64(maxWrittenBytes)
-	if s.isOnCopiedRows { // building an index sorts the whole table
+	if r.isOnCopiedRows { // building an index sorts the whole table
 		maxTempBytes = maxCopiedTableBytes
 	}
-	return connect.SessionSettingsSQL(s.sessionSettings()) + fmt.Sprintf("; SELECT pg_catalog.set_config('temp_file_limit', '%dkB', false) "+
+	return connect.SessionSettingsSQL(r.sessionSettings()) + fmt.Sprintf("; SELECT pg_catalog.set_config('temp_file_limit', '%dkB', false) "+
 		"FROM pg_catalog.pg_roles WHERE rolname = current_user AND rolsuper", maxTempBytes>>10)
 }
 
-func (s *rehearsalRun) openSession(ctx context.Context, scratch *scratchDatabase) (*pgx.Conn, error) {
-	options := withDatabase(s.scratchServer.connectOptions, scratch.name)
-	options.Settings = s.sessionSettings()
+func (r *rehearsalRun) openSession(ctx context.Context, scratch *scratchDatabase) (*pgx.Conn, error) {
+	options := withDatabase(r.scratchServer.connectOptions, scratch.name)
+	options.Settings = r.sessionSettings()
 	c, err := connect.Open(ctx, options)
 	// The database has just been created, so only a pooler can say that it does not exist.
 	if connect.RefusalCode(err) == pgerrcode.InvalidCatalogName {
@@ -281,11 +281,11 @@ func (s *rehearsalRun) openSession(ctx context.Context, scratch *scratchDatabase
 }
 
 // describe says for people where the scratch database is.
-func (p *scratchServer) describe() string {
-	if p.isRealServer {
+func (s *scratchServer) describe() string {
+	if s.isRealServer {
 		return "the same server"
 	}
-	return "the server " + ops.PrintableName(p.adminConn.Config().Host)
+	return "the server " + ops.PrintableName(s.adminConn.Config().Host)
 }
 
 func preparationError(ctx context.Context, err error) error {

@@ -104,22 +104,22 @@ type rehearsal struct {
 	trace Trace
 }
 
-func (f *rehearsal) updateTrace(change func(*Trace)) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	change(&f.trace)
+func (r *rehearsal) updateTrace(change func(*Trace)) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	change(&r.trace)
 }
 
-func (f *rehearsal) allStepsPassed() bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.trace.Failure == nil && !slices.ContainsFunc(f.trace.Steps, func(s Step) bool { return s.RefusalReason != "" })
+func (r *rehearsal) allStepsPassed() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.trace.Failure == nil && !slices.ContainsFunc(r.trace.Steps, func(s Step) bool { return s.RefusalReason != "" })
 }
 
-func (f *rehearsal) copyTrace() Trace {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.trace.clone()
+func (r *rehearsal) copyTrace() Trace {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.trace.clone()
 }
 
 // Rehearse returns the trace when the rehearsal has ended, or the incomplete trace shortly before ctx ends. In the

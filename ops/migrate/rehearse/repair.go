@@ -6,6 +6,7 @@ import (
 
 	"github.com/jackc/pgerrcode"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/lint"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/migrate/script"
@@ -17,8 +18,8 @@ const unknownValue = "…"
 
 // buildRepairSQL returns the statement that makes the rows meet a requirement. condition is SQL that is true for them, or empty. The result is
 // empty if the wrong columns are unknown, or if no condition selects the rows.
-func (r OffendingRows) buildRepairSQL(table keyedTable, condition string, requirement lint.RowRequirement, facts schema.Table) string {
-	if keys := r.keysConditionSQL(table); keys != "" {
+func (o OffendingRows) buildRepairSQL(table keyedTable, condition string, requirement lint.RowRequirement, facts schema.Table) string {
+	if keys := o.keysConditionSQL(table); keys != "" {
 		condition = keys
 	}
 	if condition == "" || len(requirement.Columns) == 0 {
@@ -27,7 +28,7 @@ func (r OffendingRows) buildRepairSQL(table keyedTable, condition string, requir
 	if requirement.CascadesDeletes {
 		return "DELETE FROM " + table.sql + " WHERE " + condition + ";"
 	}
-	assignments := sqltree.Map(requirement.Columns, func(name string) string {
+	assignments := ops.Map(requirement.Columns, func(name string) string {
 		column, _ := facts.Column(name)
 		value := unknownValue
 		switch {
@@ -42,14 +43,14 @@ func (r OffendingRows) buildRepairSQL(table keyedTable, condition string, requir
 }
 
 // keysConditionSQL selects the rows by their keys. It is empty if there are many, or if the keys may say something about people.
-func (r OffendingRows) keysConditionSQL(table keyedTable) string {
-	hasAllKeys := int64(len(r.Keys)) == r.Count && !r.MayBeMore
-	if len(table.keyColumns) != 1 || !r.AreKeysOpaque || !hasAllKeys {
+func (o OffendingRows) keysConditionSQL(table keyedTable) string {
+	hasAllKeys := int64(len(o.Keys)) == o.Count && !o.MayBeMore
+	if len(table.keyColumns) != 1 || !o.AreKeysOpaque || !hasAllKeys {
 		return ""
 	}
-	values := sqltree.Map(r.Keys, func(key string) string {
+	values := ops.Map(o.Keys, func(key string) string {
 		isNumber := strings.Trim(key, "-0123456789") == "" && len(key) < 36
-		return script.Ternary(isNumber, key, sqltree.QuoteLiteral(key))
+		return script.Ternary(isNumber, key, ops.QuoteLiteral(key))
 	})
 	return table.keyColumns[0] + " IN (" + strings.Join(values, ", ") + ")"
 }

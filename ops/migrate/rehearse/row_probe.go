@@ -84,13 +84,13 @@ func findSourceTable(n *pg.Node) (table *pg.RangeVar, where **pg.Node) {
 }
 
 // probeOffendingRows returns the rows of the first probe that fails. The result is empty if there is none, or if the table has no primary key.
-func (s *rehearsalRun) probeOffendingRows(ctx context.Context, failed *pg.Node) OffendingRows {
+func (r *rehearsalRun) probeOffendingRows(ctx context.Context, failed *pg.Node) OffendingRows {
 	for _, probe := range newRowProbes(failed) {
-		table, err := s.readKeyedTable(ctx, sqltree.TableSQL(probe.table.GetSchemaname(), probe.table.GetRelname()))
+		table, err := r.readKeyedTable(ctx, sqltree.TableSQL(probe.table.GetSchemaname(), probe.table.GetRelname()))
 		if err != nil || len(table.keyColumns) == 0 {
 			continue
 		}
-		rows, err := s.runProbe(ctx, probe, table)
+		rows, err := r.runProbe(ctx, probe, table)
 		if err == nil && rows.Count > 0 {
 			rows.RepairSQL = rows.buildRepairSQL(table, "", lint.RowRequirement{Columns: probe.columns}, schema.Table{})
 			return rows
@@ -100,8 +100,8 @@ func (s *rehearsalRun) probeOffendingRows(ctx context.Context, failed *pg.Node) 
 }
 
 // runProbe numbers the keys of the table, and tries all rows in this order. It undoes everything at the end.
-func (s *rehearsalRun) runProbe(ctx context.Context, probe rowProbe, table keyedTable) (OffendingRows, error) {
-	tx, err := s.conn.Begin(ctx)
+func (r *rehearsalRun) runProbe(ctx context.Context, probe rowProbe, table keyedTable) (OffendingRows, error) {
+	tx, err := r.conn.Begin(ctx)
 	if err != nil {
 		return OffendingRows{}, err
 	}
@@ -125,7 +125,7 @@ func (s *rehearsalRun) runProbe(ctx context.Context, probe rowProbe, table keyed
 	if err != nil || len(search.offenders) == 0 {
 		return OffendingRows{}, err
 	}
-	rows, err := s.readOffendingRows(ctx, table, "SELECT * FROM pg_temp.dbbot_keys WHERE dbbot_number IN ("+strings.Join(search.offenders, ", ")+")")
+	rows, err := r.readOffendingRows(ctx, table, "SELECT * FROM pg_temp.dbbot_keys WHERE dbbot_number IN ("+strings.Join(search.offenders, ", ")+")")
 	rows.MayBeMore = search.hasStopped
 	return rows, err
 }
@@ -140,33 +140,33 @@ type rowSearch struct {
 	hasStopped bool     // some rows were not tried
 }
 
-func (s *rowSearch) findOffenders(ctx context.Context, first, last int64) error {
-	if len(s.offenders) >= maxProbedOffenders || time.Now().After(s.deadline) {
-		s.hasStopped = true
+func (r *rowSearch) findOffenders(ctx context.Context, first, last int64) error {
+	if len(r.offenders) >= maxProbedOffenders || time.Now().After(r.deadline) {
+		r.hasStopped = true
 		return nil
 	}
-	err := s.tryRows(ctx, first, last)
+	err := r.tryRows(ctx, first, last)
 	switch {
 	case !canBeCausedByRows(connect.SQLState(err)):
 		return err
 	case first == last:
-		s.offenders = append(s.offenders, fmt.Sprint(first))
+		r.offenders = append(r.offenders, fmt.Sprint(first))
 		return nil
 	}
 	middle := (first + last) / 2
-	if err := s.findOffenders(ctx, first, middle); err != nil {
+	if err := r.findOffenders(ctx, first, middle); err != nil {
 		return err
 	}
-	return s.findOffenders(ctx, middle+1, last)
+	return r.findOffenders(ctx, middle+1, last)
 }
 
 // tryRows selects the rows by a range of keys, which PostgreSQL checks before it evaluates the conditions of the statement.
-func (s *rowSearch) tryRows(ctx context.Context, first, last int64) error {
-	alias := sqltree.QuoteIdentifier(cmp.Or(s.probe.table.GetAlias().GetAliasname(), s.probe.table.GetRelname()))
-	ownKeys := alias + "." + strings.Join(s.table.keyColumns, ", "+alias+".")
-	keyOfNumber := "SELECT " + strings.Join(s.table.keyColumns, ", ") + " FROM pg_temp.dbbot_keys WHERE dbbot_number = "
-	sql := s.probe.buildSQL(fmt.Sprintf("(%s) >= (%s%d) AND (%[1]s) <= (%[2]s%[4]d)", ownKeys, keyOfNumber, first, last))
-	conn := s.tx.Conn().PgConn()
+func (r *rowSearch) tryRows(ctx context.Context, first, last int64) error {
+	alias := sqltree.QuoteIdentifier(cmp.Or(r.probe.table.GetAlias().GetAliasname(), r.probe.table.GetRelname()))
+	ownKeys := alias + "." + strings.Join(r.table.keyColumns, ", "+alias+".")
+	keyOfNumber := "SELECT " + strings.Join(r.table.keyColumns, ", ") + " FROM pg_temp.dbbot_keys WHERE dbbot_number = "
+	sql := r.probe.buildSQL(fmt.Sprintf("(%s) >= (%s%d) AND (%[1]s) <= (%[2]s%[4]d)", ownKeys, keyOfNumber, first, last))
+	conn := r.tx.Conn().PgConn()
 	err := conn.Exec(ctx, "SAVEPOINT dbbot; "+sql+"; RELEASE dbbot").Close()
 	if err != nil {
 		_ = conn.Exec(ctx, "ROLLBACK TO dbbot; RELEASE dbbot").Close() // if this fails, so does the next statement

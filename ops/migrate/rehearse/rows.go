@@ -59,88 +59,88 @@ func (r *Rehearser) RehearseOnRows(ctx context.Context, o Options, current migra
 	return s.rehearsal.copyTrace()
 }
 
-func (s *rehearsalRun) runOnRows(ctx context.Context, current migrate.Status) {
+func (r *rehearsalRun) runOnRows(ctx context.Context, current migrate.Status) {
 	defer func() { // A panic must not end the program. The next rehearsal removes the copy.
 		if p := recover(); p != nil {
-			s.rehearser.log.Error("rehearsal on rows: panic", "database", s.options.Name, "cause", ops.Redact(fmt.Sprint(p)))
-			s.rehearsal.updateTrace(func(t *Trace) { t.StopReason = "dbbot had an internal error. See its log." })
+			r.rehearser.log.Error("rehearsal on rows: panic", "database", r.options.Name, "cause", ops.Redact(fmt.Sprint(p)))
+			r.rehearsal.updateTrace(func(t *Trace) { t.StopReason = "dbbot had an internal error. See its log." })
 		}
 	}()
-	err := s.copyRowsAndRun(ctx, current)
+	err := r.copyRowsAndRun(ctx, current)
 	if err == nil {
 		return
 	}
-	s.rehearser.log.Log(ctx, slog.LevelWarn, "rehearsal on rows", "database", s.options.Name, "cause", ops.Redact(errorWithCause(err)))
+	r.rehearser.log.Log(ctx, slog.LevelWarn, "rehearsal on rows", "database", r.options.Name, "cause", ops.Redact(errorWithCause(err)))
 	if ctx.Err() != nil {
-		s.rehearsal.updateTrace(func(t *Trace) {
-			t.RefusalReason, t.StopReason, t.IsRunning = "", s.stopReason(ctx), errors.Is(context.Cause(ctx), errClosing)
+		r.rehearsal.updateTrace(func(t *Trace) {
+			t.RefusalReason, t.StopReason, t.IsRunning = "", r.stopReason(ctx), errors.Is(context.Cause(ctx), errClosing)
 		})
 	}
 }
 
 // copyRowsAndRun makes the copy, brings it to the state of the real database, and runs the steps there.
-func (s *rehearsalRun) copyRowsAndRun(ctx context.Context, current migrate.Status) (err error) {
-	s.real, err = openRealDatabase(ctx, s.options, s.applicationName())
+func (r *rehearsalRun) copyRowsAndRun(ctx context.Context, current migrate.Status) (err error) {
+	r.real, err = openRealDatabase(ctx, r.options, r.applicationName())
 	if err != nil {
-		return s.recordRefusal(ensureMessage(err, "The schema of the database could not be read.", ""))
+		return r.recordRefusal(ensureMessage(err, "The schema of the database could not be read.", ""))
 	}
-	defer connect.Close(s.real.Conn)
+	defer connect.Close(r.real.Conn)
 	var earlierSteps []lint.ParsedStep
-	copied, err := s.options.Rows.CopyTables(ctx, s.options.Name, s.findServerForRows, func(origin scratchdb.RowOrigin) (scratchdb.TableSelection, error) {
+	copied, err := r.options.Rows.CopyTables(ctx, r.options.Name, r.findServerForRows, func(origin scratchdb.RowOrigin) (scratchdb.TableSelection, error) {
 		if origin.IsPresent {
-			return selectUsedTables(s.steps), nil
+			return selectUsedTables(r.steps), nil
 		}
 		steps, err := current.StepsSince(origin.MigrationVersion, origin.At)
 		earlierSteps = apply.ToParsedSteps(apply.ParseSteps(steps))
-		return selectUsedTables(slices.Concat(earlierSteps, s.steps)), err
+		return selectUsedTables(slices.Concat(earlierSteps, r.steps)), err
 	})
 	if err != nil {
-		return s.recordRefusal(ensureMessage(err, "The rows could not be copied.", "See dbbot's log."))
+		return r.recordRefusal(ensureMessage(err, "The rows could not be copied.", "See dbbot's log."))
 	}
 	defer func() {
 		if err := copied.Drop(ctx); err != nil {
-			s.rehearser.log.Warn("rehearsal on rows: the copy stays behind", "database", s.options.Name, "cause", ops.Redact(errorWithCause(err)))
+			r.rehearser.log.Warn("rehearsal on rows: the copy stays behind", "database", r.options.Name, "cause", ops.Redact(errorWithCause(err)))
 		}
 	}()
-	scratch, err := s.connectToCopy(ctx, copied)
+	scratch, err := r.connectToCopy(ctx, copied)
 	if err != nil {
-		return s.recordRefusal(err)
+		return r.recordRefusal(err)
 	}
 	defer connect.Close(scratch.adminConn)
-	defer func() { connect.Close(s.conn) }()
-	if err := s.runEarlierSteps(ctx, earlierSteps); err != nil {
-		return s.recordRefusal(err)
+	defer func() { connect.Close(r.conn) }()
+	if err := r.runEarlierSteps(ctx, earlierSteps); err != nil {
+		return r.recordRefusal(err)
 	}
-	stopWorkload, unmeasuredReason := s.startWorkload(ctx, scratch)
-	err = s.runFiles(ctx, scratch)
+	stopWorkload, unmeasuredReason := r.startWorkload(ctx, scratch)
+	err = r.runFiles(ctx, scratch)
 	waits := stopWorkload()
-	s.rehearsal.updateTrace(func(t *Trace) { t.MeasuredWaits, t.UnmeasuredReason = waits, unmeasuredReason })
-	if failure := s.rehearsal.copyTrace().Failure; err == nil && failure != nil {
-		failure.Rows = s.findOffendingRows(ctx, copied.URL, *failure)
-		s.rehearsal.updateTrace(func(t *Trace) { t.Failure = failure })
+	r.rehearsal.updateTrace(func(t *Trace) { t.MeasuredWaits, t.UnmeasuredReason = waits, unmeasuredReason })
+	if failure := r.rehearsal.copyTrace().Failure; err == nil && failure != nil {
+		failure.Rows = r.findOffendingRows(ctx, copied.URL, *failure)
+		r.rehearsal.updateTrace(func(t *Trace) { t.Failure = failure })
 	}
 	return err
 }
 
 // findServerForRows returns the address of a server for the copy. It refuses the real server: a copy there would slow down the application.
-func (s *rehearsalRun) findServerForRows(ctx context.Context) (ops.Secret, error) {
-	options := s.options.scratchServerOptions(s.applicationName())
+func (r *rehearsalRun) findServerForRows(ctx context.Context) (ops.Secret, error) {
+	options := r.options.scratchServerOptions(r.applicationName())
 	conn, err := connect.Open(ctx, options)
 	if err != nil {
 		return "", err
 	}
 	server := scratchServer{connectOptions: options, adminConn: conn}
 	defer connect.Close(server.adminConn)
-	info, err := server.readInfo(ctx, s.real)
+	info, err := server.readInfo(ctx, r.real)
 	if err == nil && !server.isRealServer {
-		err = server.checkCanRehearseSafely(s.options, s.real, info)
+		err = server.checkCanRehearseSafely(r.options, r.real, info)
 	}
 	if err != nil {
 		return "", err
 	}
 	if server.isRealServer {
 		return "", &ops.Error{
-			Message: options.URLSetting + " is on the server of " + ops.PrintableName(s.options.Name) + ", and dbbot does not rehearse with rows there.",
+			Message: options.URLSetting + " is on the server of " + ops.PrintableName(r.options.Name) + ", and dbbot does not rehearse with rows there.",
 			Hint:    "Set migrations.rehearsal_url to another server.",
 		}
 	}
@@ -148,8 +148,8 @@ func (s *rehearsalRun) findServerForRows(ctx context.Context) (ops.Secret, error
 }
 
 // connectToCopy opens the sessions for the files and for checks of the size. It refuses a copy that is the real database after all.
-func (s *rehearsalRun) connectToCopy(ctx context.Context, copied scratchdb.Copy) (scratch *scratchDatabase, err error) {
-	options := s.options.scratchServerOptions(s.applicationName())
+func (r *rehearsalRun) connectToCopy(ctx context.Context, copied scratchdb.Copy) (scratch *scratchDatabase, err error) {
+	options := r.options.scratchServerOptions(r.applicationName())
 	options.URL, options.Settings = copied.URL, map[string]string{"statement_timeout": milliseconds(readTimeout)}
 	scratch = &scratchDatabase{connectOptions: options}
 	scratch.adminConn, err = connect.Open(ctx, options)
@@ -161,37 +161,37 @@ func (s *rehearsalRun) connectToCopy(ctx context.Context, copied scratchdb.Copy)
 			connect.Close(scratch.adminConn)
 		}
 	}()
-	s.scratchServer = &scratchServer{connectOptions: options, adminConn: scratch.adminConn}
-	info, err := s.scratchServer.readInfo(ctx, s.real)
-	if err == nil && s.scratchServer.isRealServer {
+	r.scratchServer = &scratchServer{connectOptions: options, adminConn: scratch.adminConn}
+	info, err := r.scratchServer.readInfo(ctx, r.real)
+	if err == nil && r.scratchServer.isRealServer {
 		err = &ops.Error{Message: "The copy is on the real server.", Hint: "Set migrations.rehearsal_url to another server."}
 	}
 	if err != nil {
 		return nil, err
 	}
-	scratch.name, s.scratchServer.templateDatabase = info.database, info.database
-	s.rehearsal.updateTrace(func(t *Trace) {
-		t.Server, t.HasRows, t.Version, t.RowsAt = s.scratchServer.describe(), true, s.scratchServer.version, copied.Origin.At
+	scratch.name, r.scratchServer.templateDatabase = info.database, info.database
+	r.rehearsal.updateTrace(func(t *Trace) {
+		t.Server, t.HasRows, t.Version, t.RowsAt = r.scratchServer.describe(), true, r.scratchServer.version, copied.Origin.At
 	})
-	s.conn, err = s.openSession(ctx, scratch)
+	r.conn, err = r.openSession(ctx, scratch)
 	if err == nil {
-		err = dropExternalObjects(ctx, s.conn, &s.missing)
+		err = dropExternalObjects(ctx, r.conn, &r.missing)
 	}
 	return scratch, err
 }
 
 // runEarlierSteps runs the migrations that the real database has and the copy lacks.
-func (s *rehearsalRun) runEarlierSteps(ctx context.Context, steps []lint.ParsedStep) error {
+func (r *rehearsalRun) runEarlierSteps(ctx context.Context, steps []lint.ParsedStep) error {
 	if len(steps) == 0 {
 		return nil
 	}
-	tracer, err := newLockTracer(ctx, s.conn, true)
+	tracer, err := newLockTracer(ctx, r.conn, true)
 	if err != nil {
 		return err
 	}
 	var trace Trace
 	runner := &fileRunner{
-		lockTracer: tracer, updateTrace: func(change func(*Trace)) { change(&trace) }, missingExtensions: s.missing.extensions, settingsSQL: s.settingsSQL(),
+		lockTracer: tracer, updateTrace: func(change func(*Trace)) { change(&trace) }, missingExtensions: r.missing.extensions, settingsSQL: r.settingsSQL(),
 	}
 	if err := runner.runSteps(ctx, steps); err != nil {
 		return err

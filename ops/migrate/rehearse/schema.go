@@ -74,36 +74,36 @@ type missingObjects struct {
 	unnamed    int      // number of further objects
 }
 
-func (l *missingObjects) addObject(description string) {
-	if len(l.others) == maxNamedMissing {
-		l.unnamed++
+func (m *missingObjects) addObject(description string) {
+	if len(m.others) == maxNamedMissing {
+		m.unnamed++
 		return
 	}
-	l.others = append(l.others, description)
+	m.others = append(m.others, description)
 }
 
-func (l *missingObjects) describe() (descriptions []string) {
-	for _, e := range l.extensions {
+func (m *missingObjects) describe() (descriptions []string) {
+	for _, e := range m.extensions {
 		descriptions = append(descriptions, "the extension "+ops.PrintableName(e))
 	}
-	descriptions = append(descriptions, l.others...)
-	if l.unnamed > 0 {
-		descriptions = append(descriptions, ops.FormatCount(l.unnamed, "other object"))
+	descriptions = append(descriptions, m.others...)
+	if m.unnamed > 0 {
+		descriptions = append(descriptions, ops.FormatCount(m.unnamed, "other object"))
 	}
 	return descriptions
 }
 
 // restoreSchema restores the schema into the scratch database, object by object. It adds objects that cannot be created
 // there to s.missing, and continues.
-func (s *rehearsalRun) restoreSchema(ctx context.Context, scratch *scratchDatabase, schema []byte) error {
-	programs, err := pgtools.FindProgramsOrNewer(s.real.version / 10000)
+func (r *rehearsalRun) restoreSchema(ctx context.Context, scratch *scratchDatabase, schema []byte) error {
+	programs, err := pgtools.FindProgramsOrNewer(r.real.version / 10000)
 	if err != nil {
 		return err
 	}
-	log := restoreLog{missing: &s.missing}
+	log := restoreLog{missing: &r.missing}
 	err = pgtools.Run(ctx, pgtools.Command{
-		Path: programs.RestorePath, URL: s.scratchServer.connectOptions.URL, Database: scratch.name, ApplicationName: s.applicationName(),
-		Stdin: bytes.NewReader(schema), OnStderrLine: log.parseLine, OmitSettings: !connect.AcceptsStartupSettings(s.conn),
+		Path: programs.RestorePath, URL: r.scratchServer.connectOptions.URL, Database: scratch.name, ApplicationName: r.applicationName(),
+		Stdin: bytes.NewReader(schema), OnStderrLine: log.parseLine, OmitSettings: !connect.AcceptsStartupSettings(r.conn),
 		Args: []string{"--no-owner", "--no-privileges"},
 		SessionOptions: []string{
 			pgtools.FormatOption("synchronous_commit", "off"),
@@ -134,22 +134,22 @@ var (
 
 const commandPrefix = "Command was: "
 
-func (l *restoreLog) parseLine(text string) {
-	l.errorsIgnored = l.errorsIgnored || strings.Contains(text, "errors ignored on restore")
+func (r *restoreLog) parseLine(text string) {
+	r.errorsIgnored = r.errorsIgnored || strings.Contains(text, "errors ignored on restore")
 	if m := restoreError.FindStringSubmatch(text); m != nil {
-		l.error = m[1]
+		r.error = m[1]
 	}
 	command, isCommand := strings.CutPrefix(text, commandPrefix)
-	if !isCommand || l.error == "" || harmlessCommand.MatchString(command) {
+	if !isCommand || r.error == "" || harmlessCommand.MatchString(command) {
 		return
 	}
 	if m := createExtension.FindStringSubmatch(command); m != nil {
-		l.missing.extensions = append(l.missing.extensions, strings.Trim(m[1], `"`))
+		r.missing.extensions = append(r.missing.extensions, strings.Trim(m[1], `"`))
 	} else {
-		reason := ops.Printable(ops.Redact(l.error), 2*maxCommandRunes)
-		l.missing.addObject(ops.Printable(script.Redact(command), maxCommandRunes) + " (" + reason + ")")
+		reason := ops.Printable(ops.Redact(r.error), 2*maxCommandRunes)
+		r.missing.addObject(ops.Printable(script.Redact(command), maxCommandRunes) + " (" + reason + ")")
 	}
-	l.error = ""
+	r.error = ""
 }
 
 // refreshMaterialisedViews refreshes the materialised views, which cannot be read after a restore without rows. It

@@ -55,7 +55,7 @@ func (s *scratchDatabase) lockAndCreate(ctx context.Context, o Options, realLoca
 		return err
 	}
 	name := connect.QuoteIdent(s.name)
-	_, err = s.adminConn.Exec(ctx, "COMMENT ON DATABASE "+name+" IS "+connect.QuoteLiteral(databaseComment(o, now))+
+	_, err = s.adminConn.Exec(ctx, "COMMENT ON DATABASE "+name+" IS "+ops.QuoteLiteral(databaseComment(o, now))+
 		"; REVOKE ALL ON DATABASE "+name+" FROM PUBLIC", pgx.QueryExecModeSimpleProtocol)
 	return err
 }
@@ -155,18 +155,18 @@ const canActBeyondSQL = `(rolsuper OR EXISTS (SELECT FROM pg_roles strong WHERE 
 // switchToRealRoleIfPossible lets the role of the real migrations work in the scratch database if another role has created that. If
 // this is impossible, or if the real role can act outside of a scratch database, the files run as the role that created
 // it.
-func (s *rehearsalRun) switchToRealRoleIfPossible(ctx context.Context, scratch *scratchDatabase) {
-	creator := s.scratchServer.adminConn.Config().User
-	s.usesOtherRole = s.scratchServer.isRealServer && creator != s.real.role
-	if !s.usesOtherRole || s.real.canActBeyond || s.scratchServer.templateDatabase != "" {
+func (r *rehearsalRun) switchToRealRoleIfPossible(ctx context.Context, scratch *scratchDatabase) {
+	creator := r.scratchServer.adminConn.Config().User
+	r.usesOtherRole = r.scratchServer.isRealServer && creator != r.real.role
+	if !r.usesOtherRole || r.real.canActBeyond || r.scratchServer.templateDatabase != "" {
 		return
 	}
-	role := connect.QuoteIdent(s.real.role)
-	_, err := s.scratchServer.adminConn.Exec(ctx, "GRANT ALL ON DATABASE "+connect.QuoteIdent(scratch.name)+" TO "+role)
+	role := connect.QuoteIdent(r.real.role)
+	_, err := r.scratchServer.adminConn.Exec(ctx, "GRANT ALL ON DATABASE "+connect.QuoteIdent(scratch.name)+" TO "+role)
 	if err != nil {
 		return
 	}
-	conn, err := connect.Open(ctx, withDatabase(s.scratchServer.connectOptions, scratch.name))
+	conn, err := connect.Open(ctx, withDatabase(r.scratchServer.connectOptions, scratch.name))
 	if err != nil {
 		return
 	}
@@ -174,26 +174,26 @@ func (s *rehearsalRun) switchToRealRoleIfPossible(ctx context.Context, scratch *
 	if _, err := conn.Exec(ctx, "GRANT ALL ON SCHEMA public TO "+role+" WITH GRANT OPTION"); err != nil {
 		return
 	}
-	realRoleOptions := withDatabase(s.options.realServerOptions(s.applicationName()), scratch.name)
+	realRoleOptions := withDatabase(r.options.realServerOptions(r.applicationName()), scratch.name)
 	realRoleConn, err := connect.Open(ctx, realRoleOptions)
 	if err != nil {
 		return
 	}
 	connect.Close(realRoleConn)
-	s.scratchServer.connectOptions = realRoleOptions
-	s.usesOtherRole = false
+	r.scratchServer.connectOptions = realRoleOptions
+	r.usesOtherRole = false
 }
 
 // copyOwnersAndPrivileges gives the objects of the scratch database the owners and privileges of the real one, as far as this role
 // may. isComplete is true if all of them could be given.
-func (s *rehearsalRun) copyOwnersAndPrivileges(ctx context.Context, c *pgx.Conn) (isComplete bool, err error) {
-	rows, _ := s.real.Query(ctx, rightsSQL, s.real.role)
+func (r *rehearsalRun) copyOwnersAndPrivileges(ctx context.Context, c *pgx.Conn) (isComplete bool, err error) {
+	rows, _ := r.real.Query(ctx, rightsSQL, r.real.role)
 	commands, err := pgx.CollectRows(rows, pgx.RowTo[string])
 	if err != nil || len(commands) == 0 {
 		return err == nil, err
 	}
 	for i, command := range commands {
-		commands[i] = connect.QuoteLiteral(command)
+		commands[i] = ops.QuoteLiteral(command)
 	}
 	const failureCountSetting = "dbbot.failed"
 	_, err = c.Exec(ctx, `DO $dbbot$ DECLARE command text; failed int := 0; BEGIN
@@ -214,13 +214,13 @@ func (s *rehearsalRun) copyOwnersAndPrivileges(ctx context.Context, c *pgx.Conn)
 // OrphanedDatabase is a scratch database whose process has ended.
 type OrphanedDatabase scratchdb.OrphanedDatabase
 
-func (l OrphanedDatabase) String() string {
-	text := l.Name
-	if purpose, _, ok := strings.Cut(l.Comment, ". It may be dropped"); ok {
+func (o OrphanedDatabase) String() string {
+	text := o.Name
+	if purpose, _, ok := strings.Cut(o.Comment, ". It may be dropped"); ok {
 		text += " (" + purpose + ")"
 	}
-	if l.Sessions > 0 {
-		text += ", used by " + ops.FormatCount(l.Sessions, "session")
+	if o.Sessions > 0 {
+		text += ", used by " + ops.FormatCount(o.Sessions, "session")
 	}
 	return text
 }

@@ -95,12 +95,12 @@ type serverInfo struct {
 }
 
 // readInfo reads the properties of the server, and whether it is the real one.
-func (p *scratchServer) readInfo(ctx context.Context, r *realDatabase) (info serverInfo, err error) {
-	err = p.adminConn.QueryRow(ctx, `SELECT rolcreatedb OR rolsuper, `+canActBeyondSQL+`,
+func (s *scratchServer) readInfo(ctx context.Context, r *realDatabase) (info serverInfo, err error) {
+	err = s.adminConn.QueryRow(ctx, `SELECT rolcreatedb OR rolsuper, `+canActBeyondSQL+`,
 		pg_is_in_recovery(), current_setting('server_version_num')::int, current_database()::text, pg_database_size(current_database())
-		FROM pg_roles me WHERE rolname = current_user`).Scan(&info.canCreateDatabases, &info.canActBeyond, &info.isReplica, &p.version, &info.database, &info.bytes)
+		FROM pg_roles me WHERE rolname = current_user`).Scan(&info.canCreateDatabases, &info.canActBeyond, &info.isReplica, &s.version, &info.database, &info.bytes)
 	if err == nil {
-		p.isRealServer, err = r.isSameServer(ctx, p.adminConn)
+		s.isRealServer, err = r.isSameServer(ctx, s.adminConn)
 	}
 	if err != nil {
 		err = serverReadError(err)
@@ -109,39 +109,39 @@ func (p *scratchServer) readInfo(ctx context.Context, r *realDatabase) (info ser
 }
 
 // checkSafetyAndChooseTemplate checks that rehearsals are safe on the server, and decides whether its database can be copied.
-func (p *scratchServer) checkSafetyAndChooseTemplate(ctx context.Context, o Options, r *realDatabase) error {
-	info, err := p.readInfo(ctx, r)
+func (s *scratchServer) checkSafetyAndChooseTemplate(ctx context.Context, o Options, r *realDatabase) error {
+	info, err := s.readInfo(ctx, r)
 	if err == nil {
-		err = p.checkCanRehearseSafely(o, r, info)
+		err = s.checkCanRehearseSafely(o, r, info)
 	}
 	if err != nil {
 		return err
 	}
-	if o.ScratchServerURL == "" || p.isRealServer {
+	if o.ScratchServerURL == "" || s.isRealServer {
 		return nil
 	}
-	schema, err := readSchemaAndClearSearchPath(ctx, p.adminConn)
+	schema, err := readSchemaAndClearSearchPath(ctx, s.adminConn)
 	switch {
 	case err != nil:
 		return serverReadError(err)
 	case schema.fingerprint(nil) != r.schema.fingerprint(nil): // not a branch of the real database, or an outdated one
 	case info.bytes > maxCopiedBytes:
-		p.noRowsReason = "its database is too large to copy each time"
+		s.noRowsReason = "its database is too large to copy each time"
 	default:
-		p.templateDatabase = info.database
-		return p.reconnectToOtherDatabaseOrSkipCopy(ctx)
+		s.templateDatabase = info.database
+		return s.reconnectToOtherDatabaseOrSkipCopy(ctx)
 	}
 	return nil
 }
 
 // checkCanRehearseSafely refuses a server on which a rehearsal could harm the real database, or cannot run.
-func (p *scratchServer) checkCanRehearseSafely(o Options, r *realDatabase, info serverInfo) error {
-	name, role := ops.PrintableName(o.Name), connect.QuoteIdent(p.adminConn.Config().User)
+func (s *scratchServer) checkCanRehearseSafely(o Options, r *realDatabase, info serverInfo) error {
+	name, role := ops.PrintableName(o.Name), connect.QuoteIdent(s.adminConn.Config().User)
 	const otherServerHint = "Set rehearsal_url to another server or a branch."
 	switch {
-	case p.isRealServer && o.ScratchServerURL != "" && info.database == r.database:
+	case s.isRealServer && o.ScratchServerURL != "" && info.database == r.database:
 		return &ops.Error{Message: "rehearsal_url is " + name + " itself.", Hint: otherServerHint}
-	case p.isRealServer && info.canActBeyond:
+	case s.isRealServer && info.canActBeyond:
 		return &ops.Error{
 			Message: "dbbot does not rehearse on the server of " + name + " as " + ops.PrintableName(role) +
 				", because this role can act outside a scratch database.",
@@ -184,27 +184,27 @@ func isLockHeld(ctx context.Context, c *pgx.Conn, key int64) (bool, error) {
 // reconnectToOtherDatabaseOrSkipCopy connects adminConn to another database, because nobody may be connected to a database that is copied.
 // If other clients use the database, dbbot does not copy it: PostgreSQL would wait for them for five seconds and then
 // refuse.
-func (p *scratchServer) reconnectToOtherDatabaseOrSkipCopy(ctx context.Context) error {
+func (s *scratchServer) reconnectToOtherDatabaseOrSkipCopy(ctx context.Context) error {
 	var hasOtherClients bool
-	err := p.adminConn.QueryRow(ctx, `SELECT EXISTS (SELECT FROM pg_stat_activity
-		WHERE datname = $1 AND pid <> pg_backend_pid() AND backend_type = 'client backend')`, p.templateDatabase).Scan(&hasOtherClients)
+	err := s.adminConn.QueryRow(ctx, `SELECT EXISTS (SELECT FROM pg_stat_activity
+		WHERE datname = $1 AND pid <> pg_backend_pid() AND backend_type = 'client backend')`, s.templateDatabase).Scan(&hasOtherClients)
 	switch {
 	case err != nil:
 		return err
 	case hasOtherClients:
-		p.templateDatabase, p.noRowsReason = "", templateInUse
+		s.templateDatabase, s.noRowsReason = "", templateInUse
 		return nil
 	}
 	for _, database := range []string{"postgres", "template1"} {
-		options := withDatabase(p.connectOptions, database)
+		options := withDatabase(s.connectOptions, database)
 		conn, err := connect.Open(ctx, options)
 		if err == nil {
-			connect.Close(p.adminConn)
-			p.adminConn, p.connectOptions = conn, options
+			connect.Close(s.adminConn)
+			s.adminConn, s.connectOptions = conn, options
 			return nil
 		}
 	}
-	p.templateDatabase, p.noRowsReason = "", "its server has no other database to connect to"
+	s.templateDatabase, s.noRowsReason = "", "its server has no other database to connect to"
 	return nil
 }
 

@@ -55,11 +55,11 @@ func newLockTracer(ctx context.Context, c *pgx.Conn, hasRows bool) (*lockTracer,
 
 // refreshFileNodes reads the file numbers again after changes that were not traced: those outside a transaction, or
 // rolled back.
-func (w *lockTracer) refreshFileNodes(ctx context.Context) error {
-	rows, _ := w.conn.Query(ctx, "SELECT oid, relfilenode FROM pg_catalog.pg_class WHERE oid >= $1", uint32(firstNormalOID))
+func (l *lockTracer) refreshFileNodes(ctx context.Context) error {
+	rows, _ := l.conn.Query(ctx, "SELECT oid, relfilenode FROM pg_catalog.pg_class WHERE oid >= $1", uint32(firstNormalOID))
 	var oid, fileNode uint32
 	_, err := pgx.ForEachRow(rows, []any{&oid, &fileNode}, func() error {
-		if r := w.relations[oid]; r != nil {
+		if r := l.relations[oid]; r != nil {
 			r.fileNode = fileNode
 		}
 		return nil
@@ -77,15 +77,15 @@ type relationState struct {
 
 // resetLocksAndScanCounts forgets the locks of the previous transaction, and reads how often each relation was scanned. PostgreSQL
 // continues these counters in the next transaction if the session has not published them yet.
-func (w *lockTracer) resetLocksAndScanCounts(ctx context.Context) error {
-	for _, r := range w.relations {
+func (l *lockTracer) resetLocksAndScanCounts(ctx context.Context) error {
+	for _, r := range l.relations {
 		r.lockModes, r.scans = nil, 0
 	}
-	rows, _ := w.conn.Query(ctx, "SELECT relid, seq_scan FROM pg_catalog.pg_stat_xact_user_tables WHERE seq_scan > 0")
+	rows, _ := l.conn.Query(ctx, "SELECT relid, seq_scan FROM pg_catalog.pg_stat_xact_user_tables WHERE seq_scan > 0")
 	var oid uint32
 	var scans int64
 	_, err := pgx.ForEachRow(rows, []any{&oid, &scans}, func() error {
-		if r := w.relations[oid]; r != nil {
+		if r := l.relations[oid]; r != nil {
 			r.scans = scans
 		}
 		return nil
@@ -95,9 +95,9 @@ func (w *lockTracer) resetLocksAndScanCounts(ctx context.Context) error {
 
 // traceLastStatement returns what the last successful statement has locked, rewritten and scanned. Call it before the
 // transaction ends. isTruncate says that new files are empty, so that nothing was rewritten or scanned.
-func (w *lockTracer) traceLastStatement(ctx context.Context, isTruncate bool) (lint.StatementTrace, error) {
-	trace := lint.StatementTrace{HadRows: w.hasRows, HeldModes: map[string]string{}}
-	states, err := w.readLockedRelations(ctx)
+func (l *lockTracer) traceLastStatement(ctx context.Context, isTruncate bool) (lint.StatementTrace, error) {
+	trace := lint.StatementTrace{HadRows: l.hasRows, HeldModes: map[string]string{}}
+	states, err := l.readLockedRelations(ctx)
 	if err != nil {
 		return trace, err
 	}
@@ -106,7 +106,7 @@ func (w *lockTracer) traceLastStatement(ctx context.Context, isTruncate bool) (l
 		strongestModes[s.oid] = lint.StrongestLockMode(s.lockModes)
 	}
 	for _, s := range states {
-		r := w.relations[s.oid]
+		r := l.relations[s.oid]
 		if r == nil {
 			continue // The plan has created this relation, so nobody else uses it.
 		}
@@ -127,8 +127,8 @@ func (w *lockTracer) traceLastStatement(ctx context.Context, isTruncate bool) (l
 	return trace, nil
 }
 
-func (w *lockTracer) readLockedRelations(ctx context.Context) ([]relationState, error) {
-	rows, _ := w.conn.Query(ctx, `SELECT l.relation, l.modes, coalesce(c.relfilenode, 0), coalesce(pg_catalog.pg_stat_get_xact_numscans(l.relation), 0)
+func (l *lockTracer) readLockedRelations(ctx context.Context) ([]relationState, error) {
+	rows, _ := l.conn.Query(ctx, `SELECT l.relation, l.modes, coalesce(c.relfilenode, 0), coalesce(pg_catalog.pg_stat_get_xact_numscans(l.relation), 0)
 		FROM (SELECT relation, array_agg(replace(mode, 'Lock', '')) AS modes FROM pg_catalog.pg_locks
 			WHERE locktype = 'relation' AND pid = pg_catalog.pg_backend_pid() AND granted AND relation >= $1
 			AND database = (SELECT oid FROM pg_catalog.pg_database WHERE datname = pg_catalog.current_database()) GROUP BY relation) l
@@ -144,16 +144,16 @@ func (w *lockTracer) readLockedRelations(ctx context.Context) ([]relationState, 
 }
 
 // detectStatementLock returns what the last statement did to the relation: its new lock, and whether it rewrote or scanned the relation.
-func (r *watchedRelation) detectStatementLock(s relationState, isTruncate bool) lint.Lock {
-	newModes := slices.DeleteFunc(slices.Clone(s.lockModes), func(mode string) bool { return slices.Contains(r.lockModes, mode) })
-	lock := lint.Lock{Relation: r.key, Mode: lint.StrongestLockMode(newModes)}
+func (w *watchedRelation) detectStatementLock(s relationState, isTruncate bool) lint.Lock {
+	newModes := slices.DeleteFunc(slices.Clone(s.lockModes), func(mode string) bool { return slices.Contains(w.lockModes, mode) })
+	lock := lint.Lock{Relation: w.key, Mode: lint.StrongestLockMode(newModes)}
 	if isTruncate {
 		return lock
 	}
-	hasNewFile := s.fileNode != r.fileNode && s.fileNode != 0
-	isSequence := r.kind == "S"
+	hasNewFile := s.fileNode != w.fileNode && s.fileNode != 0
+	isSequence := w.kind == "S"
 	lock.Rewrite = hasNewFile && !isSequence
-	lock.Scan = s.scans > r.scans && r.indexedTable == 0
+	lock.Scan = s.scans > w.scans && w.indexedTable == 0
 	if lock.Rewrite { // A rewrite needs the strongest lock, even if the transaction held that before.
 		lock.Mode = lint.StrongestLockMode(s.lockModes)
 	}

@@ -44,8 +44,8 @@ type workloadStatement struct {
 
 // startWorkload runs the application's most frequent reads and writes of the same tables until the caller calls stop. stop returns the longest
 // wait for each table. If nothing can run, reason is a sentence.
-func (s *rehearsalRun) startWorkload(ctx context.Context, scratch *scratchDatabase) (stop func() map[string]time.Duration, reason string) {
-	started, err := s.openWorkload(ctx, withDatabase(scratch.connectOptions, scratch.name))
+func (r *rehearsalRun) startWorkload(ctx context.Context, scratch *scratchDatabase) (stop func() map[string]time.Duration, reason string) {
+	started, err := r.openWorkload(ctx, withDatabase(scratch.connectOptions, scratch.name))
 	untilStopped, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	for _, w := range started {
@@ -73,16 +73,16 @@ const frequentStatementsSQL = `.pg_stat_statements WHERE dbid = (SELECT oid FROM
 	AND queryid IS NOT NULL ORDER BY calls DESC LIMIT 300`
 
 // openWorkload opens a session for the most frequent read and the most frequent write that work in the copy, for each table that the files name.
-func (s *rehearsalRun) openWorkload(ctx context.Context, copyOptions connect.Options) (chosen []*workloadStatement, err error) {
+func (r *rehearsalRun) openWorkload(ctx context.Context, copyOptions connect.Options) (chosen []*workloadStatement, err error) {
 	var extensionSchema string
-	err = s.real.QueryRow(ctx, `SELECT quote_ident(nspname) FROM pg_catalog.pg_extension JOIN pg_catalog.pg_namespace n ON n.oid = extnamespace
+	err = r.real.QueryRow(ctx, `SELECT quote_ident(nspname) FROM pg_catalog.pg_extension JOIN pg_catalog.pg_namespace n ON n.oid = extnamespace
 		WHERE extname = 'pg_stat_statements'`).Scan(&extensionSchema)
 	if err != nil {
 		return nil, err
 	}
-	rows, _ := s.real.Query(ctx, "SELECT query FROM "+extensionSchema+frequentStatementsSQL) // CollectRows has the error
+	rows, _ := r.real.Query(ctx, "SELECT query FROM "+extensionSchema+frequentStatementsSQL) // CollectRows has the error
 	queries, err := pgx.CollectRows(rows, pgx.RowTo[string])
-	used, attempts := lint.MentionedNames(s.steps), 0
+	used, attempts := lint.MentionedNames(r.steps), 0
 	for _, query := range queries {
 		tree, parseErr := pg.Parse(query)
 		if parseErr != nil || len(tree.GetStmts()) != 1 {
@@ -101,7 +101,7 @@ func (s *rehearsalRun) openWorkload(ctx context.Context, copyOptions connect.Opt
 				continue
 			}
 			attempts++
-			sql, sqlErr := s.fillParameters(ctx, query, n, sqltree.TableSQL(name.Schema, name.Name))
+			sql, sqlErr := r.fillParameters(ctx, query, n, sqltree.TableSQL(name.Schema, name.Name))
 			w := &workloadStatement{table: name.Name, isWrite: isWrite, sql: sql}
 			if sqlErr == nil && w.open(ctx, copyOptions) == nil {
 				chosen = append(chosen, w)
@@ -115,14 +115,14 @@ var parameterPattern, offsetPattern = lazyregexp.New(`\$(\d+)`), lazyregexp.New(
 
 // fillParameters replaces each parameter with the value that its column has in a row of the copy. Other parameters, such as a LIMIT, get
 // the value 1, and an OFFSET gets 0.
-func (s *rehearsalRun) fillParameters(ctx context.Context, query string, n *pg.Node, table string) (sql string, err error) {
+func (r *rehearsalRun) fillParameters(ctx context.Context, query string, n *pg.Node, table string) (sql string, err error) {
 	columns := parameterColumns(n)
-	rows, _ := s.conn.Query(ctx, "SELECT key, value FROM (SELECT * FROM "+table+" LIMIT 1) t, pg_catalog.json_each_text(pg_catalog.row_to_json(t))")
+	rows, _ := r.conn.Query(ctx, "SELECT key, value FROM (SELECT * FROM "+table+" LIMIT 1) t, pg_catalog.json_each_text(pg_catalog.row_to_json(t))")
 	values, name, value := map[string]string{}, "", (*string)(nil)
 	_, err = pgx.ForEachRow(rows, []any{&name, &value}, func() error {
 		values[name] = "NULL"
 		if value != nil {
-			values[name] = connect.QuoteLiteral(*value)
+			values[name] = ops.QuoteLiteral(*value)
 		}
 		return nil
 	})

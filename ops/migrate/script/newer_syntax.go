@@ -62,12 +62,12 @@ func parseNewerSyntax(sql string) (n *pg_query.Node, needsVersion int) {
 	return nil, 0
 }
 
-func (r syntaxReplacement) replaceOutsideLiterals(sql string) string {
+func (s syntaxReplacement) replaceOutsideLiterals(sql string) string {
 	var b strings.Builder
 	written := 0
-	for _, match := range r.pattern.FindAllStringSubmatchIndex(maskLiterals(sql), -1) {
+	for _, match := range s.pattern.FindAllStringSubmatchIndex(maskLiterals(sql), -1) {
 		b.WriteString(sql[written:match[0]])
-		b.Write(r.pattern.ExpandString(nil, r.replacement, sql, match))
+		b.Write(s.pattern.ExpandString(nil, s.replacement, sql, match))
 		written = match[1]
 	}
 	return b.String() + sql[written:]

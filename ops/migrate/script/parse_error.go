@@ -61,7 +61,7 @@ type parseError struct {
 	offset  int // in bytes
 }
 
-func (e *parseError) Error() string { return e.message }
+func (p *parseError) Error() string { return p.message }
 
 // newParseError converts the parser's error about a part of the text. start is the offset of the part.
 func newParseError(err error, part string, start int) error {

@@ -47,7 +47,7 @@ type nestingLevel struct {
 	isCase         bool
 }
 
-func (l *nestingLevel) beginSibling() { l.deepest, l.depth = max(l.deepest, l.depth), l.joinDepth }
+func (n *nestingLevel) beginSibling() { n.deepest, n.depth = max(n.deepest, n.depth), n.joinDepth }
 
 // nextStatement returns the next statement. It returns false at the end of the text; the statement may then still contain comments.
 func (s *scanner) nextStatement() (scannedStatement, bool) {

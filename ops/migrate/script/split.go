@@ -99,42 +99,42 @@ type splitter struct {
 }
 
 // addStatement adds the statement between the end of the previous one and end.
-func (c *splitter) addStatement(end int, n *pg_query.Node) {
-	if end > 0 && end <= len(c.originalText) && strings.HasPrefix(c.originalText[end-1:], drizzleBreakpoint) {
+func (s *splitter) addStatement(end int, n *pg_query.Node) {
+	if end > 0 && end <= len(s.originalText) && strings.HasPrefix(s.originalText[end-1:], drizzleBreakpoint) {
 		end--
 	}
-	text := c.originalText[c.start:end]
+	text := s.originalText[s.start:end]
 	first := ops.FirstSQLTokenOffset(text)
-	s := Statement{Text: text, Offset: c.start, Line: c.line + strings.Count(text[:first], "\n"), Node: n, column: c.column}
-	if last := len(c.statements) - 1; last >= 0 && c.statements[last].Node == n { // another INSERT with the same node
-		s.Tag = c.statements[last].Tag
+	statement := Statement{Text: text, Offset: s.start, Line: s.line + strings.Count(text[:first], "\n"), Node: n, column: s.column}
+	if last := len(s.statements) - 1; last >= 0 && s.statements[last].Node == n { // another INSERT with the same node
+		statement.Tag = s.statements[last].Tag
 	} else {
-		s.Tag = commandTag(n)
-		s.ForbidsTransaction = forbidsTransaction(n)
-		s.block = parseDoBlock(s)
+		statement.Tag = commandTag(n)
+		statement.ForbidsTransaction = forbidsTransaction(n)
+		statement.block = parseDoBlock(statement)
 	}
-	c.statements = append(c.statements, s)
-	c.start = end
-	c.line += strings.Count(text, "\n")
+	s.statements = append(s.statements, statement)
+	s.start = end
+	s.line += strings.Count(text, "\n")
 	if last := strings.LastIndexByte(text, '\n'); last >= 0 {
-		c.column, text = 0, text[last+1:]
+		s.column, text = 0, text[last+1:]
 	}
-	c.column += utf8.RuneCountInString(text)
+	s.column += utf8.RuneCountInString(text)
 }
 
 // parseWholeText parses the whole text at once, and lets the parser find the ends of the statements.
-func (c *splitter) parseWholeText() error {
-	tree, err := pg_query.Parse(c.text)
+func (s *splitter) parseWholeText() error {
+	tree, err := pg_query.Parse(s.text)
 	if err != nil {
-		return newParseError(err, c.text, 0)
+		return newParseError(err, s.text, 0)
 	}
 	for i, raw := range tree.GetStmts() {
-		end := len(c.text)
+		end := len(s.text)
 		if i+1 < len(tree.GetStmts()) {
 			end = int(raw.GetStmtLocation()+raw.GetStmtLen()) + len(";")
 		}
 		dropOtherRows(raw.GetStmt())
-		c.addStatement(end, raw.GetStmt())
+		s.addStatement(end, raw.GetStmt())
 	}
 	return nil
 }
@@ -147,7 +147,7 @@ func dropOtherRows(n *pg_query.Node) {
 	}
 }
 
-func (c *splitter) parseEachStatement(statements []scannedStatement) error {
+func (s *splitter) parseEachStatement(statements []scannedStatement) error {
 	insertNodes := map[string]*pg_query.Node{} // keys are the results of insertTextWithoutRows
 	nodeCount := 0
 	for i, p := range statements {
@@ -156,23 +156,23 @@ func (c *splitter) parseEachStatement(statements []scannedStatement) error {
 		}
 		end := p.end
 		if onlyBlanksFollow(statements[i+1:]) {
-			end = len(c.text)
+			end = len(s.text)
 		}
-		key := insertTextWithoutRows(c.text, p)
+		key := insertTextWithoutRows(s.text, p)
 		n, needsVersion := insertNodes[key], 0
 		if n == nil {
 			nodeCount++
 			if nodeCount > maxTrees || p.words-p.otherRowWords > maxWords {
-				start := p.start + ops.FirstSQLTokenOffset(c.text[p.start:p.end])
+				start := p.start + ops.FirstSQLTokenOffset(s.text[p.start:p.end])
 				return &parseError{message: "the file is too long to analyse", offset: start}
 			}
-			withFirstRow := c.text[p.start:p.end]
+			withFirstRow := s.text[p.start:p.end]
 			if p.lastRowEnd > 0 {
-				withFirstRow = c.text[p.start:p.firstRowEnd] + c.text[p.lastRowEnd:p.end]
+				withFirstRow = s.text[p.start:p.firstRowEnd] + s.text[p.lastRowEnd:p.end]
 			}
 			var err error
 			n, err = parseSingleStatement(withFirstRow, p.start)
-			if err != nil && c.acceptsNewerSyntax {
+			if err != nil && s.acceptsNewerSyntax {
 				n, needsVersion = parseNewerSyntax(withFirstRow)
 			}
 			if n == nil {
@@ -182,8 +182,8 @@ func (c *splitter) parseEachStatement(statements []scannedStatement) error {
 		if key != "" {
 			insertNodes[key] = n
 		}
-		c.addStatement(end, n)
-		added := &c.statements[len(c.statements)-1]
+		s.addStatement(end, n)
+		added := &s.statements[len(s.statements)-1]
 		added.NeedsVersion = needsVersion
 		if needsVersion > 0 {
 			added.MovesPartitionRows = partitionMove.MatchString(maskLiterals(added.Text))

@@ -139,7 +139,7 @@ func (s Service) ReadFacts(ctx context.Context, database string, tableNames []st
 // RunSteps runs the steps of an approved plan, under the locks of dbbot and of the migration tool.
 func (s Service) RunSteps(
 	ctx context.Context, database string, r approval.Request, planned approval.DatabaseIdentity,
-	steps []apply.PreparedStep, progress apply.Progress,
+	steps []apply.PreparedStep, progress ops.Progress,
 ) (apply.Report, error) {
 	c, err := s.connectAndLock(ctx, database, r, planned, progress)
 	if err != nil {
@@ -151,7 +151,7 @@ func (s Service) RunSteps(
 
 // connectAndLock connects and takes the locks. It fails if the configuration now leads to another database than the planned one.
 func (s Service) connectAndLock(
-	ctx context.Context, database string, r approval.Request, planned approval.DatabaseIdentity, progress apply.Progress,
+	ctx context.Context, database string, r approval.Request, planned approval.DatabaseIdentity, progress ops.Progress,
 ) (*apply.Conn, error) {
 	c, err := apply.Open(ctx, s.ConnectionOptions(database, r))
 	if err != nil {
@@ -175,7 +175,7 @@ func (s Service) connectAndLock(
 
 // EditHistory calls edit under the same locks as a migration.
 func (s Service) EditHistory(
-	ctx context.Context, database string, r approval.Request, planned approval.DatabaseIdentity, progress apply.Progress,
+	ctx context.Context, database string, r approval.Request, planned approval.DatabaseIdentity, progress ops.Progress,
 	edit func(context.Context, apply.HistoryWriter) error,
 ) error {
 	c, err := s.connectAndLock(ctx, database, r, planned, progress)

@@ -202,48 +202,48 @@ func (b *Branch) ReadHistory(ctx context.Context) (restorepoint.History, error) 
 	return s.buildHistory(time.Now()), nil
 }
 
-func (s projectState) buildHistory(now time.Time) restorepoint.History {
-	branchName := rest.PrintableFirstLine(string(s.liveBranch.Name), maxNameLength)
-	p := restorepoint.History{
-		Service: "Neon", Plan: rest.PrintableFirstLine(string(s.project.Owner.Plan), maxNameLength),
-		Databases: s.databases, RetainsPresentState: true,
-		Scope: "the branch " + branchName + " of " + rest.PrintableFirstLine(string(s.project.Name), maxNameLength),
+func (p projectState) buildHistory(now time.Time) restorepoint.History {
+	branchName := rest.PrintableFirstLine(string(p.liveBranch.Name), maxNameLength)
+	history := restorepoint.History{
+		Service: "Neon", Plan: rest.PrintableFirstLine(string(p.project.Owner.Plan), maxNameLength),
+		Databases: p.databases, RetainsPresentState: true,
+		Scope: "the branch " + branchName + " of " + rest.PrintableFirstLine(string(p.project.Name), maxNameLength),
 	}
-	if window := time.Duration(s.project.HistorySeconds) * time.Second; window > 0 {
-		p.EarliestMoment, p.LatestMoment, p.NewPointKind = s.findEarliestMoment(now.Add(-window)), now, restorepoint.TimePoint
+	if window := time.Duration(p.project.HistorySeconds) * time.Second; window > 0 {
+		history.EarliestMoment, history.LatestMoment, history.NewPointKind = p.findEarliestMoment(now.Add(-window)), now, restorepoint.TimePoint
 	}
-	if s.liveBranch.ParentID == "" { // Neon takes snapshots only of root branches
-		p.NewPointKind = restorepoint.SnapshotPoint
+	if p.liveBranch.ParentID == "" { // Neon takes snapshots only of root branches
+		history.NewPointKind = restorepoint.SnapshotPoint
 	} else {
-		p.OutageWarning = "The database is unreachable for some seconds. Neon guarantees restores only for root branches, and " + branchName +
+		history.OutageWarning = "The database is unreachable for some seconds. Neon guarantees restores only for root branches, and " + branchName +
 			" is a child branch. If Neon refuses, nothing changes."
 	}
-	for _, snap := range s.snapshots {
-		if snap.SourceBranchID == s.liveBranch.ID || snap.SourceBranchID == "" || s.isRetainedBranch(snap.SourceBranchID) {
-			p.Points = append(p.Points, restorepoint.Point{
+	for _, snap := range p.snapshots {
+		if snap.SourceBranchID == p.liveBranch.ID || snap.SourceBranchID == "" || p.isRetainedBranch(snap.SourceBranchID) {
+			history.Points = append(history.Points, restorepoint.Point{
 				Name: string(snap.Name), At: snap.CreatedAt.Time, ExpiresAt: snap.ExpiresAt.Time, IsAutomatic: !snap.Manual,
 			})
 		}
 	}
 	hosts := map[rest.LenientText]string{}
-	for _, c := range slices.Backward(s.computes) { // so that the first compute of a branch remains
+	for _, c := range slices.Backward(p.computes) { // so that the first compute of a branch remains
 		hosts[c.BranchID] = string(c.Host)
 	}
-	for _, br := range s.branches {
+	for _, br := range p.branches {
 		if restorepoint.IsCopyName(string(br.Name)) {
-			p.Copies = append(p.Copies, restorepoint.Copy{
-				Name: string(br.Name), CreatedAt: br.CreatedAt.Time, NoDeleteReason: s.explainWhyNotDeletable(br), Host: hosts[br.ID],
+			history.Copies = append(history.Copies, restorepoint.Copy{
+				Name: string(br.Name), CreatedAt: br.CreatedAt.Time, NoDeleteReason: p.explainWhyNotDeletable(br), Host: hosts[br.ID],
 			})
 		}
 	}
-	slices.SortFunc(p.Points, func(a, b restorepoint.Point) int { return b.At.Compare(a.At) })
-	slices.SortFunc(p.Copies, func(a, b restorepoint.Copy) int { return b.CreatedAt.Compare(a.CreatedAt) })
-	return p
+	slices.SortFunc(history.Points, func(a, b restorepoint.Point) int { return b.At.Compare(a.At) })
+	slices.SortFunc(history.Copies, func(a, b restorepoint.Copy) int { return b.CreatedAt.Compare(a.CreatedAt) })
+	return history
 }
 
 // isRetainedBranch reports whether the branch with this id has data that a restore replaced.
-func (s projectState) isRetainedBranch(id rest.LenientText) bool {
-	return slices.ContainsFunc(s.branches, func(br branch) bool { return br.ID == id && br.isRetained() })
+func (p projectState) isRetainedBranch(id rest.LenientText) bool {
+	return slices.ContainsFunc(p.branches, func(br branch) bool { return br.ID == id && br.isRetained() })
 }
 
 func (b branch) isRetained() bool {
@@ -252,10 +252,10 @@ func (b branch) isRetained() bool {
 
 // findBranchWithMoment returns the branch whose history contains a moment. After a restore, the earlier history is in the branch that the restore
 // retained.
-func (s projectState) findBranchWithMoment(moment time.Time) branch {
-	holder := s.liveBranch
-	for _, br := range s.branches {
-		isEarlier := holder.ID == s.liveBranch.ID || br.CreatedAt.Before(holder.CreatedAt.Time)
+func (p projectState) findBranchWithMoment(moment time.Time) branch {
+	holder := p.liveBranch
+	for _, br := range p.branches {
+		isEarlier := holder.ID == p.liveBranch.ID || br.CreatedAt.Before(holder.CreatedAt.Time)
 		if br.isRetained() && moment.Before(br.CreatedAt.Time) && isEarlier {
 			holder = br
 		}
@@ -265,14 +265,14 @@ func (s projectState) findBranchWithMoment(moment time.Time) branch {
 
 // findEarliestMoment returns the first moment that can be restored. This is historyStart, or later: if a restore has replaced the live data and
 // the branch with the earlier data is gone, the history starts with that restore.
-func (s projectState) findEarliestMoment(historyStart time.Time) time.Time {
-	replacedAt := []time.Time{s.liveBranch.LastResetAt.Time}
-	if s.liveBranch.ParentID == "" {
-		replacedAt = append(replacedAt, s.liveBranch.CreatedAt.Time)
+func (p projectState) findEarliestMoment(historyStart time.Time) time.Time {
+	replacedAt := []time.Time{p.liveBranch.LastResetAt.Time}
+	if p.liveBranch.ParentID == "" {
+		replacedAt = append(replacedAt, p.liveBranch.CreatedAt.Time)
 	}
 	earliest := historyStart
 	for _, moment := range replacedAt {
-		if moment.After(earliest) && s.findBranchWithMoment(moment.Add(-time.Second)).ID == s.liveBranch.ID {
+		if moment.After(earliest) && p.findBranchWithMoment(moment.Add(-time.Second)).ID == p.liveBranch.ID {
 			earliest = moment
 		}
 	}
@@ -281,19 +281,19 @@ func (s projectState) findEarliestMoment(historyStart time.Time) time.Time {
 
 // explainWhyNotDeletable says which child branches prevent the deletion of br. A restore moves the children of the live branch to the retained
 // branch, and the live branch itself may become its child.
-func (s projectState) explainWhyNotDeletable(br branch) string {
-	for id, steps := s.liveBranch.ParentID, 0; id != "" && steps <= len(s.branches); steps++ {
+func (p projectState) explainWhyNotDeletable(br branch) string {
+	for id, steps := p.liveBranch.ParentID, 0; id != "" && steps <= len(p.branches); steps++ {
 		if id == br.ID {
 			return "the live branch is based on it. Neon stores the data that they share only once."
 		}
-		i := slices.IndexFunc(s.branches, func(other branch) bool { return other.ID == id })
+		i := slices.IndexFunc(p.branches, func(other branch) bool { return other.ID == id })
 		if i < 0 {
 			break
 		}
-		id = s.branches[i].ParentID
+		id = p.branches[i].ParentID
 	}
 	var names []string
-	for _, other := range s.branches {
+	for _, other := range p.branches {
 		if other.ParentID == br.ID {
 			names = append(names, rest.PrintableFirstLine(string(other.Name), maxNameLength))
 		}

@@ -247,30 +247,30 @@ type projectChangeRun struct {
 	hasLostAnswer     bool
 }
 
-func (r *projectChangeRun) request(ctx context.Context) (err error) {
-	r.earlierOperations, err = r.branch.listOperations(ctx)
+func (p *projectChangeRun) request(ctx context.Context) (err error) {
+	p.earlierOperations, err = p.branch.listOperations(ctx)
 	if err != nil {
-		return r.branch.explainNotFound(err)
+		return p.branch.explainNotFound(err)
 	}
-	err = r.branch.service.SendChangeAndDecode(ctx, r.change.method, r.change.path, r.change.query, r.change.body, &r.answer)
+	err = p.branch.service.SendChangeAndDecode(ctx, p.change.method, p.change.path, p.change.query, p.change.body, &p.answer)
 	refusal, isRefused := errors.AsType[*rest.Refusal](err)
 	if isRefused && strings.HasSuffix(refusal.Code, "BRANCHES_LIMIT_EXCEEDED") {
 		const hint = "Find and delete unused branches with /db branches."
 		return &ops.Error{Message: "The Neon plan does not allow more branches.", Hint: hint, Cause: err}
 	}
-	r.hasLostAnswer = errors.Is(err, rest.ErrAnswerLost)
-	r.isRequested = err == nil || r.hasLostAnswer
+	p.hasLostAnswer = errors.Is(err, rest.ErrAnswerLost)
+	p.isRequested = err == nil || p.hasLostAnswer
 	return err
 }
 
-func (r *projectChangeRun) checkProgress(ctx context.Context) (restorepoint.ChangeStatus, error) {
-	if !r.isRequested {
+func (p *projectChangeRun) checkProgress(ctx context.Context) (restorepoint.ChangeStatus, error) {
+	if !p.isRequested {
 		return restorepoint.ChangeNotSeen, nil
 	}
-	operations, err := r.branch.listOperations(ctx)
+	operations, err := p.branch.listOperations(ctx)
 	status := restorepoint.ChangeNotSeen
 	for _, o := range operations {
-		if !r.hasStarted(o) {
+		if !p.hasStarted(o) {
 			continue
 		}
 		switch o.Status {
@@ -284,17 +284,17 @@ func (r *projectChangeRun) checkProgress(ctx context.Context) (restorepoint.Chan
 	if err != nil || status == restorepoint.ChangeRunning {
 		return status, err
 	}
-	state, err := r.branch.readProject(ctx)
-	if err != nil || !r.change.isDone(state) {
+	state, err := p.branch.readProject(ctx)
+	if err != nil || !p.change.isDone(state) {
 		return status, err
 	}
 	return restorepoint.ChangeDone, nil
 }
 
 // hasStarted reports whether the request started this operation. If Neon's answer was lost, every new operation may belong to the request.
-func (r *projectChangeRun) hasStarted(o operation) bool {
+func (p *projectChangeRun) hasStarted(o operation) bool {
 	isSame := func(other operation) bool { return other.ID == o.ID }
-	return slices.ContainsFunc(r.answer.Operations, isSame) || r.hasLostAnswer && !slices.ContainsFunc(r.earlierOperations, isSame)
+	return slices.ContainsFunc(p.answer.Operations, isSame) || p.hasLostAnswer && !slices.ContainsFunc(p.earlierOperations, isSame)
 }
 
 // operation is one step of a change at Neon.

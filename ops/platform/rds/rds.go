@@ -120,14 +120,14 @@ func serverIndex(servers []server, id string) int {
 }
 
 // isSwappingNames reports whether a restore in place is exchanging the names of two servers.
-func (n serverState) isSwappingNames() bool { return n.isHalfRenamed || n.live.isLosingLiveName() }
+func (s serverState) isSwappingNames() bool { return s.isHalfRenamed || s.live.isLosingLiveName() }
 
 // liveName returns the name of the live server, even while a restore has taken the name from it.
-func (n serverState) liveName() string {
-	if n.isHalfRenamed {
-		return n.live.tagValue(liveNameTag)
+func (s serverState) liveName() string {
+	if s.isHalfRenamed {
+		return s.live.tagValue(liveNameTag)
 	}
-	return n.live.ID
+	return s.live.ID
 }
 
 func (s *Server) ReadHistory(ctx context.Context) (restorepoint.History, error) {
@@ -164,30 +164,30 @@ func (s *Server) ReadHistory(ctx context.Context) (restorepoint.History, error) 
 }
 
 // buildHistory returns the part of the result of ReadHistory that follows from n without further requests.
-func (n serverState) buildHistory() restorepoint.History {
+func (s serverState) buildHistory() restorepoint.History {
 	kind := "instance"
-	if n.live.IsCluster {
+	if s.live.IsCluster {
 		kind = "cluster"
 	}
 	past := restorepoint.History{
-		Service: "Amazon RDS", Scope: "the " + kind + " " + rest.PrintableFirstLine(n.liveName(), maxNameLength),
-		LatestMoment: n.live.LatestRestoreTime, RetainsPresentState: true, NewPointKind: restorepoint.SnapshotPoint,
+		Service: "Amazon RDS", Scope: "the " + kind + " " + rest.PrintableFirstLine(s.liveName(), maxNameLength),
+		LatestMoment: s.live.LatestRestoreTime, RetainsPresentState: true, NewPointKind: restorepoint.SnapshotPoint,
 		CopyCost: "The copy takes from ten minutes to hours, depending on its size. It costs as much as the live " + kind + " until it is deleted.",
 		OutageWarning: "Amazon restores into a new " + kind + ". This takes from ten minutes to hours, and the live one stays in use. Then both swap names, and " +
 			"the database is unreachable for about 20 minutes. Its address stays the same. Passwords changed since then are the old ones again. Data written before the swap stays only " +
 			"in the previous server. All databases on the server are restored, even those that dbbot does not know. Read replicas stay with the previous server.",
 	}
-	if n.live.HasIAMLogin { // https://docs.aws.amazon.com/AmazonRDS/latest/UserGuide/UsingWithRDS.IAMDBAuth.IAMPolicy.html
-		past.OutageWarning += " Applications with IAM login are then locked out: their policy names " + rest.PrintableFirstLine(n.live.ResourceID, maxNameLength) +
+	if s.live.HasIAMLogin { // https://docs.aws.amazon.com/AmazonRDS/latest/UserGuide/UsingWithRDS.IAMDBAuth.IAMPolicy.html
+		past.OutageWarning += " Applications with IAM login are then locked out: their policy names " + rest.PrintableFirstLine(s.live.ResourceID, maxNameLength) +
 			", and the " + kind + " gets another resource id. Allow dbuser:*/… in the policy before anyone approves this."
 	}
-	if n.live.MasterSecretARN != "" {
+	if s.live.MasterSecretARN != "" {
 		past.OutageWarning += " Secrets Manager stores the master password, but not for the restored " + kind + ". Turn that on again afterwards."
 	}
-	if n.live.RetentionDays > 0 {
+	if s.live.RetentionDays > 0 {
 		past.NewPointKind = restorepoint.TimePoint
 	}
-	for _, srv := range n.copies {
+	for _, srv := range s.copies {
 		hasNoInstance := srv.isAurora() && len(srv.Members) == 0
 		found := restorepoint.Copy{Name: srv.ID, CreatedAt: srv.createdAt(), IsBeingCreated: !srv.isReady() || hasNoInstance}
 		if len(srv.Hosts) > 0 && !found.IsBeingCreated {
@@ -198,9 +198,9 @@ func (n serverState) buildHistory() restorepoint.History {
 		}
 		past.Copies = append(past.Copies, found)
 	}
-	retainedName := n.live.tagValue(retainedNameTag)
-	if n.live.isLosingLiveName() && !past.HasCopy(retainedName) { // Amazon will rename it within minutes, and nothing can stop that
-		past.Copies = append([]restorepoint.Copy{{Name: retainedName, CreatedAt: n.live.createdAt()}}, past.Copies...)
+	retainedName := s.live.tagValue(retainedNameTag)
+	if s.live.isLosingLiveName() && !past.HasCopy(retainedName) { // Amazon will rename it within minutes, and nothing can stop that
+		past.Copies = append([]restorepoint.Copy{{Name: retainedName, CreatedAt: s.live.createdAt()}}, past.Copies...)
 	}
 	return past
 }

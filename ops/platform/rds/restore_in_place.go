@@ -219,15 +219,15 @@ func (s *Server) ResumeRestore(ctx context.Context) error {
 // left to do. The instance becomes public if the live one was. It also loses its name of a temporary copy, because dbbot and people may
 // delete those. This happens as late as possible, because a temporary copy must not be public, and because a new name restarts the
 // instance.
-func (n serverState) buildMemberSettingsForm(replacement server) url.Values {
-	if !n.live.isAurora() || len(n.live.Members) == 0 || len(replacement.Members) == 0 {
+func (s serverState) buildMemberSettingsForm(replacement server) url.Values {
+	if !s.live.isAurora() || len(s.live.Members) == 0 || len(replacement.Members) == 0 {
 		return nil
 	}
-	liveMember, nextMember := n.live.Members[0], replacement.Members[0]
+	liveMember, nextMember := s.live.Members[0], replacement.Members[0]
 	form := newActionForm("ModifyDBInstance", "DBInstanceIdentifier", nextMember.ID, "ApplyImmediately", "true",
 		"PubliclyAccessible", strconv.FormatBool(liveMember.IsPublic))
 	if restorepoint.IsCopyName(nextMember.ID) {
-		name := n.liveName() + strings.TrimPrefix(n.live.tagValue(retainedNameTag), "dbbot-kept")
+		name := s.liveName() + strings.TrimPrefix(s.live.tagValue(retainedNameTag), "dbbot-kept")
 		form.Set("NewDBInstanceIdentifier", strings.TrimRight(name[:min(len(name), maxNameLength)], "-"))
 	} else if liveMember.IsPublic == nextMember.IsPublic {
 		return nil
@@ -236,11 +236,11 @@ func (n serverState) buildMemberSettingsForm(replacement server) url.Values {
 }
 
 // buildTakeLiveNameForm returns the request that gives a server the live name, and the settings that only the live server has.
-func (n serverState) buildTakeLiveNameForm(replacementName string) url.Values {
-	form := buildRenameForm(n.live.IsCluster, replacementName, n.liveName())
-	form.Set("DeletionProtection", strconv.FormatBool(n.live.IsProtected))
-	if !n.live.IsCluster {
-		form.Set("PubliclyAccessible", strconv.FormatBool(n.live.IsPublic))
+func (s serverState) buildTakeLiveNameForm(replacementName string) url.Values {
+	form := buildRenameForm(s.live.IsCluster, replacementName, s.liveName())
+	form.Set("DeletionProtection", strconv.FormatBool(s.live.IsProtected))
+	if !s.live.IsCluster {
+		form.Set("PubliclyAccessible", strconv.FormatBool(s.live.IsPublic))
 	}
 	return form
 }

@@ -336,10 +336,10 @@ func (s *Service) explainRefusal(refusal *Refusal, cause error) error {
 // LenientText is a text in an answer. It stays empty if the answer has a value of another type.
 type LenientText string
 
-func (t *LenientText) UnmarshalJSON(b []byte) error {
+func (l *LenientText) UnmarshalJSON(b []byte) error {
 	var text string
 	if json.Unmarshal(b, &text) == nil {
-		*t = LenientText(text)
+		*l = LenientText(text)
 	}
 	return nil
 }
@@ -347,9 +347,9 @@ func (t *LenientText) UnmarshalJSON(b []byte) error {
 // UnixMillisTime is a time in milliseconds since 1970. It stays zero if the answer has no valid time.
 type UnixMillisTime struct{ time.Time }
 
-func (t *UnixMillisTime) UnmarshalJSON(b []byte) error {
+func (u *UnixMillisTime) UnmarshalJSON(b []byte) error {
 	if ms, err := strconv.ParseFloat(string(b), 64); err == nil && ms > 0 && ms < 1e14 {
-		t.Time = time.UnixMilli(int64(ms)).UTC()
+		u.Time = time.UnixMilli(int64(ms)).UTC()
 	}
 	return nil
 }
@@ -357,9 +357,9 @@ func (t *UnixMillisTime) UnmarshalJSON(b []byte) error {
 // RFC3339Time is a time in the format of RFC 3339. It stays zero if the answer has no valid time.
 type RFC3339Time struct{ time.Time }
 
-func (d *RFC3339Time) UnmarshalJSON(b []byte) error {
+func (r *RFC3339Time) UnmarshalJSON(b []byte) error {
 	if at, err := time.Parse(`"`+time.RFC3339+`"`, string(b)); err == nil {
-		d.Time = at.UTC()
+		r.Time = at.UTC()
 	}
 	return nil
 }

@@ -119,57 +119,57 @@ func IsCopyName(name string) bool {
 // IsTemporary reports whether the copy is for reading earlier data. All others keep data that a restore replaced.
 func (c Copy) IsTemporary() bool { return strings.HasPrefix(c.Name, temporaryPrefix) }
 
-func (p History) HasCopy(name string) bool {
-	return slices.ContainsFunc(p.Copies, func(c Copy) bool { return c.Name == name })
+func (h History) HasCopy(name string) bool {
+	return slices.ContainsFunc(h.Copies, func(c Copy) bool { return c.Name == name })
 }
 
-func (p History) IsCopyBeingCreated(name string) bool {
-	return slices.ContainsFunc(p.Copies, func(c Copy) bool { return c.Name == name && c.IsBeingCreated })
+func (h History) IsCopyBeingCreated(name string) bool {
+	return slices.ContainsFunc(h.Copies, func(c Copy) bool { return c.Name == name && c.IsBeingCreated })
 }
 
 // FindPoint returns the restore point with this name, or the copy with this name as a point.
-func (p History) FindPoint(name string) (point Point, ok bool) {
-	if i := slices.IndexFunc(p.Points, func(point Point) bool { return point.Name == name }); i >= 0 {
-		return p.Points[i], true
+func (h History) FindPoint(name string) (point Point, ok bool) {
+	if i := slices.IndexFunc(h.Points, func(point Point) bool { return point.Name == name }); i >= 0 {
+		return h.Points[i], true
 	}
-	if i := slices.IndexFunc(p.Copies, func(c Copy) bool { return c.Name == name }); i >= 0 {
-		return Point{Name: name, At: p.Copies[i].CreatedAt}, true
+	if i := slices.IndexFunc(h.Copies, func(c Copy) bool { return c.Name == name }); i >= 0 {
+		return Point{Name: name, At: h.Copies[i].CreatedAt}, true
 	}
 	return Point{}, false
 }
 
 // CanRestoreMoment reports whether the service keeps the history of this moment, so that no snapshot is necessary.
-func (p History) CanRestoreMoment(moment time.Time) bool {
-	return !p.EarliestMoment.IsZero() && !moment.Before(p.EarliestMoment)
+func (h History) CanRestoreMoment(moment time.Time) bool {
+	return !h.EarliestMoment.IsZero() && !moment.Before(h.EarliestMoment)
 }
 
 // minSafeWindow is the time from Friday evening to Monday morning. People who break something before a weekend find it afterwards.
 const minSafeWindow = 62 * time.Hour
 
 // Finding says whether the service keeps enough of the past.
-func (p History) Finding() ops.Finding {
-	f := ops.Finding{Title: "Backups of " + p.Service, Severity: ops.OK}
+func (h History) Finding() ops.Finding {
+	f := ops.Finding{Title: "Backups of " + h.Service, Severity: ops.OK}
 	plan := ""
-	if p.Plan != "" {
-		plan = " on the plan " + p.Plan
+	if h.Plan != "" {
+		plan = " on the plan " + h.Plan
 	}
-	window := p.LatestMoment.Sub(p.EarliestMoment)
+	window := h.LatestMoment.Sub(h.EarliestMoment)
 	switch {
-	case p.EarliestMoment.IsZero() && len(p.Points) == 0:
-		f.Severity, f.Summary = ops.Critical, p.Service+" keeps no backups of "+p.Scope+plan
-		f.Fix = "Turn on backups at " + p.Service + ", or let dbbot take them: set backup: {store: …} for the database."
+	case h.EarliestMoment.IsZero() && len(h.Points) == 0:
+		f.Severity, f.Summary = ops.Critical, h.Service+" keeps no backups of "+h.Scope+plan
+		f.Fix = "Turn on backups at " + h.Service + ", or let dbbot take them: set backup: {store: …} for the database."
 		f.Why = "Lost data cannot be recovered."
-	case p.NoCopyReason != "" && p.NoRestoreReason != "":
-		f.Severity, f.Summary = ops.Warning, p.Service+" keeps backups, but dbbot cannot restore them"+plan
-		f.Fix, f.Why = p.NoRestoreReason, "In an emergency, someone must first find out how to restore them."
-	case p.EarliestMoment.IsZero():
-		age := ops.Duration(time.Since(p.Points[0].At)).String()
-		f.Summary = p.Service + " keeps " + ops.FormatCount(len(p.Points), "backup") + ", the newest from " + age + " ago. No other moment can be restored"
+	case h.NoCopyReason != "" && h.NoRestoreReason != "":
+		f.Severity, f.Summary = ops.Warning, h.Service+" keeps backups, but dbbot cannot restore them"+plan
+		f.Fix, f.Why = h.NoRestoreReason, "In an emergency, someone must first find out how to restore them."
+	case h.EarliestMoment.IsZero():
+		age := ops.Duration(time.Since(h.Points[0].At)).String()
+		f.Summary = h.Service + " keeps " + ops.FormatCount(len(h.Points), "backup") + ", the newest from " + age + " ago. No other moment can be restored"
 	case window < minSafeWindow:
-		f.Severity, f.Summary = ops.Warning, p.Service+" can only restore the last "+ops.Duration(window).String()+", less than a weekend"
-		f.Fix, f.Why = "Set the backup retention at "+p.Service+" to at least 3 days.", "A problem from Friday evening may be found only on Monday."
+		f.Severity, f.Summary = ops.Warning, h.Service+" can only restore the last "+ops.Duration(window).String()+", less than a weekend"
+		f.Fix, f.Why = "Set the backup retention at "+h.Service+" to at least 3 days.", "A problem from Friday evening may be found only on Monday."
 	default:
-		f.Summary = p.Service + " can restore any moment of the last " + ops.Duration(window).String()
+		f.Summary = h.Service + " can restore any moment of the last " + ops.Duration(window).String()
 	}
 	return f
 }
@@ -214,9 +214,9 @@ const maxAttempts = 3
 
 // RunChange requests a change and waits for its end. If an earlier attempt has already started or finished the change, RunChange does not
 // request it again. The first status checks follow each other quickly, so that short changes end without delay.
-func (p WaitTimes) RunChange(ctx context.Context, report ProgressFunc, c Change) error {
-	run := changeRun{WaitTimes: p, Change: c, startedAt: time.Now()}
-	wait := min(p.CheckInterval, 250*time.Millisecond)
+func (w WaitTimes) RunChange(ctx context.Context, report ProgressFunc, c Change) error {
+	run := changeRun{WaitTimes: w, Change: c, startedAt: time.Now()}
+	wait := min(w.CheckInterval, 250*time.Millisecond)
 	for {
 		phase, isOver, err := run.advance(ctx)
 		if isOver {
@@ -229,7 +229,7 @@ func (p WaitTimes) RunChange(ctx context.Context, report ProgressFunc, c Change)
 			}
 			return c.NewUnclearError(c.Service+" received the request, but dbbot stopped waiting for the result.", context.Cause(ctx))
 		}
-		wait = min(2*wait, p.CheckInterval)
+		wait = min(2*wait, w.CheckInterval)
 	}
 }
 
@@ -244,61 +244,61 @@ type changeRun struct {
 
 // advance checks the status and requests the change if that is necessary. It returns the progress message, or whether the run is over, with
 // its result.
-func (r *changeRun) advance(ctx context.Context) (phase string, isOver bool, err error) {
-	status, err := r.CheckProgress(ctx)
-	if err != nil && r.requests == 0 {
+func (c *changeRun) advance(ctx context.Context) (phase string, isOver bool, err error) {
+	status, err := c.CheckProgress(ctx)
+	if err != nil && c.requests == 0 {
 		return "", true, err
 	}
-	elapsed := time.Since(r.startedAt)
+	elapsed := time.Since(c.startedAt)
 	if err == nil {
-		hasNotAppeared := status == ChangeNotSeen && time.Since(r.requestedAt) > r.AppearTimeout
+		hasNotAppeared := status == ChangeNotSeen && time.Since(c.requestedAt) > c.AppearTimeout
 		switch {
 		case status == ChangeDone:
 			return "", true, nil
 		case status == ChangeFailed:
-			return "", true, r.NewUnclearError(r.Service+" started but could not finish.", nil)
-		case status == ChangeNotSeen && r.requests == 0, hasNotAppeared && r.CanRepeat && r.requests < maxAttempts:
-			return r.request(ctx, elapsed)
+			return "", true, c.NewUnclearError(c.Service+" started but could not finish.", nil)
+		case status == ChangeNotSeen && c.requests == 0, hasNotAppeared && c.CanRepeat && c.requests < maxAttempts:
+			return c.request(ctx, elapsed)
 		case hasNotAppeared:
-			return "", true, r.notAppearedError()
+			return "", true, c.notAppearedError()
 		}
 	}
-	if elapsed > r.FinishTimeout {
-		return "", true, r.NewUnclearError(r.Service+" is still working on it.", err)
+	if elapsed > c.FinishTimeout {
+		return "", true, c.NewUnclearError(c.Service+" is still working on it.", err)
 	}
-	if status == ChangeRunning && elapsed > r.HangWarningDelay && r.HangWarningDelay > 0 {
-		return r.Phase + ". This takes unusually long. " + r.ConsoleHint, false, nil
+	if status == ChangeRunning && elapsed > c.HangWarningDelay && c.HangWarningDelay > 0 {
+		return c.Phase + ". This takes unusually long. " + c.ConsoleHint, false, nil
 	}
-	return r.Phase, false, nil
+	return c.Phase, false, nil
 }
 
 // request requests the change. Its results are those of advance.
-func (r *changeRun) request(ctx context.Context, elapsed time.Duration) (phase string, isOver bool, err error) {
-	err = r.RequestChange(ctx)
-	r.hasLostAnswer = errors.Is(err, rest.ErrAnswerLost)
-	if err == nil || r.hasLostAnswer {
-		r.requestedAt = time.Now()
-		r.requests++
-		return r.Phase, false, nil
+func (c *changeRun) request(ctx context.Context, elapsed time.Duration) (phase string, isOver bool, err error) {
+	err = c.RequestChange(ctx)
+	c.hasLostAnswer = errors.Is(err, rest.ErrAnswerLost)
+	if err == nil || c.hasLostAnswer {
+		c.requestedAt = time.Now()
+		c.requests++
+		return c.Phase, false, nil
 	}
-	if !isServiceBusy(err) && (r.IsBusy == nil || !r.IsBusy(err)) {
+	if !isServiceBusy(err) && (c.IsBusy == nil || !c.IsBusy(err)) {
 		return "", true, err
 	}
-	if elapsed > r.BusyTimeout {
-		return "", true, &ops.Error{Message: r.Service + " is busy with another change.", Hint: "Try again in half an hour.", Cause: err}
+	if elapsed > c.BusyTimeout {
+		return "", true, &ops.Error{Message: c.Service + " is busy with another change.", Hint: "Try again in half an hour.", Cause: err}
 	}
-	return "waiting for another change at " + r.Service, false, nil
+	return "waiting for another change at " + c.Service, false, nil
 }
 
 // notAppearedError explains that the service has accepted the request but shows no sign of the change.
-func (r *changeRun) notAppearedError() error {
-	if r.MayEndUnseen {
-		return r.NewUnclearError(r.Service+" accepted the request, but dbbot has not seen the "+r.ResultName+".", nil)
+func (c *changeRun) notAppearedError() error {
+	if c.MayEndUnseen {
+		return c.NewUnclearError(c.Service+" accepted the request, but dbbot has not seen the "+c.ResultName+".", nil)
 	}
-	if r.hasLostAnswer {
-		return &ops.Error{Message: r.Service + "'s answer was lost, and the " + r.ResultName + " does not exist.", Hint: "Request it again in a moment."}
+	if c.hasLostAnswer {
+		return &ops.Error{Message: c.Service + "'s answer was lost, and the " + c.ResultName + " does not exist.", Hint: "Request it again in a moment."}
 	}
-	return &ops.Error{Message: r.Service + " accepted the request, but the " + r.ResultName + " does not exist.", Hint: r.ConsoleHint}
+	return &ops.Error{Message: c.Service + " accepted the request, but the " + c.ResultName + " does not exist.", Hint: c.ConsoleHint}
 }
 
 func isServiceBusy(err error) bool {
@@ -312,7 +312,7 @@ func (c Change) NewUnclearError(message string, err error) error {
 }
 
 // WaitUntilStored waits until the service can restore the data of a moment. Services store the history every few minutes.
-func (p WaitTimes) WaitUntilStored(
+func (w WaitTimes) WaitUntilStored(
 	ctx context.Context, report ProgressFunc, service string, past History, moment time.Time, readPast func(context.Context) (History, error),
 ) error {
 	const timeFormat = "2006-01-02 15:04 UTC"
@@ -323,9 +323,9 @@ func (p WaitTimes) WaitUntilStored(
 		}
 	}
 	startedAt := time.Now()
-	for wait := min(p.CheckInterval, 250*time.Millisecond); past.LatestMoment.Before(moment); wait = min(2*wait, p.CheckInterval) {
+	for wait := min(w.CheckInterval, 250*time.Millisecond); past.LatestMoment.Before(moment); wait = min(2*wait, w.CheckInterval) {
 		report("waiting until " + service + " has stored the latest data (takes minutes)")
-		if time.Since(startedAt) > p.StoreTimeout {
+		if time.Since(startedAt) > w.StoreTimeout {
 			return &ops.Error{
 				Message: service + " has no stored data newer than " + past.LatestMoment.UTC().Format(timeFormat) + ".",
 				Hint:    "Try again later, or choose an earlier time.",

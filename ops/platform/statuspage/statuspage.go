@@ -66,17 +66,17 @@ func New(pages []string) *Reader {
 
 // ReadStatusesWithShortTimeout returns the status of each page, in the order of the configuration. It does not wait for slow pages: they are
 // unreadable in this result, and a later call gets their answer.
-func (w *Reader) ReadStatusesWithShortTimeout(ctx context.Context) []ProviderStatus {
+func (r *Reader) ReadStatusesWithShortTimeout(ctx context.Context) []ProviderStatus {
 	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
-	return w.ReadAllStatuses(ctx)
+	return r.ReadAllStatuses(ctx)
 }
 
 // ReadAllStatuses is like ReadStatusesWithShortTimeout, but waits for all pages until ctx ends.
-func (w *Reader) ReadAllStatuses(ctx context.Context) []ProviderStatus {
-	statuses := make([]ProviderStatus, len(w.pages))
+func (r *Reader) ReadAllStatuses(ctx context.Context) []ProviderStatus {
+	statuses := make([]ProviderStatus, len(r.pages))
 	var group sync.WaitGroup
-	for i, p := range w.pages {
+	for i, p := range r.pages {
 		group.Go(func() { statuses[i] = p.currentStatus(ctx) })
 	}
 	group.Wait()

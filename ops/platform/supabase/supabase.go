@@ -245,15 +245,15 @@ func (p *Project) FetchLog(ctx context.Context, since time.Time) (lines []logsou
 // logTime is a time in the log: microseconds since 1970, or a text. A text without a time zone is in UTC.
 type logTime struct{ time.Time }
 
-func (m *logTime) UnmarshalJSON(b []byte) error {
+func (l *logTime) UnmarshalJSON(b []byte) error {
 	var micros int64
 	var text string
 	if json.Unmarshal(b, &micros) == nil && micros > 0 {
-		m.Time = time.UnixMicro(micros).UTC()
+		l.Time = time.UnixMicro(micros).UTC()
 	} else if json.Unmarshal(b, &text) == nil {
 		for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05", time.DateTime} {
 			if at, err := time.Parse(layout, text); err == nil {
-				m.Time = at.UTC()
+				l.Time = at.UTC()
 				break
 			}
 		}

@@ -67,8 +67,8 @@ func (p *Project) SetWaitForMigrations(ctx context.Context, shouldWait bool) err
 type checkRun struct{ ID, CheckID, Status, Conclusion rest.LenientText }
 
 // isOpen returns true if the build cannot go live because of the run.
-func (r checkRun) isOpen() bool {
-	return r.Status != statusCompleted || !slices.Contains([]rest.LenientText{statusSucceeded, "neutral", "skipped"}, r.Conclusion)
+func (c checkRun) isOpen() bool {
+	return c.Status != statusCompleted || !slices.Contains([]rest.LenientText{statusSucceeded, "neutral", "skipped"}, c.Conclusion)
 }
 
 func (p *Project) listCheckRuns(ctx context.Context, deployment string) ([]checkRun, error) {
@@ -107,13 +107,13 @@ func (p *Project) readCheckStatus(ctx context.Context, deployment string) (statu
 	return status, err
 }
 
-func (s checkStatus) isWaitingForDbbot() bool {
-	return s.own.ID != "" && s.own.Status != statusCompleted
+func (c checkStatus) isWaitingForDbbot() bool {
+	return c.own.ID != "" && c.own.Status != statusCompleted
 }
 
 // needsPromotion returns true if Vercel does not wait for dbbot, so that the check cannot make the build live.
-func (s checkStatus) needsPromotion() bool {
-	return !s.isWaitingForDbbot() && s.own.isOpen() && s.own.Conclusion != conclusionCancelled && len(s.openChecks) == 0
+func (c checkStatus) needsPromotion() bool {
+	return !c.isWaitingForDbbot() && c.own.isOpen() && c.own.Conclusion != conclusionCancelled && len(c.openChecks) == 0
 }
 
 // BuildRelease is the state of a build that dbbot no longer holds back.

@@ -193,14 +193,14 @@ type variable struct {
 type environmentList []Environment
 
 // UnmarshalJSON never fails. The list stays empty if the value is neither.
-func (t *environmentList) UnmarshalJSON(b []byte) error {
+func (e *environmentList) UnmarshalJSON(b []byte) error {
 	var single Environment
 	if json.Unmarshal(b, &single) == nil && single != "" {
-		*t = environmentList{single}
+		*e = environmentList{single}
 		return nil
 	}
 	var list []Environment
 	_ = json.Unmarshal(b, &list)
-	*t = list
+	*e = list
 	return nil
 }

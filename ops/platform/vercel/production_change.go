@@ -144,11 +144,11 @@ func (p *Project) WaitForChange(ctx context.Context, m ProductionChange, report 
 	}
 }
 
-func (m ProductionChange) findStatus(current Production) ChangeStatus {
+func (p ProductionChange) findStatus(current Production) ChangeStatus {
 	last := current.LastChange
-	isNewer := last.At.After(m.PreviousChangeAt)
-	isLive := current.LiveDeployment == m.DeploymentID
-	if isNewer && last.Kind == m.Kind && last.To == m.DeploymentID { // last is this change
+	isNewer := last.At.After(p.PreviousChangeAt)
+	isLive := current.LiveDeployment == p.DeploymentID
+	if isNewer && last.Kind == p.Kind && last.To == p.DeploymentID { // last is this change
 		switch {
 		case last.Status == statusSucceeded, last.Status == "skipped" && isLive:
 			return ChangeDone
@@ -223,11 +223,11 @@ func (p *Project) explainFailedChange(ctx context.Context, project string, kind 
 // failedAlias is a domain. Vercel's API description has a text for it, and its command line expects an object with the text.
 type failedAlias string
 
-func (a *failedAlias) UnmarshalJSON(b []byte) error {
+func (f *failedAlias) UnmarshalJSON(b []byte) error {
 	var object struct{ Alias rest.LenientText }
 	var text rest.LenientText
 	_ = json.Unmarshal(b, &object) // one of the two forms fits
 	_ = json.Unmarshal(b, &text)
-	*a = failedAlias(cmp.Or(object.Alias, text))
+	*f = failedAlias(cmp.Or(object.Alias, text))
 	return nil
 }

@@ -78,7 +78,7 @@ type LastChange struct {
 }
 
 // IsRunning reports whether Vercel is still moving the domains.
-func (c LastChange) IsRunning() bool { return c.Status == "pending" || c.Status == "in-progress" }
+func (l LastChange) IsRunning() bool { return l.Status == "pending" || l.Status == "in-progress" }
 
 // HoldsPushesSinceRollback reports whether new pushes do not go live because of a rollback, until somebody promotes a deployment.
 func (p Production) HoldsPushesSinceRollback() bool {
@@ -122,7 +122,7 @@ const (
 	Blocked   BuildState = "BLOCKED"
 )
 
-func (s BuildState) IsBuilding() bool { return s == "QUEUED" || s == "INITIALIZING" || s == "BUILDING" }
+func (b BuildState) IsBuilding() bool { return b == "QUEUED" || b == "INITIALIZING" || b == "BUILDING" }
 
 // ShortName returns the short hash of the commit, or the deployment's id if there is no commit.
 func (d Deployment) ShortName() string {

@@ -39,16 +39,16 @@ type databaseServer struct {
 }
 
 // awaitReadSlot returns false if ctx ended first. Otherwise the caller must call releaseReadSlot afterwards.
-func (s *databaseServer) awaitReadSlot(ctx context.Context) bool {
+func (d *databaseServer) awaitReadSlot(ctx context.Context) bool {
 	select {
-	case s.readSlots <- struct{}{}:
+	case d.readSlots <- struct{}{}:
 		return true
 	case <-ctx.Done():
 		return false
 	}
 }
 
-func (s *databaseServer) releaseReadSlot() { <-s.readSlots }
+func (d *databaseServer) releaseReadSlot() { <-d.readSlots }
 
 type Database struct {
 	Reader *Conn // the connection that is kept

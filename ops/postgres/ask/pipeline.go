@@ -168,43 +168,43 @@ type preparedStatement struct{ name, text string }
 
 // beginPipelinePart begins the next part of the pipeline. After an error, the server skips the rest of a part and confirms none of its
 // statements.
-func (s *preparedStatements) beginPipelinePart() { s.unconfirmed = append(s.unconfirmed, nil) }
+func (p *preparedStatements) beginPipelinePart() { p.unconfirmed = append(p.unconfirmed, nil) }
 
 // sendStatement adds one statement to the current part. It prepares the statement if the session may have prepared statements.
-func (s *preparedStatements) sendStatement(p *pgconn.Pipeline, text string, args [][]byte) {
-	name, isPrepared := s.nameByText[text]
-	if !isPrepared && (!s.isDirect || len(s.nameByText) >= maxPreparedStatements) {
-		p.SendQueryParams(text, args, nil, nil, nil)
+func (p *preparedStatements) sendStatement(pipeline *pgconn.Pipeline, text string, args [][]byte) {
+	name, isPrepared := p.nameByText[text]
+	if !isPrepared && (!p.isDirect || len(p.nameByText) >= maxPreparedStatements) {
+		pipeline.SendQueryParams(text, args, nil, nil, nil)
 		return
 	}
 	if !isPrepared {
-		s.lastNumber++
-		name = fmt.Sprintf("dbbot_%d", s.lastNumber)
-		last := len(s.unconfirmed) - 1
-		s.unconfirmed[last] = append(s.unconfirmed[last], preparedStatement{name, text})
-		p.SendPrepare(name, text, nil)
+		p.lastNumber++
+		name = fmt.Sprintf("dbbot_%d", p.lastNumber)
+		last := len(p.unconfirmed) - 1
+		p.unconfirmed[last] = append(p.unconfirmed[last], preparedStatement{name, text})
+		pipeline.SendPrepare(name, text, nil)
 	}
-	p.SendQueryPrepared(name, args, nil, nil)
+	pipeline.SendQueryPrepared(name, args, nil, nil)
 }
 
 // markNextPrepared records that the server has prepared the next statement of the part that is being received.
-func (s *preparedStatements) markNextPrepared() {
-	confirmed := s.unconfirmed[0][0]
-	s.unconfirmed[0] = s.unconfirmed[0][1:]
-	s.nameByText[confirmed.text] = confirmed.name
+func (p *preparedStatements) markNextPrepared() {
+	confirmed := p.unconfirmed[0][0]
+	p.unconfirmed[0] = p.unconfirmed[0][1:]
+	p.nameByText[confirmed.text] = confirmed.name
 }
 
 // endPipelinePart ends the part that is being received.
-func (s *preparedStatements) endPipelinePart() { s.unconfirmed = s.unconfirmed[1:] }
+func (p *preparedStatements) endPipelinePart() { p.unconfirmed = p.unconfirmed[1:] }
 
 // detectDirectConn finds out from the answer of server.sql whether the server itself is connected. A pooler reports another
 // process id than the server.
-func (s *preparedStatements) detectDirectConn(conn *pgconn.PgConn, answer []byte) {
+func (p *preparedStatements) detectDirectConn(conn *pgconn.PgConn, answer []byte) {
 	var server struct{ Backend uint32 }
-	if s.isDirect || json.Unmarshal(answer, &server) != nil {
+	if p.isDirect || json.Unmarshal(answer, &server) != nil {
 		return
 	}
 	if server.Backend == conn.PID() {
-		s.isDirect, s.nameByText = true, map[string]string{}
+		p.isDirect, p.nameByText = true, map[string]string{}
 	}
 }

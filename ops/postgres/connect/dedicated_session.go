@@ -101,12 +101,12 @@ var dedicatedRoutes = dedicatedRouteCache{validUntil: map[serverRoute]time.Time{
 const dedicatedRouteTTL = time.Minute
 
 // requireDedicatedSession returns ErrPooled if the client does not keep its session.
-func (p *dedicatedRouteCache) requireDedicatedSession(ctx context.Context, conn *pgx.Conn) error {
+func (d *dedicatedRouteCache) requireDedicatedSession(ctx context.Context, conn *pgx.Conn) error {
 	route := routeOf(conn)
-	p.mu.Lock()
-	maps.DeleteFunc(p.validUntil, func(_ serverRoute, end time.Time) bool { return time.Now().After(end) })
-	_, isCached := p.validUntil[route]
-	p.mu.Unlock()
+	d.mu.Lock()
+	maps.DeleteFunc(d.validUntil, func(_ serverRoute, end time.Time) bool { return time.Now().After(end) })
+	_, isCached := d.validUntil[route]
+	d.mu.Unlock()
 	if isCached {
 		return nil
 	}
@@ -115,9 +115,9 @@ func (p *dedicatedRouteCache) requireDedicatedSession(ctx context.Context, conn 
 		err = ErrPooled
 	}
 	if err == nil {
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		p.validUntil[route] = time.Now().Add(dedicatedRouteTTL)
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		d.validUntil[route] = time.Now().Add(dedicatedRouteTTL)
 	}
 	return err
 }

@@ -84,32 +84,32 @@ type EndpointRecorder struct {
 }
 
 // RecordLookups makes config report its DNS lookups to g.
-func (g *EndpointRecorder) RecordLookups(config *pgconn.Config) {
-	g.hostByAddress = map[string]string{}
+func (e *EndpointRecorder) RecordLookups(config *pgconn.Config) {
+	e.hostByAddress = map[string]string{}
 	lookup := config.LookupFunc
 	config.LookupFunc = func(ctx context.Context, host string) ([]string, error) {
 		addresses, err := lookup(ctx, host)
-		g.mu.Lock()
-		defer g.mu.Unlock()
+		e.mu.Lock()
+		defer e.mu.Unlock()
 		for _, address := range addresses {
-			g.hostByAddress[address] = host
+			e.hostByAddress[address] = host
 		}
 		return addresses, err
 	}
 }
 
 // EndpointOf returns the server of a connection. If g does not know the address, the result is the zero Endpoint, which pins nothing.
-func (g *EndpointRecorder) EndpointOf(conn net.Conn) Endpoint {
+func (e *EndpointRecorder) EndpointOf(conn net.Conn) Endpoint {
 	remote, ok := conn.RemoteAddr().(*net.TCPAddr)
 	if !ok {
 		return Endpoint{}
 	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
+	e.mu.Lock()
+	defer e.mu.Unlock()
 	address := remote.IP.String()
-	host, known := g.hostByAddress[address]
+	host, known := e.hostByAddress[address]
 	if !known {
-		host = g.hostByAddress[net.JoinHostPort(address, strconv.Itoa(remote.Port))]
+		host = e.hostByAddress[net.JoinHostPort(address, strconv.Itoa(remote.Port))]
 	}
 	if host == "" {
 		return Endpoint{}
@@ -118,14 +118,14 @@ func (g *EndpointRecorder) EndpointOf(conn net.Conn) Endpoint {
 }
 
 // pinLookups makes the server's host name resolve only to its address. The zero Endpoint pins nothing.
-func (p Endpoint) pinLookups(config *pgconn.Config) {
-	if p.Address == "" {
+func (e Endpoint) pinLookups(config *pgconn.Config) {
+	if e.Address == "" {
 		return
 	}
 	lookup := config.LookupFunc
 	config.LookupFunc = func(ctx context.Context, host string) ([]string, error) {
-		if host == p.Host {
-			return []string{net.JoinHostPort(p.Address, strconv.Itoa(int(p.Port)))}, nil
+		if host == e.Host {
+			return []string{net.JoinHostPort(e.Address, strconv.Itoa(int(e.Port)))}, nil
 		}
 		return lookup(ctx, host)
 	}

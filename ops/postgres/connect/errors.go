@@ -279,8 +279,8 @@ type AddressFault struct {
 }
 
 // ErrorFor returns the fault as an error about a setting, such as "The url of orders".
-func (f *AddressFault) ErrorFor(setting string) *ops.Error {
-	return &ops.Error{Message: setting + " " + f.Problem + ".", Hint: f.Fix}
+func (a *AddressFault) ErrorFor(setting string) *ops.Error {
+	return &ops.Error{Message: setting + " " + a.Problem + ".", Hint: a.Fix}
 }
 
 // addressFormHint explains the form of an address.

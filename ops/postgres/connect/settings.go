@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/dbbot/dbbot/ops"
 )
 
 // ApplySettings applies the settings of the URL and of o to a session. Pools need it, and callers that run RESET ALL or DISCARD ALL,
@@ -31,8 +33,8 @@ type settingError struct {
 	cause error
 }
 
-func (e *settingError) Error() string { return "setting " + e.name + ": " + e.cause.Error() }
-func (e *settingError) Unwrap() error { return e.cause }
+func (s *settingError) Error() string { return "setting " + s.name + ": " + s.cause.Error() }
+func (s *settingError) Unwrap() error { return s.cause }
 
 func applySettings(ctx context.Context, conn *pgx.Conn, settings map[string]string) error {
 	if len(settings) == 0 {
@@ -67,7 +69,7 @@ func setConfigSQL(settings map[string]string, isLocal string) string {
 	var rows []string
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		isExtensionSetting := strings.Contains(name, ".")
-		rows = append(rows, fmt.Sprintf("(%s, %s, %t)", QuoteLiteral(name), QuoteLiteral(settings[name]), isExtensionSetting))
+		rows = append(rows, fmt.Sprintf("(%s, %s, %t)", ops.QuoteLiteral(name), ops.QuoteLiteral(settings[name]), isExtensionSetting))
 	}
 	if rows == nil {
 		return ""
@@ -149,12 +151,3 @@ func splitOptions(text string) (words []string) {
 }
 
 func QuoteIdent(name string) string { return pgx.Identifier{name}.Sanitize() }
-
-// QuoteLiteral quotes any text for SQL. The result does not depend on standard_conforming_strings.
-func QuoteLiteral(text string) string {
-	quoted := "'" + strings.ReplaceAll(text, "'", "''") + "'"
-	if strings.Contains(text, `\`) {
-		return "E" + strings.ReplaceAll(quoted, `\`, `\\`)
-	}
-	return quoted
-}

@@ -46,11 +46,11 @@ func unprivilegedUser() (serverUser, error) {
 	}
 }
 
-func (u serverUser) chown(path string) error {
-	if !u.switchUser {
+func (s serverUser) chown(path string) error {
+	if !s.switchUser {
 		return nil
 	}
-	return os.Chown(path, u.uid, u.gid)
+	return os.Chown(path, s.uid, s.gid)
 }
 
 // createLockedDirectory creates a directory that only owner may enter, and locks it. The kernel releases the lock when this process dies,

@@ -28,39 +28,39 @@ func newServerLog(copyTo io.Writer) *serverLog {
 }
 
 // Write always succeeds, so the server never waits for this process.
-func (l *serverLog) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+func (s *serverLog) Write(p []byte) (int, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	rest := p
 	for {
 		line, more, ended := bytes.Cut(rest, []byte{'\n'})
-		if len(l.partialLine) < maxLineBytes {
-			l.partialLine = append(l.partialLine, line[:min(len(line), maxLineBytes)]...)
+		if len(s.partialLine) < maxLineBytes {
+			s.partialLine = append(s.partialLine, line[:min(len(line), maxLineBytes)]...)
 		}
 		if !ended {
 			return len(p), nil
 		}
-		l.addLine(string(l.partialLine))
-		l.partialLine, rest = l.partialLine[:0], more
+		s.addLine(string(s.partialLine))
+		s.partialLine, rest = s.partialLine[:0], more
 	}
 }
 
-func (l *serverLog) addLine(line string) {
-	if !l.isReady && strings.Contains(line, readyLine) {
-		l.isReady = true
-		close(l.ready)
+func (s *serverLog) addLine(line string) {
+	if !s.isReady && strings.Contains(line, readyLine) {
+		s.isReady = true
+		close(s.ready)
 	}
-	if l.copyTo != nil {
-		_, _ = io.WriteString(l.copyTo, line+"\n") // a failure here must not stop the server
+	if s.copyTo != nil {
+		_, _ = io.WriteString(s.copyTo, line+"\n") // a failure here must not stop the server
 	}
-	l.lines = append(l.lines, line)
-	if len(l.lines) > maxKeptLines {
-		l.lines = l.lines[1:]
+	s.lines = append(s.lines, line)
+	if len(s.lines) > maxKeptLines {
+		s.lines = s.lines[1:]
 	}
 }
 
-func (l *serverLog) lastLines() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return strings.Join(l.lines, "\n")
+func (s *serverLog) lastLines() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return strings.Join(s.lines, "\n")
 }

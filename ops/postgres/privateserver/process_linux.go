@@ -9,10 +9,10 @@ import (
 
 // processAttributes returns the attributes of a child. If this process is root, the child gets another account. The child has its own
 // process group, so that Ctrl-C does not reach it. When this process dies, the kernel sends SIGINT to the child, which is a fast shutdown.
-func (u serverUser) processAttributes() *syscall.SysProcAttr {
+func (s serverUser) processAttributes() *syscall.SysProcAttr {
 	a := &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGINT}
-	if u.switchUser {
-		a.Credential = &syscall.Credential{Uid: uint32(u.uid), Gid: uint32(u.gid)} // #nosec G115: from the account file
+	if s.switchUser {
+		a.Credential = &syscall.Credential{Uid: uint32(s.uid), Gid: uint32(s.gid)} // #nosec G115: from the account file
 	}
 	return a
 }

@@ -41,6 +41,6 @@ func HasLivingOwner(ctx context.Context, o connect.Options, name string) (hasOwn
 		return false, err
 	}
 	defer connect.Close(conn)
-	err = conn.QueryRow(ctx, "SELECT NOT "+IsUnlockedSQL(connect.QuoteLiteral(name))).Scan(&hasOwner)
+	err = conn.QueryRow(ctx, "SELECT NOT "+IsUnlockedSQL(ops.QuoteLiteral(name))).Scan(&hasOwner)
 	return hasOwner, err
 }

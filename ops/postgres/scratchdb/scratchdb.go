@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgerrcode"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
@@ -21,7 +22,7 @@ const ownerLockClass = 0x64627363
 // OwnerLockSQL calls one of PostgreSQL's functions for advisory locks with the lock of a database. The owner must take the lock before it
 // creates the database.
 func OwnerLockSQL(function, name string) string {
-	return fmt.Sprintf("SELECT %s(%d, hashtext(%s))", function, ownerLockClass, connect.QuoteLiteral(name))
+	return fmt.Sprintf("SELECT %s(%d, hashtext(%s))", function, ownerLockClass, ops.QuoteLiteral(name))
 }
 
 // IsUnlockedSQL is the condition that nobody holds the lock. nameSQL is an expression for the name.
@@ -57,17 +58,17 @@ type Locale struct {
 
 // sql returns the options of CREATE DATABASE.
 func (l Locale) sql(major int) string {
-	sql := " ENCODING " + connect.QuoteLiteral(l.Encoding)
+	sql := " ENCODING " + ops.QuoteLiteral(l.Encoding)
 	switch {
 	case l.Provider == "libc" && major >= 15:
 		sql += " LOCALE_PROVIDER libc"
 	case l.Provider == "icu" && major >= 15:
-		sql += " LOCALE_PROVIDER icu ICU_LOCALE " + connect.QuoteLiteral(l.Locale)
+		sql += " LOCALE_PROVIDER icu ICU_LOCALE " + ops.QuoteLiteral(l.Locale)
 	case l.Provider == "builtin" && major >= 17:
-		sql += " LOCALE_PROVIDER builtin BUILTIN_LOCALE " + connect.QuoteLiteral(l.Locale)
+		sql += " LOCALE_PROVIDER builtin BUILTIN_LOCALE " + ops.QuoteLiteral(l.Locale)
 	}
 	if l.Collation != "" {
-		sql += " LC_COLLATE " + connect.QuoteLiteral(l.Collation) + " LC_CTYPE " + connect.QuoteLiteral(l.Ctype)
+		sql += " LC_COLLATE " + ops.QuoteLiteral(l.Collation) + " LC_CTYPE " + ops.QuoteLiteral(l.Ctype)
 	}
 	return sql
 }

@@ -90,11 +90,11 @@ func (m *MemoryStore) find(id approval.RequestID) (*approval.Request, error) {
 	return &m.requests[id-1], nil
 }
 
-func (s ButtonLocation) matches(p approval.ButtonPress) bool {
-	if s.Home != (ops.PersonID{}) {
-		return p.Who == s.Home && p.Channel == "" && p.MessageTimestamp == ""
+func (b ButtonLocation) matches(p approval.ButtonPress) bool {
+	if b.Home != (ops.PersonID{}) {
+		return p.Who == b.Home && p.Channel == "" && p.MessageTimestamp == ""
 	}
-	return p.Channel == s.Channel && p.MessageTimestamp == s.Message
+	return p.Channel == b.Channel && p.MessageTimestamp == b.Message
 }
 
 func matchesFilter(f approval.Filter, r approval.Request) bool {

@@ -53,42 +53,42 @@ type managedProxy struct {
 	closed      bool
 }
 
-func (d *managedProxy) acceptClients(listener net.Listener) {
+func (m *managedProxy) acceptClients(listener net.Listener) {
 	for {
 		client, err := listener.Accept()
 		if err != nil {
 			return
 		}
-		if !d.trackConnection(client) {
+		if !m.trackConnection(client) {
 			return
 		}
-		d.goroutines.Go(func() {
-			defer d.closeConnection(client)
-			_ = d.handleClient(client) // errors are normal, because one side has to end the connection
+		m.goroutines.Go(func() {
+			defer m.closeConnection(client)
+			_ = m.handleClient(client) // errors are normal, because one side has to end the connection
 		})
 	}
 }
 
 // trackConnection remembers a connection, so that the end of the test closes it. It returns false if the test has already ended.
-func (d *managedProxy) trackConnection(conn net.Conn) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.closed {
+func (m *managedProxy) trackConnection(conn net.Conn) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.closed {
 		_ = conn.Close()
 		return false
 	}
-	d.connections[conn] = true
+	m.connections[conn] = true
 	return true
 }
 
-func (d *managedProxy) closeConnection(conn net.Conn) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	delete(d.connections, conn)
+func (m *managedProxy) closeConnection(conn net.Conn) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	delete(m.connections, conn)
 	_ = conn.Close()
 }
 
-func (d *managedProxy) handleClient(client net.Conn) error {
+func (m *managedProxy) handleClient(client net.Conn) error {
 	for isEncrypted := false; ; {
 		request, err := pgproto3.NewBackend(client, client).ReceiveStartupMessage()
 		switch request := request.(type) {
@@ -96,12 +96,12 @@ func (d *managedProxy) handleClient(client net.Conn) error {
 			_, err = client.Write([]byte("N"))
 		case *pgproto3.SSLRequest:
 			_, err = client.Write([]byte("S"))
-			client, isEncrypted = tls.Server(client, &tls.Config{Certificates: []tls.Certificate{d.certificate}}), true
+			client, isEncrypted = tls.Server(client, &tls.Config{Certificates: []tls.Certificate{m.certificate}}), true
 		case *pgproto3.CancelRequest:
-			d.mu.Lock()
-			request.ProcessID = d.serverPIDs[request.ProcessID]
-			d.mu.Unlock()
-			return d.forwardToServer(client, request)
+			m.mu.Lock()
+			request.ProcessID = m.serverPIDs[request.ProcessID]
+			m.mu.Unlock()
+			return m.forwardToServer(client, request)
 		case *pgproto3.StartupMessage:
 			if !isEncrypted {
 				return sendMessage(client, &pgproto3.ErrorResponse{
@@ -110,7 +110,7 @@ func (d *managedProxy) handleClient(client net.Conn) error {
 				})
 			}
 			request.Parameters = forwardedParameters(request.Parameters)
-			return d.forwardToServer(client, request)
+			return m.forwardToServer(client, request)
 		}
 		if err != nil {
 			return err
@@ -127,16 +127,16 @@ func sendMessage(out io.Writer, message pgproto3.Message) error {
 }
 
 // forwardToServer connects a client with the server, and replaces the server's pid by an invented one.
-func (d *managedProxy) forwardToServer(client net.Conn, first pgproto3.Message) error {
-	server, err := net.Dial("tcp", d.serverAddress)
-	if err != nil || !d.trackConnection(server) {
+func (m *managedProxy) forwardToServer(client net.Conn, first pgproto3.Message) error {
+	server, err := net.Dial("tcp", m.serverAddress)
+	if err != nil || !m.trackConnection(server) {
 		return err
 	}
-	defer d.closeConnection(server)
+	defer m.closeConnection(server)
 	if err := sendMessage(server, first); err != nil {
 		return err
 	}
-	d.goroutines.Go(func() {
+	m.goroutines.Go(func() {
 		_, _ = io.Copy(server, client)
 		_ = server.Close()
 	})
@@ -148,9 +148,9 @@ func (d *managedProxy) forwardToServer(client net.Conn, first pgproto3.Message) 
 		}
 		if key, ok := message.(*pgproto3.BackendKeyData); ok {
 			inventedPID := rand.Uint32() >> 1 // pids are positive
-			d.mu.Lock()
-			d.serverPIDs[inventedPID], key.ProcessID = key.ProcessID, inventedPID
-			d.mu.Unlock()
+			m.mu.Lock()
+			m.serverPIDs[inventedPID], key.ProcessID = key.ProcessID, inventedPID
+			m.mu.Unlock()
 		}
 		if err := sendMessage(client, message); err != nil {
 			return err

@@ -16,31 +16,31 @@ type apiServer struct {
 }
 
 // InjectFaults makes later requests fail. Each fault happens once.
-func (g *apiServer) InjectFaults(faults ...InjectedFault) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.pendingFaults = append(g.pendingFaults, faults...)
+func (a *apiServer) InjectFaults(faults ...InjectedFault) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.pendingFaults = append(a.pendingFaults, faults...)
 }
 
 // CountRequests returns the number of requests with this HTTP method. For RDS, method is the name of an action, AnyChange or
 // AnyCreateOrDelete.
-func (g *apiServer) CountRequests(method string) int {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.requestCounts[method]
+func (a *apiServer) CountRequests(method string) int {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.requestCounts[method]
 }
 
 type operation = func(*http.Request) (status int, answer any)
 
 // serveRoutes answers a request with the operation for its route. refuse checks the request first and returns status 0 if it is valid.
 // newFault creates an error answer in the service's form.
-func (g *apiServer) serveRoutes(
+func (a *apiServer) serveRoutes(
 	w http.ResponseWriter, r *http.Request, newFault func(code, message string) any, refuse operation, routes map[string]operation,
 ) {
 	mux := http.NewServeMux()
 	for pattern, do := range routes {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
-			g.answerRequest(w, r, func() (int, any) {
+			a.answerRequest(w, r, func() (int, any) {
 				if status, answer := refuse(r); status != 0 {
 					return status, answer
 				}
@@ -52,12 +52,12 @@ func (g *apiServer) serveRoutes(
 }
 
 // answerRequest answers one request, unless a fault is injected for it.
-func (g *apiServer) answerRequest(
+func (a *apiServer) answerRequest(
 	w http.ResponseWriter, r *http.Request, operate func() (status int, answer any), newFault func(code, message string) any,
 ) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	fault := g.countRequest(r.Method)
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	fault := a.countRequest(r.Method)
 	status, answer := fault.Status, newFault("trouble", "The emulator was told to say this.")
 	if fault.Status == 0 {
 		status, answer = operate()
@@ -76,17 +76,17 @@ func (g *apiServer) answerRequest(
 }
 
 // countRequest counts a request under all its names, and returns the fault that is injected for one of them, if any.
-func (g *apiServer) countRequest(names ...string) (fault InjectedFault) {
-	if g.requestCounts == nil {
-		g.requestCounts = map[string]int{}
+func (a *apiServer) countRequest(names ...string) (fault InjectedFault) {
+	if a.requestCounts == nil {
+		a.requestCounts = map[string]int{}
 	}
 	for _, name := range names {
-		g.requestCounts[name]++
+		a.requestCounts[name]++
 	}
-	i := slices.IndexFunc(g.pendingFaults, func(f InjectedFault) bool { return slices.Contains(names, f.Method) })
+	i := slices.IndexFunc(a.pendingFaults, func(f InjectedFault) bool { return slices.Contains(names, f.Method) })
 	if i >= 0 {
-		fault = g.pendingFaults[i]
-		g.pendingFaults = slices.Delete(g.pendingFaults, i, i+1)
+		fault = a.pendingFaults[i]
+		a.pendingFaults = slices.Delete(a.pendingFaults, i, i+1)
 	}
 	return fault
 }

@@ -52,9 +52,9 @@ type neonBranch struct {
 }
 
 // resolveMoment returns the moment whose data the branch had at a given time. A restored branch has older data than its history says.
-func (b *neonBranch) resolveMoment(moment time.Time) time.Time {
-	if !b.dataMoment.IsZero() && moment.After(b.dataMoment) {
-		return b.dataMoment
+func (n *neonBranch) resolveMoment(moment time.Time) time.Time {
+	if !n.dataMoment.IsZero() && moment.After(n.dataMoment) {
+		return n.dataMoment
 	}
 	return moment
 }

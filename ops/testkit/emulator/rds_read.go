@@ -41,19 +41,19 @@ func (r *RDS) advanceStatuses(isCluster bool, form url.Values) {
 	r.latestRestoreTime = time.Now()
 }
 
-func (s *rdsServer) earliestRestoreTime() time.Time {
-	if windowStart := time.Now().Add(-time.Duration(s.retentionDays) * 24 * time.Hour); windowStart.After(s.createdAt) {
+func (r *rdsServer) earliestRestoreTime() time.Time {
+	if windowStart := time.Now().Add(-time.Duration(r.retentionDays) * 24 * time.Hour); windowStart.After(r.createdAt) {
 		return windowStart
 	}
-	return s.createdAt
+	return r.createdAt
 }
 
 // host returns the host name of a server. dbbot connects to its copies, and the emulator must not lead to other hosts.
-func (s *rdsServer) host(kind string) string {
-	if strings.HasPrefix(s.id, "dbbot-") {
+func (r *rdsServer) host(kind string) string {
+	if strings.HasPrefix(r.id, "dbbot-") {
 		return "127.0.0.1"
 	}
-	return s.id + kind + ".rds.amazonaws.com"
+	return r.id + kind + ".rds.amazonaws.com"
 }
 
 func (r *RDS) describeInstances(form url.Values) (string, *rdsRefusal) {

@@ -66,23 +66,23 @@ func StartS3Gateway(t testing.TB) *S3Gateway {
 }
 
 // CreateBucket creates an empty bucket and returns its name and the URL of a store in it.
-func (g *S3Gateway) CreateBucket(t testing.TB) (name, url string) {
+func (s *S3Gateway) CreateBucket(t testing.TB) (name, url string) {
 	t.Helper()
-	g.bucketCount++
-	name = fmt.Sprintf("backups-%d", g.bucketCount)
-	failOnError(t, g.RootClient.MakeBucket(t.Context(), name, minio.MakeBucketOptions{}))
-	return name, "s3://" + name + "/of/shop?endpoint=http://" + g.Host
+	s.bucketCount++
+	name = fmt.Sprintf("backups-%d", s.bucketCount)
+	failOnError(t, s.RootClient.MakeBucket(t.Context(), name, minio.MakeBucketOptions{}))
+	return name, "s3://" + name + "/of/shop?endpoint=http://" + s.Host
 }
 
 // CreateUser creates a user without any rights.
-func (g *S3Gateway) CreateUser(t testing.TB, access, secret string) {
+func (s *S3Gateway) CreateUser(t testing.TB, access, secret string) {
 	t.Helper()
 	account, err := xml.Marshal(struct {
 		XMLName              xml.Name `xml:"Account"`
 		Access, Secret, Role string
 	}{Access: access, Secret: secret, Role: "user"})
 	failOnError(t, err)
-	request, err := http.NewRequestWithContext(t.Context(), http.MethodPatch, "http://"+g.Host+"/create-user", bytes.NewReader(account))
+	request, err := http.NewRequestWithContext(t.Context(), http.MethodPatch, "http://"+s.Host+"/create-user", bytes.NewReader(account))
 	failOnError(t, err)
 	request.Header.Set("X-Amz-Content-Sha256", fmt.Sprintf("%x", sha256.Sum256(account)))
 	response, err := http.DefaultClient.Do(signer.SignV4(*request, AccessKey, SecretKey, "", region))

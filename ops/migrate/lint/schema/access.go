@@ -7,6 +7,7 @@ import (
 
 	pg "github.com/pganalyze/pg_query_go/v6"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/script"
 	"github.com/dbbot/dbbot/ops/sqltree"
 )
@@ -197,7 +198,7 @@ func (s *State) trackSecurityCommand(a *Access, c *pg.AlterTableCmd) {
 		a.ForcesRowSecurity = c.GetSubtype() == pg.AlterTableType_AT_ForceRowSecurity
 	case pg.AlterTableType_AT_ChangeOwner:
 		oldOwner, newOwner := a.Owner, s.roleName(c.GetNewowner())
-		a.Grants = sqltree.Map(a.Grants, func(g Grant) Grant { return Grant{script.Ternary(g.Role == oldOwner, newOwner, g.Role), g.Right} })
+		a.Grants = ops.Map(a.Grants, func(g Grant) Grant { return Grant{script.Ternary(g.Role == oldOwner, newOwner, g.Role), g.Right} })
 		a.Owner = newOwner
 	case pg.AlterTableType_AT_SetRelOptions:
 		options := c.GetDef().GetList().GetItems()
@@ -222,7 +223,7 @@ func (s *State) roleName(r *pg.RoleSpec) string {
 
 // RoleNames returns the names of roles in a statement. PUBLIC is the empty role.
 func (s *State) RoleNames(roles []*pg.Node) []string {
-	return sqltree.Map(roles, func(n *pg.Node) string { return s.roleName(n.GetRoleSpec()) })
+	return ops.Map(roles, func(n *pg.Node) string { return s.roleName(n.GetRoleSpec()) })
 }
 
 // cloneWithout returns a copy of the list without some items. It does not change the original, which several facts may share.

@@ -5,6 +5,7 @@ import (
 
 	pg "github.com/pganalyze/pg_query_go/v6"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/script"
 	"github.com/dbbot/dbbot/ops/sqltree"
 )
@@ -12,7 +13,7 @@ import (
 // OtherRoles stands for the roles whose names are unknown without a database.
 const OtherRoles = "other roles with privileges"
 
-var otherRoleGrants = sqltree.Map(RowPrivileges, func(right string) Grant { return Grant{OtherRoles, right} })
+var otherRoleGrants = ops.Map(RowPrivileges, func(right string) Grant { return Grant{OtherRoles, right} })
 
 // FolderFacts returns what is known about a database if only the migrations are known. At Supabase, everybody can reach new tables and
 // functions from outside.
@@ -25,7 +26,7 @@ func FolderFacts(isSupabase bool) Facts {
 	for kind, rights := range map[string][]string{"": RowPrivileges, "function": {"EXECUTE"}} {
 		d := DefaultGrants{Kind: kind, Role: role, Schema: "public"}
 		for _, grantee := range []string{"anon", "authenticated", "service_role"} {
-			d.Grants = append(d.Grants, sqltree.Map(rights, func(right string) Grant { return Grant{grantee, right} })...)
+			d.Grants = append(d.Grants, ops.Map(rights, func(right string) Grant { return Grant{grantee, right} })...)
 		}
 		f.DefaultGrants = append(f.DefaultGrants, d)
 	}
@@ -40,7 +41,7 @@ func (s *State) BeginPlan() {
 	s.addsExtension, s.runsCode = false, false
 	if s.folder != nil {
 		for key, t := range s.folder.Tables {
-			t.Columns = sqltree.Map(t.Columns, func(c Column) Column { c.AddedByPlan = false; return c })
+			t.Columns = ops.Map(t.Columns, func(c Column) Column { c.AddedByPlan = false; return c })
 			s.folder.Tables[key] = t
 		}
 	}

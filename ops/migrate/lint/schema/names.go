@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/sqltree"
 )
 
@@ -115,7 +116,7 @@ const maxNameBytes = 63
 // GenerateObjectName returns the name that PostgreSQL generates for an index or a constraint. Expressions are called expr, and long
 // names are truncated.
 func GenerateObjectName(table string, columns []string, suffix string) string {
-	middle := strings.Join(sqltree.Map(columns, func(c string) string { return cmp.Or(c, "expr") }), "_")
+	middle := strings.Join(ops.Map(columns, func(c string) string { return cmp.Or(c, "expr") }), "_")
 	maxBytes := maxNameBytes - len(suffix) - 1
 	if middle != "" {
 		maxBytes--

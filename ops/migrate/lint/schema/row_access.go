@@ -6,6 +6,7 @@ import (
 
 	pg "github.com/pganalyze/pg_query_go/v6"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/sqltree"
 )
 
@@ -157,7 +158,7 @@ func (s *State) HidesRows(key string, privileges ...string) bool {
 // RolesWithAccess returns the owner and the roles that have privileges on a relation, without superusers. PUBLIC is the empty role.
 func (s *State) RolesWithAccess(key string) (roles []string) {
 	a := s.access[key]
-	candidates := sqltree.Map(a.Grants, func(g Grant) string { return g.Role })
+	candidates := ops.Map(a.Grants, func(g Grant) string { return g.Role })
 	if a.Owner != "" {
 		candidates = append(candidates, a.Owner)
 	}
@@ -189,7 +190,7 @@ func (s *State) RelationsWithChangedAccess(n *pg.Node) (keys []string) {
 		return []string{s.KeyOfRelation(n.AlterPolicyStmt.GetTable())}
 	case *pg.Node_DropStmt:
 		if n.DropStmt.GetRemoveType() == pg.ObjectType_OBJECT_POLICY {
-			return sqltree.Map(n.DropStmt.GetObjects(), func(o *pg.Node) string {
+			return ops.Map(n.DropStmt.GetObjects(), func(o *pg.Node) string {
 				return s.KeyOfNameParts(sqltree.DroppedRelation(pg.ObjectType_OBJECT_POLICY, o))
 			})
 		}

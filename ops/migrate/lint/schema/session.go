@@ -6,6 +6,7 @@ import (
 
 	pg "github.com/pganalyze/pg_query_go/v6"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/script"
 	"github.com/dbbot/dbbot/ops/sqltree"
 )
@@ -47,7 +48,7 @@ func ParseIdentifiers(text string) []string {
 	if err != nil {
 		return []string{}
 	}
-	return append([]string{}, sqltree.Map(tree.GetStmts()[0].GetStmt().GetVariableSetStmt().GetArgs(), sqltree.StringConstant)...)
+	return append([]string{}, ops.Map(tree.GetStmts()[0].GetStmt().GetVariableSetStmt().GetArgs(), sqltree.StringConstant)...)
 }
 
 // trackSettings records changes of the role and the search path by SET, RESET, DISCARD ALL and set_config.
@@ -73,7 +74,7 @@ func (s *State) trackSettings(n *pg.Node) {
 		})
 	}
 	isReset := v.GetKind() != pg.VariableSetKind_VAR_SET_VALUE
-	values := sqltree.Map(v.GetArgs(), sqltree.StringConstant)
+	values := ops.Map(v.GetArgs(), sqltree.StringConstant)
 	s.changeSessionSettings(v.GetIsLocal(), func(settings *sessionSettings) {
 		switch strings.ToLower(v.GetName()) {
 		case "search_path":

@@ -1,0 +1,19 @@
+package ops
+
+// Map converts each item. It returns nil if there are no items.
+func Map[A, B any](items []A, convert func(A) B) (results []B) {
+	for _, item := range items {
+		results = append(results, convert(item))
+	}
+	return results
+}
+
+// Filter returns nil if no item is kept.
+func Filter[A any](items []A, keep func(A) bool) (kept []A) {
+	for _, item := range items {
+		if keep(item) {
+			kept = append(kept, item)
+		}
+	}
+	return kept
+}
