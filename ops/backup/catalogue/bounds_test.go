@@ -105,7 +105,7 @@ func BenchmarkPrune(b *testing.B) {
 }
 
 func TestAManifestIsNotReadWithoutBound(t *testing.T) {
-	if _, err := decodeAndCheckJSON[backup.Manifest](make([]byte, maxManifestBytes+1)); err == nil || !strings.Contains(err.Error(), "larger than 64 MB") {
+	if _, err := decodeFile[backup.Manifest](make([]byte, maxManifestBytes+1), false); err == nil || !strings.Contains(err.Error(), "larger than 64 MB") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -15,12 +15,14 @@ import (
 // keep it, or if somebody is reading it. Delete removes the manifest first: if it fails later, the remaining files are
 // no backup, and RemoveIncompleteBackups removes them.
 func (c *Catalogue) Delete(ctx context.Context, id backup.ID) error {
-	return c.deleteBackupIfUnprotected(ctx, id, nil)
+	return c.deleteBackupIfUnprotected(ctx, id, &verifiedCache{})
 }
 
-// deleteBackupIfUnprotected is Delete with a cached result of NewestVerified, or nil. While that backup is still verified,
-// deleteBackupIfUnprotected need not read all others again.
-func (c *Catalogue) deleteBackupIfUnprotected(ctx context.Context, id backup.ID, cachedNewestVerified *backup.Backup) error {
+// verifiedCache remembers the newest verified backup during several deletions, so that they need not each list all
+// backups. The ID is empty until a deletion has needed it.
+type verifiedCache struct{ newest backup.ID }
+
+func (c *Catalogue) deleteBackupIfUnprotected(ctx context.Context, id backup.ID, verified *verifiedCache) error {
 	mark, err := c.writeLease(ctx, id, deletionMarkPrefix, "dbbot")
 	if err != nil {
 		return err
@@ -28,7 +30,7 @@ func (c *Catalogue) deleteBackupIfUnprotected(ctx context.Context, id backup.ID,
 	deadline := c.now().Add(leaseTTL / 2) // well before other processes start to ignore the mark
 	folder, err := c.findFolder(ctx, id)
 	if err == nil {
-		err = c.checkDeletable(ctx, folder, mark, cachedNewestVerified)
+		err = c.checkDeletable(ctx, folder, mark, verified)
 	}
 	if err == nil && c.now().After(deadline) {
 		err = &ops.Error{
@@ -57,7 +59,7 @@ var errDeletionRefused = errors.New("the backup stays")
 
 // checkDeletable returns an error that says why the backup must not be deleted, or nil. It ignores the caller's own
 // deletion mark.
-func (c *Catalogue) checkDeletable(ctx context.Context, folder backupFolder, ownMark string, cachedNewestVerified *backup.Backup) error {
+func (c *Catalogue) checkDeletable(ctx context.Context, folder backupFolder, ownMark string, verified *verifiedCache) error {
 	refuse := func(reason string) error {
 		return &ops.Error{
 			Message: "Backup " + string(folder.id) + " was not deleted: " + reason + ".",
@@ -73,19 +75,37 @@ func (c *Catalogue) checkDeletable(ctx context.Context, folder backupFolder, own
 	if folder.hasFile(backup.KeepReasonFile) {
 		return refuse("someone keeps it. Release it first")
 	}
-	if cachedNewestVerified != nil && cachedNewestVerified.ID != folder.id {
-		if current, err := c.Get(ctx, cachedNewestVerified.ID); err == nil && current.PassedVerification() {
-			return nil
-		}
-	}
-	cachedNewestVerified, err := c.NewestVerified(ctx, folder.id.Database())
-	if err != nil {
-		return err
-	}
-	if cachedNewestVerified != nil && cachedNewestVerified.ID == folder.id {
+
+	isNewest, err := c.isNewestVerified(ctx, folder, verified)
+	if isNewest {
 		return refuse("it is the latest verified backup of " + folder.id.Database())
 	}
-	return nil
+	return err
+}
+
+// isNewestVerified reports whether folder has the newest verified backup of its database. It lists all backups only if
+// this one has passed a verification, and the one in the cache no longer proves that there is a better one.
+func (c *Catalogue) isNewestVerified(ctx context.Context, folder backupFolder, verified *verifiedCache) (bool, error) {
+	folder.omitContents = true
+	own, err := c.readFolder(ctx, folder)
+	if err != nil || !own.backup.PassedVerification() {
+		return false, err
+	}
+
+	if verified.newest != folder.id && verified.newest.Database() == folder.id.Database() {
+		other, err := c.Get(ctx, verified.newest)
+		isStillPreferred := other.IsVerified() || other.PassedVerification() && !own.backup.IsVerified()
+		if err == nil && isStillPreferred {
+			return false, nil
+		}
+	}
+
+	newest, err := c.NewestVerified(ctx, folder.id.Database())
+	if err != nil || newest == nil {
+		return false, err
+	}
+	verified.newest = newest.ID
+	return newest.ID == folder.id, nil
 }
 
 // deleteFilesExceptManifest deletes all files of a folder without a manifest. It deletes the deletion mark last, so that others can
@@ -108,18 +128,12 @@ func (c *Catalogue) deleteFilesExceptManifest(ctx context.Context, folder backup
 // stays after all, because meanwhile somebody started to read it, wants to keep it, or it became the newest verified
 // one. Prune stops at the first error of the store.
 func (c *Catalogue) Prune(ctx context.Context, decisions []backup.RetentionDecision) (deleted []backup.ID, spared []string, err error) {
-	var newest *backup.Backup
+	var verified verifiedCache
 	for _, decision := range decisions {
 		if decision.Stays {
 			continue
 		}
-		if newest == nil {
-			newest, err = c.NewestVerified(ctx, decision.ID.Database())
-			if err != nil {
-				return deleted, spared, err
-			}
-		}
-		err := c.deleteBackupIfUnprotected(ctx, decision.ID, newest)
+		err := c.deleteBackupIfUnprotected(ctx, decision.ID, &verified)
 		switch {
 		case err == nil:
 			deleted = append(deleted, decision.ID)

@@ -1,6 +1,7 @@
 package catalogue
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -85,15 +86,15 @@ func (c *Catalogue) readFolder(ctx context.Context, folder backupFolder) (folder
 		backup:     backup.Backup{Manifest: *manifest, StoredAt: folder.objects[backup.ManifestFile].Modified},
 		isComplete: true,
 	}
-	err = c.readVerificationKeepReasonAndLeases(ctx, folder, &contents)
+	err = c.readAddedFiles(ctx, folder, &contents)
 	if err != nil {
 		return folderContents{}, err
 	}
 	return contents, nil
 }
 
-// readVerificationKeepReasonAndLeases reads the verification, the keep reason and the valid leases of a backup.
-func (c *Catalogue) readVerificationKeepReasonAndLeases(ctx context.Context, folder backupFolder, contents *folderContents) (err error) {
+// readAddedFiles reads the verification, the keep reason and the valid leases of a backup.
+func (c *Catalogue) readAddedFiles(ctx context.Context, folder backupFolder, contents *folderContents) (err error) {
 	b := &contents.backup
 	addFault := func(file, fault string) {
 		if fault != "" {
@@ -169,8 +170,8 @@ func readJSON[T any](ctx context.Context, c *Catalogue, folder backupFolder, fil
 		if err != nil {
 			return nil, "", err
 		}
-		cached = cachedObject{object: object}
-		cached.value, cached.err = decodeAndCheckJSON[T](data)
+		cached = cachedObject{object: object, lacksContents: folder.omitContents && file == backup.ManifestFile}
+		cached.value, cached.err = decodeFile[T](data, cached.lacksContents)
 	}
 	manifest, isManifest := cached.value.(*backup.Manifest)
 	if isManifest && folder.omitContents && !cached.lacksContents {
@@ -196,23 +197,40 @@ func (c *Catalogue) fetchSmallObject(ctx context.Context, object backup.Object) 
 		return nil, err
 	}
 	defer r.Close()
-	return io.ReadAll(io.LimitReader(r, maxManifestBytes+1))
+
+	data := bytes.NewBuffer(make([]byte, 0, min(max(object.Size, 0), maxManifestBytes)+bytes.MinRead))
+	_, err = data.ReadFrom(io.LimitReader(r, maxManifestBytes+1))
+	return data.Bytes(), err
 }
 
-// decodeAndCheckJSON decodes the content of an object. It rejects a manifest of a later format by its number, before anybody
+// manifestWithoutContents decodes a manifest, but only checks the syntax of its list of tables. Decoding that list would
+// take most of the time of a listing.
+type manifestWithoutContents struct {
+	*backup.Manifest
+	Contents struct{}
+}
+
+// decodeFile decodes the content of an object. It rejects a manifest of a later format by its number, before anybody
 // uses its other fields.
-func decodeAndCheckJSON[T any](data []byte) (any, error) {
+func decodeFile[T any](data []byte, omitContents bool) (any, error) {
 	if len(data) > maxManifestBytes {
 		return nil, fmt.Errorf("it is larger than %d MB", maxManifestBytes>>20)
 	}
+
 	value := new(T)
-	err := json.Unmarshal(data, value) // after a field with an unexpected type, Unmarshal still decodes the others
-	manifest, isManifest := any(value).(*backup.Manifest)
+	var target any = value
+	manifest, isManifest := target.(*backup.Manifest)
+	if isManifest && omitContents {
+		target = &manifestWithoutContents{Manifest: manifest}
+	}
+	err := json.Unmarshal(data, target) // after a field with an unexpected type, Unmarshal still decodes the others
+
 	if isManifest && manifest.Format > backup.ManifestFormat {
-		return nil, fmt.Errorf("a newer version of dbbot wrote it (format %d, this version reads up to %d)", manifest.Format, backup.ManifestFormat)
+		return nil, fmt.Errorf("a newer version of dbbot wrote it (format %d, this version reads up to %d)",
+			manifest.Format, backup.ManifestFormat)
 	}
 	if err != nil || isManifest && manifest.Format < 1 {
-		return nil, fmt.Errorf("it is damaged")
+		return nil, errors.New("it is damaged")
 	}
 	return value, nil
 }
