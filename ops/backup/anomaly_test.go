@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-func TestOdd(t *testing.T) {
+func TestAnomaliesReportUnusualSizeDurationAndRowCounts(t *testing.T) {
 	size := func(mb int64) func(*Backup) { return func(b *Backup) { b.Archive.Size = mb << 20 } }
 	took := func(d time.Duration) func(*Backup) { return func(b *Backup) { b.Finished = b.Started.Add(d) } }
 	rows := func(n int64) func(*Backup) { return func(b *Backup) { b.Contents.Tables[0].Rows = n } }
@@ -18,43 +18,43 @@ func TestOdd(t *testing.T) {
 		before []Backup
 		want   string
 	}{
-		"as always":                {func(*Backup) {}, nightly(9), ""},
-		"half":                     {size(50), nightly(9), ""},
-		"less than half":           {size(49), nightly(9), "It is much smaller than usual: 49% of the median of the 7 before it."},
-		"twice":                    {size(200), nightly(9), ""},
-		"more than twice":          {size(201), nightly(9), "It is much larger than usual: 2.0 times the median of the 7 before it."},
-		"small, and by little":     {func(b *Backup) { b.Archive.Size = 1000 }, nightly(9, func(b *Backup) { b.Archive.Size = 1 << 19 }), ""},
-		"empty":                    {size(0), nightly(9), "It is much smaller than usual: 0% of the median of the 7 before it."},
-		"beside empty ones":        {size(9), nightly(9, size(0)), "It is much larger than usual: 9437184.0 times the median of the 7 before it."},
-		"three times as long":      {took(3 * time.Minute), nightly(9), ""},
-		"longer":                   {took(4 * time.Minute), nightly(9), "It took much longer than usual: 4.0 times the median of the 7 before it."},
-		"longer, by seconds":       {took(50 * time.Second), nightly(9, took(time.Second)), ""},
-		"fewer rows":               {rows(6999), nightly(9), "Far fewer rows than usual: public.orders (6999, and 10000 before)."},
-		"a few rows fewer":         {rows(7000), nightly(9), ""},
-		"of a small table":         {rows(1), nightly(9, rows(100)), ""},
-		"empty table":              {rows(0), nightly(9, rows(100)), "Far fewer rows than usual: public.orders (0, and 100 before)."},
-		"no table":                 {none, nightly(9), "Missing tables: public.orders."},
-		"no table, and one before": {none, nightly(2), "Missing tables: public.orders."},
-		"the first":                {size(1), nil, ""},
-		"only two before":          {size(1), nightly(3), ""},
-		"the others bad":           {none, nightly(9, bad), ""},
-		"the others not verified":  {size(1), nightly(9, unverified), ""},
+		"usual backup":                   {func(*Backup) {}, nightlyBackups(9), ""},
+		"half":                           {size(50), nightlyBackups(9), ""},
+		"less than half":                 {size(49), nightlyBackups(9), "It is much smaller than usual: 49% of the median of the 7 before it."},
+		"twice":                          {size(200), nightlyBackups(9), ""},
+		"more than twice":                {size(201), nightlyBackups(9), "It is much larger than usual: 2.0 times the median of the 7 before it."},
+		"much smaller, but by few bytes": {func(b *Backup) { b.Archive.Size = 1000 }, nightlyBackups(9, func(b *Backup) { b.Archive.Size = 1 << 19 }), ""},
+		"empty":                          {size(0), nightlyBackups(9), "It is much smaller than usual: 0% of the median of the 7 before it."},
+		"after empty backups":            {size(9), nightlyBackups(9, size(0)), "It is much larger than usual: 9437184.0 times the median of the 7 before it."},
+		"three times as long":            {took(3 * time.Minute), nightlyBackups(9), ""},
+		"longer":                         {took(4 * time.Minute), nightlyBackups(9), "It took much longer than usual: 4.0 times the median of the 7 before it."},
+		"longer, by seconds":             {took(50 * time.Second), nightlyBackups(9, took(time.Second)), ""},
+		"fewer rows":                     {rows(6999), nightlyBackups(9), "Far fewer rows than usual: public.orders (6999, and 10000 before)."},
+		"a few rows fewer":               {rows(7000), nightlyBackups(9), ""},
+		"of a small table":               {rows(1), nightlyBackups(9, rows(100)), ""},
+		"empty table":                    {rows(0), nightlyBackups(9, rows(100)), "Far fewer rows than usual: public.orders (0, and 100 before)."},
+		"no table":                       {none, nightlyBackups(9), "Missing tables: public.orders."},
+		"no table, and one before":       {none, nightlyBackups(2), "Missing tables: public.orders."},
+		"the first":                      {size(1), nil, ""},
+		"only two before":                {size(1), nightlyBackups(3), ""},
+		"the others failed verification": {none, nightlyBackups(9, markFailed), ""},
+		"the others not verified":        {size(1), nightlyBackups(9, markUnverified), ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b := nightly(1)[0]
+			b := nightlyBackups(1)[0]
 			tt.edit(&b)
 			before := tt.before
 			slices.Reverse(before)
 			if got := strings.Join(DescribeAnomalies(b, before), " "); got != tt.want {
-				t.Errorf("%q, want %q", got, tt.want)
+				t.Errorf("anomalies = %q, want %q", got, tt.want)
 			}
 		})
 	}
 }
 
 // DescribeAnomalies compares only with the seven previous backups, and with tables that most of them have.
-func TestOddLooksAtSeven(t *testing.T) {
-	all := nightly(30)
+func TestAnomaliesCompareOnlyWithSevenPreviousBackups(t *testing.T) {
+	all := nightlyBackups(30)
 	for i := 8; i < 30; i++ {
 		all[i].Archive.Size = 1 << 40
 	}
@@ -67,14 +67,14 @@ func TestOddLooksAtSeven(t *testing.T) {
 		}
 	}
 	if got := DescribeAnomalies(all[0], all); len(got) != 1 || got[0] != "Missing tables: public.left." {
-		t.Error(got)
+		t.Errorf("anomalies = %q, want only that public.left is missing", got)
 	}
 }
 
 // In a table that is partitioned by day, the oldest partition disappears every night and a new one appears. That must
 // not stop the deletion of old backups. Partitions that disappear without new ones must be reported.
-func TestRotatingPartsAreNotMissed(t *testing.T) {
-	all := nightly(30)
+func TestRotatingPartitionsAreNotReportedAsMissingTables(t *testing.T) {
+	all := nightlyBackups(30)
 	for i := range all {
 		for day := range 14 {
 			at := all[i].Started.AddDate(0, 0, -day)
@@ -82,27 +82,27 @@ func TestRotatingPartsAreNotMissed(t *testing.T) {
 		}
 	}
 	if got := DescribeAnomalies(all[0], all[1:]); len(got) > 0 {
-		t.Error(got)
+		t.Errorf("anomalies = %q, want none", got)
 	}
 	for _, v := range (RetentionRules{Last: 3}).DecideRetention(all, all[0].Finished, time.UTC)[3:] {
 		if v.Stays {
-			t.Errorf("%+v", v)
+			t.Errorf("decision = %+v, want the backup deleted", v)
 		}
 	}
 	all[0].Contents.Tables = all[0].Contents.Tables[:8]
 	if got := DescribeAnomalies(all[0], all[1:]); len(got) != 1 || !strings.HasPrefix(got[0], "Missing tables: public.events_") {
-		t.Error(got)
+		t.Errorf("anomalies = %q, want missing partitions", got)
 	}
 }
 
 // If a database loses everything, one sentence must be enough.
-func TestOddNamesAFew(t *testing.T) {
-	all := nightly(2)
+func TestAnomalyNamesOnlyFiveOfManyMissingTables(t *testing.T) {
+	all := nightlyBackups(2)
 	for n := range 1000 {
 		all[1].Contents.Tables = append(all[1].Contents.Tables, Table{Schema: "public", Name: fmt.Sprintf("t%04d\n", n)})
 	}
 	want := `Missing tables: public.t0000\u000a, public.t0001\u000a, public.t0002\u000a, public.t0003\u000a, public.t0004\u000a and 995 more.`
 	if got := DescribeAnomalies(all[0], all[1:]); len(got) != 1 || got[0] != want {
-		t.Errorf("%q", got)
+		t.Errorf("anomalies = %q, want %q", got, want)
 	}
 }

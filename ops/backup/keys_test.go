@@ -7,7 +7,7 @@ import (
 )
 
 // Age encrypts to several post-quantum keys, or to several others, but not to both kinds.
-func TestKeysThatDoNotMix(t *testing.T) {
+func TestMixedPostQuantumAndClassicKeysAreRejected(t *testing.T) {
 	t.Parallel()
 	hybrid, err := age.GenerateHybridIdentity()
 	if err != nil {
@@ -19,8 +19,8 @@ func TestKeysThatDoNotMix(t *testing.T) {
 	}
 	postQuantumKey, classicKey := hybrid.Recipient().String(), classic.Recipient().String()
 	for _, tt := range []struct {
-		keys   []string
-		refuse bool
+		keys          []string
+		wantRejection bool
 	}{
 		{nil, false},
 		{[]string{classicKey}, false},
@@ -30,8 +30,8 @@ func TestKeysThatDoNotMix(t *testing.T) {
 		{[]string{classicKey, classicKey, postQuantumKey}, true},
 		{[]string{classicKey, "age1nonsense", postQuantumKey}, false}, // the check of each key explains it
 	} {
-		if problem, fix := RejectIncompatibleKeys(tt.keys); (problem != "") != tt.refuse || (fix != "") != tt.refuse {
-			t.Errorf("%d keys: %q, %q", len(tt.keys), problem, fix)
+		if problem, fix := RejectIncompatibleKeys(tt.keys); (problem != "") != tt.wantRejection || (fix != "") != tt.wantRejection {
+			t.Errorf("%d keys: problem = %q, fix = %q; want rejection: %t", len(tt.keys), problem, fix, tt.wantRejection)
 		}
 	}
 }

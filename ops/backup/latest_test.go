@@ -5,11 +5,11 @@ import (
 	"testing"
 )
 
-func TestLatestPassesOverBadOnesAndSaysSo(t *testing.T) {
+func TestLatestRestorableSkipsFailedBackupsWithNote(t *testing.T) {
 	for name, tt := range map[string]struct {
-		bad  int // number of newest backups that failed verification
-		want int
-		says string
+		failedCount int // number of newest backups that failed verification
+		want        int
+		wantText    string
 	}{
 		"all good":       {0, 0, ""},
 		"the newest bad": {1, 1, "is 1 day newer, but failed verification"},
@@ -17,16 +17,16 @@ func TestLatestPassesOverBadOnesAndSaysSo(t *testing.T) {
 		"all bad":        {5, 0, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			all := nightly(5)
-			for i := range tt.bad {
-				bad(&all[i])
+			all := nightlyBackups(5)
+			for i := range tt.failedCount {
+				markFailed(&all[i])
 			}
 			b, note := LatestRestorable(all)
-			if b.ID != all[tt.want].ID || !strings.Contains(note, tt.says) || (note == "") != (tt.says == "") {
-				t.Errorf("%s, %q", b.ID, note)
+			if b.ID != all[tt.want].ID || !strings.Contains(note, tt.wantText) || (note == "") != (tt.wantText == "") {
+				t.Errorf("LatestRestorable = %s, %q; want %s, %q", b.ID, note, all[tt.want].ID, tt.wantText)
 			}
 			if note != "" && (!strings.Contains(note, string(all[0].ID)) || !strings.Contains(note, string(b.ID))) {
-				t.Errorf("it does not name both: %q", note)
+				t.Errorf("note = %q, want the IDs of both backups", note)
 			}
 		})
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 // Five backups are taken, and one clock is wrong during one of them. Their order must still be right.
-func TestOrderWithAWrongClock(t *testing.T) {
+func TestBackupOrderIsCorrectDespiteOneWrongClock(t *testing.T) {
 	month := 31 * 24 * time.Hour
 	for name, tt := range map[string]struct {
 		edit     func(b *Backup, n int) // changes the middle backup, which is number n
@@ -25,7 +25,7 @@ func TestOrderWithAWrongClock(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var want []ID
-			all := nightly(5)
+			all := nightlyBackups(5)
 			for i := range all {
 				all[i].ID, all[i].StoredAt, all[i].Server.SystemID = ID(fmt.Sprint(i)), all[i].Finished, "1"
 				all[i].LSN = []string{"1/0", "0/F0000000", "0/A0000000", "0/9000000", "0/F00000"}[i]
@@ -40,18 +40,18 @@ func TestOrderWithAWrongClock(t *testing.T) {
 					got = append(got, b.ID)
 				}
 				if !slices.Equal(got, want) {
-					t.Errorf("%q", got)
+					t.Errorf("order = %q, want %q", got, want)
 				}
 			}
-			if said := DescribeWrongClock(all); (said != "") != tt.misdated || tt.misdated && !strings.Contains(said, " has a later date than ") {
-				t.Errorf("%q", said)
+			if text := DescribeWrongClock(all); (text != "") != tt.misdated || tt.misdated && !strings.Contains(text, " has a later date than ") {
+				t.Errorf("DescribeWrongClock = %q, want a warning: %t", text, tt.misdated)
 			}
 		})
 	}
 }
 
 // FindLastBackupBeforeLoss returns the last backup with the lost data, but only if data are missing.
-func TestTheLastWithWhatIsLost(t *testing.T) {
+func TestLastBackupBeforeDataLossIsFound(t *testing.T) {
 	rows := func(n int64) func(*Backup) {
 		return func(b *Backup) { b.Contents.Tables = []Table{{Schema: "public", Name: "orders", Rows: n}} }
 	}
@@ -59,7 +59,7 @@ func TestTheLastWithWhatIsLost(t *testing.T) {
 		newest, before func(*Backup)
 		lost           string
 	}{
-		"as always":      {rows(9999), rows(9999), ""},
+		"nothing lost":   {rows(9999), rows(9999), ""},
 		"emptied":        {rows(0), rows(9999), "public.orders (0, and 9999 before)"},
 		"dropped":        {func(b *Backup) { b.Contents.Tables = nil }, rows(9999), "public.orders"},
 		"mostly deleted": {rows(1000), rows(9999), "public.orders (1000, and 9999 before)"},
@@ -68,14 +68,14 @@ func TestTheLastWithWhatIsLost(t *testing.T) {
 		"documents":      {rows(9999), func(b *Backup) { b.Contents.LargeObjects = 500 }, "pg_catalog.pg_largeobject (0, and 500 before)"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			all := nightly(5)
+			all := nightlyBackups(5)
 			tt.newest(&all[0])
 			for i := range all[1:] {
 				tt.before(&all[i+1])
 			}
 			last, lost := all[0].FindLastBackupBeforeLoss(all[1:])
 			if lost != tt.lost || lost != "" && last.ID != all[1].ID {
-				t.Errorf("%s, %q", last.ID, lost)
+				t.Errorf("FindLastBackupBeforeLoss = %s, %q; want %s, %q", last.ID, lost, all[1].ID, tt.lost)
 			}
 		})
 	}

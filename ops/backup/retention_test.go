@@ -11,8 +11,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// taken returns a backup from the given time, which was verified an hour later.
-func taken(started time.Time, edits ...func(*Backup)) Backup {
+// newBackup returns a backup from the given time, which was verified an hour later.
+func newBackup(started time.Time, edits ...func(*Backup)) Backup {
 	b := Backup{Manifest: Manifest{
 		ID: ID(started.UTC().Format("orders-20060102-150405")), Database: "orders", Started: started, Finished: started.Add(time.Minute), By: "schedule",
 		Archive: File{Size: 100 << 20}, Contents: Inventory{Tables: []Table{{Schema: "public", Name: "orders", Rows: 10_000}}},
@@ -24,17 +24,17 @@ func taken(started time.Time, edits ...func(*Backup)) Backup {
 	return b
 }
 
-func unverified(b *Backup) { b.LastVerification = nil }
-func bad(b *Backup)        { b.LastVerification.Problems = []string{"The archive ends too early."} }
-func kept(b *Backup)       { b.KeepReason = &KeepReason{By: "U0ANA"} }
-func byHand(b *Backup)     { b.By = "U0ANA" }
-func scripted(b *Backup)   { b.By = "terminal" }
-func migrated(b *Backup)   { b.By = ByMigration }
+func markUnverified(b *Backup)      { b.LastVerification = nil }
+func markFailed(b *Backup)          { b.LastVerification.Problems = []string{"The archive ends too early."} }
+func markKept(b *Backup)            { b.KeepReason = &KeepReason{By: "U0ANA"} }
+func markManual(b *Backup)          { b.By = "U0ANA" }
+func markFromTerminal(b *Backup)    { b.By = "terminal" }
+func markBeforeMigration(b *Backup) { b.By = ByMigration }
 
-// staying returns the backups that stay, by day, with the reason.
-func staying(verdicts []RetentionDecision) map[string]string {
+// keepReasonsByDay returns the backups that stay, by day, with the reason.
+func keepReasonsByDay(decisions []RetentionDecision) map[string]string {
 	days := map[string]string{}
-	for _, v := range verdicts {
+	for _, v := range decisions {
 		if v.Stays {
 			days[string(v.ID[7:15])] = v.Why
 		}
@@ -42,33 +42,33 @@ func staying(verdicts []RetentionDecision) map[string]string {
 	return days
 }
 
-// nightly returns backups of the given number of nights up to 23 November 2026.
-func nightly(nights int, edits ...func(*Backup)) (all []Backup) {
+// nightlyBackups returns backups of the given number of nights up to 23 November 2026.
+func nightlyBackups(nights int, edits ...func(*Backup)) (all []Backup) {
 	for n := range nights {
-		all = append(all, taken(time.Date(2026, 11, 23-n, 3, 0, 0, 0, time.UTC), edits...))
+		all = append(all, newBackup(time.Date(2026, 11, 23-n, 3, 0, 0, 0, time.UTC), edits...))
 	}
 	return all
 }
 
 var noon = time.Date(2026, 11, 23, 12, 0, 0, 0, time.UTC)
 
-func TestKeepByAge(t *testing.T) {
-	got := staying(RetentionRules{Last: 2, Daily: 4, Weekly: 3, Monthly: 3, Yearly: 2}.DecideRetention(nightly(400), noon, time.UTC))
+func TestRetentionKeepsNewestBackupOfEachPeriod(t *testing.T) {
+	got := keepReasonsByDay(RetentionRules{Last: 2, Daily: 4, Weekly: 3, Monthly: 3, Yearly: 2}.DecideRetention(nightlyBackups(400), noon, time.UTC))
 	want := map[string]string{
 		"20261123": "the latest verified backup", "20261122": "one of the last", "20261121": "the last of a day", "20261120": "the last of a day",
 		"20261115": "the last of a week", // the 22nd is the newest of the week before
 		"20261031": "the last of a month", "20260930": "the last of a month", "20251231": "the last of a year",
 	}
 	if !maps.Equal(got, want) {
-		t.Errorf("%v\nwant\n%v", got, want)
+		t.Errorf("kept backups = %v\nwant %v", got, want)
 	}
 }
 
-func TestKeep(t *testing.T) {
+func TestRetentionKeepsProtectedBackupsBeyondItsRules(t *testing.T) {
 	day := func(n int, edits ...func(*Backup)) Backup {
-		return taken(time.Date(2026, 11, n, 3, 0, 0, 0, time.UTC), edits...)
+		return newBackup(time.Date(2026, 11, n, 3, 0, 0, 0, time.UTC), edits...)
 	}
-	held := func(until time.Time) func(*Backup) {
+	withLease := func(until time.Time) func(*Backup) {
 		return func(b *Backup) { b.Leases = []Lease{{By: "restore", Until: until}} }
 	}
 	last := RetentionRules{Last: 1}
@@ -77,108 +77,108 @@ func TestKeep(t *testing.T) {
 		all  []Backup
 		want string
 	}{
-		"no rules":                       {RetentionRules{}, nightly(3), "20261121 20261122 20261123"},
-		"one":                            {last, nightly(3), "20261123"},
+		"no rules":                       {RetentionRules{}, nightlyBackups(3), "20261121 20261122 20261123"},
+		"one":                            {last, nightlyBackups(3), "20261123"},
 		"nothing":                        {last, nil, ""},
-		"kept":                           {last, []Backup{day(23), day(22, kept), day(21)}, "20261122 20261123"},
-		"being read":                     {last, []Backup{day(23), day(22, held(noon.Add(time.Minute))), day(21, held(noon))}, "20261122 20261123"},
-		"before a migration":             {last, []Backup{day(23), day(22, migrated), day(-12, migrated), day(-11, migrated)}, "20261020 20261122 20261123"},
-		"newer than the newest verified": {last, []Backup{day(23, unverified), day(22, bad), day(21), day(20)}, "20261121 20261122 20261123"},
-		"none verified":                  {last, nightly(3, unverified), "20261121 20261122 20261123"},
-		"all bad":                        {last, nightly(3, bad), "20261121 20261122 20261123"},
-		"older and bad":                  {RetentionRules{Last: 9}, []Backup{day(23), day(22, bad), day(21)}, "20261121 20261123"},
-		"the newest bad":                 {last, []Backup{day(23, bad), day(22), day(21), day(20)}, "20261122 20261123"},
-		"bad for weeks":                  {RetentionRules{Last: 2}, append(nightly(20, bad)[:3], day(20), day(19), day(18)), "20261119 20261120 20261121 20261122 20261123"},
-		"waiting takes nobody's place":   {RetentionRules{Last: 2}, []Backup{day(23), day(22, unverified), day(21, unverified), day(20), day(19)}, "20261120 20261122 20261123"},
-		"by hand takes no place":         {RetentionRules{Last: 2}, []Backup{day(23, byHand), day(22, byHand), day(21, byHand), day(20), day(19), day(18)}, "20261119 20261120 20261122 20261123"},
-		"by hand and from a script":      {last, []Backup{day(23, byHand), day(22, byHand), day(21, scripted), day(20, scripted)}, "20261121 20261123"},
-		"by script beside a schedule":    {last, []Backup{day(23, scripted), day(22, scripted), day(21), day(20)}, "20261121 20261123"},
-		"for a migration long ago":       {last, []Backup{day(23, byHand), day(-14, migrated), day(-15), day(-16)}, "20261016 20261123"},
+		"kept":                           {last, []Backup{day(23), day(22, markKept), day(21)}, "20261122 20261123"},
+		"being read":                     {last, []Backup{day(23), day(22, withLease(noon.Add(time.Minute))), day(21, withLease(noon))}, "20261122 20261123"},
+		"before a migration":             {last, []Backup{day(23), day(22, markBeforeMigration), day(-12, markBeforeMigration), day(-11, markBeforeMigration)}, "20261020 20261122 20261123"},
+		"newer than the newest verified": {last, []Backup{day(23, markUnverified), day(22, markFailed), day(21), day(20)}, "20261121 20261122 20261123"},
+		"none verified":                  {last, nightlyBackups(3, markUnverified), "20261121 20261122 20261123"},
+		"all bad":                        {last, nightlyBackups(3, markFailed), "20261121 20261122 20261123"},
+		"older and bad":                  {RetentionRules{Last: 9}, []Backup{day(23), day(22, markFailed), day(21)}, "20261121 20261123"},
+		"the newest bad":                 {last, []Backup{day(23, markFailed), day(22), day(21), day(20)}, "20261122 20261123"},
+		"bad for weeks":                  {RetentionRules{Last: 2}, append(nightlyBackups(20, markFailed)[:3], day(20), day(19), day(18)), "20261119 20261120 20261121 20261122 20261123"},
+		"waiting takes nobody's place":   {RetentionRules{Last: 2}, []Backup{day(23), day(22, markUnverified), day(21, markUnverified), day(20), day(19)}, "20261120 20261122 20261123"},
+		"by hand takes no place":         {RetentionRules{Last: 2}, []Backup{day(23, markManual), day(22, markManual), day(21, markManual), day(20), day(19), day(18)}, "20261119 20261120 20261122 20261123"},
+		"by hand and from a script":      {last, []Backup{day(23, markManual), day(22, markManual), day(21, markFromTerminal), day(20, markFromTerminal)}, "20261121 20261123"},
+		"by script beside a schedule":    {last, []Backup{day(23, markFromTerminal), day(22, markFromTerminal), day(21), day(20)}, "20261121 20261123"},
+		"for a migration long ago":       {last, []Backup{day(23, markManual), day(-14, markBeforeMigration), day(-15), day(-16)}, "20261016 20261123"},
 		"in any order":                   {last, []Backup{day(21), day(23), day(22)}, "20261123"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			got := strings.Join(slices.Sorted(maps.Keys(staying(tt.keep.DecideRetention(tt.all, noon, time.UTC)))), " ")
+			got := strings.Join(slices.Sorted(maps.Keys(keepReasonsByDay(tt.keep.DecideRetention(tt.all, noon, time.UTC)))), " ")
 			if got != tt.want {
-				t.Errorf("stay: %s, want %s", got, tt.want)
+				t.Errorf("kept backups = %s, want %s", got, tt.want)
 			}
 		})
 	}
 }
 
 // Days begin at midnight in the given time zone.
-func TestKeepInAZone(t *testing.T) {
-	late, early := at(t, "2026-11-22 22:30", "UTC"), at(t, "2026-11-22 23:30", "UTC")
-	all := []Backup{taken(late), taken(early)}
+func TestRetentionDaysBeginInConfiguredTimeZone(t *testing.T) {
+	late, early := parseTime(t, "2026-11-22 22:30", "UTC"), parseTime(t, "2026-11-22 23:30", "UTC")
+	all := []Backup{newBackup(late), newBackup(early)}
 	for zone, both := range map[string]bool{"Europe/Berlin": true, "UTC": false} {
-		got := RetentionRules{Daily: 2}.DecideRetention(all, noon, located(t, zone))
+		got := RetentionRules{Daily: 2}.DecideRetention(all, noon, loadZone(t, zone))
 		if got[0].ID != all[1].ID || !got[0].Stays || got[1].Stays != both {
-			t.Errorf("in %s: %+v", zone, got)
+			t.Errorf("in %s: decisions = %+v, want the newer one kept, and the older one kept: %t", zone, got, both)
 		}
 	}
 }
 
 // No backup is deleted while the newest one is unusual. After four similar backups, this is the usual state.
-func TestKeepHoldsWhileItIsUnusual(t *testing.T) {
-	all := nightly(12)
+func TestRetentionDeletesNothingWhileNewestBackupIsUnusual(t *testing.T) {
+	all := nightlyBackups(12)
 	all[0].Archive.Size = 10 << 20
 	for _, v := range (RetentionRules{Last: 2}).DecideRetention(all, noon, time.UTC) {
 		if !v.Stays {
-			t.Errorf("%s goes", v.ID)
+			t.Errorf("%s is deleted, want all backups kept", v.ID)
 		}
 	}
 	for i := range 5 {
 		all[i].Archive.Size = 10 << 20
 	}
-	if got := len(staying(RetentionRules{Last: 2}.DecideRetention(all, noon, time.UTC))); got != 2 {
-		t.Errorf("%d stay", got)
+	if got := len(keepReasonsByDay(RetentionRules{Last: 2}.DecideRetention(all, noon, time.UTC))); got != 2 {
+		t.Errorf("kept backups = %d, want 2", got)
 	}
 }
 
 // An unusual backup without successors does not prevent the deletion of others for ever.
-func TestKeepGoesOnAfterAnUnusualOne(t *testing.T) {
-	all := nightly(12)
+func TestRetentionResumesTwoWeeksAfterUnusualBackup(t *testing.T) {
+	all := nightlyBackups(12)
 	all[0].Archive.Size = 10 << 20
-	if got := len(staying(RetentionRules{Last: 2}.DecideRetention(all, noon.Add(anomalyPauseTTL), time.UTC))); got != 2 {
-		t.Errorf("%d stay", got)
+	if got := len(keepReasonsByDay(RetentionRules{Last: 2}.DecideRetention(all, noon.Add(anomalyPauseTTL), time.UTC))); got != 2 {
+		t.Errorf("kept backups = %d, want 2", got)
 	}
 }
 
-// TestKeepNeverLosesTheLastGoodOne checks rules that must hold for any series of backups.
-func TestKeepNeverLosesTheLastGoodOne(t *testing.T) {
+// These rules must hold for any series of backups.
+func TestRetentionNeverDeletesNewestVerifiedBackup(t *testing.T) {
 	zones := []string{"UTC", "Europe/Berlin", "America/New_York", "Pacific/Apia"}
 	rapid.Check(t, func(r *rapid.T) {
 		few := rapid.IntRange(0, 4)
 		k := RetentionRules{Last: few.Draw(r, "last"), Daily: few.Draw(r, "daily"), Weekly: few.Draw(r, "weekly"), Monthly: few.Draw(r, "monthly"), Yearly: few.Draw(r, "yearly")}
-		zone := located(t, rapid.SampledFrom(zones).Draw(r, "zone"))
-		all := drawn(r)
-		verdicts := k.DecideRetention(all, noon, zone)
+		zone := loadZone(t, rapid.SampledFrom(zones).Draw(r, "zone"))
+		all := drawBackups(r)
+		decisions := k.DecideRetention(all, noon, zone)
 		stays := map[ID]bool{}
-		for _, v := range verdicts {
+		for _, v := range decisions {
 			stays[v.ID] = v.Stays
 		}
-		survivors := holds(r, k, all, stays)
+		survivors := checkRetentionInvariants(r, k, all, stays)
 		for _, v := range k.DecideRetention(survivors, noon, zone) {
 			if !v.Stays {
-				r.Fatalf("%s went only in a second plan: %s", v.ID, v.Why)
+				r.Fatalf("a second run deletes %s (%s), want it kept as in the first", v.ID, v.Why)
 			}
 		}
 		slices.Reverse(all)
-		if again := k.DecideRetention(all, noon, zone); !slices.Equal(again, verdicts) {
-			r.Fatalf("another order gives another plan:\n%v\n%v", again, verdicts)
+		if again := k.DecideRetention(all, noon, zone); !slices.Equal(again, decisions) {
+			r.Fatalf("decisions for the reversed list = %v\nwant %v", again, decisions)
 		}
 	})
 }
 
-// drawn returns a random series of backups.
-func drawn(r *rapid.T) (all []Backup) {
+// drawBackups returns a random series of backups.
+func drawBackups(r *rapid.T) (all []Backup) {
 	times := rapid.SliceOfNDistinct(rapid.IntRange(0, 3*365*24), 0, 40, rapid.ID).Draw(r, "hours ago")
 	for i, hours := range times {
-		b := taken(noon.Add(-time.Duration(hours) * time.Hour))
-		for _, edit := range rapid.SliceOfN(rapid.SampledFrom([]func(*Backup){unverified, func(b *Backup) {
+		b := newBackup(noon.Add(-time.Duration(hours) * time.Hour))
+		for _, edit := range rapid.SliceOfN(rapid.SampledFrom([]func(*Backup){markUnverified, func(b *Backup) {
 			if b.LastVerification != nil {
-				bad(b)
+				markFailed(b)
 			}
-		}, kept, migrated, func(b *Backup) { b.Archive.Size /= 4 }}), 0, 2).Draw(r, fmt.Sprint("edits of ", i)) {
+		}, markKept, markBeforeMigration, func(b *Backup) { b.Archive.Size /= 4 }}), 0, 2).Draw(r, fmt.Sprint("edits of ", i)) {
 			edit(&b)
 		}
 		all = append(all, b)
@@ -186,8 +186,8 @@ func drawn(r *rapid.T) (all []Backup) {
 	return all
 }
 
-// holds checks the decisions and returns the backups that stay.
-func holds(r *rapid.T, k RetentionRules, all []Backup, stays map[ID]bool) (survivors []Backup) {
+// checkRetentionInvariants checks the decisions and returns the backups that stay.
+func checkRetentionInvariants(r *rapid.T, k RetentionRules, all []Backup, stays map[ID]bool) (survivors []Backup) {
 	var newest *Backup
 	good, left := 0, 0
 	for _, b := range all {
@@ -198,13 +198,13 @@ func holds(r *rapid.T, k RetentionRules, all []Backup, stays map[ID]bool) (survi
 	for _, b := range all {
 		switch {
 		case b.KeepReason != nil && !stays[b.ID]:
-			r.Fatalf("%s goes, which somebody wants to keep", b.ID)
+			r.Fatalf("%s is deleted, want it kept because it has a keep reason", b.ID)
 		case newest == nil && !stays[b.ID]:
-			r.Fatalf("%s goes, and none is good", b.ID)
+			r.Fatalf("%s is deleted, want it kept because no backup is verified", b.ID)
 		case newest != nil && !stays[b.ID] && b.Started.After(newest.Started):
-			r.Fatalf("%s goes, and is newer than the newest good one", b.ID)
+			r.Fatalf("%s is deleted, want it kept because no newer backup is verified", b.ID)
 		case k == RetentionRules{} && !stays[b.ID]:
-			r.Fatalf("%s goes without a rule", b.ID)
+			r.Fatalf("%s is deleted, want it kept because there are no rules", b.ID)
 		}
 		if b.PassedVerification() {
 			good++
@@ -217,10 +217,10 @@ func holds(r *rapid.T, k RetentionRules, all []Backup, stays map[ID]bool) (survi
 		}
 	}
 	if newest != nil && !stays[newest.ID] {
-		r.Fatalf("%s goes, the newest good one", newest.ID)
+		r.Fatalf("%s is deleted, want it kept as the newest verified backup", newest.ID)
 	}
 	if wanted := min(k.Last, good); left < wanted {
-		r.Fatalf("%d good ones stay, want %d at least", left, wanted)
+		r.Fatalf("kept verified backups = %d, want at least %d", left, wanted)
 	}
 	return survivors
 }

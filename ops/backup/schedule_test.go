@@ -9,16 +9,16 @@ import (
 	"pgregory.net/rapid"
 )
 
-func at(t testing.TB, text, zone string) time.Time {
+func parseTime(t testing.TB, text, zone string) time.Time {
 	t.Helper()
-	moment, err := time.ParseInLocation("2006-01-02 15:04", text, located(t, zone))
+	moment, err := time.ParseInLocation("2006-01-02 15:04", text, loadZone(t, zone))
 	if err != nil {
 		t.Fatal(err)
 	}
 	return moment
 }
 
-func located(t testing.TB, zone string) *time.Location {
+func loadZone(t testing.TB, zone string) *time.Location {
 	t.Helper()
 	l, err := time.LoadLocation(zone)
 	if err != nil {
@@ -27,16 +27,16 @@ func located(t testing.TB, zone string) *time.Location {
 	return l
 }
 
-func schedule(t testing.TB, text, zone string) Schedule {
+func mustParseSchedule(t testing.TB, text, zone string) Schedule {
 	t.Helper()
-	s, err := ParseSchedule(text, located(t, zone))
+	s, err := ParseSchedule(text, loadZone(t, zone))
 	if err != nil {
 		t.Fatal(err)
 	}
 	return s
 }
 
-func TestNext(t *testing.T) {
+func TestScheduleNextFollowsCronRulesAndTimeZone(t *testing.T) {
 	for _, tt := range []struct{ text, zone, after, want string }{
 		{"0 3 * * *", "Europe/Berlin", "2026-11-23 02:59", "2026-11-23T03:00+01:00"},
 		{"0 3 * * *", "Europe/Berlin", "2026-11-23 03:00", "2026-11-24T03:00+01:00"},
@@ -69,7 +69,7 @@ func TestNext(t *testing.T) {
 		{"45 1 * * *", "Australia/Lord_Howe", "2026-04-04 12:00", "2026-04-05T01:45+11:00"},
 		{"0 12 * * *", "Pacific/Apia", "2011-12-29 12:00", "2011-12-31T00:00+14:00"},
 	} {
-		got := schedule(t, tt.text, tt.zone).Next(at(t, tt.after, tt.zone)).Format("2006-01-02T15:04Z07:00")
+		got := mustParseSchedule(t, tt.text, tt.zone).Next(parseTime(t, tt.after, tt.zone)).Format("2006-01-02T15:04Z07:00")
 		if got != tt.want {
 			t.Errorf("%s in %s after %s: %s, want %s", tt.text, tt.zone, tt.after, got, tt.want)
 		}
@@ -77,17 +77,17 @@ func TestNext(t *testing.T) {
 }
 
 // If an hour comes twice, a schedule with a fixed hour is due only the first time, and one with a star both times.
-func TestNextInTheSecondPass(t *testing.T) {
-	second := at(t, "2026-10-25 01:30", "UTC") // 2:30 in Berlin, for the second time
-	if got := schedule(t, "45 2 * * *", "Europe/Berlin").Next(second); !got.Equal(at(t, "2026-10-26 02:45", "Europe/Berlin")) {
-		t.Error(got)
+func TestRepeatedHourRunsOnlyHourlySchedulesTwice(t *testing.T) {
+	second := parseTime(t, "2026-10-25 01:30", "UTC") // 2:30 in Berlin, for the second time
+	if got := mustParseSchedule(t, "45 2 * * *", "Europe/Berlin").Next(second); !got.Equal(parseTime(t, "2026-10-26 02:45", "Europe/Berlin")) {
+		t.Errorf("next run with a fixed hour = %v, want the next day", got)
 	}
-	if got := schedule(t, "45 * * * *", "Europe/Berlin").Next(second); !got.Equal(second.Add(15 * time.Minute)) {
-		t.Error(got)
+	if got := mustParseSchedule(t, "45 * * * *", "Europe/Berlin").Next(second); !got.Equal(second.Add(15 * time.Minute)) {
+		t.Errorf("next hourly run = %v, want 15 minutes later", got)
 	}
 }
 
-func TestParseSchedule(t *testing.T) {
+func TestParseScheduleExplainsInvalidExpressions(t *testing.T) {
 	for text, want := range map[string]string{
 		"0 3 30 2 *":                   "never runs: its months have no such day",
 		"0 3 31 2,4,6,9,11 *":          "never runs: its months have no such day",
@@ -117,16 +117,16 @@ func TestParseSchedule(t *testing.T) {
 	} {
 		_, err := ParseSchedule(text, time.UTC)
 		if got := fmt.Sprint(err); got != want && (err != nil || want != "") {
-			t.Errorf("%q %s, want %q", text, got, want)
+			t.Errorf("ParseSchedule(%q) = %s, want %q", text, got, want)
 		}
 	}
-	if got := schedule(t, " 0  3 * * * ", "Europe/Berlin").String(); got != "0 3 * * * Europe/Berlin" {
-		t.Error(got)
+	if got := mustParseSchedule(t, " 0  3 * * * ", "Europe/Berlin").String(); got != "0 3 * * * Europe/Berlin" {
+		t.Errorf("String = %q, want single spaces and the zone", got)
 	}
 }
 
-// changes are days on which clocks change in different ways.
-var changes = []struct {
+// clockChanges are days on which clocks change in different ways.
+var clockChanges = []struct {
 	zone string
 	day  time.Time
 }{
@@ -144,11 +144,11 @@ var changes = []struct {
 	{"UTC", time.Date(2026, 3, 29, 0, 0, 0, 0, time.UTC)},
 }
 
-// TestClockChanges compares the schedule with a simple search through every minute.
-func TestClockChanges(t *testing.T) {
+// The reference is a simple search through every minute.
+func TestScheduleMatchesBruteForceAcrossClockChanges(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
-		change := rapid.SampledFrom(changes).Draw(r, "change")
-		zone := located(t, change.zone)
+		change := rapid.SampledFrom(clockChanges).Draw(r, "change")
+		zone := loadZone(t, change.zone)
 		minute := rapid.SampledFrom([]string{"0", "30", "15,45", "*/20", "59", "*"}).Draw(r, "minute")
 		hour := rapid.SampledFrom([]string{"*", "0", "1", "2", "3", "0-3", "*/2", "*/5", "23", "*/1"}).Draw(r, "hour")
 		text := minute + " " + hour + " * * *"
@@ -157,7 +157,7 @@ func TestClockChanges(t *testing.T) {
 			r.Fatal(err)
 		}
 		from, to := change.day.Add(-36*time.Hour), change.day.Add(60*time.Hour)
-		want := walked(s, from, to)
+		want := findDueTimesByBruteForce(s, from, to)
 		var got []time.Time
 		for due := s.Next(from); due.Before(to); due = s.Next(due) {
 			got = append(got, due)
@@ -167,12 +167,12 @@ func TestClockChanges(t *testing.T) {
 		}
 		since := from.Add(time.Duration(rapid.IntRange(0, 48*60).Draw(r, "since")) * time.Minute)
 		now := since.Add(time.Duration(rapid.IntRange(0, 24*60).Draw(r, "now")) * time.Minute)
-		missed(r, s, since, now, want)
+		checkMissedRuns(r, s, since, now, want)
 	})
 }
 
-// missed compares FindLastMissedRun with a list of due times.
-func missed(r *rapid.T, s Schedule, since, now time.Time, all []time.Time) {
+// checkMissedRuns compares FindLastMissedRun with a list of due times.
+func checkMissedRuns(r *rapid.T, s Schedule, since, now time.Time, all []time.Time) {
 	between := slices.DeleteFunc(slices.Clone(all), func(due time.Time) bool { return !due.After(since) || due.After(now) })
 	var want time.Time
 	if len(between) > 0 {
@@ -184,8 +184,8 @@ func missed(r *rapid.T, s Schedule, since, now time.Time, all []time.Time) {
 	}
 }
 
-// walked returns the due times between from and to. It applies the rules to every minute.
-func walked(s Schedule, from, to time.Time) (dues []time.Time) {
+// findDueTimesByBruteForce returns the due times between from and to. It applies the rules to every minute.
+func findDueTimesByBruteForce(s Schedule, from, to time.Time) (dues []time.Time) {
 	matches := func(clock time.Time) bool {
 		return s.spec.Minute>>clock.Minute()&1 == 1 && s.spec.Hour>>clock.Hour()&1 == 1
 	}
@@ -206,13 +206,13 @@ func walked(s Schedule, from, to time.Time) (dues []time.Time) {
 	return dues
 }
 
-func TestMissedAfterALongTime(t *testing.T) {
-	now := at(t, "2026-11-23 12:00", "UTC")
+func TestLastMissedRunIsFoundAfterDowntime(t *testing.T) {
+	now := parseTime(t, "2026-11-23 12:00", "UTC")
 	for _, tt := range []struct {
-		text   string
-		away   time.Duration
-		due    string
-		before int
+		text     string
+		downtime time.Duration
+		due      string
+		before   int
 	}{
 		{"0 3 * * *", 9 * time.Hour, "", 0}, // the run at three o'clock was not missed
 		{"0 3 * * *", 9*time.Hour + time.Minute, "2026-11-23 03:00", 0},
@@ -222,30 +222,31 @@ func TestMissedAfterALongTime(t *testing.T) {
 		{"0 0 1 jan *", time.Hour, "", 0},
 		{"0 3 * * *", -time.Hour, "", 0},
 	} {
-		due, before := schedule(t, tt.text, "UTC").FindLastMissedRun(now.Add(-tt.away), now)
-		if tt.due == "" && !due.IsZero() || tt.due != "" && !due.Equal(at(t, tt.due, "UTC")) || before != tt.before {
-			t.Errorf("%s, away for %s: %v and %d before", tt.text, tt.away, due, before)
+		due, before := mustParseSchedule(t, tt.text, "UTC").FindLastMissedRun(now.Add(-tt.downtime), now)
+		if tt.due == "" && !due.IsZero() || tt.due != "" && !due.Equal(parseTime(t, tt.due, "UTC")) || before != tt.before {
+			t.Errorf("%s, down for %s: missed run = %v with %d earlier ones, want %q with %d",
+				tt.text, tt.downtime, due, before, tt.due, tt.before)
 		}
 	}
 }
 
-func TestLimit(t *testing.T) {
+func TestMaxBackupAgeAddsMarginToLongestInterval(t *testing.T) {
 	for text, want := range map[string]time.Duration{
 		"0 3 * * *": 25 * time.Hour * 5 / 4, "0 * * * *": 2 * time.Hour, "0 3 * * 1": 169 * time.Hour * 5 / 4, "0 0 29 feb *": (4*365 + 1) * 24 * time.Hour * 5 / 4,
 	} {
-		if got := schedule(t, text, "Europe/Berlin").MaxBackupAge(); got != want {
+		if got := mustParseSchedule(t, text, "Europe/Berlin").MaxBackupAge(); got != want {
 			t.Errorf("%s: %s, want %s", text, got, want)
 		}
 	}
 }
 
-func TestLongest(t *testing.T) {
-	from := at(t, "2026-11-23 12:00", "UTC")
+func TestLongestIntervalOfScheduleIncludesClockChanges(t *testing.T) {
+	from := parseTime(t, "2026-11-23 12:00", "UTC")
 	for text, want := range map[string]time.Duration{
 		"0 3 * * *": 25 * time.Hour, // the longest night has 25 hours
 		"0 3 * * 1": 169 * time.Hour, "0 8-18 * * *": 14 * time.Hour, "0 0 1 jan *": 365 * 24 * time.Hour, "* * * * *": time.Minute, "0 3 1 * *": 31*24*time.Hour + time.Hour,
 	} {
-		if got := schedule(t, text, "Europe/Berlin").longestInterval(from); got != want {
+		if got := mustParseSchedule(t, text, "Europe/Berlin").longestInterval(from); got != want {
 			t.Errorf("%s: %s, want %s", text, got, want)
 		}
 	}

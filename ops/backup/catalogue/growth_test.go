@@ -74,7 +74,7 @@ func (c *countingStore) List(_ context.Context, prefix string) (objects []backup
 func addExpiredBackups(t *testing.T, s backup.Store, count int) (expired []backup.RetentionDecision) {
 	t.Helper()
 	for n := range count {
-		expired = append(expired, backup.RetentionDecision{ID: take(t, s, "orders", n)})
+		expired = append(expired, backup.RetentionDecision{ID: addBackup(t, s, "orders", n)})
 	}
 	return expired
 }
@@ -96,10 +96,10 @@ func TestStoreCallsOfPruneGrowLinearly(t *testing.T) {
 				expired := addExpiredBackups(t, s, backups)
 				for _, decision := range expired {
 					if tt.areVerified {
-						verify(t, New(s), decision.ID)
+						recordVerification(t, New(s), decision.ID)
 					}
 					if tt.haveFailed {
-						verify(t, New(s), decision.ID, "The archive ends too early.")
+						recordVerification(t, New(s), decision.ID, "The archive ends too early.")
 					}
 				}
 				s.onWrite = func(name string) {
@@ -136,7 +136,7 @@ func TestPruneSparesBackupThatWasVerifiedDuringPrune(t *testing.T) {
 	s.onWrite = func(name string) {
 		if strings.HasPrefix(name, expired[1].ID.Folder()) {
 			s.onWrite = nil
-			verify(t, New(s), expired[1].ID)
+			recordVerification(t, New(s), expired[1].ID)
 		}
 	}
 
@@ -154,13 +154,13 @@ func addBackupsWithTables(tb testing.TB, s backup.Store, backups, tables int) {
 		contents.Tables[i] = backup.Table{Schema: "public", Name: fmt.Sprint("part_", i), Rows: 1000, Hash: "3:123456789012"}
 	}
 	for n := range backups {
-		id := take(tb, s, "orders", n)
+		id := addBackup(tb, s, "orders", n)
 		archive := backup.File{Name: "archive.dump.zst", Size: 7}
 		text, err := json.MarshalIndent(backup.Manifest{Format: 1, ID: id, Archive: archive, Contents: contents}, "", "\t")
 		if err != nil {
 			tb.Fatal(err)
 		}
-		put(tb, s, id.FilePath(backup.ManifestFile), string(text))
+		putFile(tb, s, id.FilePath(backup.ManifestFile), string(text))
 	}
 }
 
@@ -169,7 +169,7 @@ func TestListDoesNotDecodeTablesOfOldBackups(t *testing.T) {
 	countAllocations := func(backups int) float64 {
 		s := newCountingStore()
 		addBackupsWithTables(t, s, backups, tables)
-		return testing.AllocsPerRun(1, func() { ids(t, New(s), "orders") })
+		return testing.AllocsPerRun(1, func() { listBackupIDs(t, New(s), "orders") })
 	}
 	perBackup := (countAllocations(maxFullManifests+oldBackups) - countAllocations(maxFullManifests)) / oldBackups
 	if perBackup >= tables {
@@ -186,7 +186,7 @@ func TestListReportsDamagedManifestsOfOldBackups(t *testing.T) {
 	} {
 		s := newCountingStore()
 		oldest := addExpiredBackups(t, s, maxFullManifests+1)[0].ID
-		put(t, s, oldest.FilePath(backup.ManifestFile), manifest)
+		putFile(t, s, oldest.FilePath(backup.ManifestFile), manifest)
 
 		_, faults, err := New(s).List(t.Context(), "orders")
 		if err != nil || len(faults) != 1 || !strings.Contains(faults[0], wantFault) {

@@ -12,18 +12,18 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-const shop = `CREATE SCHEMA shop; CREATE TABLE shop.customers (id int PRIMARY KEY, name text NOT NULL, kind varchar(3) CHECK (kind IN ('a', 'b'))); INSERT INTO shop.customers SELECT n, 'name ' || n, 'a' FROM generate_series(1, 50) n;
+const shopSQL = `CREATE SCHEMA shop; CREATE TABLE shop.customers (id int PRIMARY KEY, name text NOT NULL, kind varchar(3) CHECK (kind IN ('a', 'b'))); INSERT INTO shop.customers SELECT n, 'name ' || n, 'a' FROM generate_series(1, 50) n;
 	CREATE TABLE orders (id serial PRIMARY KEY, customer int REFERENCES shop.customers, total numeric DEFAULT 3 CHECK (total > 0)); INSERT INTO orders (customer) SELECT 1 + n % 50 FROM generate_series(1, 300) n;
 	CREATE VIEW large AS SELECT * FROM orders WHERE total > 100; CREATE FUNCTION twice(a int) RETURNS int RETURN a * 2; CREATE TYPE mood AS ENUM ('good', 'bad'); CREATE POLICY seen ON orders USING (id > 0);
 	CREATE FUNCTION t() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NEW; END'; CREATE TRIGGER t BEFORE UPDATE ON orders FOR EACH ROW EXECUTE FUNCTION t(); SELECT lo_from_bytea(0, 'x')`
 
 // Compare names each change and nothing else.
-func TestDifferences(t *testing.T) {
+func TestCompareNamesEachSchemaAndDataChange(t *testing.T) {
 	before := clustertest.NewDatabase(t)
-	clustertest.Exec(t, before, shop)
-	want := read(t, before)
+	clustertest.Exec(t, before, shopSQL)
+	want := readInventory(t, before)
 	conn := clustertest.Connect(t, before)
-	for change, says := range map[string]string{
+	for change, wantText := range map[string]string{
 		"SELECT 1":                                                               "",
 		"DELETE FROM orders WHERE id = 7":                                        "Table public.orders has 299 rows instead of 300.",
 		"UPDATE orders SET total = 4":                                            "Table public.orders has the right number of rows, but not the same ones.",
@@ -52,27 +52,27 @@ func TestDifferences(t *testing.T) {
 	} {
 		if strings.Contains(change, "numeric(9") {
 			change = "DROP VIEW large; " + change + "; CREATE VIEW large AS SELECT * FROM orders WHERE total > 100"
-			says = "Table public.orders has the right number of rows, but not the same ones. The number of columns is right, but some definitions differ."
+			wantText = "Table public.orders has the right number of rows, but not the same ones. The number of columns is right, but some definitions differ."
 		}
-		got := changed(t, conn, "SELECT setval('orders_id_seq', 300); "+change)
-		if got := Compare(want, got); !same(got, says) {
-			t.Errorf("%s: %q, want %q", change, got, says)
+		got := readInventoryAfterChange(t, conn, "SELECT setval('orders_id_seq', 300); "+change)
+		if got := Compare(want, got); !hasSameSentences(got, wantText) {
+			t.Errorf("%s: differences = %q, want %q", change, got, wantText)
 		}
 	}
 }
 
-// changed returns the inventory of a database after a change, which is then rolled back.
-func changed(tb testing.TB, conn *pgx.Conn, change string) (held backup.Inventory) {
+// readInventoryAfterChange returns the inventory of a database after a change, which is then rolled back.
+func readInventoryAfterChange(tb testing.TB, conn *pgx.Conn, change string) (contents backup.Inventory) {
 	tb.Helper()
 	tx, err := conn.Begin(tb.Context())
 	if err == nil {
 		_, err = tx.Exec(tb.Context(), change, pgx.QueryExecModeSimpleProtocol)
 	}
 	if err == nil {
-		held, err = Read(tb.Context(), tx, true, quiet)
+		contents, err = Read(tb.Context(), tx, true, ignoreProgress)
 	}
 	if err == nil {
-		err = HashRows(tb.Context(), tx, &held, nil, quiet)
+		err = HashRows(tb.Context(), tx, &contents, nil, ignoreProgress)
 	}
 	if err == nil {
 		err = tx.Rollback(tb.Context())
@@ -80,50 +80,50 @@ func changed(tb testing.TB, conn *pgx.Conn, change string) (held backup.Inventor
 	if err != nil {
 		tb.Fatalf("%s: %v", change, err)
 	}
-	return held
+	return contents
 }
 
-// same compares sentences in any order.
-func same(found []string, says string) bool {
-	for _, one := range found {
-		if !strings.Contains(says, one) {
+// hasSameSentences compares sentences in any order.
+func hasSameSentences(differences []string, wantText string) bool {
+	for _, one := range differences {
+		if !strings.Contains(wantText, one) {
 			return false
 		}
 	}
-	return len(strings.Join(found, " ")) == len(says)
+	return len(strings.Join(differences, " ")) == len(wantText)
 }
 
-func TestAFallingSequence(t *testing.T) {
+func TestDescendingSequenceMayBeAheadButNotBehind(t *testing.T) {
 	want := backup.Inventory{Sequences: []backup.Sequence{{Name: "s", Last: -3, Called: true, Increment: -3}}}
-	for last, good := range map[int64]bool{-3: true, -6: true, 0: false} {
+	for last, wantEqual := range map[int64]bool{-3: true, -6: true, 0: false} {
 		got := backup.Inventory{Sequences: []backup.Sequence{{Name: "s", Last: last, Called: true, Increment: -3}}}
-		if found := Compare(want, got); (len(found) == 0) != good {
-			t.Errorf("%d: %q", last, found)
+		if differences := Compare(want, got); (len(differences) == 0) != wantEqual {
+			t.Errorf("last value %d: differences = %q, want equal: %t", last, differences, wantEqual)
 		}
 	}
 }
 
-func TestManyDifferencesAreBounded(t *testing.T) {
+func TestCompareTruncatesLongListOfDifferences(t *testing.T) {
 	var want backup.Inventory
 	for i := range 40 {
 		want.Tables = append(want.Tables, backup.Table{Name: strings.Repeat("x", i+1)})
 	}
 	want.Extensions = []backup.Extension{{Name: "postgis"}}
-	if found := Compare(want, backup.Inventory{}); len(found) != maxDifferences+1 || found[maxDifferences] != "And 11 differences more." {
-		t.Errorf("%q", found)
+	if differences := Compare(want, backup.Inventory{}); len(differences) != maxDifferences+1 || differences[maxDifferences] != "And 11 differences more." {
+		t.Errorf("differences = %q, want %d and a count of the rest", differences, maxDifferences)
 	}
 }
 
 // ReadDatabaseProperties reads the owner and the settings, which no dump contains.
-func TestFrame(t *testing.T) {
+func TestDatabasePropertiesIncludeOwnersPrivilegesAndSettings(t *testing.T) {
 	url := clustertest.NewDatabase(t)
-	db := frameOf(t, url).Server.DatabaseName
-	clustertest.Exec(t, url, shop, "CREATE ROLE has", "CREATE ROLE sees", "CREATE ROLE other", "ALTER TABLE orders OWNER TO has", "GRANT SELECT ON shop.customers TO sees",
+	db := readProperties(t, url).Server.DatabaseName
+	clustertest.Exec(t, url, shopSQL, "CREATE ROLE has", "CREATE ROLE sees", "CREATE ROLE other", "ALTER TABLE orders OWNER TO has", "GRANT SELECT ON shop.customers TO sees",
 		"ALTER DATABASE "+db+" SET search_path = shop, \"A b\"", "ALTER DATABASE "+db+" SET app.x = 'a=b'", "ALTER ROLE other IN DATABASE "+db+" SET work_mem = '5MB'",
 		"ALTER DATABASE "+db+" CONNECTION LIMIT 7", "GRANT CREATE ON DATABASE "+db+" TO sees")
-	f := frameOf(t, url)
+	f := readProperties(t, url)
 	if f.Server.SystemID == "" || f.Server.Major < 14 || f.Server.Encoding == "" || f.Server.Collation == "" || f.Server.LocaleProvider == "" || f.Server.Bytes <= 0 || f.LSN == "" {
-		t.Errorf("%+v", f.Server)
+		t.Errorf("server = %+v, want all properties and the log position set", f.Server)
 	}
 	f.Server, f.LSN = backup.Server{}, ""
 	want := backup.DatabaseProperties{
@@ -132,13 +132,13 @@ func TestFrame(t *testing.T) {
 		Settings:   []string{`search_path=shop, "A b"`, "app.x=a=b"}, RoleSettings: map[string][]string{"other": {"work_mem=5MB"}},
 	}
 	if !reflect.DeepEqual(f, want) {
-		t.Errorf("%+v\nwant %+v", f, want)
+		t.Errorf("properties = %+v\nwant %+v", f, want)
 	}
 }
 
-func frameOf(tb testing.TB, database string) (f backup.DatabaseProperties) {
+func readProperties(tb testing.TB, database string) (f backup.DatabaseProperties) {
 	tb.Helper()
-	inside(tb, database, func(tx pgx.Tx) (err error) {
+	runInSnapshot(tb, database, func(tx pgx.Tx) (err error) {
 		f, err = ReadDatabaseProperties(tb.Context(), tx)
 		return err
 	})
@@ -146,48 +146,49 @@ func frameOf(tb testing.TB, database string) (f backup.DatabaseProperties) {
 }
 
 // If a policy hides rows from the role, the table has a CountError instead of a smaller count.
-func TestHiddenRowsAreNotLeftOut(t *testing.T) {
+func TestRowSecurityCausesCountErrorInsteadOfLowerCount(t *testing.T) {
 	url := clustertest.NewDatabase(t)
-	clustertest.Exec(t, url, shop, "CREATE ROLE half LOGIN PASSWORD 'half'", "GRANT pg_read_all_data TO half", "ALTER TABLE orders ENABLE ROW LEVEL SECURITY")
+	clustertest.Exec(t, url, shopSQL, "CREATE ROLE half LOGIN PASSWORD 'half'", "GRANT pg_read_all_data TO half", "ALTER TABLE orders ENABLE ROW LEVEL SECURITY")
 	conn := clustertest.Connect(t, clustertest.URLForRole(t, url, "half", "half"))
 	tx, err := conn.Begin(t.Context())
-	var held backup.Inventory
+	var contents backup.Inventory
 	if err == nil {
-		held, err = Read(t.Context(), tx, true, quiet)
+		contents, err = Read(t.Context(), tx, true, ignoreProgress)
 	}
-	at := slices.IndexFunc(held.Tables, func(t backup.Table) bool { return t.Name == "orders" })
-	if err != nil || at < 0 || !strings.Contains(held.Tables[at].CountError, "row-level security") {
-		t.Fatalf("%+v, %v", held.Tables, err)
+	at := slices.IndexFunc(contents.Tables, func(t backup.Table) bool { return t.Name == "orders" })
+	if err != nil || at < 0 || !strings.Contains(contents.Tables[at].CountError, "row-level security") {
+		t.Fatalf("tables = %+v, %v; want a CountError about row-level security for orders", contents.Tables, err)
 	}
-	want := held
-	want.Tables = slices.Clone(held.Tables)
+	want := contents
+	want.Tables = slices.Clone(contents.Tables)
 	want.Tables[at].CountError = ""
-	if found := Compare(want, held); len(found) != 1 || !strings.Contains(found[0], "orders could not be counted") {
-		t.Errorf("compared: %q", found)
+	if differences := Compare(want, contents); len(differences) != 1 || !strings.Contains(differences[0], "orders could not be counted") {
+		t.Errorf("differences = %q, want that orders could not be counted", differences)
 	}
 }
 
 // Thousands of tables are counted in batches, and each table gets its own count.
-func TestManyTables(t *testing.T) {
+func TestBatchedCountingGivesEachTableItsOwnCount(t *testing.T) {
 	url := clustertest.NewDatabase(t)
 	clustertest.Exec(t, url, "DO $$ BEGIN FOR i IN 1..250 LOOP EXECUTE format('CREATE TABLE t%s AS SELECT generate_series(1, %s) a; CREATE SEQUENCE s%s START %s', i, i, i, i); END LOOP; END $$")
-	var told []int64
-	var held backup.Inventory
-	inside(t, url, func(tx pgx.Tx) (err error) {
-		held, err = Read(t.Context(), tx, true, func(done, total int64) { told = append(told, done, total) })
+	var reports []int64
+	var contents backup.Inventory
+	runInSnapshot(t, url, func(tx pgx.Tx) (err error) {
+		contents, err = Read(t.Context(), tx, true, func(done, total int64) { reports = append(reports, done, total) })
 		return err
 	})
-	for i, table := range held.Tables {
-		if want := strings.TrimPrefix(table.Name, "t"); len(held.Tables) != 250 || number(want) != table.Rows || number(strings.TrimPrefix(held.Sequences[i].Name, "s")) != held.Sequences[i].Last {
-			t.Errorf("%+v, %+v", table, held.Sequences[i])
+	for i, table := range contents.Tables {
+		if want := strings.TrimPrefix(table.Name, "t"); len(contents.Tables) != 250 || parseDigits(want) != table.Rows || parseDigits(strings.TrimPrefix(contents.Sequences[i].Name, "s")) != contents.Sequences[i].Last {
+			t.Errorf("table = %+v, sequence = %+v; want 250 of each, with the numbers in their names",
+				table, contents.Sequences[i])
 		}
 	}
-	if len(told) != 8 || told[0] != 0 || told[6] != told[7] {
-		t.Errorf("told %v", told)
+	if len(reports) != 8 || reports[0] != 0 || reports[6] != reports[7] {
+		t.Errorf("progress = %v, want 4 reports from 0 to the total", reports)
 	}
 }
 
-func number(digits string) (n int64) {
+func parseDigits(digits string) (n int64) {
 	for _, d := range digits {
 		n = 10*n + int64(d-'0')
 	}

@@ -10,7 +10,7 @@ import (
 
 // A restore is compared with every value of the source, also in the middle of a table, in columns and materialized views that
 // PostgreSQL computes again, and in the partitions among which rows can move. Hashing runs no user functions.
-func TestEveryValueIsCompared(t *testing.T) {
+func TestCompareDetectsAnyChangedValue(t *testing.T) {
 	url := clustertest.NewDatabase(t)
 	clustertest.Exec(t, url, "CREATE TYPE mood AS ENUM ('good', 'bad')", "CREATE TABLE many (id int, total money, price numeric, every interval, mood mood, tags text[], body jsonb)",
 		"INSERT INTO many SELECT n, n::money, n, n * interval '1 day', 'good', ARRAY['a'], '{}' FROM generate_series(1, 3000) n",
@@ -22,11 +22,11 @@ func TestEveryValueIsCompared(t *testing.T) {
 		"CREATE TABLE parted_1 PARTITION OF parted FOR VALUES WITH (MODULUS 2, REMAINDER 1)", "INSERT INTO parted SELECT n, 'x' FROM generate_series(1, 9) n",
 		"CREATE FUNCTION never(int) RETURNS int LANGUAGE plpgsql IMMUTABLE AS 'BEGIN RETURN $1; END'", "CREATE TABLE lure (id int); INSERT INTO lure VALUES (1); CREATE INDEX ON lure (never(id))")
 	conn := clustertest.Connect(t, url)
-	want := changed(t, conn, "SELECT 1")
+	want := readInventoryAfterChange(t, conn, "SELECT 1")
 	if uncompared := want.DescribeUncomparedValues(); uncompared != "dbbot did not compare the values of public.lure, only the number of rows." {
-		t.Error(uncompared)
+		t.Errorf("description = %q, want only public.lure uncompared", uncompared)
 	}
-	for change, says := range map[string]string{
+	for change, wantText := range map[string]string{
 		"SELECT 1": "",
 		"UPDATE many SET total = '1' WHERE id = 1500":                "Table public.many has",
 		"UPDATE many SET price = 7.0 WHERE id = 7":                   "Table public.many has",
@@ -42,20 +42,20 @@ func TestEveryValueIsCompared(t *testing.T) {
 		"UPDATE many SET mood = 'bad'; REFRESH MATERIALIZED VIEW totals":                                                          "materialized view public.totals is different: its row has other values",
 		"CREATE OR REPLACE FUNCTION tax(int) RETURNS int LANGUAGE sql IMMUTABLE AS 'SELECT $1 * 16'; UPDATE taxed SET net = net":  "table public.taxed is different in its generated columns",
 	} {
-		got := changed(t, conn, change)
+		got := readInventoryAfterChange(t, conn, change)
 		got.ObjectDigests = want.ObjectDigests
-		found := Compare(want, got)
+		differences := Compare(want, got)
 		for _, object := range FindRecomputedObjects(want, got) {
-			found = append(found, object.String())
+			differences = append(differences, object.String())
 		}
-		if all := strings.Join(found, " "); (says == "") != (all == "") || !strings.Contains(all, says) {
-			t.Errorf("%s: %s", change, all)
+		if all := strings.Join(differences, " "); (wantText == "") != (all == "") || !strings.Contains(all, wantText) {
+			t.Errorf("%s: differences = %q, want %q", change, all, wantText)
 		}
 	}
 }
 
 // Each type has its own hash function. Each must notice another value, NULL, and values that have changed their row or column.
-func TestHashesOfAllTypes(t *testing.T) {
+func TestHashDetectsSwappedAndNullValuesOfEachType(t *testing.T) {
 	conn := clustertest.Connect(t, clustertest.NewDatabase(t))
 	for kind, v := range map[string][2]string{
 		"int2": {"0", "1"}, "int4": {"0", "-1"}, "int8": {"0", "5000000000"}, "bool": {"f", "t"}, "float4": {"0", "NaN"}, "float8": {"0", "1e-300"},
@@ -67,21 +67,21 @@ func TestHashesOfAllTypes(t *testing.T) {
 		seen := map[string]string{}
 		for _, rows := range []string{"(1, A, A), (2, B, B)", "(1, B, B), (2, A, A)", "(1, A, B), (2, B, A)", "(1, B, A), (2, A, B)", "(1, NULL, A), (2, B, B)", "(1, A, NULL), (2, B, B)"} {
 			values := strings.NewReplacer("A", "'"+v[0]+"'", "B", "'"+v[1]+"'").Replace(rows)
-			hash := changed(t, conn, "CREATE TABLE t (id int, a "+kind+", b "+kind+"); INSERT INTO t VALUES "+values).Tables[0].Hash
+			hash := readInventoryAfterChange(t, conn, "CREATE TABLE t (id int, a "+kind+", b "+kind+"); INSERT INTO t VALUES "+values).Tables[0].Hash
 			if hash == "" || seen[hash] != "" {
-				t.Errorf("%s: %s has the hash %q, like %s", kind, rows, hash, seen[hash])
+				t.Errorf("%s: hash of %s = %q (also of %q), want a unique hash", kind, rows, hash, seen[hash])
 			}
 			seen[hash] = rows
 		}
 	}
 	widest := "DO $$ BEGIN EXECUTE (SELECT format('CREATE TABLE t (%s)', string_agg(format('c%s numeric', n), ', ')) FROM generate_series(1, 1600) n); END $$"
-	if changed(t, conn, widest+"; INSERT INTO t VALUES (1)").Tables[0].Hash == "" {
-		t.Error("a table with the most columns has no hash")
+	if readInventoryAfterChange(t, conn, widest+"; INSERT INTO t VALUES (1)").Tables[0].Hash == "" {
+		t.Error("hash of a table with 1,600 columns is empty, want a hash")
 	}
 }
 
 // The hashes of older backups are still compared, except those of only the first and last rows.
-func TestHashesOfOlderBackups(t *testing.T) {
+func TestOlderBackupsAreComparedWithTheirOwnHashVersion(t *testing.T) {
 	url := clustertest.NewDatabase(t)
 	clustertest.Exec(t, url, "CREATE TABLE small (id int, name text); INSERT INTO small VALUES (1, 'a'), (2, NULL)", "CREATE TABLE large AS SELECT 1 AS id",
 		"CREATE TABLE prices AS SELECT 1 AS id, 2.50 AS price, 'Lamp' AS name")
@@ -97,7 +97,7 @@ func TestHashesOfOlderBackups(t *testing.T) {
 	if err := conn.QueryRow(t.Context(), `SELECT '2:' || hash_record_extended(ROW(id, name COLLATE "C", price, scale(price)), 0) FROM prices`).Scan(&old.Tables[2].Hash); err != nil {
 		t.Fatal(err)
 	}
-	for change, says := range map[string]string{
+	for change, wantText := range map[string]string{
 		"SELECT 1": "", "UPDATE large SET id = 2": "",
 		"UPDATE small SET name = 'b' WHERE id = 1": "Table public.small has the right number of rows, but not the same ones.",
 		"UPDATE prices SET price = 2.5":            "Table public.prices has the right number of rows, but not the same ones.",
@@ -108,28 +108,28 @@ func TestHashesOfOlderBackups(t *testing.T) {
 			_, err = tx.Exec(t.Context(), change)
 		}
 		if err == nil {
-			got, err = Read(t.Context(), tx, true, quiet)
+			got, err = Read(t.Context(), tx, true, ignoreProgress)
 		}
 		if err == nil {
-			err = HashRows(t.Context(), tx, &got, &old, quiet)
+			err = HashRows(t.Context(), tx, &got, &old, ignoreProgress)
 		}
 		if err != nil {
 			t.Fatal(err)
 		}
-		if found := strings.Join(Compare(old, backup.Inventory{Tables: got.Tables}), " "); found != says {
-			t.Errorf("%s: %s", change, found)
+		if differences := strings.Join(Compare(old, backup.Inventory{Tables: got.Tables}), " "); differences != wantText {
+			t.Errorf("%s: differences = %q, want %q", change, differences, wantText)
 		}
 		_ = tx.Rollback(t.Context())
 	}
 }
 
 // Rows that moved to another partition are not missing. Rows that are in no partition are.
-func TestRowsOfAnotherPartition(t *testing.T) {
+func TestRowsMovedToAnotherPartitionAreNotMissing(t *testing.T) {
 	want := []backup.Table{{Schema: "s", Name: "a", Rows: 3, PartitionRoot: "s.t"}, {Schema: "s", Name: "b", Rows: 1, PartitionRoot: "s.t"}}
-	for rows, good := range map[int64]bool{2: true, 1: false} {
+	for rows, wantEqual := range map[int64]bool{2: true, 1: false} {
 		got := backup.Inventory{Tables: []backup.Table{{Schema: "s", Name: "a", Rows: rows}, {Schema: "s", Name: "b", Rows: 2}}}
-		if found := Compare(backup.Inventory{Tables: want}, got); (len(found) == 0) != good {
-			t.Errorf("%d: %q", rows, found)
+		if differences := Compare(backup.Inventory{Tables: want}, got); (len(differences) == 0) != wantEqual {
+			t.Errorf("%d rows in the first partition: differences = %q, want equal: %t", rows, differences, wantEqual)
 		}
 	}
 }

@@ -7,22 +7,22 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-func TestADumpAndRestoreComparesEqual(t *testing.T) {
+func TestInventoryIsEqualAfterDumpAndRestore(t *testing.T) {
 	from := clustertest.NewDatabase(t)
-	clustertest.Exec(t, from, rich)
-	before := read(t, from)
+	clustertest.Exec(t, from, richSchemaSQL)
+	before := readInventory(t, from)
 	for name, args := range map[string][]string{"whole": nil, "as for a scratch database": {"--no-owner", "--no-privileges"}} {
-		after := read(t, again(t, from, args...))
-		if found := Compare(before, after); len(found) > 0 {
-			t.Errorf("%s: %q\n%+v\n%+v", name, found, before, after)
+		after := readInventory(t, dumpAndRestore(t, from, args...))
+		if differences := Compare(before, after); len(differences) > 0 {
+			t.Errorf("%s: differences = %q, want none\n%+v\n%+v", name, differences, before, after)
 		}
 		for kind, sum := range before.ObjectDigests {
 			if after.ObjectDigests[kind] != sum {
-				t.Errorf("%s: %s", name, kind)
+				t.Errorf("%s: digest of %s = %s, want %s", name, kind, after.ObjectDigests[kind], sum)
 			}
 		}
 		if !reflect.DeepEqual(before.ObjectCounts, after.ObjectCounts) {
-			t.Errorf("%v, %v", before.ObjectCounts, after.ObjectCounts)
+			t.Errorf("object counts = %v, want %v", after.ObjectCounts, before.ObjectCounts)
 		}
 	}
 	t.Log(before.ObjectCounts)

@@ -17,40 +17,40 @@ import (
 func TestMain(m *testing.M) { os.Exit(clustertest.Run(m)) }
 
 //go:embed testdata/rich.sql
-var rich string
+var richSchemaSQL string
 
-// programs returns PostgreSQL's client programs for the server's version.
-func programs(tb testing.TB) pgtools.Programs {
+// findPrograms returns PostgreSQL's client programs for the server's version.
+func findPrograms(tb testing.TB) pgtools.Programs {
 	tb.Helper()
 	server, err := clustertest.FindBinaries(tb.Context())
 	if err != nil {
 		tb.Skip(err)
 	}
-	found, err := pgtools.FindProgramsOrNewer(server.Major)
+	programs, err := pgtools.FindProgramsOrNewer(server.Major)
 	if err != nil {
 		tb.Skip(err)
 	}
-	return found
+	return programs
 }
 
-func execute(tb testing.TB, program string, args ...string) {
+func runProgram(tb testing.TB, program string, args ...string) {
 	tb.Helper()
 	if out, err := exec.CommandContext(tb.Context(), program, args...).CombinedOutput(); err != nil {
 		tb.Fatalf("%s: %v: %s", program, err, out)
 	}
 }
 
-// again restores a dump of one database into another and returns its URL.
-func again(tb testing.TB, from string, args ...string) string {
+// dumpAndRestore restores a dump of one database into another and returns its URL.
+func dumpAndRestore(tb testing.TB, from string, args ...string) string {
 	tb.Helper()
 	file, to := filepath.Join(tb.TempDir(), "dump"), clustertest.NewDatabase(tb)
-	execute(tb, programs(tb).DumpPath, "-Fc", "-f", file, "-d", from)
-	execute(tb, programs(tb).RestorePath, append(args, "-e", "-d", to, file)...)
+	runProgram(tb, findPrograms(tb).DumpPath, "-Fc", "-f", file, "-d", from)
+	runProgram(tb, findPrograms(tb).RestorePath, append(args, "-e", "-d", to, file)...)
 	return to
 }
 
-// inside runs a function in a transaction with one snapshot.
-func inside(tb testing.TB, database string, do func(pgx.Tx) error) {
+// runInSnapshot runs a function in a transaction with one snapshot.
+func runInSnapshot(tb testing.TB, database string, do func(pgx.Tx) error) {
 	tb.Helper()
 	conn := clustertest.Connect(tb, database)
 	tx, err := conn.BeginTx(tb.Context(), pgx.TxOptions{IsoLevel: pgx.RepeatableRead, AccessMode: pgx.ReadOnly})
@@ -63,16 +63,16 @@ func inside(tb testing.TB, database string, do func(pgx.Tx) error) {
 	_ = conn.Close(tb.Context()) // also ends the transaction
 }
 
-// read reads the inventory of a database with all hashes.
-func read(tb testing.TB, database string) (held backup.Inventory) {
+// readInventory reads the inventory of a database with all hashes.
+func readInventory(tb testing.TB, database string) (contents backup.Inventory) {
 	tb.Helper()
-	inside(tb, database, func(tx pgx.Tx) (err error) {
-		if held, err = Read(tb.Context(), tx, true, quiet); err == nil {
-			err = HashRows(tb.Context(), tx, &held, nil, quiet)
+	runInSnapshot(tb, database, func(tx pgx.Tx) (err error) {
+		if contents, err = Read(tb.Context(), tx, true, ignoreProgress); err == nil {
+			err = HashRows(tb.Context(), tx, &contents, nil, ignoreProgress)
 		}
 		return err
 	})
-	return held
+	return contents
 }
 
-func quiet(int64, int64) {}
+func ignoreProgress(int64, int64) {}

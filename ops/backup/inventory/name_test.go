@@ -2,7 +2,7 @@ package inventory
 
 import "testing"
 
-func TestNamesOfOtherEncodings(t *testing.T) {
+func TestDecodeNameConvertsSingleByteEncodingsToUTF8(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct{ written, encoding, want string }{
 		{"größe", "UTF8", "größe"},
@@ -13,10 +13,10 @@ func TestNamesOfOtherEncodings(t *testing.T) {
 		{"\xf4\xcf\xd7\xc1\xd2", "KOI8R", "Товар"},
 	} {
 		if got := DecodeName(tt.written, tt.encoding); got != tt.want || !CanDecodeName(got, tt.encoding) {
-			t.Errorf("%q in %s is %q", tt.written, tt.encoding, got)
+			t.Errorf("DecodeName(%q, %s) = %q, want %q", tt.written, tt.encoding, got, tt.want)
 		}
 	}
 	if CanDecodeName("商品", "EUC_JP") || !CanDecodeName("item", "EUC_JP") {
-		t.Error("what can be told apart in EUC_JP")
+		t.Error("CanDecodeName is wrong for EUC_JP, want true only for ASCII names")
 	}
 }

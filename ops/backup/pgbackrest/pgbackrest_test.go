@@ -14,71 +14,71 @@ import (
 	"github.com/dbbot/dbbot/ops"
 )
 
-// captured is the output of pgBackRest 2.45 for a small cluster.
-func captured(t *testing.T, name string) []byte {
+// readCapturedOutput returns output that pgBackRest 2.45 printed for a small cluster.
+func readCapturedOutput(t *testing.T, name string) []byte {
 	t.Helper()
-	said, err := os.ReadFile(filepath.Join("testdata", name+".json"))
+	output, err := os.ReadFile(filepath.Join("testdata", name+".json"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	return said
+	return output
 }
 
-func TestParseWhole(t *testing.T) {
-	i, err := Parse(captured(t, "whole"), "shop")
+func TestParseReadsBackupsAndWALArchive(t *testing.T) {
+	i, err := Parse(readCapturedOutput(t, "whole"), "shop")
 	if err != nil || i.Fault != "" || i.Running || len(i.Backups) != 3 {
-		t.Fatalf("%+v, %v", i, err)
+		t.Fatalf("Parse = %+v, %v; want 3 backups, no fault and none running", i, err)
 	}
 	want := Backup{Label: "20261123-041701F", Kind: Full, Finished: time.Unix(1795407424, 0).UTC(), StoredBytes: 3043479}
 	if got := i.Newest(Full); *got != want {
-		t.Errorf("%+v", got)
+		t.Errorf("newest full backup = %+v, want %+v", got, want)
 	}
 	for kind, label := range map[Kind]string{Differential: "20261123-041701F_20261123-041705D", Incremental: "20261123-041701F_20261123-041708I"} {
 		if got := i.Newest(kind); got.Label != label || got.Kind != kind {
-			t.Errorf("%s: %+v", kind, got)
+			t.Errorf("newest %s backup = %+v, want %s", kind, got, label)
 		}
 	}
 	if got := i.Newest(); got.Kind != Incremental {
-		t.Errorf("the newest of all: %+v", got)
+		t.Errorf("newest backup = %+v, want the incremental one", got)
 	}
 	if len(i.Archive) != 1 || i.Archive[0] != (WALArchive{ID: "15-1", Min: "000000010000000000000001", Max: "000000010000000000000006"}) {
-		t.Errorf("%+v", i.Archive)
+		t.Errorf("WAL archives = %+v, want 15-1 with segments 1 to 6", i.Archive)
 	}
 }
 
-func TestParseFaults(t *testing.T) {
+func TestParseReportsStanzaFaultsAndInvalidOutput(t *testing.T) {
 	for name, want := range map[string]string{
 		"none": "missing stanza path", "empty": "no valid backups",
 		"denied": "[PathOpenError] unable to list file info for path '/var/lib/pgbackrest/backup': [13] Permission denied",
 	} {
-		i, err := Parse(captured(t, name), "shop")
+		i, err := Parse(readCapturedOutput(t, name), "shop")
 		if err != nil || i.Fault != want || len(i.Backups) != 0 || i.Newest() != nil {
-			t.Errorf("%s: %+v, %v", name, i, err)
+			t.Errorf("%s: Parse = %+v, %v; want no backups and the fault %q", name, i, err, want)
 		}
 	}
-	if i, err := Parse(captured(t, "empty"), "shop"); err != nil || len(i.Archive) != 1 || i.Archive[0].Max != "" {
-		t.Errorf("%+v, %v", i, err)
+	if i, err := Parse(readCapturedOutput(t, "empty"), "shop"); err != nil || len(i.Archive) != 1 || i.Archive[0].Max != "" {
+		t.Errorf("Parse = %+v, %v; want one empty WAL archive", i, err)
 	}
 	// Later versions report a stanza that they cannot read like this.
 	if i, err := Parse([]byte(`[{"name":"[invalid]","status":{"code":99,"message":"other","lock":{"backup":{"held":true}}}}]`), "shop"); err != nil || i.Fault != "other" || !i.Running {
-		t.Errorf("%+v, %v", i, err)
+		t.Errorf("Parse = %+v, %v; want the fault \"other\" and a running backup", i, err)
 	}
-	for said, want := range map[string]string{
+	for output, want := range map[string]string{
 		"": "cannot read the output", "{}": "cannot read the output", "[]": "no stanza shop", `[{"name":"other","status":{"code":0}}]`: "no stanza shop", "[1]": "cannot read the output",
 	} {
-		if _, err := Parse([]byte(said), "shop"); !marked(err) || !strings.Contains(err.Error(), want) {
-			t.Errorf("%q: %v", said, err)
+		if _, err := Parse([]byte(output), "shop"); !isUserError(err) || !strings.Contains(err.Error(), want) {
+			t.Errorf("Parse(%q) = %v, want an ops.Error with %q", output, err, want)
 		}
 	}
 }
 
-func marked(err error) bool {
+func isUserError(err error) bool {
 	_, ok := errors.AsType[*ops.Error](err)
 	return ok
 }
 
-// program writes a script that replaces pgBackRest.
-func program(t *testing.T, script string) string {
+// writeFakeProgram writes a script that replaces pgBackRest.
+func writeFakeProgram(t *testing.T, script string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "pgbackrest")
 	if err := os.WriteFile(path, []byte("#!/bin/sh\n"+script), 0o700); err != nil {
@@ -87,35 +87,35 @@ func program(t *testing.T, script string) string {
 	return path
 }
 
-func TestRun(t *testing.T) {
+func TestReadInfoRunsProgramAndExplainsItsFailures(t *testing.T) {
 	path, err := filepath.Abs(filepath.Join("testdata", "whole.json"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	asked := `[ "$*" = "info --output=json --log-level-console=off --log-level-stderr=error --stanza=shop" ] || { echo "asked for $*" >&2; exit 3; }` + "\n"
+	checkArguments := `[ "$*" = "info --output=json --log-level-console=off --log-level-stderr=error --stanza=shop" ] || { echo "asked for $*" >&2; exit 3; }` + "\n"
 	for name, tt := range map[string]struct{ script, want string }{
-		"answers":   {asked + "cat '" + path + "'", ""},
+		"answers":   {checkArguments + "cat '" + path + "'", ""},
 		"fails":     {"echo 'ERROR: [029]: unable to find password=swordfish\n\tin file' >&2; exit 29", `pgBackRest failed: ERROR: [029]: unable to find password=***\u000a\u0009in file`},
 		"is silent": {"exit 5", "pgBackRest failed: exit status 5"},
 		"floods":    {"head -c 40000000 /dev/zero", "dbbot cannot read the output of pgBackRest."},
 	} {
 		t.Run(name, func(t *testing.T) {
-			i, err := readInfo(t.Context(), program(t, tt.script), "shop")
+			i, err := readInfo(t.Context(), writeFakeProgram(t, tt.script), "shop")
 			switch {
 			case tt.want == "" && (err != nil || len(i.Backups) != 3):
-				t.Errorf("%+v, %v", i, err)
-			case tt.want != "" && (!marked(err) || fmt.Sprint(err) != tt.want):
-				t.Errorf("%v, want %s", err, tt.want)
+				t.Errorf("readInfo = %+v, %v; want 3 backups", i, err)
+			case tt.want != "" && (!isUserError(err) || fmt.Sprint(err) != tt.want):
+				t.Errorf("error = %v, want %s", err, tt.want)
 			}
 		})
 	}
-	if _, err := readInfo(t.Context(), "no-such-pgbackrest", "shop"); !marked(err) || err.Error() != "pgBackRest is not installed here." {
-		t.Error(err)
+	if _, err := readInfo(t.Context(), "no-such-pgbackrest", "shop"); !isUserError(err) || err.Error() != "pgBackRest is not installed here." {
+		t.Errorf("error = %v, want that pgBackRest is not installed", err)
 	}
 }
 
 // A program that does not end is killed after the timeout, together with its child processes.
-func TestRunHangs(t *testing.T) {
+func TestHangingProgramIsKilledWhenContextEnds(t *testing.T) {
 	fifo := filepath.Join(t.TempDir(), "started")
 	if err := syscall.Mkfifo(fifo, 0o600); err != nil {
 		t.Fatal(err)
@@ -125,7 +125,7 @@ func TestRunHangs(t *testing.T) {
 		_, _ = os.ReadFile(fifo) // waits until the program has written into it
 		cancel()
 	}()
-	if _, err := readInfo(ctx, program(t, "sleep 1000 & echo started > '"+fifo+"'; wait"), "shop"); !marked(err) || err.Error() != "pgBackRest did not answer in time." {
-		t.Error(err)
+	if _, err := readInfo(ctx, writeFakeProgram(t, "sleep 1000 & echo started > '"+fifo+"'; wait"), "shop"); !isUserError(err) || err.Error() != "pgBackRest did not answer in time." {
+		t.Errorf("error = %v, want that pgBackRest did not answer in time", err)
 	}
 }

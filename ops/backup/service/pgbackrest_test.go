@@ -11,14 +11,14 @@ import (
 	"github.com/dbbot/dbbot/ops/backup/pgbackrest"
 )
 
-func TestClusters(t *testing.T) {
+func TestPgBackRestInfoIsDescribedAndCachedUnlessItFails(t *testing.T) {
 	day := time.Now().Add(-24 * time.Hour)
 	for name, tt := range map[string]struct {
 		info pgbackrest.Info
 		err  error
 		want string // the details, or the fault
 	}{
-		"well": {pgbackrest.Info{
+		"healthy": {pgbackrest.Info{
 			Backups: []pgbackrest.Backup{
 				{Label: "F_I", Kind: pgbackrest.Incremental, Finished: day.Add(12 * time.Hour), StoredBytes: 1 << 20, HasErrors: true},
 				{Label: "F", Kind: pgbackrest.Full, Finished: day, StoredBytes: 5 << 30},
@@ -30,24 +30,24 @@ func TestClusters(t *testing.T) {
 		"broken":        {pgbackrest.Info{}, errors.New("swordfish"), "It did not answer."},
 	} {
 		t.Run(name, func(t *testing.T) {
-			asked := 0
+			calls := 0
 			c := newClusterInfoCache()
-			c.readInfo = func(_ context.Context, stanza string) (pgbackrest.Info, error) { asked++; return tt.info, tt.err }
+			c.readInfo = func(_ context.Context, stanza string) (pgbackrest.Info, error) { calls++; return tt.info, tt.err }
 			for range 2 {
 				got := c.readClusterBackup(t.Context(), "main")
-				if said := strings.Join(append(got.Details, got.Fault), " "); strings.TrimSpace(said) != tt.want || got.Name != "pgBackRest, stanza main" {
-					t.Errorf("%s: %q", got.Name, said)
+				if text := strings.Join(append(got.Details, got.Fault), " "); strings.TrimSpace(text) != tt.want || got.Name != "pgBackRest, stanza main" {
+					t.Errorf("name = %q, text = %q; want the stanza main and %q", got.Name, text, tt.want)
 				}
 				if n := tt.info.Newest(); n != nil && !got.NewestBackupAt.Equal(n.Finished) {
-					t.Errorf("newest: %v", got.NewestBackupAt)
+					t.Errorf("NewestBackupAt = %v, want %v", got.NewestBackupAt, n.Finished)
 				}
 			}
-			if want := map[bool]int{true: 1, false: 2}[tt.err == nil]; asked != want {
-				t.Errorf("asked %d times, want %d", asked, want)
+			if want := map[bool]int{true: 1, false: 2}[tt.err == nil]; calls != want {
+				t.Errorf("calls of pgBackRest = %d, want %d", calls, want)
 			}
 		})
 	}
 	if got := newClusterInfoCache().readClusterBackup(t.Context(), ""); got != nil {
-		t.Errorf("%+v", got)
+		t.Errorf("backup without a stanza = %+v, want nil", got)
 	}
 }

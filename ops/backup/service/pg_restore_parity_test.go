@@ -17,9 +17,9 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// around are properties of a database that affect how rows are read, or who may see them. {a|b} is one of the two, {n}
+// featureTemplates are properties of a database that affect how rows are read, or who may see them. {a|b} is one of the two, {n}
 // a small number, and DB the name of the database.
-var around = []string{
+var featureTemplates = []string{
 	"ALTER DATABASE DB SET {datestyle = 'SQL, DMY'|intervalstyle = sql_standard|timezone = 'Asia/Kolkata'|bytea_output = escape|xmloption = document|extra_float_digits = -5}",
 	"ALTER DATABASE DB SET {quote_all_identifiers = on|standard_conforming_strings = off|transform_null_equals = on|default_transaction_read_only = off|row_security = off}",
 	"ALTER DATABASE DB SET {search_path = app, \"Od d\", public|default_text_search_config = 'german'|statement_timeout = '9s'|default_transaction_isolation = 'serializable'}",
@@ -53,22 +53,22 @@ var around = []string{
 	"SELECT lo_from_bytea(44, 'large'); GRANT {SELECT|UPDATE} ON LARGE OBJECT 44 TO reader; ALTER SEQUENCE app.items_id_seq RESTART 7{n}",
 }
 
-const core = `CREATE EXTENSION hstore; CREATE SCHEMA app; GRANT USAGE ON SCHEMA app TO writer; CREATE SCHEMA "Od d"; CREATE TYPE app.mood AS ENUM ('a', 'b', 'c', 'd'); CREATE FUNCTION app.twice(int) RETURNS int RETURN $1 * 2;
+const baseSchemaSQL = `CREATE EXTENSION hstore; CREATE SCHEMA app; GRANT USAGE ON SCHEMA app TO writer; CREATE SCHEMA "Od d"; CREATE TYPE app.mood AS ENUM ('a', 'b', 'c', 'd'); CREATE FUNCTION app.twice(int) RETURNS int RETURN $1 * 2;
 	CREATE TABLE app.items (id serial PRIMARY KEY, note text, amount money, span interval, at timestamptz, raw bytea, share float8, many text[], body jsonb, during tstzrange);
 	INSERT INTO app.items (note, amount, span, at, raw, share, many, body, during) SELECT E'line\t' || n, n * 12345.67::numeric::money, n * interval '-1 day 3 hours', '2026-03-29 01:30+00'::timestamptz + n * interval '1 h',
 		decode(md5(n::text), 'hex'), 1 / n::float8, ARRAY['a b', NULL, 'NULL', E'\\'], jsonb_build_object('n', n), tstzrange(NULL, '2026-01-01 00:00+00') FROM generate_series(1, 50) n`
 
-// recomputed are objects whose values PostgreSQL computes again in a restore, with another result.
-var recomputed = map[string]string{
+// recomputedObjectTemplates are objects whose values PostgreSQL computes again in a restore, with another result.
+var recomputedObjectTemplates = map[string]string{
 	"materialized view app.totals":  "CREATE TABLE app.visits AS SELECT generate_series(1, 30) AS n; CREATE MATERIALIZED VIEW app.totals AS SELECT {count(*)|max(n)|sum(n)} AS t FROM app.visits; DELETE FROM app.visits WHERE n > 2{n}",
 	"materialized view app.winners": "CREATE MATERIALIZED VIEW app.winners AS SELECT id, random() AS lot FROM app.items {LIMIT 3{n}|}",
 	"table app.invoices": `CREATE FUNCTION app.tax(int) RETURNS int LANGUAGE sql IMMUTABLE AS 'SELECT $1 * 19'; CREATE TABLE app.invoices (id int {PRIMARY KEY|}, tax int GENERATED ALWAYS AS (app.tax(id)) STORED);
 		INSERT INTO app.invoices SELECT generate_series(1, 3000); CREATE OR REPLACE FUNCTION app.tax(int) RETURNS int LANGUAGE sql IMMUTABLE AS 'SELECT CASE WHEN $1 = 15{n} THEN 0 ELSE $1 * 19 END'`,
 }
 
-// chosen makes one text of many possible ones: it replaces each {a|b} by one of its parts, beginning with the
+// expandTemplate picks one variant of a template: it replaces each {a|b} by one of its parts, beginning with the
 // innermost.
-func chosen(r *rand.Rand, text string) string {
+func expandTemplate(r *rand.Rand, text string) string {
 	for {
 		end := strings.IndexByte(text, '}')
 		if end < 0 {
@@ -83,9 +83,9 @@ func chosen(r *rand.Rand, text string) string {
 	}
 }
 
-// newer returns another server for restores. Its version is that of the programs in DBBOT_OTHER_POSTGRES, or the same
+// startRestoreServer returns another server for restores. Its version is that of the programs in DBBOT_OTHER_POSTGRES, or the same
 // as the original's.
-func newer(t *testing.T, like privateserver.Binaries) (url func(string) string, programs pgtools.Programs) {
+func startRestoreServer(t *testing.T, like privateserver.Binaries) (url func(string) string, programs pgtools.Programs) {
 	t.Helper()
 	programs, err := pgtools.FindProgramsOrNewer(like.Major)
 	if err != nil {
@@ -107,22 +107,22 @@ func newer(t *testing.T, like privateserver.Binaries) (url func(string) string, 
 
 // dbbot restores the same database on another server as pg_dump and pg_restore -C do, whatever the settings and
 // encodings are. PostgreSQL itself writes both databases for the comparison.
-func TestAsPgRestoreBringsIt(t *testing.T) {
+func TestRestoreGivesSameDatabaseAsPgRestore(t *testing.T) {
 	t.Parallel()
 	server := clustertest.Start(t, nil)
 	version, err := clustertest.FindBinaries(t.Context())
 	if err != nil {
 		t.Skip(err)
 	}
-	there, programs := newer(t, version)
+	targetURL, programs := startRestoreServer(t, version)
 	same, err := pgtools.FindProgramsOrNewer(version.Major) // the version that dbbot uses for the dump, because a newer one lists the rights in ALL separately
 	if err != nil {
 		t.Skip(err)
 	}
-	for _, url := range []string{server.URL("postgres"), there("postgres")} {
+	for _, url := range []string{server.URL("postgres"), targetURL("postgres")} {
 		clustertest.Exec(t, url, "CREATE ROLE reader", "CREATE ROLE writer")
 	}
-	admin := there("postgres")
+	admin := targetURL("postgres")
 	run := func(program string, args ...string) string {
 		out, err := exec.CommandContext(t.Context(), program, args...).CombinedOutput()
 		if err != nil {
@@ -135,53 +135,56 @@ func TestAsPgRestoreBringsIt(t *testing.T) {
 		db := fmt.Sprintf("shop%d", seed)
 		url := server.URL(db)
 		clustertest.Exec(t, server.URL("postgres"), "CREATE DATABASE "+db+" TEMPLATE template0 LOCALE 'C' ENCODING "+[]string{"UTF8", "LATIN1", "UTF8", "WIN1252"}[seed%4])
-		made := []string{core}
-		for _, at := range r.Perm(len(around))[:len(around)/2] {
-			made = append(made, strings.ReplaceAll(chosen(r, around[at]), "DB", db))
+		statements := []string{baseSchemaSQL}
+		for _, at := range r.Perm(len(featureTemplates))[:len(featureTemplates)/2] {
+			statements = append(statements, strings.ReplaceAll(expandTemplate(r, featureTemplates[at]), "DB", db))
 		}
 		rank := func(text string) int { // first, because settings apply to the next session
 			return strings.Count(text, "EVENT") - strings.Count(text[:min(len(text), 40)], " DATABASE ")
 		}
-		slices.SortStableFunc(made, func(a, b string) int { return rank(a) - rank(b) })
+		slices.SortStableFunc(statements, func(a, b string) int { return rank(a) - rank(b) })
 		var changed []string // what dbbot must name
-		for _, object := range slices.Sorted(maps.Keys(recomputed)) {
+		for _, object := range slices.Sorted(maps.Keys(recomputedObjectTemplates)) {
 			if r.IntN(2) == 0 {
 				changed = append(changed, object)
-				made = append(made, chosen(r, recomputed[object]))
+				statements = append(statements, expandTemplate(r, recomputedObjectTemplates[object]))
 			}
 		}
-		first := slices.Index(made, core)
-		clustertest.Exec(t, url, "ALTER DATABASE "+db+" SET app.key = 'it''s'", strings.Join(made[:first], ";\n"))
-		clustertest.Exec(t, url, strings.Join(made[first:], ";\n"))
+		first := slices.Index(statements, baseSchemaSQL)
+		clustertest.Exec(t, url, "ALTER DATABASE "+db+" SET app.key = 'it''s'", strings.Join(statements[:first], ";\n"))
+		clustertest.Exec(t, url, strings.Join(statements[first:], ";\n"))
 		d := Database{Name: db, StoreURL: "file://" + t.TempDir(), LiveURL: ops.Secret(url), BackupURL: ops.Secret(url), RestoreURL: ops.Secret(admin), VerifyPolicy: "each"}
 		s := New(nil, d)
-		id, err := s.TakeAndVerify(t.Context(), db, Origin{}, quiet)
+		id, err := s.TakeAndVerify(t.Context(), db, Origin{}, ignoreProgress)
 		if err != nil {
-			t.Fatalf("%v of\n%s", err, strings.Join(made, ";\n"))
+			t.Fatalf("TakeAndVerify = %v, want no error for\n%s", err, strings.Join(statements, ";\n"))
 		}
-		r1, err := s.Restore(t.Context(), db, id, Destination{Name: "ours"}, Origin{}, quiet)
+		r1, err := s.Restore(t.Context(), db, id, Destination{Name: "ours"}, Origin{}, ignoreProgress)
 		var named []string
 		for _, object := range r1.IncompleteObjects {
 			named = append(named, object.Object)
 		}
 		slices.Sort(named)
 		if err != nil || len(r1.IncompleteTables)+len(r1.Notes) > 0 || !slices.Equal(named, changed) {
-			t.Errorf("%+v, %v, want %q of\n%s", r1, err, changed, strings.Join(made, ";\n"))
+			t.Errorf("Restore = %+v, %v; want only the incomplete objects %q for\n%s",
+				r1, err, changed, strings.Join(statements, ";\n"))
 		}
-		if source, restored := clustertest.QueryText(t, url, valuesSQL), clustertest.QueryText(t, there("ours"), valuesSQL); (source == restored) != (len(changed) == 0) {
-			t.Errorf("seed %d: values differ from the source: %t, named: %q", seed, source != restored, named)
+		if source, restored := clustertest.QueryText(t, url, valuesSQL), clustertest.QueryText(t, targetURL("ours"), valuesSQL); (source == restored) != (len(changed) == 0) {
+			t.Errorf("seed %d: values differ from the source: %t, want that only with incomplete objects (%q)",
+				seed, source != restored, named)
 		}
 		_ = s.Close()
 		file := filepath.Join(t.TempDir(), "dump")
 		run(same.DumpPath, "-Fc", "-f", file, "-d", url)
 		run(programs.RestorePath, "-C", "-d", admin, file)
-		if slices.Contains(changed, "materialized view app.winners") { // no two restores draw the same
-			clustertest.Exec(t, there(db), "REFRESH MATERIALIZED VIEW app.winners WITH NO DATA")
-			clustertest.Exec(t, there("ours"), "REFRESH MATERIALIZED VIEW app.winners WITH NO DATA")
+		if slices.Contains(changed, "materialized view app.winners") { // random() differs in each restore
+			clustertest.Exec(t, targetURL(db), "REFRESH MATERIALIZED VIEW app.winners WITH NO DATA")
+			clustertest.Exec(t, targetURL("ours"), "REFRESH MATERIALIZED VIEW app.winners WITH NO DATA")
 		}
-		theirs, ours := written(t, run, programs, there(db), db), written(t, run, programs, there("ours"), db)
+		theirs, ours := dumpAsSortedLines(t, run, programs, targetURL(db), db), dumpAsSortedLines(t, run, programs, targetURL("ours"), db)
 		if theirs != ours {
-			t.Errorf("seed %d: %s\nof\n%s", seed, differences(theirs, ours), strings.Join(made, ";\n"))
+			t.Errorf("seed %d: dumps differ, want the same as from pg_restore: %s\nfor\n%s",
+				seed, diffLines(theirs, ours), strings.Join(statements, ";\n"))
 		}
 		clustertest.Exec(t, admin, "DROP DATABASE ours", "DROP DATABASE "+db)
 	}
@@ -191,8 +194,8 @@ func TestAsPgRestoreBringsIt(t *testing.T) {
 const valuesSQL = `SELECT coalesce(string_agg(query_to_xml(format('SELECT t::text COLLATE "C" AS t FROM %s t ORDER BY 1', c.oid::regclass), false, true, '')::text, '' ORDER BY relname), '')
 	FROM pg_class c WHERE relkind IN ('r', 'p', 'm') AND relispopulated AND NOT relispartition AND relnamespace::regnamespace::text IN ('app', '"app"')`
 
-// written returns a whole database as sorted lines, as PostgreSQL writes it. Rows can have any order.
-func written(t *testing.T, run func(string, ...string) string, programs pgtools.Programs, url, name string) string {
+// dumpAsSortedLines returns a whole database as sorted lines, as PostgreSQL writes it. Rows can have any order.
+func dumpAsSortedLines(t *testing.T, run func(string, ...string) string, programs pgtools.Programs, url, name string) string {
 	t.Helper()
 	lines := strings.Split(run(programs.DumpPath, "-C", "-d", url), "\n")
 	lines = append(lines, strings.Split(clustertest.QueryText(t, url, valuesSQL), "\n")...)
@@ -206,7 +209,7 @@ func written(t *testing.T, run func(string, ...string) string, programs pgtools.
 	return strings.Join(lines, "\n")
 }
 
-func differences(theirs, ours string) (all string) {
+func diffLines(theirs, ours string) (all string) {
 	before, after := strings.Split(theirs, "\n"), strings.Split(ours, "\n")
 	for _, line := range before {
 		if !slices.Contains(after, line) {

@@ -5,16 +5,16 @@ import (
 	"time"
 )
 
-func TestHowABackupIsVerified(t *testing.T) {
+func TestVerifyMethodDependsOnPolicyKeyAndLastRestore(t *testing.T) {
 	now := time.Date(2026, 11, 23, 3, 1, 0, 0, time.UTC)
-	verified := func(ago time.Duration, how VerifyMethod, found ...string) Backup {
-		return Backup{LastVerification: &Verification{At: now.Add(-ago), Method: how, Problems: found}}
+	verified := func(ago time.Duration, method VerifyMethod, problems ...string) Backup {
+		return Backup{LastVerification: &Verification{At: now.Add(-ago), Method: method, Problems: problems}}
 	}
 	for name, tt := range map[string]struct {
-		verify string
-		opens  bool
-		before []Backup
-		want   VerifyMethod
+		verify     string
+		canDecrypt bool
+		before     []Backup
+		want       VerifyMethod
 	}{
 		"each":                       {"each", true, []Backup{verified(time.Minute, VerifyByRestoring)}, VerifyByRestoring},
 		"daily, last night":          {"daily", true, []Backup{verified(24*time.Hour-3*time.Minute, VerifyByRestoring)}, VerifyByRestoring},
@@ -26,7 +26,7 @@ func TestHowABackupIsVerified(t *testing.T) {
 		"never":                      {"never", true, nil, VerifyByReading},
 		"without the key":            {"each", false, nil, VerifyByChecksum},
 	} {
-		if got := ChooseVerifyMethod(tt.verify, tt.before, tt.opens, now); got != tt.want {
+		if got := ChooseVerifyMethod(tt.verify, tt.before, tt.canDecrypt, now); got != tt.want {
 			t.Errorf("%s: got %s, want %s", name, got, tt.want)
 		}
 	}
