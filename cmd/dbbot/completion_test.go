@@ -3,6 +3,8 @@ package main
 import (
 	"os/exec"
 	"testing"
+
+	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 )
 
 func TestCompletion(t *testing.T) {
@@ -10,14 +12,14 @@ func TestCompletion(t *testing.T) {
 	for line, want := range map[string]string{
 		"dbbot backup l": "list\n", "dbbot --x backup show --ke": "", "dbbot dem": "demo\n", "dbbot lint --fo": "--format\n", "dbbot nothing ": "",
 	} {
-		if code, words, errs := runs(t, map[string]string{"COMP_LINE": line}, "completion", "words"); code != 0 || words != want {
+		if code, words, errs := programtest.Run(t, map[string]string{"COMP_LINE": line}, "completion", "words"); code != 0 || words != want {
 			t.Errorf("%s is completed to %q, %d %s", line, words, code, errs)
 		}
 	}
 	for shell, more := range map[string]string{
 		"bash": "dbbot() { echo \"$COMP_LINE$*\"; }; COMP_LINE='dbbot ba more' COMP_POINT=8; _dbbot; [ \"$COMPREPLY\" = 'dbbot bacompletion words' ]", "zsh": "", "fish": "",
 	} {
-		code, script, errs := runs(t, nil, "completion", shell)
+		code, script, errs := programtest.Run(t, nil, "completion", shell)
 		if code != 0 || script == "" {
 			t.Errorf("%s: %d %s\n%s", shell, code, errs, script)
 		}

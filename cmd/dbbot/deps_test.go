@@ -9,12 +9,12 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 )
 
 // The direction of imports is cmd → bot → commands → ops. These tests parse the sources: Go would answer a test that runs
 // `go list` from its test cache, and miss a new import.
-
-const root = "../.."
 
 // layers are our packages from the bottom up. A package may only import packages of its own layer and of lower ones.
 var layers = map[string]int{"ops": 1, "commands": 2, "bot": 3, "cmd": 4}
@@ -58,6 +58,7 @@ const testkit = "ops/testkit"
 
 // inside checks an import of one of our own packages.
 func inside(from, to string, test bool) string {
+	test = test || strings.HasPrefix(from, "cmd/") && strings.HasSuffix(from, "test")
 	switch {
 	case from == "bot/workspace":
 		return "the local workspace imports nothing of ours, so that it cannot share our mistakes"
@@ -107,11 +108,11 @@ func family(path string) string {
 func importsOfAll(t *testing.T) map[string][]string {
 	t.Helper()
 	found := map[string][]string{}
-	err := filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
+	err := filepath.WalkDir(programtest.Root, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
-		name, _ := filepath.Rel(root, path)
+		name, _ := filepath.Rel(programtest.Root, path)
 		switch {
 		case entry.IsDir() && (entry.Name() == "testdata" || entry.Name() == "node_modules" || strings.HasPrefix(name, ".") && name != "."):
 			return filepath.SkipDir
@@ -181,7 +182,7 @@ func TestTheRulesOfDirectionCatchWhatTheyShould(t *testing.T) {
 func TestVisibleTopLevelStaysAsDesigned(t *testing.T) {
 	t.Parallel()
 	want := []string{"README.md", "bot", "cmd", "commands", "go.mod", "go.sum", "manifest.yml", "ops", "dist"} // .package/build creates dist, and git ignores it
-	found, err := filepath.Glob(filepath.Join(root, "[^.]*"))
+	found, err := filepath.Glob(filepath.Join(programtest.Root, "[^.]*"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -36,7 +37,7 @@ state: {url: %[1]q}
 			run := func(program string, args ...string) string {
 				t.Helper()
 				c := exec.CommandContext(t.Context(), program, args...)
-				c.Dir, c.Env = dir, append(os.Environ(), asProgram+"=yes", "DBBOT_AUDIT_KEY="+strings.Repeat("a1b2c3d4", 8), "DBBOT_SERVER_URL="+url)
+				c.Dir, c.Env = dir, append(os.Environ(), programtest.AsProgramVariable+"=yes", "DBBOT_AUDIT_KEY="+strings.Repeat("a1b2c3d4", 8), "DBBOT_SERVER_URL="+url)
 				out, err := c.CombinedOutput()
 				if err != nil {
 					t.Fatalf("%s %s: %v\n%s", filepath.Base(program), strings.Join(args, " "), err, out)

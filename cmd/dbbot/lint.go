@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
@@ -18,8 +19,8 @@ import (
 )
 
 type lintNewMigrationsCommand struct {
-	serverFlag
-	configFlag
+	terminal.ServerFlag
+	terminal.ConfigFlag
 	Folder   string `arg:"" optional:"" help:"The folder of the migrations, or a folder above it. Default: the current folder."`
 	All      bool   `help:"Check all migrations, not only the new ones. This needs no git."`
 	Base     string `placeholder:"REF" help:"The branch or commit to compare with. Default: the target of the pull request, otherwise main."`
@@ -38,13 +39,13 @@ To ignore a rule for one statement, write this comment above the statement:
 Exit codes: 0 no severe finding, 1 severe findings, 2 unknown or wrong usage.`
 }
 
-func (l lintNewMigrationsCommand) Run(ctx context.Context, p *process) error {
+func (l lintNewMigrationsCommand) Run(ctx context.Context, p *terminal.Process) error {
 	dir := cmp.Or(l.Folder, ".")
 	folders, err := migrate.FindFolders(dir)
 	if err != nil {
 		return newLintError(err)
 	}
-	server, err := l.serverURL(p)
+	server, err := l.ServerURL(p)
 	if err != nil {
 		return newLintError(err)
 	}
@@ -64,18 +65,18 @@ func (l lintNewMigrationsCommand) Run(ctx context.Context, p *process) error {
 	slices.SortStableFunc(r.Findings, func(a, b report.Finding) int { return severityRank(a.Severity) - severityRank(b.Severity) })
 	failRank := severityRank(lint.Severity(l.FailOn)) // -1 for never
 	isGood := len(r.Findings) == 0 || severityRank(r.Findings[0].Severity) > failRank
-	return exitFailureUnless(r.Print(p.stdout, p.stderr, l.Format), isGood)
+	return terminal.ExitFailureUnless(r.Print(p.Stdout, p.Stderr, l.Format), isGood)
 }
 
 // lintFolder adds the findings of one folder to the report.
-func (l lintNewMigrationsCommand) lintFolder(ctx context.Context, p *process, folder migrate.Folder, r *report.Report) error {
+func (l lintNewMigrationsCommand) lintFolder(ctx context.Context, p *terminal.Process, folder migrate.Folder, r *report.Report) error {
 	set, err := folder.Load()
 	if err != nil {
 		return newLintError(err)
 	}
 	if len(set.Migrations)+len(set.Faults) == 0 {
 		message := "There are no migrations in the folder " + ops.PrintableName(folder.Dir) + "."
-		return newUsageError(message, "Add the folder of the migrations: dbbot lint prisma/migrations")
+		return terminal.NewUsageError(message, "Add the folder of the migrations: dbbot lint prisma/migrations")
 	}
 	var branch report.BranchChanges
 	if l.All {
@@ -86,7 +87,7 @@ func (l lintNewMigrationsCommand) lintFolder(ctx context.Context, p *process, fo
 			return newLintError(err)
 		}
 		if branch.TargetUnknownHint != "" {
-			fmt.Fprintln(p.stderr, branch.TargetUnknownHint)
+			fmt.Fprintln(p.Stderr, branch.TargetUnknownHint)
 		}
 	}
 	r.BaseDescription, r.MigrationFolder = branch.BaseDescription, path.Clean(branch.FolderPrefix)
@@ -142,7 +143,7 @@ func newLintError(err error) error {
 	if fault, ok := errors.AsType[*ops.Error](err); ok {
 		hint = fault.Hint
 	}
-	return newUsageError(ops.ErrorMessage(err, "The migrations could not be checked."), hint)
+	return terminal.NewUsageError(ops.ErrorMessage(err, "The migrations could not be checked."), hint)
 }
 
 // severityRank returns 0 for the worst severity, higher numbers for less severe ones, and -1 for an unknown one.
@@ -151,31 +152,31 @@ func severityRank(s lint.Severity) int {
 }
 
 // baseCommitCandidates returns the branches and commits that the current branch may have begun from, the most likely first.
-func (l lintNewMigrationsCommand) baseCommitCandidates(p *process) []string {
+func (l lintNewMigrationsCommand) baseCommitCandidates(p *terminal.Process) []string {
 	if l.Base != "" {
 		return []string{l.Base}
 	}
 	var candidates []string
-	if sha, _ := p.env("CI_MERGE_REQUEST_DIFF_BASE_SHA"); sha != "" { // set by GitLab
+	if sha, _ := p.Env("CI_MERGE_REQUEST_DIFF_BASE_SHA"); sha != "" { // set by GitLab
 		candidates = append(candidates, sha)
 	}
-	if target, _ := p.env("GITHUB_BASE_REF"); target != "" {
+	if target, _ := p.Env("GITHUB_BASE_REF"); target != "" {
 		candidates = append(candidates, "origin/"+target)
 	}
 	return append(candidates, "origin/HEAD", "origin/main", "origin/master", "main", "master")
 }
 
 // targetBranch returns the target branch of a merge request at GitLab, which otherwise gives only the commit where the branch began.
-func (l lintNewMigrationsCommand) targetBranch(p *process) string {
-	if name, _ := p.env("CI_MERGE_REQUEST_TARGET_BRANCH_NAME"); name != "" && l.Base == "" {
+func (l lintNewMigrationsCommand) targetBranch(p *terminal.Process) string {
+	if name, _ := p.Env("CI_MERGE_REQUEST_TARGET_BRANCH_NAME"); name != "" && l.Base == "" {
 		return "origin/" + name
 	}
 	return ""
 }
 
 // readTableFacts reads the size and use of tables from the server, if one was given.
-func (l lintNewMigrationsCommand) readTableFacts(ctx context.Context, p *process, tool migrate.Tool, steps []lint.ParsedStep) (schema.Facts, error) {
-	server, err := l.serverURL(p)
+func (l lintNewMigrationsCommand) readTableFacts(ctx context.Context, p *terminal.Process, tool migrate.Tool, steps []lint.ParsedStep) (schema.Facts, error) {
+	server, err := l.ServerURL(p)
 	if err != nil || server == "" {
 		return schema.Facts{}, err
 	}

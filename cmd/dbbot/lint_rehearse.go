@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
+	"github.com/dbbot/dbbot/cmd/dbbot/services"
+	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/lint"
@@ -14,8 +16,8 @@ import (
 )
 
 // rehearseOnRows runs the new migrations on a copy of the rows, as dbbot.yml configures it for the database c.Rehearse.
-func (l lintNewMigrationsCommand) rehearseOnRows(ctx context.Context, p *process, set migrate.MigrationSet, steps []lint.ParsedStep) ([]report.Finding, error) {
-	env, err := l.addEnvFile(p.env)
+func (l lintNewMigrationsCommand) rehearseOnRows(ctx context.Context, p *terminal.Process, set migrate.MigrationSet, steps []lint.ParsedStep) ([]report.Finding, error) {
+	env, err := l.AddEnvFile(p.Env)
 	if err != nil {
 		return nil, err
 	}
@@ -24,12 +26,12 @@ func (l lintNewMigrationsCommand) rehearseOnRows(ctx context.Context, p *process
 		return nil, err
 	}
 	database := l.Rehearse
-	backups, rehearser := newBackupService(cfg), rehearse.New(slog.New(slog.DiscardHandler))
+	backups, rehearser := services.NewBackups(cfg), rehearse.New(slog.New(slog.DiscardHandler))
 	defer rehearser.Close()
 	defer func() { _ = backups.Close() }() // they were only read
-	migrations := newMigrationService(cfg, rehearser, backups, nil)
+	migrations := services.NewMigrations(cfg, rehearser, backups, nil)
 	if !migrations.CanRehearseOnRows(database) {
-		return nil, newUsageError("dbbot.yml does not set rehearse: rows for "+ops.PrintableName(database)+".", "See dbbot example.")
+		return nil, terminal.NewUsageError("dbbot.yml does not set rehearse: rows for "+ops.PrintableName(database)+".", "See dbbot example.")
 	}
 	_, history, err := migrations.ReadHistory(ctx, database)
 	if err != nil {

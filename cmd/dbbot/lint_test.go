@@ -9,9 +9,10 @@ import (
 	"strings"
 	"testing"
 
-	"go.yaml.in/yaml/v4"
-
+	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+
+	"go.yaml.in/yaml/v4"
 )
 
 // repository creates a git repository, with a branch that adds files to main and changes some.
@@ -87,7 +88,7 @@ func TestLint(t *testing.T) {
 			if len(args) == 1 && args[0] == "db" {
 				dir, args = filepath.Join(dir, "db"), nil
 			}
-			code, out, errs := runs(t, nil, append([]string{"lint", dir}, args...)...)
+			code, out, errs := programtest.Run(t, nil, append([]string{"lint", dir}, args...)...)
 			if code != tt.code || !strings.Contains(out+errs, tt.want) {
 				t.Errorf("exit %d\n%s%s", code, out, errs)
 			}
@@ -99,7 +100,7 @@ func TestLint(t *testing.T) {
 func TestLintInPullRequests(t *testing.T) {
 	dir := repository(t, map[string]string{"db/1_a.up.sql": "CREATE TABLE a (b int);"},
 		map[string]string{"db/2_b.up.sql": "CREATE INDEX c ON a (b);\nALTER TABLE a\n  DROP b;"})
-	page := pages(t)[filepath.Join(root, "cmd/dbbot/docs/migrations.md")]
+	page := programtest.ReadManual(t)[filepath.Join(programtest.Root, "cmd/dbbot/docs/migrations.md")]
 	t.Chdir(dir)
 	ran := map[string]string{}
 	for _, block := range regexp.MustCompile("(?s)```yml\n(.*?)```").FindAllStringSubmatch(page, -1) {
@@ -109,7 +110,7 @@ func TestLintInPullRequests(t *testing.T) {
 		for line := range strings.Lines(block[1]) {
 			if _, typed, found := strings.Cut(line, "dbbot lint "); found {
 				typed, _, _ = strings.Cut(typed, " > ")
-				code, out, errs := runs(t, map[string]string{"GITHUB_BASE_REF": "main"}, append([]string{"lint"}, strings.Fields(typed)...)...)
+				code, out, errs := programtest.Run(t, map[string]string{"GITHUB_BASE_REF": "main"}, append([]string{"lint"}, strings.Fields(typed)...)...)
 				if code != 1 {
 					t.Errorf("%s: exit %d: %s", typed, code, errs)
 				}
@@ -130,7 +131,7 @@ func TestLintInPullRequests(t *testing.T) {
 	if err := json.Unmarshal([]byte(ran["--format gitlab"]), &quality); err != nil || len(quality) < 2 || quality[0].Severity != "critical" || quality[0].Location.Lines.Begin != 2 {
 		t.Errorf("GitLab's: %v, %+v", err, quality)
 	}
-	_, sarif, _ := runs(t, nil, "lint", "--format", "sarif")
+	_, sarif, _ := programtest.Run(t, nil, "lint", "--format", "sarif")
 	if !strings.Contains(sarif, `"uri": "db/2_b.up.sql"`) || !strings.Contains(sarif, `"level": "error"`) {
 		t.Errorf("SARIF: %s", sarif)
 	}
@@ -142,7 +143,7 @@ func TestLintWithAServer(t *testing.T) {
 	url := clustertest.NewDatabase(t)
 	clustertest.Exec(t, url, "CREATE TABLE a (b int)", "INSERT INTO a SELECT generate_series(1, 100)", "ANALYZE a")
 	dir := repository(t, map[string]string{"db/1_a.up.sql": "CREATE TABLE a (b int);"}, map[string]string{"db/2_b.up.sql": "CREATE INDEX c ON a (b);"})
-	code, out, errs := runs(t, map[string]string{"DBBOT_SERVER_URL": url}, "lint", dir)
+	code, out, errs := programtest.Run(t, map[string]string{"DBBOT_SERVER_URL": url}, "lint", dir)
 	if code != 0 || !strings.Contains(out, "note (index-blocks-writes)") {
 		t.Errorf("exit %d: %s%s", code, out, errs)
 	}
@@ -173,7 +174,7 @@ func TestLintComparesWithTheTargetBranch(t *testing.T) {
 			if out, err := exec.Command("sh", "-c", onMain).CombinedOutput(); err != nil {
 				t.Fatalf("%v: %s", err, out)
 			}
-			code, out, errs := runs(t, nil, "lint", dir)
+			code, out, errs := programtest.Run(t, nil, "lint", dir)
 			if code != tt.code || !strings.Contains(out+errs, tt.want) {
 				t.Errorf("exit %d\n%s%s", code, out, errs)
 			}
@@ -188,7 +189,7 @@ func TestLintJudgesAllFoldersOfAMonorepo(t *testing.T) {
 	}, map[string]string{
 		"packages/db/prisma/migrations/2_note/migration.sql": "ALTER TABLE orders DROP note;", "apps/web/supabase/migrations/2_users.sql": "DROP TABLE users;",
 	})
-	code, out, errs := runs(t, nil, "lint", dir)
+	code, out, errs := programtest.Run(t, nil, "lint", dir)
 	for _, want := range []string{"packages/db/prisma/migrations/2_note/migration.sql:1 severe", "apps/web/supabase/migrations/2_users.sql:1 severe", "in 2 migrations that main lacks"} {
 		if code != 1 || !strings.Contains(out, want) {
 			t.Errorf("%q is missing, exit %d\n%s%s", want, code, out, errs)
@@ -213,7 +214,7 @@ func TestLintAllNamesFilesFromTheRoot(t *testing.T) {
 		{withoutGit, "."},
 	} {
 		t.Chdir(tt.dir)
-		if _, out, errs := runs(t, nil, "lint", "--all", "--format", "github", tt.folder); !strings.Contains(out, "file="+file+",line=1,") {
+		if _, out, errs := programtest.Run(t, nil, "lint", "--all", "--format", "github", tt.folder); !strings.Contains(out, "file="+file+",line=1,") {
 			t.Errorf("%s in %s: %s%s", tt.folder, tt.dir, out, errs)
 		}
 	}
@@ -229,7 +230,7 @@ func TestLintFindsWhatDrizzleSkips(t *testing.T) {
 	}, map[string]string{
 		"drizzle/0001_carts.sql": "CREATE TABLE carts (id bigint PRIMARY KEY);", "drizzle/meta/_journal.json": journal(orders + "," + carts),
 	})
-	code, out, errs := runs(t, nil, "lint", dir)
+	code, out, errs := programtest.Run(t, nil, "lint", dir)
 	if code != 1 || !strings.Contains(out, "0001_carts was generated before 0000_orders.") {
 		t.Errorf("exit %d\n%s%s", code, out, errs)
 	}
@@ -242,7 +243,7 @@ func TestLintFindsWhatDrizzleSkips(t *testing.T) {
 	if out, err := exec.Command("sh", "-c", onMain, dir, journal(gifts)).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	code, out, errs = runs(t, nil, "lint", dir)
+	code, out, errs = programtest.Run(t, nil, "lint", dir)
 	if code != 1 || !strings.Contains(out, "0001_carts was generated before 0001_gifts.") {
 		t.Errorf("after another merge: exit %d\n%s%s", code, out, errs)
 	}

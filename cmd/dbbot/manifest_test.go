@@ -5,17 +5,20 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/dbbot/dbbot/cmd/dbbot/manifest"
+	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 )
 
 // TestTheEmbeddedManifestIsTheOneAtTheTop keeps the demo's copy equal to the manifest that people paste into Slack. go:embed
 // cannot reach that file.
 func TestTheEmbeddedManifestIsTheOneAtTheTop(t *testing.T) {
 	t.Parallel()
-	top, err := os.ReadFile(filepath.Join(root, "manifest.yml"))
+	top, err := os.ReadFile(filepath.Join(programtest.Root, "manifest.yml"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !bytes.Equal(appManifest, top) {
-		t.Error("cmd/dbbot/manifest.yml differs from manifest.yml: cp manifest.yml cmd/dbbot/")
+	if !bytes.Equal(manifest.YAML, top) {
+		t.Error("the embedded manifest differs from manifest.yml: cp manifest.yml cmd/dbbot/manifest/")
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 )
 
 var goFilePattern = regexp.MustCompile(`[\w/]*[a-z0-9]\.go\b`)
@@ -21,7 +23,7 @@ func TestCommentsLeadToFiles(t *testing.T) {
 		if strings.HasSuffix(file, "_test.go") {
 			continue
 		}
-		parsed, err := parser.ParseFile(token.NewFileSet(), filepath.Join(root, file), nil, parser.ParseComments)
+		parsed, err := parser.ParseFile(token.NewFileSet(), filepath.Join(programtest.Root, file), nil, parser.ParseComments)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -30,8 +32,8 @@ func TestCommentsLeadToFiles(t *testing.T) {
 		docs[dir] += strings.Join(strings.Fields(parsed.Doc.Text()), " ")
 		for _, comment := range parsed.Comments {
 			for _, name := range goFilePattern.FindAllString(comment.Text(), -1) {
-				_, besideErr := os.Stat(filepath.Join(root, dir, name))
-				_, fromRootErr := os.Stat(filepath.Join(root, name))
+				_, besideErr := os.Stat(filepath.Join(programtest.Root, dir, name))
+				_, fromRootErr := os.Stat(filepath.Join(programtest.Root, name))
 				if besideErr != nil && fromRootErr != nil {
 					t.Errorf("%s names %s, which does not exist", file, name)
 				}

@@ -1,219 +1,60 @@
 package main
 
 import (
-	"context"
-	"io"
-	"net/http"
 	"os"
-	"os/exec"
-	"regexp"
+	"path/filepath"
 	"strings"
-	"syscall"
+	"sync"
 	"testing"
-	"time"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/config/configtest"
-	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/testkit/clustertest"
-
-	"go.uber.org/goleak"
+	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 )
 
-// quickly is a configuration for serve with any free port.
-const quickly = configtest.SmallFile + "http: {listen: 127.0.0.1:0}\n"
-
-// says waits until the log matches the pattern, and returns the last group.
-func says(t *testing.T, log *lockedBuffer, pattern string) string {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	for shape := regexp.MustCompile(pattern); ctx.Err() == nil; ops.Sleep(ctx, 10*time.Millisecond) {
-		if found := shape.FindStringSubmatch(log.String()); found != nil {
-			return found[len(found)-1]
-		}
-	}
-	t.Fatalf("%s is not in\n%s", pattern, log)
-	return ""
-}
-
-func get(t *testing.T, url string) (int, string) {
-	t.Helper()
-	answer, err := http.Get(url)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer answer.Body.Close()
-	body, err := io.ReadAll(answer.Body)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return answer.StatusCode, string(body)
-}
-
-func TestServeIsReadyWithRedisDownAndEndsCleanly(t *testing.T) {
-	database := clustertest.NewDatabase(t)
-	before := goleak.IgnoreCurrent()
-	t.Cleanup(func() { goleak.VerifyNone(t, before) }) // runs last, after the workspace has closed its connections
-	vars, _ := slackSite(t, nil)
-	path := configtest.WriteFile(t, quickly+"redis: {url: 'redis://:swordfish@"+clustertest.UnusedAddress(t)+"/0'}\n")
-	ctx, stop := context.WithCancel(t.Context())
-	defer stop()
-	var log lockedBuffer
-	ended := make(chan int, 1)
-	go func() {
-		ended <- run(ctx, []string{"serve", "-c", path}, configtest.NewEnvironment(configtest.WithVariables(vars, "DATABASE_URL", database)), &log, &log)
-	}()
-
-	address := "http://" + says(t, &log, `http=([0-9.:]+)`)
-	says(t, &log, "msg=ready")
-	if code, body := get(t, address+"/readyz"); code != http.StatusOK || !strings.Contains(body, "orders: up") {
-		t.Errorf("/readyz: %d %s", code, body)
-	}
-	for _, figure := range []string{`dbbot_database_up{database="orders"} 1`, "dbbot_slack_"} {
-		if _, body := get(t, address+"/metrics"); !strings.Contains(body, figure) {
-			t.Errorf("/metrics lacks %s", figure)
-		}
-	}
-
-	stop()
-	if code := <-ended; code != 0 || !strings.Contains(log.String(), "msg=stopped") {
-		t.Errorf("exit %d\n%s", code, &log)
-	}
-	http.DefaultClient.CloseIdleConnections()
-	if strings.Contains(log.String(), "swordfish") {
-		t.Errorf("a password is logged:\n%s", &log)
-	}
-}
-
-func TestServeWithoutATeamLearnsItFromSlack(t *testing.T) {
-	t.Chdir(t.TempDir())
-	vars, workspace := slackSite(t, nil)
-	vars = configtest.WithVariables(vars, "DATABASE_URL", clustertest.NewDatabase(t))
-	if err := os.WriteFile(config.DefaultFile, []byte("http: {listen: 127.0.0.1:0}\ndatabases: [{name: only, environment: production, url: '${DATABASE_URL}'}]\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	ctx, stop := context.WithCancel(t.Context())
-	defer stop()
-	var log lockedBuffer
-	ended := make(chan int, 1)
-	go func() { ended <- run(ctx, []string{"serve"}, configtest.NewEnvironment(vars), &log, &log) }()
-	says(t, &log, "msg=ready")
-	if _, err := workspace.Slash(t.Context(), "U0ANA", "C0ORDERS", "/db whoami"); err != nil {
-		t.Fatal(err)
-	}
-	waitFor(t, "an answer that knows who asks", func() bool {
-		for _, m := range workspace.Messages("C0ORDERS", "U0ANA") {
-			if strings.Contains(m.Text, "team T0DEMO") && strings.Contains(m.Text, "change: no") {
-				return true
-			}
-		}
-		return false
-	})
-	stop()
-	if code := <-ended; code != 0 {
-		t.Errorf("exit %d\n%s", code, &log)
-	}
-}
-
-func TestServeWithTheEnvironmentAlone(t *testing.T) {
-	t.Chdir(t.TempDir()) // a folder without a configuration file
-	free, err := listen(config.Defaults().HTTP.Listen)
-	if err != nil {
-		t.Skip("without a file the address is always the same:", err)
-	}
-	free.Close()
-	vars, workspace := slackSite(t, nil)
-	vars = configtest.WithVariables(vars, "DATABASE_URL", clustertest.NewDatabase(t))
-	ctx, stop := context.WithCancel(t.Context())
-	defer stop()
-	var log lockedBuffer
-	ended := make(chan int, 1)
-	go func() {
-		ended <- run(ctx, []string{"serve"}, configtest.NewEnvironment(vars), &log, &log)
-	}()
-	says(t, &log, "msg=ready")
-	if _, err := workspace.Slash(t.Context(), "U0ANA", "C0ORDERS", "/db status"); err != nil {
-		t.Fatal(err)
-	}
-	waitFor(t, "an answer", func() bool {
-		answers := workspace.Messages("C0ORDERS", "U0ANA")
-		return len(answers) > 0 && strings.Contains(answers[len(answers)-1].Text, "production")
-	})
-	stop()
-	if code := <-ended; code != 0 {
-		t.Errorf("exit %d\n%s", code, &log)
-	}
-}
-
-// waitFor waits until a condition is true, up to a timeout.
-func waitFor(t *testing.T, what string, so func() bool) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	for ; ctx.Err() == nil; ops.Sleep(ctx, 10*time.Millisecond) {
-		if so() {
-			return
-		}
-	}
-	t.Fatal("there was never", what)
-}
-
-func TestServeEndsWithWhatNobodyCanMendByWaiting(t *testing.T) {
+// A container waits for a valid configuration if there is none, if it is incomplete, and while somebody is writing it.
+func TestAContainerWaitsUntilItIsSetUp(t *testing.T) {
 	t.Parallel()
-	vars, _ := slackSite(t, nil)
-	vars = configtest.WithVariables(vars, "DATABASE_URL", "postgres://"+clustertest.UnusedAddress(t)+"/orders", "SLACK_BOT_TOKEN", "xoxb-unknown")
-	code, _, errs := runs(t, vars, "serve", "-c", configtest.WriteFile(t, quickly))
-	if code != 1 || !strings.Contains(errs, "dbbot: ") || strings.Contains(errs, "xoxb-unknown") {
-		t.Errorf("exit %d\n%s", code, errs)
-	}
-}
-
-func TestServeSaysThatItsAddressIsTaken(t *testing.T) {
-	t.Parallel()
-	taken, err := listen("127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer taken.Close()
-	vars, _ := slackSite(t, nil)
-	vars = configtest.WithVariables(vars, "DATABASE_URL", "postgres://"+clustertest.UnusedAddress(t)+"/orders")
-	code, _, errs := runs(t, vars, "serve", "-c", configtest.WriteFile(t, configtest.SmallFile+"http: {listen: "+taken.Addr().String()+"}\n"))
-	if code != 1 || !strings.Contains(errs, "address already in use") {
-		t.Errorf("exit %d\n%s", code, errs)
-	}
-}
-
-// program starts this test binary as dbbot in a separate process, and returns its output.
-func program(t *testing.T, vars map[string]string, args ...string) (*exec.Cmd, *lockedBuffer) {
-	t.Helper()
-	log := &lockedBuffer{}
-	child := exec.Command(os.Args[0], args...)
-	child.Stdout, child.Stderr = log, log
-	child.Env = append(os.Environ(), asProgram+"=1")
-	for name, value := range vars {
-		child.Env = append(child.Env, name+"="+value)
-	}
-	if err := child.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		_ = child.Process.Kill() // has no effect after the process has ended
-		_ = child.Wait()
+	file := filepath.Join(t.TempDir(), config.DefaultFile)
+	variables := configtest.ExampleVariables
+	env := func(name string) (string, bool) { value := variables[name]; return value, value != "" }
+	says := &spoken{heard: make(chan string, 10)}
+	var cfg config.Config
+	var err error
+	var waiting sync.WaitGroup
+	command := serveCommand{Wait: true}
+	command.Config = file
+	waiting.Go(func() {
+		cfg, err = command.loadCreateOrAwaitConfig(t.Context(), &terminal.Process{Env: env, Stdin: strings.NewReader(""), Stderr: says})
 	})
-	return child, log
+	says.wait(t, "dbbot init")
+	write := func(text string) {
+		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+			t.Error(err)
+		}
+	}
+	write("databases: []\n")
+	says.wait(t, "no database is configured")
+	done, free := terminal.LockConfigFolder(filepath.Dir(file))
+	for !free {
+		done, free = terminal.LockConfigFolder(filepath.Dir(file))
+	}
+	write(strings.Replace(configtest.SmallFile, "${DATABASE_URL}", "postgres://half@localhost/written", 1))
+	write(strings.Replace(configtest.SmallFile, "${DATABASE_URL}", "postgres://whole@localhost/orders", 1))
+	done()
+	waiting.Wait()
+	if err != nil || !strings.Contains(cfg.Databases[0].URL.Reveal(), "whole") {
+		t.Errorf("%+v, %v", cfg.Databases, err)
+	}
 }
 
-func TestServeEndsOnSIGTERM(t *testing.T) {
-	t.Parallel()
-	vars, _ := slackSite(t, nil)
-	vars = configtest.WithVariables(vars, "DATABASE_URL", "postgres://"+clustertest.UnusedAddress(t)+"/orders")
-	child, log := program(t, vars, "serve", "-c", configtest.WriteFile(t, quickly))
-	says(t, log, "msg=ready") // by then, dbbot knows that the database is down
-	if err := child.Process.Signal(syscall.SIGTERM); err != nil {
-		t.Fatal(err)
-	}
-	if err := child.Wait(); err != nil || !strings.Contains(log.String(), "msg=stopped") {
-		t.Errorf("%v\n%s", err, log)
+// spoken sends everything that is written to a channel.
+type spoken struct{ heard chan string }
+
+func (l *spoken) Write(text []byte) (int, error) { l.heard <- string(text); return len(text), nil }
+
+func (l *spoken) wait(t *testing.T, part string) {
+	t.Helper()
+	for !strings.Contains(<-l.heard, part) {
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/cli"
+	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/commands"
 )
 
@@ -21,7 +22,7 @@ const maxSentenceWords = 25
 // TestTextsArePlain checks the manual and all help texts against the rules of docs/developing.md that a program can check.
 func TestTextsArePlain(t *testing.T) {
 	t.Parallel()
-	texts := pages(t)
+	texts := programtest.ReadManual(t)
 	for _, about := range commands.All(commands.Tools{}).Commands() {
 		texts["/db help "+about.Path] = about.Summary
 		for _, argument := range about.Args {
@@ -29,7 +30,7 @@ func TestTextsArePlain(t *testing.T) {
 		}
 	}
 	for path := range cli.CompletionWords(&commandLine{}, "dbbot") {
-		_, texts["dbbot "+path+" --help"], _ = runs(t, nil, append(strings.Fields(path), "--help")...)
+		_, texts["dbbot "+path+" --help"], _ = programtest.Run(t, nil, append(strings.Fields(path), "--help")...)
 	}
 	for name, text := range texts {
 		text = codeOrTarget.ReplaceAllString(text, "x")

@@ -1,0 +1,208 @@
+// Package app creates and connects the parts of the bot, and has the sub-commands that run it: serve, ask and mcp. Read
+// app.go first. tools.go fills the tools of all commands.
+package app
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"net/http"
+	"time"
+
+	"github.com/dbbot/dbbot/bot"
+	"github.com/dbbot/dbbot/bot/clock"
+	"github.com/dbbot/dbbot/bot/slack"
+	"github.com/dbbot/dbbot/cmd/dbbot/config"
+	"github.com/dbbot/dbbot/cmd/dbbot/services"
+	"github.com/dbbot/dbbot/cmd/dbbot/state"
+	"github.com/dbbot/dbbot/commands"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/incidents"
+	"github.com/dbbot/dbbot/commands/overview"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/backup/service"
+	"github.com/dbbot/dbbot/ops/coordination"
+	"github.com/dbbot/dbbot/ops/migrate/rehearse"
+	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/redis"
+	"github.com/dbbot/dbbot/ops/statedb"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+)
+
+// StatusTTL is the maximum age of a database's status that was read for somebody else's question.
+const StatusTTL = time.Second
+
+// App holds all parts of the program. Its constructors connect to nothing; serve and ask do.
+type App struct {
+	config      config.Config
+	log         *slog.Logger
+	Metrics     *prometheus.Registry
+	databases   map[string]command.Database
+	reader      *postgres.Reader
+	coordinator *coordination.Coordinator
+	redis       *redis.Reader // reads dbbot's own Redis, else the application's; nil if neither is configured
+	Slack       *slack.Client // nil at a terminal
+	Bot         *bot.Bot
+	Scheduler   *clock.Scheduler       // nil at a terminal
+	Health      *clock.HealthMonitor   // nil at a terminal
+	tokenUse    *slack.TokenUseMonitor // nil at a terminal
+	agents      http.Handler           // answers coding agents; nil if it is off, and at a terminal
+	State       *state.Service
+	Backups     *service.Service
+	rehearser   *rehearse.Rehearser
+	startedAt   time.Time
+}
+
+// NewForSlack creates the program as `dbbot serve` runs it.
+func NewForSlack(cfg config.Config, log *slog.Logger) (*App, error) {
+	a, err := newAppWithSharedParts(cfg, log)
+	if err != nil {
+		return nil, err
+	}
+	a.Slack, err = slack.New(slack.Config{
+		APIURL: cfg.Slack.API, BotToken: cfg.Slack.BotToken, AppToken: cfg.Slack.AppToken,
+		Team: cfg.Slack.Team, Sockets: cfg.Slack.Sockets, Log: log, Registry: a.Metrics,
+	})
+	if err != nil {
+		return nil, err
+	}
+	a.Health = a.newHealthMonitor(cfg)
+	tools := a.NewTools(cfg)
+	a.Bot = bot.New(bot.Options{
+		Commands:          commands.All(tools),
+		Databases:         cfg.Targets(),
+		Policy:            cfg.EffectivePolicy(),
+		Team:              func() string { return a.Slack.ConnectionState().Team }, // the configured team, else the one that Slack names
+		Responder:         a.Slack,
+		Messenger:         a.Slack,
+		Directory:         a.Slack,
+		FindPersonByEmail: a.Slack.FindPersonByEmail,
+		HandleNewRequest:  func(r approval.Request) { a.Scheduler.QueueRowRehearsal(r) },
+		ChannelOf:         cfg.Channel,
+		AlertGroups:       cfg.AlertGroups,
+		StateDB:           func() (bot.StateDB, error) { return a.State.CurrentStore() },
+		Coordinator:       a.coordinator,
+		MinTimeout:        cfg.MinAnswerTimeout,
+		Log:               log,
+		Registry:          a.Metrics,
+	})
+	a.Scheduler = a.newScheduler(cfg, tools)
+	a.tokenUse = &slack.TokenUseMonitor{
+		Log: log, ConnectionState: a.Slack.ConnectionState,
+		CountReplicas: a.State.CountLiveReplicas, PostOnce: a.State.PostOnce,
+	}
+	if address := cfg.HTTP.AgentURL(); address != "" {
+		a.agents, err = a.newAgentHandler(address)
+		if err != nil {
+			return nil, err
+		}
+	}
+	a.State.MessagesFor = a.Bot.MessagesFor
+	a.State.Handler = a.Bot
+	a.State.Messenger = a.Slack
+	a.State.RunEveryMinute = func(ctx context.Context) error { return a.Scheduler.Tick(statedb.WithBackgroundPool(ctx)) }
+	return a, nil
+}
+
+// NewForTerminal creates the program without Slack. Its bot only answers questions at a terminal.
+func NewForTerminal(cfg config.Config, log *slog.Logger) (*App, error) {
+	a, err := newAppWithSharedParts(cfg, log)
+	if err != nil {
+		return nil, err
+	}
+	a.State.IsAtTerminal = true
+	a.Bot = bot.New(bot.Options{
+		Commands:    commands.All(a.NewTools(cfg)),
+		Policy:      cfg.EffectivePolicy(),
+		Team:        func() string { return cfg.Slack.Team },
+		Coordinator: a.coordinator,
+		MinTimeout:  cfg.MinAnswerTimeout,
+		Log:         log,
+		Registry:    a.Metrics,
+	})
+	return a, nil
+}
+
+// newAppWithSharedParts creates the parts that work with and without Slack.
+func newAppWithSharedParts(cfg config.Config, log *slog.Logger) (*App, error) {
+	a := &App{
+		config: cfg, log: log, Metrics: newRegistry(), startedAt: time.Now(),
+		databases: newDatabases(cfg), rehearser: rehearse.New(log), Backups: services.NewBackups(cfg),
+	}
+	var err error
+	databases := cfg.PostgresDatabases()
+	a.reader, err = postgres.NewReader(databases, log)
+	if err != nil {
+		return nil, err
+	}
+	a.reader.StatusTTL = StatusTTL
+	a.coordinator, err = coordination.Open(cfg.Redis.URL, max(coordination.DefaultTimeout, cfg.MinServerTimeout), log)
+	if err != nil {
+		return nil, err
+	}
+	redisURL := cmp.Or(cfg.Redis.URL, cfg.AppRedisURL)
+	if redisURL != "" {
+		a.redis, err = redis.NewReader(redisURL, log)
+		if err != nil {
+			return nil, err
+		}
+	}
+	a.State = state.NewService(cfg, log, a.Metrics)
+	return a, nil
+}
+
+func (a *App) newHealthMonitor(cfg config.Config) *clock.HealthMonitor {
+	h := &clock.HealthMonitor{
+		Log: a.log, SlackState: a.Slack.ConnectionState, ChangesBlockedReason: a.checkAuditKey,
+		OnlyOnRequest: map[string]bool{}, PingInterval: HealthCheckInterval, PingTimeout: services.DatabaseTimeout(cfg),
+	}
+	h.UpGauge = promauto.With(a.Metrics).NewGaugeVec(prometheus.GaugeOpts{
+		Name: "dbbot_database_up", Help: "1 if the database responded to the last check, otherwise 0.",
+	}, []string{"database"})
+	h.Ping = func(ctx context.Context, database string) error {
+		_, err := a.reader.Ping(ctx, database)
+		return err
+	}
+	for _, d := range cfg.Databases {
+		h.Databases = append(h.Databases, d.Name)
+		h.OnlyOnRequest[d.Name] = !incidents.QueriesDatabase(a.databases[d.Name])
+	}
+	return h
+}
+
+// checkAuditKey returns the reason why nothing can be changed if dbbot was started with a wrong audit key, else nil.
+// Waiting does not help then.
+func (a *App) checkAuditKey() *ops.Error {
+	_, err := a.State.CurrentStore()
+	if reason, ok := errors.AsType[*ops.Error](err); ok && errors.Is(reason, statedb.ErrWrongAuditKey) {
+		return reason
+	}
+	return nil
+}
+
+func (a *App) ReadProcessState() overview.ProcessState {
+	activeCommands, answeredCommands := a.Bot.CountAnswers()
+	return overview.ProcessState{StartedAt: a.startedAt, ActiveCommands: activeCommands, AnsweredCommands: answeredCommands}
+}
+
+func (a *App) Close() {
+	a.State.Close()
+	a.rehearser.Close()
+	a.reader.Close()
+	if err := a.Backups.Close(); err != nil {
+		a.log.Debug("backups: closing", "cause", err)
+	}
+	if a.redis != nil {
+		a.redis.Close()
+	}
+	if err := a.coordinator.Close(); err != nil {
+		a.log.Debug("redis: closing", "cause", err)
+	}
+}
+
+// HealthCheckInterval is the time between two checks of a database, and of the connections to Slack.
+const HealthCheckInterval = 15 * time.Second

@@ -1,0 +1,99 @@
+package app
+
+import (
+	"log/slog"
+	"reflect"
+	"testing"
+	"time"
+
+	"github.com/dbbot/dbbot/bot/slack"
+	"github.com/dbbot/dbbot/cmd/dbbot/config"
+	"github.com/dbbot/dbbot/cmd/dbbot/config/configtest"
+	"github.com/dbbot/dbbot/commands"
+)
+
+func wired(t *testing.T, text string, withSlack bool) (*App, config.Config) {
+	t.Helper()
+	cfg, err := config.Load(configtest.WriteFile(t, text), configtest.NewEnvironment(configtest.ExampleVariables), config.Need{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	create := NewForTerminal
+	if withSlack {
+		create = NewForSlack
+	}
+	a, err := create(cfg, slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(a.Close)
+	return a, cfg
+}
+
+// unfilled returns the exported fields of a toolbox that are nil or zero.
+func unfilled(tools commands.Tools) (names []string) {
+	v := reflect.ValueOf(tools)
+	for i := range v.NumField() {
+		if f := v.Type().Field(i); f.IsExported() && v.Field(i).IsZero() {
+			names = append(names, f.Name)
+		}
+	}
+	return names
+}
+
+func TestNothingIsForgottenInTheToolbox(t *testing.T) {
+	t.Parallel()
+	whole := configtest.SmallFile + "    migrations: {tool: prisma, dir: m}\nstate: {url: '${DATABASE_URL}'}\nredis: {url: '${REDIS_URL}'}\n" +
+		"policy: [{environments: ['*'], destroy: {allow: [everyone]}}]\napps: [{name: web, vercel: {project: web, token: '${SLACK_BOT_TOKEN}'}}]\nplatform: {status_pages: [neon]}\n" +
+		"http: {listen: 127.0.0.1:9180, agents: 'https://dbbot.example.com/mcp'}\n"
+	for name, tt := range map[string]struct {
+		text      string
+		withSlack bool
+		without   []string
+	}{
+		"everything configured": {whole, true, nil},
+		"at a terminal":         {whole, false, []string{"AgentTokens", "AgentURL", "Self", "Chat"}},
+		"the least":             {configtest.SmallFile, true, []string{"Apps", "RedisPinger", "RedisReader", "Trends", "Alarms", "StatusPages", "Requests", "Audit", "AgentURL", "StateDatabase"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			a, cfg := wired(t, tt.text, tt.withSlack)
+			if got := unfilled(a.NewTools(cfg)); !reflect.DeepEqual(got, tt.without) {
+				t.Errorf("without %v; want without %v", got, tt.without)
+			}
+		})
+	}
+}
+
+func TestPartsKnowWhatTheFileSays(t *testing.T) {
+	t.Parallel()
+	a, cfg := wired(t, config.Example, true)
+	if got := cfg.PostgresDatabases()[0]; got.MigrateURL.Reveal() != configtest.ExampleVariables["ORDERS_MIGRATE_URL"] || got.MigrationTool != "golang-migrate" || got.Thresholds.ConnectionsCritical != 90 {
+		t.Errorf("got %+v", got)
+	}
+	if got := a.Health.CurrentReadiness(); got.Ready || len(got.Databases) != 1 {
+		t.Errorf("nothing was looked at yet, and it says %+v", got)
+	}
+	if got := (chatStateReader{a.Slack, a.State.LastReplicaCount}).State(); got.WantedSockets != 2 || len(got.NeededScopes) == 0 {
+		t.Errorf("got %+v", got)
+	}
+	if got := a.ReadProcessState(); got.StartedAt.IsZero() || got.AnsweredCommands != 0 {
+		t.Errorf("got %+v", got)
+	}
+}
+
+// TestNothingIsForgottenOfTheConnection checks that commands get every field of the connection state.
+func TestNothingIsForgottenOfTheConnection(t *testing.T) {
+	t.Parallel()
+	known := convertChatState(slack.ConnectionState{
+		OpenSockets: 2, WantedSockets: 3, Connections: 4, ForeignConnections: 1, Fault: "warned", Since: time.Now(), GrantedScopes: []string{"commands"},
+	})
+	v := reflect.ValueOf(known)
+	for i := range v.NumField() {
+		if v.Field(i).IsZero() {
+			t.Errorf("%s holds nothing", v.Type().Field(i).Name)
+		}
+	}
+	if known.OpenSockets != 2 || known.WantedSockets != 3 || known.Connections != 4 || known.ForeignConnections != 1 {
+		t.Errorf("got %+v", known)
+	}
+}

@@ -1,0 +1,78 @@
+package app
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/dbbot/dbbot/cmd/dbbot/config"
+	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/ops"
+)
+
+type AskCommand struct {
+	terminal.ConfigFlag
+	Words []string `arg:"" help:"The words that you type after /db in Slack, such as: status orders"`
+	JSON  bool     `name:"json" help:"Print one JSON object for scripts, with exact numbers and all rows of every table."`
+}
+
+// Run prints the answer. The exit code follows the answer's severity: 0 if it is good, 1 for a warning or worse, 2 if dbbot
+// could not find out or did not understand the question.
+func (a AskCommand) Run(ctx context.Context, p *terminal.Process) error {
+	isMigration := strings.HasPrefix(strings.Join(a.Words, " "), "migrate ")
+	terminalApp, err := newTerminalAppForAnswers(a.Config, p, isMigration)
+	if err != nil {
+		return err
+	}
+	defer terminalApp.Close()
+	view, err := terminalApp.Bot.AnswerTerminalQuestion(ctx, terminal.User(), command.ShellArgsToTypedLine(a.Words))
+	if err != nil {
+		terminal.PrintError(p.Stderr, terminal.AdaptError(ctx, err))
+		return terminal.ExitUnknown
+	}
+	text := view.FormatText()
+	if a.JSON {
+		document, err := answer.MarshalDocument(view)
+		if err != nil {
+			return err
+		}
+		text = string(document)
+	}
+	fmt.Fprintln(p.Stdout, text)
+	return severityExitCode(view.Severity)
+}
+
+// newTerminalAppForAnswers creates the program for questions at a terminal. mayPlan gives it more time, for the plans of migrations.
+func newTerminalAppForAnswers(configPath string, p *terminal.Process, mayPlan bool) (*App, error) {
+	cfg, err := config.Load(configPath, p.Env, config.Need{})
+	if err != nil {
+		return nil, err
+	}
+	if cfg.Log.Level != "debug" { // the answer itself says everything that a warning would, also in mails from cron
+		cfg.Log.Level = "error"
+	}
+	if mayPlan {
+		cfg.MinAnswerTimeout = max(cfg.MinAnswerTimeout, terminalPlanTimeout)
+		cfg.GitAnswerTimeout = max(cfg.GitAnswerTimeout, terminalPlanTimeout/2)
+	}
+	return NewForTerminal(cfg, terminal.NewLog(p.Stderr, cfg.Log))
+}
+
+// terminalPlanTimeout is the maximum time for a plan at a terminal. A slow machine needs some seconds for a plan of 32 MB,
+// and so does a distant repository.
+const terminalPlanTimeout = 30 * time.Second
+
+func (AskCommand) Help() string {
+	return "For example: dbbot ask status orders. This needs no Slack tokens. " +
+		"Exit codes: 0 OK, 1 warning or critical, 2 unknown or not understood."
+}
+
+func severityExitCode(severity ops.Severity) error {
+	if severity == ops.Unknown {
+		return terminal.ExitUnknown
+	}
+	return terminal.ExitFailureUnless(nil, severity == ops.OK || severity == ops.NoSeverity)
+}

@@ -1,0 +1,76 @@
+package app
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"github.com/dbbot/dbbot/cmd/dbbot/config/configtest"
+	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
+	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
+	"github.com/dbbot/dbbot/commands"
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+)
+
+func TestAskARealServer(t *testing.T) {
+	t.Parallel()
+	vars := map[string]string{"DATABASE_URL": programtest.TakeDatabases(t).ReaderURL("orders")}
+	code, out, errs := programtest.Run(t, vars, "ask", "ping")
+	if code != 0 || !strings.Contains(out, "PostgreSQL 1") || errs != "" {
+		t.Errorf("exit %d\n%s%s", code, out, errs)
+	}
+	for _, words := range [][]string{{"ask", "status"}, {"ask", "whoami"}, {"ask", "help status"}} {
+		if code, out, errs := programtest.Run(t, vars, words...); code > 1 || out == "" || errs != "" || strings.Contains(out, "could not be seen") {
+			t.Errorf("%v: exit %d\n%s%s", words, code, out, errs)
+		}
+	}
+}
+
+// Every question works at a terminal, as text and as JSON, or says what is missing there.
+func TestAskEverything(t *testing.T) {
+	clustertest.SkipIfShort(t)
+	t.Parallel()
+	vars := map[string]string{"DATABASE_URL": programtest.TakeDatabases(t).ReaderURL("orders")}
+	for _, about := range commands.All(commands.Tools{}).Commands() {
+		if about.Risk != ops.RiskRead {
+			continue
+		}
+		_, text, lacks := programtest.Run(t, vars, "ask", about.Example)
+		_, out, errs := programtest.Run(t, vars, "ask", "--json", about.Example)
+		var document answer.Document
+		if lacks == "" && (text == "" || errs != "" || json.Unmarshal([]byte(out), &document) != nil) || lacks != errs {
+			t.Errorf("%s:\n%s%s\n%s%s", about.Example, text, lacks, out, errs)
+		}
+	}
+}
+
+func TestAskWithoutServerIsNotGood(t *testing.T) {
+	t.Parallel()
+	vars := map[string]string{"DATABASE_URL": "postgres://reader:swordfish@" + clustertest.UnusedAddress(t) + "/orders"}
+	code, out, errs := programtest.Run(t, vars, "ask", "status orders")
+	if code != 1 || !strings.Contains(out, "orders") || strings.Contains(out, "swordfish") || errs != "" { // cron would mail everything on standard error
+		t.Errorf("exit %d\n%s%s", code, out, errs)
+	}
+}
+
+func TestAskLogsWhereTheFileSaysDebug(t *testing.T) {
+	t.Parallel()
+	path := configtest.WriteFile(t, configtest.SmallFile+"log: {level: debug}\n")
+	code, _, errs := programtest.Run(t, map[string]string{"DATABASE_URL": "postgres://reader:swordfish@" + clustertest.UnusedAddress(t) + "/orders"}, "ask", "-c", path, "status")
+	if code != 1 || !strings.Contains(errs, "level=WARN") || strings.Contains(errs, "swordfish") {
+		t.Errorf("exit %d\n%s", code, errs)
+	}
+}
+
+func TestVerdictsHaveExitCodes(t *testing.T) {
+	t.Parallel()
+	for verdict, want := range map[ops.Severity]terminal.ExitCode{
+		ops.NoSeverity: terminal.ExitSuccess, ops.OK: terminal.ExitSuccess, ops.Unknown: terminal.ExitUnknown, ops.Warning: terminal.ExitFailure, ops.Critical: terminal.ExitFailure,
+	} {
+		if got := terminal.ExitCodeOf(severityExitCode(verdict)); got != want {
+			t.Errorf("%q ends with %d, want %d", verdict, got, want)
+		}
+	}
+}

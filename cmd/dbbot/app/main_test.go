@@ -1,0 +1,18 @@
+package app
+
+import (
+	"testing"
+
+	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
+	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
+)
+
+// commandLine has the sub-commands that these tests run.
+type commandLine struct {
+	Serve ServeCommand `cmd:""`
+	Ask   AskCommand   `cmd:""`
+}
+
+func TestMain(m *testing.M) {
+	programtest.Main(m, terminal.RunCommandLine[commandLine])
+}

@@ -1,0 +1,88 @@
+package app
+
+import (
+	"context"
+	"time"
+
+	"github.com/dbbot/dbbot/bot/clock"
+	"github.com/dbbot/dbbot/cmd/dbbot/config"
+	"github.com/dbbot/dbbot/cmd/dbbot/services"
+	"github.com/dbbot/dbbot/commands"
+	"github.com/dbbot/dbbot/commands/incidents"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/alarm"
+	"github.com/dbbot/dbbot/ops/backup/service"
+	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/statedb"
+)
+
+// newScheduler creates the part of dbbot that works without a request: it checks the databases, backups and releases regularly.
+func (a *App) newScheduler(cfg config.Config, tools commands.Tools) *clock.Scheduler {
+	subjects := tools.SplitBySubject()
+	o := clock.Options{
+		Bot:     a.Bot,
+		Backups: backupSettings(cfg, a.Backups.TryReadBackupStore),
+		Apps:    tools.Apps, FollowUp: subjects.Incidents.FindProblemsSinceChange,
+		ReadStatementCosts: subjects.Incidents.ReadStatementCosts, FindSlowerStatements: subjects.Incidents.FindSlowerStatements,
+		DescribeIndexEffect: subjects.Incidents.DescribeIndexEffect,
+		MergedMigrations: clock.MergedMigrations{
+			Read: subjects.Migrations.CheckMergedMigrations, BuildView: subjects.Migrations.RehearsedMergedMigrationsView,
+			ReleaseApp: subjects.Releases.ReleaseNewestMigratedBuild, FindUnmigratedReleases: subjects.Releases.FindUnmigratedReleases,
+		},
+		RowRehearsals:         clock.RowRehearsals{CanRehearse: subjects.Migrations.CanRehearseOnRows, Rehearse: subjects.Migrations.RehearseOnRows},
+		ListExpiredCopies:     subjects.Backups.ListExpiredCopies,
+		DropExpiredUndoTables: services.NewMigrations(cfg, nil, nil, nil).ForStatements().DropExpiredUndoTables,
+		ResumableProviders:    subjects.Backups.ResumableRewindProviders(),
+		BackUpState:           a.State.BackUpIfDue,
+		StateDB:               func() (clock.StateDB, error) { return a.State.CurrentStore() },
+		Messenger:             a.Slack, Coordinator: a.coordinator, ChannelOf: cfg.Channel,
+		Now: time.Now, Log: a.log, Registry: a.Metrics,
+	}
+	for _, d := range cfg.Databases {
+		if d.Migrations != nil && d.Migrations.Git != nil {
+			o.MergedMigrations.Databases = append(o.MergedMigrations.Databases, d.Target())
+			if d.Migrations.Git.Quiet {
+				o.MergedMigrations.WithoutNotices = append(o.MergedMigrations.WithoutNotices, d.Target())
+			}
+		}
+		o.Databases = append(o.Databases, clock.Database{
+			Name: d.Name, Watches: func(rule alarm.Condition) bool { return incidents.HasRule(tools.Databases[d.Name], rule) },
+			OnlyOnRequest: !incidents.QueriesDatabase(tools.Databases[d.Name]),
+			ReadStatus:    func(ctx context.Context) postgres.Status { return a.reader.Status(ctx, d.Name) },
+			ObserveApp: func(ctx context.Context) (alarm.Observation, bool) {
+				return subjects.Incidents.ObserveAppEndpoints(ctx, d.Target())
+			},
+		})
+	}
+	return clock.New(o)
+}
+
+// reportUnreachableDatabases tells the scheduler every 15 s which databases do not answer, until ctx ends.
+func (a *App) reportUnreachableDatabases(ctx context.Context) {
+	if a.config.ChangesDisabledError() != nil { // alarms need dbbot's own database
+		return
+	}
+	for ctx.Err() == nil {
+		ops.Sleep(ctx, a.Health.PingInterval)
+		if ctx.Err() == nil {
+			a.Scheduler.RaiseAlarmsOrPostStateDBOutage(statedb.WithBackgroundPool(ctx), a.Health.UnreachableDatabases())
+		}
+	}
+}
+
+// backupSettings returns the backup schedules of all databases that have a store.
+func backupSettings(
+	c config.Config, readStore func(context.Context, string) (service.StoreContents, error),
+) (all []clock.BackupSettings) {
+	for _, d := range c.Databases {
+		if d.Backup == nil {
+			continue
+		}
+		all = append(all, clock.BackupSettings{
+			Target: d.Target(), Schedule: d.Backup.ParseScheduleInTimeZone(d.Backup.Schedule), DigestSchedule: d.Backup.ParseScheduleInTimeZone(d.Backup.Digest),
+			OnlyFailures: d.Backup.Notify == "failures", MaxAge: d.Backup.MaxAgeOfNewest(),
+			ReadStore: func(ctx context.Context) (service.StoreContents, error) { return readStore(ctx, d.Name) },
+		})
+	}
+	return all
+}

@@ -1,0 +1,109 @@
+package app
+
+import (
+	"context"
+	"errors"
+	"net"
+	"time"
+
+	"github.com/dbbot/dbbot/cmd/dbbot/config"
+	"github.com/dbbot/dbbot/cmd/dbbot/services"
+	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
+	"github.com/dbbot/dbbot/cmd/dbbot/version"
+	"github.com/dbbot/dbbot/ops"
+
+	"golang.org/x/sync/errgroup"
+)
+
+// ServeCommand runs the bot with the configuration as it is.
+type ServeCommand struct{ terminal.ConfigFlag }
+
+func (ServeCommand) Help() string {
+	return "Set SLACK_BOT_TOKEN and SLACK_APP_TOKEN, or name files with the tokens in SLACK_BOT_TOKEN_FILE and " +
+		"SLACK_APP_TOKEN_FILE. Without a configuration file, dbbot uses the database in DATABASE_URL. " +
+		"To find problems, run `dbbot check`. After SIGTERM or Ctrl-C, dbbot first finishes its work. A second signal stops it at once."
+}
+
+// shutdownTimeout is the time after which the program ends in any case. It is longer than the timeouts of all parts: running
+// answers in Slack get ten seconds, running changes get shutdownGracePeriod, and recording their results may take twenty
+// more seconds while the state database is down.
+const shutdownTimeout = 40 * time.Second
+
+// Run answers until the program is asked to stop, or until Slack returns an error that a retry cannot solve.
+func (s ServeCommand) Run(ctx context.Context, p *terminal.Process) error {
+	cfg, err := s.LoadConfig(p)
+	if err != nil {
+		return err
+	}
+	return RunService(ctx, p, cfg)
+}
+
+// RunService creates the bot for a configuration, and runs it until ctx ends.
+func RunService(ctx context.Context, p *terminal.Process, cfg config.Config) error {
+	a, err := NewForSlack(cfg, terminal.NewLog(p.Stderr, cfg.Log))
+	if err != nil {
+		return err
+	}
+	listener, err := Listen(cfg.HTTP.Listen)
+	if err != nil {
+		return err
+	}
+	a.log.Info("starting", "version", version.String(), "databases", len(cfg.Databases), "http", listener.Addr().String())
+	for _, warning := range cfg.Warnings() {
+		a.log.Warn(warning.Summary, "fix", warning.Fix)
+	}
+	if unset := cfg.EffectivePolicy().FindUnsetStatements(cfg.Targets()); len(unset) > 0 {
+		a.log.Warn("/db run is off, because the policy does not mention it", "databases", ops.JoinNames(unset, len(unset)),
+			"fix", "To turn it on, add run: [rows, upkeep] to the policy entry. To keep it off, add run: off.")
+	}
+	err = a.Serve(ctx, listener)
+	a.log.Info("stopped")
+	return err
+}
+
+func (s ServeCommand) LoadConfig(p *terminal.Process) (config.Config, error) {
+	return config.Load(s.Config, p.Env, config.Need{Slack: true})
+}
+
+var errShutdownTimeout = errors.New("dbbot stopped before all of its work had ended")
+
+// Serve runs all parts until ctx ends or one of them cannot go on.
+func (a *App) Serve(ctx context.Context, listener net.Listener) error {
+	handler := newHTTPHandler(a.Health, a.Metrics)
+	if a.agents != nil {
+		handler.Handle("/mcp", a.agents)
+	}
+	group, running := errgroup.WithContext(ctx)
+	group.Go(func() error { a.State.WaitForFirstOpenAttempt(running); return a.Slack.Run(running, a.Bot) })
+	group.Go(func() error { return a.State.OpenAndRunQueue(running) })
+	group.Go(func() error { return serveHTTP(running, listener, handler) })
+	group.Go(func() error { a.Health.MonitorDatabases(running); return nil })
+	group.Go(func() error { a.Health.WaitUntilReady(running); return nil })
+	group.Go(func() error { a.reportUnreachableDatabases(running); return nil })
+	group.Go(func() error { a.tokenUse.Run(running); return nil })
+	group.Go(func() error { a.Scheduler.RunRowRehearsals(running); return nil })
+	for _, d := range a.config.Databases {
+		if branches, isNeon := services.FindBranchSource(a.config, d); isNeon {
+			group.Go(func() error {
+				branches.DeleteOrphanedBranchesRegularly(running, a.log.With("database", d.Name))
+				return nil
+			})
+		}
+	}
+	group.Go(func() error { a.Backups.RemoveAllOrphaned(running, a.log); return nil })
+
+	ended := make(chan error, 1)
+	go func() {
+		err := group.Wait()
+		a.Close()
+		ended <- err
+	}()
+	<-running.Done()
+	a.log.Info("stopping", "within", shutdownTimeout)
+	select {
+	case err := <-ended:
+		return err
+	case <-time.After(shutdownTimeout):
+		return errShutdownTimeout
+	}
+}

@@ -1,0 +1,19 @@
+package backupcmd
+
+import (
+	"testing"
+
+	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
+	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
+)
+
+// commandLine has the sub-commands that these tests run.
+type commandLine struct {
+	Backup  BackupCommand  `cmd:""`
+	Verify  VerifyCommand  `cmd:""`
+	Restore RestoreCommand `cmd:""`
+}
+
+func TestMain(m *testing.M) {
+	programtest.Main(m, terminal.RunCommandLine[commandLine])
+}

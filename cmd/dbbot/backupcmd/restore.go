@@ -1,0 +1,359 @@
+package backupcmd
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dbbot/dbbot/cmd/dbbot/config"
+	"github.com/dbbot/dbbot/cmd/dbbot/services"
+	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
+	"github.com/dbbot/dbbot/commands/backups"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/backup/restore"
+	"github.com/dbbot/dbbot/ops/backup/service"
+	"github.com/dbbot/dbbot/ops/lazyregexp"
+)
+
+type RestoreCommand struct {
+	backupStoreFlags
+	identityFlag
+	backupServerFlag
+	Words   []string `arg:"" name:"what" help:"<backup> into <new database>, <backup> over <live database>, undo <database>, or release <database>. A backup is its id, the first part of its id, or latest. The word latest skips backups that failed their verification."`
+	Jobs    int      `short:"j" placeholder:"N" help:"Number of parallel sessions. Default: 1 up to 32 MB, otherwise one for each processor, up to 4."`
+	Look    bool     `help:"Only show what the restore would do, and what prevents it."`
+	Confirm string   `placeholder:"NAME" help:"For scripts: the name that you must otherwise type before dbbot replaces something."`
+}
+
+// Help is written for an emergency: it needs no other documentation.
+func (RestoreCommand) Help() string {
+	return `This works even if you have lost Slack, dbbot's own database or the whole server. You need this program, the store's URL and its credentials, and a PostgreSQL server with a role that can create databases. For encrypted backups, you also need the age key. You need no configuration file.
+
+1. List the backups:
+
+    export AWS_ACCESS_KEY_ID=… AWS_SECRET_ACCESS_KEY=…      (a store in S3)
+    dbbot backup list --store s3://backups/shop
+
+2. Restore a backup into a new database. This changes no existing database:
+
+    export PGPASSWORD=…
+    dbbot restore latest into orders_new --store s3://backups/shop \
+        --identity key.txt --server postgres://postgres@localhost/postgres
+
+The database gets its name only after dbbot has compared it with the backup's manifest. If PostgreSQL refuses an object, such as a view, dbbot still restores all rows. It lists the object and writes its SQL to a file. dbbot creates missing roles without a login and without a password. The original roles are in the backup's globals.sql.
+
+3. Or replace a live database. dbbot closes the old database and keeps it under a name with the date:
+
+    dbbot restore latest over orders …
+    dbbot restore undo orders …           make the old database live again
+    dbbot restore release orders …        delete the old database for good
+
+Add --look for a preview. Before dbbot replaces or deletes a database, you must type its name.
+
+To restore without dbbot, run this in the backup's folder. The server must not have a database with the same name:
+
+    age -d -i key.txt globals.sql.zst.age | zstd -d | psql -d postgres
+    age -d -i key.txt archive.dump.zst.age | zstd -d | PGOPTIONS='-c lc_monetary=C' pg_restore --create -d postgres
+
+If a name does not end in .age, omit age. If it has no .zst, omit zstd. Extract a .tar file, and give pg_restore the folder.
+
+Exit codes: 0 restored, 1 failed or rows are missing, 2 wrong usage. After a failure, no partial database remains.`
+}
+
+func (r RestoreCommand) Run(ctx context.Context, p *terminal.Process) error {
+	words := r.Words
+	switch {
+	case len(words) == 3 && words[1] == "into":
+		return r.restoreBackup(ctx, p, words[0], service.Destination{Name: words[2]})
+	case len(words) == 3 && words[1] == "over":
+		return r.restoreBackup(ctx, p, words[0], service.Destination{Name: words[2], ReplacesLive: true})
+	case (len(words) == 2 || len(words) == 3) && words[0] == "undo":
+		return r.undoRestore(ctx, p, words[1], strings.Join(words[2:], ""))
+	case (len(words) == 2 || len(words) == 3) && words[0] == "release":
+		return r.confirmAndDropRetainedDatabase(ctx, p, words[1], strings.Join(words[2:], ""))
+	}
+	return terminal.NewUsageError("Unknown restore command: "+ops.Printable(strings.Join(words, " "), terminal.MaxLineLength)+".",
+		"Use: <backup> into <new database>, <backup> over <live database>, undo <database>, or release <database>.")
+}
+
+// restoreBackup restores a backup into a new database, or replaces a live one. idOrLatest is the backup's id, the beginning of
+// it, or latest.
+func (r RestoreCommand) restoreBackup(ctx context.Context, p *terminal.Process, idOrLatest string, to service.Destination) error {
+	setSessions := func(_ *terminal.Process, d *service.Database) error {
+		d.RestoreSessions = r.Jobs
+		return nil
+	}
+	d, err := r.openStore(ctx, p, idOrLatest, r.applyAgeKey, r.applyRestoreURL, setSessions)
+	if err != nil {
+		return err
+	}
+	defer d.Close()
+	b, err := d.findBackupToRestore(ctx, p, idOrLatest)
+	if err != nil {
+		return terminal.AdaptError(ctx, err)
+	}
+	switch {
+	case d.database.RestoreURL == "":
+		return terminal.NewUsageError("This needs a PostgreSQL server to restore the backup on.", "Add --server.")
+	case b.Archive.IsEncrypted && d.database.Identity == "":
+		return terminal.NewUsageError("The backup is encrypted, and dbbot has no key for it.", "Name the file of the age key with --identity.")
+	}
+	isDone, err := r.previewAndConfirm(ctx, p, d, b, to)
+	if isDone || err != nil {
+		return terminal.AdaptError(ctx, err)
+	}
+	progress := p.NewProgressPrinter()
+	report, err := d.Restore(ctx, d.database.Name, b.ID, to, services.NewTerminalOrigin(""), progress.Update)
+	progress.RemoveProgressLine()
+	if err != nil {
+		for _, problem := range report.Problems {
+			fmt.Fprintln(p.Stderr, " ", ops.Printable(problem, terminal.MaxLineLength))
+		}
+		return terminal.AdaptError(ctx, err)
+	}
+	return r.printReport(p, b, report)
+}
+
+// previewAndConfirm prints what the restore would do, and asks before it replaces a live database. isDone is true if
+// somebody only asked for the preview.
+func (r RestoreCommand) previewAndConfirm(
+	ctx context.Context, p *terminal.Process, d *backupStoreSession, b backup.Backup, to service.Destination,
+) (isPreviewOnly bool, err error) {
+	preview, err := d.PreviewRestore(ctx, d.database.Name, b.ID, to)
+	if err != nil {
+		return false, err
+	}
+	printLine := func(format string, args ...any) { fmt.Fprintf(p.Stderr, format+"\n", args...) }
+	printLine("Backup %s of %s, taken %s UTC, %s", b.ID, ops.Printable(b.Database, terminal.MaxLineLength),
+		b.Started.UTC().Format(time.DateTime), backups.VerificationSummary(b))
+	free := ""
+	if preview.Current.FreeBytes >= 0 {
+		free = ", and " + ops.Bytes(preview.Current.FreeBytes).String() + " are free"
+	}
+	printLine("dbbot restores it into %s on %s (PostgreSQL %d). It needs about %s%s.", ops.Printable(preview.Name, terminal.MaxLineLength),
+		preview.ServerAddress, preview.Major, ops.Bytes(preview.Current.NeededBytes), free)
+	if len(preview.MissingRoles) > 0 {
+		roles := strings.Join(preview.MissingRoles, ", ")
+		printLine("dbbot creates these missing roles without a login: %s.", ops.Printable(roles, terminal.MaxLineLength))
+	}
+	for _, note := range preview.Notes {
+		printLine("%s", note)
+	}
+	printDataLoss(printLine, preview)
+	switch {
+	case len(preview.Faults) > 0:
+		return false, preview.FaultsError()
+	case r.Look:
+		return true, nil
+	case to.ReplacesLive:
+		consequence := "The live database " + to.Name + " will be closed and kept as " + preview.ReplacedDatabase.RetainedName + "."
+		return false, p.Confirm(ctx, to.Name, r.Confirm, consequence)
+	}
+	return false, nil
+}
+
+// printDataLoss prints which data of the live database is newer than the backup.
+func printDataLoss(printLine func(format string, args ...any), preview restore.Preview) {
+	loss := preview.Current.DataLoss
+	if loss == nil {
+		return
+	}
+	since := loss.Since.UTC().Format(time.DateTime)
+	if len(loss.ChangedTables)+len(loss.MissingTables)+len(loss.Sessions) == 0 {
+		printLine("All changes since %s UTC will no longer be live. Every table still has the same number of rows.", since)
+		return
+	}
+	printLine("All changes since %s UTC will no longer be live:", since)
+	for _, difference := range backups.DescribeDataLoss(*loss) {
+		printLine("  %s", ops.Printable(difference, terminal.MaxLineLength))
+	}
+	for _, s := range loss.Sessions {
+		printLine("  disconnects: %s", ops.Printable(s, terminal.MaxLineLength))
+	}
+}
+
+// printReport prints the result of a restore. The exit code is 1 if rows are missing.
+func (r RestoreCommand) printReport(p *terminal.Process, b backup.Backup, report restore.Report) error {
+	if r.JSON {
+		return terminal.ExitFailureUnless(json.NewEncoder(p.Stdout).Encode(report), len(report.IncompleteTables) == 0)
+	}
+	if err := printResultAndWriteRepairScript(p, b, report); err != nil {
+		return err
+	}
+	if report.RetainedName != "" {
+		fmt.Fprintf(p.Stdout, "The previous database is kept as %s. To undo the restore: dbbot restore undo %s. To delete the previous database: dbbot restore release %s\n",
+			report.RetainedName, report.Name, report.Name)
+	}
+	if len(report.CreatedRoles) > 0 {
+		fmt.Fprintf(p.Stdout, "Roles created without a login: %s.\n", ops.Printable(strings.Join(report.CreatedRoles, ", "), terminal.MaxLineLength))
+	}
+	for _, note := range report.Notes {
+		fmt.Fprintln(p.Stdout, " ", ops.Printable(note, terminal.MaxLineLength))
+	}
+	return terminal.ExitFailureUnless(nil, len(report.IncompleteTables) == 0)
+}
+
+// undoRestore makes the database live again that a restore has replaced. retainedName may be empty.
+func (r RestoreCommand) undoRestore(ctx context.Context, p *terminal.Process, database, retainedName string) error {
+	server, retained, err := r.findRetained(ctx, p, database, retainedName)
+	if err != nil {
+		return err
+	}
+	consequence := retained.Name + " will replace " + database + ", which is closed and kept."
+	if err := p.Confirm(ctx, database, r.Confirm, consequence); err != nil {
+		return terminal.AdaptError(ctx, err)
+	}
+	progress := p.NewProgressPrinter()
+	report, err := restore.UndoReplacement(ctx, server, retained.Name, progress.Update)
+	progress.RemoveProgressLine()
+	if err != nil {
+		return terminal.AdaptError(ctx, err)
+	}
+	if r.JSON {
+		return json.NewEncoder(p.Stdout).Encode(report)
+	}
+	fmt.Fprintf(p.Stdout, "%s now has the data from before the restore. The restored data is kept as %s.\n", report.Name, report.RetainedName)
+	return nil
+}
+
+// confirmAndDropRetainedDatabase drops the database that a restore has replaced. retainedName may be empty.
+func (r RestoreCommand) confirmAndDropRetainedDatabase(ctx context.Context, p *terminal.Process, database, retainedName string) error {
+	server, retained, err := r.findRetained(ctx, p, database, retainedName)
+	if err != nil {
+		return err
+	}
+	consequence := fmt.Sprintf("%s (%s) will be deleted for good. It was %s until %s UTC.",
+		retained.Name, ops.Bytes(retained.Bytes), database, retained.Since.UTC().Format("2006-01-02 15:04"))
+	if err := p.Confirm(ctx, retained.Name, r.Confirm, consequence); err != nil {
+		return terminal.AdaptError(ctx, err)
+	}
+	freedBytes, err := restore.DropRetainedDatabase(ctx, server, retained.Name)
+	if err == nil {
+		fmt.Fprintf(p.Stdout, "%s is deleted. This freed %s.\n", retained.Name, ops.Bytes(freedBytes))
+	}
+	return terminal.AdaptError(ctx, err)
+}
+
+// findRetained finds the server, and on it the database that a restore has replaced.
+func (r RestoreCommand) findRetained(
+	ctx context.Context, p *terminal.Process, database, retainedName string,
+) (server restore.Target, retained restore.RetainedDatabase, err error) {
+	url, err := r.ServerURL(p)
+	if err == nil && url == "" {
+		url, err = r.configuredServerURL(p)
+	}
+	if err != nil {
+		return server, retained, err
+	}
+	server = restore.Target{URL: url, By: services.TerminalRequester}
+	retained, err = findRetainedDatabase(ctx, url, database, retainedName)
+	return server, retained, terminal.AdaptError(ctx, err)
+}
+
+// configuredServerURL returns the configured server for restores. A store is not needed.
+func (r RestoreCommand) configuredServerURL(p *terminal.Process) (ops.Secret, error) {
+	cfg, err := config.Load(r.Config, p.Env, config.Need{})
+	if err != nil {
+		return "", err
+	}
+	d, err := r.selectDatabase(cfg)
+	if err != nil {
+		return "", err
+	}
+	return r.ServerURL(p, d.RestoreURL, d.MigrateURL, d.BackupURL, d.URL)
+}
+
+// findRetainedDatabase returns the retained database with this name, or the last one if retainedName is empty.
+func findRetainedDatabase(ctx context.Context, server ops.Secret, database, retainedName string) (restore.RetainedDatabase, error) {
+	retained, err := restore.ListReplacedDatabases(ctx, server, database)
+	if err != nil {
+		return restore.RetainedDatabase{}, err
+	}
+	var names []string
+	for _, r := range retained {
+		if retainedName == "" || r.Name == retainedName {
+			return r, nil
+		}
+		names = append(names, r.Name)
+	}
+	if len(names) == 0 {
+		return restore.RetainedDatabase{}, &ops.Error{Message: "There is no previous database of " + ops.Printable(database, terminal.MaxLineLength) + "."}
+	}
+	return restore.RetainedDatabase{}, terminal.NewUsageError("There is no previous database with this name.", "Choose one of: "+strings.Join(names, ", ")+".")
+}
+
+// printResultAndWriteRepairScript prints missing rows first, then other differences from the backup, and the file with SQL that corrects them.
+func printResultAndWriteRepairScript(p *terminal.Process, b backup.Backup, r restore.Report) error {
+	name := ops.Printable(r.Name, terminal.MaxLineLength)
+	took := r.Took.Round(100 * time.Millisecond)
+	for _, missing := range r.IncompleteTables {
+		fmt.Fprintln(p.Stdout, "ROWS ARE MISSING:", ops.Printable(missing, terminal.MaxLineLength))
+	}
+	differences := backup.SummarizeIncompleteObjects(r.IncompleteObjects)
+	switch {
+	case len(r.IncompleteTables) > 0:
+		fmt.Fprintf(p.Stdout, "%s is restored from %s in %s, but rows are missing.\n", name, b.ID, took)
+	case differences != "":
+		fmt.Fprintf(p.Stdout, "%s is restored from %s in %s, with all rows: %s.\n", name, b.ID, took, differences)
+	default:
+		fmt.Fprintf(p.Stdout, "%s is restored from %s and matches its manifest. It took %s.\n", name, b.ID, took)
+		return nil
+	}
+	for i, object := range r.IncompleteObjects {
+		if i == maxListedObjects {
+			fmt.Fprintf(p.Stdout, "  … and %d more in the file\n", len(r.IncompleteObjects)-maxListedObjects)
+			break
+		}
+		fmt.Fprintln(p.Stdout, " ", ops.Printable(object.String(), terminal.MaxLineLength))
+	}
+	hasRepair := func(o backup.IncompleteObject) bool { return o.RepairSQL != "" }
+	if !slices.ContainsFunc(r.IncompleteObjects, hasRepair) && len(r.IncompleteObjects) <= maxListedObjects {
+		return nil
+	}
+	file, err := writeRepairScript(r)
+	if err == nil {
+		fmt.Fprintln(p.Stdout, "The SQL to create them later is in "+file+".")
+	}
+	return err
+}
+
+// maxListedObjects limits the list of incomplete objects at a terminal.
+const maxListedObjects = 20
+
+// unsafeFileCharacters are replaced in the names of files.
+var unsafeFileCharacters = lazyregexp.New(`[^A-Za-z0-9_.-]+`)
+
+// writeRepairScript writes SQL that creates the missing objects into a new file in the current folder, or, if that is not
+// writable, in the folder for temporary files.
+func writeRepairScript(r restore.Report) (path string, err error) {
+	name := unsafeFileCharacters.ReplaceAllString(r.Name, "_") + "-left-out"
+	for _, dir := range []string{".", os.TempDir()} {
+		var file *os.File
+		file, err = createNumberedFile(dir, name)
+		if err == nil {
+			_, err = file.WriteString(backup.FormatRepairScript(r.IncompleteObjects))
+			return file.Name(), errors.Join(err, file.Close())
+		}
+	}
+	return "", fmt.Errorf("the SQL of the skipped objects could not be written: %w", err)
+}
+
+// createNumberedFile creates name.sql, or the first of name-2.sql to name-100.sql that does not exist.
+func createNumberedFile(dir, name string) (*os.File, error) {
+	path := filepath.Join(dir, name+".sql")
+	for next := 2; ; next++ {
+		file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+		if !errors.Is(err, fs.ErrExist) || next > 100 {
+			return file, err
+		}
+		path = filepath.Join(dir, name+fmt.Sprintf("-%d", next)+".sql")
+	}
+}

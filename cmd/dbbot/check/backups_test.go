@@ -1,0 +1,124 @@
+package check
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"github.com/dbbot/dbbot/cmd/dbbot/config"
+	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
+	"github.com/dbbot/dbbot/cmd/dbbot/services"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/backup/service"
+	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+
+	"filippo.io/age"
+)
+
+// found runs some checks and returns their findings.
+func found(t *testing.T, all ...func(context.Context, checkReport)) (found []ops.Finding) {
+	t.Helper()
+	for _, try := range all {
+		try(t.Context(), checkReport{"orders", &found})
+	}
+	return found
+}
+
+// said returns all findings as one text.
+func said(found []ops.Finding) string {
+	var all strings.Builder
+	for _, f := range found {
+		all.WriteString(severityLabels[f.Severity] + ": " + f.Summary + " → " + f.Fix + "\n")
+	}
+	return all.String()
+}
+
+func TestCheckLooksWhetherABackupCanBeTaken(t *testing.T) {
+	clustertest.SkipIfShort(t)
+	t.Parallel()
+	shop := programtest.NewShop(t, programtest.TakeDatabases(t))
+	key, other := newIdentity(t), newIdentity(t)
+	scheduled := config.Backup{Store: "file://" + t.TempDir(), Schedule: "0 3 * * *", Keep: config.RetentionRules{Last: 3}}
+	look := func(d config.Database, with func(*config.Backup)) string {
+		b := scheduled
+		with(&b)
+		d.Backup = &b
+		return said(found(t, func(ctx context.Context, on checkReport) {
+			installationChecker{config.Config{MinServerTimeout: programtest.ServerTimeout, Databases: []config.Database{d}}}.checkCanTakeBackups(ctx, on, d)
+		}))
+	}
+	good := config.Database{Name: "shop", URL: ops.Secret(shop.BackupURL)}
+	for _, tt := range []struct {
+		name string
+		of   config.Database
+		with func(*config.Backup)
+		says []string
+		not  string
+	}{
+		{"all is well", good, func(b *config.Backup) {
+			b.EncryptTo, b.Identity = []string{key.Recipient().String()}, ops.Secret(key.String())
+		}, []string{"OK: ready: ", "pg_dump"}, "warning"},
+		{"not encrypted", good, func(*config.Backup) {}, []string{"warning: not encrypted"}, "critical"},
+		{"no schedule, all kept", good, func(b *config.Backup) { b.Schedule, b.Keep = "", config.RetentionRules{} }, []string{"warning: no schedule", "note: no retention rules"}, "critical"},
+		{"no key to open them", good, func(b *config.Backup) { b.EncryptTo = []string{key.Recipient().String()} }, []string{"warning: dbbot has no key to decrypt them"}, "critical"},
+		{"the wrong key", good, func(b *config.Backup) {
+			b.EncryptTo, b.Identity = []string{key.Recipient().String()}, ops.Secret(other.String())
+		}, []string{"critical: the configured identity cannot decrypt them"}, "OK: encrypted"},
+		{"not a key, and a folder that cannot be", good, func(b *config.Backup) { b.EncryptTo, b.Store = []string{"age1…"}, "file:///dev/null/backups" }, []string{"critical: ", "age1"}, "OK: ready"},
+		{
+			"a role that may not read",
+			config.Database{Name: "shop", URL: ops.Secret(strings.Replace(shop.BackupURL, "keeper", "reader", 1))},
+			func(*config.Backup) {},
+			[]string{"critical: ", "GRANT"},
+			"OK: ready",
+		},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			found := look(tt.of, tt.with)
+			for _, words := range tt.says {
+				if !strings.Contains(found, words) {
+					t.Errorf("%q is not said:\n%s", words, found)
+				}
+			}
+			if strings.Contains(found, tt.not) || strings.Contains(found, key.String()) || strings.Contains(found, programtest.Password) {
+				t.Errorf("said, and should not be:\n%s", found)
+			}
+		})
+	}
+}
+
+// Two installations with the same store and the same name would delete each other's backups.
+func TestCheckSeesBackupsOfAnotherInstallation(t *testing.T) {
+	clustertest.SkipIfShort(t)
+	t.Parallel()
+	shop := programtest.NewShop(t, programtest.TakeDatabases(t))
+	d := config.Database{Name: "shop", Environment: "staging", URL: ops.Secret(shop.BackupURL), Backup: &config.Backup{Store: "file://" + t.TempDir()}}
+	look := func(environment string) string {
+		d.Environment = environment
+		return said(found(t, func(ctx context.Context, on checkReport) {
+			installationChecker{config.Config{MinServerTimeout: programtest.ServerTimeout, Databases: []config.Database{d}}}.checkCanTakeBackups(ctx, on, d)
+		}))
+	}
+	all := services.NewBackups(config.Config{Databases: []config.Database{d}})
+	if _, err := all.TakeBackup(t.Context(), d.Name, service.Origin{}, nil); err != nil {
+		t.Fatal(err)
+	}
+	if got := look("staging"); strings.Contains(got, "another environment") {
+		t.Error(got)
+	}
+	if got := look("production"); !strings.Contains(got, "also has backups of another environment") || !strings.Contains(got, "its own folder") {
+		t.Error(got)
+	}
+	if err := all.Close(); err != nil {
+		t.Error(err)
+	}
+}
+
+func newIdentity(t *testing.T) *age.X25519Identity {
+	t.Helper()
+	key, err := age.GenerateX25519Identity()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return key
+}

@@ -1,0 +1,262 @@
+// Package check is `dbbot check`, which tries everything that the configuration names. Read check.go first.
+package check
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dbbot/dbbot/cmd/dbbot/config"
+	"github.com/dbbot/dbbot/cmd/dbbot/state"
+	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/endpoint"
+	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+
+	"golang.org/x/sync/errgroup"
+)
+
+type Command struct{ terminal.ConfigFlag }
+
+const (
+	// checkTimeout applies to each check. Slack may ask for a pause, and a server needs some seconds for a scratch database.
+	checkTimeout = 30 * time.Second
+	maxFixLength = 1000 // in characters; a fix can consist of SQL statements
+	noLimit      = -1
+)
+
+// severityLabels are the words that check prints.
+var severityLabels = map[ops.Severity]string{
+	ops.OK: "OK", ops.Unknown: "unknown", ops.Warning: "warning", ops.Critical: "critical", ops.NoSeverity: "note",
+}
+
+func (Command) Help() string {
+	return "This changes nothing. Some checks create a scratch database and remove it. Exit codes: 0 nothing critical, 1 critical, 2 wrong usage."
+}
+
+// Run reports all faults of the configuration. If there are none, Run tries everything that the configuration names.
+func (c Command) Run(ctx context.Context, p *terminal.Process) error {
+	if code, isDone := c.runAsServiceUser(ctx, p); isDone {
+		return code
+	}
+	cfg, err := config.Load(c.Config, p.Env, config.Need{Slack: true})
+	if faults, ok := errors.AsType[config.Faults](err); ok {
+		// If only the tokens are missing, the databases can still be checked.
+		cfg, err = config.Load(c.Config, p.Env, config.Need{})
+		if err != nil {
+			terminal.PrintError(p.Stderr, faults)
+			return terminal.ExitFailure
+		}
+	}
+	if err != nil {
+		return err
+	}
+	var stateFindings []ops.Finding
+	if cfg.ChangesDisabledError() == nil {
+		cfg = state.UseTablesOfEarlierVersion(ctx, cfg)
+		server, err := state.StartPrivateServerIfUsed(ctx, cfg)
+		switch {
+		case err == nil && server != nil:
+			defer server.StopAndRemoveIfTemporary()
+		case errors.Is(err, privateserver.ErrInUse): // `dbbot serve` is running and uses it
+			state.WaitForPrivateServer(ctx, cfg)
+		case err != nil:
+			checkReport{"state", &stateFindings}.addError(err)
+		}
+	}
+	findings := runChecks(ctx, noLimit, installationChecker{cfg}.listChecks())
+	return printFindings(p, append(findings, stateFindings...))
+}
+
+// printFindings prints the findings, and returns exit code 1 if one of them is critical. Findings contain texts of servers:
+// a role's name may hold line breaks, and an error a password, so printFindings escapes and redacts all of them.
+func printFindings(p *terminal.Process, findings []ops.Finding) (exitCodeIfCritical error) {
+	width, hasCritical := 0, false
+	for _, f := range findings {
+		width = max(width, len(f.Title))
+		hasCritical = hasCritical || f.Severity == ops.Critical
+	}
+	for _, f := range findings {
+		fmt.Fprintf(p.Stdout, "%-*s  %-8s  %s\n", width, f.Title, severityLabels[f.Severity], ops.Printable(ops.Redact(f.Summary), terminal.MaxLineLength))
+		if f.Fix != "" {
+			fmt.Fprintf(p.Stdout, "%-*s            → %s\n", width, "", ops.Printable(f.Fix, maxFixLength))
+		}
+		if f.Why != "" {
+			fmt.Fprintf(p.Stdout, "%-*s            (%s)\n", width, "", ops.Printable(ops.Redact(f.Why), terminal.MaxLineLength))
+		}
+	}
+	return terminal.ExitFailureUnless(nil, !hasCritical)
+}
+
+// checkReport collects the findings about one subject.
+type checkReport struct {
+	title    string
+	findings *[]ops.Finding
+}
+
+func (c checkReport) addFinding(severity ops.Severity, summary, fix string) {
+	*c.findings = append(*c.findings, ops.Finding{Title: c.title, Severity: severity, Summary: summary, Fix: fix})
+}
+
+func (c checkReport) addOK(summary string)            { c.addFinding(ops.OK, summary, "") }
+func (c checkReport) addNote(summary, fix string)     { c.addFinding(ops.NoSeverity, summary, fix) }
+func (c checkReport) addWarning(summary, fix string)  { c.addFinding(ops.Warning, summary, fix) }
+func (c checkReport) addCritical(summary, fix string) { c.addFinding(ops.Critical, summary, fix) }
+
+// addError adds a critical finding, which the caller may change. Unlike a message in Slack, the finding also shows the
+// error's cause.
+func (c checkReport) addError(err error) *ops.Finding {
+	c.addCritical(err.Error(), "")
+	f := &(*c.findings)[len(*c.findings)-1]
+	if marked, ok := errors.AsType[*ops.Error](err); ok {
+		f.Summary, f.Fix = marked.Message, marked.Hint
+		if marked.Cause != nil {
+			lines := strings.Split(strings.ReplaceAll(terminal.MessageWithCauses(marked.Cause), "\t", ""), "\n")
+			f.Why = strings.Join(slices.Compact(lines), " ") // several attempts often fail in the same way
+		}
+	}
+	return f
+}
+
+// addAsWarnings adds findings about something that dbbot can work without, so none is worse than a warning. A dash separates
+// title and summary, because ops.Redact would remove the text after the colon in "Secret JWT_SECRET:".
+func (c checkReport) addAsWarnings(findings ...ops.Finding) {
+	for _, f := range findings {
+		f.Summary = f.Title + " — " + f.Summary
+		f.Title = c.title
+		f.Severity = min(f.Severity, ops.Warning)
+		*c.findings = append(*c.findings, f)
+	}
+}
+
+func (c checkReport) addErrorAsWarning(subject string, err error) {
+	var findings []ops.Finding
+	checkReport{subject, &findings}.addError(err)
+	c.addAsWarnings(findings...)
+}
+
+type installationCheck struct {
+	title string
+	run   func(ctx context.Context, report checkReport)
+}
+
+type installationChecker struct{ config.Config }
+
+// listChecks returns all checks, in the order in which their findings are printed.
+func (ic installationChecker) listChecks() []installationCheck {
+	checks := []installationCheck{{"configuration", ic.checkConfigFile}, {"changes", ic.checkChangeAndAuditSettings}, {"Slack", ic.checkSlack}}
+	add := func(title string, try func(context.Context, checkReport)) {
+		checks = append(checks, installationCheck{title, try})
+	}
+	folders := ic.MigrationFolders()
+	for _, d := range ic.Databases {
+		for _, role := range []struct {
+			setting string
+			url     ops.Secret
+		}{{"", d.URL}, {" migrate_url", d.MigrateURL}, {" backup_url", d.BackupURL}, {" restore_url", d.RestoreURL}} {
+			if role.url == "" {
+				continue
+			}
+			add(d.Name+role.setting, func(ctx context.Context, report checkReport) {
+				access, isConnected := ic.checkConnection(ctx, report, role.url)
+				if isConnected && role.setting == "" {
+					access.reportReadingRoleRights(report)
+				}
+			})
+		}
+		if d.Migrations != nil {
+			add(d.Name+" migrations", func(_ context.Context, report checkReport) { checkMigrationFiles(report, folders[d.Name]) })
+			add(d.Name+" migrations", func(ctx context.Context, report checkReport) { ic.checkMigrationAccess(ctx, report, d) })
+		}
+		if d.Backup != nil {
+			add(d.Name+" backups", func(ctx context.Context, report checkReport) { ic.checkCanTakeBackups(ctx, report, d) })
+		}
+		if d.Migrations != nil || d.Backup != nil {
+			add(d.Name, func(ctx context.Context, report checkReport) { ic.checkMissingRights(ctx, report, d) })
+		}
+		add(d.Name, func(ctx context.Context, report checkReport) {
+			report.addAsWarnings(endpoint.Findings(endpoint.NewChecker().CheckAll(ctx, d.Health))...)
+			report.addAsWarnings(d.SecretFindings()...)
+		})
+		if provider := ic.Provider(d); provider != nil {
+			add(d.Name, func(ctx context.Context, report checkReport) { checkProvider(ctx, report, provider) })
+		}
+	}
+	for _, a := range ic.Apps {
+		add(a.Name, func(ctx context.Context, report checkReport) { ic.checkVercel(ctx, report, a) })
+		add(a.Name, func(ctx context.Context, report checkReport) { ic.checkSentry(ctx, report, a) })
+	}
+	add("status page", ic.checkStatusPages)
+	if ic.State.URL != "" || ic.ChangesDisabledError() == nil {
+		add("state", ic.checkStateDatabase)
+	}
+	return append(checks, installationCheck{"Redis", ic.checkRedis})
+}
+
+// runChecks runs at most maxParallel checks at the same time, and returns their findings in the order of the checks.
+func runChecks(ctx context.Context, maxParallel int, checks []installationCheck) []ops.Finding {
+	findings := make([][]ops.Finding, len(checks))
+	var group errgroup.Group
+	group.SetLimit(maxParallel)
+	for i, c := range checks {
+		group.Go(func() error {
+			ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+			defer cancel()
+			c.run(ctx, checkReport{c.title, &findings[i]})
+			return nil
+		})
+	}
+	_ = group.Wait() // a failed check adds a finding and returns no error
+	return slices.Concat(findings...)
+}
+
+// checkConfigFile reports what can be judged without a connection.
+func (ic installationChecker) checkConfigFile(_ context.Context, report checkReport) {
+	report.addOK(fmt.Sprintf("%s: %s", cmp.Or(ic.Path, "no file, only the environment"), ops.FormatCount(len(ic.Databases), "database")))
+	if ic.Policy == nil {
+		checkReport{"policy", report.findings}.addNote("no policy: every full member can ask questions", "")
+	}
+	*report.findings = append(*report.findings, ic.Warnings()...)
+}
+
+func checkMigrationFiles(report checkReport, folder migrate.Folder) {
+	if folder.Repository == nil {
+		if problem := terminal.ExplainUnreadableFolder(folder.Dir); problem != "" {
+			report.addCritical(problem, "Correct migrations.dir or the rights of the folder. The path is relative to the configuration file.")
+			return
+		}
+	}
+	if folder.Tool == migrate.Drizzle && folder.Repository == nil {
+		checkDrizzleConfig(report, folder.Dir)
+	}
+	set, err := folder.Load()
+	commit := set.Commit
+	switch {
+	case err != nil:
+		report.addError(err)
+	case len(set.Faults) > 0:
+		report.addCritical(strings.Join(set.Faults[:min(len(set.Faults), 3)], " "),
+			"Correct the files. Until then, dbbot applies nothing from "+folder.Dir+".")
+	case len(set.BranchConflicts) > 0:
+		report.addWarning(set.BranchConflicts[0].String(), "To see which of them you can delete: /db migrate status")
+	case len(set.Notes) > 0:
+		report.addWarning(strings.Join(set.Notes[:min(len(set.Notes), 3)], " "), "")
+	case commit != nil:
+		report.addOK(ops.FormatCount(len(set.Migrations), "migration") + " at " + commit.ShortID() + " of " + commit.Branch +
+			", “" + commit.Subject + "” by " + commit.Author)
+	}
+}
+
+// checkDrizzleConfig warns before drizzle-kit push 1.0 drops dbbot's own schema.
+func checkDrizzleConfig(report checkReport, migrationsDir string) {
+	config, err := migrate.FindDrizzleConfig(migrationsDir)
+	if err == nil && config.Path != "" && !config.HasSchemaFilter {
+		report.addWarning("drizzle-kit push would drop the schema "+migrate.DbbotSchema+", in which dbbot records its migrations",
+			"Add schemaFilter: ['public'] to "+config.Path+".")
+	}
+}

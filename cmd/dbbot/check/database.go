@@ -1,0 +1,246 @@
+package check
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dbbot/dbbot/cmd/dbbot/config"
+	"github.com/dbbot/dbbot/cmd/dbbot/services"
+	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/backup/dump"
+	"github.com/dbbot/dbbot/ops/backup/service"
+	"github.com/dbbot/dbbot/ops/migrate/apply"
+	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
+)
+
+// The oldest and the newest major version that dbbot was tested with.
+const oldestTestedVersion, newestTestedVersion = 14, 19
+
+// restrictedPublicVersion is the first version in which not everybody may create tables in the schema public (release notes
+// of PostgreSQL 15).
+const restrictedPublicVersion = 150000
+
+// roleAccess has the rights of a role, and facts about the connection and its server.
+type roleAccess struct {
+	Host          string // from the URL; the directory of a Unix socket
+	Role          string
+	VersionNumber int // server_version_num: 150018
+	IsSuperuser   bool
+	CanMonitor    bool // true for members of pg_monitor
+	CanWrite      bool // true if the role may write to any table
+	CanCreate     bool // true if the role may create tables or schemas
+	IsEncrypted   bool
+	IsReplica     bool
+}
+
+const roleAccessSQL = `
+SELECT current_user, current_setting('server_version_num')::int, r.rolsuper, pg_has_role(r.oid, 'pg_monitor', 'USAGE'),
+       EXISTS (SELECT FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+               WHERE c.relkind IN ('r', 'p') AND n.nspname !~ '^pg_' AND n.nspname <> 'information_schema'
+                 AND has_table_privilege(c.oid, 'INSERT, UPDATE, DELETE, TRUNCATE')),
+       has_database_privilege(current_database(), 'CREATE') OR EXISTS (
+           SELECT FROM pg_namespace n WHERE n.nspname !~ '^pg_' AND n.nspname <> 'information_schema' AND has_schema_privilege(n.oid, 'CREATE')),
+       pg_is_in_recovery()
+FROM pg_roles r WHERE r.rolname = current_user`
+
+// checkConnection connects to a server, and reports its version and problems of the connection. It returns false if it could
+// not read the role's rights.
+func (ic installationChecker) checkConnection(ctx context.Context, report checkReport, dsn ops.Secret) (access roleAccess, isConnected bool) {
+	ctx, cancel := context.WithTimeout(ctx, services.DatabaseTimeout(ic.Config))
+	defer cancel()
+	startedAt := time.Now()
+	conn, err := connect.Open(ctx, connect.Options{URL: dsn, DisplayName: report.title}) // this also works behind a pooler
+	if err != nil {
+		report.addError(err)
+		return access, false
+	}
+	defer connect.Close(conn)
+	cfg := conn.Config()
+	address := net.JoinHostPort(cfg.Host, fmt.Sprint(cfg.Port))
+	access.Host = cfg.Host
+	_, access.IsEncrypted = conn.PgConn().Conn().(*tls.Conn) // not from the server: behind a pooler, it only knows the pooler's connection
+	err = conn.QueryRow(ctx, roleAccessSQL).Scan(&access.Role, &access.VersionNumber, &access.IsSuperuser, &access.CanMonitor,
+		&access.CanWrite, &access.CanCreate, &access.IsReplica)
+	if err != nil {
+		report.addCritical("the server responds, but a query failed: "+terminal.InnermostErrorMessage(err),
+			"Try again. Details: `dbbot ask status`")
+		return access, false
+	}
+	side := map[bool]string{true: "replica", false: "primary"}[access.IsReplica]
+	report.addOK(fmt.Sprintf("PostgreSQL %d.%d on %s as %s, %s, %s",
+		access.VersionNumber/10000, access.VersionNumber%10000, address, access.Role, side, time.Since(startedAt).Round(time.Millisecond)))
+	if parsed, fault := connect.ParseAddress(dsn); fault == nil {
+		if warning := connect.DescribeUnknownParameters(parsed.UnknownParameters); warning != "" {
+			report.addWarning(strings.ToLower(warning[:1])+strings.TrimSuffix(warning[1:], "."), "Correct or remove these parameters.")
+		}
+	}
+	access.reportVersionAndEncryptionProblems(report)
+	return access, true
+}
+
+func (r roleAccess) reportVersionAndEncryptionProblems(report checkReport) {
+	if major := r.VersionNumber / 10000; major < oldestTestedVersion || major > newestTestedVersion {
+		report.addWarning(fmt.Sprintf("dbbot was tested with PostgreSQL %d to %d, but not with %d",
+			oldestTestedVersion, newestTestedVersion, major), "")
+	}
+	isRemote := r.Host != "" && r.Host[0] != '/' && !ops.IsLoopback(r.Host)
+	if !r.IsEncrypted && isRemote {
+		report.addWarning("the connection to "+r.Host+" is not encrypted: others on the network can read the data",
+			"Add sslmode=verify-full to its URL, and turn on ssl in PostgreSQL.")
+	}
+}
+
+// reportReadingRoleRights reports missing and dangerous rights of the role with which dbbot only reads.
+func (r roleAccess) reportReadingRoleRights(report checkReport) {
+	if !r.CanMonitor && !r.IsSuperuser {
+		report.addWarning("the role "+r.Role+" cannot read statistics and other sessions", postgres.GrantMonitorSQL(r.Role))
+	}
+	const fix = "If dbbot's own tables are here, move them: `dbbot state move`. Then use a role that can only read: CREATE ROLE dbbot LOGIN PASSWORD '…' IN ROLE pg_monitor;"
+	switch {
+	case r.IsSuperuser:
+		report.addWarning("the role "+r.Role+" should only read, but is a superuser", fix)
+	case r.CanWrite:
+		report.addWarning("the role "+r.Role+" should only read, but can write to tables", fix)
+	case r.CanCreate && r.VersionNumber < restrictedPublicVersion:
+		report.addWarning("the role "+r.Role+" should only read, but can create tables, like every role up to version 14",
+			"REVOKE CREATE ON SCHEMA public FROM PUBLIC; If that does not help: "+fix)
+	case r.CanCreate:
+		report.addWarning("the role "+r.Role+" should only read, but can create tables", fix)
+	}
+}
+
+// checkMigrationAccess connects in the same way as a migration, and reports what would make the migration fail.
+func (ic installationChecker) checkMigrationAccess(ctx context.Context, report checkReport, d config.Database) {
+	conn, err := apply.Open(ctx, services.NewMigrations(ic.Config, nil, nil, nil).ConnectionOptions(d.Name, approval.Request{}))
+	if errors.Is(err, ops.ErrUnavailable) { // checkConnection reports it
+		return
+	}
+	if err != nil {
+		report.addError(err)
+		return
+	}
+	defer conn.Close()
+	history, err := conn.ReadHistory(ctx)
+	if err == nil {
+		err = conn.CheckCanMigrate(ctx)
+	}
+	if err != nil {
+		report.addError(err).Severity = ops.Warning // dbbot can still answer questions
+		return
+	}
+	report.addOK("can run as " + ops.PrintableName(conn.Server().Role) + ", with their history in schema " + ops.PrintableName(conn.Server().Schema))
+	if history.MisplacedRecordNote != "" {
+		report.addWarning(history.MisplacedRecordNote, "")
+	}
+}
+
+// checkMissingRights reports roles that lack rights for their work. Otherwise, people notice a table with another owner only
+// when a migration fails to alter it.
+func (ic installationChecker) checkMissingRights(ctx context.Context, report checkReport, d config.Database) {
+	reader, err := postgres.NewReader([]postgres.Database{{Target: d.Target(), URL: d.URL, AnswerTimeout: ic.MinServerTimeout}}, slog.New(slog.DiscardHandler))
+	if err != nil {
+		report.addError(err)
+		return
+	}
+	defer reader.Close()
+	// Missing is empty if the server does not answer, which checkConnection reports.
+	missing := reader.CheckSetup(ctx, d.Name, ic.Duties(d)).Missing.Value
+	for _, account := range missing.Accounts {
+		lacksRights := slices.ContainsFunc(missing.Steps, func(step postgres.SetupStep) bool { return step.Duty == account.Duty })
+		work := map[string]string{"migrate": " migrations", "restore": " restoring"}[account.Duty]
+		isChecked := work != "" && account.ConfiguredRole != ""
+		hasOtherRole := account.Role != account.ConfiguredRole
+		if isChecked && (lacksRights || hasOtherRole) {
+			report.title = d.Name + work
+			report.addWarning("the role "+ops.PrintableName(account.ConfiguredRole)+" lacks rights for this, or has too many",
+				"For details and the SQL, run: dbbot ask setup "+d.Name)
+		}
+	}
+}
+
+// checkCanTakeBackups finds out whether a backup could be taken now, with the same checks as before every backup.
+func (ic installationChecker) checkCanTakeBackups(ctx context.Context, report checkReport, d config.Database) {
+	adapter := services.NewBackups(ic.Config)
+	defer func() { _ = adapter.Close() }() // nothing was written that could be lost
+	preview, err := adapter.Preflight(ctx, d.Name)
+	if preview.Server.DatabaseName != "" { // empty if the server did not answer, which checkConnection reports
+		defer checkRestorability(ctx, checkReport{d.Name + " restoring", report.findings}, adapter, d, preview)
+	}
+	if faults, ok := errors.AsType[dump.Faults](err); ok {
+		for _, fault := range faults {
+			report.addError(fault)
+		}
+		return
+	}
+	if err != nil {
+		report.addError(err)
+		return
+	}
+	report.addOK(fmt.Sprintf("ready: %s, %s, with %s, to %s",
+		ops.FormatCount(preview.TableCount, "table"), ops.Bytes(preview.TableBytes), preview.DumpProgram, preview.StoreLocation))
+	for _, note := range preview.Notes {
+		report.addNote(note, "")
+	}
+	contents, err := adapter.ReadBackupStore(ctx, d.Name)
+	nextBackup := backup.Backup{Manifest: backup.Manifest{
+		Environment: d.Environment, Started: contents.ReadAt,
+		DatabaseProperties: backup.DatabaseProperties{Server: preview.Server},
+	}}
+	if err != nil {
+		report.addError(err)
+	} else if backup.IsStoreSharedByInstallations(append([]backup.Backup{nextBackup}, contents.Backups...)) {
+		report.addWarning(preview.StoreLocation+" also has backups of another environment or server with the same name. dbbot deletes none of them, and “latest” may be the wrong one",
+			"Give each installation its own folder in backup.store.")
+	}
+	unprovenKeys, _ := adapter.UnprovenKeys(ctx, d.Name) // ReadBackupStore has reported a store that cannot be read
+	for _, key := range unprovenKeys {
+		report.addWarning("encrypted to "+ops.PrintableName(key)+", but no backup was ever decrypted with its private key",
+			fmt.Sprintf("On the machine with the private key, run once: dbbot verify latest --how read --store '%s' --database %s --identity FILE",
+				preview.StoreLocation, d.Name))
+	}
+	checkBackupSettings(report, d.Backup)
+}
+
+// checkBackupSettings reports what the configuration alone says about backups.
+func checkBackupSettings(report checkReport, b *config.Backup) {
+	if b.Schedule == "" {
+		report.addWarning("no schedule: dbbot takes backups only on request", `Set backup.schedule, such as "0 3 * * *".`)
+	}
+	if b.Keep == (config.RetentionRules{}) {
+		report.addNote("no retention rules: all backups are kept forever", "Set backup.keep, such as {last: 3, daily: 7, weekly: 4}.")
+	}
+	switch {
+	case len(b.EncryptTo) == 0:
+		report.addWarning("not encrypted",
+			"Create a key with `age-keygen`, and set backup.encrypt_to to its public key.")
+	case b.Identity == "":
+		report.addWarning("dbbot has no key to decrypt them, so it checks only their checksums and cannot restore them",
+			"To change this, set backup.identity or DBBOT_AGE_IDENTITY to the private key.")
+	case !b.CanDecrypt():
+		report.addCritical("the configured identity cannot decrypt them: encrypt_to lacks its public key",
+			"Add the line that `age-keygen -y` prints for the identity to backup.encrypt_to.")
+	}
+}
+
+// checkRestorability reports what would make a restore fail, so that people do not find out when they need it.
+func checkRestorability(ctx context.Context, report checkReport, adapter *service.Service, d config.Database, preview dump.Preview) {
+	findings, err := adapter.CheckRestorability(ctx, d.Name, preview)
+	if err != nil {
+		report.addError(err)
+	}
+	for _, f := range findings {
+		f.Title = report.title
+		*report.findings = append(*report.findings, f)
+	}
+}

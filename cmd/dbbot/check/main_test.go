@@ -1,0 +1,17 @@
+package check
+
+import (
+	"testing"
+
+	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
+	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
+)
+
+// commandLine has the sub-commands that these tests run.
+type commandLine struct {
+	Check Command `cmd:""`
+}
+
+func TestMain(m *testing.M) {
+	programtest.Main(m, terminal.RunCommandLine[commandLine])
+}

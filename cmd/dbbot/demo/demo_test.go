@@ -1,0 +1,218 @@
+package demo
+
+import (
+	"bytes"
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/dbbot/dbbot/cmd/dbbot/config/configtest"
+	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
+	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+)
+
+const demoIsUp = "Ctrl-C stops the demo"
+
+// temporary returns a directory that other users may enter, because PostgreSQL does not run as root.
+func temporary(t *testing.T) string {
+	t.Helper()
+	dir, err := os.MkdirTemp("", "dbbot-demo-test-")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	if err := os.Chmod(dir, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	return dir
+}
+
+// demoIn starts the demo in a separate process whose temporary files are all in dir.
+func demoIn(t *testing.T, dir string, vars ...string) (*exec.Cmd, *programtest.LockedBuffer) {
+	t.Helper()
+	if _, err := privateserver.FindNewestBinaries(t.Context()); errors.Is(err, exec.ErrNotFound) {
+		t.Skip(err)
+	}
+	return programtest.StartProcess(t, configtest.WithVariables(map[string]string{"TMPDIR": dir, "REDIS_URL": ""}, vars...), "demo", "--no-open")
+}
+
+// server returns the pid and the data directory of the PostgreSQL server in dir.
+func server(t *testing.T, dir string) (pid int, data string) {
+	t.Helper()
+	found, err := filepath.Glob(filepath.Join(dir, "*", "data", "postmaster.pid"))
+	if err != nil || len(found) != 2 { // the second one is for rehearsals
+		t.Fatalf("%d servers, %v", len(found), err)
+	}
+	content, err := os.ReadFile(found[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	first, _, _ := strings.Cut(string(content), "\n")
+	if pid, err = strconv.Atoi(first); err != nil {
+		t.Fatal(err)
+	}
+	return pid, filepath.Dir(found[0])
+}
+
+func gone(pid int) bool { return errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) }
+
+func interrupt(t *testing.T, child *exec.Cmd, log *programtest.LockedBuffer) {
+	t.Helper()
+	if err := child.Process.Signal(os.Interrupt); err != nil {
+		t.Fatal(err)
+	}
+	if err := child.Wait(); err != nil || !strings.Contains(log.String(), "removed all files") {
+		t.Errorf("%v\n%s", err, log)
+	}
+}
+
+func leftIn(t *testing.T, dir string) {
+	t.Helper()
+	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
+		t.Errorf("left behind: %v %v", left, err)
+	}
+}
+
+func TestDemoLeavesNothingAlsoAfterKill(t *testing.T) {
+	clustertest.SkipIfShort(t)
+	t.Parallel()
+	dir := temporary(t)
+	first, log := demoIn(t, dir)
+	programtest.WaitForLog(t, log, demoIsUp)
+	pid, data := server(t, dir)
+	if err := first.Process.Kill(); err != nil {
+		t.Fatal(err)
+	}
+	_ = first.Wait() // the error is that it was killed
+	if _, err := os.Stat(data); err != nil {
+		t.Fatal("a killed process cannot clean up, and yet:", err)
+	}
+
+	second, log := demoIn(t, dir)
+	page := programtest.WaitForLog(t, log, `Open (http://\S+) and type`)
+	programtest.WaitForLog(t, log, "removed the files of an earlier run")
+	if !gone(pid) {
+		t.Errorf("the server %d of the killed demo still runs", pid)
+	}
+	if _, err := os.Stat(data); err == nil {
+		t.Errorf("%s is still there", data)
+	}
+	if code, body := programtest.FetchPage(t, page); code != 200 || !strings.Contains(body, "<html") {
+		t.Errorf("the page: %d", code)
+	}
+	pid, _ = server(t, dir)
+	interrupt(t, second, log)
+	if !gone(pid) {
+		t.Errorf("the server %d still runs", pid)
+	}
+	leftIn(t, dir)
+}
+
+func TestDemoInterruptedWhileItStarts(t *testing.T) {
+	clustertest.SkipIfShort(t)
+	t.Parallel()
+	dir := temporary(t)
+	child, log := demoIn(t, dir)
+	programtest.WaitForLog(t, log, "PostgreSQL .* only for the demo, in") // the next step creates the rows, which takes a second or more
+	interrupt(t, child, log)
+	if strings.Contains(log.String(), "dbbot: ") {
+		t.Errorf("being told to stop is no error:\n%s", log)
+	}
+	leftIn(t, dir)
+}
+
+func TestDemoEndsAtOnceWhereItsPortIsTaken(t *testing.T) {
+	t.Parallel()
+	taken, err := listenForPage(0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer taken.Close()
+	_, port, _ := strings.Cut(taken.Addr().String(), ":")
+	code, out, errs := programtest.Run(t, nil, "demo", "--no-open", "--port", port)
+	if code != 1 || !strings.Contains(errs, "Choose another port with --port") || strings.Contains(out, "PostgreSQL") {
+		t.Errorf("exit %d\n%s%s", code, out, errs)
+	}
+}
+
+func TestDemoEndsByItselfWhenAPartDoes(t *testing.T) {
+	clustertest.SkipIfShort(t)
+	t.Parallel()
+	dir := temporary(t)
+	child, log := demoIn(t, dir, "REDIS_URL", "http://this-is-no-redis") // only the last step reads this variable
+	if err := child.Wait(); child.ProcessState.ExitCode() != 2 || !strings.Contains(log.String(), "redis.url") {
+		t.Errorf("%v\n%s", err, log)
+	}
+	leftIn(t, dir)
+}
+
+func TestInstallOnlyWhereItWasTried(t *testing.T) {
+	t.Parallel()
+	err := installPostgres(t.Context(), privateserver.Installer{Commands: [][]string{{"false"}}}, &programtest.LockedBuffer{})
+	if err == nil || !strings.Contains(err.Error(), "only on Debian and Ubuntu") {
+		t.Errorf("got %v", err)
+	}
+	if os.Geteuid() != 0 {
+		t.Skip("the rest would ask sudo for a password")
+	}
+	log := &programtest.LockedBuffer{}
+	if err := installPostgres(t.Context(), privateserver.Installer{Tested: true, Commands: [][]string{{"echo", "one"}, {"echo", "two"}}}, log); err != nil || log.String() != "one\ntwo\n" {
+		t.Errorf("%v, %s", err, log)
+	}
+	err = installPostgres(t.Context(), privateserver.Installer{Tested: true, Commands: [][]string{{"false"}, {"echo", "never"}}}, log)
+	if err == nil || strings.Contains(log.String(), "never") {
+		t.Errorf("%v, %s", err, log)
+	}
+}
+
+func TestInstallIsOfferedWhereItWasTried(t *testing.T) {
+	t.Parallel()
+	missing := &ops.Error{Message: "not installed", Hint: "Install them with: x", Cause: exec.ErrNotFound}
+	for name, tt := range map[string]struct {
+		err    error
+		tested bool
+		offers bool
+	}{
+		"missing, on Debian": {missing, true, true}, "missing, elsewhere": {missing, false, false}, "there": {nil, true, false},
+		"broken": {errors.New("initdb crashed"), true, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var said bytes.Buffer
+			err := addInstallHint(tt.err, privateserver.Installer{Tested: tt.tested})
+			terminal.PrintError(&said, err)
+			if strings.Contains(said.String(), "demo --install") != tt.offers || (err == nil) != (tt.err == nil) {
+				t.Errorf("got %s", &said)
+			}
+		})
+	}
+}
+
+func TestPageListenerTakesAnyPortButTheOneThatWasAskedFor(t *testing.T) {
+	t.Parallel()
+	first, err := listenForPage(0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer first.Close()
+	second, err := listenForPage(0) // the usual port is in use now, by the first listener or by another program
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer second.Close()
+	_, port, _ := strings.Cut(second.Addr().String(), ":")
+	taken, err := strconv.ParseUint(port, 10, 16)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := listenForPage(uint16(taken)); err == nil || !strings.Contains(err.Error(), "cannot be used") {
+		t.Errorf("got %v", err)
+	}
+}

@@ -1,0 +1,186 @@
+package demo
+
+import (
+	"context"
+	"math/rand/v2"
+	"time"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
+
+	"github.com/jackc/pgx/v5"
+	"golang.org/x/sync/errgroup"
+)
+
+// The workload consists of the ordinary sessions of a small shop, and of three problems: a session that forgot its
+// transaction, one that waits for that transaction, and a slow report. Each session is one goroutine with one connection,
+// and ends with the context.
+
+const (
+	contestedRowID        = 17                     // the customer that one session locks and another one waits for; later also an order
+	transactionInterval   = 250 * time.Millisecond // between two transactions of a session, for some activity with hardly any load
+	reconnectDelay        = time.Second
+	forgottenSessionDelay = 4 * time.Minute // before a terminated session locks its row again: by then, people have been told that the alarm is over
+	maxCartRows           = 500             // limits the table that the workload fills, however long the demo runs
+	reportSeconds         = 90              // duration of the slow report, which sleeps to save the processor
+)
+
+// clientSession is a connection to a database. work runs until it fails or until the session ends.
+type clientSession struct {
+	applicationName, database string
+	work                      func(ctx context.Context, conn *pgx.Conn) error
+}
+
+func (d *demoShop) clientSessions() []clientSession {
+	return []clientSession{
+		{"storefront", "orders", repeatWork(queryCustomerOrders)},
+		{"storefront", "orders", repeatWork(queryCustomerOrders)},
+		{"storefront", "orders", stayIdle},
+		{"storefront", "orders", stayIdle},
+		{"checkout", "orders", repeatWork(simulatePurchase)},
+		{"checkout", "orders", repeatWork(simulatePurchase)},
+		{"support-console", "orders", leaveCustomerLocked},
+		{"support-console", "orders", d.leaveOrderLocked},
+		{"warehouse", "orders", simulateLockWait},
+		{"weekly-report", "orders", repeatWork(simulateSlowReport)},
+		{"dashboard", "reporting", repeatWork(querySalesChart)},
+		{"dashboard", "reporting", stayIdle},
+	}
+}
+
+// keepClientSessionsRunning keeps all sessions going until ctx ends, and returns when the last one is closed.
+func (d *demoShop) keepClientSessionsRunning(ctx context.Context) {
+	var group errgroup.Group
+	for _, session := range d.clientSessions() {
+		group.Go(func() error {
+			for ctx.Err() == nil {
+				_ = d.runSession(ctx, session) // the server restarts, or somebody cancels the session from Slack
+				ops.Sleep(ctx, reconnectDelay)
+			}
+			return nil
+		})
+	}
+	_ = group.Wait() // none of them returns an error
+}
+
+func (d *demoShop) runSession(ctx context.Context, session clientSession) error {
+	cfg, err := pgx.ParseConfig(d.databaseURL(d.ownerRole, session.database).Reveal())
+	if err != nil {
+		return err
+	}
+	cfg.RuntimeParams["application_name"] = session.applicationName
+	conn, err := pgx.ConnectConfig(ctx, cfg)
+	if err != nil {
+		return err
+	}
+	defer connect.Close(conn)
+	return session.work(ctx, conn)
+}
+
+func repeatWork(work func(context.Context, *pgx.Conn) error) func(context.Context, *pgx.Conn) error {
+	return func(ctx context.Context, conn *pgx.Conn) error {
+		for ctx.Err() == nil {
+			if err := work(ctx, conn); err != nil {
+				return err
+			}
+			ops.Sleep(ctx, transactionInterval/2+rand.N(transactionInterval))
+		}
+		return nil
+	}
+}
+
+// stayIdle waits for a notification that never comes, until ctx ends or somebody terminates the session.
+func stayIdle(ctx context.Context, conn *pgx.Conn) error {
+	_, err := conn.WaitForNotification(ctx)
+	return err
+}
+
+func queryCustomerOrders(ctx context.Context, conn *pgx.Conn) error {
+	_, err := conn.Exec(ctx, `SELECT o.id, o.status, i.quantity, p.name FROM orders o
+		JOIN order_items i ON i.order_id = o.id JOIN products p ON p.id = i.product_id WHERE o.customer_id = $1`, 1+rand.IntN(20000))
+	return err
+}
+
+// simulatePurchase orders a product. One purchase in twenty is declined and rolled back.
+func simulatePurchase(ctx context.Context, conn *pgx.Conn) error {
+	tx, err := conn.Begin(ctx)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = tx.Rollback(context.WithoutCancel(ctx)) }() // does nothing after a commit
+	product := 1 + rand.IntN(600)
+	if _, err := tx.Exec(ctx, `INSERT INTO carts (customer_id, product_id) VALUES ($1, $2)`, 1+rand.IntN(20000), product); err != nil {
+		return err
+	}
+	if _, err := tx.Exec(ctx, `UPDATE products SET stock = CASE WHEN stock > 0 THEN stock - 1 ELSE 400 END WHERE id = $1`, product); err != nil {
+		return err
+	}
+	if rand.IntN(20) == 0 {
+		return tx.Rollback(ctx)
+	}
+	if _, err := tx.Exec(ctx, `DELETE FROM carts WHERE id <= (SELECT max(id) - $1 FROM carts)`, maxCartRows); err != nil {
+		return err
+	}
+	return tx.Commit(ctx)
+}
+
+// deleteOrderInFailingPayment does what the checkout of the bad release does: it deletes an order, and then fails because its column
+// no longer exists.
+func deleteOrderInFailingPayment(ctx context.Context, conn *pgx.Conn) error {
+	order := contestedRowID + 1 + rand.IntN(60000)
+	if _, err := conn.Exec(ctx, deleteOrderSQL, order); err != nil {
+		return err
+	}
+	_, err := conn.Exec(ctx, "UPDATE orders SET basket = NULL WHERE id = $1", order)
+	return err
+}
+
+// leaveCustomerLocked changes a customer and never commits. If somebody terminates the session, nobody waits any more; after
+// a while, the session locks the customer again.
+func leaveCustomerLocked(ctx context.Context, conn *pgx.Conn) error {
+	return leaveTransactionOpen(ctx, conn, "UPDATE customers SET country = 'FR' WHERE id = $1")
+}
+
+func leaveTransactionOpen(ctx context.Context, conn *pgx.Conn, updateSQL string) error {
+	if _, err := conn.Exec(ctx, "BEGIN"); err != nil {
+		return err
+	}
+	if _, err := conn.Exec(ctx, updateSQL, contestedRowID); err != nil {
+		return err
+	}
+	err := stayIdle(ctx, conn)
+	ops.Sleep(ctx, forgottenSessionDelay)
+	return err
+}
+
+// leaveOrderLocked locks an order once the second migration is merged, so that the migration finds its table in use.
+func (d *demoShop) leaveOrderLocked(ctx context.Context, conn *pgx.Conn) error {
+	for !d.hasSecondMigration.Load() {
+		if !ops.Sleep(ctx, transactionInterval) {
+			return ctx.Err()
+		}
+	}
+	return leaveTransactionOpen(ctx, conn, "UPDATE orders SET gift_note = 'For Ada' WHERE id = $1")
+}
+
+// simulateLockWait first gives leaveCustomerLocked time to lock the customer.
+func simulateLockWait(ctx context.Context, conn *pgx.Conn) error {
+	ops.Sleep(ctx, reconnectDelay)
+	_, err := conn.Exec(ctx, "UPDATE customers SET country = 'DE' WHERE id = $1", contestedRowID)
+	return err
+}
+
+// simulateSlowReport sorts more rows than fit into its memory, so that PostgreSQL writes temporary files, and then sleeps.
+func simulateSlowReport(ctx context.Context, conn *pgx.Conn) error {
+	if _, err := conn.Exec(ctx, "SET work_mem = '512kB'"); err != nil {
+		return err
+	}
+	_, err := conn.Exec(ctx, `WITH best AS MATERIALIZED (SELECT order_id, quantity * unit_price AS worth FROM order_items ORDER BY worth DESC)
+		SELECT count(*), pg_sleep($1) FROM best`, reportSeconds)
+	return err
+}
+
+func querySalesChart(ctx context.Context, conn *pgx.Conn) error {
+	_, err := conn.Exec(ctx, "SELECT day, sum(revenue) FROM daily_sales GROUP BY day ORDER BY day DESC LIMIT 30")
+	return err
+}

@@ -1,0 +1,320 @@
+package endtoend
+
+import (
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
+	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+
+	"github.com/modelcontextprotocol/go-sdk/mcp"
+)
+
+// newAgentConversation returns a conversation with a dbbot that coding agents can reach, and the address of its HTTP server.
+func newAgentConversation(t *testing.T) (c *conversation, address string) {
+	t.Helper()
+	return newAgentConversationWith(t, "testdata/conversation.yml", programtest.TakeDatabases(t), programtest.Shop{})
+}
+
+func newAgentConversationWith(t *testing.T, configuration string, databases programtest.Databases, shop programtest.Shop) (c *conversation, address string) {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), "dbbot.yml")
+	settings, err := os.ReadFile(configuration)
+	if err == nil {
+		text := strings.Replace(string(settings), `{listen: "127.0.0.1:0"}`, `{listen: "127.0.0.1:0", agents: "http://localhost/"}`, 1)
+		err = os.WriteFile(file, []byte(text), 0o600)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	c = &conversation{
+		t: t, channel: "C0ORDERS", people: map[string]*listener{}, sessions: map[string]*transaction{},
+		world: newWorld(t, databases, 1, func(w *world) { w.file, w.shop = file, shop }),
+	}
+	return c, "http://" + regexp.MustCompile(`http=(\S+)`).FindStringSubmatch(c.world.log.String())[1] + "/mcp"
+}
+
+// newToken types /db agent and returns the token in the answer.
+func (c *conversation) newToken(name string) string {
+	c.t.Helper()
+	c.line = name + "> /db agent"
+	c.says(name, "/db agent")
+	text := c.person(name).next(c.t, alone, false, c.line).said()
+	token := regexp.MustCompile(`dbbot_agent_\w+`).FindString(text)
+	for _, line := range []string{
+		`claude mcp add --scope user --transport http dbbot http://localhost/mcp --header "Authorization: Bearer ` + token + `"`,
+		"codex mcp add dbbot --url http://localhost/mcp --bearer-token-env-var DBBOT_AGENT_TOKEN",
+		`{"mcpServers":{"dbbot":{"headers":{"Authorization":"Bearer ` + token + `"}`, "code --add-mcp '{",
+	} {
+		if token == "" || !strings.Contains(text, line) {
+			c.t.Fatalf("want %s in:\n%s", line, text)
+		}
+	}
+	return token
+}
+
+func (c *conversation) setAccountKind(user, kind string) {
+	c.t.Helper()
+	body := strings.NewReader(`{"user":"` + user + `","kind":"` + kind + `"}`)
+	r, err := http.NewRequestWithContext(c.t.Context(), http.MethodPost, c.world.base+"/control/person", body)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	answer, err := http.DefaultClient.Do(r)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	c.world.read(c.t, answer, &struct{}{})
+}
+
+// bearerToken is a transport that sends itself with each request.
+type bearerToken string
+
+func (b bearerToken) RoundTrip(r *http.Request) (*http.Response, error) {
+	r = r.Clone(r.Context())
+	r.Header.Set("Authorization", "Bearer "+string(b))
+	return http.DefaultTransport.RoundTrip(r)
+}
+
+// connectAgent returns a client of the SDK that speaks one version of the protocol.
+func connectAgent(t *testing.T, address, token, version string) (*mcp.ClientSession, error) {
+	t.Helper()
+	client := mcp.NewClient(&mcp.Implementation{Name: "test", Version: "1"}, nil)
+	transport := &mcp.StreamableClientTransport{Endpoint: address, HTTPClient: &http.Client{Transport: bearerToken(token)}, MaxRetries: -1}
+	session, err := client.Connect(t.Context(), transport, &mcp.ClientSessionOptions{ProtocolVersion: version})
+	if err == nil {
+		t.Cleanup(func() { _ = session.Close() })
+	}
+	return session, err
+}
+
+// callAgentTool returns the text of the result.
+func callAgentTool(t *testing.T, session *mcp.ClientSession, tool string, arguments map[string]any) string {
+	t.Helper()
+	result, err := session.CallTool(t.Context(), &mcp.CallToolParams{Name: tool, Arguments: arguments})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return result.Content[0].(*mcp.TextContent).Text
+}
+
+func readAsAgent(t *testing.T, session *mcp.ClientSession, command string) string {
+	t.Helper()
+	return callAgentTool(t, session, "read", map[string]any{"command": command})
+}
+
+func TestAgentReadsWhatItsOwnerMayRead(t *testing.T) {
+	clustertest.SkipIfShort(t)
+	t.Parallel()
+	c, address := newAgentConversation(t)
+	token := c.newToken("ana")
+	for _, version := range mcp.SupportedProtocolVersions() {
+		session, err := connectAgent(t, address, token, version)
+		if err != nil {
+			t.Fatalf("%s: %v", version, err)
+		}
+		if text := readAsAgent(t, session, "status orders"); !strings.Contains(text, "orders, production") {
+			t.Errorf("%s:\n%s", version, text)
+		}
+	}
+	session, err := connectAgent(t, address, token, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for command, want := range map[string]string{
+		"whoami":               "U0ANA",
+		"agent":                "Only a person can do this.",
+		"agent list":           "Only a person can do this.",
+		"terminate 999 orders": "Request it with the tool ask.",
+	} {
+		if text := readAsAgent(t, session, command); !strings.Contains(text, want) || strings.Contains(text, "dbbot_agent_") {
+			t.Errorf("%s: want %q in:\n%s", command, want, text)
+		}
+	}
+
+	forwarded := startProgramForAgent(t, map[string]string{"DBBOT_AGENT_TOKEN": token}, "", "--url", address)
+	if text := readAsAgent(t, forwarded, "whoami"); !strings.Contains(text, "U0ANA") {
+		t.Errorf("over standard input:\n%s", text)
+	}
+
+	id := strings.Split(token, "_")[2]
+	c.play("ana> /db agent list")
+	c.play("bot to ana: Your agent tokens\nYou have 1 valid token.\n" + id + "…last used…")
+	c.play("ana clicks Revoke " + id)
+	c.play("bot to ana: Token " + id + " is revoked.…")
+	if _, err := connectAgent(t, address, token, ""); err == nil || !strings.Contains(err.Error(), "Unauthorized") {
+		t.Errorf("a revoked token: %v", err)
+	}
+	c.play("ana> /db audit <@U0ANA>")
+	c.play("bot to ana: Audit…Agent token revoked…token " + id + "…Agent token created…token " + id + "…")
+
+	session, err = connectAgent(t, address, c.newToken("ben"), "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.setAccountKind("U0BEN", "deleted")
+	if text := readAsAgent(t, session, "status orders"); !strings.Contains(text, "This Slack account is deactivated.") {
+		t.Errorf("after the owner has left:\n%s", text)
+	}
+	for tool, arguments := range map[string]map[string]any{
+		"ask": {"command": "terminate 4242 orders", "reason": "tests"}, "wait": {"request": 1, "seconds": 1},
+	} {
+		if text := callAgentTool(t, session, tool, arguments); strings.Contains(text, "pending") || strings.HasPrefix(text, "Request") {
+			t.Errorf("%s after the owner has left:\n%s", tool, text)
+		}
+	}
+	if strings.Contains(c.world.log.String(), "dbbot_agent_") {
+		t.Error("the log has a token")
+	}
+}
+
+// Browsers send the origin of the page. No page but dbbot's own may use a token, and none may reach dbbot through a foreign name.
+func TestAgentsOnlyFromTheirOwnOrigin(t *testing.T) {
+	clustertest.SkipIfShort(t)
+	t.Parallel()
+	c, address := newAgentConversation(t)
+	token := c.newToken("ana")
+	for _, tt := range []struct {
+		header, value string
+		status        int
+	}{
+		{"X-Nothing", "x", http.StatusOK},
+		{"Origin", "http://localhost", http.StatusOK},
+		{"Origin", "https://evil.example.com", http.StatusForbidden},
+		{"Sec-Fetch-Site", "cross-site", http.StatusForbidden},
+		{"Host", "evil.example.com", http.StatusForbidden},
+		{"Authorization", "Basic eA==", http.StatusUnauthorized},
+	} {
+		body := strings.NewReader(`{"jsonrpc":"2.0","id":1,"method":"tools/list"}`)
+		r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, address, body)
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.Header.Set("Authorization", "Bearer "+token)
+		r.Header.Set("Content-Type", "application/json")
+		r.Header.Set("Accept", "application/json, text/event-stream")
+		r.Header.Set(tt.header, tt.value)
+		if tt.header == "Host" {
+			r.Host = tt.value
+		}
+		answer, err := http.DefaultClient.Do(r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = answer.Body.Close()
+		if answer.StatusCode != tt.status {
+			t.Errorf("%s: %s: status %d, want %d", tt.header, tt.value, answer.StatusCode, tt.status)
+		}
+	}
+}
+
+// The story of an agent without a model: it finds a blocked table, asks to end the session that blocks it, and reads the outcome after a lead has
+// pressed Approve.
+func TestAgentEndsABlockingSession(t *testing.T) {
+	t.Parallel()
+	c, address := newAgentConversation(t)
+	session, err := connectAgent(t, address, c.newToken("ana"), "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.play("lee hears nothing")
+	c.play("mia hears nothing")
+	c.play("a session of orders, called bob")
+	c.play("somebody waits for bob")
+	locks := readAsAgent(t, session, "locks orders")
+	found := regexp.MustCompile(`: (terminate .*) \(needs approval\)`).FindStringSubmatch(locks)
+	if found == nil {
+		t.Fatalf("no session to end in:\n%s", locks)
+	}
+	for range 2 { // a repeated request leads to the same card
+		text := callAgentTool(t, session, "ask", map[string]any{"command": found[1], "reason": "it blocks the deploy"})
+		if !strings.HasPrefix(text, "Request 1: pending. Nothing has run.") {
+			t.Fatalf("asked:\n%s", text)
+		}
+	}
+	if text := callAgentTool(t, session, "wait", map[string]any{"request": 1, "seconds": 1}); !strings.HasPrefix(text, "Request 1: pending.") {
+		t.Errorf("too early:\n%s", text)
+	}
+	other, err := connectAgent(t, address, c.newToken("lee"), "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	text := callAgentTool(t, other, "ask", map[string]any{"command": found[1], "reason": "it blocks me, too"})
+	if !strings.HasPrefix(text, "Request 1: pending.") {
+		t.Errorf("the same change, requested by another agent:\n%s", text)
+	}
+	if text := callAgentTool(t, other, "wait", map[string]any{"request": 1, "seconds": 1}); !strings.HasPrefix(text, "Request 1: pending.") {
+		t.Errorf("the request of another agent:\n%s", text)
+	}
+	c.play(c.withPids("bot to everyone: … #1 terminate {bob} orders…: pending…Requester: @U0ANA's agent, because “it blocks the deploy”…"))
+	c.play("ana clicks Approve")
+	c.play("bot to ana: Your agent requested this, so someone else must approve it…")
+	c.play("lee clicks Approve")
+	c.play("mia clicks Approve")
+	text = callAgentTool(t, session, "wait", map[string]any{"request": 1})
+	if !strings.HasPrefix(text, "Request 1: succeeded. It is done.") || !strings.Contains(text, "The session has ended.") {
+		t.Errorf("the outcome:\n%s", text)
+	}
+	c.play("bob is gone")
+	if text := callAgentTool(t, session, "ask", map[string]any{"command": "status", "reason": "x"}); !strings.Contains(text, "Use the tool read.") {
+		t.Errorf("a question:\n%s", text)
+	}
+	c.play("mia> /db audit #1")
+	c.play("bot to mia: Audit…Requested…@U0ANA's agent…")
+}
+
+// The policy lets engineers change reporting alone, but not their agents. If nobody else may approve, dbbot refuses.
+func TestAgentNeverActsAlone(t *testing.T) {
+	clustertest.SkipIfShort(t)
+	t.Parallel()
+	c, address := newAgentConversation(t)
+	session, err := connectAgent(t, address, c.newToken("lee"), "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.play("a session of reporting, called bob")
+	ask := map[string]any{"command": c.withPids("terminate {bob} reporting"), "reason": "tests"}
+	if text := callAgentTool(t, session, "ask", ask); !strings.HasPrefix(text, "Request 1: pending.") {
+		t.Errorf("Lee alone:\n%s", text)
+	}
+	c.person("lee").next(t, everyone.of("C0DBOPS"), false, "the card")
+	c.play("lee clicks Withdraw")
+	if text := callAgentTool(t, session, "wait", map[string]any{"request": 1}); !strings.HasPrefix(text, "Request 1: withdrawn. Nothing ran") {
+		t.Errorf("withdrawn:\n%s", text)
+	}
+	text := callAgentTool(t, session, "ask", map[string]any{"command": "terminate 999999 orders", "reason": "tests"})
+	if !strings.Contains(text, "Session 999999 does not exist") {
+		t.Errorf("no such session:\n%s", text)
+	}
+	c.play("a session of orders, called eva")
+	text = callAgentTool(t, session, "ask", map[string]any{"command": c.withPids("terminate {eva} orders"), "reason": "tests"})
+	if !strings.Contains(text, "Too few people can approve this") {
+		t.Errorf("orders needs two other leads, and there is one:\n%s", text)
+	}
+	c.play("bob is there")
+
+	// Engineers may cancel a query without approval. For an agent, another engineer must approve.
+	c.play("ben hears nothing")
+	c.play("somebody waits for bob")
+	session, err = connectAgent(t, address, c.newToken("ana"), "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	activity := readAsAgent(t, session, "activity reporting")
+	found := regexp.MustCompile(`↳ pid (\d+)`).FindStringSubmatch(activity)
+	if found == nil {
+		t.Fatalf("no query to cancel in:\n%s", activity)
+	}
+	text = callAgentTool(t, session, "ask", map[string]any{"command": "cancel " + found[1] + " reporting", "reason": "tests"})
+	if !strings.HasPrefix(text, "Request 2: pending.") || !strings.Contains(text, "Needs 1 approval from engineers") {
+		t.Fatalf("without an approval in the policy:\n%s", text)
+	}
+	c.play("ben clicks Approve")
+	if text := callAgentTool(t, session, "wait", map[string]any{"request": 2}); !strings.HasPrefix(text, "Request 2: succeeded.") {
+		t.Errorf("approved by another engineer:\n%s", text)
+	}
+}

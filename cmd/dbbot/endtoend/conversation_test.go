@@ -1,0 +1,354 @@
+package endtoend
+
+import (
+	"bufio"
+	"cmp"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
+	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+)
+
+// Conversations are the files testdata/*.txt: people of different roles talk to dbbot through the whole wiring and the
+// local workspace. A line is one of
+//
+//	# a comment                        in #orders | in a thread | out of the thread
+//	ana> what she types                ana clicks Refresh | lee clicks Approve at home
+//	lee opens the home tab             lee writes: what goes into the form that is open | lee sends the form
+//	bot to ana: what she alone reads   bot to ana, again: what her message has become
+//	bot to everyone: …                 bot to everyone, again: …
+//	bot to ana, finally: …             what it says in the end, however often it changes until then
+//	bot to ana directly: …             bot to ana in the thread: … | in a form: … | at home: …
+//	slackbot to ana: …                 gus hears nothing
+//	a session of orders, called bob    bob is gone | bob is there; {bob} in any text is its pid
+//	somebody waits for bob             bob lets go             the newest card is deleted
+//	minutes pass until something is wrong | minutes pass until it is good again | minutes pass until all is well | an hour passes
+//
+// and, in those about migrations (migrate_*.txt), backups (backup_*.txt) and indexes, which have a database, a folder and a
+// store of their own,
+//
+//	the file 000007_x.up.sql: its text       the file 000007_x.up.sql is gone
+//	somebody merges "Gift notes" | ana merges "Gift notes"              the branch gifts has "Gift notes"         the repository is away | there
+//	a build of it is ready                   visitors get "Gift notes"
+//	the shop runs: SQL                       the shop says 5 to: SQL
+//	the shop runs 200 times: SQL             30 minutes pass since the changes
+//	{shop} in any text is what its database is called on the server, {slow} the id of its slowest statement, {today} the date
+//	2 days pass for "backup shop"            a minute begins | the clock stands still
+//
+// Lines that begin with four spaces go on with the text above. "…" stands for anything, on one line or several.
+//
+// Those that are about sharing are held with two replicas of dbbot that share PostgreSQL and Redis, all others with one;
+// with DBBOT_TEST_ALL=1 all are held with both. Where one replica migrates or backs up, it reaches PostgreSQL through the
+// front door of a managed service.
+func TestConversations(t *testing.T) {
+	t.Parallel()
+	files, err := filepath.Glob("testdata/*.txt")
+	if err != nil || len(files) == 0 {
+		t.Fatal("no conversations found", err)
+	}
+	for _, file := range files {
+		for _, replicas := range replicasOf(filepath.Base(file)) {
+			t.Run(fmt.Sprintf("%s/%d", strings.TrimSuffix(filepath.Base(file), ".txt"), replicas), func(t *testing.T) {
+				t.Parallel()
+				if !slices.Contains(brief, filepath.Base(file)) {
+					clustertest.SkipIfShort(t)
+				}
+				databases := programtest.TakeDatabases(t)
+				with := conversationWorld(t, filepath.Base(file), databases)
+				c := &conversation{
+					t: t, channel: "C0ORDERS",
+					world: newWorld(t, databases, replicas, with, func(w *world) {
+						if strings.HasPrefix(file, "testdata/merge_") { // dbbot checks merged migrations every minute
+							w.withoutMinutes(t)
+						}
+						if replicas == 1 && w.shop.Database != "" {
+							w.behindADoor(t)
+						}
+					}),
+					people: map[string]*listener{}, sessions: map[string]*transaction{},
+				}
+				c.playAll(file)
+				c.nothingLeft()
+			})
+		}
+	}
+}
+
+// together lists the conversations with two replicas. In them, one replica continues what the other one began: a click, a
+// form, the home tab or the scheduler.
+var together = []string{
+	"backup_schedule.txt", "expired.txt", "first_answer.txt", "inbox.txt", "migrate_up.txt", "rejected.txt", "terminate.txt", "watch.txt",
+}
+
+// brief lists the conversations that also run with -short: a question, and a change from the command to the result.
+var brief = []string{"activity.txt", "audit.txt", "health.txt", "migrate_up.txt", "other_words.txt", "terminate.txt"}
+
+// aloneToo lists the conversations that also run with one replica, because two replicas could hide each other's faults in
+// reminders, expiry and alarms.
+var aloneToo = []string{"expired.txt", "watch.txt"}
+
+func replicasOf(file string) []int {
+	switch {
+	case clustertest.WantsAllTests() || slices.Contains(aloneToo, file):
+		return []int{1, 2}
+	case slices.Contains(together, file):
+		return []int{2}
+	}
+	return []int{1}
+}
+
+type conversation struct {
+	t       *testing.T
+	world   *world
+	channel string
+	thread  string
+	line    string
+	people  map[string]*listener
+
+	sessions map[string]*transaction
+}
+
+type verb struct {
+	shape *regexp.Regexp
+	do    func(c *conversation, words []string)
+}
+
+var verbs = []verb{
+	{regexp.MustCompile(`^in (#[\w-]+)$`), func(c *conversation, w []string) { c.channel, c.thread = c.world.channel(c.t, w[1]), "" }},
+	{regexp.MustCompile(`^in a thread$`), func(c *conversation, _ []string) { c.thread = c.startThread() }},
+	{regexp.MustCompile(`^out of the thread$`), func(c *conversation, _ []string) { c.thread = "" }},
+	{regexp.MustCompile(`(?s)^(\w+)> (.*)$`), func(c *conversation, w []string) { c.says(w[1], w[2]) }},
+	{regexp.MustCompile(`^(\w+) clicks ([\w {}…]+?)( at home)?$`), func(c *conversation, w []string) { c.clicks(w[1], w[2], w[3] != "") }},
+	{regexp.MustCompile(`^(\w+) opens the home tab$`), func(c *conversation, w []string) { c.opensHome(w[1]) }},
+	{regexp.MustCompile(`(?s)^(\w+) writes: (.*)$`), func(c *conversation, w []string) { c.writes(w[1], w[2]) }},
+	{regexp.MustCompile(`^(\w+) sends the form$`), func(c *conversation, w []string) { c.writes(w[1], "") }},
+	{regexp.MustCompile(`^(\w+) hears nothing$`), func(c *conversation, w []string) { c.hearsNothing(w[1]) }},
+	{regexp.MustCompile(`(?s)^bot to everyone( in the thread)?(, again|, finally)?: (.*)$`), func(c *conversation, w []string) { c.everyoneReads(w[1], w[2], w[3]) }},
+	{regexp.MustCompile(`(?s)^bot to (\w+)( directly| in the thread| in a form| at home)?(, again|, finally)?: (.*)$`), func(c *conversation, w []string) {
+		c.reads(w[1], cmp.Or(lane(strings.TrimSpace(w[2])), alone), w[3], w[4])
+	}},
+	{regexp.MustCompile(`(?s)^slackbot to (\w+): (.*)$`), func(c *conversation, w []string) { c.reads(w[1], slackbot, "", w[2]) }},
+	{regexp.MustCompile(`^a session of (\w+), called (\w+)$`), func(c *conversation, w []string) { c.sessions[w[2]] = c.startSession(w[1]) }},
+	{regexp.MustCompile(`^somebody waits for (\w+)$`), func(c *conversation, w []string) { c.sessions[w[1]].block(c) }},
+	{regexp.MustCompile(`(?s)^the file ([\w./]+): (.*)$`), func(c *conversation, w []string) { c.world.shop.WriteFile(c.t, w[1], w[2]) }},
+	{regexp.MustCompile(`^the file ([\w./]+) is gone$`), func(c *conversation, w []string) { c.fileIsGone(w[1]) }},
+	{regexp.MustCompile(`^somebody merges "(.*)"$`), func(c *conversation, w []string) { c.world.shop.Commit(c.t, w[1]) }},
+	{regexp.MustCompile(`^a build of it is ready$`), func(c *conversation, _ []string) { c.world.Vercel.Deploy(c.world.shop.NewestBuild(c.t)) }},
+	{regexp.MustCompile(`^visitors get "(.*)"$`), func(c *conversation, w []string) {
+		if live := c.world.Vercel.Live().Message; live != w[1] {
+			c.t.Errorf("%s\nthey get %s", c.line, live)
+		}
+	}},
+	{regexp.MustCompile(`^ana merges "(.*)"$`), func(c *conversation, w []string) { c.world.shop.Commit(c.t, w[1], "--author=Ana <ana@example.com>") }},
+	{regexp.MustCompile(`^the branch (\w+) has "(.*)"$`), func(c *conversation, w []string) { c.world.shop.CommitOnBranch(c.t, w[1], w[2]) }},
+	{regexp.MustCompile(`^the repository is (away|there)$`), func(c *conversation, w []string) { c.world.shop.MoveRepository(c.t, w[1]) }},
+	{regexp.MustCompile(`^the shop runs: (.*)$`), func(c *conversation, w []string) { c.shopRuns(w[1]) }},
+	{regexp.MustCompile(`^the shop runs (\d+) times: (.*)$`), func(c *conversation, w []string) { c.shopRepeats(w[1], w[2]) }},
+	{regexp.MustCompile(`^(\d+) minutes pass since the changes$`), func(c *conversation, w []string) { c.timePassesSinceChanges(w[1]) }},
+	{regexp.MustCompile(`^the shop says (.*?) to: (.*)$`), func(c *conversation, w []string) { c.shopSays(w[1], w[2]) }},
+	{regexp.MustCompile(`^(\d+ \w+) pass for "(.*)"$`), func(c *conversation, w []string) { c.timePasses(w[2], w[1]) }},
+	{regexp.MustCompile(`^the clock stands still$`), func(c *conversation, _ []string) { c.stopClock() }},
+	{regexp.MustCompile(`^minutes pass until (.*)$`), func(c *conversation, w []string) { c.minutesUntil(w[1]) }},
+	{regexp.MustCompile(`^an hour passes$`), func(c *conversation, _ []string) { c.later(time.Hour) }},
+	{regexp.MustCompile(`^the newest card is deleted$`), func(c *conversation, _ []string) { c.deleteCard() }},
+	{regexp.MustCompile(`^(\w+) lets go$`), func(c *conversation, w []string) { c.sessions[w[1]].end(c) }},
+	{regexp.MustCompile(`^a minute begins$`), func(c *conversation, _ []string) { c.minuteBegins() }},
+	{regexp.MustCompile(`^(\w+) is (gone|there)$`), func(c *conversation, w []string) { c.sessions[w[1]].is(c, w[2]) }},
+}
+
+func (c *conversation) playAll(file string) {
+	c.t.Helper()
+	for _, step := range readSteps(c.t, file) {
+		c.line = fmt.Sprintf("%s:%d: %s", file, step.line, step.text)
+		c.play(c.withPids(step.text))
+	}
+}
+
+func (c *conversation) play(text string) {
+	c.t.Helper()
+	for _, v := range verbs {
+		if words := v.shape.FindStringSubmatch(text); words != nil {
+			v.do(c, words)
+			return
+		}
+	}
+	c.t.Fatalf("%s\nno such line: see TestConversations", c.line)
+}
+
+// person returns a person's listener. The first call opens the person's page.
+func (c *conversation) person(name string) *listener {
+	c.t.Helper()
+	if c.people[name] == nil {
+		c.people[name] = c.world.listen(c.t, userID(name))
+	}
+	return c.people[name]
+}
+
+func userID(name string) string { return "U0" + strings.ToUpper(name) }
+
+func (c *conversation) startThread() string {
+	c.t.Helper()
+	var answer struct{ TS string }
+	c.world.page(c.t, "say", map[string]any{"as": userID("ana"), "channel": c.channel, "text": "How is it going here?"}, &answer)
+	return answer.TS
+}
+
+func (c *conversation) says(name, text string) {
+	c.t.Helper()
+	c.person(name)
+	text = strings.ReplaceAll(text, "@dbbot", "<@U0DBBOT>")
+	c.world.page(c.t, "say", map[string]any{
+		"as": userID(name), "channel": c.channel, "thread_ts": c.thread, "text": text,
+	}, nil)
+}
+
+func (c *conversation) clicks(name, button string, home bool) {
+	c.t.Helper()
+	find := c.person(name).button
+	if home {
+		find = c.person(name).homeButton
+	}
+	press := find(button)
+	for until := time.Now().Add(programtest.WaitTimeout); press == nil && time.Now().Before(until); press = find(button) {
+		time.Sleep(10 * time.Millisecond) // a card gets its button Approve only after the file with its plan is posted
+	}
+	if press == nil {
+		c.t.Fatalf("%s\n%s sees no such button", c.line, name)
+	}
+	press["as"], press["state"] = userID(name), map[string]any{}
+	c.person(name).pressed.Store(&press)
+	c.world.page(c.t, "action", press, nil)
+}
+
+func (c *conversation) opensHome(name string) {
+	c.t.Helper()
+	c.person(name)
+	c.world.page(c.t, "home", map[string]any{"as": userID(name)}, nil)
+}
+
+// writes fills in the only field of the open form and sends it. If the form shows an error below the field, the person reads
+// the error as its text.
+func (c *conversation) writes(name, text string) {
+	c.t.Helper()
+	c.person(name).submit(c.t, c.line, text)
+}
+
+// reads checks what a person reads: the next message, the new text of an earlier one, or the final text.
+func (c *conversation) reads(name string, where lane, how, want string) {
+	c.t.Helper()
+	if where == everyone || where == inThread {
+		where = where.of(c.channel)
+	}
+	if how == ", finally" {
+		c.person(name).finally(c.t, where, c.line, want)
+		return
+	}
+	heard := c.person(name).next(c.t, where, how == ", again", c.line)
+	if got := heard.said(); !matches(got, want) {
+		c.t.Errorf("%s\n--- said ---\n%s\n--- wanted ---\n%s", c.line, got, want)
+	}
+}
+
+// everyoneReads is reads for all people who are in the channel and take part in the conversation.
+func (c *conversation) everyoneReads(where, how, want string) {
+	c.t.Helper()
+	for name := range c.people {
+		if c.world.inChannel(c.t, userID(name), c.channel) {
+			c.reads(name, cmp.Or(lane(strings.TrimSpace(where)), everyone), how, want)
+		}
+	}
+}
+
+func (c *conversation) hearsNothing(name string) {
+	c.t.Helper()
+	if heard, any := c.person(name).pending(c.t); any {
+		c.t.Errorf("%s\n%s heard: %s", c.line, name, heard.said())
+	}
+}
+
+func (c *conversation) nothingLeft() {
+	c.t.Helper()
+	c.line = "at the end"
+	for name := range c.people {
+		c.hearsNothing(name)
+	}
+}
+
+// matches compares a text with a pattern in which "…" stands for anything. It ignores indentation and empty lines.
+func matches(got, want string) bool {
+	got = flat(got)
+	pieces := strings.Split(flat(want), "…")
+	for i := range pieces {
+		pieces[i] = regexp.QuoteMeta(strings.Trim(pieces[i], " \n"))
+	}
+	return regexp.MustCompile(`(?s)^\s*` + strings.Join(pieces, `.*`) + `\s*$`).MatchString(got)
+}
+
+func flat(text string) string {
+	lines := strings.Split(text, "\n")
+	for i := range lines {
+		lines[i] = strings.TrimSpace(lines[i])
+	}
+	return strings.Join(slices.DeleteFunc(lines, func(line string) bool { return line == "" }), "\n")
+}
+
+func readable(text string) string {
+	return strings.NewReplacer("&lt;", "<", "&gt;", ">", "&amp;", "&").Replace(text)
+}
+
+type step struct {
+	line int
+	text string
+}
+
+func readSteps(t *testing.T, file string) (steps []step) {
+	t.Helper()
+	f, err := os.Open(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	lines := bufio.NewScanner(f)
+	for n := 1; lines.Scan(); n++ {
+		text := lines.Text()
+		switch {
+		case strings.TrimSpace(text) == "" || strings.HasPrefix(text, "#"):
+		case strings.HasPrefix(text, "    ") && len(steps) > 0:
+			steps[len(steps)-1].text += "\n" + strings.TrimSpace(text)
+		default:
+			steps = append(steps, step{n, text})
+		}
+	}
+	if err := lines.Err(); err != nil {
+		t.Fatal(err)
+	}
+	return steps
+}
+
+func TestMatchesKnowsItsWildcard(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		got, want string
+		ok        bool
+	}{
+		{"a b c", "a b c", true},
+		{"a b c", "a … c", true},
+		{"a b c", "a", false},
+		{"a b c", "a …", true},
+		{"a\nb\nc", "a…c", true},
+		{"a\n\n  b", "a\nb", true},
+		{"a (b)", "a (b", false},
+		{"", "…", true},
+	} {
+		if matches(tt.got, tt.want) != tt.ok {
+			t.Errorf("%q against %q: want %v", tt.got, tt.want, tt.ok)
+		}
+	}
+}

@@ -1,0 +1,162 @@
+package endtoend
+
+import (
+	"bufio"
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/dbbot/dbbot/bot/workspace"
+	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+)
+
+// crashEnvironment has everything that the crash tests need: a PostgreSQL server that logs all statements, the workspace,
+// Redis, and the replicas.
+type crashEnvironment struct {
+	t     *testing.T
+	space *workspace.Server
+	world *world // provides the environment of the replicas; no replica runs in this process
+	file  string // the configuration file
+	log   *programtest.LockedBuffer
+	steps string
+
+	witness *programtest.LockedBuffer // the log of the PostgreSQL server
+	killed  atomic.Int64              // the time of the last kill, in nanoseconds since 1970
+}
+
+// witnessed starts a server that logs every statement.
+func witnessed(t *testing.T, into io.Writer) *privateserver.Cluster {
+	t.Helper()
+	return clustertest.StartWithLog(t, map[string]string{"log_statement": "all", "shared_preload_libraries": "pg_stat_statements"}, into)
+}
+
+func newEnvironment(t *testing.T) *crashEnvironment {
+	t.Helper()
+	witness := &programtest.LockedBuffer{}
+	w, space := emptyWorld(t, programtest.CreateDatabases(t, witnessed(t, witness)))
+	file, err := filepath.Abs("testdata/crash.yml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &crashEnvironment{t: t, world: w, space: space, file: file, witness: witness, log: w.log, steps: filepath.Join(t.TempDir(), "steps")}
+}
+
+// replica is a process of dbbot.
+type replica struct {
+	process *exec.Cmd
+	ended   chan struct{}
+}
+
+// start starts a replica that kills itself at a step, or never if crash is empty.
+func (h *crashEnvironment) start(crash string) *replica {
+	h.t.Helper()
+	before := h.sockets()
+	r := &replica{process: exec.Command(os.Args[0], "serve", "--config", h.file), ended: make(chan struct{})}
+	for _, name := range []string{
+		"SLACK_API_URL", "SLACK_BOT_TOKEN", "SLACK_APP_TOKEN", "ORDERS_URL", "REPORTING_URL", "ORDERS_OWNER_URL", "REPORTING_OWNER_URL",
+		"DBBOT_STATE_URL", "REDIS_URL", "DBBOT_AUDIT_KEY", "SHOP_URL", "SHOP_REPOSITORY", "SHOP_QUIET", "VERCEL_API", "VERCEL_TOKEN",
+		"NEON_API", "NEON_API_KEY",
+	} {
+		value, _ := h.world.env(name)
+		r.process.Env = append(r.process.Env, name+"="+value)
+	}
+	r.process.Env = append(r.process.Env, programtest.AsProgramVariable+"=1", programtest.CrashPointVariable+"="+crash, programtest.StepsFileVariable+"="+h.steps, "PATH="+os.Getenv("PATH"), "TMPDIR="+os.TempDir())
+	r.process.Stdout, r.process.Stderr = h.log, h.log
+	if err := r.process.Start(); err != nil {
+		h.t.Fatal(err)
+	}
+	go func() { _ = r.process.Wait(); close(r.ended) }() // the tests check how the process ended
+	h.t.Cleanup(r.kill)
+	h.until("a replica is connected", func() bool {
+		for id := range h.sockets() {
+			if !before[id] { // connections of a killed process may still be open for a while
+				return true
+			}
+		}
+		return !r.lives()
+	})
+	return r
+}
+
+func (h *crashEnvironment) sockets() map[string]bool {
+	ids := map[string]bool{}
+	for _, socket := range h.space.Sockets() {
+		ids[socket.ID] = true
+	}
+	return ids
+}
+
+func (r *replica) lives() bool {
+	select {
+	case <-r.ended:
+		return false
+	default:
+		return true
+	}
+}
+
+// kill ends the process like a power failure.
+func (r *replica) kill() {
+	_ = r.process.Process.Kill() // the process may have ended by itself
+	<-r.ended
+}
+
+// stop ends the process like an orchestrator.
+func (r *replica) stop() {
+	_ = r.process.Process.Signal(syscall.SIGTERM)
+	<-r.ended
+}
+
+// until waits until a condition is true that depends on other processes. While replicas are killed, dbbot cannot keep its
+// usual time limits.
+func (h *crashEnvironment) until(what string, is func() bool) {
+	h.t.Helper()
+	for begun := time.Now(); !is(); {
+		last := time.Unix(0, h.killed.Load())
+		if h.t.Context().Err() != nil || time.Since(begun) > truth && time.Since(last) > truth {
+			h.t.Fatalf("%s: not within %v; the replicas' log ends with:\n%s", what, truth, tail(h.log.String(), 60))
+		}
+		ops.Sleep(h.t.Context(), 5*time.Millisecond)
+	}
+}
+
+// truth is how long a request may take to reach its true state after a replica has started. dbbot promises thirty seconds;
+// the rest is for machines that are busy with other tests.
+const truth = 2 * time.Minute
+
+func tail(text string, lines int) string {
+	all := strings.Split(text, "\n")
+	return strings.Join(all[max(0, len(all)-lines):], "\n")
+}
+
+// reached returns the steps that the replicas have reached so far, each once, in the order of their first time.
+func (h *crashEnvironment) reached() (steps []string) {
+	h.t.Helper()
+	file, err := os.Open(h.steps)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		h.t.Fatal(err)
+	}
+	defer file.Close()
+	seen := map[string]bool{}
+	for lines := bufio.NewScanner(file); lines.Scan(); {
+		if step := lines.Text(); !seen[step] {
+			seen[step] = true
+			steps = append(steps, step)
+		}
+	}
+	return steps
+}

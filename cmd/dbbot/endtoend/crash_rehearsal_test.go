@@ -1,0 +1,70 @@
+package endtoend
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
+	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+)
+
+const rehearsalConfig = `slack: {team: T0DEMO, channel: C0DBOPS}
+groups: {engineers: {usergroups: [S0ENGINEER]}, leads: {users: [U0LEE]}}
+policy:
+  - environments: ["*"]
+    operate: {allow: [engineers]}
+    change: {allow: [engineers], approve: {by: [leads], count: 1}}
+state: {url: "${DBBOT_STATE_URL}"}
+audit: {key: "${DBBOT_AUDIT_KEY}"}
+http: {listen: "127.0.0.1:0"}
+platform: {neon: {api: "${NEON_API}"}}
+databases:
+  - name: shop
+    environment: staging
+    url: %q
+    backup_url: %q
+    restore_url: %[2]q
+    provider: %q
+    backup: {store: "file://%s"}
+    migrations: {tool: golang-migrate, dir: %q, rehearse: rows, rehearsal_url: %q}
+`
+
+// The only replica is killed when the copy for a rehearsal is complete. The next one removes it at its start.
+func TestCrashInRehearsalsOnRows(t *testing.T) {
+	clustertest.SkipIfShort(t)
+	t.Parallel()
+	for name, provider := range map[string]string{"from a backup": "", "on a branch": "neon://shop/main"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			h := newEnvironment(t)
+			shop, copies := programtest.NewShop(t, h.world.databases), clustertest.Start(t, nil).URL("postgres")
+			neon := h.world.Neon
+			h.file = filepath.Join(t.TempDir(), "dbbot.yml")
+			text := fmt.Appendf(nil, rehearsalConfig, shop.URL, shop.BackupURL, provider, shop.Store, shop.Dir, copies)
+			if err := os.WriteFile(h.file, text, 0o600); err != nil {
+				t.Fatal(err)
+			}
+			state, copiesConn, branches := h.look(t), clustertest.Connect(t, copies), neon.BranchNames()
+			hasCopy := func() bool {
+				databases := asked(t, copiesConn, `SELECT count(*)::text FROM pg_database WHERE datname ~ '^dbbot_scratch_[a-z0-9]{10}$'`)
+				return databases != "0" || !slices.Equal(neon.BranchNames(), branches)
+			}
+			doomed := h.start("copied")
+			last := h.asks(t, state, "backup now shop", 0)
+			if ended := h.ends(t, state, last); ended != "succeeded" {
+				t.Fatalf("the backup %s", ended)
+			}
+			h.asks(t, state, "migrate up 1 shop", last)
+			h.until("the replica is killed", func() bool { return !doomed.lives() })
+			if left := h.leftBehind(t); len(left) > 0 || !hasCopy() {
+				t.Fatalf("a killed process leaves its copy, and nothing else: %q", left)
+			}
+			heir := h.start("")
+			h.until("the copy is removed", func() bool { return !hasCopy() })
+			heir.stop()
+		})
+	}
+}

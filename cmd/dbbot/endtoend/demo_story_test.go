@@ -1,0 +1,82 @@
+package endtoend
+
+import (
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/dbbot/dbbot/cmd/dbbot/demo"
+	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
+	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
+	"github.com/dbbot/dbbot/ops/platform/restorepoint"
+	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+)
+
+// With each provider, the demo has the same story of a bad release, from the alarm to the restored data.
+func TestDemoStory(t *testing.T) {
+	clustertest.SkipIfShort(t)
+	t.Parallel()
+	if _, err := privateserver.FindNewestBinaries(t.Context()); err != nil {
+		t.Skip(err)
+	}
+	for _, provider := range []string{"neon", "supabase", "aurora"} {
+		t.Run(provider, func(t *testing.T) {
+			t.Parallel()
+			log := &programtest.LockedBuffer{}
+			d := startDemo(t, demo.Command{Provider: provider, NoOpen: true, Tool: "golang-migrate"}, log)
+			if provider == "supabase" {
+				worthLookingAt(t, d.Addresses())
+			}
+			c := &conversation{t: t, channel: "C0ORDERS", people: map[string]*listener{}, sessions: map[string]*transaction{}, world: &world{
+				base: strings.TrimSuffix(d.Addresses().Page, "/"), bot: "U0DBBOT", log: log, state: d.Addresses().State.Reveal(), shop: programtest.Shop{URL: d.Addresses().OrdersOwner.Reveal()},
+			}}
+			c.playAll("testdata/demo/story.txt")
+		})
+	}
+}
+
+// startDemo runs the demo in this process until the test ends.
+func startDemo(t *testing.T, c demo.Command, log *programtest.LockedBuffer) *demo.Demo {
+	t.Helper()
+	env := func(name string) (string, bool) {
+		if name != "DBBOT_MIN_TIMEOUT" {
+			return "", false
+		}
+		return os.LookupEnv(name)
+	}
+	d, err := c.Start(t.Context(), &terminal.Process{Env: env, Stdout: log, Stderr: log})
+	t.Cleanup(func() {
+		if _, err := d.Stop(); err != nil { // the parts only report that the test has stopped them
+			t.Error(err)
+		}
+	})
+	if err != nil {
+		t.Fatalf("%v\n%s", err, log)
+	}
+	return d
+}
+
+func TestDemoRehearsesMigrationsOnRows(t *testing.T) {
+	clustertest.SkipIfShort(t)
+	t.Parallel()
+	if _, err := privateserver.FindNewestBinaries(t.Context()); err != nil {
+		t.Skip(err)
+	}
+	for _, provider := range []string{"none", "neon"} {
+		t.Run(provider, func(t *testing.T) {
+			t.Parallel()
+			log := &programtest.LockedBuffer{}
+			d := startDemo(t, demo.Command{Provider: provider, NoOpen: true, Tool: "golang-migrate"}, log)
+			shop := programtest.Shop{URL: d.Addresses().OrdersOwner.Reveal(), Repository: d.Addresses().Repository, Dir: d.Addresses().Repository + "/migrations"}
+			c := &conversation{t: t, channel: "C0ORDERS", people: map[string]*listener{}, sessions: map[string]*transaction{}, world: &world{
+				base: strings.TrimSuffix(d.Addresses().Page, "/"), bot: "U0DBBOT", log: log, state: d.Addresses().State.Reveal(), shop: shop,
+			}}
+			c.playAll("testdata/demo/rehearsal.txt")
+			clustertest.WaitUntil(t, "the branches of the rehearsals are deleted", func() bool {
+				return !slices.ContainsFunc(d.NeonBranchNames(), restorepoint.IsCopyName)
+			})
+		})
+	}
+}

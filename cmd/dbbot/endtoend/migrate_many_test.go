@@ -1,0 +1,56 @@
+package endtoend
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
+	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+)
+
+// A hundred pending files fit on one card, and run once.
+func TestAHundredFilesOnOneCard(t *testing.T) {
+	clustertest.SkipIfShort(t)
+	t.Parallel()
+	var script strings.Builder
+	script.WriteString("in #orders\nlee hears nothing\n")
+	for n := range 100 {
+		fmt.Fprintf(&script, "the file %06d_many.up.sql: CREATE TABLE many_%d (id bigint PRIMARY KEY); ALTER TABLE orders ADD COLUMN c_%d int;\n", n+100, n, n)
+	}
+	script.WriteString(`the file 000006_fewer_states.up.sql: SELECT 1;
+ana> /db migrate up shop
+bot to everyone: … #1 migrate up shop: pending
+    …
+    Up from 3 to 199: 103 migrations. …
+    …
+    … more parts in the file in the thread
+    …
+bot to everyone in the thread: Up from 3 to 199: warning
+    103 migrations. …
+    … more parts in the file in the thread
+lee clicks Approve
+bot to lee in a form: Approve #1
+    …
+lee sends the form
+bot to everyone, finally: … #1 migrate up shop: succeeded
+    …
+the shop says 199 to: SELECT version FROM schema_migrations
+the shop says 100 to: SELECT count(*) FROM pg_tables WHERE tablename LIKE 'many%'
+`)
+	file := filepath.Join(t.TempDir(), "many.txt")
+	if err := os.WriteFile(file, []byte(script.String()), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	databases := programtest.TakeDatabases(t)
+	c := &conversation{
+		t: t, channel: "C0ORDERS", people: map[string]*listener{}, sessions: map[string]*transaction{},
+		world: newWorld(t, databases, 1, func(w *world) { w.file, w.shop = "testdata/migrate.yml", programtest.NewShop(t, databases) }),
+	}
+	for _, step := range readSteps(t, file) {
+		c.line = fmt.Sprintf("line %d: %.200s", step.line, step.text)
+		c.play(step.text)
+	}
+}

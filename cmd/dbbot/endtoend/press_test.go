@@ -1,0 +1,167 @@
+package endtoend
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/url"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// button finds the newest message with a button of this name, and returns what the page sends for a press.
+func (l *listener) button(name string) map[string]any {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for i := len(l.seen) - 1; i >= 0; i-- {
+		h := l.last[l.seen[i]]
+		if action := buttonIn(h.Message.Blocks, name); action != nil {
+			return map[string]any{"channel": h.Message.Channel, "message_ts": h.Message.TS, "action": action}
+		}
+	}
+	return nil
+}
+
+// slow matches messages that ask a person to press again. They can appear on a busy machine.
+var slow = regexp.MustCompile(`dbbot's own database does not answer in time|The form came too late`)
+
+// pressAgain repeats the last press.
+func (l *listener) pressAgain() {
+	body, _ := json.Marshal(l.pressed.Load()) // it was encoded before
+	if answer, err := http.Post(l.world.base+"/page/action", "application/json", bytes.NewReader(body)); err == nil {
+		answer.Body.Close()
+	}
+}
+
+// homeButton finds a button in the current home tab.
+func (l *listener) homeButton(name string) map[string]any {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if action := buttonIn(l.home.Blocks, name); action != nil {
+		return map[string]any{"view_id": l.home.ID, "action": action}
+	}
+	return nil
+}
+
+// buttonIn finds a button by its text in some blocks.
+func buttonIn(raw json.RawMessage, name string) map[string]any {
+	var blocks []struct {
+		Type     string
+		BlockID  string `json:"block_id"`
+		Elements []json.RawMessage
+	}
+	_ = json.Unmarshal(raw, &blocks) // a message without blocks has no buttons
+	for _, b := range blocks {
+		if b.Type != "actions" {
+			continue
+		}
+		for _, element := range b.Elements {
+			var button struct {
+				Type     string
+				ActionID string `json:"action_id"`
+				Value    string
+				Text     struct{ Text string }
+			}
+			if json.Unmarshal(element, &button) == nil && button.Type == "button" && matches(button.Text.Text, "…"+name) {
+				return map[string]any{
+					"type": "button", "block_id": b.BlockID, "action_id": button.ActionID, "value": button.Value,
+					"text": map[string]any{"type": "plain_text", "text": button.Text.Text},
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// submit fills in the field of the open form, if it has one, and sends the form. If the form shows an error, the person
+// reads it in the form.
+func (l *listener) submit(t *testing.T, line, text string) {
+	t.Helper()
+	l.mu.Lock()
+	form := l.form
+	l.mu.Unlock()
+	var blocks []struct {
+		Type    string
+		BlockID string `json:"block_id"`
+		Element struct {
+			ActionID string `json:"action_id"`
+		}
+	}
+	_ = json.Unmarshal(form.Blocks, &blocks) // without a form, there are no blocks
+	for _, b := range blocks {
+		if b.Type != "input" {
+			continue
+		}
+		state := map[string]any{"values": map[string]any{b.BlockID: map[string]any{
+			b.Element.ActionID: map[string]any{"type": "plain_text_input", "value": text},
+		}}}
+		var answer struct{ Errors map[string]string }
+		l.world.page(t, "view", map[string]any{"as": l.user, "view_id": form.ID, "event": "submit", "state": state}, &answer)
+		if fault := answer.Errors[b.BlockID]; fault != "" {
+			h := heard{event: "view"}
+			h.View.Blocks, _ = json.Marshal(map[string]string{"text": fault}) // a map of strings can always be encoded
+			h.View.ID = form.ID
+			l.mu.Lock()
+			l.heard[inForm] = append(l.heard[inForm], h)
+			l.mu.Unlock()
+		}
+		return
+	}
+	if form.ID == "" || text != "" {
+		t.Fatalf("%s\nno form with a field is open", line)
+	}
+	l.world.page(t, "view", map[string]any{"as": l.user, "view_id": form.ID, "event": "submit", "state": map[string]any{"values": map[string]any{}}}, nil)
+}
+
+// wordsOf returns all texts in a block or an element, in their order.
+func wordsOf(raw json.RawMessage) string {
+	var lines []string
+	decoder := json.NewDecoder(strings.NewReader(string(raw)))
+	key := ""
+	for depth := []bool{}; ; {
+		token, err := decoder.Token()
+		if err != nil {
+			return strings.Join(lines, "\n")
+		}
+		switch v := token.(type) {
+		case json.Delim:
+			if v == '{' || v == '[' {
+				depth = append(depth, v == '{')
+			} else {
+				depth = depth[:len(depth)-1]
+			}
+			key = ""
+		case string:
+			switch {
+			case len(depth) > 0 && depth[len(depth)-1] && key == "":
+				key = v
+				continue
+			case key == "text" || key == "user_id":
+				lines = append(lines, v)
+			}
+			key = ""
+		default:
+			if key == "timestamp" {
+				lines = append(lines, fmt.Sprint(v))
+			}
+			key = ""
+		}
+	}
+}
+
+// deleteCard deletes the newest message with buttons in the channel, as a person could.
+func (c *conversation) deleteCard() {
+	c.t.Helper()
+	press := c.person("lee").button("Approve")
+	if press == nil {
+		c.t.Fatalf("%s\nno card is there", c.line)
+	}
+	query := url.Values{"token": {c.world.config.Apps[0].BotToken}, "channel": {press["channel"].(string)}, "ts": {press["message_ts"].(string)}}
+	answer, err := http.PostForm(c.world.base+"/api/chat.delete", query)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	c.world.read(c.t, answer, nil)
+}

@@ -1,0 +1,49 @@
+package endtoend
+
+import (
+	"cmp"
+	"context"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+
+	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+)
+
+func (c *conversation) fileIsGone(path string) {
+	c.t.Helper()
+	if err := os.Remove(filepath.Join(c.world.shop.Dir, path)); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+// shopRuns runs SQL in the shop's database.
+func (c *conversation) shopRuns(sql string) {
+	c.t.Helper()
+	clustertest.Exec(c.t, c.world.shop.URL, sql)
+}
+
+func (c *conversation) shopRepeats(times, sql string) {
+	c.t.Helper()
+	n, err := strconv.Atoi(times)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	clustertest.Exec(c.t, c.world.shop.URL, slices.Repeat([]string{sql}, n)...)
+}
+
+// shopSays expects one value from a query in the shop's database.
+func (c *conversation) shopSays(want, sql string) {
+	c.t.Helper()
+	var got *string
+	if err := clustertest.Connect(c.t, c.world.shop.URL).QueryRow(context.Background(), "SELECT ("+sql+")::text").Scan(&got); err != nil {
+		c.t.Fatalf("%s\n%v", c.line, err)
+	}
+	if got == nil {
+		got = new(string)
+	}
+	if said := cmp.Or(*got, "nothing"); said != want {
+		c.t.Errorf("%s\nthe shop says %s", c.line, said)
+	}
+}

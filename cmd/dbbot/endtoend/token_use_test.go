@@ -1,0 +1,49 @@
+package endtoend
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dbbot/dbbot/bot/slack"
+	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
+	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+)
+
+// Two replicas see the second program, and post one message.
+func TestASecondProgramIsSaidOnce(t *testing.T) {
+	clustertest.SkipIfShort(t)
+	t.Parallel()
+	databases := programtest.TakeDatabases(t)
+	w, space := emptyWorld(t, databases)
+	h := &fleet{
+		conversation: &conversation{t: t, world: w, channel: "C0DBOPS", people: map[string]*listener{}, line: t.Name()},
+		server:       clustertest.Proxy{URL: databases.ReaderURL("orders")}, state: clustertest.Proxy{URL: w.state}, config: "testdata/watch.yml",
+	}
+	h.serve()
+	h.serve()
+	said := func() (all []string) {
+		for _, m := range space.Thread("C0DBOPS", "", "U0ANA") {
+			if strings.Contains(m.Text, "uses dbbot's Slack token") {
+				all = append(all, m.Text)
+			}
+		}
+		return all
+	}
+	for _, a := range h.replicas {
+		clustertest.WaitUntil(t, "both replicas are counted", func() bool {
+			n, err := a.State.CountLiveReplicas(t.Context())
+			return err == nil && n == 2 && a.State.LastReplicaCount() == 2
+		})
+		w := &slack.TokenUseMonitor{CountReplicas: a.State.CountLiveReplicas, PostOnce: a.State.PostOnce, ConnectionState: func() slack.ConnectionState {
+			return slack.ConnectionState{WantedSockets: 2, Connections: 6, ForeignConnections: 4, LastHelloAt: time.Now().Add(time.Hour)}
+		}}
+		if err := w.ReportForeignConnections(t.Context()); err != nil {
+			t.Error(err)
+		}
+	}
+	clustertest.WaitUntil(t, "it is said", func() bool { return len(said()) > 0 })
+	if all := said(); len(all) != 1 {
+		t.Errorf("said %q", all)
+	}
+}

@@ -1,0 +1,120 @@
+package initcmd
+
+import (
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/dbbot/dbbot/cmd/dbbot/config"
+	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/lazyregexp"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
+)
+
+// findOrAskForDatabaseAddress returns the database's address with the owner's login: from the environment or from an application's
+// file of variables, else from somebody who types it.
+func (s *setup) findOrAskForDatabaseAddress(migrationsDir string) (dsn ops.Secret, address *connect.Address, err error) {
+	checkout := foldersUpToCheckoutRoot(".")
+	root := checkout[len(checkout)-1]
+	if !filepath.IsAbs(migrationsDir) { // it is in the repository
+		migrationsDir = filepath.Join(root, migrationsDir)
+	}
+	packageDir := filepath.Dir(migrationsDir)
+	folders := slices.Concat(checkout, []string{packageDir}, foldersUpToCheckoutRoot(filepath.Dir(packageDir)))
+	dsn, source, err := config.FindDatabaseAddress(s.process.Env, folders...)
+	if dsn == "" && err == nil && !isFileMissing(filepath.Join(root, ".git")) {
+		dsn, source, err = s.chooseAddressOfPackages(root)
+	}
+	if err != nil {
+		return "", nil, err
+	}
+	if dsn == "" {
+		typed := s.prompt.readSecret("The database's address, with the owner's login: postgres://user:password@host:5432/name").Reveal()
+		if match := pastedAddressPattern.FindStringSubmatch(typed); match != nil {
+			typed = match[1]
+		}
+		dsn = ops.Secret(typed)
+	}
+	if dsn == "" {
+		return "", nil, terminal.NewUsageError("The database's address is missing.",
+			"Set DATABASE_URL to postgres://user:password@host:5432/database, or name a file that contains it: --env-file=.env")
+	}
+	address, fault := connect.ParseAddress(dsn)
+	switch {
+	case fault != nil:
+		return "", nil, terminal.NewUsageError("The database's address "+fault.Problem+".", fault.Fix)
+	case address.Database == "":
+		return "", nil, terminal.NewUsageError("The database's address has no database name.",
+			"Add the name after the server: postgres://user:password@host:5432/name.")
+	case source != "":
+		description := ops.PrintableName(address.Database) + " at " + ops.PrintableName(address.Host)
+		fmt.Fprintf(s.process.Stderr, "Found the database's address, %s: %s.\n", source, description)
+	}
+	return dsn, address, nil
+}
+
+// foldersUpToCheckoutRoot returns a folder and those above it, up to the root of the git checkout. Without a checkout, it returns only the folder.
+// The paths are relative to the current folder, because people read them.
+func foldersUpToCheckoutRoot(dir string) (folders []string) {
+	start := terminal.AbsolutePath(dir)
+	for parent := start; ; parent = filepath.Dir(parent) {
+		folders = append(folders, pathFromCurrentFolder(parent))
+		if !isFileMissing(filepath.Join(parent, ".git")) {
+			return folders
+		}
+		if parent == filepath.Dir(parent) {
+			return folders[:1]
+		}
+	}
+}
+
+func pathFromCurrentFolder(path string) string {
+	relative, err := filepath.Rel(terminal.AbsolutePath("."), path)
+	if err != nil {
+		return path
+	}
+	return relative
+}
+
+// chooseAddressOfPackages looks for the address in the packages of a monorepo, such as apps/web. If they have several databases, somebody
+// chooses one.
+func (s *setup) chooseAddressOfPackages(root string) (dsn ops.Secret, source string, err error) {
+	var addresses []ops.Secret
+	var sources, descriptions []string
+	known := map[string]bool{}
+	for _, pattern := range []string{"*/.env*", "*/*/.env*"} {
+		files, _ := fs.Glob(os.DirFS(root), pattern) // the patterns are valid
+		for _, file := range files {
+			dsn, source, err := config.FindDatabaseAddress(s.process.Env, filepath.Join(root, filepath.Dir(file)))
+			address, fault := connect.ParseAddress(dsn)
+			if err != nil || fault != nil || strings.Contains(file, "node_modules") {
+				continue
+			}
+			database := config.ServerKey(address) + "/" + address.Database
+			if known[database] {
+				continue
+			}
+			known[database] = true
+			addresses, sources = append(addresses, dsn), append(sources, source)
+			descriptions = append(descriptions, address.Database+" at "+address.Host+", "+source)
+		}
+	}
+	if len(addresses) == 1 {
+		return addresses[0], sources[0], nil
+	}
+	if len(addresses) > 1 {
+		chosen := s.prompt.chooseFromList("Which database should dbbot use? Type one number (Enter: another one)", descriptions)
+		if len(chosen) == 1 {
+			return addresses[chosen[0]], sources[chosen[0]], nil
+		}
+	}
+	return "", "", nil
+}
+
+// pastedAddressPattern accepts the forms in which services offer an address for copying: in quotation marks, as
+// DATABASE_URL="…", and as psql '…'.
+var pastedAddressPattern = lazyregexp.New(`^(?:psql +|(?:export +)?[A-Z_]+ *= *)?["']?(postgres(?:ql)?://.*?)["']?$`)

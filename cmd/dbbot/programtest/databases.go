@@ -1,0 +1,97 @@
+package programtest
+
+import (
+	"crypto/rand"
+	"strings"
+	"testing"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/audit"
+	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+
+	"github.com/jackc/pgx/v5"
+)
+
+func QueryValue[T any](t testing.TB, conn *pgx.Conn, sql string) (value T) {
+	t.Helper()
+	if err := conn.QueryRow(t.Context(), sql).Scan(&value); err != nil {
+		t.Fatal(err)
+	}
+	return value
+}
+
+// Databases is a server with two databases. An application owns them, and a role with pg_monitor reads them.
+type Databases struct{ Server *privateserver.Cluster }
+
+const Password = "only for this test"
+
+// serverPool has one server for each parallel test, because tests would otherwise see each other's sessions.
+var serverPool = clustertest.Pool{
+	Settings: map[string]string{"shared_preload_libraries": "pg_stat_statements", "max_connections": "300"},
+	Fill:     func(t testing.TB, server *privateserver.Cluster) { CreateDatabases(t, server) },
+}
+
+func TakeDatabases(t testing.TB) Databases {
+	t.Helper()
+	return Databases{serverPool.TakeServer(t)}
+}
+
+func CreateDatabases(t testing.TB, server *privateserver.Cluster) Databases {
+	t.Helper()
+	password := clustertest.SCRAMVerifier(Password)
+	clustertest.Exec(t, server.URL("postgres"),
+		"CREATE ROLE reader LOGIN PASSWORD '"+password+"' IN ROLE pg_monitor", "CREATE ROLE application LOGIN PASSWORD '"+password+"'",
+		"CREATE ROLE keeper LOGIN PASSWORD '"+password+"' CREATEDB IN ROLE application, pg_read_all_data, pg_signal_backend")
+	s := Databases{server}
+	for _, name := range []string{"orders", "reporting", emptyState} {
+		s.createDatabase(t, "template1", name)
+	}
+	for _, name := range []string{"orders", "reporting"} {
+		clustertest.Exec(t, server.URL(name), "CREATE EXTENSION pg_stat_statements")
+		clustertest.Exec(t, s.OwnerURL(name),
+			"CREATE TABLE schema_migrations (version bigint PRIMARY KEY, dirty boolean NOT NULL)",
+			"INSERT INTO schema_migrations VALUES (3, false)", "GRANT SELECT ON schema_migrations TO reader")
+	}
+	key, err := audit.NewKey("only to make the tables, which it is no part of")
+	if err != nil {
+		t.Fatal(err)
+	}
+	state, err := statedb.Open(t.Context(), statedb.Options{URL: ops.Secret(s.OwnerURL(emptyState)), AuditKey: key})
+	if err != nil {
+		t.Fatal(err)
+	}
+	state.Close()
+	return s
+}
+
+// emptyState is the template of all state databases.
+const emptyState = "empty_state"
+
+func (s Databases) ReaderURL(database string) string {
+	return s.Server.URLWithLogin("reader", Password, database)
+}
+
+func (s Databases) OwnerURL(database string) string {
+	return s.Server.URLWithLogin("application", Password, database)
+}
+
+// BackupURL returns the URL of the role that takes and restores backups.
+func (s Databases) BackupURL(database string) string {
+	return s.Server.URLWithLogin("keeper", Password, database)
+}
+
+// CreateStateDatabase creates a state database.
+func (s Databases) CreateStateDatabase(t testing.TB) string {
+	t.Helper()
+	name := "state_" + strings.ToLower(rand.Text())
+	s.createDatabase(t, emptyState, name)
+	return s.OwnerURL(name)
+}
+
+// createDatabase creates a database from a template, with the application as its owner.
+func (s Databases) createDatabase(t testing.TB, template, name string) {
+	t.Helper()
+	clustertest.Exec(t, s.Server.URL("postgres"), clustertest.CopyDatabaseSQL(s.Server, template, name)+" OWNER application")
+}

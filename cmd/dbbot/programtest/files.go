@@ -1,0 +1,52 @@
+package programtest
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"testing"
+
+	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
+)
+
+func WriteFile(t *testing.T, path, text string) {
+	t.Helper()
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func FileExists(path string) bool { _, err := os.Stat(path); return err == nil }
+
+// YAMLBlock matches a configuration in the manual. Its groups are the indentation and the text.
+var YAMLBlock = regexp.MustCompile("(?ms)^( *)```yaml\n(.*?)^ *```")
+
+// ReadManual returns README and all pages to which it links, by their paths.
+func ReadManual(t *testing.T) map[string]string {
+	t.Helper()
+	paths, err := filepath.Glob(filepath.Join(Root, "cmd/dbbot/docs/*.md"))
+	if err != nil || len(paths) == 0 {
+		t.Fatal("no pages: ", err)
+	}
+	all := map[string]string{}
+	for _, path := range append(paths, filepath.Join(Root, "README.md")) {
+		text, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		all[path] = string(text)
+	}
+	return all
+}
+
+// Root is the folder of go.mod. It is empty in a child process that starts outside the module.
+var Root = findRoot()
+
+func findRoot() string {
+	for dir := terminal.AbsolutePath("."); dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		if FileExists(filepath.Join(dir, "go.mod")) {
+			return dir
+		}
+	}
+	return ""
+}

@@ -1,0 +1,153 @@
+// Package programtest runs sub-commands for tests, in this process or in another one, and provides sample databases and a
+// local Slack. Read programtest.go first.
+package programtest
+
+import (
+	"bytes"
+	"context"
+	"encoding/pem"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/dbbot/dbbot/cmd/dbbot/config/configtest"
+	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+)
+
+const AuditKey = "0123456789abcdef0123456789abcdef"
+
+// AsProgramVariable makes this test binary run as dbbot, for the tests that kill it.
+const AsProgramVariable = "DBBOT_TEST_AS_PROGRAM"
+
+// WithRealTimeouts is the value of asProgram for a program with the real timeouts.
+const WithRealTimeouts = "in haste"
+
+// ServerTimeout is the timeout for servers in tests, because the machine may be busy.
+const ServerTimeout = 15 * time.Second
+
+// Program has the sub-commands that the tests of this package can run. Main sets it.
+var Program terminal.Program
+
+// Main is the TestMain of a package whose tests run sub-commands. The tests in onRequest only run if they are asked for.
+func Main(m *testing.M, program terminal.Program, onRequest ...string) {
+	Program = program
+	_ = os.Setenv("DBBOT_MIN_TIMEOUT", ServerTimeout.String()) // configtest and the programs of the tests read it
+	if os.Getenv(AsProgramVariable) == WithRealTimeouts {
+		_ = os.Unsetenv("DBBOT_MIN_TIMEOUT")
+	}
+	if os.Getenv(AsProgramVariable) != "" {
+		ctx, out, errs := terminal.CancelOnBrokenPipe()
+		os.Exit(Program.Run(withCrashAt(ctx), os.Args[1:], os.LookupEnv, out, errs))
+	}
+	cache, err := os.MkdirTemp("", "dbbot-test-cache-")
+	if err == nil {
+		err = os.Setenv("CACHE_DIRECTORY", cache)
+	}
+	if err == nil {
+		err = trustTestServers(cache)
+	}
+	if err != nil {
+		panic(err)
+	}
+	code := clustertest.Run(m, onRequest...)
+	_ = os.RemoveAll(cache)
+	os.Exit(code)
+}
+
+// Run runs the program with variables and arguments, and returns its exit code and output.
+func Run(t *testing.T, vars map[string]string, args ...string) (code int, out, errs string) {
+	t.Helper()
+	var o, e bytes.Buffer
+	code = Program.Run(t.Context(), args, configtest.NewEnvironment(vars), &o, &e)
+	return code, o.String(), e.String()
+}
+
+// trustTestServers makes the program trust the test servers, which all have the same certificate.
+func trustTestServers(dir string) error {
+	server := httptest.NewTLSServer(nil)
+	defer server.Close()
+	file := filepath.Join(dir, "authorities.pem")
+	err := os.WriteFile(file, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}), 0o600)
+	if err != nil {
+		return err
+	}
+	return os.Setenv("SSL_CERT_FILE", file)
+}
+
+// WaitForLog waits until the log matches the pattern, and returns the last group.
+func WaitForLog(t *testing.T, log *LockedBuffer, pattern string) string {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), WaitTimeout)
+	defer cancel()
+	for shape := regexp.MustCompile(pattern); ctx.Err() == nil; ops.Sleep(ctx, 10*time.Millisecond) {
+		if found := shape.FindStringSubmatch(log.String()); found != nil {
+			return found[len(found)-1]
+		}
+	}
+	t.Fatalf("%s is not in\n%s", pattern, log)
+	return ""
+}
+
+func FetchPage(t *testing.T, url string) (int, string) {
+	t.Helper()
+	answer, err := http.Get(url)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer answer.Body.Close()
+	body, err := io.ReadAll(answer.Body)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return answer.StatusCode, string(body)
+}
+
+// StartProcess starts this test binary as dbbot in a separate process, and returns its output.
+func StartProcess(t *testing.T, vars map[string]string, args ...string) (*exec.Cmd, *LockedBuffer) {
+	t.Helper()
+	log := &LockedBuffer{}
+	child := exec.Command(os.Args[0], args...)
+	child.Stdout, child.Stderr = log, log
+	child.Env = append(os.Environ(), AsProgramVariable+"=1")
+	for name, value := range vars {
+		child.Env = append(child.Env, name+"="+value)
+	}
+	if err := child.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		_ = child.Process.Kill() // has no effect after the process has ended
+		_ = child.Wait()
+	})
+	return child, log
+}
+
+// WaitTimeout is the timeout of every wait in these tests. It is long because the machine may be busy, and no test measures time.
+const WaitTimeout = 3 * time.Minute
+
+// LockedBuffer is a log that the program can write while the test reads it.
+type LockedBuffer struct {
+	mu sync.Mutex
+	b  bytes.Buffer
+}
+
+func (l *LockedBuffer) Write(p []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.b.Write(p)
+}
+
+func (l *LockedBuffer) String() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.b.String()
+}

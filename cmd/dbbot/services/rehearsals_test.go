@@ -1,0 +1,76 @@
+package services
+
+import (
+	"context"
+	"log/slog"
+	"strings"
+	"testing"
+
+	"github.com/dbbot/dbbot/cmd/dbbot/config"
+	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrate/apply"
+	"github.com/dbbot/dbbot/ops/migrate/lint"
+	"github.com/dbbot/dbbot/ops/migrate/rehearse"
+	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+)
+
+// dbbot rehearses the shop's pending migrations where the configuration says: with the backup role, on the same server.
+func TestRehearsalsAsConfigured(t *testing.T) {
+	clustertest.SkipIfShort(t)
+	t.Parallel()
+	databases := programtest.TakeDatabases(t)
+	for _, s := range []programtest.Shop{programtest.NewShop(t, databases), programtest.NewPrismaShop(t, databases)} {
+		d := config.Database{
+			Name: "shop", Environment: "production", URL: ops.Secret("postgres://nobody@" + clustertest.UnusedAddress(t) + "/none"), MigrateURL: ops.Secret(s.URL), RestoreURL: ops.Secret(databases.BackupURL(s.Database)),
+			Migrations: &config.Migrations{Tool: migrate.Tool(s.Tool), Dir: s.Dir, Rehearse: config.RehearseSchema},
+		}
+		rehearser := rehearse.New(slog.New(slog.DiscardHandler))
+		r := NewMigrations(config.Config{Databases: []config.Database{d}}, rehearser, nil, nil)
+		set, err := migrate.Folder{Tool: migrate.Tool(s.Tool), Dir: s.Dir}.Load()
+		if err != nil {
+			t.Fatal(err)
+		}
+		from := map[string]int{"golang-migrate": programtest.AppliedMigrationCount}[s.Tool]
+		var steps []lint.ParsedStep
+		for _, m := range set.Migrations[from:] {
+			p := apply.ParseSteps([]migrate.Step{{Migration: m}})[0]
+			steps = append(steps, lint.ParsedStep{Step: p.Step, Script: p.Script})
+		}
+		got := r.Rehearse(context.Background(), "shop", steps)
+		if got.RefusalReason+got.StopReason != "" || got.Failure != nil || len(got.Steps) != len(steps) || got.Server != "the same server" || len(got.Missing) > 0 {
+			t.Errorf("%s: %+v %+v", s.Tool, got, got.Failure)
+		}
+		rehearser.Close()
+		if left, err := r.FindAndDropOrphaned(t.Context(), "shop"); err != nil || len(left) > 0 {
+			t.Errorf("%v, %v", left, err)
+		}
+	}
+}
+
+func TestRehearsalsThatNobodyWants(t *testing.T) {
+	t.Parallel()
+	rehearser := rehearse.New(slog.New(slog.DiscardHandler))
+	r := NewMigrations(config.Config{Databases: []config.Database{
+		{Name: "plain"}, {Name: "quiet", Migrations: &config.Migrations{Tool: "prisma"}}, {Name: "branch", Migrations: &config.Migrations{RehearsalURL: "://x"}},
+	}}, rehearser, nil, nil)
+	defer rehearser.Close()
+	branches := NewMigrations(config.Config{Databases: []config.Database{
+		{Name: "neon", Provider: "neon://shop/main", Migrations: &config.Migrations{Rehearse: config.RehearseRows}}, {Name: "quiet", Migrations: &config.Migrations{Rehearse: config.RehearseSchema}},
+	}}, rehearser, nil, nil)
+	if !branches.CanRehearseOnRows("neon") || branches.CanRehearseOnRows("quiet") {
+		t.Error("a branch has rows, and nobody wants them for the other one")
+	}
+	for name, want := range map[string]bool{"plain": false, "quiet": false, "branch": true, "unknown": false} {
+		if r.CanRehearse(name) != want {
+			t.Errorf("%s: %v", name, !want)
+		}
+	}
+	if left, err := r.FindAndDropOrphaned(t.Context(), "quiet"); left != nil || err != nil {
+		t.Errorf("%v, %v", left, err)
+	}
+	if got := r.Rehearse(t.Context(), "branch", nil); !strings.HasPrefix(got.RefusalReason, "The url of branch ") {
+		t.Errorf("%+v", got)
+	}
+}

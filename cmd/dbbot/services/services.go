@@ -1,0 +1,159 @@
+// Package services creates the services for backups and migrations from the configuration.
+package services
+
+import (
+	"cmp"
+	"context"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/dbbot/dbbot/cmd/dbbot/config"
+	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/databases"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/backup/service"
+	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrate/apply"
+	"github.com/dbbot/dbbot/ops/migrate/rehearse"
+	migrateservice "github.com/dbbot/dbbot/ops/migrate/service"
+	"github.com/dbbot/dbbot/ops/platform/neon"
+)
+
+// NewBackups creates the service for all databases with backups. It opens no store.
+func NewBackups(cfg config.Config) *service.Service {
+	var all []service.Database
+	for _, d := range cfg.Databases {
+		if d.Backup != nil {
+			all = append(all, BackupDatabase(d))
+		}
+	}
+	return service.New(cfg.StateURL, all...)
+}
+
+// BackupDatabase returns the backup settings of a database. Backups use backup_url, else migrate_url, else url. Restores
+// use restore_url, else migrate_url, else backup_url, else url.
+func BackupDatabase(d config.Database) service.Database {
+	b := d.Backup
+	if b == nil {
+		b = &config.Backup{}
+	}
+	s := service.Database{
+		Name:        d.Name,
+		Environment: d.Environment,
+
+		LiveURL:    d.URL,
+		BackupURL:  cmp.Or(d.BackupURL, d.MigrateURL, d.URL),
+		RestoreURL: cmp.Or(d.RestoreURL, d.MigrateURL, d.BackupURL, d.URL),
+
+		StoreURL:     b.Store,
+		Recipients:   b.EncryptTo,
+		Identity:     b.Identity,
+		DumpSessions: b.Parallel,
+		VerifyPolicy: cmp.Or(b.Verify, "each"),
+		Retention:    backup.RetentionRules(b.Keep),
+		TimeZone:     b.TimeZone(),
+	}
+	if b.PgBackRest != nil {
+		s.PgBackRestStanza = b.PgBackRest.Stanza
+	}
+	if d.Migrations != nil {
+		if d.Migrations.Rehearse == config.RehearseRows {
+			s.RehearsalURL = d.Migrations.RehearsalURL
+		}
+		table, err := migrate.ConfiguredHistoryTable(d.Migrations.Tool, cmp.Or(d.MigrateURL, d.URL), d.Migrations.Table)
+		if err == nil { // migrate status reports the error
+			s.MigrationTool, s.HistoryTable = d.Migrations.Tool, table
+		}
+	}
+	return s
+}
+
+// BackupRules returns nil if no store is configured for the database.
+func BackupRules(d config.Database) *command.BackupRules {
+	if d.Backup == nil {
+		return nil
+	}
+	s := BackupDatabase(d)
+	return &command.BackupRules{
+		StoreLocation: s.StoreURL, Schedule: d.Backup.Schedule, TimeZone: s.TimeZone, Retention: s.Retention, Recipients: s.Recipients,
+		HasKey: s.Identity != "", VerifyPolicy: s.VerifyPolicy, DumpSessions: s.DumpSessions, MaxAge: d.Backup.MaxAgeOfNewest(),
+	}
+}
+
+// copyPasswordReader is a provider that can give copies other passwords than those of the live database.
+type copyPasswordReader interface {
+	ReadCopyPassword(ctx context.Context, copyName, database, role string) (ops.Secret, error)
+}
+
+// NewMigrations creates the service that runs migrations and other changes. backups have the rows for rehearsals. showOnCard shows on the card of a running request
+// what people can do about it.
+func NewMigrations(
+	cfg config.Config, rehearser *rehearse.Rehearser, backups rehearse.RowSource, showOnCard func(approval.Request, answer.View),
+) migrateservice.Service {
+	databasesByName := map[string]migrateservice.Database{}
+	for _, d := range cfg.Databases {
+		database := migrateservice.Database{
+			URL: d.MigrateURL, URLSetting: "migrate_url", RestoreURL: cmp.Or(d.RestoreURL, d.MigrateURL, d.BackupURL, d.URL),
+		}
+		if d.MigrateURL == "" {
+			database.URL, database.URLSetting = d.URL, "url"
+		}
+		if provider, canRead := command.FindProviderFeature[copyPasswordReader](command.Database{Provider: cfg.Provider(d)}); canRead {
+			database.ReadCopyPassword = provider.ReadCopyPassword
+		}
+		if m := d.Migrations; m != nil {
+			database.Tool, database.Table = m.Tool, m.Table
+			if m.Rehearse != config.RehearseNever || m.RehearsalURL != "" {
+				database.Rehearsal = &rehearse.Options{
+					Name: d.Name, URL: database.URL, Setting: database.URLSetting, ScratchServerURL: m.RehearsalURL, SameServerURL: d.RestoreURL,
+					Tool: m.Tool, Table: m.Table,
+				}
+			}
+			if m.Rehearse == config.RehearseRows {
+				database.Rehearsal.Rows = backups
+				if branches, isNeon := FindBranchSource(cfg, d); isNeon {
+					database.Rehearsal.Rows = branches
+				}
+			}
+		}
+		databasesByName[d.Name] = database
+	}
+	return migrateservice.New(databasesByName, rehearser, func(r approval.Request, blocker *apply.Blocker) {
+		showOnCard(r, databases.MigrationBlockerView(r.Target, blocker))
+	})
+}
+
+// FindBranchSource returns false if the database is not at Neon, or if its migrations are not rehearsed on rows.
+func FindBranchSource(cfg config.Config, d config.Database) (source neon.RowSource, isNeon bool) {
+	if d.Migrations == nil || d.Migrations.Rehearse != config.RehearseRows {
+		return source, false
+	}
+	source.LiveURL = cmp.Or(d.MigrateURL, d.URL)
+	source.Branch, isNeon = command.FindProviderFeature[*neon.Branch](command.Database{Provider: cfg.Provider(d)})
+	return source, isNeon
+}
+
+// TerminalRequester is recorded as the requester of a backup or restore that was not requested in Slack.
+const TerminalRequester = "terminal"
+
+func NewTerminalOrigin(why string) service.Origin {
+	return service.Origin{By: TerminalRequester, Why: why, RequestedAt: time.Now().UTC()}
+}
+
+// DatabaseTimeout is the time after which a database without an answer counts as down.
+func DatabaseTimeout(cfg config.Config) time.Duration {
+	return max(3*time.Second, cfg.MinServerTimeout)
+}
+
+// StoreURL returns the URL of a store, which may be given as the path of a folder.
+func StoreURL(store string) string {
+	if store == "" || strings.Contains(store, ":") {
+		return store
+	}
+	return (&url.URL{Scheme: "file", Path: terminal.AbsolutePath(store)}).String()
+}

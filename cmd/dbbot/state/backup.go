@@ -1,0 +1,68 @@
+package state
+
+import (
+	"context"
+	"time"
+
+	"github.com/dbbot/dbbot/cmd/dbbot/config"
+	"github.com/dbbot/dbbot/cmd/dbbot/services"
+	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/backup/service"
+	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+)
+
+const (
+	// stateBackupName is the name of dbbot's own database in a backup store.
+	stateBackupName = "dbbot"
+	// stateBackupInterval limits how much of the record is lost together with a machine.
+	stateBackupInterval = time.Hour
+	stateBackupTimeout  = 50 * time.Second // less than a minute, because the scheduler tries again every minute
+)
+
+// BackupSettings returns the backup settings of dbbot's private server. Its backups go to the store of the first
+// database that has one. isConfigured is false if there is no store, or if dbbot's own tables are on another server.
+func BackupSettings(cfg config.Config) (d service.Database, isConfigured bool) {
+	if cfg.State.URL != "" {
+		return d, false
+	}
+	for _, database := range cfg.Databases {
+		if database.Backup != nil && database.Backup.Store != "" {
+			d = services.BackupDatabase(config.Database{
+				Name: stateBackupName, Environment: database.Environment, URL: cfg.StateURL(), Backup: database.Backup,
+			})
+			d.Retention = backup.RetentionRules{Last: 24, Daily: 7}
+			return d, true
+		}
+	}
+	return d, false
+}
+
+// BackUpIfDue takes an hourly backup of dbbot's own tables if they are on its private server, and if something was recorded
+// since the last backup.
+func (ss *Service) BackUpIfDue(ctx context.Context) error {
+	d, isConfigured := BackupSettings(ss.config)
+	isDue := time.Since(ss.lastBackup.at) >= stateBackupInterval
+	if !isConfigured || !isDue || !privateserver.HasServerData(ss.config.PrivateServerDir()) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, stateBackupTimeout)
+	defer cancel()
+	state, err := ss.CurrentStore()
+	if err != nil {
+		return err
+	}
+	var lastSeq int64
+	err = state.BackgroundPool().QueryRow(ctx, "SELECT seq FROM dbbot.audit_head").Scan(&lastSeq)
+	if err != nil || lastSeq == ss.lastBackup.seq {
+		return err
+	}
+	store := service.New(nil, d)
+	defer store.Close()
+	origin := service.Origin{By: "schedule", Why: "dbbot's own tables", RequestedAt: time.Now().UTC()}
+	if _, err = store.TakeBackup(ctx, d.Name, origin, func(string, int64, int64) {}); err != nil {
+		return err
+	}
+	ss.lastBackup.at, ss.lastBackup.seq = time.Now(), lastSeq
+	_, _, err = store.Prune(ctx, d.Name, nil)
+	return err
+}

@@ -1,0 +1,143 @@
+package state
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/dbbot/dbbot/cmd/dbbot/config"
+	"github.com/dbbot/dbbot/cmd/dbbot/version"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/audit"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/statedb"
+)
+
+// OpenIfEnabled opens dbbot's own database for a command that reads it, and returns an error if the configuration
+// disables changes.
+func OpenIfEnabled(ctx context.Context, cfg config.Config) (*statedb.Store, error) {
+	if disabled := cfg.ChangesDisabledError(); disabled != nil {
+		return nil, disabled
+	}
+	key, err := audit.NewKey(cfg.Audit.Key)
+	if err != nil {
+		return nil, err
+	}
+	return OpenForCommand(ctx, cfg, key)
+}
+
+// WaitForPrivateServer waits until the private server of another dbbot, which has just been started, accepts connections.
+func WaitForPrivateServer(ctx context.Context, c config.Config) {
+	ctx, cancel := context.WithTimeout(ctx, stateOpenTimeout)
+	defer cancel()
+	for ctx.Err() == nil {
+		conn, err := connect.Open(ctx, connect.Options{URL: c.StateURL()})
+		if err == nil {
+			connect.Close(conn)
+			return
+		}
+		ops.Sleep(ctx, 100*time.Millisecond)
+	}
+}
+
+// OpenForCommand opens dbbot's own database next to a running dbbot. The command neither runs requests nor posts messages.
+func OpenForCommand(ctx context.Context, c config.Config, key audit.Key) (*statedb.Store, error) {
+	c = UseTablesOfEarlierVersion(ctx, c)
+	s, err := open(ctx, c, statedb.Options{AuditKey: key})
+	if errors.Is(err, privateserver.ErrInUse) {
+		WaitForPrivateServer(ctx, c)
+		return OpenOn(ctx, nil, c, statedb.Options{AuditKey: key})
+	}
+	return s, err
+}
+
+// open opens dbbot's own database. If the database is on dbbot's private server, openStateDB starts the server, which
+// stops when the store is closed.
+func open(ctx context.Context, cfg config.Config, o statedb.Options) (*statedb.Store, error) {
+	server, err := StartPrivateServerIfUsed(ctx, cfg)
+	if err != nil {
+		return nil, err
+	}
+	return OpenOn(ctx, server, cfg, o)
+}
+
+// OpenOn opens dbbot's own database. ownServer is the private server that stops with the store, or nil for any other
+// server.
+func OpenOn(
+	ctx context.Context, ownServer *privateserver.Cluster, c config.Config, o statedb.Options,
+) (*statedb.Store, error) {
+	ctx, cancel := context.WithTimeout(ctx, stateOpenTimeout)
+	defer cancel()
+	o.URL, o.Version, o.PolicyDigest = c.StateURL(), version.String(), c.PolicyDigest()
+	if ownServer != nil {
+		o.OwnServer = ownServer
+	}
+	s, err := statedb.Open(ctx, o)
+	if err != nil && ownServer != nil {
+		err = errors.Join(err, ownServer.StopAndRemoveIfTemporary())
+	}
+	return s, err
+}
+
+// StartPrivateServerIfUsed starts dbbot's private PostgreSQL if dbbot's own tables are there, or should be created there.
+// New tables go there if the configuration names no other place, the first database has none, its role may not create them, and the programs
+// of a PostgreSQL server are installed. Otherwise the result is nil. Replicas share the tables in the first database.
+func StartPrivateServerIfUsed(ctx context.Context, cfg config.Config) (*privateserver.Cluster, error) {
+	if cfg.State.URL != "" || cfg.Path == "" {
+		return nil, nil
+	}
+	if !privateserver.HasServerData(cfg.PrivateServerDir()) {
+		if _, err := privateserver.FindNewestBinaries(ctx); err != nil {
+			return nil, nil
+		}
+		hasTables, canCreate, err := findStateTables(ctx, cfg.Databases[0].URL, cfg.Databases[0].Name)
+		if err != nil || hasTables || canCreate {
+			return nil, err
+		}
+	}
+	return privateserver.StartOrCreatePersistent(ctx, cfg.PrivateServerDir())
+}
+
+// findStateTables reports whether a database has dbbot's own tables, and whether the role may create them.
+func findStateTables(ctx context.Context, url ops.Secret, name string) (exist, canCreate bool, err error) {
+	conn, err := connect.Open(ctx, connect.Options{URL: url, DisplayName: name})
+	if err != nil {
+		return false, false, err
+	}
+	defer connect.Close(conn)
+	err = conn.QueryRow(ctx, "SELECT pg_catalog.to_regnamespace('dbbot') IS NOT NULL, "+
+		"pg_catalog.has_database_privilege(pg_catalog.current_database()::pg_catalog.text, 'CREATE')").Scan(&exist, &canCreate)
+	return exist, canCreate, err
+}
+
+// UseTablesOfEarlierVersion corrects the address of dbbot's own tables. The first versions did not read DBBOT_STATE_URL if there was a
+// configuration file, and kept the tables in the first database.
+func UseTablesOfEarlierVersion(ctx context.Context, cfg config.Config) config.Config {
+	if !cfg.IsStateURLFromEnvironment || cfg.Path == "" || len(cfg.Databases) == 0 {
+		return cfg
+	}
+	exist, _, err := findStateTables(ctx, cfg.State.URL, "state")
+	if err != nil || exist { // the caller reports an error when it opens the database
+		return cfg
+	}
+	first := cfg.Databases[0]
+	exist, _, err = findStateTables(ctx, first.URL, first.Name)
+	if err == nil && exist {
+		cfg.State.URL = cmp.Or(first.MigrateURL, first.URL)
+	}
+	return cfg
+}
+
+const (
+	// stateOpenTimeout applies to one attempt to open the state database. The attempt may have to create the tables, or to
+	// wait for another replica that is creating them.
+	stateOpenTimeout = 25 * time.Second
+	// retryDelay is the time between two such attempts.
+	retryDelay = 2 * time.Second
+	// firstStateOpenTimeout is how long the connection to Slack waits for the first attempt.
+	firstStateOpenTimeout = 5 * time.Second
+	// shutdownGracePeriod is the time that running changes get to finish when the program is asked to stop.
+	shutdownGracePeriod = 10 * time.Second
+)

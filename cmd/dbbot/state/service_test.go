@@ -1,0 +1,40 @@
+package state
+
+import (
+	"log/slog"
+	"strings"
+	"testing"
+
+	"github.com/dbbot/dbbot/cmd/dbbot/config"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/policy"
+	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+// dbbot tries to open the state database again after a failure in any step, also after a connection was possible.
+func TestStateIsOpenedAgainAfterItFailed(t *testing.T) {
+	t.Parallel()
+	url := clustertest.NewDatabase(t)
+	cfg := config.Config{
+		State: config.Server{URL: ops.Secret(url)}, Audit: config.Audit{Key: ops.Secret(strings.Repeat("only for tests. ", 4))},
+		Policy: []policy.Entry{{Environments: []string{policy.AnyEnvironment}, Rules: map[ops.Risk]policy.Rule{ops.RiskOperate: {Allow: []string{policy.Everyone}}}}},
+	}
+	first, err := OpenIfEnabled(t.Context(), cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	first.Close()
+	c := NewService(cfg, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
+	clustertest.Exec(t, url, "ALTER TABLE dbbot.audit RENAME TO elsewhere")
+	if _, err := c.OpenStoreAndQueue(t.Context()); err == nil {
+		t.Fatal("opened without an audit")
+	}
+	clustertest.Exec(t, url, "ALTER TABLE dbbot.elsewhere RENAME TO audit")
+	o, err := c.OpenStoreAndQueue(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	o.Store.Close()
+}

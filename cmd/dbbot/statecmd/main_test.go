@@ -1,0 +1,19 @@
+package statecmd
+
+import (
+	"testing"
+
+	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
+	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
+)
+
+// commandLine has the sub-commands that these tests run.
+type commandLine struct {
+	State    StateCommand    `cmd:""`
+	Audit    AuditCommand    `cmd:""`
+	Requests RequestsCommand `cmd:""`
+}
+
+func TestMain(m *testing.M) {
+	programtest.Main(m, terminal.RunCommandLine[commandLine])
+}

@@ -1,0 +1,48 @@
+package main
+
+import (
+	"strings"
+
+	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
+	"github.com/dbbot/dbbot/commands"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/ops"
+)
+
+// suggestCommand returns an error that says what to type instead, if somebody typed a command as in Slack or as in other
+// programs. Otherwise it returns nil.
+func suggestCommand(args []string) error {
+	if synonym := commandSynonyms[strings.Join(args, "")]; synonym != "" {
+		return terminal.NewUsageError("Unknown command: "+args[0]+".", "Use: dbbot "+synonym)
+	}
+
+	slackCommand, isChange := findSlackCommand(args)
+	if isChange {
+		return terminal.NewUsageError("“"+slackCommand+"” changes something, so request it in Slack.", "Type there: /db "+slackCommand)
+	}
+	if slackCommand != "" {
+		return terminal.NewUsageError("“"+slackCommand+"” is a question for Slack.", "In a terminal, type: dbbot ask "+slackCommand)
+	}
+	return nil
+}
+
+// commandSynonyms maps the words that other programs use for a command to dbbot's own word.
+var commandSynonyms = map[string]string{
+	"start": "serve", "run": "serve", "up": "serve", "install": "init",
+	"doctor": "check", "validate": "check", "config": "check",
+}
+
+// findSlackCommand returns the arguments as one line if they begin like a command in Slack, else "".
+func findSlackCommand(args []string) (typed string, isChange bool) {
+	line := command.ShellArgsToTypedLine(args)
+	for _, command := range commands.All(commands.Tools{}).Commands() {
+		firstWord, _, _ := strings.Cut(command.Path, " ")
+		matchesPath := strings.HasPrefix(line+" ", command.Path+" ")
+		matchesFirstWord := strings.HasPrefix(line+" ", firstWord+" ")
+		if matchesPath || matchesFirstWord && typed == "" {
+			typed = ops.Printable(line, 100)
+			isChange = matchesPath && command.Risk != ops.RiskRead
+		}
+	}
+	return typed, isChange
+}

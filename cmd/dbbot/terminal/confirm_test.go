@@ -1,0 +1,25 @@
+package terminal
+
+import (
+	"context"
+	"errors"
+	"io"
+	"os"
+	"testing"
+)
+
+// Ctrl-C ends the program while it waits for the name of a live database.
+func TestNobodyWaitsForAWordAfterCtrlC(t *testing.T) {
+	read, write, err := os.Pipe() // nobody ever writes to this pipe
+	if err != nil {
+		t.Fatal(err)
+	}
+	stdin := os.Stdin
+	os.Stdin = read
+	t.Cleanup(func() { os.Stdin = stdin; _ = write.Close() })
+	ctx, interrupt := context.WithCancel(t.Context())
+	interrupt()
+	if err := (&Process{Stderr: io.Discard}).Confirm(ctx, "orders", "", "orders is closed."); !errors.Is(err, context.Canceled) {
+		t.Errorf("got %v", err)
+	}
+}

@@ -1,0 +1,59 @@
+package terminal
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"testing"
+
+	"github.com/dbbot/dbbot/cmd/dbbot/config"
+	"github.com/dbbot/dbbot/ops"
+)
+
+func TestLogHoldsNoSecret(t *testing.T) {
+	t.Parallel()
+	secret := "postgres://reader:swordfish@db.example.com/orders"
+	for _, format := range []string{"text", "json"} {
+		var b bytes.Buffer
+		log := NewLog(&b, config.Log{Format: format, Level: "debug"})
+		log.Debug("cannot connect to "+secret, "url", secret, "error", errors.New(secret), "secret", ops.Secret("swordfish"),
+			"any", struct{ URL string }{secret}, "list", []string{secret}, slog.Group("g", "inner", secret))
+		log.With("early", secret).WithGroup("g").Info("x", "late", secret)
+		if text := b.String(); strings.Contains(text, "swordfish") || strings.Count(text, "reader:***@db") < 8 {
+			t.Errorf("%s: %s", format, text)
+		}
+	}
+}
+
+func TestLogHoldsTheCauseOfWhatPeopleAreTold(t *testing.T) {
+	t.Parallel()
+	var b bytes.Buffer
+	inner := &ops.Error{Message: "The call failed.", Cause: errors.New("dial postgres://u:swordfish@h/d: refused")}
+	NewLog(&b, config.Log{}).Warn("x", "cause", fmt.Errorf("asking: %w", &ops.Error{Message: "It is away.", Cause: inner}))
+	if got := b.String(); !strings.Contains(got, "asking: It is away. (The call failed. (dial postgres://u:***@h/d: refused))") {
+		t.Error(got)
+	}
+}
+
+func TestLogLevelAndFormat(t *testing.T) {
+	t.Parallel()
+	var b bytes.Buffer
+	log := NewLog(&b, config.Log{Format: "json", Level: "warn"})
+	log.Info("quiet")
+	log.Warn("loud", "after", 3)
+	if got := b.String(); !strings.HasPrefix(got, "{") || strings.Contains(got, "quiet") || !strings.Contains(got, `"after":3`) {
+		t.Error(got)
+	}
+}
+
+func TestUnmarkedErrorsAreRedacted(t *testing.T) {
+	t.Parallel()
+	var b bytes.Buffer
+	PrintError(&b, errors.New("dial postgres://u:swordfish@h/d"))
+	if strings.Contains(b.String(), "swordfish") || ExitCodeOf(errors.New("x")) != ExitFailure || ExitCodeOf(context.Canceled) != ExitFailure {
+		t.Error(b.String())
+	}
+}
