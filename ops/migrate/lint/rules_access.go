@@ -33,7 +33,7 @@ func (j *judgedStatement) applyToSchema() {
 		return
 	}
 	j.schema.AssumeRelations(j.Node, relations)
-	before := j.schema.CloneAccess()
+	before := j.schema.SnapshotAccess()
 	if j.access.before == nil {
 		j.access.before = before
 	}

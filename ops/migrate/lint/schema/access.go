@@ -60,7 +60,7 @@ func (f Facts) HasRight(role, right string, a Access) bool {
 	})
 }
 
-func (s *State) AccessTo(key string) Access { return s.access[key] }
+func (s *State) AccessTo(key string) Access { return s.access.get(key) }
 
 // FormerAccessTo returns the access to the object that had this name before the plan dropped, moved or replaced it.
 func (s *State) FormerAccessTo(key string) Access { return s.formerAccess[key] }
@@ -68,23 +68,26 @@ func (s *State) FormerAccessTo(key string) Access { return s.formerAccess[key] }
 // RemainingDependents returns the dependents of an object that the plan has not altered or dropped. The names in excluded do not count
 // either.
 func (s *State) RemainingDependents(key string, excluded ...string) []Dependent {
-	return cloneWithout(s.access[key].Dependents, func(d Dependent) bool {
+	return cloneWithout(s.access.get(key).Dependents, func(d Dependent) bool {
 		return s.alteredNames[d.BelongsTo] || slices.Contains(excluded, d.BelongsTo)
 	})
 }
 
 // updateAccess changes the access to an object, if it exists.
 func (s *State) updateAccess(key string, change func(*Access)) {
-	updateEntry(s.access, key, change)
+	if a, found := s.access.find(key); found {
+		change(&a)
+		s.access.set(key, a)
+	}
 }
 
 // moveToFormerAccess removes the access to an object that lost its name, and keeps it as the former access. Users of the old object
 // expect the same access to the next object with this name.
 func (s *State) moveToFormerAccess(key string) {
-	if _, found := s.formerAccess[key]; !found && s.access[key].Owner != "" {
-		s.formerAccess[key] = s.access[key]
+	if _, found := s.formerAccess[key]; !found && s.access.get(key).Owner != "" {
+		s.formerAccess[key] = s.access.get(key)
 	}
-	delete(s.access, key)
+	s.access.remove(key)
 }
 
 // trackCreatedRelation records that the session's role owns a new relation, with the default grants.
@@ -99,11 +102,11 @@ func (s *State) trackCreatedRelation(n *pg.Node, created *pg.RangeVar) {
 	}
 	_, exists := s.Tables[key]
 	if s.Tables == nil { // earlier migrations may have created it
-		exists = s.access[key].Owner != ""
+		exists = s.access.get(key).Owner != ""
 	}
 	if exists {
 		if view.GetReplace() { // the view keeps its grants, but not its options
-			s.formerAccess[key] = s.access[key]
+			s.formerAccess[key] = s.access.get(key)
 			s.recreated[key] = s.index
 			s.updateAccess(key, func(a *Access) { a.Options = access.Options })
 			return
@@ -116,7 +119,7 @@ func (s *State) trackCreatedRelation(n *pg.Node, created *pg.RangeVar) {
 	s.created[key] = !n.GetCreateSeqStmt().GetIfNotExists() // with IF NOT EXISTS, the sequence may have existed before
 	schema, _ := SplitKey(key)
 	access.Grants = s.defaultGrants("", schema)
-	s.access[key] = access
+	s.access.set(key, access)
 	isTemporary, isPartition := created.GetRelpersistence() == "t", n.GetCreateStmt().GetPartbound() != nil
 	if isTemporary || isPartition { // the application does not use these by their names
 		return
@@ -165,6 +168,7 @@ func (s *State) trackRights(n *pg.Node) {
 			s.DefaultGrants = append(slices.Clone(s.DefaultGrants), added)
 		}
 	case *pg.Node_GrantRoleStmt:
+		s.Members = maps.Clone(s.Members) // snapshots keep the old map
 		members := s.RoleNames(n.GrantRoleStmt.GetGranteeRoles())
 		for _, r := range n.GrantRoleStmt.GetGrantedRoles() {
 			role := r.GetAccessPriv().GetPrivName()
@@ -270,7 +274,10 @@ func (s *State) trackGrantOrRevoke(g *pg.GrantStmt) {
 		revoke := func(a *Access) { a.Grants = cloneWithout(a.Grants, isRevoked) }
 		change = func(key string) {
 			s.updateAccess(key, revoke)
-			updateEntry(s.formerAccess, key, revoke) // the author revokes them, so nobody expects them any more
+			if former, found := s.formerAccess[key]; found { // the author revokes them, so nobody expects them any more
+				revoke(&former)
+				s.formerAccess[key] = former
+			}
 		}
 	}
 	for _, o := range g.GetObjects() {
@@ -280,7 +287,7 @@ func (s *State) trackGrantOrRevoke(g *pg.GrantStmt) {
 			change(s.KeyOfRelation(o.GetRangeVar()))
 		case g.GetTargtype() == pg.GrantTargetType_ACL_TARGET_ALL_IN_SCHEMA:
 			prefix := strings.TrimPrefix(kind+" "+o.GetString_().GetSval()+".", " ")
-			for _, key := range mapKeys(s.access) {
+			for _, key := range mapKeys(s.access.current) {
 				if strings.HasPrefix(key, prefix) {
 					change(key)
 				}

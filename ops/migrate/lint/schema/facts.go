@@ -32,9 +32,12 @@ type Facts struct {
 	BinaryCoercible map[string]map[string]bool `json:"Becomes"`
 	Casts           map[string][]string        // by type of a column: types to which PostgreSQL converts it automatically; nil if unknown
 	Tables          map[string]Table           // nil if unknown; otherwise a missing table does not exist
-	CountedRows     map[string]int64           `json:"Counted"` // results of lint.RowCountQueries; a query that could not run is missing
+	CountedRows     map[string]int64           `json:"Counted"` // results of lint.OffendingRowCountQueries that could run
 	EstimatedRows   map[string]int64           `json:"Touched"` // the planner's estimates for lint.RowEstimateQueries, if there are any
 	AnalyzedQueries map[string]string          // results of lint.QueriesToAnalyze: PostgreSQL's error, or "" if there was none
+
+	// mentionedBy has, for the key of a relation, the tables whose facts mention it or once did. Only the facts of a State have it.
+	mentionedBy map[string]map[string]bool
 }
 
 type Domain struct {

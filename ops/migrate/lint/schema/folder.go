@@ -1,8 +1,6 @@
 package schema
 
 import (
-	"maps"
-
 	pg "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/dbbot/dbbot/ops"
@@ -33,31 +31,31 @@ func FolderFacts(isSupabase bool) Facts {
 	return f
 }
 
-// BeginPlan forgets what earlier migrations changed, so that their objects count as existing ones.
+// BeginPlan forgets what earlier migrations changed, so that their objects count as existing ones. It visits only the
+// objects that changed since its last call.
 func (s *State) BeginPlan() {
-	s.tablesBefore = maps.Clone(s.Tables)
-	s.created, s.formerAccess, s.rowsChanged, s.alteredNames = map[string]bool{}, map[string]Access{}, map[string]bool{}, map[string]bool{}
-	s.newNames = map[string]bool{}
-	s.addsExtension, s.runsCode = false, false
 	if s.folder != nil {
-		for key, t := range s.folder.Tables {
-			t.Columns = ops.Map(t.Columns, func(c Column) Column { c.AddedByPlan = false; return c })
-			s.folder.Tables[key] = t
+		for key := range s.folder.changedTables {
+			s.folder.updateTable(key, func(t *Table) {
+				t.Columns = ops.Map(t.Columns, func(c Column) Column { c.AddedByPlan = false; return c })
+			})
+		}
+		s.folder.forgetPlan()
+	}
+
+	for key := range s.access.replaced {
+		if kind, _, _ := SplitObjectKey(key); s.Tables == nil && kind == "" && len(s.access.get(key).Grants) == 0 {
+			s.updateAccess(key, func(a *Access) { a.Grants = otherRoleGrants })
 		}
 	}
-	for key, a := range s.access {
-		if kind, _, _ := SplitObjectKey(key); s.Tables == nil && kind == "" && len(a.Grants) == 0 {
-			a.Grants = otherRoleGrants
-			s.access[key] = a
-		}
-	}
+	s.forgetPlan()
 }
 
 // AssumeRelations adds relations that a statement changes, but no migration has created. Without a database, such a relation exists with
 // the usual grants. Row security is in the state that the statement changes.
 func (s *State) AssumeRelations(n *pg.Node, keys []string) {
 	for _, key := range keys {
-		if _, known := s.access[key]; known || s.Tables != nil {
+		if _, known := s.access.find(key); known || s.Tables != nil {
 			continue
 		}
 		schema, _ := SplitKey(key)
@@ -69,15 +67,15 @@ func (s *State) AssumeRelations(n *pg.Node, keys []string) {
 			names := sqltree.NameParts(n.GetDropStmt().GetObjects()[0])
 			a.Policies = []Policy{{Name: names[len(names)-1], Command: "*", Roles: []string{""}, Using: "unknown()"}}
 		}
-		s.access[key] = a
+		s.access.set(key, a)
 	}
 }
 
-// CloneAccess returns a copy of the state for questions about access. It does not change with the original.
-func (s *State) CloneAccess() *State {
-	c := *s
-	c.access, c.Members, c.folder = maps.Clone(s.access), maps.Clone(s.Members), nil
-	return &c
+// SnapshotAccess returns the present state for questions about the access to single objects. The answers do not change
+// with the original until its next BeginPlan.
+func (s *State) SnapshotAccess() *State {
+	snapshot := *s
+	return &snapshot
 }
 
 // FindColumn returns a column of the database or, without a database, of a table that a migration has created.
@@ -110,5 +108,5 @@ func (s *State) trackFolderTables(statement script.Statement, index int) {
 			s.folder.trackAddedConstraint(key, &t, c)
 		}
 	}
-	s.folder.Tables[key] = t
+	s.folder.setTable(key, t)
 }

@@ -43,10 +43,8 @@ func (s *State) KeyOfObject(kind pg.ObjectType, o *pg.Node) string {
 		return s.KeyOfNamedObject("function", sqltree.StringValues(f.GetObjname()), argumentTypesSQL(f.GetObjargs()))
 	}
 	prefix := s.KeyOfNamedObject("function", sqltree.StringValues(f.GetObjname()), "")
-	for key := range s.access { // without arguments, the name must be unique
-		if strings.HasPrefix(key, prefix+"(") {
-			return key
-		}
+	for key := range s.access.overloads[prefix] { // without arguments, the name must be unique
+		return key
 	}
 	return prefix
 }
@@ -62,7 +60,7 @@ func (s *State) KeyOfNamedObject(kind string, names []string, arguments string) 
 		return kind + " " + RelationKey(names[len(names)-2], names[len(names)-1]+arguments)
 	}
 	for _, schema := range s.SearchPath {
-		if key := kind + " " + RelationKey(schema, names[0]+arguments); s.access[key].Owner != "" {
+		if key := kind + " " + RelationKey(schema, names[0]+arguments); s.access.get(key).Owner != "" {
 			return key
 		}
 	}
@@ -106,7 +104,7 @@ func (s *State) CreatedObject(n *pg.Node) (key string, mayReplace bool) {
 
 // trackCreatedObject records that the session's role owns a new function, type or schema, with the default grants.
 func (s *State) trackCreatedObject(n *pg.Node, key string, mayReplace bool) {
-	if mayReplace && s.access[key].Owner != "" {
+	if mayReplace && s.access.get(key).Owner != "" {
 		return
 	}
 	kind, name, _ := SplitObjectKey(key)
@@ -115,7 +113,7 @@ func (s *State) trackCreatedObject(n *pg.Node, key string, mayReplace bool) {
 		schema, _ = SplitKey(name)
 	}
 	s.created[key] = true
-	s.access[key] = Access{Owner: s.session.role, Grants: s.defaultGrants(kind, schema)}
+	s.access.set(key, Access{Owner: s.session.role, Grants: s.defaultGrants(kind, schema)})
 	s.recreated[key] = s.index
 	isTriggerFunction := sqltree.UnqualifiedTypeName(n.GetCreateFunctionStmt().GetReturnType()) == "trigger" // which nobody calls
 	if _, existed := s.formerAccess[key]; !existed && !isTriggerFunction {
@@ -125,10 +123,11 @@ func (s *State) trackCreatedObject(n *pg.Node, key string, mayReplace bool) {
 
 // trackDroppedObject records that an object is gone. A schema takes its functions and types with it.
 func (s *State) trackDroppedObject(key string) {
-	kind, schema, _ := SplitObjectKey(key)
-	for _, known := range mapKeys(s.access) {
-		if _, name, _ := SplitObjectKey(known); kind == "schema" && strings.HasPrefix(name, schema+".") {
-			s.moveToFormerAccess(known)
+	if kind, schema, _ := SplitObjectKey(key); kind == "schema" {
+		for _, known := range mapKeys(s.access.current) {
+			if _, name, _ := SplitObjectKey(known); strings.HasPrefix(name, schema+".") {
+				s.moveToFormerAccess(known)
+			}
 		}
 	}
 	s.moveToFormerAccess(key)
@@ -138,9 +137,9 @@ func (s *State) trackDroppedObject(key string) {
 func (s *State) trackRenamedObject(oldKey, newName string) {
 	kind, name, arguments := SplitObjectKey(oldKey)
 	newKey := kind + " " + name[:strings.LastIndexByte(name, '.')+1] + newName + arguments
-	access := s.access[oldKey]
+	access := s.access.get(oldKey)
 	s.trackDroppedObject(oldKey)
 	s.enumLabels[newKey], s.enumLabels[oldKey] = s.enumLabels[oldKey], ""
-	s.access[newKey] = access
+	s.access.set(newKey, access)
 	s.recreated[newKey] = s.index
 }

@@ -11,18 +11,6 @@ import (
 	"github.com/dbbot/dbbot/ops/sqltree"
 )
 
-// updateTable changes the facts about a table, if it exists.
-func (s *State) updateTable(key string, change func(*Table)) {
-	updateEntry(s.Tables, key, change)
-}
-
-func updateEntry[T any](entries map[string]T, key string, change func(*T)) {
-	if entry, found := entries[key]; found {
-		change(&entry)
-		entries[key] = entry
-	}
-}
-
 // trackDomain records a new domain, or new constraints of an existing one. baseType is nil for an existing domain.
 func (s *State) trackDomain(name []*pg.Node, baseType *pg.TypeName, constraints ...*pg.Node) {
 	if s.Domains == nil {
@@ -68,30 +56,34 @@ func (s *State) trackRename(r *pg.RenameStmt) {
 
 // moveRelation records a relation's new name or schema, also in the facts about other tables.
 func (s *State) moveRelation(oldKey, newKey string) {
-	access, isCreated := s.access[oldKey], s.created[oldKey]
+	access, isCreated := s.access.get(oldKey), s.created[oldKey]
 	s.moveToFormerAccess(oldKey)
 	delete(s.created, oldKey)
-	s.access[newKey] = access
+	s.access.set(newKey, access)
 	s.created[newKey] = isCreated
 	s.recreated[newKey] = s.index
 	s.rowsChanged[oldKey] = true
 	s.rowsChanged[newKey] = true
 	if t, known := s.Tables[oldKey]; known {
-		delete(s.Tables, oldKey)
-		s.Tables[newKey] = t
+		s.deleteTable(oldKey)
+		s.setTable(newKey, t)
 	}
-	for key, t := range s.Tables {
-		t.Partitions = replaceEqual(t.Partitions, oldKey, newKey)
-		t.Constraints = slices.Clone(t.Constraints)
-		if t.Parent == oldKey {
-			t.Parent = newKey
+	for _, key := range s.tablesThatMayMention(oldKey) {
+		s.updateTable(key, func(t *Table) { t.replaceRelation(oldKey, newKey) })
+	}
+}
+
+func (t *Table) replaceRelation(oldKey, newKey string) {
+	t.Partitions = replaceEqual(t.Partitions, oldKey, newKey)
+	if t.Parent == oldKey {
+		t.Parent = newKey
+	}
+
+	t.Constraints = slices.Clone(t.Constraints)
+	for i := range t.Constraints {
+		if t.Constraints[i].ReferencedTable == oldKey {
+			t.Constraints[i].ReferencedTable = newKey
 		}
-		for i := range t.Constraints {
-			if t.Constraints[i].ReferencedTable == oldKey {
-				t.Constraints[i].ReferencedTable = newKey
-			}
-		}
-		s.Tables[key] = t
 	}
 }
 
@@ -131,13 +123,14 @@ func (s *State) trackDrop(d *pg.DropStmt, o *pg.Node) {
 func (s *State) forgetRelation(key string) {
 	s.moveToFormerAccess(key)
 	for _, part := range s.Tables[key].Partitions {
-		delete(s.Tables, part)
+		s.deleteTable(part)
 	}
-	delete(s.Tables, key)
+	s.deleteTable(key)
 	delete(s.created, key)
-	for other, t := range s.Tables {
-		t.Partitions = cloneWithout(t.Partitions, func(k string) bool { return k == key })
-		t.Constraints = cloneWithout(t.Constraints, func(c Constraint) bool { return c.ReferencedTable == key })
-		s.Tables[other] = t
+	for _, other := range s.tablesThatMayMention(key) {
+		s.updateTable(other, func(t *Table) {
+			t.Partitions = cloneWithout(t.Partitions, func(k string) bool { return k == key })
+			t.Constraints = cloneWithout(t.Constraints, func(c Constraint) bool { return c.ReferencedTable == key })
+		})
 	}
 }

@@ -41,7 +41,7 @@ var policyCommands = map[string]string{"SELECT": "r", "INSERT": "a", "UPDATE": "
 // RowAccess returns which rows a role can access with one of RowPrivileges. The role needs the privilege, the schema, and a policy if
 // the table has row security.
 func (s *State) RowAccess(key, role, privilege string) RowAccess {
-	a, known := s.access[key]
+	a, known := s.access.find(key)
 	hasPrivilege := s.ownsObject(role, a) || slices.ContainsFunc(slices.Concat(a.Grants, a.ImplicitGrants), func(g Grant) bool {
 		return g.Right == privilege && s.HasRole(role, g.Role)
 	})
@@ -57,7 +57,7 @@ func (s *State) ownsObject(role string, a Access) bool {
 
 func (s *State) canUseSchemaOf(key, role string) bool {
 	schema, _ := SplitKey(key)
-	a, known := s.access["schema "+schema]
+	a, known := s.access.find("schema " + schema)
 	return !known || s.HasRight(role, "USAGE", a)
 }
 
@@ -151,13 +151,13 @@ func withoutCast(n *pg.Node) *pg.Node {
 // HidesRows reports whether row security may hide rows from the session's role, for any of the privileges.
 func (s *State) HidesRows(key string, privileges ...string) bool {
 	return slices.ContainsFunc(privileges, func(privilege string) bool {
-		return s.accessByPolicies(s.access[key], s.session.role, privilege).Level != AllRows
+		return s.accessByPolicies(s.access.get(key), s.session.role, privilege).Level != AllRows
 	})
 }
 
 // RolesWithAccess returns the owner and the roles that have privileges on a relation, without superusers. PUBLIC is the empty role.
 func (s *State) RolesWithAccess(key string) (roles []string) {
-	a := s.access[key]
+	a := s.access.get(key)
 	candidates := ops.Map(a.Grants, func(g Grant) string { return g.Role })
 	if a.Owner != "" {
 		candidates = append(candidates, a.Owner)
@@ -212,7 +212,7 @@ func changesAccess(command *pg.Node) bool {
 }
 
 func (s *State) relationsWithPrefix(prefix string) (keys []string) {
-	for key := range s.access {
+	for key := range s.access.current {
 		if kind, _, _ := SplitObjectKey(key); kind == "" && strings.HasPrefix(key, prefix) {
 			keys = append(keys, key)
 		}

@@ -16,9 +16,9 @@ import (
 // State is a database after some statements of a plan. Its facts are those of the database at that moment.
 type State struct {
 	Facts
-	tablesBefore  map[string]Table  // the tables before the plan
-	created       map[string]bool   // relations, functions, types and schemas that the plan creates
-	access        map[string]Access // owners and grants of relations, functions, types and schemas
+	changedTables map[string]tableVersion // the tables that the plan changed, as they were before it
+	created       map[string]bool         // relations, functions, types and schemas that the plan creates
+	access        accessMap
 	formerAccess  map[string]Access // the access before the plan dropped, moved or replaced an object
 	recreated     map[string]int    // see RecreatedObjects
 	rowsChanged   map[string]bool   // tables whose rows the plan may have changed
@@ -41,21 +41,33 @@ func NewState(f Facts) *State {
 	if f.SearchPathSetting != "" {
 		initialSearchPath = ParseIdentifiers(f.SearchPathSetting)
 	}
-	tablesBefore := f.Tables
 	f.SearchPath, f.Schemas = slices.Clone(f.SearchPath), slices.Clone(f.Schemas)
 	f.Tables, f.Domains, f.Members = maps.Clone(f.Tables), maps.Clone(f.Domains), maps.Clone(f.Members)
 	if f.Members == nil {
 		f.Members = map[string][]string{}
 	}
-	access := map[string]Access{}
-	maps.Copy(access, f.Objects)
+	f.mentionedBy = map[string]map[string]bool{}
+
+	s := &State{Facts: f, access: newAccessMap(), enumLabels: map[string]string{}, initialSearchPath: initialSearchPath}
+	for key, a := range f.Objects {
+		s.access.set(key, a)
+	}
 	for key, t := range f.Tables {
-		access[key] = t.Access
+		s.access.set(key, t.Access)
+		s.recordMentions(key, t)
 	}
-	return &State{
-		Facts: f, tablesBefore: tablesBefore, created: map[string]bool{}, access: access, formerAccess: map[string]Access{},
-		rowsChanged: map[string]bool{}, alteredNames: map[string]bool{}, newNames: map[string]bool{}, enumLabels: map[string]string{}, initialSearchPath: initialSearchPath,
-	}
+	s.forgetPlan()
+	return s
+}
+
+// forgetPlan empties the records of what the plan has changed.
+func (s *State) forgetPlan() {
+	s.changedTables = map[string]tableVersion{}
+	s.access.replaced = map[string][]replacedAccess{}
+	s.formerAccess = map[string]Access{}
+	s.created, s.newNames = map[string]bool{}, map[string]bool{}
+	s.rowsChanged, s.alteredNames = map[string]bool{}, map[string]bool{}
+	s.addsExtension, s.runsCode = false, false
 }
 
 // ResetSessionForFile starts a new session, as dbbot does for each file.
@@ -78,11 +90,6 @@ func (s *State) IsCreated(key string) bool { return s.created[key] }
 // ExistedBeforePlan reports whether a table existed before the plan, so that others use it and it may have rows. Without facts, the
 // answer is yes.
 func (s *State) ExistedBeforePlan(key string) bool { return !s.created[key] && !s.IsNewRelation(key) }
-
-func (s *State) TableBeforePlan(key string) (t Table, existed bool) {
-	t, existed = s.tablesBefore[key]
-	return t, existed
-}
 
 // MayHaveCreated reports whether the plan may have created an object with this name, in any schema.
 func (s *State) MayHaveCreated(name string) bool {

@@ -3,8 +3,8 @@ package schema
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	pg "github.com/pganalyze/pg_query_go/v6"
@@ -204,11 +204,19 @@ func (f Facts) TableWithPartitions(key string) Table {
 	return t
 }
 
+// tablesThatMayMention returns at least the tables that have the relation as an index, partition, parent or referenced table.
+func (f Facts) tablesThatMayMention(key string) []string {
+	if f.mentionedBy == nil {
+		return slices.Collect(maps.Keys(f.Tables))
+	}
+	return slices.Collect(maps.Keys(f.mentionedBy[key]))
+}
+
 // TableOfIndex returns the key of the table to which an index belongs, or "" if it is unknown.
 func (f Facts) TableOfIndex(index string) string {
-	for key, t := range f.Tables {
-		schema, _, _ := strings.Cut(key, ".")
-		for _, i := range t.Indexes {
+	for _, key := range f.tablesThatMayMention(index) {
+		schema, _ := SplitKey(key)
+		for _, i := range f.Tables[key].Indexes {
 			if RelationKey(schema, i.Name) == index {
 				return key
 			}
@@ -224,8 +232,8 @@ func (f Facts) IsPartition(parent, key string) bool {
 
 func (f Facts) ReferencingTables(key string) (tables []string) {
 	refersToKey := func(c Constraint) bool { return c.ReferencedTable == key }
-	for other, t := range f.Tables {
-		if slices.ContainsFunc(t.Constraints, refersToKey) {
+	for _, other := range f.tablesThatMayMention(key) {
+		if slices.ContainsFunc(f.Tables[other].Constraints, refersToKey) {
 			tables = append(tables, other)
 		}
 	}
