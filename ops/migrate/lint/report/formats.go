@@ -9,6 +9,7 @@ import (
 	"io"
 	"net/url"
 	"strings"
+	"unicode"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/lint"
@@ -41,6 +42,20 @@ func (f Finding) formatMessage() string {
 		text += "\nSafer:\n" + f.Safe
 	}
 	return text
+}
+
+// escapeControlCharacters escapes characters that control a terminal or the direction of text, except line ends and tabs.
+// Other invisible characters stay, since people copy the SQL.
+func escapeControlCharacters(text string) string {
+	var b strings.Builder
+	for _, r := range strings.ReplaceAll(text, "\r\n", "\n") {
+		if r != '\n' && r != '\t' && unicode.In(r, unicode.Cc, unicode.Bidi_Control, unicode.Zl, unicode.Zp) {
+			fmt.Fprintf(&b, `\u%04x`, r)
+		} else {
+			b.WriteRune(r)
+		}
+	}
+	return b.String()
 }
 
 // Print prints the report. If the report is a JSON document, the summary goes to errorOutput.
@@ -87,12 +102,12 @@ func (r Report) formatSummary() string {
 func (r Report) formatText() string {
 	var b strings.Builder
 	for _, f := range r.Findings {
-		location := f.File
+		location := escapeControlCharacters(f.File)
 		if f.Line > 0 {
 			location += fmt.Sprintf(":%d", f.Line)
 		}
 		fmt.Fprintf(&b, "%s\n", strings.TrimSpace(fmt.Sprintf("%s %s (%s)", location, f.Severity, f.Rule)))
-		fmt.Fprintf(&b, "    %s\n\n", strings.ReplaceAll(f.formatMessage(), "\n", "\n    "))
+		fmt.Fprintf(&b, "    %s\n\n", strings.ReplaceAll(escapeControlCharacters(f.formatMessage()), "\n", "\n    "))
 	}
 	return b.String()
 }
@@ -109,7 +124,8 @@ func (r Report) formatGitHub() string {
 		if f.File != "" {
 			location = fmt.Sprintf("file=%s,line=%d,", property.Replace(f.File), max(1, f.Line))
 		}
-		fmt.Fprintf(&b, "::%s %stitle=%s::%s\n", command, location, property.Replace(f.Rule), text.Replace(f.formatMessage()))
+		message := text.Replace(escapeControlCharacters(f.formatMessage()))
+		fmt.Fprintf(&b, "::%s %stitle=%s::%s\n", command, location, property.Replace(f.Rule), message)
 	}
 	return b.String()
 }
@@ -117,11 +133,15 @@ func (r Report) formatGitHub() string {
 type jsonObject map[string]any
 
 // formatGitLab formats the findings as a code quality report. GitLab shows only the first of several findings with the same
-// fingerprint.
+// fingerprint, and compares branches by fingerprints. So they contain no wording, which may change with a release.
 func (r Report) formatGitLab() []jsonObject {
 	issues := []jsonObject{}
+	occurrences := map[string]int{}
 	for _, f := range r.Findings {
-		sum := sha256.Sum256(fmt.Append(nil, f.Rule, "\n", f.File, "\n", f.Line, "\n", f.What))
+		identity := fmt.Sprintf("%q %q %d %q", f.Rule, f.File, f.Line, f.Table)
+		occurrences[identity]++
+		sum := sha256.Sum256(fmt.Appendf(nil, "%s %d", identity, occurrences[identity]))
+
 		issues = append(issues, jsonObject{
 			"description": f.formatMessage(), "check_name": f.Rule, "fingerprint": fmt.Sprintf("%x", sum[:16]),
 			"severity": map[lint.Severity]string{lint.Severe: "critical", lint.Warning: "major", lint.Note: "info"}[f.Severity],
