@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io/fs"
 	"path"
 	"slices"
@@ -80,15 +81,30 @@ func FindNewestInDrizzleJournal(text string) (newest Migration) {
 	return newest
 }
 
+// describeJournalError continues a sentence after the name of the journal.
+func describeJournalError(text []byte, err error) string {
+	inLine := func(bytesRead int64) string {
+		before := text[:max(bytesRead-1, 0)]
+		return fmt.Sprintf(" (line %d)", 1+bytes.Count(before, []byte("\n")))
+	}
+
+	if marker := bytes.Index(text, []byte("<<<<<<<")); marker >= 0 {
+		return "has an unresolved merge conflict" + inLine(int64(marker)+1)
+	}
+	if syntaxErr, ok := errors.AsType[*json.SyntaxError](err); ok {
+		return "is not valid JSON" + inLine(syntaxErr.Offset)
+	}
+	if typeErr, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		return "has a value of the wrong type" + inLine(typeErr.Offset)
+	}
+	return "is not valid JSON"
+}
+
 // readJournal reads the files that the journal lists, in its order. Drizzle reads only tag and when of each entry.
 func (drizzle) readJournal(r *folderReader, text []byte, entries []fs.DirEntry) error {
 	var journal drizzleJournalContent
 	if err := json.Unmarshal(text, &journal); err != nil {
-		reason := "is not valid JSON"
-		if bytes.Contains(text, []byte("<<<<<<<")) {
-			reason = "has an unresolved merge conflict"
-		}
-		r.addFault(drizzleJournal + " " + reason + ". drizzle-kit reads the list of migrations from it.")
+		r.addFault(drizzleJournal + " " + describeJournalError(text, err) + ". drizzle-kit reads the list of migrations from it.")
 		return nil
 	}
 	r.checkDrizzleDialect(journal.Dialect)

@@ -59,13 +59,14 @@ func lineAt(sql []byte, offset int) int {
 type parseError struct {
 	message string
 	offset  int // in bytes
+	start   int // offset of the text that the parser got
 }
 
 func (p *parseError) Error() string { return p.message }
 
 // newParseError converts the parser's error about a part of the text. start is the offset of the part.
 func newParseError(err error, part string, start int) error {
-	converted := &parseError{message: removeQuotedLiteral(err.Error()), offset: start + len(part)}
+	converted := &parseError{message: removeQuotedLiteral(err.Error()), offset: start + len(part), start: start}
 	if e, ok := errors.AsType[*parser.Error](err); ok && e.Cursorpos > 0 {
 		converted.offset = start + byteOffset(part, e.Cursorpos-1)
 	}
@@ -85,7 +86,13 @@ func explainParseError(text string, err error) (problem, refusalReason string) {
 	if strings.HasPrefix(text[e.offset:], `\`) {
 		return "", explainPsqlCommands(text, e.offset)
 	}
-	return fmt.Sprintf("%s (line %d)", e.message, lineAt([]byte(text), e.offset)), ""
+
+	problem = fmt.Sprintf("%s (line %d)", e.message, lineAt([]byte(text), e.offset))
+	if i := findInvisibleCharacter(text[e.start:], e.offset-e.start); i >= 0 {
+		r, _ := utf8.DecodeRuneInString(text[e.start+i:])
+		problem += fmt.Sprintf("; line %d has %s", lineAt([]byte(text), e.start+i), describeInvisibleCharacter(r))
+	}
+	return problem, ""
 }
 
 func byteOffset(text string, runes int) int {
