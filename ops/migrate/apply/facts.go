@@ -43,8 +43,9 @@ func (c *Conn) ReadPlanFacts(ctx context.Context, relationNames []string, steps 
 	facts, err := c.ReadFacts(ctx, relationNames)
 	if err == nil {
 		facts.EstimatedRows = c.EstimateChangedRows(ctx, lint.RowEstimateQueries(steps, facts))
-		facts.AnalyzedQueries = c.AnalyzeQueries(ctx, lint.QueriesToAnalyze(steps, facts))
-		facts.CountedRows = c.CountRows(ctx, lint.OffendingRowCountQueries(steps, facts))
+		queries := lint.ListFactQueries(steps, facts)
+		facts.AnalyzedQueries = c.AnalyzeQueries(ctx, queries.ToAnalyze)
+		facts.CountedRows = c.CountRows(ctx, queries.RowCounts)
 	}
 	return facts, err
 }

@@ -3,20 +3,8 @@ package lint
 import (
 	pg "github.com/pganalyze/pg_query_go/v6"
 
-	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/sqltree"
 )
-
-// QueriesToAnalyze returns queries that PostgreSQL can parse and analyze before the plan, without running them. It refuses a query for
-// the reason for which it would refuse the statement: a name that does not exist, or a value of the wrong type. Facts.AnalyzedQueries has
-// the results.
-func QueriesToAnalyze(steps []ParsedStep, f schema.Facts) []string {
-	check := newPlanCheck(steps, f)
-	for _, p := range steps {
-		check.checkFile(p)
-	}
-	return check.queriesToAnalyze
-}
 
 // findAnalysisError finds a statement that PostgreSQL refuses when it analyzes its names and types.
 func (j *judgedStatement) findAnalysisError() Finding {
@@ -105,7 +93,8 @@ func (j *judgedStatement) changedColumnQueries(c *pg.AlterTableCmd) []string {
 		return []string{castQuery(c.GetDef(), column.Type)}
 	case c.GetSubtype() == pg.AlterTableType_AT_AlterColumnType && c.GetDef().GetColumnDef().GetRawDefault() != nil:
 		d := c.GetDef().GetColumnDef()
-		return []string{castQuery(d.GetRawDefault(), sqltree.TypeSQL(d.GetTypeName())) + " FROM " + sqltree.RangeVarSQL(j.Node.GetAlterTableStmt().GetRelation())}
+		table := sqltree.RangeVarSQL(j.Node.GetAlterTableStmt().GetRelation())
+		return []string{castQuery(d.GetRawDefault(), sqltree.TypeSQL(d.GetTypeName())) + " FROM " + table}
 	case len(foreignKey.GetFkAttrs()) == 1:
 		column, isKnown = t.Column(sqltree.StringValues(foreignKey.GetFkAttrs())[0])
 		if isKnown {
@@ -130,5 +119,6 @@ func (j *judgedStatement) referenceQuery(foreignKey *pg.Constraint, typeName str
 	if !isKnown || len(columns) != 1 {
 		return nil
 	}
-	return []string{"SELECT FROM " + sqltree.RangeVarSQL(foreignKey.GetPktable()) + " WHERE " + sqltree.QuoteIdentifier(columns[0]) + " = CAST(NULL AS " + typeName + ")"}
+	table, column := sqltree.RangeVarSQL(foreignKey.GetPktable()), sqltree.QuoteIdentifier(columns[0])
+	return []string{"SELECT FROM " + table + " WHERE " + column + " = CAST(NULL AS " + typeName + ")"}
 }

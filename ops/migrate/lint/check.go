@@ -13,9 +13,9 @@ import (
 type planCheck struct {
 	schema           *schema.State
 	addedColumns     []string // names of columns that the steps add to any table, see rowEstimateQuery
-	countQueries     []string // see OffendingRowCountQueries
+	countQueries     []string // see FactQueries
 	rowRequirements  []RowRequirement
-	queriesToAnalyze []string              // see QueriesToAnalyze
+	queriesToAnalyze []string              // see FactQueries
 	rowChanges       map[string]rowChanges // by table
 	knownObjects     map[string]bool       // by catalogueRequirement.query: whether the object exists after the previous statements
 }
@@ -24,6 +24,24 @@ func newPlanCheck(steps []ParsedStep, f schema.Facts) *planCheck {
 	return &planCheck{
 		schema: schema.NewState(f), addedColumns: columnsAddedBy(steps), rowChanges: map[string]rowChanges{}, knownObjects: map[string]bool{},
 	}
+}
+
+// FactQueries are the queries whose results complete the facts about a plan.
+type FactQueries struct {
+	// ToAnalyze are for Facts.AnalyzedQueries. PostgreSQL analyzes them without running them, and refuses one for the reason
+	// for which it would refuse the statement: a name that does not exist, or a value of the wrong type.
+	ToAnalyze []string
+	// RowCounts are for Facts.CountedRows. They count the rows because of which PostgreSQL would refuse a statement.
+	RowCounts []string
+}
+
+// ListFactQueries returns the queries to send before the steps run.
+func ListFactQueries(steps []ParsedStep, f schema.Facts) FactQueries {
+	check := newPlanCheck(steps, f)
+	for _, step := range steps {
+		check.checkFile(step)
+	}
+	return FactQueries{ToAnalyze: check.queriesToAnalyze, RowCounts: check.countQueries}
 }
 
 type judgedStatement struct {

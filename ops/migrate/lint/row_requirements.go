@@ -11,7 +11,6 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
-	"github.com/dbbot/dbbot/ops/migrate/script"
 	"github.com/dbbot/dbbot/ops/sqltree"
 )
 
@@ -226,16 +225,6 @@ const (
 	CountTimedOut = -1
 )
 
-// OffendingRowCountQueries returns the queries that count, before the steps run, the rows because of which PostgreSQL would refuse them.
-// Facts.CountedRows has the results.
-func OffendingRowCountQueries(steps []ParsedStep, f schema.Facts) []string {
-	check := newPlanCheck(steps, f)
-	for _, p := range steps {
-		check.checkFile(p)
-	}
-	return check.countQueries
-}
-
 // ListRowRequirements returns the requirements of a step, also those whose queries dbbot would not run in a real database.
 func ListRowRequirements(step ParsedStep, f schema.Facts) []RowRequirement {
 	check := newPlanCheck([]ParsedStep{step}, f)
@@ -249,7 +238,11 @@ func checkOffendingRows(s *judgedStatement) {
 	s.checkDomainValues()
 	table := s.schema.KeyOfRelation(cmp.Or(s.Node.GetIndexStmt().GetRelation(), s.Node.GetAlterTableStmt().GetRelation()))
 	primaryKey := func(r *pg.RangeVar) []string { return s.schema.Tables[s.schema.KeyOfRelation(r)].PrimaryKey() }
-	requirements := RowRequirements(s.schema.AddSchemasToNames(s.convertValidateToAdd()), primaryKey)
+	var requirements []RowRequirement
+	if table != "" {
+		requirements = RowRequirements(s.schema.AddSchemasToNames(s.convertValidateToAdd()), primaryKey)
+	}
+
 	rowChangeRequirements := s.requirementsForRowChange()
 	for i := range rowChangeRequirements {
 		rowChangeRequirements[i].isOptional = true
@@ -273,7 +266,10 @@ func checkOffendingRows(s *judgedStatement) {
 // countRows returns the number of offending rows from the facts. If they lack it, countRows adds the query to those that dbbot runs.
 func (j *judgedStatement) countRows(r RowRequirement) (rows int64, isCounted bool) {
 	hasCounts := strings.Contains(r.OffendingRowsSQL, "count(*)")
-	total := script.Ternary(hasCounts, "coalesce(sum(count), 0)::bigint", "count(*)")
+	total := "count(*)"
+	if hasCounts {
+		total = "coalesce(sum(count), 0)::bigint"
+	}
 	countQuery := fmt.Sprintf("SELECT %s FROM (%s LIMIT %d) r", total, r.OffendingRowsSQL, maxCountedRows)
 	rows, isCounted = j.schema.CountedRows[countQuery]
 	if !isCounted && j.canCountRowsBeforePlan(r) {
@@ -302,7 +298,10 @@ func (j *judgedStatement) reportOffendingRowsOrQueueCount(r RowRequirement) {
 		f.Why = "PostgreSQL refuses the statement if there are any."
 		j.addRelevantFinding(f.withMessage("It took too long to count the conflicting rows of %s: %s.", displayName(f.Table), r.problem))
 	case rows > 0:
-		count := script.Ternary(rows >= maxCountedRows, "At least ", "") + ops.FormatCount(int(rows), "row")
+		count := ops.FormatCount(int(rows), "row")
+		if rows >= maxCountedRows {
+			count = "At least " + count
+		}
 		verb := ops.Plural(int(rows), "conflicts", "conflict")
 		j.addRelevantFinding(f.withMessage("%s of %s %s: %s.", count, displayName(f.Table), verb, r.problem))
 	}

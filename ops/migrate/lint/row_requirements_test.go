@@ -57,7 +57,7 @@ func TestQuestions(t *testing.T) {
 			steps = append(steps, parsed(file))
 		}
 		var asked []string
-		for _, q := range OffendingRowCountQueries(steps, facts) {
+		for _, q := range ListFactQueries(steps, facts).RowCounts {
 			asked = append(asked, strings.TrimSuffix(strings.TrimPrefix(q, "SELECT "), " LIMIT 1000) r"))
 		}
 		if got := strings.Join(asked, "; "); got != want {

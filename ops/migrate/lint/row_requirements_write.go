@@ -24,6 +24,10 @@ const (
 
 // requirementsForRowChange returns requirements of an INSERT, UPDATE or DELETE. An UPDATE or DELETE that joins other tables has none.
 func (j *judgedStatement) requirementsForRowChange() []RowRequirement {
+	if j.Node.GetInsertStmt() == nil && j.Node.GetUpdateStmt() == nil && j.Node.GetDeleteStmt() == nil {
+		return nil
+	}
+
 	n := j.schema.AddSchemasToNames(j.Node)
 	_, otherTables := searchCondition(n)
 	switch {
@@ -54,11 +58,13 @@ func (j *judgedStatement) uniqueKeyRequirementsForInsert(n *pg.InsertStmt) (requ
 		}
 		if insertsFromSelect(n) && !slices.ContainsFunc(i.Columns, func(c string) bool { return !slices.Contains(names, c) }) {
 			isEqual := ops.Map(ops.Map(i.Columns, sqltree.QuoteIdentifier), func(c string) string { return "n." + c + " = o." + c })
+			source := strings.TrimSuffix(sqltree.Deparse(n.GetSelectStmt()), ";")
+			query := fmt.Sprintf("SELECT * FROM %s o WHERE EXISTS (SELECT FROM (%s) n (%s) WHERE %s)",
+				sqltree.TableSQL(schema.SplitKey(key)), source, sqltree.QuoteIdentifiers(names), strings.Join(isEqual, " AND "))
 			requirements = append(requirements, RowRequirement{
-				OffendingRowsSQL: "SELECT * FROM " + sqltree.TableSQL(schema.SplitKey(key)) + " o WHERE EXISTS (SELECT FROM (" + strings.TrimSuffix(sqltree.Deparse(n.GetSelectStmt()), ";") +
-					") n (" + sqltree.QuoteIdentifiers(names) + ") WHERE " + strings.Join(isEqual, " AND ") + ")",
-				problem: "the INSERT has the same " + sqltree.QuoteIdentifiers(i.Columns),
-				Table:   key,
+				OffendingRowsSQL: query,
+				problem:          "the INSERT has the same " + sqltree.QuoteIdentifiers(i.Columns),
+				Table:            key,
 			})
 			continue
 		}
@@ -117,8 +123,9 @@ func (j *judgedStatement) referenceRequirementsForInsert() (requirements []RowRe
 			newRows = append(newRows, "("+strings.Join(values, ", ")+")")
 		}
 		if len(newRows) > 0 {
+			values := "(VALUES " + strings.Join(newRows, ", ") + ") r (" + sqltree.QuoteIdentifiers(con.Columns) + ")"
 			requirements = append(requirements, RowRequirement{
-				OffendingRowsSQL: "SELECT * FROM (VALUES " + strings.Join(newRows, ", ") + ") r (" + sqltree.QuoteIdentifiers(con.Columns) + ") WHERE " + isMissing,
+				OffendingRowsSQL: "SELECT * FROM " + values + " WHERE " + isMissing,
 				problem:          "they refer to rows of " + displayName(con.ReferencedTable) + " that do not exist",
 				Table:            key,
 			})
@@ -138,7 +145,9 @@ func missingReferenceCondition(con schema.Constraint) string {
 		name := "r." + sqltree.QuoteIdentifier(con.Columns[i])
 		isNotNull, isEqual = append(isNotNull, name+" IS NOT NULL"), append(isEqual, "o."+column+" = "+name)
 	}
-	return strings.Join(isNotNull, " AND ") + " AND NOT EXISTS (SELECT FROM " + sqltree.TableSQL(schema.SplitKey(con.ReferencedTable)) + " o WHERE " + strings.Join(isEqual, " AND ") + ")"
+	referenced := sqltree.TableSQL(schema.SplitKey(con.ReferencedTable))
+	referencedRow := "SELECT FROM " + referenced + " o WHERE " + strings.Join(isEqual, " AND ")
+	return strings.Join(isNotNull, " AND ") + " AND NOT EXISTS (" + referencedRow + ")"
 }
 
 // sameKeyCondition returns the condition for existing rows with the same key as the new row. It returns "" if the new row has
@@ -194,7 +203,9 @@ func (j *judgedStatement) constraintRequirementsForUpdate(n *pg.UpdateStmt) (req
 // uniqueRequirementsForUpdate finds keys that several rows have after the UPDATE, for example because it changes names to lower case.
 func (j *judgedStatement) uniqueRequirementsForUpdate(n *pg.UpdateStmt) (requirements []RowRequirement) {
 	key, written := j.schema.KeyOfRelation(n.GetRelation()), targetColumns(n.GetTargetList())
-	updatedRows := rowsAfterStatementSQL(j.schema.Tables[key], &pg.Node{Node: &pg.Node_UpdateStmt{UpdateStmt: n}}, "SELECT * FROM "+sqltree.RangeVarSQL(n.GetRelation()))
+	update := &pg.Node{Node: &pg.Node_UpdateStmt{UpdateStmt: n}}
+	allRows := "SELECT * FROM " + sqltree.RangeVarSQL(n.GetRelation())
+	updatedRows := rowsAfterStatementSQL(j.schema.Tables[key], update, allRows)
 	for _, i := range j.schema.Tables[key].Indexes {
 		isWritten := slices.ContainsFunc(written, func(name string) bool { return slices.Contains(i.Columns, name) })
 		if !isWritten || !i.Unique || !i.Valid || i.Partial || slices.Contains(i.Columns, "") {

@@ -3,6 +3,7 @@ package lint
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	pg "github.com/pganalyze/pg_query_go/v6"
@@ -21,6 +22,10 @@ type rowChanges struct {
 
 // recordRowChanges records which rows the statement changes.
 func (j *judgedStatement) recordRowChanges() {
+	if !slices.ContainsFunc(j.locks, func(l Lock) bool { return l.Mode == RowExclusive }) {
+		return
+	}
+
 	n := j.schema.AddSchemasToNames(j.Node)
 	changed := j.schema.KeyOfRelation(cmp.Or(n.GetUpdateStmt().GetRelation(), n.GetDeleteStmt().GetRelation()))
 	for _, l := range j.locks {

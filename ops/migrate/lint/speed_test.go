@@ -39,3 +39,18 @@ func BenchmarkParseAndCheck(b *testing.B) {
 		Check([]ParsedStep{{Script: script.Parse(sql)}}, f)
 	}
 }
+
+// BenchmarkPlanOfHundredFiles runs the two checks that the preview of a plan needs.
+func BenchmarkPlanOfHundredFiles(b *testing.B) {
+	f := known()
+	var steps []ParsedStep
+	for i := range 100 {
+		sql := fmt.Sprintf("CREATE TABLE many_%d (id bigint PRIMARY KEY); ALTER TABLE big ADD COLUMN c_%[1]d int;", i)
+		steps = append(steps, parsed(sql))
+	}
+	b.ReportAllocs()
+	for b.Loop() {
+		ListFactQueries(steps, f)
+		Check(steps, f)
+	}
+}
