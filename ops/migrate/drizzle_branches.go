@@ -32,7 +32,8 @@ func (b BranchConflict) Advice(isRemovable func(name string) bool) string {
 	case 2:
 		return "drizzle-kit generate --fix-conflicts replaces both with a new migration."
 	case 1:
-		return "Delete the folder " + ops.PrintableName(removable[0]) + " and those that were generated after it on its branch. Then run drizzle-kit generate. " +
+		return "Delete the folder " + ops.PrintableName(removable[0]) +
+			" and those that were generated after it on its branch. Then run drizzle-kit generate. " +
 			"Do not use --fix-conflicts, which also deletes the other one."
 	}
 	return "Run drizzle-kit generate --fix-conflicts, which replaces both with a new migration. Then mark that one as applied with migrate resolve."

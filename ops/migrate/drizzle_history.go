@@ -2,6 +2,7 @@ package migrate
 
 import (
 	"encoding/json"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -63,7 +64,9 @@ func (d drizzle) compareFolderWithHistory(v *Status) {
 					"migrate resolve "+name+" applied adds the name.")
 			}
 			if version > newest && !isFormat1 {
-				v.Notes = append(v.Notes, "drizzle-kit will run "+ops.PrintableName(m.Name)+" again, because somebody has raised its time in "+drizzleJournal+".")
+				note := fmt.Sprintf("drizzle-kit will run %s again, because somebody has raised its time in %s.",
+					ops.PrintableName(m.Name), drizzleJournal)
+				v.Notes = append(v.Notes, note)
 			}
 			for n, row := range rows { // two runs at once can record a migration twice
 				isUsed[n] = isUsed[n] || n == i || row.Version == rows[i].Version && row.Checksum == rows[i].Checksum
@@ -189,7 +192,8 @@ func (drizzle) StartCheck(s HistoryStep) HistoryStatement {
 	if s.Down {
 		version, rows = s.From, OneRow
 	}
-	return HistoryStatement{SQL: "SELECT FROM " + s.Table + " t WHERE " + drizzleVersionSQL + " = $1 AND t.hash = $2", Args: []any{version, s.Migration.Up.Sum}, Rows: rows}
+	sql := "SELECT FROM " + s.Table + " t WHERE " + drizzleVersionSQL + " = $1 AND t.hash = $2"
+	return HistoryStatement{SQL: sql, Args: []any{version, s.Migration.Up.Sum}, Rows: rows}
 }
 
 func (d drizzle) UnfinishedRow(s HistoryStep) HistoryStatement { return d.StartCheck(s) }

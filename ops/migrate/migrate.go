@@ -1,6 +1,6 @@
 // Package migrate reads migration folders of golang-migrate, Prisma, Supabase and Drizzle, compares them with the migration history of a
-// database, and plans the steps of a request. It opens no connection: its callers pass the rows of the tools' own tables. It
-// may import ops, the package script and golang-migrate. Read load.go first, then tool.go.
+// database, and plans the steps of a request. It opens no connection: its callers pass the rows of the tools' own tables.
+// Read load.go first, then tool.go.
 package migrate
 
 import (

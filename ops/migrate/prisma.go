@@ -143,7 +143,8 @@ func (prisma) compareFolderWithHistory(v *Status) {
 	v.compareEachMigration(v.setVersionAndFailedFromPrismaRows(), "", MatchesSumIgnoringLineEndings)
 }
 
-// setVersionAndFailedFromPrismaRows returns the row that counts for each name. The row of a failed migration is dirty. setVersionAndFailedFromPrismaRows also sets Failed and CurrentVersion.
+// setVersionAndFailedFromPrismaRows sets Failed and CurrentVersion, and returns the row that counts for each name.
+// The row of a failed migration is dirty.
 func (s *Status) setVersionAndFailedFromPrismaRows() (rowsByName map[string]HistoryRow) {
 	rows := map[string]HistoryRow{}
 	for _, row := range s.history.Rows {

@@ -11,7 +11,6 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
-	"github.com/dbbot/dbbot/ops/migrate/script"
 )
 
 // Limits of the search for migration folders.
@@ -85,7 +84,10 @@ func FindFolders(dir string) (folders []Folder, _ error) {
 	case other.name == prisma8Tool:
 		return nil, &ops.Error{Message: prisma8Message}
 	case other.name == "" && r.schemaFile != "":
-		command := script.Ternary(path.Base(r.schemaFile) == "schema.prisma", "npx prisma migrate dev", "npx drizzle-kit generate")
+		command := "npx drizzle-kit generate"
+		if path.Base(r.schemaFile) == "schema.prisma" {
+			command = "npx prisma migrate dev"
+		}
 		return nil, &ops.Error{
 			Message: ops.PrintableName(dir) + " has " + ops.PrintableName(r.schemaFile) + " but no migrations.",
 			Hint:    "Create the first migration instead of pushing the schema: " + command,

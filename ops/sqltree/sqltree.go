@@ -1,5 +1,5 @@
-// Package sqltree reads the syntax trees of PostgreSQL's parser, and writes them as SQL. It knows no database. It may import only
-// ops/lazyregexp and pg_query. Read sqltree.go first.
+// Package sqltree reads the syntax trees of PostgreSQL's parser, and writes them as SQL. It knows no database.
+// Read sqltree.go first.
 package sqltree
 
 import (

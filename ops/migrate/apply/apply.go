@@ -1,7 +1,6 @@
-// Package apply runs migrations in a database. It keeps the migration history of golang-migrate, Prisma and Supabase
-// exactly as these tools do, and finds out afterwards what an interrupted run has really done. Read Conn.Run in this
-// file first, then transaction.go and nontransactional.go. The package may import ops, ops/postgres/connect,
-// ops/migrate and its parts, pgx and pg_query.
+// Package apply runs migrations in a database. It keeps the migration history of golang-migrate, Prisma, Supabase and
+// Drizzle exactly as these tools do, and finds out afterwards what an interrupted run has really done. Read Conn.Run in
+// this file first, then transaction.go and nontransactional.go.
 package apply
 
 import (

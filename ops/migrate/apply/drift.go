@@ -36,7 +36,9 @@ var errTooManyObjects = errors.New("the database has too many objects to keep a 
 // readObjectSums returns a checksum of each object of the database, without the history tables of dbbot and the tools.
 func (c *Conn) readObjectSums(ctx context.Context) (sums map[string]string, err error) {
 	own := []string{
-		"schema_migrations", "schema_migrations_pkey", "_prisma_migrations", "_prisma_migrations_pkey", "__drizzle_migrations", "__drizzle_migrations_pkey", "__drizzle_migrations_id_seq",
+		"schema_migrations", "schema_migrations_pkey",
+		"_prisma_migrations", "_prisma_migrations_pkey",
+		"__drizzle_migrations", "__drizzle_migrations_pkey", "__drizzle_migrations_id_seq",
 		olderStepsTable, olderStepsTable + "_pkey",
 		c.toolTable.table, c.toolTable.table + "_pkey",
 	}

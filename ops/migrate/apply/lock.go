@@ -40,7 +40,7 @@ func (c *Conn) Lock(ctx context.Context, reportWait func(string)) error {
 func (c *Conn) takeLocks(ctx context.Context, keys []int64, remainsSentence string, reportWait func(string)) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, c.migrationLockTimeout, errOtherMigrationRuns)
 	defer cancel()
-	for delay := minLockInterval; ; delay = min(2*delay, maxLockInterval) {
+	for retry := 0; ; retry++ {
 		isLocked, err := c.tryLock(ctx, keys)
 		if isLocked {
 			c.locked = true
@@ -54,7 +54,7 @@ func (c *Conn) takeLocks(ctx context.Context, keys []int64, remainsSentence stri
 			return err
 		}
 		reportWait("waiting for " + holder)
-		if !ops.Sleep(ctx, delay) {
+		if !ops.Sleep(ctx, ops.Backoff(minLockInterval, maxLockInterval, retry)) {
 			return c.lockError(ctx, holder, remainsSentence)
 		}
 	}

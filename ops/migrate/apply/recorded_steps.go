@@ -12,7 +12,6 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/script"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
@@ -26,7 +25,8 @@ func (c *Conn) queueStepRecord(b *pgx.Batch, stepIndex int, p PreparedStep) {
 	b.Queue("INSERT INTO "+c.recordTable.sql()+` (request, asked, step, name, sum, down, from_version, to_version,
 			statements, whole, done, mark, started`+aliasColumns+`)
 		VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, `+transactionIDSQL+`, clock_timestamp()`+aliasValues+`)`,
-		c.options.Request, c.options.RequestedAt, stepIndex, p.Step.Migration.Name, p.checksumOfFirstStatements(p.Step.AppliedStatements), p.Step.Down, p.Step.From, p.Step.To,
+		c.options.Request, c.options.RequestedAt, stepIndex, p.Step.Migration.Name,
+		p.checksumOfFirstStatements(p.Step.AppliedStatements), p.Step.Down, p.Step.From, p.Step.To,
 		p.progressUnits(), p.Script.ParseError != "", p.Step.AppliedStatements)
 }
 
@@ -176,7 +176,10 @@ func (c *Conn) recordedStepsSQL(t recordTables) string {
 			" WHERE history IS NULL OR history = "+ops.QuoteLiteral(c.toolTable.sql()))
 	}
 	if t.hasOlderTable {
-		newerColumns := script.Ternary(t.olderIsComplete, ", mark, objects", ", NULL::bigint AS mark, NULL::jsonb AS objects")
+		newerColumns := ", NULL::bigint AS mark, NULL::jsonb AS objects"
+		if t.olderIsComplete {
+			newerColumns = ", mark, objects"
+		}
 		queries = append(queries, "SELECT "+recordedStepColumns+newerColumns+" FROM "+tableName{c.toolTable.schema, olderStepsTable}.sql())
 	}
 	return "(" + strings.Join(queries, " UNION ALL ") + ")"
@@ -237,7 +240,10 @@ func (r *run) moveRecordedStepsToOwnSchema(ctx context.Context) error {
 	switch {
 	case r.existing.hasOlderTable && r.existing.isUsable:
 		r.recordTable = recordedStepsTable
-		newerColumns := script.Ternary(r.existing.olderIsComplete, "mark, objects", "NULL::bigint, NULL::jsonb")
+		newerColumns := "NULL::bigint, NULL::jsonb"
+		if r.existing.olderIsComplete {
+			newerColumns = "mark, objects"
+		}
 		sql = r.createRecordTableSQL(r.existing.recordTables) +
 			"INSERT INTO " + recordedStepsTable.sql() + " (" + recordedStepColumns + ", mark, objects, history) SELECT " + recordedStepColumns +
 			", " + newerColumns + ", " + ops.QuoteLiteral(r.toolTable.sql()) + " FROM " + older + " ON CONFLICT DO NOTHING;\n" +

@@ -1,7 +1,6 @@
 // Package git reads migration folders from a team's repository, at the head of a branch or at any commit. It runs git, but
 // checks nothing out, and its cache may be deleted at any time. Read cache.go first: it returns the newest known folder, and
-// asks GitHub who merged a commit. read.go queries the repository, and run.go runs git. The package may import ops,
-// ops/pgtools, ops/migrate and ops/platform/rest.
+// asks GitHub who merged a commit. read.go queries the repository, and run.go runs git.
 package git
 
 import (

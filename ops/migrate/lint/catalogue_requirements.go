@@ -51,8 +51,12 @@ func (j *judgedStatement) publicationRequirements(n *pg.AlterPublicationStmt) []
 		if use := uses[n.GetAction()]; use != "" && table != nil {
 			r := j.tablePartRequirement(use, table, "", "pg_publication_rel r JOIN pg_catalog.pg_publication p ON p.oid = r.prpubid WHERE p.pubname = "+
 				ops.QuoteLiteral(n.GetPubname())+" AND r.prrelid")
-			r.problem = fmt.Sprintf("%s %s in the publication %s.", displayName(j.schema.KeyOfRelation(table)),
-				script.Ternary(use == createsObject, "is already", "is not"), truncateName(n.GetPubname()))
+			state := "is not"
+			if use == createsObject {
+				state = "is already"
+			}
+			tableName := displayName(j.schema.KeyOfRelation(table))
+			r.problem = fmt.Sprintf("%s %s in the publication %s.", tableName, state, truncateName(n.GetPubname()))
 			requirements = append(requirements, r)
 		}
 	}
@@ -97,7 +101,8 @@ func (j *judgedStatement) functionRequirements(n *pg.CreateFunctionStmt) (requir
 	conditions := []string{"EXISTS (SELECT FROM pg_catalog.unnest(proargnames) WITH ORDINALITY a (name, n) " +
 		"WHERE name <> '' AND name IS DISTINCT FROM (ARRAY[" + strings.Join(names, ", ") + "]::text[])[n])"}
 	if n.GetReturnType() != nil {
-		conditions = append(conditions, "prorettype <> pg_catalog.to_regtype("+ops.QuoteLiteral(strings.TrimPrefix(sqltree.TypeSQL(n.GetReturnType()), "SETOF "))+")")
+		returnType := strings.TrimPrefix(sqltree.TypeSQL(n.GetReturnType()), "SETOF ")
+		conditions = append(conditions, "prorettype <> pg_catalog.to_regtype("+ops.QuoteLiteral(returnType)+")")
 	}
 	_, name, _ := schema.SplitObjectKey(key)
 	return append(requirements, catalogueRequirement{

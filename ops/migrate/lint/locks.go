@@ -26,7 +26,10 @@ func ExpectedLocks(s script.Statement, f schema.Facts) []Lock {
 	case *pg.Node_CreateStmt:
 		l.addCreateTableLocks(n.CreateStmt)
 	case *pg.Node_IndexStmt:
-		mode := script.Ternary(n.IndexStmt.GetConcurrent(), ShareUpdateExclusive, Share)
+		mode := Share
+		if n.IndexStmt.GetConcurrent() {
+			mode = ShareUpdateExclusive
+		}
 		l.addLockWithPartitions(mode, f.KeyOfRelation(n.IndexStmt.GetRelation()), rowWork{scans: !f.SkipsExistingIndex(n.IndexStmt)})
 	case *pg.Node_ReindexStmt:
 		l.addReindexLocks(n.ReindexStmt)
@@ -61,14 +64,20 @@ func ExpectedLocks(s script.Statement, f schema.Facts) []Lock {
 		l.addLockWithPartitions(AccessExclusive, f.KeyOfRelation(n.ClusterStmt.GetRelation()), rowWork{rewrites: true, scans: true})
 	case *pg.Node_VacuumStmt:
 		isFull := n.VacuumStmt.GetIsVacuumcmd() && script.IsOptionOn(n.VacuumStmt.GetOptions(), "full", script.OffByDefault)
-		mode := script.Ternary(isFull, AccessExclusive, ShareUpdateExclusive)
+		mode := ShareUpdateExclusive
+		if isFull {
+			mode = AccessExclusive
+		}
 		for _, r := range n.VacuumStmt.GetRels() {
 			key := f.KeyOfRelation(r.GetVacuumRelation().GetRelation())
 			l.addLockWithPartitions(mode, key, rowWork{rewrites: isFull, scans: isFull})
 		}
 	case *pg.Node_RefreshMatViewStmt:
 		isConcurrent := n.RefreshMatViewStmt.GetConcurrent()
-		mode := script.Ternary(isConcurrent, Exclusive, AccessExclusive)
+		mode := AccessExclusive
+		if isConcurrent {
+			mode = Exclusive
+		}
 		lock := l.addLock(mode, f.KeyOfRelation(n.RefreshMatViewStmt.GetRelation()))
 		lock.Rewrite = !isConcurrent
 		lock.Scan = true
@@ -144,7 +153,10 @@ func (l *lockCollector) addDropLocks(s *pg.DropStmt) {
 		case pg.ObjectType_OBJECT_SEQUENCE:
 			l.addIndexOrSequenceLock(AccessExclusive, key)
 		case pg.ObjectType_OBJECT_INDEX:
-			mode := script.Ternary(s.GetConcurrent(), ShareUpdateExclusive, AccessExclusive)
+			mode := AccessExclusive
+			if s.GetConcurrent() {
+				mode = ShareUpdateExclusive
+			}
 			l.addLockWithPartitions(mode, l.facts.TableOfIndex(key), rowWork{})
 			l.addIndexOrSequenceLock(mode, key)
 		case pg.ObjectType_OBJECT_VIEW, pg.ObjectType_OBJECT_MATVIEW,
@@ -191,7 +203,10 @@ func (l *lockCollector) addRenameLocks(s *pg.RenameStmt) {
 func (l *lockCollector) addReindexLocks(s *pg.ReindexStmt) {
 	isConcurrent := script.IsOptionOn(s.GetParams(), "concurrently", script.OffByDefault)
 	key := l.facts.KeyOfRelation(s.GetRelation())
-	mode := script.Ternary(isConcurrent, ShareUpdateExclusive, Share)
+	mode := Share
+	if isConcurrent {
+		mode = ShareUpdateExclusive
+	}
 	switch s.GetKind() {
 	case pg.ReindexObjectType_REINDEX_OBJECT_TABLE:
 		l.addLockWithPartitions(mode, key, rowWork{scans: true})
@@ -200,7 +215,11 @@ func (l *lockCollector) addReindexLocks(s *pg.ReindexStmt) {
 		}
 	case pg.ReindexObjectType_REINDEX_OBJECT_INDEX:
 		l.addLock(mode, l.facts.TableOfIndex(key)).Scan = true
-		l.addIndexOrSequenceLock(script.Ternary(isConcurrent, mode, AccessExclusive), key).Rewrite = true
+		indexMode := AccessExclusive
+		if isConcurrent {
+			indexMode = mode
+		}
+		l.addIndexOrSequenceLock(indexMode, key).Rewrite = true
 	}
 }
 

@@ -21,7 +21,10 @@ func (l *lockCollector) addAlterTableLocks(n *pg.Node) {
 			l.addAttachPartitionLocks(key, c)
 		case pg.AlterTableType_AT_DetachPartition, pg.AlterTableType_AT_DetachPartitionFinalize:
 			l.addLock(mode, key)
-			partitionMode := script.Ternary(mode == ShareUpdateExclusive, AccessExclusive, mode) // CONCURRENTLY takes it at the end
+			partitionMode := mode
+			if mode == ShareUpdateExclusive {
+				partitionMode = AccessExclusive // CONCURRENTLY takes it at the end
+			}
 			l.addLock(partitionMode, l.facts.KeyOfRelation(c.GetDef().GetPartitionCmd().GetName()))
 			l.addReferencedTableLocks(ShareRowExclusive, key)
 		case pg.AlterTableType_AT_AddInherit, pg.AlterTableType_AT_DropInherit:

@@ -69,9 +69,10 @@ func (j *judgedStatement) sequenceRequirements() []RowRequirement {
 			if !restarted.belongsTo(key, c) {
 				continue
 			}
-			column := sqltree.QuoteIdentifier(c.Name)
+			table, column := sqltree.TableSQL(schema.SplitKey(key)), sqltree.QuoteIdentifier(c.Name)
+			query := fmt.Sprintf("SELECT %s FROM %s WHERE %s >= (%s)", column, table, column, restarted.nextValueSQL)
 			return []RowRequirement{{
-				OffendingRowsSQL: fmt.Sprintf("SELECT %s FROM %s WHERE %s >= (%s)", column, sqltree.TableSQL(schema.SplitKey(key)), column, restarted.nextValueSQL),
+				OffendingRowsSQL: query,
 				problem:          "the sequence will return their " + truncateName(c.Name) + " again, so that the next INSERT fails",
 				Table:            key,
 			}}
@@ -123,7 +124,10 @@ func (j *judgedStatement) findRestartedSequence() (r restartedSequence) {
 	r.sequence = relation
 	value := strings.TrimSuffix(sqltree.SelectSQL(call.GetArgs()[1], query.GetFromClause(), query.GetWhereClause()), ";")
 	isNextValue := len(call.GetArgs()) == 3 && !call.GetArgs()[2].GetAConst().GetBoolval().GetBoolval()
-	r.nextValueSQL = "(" + value + ")" + script.Ternary(isNextValue, "", " + 1")
+	r.nextValueSQL = "(" + value + ")"
+	if !isNextValue {
+		r.nextValueSQL += " + 1"
+	}
 	return r
 }
 

@@ -1,7 +1,6 @@
 // Package lint checks migrations before they run. It predicts the locks of each statement, and finds dangerous or slow
 // statements and lost data. It opens no connection: its callers pass the facts about the database, and package schema tracks
-// how the statements change them. It may import ops, ops/sqltree, ops/migrate and its packages schema and script, and
-// pg_query. Read rules.go first, which lists the rules, and then check.go.
+// how the statements change them. Read rules.go first, which lists the rules, and then check.go.
 package lint
 
 import (

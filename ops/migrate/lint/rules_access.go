@@ -83,12 +83,20 @@ func checkChangedAccess(s *judgedStatement) {
 		if after.Level == before.Level { // both only show what policies allow
 			c.isLoss = len(after.Policies) < len(before.Policies)
 		}
-		verbs[c] = append(verbs[c], script.Ternary(a.privilege == "SELECT", "read", "write"))
+		verb := "write"
+		if a.privilege == "SELECT" {
+			verb = "read"
+		}
+		verbs[c] = append(verbs[c], verb)
 	}
 	for c, verbsOfRole := range verbs {
 		role := c.roles
 		slices.Sort(verbsOfRole)
-		c.verbs = strings.Join(slices.Compact(verbsOfRole), script.Ternary(c.isLoss, " or ", " and "))
+		conjunction := " and "
+		if c.isLoss {
+			conjunction = " or "
+		}
+		c.verbs = strings.Join(slices.Compact(verbsOfRole), conjunction)
 		c.roles = ""
 		roles[c] = append(roles[c], role)
 	}
@@ -129,7 +137,10 @@ func (j *judgedStatement) addAccessFinding(c accessChange, roles, tables []strin
 	case c.isLoss && c.level == schema.NoRows:
 		f = f.withMessage("%s can no longer %s any rows of %s.", c.roles, c.verbs, table)
 		isCertain := isSideEffect && !arePublic && c.roles != schema.OtherRoles
-		f.Severity = script.Ternary(isCertain, Severe, Warning)
+		f.Severity = Warning
+		if isCertain {
+			f.Severity = Severe
+		}
 		f.Why = "Code that connects with these roles fails."
 		if j.schema.AccessTo(tables[0]).HasRowSecurity && tag != "REVOKE" {
 			f.Why = "No policy allows it. Queries find no rows, and report no error."
@@ -137,7 +148,10 @@ func (j *judgedStatement) addAccessFinding(c accessChange, roles, tables []strin
 		}
 	case c.isLoss:
 		f = f.withMessage("%s can only %s the rows of %s that a policy allows.", c.roles, strings.ReplaceAll(c.verbs, " or ", " and "), table)
-		f.Severity = script.Ternary(arePublic && tag != "DROP POLICY", Note, Warning)
+		f.Severity = Warning
+		if arePublic && tag != "DROP POLICY" {
+			f.Severity = Note
+		}
 		f.Why = "Queries do not find the other rows, and report no error."
 	case c.level == schema.AllRows:
 		f = f.withMessage("%s can now %s all rows of %s.", c.roles, c.verbs, table)
@@ -171,7 +185,10 @@ func publicKeyWarning(roles []string) string {
 // formatRoleList lists roles for a sentence, for example "anon and web".
 func formatRoleList(roles []string) string {
 	names := ops.Map(slices.Sorted(slices.Values(roles)), func(role string) string {
-		return script.Ternary(role == "", "Every role", truncateName(role))
+		if role == "" {
+			return "Every role"
+		}
+		return truncateName(role)
 	})
 	names = slices.Compact(names)
 	const maxNames = 4
@@ -216,8 +233,10 @@ func (j *judgedStatement) findExposedRelation(key string, n *pg.Node) Finding {
 		}
 		f := j.findExposedSource(key, n, "%s can read rows of %s through the view %s.")
 		f.Why = "The view reads with its owner's rights, so row security does not apply."
-		f.SaferSQL = script.Ternary(j.schema.Version == 0 || j.schema.Version >= 15,
-			"ALTER VIEW "+relationSQL(key)+" SET (security_invoker = true);", "REVOKE SELECT ON "+relationSQL(key)+" FROM anon, authenticated;")
+		f.SaferSQL = "ALTER VIEW " + relationSQL(key) + " SET (security_invoker = true);"
+		if j.schema.Version != 0 && j.schema.Version < 15 {
+			f.SaferSQL = "REVOKE SELECT ON " + relationSQL(key) + " FROM anon, authenticated;"
+		}
 		return f
 	}
 	if f := j.findExposedCopy(key, n); f.Message != "" && n.GetCreateStmt() == nil { // a new empty table only refers to others
@@ -267,7 +286,11 @@ func (j *judgedStatement) findExposedCopy(key string, n *pg.Node) Finding {
 // table and the relation.
 func (j *judgedStatement) findExposedSource(key string, n *pg.Node, format string) Finding {
 	for _, name := range schema.NamesInStatements(n) {
-		source := j.schema.KeyOfNameParts([]string{name.Schema, name.Name}[script.Ternary(name.Schema == "", 1, 0):])
+		parts := []string{name.Schema, name.Name}
+		if name.Schema == "" {
+			parts = parts[1:]
+		}
+		source := j.schema.KeyOfNameParts(parts)
 		if strings.HasPrefix(source, "auth.") { // Supabase's own tables, which no migration creates
 			j.schema.AssumeRelations(n, []string{source})
 		}
@@ -307,10 +330,15 @@ func (j *judgedStatement) findExposedFunction(n *pg.Node) Finding {
 	if len(roles) == 0 {
 		return Finding{}
 	}
+
+	severity, grantees := Note, "PUBLIC"
+	if j.schema.ExposesNewTables {
+		severity, grantees = Warning, "PUBLIC, anon, authenticated"
+	}
 	f := Finding{
-		Severity: script.Ternary(j.schema.ExposesNewTables, Warning, Note),
+		Severity: severity,
 		Why:      "It runs with its owner's rights, so row security does not apply.",
-		SaferSQL: "REVOKE EXECUTE ON " + objectSQL(key) + " FROM PUBLIC" + script.Ternary(j.schema.ExposesNewTables, ", anon, authenticated;", ";"),
+		SaferSQL: "REVOKE EXECUTE ON " + objectSQL(key) + " FROM " + grantees + ";",
 	}
 	return f.withMessage("%s can call %s.", formatRoleList(roles[:1]), displayObject(key))
 }

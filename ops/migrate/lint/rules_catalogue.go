@@ -10,7 +10,6 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
-	"github.com/dbbot/dbbot/ops/migrate/script"
 	"github.com/dbbot/dbbot/ops/sqltree"
 )
 
@@ -49,7 +48,11 @@ func (j *judgedStatement) findCatalogueConflict() (f Finding) {
 		}
 		mustExist := r.use != createsObject
 		if isKnown && exists != mustExist && f.Message == "" {
-			message := cmp.Or(r.problem, r.description+script.Ternary(exists, " already exists.", " does not exist."))
+			state := " does not exist."
+			if exists {
+				state = " already exists."
+			}
+			message := cmp.Or(r.problem, r.description+state)
 			f = Finding{Message: message, SaferSQL: r.saferSQL, alreadyExists: exists}
 		}
 		j.plan.knownObjects[r.query] = r.use != dropsObject
@@ -88,7 +91,9 @@ func (j *judgedStatement) catalogueRequirements() (requirements []catalogueRequi
 		r.name = ""
 		requirements = append(requirements, r)
 	case *pg.Node_CreatePublicationStmt:
-		requirements = append(requirements, namedRequirement(createsObject, "The publication", "pg_publication WHERE pubname", n.CreatePublicationStmt.GetPubname()))
+		name := n.CreatePublicationStmt.GetPubname()
+		r := namedRequirement(createsObject, "The publication", "pg_publication WHERE pubname", name)
+		requirements = append(requirements, r)
 	case *pg.Node_AlterPublicationStmt:
 		requirements = j.publicationRequirements(n.AlterPublicationStmt)
 	case *pg.Node_CreateSeqStmt:
@@ -223,14 +228,16 @@ func checkNewEnumValue(s *judgedStatement) {
 			text := sqltree.StringConstant(n)
 			if typeName := s.transaction.newEnumValues[text]; typeName != "" && s.markReportedIfNew("enum-value-used", text) {
 				f := Finding{Severity: Warning, SaferSQL: saferSQL}
-				s.addRelevantFinding(f.withMessage("The file that adds the value %s to the enum %s may also use it.", truncateName(text), truncateName(typeName)))
+				s.addRelevantFinding(f.withMessage("The file that adds the value %s to the enum %s may also use it.",
+					truncateName(text), truncateName(typeName)))
 			}
 		})
 		return
 	}
 	for _, use := range s.findTypedConstants() {
 		if typeName, isNew := s.transaction.newEnumValues[use.value]; isNew && typeName == use.typeName {
-			f := Finding{SaferSQL: saferSQL}.withMessage("The file that adds the value %s to the enum %s also uses it.", truncateName(use.value), truncateName(typeName))
+			f := Finding{SaferSQL: saferSQL}.withMessage("The file that adds the value %s to the enum %s also uses it.",
+				truncateName(use.value), truncateName(typeName))
 			if !s.transaction.isOpen {
 				f.Severity = Warning
 				f.Why = "dbbot commits the value first. The migration tool itself fails there (55P04), for example in a new database."

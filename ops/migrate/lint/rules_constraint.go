@@ -145,7 +145,10 @@ func checkDroppedForeignKeyLocks(s *judgedStatement) {
 	if altered == "" && s.Node.GetDropStmt().GetRemoveType() != pg.ObjectType_OBJECT_TABLE {
 		return
 	}
-	change := script.Ternary(sqltree.HasAlterCommand(s.Node, pg.AlterTableType_AT_AlterColumnType), "is recreated", "is dropped")
+	change := "is dropped"
+	if sqltree.HasAlterCommand(s.Node, pg.AlterTableType_AT_AlterColumnType) {
+		change = "is recreated"
+	}
 	for _, l := range s.locks {
 		kind := s.schema.Tables[l.Relation].Kind
 		isView := kind == schema.View || kind == schema.MaterialisedView

@@ -7,7 +7,6 @@ import (
 	pg "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
-	"github.com/dbbot/dbbot/ops/migrate/script"
 	"github.com/dbbot/dbbot/ops/sqltree"
 )
 
@@ -58,9 +57,10 @@ func (j *judgedStatement) checkMembership(g *pg.GrantRoleStmt) {
 // checkObjectGrant reports a GRANT or REVOKE only if it changes something, as far as the facts show this.
 func (j *judgedStatement) checkObjectGrant(g *pg.GrantStmt) {
 	roles := j.schema.RoleNames(g.GetGrantees())
-	right := map[pg.ObjectType]string{pg.ObjectType_OBJECT_SCHEMA: "USAGE", pg.ObjectType_OBJECT_TYPE: "USAGE", pg.ObjectType_OBJECT_DOMAIN: "USAGE"}[g.GetObjtype()]
-	if right == "" {
-		right = "EXECUTE"
+	right := "EXECUTE"
+	switch g.GetObjtype() {
+	case pg.ObjectType_OBJECT_SCHEMA, pg.ObjectType_OBJECT_TYPE, pg.ObjectType_OBJECT_DOMAIN:
+		right = "USAGE"
 	}
 	for _, o := range g.GetObjects() {
 		key := j.schema.KeyOfObject(g.GetObjtype(), o)
@@ -77,7 +77,10 @@ func (j *judgedStatement) checkObjectGrant(g *pg.GrantStmt) {
 		switch {
 		case len(changed) == 0:
 		case g.GetIsGrant():
-			severity := script.Ternary(slices.ContainsFunc(changed, isPublicRole), Warning, Note)
+			severity := Note
+			if slices.ContainsFunc(changed, isPublicRole) {
+				severity = Warning
+			}
 			j.addRelevantFinding(Finding{Severity: severity, Why: publicKeyWarning(changed)}.withMessage("%s can now use %s.", formatRoleList(changed), name))
 		case slices.ContainsFunc(changed, func(role string) bool { return role != "" }): // a migration often revokes from PUBLIC before it grants to some roles
 			j.addRelevantFinding(Finding{Severity: Warning}.withMessage("%s can no longer use %s.", formatRoleList(changed), name))

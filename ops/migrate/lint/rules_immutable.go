@@ -32,7 +32,8 @@ func (j *judgedStatement) findMutableExpression() (f Finding) {
 				if from != "timestamptz" {
 					f.SaferSQL = ""
 				}
-				f = f.withMessage("The cast of %s from %s to %s depends on settings, but PostgreSQL allows only immutable expressions there.", truncateName(column.Name), from, to)
+				f = f.withMessage("The cast of %s from %s to %s depends on settings, "+
+					"but PostgreSQL allows only immutable expressions there.", truncateName(column.Name), from, to)
 			case n.GetFuncCall() != nil && j.schema.ResolvesNamesAsBeforePlan(n):
 				f = j.findMutableFunction(t, n.GetFuncCall())
 			}
@@ -81,12 +82,15 @@ func (j *judgedStatement) findMutableFunction(t schema.Table, call *pg.FuncCall)
 	if slices.Contains(commonImmutableFunctions, name) {
 		return Finding{}
 	}
-	query := fmt.Sprintf("SELECT FROM pg_catalog.pg_proc WHERE proname = %s AND (provolatile = 'i' OR prolang = (SELECT oid FROM pg_catalog.pg_language WHERE lanname = 'sql')) AND (pronargs - pronargdefaults <= %d AND pronargs >= %[2]d OR provariadic <> 0)",
+	query := fmt.Sprintf("SELECT FROM pg_catalog.pg_proc WHERE proname = %s"+
+		" AND (provolatile = 'i' OR prolang = (SELECT oid FROM pg_catalog.pg_language WHERE lanname = 'sql'))"+
+		" AND (pronargs - pronargdefaults <= %d AND pronargs >= %[2]d OR provariadic <> 0)",
 		ops.QuoteLiteral(name), len(call.GetArgs()))
 	for _, argument := range call.GetArgs() {
 		column, _ := t.Column(sqltree.UnqualifiedName(argument.GetColumnRef().GetFields()))
 		if column.ResolveTypeKey() == schema.SystemSchema+".timestamptz" {
-			query += " AND ('pg_catalog.timestamptz'::pg_catalog.regtype = ANY (proargtypes) OR 'pg_catalog.anyelement'::pg_catalog.regtype = ANY (proargtypes))"
+			query += " AND ('pg_catalog.timestamptz'::pg_catalog.regtype = ANY (proargtypes)" +
+				" OR 'pg_catalog.anyelement'::pg_catalog.regtype = ANY (proargtypes))"
 		}
 	}
 	exists, isKnown := j.readOrQueueExistence(query)

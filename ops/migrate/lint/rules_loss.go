@@ -8,7 +8,6 @@ import (
 	pg "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
-	"github.com/dbbot/dbbot/ops/migrate/script"
 	"github.com/dbbot/dbbot/ops/sqltree"
 )
 
@@ -315,7 +314,10 @@ func checkRenameObject(s *judgedStatement, r *pg.RenameStmt) {
 }
 
 func checkChangeDefault(s *judgedStatement, table string, c *pg.AlterTableCmd) {
-	change := script.Ternary(c.GetDef() == nil, "is dropped", "changes")
+	change := "changes"
+	if c.GetDef() == nil {
+		change = "is dropped"
+	}
 	column, known := s.schema.FindColumn(table, c.GetName())
 	isRequired := c.GetDef() == nil && column.NotNull // the rule required-column reports it
 	if s.schema.ExistedBeforePlan(table) && (!known || column.HasDefault) && !isRequired {

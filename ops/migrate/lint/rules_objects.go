@@ -9,7 +9,6 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
-	"github.com/dbbot/dbbot/ops/migrate/script"
 	"github.com/dbbot/dbbot/ops/sqltree"
 )
 
@@ -57,7 +56,8 @@ func (j *judgedStatement) findMissingReferencedKey() (f Finding) {
 			return
 		}
 		if len(columns) > 0 {
-			f = Finding{Table: key}.withMessage("%s has no unique constraint on %s, which the foreign key needs.", displayName(key), truncateName(strings.Join(columns, ", ")))
+			f = Finding{Table: key}.withMessage("%s has no unique constraint on %s, which the foreign key needs.",
+				displayName(key), truncateName(strings.Join(columns, ", ")))
 		} else if len(t.PrimaryKey()) == 0 {
 			f = Finding{Table: key}.withMessage("%s has no primary key, which the foreign key needs.", displayName(key))
 		}
@@ -132,7 +132,10 @@ func checkSkippedTable(s *judgedStatement) {
 		}
 	}
 	if len(differences) > 0 {
-		more := script.Ternary(len(differences) > 1, ", and there are other differences", "")
+		more := ""
+		if len(differences) > 1 {
+			more = ", and there are other differences"
+		}
 		s.addRelevantFinding(Finding{Table: key}.withMessage("%s already exists and differs: %s%s.", displayName(key), differences[0], more))
 	}
 }

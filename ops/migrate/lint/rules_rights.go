@@ -201,7 +201,10 @@ func findMissingGrants(f schema.Facts, key string, expected []schema.Grant, a sc
 	rights := map[string][]string{}
 	for _, g := range expected {
 		if g.Role != schema.OtherRoles && !f.HasRight(g.Role, g.Right, a) {
-			role := script.Ternary(g.Role == "", "PUBLIC", sqltree.QuoteIdentifier(g.Role))
+			role := sqltree.QuoteIdentifier(g.Role)
+			if g.Role == "" {
+				role = "PUBLIC"
+			}
 			rights[role] = append(rights[role], g.Right)
 		}
 	}
@@ -270,7 +273,10 @@ func checkTriggersOff(s *judgedStatement) {
 		case pg.AlterTableType_AT_DisableTrigAll:
 			s.addRelevantFinding(Finding{Table: s.alteredTable(), Message: "All triggers of " + table + " are disabled."})
 		case pg.AlterTableType_AT_DisableTrig, pg.AlterTableType_AT_DisableTrigUser:
-			name := script.Ternary(c.GetName() == "", "The triggers of "+table+" are", "The trigger "+truncateName(c.GetName())+" of "+table+" is")
+			name := "The trigger " + truncateName(c.GetName()) + " of " + table + " is"
+			if c.GetName() == "" {
+				name = "The triggers of " + table + " are"
+			}
 			f := Finding{Table: s.alteredTable(), Severity: Warning, Why: "Rows that are written meanwhile lack its effects. Foreign keys still apply."}
 			if s.enablesTriggerLater(c.GetName()) {
 				f.Severity = Note

@@ -10,7 +10,6 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
-	"github.com/dbbot/dbbot/ops/migrate/script"
 	"github.com/dbbot/dbbot/ops/sqltree"
 )
 
@@ -102,7 +101,10 @@ func (j *judgedStatement) isSkippedByDoBlock() bool {
 		return false
 	}
 	delete(j.reported, "does-not-fit ")
-	errorPrefix := script.Ternary(findings[0].alreadyExists, "duplicate_", "undefined_")
+	errorPrefix := "undefined_"
+	if findings[0].alreadyExists {
+		errorPrefix = "duplicate_"
+	}
 	return j.IsConditional || strings.Contains(j.HandledErrors, errorPrefix) || j.blockIgnoresErrors()
 }
 
@@ -242,7 +244,8 @@ func (j *judgedStatement) findAlterConflict(table string, c *pg.AlterTableCmd) F
 
 // withUnloggedReference is for a statement after which a logged table would refer to an unlogged one.
 func (f Finding) withUnloggedReference(logged, unlogged string) Finding {
-	return f.withMessage("%s refers to %s, which is or becomes UNLOGGED. Only an UNLOGGED table can refer to such a table.", displayName(logged), displayName(unlogged))
+	return f.withMessage("%s refers to %s, which is or becomes UNLOGGED. Only an UNLOGGED table can refer to such a table.",
+		displayName(logged), displayName(unlogged))
 }
 
 // findColumnChangeConflict finds a new type without a cast, or an object that needs the column that the command changes or drops.

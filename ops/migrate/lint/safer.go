@@ -10,7 +10,6 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
-	"github.com/dbbot/dbbot/ops/migrate/script"
 	"github.com/dbbot/dbbot/ops/sqltree"
 )
 
@@ -225,9 +224,17 @@ func createIndexThenConstraintSQL(f schema.Facts, key, name string, con *pg.Cons
 		IndexParams:          ops.Map(con.GetKeys(), element),
 		IndexIncludingParams: ops.Map(con.GetIncluding(), element),
 	}
-	kind := script.Ternary(con.GetContype() == pg.ConstrType_CONSTR_PRIMARY, "PRIMARY KEY", "UNIQUE")
-	options := script.Ternary(con.GetDeferrable(), " DEFERRABLE", "") +
-		script.Ternary(con.GetInitdeferred(), " INITIALLY DEFERRED", "")
+	kind := "UNIQUE"
+	if con.GetContype() == pg.ConstrType_CONSTR_PRIMARY {
+		kind = "PRIMARY KEY"
+	}
+	options := ""
+	if con.GetDeferrable() {
+		options += " DEFERRABLE"
+	}
+	if con.GetInitdeferred() {
+		options += " INITIALLY DEFERRED"
+	}
 	return []string{
 		sqltree.Deparse(&pg.Node{Node: &pg.Node_IndexStmt{IndexStmt: index}}) + " -- in a file of its own",
 		alterTableSQL(key, "ADD CONSTRAINT %s %s USING INDEX %s%s", sqltree.QuoteIdentifier(name), kind, sqltree.QuoteIdentifier(indexName), options),

@@ -24,15 +24,19 @@ var externalExtensions = []string{
 
 // externalCallNames matches the beginnings of calls that act outside the database, in SQL and in function bodies.
 // PostgreSQL and Go read the pattern in the same way. It may match too much.
-const externalCallNames = `(dblink|postgres_fdw|file_fdw|lo_[a-z_]+[[:space:]]*[(]|pg_read_[a-z_]*file|pg_file_|pg_ls_dir|pg_stat_file|pg_reload_conf|pg_rotate_logfile|` +
-	`pg_switch_wal|pg_create_[a-z_]*replication_slot|pg_drop_replication_slot|pg_replication_origin|pg_logical_|pg_promote|pg_terminate_backend|pg_cancel_backend|` +
-	`pg_create_restore_point|pg_backup_start|pg_start_backup|http_(get|post|put|delete|request|head|patch)|net[.]http|cron[.]|aws_s3|aws_lambda|plpython|plperlu|pltclu)`
+const externalCallNames = `(dblink|postgres_fdw|file_fdw|lo_[a-z_]+[[:space:]]*[(]|` +
+	`pg_read_[a-z_]*file|pg_file_|pg_ls_dir|pg_stat_file|pg_reload_conf|pg_rotate_logfile|` +
+	`pg_switch_wal|pg_create_[a-z_]*replication_slot|pg_drop_replication_slot|pg_replication_origin|pg_logical_|` +
+	`pg_promote|pg_terminate_backend|pg_cancel_backend|pg_create_restore_point|pg_backup_start|pg_start_backup|` +
+	`http_(get|post|put|delete|request|head|patch)|net[.]http|cron[.]|aws_s3|aws_lambda|plpython|plperlu|pltclu)`
 
 var externalCall = lazyregexp.New(`(?i)\b` + externalCallNames)
 
 // externalStatement matches statements that act outside the database, in strings and function bodies that run as SQL.
-var externalStatement = lazyregexp.New(`(?is)\b(?:(?:to|from)\s+program\b|alter\s+system\b|(?:create|alter|drop)\s+(?:role|user|group|database|tablespace|subscription|server)\b|` +
-	`(?:reassign|drop)\s+owned\b|on\s+(?:database|tablespace|parameter|foreign)\b|import\s+foreign\b|copy\s.*?(?:to|from)\s+'|prepare\s+transaction\b|checkpoint\b)`)
+var externalStatement = lazyregexp.New(`(?is)\b(?:(?:to|from)\s+program\b|alter\s+system\b|` +
+	`(?:create|alter|drop)\s+(?:role|user|group|database|tablespace|subscription|server)\b|` +
+	`(?:reassign|drop)\s+owned\b|on\s+(?:database|tablespace|parameter|foreign)\b|import\s+foreign\b|` +
+	`copy\s.*?(?:to|from)\s+'|prepare\s+transaction\b|checkpoint\b)`)
 
 // externalBodyPattern matches function bodies that the scratch database must not have, in PostgreSQL's notation.
 const externalBodyPattern = `\m` + externalCallNames + `|program[[:space:]]+'|alter[[:space:]]+(system|role|user|database)`
@@ -108,9 +112,10 @@ func reachesBeyondDatabase(n *pg.Node) bool {
 
 // sharedObjectTypes are the types of objects that do not belong to one database.
 var sharedObjectTypes = map[pg.ObjectType]bool{
-	pg.ObjectType_OBJECT_DATABASE: true, pg.ObjectType_OBJECT_ROLE: true, pg.ObjectType_OBJECT_TABLESPACE: true, pg.ObjectType_OBJECT_PARAMETER_ACL: true,
-	pg.ObjectType_OBJECT_SUBSCRIPTION: true, pg.ObjectType_OBJECT_FOREIGN_SERVER: true, pg.ObjectType_OBJECT_FDW: true, pg.ObjectType_OBJECT_EVENT_TRIGGER: true,
-	pg.ObjectType_OBJECT_LARGEOBJECT: true,
+	pg.ObjectType_OBJECT_DATABASE: true, pg.ObjectType_OBJECT_ROLE: true, pg.ObjectType_OBJECT_TABLESPACE: true,
+	pg.ObjectType_OBJECT_PARAMETER_ACL: true, pg.ObjectType_OBJECT_SUBSCRIPTION: true,
+	pg.ObjectType_OBJECT_FOREIGN_SERVER: true, pg.ObjectType_OBJECT_FDW: true,
+	pg.ObjectType_OBJECT_EVENT_TRIGGER: true, pg.ObjectType_OBJECT_LARGEOBJECT: true,
 }
 
 // externalObjectsSQL lists the objects of a scratch database that could act outside it. $1 has externalExtensions, $2

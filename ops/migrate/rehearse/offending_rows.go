@@ -74,10 +74,16 @@ func (r *rehearsalRun) repeatRolledBackStatements(ctx context.Context, file scri
 		return nil
 	}
 	earlier := file.Statements[:failedStatement]
-	first := script.Ternary(file.Mode == script.InTransaction, 0, len(earlier))
+	first := len(earlier)
+	if file.Mode == script.InTransaction {
+		first = 0
+	}
 	for i, statement := range earlier {
 		if sqltree.IsTransactionBoundary(statement.Node) {
-			first = script.Ternary(sqltree.BeginsTransaction(statement.Node), i+1, len(earlier))
+			first = len(earlier)
+			if sqltree.BeginsTransaction(statement.Node) {
+				first = i + 1
+			}
 		}
 	}
 	texts := ops.Map(earlier[first:], func(statement script.Statement) string { return statement.Text })

@@ -13,7 +13,6 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/lint"
-	"github.com/dbbot/dbbot/ops/migrate/script"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
@@ -224,8 +223,10 @@ func (r *rehearsalRun) stopReason(ctx context.Context) string {
 	switch {
 	case errors.Is(context.Cause(ctx), errClosing):
 		return closingReason
+	case errors.Is(context.Cause(ctx), errWroteTooMuch) && r.isOnCopiedRows:
+		return "It wrote more than twice the size of the tables."
 	case errors.Is(context.Cause(ctx), errWroteTooMuch):
-		return "It wrote more than " + script.Ternary(r.isOnCopiedRows, "twice the size of the tables.", "1 GB.")
+		return "It wrote more than 1 GB."
 	case ctx.Err() != nil:
 		return fmt.Sprintf("It took longer than %.0f seconds.", r.timeout.Seconds())
 	}

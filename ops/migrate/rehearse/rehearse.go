@@ -1,6 +1,5 @@
 // Package rehearse runs a migration in a scratch database that has the schema of the real one. It traces what each
-// statement locks, rewrites and scans. Read Rehearser.Rehearse in this file first, then rehearsal_run.go. The package
-// may import ops, ops/pgtools, ops/postgres/connect and the packages of ops/migrate.
+// statement locks, rewrites and scans. Read Rehearser.Rehearse in this file first, then rehearsal_run.go.
 package rehearse
 
 import (

@@ -9,7 +9,6 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/lint"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
-	"github.com/dbbot/dbbot/ops/migrate/script"
 	"github.com/dbbot/dbbot/ops/sqltree"
 )
 
@@ -50,7 +49,10 @@ func (o OffendingRows) keysConditionSQL(table keyedTable) string {
 	}
 	values := ops.Map(o.Keys, func(key string) string {
 		isNumber := strings.Trim(key, "-0123456789") == "" && len(key) < 36
-		return script.Ternary(isNumber, key, ops.QuoteLiteral(key))
+		if isNumber {
+			return key
+		}
+		return ops.QuoteLiteral(key)
 	})
 	return table.keyColumns[0] + " IN (" + strings.Join(values, ", ") + ")"
 }

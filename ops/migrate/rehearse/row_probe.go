@@ -46,7 +46,8 @@ func newRowProbes(n *pg.Node) (probes []rowProbe) {
 			value = sqltree.ExpressionSQL(using)
 		}
 		probes = append(probes, rowProbe{ // INSERT converts values in the same way as ALTER TABLE
-			table: relation, columns: []string{c.GetName()}, setupSQL: "CREATE TEMP TABLE dbbot_values (value " + sqltree.TypeSQL(definition.GetTypeName()) + ")",
+			table: relation, columns: []string{c.GetName()},
+			setupSQL: "CREATE TEMP TABLE dbbot_values (value " + sqltree.TypeSQL(definition.GetTypeName()) + ")",
 			buildSQL: func(conditionSQL string) string {
 				return "INSERT INTO pg_temp.dbbot_values SELECT " + value + " FROM " + sqltree.RangeVarSQL(relation) + " WHERE " + conditionSQL
 			},
@@ -107,7 +108,8 @@ func (r *rehearsalRun) runProbe(ctx context.Context, probe rowProbe, table keyed
 	}
 	defer func() { _ = tx.Rollback(ctx) }() // the copy is dropped anyway
 	keys := strings.Join(table.keyColumns, ", ")
-	numbered, err := tx.Exec(ctx, fmt.Sprintf("CREATE TEMP TABLE dbbot_keys AS SELECT row_number() OVER (ORDER BY %s) AS dbbot_number, %[1]s FROM %s", keys, table.sql))
+	numberKeysSQL := fmt.Sprintf("SELECT row_number() OVER (ORDER BY %s) AS dbbot_number, %[1]s FROM %s", keys, table.sql)
+	numbered, err := tx.Exec(ctx, "CREATE TEMP TABLE dbbot_keys AS "+numberKeysSQL)
 	if err == nil {
 		_, err = tx.Exec(ctx, "CREATE UNIQUE INDEX ON pg_temp.dbbot_keys (dbbot_number); SET CONSTRAINTS ALL IMMEDIATE; "+probe.setupSQL)
 	}

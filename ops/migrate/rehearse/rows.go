@@ -42,7 +42,10 @@ func (r *Rehearser) RehearseOnRows(ctx context.Context, o Options, current migra
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer context.AfterFunc(r.lifetime, func() { cancel(errClosing) })()
-	s := rehearsalRun{rehearser: r, rehearsal: &rehearsal{}, options: o, steps: steps, id: newID(), timeout: rowRehearsalTimeout, isOnCopiedRows: true, startedAt: time.Now()}
+	s := rehearsalRun{
+		rehearser: r, rehearsal: &rehearsal{}, options: o, steps: steps, id: newID(),
+		timeout: rowRehearsalTimeout, isOnCopiedRows: true, startedAt: time.Now(),
+	}
 	ctx, cancelAfterTimeout := context.WithTimeout(ctx, s.timeout)
 	defer cancelAfterTimeout()
 	done := make(chan struct{})

@@ -10,7 +10,6 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/script"
 	"github.com/dbbot/dbbot/ops/postgres/scratchdb"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
@@ -154,8 +153,14 @@ func TestRowsThatBreakAMigration(t *testing.T) {
 		}
 		said := ""
 		if rows := got.Failure.Rows; rows != nil {
-			said = script.Ternary(rows.MayBeMore, "at least ", "") + ops.FormatCount(int(rows.Count), "row") + " of " + rows.Table + ": " +
-				strings.Join(rows.Keys, ", ") + "; " + script.Ternary(rows.IsRepairInFile && rows.RepairSQL != "", "in the file: ", "") + rows.RepairSQL
+			if rows.MayBeMore {
+				said = "at least "
+			}
+			said += ops.FormatCount(int(rows.Count), "row") + " of " + rows.Table + ": " + strings.Join(rows.Keys, ", ") + "; "
+			if rows.IsRepairInFile && rows.RepairSQL != "" {
+				said += "in the file: "
+			}
+			said += rows.RepairSQL
 		}
 		if said != tt.want {
 			t.Errorf("%s:\n got %s\nwant %s", tt.sql, said, tt.want)

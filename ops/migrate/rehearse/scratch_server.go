@@ -98,7 +98,8 @@ type serverInfo struct {
 func (s *scratchServer) readInfo(ctx context.Context, r *realDatabase) (info serverInfo, err error) {
 	err = s.adminConn.QueryRow(ctx, `SELECT rolcreatedb OR rolsuper, `+canActBeyondSQL+`,
 		pg_is_in_recovery(), current_setting('server_version_num')::int, current_database()::text, pg_database_size(current_database())
-		FROM pg_roles me WHERE rolname = current_user`).Scan(&info.canCreateDatabases, &info.canActBeyond, &info.isReplica, &s.version, &info.database, &info.bytes)
+		FROM pg_roles me WHERE rolname = current_user`,
+	).Scan(&info.canCreateDatabases, &info.canActBeyond, &info.isReplica, &s.version, &info.database, &info.bytes)
 	if err == nil {
 		s.isRealServer, err = r.isSameServer(ctx, s.adminConn)
 	}

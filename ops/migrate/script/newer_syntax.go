@@ -23,7 +23,10 @@ const (
 )
 
 var syntaxReplacements = []syntaxReplacement{
-	{lazyregexp.New(`(?i)((?:\badd|[(,])\s+(?:constraint\s+` + identifierPattern + `\s+)?)not\s+null\s+` + identifierPattern), "${1}CHECK ($3 IS NOT NULL)", 18},
+	{
+		lazyregexp.New(`(?i)((?:\badd|[(,])\s+(?:constraint\s+` + identifierPattern + `\s+)?)not\s+null\s+` + identifierPattern),
+		"${1}CHECK ($3 IS NOT NULL)", 18,
+	},
 	{lazyregexp.New(`(?i)\balter\s+constraint\s+` + identifierPattern + `\s+not\s+enforced\b`), "ALTER CONSTRAINT $1 NOT DEFERRABLE", 18},
 	{lazyregexp.New(`(?i)\balter\s+constraint\s+` + identifierPattern + `\s+enforced\b`), "VALIDATE CONSTRAINT $1", 18}, // it checks all rows
 	{lazyregexp.New(`(?i)\bnot\s+enforced\b`), "NOT VALID", 18},

@@ -1,5 +1,5 @@
-// Package script splits an SQL file into statements and classifies them, with PostgreSQL's own parser. It may import ops,
-// ops/sqltree and pg_query. Read script.go first.
+// Package script splits an SQL file into statements and classifies them, with PostgreSQL's own parser.
+// Read script.go first.
 package script
 
 import (

@@ -102,32 +102,49 @@ func tagByKind(n *pg_query.Node) string {
 	case *pg_query.Node_VariableSetStmt:
 		kind := s.VariableSetStmt.GetKind()
 		isReset := kind == pg_query.VariableSetKind_VAR_RESET || kind == pg_query.VariableSetKind_VAR_RESET_ALL
-		return Ternary(isReset, "RESET", "SET")
+		if isReset {
+			return "RESET"
+		}
+		return "SET"
 	case *pg_query.Node_GrantStmt:
-		return Ternary(s.GrantStmt.GetIsGrant(), "GRANT", "REVOKE")
+		if s.GrantStmt.GetIsGrant() {
+			return "GRANT"
+		}
+		return "REVOKE"
 	case *pg_query.Node_GrantRoleStmt:
-		return Ternary(s.GrantRoleStmt.GetIsGrant(), "GRANT ROLE", "REVOKE ROLE")
+		if s.GrantRoleStmt.GetIsGrant() {
+			return "GRANT ROLE"
+		}
+		return "REVOKE ROLE"
 	case *pg_query.Node_VacuumStmt:
-		return Ternary(s.VacuumStmt.GetIsVacuumcmd(), "VACUUM", "ANALYZE")
+		if s.VacuumStmt.GetIsVacuumcmd() {
+			return "VACUUM"
+		}
+		return "ANALYZE"
 	case *pg_query.Node_CreateFunctionStmt:
-		return Ternary(s.CreateFunctionStmt.GetIsProcedure(), "CREATE PROCEDURE", "CREATE FUNCTION")
+		if s.CreateFunctionStmt.GetIsProcedure() {
+			return "CREATE PROCEDURE"
+		}
+		return "CREATE FUNCTION"
 	case *pg_query.Node_FetchStmt:
-		return Ternary(s.FetchStmt.GetIsmove(), "MOVE", "FETCH")
+		if s.FetchStmt.GetIsmove() {
+			return "MOVE"
+		}
+		return "FETCH"
 	case *pg_query.Node_ClosePortalStmt:
-		return Ternary(s.ClosePortalStmt.GetPortalname() == "", "CLOSE CURSOR ALL", "CLOSE CURSOR")
+		if s.ClosePortalStmt.GetPortalname() == "" {
+			return "CLOSE CURSOR ALL"
+		}
+		return "CLOSE CURSOR"
 	case *pg_query.Node_DeallocateStmt:
-		return Ternary(s.DeallocateStmt.GetName() == "", "DEALLOCATE ALL", "DEALLOCATE")
+		if s.DeallocateStmt.GetName() == "" {
+			return "DEALLOCATE ALL"
+		}
+		return "DEALLOCATE"
 	case *pg_query.Node_DiscardStmt:
 		return strings.ReplaceAll(strings.Replace(s.DiscardStmt.GetTarget().String(), "DISCARD_", "DISCARD ", 1), "_", " ")
 	}
 	return ""
-}
-
-func Ternary[T any](condition bool, yes, no T) T {
-	if condition {
-		return yes
-	}
-	return no
 }
 
 func transactionTag(k pg_query.TransactionStmtKind) string {

@@ -1,5 +1,5 @@
-// Package service runs migrations and other changes on the configured databases, for Slack and for terminals. It may import every
-// package below ops/migrate.
+// Package service runs migrations and other changes on the configured databases, for Slack and for terminals.
+// Read service.go first.
 package service
 
 import (
@@ -105,8 +105,9 @@ func (s Service) ConnectToCopy(ctx context.Context, database, copyName, copyHost
 	if copyHostOrEmpty != "" && isRefused && refusal.Code == pgerrcode.InvalidPassword {
 		err = &ops.Error{
 			Message: "The copy " + ops.PrintableName(copyName) + " refuses the password of the live database.",
-			Hint:    "Copies can have other passwords. Do not change the live password. " + ops.ErrorMessage(passwordErr, "Open the copy in the provider's console."),
-			Cause:   err,
+			Hint: "Copies can have other passwords. Do not change the live password. " +
+				ops.ErrorMessage(passwordErr, "Open the copy in the provider's console."),
+			Cause: err,
 		}
 	}
 	return tablerows.CopyConnection{Conn: conn}, err

@@ -120,7 +120,8 @@ func CompareBranch(ctx context.Context, dir string, baseCandidates []string, tar
 func (b *BranchChanges) listFilesAddedByTarget(ctx context.Context, dir, base string) {
 	output, err := runGit(ctx, dir, "diff", "--name-only", "--no-renames", "--diff-filter=A", "-z", base, b.TargetBranch, "--", ".")
 	if err != nil {
-		b.TargetUnknownHint = fmt.Sprintf("%s is not in this checkout, so its latest migrations are unknown. Fetch it with: git fetch origin %[2]s:refs/remotes/origin/%[2]s",
+		b.TargetUnknownHint = fmt.Sprintf("%s is not in this checkout, so its latest migrations are unknown. "+
+			"Fetch it with: git fetch origin %[2]s:refs/remotes/origin/%[2]s",
 			ops.PrintableName(b.TargetBranch), strings.TrimPrefix(b.TargetBranch, "origin/"))
 	}
 	b.TargetFiles = strings.FieldsFunc(output, func(r rune) bool { return r == 0 })

@@ -8,7 +8,6 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/lint"
 	"github.com/dbbot/dbbot/ops/migrate/rehearse"
-	"github.com/dbbot/dbbot/ops/migrate/script"
 )
 
 // minReportedWait is the shortest wait of the application that the linter reports.
@@ -18,10 +17,16 @@ const minReportedWait = time.Second
 // to the folder.
 func RehearsalFindings(trace rehearse.Trace, steps []lint.ParsedStep) (findings []Finding) {
 	if f := trace.Failure; f != nil {
-		finding := Finding{Rule: "fails-on-rows", Severity: lint.Severe, File: steps[f.Step].Step.File().Path, Line: f.Line, What: f.Message + ".", Why: "It failed on a copy of the rows."}
+		finding := Finding{
+			Rule: "fails-on-rows", Severity: lint.Severe, File: steps[f.Step].Step.File().Path, Line: f.Line,
+			What: f.Message + ".", Why: "It failed on a copy of the rows.",
+		}
 		if f.Rows != nil {
 			finding.Table, finding.Safe = f.Rows.Table, f.Rows.RepairSQL
-			count := script.Ternary(f.Rows.MayBeMore, "At least ", "") + ops.FormatCount(int(f.Rows.Count), "row")
+			count := ops.FormatCount(int(f.Rows.Count), "row")
+			if f.Rows.MayBeMore {
+				count = "At least " + count
+			}
 			finding.Why = fmt.Sprintf("%s of %s %s it.", count, f.Rows.Table, ops.Plural(int(f.Rows.Count), "breaks", "break"))
 		}
 		findings = append(findings, finding)

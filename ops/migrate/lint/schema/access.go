@@ -202,7 +202,12 @@ func (s *State) trackSecurityCommand(a *Access, c *pg.AlterTableCmd) {
 		a.ForcesRowSecurity = c.GetSubtype() == pg.AlterTableType_AT_ForceRowSecurity
 	case pg.AlterTableType_AT_ChangeOwner:
 		oldOwner, newOwner := a.Owner, s.roleName(c.GetNewowner())
-		a.Grants = ops.Map(a.Grants, func(g Grant) Grant { return Grant{script.Ternary(g.Role == oldOwner, newOwner, g.Role), g.Right} })
+		a.Grants = ops.Map(a.Grants, func(g Grant) Grant {
+			if g.Role == oldOwner {
+				g.Role = newOwner
+			}
+			return g
+		})
 		a.Owner = newOwner
 	case pg.AlterTableType_AT_SetRelOptions:
 		options := c.GetDef().GetList().GetItems()

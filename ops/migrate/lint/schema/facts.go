@@ -1,7 +1,6 @@
 // Package schema is a model of a database: its tables, types and rights, and the search path. Facts describes a database that
 // exists. State changes the facts as the statements of migrations would change the database. Keys such as "public.orders" identify
-// relations, see names.go. The package opens no connection. It may import ops, ops/migrate/script and ops/sqltree. Read facts.go and
-// state.go first.
+// relations, see names.go. The package opens no connection. Read facts.go and state.go first.
 package schema
 
 // Facts describes a database. The zero value means that nothing is known.
@@ -32,9 +31,9 @@ type Facts struct {
 	BinaryCoercible map[string]map[string]bool `json:"Becomes"`
 	Casts           map[string][]string        // by type of a column: types to which PostgreSQL converts it automatically; nil if unknown
 	Tables          map[string]Table           // nil if unknown; otherwise a missing table does not exist
-	CountedRows     map[string]int64           `json:"Counted"` // results of lint.OffendingRowCountQueries that could run
+	CountedRows     map[string]int64           `json:"Counted"` // results of lint.FactQueries.RowCounts that could run
 	EstimatedRows   map[string]int64           `json:"Touched"` // the planner's estimates for lint.RowEstimateQueries, if there are any
-	AnalyzedQueries map[string]string          // results of lint.QueriesToAnalyze: PostgreSQL's error, or "" if there was none
+	AnalyzedQueries map[string]string          // results of lint.FactQueries.ToAnalyze: PostgreSQL's error, or "" if there was none
 
 	// mentionedBy has, for the key of a relation, the tables whose facts mention it or once did. Only the facts of a State have it.
 	mentionedBy map[string]map[string]bool

@@ -6,7 +6,6 @@ import (
 	pg "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate/script"
 	"github.com/dbbot/dbbot/ops/sqltree"
 )
 
@@ -70,7 +69,10 @@ func (s *State) KeyOfNamedObject(kind string, names []string, arguments string) 
 // argumentTypesSQL returns the types of arguments in brackets, with their names in pg_type.
 func argumentTypesSQL(types []*pg.Node) string {
 	names := ops.Map(types, func(t *pg.Node) string {
-		prefix := script.Ternary(len(t.GetTypeName().GetArrayBounds()) > 0, "_", "")
+		prefix := ""
+		if len(t.GetTypeName().GetArrayBounds()) > 0 {
+			prefix = "_"
+		}
 		return prefix + sqltree.UnqualifiedTypeName(t.GetTypeName())
 	})
 	return "(" + strings.Join(names, ",") + ")"

@@ -7,7 +7,6 @@ import (
 	pg "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate/script"
 	"github.com/dbbot/dbbot/ops/sqltree"
 )
 
@@ -89,7 +88,12 @@ func (t *Table) replaceRelation(oldKey, newKey string) {
 
 // replaceEqual returns a copy of the list in which newItem replaces each oldItem.
 func replaceEqual(items []string, oldItem, newItem string) []string {
-	return ops.Map(items, func(item string) string { return script.Ternary(item == oldItem, newItem, item) })
+	return ops.Map(items, func(item string) string {
+		if item == oldItem {
+			return newItem
+		}
+		return item
+	})
 }
 
 // trackDrop removes a dropped object from the state, so that a later object with its name counts as new.
