@@ -1,6 +1,7 @@
 package sqltree
 
 import (
+	"cmp"
 	"slices"
 
 	pg "github.com/pganalyze/pg_query_go/v6"
@@ -87,4 +88,28 @@ func IsTransactionBoundary(n *pg.Node) bool {
 		return true
 	}
 	return false
+}
+
+// SearchCondition returns the WHERE clause of an UPDATE or DELETE, and the other tables that it joins.
+func SearchCondition(n *pg.Node) (where *pg.Node, otherTables []*pg.Node) {
+	if u := n.GetUpdateStmt(); u != nil {
+		return u.GetWhereClause(), u.GetFromClause()
+	}
+	return n.GetDeleteStmt().GetWhereClause(), n.GetDeleteStmt().GetUsingClause()
+}
+
+func InsertsFromSelect(i *pg.InsertStmt) bool {
+	query := i.GetSelectStmt().GetSelectStmt()
+	return query != nil && len(query.GetFromClause()) > 0
+}
+
+// ForeignKeys returns the foreign keys of a CREATE TABLE, including those of single columns.
+func ForeignKeys(s *pg.CreateStmt) (constraints []*pg.Constraint) {
+	for _, e := range s.GetTableElts() {
+		c := cmp.Or(e.GetConstraint(), FindConstraint(e.GetColumnDef(), pg.ConstrType_CONSTR_FOREIGN))
+		if c.GetContype() == pg.ConstrType_CONSTR_FOREIGN {
+			constraints = append(constraints, c)
+		}
+	}
+	return constraints
 }

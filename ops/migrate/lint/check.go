@@ -5,6 +5,7 @@ import (
 
 	pg "github.com/pganalyze/pg_query_go/v6"
 
+	"github.com/dbbot/dbbot/ops/migrate/lint/locking"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/migrate/script"
 )
@@ -47,7 +48,7 @@ func ListFactQueries(steps []ParsedStep, f schema.Facts) FactQueries {
 type judgedStatement struct {
 	script.Statement
 	index       int // of the statement in the file; wholeFile for rules that check files
-	locks       []Lock
+	locks       []locking.Lock
 	file        ParsedStep
 	schema      *schema.State     // the database before the statement
 	transaction *transactionState // what previous statements of the same transaction did

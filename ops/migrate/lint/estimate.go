@@ -11,26 +11,11 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate/lint/locking"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/migrate/script"
 	"github.com/dbbot/dbbot/ops/sqltree"
 )
-
-// changedTable returns the key of the table whose rows a statement changes, and a verb for the change. Both are empty for
-// statements whose work does not depend on the number of rows.
-func changedTable(n *pg.Node, f schema.Facts) (key, verb string) {
-	switch {
-	case n.GetUpdateStmt() != nil:
-		return f.KeyOfRelation(n.GetUpdateStmt().GetRelation()), "writes"
-	case n.GetDeleteStmt() != nil:
-		return f.KeyOfRelation(n.GetDeleteStmt().GetRelation()), "deletes"
-	case n.GetMergeStmt() != nil:
-		return f.KeyOfRelation(n.GetMergeStmt().GetRelation()), "looks at"
-	case insertsFromSelect(n.GetInsertStmt()):
-		return f.KeyOfRelation(n.GetInsertStmt().GetRelation()), "adds"
-	}
-	return "", ""
-}
 
 // RowEstimateQueries returns the queries for which a planner should estimate the number of rows before the steps run. They tell
 // how many rows the statements change. There is one query for each different statement about an existing table.
@@ -38,7 +23,7 @@ func RowEstimateQueries(steps []ParsedStep, f schema.Facts) []string {
 	added := columnsAddedBy(steps)
 	var queries []string
 	for _, s := range allStatements(steps) {
-		key, _ := changedTable(s.Node, f)
+		key, _ := locking.ChangedTable(s.Node, f)
 		if _, exists := f.Tables[key]; !exists {
 			continue
 		}
@@ -73,7 +58,7 @@ func rowEstimateQuery(s script.Statement, addedColumns []string) string {
 	if table == nil {
 		return ""
 	}
-	where, otherTables := searchCondition(s.Node)
+	where, otherTables := sqltree.SearchCondition(s.Node)
 	from := append([]*pg.Node{{Node: &pg.Node_RangeVar{RangeVar: proto.Clone(table).(*pg.RangeVar)}}}, otherTables...)
 	conditions := slices.DeleteFunc(conjuncts(where), func(c *pg.Node) bool {
 		return slices.ContainsFunc(sqltree.ReferencedColumns(c), isAdded)
@@ -129,19 +114,11 @@ func (j *judgedStatement) estimateChangedRows(key string) int64 {
 		return rows
 	}
 	tableRows := j.schema.TableWithPartitions(key).RowCount()
-	where, otherTables := searchCondition(j.Node)
+	where, otherTables := sqltree.SearchCondition(j.Node)
 	if rows := maxRowsByUniqueKey(j.schema.Facts, key, where); rows > 0 && len(otherTables) == 0 {
 		return min(rows, max(tableRows, 1))
 	}
 	return tableRows
-}
-
-// searchCondition returns the WHERE clause of an UPDATE or DELETE, and the other tables that it joins.
-func searchCondition(n *pg.Node) (where *pg.Node, otherTables []*pg.Node) {
-	if u := n.GetUpdateStmt(); u != nil {
-		return u.GetWhereClause(), u.GetFromClause()
-	}
-	return n.GetDeleteStmt().GetWhereClause(), n.GetDeleteStmt().GetUsingClause()
 }
 
 // maxRowsByUniqueKey returns how many rows can match a condition that gives values for all columns of a unique index. It returns 0
@@ -171,18 +148,10 @@ func maxRowsByUniqueKey(f schema.Facts, key string, where *pg.Node) int64 {
 	return 0
 }
 
-// hasIndexFor reports whether PostgreSQL can find the rows of a statement with an index, and need not read the whole table.
-func hasIndexFor(f schema.Facts, key string, n *pg.Node) bool {
-	where, _ := searchCondition(n)
-	return slices.ContainsFunc(f.Tables[key].Indexes, func(i schema.Index) bool {
-		return len(i.Columns) > 0 && i.Valid && !i.Partial && slices.Contains(sqltree.ReferencedColumns(where), i.Columns[0])
-	})
-}
-
 // isLongWorkOn reports whether the statement's work on the rows of a table takes long: it changes many rows, or searches a large
 // table without an index.
-func (j *judgedStatement) isLongWorkOn(l Lock) bool {
-	key, _ := changedTable(j.Node, j.schema.Facts)
+func (j *judgedStatement) isLongWorkOn(l locking.Lock) bool {
+	key, _ := locking.ChangedTable(j.Node, j.schema.Facts)
 	if key != l.Relation && !j.schema.IsPartition(key, l.Relation) {
 		return l.Rewrite || l.Scan
 	}
@@ -207,7 +176,7 @@ const (
 
 // estimateDuration estimates the time of a statement from its locks. It returns false if it cannot: the size of the tables does
 // not matter or is unknown, or the time depends on the number of changed rows.
-func estimateDuration(s script.Statement, locks []Lock, f schema.Facts) (Estimate, bool) {
+func estimateDuration(s script.Statement, locks []locking.Lock, f schema.Facts) (Estimate, bool) {
 	var e Estimate
 	for _, l := range locks {
 		t, known := f.Tables[l.Relation]
@@ -228,7 +197,7 @@ func estimateDuration(s script.Statement, locks []Lock, f schema.Facts) (Estimat
 	return e, e.Bytes > 0
 }
 
-func workRate(s script.Statement, l Lock) int64 {
+func workRate(s script.Statement, l locking.Lock) int64 {
 	switch {
 	case changesQueriedRows(s.Node) || s.Node.GetRefreshMatViewStmt() != nil:
 		return 0

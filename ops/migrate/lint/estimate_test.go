@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dbbot/dbbot/ops/migrate/lint/locking"
 	"github.com/dbbot/dbbot/ops/migrate/script"
 )
 
@@ -27,7 +28,7 @@ func TestAbout(t *testing.T) {
 		"ALTER TABLE big ADD CONSTRAINT c CHECK (id > 0) NOT VALID": "",
 	} {
 		s := script.Parse([]byte(sql)).Statements[0]
-		e, there := estimateDuration(s, ExpectedLocks(s, f), f)
+		e, there := estimateDuration(s, locking.Expected(s, f), f)
 		if got := e.String(); there != (want != "") || there && got != want {
 			t.Errorf("%s: %v %s, want %s", sql, there, got, want)
 		}

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dbbot/dbbot/ops/migrate/lint/locking"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 )
 
@@ -43,7 +44,7 @@ func TestWhoHoldsATable(t *testing.T) {
 	}
 	prepared := known()
 	held := prepared.Tables["public.held"]
-	held.Holders = []schema.Holder{{Modes: []string{RowExclusive}, TransactionAge: 26 * time.Hour}}
+	held.Holders = []schema.Holder{{Modes: []string{locking.RowExclusive}, TransactionAge: 26 * time.Hour}}
 	prepared.Tables["public.held"] = held
 	if found := ofRule("table-held", check(prepared, "DROP INDEX held_note")); len(found) != 1 || !strings.HasPrefix(found[0].Message, "A prepared transaction has locked held for 26 hours") {
 		t.Error(told(found))

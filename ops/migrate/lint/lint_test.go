@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrate/lint/locking"
+	"github.com/dbbot/dbbot/ops/migrate/lint/safersql"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/migrate/script"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
@@ -41,7 +43,7 @@ func known() schema.Facts {
 	busy.WritesPerSecond = 400
 	held := table(900)
 	held.Indexes = []schema.Index{{Name: "held_note", Columns: []string{"note"}, Valid: true}}
-	held.Holders = []schema.Holder{{PID: 42, User: "ana", Application: "psql", State: "idle in transaction", Modes: []string{AccessShare, RowExclusive}, TransactionAge: 3 * time.Minute}}
+	held.Holders = []schema.Holder{{PID: 42, User: "ana", Application: "psql", State: "idle in transaction", Modes: []string{locking.AccessShare, locking.RowExclusive}, TransactionAge: 3 * time.Minute}}
 	serial := table(900)
 	serial.Columns = []schema.Column{{Name: "id", Type: "integer", NarrowSequence: "public.counted_id_seq"}, {Name: "note", Type: "text"}}
 	serial.Indexes = []schema.Index{{Name: "counted_used", Columns: []string{"note"}, Valid: true, UseCount: 3000}, {Name: "counted_idle", Columns: []string{"id"}, Valid: true, UseCount: 2}}
@@ -319,7 +321,7 @@ func TestNamesInAdvice(t *testing.T) {
 	for key, want := range map[string]string{
 		"public.orders": "orders", "app.orders": "app.orders", "public.Order": `"Order"`, "public.order": `"order"`, `app.a"b`: `app."a""b"`, "public.two words": `"two words"`,
 	} {
-		if got := relationSQL(key); got != want {
+		if got := safersql.Relation(key); got != want {
 			t.Errorf("%s: %s, want %s", key, got, want)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dbbot/dbbot/ops/migrate/lint/locking"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/migrate/script"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
@@ -61,7 +62,7 @@ var triedSQL string
 var tried = strings.Split(strings.TrimSpace(triedSQL), "\n")
 
 // TestLocksAreTheServers runs every statement in a transaction, on empty tables and on tables with rows. It compares the
-// server's locks, rewrites and scans with ExpectedLocks, and rolls back.
+// server's locks, rewrites and scans with Expected, and rolls back.
 func TestLocksAreTheServers(t *testing.T) {
 	for _, filled := range []bool{false, true} {
 		url := clustertest.NewDatabase(t)
@@ -73,8 +74,8 @@ func TestLocksAreTheServers(t *testing.T) {
 		for _, sql := range tried {
 			t.Run(fmt.Sprintf("filled=%v/%s", filled, sql), func(t *testing.T) {
 				s := script.Parse([]byte(sql)).Statements[0]
-				said := ExpectedLocks(s, fixtureFacts())
-				if slices.ContainsFunc(said, func(l Lock) bool { return l.New }) {
+				said := locking.Expected(s, fixtureFacts())
+				if slices.ContainsFunc(said, func(l locking.Lock) bool { return l.New }) {
 					t.Errorf("all of it was there before: %+v", said)
 				}
 				did := measured(t, conn, sql, said)
@@ -92,11 +93,11 @@ func TestLocksAreTheServers(t *testing.T) {
 // TestLocksOnWhatIsNew expects that nobody waits for a table that another statement of the plan creates.
 func TestLocksOnWhatIsNew(t *testing.T) {
 	s := script.Parse([]byte("ALTER TABLE fresh ADD FOREIGN KEY (pid) REFERENCES p")).Statements[0]
-	want := []Lock{{Mode: ShareRowExclusive, Relation: "public.fresh", Scan: true, New: true}, {Mode: ShareRowExclusive, Relation: "public.p", Scan: true}}
-	if got := ExpectedLocks(s, fixtureFacts()); !slices.Equal(got, want) {
+	want := []locking.Lock{{Mode: locking.ShareRowExclusive, Relation: "public.fresh", Scan: true, New: true}, {Mode: locking.ShareRowExclusive, Relation: "public.p", Scan: true}}
+	if got := locking.Expected(s, fixtureFacts()); !slices.Equal(got, want) {
 		t.Errorf("%+v", got)
 	}
-	if got := ExpectedLocks(s, schema.Facts{}); got[0].New {
+	if got := locking.Expected(s, schema.Facts{}); got[0].New {
 		t.Errorf("without facts: %+v", got)
 	}
 }
@@ -125,25 +126,25 @@ func TestLocksOutsideTransactions(t *testing.T) {
 		"VACUUM t": "  public.t ShareUpdateExclusive\n", "VACUUM FULL t": "  public.t AccessExclusive rewrite scan\n",
 		"DO $$ BEGIN END $$": "", "SELECT 1": "", "CREATE TYPE m AS ENUM ('a')": "",
 	} {
-		if got := listed(ExpectedLocks(script.Parse([]byte(sql)).Statements[0], fixtureFacts())); got != want {
+		if got := listed(locking.Expected(script.Parse([]byte(sql)).Statements[0], fixtureFacts())); got != want {
 			t.Errorf("%s:\n%s", sql, got)
 		}
 	}
 }
 
 func TestBlocks(t *testing.T) {
-	for mode, want := range map[string]string{AccessExclusive: "reads and writes", Exclusive: "writes", ShareRowExclusive: "writes", Share: "writes", ShareUpdateExclusive: "", RowExclusive: ""} {
-		if got := (Lock{Mode: mode}).BlockedAccess(); got != want {
+	for mode, want := range map[string]string{locking.AccessExclusive: "reads and writes", locking.Exclusive: "writes", locking.ShareRowExclusive: "writes", locking.Share: "writes", locking.ShareUpdateExclusive: "", locking.RowExclusive: ""} {
+		if got := (locking.Lock{Mode: mode}).BlockedAccess(); got != want {
 			t.Errorf("%s: %q", mode, got)
 		}
 	}
 }
 
 // scannedBy ignores scans of tables without rows, since they cost nothing.
-func scannedBy(did, said []Lock) []Lock {
+func scannedBy(did, said []locking.Lock) []locking.Lock {
 	said = slices.Clone(said)
 	for i, s := range said {
-		at := slices.IndexFunc(did, func(d Lock) bool { return d.Relation == s.Relation })
+		at := slices.IndexFunc(did, func(d locking.Lock) bool { return d.Relation == s.Relation })
 		said[i].Scan = s.Scan && at >= 0 && did[at].Scan
 	}
 	return said

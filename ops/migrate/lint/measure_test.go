@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/dbbot/dbbot/ops/migrate/lint/locking"
 )
 
 // relation is the state of a relation before or after a statement.
@@ -18,7 +20,7 @@ type relation struct {
 
 // measured runs a statement, returns its locks, rewrites and scans of relations that existed before, and rolls back. The result
 // contains only indexes that the statement names.
-func measured(t *testing.T, conn *pgx.Conn, sql string, said []Lock) []Lock {
+func measured(t *testing.T, conn *pgx.Conn, sql string, said []locking.Lock) []locking.Lock {
 	t.Helper()
 	tx, err := conn.Begin(t.Context())
 	if err != nil {
@@ -30,15 +32,15 @@ func measured(t *testing.T, conn *pgx.Conn, sql string, said []Lock) []Lock {
 		t.Fatal(err)
 	}
 	after, modes := relations(t, tx), held(t, tx)
-	var did []Lock
+	var did []locking.Lock
 	for oid, b := range before {
 		a, left := after[oid]
-		l := Lock{Relation: b.name, Mode: StrongestLockMode(modes[oid]), Rewrite: left && a.file != b.file, Scan: a.scans > b.scans}
-		about := b.kind != "i" && b.kind != "I" || slices.ContainsFunc(said, func(s Lock) bool { return s.Relation == b.name })
+		l := locking.Lock{Relation: b.name, Mode: locking.StrongestMode(modes[oid]), Rewrite: left && a.file != b.file, Scan: a.scans > b.scans}
+		about := b.kind != "i" && b.kind != "I" || slices.ContainsFunc(said, func(s locking.Lock) bool { return s.Relation == b.name })
 		if strings.HasPrefix(sql, "TRUNCATE") || b.kind == "S" { // a new file without rows, or with one
 			l.Rewrite, l.Scan = false, false
 		}
-		if about && strongerLockMode(l.Mode, AccessShare) != AccessShare {
+		if about && locking.StrongerMode(l.Mode, locking.AccessShare) != locking.AccessShare {
 			did = append(did, l)
 		}
 	}
@@ -87,7 +89,7 @@ func held(t *testing.T, tx pgx.Tx) map[uint32][]string {
 }
 
 // listed formats locks, sorted by name.
-func listed(all []Lock) string {
+func listed(all []locking.Lock) string {
 	var lines []string
 	for _, l := range all {
 		line := "  " + l.Relation + " " + l.Mode

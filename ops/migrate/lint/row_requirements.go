@@ -10,6 +10,7 @@ import (
 	pg "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate/lint/safersql"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/sqltree"
 )
@@ -186,7 +187,7 @@ func foreignKeyRequirement(table string, con *pg.Constraint, primaryKey func(*pg
 // rows of the default partition that belong to the new one.
 func (j *judgedStatement) partitionRequirements() (requirements []RowRequirement) {
 	add := func(parent string, bounds *pg.PartitionBoundSpec, attached string) {
-		isWithinBounds := partitionBoundsSQL(j.schema.Facts, parent, bounds)
+		isWithinBounds := safersql.PartitionBounds(j.schema.Facts, parent, bounds)
 		if isWithinBounds == "" {
 			return
 		}
@@ -316,7 +317,7 @@ func (j *judgedStatement) convertValidateToAdd() *pg.Node {
 		if c.GetSubtype() != pg.AlterTableType_AT_ValidateConstraint || !found || con.Valid {
 			continue
 		}
-		tree, err := pg.Parse(alterTableSQL(table, "ADD %s", strings.TrimSuffix(con.Definition, " NOT VALID")))
+		tree, err := pg.Parse(safersql.AlterTable(table, "ADD %s", strings.TrimSuffix(con.Definition, " NOT VALID")))
 		if err == nil {
 			return tree.GetStmts()[0].GetStmt()
 		}

@@ -29,7 +29,7 @@ func (j *judgedStatement) requirementsForRowChange() []RowRequirement {
 	}
 
 	n := j.schema.AddSchemasToNames(j.Node)
-	_, otherTables := searchCondition(n)
+	_, otherTables := sqltree.SearchCondition(n)
 	switch {
 	case len(j.plan.countQueries) >= maxCountQueries:
 	case n.GetInsertStmt() != nil:
@@ -56,7 +56,7 @@ func (j *judgedStatement) uniqueKeyRequirementsForInsert(n *pg.InsertStmt) (requ
 		if !i.Unique || !i.Valid || i.Partial {
 			continue
 		}
-		if insertsFromSelect(n) && !slices.ContainsFunc(i.Columns, func(c string) bool { return !slices.Contains(names, c) }) {
+		if sqltree.InsertsFromSelect(n) && !slices.ContainsFunc(i.Columns, func(c string) bool { return !slices.Contains(names, c) }) {
 			isEqual := ops.Map(ops.Map(i.Columns, sqltree.QuoteIdentifier), func(c string) string { return "n." + c + " = o." + c })
 			source := strings.TrimSuffix(sqltree.Deparse(n.GetSelectStmt()), ";")
 			query := fmt.Sprintf("SELECT * FROM %s o WHERE EXISTS (SELECT FROM (%s) n (%s) WHERE %s)",

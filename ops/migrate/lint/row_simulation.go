@@ -9,6 +9,7 @@ import (
 	pg "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate/lint/locking"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/sqltree"
 )
@@ -22,14 +23,14 @@ type rowChanges struct {
 
 // recordRowChanges records which rows the statement changes.
 func (j *judgedStatement) recordRowChanges() {
-	if !slices.ContainsFunc(j.locks, func(l Lock) bool { return l.Mode == RowExclusive }) {
+	if !slices.ContainsFunc(j.locks, func(l locking.Lock) bool { return l.Mode == locking.RowExclusive }) {
 		return
 	}
 
 	n := j.schema.AddSchemasToNames(j.Node)
 	changed := j.schema.KeyOfRelation(cmp.Or(n.GetUpdateStmt().GetRelation(), n.GetDeleteStmt().GetRelation()))
 	for _, l := range j.locks {
-		if l.Mode != RowExclusive {
+		if l.Mode != locking.RowExclusive {
 			continue
 		}
 		c := j.plan.rowChanges[l.Relation]
@@ -77,7 +78,7 @@ func (j *judgedStatement) rowsAfterPlanSQL(key string) string {
 
 // rowsAfterStatementSQL returns a query for the rows of the given query after an UPDATE or a DELETE.
 func rowsAfterStatementSQL(t schema.Table, n *pg.Node, rows string) string {
-	where, otherTables := searchCondition(n)
+	where, otherTables := sqltree.SearchCondition(n)
 	relation := cmp.Or(n.GetUpdateStmt().GetRelation(), n.GetDeleteStmt().GetRelation())
 	alias := sqltree.QuoteIdentifier(cmp.Or(relation.GetAlias().GetAliasname(), relation.GetRelname()))
 	isChanged := matchSQL(otherTables, where)

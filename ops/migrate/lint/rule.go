@@ -1,5 +1,5 @@
-// Package lint checks migrations before they run. It predicts the locks of each statement, and finds dangerous or slow
-// statements and lost data. It opens no connection: its callers pass the facts about the database, and package schema tracks
+// Package lint checks migrations before they run. It finds dangerous or slow statements and lost data, from
+// the locks that package locking predicts. It opens no connection: its callers pass the facts about the database, and package schema tracks
 // how the statements change them. Read rules.go first, which lists the rules, and then check.go.
 package lint
 
@@ -12,6 +12,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrate/lint/locking"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/migrate/script"
 	"github.com/dbbot/dbbot/ops/sqltree"
@@ -78,20 +79,13 @@ func Check(steps []ParsedStep, f schema.Facts) []Finding {
 
 // StatementWork is what a statement does to relations that exist when it runs.
 type StatementWork struct {
-	Locks    []Lock
+	Locks    []locking.Lock
 	Estimate Estimate // zero if the size of the tables does not matter or is unknown
 }
 
 // merge adds the work of another statement of the same DO block.
-func (s StatementWork) merge(locks []Lock, e Estimate) StatementWork {
-	merged := lockCollector{locks: s.Locks}
-	for _, l := range locks {
-		lock := merged.addLock(l.Mode, l.Relation)
-		lock.Rewrite = lock.Rewrite || l.Rewrite
-		lock.Scan = lock.Scan || l.Scan
-		lock.New = l.New
-	}
-	return StatementWork{merged.locks, Estimate{
+func (s StatementWork) merge(locks []locking.Lock, e Estimate) StatementWork {
+	return StatementWork{locking.Merge(s.Locks, locks), Estimate{
 		Duration:       s.Estimate.Duration + e.Duration,
 		Bytes:          s.Estimate.Bytes + e.Bytes,
 		BytesPerSecond: max(s.Estimate.BytesPerSecond, e.BytesPerSecond),
@@ -200,7 +194,7 @@ type rule struct {
 	dependsOnSize bool
 	severity      Severity // used if the severity does not depend on the size of a table, or if the size is unknown
 	why           string
-	expectsLock   func(Lock) bool // see withExpectedLock; nil if the rule expects none
+	expectsLock   func(locking.Lock) bool // see withExpectedLock; nil if the rule expects none
 	judge         func(*judgedStatement)
 	judgesFile    bool // judge runs once for each file, not for each statement
 }
@@ -221,7 +215,7 @@ func newFileRule(name string, severity Severity, judge func(*judgedStatement), w
 }
 
 // withExpectedLock makes the rule depend on a lock. If a rehearsal did not show such a lock, the rule's findings are dropped.
-func (r rule) withExpectedLock(expectsLock func(Lock) bool) rule {
+func (r rule) withExpectedLock(expectsLock func(locking.Lock) bool) rule {
 	r.expectsLock = expectsLock
 	return r
 }

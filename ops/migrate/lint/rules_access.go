@@ -11,6 +11,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
+	"github.com/dbbot/dbbot/ops/migrate/lint/safersql"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/migrate/script"
 	"github.com/dbbot/dbbot/ops/sqltree"
@@ -144,7 +145,7 @@ func (j *judgedStatement) addAccessFinding(c accessChange, roles, tables []strin
 		f.Why = "Code that connects with these roles fails."
 		if j.schema.AccessTo(tables[0]).HasRowSecurity && tag != "REVOKE" {
 			f.Why = "No policy allows it. Queries find no rows, and report no error."
-			f.SaferSQL = "-- in the same file: CREATE POLICY … ON " + relationSQL(tables[0]) + " for these roles"
+			f.SaferSQL = "-- in the same file: CREATE POLICY … ON " + safersql.Relation(tables[0]) + " for these roles"
 		}
 	case c.isLoss:
 		f = f.withMessage("%s can only %s the rows of %s that a policy allows.", c.roles, strings.ReplaceAll(c.verbs, " or ", " and "), table)
@@ -233,9 +234,9 @@ func (j *judgedStatement) findExposedRelation(key string, n *pg.Node) Finding {
 		}
 		f := j.findExposedSource(key, n, "%s can read rows of %s through the view %s.")
 		f.Why = "The view reads with its owner's rights, so row security does not apply."
-		f.SaferSQL = "ALTER VIEW " + relationSQL(key) + " SET (security_invoker = true);"
+		f.SaferSQL = "ALTER VIEW " + safersql.Relation(key) + " SET (security_invoker = true);"
 		if j.schema.Version != 0 && j.schema.Version < 15 {
-			f.SaferSQL = "REVOKE SELECT ON " + relationSQL(key) + " FROM anon, authenticated;"
+			f.SaferSQL = "REVOKE SELECT ON " + safersql.Relation(key) + " FROM anon, authenticated;"
 		}
 		return f
 	}
@@ -249,7 +250,7 @@ func (j *judgedStatement) findExposedRelation(key string, n *pg.Node) Finding {
 	if !j.schema.ExposesNewTables || j.schema.AccessTo(key).HasRowSecurity || len(roles) == 0 {
 		return Finding{}
 	}
-	f := Finding{Table: key, Why: publicKeyWarning(roles), SaferSQL: alterTableSQL(key, "ENABLE ROW LEVEL SECURITY") + " -- and create its policies"}
+	f := Finding{Table: key, Why: publicKeyWarning(roles), SaferSQL: safersql.AlterTable(key, "ENABLE ROW LEVEL SECURITY") + " -- and create its policies"}
 	return f.withMessage("%s can read all rows of the new table %s. It has no row security.", formatRoleList(roles), displayName(key))
 }
 
@@ -275,9 +276,9 @@ func (j *judgedStatement) findOwnerRights(n *pg.Node) Finding {
 func (j *judgedStatement) findExposedCopy(key string, n *pg.Node) Finding {
 	f := j.findExposedSource(key, n, "%s can read the copied rows of %s in %s.")
 	f.Severity = Severe
-	f.SaferSQL = alterTableSQL(key, "ENABLE ROW LEVEL SECURITY") + " -- in the same file"
+	f.SaferSQL = safersql.AlterTable(key, "ENABLE ROW LEVEL SECURITY") + " -- in the same file"
 	if j.schema.Tables[key].Kind == schema.MaterialisedView || n.GetCreateTableAsStmt().GetObjtype() == pg.ObjectType_OBJECT_MATVIEW {
-		f.SaferSQL = "REVOKE ALL ON " + relationSQL(key) + " FROM PUBLIC, anon, authenticated;"
+		f.SaferSQL = "REVOKE ALL ON " + safersql.Relation(key) + " FROM PUBLIC, anon, authenticated;"
 	}
 	return f
 }

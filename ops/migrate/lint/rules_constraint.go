@@ -10,6 +10,8 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
+	"github.com/dbbot/dbbot/ops/migrate/lint/locking"
+	"github.com/dbbot/dbbot/ops/migrate/lint/safersql"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/migrate/script"
 	"github.com/dbbot/dbbot/ops/sqltree"
@@ -21,14 +23,14 @@ func checkBlockingConstraintIndex(s *judgedStatement, table string, c *pg.AlterT
 	kind := con.GetContype()
 	switch {
 	case sqltree.IsUniqueColumn(d):
-		f.SaferSQL = saferAddColumnSQL(s.schema.Facts, table, c)
+		f.SaferSQL = safersql.AddColumn(s.schema.Facts, table, c)
 		f.Message = "The new column " + truncateName(d.GetColname()) + " brings a unique index, which blocks reads and writes of " +
 			displayName(table) + " while it is built."
 	case con.GetIndexname() != "":
 	case kind == pg.ConstrType_CONSTR_UNIQUE:
-		f.Message, f.SaferSQL = "A unique constraint"+consequence, saferUniqueSQL(s.schema.Facts, table, con)
+		f.Message, f.SaferSQL = "A unique constraint"+consequence, safersql.Unique(s.schema.Facts, table, con)
 	case kind == pg.ConstrType_CONSTR_PRIMARY:
-		f.Message, f.SaferSQL = "A primary key"+consequence, saferUniqueSQL(s.schema.Facts, table, con)
+		f.Message, f.SaferSQL = "A primary key"+consequence, safersql.Unique(s.schema.Facts, table, con)
 	case kind == pg.ConstrType_CONSTR_EXCLUSION:
 		f.Message = "An exclusion constraint" + consequence
 		f.Why = "Queries on the table wait until then. PostgreSQL has no other way, so run it at a quiet time."
@@ -42,14 +44,14 @@ func checkNewCheck(s *judgedStatement, table string, c *pg.AlterTableCmd) {
 	case c.GetSubtype() == pg.AlterTableType_AT_AlterColumnType:
 		checkRecheckedConstraints(s, table, c)
 	case sqltree.FindConstraint(d, pg.ConstrType_CONSTR_CHECK) != nil:
-		f := Finding{Table: table, SaferSQL: saferAddColumnSQL(s.schema.Facts, table, c)}
+		f := Finding{Table: table, SaferSQL: safersql.AddColumn(s.schema.Facts, table, c)}
 		s.addRelevantFinding(f.withMessage("The new column %s has a CHECK, which reads every row of %s.",
 			truncateName(d.GetColname()), displayName(table)))
 	case con.GetContype() == pg.ConstrType_CONSTR_CHECK && !con.GetSkipValidation():
 		s.addRelevantFinding(Finding{
 			Table:    table,
 			Message:  "The new CHECK reads every row of " + displayName(table) + ".",
-			SaferSQL: addThenValidateConstraintSQL(table, s.schema.NewConstraintName(table, con), con),
+			SaferSQL: safersql.AddThenValidateConstraint(table, s.schema.NewConstraintName(table, con), con),
 		})
 	}
 }
@@ -65,13 +67,13 @@ func checkRecheckedConstraints(s *judgedStatement, table string, c *pg.AlterTabl
 	for _, con := range constraints {
 		name := sqltree.QuoteIdentifier(con.Name)
 		names = append(names, truncateName(con.Name))
-		drop = append(drop, alterTableSQL(table, "DROP CONSTRAINT %s", name))
-		add = append(add, alterTableSQL(table, "ADD CONSTRAINT %s %s NOT VALID", name, con.Definition))
-		validate = append(validate, alterTableSQL(table, "VALIDATE CONSTRAINT %s", name))
+		drop = append(drop, safersql.AlterTable(table, "DROP CONSTRAINT %s", name))
+		add = append(add, safersql.AlterTable(table, "ADD CONSTRAINT %s %s NOT VALID", name, con.Definition))
+		validate = append(validate, safersql.AlterTable(table, "VALIDATE CONSTRAINT %s", name))
 	}
-	f := Finding{Table: table, SaferSQL: joinLines(
-		"-- in one transaction:", joinLines(drop...), alterCommandSQL(table, proto.Clone(c).(*pg.AlterTableCmd)), joinLines(add...),
-		inLaterMigration, joinLines(validate...),
+	f := Finding{Table: table, SaferSQL: safersql.JoinLines(
+		"-- in one transaction:", safersql.JoinLines(drop...), safersql.AlterCommand(table, proto.Clone(c).(*pg.AlterTableCmd)), safersql.JoinLines(add...),
+		safersql.InLaterMigration, safersql.JoinLines(validate...),
 	)}
 	s.addRelevantFinding(f.withMessage("The new type of %s makes PostgreSQL check every row of %s again (%s).",
 		truncateName(c.GetName()), displayName(table), strings.Join(names, ", ")))
@@ -82,7 +84,7 @@ func checkRecheckedConstraints(s *judgedStatement, table string, c *pg.AlterTabl
 func checkNewForeignKey(s *judgedStatement, table string, c *pg.AlterTableCmd) {
 	con := c.GetDef().GetConstraint()
 	if con.GetContype() == pg.ConstrType_CONSTR_FOREIGN && !con.GetSkipValidation() {
-		f := Finding{Table: table, SaferSQL: saferForeignKeySQL(s.schema.Facts, table, con)}
+		f := Finding{Table: table, SaferSQL: safersql.ForeignKey(s.schema.Facts, table, con)}
 		s.addRelevantFinding(f.withMessage("The new foreign key reads all of %s and blocks writes to it and to %s.",
 			displayName(table), displayName(s.schema.KeyOfRelation(con.GetPktable()))))
 	}
@@ -90,7 +92,7 @@ func checkNewForeignKey(s *judgedStatement, table string, c *pg.AlterTableCmd) {
 
 // checkReferencedTableLocks reports short locks on existing tables to which a new table or a new column refers.
 func checkReferencedTableLocks(s *judgedStatement) {
-	keys := foreignKeys(s.Node.GetCreateStmt())
+	keys := sqltree.ForeignKeys(s.Node.GetCreateStmt())
 	table := s.schema.KeyOfRelation(cmp.Or(s.Node.GetCreateStmt().GetRelation(), s.Node.GetAlterTableStmt().GetRelation()))
 	for _, c := range sqltree.AlterCommands(s.Node) {
 		keys = append(keys, sqltree.FindConstraint(c.GetDef().GetColumnDef(), pg.ConstrType_CONSTR_FOREIGN))
@@ -133,7 +135,7 @@ func checkSetNotNull(s *judgedStatement, table string, c *pg.AlterTableCmd) {
 		s.addRelevantFinding(Finding{
 			Table:    table,
 			Message:  "SET NOT NULL on " + truncateName(c.GetName()) + " reads every row of " + displayName(table) + ".",
-			SaferSQL: saferNotNullSQL(s.schema.Facts, table, c.GetName()),
+			SaferSQL: safersql.NotNull(s.schema.Facts, table, c.GetName()),
 		})
 	}
 }
@@ -152,7 +154,7 @@ func checkDroppedForeignKeyLocks(s *judgedStatement) {
 	for _, l := range s.locks {
 		kind := s.schema.Tables[l.Relation].Kind
 		isView := kind == schema.View || kind == schema.MaterialisedView
-		if l.Mode != AccessExclusive || l.Relation == altered || isView || !s.mayShareForeignKey(altered, l.Relation) {
+		if l.Mode != locking.AccessExclusive || l.Relation == altered || isView || !s.mayShareForeignKey(altered, l.Relation) {
 			continue
 		}
 		if s.isTableDropped(l.Relation) || s.schema.IsPartition(altered, l.Relation) || s.isAttachedOrDetached(l.Relation) { // locked for another reason
@@ -211,8 +213,8 @@ func checkAddedDomainConstraint(s *judgedStatement) {
 	if schemaName != "public" {
 		addNotValid.GetAlterDomainStmt().TypeName = []*pg.Node{pg.MakeStrNode(schemaName), pg.MakeStrNode(name)}
 	}
-	validate := "ALTER DOMAIN " + relationSQL(domain) + " VALIDATE CONSTRAINT " + sqltree.QuoteIdentifier(con.Conname) + ";"
-	f := Finding{SaferSQL: joinLines(sqltree.Deparse(addNotValid), inLaterMigration, validate)}
+	validate := "ALTER DOMAIN " + safersql.Relation(domain) + " VALIDATE CONSTRAINT " + sqltree.QuoteIdentifier(con.Conname) + ";"
+	f := Finding{SaferSQL: safersql.JoinLines(sqltree.Deparse(addNotValid), safersql.InLaterMigration, validate)}
 	s.addRelevantFinding(f.withMessage("A CHECK is added to the domain %s and checked in all tables that use it.", displayName(domain)))
 }
 
@@ -221,7 +223,7 @@ func checkNotNullWithoutDefault(s *judgedStatement, table string, c *pg.AlterTab
 	if !sqltree.IsNotNullColumn(d) || sqltree.HasAutomaticValue(d) {
 		return
 	}
-	f := Finding{Table: table, SaferSQL: saferAddColumnSQL(s.schema.Facts, table, c)}
+	f := Finding{Table: table, SaferSQL: safersql.AddColumn(s.schema.Facts, table, c)}
 	if s.schema.TableWithPartitions(table).RowCount() > 0 && s.schema.ExistedBeforePlan(table) {
 		f.Severity = Severe
 	}
@@ -231,7 +233,7 @@ func checkNotNullWithoutDefault(s *judgedStatement, table string, c *pg.AlterTab
 func checkColumnRewrite(s *judgedStatement, table string, c *pg.AlterTableCmd) {
 	d := c.GetDef().GetColumnDef()
 	if reason := s.schema.NewColumnRewriteReason(d); reason != "" {
-		f := Finding{Table: table, SaferSQL: saferAddColumnSQL(s.schema.Facts, table, c)}
+		f := Finding{Table: table, SaferSQL: safersql.AddColumn(s.schema.Facts, table, c)}
 		s.addRelevantFinding(f.withMessage("The new column %s has %s.", truncateName(d.GetColname()), reason))
 	}
 }
@@ -244,10 +246,10 @@ func checkTypeChangeToSerial(s *judgedStatement, table string, c *pg.AlterTableC
 	integerType := map[string]string{"int8": "bigint", "int4": "integer", "int2": "smallint"}[sqltree.SerialTypes[sqltree.UnqualifiedTypeName(to)]]
 	f := Finding{
 		Table:    table,
-		SaferSQL: alterTableSQL(table, "ALTER COLUMN %s TYPE %s", sqltree.QuoteIdentifier(c.GetName()), integerType),
+		SaferSQL: safersql.AlterTable(table, "ALTER COLUMN %s TYPE %s", sqltree.QuoteIdentifier(c.GetName()), integerType),
 	}
 	if old, _ := s.schema.Tables[table].Column(c.GetName()); old.NarrowSequence != "" && integerType == "bigint" {
-		f.SaferSQL = joinLines(f.SaferSQL, "ALTER SEQUENCE "+relationSQL(old.NarrowSequence)+" AS bigint;")
+		f.SaferSQL = safersql.JoinLines(f.SaferSQL, "ALTER SEQUENCE "+safersql.Relation(old.NarrowSequence)+" AS bigint;")
 	}
 	s.addRelevantFinding(f.withMessage("%[2]s cannot change to %[1]s.", strings.ToUpper(sqltree.UnqualifiedTypeName(to)), truncateName(c.GetName())))
 }
@@ -264,7 +266,7 @@ func checkNarrowSequenceOfBigint(s *judgedStatement, table string, c *pg.AlterTa
 		return setsEnd && s.schema.KeyOfRelation(a.GetSequence()) == old.NarrowSequence
 	})
 	if !isSequenceAltered {
-		f := Finding{Table: table, SaferSQL: "ALTER SEQUENCE " + relationSQL(old.NarrowSequence) + " AS bigint;"}
+		f := Finding{Table: table, SaferSQL: "ALTER SEQUENCE " + safersql.Relation(old.NarrowSequence) + " AS bigint;"}
 		s.addRelevantFinding(f.withMessage("The sequence %s still ends at the limit of the old type of %s.",
 			displayName(old.NarrowSequence), truncateName(c.GetName())))
 	}
@@ -295,8 +297,8 @@ func checkSequenceStart(s *judgedStatement) {
 	if s.findLastSequenceStart() >= 0 || !s.markReportedIfNew("numbers", table) {
 		return
 	}
-	sequence = cmp.Or(sequence, "pg_get_serial_sequence("+ops.QuoteLiteral(relationSQL(table))+", "+ops.QuoteLiteral(column)+")")
-	lastValue := "(SELECT max(" + sqltree.QuoteIdentifier(column) + ") FROM " + relationSQL(table) + ")"
+	sequence = cmp.Or(sequence, "pg_get_serial_sequence("+ops.QuoteLiteral(safersql.Relation(table))+", "+ops.QuoteLiteral(column)+")")
+	lastValue := "(SELECT max(" + sqltree.QuoteIdentifier(column) + ") FROM " + safersql.Relation(table) + ")"
 	f := Finding{Table: table, SaferSQL: "SELECT setval(" + sequence + ", " + lastValue + "); -- after it, in the same file"}
 	if s.Node.GetInsertStmt() != nil { // nobody uses the new table yet, and it has few rows
 		f.Severity = Warning
@@ -358,7 +360,7 @@ func checkTypeRewrite(s *judgedStatement, table string, c *pg.AlterTableCmd) {
 		s.addRelevantFinding(Finding{
 			Table:    table,
 			Message:  s.describeTypeChange(table, c) + ".",
-			SaferSQL: saferTypeChangeSQL(table, c.GetName(), to),
+			SaferSQL: safersql.TypeChange(table, c.GetName(), to),
 		})
 	}
 }
@@ -376,7 +378,7 @@ func (j *judgedStatement) describeTypeChange(table string, c *pg.AlterTableCmd) 
 func checkIndexRebuild(s *judgedStatement, table string, c *pg.AlterTableCmd) {
 	change := s.schema.PredictTypeChange(table, c)
 	if !change.RewritesRows && len(change.RebuiltIndexes) > 0 {
-		f := Finding{Table: table, SaferSQL: saferTypeChangeSQL(table, c.GetName(), c.GetDef().GetColumnDef().GetTypeName())}
+		f := Finding{Table: table, SaferSQL: safersql.TypeChange(table, c.GetName(), c.GetDef().GetColumnDef().GetTypeName())}
 		indexes := truncateText(strings.Join(change.RebuiltIndexes, ", "))
 		s.addRelevantFinding(f.withMessage("%s, and PostgreSQL rebuilds %s.", s.describeTypeChange(table, c), indexes))
 	}
@@ -388,7 +390,7 @@ func checkTableRewrite(s *judgedStatement, table string, c *pg.AlterTableCmd) {
 		pg.AlterTableType_AT_SetTableSpace: "SET TABLESPACE", pg.AlterTableType_AT_SetAccessMethod: "SET ACCESS METHOD",
 		pg.AlterTableType_AT_SetExpression: "SET EXPRESSION",
 	}[c.GetSubtype()]
-	if l := (&lockCollector{facts: s.schema.Facts}); l.rewritesTable(table, c) {
+	if locking.RewritesTable(s.schema.Facts, table, c) {
 		s.addRelevantFinding(Finding{Table: table, Message: command + " rewrites " + displayName(table) + "."})
 	}
 }

@@ -7,6 +7,8 @@ import (
 
 	pg "github.com/pganalyze/pg_query_go/v6"
 
+	"github.com/dbbot/dbbot/ops/migrate/lint/locking"
+	"github.com/dbbot/dbbot/ops/migrate/lint/safersql"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/sqltree"
 )
@@ -131,7 +133,7 @@ func checkTruncate(s *judgedStatement) {
 }
 
 func checkMissingWhere(s *judgedStatement) {
-	key, _ := changedTable(s.Node, s.schema.Facts)
+	key, _ := locking.ChangedTable(s.Node, s.schema.Facts)
 	switch {
 	case !changesEveryRow(s.Node) && !s.matchesEveryRow(key):
 	case s.Node.GetUpdateStmt() != nil:
@@ -154,7 +156,7 @@ func checkMissingWhere(s *judgedStatement) {
 // changesEveryRow reports whether a statement is an UPDATE or DELETE without a condition, or with one that is always true. If other tables
 // are joined, a condition that does not name the changed table chooses none of its rows.
 func changesEveryRow(n *pg.Node) bool {
-	where, otherTables := searchCondition(n)
+	where, otherTables := sqltree.SearchCondition(n)
 	if n.GetUpdateStmt() == nil && n.GetDeleteStmt() == nil {
 		return false
 	}
@@ -208,7 +210,7 @@ func (j *judgedStatement) matchesEveryRow(key string) bool {
 	if relation == nil || j.schema.TableWithPartitions(key).RowCount() < 2 || len(j.plan.countQueries) >= maxCountQueries {
 		return false
 	}
-	where, otherTables := searchCondition(n)
+	where, otherTables := sqltree.SearchCondition(n)
 	query := "SELECT 1 FROM " + fromAndWhereSQL(relation, nil) + " WHERE " + matchSQL(otherTables, where) + " IS NOT TRUE"
 	otherRows, isCounted := j.countRows(RowRequirement{OffendingRowsSQL: query, Table: key})
 	return isCounted && otherRows == 0
@@ -258,9 +260,9 @@ func checkRenameColumn(s *judgedStatement) {
 	}
 	f := Finding{Table: key, SaferSQL: "-- add a column with the new name"}
 	if known {
-		f.SaferSQL = alterTableSQL(key, "ADD COLUMN %s %s", sqltree.QuoteIdentifier(r.GetNewname()), old.Type)
+		f.SaferSQL = safersql.AlterTable(key, "ADD COLUMN %s %s", sqltree.QuoteIdentifier(r.GetNewname()), old.Type)
 	}
-	f.SaferSQL = joinLines(f.SaferSQL, "-- copy the values with a trigger and in batches, release code that uses the new name, and then drop the old column")
+	f.SaferSQL = safersql.JoinLines(f.SaferSQL, "-- copy the values with a trigger and in batches, release code that uses the new name, and then drop the old column")
 	s.addRelevantFinding(f.withMessage("The column %s of %s becomes %s.", truncateName(r.GetSubname()), displayName(key), truncateName(r.GetNewname())))
 }
 
@@ -304,10 +306,10 @@ func checkRenameObject(s *judgedStatement, r *pg.RenameStmt) {
 	case pg.ObjectType_OBJECT_TABLE:
 		schemaName, _ := schema.SplitKey(key)
 		newKey := schema.RelationKey(schemaName, r.GetNewname())
-		f.SaferSQL = joinLines(
-			alterTableSQL(key, "RENAME TO %s", sqltree.QuoteIdentifier(r.GetNewname())),
+		f.SaferSQL = safersql.JoinLines(
+			safersql.AlterTable(key, "RENAME TO %s", sqltree.QuoteIdentifier(r.GetNewname())),
 			"-- in the same transaction, until nobody uses the old name:",
-			"CREATE VIEW "+relationSQL(key)+" AS SELECT * FROM "+relationSQL(newKey)+";",
+			"CREATE VIEW "+safersql.Relation(key)+" AS SELECT * FROM "+safersql.Relation(newKey)+";",
 		)
 	}
 	s.addRelevantFinding(f)

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate/lint/safersql"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/sqltree"
 )
@@ -30,7 +31,7 @@ func (j *judgedStatement) findMissingConflictIndex(n *pg.InsertStmt) Finding {
 	if hasUniqueIndex(t, columns, infer.GetWhereClause() != nil) {
 		return Finding{}
 	}
-	f := Finding{Table: key, SaferSQL: "CREATE UNIQUE INDEX ON " + relationSQL(key) + " (" + sqltree.QuoteIdentifiers(columns) + "); -- before it"}
+	f := Finding{Table: key, SaferSQL: "CREATE UNIQUE INDEX ON " + safersql.Relation(key) + " (" + sqltree.QuoteIdentifiers(columns) + "); -- before it"}
 	if slices.Contains(columns, "") {
 		f.SaferSQL = ""
 	}
@@ -95,7 +96,7 @@ func (j *judgedStatement) findCommentConflict(n *pg.CommentStmt) Finding {
 	if n.GetObjtype() != pg.ObjectType_OBJECT_COLUMN || j.schema.IsNewRelation(key) { // it may be a composite type
 		return Finding{}
 	}
-	return j.findMissingColumn(rangeVarOf(key), names[len(names)-1])
+	return j.findMissingColumn(safersql.RangeVarOf(key), names[len(names)-1])
 }
 
 // findTruncateConflict finds a table that refers to a truncated one and keeps its rows.

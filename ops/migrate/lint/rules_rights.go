@@ -10,6 +10,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate/lint/locking"
+	"github.com/dbbot/dbbot/ops/migrate/lint/safersql"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/migrate/script"
 	"github.com/dbbot/dbbot/ops/sqltree"
@@ -26,13 +28,13 @@ var requiredRights = map[string]string{
 
 // requiredRight returns the right that a statement needs on a relation that it locks. The right is empty for ownership.
 // isNeeded is false if the statement needs none.
-func (j *judgedStatement) requiredRight(l Lock) (right string, isNeeded bool) {
+func (j *judgedStatement) requiredRight(l locking.Lock) (right string, isNeeded bool) {
 	isOtherTable := j.Node.GetCreateStmt() != nil
 	if altered := j.alteredTable(); altered != "" {
 		isOtherTable = l.Relation != altered && !j.schema.IsPartition(altered, l.Relation) && !j.isAttachedOrDetached(l.Relation)
 	}
 	switch {
-	case l.Mode == ShareRowExclusive && isOtherTable: // a new foreign key refers to it
+	case l.Mode == locking.ShareRowExclusive && isOtherTable: // a new foreign key refers to it
 		return "REFERENCES", true
 	case j.Node.GetAlterTableStmt() != nil && isOtherTable, j.Tag == "DROP TABLE" && !j.isTableDropped(l.Relation):
 		return "", false
@@ -90,7 +92,7 @@ func checkMissingRight(s *judgedStatement) {
 		return
 	}
 	rights := s.requiredObjectRights()
-	for _, l := range ExpectedLocks(s.Statement, s.schema.Facts) {
+	for _, l := range locking.Expected(s.Statement, s.schema.Facts) {
 		if right, isNeeded := s.requiredRight(l); isNeeded {
 			rights = append(rights, objectRight{l.Relation, right})
 		}
@@ -122,7 +124,7 @@ func checkRowsHiddenByRowSecurity(s *judgedStatement) {
 		return
 	}
 	writtenTable, reported := "", map[string]bool{}
-	if locks := ExpectedLocks(s.Statement, s.schema.Facts); isWrite && len(locks) > 0 {
+	if locks := locking.Expected(s.Statement, s.schema.Facts); isWrite && len(locks) > 0 {
 		writtenTable = locks[0].Relation
 	}
 	sqltree.WalkMessages(s.Node.ProtoReflect(), func(m protoreflect.Message) {
@@ -145,10 +147,10 @@ func checkRowsHiddenByRowSecurity(s *judgedStatement) {
 			f.Why = "PostgreSQL refuses new rows that no policy allows."
 		}
 		if s.schema.HasRole(s.schema.SessionRole(), s.schema.AccessTo(key).Owner) {
-			f.SaferSQL = joinLines(
-				alterTableSQL(key, "NO FORCE ROW LEVEL SECURITY"),
+			f.SaferSQL = safersql.JoinLines(
+				safersql.AlterTable(key, "NO FORCE ROW LEVEL SECURITY"),
 				"-- and after the statement, in the same file:",
-				alterTableSQL(key, "FORCE ROW LEVEL SECURITY"),
+				safersql.AlterTable(key, "FORCE ROW LEVEL SECURITY"),
 			)
 		}
 		s.addRelevantFinding(f.withMessage("Row security hides rows of %s from %s.", displayName(key), truncateName(s.schema.SessionRole())))
@@ -180,12 +182,12 @@ func checkMissingGrants(s *judgedStatement) {
 		f.Why = "Its readers may then see hidden rows."
 		for _, option := range before.Options {
 			if !slices.Contains(now.Options, option) {
-				f.SaferSQL = "ALTER VIEW " + relationSQL(key) + " SET (" + option + " = true);"
+				f.SaferSQL = "ALTER VIEW " + safersql.Relation(key) + " SET (" + option + " = true);"
 				s.addRelevantFinding(f.withMessage("%s is recreated without %s.", displayName(key), truncateName(option)))
 			}
 		}
 		if before.HasRowSecurity && !now.HasRowSecurity {
-			f.SaferSQL = alterTableSQL(key, "ENABLE ROW LEVEL SECURITY") + " -- and its policies"
+			f.SaferSQL = safersql.AlterTable(key, "ENABLE ROW LEVEL SECURITY") + " -- and its policies"
 			s.addRelevantFinding(f.withMessage("%s is recreated without row security.", displayName(key)))
 		}
 		publicExecute := schema.Grant{Right: "EXECUTE"}
@@ -212,7 +214,7 @@ func findMissingGrants(f schema.Facts, key string, expected []schema.Grant, a sc
 	grants := ops.Map(names, func(role string) string {
 		return fmt.Sprintf("GRANT %s ON %s TO %s;", strings.Join(rights[role], ", "), objectSQL(key), role)
 	})
-	return truncateText(strings.Join(names, ", ")), joinLines(grants...)
+	return truncateText(strings.Join(names, ", ")), safersql.JoinLines(grants...)
 }
 
 func (f Finding) withMessage(format string, args ...any) Finding {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
+	"github.com/dbbot/dbbot/ops/migrate/lint/safersql"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/sqltree"
 )
@@ -258,7 +259,7 @@ func (j *judgedStatement) findColumnChangeConflict(table string, column schema.C
 		name, typeName := sqltree.QuoteIdentifier(column.Name), sqltree.TypeSQL(newType)
 		f := Finding{
 			Table:    table,
-			SaferSQL: alterTableSQL(table, "ALTER COLUMN %s TYPE %s USING %s::%s", name, typeName, name, typeName),
+			SaferSQL: safersql.AlterTable(table, "ALTER COLUMN %s TYPE %s USING %s::%s", name, typeName, name, typeName),
 		}
 		return f.withMessage("PostgreSQL does not convert the %s of %s to %s without USING.",
 			column.Type, truncateName(column.Name), sqltree.DisplayType(newType))
@@ -291,7 +292,7 @@ func (j *judgedStatement) dependentFinding(d schema.Dependent, object string) Fi
 	dependent := truncateText(strings.TrimPrefix(d.Description, "rule _RETURN on "))
 	f := Finding{}.withMessage("%s needs %s.", strings.ToUpper(dependent[:1])+dependent[1:], object)
 	if view, isView := strings.CutPrefix(dependent, "view "); isView {
-		f.SaferSQL = joinLines("DROP VIEW "+view+";", "-- before it, and recreate the view after it")
+		f.SaferSQL = safersql.JoinLines("DROP VIEW "+view+";", "-- before it, and recreate the view after it")
 	}
 	return f
 }
@@ -331,7 +332,7 @@ func (j *judgedStatement) findConstraintNeedingIndex(key string) Finding {
 	table := j.schema.TableOfIndex(key)
 	for _, i := range j.schema.Tables[table].Indexes {
 		if i.Name == name && i.IsRequired {
-			f := Finding{Table: table, SaferSQL: alterTableSQL(table, "DROP CONSTRAINT %s", sqltree.QuoteIdentifier(name))}
+			f := Finding{Table: table, SaferSQL: safersql.AlterTable(table, "DROP CONSTRAINT %s", sqltree.QuoteIdentifier(name))}
 			return f.withMessage("The index %s belongs to a constraint.", truncateName(name))
 		}
 	}
@@ -345,7 +346,7 @@ func (j *judgedStatement) findViewConflict(v *pg.ViewStmt) Finding {
 	if j.schema.Tables[key].Kind != schema.View || len(v.GetAliases()) > 0 || len(targets) == 0 {
 		return Finding{}
 	}
-	f := Finding{Table: key, SaferSQL: "DROP VIEW " + relationSQL(key) + "; -- before it, and grant the privileges again after it"}
+	f := Finding{Table: key, SaferSQL: "DROP VIEW " + safersql.Relation(key) + "; -- before it, and grant the privileges again after it"}
 	for i, c := range j.schema.Tables[key].Columns {
 		if i >= len(targets) {
 			return f.withMessage("The view %s would lose its column %s.", displayName(key), truncateName(c.Name))

@@ -8,6 +8,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate/lint/locking"
+	"github.com/dbbot/dbbot/ops/migrate/lint/safersql"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/migrate/script"
 	"github.com/dbbot/dbbot/ops/sqltree"
@@ -43,7 +45,7 @@ func checkAttachPartition(s *judgedStatement, parent string, c *pg.AlterTableCmd
 		s.addRelevantFinding(Finding{
 			Table:    child,
 			Message:  displayName(child) + " is read completely before it becomes a partition of " + displayName(parent) + ".",
-			SaferSQL: saferAttachSQL(s.schema.Facts, parent, child, c),
+			SaferSQL: safersql.Attach(s.schema.Facts, parent, child, c),
 		})
 	}
 }
@@ -71,7 +73,7 @@ func addsPartitionTo(s *judgedStatement, parent string) bool {
 func checkPartitionOf(s *judgedStatement) {
 	if n := s.Node.GetCreateStmt(); n.GetPartbound() != nil {
 		parent, partition := s.schema.KeyOfRelation(n.GetInhRelations()[0].GetRangeVar()), s.schema.KeyOfRelation(n.GetRelation())
-		f := Finding{Table: parent, SaferSQL: saferCreatePartitionSQL(parent, partition, n)}
+		f := Finding{Table: parent, SaferSQL: safersql.CreatePartition(parent, partition, n)}
 		s.addBriefLockFinding(f.withMessage("CREATE TABLE … PARTITION OF blocks reads and writes of %s.", displayName(parent)))
 	}
 }
@@ -84,8 +86,8 @@ func checkBlockingDetachPartition(s *judgedStatement, parent string, c *pg.Alter
 	}
 	f := Finding{Table: parent, Message: "DETACH PARTITION blocks reads and writes of " + displayName(parent) + "."}
 	if s.schema.DefaultPartition(parent) == "" { // with a default partition, PostgreSQL refuses CONCURRENTLY
-		name := relationSQL(s.schema.KeyOfRelation(partition.GetName()))
-		f.SaferSQL = alterTableSQL(parent, "DETACH PARTITION %s CONCURRENTLY", name) + " -- in a file of its own"
+		name := safersql.Relation(s.schema.KeyOfRelation(partition.GetName()))
+		f.SaferSQL = safersql.AlterTable(parent, "DETACH PARTITION %s CONCURRENTLY", name) + " -- in a file of its own"
 	}
 	s.addBriefLockFinding(f)
 }
@@ -112,7 +114,7 @@ func checkClusterAndVacuum(s *judgedStatement) {
 		s.addRelevantFinding(Finding{
 			Table:    key,
 			Message:  "VACUUM FULL rewrites " + displayName(key) + ".",
-			SaferSQL: "VACUUM " + relationSQL(key) + "; -- outside of migrations, or pg_repack to return disk space",
+			SaferSQL: "VACUUM " + safersql.Relation(key) + "; -- outside of migrations, or pg_repack to return disk space",
 		})
 	}
 	if len(v.GetRels()) == 0 {
@@ -132,7 +134,7 @@ func checkBlockingRefresh(s *judgedStatement) {
 		SaferSQL: "-- with CONCURRENTLY, which needs a unique index on all rows of the view",
 	}
 	if canRefreshConcurrently(s.schema.Tables[key]) {
-		f.SaferSQL = "REFRESH MATERIALIZED VIEW CONCURRENTLY " + relationSQL(key) + ";"
+		f.SaferSQL = "REFRESH MATERIALIZED VIEW CONCURRENTLY " + safersql.Relation(key) + ";"
 	}
 	s.addRelevantFinding(f)
 }
@@ -141,7 +143,7 @@ func checkLockTable(s *judgedStatement) {
 	n := s.Node.GetLockStmt()
 	for _, r := range n.GetRelations() {
 		key := s.schema.KeyOfRelation(r.GetRangeVar())
-		lock := Lock{Mode: lockModes[n.GetMode()-1]}
+		lock := locking.Lock{Mode: locking.Modes[n.GetMode()-1]}
 		if blocks := lock.BlockedAccess(); blocks != "" && s.schema.ExistedBeforePlan(key) {
 			s.addRelevantFinding(Finding{Table: key, Message: "LOCK TABLE blocks " + blocks + " of " + displayName(key) + "."})
 		}
@@ -151,7 +153,7 @@ func checkLockTable(s *judgedStatement) {
 // checkManyChangedRows reports statements that change many rows, as the server's planner expects. checkMissingWhere reports those
 // without WHERE.
 func checkManyChangedRows(s *judgedStatement) {
-	key, verb := changedTable(s.Node, s.schema.Facts)
+	key, verb := locking.ChangedTable(s.Node, s.schema.Facts)
 	rows := s.schema.EstimatedRows[rowEstimateQuery(s.Statement, s.plan.addedColumns)]
 	if rows < smallTableRows || !s.schema.ExistedBeforePlan(key) || changesEveryRow(s.Node) {
 		return
@@ -178,7 +180,7 @@ func checkBlockingCreateIndex(s *judgedStatement) {
 	f := Finding{
 		Table:    key,
 		Message:  "The index on " + displayName(key) + " blocks writes to the table while it is built.",
-		SaferSQL: saferIndexSQL(s.schema.Facts, key, n),
+		SaferSQL: safersql.Index(s.schema.Facts, key, n),
 	}
 	if s.schema.Tables[key].Kind == schema.PartitionedTable {
 		f.Message = "The index on " + displayName(key) + " blocks writes to all partitions while it is built."
@@ -200,7 +202,7 @@ func checkBlockingDropIndex(s *judgedStatement) {
 		f := Finding{
 			Table:    table,
 			Message:  "Dropping the index " + displayName(index) + " blocks reads and writes of its table for a moment.",
-			SaferSQL: "DROP INDEX CONCURRENTLY " + relationSQL(index) + "; -- in a file of its own",
+			SaferSQL: "DROP INDEX CONCURRENTLY " + safersql.Relation(index) + "; -- in a file of its own",
 		}
 		if s.schema.Tables[table].Kind == schema.PartitionedTable { // PostgreSQL has no CONCURRENTLY for these indexes
 			f.SaferSQL = ""
@@ -277,7 +279,7 @@ func checkBlockingReindex(s *judgedStatement) {
 	s.addRelevantFinding(Finding{
 		Table:    table,
 		Message:  "REINDEX of " + displayName(key) + " blocks writes to the table, and reads that would use the index.",
-		SaferSQL: "REINDEX " + kind + " CONCURRENTLY " + relationSQL(key) + ";",
+		SaferSQL: "REINDEX " + kind + " CONCURRENTLY " + safersql.Relation(key) + ";",
 	})
 }
 
@@ -290,8 +292,8 @@ func checkIndexSkippedByIfNotExists(s *judgedStatement) {
 	schemaName, _ := schema.SplitKey(key)
 	withoutCondition := proto.Clone(n).(*pg.IndexStmt)
 	withoutCondition.IfNotExists = false
-	drop := "DROP INDEX CONCURRENTLY IF EXISTS " + relationSQL(schema.RelationKey(schemaName, n.GetIdxname())) + ";"
-	f := Finding{Table: key, SaferSQL: joinLines(drop, concurrentIndexSQL(withoutCondition))}
+	drop := "DROP INDEX CONCURRENTLY IF EXISTS " + safersql.Relation(schema.RelationKey(schemaName, n.GetIdxname())) + ";"
+	f := Finding{Table: key, SaferSQL: safersql.JoinLines(drop, safersql.ConcurrentIndex(withoutCondition))}
 	index, exists := s.schema.Tables[key].Index(n.GetIdxname())
 	switch {
 	case !exists:

@@ -7,21 +7,22 @@ import (
 
 	pg "github.com/pganalyze/pg_query_go/v6"
 
+	"github.com/dbbot/dbbot/ops/migrate/lint/locking"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/migrate/script"
 	"github.com/dbbot/dbbot/ops/sqltree"
 )
 
-func rewritesRows(l Lock) bool { return l.Rewrite }
+func rewritesRows(l locking.Lock) bool { return l.Rewrite }
 
-func readsRows(l Lock) bool { return l.Rewrite || l.Scan }
+func readsRows(l locking.Lock) bool { return l.Rewrite || l.Scan }
 
 // isDisprovedByTrace reports whether the rule expects a lock on the table that a rehearsal did not show.
 func (j *judgedStatement) isDisprovedByTrace(table string) bool {
 	if j.rule.expectsLock == nil || j.rehearsalTrace() == nil {
 		return false
 	}
-	return !slices.ContainsFunc(j.locks, func(l Lock) bool {
+	return !slices.ContainsFunc(j.locks, func(l locking.Lock) bool {
 		return (l.Relation == table || j.schema.IsPartition(table, l.Relation)) && j.rule.expectsLock(l)
 	})
 }
@@ -40,13 +41,13 @@ func checkUnforeseenLocks(s *judgedStatement) {
 	if s.rehearsalTrace() == nil {
 		return
 	}
-	expectedLocks := ExpectedLocks(s.Statement, s.schema.Facts)
+	expectedLocks := locking.Expected(s.Statement, s.schema.Facts)
 	for _, l := range s.locks {
 		if l.BlockedAccess() == "" || l.New {
 			continue
 		}
 		expected, found := findLock(expectedLocks, l.Relation)
-		isAsStrong := strongerLockMode(expected.Mode, l.Mode) == expected.Mode
+		isAsStrong := locking.StrongerMode(expected.Mode, l.Mode) == expected.Mode
 		if found && isAsStrong && (expected.Rewrite || !l.Rewrite) {
 			continue
 		}
@@ -71,54 +72,54 @@ func checkUnforeseenLocks(s *judgedStatement) {
 type StatementTrace struct {
 	// Locks are the statement's locks on relations that existed before the plan. The mode is empty if the transaction already
 	// had the lock.
-	Locks     []Lock
+	Locks     []locking.Lock
 	HeldModes map[string]string // by relation: the lock mode that the transaction already had
 	HadRows   bool              // the tables had rows; otherwise PostgreSQL may skip scans that it needs on the real database
 }
 
 // TracedOrExpectedLocks returns the locks of a statement from the rehearsal or, without a rehearsal, those that the rules
 // expect. s is the statement with this index, or a part of its DO block.
-func (p ParsedStep) TracedOrExpectedLocks(index int, s script.Statement, f schema.Facts) []Lock {
-	expected := ExpectedLocks(s, f)
+func (p ParsedStep) TracedOrExpectedLocks(index int, s script.Statement, f schema.Facts) []locking.Lock {
+	expected := locking.Expected(s, f)
 	if index >= len(p.Traces) || p.Traces[index] == nil {
 		return expected
 	}
-	var blockLocks []Lock
+	var blockLocks []locking.Lock
 	for _, other := range p.Script.Statements[index].ExecutedStatements() {
-		blockLocks = append(blockLocks, ExpectedLocks(other, f)...)
+		blockLocks = append(blockLocks, locking.Expected(other, f)...)
 	}
-	return slices.DeleteFunc(p.Traces[index].correctExpectedLocks(s, expected), func(l Lock) bool {
+	return slices.DeleteFunc(p.Traces[index].correctExpectedLocks(s, expected), func(l locking.Lock) bool {
 		_, isExpected := findLock(expected, l.Relation)
 		_, isOfBlock := findLock(blockLocks, l.Relation)
 		return !isExpected && isOfBlock // the lock belongs to another statement of the block
 	})
 }
 
-func findLock(locks []Lock, relation string) (l Lock, found bool) {
-	if i := slices.IndexFunc(locks, func(l Lock) bool { return l.Relation == relation }); i >= 0 {
+func findLock(locks []locking.Lock, relation string) (l locking.Lock, found bool) {
+	if i := slices.IndexFunc(locks, func(l locking.Lock) bool { return l.Relation == relation }); i >= 0 {
 		return locks[i], true
 	}
-	return Lock{}, false
+	return locking.Lock{}, false
 }
 
 // correctExpectedLocks replaces the expected locks by those from the rehearsal, as far as it could show them.
-func (s *StatementTrace) correctExpectedLocks(statement script.Statement, expectedLocks []Lock) []Lock {
-	var locks []Lock
+func (s *StatementTrace) correctExpectedLocks(statement script.Statement, expectedLocks []locking.Lock) []locking.Lock {
+	var locks []locking.Lock
 	for _, expected := range expectedLocks {
 		traced, isTraced := findLock(s.Locks, expected.Relation)
 		heldMode := s.HeldModes[expected.Relation]
 		switch {
 		case expected.New: // a rehearsal has no locks on new relations
 			locks = append(locks, expected)
-		case isTraced && strongerLockMode(heldMode, traced.Mode) == heldMode: // the earlier lock hides the mode of the statement's own lock
+		case isTraced && locking.StrongerMode(heldMode, traced.Mode) == heldMode: // the earlier lock hides the mode of the statement's own lock
 			expected.Scan = s.scansRelation(statement, expected, traced)
 			expected.Rewrite = traced.Rewrite
 			locks = append(locks, expected)
 		case isTraced:
 			traced.Scan = s.scansRelation(statement, expected, traced)
 			locks = append(locks, traced)
-		case heldMode != "" && strongerLockMode(heldMode, expected.Mode) == heldMode:
-			expected.Scan = s.scansRelation(statement, expected, Lock{})
+		case heldMode != "" && locking.StrongerMode(heldMode, expected.Mode) == heldMode:
+			expected.Scan = s.scansRelation(statement, expected, locking.Lock{})
 			expected.Rewrite = false
 			locks = append(locks, expected)
 		}
@@ -130,8 +131,8 @@ func (s *StatementTrace) correctExpectedLocks(statement script.Statement, expect
 		if traced.Mode == "" && !traced.Rewrite { // an earlier statement took the lock
 			continue
 		}
-		traced.Mode = cmp.Or(traced.Mode, AccessExclusive) // a rewrite always needs this mode
-		traced.Scan = s.scansRelation(statement, Lock{}, traced)
+		traced.Mode = cmp.Or(traced.Mode, locking.AccessExclusive) // a rewrite always needs this mode
+		traced.Scan = s.scansRelation(statement, locking.Lock{}, traced)
 		locks = append(locks, traced)
 	}
 	return locks
@@ -140,7 +141,7 @@ func (s *StatementTrace) correctExpectedLocks(statement script.Statement, expect
 // scansRelation reports whether the statement will read all rows of a relation. The rehearsal decides if it had rows. On empty
 // tables, PostgreSQL skips the check of a foreign key, and the planner finds rows in another way, so there the expected lock
 // counts, too.
-func (s *StatementTrace) scansRelation(statement script.Statement, expected, traced Lock) bool {
+func (s *StatementTrace) scansRelation(statement script.Statement, expected, traced locking.Lock) bool {
 	switch {
 	case s.HadRows:
 		return traced.Scan
@@ -153,7 +154,7 @@ func (s *StatementTrace) scansRelation(statement script.Statement, expected, tra
 
 // checksForeignKey reports whether an ALTER TABLE checks a foreign key. PostgreSQL uses a query for this check. A new column
 // type causes the check on the referenced table, which PostgreSQL does not rewrite.
-func checksForeignKey(n *pg.Node, expected Lock) bool {
+func checksForeignKey(n *pg.Node, expected locking.Lock) bool {
 	return slices.ContainsFunc(sqltree.AlterCommands(n), func(c *pg.AlterTableCmd) bool {
 		switch c.GetSubtype() {
 		case pg.AlterTableType_AT_ValidateConstraint:

@@ -10,8 +10,10 @@ import (
 	pg "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate/lint/locking"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/migrate/script"
+	"github.com/dbbot/dbbot/ops/sqltree"
 )
 
 // checkWorkWhileLocked reports long work on a table while an earlier lock of the transaction blocks users of the same or another table.
@@ -40,7 +42,7 @@ func checkWorkWhileLocked(s *judgedStatement) {
 
 // worksLongOn reports whether the statement's time depends on the size of the locked table. A lock without a mode comes from
 // tablesScannedByInsert.
-func (j *judgedStatement) worksLongOn(l Lock) bool {
+func (j *judgedStatement) worksLongOn(l locking.Lock) bool {
 	if changesQueriedRows(j.Node) {
 		return l.Mode == "" || j.isLongWorkOn(l)
 	}
@@ -49,14 +51,14 @@ func (j *judgedStatement) worksLongOn(l Lock) bool {
 
 // tablesScannedByInsert returns the tables that INSERT … SELECT reads completely. Nobody waits for the locks on them, so they are not
 // among the statement's locks.
-func tablesScannedByInsert(n *pg.Node, f schema.Facts) (locks []Lock) {
+func tablesScannedByInsert(n *pg.Node, f schema.Facts) (locks []locking.Lock) {
 	query := n.GetInsertStmt().GetSelectStmt().GetSelectStmt()
 	if query.GetWhereClause() != nil || query.GetLimitCount() != nil {
 		return nil
 	}
 	for _, r := range query.GetFromClause() {
 		if r.GetRangeVar() != nil {
-			locks = append(locks, Lock{Relation: f.KeyOfRelation(r.GetRangeVar()), Scan: true})
+			locks = append(locks, locking.Lock{Relation: f.KeyOfRelation(r.GetRangeVar()), Scan: true})
 		}
 	}
 	return locks
@@ -64,9 +66,9 @@ func tablesScannedByInsert(n *pg.Node, f schema.Facts) (locks []Lock) {
 
 // findBlockedTable returns a table that an earlier statement blocks. It ignores the table on which this statement works if this
 // statement blocks the table anyway.
-func (j *judgedStatement) findBlockedTable(blockedBy map[string]int, work Lock, access string) string {
+func (j *judgedStatement) findBlockedTable(blockedBy map[string]int, work locking.Lock, access string) string {
 	for _, table := range slices.Sorted(maps.Keys(blockedBy)) {
-		blocksItself := slices.ContainsFunc(j.locks, func(l Lock) bool {
+		blocksItself := slices.ContainsFunc(j.locks, func(l locking.Lock) bool {
 			return l.Relation == table && strings.HasSuffix(l.BlockedAccess(), access)
 		})
 		if table != work.Relation || !blocksItself {
@@ -78,12 +80,7 @@ func (j *judgedStatement) findBlockedTable(blockedBy map[string]int, work Lock, 
 
 // changesQueriedRows reports whether a statement's work depends on the number of rows that it finds.
 func changesQueriedRows(n *pg.Node) bool {
-	return n.GetUpdateStmt() != nil || n.GetDeleteStmt() != nil || insertsFromSelect(n.GetInsertStmt())
-}
-
-func insertsFromSelect(i *pg.InsertStmt) bool {
-	query := i.GetSelectStmt().GetSelectStmt()
-	return query != nil && len(query.GetFromClause()) > 0
+	return n.GetUpdateStmt() != nil || n.GetDeleteStmt() != nil || sqltree.InsertsFromSelect(n.GetInsertStmt())
 }
 
 func checkManyTablesLocked(s *judgedStatement) {
@@ -168,14 +165,14 @@ func formatDuration(d time.Duration) string {
 
 // conflictingModes has, for each lock mode, the modes for which it must wait (table 13.2 in PostgreSQL's manual).
 var conflictingModes = map[string][]string{
-	AccessShare:          {AccessExclusive},
-	RowShare:             {Exclusive, AccessExclusive},
-	RowExclusive:         {Share, ShareRowExclusive, Exclusive, AccessExclusive},
-	ShareUpdateExclusive: {ShareUpdateExclusive, Share, ShareRowExclusive, Exclusive, AccessExclusive},
-	Share:                {RowExclusive, ShareUpdateExclusive, ShareRowExclusive, Exclusive, AccessExclusive},
-	ShareRowExclusive:    {RowExclusive, ShareUpdateExclusive, Share, ShareRowExclusive, Exclusive, AccessExclusive},
-	Exclusive:            {RowShare, RowExclusive, ShareUpdateExclusive, Share, ShareRowExclusive, Exclusive, AccessExclusive},
-	AccessExclusive:      lockModes,
+	locking.AccessShare:          {locking.AccessExclusive},
+	locking.RowShare:             {locking.Exclusive, locking.AccessExclusive},
+	locking.RowExclusive:         {locking.Share, locking.ShareRowExclusive, locking.Exclusive, locking.AccessExclusive},
+	locking.ShareUpdateExclusive: {locking.ShareUpdateExclusive, locking.Share, locking.ShareRowExclusive, locking.Exclusive, locking.AccessExclusive},
+	locking.Share:                {locking.RowExclusive, locking.ShareUpdateExclusive, locking.ShareRowExclusive, locking.Exclusive, locking.AccessExclusive},
+	locking.ShareRowExclusive:    {locking.RowExclusive, locking.ShareUpdateExclusive, locking.Share, locking.ShareRowExclusive, locking.Exclusive, locking.AccessExclusive},
+	locking.Exclusive:            {locking.RowShare, locking.RowExclusive, locking.ShareUpdateExclusive, locking.Share, locking.ShareRowExclusive, locking.Exclusive, locking.AccessExclusive},
+	locking.AccessExclusive:      locking.Modes,
 }
 
 // checkPendingTriggerEvents finds statements that PostgreSQL refuses because an earlier statement wrote rows with deferred

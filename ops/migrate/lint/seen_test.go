@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/dbbot/dbbot/ops/migrate/lint/locking"
 )
 
 // checkSeen checks a file for which a rehearsal traced every statement.
@@ -16,7 +18,7 @@ func checkSeen(sql string, seen ...StatementTrace) []Finding {
 }
 
 func TestWhatWasSeenBeatsTheRules(t *testing.T) {
-	closed := Lock{Relation: "public.big", Mode: AccessExclusive}
+	closed := locking.Lock{Relation: "public.big", Mode: locking.AccessExclusive}
 	anew, read := closed, closed
 	anew.Rewrite, read.Scan = true, true
 	tests := []struct {
@@ -25,18 +27,18 @@ func TestWhatWasSeenBeatsTheRules(t *testing.T) {
 		rule string
 		says bool
 	}{
-		{"ALTER TABLE big ALTER total TYPE money USING total::money", StatementTrace{Locks: []Lock{anew}}, "type-rewrites", true},
-		{"ALTER TABLE big ALTER total TYPE money USING total::money", StatementTrace{Locks: []Lock{closed}}, "type-rewrites", false},
-		{"ALTER TABLE big ADD COLUMN x int DEFAULT f()", StatementTrace{Locks: []Lock{closed}}, "column-rewrites", false},
-		{"ALTER TABLE big ALTER total SET NOT NULL", StatementTrace{Locks: []Lock{closed}}, "set-not-null-scans", false},
-		{"ALTER TABLE big ALTER total SET NOT NULL", StatementTrace{Locks: []Lock{read}}, "set-not-null-scans", true},
-		{"ALTER TABLE big ADD FOREIGN KEY (customer) REFERENCES customers", StatementTrace{Locks: []Lock{{Relation: "public.big", Mode: ShareRowExclusive}}}, "foreign-key-scans", true}, // empty tables mislead
-		{"ALTER TABLE big ADD FOREIGN KEY (customer) REFERENCES customers", StatementTrace{HadRows: true, Locks: []Lock{{Relation: "public.big", Mode: ShareRowExclusive}}}, "foreign-key-scans", false},
-		{"DO $$ BEGIN PERFORM f(); END $$", StatementTrace{Locks: []Lock{anew}}, "seen-in-rehearsal", true},
-		{"DO $$ BEGIN PERFORM f(); END $$", StatementTrace{Locks: []Lock{{Relation: "public.big", Mode: RowExclusive}}}, "seen-in-rehearsal", false},
-		{"ALTER TABLE big ADD COLUMN x int", StatementTrace{Locks: []Lock{closed}}, "seen-in-rehearsal", false},
-		{"ALTER TABLE big ADD COLUMN x int", StatementTrace{Locks: []Lock{anew}}, "seen-in-rehearsal", true},
-		{"ALTER TABLE events ALTER id SET NOT NULL", StatementTrace{Locks: []Lock{{Relation: "public.events", Mode: AccessExclusive}, {Relation: "public.events_1", Mode: AccessExclusive, Scan: true}}}, "set-not-null-scans", true},
+		{"ALTER TABLE big ALTER total TYPE money USING total::money", StatementTrace{Locks: []locking.Lock{anew}}, "type-rewrites", true},
+		{"ALTER TABLE big ALTER total TYPE money USING total::money", StatementTrace{Locks: []locking.Lock{closed}}, "type-rewrites", false},
+		{"ALTER TABLE big ADD COLUMN x int DEFAULT f()", StatementTrace{Locks: []locking.Lock{closed}}, "column-rewrites", false},
+		{"ALTER TABLE big ALTER total SET NOT NULL", StatementTrace{Locks: []locking.Lock{closed}}, "set-not-null-scans", false},
+		{"ALTER TABLE big ALTER total SET NOT NULL", StatementTrace{Locks: []locking.Lock{read}}, "set-not-null-scans", true},
+		{"ALTER TABLE big ADD FOREIGN KEY (customer) REFERENCES customers", StatementTrace{Locks: []locking.Lock{{Relation: "public.big", Mode: locking.ShareRowExclusive}}}, "foreign-key-scans", true}, // empty tables mislead
+		{"ALTER TABLE big ADD FOREIGN KEY (customer) REFERENCES customers", StatementTrace{HadRows: true, Locks: []locking.Lock{{Relation: "public.big", Mode: locking.ShareRowExclusive}}}, "foreign-key-scans", false},
+		{"DO $$ BEGIN PERFORM f(); END $$", StatementTrace{Locks: []locking.Lock{anew}}, "seen-in-rehearsal", true},
+		{"DO $$ BEGIN PERFORM f(); END $$", StatementTrace{Locks: []locking.Lock{{Relation: "public.big", Mode: locking.RowExclusive}}}, "seen-in-rehearsal", false},
+		{"ALTER TABLE big ADD COLUMN x int", StatementTrace{Locks: []locking.Lock{closed}}, "seen-in-rehearsal", false},
+		{"ALTER TABLE big ADD COLUMN x int", StatementTrace{Locks: []locking.Lock{anew}}, "seen-in-rehearsal", true},
+		{"ALTER TABLE events ALTER id SET NOT NULL", StatementTrace{Locks: []locking.Lock{{Relation: "public.events", Mode: locking.AccessExclusive}, {Relation: "public.events_1", Mode: locking.AccessExclusive, Scan: true}}}, "set-not-null-scans", true},
 	}
 	for _, tt := range tests {
 		if found := ofRule(tt.rule, checkSeen(tt.sql, tt.seen)); (len(found) > 0) != tt.says {
@@ -49,10 +51,10 @@ func TestWhatWasSeenBeatsTheRules(t *testing.T) {
 // whether the statement reads or rewrites the rows.
 func TestLocksThatAreHeldAlready(t *testing.T) {
 	p := parsed("ALTER TABLE big ADD COLUMN x int; CREATE INDEX ON big (total); ALTER TABLE big ALTER total SET NOT NULL; COMMENT ON TABLE small IS 'x'; ALTER TABLE big ALTER total TYPE money USING total::money")
-	held := map[string]string{"public.big": AccessExclusive}
+	held := map[string]string{"public.big": locking.AccessExclusive}
 	p.Traces = []*StatementTrace{
-		{Locks: []Lock{{Relation: "public.big", Mode: AccessExclusive}}, HeldModes: map[string]string{}},
-		{Locks: []Lock{{Relation: "public.big", Mode: AccessExclusive, Scan: true}}, HeldModes: held},
+		{Locks: []locking.Lock{{Relation: "public.big", Mode: locking.AccessExclusive}}, HeldModes: map[string]string{}},
+		{Locks: []locking.Lock{{Relation: "public.big", Mode: locking.AccessExclusive, Scan: true}}, HeldModes: held},
 		{HeldModes: held},
 		{HeldModes: held},
 		{HeldModes: held},
@@ -73,19 +75,19 @@ func TestLocksThatAreHeldAlready(t *testing.T) {
 
 // PostgreSQL may read an empty table completely although it would use an index on a full one, and the other way round.
 func TestScansOfEmptyTables(t *testing.T) {
-	read := Lock{Relation: "public.big", Mode: RowExclusive, Scan: true}
-	unread := Lock{Relation: "public.big", Mode: RowExclusive}
+	read := locking.Lock{Relation: "public.big", Mode: locking.RowExclusive, Scan: true}
+	unread := locking.Lock{Relation: "public.big", Mode: locking.RowExclusive}
 	for _, tt := range []struct {
 		sql  string
 		seen StatementTrace
 		want string
 	}{
-		{"DELETE FROM big WHERE id = 1", StatementTrace{Locks: []Lock{read}}, "  public.big RowExclusive\n"},
-		{"DELETE FROM big WHERE id = 1", StatementTrace{Locks: []Lock{read}, HadRows: true}, "  public.big RowExclusive scan\n"},
-		{"UPDATE big SET total = 1", StatementTrace{Locks: []Lock{unread}}, "  public.big RowExclusive scan\n"},
-		{"UPDATE big SET total = 1", StatementTrace{Locks: []Lock{unread}, HadRows: true}, "  public.big RowExclusive\n"},
-		{"DO $$ BEGIN END $$", StatementTrace{Locks: []Lock{read}}, "  public.big RowExclusive\n"},
-		{"DO $$ BEGIN END $$", StatementTrace{Locks: []Lock{{Relation: "public.big", Mode: AccessExclusive, Scan: true}}}, "  public.big AccessExclusive scan\n"},
+		{"DELETE FROM big WHERE id = 1", StatementTrace{Locks: []locking.Lock{read}}, "  public.big RowExclusive\n"},
+		{"DELETE FROM big WHERE id = 1", StatementTrace{Locks: []locking.Lock{read}, HadRows: true}, "  public.big RowExclusive scan\n"},
+		{"UPDATE big SET total = 1", StatementTrace{Locks: []locking.Lock{unread}}, "  public.big RowExclusive scan\n"},
+		{"UPDATE big SET total = 1", StatementTrace{Locks: []locking.Lock{unread}, HadRows: true}, "  public.big RowExclusive\n"},
+		{"DO $$ BEGIN END $$", StatementTrace{Locks: []locking.Lock{read}}, "  public.big RowExclusive\n"},
+		{"DO $$ BEGIN END $$", StatementTrace{Locks: []locking.Lock{{Relation: "public.big", Mode: locking.AccessExclusive, Scan: true}}}, "  public.big AccessExclusive scan\n"},
 	} {
 		p := parsed(tt.sql)
 		p.Traces = []*StatementTrace{&tt.seen}

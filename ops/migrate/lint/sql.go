@@ -1,21 +1,20 @@
 package lint
 
 import (
-	"fmt"
 	"strings"
 
 	pg "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate/lint/safersql"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/migrate/script"
-	"github.com/dbbot/dbbot/ops/sqltree"
 )
 
 // objectSQL returns an object as GRANT names it, for example "FUNCTION total(int4)".
 func objectSQL(key string) string {
 	kind, name, arguments := schema.SplitObjectKey(key)
-	return strings.TrimSpace(strings.ToUpper(kind) + " " + relationSQL(name) + arguments)
+	return strings.TrimSpace(strings.ToUpper(kind) + " " + safersql.Relation(name) + arguments)
 }
 
 // displayObject returns an object for use in a sentence, for example "the function total(int4)".
@@ -56,28 +55,7 @@ func allStatements(steps []ParsedStep) (statements []script.Statement) {
 // displayName returns the name of a relation as people write it, without the schema public.
 func displayName(key string) string { return ops.Printable(strings.TrimPrefix(key, "public."), 80) }
 
-func relationSQL(key string) string {
-	schemaName, name, hasSchema := strings.Cut(strings.TrimPrefix(key, "public."), ".")
-	if !hasSchema {
-		schemaName, name = "", schemaName
-	}
-	return sqltree.TableSQL(schemaName, name)
-}
-
-func alterTableSQL(table string, format string, args ...any) string {
-	return "ALTER TABLE " + relationSQL(table) + " " + fmt.Sprintf(format, args...) + ";"
-}
-
-func joinLines(all ...string) string { return strings.Join(all, "\n") }
-
 func truncateName(name string) string { return ops.Printable(name, 40) }
-
-func alterCommandSQL(table string, c *pg.AlterTableCmd) string {
-	c.Behavior = pg.DropBehavior_DROP_RESTRICT
-	return sqltree.Deparse(&pg.Node{Node: &pg.Node_AlterTableStmt{AlterTableStmt: &pg.AlterTableStmt{
-		Relation: rangeVarOf(table), Cmds: []*pg.Node{{Node: &pg.Node_AlterTableCmd{AlterTableCmd: c}}}, Objtype: pg.ObjectType_OBJECT_TABLE,
-	}}})
-}
 
 // sizeInBrackets returns the size of a table in brackets, for use in a sentence. It returns "" if the size is unknown.
 func sizeInBrackets(f schema.Facts, key string) string {

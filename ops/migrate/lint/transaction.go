@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dbbot/dbbot/ops/migrate/lint/locking"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/sqltree"
 )
@@ -47,13 +48,13 @@ func (j *judgedStatement) trackTransaction() {
 // trackBlockedTables records which tables the transaction blocks, and which rows may have changed.
 func (j *judgedStatement) trackBlockedTables() {
 	for _, l := range j.locks {
-		if l.Mode == RowExclusive || j.Node.GetTruncateStmt() != nil {
+		if l.Mode == locking.RowExclusive || j.Node.GetTruncateStmt() != nil {
 			j.schema.MarkRowsChanged(l.Relation)
 		}
 		if !j.schema.ExistedBeforePlan(l.Relation) {
 			continue
 		}
-		if _, isBlocked := j.transaction.readsBlockedBy[l.Relation]; !isBlocked && l.Mode == AccessExclusive {
+		if _, isBlocked := j.transaction.readsBlockedBy[l.Relation]; !isBlocked && l.Mode == locking.AccessExclusive {
 			j.transaction.readsBlockedBy[l.Relation] = j.index
 		}
 		if _, isBlocked := j.transaction.writesBlockedBy[l.Relation]; !isBlocked && l.BlockedAccess() != "" {
@@ -71,7 +72,7 @@ func (j *judgedStatement) trackDeferredConstraintChecks() {
 			clear(j.transaction.pendingChecks)
 		}
 	}
-	key, _ := changedTable(j.Node, j.schema.Facts)
+	key, _ := locking.ChangedTable(j.Node, j.schema.Facts)
 	if n := j.Node.GetInsertStmt(); n != nil {
 		key = j.schema.KeyOfRelation(n.GetRelation())
 	}

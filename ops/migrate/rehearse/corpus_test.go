@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/migrate/lint"
+	"github.com/dbbot/dbbot/ops/migrate/lint/locking"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/migrate/script"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
@@ -51,7 +52,7 @@ func TestRehearsalsSeeWhatTheRulesSay(t *testing.T) {
 				t.Fatal(err)
 			}
 			seen := saw.Steps[0].Statements[0].Trace
-			ruled := lint.ExpectedLocks(s, facts)
+			ruled := locking.Expected(s, facts)
 			if s.Tag == "DROP INDEX" { // a session that waits for the table waits for its index, too, so a rehearsal lists only the table
 				ruled = ruled[:1]
 			}
@@ -63,9 +64,9 @@ func TestRehearsalsSeeWhatTheRulesSay(t *testing.T) {
 	}
 }
 
-func inOrder(all []lint.Lock) []lint.Lock {
-	all = slices.DeleteFunc(slices.Clone(all), func(l lint.Lock) bool { return l.New })
-	slices.SortFunc(all, func(a, b lint.Lock) int { return cmp.Compare(a.Relation, b.Relation) })
+func inOrder(all []locking.Lock) []locking.Lock {
+	all = slices.DeleteFunc(slices.Clone(all), func(l locking.Lock) bool { return l.New })
+	slices.SortFunc(all, func(a, b locking.Lock) int { return cmp.Compare(a.Relation, b.Relation) })
 	return all
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/migrate/lint"
+	"github.com/dbbot/dbbot/ops/migrate/lint/locking"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/migrate/script"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
@@ -309,7 +310,7 @@ func compared(facts schema.Facts, step lint.ParsedStep, found []lint.Finding, wo
 			heavy = heavy || large(l.Relation) && (l.Rewrite || l.Scan)
 			held[l.Relation] = held[l.Relation] || l.BlockedAccess() != ""
 			blocks = blocks || held[l.Relation] && facts.Tables[l.Relation].Rows != 0
-			shut = shut || l.Mode == lint.AccessExclusive && facts.Tables[l.Relation].Rows != 0
+			shut = shut || l.Mode == locking.AccessExclusive && facts.Tables[l.Relation].Rows != 0
 		}
 		said := says(long, n)
 		changes := said == "change-without-where" || said == "many-rows" // these rules warn about many locked rows, whatever the statement is
@@ -331,9 +332,9 @@ func compared(facts schema.Facts, step lint.ParsedStep, found []lint.Finding, wo
 }
 
 // differing returns the findings about waiting sessions that differ from what the server did to large tables.
-func differing(tag string, large func(string) bool, said []lint.Lock, seen lint.StatementTrace) (all []string) {
+func differing(tag string, large func(string) bool, said []locking.Lock, seen lint.StatementTrace) (all []string) {
 	for _, l := range seen.Locks {
-		i := slices.IndexFunc(said, func(s lint.Lock) bool { return s.Relation == l.Relation })
+		i := slices.IndexFunc(said, func(s locking.Lock) bool { return s.Relation == l.Relation })
 		if !large(l.Relation) || l.Mode == "" {
 			continue
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/lint"
+	"github.com/dbbot/dbbot/ops/migrate/lint/locking"
 	"github.com/dbbot/dbbot/ops/migrate/script"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
@@ -105,7 +106,7 @@ func eventually(tb testing.TB, what string, holds func() bool) {
 	}
 }
 
-func listed(all []lint.Lock) string {
+func listed(all []locking.Lock) string {
 	var lines []string
 	for _, l := range all {
 		line := l.Relation + " " + l.Mode

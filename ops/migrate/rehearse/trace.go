@@ -15,6 +15,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/lint"
+	"github.com/dbbot/dbbot/ops/migrate/lint/locking"
 )
 
 // watchedRelation is a relation of the scratch database, as it was when the watcher last read it.
@@ -103,7 +104,7 @@ func (l *lockTracer) traceLastStatement(ctx context.Context, isTruncate bool) (l
 	}
 	strongestModes := map[uint32]string{} // by oid
 	for _, s := range states {
-		strongestModes[s.oid] = lint.StrongestLockMode(s.lockModes)
+		strongestModes[s.oid] = locking.StrongestMode(s.lockModes)
 	}
 	for _, s := range states {
 		r := l.relations[s.oid]
@@ -111,19 +112,19 @@ func (l *lockTracer) traceLastStatement(ctx context.Context, isTruncate bool) (l
 			continue // The plan has created this relation, so nobody else uses it.
 		}
 		if len(r.lockModes) > 0 {
-			trace.HeldModes[r.key] = lint.StrongestLockMode(r.lockModes)
+			trace.HeldModes[r.key] = locking.StrongestMode(r.lockModes)
 		}
 		lock := r.detectStatementLock(s, isTruncate)
 		isIndex := r.indexedTable != 0
 		tableMode := strongestModes[r.indexedTable]
-		isCoveredByTable := isIndex && lint.StrongestLockMode([]string{tableMode, lock.Mode}) == tableMode
+		isCoveredByTable := isIndex && locking.StrongestMode([]string{tableMode, lock.Mode}) == tableMode
 		hasEffect := lock.Mode != "" || lock.Rewrite || lock.Scan
-		if hasEffect && lock.Mode != lint.AccessShare && !isCoveredByTable {
+		if hasEffect && lock.Mode != locking.AccessShare && !isCoveredByTable {
 			trace.Locks = append(trace.Locks, lock)
 		}
 		r.lockModes, r.fileNode, r.scans = s.lockModes, s.fileNode, s.scans
 	}
-	slices.SortFunc(trace.Locks, func(a, b lint.Lock) int { return strings.Compare(a.Relation, b.Relation) })
+	slices.SortFunc(trace.Locks, func(a, b locking.Lock) int { return strings.Compare(a.Relation, b.Relation) })
 	return trace, nil
 }
 
@@ -144,9 +145,9 @@ func (l *lockTracer) readLockedRelations(ctx context.Context) ([]relationState, 
 }
 
 // detectStatementLock returns what the last statement did to the relation: its new lock, and whether it rewrote or scanned the relation.
-func (w *watchedRelation) detectStatementLock(s relationState, isTruncate bool) lint.Lock {
+func (w *watchedRelation) detectStatementLock(s relationState, isTruncate bool) locking.Lock {
 	newModes := slices.DeleteFunc(slices.Clone(s.lockModes), func(mode string) bool { return slices.Contains(w.lockModes, mode) })
-	lock := lint.Lock{Relation: w.key, Mode: lint.StrongestLockMode(newModes)}
+	lock := locking.Lock{Relation: w.key, Mode: locking.StrongestMode(newModes)}
 	if isTruncate {
 		return lock
 	}
@@ -155,7 +156,7 @@ func (w *watchedRelation) detectStatementLock(s relationState, isTruncate bool) 
 	lock.Rewrite = hasNewFile && !isSequence
 	lock.Scan = s.scans > w.scans && w.indexedTable == 0
 	if lock.Rewrite { // A rewrite needs the strongest lock, even if the transaction held that before.
-		lock.Mode = lint.StrongestLockMode(s.lockModes)
+		lock.Mode = locking.StrongestMode(s.lockModes)
 	}
 	return lock
 }

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dbbot/dbbot/ops/migrate/lint"
+	"github.com/dbbot/dbbot/ops/migrate/lint/locking"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 )
 
@@ -65,7 +65,7 @@ func (t *Trace) TableWaits() (waits []TableWait) {
 	return waits
 }
 
-func addLock(held map[string]TableWait, lock lint.Lock, took time.Duration) {
+func addLock(held map[string]TableWait, lock locking.Lock, took time.Duration) {
 	access := lock.BlockedAccess()
 	if access == "" {
 		return

@@ -1,4 +1,4 @@
-package lint
+package safersql
 
 import (
 	"fmt"
@@ -11,28 +11,28 @@ import (
 	"github.com/dbbot/dbbot/ops/sqltree"
 )
 
-// saferAttachSQL first proves with a CHECK that all rows are within the bounds. ATTACH PARTITION then reads no rows.
-func saferAttachSQL(f schema.Facts, parent, child string, c *pg.AlterTableCmd) string {
-	attach := alterCommandSQL(parent, proto.Clone(c).(*pg.AlterTableCmd))
-	isWithinBounds := partitionBoundsSQL(f, parent, c.GetDef().GetPartitionCmd().GetBound())
+// Attach first proves with a CHECK that all rows are within the bounds. ATTACH PARTITION then reads no rows.
+func Attach(f schema.Facts, parent, child string, c *pg.AlterTableCmd) string {
+	attach := AlterCommand(parent, proto.Clone(c).(*pg.AlterTableCmd))
+	isWithinBounds := PartitionBounds(f, parent, c.GetDef().GetPartitionCmd().GetBound())
 	if isWithinBounds == "" {
-		return "-- first prove the bounds with a CHECK on " + relationSQL(child) + " that is added NOT VALID and validated"
+		return "-- first prove the bounds with a CHECK on " + Relation(child) + " that is added NOT VALID and validated"
 	}
 	_, table := schema.SplitKey(child)
 	name := sqltree.QuoteIdentifier(schema.GenerateObjectName(table, nil, "bounds"))
-	return joinLines(
-		alterTableSQL(child, "ADD CONSTRAINT %s CHECK (%s) NOT VALID", name, isWithinBounds),
-		inLaterMigration,
-		alterTableSQL(child, "VALIDATE CONSTRAINT %s", name),
+	return JoinLines(
+		AlterTable(child, "ADD CONSTRAINT %s CHECK (%s) NOT VALID", name, isWithinBounds),
+		InLaterMigration,
+		AlterTable(child, "VALIDATE CONSTRAINT %s", name),
 		"-- then, without reading the rows again:",
 		attach,
-		alterTableSQL(child, "DROP CONSTRAINT %s", name),
+		AlterTable(child, "DROP CONSTRAINT %s", name),
 	)
 }
 
-// partitionBoundsSQL returns the condition for rows of a partition. It returns "" for a hash or default partition, for a key with
+// PartitionBounds returns the condition for rows of a partition. It returns "" for a hash or default partition, for a key with
 // several columns or an expression, and for a list with NULL.
-func partitionBoundsSQL(f schema.Facts, parent string, b *pg.PartitionBoundSpec) string {
+func PartitionBounds(f schema.Facts, parent string, b *pg.PartitionBoundSpec) string {
 	key := f.Tables[parent].PartitionKey
 	if len(key) != 1 || key[0] == "" || b.GetIsDefault() {
 		return ""
@@ -62,18 +62,18 @@ func partitionBoundsSQL(f schema.Facts, parent string, b *pg.PartitionBoundSpec)
 	return strings.Join(conditions, " AND ")
 }
 
-// saferCreatePartitionSQL creates the table first and attaches it then, which does not block the partitioned table.
-func saferCreatePartitionSQL(parent, partition string, n *pg.CreateStmt) string {
+// CreatePartition creates the table first and attaches it then, which does not block the partitioned table.
+func CreatePartition(parent, partition string, n *pg.CreateStmt) string {
 	if n.GetPartspec() != nil || len(n.GetTableElts()) > 0 {
 		return "-- create the table alone, and then attach it"
 	}
-	definition := &pg.PartitionCmd{Name: rangeVarOf(partition), Bound: n.GetPartbound()}
+	definition := &pg.PartitionCmd{Name: RangeVarOf(partition), Bound: n.GetPartbound()}
 	attach := &pg.AlterTableCmd{
 		Subtype: pg.AlterTableType_AT_AttachPartition,
 		Def:     &pg.Node{Node: &pg.Node_PartitionCmd{PartitionCmd: definition}},
 	}
-	return joinLines(
-		fmt.Sprintf("CREATE TABLE %s (LIKE %s INCLUDING ALL EXCLUDING IDENTITY);", relationSQL(partition), relationSQL(parent)),
-		alterCommandSQL(parent, attach),
+	return JoinLines(
+		fmt.Sprintf("CREATE TABLE %s (LIKE %s INCLUDING ALL EXCLUDING IDENTITY);", Relation(partition), Relation(parent)),
+		AlterCommand(parent, attach),
 	)
 }

@@ -1,4 +1,4 @@
-package lint
+package locking
 
 import (
 	"slices"
@@ -43,7 +43,7 @@ func (l *lockCollector) addAlterTableLocks(n *pg.Node) {
 			l.addLock(mode, key)
 			l.addOtherTableLocks(key, c)
 		default:
-			l.addLockWithPartitions(mode, key, rowWork{rewrites: l.rewritesTable(key, c), scans: l.scansTable(key, c)})
+			l.addLockWithPartitions(mode, key, rowWork{rewrites: RewritesTable(l.facts, key, c), scans: l.scansTable(key, c)})
 			l.addOtherTableLocks(key, c)
 		}
 	}
@@ -76,15 +76,15 @@ func alterLockMode(c *pg.AlterTableCmd) string {
 	return AccessExclusive
 }
 
-func (l *lockCollector) rewritesTable(key string, c *pg.AlterTableCmd) bool {
-	t := l.facts.Tables[key]
+func RewritesTable(f schema.Facts, key string, c *pg.AlterTableCmd) bool {
+	t := f.Tables[key]
 	switch c.GetSubtype() {
 	case pg.AlterTableType_AT_AddColumn:
-		return l.facts.NewColumnRewriteReason(c.GetDef().GetColumnDef()) != ""
+		return f.NewColumnRewriteReason(c.GetDef().GetColumnDef()) != ""
 	case pg.AlterTableType_AT_AlterColumnType:
-		return l.facts.PredictTypeChange(key, c).RewritesRows
+		return f.PredictTypeChange(key, c).RewritesRows
 	case pg.AlterTableType_AT_SetLogged:
-		return l.facts.Tables == nil || t.Unlogged
+		return f.Tables == nil || t.Unlogged
 	case pg.AlterTableType_AT_SetUnLogged:
 		return !t.Unlogged
 	case pg.AlterTableType_AT_SetTableSpace, pg.AlterTableType_AT_SetAccessMethod, pg.AlterTableType_AT_SetExpression:
@@ -112,7 +112,7 @@ func (l *lockCollector) scansTable(key string, c *pg.AlterTableCmd) bool {
 		return l.scansForNewConstraint(key, c.GetDef().GetConstraint())
 	case pg.AlterTableType_AT_SetLogged, pg.AlterTableType_AT_SetUnLogged,
 		pg.AlterTableType_AT_SetAccessMethod, pg.AlterTableType_AT_SetExpression:
-		return l.rewritesTable(key, c)
+		return RewritesTable(l.facts, key, c)
 	}
 	return false
 }
