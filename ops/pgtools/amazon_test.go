@@ -35,7 +35,7 @@ import (
 
 // If a database at Amazon has no password, dbbot creates a token for each connection, and sends it only over TLS. PostgreSQL's programs get
 // one too.
-func TestLoginWithIAM(t *testing.T) {
+func TestIAMLoginSendsTokenOnlyOverTLS(t *testing.T) {
 	keys := aws.Credentials{AccessKeyID: "AKIAONLYFORTESTS", SecretAccessKey: "only-for-tests", SessionToken: "of/the+role="}
 	environment := map[string]string{
 		"AWS_ACCESS_KEY_ID": keys.AccessKeyID, "AWS_SECRET_ACCESS_KEY": keys.SecretAccessKey, "AWS_SESSION_TOKEN": keys.SessionToken,
@@ -57,11 +57,11 @@ func TestLoginWithIAM(t *testing.T) {
 			connect.Close(conn)
 		}
 		if (err == nil) != (wantError == "") || !strings.Contains(ops.ErrorMessageWithHint(err, ""), wantError) {
-			t.Errorf("%s: %s", change, ops.ErrorMessageWithHint(err, ""))
+			t.Errorf("%s: error = %q, want %q", change, ops.ErrorMessageWithHint(err, ""), wantError)
 		}
 	}
 	if a, fault := connect.ParseAddress(ops.Secret(strings.Replace(address, "@", ":geheim@", 1))); fault != nil || a.UsesIAMToken() {
-		t.Errorf("a password is left aside: %v", fault)
+		t.Errorf("URL with a password: fault = %v, want no fault and no IAM token", fault)
 	}
 	programs, err := FindProgramsOrNewer(15)
 	if err != nil {
@@ -73,7 +73,7 @@ func TestLoginWithIAM(t *testing.T) {
 }
 
 // pg_restore connects again at its end. By then, a new token has replaced the first one in its file.
-func TestAPasswordThatIsRenewed(t *testing.T) {
+func TestRenewedPasswordReplacesOldOneInFile(t *testing.T) {
 	secret, err := createSecretFiles("the first, which was longer")
 	if err != nil {
 		t.Fatal(err)
@@ -87,7 +87,7 @@ func TestAPasswordThatIsRenewed(t *testing.T) {
 		path = fmt.Sprintf("/proc/self/fd/%d", files[0].Fd())
 	}
 	if content, err := os.ReadFile(path); err != nil || string(content) != "another" {
-		t.Errorf("%q, %v", content, err)
+		t.Errorf("password file = %q, %v; want the new password", content, err)
 	}
 }
 

@@ -36,7 +36,7 @@ func writeScripts(tb testing.TB, text string) string {
 	return dir
 }
 
-func TestTheOnesOnPathComeFirst(t *testing.T) {
+func TestFindProgramsTakesMatchingVersionFromPath(t *testing.T) {
 	old := writeScripts(t, "echo 'pg_dump (PostgreSQL) 9.6.24'\n")
 	dir := writeScripts(t, "echo 'pg_dump (PostgreSQL) 47.1 (Debian 47.1-1)'\n")
 	t.Setenv("PATH", old+":relative:"+dir+":"+os.Getenv("PATH"))
@@ -46,11 +46,11 @@ func TestTheOnesOnPathComeFirst(t *testing.T) {
 		DumpPath: filepath.Join(dir, "pg_dump"), DumpAllPath: filepath.Join(dir, "pg_dumpall"), RestorePath: filepath.Join(dir, "pg_restore"),
 	}
 	if err != nil || p != want {
-		t.Errorf("%+v, %v", p, err)
+		t.Errorf("programs = %+v, %v; want %+v", p, err, want)
 	}
 }
 
-func TestWhatIsMissingIsNamed(t *testing.T) {
+func TestFindProgramsNamesMissingAndInstalledVersions(t *testing.T) {
 	for name, dir := range map[string]string{
 		"another version":       writeScripts(t, "echo 'pg_dump (PostgreSQL) 46.1'\n"),
 		"one that fails":        writeScripts(t, "echo 'pg_dump (PostgreSQL) 48.1'; exit 1\n"),
@@ -62,28 +62,28 @@ func TestWhatIsMissingIsNamed(t *testing.T) {
 			missing, ok := errors.AsType[*ops.Error](err)
 			if !ok || !strings.Contains(missing.Message, "PostgreSQL 48's pg_dump and pg_restore are not installed here") ||
 				!strings.Contains(missing.Hint, "48") {
-				t.Errorf("%v", err)
+				t.Errorf("error = %v, want that version 48 is not installed", err)
 			}
 			if name == "another version" && !strings.Contains(missing.Message, "46") {
-				t.Errorf("it does not say what is there: %s", missing.Message)
+				t.Errorf("message = %q, want it to name the installed version 46", missing.Message)
 			}
 		})
 	}
 }
 
 // Newer programs can dump an older server. FindProgramsOrNewer takes the oldest of the newer ones.
-func TestNewerProgramsWillDo(t *testing.T) {
+func TestFindProgramsFallsBackToOldestNewerVersion(t *testing.T) {
 	newest := writeScripts(t, "echo 'pg_dump (PostgreSQL) 49.1'\n")
 	newer := writeScripts(t, "echo 'pg_dump (PostgreSQL) 48.1'\n")
 	older := writeScripts(t, "echo 'pg_dump (PostgreSQL) 46.1'\n")
 	t.Setenv("PATH", newest+":"+older+":"+newer)
 	if p, err := FindProgramsOrNewer(47); err != nil || p.Major != 48 {
-		t.Errorf("%+v, %v", p, err)
+		t.Errorf("programs = %+v, %v; want version 48", p, err)
 	}
 }
 
 // Debian's /usr/bin/pg_dump is a wrapper that chooses a version by itself.
-func TestAWrapperIsNotTaken(t *testing.T) {
+func TestFindProgramsIgnoresDebianWrapper(t *testing.T) {
 	dir, wrapper := t.TempDir(), filepath.Join(t.TempDir(), "pg_wrapper")
 	if err := os.WriteFile(wrapper, []byte("#!/bin/sh\necho 'pg_dump (PostgreSQL) 47.1'\n"), 0o755); err != nil {
 		t.Fatal(err)
@@ -95,6 +95,6 @@ func TestAWrapperIsNotTaken(t *testing.T) {
 	}
 	t.Setenv("PATH", dir)
 	if p, err := FindProgramsOrNewer(47); err == nil {
-		t.Errorf("took %+v", p)
+		t.Errorf("programs = %+v, want an error", p)
 	}
 }

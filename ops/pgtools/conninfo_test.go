@@ -9,7 +9,7 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
-func TestConnections(t *testing.T) {
+func TestConninfoIsBuiltFromURLWithoutPassword(t *testing.T) {
 	for name, test := range map[string]struct {
 		call     Command
 		info     string
@@ -20,11 +20,11 @@ func TestConnections(t *testing.T) {
 			Command{URL: "postgres://app:hunter2@db:5433/shop?sslmode=disable"},
 			"host='db' port='5433' user='app' dbname='shop' sslmode='disable'", "hunter2", nil,
 		},
-		"words": {
+		"keywords": {
 			Command{URL: `host=db user=app password='hun\'ter 2' dbname = 'my shop' sslmode=disable`},
 			"host='db' port='5432' user='app' dbname='my shop' sslmode='disable'", "hun'ter 2", nil,
 		},
-		"a hostile name": {
+		"special characters in the name": {
 			Command{URL: "postgres://app@db/postgres?sslmode=disable", Database: `-x' host=evil\ `},
 			`host='db' port='5432' user='app' dbname='-x\' host=evil\\ ' sslmode='disable'`, "", nil,
 		},
@@ -51,7 +51,7 @@ func TestConnections(t *testing.T) {
 			},
 			`host='db' port='5432' user='app' dbname='shop' sslmode='disable' application_name='dbbot backup 1' options='-c role=the\\ owner -c work_mem=1MB -c lock_timeout=1\\ s'`, "", nil,
 		},
-		"what an old libpq does not know": {
+		"parameter unknown to an old libpq": {
 			Command{URL: "postgres://app@db/shop?sslmode=disable&require_auth=scram-sha-256"},
 			`host='db' port='5432' user='app' dbname='shop' sslmode='disable'`, "",
 			[]string{"PGREQUIREAUTH=scram-sha-256"},
@@ -60,31 +60,32 @@ func TestConnections(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			got, err := test.call.buildConnection()
 			if err != nil || got.conninfo != test.info || got.password != test.password || !slices.Equal(got.env, test.env) {
-				t.Errorf("got\n%s\nwant\n%s\n%q %q, %v", got.conninfo, test.info, got.password, got.env, err)
+				t.Errorf("connection = %s, %q, %q, %v\nwant %s, %q, %q",
+					got.conninfo, got.password, got.env, err, test.info, test.password, test.env)
 			}
 		})
 	}
 }
 
-func TestConnectionsThatCannotBe(t *testing.T) {
+func TestInvalidConnectionStringIsRejectedWithoutLeakingPassword(t *testing.T) {
 	for name, url := range map[string]ops.Secret{
-		"no URL":       "http://app:hunter2@db/shop",
-		"open quote":   "host=db password='hunter2",
-		"half a word":  "host=db hunter2",
-		"a passphrase": "postgres://app@db/shop?sslmode=disable&sslpassword=hunter2",
-		"two lines":    "postgres://app:hun%0Ater2@db/shop?sslmode=disable",
+		"no URL":                "http://app:hunter2@db/shop",
+		"open quote":            "host=db password='hunter2",
+		"keyword without value": "host=db hunter2",
+		"a passphrase":          "postgres://app@db/shop?sslmode=disable&sslpassword=hunter2",
+		"two lines":             "postgres://app:hun%0Ater2@db/shop?sslmode=disable",
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := Command{URL: url}.buildConnection()
 			if err == nil || strings.Contains(err.Error(), "hun") {
-				t.Errorf("got %v", err)
+				t.Errorf("error = %v, want one without the password", err)
 			}
 		})
 	}
 }
 
-func TestAPasswordsLine(t *testing.T) {
+func TestPassfileLineEscapesColonsAndBackslashes(t *testing.T) {
 	if got := formatPassfileLine(`a:b\c'd`); got != `*:*:*:*:a\:b\\c'd`+"\n" {
-		t.Error(got)
+		t.Errorf("line = %q, want colons and backslashes escaped", got)
 	}
 }

@@ -23,18 +23,18 @@ import (
 // shellCommand returns a Command that runs a shell script.
 func shellCommand(text string) Command { return Command{Path: "/bin/sh", Args: []string{"-c", text}} }
 
-func TestOutputIsWhole(t *testing.T) {
+func TestRunDeliversAllOutputToSlowWriter(t *testing.T) {
 	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
 	var out slowWriter
 	zeros := shellCommand("head -c 3000000 /dev/zero")
 	zeros.Stdout = &out
 	if err := Run(t.Context(), zeros); err != nil || out.n != 3000000 {
-		t.Errorf("%d bytes, %v", out.n, err)
+		t.Errorf("output = %d bytes, %v; want 3000000", out.n, err)
 	}
 	var back bytes.Buffer
 	err := Run(t.Context(), Command{Path: "/bin/cat", Stdin: strings.NewReader("over and back"), Stdout: &back})
 	if err != nil || back.String() != "over and back" {
-		t.Errorf("%q, %v", back.String(), err)
+		t.Errorf("output = %q, %v; want the input", back.String(), err)
 	}
 }
 
@@ -49,7 +49,7 @@ func (s *slowWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-func TestAFailureSaysWhy(t *testing.T) {
+func TestRunFailureHasExitCodeSignalAndStderr(t *testing.T) {
 	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
 	var lines []string
 	c := shellCommand(`echo 'pg_dump: error: connection to "postgres://a:hunter2@b/c" failed' >&2; echo 'DETAIL: consequences' >&2; exit 3`)
@@ -57,37 +57,37 @@ func TestAFailureSaysWhy(t *testing.T) {
 	err := Run(t.Context(), c)
 	failure, ok := errors.AsType[*Failure](err)
 	if !ok || failure.ExitCode != 3 || failure.Signal != 0 || failure.Program != "sh" || len(lines) != 2 {
-		t.Fatalf("%#v, %v, %q", failure, err, lines)
+		t.Fatalf("failure = %#v, %v, stderr %q; want exit code 3 of sh and 2 lines", failure, err, lines)
 	}
 	if want := `sh ended with status 3: connection to "postgres://a:***@b/c" failed`; failure.Error() != want {
-		t.Errorf("got %s", failure)
+		t.Errorf("error = %s, want %s", failure, want)
 	}
 	err = Run(t.Context(), shellCommand("kill -9 $$"))
 	if failure, ok := errors.AsType[*Failure](err); !ok || failure.Signal != syscall.SIGKILL ||
 		failure.Error() != "sh was ended by the signal killed" {
-		t.Errorf("%v", err)
+		t.Errorf("error = %v, want a failure by SIGKILL", err)
 	}
 	if err := Run(t.Context(), Command{Path: "/nowhere/pg_dump"}); err == nil ||
 		!strings.Contains(err.Error(), "/nowhere/pg_dump cannot be started") {
-		t.Errorf("%v", err)
+		t.Errorf("error = %v, want that the program cannot be started", err)
 	}
 }
 
-func TestStderrIsBounded(t *testing.T) {
+func TestRunKeepsOnlyLastLinesOfStderr(t *testing.T) {
 	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
 	err := Run(t.Context(), shellCommand(`head -c 10000000 /dev/zero | tr '\0' x >&2; for i in $(seq 100); do echo "line $i" >&2; done; exit 1`))
 	failure, _ := errors.AsType[*Failure](err)
 	if failure == nil || len(failure.StderrTail) != maxTailLines || failure.StderrTail[maxTailLines-1] != "line 100" {
-		t.Errorf("%v", err)
+		t.Errorf("error = %v, want the last %d lines of stderr", err, maxTailLines)
 	}
 	for _, line := range failure.StderrTail {
 		if len(line) > maxLineBytes {
-			t.Errorf("a line of %d bytes", len(line))
+			t.Errorf("line length = %d, want at most %d", len(line), maxLineBytes)
 		}
 	}
 }
 
-func TestRowsAndPasswordsAreNotRepeated(t *testing.T) {
+func TestStderrMasksPasswordsAndRowValues(t *testing.T) {
 	r := newStderrReader(nil)
 	r.maskPassword("s3same")
 	r.addLine("it was s3same all along\n")
@@ -95,19 +95,19 @@ func TestRowsAndPasswordsAreNotRepeated(t *testing.T) {
 	r.addLine("COPY people, line 5: \"1\tAna's secret\"\n")
 	for _, line := range r.copyLastLines() {
 		if strings.Contains(line, "s3same") || strings.Contains(line, "Ana") || !strings.Contains(line, "***") {
-			t.Error(line)
+			t.Errorf("line = %q, want passwords and row values masked", line)
 		}
 	}
 }
 
 // Run ends a cancelled program with all its children, and returns the cause.
-func TestCancelled(t *testing.T) {
+func TestCancelledRunEndsWholeProcessGroup(t *testing.T) {
 	before := goleak.IgnoreCurrent()
 	t.Cleanup(func() { goleak.VerifyNone(t, before) })
 	for name, text := range map[string]string{
-		"politely": `echo ready; sleep 600`,
-		"stubborn": `trap '' TERM; echo ready; sleep 600 & while :; do sleep 1; done`,
-		"children": `(trap '' TERM; sleep 600) & echo ready; wait`,
+		"ends on SIGTERM":       `echo ready; sleep 600`,
+		"ignores SIGTERM":       `trap '' TERM; echo ready; sleep 600 & while :; do sleep 1; done`,
+		"child ignores SIGTERM": `(trap '' TERM; sleep 600) & echo ready; wait`,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -117,7 +117,7 @@ func TestCancelled(t *testing.T) {
 			out := &readyWriter{onReady: func() { cancel(cause) }}
 			c.Stdout = out
 			if err := Run(ctx, c); !errors.Is(err, cause) {
-				t.Errorf("got %v", err)
+				t.Errorf("Run = %v, want the cause of the cancellation", err)
 			}
 			group, _, _ := strings.Cut(out.String(), "\n")
 			pid, err := strconv.Atoi(group)
@@ -126,7 +126,7 @@ func TestCancelled(t *testing.T) {
 			}
 			for syscall.Kill(-pid, 0) == nil { // after the kill, it takes a moment until init has reaped the processes
 				if t.Context().Err() != nil {
-					t.Fatal("the group lives")
+					t.Fatal("the process group still runs, want it ended")
 				}
 			}
 		})
@@ -139,10 +139,10 @@ type readyWriter struct {
 	onReady func()
 }
 
-func (f *readyWriter) Write(p []byte) (int, error) {
-	n, err := f.Buffer.Write(p)
-	if bytes.Contains(f.Bytes(), []byte("ready")) {
-		f.onReady()
+func (r *readyWriter) Write(p []byte) (int, error) {
+	n, err := r.Buffer.Write(p)
+	if bytes.Contains(r.Bytes(), []byte("ready")) {
+		r.onReady()
 	}
 	return n, err
 }
@@ -168,26 +168,26 @@ func (b *brokenStream) Read(p []byte) (int, error) {
 }
 
 // Run returns the error of a broken pipe and ends the program, which must not take half of its input for everything.
-func TestBrokenPipes(t *testing.T) {
+func TestBrokenStdinOrStdoutEndsProgramWithError(t *testing.T) {
 	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
 	out := shellCommand("while :; do echo more; done")
 	out.Stdout = &brokenStream{after: 100000}
 	if err := Run(t.Context(), out); !errors.Is(err, errBroken) {
-		t.Errorf("got %v", err)
+		t.Errorf("Run with a broken stdout = %v, want the writer's error", err)
 	}
 	whole := filepath.Join(t.TempDir(), "whole")
 	in := shellCommand("trap '' TERM; cat >/dev/null && touch " + whole)
 	in.Stdin = &brokenStream{after: 1000000}
 	if err := Run(t.Context(), in); !errors.Is(err, errBroken) {
-		t.Errorf("got %v", err)
+		t.Errorf("Run with a broken stdin = %v, want the reader's error", err)
 	}
 	if _, err := os.Stat(whole); err == nil {
-		t.Error("half of the input was taken for all of it")
+		t.Error("the program saw a normal end of its input, want it killed first")
 	}
 	early := shellCommand("exit 0")
 	early.Stdin = io.MultiReader(strings.NewReader(strings.Repeat("x", 1<<20)))
 	if err := Run(t.Context(), early); err != nil {
-		t.Errorf("a program may end before it has read all: %v", err)
+		t.Errorf("Run of a program that ignores its input = %v, want no error", err)
 	}
 }
 
@@ -201,7 +201,7 @@ func runCommandUntilKilled() {
 }
 
 // If this process is killed, the program ends too.
-func TestItEndsWithUs(t *testing.T) {
+func TestProgramEndsWhenParentProcessIsKilled(t *testing.T) {
 	parent := exec.Command(os.Args[0])
 	parent.Env = append(os.Environ(), childEnv+"=1")
 	out, err := parent.StdoutPipe()
@@ -221,7 +221,7 @@ func TestItEndsWithUs(t *testing.T) {
 	_ = parent.Wait() // it was killed
 	for syscall.Kill(pid, 0) == nil && isRunning(pid) {
 		if t.Context().Err() != nil {
-			t.Fatal("it lives")
+			t.Fatal("the program still runs, want it ended with its parent")
 		}
 	}
 }
@@ -234,8 +234,8 @@ func isRunning(pid int) bool {
 
 // pg_dump logs in with the password, which is neither in its arguments nor in its environment nor in a file that other users can open.
 // Names of databases that look like options or a conninfo are only names.
-func TestThePasswordIsNotSeen(t *testing.T) {
-	p, database := findPrograms(t, 15), clustertest.NewDatabase(t)
+func TestPasswordIsNeitherInArgumentsNorInEnvironment(t *testing.T) {
+	p, database := findPrograms(t, 15), clustertest.Start(t, nil).URL("postgres")
 	for _, name := range []string{"-x", `host=evil port=1`, `a'b"c\d Ünï`} {
 		clustertest.Exec(t, database, `CREATE DATABASE "`+strings.ReplaceAll(name, `"`, `""`)+`"`)
 		var out bytes.Buffer
@@ -244,14 +244,14 @@ func TestThePasswordIsNotSeen(t *testing.T) {
 			SessionOptions: []string{FormatOption("lock_timeout", "1000")},
 		}
 		if err := Run(t.Context(), c); err != nil || !strings.Contains(out.String(), "CREATE DATABASE ") ||
-			strings.Contains(out.String(), "DATABASE test_") {
-			t.Errorf("%s: %v\n%s", name, err, out.String())
+			strings.Contains(out.String(), "DATABASE postgres") {
+			t.Errorf("%s: Run = %v, want a dump of this database:\n%s", name, err, out.String())
 		}
 	}
 	wrongPassword := ops.Secret(clustertest.URLForRole(t, database, "postgres", "wrong"))
 	err := Run(t.Context(), Command{Path: p.DumpPath, URL: wrongPassword})
 	if err == nil || !strings.Contains(err.Error(), "password authentication failed") {
-		t.Errorf("got %v", err)
+		t.Errorf("error = %v, want a failed authentication", err)
 	}
 	show := shellCommand(`cat /proc/$$/cmdline /proc/$$/environ; ls -l /proc/$$/fd/ | grep dbbot-; cat "$PGPASSFILE"; stat -L -c %a "$PGPASSFILE"`)
 	show.URL = "postgres://app:hunter2@db/shop?sslmode=disable"
@@ -265,7 +265,7 @@ func TestThePasswordIsNotSeen(t *testing.T) {
 	text := out.String()
 	isHidden := strings.Count(text, "hunter2") == 1 && !strings.Contains(text, "xoxb")
 	if !isHidden || !strings.Contains(text, "*:*:*:*:hunter2\n600\n") || !strings.Contains(text, "(deleted)") {
-		t.Error(text)
+		t.Errorf("output = %s\nwant the password only in a deleted file with mode 600, and no Slack token", text)
 	}
 }
 

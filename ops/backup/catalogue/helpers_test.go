@@ -100,23 +100,23 @@ func newCrashingStore(s backup.Store, writes int64) *crashingStore {
 	return m
 }
 
-func (m *crashingStore) Put(ctx context.Context, name string, r io.Reader, estimate int64) (int64, error) {
-	if m.remainingWrites.Add(-1) < 0 {
+func (c *crashingStore) Put(ctx context.Context, name string, r io.Reader, estimate int64) (int64, error) {
+	if c.remainingWrites.Add(-1) < 0 {
 		return 0, errCrashed
 	}
-	return m.Store.Put(ctx, name, r, estimate)
+	return c.Store.Put(ctx, name, r, estimate)
 }
 
-func (m *crashingStore) Delete(ctx context.Context, name string) error {
-	if m.remainingWrites.Add(-1) < 0 {
+func (c *crashingStore) Delete(ctx context.Context, name string) error {
+	if c.remainingWrites.Add(-1) < 0 {
 		return errCrashed
 	}
-	return m.Store.Delete(ctx, name)
+	return c.Store.Delete(ctx, name)
 }
 
-func (m *crashingStore) Get(ctx context.Context, name string) (io.ReadCloser, error) {
-	m.reads.Add(1)
-	return m.Store.Get(ctx, name)
+func (c *crashingStore) Get(ctx context.Context, name string) (io.ReadCloser, error) {
+	c.reads.Add(1)
+	return c.Store.Get(ctx, name)
 }
 
 func readFile(t *testing.T, s backup.Store, name string) string {

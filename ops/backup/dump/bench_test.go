@@ -13,19 +13,19 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// megabytes is the amount of data for the benchmark: DUMP_BENCH_MB, or a small default.
-func megabytes() int {
+// benchmarkMegabytes is the amount of data for the benchmark: DUMP_BENCH_MB, or a small default.
+func benchmarkMegabytes() int {
 	if n, err := strconv.Atoi(os.Getenv("DUMP_BENCH_MB")); err == nil && n > 0 {
 		return n
 	}
 	return clustertest.BenchmarkSize(10, 1)
 }
 
-// BenchmarkTake compares dbbot with pg_dump piped through the zstd program, with pg_dump with two sessions, and with
+// BenchmarkBackupAgainstPgDump compares dbbot with pg_dump piped through the zstd program, with pg_dump with two sessions, and with
 // the maximum speed of the server, all with the same data. Run it with -benchtime 5x on an idle machine.
 // DBBOT_TEST_POSTGRES names the server's version.
-func BenchmarkTake(b *testing.B) {
-	url := newDatabase(b, clustertest.ShopSQL(megabytes())...)
+func BenchmarkBackupAgainstPgDump(b *testing.B) {
+	url := newDatabase(b, clustertest.ShopSQL(benchmarkMegabytes())...)
 	server, err := clustertest.FindBinaries(b.Context())
 	if err != nil {
 		b.Skip(err)
@@ -47,14 +47,14 @@ func BenchmarkTake(b *testing.B) {
 			os.RemoveAll(to)
 		}
 	}
-	ours := func(sealed bool, parallel int) func() {
+	ours := func(isEncrypted bool, parallel int) func() {
 		return func() {
-			w := newWorld(b, url)
+			w := newFixture(b, url)
 			w.ParallelSessions = parallel
-			if w.timeouts = nil; !sealed {
+			if w.timeouts = nil; !isEncrypted {
 				w.Recipients = nil
 			}
-			w.take(b)
+			w.takeBackup(b)
 			os.RemoveAll(w.dir)
 		}
 	}
@@ -63,14 +63,14 @@ func BenchmarkTake(b *testing.B) {
 		{Name: piped, Run: native(`"$0" -Fc -Z0 --dbname="$1" | zstd -1 -q -f -o "$2"`)},
 		{Name: "dbbot", ComparedWith: piped, Run: ours(false, 1)},
 		{Name: "dbbot, encrypted", ComparedWith: piped, Run: ours(true, 1)},
-		{Name: folder, Run: native(`"$0" -Fd -j2 --compress=` + inside(p.Major) + ` --dbname="$1" -f "$2"`)},
+		{Name: folder, Run: native(`"$0" -Fd -j2 --compress=` + builtinCompression(p.Major) + ` --dbname="$1" -f "$2"`)},
 		{Name: "dbbot, parallel 2", ComparedWith: folder, Run: ours(false, 2)},
 		{Name: "COPY to nowhere", Run: func() { copyAll(b, url) }},
 	})
 }
 
-// inside returns how pg_dump compresses the data itself: with zstd if it supports that.
-func inside(major int) string {
+// builtinCompression returns how pg_dump compresses the data itself: with zstd if it supports that.
+func builtinCompression(major int) string {
 	if major >= 16 {
 		return "zstd:1"
 	}

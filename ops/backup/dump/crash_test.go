@@ -18,40 +18,40 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// childOf is the environment variable with the task of a child process, which takes a backup until it is killed.
-const childOf = "DBBOT_DUMP_CHILD"
+// childTaskVariable is the environment variable with the task of a child process, which takes a backup until it is killed.
+const childTaskVariable = "DBBOT_DUMP_CHILD"
 
-// task describes what the child process does.
-type task struct {
+// childTask describes what the child process does.
+type childTask struct {
 	URL, Dir, Step string
 	Parallel       int
-	Most           uint64 // limit for the size of a file in bytes; 0: none
+	MaxFileBytes   uint64 // limit for the size of a file in bytes; 0: none
 }
 
-// child takes a backup and kills itself with SIGKILL at a given step.
-func child(text string) {
-	var todo task
-	if err := json.Unmarshal([]byte(text), &todo); err != nil {
+// runChildTask takes a backup and kills itself with SIGKILL at a given step.
+func runChildTask(text string) {
+	var task childTask
+	if err := json.Unmarshal([]byte(text), &task); err != nil {
 		panic(err)
 	}
 	ctx := ops.WithCrashPoints(context.Background(), func(step string) {
-		if step == todo.Step {
+		if step == task.Step {
 			_ = syscall.Kill(os.Getpid(), syscall.SIGKILL)
 			select {}
 		}
 	})
-	if todo.Most > 0 {
+	if task.MaxFileBytes > 0 {
 		signal.Ignore(syscall.SIGXFSZ)
-		if err := syscall.Setrlimit(syscall.RLIMIT_FSIZE, &syscall.Rlimit{Cur: todo.Most, Max: todo.Most}); err != nil {
+		if err := syscall.Setrlimit(syscall.RLIMIT_FSIZE, &syscall.Rlimit{Cur: task.MaxFileBytes, Max: task.MaxFileBytes}); err != nil {
 			panic(err)
 		}
 	}
-	kept, err := store.Open(ctx, "file://"+todo.Dir)
+	backupStore, err := store.Open(ctx, "file://"+task.Dir)
 	if err != nil {
 		panic(err)
 	}
-	_, err = TakeBackup(ctx, Options{URL: ops.Secret(todo.URL), Database: "orders", Store: kept, ParallelSessions: todo.Parallel, timeouts: quick()}, nil)
-	if todo.Most > 0 {
+	_, err = TakeBackup(ctx, Options{URL: ops.Secret(task.URL), Database: "orders", Store: backupStore, ParallelSessions: task.Parallel, timeouts: shortTimeouts()}, nil)
+	if task.MaxFileBytes > 0 {
 		os.Stdout.WriteString(err.Error())
 		return
 	}
@@ -60,12 +60,12 @@ func child(text string) {
 
 // The process is killed at each step. No incomplete backup may be visible, the server must end all sessions, and the
 // next RemoveOrphanedBackupParts must remove all remains and name them.
-func TestKilledAtEachStep(t *testing.T) {
+func TestKilledBackupIsInvisibleAndCleanedUpAtEachStep(t *testing.T) {
 	t.Parallel()
 	for i, test := range []struct {
-		step  string
-		left  string // part of the expected description of the files in the store
-		whole bool
+		step         string
+		leftovers    string // part of the expected description of the files in the store
+		wantComplete bool
 	}{
 		{"backup dumping", "archive.dump.zst", false},
 		{"backup archived", "file orders/", false},
@@ -84,10 +84,10 @@ func TestKilledAtEachStep(t *testing.T) {
 		}
 		t.Run(test.step, func(t *testing.T) {
 			t.Parallel()
-			w := newWorld(t, larges.NewDatabase(t))
-			left := w.killed(t, task{Step: test.step}, test.whole)
-			if !strings.Contains(strings.Join(left, "\n"), test.left) || (test.left == "") != (len(left) == 0) && test.step != "backup listed" {
-				t.Errorf("swept %q", left)
+			w := newFixture(t, largeShopTemplate.NewDatabase(t))
+			leftovers := w.killAndCleanUp(t, childTask{Step: test.step}, test.wantComplete)
+			if !strings.Contains(strings.Join(leftovers, "\n"), test.leftovers) || (test.leftovers == "") != (len(leftovers) == 0) && test.step != "backup listed" {
+				t.Errorf("removed = %q, want %q", leftovers, test.leftovers)
 			}
 		})
 	}
@@ -95,122 +95,123 @@ func TestKilledAtEachStep(t *testing.T) {
 
 // With several sessions, a temporary folder remains, too. This test does not run in parallel, because other tests would
 // see the folder.
-func TestKilledWithAFolderBeside(t *testing.T) {
+func TestCleanupRemovesTempFolderOfKilledParallelBackup(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
-	w := newWorld(t, shops.NewDatabase(t))
-	if left := w.killed(t, task{Step: "backup dumping", Parallel: 2}, false); !strings.Contains(strings.Join(left, "\n"), "temporary folder") {
-		t.Errorf("swept %q", left)
+	w := newFixture(t, shopTemplate.NewDatabase(t))
+	if leftovers := w.killAndCleanUp(t, childTask{Step: "backup dumping", Parallel: 2}, false); !strings.Contains(strings.Join(leftovers, "\n"), "temporary folder") {
+		t.Errorf("removed = %q, want the temporary folder", leftovers)
 	}
-	if beside, _ := filepath.Glob(os.TempDir() + "/" + workdir.FolderPrefix + "*"); len(beside) != 0 {
-		t.Errorf("temporary folders are left: %v", beside)
+	if tempFolders, _ := filepath.Glob(os.TempDir() + "/" + workdir.FolderPrefix + "*"); len(tempFolders) != 0 {
+		t.Errorf("temporary folders = %v, want none", tempFolders)
 	}
 }
 
-// killed runs a task that ends with SIGKILL. It returns what RemoveOrphanedBackupParts removes, and checks that a
+// killAndCleanUp runs a task that ends with SIGKILL. It returns what RemoveOrphanedBackupParts removes, and checks that a
 // second call removes nothing.
-func (w *world) killed(t *testing.T, todo task, whole bool) []string {
+func (f *fixture) killAndCleanUp(t *testing.T, task childTask, wantComplete bool) []string {
 	t.Helper()
-	todo.URL, todo.Dir = w.URL.Reveal(), w.dir
-	kill(t, todo)
-	w.alone(t)
-	if got := w.manifests(t); (len(got) == 1) != whole {
-		t.Errorf("can be seen: %q", got)
+	task.URL, task.Dir = f.URL.Reveal(), f.dir
+	runUntilKilled(t, task)
+	f.expectNoSessions(t)
+	if got := f.listManifests(t); (len(got) == 1) != wantComplete {
+		t.Errorf("manifests = %q, want a complete backup: %t", got, wantComplete)
 	}
-	left, err := RemoveOrphanedBackupParts(t.Context(), w.Options)
+	leftovers, err := RemoveOrphanedBackupParts(t.Context(), f.Options)
 	if err != nil {
 		t.Error(err)
 	}
-	if !whole {
-		w.clean(t)
+	if !wantComplete {
+		f.expectNothingLeft(t)
 	}
-	if again, err := RemoveOrphanedBackupParts(t.Context(), w.Options); err != nil || len(again) != 0 {
-		t.Errorf("swept again %q, %v", again, err)
+	if again, err := RemoveOrphanedBackupParts(t.Context(), f.Options); err != nil || len(again) != 0 {
+		t.Errorf("second cleanup = %q, %v; want nothing removed", again, err)
 	}
-	return left
+	return leftovers
 }
 
 // The kernel limits the size of the file, so that the real store fails in the middle of the archive.
-func TestAFileThatMayNotGrow(t *testing.T) {
+func TestFileSizeLimitFailsBackupAndLeavesNothing(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, larges.NewDatabase(t))
-	text, err := json.Marshal(task{URL: w.URL.Reveal(), Dir: w.dir, Most: 50000})
+	w := newFixture(t, largeShopTemplate.NewDatabase(t))
+	text, err := json.Marshal(childTask{URL: w.URL.Reveal(), Dir: w.dir, MaxFileBytes: 50000})
 	if err != nil {
 		t.Fatal(err)
 	}
 	cmd := exec.Command(os.Args[0])
-	cmd.Env = append(os.Environ(), childOf+"="+string(text))
+	cmd.Env = append(os.Environ(), childTaskVariable+"="+string(text))
 	out, err := cmd.CombinedOutput()
 	if err != nil || !strings.Contains(string(out), "refused the backup of orders") || !strings.Contains(string(out), "Nothing was stored.") {
-		t.Errorf("%v: %s", err, out)
+		t.Errorf("child = %v: %s\nwant that the store refused the backup and nothing was stored", err, out)
 	}
-	w.clean(t)
+	w.expectNothingLeft(t)
 }
 
-func (w *world) manifests(t *testing.T) (names []string) {
+func (f *fixture) listManifests(t *testing.T) (names []string) {
 	t.Helper()
-	names, err := filepath.Glob(w.dir + "/orders/*/manifest.json")
+	names, err := filepath.Glob(f.dir + "/orders/*/manifest.json")
 	if err != nil {
 		t.Fatal(err)
 	}
 	return names
 }
 
-// kill runs a task in a child process, which ends with SIGKILL.
-func kill(t *testing.T, todo task) {
+// runUntilKilled runs a task in a child process, which ends with SIGKILL.
+func runUntilKilled(t *testing.T, task childTask) {
 	t.Helper()
-	text, err := json.Marshal(todo)
+	text, err := json.Marshal(task)
 	if err != nil {
 		t.Fatal(err)
 	}
 	cmd := exec.Command(os.Args[0])
-	cmd.Env = append(os.Environ(), childOf+"="+string(text))
+	cmd.Env = append(os.Environ(), childTaskVariable+"="+string(text))
 	out, err := cmd.CombinedOutput()
 	if status, ok := cmd.ProcessState.Sys().(syscall.WaitStatus); !ok || !status.Signaled() || status.Signal() != syscall.SIGKILL {
-		t.Fatalf("%v: %s", err, out)
+		t.Fatalf("child = %v: %s\nwant it killed by SIGKILL", err, out)
 	}
 }
 
 // RemoveOrphanedBackupParts ends the sessions of a backup if nobody holds the lock. It does not end sessions of a
 // preflight or of other programs.
-func TestLostSessionsAreEnded(t *testing.T) {
+func TestCleanupEndsOnlyOrphanedBackupSessions(t *testing.T) {
 	t.Parallel()
 	url := newDatabase(t)
-	w := newWorld(t, url)
-	pid, _ := holding(t, url, "SET application_name = 'dbbot backup orders-20261123-030000-7f3a'; BEGIN; SELECT pg_export_snapshot()")
+	w := newFixture(t, url)
+	pid, _ := openSessionWith(t, url, "SET application_name = 'dbbot backup orders-20261123-030000-7f3a'; BEGIN; SELECT pg_export_snapshot()")
 	for _, other := range []string{"dbbot backup preflight", "dbbot migration 7", "psql"} {
-		holding(t, url, "SET application_name = '"+other+"'")
+		openSessionWith(t, url, "SET application_name = '"+other+"'")
 	}
-	lock, guard := holding(t, url, "SELECT pg_advisory_lock("+lockText+")")
-	if left, err := RemoveOrphanedBackupParts(t.Context(), w.Options); err != nil || len(left) != 0 {
-		t.Errorf("while %s works: %q, %v", lock, left, err)
+	lock, lockSession := openSessionWith(t, url, "SELECT pg_advisory_lock("+lockKeySQL+")")
+	if leftovers, err := RemoveOrphanedBackupParts(t.Context(), w.Options); err != nil || len(leftovers) != 0 {
+		t.Errorf("removed while %s holds the lock = %q, %v; want nothing", lock, leftovers, err)
 	}
-	_ = guard.Close(t.Context())
-	left, err := RemoveOrphanedBackupParts(t.Context(), w.Options)
-	if err != nil || len(left) != 1 || !strings.HasPrefix(left[0], pid+" (dbbot backup orders-20261123-030000-7f3a), connected since 20") {
-		t.Errorf("%q, %v", left, err)
+	_ = lockSession.Close(t.Context())
+	leftovers, err := RemoveOrphanedBackupParts(t.Context(), w.Options)
+	if err != nil || len(leftovers) != 1 || !strings.HasPrefix(leftovers[0], pid+" (dbbot backup orders-20261123-030000-7f3a), connected since 20") {
+		t.Errorf("removed = %q, %v; want only %s", leftovers, err, pid)
 	}
 	conn := clustertest.Connect(t, url)
-	if got := ask(t, conn, "SELECT string_agg(application_name, ' ' ORDER BY application_name) FROM pg_stat_activity WHERE datname = current_database() AND pid <> pg_backend_pid() AND application_name <> '' AND state = 'idle'"); got != "dbbot backup preflight dbbot migration 7 psql" {
-		t.Errorf("left: %s", got)
+	if got := queryText(t, conn, "SELECT string_agg(application_name, ' ' ORDER BY application_name) FROM pg_stat_activity WHERE datname = current_database() AND pid <> pg_backend_pid() AND application_name <> '' AND state = 'idle'"); got != "dbbot backup preflight dbbot migration 7 psql" {
+		t.Errorf("remaining sessions = %s, want those of the preflight, the migration and psql", got)
 	}
 }
 
 // If another installation uses the same store, a folder without a manifest may be its backup in progress.
-func TestAnothersUploadIsLeftAlone(t *testing.T) {
+func TestCleanupSparesUploadsInStoreOfAnotherInstallation(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, shops.NewDatabase(t))
-	w.take(t)
+	w := newFixture(t, shopTemplate.NewDatabase(t))
+	w.takeBackup(t)
 	started := filepath.Join(w.dir, "orders", "orders-20261123-030000-7f3a", "archive.dump")
 	for _, environment := range []string{"staging", "production"} {
 		if err := errors.Join(os.MkdirAll(filepath.Dir(started), 0o700), os.WriteFile(started, []byte("PGDMP"), 0o600)); err != nil {
 			t.Fatal(err)
 		}
 		w.Environment = environment
-		left, err := RemoveOrphanedBackupParts(t.Context(), w.Options)
-		if _, gone := os.Stat(started); err != nil || (gone != nil) != (environment == "production") {
-			t.Errorf("%s: %q, %v, %v", environment, left, err, gone)
+		leftovers, err := RemoveOrphanedBackupParts(t.Context(), w.Options)
+		if _, statErr := os.Stat(started); err != nil || (statErr != nil) != (environment == "production") {
+			t.Errorf("%s: removed = %q, %v, stat error %v; want the upload removed only in production",
+				environment, leftovers, err, statErr)
 		}
 	}
 }
 
-const lockText = "110373905196914" // ops.DatabaseLockKey
+const lockKeySQL = "110373905196914" // ops.DatabaseLockKey

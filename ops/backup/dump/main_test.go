@@ -27,8 +27,8 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	if todo := os.Getenv(childOf); todo != "" {
-		child(todo)
+	if task := os.Getenv(childTaskVariable); task != "" {
+		runChildTask(task)
 		return
 	}
 	code := clustertest.Run(m)
@@ -41,15 +41,17 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// quick has short timeouts for tests.
-func quick() *timeouts {
+// shortTimeouts has short timeouts for tests.
+func shortTimeouts() *timeouts {
 	b := defaultTimeouts
-	b.advisoryLock, b.tableLocks, b.storeStall, b.serverSilence, b.storeCompletion, b.pollInterval = time.Second, time.Second, 20*time.Second, 20*time.Second, 20*time.Second, 200*time.Millisecond
+	b.advisoryLock, b.tableLocks = time.Second, time.Second
+	b.storeStall, b.serverSilence, b.storeCompletion = 20*time.Second, 20*time.Second, 20*time.Second
+	b.pollInterval = 200 * time.Millisecond
 	return &b
 }
 
-// shop is a database with many kinds of objects.
-var shop = []string{
+// shopSQL is a database with many kinds of objects.
+var shopSQL = []string{
 	`CREATE TABLE orders (id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY, note text, at timestamptz DEFAULT now())`,
 	`INSERT INTO orders (note) SELECT CASE WHEN n % 7 = 0 THEN E'two\nlines\t' || n WHEN n % 5 = 0 THEN NULL ELSE '\.' || md5(n::text) END FROM generate_series(1, 2000) n`,
 	`CREATE TABLE empty (id int)`,
@@ -65,15 +67,15 @@ var shop = []string{
 	`SELECT lo_from_bytea(0, decode(repeat('00ff', 3000), 'hex')), lo_create(0)`,
 }
 
-// world is a database with a store and the options for a backup.
-type world struct {
+// fixture is a database with a store and the options for a backup.
+type fixture struct {
 	Options
 	dir      string
 	identity *age.X25519Identity
-	told     ops.Progress // of a busy one
+	progress ops.Progress // receives the progress of startPausedBackup
 }
 
-func newWorld(tb testing.TB, url string) *world {
+func newFixture(tb testing.TB, url string) *fixture {
 	tb.Helper()
 	if _, err := pgtools.FindProgramsOrNewer(15); err != nil {
 		tb.Skip(err)
@@ -82,26 +84,26 @@ func newWorld(tb testing.TB, url string) *world {
 	if err != nil {
 		tb.Fatal(err)
 	}
-	w := &world{dir: tb.TempDir(), identity: identity}
-	kept, err := store.Open(tb.Context(), "file://"+w.dir)
+	w := &fixture{dir: tb.TempDir(), identity: identity}
+	backupStore, err := store.Open(tb.Context(), "file://"+w.dir)
 	if err != nil {
 		tb.Fatal(err)
 	}
 	w.Options = Options{
-		URL: ops.Secret(url), Database: "orders", Environment: "production", Store: kept, Recipients: []string{identity.Recipient().String()},
-		By: "U0ANA", Why: "because", Request: 7, RequestedAt: time.Date(2026, 11, 23, 3, 0, 0, 0, time.UTC), timeouts: quick(),
+		URL: ops.Secret(url), Database: "orders", Environment: "production", Store: backupStore, Recipients: []string{identity.Recipient().String()},
+		By: "U0ANA", Why: "because", Request: 7, RequestedAt: time.Date(2026, 11, 23, 3, 0, 0, 0, time.UTC), timeouts: shortTimeouts(),
 	}
 	return w
 }
 
-// large is more data than all pipes and buffers can hold.
-const large = "CREATE TABLE large AS SELECT n, repeat(md5(n::text), 30) AS text FROM generate_series(1, 6000) n"
+// largeTableSQL is more data than all pipes and buffers can hold.
+const largeTableSQL = "CREATE TABLE large AS SELECT n, repeat(md5(n::text), 30) AS text FROM generate_series(1, 6000) n"
 
 // Many tests begin with one of these databases: the shop, or the shop with a large table.
 var (
-	shops  = clustertest.Template{Fill: func(tb testing.TB, url string) { clustertest.Exec(tb, url, shop...) }}
-	larges = clustertest.Template{Fill: func(tb testing.TB, url string) {
-		clustertest.Exec(tb, url, append(shop, large)...)
+	shopTemplate      = clustertest.Template{Fill: func(tb testing.TB, url string) { clustertest.Exec(tb, url, shopSQL...) }}
+	largeShopTemplate = clustertest.Template{Fill: func(tb testing.TB, url string) {
+		clustertest.Exec(tb, url, append(shopSQL, largeTableSQL)...)
 	}}
 )
 
@@ -113,79 +115,88 @@ func newDatabase(tb testing.TB, statements ...string) string {
 	return url
 }
 
-// take takes a backup, which must succeed.
-func (w *world) take(tb testing.TB) backup.Manifest {
+// newDatabaseOnOwnServer is newDatabase for tests that create roles or databases with fixed names.
+func newDatabaseOnOwnServer(tb testing.TB, statements ...string) string {
 	tb.Helper()
-	m, err := TakeBackup(tb.Context(), w.Options, nil)
+	server := clustertest.Start(tb, nil)
+	clustertest.Exec(tb, server.URL("postgres"), "CREATE DATABASE shop")
+	clustertest.Exec(tb, server.URL("shop"), statements...)
+	return server.URL("shop")
+}
+
+// takeBackup takes a backup, which must succeed.
+func (f *fixture) takeBackup(tb testing.TB) backup.Manifest {
+	tb.Helper()
+	m, err := TakeBackup(tb.Context(), f.Options, nil)
 	if err != nil {
-		tb.Fatalf("%v (%s), because %v", err, ops.ExplainError(err, "").Hint, cause(err))
+		tb.Fatalf("TakeBackup = %v (hint %q, cause %v), want no error", err, ops.ExplainError(err, "").Hint, rootCause(err))
 	}
 	return m
 }
 
-func cause(err error) error {
+func rootCause(err error) error {
 	for {
-		said, ok := err.(interface{ Unwrap() error })
-		if !ok || said.Unwrap() == nil {
+		userErr, ok := err.(interface{ Unwrap() error })
+		if !ok || userErr.Unwrap() == nil {
 			return err
 		}
-		err = said.Unwrap()
+		err = userErr.Unwrap()
 	}
 }
 
-// fails takes a backup, which must fail and leave nothing behind.
-func (w *world) fails(tb testing.TB, ctx context.Context, words ...string) {
+// expectBackupFails takes a backup, which must fail and leave nothing behind.
+func (f *fixture) expectBackupFails(tb testing.TB, ctx context.Context, wantTexts ...string) {
 	tb.Helper()
-	_, err := TakeBackup(ctx, w.Options, nil)
-	w.failed(tb, err, words...)
+	_, err := TakeBackup(ctx, f.Options, nil)
+	f.expectCleanFailure(tb, err, wantTexts...)
 }
 
-func (w *world) failed(tb testing.TB, err error, words ...string) {
+func (f *fixture) expectCleanFailure(tb testing.TB, err error, wantTexts ...string) {
 	tb.Helper()
-	said, marked := errors.AsType[*ops.Error](err)
-	if !marked {
-		tb.Fatalf("not for people: %v", err)
+	userErr, isUserErr := errors.AsType[*ops.Error](err)
+	if !isUserErr {
+		tb.Fatalf("error = %v, want an *ops.Error", err)
 	}
-	for _, word := range words {
-		if !strings.Contains(said.Message+" "+said.Hint, word) {
-			tb.Errorf("it says %q (%s), not %q; because %v", said.Message, said.Hint, word, cause(err))
+	for _, word := range wantTexts {
+		if !strings.Contains(userErr.Message+" "+userErr.Hint, word) {
+			tb.Errorf("error = %q (hint %q), want %q; cause: %v", userErr.Message, userErr.Hint, word, rootCause(err))
 		}
 	}
-	w.clean(tb)
+	f.expectNothingLeft(tb)
 }
 
-// clean checks that the store is empty and that no session of a backup remains.
-func (w *world) clean(tb testing.TB) {
+// expectNothingLeft checks that the store is empty and that no session of a backup remains.
+func (f *fixture) expectNothingLeft(tb testing.TB) {
 	tb.Helper()
-	_ = filepath.WalkDir(w.dir, func(path string, entry os.DirEntry, err error) error {
+	_ = filepath.WalkDir(f.dir, func(path string, entry os.DirEntry, err error) error {
 		if err == nil && !entry.IsDir() {
-			tb.Errorf("left behind: %s", path)
+			tb.Errorf("file %s remains, want an empty store", path)
 		}
 		return nil
 	})
-	w.alone(tb)
+	f.expectNoSessions(tb)
 }
 
-// alone checks that no session, lock or snapshot of a backup remains in the database. It allows the server a moment to
+// expectNoSessions checks that no session, lock or snapshot of a backup remains in the database. It allows the server a moment to
 // end the sessions.
-func (w *world) alone(tb testing.TB) {
+func (f *fixture) expectNoSessions(tb testing.TB) {
 	tb.Helper()
-	conn := clustertest.Connect(tb, w.URL.Reveal())
+	conn := clustertest.Connect(tb, f.URL.Reveal())
 	defer conn.Close(context.Background())
-	var left string
+	var leftovers string
 	for range 200 { // the server releases the locks a moment after the session has ended
-		left = ask(tb, conn, `SELECT concat((SELECT string_agg(concat_ws(' ', pid, application_name, state, query), '; ') FROM pg_stat_activity
+		leftovers = queryText(tb, conn, `SELECT concat((SELECT string_agg(concat_ws(' ', pid, application_name, state, query), '; ') FROM pg_stat_activity
 			WHERE application_name LIKE 'dbbot %' AND datname = current_database()),
 			(SELECT string_agg(locktype || mode, '; ') FROM pg_locks WHERE locktype = 'advisory' AND database = (SELECT oid FROM pg_database WHERE datname = current_database())))`)
-		if left == "" {
+		if leftovers == "" {
 			return
 		}
 		time.Sleep(10 * time.Millisecond)
 	}
-	tb.Errorf("left behind: %s", left)
+	tb.Errorf("sessions and locks = %s, want none", leftovers)
 }
 
-func ask(tb testing.TB, conn *pgx.Conn, sql string, args ...any) (text string) {
+func queryText(tb testing.TB, conn *pgx.Conn, sql string, args ...any) (text string) {
 	tb.Helper()
 	if err := conn.QueryRow(tb.Context(), sql, args...).Scan(&text); err != nil {
 		tb.Fatal(err)
@@ -193,21 +204,21 @@ func ask(tb testing.TB, conn *pgx.Conn, sql string, args ...any) (text string) {
 	return text
 }
 
-// open returns the decrypted and decompressed content of a stored file.
-func (w *world) open(tb testing.TB, id backup.ID, f backup.File) io.Reader {
+// openDecoded returns the decrypted and decompressed content of a stored file.
+func (f *fixture) openDecoded(tb testing.TB, id backup.ID, file backup.File) io.Reader {
 	tb.Helper()
-	from, err := w.Store.Get(tb.Context(), id.FilePath(f.Name))
+	from, err := f.Store.Get(tb.Context(), id.FilePath(file.Name))
 	if err != nil {
 		tb.Fatal(err)
 	}
 	tb.Cleanup(func() { from.Close() })
 	var r io.Reader = from
-	if f.IsEncrypted {
-		if r, err = age.Decrypt(r, w.identity); err != nil {
+	if file.IsEncrypted {
+		if r, err = age.Decrypt(r, f.identity); err != nil {
 			tb.Fatal(err)
 		}
 	}
-	if f.HasZstdLayer {
+	if file.HasZstdLayer {
 		packed, err := zstd.NewReader(r)
 		if err != nil {
 			tb.Fatal(err)
@@ -218,38 +229,38 @@ func (w *world) open(tb testing.TB, id backup.ID, f backup.File) io.Reader {
 	return r
 }
 
-// restore restores an archive into a new database with pg_restore, and returns its URL.
-func (w *world) restore(tb testing.TB, m backup.Manifest) string {
+// restoreIntoNewDatabase restores an archive into a new database with pg_restore, and returns its URL.
+func (f *fixture) restoreIntoNewDatabase(tb testing.TB, m backup.Manifest) string {
 	tb.Helper()
 	url := clustertest.NewDatabase(tb)
-	w.restoreInto(tb, m, url)
+	f.restoreInto(tb, m, url)
 	return url
 }
 
-func (w *world) restoreInto(tb testing.TB, m backup.Manifest, url string) {
+func (f *fixture) restoreInto(tb testing.TB, m backup.Manifest, url string) {
 	tb.Helper()
 	p, err := pgtools.FindProgramsOrNewer(m.Server.Major)
 	if err != nil {
 		tb.Fatal(err)
 	}
-	c := pgtools.Command{Path: p.RestorePath, Args: []string{"--exit-on-error"}, URL: ops.Secret(url), Stdin: w.open(tb, m.ID, m.Archive)}
+	c := pgtools.Command{Path: p.RestorePath, Args: []string{"--exit-on-error"}, URL: ops.Secret(url), Stdin: f.openDecoded(tb, m.ID, m.Archive)}
 	if err := pgtools.Run(tb.Context(), c); err != nil {
 		tb.Fatal(err)
 	}
 }
 
-// rows counts the rows of each table.
-func rows(tb testing.TB, url string, tables ...string) (all []string) {
+// digestTables returns the number of rows and a digest of them for each table.
+func digestTables(tb testing.TB, url string, tables ...string) (all []string) {
 	tb.Helper()
 	conn := clustertest.Connect(tb, url)
 	defer conn.Close(context.Background())
 	for _, table := range tables {
-		all = append(all, ask(tb, conn, "SELECT count(*) || ' ' || coalesce(md5(string_agg(t::text, ',' ORDER BY t::text)), '') FROM "+table+" t"))
+		all = append(all, queryText(tb, conn, "SELECT count(*) || ' ' || coalesce(md5(string_agg(t::text, ',' ORDER BY t::text)), '') FROM "+table+" t"))
 	}
 	return all
 }
 
-func readManifest(tb testing.TB, w *world, id backup.ID) (m backup.Manifest) {
+func readManifest(tb testing.TB, w *fixture, id backup.ID) (m backup.Manifest) {
 	tb.Helper()
 	from, err := w.Store.Get(tb.Context(), id.FilePath(backup.ManifestFile))
 	if err != nil {

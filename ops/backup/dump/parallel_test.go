@@ -13,9 +13,9 @@ import (
 	"github.com/dbbot/dbbot/ops/backup/dumpfile"
 )
 
-// contents builds a table of contents in the directory format of pg_dump 15. Some of its rows depend on others, which
+// buildTableOfContents builds a table of contents in the directory format of pg_dump 15. Some of its rows depend on others, which
 // must be restored first.
-func contents(needs ...string) []byte {
+func buildTableOfContents(needs ...string) []byte {
 	out := []byte("PGDMP\x01\x0e\x00\x04\x08\x03")
 	number := func(n int) { out = binary.LittleEndian.AppendUint32(append(out, 0), uint32(n)) }
 	texts := func(all ...string) {
@@ -45,10 +45,10 @@ func contents(needs ...string) []byte {
 }
 
 // A stream is restored in the order of its table of contents, so its data must have the same order.
-func TestWhatIsThereFirstComesFirst(t *testing.T) {
+func TestParallelArchiveOrdersDataByCompletionAndDependencies(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	if err := os.WriteFile(dir+"/toc.dat", contents("", "1", "", ""), 0o600); err != nil {
+	if err := os.WriteFile(dir+"/toc.dat", buildTableOfContents("", "1", "", ""), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	var out bytes.Buffer
@@ -64,18 +64,18 @@ func TestWhatIsThereFirstComesFirst(t *testing.T) {
 	for _, e := range r.Entries {
 		order += e.Name
 		if next, _, missing := r.NextData(); missing != nil || next != e {
-			t.Errorf("%+v, %v, not %+v", next, missing, e)
+			t.Errorf("NextData = %+v, %v; want %+v", next, missing, e)
 		}
 	}
 	if want := "t4t1t3t2"; order != want || err != nil { // t2 depends on t1 and comes last
-		t.Errorf("%s, not %s: %v", order, want, err)
+		t.Errorf("order = %s, %v; want %s", order, err, want)
 	}
 }
 
-func TestWhenTablesAreWhole(t *testing.T) {
+func TestCompletionOrderAssignsLargestTablesToSessionsFirst(t *testing.T) {
 	t.Parallel()
 	w := &copyProgress{byOID: map[uint32]*tableProgress{1: {bytes: 900}, 2: {bytes: 300}, 3: {bytes: 200}, 4: {bytes: 100}}}
 	if got, want := w.estimateCompletionOrder(2), map[uint32]int64{1: 900, 2: 300, 3: 500, 4: 600}; !maps.Equal(got, want) {
-		t.Errorf("%v, not %v", got, want)
+		t.Errorf("completion order = %v, want %v", got, want)
 	}
 }

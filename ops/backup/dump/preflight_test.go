@@ -12,46 +12,46 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-func TestLockTextIsTheLock(t *testing.T) {
+func TestLockKeyInTestsEqualsDatabaseLockKey(t *testing.T) {
 	t.Parallel()
-	if lockText != strconv.FormatInt(ops.DatabaseLockKey, 10) {
-		t.Error(ops.DatabaseLockKey)
+	if lockKeySQL != strconv.FormatInt(ops.DatabaseLockKey, 10) {
+		t.Errorf("lock key in the tests = %s, want %d", lockKeySQL, ops.DatabaseLockKey)
 	}
 }
 
-func TestReady(t *testing.T) {
+func TestPreflightDescribesServerStoreAndEncryption(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, shops.NewDatabase(t))
+	w := newFixture(t, shopTemplate.NewDatabase(t))
 	got, err := Preflight(t.Context(), w.Options)
 	if err != nil || got.Server.Major != 15 || got.ReadingRole != "postgres" || got.TableCount != 5 || got.TableBytes < 10000 || got.RecipientCount != 1 || !got.HasPasswords || got.ParallelSessions != 1 ||
 		got.StoreLocation != "file://"+w.dir || !strings.HasPrefix(got.DumpProgram, "pg_dump (PostgreSQL) 15.") || len(got.Notes) != 1 || !strings.Contains(got.Notes[0], "encrypted to one key") {
-		t.Errorf("%+v, %v", got, err)
+		t.Errorf("Preflight = %+v, %v; want 5 tables, the store, the program and a note about one key", got, err)
 	}
-	w.clean(t)
+	w.expectNothingLeft(t)
 	w.Recipients = nil
 	if got, err = Preflight(t.Context(), w.Options); err != nil || got.HasPasswords || got.RecipientCount != 0 || !strings.Contains(got.Notes[0], "not encrypted") {
-		t.Errorf("%+v, %v", got, err)
+		t.Errorf("Preflight = %+v, %v; want no passwords and a note that the backup is not encrypted", got, err)
 	}
 }
 
-// weak creates a role with few rights and returns the database's URL for it.
-func weak(t *testing.T, past, role string, grants ...string) string {
+// createLimitedRole creates a role with few rights and returns the database's URL for it.
+func createLimitedRole(t *testing.T, adminURL, role string, grants ...string) string {
 	t.Helper()
-	clustertest.Exec(t, past, append([]string{"CREATE ROLE " + role + " LOGIN PASSWORD 'swordfish'"}, grants...)...)
-	return clustertest.URLForRole(t, past, role, "swordfish")
+	clustertest.Exec(t, adminURL, append([]string{"CREATE ROLE " + role + " LOGIN PASSWORD 'swordfish'"}, grants...)...)
+	return clustertest.URLForRole(t, adminURL, role, "swordfish")
 }
 
 // The error names all faults at once.
-func TestAllFaultsAtOnce(t *testing.T) {
+func TestPreflightReportsAllFaultsTogether(t *testing.T) {
 	t.Parallel()
-	past := newDatabase(t, append(shop, "CREATE SEQUENCE alone", "CREATE TABLE secret (id int)", "ALTER TABLE secret ENABLE ROW LEVEL SECURITY", "CREATE SCHEMA shut", "CREATE TABLE shut.up (id int)")...)
-	w := newWorld(t, weak(t, past, "weak", "GRANT SELECT ON secret, empty, shut.up TO weak"))
+	adminURL := newDatabaseOnOwnServer(t, append(shopSQL, "CREATE SEQUENCE alone", "CREATE TABLE secret (id int)", "ALTER TABLE secret ENABLE ROW LEVEL SECURITY", "CREATE SCHEMA shut", "CREATE TABLE shut.up (id int)")...)
+	w := newFixture(t, createLimitedRole(t, adminURL, "weak", "GRANT SELECT ON secret, empty, shut.up TO weak"))
 	w.Recipients = []string{"AGE-SECRET-KEY-1HUNTER2", w.Recipients[0], "age1nonsense"}
-	w.Store = odd{Store: w.Store, file: "probe", put: after(0, full)}
+	w.Store = faultyStore{Store: w.Store, file: "probe", put: failAfterBytes(0, reportFull)}
 	_, err := Preflight(t.Context(), w.Options)
 	faults, ok := errors.AsType[Faults](err)
 	if !ok || len(faults) != 6 {
-		t.Fatalf("%d: %v", len(faults), err)
+		t.Fatalf("faults = %d (%v), want 6", len(faults), err)
 	}
 	for _, want := range []string{
 		"No backup of orders can be taken: Key 1 of encrypt_to is not an age public key. Key 3 of encrypt_to is not an age public key.",
@@ -59,140 +59,140 @@ func TestAllFaultsAtOnce(t *testing.T) {
 		"Row security would hide rows of 1 table from role weak: public.secret.", "Role weak cannot read 2 large objects.", "There is no room left.",
 	} {
 		if !strings.Contains(err.Error(), want) {
-			t.Errorf("it does not say %q: %v", want, err)
+			t.Errorf("error = %v, want %q", err, want)
 		}
 	}
 	if hint := ops.ExplainError(err, "").Hint; !strings.Contains(hint, "GRANT pg_read_all_data TO weak") || !strings.Contains(hint, "BYPASSRLS") || strings.Contains(err.Error()+hint, "HUNTER2") {
-		t.Error(hint)
+		t.Errorf("hint = %q, want GRANT and BYPASSRLS, and no secret key", hint)
 	}
-	w.Recipients, w.Options.Store = w.Recipients[1:2], w.Store.(odd).Store
-	w.fails(t, t.Context(), "Row security", "cannot read")
+	w.Recipients, w.Options.Store = w.Recipients[1:2], w.Store.(faultyStore).Store
+	w.expectBackupFails(t, t.Context(), "Row security", "cannot read")
 }
 
 // If somebody can create functions in the role's search path, dbbot must not run them, because its role can read
 // everything.
-func TestNobodyStandsInForPostgreSQL(t *testing.T) {
+func TestBackupRunsNoUserFunctionsFromSearchPath(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, newDatabase(t, append(shop, "CREATE FUNCTION joined(name, name) RETURNS text LANGUAGE plpgsql AS 'BEGIN RAISE EXCEPTION ''it was run''; END'",
+	w := newFixture(t, newDatabase(t, append(shopSQL, "CREATE FUNCTION joined(name, name) RETURNS text LANGUAGE plpgsql AS 'BEGIN RAISE EXCEPTION ''it was run''; END'",
 		"CREATE OPERATOR || (FUNCTION = joined, LEFTARG = name, RIGHTARG = name)", "CREATE VIEW schema_migrations AS SELECT joined('', '')::bigint AS version, false AS dirty")...))
 	w.MigrationTool, w.HistoryTable = "golang-migrate", migrate.HistoryTable{Name: "schema_migrations"}
-	if m := w.take(t); m.Migration != nil {
-		t.Errorf("a view is taken for the history: %+v", m.Migration)
+	if m := w.takeBackup(t); m.Migration != nil {
+		t.Errorf("migration state = %+v, want none from a view", m.Migration)
 	}
 }
 
 // A role that can read everything needs no other rights. Without access to pg_authid, the backup contains no password
 // hashes.
-func TestAReadingRoleIsEnough(t *testing.T) {
+func TestRoleWithOnlyReadRightsCanTakeBackup(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
-	past := newDatabase(t, append(shop, "CREATE TABLE secret (id int)", "ALTER TABLE secret ENABLE ROW LEVEL SECURITY", "INSERT INTO secret VALUES (1)")...)
-	clustertest.Exec(t, past, "SELECT lo_unlink(oid) FROM pg_largeobject_metadata")
-	w := newWorld(t, weak(t, past, "reader", "GRANT pg_read_all_data TO reader", "ALTER ROLE reader BYPASSRLS"))
-	if m := w.take(t); m.Globals == nil || !m.HasPasswords || m.Contents.LargeObjects != 0 {
-		t.Errorf("%+v", m)
+	adminURL := newDatabaseOnOwnServer(t, append(shopSQL, "CREATE TABLE secret (id int)", "ALTER TABLE secret ENABLE ROW LEVEL SECURITY", "INSERT INTO secret VALUES (1)")...)
+	clustertest.Exec(t, adminURL, "SELECT lo_unlink(oid) FROM pg_largeobject_metadata")
+	w := newFixture(t, createLimitedRole(t, adminURL, "reader", "GRANT pg_read_all_data TO reader", "ALTER ROLE reader BYPASSRLS"))
+	if m := w.takeBackup(t); m.Globals == nil || !m.HasPasswords || m.Contents.LargeObjects != 0 {
+		t.Errorf("manifest = %+v, want globals with passwords and no large objects", m)
 	}
-	w = newWorld(t, weak(t, past, "granted", "GRANT SELECT ON ALL TABLES IN SCHEMA public TO granted", "GRANT SELECT ON ALL SEQUENCES IN SCHEMA public TO granted",
+	w = newFixture(t, createLimitedRole(t, adminURL, "granted", "GRANT SELECT ON ALL TABLES IN SCHEMA public TO granted", "GRANT SELECT ON ALL SEQUENCES IN SCHEMA public TO granted",
 		`DROP SCHEMA "Odd ""one""" CASCADE`, "ALTER ROLE granted BYPASSRLS"))
-	if m := w.take(t); m.Globals == nil || m.HasPasswords {
-		t.Errorf("%+v", m)
+	if m := w.takeBackup(t); m.Globals == nil || m.HasPasswords {
+		t.Errorf("manifest = %+v, want globals without passwords", m)
 	}
 }
 
-func TestConnectionsThatWillNotDo(t *testing.T) {
+func TestPreflightRejectsTransactionPoolersAndBadURLs(t *testing.T) {
 	t.Parallel()
-	past := newDatabase(t)
-	for name, test := range map[string]struct{ url, words string }{
-		"a pooler":       {clustertest.StartPgBouncer(t, past, "transaction"), "uses a pooler that gives each transaction another session"},
-		"its other mode": {clustertest.StartPgBouncer(t, past, "statement"), "uses a pooler that gives each transaction another session"},
-		"no database":    {at(past, "nowhere"), "no database of the configured name"},
-		"no server":      {"postgres://a:hunter2@" + clustertest.UnusedAddress(t) + "/x", "nothing listens at the address"},
-		"nonsense":       {"postgres://a:hunter2@:x:/", "The backup_url of orders"},
+	adminURL := newDatabase(t)
+	for name, test := range map[string]struct{ url, wantText string }{
+		"transaction pooler": {clustertest.StartPgBouncer(t, adminURL, "transaction"), "uses a pooler that gives each transaction another session"},
+		"statement pooler":   {clustertest.StartPgBouncer(t, adminURL, "statement"), "uses a pooler that gives each transaction another session"},
+		"no database":        {urlForDatabase(adminURL, "nowhere"), "no database of the configured name"},
+		"no server":          {"postgres://a:hunter2@" + clustertest.UnusedAddress(t) + "/x", "nothing listens at the address"},
+		"invalid URL":        {"postgres://a:hunter2@:x:/", "The backup_url of orders"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t, test.url)
+			w := newFixture(t, test.url)
 			_, err := Preflight(t.Context(), w.Options)
-			if said, ok := errors.AsType[*ops.Error](err); !ok || !strings.Contains(said.Message, test.words) || strings.Contains(said.Message+said.Hint, "hunter2") {
-				t.Errorf("%v", err)
+			if userErr, ok := errors.AsType[*ops.Error](err); !ok || !strings.Contains(userErr.Message, test.wantText) || strings.Contains(userErr.Message+userErr.Hint, "hunter2") {
+				t.Errorf("error = %v, want %q without the password", err, test.wantText)
 			}
 		})
 	}
 }
 
 // A pooler in session mode works like the server itself.
-func TestThroughAPoolerThatKeepsSessions(t *testing.T) {
+func TestBackupSucceedsThroughSessionPooler(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, clustertest.StartPgBouncer(t, shops.NewDatabase(t), "session")+"&pgbouncer=true") // the parameter of Prisma does not prove that a pooler has another mode
+	w := newFixture(t, clustertest.StartPgBouncer(t, shopTemplate.NewDatabase(t), "session")+"&pgbouncer=true") // the parameter of Prisma does not prove that a pooler has another mode
 	w.ParallelSessions = 2
-	w.take(t)
+	w.takeBackup(t)
 }
 
-func TestNoRoomBeside(t *testing.T) {
-	w := newWorld(t, newDatabase(t))
+func TestParallelBackupIsRefusedWithoutTempSpace(t *testing.T) {
+	w := newFixture(t, newDatabase(t))
 	s := runPreflight(t.Context(), w.Options)
 	s.close()
 	w.ParallelSessions = 2
 	s.preview.TableBytes = 1 << 60
 	s.addFault(s.checkTempSpace(w.Options))
 	if err := s.combineFaults(w.Options); err == nil || !strings.Contains(err.Error(), "MB free. The tables have 1099511627776 MB") {
-		t.Errorf("%v", err)
+		t.Errorf("error = %v, want one about free space", err)
 	}
 	t.Setenv("TMPDIR", "/nowhere")
 	if _, err := Preflight(t.Context(), w.Options); err == nil || !strings.Contains(err.Error(), "cannot read the folder for temporary files, which parallel: needs") {
-		t.Errorf("%v", err)
+		t.Errorf("error = %v, want one about the missing temporary folder", err)
 	}
 }
 
 // If the server has too few free connections, the preflight fails, not the backup.
-func TestNoConnectionsLeft(t *testing.T) {
+func TestBackupIsRefusedWithTooFewFreeConnections(t *testing.T) {
 	t.Parallel()
 	server := clustertest.Start(t, map[string]string{"max_connections": "8", "superuser_reserved_connections": "2", "max_wal_senders": "0"})
-	w := newWorld(t, server.URL("postgres"))
-	holding(t, server.URL("postgres"), "SELECT 1")
+	w := newFixture(t, server.URL("postgres"))
+	openSessionWith(t, server.URL("postgres"), "SELECT 1")
 	w.ParallelSessions = 3
-	w.take(t)
-	w = newWorld(t, w.URL.Reveal())
+	w.takeBackup(t)
+	w = newFixture(t, w.URL.Reveal())
 	w.ParallelSessions = 4
-	w.fails(t, t.Context(), "The server has 6 connections left, but a backup needs 7.", "max_connections")
+	w.expectBackupFails(t, t.Context(), "The server has 6 connections left, but a backup needs 7.", "max_connections")
 }
 
 // A locked table does not delay the preflight.
-func TestALockedTableIsEstimated(t *testing.T) {
+func TestPreflightEstimatesSizeOfLockedTable(t *testing.T) {
 	t.Parallel()
-	past := newDatabase(t, append(shop, "ANALYZE")...)
-	w := newWorld(t, past)
+	adminURL := newDatabase(t, append(shopSQL, "ANALYZE")...)
+	w := newFixture(t, adminURL)
 	before, err := Preflight(t.Context(), w.Options)
 	if err != nil {
 		t.Fatal(err)
 	}
-	holding(t, past, "BEGIN; LOCK TABLE orders IN ACCESS EXCLUSIVE MODE")
+	openSessionWith(t, adminURL, "BEGIN; LOCK TABLE orders IN ACCESS EXCLUSIVE MODE")
 	got, err := Preflight(t.Context(), w.Options)
 	if err != nil || got.TableBytes < before.TableBytes/2 || got.TableBytes > before.TableBytes {
-		t.Errorf("%d, before %d, %v", got.TableBytes, before.TableBytes, err)
+		t.Errorf("TableBytes = %d, want about %d; error: %v", got.TableBytes, before.TableBytes, err)
 	}
 }
 
 // The preflight finds a store that dbbot may not write to.
-func TestAFolderThatIsAFile(t *testing.T) {
+func TestPreflightRejectsUnwritableStore(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, newDatabase(t))
+	w := newFixture(t, newDatabase(t))
 	if err := os.WriteFile(w.dir+"/orders", nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	_, err := Preflight(t.Context(), w.Options)
 	if err == nil || !strings.Contains(err.Error(), "cannot be written") {
-		t.Errorf("%v", err)
+		t.Errorf("error = %v, want that the store cannot be written", err)
 	}
 }
 
 // The administrator of a managed service can back up the application's objects completely, through the service's proxy.
-func TestOnAManagedService(t *testing.T) {
+func TestManagedServiceAdminCanTakeBackupThroughProxy(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	admin, app := clustertest.CreateManagedRoles(t, newDatabase(t))
 	clustertest.Exec(t, app, "CREATE TABLE orders (id int PRIMARY KEY)", "INSERT INTO orders VALUES (1), (2)")
-	w := newWorld(t, clustertest.StartManagedProxy(t, admin))
-	if m := w.take(t); m.Globals == nil || len(m.Contents.Tables) != 1 || m.Contents.Tables[0].Rows != 2 {
-		t.Errorf("%+v", m)
+	w := newFixture(t, clustertest.StartManagedProxy(t, admin))
+	if m := w.takeBackup(t); m.Globals == nil || len(m.Contents.Tables) != 1 || m.Contents.Tables[0].Rows != 2 {
+		t.Errorf("manifest = %+v, want globals and one table with 2 rows", m)
 	}
 }

@@ -22,16 +22,16 @@ import (
 )
 
 // A replica may cancel a dump and does not know the locks of the primary, so dbbot refuses it.
-func TestAReplicaIsRefused(t *testing.T) {
+func TestBackupRefusesReplicaAndChoosesPrimary(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	primary := clustertest.Start(t, nil)
-	w := newWorld(t, replicaOf(t, primary))
+	w := newFixture(t, startReplica(t, primary))
 	_, err := Preflight(t.Context(), w.Options)
-	if said, ok := errors.AsType[*ops.Error](err); !ok || !strings.Contains(said.Message, "leads to a replica") || !strings.Contains(said.Hint, "target_session_attrs=read-write") {
-		t.Errorf("%v", err)
+	if userErr, ok := errors.AsType[*ops.Error](err); !ok || !strings.Contains(userErr.Message, "leads to a replica") || !strings.Contains(userErr.Hint, "target_session_attrs=read-write") {
+		t.Errorf("error = %v, want a refusal of the replica with a hint", err)
 	}
-	w.clean(t)
+	w.expectNothingLeft(t)
 	// If the URL names both servers, dbbot and pg_dump connect to the primary.
 	u, err := url.Parse(w.URL.Reveal())
 	if err != nil {
@@ -39,11 +39,11 @@ func TestAReplicaIsRefused(t *testing.T) {
 	}
 	u.Host += ",127.0.0.1:" + strconv.Itoa(primary.Port)
 	w.URL = ops.Secret(u.String() + "&target_session_attrs=read-write")
-	w.take(t)
+	w.takeBackup(t)
 }
 
-// replicaOf starts a streaming replica and returns the URL of its database postgres.
-func replicaOf(t *testing.T, primary *privateserver.Cluster) string {
+// startReplica starts a streaming replica and returns the URL of its database postgres.
+func startReplica(t *testing.T, primary *privateserver.Cluster) string {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "dbbot-replica-")
 	if err != nil {
@@ -54,13 +54,13 @@ func replicaOf(t *testing.T, primary *privateserver.Cluster) string {
 	if err != nil {
 		t.Skip(err)
 	}
-	past := primary.URL("postgres")
-	copied := exec.CommandContext(t.Context(), filepath.Join(filepath.Dir(programs.DumpPath), "pg_basebackup"), "--pgdata="+dir+"/data", "--write-recovery-conf", "--checkpoint=fast", "--no-sync", "--dbname="+past)
+	adminURL := primary.URL("postgres")
+	copied := exec.CommandContext(t.Context(), filepath.Join(filepath.Dir(programs.DumpPath), "pg_basebackup"), "--pgdata="+dir+"/data", "--write-recovery-conf", "--checkpoint=fast", "--no-sync", "--dbname="+adminURL)
 	if _, err := os.Stat(copied.Path); err != nil {
 		t.Skip(err)
 	}
 	if out, err := copied.CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
+		t.Fatalf("pg_basebackup = %v, want success: %s", err, out)
 	}
 	port := strconv.Itoa(clustertest.FreePort(t))
 	server := exec.Command(primary.Binaries.Path("postgres"), "-D", dir+"/data", "-cport="+port, "-clisten_addresses=127.0.0.1", "-cunix_socket_directories="+dir, "-cmax_connections=1000") // not less than on the primary
@@ -71,7 +71,7 @@ func replicaOf(t *testing.T, primary *privateserver.Cluster) string {
 	ended := make(chan struct{})
 	go func() { _ = server.Wait(); close(ended) }()
 	t.Cleanup(func() { _ = server.Process.Signal(syscall.SIGINT); <-ended })
-	u, err := url.Parse(past)
+	u, err := url.Parse(adminURL)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -84,7 +84,7 @@ func replicaOf(t *testing.T, primary *privateserver.Cluster) string {
 		}
 		select {
 		case <-ended:
-			t.Fatal("the replica ended: ", err)
+			t.Fatalf("the replica ended, want it to accept connections: %v", err)
 		case <-time.After(50 * time.Millisecond):
 		}
 	}

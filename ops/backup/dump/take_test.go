@@ -21,13 +21,13 @@ import (
 )
 
 // A backup can be restored, and the result matches the manifest.
-func TestTaken(t *testing.T) {
+func TestBackupMatchesItsManifestAndRestoresWithPgRestore(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
-		name     string
-		parallel int
-		open     bool
-		file     string
+		name          string
+		parallel      int
+		isUnencrypted bool
+		file          string
 	}{
 		{"one stream", 0, false, "archive.dump.zst.age"},
 		{"not encrypted", 1, true, "archive.dump.zst"},
@@ -35,54 +35,54 @@ func TestTaken(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
-			url := shops.NewDatabase(t)
+			url := shopTemplate.NewDatabase(t)
 			clustertest.Exec(t, url, "CREATE TABLE schema_migrations (version bigint, dirty bool)", "INSERT INTO schema_migrations VALUES (12, false)")
-			w := newWorld(t, url)
+			w := newFixture(t, url)
 			w.ParallelSessions, w.MigrationTool, w.HistoryTable = test.parallel, "golang-migrate", migrate.HistoryTable{Name: "schema_migrations"}
-			if test.open {
+			if test.isUnencrypted {
 				w.Recipients = nil
 			}
-			m := w.take(t)
-			w.alone(t)
-			if read, same := readManifest(t, w, m.ID), asText(t, m); asText(t, read) != same {
-				t.Errorf("stored\n%s\nreturned\n%s", asText(t, read), same)
+			m := w.takeBackup(t)
+			w.expectNoSessions(t)
+			if read, same := readManifest(t, w, m.ID), marshalManifest(t, m); marshalManifest(t, read) != same {
+				t.Errorf("stored manifest = %s\nwant the returned one: %s", marshalManifest(t, read), same)
 			}
 			if m.Archive.Name != test.file || m.Archive.Size == 0 || m.Archive.UncompressedSize < m.Archive.Size || m.Snapshot == "" || m.LSN == "" || m.Server.Major != 15 ||
-				!strings.HasPrefix(m.DumpProgram, "pg_dump (PostgreSQL) 15.") || m.Database != "orders" || m.By != "U0ANA" || m.HasPasswords == test.open || m.Finished.Before(m.Started) {
-				t.Errorf("%+v", m)
+				!strings.HasPrefix(m.DumpProgram, "pg_dump (PostgreSQL) 15.") || m.Database != "orders" || m.By != "U0ANA" || m.HasPasswords == test.isUnencrypted || m.Finished.Before(m.Started) {
+				t.Errorf("manifest = %+v, want the archive %s and all details of the backup", m, test.file)
 			}
 			if want := (backup.MigrationState{Tool: "golang-migrate", Version: "12"}); m.Migration == nil || *m.Migration != want {
-				t.Errorf("%+v", m.Migration)
+				t.Errorf("migration state = %+v, want %+v", m.Migration, want)
 			}
-			w.stored(t, m)
+			w.expectFilesMatchManifest(t, m)
 			counted := map[string]int64{}
 			for _, table := range m.Contents.Tables {
 				counted[table.Schema+"."+table.Name] = table.Rows
 			}
 			if want := map[string]int64{"public.orders": 2000, "public.empty": 0, "public.bare": 3, `Odd "one".a.b c`: 2, "public.parts_26": 1, "public.schema_migrations": 1}; !reflect.DeepEqual(counted, want) {
-				t.Errorf("counted %v", counted)
+				t.Errorf("row counts = %v, want %v", counted, want)
 			}
 			tables := []string{"orders", "empty", "bare", `"Odd ""one"""."a.b c"`, "parts", "seen", "pg_largeobject"}
-			if got, want := rows(t, w.restore(t, m), tables...), rows(t, url, tables...); !slices.Equal(got, want) {
-				t.Errorf("restored %v, had %v", got, want)
+			if got, want := digestTables(t, w.restoreIntoNewDatabase(t, m), tables...), digestTables(t, url, tables...); !slices.Equal(got, want) {
+				t.Errorf("restored rows = %v, want %v", got, want)
 			}
 		})
 	}
 }
 
 // Supabase has one row for each version. The manifest has the highest one.
-func TestWhereSupabasesMigrationsStand(t *testing.T) {
+func TestManifestHasHighestSupabaseMigrationVersion(t *testing.T) {
 	t.Parallel()
-	url := shops.NewDatabase(t)
+	url := shopTemplate.NewDatabase(t)
 	clustertest.Exec(t, url, "CREATE SCHEMA supabase_migrations", "CREATE TABLE supabase_migrations.schema_migrations (version text PRIMARY KEY)", "INSERT INTO supabase_migrations.schema_migrations VALUES ('20240102000000'), ('20240101000000')")
-	w := newWorld(t, url)
+	w := newFixture(t, url)
 	w.MigrationTool, w.HistoryTable = "supabase", migrate.HistoryTable{Schema: "supabase_migrations", Name: "schema_migrations"}
-	if m := w.take(t); m.Migration == nil || *m.Migration != (backup.MigrationState{Tool: "supabase", Version: "20240102000000"}) {
-		t.Errorf("%+v", m.Migration)
+	if m := w.takeBackup(t); m.Migration == nil || *m.Migration != (backup.MigrationState{Tool: "supabase", Version: "20240102000000"}) {
+		t.Errorf("migration state = %+v, want version 20240102000000", m.Migration)
 	}
 }
 
-func asText(t *testing.T, m backup.Manifest) string {
+func marshalManifest(t *testing.T, m backup.Manifest) string {
 	t.Helper()
 	text, err := json.Marshal(m)
 	if err != nil {
@@ -91,47 +91,48 @@ func asText(t *testing.T, m backup.Manifest) string {
 	return string(text)
 }
 
-// stored compares the stored files with their description in the manifest.
-func (w *world) stored(t *testing.T, m backup.Manifest) {
+// expectFilesMatchManifest compares the stored files with their description in the manifest.
+func (f *fixture) expectFilesMatchManifest(t *testing.T, m backup.Manifest) {
 	t.Helper()
-	for _, f := range []backup.File{m.Archive, *m.Globals} {
-		bytes, err := os.ReadFile(filepath.Join(w.dir, m.ID.FilePath(f.Name)))
+	for _, file := range []backup.File{m.Archive, *m.Globals} {
+		bytes, err := os.ReadFile(filepath.Join(f.dir, m.ID.FilePath(file.Name)))
 		sum := sha256.Sum256(bytes)
-		if err != nil || int64(len(bytes)) != f.Size || hex.EncodeToString(sum[:]) != f.SHA256 {
-			t.Errorf("%s: %d bytes for %d, %v", f.Name, len(bytes), f.Size, err)
+		if err != nil || int64(len(bytes)) != file.Size || hex.EncodeToString(sum[:]) != file.SHA256 {
+			t.Errorf("%s: stored bytes = %d, want %d with the manifest's checksum; error: %v",
+				file.Name, len(bytes), file.Size, err)
 		}
-		raw, err := io.ReadAll(w.open(t, m.ID, f))
-		if err != nil || int64(len(raw)) != f.UncompressedSize {
-			t.Errorf("%s: %d bytes inside for %d, %v", f.Name, len(raw), f.UncompressedSize, err)
+		raw, err := io.ReadAll(f.openDecoded(t, m.ID, file))
+		if err != nil || int64(len(raw)) != file.UncompressedSize {
+			t.Errorf("%s: uncompressed bytes = %d, want %d; error: %v", file.Name, len(raw), file.UncompressedSize, err)
 		}
-		if f.Name == m.Globals.Name && (!strings.Contains(string(raw), "CREATE ROLE postgres") || strings.Contains(string(raw), "SCRAM-SHA-256") != m.HasPasswords) {
-			t.Errorf("%s", raw)
+		if file.Name == m.Globals.Name && (!strings.Contains(string(raw), "CREATE ROLE postgres") || strings.Contains(string(raw), "SCRAM-SHA-256") != m.HasPasswords) {
+			t.Errorf("globals = %s\nwant the role postgres, with password: %t", raw, m.HasPasswords)
 		}
 	}
-	objects, err := w.Store.List(t.Context(), "")
+	objects, err := f.Store.List(t.Context(), "")
 	if err != nil || len(objects) != 3 {
-		t.Errorf("%+v, %v", objects, err)
+		t.Errorf("objects = %+v, %v; want 3", objects, err)
 	}
 }
 
 // A database can have any name.
-func TestHostileNames(t *testing.T) {
+func TestBackupAcceptsDatabaseNamesWithSpecialCharacters(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
-	past := clustertest.NewDatabase(t)
+	adminURL := newDatabaseOnOwnServer(t)
 	for _, name := range []string{"-x", "host=evil port=1", "a'b\"c\\d\n50% two"} {
-		clustertest.Exec(t, past, `CREATE DATABASE "`+strings.ReplaceAll(name, `"`, `""`)+`"`)
-		w := newWorld(t, at(past, name))
+		clustertest.Exec(t, adminURL, `CREATE DATABASE "`+strings.ReplaceAll(name, `"`, `""`)+`"`)
+		w := newFixture(t, urlForDatabase(adminURL, name))
 		clustertest.Exec(t, w.URL.Reveal(), "CREATE TABLE here (id int)", "INSERT INTO here VALUES (1)")
-		m := w.take(t)
+		m := w.takeBackup(t)
 		if m.Server.DatabaseName != name || len(m.Contents.Tables) != 1 || m.Contents.Tables[0].Rows != 1 || m.Globals == nil {
-			t.Errorf("%q: %+v", name, m)
+			t.Errorf("%q: manifest = %+v, want this name, globals and one table with one row", name, m)
 		}
 	}
 }
 
-// at returns the URL of another database on the same server.
-func at(url, name string) string {
+// urlForDatabase returns the URL of another database on the same server.
+func urlForDatabase(url, name string) string {
 	before, _, _ := strings.Cut(url, "?")
 	escaped := ""
 	for _, b := range []byte(name) {
@@ -141,77 +142,77 @@ func at(url, name string) string {
 }
 
 // Names and row counts are correct whatever client encoding people have set.
-func TestAnEncodingOfSessions(t *testing.T) {
+func TestClientEncodingDoesNotAffectTableNamesOrRowCounts(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
-	url := newDatabase(t)
+	url := newDatabaseOnOwnServer(t)
 	clustertest.Exec(t, url, "CREATE DATABASE western TEMPLATE template0 ENCODING LATIN1 LOCALE 'C'", "ALTER DATABASE western SET client_encoding = 'UTF8'")
 	defer clustertest.Exec(t, url, "DROP DATABASE western WITH (FORCE)")
-	past := at(url, "western")
-	clustertest.Exec(t, past, `CREATE TABLE "Bücher" AS SELECT 'é' || n AS title FROM generate_series(1, 3) n`)
+	adminURL := urlForDatabase(url, "western")
+	clustertest.Exec(t, adminURL, `CREATE TABLE "Bücher" AS SELECT 'é' || n AS title FROM generate_series(1, 3) n`)
 	for _, parallel := range []int{1, 2} {
-		w := newWorld(t, past)
+		w := newFixture(t, adminURL)
 		w.ParallelSessions = parallel
-		m := w.take(t)
+		m := w.takeBackup(t)
 		if len(m.Contents.Tables) != 1 || m.Contents.Tables[0].Name != "Bücher" || m.Contents.Tables[0].Rows != 3 || m.Contents.Tables[0].CountError != "" {
-			t.Errorf("%+v", m.Contents.Tables)
+			t.Errorf("tables = %+v, want Bücher with 3 rows", m.Contents.Tables)
 		}
 	}
 }
 
 // Progress is also reported in the middle of a table.
-func TestProgressInTheMiddle(t *testing.T) {
+func TestProgressIsReportedWithinLargeTable(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, larges.NewDatabase(t))
+	w := newFixture(t, largeShopTemplate.NewDatabase(t))
 	w.timeouts.pollInterval = 20 * time.Millisecond
 	half := make(chan struct{})
 	var once sync.Once
-	w.told = func(phase string, done, total int64) {
+	w.progress = func(phase string, done, total int64) {
 		if phase == PhaseCopying && done > total/100 && done < total*99/100 {
 			once.Do(func() { close(half) })
 		}
 	}
-	result, letGo := w.busy(t, t.Context())
+	result, resume := w.startPausedBackup(t, t.Context())
 	select {
 	case <-half:
 	case err := <-result:
-		t.Fatalf("it ended: %v", err)
+		t.Fatalf("TakeBackup ended with %v, want progress in the middle first", err)
 	}
-	letGo()
+	resume()
 	if err := <-result; err != nil {
 		t.Error(err)
 	}
 }
 
 // Progress is reported in bytes of table data. It never decreases and ends with the total.
-func TestProgress(t *testing.T) {
+func TestProgressNeverDecreasesAndEndsAtTotal(t *testing.T) {
 	t.Parallel()
-	url := shops.NewDatabase(t)
-	w := newWorld(t, url)
-	type told struct {
+	url := shopTemplate.NewDatabase(t)
+	w := newFixture(t, url)
+	type report struct {
 		phase       string
 		done, total int64
 	}
-	var all []told
-	_, err := TakeBackup(t.Context(), w.Options, func(phase string, done, total int64) { all = append(all, told{phase, done, total}) })
+	var all []report
+	_, err := TakeBackup(t.Context(), w.Options, func(phase string, done, total int64) { all = append(all, report{phase, done, total}) })
 	if err != nil {
 		t.Fatal(err)
 	}
 	if len(all) < 3 || all[0].phase != PhaseCopying || all[0].done != 0 || all[len(all)-1].phase != PhaseChecking {
-		t.Fatalf("%+v", all)
+		t.Fatalf("progress = %+v, want copying from 0, and checking last", all)
 	}
 	end := all[len(all)-2]
 	if end.phase != PhaseCopying || end.done != end.total || end.total < 100000 {
-		t.Errorf("%+v", end)
+		t.Errorf("last progress of copying = %+v, want the total of at least 100000 bytes", end)
 	}
 	for i := range all[:len(all)-2] {
 		if all[i+1].done < all[i].done {
-			t.Errorf("%+v after %+v", all[i+1], all[i])
+			t.Errorf("progress = %+v after %+v, want no decrease", all[i+1], all[i])
 		}
 	}
 }
 
-func TestShares(t *testing.T) {
+func TestCopiedShareIsEstimatedFromRowsOrBytes(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
 		one         tableProgress
@@ -225,32 +226,32 @@ func TestShares(t *testing.T) {
 		{tableProgress{bytes: 100, estimatedRows: 200, copiedShare: 0.5}, 50, 9, 0.5},
 	} {
 		if got := test.one.updateCopiedShare(test.rows, test.bytes); got != test.want {
-			t.Errorf("%+v: %v", test, got)
+			t.Errorf("%+v: share = %v, want %v", test, got, test.want)
 		}
 	}
 	a, b, c := &tableProgress{bytes: 100, started: true}, &tableProgress{bytes: 50, started: true}, &tableProgress{bytes: 7}
 	all := &copyProgress{byOID: map[uint32]*tableProgress{1: a, 2: b, 3: c}}
 	if got := all.sumCopiedBytes(map[*tableProgress]float64{b: 0.5}); got != 125 {
-		t.Error(got)
+		t.Errorf("copied bytes = %d, want 125", got)
 	}
 }
 
-func TestNamesOfSessionsFit(t *testing.T) {
+func TestApplicationNameFitsIn63BytesAndKeepsIDSuffix(t *testing.T) {
 	t.Parallel()
 	for _, id := range []backup.ID{"orders-20261123-030000-7f3a", backup.ID(strings.Repeat("long", 20) + "-20261123-030000-7f3a")} {
 		got := applicationName(id)
 		if len(got) > 63 || !strings.HasPrefix(got, "dbbot backup ") || !strings.HasSuffix(got, "-20261123-030000-7f3a") {
-			t.Error(got)
+			t.Errorf("application name = %q, want at most 63 bytes with the prefix and the end of the ID", got)
 		}
 	}
 }
 
-func TestSecretsStayOut(t *testing.T) {
+func TestLoginErrorDoesNotContainPassword(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, newDatabase(t))
+	w := newFixture(t, newDatabase(t))
 	w.URL = ops.Secret(clustertest.URLForRole(t, w.URL.Reveal(), "postgres", "hunter2"))
 	_, err := TakeBackup(t.Context(), w.Options, nil)
 	if err == nil || strings.Contains(err.Error(), "hunter2") || !strings.Contains(err.Error(), "refused dbbot's password") {
-		t.Errorf("%v", err)
+		t.Errorf("error = %v, want a refused password, without the password", err)
 	}
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// archiveOf dumps a database with pg_dump alone.
-func archiveOf(tb testing.TB, url string, args ...string) []byte {
+// runPgDump dumps a database with pg_dump alone.
+func runPgDump(tb testing.TB, url string, args ...string) []byte {
 	tb.Helper()
 	p, err := pgtools.FindProgramsOrNewer(15)
 	if err != nil {
@@ -25,13 +25,13 @@ func archiveOf(tb testing.TB, url string, args ...string) []byte {
 	return out.Bytes()
 }
 
-func TestArchivesAreRead(t *testing.T) {
+func TestArchiveReaderCountsRowsAndLargeObjects(t *testing.T) {
 	t.Parallel()
-	url := shops.NewDatabase(t)
+	url := shopTemplate.NewDatabase(t)
 	for _, compress := range []string{"0", "1", "9"} {
-		got, err := dumpfile.ReadContentsAndCountRows(bytes.NewReader(archiveOf(t, url, "--compress="+compress)))
+		got, err := dumpfile.ReadContentsAndCountRows(bytes.NewReader(runPgDump(t, url, "--compress="+compress)))
 		if err != nil || !got.IsKnownFormat || got.LargeObjectCount != 2 || len(got.Tables) != 5 {
-			t.Fatalf("%s: %+v, %v", compress, got, err)
+			t.Fatalf("compression %s: contents = %+v, %v; want 5 tables and 2 large objects", compress, got, err)
 		}
 		for _, one := range got.Tables {
 			want := map[string]int64{"orders": 2000, "empty": 0, "bare": 3, "a.b c": 2, "parts_26": 1}[one.Name]
@@ -39,56 +39,58 @@ func TestArchivesAreRead(t *testing.T) {
 				want = dumpfile.UnknownRows
 			}
 			if !one.IsComplete || one.Rows != want {
-				t.Errorf("%s: %+v, not %d", compress, one, want)
+				t.Errorf("compression %s: entry = %+v, want it complete with %d rows", compress, one, want)
 			}
 		}
 	}
-	got, err := dumpfile.ReadContentsAndCountRows(bytes.NewReader(archiveOf(t, url, "--compress=0", "--schema-only")))
+	got, err := dumpfile.ReadContentsAndCountRows(bytes.NewReader(runPgDump(t, url, "--compress=0", "--schema-only")))
 	if err != nil || len(got.Tables) != 0 || got.LargeObjectCount != 0 {
-		t.Errorf("%+v, %v", got, err)
+		t.Errorf("contents of a schema dump = %+v, %v; want no data", got, err)
 	}
 }
 
 // A truncated archive must never pass: either it cannot be parsed, or its missing data are noticed.
-func TestCutArchives(t *testing.T) {
+func TestTruncatedArchiveNeverPassesAsComplete(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
-	url := shops.NewDatabase(t)
+	url := shopTemplate.NewDatabase(t)
 	for _, compress := range []string{"0", "1"} {
-		whole := archiveOf(t, url, "--compress="+compress)
-		for n := 0; n < len(whole); n += 1 + len(whole)/199 {
-			got, err := dumpfile.ReadContentsAndCountRows(bytes.NewReader(whole[:n]))
+		archive := runPgDump(t, url, "--compress="+compress)
+		for n := 0; n < len(archive); n += 1 + len(archive)/199 {
+			got, err := dumpfile.ReadContentsAndCountRows(bytes.NewReader(archive[:n]))
 			lacks := got.LargeObjectCount != 2
 			for _, one := range got.Tables {
 				lacks = lacks || !one.IsComplete
 			}
 			if err == nil && !lacks {
-				t.Errorf("%s: %d of %d bytes pass", compress, n, len(whole))
+				t.Errorf("compression %s: %d of %d bytes pass as complete, want an error or missing data",
+					compress, n, len(archive))
 			}
 		}
 	}
 }
 
 // An archive in the format of a later pg_dump is read to its end without being interpreted.
-func TestALaterArchive(t *testing.T) {
+func TestUnknownArchiveVersionIsReadWithoutParsing(t *testing.T) {
 	t.Parallel()
 	later := append([]byte("PGDMP\x01\x11\x00\x04\x08\x01"), bytes.Repeat([]byte("x"), 1<<20)...)
 	from := bytes.NewReader(later)
 	if got, err := dumpfile.ReadContentsAndCountRows(from); err != nil || got.IsKnownFormat || from.Len() != 0 {
-		t.Errorf("%+v, %v, %d bytes are left", got, err, from.Len())
+		t.Errorf("contents = %+v, %v, with %d unread bytes; want an unknown format, read to the end",
+			got, err, from.Len())
 	}
-	if _, err := dumpfile.ReadContentsAndCountRows(io.MultiReader(bytes.NewReader(later[:100]), failing{t.Context(), full})); err == nil {
-		t.Error("an error of reading is lost")
+	if _, err := dumpfile.ReadContentsAndCountRows(io.MultiReader(bytes.NewReader(later[:100]), failingReader{t.Context(), reportFull})); err == nil {
+		t.Error("error = nil, want that of the reader")
 	}
 }
 
-func FuzzArchive(f *testing.F) {
+func FuzzArchiveReaderRejectsShortInputWithoutPanic(f *testing.F) {
 	f.Add([]byte("PGDMP\x01\x0e\x00\x04\x08\x01"))
 	f.Add([]byte("PGDMP\x01\x10\x00\x04\x08\x05\x01\x00\x00\x00\x00\x00"))
 	f.Fuzz(func(t *testing.T, text []byte) {
 		got, err := dumpfile.ReadContentsAndCountRows(bytes.NewReader(text))
 		if err == nil && got.IsKnownFormat && len(text) < 20 {
-			t.Errorf("%q passes: %+v", text, got)
+			t.Errorf("%q is read as %+v, want an error or an unknown format", text, got)
 		}
 	})
 }

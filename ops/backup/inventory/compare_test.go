@@ -116,7 +116,7 @@ func TestCompareTruncatesLongListOfDifferences(t *testing.T) {
 
 // ReadDatabaseProperties reads the owner and the settings, which no dump contains.
 func TestDatabasePropertiesIncludeOwnersPrivilegesAndSettings(t *testing.T) {
-	url := clustertest.NewDatabase(t)
+	url := newDatabaseOnOwnServer(t)
 	db := readProperties(t, url).Server.DatabaseName
 	clustertest.Exec(t, url, shopSQL, "CREATE ROLE has", "CREATE ROLE sees", "CREATE ROLE other", "ALTER TABLE orders OWNER TO has", "GRANT SELECT ON shop.customers TO sees",
 		"ALTER DATABASE "+db+" SET search_path = shop, \"A b\"", "ALTER DATABASE "+db+" SET app.x = 'a=b'", "ALTER ROLE other IN DATABASE "+db+" SET work_mem = '5MB'",
@@ -147,7 +147,7 @@ func readProperties(tb testing.TB, database string) (f backup.DatabaseProperties
 
 // If a policy hides rows from the role, the table has a CountError instead of a smaller count.
 func TestRowSecurityCausesCountErrorInsteadOfLowerCount(t *testing.T) {
-	url := clustertest.NewDatabase(t)
+	url := newDatabaseOnOwnServer(t)
 	clustertest.Exec(t, url, shopSQL, "CREATE ROLE half LOGIN PASSWORD 'half'", "GRANT pg_read_all_data TO half", "ALTER TABLE orders ENABLE ROW LEVEL SECURITY")
 	conn := clustertest.Connect(t, clustertest.URLForRole(t, url, "half", "half"))
 	tx, err := conn.Begin(t.Context())

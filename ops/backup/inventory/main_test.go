@@ -76,3 +76,11 @@ func readInventory(tb testing.TB, database string) (contents backup.Inventory) {
 }
 
 func ignoreProgress(int64, int64) {}
+
+// newDatabaseOnOwnServer returns an empty database for a test that creates roles with fixed names.
+func newDatabaseOnOwnServer(tb testing.TB) string {
+	tb.Helper()
+	server := clustertest.Start(tb, nil)
+	clustertest.Exec(tb, server.URL("postgres"), "CREATE DATABASE shop")
+	return server.URL("shop")
+}

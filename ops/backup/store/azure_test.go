@@ -23,7 +23,7 @@ const (
 	azuriteKey     = "Eby8vdM02xNOcqFlqUwJPLlmEtlCDXJ1OUzFT50uSRZ6IFsuFq2UVErCz4I6tq/K1SZFPTOtr/KBHBeksoGMGw=="
 )
 
-func TestAzureIsAStore(t *testing.T) {
+func TestAzureStoreMeetsStoreContract(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	program := os.Getenv("AZURITE")
 	if program == "" {
@@ -39,20 +39,20 @@ func TestAzureIsAStore(t *testing.T) {
 	runContract(t, func(t *testing.T) Fixture {
 		containers++
 		name := fmt.Sprintf("backups-%d", containers)
-		makeContainer(t, host, name)
+		createContainer(t, host, name)
 		open := func() backup.Store {
-			a := opening(t, strings.Replace(fmt.Sprintf(address, name), "?", "/of/shop?", 1)).(azureStore)
+			a := mustOpen(t, strings.Replace(fmt.Sprintf(address, name), "?", "/of/shop?", 1)).(azureStore)
 			a.blockSize = 1 << 20 // the client library sends no smaller blocks
 			return a
 		}
-		return Fixture{Store: open(), Again: open, Part: 1 << 20}
+		return Fixture{Store: open(), Reopen: open, PartSize: 1 << 20}
 	})
-	_, err := opening(t, fmt.Sprintf(address, "nowhere")).List(t.Context(), "")
-	saidAs(t, err, "The bucket ", "")
+	_, err := mustOpen(t, fmt.Sprintf(address, "nowhere")).List(t.Context(), "")
+	expectUserError(t, err, "The bucket ", "")
 }
 
-// makeContainer creates a container with a request that is signed with the account's key.
-func makeContainer(t *testing.T, host, name string) {
+// createContainer creates a container with a request that is signed with the account's key.
+func createContainer(t *testing.T, host, name string) {
 	t.Helper()
 	request, err := http.NewRequestWithContext(t.Context(), http.MethodPut, "http://"+host+"/"+azuriteAccount+"/"+name+"?restype=container", nil)
 	if err != nil {
@@ -68,12 +68,12 @@ func makeContainer(t *testing.T, host, name string) {
 	fmt.Fprintf(sum, "PUT%sx-ms-date:%s\nx-ms-version:2021-08-06\n/%s/%s/%s\nrestype:container",
 		strings.Repeat("\n", 12), request.Header.Get("X-Ms-Date"), azuriteAccount, azuriteAccount, name)
 	request.Header.Set("Authorization", "SharedKey "+azuriteAccount+":"+base64.StdEncoding.EncodeToString(sum.Sum(nil)))
-	made, err := http.DefaultClient.Do(request)
+	response, err := http.DefaultClient.Do(request)
 	if err != nil {
 		t.Fatal(err)
 	}
-	made.Body.Close()
-	if made.StatusCode != http.StatusCreated {
-		t.Fatalf("no container: %s", made.Status)
+	response.Body.Close()
+	if response.StatusCode != http.StatusCreated {
+		t.Fatalf("creating the container = %s, want 201", response.Status)
 	}
 }

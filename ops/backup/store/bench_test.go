@@ -39,7 +39,7 @@ func benchPut(b *testing.B, url string) {
 			return len(p), nil
 		})
 		if n, err := s.Put(b.Context(), "orders/a/archive.dump", io.LimitReader(watched, size), 0); err != nil || n != size {
-			b.Fatal(n, err)
+			b.Fatalf("Put = %d, %v; want %d", n, err, size)
 		}
 	}
 	b.ReportMetric(float64(peak)/(1<<20), "MB-heap")

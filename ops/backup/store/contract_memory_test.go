@@ -16,23 +16,23 @@ import (
 	"github.com/dbbot/dbbot/ops/backup"
 )
 
-const part = 64 << 10
+const memoryPartSize = 64 << 10
 
-// memory is a correct store in memory. The violations in these tests are changes of it.
-type memory struct {
+// memoryStore is a correct store in memory. The violations in these tests are changes of it.
+type memoryStore struct {
 	mu         sync.Mutex
 	files      map[string][]byte
-	tags       map[string]int
+	versions   map[string]int
 	unfinished map[string]bool
-	proper     *regexp.Regexp
+	validName  *regexp.Regexp
 }
 
-func newMemory() *memory {
-	return &memory{files: map[string][]byte{}, tags: map[string]int{}, unfinished: map[string]bool{}, proper: regexp.MustCompile(`^[\w-][\w.-]*(/[\w-][\w.-]*)*$`)}
+func newMemoryStore() *memoryStore {
+	return &memoryStore{files: map[string][]byte{}, versions: map[string]int{}, unfinished: map[string]bool{}, validName: regexp.MustCompile(`^[\w-][\w.-]*(/[\w-][\w.-]*)*$`)}
 }
 
-func (m *memory) fits(name string) error {
-	bad := len(name) > 900 || !m.proper.MatchString(name)
+func (m *memoryStore) validateName(name string) error {
+	bad := len(name) > 900 || !m.validName.MatchString(name)
 	for part := range strings.SplitSeq(name, "/") {
 		bad = bad || len(part) > 200
 	}
@@ -42,14 +42,14 @@ func (m *memory) fits(name string) error {
 	return nil
 }
 
-func (m *memory) Put(ctx context.Context, name string, r io.Reader, _ int64) (int64, error) {
-	if err := m.fits(name); err != nil {
+func (m *memoryStore) Put(ctx context.Context, name string, r io.Reader, _ int64) (int64, error) {
+	if err := m.validateName(name); err != nil {
 		return 0, err
 	}
 	var all bytes.Buffer
 	for ctx.Err() == nil {
-		//lint:ignore errorlint a wrapped one is a failure
-		if _, err := io.CopyN(&all, r, part); err == io.EOF {
+		//lint:ignore errorlint a wrapped io.EOF is a failure
+		if _, err := io.CopyN(&all, r, memoryPartSize); err == io.EOF {
 			break
 		} else if err != nil {
 			return 0, err
@@ -58,19 +58,19 @@ func (m *memory) Put(ctx context.Context, name string, r io.Reader, _ int64) (in
 	if err := context.Cause(ctx); err != nil {
 		return 0, err
 	}
-	m.put(name, all.Bytes())
+	m.setFile(name, all.Bytes())
 	return int64(all.Len()), nil
 }
 
-func (m *memory) put(name string, content []byte) {
+func (m *memoryStore) setFile(name string, content []byte) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.files[name] = content
-	m.tags[name]++
+	m.versions[name]++
 }
 
-func (m *memory) Get(ctx context.Context, name string) (io.ReadCloser, error) {
-	if err := m.fits(name); err != nil {
+func (m *memoryStore) Get(ctx context.Context, name string) (io.ReadCloser, error) {
+	if err := m.validateName(name); err != nil {
 		return nil, err
 	}
 	m.mu.Lock()
@@ -88,22 +88,22 @@ func (m *memory) Get(ctx context.Context, name string) (io.ReadCloser, error) {
 	})), nil
 }
 
-func (m *memory) List(_ context.Context, prefix string) (found []backup.Object, err error) {
-	if prefix != "" && m.fits(prefix+"x") != nil {
+func (m *memoryStore) List(_ context.Context, prefix string) (found []backup.Object, err error) {
+	if prefix != "" && m.validateName(prefix+"x") != nil {
 		return nil, fmt.Errorf("%q is no prefix", prefix)
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, name := range slices.Sorted(maps.Keys(m.files)) {
 		if strings.HasPrefix(name, prefix) {
-			found = append(found, backup.Object{Name: name, Size: int64(len(m.files[name])), Modified: time.Now(), ETag: fmt.Sprint(m.tags[name])})
+			found = append(found, backup.Object{Name: name, Size: int64(len(m.files[name])), Modified: time.Now(), ETag: fmt.Sprint(m.versions[name])})
 		}
 	}
 	return found, nil
 }
 
-func (m *memory) Delete(ctx context.Context, name string) error {
-	if err := m.fits(name); err != nil || ctx.Err() != nil {
+func (m *memoryStore) Delete(ctx context.Context, name string) error {
+	if err := m.validateName(name); err != nil || ctx.Err() != nil {
 		return fmt.Errorf("%w %w", err, context.Cause(ctx))
 	}
 	m.mu.Lock()
@@ -112,8 +112,8 @@ func (m *memory) Delete(ctx context.Context, name string) error {
 	return nil
 }
 
-func (m *memory) RemoveUnfinishedUploads(_ context.Context, prefix string, age time.Duration) (removed []string, err error) {
-	if prefix != "" && m.fits(prefix+"x") != nil {
+func (m *memoryStore) RemoveUnfinishedUploads(_ context.Context, prefix string, age time.Duration) (removed []string, err error) {
+	if prefix != "" && m.validateName(prefix+"x") != nil {
 		return nil, fmt.Errorf("%q is no prefix", prefix)
 	}
 	m.mu.Lock()
@@ -128,14 +128,14 @@ func (m *memory) RemoveUnfinishedUploads(_ context.Context, prefix string, age t
 	return removed, nil
 }
 
-func (m *memory) Location() string { return "memory://here" }
-func (m *memory) Close() error     { return nil }
+func (m *memoryStore) Location() string { return "memory://here" }
+func (m *memoryStore) Close() error     { return nil }
 
-// again returns the same store as if it was opened again, so that closing one does not affect the other.
-func fixtureOf(m *memory, s backup.Store) Fixture {
+// newMemoryFixture returns a fixture for s, which keeps its files in m.
+func newMemoryFixture(m *memoryStore, s backup.Store) Fixture {
 	return Fixture{
-		Store: s, Again: func() backup.Store { return s }, Part: part,
-		Abandon:    func(_ testing.TB, name string) { m.unfinished[name] = true },
-		Unfinished: func(testing.TB) int { return len(m.unfinished) },
+		Store: s, Reopen: func() backup.Store { return s }, PartSize: memoryPartSize,
+		AbandonUpload:   func(_ testing.TB, name string) { m.unfinished[name] = true },
+		CountUnfinished: func(testing.TB) int { return len(m.unfinished) },
 	}
 }

@@ -14,30 +14,30 @@ import (
 	"github.com/dbbot/dbbot/ops"
 )
 
-func TestOnlyTheOwnerReadsWhatIsKept(t *testing.T) {
+func TestFolderStoreFilesAreReadableOnlyByOwner(t *testing.T) {
 	old := syscall.Umask(0) // the store itself must restrict the rights
 	defer syscall.Umask(old)
 	root := filepath.Join(t.TempDir(), "backups")
-	s := opening(t, "file://"+root)
+	s := mustOpen(t, "file://"+root)
 	if _, err := s.Put(t.Context(), "orders/a/archive.dump", strings.NewReader("x"), 0); err != nil {
 		t.Fatal(err)
 	}
 	for path, want := range map[string]fs.FileMode{"": 0o700, "orders": 0o700, "orders/a": 0o700, "orders/a/archive.dump": 0o600} {
 		found, err := os.Stat(filepath.Join(root, path))
 		if err != nil || found.Mode().Perm() != want {
-			t.Errorf("%s: %v, %v", path, found.Mode(), err)
+			t.Errorf("%s: mode = %v, %v; want %v", path, found.Mode(), err, want)
 		}
 	}
 }
 
 // The process may write only half of the file. Nothing of it may remain.
-func TestADiskThatTakesNoMore(t *testing.T) {
+func TestFileSizeLimitFailsPutAndLeavesNothing(t *testing.T) {
 	var old syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_FSIZE, &old); err != nil {
 		t.Fatal(err)
 	}
 	root := t.TempDir()
-	s := opening(t, "file://"+root)
+	s := mustOpen(t, "file://"+root)
 	limit := old
 	limit.Cur = 1 << 20
 	if err := syscall.Setrlimit(syscall.RLIMIT_FSIZE, &limit); err != nil {
@@ -47,30 +47,30 @@ func TestADiskThatTakesNoMore(t *testing.T) {
 	if again := syscall.Setrlimit(syscall.RLIMIT_FSIZE, &old); again != nil {
 		t.Fatal(again)
 	}
-	saidAs(t, err, "has reached the maximum file size", "ulimit -f")
-	if n := unfinished(t, root); n > 0 {
-		t.Errorf("%d things are left", n)
+	expectUserError(t, err, "has reached the maximum file size", "ulimit -f")
+	if n := countLeftovers(t, root); n > 0 {
+		t.Errorf("incomplete files and empty folders = %d, want 0", n)
 	}
 }
 
-func TestWhatDisksSay(t *testing.T) {
+func TestFolderStoreExplainsDiskErrors(t *testing.T) {
 	f := folderStore{root: "/var/backups"}
 	for err, want := range map[error]string{
 		syscall.ENOSPC: "The disk of /var/backups is full.", syscall.EDQUOT: "The quota of /var/backups is used up.", syscall.EROFS: "is mounted read-only",
 		syscall.EACCES: "may not read or write", syscall.EPERM: "may not read or write", syscall.EIO: "has an I/O error", syscall.ESTALE: "has an I/O error",
 		syscall.ENOTDIR: "in place of a folder",
 	} {
-		saidAs(t, f.explainError(&os.PathError{Op: "write", Path: "x", Err: err}), want, "")
+		expectUserError(t, f.explainError(&os.PathError{Op: "write", Path: "x", Err: err}), want, "")
 	}
 	for _, err := range []error{nil, context.Canceled, errors.New("strange"), &ops.Error{Message: "said"}} {
 		//lint:ignore errorlint it must be the same error
 		if got := f.explainError(err); got != err {
-			t.Errorf("%v became %v", err, got)
+			t.Errorf("explainError(%v) = %v, want the same error", err, got)
 		}
 	}
 }
 
-func TestWhatIsNoFolder(t *testing.T) {
+func TestOpenExplainsInvalidStoreURLs(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "file")
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
@@ -95,17 +95,17 @@ func TestWhatIsNoFolder(t *testing.T) {
 		"azblob://b?x=1":                   "no parameter x",
 	} {
 		_, err := Open(t.Context(), address)
-		saidAs(t, err, want, "")
+		expectUserError(t, err, want, "")
 	}
-	s := opening(t, "file://"+dir)
+	s := mustOpen(t, "file://"+dir)
 	_, err := s.Put(t.Context(), "file/x", strings.NewReader(""), 0)
-	saidAs(t, err, "There is a file in", "")
+	expectUserError(t, err, "There is a file in", "")
 }
 
 // A folder that dbbot may not enter does not hide the others. Every file system has a lost+found.
-func TestForeignFoldersAreLeftAlone(t *testing.T) {
+func TestFolderStoreIgnoresForeignFilesAndFolders(t *testing.T) {
 	dir := t.TempDir()
-	s := opening(t, "file://"+dir)
+	s := mustOpen(t, "file://"+dir)
 	if err := os.MkdirAll(filepath.Join(dir, "lost+found", "x"), 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -115,9 +115,9 @@ func TestForeignFoldersAreLeftAlone(t *testing.T) {
 		}
 	}
 	if all, err := s.List(t.Context(), ""); err != nil || len(all) > 0 {
-		t.Errorf("%v, %v", all, err)
+		t.Errorf("List = %v, %v; want no files", all, err)
 	}
 	if removed, err := s.RemoveUnfinishedUploads(t.Context(), "", 0); err != nil || len(removed) > 0 {
-		t.Errorf("%v, %v", removed, err)
+		t.Errorf("removed = %v, %v; want nothing", removed, err)
 	}
 }

@@ -12,13 +12,13 @@ import (
 	"github.com/dbbot/dbbot/ops/backup"
 )
 
-func TestAFolderIsAStore(t *testing.T) {
+func TestFolderStoreMeetsStoreContract(t *testing.T) {
 	runContract(t, func(t *testing.T) Fixture {
 		root := filepath.Join(t.TempDir(), "not", "yet", "there")
-		open := func() backup.Store { return opening(t, "file://"+root) }
+		open := func() backup.Store { return mustOpen(t, "file://"+root) }
 		return Fixture{
-			Store: open(), Again: open, Part: 1 << 20,
-			Abandon: func(t testing.TB, name string) {
+			Store: open(), Reopen: open, PartSize: 1 << 20,
+			AbandonUpload: func(t testing.TB, name string) {
 				path := filepath.Join(root, filepath.FromSlash(name))
 				if err := os.MkdirAll(filepath.Dir(path), folderMode); err != nil {
 					t.Fatal(err)
@@ -29,25 +29,25 @@ func TestAFolderIsAStore(t *testing.T) {
 				}
 				file.Close()
 			},
-			Unfinished: func(t testing.TB) int { return unfinished(t, root) },
+			CountUnfinished: func(t testing.TB) int { return countLeftovers(t, root) },
 		}
 	})
 }
 
 // Two files of one backup are written at the same time. If one fails, it removes the folder if that is empty. The other
 // one must still succeed.
-func TestAFolderThatIsTidiedMeanwhile(t *testing.T) {
-	s := opening(t, "file://"+t.TempDir())
+func TestPutSucceedsWhileEmptyFolderIsRemovedConcurrently(t *testing.T) {
+	s := mustOpen(t, "file://"+t.TempDir())
 	var both sync.WaitGroup
 	for _, name := range []string{"orders/one/archive", "orders/one/globals"} {
 		both.Go(func() {
 			for range 500 {
 				if _, err := s.Put(t.Context(), name, strings.NewReader("text"), 4); err != nil {
-					t.Errorf("%s: %v", name, err)
+					t.Errorf("Put(%s) = %v, want no error", name, err)
 					return
 				}
 				if err := s.Delete(t.Context(), name); err != nil {
-					t.Errorf("%s: %v", name, err)
+					t.Errorf("Delete(%s) = %v, want no error", name, err)
 					return
 				}
 			}
@@ -56,7 +56,7 @@ func TestAFolderThatIsTidiedMeanwhile(t *testing.T) {
 	both.Wait()
 }
 
-func TestAFolderThatDisappearsIsMadeAgain(t *testing.T) {
+func TestFileCreationIsRetriedIfFolderDisappears(t *testing.T) {
 	failures := []error{syscall.ENOENT, syscall.EEXIST}
 	attempts := 0
 	_, err := retryCreation(func() (*os.File, error) {
@@ -67,12 +67,12 @@ func TestAFolderThatDisappearsIsMadeAgain(t *testing.T) {
 		return nil, &os.PathError{Op: "mkdir", Path: "orders", Err: failures[attempts-1]}
 	})
 	if err != nil || attempts != 3 {
-		t.Errorf("%d attempts, %v", attempts, err)
+		t.Errorf("attempts = %d, error %v; want success in the third", attempts, err)
 	}
 }
 
-// unfinished counts incomplete files and empty folders.
-func unfinished(t testing.TB, root string) (n int) {
+// countLeftovers counts incomplete files and empty folders.
+func countLeftovers(t testing.TB, root string) (n int) {
 	t.Helper()
 	err := filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil {
@@ -96,7 +96,7 @@ func unfinished(t testing.TB, root string) (n int) {
 	return n
 }
 
-func opening(t *testing.T, url string) backup.Store {
+func mustOpen(t *testing.T, url string) backup.Store {
 	t.Helper()
 	s, err := Open(t.Context(), url)
 	if err != nil {

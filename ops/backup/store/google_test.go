@@ -18,17 +18,17 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/storetest"
 )
 
-const chunk = 2 * googleChunkUnit
+const testChunkSize = 2 * googleChunkUnit
 
-// atGoogle opens a store that retries without delay and sends small chunks.
-func atGoogle(t *testing.T, address string) googleStore {
+// openGoogleStore opens a store that retries without delay and sends small chunks.
+func openGoogleStore(t *testing.T, address string) googleStore {
 	t.Helper()
-	g := opening(t, address).(googleStore)
-	g.retryDelay, g.chunkSize = time.Microsecond, chunk
+	g := mustOpen(t, address).(googleStore)
+	g.retryDelay, g.chunkSize = time.Microsecond, testChunkSize
 	return g
 }
 
-func TestGoogleCloudStorageIsAStore(t *testing.T) {
+func TestGoogleStoreMeetsStoreContract(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	google := storetest.StartGoogle(t)
 	t.Setenv("STORAGE_EMULATOR_HOST", google.URL)
@@ -38,35 +38,35 @@ func TestGoogleCloudStorageIsAStore(t *testing.T) {
 		name := fmt.Sprintf("backups-%d", buckets)
 		google.AddBucket(name)
 		before := google.CountUnfinishedUploads()
-		open := func() backup.Store { return atGoogle(t, "gs://"+name+"/of/shop") }
+		open := func() backup.Store { return openGoogleStore(t, "gs://"+name+"/of/shop") }
 		return Fixture{
-			Store: open(), Again: open, Part: chunk,
-			Unfinished: func(testing.TB) int { return google.CountUnfinishedUploads() - before },
+			Store: open(), Reopen: open, PartSize: testChunkSize,
+			CountUnfinished: func(testing.TB) int { return google.CountUnfinishedUploads() - before },
 		}
 	})
-	_, err := atGoogle(t, "gs://nowhere").List(t.Context(), "")
-	saidAs(t, err, "The bucket gs://nowhere does not exist: The specified bucket does not exist (notFound).", "")
-	_, err = atGoogle(t, "gs://nowhere").Get(t.Context(), "a")
-	saidAs(t, err, "The bucket gs://nowhere does not exist", "")
-	_, err = atGoogle(t, "gs://nowhere").Put(t.Context(), "a", bytes.NewReader(nil), 0)
-	saidAs(t, err, "The bucket gs://nowhere does not exist", "")
+	_, err := openGoogleStore(t, "gs://nowhere").List(t.Context(), "")
+	expectUserError(t, err, "The bucket gs://nowhere does not exist: The specified bucket does not exist (notFound).", "")
+	_, err = openGoogleStore(t, "gs://nowhere").Get(t.Context(), "a")
+	expectUserError(t, err, "The bucket gs://nowhere does not exist", "")
+	_, err = openGoogleStore(t, "gs://nowhere").Put(t.Context(), "a", bytes.NewReader(nil), 0)
+	expectUserError(t, err, "The bucket gs://nowhere does not exist", "")
 }
 
 // If the service fails sometimes, in any documented way, the upload still succeeds completely.
-func TestGoogleFailsNowAndThen(t *testing.T) {
+func TestGoogleStoreRetriesTransientFailures(t *testing.T) {
 	google := storetest.StartGoogle(t, "backups")
-	luck := rand.New(rand.NewPCG(1, 2)) // the same numbers in each run
-	var mu sync.Mutex                   // after a broken connection, the next request can begin before the last one has ended
+	random := rand.New(rand.NewPCG(1, 2)) // the same numbers in each run
+	var mu sync.Mutex                     // after a broken connection, the next request can begin before the last one has ended
 	failed := 0
 	google.Intercept = func(w http.ResponseWriter, r *http.Request) bool {
 		mu.Lock()
-		how := -1
-		if luck.IntN(4) == 0 {
+		failureKind := -1
+		if random.IntN(4) == 0 {
 			failed++
-			how = luck.IntN(4)
+			failureKind = random.IntN(4)
 		}
 		mu.Unlock()
-		switch how {
+		switch failureKind {
 		case -1:
 			return false
 		case 0:
@@ -74,7 +74,7 @@ func TestGoogleFailsNowAndThen(t *testing.T) {
 		case 1:
 			storetest.WriteGoogleError(w, http.StatusTooManyRequests, "rateLimitExceeded", "Slow down")
 		case 2:
-			_, _ = io.CopyN(io.Discard, r.Body, chunk/2)
+			_, _ = io.CopyN(io.Discard, r.Body, testChunkSize/2)
 			panic(http.ErrAbortHandler) // the connection breaks
 		default:
 			storetest.WriteGoogleError(w, http.StatusRequestTimeout, "uploadBrokenConnection", "Upload broken")
@@ -82,37 +82,37 @@ func TestGoogleFailsNowAndThen(t *testing.T) {
 		return true
 	}
 	t.Setenv("STORAGE_EMULATOR_HOST", google.URL)
-	g := atGoogle(t, "gs://backups")
-	for _, size := range []int{0, 100, chunk, 2*chunk + 12345} {
+	g := openGoogleStore(t, "gs://backups")
+	for _, size := range []int{0, 100, testChunkSize, 2*testChunkSize + 12345} {
 		content := make([]byte, size)
 		rand.NewChaCha8([32]byte{1}).Read(content)
 		if n, err := g.Put(t.Context(), "orders/a", bytes.NewReader(content), 0); err != nil || n != int64(size) {
-			t.Fatalf("%d bytes: %d, %v", size, n, err)
+			t.Fatalf("Put of %d bytes = %d, %v; want all bytes", size, n, err)
 		}
 		r, err := g.Get(t.Context(), "orders/a")
 		if err != nil {
 			t.Fatal(err)
 		}
 		if got, err := io.ReadAll(r); err != nil || !bytes.Equal(got, content) {
-			t.Errorf("%d bytes came back for %d: %v", len(got), size, err)
+			t.Errorf("read %d bytes, want the %d that were stored; error: %v", len(got), size, err)
 		}
 		r.Close()
 	}
 	if found, err := g.List(t.Context(), ""); err != nil || len(found) != 1 || g.Delete(t.Context(), "orders/a") != nil {
-		t.Errorf("%v, %v", found, err)
+		t.Errorf("List = %v, %v; want one file that can be deleted", found, err)
 	}
 	mu.Lock()
 	defer mu.Unlock()
 	if failed < 3 {
-		t.Errorf("it failed %d times only", failed)
+		t.Errorf("injected failures = %d, want at least 3", failed)
 	}
 }
 
 // If the connection breaks in the middle of an object, the reader continues with the same version of the object.
-func TestReadingFromGoogleGoesOn(t *testing.T) {
+func TestGoogleDownloadResumesAfterBrokenConnection(t *testing.T) {
 	google := storetest.StartGoogle(t, "backups")
 	t.Setenv("STORAGE_EMULATOR_HOST", google.URL)
-	g := atGoogle(t, "gs://backups")
+	g := openGoogleStore(t, "gs://backups")
 	content := make([]byte, 3<<20)
 	rand.NewChaCha8([32]byte{2}).Read(content)
 	if _, err := g.Put(t.Context(), "a", bytes.NewReader(content), 0); err != nil {
@@ -135,14 +135,15 @@ func TestReadingFromGoogleGoesOn(t *testing.T) {
 	}
 	defer r.Close()
 	if got, err := io.ReadAll(r); err != nil || !bytes.Equal(got, content) || broken.Load() != 1 {
-		t.Errorf("%d bytes came back, %v; %d connections broke", len(got), err, broken.Load())
+		t.Errorf("read %d bytes, error %v, after %d broken connections; want all bytes after 1",
+			len(got), err, broken.Load())
 	}
 }
 
-func TestADamagedObjectIsSaid(t *testing.T) {
+func TestGoogleDownloadReportsChecksumMismatch(t *testing.T) {
 	google := storetest.StartGoogle(t, "backups")
 	t.Setenv("STORAGE_EMULATOR_HOST", google.URL)
-	g := atGoogle(t, "gs://backups")
+	g := openGoogleStore(t, "gs://backups")
 	if _, err := g.Put(t.Context(), "a", bytes.NewReader([]byte("text")), 0); err != nil {
 		t.Fatal(err)
 	}
@@ -159,10 +160,10 @@ func TestADamagedObjectIsSaid(t *testing.T) {
 	}
 	defer r.Close()
 	_, err = io.ReadAll(r)
-	saidAs(t, err, "is damaged", "")
+	expectUserError(t, err, "is damaged", "")
 }
 
-func TestWhatGoogleRefuses(t *testing.T) {
+func TestGoogleErrorResponsesAreExplained(t *testing.T) {
 	for _, tt := range []struct {
 		status                int
 		reason, message, hint string
@@ -180,22 +181,22 @@ func TestWhatGoogleRefuses(t *testing.T) {
 			return true
 		}
 		t.Setenv("STORAGE_EMULATOR_HOST", google.URL)
-		_, err := atGoogle(t, "gs://backups").Put(t.Context(), "a", bytes.NewReader(nil), 0)
-		saidAs(t, err, tt.message, tt.hint)
+		_, err := openGoogleStore(t, "gs://backups").Put(t.Context(), "a", bytes.NewReader(nil), 0)
+		expectUserError(t, err, tt.message, tt.hint)
 	}
 }
 
 // If a server never answers, the call ends with its context, or shortly after that.
-func TestGoogleNeverAnswers(t *testing.T) {
+func TestHangingGoogleUploadEndsWithContext(t *testing.T) {
 	google := storetest.StartGoogle(t, "backups")
-	arrived, over := make(chan struct{}, 10), make(chan struct{})
-	defer close(over)
-	google.Intercept = func(http.ResponseWriter, *http.Request) bool { arrived <- struct{}{}; <-over; return true }
+	arrived, testEnded := make(chan struct{}, 10), make(chan struct{})
+	defer close(testEnded)
+	google.Intercept = func(http.ResponseWriter, *http.Request) bool { arrived <- struct{}{}; <-testEnded; return true }
 	t.Setenv("STORAGE_EMULATOR_HOST", google.URL)
 	ctx, cancel := context.WithCancelCause(t.Context())
 	errStop := errors.New("somebody pressed Cancel")
 	go func() { <-arrived; cancel(errStop) }()
-	if _, err := atGoogle(t, "gs://backups").Put(ctx, "a", bytes.NewReader(nil), 0); !errors.Is(err, errStop) {
-		t.Errorf("got %v", err)
+	if _, err := openGoogleStore(t, "gs://backups").Put(ctx, "a", bytes.NewReader(nil), 0); !errors.Is(err, errStop) {
+		t.Errorf("Put = %v, want the cause of the cancellation", err)
 	}
 }

@@ -15,43 +15,43 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/storetest"
 )
 
-// saidAs checks that an error says what happened and what to do, and contains no secret.
-func saidAs(t *testing.T, err error, message, hint string) {
+// expectUserError checks that an error says what happened and what to do, and contains no secret.
+func expectUserError(t *testing.T, err error, message, hint string) {
 	t.Helper()
-	marked, ok := errors.AsType[*ops.Error](err)
-	if !ok || !strings.Contains(marked.Message, message) || !strings.Contains(marked.Hint, hint) {
-		t.Errorf("want %q and %q, got %#v", message, hint, err)
+	userErr, ok := errors.AsType[*ops.Error](err)
+	if !ok || !strings.Contains(userErr.Message, message) || !strings.Contains(userErr.Hint, hint) {
+		t.Errorf("error = %#v, want message %q and hint %q", err, message, hint)
 		return
 	}
-	if all := fmt.Sprintf("%v %s %s", err, marked.Message, marked.Hint); strings.Contains(all, "hunter2") {
-		t.Errorf("a secret is told: %s", all)
+	if all := fmt.Sprintf("%v %s %s", err, userErr.Message, userErr.Hint); strings.Contains(all, "hunter2") {
+		t.Errorf("error = %s, want no secret in it", all)
 	}
 }
 
-func TestWhatARealServerRefuses(t *testing.T) {
+func TestS3MissingBucketAndWrongKeysAreExplained(t *testing.T) {
 	g := storetest.StartS3Gateway(t)
 	_, url := g.CreateBucket(t)
-	_, err := opening(t, "s3://nowhere?endpoint=http://"+g.Host).List(t.Context(), "")
-	saidAs(t, err, "The bucket nowhere does not exist at "+g.Host+": ", "")
-	_, err = opening(t, "s3://nowhere?endpoint=http://"+g.Host).Put(t.Context(), "a", strings.NewReader("x"), 0)
-	saidAs(t, err, "The bucket nowhere does not exist", "")
+	_, err := mustOpen(t, "s3://nowhere?endpoint=http://"+g.Host).List(t.Context(), "")
+	expectUserError(t, err, "The bucket nowhere does not exist at "+g.Host+": ", "")
+	_, err = mustOpen(t, "s3://nowhere?endpoint=http://"+g.Host).Put(t.Context(), "a", strings.NewReader("x"), 0)
+	expectUserError(t, err, "The bucket nowhere does not exist", "")
 
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "hunter2-but-another")
-	_, err = opening(t, url).Put(t.Context(), "a", strings.NewReader("x"), 0)
-	saidAs(t, err, "does not accept the secret key", "AWS_SECRET_ACCESS_KEY")
+	_, err = mustOpen(t, url).Put(t.Context(), "a", strings.NewReader("x"), 0)
+	expectUserError(t, err, "does not accept the secret key", "AWS_SECRET_ACCESS_KEY")
 	t.Setenv("AWS_ACCESS_KEY_ID", "hunter2-unknown")
-	_, err = opening(t, url).List(t.Context(), "")
-	saidAs(t, err, "does not know the access key", "AWS_ACCESS_KEY_ID")
+	_, err = mustOpen(t, url).List(t.Context(), "")
+	expectUserError(t, err, "does not know the access key", "AWS_ACCESS_KEY_ID")
 
 	g.CreateUser(t, "reader", "hunter2-reader")
 	t.Setenv("AWS_ACCESS_KEY_ID", "reader")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "hunter2-reader")
-	_, err = opening(t, url).List(t.Context(), "")
-	saidAs(t, err, "The key may not list in "+url, "s3:ListBucket")
+	_, err = mustOpen(t, url).List(t.Context(), "")
+	expectUserError(t, err, "The key may not list in "+url, "s3:ListBucket")
 }
 
 // If the key may write but not delete, the parts stay, and the error says so.
-func TestPartsThatMayNotBeTakenBackAreSaid(t *testing.T) {
+func TestS3ReportsUploadPartsItMayNotAbort(t *testing.T) {
 	g := storetest.StartS3Gateway(t)
 	name, url := g.CreateBucket(t)
 	g.CreateUser(t, "writer", "hunter2-writer")
@@ -61,60 +61,60 @@ func TestPartsThatMayNotBeTakenBackAreSaid(t *testing.T) {
 	if err := g.RootClient.SetBucketPolicy(t.Context(), name, fmt.Sprintf(policy, name)); err != nil {
 		t.Fatal(err)
 	}
-	root := opening(t, url)
+	root := mustOpen(t, url)
 	if _, err := root.List(t.Context(), ""); err != nil { // loads the credentials
 		t.Fatal(err)
 	}
 	t.Setenv("AWS_ACCESS_KEY_ID", "writer")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "hunter2-writer")
-	b := opening(t, url).(s3Store)
+	b := mustOpen(t, url).(s3Store)
 	b.partSize = smallPart
 	broken := io.MultiReader(strings.NewReader(strings.Repeat("x", maxSingleUpload+2*smallPart)), iotest.ErrReader(io.ErrUnexpectedEOF))
 	_, err := b.Put(t.Context(), "orders/a/archive.dump", broken, 0)
 	if !errors.Is(err, io.ErrUnexpectedEOF) {
-		t.Errorf("why it failed is not said: %v", err)
+		t.Errorf("Put = %v, want the reader's error", err)
 	}
-	saidAs(t, err, "Parts of an unfinished upload may remain", "s3:AbortMultipartUpload")
+	expectUserError(t, err, "Parts of an unfinished upload may remain", "s3:AbortMultipartUpload")
 	_, err = b.RemoveUnfinishedUploads(t.Context(), "", 0)
-	saidAs(t, err, "The key may not sweep", "s3:AbortMultipartUpload")
-	saidAs(t, b.Delete(t.Context(), "orders/a/archive.dump"), "The key may not delete", "s3:DeleteObject")
+	expectUserError(t, err, "The key may not sweep", "s3:AbortMultipartUpload")
+	expectUserError(t, b.Delete(t.Context(), "orders/a/archive.dump"), "The key may not delete", "s3:DeleteObject")
 	if removed, err := root.RemoveUnfinishedUploads(t.Context(), "orders/", 0); err != nil || len(removed) != 1 {
-		t.Errorf("with the right to: %q, %v", removed, err)
+		t.Errorf("removed by the root user = %q, %v; want 1 upload", removed, err)
 	}
 }
 
 // A file with more parts than S3 allows is refused, not truncated.
-func TestMoreThanFits(t *testing.T) {
+func TestS3RefusesFileWithTooManyParts(t *testing.T) {
 	g := storetest.StartS3Gateway(t)
 	name, url := g.CreateBucket(t)
-	b := opening(t, url).(s3Store)
+	b := mustOpen(t, url).(s3Store)
 	b.partSize = smallPart
 	b.maxParts = 2
 	_, err := b.Put(t.Context(), "a", strings.NewReader(strings.Repeat("x", 2*smallPart+1)), 0)
-	saidAs(t, err, "The backup is larger than estimated", "")
-	if left, err := b.List(t.Context(), ""); err != nil || len(left) > 0 || len(uploads(t, g, name)) > 0 {
-		t.Errorf("left: %v, %v", left, err)
+	expectUserError(t, err, "The backup is larger than estimated", "")
+	if left, err := b.List(t.Context(), ""); err != nil || len(left) > 0 || len(listUnfinishedUploads(t, g, name)) > 0 {
+		t.Errorf("List = %v, %v; want neither files nor unfinished uploads", left, err)
 	}
 	if _, err = b.Put(t.Context(), "a", strings.NewReader(strings.Repeat("x", 2*smallPart)), 0); err != nil {
-		t.Errorf("what just fits: %v", err)
+		t.Errorf("Put of the maximum size = %v, want no error", err)
 	}
 }
 
-func TestPartsAreAsLargeAsTheyHaveToBe(t *testing.T) {
+func TestS3PartSizeGrowsWithEstimatedFileSize(t *testing.T) {
 	b := s3Store{partSize: defaultPartSize}
 	for _, estimate := range []int64{0, 1, 1 << 30, 60 << 30, 100 << 30, 1 << 40, 4 << 40} {
 		part := b.choosePartSize(estimate)
 		if part < smallPart || part%(1<<20) != 0 || part*maxParts < estimate/4*5 {
-			t.Errorf("%d bytes in parts of %d", estimate, part)
+			t.Errorf("%d bytes: part size = %d, want whole MiB, at least 5, with room for a quarter more", estimate, part)
 		}
 		if estimate <= 60<<30 && part > 16<<20 {
-			t.Errorf("%d bytes need no parts of %d", estimate, part)
+			t.Errorf("%d bytes: part size = %d, want at most 16 MiB", estimate, part)
 		}
 	}
 }
 
 // These are errors that no test can cause on a real server.
-func TestWhatServersAnswer(t *testing.T) {
+func TestS3ErrorCodesAreExplained(t *testing.T) {
 	t.Setenv("AWS_ACCESS_KEY_ID", "AKIA")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "hunter2")
 	for _, tt := range []struct {
@@ -136,49 +136,49 @@ func TestWhatServersAnswer(t *testing.T) {
 			w.WriteHeader(tt.status)
 			fmt.Fprintf(w, `<Error><Code>%s</Code><Message>hunter2</Message><Region>eu-central-1</Region></Error>`, tt.code)
 		}))
-		b := opening(t, "s3://backups?endpoint="+server.URL).(s3Store)
-		b.client = once(t, b, server.URL)
+		b := mustOpen(t, "s3://backups?endpoint="+server.URL).(s3Store)
+		b.client = newClientWithoutRetries(t, b, server.URL)
 		_, err := b.Get(t.Context(), "a")
-		saidAs(t, err, tt.message, tt.hint)
+		expectUserError(t, err, tt.message, tt.hint)
 		server.Close()
 	}
 }
 
-func TestAServerThatIsNotThere(t *testing.T) {
+func TestUnreachableOrUntrustedS3ServerIsExplained(t *testing.T) {
 	t.Setenv("AWS_ACCESS_KEY_ID", "AKIA")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "hunter2")
 	server := httptest.NewServer(nil)
-	gone := server.URL
+	closedURL := server.URL
 	server.Close()
-	b := opening(t, "s3://backups?endpoint="+gone).(s3Store)
-	b.client = once(t, b, gone)
+	b := mustOpen(t, "s3://backups?endpoint="+closedURL).(s3Store)
+	b.client = newClientWithoutRetries(t, b, closedURL)
 	_, err := b.List(t.Context(), "")
-	saidAs(t, err, "cannot be reached", "endpoint")
+	expectUserError(t, err, "cannot be reached", "endpoint")
 
 	secure := httptest.NewTLSServer(nil)
 	defer secure.Close()
-	b = opening(t, "s3://backups?endpoint="+secure.URL).(s3Store)
+	b = mustOpen(t, "s3://backups?endpoint="+secure.URL).(s3Store)
 	_, err = b.List(t.Context(), "")
-	saidAs(t, err, "does not trust the certificate", "SSL_CERT_FILE")
+	expectUserError(t, err, "does not trust the certificate", "SSL_CERT_FILE")
 }
 
 // If a server accepts a request and never answers, the call ends with its context.
-func TestAServerThatNeverAnswers(t *testing.T) {
+func TestHangingS3UploadEndsWithContext(t *testing.T) {
 	t.Setenv("AWS_ACCESS_KEY_ID", "AKIA")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "hunter2")
-	arrived, over := make(chan struct{}, 10), make(chan struct{})
-	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { arrived <- struct{}{}; <-over }))
+	arrived, testEnded := make(chan struct{}, 10), make(chan struct{})
+	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { arrived <- struct{}{}; <-testEnded }))
 	defer server.Close()
-	defer close(over)
+	defer close(testEnded)
 	ctx, cancel := context.WithCancelCause(t.Context())
 	errStop := errors.New("somebody pressed Cancel")
 	go func() { <-arrived; cancel(errStop) }()
-	if _, err := opening(t, "s3://backups?endpoint="+server.URL).Put(ctx, "a", strings.NewReader("x"), 0); !errors.Is(err, errStop) {
-		t.Errorf("got %v", err)
+	if _, err := mustOpen(t, "s3://backups?endpoint="+server.URL).Put(ctx, "a", strings.NewReader("x"), 0); !errors.Is(err, errStop) {
+		t.Errorf("Put = %v, want the cause of the cancellation", err)
 	}
 }
 
-func TestNoCredentialsAreSaid(t *testing.T) {
+func TestMissingS3CredentialsAreExplained(t *testing.T) {
 	g := storetest.StartS3Gateway(t)
 	_, url := g.CreateBucket(t)
 	for _, name := range []string{"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"} {
@@ -186,6 +186,6 @@ func TestNoCredentialsAreSaid(t *testing.T) {
 	}
 	t.Setenv("AWS_SHARED_CREDENTIALS_FILE", t.TempDir()+"/none")
 	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
-	_, err := opening(t, url).List(t.Context(), "")
-	saidAs(t, err, "dbbot has no credentials for "+g.Host, "AWS_ACCESS_KEY_ID")
+	_, err := mustOpen(t, url).List(t.Context(), "")
+	expectUserError(t, err, "dbbot has no credentials for "+g.Host, "AWS_ACCESS_KEY_ID")
 }

@@ -18,19 +18,19 @@ type brokenResponse struct {
 	bytesLeft int
 }
 
-func (w *brokenResponse) Write(p []byte) (int, error) {
-	if len(p) > w.bytesLeft {
-		_, _ = w.ResponseWriter.Write(p[:w.bytesLeft])
-		_ = http.NewResponseController(w.ResponseWriter).Flush()
+func (b *brokenResponse) Write(p []byte) (int, error) {
+	if len(p) > b.bytesLeft {
+		_, _ = b.ResponseWriter.Write(p[:b.bytesLeft])
+		_ = http.NewResponseController(b.ResponseWriter).Flush()
 		panic(http.ErrAbortHandler)
 	}
-	w.bytesLeft -= len(p)
-	return w.ResponseWriter.Write(p)
+	b.bytesLeft -= len(p)
+	return b.ResponseWriter.Write(p)
 }
 
 // If the connection breaks in the middle of an object, the reader continues with the same version of the object, and gives up only if
 // nothing more arrives.
-func TestReadingFromS3ContinuesAfterABreak(t *testing.T) {
+func TestS3DownloadResumesAfterBrokenConnection(t *testing.T) {
 	t.Setenv("AWS_ACCESS_KEY_ID", "key")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "hunter2")
 	content := make([]byte, 1<<20)
@@ -62,7 +62,7 @@ func TestReadingFromS3ContinuesAfterABreak(t *testing.T) {
 			}
 			http.ServeContent(&brokenResponse{w, test.bytesPerTry}, r, "", time.Unix(1_800_000_000, 0), bytes.NewReader(content))
 		}))
-		s := opening(t, "s3://backups?endpoint="+server.URL).(s3Store)
+		s := mustOpen(t, "s3://backups?endpoint="+server.URL).(s3Store)
 		s.retryDelay = time.Microsecond
 		r, err := s.Get(t.Context(), "orders/a")
 		if err != nil {
@@ -74,7 +74,8 @@ func TestReadingFromS3ContinuesAfterABreak(t *testing.T) {
 		isComplete := err == nil && bytes.Equal(got, content)
 		mustFail := test.want != "" || test.bytesPerTry == 0
 		if isComplete == mustFail || err != nil && !strings.Contains(err.Error(), test.want) || requests.Load() > test.maxRequests {
-			t.Errorf("%s: %d bytes after %d requests, %v", test.name, len(got), requests.Load(), err)
+			t.Errorf("%s: read %d bytes in %d requests, error %v; want failure: %t (%q), at most %d requests",
+				test.name, len(got), requests.Load(), err, mustFail, test.want, test.maxRequests)
 		}
 	}
 }

@@ -20,26 +20,26 @@ import (
 // smallPart is the smallest part size that S3 allows.
 const smallPart = 5 << 20
 
-func TestABucketIsAStore(t *testing.T) {
+func TestS3StoreMeetsStoreContract(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	g := storetest.StartS3Gateway(t)
 	runContract(t, func(t *testing.T) Fixture {
 		name, url := g.CreateBucket(t)
 		open := func() s3Store {
-			b := opening(t, url).(s3Store)
+			b := mustOpen(t, url).(s3Store)
 			b.partSize = smallPart
 			return b
 		}
 		return Fixture{
-			Store: open(), Again: func() backup.Store { return open() }, Part: maxSingleUpload + 1,
-			Abandon:    func(t testing.TB, file string) { abandon(t, g, name, "of/shop/"+file) },
-			Unfinished: func(t testing.TB) int { return len(uploads(t, g, name)) },
+			Store: open(), Reopen: func() backup.Store { return open() }, PartSize: maxSingleUpload + 1,
+			AbandonUpload:   func(t testing.TB, file string) { abandonUpload(t, g, name, "of/shop/"+file) },
+			CountUnfinished: func(t testing.TB) int { return len(listUnfinishedUploads(t, g, name)) },
 		}
 	})
 }
 
-// abandon leaves an unfinished upload with one part.
-func abandon(t testing.TB, g *storetest.S3Gateway, bucket, object string) {
+// abandonUpload leaves an unfinished upload with one part.
+func abandonUpload(t testing.TB, g *storetest.S3Gateway, bucket, object string) {
 	t.Helper()
 	id, err := g.RootClient.NewMultipartUpload(t.Context(), bucket, object, minio.PutObjectOptions{})
 	if err != nil {
@@ -51,7 +51,7 @@ func abandon(t testing.TB, g *storetest.S3Gateway, bucket, object string) {
 	}
 }
 
-func uploads(t testing.TB, g *storetest.S3Gateway, bucket string) (names []string) {
+func listUnfinishedUploads(t testing.TB, g *storetest.S3Gateway, bucket string) (names []string) {
 	t.Helper()
 	for o := range g.RootClient.ListIncompleteUploads(t.Context(), bucket, "", true) {
 		if o.Err != nil {
@@ -62,8 +62,8 @@ func uploads(t testing.TB, g *storetest.S3Gateway, bucket string) (names []strin
 	return names
 }
 
-// mustCreds returns the credentials that a store has found.
-func mustCreds(t *testing.T, b s3Store) *credentials.Credentials {
+// copyCredentials returns the credentials that a store has found.
+func copyCredentials(t *testing.T, b s3Store) *credentials.Credentials {
 	t.Helper()
 	found, err := b.client.GetCreds()
 	if err != nil {
@@ -72,10 +72,10 @@ func mustCreds(t *testing.T, b s3Store) *credentials.Credentials {
 	return credentials.NewStaticV4(found.AccessKeyID, found.SecretAccessKey, "")
 }
 
-// once is a client without retries, which would take seconds and give the same answer.
-func once(t *testing.T, b s3Store, url string) *minio.Core {
+// newClientWithoutRetries returns a client without retries, which would take seconds and give the same answer.
+func newClientWithoutRetries(t *testing.T, b s3Store, url string) *minio.Core {
 	t.Helper()
-	client, err := minio.NewCore(strings.TrimPrefix(url, "http://"), &minio.Options{Creds: mustCreds(t, b), Region: "us-east-1", MaxRetries: 1})
+	client, err := minio.NewCore(strings.TrimPrefix(url, "http://"), &minio.Options{Creds: copyCredentials(t, b), Region: "us-east-1", MaxRetries: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -83,7 +83,7 @@ func once(t *testing.T, b s3Store, url string) *minio.Core {
 }
 
 // A bucket with a default Object Lock retention requires a checksum in each request, for objects and for parts.
-func TestEveryUploadHasAChecksum(t *testing.T) {
+func TestEveryS3UploadRequestHasChecksum(t *testing.T) {
 	t.Setenv("AWS_ACCESS_KEY_ID", "usual")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "hunter2")
 	uploads := 0
@@ -102,19 +102,19 @@ func TestEveryUploadHasAChecksum(t *testing.T) {
 		}
 	}))
 	defer server.Close()
-	s := opening(t, "s3://backups?endpoint="+server.URL)
+	s := mustOpen(t, "s3://backups?endpoint="+server.URL)
 	for _, size := range []int{10, maxSingleUpload + 1} {
 		if _, err := s.Put(t.Context(), "a", strings.NewReader(strings.Repeat("x", size)), 0); err != nil {
-			t.Errorf("%d bytes: %v", size, err)
+			t.Errorf("Put of %d bytes = %v, want no error", size, err)
 		}
 	}
 	if uploads != 2 {
-		t.Errorf("%d uploads", uploads)
+		t.Errorf("uploads = %d, want 2", uploads)
 	}
 }
 
 // Some services need the name of the bucket in the host name, and others in the path.
-func TestWhereTheBucketIsNamed(t *testing.T) {
+func TestS3AddressingStyleDependsOnEndpointAndOption(t *testing.T) {
 	for _, tt := range []struct {
 		endpoint, style string
 		want            minio.BucketLookupType
@@ -130,9 +130,10 @@ func TestWhereTheBucketIsNamed(t *testing.T) {
 	} {
 		_, options, err := parseS3EndpointAndOptions(url.Values{"endpoint": {tt.endpoint}, "style": {tt.style}})
 		if err != nil || options.BucketLookup != tt.want {
-			t.Errorf("%s, %s: %v, %v", tt.endpoint, tt.style, options, err)
+			t.Errorf("endpoint %q, style %q: options = %v, %v; want lookup %v",
+				tt.endpoint, tt.style, options, err, tt.want)
 		}
 	}
 	_, _, err := parseS3EndpointAndOptions(url.Values{"endpoint": {"https://minio.example"}, "style": {"dns"}})
-	saidAs(t, err, "must be host or path", "")
+	expectUserError(t, err, "must be host or path", "")
 }

@@ -21,37 +21,37 @@ import (
 
 // CheckConnection finds what dbbot's own connections accept and libpq does not, before the first backup. Here others may read the file of
 // the key.
-func TestProgramsAreStricterThanWeAre(t *testing.T) {
+func TestCheckConnectionFindsKeyFileThatOnlyLibpqRejects(t *testing.T) {
 	programs, err := FindProgramsOrNewer(15)
 	if err != nil {
 		t.Skip(err)
 	}
-	certificate, key := clientCertificate(t)
+	certificate, key := createClientCertificate(t)
 	url := ops.Secret(clustertest.StartManagedProxy(t, clustertest.NewDatabase(t)) + "&sslcert=" + certificate + "&sslkey=" + key)
 	if err := programs.CheckConnection(t.Context(), Command{URL: url}); err != nil {
-		t.Errorf("all is well: %v", err)
+		t.Errorf("CheckConnection with a private key file = %v, want no error", err)
 	}
 	if err := os.Chmod(key, 0o644); err != nil {
 		t.Fatal(err)
 	}
 	conn, err := connect.Open(t.Context(), connect.Options{URL: url, DisplayName: "orders"})
 	if err != nil {
-		t.Fatalf("our own connection: %v", err)
+		t.Fatalf("connect.Open = %v, want no error", err)
 	}
 	connect.Close(conn)
 	failure, ok := errors.AsType[*ops.Error](programs.CheckConnection(t.Context(), Command{URL: url}))
 	if !ok || !strings.Contains(failure.Message, "cannot connect, though dbbot itself can") ||
 		!strings.Contains(failure.Message, filepath.Base(key)) || failure.Hint == "" {
-		t.Errorf("%+v", failure)
+		t.Errorf("error = %+v, want it to name the key file, with a hint", failure)
 	}
 	missing := ops.Secret("postgres://a:hunter2@" + clustertest.UnusedAddress(t) + "/x")
 	if _, ok := errors.AsType[*ops.Error](programs.CheckConnection(t.Context(), Command{URL: missing})); !ok {
-		t.Error("a server that is not there")
+		t.Error("CheckConnection without a server returned no *ops.Error, want one")
 	}
 }
 
-// clientCertificate creates a self-signed certificate and its key, in files that only this user may read.
-func clientCertificate(t *testing.T) (certificate, key string) {
+// createClientCertificate creates a self-signed certificate and its key, in files that only this user may read.
+func createClientCertificate(t *testing.T) (certificate, key string) {
 	t.Helper()
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

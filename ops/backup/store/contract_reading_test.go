@@ -16,8 +16,8 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-func missingFile(t testing.TB, f Fixture) {
-	put(t, f.Store, "orders/a/manifest.json", []byte("{}"))
+func checkMissingFile(t testing.TB, f Fixture) {
+	putFile(t, f.Store, "orders/a/manifest.json", []byte("{}"))
 	for _, name := range []string{"nothing", "orders", "orders/a", "orders/a/manifest", "orders/a/manifest.json/x", "orders/b/manifest.json"} {
 		r, err := f.Store.Get(t.Context(), name)
 		if err == nil {
@@ -25,14 +25,14 @@ func missingFile(t testing.TB, f Fixture) {
 			r.Close()
 		}
 		if !errors.Is(err, backup.ErrMissing) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("Get(%s) = %v, want ErrMissing", name, err)
 		}
 	}
 }
 
-func lists(t testing.TB, f Fixture) {
+func checkListByPrefix(t testing.TB, f Fixture) {
 	for _, name := range []string{"orders/a/manifest.json", "orders/a/archive.dump", "orders/ab/manifest.json", "orders2/a/manifest.json", "users/c/manifest.json"} {
-		put(t, f.Store, name, []byte(name))
+		putFile(t, f.Store, name, []byte(name))
 	}
 	for prefix, want := range map[string]string{
 		"":                  "orders/a/archive.dump orders/a/manifest.json orders/ab/manifest.json orders2/a/manifest.json users/c/manifest.json",
@@ -44,14 +44,14 @@ func lists(t testing.TB, f Fixture) {
 		"payments/":         "",
 		"orders/a/none/":    "",
 	} {
-		if got := strings.Join(listed(t, f.Store, prefix), " "); got != want {
-			t.Errorf("%q: %s", prefix, got)
+		if got := strings.Join(listNames(t, f.Store, prefix), " "); got != want {
+			t.Errorf("List(%q) = %s, want %s", prefix, got, want)
 		}
 	}
 }
 
 // The list is longer than one page of a store with small pages.
-func listsMany(t testing.TB, f Fixture) {
+func checkLongList(t testing.TB, f Fixture) {
 	const n = 120
 	var group errgroup.Group
 	group.SetLimit(8)
@@ -64,40 +64,40 @@ func listsMany(t testing.TB, f Fixture) {
 	if err := group.Wait(); err != nil {
 		t.Fatal(err)
 	}
-	found := listed(t, f.Store, "orders/")
+	found := listNames(t, f.Store, "orders/")
 	if len(found) != n || !slices.IsSorted(found) {
-		t.Errorf("%d names, in order: %v", len(found), slices.IsSorted(found))
+		t.Errorf("listed %d names, sorted: %t; want %d, sorted", len(found), slices.IsSorted(found), n)
 	}
 }
 
-func deletes(t testing.TB, f Fixture) {
-	put(t, f.Store, "orders/a/manifest.json", []byte("{}"))
-	put(t, f.Store, "orders/a/archive.dump", []byte("x"))
+func checkDelete(t testing.TB, f Fixture) {
+	putFile(t, f.Store, "orders/a/manifest.json", []byte("{}"))
+	putFile(t, f.Store, "orders/a/archive.dump", []byte("x"))
 	for _, name := range []string{"orders/a/archive.dump", "orders/a/archive.dump", "never/there", "orders/a", "orders/a/manifest.json/x"} {
 		if err := f.Store.Delete(t.Context(), name); err != nil {
-			t.Errorf("deleting %s: %v", name, err)
+			t.Errorf("Delete(%s) = %v, want no error", name, err)
 		}
 	}
-	if got := listed(t, f.Store, ""); !slices.Equal(got, []string{"orders/a/manifest.json"}) {
-		t.Errorf("left: %q", got)
+	if got := listNames(t, f.Store, ""); !slices.Equal(got, []string{"orders/a/manifest.json"}) {
+		t.Errorf("files = %q, want only the manifest", got)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := f.Store.Delete(ctx, "orders/a/manifest.json"); !errors.Is(err, context.Canceled) {
-		t.Errorf("deleting after the end: %v", err)
+		t.Errorf("Delete after cancellation = %v, want context.Canceled", err)
 	}
 }
 
-func sweeps(t testing.TB, f Fixture) {
-	put(t, f.Store, "orders/whole/archive.dump", []byte("stays"))
-	if f.Abandon == nil {
+func checkUnfinishedUploadRemoval(t testing.TB, f Fixture) {
+	putFile(t, f.Store, "orders/whole/archive.dump", []byte("stays"))
+	if f.AbandonUpload == nil {
 		if removed, err := f.Store.RemoveUnfinishedUploads(t.Context(), "", 0); err != nil || len(removed) > 0 {
-			t.Errorf("removed %q, %v", removed, err)
+			t.Errorf("removed = %q, %v; want nothing", removed, err)
 		}
 		return
 	}
-	f.Abandon(t, "orders/half/archive.dump")
-	f.Abandon(t, "users/half/archive.dump")
+	f.AbandonUpload(t, "orders/half/archive.dump")
+	f.AbandonUpload(t, "users/half/archive.dump")
 	for _, tt := range []struct {
 		prefix string
 		age    time.Duration
@@ -110,21 +110,21 @@ func sweeps(t testing.TB, f Fixture) {
 	} {
 		removed, err := f.Store.RemoveUnfinishedUploads(t.Context(), tt.prefix, tt.age)
 		if err != nil || !slices.Equal(removed, tt.want) {
-			t.Errorf("%q older than %s: %q, %v", tt.prefix, tt.age, removed, err)
+			t.Errorf("prefix %q, older than %s: removed = %q, %v; want %q", tt.prefix, tt.age, removed, err, tt.want)
 		}
 	}
-	if n := f.Unfinished(t); n > 0 {
-		t.Errorf("%d unfinished things are left", n)
+	if n := f.CountUnfinished(t); n > 0 {
+		t.Errorf("unfinished uploads = %d, want 0", n)
 	}
-	holds(t, f.Store, "orders/whole/archive.dump", []byte("stays"))
+	expectContent(t, f.Store, "orders/whole/archive.dump", []byte("stays"))
 }
 
-func many(t testing.TB, f Fixture) {
+func checkConcurrentWrites(t testing.TB, f Fixture) {
 	var group errgroup.Group
 	for i := range 8 {
 		group.Go(func() error {
-			name, size := fmt.Sprintf("orders/%d/archive.dump", i), f.Part*int64(i%2)+int64(i)
-			if _, err := f.Store.Put(t.Context(), name, stream(bytesOf(size)), size); err != nil {
+			name, size := fmt.Sprintf("orders/%d/archive.dump", i), f.PartSize*int64(i%2)+int64(i)
+			if _, err := f.Store.Put(t.Context(), name, newSizelessReader(randomBytes(size)), size); err != nil {
 				return err
 			}
 			if i%4 == 3 {
@@ -138,74 +138,74 @@ func many(t testing.TB, f Fixture) {
 	}
 	for i := range 8 {
 		if i%4 != 3 {
-			holds(t, f.Store, fmt.Sprintf("orders/%d/archive.dump", i), bytesOf(f.Part*int64(i%2)+int64(i)))
+			expectContent(t, f.Store, fmt.Sprintf("orders/%d/archive.dump", i), randomBytes(f.PartSize*int64(i%2)+int64(i)))
 		}
 	}
-	if got := listed(t, f.Store, "orders/"); len(got) != 6 {
-		t.Errorf("listed: %q", got)
+	if got := listNames(t, f.Store, "orders/"); len(got) != 6 {
+		t.Errorf("files = %q, want 6", got)
 	}
 }
 
 // If two writers write a small file with the same name, one of them wins completely.
-func same(t testing.TB, f Fixture) {
+func checkConcurrentOverwrites(t testing.TB, f Fixture) {
 	a, b := bytes.Repeat([]byte("a"), 64<<10), bytes.Repeat([]byte("b"), 64<<10)
 	var group errgroup.Group
 	for _, content := range [][]byte{a, b, a, b} {
 		group.Go(func() error {
-			_, err := f.Store.Put(t.Context(), name, stream(content), 0)
+			_, err := f.Store.Put(t.Context(), archiveName, newSizelessReader(content), 0)
 			return err
 		})
 	}
 	if err := group.Wait(); err != nil {
 		t.Fatal(err)
 	}
-	if got := get(t, f.Store, name); !bytes.Equal(got, a) && !bytes.Equal(got, b) {
-		t.Errorf("a mixture of %d bytes", len(got))
+	if got := readFile(t, f.Store, archiveName); !bytes.Equal(got, a) && !bytes.Equal(got, b) {
+		t.Errorf("got a mixture of %d bytes, want the content of one writer", len(got))
 	}
-	if f.Unfinished != nil && f.Unfinished(t) > 0 {
-		t.Error("something unfinished is left")
+	if f.CountUnfinished != nil && f.CountUnfinished(t) > 0 {
+		t.Error("an unfinished upload remains, want none")
 	}
 }
 
-func names(t testing.TB, f Fixture) {
+func checkNameValidation(t testing.TB, f Fixture) {
 	for _, name := range []string{
 		"", "/", "a/", "/a", "a//b", "..", "../a", "a/../b", "a/./b", ".a", "a/.b", "a b", "a\nb", `a\b`, "ä", "a?b", "a#b", "a%2fb", "-*",
 		strings.Repeat("a", 201), strings.Repeat("a/", 450) + "a",
 	} {
-		if _, err := f.Store.Put(t.Context(), name, stream(nil), 0); err == nil {
-			t.Errorf("%q was taken", name)
+		if _, err := f.Store.Put(t.Context(), name, newSizelessReader(nil), 0); err == nil {
+			t.Errorf("Put(%q) succeeded, want an invalid name", name)
 		}
 		if r, err := f.Store.Get(t.Context(), name); err == nil || errors.Is(err, backup.ErrMissing) {
-			t.Errorf("%q was looked for: %v", name, err)
+			t.Errorf("Get(%q) = %v, want an invalid name", name, err)
 			if r != nil {
 				r.Close()
 			}
 		}
 		if err := f.Store.Delete(t.Context(), name); err == nil {
-			t.Errorf("%q could be deleted", name)
+			t.Errorf("Delete(%q) succeeded, want an invalid name", name)
 		}
 	}
 	for _, prefix := range []string{"../", "/etc/", "a/../../"} {
 		if _, err := f.Store.List(t.Context(), prefix); err == nil {
-			t.Errorf("%q could be listed", prefix)
+			t.Errorf("List(%q) succeeded, want an invalid prefix", prefix)
 		}
 		if _, err := f.Store.RemoveUnfinishedUploads(t.Context(), prefix, 0); err == nil {
-			t.Errorf("%q could be swept", prefix)
+			t.Errorf("RemoveUnfinishedUploads(%q) succeeded, want an invalid prefix", prefix)
 		}
 	}
 	for _, name := range []string{"a", "A-1_2.x", "-x", "_/0", strings.Repeat("a", 200), strings.Repeat("a/", 449) + "a"} {
-		put(t, f.Store, name, []byte(name))
-		holds(t, f.Store, name, []byte(name))
+		putFile(t, f.Store, name, []byte(name))
+		expectContent(t, f.Store, name, []byte(name))
 		if err := f.Store.Delete(t.Context(), name); err != nil {
 			t.Error(err)
 		}
 	}
 }
 
-func readingEnds(t testing.TB, f Fixture) {
-	put(t, f.Store, name, bytesOf(f.Part))
+func checkCancelledRead(t testing.TB, f Fixture) {
+	putFile(t, f.Store, archiveName, randomBytes(f.PartSize))
 	ctx, cancel := context.WithCancel(t.Context())
-	r, err := f.Store.Get(ctx, name)
+	r, err := f.Store.Get(ctx, archiveName)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -215,12 +215,12 @@ func readingEnds(t testing.TB, f Fixture) {
 	}
 	cancel()
 	if _, err := io.Copy(io.Discard, r); !errors.Is(err, context.Canceled) {
-		t.Errorf("reading went on: %v", err)
+		t.Errorf("reading after cancellation = %v, want context.Canceled", err)
 	}
 }
 
-func location(t testing.TB, f Fixture) {
+func checkLocation(t testing.TB, f Fixture) {
 	if at := f.Store.Location(); !strings.Contains(at, "://") || strings.ContainsAny(at, "@ \n") {
-		t.Errorf("location %q", at)
+		t.Errorf("location = %q, want a URL without credentials", at)
 	}
 }
