@@ -11,20 +11,20 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// BenchmarkBesidePgRestore compares a restore by dbbot with pg_restore -j of the same archive into the same server, for
+// BenchmarkRestoreAgainstPgRestore compares a restore by dbbot with pg_restore -j of the same archive into the same server, for
 // two kinds of data. DBBOT_BENCH_MB sets the size of the rows.
-func BenchmarkBesidePgRestore(b *testing.B) {
+func BenchmarkRestoreAgainstPgRestore(b *testing.B) {
 	size, err := strconv.Atoi(os.Getenv("DBBOT_BENCH_MB"))
 	if err != nil {
 		size = clustertest.BenchmarkSize(64, 4)
 	}
-	for name, data := range map[string][]string{"accounts with four indexes": accounts(size), "shop with text and jsonb": clustertest.ShopSQL(size)} {
-		b.Run(name, func(b *testing.B) { besidePgRestore(b, data) })
+	for name, data := range map[string][]string{"accounts with four indexes": accountsSQL(size), "shop with text and jsonb": clustertest.ShopSQL(size)} {
+		b.Run(name, func(b *testing.B) { compareWithPgRestore(b, data) })
 	}
 }
 
-// accounts fills a database with rows that compress well, and four indexes.
-func accounts(mb int) []string {
+// accountsSQL fills a database with rows that compress well, and four indexes.
+func accountsSQL(mb int) []string {
 	return []string{
 		fmt.Sprintf(`CREATE TABLE accounts AS SELECT n AS id, n %% 1000 AS branch, (random() * 1e6)::int AS balance, rpad(md5(n::text), 84) AS filler
 			FROM generate_series(1, %d) n`, mb*6000), "ALTER TABLE accounts ADD PRIMARY KEY (id)", "CREATE INDEX ON accounts (branch, balance)",
@@ -33,31 +33,31 @@ func accounts(mb int) []string {
 	}
 }
 
-func besidePgRestore(b *testing.B, data []string) {
+func compareWithPgRestore(b *testing.B, data []string) {
 	b.Helper()
 	url := clustertest.Start(b, map[string]string{"shared_buffers": "256MB", "max_wal_size": "4GB"}).URL("postgres")
 	clustertest.Exec(b, url, "CREATE DATABASE shop")
-	from := at(b, url, "shop")
+	from := urlForDatabase(b, url, "shop")
 	clustertest.Exec(b, from, data...)
-	s := taken(b, from, taking{zstd: true, age: true})
+	s := takeBackup(b, from, backupFormat{zstd: true, age: true})
 	file := b.TempDir() + "/dump"
-	must(b, os.WriteFile(file, dumped(b, from, s.Backup.Server.Major, taking{}), 0o600))
+	must(b, os.WriteFile(file, runPgDump(b, from, s.Backup.Server.Major, backupFormat{}), 0o600))
 	programs, err := pgtools.FindProgramsOrNewer(s.Backup.Server.Major)
 	must(b, err)
-	target := to(url, "again")
+	target := newTarget(url, "again")
 	jobs := strconv.Itoa(target.wantedSessions(s.Backup.Server.Bytes))
 	clean := func(name string) { clustertest.Exec(b, url, "DROP DATABASE IF EXISTS "+name, "CHECKPOINT") }
 	const peer = "pg_restore"
 	clustertest.CompareVariants(b, url, []clustertest.Variant{
 		{Name: peer, Prepare: func() { clean("theirs"); clustertest.Exec(b, url, "CREATE DATABASE theirs TEMPLATE template0") }, Run: func() {
-			execute(b, programs.RestorePath, "-e", "-j", jobs, "-d", at(b, url, "theirs"), file)
+			runProgram(b, programs.RestorePath, "-e", "-j", jobs, "-d", urlForDatabase(b, url, "theirs"), file)
 		}},
-		{Name: "then ANALYZE", ComparedWith: peer, Run: func() { clustertest.Exec(b, at(b, url, "theirs"), "ANALYZE") }}, // which dbbot includes
-		{Name: "restored and compared", ComparedWith: peer, Prepare: func() { clean("theirs") }, Run: func() { _, err := Into(b.Context(), s, target, quiet); must(b, err) }},
+		{Name: "then ANALYZE", ComparedWith: peer, Run: func() { clustertest.Exec(b, urlForDatabase(b, url, "theirs"), "ANALYZE") }}, // which dbbot includes
+		{Name: "restored and compared", ComparedWith: peer, Prepare: func() { clean("theirs") }, Run: func() { _, err := restoreInto(b.Context(), s, target, ignoreProgress); must(b, err) }},
 		{Name: "verified", ComparedWith: peer, Prepare: func() { clean("again") }, Run: func() {
-			_, err := VerifyByRestoringIfPossible(b.Context(), s, Target{URL: ops.Secret(url)}, quiet)
+			_, err := VerifyByRestoringIfPossible(b.Context(), s, Target{URL: ops.Secret(url)}, ignoreProgress)
 			must(b, err)
 		}},
-		{Name: "read", Run: func() { _, err := VerifyByReading(b.Context(), s, quiet); must(b, err) }},
+		{Name: "read", Run: func() { _, err := VerifyByReading(b.Context(), s, ignoreProgress); must(b, err) }},
 	})
 }

@@ -19,83 +19,83 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// childOf is the environment variable with the task of a child process, which runs a restore and is killed at a step.
-const childOf = "DBBOT_TEST_RESTORE"
+// childTaskVariable is the environment variable with the task of a child process, which runs a restore and is killed at a step.
+const childTaskVariable = "DBBOT_TEST_RESTORE"
 
-type task struct {
-	Do, Step  string
-	At        int // the process is killed when it reaches the step for this time
-	URL, Name string
-	Manifest  backup.Manifest
-	Archive   string // path of the archive
-	Undo      string
+type childTask struct {
+	Operation, Step string
+	Occurrence      int // the process is killed when it reaches the step for this time
+	URL, Name       string
+	Manifest        backup.Manifest
+	Archive         string // path of the archive
+	RetainedName    string
 }
 
-// child restores a backup as request 12 and kills itself with SIGKILL at the given step.
-func child(text string) {
-	var todo task
-	if err := json.Unmarshal([]byte(text), &todo); err != nil {
+// runChildTask restores a backup as request 12 and kills itself with SIGKILL at the given step.
+func runChildTask(text string) {
+	var task childTask
+	if err := json.Unmarshal([]byte(text), &task); err != nil {
 		panic(err)
 	}
 	ctx := ops.WithCrashPoints(context.Background(), func(step string) {
-		if step != todo.Step {
+		if step != task.Step {
 			return
 		}
-		if todo.At--; todo.At == 0 {
+		if task.Occurrence--; task.Occurrence == 0 {
 			_ = syscall.Kill(os.Getpid(), syscall.SIGKILL)
 			select {}
 		}
 	})
-	raw, err := os.ReadFile(todo.Archive)
+	raw, err := os.ReadFile(task.Archive)
 	if err != nil {
 		panic(err)
 	}
-	s := Source{Backup: backup.Backup{Manifest: todo.Manifest}}
-	s.Store = memory{s.Backup.ID.FilePath(s.Backup.Archive.Name): raw}
-	t := to(todo.URL, todo.Name)
-	switch todo.Do {
+	s := Source{Backup: backup.Backup{Manifest: task.Manifest}}
+	s.Store = memoryStore{s.Backup.ID.FilePath(s.Backup.Archive.Name): raw}
+	t := newTarget(task.URL, task.Name)
+	switch task.Operation {
 	case "verify":
-		_, err = VerifyByRestoringIfPossible(ctx, s, t, quiet)
+		_, err = VerifyByRestoringIfPossible(ctx, s, t, ignoreProgress)
 	case "copy":
 		_, err = CopyTables(ctx, s, t, scratchdb.TableSelection{IsUsed: func(string, string) bool { return true }})
 	case "into":
-		_, err = Into(ctx, s, t, quiet)
+		_, err = restoreInto(ctx, s, t, ignoreProgress)
 	case "over":
-		_, err = Over(ctx, s, t, quiet)
+		_, err = restoreOver(ctx, s, t, ignoreProgress)
 	case "undo":
-		_, err = UndoReplacement(ctx, t, todo.Undo, quiet)
+		_, err = UndoReplacement(ctx, t, task.RetainedName, ignoreProgress)
 	}
 	if err != nil {
-		panic(explained(err))
+		panic(formatErrorChain(err))
 	}
 }
 
-// kill runs a task in a child process, which ends with SIGKILL. It returns the process's own folder for temporary
+// runUntilKilled runs a task in a child process, which ends with SIGKILL. It returns the process's own folder for temporary
 // files, because other tests would clean up a common one.
-func kill(tb testing.TB, s Source, todo task) (folder string) {
+func runUntilKilled(tb testing.TB, s Source, task childTask) (folder string) {
 	tb.Helper()
 	folder = tb.TempDir()
-	todo.Manifest, todo.Archive = s.Backup.Manifest, tb.TempDir()+"/archive"
-	must(tb, os.WriteFile(todo.Archive, s.stored(), 0o600))
-	text, err := json.Marshal(todo)
+	task.Manifest, task.Archive = s.Backup.Manifest, tb.TempDir()+"/archive"
+	must(tb, os.WriteFile(task.Archive, s.archiveBytes(), 0o600))
+	text, err := json.Marshal(task)
 	must(tb, err)
 	cmd := exec.Command(os.Args[0])
-	cmd.Env = append(os.Environ(), childOf+"="+string(text), "TMPDIR="+folder)
+	cmd.Env = append(os.Environ(), childTaskVariable+"="+string(text), "TMPDIR="+folder)
 	out, err := cmd.CombinedOutput()
 	if status, ok := cmd.ProcessState.Sys().(syscall.WaitStatus); !ok || !status.Signaled() || status.Signal() != syscall.SIGKILL {
-		tb.Fatalf("%v: %s", err, out)
+		tb.Fatalf("child = %v: %s\nwant it killed by SIGKILL", err, out)
 	}
 	return folder
 }
 
 // Whatever a killed process was doing, the next CleanUpAndFindRestoreOutcome repairs it and says what it did.
-func TestKilledAtAnyStep(t *testing.T) {
+func TestCleanupRepairsRestoreKilledAtAnyStep(t *testing.T) {
 	t.Parallel()
 	for i, test := range []struct {
-		do, step string
-		at       int
-		whole    bool
-		says     string
+		do, step     string
+		at           int
+		wantFinished bool
+		wantRepair   string
 	}{
 		{"verify", "filling", 12, false, "an interrupted verification"},
 		{"verify", "compared", 1, false, "an interrupted verification"},
@@ -136,75 +136,78 @@ func TestKilledAtAnyStep(t *testing.T) {
 		}
 		t.Run(test.do+" "+test.step, func(t *testing.T) {
 			t.Parallel()
-			url, s := live(t, fmt.Sprintf("smith_%d", i))
-			db := name(t, url)
-			want, around := held(t, url)
-			todo := task{Do: test.do, Step: test.step, At: test.at, URL: url, Name: db}
+			url, s := newChangedLiveDatabase(t, fmt.Sprintf("smith_%d", i))
+			db := databaseName(t, url)
+			want, wantProperties := readInventory(t, url)
+			task := childTask{Operation: test.do, Step: test.step, Occurrence: test.at, URL: url, Name: db}
 			if test.do == "into" {
-				todo.Name = "fresh"
+				task.Name = "fresh"
 			}
-			folder := kill(t, s, todo)
-			found, err := CleanUpAndFindRestoreOutcome(t.Context(), to(url, todo.Name))
-			if did := strings.Join(append(found.Repairs, workdir.RemoveOrphanedFoldersIn(folder)...), " "); err != nil || found.IsFinished != test.whole || !strings.Contains(did, test.says) {
-				t.Fatalf("%+v, %q, %v", found, did, err)
+			folder := runUntilKilled(t, s, task)
+			found, err := CleanUpAndFindRestoreOutcome(t.Context(), newTarget(url, task.Name))
+			if repairs := strings.Join(append(found.Repairs, workdir.RemoveOrphanedFoldersIn(folder)...), " "); err != nil || found.IsFinished != test.wantFinished || !strings.Contains(repairs, test.wantRepair) {
+				t.Fatalf("outcome = %+v, repairs %q, error %v; want finished: %t, and the repair %q",
+					found, repairs, err, test.wantFinished, test.wantRepair)
 			}
-			if got := left(t, at(t, url, "postgres")); got != "" {
-				t.Errorf("left: %s", got)
+			if got := findLeftovers(t, urlForDatabase(t, url, "postgres")); got != "" {
+				t.Errorf("leftovers = %s, want none", got)
 			}
 			if rest, err := filepath.Glob(folder + "/" + workdir.FolderPrefix + "*"); err != nil || len(rest) > 0 {
-				t.Errorf("left here: %v, %v", rest, err)
+				t.Errorf("temporary folders = %v, %v; want none", rest, err)
 			}
-			if test.whole {
-				takeBack(t, url, found)
+			if test.wantFinished {
+				revertFinishedRun(t, url, found)
 			}
-			if n := ask(t, url, "SELECT count(*)::text FROM pg_database WHERE datname = 'fresh' OR datname ~ '_(before|undone)_'"); n != "0" {
-				t.Errorf("%s databases are left", n)
+			if n := queryText(t, url, "SELECT count(*)::text FROM pg_database WHERE datname = 'fresh' OR datname ~ '_(before|undone)_'"); n != "0" {
+				t.Errorf("remaining databases = %s, want 0", n)
 			}
-			got, its := held(t, url)
-			if differ := inventory.Compare(want, got); len(differ) > 0 || its.Owner != around.Owner {
-				t.Errorf("the live one: %q", differ)
+			got, gotProperties := readInventory(t, url)
+			if differences := inventory.Compare(want, got); len(differences) > 0 || gotProperties.Owner != wantProperties.Owner {
+				t.Errorf("live database: differences = %q, owner = %s; want none, and %s",
+					differences, gotProperties.Owner, wantProperties.Owner)
 			}
 		})
 	}
 }
 
-// takeBack removes the results of a completed run.
-func takeBack(t *testing.T, url string, found OrphanedRunOutcome) {
+// revertFinishedRun removes the results of a completed run.
+func revertFinishedRun(t *testing.T, url string, found OrphanedRunOutcome) {
 	t.Helper()
 	if found.RetainedName == "" {
 		clustertest.Exec(t, url, "DROP DATABASE "+found.Name)
 		return
 	}
-	r, err := UndoReplacement(t.Context(), to(url, found.Name), found.RetainedName, quiet)
+	r, err := UndoReplacement(t.Context(), newTarget(url, found.Name), found.RetainedName, ignoreProgress)
 	must(t, err)
-	_, err = DropRetainedDatabase(t.Context(), to(url, found.Name), r.RetainedName)
+	_, err = DropRetainedDatabase(t.Context(), newTarget(url, found.Name), r.RetainedName)
 	must(t, err)
 }
 
 // If a process is killed while it undoes a restore, the live database is open and the replaced one still exists.
-func TestUndoKilledAtAnyStep(t *testing.T) {
+func TestKilledUndoLeavesLiveDatabaseOpenAndKeepsReplacedOne(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
-	url, s := live(t, "tailor")
-	db := name(t, url)
-	before, _ := held(t, url)
-	r, err := Over(t.Context(), s, to(url, db), quiet)
+	url, s := newChangedLiveDatabase(t, "tailor")
+	db := databaseName(t, url)
+	before, _ := readInventory(t, url)
+	r, err := restoreOver(t.Context(), s, newTarget(url, db), ignoreProgress)
 	must(t, err)
 	for _, step := range []string{"marked", "closed", "emptied", "swapped"} {
-		kill(t, s, task{Do: "undo", Step: step, At: 1, URL: url, Name: db, Undo: r.RetainedName})
-		found, err := CleanUpAndFindRestoreOutcome(t.Context(), to(url, db))
+		runUntilKilled(t, s, childTask{Operation: "undo", Step: step, Occurrence: 1, URL: url, Name: db, RetainedName: r.RetainedName})
+		found, err := CleanUpAndFindRestoreOutcome(t.Context(), newTarget(url, db))
 		all, failed := ListReplacedDatabases(t.Context(), ops.Secret(url), db)
 		must(t, failed)
 		if err != nil || len(all) != 1 || all[0].IsUndone != (step == "swapped") || !found.IsFinished {
-			t.Errorf("%s: %+v, %+v, %v", step, found, all, err)
+			t.Errorf("%s: outcome = %+v, replaced databases = %+v, error %v; want one, undone only after the swap",
+				step, found, all, err)
 		}
-		got, _ := held(t, url)
+		got, _ := readInventory(t, url)
 		if same := len(inventory.Compare(before, got)) == 0; same != (step == "swapped") {
-			t.Errorf("%s: the old one is there: %v", step, same)
+			t.Errorf("%s: the previous database is live: %t, want that only after the swap", step, same)
 		}
 	}
 	all, err := ListReplacedDatabases(t.Context(), ops.Secret(url), db)
 	must(t, err)
-	_, err = DropRetainedDatabase(t.Context(), to(url, db), all[0].Name)
+	_, err = DropRetainedDatabase(t.Context(), newTarget(url, db), all[0].Name)
 	must(t, err)
 }

@@ -10,25 +10,25 @@ import (
 
 // The report names each job of pg_cron, with the SQL that creates it again. A normal table replaces the extension's own
 // in this test.
-func TestJobsAreNamed(t *testing.T) {
+func TestPgCronJobsAreReportedWithSQLToRecreateThem(t *testing.T) {
 	t.Parallel()
-	url := database(t)
+	url := newExclusiveDatabase(t)
 	clustertest.Exec(t, url, `CREATE SCHEMA cron; CREATE TABLE cron.job (jobid bigint, schedule text, command text, nodename text, nodeport int, database text, username text, active boolean, jobname text);
 		INSERT INTO cron.job VALUES (1, '0 3 * * *', E'DELETE FROM logs WHERE path = ''C:\\temp'';\n-- and no more', 'localhost', 5432, 'shop', 'app', true, 'tidy'), (2, '* * * * *', 'SELECT 1', 'localhost', 5432, 'shop', 'app', false, NULL)`)
-	s := taken(t, url, taking{})
+	s := takeBackup(t, url, backupFormat{})
 	s.Backup.Contents.Extensions = append(s.Backup.Contents.Extensions, backup.Extension{Name: "pg_cron", Schema: "cron"})
-	a, err := s.startFetchingArchive(t.Context(), quiet)
+	a, err := s.startFetchingArchive(t.Context(), ignoreProgress)
 	must(t, err)
 	defer a.close()
 	all, err := a.listCronJobs(t.Context())
 	must(t, err)
-	said := backup.FormatRepairScript(all)
+	text := backup.FormatRepairScript(all)
 	for _, want := range []string{
 		`pg_cron job tidy is left out.`, `pg_cron job number 2 is left out.`, "'* * * * *', 'SELECT 1', 'shop', 'app', false);",
 		"SELECT cron.schedule_in_database('tidy', '0 3 * * *', E'DELETE FROM logs WHERE path = ''C:\\\\temp'';\n-- and no more', 'shop', 'app', true);",
 	} {
-		if !strings.Contains(said, want) {
-			t.Errorf("%s\nwithout %s", said, want)
+		if !strings.Contains(text, want) {
+			t.Errorf("repair script = %s\nwant it to contain %s", text, want)
 		}
 	}
 }

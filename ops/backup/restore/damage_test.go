@@ -19,46 +19,46 @@ import (
 
 // clone returns the same backup in a new store.
 func (s Source) clone() Source {
-	s.Store = maps.Clone(s.Store.(memory))
+	s.Store = maps.Clone(s.Store.(memoryStore))
 	return s
 }
 
-// with returns the same backup with other bytes in the store, but the same manifest.
-func (s Source) with(raw []byte) Source {
+// withArchiveBytes returns the same backup with other bytes in the store, but the same manifest.
+func (s Source) withArchiveBytes(raw []byte) Source {
 	s = s.clone()
-	s.Store.(memory)[s.Backup.ID.FilePath(s.Backup.Archive.Name)] = raw
+	s.Store.(memoryStore)[s.Backup.ID.FilePath(s.Backup.Archive.Name)] = raw
 	return s
 }
 
-// regions returns offsets in a file: both ends, and some evenly distributed ones between them.
-func regions(size, n int) (at []int) {
+// spreadOffsets returns offsets in a file: both ends, and some evenly distributed ones between them.
+func spreadOffsets(size, n int) (at []int) {
 	for i := range n {
 		at = append(at, i*(size-1)/(n-1))
 	}
 	return append(at, 5, 11, size-2) // the version, the format, and the last byte but one
 }
 
-// flips is the number of damaged bytes in a file.
-func flips() int { return map[bool]int{false: 5, true: 25}[clustertest.WantsAllTests()] }
+// flippedByteCount is the number of damaged bytes in a file.
+func flippedByteCount() int { return map[bool]int{false: 5, true: 25}[clustertest.WantsAllTests()] }
 
-// injected returns copies of a backup with every kind of damage that a store can cause.
-func injected(tb testing.TB, s, other Source) map[string]Source {
-	raw := s.stored()
-	all := map[string]Source{"emptied": s.with(nil), "swapped": s.with(other.stored()), "longer": s.with(append(bytes.Clone(raw), 0))}
+// damageInStore returns copies of a backup with every kind of damage that a store can cause.
+func damageInStore(tb testing.TB, s, other Source) map[string]Source {
+	raw := s.archiveBytes()
+	all := map[string]Source{"emptied": s.withArchiveBytes(nil), "swapped": s.withArchiveBytes(other.archiveBytes()), "longer": s.withArchiveBytes(append(bytes.Clone(raw), 0))}
 	for _, size := range []int{1, len(raw) / 4, len(raw) / 2, len(raw) - 1} {
-		all[fmt.Sprintf("cut at %d", size)] = s.with(raw[:size])
+		all[fmt.Sprintf("cut at %d", size)] = s.withArchiveBytes(raw[:size])
 	}
-	for _, at := range regions(len(raw), flips()) {
+	for _, at := range spreadOffsets(len(raw), flippedByteCount()) {
 		flipped := bytes.Clone(raw)
 		flipped[at] ^= 0x10
-		all[fmt.Sprintf("flipped at %d", at)] = s.with(flipped)
+		all[fmt.Sprintf("flipped at %d", at)] = s.withArchiveBytes(flipped)
 	}
 	hole := bytes.Clone(raw)
 	clear(hole[len(hole)/2 : len(hole)/2+4096])
-	all["a hole"] = s.with(hole)
-	gone := s.clone()
-	clear(gone.Store.(memory))
-	all["missing"] = gone
+	all["a hole"] = s.withArchiveBytes(hole)
+	missing := s.clone()
+	clear(missing.Store.(memoryStore))
+	all["missing"] = missing
 	if s.Backup.Archive.IsEncrypted {
 		key, err := age.GenerateX25519Identity()
 		must(tb, err)
@@ -70,68 +70,69 @@ func injected(tb testing.TB, s, other Source) map[string]Source {
 }
 
 // Every method of verification finds all damage that a store can cause.
-func TestDamageInTheStoreIsFound(t *testing.T) {
+func TestEveryVerifyMethodDetectsDamageInStore(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
-	url, elsewhere := database(t), database(t)
-	clustertest.Exec(t, url, shop)
+	url, elsewhere := newExclusiveDatabase(t), newExclusiveDatabase(t)
+	clustertest.Exec(t, url, shopSQL)
 	clustertest.Exec(t, elsewhere, "CREATE TABLE notes (a text); INSERT INTO notes SELECT md5(n::text) FROM generate_series(1, 5000) n")
 	n := 0
-	forms := []taking{{}, {zstd: true, age: true}}
+	forms := []backupFormat{{}, {zstd: true, age: true}}
 	if clustertest.WantsAllTests() {
-		forms = append(forms, taking{zstd: true}, taking{age: true}, taking{zstd: true, directory: true}, taking{age: true, directory: true})
+		forms = append(forms, backupFormat{zstd: true}, backupFormat{age: true}, backupFormat{zstd: true, directory: true}, backupFormat{age: true, directory: true})
 	}
-	for _, how := range forms {
-		s := taken(t, url, how)
-		all := injected(t, s, taken(t, elsewhere, how))
+	for _, format := range forms {
+		s := takeBackup(t, url, format)
+		all := damageInStore(t, s, takeBackup(t, elsewhere, format))
 		for i, what := range slices.Sorted(maps.Keys(all)) {
 			damaged := all[what]
 			n++
-			if found, err := VerifyByChecksum(t.Context(), damaged, quiet); err != nil || (len(found) == 0) != (what == "wrong key") {
-				t.Errorf("%+v, %s: checksum: %q, %v", how, what, found, err)
+			if found, err := VerifyByChecksum(t.Context(), damaged, ignoreProgress); err != nil || (len(found) == 0) != (what == "wrong key") {
+				t.Errorf("%+v, %s: VerifyByChecksum = %q, %v; want problems unless only the key is wrong",
+					format, what, found, err)
 			}
-			if found, err := VerifyByReading(t.Context(), damaged, quiet); err != nil || len(found) == 0 {
-				t.Errorf("%+v, %s: read: %q, %v", how, what, found, err)
+			if found, err := VerifyByReading(t.Context(), damaged, ignoreProgress); err != nil || len(found) == 0 {
+				t.Errorf("%+v, %s: VerifyByReading = %q, %v; want problems", format, what, found, err)
 			}
 			if i%3 > 0 && !clustertest.WantsAllTests() { // reads the store in the same way as VerifyByReading
 				continue
 			}
-			if v, err := VerifyByRestoringIfPossible(t.Context(), damaged, Target{URL: ops.Secret(url)}, quiet); err != nil || len(v.Problems) == 0 {
-				t.Errorf("%+v, %s: verified: %q, %v", how, what, v.Problems, err)
+			if v, err := VerifyByRestoringIfPossible(t.Context(), damaged, Target{URL: ops.Secret(url)}, ignoreProgress); err != nil || len(v.Problems) == 0 {
+				t.Errorf("%+v, %s: verification by restoring = %q, %v; want problems", format, what, v.Problems, err)
 			}
 		}
 	}
-	if got := left(t, url); got != "" {
-		t.Errorf("left: %s", got)
+	if got := findLeftovers(t, url); got != "" {
+		t.Errorf("leftovers = %s, want none", got)
 	}
-	t.Logf("%d damages", n)
+	t.Logf("%d damaged archives", n)
 }
 
-// lies returns backups whose archive was damaged before its checksum was computed.
-func lies(tb testing.TB, s Source, url, elsewhere string, how taking) map[string]Source {
+// damageBeforeChecksum returns backups whose archive was damaged before its checksum was computed.
+func damageBeforeChecksum(tb testing.TB, s Source, url, elsewhere string, format backupFormat) map[string]Source {
 	major := s.Backup.Server.Major
-	raw := dumped(tb, url, major, how)
+	raw := runPgDump(tb, url, major, format)
 	all := map[string]Source{}
-	lie := func(what string, bytes []byte) {
+	addDamaged := func(what string, bytes []byte) {
 		other := s.clone()
-		other.keep(tb, bytes, how)
+		other.storeArchive(tb, bytes, format)
 		all[what] = other
 	}
-	lie("nothing", nil)
-	lie("of another database", dumped(tb, elsewhere, major, how))
+	addDamaged("nothing", nil)
+	addDamaged("of another database", runPgDump(tb, elsewhere, major, format))
 	for _, size := range []int{len(raw) / 2, len(raw) - 1, 100, len(raw) / 3}[:map[bool]int{false: 2, true: 4}[clustertest.WantsAllTests()]] {
-		lie(fmt.Sprintf("cut at %d", size), raw[:size])
-		lie(fmt.Sprintf("pg_dump killed after %d", size), killed(tb, url, major, size))
+		addDamaged(fmt.Sprintf("cut at %d", size), raw[:size])
+		addDamaged(fmt.Sprintf("pg_dump killed after %d", size), readKilledDump(tb, url, major, size))
 	}
 	clustertest.Exec(tb, url, "DELETE FROM orders WHERE id = 4000")
-	lie("a row less", dumped(tb, url, major, how))
+	addDamaged("a row less", runPgDump(tb, url, major, format))
 	clustertest.Exec(tb, url, "DROP TABLE orders CASCADE")
-	lie("a table less", dumped(tb, url, major, how))
+	addDamaged("a table less", runPgDump(tb, url, major, format))
 	return all
 }
 
-// killed returns the output of a pg_dump that was killed with SIGKILL.
-func killed(tb testing.TB, url string, major, after int) []byte {
+// readKilledDump returns the output of a pg_dump that was killed with SIGKILL.
+func readKilledDump(tb testing.TB, url string, major, after int) []byte {
 	tb.Helper()
 	programs, err := pgtools.FindProgramsOrNewer(major)
 	must(tb, err)
@@ -148,48 +149,48 @@ func killed(tb testing.TB, url string, major, after int) []byte {
 }
 
 // An archive that was damaged before it was stored has the right checksum, but is found all the same.
-func TestDamageBehindARightChecksumIsFound(t *testing.T) {
+func TestVerificationDetectsDamagedDumpWithValidChecksum(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
-	elsewhere := database(t)
-	clustertest.Exec(t, elsewhere, shop, "ALTER TABLE customers RENAME TO clients")
-	for _, how := range []taking{{}, {zstd: true, age: true}}[:map[bool]int{false: 1, true: 2}[clustertest.WantsAllTests()]] {
-		url := database(t)
-		clustertest.Exec(t, url, shop)
-		s := taken(t, url, how)
-		all := lies(t, s, url, elsewhere, how)
+	elsewhere := newExclusiveDatabase(t)
+	clustertest.Exec(t, elsewhere, shopSQL, "ALTER TABLE customers RENAME TO clients")
+	for _, format := range []backupFormat{{}, {zstd: true, age: true}}[:map[bool]int{false: 1, true: 2}[clustertest.WantsAllTests()]] {
+		url := newExclusiveDatabase(t)
+		clustertest.Exec(t, url, shopSQL)
+		s := takeBackup(t, url, format)
+		all := damageBeforeChecksum(t, s, url, elsewhere, format)
 		for _, what := range slices.Sorted(maps.Keys(all)) {
-			lie := all[what]
-			if found, err := VerifyByChecksum(t.Context(), lie, quiet); err != nil || len(found) > 0 {
-				t.Errorf("%s: checksum: %q, %v", what, found, err)
+			damaged := all[what]
+			if found, err := VerifyByChecksum(t.Context(), damaged, ignoreProgress); err != nil || len(found) > 0 {
+				t.Errorf("%s: VerifyByChecksum = %q, %v; want no problems", what, found, err)
 			}
-			if found, err := VerifyByReading(t.Context(), lie, quiet); err != nil || len(found) == 0 {
-				t.Errorf("%s: read: %q, %v", what, found, err)
+			if found, err := VerifyByReading(t.Context(), damaged, ignoreProgress); err != nil || len(found) == 0 {
+				t.Errorf("%s: VerifyByReading = %q, %v; want problems", what, found, err)
 			}
-			if v, err := VerifyByRestoringIfPossible(t.Context(), lie, Target{URL: ops.Secret(elsewhere)}, quiet); err != nil || len(v.Problems) == 0 || v.Method != backup.VerifyByRestoring {
-				t.Errorf("%s: verified: %q, %v", what, v.Problems, err)
+			if v, err := VerifyByRestoringIfPossible(t.Context(), damaged, Target{URL: ops.Secret(elsewhere)}, ignoreProgress); err != nil || len(v.Problems) == 0 || v.Method != backup.VerifyByRestoring {
+				t.Errorf("%s: verification by restoring = %q, %v; want problems", what, v.Problems, err)
 			} else {
 				t.Logf("%s: %q", what, v.Problems)
 			}
 		}
 	}
-	if got := left(t, elsewhere); got != "" {
-		t.Errorf("left: %s", got)
+	if got := findLeftovers(t, elsewhere); got != "" {
+		t.Errorf("leftovers = %s, want none", got)
 	}
 }
 
 // If the manifest has hashes, a verification finds changed values even if all row counts are right.
-func TestOtherValuesAreFoundByTheirHashes(t *testing.T) {
+func TestVerificationDetectsChangedValueWithSameRowCount(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
-	url := database(t)
-	clustertest.Exec(t, url, shop)
-	how := taking{zstd: true}
-	s := taken(t, url, how)
+	url := newExclusiveDatabase(t)
+	clustertest.Exec(t, url, shopSQL)
+	format := backupFormat{zstd: true}
+	s := takeBackup(t, url, format)
 	clustertest.Exec(t, url, "UPDATE orders SET note = 'x' WHERE id = 77")
-	s.keep(t, dumped(t, url, s.Backup.Server.Major, how), how)
-	v, err := VerifyByRestoringIfPossible(t.Context(), s, Target{URL: ops.Secret(url)}, quiet)
+	s.storeArchive(t, runPgDump(t, url, s.Backup.Server.Major, format), format)
+	v, err := VerifyByRestoringIfPossible(t.Context(), s, Target{URL: ops.Secret(url)}, ignoreProgress)
 	if err != nil || !slices.Equal(v.Problems, []string{"Table public.orders has the right number of rows, but not the same ones."}) {
-		t.Errorf("%q, %v", v.Problems, err)
+		t.Errorf("problems = %q, %v; want that orders has other rows", v.Problems, err)
 	}
 }

@@ -12,9 +12,9 @@ import (
 
 // If the server has lost its activity statistics, which somebody can reset at any time, a table does not count as
 // empty.
-func TestEstimatesAreNeverMadeOfNothing(t *testing.T) {
+func TestRowEstimatesAreNotZeroAfterStatisticsReset(t *testing.T) {
 	t.Parallel()
-	url := database(t)
+	url := newExclusiveDatabase(t)
 	clustertest.Exec(t, url, "CREATE TABLE old AS SELECT generate_series(1, 10000) a", "CREATE TABLE grown AS SELECT generate_series(1, 10000) a", "CREATE TABLE never AS SELECT generate_series(1, 10000) a",
 		"CREATE TABLE empty (a int)", "ANALYZE old, grown, empty", "SELECT pg_stat_force_next_flush()", "INSERT INTO grown SELECT generate_series(1, 10000)", "SELECT pg_stat_reset()")
 	tables := []backup.Table{{Schema: "public", Name: "old"}, {Schema: "public", Name: "grown"}, {Schema: "public", Name: "never"}, {Schema: "public", Name: "empty"}}
@@ -22,28 +22,28 @@ func TestEstimatesAreNeverMadeOfNothing(t *testing.T) {
 	must(t, pgx.BeginFunc(t.Context(), conn, func(tx pgx.Tx) error { return estimateRows(t.Context(), tx, tables) }))
 	for i, want := range []int64{10000, 20000, unknownRows, 0} {
 		if got := tables[i].Rows; got < want-want/50 || got > want+want/50 {
-			t.Errorf("%s: %d, want about %d", tables[i].Name, got, want)
+			t.Errorf("rows of %s = %d, want about %d", tables[i].Name, got, want)
 		}
 	}
 	var lost DataLoss
 	lost.compareTablesWithBackup(backup.Inventory{Tables: []backup.Table{{Schema: "public", Name: "old", Rows: 9000}, {Schema: "public", Name: "never", Rows: 7}}}, backup.Inventory{Tables: tables[:3]}, 0)
 	want := []TableChange{{"public.old", 9000, lost.ChangedTables[0].LiveRows, true}, {"public.never", 7, unknownRows, true}}
 	if !reflect.DeepEqual(lost.ChangedTables, want) || !reflect.DeepEqual(lost.MissingTables, []string{"public.grown"}) {
-		t.Errorf("%+v", lost)
+		t.Errorf("data loss = %+v, want the changes %+v and public.grown missing", lost, want)
 	}
 }
 
 // Small tables are counted, whatever the statistics say. The smallest are counted first.
-func TestSmallTablesAreCounted(t *testing.T) {
+func TestDataLossCountsSmallTablesAndEstimatesLargeOnes(t *testing.T) {
 	t.Parallel()
-	url := database(t)
+	url := newExclusiveDatabase(t)
 	clustertest.Exec(t, url, "CREATE TABLE small AS SELECT generate_series(1, 77) a", "SELECT pg_stat_reset()")
 	tables := []backup.Table{{Schema: "public", Name: "small", Bytes: maxCountedBytes + 1}, {Schema: "public", Name: "small", Bytes: 100}}
 	conn := clustertest.Connect(t, url)
 	must(t, pgx.BeginFunc(t.Context(), conn, func(tx pgx.Tx) error {
 		counted, err := countSmallEstimateLargeTables(t.Context(), tx, tables)
 		if counted != 1 || tables[0].Rows != 77 || tables[1].Rows != unknownRows {
-			t.Errorf("%d, %+v", counted, tables)
+			t.Errorf("counted = %d, tables = %+v; want only the small table counted, with 77 rows", counted, tables)
 		}
 		return err
 	}))
@@ -51,28 +51,28 @@ func TestSmallTablesAreCounted(t *testing.T) {
 
 // If the server has few free connections, a restore uses fewer sessions, at least one. If not even one fits, it
 // refuses.
-func TestConnectionsThatAreLeft(t *testing.T) {
+func TestRestoreUsesFewerSessionsOrRefusesIfConnectionsAreScarce(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	c := clustertest.Start(t, map[string]string{"max_connections": "12", "superuser_reserved_connections": "2"})
 	clustertest.Exec(t, c.URL("postgres"), "CREATE DATABASE crowded")
-	url := at(t, c.URL("postgres"), "crowded")
-	clustertest.Exec(t, url, shop)
-	s := taken(t, url, taking{zstd: true})
-	target := to(url, "new")
+	url := urlForDatabase(t, c.URL("postgres"), "crowded")
+	clustertest.Exec(t, url, shopSQL)
+	s := takeBackup(t, url, backupFormat{zstd: true})
+	target := newTarget(url, "new")
 	target.Sessions = 4
 	var taken []*pgx.Conn
 	for range 6 {
 		taken = append(taken, clustertest.Connect(t, url))
 	}
-	if r, err := Into(t.Context(), s, target, quiet); err != nil || r.Name != "new" {
-		t.Errorf("%+v, %v", r, err)
+	if r, err := restoreInto(t.Context(), s, target, ignoreProgress); err != nil || r.Name != "new" {
+		t.Errorf("restore with few free connections = %+v, %v; want success", r, err)
 	}
 	for range 2 {
 		taken = append(taken, clustertest.Connect(t, url))
 	}
 	target.Name = "newer"
-	if ready, err := PreviewRestore(t.Context(), s, target); err != nil || len(ready.Faults) != 1 {
-		t.Errorf("%d are connected: %+v, %v", len(taken), ready, err)
+	if preview, err := PreviewRestore(t.Context(), s, target); err != nil || len(preview.Faults) != 1 {
+		t.Errorf("with %d connections: preview = %+v, %v; want 1 fault", len(taken), preview, err)
 	}
 }

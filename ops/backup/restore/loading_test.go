@@ -14,78 +14,78 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// inParallel forces several sessions even for a small database.
-func inParallel(t Target) Target {
+// withThreeSessions forces several sessions even for a small database.
+func withThreeSessions(t Target) Target {
 	t.Sessions = 3
 	return t
 }
 
 // Several sessions restore a table exactly, whatever its rows look like: longer than a buffer, with line breaks, equal
 // to the end marker of COPY, or in another encoding.
-func TestATableIsFilledBySeveralSessions(t *testing.T) {
+func TestParallelRestorePreservesLongAndSpecialRows(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
-	server := database(t)
+	server := newExclusiveDatabase(t)
 	clustertest.Exec(t, server, "CREATE DATABASE western TEMPLATE template0 ENCODING LATIN1 LOCALE 'C'")
-	for _, from := range []string{server, inUnicode(t, at(t, server, "western"))} {
+	for _, from := range []string{server, withUTF8Encoding(t, urlForDatabase(t, server, "western"))} {
 		clustertest.Exec(t, from, `CREATE TABLE "Bücher" (id int PRIMARY KEY, text text)`, `INSERT INTO "Bücher" SELECT n, CASE WHEN n % 500 = 0 THEN repeat('é', n * 50) WHEN n % 4 = 1 THEN E'\\.\n\\.' WHEN n % 4 = 2 THEN ''
 				WHEN n % 4 = 3 THEN E'two\r\nlines\t' END FROM generate_series(1, 6000) n`, "CREATE TABLE alone (text text)", `INSERT INTO alone VALUES (E'\\.')`, "CREATE TABLE bare ()")
-		s, own := taken(t, from, taking{zstd: true}), name(t, from)+"_back"
+		s, own := takeBackup(t, from, backupFormat{zstd: true}), databaseName(t, from)+"_back"
 		var seen atomic.Bool // several sessions report progress
 		ctx := ops.WithCrashPoints(t.Context(), func(step string) {
 			if step == "copying a table" {
 				seen.Store(true)
 			}
 		})
-		r, err := Into(ctx, s, inParallel(to(server, own)), quiet)
+		r, err := restoreInto(ctx, s, withThreeSessions(newTarget(server, own)), ignoreProgress)
 		must(t, err)
 		if len(r.IncompleteTables)+len(r.IncompleteObjects)+len(r.Notes) > 0 || !seen.Load() { // the hashes were compared, too
-			t.Errorf("%+v, in parallel: %v", r, seen.Load())
+			t.Errorf("report = %+v, copied a table: %t; want a complete copy without notes", r, seen.Load())
 		}
 	}
 }
 
-// late is a store that returns the second half of a file only when the test requests it.
-type late struct {
-	memory
-	wanted chan struct{}
+// delayedStore is a store that returns the second half of a file only when the test requests it.
+type delayedStore struct {
+	memoryStore
+	resume chan struct{}
 }
 
-func (l late) Get(ctx context.Context, name string) (io.ReadCloser, error) {
-	all := l.memory[name]
+func (d delayedStore) Get(ctx context.Context, name string) (io.ReadCloser, error) {
+	all := d.memoryStore[name]
 	first := bytes.NewReader(all[:len(all)/2])
-	return io.NopCloser(io.MultiReader(first, waiting(l.wanted), bytes.NewReader(all[len(all)/2:]))), nil
+	return io.NopCloser(io.MultiReader(first, blockingReader(d.resume), bytes.NewReader(all[len(all)/2:]))), nil
 }
 
-type waiting chan struct{}
+type blockingReader chan struct{}
 
-func (w waiting) Read([]byte) (int, error) {
-	<-w
+func (b blockingReader) Read([]byte) (int, error) {
+	<-b
 	return 0, io.EOF
 }
 
 // Rows are copied before the rest of the archive has arrived.
-func TestRowsFlowWhileTheArchiveArrives(t *testing.T) {
+func TestRowsAreCopiedBeforeArchiveIsFullyDownloaded(t *testing.T) {
 	t.Parallel()
-	url := database(t)
+	url := newExclusiveDatabase(t)
 	clustertest.Exec(t, url, "CREATE TABLE many AS SELECT n, repeat('x', 200) AS text FROM generate_series(1, 20000) n", "CREATE INDEX ON many (n)")
-	s, own := taken(t, url, taking{}), name(t, url)+"_back"
-	store := late{s.Store.(memory), make(chan struct{})}
+	s, own := takeBackup(t, url, backupFormat{}), databaseName(t, url)+"_back"
+	store := delayedStore{s.Store.(memoryStore), make(chan struct{})}
 	s.Store = store
 	var once sync.Once
 	ctx := ops.WithCrashPoints(t.Context(), func(step string) {
 		if step == "copying a table" {
-			once.Do(func() { close(store.wanted) })
+			once.Do(func() { close(store.resume) })
 		}
 	})
-	r, err := Into(ctx, s, inParallel(to(url, own)), quiet)
+	r, err := restoreInto(ctx, s, withThreeSessions(newTarget(url, own)), ignoreProgress)
 	if err != nil || len(r.IncompleteTables)+len(r.IncompleteObjects)+len(r.Notes) > 0 {
-		t.Errorf("%+v, %v", r, err)
+		t.Errorf("restore = %+v, %v; want it complete, without notes", r, err)
 	}
 }
 
-// inUnicode returns how dbbot connects, whatever encoding the database has.
-func inUnicode(t *testing.T, address string) string {
+// withUTF8Encoding returns a URL with the client encoding UTF8, which dbbot uses whatever encoding the database has.
+func withUTF8Encoding(t *testing.T, address string) string {
 	t.Helper()
 	u, err := url.Parse(address)
 	must(t, err)
@@ -96,25 +96,25 @@ func inUnicode(t *testing.T, address string) string {
 }
 
 // If the server fails, the error says so and does not report missing rows.
-func TestParallelCopyEndsWithTheServer(t *testing.T) {
+func TestLostSessionsFailRestoreWithoutReportingMissingRows(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
-	url := database(t)
+	url := newExclusiveDatabase(t)
 	clustertest.Exec(t, url, "CREATE TABLE many AS SELECT n, repeat('x', 200) AS text FROM generate_series(1, 50000) n")
-	s, own := taken(t, url, taking{zstd: true}), name(t, url)+"_back"
+	s, own := takeBackup(t, url, backupFormat{zstd: true}), databaseName(t, url)+"_back"
 	var ended atomic.Bool
 	ctx := ops.WithCrashPoints(t.Context(), func(step string) {
 		if step == "copying a table" && ended.CompareAndSwap(false, true) {
 			clustertest.Exec(t, url, "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname LIKE 'dbbot%' AND application_name LIKE 'dbbot%'")
 		}
 	})
-	r, err := Into(ctx, s, inParallel(to(url, own)), quiet)
+	r, err := restoreInto(ctx, s, withThreeSessions(newTarget(url, own)), ignoreProgress)
 	if err == nil || r.Name != "" || len(r.IncompleteTables) > 0 || strings.Contains(err.Error(), "rows") || !ended.Load() {
-		t.Errorf("%+v, %v", r, err)
+		t.Errorf("restore = %+v, %v; want a server error, not missing rows", r, err)
 	}
-	if all := left(t, url); all != "" {
-		t.Errorf("left: %s", all)
+	if all := findLeftovers(t, url); all != "" {
+		t.Errorf("leftovers = %s, want none", all)
 	}
-	_, err = Into(t.Context(), s, Target{URL: ops.Secret(url), Name: own}, quiet)
+	_, err = restoreInto(t.Context(), s, Target{URL: ops.Secret(url), Name: own}, ignoreProgress)
 	must(t, err)
 }

@@ -8,17 +8,17 @@ import (
 )
 
 // Some extensions insert rows into their own tables when they are created. A backup has those rows, too, and its values win.
-func TestRowsThatAnExtensionInserted(t *testing.T) {
+func TestBackupRowsOverwriteRowsInsertedByExtension(t *testing.T) {
 	t.Parallel()
-	url := database(t)
+	url := newExclusiveDatabase(t)
 	clustertest.Exec(t, url, `CREATE TABLE "unit s" (id int PRIMARY KEY, name text, double int GENERATED ALWAYS AS (id * 2) STORED, no int GENERATED ALWAYS AS IDENTITY);
 		INSERT INTO "unit s" VALUES (1, 'mile'), (2, 'yard')`)
-	s := taken(t, url, taking{zstd: true})
+	s := takeBackup(t, url, backupFormat{zstd: true})
 	clustertest.Exec(t, url, `UPDATE "unit s" SET name = 'metre'; DELETE FROM "unit s" WHERE id = 2; INSERT INTO "unit s" VALUES (3, 'foot')`)
-	a, err := s.startFetchingArchive(t.Context(), quiet)
+	a, err := s.startFetchingArchive(t.Context(), ignoreProgress)
 	must(t, err)
 	defer a.close()
-	run := &restoreRun{archive: a, mainSession: clustertest.Connect(t, url), progress: quiet}
+	run := &restoreRun{archive: a, mainSession: clustertest.Connect(t, url), progress: ignoreProgress}
 	for _, e := range a.Entries {
 		if e.Kind == dumpfile.KindTableData {
 			_, err := run.retryRowsDroppingObstacles(t.Context(), e)
@@ -26,7 +26,8 @@ func TestRowsThatAnExtensionInserted(t *testing.T) {
 		}
 	}
 	const rowsSQL = `SELECT string_agg(concat_ws(' ', id, name, double), ', ' ORDER BY id) FROM "unit s"`
-	if got := ask(t, url, rowsSQL); got != "1 mile 2, 2 yard 4, 3 foot 6" || len(run.outcome.incompleteTables) > 0 {
-		t.Errorf("got %s, %q", got, run.outcome.incompleteTables)
+	if got := queryText(t, url, rowsSQL); got != "1 mile 2, 2 yard 4, 3 foot 6" || len(run.outcome.incompleteTables) > 0 {
+		t.Errorf("rows = %s, incomplete tables = %q; want the backup's two rows, the third row, and no incomplete table",
+			got, run.outcome.incompleteTables)
 	}
 }

@@ -13,109 +13,109 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// live creates a database with a backup and then changes it: more rows and another table.
-func live(tb testing.TB, role string) (string, Source) {
+// newChangedLiveDatabase creates a database with a backup and then changes it: more rows and another table.
+func newChangedLiveDatabase(tb testing.TB, role string) (string, Source) {
 	tb.Helper()
-	url := database(tb)
-	clustertest.Exec(tb, url, shop)
-	framed(tb, url, role)
-	s := taken(tb, url, taking{zstd: true})
+	url := newExclusiveDatabase(tb)
+	clustertest.Exec(tb, url, shopSQL)
+	setDatabaseProperties(tb, url, role)
+	s := takeBackup(tb, url, backupFormat{zstd: true})
 	clustertest.Exec(tb, url, "INSERT INTO orders (customer, total) SELECT 1, 9 FROM generate_series(1, 77)", "CREATE TABLE later ()",
-		"ALTER DATABASE "+name(tb, url)+" SET work_mem = '7MB'", "COMMENT ON DATABASE "+name(tb, url)+" IS 'the shop''s'")
+		"ALTER DATABASE "+databaseName(tb, url)+" SET work_mem = '7MB'", "COMMENT ON DATABASE "+databaseName(tb, url)+" IS 'the shop''s'")
 	return url, s
 }
 
-func TestOverALiveDatabase(t *testing.T) {
+func TestRestoreReplacesLiveDatabaseAndCanBeUndone(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
-	url, s := live(t, "seller")
-	db := name(t, url)
-	target := to(url, db)
+	url, s := newChangedLiveDatabase(t, "seller")
+	db := databaseName(t, url)
+	target := newTarget(url, db)
 	visitor := clustertest.Connect(t, url)
 	clustertest.Exec(t, url, "SELECT pg_stat_force_next_flush()", "ANALYZE")
-	ready, err := ExamineOver(t.Context(), s, target)
-	if err != nil || len(ready.Faults) > 0 || ready.ReplacedDatabase == nil || ready.ReplacedDatabase.Owner != "seller" || !strings.HasPrefix(ready.ReplacedDatabase.RetainedName, db+"_before_2") {
-		t.Fatalf("%+v, %v", ready, err)
+	preview, err := previewRestoreOver(t.Context(), s, target)
+	if err != nil || len(preview.Faults) > 0 || preview.ReplacedDatabase == nil || preview.ReplacedDatabase.Owner != "seller" || !strings.HasPrefix(preview.ReplacedDatabase.RetainedName, db+"_before_2") {
+		t.Fatalf("preview = %+v, %v; want no faults, the owner seller and a retained name", preview, err)
 	}
-	if lost := ready.Current.DataLoss; lost.WALBytes <= 0 || !reflect.DeepEqual(lost.MissingTables, []string{"public.later"}) || !reflect.DeepEqual(lost.Sessions, []string{"1 session of postgres"}) ||
+	if lost := preview.Current.DataLoss; lost.WALBytes <= 0 || !reflect.DeepEqual(lost.MissingTables, []string{"public.later"}) || !reflect.DeepEqual(lost.Sessions, []string{"1 session of postgres"}) ||
 		!reflect.DeepEqual(lost.ChangedTables, []TableChange{{"public.orders", 5000, 5077, false}}) {
-		t.Errorf("lost: %+v", lost)
+		t.Errorf("data loss = %+v, want the new table, 77 new orders and one session", lost)
 	}
-	want, around := held(t, url)
-	r, err := Over(t.Context(), s, target, quiet)
-	if err != nil || r.Name != db || r.RetainedName != ready.ReplacedDatabase.RetainedName || len(r.Notes) > 0 {
-		t.Fatalf("%+v, %v", r, err)
+	want, wantProperties := readInventory(t, url)
+	r, err := restoreOver(t.Context(), s, target, ignoreProgress)
+	if err != nil || r.Name != db || r.RetainedName != preview.ReplacedDatabase.RetainedName || len(r.Notes) > 0 {
+		t.Fatalf("restore = %+v, %v; want the names of the preview and no notes", r, err)
 	}
 	if visitor.Ping(t.Context()) == nil {
-		t.Error("a session outlived the swap")
+		t.Error("a session of the old database still works, want it ended")
 	}
-	got, its := held(t, url)
+	got, gotProperties := readInventory(t, url)
 	if found := inventory.Compare(s.Backup.Contents, got); len(found) > 0 {
-		t.Errorf("%q", found)
+		t.Errorf("differences from the backup = %q, want none", found)
 	}
-	its.Server, its.LSN = around.Server, around.LSN
-	if !reflect.DeepEqual(around, its) {
-		t.Errorf("around it: %+v, want %+v", its, around)
+	gotProperties.Server, gotProperties.LSN = wantProperties.Server, wantProperties.LSN
+	if !reflect.DeepEqual(wantProperties, gotProperties) {
+		t.Errorf("properties = %+v, want %+v", gotProperties, wantProperties)
 	}
-	if text := ask(t, url, "SELECT shobj_description(oid, 'pg_database') FROM pg_database WHERE datname = current_database()"); text != "the shop's" {
-		t.Errorf("its comment: %s", text)
+	if text := queryText(t, url, "SELECT shobj_description(oid, 'pg_database') FROM pg_database WHERE datname = current_database()"); text != "the shop's" {
+		t.Errorf("comment = %q, want that of the live database", text)
 	}
 	if found, err := CleanUpAndFindRestoreOutcome(t.Context(), target); err != nil || !found.IsFinished || found.Name != db || found.RetainedName != r.RetainedName || len(found.Repairs) > 0 {
-		t.Errorf("%+v, %v", found, err)
+		t.Errorf("outcome = %+v, %v; want a finished restore without repairs", found, err)
 	}
 	if all, err := ListReplacedDatabases(t.Context(), target.URL, db); err != nil || len(all) != 1 || all[0].Name != r.RetainedName || all[0].IsUndone || all[0].BackupID != s.Backup.ID || all[0].Bytes <= 0 {
-		t.Errorf("%+v, %v", all, err)
+		t.Errorf("replaced databases = %+v, %v; want only %s", all, err, r.RetainedName)
 	}
 	back := target
 	back.Request = 13
-	u, err := UndoReplacement(t.Context(), back, r.RetainedName, quiet)
+	u, err := UndoReplacement(t.Context(), back, r.RetainedName, ignoreProgress)
 	if err != nil || u.Name != db || !strings.HasPrefix(u.RetainedName, db+"_undone_2") {
-		t.Fatalf("%+v, %v", u, err)
+		t.Fatalf("UndoReplacement = %+v, %v; want the restored database retained as undone", u, err)
 	}
-	again, its := held(t, url)
+	again, gotProperties := readInventory(t, url)
 	if found := inventory.Compare(want, again); len(found) > 0 {
-		t.Errorf("%q", found)
+		t.Errorf("differences after the undo = %q, want none", found)
 	}
-	its.Server, its.LSN = around.Server, around.LSN
-	if !reflect.DeepEqual(around, its) {
-		t.Errorf("around it: %+v, want %+v", its, around)
+	gotProperties.Server, gotProperties.LSN = wantProperties.Server, wantProperties.LSN
+	if !reflect.DeepEqual(wantProperties, gotProperties) {
+		t.Errorf("properties after the undo = %+v, want %+v", gotProperties, wantProperties)
 	}
 	if found, err := CleanUpAndFindRestoreOutcome(t.Context(), back); err != nil || !found.IsFinished || found.RetainedName != u.RetainedName {
-		t.Errorf("%+v, %v", found, err)
+		t.Errorf("outcome = %+v, %v; want a finished undo", found, err)
 	}
 	if all, err := ListReplacedDatabases(t.Context(), target.URL, ""); err != nil || len(all) != 1 || !all[0].IsUndone {
-		t.Errorf("%+v, %v", all, err)
+		t.Errorf("replaced databases = %+v, %v; want one that is undone", all, err)
 	}
 	if n, err := DropRetainedDatabase(t.Context(), back, u.RetainedName); err != nil || n <= 0 {
-		t.Errorf("%d, %v", n, err)
+		t.Errorf("DropRetainedDatabase = %d, %v; want its size", n, err)
 	}
 	if _, err := DropRetainedDatabase(t.Context(), back, db); err == nil || !strings.Contains(err.Error(), "There is no previous database") {
-		t.Errorf("the live one: %v", err)
+		t.Errorf("DropRetainedDatabase of the live database = %v, want a refusal", err)
 	}
-	if text := ask(t, url, "SELECT shobj_description(oid, 'pg_database') FROM pg_database WHERE datname = current_database()"); text != "the shop's" {
-		t.Errorf("its comment: %s", text)
+	if text := queryText(t, url, "SELECT shobj_description(oid, 'pg_database') FROM pg_database WHERE datname = current_database()"); text != "the shop's" {
+		t.Errorf("comment after the undo = %q, want that of the live database", text)
 	}
-	if got := left(t, url); got != "" {
-		t.Errorf("left: %s", got)
+	if got := findLeftovers(t, url); got != "" {
+		t.Errorf("leftovers = %s, want none", got)
 	}
 }
 
 // ListReplacedDatabases returns the database that was replaced last first.
-func TestTheLastOneSetAsideComesFirst(t *testing.T) {
+func TestReplacedDatabasesAreListedNewestFirst(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
-	url := database(t)
-	clustertest.Exec(t, url, shop)
-	s, target := taken(t, url, taking{zstd: true}), to(url, name(t, url))
+	url := newExclusiveDatabase(t)
+	clustertest.Exec(t, url, shopSQL)
+	s, target := takeBackup(t, url, backupFormat{zstd: true}), newTarget(url, databaseName(t, url))
 	var want []string
 	for range 2 {
-		r, err := Over(t.Context(), s, target, quiet)
+		r, err := restoreOver(t.Context(), s, target, ignoreProgress)
 		must(t, err)
 		want = append([]string{r.RetainedName}, want...)
 	}
 	all, err := ListReplacedDatabases(t.Context(), target.URL, target.Name)
 	if err != nil || len(all) != 2 || all[0].Name != want[0] || all[1].Name != want[1] {
-		t.Errorf("%+v, %v; want %q", all, err, want)
+		t.Errorf("replaced databases = %+v, %v; want %q", all, err, want)
 	}
 	for _, k := range all {
 		_, err := DropRetainedDatabase(t.Context(), target, k.Name)
@@ -124,12 +124,12 @@ func TestTheLastOneSetAsideComesFirst(t *testing.T) {
 }
 
 // Whatever fails before the swap, the live database stays unchanged and open.
-func TestTheLiveOneComesBack(t *testing.T) {
+func TestCancelledRestoreLeavesLiveDatabaseUnchangedAndOpen(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
-	url, s := live(t, "baker")
-	db := name(t, url)
-	want, _ := held(t, url)
+	url, s := newChangedLiveDatabase(t, "baker")
+	db := databaseName(t, url)
+	want, _ := readInventory(t, url)
 	for _, step := range []string{"framed", "closed", "emptied"} {
 		ctx, cancel := context.WithCancelCause(t.Context())
 		stopped := errors.New("cancelled by Lee")
@@ -138,69 +138,69 @@ func TestTheLiveOneComesBack(t *testing.T) {
 				cancel(stopped)
 			}
 		})
-		r, err := Over(ctx, s, to(url, db), quiet)
+		r, err := restoreOver(ctx, s, newTarget(url, db), ignoreProgress)
 		if !errors.Is(err, stopped) || r.Name != "" || r.RetainedName != "" {
-			t.Errorf("%s: %+v, %v", step, r, err)
+			t.Errorf("%s: restore = %+v, %v; want the cause of the cancellation and no database", step, r, err)
 		}
-		got, _ := held(t, url)
+		got, _ := readInventory(t, url)
 		if found := inventory.Compare(want, got); len(found) > 0 {
-			t.Errorf("%s: %q", step, found)
+			t.Errorf("%s: differences of the live database = %q, want none", step, found)
 		}
-		if found, err := CleanUpAndFindRestoreOutcome(t.Context(), to(url, db)); err != nil || found.IsFinished || len(found.Repairs) > 0 {
-			t.Errorf("%s: %+v, %v", step, found, err)
+		if found, err := CleanUpAndFindRestoreOutcome(t.Context(), newTarget(url, db)); err != nil || found.IsFinished || len(found.Repairs) > 0 {
+			t.Errorf("%s: outcome = %+v, %v; want an unfinished run without repairs", step, found, err)
 		}
-		if got := left(t, url); got != "" {
-			t.Errorf("%s: left %s", step, got)
+		if got := findLeftovers(t, url); got != "" {
+			t.Errorf("%s: leftovers = %s, want none", step, got)
 		}
 	}
 }
 
 // The preview lists all obstacles at once, before anything has changed.
-func TestWhatStandsInTheWay(t *testing.T) {
+func TestRestorePreviewListsAllObstacles(t *testing.T) {
 	t.Parallel()
-	url, s := live(t, "miller")
-	db := name(t, url)
+	url, s := newChangedLiveDatabase(t, "miller")
+	db := databaseName(t, url)
 	clustertest.Exec(t, url, "CREATE ROLE weak LOGIN PASSWORD 'weak'", "GRANT CONNECT ON DATABASE "+db+" TO weak")
-	weak := to(clustertest.URLForRole(t, url, "weak", "weak"), db)
-	ready, err := ExamineOver(t.Context(), s, weak)
+	weak := newTarget(clustertest.URLForRole(t, url, "weak", "weak"), db)
+	preview, err := previewRestoreOver(t.Context(), s, weak)
 	must(t, err)
-	for _, words := range []string{"cannot create databases", "not the owner", "pg_signal_backend"} {
-		if !strings.Contains(strings.Join(ready.Faults, " "), words) {
-			t.Errorf("not said: %s: %q", words, ready.Faults)
+	for _, wantText := range []string{"cannot create databases", "not the owner", "pg_signal_backend"} {
+		if !strings.Contains(strings.Join(preview.Faults, " "), wantText) {
+			t.Errorf("faults = %q, want %q", preview.Faults, wantText)
 		}
 	}
-	if _, err := Over(t.Context(), s, weak, quiet); err == nil {
-		t.Error("it was done")
+	if _, err := restoreOver(t.Context(), s, weak, ignoreProgress); err == nil {
+		t.Error("restore by a role without rights succeeded, want an error")
 	}
 	s.Backup.Server.Major, s.Backup.Contents.Extensions[0].Name = 99, "nowhere"
 	s.Backup.Archive.IsEncrypted = true
-	ready, err = PreviewRestore(t.Context(), s, to(url, "postgres"))
+	preview, err = PreviewRestore(t.Context(), s, newTarget(url, "postgres"))
 	must(t, err)
-	for _, words := range []string{"not allowed as the name", "no key to decrypt", "older version", "nowhere", "already exists"} {
-		if said := append(ready.Faults, ready.Notes...); !strings.Contains(strings.Join(said, " "), words) {
-			t.Errorf("not said: %s: %q", words, said)
+	for _, wantText := range []string{"not allowed as the name", "no key to decrypt", "older version", "nowhere", "already exists"} {
+		if text := append(preview.Faults, preview.Notes...); !strings.Contains(strings.Join(text, " "), wantText) {
+			t.Errorf("faults and notes = %q, want %q", text, wantText)
 		}
 	}
 }
 
 // If rows are missing, the live database stays, unless an earlier verification has reported that to the approvers.
-func TestMissingRowsAreAgreedTo(t *testing.T) {
+func TestMissingRowsBlockReplacementUnlessVerificationReportedThem(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
-	url, s := live(t, "approver")
-	target := to(url, name(t, url))
+	url, s := newChangedLiveDatabase(t, "approver")
+	target := newTarget(url, databaseName(t, url))
 	s.Backup.Contents.Tables[0].Rows++
-	r, err := Over(t.Context(), s, target, quiet)
+	r, err := restoreOver(t.Context(), s, target, ignoreProgress)
 	if err == nil || r.Name != "" || len(r.IncompleteTables) != 1 || !strings.Contains(err.Error(), r.IncompleteTables[0]) {
-		t.Errorf("%+v, %v", r, err)
+		t.Errorf("restore = %+v, %v; want an error that names the incomplete table", r, err)
 	}
-	v, err := VerifyByRestoringIfPossible(t.Context(), s, target, quiet)
+	v, err := VerifyByRestoringIfPossible(t.Context(), s, target, ignoreProgress)
 	must(t, err)
 	if s.Backup.LastVerification = &v; !s.Backup.FailedOnlyForMissingRows() {
-		t.Errorf("%+v", v)
+		t.Errorf("verification = %+v, want only missing rows", v)
 	}
-	if r, err = Over(t.Context(), s, target, quiet); err != nil || r.Name == "" || !slices.Equal(r.IncompleteTables, v.IncompleteTables) {
-		t.Errorf("%+v, %v", r, err)
+	if r, err = restoreOver(t.Context(), s, target, ignoreProgress); err != nil || r.Name == "" || !slices.Equal(r.IncompleteTables, v.IncompleteTables) {
+		t.Errorf("restore after the verification = %+v, %v; want success with the same incomplete tables", r, err)
 	}
 	_, err = DropRetainedDatabase(t.Context(), target, r.RetainedName)
 	must(t, err)

@@ -11,23 +11,23 @@ import (
 )
 
 // CheckRestorability predicts what a restore would omit or refuse, before there is a backup.
-func TestForesee(t *testing.T) {
+func TestRestorabilityCheckPredictsMissingRightsAndExtensions(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
-	super, own := mason(t, "prophet")
-	db := name(t, super)
+	super, own := newDatabaseWithOwner(t, "prophet")
+	db := databaseName(t, super)
 	clustertest.Exec(t, own, "CREATE TABLE orders (id int PRIMARY KEY)", "CREATE EXTENSION pgcrypto")
-	foreseen := func(url string) string {
+	checkRestorability := func(url string) string {
 		t.Helper()
 		conn := clustertest.Connect(t, super)
 		tx, err := conn.Begin(t.Context())
 		must(t, err)
-		frame, err := inventory.ReadDatabaseProperties(t.Context(), tx)
+		properties, err := inventory.ReadDatabaseProperties(t.Context(), tx)
 		must(t, err)
-		held, err := inventory.Read(t.Context(), tx, false, nil)
+		contents, err := inventory.Read(t.Context(), tx, false, nil)
 		must(t, err)
 		_ = conn.Close(t.Context())
-		found, err := CheckRestorability(t.Context(), backup.Manifest{DatabaseProperties: frame, Contents: held}, Target{URL: ops.Secret(url)})
+		found, err := CheckRestorability(t.Context(), backup.Manifest{DatabaseProperties: properties, Contents: contents}, Target{URL: ops.Secret(url)})
 		must(t, err)
 		var all strings.Builder
 		for _, f := range found {
@@ -35,28 +35,28 @@ func TestForesee(t *testing.T) {
 		}
 		return all.String()
 	}
-	if got := foreseen(super); !strings.Contains(got, "can be restored on ") || strings.Count(got, "\n") != 1 {
-		t.Errorf("a superuser: %s", got)
+	if got := checkRestorability(super); !strings.Contains(got, "can be restored on ") || strings.Count(got, "\n") != 1 {
+		t.Errorf("findings for a superuser = %s, want only that it can be restored", got)
 	}
-	if got := foreseen(own); !strings.Contains(got, "can be restored on ") || !strings.Contains(got, "cannot replace the live database: The role prophet cannot terminate sessions of others") {
-		t.Errorf("without pg_signal_backend: %s", got)
+	if got := checkRestorability(own); !strings.Contains(got, "can be restored on ") || !strings.Contains(got, "cannot replace the live database: The role prophet cannot terminate sessions of others") {
+		t.Errorf("findings without pg_signal_backend = %s, want that it cannot replace the live database", got)
 	}
 	clustertest.Exec(t, super, "GRANT pg_signal_backend TO prophet", "CREATE EXTENSION dblink", "CREATE EXTENSION pg_stat_statements", "CREATE ROLE foreigner",
 		"CREATE TABLE theirs (id int)", "ALTER TABLE theirs OWNER TO foreigner")
-	got := foreseen(own)
+	got := checkRestorability(own)
 	for _, want := range []string{
 		"the role prophet cannot create the extensions dblink (42501)", "the extensions pg_stat_statements are not restored", "GRANT foreigner TO prophet",
 		"cannot replace the live database: dbbot could not restore the tables' owner foreigner",
 	} {
 		if !strings.Contains(got, want) {
-			t.Errorf("%q is not said:\n%s", want, got)
+			t.Errorf("findings = %s\nwant %q", got, want)
 		}
 	}
 	clustertest.Exec(t, super, "ALTER ROLE prophet NOCREATEDB")
-	if got := foreseen(own); !strings.Contains(got, "cannot create databases") || strings.Contains(got, "can be restored") {
-		t.Errorf("without CREATEDB, for %s: %s", db, got)
+	if got := checkRestorability(own); !strings.Contains(got, "cannot create databases") || strings.Contains(got, "can be restored") {
+		t.Errorf("findings for %s without CREATEDB = %s, want that it cannot create databases", db, got)
 	}
-	if got := left(t, super); got != "" {
-		t.Errorf("left: %s", got)
+	if got := findLeftovers(t, super); got != "" {
+		t.Errorf("leftovers = %s, want none", got)
 	}
 }

@@ -14,7 +14,7 @@ import (
 )
 
 // Each row reaches exactly one consumer, in one piece, wherever the parts end.
-func TestRowsAreDividedAtTheirEnds(t *testing.T) {
+func TestRowDistributorGivesEachWholeRowToOneConsumer(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		rows := rapid.SliceOf(rapid.StringMatching(`([a.]|\\\\){0,20}\n`)).Draw(t, "rows")
@@ -37,12 +37,12 @@ func TestRowsAreDividedAtTheirEnds(t *testing.T) {
 		consumers.Wait()
 		slices.Sort(got)
 		if err := d.waitForReaders(); err != nil || !slices.Equal(got, slices.Sorted(slices.Values(rows))) {
-			t.Errorf("%q, %v", got, err)
+			t.Errorf("rows = %q, %v; want %q", got, err, rows)
 		}
 	})
 }
 
-func TestAConsumerFailsWithinALongRow(t *testing.T) {
+func TestRowDistributorStopsAfterConsumerFailsWithinRow(t *testing.T) {
 	t.Parallel()
 	refusal := errors.New("refused")
 	d := &rowDistributor{source: strings.NewReader("a long row\nanother\n\\.\n"), partSize: 4}
@@ -50,39 +50,39 @@ func TestAConsumerFailsWithinALongRow(t *testing.T) {
 		_, _ = parts.Read(make([]byte, 2))
 		return refusal
 	})
-	d.readParts(neverPause, func(io.Reader) error { t.Error("another consumer gets the rest of the row"); return nil })
+	d.readParts(neverPause, func(io.Reader) error { t.Error("a second consumer was called, want none"); return nil })
 	if err := d.waitForReaders(); !errors.Is(err, refusal) {
-		t.Error(err)
+		t.Errorf("error = %v, want that of the consumer", err)
 	}
 }
 
 // Several sessions copy a large table. If PostgreSQL refuses a late row, the next attempt must not add the earlier ones again.
-func TestALargeTableIsShared(t *testing.T) {
+func TestLargeTableIsCopiedBySeveralSessionsWithoutDuplicates(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
-	url := database(t)
+	url := newExclusiveDatabase(t)
 	clustertest.Exec(t, url, "CREATE FUNCTION is_valid(int) RETURNS bool LANGUAGE sql AS 'SELECT true'",
 		`CREATE TABLE "Bücher" (n int CHECK (is_valid(n)), text text)`, `CREATE INDEX ON "Bücher" (n, md5(text))`,
 		`INSERT INTO "Bücher" SELECT n, repeat('é', CASE n WHEN 7000 THEN 1500000 ELSE 500 END) FROM generate_series(1, 40000) n`)
 	const contentsSQL = `SELECT count(*) || ' ' || md5(string_agg(n || text, '' ORDER BY n)) FROM "Bücher"`
 	for _, lastValid := range []string{"40000", "39000"} {
 		clustertest.Exec(t, url, "CREATE OR REPLACE FUNCTION is_valid(int) RETURNS bool LANGUAGE sql AS 'SELECT $1 <= "+lastValid+"'")
-		s, own := taken(t, url, taking{zstd: true}), name(t, url)+"_"+lastValid
-		r, err := Into(t.Context(), s, inParallel(to(url, own)), quiet)
+		s, own := takeBackup(t, url, backupFormat{zstd: true}), databaseName(t, url)+"_"+lastValid
+		r, err := restoreInto(t.Context(), s, withThreeSessions(newTarget(url, own)), ignoreProgress)
 		must(t, err)
-		restored := at(t, url, own)
-		if len(r.IncompleteTables) > 0 || ask(t, restored, contentsSQL) != ask(t, url, contentsSQL) {
-			t.Errorf("valid up to %s: %+v", lastValid, r)
+		restored := urlForDatabase(t, url, own)
+		if len(r.IncompleteTables) > 0 || queryText(t, restored, contentsSQL) != queryText(t, url, contentsSQL) {
+			t.Errorf("valid up to %s: report = %+v, want all rows exactly once", lastValid, r)
 		}
-		if transactions := ask(t, restored, `SELECT count(DISTINCT xmin::text)::text FROM "Bücher"`); lastValid == "40000" && transactions == "1" {
-			t.Error("one session has copied all rows")
+		if transactions := queryText(t, restored, `SELECT count(DISTINCT xmin::text)::text FROM "Bücher"`); lastValid == "40000" && transactions == "1" {
+			t.Error("transactions that copied rows = 1, want several")
 		}
 	}
-	s := taken(t, url, taking{})
+	s := takeBackup(t, url, backupFormat{})
 	clustertest.Exec(t, url, "CREATE OR REPLACE FUNCTION is_valid(int) RETURNS bool LANGUAGE sql AS 'SELECT true'", `UPDATE "Bücher" SET text = '' WHERE n = 20000`)
-	s.keep(t, dumped(t, url, s.Backup.Server.Major, taking{}), taking{})
-	r, err := Into(t.Context(), s, inParallel(to(url, name(t, url)+"_changed")), quiet)
+	s.storeArchive(t, runPgDump(t, url, s.Backup.Server.Major, backupFormat{}), backupFormat{})
+	r, err := restoreInto(t.Context(), s, withThreeSessions(newTarget(url, databaseName(t, url)+"_changed")), ignoreProgress)
 	if err != nil || len(r.IncompleteTables) != 1 || !strings.Contains(r.IncompleteTables[0], "but not the same ones") {
-		t.Errorf("one value differs from the manifest: %+v, %v", r, err)
+		t.Errorf("restore = %+v, %v; want one table with other rows", r, err)
 	}
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/dbbot/dbbot/ops/backup/dumpfile"
 )
 
-// toc is the output of pg_restore -l for a small archive.
-const toc = `;
+// sampleTOC is the output of pg_restore -l for a small archive.
+const sampleTOC = `;
 ; Archive created at 2026-11-23 03:00:00 UTC
 ;     dbname: shop
 2; 3079 16385 EXTENSION - pg_stat_statements 
@@ -33,19 +33,19 @@ const toc = `;
 3292; 826 16408 DEFAULT ACL public DEFAULT PRIVILEGES FOR TABLES shop
 `
 
-var line = regexp.MustCompile(`(?m)^(\d+); \d+ \d+ (TABLE DATA|TABLE|EXTENSION|COMMENT|EVENT TRIGGER|SUBSCRIPTION|PUBLICATION TABLE|PUBLICATION|POLICY|DEFAULT ACL|INDEX|CONSTRAINT|SEQUENCE SET|ACL) (\S+) (.*) (\S*)$`)
+var tocLinePattern = regexp.MustCompile(`(?m)^(\d+); \d+ \d+ (TABLE DATA|TABLE|EXTENSION|COMMENT|EVENT TRIGGER|SUBSCRIPTION|PUBLICATION TABLE|PUBLICATION|POLICY|DEFAULT ACL|INDEX|CONSTRAINT|SEQUENCE SET|ACL) (\S+) (.*) (\S*)$`)
 
-// contents parses such lines.
-func contents(text string) (all []*dumpfile.Entry) {
-	for _, part := range line.FindAllStringSubmatch(text, -1) {
+// parseTOC parses lines of pg_restore -l.
+func parseTOC(text string) (all []*dumpfile.Entry) {
+	for _, part := range tocLinePattern.FindAllStringSubmatch(text, -1) {
 		id, _ := strconv.Atoi(part[1])
 		all = append(all, &dumpfile.Entry{ID: id, Kind: part[2], Schema: part[3], Name: part[4], Owner: part[5]})
 	}
 	return all
 }
 
-// with returns the numbers of the entries that are omitted, or of those that are not.
-func with(all []*dumpfile.Entry, omit func(*dumpfile.Entry) bool, omitted bool) string {
+// filterEntryIDs returns the numbers of the entries that are omitted, or of those that are not.
+func filterEntryIDs(all []*dumpfile.Entry, omit func(*dumpfile.Entry) bool, omitted bool) string {
 	var those []string
 	for _, e := range all {
 		if omit(e) == omitted {
@@ -55,34 +55,34 @@ func with(all []*dumpfile.Entry, omit func(*dumpfile.Entry) bool, omitted bool) 
 	return strings.Join(those, " ")
 }
 
-func TestWhatIsLeftOut(t *testing.T) {
+func TestOmittedEntriesDependOnRightsAndScratchTarget(t *testing.T) {
 	t.Parallel()
-	all := contents(toc)
+	all := parseTOC(sampleTOC)
 	if len(all) != 16 || all[7].Name != "Old orders" || all[7].Schema != "public" || all[11].Kind != "PUBLICATION" || all[11].Owner != "admin" {
-		t.Fatalf("%d: %+v", len(all), all)
+		t.Fatalf("parsed %d entries: %+v, want 16", len(all), all)
 	}
 	for name, tt := range map[string]struct {
-		out  omissions
-		gone string // numbers of the omitted entries
+		out         omissions
+		wantOmitted string // numbers of the omitted entries
 	}{
-		"a superuser":       {omissions{isSuperuser: true}, "3420 3290"},
-		"a scratch":         {omissions{isSuperuser: true, isScratch: true}, "3420 3422 3280 3281 3290"},
-		"an owner":          {omissions{extensions: map[string]bool{"pg_stat_statements": true}}, "3420 3290"},
-		"no member":         {omissions{foreignRoles: map[string]bool{"admin": true}}, "3420 3422 3280 3281 3290"},
-		"not the owner's":   {omissions{foreignRoles: map[string]bool{"shop": true}}, "3420 3290 3292"},
-		"an owner's":        {omissions{isScratch: true}, "3420 3422 3280 3281 3290 3292"},
-		"elsewhere":         {omissions{isScratch: true, isSuperuser: true, missingRoles: map[string]bool{"reader": true}}, "3420 3421 3422 3270 3280 3281 3290"},
-		"elsewhere, for it": {omissions{isSuperuser: true, missingRoles: map[string]bool{"reader": true}}, "3420 3290"},
+		"a superuser":                          {omissions{isSuperuser: true}, "3420 3290"},
+		"a superuser, scratch database":        {omissions{isSuperuser: true, isScratch: true}, "3420 3422 3280 3281 3290"},
+		"an owner":                             {omissions{extensions: map[string]bool{"pg_stat_statements": true}}, "3420 3290"},
+		"no member of the publication's owner": {omissions{foreignRoles: map[string]bool{"admin": true}}, "3420 3422 3280 3281 3290"},
+		"no member of the tables' owner":       {omissions{foreignRoles: map[string]bool{"shop": true}}, "3420 3290 3292"},
+		"an owner, scratch database":           {omissions{isScratch: true}, "3420 3422 3280 3281 3290 3292"},
+		"missing role, scratch database":       {omissions{isScratch: true, isSuperuser: true, missingRoles: map[string]bool{"reader": true}}, "3420 3421 3422 3270 3280 3281 3290"},
+		"missing role, real restore":           {omissions{isSuperuser: true, missingRoles: map[string]bool{"reader": true}}, "3420 3290"},
 	} {
 		tt.out.detectForeignPublications(all)
-		if got := with(all, tt.out.shouldOmit, true); got != tt.gone {
-			t.Errorf("%s: without %s, want %s", name, got, tt.gone)
+		if got := filterEntryIDs(all, tt.out.shouldOmit, true); got != tt.wantOmitted {
+			t.Errorf("%s: omitted entries = %s, want %s", name, got, tt.wantOmitted)
 		}
 	}
 }
 
-// cron has the entries of an archive from a database with jobs of pg_cron.
-const cron = `2; 3079 16385 EXTENSION - pg_cron 
+// cronTOC has the entries of an archive from a database with jobs of pg_cron.
+const cronTOC = `2; 3079 16385 EXTENSION - pg_cron 
 3420; 0 0 COMMENT - EXTENSION pg_cron 
 215; 1259 16390 TABLE public orders shop
 3400; 0 16390 TABLE DATA public orders shop
@@ -97,31 +97,31 @@ const cron = `2; 3079 16385 EXTENSION - pg_cron
 
 // pg_cron can exist only in the database that cron.database_name names. Neither a verification nor a restore fails
 // because of it.
-func TestWithoutCron(t *testing.T) {
+func TestPgCronIsOmittedWithNoteInsteadOfFailingRestore(t *testing.T) {
 	t.Parallel()
-	url := database(t)
-	s, err := connectServer(t.Context(), to(url, "new"), "dbbot")
+	url := newExclusiveDatabase(t)
+	s, err := connectServer(t.Context(), newTarget(url, "new"), "dbbot")
 	must(t, err)
 	defer s.close()
 	var b backup.Backup
 	b.Contents.Extensions = []backup.Extension{{Name: "pg_cron"}}
 	out, err := s.findOmissions(t.Context(), b)
-	if instead, small := s.findVerifyObstacles(t.Context(), b, out); err != nil || small != nil || len(instead) > 0 {
-		t.Errorf("%q, %v, %v", instead, err, small)
+	if obstacles, spaceErr := s.findVerifyObstacles(t.Context(), b, out); err != nil || spaceErr != nil || len(obstacles) > 0 {
+		t.Errorf("obstacles = %q, errors %v and %v; want none", obstacles, err, spaceErr)
 	}
-	if got := with(contents(cron), out.shouldOmit, false); got != "215 3400 3404 3407" {
-		t.Errorf("with %s", got)
+	if got := filterEntryIDs(parseTOC(cronTOC), out.shouldOmit, false); got != "215 3400 3404 3407" {
+		t.Errorf("restored entries = %s, want those outside the schema cron", got)
 	}
-	if notes := out.omissionNotes(contents(cron)); len(notes) != 1 || !strings.Contains(notes[0], "the extension pg_cron, with its jobs") {
-		t.Errorf("%q", notes)
+	if notes := out.omissionNotes(parseTOC(cronTOC)); len(notes) != 1 || !strings.Contains(notes[0], "the extension pg_cron, with its jobs") {
+		t.Errorf("notes = %q, want one about pg_cron", notes)
 	}
-	if want := out.expectedInventory(b.Contents, contents(cron), true); len(want.Extensions) > 0 {
-		t.Errorf("%+v", want)
+	if want := out.expectedInventory(b.Contents, parseTOC(cronTOC), true); len(want.Extensions) > 0 {
+		t.Errorf("expected inventory = %+v, want no extensions", want)
 	}
 }
 
 // A table whose rows PostgreSQL refused is reported once, and does not hide a table with a similar name.
-func TestDifferencesBesidesRefusedRows(t *testing.T) {
+func TestRefusedTableIsReportedOnceAndHidesNoOtherTable(t *testing.T) {
 	tables := func(rows int64) backup.Inventory {
 		return backup.Inventory{Tables: []backup.Table{{Schema: "public", Name: "order", Rows: rows}, {Schema: "public", Name: "order items", Rows: rows}}}
 	}
@@ -129,6 +129,6 @@ func TestDifferencesBesidesRefusedRows(t *testing.T) {
 	o := restoreOutcome{incompleteTables: []string{refusal}, refusedTables: [][2]string{{"public", "order items"}}}
 	o.addDifferences(tables(2), tables(0))
 	if want := []string{refusal, "Table public.order has 0 rows instead of 2."}; !slices.Equal(o.incompleteTables, want) {
-		t.Errorf("got %q", o.incompleteTables)
+		t.Errorf("incomplete tables = %q, want %q", o.incompleteTables, want)
 	}
 }

@@ -10,9 +10,9 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// guarded creates generated columns that depend on settings of the database and a role, and on the default search path.
+// settingsDependentSQL creates generated columns that depend on settings of the database and a role, and on the default search path.
 // It also creates an event trigger that rejects all later changes.
-const guarded = `CREATE FUNCTION salted(text) RETURNS text LANGUAGE sql IMMUTABLE AS $$ SELECT concat($1, current_setting('app.salt'), current_setting('app.key'), (SELECT reset_val FROM pg_settings WHERE name = 'search_path')) $$;
+const settingsDependentSQL = `CREATE FUNCTION salted(text) RETURNS text LANGUAGE sql IMMUTABLE AS $$ SELECT concat($1, current_setting('app.salt'), current_setting('app.key'), (SELECT reset_val FROM pg_settings WHERE name = 'search_path')) $$;
 	CREATE TABLE account (id int PRIMARY KEY, name text[], token text GENERATED ALWAYS AS (public.salted(id::text)) STORED);
 	INSERT INTO account (id, name) SELECT n, ARRAY['a', NULL] FROM generate_series(1, 9) n;
 	CREATE POLICY own ON account USING (id > 0); ALTER TABLE account ENABLE ROW LEVEL SECURITY;
@@ -20,62 +20,62 @@ const guarded = `CREATE FUNCTION salted(text) RETURNS text LANGUAGE sql IMMUTABL
 	CREATE EVENT TRIGGER closed ON ddl_command_end EXECUTE FUNCTION refuse(); COMMENT ON EVENT TRIGGER closed IS 'Ask Ana.'`
 
 // Settings that affect rows are applied before the first row. Objects that reject changes are created last.
-func TestSettingsComeBeforeRows(t *testing.T) {
+func TestDatabaseSettingsApplyBeforeRowsAreRestored(t *testing.T) {
 	t.Parallel()
-	url := database(t)
-	db := name(t, url)
+	url := newExclusiveDatabase(t)
+	db := databaseName(t, url)
 	clustertest.Exec(t, url, "ALTER DATABASE "+db+" SET app.salt = 'sea'", "ALTER DATABASE "+db+" SET array_nulls = off", "CREATE ROLE app LOGIN", "ALTER ROLE app IN DATABASE "+db+" SET app.key = 'k'",
-		"SET array_nulls = on; SET app.salt = 'sea'; SET app.key = 'k'; "+guarded)
-	s := taken(t, url, taking{zstd: true})
+		"SET array_nulls = on; SET app.salt = 'sea'; SET app.key = 'k'; "+settingsDependentSQL)
+	s := takeBackup(t, url, backupFormat{zstd: true})
 	s.Backup.Server.Collation, s.Backup.Server.Ctype = "es_XX.UTF-8", "es_XX.UTF-8"
 	s.Backup.Settings = append(s.Backup.Settings, "session_preload_libraries=auto_explain, not_there")
-	if v, err := VerifyByRestoringIfPossible(t.Context(), s, Target{URL: ops.Secret(url)}, quiet); err != nil || len(v.Problems)+len(v.IncompleteObjects) > 0 {
-		t.Errorf("%+v, %v", v, err)
+	if v, err := VerifyByRestoringIfPossible(t.Context(), s, Target{URL: ops.Secret(url)}, ignoreProgress); err != nil || len(v.Problems)+len(v.IncompleteObjects) > 0 {
+		t.Errorf("verification = %+v, %v; want no problems and no incomplete objects", v, err)
 	}
-	r, err := Into(t.Context(), s, to(url, "back"), quiet)
-	said := strings.Join(r.Notes, " ")
-	if err != nil || len(r.IncompleteTables)+len(r.IncompleteObjects) > 0 || !strings.Contains(said, "lacks the locale es_XX.UTF-8") || !strings.Contains(said, "without not_there") {
-		t.Fatalf("%+v, %v", r, err)
+	r, err := restoreInto(t.Context(), s, newTarget(url, "back"), ignoreProgress)
+	text := strings.Join(r.Notes, " ")
+	if err != nil || len(r.IncompleteTables)+len(r.IncompleteObjects) > 0 || !strings.Contains(text, "lacks the locale es_XX.UTF-8") || !strings.Contains(text, "without not_there") {
+		t.Fatalf("restore = %+v, %v; want it complete, with notes about the locale and the library", r, err)
 	}
 	want := `{a,NULL}9seak"$user", public t Ask Ana. app.key=k app.salt=sea,array_nulls=off,session_preload_libraries=auto_explain`
-	if got := ask(t, at(t, url, "back"), `SELECT concat_ws(' ', max(name::text) || max(token), (SELECT relrowsecurity FROM pg_class WHERE relname = 'account'),
+	if got := queryText(t, urlForDatabase(t, url, "back"), `SELECT concat_ws(' ', max(name::text) || max(token), (SELECT relrowsecurity FROM pg_class WHERE relname = 'account'),
 			(SELECT obj_description(oid, 'pg_event_trigger') FROM pg_event_trigger), (SELECT string_agg(array_to_string(setconfig, ','), ' ' ORDER BY setrole DESC)
 			FROM pg_db_role_setting JOIN pg_database d ON d.oid = setdatabase WHERE datname = 'back')) FROM account`); got != want {
-		t.Errorf("%s\nwant %s", got, want)
+		t.Errorf("values and settings = %s\nwant %s", got, want)
 	}
 	clustertest.Exec(t, url, "DROP DATABASE back", "DROP EVENT TRIGGER closed", "DROP OWNED BY app; DROP ROLE app")
 }
 
 // If a policy cannot be created, the restore does not replace the live database.
-func TestNoLiveDatabaseWithoutItsPolicies(t *testing.T) {
+func TestLiveDatabaseIsNotReplacedIfPolicyCannotBeCreated(t *testing.T) {
 	t.Parallel()
-	super, own := mason(t, "guard")
+	super, own := newDatabaseWithOwner(t, "guard")
 	clustertest.Exec(t, super, "GRANT pg_signal_backend TO guard", "CREATE FUNCTION positive(int) RETURNS int LANGUAGE internal IMMUTABLE AS 'int4abs'")
 	clustertest.Exec(t, own, "CREATE TABLE account (id int)", "CREATE POLICY own ON account USING (positive(id) > 0)", "ALTER TABLE account ENABLE ROW LEVEL SECURITY")
-	s := taken(t, super, taking{zstd: true})
-	r, err := Over(t.Context(), s, to(own, name(t, own)), quiet)
+	s := takeBackup(t, super, backupFormat{zstd: true})
+	r, err := restoreOver(t.Context(), s, newTarget(own, databaseName(t, own)), ignoreProgress)
 	if err == nil || !strings.Contains(err.Error(), "Policy own of public.account is left out") || r.Name != "" {
-		t.Errorf("%+v, %v", r, err)
+		t.Errorf("restore = %+v, %v; want a refusal that names the policy", r, err)
 	}
-	r, err = Into(t.Context(), s, to(own, "beside"), quiet)
+	r, err = restoreInto(t.Context(), s, newTarget(own, "beside"), ignoreProgress)
 	if err != nil || !strings.Contains(backup.FormatRepairScript(r.IncompleteObjects), "CREATE POLICY own") {
-		t.Errorf("%+v, %v", r, err)
+		t.Errorf("restore under a new name = %+v, %v; want the policy in the repair script", r, err)
 	}
 	clustertest.Exec(t, own, "DROP DATABASE beside")
 }
 
 // Nobody needs to create the schema public, but it has an owner and privileges. Dumps of PostgreSQL 14 and earlier
 // assume that everybody may create objects in it.
-func TestRightsOnPublic(t *testing.T) {
+func TestPublicSchemaGetsOwnerAndRightsOfDumpVersion(t *testing.T) {
 	t.Parallel()
-	url := database(t)
+	url := newExclusiveDatabase(t)
 	clustertest.Exec(t, url, "CREATE ROLE landlord", "ALTER SCHEMA public OWNER TO landlord")
-	s, rights := taken(t, url, taking{}), "SELECT nspowner::regrole || has_schema_privilege('pg_monitor', oid, 'CREATE')::text FROM pg_namespace WHERE nspname = 'public'"
+	s, rights := takeBackup(t, url, backupFormat{}), "SELECT nspowner::regrole || has_schema_privilege('pg_monitor', oid, 'CREATE')::text FROM pg_namespace WHERE nspname = 'public'"
 	for client, want := range map[string]string{"pg_dump (PostgreSQL) 14.18": "landlordtrue", "pg_dump (PostgreSQL) 15.18": "landlordfalse"} {
 		s.Backup.DumpProgram = client
-		r, err := Into(t.Context(), s, to(url, "let"), quiet)
-		if got := ask(t, at(t, url, "let"), rights); got != want || err != nil || len(r.IncompleteObjects) > 0 {
-			t.Errorf("%s: %s, want %s; %+v, %v", client, got, want, r, err)
+		r, err := restoreInto(t.Context(), s, newTarget(url, "let"), ignoreProgress)
+		if got := queryText(t, urlForDatabase(t, url, "let"), rights); got != want || err != nil || len(r.IncompleteObjects) > 0 {
+			t.Errorf("%s: owner and right = %s, want %s; restore = %+v, %v", client, got, want, r, err)
 		}
 		clustertest.Exec(t, url, "DROP DATABASE let")
 	}
@@ -83,18 +83,19 @@ func TestRightsOnPublic(t *testing.T) {
 }
 
 // If the server lacks a column's compression method, the table still has its rows and its owner.
-func TestACompressionThatIsMissing(t *testing.T) {
+func TestTableIsRestoredWithoutUnavailableCompressionMethod(t *testing.T) {
 	t.Parallel()
-	url := database(t)
+	url := newExclusiveDatabase(t)
 	clustertest.Exec(t, url, "CREATE ROLE packer", "CREATE TABLE packed (id int, text text COMPRESSION pglz)", "INSERT INTO packed VALUES (1, 'a')", "ALTER TABLE packed OWNER TO packer")
-	s := taken(t, url, taking{})
-	s.keep(t, bytes.ReplaceAll(s.stored(), []byte("COMPRESSION pglz"), []byte("COMPRESSION best")), taking{})
-	r, err := Into(t.Context(), s, to(url, "unpacked"), quiet)
-	if said := backup.FormatRepairScript(r.IncompleteObjects); err != nil || len(r.IncompleteTables) > 0 || len(r.IncompleteObjects) != 1 || !strings.Contains(said, "table public.packed is not as it was: ") || !strings.Contains(said, "SET COMPRESSION best;") {
-		t.Errorf("%q, %s, %v", r.IncompleteTables, said, err)
+	s := takeBackup(t, url, backupFormat{})
+	s.storeArchive(t, bytes.ReplaceAll(s.archiveBytes(), []byte("COMPRESSION pglz"), []byte("COMPRESSION best")), backupFormat{})
+	r, err := restoreInto(t.Context(), s, newTarget(url, "unpacked"), ignoreProgress)
+	if text := backup.FormatRepairScript(r.IncompleteObjects); err != nil || len(r.IncompleteTables) > 0 || len(r.IncompleteObjects) != 1 || !strings.Contains(text, "table public.packed is not as it was: ") || !strings.Contains(text, "SET COMPRESSION best;") {
+		t.Errorf("incomplete tables = %q, repair script = %s, error %v; want only the compression reported",
+			r.IncompleteTables, text, err)
 	}
-	if got := ask(t, at(t, url, "unpacked"), "SELECT text || tableowner FROM packed, pg_tables WHERE tablename = 'packed'"); got != "apacker" {
-		t.Error(got)
+	if got := queryText(t, urlForDatabase(t, url, "unpacked"), "SELECT text || tableowner FROM packed, pg_tables WHERE tablename = 'packed'"); got != "apacker" {
+		t.Errorf("row and owner = %s, want apacker", got)
 	}
 	clustertest.Exec(t, url, "DROP DATABASE unpacked", "DROP TABLE packed", "DROP ROLE packer")
 }

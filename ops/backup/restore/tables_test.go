@@ -10,8 +10,8 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// shopTables has tables that are connected in every way that matters for a copy of some of them.
-const shopTables = `CREATE TABLE countries (code text PRIMARY KEY); INSERT INTO countries VALUES ('DE'), ('FR');
+// relatedTablesSQL has tables that are connected in every way that matters for a copy of some of them.
+const relatedTablesSQL = `CREATE TABLE countries (code text PRIMARY KEY); INSERT INTO countries VALUES ('DE'), ('FR');
 	CREATE TABLE customers (id int PRIMARY KEY, country text REFERENCES countries); INSERT INTO customers SELECT n, 'DE' FROM generate_series(1, 10) n;
 	CREATE TABLE orders (id int PRIMARY KEY, customer int REFERENCES customers); INSERT INTO orders SELECT n, n FROM generate_series(1, 10) n;
 	CREATE TABLE "Order items" (id int PRIMARY KEY, "order" int REFERENCES orders); INSERT INTO "Order items" SELECT n, n FROM generate_series(1, 10) n;
@@ -20,16 +20,16 @@ const shopTables = `CREATE TABLE countries (code text PRIMARY KEY); INSERT INTO 
 	CREATE TABLE log (line text); INSERT INTO log SELECT 'x' FROM generate_series(1, 1000);
 	CREATE VIEW buyers AS SELECT customer FROM orders; CREATE VIEW loyal AS SELECT * FROM buyers;`
 
-// countedTables has a line for each table that has rows.
-const countedTables = `SELECT coalesce(string_agg(relname || ' ' || reltuples::int, ', ' ORDER BY relname), '') FROM pg_class
+// rowCountsSQL has a line for each table that has rows.
+const rowCountsSQL = `SELECT coalesce(string_agg(relname || ' ' || reltuples::int, ', ' ORDER BY relname), '') FROM pg_class
 	WHERE relkind = 'r' AND relnamespace = 'public'::regnamespace AND reltuples > 0`
 
-func TestCopiesHaveTheRowsOfSomeTables(t *testing.T) {
+func TestCopyTablesFillsOnlySelectedAndRelatedTables(t *testing.T) {
 	t.Parallel()
-	url := database(t)
-	clustertest.Exec(t, url, shopTables)
-	for _, how := range []taking{{zstd: true, age: true}, {directory: true}} {
-		s := taken(t, url, how)
+	url := newExclusiveDatabase(t)
+	clustertest.Exec(t, url, relatedTablesSQL)
+	for _, format := range []backupFormat{{zstd: true, age: true}, {directory: true}} {
+		s := takeBackup(t, url, format)
 		for _, tt := range []struct {
 			used      string
 			referring bool
@@ -44,47 +44,47 @@ func TestCopiesHaveTheRowsOfSomeTables(t *testing.T) {
 			{"countries visits_2026", false, "countries 2, visits_2026 1"},
 		} {
 			used := strings.Fields(tt.used)
-			copied, err := CopyTables(t.Context(), s, to(url, ""), scratchdb.TableSelection{
+			copied, err := CopyTables(t.Context(), s, newTarget(url, ""), scratchdb.TableSelection{
 				IsUsed: func(_, name string) bool { return slices.Contains(used, name) }, WithReferringTables: tt.referring,
 			})
 			must(t, err)
-			if got := ask(t, copied.URL.Reveal(), countedTables); got != tt.want {
-				t.Errorf("%s: %s, not %s", tt.used, got, tt.want)
+			if got := queryText(t, copied.URL.Reveal(), rowCountsSQL); got != tt.want {
+				t.Errorf("used tables %q: copied = %s, want %s", tt.used, got, tt.want)
 			}
-			if keys := ask(t, copied.URL.Reveal(), "SELECT count(*)::text FROM pg_constraint WHERE contype = 'f'"); keys != "3" {
-				t.Errorf("%s: %s foreign keys", tt.used, keys)
+			if keys := queryText(t, copied.URL.Reveal(), "SELECT count(*)::text FROM pg_constraint WHERE contype = 'f'"); keys != "3" {
+				t.Errorf("used tables %q: foreign keys = %s, want 3", tt.used, keys)
 			}
 			must(t, copied.Drop(t.Context()))
 		}
 	}
-	if rest := left(t, url); rest != "" {
-		t.Errorf("%s stays", rest)
+	if rest := findLeftovers(t, url); rest != "" {
+		t.Errorf("leftovers = %s, want none", rest)
 	}
 }
 
-func TestCopiesThatAreRefusedLeaveNothing(t *testing.T) {
+func TestRefusedTableCopyLeavesNoScratchDatabase(t *testing.T) {
 	t.Parallel()
-	url := database(t)
-	clustertest.Exec(t, url, shopTables)
+	url := newExclusiveDatabase(t)
+	clustertest.Exec(t, url, relatedTablesSQL)
 	everything := scratchdb.TableSelection{IsUsed: func(string, string) bool { return true }, MaxBytes: 1000}
-	s := taken(t, url, taking{age: true})
-	_, err := CopyTables(t.Context(), s, to(url, ""), everything)
+	s := takeBackup(t, url, backupFormat{age: true})
+	_, err := CopyTables(t.Context(), s, newTarget(url, ""), everything)
 	if text := ops.ErrorMessageWithHint(err, ""); !strings.Contains(text, "and a copy may have at most 0.98 kB") {
-		t.Error(text)
+		t.Errorf("error = %q, want one about the size limit", text)
 	}
 	everything.MaxBytes = 0
-	archive := s.stored()
+	archive := s.archiveBytes()
 	archive[len(archive)/2] ^= 1
-	_, err = CopyTables(t.Context(), s, to(url, ""), everything)
+	_, err = CopyTables(t.Context(), s, newTarget(url, ""), everything)
 	if text := ops.ErrorMessageWithHint(err, ""); !strings.Contains(text, "was changed") {
-		t.Error(text)
+		t.Errorf("error = %q, want that the archive was changed", text)
 	}
 	s.Identity = ""
-	_, err = CopyTables(t.Context(), s, to(url, ""), everything)
+	_, err = CopyTables(t.Context(), s, newTarget(url, ""), everything)
 	if text := ops.ErrorMessageWithHint(err, ""); !strings.Contains(text, "no key") {
-		t.Error(text)
+		t.Errorf("error = %q, want that there is no key", text)
 	}
-	if rest := left(t, url); rest != "" {
-		t.Errorf("%s stays", rest)
+	if rest := findLeftovers(t, url); rest != "" {
+		t.Errorf("leftovers = %s, want none", rest)
 	}
 }

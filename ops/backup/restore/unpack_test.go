@@ -10,8 +10,8 @@ import (
 	"github.com/dbbot/dbbot/ops/backup/workdir"
 )
 
-// tarOf returns a tar of files with one letter each.
-func tarOf(tb testing.TB, headers ...tar.Header) []byte {
+// buildTar returns a tar of files with one letter each.
+func buildTar(tb testing.TB, headers ...tar.Header) []byte {
 	tb.Helper()
 	var out bytes.Buffer
 	w := tar.NewWriter(&out)
@@ -30,11 +30,11 @@ func tarOf(tb testing.TB, headers ...tar.Header) []byte {
 }
 
 // Unpacking writes only regular files, and only into the private folder.
-func TestAStrangeTarIsRefused(t *testing.T) {
+func TestUnpackRejectsLinksAndPathsOutsideFolder(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
 	for _, tt := range []struct {
-		header tar.Header
-		good   bool
+		header       tar.Header
+		wantAccepted bool
 	}{
 		{tar.Header{Name: "archive/toc.dat", Typeflag: tar.TypeReg}, true},
 		{tar.Header{Name: "./toc.dat", Typeflag: tar.TypeReg}, true},
@@ -47,20 +47,20 @@ func TestAStrangeTarIsRefused(t *testing.T) {
 		{tar.Header{Name: "toc.dat", Linkname: "/etc/passwd", Typeflag: tar.TypeSymlink}, false},
 		{tar.Header{Name: "toc.dat", Linkname: "/etc/passwd", Typeflag: tar.TypeLink}, false},
 	} {
-		s := Source{Store: memory{}, Backup: backup.Backup{Manifest: backup.Manifest{ID: "orders-20261123-030000-7f3a"}}}
-		s.keep(t, tarOf(t, tt.header), taking{directory: true})
+		s := Source{Store: memoryStore{}, Backup: backup.Backup{Manifest: backup.Manifest{ID: "orders-20261123-030000-7f3a"}}}
+		s.storeArchive(t, buildTar(t, tt.header), backupFormat{directory: true})
 		in, err := s.openFile(t.Context(), s.Backup.Archive, true, func(int64) {})
 		must(t, err)
 		at, err := workdir.Create(0)
 		must(t, err)
 		found, err := splitDamage(tempFolder{at}.unpackTar(in))
-		if err != nil || (len(found) == 0) != tt.good {
-			t.Errorf("%s: %q, %v", tt.header.Name, found, err)
+		if err != nil || (len(found) == 0) != tt.wantAccepted {
+			t.Errorf("%s: problems = %q, %v; want it accepted: %t", tt.header.Name, found, err, tt.wantAccepted)
 		}
 		at.Remove()
 		in.Close()
 	}
 	if rest, err := os.ReadDir(os.TempDir()); err != nil || len(rest) > 0 {
-		t.Errorf("left: %v, %v", rest, err)
+		t.Errorf("temporary files = %v, %v; want none", rest, err)
 	}
 }

@@ -8,36 +8,36 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-const shop = `CREATE TABLE customers (id int PRIMARY KEY, name text NOT NULL); INSERT INTO customers SELECT n, 'name ' || n FROM generate_series(1, 500) n;
+const shopSQL = `CREATE TABLE customers (id int PRIMARY KEY, name text NOT NULL); INSERT INTO customers SELECT n, 'name ' || n FROM generate_series(1, 500) n;
 	CREATE TABLE orders (id serial PRIMARY KEY, customer int REFERENCES customers, note text, total numeric CHECK (total > 0));
 	INSERT INTO orders (customer, note, total) SELECT 1 + n % 500, repeat(md5(n::text), 3), n FROM generate_series(1, 5000) n;
 	CREATE INDEX by_total ON orders (total); CREATE VIEW large AS SELECT * FROM orders WHERE total > 100; SELECT lo_from_bytea(7, 'large')`
 
-func TestAGoodBackupIsVerified(t *testing.T) {
+func TestIntactBackupPassesEveryVerifyMethod(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
-	url := database(t)
-	clustertest.Exec(t, url, shop)
-	for name, how := range map[string]taking{
+	url := newExclusiveDatabase(t)
+	clustertest.Exec(t, url, shopSQL)
+	for name, format := range map[string]backupFormat{
 		"plain": {}, "zstd": {zstd: true}, "age": {age: true}, "both, hashed": {zstd: true, age: true}, "directory": {directory: true, zstd: true, age: true},
 	} {
-		if !clustertest.WantsAllTests() && (how == taking{zstd: true} || how == taking{age: true}) {
+		if !clustertest.WantsAllTests() && (format == backupFormat{zstd: true} || format == backupFormat{age: true}) {
 			continue
 		}
 		t.Run(name, func(t *testing.T) {
-			s := taken(t, url, how)
-			if found, err := VerifyByChecksum(t.Context(), s, quiet); err != nil || len(found) > 0 {
-				t.Errorf("checksum: %q, %v", found, err)
+			s := takeBackup(t, url, format)
+			if found, err := VerifyByChecksum(t.Context(), s, ignoreProgress); err != nil || len(found) > 0 {
+				t.Errorf("VerifyByChecksum = %q, %v; want no problems", found, err)
 			}
-			if found, err := VerifyByReading(t.Context(), s, quiet); err != nil || len(found) > 0 {
-				t.Errorf("read: %q, %v", found, err)
+			if found, err := VerifyByReading(t.Context(), s, ignoreProgress); err != nil || len(found) > 0 {
+				t.Errorf("VerifyByReading = %q, %v; want no problems", found, err)
 			}
-			v, err := VerifyByRestoringIfPossible(t.Context(), s, Target{URL: ops.Secret(url)}, quiet)
+			v, err := VerifyByRestoringIfPossible(t.Context(), s, Target{URL: ops.Secret(url)}, ignoreProgress)
 			if err != nil || len(v.Problems) > 0 || v.Method != backup.VerifyByRestoring || len(v.Notes) > 0 || v.Server == "" || v.Took <= 0 {
-				t.Errorf("verified: %+v, %v", v, err)
+				t.Errorf("verification = %+v, %v; want a restore without problems and notes", v, err)
 			}
-			if got := left(t, url); got != "" {
-				t.Errorf("left: %s", got)
+			if got := findLeftovers(t, url); got != "" {
+				t.Errorf("leftovers = %s, want none", got)
 			}
 		})
 	}

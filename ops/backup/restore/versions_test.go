@@ -15,7 +15,7 @@ import (
 
 // A backup can be restored into newer servers, but not into an older one. DBBOT_OTHER_SERVERS lists the folders with
 // the programs of such servers, separated like a PATH.
-func TestIntoOtherVersions(t *testing.T) {
+func TestBackupRestoresIntoNewerServerAndIsOnlyReadForOlder(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	folders := filepath.SplitList(os.Getenv("DBBOT_OTHER_SERVERS"))
 	if len(folders) == 0 {
@@ -24,26 +24,28 @@ func TestIntoOtherVersions(t *testing.T) {
 	if !clustertest.WantsAllTests() {
 		folders = slices.Compact([]string{folders[0], folders[len(folders)-1]}) // only the oldest and the newest
 	}
-	url := database(t)
-	clustertest.Exec(t, url, shop)
-	framed(t, url, "traveller")
-	s := taken(t, url, taking{zstd: true})
+	url := newExclusiveDatabase(t)
+	clustertest.Exec(t, url, shopSQL)
+	setDatabaseProperties(t, url, "traveller")
+	s := takeBackup(t, url, backupFormat{zstd: true})
 	for _, dir := range folders {
 		c, err := privateserver.StartTemporary(t.Context(), privateserver.Options{Binaries: privateserver.Binaries{Dir: dir}})
 		must(t, err)
 		other := c.URL("postgres")
-		v, err := VerifyByRestoringIfPossible(t.Context(), s, Target{URL: ops.Secret(other)}, quiet)
-		ready, failed := PreviewRestore(t.Context(), s, to(other, "new"))
+		v, err := VerifyByRestoringIfPossible(t.Context(), s, Target{URL: ops.Secret(other)}, ignoreProgress)
+		preview, failed := PreviewRestore(t.Context(), s, newTarget(other, "new"))
 		must(t, failed)
-		if ready.Major < s.Backup.Server.Major {
-			isSaid := strings.Contains(strings.Join(v.Notes, " "), "older version") && strings.Contains(strings.Join(ready.Notes, " "), "older version")
-			if err != nil || v.Method != backup.VerifyByReading || len(ready.Faults) > 0 || !isSaid {
-				t.Errorf("%s: %+v, %+v, %v", dir, v, ready, err)
+		if preview.Major < s.Backup.Server.Major {
+			hasNotes := strings.Contains(strings.Join(v.Notes, " "), "older version") && strings.Contains(strings.Join(preview.Notes, " "), "older version")
+			if err != nil || v.Method != backup.VerifyByReading || len(preview.Faults) > 0 || !hasNotes {
+				t.Errorf("%s: verification = %+v, preview = %+v, error %v; want it only read, with notes about the older version",
+					dir, v, preview, err)
 			}
 		} else {
-			r, failed := Into(t.Context(), s, to(other, "new"), quiet)
+			r, failed := restoreInto(t.Context(), s, newTarget(other, "new"), ignoreProgress)
 			if err != nil || failed != nil || len(v.Problems) > 0 || v.Method != backup.VerifyByRestoring || len(r.Problems) > 0 || len(r.Notes) > 0 {
-				t.Errorf("%s: %+v, %v, %+v, %v", dir, v, err, r, failed)
+				t.Errorf("%s: verification = %+v, %v; restore = %+v, %v; want both without problems",
+					dir, v, err, r, failed)
 			}
 		}
 		must(t, c.StopAndRemoveIfTemporary())
