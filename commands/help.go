@@ -29,7 +29,10 @@ func helpCommand(t Tools) command.Command {
 				view := commandHelpView(commands[i], asker, t.Targets)
 				related := ops.Filter(commands, func(a command.CommandInfo) bool { return helpParents[a.Path] == wanted })
 				if len(related) > 0 {
-					view.AddSection(answer.Section{Title: "Related commands", Lines: ops.Map(related, command.CommandInfo.SummaryLine)})
+					view.AddSection(answer.Section{
+						ID: "related_commands", Title: "Related commands",
+						Lines: ops.Map(related, command.CommandInfo.SummaryLine),
+					})
 				}
 				return view, nil
 			}
@@ -59,8 +62,10 @@ var helpParents = map[string]string{
 	"request": "requests", "audit approvals": "audit", "migrate history": "requests", "undo": "requests",
 	"rewind look": "restore into", "rewind forget": "restore into",
 	"rewind live": "restore over", "restore undo": "restore over", "restore release": "restore over",
-	"backup show": "backup list", "backup schedule": "backup list", "backup release": "backup keep", "backup delete": "backup keep", "backup before": "restore rows",
-	"deploy wait": "deploy promote", "branches delete": "branches", "bloat": "vacuum", "tables": "sizes", "cancel": "terminate", "settings": "check", "extensions": "check",
+	"backup show": "backup list", "backup schedule": "backup list", "backup release": "backup keep",
+	"backup delete": "backup keep", "backup before": "restore rows",
+	"deploy wait": "deploy promote", "branches delete": "branches", "bloat": "vacuum", "tables": "sizes",
+	"cancel": "terminate", "settings": "check", "extensions": "check",
 	"setup": "check", "ping": "status", "cause": "status", "whoami": "help", "agent list": "agent", "agent revoke": "agent", "series": "run",
 }
 
@@ -90,7 +95,7 @@ func commandNameParts(commands []command.CommandInfo) (parts []answer.Part) {
 			}
 		}
 		if len(names) > 0 {
-			parts = append(parts, answer.SectionPart(title, answer.PlainText(strings.Join(names, ", "))))
+			parts = append(parts, answer.SectionPart(title, answer.PlainText(strings.Join(names, ", "))).WithID("chapter"))
 		}
 	}
 	return parts
@@ -117,7 +122,7 @@ func (t Tools) helpStartView(asker command.Asker) answer.View {
 	if asker.AtTerminal {
 		prompt, ending = "dbbot ask ", "."
 	}
-	section := answer.Section{Title: "What do you want to know?"}
+	section := answer.Section{ID: "topics", Title: "What do you want to know?"}
 	addLine := func(question string, calls ...ops.CommandCall) {
 		text := answer.PlainText(question)
 		for _, call := range calls {
@@ -148,7 +153,10 @@ func (t Tools) helpStartView(asker command.Asker) answer.View {
 		Title: "What dbbot can do",
 		Notes: []answer.Text{answer.Textf("All commands: %v. Details: %v%s", answer.LiteralSpan(prompt+"help all"),
 			answer.LiteralSpan(prompt+"help locks"), ending)},
-		Buttons: []answer.Button{{Name: "Status", Call: command.NewCall("status")}, {Name: "All commands", Call: command.NewCall("help", command.EveryCommand)}},
+		Buttons: []answer.Button{
+			{Name: "Status", Call: command.NewCall("status")},
+			{Name: "All commands", Call: command.NewCall("help", command.EveryCommand)},
+		},
 	}
 	view.AddSection(section)
 	return view
@@ -160,7 +168,10 @@ func commandListView(commands []command.CommandInfo) answer.View {
 		Notes: []answer.Text{{{Text: "Details: "}, answer.LiteralSpan("/db help locks"), {Text: ". If there is only one database, you can omit its name."}}},
 	}
 	for _, title := range command.HelpChapters {
-		section := answer.Section{Title: title, Lines: ops.Map(commandsInChapter(title, commands), command.CommandInfo.SummaryLine)}
+		section := answer.Section{
+			ID: "chapter", Title: title,
+			Lines: ops.Map(commandsInChapter(title, commands), command.CommandInfo.SummaryLine),
+		}
 		if len(section.Lines) > 0 {
 			view.AddSection(section)
 		}
@@ -170,30 +181,38 @@ func commandListView(commands []command.CommandInfo) answer.View {
 
 func commandHelpView(about command.CommandInfo, asker command.Asker, databases []ops.Target) answer.View {
 	view := answer.View{Title: "/db " + about.Usage(), Lead: answer.PlainText(answer.Capitalize(about.Summary) + ".")}
-	arguments := answer.Section{Title: "Arguments"}
+	arguments := answer.Section{ID: "arguments", Title: "Arguments"}
 	for _, arg := range about.Args {
 		if arg.Kind != command.NamedArg { // only buttons set a NamedArg
 			arguments.Lines = append(arguments.Lines, answer.Textf("%v: %s", answer.LiteralSpan(arg.Name), arg.Hint))
 		}
 	}
 	if about.Risk != ops.RiskRead {
-		arguments.Lines = append(arguments.Lines, answer.Textf("%v: why, in one sentence, for the approvers and the audit log", answer.LiteralSpan("-- reason")))
+		reason := answer.Textf("%v: why, in one sentence, for the approvers and the audit log", answer.LiteralSpan("-- reason"))
+		arguments.Lines = append(arguments.Lines, reason)
 	}
 	if len(arguments.Lines) > 0 {
 		view.AddSection(arguments)
 	}
-	view.AddSection(answer.Section{Title: "Risk", Summary: answer.PlainText(string(about.Risk) + ", " + command.RiskTexts[about.Risk])})
+	view.AddSection(answer.Section{
+		ID: "risk", Title: "Risk",
+		Summary: answer.PlainText(string(about.Risk) + ", " + command.RiskTexts[about.Risk]),
+	})
 	if about.Risk != ops.RiskRead {
-		view.AddSection(answer.Section{Title: "Before it runs", Summary: answer.PlainText("you see the exact plan, and nothing runs before " +
-			"all required approvals")})
+		view.AddSection(answer.Section{
+			ID: "before_it_runs", Title: "Before it runs", Summary: answer.PlainText("you see the exact plan, and nothing runs before " +
+				"all required approvals"),
+		})
 	}
-	permissions := answer.Section{Title: "Who can use it", Summary: answer.PlainText("every full member of this workspace")}
+	permissions := answer.Section{
+		ID: "permissions", Title: "Who can use it", Summary: answer.PlainText("every full member of this workspace"),
+	}
 	if about.TakesDatabase() {
 		lines := ops.Map(databases, func(d ops.Target) answer.Text { return permissionLine(asker, about.Risk, d, d.Database) })
 		if len(lines) == 0 {
 			lines = []answer.Text{answer.PlainText("No database is configured here.")}
 		}
-		permissions = answer.Section{Title: "What you can do", Lines: lines}
+		permissions = answer.Section{ID: "permissions", Title: "What you can do", Lines: lines}
 	}
 	view.AddSection(permissions)
 	view.AddCode("For example", "/db "+about.Example)

@@ -1,5 +1,5 @@
 // Package commands has everything that people can ask for. Begin with all.go, which lists the commands. Each subject has its own
-// package, which imports only packages above it in this list:
+// package:
 //
 //	answer      what an answer consists of
 //	command     what a command consists of
@@ -11,8 +11,6 @@
 //	releases    deployments of applications
 //	incidents   alarms, timeline, logs
 //	overview    the status of everything
-//
-// No package here imports bot, Slack or a database driver, so that a command can be read and tested without them.
 package commands
 
 import (
@@ -49,8 +47,8 @@ type Tools struct {
 	Sessions        databases.SessionEnder
 	Migrator        migrations.Migrator
 	Statements      migrations.StatementRunner
-	Rehearsals      migrations.Rehearser        // nil if no rehearsal is configured
-	RequiredBackups backups.RequiredBackupTaker // nil, like the next four, if no database has a store for backups
+	Rehearsals      migrations.Rehearser
+	RequiredBackups backups.RequiredBackupTaker
 	BackupReader    backups.BackupReader
 	BackupTaker     backups.BackupTaker
 	BackupEditor    backups.BackupEditor

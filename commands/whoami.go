@@ -33,12 +33,13 @@ func identityView(asker command.Asker, databases []ops.Target) answer.View {
 		view.Lead = answer.Textf("A %s of this workspace: user %v of team %v.",
 			asker.Person.AccountKind, answer.LiteralSpan(id.User), answer.LiteralSpan(id.Team))
 		groups := cmp.Or(strings.Join(asker.Groups, ", "), "none")
-		view.AddSection(answer.Section{Title: "Groups", Summary: answer.PlainText(groups)})
-		view.Notes = []answer.Text{answer.PlainText("dbbot identifies you by these two ids, not by your name. Your groups come from its configuration and from Slack.")}
+		view.AddSection(answer.Section{ID: "groups", Title: "Groups", Summary: answer.PlainText(groups)})
+		view.Notes = answer.NonEmptyLines("dbbot identifies you by these two ids, not by your name. " +
+			"Your groups come from its configuration and from Slack.")
 	}
 	for _, target := range databases {
 		view.AddSection(answer.Section{
-			Title: "On " + target.Database, Summary: answer.PlainText(target.Environment),
+			ID: "database", Title: "On " + target.Database, Summary: answer.PlainText(target.Environment),
 			Lines: ops.Map(ops.Risks(), func(risk ops.Risk) answer.Text { return permissionLine(asker, risk, target, string(risk)) }),
 		})
 	}

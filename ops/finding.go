@@ -10,6 +10,10 @@ type Finding struct {
 	Why      string // one sentence: the cause, or why the problem matters; may be empty
 	Fix      string // a statement, a command or a sentence; may be empty
 
+	// ID identifies the kind of check for scripts. A finding needs one if its title contains a name. The ids of fixed
+	// titles are in commands/command/finding_ids.go.
+	ID string `json:"-"`
+
 	FixCall *CommandCall `json:"-"` // the command of dbbot that Fix names; nil if it names none
 }
 

@@ -3,102 +3,14 @@ package answer
 import (
 	"bytes"
 	"encoding/csv"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 	"unicode"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 )
-
-// Document is a view as JSON, for `dbbot ask --json`. Programs rely on its fields, so they may be added but never renamed or
-// removed. Texts are plain. Cells of tables contain the exact value (bytes, seconds, RFC 3339) if people see a rounded one.
-type Document struct {
-	Title    string            `json:"title"`
-	Severity ops.Severity      `json:"verdict,omitempty"`
-	Lead     string            `json:"lead,omitempty"`
-	Sections []DocumentSection `json:"sections,omitempty"`
-	Tables   []DocumentTable   `json:"tables,omitempty"`
-	Code     []DocumentCode    `json:"code,omitempty"`
-	Charts   []DocumentChart   `json:"charts,omitempty"`
-	Notes    []string          `json:"notes,omitempty"`
-}
-
-type DocumentSection struct {
-	Title    string       `json:"title"`
-	Severity ops.Severity `json:"verdict,omitempty"`
-	Summary  string       `json:"summary,omitempty"`
-	Lines    []string     `json:"lines,omitempty"`
-
-	Reasons map[string]string `json:"reasons,omitempty"`
-}
-
-// DocumentTable is a Table. Each row is an object whose keys are the names of the columns.
-type DocumentTable struct {
-	Title string              `json:"title,omitempty"`
-	Rows  []map[string]string `json:"rows"`
-}
-
-type DocumentCode struct {
-	Title string `json:"title,omitempty"`
-	Text  string `json:"text"`
-}
-
-// DocumentChart is a Chart. The unit says whether the figures are bytes, seconds, per cent or per second. A null is a gap.
-type DocumentChart struct {
-	Title string                `json:"title"`
-	Unit  Unit                  `json:"unit,omitempty"`
-	Start time.Time             `json:"start"`
-	Step  float64               `json:"step_seconds"`
-	Lines map[string][]*float64 `json:"lines"`
-	Limit *float64              `json:"limit,omitempty"`
-}
-
-func MarshalDocument(v View) ([]byte, error) {
-	d := Document{Title: v.Title, Severity: v.Severity, Lead: v.Lead.String(), Notes: FormatTexts(v.Notes)}
-	for _, part := range v.Parts {
-		switch {
-		case part.Section != nil:
-			s := part.Section
-			d.Sections = append(d.Sections, DocumentSection{s.Title, s.Severity, s.Summary.String(), FormatTexts(s.Lines), s.Reasons})
-		case part.Table != nil:
-			d.Tables = append(d.Tables, part.Table.toDocument())
-		case part.Code != nil:
-			d.Code = append(d.Code, DocumentCode(*part.Code))
-		case part.Chart != nil:
-			d.Charts = append(d.Charts, part.Chart.toDocument())
-		}
-	}
-	return json.MarshalIndent(d, "", "  ")
-}
-
-func (c Chart) toDocument() DocumentChart {
-	d := DocumentChart{Title: c.Title, Unit: c.Unit, Start: c.Start.UTC(), Step: c.Step.Seconds(), Lines: map[string][]*float64{}}
-	for _, line := range c.Lines {
-		d.Lines[line.Name] = line.Points
-	}
-	if c.Limit != nil {
-		d.Limit = &c.Limit.Value
-	}
-	return d
-}
-
-func (t Table) toDocument() DocumentTable {
-	d := DocumentTable{Title: t.Title, Rows: []map[string]string{}}
-	for _, row := range t.Rows {
-		cells := map[string]string{}
-		for i, column := range t.Columns {
-			if i < len(row) {
-				cells[column.Name] = row[i].exactValues()
-			}
-		}
-		d.Rows = append(d.Rows, cells)
-	}
-	return d
-}
 
 // maxMessageRows is how many rows of a table a message shows. An attached file contains all rows.
 const maxMessageRows = 15

@@ -29,7 +29,9 @@ func TruncateForMessage(v View) (short View, fullTextIfTruncated string) {
 	for i, part := range v.Parts {
 		if i == MaxMessageParts {
 			hint := fmt.Sprintf("… %s in the file in the thread", ops.FormatCount(len(v.Parts)-i, "more part"))
-			short.Parts, isTruncated = append(short.Parts, Part{Section: &Section{Summary: PlainText(hint)}}), true
+			short.Parts, isTruncated = append(short.Parts, Part{Section: &Section{
+				ID: "more_parts", Summary: PlainText(hint),
+			}}), true
 			break
 		}
 		switch {

@@ -57,8 +57,20 @@ type Part struct {
 	Chart   *Chart   `json:",omitempty"`
 }
 
+// WithID returns a copy of a part that is a section, with this id.
+func (p Part) WithID(id string) Part {
+	section := *p.Section
+	section.ID = id
+	return Part{Section: &section}
+}
+
 // Section is a headline with title, severity and summary, and more lines below.
 type Section struct {
+	// ID is what scripts select: a constant in snake_case that stays when the title changes. All sections that stand
+	// for the same kind of thing, such as a database, share it. Views that older versions stored have no ids.
+	ID        string   `json:",omitempty"`
+	MergedIDs []string `json:",omitempty"` // of the sections that were merged into this one
+
 	Title      string
 	Severity   ops.Severity `json:"Verdict"`
 	Summary    Text
@@ -74,6 +86,7 @@ type Section struct {
 // Table has a row of column names and rows of the same length. If rows do not fit where the table is shown, their number is shown
 // instead.
 type Table struct {
+	ID      string `json:",omitempty"` // see Section.ID
 	Title   string
 	Columns []Column
 	Rows    [][]Text
@@ -81,6 +94,7 @@ type Table struct {
 
 // Column is a column of a table. Numbers are aligned to the right.
 type Column struct {
+	ID         string `json:",omitempty"` // see Section.ID
 	Name       string
 	AlignRight bool `json:"Right"`
 }
@@ -167,7 +181,7 @@ const (
 	Refresh      = "Refresh" // reads again, and replaces the answer
 	Share        = "Share"   // posts this answer to the channel
 	CSV          = "CSV"     // sends the complete tables as files; the bot adds this button if a table is long
-	Details      = "Details" // shows the complete answer; see Glance
+	Details      = "Details" // shows the complete answer; see command.ScreenBuilder
 	FewerDetails = "Less"    // shows the short answer again
 )
 
@@ -209,6 +223,7 @@ const (
 
 // Chart shows one or several figures over time. Slack, the terminal and the web page draw it in their own way.
 type Chart struct {
+	ID             string `json:",omitempty"` // see Section.ID
 	Title          string // for example "Connections"
 	Unit           Unit
 	Start          time.Time     // the time of the first point
@@ -224,6 +239,7 @@ type Chart struct {
 
 // ChartLine is one line of a chart. A nil point is a gap: dbbot has no reading, for example because the database was down.
 type ChartLine struct {
+	ID     string `json:",omitempty"` // see Section.ID
 	Name   string
 	Points []*float64
 }

@@ -31,6 +31,7 @@ const (
 	MaxNamedApprovers = 8  // more approvers than these are only counted
 )
 
+// SectionPart makes a section without an id. Callers add one with Part.WithID.
 func SectionPart(title string, summary Text) Part {
 	return Part{Section: &Section{Title: title, Summary: summary}}
 }

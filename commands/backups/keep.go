@@ -60,7 +60,9 @@ func StopKeepingBackupCommand(t Tools) command.Command {
 			if decision.Stays {
 				view.Severity, view.Lead = ops.OK, answer.PlainText("The retention rules will keep this backup for now: "+decision.Why+".")
 			} else {
-				view.Severity, view.Lead = ops.Warning, answer.PlainText("After this, the next successful backup will delete this backup, because "+decision.Why+".")
+				view.Severity = ops.Warning
+				view.Lead = answer.PlainText("After this, the next successful backup will delete this backup, because " +
+					decision.Why + ".")
 			}
 			return view
 		},
@@ -178,9 +180,11 @@ func (d databaseBackups) summaryParts(b backup.Backup) []answer.Part {
 	size := answer.FormatBytes(storedBytes(b.Manifest))
 	details := fmt.Sprintf(", %s ago; %s, %s", answer.FormatElapsed(d.ReadAt, b.Started), size, describeInventory(b.Contents))
 	return []answer.Part{
-		answer.SectionPart("Taken", answer.Text{answer.MomentSpan(b.Started), {Text: details}}),
-		{Section: &answer.Section{Title: "Verification", Severity: verificationSeverity(b), Summary: verificationText(b)}},
-		answer.SectionPart("Kept", answer.PlainText(describeRetention(b, d.retentionDecisions()[b.ID]))),
+		answer.SectionPart("Taken", answer.Text{answer.MomentSpan(b.Started), {Text: details}}).WithID("taken"),
+		{Section: &answer.Section{
+			ID: "verification", Title: "Verification", Severity: verificationSeverity(b), Summary: verificationText(b),
+		}},
+		answer.SectionPart("Kept", answer.PlainText(describeRetention(b, d.retentionDecisions()[b.ID]))).WithID("kept"),
 	}
 }
 

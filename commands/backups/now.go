@@ -76,23 +76,23 @@ func (t Tools) planBackup(ctx context.Context, target ops.Target) (planned comma
 func (d databaseBackups) backupPlanView(preview dump.Preview) answer.View {
 	size := answer.FormatBytes(preview.TableBytes) + " in " + ops.FormatCount(preview.TableCount, "table")
 	view := answer.View{Title: "Back up " + answer.ShortName(d.Target.Database), Lead: answer.PlainText(size + ". " + d.describeNewestDurationAndSize())}
-	add := func(title string, severity ops.Severity, summary answer.Text) {
-		view.AddSection(answer.Section{Title: title, Severity: severity, Summary: summary})
+	add := func(id, title string, severity ops.Severity, summary answer.Text) {
+		view.AddSection(answer.Section{ID: id, Title: title, Severity: severity, Summary: summary})
 	}
 	method := backup.ChooseVerifyMethod(d.Rules.VerifyPolicy, d.Backups, d.canDecrypt(d.Rules.Recipients), d.ReadAt)
 	server := preview.Server
-	add("From", ops.NoSeverity, answer.Textf("%s on PostgreSQL %s, with %s",
+	add("source", "From", ops.NoSeverity, answer.Textf("%s on PostgreSQL %s, with %s",
 		answer.ShortName(server.DatabaseName), answer.ShortName(server.Version), answer.ShortName(preview.DumpProgram)))
-	add("To", ops.NoSeverity, answer.Textf("%s, %s", d.Rules.StoreLocation, describeEncryption(d.Rules.Recipients)))
-	add("Verification", ops.NoSeverity, answer.PlainText(map[backup.VerifyMethod]string{
+	add("store", "To", ops.NoSeverity, answer.Textf("%s, %s", d.Rules.StoreLocation, describeEncryption(d.Rules.Recipients)))
+	add("verification", "Verification", ops.NoSeverity, answer.PlainText(map[backup.VerifyMethod]string{
 		backup.VerifyByRestoring: "restored into a scratch database and compared",
 		backup.VerifyByReading:   "read completely, but not restored (verify: " + d.Rules.VerifyPolicy + ")",
 		backup.VerifyByChecksum:  "checksum only, because dbbot has no key to decrypt it",
 	}[method]))
 	newest, severity := DescribeNewestVerified(d.NewestVerified(), d.Rules.MaxAge, d.ReadAt)
-	add("Until now", severity, newest)
+	add("newest_verified", "Until now", severity, newest)
 	if deleted := d.deletedByNextBackup(method, ""); len(deleted) > 0 {
-		add("Deleted afterwards", ops.NoSeverity, answer.LiteralNames(deleted))
+		add("deleted_afterwards", "Deleted afterwards", ops.NoSeverity, answer.LiteralNames(deleted))
 	}
 	view.Notes = ops.Map(preview.Notes, answer.PlainText)
 	return view
@@ -150,7 +150,7 @@ func (t Tools) takeAndVerifyBackupThenPrune(ctx context.Context, r approval.Requ
 	}
 	view := answer.View{Title: "Backup taken", Lead: describeTakenBackup(taken, " is taken")}
 	summary := answer.Textf("in %s, %s", backupDuration(taken.Manifest), describeEncryption(taken.Recipients))
-	view.AddSection(answer.Section{Title: "Taken", Severity: ops.OK, Summary: summary})
+	view.AddSection(answer.Section{ID: "taken", Title: "Taken", Severity: ops.OK, Summary: summary})
 	if err := t.verifyTakenBackup(ctx, r, taken, &view, progress); err != nil {
 		return view, err
 	}
@@ -201,7 +201,7 @@ func (t Tools) verifyTakenBackup(ctx context.Context, r approval.Request, taken 
 func notVerifiedPart(id backup.ID) answer.Part {
 	verify := command.NewCall("backup verify", string(id))
 	return answer.Part{Section: &answer.Section{
-		Title: "Not verified", Severity: ops.Warning,
+		ID: "not_verified", Title: "Not verified", Severity: ops.Warning,
 		Summary: answer.Textf("Verify it with %v", answer.LiteralSpan("/db "+command.FormatCall(verify))),
 		Buttons: []answer.Button{{Name: "Verify", Call: verify}},
 	}}
@@ -209,8 +209,9 @@ func notVerifiedPart(id backup.ID) answer.Part {
 
 func (d databaseBackups) describeVerificationResult(id backup.ID, v backup.Verification) (_ answer.Section, badBackupErr error) {
 	section := answer.Section{
-		Title: "Verification", Severity: ops.OK, Summary: answer.Textf("%s, in %s", verifyLevelText[v.Method], ops.Duration(v.Took)),
-		Lines: answer.PrintableLines(v.Notes),
+		ID: "verification", Title: "Verification", Severity: ops.OK,
+		Summary: answer.Textf("%s, in %s", verifyLevelText[v.Method], ops.Duration(v.Took)),
+		Lines:   answer.PrintableLines(v.Notes),
 	}
 	if v.Method == backup.VerifyByChecksum {
 		section.Severity = ops.Warning
@@ -240,7 +241,7 @@ func (t Tools) pruneBackups(ctx context.Context, database string, view *answer.V
 	}
 	if len(deleted) > 0 {
 		view.AddSection(answer.Section{
-			Title:   "Deleted",
+			ID: "deleted", Title: "Deleted",
 			Summary: answer.LiteralNames(ops.Map(deleted, func(id backup.ID) string { return string(id) })),
 		})
 	}
@@ -248,7 +249,9 @@ func (t Tools) pruneBackups(ctx context.Context, database string, view *answer.V
 		notDeleted = append(notDeleted, answer.ErrorText(err))
 	}
 	if problems := answer.JoinNonEmpty(" ", notDeleted...); problems != "" {
-		view.AddSection(answer.Section{Title: "Not deleted", Severity: ops.Warning, Summary: answer.PlainText(problems)})
+		view.AddSection(answer.Section{
+			ID: "not_deleted", Title: "Not deleted", Severity: ops.Warning, Summary: answer.PlainText(problems),
+		})
 	}
 }
 

@@ -34,9 +34,14 @@ func (p *ProviderBackups) Findings() []ops.Finding {
 	case p == nil:
 		return nil
 	case p.Fault != nil:
-		return []ops.Finding{{Title: "Provider backups", Severity: ops.Unknown, Summary: answer.ErrorText(p.Fault)}}
+		return []ops.Finding{{
+			ID: "provider_backups", Title: "Provider backups", Severity: ops.Unknown, Summary: answer.ErrorText(p.Fault),
+		}}
 	}
-	return []ops.Finding{p.Past.Finding()}
+
+	finding := p.Past.Finding()
+	finding.ID = "provider_backups"
+	return []ops.Finding{finding}
 }
 
 const maxShownRestorePoints = 10 // the newest
@@ -49,7 +54,8 @@ func (p *ProviderBackups) section(isOnlyDatabase bool) *answer.Section {
 	}
 	finding := p.Findings()[0]
 	s := &answer.Section{
-		Title: answer.ShortName(p.target.Database) + ", at its provider", Severity: finding.Severity, Summary: answer.PlainText(finding.Summary),
+		ID: "provider_backups", Title: answer.ShortName(p.target.Database) + ", at its provider",
+		Severity: finding.Severity, Summary: answer.PlainText(finding.Summary),
 		Lines: answer.NonEmptyLines(finding.Fix),
 	}
 	if p.Fault != nil || !isOnlyDatabase {
@@ -66,7 +72,8 @@ func (p *ProviderBackups) section(isOnlyDatabase bool) *answer.Section {
 	}
 	for _, c := range p.Past.Copies {
 		if c.IsTemporary() {
-			s.Lines = append(s.Lines, answer.Text{answer.LiteralSpan(answer.ShortName(c.Name)), {Text: " · temporary copy, since "}, answer.MomentSpan(c.CreatedAt)})
+			name := answer.LiteralSpan(answer.ShortName(c.Name))
+			s.Lines = append(s.Lines, answer.Text{name, {Text: " · temporary copy, since "}, answer.MomentSpan(c.CreatedAt)})
 			continue
 		}
 		release := answer.LiteralSpan("/db " + command.FormatCall(command.NewCall("restore release", p.target.Database, c.Name)))

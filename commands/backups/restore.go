@@ -156,11 +156,14 @@ func incompleteBackupSections(b backup.Backup) (sections []*answer.Section) {
 		return nil
 	}
 	if tables := b.LastVerification.IncompleteTables; len(tables) > 0 {
-		sections = append(sections, &answer.Section{Title: "Rows will be missing", Severity: ops.Critical, Lines: answer.PrintableLines(tables)})
+		sections = append(sections, &answer.Section{
+			ID: "rows_will_be_missing", Title: "Rows will be missing", Severity: ops.Critical,
+			Lines: answer.PrintableLines(tables),
+		})
 	}
 	if objects := b.LastVerification.IncompleteObjects; len(objects) > 0 {
 		sections = append(sections, &answer.Section{
-			Title: "Will not be restored exactly", Severity: ops.Warning,
+			ID: "will_not_be_restored_exactly", Title: "Will not be restored exactly", Severity: ops.Warning,
 			Lines: answer.PrintableLines(ops.Map(objects, backup.IncompleteObject.String)),
 		})
 	}
@@ -185,7 +188,7 @@ func (d databaseBackups) restorePlanView(b backup.Backup, preview restore.Previe
 		sessions := preview.Current.DataLoss.Sessions
 		lines := answer.PrintableLines(DescribeDataLoss(*preview.Current.DataLoss))
 		view.AddSection(answer.Section{
-			Title: "Data loss", Severity: ops.Critical, Summary: describeLossPeriod(b.Started, d.ReadAt),
+			ID: "data_loss", Title: "Data loss", Severity: ops.Critical, Summary: describeLossPeriod(b.Started, d.ReadAt),
 			Lines: append(lines, answer.NonEmptyLines(answer.ValueIf(len(sessions) > 0, "The restore will end "+answer.JoinNames(sessions)+"."))...),
 		})
 	}
@@ -193,10 +196,10 @@ func (d databaseBackups) restorePlanView(b backup.Backup, preview restore.Previe
 	space := answer.ValueIf(preview.Current.FreeBytes > 0,
 		"; "+answer.FormatBytes(preview.Current.FreeBytes)+" free, about "+answer.FormatBytes(b.Server.Bytes)+" needed")
 	server := answer.Textf("PostgreSQL %d at %s%s", preview.Major, answer.ShortName(preview.ServerAddress), space)
-	view.Parts = append(view.Parts, answer.SectionPart("Where", server))
+	view.Parts = append(view.Parts, answer.SectionPart("Where", server).WithID("server"))
 	if len(preview.MissingRoles) > 0 {
 		view.AddSection(answer.Section{
-			Title: "New roles", Severity: ops.Warning, Summary: answer.LiteralNames(preview.MissingRoles),
+			ID: "new_roles", Title: "New roles", Severity: ops.Warning, Summary: answer.LiteralNames(preview.MissingRoles),
 			Lines: answer.NonEmptyLines("The restore will create them. They cannot log in until someone allows it: ALTER ROLE … LOGIN"),
 		})
 	}
@@ -220,12 +223,16 @@ func restoredView(result restore.Report) answer.View {
 	if len(result.IncompleteTables) > 0 {
 		view.Title, view.Severity = "Restored, but rows are missing", ops.Critical
 		view.Lead = answer.Text{name, {Text: " does not have all rows of the backup."}}
-		view.AddSection(answer.Section{Title: "Rows are missing", Severity: ops.Critical, Lines: answer.PrintableLines(result.IncompleteTables)})
+		view.AddSection(answer.Section{
+			ID: "rows_are_missing", Title: "Rows are missing", Severity: ops.Critical,
+			Lines: answer.PrintableLines(result.IncompleteTables),
+		})
 	}
 	if len(result.IncompleteObjects) > 0 {
 		view.AddSection(answer.Section{
-			Title: "Not restored exactly", Severity: ops.Warning, Summary: answer.PlainText("the SQL below repairs what it can"),
-			Lines: answer.PrintableLines(ops.Map(result.IncompleteObjects, backup.IncompleteObject.String)),
+			ID: "not_restored_exactly", Title: "Not restored exactly", Severity: ops.Warning,
+			Summary: answer.PlainText("the SQL below repairs what it can"),
+			Lines:   answer.PrintableLines(ops.Map(result.IncompleteObjects, backup.IncompleteObject.String)),
 		})
 		view.AddCode("SQL to repair it", backup.FormatRepairScript(result.IncompleteObjects))
 	}
@@ -241,7 +248,7 @@ func (t Tools) runRestore(ctx context.Context, request approval.Request, plan Re
 	result, err := t.Restores.Restore(ctx, plan.Alias, plan.ID, destination, service.OriginOf(request), command.WithRemainingTime(progress))
 	if err != nil {
 		problems := ops.Map(result.Problems, func(problem string) answer.Part {
-			return answer.SectionPart("Problem", answer.PlainText(ops.Printable(problem, answer.MaxSpanRunes)))
+			return answer.SectionPart("Problem", answer.PlainText(ops.Printable(problem, answer.MaxSpanRunes))).WithID("problem")
 		})
 		return answer.View{Title: "Nothing changed", Lead: plan.describeUnsuccessfulRestore(result.Leftovers), Parts: problems}, err
 	}
@@ -280,7 +287,8 @@ func addUndoRestoreSection(view answer.View, alias string, result restore.Report
 	}
 	undo, release := command.NewCall("restore undo", alias, result.RetainedName), command.NewCall("restore release", alias, result.RetainedName)
 	view.AddSection(answer.Section{
-		Title: "Kept", Summary: answer.Text{{Text: "the replaced database, as "}, answer.LiteralSpan(answer.ShortName(result.RetainedName))},
+		ID: "kept", Title: "Kept",
+		Summary: answer.Text{{Text: "the replaced database, as "}, answer.LiteralSpan(answer.ShortName(result.RetainedName))},
 		Lines: []answer.Text{
 			{{Text: "To undo: "}, answer.LiteralSpan("/db " + command.FormatCall(undo))},
 			{{Text: "To delete this database for good: "}, answer.LiteralSpan("/db " + command.FormatCall(release))},

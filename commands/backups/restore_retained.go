@@ -118,8 +118,9 @@ func (u undoRestoreOrDeleteRetained) planView(p RetainedDatabasePlan, database r
 			answer.LiteralName(database.Name), answer.LiteralName(p.Database))
 	}
 	origin := answer.ValueIf(database.Request > 0, " by "+approval.RequestID(database.Request).String())
-	summary := answer.Textf("%v, %s, kept since %v%s", answer.LiteralName(database.Name), answer.FormatBytes(database.Bytes), answer.MomentSpan(database.Since), origin)
-	view.Parts = []answer.Part{answer.SectionPart("Kept", summary)}
+	name, size := answer.LiteralName(database.Name), answer.FormatBytes(database.Bytes)
+	summary := answer.Textf("%v, %s, kept since %v%s", name, size, answer.MomentSpan(database.Since), origin)
+	view.Parts = []answer.Part{answer.SectionPart("Kept", summary).WithID("kept")}
 	return view
 }
 
@@ -220,7 +221,7 @@ func (u undoRestoreOrDeleteRetained) planDeletionOfProviderCopy(
 		Plan: p, DatabaseIdentity: providerIdentity(past), View: answer.View{
 			Title: "Delete the previous data of " + answer.ShortName(p.Alias), Severity: ops.Warning,
 			Lead:  answer.Textf("%v is deleted at %s for good. Nobody can restore it after that.", answer.LiteralName(p.RetainedName), past.Service),
-			Parts: []answer.Part{answer.SectionPart("Kept since", answer.Text{answer.MomentSpan(p.RetainedSince)})},
+			Parts: []answer.Part{answer.SectionPart("Kept since", answer.Text{answer.MomentSpan(p.RetainedSince)}).WithID("kept_since")},
 		},
 	}, nil
 }
@@ -229,8 +230,9 @@ func (u undoRestoreOrDeleteRetained) planDeletionOfProviderCopy(
 func providerCopySection(service, alias, copyName string) answer.Section {
 	release := command.NewCall("restore release", alias, copyName)
 	return answer.Section{
-		Title: "Kept", Summary: answer.Text{{Text: "the previous data is "}, answer.LiteralSpan(answer.ShortName(copyName)), {Text: " at " + service}},
-		Lines: []answer.Text{{{Text: "It uses storage. To delete it for good: "}, answer.LiteralSpan("/db " + command.FormatCall(release))}},
+		ID: "kept", Title: "Kept",
+		Summary: answer.Text{{Text: "the previous data is "}, answer.LiteralSpan(answer.ShortName(copyName)), {Text: " at " + service}},
+		Lines:   []answer.Text{{{Text: "It uses storage. To delete it for good: "}, answer.LiteralSpan("/db " + command.FormatCall(release))}},
 		Buttons: []answer.Button{
 			RestoreDataButton(command.NewCall("rewind live", copyName, alias), "The previous data replaces the current data."),
 			{Name: "Delete", Call: release, Confirm: &answer.Confirm{

@@ -21,7 +21,10 @@ func RewindLiveCommand(t Tools) command.Command {
 		CommandInfo: command.CommandInfo{
 			Aliases: []string{"go back in time", "put the data back"},
 			Path:    "rewind live", Chapter: "Back in time", Risk: ops.RiskDestroy,
-			Args:    []command.Arg{rewindPointArg, {Name: "database", Kind: command.DatabaseArg, Hint: "the database. All others of the same provider project return too"}},
+			Args: []command.Arg{rewindPointArg, {
+				Name: "database", Kind: command.DatabaseArg,
+				Hint: "the database. All others of the same provider project return too",
+			}},
 			Summary: "restore earlier data at the provider, and keep the current data",
 			Example: "rewind live 2026-12-20T14:05Z orders -- the import went wrong",
 		},
@@ -83,9 +86,9 @@ func (t Tools) schemaDifferenceParts(ctx context.Context, database string, to re
 	differences, compared, err := provider.CompareSchemas(ctx, to)
 	switch {
 	case err != nil:
-		return []answer.Part{answer.SectionPart("Schema", answer.PlainText("not compared: "+answer.ErrorText(err)))}
+		return []answer.Part{answer.SectionPart("Schema", answer.PlainText("not compared: "+answer.ErrorText(err))).WithID("schema")}
 	case compared && len(differences) == 0:
-		return []answer.Part{answer.SectionPart("Schema", answer.PlainText("unchanged since then"))}
+		return []answer.Part{answer.SectionPart("Schema", answer.PlainText("unchanged since then")).WithID("schema")}
 	}
 	for _, name := range slices.Sorted(maps.Keys(differences)) {
 		title := "Schema of " + ops.PrintableName(name) + ": + returns, - is removed"
@@ -103,15 +106,22 @@ func rewindPlanView(target ops.Target, past restorepoint.History, point restorep
 		Title: "Restore earlier data of " + answer.ShortName(target.Database), Severity: ops.Critical,
 		Lead: slices.Concat(beginning, DescribePoint(point), answer.PlainText(". "+retention)),
 	}
-	view.AddSection(answer.Section{Title: "Lost", Severity: ops.Critical, Summary: describeLossPeriod(point.At, time.Now())})
-	section := answer.Section{Title: "Databases that return", Summary: answer.LiteralNames(past.Databases)}
+	view.AddSection(answer.Section{
+		ID: "lost", Title: "Lost", Severity: ops.Critical, Summary: describeLossPeriod(point.At, time.Now()),
+	})
+	section := answer.Section{
+		ID: "returning_databases", Title: "Databases that return", Summary: answer.LiteralNames(past.Databases),
+	}
 	if others := len(past.Databases) - 1; others > 0 {
 		section.Severity = ops.Critical
 		section.Lines = answer.NonEmptyLines(fmt.Sprintf("Not only %s returns: %s cannot be excluded.",
 			answer.ShortName(target.Database), ops.FormatCount(others, "other")))
 	}
 	view.AddSection(section)
-	view.AddSection(answer.Section{Title: "Migrations", Summary: answer.PlainText("those applied since then will be pending again")})
+	view.AddSection(answer.Section{
+		ID: "migrations", Title: "Migrations",
+		Summary: answer.PlainText("those applied since then will be pending again"),
+	})
 	view.Notes = answer.NonEmptyLines(cmp.Or(past.OutageWarning, "Connections fail for a few seconds. Addresses and logins do not change."))
 	return view
 }
@@ -130,7 +140,8 @@ func (t Tools) backUpIfNeededAndRewindLive(ctx context.Context, request approval
 			return answer.View{}, err
 		}
 		retained = answer.Section{
-			Title: "Kept", Summary: answer.Text{{Text: "the previous data is the backup "}, LiteralBackupID(id)},
+			ID: "kept", Title: "Kept",
+			Summary: answer.Text{{Text: "the previous data is the backup "}, LiteralBackupID(id)},
 			Buttons: []answer.Button{RestoreDataButton(command.NewCall("restore over", string(id), plan.Alias),
 				"The previous data replaces the current data.")},
 		}
@@ -146,7 +157,7 @@ func (r rewindPlan) rewoundView(retained answer.Section) answer.View {
 	view := answer.View{
 		Title: answer.ShortName(r.Alias) + " is restored", Severity: ops.OK,
 		Lead:  answer.Text{answer.LiteralSpan(answer.ShortName(r.Alias)), {Text: " has its data from "}, answer.MomentSpan(r.Point.At), {Text: " again."}},
-		Parts: []answer.Part{answer.SectionPart("Restored", answer.LiteralNames(r.Databases))},
+		Parts: []answer.Part{answer.SectionPart("Restored", answer.LiteralNames(r.Databases)).WithID("restored")},
 	}
 	view.AddSection(retained)
 	return view

@@ -58,7 +58,8 @@ func (t Tools) planTemporaryCopy(ctx context.Context, wanted WantedPoint) (comma
 	view := answer.View{
 		Title: "Copy earlier data of " + answer.ShortName(wanted.Target.Database), Severity: ops.OK,
 		Lead:  slices.Concat(beginning, DescribePoint(point), answer.PlainText(". The live data does not change. "+deletedAfterDayText)),
-		Parts: []answer.Part{answer.SectionPart("Databases in it", answer.LiteralNames(past.Databases))}, Notes: answer.NonEmptyLines(past.CopyCost),
+		Parts: []answer.Part{answer.SectionPart("Databases in it", answer.LiteralNames(past.Databases)).WithID("databases")},
+		Notes: answer.NonEmptyLines(past.CopyCost),
 	}
 	return command.PlannedChange[rewindPlan]{
 		Plan: rewindPlan{
@@ -174,8 +175,9 @@ func (t Tools) temporaryCopyView(view answer.View, p rewindPlan, copyName string
 	view.Lead = answer.Textf("The data from %v is in the %s %v.", answer.MomentSpan(p.Point.At), kind, answer.LiteralSpan(answer.ShortName(copyName)))
 	until := answer.MomentSpan(time.Now().Add(restorepoint.TemporaryCopyTTL))
 	section := answer.Section{
-		Title: "Copy", Summary: answer.Text{answer.LiteralSpan(answer.ShortName(copyName)), {Text: ", until "}, until},
-		Lines: append(describeChangedTables(difference), answer.NonEmptyLines(access)...),
+		ID: "copy", Title: "Copy",
+		Summary: answer.Text{answer.LiteralSpan(answer.ShortName(copyName)), {Text: ", until "}, until},
+		Lines:   append(describeChangedTables(difference), answer.NonEmptyLines(access)...),
 	}
 	if t.CanRunStatements {
 		section.Buttons = append(section.Buttons, answer.Button{
@@ -344,7 +346,8 @@ func (t Tools) inspectOrphanedCopyDeletion(ctx context.Context, _ approval.Reque
 	if exists || err != nil {
 		return command.ChangeNotDone, answer.View{Title: "Nothing changed", Lead: answer.Textf("%v still exists.", answer.LiteralName(p.CopyName))}, err
 	}
-	return command.ChangeDone, answer.View{Title: "Deleted", Severity: ops.OK, Lead: answer.Text{answer.LiteralSpan(answer.ShortName(p.CopyName)), {Text: " is deleted."}}}, nil
+	lead := answer.Text{answer.LiteralSpan(answer.ShortName(p.CopyName)), {Text: " is deleted."}}
+	return command.ChangeDone, answer.View{Title: "Deleted", Severity: ops.OK, Lead: lead}, nil
 }
 
 type ExpiredCopy struct {

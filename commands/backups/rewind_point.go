@@ -29,8 +29,9 @@ func parseUnambiguousPoint(v command.Values) (WantedPoint, ops.Target, error) {
 	if at, ok := parse.ParseRecentClockTime(wanted.TypedPoint, time.Now()); ok {
 		look := command.NewCall(command.RewindLookPath, at.Format(command.PointTimeFormat), wanted.Target.Database)
 		return wanted, wanted.Target, &ops.Error{
-			Message: "Which day do you mean by “" + answer.ShortName(wanted.TypedPoint) + "”? The last one was " + at.Format(command.PointTimeFormat) + " (UTC).",
-			Hint:    "For example /db " + command.FormatCall(look), Suggestions: command.CallSuggestions(look),
+			Message: "Which day do you mean by “" + answer.ShortName(wanted.TypedPoint) + "”? " +
+				"The last one was " + at.Format(command.PointTimeFormat) + " (UTC).",
+			Hint: "For example /db " + command.FormatCall(look), Suggestions: command.CallSuggestions(look),
 		}
 	}
 	return wanted, wanted.Target, nil
@@ -179,7 +180,7 @@ const maxTimeUncertainty = 15 * time.Minute
 // StateBeforeLossSection finds the newest state of a database from before a loss. It prefers a backup of dbbot, because rows can
 // be copied back from there, and otherwise takes a moment at the provider. If neither is old enough, it shows the oldest backup.
 func (t Tools) StateBeforeLossSection(ctx context.Context, wanted WantedPoint) answer.Section {
-	section := answer.Section{Title: answer.ShortName(wanted.Target.Database)}
+	section := answer.Section{ID: "database", Title: answer.ShortName(wanted.Target.Database)}
 	loss, _, err := t.parseTimeOrLastRelease(ctx, wanted.Target, wanted.TypedPoint)
 	var b backup.Backup
 	hasStore := t.Databases[wanted.Target.Database].Backups != nil
@@ -203,6 +204,7 @@ func (t Tools) StateBeforeLossSection(ctx context.Context, wanted WantedPoint) a
 		return section
 	}
 	section.Summary = answer.Text{{Text: "data from "}, answer.MomentSpan(at)}
-	section.Buttons = []answer.Button{{Name: ViewPastDataButtonName, Style: answer.Primary, Call: command.NewCall(command.RewindLookPath, point, wanted.Target.Database)}}
+	look := command.NewCall(command.RewindLookPath, point, wanted.Target.Database)
+	section.Buttons = []answer.Button{{Name: ViewPastDataButtonName, Style: answer.Primary, Call: look}}
 	return section
 }

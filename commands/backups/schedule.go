@@ -26,7 +26,7 @@ func ScheduleCommand(t Tools) command.Command {
 		Path:    "backup schedule", Chapter: "Backups", Risk: ops.RiskRead, Args: []command.Arg{optionalDatabasesArg},
 		Summary: "the next backups, the last results, and which backups will be deleted", Example: "backup schedule orders",
 	}, backupsView{title: "Schedule of backups", sections: func(ctx context.Context, k databaseBackups, _ bool) []*answer.Section {
-		deletedSection := &answer.Section{Title: "Deleted next", Summary: answer.PlainText("nothing")}
+		deletedSection := &answer.Section{ID: "deleted_next", Title: "Deleted next", Summary: answer.PlainText("nothing")}
 		how := backup.ChooseVerifyMethod(k.Rules.VerifyPolicy, k.Backups, k.canDecrypt(k.Rules.Recipients), k.ReadAt)
 		if deleted := k.deletedByNextBackup(how, "schedule"); len(deleted) > 0 {
 			deletedSection.Summary = answer.LiteralNames(deleted)
@@ -45,7 +45,10 @@ const NoSchedulerText = ", but it does not run, because the configuration does n
 
 // scheduleSection shows the next runs in the schedule's time zone and in the reader's.
 func (t Tools) scheduleSection(k databaseBackups) *answer.Section {
-	section := &answer.Section{Title: answer.ShortName(k.Target.Database), Summary: answer.PlainText("no schedule is configured, so dbbot takes no backups by itself")}
+	section := &answer.Section{
+		ID: "database", Title: answer.ShortName(k.Target.Database),
+		Summary: answer.PlainText("no schedule is configured, so dbbot takes no backups by itself"),
+	}
 	if k.Rules.Schedule == "" {
 		return section
 	}
@@ -75,7 +78,7 @@ func (t Tools) scheduleSection(k databaseBackups) *answer.Section {
 
 // backupOutcomesSection shows how the last requested backups ended, both those of people and those of the schedule.
 func (t Tools) backupOutcomesSection(ctx context.Context, k databaseBackups) *answer.Section {
-	section := &answer.Section{Title: "Last backup", Summary: answer.PlainText("none was requested yet")}
+	section := &answer.Section{ID: "last_backup", Title: "Last backup", Summary: answer.PlainText("none was requested yet")}
 	if t.Requests == nil {
 		section.Summary = answer.PlainText("unknown, because dbbot stores no requests here")
 		return section

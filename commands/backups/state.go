@@ -286,7 +286,7 @@ func (b BackupState) ShortStatus() string {
 }
 
 func (b BackupState) Finding() ops.Finding {
-	f := ops.Finding{Title: BackupsTopic, Severity: ops.OK}
+	f := ops.Finding{ID: "backups", Title: BackupsTopic, Severity: ops.OK}
 	if b.Fault != nil {
 		f.Severity, f.Summary, f.Fix = ops.Unknown, strings.TrimSuffix(b.Fault.Message, "."), b.Fault.Hint
 		return f

@@ -18,7 +18,7 @@ type Tools struct {
 	Targets          []ops.Target                // the configured databases
 	Databases        map[string]command.Database // by name
 	Apps             []command.App
-	BackupReader     BackupReader // nil, like the next four, if no database has a store for backups
+	BackupReader     BackupReader
 	BackupTaker      BackupTaker
 	BackupEditor     BackupEditor
 	Restores         Restorer
@@ -27,7 +27,7 @@ type Tools struct {
 	CanRunStatements bool                   // so that rows can be copied back
 }
 
-// BackupReader reads the backups of the configured databases. Its errors are *ops.Error. They wrap ops.ErrUnread if a later attempt
+// BackupReader reads the backups of the configured databases. Its errors are *ops.Error. They wrap ops.ErrUnavailable if a later attempt
 // may succeed.
 type BackupReader interface {
 	// ReadBackupStore lists all backups of a database. TryReadBackupStore does the same, but returns when ctx ends, even if the
@@ -38,14 +38,14 @@ type BackupReader interface {
 	Get(ctx context.Context, database string, id backup.ID) (backup.Backup, error)
 }
 
-// BackupTaker takes and verifies backups. Its errors are *ops.Error. They wrap ops.ErrUnread if a later attempt may succeed, and the
+// BackupTaker takes and verifies backups. Its errors are *ops.Error. They wrap ops.ErrUnavailable if a later attempt may succeed, and the
 // context's cause if somebody stopped the work.
 type BackupTaker interface {
 	// Preflight previews the backup of a database. Its error lists everything that prevents the backup.
 	Preflight(ctx context.Context, database string) (dump.Preview, error)
-	// Take takes a backup. If it fails or is cancelled, nothing remains in the store.
+	// TakeBackup takes a backup. If it fails or is cancelled, nothing remains in the store.
 	TakeBackup(ctx context.Context, database string, origin service.Origin, progress ops.Progress) (backup.Manifest, error)
-	// Verify checks whether a backup can be restored, and stores the result next to the backup.
+	// VerifyAndRecord checks whether a backup can be restored, and stores the result next to the backup.
 	VerifyAndRecord(ctx context.Context, database string, id backup.ID, method backup.VerifyMethod, origin service.Origin,
 		progress ops.Progress) (backup.Verification, error)
 	// Prune deletes the backups that the retention rules no longer keep, except the needed ones. It returns a sentence for each
@@ -63,7 +63,7 @@ type BackupEditor interface {
 	Delete(ctx context.Context, database string, id backup.ID) error
 }
 
-// Restorer restores backups. Its errors are *ops.Error, or wrap ops.ErrUnread, ops.ErrUnclear or the context's cause.
+// Restorer restores backups. Its errors are *ops.Error, or wrap ops.ErrUnavailable, ops.ErrOutcomeUnclear or the context's cause.
 type Restorer interface {
 	// PreviewRestore says what a restore would do, and what prevents it.
 	PreviewRestore(ctx context.Context, database string, id backup.ID, to service.Destination) (restore.Preview, error)

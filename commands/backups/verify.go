@@ -105,7 +105,9 @@ func (t Tools) cleanUpAndInspectOrphanedVerification(ctx context.Context, r appr
 		last := *b.LastVerification
 		if last.Method == p.Method && !last.At.Before(r.StartedAt) {
 			section, _ := k.describeVerificationResult(b.ID, last)
-			return command.ChangeDone, answer.View{Title: verifiedTitle(last), Severity: section.Severity, Parts: []answer.Part{{Section: &section}}, Notes: notes}, nil
+			view := answer.View{Title: verifiedTitle(last), Severity: section.Severity, Notes: notes}
+			view.AddSection(section)
+			return command.ChangeDone, view, nil
 		}
 	}
 	return command.ChangeNotDone, answer.View{Title: "Not verified", Lead: answer.Text{LiteralBackupID(p.ID), {Text: " is unchanged."}}, Notes: notes}, nil

@@ -24,7 +24,7 @@ type App struct {
 	ReleaseAfterMigrations bool // builds go live when their migrations have run
 }
 
-// deploymentService manages the deployments of one application. Its errors are *ops.Error, or wrap ops.ErrUnclear.
+// deploymentService manages the deployments of one application. Its errors are *ops.Error, or wrap ops.ErrOutcomeUnclear.
 type deploymentService interface {
 	ReadProduction(ctx context.Context) (vercel.Production, error)
 	ListDeployments(ctx context.Context) ([]vercel.Deployment, error)

@@ -14,8 +14,11 @@ var BackupDatabaseArg = Arg{Name: "database", Kind: DatabaseArg, Optional: true,
 var DeploymentArg = Arg{Name: "deployment", Kind: ToArg, Optional: true, Hint: "its commit, address or id from deploy list"}
 
 var (
-	SessionStartArg = Arg{Name: "started", Kind: NamedArg, Hint: "when the session began. Buttons set this, so that they never end a newer session with the same pid"}
-	WorkStartArg    = Arg{Name: "since", Kind: NamedArg}
+	SessionStartArg = Arg{
+		Name: "started", Kind: NamedArg,
+		Hint: "when the session began. Buttons set this, so that they never end a newer session with the same pid",
+	}
+	WorkStartArg = Arg{Name: "since", Kind: NamedArg}
 )
 
 // EveryCommand replaces the name of a command in /db help all.

@@ -348,7 +348,7 @@ func (c Command) DeclarationFault() string {
 	case c.IsChange != (c.Risk != ops.RiskRead):
 		return "a Question has the risk read, and a Change has not"
 	case c.isIncomplete:
-		return "a Change needs Parse, Plan, Run and Look"
+		return "a Change needs Parse, Plan, Run and InspectOrphaned"
 	}
 	names := map[string]bool{}
 	for _, arg := range c.Args {

@@ -35,7 +35,10 @@ type FindingFacts struct {
 
 // BuildSection combines a finding with its facts. It shows the reason of a problem first, then what to do, then the facts.
 func (f FindingFacts) BuildSection(finding ops.Finding) answer.Section {
-	section := answer.Section{Title: finding.Title, Severity: finding.Severity, Summary: answer.PlainText(finding.Summary), NeedsTitle: finding.Why != ""}
+	section := answer.Section{
+		ID: findingID(finding), Title: finding.Title, Severity: finding.Severity,
+		Summary: answer.PlainText(finding.Summary), NeedsTitle: finding.Why != "",
+	}
 	if finding.Severity == ops.OK {
 		if len(f.OkSummary) > 0 {
 			section.Summary = f.OkSummary

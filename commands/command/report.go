@@ -14,9 +14,10 @@ import (
 // answer about several shows an overview, worst first (report_list.go).
 type Report struct {
 	postgres.ReportHeader
+	ID              string      // of its section in an overview; empty for a database
 	Title           string      // of something that is no database: Redis, an endpoint, a server
 	OKSummary       string      // half a sentence, shown if there is no problem
-	Figures         answer.Text // shown instead of okSummary for questions about numbers, which are neither good nor bad
+	Figures         answer.Text // shown instead of OKSummary for questions about numbers, which are neither good nor bad
 	Sections        []answer.Section
 	KeepsOrder      bool           // the sections are not sorted by severity
 	Tables          []answer.Table // shown only in the full report
@@ -138,6 +139,7 @@ func mergeUnknownSections(sections []answer.Section) (merged []answer.Section) {
 			merged = append(merged, s)
 		} else {
 			merged[i].Title += ", " + answer.TitleInSentence(s.Title)
+			merged[i].MergedIDs = append(merged[i].MergedIDs, s.ID)
 		}
 	}
 	return merged
@@ -152,7 +154,10 @@ const (
 // OverviewSection shows the report next to others: the problems in a sentence, then the lines of the worst one. path is the
 // command that shows the full report.
 func (r Report) OverviewSection(path string) answer.Section {
-	section := answer.Section{Title: r.DisplayName(), Severity: r.Severity(), Summary: answer.PlainText(r.OKSummary), Lines: r.OverviewLines}
+	section := answer.Section{
+		ID: cmp.Or(r.ID, "database"), Title: r.DisplayName(), Severity: r.Severity(), Summary: answer.PlainText(r.OKSummary),
+		Lines: r.OverviewLines,
+	}
 	if r.Down != nil {
 		section.Summary = answer.PlainText(answer.ValueIf(postgres.DownSeverity(r.Down) != ops.Unknown, "down. ") + r.Down.Message)
 		section.Lines = answer.NonEmptyLines(r.Down.Hint)

@@ -223,7 +223,7 @@ func (s *ScreenBuilder) buildParts() []answer.Part {
 	})
 	parts := slices.DeleteFunc(s.excerpts, func(p answer.Part) bool { return p == answer.Part{} })
 	if hidden := s.actionableCount - MaxHeadlines; hidden > 0 {
-		parts = append(parts, answer.SectionPart("", answer.Textf("and %d more", hidden)))
+		parts = append(parts, answer.SectionPart("", answer.Textf("and %d more", hidden)).WithID("more_problems"))
 	}
 	for _, severity := range []ops.Severity{ops.Unknown, ops.OK} {
 		if sections := s.sectionsWithSeverity(severity); len(sections) > 0 {
@@ -260,7 +260,9 @@ func summarizeSections(sections []*answer.Section) *answer.Section {
 		}
 		names = append(names, s.Title)
 	}
-	return &answer.Section{Severity: first.Severity, Summary: answer.PlainText(strings.Join(names, separator))}
+	return &answer.Section{
+		ID: "summary", Severity: first.Severity, Summary: answer.PlainText(strings.Join(names, separator)),
+	}
 }
 
 // maxRunesBeforeCommand is how many characters may precede the command in a line that only says what to type: "All about one: /db …".

@@ -54,7 +54,9 @@ func ReportActivity(asker command.Asker, a postgres.ActivityReport) command.Repo
 		f.Sections = append(f.Sections, section)
 	}
 	sessionsSeverity := command.MapReading(a.Sessions, ops.Unknown, func(postgres.SessionSummary) ops.Severity { return ops.OK })
-	f.Sections = append(f.Sections, answer.Section{Title: "Sessions", Severity: sessionsSeverity, Summary: answer.PlainText(f.OKSummary)})
+	f.Sections = append(f.Sections, answer.Section{
+		ID: "sessions", Title: "Sessions", Severity: sessionsSeverity, Summary: answer.PlainText(f.OKSummary),
+	})
 	f.Sections = append(f.Sections, progressSections(a.Progress)...)
 	return f
 }
@@ -65,7 +67,7 @@ func (s ServerStatus) blockedSessionsSection(f ops.Finding, described DescribedP
 	summary := cmp.Or(f.Summary, describeWaitingCount(locks.WaitingSessions)+", for a moment")
 	buttons := endBlockerButtons(s.Asker, s.Target, locks.Tree())
 	return answer.Section{
-		Title: f.Title, Severity: f.Severity, Summary: answer.PlainText(summary),
+		ID: "blocked_sessions", Title: f.Title, Severity: f.Severity, Summary: answer.PlainText(summary),
 		Lines:   described.blockedSessionsFacts(locks).ProblemLines,
 		Buttons: append(buttons, command.DatabaseCallButton("locks", s.Target)),
 	}
@@ -108,7 +110,7 @@ func describeSessionCounts(r postgres.Reading[postgres.SessionSummary]) string {
 
 // progressSections shows how far long commands are, for example VACUUM and CREATE INDEX. It returns nil if none runs.
 func progressSections(r postgres.Reading[[]postgres.Progress]) []answer.Section {
-	section := answer.Section{Title: "Progress", Severity: ops.OK, Lines: ops.Map(r.Value, progressLine)}
+	section := answer.Section{ID: "progress", Title: "Progress", Severity: ops.OK, Lines: ops.Map(r.Value, progressLine)}
 	switch {
 	case r.Fault != nil:
 		section.Severity, section.Summary = ops.Unknown, answer.PlainText(r.Fault.Message)
@@ -133,8 +135,15 @@ func progressLine(p postgres.Progress) answer.Text {
 func busySessionsTable(a postgres.ActivityReport) answer.Table {
 	sessions := a.Sessions.Value
 	table := answer.Table{
-		Title:   answer.JoinNonEmpty(", without ", "Longest first", answer.CountIfAny(sessions.BusyCount-len(sessions.Longest), "more")),
-		Columns: []answer.Column{{Name: "pid", AlignRight: true}, {Name: "for", AlignRight: true}, {Name: "state"}, {Name: "by"}, {Name: "statement"}},
+		ID:    "sessions",
+		Title: answer.JoinNonEmpty(", without ", "Longest first", answer.CountIfAny(sessions.BusyCount-len(sessions.Longest), "more")),
+		Columns: []answer.Column{
+			{ID: "pid", Name: "pid", AlignRight: true},
+			{ID: "duration", Name: "for", AlignRight: true},
+			{ID: "state", Name: "state"},
+			{ID: "client", Name: "by"},
+			{ID: "statement", Name: "statement"},
+		},
 	}
 	waits := map[int]postgres.LockWait{}
 	for _, w := range a.Locks.Value.Waits {

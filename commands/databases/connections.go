@@ -34,7 +34,9 @@ func reportConnections(asker command.Asker, c postgres.ConnectionReport) command
 // longIdleSection lists the sessions that have been idle for long. They are a problem only if connection slots are scarce. Then the
 // section has buttons that end them.
 func longIdleSection(asker command.Asker, c postgres.ConnectionReport, slotSeverity ops.Severity) answer.Section {
-	section := answer.Section{Title: "Idle for long", Severity: ops.OK, Summary: answer.PlainText("nobody")}
+	section := answer.Section{
+		ID: "long_idle", Title: "Idle for long", Severity: ops.OK, Summary: answer.PlainText("nobody"),
+	}
 	if c.Clients.Value.LongIdleCount == 0 {
 		return section
 	}
@@ -51,7 +53,9 @@ func longIdleSection(asker command.Asker, c postgres.ConnectionReport, slotSever
 
 // poolerSection recognizes poolers by their application names and by the pids that PostgreSQL reports.
 func poolerSection(c postgres.ConnectionReport) answer.Section {
-	section := answer.Section{Title: "Pooler", Summary: answer.PlainText("none found between the applications and the server")}
+	section := answer.Section{
+		ID: "pooler", Title: "Pooler", Summary: answer.PlainText("none found between the applications and the server"),
+	}
 	if names := c.Clients.Value.PoolerNames(); len(names) > 0 {
 		section.Summary = answer.PlainText(answer.JoinFewNames(names) + " is among the clients")
 	} else if c.Server.Value.Pooled {
@@ -61,16 +65,19 @@ func poolerSection(c postgres.ConnectionReport) answer.Section {
 }
 
 func clientTable(c postgres.Clients) answer.Table {
-	table := answer.Table{Title: answer.JoinNonEmpty(", without ", "Most connections", answer.CountIfAny(c.GroupCount-len(c.Groups), "more"))}
+	table := answer.Table{
+		ID:    "clients",
+		Title: answer.JoinNonEmpty(", without ", "Most connections", answer.CountIfAny(c.GroupCount-len(c.Groups), "more")),
+	}
 	table.Columns = []answer.Column{
-		{Name: "who"},
-		{Name: "sessions", AlignRight: true},
-		{Name: "from"},
-		{Name: "database"},
-		{Name: "running", AlignRight: true},
-		{Name: "idle", AlignRight: true},
-		{Name: "in transaction", AlignRight: true},
-		{Name: "idle for", AlignRight: true},
+		{ID: "client", Name: "who"},
+		{ID: "sessions", Name: "sessions", AlignRight: true},
+		{ID: "source", Name: "from"},
+		{ID: "database", Name: "database"},
+		{ID: "running", Name: "running", AlignRight: true},
+		{ID: "idle", Name: "idle", AlignRight: true},
+		{ID: "in_transaction", Name: "in transaction", AlignRight: true},
+		{ID: "idle_for", Name: "idle for", AlignRight: true},
 	}
 	for _, g := range c.Groups {
 		table.Rows = append(table.Rows, []answer.Text{

@@ -25,8 +25,15 @@ func DiagnoseCommand(reader Diagnoser, statusPages StatusPageReader, configured 
 			},
 			Path: "diagnose", Chapter: "Slow or stuck", Risk: ops.RiskRead,
 			Args: []command.Arg{
-				{Name: "database", Kind: command.DatabasesArg, Optional: true, Hint: "checks one database step by step. Default: a short check of all databases"},
-				{Name: "address", Kind: command.AddressArg, Optional: true, Hint: "of another server: db.example.com:5432, host=db.example.com port=5432 sslmode=require, or a URL with *** for the password"},
+				{
+					Name: "database", Kind: command.DatabasesArg, Optional: true,
+					Hint: "checks one database step by step. Default: a short check of all databases",
+				},
+				{
+					Name: "address", Kind: command.AddressArg, Optional: true,
+					Hint: "of another server: db.example.com:5432, host=db.example.com port=5432 sslmode=require, " +
+						"or a URL with *** for the password",
+				},
 			},
 			Summary: "why a database is unreachable: DNS, TCP, TLS, login, rights, and how to fix it", Example: "diagnose orders",
 		},

@@ -16,7 +16,7 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
-// SessionEnder reads one session, and ends it or its query. Its errors are *ops.Error. They wrap ops.ErrUnread or ops.ErrUnclear
+// SessionEnder reads one session, and ends it or its query. Its errors are *ops.Error. They wrap ops.ErrUnavailable or ops.ErrOutcomeUnclear
 // where these apply.
 type SessionEnder interface {
 	ReadBackend(ctx context.Context, database string, pid int) (b postgres.Backend, exists bool, err error)
@@ -238,15 +238,15 @@ const (
 // open.
 func (s SessionSignalChange) PlanView(b postgres.Backend) answer.View {
 	view := answer.View{Title: fmt.Sprintf(s.TitleFormat, b.PID), Lead: answer.PlainText(s.effectText)}
-	addSection := func(title string, summary answer.Text, lines ...answer.Text) {
-		view.AddSection(answer.Section{Title: title, Summary: summary, Lines: lines})
+	addSection := func(id, title string, summary answer.Text, lines ...answer.Text) {
+		view.AddSection(answer.Section{ID: id, Title: title, Summary: summary, Lines: lines})
 	}
-	addSection("Session", answer.Textf("%v, %v", pidText(b.PID), clientName(cmp.Or(b.User, b.BackendType), b.Application)))
+	addSection("session", "Session", answer.Textf("%v, %v", pidText(b.PID), clientName(cmp.Or(b.User, b.BackendType), b.Application)))
 	client := answer.ValueIf(b.ClientAddress != "", "from "+answer.ShortName(b.ClientAddress)+", ")
-	addSection("Connected", answer.Textf("%s%v", client, momentText(b.SessionStart, "since ", "")))
-	addSection("Doing", describeSessionState(b))
-	addSection("Transaction", momentText(b.TransactionStart, "open since ", "none open"))
-	addSection("Blocks", describeBlockedCount(b), blockedSessionLines(b)...)
+	addSection("connected", "Connected", answer.Textf("%s%v", client, momentText(b.SessionStart, "since ", "")))
+	addSection("state", "Doing", describeSessionState(b))
+	addSection("transaction", "Transaction", momentText(b.TransactionStart, "open since ", "none open"))
+	addSection("blocks", "Blocks", describeBlockedCount(b), blockedSessionLines(b)...)
 	view.AddCode(s.queryTitle, ops.Printable(string(b.Query), maxPlanQueryRunes))
 	return view
 }

@@ -56,7 +56,10 @@ func explainView(statement string, e postgres.ExplainReport) answer.View {
 	switch {
 	case e.Fault != nil:
 		view.Severity = ops.Unknown
-		view.AddSection(answer.Section{Title: "No plan", Summary: answer.PlainText(e.Fault.Message), Lines: answer.FormatFixLines(e.Fault.Hint)})
+		view.AddSection(answer.Section{
+			ID: "no_plan", Title: "No plan", Summary: answer.PlainText(e.Fault.Message),
+			Lines: answer.FormatFixLines(e.Fault.Hint),
+		})
 	case len(e.Matches) == 0 && !e.GivenAsSQL:
 		view.Lead = answer.PlainText("No statement has this id. PostgreSQL forgets rare ones. /db slow shows the important ones.")
 	case len(e.Matches) > 1:
@@ -64,21 +67,27 @@ func explainView(statement string, e postgres.ExplainReport) answer.View {
 		for _, match := range e.Matches {
 			id := fmt.Sprint(match.ID)
 			explain := answer.Button{Name: "Explain " + id, Call: command.NewCall("explain", id, e.Target.Database)}
-			view.AddSection(answer.Section{Title: id, Lines: []answer.Text{{literalQuery(match.Query)}}, Buttons: []answer.Button{explain}})
+			view.AddSection(answer.Section{
+				ID: "statement", Title: id, Lines: []answer.Text{{literalQuery(match.Query)}},
+				Buttons: []answer.Button{explain},
+			})
 		}
 	default:
 		remarks := e.Remarks()
 		switch {
 		case e.HidesRowCounts():
 			view.AddSection(answer.Section{
+				ID:      "hidden_row_counts",
 				Summary: answer.PlainText("Row counts are hidden, because dbbot's role has no permission to read these tables."),
 				Lines:   []answer.Text{answer.FormatFix(e.GrantSQL)},
 			})
 		case len(remarks) == 0:
-			view.AddSection(answer.Section{Summary: answer.PlainText("No problems found.")})
+			view.AddSection(answer.Section{ID: "no_problems", Summary: answer.PlainText("No problems found.")})
 		default:
 			for _, remark := range remarks[:min(len(remarks), maxPlanRemarks)] {
-				view.AddSection(answer.Section{Summary: answer.PlainText(remark.Problem), Lines: answer.FormatFixLines(remark.Fix)})
+				view.AddSection(answer.Section{
+					ID: "remark", Summary: answer.PlainText(remark.Problem), Lines: answer.FormatFixLines(remark.Fix),
+				})
 			}
 		}
 		view.AddCode("Plan", strings.Join(formatQueryPlan(e.Plan), "\n"))

@@ -65,8 +65,12 @@ func judgeExtensions(extensions []extension) ops.Finding {
 }
 
 func extensionTable(extensions []extension) answer.Table {
-	table := answer.Table{Title: "Installed", Columns: []answer.Column{
-		{Name: "extension"}, {Name: "version"}, {Name: "update to"}, {Name: "schema"}, {Name: "purpose"},
+	table := answer.Table{ID: "extensions", Title: "Installed", Columns: []answer.Column{
+		{ID: "extension", Name: "extension"},
+		{ID: "version", Name: "version"},
+		{ID: "update_to", Name: "update to"},
+		{ID: "schema", Name: "schema"},
+		{ID: "purpose", Name: "purpose"},
 	}}
 	for _, e := range extensions {
 		table.Rows = append(table.Rows, []answer.Text{

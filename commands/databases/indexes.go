@@ -26,7 +26,16 @@ const maxDetailedIndexes = 5
 
 func reportIndexes(_ command.Asker, x postgres.IndexReport) command.Report {
 	f := command.Report{ReportHeader: x.ReportHeader, OKSummary: "no index is invalid, missing or unused"}
-	others := answer.Table{Title: "The others", Columns: []answer.Column{{Name: "index"}, {Name: "table"}, {Name: "size", AlignRight: true}, {Name: "what"}, {Name: "statement"}}}
+	others := answer.Table{
+		ID: "other_indexes", Title: "The others",
+		Columns: []answer.Column{
+			{ID: "index", Name: "index"},
+			{ID: "table", Name: "table"},
+			{ID: "size", Name: "size", AlignRight: true},
+			{ID: "problem", Name: "what"},
+			{ID: "statement", Name: "statement"},
+		},
+	}
 	for _, g := range x.FindingsByProblem() {
 		if g.Severity == ops.OK && len(g.Findings) == 0 && g.Note == "" {
 			continue
@@ -34,7 +43,8 @@ func reportIndexes(_ command.Asker, x postgres.IndexReport) command.Report {
 		f.Sections = append(f.Sections, indexSection(g))
 		for _, finding := range g.Findings[min(len(g.Findings), maxDetailedIndexes):] {
 			others.Rows = append(others.Rows, []answer.Text{
-				answer.NameCell(finding.Index), answer.NameCell(finding.Table), answer.SizeText(finding.Bytes), answer.PlainText(string(g.Problem)), answer.FormatFix(finding.Fix),
+				answer.NameCell(finding.Index), answer.NameCell(finding.Table), answer.SizeText(finding.Bytes),
+				answer.PlainText(string(g.Problem)), answer.FormatFix(finding.Fix),
 			})
 		}
 	}
@@ -43,7 +53,10 @@ func reportIndexes(_ command.Asker, x postgres.IndexReport) command.Report {
 }
 
 func indexSection(g postgres.IndexProblemGroup) answer.Section {
-	s := answer.Section{Title: string(g.Problem), Severity: g.Severity, Summary: answer.PlainText(g.Why)}
+	s := answer.Section{
+		ID: indexProblemIDs[g.Problem], Title: string(g.Problem), Severity: g.Severity,
+		Summary: answer.PlainText(g.Why),
+	}
 	var savedBytes ops.Bytes
 	for i, finding := range g.Findings {
 		savedBytes += finding.SavedBytes
@@ -81,9 +94,19 @@ func indexLine(problem postgres.IndexProblem, i postgres.IndexFinding) answer.Te
 	line := answer.Textf("%v on %v%s", answer.RelationName(i.Index), answer.RelationName(i.Table), answer.ValueIf(i.Bytes > 0, ", "+i.Bytes.String()))
 	switch problem {
 	case postgres.MissingIndex:
-		line = answer.Textf("%v (%s), whose %v refers to %v", answer.RelationName(i.Table), i.Bytes, answer.RelationName(i.Index), answer.RelationName(i.RelatedTo))
+		table, related := answer.RelationName(i.Table), answer.RelationName(i.RelatedTo)
+		line = answer.Textf("%v (%s), whose %v refers to %v", table, i.Bytes, answer.RelationName(i.Index), related)
 	case postgres.DuplicateIndex, postgres.OverlappingIndex:
 		line = answer.Textf("%v: %v does the same", line, answer.RelationName(i.RelatedTo))
 	}
 	return answer.Textf("%v%s", line, answer.ValueIf(i.Why != "", "; "+i.Why))
+}
+
+var indexProblemIDs = map[postgres.IndexProblem]string{
+	postgres.InvalidIndex:     "invalid_indexes",
+	postgres.MissingIndex:     "missing_indexes",
+	postgres.DuplicateIndex:   "duplicate_indexes",
+	postgres.UnusedIndex:      "unused_indexes",
+	postgres.OverlappingIndex: "overlapping_indexes",
+	postgres.BloatedIndex:     "bloated_indexes",
 }

@@ -41,7 +41,8 @@ func reportLocks(asker command.Asker, status postgres.Status) command.Report {
 			tree := locks.Tree()
 			// The tree comes last. If there is not enough space, only the end of the tree is missing.
 			lines := append(suggestSessionToEnd(tree), DescribedPIDs{}.lockTreeLines(tree, maxLockTreeLines)...)
-			blocked := command.FindingFacts{OkSummary: answer.PlainText(r.OKSummary), ProblemLines: lines, Buttons: endBlockerButtons(asker, status.Target, tree)}
+			buttons := endBlockerButtons(asker, status.Target, tree)
+			blocked := command.FindingFacts{OkSummary: answer.PlainText(r.OKSummary), ProblemLines: lines, Buttons: buttons}
 			section := blocked.BuildSection(f)
 			if f.Severity == ops.OK && locks.WaitingSessions > 0 { // people who ask for locks want to see even short waits
 				section.Lines, section.Buttons = blocked.ProblemLines, blocked.Buttons
@@ -55,8 +56,9 @@ func reportLocks(asker command.Asker, status postgres.Status) command.Report {
 	}
 	if idleHolders := locks.IdleAdvisoryHolders; len(idleHolders) > 0 && locks.WaitingSessions == 0 {
 		r.Sections = append(r.Sections, answer.Section{
-			Title: "Advisory locks", Summary: answer.PlainText("held by an idle session. A migration that needs this lock will fail"),
-			Lines: ops.Map(idleHolders, DescribedPIDs{}.formatSessionOnce), Buttons: EndSessionButtons(asker, status.Target, idleHolders[0]),
+			ID: "advisory_locks", Title: "Advisory locks",
+			Summary: answer.PlainText("held by an idle session. A migration that needs this lock will fail"),
+			Lines:   ops.Map(idleHolders, DescribedPIDs{}.formatSessionOnce), Buttons: EndSessionButtons(asker, status.Target, idleHolders[0]),
 		})
 	}
 	if n := status.Counters.Value.Deadlocks; n > 0 {

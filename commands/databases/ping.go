@@ -45,10 +45,12 @@ func (t Tools) BuildConnectionProbes(targets []ops.Target) (probes []probe) {
 	}
 	probes = append(probes, ops.Map(targets, t.databaseProbe)...)
 	if t.StateDatabase != nil {
-		probes = append(probes, pingProbe("state database", t.StateDatabase, ops.Critical, "no changes are possible until it answers"))
+		const consequence = "no changes are possible until it answers"
+		probes = append(probes, pingProbe("state_database", "state database", t.StateDatabase, ops.Critical, consequence))
 	}
 	if t.RedisPinger != nil {
-		probes = append(probes, pingProbe("Redis", t.RedisPinger, ops.Warning, "meanwhile, each process has its own limits and duplicate checks"))
+		const consequence = "meanwhile, each process has its own limits and duplicate checks"
+		probes = append(probes, pingProbe("redis", "Redis", t.RedisPinger, ops.Warning, consequence))
 	}
 	return probes
 }
@@ -64,7 +66,7 @@ func RunProbes(ctx context.Context, probes []probe) []answer.Section {
 
 func (t Tools) databaseProbe(target ops.Target) probe {
 	return func(ctx context.Context) answer.Section {
-		section := answer.Section{Title: target.Database, Severity: ops.OK}
+		section := answer.Section{ID: "database", Title: target.Database, Severity: ops.OK}
 		reply, err := t.Reader.Ping(ctx, target.Database)
 		if err != nil {
 			section.Buttons = []answer.Button{command.DatabaseCallButton("diagnose", target)}
@@ -77,9 +79,9 @@ func (t Tools) databaseProbe(target ops.Target) probe {
 }
 
 // pingProbe checks a service that is no database of the team. consequence tells people what does not work while the service is down.
-func pingProbe(title string, service Pinger, severityIfDown ops.Severity, consequence string) probe {
+func pingProbe(id, title string, service Pinger, severityIfDown ops.Severity, consequence string) probe {
 	return func(ctx context.Context) answer.Section {
-		section, start := answer.Section{Title: title}, time.Now()
+		section, start := answer.Section{ID: id, Title: title}, time.Now()
 		if err := service.Ping(ctx); err != nil {
 			return section.WithFailure(err, severityIfDown, consequence)
 		}
@@ -89,7 +91,7 @@ func pingProbe(title string, service Pinger, severityIfDown ops.Severity, conseq
 }
 
 func SlackSocketsSection(state ChatState) answer.Section {
-	section := answer.Section{Title: "Slack", Severity: ops.OK, Lines: answer.NonEmptyLines(state.Fault)}
+	section := answer.Section{ID: "slack", Title: "Slack", Severity: ops.OK, Lines: answer.NonEmptyLines(state.Fault)}
 	section.Summary = answer.Textf("%d of %d sockets open, since %v", state.OpenSockets, state.WantedSockets, answer.MomentSpan(state.Since))
 	switch {
 	case state.OpenSockets == 0:
@@ -106,7 +108,10 @@ func SlackSocketsSection(state ChatState) answer.Section {
 }
 
 func SlackScopesSection(state ChatState) answer.Section {
-	section := answer.Section{Title: "Scopes", Severity: ops.OK, Summary: answer.PlainText(fmt.Sprintf("all %d needed scopes", len(state.NeededScopes)))}
+	section := answer.Section{
+		ID: "scopes", Title: "Scopes", Severity: ops.OK,
+		Summary: answer.PlainText(fmt.Sprintf("all %d needed scopes", len(state.NeededScopes))),
+	}
 	isGranted := func(scope string) bool { return slices.Contains(state.GrantedScopes, scope) }
 	missing := slices.DeleteFunc(slices.Clone(state.NeededScopes), isGranted)
 	switch {

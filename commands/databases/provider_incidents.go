@@ -32,7 +32,10 @@ func AddProviderIncidents(ctx context.Context, pages StatusPageReader, buildView
 		for _, i := range r.Incidents {
 			since := answer.ValueIf(!i.Since.IsZero(), answer.Textf(", since %v", answer.MomentSpan(i.Since)))
 			incidents = append(incidents, answer.Part{Section: &answer.Section{ // a warning, so that the first screen shows it
-				Title: r.Provider, Severity: ops.Warning, Summary: answer.Textf("reports an incident: %s%v", answer.InCurlyQuotes(i.Title), since),
+				// a warning, so that the first screen shows it
+				ID:    "provider_incident",
+				Title: r.Provider, Severity: ops.Warning,
+				Summary: answer.Textf("reports an incident: %s%v", answer.InCurlyQuotes(i.Title), since),
 			}})
 		}
 	}

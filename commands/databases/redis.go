@@ -30,7 +30,10 @@ func RedisCommand(t Tools) command.Command {
 }
 
 func (t Tools) ReportRedis(ctx context.Context) command.Report {
-	r := command.Report{Title: "Redis", OKSummary: "not configured: dbbot uses its own memory, which is enough for one replica"}
+	r := command.Report{
+		ID: "redis", Title: "Redis",
+		OKSummary: "not configured: dbbot uses its own memory, which is enough for one replica",
+	}
 	if t.RedisReader == nil {
 		return r
 	}
@@ -61,12 +64,20 @@ func (t Tools) ReportRedis(ctx context.Context) command.Report {
 
 func slowCommandTable(slow []redis.SlowCommand) answer.Table {
 	table := answer.Table{
-		Title:   "Slow commands, without their arguments",
-		Columns: []answer.Column{{Name: "command"}, {Name: "times", AlignRight: true}, {Name: "longest", AlignRight: true}, {Name: "last"}},
+		ID: "slow_commands", Title: "Slow commands, without their arguments",
+		Columns: []answer.Column{
+			{ID: "command", Name: "command"},
+			{ID: "times", Name: "times", AlignRight: true},
+			{ID: "longest", Name: "longest", AlignRight: true},
+			{ID: "last", Name: "last"},
+		},
 	}
 	for _, s := range slow {
 		table.Rows = append(table.Rows, []answer.Text{
-			{answer.LiteralSpan(s.Command)}, answer.PlainText(fmt.Sprint(s.Count)), answer.DurationText(ops.Duration(s.MaxDuration)), {{Kind: answer.Moment, When: s.LastAt}},
+			{answer.LiteralSpan(s.Command)},
+			answer.PlainText(fmt.Sprint(s.Count)),
+			answer.DurationText(ops.Duration(s.MaxDuration)),
+			{answer.MomentSpan(s.LastAt)},
 		})
 	}
 	return table

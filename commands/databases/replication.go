@@ -32,8 +32,10 @@ func ReportReplication(_ command.Asker, v postgres.ReplicationReport) command.Re
 		f.OKSummary += ", " + ops.FormatCount(n, "subscription")
 	}
 	factsByTopic := map[string]command.FindingFacts{
-		postgres.ReplicasTopic:      command.ReadingFacts(v.Replication, replicaFacts),
-		postgres.SlotsTopic:         command.ReadingFacts(v.Replication, func(r postgres.Replication) command.FindingFacts { return slotFacts(r, v.Server.Value) }),
+		postgres.ReplicasTopic: command.ReadingFacts(v.Replication, replicaFacts),
+		postgres.SlotsTopic: command.ReadingFacts(v.Replication, func(r postgres.Replication) command.FindingFacts {
+			return slotFacts(r, v.Server.Value)
+		}),
 		postgres.ThisReplicaTopic:   command.ReadingFacts(v.Replication, walReceiverFacts),
 		postgres.SubscriptionsTopic: command.ReadingFacts(v.Subscriptions, subscriptionFacts),
 		postgres.ArchivingTopic:     command.ReadingFacts(v.Archiver, archiverFacts),
@@ -123,7 +125,8 @@ func subscriptionFacts(subscriptions []postgres.Subscription) command.FindingFac
 		state := answer.JoinNonEmpty(", ", cmp.Or(answer.ValueIf(s.Running, "running"), "not running"),
 			answer.ValueIf(s.UncopiedTables > 0, ops.FormatCount(s.UncopiedTables, "table")+" not completely copied yet"),
 			answer.ValueIf(s.ErrorCount > 0, ops.FormatCount(s.ErrorCount, "error")+" so far"))
-		f.AlwaysLines = append(f.AlwaysLines, answer.Textf("%v: %s%s", answer.LiteralName(s.Name), state, answer.AgoIfKnown(s.SinceLastMessage, ", last message ")))
+		lastMessage := answer.AgoIfKnown(s.SinceLastMessage, ", last message ")
+		f.AlwaysLines = append(f.AlwaysLines, answer.Textf("%v: %s%s", answer.LiteralName(s.Name), state, lastMessage))
 	}
 	return f
 }
@@ -143,15 +146,15 @@ func archiverFacts(a postgres.Archiver) command.FindingFacts {
 
 // replicaTableIfMany has no rows if replicaFacts already describes all replicas.
 func replicaTableIfMany(replicas []postgres.Replica) answer.Table {
-	table := answer.Table{Title: "Replicas", Columns: []answer.Column{
-		{Name: "name"},
-		{Name: "from"},
-		{Name: "state"},
-		{Name: "sync"},
-		{Name: "behind", AlignRight: true},
-		{Name: "written", AlignRight: true},
-		{Name: "flushed", AlignRight: true},
-		{Name: "replayed", AlignRight: true},
+	table := answer.Table{ID: "replicas", Title: "Replicas", Columns: []answer.Column{
+		{ID: "name", Name: "name"},
+		{ID: "source", Name: "from"},
+		{ID: "state", Name: "state"},
+		{ID: "sync", Name: "sync"},
+		{ID: "behind", Name: "behind", AlignRight: true},
+		{ID: "written", Name: "written", AlignRight: true},
+		{ID: "flushed", Name: "flushed", AlignRight: true},
+		{ID: "replayed", Name: "replayed", AlignRight: true},
 	}}
 	if len(replicas) <= MaxDescribedItems {
 		return table
@@ -159,16 +162,26 @@ func replicaTableIfMany(replicas []postgres.Replica) answer.Table {
 	for _, replica := range replicas {
 		table.Rows = append(table.Rows, []answer.Text{
 			{answer.LiteralName(replica.Name)},
-			answer.PlainText(answer.ShortName(replica.ClientAddress)), answer.PlainText(answer.ShortName(replica.State)), answer.PlainText(answer.ShortName(replica.Sync)),
-			answer.SizeText(replica.UnreplayedBytes), answer.DurationText(replica.WriteLag), answer.DurationText(replica.FlushLag), answer.DurationText(replica.ReplayLag),
+			answer.PlainText(answer.ShortName(replica.ClientAddress)),
+			answer.PlainText(answer.ShortName(replica.State)),
+			answer.PlainText(answer.ShortName(replica.Sync)),
+			answer.SizeText(replica.UnreplayedBytes),
+			answer.DurationText(replica.WriteLag),
+			answer.DurationText(replica.FlushLag),
+			answer.DurationText(replica.ReplayLag),
 		})
 	}
 	return table
 }
 
 func slotTableIfMany(slots []postgres.Slot) answer.Table {
-	table := answer.Table{Title: "Slots", Columns: []answer.Column{
-		{Name: "name"}, {Name: "kind"}, {Name: "database"}, {Name: "read"}, {Name: "WAL"}, {Name: "keeps", AlignRight: true},
+	table := answer.Table{ID: "slots", Title: "Slots", Columns: []answer.Column{
+		{ID: "name", Name: "name"},
+		{ID: "kind", Name: "kind"},
+		{ID: "database", Name: "database"},
+		{ID: "read", Name: "read"},
+		{ID: "wal", Name: "WAL"},
+		{ID: "keeps", Name: "keeps", AlignRight: true},
 	}}
 	if len(slots) <= MaxDescribedItems {
 		return table

@@ -45,13 +45,22 @@ func reportSettings(_ command.Asker, s postgres.SettingsReport) command.Report {
 
 // nonDefaultSettingTable lists the settings that differ from the default, and those of single roles and databases.
 func nonDefaultSettingTable(v postgres.Settings) answer.Table {
-	table := answer.Table{Title: "Not the default", Columns: []answer.Column{{Name: "setting"}, {Name: "value"}, {Name: "default"}, {Name: "from"}}}
+	table := answer.Table{
+		ID: "changed_settings", Title: "Not the default",
+		Columns: []answer.Column{
+			{ID: "setting", Name: "setting"},
+			{ID: "value", Name: "value"},
+			{ID: "default", Name: "default"},
+			{ID: "source", Name: "from"},
+		},
+	}
 	add := func(setting, value, defaultValue, from string, secret bool) {
 		if secret {
 			value, defaultValue = "not shown", "" // the setting may hold a password
 		}
 		shown := answer.Span{Text: ops.Printable(value, answer.MaxQueryRunes), ExactValue: value}
-		table.Rows = append(table.Rows, []answer.Text{{answer.LiteralName(setting)}, {shown}, answer.PlainText(answer.ShortName(defaultValue)), answer.PlainText(from)})
+		defaultCell := answer.PlainText(answer.ShortName(defaultValue))
+		table.Rows = append(table.Rows, []answer.Text{{answer.LiteralName(setting)}, {shown}, defaultCell, answer.PlainText(from)})
 	}
 	defaults := map[string]string{}
 	for _, s := range v.Settings {

@@ -28,12 +28,12 @@ func SetupCommand(reader SetupChecker, databases map[string]command.Database) co
 }
 
 // dutyTitles are the titles of dbbot's duties, and the fields of the configuration file that name their roles.
-var dutyTitles = []struct{ duty, title, field string }{
-	{"read", "Reading", "url"},
-	{"cancel", "Cancelling and terminating", "url"},
-	{"migrate", "Migrating", "migrate_url"},
-	{"backup", "Backing up", "backup_url"},
-	{"restore", "Restoring", "restore_url"},
+var dutyTitles = []struct{ duty, id, title, field string }{
+	{duty: "read", id: "read_role", title: "Reading", field: "url"},
+	{duty: "cancel", id: "cancel_role", title: "Cancelling and terminating", field: "url"},
+	{duty: "migrate", id: "migrate_role", title: "Migrating", field: "migrate_url"},
+	{duty: "backup", id: "backup_role", title: "Backing up", field: "backup_url"},
+	{duty: "restore", id: "restore_role", title: "Restoring", field: "restore_url"},
 }
 
 func setupView(target ops.Target, duties []postgres.Duty, s postgres.SetupReport) answer.View {
@@ -52,8 +52,9 @@ func setupView(target ops.Target, duties []postgres.Duty, s postgres.SetupReport
 	var roles []answer.Section
 	for _, dutyTitle := range dutyTitles {
 		if i := slices.IndexFunc(missing.Accounts, func(a postgres.DutyAccount) bool { return a.Duty == dutyTitle.duty }); i >= 0 {
-			roles = append(roles, dutySection(missing, missing.Accounts[i], dutyTitle.title, dutyTitle.field))
-			view.Severity = max(view.Severity, roles[len(roles)-1].Severity)
+			role := dutySection(missing, missing.Accounts[i], dutyTitle.id, dutyTitle.title, dutyTitle.field)
+			roles = append(roles, role)
+			view.Severity = max(view.Severity, role.Severity)
 		}
 	}
 	switch script := missing.Script(); {
@@ -91,15 +92,18 @@ func firstSetupView(view answer.View, duties []postgres.Duty, fault *ops.Error) 
 	view.Severity, view.Lead = ops.Unknown, answer.PlainText(strings.TrimSpace(answer.EndSentenceWithSpace(fault.Message)+fault.Hint))
 	if i := slices.IndexFunc(duties, func(d postgres.Duty) bool { return d.Name == "read" }); i >= 0 && duties[i].Role != "" {
 		view.AddCode("If the role does not exist yet, a superuser creates it in psql", postgres.CreateReaderSQL(duties[i].Role))
-		view.AddSection(answer.Section{Title: "Then", Summary: answer.Textf(
+		view.AddSection(answer.Section{ID: "next_step", Title: "Then", Summary: answer.Textf(
 			"the password from url, with psql's %v. Then run this command again to see the rest", answer.LiteralSpan(`\password`))})
 	}
 	return view
 }
 
 // dutySection shows which role has a duty, what the role lacks, and what to change in the configuration file.
-func dutySection(m postgres.MissingSetup, a postgres.DutyAccount, title, field string) answer.Section {
-	section := answer.Section{Title: title, Severity: ops.OK, Summary: answer.Textf("%v has all needed rights", answer.LiteralName(a.Role))}
+func dutySection(m postgres.MissingSetup, a postgres.DutyAccount, id, title, field string) answer.Section {
+	section := answer.Section{
+		ID: id, Title: title, Severity: ops.OK,
+		Summary: answer.Textf("%v has all needed rights", answer.LiteralName(a.Role)),
+	}
 	isOptional := func(s postgres.SetupStep) bool { return s.Duty != a.Duty || isOptionalSuperuserStep(s) }
 	missing := slices.DeleteFunc(slices.Clone(m.Steps), isOptional)
 	if n := len(missing); n > 0 {
@@ -121,7 +125,7 @@ func dutySection(m postgres.MissingSetup, a postgres.DutyAccount, title, field s
 // superuserSection lists the statements that the admin role may not run, and what does not work without them.
 func superuserSection(m postgres.MissingSetup) answer.Section {
 	section := answer.Section{
-		Title:   "Only a superuser can run this",
+		ID: "superuser_steps", Title: "Only a superuser can run this",
 		Summary: answer.PlainText("unless the provider also allows " + answer.ShortName(m.Admin)),
 	}
 	for _, statement := range m.SuperuserStatements() {
@@ -161,8 +165,9 @@ func explainMissingStep(step postgres.SetupStep) string {
 // optionalPrivilegesSection has the steps that the script omits, because they show dbbot more than most teams want.
 func optionalPrivilegesSection(steps []postgres.SetupStep) answer.Section {
 	return answer.Section{
-		Title: "Optional", Summary: answer.PlainText("to let dbbot see " + steps[0].Reveals + ", which may contain passwords:"),
-		Lines: ops.Map(steps, func(s postgres.SetupStep) answer.Text { return answer.Text{answer.RecommendedStatement(s.SQL + ";")} }),
+		ID: "optional_privileges", Title: "Optional",
+		Summary: answer.PlainText("to let dbbot see " + steps[0].Reveals + ", which may contain passwords:"),
+		Lines:   ops.Map(steps, func(s postgres.SetupStep) answer.Text { return answer.Text{answer.RecommendedStatement(s.SQL + ";")} }),
 	}
 }
 
@@ -176,13 +181,15 @@ func superuserObjectSections(m postgres.MissingSetup) []answer.Section {
 		answer.ValueIf(m.SuperuserObjects.Count > 0,
 			"These belong to a superuser, and after a restore to the restoring role: "+m.SuperuserObjects.String()+"."))
 	return answer.ValueIf(len(lines) > 0, []answer.Section{{
-		Title: "What a restore changes", Summary: answer.PlainText("if restore_url is not a superuser's"), Lines: lines,
+		ID: "restore_changes", Title: "What a restore changes",
+		Summary: answer.PlainText("if restore_url is not a superuser's"), Lines: lines,
 	}})
 }
 
 func publicCreateRightsSection(open postgres.NameList) answer.Section {
 	return answer.Section{
-		Title: "Also", Summary: answer.PlainText("everyone can create objects in " + open.String() + ". If no application needs this:"),
+		ID: "open_schemas", Title: "Also",
+		Summary: answer.PlainText("everyone can create objects in " + open.String() + ". If no application needs this:"),
 		Lines: ops.Map(open.First, func(schema string) answer.Text {
 			return answer.Text{answer.RecommendedStatement("REVOKE CREATE ON SCHEMA " + schema + " FROM PUBLIC;")}
 		}),

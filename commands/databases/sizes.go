@@ -66,7 +66,7 @@ func reportSizes(s postgres.SizeReport) command.Report {
 		r.Sections = append(r.Sections, outsideTablesSections(tables, s.Size.Value.Bytes)...)
 	}
 	r.Sections = append(r.Sections, answer.Section{
-		Summary: answer.PlainText(answer.FormatGroupedCount(int64(tables.Count), "table") + " in all."),
+		ID: "table_count", Summary: answer.PlainText(answer.FormatGroupedCount(int64(tables.Count), "table") + " in all."),
 		Buttons: []answer.Button{command.TableButton(largest.Name, s.Target), command.DatabaseCallButton("indexes", s.Target)},
 	})
 	otherDatabases, notes := otherDatabasesTable(s.OtherDatabases.Value, s.GrantMonitorSQL())
@@ -84,18 +84,22 @@ const minNotableBytes = 32 << 20
 // outsideTablesSections shows large objects and other files that belong to no table.
 func outsideTablesSections(tables postgres.TableSizes, databaseSize ops.Bytes) (sections []answer.Section) {
 	for _, unaccounted := range []struct {
-		bytes       ops.Bytes
-		title, more string
+		bytes           ops.Bytes
+		id, title, more string
 	}{
-		{tables.LargeObjects, "Large objects", "They belong to no table. `vacuumlo` deletes those that no row refers to."},
 		{
-			tables.NotableUnaccountedBytes(databaseSize), "In no table",
-			"Files left by a crash, uncommitted tables, or small tables that were never analysed.",
+			id: "large_objects", title: "Large objects", bytes: tables.LargeObjects,
+			more: "They belong to no table. `vacuumlo` deletes those that no row refers to.",
+		},
+		{
+			id: "unaccounted_files", title: "In no table", bytes: tables.NotableUnaccountedBytes(databaseSize),
+			more: "Files left by a crash, uncommitted tables, or small tables that were never analysed.",
 		},
 	} {
 		if unaccounted.bytes >= minNotableBytes {
 			sections = append(sections, answer.Section{
-				Title: unaccounted.title, Summary: answer.SizeText(unaccounted.bytes), Lines: []answer.Text{answer.FormatFix(unaccounted.more)},
+				ID: unaccounted.id, Title: unaccounted.title, Summary: answer.SizeText(unaccounted.bytes),
+				Lines: []answer.Text{answer.FormatFix(unaccounted.more)},
 			})
 		}
 	}
@@ -120,7 +124,8 @@ func ServerFilesSections(files postgres.ServerFiles, t postgres.Thresholds) []an
 // temporaryFilesSections warns about large temporary files. They fill the disk while a statement runs.
 func temporaryFilesSections(t postgres.TemporaryFiles) []answer.Section {
 	return answer.ValueIf(t.Bytes >= minNotableBytes, []answer.Section{{
-		Title: "Temporary files now", Severity: ops.Warning, Summary: answer.SizeText(t.Bytes), NeedsTitle: true,
+		ID: "temporary_files", Title: "Temporary files now", Severity: ops.Warning, Summary: answer.SizeText(t.Bytes),
+		NeedsTitle: true,
 		Lines: ops.Map(t.Sessions, func(s postgres.SessionTemporaryFiles) answer.Text {
 			if s.User == "" {
 				return answer.Textf("%v has ended, but its %s stay until the server restarts", pidText(s.PID), s.Bytes)
@@ -132,8 +137,12 @@ func temporaryFilesSections(t postgres.TemporaryFiles) []answer.Section {
 
 // tableSizesTable has a column for the growth if there is an earlier sample.
 func tableSizesTable(tables []postgres.TableSize) answer.Table {
-	t := answer.Table{Title: "Largest tables", Columns: []answer.Column{
-		{Name: "table"}, {Name: "total", AlignRight: true}, {Name: "data", AlignRight: true}, {Name: "indexes", AlignRight: true}, {Name: "TOAST", AlignRight: true},
+	t := answer.Table{ID: "largest_tables", Title: "Largest tables", Columns: []answer.Column{
+		{ID: "table", Name: "table"},
+		{ID: "total", Name: "total", AlignRight: true},
+		{ID: "data", Name: "data", AlignRight: true},
+		{ID: "indexes", Name: "indexes", AlignRight: true},
+		{ID: "toast", Name: "TOAST", AlignRight: true},
 	}}
 	var period ops.Duration
 	for _, table := range tables {
@@ -143,7 +152,7 @@ func tableSizesTable(tables []postgres.TableSize) answer.Table {
 	}
 	if period > 0 {
 		t.Title += ", and their growth in the last " + period.String()
-		t.Columns = append(t.Columns, answer.Column{Name: "growth", AlignRight: true})
+		t.Columns = append(t.Columns, answer.Column{ID: "growth", Name: "growth", AlignRight: true})
 	}
 	for _, table := range tables {
 		if table.TotalBytes() == 0 {
@@ -167,7 +176,8 @@ func tableSizesTable(tables []postgres.TableSize) answer.Table {
 
 func indexSizesTable(indexes []postgres.IndexSize) answer.Table {
 	return answer.Table{
-		Title: "Largest indexes", Columns: []answer.Column{{Name: "index"}, {Name: "size", AlignRight: true}},
+		ID: "largest_indexes", Title: "Largest indexes",
+		Columns: []answer.Column{{ID: "index", Name: "index"}, {ID: "size", Name: "size", AlignRight: true}},
 		Rows: ops.Map(indexes, func(index postgres.IndexSize) []answer.Text {
 			return []answer.Text{
 				answer.NameCell(index.Name),
@@ -206,7 +216,11 @@ func databaseSizesView(reports []postgres.DatabaseSizeReport) answer.View {
 	slices.SortStableFunc(reports, func(a, b postgres.DatabaseSizeReport) int {
 		return cmp.Compare(b.Size.Value.Bytes, a.Size.Value.Bytes)
 	})
-	columns := []answer.Column{{Name: "size", AlignRight: true}, {Name: "largest table"}, {Name: "growth", AlignRight: true}}
+	columns := []answer.Column{
+		{ID: "size", Name: "size", AlignRight: true},
+		{ID: "largest_table", Name: "largest table"},
+		{ID: "growth", Name: "growth", AlignRight: true},
+	}
 	if !slices.ContainsFunc(reports, func(s postgres.DatabaseSizeReport) bool { return s.Size.Value.Growth != nil }) {
 		columns = columns[:2] // without an earlier sample there is no growth
 	}
@@ -243,7 +257,10 @@ func databaseSizesView(reports []postgres.DatabaseSizeReport) answer.View {
 // otherDatabasesTable lists the databases on the same servers that are not configured. grant is the SQL that lets dbbot measure
 // the hidden ones.
 func otherDatabasesTable(o postgres.OtherDatabases, grant string) (t answer.Table, notes []answer.Text) {
-	t = answer.Table{Title: "Other databases on this server", Columns: []answer.Column{{Name: "database"}, {Name: "size", AlignRight: true}}}
+	t = answer.Table{
+		ID: "other_databases", Title: "Other databases on this server",
+		Columns: []answer.Column{{ID: "database", Name: "database"}, {ID: "size", Name: "size", AlignRight: true}},
+	}
 	t.Rows = ops.Map(o.Databases, func(d postgres.OtherDatabase) []answer.Text {
 		return []answer.Text{answer.PlainText(answer.ShortName(d.Name)), answer.SizeText(d.Bytes)}
 	})

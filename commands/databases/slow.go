@@ -27,7 +27,10 @@ func SlowStatementsCommand(reader SlowStatementReader, configured []ops.Target) 
 			Aliases: []string{"slow query", "slow queries", "slow statements", "slowest queries", "top queries", "statement timeout"},
 			Path:    "slow", Chapter: "Slow or stuck", Risk: ops.RiskRead,
 			Args: []command.Arg{
-				{Name: "database", Kind: command.DatabasesArg, Optional: true, Hint: "shows everything about one database. Default: the worst statements of each database"},
+				{
+					Name: "database", Kind: command.DatabasesArg, Optional: true,
+					Hint: "shows everything about one database. Default: the worst statements of each database",
+				},
 				{Name: "order", Kind: command.WordArg, Optional: true, Hint: "total (most time in total), mean (most time per call) or calls (most calls)"},
 			},
 			Summary: "which statements take the most time, now and since the statistics began", Example: "slow orders mean",
@@ -94,15 +97,18 @@ func reportSlowStatements(s postgres.SlowStatementReport) command.Report {
 	worst := s.Total.Worst
 	if s.Recent != nil && len(s.Recent.Worst) > 0 {
 		worst = s.Recent.Worst
-		r.Sections = append(r.Sections, answer.Section{Title: "In the last " + s.Recent.Period.String()})
+		r.Sections = append(r.Sections, answer.Section{
+			ID: "recent_period", Title: "In the last " + s.Recent.Period.String(),
+		})
 		for i, statement := range worst[:min(len(worst), maxRecentStatements)] {
 			if i > 0 && isNegligible(s, statement) {
 				break
 			}
 			isDescribed[statement.ID] = true
 			r.Sections = append(r.Sections, answer.Section{
-				Title: postgres.ShortStatementID(statement.ID), Summary: answer.PlainText(describeStatementCost(statement)),
-				Lines: []answer.Text{{literalQuery(statement.Query)}}, Buttons: buttons.buttonOnceFor(statement),
+				ID: "recent_statement", Title: postgres.ShortStatementID(statement.ID),
+				Summary: answer.PlainText(describeStatementCost(statement)),
+				Lines:   []answer.Text{{literalQuery(statement.Query)}}, Buttons: buttons.buttonOnceFor(statement),
 			})
 		}
 	}
@@ -111,14 +117,17 @@ func reportSlowStatements(s postgres.SlowStatementReport) command.Report {
 		r.OverviewLines = append(r.OverviewLines, answer.Text{cost, literalQuery(statement.Query)})
 	}
 	if len(s.Total.Worst) > 0 {
-		r.Sections = append(r.Sections, answer.Section{Title: "Since the statistics began" + answer.AgoIfKnown(s.Total.Period, ", ")})
+		r.Sections = append(r.Sections, answer.Section{
+			ID: "total_period", Title: "Since the statistics began" + answer.AgoIfKnown(s.Total.Period, ", "),
+		})
 	}
 	for i, statement := range s.Total.Worst {
 		if i > 0 && isNegligible(s, statement) {
 			break
 		}
 		section := answer.Section{
-			Title: postgres.ShortStatementID(statement.ID), Summary: answer.PlainText(describeStatementCost(statement)),
+			ID: "statement", Title: postgres.ShortStatementID(statement.ID),
+			Summary: answer.PlainText(describeStatementCost(statement)),
 			Buttons: buttons.buttonOnceFor(statement),
 		}
 		switch {
@@ -127,7 +136,8 @@ func reportSlowStatements(s postgres.SlowStatementReport) command.Report {
 		case i < maxDetailedStatements:
 			section.Lines = []answer.Text{{literalQuery(statement.Query)}, answer.PlainText(describeExecution(statement))}
 		default:
-			section.Summary = answer.Text{{Text: describeStatementCost(statement) + ": "}, answer.LiteralSpan(ops.Printable(string(statement.Query), answer.MaxNameRunes))}
+			query := answer.LiteralSpan(ops.Printable(string(statement.Query), answer.MaxNameRunes))
+			section.Summary = answer.Text{{Text: describeStatementCost(statement) + ": "}, query}
 		}
 		r.Sections = append(r.Sections, section)
 	}

@@ -257,7 +257,8 @@ func statementFacts(s postgres.Statements) command.FindingFacts {
 func connectionFacts(c postgres.Connections) command.FindingFacts {
 	doing := fmt.Sprintf("%d running, %d idle, %d idle in transaction", c.Active, c.Idle, c.IdleInTransaction) +
 		answer.ValueIf(c.InThisDatabase != c.Used, fmt.Sprintf(", and %d connections use this database", c.InThisDatabase))
-	f := command.FindingFacts{OkSummary: answer.Textf("%d of %d used (%s)", c.Used, c.UsableSlots(), doing), ProblemLines: []answer.Text{answer.PlainText(doing)}}
+	summary := answer.Textf("%d of %d used (%s)", c.Used, c.UsableSlots(), doing)
+	f := command.FindingFacts{OkSummary: summary, ProblemLines: []answer.Text{answer.PlainText(doing)}}
 	for _, t := range c.TopClients {
 		f.ProblemLines = append(f.ProblemLines, answer.Textf("%s: %v", ops.FormatCount(t.Sessions, "connection"), clientName(t.User, t.Application)))
 	}

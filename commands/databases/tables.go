@@ -65,7 +65,16 @@ func reportTableList(l postgres.TableListReport) command.Report {
 	if list.Count > len(list.Tables) {
 		r.Figures = answer.Textf("The %s largest of %s.", answer.GroupThousands(int64(len(list.Tables))), answer.FormatGroupedCount(int64(list.Count), "table"))
 	}
-	table := answer.Table{Columns: []answer.Column{{Name: "table"}, {Name: "size", AlignRight: true}, {Name: "rows", AlignRight: true}, {Name: "dead", AlignRight: true}, {Name: "vacuumed", AlignRight: true}}}
+	table := answer.Table{
+		ID: "tables",
+		Columns: []answer.Column{
+			{ID: "table", Name: "table"},
+			{ID: "size", Name: "size", AlignRight: true},
+			{ID: "rows", Name: "rows", AlignRight: true},
+			{ID: "dead", Name: "dead", AlignRight: true},
+			{ID: "vacuumed", Name: "vacuumed", AlignRight: true},
+		},
+	}
 	var buttons []answer.Button
 	for i, entry := range list.Tables {
 		size, rows := answer.SizeText(entry.Bytes), answer.NumberText(entry.Rows)
@@ -82,7 +91,11 @@ func reportTableList(l postgres.TableListReport) command.Report {
 	}
 	r.Tables = []answer.Table{table}
 	if len(buttons) > 0 {
-		r.Sections = []answer.Section{{Summary: answer.Text{{Text: "Details: "}, answer.LiteralSpan("/db " + command.FormatCall(buttons[0].Call))}, Buttons: buttons}}
+		r.Sections = []answer.Section{{
+			ID:      "details",
+			Summary: answer.Text{{Text: "Details: "}, answer.LiteralSpan("/db " + command.FormatCall(buttons[0].Call))},
+			Buttons: buttons,
+		}}
 	}
 	r.Notes = []answer.Text{answer.PlainText("Sizes are from the last VACUUM or ANALYZE of each table. Row counts are estimates.")}
 	return r
@@ -91,7 +104,9 @@ func reportTableList(l postgres.TableListReport) command.Report {
 func tableOrSuggestionsView(typed string, r postgres.TableReport) (answer.View, error) {
 	lookup := r.Lookup.Value
 	suggestTables := func(title, lead string, names []string) (answer.View, error) {
-		section := answer.Section{Summary: joinRelationNames(names), Buttons: tableButtons(names, r.Target)}
+		section := answer.Section{
+			ID: "similar_tables", Summary: joinRelationNames(names), Buttons: tableButtons(names, r.Target),
+		}
 		return command.Report{ReportHeader: r.ReportHeader, Figures: answer.PlainText(lead), Sections: []answer.Section{section}}.FullView(title), nil
 	}
 	switch {
@@ -142,15 +157,15 @@ func tableDetailView(t postgres.TableReport) answer.View {
 		r.Sections = append(r.Sections, section)
 	}
 	if len(r.Sections) > 0 { // otherwise the lead has the size
-		r.Sections = append(r.Sections, answer.Section{Title: "Size", Summary: answer.PlainText(r.OKSummary)})
+		r.Sections = append(r.Sections, answer.Section{ID: "size", Title: "Size", Summary: answer.PlainText(r.OKSummary)})
 	}
 	for _, s := range []answer.Section{
-		{Title: "Indexes", Lines: indexLines(f.Indexes)},
-		{Title: "Foreign keys", Lines: foreignKeyLines(f)},
-		{Title: "Use", Lines: answer.ValueIf(!hasNoOwnRows(f), activityLines(f))},
-		{Title: "Upkeep", Lines: answer.ValueIf(!hasNoOwnRows(f), vacuumAndAnalyzeLines(f))},
-		{Title: "Rights", Lines: privilegeLines(f)},
-		{Title: "Triggers", Lines: triggerLines(f.Triggers)},
+		{ID: "indexes", Title: "Indexes", Lines: indexLines(f.Indexes)},
+		{ID: "foreign_keys", Title: "Foreign keys", Lines: foreignKeyLines(f)},
+		{ID: "usage", Title: "Use", Lines: answer.ValueIf(!hasNoOwnRows(f), activityLines(f))},
+		{ID: "upkeep", Title: "Upkeep", Lines: answer.ValueIf(!hasNoOwnRows(f), vacuumAndAnalyzeLines(f))},
+		{ID: "rights", Title: "Rights", Lines: privilegeLines(f)},
+		{ID: "triggers", Title: "Triggers", Lines: triggerLines(f.Triggers)},
 	} {
 		if len(s.Lines) > 0 {
 			s.Summary, s.Lines = s.Lines[0], s.Lines[1:]
@@ -159,7 +174,8 @@ func tableDetailView(t postgres.TableReport) answer.View {
 	}
 	if others := f.MatchingNames[1:]; len(others) > 0 {
 		r.Sections = append(r.Sections, answer.Section{
-			Title: "Also with this name", Summary: joinRelationNames(others), Buttons: tableButtons(others, t.Target),
+			ID: "same_name", Title: "Also with this name", Summary: joinRelationNames(others),
+			Buttons: tableButtons(others, t.Target),
 		})
 	}
 	if f.Table.Size.IsEstimate {
@@ -193,11 +209,20 @@ func describeTableSize(f postgres.TableLookup) string {
 }
 
 func columnTable(columns []postgres.Column) answer.Table {
-	t := answer.Table{Title: "Columns", Columns: []answer.Column{{Name: "column"}, {Name: "type"}, {Name: "default"}}}
+	t := answer.Table{
+		ID: "columns", Title: "Columns",
+		Columns: []answer.Column{
+			{ID: "column", Name: "column"},
+			{ID: "type", Name: "type"},
+			{ID: "default", Name: "default"},
+		},
+	}
 	for _, c := range columns {
 		value := cmp.Or(answer.ValueIf(c.Identity, "counted up"), answer.ValueIf(c.Generated, "computed"), answer.ShortName(string(c.Default)))
 		t.Rows = append(t.Rows, []answer.Text{
-			answer.PlainText(answer.ShortName(c.Name)), answer.PlainText(answer.ShortName(c.Type) + answer.ValueIf(c.NotNull, " not null")), answer.PlainText(value),
+			answer.PlainText(answer.ShortName(c.Name)),
+			answer.PlainText(answer.ShortName(c.Type) + answer.ValueIf(c.NotNull, " not null")),
+			answer.PlainText(value),
 		})
 	}
 	return t
@@ -206,7 +231,15 @@ func columnTable(columns []postgres.Column) answer.Table {
 // indexLines describes the indexes in sentences, because a message on a phone has no room for a second table.
 func indexLines(indexes []postgres.TableIndex) []answer.Text {
 	return ops.Map(indexes, func(i postgres.TableIndex) answer.Text {
-		properties := answer.JoinNonEmpty(", ", answer.ShortName(i.Columns), answer.ValueIf(i.Primary, "primary key"), answer.ValueIf(i.Unique && !i.Primary, "unique"),
+		kind := ""
+		switch {
+		case i.Primary:
+			kind = "primary key"
+		case i.Unique:
+			kind = "unique"
+		}
+
+		properties := answer.JoinNonEmpty(", ", answer.ShortName(i.Columns), kind,
 			answer.ValueIf(i.Partial, "for some rows"), answer.ValueIf(i.Method != "btree", i.Method),
 			answer.ValueIf(!i.Valid && !i.Building, "invalid"), answer.ValueIf(i.Building, "being built"))
 		return answer.Textf("%v on %s: %s, used %s", answer.RelationName(i.Name), properties, i.Bytes, formatTimes(i.Scans))
@@ -238,7 +271,8 @@ func activityLines(f postgres.TableLookup) []answer.Text {
 	return []answer.Text{
 		answer.Textf("full reads: %s, index reads: %s%s",
 			formatTimes(u.SequentialScans), formatTimes(u.IndexScans), answer.AgeIfKnown(u.SinceReset, ", in ")),
-		answer.Textf("%s inserted, %s updated, %s deleted", answer.FormatGroupedCount(u.Inserts, "row"), answer.GroupThousands(u.Updates), answer.GroupThousands(u.Deletes)),
+		answer.Textf("%s inserted, %s updated, %s deleted",
+			answer.FormatGroupedCount(u.Inserts, "row"), answer.GroupThousands(u.Updates), answer.GroupThousands(u.Deletes)),
 	}
 }
 

@@ -179,35 +179,41 @@ func (d databaseTrend) charts() []answer.Chart {
 		usable = &answer.ChartLimit{Name: answer.InNumbers.Format(slots) + " usable", Value: slots}
 	}
 	return []answer.Chart{
-		d.addTrendLines(answer.Chart{Title: "Connections", ShowsPeaks: true, Limit: usable},
-			gaugeSeries("in use", 1, func(p trend.Point) *int64 { return p.Connections }),
-			gaugeSeries("running", 1, func(p trend.Point) *int64 { return p.Active })),
-		d.addTrendLines(answer.Chart{Title: "Transactions", Unit: answer.PerSecond},
-			rateSeries("transactions", 1, func(p trend.Point) *int64 { return p.Transactions })),
-		d.addTrendLines(answer.Chart{Title: "Time in statements a second", Unit: answer.InSeconds},
-			rateSeries("in statements", 1000, func(p trend.Point) *int64 { return p.Spent })),
-		d.addTrendLines(answer.Chart{Title: "Blocked sessions and long transactions", ShowsPeaks: true},
-			gaugeSeries("blocked", 1, func(p trend.Point) *int64 { return p.Blocked }),
-			gaugeSeries("idle in transaction", 1, func(p trend.Point) *int64 { return p.IdleInTransaction })),
-		d.addTrendLines(answer.Chart{Title: "Cache hit ratio", Unit: answer.InPercent, AxisFromLowest: true},
-			chartSeries{"cache hits", trend.Point.CacheHitPercent}),
-		d.addTrendLines(answer.Chart{Title: "Size", Unit: answer.InBytes, ShowsPeaks: true, AxisFromLowest: true},
-			gaugeSeries("size", 1, func(p trend.Point) *int64 { return p.Size })),
-		d.addTrendLines(answer.Chart{Title: "Replication lag", Unit: answer.InSeconds, ShowsPeaks: true},
-			gaugeSeries("lag", 1000, func(p trend.Point) *int64 { return p.Lag })),
+		d.addTrendLines(answer.Chart{ID: "connections", Title: "Connections", ShowsPeaks: true, Limit: usable},
+			gaugeSeries("in_use", "in use", 1, func(p trend.Point) *int64 { return p.Connections }),
+			gaugeSeries("running", "running", 1, func(p trend.Point) *int64 { return p.Active })),
+		d.addTrendLines(answer.Chart{ID: "transactions", Title: "Transactions", Unit: answer.PerSecond},
+			rateSeries("transactions", "transactions", 1, func(p trend.Point) *int64 { return p.Transactions })),
+		d.addTrendLines(answer.Chart{ID: "statement_time", Title: "Time in statements a second", Unit: answer.InSeconds},
+			rateSeries("in_statements", "in statements", 1000, func(p trend.Point) *int64 { return p.Spent })),
+		d.addTrendLines(answer.Chart{ID: "blocking", Title: "Blocked sessions and long transactions", ShowsPeaks: true},
+			gaugeSeries("blocked", "blocked", 1, func(p trend.Point) *int64 { return p.Blocked }),
+			gaugeSeries("idle_in_transaction", "idle in transaction", 1, func(p trend.Point) *int64 { return p.IdleInTransaction })),
+		d.addTrendLines(answer.Chart{
+			ID: "cache_hit_ratio", Title: "Cache hit ratio", Unit: answer.InPercent, AxisFromLowest: true,
+		},
+			chartSeries{id: "cache_hits", name: "cache hits", valueAt: trend.Point.CacheHitPercent}),
+		d.addTrendLines(answer.Chart{
+			ID: "size", Title: "Size", Unit: answer.InBytes, ShowsPeaks: true, AxisFromLowest: true,
+		},
+			gaugeSeries("size", "size", 1, func(p trend.Point) *int64 { return p.Size })),
+		d.addTrendLines(answer.Chart{
+			ID: "replication_lag", Title: "Replication lag", Unit: answer.InSeconds, ShowsPeaks: true,
+		},
+			gaugeSeries("lag", "lag", 1000, func(p trend.Point) *int64 { return p.Lag })),
 	}
 }
 
 type chartSeries struct {
-	name    string
-	valueAt func(trend.Point) (float64, bool)
+	id, name string
+	valueAt  func(trend.Point) (float64, bool)
 }
 
 // addTrendLines adds lines and the time axis to a chart.
 func (d databaseTrend) addTrendLines(c answer.Chart, lines ...chartSeries) answer.Chart {
 	c.Start, c.Step, c.Zone = d.FirstPointAt, d.PointWidth, d.timeZone
 	c.Lines = ops.Map(lines, func(l chartSeries) answer.ChartLine {
-		return answer.ChartLine{Name: l.name, Points: d.Series(l.valueAt)}
+		return answer.ChartLine{ID: l.id, Name: l.name, Points: d.Series(l.valueAt)}
 	})
 	if d.LatestPoint != nil {
 		if now, ok := lines[0].valueAt(*d.LatestPoint); ok {
@@ -218,8 +224,8 @@ func (d databaseTrend) addTrendLines(c answer.Chart, lines ...chartSeries) answe
 }
 
 // gaugeSeries is a line of measured values, divided by unit.
-func gaugeSeries(name string, unit float64, value func(trend.Point) *int64) chartSeries {
-	return chartSeries{name, func(p trend.Point) (float64, bool) {
+func gaugeSeries(id, name string, unit float64, value func(trend.Point) *int64) chartSeries {
+	return chartSeries{id: id, name: name, valueAt: func(p trend.Point) (float64, bool) {
 		if v := value(p); v != nil {
 			return float64(*v) / unit, true
 		}
@@ -228,8 +234,8 @@ func gaugeSeries(name string, unit float64, value func(trend.Point) *int64) char
 }
 
 // rateSeries is a line of rates per second, divided by unit.
-func rateSeries(name string, unit float64, value func(trend.Point) *int64) chartSeries {
-	return chartSeries{name, func(p trend.Point) (float64, bool) {
+func rateSeries(id, name string, unit float64, value func(trend.Point) *int64) chartSeries {
+	return chartSeries{id: id, name: name, valueAt: func(p trend.Point) (float64, bool) {
 		rate, ok := p.PerSecond(value(p))
 		return rate / unit, ok
 	}}

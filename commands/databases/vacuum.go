@@ -32,11 +32,15 @@ func reportVacuum(asker command.Asker, v postgres.VacuumReport) command.Report {
 	wraparound := func(x postgres.Wraparound) command.FindingFacts { return oldestTableFacts(x, v.Tables.Value) }
 	autovacuum := func(x postgres.Autovacuum) command.FindingFacts { return autovacuumFacts(x, v.Progress.Value) }
 	factsByTopic := map[string]command.FindingFacts{
-		postgres.WraparoundTopic:        command.ReadingFacts(v.Wraparound, wraparound),
-		postgres.AutovacuumTopic:        command.ReadingFacts(v.Autovacuum, autovacuum),
-		postgres.DeadRowsTopic:          command.ReadingFacts(v.Tables, func(x postgres.VacuumTables) command.FindingFacts { return vacuumBlockerFacts(asker, v, x) }),
+		postgres.WraparoundTopic: command.ReadingFacts(v.Wraparound, wraparound),
+		postgres.AutovacuumTopic: command.ReadingFacts(v.Autovacuum, autovacuum),
+		postgres.DeadRowsTopic: command.ReadingFacts(v.Tables, func(x postgres.VacuumTables) command.FindingFacts {
+			return vacuumBlockerFacts(asker, v, x)
+		}),
 		postgres.PlannerStatisticsTopic: {OkSummary: answer.PlainText("up to date for every important table")},
-		postgres.BloatTopic:             command.ReadingFacts(v.Bloat, func(x postgres.Bloat) command.FindingFacts { return bloatFacts(x, v.Server.Value.User) }),
+		postgres.BloatTopic: command.ReadingFacts(v.Bloat, func(x postgres.Bloat) command.FindingFacts {
+			return bloatFacts(x, v.Server.Value.User)
+		}),
 	}
 	for _, finding := range v.Findings() {
 		section := factsByTopic[finding.Title].BuildSection(finding)
@@ -122,14 +126,14 @@ func bloatFacts(b postgres.Bloat, user string) command.FindingFacts {
 
 // deadRowsTable lists the tables with dead rows, the most overdue first.
 func deadRowsTable(v postgres.VacuumTables) answer.Table {
-	table := answer.Table{Title: "Dead rows, the most overdue first", Columns: []answer.Column{
-		{Name: "table"},
-		{Name: "dead", AlignRight: true},
-		{Name: "due at", AlignRight: true},
-		{Name: "live", AlignRight: true},
-		{Name: "vacuumed"},
-		{Name: "analysed"},
-		{Name: "autovacuum"},
+	table := answer.Table{ID: "dead_rows", Title: "Dead rows, the most overdue first", Columns: []answer.Column{
+		{ID: "table", Name: "table"},
+		{ID: "dead", Name: "dead", AlignRight: true},
+		{ID: "due_at", Name: "due at", AlignRight: true},
+		{ID: "live", Name: "live", AlignRight: true},
+		{ID: "vacuumed", Name: "vacuumed"},
+		{ID: "analysed", Name: "analysed"},
+		{ID: "autovacuum", Name: "autovacuum"},
 	}}
 	for _, t := range v.Tables {
 		table.Rows = append(table.Rows, []answer.Text{
@@ -165,8 +169,11 @@ func BloatCommand(reader postgres.JSONQuerier) command.Command {
 
 func reportBloat(header postgres.ReportHeader, bloat postgres.Reading[postgres.Bloat]) command.Report {
 	facts := command.ReadingFacts(bloat, func(b postgres.Bloat) command.FindingFacts { return bloatFacts(b, header.Server.Value.User) })
-	table := answer.Table{Title: "Most empty space first", Columns: []answer.Column{
-		{Name: "table"}, {Name: "size", AlignRight: true}, {Name: "empty", AlignRight: true}, {Name: "share", AlignRight: true},
+	table := answer.Table{ID: "empty_space", Title: "Most empty space first", Columns: []answer.Column{
+		{ID: "table", Name: "table"},
+		{ID: "size", Name: "size", AlignRight: true},
+		{ID: "empty", Name: "empty", AlignRight: true},
+		{ID: "share", Name: "share", AlignRight: true},
 	}}
 	for _, t := range bloat.Value.Tables {
 		table.Rows = append(table.Rows, []answer.Text{

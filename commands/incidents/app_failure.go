@@ -119,8 +119,10 @@ func (a AppFailure) Section(asker command.Asker) (s answer.Section, isFailing bo
 	}
 	since := answer.ValueIf(!likeliest.FirstAt.IsZero(), answer.Textf(" since %v", answer.MomentSpan(likeliest.FirstAt)))
 	return answer.Section{
-		Title: cmp.Or(answer.ShortName(a.timeline.App.Name), answer.ShortName(a.timeline.Target.Database)) + " fails", Severity: ops.Critical,
-		Summary: answer.Textf("%s%v. Likely cause: %v", problem, since, likeliest.DescribeCause()),
-		Buttons: a.timeline.Releases.RemedyButtons(likeliest, asker),
+		ID:       "app_failure",
+		Title:    cmp.Or(answer.ShortName(a.timeline.App.Name), answer.ShortName(a.timeline.Target.Database)) + " fails",
+		Severity: ops.Critical,
+		Summary:  answer.Textf("%s%v. Likely cause: %v", problem, since, likeliest.DescribeCause()),
+		Buttons:  a.timeline.Releases.RemedyButtons(likeliest, asker),
 	}, true
 }

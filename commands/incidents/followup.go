@@ -157,7 +157,7 @@ const (
 func (c changeEffects) buildFollowUp() FollowUp {
 	title := fmt.Sprintf("Since %s, %s", c.request.ID, ops.Printable(command.FormatRequestCall(c.request), answer.MaxCommandRunes))
 	thread := answer.View{Title: title, Severity: ops.Critical}
-	card := answer.Section{Title: FollowUpTitle, Severity: ops.OK}
+	card := answer.Section{ID: "follow_up", Title: FollowUpTitle, Severity: ops.OK}
 	var normal, problems []string
 	for _, app := range c.apps {
 		if app.fault != nil {
@@ -172,10 +172,12 @@ func (c changeEffects) buildFollowUp() FollowUp {
 		cause := cmp.Or(c.schema.DescribeMigrationBehindError(worst.Title+" "+worst.Culprit).String(), ops.Printable(worst.Title, maxCardErrorRunes))
 		problems = append(problems, app.describeErrorCount()+": "+cause)
 		thread.AddSection(answer.Section{
-			Title: answer.ShortName(app.app.Name), Severity: ops.Critical, Summary: answer.PlainText(app.describeErrorCount()),
-			Lines: ops.Map(issues[:min(len(issues), maxListedIssues)], c.schema.DescribeIssueFrequencyAndCause),
+			ID: "app", Title: answer.ShortName(app.app.Name), Severity: ops.Critical,
+			Summary: answer.PlainText(app.describeErrorCount()),
+			Lines:   ops.Map(issues[:min(len(issues), maxListedIssues)], c.schema.DescribeIssueFrequencyAndCause),
 		})
-		thread.Buttons = append(thread.Buttons, answer.Button{Name: "Timeline " + answer.ShortName(app.app.Name), Call: command.NewCall("timeline", app.app.Name)})
+		timeline := answer.Button{Name: "Timeline " + answer.ShortName(app.app.Name), Call: command.NewCall("timeline", app.app.Name)}
+		thread.Buttons = append(thread.Buttons, timeline)
 	}
 	database, databaseProblems := c.databaseRegressionSection()
 	problems = append(problems, databaseProblems...)
@@ -204,7 +206,10 @@ func (c changeEffects) buildFollowUp() FollowUp {
 
 // databaseRegressionSection describes how the database is worse than before the change. problems has a half sentence for each line.
 func (c changeEffects) databaseRegressionSection() (section answer.Section, problems []string) {
-	section = answer.Section{Title: answer.ShortName(c.request.Target.Database), Severity: ops.Warning, Summary: answer.PlainText("has changed for the worse")}
+	section = answer.Section{
+		ID: "database", Title: answer.ShortName(c.request.Target.Database), Severity: ops.Warning,
+		Summary: answer.PlainText("has changed for the worse"),
+	}
 	for _, found := range c.alarms {
 		problems = append(problems, strings.TrimSuffix(found.Problem, "."))
 		section.Severity = max(section.Severity, alarmSeverity([]alarm.Alarm{found}))

@@ -14,7 +14,10 @@ import (
 func HealthCommand(t Tools) command.Command {
 	return command.DatabasesQuestion(command.CommandInfo{
 		Aliases: []string{"endpoints"}, Path: "health", Chapter: "Applications",
-		Args:    []command.Arg{{Name: "database", Kind: command.DatabasesArg, Optional: true, Hint: "checks the application that uses this database. Default: all applications"}},
+		Args: []command.Arg{{
+			Name: "database", Kind: command.DatabasesArg, Optional: true,
+			Hint: "checks the application that uses this database. Default: all applications",
+		}},
 		Summary: "the answers of the applications' health endpoints, and when their certificates expire", Example: "health",
 	}, func(ctx context.Context, _ command.Asker, targets []ops.Target) (answer.View, error) {
 		var reports []command.Report
@@ -45,9 +48,13 @@ func HealthCommand(t Tools) command.Command {
 // endpointReport shows the problem and its fix first, then each component that has a problem, and the other components on one line.
 func endpointReport(target ops.Target, a endpoint.CheckResult) command.Report {
 	_, address, _ := strings.Cut(a.Address, "://")
-	r := command.Report{Title: answer.ShortName(target.Database) + ", " + ops.Printable(address, 2*answer.MaxNameRunes), OKSummary: a.Health.Summary}
+	title := answer.ShortName(target.Database) + ", " + ops.Printable(address, 2*answer.MaxNameRunes)
+	r := command.Report{ID: "endpoint", Title: title, OKSummary: a.Health.Summary}
 	r.At, r.Took = a.CheckedAt, a.Took
-	r.Sections = []answer.Section{{Severity: max(a.Health.Severity, a.Encryption.Severity), Summary: answer.PlainText(a.Health.Summary)}}
+	r.Sections = []answer.Section{{
+		ID: "endpoint", Severity: max(a.Health.Severity, a.Encryption.Severity),
+		Summary: answer.PlainText(a.Health.Summary),
+	}}
 	isEncryptionWorse := a.Health.Severity != r.Severity()
 	if isEncryptionWorse {
 		encryption, _, _ := strings.Cut(a.Encryption.Summary, "; ")

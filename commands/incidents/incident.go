@@ -30,11 +30,20 @@ type alarmGroup struct {
 }
 
 var alarmGroupTemplates = map[alarm.Condition]alarmGroup{
-	alarm.Unreachable:           {title: "No answer", pluralText: "do not answer", helpfulQuestion: "diagnose", recurredText: "it does not answer"},
-	alarm.ConnectionsFull:       {title: "Connections", pluralText: "are short of connections", helpfulQuestion: "connections", recurredText: "connections are short"},
-	alarm.SessionsBlocked:       {title: "Blocked sessions", pluralText: "have blocked sessions", helpfulQuestion: "locks", recurredText: "sessions are blocked"},
-	alarm.IdleInTransaction:     {title: "Idle in transaction", pluralText: "have sessions that are idle in a transaction", helpfulQuestion: "locks"},
-	alarm.EndpointFailing:       {title: "Application", pluralText: "have an application that fails", helpfulQuestion: "timeline", recurredText: "the application fails"},
+	alarm.Unreachable: {title: "No answer", pluralText: "do not answer", helpfulQuestion: "diagnose", recurredText: "it does not answer"},
+	alarm.ConnectionsFull: {
+		title: "Connections", pluralText: "are short of connections",
+		helpfulQuestion: "connections", recurredText: "connections are short",
+	},
+	alarm.SessionsBlocked: {
+		title: "Blocked sessions", pluralText: "have blocked sessions",
+		helpfulQuestion: "locks", recurredText: "sessions are blocked",
+	},
+	alarm.IdleInTransaction: {title: "Idle in transaction", pluralText: "have sessions that are idle in a transaction", helpfulQuestion: "locks"},
+	alarm.EndpointFailing: {
+		title: "Application", pluralText: "have an application that fails",
+		helpfulQuestion: "timeline", recurredText: "the application fails",
+	},
 	alarm.ReplicationBehind:     {title: "Replication", pluralText: "have replication problems", helpfulQuestion: "replication"},
 	alarm.DatabaseTooLarge:      {title: "Size", pluralText: "are above their size limit", helpfulQuestion: "sizes"},
 	alarm.TransactionIDsLow:     {title: "Transaction ids", pluralText: "are running out of transaction ids", helpfulQuestion: "vacuum"},
@@ -118,7 +127,7 @@ func IncidentView(i alarm.Incident) answer.View {
 	view := answer.View{Title: incidentTitle(i), Severity: groups[0].severity()}
 	view.Lead = answer.Textf("%v%s", noticed(groups[0]), answer.ValueIf(fix != "", " "+fix+"."))
 	for _, t := range groups[1:] {
-		view.AddSection(answer.Section{Title: t.title, Severity: t.severity(), Summary: noticed(t)})
+		view.AddSection(answer.Section{ID: "alarm", Title: t.title, Severity: t.severity(), Summary: noticed(t)})
 	}
 	// Nothing is known about databases that do not answer, so their other alarms may not have recovered.
 	isUnreachable := func(a alarm.Alarm) bool { return a.Condition == alarm.Unreachable }
@@ -128,7 +137,7 @@ func IncidentView(i alarm.Incident) answer.View {
 		names := answer.JoinFewNames(ops.Map(alarm.Incident{Alarms: t.alarms}.Databases(), answer.ShortName))
 		severity, state, remark := describeRecovery(t.alarms)
 		summary := answer.Textf("%s%s since %v%s", answer.ValueIf(len(i.Databases()) > 1, names+": "), state, answer.MomentSpan(t.recoveredAt()), remark)
-		view.AddSection(answer.Section{Title: t.title, Severity: severity, Summary: summary})
+		view.AddSection(answer.Section{ID: "alarm", Title: t.title, Severity: severity, Summary: summary})
 	}
 	view.Notes, view.Buttons = acknowledgementNotes(i), incidentButtons(i, groups[0])
 	return view
@@ -170,7 +179,9 @@ func recoveredView(i alarm.Incident) answer.View {
 		view.Lead = answer.Textf("Resolved %v%s%s. What happened:", answer.MomentSpan(endedAt), describeIncidentDuration(i, endedAt), remark)
 	}
 	for _, t := range groups {
-		view.AddSection(answer.Section{Title: t.title, Summary: answer.PlainText(pastTense.Replace(t.describe(i)))})
+		view.AddSection(answer.Section{
+			ID: "alarm", Title: t.title, Summary: answer.PlainText(pastTense.Replace(t.describe(i))),
+		})
 	}
 	view.Notes = acknowledgementNotes(i)
 	return view
@@ -233,7 +244,8 @@ func IncidentUpdateView(update alarm.IncidentUpdate, now time.Time) answer.View 
 	default:
 		state += ", acknowledged " + answer.FormatElapsed(now, i.AcknowledgedBy.At) + " ago"
 	}
-	return answer.View{Lead: answer.PlainText(fmt.Sprintf("🔴 %s: %s. %s", answer.JoinFewNames(ops.Map(names, answer.ShortName)), state, worst.describe(active)))}
+	affected := answer.JoinFewNames(ops.Map(names, answer.ShortName))
+	return answer.View{Lead: answer.PlainText(fmt.Sprintf("🔴 %s: %s. %s", affected, state, worst.describe(active)))}
 }
 
 // describeRecovery describes alarms that have ended. A value that is no longer critical may still need attention. Then the remark
@@ -273,8 +285,10 @@ func StateDatabaseDownView(down []alarm.Observation, began time.Time, reason *op
 	worst, fix := groupAlarms(alarms)[0], down[0].Fix
 	return answer.View{
 		Title: incidentTitle(incident), Severity: ops.Critical, Buttons: worst.questionButtons(),
-		Lead:  answer.Textf("%s Since %v.%s", worst.describe(incident), answer.MomentSpan(began), answer.ValueIf(fix != "", " "+fix)),
-		Parts: []answer.Part{{Section: &answer.Section{Title: "dbbot", Severity: ops.Critical, Summary: answer.PlainText(consequences)}}},
+		Lead: answer.Textf("%s Since %v.%s", worst.describe(incident), answer.MomentSpan(began), answer.ValueIf(fix != "", " "+fix)),
+		Parts: []answer.Part{{Section: &answer.Section{
+			ID: "dbbot", Title: "dbbot", Severity: ops.Critical, Summary: answer.PlainText(consequences),
+		}}},
 	}
 }
 

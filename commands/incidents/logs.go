@@ -73,7 +73,9 @@ func LogsCommand(t Tools) command.Command {
 			view, err := w.appLogView(ctx)
 			if err == nil && w.includesServerLog {
 				server := t.serverLogView(ctx, w)
-				view.AddSection(answer.Section{Title: "PostgreSQL", Severity: server.Severity, Summary: server.Lead})
+				view.AddSection(answer.Section{
+					ID: "postgresql", Title: "PostgreSQL", Severity: server.Severity, Summary: server.Lead,
+				})
 				view.Parts = append(view.Parts, server.Parts...)
 			}
 			return view, err
@@ -121,7 +123,8 @@ func (w wantedLogs) appLogView(ctx context.Context) (answer.View, error) {
 		name := releases.DeploymentName(*failed)
 		view.Lead = answer.Textf("%v The newest build failed: %v.", view.Lead, name)
 		view.AddSection(answer.Section{
-			Title: "Build of " + name.String(), Severity: ops.Warning, Summary: answer.PlainText("failed"), Lines: answer.NonEmptyLines(failed.BuildError),
+			ID: "build", Title: "Build of " + name.String(), Severity: ops.Warning,
+			Summary: answer.PlainText("failed"), Lines: answer.NonEmptyLines(failed.BuildError),
 		})
 		view.AddCode("The end of its output", strings.Join(output[max(0, len(output)-maxBuildOutputLines):], "\n"))
 	}
@@ -206,7 +209,7 @@ const maxLogMessageRunes = 160 // characters
 func (l logGroup) section() answer.Section {
 	paths := answer.JoinFewNames(ops.Map(l.requestPaths, answer.ShortName))
 	return answer.Section{
-		Title: ops.Printable(l.Message, maxLogMessageRunes), Severity: logSeverities[l.Severity],
+		ID: "log_message", Title: ops.Printable(l.Message, maxLogMessageRunes), Severity: logSeverities[l.Severity],
 		Summary: answer.PlainText(ops.FormatCount(l.count, "time") + answer.ValueIf(paths != "", ", at "+paths)),
 	}
 }
@@ -261,7 +264,7 @@ func (t Tools) serverLogView(ctx context.Context, w wantedLogs) answer.View {
 	case hasProvider && providerErr == nil: // even if the database does not answer
 		if header.Down != nil {
 			view.AddSection(answer.Section{
-				Title: command.DatabaseTitle(w.target), Severity: ops.Critical,
+				ID: "database", Title: command.DatabaseTitle(w.target), Severity: ops.Critical,
 				Summary: answer.PlainText("does not answer. " + header.Down.Message),
 			})
 		}
@@ -305,14 +308,16 @@ func (t Tools) addLogAlternatives(view *answer.View, target ops.Target, server p
 	location, isKnown := providerLogLocations[server.Provider]
 	switch {
 	case writesNoLog:
-		location, isKnown = "PostgreSQL writes no log that dbbot can read. Set logging_collector = on and log_destination = 'jsonlog', then restart PostgreSQL.", true
+		isKnown = true
+		location = "PostgreSQL writes no log that dbbot can read. " +
+			"Set logging_collector = on and log_destination = 'jsonlog', then restart PostgreSQL."
 	case !isKnown:
 		location = "PostgreSQL's log is in files on its server, and dbbot has no permission to read them."
 	}
 	view.Severity, view.Lead = ops.Unknown, answer.PlainText(location+" dbbot can show this instead:")
 	for _, path := range []string{"activity", "slow", "locks", "trend"} {
 		view.AddSection(answer.Section{
-			Title:   "/db " + command.FormatCall(command.DatabaseCall(path, target.Database)),
+			ID: "related_command", Title: "/db " + command.FormatCall(command.DatabaseCall(path, target.Database)),
 			Summary: answer.PlainText(command.Declarations()[path].Summary),
 		})
 		view.Buttons = append(view.Buttons, command.DatabaseCallButton(path, target))

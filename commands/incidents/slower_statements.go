@@ -53,7 +53,8 @@ func RequestedChange(r approval.Request) DatabaseChange {
 func ReleasedChange(releases command.AppDeployments) DatabaseChange {
 	live, _ := releases.LiveDeployment()
 	return DatabaseChange{
-		App: releases.App.Name, Target: releases.App.Target, StartedAt: live.CreatedAt, EndedAt: releases.LiveSince(), Name: answer.LiteralSpan(live.ShortName()),
+		App: releases.App.Name, Target: releases.App.Target, Name: answer.LiteralSpan(live.ShortName()),
+		StartedAt: live.CreatedAt, EndedAt: releases.LiveSince(),
 	}
 }
 
@@ -71,7 +72,9 @@ func (t Tools) ReadStatementCosts(ctx context.Context, database string) (trend.S
 
 // FindSlowerStatements says in one line which statements have become slower since a change, and which index is missing. The view has a button
 // that requests this index. It returns false if no statement is slower, or if dbbot cannot know.
-func (t Tools) FindSlowerStatements(ctx context.Context, change DatabaseChange, history []trend.StatementReading, now time.Time) (view answer.View, found bool) {
+func (t Tools) FindSlowerStatements(
+	ctx context.Context, change DatabaseChange, history []trend.StatementReading, now time.Time,
+) (view answer.View, found bool) {
 	var latest trend.StatementReading
 	if change.NextChangeAt.IsZero() {
 		var err error

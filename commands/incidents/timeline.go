@@ -183,7 +183,8 @@ func (t TimelineData) causeSections(asker command.Asker) (sections []answer.Sect
 			continue // the section about this release already names a better cause
 		}
 		section := answer.Section{
-			Title: "Likely cause", Severity: ops.Critical, Summary: cause.DescribeCause(), Lines: []answer.Text{cause.DescribeOccurrences()},
+			ID: "likely_cause", Title: "Likely cause", Severity: ops.Critical, Summary: cause.DescribeCause(),
+			Lines: []answer.Text{cause.DescribeOccurrences()},
 		}
 		if ended := t.Releases.DescribeNoLongerLive(cause.Release); ended != nil {
 			section.Severity, section.Lines = ops.Warning, append(section.Lines, ended)
@@ -206,14 +207,14 @@ func (t TimelineData) currentSeverity(period releases.LivePeriod) ops.Severity {
 }
 
 func (t TimelineData) periodSection(period releases.LivePeriod) answer.Section {
-	section := answer.Section{Title: "Before that", Severity: t.currentSeverity(period)}
+	section := answer.Section{ID: "earlier_events", Title: "Before that", Severity: t.currentSeverity(period)}
 	switch {
 	case period.Deployment.ID != "":
-		section.Title = releases.DeploymentName(period.Deployment).String()
+		section.ID, section.Title = "deployment", releases.DeploymentName(period.Deployment).String()
 		author := answer.ValueIf(period.Deployment.Author != "", ", by "+period.Deployment.Author)
 		section.Summary = answer.Textf("live since %v%s", answer.MomentSpan(period.StartedAt), author)
 	case t.App.Name == "":
-		section.Title = answer.ShortName(t.Target.Database)
+		section.ID, section.Title = "database", answer.ShortName(t.Target.Database)
 	}
 	first := max(0, len(period.Events)-maxShownEvents)
 	if first > 0 {

@@ -93,7 +93,7 @@ func alarmSeverity(alarms []alarm.Alarm) ops.Severity {
 // alarmStatusSection shows the alarms of one database and the channel that receives them. isKnown is false if the state could not be read.
 func (t Tools) alarmStatusSection(target ops.Target, state alarm.State, isKnown bool) answer.Section {
 	database := t.Databases[target.Database]
-	section := answer.Section{Title: answer.ShortName(target.Database), Severity: ops.OK}
+	section := answer.Section{ID: "database", Title: answer.ShortName(target.Database), Severity: ops.OK}
 	audience := answer.Textf("posted in %v", answer.Span{Kind: answer.Channel, Text: database.Channel})
 	if database.Channel == "" {
 		audience = answer.PlainText("no notifications: no channel is configured for this database or for slack")
@@ -145,7 +145,9 @@ func acknowledgementButtonsFor(state alarm.State, target ops.Target, asker comma
 
 // ruleSections lists the active rules with their thresholds, then the inactive ones with the reason.
 func ruleSections(d command.Database) (parts []answer.Part) {
-	active, inactive := answer.Section{Title: "Alarm if"}, answer.Section{Title: "Not checked"}
+	active, inactive := answer.Section{
+		ID: "active_rules", Title: "Alarm if",
+	}, answer.Section{ID: "inactive_rules", Title: "Not checked"}
 	var reasons []string
 	titles := map[string][]string{}
 	for _, rule := range alarm.Rules {

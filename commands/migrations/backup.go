@@ -87,7 +87,7 @@ func (b backupRequirement) checkFulfilled() error {
 // section describes the newest backup. irreversible are the migrations that only a backup can undo. The result is nil if there is
 // neither a backup store nor such a migration.
 func (b backupRequirement) section(irreversible []string) *answer.Section {
-	s := &answer.Section{Title: "Backup"}
+	s := &answer.Section{ID: "backup", Title: "Backup"}
 	switch {
 	case b.storeError != nil:
 		s.Severity, s.Summary = ops.Unknown, answer.PlainText("the backup store could not be read: "+answer.ErrorText(b.storeError))
@@ -130,7 +130,7 @@ func (m migrationPreview) requirementSections() []*answer.Section {
 	sections := []*answer.Section{restorePoint, m.backup.section(irreversible)}
 	if usual := m.backup.rule.Approve; m.isSevere() && usual.ForSeverity(true) != usual {
 		sections = append(sections, &answer.Section{
-			Title: "More approvals", Severity: ops.Critical,
+			ID: "more_approvals", Title: "More approvals", Severity: ops.Critical,
 			Summary: answer.Textf("the linter found severe problems, so %d must approve, not %d", usual.ForSeverity(true).Count, usual.Count),
 		})
 	}
@@ -170,7 +170,7 @@ func restorePointSection(p backups.ProviderBackups, irreversible []string) *answ
 		kind = "a point in time of "
 	}
 	return &answer.Section{
-		Title: "Restore point", Severity: ops.OK,
+		ID: "restore_point", Title: "Restore point", Severity: ops.OK,
 		Summary: answer.PlainText(kind + p.Past.Scope + " at " + p.Past.Service + ", created first"),
 		Lines: answer.NonEmptyLines("If that fails, nothing is migrated. Afterwards you can view or restore the earlier data.",
 			answer.ValueIf(len(irreversible) > 0, "Only this can undo "+answer.JoinNames(irreversible)+".")),
@@ -240,7 +240,10 @@ func (r recoveryPoint) addRecoverySection(view answer.View, alias string) answer
 	if view.Title == "" { // nothing has run
 		return view
 	}
-	section := answer.Section{Title: "Restore point", Severity: ops.OK, Summary: answer.Textf("the backup %v", backups.LiteralBackupID(r.backupID))}
+	section := answer.Section{
+		ID: "restore_point", Title: "Restore point", Severity: ops.OK,
+		Summary: answer.Textf("the backup %v", backups.LiteralBackupID(r.backupID)),
+	}
 	path, point := "restore over", string(r.backupID)
 	warning := "The live database loses all changes since this backup."
 	switch {
@@ -255,7 +258,8 @@ func (r recoveryPoint) addRecoverySection(view answer.View, alias string) answer
 		return view
 	}
 	if r.past.NoCopyReason == "" {
-		section.Buttons = append(section.Buttons, answer.Button{Name: backups.ViewPastDataButtonName, Call: command.NewCall(command.RewindLookPath, point, alias)})
+		look := command.NewCall(command.RewindLookPath, point, alias)
+		section.Buttons = append(section.Buttons, answer.Button{Name: backups.ViewPastDataButtonName, Call: look})
 	}
 	if r.past.NoRestoreReason == "" {
 		section.Buttons = append(section.Buttons, backups.RestoreDataButton(command.NewCall(path, point, alias), warning))

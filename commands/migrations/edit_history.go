@@ -38,7 +38,7 @@ func newForceEdit(s DatabaseMigrations, w wantedHistoryEdit) (e historyEdit, err
 	if len(pending) > 0 {
 		next = append(answer.PlainText("migrate up runs "), answer.LiteralNames(migrate.Names(pending))...)
 	}
-	e.view.AddSection(answer.Section{Title: "After this", Summary: next})
+	e.view.AddSection(answer.Section{ID: "after_this", Title: "After this", Summary: next})
 	return e, nil
 }
 
@@ -86,7 +86,10 @@ func ResolveCommand(t Tools) command.Command {
 		Path: "migrate resolve", Chapter: "Migrations", Risk: ops.RiskDestroy,
 		Args: []command.Arg{
 			{Name: "name", Kind: command.WordArg, Hint: "of the migration"},
-			{Name: command.AppliedWord + "|" + command.RolledBackWord, Kind: command.WordArg, Hint: "applied, so that migrate up skips it, or rolled-back, so that it is pending again"},
+			{
+				Name: command.AppliedWord + "|" + command.RolledBackWord, Kind: command.WordArg,
+				Hint: "applied, so that migrate up skips it, or rolled-back, so that it is pending again",
+			},
 			command.RequiredDatabaseArg,
 		},
 		Summary: "mark one migration as applied or rolled back, without running it", Example: "migrate resolve 20260110120000_gift_notes rolled-back orders",
@@ -322,11 +325,13 @@ func describeHistoryState(tool migrate.Tool, version string, failed []string) st
 
 func (d DatabaseMigrations) historyEditView(e historyEdit, title, effect string) answer.View {
 	view := answer.View{Title: title, Lead: answer.PlainText(effect + " Only the migration history changes. No SQL is run.")}
-	addState := func(title, version string, failed []string) {
-		view.AddSection(answer.Section{Title: title, Summary: answer.PlainText(describeHistoryState(d.Set.Tool, version, failed))})
+	addState := func(id, title, version string, failed []string) {
+		view.AddSection(answer.Section{
+			ID: id, Title: title, Summary: answer.PlainText(describeHistoryState(d.Set.Tool, version, failed)),
+		})
 	}
-	addState("Recorded now", d.Status.CurrentVersion, d.Status.Failed)
-	addState("After this", e.To, e.StillFailed)
+	addState("recorded_now", "Recorded now", d.Status.CurrentVersion, d.Status.Failed)
+	addState("after_this", "After this", e.To, e.StillFailed)
 	return view
 }
 

@@ -47,7 +47,9 @@ func (t Tools) liveCodeWarningSection(ctx context.Context, s DatabaseMigrations,
 	problem := answer.JoinNames(apps) + " " + answer.JoinNonEmpty(" and ",
 		answer.ValueIf(len(usedObjects) > 0, "may use "+answer.JoinNames(usedObjects)),
 		answer.ValueIf(len(omittedColumns) > 0, "may leave out "+answer.JoinNames(omittedColumns)))
-	section := &answer.Section{Title: "Live code", Severity: ops.Warning, Summary: answer.PlainText(problem)}
+	section := &answer.Section{
+		ID: "live_code", Title: "Live code", Severity: ops.Warning, Summary: answer.PlainText(problem),
+	}
 	if slices.ContainsFunc(breaks, func(b lint.BreakingChange) bool { return b.Kind == lint.Renamed }) {
 		section.Lines = answer.NonEmptyLines(
 			"A new name breaks the live code once the migration has run. Until then, it breaks the new code. Keep both names until the release is live.")

@@ -89,7 +89,8 @@ func (t Tools) RehearsedMergedMigrationsView(ctx context.Context, m MergedMigrat
 	title := "Merged for " + answer.ShortName(m.target.Database)
 	switch {
 	case m.PendingCount == 0 && m.ReleaseIsLive:
-		return answer.View{Title: title + ": the release is live", Severity: ops.OK, Lead: answer.PlainText("A newer card offers the migrations that waited for it.")}
+		lead := answer.PlainText("A newer card offers the migrations that waited for it.")
+		return answer.View{Title: title + ": the release is live", Severity: ops.OK, Lead: lead}
 	case m.PendingCount == 0:
 		return answer.View{Title: title + ": done", Severity: ops.OK, Lead: answer.Textf("The database is now at %s.", answer.VersionText(m.CurrentVersion))}
 	case m.WaitReason != "":
@@ -100,7 +101,8 @@ func (t Tools) RehearsedMergedMigrationsView(ctx context.Context, m MergedMigrat
 		err = preview.checkCanSucceed()
 	}
 	if err != nil {
-		return answer.View{Title: title, Severity: ops.Critical, Lead: answer.PlainText("This cannot run. " + ops.ErrorMessageWithHint(err, "See dbbot's log."))}
+		lead := answer.PlainText("This cannot run. " + ops.ErrorMessageWithHint(err, "See dbbot's log."))
+		return answer.View{Title: title, Severity: ops.Critical, Lead: lead}
 	}
 	fullView := preview.planView()
 	plan := command.CallButton(command.DatabaseCall("migrate plan", m.target.Database))
@@ -112,7 +114,8 @@ func (t Tools) RehearsedMergedMigrationsView(ctx context.Context, m MergedMigrat
 		view.Parts, view.Notes = nil, []answer.Text{answer.PlainText("Already requested: see " + request.String() + ".")}
 	case isStale:
 		view.Parts = nil
-		view.Notes = []answer.Text{answer.PlainText("Nobody has requested it for a day. To request it: /db migrate up " + command.QuoteArg(m.target.Database) + ".")}
+		request := "/db migrate up " + command.QuoteArg(m.target.Database)
+		view.Notes = []answer.Text{answer.PlainText("Nobody has requested it for a day. To request it: " + request + ".")}
 	default:
 		view.Buttons = []answer.Button{{Name: "Request it", Call: command.DatabaseCall("migrate up", m.target.Database), Style: answer.Primary}}
 		if preview.liveCode != nil {

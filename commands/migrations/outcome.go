@@ -37,7 +37,7 @@ func migrationOutcomeView(plan MigrationPlan, report apply.Report, err error) an
 	}
 	for _, d := range report.FinishedSteps {
 		view.AddSection(answer.Section{
-			Title:    d.Step.Migration.Name,
+			ID: "migration", Title: d.Step.Migration.Name,
 			Severity: ops.OK,
 			Summary:  answer.Textf("%s in %s", ops.FormatCount(d.Statements, "statement"), ops.Duration(d.Took)),
 		})
@@ -72,7 +72,7 @@ func addMigrationFailure(v *answer.View, database string, f apply.Failure) {
 	hintPrefix := answer.ValueIf(fromPostgres && !f.IsDbbotHint, "Hint: ")
 	appliedPart := fmt.Sprintf("Applied: the first %s.", ops.FormatCount(f.AppliedStatements, "statement"))
 	section := answer.Section{
-		Title:    f.Name,
+		ID: "failed_migration", Title: f.Name,
 		Severity: ops.Critical,
 		Summary:  answer.PlainText(describeFailurePosition(f)),
 		Lines: answer.NonEmptyLines(
@@ -133,7 +133,9 @@ func (t Tools) runningMigrationSection(ctx context.Context, s DatabaseMigrations
 	if running == nil {
 		return nil
 	}
-	section := &answer.Section{Title: "Running", Severity: ops.OK, Summary: answer.PlainText(running.String())}
+	section := &answer.Section{
+		ID: "running", Title: "Running", Severity: ops.OK, Summary: answer.PlainText(running.String()),
+	}
 	if running.Request == 0 {
 		return section
 	}
@@ -168,7 +170,7 @@ func (d DatabaseMigrations) failedSection(asker command.Asker) *answer.Section {
 	}
 	canRepair := asker.IsAllowed(ops.RiskDestroy, d.Target)
 	section := &answer.Section{
-		Title: "Failed", Severity: ops.Critical, Summary: position,
+		ID: "failed", Title: "Failed", Severity: ops.Critical, Summary: position,
 		Lines: []answer.Text{answer.PlainText("Migrations are stopped. Check the tables, then choose what is true:")},
 	}
 	for _, c := range d.repairChoices() {
@@ -302,6 +304,6 @@ func (t Tools) migrationRepairSection(ctx context.Context, alias string) *answer
 		return nil
 	}
 	section := s.failedSection(command.UnrestrictedAsker)
-	section.Title = "What to do"
+	section.ID, section.Title = "what_to_do", "What to do"
 	return section
 }

@@ -112,7 +112,8 @@ func (t Tools) dropOrphanedDatabasesAndReport(ctx context.Context, target ops.Ta
 		view.Notes = append(view.Notes, answer.PlainText("dbbot could not check for old scratch databases: "+answer.ErrorText(err)))
 	case len(orphaned) > 0:
 		view.AddWithSeverity(&answer.Section{
-			Title: "Old scratch databases", Severity: ops.Warning, Summary: answer.PlainText(ops.FormatCount(len(orphaned), "scratch database")),
+			ID: "old_scratch_databases", Title: "Old scratch databases", Severity: ops.Warning,
+			Summary: answer.PlainText(ops.FormatCount(len(orphaned), "scratch database")),
 			Lines: append(ops.Map(orphaned, func(l rehearse.OrphanedDatabase) answer.Text { return answer.PlainText(l.String()) }),
 				answer.PlainText("dbbot drops the unused ones now, and the others later.")),
 		})
@@ -137,8 +138,9 @@ func (m migrationPreview) rehearsalFailureSection() *answer.Section {
 		return nil
 	}
 	step := m.steps[f.Step]
-	section := answer.Section{Title: "The rehearsal failed", Severity: ops.Critical}
-	section.Summary = answer.Text{answer.StrongSpan(answer.ShortName(step.Step.Migration.Name)), {Text: lineNumberSuffix(f.Line) + ": " + m.rehearsalErrorText()}}
+	section := answer.Section{ID: "rehearsal_failed", Title: "The rehearsal failed", Severity: ops.Critical}
+	name := answer.StrongSpan(answer.ShortName(step.Step.Migration.Name))
+	section.Summary = answer.Text{name, {Text: lineNumberSuffix(f.Line) + ": " + m.rehearsalErrorText()}}
 	if f.Statement >= 0 && f.Statement < len(step.Script.Statements) {
 		section.Lines = append(section.Lines, answer.Text{answer.LiteralSpan(ops.Printable(step.Script.Statements[f.Statement].DisplayText(), maxSQLRunes))})
 	}
@@ -177,7 +179,7 @@ func (m migrationPreview) schemaChangeSection() *answer.Section {
 	if len(m.rehearsal.Changes) == 0 {
 		return nil
 	}
-	section := answer.Section{Title: "Schema changes"}
+	section := answer.Section{ID: "schema_changes", Title: "Schema changes"}
 	var summary []string
 	for _, action := range []rehearse.Action{rehearse.Removed, rehearse.Altered, rehearse.Added} {
 		changes := ops.Filter(m.rehearsal.Changes, func(c rehearse.Change) bool { return c.Action == action })

@@ -67,7 +67,10 @@ func readRequestedStatement(r approval.Request) ([]apply.PreparedStep, error) {
 const rowRehearsalTitle = "On real rows"
 
 func notMeasuredSection(reason string) answer.Section {
-	return answer.Section{Title: rowRehearsalTitle, Severity: ops.Unknown, Summary: answer.PlainText("not tried. " + reason)}
+	return answer.Section{
+		ID: "row_rehearsal", Title: rowRehearsalTitle, Severity: ops.Unknown,
+		Summary: answer.PlainText("not tried. " + reason),
+	}
 }
 
 // minNotableWait is the shortest wait of other sessions that a card names. minWarningWait is the shortest one that is a warning.
@@ -81,7 +84,7 @@ func rowRehearsalSection(trace rehearse.Trace, steps []apply.PreparedStep, shows
 	if trace.Failure != nil {
 		return rowFailureSection(trace, steps[trace.Failure.Step], showsAllKeys)
 	}
-	section := answer.Section{Title: rowRehearsalTitle, Severity: ops.OK}
+	section := answer.Section{ID: "row_rehearsal", Title: rowRehearsalTitle, Severity: ops.OK}
 	section.Summary = answer.Textf("%s on the rows from %v.", ops.Duration(trace.StatementTime()), answer.MomentSpan(trace.RowsAt))
 	waits := ops.Filter(trace.TableWaits(), func(w rehearse.TableWait) bool { return w.Duration >= minNotableWait })
 	for i, wait := range waits {
@@ -97,7 +100,8 @@ func rowRehearsalSection(trace rehearse.Trace, steps []apply.PreparedStep, shows
 		section.Severity = ops.Warning
 	}
 	if len(waits) > 0 && trace.UnmeasuredReason != "" {
-		section.Lines = append(section.Lines, answer.PlainText("This is how long the locks last. Statements of the application were not measured: "+trace.UnmeasuredReason))
+		const note = "This is how long the locks last. Statements of the application were not measured: "
+		section.Lines = append(section.Lines, answer.PlainText(note+trace.UnmeasuredReason))
 	}
 	for i, step := range trace.Steps {
 		if step.RefusalReason != "" {
@@ -112,7 +116,7 @@ func rowFailureSection(trace rehearse.Trace, step apply.PreparedStep, showsAllKe
 	f := trace.Failure
 	where := answer.ShortName(step.Step.Migration.Name) + lineNumberSuffix(f.Line)
 	message := strings.TrimSpace(strings.TrimSuffix(f.Message, ".") + answer.SQLStateInBrackets(f.Code))
-	section := answer.Section{Title: "Fails on real rows", Severity: ops.Critical}
+	section := answer.Section{ID: "fails_on_real_rows", Title: "Fails on real rows", Severity: ops.Critical}
 	if f.Rows == nil {
 		section.Summary = answer.PlainText(where + ": " + message)
 	} else {

@@ -46,7 +46,7 @@ func (t Tools) planRestoreMissingRows(ctx context.Context, plan rowChangePlan) (
 	if err != nil {
 		return planned, err
 	}
-	section := answer.Section{Title: "Tables"}
+	section := answer.Section{ID: "tables", Title: "Tables"}
 	var changedRows int64
 	var triggers []string
 	for _, difference := range differences {
@@ -92,7 +92,9 @@ func (t Tools) planRestoreMissingRows(ctx context.Context, plan rowChangePlan) (
 	}
 	view.AddSection(section)
 	if len(triggers) > 0 {
-		view.AddSection(answer.Section{Title: "Triggers that will not run", Summary: answer.LiteralNames(triggers)})
+		view.AddSection(answer.Section{
+			ID: "skipped_triggers", Title: "Triggers that will not run", Summary: answer.LiteralNames(triggers),
+		})
 	}
 	return plan.toPlannedChange(server, view), nil
 }

@@ -152,7 +152,7 @@ func (r rowChangePlan) resultView(request approval.Request, result tablerows.Cha
 		view.Lead = answer.PlainText(fmt.Sprintf("%s %s restored. Not restored: %s.",
 			answer.FormatGroupedCount(result.Rows, "row"), ops.Plural(int(result.Rows), "is", "are"), answer.JoinNames(result.Conflicts)))
 		view.AddSection(answer.Section{
-			Title: "Not restored", Severity: ops.Warning,
+			ID: "not_restored", Title: "Not restored", Severity: ops.Warning,
 			Summary: answer.PlainText("other rows have their unique values now, or the rows to which they refer are missing"),
 		})
 	}
@@ -161,14 +161,15 @@ func (r rowChangePlan) resultView(request approval.Request, result tablerows.Cha
 		section := keptRowsSection(request)
 		section.Buttons[0].Name = button.Name
 		if statement.Tag == "INSERT" {
-			section.Title, section.Summary[0].Text, section.Buttons[0].Name = "Undo", "possible until ", "Remove new rows"
+			section.ID, section.Title = "undo", "Undo"
+			section.Summary[0].Text, section.Buttons[0].Name = "possible until ", "Remove new rows"
 		}
 		view.AddSection(section)
 	case r.UndoSQL != "":
 		undo := ops.Printable(r.UndoSQL, maxSQLRunes)
 		confirm := command.NewRequestConfirm("Request the undo?", "This requests: "+undo+".")
 		view.AddSection(answer.Section{
-			Title: "Undo", Summary: answer.Text{answer.LiteralSpan(undo)},
+			ID: "undo", Title: "Undo", Summary: answer.Text{answer.LiteralSpan(undo)},
 			Buttons: []answer.Button{{Name: "Undo", Call: command.NewCall("run", r.UndoSQL, r.Alias), Confirm: confirm}},
 		})
 	}
@@ -209,7 +210,10 @@ func UndoRowChangeCommand(t Tools) command.Command {
 
 func keptRowsSection(r approval.Request) answer.Section {
 	until := answer.MomentSpan(r.RequestedAt.Add(tablerows.UndoTTL))
-	return answer.Section{Title: "Kept", Summary: answer.Text{{Text: "the previous rows, until "}, until}, Buttons: []answer.Button{undoButton(r)}}
+	return answer.Section{
+		ID: "kept", Title: "Kept", Summary: answer.Text{{Text: "the previous rows, until "}, until},
+		Buttons: []answer.Button{undoButton(r)},
+	}
 }
 
 func undoButton(r approval.Request) answer.Button {
@@ -266,7 +270,9 @@ func (t Tools) planUndo(ctx context.Context, plan rowChangePlan) (planned comman
 		if plan.IncludeChanged {
 			view.Severity, text = ops.Warning, "this overwrites later changes to "+changed
 		}
-		view.AddSection(answer.Section{Title: "Changed since", Severity: ops.Warning, Summary: answer.PlainText(text)})
+		view.AddSection(answer.Section{
+			ID: "changed_since", Title: "Changed since", Severity: ops.Warning, Summary: answer.PlainText(text),
+		})
 	}
 	view.Notes = []answer.Text{answer.PlainText("The current rows are kept for a week.")}
 	return plan.toPlannedChange(server, view), nil
@@ -303,7 +309,9 @@ type wantedStatement struct {
 }
 
 // addToSeries lets a statement count for its series, if it belongs to one.
-func (t Tools) addToSeries(ctx context.Context, undoTable tablerows.UndoTable, plan rowChangePlan, target ops.Target, run tablerows.TxFunc) (tablerows.TxFunc, error) {
+func (t Tools) addToSeries(
+	ctx context.Context, undoTable tablerows.UndoTable, plan rowChangePlan, target ops.Target, run tablerows.TxFunc,
+) (tablerows.TxFunc, error) {
 	if plan.Series == 0 {
 		return run, nil
 	}

@@ -83,7 +83,8 @@ type migrationChange struct {
 func (m migrationChange) newCommand(about command.CommandInfo, parse func(command.Values) (wantedSteps, ops.Target, error)) command.Command {
 	m.risk = about.Risk
 	return command.ChangeCommand(command.Change[wantedSteps, MigrationPlan]{
-		CommandInfo: about, Parse: parse, Plan: m.planAndRehearseMigration, DescribeDifference: describeMigrationDifference, Run: m.createRecoveryPointAndMigrate,
+		CommandInfo: about, Parse: parse, Plan: m.planAndRehearseMigration,
+		DescribeDifference: describeMigrationDifference, Run: m.createRecoveryPointAndMigrate,
 		InspectOrphaned: m.endAndInspectOrphanedRun,
 	})
 }
@@ -157,7 +158,9 @@ func (m migrationPreview) buildPlan() MigrationPlan {
 	return p
 }
 
-func (m migrationChange) createRecoveryPointAndMigrate(ctx context.Context, request approval.Request, plan MigrationPlan, progress ops.Progress) (answer.View, error) {
+func (m migrationChange) createRecoveryPointAndMigrate(
+	ctx context.Context, request approval.Request, plan MigrationPlan, progress ops.Progress,
+) (answer.View, error) {
 	progress("reading the files", 0, 0)
 	files := m.tools.ReadMigrationFiles(ctx, m.tools.Databases[plan.Alias].Migrations)
 	if files.Err != nil {
@@ -194,7 +197,9 @@ func (m migrationChange) createRecoveryPointAndMigrate(ctx context.Context, requ
 }
 
 // endAndInspectOrphanedRun finds out how much of an orphaned run was applied. Every finished step has left a row in the target database.
-func (m migrationChange) endAndInspectOrphanedRun(ctx context.Context, request approval.Request, plan MigrationPlan) (command.ChangeOutcome, answer.View, error) {
+func (m migrationChange) endAndInspectOrphanedRun(
+	ctx context.Context, request approval.Request, plan MigrationPlan,
+) (command.ChangeOutcome, answer.View, error) {
 	identity := approval.DatabaseIdentity{System: plan.SystemID, Database: plan.Database}
 	_, otherServerView, err := m.tools.readMigrationHistoryIfSameServer(ctx, plan.Alias, identity, "the migration")
 	if err != nil || otherServerView.Title != "" {
@@ -206,7 +211,9 @@ func (m migrationChange) endAndInspectOrphanedRun(ctx context.Context, request a
 	}
 	view := answer.View{Title: "Applied part of the migration", Lead: answer.PlainText(result.String())}
 	for _, index := range result.InvalidIndexes {
-		view.AddSection(answer.Section{Title: index, Severity: ops.Warning, Summary: answer.PlainText("unfinished index")})
+		view.AddSection(answer.Section{
+			ID: "unfinished_index", Title: index, Severity: ops.Warning, Summary: answer.PlainText("unfinished index"),
+		})
 	}
 	if result.Outcome != apply.NoStepDone {
 		view = m.tools.findRecoveryPoint(ctx, request, plan).addRecoverySection(view, plan.Alias)

@@ -197,7 +197,10 @@ func (t Tools) planStatement(ctx context.Context, wanted wantedStatement) (plann
 		view.Lead = describeAffectedRows(wanted.Tag, effect)
 		if effect.AffectsEveryRow && (effect.Rows > 1 || !effect.HasCondition) {
 			severe, view.Severity = true, ops.Critical
-			reason := cmp.Or(answer.ValueIf(effect.HasCondition, "Its condition matches every row of the table. "), "It has no WHERE clause, so it affects every row. ")
+			reason := "It has no WHERE clause, so it affects every row. "
+			if effect.HasCondition {
+				reason = "Its condition matches every row of the table. "
+			}
 			view.Lead = append(answer.PlainText(reason), view.Lead...)
 		}
 	}
@@ -207,7 +210,7 @@ func (t Tools) planStatement(ctx context.Context, wanted wantedStatement) (plann
 		}
 	}
 	lines := append(preview.blockingLines(0), preview.findingLines(preview.findings)...)
-	view.AddSection(answer.Section{Title: "How it runs", Severity: preview.severity(), Lines: lines})
+	view.AddSection(answer.Section{ID: "how_it_runs", Title: "How it runs", Severity: preview.severity(), Lines: lines})
 	view.AddCode("What runs", wanted.sql)
 	view.Buttons = preview.endLockHolderButtons(command.UnrestrictedAsker)
 	planned = plan.toPlannedChange(preview.server, view)

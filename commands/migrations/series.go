@@ -85,8 +85,11 @@ func (t Tools) planSeries(ctx context.Context, wanted requestedSeries) (planned 
 	plan.SystemID, plan.Database = server.System, server.Database
 	view := answer.View{
 		Title: "Series of statements on " + answer.ShortName(plan.Alias), Severity: ops.OK,
-		Lead: answer.Textf("The requester and their coding agents can change up to %s of %s for %s. Each INSERT, UPDATE or DELETE runs without another approval.",
-			answer.FormatGroupedCount(plan.Rows, "row"), strings.Join(ops.Map(plan.Tables, formatTableName), ", "), ops.Duration(time.Duration(plan.Minutes)*time.Minute)),
+		Lead: answer.Textf("The requester and their coding agents can change up to %s of %s for %s. "+
+			"Each INSERT, UPDATE or DELETE runs without another approval.",
+			answer.FormatGroupedCount(plan.Rows, "row"),
+			strings.Join(ops.Map(plan.Tables, formatTableName), ", "),
+			ops.Duration(time.Duration(plan.Minutes)*time.Minute)),
 		Notes: []answer.Text{answer.PlainText("The previous rows are kept for a week. You can restore all of them with one button.")},
 	}
 	return command.PlannedChange[seriesPlan]{

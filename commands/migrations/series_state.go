@@ -50,7 +50,9 @@ func (t Tools) findOpenSeries(ctx context.Context, id approval.RequestID, target
 	case err != nil || series.Command != approval.SeriesCommand:
 		return series, plan, &ops.Error{Message: id.String() + " is not a series.", Hint: "Request one with the command series."}
 	case series.Target != target:
-		return series, plan, &ops.Error{Message: fmt.Sprintf("%s is a series on %s, not on %s.", id, answer.ShortName(series.Target.Database), answer.ShortName(target.Database)), Hint: hint}
+		actual, wanted := answer.ShortName(series.Target.Database), answer.ShortName(target.Database)
+		message := fmt.Sprintf("%s is a series on %s, not on %s.", id, actual, wanted)
+		return series, plan, &ops.Error{Message: message, Hint: hint}
 	case series.State == approval.Pending || series.State == approval.Approved:
 		return series, plan, &ops.Error{Message: fmt.Sprintf("The series %s has not begun: it is %s.", id, series.State), Hint: "Wait for it."}
 	case !series.IsOpenSeries():

@@ -33,7 +33,10 @@ type DatabaseMigrations struct {
 	HistoryRows   []migrate.HistoryRow // rows of the migration tool's own table
 }
 
-func migrationsQuestion(t Tools, about command.CommandInfo, response func(ctx context.Context, asker command.Asker, s DatabaseMigrations) answer.View) command.Command {
+func migrationsQuestion(
+	t Tools, about command.CommandInfo,
+	response func(ctx context.Context, asker command.Asker, s DatabaseMigrations) answer.View,
+) command.Command {
 	return command.DatabasesQuestion(about, func(ctx context.Context, asker command.Asker, targets []ops.Target) (answer.View, error) {
 		s, err := t.ReadDatabaseMigrations(ctx, targets[0])
 		if err != nil {
@@ -237,7 +240,7 @@ func (m MigrationState) ShortStatus() string {
 }
 
 func (m MigrationState) Finding() ops.Finding {
-	f, s := ops.Finding{Title: MigrationsTopic, Severity: ops.OK}, m.Status
+	f, s := ops.Finding{ID: "migrations", Title: MigrationsTopic, Severity: ops.OK}, m.Status
 	switch {
 	case m.fault != nil:
 		f.Severity, f.Summary, f.Fix = ops.Unknown, strings.TrimSuffix(m.fault.Message, "."), m.fault.Hint
@@ -309,14 +312,20 @@ func (t Tools) PendingAccessFindings(ctx context.Context, s DatabaseMigrations) 
 	steps := apply.ParseSteps(planned)
 	facts, err := t.Migrator.ReadFacts(ctx, s.Target.Database, mentionedRelations(steps), apply.ToParsedSteps(steps))
 	if err != nil {
-		return []ops.Finding{{Title: accessTopic, Severity: ops.Unknown, Summary: strings.TrimSuffix(answer.ErrorText(err), ".")}}
+		return []ops.Finding{{
+			ID: "access_after_migrations", Title: accessTopic, Severity: ops.Unknown,
+			Summary: strings.TrimSuffix(answer.ErrorText(err), "."),
+		}}
 	}
 	changes := ops.Filter(lint.Check(apply.ToParsedSteps(steps), facts), lint.Finding.ChangesAccess)
 	if len(changes) == 0 {
 		return nil
 	}
 	worst := slices.MaxFunc(changes, func(a, b lint.Finding) int { return int(severityOfFinding(a) - severityOfFinding(b)) })
-	f := ops.Finding{Title: accessTopic, Severity: severityOfFinding(worst), Summary: strings.TrimSuffix(worst.Message, "."), Why: worst.Why}
+	f := ops.Finding{
+		ID: "access_after_migrations", Title: accessTopic, Severity: severityOfFinding(worst),
+		Summary: strings.TrimSuffix(worst.Message, "."), Why: worst.Why,
+	}
 	if len(changes) > 1 {
 		f.Summary += ", and " + ops.FormatCount(len(changes)-1, "other change")
 	}
@@ -331,7 +340,7 @@ func severityOfFinding(f lint.Finding) ops.Severity {
 // unrunnableSection lists the pending files that cannot be run, each with the reason that migrate plan gives. It is nil if all
 // can run.
 func (d DatabaseMigrations) unrunnableSection() *answer.Section {
-	section := answer.Section{Title: "Cannot run", Severity: ops.Critical, Reasons: map[string]string{}}
+	section := answer.Section{ID: "cannot_run", Title: "Cannot run", Severity: ops.Critical, Reasons: map[string]string{}}
 	var names []string
 	bytesLeft, runnable := maxParsedBytes, 0
 	for i, m := range d.Status.Pending {

@@ -40,7 +40,7 @@ func (t Tools) WithStatementButtons(c command.Command) command.Command {
 func (t Tools) AddStatementButtons(view answer.View, asker command.Asker, targets []ops.Target) answer.View {
 	var remaining []answer.Button
 	refusedStatements := map[string][]string{}
-	parts := append(slices.Clone(view.Parts), answer.Part{Section: &answer.Section{Lines: view.Notes}})
+	parts := append(slices.Clone(view.Parts), answer.Part{Section: &answer.Section{ID: "notes", Lines: view.Notes}})
 	for i, part := range parts {
 		targetIndex := slices.IndexFunc(targets, func(target ops.Target) bool {
 			return len(targets) == 1 || part.Section != nil && part.Section.Title == command.DatabaseTitle(target)
@@ -65,7 +65,7 @@ func (t Tools) AddStatementButtons(view answer.View, asker command.Asker, target
 	}
 	view.Parts = slices.Clip(parts[:len(view.Parts)])
 	if len(remaining) > 0 {
-		section := answer.Section{Title: "More statements", OnlyInFull: true}
+		section := answer.Section{ID: "more_statements", Title: "More statements", OnlyInFull: true}
 		if remaining = addFittingButtons(&section, remaining); len(remaining) > 0 {
 			example := answer.LiteralSpan("/db " + command.FormatCall(remaining[0].Call))
 			section.Lines = []answer.Text{{{Text: "and " + ops.FormatCount(len(remaining), "statement") + " to type, for example "}, example}}
@@ -109,7 +109,10 @@ func (t Tools) BuildStatementRequestButton(sql string, asker command.Asker, targ
 	if err != nil {
 		return answer.Button{}, err
 	}
-	button := answer.Button{Name: answer.AskAgain, Call: command.NewCall("run", w.sql, target.Database), Confirm: command.NewRequestConfirm("Request this?", w.sql)}
+	button := answer.Button{
+		Name: answer.AskAgain, Call: command.NewCall("run", w.sql, target.Database),
+		Confirm: command.NewRequestConfirm("Request this?", w.sql),
+	}
 	if t.belongsInMigration(w) {
 		button.Name, button.Confirm = "Show migration", nil
 		return button, nil

@@ -36,9 +36,12 @@ func (d DatabaseMigrations) statusView(asker command.Asker, running *answer.Sect
 	if d.Set.UnreachableReason() != "" {
 		view.Severity = ops.Unknown
 	}
-	addList := func(title string, severity ops.Severity, names []string, meaning string) {
+	addList := func(id, title string, severity ops.Severity, names []string, meaning string) {
 		if len(names) > 0 {
-			view.AddWithSeverity(&answer.Section{Title: title, Severity: severity, Summary: answer.LiteralNames(names), Lines: answer.NonEmptyLines(meaning)})
+			view.AddWithSeverity(&answer.Section{
+				ID: id, Title: title, Severity: severity, Summary: answer.LiteralNames(names),
+				Lines: answer.NonEmptyLines(meaning),
+			})
 		}
 	}
 	view.AddWithSeverity(running)
@@ -46,32 +49,41 @@ func (d DatabaseMigrations) statusView(asker command.Asker, running *answer.Sect
 		view.AddWithSeverity(d.failedSection(asker))
 	}
 	for _, fault := range v.Faults {
-		view.AddWithSeverity(&answer.Section{Title: "Problem", Severity: ops.Critical, Summary: answer.PlainText(fault)})
+		view.AddWithSeverity(&answer.Section{
+			ID: "problem", Title: "Problem", Severity: ops.Critical, Summary: answer.PlainText(fault),
+		})
 	}
 	view.AddWithSeverity(d.branchConflictSection())
 	for _, renamed := range v.Renamed {
 		view.AddWithSeverity(d.alreadyRanSection(asker, renamed))
 	}
 	view.AddWithSeverity(d.unrunnableSection())
-	addList("Not in the folder", ops.Warning, v.MissingFromFolder, d.explainMissingFiles())
-	addList("Edited", ops.Warning, v.Edited, "The file has changed since it was applied."+
+	addList("not_in_the_folder", "Not in the folder", ops.Warning, v.MissingFromFolder, d.explainMissingFiles())
+	addList("edited", "Edited", ops.Warning, v.Edited, "The file has changed since it was applied."+
 		answer.ValueIf(d.Set.Tool == migrate.Drizzle, " drizzle-kit does not notice that."))
-	addList(d.describeOutOfOrder())
-	addList("Ignored files", ops.Warning, v.IgnoredFiles,
+	if meaning := d.explainOutOfOrder(); meaning != "" {
+		addList("out_of_order", "Out of order", ops.Warning, v.OutOfOrder, meaning)
+	} else {
+		addList("never_run", "Never run", ops.Warning, v.OutOfOrder,
+			"Older than the current version, so the tool ignores them. Give them a higher number.")
+	}
+	addList("ignored_files", "Ignored files", ops.Warning, v.IgnoredFiles,
 		string(d.Set.Tool)+" ignores files with such names.")
 	if len(v.Pending) > 0 {
 		view.Buttons = append([]answer.Button{command.DatabaseCallButton("migrate plan", d.Target)}, view.Buttons...)
 	}
-	addList("Pending", ops.Warning, migrate.Names(v.Pending),
+	addList("pending", "Pending", ops.Warning, migrate.Names(v.Pending),
 		"Preview them with /db migrate plan "+command.QuoteArg(d.Target.Database)+".")
-	addList("After the release", ops.NoSeverity, migrate.Names(v.DeferredMigrations()),
+	addList("after_the_release", "After the release", ops.NoSeverity, migrate.Names(v.DeferredMigrations()),
 		"They wait for the release that no longer uses what they drop. dbbot offers them then.")
-	addList("No down migration", ops.NoSeverity, d.recentIrreversible(), "")
-	addList("Possibly never run", ops.NoSeverity, v.Unconfirmed,
+	addList("no_down_migration", "No down migration", ops.NoSeverity, d.recentIrreversible(), "")
+	addList("possibly_never_run", "Possibly never run", ops.NoSeverity, v.Unconfirmed,
 		"Older than the version, but not applied by dbbot. Somebody may have run them by hand.")
 	if _, err := v.PlanAcceptDifferences(); err == nil {
 		view.Notes = append(view.Notes, answer.Text{
-			{Text: "If these differences are intended, for example after a squash, accept them: "}, answer.LiteralSpan("/db migrate accept " + command.QuoteArg(d.Target.Database)), {Text: "."},
+			{Text: "If these differences are intended, for example after a squash, accept them: "},
+			answer.LiteralSpan("/db migrate accept " + command.QuoteArg(d.Target.Database)),
+			{Text: "."},
 		})
 	}
 	view.Notes = append(view.Notes, ops.Map(v.Notes, answer.PlainText)...)
@@ -85,8 +97,9 @@ func (d DatabaseMigrations) branchConflictSection() *answer.Section {
 		return nil
 	}
 	return &answer.Section{
-		Title: "Contradicting branches", Severity: ops.Warning, Summary: answer.PlainText(ops.FormatCount(len(conflicts), "conflict")),
-		Lines: ops.Map(conflicts, answer.PlainText),
+		ID: "contradicting_branches", Title: "Contradicting branches", Severity: ops.Warning,
+		Summary: answer.PlainText(ops.FormatCount(len(conflicts), "conflict")),
+		Lines:   ops.Map(conflicts, answer.PlainText),
 	}
 }
 
@@ -95,8 +108,9 @@ func (d DatabaseMigrations) branchConflictSection() *answer.Section {
 func (d DatabaseMigrations) alreadyRanSection(asker command.Asker, renamed migrate.RenamedMigration) *answer.Section {
 	fault := d.Status.AlreadyRanError(renamed)
 	section := &answer.Section{
-		Title: "Already applied", Severity: ops.Critical, Summary: answer.LiteralNames([]string{renamed.Name}),
-		Lines: []answer.Text{answer.PlainText(fault.Message), answer.PlainText(fault.Hint)},
+		ID: "already_applied", Title: "Already applied", Severity: ops.Critical,
+		Summary: answer.LiteralNames([]string{renamed.Name}),
+		Lines:   []answer.Text{answer.PlainText(fault.Message), answer.PlainText(fault.Hint)},
 	}
 	if asker.IsAllowed(ops.RiskDestroy, d.Target) && d.Set.Tool != migrate.GolangMigrate {
 		section.Buttons = []answer.Button{d.countAsAppliedChoice(renamed.Name).confirmedButton()}
@@ -111,19 +125,19 @@ func (d DatabaseMigrations) explainMissingFiles() string {
 	return question + answer.ValueIf(d.Set.Tool == migrate.Supabase, " Nothing runs until this is fixed.")
 }
 
-// describeOutOfOrder explains skipped migrations that are older than the last applied one. Each tool treats them differently.
-func (d DatabaseMigrations) describeOutOfOrder() (title string, severity ops.Severity, names []string, meaning string) {
+// explainOutOfOrder explains pending migrations that are older than the last applied one. It returns "" for a tool
+// that never runs them.
+func (d DatabaseMigrations) explainOutOfOrder() string {
+	const explanation = "Older than applied ones, but pending. The next migrate up applies them"
 	switch d.Set.Tool {
 	case migrate.Prisma:
-		return "Out of order", ops.Warning, d.Status.OutOfOrder, "Older than applied ones, but pending. The next migrate up applies them."
+		return explanation + "."
 	case migrate.Drizzle:
-		return "Out of order", ops.Warning, d.Status.OutOfOrder,
-			"Older than applied ones, but pending. The next migrate up applies them. drizzle-kit before 1.0 skips them without a message."
+		return explanation + ". drizzle-kit before 1.0 skips them without a message."
 	case migrate.Supabase:
-		return "Out of order", ops.Warning, d.Status.OutOfOrder,
-			"Older than applied ones, but pending. The next migrate up applies them, like supabase db push --include-all."
+		return explanation + ", like supabase db push --include-all."
 	}
-	return "Never run", ops.Warning, d.Status.OutOfOrder, "Older than the current version, so the tool ignores them. Give them a higher number."
+	return ""
 }
 
 func (d DatabaseMigrations) progressSummary() string {
@@ -236,7 +250,7 @@ func (d DatabaseMigrations) appliedWithoutRequestSection(requests []approval.Req
 		return nil
 	}
 	return &answer.Section{
-		Title: "Applied outside dbbot", Summary: answer.LiteralNames(names),
+		ID: "applied_outside_dbbot", Title: "Applied outside dbbot", Summary: answer.LiteralNames(names),
 		Lines: answer.NonEmptyLines("By " + string(d.Set.Tool) + " itself, by hand, or for a request that is not stored here."),
 	}
 }

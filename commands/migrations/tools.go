@@ -33,7 +33,7 @@ type Tools struct {
 }
 
 // Migrator reads and changes the migration histories of the configured databases, and runs migrations. Its errors are *ops.Error.
-// They wrap ops.ErrUnread or ops.ErrUnclear where these apply.
+// They wrap ops.ErrUnavailable or ops.ErrOutcomeUnclear where these apply.
 type Migrator interface {
 	// ReadHistory reads the history of the migration tool and that of dbbot. It does not wait for a running migration.
 	ReadHistory(ctx context.Context, database string) (apply.Server, migrate.History, error)
@@ -63,7 +63,7 @@ type Rehearser interface {
 }
 
 // StatementRunner runs statements outside of migrations, with the same locks, retries and records. Its errors are *ops.Error, or
-// wrap ops.ErrUnread or ops.ErrUnclear.
+// wrap ops.ErrUnavailable or ops.ErrOutcomeUnclear.
 type StatementRunner interface {
 	// RunReadOnly calls read in a read-only transaction.
 	RunReadOnly(ctx context.Context, database string, read tablerows.TxFunc) (apply.Server, error)

@@ -102,7 +102,10 @@ func (m migrationPreview) dataLossSection() *answer.Section {
 	if len(losses) == 0 {
 		return nil
 	}
-	section := &answer.Section{Title: "Data loss", Severity: ops.Critical, Summary: answer.PlainText(ops.FormatCount(len(losses), "statement"))}
+	section := &answer.Section{
+		ID: "data_loss", Title: "Data loss", Severity: ops.Critical,
+		Summary: answer.PlainText(ops.FormatCount(len(losses), "statement")),
+	}
 	for _, f := range losses {
 		step, size := m.steps[f.Step], m.tableSizeAndUseInBrackets(f.Table)
 		if f.HasTableSize { // the message already has the size
@@ -124,7 +127,7 @@ const maxShownRisks = 5
 
 // riskSection lists the linter's warnings of all files, without repetitions and the severe ones first. It is nil if there are none.
 func (m migrationPreview) riskSection() *answer.Section {
-	section := &answer.Section{Title: "Risks", Severity: ops.Warning}
+	section := &answer.Section{ID: "risks", Title: "Risks", Severity: ops.Warning}
 	if m.countFindings(lint.Severe) > 0 {
 		section.Severity = ops.Critical
 	}
@@ -166,7 +169,8 @@ func (m migrationPreview) describeDuration(f lint.Finding) string {
 func (m migrationPreview) stepSection(i int, s apply.PreparedStep) answer.Section {
 	isOutOfOrder := !s.Step.Down && slices.Contains(m.Status.OutOfOrder, s.Step.Migration.Name)
 	section := answer.Section{
-		Title: s.Step.Migration.Name, Severity: m.stepSeverity(i), Summary: answer.PlainText(m.describeRunMode(i, s)), OnlyInFull: true,
+		ID: "migration", Title: s.Step.Migration.Name, Severity: m.stepSeverity(i),
+		Summary: answer.PlainText(m.describeRunMode(i, s)), OnlyInFull: true,
 		Lines: answer.NonEmptyLines(answer.ValueIf(s.Script.ParseError != "", "Not analysed, so treat it as risky: "+s.Script.ParseError),
 			answer.ValueIf(isOutOfOrder, "It is older than the last applied migration.")),
 	}
@@ -255,7 +259,8 @@ func (m migrationPreview) executionNotesSection() *answer.Section {
 			answer.ValueIf(m.factsError != "", "The table sizes could not be read: "+m.factsError)),
 		m.rehearsalNotes(), ops.Map(m.Status.Notes, answer.PlainText))
 	return &answer.Section{
-		Title: "How it runs", Summary: answer.Textf("%s, PostgreSQL %d", m.Set.Tool, m.server.Version/10000),
-		Lines: lines, OnlyInFull: true,
+		ID: "how_it_runs", Title: "How it runs",
+		Summary: answer.Textf("%s, PostgreSQL %d", m.Set.Tool, m.server.Version/10000),
+		Lines:   lines, OnlyInFull: true,
 	}
 }

@@ -21,7 +21,8 @@ var CommandPhrases = []commandPhrase{
 		"not load", "can't login", "is it us", "fixed", "solved", "back online", "still broken", "are we up",
 		"is prod ok", "is it database", "anything wrong", "something wrong", "load high", "high load", "high cpu", "cpu 100",
 		"api slow", "app slow", "site slow", "page slow", "page slowly", "request slow", "jobs slow", "queue slow",
-		"checkout slow", "everything slow", "website slow", "error rate", "half requests failing", "most requests failing", "all requests failing", "many requests failing", "jobs not processing",
+		"checkout slow", "everything slow", "website slow", "error rate", "half requests failing",
+		"most requests failing", "all requests failing", "many requests failing", "jobs not processing",
 		"queries hang", "migration stuck", "request hang", "wraparound data loss", "not accepting commands",
 		"read-only transaction", "out of shared memory", "max_locks_per_transaction",
 		// an application waits for a connection of its own pool, so the database is busy
@@ -39,7 +40,10 @@ var CommandPhrases = []commandPhrase{
 		"max connections", "max clients",
 	}},
 	{Path: "slow", Phrases: []string{"slowest", "slower", "forever", "query takes", "query eating", "57014"}},
-	{Path: "sizes", Phrases: []string{"space left", "much space", "disk 95 full", "running out disk", "disk usage full", "could not extend file", "disc", "53100"}},
+	{Path: "sizes", Phrases: []string{
+		"space left", "much space", "disk 95 full", "running out disk", "disk usage full", "could not extend file",
+		"disc", "53100",
+	}},
 	{Path: "diagnose", Phrases: []string{
 		"pg_isready", "can connect", "sqlstate-08", "sqlstate-28", "sqlstate-3d", "sqlstate-57", "prisma-p1", "econnrefused",
 		"getaddrinfo", "translate host name", "ssl", "ssl connection", "self-signed", "self signed certificate",

@@ -20,7 +20,8 @@ var (
 	impossibleWords = strings.Fields("cannot cant couldnt didnt doesnt dont fail failed failing fails impossible never no nobody none noone not " +
 		"refused refuses rejected stopped unable wont")
 	// customerActions are what customers do in an application.
-	customerActions = strings.Fields("basket book booking bookings buy buying card cards cart checkout check download email emails invoice invoices jobs log login " +
+	customerActions = strings.Fields("basket book booking bookings buy buying card cards cart checkout check " +
+		"download email emails invoice invoices jobs log login " +
 		"load loading loads logins logon order ordering orders paid pay paying payment payments photos purchase purchases register registration save see " +
 		"sell sign signin signup submit subscribe upload webhook webhooks work working works")
 	customers    = strings.Fields("buyers client clients customer customers everybody everyone guests merchants partners people users visitors")

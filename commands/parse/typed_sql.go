@@ -17,7 +17,8 @@ var typedSQLPattern = lazyregexp.New("(?is)^(?:" +
 	"(explain)\\b(?:\\s+(?:analy[sz]e|verbose|plan\\s+for|\\([^()]*\\)))*((?:\\s+" + wordBeforeSQLPattern + "){0,4}?)" + codeFencePattern +
 	"((?:[(\\s]|--[^\\n]*\\n|/\\*.*?\\*/)*(?:select\\b|with\\s+\\S+\\s+as\\b|with\\s+recursive\\b|insert\\s+into\\b|update\\s|" +
 	"delete\\s+from\\b|merge\\s+into\\b|values\\s*\\(|table\\s).*)|" +
-	"(run)\\b((?:\\s+" + wordBeforeSQLPattern + "){0,2}?)" + codeFencePattern + "((?:select|with|insert|update|delete|merge|truncate|create|alter|drop|reindex|" +
+	"(run)\\b((?:\\s+" + wordBeforeSQLPattern + "){0,2}?)" + codeFencePattern +
+	"((?:select|with|insert|update|delete|merge|truncate|create|alter|drop|reindex|" +
 	"vacuum|analy[sz]e|grant|revoke|refresh|comment|copy|do|call|begin|set|show|values|explain|lock)\\b.*))|" +
 	"[\\s`]*(?:/db\\s+)?[\\s`]*(?:sql\\s+)?(select\\s.+|with\\s+\\S+\\s+as\\b.+|insert\\s+into\\s.+|update\\s+\\S+\\s+set\\s.+|delete\\s+from\\s.+|" +
 	"(?:create|alter|drop|truncate)\\s+(?:unique\\s+)?(?:table|index|view|schema|database|role|user|column|extension|function)\\s.+))$")
@@ -80,7 +81,8 @@ func (c CommandSet) quoteTypedSQL(line string) string {
 var reasonDashPattern = lazyregexp.New(`\s+--\s*|\s*[—–]\s*|\s+-\s+`)
 
 // slowStatementPattern matches a complaint about a statement: "this query is slow: SELECT …" or "why is SELECT … so slow?"
-var slowStatementPattern = lazyregexp.New(`(?is)^[^:]*\b(?:slow\w*|long|forever|hangs?|expensive)\b[^:]*:[\s` + "`" + `]*((?:select|with|insert|update|delete)\s.+)$|` +
+var slowStatementPattern = lazyregexp.New(`(?is)^[^:]*\b(?:slow\w*|long|forever|hangs?|expensive)\b[^:]*:` +
+	`[\s` + "`" + `]*((?:select|with|insert|update|delete)\s.+)$|` +
 	`^why (?:is|does) (?:the query |this query )?((?:select|with|insert|update|delete)\s.+?)\s+(?:so |very )?(?:slow|take\b.*|hang)\s*\??$`)
 
 // explainSlowStatement returns the command explain for a complaint about a statement, and other lines as they are.

@@ -66,7 +66,8 @@ func unusedBranchesView(target ops.Target, b neon.BranchUsage) answer.View {
 	}
 	view.AddTable(unusedBranchesTable(stale))
 	if len(stale) > 0 {
-		deletion := answer.Button{Name: "Delete " + theseBranchesText(len(stale)), Call: command.NewCall("branches delete", target.Database), Confirm: &answer.Confirm{
+		call := command.NewCall("branches delete", target.Database)
+		deletion := answer.Button{Name: "Delete " + theseBranchesText(len(stale)), Call: call, Confirm: &answer.Confirm{
 			Title: "Delete these branches?", Text: "Deployments that use them stop working. If the policy requires approval, approvers are asked first.",
 			Yes: "Request", No: "Go back",
 		}}
@@ -75,7 +76,7 @@ func unusedBranchesView(target ops.Target, b neon.BranchUsage) answer.View {
 	for _, branch := range b.Retained {
 		release := command.NewCall("restore release", target.Database, branch.Name)
 		view.AddSection(answer.Section{
-			Title:   answer.ShortName(branch.Name),
+			ID: "branch", Title: answer.ShortName(branch.Name),
 			Summary: answer.Textf("the data from before a restore, kept since %v, %v", answer.MomentSpan(branch.LastUsedAt), answer.SizeText(branch.Size)),
 			Lines:   []answer.Text{answer.Textf("To delete it for good: %v", answer.LiteralSpan("/db "+command.FormatCall(release)))},
 		})
@@ -90,7 +91,12 @@ func theseBranchesText(n int) string {
 
 func unusedBranchesTable(branches []neon.OtherBranch) answer.Table {
 	return answer.Table{
-		Title: "Longest unused first", Columns: []answer.Column{{Name: "branch"}, {Name: "last used"}, {Name: "size", AlignRight: true}},
+		ID: "unused_branches", Title: "Longest unused first",
+		Columns: []answer.Column{
+			{ID: "branch", Name: "branch"},
+			{ID: "last_used", Name: "last used"},
+			{ID: "size", Name: "size", AlignRight: true},
+		},
 		Rows: ops.Map(branches, func(branch neon.OtherBranch) []answer.Text {
 			return []answer.Text{{answer.LiteralName(branch.Name)}, {answer.MomentSpan(branch.LastUsedAt)}, answer.SizeText(branch.Size)}
 		}),

@@ -87,7 +87,8 @@ func (t Tools) newDeploymentChangeCommand(kind vercel.ChangeKind, about command.
 			app, err := command.FindApp(t.Apps, v.Word(command.RequiredAppArg.Name))
 			return deployPlan{App: app.Name, Kind: kind, To: v.Word(command.DeploymentArg.Name)}, app.Target, err
 		},
-		Plan: t.planDeploymentChange, DescribeDifference: describeOtherDeployment, Run: t.runDeploymentChange, InspectOrphaned: t.waitForOrphanedDeploymentChange,
+		Plan: t.planDeploymentChange, DescribeDifference: describeOtherDeployment,
+		Run: t.runDeploymentChange, InspectOrphaned: t.waitForOrphanedDeploymentChange,
 	})
 }
 
@@ -181,7 +182,7 @@ func (t Tools) deploymentChangePlanView(ctx context.Context, kind vercel.ChangeK
 	causes := r.errorsOfRelease(to.ID)
 	if len(causes) > 0 && causes[0].IsCertain() {
 		database = answer.Section{
-			Title: "Database", Severity: ops.Critical,
+			ID: "database", Title: "Database", Severity: ops.Critical,
 			Summary: causes[0].DescribeCause(), Lines: []answer.Text{causes[0].DescribeOccurrences()},
 		}
 	}
@@ -195,24 +196,37 @@ func (t Tools) deploymentChangePlanView(ctx context.Context, kind vercel.ChangeK
 			continue
 		}
 		view.AddWithSeverity(&answer.Section{
-			Title: "Errors of this release", Severity: ops.Warning,
+			ID: "errors_of_this_release", Title: "Errors of this release", Severity: ops.Warning,
 			Summary: answer.PlainText(answer.InCurlyQuotes(c.Text)), Lines: []answer.Text{c.DescribeOccurrences()},
 		})
 	}
 	if pending := r.Schema.migrations.Status.Pending; r.isNewerThanLive(to) && len(pending) > 0 {
 		view.AddWithSeverity(&answer.Section{
-			Title: "Pending migrations", Severity: ops.Warning, Summary: answer.LiteralNames(migrate.Names(pending)),
-			Lines: answer.NonEmptyLines("If this code needs them, run them first."),
+			ID: "pending_migrations", Title: "Pending migrations", Severity: ops.Warning,
+			Summary: answer.LiteralNames(migrate.Names(pending)),
+			Lines:   answer.NonEmptyLines("If this code needs them, run them first."),
 		})
 	}
 	if to.WaitsForChecks || to.FailedChecks {
-		view.AddWithSeverity(&answer.Section{Title: "Checks", Severity: ops.Warning, Summary: answer.PlainText("not all of Vercel's checks of this build have succeeded")})
+		view.AddWithSeverity(&answer.Section{
+			ID: "checks", Title: "Checks", Severity: ops.Warning,
+			Summary: answer.PlainText("not all of Vercel's checks of this build have succeeded"),
+		})
 	}
 	if r.Production.HoldsPushesSinceRollback() && r.Production.LastChange.From == to.ID {
-		view.AddWithSeverity(&answer.Section{Title: "Rolled back before", Severity: ops.Warning, Summary: t.describeLastRollback(ctx, r.Production)})
+		view.AddWithSeverity(&answer.Section{
+			ID: "rolled_back_before", Title: "Rolled back before", Severity: ops.Warning,
+			Summary: t.describeLastRollback(ctx, r.Production),
+		})
 	}
-	view.AddSection(answer.Section{Title: "Goes live", Summary: slices.Concat(DeploymentName(to), answer.PlainText(", "), describeBuild(to))})
-	current := answer.Section{Title: "Live now", Summary: slices.Concat(DeploymentName(live), answer.PlainText(", "), describeBuild(live))}
+	view.AddSection(answer.Section{
+		ID: "goes_live", Title: "Goes live",
+		Summary: slices.Concat(DeploymentName(to), answer.PlainText(", "), describeBuild(to)),
+	})
+	current := answer.Section{
+		ID: "live_now", Title: "Live now",
+		Summary: slices.Concat(DeploymentName(live), answer.PlainText(", "), describeBuild(live)),
+	}
 	if liveCauses := r.errorsOfRelease(live.ID); kind == vercel.Rollback && len(liveCauses) > 0 {
 		current.Summary, current.Lines = liveCauses[0].DescribeCause(), []answer.Text{liveCauses[0].DescribeOccurrences()}
 	}
@@ -286,7 +300,8 @@ func (t Tools) addEarlierDataSection(view *answer.View, p deployPlan) {
 	}
 	since := p.FromLiveSince.UTC().Format(command.PointTimeFormat)
 	view.AddSection(answer.Section{
-		Title: "Data", Summary: answer.PlainText("the data that the release wrote to " + answer.ShortName(app.Target.Database) + " is unchanged"),
+		ID: "data", Title: "Data",
+		Summary: answer.PlainText("the data that the release wrote to " + answer.ShortName(app.Target.Database) + " is unchanged"),
 		Buttons: []answer.Button{{Name: backups.ViewPastDataButtonName, Call: command.NewCall("rewind look", since, app.Target.Database)}},
 	})
 }

@@ -170,7 +170,7 @@ const (
 
 // CompatibilitySection says whether the code of a deployment fits the present schema of the database.
 func (s SchemaHistory) CompatibilitySection(d vercel.Deployment) answer.Section {
-	section := answer.Section{Title: "Database", Severity: ops.OK}
+	section := answer.Section{ID: "database", Title: "Database", Severity: ops.OK}
 	later := laterMigrations{fault: s.Fault}
 	if s.Fault == nil {
 		later = s.migrationsUnknownTo(d)

@@ -143,7 +143,7 @@ func (t Tools) liveDeploymentsView(ctx context.Context, apps []command.App) answ
 	view.AddWithSeverity(ops.MapParallel(apps, func(app command.App) *answer.Section {
 		r, err := t.FetchDeploymentsMigrationsAndErrors(ctx, app)
 		section := &answer.Section{
-			Title:   app.Title(),
+			ID: "app", Title: app.Title(),
 			Buttons: []answer.Button{{Name: "Deployments of " + answer.ShortName(app.Name), Call: command.NewCall("deploy list", app.Name)}},
 		}
 		if err != nil {
@@ -204,7 +204,7 @@ func (a AppReleases) view(asker command.Asker) answer.View {
 
 // deploymentSection describes a deployment. For older deployments it also says whether their code still fits the database.
 func (a AppReleases) deploymentSection(d vercel.Deployment) answer.Section {
-	section := answer.Section{Title: DeploymentName(d).String(), Summary: describeBuild(d)}
+	section := answer.Section{ID: "deployment", Title: DeploymentName(d).String(), Summary: describeBuild(d)}
 	addState := func(severity ops.Severity, state string) {
 		section.Severity, section.Summary = severity, append(answer.PlainText(state+", "), section.Summary...)
 	}
@@ -213,7 +213,8 @@ func (a AppReleases) deploymentSection(d vercel.Deployment) answer.Section {
 		addState(ops.OK, "live")
 		if causes := a.errorsOfRelease(d.ID); len(causes) > 0 {
 			section.Severity = ops.Critical
-			section.Lines = []answer.Text{answer.Textf("Customers see errors. Likely cause: %v %v.", causes[0].DescribeCause(), causes[0].DescribeOccurrences())}
+			cause, occurrences := causes[0].DescribeCause(), causes[0].DescribeOccurrences()
+			section.Lines = []answer.Text{answer.Textf("Customers see errors. Likely cause: %v %v.", cause, occurrences)}
 		}
 	case d.State == vercel.Failed:
 		addState(ops.Warning, "build failed")

@@ -64,7 +64,15 @@ func (a AppReleases) variablesView(variables vercel.Variables) answer.View {
 		view.Lead = answer.PlainText("No variable is set.")
 		return view
 	}
-	table := answer.Table{Columns: []answer.Column{{Name: "variable"}, {Name: "production"}, {Name: "preview"}, {Name: "development"}}}
+	table := answer.Table{
+		ID: "variables",
+		Columns: []answer.Column{
+			{ID: "variable", Name: "variable"},
+			{ID: "production", Name: "production"},
+			{ID: "preview", Name: "preview"},
+			{ID: "development", Name: "development"},
+		},
+	}
 	missing, stale := 0, 0
 	for _, v := range appVariables {
 		row := []answer.Text{{answer.LiteralSpan(v.name)}}
@@ -80,12 +88,15 @@ func (a AppReleases) variablesView(variables vercel.Variables) answer.View {
 		table.Rows = append(table.Rows, row)
 		if len(missingIn) > 0 {
 			missing++
-			view.AddWithSeverity(&answer.Section{Title: v.name, Severity: worst, Summary: answer.PlainText("missing in " + strings.Join(missingIn, ", "))})
+			view.AddWithSeverity(&answer.Section{
+				ID: "variable", Title: v.name, Severity: worst,
+				Summary: answer.PlainText("missing in " + strings.Join(missingIn, ", ")),
+			})
 		}
 		if state := v.byEnvironment[vercel.ForProduction]; state.state == notInEffect {
 			stale++
 			since := answer.Textf("set %v, after the live build. The next deployment will use it", answer.MomentSpan(state.newest.ChangedAt))
-			view.AddWithSeverity(&answer.Section{Title: v.name, Severity: state.severity, Summary: since})
+			view.AddWithSeverity(&answer.Section{ID: "variable", Title: v.name, Severity: state.severity, Summary: since})
 		}
 	}
 	slices.SortStableFunc(view.Parts, func(part, b answer.Part) int { return cmp.Compare(b.Section.Severity, part.Section.Severity) })
@@ -105,7 +116,10 @@ func (a AppReleases) missingVariableFindings(ctx context.Context) []ops.Finding 
 	if len(a.App.RequiredVariables) == 0 {
 		return nil
 	}
-	f := ops.Finding{Title: "Variables of " + a.App.Name, Severity: ops.OK, Summary: "all required variables are set"}
+	f := ops.Finding{
+		ID: "app_variables", Title: "Variables of " + a.App.Name, Severity: ops.OK,
+		Summary: "all required variables are set",
+	}
 	variables, err := a.App.Deployments.ListVariables(ctx)
 	if err != nil {
 		f.Severity, f.Summary = ops.Unknown, answer.ErrorText(err)

@@ -38,7 +38,8 @@ func agentCommand(
 
 func CreateAgentTokenCommand(t Tools) command.Command {
 	return agentCommand(t, command.CommandInfo{
-		Path: "agent", Aliases: []string{"mcp", "agent token", "coding agent"}, Summary: "a token for your own coding agent, and how to set it up", Example: "agent",
+		Path: "agent", Aliases: []string{"mcp", "agent token", "coding agent"},
+		Summary: "a token for your own coding agent, and how to set it up", Example: "agent",
 	}, func(ctx context.Context, asker command.Asker, _ string) (answer.View, error) {
 		token, err := t.AgentTokens.CreateAgentToken(ctx, asker.Person)
 		if err != nil {
@@ -57,7 +58,8 @@ func agentSetupView(token ops.AgentToken, url string) answer.View {
 	header := "Bearer " + token.Secret.Reveal()
 	server := map[string]any{"url": url, "headers": map[string]string{"Authorization": header}}
 	view.AddCode("Claude Code", fmt.Sprintf(`claude mcp add --scope user --transport http dbbot %s --header "Authorization: %s"`, url, header))
-	view.AddCode("Codex", fmt.Sprintf("export DBBOT_AGENT_TOKEN=%s\ncodex mcp add dbbot --url %s --bearer-token-env-var DBBOT_AGENT_TOKEN", token.Secret.Reveal(), url))
+	const codexSetup = "export DBBOT_AGENT_TOKEN=%s\ncodex mcp add dbbot --url %s --bearer-token-env-var DBBOT_AGENT_TOKEN"
+	view.AddCode("Codex", fmt.Sprintf(codexSetup, token.Secret.Reveal(), url))
 	view.AddCode("Cursor: ~/.cursor/mcp.json", encodeSettings(map[string]any{"mcpServers": map[string]any{"dbbot": server}}))
 	view.AddCode("VS Code", "code --add-mcp '"+encodeSettings(map[string]any{"name": "dbbot", "type": "http", "url": url, "headers": server["headers"]})+"'")
 	view.Notes = []answer.Text{answer.Textf("To revoke it: %v", answer.LiteralSpan("/db agent revoke "+token.ID))}
@@ -81,7 +83,7 @@ func ListAgentTokensCommand(t Tools) command.Command {
 				used = answer.Textf("last used %v", answer.MomentSpan(token.UsedAt))
 			}
 			view.AddSection(answer.Section{
-				Title:   token.ID,
+				ID: "agent_token", Title: token.ID,
 				Summary: answer.Textf("%v · created %v · valid until %v", used, answer.MomentSpan(token.CreatedAt), answer.MomentSpan(token.ExpiresAt)),
 				Buttons: []answer.Button{{Name: "Revoke " + token.ID, Style: answer.Danger, Call: command.NewCall("agent revoke", token.ID)}},
 			})

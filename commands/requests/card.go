@@ -47,9 +47,10 @@ func CardView(r approval.Request, approvers []string) (card answer.View, isTrunc
 		return card, false
 	}
 	// The card has no room for the explanation of the risk.
-	card.Parts = summaryPartsWithTarget(r, answer.SectionPart(cmp.Or(plan.Title, "Plan"), describeTarget(r, string(r.Risk))))
+	target := answer.SectionPart(cmp.Or(plan.Title, "Plan"), describeTarget(r, string(r.Risk))).WithID("target")
+	card.Parts = summaryPartsWithTarget(r, target)
 	if excerpt.Lead != nil {
-		card.Parts = append(card.Parts, answer.SectionPart("", excerpt.Lead))
+		card.Parts = append(card.Parts, answer.SectionPart("", excerpt.Lead).WithID("plan"))
 	}
 	card.Parts = append(card.Parts, command.WithoutButtons(excerpt.View).Parts...)
 	card.Notes = nil
@@ -104,16 +105,16 @@ func fitPlanOnCard(r approval.Request, plan answer.View) command.ScreenBuilder {
 }
 
 func requestSummaryParts(r approval.Request) []answer.Part {
-	return summaryPartsWithTarget(r, answer.SectionPart("On", describeTarget(r, string(r.Risk)+": "+command.RiskTexts[r.Risk])))
+	return summaryPartsWithTarget(r, answer.SectionPart("On", describeTarget(r, string(r.Risk)+": "+command.RiskTexts[r.Risk])).WithID("target"))
 }
 
 func summaryPartsWithTarget(r approval.Request, target answer.Part) (parts []answer.Part) {
 	if r.State == approval.Running {
-		parts = append(parts, answer.SectionPart("Now", describeProgress(r.Progress)))
+		parts = append(parts, answer.SectionPart("Now", describeProgress(r.Progress)).WithID("progress"))
 	}
-	parts = append(parts, answer.SectionPart("Requester", describeRequester(r)), target)
+	parts = append(parts, answer.SectionPart("Requester", describeRequester(r)).WithID("requester"), target)
 	if text := DescribeApprovals(r); text != nil {
-		parts = append(parts, answer.SectionPart("Approved", text))
+		parts = append(parts, answer.SectionPart("Approved", text).WithID("approved"))
 	}
 	return parts
 }
@@ -157,7 +158,8 @@ func DescribeApprovals(r approval.Request) answer.Text {
 		}
 		brokeGlass := r.BrokeGlass && vote.Why != "" // remains visible after the run
 		text = answer.JoinTexts(", ", text, answer.Textf("%v%s (%v)%s",
-			answer.MentionSpan(vote.By), answer.ValueIf(brokeGlass, " alone (break glass)"), answer.MomentSpan(vote.At), answer.ValueIf(vote.Why != "", " because "+answer.InCurlyQuotes(vote.Why))))
+			answer.MentionSpan(vote.By), answer.ValueIf(brokeGlass, " alone (break glass)"),
+			answer.MomentSpan(vote.At), answer.ValueIf(vote.Why != "", " because "+answer.InCurlyQuotes(vote.Why))))
 	}
 	switch {
 	case r.State == approval.Pending && len(text) == 0:
@@ -188,7 +190,7 @@ func planParts(r approval.Request) []answer.Part {
 		plan.Parts, plan.Notes = nil, nil
 	}
 	short, _ := answer.TruncateForMessage(withoutDeferParts(plan))
-	return embedView("Plan", short)
+	return embedView("plan", "Plan", short)
 }
 
 // withoutDeferParts removes the sections that PartsWithButtons adds to the card.
@@ -198,9 +200,13 @@ func withoutDeferParts(plan answer.View) answer.View {
 }
 
 // embedView converts a view to parts of another one, without its buttons.
-func embedView(title string, v answer.View) []answer.Part {
-	parts := append([]answer.Part{answer.SectionPart(cmp.Or(v.Title, title), v.Lead)}, command.WithoutButtons(v).Parts...)
-	return append(parts, ops.Map(v.Notes, func(note answer.Text) answer.Part { return answer.SectionPart("", note) })...)
+func embedView(id, title string, v answer.View) []answer.Part {
+	parts := []answer.Part{answer.SectionPart(cmp.Or(v.Title, title), v.Lead).WithID(id)}
+	parts = append(parts, command.WithoutButtons(v).Parts...)
+	for _, note := range v.Notes {
+		parts = append(parts, answer.SectionPart("", note).WithID("note"))
+	}
+	return parts
 }
 
 // requestOriginNotes connects the card with the audit record.
@@ -308,7 +314,8 @@ func describeCancellation(r approval.Request) answer.Text {
 	if r.Cancellation == nil || r.Cancellation.By.User == "" {
 		return answer.PlainText("Stopped" + describeRunDuration(" after ", r) + ".")
 	}
-	return answer.Textf("%v cancelled this%s%s", answer.MentionSpan(r.Cancellation.By), describeRunDuration(" after ", r), answer.ReasonSuffix(r.Cancellation.Why))
+	person, reason := answer.MentionSpan(r.Cancellation.By), answer.ReasonSuffix(r.Cancellation.Why)
+	return answer.Textf("%v cancelled this%s%s", person, describeRunDuration(" after ", r), reason)
 }
 
 func outcomeLead(r approval.Request) answer.Text {

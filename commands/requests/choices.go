@@ -35,7 +35,7 @@ func PartsWithButtons(r approval.Request) (parts []answer.Part) {
 // blockerParts lists the sessions that block an open request: those that the plan found, or those that the run waits for now.
 func blockerParts(r approval.Request) []answer.Part {
 	plan, _ := answer.ParseView(r.PlanView)
-	section := answer.Section{Title: "Blocked by", Severity: ops.Warning, Buttons: plan.Buttons}
+	section := answer.Section{ID: "blocked_by", Title: "Blocked by", Severity: ops.Warning, Buttons: plan.Buttons}
 	if r.State == approval.Running {
 		outcome, _ := answer.ParseView(r.OutcomeView)
 		section.Summary, section.Buttons = outcome.Lead, outcome.Buttons

@@ -121,8 +121,10 @@ func describeRequestCounts(scope string, list []approval.Request) string {
 // RequestSection summarizes a request in a list. link is the URL of its card, or empty.
 func RequestSection(r approval.Request, link string) answer.Section {
 	reason := answer.ValueIf(r.Reason != "" && !r.Requester.IsDbbot(), ": "+answer.InCurlyQuotes(r.Reason))
-	section := answer.Section{Title: RequestTitle(r), Summary: answer.Textf("%s · on %v, %s · requested by %v%s",
-		r.State, answer.StrongSpan(r.Target.Database), r.Target.Environment, command.RequesterText(r), reason)}
+	section := answer.Section{
+		ID: "request", Title: RequestTitle(r), Summary: answer.Textf("%s · on %v, %s · requested by %v%s",
+			r.State, answer.StrongSpan(r.Target.Database), r.Target.Environment, command.RequesterText(r), reason),
+	}
 	if plan, ok := answer.ParseView(r.PlanView); ok && r.State == approval.Pending && len(plan.Lead) > 0 {
 		section.Lines = append(section.Lines, plan.Lead)
 	}
@@ -185,14 +187,17 @@ func requestDetailView(r approval.Request, link string, atTerminal bool) answer.
 	view := RequestUpdateView(r)
 	view.Parts, view.Notes, view.Buttons = requestSummaryParts(r), requestOriginNotes(r), answer.RefreshAndShareButtons()
 	for _, stored := range []struct {
-		title string
-		view  []byte
-	}{{"Plan", r.PlanView}, {"Outcome", r.OutcomeView}} {
+		id, title string
+		view      []byte
+	}{
+		{id: "plan", title: "Plan", view: r.PlanView},
+		{id: "outcome", title: "Outcome", view: r.OutcomeView},
+	} {
 		if storedView, ok := answer.ParseView(stored.view); ok {
 			if !atTerminal {
 				storedView, _ = answer.TruncateForMessage(storedView)
 			}
-			view.Parts = append(view.Parts, embedView(stored.title, storedView)...)
+			view.Parts = append(view.Parts, embedView(stored.id, stored.title, storedView)...)
 		}
 	}
 	if link != "" {

@@ -31,7 +31,9 @@ func UndoSections(ctx context.Context, reader RequestReader, targets []ops.Targe
 		}
 		outcome, _ := answer.ParseView(r.OutcomeView)
 		who := answer.Textf(" Requested by %v, finished %v.", command.RequesterText(r), answer.MomentSpan(r.EndedAt))
-		sections = append(sections, &answer.Section{Title: RequestTitle(r), Summary: append(outcome.Lead, who...), Buttons: buttons})
+		sections = append(sections, &answer.Section{
+			ID: "request", Title: RequestTitle(r), Summary: append(outcome.Lead, who...), Buttons: buttons,
+		})
 	}
 	return sections
 }

@@ -74,7 +74,8 @@ func FindSlowerStatements(history []StatementReading, changeStartedAt, changeEnd
 		growth := max(1, since.callsPerSecond()/usual.callsPerSecond, is.rows/max(before.rows, 1))
 		isSlower := is.milliseconds > minTimeFactor*growth*before.milliseconds && is.blocks > minBlocksFactor*growth*before.blocks
 		s := StatementChange{
-			ID: id, Before: toDuration(before.milliseconds), Since: toDuration(is.milliseconds), TimePercent: 100 * cost.Milliseconds / since.total.Milliseconds,
+			ID: id, Before: toDuration(before.milliseconds), Since: toDuration(is.milliseconds),
+			TimePercent:       100 * cost.Milliseconds / since.total.Milliseconds,
 			totalMilliseconds: cost.Milliseconds - before.milliseconds*float64(cost.Calls),
 		}
 		// The time of all statements includes their waits for locks, so one blocked statement can hide the others.
