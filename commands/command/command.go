@@ -47,6 +47,7 @@ const (
 	NumberArg      ArgKind = "number"  // a whole number, zero or more
 	HoursArg       ArgKind = "hours"   // a duration as a whole number of hours: 24, 24h, 7d or 2w
 	MinutesArg     ArgKind = "minutes" // a duration as a number of minutes: 30, 30m, 2h or 1d
+	PeriodArg      ArgKind = "period"  // a time until now: 30d, today, "this month" or a date; never a bare number
 	FlagArg        ArgKind = "flag"    // the argument's own name, typed or not; always optional
 	ToArg          ArgKind = "to"      // the word after "to"; always optional
 	FromArg        ArgKind = "from"    // the word after "from"; always optional
@@ -133,7 +134,7 @@ type Change[A, P any] struct {
 	// ApprovalCovers returns true if the approval of one plan allows another one, for example because only the number of rows
 	// differs. If it is nil, the plans must be identical.
 	ApprovalCovers func(was, is P) bool
-	// Run is the only function that changes anything. A panic counts as a failure, and ops.ErrUnclear means that the outcome is
+	// Run is the only function that changes anything. A panic counts as a failure, and ops.ErrOutcomeUnclear means that the outcome is
 	// unknown. If ctx ends, Run stops and reports how far it came. Everything that it stores in the database carries the request's
 	// number, so that InspectOrphaned can find it.
 	Run func(ctx context.Context, request approval.Request, plan P, progress ops.Progress) (answer.View, error)

@@ -195,10 +195,15 @@ func (c CommandSet) parseSingleWordArg(about command.CommandInfo, arg command.Ar
 		if strings.EqualFold(w.Text, arg.Name) {
 			return arg.Name
 		}
+	case command.PeriodArg:
+		if isPeriod(w.Text) {
+			return strings.ToLower(w.Text)
+		}
 	case command.PointInTimeArg, command.WordArg:
 		_, isDatabase := c.findDatabase(w)
 		namesTarget := isDatabase && len(v.Targets) == 0 && about.TakesDatabase()
-		if namesTarget || ignoresWord(about, w) {
+		namesPeriod := about.HasArg(command.PeriodArg) && isPeriod(w.Text)
+		if namesTarget || namesPeriod || ignoresWord(about, w) {
 			return nil
 		}
 		choiceArg := about.FindChoiceArg(w.Text)

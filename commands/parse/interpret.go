@@ -12,7 +12,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 )
 
-// interpretWords first looks for commands that the words name exactly. If none of them accepts the other words as arguments, interpret
+// interpretWords first looks for commands that the words name exactly. If none of them accepts the other words as arguments, it
 // chooses the most likely meaning.
 func (c CommandSet) interpretWords(words []Word) (command.BoundCall, error) {
 	mayBeStatement := len(words) == 1 || slices.ContainsFunc(words, func(w Word) bool { return w.Quoted })
@@ -160,7 +160,11 @@ func (c CommandSet) ambiguousWordsError(words []Word, candidates []phraseMatch) 
 
 // stateAliases are words of other tools for the state of a migration, and words for the asker's own requests.
 var stateAliases = map[string]string{
-	command.AppliedWord: command.AppliedWord, command.RolledBackWord: command.RolledBackWord, "reverted": command.RolledBackWord, "my": command.MyRequests, "last": command.MyRequests,
+	command.AppliedWord:    command.AppliedWord,
+	command.RolledBackWord: command.RolledBackWord,
+	"reverted":             command.RolledBackWord,
+	"my":                   command.MyRequests,
+	"last":                 command.MyRequests,
 }
 
 // guessArgs finds arguments among the words before, inside and after a phrase.
@@ -230,7 +234,8 @@ func (c CommandSet) recognizableArgs(question command.CommandInfo, words []Word)
 		isName := isDatabase || isApp || w.Text == command.LastReleaseWord
 		isID := isNumber && !question.TakesDatabase() // "why did request 12 fail"
 		isDuration := isTime && !isNumber && question.TakesDuration()
-		if (isName || isID || isDuration) && !isSmallTalk(w) {
+		namesPeriod := question.HasArg(command.PeriodArg) && isPeriod(w.Text)
+		if (isName || isID || isDuration || namesPeriod) && !isSmallTalk(w) {
 			args = append(args, w)
 		}
 	}

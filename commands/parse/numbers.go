@@ -39,9 +39,13 @@ var daysBack = map[string]int{
 // joinTimeWords joins a number with its unit, and a day with its time, if the command takes a duration or a point in time: "2 hours"
 // becomes 2h, "last week" 1w, and "2026-12-20 02:15" one moment.
 func (c CommandSet) joinTimeWords(about command.CommandInfo, rest []Word) []Word {
+	if about.HasArg(command.PeriodArg) {
+		return c.joinPeriodWords(rest)
+	}
 	if !about.TakesDuration() && !about.HasArg(command.PointInTimeArg) {
 		return rest
 	}
+
 	var out []Word
 	for _, w := range rest {
 		day := strings.TrimRight(strings.TrimSuffix(w.Text, "s"), "’'") // yesterday's orders, yesterdays orders

@@ -23,6 +23,8 @@ type auditArgs struct {
 	database  string
 	userID    string
 	requestID int64
+	period    string
+	since     time.Time // when the period begins; set for each answer, because Refresh may come much later
 }
 
 func AuditTrailCommand(t Tools) command.Command {
@@ -31,11 +33,12 @@ func AuditTrailCommand(t Tools) command.Command {
 			Path: "audit", Chapter: "Who did what", Args: []command.Arg{
 				{Name: "database", Kind: command.DatabaseArg, Optional: true, Hint: "only events on this database"},
 				{Name: "person|request", Kind: command.WordArg, Optional: true, Hint: "only events of this person or request"},
+				{Name: "period", Kind: command.PeriodArg, Optional: true, Hint: "only events of this time: 30d, today or this month"},
 			},
 			Risk: ops.RiskRead, Summary: "who did what, and who was refused", Example: "audit orders",
 		},
 		Parse: func(v command.Values) (auditArgs, []ops.Target, error) {
-			args := auditArgs{database: v.Word("database")}
+			args := auditArgs{database: v.Word("database"), period: v.Word("period")}
 			targets := t.Targets
 			if args.database != "" {
 				targets = v.Databases()
@@ -46,6 +49,8 @@ func AuditTrailCommand(t Tools) command.Command {
 			if t.Audit == nil {
 				return answer.View{}, errNoAudit
 			}
+
+			args.since, _ = parse.PeriodStart(args.period, time.Now())
 			entries, err := t.Audit.ListAuditEntries(ctx, args.filter(asker, targets))
 			return args.view(asker, entries), err
 		},
@@ -109,14 +114,14 @@ func (a *auditArgs) parsePersonOrRequest(word string) error {
 	}
 	return &ops.Error{
 		Message: fmt.Sprintf("“%s” is not a database, a person or a request.", ops.Printable(word, answer.MaxCommandRunes)),
-		Hint:    "Type /db audit with a database, a person (@name) or a request (#42).",
+		Hint:    "Type /db audit with a database, a person (@name), a request (#42) or a period (30d, this month).",
 	}
 }
 
 // filter selects the entries about databases that the asker may read, and those about no database: starts and stops of dbbot,
 // checkpoints, and commands that dbbot did not understand.
 func (a auditArgs) filter(asker command.Asker, targets []ops.Target) audit.Filter {
-	f := audit.Filter{Databases: parse.DatabaseNames(targets), RequestID: a.requestID, Limit: MaxAuditEntries}
+	f := audit.Filter{Databases: parse.DatabaseNames(targets), RequestID: a.requestID, Since: a.since, Limit: MaxAuditEntries}
 	if a.database == "" {
 		f.Databases = append(f.Databases, "")
 	}
@@ -147,10 +152,20 @@ func (a auditArgs) view(asker command.Asker, filteredEntries []audit.Entry) answ
 }
 
 func (a auditArgs) summarizeFilter(entryCount int) answer.Text {
-	conditions := answer.Textf("%v%v%s",
-		answer.ValueIf(a.database != "", answer.Textf(" on %v", answer.StrongSpan(a.database))),
-		answer.ValueIf(a.userID != "", answer.Textf(" by %v", answer.Span{Kind: answer.Mention, Text: a.userID})),
-		answer.ValueIf(a.requestID != 0, " about request "+approval.RequestID(a.requestID).String()))
+	var conditions answer.Text
+	if a.database != "" {
+		conditions = answer.Textf(" on %v", answer.StrongSpan(a.database))
+	}
+	if a.userID != "" {
+		conditions = answer.Textf("%v by %v", conditions, answer.Span{Kind: answer.Mention, Text: a.userID})
+	}
+	if a.requestID != 0 {
+		conditions = answer.Textf("%v about request %s", conditions, approval.RequestID(a.requestID).String())
+	}
+	if !a.since.IsZero() {
+		conditions = answer.Textf("%v since %v", conditions, answer.MomentSpan(a.since))
+	}
+
 	if entryCount == 0 {
 		return answer.Textf("No events%v that you can read.", conditions)
 	}
@@ -202,7 +217,7 @@ func EntrySection(e audit.Entry, asker command.Asker) answer.Section {
 	outcome := answer.ValueIf(e.Outcome != e.ToState, e.Outcome)
 	detail := answer.ValueIf(e.Detail != e.ToState, e.Detail)
 	return answer.Section{
-		Title:    answer.Capitalize(title),
+		ID: "audit_entry", Title: answer.Capitalize(title),
 		Severity: entrySeverity(e),
 		Summary: answer.JoinTexts(" · ",
 			answer.ValueIf(e.User != "", entryActor(e, asker)),

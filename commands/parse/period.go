@@ -1,0 +1,83 @@
+package parse
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/ops"
+)
+
+// PeriodStart returns when the value of a command.PeriodArg begins. All periods end now. Days, weeks, months and years
+// begin at midnight in UTC, and weeks on Monday.
+func PeriodStart(period string, now time.Time) (start time.Time, ok bool) {
+	now = now.UTC()
+	today := now.Truncate(answer.DayDuration)
+	period = strings.ToLower(period)
+
+	switch period {
+	case "today":
+		return today, true
+	case "yesterday":
+		return today.AddDate(0, 0, -1), true
+	case "this-week":
+		daysSinceMonday := (int(now.Weekday()) + 6) % 7
+		return today.AddDate(0, 0, -daysSinceMonday), true
+	case "this-month":
+		return today.AddDate(0, 0, 1-now.Day()), true
+	case "this-year":
+		return today.AddDate(0, 0, 1-now.YearDay()), true
+	case "last-month", "past-month":
+		return now.AddDate(0, -1, 0), true
+	case "last-year", "past-year":
+		return now.AddDate(-1, 0, 0), true
+	}
+
+	if day, err := time.Parse(time.DateOnly, period); err == nil {
+		return day, true
+	}
+	if length, ok := ops.ParseDuration(period); ok && length >= time.Minute && length <= maxLookBack {
+		return now.Add(-length), true
+	}
+	return time.Time{}, false
+}
+
+func isPeriod(word string) bool {
+	_, ok := PeriodStart(word, time.Now())
+	return ok
+}
+
+// joinPeriodWords makes one word of each period: "this month" becomes this-month, and "last 30 days" 30d.
+func (c CommandSet) joinPeriodWords(words []Word) (joined []Word) {
+	isPlain := func(w Word) bool {
+		_, isDatabase := c.findDatabase(w)
+		return !w.Quoted && !isDatabase
+	}
+
+	for _, w := range words {
+		for len(joined) > 0 && isPlain(w) && isPlain(joined[len(joined)-1]) {
+			period := joinTwoPeriodWords(joined[len(joined)-1].Text, w.Text)
+			if period == "" {
+				break
+			}
+			joined, w = joined[:len(joined)-1], Word{Text: period}
+		}
+		joined = append(joined, w)
+	}
+	return joined
+}
+
+// joinTwoPeriodWords returns the period that two words name together, or "" if they name none.
+func joinTwoPeriodWords(first, second string) string {
+	if slices.Contains(command.WordsBeforeTime, strings.ToLower(first)) && isPeriod(second) {
+		return second
+	}
+	for _, candidate := range []string{first + "-" + second, joinTwoTimeWords(first, second)} {
+		if isPeriod(candidate) {
+			return candidate
+		}
+	}
+	return ""
+}
