@@ -28,7 +28,8 @@ func ListCommand(t Tools) command.Command {
 		sections := []*answer.Section{new(k.backupHealthSection())}
 		if isOnly && len(k.Backups) > 0 {
 			newest := k.listSection(maxListedBackups)
-			newest.Buttons = append(newest.Buttons, answer.Button{Name: ViewPastDataButtonName, Call: command.NewCall(command.RewindLookPath, command.Latest, k.Target.Database)})
+			look := command.NewCall(command.RewindLookPath, command.Latest, k.Target.Database)
+			newest.Buttons = append(newest.Buttons, answer.Button{Name: ViewPastDataButtonName, Call: look})
 			sections = append(sections, newest)
 		}
 		return sections
@@ -43,9 +44,8 @@ type backupsView struct {
 }
 
 // backupsQuestion builds a question about the backups of one or all databases. A store that cannot be read does not hide the
-// backups of the other databases.
+// backups of the other databases. Only the caller limits the time for a store, because it grows with the number of backups.
 func backupsQuestion(t Tools, about command.CommandInfo, content backupsView) command.Command {
-	about.HasTimeout = true
 	type storeReading struct {
 		databaseBackups
 		fault    error
@@ -60,7 +60,11 @@ func backupsQuestion(t Tools, about command.CommandInfo, content backupsView) co
 			readings := ops.MapParallel(targets, func(target ops.Target) (s storeReading) {
 				reads := []func(){func() { s.databaseBackups, s.fault = t.ReadDatabaseBackups(ctx, target) }}
 				if content.hasProviderBackups {
-					reads = append(reads, func() { s.provider = t.ReadProviderBackups(ctx, target) })
+					reads = append(reads, func() {
+						ctx, cancel := context.WithTimeout(ctx, command.StatusTimeout)
+						defer cancel()
+						s.provider = t.ReadProviderBackups(ctx, target)
+					})
 				}
 				ops.RunParallel(reads...)
 				return s
@@ -88,7 +92,10 @@ func backupsQuestion(t Tools, about command.CommandInfo, content backupsView) co
 
 // unreadableStoreSection describes a database without a readable store, next to the sections of other databases.
 func unreadableStoreSection(k databaseBackups, err error) *answer.Section {
-	section := &answer.Section{Title: answer.ShortName(k.Target.Database), Summary: answer.PlainText("no backups are configured")}
+	section := &answer.Section{
+		ID: "database", Title: answer.ShortName(k.Target.Database),
+		Summary: answer.PlainText("no backups are configured"),
+	}
 	if k.Rules.StoreLocation != "" {
 		section.Severity, section.Summary = ops.Unknown, answer.PlainText("could not read the store. "+answer.ErrorText(err))
 		if known, ok := errors.AsType[*ops.Error](err); ok && known.Hint != "" {
@@ -100,7 +107,7 @@ func unreadableStoreSection(k databaseBackups, err error) *answer.Section {
 
 // backupHealthSection describes the newest backup of a database, and all problems of its backups.
 func (d databaseBackups) backupHealthSection() answer.Section {
-	section := answer.Section{Title: answer.ShortName(d.Target.Database)}
+	section := answer.Section{ID: "database", Title: answer.ShortName(d.Target.Database)}
 	section.Summary, section.Severity = d.describeNewestVerifiedBackup(d.Rules.MaxAge)
 	newest := d.Newest()
 	if newest != nil && !newest.PassedVerification() {
@@ -170,7 +177,7 @@ func ListBackups(s service.StoreContents, rules command.BackupRules) answer.View
 const maxListedBackups = 30
 
 func (d databaseBackups) listSection(maxBackups int) *answer.Section {
-	section := &answer.Section{Title: "Newest first", Buttons: d.restoreIntoButtons()}
+	section := &answer.Section{ID: "backup_list", Title: "Newest first", Buttons: d.restoreIntoButtons()}
 	decisions := d.retentionDecisions()
 	for i, b := range d.Backups {
 		if i == maxBackups {

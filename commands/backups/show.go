@@ -21,7 +21,7 @@ const maxShownTables = 10
 func ShowCommand(t Tools) command.Command {
 	return command.QuestionCommand(command.Question[wantedBackup]{
 		CommandInfo: command.CommandInfo{
-			Path: "backup show", Chapter: "Backups", Risk: ops.RiskRead, Args: []command.Arg{backupIDArg(true), command.BackupDatabaseArg}, HasTimeout: true,
+			Path: "backup show", Chapter: "Backups", Risk: ops.RiskRead, Args: []command.Arg{backupIDArg(true), command.BackupDatabaseArg},
 			Summary: "one backup: contents, verification, and how long it is kept", Example: "backup show latest orders",
 		},
 		Parse: func(v command.Values) (wantedBackup, []ops.Target, error) {
@@ -70,19 +70,21 @@ func (d databaseBackups) detailView(b backup.Backup, requester answer.Text) answ
 		Title: "Backup " + answer.ShortName(string(b.ID)), Severity: verificationSeverity(b),
 		Lead: d.describeAgeAndVerification(b), Buttons: answer.RefreshAndShareButtons(),
 	}
-	add := func(title string, summary answer.Text, details ...answer.Text) {
-		view.AddSection(answer.Section{Title: title, Summary: summary, Lines: details})
+	add := func(id, title string, summary answer.Text, details ...answer.Text) {
+		view.AddSection(answer.Section{ID: id, Title: title, Summary: summary, Lines: details})
 	}
 	reason := answer.ValueIf(b.Why != "", ", because "+answer.InCurlyQuotes(ops.Printable(b.Why, parse.MaxReasonRunes)))
-	add("Taken",
-		slices.Concat(answer.Text{answer.MomentSpan(b.Started), {Text: " in " + backupDuration(b.Manifest) + " by "}}, requester, answer.PlainText(reason)),
-		answer.Textf("from %s on PostgreSQL %s with %s", answer.ShortName(b.Server.DatabaseName), answer.ShortName(b.Server.Version), answer.ShortName(b.DumpProgram)))
+	when := answer.Text{answer.MomentSpan(b.Started), {Text: " in " + backupDuration(b.Manifest) + " by "}}
+	source := answer.Textf("from %s on PostgreSQL %s with %s",
+		answer.ShortName(b.Server.DatabaseName), answer.ShortName(b.Server.Version), answer.ShortName(b.DumpProgram))
+
+	add("taken", "Taken", slices.Concat(when, requester, answer.PlainText(reason)), source)
 	d.addVerificationSection(&view, b)
-	add("Contents", answer.PlainText(describeInventory(b.Contents)), missingDataAndRequirementLines(b)...)
-	add("Stored",
+	add("contents", "Contents", answer.PlainText(describeInventory(b.Contents)), missingDataAndRequirementLines(b)...)
+	add("stored", "Stored",
 		answer.Textf("%s in %s, %s", answer.FormatBytes(storedBytes(b.Manifest)), d.Rules.StoreLocation, describeEncryption(b.Recipients)),
 		d.storageLines(b)...)
-	add("Kept", answer.PlainText(describeRetention(b, d.retentionDecisions()[b.ID])), leaseLines(b, d)...)
+	add("kept", "Kept", answer.PlainText(describeRetention(b, d.retentionDecisions()[b.ID])), leaseLines(b, d)...)
 	if table := largestTables(b.Contents.Tables); len(table.Rows) > 0 {
 		view.Parts = append(view.Parts, answer.Part{Table: &table})
 	}
@@ -104,7 +106,9 @@ func (d databaseBackups) describeAgeAndVerification(b backup.Backup) answer.Text
 }
 
 func (d databaseBackups) addVerificationSection(view *answer.View, b backup.Backup) {
-	section := answer.Section{Title: "Verification", Severity: verificationSeverity(b), Summary: verificationText(b)}
+	section := answer.Section{
+		ID: "verification", Title: "Verification", Severity: verificationSeverity(b), Summary: verificationText(b),
+	}
 	if v := b.LastVerification; v != nil {
 		section.Summary = answer.Textf("level “%s” %v, in %s%s", string(v.Method), answer.MomentSpan(v.At), ops.Duration(v.Took),
 			answer.ValueIf(v.Server != "", ", on "+answer.ShortName(v.Server)))
@@ -172,13 +176,21 @@ func leaseLines(b backup.Backup, k databaseBackups) []answer.Text {
 func largestTables(tables []backup.Table) answer.Table {
 	sorted := slices.Clone(tables)
 	slices.SortStableFunc(sorted, func(a, b backup.Table) int { return cmp.Compare(b.Bytes, a.Bytes) })
-	table := answer.Table{Title: "Largest tables", Columns: []answer.Column{{Name: "table"}, {Name: "rows", AlignRight: true}, {Name: "size", AlignRight: true}}}
+	table := answer.Table{
+		ID: "largest_tables", Title: "Largest tables",
+		Columns: []answer.Column{
+			{ID: "table", Name: "table"},
+			{ID: "rows", Name: "rows", AlignRight: true},
+			{ID: "size", Name: "size", AlignRight: true},
+		},
+	}
 	for _, t := range sorted[:min(len(sorted), maxShownTables)] {
 		rows := answer.NumberText(t.Rows)
 		if t.CountError != "" {
 			rows = answer.PlainText("not counted")
 		}
-		table.Rows = append(table.Rows, []answer.Text{{answer.LiteralSpan(answer.ShortName(t.Schema + "." + t.Name))}, rows, answer.SizeText(ops.Bytes(t.Bytes))})
+		name := answer.Text{answer.LiteralSpan(answer.ShortName(t.Schema + "." + t.Name))}
+		table.Rows = append(table.Rows, []answer.Text{name, rows, answer.SizeText(ops.Bytes(t.Bytes))})
 	}
 	if n := len(sorted) - len(table.Rows); n > 0 {
 		table.Title += fmt.Sprintf(" (%d more)", n)
