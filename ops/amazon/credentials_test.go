@@ -110,7 +110,7 @@ role_arn = writer
 source_profile = sso
 `
 
-func TestWhoseCredentials(t *testing.T) {
+func TestAWSProfilesGiveCredentialsOrExplainedErrors(t *testing.T) {
 	const keys = "[default]\naws_access_key_id = usual\naws_secret_access_key = hunter2\n[people]\naws_access_key_id = people\naws_secret_access_key = hunter2\n"
 	for name, tt := range map[string]struct{ key, message, hint string }{
 		"":           {key: "usual"},
@@ -139,24 +139,25 @@ func TestWhoseCredentials(t *testing.T) {
 				return
 			}
 			if err != nil || got.AccessKeyID != tt.key || provider.IsExpired() {
-				t.Errorf("%s, %v, expired %v", got.AccessKeyID, err, provider.IsExpired())
+				t.Errorf("key = %s, %v, expired = %v, want the valid key %s",
+					got.AccessKeyID, err, provider.IsExpired(), tt.key)
 			}
 		})
 	}
 }
 
 // The environment takes precedence over files. If only half of the credentials is set, dbbot reports it and does not use others.
-func TestCredentialsOfTheEnvironment(t *testing.T) {
+func TestEnvironmentCredentialsOverrideProfileFiles(t *testing.T) {
 	setProfiles(t, "", "[default]\naws_access_key_id = usual\naws_secret_access_key = hunter2\n")
 	t.Setenv("AWS_ACCESS_KEY_ID", "mine")
 	_, err := (&credentialProvider{}).Retrieve()
 	checkError(t, err, "Only one of the two", "AWS_SECRET_ACCESS_KEY")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "hunter2")
 	if got, err := (&credentialProvider{}).Retrieve(); err != nil || got.AccessKeyID != "mine" {
-		t.Errorf("%s, %v", got.AccessKeyID, err)
+		t.Errorf("key = %s, %v, want mine", got.AccessKeyID, err)
 	}
 	setProfiles(t, "", "")
 	if got, err := (&credentialProvider{}).Retrieve(); err != nil || !got.SignerType.IsAnonymous() {
-		t.Errorf("%v, %v", got.SignerType, err)
+		t.Errorf("signer = %v, %v, want anonymous", got.SignerType, err)
 	}
 }

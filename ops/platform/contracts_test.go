@@ -79,7 +79,7 @@ func newVercelProject(t *testing.T) (*emulator.Vercel, *vercel.Project) {
 	return v, vercel.New(vercel.Config{APIURL: startServer(t, validateCalls(t, "vercel", v)), Token: token, Team: v.Team, Project: v.Project})
 }
 
-func TestRestorePoints(t *testing.T) {
+func TestProvidersFulfilRestorePointContract(t *testing.T) {
 	t.Parallel()
 	tests := map[string]func(*testing.T) restorePointTest{
 		"Neon": func(t *testing.T) restorePointTest {
@@ -149,7 +149,7 @@ func nameOrLive(name, live string) string {
 	return name
 }
 
-func TestLogs(t *testing.T) {
+func TestProvidersFulfilLogSourceContract(t *testing.T) {
 	t.Parallel()
 	for name, build := range map[string]func(*testing.T) logTest{
 		"Supabase": func(t *testing.T) logTest {
@@ -192,8 +192,8 @@ func newAmazonLogTest(t *testing.T, aurora bool) logTest {
 	}
 }
 
-// These calls have no contract test. TestOtherCalls makes them so that the published API descriptions check them too.
-func TestOtherCalls(t *testing.T) {
+// These calls have no contract test. TestRemainingCallsMatchPublishedAPIs makes them so that the published API descriptions check them too.
+func TestRemainingCallsMatchPublishedAPIs(t *testing.T) {
 	t.Parallel()
 	n := newNeonEmulator()
 	old := time.Now().Add(-300 * time.Hour)
@@ -221,19 +221,19 @@ func TestOtherCalls(t *testing.T) {
 		t.Error(err)
 	}
 	if log, err := project.ReadBuildLog(t.Context(), "dpl_bad"); err != nil || len(log) != 2 {
-		t.Errorf("%q, %v", log, err)
+		t.Errorf("build log = %q, %v, want 2 lines", log, err)
 	}
 	rollback := vercel.ProductionChange{Kind: vercel.Rollback, DeploymentID: "dpl_good", Note: "the checkout fails"}
 	if err := project.ChangeProduction(t.Context(), rollback, func(string) {}); err != nil {
 		t.Error(err)
 	}
 	if production, err := project.ReadProduction(t.Context()); err != nil || production.LiveDeployment != "dpl_good" {
-		t.Errorf("%+v, %v", production, err)
+		t.Errorf("production = %+v, %v, want dpl_good live", production, err)
 	}
 	s := &emulator.Sentry{Token: token, Organization: "acme", Project: "web"}
 	s.AddIssues(emulator.Issue{ID: "WEB-1", Title: "P2022", FirstSeenAt: time.Now()})
 	errors := sentry.New(sentry.Config{URL: startServer(t, validateCalls(t, "sentry", s)), Token: token, Organization: "acme", Project: "web"})
 	if issues, _, err := errors.ListNewIssues(t.Context(), time.Hour); err != nil || len(issues) != 1 {
-		t.Errorf("%+v, %v", issues, err)
+		t.Errorf("issues = %+v, %v, want 1", issues, err)
 	}
 }

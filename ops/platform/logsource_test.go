@@ -26,10 +26,10 @@ const password = "hunter2"
 // testLogContract checks everything that the contract of logsource promises. build creates a new test for each case.
 func testLogContract(t *testing.T, build func(t *testing.T) logTest) {
 	for name, test := range map[string]func(*testing.T, logTest){
-		"what is new, the newest first": testOrder,
-		"nothing of it is a secret":     testSecrets,
-		"nothing was written":           testSilence,
-		"a refusal has words":           testRefusal,
+		"recent lines, newest first":   testNewestLinesFirst,
+		"secrets are removed":          testLogOmitsSecrets,
+		"empty log has no lines":       testEmptyLog,
+		"refusal has message and hint": testLogRefusalIsExplained,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -48,40 +48,40 @@ func readLog(t *testing.T, w logTest) []logsource.Line {
 	}
 	for _, l := range lines {
 		if !slices.Contains(logsource.Severities, l.Severity) {
-			t.Errorf("of no known severity: %+v", l)
+			t.Errorf("line = %+v, want a known severity", l)
 		}
 	}
 	return lines
 }
 
-func testOrder(t *testing.T, w logTest) {
+func testNewestLinesFirst(t *testing.T, w logTest) {
 	w.Write(minutesAgo(90), "long ago")
 	w.Write(minutesAgo(30), "first")
 	w.Write(minutesAgo(5), "second")
 	lines := readLog(t, w)
 	if len(lines) != 2 || lines[0].Message != "second" || lines[1].Message != "first" || lines[0].At.Sub(minutesAgo(5)).Abs() > time.Minute {
-		t.Errorf("%+v", lines)
+		t.Errorf("lines = %+v, want second, then first", lines)
 	}
 }
 
-func testSecrets(t *testing.T, w logTest) {
+func testLogOmitsSecrets(t *testing.T, w logTest) {
 	w.Write(minutesAgo(5), "cannot reach postgres://shop:"+password+"@db/shop\n  at db.ts:12 <!channel>\x1b[31m")
 	lines := readLog(t, w)
 	if len(lines) != 1 || strings.Contains(lines[0].Message, password) || strings.ContainsAny(lines[0].Message, "\n\x1b") {
-		t.Errorf("%q", lines)
+		t.Errorf("lines = %q, want one without password or control characters", lines)
 	}
 }
 
-func testSilence(t *testing.T, w logTest) {
+func testEmptyLog(t *testing.T, w logTest) {
 	if lines := readLog(t, w); len(lines) != 0 {
-		t.Errorf("%+v", lines)
+		t.Errorf("lines = %+v, want none", lines)
 	}
 }
 
-func testRefusal(t *testing.T, w logTest) {
+func testLogRefusalIsExplained(t *testing.T, w logTest) {
 	w.Refuse()
 	_, _, err := w.Service.FetchLog(t.Context(), minutesAgo(60))
 	if refusal, ok := errors.AsType[*ops.Error](err); !ok || refusal.Message == "" || refusal.Hint == "" {
-		t.Errorf("no words for it: %v", err)
+		t.Errorf("error = %v, want a message and a hint", err)
 	}
 }

@@ -34,14 +34,14 @@ func ignoreProgress(string) {}
 // testRestorePointContract checks everything that the contract of restorepoint promises. build creates a new test for each case.
 func testRestorePointContract(t *testing.T, build func(t *testing.T) restorePointTest) {
 	for name, test := range map[string]func(*testing.T, restorePointTest){
-		"a restore point, once":                testPointOnce,
-		"a lost answer to a restore point":     testLostPointAnswer,
-		"a busy provider":                      testBusyProvider,
-		"a copy, and its end":                  testCopies,
-		"a lost answer to a copy":              testLostCopyAnswer,
-		"data put back, with the present kept": testRestoreInPlace,
-		"only what dbbot made is removed":      testForeignCopy,
-		"a request that never arrived is told": testLostRequest,
+		"restore point is created once":    testPointOnce,
+		"a lost answer to a restore point": testLostPointAnswer,
+		"a busy provider":                  testBusyProvider,
+		"copy is created and deleted":      testCopies,
+		"a lost answer to a copy":          testLostCopyAnswer,
+		"restore retains the present data": testRestoreInPlace,
+		"foreign copy is not deleted":      testForeignCopy,
+		"lost request is reported":         testLostRequest,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -50,14 +50,14 @@ func testRestorePointContract(t *testing.T, build func(t *testing.T) restorePoin
 	}
 }
 
-func readPast(t *testing.T, w restorePointTest) restorepoint.History {
+func readHistory(t *testing.T, w restorePointTest) restorepoint.History {
 	t.Helper()
 	p, err := w.Service.ReadHistory(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
 	if p.Service == "" || p.Scope == "" || len(p.Databases) == 0 {
-		t.Errorf("who keeps what is not told: %+v", p)
+		t.Errorf("history = %+v, want service, scope and databases", p)
 	}
 	return p
 }
@@ -66,34 +66,35 @@ func createPoint(t *testing.T, w restorePointTest) restorepoint.Point {
 	t.Helper()
 	point, err := w.Service.EnsureCanRestoreNow(t.Context(), restorepoint.PointName(7, requestedAt), time.Now(), ignoreProgress)
 	if err != nil || point.At.IsZero() {
-		t.Fatalf("%+v, %v", point, err)
+		t.Fatalf("point = %+v, %v, want one with a time", point, err)
 	}
 	return point
 }
 
 func testPointOnce(t *testing.T, w restorePointTest) {
-	kind := readPast(t, w).NewPointKind
+	kind := readHistory(t, w).NewPointKind
 	first := createPoint(t, w)
 	changes := w.Changes()
 	if (kind == restorepoint.SnapshotPoint) != (first.Name != "") || kind == restorepoint.TimePoint && changes != 0 {
-		t.Errorf("promised %q, made %+v with %d changes", kind, first, changes)
+		t.Errorf("kind %q gave %+v with %d changes, want a name only for snapshots, no change for times",
+			kind, first, changes)
 	}
 	second := createPoint(t, w)
 	if w.Changes() != changes || first.Name != "" && second != first {
-		t.Errorf("the second try made another: %+v, %+v", first, second)
+		t.Errorf("points = %+v, %+v, want the same, without another change", first, second)
 	}
-	if _, isListed := readPast(t, w).FindPoint(first.Name); first.Name != "" && !isListed {
-		t.Error("it is not listed")
+	if _, isListed := readHistory(t, w).FindPoint(first.Name); first.Name != "" && !isListed {
+		t.Error("the history lacks the point, want it listed")
 	}
 }
 
 func testLostPointAnswer(t *testing.T, w restorePointTest) {
-	if readPast(t, w).NewPointKind != restorepoint.SnapshotPoint {
+	if readHistory(t, w).NewPointKind != restorepoint.SnapshotPoint {
 		return // its restore points are only times, so they change nothing
 	}
 	w.LoseAnswer()
 	if point := createPoint(t, w); point.Name != restorepoint.PointName(7, requestedAt) || w.Changes() != 1 {
-		t.Errorf("%+v with %d changes", point, w.Changes())
+		t.Errorf("got %+v with %d changes, want the named point with 1", point, w.Changes())
 	}
 }
 
@@ -103,7 +104,7 @@ func testBusyProvider(t *testing.T, w restorePointTest) {
 }
 
 func testCopies(t *testing.T, w restorePointTest) {
-	if readPast(t, w).NoCopyReason != "" {
+	if readHistory(t, w).NoCopyReason != "" {
 		point := restorepoint.Point{At: time.Now()}
 		checkRefusal(t, w.Service.CreateCopy(t.Context(), point, restorepoint.TemporaryCopyName(8, requestedAt), ignoreProgress))
 		return
@@ -114,47 +115,47 @@ func testCopies(t *testing.T, w restorePointTest) {
 			t.Fatal(err)
 		}
 	}
-	copies := readPast(t, w).Copies
+	copies := readHistory(t, w).Copies
 	if len(copies) != 1 || copies[0].Name != name || hasExpired(copies[0], time.Now()) || !hasExpired(copies[0], time.Now().Add(25*time.Hour)) {
-		t.Fatalf("%+v", copies)
+		t.Fatalf("copies = %+v, want one that expires within 25 hours", copies)
 	}
 	if w.DataMoment != nil && w.DataMoment(name).Sub(point.At).Abs() > time.Second {
-		t.Errorf("it shows %s, not %s", w.DataMoment(name), point.At)
+		t.Errorf("the copy has data of %s, want %s", w.DataMoment(name), point.At)
 	}
 	if w.DataMoment != nil && !w.DataMoment("").IsZero() {
-		t.Error("the live data has changed")
+		t.Error("the live data has changed, want it untouched")
 	}
 	for range 2 {
 		if err := w.Service.DeleteCopy(t.Context(), name); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if p := readPast(t, w); len(p.Copies) != 0 {
-		t.Errorf("left: %+v", p.Copies)
+	if p := readHistory(t, w); len(p.Copies) != 0 {
+		t.Errorf("copies = %+v, want none", p.Copies)
 	}
 }
 
 func testLostCopyAnswer(t *testing.T, w restorePointTest) {
-	if readPast(t, w).NoCopyReason != "" {
+	if readHistory(t, w).NoCopyReason != "" {
 		return // the provider makes no copies
 	}
 	point, changes := createPoint(t, w), w.Changes()
 	w.LoseAnswer()
 	err := w.Service.CreateCopy(t.Context(), point, restorepoint.TemporaryCopyName(8, requestedAt), ignoreProgress)
 	if err != nil || w.Changes() != changes+1 {
-		t.Errorf("%v with %d changes", err, w.Changes()-changes)
+		t.Errorf("got %v with %d changes, want success with 1", err, w.Changes()-changes)
 	}
 }
 
 func testRestoreInPlace(t *testing.T, w restorePointTest) {
 	kept := restorepoint.RetainedCopyName(9, requestedAt)
-	if readPast(t, w).NoRestoreReason != "" {
+	if readHistory(t, w).NoRestoreReason != "" {
 		checkRefusal(t, w.Service.RestoreInPlace(t.Context(), restorepoint.Point{At: time.Now()}, kept, ignoreProgress))
 		return
 	}
 	point := createPoint(t, w)
 	changes, times := w.Changes(), 1
-	if readPast(t, w).RetainsPresentState {
+	if readHistory(t, w).RetainsPresentState {
 		times = 2 // the second call finds the retained copy, and changes nothing
 	}
 	w.LoseAnswer()
@@ -164,35 +165,35 @@ func testRestoreInPlace(t *testing.T, w restorePointTest) {
 		}
 	}
 	if w.Changes() != changes+1 {
-		t.Errorf("%d changes", w.Changes()-changes)
+		t.Errorf("changes = %d, want 1", w.Changes()-changes)
 	}
-	p := readPast(t, w)
+	p := readHistory(t, w)
 	if p.RetainsPresentState && !p.HasCopy(kept) || w.DataMoment != nil && w.DataMoment("").Sub(point.At).Abs() > time.Second {
-		t.Errorf("it is of %s; kept: %+v", w.DataMoment(""), p.Copies)
+		t.Errorf("data of %s, copies = %+v, want data of %s and the retained copy", w.DataMoment(""), p.Copies, point.At)
 	}
 	if retained, ok := p.FindPoint(kept); ok { // restore the present state again
 		err := w.Service.RestoreInPlace(t.Context(), retained, restorepoint.RetainedCopyName(10, requestedAt), ignoreProgress)
 		if err != nil || w.DataMoment != nil && !w.DataMoment("").IsZero() {
-			t.Errorf("%v: it is of %s", err, w.DataMoment(""))
+			t.Errorf("got %v, data of %s, want the present data", err, w.DataMoment(""))
 		}
 	}
 	expires := func(c restorepoint.Copy) bool { return hasExpired(c, time.Now().Add(1000*time.Hour)) }
 	if slices.ContainsFunc(p.Copies, expires) {
-		t.Error("what was put aside would be removed by itself")
+		t.Error("the retained copy expires, want it kept")
 	}
 }
 
 func testForeignCopy(t *testing.T, w restorePointTest) {
-	if readPast(t, w).NoCopyReason == "" {
+	if readHistory(t, w).NoCopyReason == "" {
 		_ = w.Service.DeleteCopy(t.Context(), "main")
 	}
 	if w.Changes() != 0 {
-		t.Error("somebody else's was removed")
+		t.Error("a copy that dbbot did not create was changed, want no change")
 	}
 }
 
 func testLostRequest(t *testing.T, w restorePointTest) {
-	p := readPast(t, w)
+	p := readHistory(t, w)
 	if p.NoCopyReason != "" {
 		return // the provider makes no copies
 	}
@@ -201,14 +202,14 @@ func testLostRequest(t *testing.T, w restorePointTest) {
 	err := w.Service.CreateCopy(t.Context(), point, restorepoint.TemporaryCopyName(8, requestedAt), ignoreProgress)
 	checkRefusal(t, err)
 	if strings.Contains(err.Error(), w.Secret) {
-		t.Error("a secret is told")
+		t.Error("the error has a secret, want none")
 	}
 }
 
 func checkRefusal(t *testing.T, err error) {
 	t.Helper()
 	if refusal, ok := errors.AsType[*ops.Error](err); !ok || refusal.Message == "" {
-		t.Errorf("no words for it: %v", err)
+		t.Errorf("error = %v, want an *ops.Error with a message", err)
 	}
 }
 

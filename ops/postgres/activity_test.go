@@ -14,27 +14,27 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// askUntil repeats a query until a condition holds.
-func askUntil[T any](tb testing.TB, ask func() T, seen func(T) bool) (answer T) {
+// pollUntil repeats a query until a condition holds.
+func pollUntil[T any](tb testing.TB, ask func() T, seen func(T) bool) (answer T) {
 	tb.Helper()
 	tb.Cleanup(func() {
 		if tb.Failed() {
 			tb.Logf("the last answer was %+v", answer)
 		}
 	})
-	clustertest.WaitUntil(tb, "it is seen", func() bool { answer = ask(); return seen(answer) })
+	clustertest.WaitUntil(tb, "the answer meets the condition", func() bool { answer = ask(); return seen(answer) })
 	return answer
 }
 
-// hasty are thresholds at which everything that lasts for a moment is a finding.
-func hasty() Thresholds {
+// minimalThresholds returns thresholds at which everything that lasts for a moment is a finding.
+func minimalThresholds() Thresholds {
 	t := DefaultThresholds()
 	t.IdleWarning, t.IdleCritical, t.TransactionWarning, t.QueryWarning, t.BlockedWarning = 1, 1, 1, 1, 1
 	return t
 }
 
-// verdicts returns the severities by topic.
-func verdicts(findings []ops.Finding) map[string]ops.Severity {
+// severitiesByTopic returns the severities by topic.
+func severitiesByTopic(findings []ops.Finding) map[string]ops.Severity {
 	all := map[string]ops.Severity{}
 	for _, f := range findings {
 		all[f.Title] = f.Severity
@@ -42,79 +42,86 @@ func verdicts(findings []ops.Finding) map[string]ops.Severity {
 	return all
 }
 
-func (s SessionSummary) of(conn *pgx.Conn) BusySession {
-	i := slices.IndexFunc(s.Longest, func(b BusySession) bool { return b.PID == pid(conn) })
+func (s SessionSummary) findSession(conn *pgx.Conn) BusySession {
+	i := slices.IndexFunc(s.Longest, func(b BusySession) bool { return b.PID == backendPID(conn) })
 	if i < 0 {
 		return BusySession{}
 	}
 	return s.Longest[i]
 }
 
-func TestActivity(t *testing.T) {
-	eachServer(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := shop(t, c)
-		r := reader(t, Database{URL: ops.Secret(url), Thresholds: hasty()})
+func TestActivityListsBusyWaitingAndIdleSessions(t *testing.T) {
+	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := createShop(t, c)
+		r := newTestReader(t, Database{URL: ops.Secret(url), Thresholds: minimalThresholds()})
 		ask := func() ActivityReport { return r.Activity(t.Context(), "orders") }
 		a := ask()
 		if a.Down != nil || a.Sessions.Fault != nil || a.Progress.Fault != nil || a.Sessions.Value.BusyCount != 0 || len(a.Progress.Value) != 0 {
-			t.Fatalf("of a quiet database: %+v", a)
+			t.Fatalf("activity of an idle database = %+v, want no faults, busy sessions or progress", a)
 		}
-		for topic, verdict := range verdicts(a.Findings()) {
-			if verdict != ops.OK {
-				t.Errorf("of a quiet database: %s is %s", topic, verdict)
+		for topic, severity := range severitiesByTopic(a.Findings()) {
+			if severity != ops.OK {
+				t.Errorf("idle database: %s = %s, want OK", topic, severity)
 			}
 		}
 
-		forgotten, ddl, keeper, idle := clustertest.Connect(t, url), clustertest.Connect(t, url+"&application_name=deploy"), clustertest.Connect(t, url), clustertest.Connect(t, url)
-		do(t, forgotten, "BEGIN", "UPDATE orders SET note = 'the customer''s secret' WHERE id = 1")
-		do(t, keeper, "SELECT pg_advisory_lock(42)")
-		do(t, idle, "SELECT 1")
-		inBackground(t, ddl, "ALTER TABLE orders ADD COLUMN total int")
-		a = askUntil(t, ask, func(a ActivityReport) bool {
-			return a.Locks.Value.WaitingSessions == 1 && a.Sessions.Value.of(ddl).WaitEventType == "Lock"
+		idleInTx, ddl, keeper, idle := clustertest.Connect(t, url), clustertest.Connect(t,
+			url+"&application_name=deploy"), clustertest.Connect(t, url), clustertest.Connect(t, url)
+		execSQL(t, idleInTx, "BEGIN", "UPDATE orders SET note = 'the customer''s secret' WHERE id = 1")
+		execSQL(t, keeper, "SELECT pg_advisory_lock(42)")
+		execSQL(t, idle, "SELECT 1")
+		execInBackground(t, ddl, "ALTER TABLE orders ADD COLUMN total int")
+		a = pollUntil(t, ask, func(a ActivityReport) bool {
+			return a.Locks.Value.WaitingSessions == 1 && a.Sessions.Value.findSession(ddl).WaitEventType == "Lock"
 		})
 		all := a.Sessions.Value
-		if all.BusyCount != 3 || len(all.Longest) != 3 || all.CountByState["idle in transaction"] != 1 || all.of(idle).PID != 0 {
-			t.Errorf("sessions: %+v", all)
+		if all.BusyCount != 3 || len(all.Longest) != 3 || all.CountByState["idle in transaction"] != 1 ||
+			all.findSession(idle).PID != 0 {
+			t.Errorf("sessions = %+v, want 3 busy ones, 1 of them idle in transaction", all)
 		}
-		if s := all.of(forgotten); s.State != "idle in transaction" || s.Query != "UPDATE orders SET note = ? WHERE id = ?" || s.BusyFor() <= 0 || !s.IsClient() || s.SessionStart == nil || s.TransactionStart == nil {
-			t.Errorf("the forgotten one: %+v", s)
+		if s := all.findSession(idleInTx); s.State != "idle in transaction" ||
+			s.Query != "UPDATE orders SET note = ? WHERE id = ?" || s.BusyFor() <= 0 || !s.IsClient() ||
+			s.SessionStart == nil || s.TransactionStart == nil {
+			t.Errorf("session = %+v, want idle in transaction, with its times and its UPDATE without values", s)
 		}
-		if s := all.of(ddl); s.Application != "deploy" || s.WaitEvent != "relation" {
-			t.Errorf("the one that waits: %+v", s)
+		if s := all.findSession(ddl); s.Application != "deploy" || s.WaitEvent != "relation" {
+			t.Errorf("waiting session = %+v, want deploy, waiting for a relation", s)
 		}
-		if s := all.of(keeper); !s.HoldsAdvisoryLock || s.State != "idle" {
-			t.Errorf("the one with the advisory lock: %+v", s)
+		if s := all.findSession(keeper); !s.HoldsAdvisoryLock || s.State != "idle" {
+			t.Errorf("session = %+v, want idle with an advisory lock", s)
 		}
-		if got := verdicts(a.Findings()); got[BlockedTopic] != ops.Warning || got[IdleInTransactionTopic] != ops.Critical || got[LongestRunningTopic] != ops.Warning {
-			t.Errorf("judged %v", got)
+		if got := severitiesByTopic(a.Findings()); got[BlockedTopic] != ops.Warning ||
+			got[IdleInTransactionTopic] != ops.Critical || got[LongestRunningTopic] != ops.Warning {
+			t.Errorf("severities = %v, want blocked and longest warning, idle in transaction critical", got)
 		}
 	})
 }
 
-func TestProgress(t *testing.T) {
-	eachServer(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := shop(t, c)
-		r := reader(t, Database{URL: ops.Secret(url)})
+func TestProgressShowsVacuumIndexBuildAndCopy(t *testing.T) {
+	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := createShop(t, c)
+		r := newTestReader(t, Database{URL: ops.Secret(url)})
 		of := func(conn *pgx.Conn, phase string) Progress {
 			seen := func(p Progress) bool { // the first reports have no complete row yet
-				return p.PID == pid(conn) && p.Command != "" && strings.HasPrefix(p.Phase, phase)
+				return p.PID == backendPID(conn) && p.Command != "" && strings.HasPrefix(p.Phase, phase)
 			}
-			a := askUntil(t, func() ActivityReport { return r.Activity(t.Context(), "orders") }, func(a ActivityReport) bool { return slices.ContainsFunc(a.Progress.Value, seen) })
+			a := pollUntil(t, func() ActivityReport { return r.Activity(t.Context(), "orders") }, func(a ActivityReport) bool {
+				return slices.ContainsFunc(a.Progress.Value, seen)
+			})
 			return a.Progress.Value[slices.IndexFunc(a.Progress.Value, seen)]
 		}
 		vacuum := clustertest.Connect(t, url)
-		do(t, vacuum, "SET vacuum_cost_delay = 100", "SET vacuum_cost_limit = 1")
-		inBackground(t, vacuum, "VACUUM orders")
+		execSQL(t, vacuum, "SET vacuum_cost_delay = 100", "SET vacuum_cost_limit = 1")
+		execInBackground(t, vacuum, "VACUUM orders")
 		if p := of(vacuum, "scanning heap"); p.Command != "VACUUM" || p.Relation != "public.orders" || p.Total == 0 || p.Percent() > 100 {
-			t.Errorf("vacuum: %+v", p)
+			t.Errorf("progress = %+v, want VACUUM of public.orders with a total", p)
 		}
 
 		writer, index := clustertest.Connect(t, url), clustertest.Connect(t, url)
-		do(t, writer, "CREATE TABLE parcels (id int)", "BEGIN", "INSERT INTO parcels VALUES (1)")
-		inBackground(t, index, "CREATE INDEX CONCURRENTLY ON parcels (id)")
+		execSQL(t, writer, "CREATE TABLE parcels (id int)", "BEGIN", "INSERT INTO parcels VALUES (1)")
+		execInBackground(t, index, "CREATE INDEX CONCURRENTLY ON parcels (id)")
 		if p := of(index, "waiting for writers"); p.Command != "CREATE INDEX CONCURRENTLY" || p.Total != 1 || p.Percent() != 0 {
-			t.Errorf("index: %+v", p)
+			t.Errorf("progress = %+v, want CREATE INDEX CONCURRENTLY at 0 of 1", p)
 		}
 
 		loader := clustertest.Connect(t, url)
@@ -129,26 +136,28 @@ func TestProgress(t *testing.T) {
 			t.Fatal(err)
 		}
 		if p := of(loader, ""); p.Command != "COPY FROM" || p.Relation != "public.parcels" || p.Percent() != 0 {
-			t.Errorf("copy: %+v", p)
+			t.Errorf("progress = %+v, want COPY FROM into public.parcels without a percentage", p)
 		}
 	})
 }
 
 // A role without rights sees how many sessions are hidden, and which GRANT shows them. pg_monitor is enough to see all of
 // them.
-func TestActivityOfAPlainRole(t *testing.T) {
-	eachServer(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := shop(t, c)
-		plain := role(t, url, "onlooker")
-		do(t, clustertest.Connect(t, url), "BEGIN", "LOCK TABLE orders IN ACCESS EXCLUSIVE MODE")
-		a := reader(t, Database{URL: ops.Secret(plain)}).Activity(t.Context(), "orders")
-		if a.Sessions.Value.Hidden == 0 || a.Sessions.Value.BusyCount != 0 || verdicts(a.Findings())[LongestRunningTopic] != ops.Unknown || a.GrantMonitorSQL() != `GRANT pg_monitor TO "onlooker";` {
-			t.Errorf("without pg_monitor: %+v", a)
+func TestActivityHidesSessionsWithoutPgMonitor(t *testing.T) {
+	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := createShop(t, c)
+		plain := createRole(t, url, "onlooker")
+		execSQL(t, clustertest.Connect(t, url), "BEGIN", "LOCK TABLE orders IN ACCESS EXCLUSIVE MODE")
+		a := newTestReader(t, Database{URL: ops.Secret(plain)}).Activity(t.Context(), "orders")
+		if a.Sessions.Value.Hidden == 0 || a.Sessions.Value.BusyCount != 0 ||
+			severitiesByTopic(a.Findings())[LongestRunningTopic] != ops.Unknown ||
+			a.GrantMonitorSQL() != `GRANT pg_monitor TO "onlooker";` {
+			t.Errorf("activity without pg_monitor = %+v, want hidden sessions and the GRANT", a)
 		}
-		do(t, clustertest.Connect(t, url), "GRANT pg_monitor TO onlooker")
-		a = reader(t, Database{URL: ops.Secret(plain)}).Activity(t.Context(), "orders")
+		execSQL(t, clustertest.Connect(t, url), "GRANT pg_monitor TO onlooker")
+		a = newTestReader(t, Database{URL: ops.Secret(plain)}).Activity(t.Context(), "orders")
 		if a.Sessions.Fault != nil || a.Progress.Fault != nil || a.Sessions.Value.Hidden != 0 || a.Sessions.Value.BusyCount != 1 {
-			t.Errorf("with pg_monitor: %+v", a)
+			t.Errorf("activity with pg_monitor = %+v, want 1 busy session and none hidden", a)
 		}
 	})
 }

@@ -9,57 +9,58 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// hanging is an archive_command that hangs until a file named "open" exists. mended creates that file, and removes it at the
+// hangingArchiveCommand is an archive_command that hangs until a file named "open" exists. releaseArchiveSQL creates that file, and removes it at the
 // end.
 const (
-	hanging = `test -e open || { tail -f /dev/null & echo $! > archive.pid; wait $! || exit 1; }`
-	mended  = `COPY (SELECT WHERE false) TO PROGRAM 'touch open; kill $(cat archive.pid)'`
+	hangingArchiveCommand = `test -e open || { tail -f /dev/null & echo $! > archive.pid; wait $! || exit 1; }`
+	releaseArchiveSQL     = `COPY (SELECT WHERE false) TO PROGRAM 'touch open; kill $(cat archive.pid)'`
 )
 
 // The checklist, the settings and the replication report agree on archiving that does not work. The suggested fix removes the
 // finding.
-func TestArchivesThatGetNothing(t *testing.T) {
+func TestAllReportsAgreeOnBrokenWALArchiving(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
-	for _, b := range binaries(t) {
+	for _, b := range requireBinaries(t) {
 		t.Run(fmt.Sprintf("PostgreSQL %d", b.Major), func(t *testing.T) {
-			url := started(t, b, map[string]string{"archive_mode": "on"}).URL("postgres")
+			url := startOwnServer(t, b, map[string]string{"archive_mode": "on"}).URL("postgres")
 			super := clustertest.Connect(t, url)
 			limits := DefaultThresholds()
-			r, strict := reader(t, Database{URL: ops.Secret(url)}), reader(t, Database{URL: ops.Secret(url), Thresholds: limits})
+			r, strict := newTestReader(t, Database{URL: ops.Secret(url)}), newTestReader(t,
+				Database{URL: ops.Secret(url), Thresholds: limits})
 			strict.databases["orders"].Thresholds.SlotCritical = 1
 			all := func(r *Reader) [3]ops.Finding {
 				return [3]ops.Finding{
-					checklist(t, r)[ArchivingTopic], result(r.Settings(t.Context(), "orders"), ArchivingTopic),
-					find(r.Replication(t.Context(), "orders").Findings(), ArchivingTopic),
+					readChecklist(t, r)[ArchivingTopic], findSettingsFinding(r.Settings(t.Context(), "orders"), ArchivingTopic),
+					findFinding(r.Replication(t.Context(), "orders").Findings(), ArchivingTopic),
 				}
 			}
-			until := func(r *Reader, verdict ops.Severity, says string) {
+			until := func(r *Reader, severity ops.Severity, wantText string) {
 				t.Helper()
-				askUntil(t, func() [3]ops.Finding { return all(r) }, func(found [3]ops.Finding) bool {
+				pollUntil(t, func() [3]ops.Finding { return all(r) }, func(found [3]ops.Finding) bool {
 					for _, f := range found {
-						if f.Severity != verdict || !strings.Contains(f.Summary, says) {
+						if f.Severity != severity || !strings.Contains(f.Summary, wantText) {
 							return false
 						}
 					}
 					return true
 				})
 			}
-			do(t, super, "CREATE TABLE parcels (id int)", "SELECT pg_switch_wal()")
+			execSQL(t, super, "CREATE TABLE parcels (id int)", "SELECT pg_switch_wal()")
 			until(r, ops.Critical, "has no destination")
 
-			do(t, super, "ALTER SYSTEM SET archive_command = '"+hanging+"'", "SELECT pg_reload_conf()")
+			execSQL(t, super, "ALTER SYSTEM SET archive_command = '"+hangingArchiveCommand+"'", "SELECT pg_reload_conf()")
 			until(r, ops.OK, "")
 			until(strict, ops.Critical, "16 MB of WAL wait for the archive")
-			do(t, super, `COPY (SELECT WHERE false) TO PROGRAM 'touch -d "2 hours ago" pg_wal/archive_status/*.ready'`)
+			execSQL(t, super, `COPY (SELECT WHERE false) TO PROGRAM 'touch -d "2 hours ago" pg_wal/archive_status/*.ready'`)
 			until(r, ops.Critical, "WAL has waited for the archive for 2 h")
-			askUntil(t, func() (began bool) {
+			pollUntil(t, func() (began bool) {
 				if err := super.QueryRow(t.Context(), "SELECT coalesce((pg_stat_file('archive.pid', true)).size > 0, false)").Scan(&began); err != nil {
 					t.Fatal(err)
 				}
 				return began
 			}, func(began bool) bool { return began })
-			do(t, super, mended)
+			execSQL(t, super, releaseArchiveSQL)
 			until(r, ops.OK, "")
 			until(strict, ops.OK, "")
 		})

@@ -14,8 +14,8 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// questions are all reads of a database, each a method of Reader.
-var questions = []struct {
+// allReports are all reads of a database, each a method of Reader.
+var allReports = []struct {
 	name string
 	ask  func(ctx context.Context, r *Reader) any
 }{
@@ -49,33 +49,33 @@ func BenchmarkCatalogue(b *testing.B) {
 	})
 	url := c.URL("postgres")
 	conn := clustertest.Connect(b, url)
-	do(b, conn, "CREATE EXTENSION pg_stat_statements", "CREATE TABLE customers (id int PRIMARY KEY)",
+	execSQL(b, conn, "CREATE EXTENSION pg_stat_statements", "CREATE TABLE customers (id int PRIMARY KEY)",
 		`CREATE PROCEDURE grow(already int, wanted int) LANGUAGE plpgsql AS $$ BEGIN
 			FOR n IN 10001 - wanted..10000 - already LOOP
 				EXECUTE format('CREATE TABLE t%s (id int PRIMARY KEY, customer int REFERENCES customers, note text)', n);
 				EXECUTE format('CREATE INDEX ON t%s (customer)', n);
 				IF n % 500 = 0 THEN COMMIT; END IF;
 			END LOOP; END $$`)
-	r := reader(b, Database{URL: ops.Secret(url)})
+	r := newTestReader(b, Database{URL: ops.Secret(url)})
 	before := 0
 	for _, tables := range []int{100, clustertest.BenchmarkSize(1_000, 150), clustertest.BenchmarkSize(10_000, 200)} {
-		do(b, conn, fmt.Sprintf("CALL grow(%d, %d)", before, tables), "VACUUM ANALYZE")
+		execSQL(b, conn, fmt.Sprintf("CALL grow(%d, %d)", before, tables), "VACUUM ANALYZE")
 		before = tables
-		timeQuestions(b, r, conn, tables)
+		timeReports(b, r, conn, tables)
 	}
 }
 
-func timeQuestions(b *testing.B, r *Reader, conn *pgx.Conn, tables int) {
-	for _, q := range questions {
+func timeReports(b *testing.B, r *Reader, conn *pgx.Conn, tables int) {
+	for _, q := range allReports {
 		b.Run(fmt.Sprintf("%s of %d tables", q.name, tables), func(b *testing.B) {
 			q.ask(b.Context(), r) // connects, and fills the server's caches
-			do(b, conn, "SELECT pg_stat_statements_reset()")
+			execSQL(b, conn, "SELECT pg_stat_statements_reset()")
 			var answers []time.Duration
 			for b.Loop() {
-				begun := time.Now()
+				startedAt := time.Now()
 				answer := q.ask(b.Context(), r)
-				answers = append(answers, time.Since(begun))
-				if unread := unreadIn(answer); unread != nil {
+				answers = append(answers, time.Since(startedAt))
+				if unread := reportFaults(answer); unread != nil {
 					b.Fatal(unread)
 				}
 			}
@@ -99,13 +99,13 @@ func slowestQuery(b *testing.B, conn *pgx.Conn) (ms float64) {
 	return ms
 }
 
-// unreadIn names the sections of a report that could not be read.
-func unreadIn(report any) (all []string) {
+// reportFaults names the sections of a report that could not be read.
+func reportFaults(report any) (all []string) {
 	v := reflect.ValueOf(report)
 	for i := range v.NumField() {
 		field := v.Field(i)
 		if field.Type() == reflect.TypeFor[ReportHeader]() {
-			all = append(all, unreadIn(field.Interface())...)
+			all = append(all, reportFaults(field.Interface())...)
 		}
 		if fault, ok := field.Interface().(*ops.Error); ok && fault != nil {
 			all = append(all, fault.Message)

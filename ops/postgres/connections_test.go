@@ -9,41 +9,43 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-func TestConnections(t *testing.T) {
-	eachServer(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := shop(t, c)
-		web := role(t, url, "web")
-		r := reader(t, Database{URL: ops.Secret(url)})
+func TestConnectionsReportGroupsClientsAndFlagsRoleLimit(t *testing.T) {
+	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := createShop(t, c)
+		web := createRole(t, url, "web")
+		r := newTestReader(t, Database{URL: ops.Secret(url)})
 		ask := func() ConnectionReport { return r.Connections(t.Context(), "orders") }
-		if a := ask(); a.Down != nil || a.Connections.Fault != nil || a.Clients.Fault != nil || verdicts(a.Findings())[ConnectionsTopic] != ops.OK {
-			t.Errorf("of a quiet server: %+v", a)
+		if a := ask(); a.Down != nil || a.Connections.Fault != nil || a.Clients.Fault != nil ||
+			severitiesByTopic(a.Findings())[ConnectionsTopic] != ops.OK {
+			t.Errorf("connections of an idle server = %+v, want OK without faults", a)
 		}
 
 		tenants := func(sql string) string {
 			return "DO $$ BEGIN FOR n IN 1..20 LOOP EXECUTE format('" + sql + "', n); END LOOP; END $$"
 		}
-		apart(url, "ALTER ROLE web CONNECTION LIMIT 5", tenants("CREATE ROLE tenant%s LOGIN CONNECTION LIMIT 1")) // none of these roles is connected
-		t.Cleanup(func() { apart(url, tenants("DROP ROLE tenant%s")) })
+		// none of these roles is connected
+		execInNewSession(url, "ALTER ROLE web CONNECTION LIMIT 5", tenants("CREATE ROLE tenant%s LOGIN CONNECTION LIMIT 1"))
+		t.Cleanup(func() { execInNewSession(url, tenants("DROP ROLE tenant%s")) })
 		for range 5 {
-			do(t, clustertest.Connect(t, web+"&application_name=shop"), "SELECT 1")
+			execSQL(t, clustertest.Connect(t, web+"&application_name=shop"), "SELECT 1")
 		}
-		do(t, clustertest.Connect(t, url+"&application_name=PgBouncer"), "SELECT 1")
-		a := askUntil(t, ask, func(a ConnectionReport) bool {
+		execSQL(t, clustertest.Connect(t, url+"&application_name=PgBouncer"), "SELECT 1")
+		a := pollUntil(t, ask, func(a ConnectionReport) bool {
 			return slices.ContainsFunc(a.Clients.Value.Groups, func(g ClientGroup) bool { return g.User == "web" && g.Idle == 5 })
 		})
 		if g := a.Clients.Value.Groups[0]; g.Application != "shop" || g.Sessions != 5 || g.Client == "" || g.LongestIdle <= 0 {
-			t.Errorf("the largest group is %+v", g)
+			t.Errorf("largest group = %+v, want 5 idle sessions of shop", g)
 		}
 		var now Reading[Clients]
 		r.runQueries(t.Context(), "orders", queryInto("clients", &now).withArgs("0")) // no session has been idle for an hour
 		if v := now.Value; a.Clients.Value.LongIdleCount != 0 || v.LongIdleCount < 6 || len(v.LongestIdle) != 3 || v.LongestIdle[0].State != "idle" || v.LongestIdle[0].SessionStart == nil {
-			t.Errorf("who sleeps: %+v", v)
+			t.Errorf("clients = %+v, want at least 6 long idle sessions, 3 of them listed", v)
 		}
-		if got := verdicts(a.Findings())[ConnectionsTopic]; got != ops.Critical {
-			t.Errorf("a role at its limit is %s", got)
+		if got := severitiesByTopic(a.Findings())[ConnectionsTopic]; got != ops.Critical {
+			t.Errorf("severity for a role at its limit = %s, want critical", got)
 		}
 		if got := a.Clients.Value.PoolerNames(); !slices.Equal(got, []string{"PgBouncer"}) {
-			t.Errorf("poolers: %v", got)
+			t.Errorf("poolers = %v, want PgBouncer", got)
 		}
 	})
 }

@@ -11,54 +11,59 @@ import (
 )
 
 // Counters lead to a finding only if their recent values are too high.
-func TestCountedFaults(t *testing.T) {
+func TestHighRecentCountersCauseWarnings(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	url := clustertest.Start(t, nil).URL("postgres")
 	limits := DefaultThresholds()
 	limits.TempBytesWarning = 1 << 20
-	r := reader(t, Database{URL: ops.Secret(url), Thresholds: limits})
+	r := newTestReader(t, Database{URL: ops.Secret(url), Thresholds: limits})
 	clustertest.Exec(t, url, "CREATE TABLE parcels AS SELECT n, repeat('x', 1000) AS note FROM generate_series(1, 30000) n")
-	lookNow(t, r)
+	readStatus(t, r)
 	for _, fault := range []struct {
-		topic, says string
-		make        func()
+		topic, wantText string
+		make            func()
 	}{
-		{ThroughputTopic, "% of the transactions are rolled back", func() { apart(url, "DO $$ BEGIN FOR n IN 1..2000 LOOP ROLLBACK; END LOOP; END $$") }},
-		{CacheTopic, "cache hit ratio is only ", func() { apart(url, slices.Repeat([]string{"SELECT count(*) FROM parcels"}, 4)...) }},
+		{ThroughputTopic, "% of the transactions are rolled back", func() { execInNewSession(url, "DO $$ BEGIN FOR n IN 1..2000 LOOP ROLLBACK; END LOOP; END $$") }},
+		{CacheTopic, "cache hit ratio is only ", func() { execInNewSession(url, slices.Repeat([]string{"SELECT count(*) FROM parcels"}, 4)...) }},
 		{CheckpointsTopic, "% of the checkpoints came early", func() {
 			// the WAL requests a checkpoint after each segment, and the command waits until that is done
-			apart(url, "ALTER SYSTEM SET max_wal_size = '32MB'", "SELECT pg_reload_conf()")
-			apart(url, slices.Repeat([]string{"SELECT pg_logical_emit_message(false, 'filler', repeat('x', 1 << 20)) FROM generate_series(1, 17)", "CHECKPOINT"}, 12)...)
+			execInNewSession(url, "ALTER SYSTEM SET max_wal_size = '32MB'", "SELECT pg_reload_conf()")
+			execInNewSession(url,
+				slices.Repeat([]string{"SELECT pg_logical_emit_message(false, 'filler', repeat('x', 1 << 20)) FROM generate_series(1, 17)", "CHECKPOINT"}, 12)...)
 		}},
 		{DeadlocksAndTempFilesTopic, " an hour go to temporary files", func() {
-			apart(url, "SET work_mem = '64kB'", "SELECT count(*) FROM (SELECT n FROM generate_series(1, 1000000) n ORDER BY n DESC) backwards")
+			execInNewSession(url, "SET work_mem = '64kB'",
+				"SELECT count(*) FROM (SELECT n FROM generate_series(1, 1000000) n ORDER BY n DESC) backwards")
 		}},
-		{DeadlocksAndTempFilesTopic, "1 deadlock in the last 1 h", func() { deadlock(t, url) }},
+		{DeadlocksAndTempFilesTopic, "1 deadlock in the last 1 h", func() { causeDeadlock(t, url) }},
 	} {
-		judged := func() ops.Finding { // as if the last read had been an hour ago
+		readFinding := func() ops.Finding { // as if the last read had been an hour ago
 			m := &r.databases["orders"].statusHistory.counters
 			m.newer.readAt = m.newer.readAt.Add(-time.Hour)
-			return find(StatusFindings(lookNow(t, r), limits), fault.topic)
+			return findFinding(StatusFindings(readStatus(t, r), limits), fault.topic)
 		}
-		if f := judged(); f.Severity != ops.OK {
-			t.Errorf("before: %+v", f)
+		if f := readFinding(); f.Severity != ops.OK {
+			t.Errorf("finding before the fault = %+v, want OK", f)
 		}
 		fault.make()
-		askUntil(t, judged, func(f ops.Finding) bool { return f.Severity == ops.Warning && strings.Contains(f.Summary, fault.says) })
+		pollUntil(t, readFinding, func(f ops.Finding) bool {
+			return f.Severity == ops.Warning && strings.Contains(f.Summary, fault.wantText)
+		})
 	}
 }
 
-// deadlock makes two transactions wait for each other. PostgreSQL ends one of them, and so frees the other.
-func deadlock(t *testing.T, url string) {
+// causeDeadlock makes two transactions wait for each other. PostgreSQL ends one of them, and so frees the other.
+func causeDeadlock(t *testing.T, url string) {
 	t.Helper()
 	one, other := clustertest.Connect(t, url), clustertest.Connect(t, url)
-	do(t, one, "SET deadlock_timeout = '10ms'", "BEGIN", "SELECT pg_advisory_xact_lock(1)")
-	do(t, other, "SET deadlock_timeout = '1h'", "BEGIN", "SELECT pg_advisory_xact_lock(2)")
-	inBackground(t, other, "SELECT pg_advisory_xact_lock(1)")
-	looks := clustertest.Connect(t, url)
-	askUntil(t, func() (waits bool) { // the session that waits last detects the deadlock
-		if err := looks.QueryRow(t.Context(), "SELECT EXISTS (SELECT FROM pg_locks WHERE NOT granted)").Scan(&waits); err != nil {
+	execSQL(t, one, "SET deadlock_timeout = '10ms'", "BEGIN", "SELECT pg_advisory_xact_lock(1)")
+	execSQL(t, other, "SET deadlock_timeout = '1h'", "BEGIN", "SELECT pg_advisory_xact_lock(2)")
+	execInBackground(t, other, "SELECT pg_advisory_xact_lock(1)")
+	readCount := clustertest.Connect(t, url)
+	pollUntil(t, func() (waits bool) { // the session that waits last detects the deadlock
+		if err := readCount.QueryRow(t.Context(),
+			"SELECT EXISTS (SELECT FROM pg_locks WHERE NOT granted)").Scan(&waits); err != nil {
 			t.Fatal(err)
 		}
 		return waits

@@ -23,61 +23,63 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// told formats a diagnosis in one line: the result of each step, then the cause.
-func told(d Diagnosis) string {
+// formatDiagnosis formats a diagnosis in one line: the result of each step, then the cause.
+func formatDiagnosis(d Diagnosis) string {
 	var all []string
 	for _, s := range d.Steps {
 		all = append(all, s.Title+" "+s.Severity.String())
 	}
-	said := strings.Join(all, ", ")
+	message := strings.Join(all, ", ")
 	if d.Cause != nil {
-		said += ": " + d.Cause.Message
+		message += ": " + d.Cause.Message
 	}
-	return said
+	return message
 }
 
-const reached = "Address OK, DNS OK, TCP OK, TLS OK, "
+const networkStepsOK = "Address OK, DNS OK, TCP OK, TLS OK, "
 
-func TestDiagnose(t *testing.T) {
-	c := anyServer(t)
-	databaseURL := shop(t, c)
-	monitor, outsider := role(t, databaseURL, "diagnose_monitor"), role(t, databaseURL, "diagnose_outsider")
-	do(t, clustertest.Connect(t, databaseURL), "GRANT pg_monitor TO diagnose_monitor")
-	few := role(t, databaseURL, "diagnose_few")
-	withoutConnect := shop(t, c)
-	do(t, clustertest.Connect(t, withoutConnect), `DO $$ BEGIN EXECUTE format('REVOKE CONNECT ON DATABASE %I FROM PUBLIC', current_database()); END $$`,
+func TestDiagnoseNamesTheFailingStep(t *testing.T) {
+	c := takeServer(t)
+	databaseURL := createShop(t, c)
+	monitor, outsider := createRole(t, databaseURL, "diagnose_monitor"), createRole(t, databaseURL, "diagnose_outsider")
+	execSQL(t, clustertest.Connect(t, databaseURL), "GRANT pg_monitor TO diagnose_monitor")
+	few := createRole(t, databaseURL, "diagnose_few")
+	withoutConnect := createShop(t, c)
+	execSQL(t, clustertest.Connect(t, withoutConnect),
+		`DO $$ BEGIN EXECUTE format('REVOKE CONNECT ON DATABASE %I FROM PUBLIC', current_database()); END $$`,
 		"CREATE TABLE cart (id int)", "ALTER TABLE cart OWNER TO diagnose_few")
 	shut := must(url.Parse(outsider))
 	shut.Path = must(url.Parse(withoutConnect)).Path
-	frozen := shop(t, c)
-	do(t, clustertest.Connect(t, frozen), `DO $$ BEGIN EXECUTE format('ALTER DATABASE %I SET default_transaction_read_only = on', current_database()); END $$`)
+	frozen := createShop(t, c)
+	execSQL(t, clustertest.Connect(t, frozen),
+		`DO $$ BEGIN EXECUTE format('ALTER DATABASE %I SET default_transaction_read_only = on', current_database()); END $$`)
 
-	for name, test := range map[string]struct{ url, told string }{
-		"all is well":    {monitor, reached + "Login OK, Database OK, Rights OK, Pooler OK, Writing OK, Connections OK"},
-		"few rights":     {few, reached + "Login OK, Database OK, Rights warning, Pooler OK, Writing OK, Connections OK"},
-		"read-only":      {frozen, reached + "Login OK, Database OK, Rights OK, Pooler OK, Writing warning, Connections OK"},
-		"wrong password": {as(t, databaseURL, "diagnose_monitor", "catfish"), reached + "Login critical: orders refused dbbot's password."},
-		"no database":    {c.URL("nonesuch"), reached + "Login OK, Database critical: orders has no database of the configured name."},
-		"no CONNECT":     {shut.String(), reached + "Login OK, Rights critical: orders does not let dbbot connect to this database."},
-		"shut out":       {withoutConnect, reached + "Login OK, Database OK, Rights OK, Pooler OK, Writing OK, Connections warning"},
-		"no TLS":         {sslmode(databaseURL, "require", ""), "Address OK, DNS OK, TCP OK, TLS critical: orders does not offer TLS."},
-		"nobody listens": {"postgres://bot:swordfish@" + clustertest.UnusedAddress(t) + "/orders", "Address OK, DNS OK, TCP critical: orders is unreachable: nothing listens at the address in its URL."},
-		"no such host":   {"postgres://bot:swordfish@db.invalid/orders", "Address OK, DNS critical: orders cannot be found: "},
-		"no socket":      {"postgres:///orders?host=/nonexistent&user=bot&password=swordfish", "Address OK, DNS OK, TCP critical: orders is unreachable: its socket file does not exist."},
-		"a web server":   {"postgres://bot:swordfish@" + listener(t, "HTTP/1.1 400 Bad Request\r\n\r\n") + "/orders", "Address OK, DNS OK, TCP OK, TLS critical: orders is unreachable: another program answers at that port."},
-		"hangs up":       {"postgres://bot:swordfish@" + listener(t, "") + "/orders", "Address OK, DNS OK, TCP OK, TLS critical: orders closed the connection."},
+	for name, test := range map[string]struct{ url, wantSteps string }{
+		"healthy":               {monitor, networkStepsOK + "Login OK, Database OK, Rights OK, Pooler OK, Writing OK, Connections OK"},
+		"few rights":            {few, networkStepsOK + "Login OK, Database OK, Rights warning, Pooler OK, Writing OK, Connections OK"},
+		"read-only":             {frozen, networkStepsOK + "Login OK, Database OK, Rights OK, Pooler OK, Writing warning, Connections OK"},
+		"wrong password":        {urlForRole(t, databaseURL, "diagnose_monitor", "catfish"), networkStepsOK + "Login critical: orders refused dbbot's password."},
+		"no database":           {c.URL("nonesuch"), networkStepsOK + "Login OK, Database critical: orders has no database of the configured name."},
+		"no CONNECT":            {shut.String(), networkStepsOK + "Login OK, Rights critical: orders does not let dbbot connect to this database."},
+		"owner without CONNECT": {withoutConnect, networkStepsOK + "Login OK, Database OK, Rights OK, Pooler OK, Writing OK, Connections warning"},
+		"no TLS":                {withSSLMode(databaseURL, "require", ""), "Address OK, DNS OK, TCP OK, TLS critical: orders does not offer TLS."},
+		"nobody listens":        {"postgres://bot:swordfish@" + clustertest.UnusedAddress(t) + "/orders", "Address OK, DNS OK, TCP critical: orders is unreachable: nothing listens at the address in its URL."},
+		"no such host":          {"postgres://bot:swordfish@db.invalid/orders", "Address OK, DNS critical: orders cannot be found: "},
+		"no socket":             {"postgres:///orders?host=/nonexistent&user=bot&password=swordfish", "Address OK, DNS OK, TCP critical: orders is unreachable: its socket file does not exist."},
+		"a web server":          {"postgres://bot:swordfish@" + startFakeServer(t, "HTTP/1.1 400 Bad Request\r\n\r\n") + "/orders", "Address OK, DNS OK, TCP OK, TLS critical: orders is unreachable: another program answers at that port."},
+		"hangs up":              {"postgres://bot:swordfish@" + startFakeServer(t, "") + "/orders", "Address OK, DNS OK, TCP OK, TLS critical: orders closed the connection."},
 	} {
 		t.Run(name, func(t *testing.T) {
-			d := reader(t, Database{URL: ops.Secret(test.url)}).Diagnose(t.Context(), "orders")
-			if got := told(d); !strings.HasPrefix(got, test.told) {
-				t.Errorf("got  %s\nwant %s\n%+v", got, test.told, d.Steps)
+			d := newTestReader(t, Database{URL: ops.Secret(test.url)}).Diagnose(t.Context(), "orders")
+			if got := formatDiagnosis(d); !strings.HasPrefix(got, test.wantSteps) {
+				t.Errorf("got  %s\nwant %s\n%+v", got, test.wantSteps, d.Steps)
 			}
 			if text := fmt.Sprintf("%+v %+v", d.Steps, d.Cause); strings.Contains(text, "swordfish") || strings.Contains(text, "catfish") {
-				t.Errorf("a password is told: %s", text)
+				t.Errorf("diagnosis = %s, want no password in it", text)
 			}
 			for _, s := range d.Steps {
 				if s.Summary == "" || (s.Severity == ops.OK) != (s.Fix == "") {
-					t.Errorf("%+v", s)
+					t.Errorf("step = %+v, want a summary, and a fix unless it is OK", s)
 				}
 			}
 		})
@@ -85,11 +87,11 @@ func TestDiagnose(t *testing.T) {
 }
 
 // If all slots are in use, the password was right, and the diagnosis does not blame it.
-func TestDiagnoseAFullServer(t *testing.T) {
+func TestDiagnoseBlamesConnectionsNotLoginOnFullServer(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, map[string]string{"max_connections": "6", "superuser_reserved_connections": "2"})
 	admin := clustertest.Connect(t, c.URL("postgres"))
-	do(t, admin, "CREATE ROLE app LOGIN PASSWORD 'swordfish'")
+	execSQL(t, admin, "CREATE ROLE app LOGIN PASSWORD 'swordfish'")
 	for n := 0; n != 1; { // the sessions that have started the server may still be connected
 		if err := admin.QueryRow(t.Context(), "SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'client backend'").Scan(&n); err != nil {
 			t.Fatal(err)
@@ -98,52 +100,52 @@ func TestDiagnoseAFullServer(t *testing.T) {
 	for range 3 {
 		clustertest.Connect(t, c.URLWithLogin("app", "swordfish", "postgres"))
 	}
-	d := reader(t, Database{URL: ops.Secret(c.URLWithLogin("app", "swordfish", "postgres"))}).Diagnose(t.Context(), "orders")
-	if got := told(d); got != reached+"Login OK, Connections critical: orders has no free connections." {
-		t.Errorf("got %s", got)
+	d := newTestReader(t, Database{URL: ops.Secret(c.URLWithLogin("app", "swordfish", "postgres"))}).Diagnose(t.Context(), "orders")
+	if got := formatDiagnosis(d); got != networkStepsOK+"Login OK, Connections critical: orders has no free connections." {
+		t.Errorf("diagnosis = %s, want Login OK and no free connections", got)
 	}
 }
 
-func TestDiagnoseBehindAPooler(t *testing.T) {
+func TestDiagnoseDetectsPooler(t *testing.T) {
 	t.Parallel()
-	through, _ := pooler(t)
-	d := reader(t, Database{URL: ops.Secret(through)}).Diagnose(t.Context(), "orders")
+	through, _ := startPooler(t)
+	d := newTestReader(t, Database{URL: ops.Secret(through)}).Diagnose(t.Context(), "orders")
 	if d.Cause != nil || len(d.Steps) != 10 || !strings.Contains(d.Steps[7].Summary, "a pooler is in use") {
-		t.Errorf("%s %+v", told(d), d.Steps)
+		t.Errorf("diagnosis = %s %+v, want 10 steps that name the pooler", formatDiagnosis(d), d.Steps)
 	}
 }
 
 // If a step hangs, the diagnosis shows that step and the findings of the steps before.
-func TestDiagnoseSilence(t *testing.T) {
+func TestDiagnoseNamesTheStepThatHangs(t *testing.T) {
 	clustertest.SkipIfShort(t)
-	c := anyServer(t)
+	c := takeServer(t)
 	p := clustertest.NewProxy(t, c.URL("postgres"))
 	p.AddToxic(`{"type": "timeout", "stream": "downstream", "attributes": {"timeout": 0}}`)
-	r := reader(t, Database{URL: ops.Secret(p.URLThrough(c.URL("postgres")))})
-	begun := time.Now()
-	if got := told(r.Diagnose(t.Context(), "orders")); got != "Address OK, DNS OK, TCP OK, TLS critical: orders does not answer." {
-		t.Errorf("got %s", got)
+	r := newTestReader(t, Database{URL: ops.Secret(p.URLThrough(c.URL("postgres")))})
+	startedAt := time.Now()
+	if got := formatDiagnosis(r.Diagnose(t.Context(), "orders")); got != "Address OK, DNS OK, TCP OK, TLS critical: orders does not answer." {
+		t.Errorf("diagnosis = %s, want a failure at TLS", got)
 	}
-	t.Logf("told after %s", time.Since(begun))
+	t.Logf("told after %s", time.Since(startedAt))
 
 	r.databases["orders"].conns.Reader.Driver.DialFunc = func(ctx context.Context, _, _ string) (net.Conn, error) {
 		<-ctx.Done() // as if a firewall dropped the packets
 		return nil, &net.OpError{Op: "dial", Err: os.ErrDeadlineExceeded}
 	}
-	if got := told(r.Diagnose(t.Context(), "orders")); got != "Address OK, DNS OK, TCP critical: orders cannot be reached." {
-		t.Errorf("got %s", got)
+	if got := formatDiagnosis(r.Diagnose(t.Context(), "orders")); got != "Address OK, DNS OK, TCP critical: orders cannot be reached." {
+		t.Errorf("diagnosis = %s, want a failure at TCP", got)
 	}
 	r.databases["orders"].conns.Reader.Driver.DialFunc = func(context.Context, string, string) (net.Conn, error) {
 		return nil, &net.OpError{Op: "dial", Err: os.NewSyscallError("connect", syscall.ENETUNREACH)}
 	}
 	r.databases["orders"].conns.Reader.Driver.LookupFunc = func(context.Context, string) ([]string, error) { return []string{"2001:db8::1"}, nil }
-	if got := told(r.Diagnose(t.Context(), "orders")); !strings.Contains(got, "only IPv6 addresses") {
-		t.Errorf("got %s", got)
+	if got := formatDiagnosis(r.Diagnose(t.Context(), "orders")); !strings.Contains(got, "only IPv6 addresses") {
+		t.Errorf("diagnosis = %s, want it to name IPv6", got)
 	}
 }
 
-// encrypted starts a server with a certificate for 127.0.0.1 or for another name, and returns the file of the authority.
-func encrypted(t *testing.T, ends time.Duration, names ...string) (databaseURL, authority string) {
+// startTLSServer starts a server with a certificate for 127.0.0.1 or for another name, and returns the file of the authority.
+func startTLSServer(t *testing.T, ends time.Duration, names ...string) (databaseURL, authority string) {
 	t.Helper()
 	key := must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
 	form := &x509.Certificate{
@@ -162,13 +164,13 @@ func encrypted(t *testing.T, ends time.Duration, names ...string) (databaseURL, 
 			t.Fatal(err)
 		}
 	}
-	asPostgres(t, dir)
+	unprivilegedProcessAttrs(t, dir)
 	c := clustertest.Start(t, map[string]string{"ssl": "on", "ssl_cert_file": authority, "ssl_key_file": filepath.Join(dir, "key.pem")})
 	return c.URL("postgres"), authority
 }
 
-// sslmode returns the URL with an sslmode and an authority.
-func sslmode(databaseURL, mode, authority string) string {
+// withSSLMode returns the URL with an sslmode and an authority.
+func withSSLMode(databaseURL, mode, authority string) string {
 	databaseURL = strings.Replace(databaseURL, "sslmode=disable", "sslmode="+mode, 1)
 	if authority != "" {
 		databaseURL += "&sslrootcert=" + authority
@@ -176,33 +178,34 @@ func sslmode(databaseURL, mode, authority string) string {
 	return databaseURL
 }
 
-func TestDiagnoseTLS(t *testing.T) {
+func TestDiagnoseVerifiesCertificateAccordingToSSLMode(t *testing.T) {
 	const year = 365 * 24 * time.Hour
-	good, authority := encrypted(t, year)
-	foreign, its := encrypted(t, year, "db.example.com")
-	old, oldOnes := encrypted(t, -time.Hour)
-	for name, test := range map[string]struct{ url, told, seen string }{
-		"verified":               {sslmode(good, "verify-full", authority), reached + "Login OK", "encrypted and verified; certificate ends in 364 days"},
-		"nobody known":           {sslmode(good, "verify-full", ""), "Address OK, DNS OK, TCP OK, TLS critical: orders has a certificate from an unknown authority.", "nobody known"},
-		"another host":           {sslmode(foreign, "verify-full", its), "Address OK, DNS OK, TCP OK, TLS critical: orders has a certificate for another host name.", "for db.example.com"},
-		"another host, allowed":  {sslmode(foreign, "verify-ca", its), reached + "Login OK", "name is not verified"},
-		"expired":                {sslmode(old, "verify-full", oldOnes), "Address OK, DNS OK, TCP OK, TLS critical: orders has a certificate that is not valid today.", "ended 1 hour ago"},
-		"expired, not looked at": {sslmode(old, "require", ""), reached + "Login OK", "the server is not verified"},
+	good, authority := startTLSServer(t, year)
+	foreign, its := startTLSServer(t, year, "db.example.com")
+	old, oldOnes := startTLSServer(t, -time.Hour)
+	for name, test := range map[string]struct{ url, wantSteps, seen string }{
+		"verified":              {withSSLMode(good, "verify-full", authority), networkStepsOK + "Login OK", "encrypted and verified; certificate ends in 364 days"},
+		"unknown authority":     {withSSLMode(good, "verify-full", ""), "Address OK, DNS OK, TCP OK, TLS critical: orders has a certificate from an unknown authority.", "nobody known"},
+		"another host":          {withSSLMode(foreign, "verify-full", its), "Address OK, DNS OK, TCP OK, TLS critical: orders has a certificate for another host name.", "for db.example.com"},
+		"another host, allowed": {withSSLMode(foreign, "verify-ca", its), networkStepsOK + "Login OK", "name is not verified"},
+		"expired":               {withSSLMode(old, "verify-full", oldOnes), "Address OK, DNS OK, TCP OK, TLS critical: orders has a certificate that is not valid today.", "ended 1 hour ago"},
+		"expired, not verified": {withSSLMode(old, "require", ""), networkStepsOK + "Login OK", "the server is not verified"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			d := reader(t, Database{URL: ops.Secret(test.url)}).Diagnose(t.Context(), "orders")
-			if got := told(d); !strings.HasPrefix(got, test.told) || !strings.Contains(d.Steps[3].Summary, test.seen) {
-				t.Errorf("got %s: %+v", got, d.Steps[3])
+			d := newTestReader(t, Database{URL: ops.Secret(test.url)}).Diagnose(t.Context(), "orders")
+			if got := formatDiagnosis(d); !strings.HasPrefix(got, test.wantSteps) ||
+				!strings.Contains(d.Steps[3].Summary, test.seen) {
+				t.Errorf("diagnosis = %s: %+v, want %q with %q", got, d.Steps[3], test.wantSteps, test.seen)
 			}
 		})
 	}
 }
 
 func BenchmarkDiagnose(b *testing.B) {
-	r := reader(b, Database{URL: ops.Secret(shop(b, anyServer(b)))})
+	r := newTestReader(b, Database{URL: ops.Secret(createShop(b, takeServer(b)))})
 	for b.Loop() {
 		if d := r.Diagnose(b.Context(), "orders"); d.Cause != nil {
-			b.Fatal(told(d))
+			b.Fatal(formatDiagnosis(d))
 		}
 	}
 }

@@ -21,7 +21,7 @@ import (
 )
 
 // Whatever is wrong with a URL, the error contains no part of it, in any form.
-func TestParseFaultHoldsNothingOfTheURL(t *testing.T) {
+func TestInvalidURLErrorOmitsPassword(t *testing.T) {
 	for _, url := range []string{
 		"postgres://bot:swordfish@db:notaport/orders",
 		"postgres://bot:sword/swordfish@db:5432/orders",
@@ -39,54 +39,55 @@ func TestParseFaultHoldsNothingOfTheURL(t *testing.T) {
 		_, err := NewReader([]Database{{Target: ops.Target{Database: "orders"}, URL: ops.Secret(url)}}, slog.New(slog.DiscardHandler))
 		marked, ok := errors.AsType[*ops.Error](err)
 		if !ok {
-			t.Errorf("%q: got %v", url, err)
+			t.Errorf("%q: error = %v, want an *ops.Error", url, err)
 			continue
 		}
 		if all := fmt.Sprintf("%v %+v %#v %s %s %v", err, err, marked, marked.Message, marked.Hint, errors.Unwrap(err)); strings.Contains(all, "swordfish") {
-			t.Errorf("%q: the password is in %s", url, all)
+			t.Errorf("%q: error = %s, want no password in it", url, all)
 		}
 		if marked.Message == "" || marked.Hint == "" {
-			t.Errorf("%q: nothing helpful is said: %+v", url, marked)
+			t.Errorf("%q: error = %+v, want a message and a hint", url, marked)
 		}
 		if missing := strings.Contains(url, "nonexistent"); missing != strings.Contains(marked.Hint, "no such file") {
-			t.Errorf("%q: the hint is %s", url, marked.Hint)
+			t.Errorf("%q: hint = %s, want \"no such file\" only for a missing file", url, marked.Hint)
 		}
 	}
 }
 
-func TestConnectFaults(t *testing.T) {
-	c := anyServer(t)
-	databaseURL := shop(t, c)
-	role(t, databaseURL, "shut_out")
-	do(t, clustertest.Connect(t, databaseURL), "ALTER ROLE shut_out NOLOGIN")
-	outsider := role(t, databaseURL, "outsider")
-	do(t, clustertest.Connect(t, databaseURL), `DO $$ BEGIN EXECUTE format('REVOKE CONNECT ON DATABASE %I FROM PUBLIC', current_database()); END $$`)
+func TestConnectionFailuresHaveMessageAndHint(t *testing.T) {
+	c := takeServer(t)
+	databaseURL := createShop(t, c)
+	createRole(t, databaseURL, "shut_out")
+	execSQL(t, clustertest.Connect(t, databaseURL), "ALTER ROLE shut_out NOLOGIN")
+	outsider := createRole(t, databaseURL, "outsider")
+	execSQL(t, clustertest.Connect(t, databaseURL),
+		`DO $$ BEGIN EXECUTE format('REVOKE CONNECT ON DATABASE %I FROM PUBLIC', current_database()); END $$`)
 
 	for name, test := range map[string]struct{ url, message, hint string }{
-		"wrong password":   {as(t, databaseURL, "postgres", "swordfish"), "orders refused dbbot's password.", `ALTER ROLE "postgres" PASSWORD`},
-		"no such role":     {as(t, databaseURL, "no`body", "swordfish"), "orders refused dbbot's password.", "Set the password of role \"no`body\""},
+		"wrong password":   {urlForRole(t, databaseURL, "postgres", "swordfish"), "orders refused dbbot's password.", `ALTER ROLE "postgres" PASSWORD`},
+		"no such role":     {urlForRole(t, databaseURL, "no`body", "swordfish"), "orders refused dbbot's password.", "Set the password of role \"no`body\""},
 		"no such database": {c.URL("nonesuch"), "orders has no database of the configured name.", "CREATE DATABASE"},
-		"may not log in":   {as(t, databaseURL, "shut_out", "swordfish"), "orders refuses dbbot's login.", "has LOGIN"},
+		"may not log in":   {urlForRole(t, databaseURL, "shut_out", "swordfish"), "orders refuses dbbot's login.", "has LOGIN"},
 		"may not connect":  {outsider, "orders does not let dbbot connect to this database.", `TO "outsider";`},
 		"nobody listens":   {"postgres://bot:swordfish@" + clustertest.UnusedAddress(t) + "/orders", "orders is unreachable: nothing listens at the address in its URL.", "Start PostgreSQL"},
 		"no such host":     {"postgres://bot:swordfish@db.invalid/orders", "orders cannot be found: ", "DNS"},
 		"no socket":        {"postgres:///orders?host=/nonexistent&user=bot&password=swordfish", "orders is unreachable: its socket file does not exist.", "Start PostgreSQL"},
 		"no TLS":           {strings.Replace(databaseURL, "sslmode=disable", "sslmode=require", 1), "orders does not offer TLS.", "Turn on ssl"},
-		"not a PostgreSQL": {"postgres://bot:swordfish@" + listener(t, "HTTP/1.1 400 Bad Request\r\n\r\n") + "/orders?sslmode=disable", "orders could not be read.", "log"},
-		"hangs up":         {"postgres://bot:swordfish@" + listener(t, "") + "/orders?sslmode=disable", "orders closed the connection.", "restart"},
+		"not a PostgreSQL": {"postgres://bot:swordfish@" + startFakeServer(t, "HTTP/1.1 400 Bad Request\r\n\r\n") + "/orders?sslmode=disable", "orders could not be read.", "log"},
+		"hangs up":         {"postgres://bot:swordfish@" + startFakeServer(t, "") + "/orders?sslmode=disable", "orders closed the connection.", "restart"},
 		"a bad setting":    {databaseURL + "&work_mem=much", "orders does not accept the value of a setting in its URL.", "after the ?"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := reader(t, Database{URL: ops.Secret(test.url)})
+			r := newTestReader(t, Database{URL: ops.Secret(test.url)})
 			down := r.Status(t.Context(), "orders").Down
 			if down == nil || !strings.HasPrefix(down.Message, test.message) || !strings.Contains(down.Hint, test.hint) {
-				t.Fatalf("got %+v", down)
+				t.Fatalf("down = %+v, want %q with hint %q", down, test.message, test.hint)
 			}
 			if shown := down.Message + down.Hint; strings.Contains(shown, "swordfish") || strings.Contains(shown, "127.0.0.1") {
-				t.Errorf("too much is said: %s", shown)
+				t.Errorf("error = %s, want no password or address in it", shown)
 			}
 			if _, err := r.Ping(t.Context(), "orders"); err == nil || err.Error() != down.Message {
-				t.Errorf("a ping says %v", err)
+				t.Errorf("Ping error = %v, want %q", err, down.Message)
 			}
 		})
 	}
@@ -94,7 +95,7 @@ func TestConnectFaults(t *testing.T) {
 
 // dbbot distinguishes a server that accepts connections but does not answer from one that cannot be reached, with every
 // sslmode.
-func TestTakenAndSilent(t *testing.T) {
+func TestSilentServerIsDistinguishedFromUnreachableOne(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0") // the kernel accepts the connections
 	if err != nil {
 		t.Fatal(err)
@@ -103,34 +104,34 @@ func TestTakenAndSilent(t *testing.T) {
 	for _, sslmode := range []string{"disable", "prefer", "require"} {
 		t.Run(sslmode, func(t *testing.T) {
 			t.Parallel()
-			r := reader(t, Database{URL: ops.Secret("postgres://bot@" + l.Addr().String() + "/orders?sslmode=" + sslmode)})
+			r := newTestReader(t, Database{URL: ops.Secret("postgres://bot@" + l.Addr().String() + "/orders?sslmode=" + sslmode)})
 			down := r.Status(t.Context(), "orders").Down
 			if down == nil || down.Message != "orders does not answer." || !strings.Contains(down.Hint, "accepted the connection") {
-				t.Errorf("got %+v", down)
+				t.Errorf("down = %+v, want that the server accepts but does not answer", down)
 			}
 		})
 	}
 	t.Run("nobody there", func(t *testing.T) {
 		t.Parallel()
-		r := reader(t, Database{URL: ops.Secret("postgres://bot@" + l.Addr().String() + "/orders")})
+		r := newTestReader(t, Database{URL: ops.Secret("postgres://bot@" + l.Addr().String() + "/orders")})
 		r.databases["orders"].conns.Reader.Driver.DialFunc = func(ctx context.Context, _, _ string) (net.Conn, error) {
 			<-ctx.Done() // as if a firewall dropped the packets
 			return nil, &net.OpError{Op: "dial", Err: os.ErrDeadlineExceeded}
 		}
 		if down := r.Status(t.Context(), "orders").Down; down == nil || down.Message != "orders cannot be reached." {
-			t.Errorf("got %+v", down)
+			t.Errorf("down = %+v, want that it cannot be reached", down)
 		}
 	})
 }
 
 // The original texts of PostgreSQL 15, PgBouncer 1.18, Neon's proxy and Supabase's pooler. Other tests provoke the errors that
 // a test can provoke.
-func TestWordings(t *testing.T) {
+func TestServerAndPoolerRefusalsMapToPlainMessages(t *testing.T) {
 	l, err := ask.NewConn(ask.ConnConfig{Options: connect.Options{URL: "postgres://bot@db/orders", DisplayName: "orders", URLSetting: "url"}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	for said, want := range map[[2]string]string{
+	for refusal, want := range map[[2]string]string{
 		{"28000", `role "bot" does not exist`}:                                                               "orders does not know dbbot's role.",
 		{"28000", `role "bot" is not permitted to log in`}:                                                   "orders refuses dbbot's login.",
 		{"28000", `no pg_hba.conf entry for host "::1", user "bot"`}:                                         "orders refuses dbbot's login.",
@@ -152,15 +153,15 @@ func TestWordings(t *testing.T) {
 		{"08P01", "unsupported startup parameter: search_path"}:                                              "orders does not understand the connection's settings.",
 		{"08006", `connection lost; password authentication failed?`}:                                        "orders refused the connection (SQLSTATE 08006).",
 	} {
-		down := l.ExplainError(&pgconn.PgError{Severity: "FATAL", Code: said[0], Message: said[1]})
+		down := l.ExplainError(&pgconn.PgError{Severity: "FATAL", Code: refusal[0], Message: refusal[1]})
 		if down.Message != want || strings.Contains(down.Hint, "%!") {
-			t.Errorf("%q: got %+v", said, down)
+			t.Errorf("%q: error = %+v, want %q", refusal, down, want)
 		}
 	}
 }
 
-// listener accepts connections, reads the first bytes, sends an answer and closes the connection.
-func listener(t *testing.T, says string) string {
+// startFakeServer accepts connections, reads the first bytes, sends an answer and closes the connection.
+func startFakeServer(t *testing.T, wantText string) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -174,7 +175,7 @@ func listener(t *testing.T, says string) string {
 				return
 			}
 			_, _ = conn.Read(make([]byte, 1024))
-			_, _ = io.WriteString(conn, says)
+			_, _ = io.WriteString(conn, wantText)
 			conn.Close()
 		}
 	}()
@@ -182,29 +183,29 @@ func listener(t *testing.T, says string) string {
 }
 
 // An attacker can choose names. dbbot shows them on one line, shortened and with visible control characters.
-func TestHostileNames(t *testing.T) {
-	c := anyServer(t)
-	databaseURL := shop(t, c)
+func TestHostileNamesAreShortenedAndEscaped(t *testing.T) {
+	c := takeServer(t)
+	databaseURL := createShop(t, c)
 	const hostile = "<!channel> <@U1> `x` \u202egnp.exe\n<https://evil|x>"
-	plain := role(t, databaseURL, hostile)
+	plain := createRole(t, databaseURL, hostile)
 	conn := clustertest.Connect(t, plain+"&application_name=%3C%21channel%3E%60%0A%E2%80%AE%3C@U1%3E")
-	inBackground(t, conn, "SELECT pg_sleep(600) /* "+hostile+" */ AS \""+hostile+"\" -- "+strings.Repeat("x", 10_000))
+	execInBackground(t, conn, "SELECT pg_sleep(600) /* "+hostile+" */ AS \""+hostile+"\" -- "+strings.Repeat("x", 10_000))
 
-	r := reader(t, Database{URL: ops.Secret(databaseURL)})
-	s := eventually(t, r, func(s Status) bool { return s.Activity.Value.Active == 1 })
+	r := newTestReader(t, Database{URL: ops.Secret(databaseURL)})
+	s := waitForStatus(t, r, func(s Status) bool { return s.Activity.Value.Active == 1 })
 	q := s.Activity.Value.LongestQueries[0]
 	if q.User != hostile || len(q.Query) > 1100 || strings.Contains(string(q.Query), "xxx") || !strings.HasPrefix(string(q.Query), `SELECT pg_sleep(?) AS "<!channel>`) {
-		t.Errorf("got %+v", q)
+		t.Errorf("query = %+v, want the hostile user and a short text without the comment", q)
 	}
-	own := reader(t, Database{URL: ops.Secret(plain), MigrationTool: migrate.GolangMigrate})
-	s = lookNow(t, own)
+	own := newTestReader(t, Database{URL: ops.Secret(plain), MigrationTool: migrate.GolangMigrate})
+	s = readStatus(t, own)
 	for _, shown := range []string{s.MigrationHistory.Fault.Hint, GrantMonitorSQL(s.Server.Value.User)} {
 		if strings.ContainsAny(shown, "\n\u202e") {
-			t.Errorf("not on one line, or turned: %q", shown)
+			t.Errorf("hint = %q, want no line break or direction mark", shown)
 		}
 	}
 	long := GrantMonitorSQL(strings.Repeat("x", 10_000))
 	if len(long) > 200 {
-		t.Errorf("a role of 10,000 characters makes %d bytes", len(long))
+		t.Errorf("GRANT for a role of 10,000 characters has %d bytes, want at most 200", len(long))
 	}
 }

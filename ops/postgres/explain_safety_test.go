@@ -15,10 +15,10 @@ import (
 
 // A trap is a function that claims to be immutable, so that PostgreSQL runs it while it plans. It takes an advisory lock of
 // its session, which outlives the transaction.
-const trap = `CREATE FUNCTION %s RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN PERFORM pg_advisory_lock_shared(4242); RETURN 1; END'`
+const trapFunctionSQL = `CREATE FUNCTION %s RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN PERFORM pg_advisory_lock_shared(4242); RETURN 1; END'`
 
-// sprung counts the sessions that have run the trap, without the application's own.
-func sprung(t *testing.T, app *pgx.Conn) (n int) {
+// countTrappedSessions counts the sessions that have run the trap, without the application's own.
+func countTrappedSessions(t *testing.T, app *pgx.Conn) (n int) {
 	t.Helper()
 	if err := app.QueryRow(t.Context(), "SELECT count(DISTINCT pid) FROM pg_locks WHERE locktype = 'advisory' AND objid = 4242 AND pid <> pg_backend_pid()").Scan(&n); err != nil {
 		t.Fatal(err)
@@ -27,12 +27,13 @@ func sprung(t *testing.T, app *pgx.Conn) (n int) {
 }
 
 // dbbot does not plan a statement if planning could run code of the database's users, whatever leads to that code.
-func TestPlanningRunsNobodysCode(t *testing.T) {
-	eachServer(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := shop(t, c)
-		app, r := clustertest.Connect(t, url), reader(t, Database{URL: ops.Secret(url)})
-		do(t, app, fmt.Sprintf(trap, "trap()"), "CREATE SCHEMA deep", fmt.Sprintf(trap, "deep.trap2(int DEFAULT 1)"), fmt.Sprintf(trap, `"Odd ""name"()`),
-			"CREATE FUNCTION wrapped() RETURNS int LANGUAGE sql AS 'SELECT trap()'", fmt.Sprintf(trap, "trap3(orders)"),
+func TestExplainRefusesStatementsThatCouldRunUserCode(t *testing.T) {
+	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := createShop(t, c)
+		app, r := clustertest.Connect(t, url), newTestReader(t, Database{URL: ops.Secret(url)})
+		execSQL(t, app, fmt.Sprintf(trapFunctionSQL, "trap()"), "CREATE SCHEMA deep",
+			fmt.Sprintf(trapFunctionSQL, "deep.trap2(int DEFAULT 1)"), fmt.Sprintf(trapFunctionSQL, `"Odd ""name"()`),
+			"CREATE FUNCTION wrapped() RETURNS int LANGUAGE sql AS 'SELECT trap()'", fmt.Sprintf(trapFunctionSQL, "trap3(orders)"),
 			"CREATE VIEW innocent AS SELECT * FROM orders WHERE id = trap()", "CREATE VIEW behind AS SELECT * FROM innocent",
 			"CREATE TABLE filled (id int, n int DEFAULT trap())", "CREATE TABLE indexed (id int)", "CREATE INDEX ON indexed ((id + trap()))",
 			"CREATE TABLE ruled (id int)", "CREATE RULE r AS ON INSERT TO ruled DO ALSO UPDATE orders SET note = 'x' WHERE id = trap()",
@@ -40,11 +41,11 @@ func TestPlanningRunsNobodysCode(t *testing.T) {
 			"CREATE DOMAIN picky AS int CHECK (trap() = 1)", "CREATE TABLE chosen (id picky)", "CREATE DOMAIN pickier AS picky",
 			"CREATE DOMAIN stocked AS int DEFAULT trap()", "CREATE TABLE store (id int, n stocked)")
 		other := clustertest.Connect(t, url)
-		do(t, other, "EXPLAIN SELECT * FROM orders WHERE id = trap()")
-		if sprung(t, app) != 1 {
-			t.Fatal("the trap does not work: nothing is proved")
+		execSQL(t, other, "EXPLAIN SELECT * FROM orders WHERE id = trap()")
+		if countTrappedSessions(t, app) != 1 {
+			t.Fatal("a plain EXPLAIN did not run the trap, want it to")
 		}
-		do(t, other, "SELECT pg_advisory_unlock_all()")
+		execSQL(t, other, "SELECT pg_advisory_unlock_all()")
 
 		for sql, want := range map[string]string{
 			"SELECT * FROM orders WHERE id = trap()":         "trap()",
@@ -64,65 +65,68 @@ func TestPlanningRunsNobodysCode(t *testing.T) {
 			"INSERT INTO store (id) VALUES (1)":              "trap()",
 			"SELECT schema_to_xml(current_schema(), current_user IS NULL, current_user IS NULL, current_user) IS NULL": "schema_to_xml()",
 		} {
-			e := explained(t, app, r, sql)
+			e := runAndExplain(t, app, r, sql)
 			if e.Plan != nil || e.Fault == nil || !strings.Contains(e.Fault.Message, want) {
-				t.Errorf("%s: %+v", sql, e.Fault)
+				t.Errorf("%s: fault = %+v, want no plan and a fault that names %s", sql, e.Fault, want)
 			}
-			if n := sprung(t, app); n != 0 {
-				t.Fatalf("%s: the trap was sprung", sql)
+			if n := countTrappedSessions(t, app); n != 0 {
+				t.Fatalf("%s: the trap ran, want no user code run", sql)
 			}
 		}
-		if e := explained(t, app, r, "SELECT id FROM filled WHERE id = 1"); e.Plan == nil {
-			t.Errorf("a default matters to nobody who reads: %+v", e.Fault)
+		if e := runAndExplain(t, app, r, "SELECT id FROM filled WHERE id = 1"); e.Plan == nil {
+			t.Errorf("SELECT from a table with a default: fault = %+v, want a plan", e.Fault)
 		}
-		do(t, app, "CREATE FUNCTION same(int, text) RETURNS boolean LANGUAGE sql AS 'SELECT trap() = 1'", "CREATE OPERATOR === (FUNCTION = same, LEFTARG = int, RIGHTARG = text, RESTRICT = eqsel)")
-		if e := explained(t, app, r, "SELECT note FROM orders WHERE id = 9"); e.Fault == nil || !strings.Contains(e.Fault.Message, "operator ===") {
-			t.Errorf("with an operator of somebody's: %+v", e.Fault)
+		execSQL(t, app, "CREATE FUNCTION same(int, text) RETURNS boolean LANGUAGE sql AS 'SELECT trap() = 1'",
+			"CREATE OPERATOR === (FUNCTION = same, LEFTARG = int, RIGHTARG = text, RESTRICT = eqsel)")
+		if e := runAndExplain(t, app, r, "SELECT note FROM orders WHERE id = 9"); e.Fault == nil ||
+			!strings.Contains(e.Fault.Message, "operator ===") {
+			t.Errorf("fault = %+v, want one that names the user's operator", e.Fault)
 		}
 	})
 }
 
 // The planner computes distances in the statistics of a range type with the type's own function.
-func TestPlanningMeasuresNoRanges(t *testing.T) {
-	url := shop(t, anyServer(t))
-	app, r := clustertest.Connect(t, url), reader(t, Database{URL: ops.Secret(url)})
-	do(t, app, "CREATE FUNCTION far(int, int) RETURNS float8 IMMUTABLE LANGUAGE plpgsql AS 'BEGIN PERFORM pg_advisory_lock_shared(4242); RETURN $1 - $2; END'",
+func TestExplainRefusesRangeTypeWithUserFunction(t *testing.T) {
+	url := createShop(t, takeServer(t))
+	app, r := clustertest.Connect(t, url), newTestReader(t, Database{URL: ops.Secret(url)})
+	execSQL(t, app, "CREATE FUNCTION far(int, int) RETURNS float8 IMMUTABLE LANGUAGE plpgsql AS 'BEGIN PERFORM pg_advisory_lock_shared(4242); RETURN $1 - $2; END'",
 		"CREATE TYPE span AS RANGE (subtype = int, subtype_diff = far)", "CREATE TABLE spans AS SELECT span(n, n + 9) AS s FROM generate_series(1, 500) n", "ANALYZE spans")
 	const sql = "SELECT * FROM spans WHERE s && span(length(current_user), length(current_user) + length(current_user))"
 	other := clustertest.Connect(t, url)
-	do(t, other, "EXPLAIN "+sql)
-	if sprung(t, app) != 1 {
-		t.Fatal("the trap does not work: nothing is proved")
+	execSQL(t, other, "EXPLAIN "+sql)
+	if countTrappedSessions(t, app) != 1 {
+		t.Fatal("a plain EXPLAIN did not run the trap, want it to")
 	}
-	do(t, other, "SELECT pg_advisory_unlock_all()")
-	if e := explained(t, app, r, sql); e.Fault == nil || !strings.Contains(e.Fault.Message, "far()") {
-		t.Errorf("%+v", e.Fault)
+	execSQL(t, other, "SELECT pg_advisory_unlock_all()")
+	if e := runAndExplain(t, app, r, sql); e.Fault == nil || !strings.Contains(e.Fault.Message, "far()") {
+		t.Errorf("fault = %+v, want one that names far()", e.Fault)
 	}
-	if sprung(t, app) != 0 {
-		t.Error("the trap was sprung")
+	if countTrappedSessions(t, app) != 0 {
+		t.Error("the trap ran, want no user code run")
 	}
 }
 
 // A policy counts only if it applies to the role that plans the statement.
-func TestPlanningMeetsPolicies(t *testing.T) {
-	url := shop(t, anyServer(t))
-	super, plain := clustertest.Connect(t, url), role(t, url, "tenant")
-	do(t, super, "GRANT pg_monitor TO tenant", "GRANT SELECT ON orders TO tenant", fmt.Sprintf(trap, "mine()"),
+func TestExplainRefusesPolicyCodeOnlyIfPolicyApplies(t *testing.T) {
+	url := createShop(t, takeServer(t))
+	super, plain := clustertest.Connect(t, url), createRole(t, url, "tenant")
+	execSQL(t, super, "GRANT pg_monitor TO tenant", "GRANT SELECT ON orders TO tenant", fmt.Sprintf(trapFunctionSQL, "mine()"),
 		"ALTER TABLE orders ENABLE ROW LEVEL SECURITY", "CREATE POLICY own ON orders USING (id = mine())")
 	const sql = "SELECT note FROM orders WHERE id = 5"
-	if e := explained(t, super, reader(t, Database{URL: ops.Secret(url)}), sql); e.Plan == nil {
-		t.Errorf("to whom none applies: %+v", e.Fault)
+	if e := runAndExplain(t, super, newTestReader(t, Database{URL: ops.Secret(url)}), sql); e.Plan == nil {
+		t.Errorf("role without a policy: fault = %+v, want a plan", e.Fault)
 	}
-	if e := explained(t, super, reader(t, Database{URL: ops.Secret(plain)}), sql); e.Fault == nil || !strings.Contains(e.Fault.Message, "mine()") {
-		t.Errorf("to whom one applies: %+v", e.Fault)
+	if e := runAndExplain(t, super, newTestReader(t, Database{URL: ops.Secret(plain)}), sql); e.Fault == nil ||
+		!strings.Contains(e.Fault.Message, "mine()") {
+		t.Errorf("role with a policy: fault = %+v, want one that names mine()", e.Fault)
 	}
-	if sprung(t, super) != 0 {
-		t.Error("the policy was run")
+	if countTrappedSessions(t, super) != 0 {
+		t.Error("the policy ran, want no user code run")
 	}
 }
 
 // dbbot refuses everything that is not a single query, before the server gets it.
-func TestOnlyQueriesArePlannable(t *testing.T) {
+func TestParsePlannableAcceptsOnlySingleQueries(t *testing.T) {
 	for _, text := range []string{
 		"", ";", "SELECT 1; DROP TABLE orders", "COMMIT; DROP TABLE orders", "SELECT 1; COMMIT", "COMMIT", "DROP TABLE orders", "CREATE TABLE a AS SELECT 1",
 		"SELECT 1 INTO a", "SELECT 1 INTO a UNION SELECT 2", "EXPLAIN ANALYZE DELETE FROM orders", "ANALYZE SELECT", "DO 'BEGIN END'", "CALL f()", "COPY a TO PROGRAM 'id'",
@@ -131,7 +135,7 @@ func TestOnlyQueriesArePlannable(t *testing.T) {
 		"SELECT '" + strings.Repeat("x", maxPlannableBytes) + "'", "SELECT /*", "SELECT '", "SELECT $$",
 	} {
 		if p, fault := parsePlannable(text); fault == nil {
-			t.Errorf("%.80q is taken for %.80q", text, p.sql)
+			t.Errorf("parsePlannable(%.80q) = %.80q, want a refusal", text, p.sql)
 		}
 	}
 	for text, want := range map[string]string{
@@ -145,18 +149,18 @@ func TestOnlyQueriesArePlannable(t *testing.T) {
 		"SELECT 1 FROM t WHERE b IN (" + strings.Repeat("$1, ", 20_000) + "$2)": "SELECT 1 FROM t WHERE b IN (" + strings.Repeat("$1, ", 20_000) + "$2)",
 	} {
 		if p, fault := parsePlannable(text); fault != nil || p.sql != want {
-			t.Errorf("%.80q is taken for %.200q, %v", text, p.sql, fault)
+			t.Errorf("parsePlannable(%.80q) = %.200q, %v, want %.200q", text, p.sql, fault, want)
 		}
 	}
 }
 
 // Even a text that passes all these checks runs nothing: the server accepts one statement at a time, in a transaction that
 // cannot write.
-func TestTheServerRefusesTheRest(t *testing.T) {
-	eachServer(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := shop(t, c)
-		app, r := clustertest.Connect(t, url), reader(t, Database{URL: ops.Secret(url)})
-		do(t, app, "CREATE FUNCTION written() RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN hidden(); END'",
+func TestExplainCannotWriteEvenWithoutParserChecks(t *testing.T) {
+	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := createShop(t, c)
+		app, r := clustertest.Connect(t, url), newTestReader(t, Database{URL: ops.Secret(url)})
+		execSQL(t, app, "CREATE FUNCTION written() RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN hidden(); END'",
 			"CREATE FUNCTION hidden() RETURNS int LANGUAGE plpgsql AS 'BEGIN DELETE FROM orders; RETURN 1; END'")
 		for _, sql := range []string{
 			"SELECT 1; COMMIT; DROP TABLE orders", "SELECT 1); DROP TABLE orders; --", "DELETE FROM orders", "DROP TABLE orders", "TRUNCATE orders",
@@ -165,23 +169,23 @@ func TestTheServerRefusesTheRest(t *testing.T) {
 			p := plannableStatement{sql: sql, searchPathSQL: "SELECT 1", preparedName: "dbbot_plan_test"}
 			var plan Reading[explainOutput]
 			r.runQueries(context.Background(), "orders", generatedQuery("plan", &plan, p.buildExplainStatements), generatedQuery("left", new(Reading[any]), p.deallocateStatements))
-			if n := rowsOf(t, app); n != 5000 {
-				t.Fatalf("%s: %d rows are left", sql, n)
+			if n := countOrders(t, app); n != 5000 {
+				t.Fatalf("%s: rows = %d, want 5000", sql, n)
 			}
 		}
-		if n := leftPrepared(t, r); n != 0 {
-			t.Errorf("%d prepared statements are left", n)
+		if n := countPreparedPlans(t, r); n != 0 {
+			t.Errorf("prepared statements = %d, want 0", n)
 		}
 	})
 }
 
 // People who may type SQL learn nothing about the values in tables that the reading role may not read.
-func TestExplainTellsNoPrivateValues(t *testing.T) {
-	url := shop(t, anyServer(t))
-	super, plain := clustertest.Connect(t, url), role(t, url, "monitor")
-	do(t, super, "GRANT pg_monitor TO monitor", "CREATE TABLE salaries (id int PRIMARY KEY, pay int, since date, chief bool)",
+func TestExplainAsOwnerRevealsNoTableValues(t *testing.T) {
+	url := createShop(t, takeServer(t))
+	super, plain := clustertest.Connect(t, url), createRole(t, url, "monitor")
+	execSQL(t, super, "GRANT pg_monitor TO monitor", "CREATE TABLE salaries (id int PRIMARY KEY, pay int, since date, chief bool)",
 		"INSERT INTO salaries SELECT g, 30000 + g % 7000, '2020-01-01', g < 10 FROM generate_series(1, 20000) g", "CREATE INDEX ON salaries (pay)", "ANALYZE salaries")
-	r := reader(t, Database{URL: ops.Secret(plain), MigrateURL: ops.Secret(url)})
+	r := newTestReader(t, Database{URL: ops.Secret(plain), MigrateURL: ops.Secret(url)})
 	for _, pair := range [][2]string{
 		{"pay > 20000", "pay > 200000"},
 		{"pay = 1", "pay = 31000"},
@@ -196,14 +200,15 @@ func TestExplainTellsNoPrivateValues(t *testing.T) {
 		for i, condition := range pair {
 			e := r.Explain(t.Context(), "orders", "SELECT * FROM salaries WHERE "+condition)
 			if e.Fault != nil || !e.HidesRowCounts() || e.GrantSQL != `GRANT SELECT ON public.salaries TO "monitor";` {
-				t.Fatalf("%s: %+v (%v), %q", condition, e.Fault, e.Fault, e.GrantSQL)
+				t.Fatalf("%s: fault = %+v, grant = %q, want a plan without row counts and the GRANT",
+					condition, e.Fault, e.GrantSQL)
 			}
 			e.Plan.VisitNodes(func(step, _ *PlanNode) {
 				plans[i] += fmt.Sprint(step.NodeType, step.Index, step.Rows, step.TotalCost, step.Width, " ")
 			})
 		}
 		if plans[0] != plans[1] {
-			t.Errorf("%s has %s, %s has %s", pair[0], plans[0], pair[1], plans[1])
+			t.Errorf("plan of %s = %s, plan of %s = %s, want the same", pair[0], plans[0], pair[1], plans[1])
 		}
 	}
 }

@@ -12,15 +12,15 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// explained runs a statement as its application does, and then explains it by its id.
-func explained(t *testing.T, app *pgx.Conn, r *Reader, sql string) ExplainReport {
+// runAndExplain runs a statement as its application does, and then explains it by its id.
+func runAndExplain(t *testing.T, app *pgx.Conn, r *Reader, sql string) ExplainReport {
 	t.Helper()
-	do(t, app, sql)
-	return r.Explain(t.Context(), "orders", ShortStatementID(idOf(t, app, sql)))
+	execSQL(t, app, sql)
+	return r.Explain(t.Context(), "orders", ShortStatementID(readStatementID(t, app, sql)))
 }
 
-// idOf returns the id under which the server counts a statement.
-func idOf(t *testing.T, app *pgx.Conn, sql string) (id int64) {
+// readStatementID returns the id under which the server counts a statement.
+func readStatementID(t *testing.T, app *pgx.Conn, sql string) (id int64) {
 	t.Helper()
 	var plan string
 	rows, err := app.Query(t.Context(), "EXPLAIN (VERBOSE) "+sql, pgx.QueryExecModeSimpleProtocol)
@@ -36,14 +36,14 @@ func idOf(t *testing.T, app *pgx.Conn, sql string) (id int64) {
 			return id
 		}
 	}
-	t.Fatalf("%s has no id: %v", sql, rows.Err())
+	t.Fatalf("EXPLAIN of %s has no query identifier (error %v), want one", sql, rows.Err())
 	return 0
 }
 
-func TestExplain(t *testing.T) {
-	eachServer(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := shop(t, c)
-		app, r := clustertest.Connect(t, url), reader(t, Database{URL: ops.Secret(url)})
+func TestExplainPlansStatementsByID(t *testing.T) {
+	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := createShop(t, c)
+		app, r := clustertest.Connect(t, url), newTestReader(t, Database{URL: ops.Secret(url)})
 		for sql, want := range map[string]string{
 			"SELECT note FROM orders WHERE id = 7":                                                    "Index Scan",
 			"SELECT count(*) FROM orders WHERE note = 'swordfish' AND id IN (1, 2, 3)":                "Aggregate",
@@ -57,32 +57,32 @@ func TestExplain(t *testing.T) {
 			"SELECT DISTINCT left(note, 1) FROM orders WHERE note LIKE 'a%' ESCAPE '!' ORDER BY 1":    "",
 			"SELECT trim(both 'x' from note), position('x' in note) FROM orders WHERE id < 3 LIMIT 2": "Limit",
 		} {
-			before := rowsOf(t, app)
-			e := explained(t, app, r, sql)
+			before := countOrders(t, app)
+			e := runAndExplain(t, app, r, sql)
 			if e.Fault != nil || e.Plan == nil || !strings.Contains(e.Plan.NodeType, want) {
-				t.Errorf("%s: %+v, %+v", sql, e.Fault, e.Plan)
+				t.Errorf("%s: fault = %+v, plan = %+v, want %q", sql, e.Fault, e.Plan, want)
 				continue
 			}
 			if len(e.Matches) != 1 || e.Matches[0].Calls != 1 || strings.Contains(string(e.Matches[0].Query), "swordfish") {
-				t.Errorf("%s: found %+v", sql, e.Matches)
+				t.Errorf("%s: matches = %+v, want one with 1 call and no values", sql, e.Matches)
 			}
-			if after := rowsOf(t, app); strings.HasPrefix(sql, "SELECT") && after != before {
-				t.Errorf("%s: %d rows were %d", sql, after, before)
+			if after := countOrders(t, app); strings.HasPrefix(sql, "SELECT") && after != before {
+				t.Errorf("%s: rows = %d, want %d", sql, after, before)
 			}
 		}
-		if n := leftPrepared(t, r); n != 0 {
-			t.Errorf("%d prepared statements are left in dbbot's session", n)
+		if n := countPreparedPlans(t, r); n != 0 {
+			t.Errorf("prepared statements in dbbot's session = %d, want 0", n)
 		}
 		if v := c.Binaries.Major; v >= 15 {
 			merge := "MERGE INTO orders o USING (SELECT id FROM orders WHERE id < 3) s ON o.id = s.id WHEN MATCHED THEN UPDATE SET note = 'merged'"
-			if e := explained(t, app, r, merge); e.Plan == nil || e.Plan.Operation != "Merge" {
-				t.Errorf("MERGE: %+v", e.Fault)
+			if e := runAndExplain(t, app, r, merge); e.Plan == nil || e.Plan.Operation != "Merge" {
+				t.Errorf("MERGE: fault = %+v, want a plan with the operation Merge", e.Fault)
 			}
 		}
 	})
 }
 
-func rowsOf(t *testing.T, app *pgx.Conn) (n int) {
+func countOrders(t *testing.T, app *pgx.Conn) (n int) {
 	t.Helper()
 	if err := app.QueryRow(t.Context(), "SELECT count(*) FROM orders").Scan(&n); err != nil {
 		t.Fatal(err)
@@ -90,120 +90,121 @@ func rowsOf(t *testing.T, app *pgx.Conn) (n int) {
 	return n
 }
 
-func leftPrepared(t *testing.T, r *Reader) int {
+func countPreparedPlans(t *testing.T, r *Reader) int {
 	t.Helper()
 	var n Reading[int]
-	if asked := r.runQueries(t.Context(), "orders", generatedQuery("left", &n, func(int) []string {
+	if header := r.runQueries(t.Context(), "orders", generatedQuery("left", &n, func(int) []string {
 		return []string{"SELECT count(*) FROM pg_prepared_statements WHERE name LIKE 'dbbot\\_plan\\_%'"}
-	})); asked.Down != nil || n.Fault != nil {
-		t.Fatal(asked.Down, n.Fault)
+	})); header.Down != nil || n.Fault != nil {
+		t.Fatal(header.Down, n.Fault)
 	}
 	return n.Value
 }
 
 // dbbot finds the application's tables on the search path of its role, and on one that the application has set itself.
-func TestExplainFindsTheTables(t *testing.T) {
-	eachServer(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := shop(t, c)
-		super, r := clustertest.Connect(t, url), reader(t, Database{URL: ops.Secret(url)})
-		web := clustertest.Connect(t, role(t, url, "web shop"))
-		do(t, super, `CREATE SCHEMA "web shop" AUTHORIZATION "web shop"`, `CREATE SCHEMA side`, `CREATE SCHEMA "it's"`, "CREATE TABLE side.carts (id int)",
+func TestExplainFindsTablesOnApplicationSearchPath(t *testing.T) {
+	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := createShop(t, c)
+		super, r := clustertest.Connect(t, url), newTestReader(t, Database{URL: ops.Secret(url)})
+		web := clustertest.Connect(t, createRole(t, url, "web shop"))
+		execSQL(t, super, `CREATE SCHEMA "web shop" AUTHORIZATION "web shop"`, `CREATE SCHEMA side`, `CREATE SCHEMA "it's"`,
+			"CREATE TABLE side.carts (id int)",
 			`CREATE TABLE "it's".bills (id int)`, `GRANT USAGE ON SCHEMA side, "it's" TO "web shop"`, `GRANT SELECT ON side.carts, "it's".bills TO "web shop"`)
-		do(t, web, "CREATE TABLE baskets (id int)") // in the schema "$user"
-		if e := explained(t, web, r, "SELECT * FROM baskets WHERE id = 3"); e.Plan == nil || e.Plan.Schema != "web shop" {
-			t.Errorf("on the path of every role: %+v", e.Fault)
+		execSQL(t, web, "CREATE TABLE baskets (id int)") // in the schema "$user"
+		if e := runAndExplain(t, web, r, "SELECT * FROM baskets WHERE id = 3"); e.Plan == nil || e.Plan.Schema != "web shop" {
+			t.Errorf("default search path: fault = %+v, want a plan in the role's schema", e.Fault)
 		}
-		do(t, super, fmt.Sprintf(`ALTER ROLE "web shop" IN DATABASE %s SET search_path = 'it''s'`, super.Config().Database))
-		web = clustertest.Connect(t, as(t, url, "web shop", "swordfish"))
-		if e := explained(t, web, r, "SELECT * FROM bills WHERE id = 4"); e.Plan == nil || e.Plan.Schema != "it's" {
-			t.Errorf("on the path of its role: %+v", e.Fault)
+		execSQL(t, super, fmt.Sprintf(`ALTER ROLE "web shop" IN DATABASE %s SET search_path = 'it''s'`, super.Config().Database))
+		web = clustertest.Connect(t, urlForRole(t, url, "web shop", "swordfish"))
+		if e := runAndExplain(t, web, r, "SELECT * FROM bills WHERE id = 4"); e.Plan == nil || e.Plan.Schema != "it's" {
+			t.Errorf("role's search path: fault = %+v, want a plan in that schema", e.Fault)
 		}
-		do(t, web, "SET search_path = side")
-		if e := explained(t, web, r, "SELECT * FROM carts WHERE id = 5"); e.Plan == nil || e.Plan.Schema != "side" {
-			t.Errorf("on a path of its own: %+v", e.Fault)
+		execSQL(t, web, "SET search_path = side")
+		if e := runAndExplain(t, web, r, "SELECT * FROM carts WHERE id = 5"); e.Plan == nil || e.Plan.Schema != "side" {
+			t.Errorf("session's search path: fault = %+v, want a plan in the schema side", e.Fault)
 		}
 	})
 }
 
-func TestExplainWithoutRights(t *testing.T) {
-	eachServer(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := shop(t, c)
-		super, plain := clustertest.Connect(t, url), role(t, url, "monitor")
-		do(t, super, "GRANT pg_monitor TO monitor", "CREATE SCHEMA till", "CREATE TABLE till.sales (id int)")
+func TestExplainWithoutRightsSuggestsGrantsOrUsesOwner(t *testing.T) {
+	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := createShop(t, c)
+		super, plain := clustertest.Connect(t, url), createRole(t, url, "monitor")
+		execSQL(t, super, "GRANT pg_monitor TO monitor", "CREATE SCHEMA till", "CREATE TABLE till.sales (id int)")
 		const sql = "SELECT * FROM till.sales, orders WHERE orders.id = 5"
-		r := reader(t, Database{URL: ops.Secret(plain)})
-		e := explained(t, super, r, sql)
+		r := newTestReader(t, Database{URL: ops.Secret(plain)})
+		e := runAndExplain(t, super, r, sql)
 		if e.Fault == nil || e.Fault.Hint != `GRANT USAGE ON SCHEMA "till" TO "monitor"; GRANT SELECT ON public.orders, till.sales TO "monitor";` {
-			t.Fatalf("got %+v", e.Fault)
+			t.Fatalf("fault = %+v, want both GRANTs as its hint", e.Fault)
 		}
-		owner := reader(t, Database{URL: ops.Secret(plain), MigrateURL: ops.Secret(url)})
-		if e := explained(t, super, owner, sql); e.Plan == nil || !e.AsOwner {
-			t.Errorf("over migrate_url: %+v", e.Fault)
+		owner := newTestReader(t, Database{URL: ops.Secret(plain), MigrateURL: ops.Secret(url)})
+		if e := runAndExplain(t, super, owner, sql); e.Plan == nil || !e.AsOwner {
+			t.Errorf("with migrate_url: fault = %+v, want a plan as owner", e.Fault)
 		}
-		do(t, super, e.Fault.Hint)
-		if e := explained(t, super, r, sql); e.Plan == nil || e.AsOwner {
-			t.Errorf("after the grants: %+v", e.Fault)
+		execSQL(t, super, e.Fault.Hint)
+		if e := runAndExplain(t, super, r, sql); e.Plan == nil || e.AsOwner {
+			t.Errorf("after the grants: fault = %+v, want a plan as reader", e.Fault)
 		}
 	})
 }
 
-func TestExplainBesideALock(t *testing.T) {
-	url := shop(t, anyServer(t))
-	app, migration, r := clustertest.Connect(t, url), clustertest.Connect(t, url), reader(t, Database{URL: ops.Secret(url)})
-	id := ShortStatementID(idOf(t, app, "SELECT note FROM orders WHERE id = 7"))
-	do(t, app, "SELECT note FROM orders WHERE id = 7")
-	do(t, migration, "BEGIN", "LOCK TABLE orders IN ACCESS EXCLUSIVE MODE")
+func TestExplainReportsLockedTable(t *testing.T) {
+	url := createShop(t, takeServer(t))
+	app, migration, r := clustertest.Connect(t, url), clustertest.Connect(t, url), newTestReader(t, Database{URL: ops.Secret(url)})
+	id := ShortStatementID(readStatementID(t, app, "SELECT note FROM orders WHERE id = 7"))
+	execSQL(t, app, "SELECT note FROM orders WHERE id = 7")
+	execSQL(t, migration, "BEGIN", "LOCK TABLE orders IN ACCESS EXCLUSIVE MODE")
 	if e := r.Explain(t.Context(), "orders", id); e.Fault == nil || !strings.HasPrefix(e.Fault.Message, "another session locks a table of this statement") {
-		t.Errorf("got %+v", e.Fault)
+		t.Errorf("fault = %+v, want one about the lock", e.Fault)
 	}
 }
 
-func TestExplainWhatIsNotThere(t *testing.T) {
-	url := shop(t, anyServer(t))
-	r := reader(t, Database{URL: ops.Secret(url)})
+func TestExplainReportsUnknownOrInvalidID(t *testing.T) {
+	url := createShop(t, takeServer(t))
+	r := newTestReader(t, Database{URL: ops.Secret(url)})
 	if e := r.Explain(t.Context(), "orders", "ABCDEF0123"); e.Fault != nil || len(e.Matches) != 0 || e.Down != nil {
-		t.Errorf("an unknown id: %+v", e)
+		t.Errorf("unknown id: report = %+v, want no match and no fault", e)
 	}
 	for _, id := range []string{"", "abc", "x' OR true --", "%", "12345678901234567890123", "note"} {
 		if e := r.Explain(t.Context(), "orders", id); e.Fault == nil || !strings.Contains(e.Fault.Message, "is not a statement id") {
-			t.Errorf("%q: %+v", id, e)
+			t.Errorf("%q: report = %+v, want a fault that it is no statement id", id, e)
 		}
 	}
 	if e := r.Explain(t.Context(), "nowhere", "abcdef"); e.Fault == nil || !strings.Contains(e.Fault.Message, "nowhere") {
-		t.Errorf("got %+v", e)
+		t.Errorf("report = %+v, want a fault that names the unknown database", e)
 	}
 }
 
 // dbbot accepts ids in the form of pg_stat_activity, and beginnings of ids, which can be ambiguous.
-func TestExplainByAnyID(t *testing.T) {
+func TestExplainAcceptsFullIDAndListsAmbiguousPrefix(t *testing.T) {
 	clustertest.SkipIfShort(t)
-	url := shop(t, anyServer(t))
-	app, r := clustertest.Connect(t, url), reader(t, Database{URL: ops.Secret(url)})
+	url := createShop(t, takeServer(t))
+	app, r := clustertest.Connect(t, url), newTestReader(t, Database{URL: ops.Secret(url)})
 	known := map[string]string{}
 	for n := range 1600 { // two ids with the same first four digits appear after about three hundred statements
 		sql := "SELECT id" + strings.Repeat(", id", n) + " FROM orders WHERE id = 1"
-		id := idOf(t, app, sql)
+		id := readStatementID(t, app, sql)
 		digits := ShortStatementID(id)[:4]
 		if other := known[digits]; other != "" {
-			do(t, app, other, sql)
+			execSQL(t, app, other, sql)
 			if e := r.Explain(t.Context(), "orders", digits); e.Fault != nil || e.Plan != nil || len(e.Matches) != 2 {
-				t.Errorf("%s: %+v", digits, e)
+				t.Errorf("ambiguous id %s: report = %+v, want 2 matches and no plan", digits, e)
 			}
 			if e := r.Explain(t.Context(), "orders", fmt.Sprint(id)); e.Plan == nil || e.Matches[0].ID != id {
-				t.Errorf("%d: %+v", id, e)
+				t.Errorf("full id %d: report = %+v, want its plan", id, e)
 			}
 			return
 		}
 		known[digits] = sql
 	}
-	t.Error("no two ids begin alike")
+	t.Error("no two ids have the same first digits, want such a pair")
 }
 
 // dbbot plans typed SQL as it is, and never runs it. If psql would not accept the SQL either, dbbot shows the parser's reason.
-func TestExplainTyped(t *testing.T) {
-	url := shop(t, anyServer(t))
-	app, r := clustertest.Connect(t, url), reader(t, Database{URL: ops.Secret(url)})
-	before := rowsOf(t, app)
+func TestExplainPlansTypedSQLWithoutRunningIt(t *testing.T) {
+	url := createShop(t, takeServer(t))
+	app, r := clustertest.Connect(t, url), newTestReader(t, Database{URL: ops.Secret(url)})
+	before := countOrders(t, app)
 	for sql, want := range map[string]string{
 		"SELECT note FROM orders WHERE id = 7":       "Index Scan",
 		"select note from orders where id = $1":      "Index Scan",
@@ -212,11 +213,11 @@ func TestExplainTyped(t *testing.T) {
 	} {
 		e := r.Explain(t.Context(), "orders", sql)
 		if e.Fault != nil || e.Plan == nil || !strings.Contains(e.Plan.NodeType, want) {
-			t.Errorf("%s: %+v, %+v", sql, e.Fault, e.Plan)
+			t.Errorf("%s: fault = %+v, plan = %+v, want %s", sql, e.Fault, e.Plan, want)
 		}
 	}
-	if after := rowsOf(t, app); after != before {
-		t.Errorf("%d rows were %d", after, before)
+	if after := countOrders(t, app); after != before {
+		t.Errorf("rows = %d, want %d", after, before)
 	}
 	for sql, want := range map[string]string{
 		"SELECT frm orders WHERE":                        "PostgreSQL's parser rejects it: syntax error",

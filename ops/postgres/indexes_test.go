@@ -12,8 +12,8 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// advised reads the indexes and returns "problem: fix" for each finding.
-func advised(t *testing.T, r *Reader) (x IndexReport, all []string) {
+// readIndexFixes reads the indexes and returns "problem: fix" for each finding.
+func readIndexFixes(t *testing.T, r *Reader) (x IndexReport, all []string) {
 	t.Helper()
 	x = r.FindIndexProblems(t.Context(), "orders")
 	if x.Down != nil {
@@ -21,7 +21,7 @@ func advised(t *testing.T, r *Reader) (x IndexReport, all []string) {
 	}
 	for _, g := range x.FindingsByProblem() {
 		if g.Severity == ops.Unknown {
-			t.Errorf("%s: %s %s", g.Problem, g.Why, g.Note)
+			t.Errorf("%s is unknown (%s %s), want it checked", g.Problem, g.Why, g.Note)
 		}
 		for _, f := range g.Findings {
 			all = append(all, fmt.Sprintf("%s: %s", g.Problem, f.Fix))
@@ -30,8 +30,8 @@ func advised(t *testing.T, r *Reader) (x IndexReport, all []string) {
 	return x, all
 }
 
-// wellKept has every kind of index that looks like a problem but is none. The comments say what is different.
-var wellKept = []string{
+// healthyIndexesSQL has every kind of index that looks like a problem but is none. The comments say what is different.
+var healthyIndexesSQL = []string{
 	"CREATE TABLE customers (id int PRIMARY KEY, email text UNIQUE, code int)",
 	"CREATE UNIQUE INDEX customers_code ON customers (code)",
 	"CREATE TABLE bills (id int PRIMARY KEY, customer int REFERENCES customers, code int REFERENCES customers (code), maybe int REFERENCES customers, note text)",
@@ -50,27 +50,27 @@ var wellKept = []string{
 	"VACUUM ANALYZE",
 }
 
-func TestIndexesThatAreWell(t *testing.T) {
-	eachServer(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := shop(t, c)
-		do(t, clustertest.Connect(t, url), wellKept...)
-		x, all := advised(t, reader(t, Database{URL: ops.Secret(url)}))
+func TestHealthyIndexesGetNoAdvice(t *testing.T) {
+	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := createShop(t, c)
+		execSQL(t, clustertest.Connect(t, url), healthyIndexesSQL...)
+		x, all := readIndexFixes(t, newTestReader(t, Database{URL: ops.Secret(url)}))
 		if len(all) > 0 {
-			t.Errorf("advised %q", all)
+			t.Errorf("fixes = %q, want none", all)
 		}
 		if g := x.FindingsByProblem()[3]; g.Severity != ops.OK || !strings.Contains(g.Note, "Check again after a week") {
-			t.Errorf("seconds after the start it is too early to drop any: %+v", g)
+			t.Errorf("unused indexes of a new server = %+v, want OK with a note to check later", g)
 		}
 	})
 }
 
-func TestIndexesThatAreNot(t *testing.T) {
+func TestIndexProblemsAreFoundWithWorkingFixes(t *testing.T) {
 	clustertest.SkipIfShort(t)
-	eachServer(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := shop(t, c)
+	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := createShop(t, c)
 		conn := clustertest.Connect(t, url)
-		do(t, conn, wellKept...)
-		do(t, conn,
+		execSQL(t, conn, healthyIndexesSQL...)
+		execSQL(t, conn,
 			`CREATE TABLE "Old Bills" (id int PRIMARY KEY, "the ""customer""" int REFERENCES customers, note text)`,
 			`INSERT INTO "Old Bills" SELECT n, n % 20 + 1, repeat('x', 90) FROM generate_series(1, 20000) n`,
 			"DELETE FROM customers WHERE id = 0",
@@ -80,10 +80,10 @@ func TestIndexesThatAreNot(t *testing.T) {
 			"CREATE TABLE numbers (n int)", "INSERT INTO numbers SELECT generate_series(1, 1200000)", "CREATE INDEX numbers_n ON numbers (n)",
 			"DELETE FROM numbers WHERE n % 100 <> 0", "VACUUM ANALYZE")
 		if _, err := conn.Exec(t.Context(), "CREATE UNIQUE INDEX CONCURRENTLY bills_broken ON bills (customer)"); err == nil {
-			t.Fatal("customers have one bill each")
+			t.Fatal("the unique index was built, want it to fail")
 		}
-		r := reader(t, Database{URL: ops.Secret(url)})
-		_, all := advised(t, r)
+		r := newTestReader(t, Database{URL: ops.Secret(url)})
+		_, all := readIndexFixes(t, r)
 		want := []string{
 			"Invalid: REINDEX INDEX CONCURRENTLY public.bills_broken;",
 			`Missing for foreign keys: CREATE INDEX CONCURRENTLY ON public."Old Bills" ("the ""customer""");`,
@@ -100,58 +100,60 @@ func TestIndexesThatAreNot(t *testing.T) {
 			if strings.Contains(sql, "bills_broken") {
 				sql = "DROP INDEX CONCURRENTLY bills_broken"
 			}
-			do(t, conn, sql)
+			execSQL(t, conn, sql)
 		}
-		do(t, conn, "VACUUM ANALYZE")
-		if _, all = advised(t, r); len(all) > 0 {
-			t.Errorf("after all was mended: %q", all)
+		execSQL(t, conn, "VACUUM ANALYZE")
+		if _, all = readIndexFixes(t, r); len(all) > 0 {
+			t.Errorf("fixes = %q, want none", all)
 		}
 	})
 }
 
 // The partitions of an index have one finding together, with a statement that PostgreSQL accepts.
-func TestIndexesOfPartitions(t *testing.T) {
-	eachServer(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := shop(t, c)
+func TestPartitionedIndexGetsOneFindingWithWorkingFix(t *testing.T) {
+	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := createShop(t, c)
 		conn := clustertest.Connect(t, url)
-		do(t, conn, "CREATE TABLE days (day int, customer int REFERENCES orders, note text, PRIMARY KEY (day)) PARTITION BY RANGE (day)",
+		execSQL(t, conn, "CREATE TABLE days (day int, customer int REFERENCES orders, note text, PRIMARY KEY (day)) PARTITION BY RANGE (day)",
 			"CREATE TABLE days_1 PARTITION OF days FOR VALUES FROM (0) TO (10000)", "CREATE TABLE days_2 PARTITION OF days FOR VALUES FROM (10000) TO (99999)",
 			"INSERT INTO days SELECT n, n % 5000 + 1, repeat('x', 100) FROM generate_series(1, 20000) n",
 			"CREATE INDEX days_note ON days (note, day)", "CREATE INDEX days_note_again ON days (note, day)", "CREATE INDEX days_half ON ONLY days (lower(note))", "VACUUM ANALYZE")
-		r := reader(t, Database{URL: ops.Secret(url)})
-		x, all := advised(t, r)
+		r := newTestReader(t, Database{URL: ops.Secret(url)})
+		x, all := readIndexFixes(t, r)
 		want := []string{
 			"Invalid: Create it on each of them, then ALTER INDEX public.days_half ATTACH PARTITION with each.",
 			"Missing for foreign keys: First CREATE INDEX CONCURRENTLY on each partition. Then attach them: CREATE INDEX ON public.days (customer);",
 			"Duplicate: DROP INDEX public.days_note_again;",
 		}
 		if !slices.Equal(all, want) {
-			t.Errorf("advised\n%s", strings.Join(all, "\n"))
+			t.Errorf("fixes = %q, want %q", all, want)
 		}
 		if v := x.Unused.Value; v.Count != 2 || !v.Indexes[0].Partitioned || v.Indexes[0].Bytes < minIndexBytes {
-			t.Errorf("unused: %+v", v)
+			t.Errorf("unused = %+v, want 2, the first partitioned and large", v)
 		}
-		do(t, conn, "DROP INDEX public.days_note_again", "CREATE INDEX CONCURRENTLY ON days_1 (customer)", "CREATE INDEX CONCURRENTLY ON days_2 (customer)",
+		execSQL(t, conn, "DROP INDEX public.days_note_again", "CREATE INDEX CONCURRENTLY ON days_1 (customer)",
+			"CREATE INDEX CONCURRENTLY ON days_2 (customer)",
 			"CREATE INDEX ON public.days (customer)", "CREATE INDEX one ON days_1 (lower(note))", "CREATE INDEX two ON days_2 (lower(note))",
 			"ALTER INDEX public.days_half ATTACH PARTITION one", "ALTER INDEX public.days_half ATTACH PARTITION two")
-		if _, all := advised(t, r); all != nil {
-			t.Errorf("after all was mended: %q", all)
+		if _, all := readIndexFixes(t, r); all != nil {
+			t.Errorf("fixes = %q, want none", all)
 		}
 	})
 }
 
 // The counts include everything, even if the list is shortened.
-func TestCountsAreOfAll(t *testing.T) {
-	url := shop(t, anyServer(t))
-	do(t, clustertest.Connect(t, url), "CREATE TABLE many (n int)", "DO $$ BEGIN FOR n IN 0..205 LOOP CREATE INDEX ON many (n); END LOOP; END $$",
+func TestCountsIncludeItemsBeyondListLimit(t *testing.T) {
+	url := createShop(t, takeServer(t))
+	execSQL(t, clustertest.Connect(t, url), "CREATE TABLE many (n int)",
+		"DO $$ BEGIN FOR n IN 0..205 LOOP CREATE INDEX ON many (n); END LOOP; END $$",
 		"CREATE TABLE _prisma_migrations (migration_name text, started_at timestamptz, finished_at timestamptz, rolled_back_at timestamptz)",
 		"INSERT INTO _prisma_migrations SELECT n, now(), now() FROM generate_series(1, 3000) n")
-	r := reader(t, Database{URL: ops.Secret(url), MigrationTool: migrate.Prisma})
-	x, all := advised(t, r)
+	r := newTestReader(t, Database{URL: ops.Secret(url), MigrationTool: migrate.Prisma})
+	x, all := readIndexFixes(t, r)
 	if g := x.FindingsByProblem()[2]; len(all) != 200 || g.MoreCount != 5 {
-		t.Errorf("%d are advised, and %d more", len(all), g.MoreCount)
+		t.Errorf("got %d fixes and %d more, want 200 and 5", len(all), g.MoreCount)
 	}
-	if rows := lookNow(t, r).MigrationHistory.Value.Rows; len(rows) != 3000 {
-		t.Errorf("%d migrations of 3,000", len(rows))
+	if rows := readStatus(t, r).MigrationHistory.Value.Rows; len(rows) != 3000 {
+		t.Errorf("migrations = %d, want 3000", len(rows))
 	}
 }

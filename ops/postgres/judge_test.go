@@ -18,8 +18,8 @@ const (
 	hours   = ops.Duration(time.Hour)
 )
 
-// quiet returns a status without any problem.
-func quiet() (s Status) {
+// healthyStatus returns a status without any problem.
+func healthyStatus() (s Status) {
 	s.Thresholds = DefaultThresholds()
 	s.Server.Value = Server{Version: "17.6", Uptime: 100 * hours, User: "dbbot", SeesAllSessions: true}
 	s.Connections.Value = Connections{Used: 10, Max: 100, Reserved: 3}
@@ -27,129 +27,134 @@ func quiet() (s Status) {
 	return s
 }
 
-func TestJudge(t *testing.T) {
-	for name, test := range map[string]struct {
-		change   func(*Status)
-		topic    string
-		severity ops.Severity
-		summary  string // how the summary of the finding begins
-	}{
-		"just started":      {func(s *Status) { s.Server.Value.Uptime = 3 * minutes }, ServerTopic, ops.Warning, "started 3 min ago"},
-		"crashed":           {func(s *Status) { s.Server.Value.SinceCrash = 3 * minutes }, ServerTopic, ops.Warning, "PostgreSQL crashed and recovered 3 min ago"},
-		"expired login":     {func(s *Status) { s.Connections.Value.ExpiredLogins = []ExpiredLogin{{"web", 2 * hours}} }, ConnectionsTopic, ops.Warning, "the password of web expired 2 h ago"},
-		"commits in a row":  {queue("notify"), BlockedTopic, ops.Warning, "9 commits wait for their turn to send a NOTIFY, the longest for 2 s"},
-		"too old":           {func(s *Status) { s.Server.Value.Version = "13.2" }, ServerTopic, ops.Warning, "dbbot is not tested with PostgreSQL 13"},
-		"connections":       {func(s *Status) { s.Connections.Value.Used = 73 }, ConnectionsTopic, ops.Warning, "73 of 97 usable connections are in use"},
-		"few left":          {func(s *Status) { s.Connections.Value.Used = 88 }, ConnectionsTopic, ops.Critical, "88 of 97"},
-		"just below":        {func(s *Status) { s.Connections.Value.Used = 72 }, ConnectionsTopic, ops.OK, ""},
-		"own limit":         {func(s *Status) { s.Connections.Value.InThisDatabase, s.Connections.Value.DatabaseLimit = 10, 10 }, ConnectionsTopic, ops.Critical, "this database uses 10 of its 10 connections"},
-		"hidden sessions":   {func(s *Status) { s.Connections.Value.Hidden = 1 }, ConnectionsTopic, ops.Unknown, "dbbot cannot see the activity of 1 session"},
-		"hidden and full":   {func(s *Status) { s.Connections.Value.Hidden, s.Connections.Value.Used = 1, 97 }, ConnectionsTopic, ops.Critical, "97 of 97"},
-		"rollbacks":         {counts(CounterValues{Commits: 850, Rollbacks: 150}), ThroughputTopic, ops.Warning, "15% of the transactions are rolled back"},
-		"too few to tell":   {counts(CounterValues{Commits: 1, Rollbacks: 90}), ThroughputTopic, ops.OK, ""},
-		"cache":             {counts(CounterValues{BlocksRead: 20_000, BlocksHit: 80_000}), CacheTopic, ops.Warning, "cache hit ratio is only 80.0%"},
-		"too little read":   {counts(CounterValues{BlocksRead: 9_000, BlocksHit: 1}), CacheTopic, ops.OK, ""},
-		"recently better":   {both(counts(CounterValues{BlocksRead: 1e6}), recently(CounterValues{BlocksRead: 1e4, BlocksHit: 1e8})), CacheTopic, ops.OK, ""},
-		"new deadlock":      {recently(CounterValues{Deadlocks: 1}), DeadlocksAndTempFilesTopic, ops.Warning, "1 deadlock in the last 1 min"},
-		"old deadlocks":     {counts(CounterValues{Deadlocks: 9}), DeadlocksAndTempFilesTopic, ops.OK, ""},
-		"temporary files":   {counts(CounterValues{TempBytes: 30 << 30}), DeadlocksAndTempFilesTopic, ops.Warning, "3 GB an hour go to temporary files"},
-		"not yet an hour":   {func(s *Status) { counts(CounterValues{TempBytes: 1 << 40})(s); s.Counters.Value.SinceReset = minutes }, DeadlocksAndTempFilesTopic, ops.OK, ""},
-		"long query":        {func(s *Status) { s.Activity.Value.LongestQueries = []Session{{QueryAge: 2 * minutes}} }, LongestRunningTopic, ops.Warning, "a query has been running for 2 min"},
-		"very long query":   {func(s *Status) { s.Activity.Value.LongestQueries = []Session{{QueryAge: 6 * minutes}} }, LongestRunningTopic, ops.Critical, "a query has been"},
-		"old transaction":   {func(s *Status) { s.Activity.Value.LongestTransactions = []Session{{TransactionAge: 2 * hours}} }, LongestRunningTopic, ops.Critical, "a transaction has been open for 2 h"},
-		"backup":            {func(s *Status) { dumps(s, 50*minutes) }, LongestRunningTopic, ops.OK, ""},
-		"long backup":       {func(s *Status) { dumps(s, 9*hours) }, LongestRunningTopic, ops.Warning, "a transaction has been open for 9 h"},
-		"prepared":          {func(s *Status) { s.Activity.Value.PreparedTransactions = []PreparedTransaction{{Age: 6 * minutes}} }, LongestRunningTopic, ops.Warning, "a prepared transaction has been open for 6 min"},
-		"idle":              {func(s *Status) { s.Activity.Value.LongestIdle = []Session{{StateAge: 90 * seconds}} }, IdleInTransactionTopic, ops.Warning, "a session has been idle in a transaction for 1 min 30 s"},
-		"long idle":         {func(s *Status) { s.Activity.Value.LongestIdle = []Session{{StateAge: 5 * minutes}} }, IdleInTransactionTopic, ops.Critical, "a session"},
-		"hidden activity":   {func(s *Status) { s.Activity.Value.Hidden = 2 }, IdleInTransactionTopic, ops.Unknown, "dbbot cannot see the activity of 2 sessions"},
-		"not recorded":      {func(s *Status) { s.Activity.Value.UntrackedCount = 2 }, LongestRunningTopic, ops.Unknown, "activity of 2 sessions is unknown"},
-		"blocked a moment":  {blocked(1, seconds/2), BlockedTopic, ops.OK, ""},
-		"blocked":           {blocked(1, 2*seconds), BlockedTopic, ops.Warning, "1 session is blocked for 2 s"},
-		"blocked long":      {blocked(3, 70*seconds), BlockedTopic, ops.Critical, "3 sessions are blocked, the longest for 1 min 10 s"},
-		"told as blocked":   {blocked(3, 70*seconds), LocksTopic, ops.OK, ""},
-		"shut table":        {func(s *Status) { s.Locks.Value.ExclusiveLocks = []ExclusiveLock{{TransactionAge: 2 * seconds}} }, LocksTopic, ops.Warning, "a table is locked against all reads and writes, by a transaction open for 2 s"},
-		"replica lags":      {replica(Replica{Name: "b", ReplayLag: 9 * seconds}), ReplicationTopic, ops.Warning, "replica b is 9 s behind"},
-		"replica far away":  {replica(Replica{Name: "b", UnreplayedBytes: 200 << 20}), ReplicationTopic, ops.Critical, "replica b is 200 MB behind"},
-		"hostile replica":   {replica(Replica{Name: "b\n\u202e" + strings.Repeat("x", 99), UnreplayedBytes: 200 << 20}), ReplicationTopic, ops.Critical, `replica b\u000a\u202exxx`},
-		"hidden replica":    {func(s *Status) { s.Replication.Value.Hidden = 1 }, ReplicationTopic, ops.Unknown, "dbbot cannot see how far the replica is behind"},
-		"slot unread":       {slot(Slot{Name: "s", WALStatus: "reserved", KeptWAL: 1 << 30}), ReplicationTopic, ops.Warning, "slot s is inactive and keeps 1 GB of WAL"},
-		"slot lost":         {slot(Slot{Name: "s", WALStatus: "lost"}), ReplicationTopic, ops.Critical, "slot s has lost WAL"},
-		"slot about to":     {slot(Slot{Name: "s", WALStatus: "unreserved", Active: true}), ReplicationTopic, ops.Critical, "slot s is about to lose WAL"},
-		"slot never read":   {slot(Slot{Name: "s"}), ReplicationTopic, ops.OK, ""},
-		"slot piles up":     {slot(Slot{Name: "s", WALStatus: "extended", Active: true, KeptWAL: 11 << 30}), ReplicationTopic, ops.Critical, "slot s keeps 11 GB of WAL"},
-		"slot read":         {slot(Slot{Name: "s", WALStatus: "reserved", Active: true}), ReplicationTopic, ops.OK, ""},
-		"slot at rest":      {both(slot(Slot{WALStatus: "reserved", KeptWAL: 1 << 30}), receiver(WALReceiver{Streaming: true})), ReplicationTopic, ops.OK, ""},
-		"slot lost there":   {both(slot(Slot{Name: "s", WALStatus: "lost"}), receiver(WALReceiver{Streaming: true})), ReplicationTopic, ops.Critical, "slot s has lost WAL"},
-		"commits wait":      {func(s *Status) { s.Replication.Value.MissingSyncReplicas = 2 }, ReplicationTopic, ops.Critical, "every commit waits for 2 more synchronous replicas"},
-		"replica at rest":   {receiver(WALReceiver{Streaming: true, SinceLastReplay: 9 * hours}), ReplicationTopic, ops.OK, ""},
-		"replica behind":    {receiver(WALReceiver{Streaming: true, UnreplayedBytes: 10, SinceLastReplay: 2 * minutes}), ReplicationTopic, ops.Critical, "this replica is 2 min behind"},
-		"replica cut off":   {receiver(WALReceiver{SinceLastReplay: seconds}), ReplicationTopic, ops.Warning, "this replica receives nothing from its primary"},
-		"replica paused":    {receiver(WALReceiver{Streaming: true, Paused: true}), ReplicationTopic, ops.Warning, "replay is paused"},
-		"transaction ids":   {func(s *Status) { s.Wraparound.Value.XIDAge = 1_200_000_000 }, WraparoundTopic, ops.Warning, "56% of the transaction ids are used"},
-		"multixacts":        {func(s *Status) { s.Wraparound.Value.MultixactAge = 1_700_000_000 }, WraparoundTopic, ops.Critical, "79%"},
-		"checkpoints":       {func(s *Status) { s.Checkpoints.Value = Checkpoints{Timed: 5, Requested: 15} }, CheckpointsTopic, ops.Warning, "75% of the checkpoints came early"},
-		"commanded":         {func(s *Status) { s.Checkpoints.Value = Checkpoints{Timed: 15, Requested: 45, RequestedByCommand: 44} }, CheckpointsTopic, ops.OK, ""},
-		"few checkpoints":   {func(s *Status) { s.Checkpoints.Value = Checkpoints{Requested: 9} }, CheckpointsTopic, ops.OK, ""},
-		"hidden statements": {func(s *Status) { s.Statements.Value.Hidden = 1 }, StatementsTopic, ops.Unknown, "other roles' statements are hidden"},
-		"small for Neon":    {func(s *Status) { s.Size.Value = Size{BranchBytes: 300 << 20, BranchLimit: 512 << 20} }, SizeTopic, ops.OK, ""},
-		"large for Neon":    {func(s *Status) { s.Size.Value = Size{BranchBytes: 400 << 20, BranchLimit: 512 << 20} }, SizeTopic, ops.Warning, "400 MB of Neon's limit of 512 MB"},
-		"full at Neon":      {func(s *Status) { s.Size.Value = Size{BranchBytes: 500 << 20, BranchLimit: 512 << 20} }, SizeTopic, ops.Critical, "500 MB of Neon's limit of 512 MB"},
-		"size not read":     {func(s *Status) { s.Size.Fault = ask.NotReadError() }, SizeTopic, ops.Unknown, "not read in time"},
-	} {
+var statusFindingCases = map[string]struct {
+	change   func(*Status)
+	topic    string
+	severity ops.Severity
+	summary  string // how the summary of the finding begins
+}{
+	"just started":                    {func(s *Status) { s.Server.Value.Uptime = 3 * minutes }, ServerTopic, ops.Warning, "started 3 min ago"},
+	"crashed":                         {func(s *Status) { s.Server.Value.SinceCrash = 3 * minutes }, ServerTopic, ops.Warning, "PostgreSQL crashed and recovered 3 min ago"},
+	"expired login":                   {func(s *Status) { s.Connections.Value.ExpiredLogins = []ExpiredLogin{{"web", 2 * hours}} }, ConnectionsTopic, ops.Warning, "the password of web expired 2 h ago"},
+	"NOTIFY queue":                    {withLockQueue("notify"), BlockedTopic, ops.Warning, "9 commits wait for their turn to send a NOTIFY, the longest for 2 s"},
+	"untested version":                {func(s *Status) { s.Server.Value.Version = "13.2" }, ServerTopic, ops.Warning, "dbbot is not tested with PostgreSQL 13"},
+	"connections":                     {func(s *Status) { s.Connections.Value.Used = 73 }, ConnectionsTopic, ops.Warning, "73 of 97 usable connections are in use"},
+	"few connections left":            {func(s *Status) { s.Connections.Value.Used = 88 }, ConnectionsTopic, ops.Critical, "88 of 97"},
+	"connections below the threshold": {func(s *Status) { s.Connections.Value.Used = 72 }, ConnectionsTopic, ops.OK, ""},
+	"database limit":                  {func(s *Status) { s.Connections.Value.InThisDatabase, s.Connections.Value.DatabaseLimit = 10, 10 }, ConnectionsTopic, ops.Critical, "this database uses 10 of its 10 connections"},
+	"hidden sessions":                 {func(s *Status) { s.Connections.Value.Hidden = 1 }, ConnectionsTopic, ops.Unknown, "dbbot cannot see the activity of 1 session"},
+	"hidden and full":                 {func(s *Status) { s.Connections.Value.Hidden, s.Connections.Value.Used = 1, 97 }, ConnectionsTopic, ops.Critical, "97 of 97"},
+	"rollbacks":                       {withCounters(CounterValues{Commits: 850, Rollbacks: 150}), ThroughputTopic, ops.Warning, "15% of the transactions are rolled back"},
+	"too few transactions":            {withCounters(CounterValues{Commits: 1, Rollbacks: 90}), ThroughputTopic, ops.OK, ""},
+	"cache":                           {withCounters(CounterValues{BlocksRead: 20_000, BlocksHit: 80_000}), CacheTopic, ops.Warning, "cache hit ratio is only 80.0%"},
+	"too few blocks read":             {withCounters(CounterValues{BlocksRead: 9_000, BlocksHit: 1}), CacheTopic, ops.OK, ""},
+	"recent cache hits are good":      {combineChanges(withCounters(CounterValues{BlocksRead: 1e6}), withRecentCounters(CounterValues{BlocksRead: 1e4, BlocksHit: 1e8})), CacheTopic, ops.OK, ""},
+	"new deadlock":                    {withRecentCounters(CounterValues{Deadlocks: 1}), DeadlocksAndTempFilesTopic, ops.Warning, "1 deadlock in the last 1 min"},
+	"old deadlocks":                   {withCounters(CounterValues{Deadlocks: 9}), DeadlocksAndTempFilesTopic, ops.OK, ""},
+	"temporary files":                 {withCounters(CounterValues{TempBytes: 30 << 30}), DeadlocksAndTempFilesTopic, ops.Warning, "3 GB an hour go to temporary files"},
+	"not yet an hour": {func(s *Status) {
+		withCounters(CounterValues{TempBytes: 1 << 40})(s)
+		s.Counters.Value.SinceReset = minutes
+	}, DeadlocksAndTempFilesTopic, ops.OK, ""},
+	"long query":                           {func(s *Status) { s.Activity.Value.LongestQueries = []Session{{QueryAge: 2 * minutes}} }, LongestRunningTopic, ops.Warning, "a query has been running for 2 min"},
+	"very long query":                      {func(s *Status) { s.Activity.Value.LongestQueries = []Session{{QueryAge: 6 * minutes}} }, LongestRunningTopic, ops.Critical, "a query has been"},
+	"old transaction":                      {func(s *Status) { s.Activity.Value.LongestTransactions = []Session{{TransactionAge: 2 * hours}} }, LongestRunningTopic, ops.Critical, "a transaction has been open for 2 h"},
+	"backup":                               {func(s *Status) { addBackupSession(s, 50*minutes) }, LongestRunningTopic, ops.OK, ""},
+	"long backup":                          {func(s *Status) { addBackupSession(s, 9*hours) }, LongestRunningTopic, ops.Warning, "a transaction has been open for 9 h"},
+	"prepared":                             {func(s *Status) { s.Activity.Value.PreparedTransactions = []PreparedTransaction{{Age: 6 * minutes}} }, LongestRunningTopic, ops.Warning, "a prepared transaction has been open for 6 min"},
+	"idle":                                 {func(s *Status) { s.Activity.Value.LongestIdle = []Session{{StateAge: 90 * seconds}} }, IdleInTransactionTopic, ops.Warning, "a session has been idle in a transaction for 1 min 30 s"},
+	"long idle":                            {func(s *Status) { s.Activity.Value.LongestIdle = []Session{{StateAge: 5 * minutes}} }, IdleInTransactionTopic, ops.Critical, "a session"},
+	"hidden activity":                      {func(s *Status) { s.Activity.Value.Hidden = 2 }, IdleInTransactionTopic, ops.Unknown, "dbbot cannot see the activity of 2 sessions"},
+	"untracked sessions":                   {func(s *Status) { s.Activity.Value.UntrackedCount = 2 }, LongestRunningTopic, ops.Unknown, "activity of 2 sessions is unknown"},
+	"blocked a moment":                     {withBlockedSessions(1, seconds/2), BlockedTopic, ops.OK, ""},
+	"blocked":                              {withBlockedSessions(1, 2*seconds), BlockedTopic, ops.Warning, "1 session is blocked for 2 s"},
+	"blocked long":                         {withBlockedSessions(3, 70*seconds), BlockedTopic, ops.Critical, "3 sessions are blocked, the longest for 1 min 10 s"},
+	"blocked sessions are no lock finding": {withBlockedSessions(3, 70*seconds), LocksTopic, ops.OK, ""},
+	"exclusive lock":                       {func(s *Status) { s.Locks.Value.ExclusiveLocks = []ExclusiveLock{{TransactionAge: 2 * seconds}} }, LocksTopic, ops.Warning, "a table is locked against all reads and writes, by a transaction open for 2 s"},
+	"replica lags":                         {withReplica(Replica{Name: "b", ReplayLag: 9 * seconds}), ReplicationTopic, ops.Warning, "replica b is 9 s behind"},
+	"replica far away":                     {withReplica(Replica{Name: "b", UnreplayedBytes: 200 << 20}), ReplicationTopic, ops.Critical, "replica b is 200 MB behind"},
+	"hostile replica":                      {withReplica(Replica{Name: "b\n\u202e" + strings.Repeat("x", 99), UnreplayedBytes: 200 << 20}), ReplicationTopic, ops.Critical, `replica b\u000a\u202exxx`},
+	"hidden replica":                       {func(s *Status) { s.Replication.Value.Hidden = 1 }, ReplicationTopic, ops.Unknown, "dbbot cannot see how far the replica is behind"},
+	"inactive slot":                        {withSlot(Slot{Name: "s", WALStatus: "reserved", KeptWAL: 1 << 30}), ReplicationTopic, ops.Warning, "slot s is inactive and keeps 1 GB of WAL"},
+	"slot lost":                            {withSlot(Slot{Name: "s", WALStatus: "lost"}), ReplicationTopic, ops.Critical, "slot s has lost WAL"},
+	"slot about to lose WAL":               {withSlot(Slot{Name: "s", WALStatus: "unreserved", Active: true}), ReplicationTopic, ops.Critical, "slot s is about to lose WAL"},
+	"slot never read":                      {withSlot(Slot{Name: "s"}), ReplicationTopic, ops.OK, ""},
+	"active slot keeps much WAL":           {withSlot(Slot{Name: "s", WALStatus: "extended", Active: true, KeptWAL: 11 << 30}), ReplicationTopic, ops.Critical, "slot s keeps 11 GB of WAL"},
+	"active slot":                          {withSlot(Slot{Name: "s", WALStatus: "reserved", Active: true}), ReplicationTopic, ops.OK, ""},
+	"inactive slot on a replica":           {combineChanges(withSlot(Slot{WALStatus: "reserved", KeptWAL: 1 << 30}), withReceiver(WALReceiver{Streaming: true})), ReplicationTopic, ops.OK, ""},
+	"lost slot on a replica":               {combineChanges(withSlot(Slot{Name: "s", WALStatus: "lost"}), withReceiver(WALReceiver{Streaming: true})), ReplicationTopic, ops.Critical, "slot s has lost WAL"},
+	"commits wait":                         {func(s *Status) { s.Replication.Value.MissingSyncReplicas = 2 }, ReplicationTopic, ops.Critical, "every commit waits for 2 more synchronous replicas"},
+	"idle primary":                         {withReceiver(WALReceiver{Streaming: true, SinceLastReplay: 9 * hours}), ReplicationTopic, ops.OK, ""},
+	"replica behind":                       {withReceiver(WALReceiver{Streaming: true, UnreplayedBytes: 10, SinceLastReplay: 2 * minutes}), ReplicationTopic, ops.Critical, "this replica is 2 min behind"},
+	"replica cut off":                      {withReceiver(WALReceiver{SinceLastReplay: seconds}), ReplicationTopic, ops.Warning, "this replica receives nothing from its primary"},
+	"replica paused":                       {withReceiver(WALReceiver{Streaming: true, Paused: true}), ReplicationTopic, ops.Warning, "replay is paused"},
+	"transaction ids":                      {func(s *Status) { s.Wraparound.Value.XIDAge = 1_200_000_000 }, WraparoundTopic, ops.Warning, "56% of the transaction ids are used"},
+	"multixacts":                           {func(s *Status) { s.Wraparound.Value.MultixactAge = 1_700_000_000 }, WraparoundTopic, ops.Critical, "79%"},
+	"checkpoints":                          {func(s *Status) { s.Checkpoints.Value = Checkpoints{Timed: 5, Requested: 15} }, CheckpointsTopic, ops.Warning, "75% of the checkpoints came early"},
+	"manual checkpoints":                   {func(s *Status) { s.Checkpoints.Value = Checkpoints{Timed: 15, Requested: 45, RequestedByCommand: 44} }, CheckpointsTopic, ops.OK, ""},
+	"few checkpoints":                      {func(s *Status) { s.Checkpoints.Value = Checkpoints{Requested: 9} }, CheckpointsTopic, ops.OK, ""},
+	"hidden statements":                    {func(s *Status) { s.Statements.Value.Hidden = 1 }, StatementsTopic, ops.Unknown, "other roles' statements are hidden"},
+	"small for Neon":                       {func(s *Status) { s.Size.Value = Size{BranchBytes: 300 << 20, BranchLimit: 512 << 20} }, SizeTopic, ops.OK, ""},
+	"large for Neon":                       {func(s *Status) { s.Size.Value = Size{BranchBytes: 400 << 20, BranchLimit: 512 << 20} }, SizeTopic, ops.Warning, "400 MB of Neon's limit of 512 MB"},
+	"full at Neon":                         {func(s *Status) { s.Size.Value = Size{BranchBytes: 500 << 20, BranchLimit: 512 << 20} }, SizeTopic, ops.Critical, "500 MB of Neon's limit of 512 MB"},
+	"size not read":                        {func(s *Status) { s.Size.Fault = ask.NotReadError() }, SizeTopic, ops.Unknown, "not read in time"},
+}
+
+func TestStatusFindingsHaveExpectedSeverityAndSummary(t *testing.T) {
+	for name, test := range statusFindingCases {
 		t.Run(name, func(t *testing.T) {
-			s := quiet()
+			s := healthyStatus()
 			test.change(&s)
 			for _, f := range findingsForTopics(s, test.topic) {
 				hasSummary := strings.HasPrefix(f.Summary, test.summary) && (test.summary == "") == (f.Summary == "")
 				if f.Severity != test.severity || !hasSummary {
-					t.Errorf("got %+v", f)
+					t.Errorf("finding = %+v, want %s with %q", f, test.severity, test.summary)
 				}
 			}
 		})
 	}
 }
 
-func both(first, second func(*Status)) func(*Status) {
+func combineChanges(first, second func(*Status)) func(*Status) {
 	return func(s *Status) { first(s); second(s) }
 }
 
-func counts(v CounterValues) func(*Status) {
+func withCounters(v CounterValues) func(*Status) {
 	return func(s *Status) { s.Counters.Value = Counters{CounterValues: v, SinceReset: 10 * hours} }
 }
 
-func recently(v CounterValues) func(*Status) {
+func withRecentCounters(v CounterValues) func(*Status) {
 	return func(s *Status) { s.Counters.Value.Recent, s.Counters.Value.RecentPeriod = &v, minutes }
 }
 
-func dumps(s *Status, age ops.Duration) {
+func addBackupSession(s *Status, age ops.Duration) {
 	backup := []Session{{QueryAge: age, TransactionAge: age, IsBackup: true}}
 	s.Activity.Value.LongestQueries, s.Activity.Value.LongestTransactions = backup, backup
 }
 
-func blocked(n int, longest ops.Duration) func(*Status) {
+func withBlockedSessions(n int, longest ops.Duration) func(*Status) {
 	return func(s *Status) { s.Locks.Value = Locks{WaitingSessions: n, Waits: []LockWait{{Waited: longest}}} }
 }
 
-func queue(lockType string) func(*Status) {
+func withLockQueue(lockType string) func(*Status) {
 	return func(s *Status) {
 		s.Locks.Value = Locks{WaitingSessions: 9, Waits: []LockWait{{Waited: 2 * seconds, LockType: lockType, QueueLength: 9}}}
 	}
 }
 
-func replica(r Replica) func(*Status) {
+func withReplica(r Replica) func(*Status) {
 	return func(s *Status) { s.Replication.Value.Replicas = []Replica{r} }
 }
 
-func slot(v Slot) func(*Status) {
+func withSlot(v Slot) func(*Status) {
 	return func(s *Status) { s.Replication.Value.Slots = []Slot{v} }
 }
 
-func receiver(r WALReceiver) func(*Status) {
+func withReceiver(r WALReceiver) func(*Status) {
 	return func(s *Status) { s.Replication.Value.Receiver = &r }
 }
 
-func TestBehind(t *testing.T) {
+func TestWALReceiverStringDescribesLag(t *testing.T) {
 	for _, test := range []struct {
 		receiver WALReceiver
 		want     string
@@ -166,27 +171,27 @@ func TestBehind(t *testing.T) {
 	}
 }
 
-func TestJudgeOfNothingWrong(t *testing.T) {
-	findings := StatusFindings(quiet(), DefaultThresholds())
+func TestHealthyStatusHasOnlyOKFindings(t *testing.T) {
+	findings := StatusFindings(healthyStatus(), DefaultThresholds())
 	for _, f := range findings {
 		if f.Severity != ops.OK || f.Summary != "" || f.Fix != "" {
-			t.Errorf("got %+v", f)
+			t.Errorf("finding = %+v, want OK without summary or fix", f)
 		}
 	}
 	if len(findings) != 15 {
-		t.Errorf("%d topics", len(findings))
+		t.Errorf("topics = %d, want 15", len(findings))
 	}
-	down := quiet()
+	down := healthyStatus()
 	down.Down = &ops.Error{Message: "gone"}
 	if got := StatusFindings(down, DefaultThresholds()); got != nil {
-		t.Errorf("of a database that is down: %v", got)
+		t.Errorf("findings of a database that is down = %v, want none", got)
 	}
 }
 
 // A topic whose section could not be read is never OK.
-func TestUnseenIsNeverGood(t *testing.T) {
+func TestUnreadSectionsHaveUnknownSeverity(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		s, fault := quiet(), &ops.Error{Message: "not permitted"}
+		s, fault := healthyStatus(), &ops.Error{Message: "not permitted"}
 		topics := map[string][]string{
 			"server": {ServerTopic, RoleTopic}, "connections": {ConnectionsTopic}, "activity": {LongestRunningTopic, IdleInTransactionTopic},
 			"locks": {BlockedTopic, LocksTopic}, "replication": {ReplicationTopic}, "freeze": {WraparoundTopic}, "size": {SizeTopic},
@@ -203,20 +208,20 @@ func TestUnseenIsNeverGood(t *testing.T) {
 		}
 		for _, f := range StatusFindings(s, DefaultThresholds()) {
 			if unread[f.Title] != (f.Severity == ops.Unknown) {
-				t.Fatalf("%+v, though it could be seen: %v", f, !unread[f.Title])
+				t.Fatalf("finding = %+v, want unknown only if its section is unread (was read: %v)", f, !unread[f.Title])
 			}
 		}
 	})
 }
 
 // A worse figure never gives a better severity.
-func TestJudgeIsMonotonous(t *testing.T) {
+func TestLongerWaitsNeverLowerSeverity(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		ages := rapid.SliceOfN(rapid.Int64Range(0, int64(3*hours)), 2, 2).Draw(t, "ages")
 		var ranks []int
 		for _, age := range []int64{min(ages[0], ages[1]), max(ages[0], ages[1])} {
-			s := quiet()
-			blocked(2, ops.Duration(age))(&s)
+			s := healthyStatus()
+			withBlockedSessions(2, ops.Duration(age))(&s)
 			s.Activity.Value = Activity{LongestQueries: []Session{{QueryAge: ops.Duration(age)}}, LongestIdle: []Session{{StateAge: ops.Duration(age)}}}
 			sum := 0
 			for _, f := range StatusFindings(s, DefaultThresholds()) {
@@ -225,12 +230,12 @@ func TestJudgeIsMonotonous(t *testing.T) {
 			ranks = append(ranks, sum)
 		}
 		if ranks[1] < ranks[0] {
-			t.Fatalf("%v are judged %v", ages, ranks)
+			t.Fatalf("ages %v give severities %v, want them not to fall", ages, ranks)
 		}
 	})
 }
 
-func TestNamesOldestTransactionAge(t *testing.T) {
+func TestActivityKnowsIfSummaryNamesOldestTransactionAge(t *testing.T) {
 	for name, test := range map[string]struct {
 		queryAge, transactionAge ops.Duration
 		want                     bool
@@ -244,31 +249,31 @@ func TestNamesOldestTransactionAge(t *testing.T) {
 		f := ops.Finding{Severity: ops.OK}
 		a.judgeLongRunning(&f, DefaultThresholds(), "")
 		if a.NamesOldestTransactionAge(f.Severity, DefaultThresholds()) != test.want {
-			t.Errorf("%s: %t for %q", name, !test.want, f.Summary)
+			t.Errorf("%s: got %t for %q, want %t", name, !test.want, f.Summary, test.want)
 		}
 	}
 }
 
-func TestThresholds(t *testing.T) {
+func TestCustomThresholdsAreValidatedAndApplied(t *testing.T) {
 	if faults := DefaultThresholds().Validate(); faults != nil {
-		t.Errorf("the defaults are refused: %v", faults)
+		t.Errorf("faults of the defaults = %v, want none", faults)
 	}
 	inverted := DefaultThresholds()
 	inverted.QueryWarning, inverted.WraparoundCritical = time.Hour, 1
 	if got := fmt.Sprint(inverted.Validate()); got != "[query_watch must not be above query_bad. transaction_ids_watch must not be above transaction_ids_bad.]" {
-		t.Errorf("got %s", got)
+		t.Errorf("faults = %s, want both inverted pairs", got)
 	}
-	s := quiet()
+	s := healthyStatus()
 	s.Activity.Value.LongestQueries = []Session{{QueryAge: 2 * minutes}}
 	own := DefaultThresholds()
 	own.QueryWarning, own.QueryCritical, own.SizeCritical = time.Hour, 2*time.Hour, 100<<30
 	for _, f := range StatusFindings(s, own) {
 		if f.Severity != ops.OK {
-			t.Errorf("with thresholds of one's own: %+v", f)
+			t.Errorf("finding with higher thresholds = %+v, want OK", f)
 		}
 	}
 	s.Size.Value.Bytes = 101 << 30
 	if got := fmt.Sprint(StatusFindings(s, own)); !strings.Contains(got, "the database has 101 GB, and its limit is 100 GB") {
-		t.Errorf("beyond its limit: %s", got)
+		t.Errorf("findings = %s, want one about the size limit", got)
 	}
 }

@@ -11,13 +11,13 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// critical are states of a server that a report calls critical, or that would mislead people who look elsewhere. Each has the
+// criticalStates are states of a server that a report calls critical, or that would mislead people who look elsewhere. Each has the
 // words with which a status names it.
-var critical = []struct {
-	make, mend string
-	topic      string
-	verdict    ops.Severity
-	says       string
+var criticalStates = []struct {
+	make, repairSQL string
+	topic           string
+	severity        ops.Severity
+	wantText        string
 }{
 	{"CREATE TABLE places (id serial PRIMARY KEY); SELECT setval('places_id_seq', 2147483647)", "DROP TABLE places", SequencesTopic, ops.Critical, "places_id_seq has used 100%"},
 	{
@@ -36,11 +36,11 @@ var critical = []struct {
 		ExtensionVersionsTopic, ops.Warning, "pg_stat_statements: older than the files",
 	},
 	{"CREATE SUBSCRIPTION far CONNECTION 'host=127.0.0.1 port=1 dbname=x' PUBLICATION x WITH (connect = false, slot_name = NONE)", "DROP SUBSCRIPTION far", SubscriptionsTopic, ops.Warning, "subscription far is disabled"},
-	{aged, "VACUUM", WraparoundTopic, ops.Critical, "of the transaction ids are used"},
+	{ageDatabaseSQL, "VACUUM", WraparoundTopic, ops.Critical, "of the transaction ids are used"},
 }
 
-// otherQuestions returns the findings of all reports except the status.
-func otherQuestions(t *testing.T, r *Reader) []ops.Finding {
+// readOtherFindings returns the findings of all reports except the status.
+func readOtherFindings(t *testing.T, r *Reader) []ops.Finding {
 	ctx := t.Context()
 	ready := r.Readiness(ctx, "orders")
 	all := slices.Concat(ready.Findings(ready.At), r.Connections(ctx, "orders").Findings(), r.Activity(ctx, "orders").Findings(),
@@ -52,40 +52,41 @@ func otherQuestions(t *testing.T, r *Reader) []ops.Finding {
 }
 
 // A status shows everything that any other report calls critical.
-func TestAStatusKnowsWhatTheChecklistKnows(t *testing.T) {
-	eachServer(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := shop(t, c)
+func TestStatusIncludesCriticalFindingsOfOtherReports(t *testing.T) {
+	forEachVersionOnOwnServer(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := createShop(t, c)
 		super := clustertest.Connect(t, url)
-		look := func() map[string]ops.Finding {
-			s := lookNow(t, reader(t, Database{URL: ops.Secret(url)})) // a setting of the database applies to new connections
+		read := func() map[string]ops.Finding {
+			// a setting of the database applies to new connections
+			s := readStatus(t, newTestReader(t, Database{URL: ops.Secret(url)}))
 			found := map[string]ops.Finding{}
 			for _, f := range StatusFindings(s, s.Thresholds) {
 				found[f.Title] = f
 			}
 			return found
 		}
-		before := look()
-		for _, state := range critical {
-			if f, judged := before[state.topic]; judged && f.Severity != ops.OK {
-				t.Errorf("before anything was wrong: %+v", f)
+		before := read()
+		for _, state := range criticalStates {
+			if f, readFinding := before[state.topic]; readFinding && f.Severity != ops.OK {
+				t.Errorf("finding before the fault = %+v, want OK", f)
 			}
-			do(t, super, state.make)
+			execSQL(t, super, state.make)
 		}
-		now := look()
-		r := reader(t, Database{URL: ops.Secret(url)})
-		for _, f := range otherQuestions(t, r) {
+		now := read()
+		r := newTestReader(t, Database{URL: ops.Secret(url)})
+		for _, f := range readOtherFindings(t, r) {
 			known := slices.ContainsFunc(slices.Collect(maps.Values(now)), func(s ops.Finding) bool {
 				return s.Severity == ops.Critical && (s.Title == f.Title || strings.Contains(s.Summary, f.Summary))
 			})
 			if f.Severity == ops.Critical && !known {
-				t.Errorf("a question calls this critical, and the status does not: %+v", f)
+				t.Errorf("another report has %+v, want it critical in the status too", f)
 			}
 		}
-		for _, state := range slices.Backward(critical) {
-			if f := now[state.topic]; f.Severity != state.verdict || !strings.Contains(f.Summary, state.says) || f.Fix == "" {
-				t.Errorf("%s: %+v", state.make, f)
+		for _, state := range slices.Backward(criticalStates) {
+			if f := now[state.topic]; f.Severity != state.severity || !strings.Contains(f.Summary, state.wantText) || f.Fix == "" {
+				t.Errorf("%s: finding = %+v, want %s with %q and a fix", state.make, f, state.severity, state.wantText)
 			}
-			do(t, super, state.mend)
+			execSQL(t, super, state.repairSQL)
 		}
 	})
 }

@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestWithoutValues(t *testing.T) {
+func TestNormalizedSQLReplacesLiteralsAndComments(t *testing.T) {
 	for sql, want := range map[string]string{
 		"SELECT 1, 'x', name2 FROM t1":                  "SELECT ?, ?, name2 FROM t1",
 		"select\n\t *  from   t -- secret":              "select * from t",
@@ -40,7 +40,7 @@ func TestWithoutValues(t *testing.T) {
 }
 
 // A value never appears, wherever it stands and wherever the text was cut off.
-func TestNoValueShows(t *testing.T) {
+func TestReplaceLiteralsHidesValuesInTruncatedSQL(t *testing.T) {
 	value := rapid.StringMatching(`[S-Z' \\$"/*;\n-]{0,12}`)
 	rapid.Check(t, func(t *rapid.T) {
 		const secret = "swordfish"
@@ -62,16 +62,16 @@ func TestNoValueShows(t *testing.T) {
 		text := sql.String()
 		text = text[:rapid.IntRange(0, len(text)).Draw(t, "cut")]
 		if got := replaceLiterals(text); strings.Contains(got, secret) {
-			t.Fatalf("%q shows in %q", text, got)
+			t.Fatalf("%q becomes %q, want no value in it", text, got)
 		}
 	})
 }
 
-func FuzzWithoutValues(f *testing.F) {
+func FuzzReplaceLiteralsReturnsOneLine(f *testing.F) {
 	f.Add("SELECT 'a', $x$b$x$, E'\\'', /* c */ 1 -- d")
 	f.Fuzz(func(t *testing.T, sql string) {
 		if got := replaceLiterals(sql); strings.ContainsAny(got, "\n\t\r") && !strings.Contains(sql, `"`) {
-			t.Errorf("%q: not one line: %q", sql, got)
+			t.Errorf("%q becomes %q, want one line", sql, got)
 		}
 	})
 }

@@ -10,38 +10,38 @@ import (
 	"pgregory.net/rapid"
 )
 
-// drawn writes a tree as 1(2 3(4)).
-func drawn(all []*LockTreeNode) string {
+// formatTree writes a tree as 1(2 3(4)).
+func formatTree(all []*LockTreeNode) string {
 	var parts []string
 	for _, k := range all {
 		part := fmt.Sprint(k.Session.PID)
 		if len(k.Waiters) > 0 {
-			part += "(" + drawn(k.Waiters) + ")"
+			part += "(" + formatTree(k.Waiters) + ")"
 		}
 		parts = append(parts, part)
 	}
 	return strings.Join(parts, " ")
 }
 
-func TestTree(t *testing.T) {
+func TestLockTreeNestsWaitersUnderBlockers(t *testing.T) {
 	wait := func(pid int, blockers ...int) LockWait { return LockWait{PID: pid, BlockerPIDs: blockers} }
 	for name, test := range map[string]struct {
 		waits []LockWait
 		want  string
 	}{
-		"nobody":                 {nil, ""},
-		"a chain":                {[]LockWait{wait(2, 1), wait(3, 2), wait(4, 3)}, "1(2(3(4)))"},
-		"a queue":                {[]LockWait{wait(2, 1), wait(3, 1, 2), wait(4, 1, 2, 3)}, "1(2(3(4)))"},
-		"two knots, worst first": {[]LockWait{wait(2, 1), wait(6, 5), wait(7, 5)}, "5(6 7) 1(2)"},
-		"two blockers of one":    {[]LockWait{wait(3, 1, 2)}, "1(3) 2"},
-		"a prepared transaction": {[]LockWait{wait(2, 0)}, "0(2)"},
-		"a circle":               {[]LockWait{wait(1, 2), wait(2, 1)}, "1(2)"},
-		"a circle and a tail":    {[]LockWait{wait(1, 2), wait(2, 1), wait(3, 2)}, "1(2(3))"},
-		"its blocker is gone":    {[]LockWait{wait(1)}, "1"},
-		"itself":                 {[]LockWait{wait(1, 1)}, "1"},
+		"nobody":                      {nil, ""},
+		"a chain":                     {[]LockWait{wait(2, 1), wait(3, 2), wait(4, 3)}, "1(2(3(4)))"},
+		"a queue":                     {[]LockWait{wait(2, 1), wait(3, 1, 2), wait(4, 1, 2, 3)}, "1(2(3(4)))"},
+		"two trees, largest first":    {[]LockWait{wait(2, 1), wait(6, 5), wait(7, 5)}, "5(6 7) 1(2)"},
+		"two blockers of one":         {[]LockWait{wait(3, 1, 2)}, "1(3) 2"},
+		"a prepared transaction":      {[]LockWait{wait(2, 0)}, "0(2)"},
+		"a cycle":                     {[]LockWait{wait(1, 2), wait(2, 1)}, "1(2)"},
+		"a cycle with another waiter": {[]LockWait{wait(1, 2), wait(2, 1), wait(3, 2)}, "1(2(3))"},
+		"its blocker is gone":         {[]LockWait{wait(1)}, "1"},
+		"itself":                      {[]LockWait{wait(1, 1)}, "1"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if got := drawn(Locks{Waits: test.waits}.Tree()); got != test.want {
+			if got := formatTree(Locks{Waits: test.waits}.Tree()); got != test.want {
 				t.Errorf("got %s, want %s", got, test.want)
 			}
 		})
@@ -49,7 +49,7 @@ func TestTree(t *testing.T) {
 }
 
 // Whoever waits for whom, every waiting session is in the tree exactly once.
-func TestTreeHoldsEverybodyOnce(t *testing.T) {
+func TestLockTreeContainsEachWaiterOnce(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var l Locks
 		for pid := range rapid.IntRange(0, 12).Draw(t, "waiting") {
@@ -67,7 +67,7 @@ func TestTreeHoldsEverybodyOnce(t *testing.T) {
 		visit(tree)
 		for _, w := range l.Waits {
 			if count[w.PID] != 1 {
-				t.Fatalf("%d stands %d times in %s", w.PID, count[w.PID], drawn(tree))
+				t.Fatalf("session %d occurs %d times in %s, want once", w.PID, count[w.PID], formatTree(tree))
 			}
 		}
 		total := 0
@@ -76,11 +76,11 @@ func TestTreeHoldsEverybodyOnce(t *testing.T) {
 				total++
 			}
 			if k.LongestWait() > ops.Duration(len(l.Waits)) {
-				t.Fatalf("longest %d", k.LongestWait())
+				t.Fatalf("longest wait = %d, want at most %d", k.LongestWait(), len(l.Waits))
 			}
 		}
 		if total != len(l.Waits) {
-			t.Fatalf("%d wait, %d are counted in %s", len(l.Waits), total, drawn(tree))
+			t.Fatalf("waiters in %s = %d, want %d", formatTree(tree), total, len(l.Waits))
 		}
 	})
 }

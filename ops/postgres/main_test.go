@@ -10,7 +10,6 @@ import (
 	"os/exec"
 	"path"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -29,14 +28,20 @@ import (
 // depend on the version run, once for each folder. Otherwise, all tests run with one version.
 const binariesVariable = "DBBOT_POSTGRES_BINARIES"
 
-// Each test has a server of its own, because it reads the state of the whole server. The servers are reused by later tests.
-// Tests run in parallel.
+// Tests run in parallel. Each uses a server alone, because it reads the state of the whole server. Later tests reuse the
+// server, so a test that changes the server itself calls forEachVersionOnOwnServer.
 var (
-	pools sync.Map // by folder of the server programs
-	taken sync.Map // by test
+	poolsByBinaries sync.Map // by folder of the server programs
+	serversByTest   sync.Map // by test
 )
 
-var databases atomic.Int64
+var databaseCount atomic.Int64
+
+var serverSettings = map[string]string{
+	"shared_buffers":           "16MB",
+	"shared_preload_libraries": "pg_stat_statements", "max_connections": "30", "max_prepared_transactions": "5",
+	"wal_level": "logical", "track_activity_query_size": "16kB", "autovacuum": "off",
+}
 
 func TestMain(m *testing.M) {
 	code := clustertest.Run(m)
@@ -47,34 +52,43 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// eachServer runs a test on every installed version.
-func eachServer(t *testing.T, test func(*testing.T, *privateserver.Cluster)) {
+// forEachVersion runs a test on every installed version.
+func forEachVersion(t *testing.T, test func(*testing.T, *privateserver.Cluster)) {
 	t.Parallel()
-	for _, b := range binaries(t) {
-		t.Run(fmt.Sprintf("PostgreSQL %d", b.Major), func(t *testing.T) { test(t, shared(t, b)) })
+	for _, b := range requireBinaries(t) {
+		t.Run(fmt.Sprintf("PostgreSQL %d", b.Major), func(t *testing.T) { test(t, takePooledServer(t, b)) })
 	}
 }
 
-// anyServer is for tests that do not depend on the version. A test always gets the same server.
-func anyServer(tb testing.TB) *privateserver.Cluster {
+// forEachVersionOnOwnServer is forEachVersion for a test that changes settings, slots, prepared transactions or superusers
+// of the server. No later test gets that server.
+func forEachVersionOnOwnServer(t *testing.T, test func(*testing.T, *privateserver.Cluster)) {
+	t.Parallel()
+	for _, b := range requireBinaries(t) {
+		t.Run(fmt.Sprintf("PostgreSQL %d", b.Major), func(t *testing.T) { test(t, startOwnServer(t, b, serverSettings)) })
+	}
+}
+
+// takeServer is for tests that do not depend on the version. A test always gets the same server.
+func takeServer(tb testing.TB) *privateserver.Cluster {
 	tb.Helper()
 	if os.Getenv(binariesVariable) != "" {
 		tb.Skip("it does not depend on the server's version")
 	}
 	for name := tb.Name(); name != "."; name = path.Dir(name) {
-		if c, ok := taken.Load(name); ok {
+		if c, ok := serversByTest.Load(name); ok {
 			return c.(*privateserver.Cluster)
 		}
 	}
 	if t, ok := tb.(*testing.T); ok && !strings.Contains(t.Name(), "/") {
 		t.Parallel()
 	}
-	return shared(tb, binaries(tb)[0])
+	return takePooledServer(tb, requireBinaries(tb)[0])
 }
 
-func binaries(tb testing.TB) []privateserver.Binaries {
+func requireBinaries(tb testing.TB) []privateserver.Binaries {
 	tb.Helper()
-	all, err := installed()
+	all, err := findInstalledBinaries()
 	if errors.Is(err, exec.ErrNotFound) {
 		tb.Skip(err)
 	}
@@ -84,8 +98,8 @@ func binaries(tb testing.TB) []privateserver.Binaries {
 	return all
 }
 
-// installed asks each program for its version only once, because that takes a while.
-var installed = sync.OnceValues(func() (all []privateserver.Binaries, err error) {
+// findInstalledBinaries asks each program for its version only once, because that takes a while.
+var findInstalledBinaries = sync.OnceValues(func() (all []privateserver.Binaries, err error) {
 	for _, dir := range filepath.SplitList(os.Getenv(binariesVariable)) {
 		found, err := privateserver.InspectBinaries(context.Background(), dir)
 		if err != nil {
@@ -100,8 +114,8 @@ var installed = sync.OnceValues(func() (all []privateserver.Binaries, err error)
 	return []privateserver.Binaries{found}, err
 })
 
-// started returns a server that no other test uses.
-func started(tb testing.TB, b privateserver.Binaries, settings map[string]string) *privateserver.Cluster {
+// startOwnServer returns a server that no other test uses.
+func startOwnServer(tb testing.TB, b privateserver.Binaries, settings map[string]string) *privateserver.Cluster {
 	tb.Helper()
 	c, err := clustertest.StartWithoutCleanup(b, settings)
 	if err != nil {
@@ -115,42 +129,39 @@ func started(tb testing.TB, b privateserver.Binaries, settings map[string]string
 	return c
 }
 
-func shared(tb testing.TB, b privateserver.Binaries) *privateserver.Cluster {
+func takePooledServer(tb testing.TB, b privateserver.Binaries) *privateserver.Cluster {
 	tb.Helper()
-	pool, _ := pools.LoadOrStore(b.Dir, &clustertest.Pool{Binaries: b, Settings: map[string]string{
-		"shared_preload_libraries": "pg_stat_statements", "max_connections": "30", "max_prepared_transactions": "5",
-		"wal_level": "logical", "track_activity_query_size": "16kB", "autovacuum": "off",
-	}})
+	pool, _ := poolsByBinaries.LoadOrStore(b.Dir, &clustertest.Pool{Binaries: b, Settings: serverSettings})
 	c := pool.(*clustertest.Pool).TakeServer(tb)
-	taken.Store(tb.Name(), c)
-	tb.Cleanup(func() { taken.Delete(tb.Name()) })
+	serversByTest.Store(tb.Name(), c)
+	tb.Cleanup(func() { serversByTest.Delete(tb.Name()) })
 	return c
 }
 
-// shop creates a database with a table, a migration table and pg_stat_statements. It returns the URL for a superuser.
-func shop(tb testing.TB, c *privateserver.Cluster, options ...string) string {
+// createShop creates a database with a table, a migration table and pg_stat_statements. It returns the URL for a superuser.
+func createShop(tb testing.TB, c *privateserver.Cluster, options ...string) string {
 	tb.Helper()
-	name := fmt.Sprintf("shop_%d", databases.Add(1))
-	fill := stock
+	name := fmt.Sprintf("shop_%d", databaseCount.Add(1))
+	fill := shopSQL
 	if len(options) == 0 {
-		options, fill = copyOf(tb, c), []string{"ANALYZE orders"} // the copy has no statistics yet
+		options, fill = templateCopyOptions(tb, c), []string{"ANALYZE orders"} // the copy has no statistics yet
 	}
 	clustertest.Exec(tb, c.URL("postgres"), "CREATE DATABASE "+name+" "+strings.Join(options, " "))
-	tb.Cleanup(func() { apart(c.URL("postgres"), "DROP DATABASE "+name+" WITH (FORCE)") })
-	do(tb, clustertest.Connect(tb, c.URL(name)), fill...)
+	tb.Cleanup(func() { execInNewSession(c.URL("postgres"), "DROP DATABASE "+name+" WITH (FORCE)") })
+	execSQL(tb, clustertest.Connect(tb, c.URL(name)), fill...)
 	return c.URL(name)
 }
 
-// stocked has the name of a template database for each server. All shops are copies of it.
-var stocked sync.Map
+// templatesByServer has the name of a template database for each server. All shops are copies of it.
+var templatesByServer sync.Map
 
-// copyOf returns the options of CREATE DATABASE for a copy of the template.
-func copyOf(tb testing.TB, c *privateserver.Cluster) []string {
+// templateCopyOptions returns the options of CREATE DATABASE for a copy of the template.
+func templateCopyOptions(tb testing.TB, c *privateserver.Cluster) []string {
 	tb.Helper()
 	const name = "stock"
-	once, _ := stocked.LoadOrStore(c, sync.OnceFunc(func() {
-		apart(c.URL("postgres"), "CREATE DATABASE "+name)
-		apart(c.URL(name), stock...)
+	once, _ := templatesByServer.LoadOrStore(c, sync.OnceFunc(func() {
+		execInNewSession(c.URL("postgres"), "CREATE DATABASE "+name)
+		execInNewSession(c.URL(name), shopSQL...)
 	}))
 	once.(func())()
 	if c.Binaries.Major < 15 {
@@ -159,16 +170,16 @@ func copyOf(tb testing.TB, c *privateserver.Cluster) []string {
 	return []string{"TEMPLATE", name, "STRATEGY file_copy"} // PostgreSQL 14 only has this strategy
 }
 
-// stock is the content of every shop.
-var stock = []string{
+// shopSQL is the content of every shop.
+var shopSQL = []string{
 	"CREATE EXTENSION pg_stat_statements",
 	"CREATE TABLE orders (id int PRIMARY KEY, note text)", "INSERT INTO orders SELECT n, repeat('x', 200) FROM generate_series(1, 5000) n",
 	"ANALYZE orders", "CREATE TABLE schema_migrations (version bigint NOT NULL PRIMARY KEY, dirty boolean NOT NULL)",
 	"INSERT INTO schema_migrations VALUES (2, false)",
 }
 
-// aged creates a database in which nothing was frozen for 1.7 billion transactions, according to its system catalogue.
-const aged = "UPDATE pg_database SET datfrozenxid = (txid_current() + 2594967296)::text::xid WHERE datname = current_database()"
+// ageDatabaseSQL makes the system catalogue say that nothing in this database was frozen for 1.7 billion transactions.
+const ageDatabaseSQL = "UPDATE pg_database SET datfrozenxid = (txid_current() + 2594967296)::text::xid WHERE datname = current_database()"
 
 // must is for clean-up functions, in which a test cannot fail any more.
 func must[T any](v T, err error) T {
@@ -178,9 +189,9 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// apart runs statements in a session that ends afterwards. Clean-up functions need that, because the test's context has ended,
+// execInNewSession runs statements in a session that ends afterwards. Clean-up functions need that, because the test's context has ended,
 // and so do tests that need the session's counters at once.
-func apart(databaseURL string, statements ...string) {
+func execInNewSession(databaseURL string, statements ...string) {
 	conn := must(pgx.Connect(context.Background(), databaseURL))
 	for _, sql := range statements {
 		must(conn.Exec(context.Background(), sql))
@@ -188,7 +199,7 @@ func apart(databaseURL string, statements ...string) {
 	_ = conn.Close(context.Background())
 }
 
-func do(tb testing.TB, conn *pgx.Conn, statements ...string) {
+func execSQL(tb testing.TB, conn *pgx.Conn, statements ...string) {
 	tb.Helper()
 	for _, sql := range statements {
 		if _, err := conn.Exec(context.Background(), sql); err != nil {
@@ -197,8 +208,8 @@ func do(tb testing.TB, conn *pgx.Conn, statements ...string) {
 	}
 }
 
-// inBackground runs a statement that waits. The end of the test cancels it.
-func inBackground(tb testing.TB, conn *pgx.Conn, sql string) {
+// execInBackground runs a statement that waits. The end of the test cancels it.
+func execInBackground(tb testing.TB, conn *pgx.Conn, sql string) {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
 	go func() {
@@ -208,8 +219,8 @@ func inBackground(tb testing.TB, conn *pgx.Conn, sql string) {
 	tb.Cleanup(func() { cancel(); <-done })
 }
 
-// as returns the URL for another role.
-func as(tb testing.TB, databaseURL, role, password string) string {
+// urlForRole returns the URL for another role.
+func urlForRole(tb testing.TB, databaseURL, role, password string) string {
 	tb.Helper()
 	u, err := url.Parse(databaseURL)
 	if err != nil {
@@ -219,22 +230,22 @@ func as(tb testing.TB, databaseURL, role, password string) string {
 	return u.String()
 }
 
-// role creates a role that may log in, and returns the URL of the same database for it.
-func role(tb testing.TB, databaseURL, name string) string {
+// createRole creates a role that may log in, and returns the URL of the same database for it.
+func createRole(tb testing.TB, databaseURL, name string) string {
 	tb.Helper()
 	quoted := connect.QuoteIdent(name)
-	do(tb, clustertest.Connect(tb, databaseURL), "CREATE ROLE "+quoted+" LOGIN PASSWORD 'swordfish'")
+	execSQL(tb, clustertest.Connect(tb, databaseURL), "CREATE ROLE "+quoted+" LOGIN PASSWORD 'swordfish'")
 	tb.Cleanup(func() {
 		conn := must(pgx.Connect(context.Background(), databaseURL))
 		must(conn.Exec(context.Background(), "DROP OWNED BY "+quoted))
 		must(conn.Exec(context.Background(), "DROP ROLE "+quoted))
 		_ = conn.Close(context.Background())
 	})
-	return as(tb, databaseURL, name, "swordfish")
+	return urlForRole(tb, databaseURL, name, "swordfish")
 }
 
-// reader returns a Reader with one database, which is named "orders".
-func reader(tb testing.TB, d Database) *Reader {
+// newTestReader returns a Reader with one database, which is named "orders".
+func newTestReader(tb testing.TB, d Database) *Reader {
 	tb.Helper()
 	d.Target = ops.Target{Database: "orders", Environment: "production"}
 	r, err := NewReader([]Database{d}, slog.New(slog.DiscardHandler))
@@ -245,23 +256,23 @@ func reader(tb testing.TB, d Database) *Reader {
 	return r
 }
 
-func lookNow(tb testing.TB, r *Reader) Status {
+func readStatus(tb testing.TB, r *Reader) Status {
 	tb.Helper()
 	s := r.Status(context.Background(), "orders")
 	if s.Down != nil {
-		tb.Fatalf("down: %s (%v)", s.Down.Message, s.Down.Cause)
+		tb.Fatalf("database is down: %s (%v), want a status", s.Down.Message, s.Down.Cause)
 	}
 	return s
 }
 
-// eventually reads the status until a condition holds.
-func eventually(tb testing.TB, r *Reader, seen func(Status) bool) Status {
+// waitForStatus reads the status until a condition holds.
+func waitForStatus(tb testing.TB, r *Reader, seen func(Status) bool) Status {
 	tb.Helper()
-	return askUntil(tb, func() Status { return lookNow(tb, r) }, seen)
+	return pollUntil(tb, func() Status { return readStatus(tb, r) }, seen)
 }
 
-// faults lists the sections that could not be read.
-func faults(s Status) (all []string) {
+// statusFaults lists the sections that could not be read.
+func statusFaults(s Status) (all []string) {
 	for name, fault := range map[string]*ops.Error{
 		"server": s.Server.Fault, "connections": s.Connections.Fault, "activity": s.Activity.Fault, "locks": s.Locks.Fault,
 		"replication": s.Replication.Fault, "counters": s.Counters.Fault, "freeze": s.Wraparound.Fault, "checkpoints": s.Checkpoints.Fault,
@@ -274,6 +285,4 @@ func faults(s Status) (all []string) {
 	return all
 }
 
-func pid(conn *pgx.Conn) int { return int(conn.PgConn().PID()) }
-
-func text(pid int) string { return strconv.Itoa(pid) }
+func backendPID(conn *pgx.Conn) int { return int(conn.PgConn().PID()) }

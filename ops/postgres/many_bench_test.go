@@ -33,25 +33,26 @@ func BenchmarkManyDatabases(b *testing.B) {
 	}
 	defer r.Close()
 	var missed atomic.Int64
-	look := func() time.Duration {
+	read := func() time.Duration {
 		var every sync.WaitGroup
-		begun := time.Now()
+		startedAt := time.Now()
 		for _, d := range all {
 			every.Go(func() {
-				if s := r.Status(b.Context(), d.Target.Database); s.Down != nil || len(faults(s)) > 1 { // the migration history is not configured, which counts as one fault
+				// the migration history is not configured, which counts as one fault
+				if s := r.Status(b.Context(), d.Target.Database); s.Down != nil || len(statusFaults(s)) > 1 {
 					missed.Add(1)
 				}
 			})
 		}
 		every.Wait()
-		return time.Since(begun)
+		return time.Since(startedAt)
 	}
-	first := look()
+	first := read()
 	for tries := 0; missed.Swap(0) > 0 && tries < 20; tries++ { // until all are connected
-		look()
+		read()
 	}
 	for b.Loop() {
-		look()
+		read()
 	}
 	b.ReportMetric(float64(first.Milliseconds()), "first-ms")
 	b.ReportMetric(float64(missed.Load())/float64(b.N), "missed/look")

@@ -12,14 +12,14 @@ import (
 )
 
 // The errors of a real server are explained with the facts of its catalogue.
-func TestPastedErrors(t *testing.T) {
-	eachServer(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := shop(t, c)
+func TestPastedErrorsAreExplainedWithCatalogueFacts(t *testing.T) {
+	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := createShop(t, c)
 		clustertest.Exec(t, url, "CREATE TABLE customer (id serial PRIMARY KEY, email text UNIQUE, age int CHECK (age > 0))",
 			"INSERT INTO customer VALUES (1, 'a', 1)", "CREATE SCHEMA archive", "CREATE TABLE archive.visits (id int)")
-		role(t, url, "departed")
+		createRole(t, url, "departed")
 		clustertest.Exec(t, url, "ALTER ROLE departed VALID UNTIL '2020-01-01'")
-		r := reader(t, Database{URL: ops.Secret(url)})
+		r := newTestReader(t, Database{URL: ops.Secret(url)})
 		var path string
 		if err := clustertest.Connect(t, url).QueryRow(t.Context(), "SELECT pg_relation_filepath('customer')").Scan(&path); err != nil {
 			t.Fatal(err)
@@ -37,7 +37,8 @@ func TestPastedErrors(t *testing.T) {
 			e, _ := errorcause.Find(message)
 			report := r.ReadErrorFacts(t.Context(), "orders", e)
 			if cause, fix := report.Explain(e); !strings.Contains(cause, want) || fix == "" {
-				t.Errorf("%s: %q, %q, %+v", message, cause, fix, report.Facts)
+				t.Errorf("%s: cause = %q, fix = %q, facts = %+v, want %q and a fix",
+					message, cause, fix, report.Facts, want)
 			}
 		}
 	})
@@ -49,11 +50,11 @@ type haltingConn struct {
 	remaining int
 }
 
-func (c *haltingConn) Read(b []byte) (int, error) {
+func (h *haltingConn) Read(b []byte) (int, error) {
 	for {
-		n, err := c.Conn.Read(b)
-		n = min(n, c.remaining)
-		c.remaining -= n
+		n, err := h.Conn.Read(b)
+		n = min(n, h.remaining)
+		h.remaining -= n
 		if n > 0 || err != nil {
 			return n, err
 		}
@@ -61,18 +62,18 @@ func (c *haltingConn) Read(b []byte) (int, error) {
 }
 
 // A server that answers only the first queries is down. Its first facts are no status.
-func TestServerThatStopsAnswering(t *testing.T) {
-	r := reader(t, Database{URL: ops.Secret(shop(t, anyServer(t)))})
-	wrap(r, func(conn net.Conn) net.Conn { return &haltingConn{Conn: conn, remaining: 3000} })
+func TestServerThatAnswersOnlyFirstQueriesIsDown(t *testing.T) {
+	r := newTestReader(t, Database{URL: ops.Secret(createShop(t, takeServer(t)))})
+	wrapConnections(r, func(conn net.Conn) net.Conn { return &haltingConn{Conn: conn, remaining: 3000} })
 	if s := r.Status(t.Context(), "orders"); s.Down == nil || !strings.HasPrefix(s.Down.Message, "orders stopped answering") {
-		t.Errorf("got %+v, %+v", s.Down, s.Server)
+		t.Errorf("down = %+v, server = %+v, want that it stopped answering", s.Down, s.Server)
 	}
 }
 
 // What the next INSERT needs is missing: a free id, or a partition.
-func TestNextInsert(t *testing.T) {
-	eachServer(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := shop(t, c)
+func TestStatusFindsLaggingSequencesAndMissingPartitions(t *testing.T) {
+	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := createShop(t, c)
 		clustertest.Exec(t, url, `CREATE TABLE "Old Parcels" ("The id" bigserial UNIQUE)`, `INSERT INTO "Old Parcels" VALUES (1)`,
 			"CREATE SEQUENCE shared", "CREATE TABLE by_hand (id int PRIMARY KEY DEFAULT nextval('shared'))", "INSERT INTO by_hand VALUES (1)",
 			"CREATE TABLE fine (id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY, note text)", "INSERT INTO fine (note) VALUES ('a')",
@@ -84,19 +85,19 @@ func TestNextInsert(t *testing.T) {
 			"CREATE TABLE clicks_old PARTITION OF clicks FOR VALUES FROM (1577836800000) TO (1577923200000)",
 			"CREATE TABLE numbered (id bigint) PARTITION BY RANGE (id)", "CREATE TABLE numbered_1 PARTITION OF numbered FOR VALUES FROM (1000000000) TO (2000000000)",
 			"CREATE TABLE complete (at date DEFAULT now()) PARTITION BY RANGE (at)", "CREATE TABLE complete_1 PARTITION OF complete FOR VALUES FROM ('2020-01-01') TO (MAXVALUE)")
-		s := lookNow(t, reader(t, Database{URL: ops.Secret(url)}))
-		ids := find(StatusFindings(s, s.Thresholds), NextIDsTopic)
+		s := readStatus(t, newTestReader(t, Database{URL: ops.Secret(url)}))
+		ids := findFinding(StatusFindings(s, s.Thresholds), NextIDsTopic)
 		if ids.Severity != ops.Critical || strings.Contains(ids.Summary, "fine") || !strings.Contains(ids.Summary, "shared") {
-			t.Fatalf("%+v", ids)
+			t.Fatalf("finding = %+v, want critical for the sequence shared, and not for the table fine", ids)
 		}
-		partitions := find(StatusFindings(s, s.Thresholds), NextPartitionsTopic)
+		partitions := findFinding(StatusFindings(s, s.Thresholds), NextPartitionsTopic)
 		for _, table := range []string{"visits has no partition", "hashed has no partition", "clicks has no partition"} {
 			if partitions.Severity != ops.Critical || !strings.Contains(partitions.Summary, table) {
-				t.Errorf("without %q: %+v", table, partitions)
+				t.Errorf("finding = %+v, want critical with %q", partitions, table)
 			}
 		}
 		if strings.Contains(partitions.Summary, "archived") || strings.Contains(partitions.Summary, "numbered") || strings.Contains(partitions.Summary, "complete") {
-			t.Errorf("too much: %s", partitions.Summary)
+			t.Errorf("summary = %s, want it without archived, numbered and complete", partitions.Summary)
 		}
 		clustertest.Exec(t, url, ids.Fix, partitions.Fix, `INSERT INTO "Old Parcels" DEFAULT VALUES`, "INSERT INTO visits DEFAULT VALUES", "INSERT INTO clicks DEFAULT VALUES")
 	})

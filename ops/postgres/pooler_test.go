@@ -22,13 +22,14 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// pooler starts PgBouncer in transaction mode, with a pool of two connections, for a server of the test's own. It returns two
+// startPooler starts PgBouncer in transaction mode, with a pool of two connections, for a server of the test's own. It returns two
 // URLs of the database: through PgBouncer for a role with pg_monitor, and directly for a superuser.
-func pooler(t *testing.T) (through, past string) {
+func startPooler(t *testing.T) (through, past string) {
 	t.Helper()
-	program := pgbouncer(t)
-	past = shop(t, clustertest.Start(t, map[string]string{"shared_preload_libraries": "pg_stat_statements"}))
-	do(t, clustertest.Connect(t, past), "CREATE ROLE pooled LOGIN PASSWORD 'swordfish' IN ROLE pg_monitor", "GRANT SELECT ON schema_migrations TO pooled")
+	program := findPgBouncer(t)
+	past = createShop(t, clustertest.Start(t, map[string]string{"shared_preload_libraries": "pg_stat_statements"}))
+	execSQL(t, clustertest.Connect(t, past), "CREATE ROLE pooled LOGIN PASSWORD 'swordfish' IN ROLE pg_monitor",
+		"GRANT SELECT ON schema_migrations TO pooled")
 	server := must(url.Parse(past))
 	dir, err := os.MkdirTemp("", "dbbot-pgbouncer-") // t.TempDir is in a folder that only its owner may enter
 	if err != nil {
@@ -56,13 +57,13 @@ default_pool_size = 2
 		}
 	}
 	bouncer := exec.Command(program, config)
-	bouncer.Dir, bouncer.SysProcAttr = "/", asPostgres(t, dir) // PgBouncer refuses to run as root
-	launch(t, bouncer, "process up", syscall.SIGTERM)
+	bouncer.Dir, bouncer.SysProcAttr = "/", unprivilegedProcessAttrs(t, dir) // PgBouncer refuses to run as root
+	startProcess(t, bouncer, "process up", syscall.SIGTERM)
 	server.User, server.Host = url.UserPassword("pooled", "swordfish"), net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
 	return server.String(), past
 }
 
-func pgbouncer(t *testing.T) string {
+func findPgBouncer(t *testing.T) string {
 	t.Helper()
 	for _, name := range []string{"pgbouncer", "/usr/sbin/pgbouncer"} {
 		if program, err := exec.LookPath(name); err == nil {
@@ -75,55 +76,58 @@ func pgbouncer(t *testing.T) string {
 
 // A transaction pooler can run each transaction in another session. A status is one transaction, and leaves nothing behind in
 // the session.
-func TestBehindAPooler(t *testing.T) {
+func TestStatusWorksThroughPoolerAndLeavesNoSessionState(t *testing.T) {
 	t.Parallel()
-	through, past := pooler(t)
-	r := reader(t, Database{URL: ops.Secret(through), MigrationTool: migrate.GolangMigrate})
-	var turns atomic.Int64
-	wrap(r, func(conn net.Conn) net.Conn { return &turning{Conn: conn, turns: &turns} })
-	lookNow(t, r) // connects
-	before := turns.Load()
-	s := lookNow(t, r)
-	if got := turns.Load() - before; got != 1 {
-		t.Errorf("the whole status took %d round trips", got)
+	through, past := startPooler(t)
+	r := newTestReader(t, Database{URL: ops.Secret(through), MigrationTool: migrate.GolangMigrate})
+	var roundTrips atomic.Int64
+	wrapConnections(r, func(conn net.Conn) net.Conn { return &roundTripCounter{Conn: conn, roundTrips: &roundTrips} })
+	readStatus(t, r) // connects
+	before := roundTrips.Load()
+	s := readStatus(t, r)
+	if got := roundTrips.Load() - before; got != 1 {
+		t.Errorf("round trips = %d, want 1", got)
 	}
-	if all := faults(s); all != nil || !s.Server.Value.Pooled || s.Server.Value.User != "pooled" || !s.Server.Value.SeesAllSessions {
-		t.Errorf("%+v, not read: %v", s.Server, all)
+	if all := statusFaults(s); all != nil || !s.Server.Value.Pooled || s.Server.Value.User != "pooled" ||
+		!s.Server.Value.SeesAllSessions {
+		t.Errorf("server = %+v, faults = %v, want a pooled monitor and no faults", s.Server, all)
 	}
 
 	var askers sync.WaitGroup
 	for range 4 { // more than the pool has connections
-		own := reader(t, Database{URL: ops.Secret(through), MigrationTool: migrate.GolangMigrate})
+		own := newTestReader(t, Database{URL: ops.Secret(through), MigrationTool: migrate.GolangMigrate})
 		askers.Go(func() {
 			for range 3 {
 				for _, r := range []*Reader{own, r} { // a reader of its own, and one that all share
 					s := r.Status(context.Background(), "orders")
-					if slices.ContainsFunc(faults(s), func(said string) bool { return strings.Contains(said, ask.NotReadError().Message) }) {
+					if slices.ContainsFunc(statusFaults(s),
+						func(message string) bool { return strings.Contains(message, ask.NotReadError().Message) }) {
 						continue // the pool has only two connections, so on a busy machine some reads time out
 					}
-					if all := faults(s); s.Down != nil || all != nil || !s.Server.Value.Pooled {
-						t.Errorf("%+v, %+v, not read: %v", s.Down, s.Server, all)
+					if all := statusFaults(s); s.Down != nil || all != nil || !s.Server.Value.Pooled {
+						t.Errorf("down = %+v, server = %+v, faults = %v, want a complete pooled status",
+							s.Down, s.Server, all)
 					}
 				}
 			}
 		})
 	}
 	askers.Wait()
-	for place, why := range blind(askEverything(t.Context(), r)) {
-		if beyondMonitor[place] == "" {
-			t.Errorf("%s: %s", place, why)
+	for place, why := range faultsByPath(readAllReports(t.Context(), r)) {
+		if faultsWithMonitor[place] == "" {
+			t.Errorf("%s has the fault %s, want it read", place, why)
 		}
 	}
 
-	expect(t, checklist(t, r), "Connections and pooler", ops.OK, "dbbot uses a pooler")
+	expectFinding(t, readChecklist(t, r), "Connections and pooler", ops.OK, "dbbot uses a pooler")
 
-	if others, fresh := settingsOf(t, through), settingsOf(t, past); others != fresh {
-		t.Errorf("the next client of the pool finds %s, a fresh session %s", others, fresh)
+	if others, fresh := readSessionSettings(t, through), readSessionSettings(t, past); others != fresh {
+		t.Errorf("settings of the pool's next client = %s, want %s", others, fresh)
 	}
 }
 
-// settingsOf returns the settings of a session that a status changes for its transaction.
-func settingsOf(t *testing.T, databaseURL string) (all string) {
+// readSessionSettings returns the settings of a session that a status changes for its transaction.
+func readSessionSettings(t *testing.T, databaseURL string) (all string) {
 	t.Helper()
 	conn := clustertest.Connect(t, databaseURL+"&default_query_exec_mode=exec")
 	if err := conn.QueryRow(t.Context(), `SELECT concat_ws(', ', current_setting('statement_timeout'), current_setting('lock_timeout'),
@@ -135,36 +139,36 @@ func settingsOf(t *testing.T, databaseURL string) (all string) {
 }
 
 // PgBouncer up to 1.18 has one SQLSTATE for all refusals, even for those of the server.
-func TestRefusedByAPooler(t *testing.T) {
+func TestPoolerRefusalsAreExplained(t *testing.T) {
 	t.Parallel()
 	clustertest.SkipIfShort(t)
-	through, _ := pooler(t)
+	through, _ := startPooler(t)
 	named := func(database string) string {
 		u := must(url.Parse(through))
 		u.Path = "/" + database
 		return u.String()
 	}
 	for name, test := range map[string]struct{ url, message string }{
-		"wrong password":       {as(t, through, "pooled", "catfish"), "orders refused dbbot's password."},
-		"unknown to it":        {as(t, through, "nobody_here", "swordfish"), "orders refused dbbot's password."},
-		"unknown to server":    {as(t, through, "stranger", "swordfish"), "orders refused dbbot's password."},
-		"no such database":     {named("nonesuch"), "orders has no database of the configured name."},
-		"gone from the server": {named("gone"), "orders has no database of the configured name."},
+		"wrong password":             {urlForRole(t, through, "pooled", "catfish"), "orders refused dbbot's password."},
+		"role unknown to the pooler": {urlForRole(t, through, "nobody_here", "swordfish"), "orders refused dbbot's password."},
+		"role unknown to the server": {urlForRole(t, through, "stranger", "swordfish"), "orders refused dbbot's password."},
+		"no such database":           {named("nonesuch"), "orders has no database of the configured name."},
+		"gone from the server":       {named("gone"), "orders has no database of the configured name."},
 	} {
 		t.Run(name, func(t *testing.T) {
-			down := reader(t, Database{URL: ops.Secret(test.url)}).Status(t.Context(), "orders").Down
+			down := newTestReader(t, Database{URL: ops.Secret(test.url)}).Status(t.Context(), "orders").Down
 			if down == nil || down.Message != test.message {
-				t.Errorf("got %+v, because of %v", down, down.Cause)
+				t.Errorf("down = %+v, cause = %v, want %q", down, down.Cause, test.message)
 			}
 		})
 	}
 
 	// Both connections of the pool are in use, so PgBouncer does not answer.
 	for range 2 {
-		do(t, clustertest.Connect(t, through+"&default_query_exec_mode=exec"), "BEGIN", "SELECT 1")
+		execSQL(t, clustertest.Connect(t, through+"&default_query_exec_mode=exec"), "BEGIN", "SELECT 1")
 	}
-	down := reader(t, Database{URL: ops.Secret(through)}).Status(t.Context(), "orders").Down
+	down := newTestReader(t, Database{URL: ops.Secret(through)}).Status(t.Context(), "orders").Down
 	if down == nil || down.Message != "orders does not answer." || !strings.Contains(down.Hint, "pooler") {
-		t.Errorf("when its pool is taken: %+v", down)
+		t.Errorf("full pool: down = %+v, want no answer, with a hint about the pooler", down)
 	}
 }

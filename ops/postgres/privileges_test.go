@@ -12,49 +12,52 @@ import (
 
 // The hints of refused reads, /db diagnose and /db setup show the same statements. Once these have run, the role can see
 // everything except the hashes of passwords.
-func TestRightsAreToldAlike(t *testing.T) {
-	eachServer(t, func(t *testing.T, c *privateserver.Cluster) {
-		super := shop(t, c)
+func TestSetupGrantsAllMissingReadRights(t *testing.T) {
+	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		super := createShop(t, c)
 		conn := clustertest.Connect(t, super)
-		do(t, conn, "CREATE TABLE bills (id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY)", "DROP EXTENSION pg_stat_statements",
+		execSQL(t, conn, "CREATE TABLE bills (id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY)",
+			"DROP EXTENSION pg_stat_statements",
 			`CREATE SCHEMA "Ex tensions"`, `CREATE EXTENSION pg_stat_statements SCHEMA "Ex tensions"`)
-		r := reader(t, Database{URL: ops.Secret(role(t, super, "new one")), MigrationTool: migrate.GolangMigrate})
-		before := askEverything(t.Context(), r)
+		r := newTestReader(t, Database{URL: ops.Secret(createRole(t, super, "new one")), MigrationTool: migrate.GolangMigrate})
+		before := readAllReports(t.Context(), r)
 		printed := before.Setup.Missing.Value
-		rights := before.Diagnosis.step(t, "Rights")
+		rights := before.Diagnosis.findStep(t, "Rights")
 		for _, statement := range strings.Split(rights.Fix, "\n") {
 			if !strings.Contains(printed.Script(), statement) {
-				t.Errorf("only /db diagnose says %s", statement)
+				t.Errorf("the diagnosis has %s, want it in the setup script too", statement)
 			}
 		}
 		if n := strings.Count(rights.Fix, ";"); n != 4 {
-			t.Errorf("monitor, sequences, history, schema: %s", rights.Fix)
+			t.Errorf("fix = %s, want 4 statements: monitor, sequences, history, schema", rights.Fix)
 		}
-		t.Cleanup(func() { apart(super, "DROP OWNED BY dbbot_migrate", "DROP ROLE dbbot_migrate") }) // a step of the setup creates this role
+		// a step of the setup creates this role
+		t.Cleanup(func() { execInNewSession(super, "DROP OWNED BY dbbot_migrate", "DROP ROLE dbbot_migrate") })
 		for _, step := range append(printed.Steps, printed.OptionalSteps...) {
-			do(t, conn, step.SQL)
+			execSQL(t, conn, step.SQL)
 		}
-		after := askEverything(t.Context(), r)
-		got := blind(after)
+		after := readAllReports(t.Context(), r)
+		got := faultsByPath(after)
 		if delete(got, "Readiness.Passwords"); len(got) > 0 {
-			t.Errorf("still not seen: %v", got)
+			t.Errorf("faults after the setup = %v, want none", got)
 		}
-		if rights := after.Diagnosis.step(t, "Rights"); rights.Severity != ops.OK || rights.Summary != "sufficient to read everything" || rights.Fix != "" {
-			t.Errorf("%+v", rights)
+		if rights := after.Diagnosis.findStep(t, "Rights"); rights.Severity != ops.OK ||
+			rights.Summary != "sufficient to read everything" || rights.Fix != "" {
+			t.Errorf("step = %+v, want OK without a fix", rights)
 		}
 		if m := after.Setup.Missing.Value; len(m.Steps)+len(m.OptionalSteps) > 0 {
-			t.Errorf("still missing: %v", m)
+			t.Errorf("missing setup = %v, want nothing", m)
 		}
 	})
 }
 
-func (d Diagnosis) step(t *testing.T, title string) DiagnosisStep {
+func (d Diagnosis) findStep(t *testing.T, title string) DiagnosisStep {
 	t.Helper()
 	for _, s := range d.Steps {
 		if s.Title == title {
 			return s
 		}
 	}
-	t.Fatalf("no step %s: %+v", title, d)
+	t.Fatalf("want a step %s, got %+v", title, d)
 	return DiagnosisStep{}
 }

@@ -13,13 +13,13 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// endWithin is how long a server may take to end until it is killed.
-const endWithin = 20 * time.Second
+// stopTimeout is how long a server may take to end until it is killed.
+const stopTimeout = 20 * time.Second
 
-// launch starts a server and waits until it reports that it is ready. The server runs until stop is called or the test ends.
-func launch(t *testing.T, server *exec.Cmd, readyWord string, end os.Signal) (stop func()) {
+// startProcess starts a server and waits until it reports that it is ready. The server runs until stop is called or the test ends.
+func startProcess(t *testing.T, server *exec.Cmd, readyWord string, end os.Signal) (stop func()) {
 	t.Helper()
-	says, err := server.StderrPipe()
+	wantText, err := server.StderrPipe()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -29,11 +29,11 @@ func launch(t *testing.T, server *exec.Cmd, readyWord string, end os.Signal) (st
 	ready := make(chan bool, 1)
 	var log strings.Builder
 	go func() {
-		said := false
-		for lines := bufio.NewScanner(says); lines.Scan(); {
+		isReady := false
+		for lines := bufio.NewScanner(wantText); lines.Scan(); {
 			log.WriteString(lines.Text() + "\n")
-			if !said && strings.Contains(lines.Text(), readyWord) {
-				said = true
+			if !isReady && strings.Contains(lines.Text(), readyWord) {
+				isReady = true
 				ready <- true
 			}
 		}
@@ -41,7 +41,7 @@ func launch(t *testing.T, server *exec.Cmd, readyWord string, end os.Signal) (st
 	}()
 	stop = sync.OnceFunc(func() {
 		_ = server.Process.Signal(end)
-		late := time.AfterFunc(endWithin, func() { _ = server.Process.Kill() })
+		late := time.AfterFunc(stopTimeout, func() { _ = server.Process.Kill() })
 		defer late.Stop()
 		for range ready {
 		}
@@ -57,8 +57,8 @@ func launch(t *testing.T, server *exec.Cmd, readyWord string, end os.Signal) (st
 	return stop
 }
 
-// asPostgres makes a process run as an ordinary user if the tests run as root, and gives the folder to that user.
-func asPostgres(t *testing.T, dir string) *syscall.SysProcAttr {
+// unprivilegedProcessAttrs makes a process run as an ordinary user if the tests run as root, and gives the folder to that user.
+func unprivilegedProcessAttrs(t *testing.T, dir string) *syscall.SysProcAttr {
 	t.Helper()
 	return &syscall.SysProcAttr{Credential: clustertest.UnprivilegedAccount(t, dir)}
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-func TestFixesAsTheHostTakesThem(t *testing.T) {
+func TestAdaptFixReplacesAlterSystemForProviders(t *testing.T) {
 	for _, test := range []struct {
 		on        Server
 		fix, want string
@@ -32,30 +32,36 @@ func TestFixesAsTheHostTakesThem(t *testing.T) {
 }
 
 // dbbot recognizes a provider by the role that its customers get.
-func TestTheHostIsSeen(t *testing.T) {
+func TestProviderIsDetectedByItsAdminRole(t *testing.T) {
 	hosts := map[string]Provider{
 		"rds_superuser": "Amazon RDS", "azure_pg_admin": "Azure", "cloudsqlsuperuser": "Cloud SQL", "alloydbsuperuser": "AlloyDB",
 		"supabase_admin": "Supabase",
 	}
-	eachServer(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := shop(t, c)
-		r := reader(t, Database{URL: ops.Secret(url)})
-		apart(url, "ALTER SYSTEM SET log_lock_waits = off", "SELECT pg_reload_conf()") // on by default since PostgreSQL 19
-		t.Cleanup(func() { apart(url, "ALTER SYSTEM RESET log_lock_waits", "SELECT pg_reload_conf()") })
-		s := askUntil(t, func() SettingsReport { return r.Settings(t.Context(), "orders") }, func(s SettingsReport) bool { return result(s, "Log").Fix != "" })
-		if s.Server.Value.Provider != "" || !strings.HasPrefix(result(s, "Log").Fix, "ALTER SYSTEM SET log_lock_waits") {
-			t.Errorf("%+v, %+v", s.Server, result(s, "Log"))
+	forEachVersionOnOwnServer(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := createShop(t, c)
+		r := newTestReader(t, Database{URL: ops.Secret(url)})
+		// on by default since PostgreSQL 19
+		execInNewSession(url, "ALTER SYSTEM SET log_lock_waits = off", "SELECT pg_reload_conf()")
+		s := pollUntil(t, func() SettingsReport { return r.Settings(t.Context(), "orders") }, func(s SettingsReport) bool {
+			return findSettingsFinding(s, "Log").Fix != ""
+		})
+		if s.Server.Value.Provider != "" ||
+			!strings.HasPrefix(findSettingsFinding(s, "Log").Fix, "ALTER SYSTEM SET log_lock_waits") {
+			t.Errorf("server = %+v, finding = %+v, want no provider and ALTER SYSTEM",
+				s.Server, findSettingsFinding(s, "Log"))
 		}
-		plain := reader(t, Database{URL: ops.Secret(role(t, url, "customer"))})
+		plain := newTestReader(t, Database{URL: ops.Secret(createRole(t, url, "customer"))})
 		for role, host := range hosts {
-			apart(url, "CREATE ROLE "+role)
+			execInNewSession(url, "CREATE ROLE "+role)
 			s, hidden := r.Settings(t.Context(), "orders"), plain.Settings(t.Context(), "orders").Files.Fault
-			apart(url, "DROP ROLE "+role)
+			execInNewSession(url, "DROP ROLE "+role)
 			if hidden.Message != "only "+string(host)+" can read it" || hidden.Hint != "" { // no customer could grant that right
-				t.Errorf("%s: the files are %+v", role, hidden)
+				t.Errorf("%s: fault of the files = %+v, want that only the provider can read them", role, hidden)
 			}
-			if s.Server.Value.Provider != host || result(s, "Log").Fix != "Set log_lock_waits = on "+providerSettingsPlace[host]+"." {
-				t.Errorf("%s: %+v, %+v", role, s.Server, result(s, "Log"))
+			if s.Server.Value.Provider != host ||
+				findSettingsFinding(s, "Log").Fix != "Set log_lock_waits = on "+providerSettingsPlace[host]+"." {
+				t.Errorf("%s: server = %+v, finding = %+v, want %s and its fix",
+					role, s.Server, findSettingsFinding(s, "Log"), host)
 			}
 		}
 	})
@@ -63,14 +69,14 @@ func TestTheHostIsSeen(t *testing.T) {
 
 // Neon's storage replaces some parts of PostgreSQL. A server with a database that came from Neon has the same role, but needs
 // these parts.
-func TestWhatNeonDoesInItsOwnWay(t *testing.T) {
+func TestChecklistAcceptsSettingsThatNeonManages(t *testing.T) {
 	ways := []string{"Write durability", "Checksums", "Server TLS", ArchivingTopic}
-	eachServer(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := shop(t, c)
-		apart(url, "CREATE ROLE neon_superuser")
-		t.Cleanup(func() { apart(url, "DROP ROLE neon_superuser") })
-		look := func() map[string]ops.Finding {
-			read := reader(t, Database{URL: ops.Secret(url)}).Readiness(t.Context(), "orders")
+	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := createShop(t, c)
+		execInNewSession(url, "CREATE ROLE neon_superuser")
+		t.Cleanup(func() { execInNewSession(url, "DROP ROLE neon_superuser") })
+		read := func() map[string]ops.Finding {
+			read := newTestReader(t, Database{URL: ops.Secret(url)}).Readiness(t.Context(), "orders")
 			read.Settings.Value.ListenAddresses, read.Settings.Value.Checksums = "*", false // as at Neon
 			all := map[string]ops.Finding{}
 			for _, f := range read.Findings(checklistDay) {
@@ -79,21 +85,21 @@ func TestWhatNeonDoesInItsOwnWay(t *testing.T) {
 			return all
 		}
 		for _, title := range ways {
-			if f := look()[title]; f.Severity == ops.OK {
-				t.Errorf("one's own: %+v", f)
+			if f := read()[title]; f.Severity == ops.OK {
+				t.Errorf("finding without Neon = %+v, want a problem", f)
 			}
 		}
-		apart(url, "DO $$ BEGIN EXECUTE format('ALTER DATABASE %I SET neon.timeline_id = %L', current_database(), 'a454c1a8ec74'); END $$")
+		execInNewSession(url, "DO $$ BEGIN EXECUTE format('ALTER DATABASE %I SET neon.timeline_id = %L', current_database(), 'a454c1a8ec74'); END $$")
 		for _, title := range ways {
-			if f := look()[title]; f.Severity != ops.OK || !strings.Contains(f.Summary, "Neon") || f.Fix != "" {
-				t.Errorf("on Neon: %+v", f)
+			if f := read()[title]; f.Severity != ops.OK || !strings.Contains(f.Summary, "Neon") || f.Fix != "" {
+				t.Errorf("finding at Neon = %+v, want OK, naming Neon", f)
 			}
 		}
 	})
 }
 
 // Fixes that need access to the machine and its files are left to the provider.
-func TestFixesThatACustomerCanUse(t *testing.T) {
+func TestFindingsLeaveMachineFixesToProvider(t *testing.T) {
 	server := Server{Provider: "Amazon RDS"}
 	for _, test := range []struct{ in, want ops.Finding }{
 		{
@@ -113,23 +119,23 @@ func TestFixesThatACustomerCanUse(t *testing.T) {
 }
 
 // In containers, the configuration often comes from outside, and ALTER SYSTEM may be switched off.
-func TestAServerThatRefusesAlterSystem(t *testing.T) {
+func TestFixAvoidsAlterSystemIfServerDisablesIt(t *testing.T) {
 	t.Parallel()
-	for _, b := range binaries(t) {
+	for _, b := range requireBinaries(t) {
 		if b.Major < 17 {
 			continue // these versions cannot switch it off
 		}
-		c := started(t, b, map[string]string{"allow_alter_system": "off"})
+		c := startOwnServer(t, b, map[string]string{"allow_alter_system": "off"})
 		if _, err := clustertest.Connect(t, c.URL("postgres")).Exec(t.Context(), "ALTER SYSTEM SET log_lock_waits = on"); err == nil {
-			t.Error("it takes ALTER SYSTEM")
+			t.Error("ALTER SYSTEM succeeded, want an error")
 		}
-		s := reader(t, Database{URL: ops.Secret(c.URL("postgres"))}).Settings(t.Context(), "orders")
+		s := newTestReader(t, Database{URL: ops.Secret(c.URL("postgres"))}).Settings(t.Context(), "orders")
 		lacks := "log_lock_waits = on"
 		if b.Major >= 19 { // on by default since PostgreSQL 19
 			lacks = "log_min_duration_statement = '1s'"
 		}
-		if got := result(s, "Log").Fix; got != "Set "+lacks+" in the configuration that starts the server." {
-			t.Errorf("%s: got %q", c, got)
+		if got := findSettingsFinding(s, "Log").Fix; got != "Set "+lacks+" in the configuration that starts the server." {
+			t.Errorf("%s: fix = %q, want %q set in the server's configuration", c, got, lacks)
 		}
 	}
 }

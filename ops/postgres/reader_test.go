@@ -15,52 +15,52 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-func TestWholeStatus(t *testing.T) {
-	eachServer(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := shop(t, c)
-		do(t, clustertest.Connect(t, url), "INSERT INTO orders SELECT n, repeat('x', 200) FROM generate_series(5001, 9000) n")
-		r := reader(t, Database{URL: ops.Secret(url), MigrationTool: migrate.GolangMigrate})
-		s := lookNow(t, r)
-		if all := faults(s); all != nil {
-			t.Fatalf("not read: %v", all)
+func TestWholeStatusFillsEverySection(t *testing.T) {
+	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := createShop(t, c)
+		execSQL(t, clustertest.Connect(t, url), "INSERT INTO orders SELECT n, repeat('x', 200) FROM generate_series(5001, 9000) n")
+		r := newTestReader(t, Database{URL: ops.Secret(url), MigrationTool: migrate.GolangMigrate})
+		s := readStatus(t, r)
+		if all := statusFaults(s); all != nil {
+			t.Fatalf("faults = %v, want none", all)
 		}
 		if v := s.Server.Value; majorVersion(v.Version) != c.Binaries.Major || v.Replica || !v.SeesAllSessions || v.Pooled || v.User != "postgres" || v.Uptime <= 0 {
-			t.Errorf("server: %+v", v)
+			t.Errorf("server = %+v, want an unpooled primary of this version, read as postgres", v)
 		}
 		if v := s.Connections.Value; v.Used < 1 || v.InThisDatabase < 1 || v.Max != 30 || v.Reserved != 3 || v.UsableSlots() != 27 || len(v.TopClients) == 0 || v.Hidden != 0 {
-			t.Errorf("connections: %+v", v)
+			t.Errorf("connections = %+v, want some of 27 usable slots in use, none hidden", v)
 		}
 		if v := s.Size.Value.Bytes; v < 1<<20 {
-			t.Errorf("size: %s", v)
+			t.Errorf("size = %s, want at least 1 MB", v)
 		}
 		if v := s.Tables.Value; v.Largest[0].Name != "public.orders" || v.Largest[0].Bytes < 1<<20 || v.TotalBytes < v.Largest[0].Bytes {
-			t.Errorf("tables: %+v", v)
+			t.Errorf("tables = %+v, want public.orders as the largest", v)
 		}
 		if v := s.Wraparound.Value; v.XIDAge <= 0 {
-			t.Errorf("transaction ids: %+v", v)
+			t.Errorf("transaction ids = %+v, want an age", v)
 		}
 		if v := s.Statements.Value; v.TotalTime <= 0 || !slices.ContainsFunc(v.Top, func(s Statement) bool {
 			return strings.HasPrefix(string(s.Query), "INSERT INTO orders SELECT n, repeat($1, $2) FROM generate_series($3, $4)")
 		}) {
-			t.Errorf("statements: %+v", v)
+			t.Errorf("statements = %+v, want the INSERT among the top ones", v)
 		}
 		if v := s.MigrationHistory.Value; len(v.Rows) != 1 || v.Rows[0] != (MigrationRow{Version: "2"}) {
-			t.Errorf("migrations: %+v", v)
+			t.Errorf("migrations = %+v, want version 2", v)
 		}
 		if s.Replication.Value.Receiver != nil || s.Took <= 0 || s.At.IsZero() || s.Thresholds != DefaultThresholds() {
-			t.Errorf("%+v", s)
+			t.Errorf("status = %+v, want no receiver, its times and the default thresholds", s)
 		}
 	})
 }
 
-func TestPrismaMigrations(t *testing.T) {
-	url := shop(t, anyServer(t))
-	r := reader(t, Database{URL: ops.Secret(url), MigrationTool: migrate.Prisma})
-	if s := lookNow(t, r); !s.MigrationHistory.Value.TableMissing || s.MigrationHistory.Fault != nil {
-		t.Fatalf("before Prisma ever ran: %+v", s.MigrationHistory)
+func TestStatusReadsPrismaHistory(t *testing.T) {
+	url := createShop(t, takeServer(t))
+	r := newTestReader(t, Database{URL: ops.Secret(url), MigrationTool: migrate.Prisma})
+	if s := readStatus(t, r); !s.MigrationHistory.Value.TableMissing || s.MigrationHistory.Fault != nil {
+		t.Fatalf("history before the first migration = %+v, want a missing table and no fault", s.MigrationHistory)
 	}
 	// the table as Prisma's engine creates it
-	do(t, clustertest.Connect(t, url), `CREATE TABLE _prisma_migrations (
+	execSQL(t, clustertest.Connect(t, url), `CREATE TABLE _prisma_migrations (
 		id VARCHAR(36) PRIMARY KEY NOT NULL, checksum VARCHAR(64) NOT NULL, finished_at TIMESTAMPTZ,
 		migration_name VARCHAR(255) NOT NULL, logs TEXT, rolled_back_at TIMESTAMPTZ,
 		started_at TIMESTAMPTZ NOT NULL DEFAULT now(), applied_steps_count INTEGER NOT NULL DEFAULT 0)`,
@@ -68,117 +68,122 @@ func TestPrismaMigrations(t *testing.T) {
 		('c', '', '20240103_c', '2024-01-03', NULL, NULL), ('a', '', '20240101_a', '2024-01-01', now(), NULL),
 		('b', '', '20240102_b', '2024-01-02', NULL, now())`)
 	want := []MigrationRow{{Name: "20240101_a", Finished: true}, {Name: "20240102_b", RolledBack: true}, {Name: "20240103_c"}}
-	if s := lookNow(t, r); !slices.Equal(s.MigrationHistory.Value.Rows, want) {
-		t.Errorf("got %+v", s.MigrationHistory)
+	if s := readStatus(t, r); !slices.Equal(s.MigrationHistory.Value.Rows, want) {
+		t.Errorf("history = %+v, want %+v", s.MigrationHistory, want)
 	}
 }
 
-func TestSupabaseMigrations(t *testing.T) {
-	url := shop(t, anyServer(t)) // the shop has a table of golang-migrate
-	r := reader(t, Database{URL: ops.Secret(url), MigrationTool: migrate.Supabase, HistorySchema: "supabase_migrations", HistoryTable: "schema_migrations"})
-	if s := lookNow(t, r); !s.MigrationHistory.Value.TableMissing || s.MigrationHistory.Fault != nil {
-		t.Fatalf("before its command line ever ran: %+v", s.MigrationHistory)
+func TestStatusReadsSupabaseHistoryAndUnfinishedSteps(t *testing.T) {
+	url := createShop(t, takeServer(t)) // the shop has a table of golang-migrate
+	r := newTestReader(t, Database{URL: ops.Secret(url), MigrationTool: migrate.Supabase, HistorySchema: "supabase_migrations", HistoryTable: "schema_migrations"})
+	if s := readStatus(t, r); !s.MigrationHistory.Value.TableMissing || s.MigrationHistory.Fault != nil {
+		t.Fatalf("history before the first migration = %+v, want a missing table and no fault", s.MigrationHistory)
 	}
-	do(t, clustertest.Connect(t, url), "CREATE SCHEMA supabase_migrations", "CREATE TABLE supabase_migrations.schema_migrations (version text NOT NULL PRIMARY KEY, statements text[], name text)",
+	execSQL(t, clustertest.Connect(t, url), "CREATE SCHEMA supabase_migrations",
+		"CREATE TABLE supabase_migrations.schema_migrations (version text NOT NULL PRIMARY KEY, statements text[], name text)",
 		"INSERT INTO supabase_migrations.schema_migrations VALUES ('20240102000000', '{SELECT 2}', 'b'), ('20240101000000', NULL, NULL)")
-	if s := lookNow(t, r); !slices.Equal(s.MigrationHistory.Value.Rows, []MigrationRow{{Version: "20240101000000"}, {Version: "20240102000000"}}) || s.UnfinishedMigrations.Fault != nil {
-		t.Errorf("got %+v, %+v", s.MigrationHistory, s.UnfinishedMigrations)
+	if s := readStatus(t, r); !slices.Equal(s.MigrationHistory.Value.Rows,
+		[]MigrationRow{{Version: "20240101000000"}, {Version: "20240102000000"}}) || s.UnfinishedMigrations.Fault != nil {
+		t.Errorf("history = %+v, unfinished = %+v, want both versions in order",
+			s.MigrationHistory, s.UnfinishedMigrations)
 	}
-	do(t, clustertest.Connect(t, url), "CREATE SCHEMA dbbot_migrations",
+	execSQL(t, clustertest.Connect(t, url), "CREATE SCHEMA dbbot_migrations",
 		"CREATE TABLE dbbot_migrations.steps (name text, to_version text, down boolean, mark bigint, finished timestamptz)",
 		`INSERT INTO dbbot_migrations.steps VALUES ('20240103000000_c', '20240103000000', false, 7, NULL), ('20240103000000_c', '20240103000000', false, 8, NULL),
 		('20240104000000_done', '20240104000000', false, 9, now()), ('20240105000000_mended', '20240105000000', false, NULL, NULL)`)
-	if s := lookNow(t, r); !slices.Equal(s.UnfinishedMigrations.Value, []MigrationRow{{Version: "20240103000000", Name: "20240103000000_c", Dirty: true}}) {
-		t.Errorf("got %+v", s.UnfinishedMigrations)
+	if s := readStatus(t, r); !slices.Equal(s.UnfinishedMigrations.Value,
+		[]MigrationRow{{Version: "20240103000000", Name: "20240103000000_c", Dirty: true}}) {
+		t.Errorf("unfinished = %+v, want only 20240103000000_c", s.UnfinishedMigrations)
 	}
 }
 
 // The role's own search path leads to the migration table. dbbot's search path finds none of the application's objects.
-func TestSearchPath(t *testing.T) {
-	url := shop(t, anyServer(t))
-	do(t, clustertest.Connect(t, url), "CREATE SCHEMA app", "CREATE TABLE app.schema_migrations (version bigint, dirty boolean)",
+func TestSearchPathFindsHistoryButNoApplicationFunctions(t *testing.T) {
+	url := createShop(t, takeServer(t))
+	execSQL(t, clustertest.Connect(t, url), "CREATE SCHEMA app",
+		"CREATE TABLE app.schema_migrations (version bigint, dirty boolean)",
 		"INSERT INTO app.schema_migrations VALUES (7, true)",
 		"CREATE FUNCTION app.current_database() RETURNS name LANGUAGE sql AS $$ SELECT 'somebody else'::name $$")
-	r := reader(t, Database{URL: ops.Secret(url + "&search_path=app,pg_catalog"), MigrationTool: migrate.GolangMigrate})
-	s := lookNow(t, r)
+	r := newTestReader(t, Database{URL: ops.Secret(url + "&search_path=app,pg_catalog"), MigrationTool: migrate.GolangMigrate})
+	s := readStatus(t, r)
 	if v := s.MigrationHistory.Value.Rows; len(v) != 1 || v[0] != (MigrationRow{Version: "7", Dirty: true}) {
-		t.Errorf("migrations: %+v %+v", v, s.MigrationHistory.Fault)
+		t.Errorf("history = %+v, %+v, want the dirty version 7", v, s.MigrationHistory.Fault)
 	}
 	if s.Server.Value.Database == "somebody else" {
-		t.Error("a function of the database's own answered in place of PostgreSQL's")
+		t.Error("the application's current_database() ran, want PostgreSQL's")
 	}
 }
 
 // The connection never writes, whatever rights the role has.
-func TestReadOnly(t *testing.T) {
-	url := shop(t, anyServer(t))
-	r := reader(t, Database{URL: ops.Secret(url)})
-	spoil(r, map[string]string{"size": "DELETE FROM public.orders"})
-	if s := lookNow(t, r); s.Size.Fault == nil || connect.SQLState(s.Size.Fault.Cause) != pgerrcode.ReadOnlySQLTransaction {
+func TestReaderCannotWriteEvenAsSuperuser(t *testing.T) {
+	url := createShop(t, takeServer(t))
+	r := newTestReader(t, Database{URL: ops.Secret(url)})
+	injectPreludes(r, map[string]string{"size": "DELETE FROM public.orders"})
+	if s := readStatus(t, r); s.Size.Fault == nil || connect.SQLState(s.Size.Fault.Cause) != pgerrcode.ReadOnlySQLTransaction {
 		t.Errorf("got %+v, want 25006: read-only transaction", s.Size)
 	}
 }
 
-func TestPing(t *testing.T) {
-	r := reader(t, Database{URL: ops.Secret(shop(t, anyServer(t)))})
+func TestPingReturnsVersionAndKeepsConnection(t *testing.T) {
+	r := newTestReader(t, Database{URL: ops.Secret(createShop(t, takeServer(t)))})
 	pong, err := r.Ping(t.Context(), "orders")
 	if err != nil || majorVersion(pong.Version) < oldestVersion || pong.Replica || pong.Took <= 0 {
-		t.Errorf("got %+v, %v", pong, err)
+		t.Errorf("Ping = %+v, %v, want a primary with version and duration", pong, err)
 	}
-	before := lookNow(t, r).Server.Value.BackendPID
-	if _, err := r.Ping(t.Context(), "orders"); err != nil || lookNow(t, r).Server.Value.BackendPID != before {
-		t.Errorf("the connection was not kept: %v", err)
+	before := readStatus(t, r).Server.Value.BackendPID
+	if _, err := r.Ping(t.Context(), "orders"); err != nil || readStatus(t, r).Server.Value.BackendPID != before {
+		t.Errorf("second Ping: error = %v, want none and the same connection", err)
 	}
 	if _, err := r.Ping(t.Context(), "nonesuch"); err == nil || !strings.Contains(err.Error(), `"nonesuch"`) {
-		t.Errorf("of a database that is not configured: %v", err)
+		t.Errorf("Ping of an unknown database = %v, want an error that names it", err)
 	}
 	if s := r.Status(t.Context(), "nonesuch"); s.Down == nil {
-		t.Errorf("of a database that is not configured: %+v", s)
+		t.Errorf("status of an unknown database = %+v, want down", s)
 	}
 }
 
 // A server on which every query times out is as bad as one that is down, because dbbot cannot see any other problem.
-func TestPingOfAServerThatIsTooSlow(t *testing.T) {
-	r := reader(t, Database{URL: ops.Secret(shop(t, anyServer(t)))})
-	spoil(r, map[string]string{"server": "SELECT pg_sleep(2)"})
+func TestPingFailsIfSimplestQueryTimesOut(t *testing.T) {
+	r := newTestReader(t, Database{URL: ops.Secret(createShop(t, takeServer(t)))})
+	injectPreludes(r, map[string]string{"server": "SELECT pg_sleep(2)"})
 	if pong, err := r.Ping(t.Context(), "orders"); err == nil || !strings.HasPrefix(err.Error(), "orders accepts connections") {
-		t.Errorf("got %+v, %v", pong, err)
+		t.Errorf("Ping = %+v, %v, want an error that the server only accepts connections", pong, err)
 	}
 }
 
-func TestChangesSinceTheLastLook(t *testing.T) {
-	url := shop(t, anyServer(t))
-	r := reader(t, Database{URL: ops.Secret(url)})
-	if s := lookNow(t, r); s.Counters.Value.Recent != nil || s.Size.Value.Growth != nil {
-		t.Fatalf("the first look compares with %+v and %+v", s.Counters.Value.Recent, s.Size.Value.Growth)
+func TestStatusReportsChangesSincePreviousRead(t *testing.T) {
+	url := createShop(t, takeServer(t))
+	r := newTestReader(t, Database{URL: ops.Secret(url)})
+	if s := readStatus(t, r); s.Counters.Value.Recent != nil || s.Size.Value.Growth != nil {
+		t.Fatalf("changes in the first read = %+v, %+v, want nil", s.Counters.Value.Recent, s.Size.Value.Growth)
 	}
 	d := r.databases["orders"]
 	// as if the first read had been long ago
 	d.statusHistory.counters.newer.readAt = d.statusHistory.counters.newer.readAt.Add(-2 * minRatePeriod)
 	d.statusHistory.sizes.database.newer.readAt = d.statusHistory.sizes.database.newer.readAt.Add(-2 * minGrowthPeriod)
 	conn := clustertest.Connect(t, url)
-	do(t, conn, "INSERT INTO orders SELECT n, repeat('x', 1000) FROM generate_series(10000, 12000) n", "BEGIN", "ROLLBACK")
+	execSQL(t, conn, "INSERT INTO orders SELECT n, repeat('x', 1000) FROM generate_series(10000, 12000) n", "BEGIN", "ROLLBACK")
 	_ = conn.Close(context.Background()) // the session reports its counters when it ends
-	s := eventually(t, r, func(s Status) bool { return s.Counters.Value.Recent != nil && s.Counters.Value.Recent.Commits > 0 })
+	s := waitForStatus(t, r, func(s Status) bool { return s.Counters.Value.Recent != nil && s.Counters.Value.Recent.Commits > 0 })
 	if s.Size.Value.Growth == nil || s.Size.Value.Growth.Bytes < 1<<20 {
-		t.Errorf("growth: %+v", s.Size.Value.Growth)
+		t.Errorf("growth = %+v, want at least 1 MB", s.Size.Value.Growth)
 	}
 	if s.Counters.Value.RecentPeriod < ops.Duration(minRatePeriod) {
-		t.Errorf("over %s", s.Counters.Value.RecentPeriod)
+		t.Errorf("period = %s, want at least %s", s.Counters.Value.RecentPeriod, minRatePeriod)
 	}
 }
 
 // The list of expensive statements contains none of dbbot's own, whatever role dbbot has.
-func TestOwnStatementsAreLeftOut(t *testing.T) {
-	url := shop(t, anyServer(t))
+func TestAllStatusStatementsCarryDbbotMarker(t *testing.T) {
+	url := createShop(t, takeServer(t))
 	for _, name := range []string{"dbbot_plain", "dbbot_sees_all"} {
-		plain := role(t, url, name)
+		plain := createRole(t, url, name)
 		if name == "dbbot_sees_all" {
-			do(t, clustertest.Connect(t, url), "GRANT pg_monitor TO dbbot_sees_all")
+			execSQL(t, clustertest.Connect(t, url), "GRANT pg_monitor TO dbbot_sees_all")
 		}
-		r := reader(t, Database{URL: ops.Secret(plain), MigrationTool: migrate.GolangMigrate})
+		r := newTestReader(t, Database{URL: ops.Secret(plain), MigrationTool: migrate.GolangMigrate})
 		for range 3 {
-			lookNow(t, r)
+			readStatus(t, r)
 		}
 		var all, unmarked []string
 		if err := clustertest.Connect(t, url).QueryRow(t.Context(), `SELECT array_agg(query), array_agg(query) FILTER (WHERE query NOT LIKE '%/* dbbot */%')
@@ -186,7 +191,7 @@ func TestOwnStatementsAreLeftOut(t *testing.T) {
 			t.Fatal(err)
 		}
 		if len(all) < 10 || len(unmarked) > 0 {
-			t.Errorf("%s: of %d statements these are not known as ours: %q", name, len(all), unmarked)
+			t.Errorf("%s: got %d statements, unmarked: %q, want at least 10, all marked", name, len(all), unmarked)
 		}
 	}
 }

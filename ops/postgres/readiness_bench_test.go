@@ -8,9 +8,9 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// crowded has 10,000 tables, each with a primary key, a sequence and a second index. Every tenth table has a policy, a view
+// createLargeDatabase creates 10,000 tables, each with a primary key, a sequence and a second index. Every tenth table has a policy, a view
 // and a function.
-func crowded(b *testing.B) string {
+func createLargeDatabase(b *testing.B) string {
 	b.Helper()
 	url := clustertest.Start(b, map[string]string{"max_locks_per_transaction": "64"}).URL("postgres")
 	clustertest.Exec(b, url, "CREATE ROLE app LOGIN", "ALTER SCHEMA public OWNER TO app")
@@ -39,13 +39,13 @@ func crowded(b *testing.B) string {
 // BenchmarkReadiness reads the checklist and the setup of a database with 10,000 tables. "slowest" is the time of the slowest
 // section.
 func BenchmarkReadiness(b *testing.B) {
-	url := crowded(b)
-	r := reader(b, Database{URL: ops.Secret(url)})
+	url := createLargeDatabase(b)
+	r := newTestReader(b, Database{URL: ops.Secret(url)})
 	b.Run("checklist", func(b *testing.B) {
 		for b.Loop() {
 			for _, c := range r.Readiness(b.Context(), "orders").Findings(checklistDay) {
 				if c.Severity == ops.Unknown {
-					b.Fatalf("%+v", c)
+					b.Fatalf("finding = %+v, want a known severity", c)
 				}
 			}
 		}

@@ -14,17 +14,17 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// expect checks the severity of one finding, and that its summary or fix contains some words.
-func expect(t *testing.T, all map[string]ops.Finding, title string, result ops.Severity, words string) ops.Finding {
+// expectFinding checks the severity of one finding, and that its summary or fix contains some words.
+func expectFinding(t *testing.T, all map[string]ops.Finding, title string, result ops.Severity, words string) ops.Finding {
 	t.Helper()
 	c, there := all[title]
 	if !there || c.Severity != result || !strings.Contains(c.Summary+" "+c.Fix, words) {
-		t.Errorf("%s should be %s, with %q: %+v", title, result, words, c)
+		t.Errorf("%s = %+v, want %s with %q", title, c, result, words)
 	}
 	return c
 }
 
-func TestTheChecklistOfAServer(t *testing.T) {
+func TestChecklistJudgesDurabilityArchivingAndTLS(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	well := map[string]string{"fsync": "on", "full_page_writes": "on", "archive_mode": "on", "archive_command": "true"}
@@ -33,122 +33,129 @@ func TestTheChecklistOfAServer(t *testing.T) {
 		c := clustertest.Start(t, settings)
 		url := c.URL("postgres")
 		super := clustertest.Connect(t, url)
-		do(t, super, "CREATE TABLE t (id int PRIMARY KEY)", "SELECT pg_switch_wal()")
-		r := reader(t, Database{URL: ops.Secret(url)})
+		execSQL(t, super, "CREATE TABLE t (id int PRIMARY KEY)", "SELECT pg_switch_wal()")
+		r := newTestReader(t, Database{URL: ops.Secret(url)})
 		for tried := false; !tried; { // archiving starts by itself
 			if err := super.QueryRow(t.Context(), "SELECT archived_count + failed_count > 0 FROM pg_stat_archiver").Scan(&tried); err != nil {
 				t.Fatal(err)
 			}
 		}
-		all := checklist(t, r)
-		expect(t, all, "Statement statistics", ops.Warning, "Add pg_stat_statements to shared_preload_libraries")
+		all := readChecklist(t, r)
+		expectFinding(t, all, "Statement statistics", ops.Warning, "Add pg_stat_statements to shared_preload_libraries")
 		if settings["fsync"] == "on" {
-			expect(t, all, "Write durability", ops.OK, "")
-			expect(t, all, "Archiving", ops.OK, "WAL is archived")
-			encrypt(t, super, r)
+			expectFinding(t, all, "Write durability", ops.OK, "")
+			expectFinding(t, all, "Archiving", ops.OK, "WAL is archived")
+			checkEnablingTLS(t, super, r)
 			continue
 		}
-		expect(t, all, "Write durability", ops.Critical, "Set fsync = on and full_page_writes = on on the server's command line") // where the tests' servers have these settings
-		expect(t, all, "Archiving", ops.Critical, "no WAL has ever reached the archive")
+		// where the tests' servers have these settings
+		expectFinding(t, all, "Write durability", ops.Critical,
+			"Set fsync = on and full_page_writes = on on the server's command line")
+		expectFinding(t, all, "Archiving", ops.Critical, "no WAL has ever reached the archive")
 	}
 }
 
-// encrypt turns TLS on as the fix says, with a certificate that the server creates for itself.
-func encrypt(t *testing.T, super *pgx.Conn, r *Reader) {
+// checkEnablingTLS turns TLS on as the fix says, with a certificate that the server creates for itself.
+func checkEnablingTLS(t *testing.T, super *pgx.Conn, r *Reader) {
 	t.Helper()
 	read := r.Readiness(t.Context(), "orders")
 	if c := read.Settings.Value.checkTLS(); c.Severity != ops.OK || !strings.Contains(c.Summary, "its own machine") {
-		t.Errorf("off, on loopback: %+v", c)
+		t.Errorf("TLS off on loopback: finding = %+v, want OK", c)
 	}
 	read.Settings.Value.ListenAddresses = "127.0.0.1, 10.0.0.7"
 	open := read.Settings.Value.checkTLS()
 	if open.Severity != ops.Warning {
-		t.Errorf("off, on a network: %+v", open)
+		t.Errorf("TLS off on a network: finding = %+v, want a warning", open)
 	}
 	if _, err := exec.LookPath("openssl"); err != nil {
 		t.Skip("no openssl: TLS is not turned on")
 	}
-	do(t, super, `COPY (SELECT 1) TO PROGRAM 'openssl req -new -x509 -days 2 -nodes -subj /CN=localhost -out server.crt -keyout server.key 2> /dev/null && chmod 600 server.key'`)
-	do(t, super, statements(open.Fix)...)
+	execSQL(t, super, `COPY (SELECT 1) TO PROGRAM 'openssl req -new -x509 -days 2 -nodes -subj /CN=localhost -out server.crt -keyout server.key 2> /dev/null && chmod 600 server.key'`)
+	execSQL(t, super, sqlLinesOf(open.Fix)...)
 	for on := false; !on; { // the server needs a moment to reload its configuration
-		on = strings.HasPrefix(checklist(t, r)["Server TLS"].Summary, "on")
+		on = strings.HasPrefix(readChecklist(t, r)["Server TLS"].Summary, "on")
 	}
 }
 
-func TestTheChecklistOfRoles(t *testing.T) {
-	eachServer(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := shop(t, c)
+func TestChecklistFlagsExcessRightsAndWeakPasswordHashes(t *testing.T) {
+	forEachVersionOnOwnServer(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := createShop(t, c)
 		super := clustertest.Connect(t, url)
-		do(t, super, "CREATE TABLE items (id serial PRIMARY KEY)")
-		own := role(t, url, "peeper")
-		r := reader(t, Database{URL: ops.Secret(own)})
+		execSQL(t, super, "CREATE TABLE items (id serial PRIMARY KEY)")
+		own := createRole(t, url, "peeper")
+		r := newTestReader(t, Database{URL: ops.Secret(own)})
 
 		// A role without rights sees everything except the sequences, and the suggested GRANT shows them.
-		unseen := expect(t, checklist(t, r), "Sequences", ops.Unknown, "GRANT SELECT ON ALL SEQUENCES IN SCHEMA public")
-		do(t, super, unseen.Fix)
-		for title, c := range checklist(t, r) {
+		unseen := expectFinding(t, readChecklist(t, r), "Sequences", ops.Unknown, "GRANT SELECT ON ALL SEQUENCES IN SCHEMA public")
+		execSQL(t, super, unseen.Fix)
+		for title, c := range readChecklist(t, r) {
 			if c.Severity == ops.Unknown {
-				t.Errorf("%s: %+v", title, c)
+				t.Errorf("%s = %+v, want a known severity", title, c)
 			}
 		}
 
-		expect(t, checklist(t, r), "dbbot's own rights", ops.OK, "")
-		for _, more := range []struct{ give, take, says string }{
+		expectFinding(t, readChecklist(t, r), "dbbot's own rights", ops.OK, "")
+		for _, more := range []struct{ give, take, wantText string }{
 			{"GRANT INSERT ON orders TO peeper", "REVOKE INSERT ON orders FROM peeper", "can write"},
 			{"ALTER ROLE peeper CREATEDB", "ALTER ROLE peeper NOCREATEDB", "CREATEDB"},
 			{"ALTER TABLE items OWNER TO peeper", "ALTER TABLE items OWNER TO postgres", "owns"},
 			{"ALTER ROLE peeper SUPERUSER", "ALTER ROLE peeper NOSUPERUSER", "is a superuser"},
 		} {
-			do(t, super, more.give)
-			expect(t, checklist(t, r), "dbbot's own rights", ops.Warning, more.says)
-			do(t, super, more.take)
+			execSQL(t, super, more.give)
+			expectFinding(t, readChecklist(t, r), "dbbot's own rights", ops.Warning, more.wantText)
+			execSQL(t, super, more.take)
 		}
 
-		expect(t, checklist(t, r), "Archiving", ops.Warning, "not archived")
+		expectFinding(t, readChecklist(t, r), "Archiving", ops.Warning, "not archived")
 		for _, c := range r.Readiness(t.Context(), "orders").Findings(releases[newestVersion].supportEnd.Add(24 * time.Hour)) {
 			if c.Title == "Version" && c.Severity != ops.Critical {
-				t.Errorf("when no version is supported any more: %+v", c)
+				t.Errorf("finding after the end of support = %+v, want critical", c)
 			}
 		}
 
-		expect(t, checklist(t, r), "Password hashing", ops.OK, "scram")
-		do(t, super, "SET password_encryption = 'md5'", "CREATE ROLE elder LOGIN PASSWORD 'x'")
-		expect(t, checklist(t, reader(t, Database{URL: ops.Secret(url)})), "Password hashes", ops.Warning, "MD5 for elder")
-		do(t, super, "DROP ROLE elder")
-		expect(t, checklist(t, reader(t, Database{URL: ops.Secret(url)})), "Password hashing", ops.OK, "scram")
+		expectFinding(t, readChecklist(t, r), "Password hashing", ops.OK, "scram")
+		execSQL(t, super, "SET password_encryption = 'md5'", "CREATE ROLE elder LOGIN PASSWORD 'x'")
+		expectFinding(t, readChecklist(t, newTestReader(t, Database{URL: ops.Secret(url)})), "Password hashes", ops.Warning,
+			"MD5 for elder")
+		execSQL(t, super, "DROP ROLE elder")
+		expectFinding(t, readChecklist(t, newTestReader(t, Database{URL: ops.Secret(url)})), "Password hashing", ops.OK, "scram")
 
-		if checksums := checklist(t, r)["Checksums"]; (checksums.Severity == ops.OK) != (c.Binaries.Major >= 18) { // since PostgreSQL 18, initdb turns checksums on
-			t.Errorf("%+v", checksums)
+		// since PostgreSQL 18, initdb turns checksums on
+		if checksums := readChecklist(t, r)["Checksums"]; (checksums.Severity == ops.OK) != (c.Binaries.Major >= 18) {
+			t.Errorf("checksums = %+v, want OK exactly from PostgreSQL 18 on", checksums)
 		}
 	})
 }
 
 // If the first superuser may not log in, the next one is the only way in, so dbbot does not advise to remove it.
-func TestTheLastSuperuser(t *testing.T) {
+func TestChecklistAcceptsOnlyRemainingSuperuser(t *testing.T) {
 	t.Parallel()
-	for _, b := range binaries(t) {
-		url := started(t, b, nil).URL("postgres")
-		apart(url, "CREATE ROLE second SUPERUSER LOGIN PASSWORD 'swordfish'")
-		expect(t, checklist(t, reader(t, Database{URL: ops.Secret(url)})), "Superusers", ops.Warning, "ALTER ROLE second NOSUPERUSER;")
-		apart(url, "ALTER ROLE postgres NOLOGIN")
-		expect(t, checklist(t, reader(t, Database{URL: ops.Secret(as(t, url, "second", "swordfish"))})), "Superusers", ops.OK, "")
+	for _, b := range requireBinaries(t) {
+		url := startOwnServer(t, b, nil).URL("postgres")
+		execInNewSession(url, "CREATE ROLE second SUPERUSER LOGIN PASSWORD 'swordfish'")
+		expectFinding(t, readChecklist(t, newTestReader(t, Database{URL: ops.Secret(url)})), "Superusers", ops.Warning,
+			"ALTER ROLE second NOSUPERUSER;")
+		execInNewSession(url, "ALTER ROLE postgres NOLOGIN")
+		expectFinding(t, readChecklist(t, newTestReader(t, Database{URL: ops.Secret(urlForRole(t, url, "second", "swordfish"))})), "Superusers", ops.OK, "")
 	}
 }
 
-func TestTheChecklistOfTimeouts(t *testing.T) {
-	eachServer(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := shop(t, c)
+func TestChecklistWarnsAboutRolesWithoutTimeouts(t *testing.T) {
+	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := createShop(t, c)
 		super := clustertest.Connect(t, url)
-		worker := clustertest.Connect(t, role(t, url, "Web Worker"))
-		own := role(t, url, "looker")
-		r := reader(t, Database{URL: ops.Secret(own)})
-		found := expect(t, checklist(t, r), "Timeouts", ops.Warning, `no statement_timeout and no idle_in_transaction_session_timeout for "Web Worker"`)
-		do(t, super, "ALTER ROLE looker SET statement_timeout = '5s'")
-		expect(t, checklist(t, r), "Timeouts", ops.Warning, "no idle_in_transaction_session_timeout")
-		do(t, super, "DO $$ BEGIN EXECUTE format('ALTER DATABASE %I SET idle_in_transaction_session_timeout = %L', current_database(), '1min'); END $$")
-		expect(t, checklist(t, reader(t, Database{URL: ops.Secret(own)})), "Timeouts", ops.Unknown, "dbbot has a statement_timeout of its own")
-		do(t, super, strings.Split(found.Fix, "\n")...)
-		expect(t, checklist(t, r), "Timeouts", ops.OK, "")
+		worker := clustertest.Connect(t, createRole(t, url, "Web Worker"))
+		own := createRole(t, url, "looker")
+		r := newTestReader(t, Database{URL: ops.Secret(own)})
+		found := expectFinding(t, readChecklist(t, r), "Timeouts", ops.Warning,
+			`no statement_timeout and no idle_in_transaction_session_timeout for "Web Worker"`)
+		execSQL(t, super, "ALTER ROLE looker SET statement_timeout = '5s'")
+		expectFinding(t, readChecklist(t, r), "Timeouts", ops.Warning, "no idle_in_transaction_session_timeout")
+		execSQL(t, super, "DO $$ BEGIN EXECUTE format('ALTER DATABASE %I SET idle_in_transaction_session_timeout = %L', current_database(), '1min'); END $$")
+		expectFinding(t, readChecklist(t, newTestReader(t, Database{URL: ops.Secret(own)})), "Timeouts", ops.Unknown,
+			"dbbot has a statement_timeout of its own")
+		execSQL(t, super, strings.Split(found.Fix, "\n")...)
+		expectFinding(t, readChecklist(t, r), "Timeouts", ops.OK, "")
 		if err := worker.Ping(t.Context()); err != nil {
 			t.Error(err)
 		}
@@ -156,64 +163,65 @@ func TestTheChecklistOfTimeouts(t *testing.T) {
 }
 
 // A superuser who owns the database does maintenance, which a timeout would end.
-func TestTheChecklistSparesMaintenance(t *testing.T) {
-	eachServer(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := shop(t, c)
-		r := reader(t, Database{URL: ops.Secret(role(t, url, "looker"))})
-		expect(t, checklist(t, r), "Timeouts", ops.OK, "")
-		clustertest.Connect(t, role(t, url, "web"))
-		found := expect(t, checklist(t, r), "Timeouts", ops.Warning, "for web")
+func TestTimeoutFixDoesNotAffectSuperuser(t *testing.T) {
+	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := createShop(t, c)
+		r := newTestReader(t, Database{URL: ops.Secret(createRole(t, url, "looker"))})
+		expectFinding(t, readChecklist(t, r), "Timeouts", ops.OK, "")
+		clustertest.Connect(t, createRole(t, url, "web"))
+		found := expectFinding(t, readChecklist(t, r), "Timeouts", ops.Warning, "for web")
 		super := clustertest.Connect(t, url)
-		do(t, super, statements(found.Fix)...)
-		expect(t, checklist(t, r), "Timeouts", ops.OK, "")
+		execSQL(t, super, sqlLinesOf(found.Fix)...)
+		expectFinding(t, readChecklist(t, r), "Timeouts", ops.OK, "")
 		var limit string
 		if err := clustertest.Connect(t, url).QueryRow(t.Context(), "SHOW statement_timeout").Scan(&limit); err != nil || limit != "0" {
-			t.Errorf("maintenance has %s, %v", limit, err)
+			t.Errorf("superuser's statement_timeout = %s, %v, want 0", limit, err)
 		}
 	})
 }
 
 // The reading role owns the database, and may well be the application's role.
-func TestTheChecklistOfAnOwner(t *testing.T) {
-	r := reader(t, Database{URL: ops.Secret(shop(t, anyServer(t)))})
-	expect(t, checklist(t, r), "Timeouts", ops.Warning, "for postgres")
+func TestChecklistWarnsAboutTimeoutsOfOwningReader(t *testing.T) {
+	r := newTestReader(t, Database{URL: ops.Secret(createShop(t, takeServer(t)))})
+	expectFinding(t, readChecklist(t, r), "Timeouts", ops.Warning, "for postgres")
 }
 
 // By its name, the server could be on another machine.
-func TestTheChecklistOfTheWay(t *testing.T) {
-	secure, authority := encrypted(t, 365*24*time.Hour, "db.example.com")
-	plain := shop(t, anyServer(t))
+func TestChecklistJudgesConnectionBySSLMode(t *testing.T) {
+	secure, authority := startTLSServer(t, 365*24*time.Hour, "db.example.com")
+	plain := createShop(t, takeServer(t))
 	for name, test := range map[string]struct {
-		url  string
-		want ops.Severity
-		says string
+		url      string
+		want     ops.Severity
+		wantText string
 	}{
-		"verified":                    {sslmode(secure, "verify-full", authority), ops.OK, "encrypted and verified"},
-		"any name":                    {sslmode(secure, "verify-ca", authority), ops.Warning, "name is not verified"},
-		"any certificate":             {sslmode(secure, "require", ""), ops.Warning, "the server is not verified"},
-		"as the server likes":         {sslmode(secure, "prefer", ""), ops.Warning, "only if the server requires it"},
-		"as the server does not like": {sslmode(plain, "prefer", ""), ops.Critical, "not encrypted"},
-		"in the open":                 {plain, ops.Critical, "not encrypted"},
+		"verified":            {withSSLMode(secure, "verify-full", authority), ops.OK, "encrypted and verified"},
+		"any name":            {withSSLMode(secure, "verify-ca", authority), ops.Warning, "name is not verified"},
+		"any certificate":     {withSSLMode(secure, "require", ""), ops.Warning, "the server is not verified"},
+		"prefer, with TLS":    {withSSLMode(secure, "prefer", ""), ops.Warning, "only if the server requires it"},
+		"prefer, without TLS": {withSSLMode(plain, "prefer", ""), ops.Critical, "not encrypted"},
+		"disabled":            {plain, ops.Critical, "not encrypted"},
 	} {
-		r := reader(t, Database{URL: ops.Secret(strings.Replace(test.url, "127.0.0.1", "db.example.com", 1))})
+		r := newTestReader(t, Database{URL: ops.Secret(strings.Replace(test.url, "127.0.0.1", "db.example.com", 1))})
 		r.databases["orders"].conns.Reader.Driver.LookupFunc = func(context.Context, string) ([]string, error) { return []string{"127.0.0.1"}, nil }
-		if c := expect(t, checklist(t, r), "TLS of dbbot's connection", test.want, test.says); (test.want == ops.OK) != (c.Fix == "") {
-			t.Errorf("%s: %+v", name, c)
+		if c := expectFinding(t, readChecklist(t, r), "TLS of dbbot's connection", test.want,
+			test.wantText); (test.want == ops.OK) != (c.Fix == "") {
+			t.Errorf("%s: finding = %+v, want a fix unless it is OK", name, c)
 		}
 	}
 }
 
 // The checklist is the same while all tables are locked.
-func TestTheChecklistBesideLocks(t *testing.T) {
-	eachServer(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := shop(t, c)
-		r := reader(t, Database{URL: ops.Secret(url)})
-		before := checklist(t, r)
+func TestChecklistIsUnchangedDuringExclusiveLock(t *testing.T) {
+	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := createShop(t, c)
+		r := newTestReader(t, Database{URL: ops.Secret(url)})
+		before := readChecklist(t, r)
 		locker := clustertest.Connect(t, url)
-		do(t, locker, "BEGIN", "LOCK TABLE orders, schema_migrations IN ACCESS EXCLUSIVE MODE")
-		for title, c := range checklist(t, r) {
+		execSQL(t, locker, "BEGIN", "LOCK TABLE orders, schema_migrations IN ACCESS EXCLUSIVE MODE")
+		for title, c := range readChecklist(t, r) {
 			if c.Severity != before[title].Severity {
-				t.Errorf("%s: was %+v, is %+v", title, before[title], c)
+				t.Errorf("%s during the lock = %+v, want %+v", title, c, before[title])
 			}
 		}
 	})

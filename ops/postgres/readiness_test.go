@@ -15,31 +15,31 @@ import (
 
 var checklistDay = utcDate(2026, time.December, 18)
 
-// checklist reads and judges a database, and returns the findings by their titles.
-func checklist(t *testing.T, r *Reader) map[string]ops.Finding {
+// readChecklist reads and judges a database, and returns the findings by their titles.
+func readChecklist(t *testing.T, r *Reader) map[string]ops.Finding {
 	t.Helper()
 	read := r.Readiness(t.Context(), "orders")
 	if read.Down != nil {
-		t.Fatalf("down: %s, %v", read.Down.Message, read.Down.Cause)
+		t.Fatalf("database is down: %s, %v, want a checklist", read.Down.Message, read.Down.Cause)
 	}
 	all := map[string]ops.Finding{}
 	for _, c := range read.Findings(checklistDay) {
 		if _, twice := all[c.Title]; twice || c.Summary == "" || c.Severity == ops.NoSeverity || (c.Severity == ops.Warning || c.Severity == ops.Critical) && (c.Why == "" || c.Fix == "") {
-			t.Errorf("not whole, or there twice: %+v", c)
+			t.Errorf("finding = %+v, want it once, with severity and summary, and reason and fix for a problem", c)
 		}
 		all[c.Title] = c
 	}
 	return all
 }
 
-// faults are problems that a test can create in a database, with the finding of the checklist and the fix.
+// schemaFaults are problems that a test can create in a database, with the finding of the checklist and the fix.
 var schemaFaults = []struct {
-	title  string
-	make   string
-	result ops.Severity
-	says   string // in the summary or in the fix
-	mend   string // runs in addition to the fix, or instead of a fix with a gap
-	own    bool   // whether to run the fix itself
+	title     string
+	make      string
+	result    ops.Severity
+	wantText  string // in the summary or in the fix
+	repairSQL string // runs in addition to the fix, or instead of a fix with a gap
+	own       bool   // whether to run the fix itself
 }{
 	{"Row security", "CREATE TABLE notes (id int PRIMARY KEY); CREATE POLICY p ON notes USING (true)", ops.Critical, "ALTER TABLE public.notes ENABLE ROW LEVEL SECURITY;", "", true},
 	{
@@ -86,48 +86,49 @@ var schemaFaults = []struct {
 	{"Password expiry", `CREATE ROLE "old one" LOGIN VALID UNTIL '2020-01-01'`, ops.Warning, `"old one"`, `DROP ROLE "old one"`, true},
 	{"Password expiry", "CREATE ROLE soon LOGIN; DO $$ BEGIN EXECUTE format('ALTER ROLE soon VALID UNTIL %L', now() + '3 days'); END $$", ops.Warning, "within two weeks that of soon", "DROP ROLE soon", false},
 	{"Statement statistics", "DROP EXTENSION pg_stat_statements", ops.Warning, "not created", "", true},
-	{"Transaction ids", aged, ops.Critical, "run `VACUUM`. Leave out FREEZE, because it takes longer", "VACUUM", false},
+	{"Transaction ids", ageDatabaseSQL, ops.Critical, "run `VACUUM`. Leave out FREEZE, because it takes longer", "VACUUM", false},
 }
 
-// statements returns the lines of a fix that are SQL, without the explanations.
-func statements(fix string) []string {
+// sqlLinesOf returns the lines of a fix that are SQL, without the explanations.
+func sqlLinesOf(fix string) []string {
 	return slices.DeleteFunc(strings.Split(fix, "\n"), func(line string) bool { return !strings.HasSuffix(line, ";") })
 }
 
-func TestTheChecklistFindsFaultsAndTheirFixesMendThem(t *testing.T) {
+func TestChecklistFindsSchemaFaultsWithWorkingFixes(t *testing.T) {
 	clustertest.SkipIfShort(t)
-	eachServer(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := shop(t, c)
-		do(t, clustertest.Connect(t, url), "REVOKE CREATE ON SCHEMA public FROM PUBLIC")
-		reading := role(t, url, "watcher")
-		do(t, clustertest.Connect(t, url), "GRANT pg_monitor TO watcher", "ALTER DEFAULT PRIVILEGES GRANT SELECT ON SEQUENCES TO watcher")
-		r := reader(t, Database{URL: ops.Secret(reading)})
+	forEachVersionOnOwnServer(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := createShop(t, c)
+		execSQL(t, clustertest.Connect(t, url), "REVOKE CREATE ON SCHEMA public FROM PUBLIC")
+		reading := createRole(t, url, "watcher")
+		execSQL(t, clustertest.Connect(t, url), "GRANT pg_monitor TO watcher",
+			"ALTER DEFAULT PRIVILEGES GRANT SELECT ON SEQUENCES TO watcher")
+		r := newTestReader(t, Database{URL: ops.Secret(reading)})
 		for _, f := range schemaFaults {
 			t.Run(f.title, func(t *testing.T) {
 				super := clustertest.Connect(t, url)
-				if c := checklist(t, r)[f.title]; c.Severity != ops.OK {
-					t.Errorf("before anything was wrong: %+v", c)
+				if c := readChecklist(t, r)[f.title]; c.Severity != ops.OK {
+					t.Errorf("finding before the fault = %+v, want OK", c)
 				}
-				do(t, super, f.make)
-				found := checklist(t, r)[f.title]
-				if found.Severity != f.result || !strings.Contains(found.Summary+found.Fix, f.says) {
-					t.Errorf("found %+v", found)
+				execSQL(t, super, f.make)
+				found := readChecklist(t, r)[f.title]
+				if found.Severity != f.result || !strings.Contains(found.Summary+found.Fix, f.wantText) {
+					t.Errorf("finding = %+v, want %s with %q", found, f.result, f.wantText)
 				}
 				if f.own {
-					do(t, super, statements(found.Fix)...)
+					execSQL(t, super, sqlLinesOf(found.Fix)...)
 				}
-				if f.mend != "" {
-					do(t, super, f.mend)
+				if f.repairSQL != "" {
+					execSQL(t, super, f.repairSQL)
 				}
-				if c := checklist(t, r)[f.title]; c.Severity != ops.OK {
-					t.Errorf("after it was mended: %+v", c)
+				if c := readChecklist(t, r)[f.title]; c.Severity != ops.OK {
+					t.Errorf("finding after the fix = %+v, want OK", c)
 				}
 			})
 		}
 	})
 }
 
-func TestWay(t *testing.T) {
+func TestEncryptionIsDerivedFromSSLModeAndHost(t *testing.T) {
 	for url, want := range map[string]Encryption{
 		"postgres://db.example.com/x?sslmode=disable":              NotEncrypted,
 		"postgres://a.example.com,b.example.com/x?sslmode=disable": NotEncrypted,
@@ -144,17 +145,17 @@ func TestWay(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := encryptionOf(config); got != want {
-			t.Errorf("%s: %s", url, got)
+			t.Errorf("%s: encryption = %s, want %s", url, got, want)
 		}
 	}
 }
 
-func TestVersionsOfTheChecklist(t *testing.T) {
+func TestCheckVersionFlagsOutdatedAndUnsupportedReleases(t *testing.T) {
 	for _, tt := range []struct {
-		version string
-		now     time.Time
-		want    ops.Severity
-		says    string
+		version  string
+		now      time.Time
+		want     ops.Severity
+		wantText string
 	}{
 		{"15.20 (Debian 15.20-0+deb12u1)", checklistDay, ops.OK, "supported until November 2027"},
 		{"15.21", checklistDay, ops.OK, "15.21"},
@@ -166,13 +167,13 @@ func TestVersionsOfTheChecklist(t *testing.T) {
 		{"18beta1", checklistDay, ops.Unknown, "December 2026"},
 		{"9.6.24", checklistDay, ops.Unknown, "December 2026"},
 	} {
-		if c := checkVersion(tt.version, tt.now); c.Severity != tt.want || !strings.Contains(c.Summary, tt.says) {
-			t.Errorf("%s: %+v", tt.version, c)
+		if c := checkVersion(tt.version, tt.now); c.Severity != tt.want || !strings.Contains(c.Summary, tt.wantText) {
+			t.Errorf("%s: finding = %+v, want %s with %q", tt.version, c, tt.want, tt.wantText)
 		}
 	}
 	for n := oldestVersion; n <= newestVersion; n++ {
 		if _, known := releases[n]; !known {
-			t.Errorf("nothing is known of %d", n)
+			t.Errorf("releases has no entry for %d, want one", n)
 		}
 	}
 }

@@ -19,19 +19,20 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// own is a server that a test can stop and start again, unlike the shared ones.
-type own struct {
+// restartableServer is a server that a test can stop and start again, unlike the shared ones.
+type restartableServer struct {
 	binaries privateserver.Binaries
 	dir      string
 	port     int
 	attrs    *syscall.SysProcAttr
 }
 
-func newOwn(t *testing.T, c *privateserver.Cluster) own {
+func newRestartableServer(t *testing.T, c *privateserver.Cluster) restartableServer {
 	t.Helper()
-	s := own{binaries: c.Binaries, dir: ownFolder(t), port: clustertest.FreePort(t)}
-	s.attrs = asPostgres(t, s.dir)
-	initdb := exec.Command(c.Binaries.Path("initdb"), "--pgdata="+s.data(), "--username=postgres", "--auth=trust", "--no-locale", "--no-sync")
+	s := restartableServer{binaries: c.Binaries, dir: createServerDir(t), port: clustertest.FreePort(t)}
+	s.attrs = unprivilegedProcessAttrs(t, s.dir)
+	initdb := exec.Command(c.Binaries.Path("initdb"), "--pgdata="+s.dataDir(), "--username=postgres", "--auth=trust",
+		"--no-locale", "--no-sync")
 	initdb.Dir, initdb.SysProcAttr = s.dir, s.attrs
 	if out, err := initdb.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
@@ -39,7 +40,7 @@ func newOwn(t *testing.T, c *privateserver.Cluster) own {
 	return s
 }
 
-func ownFolder(t *testing.T) string {
+func createServerDir(t *testing.T) string {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "dbbot-server-")
 	if err != nil {
@@ -49,67 +50,70 @@ func ownFolder(t *testing.T) string {
 	return dir
 }
 
-// replica copies a stopped server. The copy streams from it when both run.
-func (s own) replica(t *testing.T) own {
+// copyAsReplica copies a stopped server. The copy streams from it when both run.
+func (r restartableServer) copyAsReplica(t *testing.T) restartableServer {
 	t.Helper()
-	r := own{binaries: s.binaries, dir: ownFolder(t), port: clustertest.FreePort(t)}
+	other := restartableServer{binaries: r.binaries, dir: createServerDir(t), port: clustertest.FreePort(t)}
 	err := errors.Join(
-		os.CopyFS(r.data(), os.DirFS(s.data())), os.Chmod(r.data(), 0o700), os.WriteFile(filepath.Join(r.data(), "standby.signal"), nil, 0o600),
-		os.WriteFile(filepath.Join(r.data(), "postgresql.auto.conf"), []byte("primary_conninfo = 'host=127.0.0.1 user=postgres port="+strconv.Itoa(s.port)+"'\nprimary_slot_name = 'for_the_replica'\n"), 0o600))
+		os.CopyFS(other.dataDir(), os.DirFS(r.dataDir())), os.Chmod(other.dataDir(),
+			0o700), os.WriteFile(filepath.Join(other.dataDir(), "standby.signal"), nil, 0o600),
+		os.WriteFile(filepath.Join(other.dataDir(), "postgresql.auto.conf"),
+			[]byte("primary_conninfo = 'host=127.0.0.1 user=postgres port="+strconv.Itoa(r.port)+"'\nprimary_slot_name = 'for_the_replica'\n"), 0o600))
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.attrs = asPostgres(t, r.dir)
-	return r
+	other.attrs = unprivilegedProcessAttrs(t, other.dir)
+	return other
 }
 
-func (s own) data() string { return filepath.Join(s.dir, "data") }
+func (r restartableServer) dataDir() string { return filepath.Join(r.dir, "data") }
 
-func (s own) url() string {
-	return fmt.Sprintf("postgres://postgres@127.0.0.1:%d/postgres?sslmode=disable", s.port)
+func (r restartableServer) url() string {
+	return fmt.Sprintf("postgres://postgres@127.0.0.1:%d/postgres?sslmode=disable", r.port)
 }
 
-func (s own) start(t *testing.T) (stop func()) {
+func (r restartableServer) start(t *testing.T) (stop func()) {
 	t.Helper()
-	server := exec.Command(s.binaries.Path("postgres"), "-D", s.data(), "-cport="+strconv.Itoa(s.port), "-clisten_addresses=127.0.0.1",
-		"-cunix_socket_directories="+s.dir, "-clog_destination=stderr", "-clogging_collector=off", "-clc_messages=C", "-cfsync=off", "-cshared_preload_libraries=pg_stat_statements")
-	server.Dir, server.SysProcAttr = s.dir, s.attrs
-	return launch(t, server, "system is ready to accept", syscall.SIGINT)
+	server := exec.Command(r.binaries.Path("postgres"), "-D", r.dataDir(), "-cport="+strconv.Itoa(r.port),
+		"-clisten_addresses=127.0.0.1",
+		"-cunix_socket_directories="+r.dir, "-clog_destination=stderr", "-clogging_collector=off", "-clc_messages=C", "-cfsync=off", "-cshared_preload_libraries=pg_stat_statements")
+	server.Dir, server.SysProcAttr = r.dir, r.attrs
+	return startProcess(t, server, "system is ready to accept", syscall.SIGINT)
 }
 
 // After a restart of the server, the next read works although dbbot has kept a connection.
-func TestRestartedServer(t *testing.T) {
+func TestStatusReconnectsAfterRestartAndCrash(t *testing.T) {
 	clustertest.SkipIfShort(t)
-	eachServer(t, func(t *testing.T, c *privateserver.Cluster) {
-		s := newOwn(t, c)
+	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		s := newRestartableServer(t, c)
 		stop := s.start(t)
-		r := reader(t, Database{URL: ops.Secret(s.url())})
-		first := lookNow(t, r)
+		r := newTestReader(t, Database{URL: ops.Secret(s.url())})
+		first := readStatus(t, r)
 
 		stop()
 		stop = s.start(t)
-		if second := lookNow(t, r); second.Server.Value.BackendPID == first.Server.Value.BackendPID {
-			t.Errorf("after a restart: %+v", second.Server)
+		if second := readStatus(t, r); second.Server.Value.BackendPID == first.Server.Value.BackendPID {
+			t.Errorf("server after a restart = %+v, want a new backend pid", second.Server)
 		}
 
 		stop()
 		if down := r.Status(t.Context(), "orders").Down; down == nil || down.Message != "orders is unreachable: nothing listens at the address in its URL." {
-			t.Errorf("while it is stopped: %+v", down)
+			t.Errorf("stopped server: down = %+v, want that nothing listens", down)
 		}
 		s.start(t)
-		lookNow(t, r)
+		readStatus(t, r)
 
-		crash(t, s.url())
-		lookNow(t, r)
+		crashServer(t, s.url())
+		readStatus(t, r)
 	})
 }
 
-// crash kills a session with SIGKILL, so that PostgreSQL ends all others and recovers. It waits until the recovery is
+// crashServer kills a session with SIGKILL, so that PostgreSQL ends all others and recovers. It waits until the recovery is
 // complete.
-func crash(t *testing.T, databaseURL string) {
+func crashServer(t *testing.T, databaseURL string) {
 	t.Helper()
 	victim, witness := clustertest.Connect(t, databaseURL), clustertest.Connect(t, databaseURL)
-	if err := syscall.Kill(pid(victim), syscall.SIGKILL); err != nil {
+	if err := syscall.Kill(backendPID(victim), syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
 	watcher, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
@@ -122,5 +126,5 @@ func crash(t *testing.T, databaseURL string) {
 			return
 		}
 	}
-	t.Fatal("the server did not come back")
+	t.Fatal("the server accepts no connections after the crash, want it recovered")
 }

@@ -18,8 +18,8 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// paste gives a script to psql, as a superuser would. Every statement must work.
-func paste(t *testing.T, url, script string) {
+// runInPsql gives a script to psql, as a superuser would. Every statement must work.
+func runInPsql(t *testing.T, url, script string) {
 	t.Helper()
 	psql, err := exec.LookPath("psql")
 	if err != nil {
@@ -32,28 +32,30 @@ func paste(t *testing.T, url, script string) {
 	}
 }
 
-func missing(t *testing.T, r *Reader, duties []Duty) MissingSetup {
+func readMissingSetup(t *testing.T, r *Reader, duties []Duty) MissingSetup {
 	t.Helper()
 	s := r.CheckSetup(t.Context(), "orders", duties)
 	if s.Down != nil || s.Missing.Fault != nil {
-		t.Fatalf("%v, %v", s.Down, s.Missing.Fault)
+		t.Fatalf("down = %v, fault = %v, want neither", s.Down, s.Missing.Fault)
 	}
 	return s.Missing.Value
 }
 
 // After the printed statements have run, nothing is missing, whoever owned the tables.
-func TestSetupPrintsExactlyWhatRemains(t *testing.T) {
+func TestSetupPrintsScriptThatLeavesNothingMissing(t *testing.T) {
 	clustertest.SkipIfShort(t)
-	eachServer(t, func(t *testing.T, c *privateserver.Cluster) {
+	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
 		for _, owner := range []string{"postgres", `Shop's "owner"`} {
 			t.Run(owner, func(t *testing.T) {
-				url := shop(t, c)
+				url := createShop(t, c)
 				super := clustertest.Connect(t, url)
-				do(t, super, `CREATE SCHEMA "Old Things"`, `CREATE TABLE "Old Things"."a b" (id serial PRIMARY KEY)`, "CREATE VIEW v AS SELECT * FROM orders",
+				execSQL(t, super, `CREATE SCHEMA "Old Things"`, `CREATE TABLE "Old Things"."a b" (id serial PRIMARY KEY)`,
+					"CREATE VIEW v AS SELECT * FROM orders",
 					"ALTER TABLE orders ENABLE ROW LEVEL SECURITY", "DROP EXTENSION pg_stat_statements")
 				if owner != "postgres" {
 					name := connect.QuoteIdent(owner)
-					do(t, super, "CREATE ROLE "+name, fmt.Sprintf("DO $$ BEGIN EXECUTE format('ALTER DATABASE %%I OWNER TO %%I', current_database(), %s); END $$", ops.QuoteLiteral(owner)),
+					execSQL(t, super, "CREATE ROLE "+name,
+						fmt.Sprintf("DO $$ BEGIN EXECUTE format('ALTER DATABASE %%I OWNER TO %%I', current_database(), %s); END $$", ops.QuoteLiteral(owner)),
 						"ALTER TABLE orders OWNER TO "+name, "ALTER SCHEMA public OWNER TO "+name)
 				}
 				duties := []Duty{
@@ -63,106 +65,112 @@ func TestSetupPrintsExactlyWhatRemains(t *testing.T) {
 					{Name: "backup", Role: "keeper"},
 					{Name: "restore", Role: "mason"},
 				}
-				t.Cleanup(func() { forget(url, append(duties, Duty{Role: owner})) })
-				r := reader(t, Database{URL: ops.Secret(url)})
-				first := missing(t, r, duties)
+				t.Cleanup(func() { dropDutyRoles(url, append(duties, Duty{Role: owner})) })
+				r := newTestReader(t, Database{URL: ops.Secret(url)})
+				first := readMissingSetup(t, r, duties)
 				if len(first.Steps) < 10 || strings.Count(first.PasswordCommands(), `\password`) != 4 {
-					t.Errorf("asked for %+v\n%s", first, first.PasswordCommands())
+					t.Errorf("setup = %+v\n%s\nwant at least 10 steps and 4 passwords", first, first.PasswordCommands())
 				}
-				paste(t, c.URL("postgres"), first.Script())
+				runInPsql(t, c.URL("postgres"), first.Script())
 				if open := first.OpenSchemas; (open.Count == 1) != (r.CheckSetup(t.Context(), "orders", nil).Server.Value.Version < "15") {
-					t.Errorf("open: %+v", open)
+					t.Errorf("open schemas = %+v, want 1 exactly before PostgreSQL 15", open)
 				} else if open.Count == 1 { // the separate advice on open schemas takes nothing from dbbot that it needs
-					do(t, super, "REVOKE CREATE ON SCHEMA "+open.First[0]+" FROM PUBLIC")
+					execSQL(t, super, "REVOKE CREATE ON SCHEMA "+open.First[0]+" FROM PUBLIC")
 				}
-				if again := missing(t, r, duties); again.Script() != "" {
-					t.Errorf("after\n%s\nthere remains\n%s", first.Script(), again.Script())
+				if again := readMissingSetup(t, r, duties); again.Script() != "" {
+					t.Errorf("after\n%s\ngot the script\n%s\nwant none", first.Script(), again.Script())
 				}
-				rightsAfterSetup(t, super, url)
+				checkRightsAfterSetup(t, super, url)
 			})
 		}
 	})
 }
 
 // Objects that no role except a superuser could restore are reported before a restore is needed.
-func TestSetupNamesWhatSuperusersAloneMayCreate(t *testing.T) {
-	eachServer(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := shop(t, c)
-		do(t, clustertest.Connect(t, url), "CREATE FUNCTION heard() RETURNS event_trigger LANGUAGE plpgsql AS 'BEGIN END'", "CREATE EVENT TRIGGER hear ON sql_drop EXECUTE FUNCTION heard()",
+func TestSetupListsSuperuserOnlyObjects(t *testing.T) {
+	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := createShop(t, c)
+		execSQL(t, clustertest.Connect(t, url),
+			"CREATE FUNCTION heard() RETURNS event_trigger LANGUAGE plpgsql AS 'BEGIN END'",
+			"CREATE EVENT TRIGGER hear ON sql_drop EXECUTE FUNCTION heard()",
 			"CREATE FUNCTION long(text) RETURNS int LANGUAGE internal AS 'textlen'")
-		m := missing(t, reader(t, Database{URL: ops.Secret(url)}), []Duty{{Name: "restore", Role: "keeper"}})
+		m := readMissingSetup(t, newTestReader(t, Database{URL: ops.Secret(url)}), []Duty{{Name: "restore", Role: "keeper"}})
 		if got := strings.Join(m.SuperuserOnlyObjects.First, ", "); got != "event trigger hear, function public.long(text)" {
-			t.Errorf("named: %s", got)
+			t.Errorf("objects = %s, want the event trigger and the internal function", got)
 		}
 	})
 }
 
 // If PUBLIC has no rights on the database, the migrating role gets back what it needs, and the other roles only CONNECT.
-func TestSetupOpensAClosedDatabase(t *testing.T) {
-	eachServer(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := shop(t, c)
+func TestSetupGrantsDatabaseRightsRevokedFromPublic(t *testing.T) {
+	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := createShop(t, c)
 		duties := []Duty{{Name: "read", Role: "looker"}, {Name: "migrate", Role: "mover"}}
-		t.Cleanup(func() { forget(url, duties) })
-		r := reader(t, Database{URL: ops.Secret(url)})
-		if script := missing(t, r, duties).Script(); strings.Contains(script, "ON DATABASE") {
-			t.Errorf("open to everybody, and yet\n%s", script)
+		t.Cleanup(func() { dropDutyRoles(url, duties) })
+		r := newTestReader(t, Database{URL: ops.Secret(url)})
+		if script := readMissingSetup(t, r, duties).Script(); strings.Contains(script, "ON DATABASE") {
+			t.Errorf("script = %s, want no grant on the database", script)
 		}
-		do(t, clustertest.Connect(t, url), "DO $$ BEGIN EXECUTE format('REVOKE ALL ON DATABASE %I FROM PUBLIC', current_database()); END $$")
-		paste(t, c.URL("postgres"), missing(t, r, duties).Script())
-		if again := missing(t, r, duties).Script(); again != "" {
-			t.Errorf("there remains\n%s", again)
+		execSQL(t, clustertest.Connect(t, url),
+			"DO $$ BEGIN EXECUTE format('REVOKE ALL ON DATABASE %I FROM PUBLIC', current_database()); END $$")
+		runInPsql(t, c.URL("postgres"), readMissingSetup(t, r, duties).Script())
+		if again := readMissingSetup(t, r, duties).Script(); again != "" {
+			t.Errorf("script after the setup = %s, want none", again)
 		}
 		super := clustertest.Connect(t, url)
 		for role, may := range map[string]bool{"looker": false, "mover": true} {
-			do(t, super, "ALTER ROLE "+role+" PASSWORD 'swordfish'")
-			if _, err := clustertest.Connect(t, as(t, url, role, "swordfish")).Exec(t.Context(), "CREATE TEMPORARY TABLE twin ()"); (err == nil) != may {
-				t.Errorf("%s: %v", role, err)
+			execSQL(t, super, "ALTER ROLE "+role+" PASSWORD 'swordfish'")
+			if _, err := clustertest.Connect(t, urlForRole(t, url, role, "swordfish")).Exec(t.Context(),
+				"CREATE TEMPORARY TABLE twin ()"); (err == nil) != may {
+				t.Errorf("%s: error = %v, want allowed = %t", role, err, may)
 			}
 		}
 	})
 }
 
 // Supabase's command line creates a schema for its history. The migrating role may do that until the schema exists.
-func TestSetupLetsAToolMakeItsSchema(t *testing.T) {
-	eachServer(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := shop(t, c)
+func TestSetupGrantsCreateUntilHistorySchemaExists(t *testing.T) {
+	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := createShop(t, c)
 		duties := []Duty{{Name: "migrate", Role: "shifter", CreatesSchema: "supabase_migrations"}}
-		t.Cleanup(func() { forget(url, duties) })
-		r := reader(t, Database{URL: ops.Secret(url)})
-		if script := missing(t, r, duties).Script(); !strings.Contains(script, "GRANT CREATE ON DATABASE") {
-			t.Errorf("it could not make its schema\n%s", script)
+		t.Cleanup(func() { dropDutyRoles(url, duties) })
+		r := newTestReader(t, Database{URL: ops.Secret(url)})
+		if script := readMissingSetup(t, r, duties).Script(); !strings.Contains(script, "GRANT CREATE ON DATABASE") {
+			t.Errorf("script = %s, want GRANT CREATE ON DATABASE", script)
 		}
-		paste(t, c.URL("postgres"), missing(t, r, duties).Script())
-		if again := missing(t, r, duties).Script(); again != "" {
-			t.Errorf("there remains\n%s", again)
+		runInPsql(t, c.URL("postgres"), readMissingSetup(t, r, duties).Script())
+		if again := readMissingSetup(t, r, duties).Script(); again != "" {
+			t.Errorf("script after the setup = %s, want none", again)
 		}
-		do(t, clustertest.Connect(t, url), "DO $$ BEGIN EXECUTE format('REVOKE CREATE ON DATABASE %I FROM shifter', current_database()); END $$", "CREATE SCHEMA supabase_migrations")
-		if script := missing(t, r, duties).Script(); strings.Contains(script, "ON DATABASE") {
-			t.Errorf("the schema is there, and yet\n%s", script)
+		execSQL(t, clustertest.Connect(t, url),
+			"DO $$ BEGIN EXECUTE format('REVOKE CREATE ON DATABASE %I FROM shifter', current_database()); END $$",
+			"CREATE SCHEMA supabase_migrations")
+		if script := readMissingSetup(t, r, duties).Script(); strings.Contains(script, "ON DATABASE") {
+			t.Errorf("script = %s, want no grant on the database", script)
 		}
 	})
 }
 
 // The owner of a table cannot change while somebody reads the table. The statement gives up before all others wait behind it.
-func TestSetupHoldsNobodyUp(t *testing.T) {
+func TestOwnershipTransferTimesOutOnLockedTable(t *testing.T) {
 	clustertest.SkipIfShort(t)
-	eachServer(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := shop(t, c)
-		role(t, url, "heir")
+	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := createShop(t, c)
+		createRole(t, url, "heir")
 		script := MissingSetup{NewOwner: "heir", Schemas: []string{"public"}}.transferOwnershipSQL()
 		reading, super := clustertest.Connect(t, url), clustertest.Connect(t, url)
-		do(t, reading, "BEGIN", "SELECT FROM orders")
+		execSQL(t, reading, "BEGIN", "SELECT FROM orders")
 		_, err := super.Exec(t.Context(), script)
 		if refused, is := errors.AsType[*pgconn.PgError](err); !is || refused.Code != pgerrcode.LockNotAvailable {
-			t.Errorf("beside a reader: %v", err)
+			t.Errorf("error = %v, want a lock timeout", err)
 		}
-		do(t, reading, "COMMIT")
-		do(t, super, script, "SET ROLE heir", "ALTER TABLE orders ADD COLUMN paid boolean")
+		execSQL(t, reading, "COMMIT")
+		execSQL(t, super, script, "SET ROLE heir", "ALTER TABLE orders ADD COLUMN paid boolean")
 	})
 }
 
-// rightsAfterSetup checks that each role can do its own duty, and not those of the others.
-func rightsAfterSetup(t *testing.T, super *pgx.Conn, url string) {
+// checkRightsAfterSetup checks that each role can do its own duty, and not those of the others.
+func checkRightsAfterSetup(t *testing.T, super *pgx.Conn, url string) {
 	t.Helper()
 	for _, tt := range []struct {
 		role, sql string
@@ -187,17 +195,17 @@ func rightsAfterSetup(t *testing.T, super *pgx.Conn, url string) {
 		{"mason", "SHOW data_directory", true},
 		{"keeper", "SHOW data_directory", false},
 	} {
-		do(t, super, "ALTER ROLE "+connect.QuoteIdent(tt.role)+" PASSWORD 'swordfish'")
-		_, err := clustertest.Connect(t, as(t, url, tt.role, "swordfish")).Exec(t.Context(), tt.sql)
+		execSQL(t, super, "ALTER ROLE "+connect.QuoteIdent(tt.role)+" PASSWORD 'swordfish'")
+		_, err := clustertest.Connect(t, urlForRole(t, url, tt.role, "swordfish")).Exec(t.Context(), tt.sql)
 		refused, ok := errors.AsType[*pgconn.PgError](err)
 		if tt.may && err != nil || !tt.may && (!ok || refused.Code != pgerrcode.InsufficientPrivilege) {
-			t.Errorf("%s: %s: %v", tt.role, tt.sql, err)
+			t.Errorf("%s: %s: error = %v, want allowed = %t", tt.role, tt.sql, err, tt.may)
 		}
 	}
 }
 
-// forget drops the roles of a test, with everything that they own.
-func forget(url string, duties []Duty) {
+// dropDutyRoles drops the roles of a test, with everything that they own.
+func dropDutyRoles(url string, duties []Duty) {
 	ctx := context.Background()
 	conn := must(pgx.Connect(ctx, url))
 	must(conn.Exec(ctx, "DO $$ BEGIN EXECUTE format('ALTER DATABASE %I OWNER TO postgres', current_database()); END $$"))

@@ -14,29 +14,31 @@ import (
 )
 
 // The process is stopped by the system, so that it does not react, like one that hangs on a disk.
-func TestSignalThatIsNotHeard(t *testing.T) {
-	url := shop(t, anyServer(t))
-	r := reader(t, Database{URL: ops.Secret(url)})
-	conn, b, said := sleeping(t, r, url)
-	process, err := os.FindProcess(pid(conn))
+func TestSignalToFrozenProcessHasUnclearOutcome(t *testing.T) {
+	url := createShop(t, takeServer(t))
+	r := newTestReader(t, Database{URL: ops.Secret(url)})
+	conn, b, queryErr := startSleepingQuery(t, r, url)
+	process, err := os.FindProcess(backendPID(conn))
 	if err != nil {
 		t.Fatal(err)
 	}
-	tell := func(s os.Signal) {
+	sendSignal := func(s os.Signal) {
 		if err := process.Signal(s); err != nil {
 			t.Error(err)
 		}
 	}
 	t.Cleanup(func() { _ = process.Signal(syscall.SIGCONT) }) // the process has ended already if the test succeeded
-	tell(syscall.SIGSTOP)
+	sendSignal(syscall.SIGSTOP)
 	ctx, cancel := context.WithCancel(t.Context())
-	fate, err := r.SignalSession(ctx, "orders", b.SignalTarget(TerminateSession), cancel) // this cancels the request too late
-	if fate != TargetRunning || !errors.Is(err, ops.ErrOutcomeUnclear) || !strings.Contains(err.Error(), "but it has not done so within") {
-		t.Errorf("got %s, %v", fate, err)
+	state, err := r.SignalSession(ctx, "orders", b.SignalTarget(TerminateSession), cancel) // this cancels the request too late
+	if state != TargetRunning || !errors.Is(err, ops.ErrOutcomeUnclear) ||
+		!strings.Contains(err.Error(), "but it has not done so within") {
+		t.Errorf("SignalSession = %s, %v, want TargetRunning with ErrOutcomeUnclear", state, err)
 	}
-	tell(syscall.SIGCONT)
-	<-said
-	if fate, err := r.AwaitTargetState(t.Context(), "orders", b.SignalTarget(TerminateSession)); fate != SessionEnded || err != nil {
-		t.Errorf("in the end: %s, %v", fate, err)
+	sendSignal(syscall.SIGCONT)
+	<-queryErr
+	if state, err := r.AwaitTargetState(t.Context(), "orders", b.SignalTarget(TerminateSession)); state != SessionEnded ||
+		err != nil {
+		t.Errorf("AwaitTargetState = %s, %v, want SessionEnded", state, err)
 	}
 }

@@ -11,12 +11,12 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// BenchmarkSlow reads a server that counts 5,000 statements of 8,000 characters. It reports medians: the first read of a
+// BenchmarkSlowStatements reads a server that counts 5,000 statements of 8,000 characters. It reports medians: the first read of a
 // process, which reads texts, the later reads, and the query over the view that a person would type.
-func BenchmarkSlow(b *testing.B) {
+func BenchmarkSlowStatements(b *testing.B) {
 	url := clustertest.Start(b, map[string]string{"shared_preload_libraries": "pg_stat_statements"}).URL("postgres")
 	conn := clustertest.Connect(b, url)
-	do(b, conn, "CREATE EXTENSION pg_stat_statements", "CREATE TABLE t (a int, b int)")
+	execSQL(b, conn, "CREATE EXTENSION pg_stat_statements", "CREATE TABLE t (a int, b int)")
 	long := strings.Repeat(", a AS a_rather_long_name_of_a_column", 210)
 	for n := range clustertest.BenchmarkSize(4950, 100) {
 		sum := strings.NewReplacer("0", "+a", "1", "+b").Replace(fmt.Sprintf("%013b", n))
@@ -26,20 +26,20 @@ func BenchmarkSlow(b *testing.B) {
 	}
 	var first, later, typed []time.Duration
 	clock := func(all *[]time.Duration, do func()) {
-		begun := time.Now()
+		startedAt := time.Now()
 		do()
-		*all = append(*all, time.Since(begun))
+		*all = append(*all, time.Since(startedAt))
 	}
 	for b.Loop() {
-		r := reader(b, Database{URL: ops.Secret(url)})
+		r := newTestReader(b, Database{URL: ops.Secret(url)})
 		if _, err := r.Ping(b.Context(), "orders"); err != nil {
 			b.Fatal(err)
 		}
-		clock(&first, func() { slowNow(b, r, ByTotalTime) })
-		slowNow(b, r, ByTotalTime) // removes the statements of the first read from the recent ones
-		clock(&later, func() { slowNow(b, r, ByTotalTime) })
+		clock(&first, func() { readSlowStatements(b, r, ByTotalTime) })
+		readSlowStatements(b, r, ByTotalTime) // removes the statements of the first read from the recent ones
+		clock(&later, func() { readSlowStatements(b, r, ByTotalTime) })
 		clock(&typed, func() {
-			do(b, conn, "SELECT query, calls, total_exec_time FROM pg_stat_statements ORDER BY total_exec_time DESC LIMIT 10")
+			execSQL(b, conn, "SELECT query, calls, total_exec_time FROM pg_stat_statements ORDER BY total_exec_time DESC LIMIT 10")
 		})
 		r.Close()
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres/ask"
 )
 
-func TestMajor(t *testing.T) {
+func TestMajorVersionIsParsedFromVersionString(t *testing.T) {
 	for text, want := range map[string]int{
 		"15.18 (Debian 15.18-0+deb12u1)": 15, "14.23": 14, "18beta1": 18, "17devel": 17, "9.6.24": 9, "": oldestVersion, "Redshift": oldestVersion,
 	} {
@@ -18,7 +18,7 @@ func TestMajor(t *testing.T) {
 	}
 }
 
-func TestDialects(t *testing.T) {
+func TestPlaceholdersExpandByServerVersion(t *testing.T) {
 	for name, test := range map[string]struct {
 		versions []int
 		want     string
@@ -54,14 +54,14 @@ func TestDialects(t *testing.T) {
 	} {
 		for _, version := range test.versions {
 			if got := expandPlaceholders(name, version); !strings.Contains(got, test.want) {
-				t.Errorf("%s of %d is %s", name, version, got)
+				t.Errorf("%s in version %d = %s, want %q in it", name, version, got, test.want)
 			}
 		}
 	}
 }
 
 // Every query is a single complete statement in every version, and every placeholder is used.
-func TestEveryQueryInEveryVersion(t *testing.T) {
+func TestEveryQueryExpandsToOneStatementInEveryVersion(t *testing.T) {
 	files, err := queryFiles.ReadDir("sql")
 	if err != nil {
 		t.Fatal(err)
@@ -79,13 +79,14 @@ func TestEveryQueryInEveryVersion(t *testing.T) {
 		for version := oldestVersion; version <= newestVersion; version++ {
 			query := s.statements(ask.Server{Version: strconv.Itoa(version), StatStatementsSchema: "public"})[0]
 			if strings.Contains(query, "{{") || strings.Contains(query, "--") || strings.Contains(query, ";") || strings.TrimSpace(query) == "" {
-				t.Errorf("%s in %d: %s", s.fileName, version, query)
+				t.Errorf("%s in version %d = %s, want one statement without placeholders or comments",
+					s.fileName, version, query)
 			}
 		}
 	}
 	for name := range sqlByVersion {
 		if !used[name] {
-			t.Errorf("no query uses the dialect %q", name)
+			t.Errorf("no query uses the placeholder %q, want each one used", name)
 		}
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/config/configtest"
 )
 
-func TestApplications(t *testing.T) {
+func TestAppsGetVercelProjectTeamAndToken(t *testing.T) {
 	t.Parallel()
 	vars := configtest.WithVariables(configtest.ExampleVariables, "VERCEL_TOKEN", "of-all", "WEB_VERCEL_TOKEN", "of-web")
 	text := configtest.SmallFile + `apps:
@@ -15,34 +15,34 @@ func TestApplications(t *testing.T) {
 `
 	c, err := Load(configtest.WriteFile(t, text), configtest.NewEnvironment(vars), Need{})
 	if err != nil || len(c.Apps) != 2 {
-		t.Fatal(err)
+		t.Fatalf("got %d apps, %v, want 2", len(c.Apps), err)
 	}
 	if web := c.VercelConfig(c.Apps[0]); c.Apps[0].Database != "orders" || web.Project != "shop-web" || web.Team != "acme" || web.Token.Reveal() != "of-web" {
-		t.Errorf("web: %+v", web)
+		t.Errorf("web = %+v, want shop-web of acme with its own token", web)
 	}
 	if admin := c.VercelConfig(c.Apps[1]); admin.Project != "prj_2" || admin.Team != "team_2" || admin.Token.Reveal() != "of-all" {
-		t.Errorf("admin: %+v", admin)
+		t.Errorf("admin = %+v, want prj_2 of team_2 with the shared token", admin)
 	}
 }
 
-func TestApplicationsThatAreRefused(t *testing.T) {
+func TestInvalidAppSettingsAreRefused(t *testing.T) {
 	t.Parallel()
 	vars := configtest.WithVariables(configtest.ExampleVariables, "VERCEL_TOKEN", "of-all")
-	for name, tt := range map[string]struct{ apps, field, says string }{
-		"another database": {"apps: [{name: web, database: bills, vercel: {project: web}}]", "apps[0].database", "is not a database in this file"},
-		"nowhere deployed": {"apps: [{name: web}]", "apps[0].vercel", "vercel: {project: web}"},
-		"a token in it":    {"apps: [{name: web, vercel: {project: web, token: swordfish}}]", "apps[0].vercel.token", "must not be in the file itself"},
-		"one for all":      {"platform: {vercel: {token: swordfish}}", "platform.vercel.token", "must not be in the file itself"},
-		"twice":            {"apps: [{name: web, vercel: {project: a}}, {name: web, vercel: {project: b}}]", "apps[1].name", "is already the name of apps[0]"},
-		"an unknown page":  {"platform: {status_pages: [vercel, nobody]}", "platform.status_pages[1]", "is not a provider that dbbot knows"},
-		"in the clear":     {"platform: {vercel: {api: 'http://vercel.example.com'}}", "platform.vercel.api", "can safely send a token"},
+	for name, tt := range map[string]struct{ apps, field, wantText string }{
+		"another database":         {"apps: [{name: web, database: bills, vercel: {project: web}}]", "apps[0].database", "is not a database in this file"},
+		"no project":               {"apps: [{name: web}]", "apps[0].vercel", "vercel: {project: web}"},
+		"a token in it":            {"apps: [{name: web, vercel: {project: web, token: swordfish}}]", "apps[0].vercel.token", "must not be in the file itself"},
+		"shared token in the file": {"platform: {vercel: {token: swordfish}}", "platform.vercel.token", "must not be in the file itself"},
+		"twice":                    {"apps: [{name: web, vercel: {project: a}}, {name: web, vercel: {project: b}}]", "apps[1].name", "is already the name of apps[0]"},
+		"an unknown page":          {"platform: {status_pages: [vercel, nobody]}", "platform.status_pages[1]", "is not a provider that dbbot knows"},
+		"unencrypted API":          {"platform: {vercel: {api: 'http://vercel.example.com'}}", "platform.vercel.api", "can safely send a token"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			_, err := Load(configtest.WriteFile(t, configtest.SmallFile+tt.apps+"\n"), configtest.NewEnvironment(vars), Need{})
-			wantOne(t, err, tt.field, tt.says)
+			expectOneFault(t, err, tt.field, tt.wantText)
 		})
 	}
 	_, err := Load(configtest.WriteFile(t, configtest.SmallFile+"apps: [{name: web, vercel: {project: web}}]\n"), configtest.NewEnvironment(configtest.ExampleVariables), Need{})
-	wantOne(t, err, "apps[0].vercel.token", "set VERCEL_TOKEN or VERCEL_TOKEN_FILE")
+	expectOneFault(t, err, "apps[0].vercel.token", "set VERCEL_TOKEN or VERCEL_TOKEN_FILE")
 }

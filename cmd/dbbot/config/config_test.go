@@ -22,7 +22,7 @@ import (
 
 var update = flag.Bool("update", false, "write the golden files anew")
 
-func golden(t *testing.T, name, got string) {
+func checkGolden(t *testing.T, name, got string) {
 	t.Helper()
 	path := filepath.Join("testdata", name)
 	if *update {
@@ -39,24 +39,24 @@ func golden(t *testing.T, name, got string) {
 	}
 }
 
-func TestExampleLoads(t *testing.T) {
+func TestExampleFileLoadsWithReferencesResolved(t *testing.T) {
 	c, err := Load(configtest.WriteFile(t, Example), configtest.NewEnvironment(configtest.ExampleVariables), Need{Slack: true})
 	if err != nil {
 		t.Fatal(err)
 	}
 	orders := c.Databases[0]
 	if orders.Name != "orders" || orders.URL.Reveal() != configtest.ExampleVariables["DATABASE_URL"] || c.Redis.URL.Reveal() != configtest.ExampleVariables["REDIS_URL"] {
-		t.Errorf("references were not replaced: %+v", orders)
+		t.Errorf("database = %+v, want its references replaced", orders)
 	}
 	if orders.BackupURL != "" {
-		t.Error("a variable set to nothing must leave the setting out")
+		t.Error("backup_url is set, want it empty for an empty variable")
 	}
 	if got := c.ResolvePath(orders.Migrations.Dir); got != filepath.Join(filepath.Dir(c.Path), "migrations") {
-		t.Errorf("the migrations are looked for in %s, not beside the file", got)
+		t.Errorf("migrations folder = %s, want it beside the file", got)
 	}
 }
 
-func TestThresholdsOfADatabaseCountOverThoseOfTheFile(t *testing.T) {
+func TestDatabaseThresholdsOverrideGlobalOnes(t *testing.T) {
 	c, err := Load(configtest.WriteFile(t, configtest.SmallFile+"    status: {query_bad: 4m}\nstatus: {query_watch: 2s, query_bad: 3m}\n"), configtest.NewEnvironment(configtest.ExampleVariables), Need{})
 	if err != nil {
 		t.Fatal(err)
@@ -64,30 +64,30 @@ func TestThresholdsOfADatabaseCountOverThoseOfTheFile(t *testing.T) {
 	want := postgres.DefaultThresholds()
 	want.QueryWarning, want.QueryCritical = 2*time.Second, 4*time.Minute
 	if got := c.Databases[0].Thresholds; got != want {
-		t.Errorf("got %+v", got)
+		t.Errorf("thresholds = %+v, want %+v", got, want)
 	}
 }
 
 func TestExampleShowsTheDefaultThresholds(t *testing.T) {
 	c, err := Load(configtest.WriteFile(t, Example), configtest.NewEnvironment(configtest.ExampleVariables), Need{})
 	if err != nil || c.Databases[0].Thresholds != postgres.DefaultThresholds() {
-		t.Errorf("%v, or the example's status section is not what holds without it", err)
+		t.Errorf("error = %v, want none, and the default thresholds in the example", err)
 	}
 }
 
-func TestEveryMistakeIsNamed(t *testing.T) {
+func TestLoadReportsAllFaultsAtOnce(t *testing.T) {
 	_, err := Load("testdata/five_mistakes.yml", configtest.NewEnvironment(configtest.WithVariables(configtest.ExampleVariables, "SLACK_BOT_TOKEN", "xoxp-1-of-a-person")), Need{Slack: true})
 	if err == nil {
-		t.Fatal("accepted")
+		t.Fatal("Load succeeded, want faults")
 	}
 	if strings.Contains(err.Error(), "swordfish") {
-		t.Error("a password is printed")
+		t.Error("the error has a password, want none")
 	}
-	golden(t, "five_mistakes.golden", err.Error())
+	checkGolden(t, "five_mistakes.golden", err.Error())
 }
 
-// faulty are texts after the small file, with the field that the fault must name and a word of its message.
-var faulty = map[string]struct{ text, field, says string }{
+// invalidSections are texts after the small file, with the field that the fault must name and a word of its message.
+var invalidSections = map[string]struct{ text, field, wantText string }{
 	"team":             {"slack: {team: general}", "slack.team", "begins with T"},
 	"channel":          {"slack: {channel: general}", "slack.channel", "begins with C"},
 	"no sockets":       {"slack: {sockets: 0}", "slack.sockets", "from 1 to 5"},
@@ -118,14 +118,14 @@ var faulty = map[string]struct{ text, field, says string }{
 	"list":             {"databases: orders", "databases", "is in this section twice"},
 }
 
-func TestFaults(t *testing.T) {
-	for name, tt := range faulty {
-		t.Run(name, func(t *testing.T) { wantFault(t, configtest.SmallFile+tt.text+"\n", tt.field, tt.says) })
+func TestInvalidSettingIsReportedWithFieldAndLine(t *testing.T) {
+	for name, tt := range invalidSections {
+		t.Run(name, func(t *testing.T) { expectFileFault(t, configtest.SmallFile+tt.text+"\n", tt.field, tt.wantText) })
 	}
 }
 
-// faultyDatabases are lines for the only database of the small file.
-var faultyDatabases = map[string]struct{ line, field, says string }{
+// invalidDatabases are lines for the only database of the small file.
+var invalidDatabases = map[string]struct{ line, field, wantText string }{
 	"unset":     {"name: b\n    migrate_url: ${NOT_SET}", "databases[1].migrate_url", "migrate_url is optional"},
 	"name":      {"name: \"or ders\"", "databases[1].name", "characters that people cannot type"},
 	"same name": {"name: orders", "databases[1].name", "is already the name of databases[0]"},
@@ -168,67 +168,67 @@ var faultyDatabases = map[string]struct{ line, field, says string }{
 	"text":      {"name: b\n    health: x", "databases[1].health[0]", "https:// or http://"},
 }
 
-func TestDatabaseFaults(t *testing.T) {
-	for name, tt := range faultyDatabases {
+func TestInvalidDatabaseSettingIsReportedWithFieldAndLine(t *testing.T) {
+	for name, tt := range invalidDatabases {
 		t.Run(name, func(t *testing.T) {
 			text := configtest.SmallFile + "  - url: ${DATABASE_URL}\n    " + tt.line + "\n"
 			if !strings.Contains(tt.line, "environment") {
 				text += "    environment: staging\n"
 			}
-			wantFault(t, text, tt.field, tt.says)
+			expectFileFault(t, text, tt.field, tt.wantText)
 		})
 	}
 }
 
-// wantFault loads a file and expects exactly one fault, with the given field, a line number and the given words.
-func wantFault(t *testing.T, text, field, says string) {
+// expectFileFault loads a file and expects exactly one fault, with the given field, a line number and the given words.
+func expectFileFault(t *testing.T, text, field, wantText string) {
 	t.Helper()
 	_, err := Load(configtest.WriteFile(t, text), configtest.NewEnvironment(configtest.ExampleVariables), Need{Slack: true})
-	if f := wantOne(t, err, field, says); f.Line < 2 || f.Line > strings.Count(text, "\n") {
-		t.Errorf("line %d is not in the file", f.Line)
+	if f := expectOneFault(t, err, field, wantText); f.Line < 2 || f.Line > strings.Count(text, "\n") {
+		t.Errorf("line = %d, want one of the file", f.Line)
 	}
 }
 
-// wantOne expects exactly one fault without a secret in it.
-func wantOne(t *testing.T, err error, field, says string) Fault {
+// expectOneFault expects exactly one fault without a secret in it.
+func expectOneFault(t *testing.T, err error, field, wantText string) Fault {
 	t.Helper()
 	faults, ok := errors.AsType[Faults](err)
 	if !ok || len(faults) != 1 {
 		t.Fatalf("got %v; want one fault", err)
 	}
 	f := faults[0]
-	if f.Field != field || !strings.Contains(f.Problem+" "+f.Fix, says) {
-		t.Errorf("got %q: %s. %s", f.Field, f.Problem, f.Fix)
+	if f.Field != field || !strings.Contains(f.Problem+" "+f.Fix, wantText) {
+		t.Errorf("fault = %q: %s. %s, want %q with %q", f.Field, f.Problem, f.Fix, field, wantText)
 	}
 	if strings.Contains(err.Error(), "swordfish") {
-		t.Errorf("a secret is printed: %s", err)
+		t.Errorf("error = %s, want no secret in it", err)
 	}
 	return f
 }
 
-func TestNoFileAndNoFault(t *testing.T) {
+func TestLoadWithoutFileUsesEnvironmentAndAllowsOnlyReading(t *testing.T) {
 	t.Chdir(t.TempDir())
 	c, err := Load("", configtest.NewEnvironment(configtest.ExampleVariables), Need{Slack: true})
 	if err != nil {
 		t.Fatal(err)
 	}
 	if d := c.Databases[0]; d.Name != "orders" || d.Environment != "production" {
-		t.Errorf("got %+v", d)
+		t.Errorf("database = %+v, want orders in production", d)
 	}
 	if rules := c.EffectivePolicy().Entries[0].Rules; len(rules) != 1 || rules[ops.RiskRead].Allow[0] != "everyone" {
-		t.Errorf("without a policy only reading is allowed; got %v", rules)
+		t.Errorf("rules without a policy = %v, want only reading for everyone", rules)
 	}
 }
 
-func TestEnvironmentFaults(t *testing.T) {
+func TestInvalidEnvironmentVariablesAreReported(t *testing.T) {
 	t.Chdir(t.TempDir())
 	secret := filepath.Join(t.TempDir(), "token")
 	if err := os.WriteFile(secret, []byte("xoxb-from-a-file\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	for name, tt := range map[string]struct {
-		vars []string
-		says []string // empty if there is no fault
+		vars     []string
+		wantText []string // empty if there is no fault
 	}{
 		"all is well":         {nil, nil},
 		"swapped":             {[]string{"SLACK_BOT_TOKEN", "xapp-1", "SLACK_APP_TOKEN", "xoxb-1"}, []string{"are swapped"}},
@@ -246,22 +246,22 @@ func TestEnvironmentFaults(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := Load("", configtest.NewEnvironment(configtest.WithVariables(configtest.ExampleVariables, tt.vars...)), Need{Slack: true})
-			if len(tt.says) == 0 && err != nil || len(tt.says) > 0 && err == nil {
-				t.Fatalf("got %v", err)
+			if len(tt.wantText) == 0 && err != nil || len(tt.wantText) > 0 && err == nil {
+				t.Fatalf("error = %v, want %q", err, tt.wantText)
 			}
-			for _, words := range tt.says {
+			for _, words := range tt.wantText {
 				if !strings.Contains(err.Error(), words) {
-					t.Errorf("%q is not said in:\n%s", words, err)
+					t.Errorf("error = %s, want %q in it", err, words)
 				}
 			}
 			if err != nil && strings.Contains(err.Error(), "swordfish") {
-				t.Error("a password is printed")
+				t.Error("the error has a password, want none")
 			}
 		})
 	}
 }
 
-func TestBrokenYAMLIsPlacedAndNotRepeated(t *testing.T) {
+func TestYAMLSyntaxErrorHasLineButNoSourceText(t *testing.T) {
 	for name, text := range map[string]string{
 		"bracket": "slack:\n  team: [swordfish\n", "tab": "slack:\n\tteam: swordfish\n", "quote": "slack:\n  team: \"swordfish\n",
 		"two documents": "slack: {}\n---\nslack: {}\n", "a list": "- swordfish\n", "a word": "swordfish\n", "binary": "\x00\x01swordfish",
@@ -271,17 +271,17 @@ func TestBrokenYAMLIsPlacedAndNotRepeated(t *testing.T) {
 			_, err := Load(configtest.WriteFile(t, text), configtest.NewEnvironment(configtest.ExampleVariables), Need{Slack: true})
 			faults, ok := errors.AsType[Faults](err)
 			if !ok || faults[0].Line < 1 {
-				t.Fatalf("got %v", err)
+				t.Fatalf("error = %v, want a fault with a line number", err)
 			}
 			if strings.Contains(err.Error(), "swordfish") {
-				t.Errorf("the source is repeated: %s", err)
+				t.Errorf("error = %s, want no text of the file in it", err)
 			}
 		})
 	}
 }
 
-// TestNoDamageToTheFilePrintsASecret puts passwords into the example, damages it in random places, and loads it.
-func TestNoDamageToTheFilePrintsASecret(t *testing.T) {
+// TestCorruptedFileNeverLeaksSecretInError puts passwords into the example, damages it in random places, and loads it.
+func TestCorruptedFileNeverLeaksSecretInError(t *testing.T) {
 	whole := strings.NewReplacer("${DATABASE_URL}", "postgres://reader:swordfish@db.example.com/orders",
 		"${DBBOT_STATE_URL}", `'host=db user=x password=swordfish'`, "${JWT_SECRET}", "swordfish-a-secret").Replace(Example)
 	path := configtest.WriteFile(t, whole)
@@ -296,21 +296,21 @@ func TestNoDamageToTheFilePrintsASecret(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, err := Load(path, configtest.NewEnvironment(configtest.ExampleVariables), Need{Slack: true}); err != nil && strings.Contains(err.Error(), "swordfish") {
-			t.Fatalf("printed:\n%s", err)
+			t.Fatalf("error = %s, want no password in it", err)
 		}
 	})
 }
 
 // An empty variable counts as missing. dbbot does not use another database instead.
-func TestAnEmptyVariableIsMissing(t *testing.T) {
+func TestEmptyRequiredVariableIsAnError(t *testing.T) {
 	_, err := Load(configtest.WriteFile(t, configtest.SmallFile), configtest.NewEnvironment(configtest.WithVariables(configtest.ExampleVariables, "DATABASE_URL", "")), Need{})
 	if err == nil || !strings.Contains(err.Error(), "${DATABASE_URL}\" is empty") {
-		t.Errorf("got %v", err)
+		t.Errorf("error = %v, want that the variable is empty", err)
 	}
 }
 
 // A file with a similar name may contain a policy. If dbbot ignored the file, everybody could ask questions.
-func TestAFileUnderAnotherNameIsNotPassedOver(t *testing.T) {
+func TestMisnamedConfigFileIsReportedNotIgnored(t *testing.T) {
 	for _, name := range []string{"dbbot.yaml", "dbbot.yml.txt"} {
 		t.Chdir(t.TempDir())
 		if err := os.WriteFile(name, []byte(configtest.SmallFile), 0o600); err != nil {
@@ -318,28 +318,29 @@ func TestAFileUnderAnotherNameIsNotPassedOver(t *testing.T) {
 		}
 		_, err := Load("", configtest.NewEnvironment(configtest.ExampleVariables), Need{})
 		if marked, ok := errors.AsType[*ops.Error](err); !ok || !strings.Contains(marked.Hint, "--config="+name) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: error = %v, want a hint with --config", name, err)
 		}
 		if c, err := Load(name, configtest.NewEnvironment(configtest.ExampleVariables), Need{}); err != nil || c.Path != name {
-			t.Errorf("%s, named: %v", name, err)
+			t.Errorf("Load(%s) error = %v, want the file loaded", name, err)
 		}
 	}
 }
 
 // Files for early versions still work and have the same meaning. testdata/af5ca2d.json says how it was recorded.
-func TestWhatWorkedGoesOnWorking(t *testing.T) {
+func TestConfigsOfEarlierVersionsKeepTheirMeaning(t *testing.T) {
 	content, err := os.ReadFile("testdata/af5ca2d.json")
 	if err != nil {
 		t.Fatal(err)
 	}
-	var then struct {
+	var recorded struct {
 		Addresses        map[string]string
 		RefusedAddresses []string `json:"refused_addresses"`
 		Files            []string
 		RefusedFiles     []string `json:"refused_files"`
 	}
-	if err := json.Unmarshal(content, &then); err != nil || len(then.Addresses) < 300 || len(then.Files) < 200 {
-		t.Fatalf("%v, or there are only %d addresses and %d files", err, len(then.Addresses), len(then.Files))
+	if err := json.Unmarshal(content, &recorded); err != nil || len(recorded.Addresses) < 300 || len(recorded.Files) < 200 {
+		t.Fatalf("got %v, %d addresses and %d files, want at least 300 and 200",
+			err, len(recorded.Addresses), len(recorded.Files))
 	}
 	t.Setenv("PGUSER", "me")
 	vars := map[string]string{"EMPTY": "", "NAMED": "named", "PART": "p:a#r t", "HOME": "/root"}
@@ -349,14 +350,14 @@ func TestWhatWorkedGoesOnWorking(t *testing.T) {
 		}
 		return Load(configtest.WriteFile(t, file), configtest.NewEnvironment(configtest.WithVariables(vars, "DATABASE_URL", address)), Need{})
 	}
-	for address, want := range then.Addresses {
+	for address, want := range recorded.Addresses {
 		literal, err := json.Marshal(address)
 		if err != nil {
 			t.Fatal(err)
 		}
 		c, err := load("databases:\n  - {name: orders, environment: production, url: "+string(literal)+", migrate_url: \"${DATABASE_URL}\"}\n", address)
 		if err != nil {
-			t.Errorf("%s: %v", address, err)
+			t.Errorf("%s: error = %v, want it accepted", address, err)
 			continue
 		}
 		for _, url := range []ops.Secret{c.Databases[0].URL, c.Databases[0].MigrateURL} {
@@ -367,19 +368,19 @@ func TestWhatWorkedGoesOnWorking(t *testing.T) {
 		}
 	}
 	const usual = "postgres://u:pw@host/team"
-	for _, file := range then.Files {
+	for _, file := range recorded.Files {
 		if _, err := load(file, usual); err != nil {
-			t.Errorf("%s\n%v", file, err)
+			t.Errorf("%s: error = %v, want it accepted", file, err)
 		}
 	}
-	for _, address := range then.RefusedAddresses {
+	for _, address := range recorded.RefusedAddresses {
 		if _, err := load(configtest.SmallFile, address); err == nil {
-			t.Errorf("%s is taken again: let it stand among the addresses", address)
+			t.Errorf("%s is accepted, want it refused or moved to the accepted addresses", address)
 		}
 	}
-	for _, file := range then.RefusedFiles {
+	for _, file := range recorded.RefusedFiles {
 		if _, err := load(file, usual); err == nil {
-			t.Errorf("%s is taken again: let it stand among the files", file)
+			t.Errorf("%s is accepted, want it refused or moved to the accepted files", file)
 		}
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/dbbot/dbbot/ops"
 )
 
-// designed is the configuration file in dbbot's design document. dbbot must accept a file like it.
-const designed = `slack:                        # SLACK_BOT_TOKEN and SLACK_APP_TOKEN come from the environment
+// designDocumentFile is the configuration file in dbbot's design document. dbbot must accept a file like it.
+const designDocumentFile = `slack:                        # SLACK_BOT_TOKEN and SLACK_APP_TOKEN come from the environment
   team: T0123456              # anything from another workspace is refused
   channel: C0DBOPS            # for notices that have no better place
   sockets: 2                  # overlapping connections, so that a recycled one loses nothing
@@ -47,24 +47,24 @@ redis: {url: ${REDIS_URL}}               # default: in this process
 http:  {listen: 127.0.0.1:9180}          # /healthz /readyz /metrics
 `
 
-func TestTheFileOfTheDesignLoads(t *testing.T) {
+func TestDesignDocumentFileLoads(t *testing.T) {
 	vars := configtest.WithVariables(configtest.ExampleVariables, "ORDERS_BACKUP_URL", configtest.ExampleVariables["ORDERS_MIGRATE_URL"], "DBBOT_STATE_URL", configtest.ExampleVariables["ORDERS_MIGRATE_URL"])
-	c, err := Load(configtest.WriteFile(t, designed), configtest.NewEnvironment(vars), Need{Slack: true})
+	c, err := Load(configtest.WriteFile(t, designDocumentFile), configtest.NewEnvironment(vars), Need{Slack: true})
 	if err != nil {
 		t.Fatal(err)
 	}
 	orders := c.Databases[0]
 	if c.Slack.Team != "T0123456" || c.Slack.Sockets != 2 || c.HTTP.Listen != "127.0.0.1:9180" {
-		t.Errorf("got %+v %+v", c.Slack, c.HTTP)
+		t.Errorf("got %+v %+v, want the file's team, sockets and address", c.Slack, c.HTTP)
 	}
 	if orders.Migrations.Tool != "golang-migrate" || orders.Backup.Keep != (RetentionRules{Last: 3, Daily: 7, Weekly: 4, Monthly: 6}) || orders.Backup.Verify != "each" {
-		t.Errorf("got %+v %+v", orders.Migrations, orders.Backup)
+		t.Errorf("got %+v %+v, want the file's tool, retention and verification", orders.Migrations, orders.Backup)
 	}
 	if orders.BackupURL.Reveal() != vars["ORDERS_BACKUP_URL"] || c.State.URL.Reveal() != vars["DBBOT_STATE_URL"] || c.Redis.URL.Reveal() != vars["REDIS_URL"] {
-		t.Errorf("references were not replaced: %+v", orders)
+		t.Errorf("database = %+v, want its references replaced", orders)
 	}
-	consent := c.EffectivePolicy().Entries[0].Rules[ops.RiskDestroy].Approve
-	if consent == nil || consent.Count != 2 || consent.Within != 15*time.Minute {
-		t.Errorf("got %+v", consent)
+	approval := c.EffectivePolicy().Entries[0].Rules[ops.RiskDestroy].Approve
+	if approval == nil || approval.Count != 2 || approval.Within != 15*time.Minute {
+		t.Errorf("approval rule = %+v, want 2 approvals within 15 minutes", approval)
 	}
 }

@@ -11,9 +11,9 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// TestNoProtectionIsLeftEmpty empties each setting of the example in turn. An empty protective setting is a fault; any other
+// TestEmptyProtectiveSettingsAreRefused empties each setting of the example in turn. An empty protective setting is a fault; any other
 // one keeps its default.
-func TestNoProtectionIsLeftEmpty(t *testing.T) {
+func TestEmptyProtectiveSettingsAreRefused(t *testing.T) {
 	tried := 0
 	for i := 0; ; i++ {
 		body, named := extractReferences(Example, nil)
@@ -21,7 +21,7 @@ func TestNoProtectionIsLeftEmpty(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		path, emptied := emptyOne(root, "", &[]int{i}[0])
+		path, emptied := emptyNthSetting(root, "", &[]int{i}[0])
 		if !emptied {
 			break
 		}
@@ -34,17 +34,17 @@ func TestNoProtectionIsLeftEmpty(t *testing.T) {
 		faults, _ := errors.AsType[Faults](err)
 		refused := slices.ContainsFunc(faults, func(f Fault) bool { return f.Field == path && f.Problem == "the value is missing" })
 		if refused != (protectiveSettingPattern.MatchString(path) || strings.HasSuffix(path, "]")) {
-			t.Errorf("%s is empty, and this is said: %v", path, err)
+			t.Errorf("%s is empty: error = %v, want refused = %t", path, err, !refused)
 		}
 		tried++
 	}
 	if tried < 100 {
-		t.Errorf("only %d settings were emptied", tried)
+		t.Errorf("emptied %d settings, want at least 100", tried)
 	}
 }
 
-// emptyOne removes the value of one setting. number counts the settings from the top of the file.
-func emptyOne(n *yaml.Node, path string, number *int) (string, bool) {
+// emptyNthSetting removes the value of one setting. number counts the settings from the top of the file.
+func emptyNthSetting(n *yaml.Node, path string, number *int) (string, bool) {
 	for i, child := range n.Content {
 		inner := path
 		switch {
@@ -60,16 +60,16 @@ func emptyOne(n *yaml.Node, path string, number *int) (string, bool) {
 			}
 			*number--
 		}
-		if found, emptied := emptyOne(child, inner, number); emptied {
+		if found, emptied := emptyNthSetting(child, inner, number); emptied {
 			return found, true
 		}
 	}
 	return "", false
 }
 
-func TestWhatIsSaidOfAnEmptySetting(t *testing.T) {
+func TestEmptySettingFaultExplainsTheFix(t *testing.T) {
 	const allowed = "policy: [{environments: ['*'], change: {allow: [everyone"
-	for name, tt := range map[string]struct{ text, field, says string }{
+	for name, tt := range map[string]struct{ text, field, wantText string }{
 		"approval": {
 			"policy:\n  - environments: ['*']\n    change:\n      allow: [everyone]\n      approve:\n        # by: [leads]\n        # count: 1",
 			"policy[0].change.approve", "If you remove the line, nobody has to approve",
@@ -84,12 +84,12 @@ func TestWhatIsSaidOfAnEmptySetting(t *testing.T) {
 		"variable of consent": {allowed + "], approve: ${DBBOT_STATE_URL}}}]", "policy[0].change.approve", "set the variable"},
 		"variable of age":     {allowed + "], require_backup: '${DBBOT_STATE_URL}'}}]", "policy[0].change.require_backup", "is empty"},
 	} {
-		t.Run(name, func(t *testing.T) { wantFault(t, configtest.SmallFile+tt.text+"\n", tt.field, tt.says) })
+		t.Run(name, func(t *testing.T) { expectFileFault(t, configtest.SmallFile+tt.text+"\n", tt.field, tt.wantText) })
 	}
 }
 
 // An empty value or an empty variable means that an optional setting is not set.
-func TestAnOptionalSettingCanBeLeftOutOnPurpose(t *testing.T) {
+func TestEmptyOptionalSettingKeepsDefault(t *testing.T) {
 	c, err := Load(configtest.WriteFile(t, configtest.SmallFile+`    channel: ""
 slack: {sockets: "${DBBOT_STATE_URL}"}
 redis:
@@ -99,9 +99,9 @@ audit:
   channel: #dba
 `), configtest.NewEnvironment(configtest.ExampleVariables), Need{})
 	if err != nil || c.Slack.Sockets != Defaults().Slack.Sockets || c.Redis.URL != "" || c.Databases[0].Channel != "" {
-		t.Errorf("%v, or got %+v", err, c)
+		t.Errorf("got %v, %+v, want no error and the defaults", err, c)
 	}
 	if found := c.Warnings(); len(found) != 1 || found[0].Summary != "audit.channel has no value" || !strings.Contains(found[0].Fix, "quotation marks") {
-		t.Errorf("what somebody wrote is lost without a word: %+v", found)
+		t.Errorf("warnings = %+v, want one that audit.channel has no value", found)
 	}
 }

@@ -19,7 +19,7 @@ func writeFile(t *testing.T, path, content string) string {
 }
 
 // dbbot reads the same value from a line as the application itself.
-func TestVariablesAsPlatformsWriteThem(t *testing.T) {
+func TestEnvFileIsParsedLikeDotenv(t *testing.T) {
 	t.Parallel()
 	const address = "postgres://app:geheim@db/shop?sslmode=require&pgbouncer=true"
 	for content, want := range map[string]string{
@@ -47,19 +47,19 @@ func TestVariablesAsPlatformsWriteThem(t *testing.T) {
 		path := writeFile(t, filepath.Join(t.TempDir(), ".env"), content)
 		env, err := Environment(configtest.NewEnvironment(map[string]string{"OF_MACHINE": "x", "PATH": "/bin"})).WithEnvFile(path)
 		if err != nil {
-			t.Errorf("%q: %v", content, err)
+			t.Errorf("%q: error = %v, want none", content, err)
 			continue
 		}
 		if value, set := env("URL"); value != want || !set {
-			t.Errorf("%q gives %q, %v", content, value, set)
+			t.Errorf("%q gives %q, %v, want %q", content, value, set, want)
 		}
 		if path, _ := env("PATH"); path != "/bin" {
-			t.Errorf("%q hides the environment's own: %q", content, path)
+			t.Errorf("%q: PATH = %q, want /bin from the environment", content, path)
 		}
 	}
 }
 
-func TestAFileOfPowerShell(t *testing.T) {
+func TestEnvFileInUTF16IsDecoded(t *testing.T) {
 	t.Parallel()
 	content := []byte{0xFF, 0xFE}
 	for _, unit := range utf16.Encode([]rune("URL=\"größer\"\r\n")) {
@@ -70,11 +70,11 @@ func TestAFileOfPowerShell(t *testing.T) {
 		t.Fatal(err)
 	}
 	if value, _ := env("URL"); value != "größer" {
-		t.Errorf("got %q", value)
+		t.Errorf("URL = %q, want größer", value)
 	}
 }
 
-func TestWhatIsNoFileOfVariables(t *testing.T) {
+func TestUnreadableOrInvalidEnvFileIsRefused(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	for path, want := range map[string]string{
@@ -84,13 +84,13 @@ func TestWhatIsNoFileOfVariables(t *testing.T) {
 		writeFile(t, filepath.Join(dir, "large"), "A="+strings.Repeat("x", maxSecretFileBytes)): "larger than 64 KiB",
 	} {
 		if _, err := Environment(emptyEnvironment).WithEnvFile(path); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "geheim") {
-			t.Errorf("%s: %v", path, err)
+			t.Errorf("%s: error = %v, want %q without the password", path, err, want)
 		}
 	}
 }
 
 // An application's file may name databases. dbbot's own settings take precedence, and do not come from that file.
-func TestWhatIsDbbotsOwnDoesNotFollowFromAnApplicationsFile(t *testing.T) {
+func TestOwnSettingsTakePrecedenceOverApplicationEnvFile(t *testing.T) {
 	t.Chdir(t.TempDir())
 	const theirs, ours = "redis://:geheim@shop/0", "redis://own/0"
 	writeFile(t, ".env", "DATABASE_URL=postgres://app:geheim@db/shop\nREDIS_URL="+theirs+"\nSLACK_BOT_TOKEN=xoxb-theirs\nSLACK_API_URL=https://theirs/api/\nDBBOT_STATE_URL=postgres://own@db/dbbot\n")
@@ -107,11 +107,11 @@ func TestWhatIsDbbotsOwnDoesNotFollowFromAnApplicationsFile(t *testing.T) {
 		return c
 	}
 	if c := load("", nil); c.Redis.URL != "" || c.AppRedisURL != theirs || c.Databases[0].Name != "shop" || c.State.URL != "postgres://own@db/dbbot" || c.Slack.BotToken != "xoxb-theirs" || c.Slack.API != "https://theirs/api/" {
-		t.Errorf("the file alone: %+v", c)
+		t.Errorf("only .env: config = %+v, want its values, and its Redis as the application's", c)
 	}
 	own := map[string]string{"REDIS_URL": ours, "SLACK_BOT_TOKEN_FILE": writeFile(t, "token", "xoxb-ours")}
 	if c := load("", own); c.Redis.URL != ours || c.AppRedisURL != "" || c.Slack.BotToken != "xoxb-ours" || c.Slack.API != "" {
-		t.Errorf("beside dbbot's environment: %+v", c)
+		t.Errorf("with dbbot's environment: config = %+v, want dbbot's Redis and token", c)
 	}
 	file := configtest.WriteFile(t, configtest.SmallFile+"redis: {url: \"${REDIS_URL}\"}\n")
 	credentials := filepath.Join(filepath.Dir(file), CredentialsDir)
@@ -120,12 +120,12 @@ func TestWhatIsDbbotsOwnDoesNotFollowFromAnApplicationsFile(t *testing.T) {
 	}
 	writeFile(t, filepath.Join(credentials, "SLACK_BOT_TOKEN"), "xoxb-ours")
 	if c := load(file, nil); c.Redis.URL != theirs || c.AppRedisURL != "" || c.Slack.BotToken != "xoxb-ours" || c.Slack.API != "" {
-		t.Errorf("as dbbot.yml says: %+v", c)
+		t.Errorf("with dbbot.yml: config = %+v, want the named Redis and dbbot's token", c)
 	}
 }
 
 // If a variable is missing and an application's file in the current folder has it, the fault says so.
-func TestAMissingVariableIsFoundBesideTheApplication(t *testing.T) {
+func TestMissingVariableFaultSuggestsEnvFile(t *testing.T) {
 	t.Chdir(t.TempDir())
 	writeFile(t, ".env", "DATABASE_URL=postgres://app:geheim@db/shop\n")
 	writeFile(t, ".env.local", "SLACK_APP_TOKEN=xapp-geheim\n")
@@ -133,13 +133,13 @@ func TestAMissingVariableIsFoundBesideTheApplication(t *testing.T) {
 	for _, path := range []string{"", configtest.WriteFile(t, configtest.SmallFile)} {
 		_, err := Load(path, emptyEnvironment, Need{Slack: true})
 		if err == nil || !strings.Contains(err.Error(), file) || !strings.Contains(err.Error(), "add --env-file=.env.local") || strings.Contains(err.Error(), "geheim") {
-			t.Errorf("%q: %v", path, err)
+			t.Errorf("%q: error = %v, want both --env-file hints and no secret", path, err)
 		}
 	}
 }
 
 // FindDatabaseAddress prefers an address without a pooler, whatever the application calls the variable.
-func TestFindAddress(t *testing.T) {
+func TestFindDatabaseAddressPrefersDirectProductionURL(t *testing.T) {
 	t.Chdir(t.TempDir())
 	const direct, pooled = "postgres://app:geheim@db/shop", "postgres://app:geheim@db:6543/shop?pgbouncer=true"
 	for file, want := range map[string]string{
@@ -153,22 +153,22 @@ func TestFindAddress(t *testing.T) {
 	} {
 		writeFile(t, ".env", file)
 		if dsn, at, err := FindDatabaseAddress(emptyEnvironment, "."); string(dsn) != direct || at != want || err != nil {
-			t.Errorf("%s: %s, %v", file, at, err)
+			t.Errorf("%s: source = %s, %v, want %s with the direct address", file, at, err, want)
 		}
 	}
 	if dsn, at, _ := FindDatabaseAddress(configtest.NewEnvironment(map[string]string{"DATABASE_URL": pooled}), "."); string(dsn) != pooled || at != "DATABASE_URL" {
-		t.Errorf("the environment's own: %s", at)
+		t.Errorf("source = %s, want DATABASE_URL of the environment", at)
 	}
 	writeFile(t, ".env", "OLD_URL=postgres://app@old/shop\nNEW_URL=postgres://app@new/shop")
 	if _, at, _ := FindDatabaseAddress(emptyEnvironment, "."); at != "" {
-		t.Errorf("of two databases it takes %s", at)
+		t.Errorf("source with two candidates = %s, want none", at)
 	}
 	writeFile(t, ".env", "DATABASE_URL=postgres://app@localhost/shop")
 	if _, at, _ := FindDatabaseAddress(emptyEnvironment, "."); at != "DATABASE_URL of .env" {
-		t.Errorf("of this machine alone: %s", at)
+		t.Errorf("source with only a local address = %s, want .env", at)
 	}
 	writeFile(t, ".env.production", "DATABASE_URL="+direct)
 	if _, at, _ := FindDatabaseAddress(emptyEnvironment, "."); at != "DATABASE_URL of .env.production" {
-		t.Errorf("a developer's own counts before production's: %s", at)
+		t.Errorf("source = %s, want .env.production", at)
 	}
 }

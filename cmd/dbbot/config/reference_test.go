@@ -8,7 +8,7 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
-func TestReferencesAsComposeHasThem(t *testing.T) {
+func TestVariableReferencesResolveLikeDockerCompose(t *testing.T) {
 	t.Parallel()
 	env := Environment(configtest.NewEnvironment(map[string]string{"SET": "value", "EMPTY": "", "USER_NAME": "ana"}))
 	for text, want := range map[string]string{
@@ -28,10 +28,10 @@ func TestReferencesAsComposeHasThem(t *testing.T) {
 	}
 }
 
-// TestNoReferenceIsTakenForAValue checks that the text of a reference never becomes the audit key.
-func TestNoReferenceIsTakenForAValue(t *testing.T) {
+// TestUnresolvedReferenceIsRefusedAsAuditKey checks that the text of a reference never becomes the audit key.
+func TestUnresolvedReferenceIsRefusedAsAuditKey(t *testing.T) {
 	t.Parallel()
-	for name, tt := range map[string]struct{ value, says string }{
+	for name, tt := range map[string]struct{ value, wantText string }{
 		"missing":          {`"${GONE:?openssl rand -hex 32}"`, "Set GONE (or GONE_FILE): openssl rand -hex 32."},
 		"another form":     {`"${DBBOT_AUDIT_KEY^^}"`, "cannot read its name"},
 		"no end":           {`"${DBBOT_AUDIT_KEY"`, "dbbot cannot replace it"},
@@ -47,13 +47,13 @@ func TestNoReferenceIsTakenForAValue(t *testing.T) {
 			text := configtest.SmallFile + "audit: {key: " + tt.value + "}\n"
 			vars := configtest.WithVariables(configtest.ExampleVariables, "NESTED", "${SOMETHING_THAT_DOCKER_DOES_NOT_REPLACE}")
 			_, err := Load(configtest.WriteFile(t, text), configtest.NewEnvironment(vars), Need{})
-			wantOne(t, err, "audit.key", tt.says)
+			expectOneFault(t, err, "audit.key", tt.wantText)
 		})
 	}
 }
 
 // A password in a variable may be plain or escaped for an address.
-func TestAPasswordOfAVariable(t *testing.T) {
+func TestPasswordVariableInURLMayBePlainOrEscaped(t *testing.T) {
 	t.Parallel()
 	for password, want := range map[string]string{"a@b/c?d%e": "a@b/c?d%e", "a%40b": "a@b", "a:b#c": "a:b#c"} {
 		c, err := Load(configtest.WriteFile(t, strings.Replace(configtest.SmallFile, "${", "postgres://app:${PASSWORD}@${HOST}/shop?schema=${", 1)),
@@ -62,14 +62,16 @@ func TestAPasswordOfAVariable(t *testing.T) {
 			t.Fatal(err)
 		}
 		if a, fault := connect.ParseAddress(c.Databases[0].URL); fault != nil || a.Password() != want || a.Host != "db" || a.PrismaSchema != "own" {
-			t.Errorf("%s: %+v, %+v", password, a, fault)
+			t.Errorf("%s: got %+v, %+v, want the password %s", password, a, fault, want)
 		}
 	}
 }
 
 // A default value in the file may be a secret, so dbbot never shows it.
-func TestADefaultIsNotShown(t *testing.T) {
+func TestFaultsOmitDefaultValuesOfReferences(t *testing.T) {
 	t.Parallel()
-	wantFault(t, configtest.SmallFile+"    secrets: [{name: JWT_SECRET, value: '${GONE:-swordfish}'}]\n", "databases[0].secrets[0].value", "must not be in the file itself")
-	wantFault(t, configtest.SmallFile+"state: {url: '${GONE:-postgres://u:swordfish@h:x/d}'}\n", "state.url", "has no valid port number")
+	expectFileFault(t, configtest.SmallFile+"    secrets: [{name: JWT_SECRET, value: '${GONE:-swordfish}'}]\n",
+		"databases[0].secrets[0].value", "must not be in the file itself")
+	expectFileFault(t, configtest.SmallFile+"state: {url: '${GONE:-postgres://u:swordfish@h:x/d}'}\n", "state.url",
+		"has no valid port number")
 }

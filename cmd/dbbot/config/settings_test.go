@@ -13,28 +13,28 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// TestTheExampleIsComplete checks that `dbbot example` explains every setting.
-func TestTheExampleIsComplete(t *testing.T) {
+// TestExampleFileShowsEverySetting checks that `dbbot example` explains every setting.
+func TestExampleFileShowsEverySetting(t *testing.T) {
 	t.Parallel()
-	all := settings("", reflect.TypeFor[Config]())
+	all := listSettingPaths("", reflect.TypeFor[Config]())
 	if len(all) < 100 {
-		t.Fatalf("only %d settings were found", len(all))
+		t.Fatalf("found %d settings, want at least 100", len(all))
 	}
 	for _, path := range all {
 		name := path[strings.LastIndexByte(path, '.')+1:]
 		if !regexp.MustCompile(`\b` + regexp.QuoteMeta(name) + `:`).MatchString(Example) {
-			t.Errorf("`dbbot example` does not show %s", path)
+			t.Errorf("`dbbot example` lacks %s, want every setting", path)
 		}
 	}
 }
 
-// settings returns the paths of all fields of a type, including inner ones.
-func settings(path string, of reflect.Type) (all []string) {
+// listSettingPaths returns the paths of all fields of a type, including inner ones.
+func listSettingPaths(path string, of reflect.Type) (all []string) {
 	switch {
 	case of == reflect.TypeFor[yaml.Node]():
 		of = reflect.TypeFor[postgres.Thresholds]()
 	case of.Kind() == reflect.Pointer, of.Kind() == reflect.Slice, of.Kind() == reflect.Map:
-		return settings(path, of.Elem())
+		return listSettingPaths(path, of.Elem())
 	}
 	if of.Kind() != reflect.Struct {
 		return nil
@@ -48,7 +48,7 @@ func settings(path string, of reflect.Type) (all []string) {
 			inner = strings.TrimPrefix(path+"."+name, ".")
 			all = append(all, inner)
 		}
-		all = append(all, settings(inner, of.Field(i).Type)...)
+		all = append(all, listSettingPaths(inner, of.Field(i).Type)...)
 	}
 	return all
 }

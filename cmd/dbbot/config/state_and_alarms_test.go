@@ -11,7 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops/policy"
 )
 
-func TestAuditSettings(t *testing.T) {
+func TestInvalidAuditSettingsAreRefused(t *testing.T) {
 	key := strings.Repeat("0123456789abcdef", 4)
 	for _, tt := range []struct{ name, text, fault string }{
 		{"a good key", "audit: {key: " + key + "}", ""},
@@ -24,34 +24,35 @@ func TestAuditSettings(t *testing.T) {
 		_, err := Load(configtest.WriteFile(t, configtest.SmallFile+tt.text+"\n"), configtest.NewEnvironment(configtest.ExampleVariables), Need{})
 		switch {
 		case tt.fault == "" && err != nil:
-			t.Errorf("%s: %v", tt.name, err)
+			t.Errorf("%s: error = %v, want none", tt.name, err)
 		case tt.fault != "" && (err == nil || !strings.Contains(err.Error(), tt.fault)):
-			t.Errorf("%s: %v", tt.name, err)
+			t.Errorf("%s: error = %v, want one for %s", tt.name, err, tt.fault)
 		case err != nil && (strings.Contains(err.Error(), key) || strings.Contains(err.Error(), "tooshort")):
-			t.Errorf("%s: the error repeats the key: %v", tt.name, err)
+			t.Errorf("%s: error = %v, want no key in it", tt.name, err)
 		}
 	}
 }
 
-func TestAuditKeyMayStandInTheEnvironmentAlone(t *testing.T) {
+func TestAuditKeyIsReadFromEnvironment(t *testing.T) {
 	c, err := Load(configtest.WriteFile(t, configtest.SmallFile), configtest.NewEnvironment(configtest.ExampleVariables), Need{})
 	if err != nil || c.Audit.Key.Reveal() != configtest.ExampleVariables["DBBOT_AUDIT_KEY"] || c.Audit.CheckpointInterval != time.Hour {
-		t.Errorf("%v, key of %d characters, every %s", err, len(c.Audit.Key.Reveal()), c.Audit.CheckpointInterval)
+		t.Errorf("got %v, a key of %d characters, every %s, want the variable's key, every hour",
+			err, len(c.Audit.Key.Reveal()), c.Audit.CheckpointInterval)
 	}
 }
 
 // A policy that only names who may change something refuses all questions.
-func TestAPolicyWithoutReaders(t *testing.T) {
+func TestPolicyWithoutReadRuleGivesWarning(t *testing.T) {
 	for rules, want := range map[string]int{"change: {allow: everyone}": 1, "read: {allow: everyone}": 0} {
 		text := configtest.SmallFile + "policy: [{environments: production, " + rules + "}]\n"
 		c, err := Load(configtest.WriteFile(t, text), configtest.NewEnvironment(configtest.ExampleVariables), Need{})
 		if found := c.Warnings(); err != nil || len(found) != want || want > 0 && !strings.Contains(found[0].Summary, "nobody can ask") {
-			t.Errorf("%s: %v, %+v", rules, err, found)
+			t.Errorf("%s: got %v, %+v, want %d warnings", rules, err, found, want)
 		}
 	}
 }
 
-func TestWhatIsMissingBeforeAnythingCanBeChanged(t *testing.T) {
+func TestChangesAreDisabledWithoutPolicyOrAuditKey(t *testing.T) {
 	const changing = "policy: [{environments: ['*'], operate: {allow: [everyone]}}]\n"
 	for _, tt := range []struct{ name, text, key, missing string }{
 		{"no policy", configtest.SmallFile, configtest.ExampleVariables["DBBOT_AUDIT_KEY"], "policy"},
@@ -66,32 +67,33 @@ func TestWhatIsMissingBeforeAnythingCanBeChanged(t *testing.T) {
 		missing := c.ChangesDisabledError()
 		switch {
 		case tt.missing == "" && missing != nil:
-			t.Errorf("%s: %v", tt.name, missing)
+			t.Errorf("%s: error = %v, want none", tt.name, missing)
 		case tt.missing != "" && (missing == nil || !strings.Contains(missing.Message+missing.Hint, tt.missing)):
-			t.Errorf("%s: got %v", tt.name, missing)
+			t.Errorf("%s: error = %v, want one about %s", tt.name, missing, tt.missing)
 		case missing != nil && strings.Contains(missing.Message+missing.Hint, "`"):
-			t.Errorf("%s: said in forms and answers, which show a backtick as it is: %s %s", tt.name, missing.Message, missing.Hint)
+			t.Errorf("%s: error = %s %s, want no backtick, which forms show literally",
+				tt.name, missing.Message, missing.Hint)
 		}
 	}
 }
 
-func TestStateStandsInTheFirstDatabaseUnlessSaid(t *testing.T) {
+func TestStateURLDefaultsToFirstDatabase(t *testing.T) {
 	c := Config{Databases: []Database{{URL: "reading", MigrateURL: "owning"}, {URL: "second"}}}
 	if got := c.StateURL(); got != "owning" {
-		t.Errorf("with an owner's URL: %s", got.Reveal())
+		t.Errorf("StateURL = %s, want migrate_url", got.Reveal())
 	}
 	c.Databases[0].MigrateURL = ""
 	if got := c.StateURL(); got != "reading" {
-		t.Errorf("without: %s", got.Reveal())
+		t.Errorf("StateURL = %s, want url", got.Reveal())
 	}
 	c.State.URL = "own"
 	if got := c.StateURL(); got != "own" {
-		t.Errorf("said: %s", got.Reveal())
+		t.Errorf("StateURL = %s, want state.url", got.Reveal())
 	}
 }
 
 // Others read the default channel, so a private database needs a channel of its own.
-func TestChannelOfAPrivateDatabase(t *testing.T) {
+func TestPrivateDatabaseDoesNotUseDefaultChannel(t *testing.T) {
 	for own, want := range map[string]string{"": "", "C0HR": "C0HR"} {
 		c := Config{Databases: []Database{{Name: "salaries", Environment: "hr", Channel: own}, {Name: "orders", Environment: "production"}}}
 		c.Slack.Channel = "C0OPS"
@@ -101,7 +103,8 @@ func TestChannelOfAPrivateDatabase(t *testing.T) {
 		}
 		warned := slices.ContainsFunc(c.Warnings(), func(f ops.Finding) bool { return strings.Contains(f.Summary, "salaries is private and has no channel") })
 		if c.Channel("salaries") != want || c.Channel("orders") != "C0OPS" || c.Channel("") != "C0OPS" || warned != (want == "") {
-			t.Errorf("channel %q: salaries in %q, orders in %q, warned: %t", own, c.Channel("salaries"), c.Channel("orders"), warned)
+			t.Errorf("channel %q: salaries in %q, orders in %q, warned: %t, want %q and C0OPS",
+				own, c.Channel("salaries"), c.Channel("orders"), warned, want)
 		}
 	}
 }

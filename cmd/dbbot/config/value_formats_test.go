@@ -15,14 +15,14 @@ import (
 	"github.com/dbbot/dbbot/ops"
 )
 
-// TestOtherFormsMeanTheSame compares a value in its standard form with the forms that people write.
-func TestOtherFormsMeanTheSame(t *testing.T) {
+// TestAlternativeValueFormatsLoadEqually compares a value in its standard form with the forms that people write.
+func TestAlternativeValueFormatsLoadEqually(t *testing.T) {
 	t.Parallel()
 	load := func(text string) Config {
 		t.Helper()
 		c, err := Load(configtest.WriteFile(t, configtest.SmallFile+text+"\n"), configtest.NewEnvironment(configtest.ExampleVariables), Need{})
 		if err != nil {
-			t.Errorf("%s: %v", text, err)
+			t.Errorf("%s: error = %v, want it loaded", text, err)
 		}
 		c.Path, c.Status = "", Config{}.Status
 		return c
@@ -46,14 +46,14 @@ func TestOtherFormsMeanTheSame(t *testing.T) {
 		want := load(clean)
 		for _, other := range others {
 			if got := load(other); !reflect.DeepEqual(got, want) {
-				t.Errorf("%s is read as %+v, not as %s", other, got, clean)
+				t.Errorf("%s gives %+v, want the same as %s", other, got, clean)
 			}
 		}
 	}
 }
 
 // A section can merge other sections. A section that merges itself does not hang the parser.
-func TestSectionsTakeOverOthers(t *testing.T) {
+func TestYAMLMergeKeysAreApplied(t *testing.T) {
 	t.Parallel()
 	c, err := Load(configtest.WriteFile(t, `databases:
   - &a {name: a, environment: x, url: "${DATABASE_URL}", channel: C0A}
@@ -71,9 +71,9 @@ func TestSectionsTakeOverOthers(t *testing.T) {
 	}
 }
 
-func TestWhatIsNoFormOfAnythingIsRefused(t *testing.T) {
+func TestInvalidDurationsSizesAndPercentagesAreRefused(t *testing.T) {
 	t.Parallel()
-	for name, tt := range map[string]struct{ text, field, says string }{
+	for name, tt := range map[string]struct{ text, field, wantText string }{
 		"months":        {"status: {query_bad: 1 month}", "status.query_bad", "is not a duration"},
 		"size":          {"status: {slot_bytes_bad: 10 gigs}", "status.slot_bytes_bad", "512MB or 10GB"},
 		"per cent":      {"status: {connections_bad: 101}", "status.connections_bad", "from 0 to 100"},
@@ -81,12 +81,12 @@ func TestWhatIsNoFormOfAnythingIsRefused(t *testing.T) {
 		"no per cent":   {"status: {cache_hits_watch: .nan}", "status.cache_hits_watch", "from 0 to 100"},
 		"other link":    {"slack: {channel: 'https://acme.slack.com/team/U0LEE'}", "slack.channel", "begins with C"},
 	} {
-		t.Run(name, func(t *testing.T) { wantFault(t, configtest.SmallFile+tt.text+"\n", tt.field, tt.says) })
+		t.Run(name, func(t *testing.T) { expectFileFault(t, configtest.SmallFile+tt.text+"\n", tt.field, tt.wantText) })
 	}
 }
 
-// inUTF16 encodes a text as editors on Windows do for “Unicode”.
-func inUTF16(text string, order binary.AppendByteOrder, mark bool) (out []byte) {
+// encodeUTF16 encodes a text as editors on Windows do for “Unicode”.
+func encodeUTF16(text string, order binary.AppendByteOrder, mark bool) (out []byte) {
 	if mark {
 		text = "\uFEFF" + text
 	}
@@ -96,21 +96,21 @@ func inUTF16(text string, order binary.AppendByteOrder, mark bool) (out []byte) 
 	return out
 }
 
-func TestFilesAsEditorsSaveThem(t *testing.T) {
+func TestEditorEncodingsAreAcceptedOrExplained(t *testing.T) {
 	t.Parallel()
 	const body = "# Grüße 🐘\r\n" + "databases:\r\n  - name: orders\r\n    environment: production\r\n    url: ${DATABASE_URL}\r\n"
 	for name, content := range map[string][]byte{
-		"byte-order mark": []byte("\uFEFF" + body), "UTF-16": inUTF16(body, binary.LittleEndian, true), "UTF-16, big end first": inUTF16(body, binary.BigEndian, true),
-		"UTF-16 without its mark": inUTF16(body, binary.LittleEndian, false), "Latin-1 in a comment": []byte(strings.ReplaceAll(strings.ReplaceAll(body, "ü", "\xfc"), "ß", "\xdf")),
+		"byte-order mark": []byte("\uFEFF" + body), "UTF-16": encodeUTF16(body, binary.LittleEndian, true), "UTF-16, big end first": encodeUTF16(body, binary.BigEndian, true),
+		"UTF-16 without its mark": encodeUTF16(body, binary.LittleEndian, false), "Latin-1 in a comment": []byte(strings.ReplaceAll(strings.ReplaceAll(body, "ü", "\xfc"), "ß", "\xdf")),
 		"a chat's dashes": []byte(strings.Replace(body, "- name", "– name", 1)), "a document's bullets": []byte(strings.Replace(body, "- name", "•\u00a0name", 1)),
 		"out of a chat": []byte("```yaml\n" + body + "```\n"),
 	} {
 		path := configtest.WriteFile(t, string(content))
 		if c, err := Load(path, configtest.NewEnvironment(configtest.ExampleVariables), Need{}); err != nil || c.Databases[0].Name != "orders" {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: error = %v, want it loaded", name, err)
 		}
 	}
-	for name, tt := range map[string]struct{ text, field, says string }{
+	for name, tt := range map[string]struct{ text, field, wantText string }{
 		"Latin-1":        {"audit: {file: Pr\xfcfung}", "audit.file", "Save the file as UTF-8"},
 		"Latin-1 name":   {"groups: {pr\xfcfer: {users: [U0LEE]}}", "groups", "Latin-1 or Windows-1252"},
 		"tab":            {"slack:\n\tteam: T0DEMO", "", "indented with a tab"},
@@ -119,17 +119,17 @@ func TestFilesAsEditorsSaveThem(t *testing.T) {
 		"no space, ever": {"slack:\n  team:T0DEMO", "slack", "a space after each colon"},
 		"tab and blanks": {"slack:\n  team: T0DEMO\n \tchannel: C0DBOPS", "", "two spaces"},
 	} {
-		t.Run(name, func(t *testing.T) { wantFault(t, configtest.SmallFile+tt.text+"\n", tt.field, tt.says) })
+		t.Run(name, func(t *testing.T) { expectFileFault(t, configtest.SmallFile+tt.text+"\n", tt.field, tt.wantText) })
 	}
 }
 
 // Other programs write files with secrets in different encodings, and container runtimes keep the quotation marks of a line.
-func TestSecretsAsTheyArrive(t *testing.T) {
+func TestSecretsAreDecodedAndUnquoted(t *testing.T) {
 	t.Parallel()
 	const want = "xoxb-1-demo"
 	for name, content := range map[string]string{
 		"clean": want, "line end of Windows": want + "\r\n", "byte-order mark": "\uFEFF" + want + "\n",
-		"PowerShell": string(inUTF16(want+"\r\n", binary.LittleEndian, true)), "quotation marks": `"` + want + `"` + "\n", "single ones": "'" + want + "'",
+		"PowerShell": string(encodeUTF16(want+"\r\n", binary.LittleEndian, true)), "quotation marks": `"` + want + `"` + "\n", "single ones": "'" + want + "'",
 	} {
 		path := filepath.Join(t.TempDir(), "token")
 		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
@@ -137,19 +137,19 @@ func TestSecretsAsTheyArrive(t *testing.T) {
 		}
 		vars := map[string]string{"TOKEN_FILE": `"` + path + `"`}
 		if got, _, fault := Environment(configtest.NewEnvironment(vars)).Get("TOKEN"); got != want || fault != nil {
-			t.Errorf("%s: %q, %v", name, got, fault)
+			t.Errorf("%s: got %q, %v, want %q", name, got, fault, want)
 		}
 	}
 	if got, _, _ := Environment(configtest.NewEnvironment(map[string]string{"TOKEN": `"` + want + `"`})).Get("TOKEN"); got != want {
-		t.Errorf("got %s", got)
+		t.Errorf("got %s, want %s", got, want)
 	}
 }
 
-func TestDurations(t *testing.T) {
+func TestParseDurationAcceptsUnitsAndRefusesAmbiguousText(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]time.Duration{"1h30m": 90 * time.Minute, "2 weeks": 14 * 24 * time.Hour, "250ms": 250 * time.Millisecond, "1H": time.Hour, "5M": 0, "1": 0, "": 0, "h": 0, "1h x": 0, "99999999999d": 0} {
 		if got, ok := ops.ParseDuration(text); got != want || ok != (want != 0) {
-			t.Errorf("%q is %v, %v", text, got, ok)
+			t.Errorf("ParseDuration(%q) = %v, %v, want %v", text, got, ok, want)
 		}
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/emulator"
 )
 
-func TestBranchesThatNobodyUses(t *testing.T) {
+func TestBranchUsageListsStaleBranchesAndCost(t *testing.T) {
 	t.Parallel()
 	n := &emulator.Neon{Token: "only-for-tests", Project: "shop", Plan: "launch_v3", HistoryRetention: time.Hour}
 	now := time.Now()
@@ -21,22 +21,22 @@ func TestBranchesThatNobodyUses(t *testing.T) {
 	defer server.Close()
 	usage, err := New(Config{APIURL: server.URL, Token: "only-for-tests", ProjectID: "shop"}).ReadBranchUsage(t.Context())
 	if err != nil || usage.BranchCount != 14 || usage.ExtraBranchCount() != 4 || usage.MonthlyCost() != 6 {
-		t.Fatalf("%+v, %v", usage, err)
+		t.Fatalf("usage = %+v, %v, want 14 branches, 4 of them extra, for 6 a month", usage, err)
 	}
 	stale := usage.StaleBranches()
 	if len(stale) != 12 || stale[0].Name != "preview/old-a" || stale[0].Size != 30<<20 || now.Sub(stale[0].LastUsedAt) < 39*24*time.Hour {
-		t.Errorf("%+v", stale)
+		t.Errorf("stale branches = %+v, want 12, the oldest first", stale)
 	}
 	n.Plan = "free_v2"
 	usage, err = New(Config{APIURL: server.URL, Token: "only-for-tests", ProjectID: "shop"}).ReadBranchUsage(t.Context())
 	if err != nil || usage.ExtraBranchCount() != 0 || usage.IncludedCount != 10 {
-		t.Errorf("on the free plan: %+v, %v", usage, err)
+		t.Errorf("usage on the free plan = %+v, %v, want 10 included and none extra", usage, err)
 	}
 }
 
 // DeleteStaleBranches deletes only unused branches, whatever ids it gets: never the default branch, one with children, or one with a
 // database that dbbot uses.
-func TestPrune(t *testing.T) {
+func TestDeleteStaleBranchesSparesBranchesInUse(t *testing.T) {
 	t.Parallel()
 	n := newEmulator()
 	now := time.Now()
@@ -59,6 +59,6 @@ func TestPrune(t *testing.T) {
 	n.FailNextChange()
 	left, err := b.DeleteStaleBranches(t.Context(), ids, func(int) {})
 	if want := []string{"main", "staging", "preview/new"}; err != nil || len(left) != 3 || !slices.Equal(n.BranchNames(), want) {
-		t.Errorf("left %q of %q: %v", left, n.BranchNames(), err)
+		t.Errorf("skipped %q, branches = %q, %v, want 3 skipped and %q", left, n.BranchNames(), err, want)
 	}
 }

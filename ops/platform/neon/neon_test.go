@@ -38,45 +38,45 @@ func newTestBranch(t *testing.T, n *emulator.Neon, token, branch string) *Branch
 	return b
 }
 
-func TestPast(t *testing.T) {
+func TestReadHistoryReturnsSnapshotsAndRetention(t *testing.T) {
 	t.Parallel()
 	n := newEmulator()
 	n.AddAutomaticSnapshot("daily", time.Now().Add(-30*time.Hour))
 	p, err := newTestBranch(t, n, "only-for-tests", "").ReadHistory(t.Context())
 	if err != nil || p.Scope != "the branch main of shop" || p.Plan != "launch_v3" || p.NewPointKind != restorepoint.SnapshotPoint {
-		t.Errorf("%+v, %v", p, err)
+		t.Errorf("history = %+v, %v, want main of shop on launch_v3, with snapshots", p, err)
 	}
 	if len(p.Points) != 1 || !p.Points[0].IsAutomatic {
-		t.Errorf("%+v", p.Points)
+		t.Errorf("points = %+v, want one automatic point", p.Points)
 	}
 	if !slices.Equal(p.Databases, []string{"carts", "orders"}) || time.Since(p.EarliestMoment).Round(time.Hour) != 7*24*time.Hour {
-		t.Errorf("%+v", p)
+		t.Errorf("history = %+v, want both databases and 7 days", p)
 	}
 	if strings.Contains(fmt.Sprintf("%+v", p), emulator.UnrequestedSecret) {
-		t.Error("a secret is kept")
+		t.Error("the history has a secret, want none")
 	}
 }
 
 // If the plan allows no more snapshots, the restore point is a moment in the history. Without a history, there is no restore point.
-func TestAPlanWithoutRoomForASnapshot(t *testing.T) {
+func TestRestorePointFallsBackToTimeAtSnapshotLimit(t *testing.T) {
 	t.Parallel()
 	n := newEmulator()
 	n.MaxManualSnapshots = 0
 	now := time.Now().UTC()
 	point, err := newTestBranch(t, n, "only-for-tests", "").EnsureCanRestoreNow(t.Context(), restorepoint.PointName(1, requestedAt), now, ignoreProgress)
 	if err != nil || point.Name != "" || !point.At.Equal(now) || !point.ExpiresAt.Equal(now.Add(n.HistoryRetention)) {
-		t.Errorf("%+v, %v", point, err)
+		t.Errorf("point = %+v, %v, want the current moment, expiring with the history", point, err)
 	}
 	n = newEmulator()
 	n.MaxManualSnapshots, n.HistoryRetention = 0, 0
 	point, err = newTestBranch(t, n, "only-for-tests", "").EnsureCanRestoreNow(t.Context(), restorepoint.PointName(1, requestedAt), now, ignoreProgress)
 	if err == nil || !strings.Contains(ops.ErrorMessageWithHint(err, err.Error()), "limit exceeded") {
-		t.Errorf("%+v, %v", point, err)
+		t.Errorf("without history: point = %+v, %v, want a limit error", point, err)
 	}
 }
 
 // A snapshot can be restored even if it is older than the history. That takes two steps.
-func TestASnapshotOutlivesTheHistory(t *testing.T) {
+func TestSnapshotOlderThanHistoryCanBeRestored(t *testing.T) {
 	t.Parallel()
 	n := newEmulator()
 	n.HistoryRetention = time.Hour
@@ -86,21 +86,22 @@ func TestASnapshotOutlivesTheHistory(t *testing.T) {
 	point := restorepoint.Point{Name: "nightly", At: old}
 	copyName, retainedName := restorepoint.TemporaryCopyName(1, requestedAt), restorepoint.RetainedCopyName(2, requestedAt)
 	if err := b.CreateCopy(t.Context(), point, copyName, ignoreProgress); err != nil || !n.DataMoment(copyName).Equal(old) {
-		t.Errorf("%v: %s", err, n.DataMoment(copyName))
+		t.Errorf("got %v, data of %s, want data of %s", err, n.DataMoment(copyName), old)
 	}
 	err := b.RestoreInPlace(t.Context(), point, retainedName, ignoreProgress)
 	if err != nil || !n.DataMoment("main").Equal(old) || !slices.Contains(n.BranchNames(), retainedName) {
-		t.Errorf("%v: %s %q", err, n.DataMoment("main"), n.BranchNames())
+		t.Errorf("got %v, data of %s, branches %q, want data of %s and the retained branch",
+			err, n.DataMoment("main"), n.BranchNames(), old)
 	}
 	err = b.RestoreInPlace(t.Context(), restorepoint.Point{At: old}, restorepoint.RetainedCopyName(3, requestedAt), ignoreProgress)
 	if err == nil || !strings.Contains(err.Error(), "keeps no history") {
-		t.Error(err)
+		t.Errorf("error = %v, want that Neon keeps no history", err)
 	}
 }
 
-func TestWhatNeonRefuses(t *testing.T) {
+func TestWrongTokenProjectOrBranchIsExplained(t *testing.T) {
 	t.Parallel()
-	for _, tt := range []struct{ name, token, project, branch, says string }{
+	for _, tt := range []struct{ name, token, project, branch, wantText string }{
 		{"another key", "stolen", "shop", "", "does not accept the token"},
 		{"another project", "only-for-tests", "other", "", "cannot find the project “shop”"},
 		{"another branch", "only-for-tests", "shop", "staging", "has no branch “staging”"},
@@ -110,15 +111,15 @@ func TestWhatNeonRefuses(t *testing.T) {
 			n := newEmulator()
 			n.Project = tt.project
 			_, err := newTestBranch(t, n, tt.token, tt.branch).ReadHistory(t.Context())
-			if err == nil || !strings.Contains(ops.ErrorMessageWithHint(err, err.Error()), tt.says) {
-				t.Errorf("%v", err)
+			if err == nil || !strings.Contains(ops.ErrorMessageWithHint(err, err.Error()), tt.wantText) {
+				t.Errorf("error = %v, want %q", err, tt.wantText)
 			}
 		})
 	}
 }
 
 // After a restore, the retained branch has the earlier history, so a later moment of that history can still be restored.
-func TestForwardAgainAfterAReturn(t *testing.T) {
+func TestLaterMomentCanBeRestoredAfterEarlierRestore(t *testing.T) {
 	t.Parallel()
 	n := newEmulator()
 	b := newTestBranch(t, n, "only-for-tests", "")
@@ -127,27 +128,27 @@ func TestForwardAgainAfterAReturn(t *testing.T) {
 	for i, moment := range []time.Time{far, nearer} {
 		err := b.RestoreInPlace(t.Context(), restorepoint.Point{At: moment}, restorepoint.RetainedCopyName(int64(i), requestedAt), ignoreProgress)
 		if err != nil || !n.DataMoment("main").Equal(moment) {
-			t.Errorf("%v: the data is of %s, not %s", err, n.DataMoment("main"), moment)
+			t.Errorf("got %v, data of %s, want data of %s", err, n.DataMoment("main"), moment)
 		}
 	}
 	copyName := restorepoint.TemporaryCopyName(5, requestedAt)
 	if err := b.CreateCopy(t.Context(), restorepoint.Point{At: nearer.Add(time.Minute)}, copyName, ignoreProgress); err != nil ||
 		!n.DataMoment(copyName).Equal(nearer.Add(time.Minute)) {
-		t.Errorf("%v: the copy is of %s", err, n.DataMoment(copyName))
+		t.Errorf("got %v, a copy of %s, want one minute after %s", err, n.DataMoment(copyName), nearer)
 	}
 	p, err := b.ReadHistory(t.Context())
 	if err != nil || len(p.Copies) != 3 || p.OutageWarning == "" {
-		t.Fatalf("%+v, %v", p, err)
+		t.Fatalf("history = %+v, %v, want 3 copies and an outage warning", p, err)
 	}
 	for _, c := range p.Copies {
 		if strings.Contains(c.NoDeleteReason, "main") || strings.Contains(c.NoDeleteReason, "Delete") && c.Name == restorepoint.RetainedCopyName(0, requestedAt) {
-			t.Errorf("%s: %s", c.Name, c.NoDeleteReason)
+			t.Errorf("%s cannot be deleted: %s, want no such reason", c.Name, c.NoDeleteReason)
 		}
 	}
 }
 
 // dbbot does not offer moments whose history was in a deleted branch.
-func TestAReturnWhoseKeptBranchIsGone(t *testing.T) {
+func TestHistoryOfDeletedRetainedBranchIsNotOffered(t *testing.T) {
 	t.Parallel()
 	b := newTestBranch(t, newEmulator(), "only-for-tests", "")
 	kept := restorepoint.RetainedCopyName(1, requestedAt)
@@ -158,12 +159,12 @@ func TestAReturnWhoseKeptBranchIsGone(t *testing.T) {
 		t.Fatal(err)
 	}
 	if p, err := b.ReadHistory(t.Context()); err != nil || time.Since(p.EarliestMoment) > time.Minute {
-		t.Errorf("it offers %s, %v", p.EarliestMoment, err)
+		t.Errorf("earliest moment = %s, %v, want the time of the restore", p.EarliestMoment, err)
 	}
 }
 
 // Preview branches can fill the free plan, which has ten branches, and a restore needs one more. The error says how to make room.
-func TestAPlanWithoutRoomForABranch(t *testing.T) {
+func TestBranchLimitErrorSuggestsDeletingBranches(t *testing.T) {
 	t.Parallel()
 	n := newEmulator()
 	n.MaxBranches = 1
@@ -174,13 +175,13 @@ func TestAPlanWithoutRoomForABranch(t *testing.T) {
 	} {
 		text := ops.ErrorMessageWithHint(err, "")
 		if !strings.Contains(text, "does not allow more branches") || !strings.Contains(text, "/db branches") {
-			t.Errorf("%q", text)
+			t.Errorf("error = %q, want the branch limit and /db branches", text)
 		}
 	}
 }
 
 // Other operations run in the same project, for example for preview branches, and Neon repeats failed operations.
-func TestOperationsOfOthers(t *testing.T) {
+func TestCreateCopySucceedsAfterNeonRetriesOperation(t *testing.T) {
 	t.Parallel()
 	n := newEmulator()
 	b := newTestBranch(t, n, "only-for-tests", "")
@@ -191,7 +192,7 @@ func TestOperationsOfOthers(t *testing.T) {
 }
 
 // People see the changes to the schema before they approve a restore.
-func TestDifferences(t *testing.T) {
+func TestCompareSchemasReturnsDiffLinesPerDatabase(t *testing.T) {
 	t.Parallel()
 	n := newEmulator()
 	b := newTestBranch(t, n, "only-for-tests", "")
@@ -199,18 +200,18 @@ func TestDifferences(t *testing.T) {
 	diffs, ok, err := b.CompareSchemas(t.Context(), restorepoint.Point{At: time.Now().Add(-time.Hour)})
 	want := []string{" CREATE TABLE public.orders (", "+    total numeric,", "-    note text"}
 	if !ok || err != nil || len(diffs) != 2 || !slices.Equal(diffs["orders"], want) {
-		t.Errorf("%q, %v, %v", diffs, ok, err)
+		t.Errorf("got %q, %v, %v, want %q for both databases", diffs, ok, err, want)
 	}
 	n.AddAutomaticSnapshot("old", time.Now().Add(-30*24*time.Hour))
 	if _, ok, err := b.CompareSchemas(t.Context(), restorepoint.Point{
 		Name: "old", At: time.Now().Add(-30 * 24 * time.Hour),
 	}); ok || err != nil {
-		t.Errorf("a snapshot: %v, %v", ok, err)
+		t.Errorf("comparison with a snapshot = %v, %v, want false and no error", ok, err)
 	}
 }
 
 // Copies of a protected branch have new passwords, so that nobody who has one of them can log in to the live database.
-func TestCopiesOfAProtectedBranch(t *testing.T) {
+func TestReadCopyPasswordReturnsNewPasswordOfProtectedBranch(t *testing.T) {
 	t.Parallel()
 	for _, password := range []string{"", "new/pass word"} {
 		n := newEmulator()
@@ -220,10 +221,10 @@ func TestCopiesOfAProtectedBranch(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got, err := b.ReadCopyPassword(t.Context(), name, "orders", "owner"); err != nil || got.Reveal() != password {
-			t.Errorf("%q, %v", got.Reveal(), err)
+			t.Errorf("password = %q, %v, want %q", got.Reveal(), err, password)
 		}
 		if _, err := b.ReadCopyPassword(t.Context(), name, "nowhere", "owner"); (err == nil) != (password == "") {
-			t.Errorf("another database: %v", err)
+			t.Errorf("another database: error = %v, want one only if copies have new passwords", err)
 		}
 	}
 }

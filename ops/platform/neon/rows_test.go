@@ -18,14 +18,14 @@ func TestMain(m *testing.M) { os.Exit(clustertest.Run(m)) }
 func copyAllTables(t *testing.T, rows RowSource) scratchdb.Copy {
 	t.Helper()
 	findServer := func(context.Context) (ops.Secret, error) {
-		t.Error("a branch needs no server")
+		t.Error("findServer was called, want no server for a branch")
 		return "", nil
 	}
 	copied, err := rows.CopyTables(t.Context(), "orders", findServer, func(scratchdb.RowOrigin) (scratchdb.TableSelection, error) {
 		return scratchdb.TableSelection{}, nil
 	})
 	if err != nil || !copied.Origin.IsPresent {
-		t.Fatal(err, copied.Origin)
+		t.Fatalf("got %v, %+v, want a copy of the present rows", err, copied.Origin)
 	}
 	return copied
 }
@@ -48,10 +48,10 @@ func TestOnlyOrphanedRehearsalBranchesAreDeleted(t *testing.T) {
 		t.Error(err)
 	}
 	if names := n.BranchNames(); len(names) != len(staying)+2 || !slices.Equal(names[:len(staying)], staying) {
-		t.Errorf("during two rehearsals: %q", names)
+		t.Errorf("branches during two rehearsals = %q, want %q and 2 more", names, staying)
 	}
 	if names := n.BranchNames(); n.BranchExpiry(names[len(names)-1]).IsZero() {
-		t.Error("Neon must delete the branch if dbbot never starts again")
+		t.Error("the branch has no expiry, want one in case dbbot never starts again")
 	}
 	for _, copied := range []scratchdb.Copy{first, second} {
 		if err := copied.Drop(t.Context()); err != nil {
@@ -59,11 +59,11 @@ func TestOnlyOrphanedRehearsalBranchesAreDeleted(t *testing.T) {
 		}
 	}
 	if names := n.BranchNames(); !slices.Equal(names, staying) {
-		t.Errorf("afterwards: %q", names)
+		t.Errorf("branches afterwards = %q, want %q", names, staying)
 	}
 }
 
-func TestAddressOfARehearsalBranch(t *testing.T) {
+func TestRehearsalBranchURLUsesItsOwnHostAndPassword(t *testing.T) {
 	t.Parallel()
 	const name = "dbbot-look-0-20261201-030000-abc"
 	for _, tt := range []struct{ live, copyPassword, want string }{
@@ -77,7 +77,7 @@ func TestAddressOfARehearsalBranch(t *testing.T) {
 		live, _ := connect.ParseAddress(ops.Secret(tt.live))
 		got, err := RowSource{Branch: newTestBranch(t, n, "only-for-tests", "")}.readBranchURL(t.Context(), name, live)
 		if err != nil || got.Reveal() != tt.want {
-			t.Errorf("%s: %s, %v", tt.live, got.Reveal(), err)
+			t.Errorf("%s: URL = %s, %v, want %s", tt.live, got.Reveal(), err, tt.want)
 		}
 	}
 }

@@ -41,25 +41,25 @@ func TestCopiesAreNeverPublic(t *testing.T) {
 		r := newEmulator(tt.aurora, 7)
 		s := newTestServer(t, r)
 		if err := s.CreateCopy(t.Context(), anHourAgo(), temporaryName, ignoreProgress); err != nil || !slices.Equal(r.ServerNames(), tt.with) {
-			t.Errorf("%s: %v: %q", name, err, r.ServerNames())
+			t.Errorf("%s: got %v, servers %q, want %q", name, err, r.ServerNames(), tt.with)
 		}
 		if err := s.RestoreInPlace(t.Context(), anHourAgo(), retainedName, ignoreProgress); err != nil ||
 			!slices.Equal(r.ServerNames(), tt.back) {
-			t.Errorf("%s: %v: %q", name, err, r.ServerNames())
+			t.Errorf("%s: got %v, servers %q, want %q", name, err, r.ServerNames(), tt.back)
 		}
 	}
 }
 
 // A copy has the storage performance of the live database. DeleteCopy leaves nothing of it, because every part costs as much as the live
 // one.
-func TestPerformanceAndEnd(t *testing.T) {
+func TestCopyInheritsStorageSettingsAndIsDeletedCompletely(t *testing.T) {
 	t.Parallel()
 	r := newEmulator(false, 7)
 	err := newTestServer(t, r).CreateCopy(t.Context(), anHourAgo(), temporaryName, ignoreProgress)
 	hasStorage := r.CreationParameter(temporaryName, "Iops") == "16000" && r.CreationParameter(temporaryName, "MaxAllocatedStorage") == "1000"
 	hasLog := r.CreationParameter(temporaryName, "EnableCloudwatchLogsExports.member.1") == "postgresql"
 	if err != nil || !hasStorage || !hasLog || r.CreationParameter(temporaryName, "CACertificateIdentifier") == "" {
-		t.Errorf("%v: it lacks what the live one has", err)
+		t.Errorf("error = %v, want a copy with the live server's storage, log exports and certificate", err)
 	}
 	r = newEmulator(true, 7)
 	s := newTestServer(t, r)
@@ -67,12 +67,12 @@ func TestPerformanceAndEnd(t *testing.T) {
 		t.Fatal(err)
 	}
 	if past, err := s.ReadHistory(t.Context()); err != nil || past.HasCopy(temporaryName) || len(r.ServerNames()) != 2 {
-		t.Errorf("left: %q, %v", r.ServerNames(), err)
+		t.Errorf("servers = %q, %v, want only the live cluster and its instance", r.ServerNames(), err)
 	}
 }
 
 // If the process dies before the names change, the new server remains as a temporary copy and is not public.
-func TestAnInterruptedReturnLeavesACopy(t *testing.T) {
+func TestInterruptedRestoreLeavesPrivateTemporaryCopy(t *testing.T) {
 	t.Parallel()
 	for _, aurora := range []bool{false, true} {
 		r := newEmulator(aurora, 7)
@@ -80,7 +80,7 @@ func TestAnInterruptedReturnLeavesACopy(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		err := s.RestoreInPlace(ctx, anHourAgo(), retainedName, callAtPhase(t, "restoring at Amazon", func() {
 			if past, err := s.ReadHistory(t.Context()); err != nil || !past.IsCopyBeingCreated(restorepoint.TemporaryCopyName(9, requestedAt)) {
-				t.Errorf("while it is made: %+v, %v", past.Copies, err)
+				t.Errorf("copies during the restore = %+v, %v, want one being created", past.Copies, err)
 			}
 		}))
 		if err != nil {
@@ -92,11 +92,11 @@ func TestAnInterruptedReturnLeavesACopy(t *testing.T) {
 		prepared := restorepoint.TemporaryCopyName(9, requestedAt)
 		if err == nil || !slices.Contains(r.ServerNames(), prepared) ||
 			strings.Contains(strings.Join(r.ServerNames(), " "), "look-9-20261219-140000-1*") {
-			t.Errorf("%v: %q", err, r.ServerNames())
+			t.Errorf("got %v, servers %q, want an error and a private temporary copy", err, r.ServerNames())
 		}
 		past, err := s.ReadHistory(t.Context())
 		if err != nil || past.HasCopy(retainedName) || past.NoRestoreReason != "" || !past.HasCopy(prepared) {
-			t.Errorf("%+v, %v", past, err)
+			t.Errorf("history = %+v, %v, want only the temporary copy, and restores possible", past, err)
 		}
 		if err := s.DeleteCopy(t.Context(), prepared); err != nil {
 			t.Error(err)
@@ -105,7 +105,7 @@ func TestAnInterruptedReturnLeavesACopy(t *testing.T) {
 }
 
 // Each step happens once, even if every answer is lost.
-func TestReturnWithLostAnswers(t *testing.T) {
+func TestRestoreRunsOnceDespiteLostAnswers(t *testing.T) {
 	t.Parallel()
 	for _, aurora := range []bool{false, true} {
 		r := newEmulator(aurora, 7)
@@ -116,7 +116,8 @@ func TestReturnWithLostAnswers(t *testing.T) {
 		err := newTestServer(t, r).RestoreInPlace(t.Context(), point, retainedName, ignoreProgress)
 		isRestored := r.DataMoment("orders").Equal(point.At) && r.DataMoment(retainedName).IsZero()
 		if err != nil || !isRestored || r.CountRequests(emulator.AnyCreateOrDelete) != 1 {
-			t.Errorf("%v: %q, of %s", err, r.ServerNames(), r.DataMoment("orders"))
+			t.Errorf("got %v, servers %q, data of %s, want one restore to %s",
+				err, r.ServerNames(), r.DataMoment("orders"), point.At)
 		}
 	}
 }
@@ -125,7 +126,7 @@ func TestReturnWithLostAnswers(t *testing.T) {
 func callAtPhase(t *testing.T, phase string, call func()) restorepoint.ProgressFunc {
 	t.Cleanup(func() {
 		if call != nil {
-			t.Errorf("the phase %q never came", phase)
+			t.Errorf("the phase %q was not reported, want it once", phase)
 		}
 	})
 	return func(progress string) {
@@ -137,31 +138,31 @@ func callAtPhase(t *testing.T, phase string, call func()) restorepoint.ProgressF
 }
 
 const (
-	keepingPhase = "renaming the live server"
-	givingPhase  = "giving its name"
+	renameOldPhase = "renaming the live server"
+	renameNewPhase = "giving its name"
 )
 
 // If the process dies while no server has the live name, another process can finish the restore.
-func TestTendingAReturn(t *testing.T) {
+func TestResumeRestoreFinishesInterruptedRename(t *testing.T) {
 	t.Parallel()
 	for _, aurora := range []bool{false, true} {
 		r, point := newEmulator(aurora, 7), anHourAgo()
 		s := newTestServer(t, r)
 		if err := s.ResumeRestore(t.Context()); err != nil || r.CountRequests(emulator.AnyChange) != 0 {
-			t.Errorf("with nothing to do: %v", err)
+			t.Errorf("ResumeRestore without a restore = %v, want no error and no change", err)
 		}
 		ctx, cancel := context.WithCancel(t.Context())
-		err := s.RestoreInPlace(ctx, point, retainedName, callAtPhase(t, keepingPhase, cancel))
+		err := s.RestoreInPlace(ctx, point, retainedName, callAtPhase(t, renameOldPhase, cancel))
 		if !errors.Is(err, ops.ErrOutcomeUnclear) {
-			t.Fatalf("%v", err)
+			t.Fatalf("error = %v, want ErrOutcomeUnclear", err)
 		}
 		past, err := s.ReadHistory(t.Context())
 		isBlocked := past.NoRestoreReason != "" && past.NoCopyReason != "" && past.NewPointKind == restorepoint.NoPoint
 		if err != nil || !past.HasCopy(retainedName) || !isBlocked || !strings.HasSuffix(past.Scope, " orders") {
-			t.Errorf("halfway: %+v, %v", past, err)
+			t.Errorf("history halfway = %+v, %v, want the retained copy and all changes blocked", past, err)
 		}
 		if err := s.DeleteCopy(t.Context(), restorepoint.TemporaryCopyName(9, requestedAt)); err == nil {
-			t.Error("what is about to be live was deleted")
+			t.Error("DeleteCopy of the future live server succeeded, want an error")
 		}
 		for range 10 {
 			if err := s.ResumeRestore(t.Context()); err != nil {
@@ -169,36 +170,37 @@ func TestTendingAReturn(t *testing.T) {
 			}
 		}
 		if !r.DataMoment("orders").Equal(point.At) || !r.DataMoment(retainedName).IsZero() {
-			t.Errorf("%q, of %s", r.ServerNames(), r.DataMoment("orders"))
+			t.Errorf("servers = %q, data of %s, want data of %s", r.ServerNames(), r.DataMoment("orders"), point.At)
 		}
 		if past, err = s.ReadHistory(t.Context()); err != nil || past.NoRestoreReason != "" || !past.HasCopy(retainedName) ||
 			past.Copies[0].NoDeleteReason == "" {
-			t.Errorf("afterwards: %+v, %v", past, err)
+			t.Errorf("history afterwards = %+v, %v, want a protected retained copy, and restores possible", past, err)
 		}
 	}
 }
 
 // If Amazon refuses to give the live name to the new server, the old server gets it back.
-func TestARefusedName(t *testing.T) {
+func TestRefusedRenameGivesOldServerItsNameBack(t *testing.T) {
 	t.Parallel()
 	r := newEmulator(false, 7)
 	refuse := func() {
 		r.InjectFaults(emulator.InjectedFault{Method: "ModifyDBInstance", Status: http.StatusConflict})
 	}
-	err := newTestServer(t, r).RestoreInPlace(t.Context(), anHourAgo(), retainedName, callAtPhase(t, keepingPhase, refuse))
+	err := newTestServer(t, r).RestoreInPlace(t.Context(), anHourAgo(), retainedName, callAtPhase(t, renameOldPhase, refuse))
 	if err == nil || !strings.HasPrefix(err.Error(), "Nothing was restored") || !r.DataMoment("orders").IsZero() ||
 		r.DataMoment(restorepoint.TemporaryCopyName(9, requestedAt)).IsZero() {
-		t.Errorf("%v: %q", err, r.ServerNames())
+		t.Errorf("got %v, servers %q, want nothing restored and the old server live", err, r.ServerNames())
 	}
 	r = newEmulator(false, 7)
-	err = newTestServer(t, r).RestoreInPlace(t.Context(), anHourAgo(), retainedName, callAtPhase(t, keepingPhase, func() { r.DeniedAction = "ModifyDBInstance" }))
+	err = newTestServer(t, r).RestoreInPlace(t.Context(), anHourAgo(), retainedName,
+		callAtPhase(t, renameOldPhase, func() { r.DeniedAction = "ModifyDBInstance" }))
 	if !errors.Is(err, ops.ErrOutcomeUnclear) || !strings.Contains(err.Error(), "is called "+retainedName+" now") {
-		t.Errorf("%v: %q", err, r.ServerNames())
+		t.Errorf("got %v, servers %q, want ErrOutcomeUnclear with the retained name", err, r.ServerNames())
 	}
 }
 
 // dbbot notices missing rights before it changes the live server.
-func TestAMissingRight(t *testing.T) {
+func TestMissingIAMRightIsReportedBeforeLiveServerChanges(t *testing.T) {
 	t.Parallel()
 	for _, action := range []string{"DescribeDBInstances", "DescribeDBSnapshots", "RestoreDBInstanceToPointInTime", "ModifyDBInstance", "AddTagsToResource"} {
 		r := newEmulator(false, 7)
@@ -206,17 +208,17 @@ func TestAMissingRight(t *testing.T) {
 		err := newTestServer(t, r).RestoreInPlace(t.Context(), anHourAgo(), retainedName, ignoreProgress)
 		refusal, ok := errors.AsType[*ops.Error](err)
 		if !ok || !strings.Contains(refusal.Message, "rds:"+action+" is missing") || strings.Contains(refusal.MessageWithHint(), "123456789012") {
-			t.Errorf("%s: %v", action, err)
+			t.Errorf("%s: error = %v, want the missing right, without the account id", action, err)
 		}
 		if !strings.HasPrefix(r.ServerNames()[0], "orders") {
-			t.Errorf("%s: %v", action, err)
+			t.Errorf("%s: servers = %q, want orders unchanged", action, r.ServerNames())
 		}
 	}
 }
 
-func TestWhatAmazonRefuses(t *testing.T) {
+func TestAmazonRefusalsAreExplained(t *testing.T) {
 	t.Parallel()
-	for says, change := range map[string]func(*Server, *emulator.RDS){
+	for wantText, change := range map[string]func(*Server, *emulator.RDS){
 		"does not accept the secret": func(_ *Server, r *emulator.RDS) { r.Key = "another" },
 		"has no instance or cluster": func(s *Server, _ *emulator.RDS) { s.config.Identifier = "nobody" },
 		"while it is stopped":        func(_ *Server, r *emulator.RDS) { r.Stopped = true },
@@ -235,16 +237,16 @@ func TestWhatAmazonRefuses(t *testing.T) {
 		s := newTestServer(t, r)
 		change(s, r)
 		past, err := s.ReadHistory(t.Context())
-		if text := past.NoRestoreReason + ops.ErrorMessageWithHint(err, ""); !strings.Contains(text, says) ||
+		if text := past.NoRestoreReason + ops.ErrorMessageWithHint(err, ""); !strings.Contains(text, wantText) ||
 			strings.Contains(text, emulator.UnrequestedSecret) {
-			t.Errorf("without %q: %q", says, text)
+			t.Errorf("got %q, want %q and no secret", text, wantText)
 		}
 	}
 }
 
 // If the configuration names an instance instead of its cluster, dbbot refuses a restore, because that instance would keep the present
 // data.
-func TestAClusterByItsInstance(t *testing.T) {
+func TestRestoreIsRefusedForSingleInstanceOfCluster(t *testing.T) {
 	t.Parallel()
 	r := newEmulator(true, 7)
 	s := newTestServer(t, r)
@@ -252,15 +254,15 @@ func TestAClusterByItsInstance(t *testing.T) {
 	past, err := s.ReadHistory(t.Context())
 	if err != nil || past.Scope != "the cluster orders" || !strings.Contains(past.NoRestoreReason, "connects to one instance of") ||
 		past.NoCopyReason != "" {
-		t.Errorf("%+v, %v", past, err)
+		t.Errorf("history = %+v, %v, want the restore refused for one instance of a cluster", past, err)
 	}
 	s.config.Identifier, s.config.UsedHost = "orders", "orders-1.c1.rds.amazonaws.com"
 	if past, err := s.ReadHistory(t.Context()); err != nil || !strings.Contains(past.NoRestoreReason, "connects to one instance of") {
-		t.Errorf("%+v, %v", past, err)
+		t.Errorf("history = %+v, %v, want the restore refused for one instance of a cluster", past, err)
 	}
 }
 
-func TestPast(t *testing.T) {
+func TestReadHistoryReturnsRetentionAndOutageWarnings(t *testing.T) {
 	t.Parallel()
 	r := newEmulator(false, 7)
 	r.AllowsIAMLogin, r.HasManagedPassword = true, true
@@ -268,27 +270,27 @@ func TestPast(t *testing.T) {
 	if err != nil || !strings.Contains(past.OutageWarning, "db-LIVE") ||
 		!strings.Contains(past.OutageWarning, "Secrets Manager stores") ||
 		!strings.Contains(past.OutageWarning, "with IAM login are then locked out") {
-		t.Errorf("%q, %v", past.OutageWarning, err)
+		t.Errorf("warning = %q, %v, want the resource id, Secrets Manager and IAM login", past.OutageWarning, err)
 	}
 	past, err = newTestServer(t, newEmulator(false, 7)).ReadHistory(t.Context())
 	hasAutomaticPoint := len(past.Points) == 1 && past.Points[0].IsAutomatic
 	if err != nil || past.Scope != "the instance orders" || past.NewPointKind != restorepoint.TimePoint || !hasAutomaticPoint ||
 		past.Finding().Severity != ops.OK {
-		t.Errorf("%+v, %v", past, err)
+		t.Errorf("history = %+v, %v, want OK with time points and one automatic snapshot", past, err)
 	}
 	past, err = newTestServer(t, newEmulator(false, 0)).ReadHistory(t.Context())
 	if err != nil || past.NewPointKind != restorepoint.SnapshotPoint || !past.EarliestMoment.IsZero() ||
 		past.Finding().Severity != ops.Critical {
-		t.Errorf("without backups: %+v, %v", past, err)
+		t.Errorf("history without backups = %+v, %v, want critical, with snapshots only", past, err)
 	}
 	tooOld := restorepoint.Point{At: time.Now().Add(-48 * time.Hour)}
 	if err := newTestServer(t, newEmulator(false, 1)).CreateCopy(t.Context(), tooOld, temporaryName, ignoreProgress); err == nil ||
 		!strings.Contains(err.Error(), "keeps no data from") {
-		t.Error(err)
+		t.Errorf("error = %v, want that the moment is too old", err)
 	}
 }
 
-func TestLinesOfTheLog(t *testing.T) {
+func TestParseLogReturnsOnlyErrorLines(t *testing.T) {
 	t.Parallel()
 	lines, firstEntryAt := parseLog("2026-12-20 14:05:01 UTC::@:[123]:LOG:  checkpoint starting: time\n" +
 		"2026-12-20 14:05:02 UTC:10.0.0.7(54321):shop@orders:[4711]:ERROR:  column \"note\" does not exist at character 8\n" +
@@ -298,6 +300,6 @@ func TestLinesOfTheLog(t *testing.T) {
 	if len(lines) != 2 || lines[0].Database != "orders" || lines[0].Severity != "ERROR" ||
 		!strings.HasPrefix(lines[0].Message, "column") || lines[1].Severity != "FATAL" || lines[1].Message != "too many" ||
 		!firstEntryAt.Equal(time.Date(2026, 12, 20, 14, 5, 1, 0, time.UTC)) {
-		t.Errorf("%+v, %s", lines, firstEntryAt)
+		t.Errorf("got %+v, %s, want the ERROR and the FATAL, and the time of the first entry", lines, firstEntryAt)
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 )
 
-func TestHowFarBackOneCanGo(t *testing.T) {
+func TestHistoryFindingSeverityDependsOnRetention(t *testing.T) {
 	t.Parallel()
 	now := time.Now()
 	pastOf := func(hours int) History {
@@ -21,9 +21,9 @@ func TestHowFarBackOneCanGo(t *testing.T) {
 	locked := daily
 	locked.NoCopyReason, locked.NoRestoreReason = "Copies are made in the dashboard.", "It takes the add-on."
 	for name, tt := range map[string]struct {
-		past History
-		want ops.Severity
-		says string
+		past     History
+		want     ops.Severity
+		wantText string
 	}{
 		"a week":    {pastOf(168), ops.OK, "any moment of the last 7 days"},
 		"six hours": {pastOf(6), ops.Warning, "less than a weekend"},
@@ -33,8 +33,9 @@ func TestHowFarBackOneCanGo(t *testing.T) {
 		"daily ones":   {daily, ops.OK, "keeps 1 backup, the newest from 5 h ago"},
 		"out of reach": {locked, ops.Warning, "dbbot cannot restore them"},
 	} {
-		if f := tt.past.Finding(); f.Severity != tt.want || !strings.Contains(f.Summary, tt.says) || (f.Fix == "") != (tt.want == ops.OK) {
-			t.Errorf("%s: %+v", name, f)
+		if f := tt.past.Finding(); f.Severity != tt.want || !strings.Contains(f.Summary, tt.wantText) ||
+			(f.Fix == "") != (tt.want == ops.OK) {
+			t.Errorf("%s: finding = %+v, want %s with %q", name, f, tt.want, tt.wantText)
 		}
 	}
 }

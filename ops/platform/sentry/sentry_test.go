@@ -12,7 +12,7 @@ import (
 )
 
 // Sentry's title of a Prisma error has only the first line, which is empty or names the call.
-func TestAnIssueSaysWhatIsWrong(t *testing.T) {
+func TestPrismaIssueTitleContainsActualError(t *testing.T) {
 	t.Parallel()
 	s := &emulator.Sentry{Token: "only-for-tests", Organization: "acme", Project: "web"}
 	const call, wrong = "Invalid `prisma.order.findMany()` invocation:", "The column `orders.note` does not exist."
@@ -25,15 +25,15 @@ func TestAnIssueSaysWhatIsWrong(t *testing.T) {
 	issues, _, err := project.ListNewIssues(t.Context(), 24*time.Hour)
 	for _, i := range issues {
 		if i.Title != "PrismaClientKnownRequestError: "+wrong {
-			t.Errorf("got %q", i.Title)
+			t.Errorf("title = %q, want it to end with %q", i.Title, wrong)
 		}
 	}
 	if err != nil || len(issues) != 2 {
-		t.Errorf("%+v, %v", issues, err)
+		t.Errorf("issues = %+v, %v, want 2", issues, err)
 	}
 }
 
-func TestNewIssuesAndHowManyThereUsuallyAre(t *testing.T) {
+func TestListNewIssuesReturnsProductionIssuesAndPreviousCount(t *testing.T) {
 	t.Parallel()
 	s := &emulator.Sentry{Token: "only-for-tests", Organization: "acme", Project: "web"}
 	hoursAgo := func(hours int) time.Time { return time.Now().Add(-time.Duration(hours) * time.Hour) }
@@ -48,14 +48,14 @@ func TestNewIssuesAndHowManyThereUsuallyAre(t *testing.T) {
 	p := New(Config{URL: server.URL, Token: "only-for-tests", Organization: "acme", Project: "web"})
 	issues, previousCount, err := p.ListNewIssues(t.Context(), 24*time.Hour)
 	if err != nil || previousCount != 1 || len(issues) != 2 || issues[1].ID != "WEB-5" {
-		t.Fatalf("%+v, usually %d, %v", issues, previousCount, err)
+		t.Fatalf("issues = %+v, previous = %d, %v, want 2 issues and 1 previous", issues, previousCount, err)
 	}
 	i := issues[0]
 	if i.ID != "WEB-3" || i.EventCount != 41 || i.UserCount != 12 || i.Level != "error" || i.FirstSeenAt.IsZero() {
-		t.Errorf("%+v", i)
+		t.Errorf("issue = %+v, want WEB-3 with its counts, level and time", i)
 	}
 	if strings.Contains(i.Title, "hunter2") || strings.Contains(i.Title, "\n") {
-		t.Errorf("%+v", i)
+		t.Errorf("issue = %+v, want a title of one line without the password", i)
 	}
 	for want, c := range map[string]Config{
 		"does not accept the token": {URL: server.URL, Token: "another", Organization: "acme", Project: "web"},
@@ -63,26 +63,26 @@ func TestNewIssuesAndHowManyThereUsuallyAre(t *testing.T) {
 	} {
 		_, _, err := New(c).ListNewIssues(t.Context(), time.Hour)
 		if refusal, ok := errors.AsType[*ops.Error](err); !ok || !strings.Contains(refusal.MessageWithHint(), want) {
-			t.Errorf("%v, want %q", err, want)
+			t.Errorf("error = %v, want %q", err, want)
 		}
 	}
 }
 
 // An application without errors has no environment at Sentry yet.
-func TestEnvironmentsThatDoNotExistYet(t *testing.T) {
+func TestMissingSentryEnvironmentMeansNoIssues(t *testing.T) {
 	t.Parallel()
 	s := &emulator.Sentry{Token: "only-for-tests", Organization: "acme", Project: "web"}
 	server := httptest.NewServer(s)
 	t.Cleanup(server.Close)
 	p := New(Config{URL: server.URL, Token: "only-for-tests", Organization: "acme", Project: "web"})
 	if issues, previousCount, err := p.ListNewIssues(t.Context(), time.Hour); err != nil || len(issues) > 0 || previousCount != 0 {
-		t.Errorf("%+v, usually %d, %v", issues, previousCount, err)
+		t.Errorf("issues = %+v, previous = %d, %v, want none", issues, previousCount, err)
 	}
 	if _, _, err := New(Config{URL: server.URL, Token: "only-for-tests", Organization: "other", Project: "web"}).ListNewIssues(t.Context(), time.Hour); err == nil {
-		t.Error("another organization has no errors")
+		t.Error("an unknown organization was read, want an error")
 	}
 	s.AddIssues(emulator.Issue{ID: "WEB-1", Environment: "vercel-production", FirstSeenAt: time.Now()})
 	if issues, _, err := p.ListNewIssues(t.Context(), time.Hour); err != nil || len(issues) != 1 {
-		t.Errorf("the first error: %+v, %v", issues, err)
+		t.Errorf("issues = %+v, %v, want 1", issues, err)
 	}
 }

@@ -31,28 +31,28 @@ func newEmulator(pitr bool) *emulator.Supabase {
 }
 
 // Without the add-on for point-in-time recovery, the project has no restore points, and dbbot has to take a backup instead.
-func TestWithoutPointInTimeRecovery(t *testing.T) {
+func TestRestoreIsRefusedWithoutPointInTimeRecovery(t *testing.T) {
 	t.Parallel()
 	s := newEmulator(false)
 	p := newTestProject(t, s)
 	past, err := p.ReadHistory(t.Context())
 	if err != nil || past.NewPointKind != restorepoint.NoPoint || past.NoRestoreReason == "" || len(past.Points) != 1 {
-		t.Errorf("%+v, %v", past, err)
+		t.Errorf("history = %+v, %v, want one backup, no restore points and no restore", past, err)
 	}
 	if past.Finding().Severity != ops.Warning {
-		t.Errorf("%+v, %v", past, err)
+		t.Errorf("history = %+v, %v, want a warning", past, err)
 	}
 	if _, err := p.EnsureCanRestoreNow(t.Context(), "x", time.Now(), func(string) {}); err == nil {
-		t.Error("a restore point without a way back")
+		t.Error("EnsureCanRestoreNow succeeded, want an error")
 	}
 	if err := p.RestoreInPlace(t.Context(), restorepoint.Point{At: time.Now()}, "x", func(string) {}); err == nil ||
 		s.CountRequests(http.MethodPost) != 0 {
-		t.Error(err)
+		t.Errorf("error = %v, want a refusal without a request", err)
 	}
 }
 
 // The backups of a paused project cannot be restored, whatever add-ons it has.
-func TestAPausedProject(t *testing.T) {
+func TestRestoreIsRefusedForPausedProject(t *testing.T) {
 	t.Parallel()
 	for _, pitr := range []bool{false, true} {
 		s := newEmulator(pitr)
@@ -60,16 +60,16 @@ func TestAPausedProject(t *testing.T) {
 		p := newTestProject(t, s)
 		past, err := p.ReadHistory(t.Context())
 		if f := past.Finding(); err != nil || f.Severity != ops.Warning || !strings.Contains(f.Fix, "is paused") {
-			t.Errorf("%+v, %v", f, err)
+			t.Errorf("finding = %+v, %v, want a warning that the project is paused", f, err)
 		}
 		err = p.RestoreInPlace(t.Context(), restorepoint.Point{At: time.Now().Add(-time.Hour)}, "x", func(string) {})
 		if err == nil || s.CountRequests(http.MethodPost) != 0 {
-			t.Error(err)
+			t.Errorf("error = %v, want a refusal without a request", err)
 		}
 	}
 }
 
-func TestARestoreThatFails(t *testing.T) {
+func TestFailedRestoreIsReportedAndNotRepeated(t *testing.T) {
 	t.Parallel()
 	for name, prepare := range map[string]func(*emulator.Supabase){
 		"could not finish": (*emulator.Supabase).FailRestores,
@@ -81,13 +81,13 @@ func TestARestoreThatFails(t *testing.T) {
 		prepare(s)
 		err := newTestProject(t, s).RestoreInPlace(t.Context(), restorepoint.Point{At: time.Now().Add(-time.Minute)}, "x", func(string) {})
 		if err == nil || !strings.Contains(err.Error(), name) || s.CountRequests(http.MethodPost) != 1 {
-			t.Errorf("%v, asked %d times", err, s.CountRequests(http.MethodPost))
+			t.Errorf("got %v after %d requests, want %q after 1", err, s.CountRequests(http.MethodPost), name)
 		}
 	}
 }
 
 // If a restore hangs, the message names Supabase's support, which alone can end it, and the reference that the support needs.
-func TestARestoreThatHangs(t *testing.T) {
+func TestHangingRestorePointsToSupabaseSupport(t *testing.T) {
 	t.Parallel()
 	s := newEmulator(true)
 	s.HangRestores()
@@ -97,23 +97,23 @@ func TestARestoreThatHangs(t *testing.T) {
 	err := p.RestoreInPlace(t.Context(), restorepoint.Point{At: time.Now().Add(-time.Minute)}, "x", func(phase string) { lastPhase = phase })
 	for _, message := range []string{lastPhase, ops.ErrorMessageWithHint(err, "")} {
 		if !strings.Contains(message, "https://supabase.com/dashboard/support/new, project reference "+s.Ref) {
-			t.Errorf("%q", message)
+			t.Errorf("message = %q, want the support address and the project reference", message)
 		}
 	}
 }
 
 // One query cannot cover the whole log. FetchLog says that there are more lines.
-func TestLogOfMoreThanADay(t *testing.T) {
+func TestFetchLogReportsMoreLinesBeyondOneDay(t *testing.T) {
 	t.Parallel()
 	s := newEmulator(false)
 	s.AddLogLines(emulator.LogLine{At: time.Now().Add(-time.Hour), Message: "an hour ago"})
 	lines, hasMore, err := newTestProject(t, s).FetchLog(t.Context(), time.Now().Add(-72*time.Hour))
 	if err != nil || !hasMore || len(lines) != 1 {
-		t.Errorf("%+v, %v, %v", lines, hasMore, err)
+		t.Errorf("got %+v, %v, %v, want 1 line and more available", lines, hasMore, err)
 	}
 }
 
-func TestTimesOfALog(t *testing.T) {
+func TestLogTimeParsesAllTimestampFormats(t *testing.T) {
 	t.Parallel()
 	for text, isValid := range map[string]bool{
 		`1766152800000000`: true, `"2025-12-19T14:00:00Z"`: true, `"2025-12-19T14:00:00.000"`: true, `"2025-12-19 14:00:00.000000"`: true, `"soon"`: false, `null`: false,
@@ -122,7 +122,7 @@ func TestTimesOfALog(t *testing.T) {
 		err := json.Unmarshal([]byte(text), &m)
 		hasExpectedTime := !isValid || m.Equal(time.Date(2025, 12, 19, 14, 0, 0, 0, time.UTC))
 		if err != nil || m.IsZero() == isValid || !hasExpectedTime {
-			t.Errorf("%s: %v, %v", text, m, err)
+			t.Errorf("%s: got %v, %v, want valid = %t", text, m, err, isValid)
 		}
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/emulator"
 )
 
-func TestWhatABuildWrote(t *testing.T) {
+func TestBuildLogIsSplitRedactedAndTruncated(t *testing.T) {
 	t.Parallel()
 	v := newEmulator()
 	v.Deploy(emulator.Build{ID: "dpl_typo", Created: noon, FailureReason: "exited with 1", LogLines: []string{
@@ -19,15 +19,15 @@ func TestWhatABuildWrote(t *testing.T) {
 	lines, err := p.ReadBuildLog(t.Context(), "dpl_typo")
 	if err != nil || len(lines) != 5 || lines[0] != `Running "npm run build"` || lines[2] != "at products.tsx:3" ||
 		len([]rune(lines[4])) > maxLineLength+1 {
-		t.Fatalf("%q, %v", lines, err)
+		t.Fatalf("lines = %q, %v, want 5 trimmed and truncated lines", lines, err)
 	}
 	if output := strings.Join(lines, "\n"); strings.Contains(output, "hunter2") || strings.Contains(output, "\x1b") {
-		t.Errorf("%q", output)
+		t.Errorf("output = %q, want no password or escape codes", output)
 	}
 }
 
 // FindBuildMigration reads the output of a finished build once, but tries again after an error.
-func TestMigratingBuildsAreReadOnce(t *testing.T) {
+func TestFindBuildMigrationCachesOnlySuccessfulReads(t *testing.T) {
 	t.Parallel()
 	v := newEmulator()
 	v.Deploy(emulator.Build{ID: "dpl_self", Created: noon, LogLines: []string{"> prisma migrate deploy && next build"}})
@@ -35,20 +35,20 @@ func TestMigratingBuildsAreReadOnce(t *testing.T) {
 	notFound := emulator.InjectedFault{Method: http.MethodGet, Status: http.StatusNotFound}
 	v.InjectFaults(notFound)
 	if command, err := p.FindBuildMigration(t.Context(), "dpl_self"); err == nil {
-		t.Errorf("%q of a log that could not be read", command)
+		t.Errorf("command = %q, want an error for an unreadable log", command)
 	}
 	for range 2 {
 		if command, err := p.FindBuildMigration(t.Context(), "dpl_self"); err != nil || command != "prisma migrate deploy" {
-			t.Errorf("%q, %v", command, err)
+			t.Errorf("command = %q, %v, want prisma migrate deploy", command, err)
 		}
 		v.InjectFaults(notFound)
 	}
 	if _, err := p.FindBuildMigration(t.Context(), "dpl_other"); err == nil {
-		t.Error("another deployment got the answer of the first")
+		t.Error("another deployment got a cached answer, want an error")
 	}
 }
 
-func TestWhatTheApplicationLogged(t *testing.T) {
+func TestFetchLogReturnsRecentErrorsWithoutSecrets(t *testing.T) {
 	t.Parallel()
 	v := newEmulator()
 	v.HasLongLogLines = true
@@ -67,12 +67,12 @@ func TestWhatTheApplicationLogged(t *testing.T) {
 	lines, hasMore, err := p.FetchLog(t.Context(), minutesAgo(60))
 	hasExpectedCount := hasMore && len(lines) == 62 || !hasMore && len(lines) == 80
 	if err != nil || !hasExpectedCount || lines[0].Message != "Error: no such column" || lines[0].RequestPath != "/api/checkout" {
-		t.Fatalf("%d, %v, %v", len(lines), hasMore, err)
+		t.Fatalf("got %d lines, %v, %v, want the newest errors without secrets", len(lines), hasMore, err)
 	}
 	refusal := emulator.InjectedFault{Method: http.MethodPost, Status: http.StatusForbidden}
 	v.InjectFaults(refusal, refusal)
 	_, _, err = p.FetchLog(t.Context(), minutesAgo(60))
 	if err == nil || !strings.Contains(err.Error(), "does not allow this token to read the application's log") {
-		t.Errorf("%v", err)
+		t.Errorf("error = %v, want that the token may not read the log", err)
 	}
 }

@@ -40,48 +40,48 @@ func newEmulator() *emulator.Vercel {
 	return v
 }
 
-// newTestProject returns a project at an emulator, with short waits. waited receives the delays between its attempts.
-func newTestProject(t *testing.T, v http.Handler, token string) (p *Project, waited *[]time.Duration) {
+// newTestProject returns a project at an emulator, with short waits. delays receives the delays between its attempts.
+func newTestProject(t *testing.T, v http.Handler, token string) (p *Project, delays *[]time.Duration) {
 	t.Helper()
 	server := httptest.NewServer(v)
 	t.Cleanup(server.Close)
-	p, waited = New(Config{APIURL: server.URL + "/", Token: ops.Secret(token), Team: "team_1", Project: "web"}), new([]time.Duration)
+	p, delays = New(Config{APIURL: server.URL + "/", Token: ops.Secret(token), Team: "team_1", Project: "web"}), new([]time.Duration)
 	p.waitTimes = waitTimes{checkInterval: time.Millisecond, appearTimeout: 20 * time.Millisecond, finishTimeout: time.Minute}
-	p.service.Pause = func(_ context.Context, d time.Duration) bool { *waited = append(*waited, d); return true }
-	return p, waited
+	p.service.Pause = func(_ context.Context, d time.Duration) bool { *delays = append(*delays, d); return true }
+	return p, delays
 }
 
 func ignoreProgress(string) {}
 
-func TestWhatIsLiveAndWhatWasBuilt(t *testing.T) {
+func TestProductionAndDeploymentsAreReadWithoutSecrets(t *testing.T) {
 	t.Parallel()
 	p, _ := newTestProject(t, newEmulator(), "only-for-tests")
 	production, err := p.ReadProduction(t.Context())
 	if err != nil || production.LiveDeployment != "dpl_bad" || production.ProjectID != "prj_web" ||
 		!production.DeploysAutomatically || production.HoldsPushesSinceRollback() || production.Domain != "shop.example.com" {
-		t.Errorf("%+v, %v", production, err)
+		t.Errorf("production = %+v, %v, want dpl_bad live, deploying automatically", production, err)
 	}
 	deployments, err := p.ListDeployments(t.Context())
 	if err != nil || len(deployments) != 4 {
-		t.Fatalf("%+v, %v", deployments, err)
+		t.Fatalf("deployments = %+v, %v, want 4", deployments, err)
 	}
 	if failed := deployments[0]; failed.State != Failed || !strings.Contains(failed.BuildError, "exited with 1") || !failed.ReadyAt.IsZero() {
-		t.Errorf("%+v", failed)
+		t.Errorf("deployment = %+v, want failed with its build error", failed)
 	}
 	live := deployments[1]
 	if live.ShortName() != "c3c3c3c" || live.CanRollBackTo || !live.WasLive || live.Author != "ben" ||
 		!live.ReadyAt.Equal(noon.Add(21*time.Minute)) {
-		t.Errorf("%+v", live)
+		t.Errorf("deployment = %+v, want ben's live c3c3c3c", live)
 	}
 	if len([]rune(live.Commit.Subject)) > maxSubjectLength+1 {
-		t.Errorf("%+v", live)
+		t.Errorf("deployment = %+v, want a truncated subject", live)
 	}
 	if previous := deployments[2]; !previous.CanRollBackTo || previous.Commit.Subject != "Carts" {
-		t.Errorf("%+v", previous)
+		t.Errorf("deployment = %+v, want Carts as a rollback target", previous)
 	}
 	if kept := fmt.Sprintf("%+v%+v", production, deployments); strings.Contains(kept, emulator.UnrequestedSecret) ||
 		strings.Contains(kept, "hunter2") {
-		t.Errorf("a secret is kept: %s", kept)
+		t.Errorf("got %s, want no secret in it", kept)
 	}
 }
 
@@ -98,7 +98,7 @@ func TestADeploymentFromCIHasItsCommit(t *testing.T) {
 	}
 }
 
-func TestARollbackAndItsEnd(t *testing.T) {
+func TestRollbackHoldsPushesUntilPromotion(t *testing.T) {
 	t.Parallel()
 	v := newEmulator()
 	p, _ := newTestProject(t, v, "only-for-tests")
@@ -109,25 +109,26 @@ func TestARollbackAndItsEnd(t *testing.T) {
 	production, err := p.ReadProduction(t.Context())
 	if err != nil || production.LiveDeployment != "dpl_good" || !production.HoldsPushesSinceRollback() ||
 		production.LastChange.From != "dpl_bad" || !strings.HasPrefix(production.RollbackNote, "request #1 why") {
-		t.Fatalf("%+v, %v", production, err)
+		t.Fatalf("production = %+v, %v, want a rollback from dpl_bad to dpl_good with its note", production, err)
 	}
 	if status, err := p.WaitForChange(t.Context(), rollback, ignoreProgress); status != ChangeDone || err != nil {
-		t.Errorf("seen later: %s, %v", status, err)
+		t.Errorf("WaitForChange = %s, %v, want done", status, err)
 	}
 	promotion := ProductionChange{Kind: Promote, DeploymentID: "dpl_bad", PreviousChangeAt: production.LastChange.At}
 	if err := p.ChangeProduction(t.Context(), promotion, ignoreProgress); err != nil {
 		t.Fatal(err)
 	}
 	if v.Live().ID != "dpl_bad" || !v.DeploysAutomatically() || v.CountRequests(http.MethodPost) != 2 {
-		t.Errorf("%s is live, automatic: %v", v.Live().ID, v.DeploysAutomatically())
+		t.Errorf("live = %s, automatic = %v, want dpl_bad and true after 2 requests",
+			v.Live().ID, v.DeploysAutomatically())
 	}
 	if status, _ := p.WaitForChange(t.Context(), rollback, ignoreProgress); status != ChangeReplaced {
-		t.Errorf("the rollback is %s after a promotion", status)
+		t.Errorf("rollback after a promotion = %s, want replaced", status)
 	}
 }
 
 // If new builds of a team do not go live automatically, a promotion does not change that.
-func TestAPromotionLeavesTheSettingAsItWas(t *testing.T) {
+func TestPromotionKeepsAutomaticDeploysOff(t *testing.T) {
 	t.Parallel()
 	v := newEmulator()
 	v.StageNewBuilds()
@@ -135,13 +136,13 @@ func TestAPromotionLeavesTheSettingAsItWas(t *testing.T) {
 	p, _ := newTestProject(t, v, "only-for-tests")
 	promotion := ProductionChange{Kind: Promote, DeploymentID: "dpl_next", KeepsStaging: true}
 	if err := p.ChangeProduction(t.Context(), promotion, ignoreProgress); err != nil || v.DeploysAutomatically() || v.Live().ID != "dpl_next" {
-		t.Errorf("%v; automatic: %v", err, v.DeploysAutomatically())
+		t.Errorf("error = %v, automatic = %v, want dpl_next live and not automatic", err, v.DeploysAutomatically())
 	}
 	v.InjectFaults(emulator.InjectedFault{Method: http.MethodPatch, Status: http.StatusForbidden})
 	current, _ := p.ReadProduction(t.Context())
 	promotion = ProductionChange{Kind: Promote, DeploymentID: "dpl_old", PreviousChangeAt: current.LastChange.At, KeepsStaging: true}
 	if err := p.ChangeProduction(t.Context(), promotion, ignoreProgress); err != nil || v.Live().ID != "dpl_old" {
-		t.Errorf("the setting could not be changed: %v", err)
+		t.Errorf("error = %v, want dpl_old live although the setting cannot be changed", err)
 	}
 }
 
@@ -161,7 +162,7 @@ func TestAReleaseWaitsForTheOtherChecks(t *testing.T) {
 		v.AddCheck("e2e")
 		v.Deploy(emulator.Build{ID: "dpl_next", Created: noon.Add(time.Hour), ReadyAt: noon.Add(time.Hour)})
 		if all, err := p.ListDeployments(t.Context()); err != nil || !all[0].WaitsForChecks {
-			t.Errorf("it waits for its checks: %+v, %v", all, err)
+			t.Errorf("deployments = %+v, %v, want the first to wait for checks", all, err)
 		}
 		if conclusion != "" {
 			v.CompleteCheck("dpl_next", "e2e", conclusion)
@@ -170,27 +171,28 @@ func TestAReleaseWaitsForTheOtherChecks(t *testing.T) {
 		for range 3 {
 			got, err := p.ReleaseDeployment(t.Context(), "dpl_next", nil, func() error { changes++; return nil })
 			if err != nil || got.IsLive != want.IsLive || !slices.Equal(got.OpenChecks, want.OpenChecks) || got.IsLive != (v.Live().ID == "dpl_next") {
-				t.Errorf("e2e %s: %+v, %v", conclusion, got, err)
+				t.Errorf("e2e %s: release = %+v, %v, want %+v", conclusion, got, err, want)
 			}
 		}
 		if all, err := p.ListDeployments(t.Context()); err != nil || all[0].FailedChecks != (conclusion == "failed") || changes != 1 {
-			t.Errorf("e2e %s: %+v, %v after %d changes", conclusion, all, err, changes)
+			t.Errorf("e2e %s: got %+v, %v after %d changes, want that conclusion and 1 change",
+				conclusion, all, err, changes)
 		}
 		if v.CountRequests(http.MethodPost) != 1 {
-			t.Errorf("e2e %s: dbbot promotes past another check", conclusion)
+			t.Errorf("e2e %s: POST requests = %d, want 1, so no promotion", conclusion, v.CountRequests(http.MethodPost))
 		}
 	}
 }
 
 // ChangeProduction sends one request, whatever goes wrong.
-func TestAChangeIsAskedForOnce(t *testing.T) {
+func TestChangeProductionSendsOneRequestDespiteFailures(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
-		name    string
-		to      string
-		prepare func(*emulator.Vercel)
-		says    string // empty if the change succeeds
-		unclear bool
+		name     string
+		to       string
+		prepare  func(*emulator.Vercel)
+		wantText string // empty if the change succeeds
+		unclear  bool
 	}{
 		{"a lost answer", "dpl_good", func(v *emulator.Vercel) {
 			v.InjectFaults(emulator.InjectedFault{Method: http.MethodPost, LosesAnswer: true})
@@ -203,7 +205,7 @@ func TestAChangeIsAskedForOnce(t *testing.T) {
 				Method: http.MethodPost, Status: 502,
 			})
 		}, "had not started", true},
-		{"too often", "dpl_good", func(v *emulator.Vercel) {
+		{"rate limit", "dpl_good", func(v *emulator.Vercel) {
 			v.InjectFaults(emulator.InjectedFault{Method: http.MethodPost, Status: 429, RetryAfter: 40 * time.Second})
 		}, "too many requests. Try again in 40 s", false},
 		{"Hobby", "dpl_old", func(v *emulator.Vercel) { v.Hobby = true }, "plan does not allow this", false},
@@ -217,7 +219,7 @@ func TestAChangeIsAskedForOnce(t *testing.T) {
 				Method: http.MethodPost, Status: 410,
 			})
 		}, "has deleted this", false},
-		{"a domain stays", "dpl_good", (*emulator.Vercel).FailNextMove, "could not move shop.example.com", false},
+		{"domain is not moved", "dpl_good", (*emulator.Vercel).FailNextMove, "could not move shop.example.com", false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -229,72 +231,74 @@ func TestAChangeIsAskedForOnce(t *testing.T) {
 			if explained, ok := errors.AsType[*ops.Error](err); ok {
 				message = explained.MessageWithHint()
 			}
-			if (err == nil) != (tt.says == "") || !strings.Contains(message, tt.says) || errors.Is(err, ops.ErrOutcomeUnclear) != tt.unclear {
-				t.Errorf("%q, unclear: %v", message, errors.Is(err, ops.ErrOutcomeUnclear))
+			if (err == nil) != (tt.wantText == "") || !strings.Contains(message, tt.wantText) ||
+				errors.Is(err, ops.ErrOutcomeUnclear) != tt.unclear {
+				t.Errorf("error = %q, unclear = %v, want %q, %v",
+					message, errors.Is(err, ops.ErrOutcomeUnclear), tt.wantText, tt.unclear)
 			}
 			if n := v.CountRequests(http.MethodPost); n != 1 {
-				t.Errorf("asked %d times", n)
+				t.Errorf("requests = %d, want 1", n)
 			}
-			if done := v.Live().ID == tt.to; done != (tt.says == "") {
-				t.Errorf("%s is live", v.Live().ID)
+			if done := v.Live().ID == tt.to; done != (tt.wantText == "") {
+				t.Errorf("live = %s, want %s only after a success", v.Live().ID, tt.to)
 			}
 		})
 	}
 }
 
-func TestOnlyReadsAreRepeated(t *testing.T) {
+func TestFailedReadsAreRetriedWithBackoff(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
-		name   string
-		meets  []emulator.InjectedFault
-		says   string
-		waited string
+		name     string
+		faults   []emulator.InjectedFault
+		wantText string
+		delays   string
 	}{
-		{"a moody 403", []emulator.InjectedFault{{Status: 403}}, "", "[500ms]"},
-		{"a true 403", []emulator.InjectedFault{{Status: 403}, {Status: 403}}, "does not allow the token to do this", "[500ms]"},
-		{"too often", []emulator.InjectedFault{{Status: 429, RetryAfter: 3 * time.Second}}, "", "[3s]"},
-		{"far too often", []emulator.InjectedFault{{Status: 429, RetryAfter: time.Minute}}, "Try again in 1 min", "[]"},
+		{"one 403", []emulator.InjectedFault{{Status: 403}}, "", "[500ms]"},
+		{"repeated 403", []emulator.InjectedFault{{Status: 403}, {Status: 403}}, "does not allow the token to do this", "[500ms]"},
+		{"rate limit", []emulator.InjectedFault{{Status: 429, RetryAfter: 3 * time.Second}}, "", "[3s]"},
+		{"long rate limit", []emulator.InjectedFault{{Status: 429, RetryAfter: time.Minute}}, "Try again in 1 min", "[]"},
 		{"lost once, then a fault", []emulator.InjectedFault{{LosesAnswer: true}, {Status: 503}}, "", "[250ms 500ms]"},
-		{"away", []emulator.InjectedFault{{LosesAnswer: true}, {LosesAnswer: true}, {LosesAnswer: true}}, "could not be reached", "[250ms 500ms]"},
+		{"unreachable", []emulator.InjectedFault{{LosesAnswer: true}, {LosesAnswer: true}, {LosesAnswer: true}}, "could not be reached", "[250ms 500ms]"},
 		{"no such project", []emulator.InjectedFault{{Status: 404}}, "cannot find the project “web”", "[]"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			v := newEmulator()
-			for _, fault := range tt.meets {
+			for _, fault := range tt.faults {
 				fault.Method = http.MethodGet
 				v.InjectFaults(fault)
 			}
-			p, waited := newTestProject(t, v, "only-for-tests")
+			p, delays := newTestProject(t, v, "only-for-tests")
 			_, err := p.ListDeployments(t.Context())
 			message := ""
 			if explained, ok := errors.AsType[*ops.Error](err); ok {
 				message = explained.MessageWithHint()
 			}
-			if (err == nil) != (tt.says == "") || !strings.Contains(message, tt.says) || fmt.Sprint(*waited) != tt.waited {
-				t.Errorf("%q after %v", message, *waited)
+			if (err == nil) != (tt.wantText == "") || !strings.Contains(message, tt.wantText) || fmt.Sprint(*delays) != tt.delays {
+				t.Errorf("got %q after %v, want %q after %s", message, *delays, tt.wantText, tt.delays)
 			}
 		})
 	}
 }
 
 // dbbot does not follow redirects, so other servers never get the token.
-func TestTheTokenFollowsNoRedirect(t *testing.T) {
+func TestRedirectsAreNotFollowed(t *testing.T) {
 	t.Parallel()
-	strangers := 0
-	elsewhere := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { strangers++ }))
+	redirectedRequests := 0
+	elsewhere := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { redirectedRequests++ }))
 	defer elsewhere.Close()
 	p, _ := newTestProject(t, http.RedirectHandler(elsewhere.URL, http.StatusTemporaryRedirect), "only-for-tests")
-	if _, err := p.ReadProduction(t.Context()); err == nil || strangers > 0 {
-		t.Errorf("%v, %d requests elsewhere", err, strangers)
+	if _, err := p.ReadProduction(t.Context()); err == nil || redirectedRequests > 0 {
+		t.Errorf("got %v and %d redirected requests, want an error and none", err, redirectedRequests)
 	}
 }
 
-func TestAWrongTokenIsSaid(t *testing.T) {
+func TestWrongTokenIsExplained(t *testing.T) {
 	t.Parallel()
 	p, _ := newTestProject(t, newEmulator(), "another")
 	_, err := p.ReadProduction(t.Context())
 	if err == nil || !strings.Contains(err.Error(), "does not allow the token") {
-		t.Errorf("%v", err)
+		t.Errorf("error = %v, want a refused token", err)
 	}
 }

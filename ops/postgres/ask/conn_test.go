@@ -15,7 +15,7 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(clustertest.Run(m)) }
 
-func open(t *testing.T, url string, suspendsWhenIdle bool) *Database {
+func addTestDatabase(t *testing.T, url string, suspendsWhenIdle bool) *Database {
 	t.Helper()
 	client := NewClient(slog.New(slog.DiscardHandler))
 	t.Cleanup(client.Close)
@@ -37,35 +37,35 @@ func readOne(t *testing.T, d *Database) {
 		Store:      func(_ *Conn, answer []byte, _ error) { got = string(answer) },
 	}})
 	if outcome.Down != nil || got != "1" {
-		t.Errorf("read %q; down: %v", got, outcome.Down)
+		t.Errorf("got %q, down = %v, want 1", got, outcome.Down)
 	}
 }
 
 // dbbot closes its connection to a database that is suspended when idle, once inactive.
-func TestNoConnectionKeepsADatabaseAwake(t *testing.T) {
+func TestIdleConnectionToSuspendingDatabaseIsClosed(t *testing.T) {
 	t.Parallel()
-	d := open(t, clustertest.NewDatabase(t), true)
+	d := addTestDatabase(t, clustertest.NewDatabase(t), true)
 	readOne(t, d)
 	c := d.Reader
 	c.closeIfIdle()
 	if c.useLock <- struct{}{}; c.session == nil {
-		t.Error("it is closed while people may ask on")
+		t.Error("the connection was closed just after a read, want it open")
 	}
 	c.lastUsed = time.Now().Add(-idleConnTimeout)
 	<-c.useLock
 	c.closeIfIdle()
 	if c.useLock <- struct{}{}; c.session != nil {
-		t.Error("it is kept")
+		t.Error("the idle connection is open, want it closed")
 	}
 	<-c.useLock
 	readOne(t, d)
 }
 
 // While one read uses the kept connection, others open spare connections, and free their slots afterwards.
-func TestReadsDoNotWaitForEachOther(t *testing.T) {
+func TestConcurrentReadsUseLimitedSpareConnections(t *testing.T) {
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
-	d := open(t, url, false)
+	d := addTestDatabase(t, url, false)
 	readOne(t, d)
 	if err := d.Reader.acquire(t.Context()); err != nil {
 		t.Fatal(err)
@@ -79,17 +79,17 @@ func TestReadsDoNotWaitForEachOther(t *testing.T) {
 	var sessions int
 	row := clustertest.Connect(t, url).QueryRow(t.Context(), "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND application_name = 'dbbot'")
 	if err := row.Scan(&sessions); err != nil || sessions > 1+maxSpareConns {
-		t.Errorf("%d sessions, %v", sessions, err)
+		t.Errorf("sessions = %d, %v, want at most %d", sessions, err, 1+maxSpareConns)
 	}
 }
 
 // If the server has no slot for a spare connection, the read waits for the kept one.
-func TestReadWithoutASlot(t *testing.T) {
+func TestReadWaitsForKeptConnectionIfServerIsFull(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, map[string]string{"max_connections": "5", "superuser_reserved_connections": "1"})
 	clustertest.Exec(t, c.URL("postgres"), "CREATE ROLE reader LOGIN PASSWORD 'swordfish'")
 	url := clustertest.URLForRole(t, c.URL("postgres"), "reader", "swordfish")
-	d := open(t, url, false)
+	d := addTestDatabase(t, url, false)
 	readOne(t, d)
 	for range 3 {
 		clustertest.Connect(t, url)

@@ -12,7 +12,7 @@ import (
 )
 
 // psql and the clients of applications accept all these forms, and all mean the same database.
-func TestAddressesAsTheirOwnersWriteThem(t *testing.T) {
+func TestParseAddressAcceptsFormatsOfCommonClients(t *testing.T) {
 	t.Parallel()
 	for _, url := range []string{
 		"postgres://app:geheim@db:5433/shop",
@@ -36,21 +36,21 @@ func TestAddressesAsTheirOwnersWriteThem(t *testing.T) {
 	} {
 		a, fault := ParseAddress(ops.Secret(url))
 		if fault != nil {
-			t.Errorf("%s: %+v", url, fault)
+			t.Errorf("%s: fault = %+v, want none", url, fault)
 			continue
 		}
 		isSame := a.Host == "db" && a.Port == 5433 && a.User == "app" && a.Password() == "geheim" && a.Database == "shop"
 		if !isSame || len(a.UnknownParameters)+len(a.Settings) > 0 {
-			t.Errorf("%s: %+v", url, a)
+			t.Errorf("%s: address = %+v, want app at db:5433/shop without other parameters", url, a)
 		}
 		parameters := a.DriverConfig("test").RuntimeParams
 		if !maps.Equal(parameters, map[string]string{"application_name": "test", "client_encoding": "UTF8"}) {
-			t.Errorf("%s sends %v", url, parameters)
+			t.Errorf("%s sends %v, want only application_name and client_encoding", url, parameters)
 		}
 	}
 }
 
-func TestWhatPsqlTakesInAPassword(t *testing.T) {
+func TestParseAddressAcceptsSpecialCharactersInPassword(t *testing.T) {
 	t.Parallel()
 	for url, want := range map[string]string{
 		"postgres://app:ab#cd@db/shop":       "ab#cd",
@@ -67,13 +67,13 @@ func TestWhatPsqlTakesInAPassword(t *testing.T) {
 		`host='fe80::1' password=x`:          "x",
 	} {
 		if a, fault := ParseAddress(ops.Secret(url)); fault != nil || a.Password() != want || a.Host != "db" && a.Host != "fe80::1" {
-			t.Errorf("%s: %+v, %+v", url, a, fault)
+			t.Errorf("%s: got %+v, %+v, want the password %s", url, a, fault, want)
 		}
 	}
 }
 
 // Parse explains why a text is not an address, and never repeats any of it, because every part may belong to the password.
-func TestWhatIsNoAddress(t *testing.T) {
+func TestInvalidAddressIsExplainedWithoutPassword(t *testing.T) {
 	t.Parallel()
 	for url, want := range map[string]string{
 		"": "is empty",
@@ -125,18 +125,18 @@ func TestWhatIsNoAddress(t *testing.T) {
 	} {
 		a, fault := ParseAddress(ops.Secret(url))
 		if fault == nil {
-			t.Errorf("%s is taken: %+v", url, a)
+			t.Errorf("%s: address = %+v, want a fault", url, a)
 			continue
 		}
 		message := fault.ErrorFor("The url").MessageWithHint()
 		if !strings.Contains(message, want) || strings.Contains(message, "heim") || strings.Contains(message, "nis") {
-			t.Errorf("%s: %s", url, message)
+			t.Errorf("%s: error = %s, want %q and no part of the password", url, message, want)
 		}
 	}
 }
 
 // A URL that URLForLogin returns leads to the same server, with the same settings.
-func TestURLsForOthers(t *testing.T) {
+func TestURLForLoginKeepsServerAndSettings(t *testing.T) {
 	t.Parallel()
 	login := Login{User: "new", Password: "a@b+c/d", Database: "other one"}
 	for url, want := range map[string]string{
@@ -149,22 +149,22 @@ func TestURLsForOthers(t *testing.T) {
 	} {
 		from, fault := ParseAddress(ops.Secret(url))
 		if fault != nil {
-			t.Fatalf("%s: %+v", url, fault)
+			t.Fatalf("%s: fault = %+v, want none", url, fault)
 		}
 		made := from.WithoutPooler().URLForLogin(login)
 		to, fault := ParseAddress(made)
 		hasLogin := fault == nil && to.User == "new" && to.Password() == login.Password && to.Database == login.Database
 		if made.Reveal() != want || !hasLogin || !maps.Equal(to.Settings, from.Settings) {
-			t.Errorf("%s becomes %s, %+v", url, made.Reveal(), fault)
+			t.Errorf("%s becomes %s, %+v, want %s", url, made.Reveal(), fault, want)
 		}
 	}
 	a, _ := ParseAddress("postgres://postgres.ref:x@aws-0-eu.pooler.supabase.com:6543/postgres")
 	if a.RoleName() != "postgres" || a.LoginName("dbbot") != "dbbot.ref" {
-		t.Errorf("%s, %s", a.RoleName(), a.LoginName("dbbot"))
+		t.Errorf("role = %s, login = %s, want postgres and dbbot.ref", a.RoleName(), a.LoginName("dbbot"))
 	}
 }
 
-func TestParametersThatMeanSomething(t *testing.T) {
+func TestClientParametersMapToSettingsAndKeywords(t *testing.T) {
 	t.Parallel()
 	for query, want := range map[string]struct {
 		settings map[string]string
@@ -189,32 +189,32 @@ func TestParametersThatMeanSomething(t *testing.T) {
 	} {
 		a, fault := ParseAddress(ops.Secret("postgres://app@db/shop?" + query))
 		if fault != nil {
-			t.Errorf("%s: %+v", query, fault)
+			t.Errorf("%s: fault = %+v, want none", query, fault)
 			continue
 		}
 		hasKeyword := want.keyword[0] == "" || a.Parameter(want.keyword[0]) == want.keyword[1]
 		if !maps.Equal(a.Settings, want.settings) || !hasKeyword || strings.Join(a.UnknownParameters, " ") != want.unknown {
-			t.Errorf("%s: %+v", query, a)
+			t.Errorf("%s: address = %+v, want %+v", query, a, want)
 		}
 	}
 	for url, host := range map[string]string{
 		"postgresql+pg8000://app@/shop?unix_sock=/cloudsql/a:b:c/.s.PGSQL.5432": "/cloudsql/a:b:c", "postgresql://app@localhost/shop?host=/cloudsql/a:b:c": "/cloudsql/a:b:c",
 	} {
 		if a, fault := ParseAddress(ops.Secret(url)); fault != nil || a.Host != host {
-			t.Errorf("%s: %+v, %+v", url, a, fault)
+			t.Errorf("%s: got %+v, %+v, want the host %s", url, a, fault, host)
 		}
 	}
 	if a, fault := ParseAddress("r2dbc:postgresql://app@db/shop?schema=own"); fault != nil || a.PrismaSchema != "" || a.Settings["search_path"] != "own" {
-		t.Errorf("%+v, %+v", a, fault)
+		t.Errorf("got %+v, %+v, want the schema as search_path", a, fault)
 	}
 	a, _ := ParseAddress("postgres://app@db/shop?schema=own&pgbouncer=true&x-migrations-table=versions&pool_max_conns=7&options=endpoint%3Dep-1%20-cjit%3Doff")
 	if a.PrismaSchema != "own" || !a.DeclaresPooler || a.MigrationsTable != "versions" || a.PoolSize != 7 || a.DriverConfig("").RuntimeParams["options"] != "endpoint=ep-1" {
-		t.Errorf("%+v", a)
+		t.Errorf("address = %+v, want schema, pooler, table, pool size and endpoint", a)
 	}
 }
 
 // Parse accepts every address that the driver accepts, whatever characters the password and the names contain.
-func TestWhatTheDriverTakesIsTaken(t *testing.T) {
+func TestParseAddressAgreesWithPgx(t *testing.T) {
 	t.Parallel()
 	const inUser, inName = `[A-Za-z0-9._~!$&'()*+,;=%-]{1,20}`, `[A-Za-z0-9][A-Za-z0-9._~!$()*+%-]{0,20}(@[a-z0-9.-]+)?`
 	rapid.Check(t, func(t *rapid.T) {
@@ -231,10 +231,10 @@ func TestWhatTheDriverTakesIsTaken(t *testing.T) {
 		}
 		a, fault := ParseAddress(ops.Secret(url))
 		if fault != nil {
-			t.Fatalf("%s: %+v", url, fault)
+			t.Fatalf("%s: fault = %+v, want none", url, fault)
 		}
 		if a.Host != want.Host || a.User != want.User || a.Password() != want.Password || a.Database != want.Database {
-			t.Fatalf("%s: %+v, not %+v", url, a, want)
+			t.Fatalf("%s: address = %+v, want %+v", url, a, want)
 		}
 	})
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-func open(t *testing.T, o Options) (got string, err error) {
+func openAndReadSettings(t *testing.T, o Options) (got string, err error) {
 	t.Helper()
 	o.DisplayName, o.URLSetting, o.Application = "orders", "migrate_url", "dbbot test"
 	o.Settings = map[string]string{"lock_timeout": "1234ms", "row_security": "off", "transaction_timeout": "0"} // versions before 17 do not know the last one
@@ -31,26 +31,26 @@ func open(t *testing.T, o Options) (got string, err error) {
 }
 
 // Open accepts dedicated sessions through any proxy, whatever pid it reports, and refuses pooled ones.
-func TestSessionsThroughProxiesAndPoolers(t *testing.T) {
+func TestDedicatedSessionAcceptsProxiesAndRefusesTransactionPoolers(t *testing.T) {
 	t.Parallel()
-	past := clustertest.NewDatabase(t)
+	directURL := clustertest.NewDatabase(t)
 	for name, through := range map[string]string{
-		"directly":             past,
-		"a front door":         clustertest.StartManagedProxy(t, past),
-		"a session each":       clustertest.StartPgBouncer(t, past, "session"),
-		"a session each, full": clustertest.StartPgBouncer(t, past, "session", "default_pool_size = 1"),
+		"directly":                     directURL,
+		"managed proxy":                clustertest.StartManagedProxy(t, directURL),
+		"session pooler":               clustertest.StartPgBouncer(t, directURL, "session"),
+		"session pooler with one slot": clustertest.StartPgBouncer(t, directURL, "session", "default_pool_size = 1"),
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			if got, err := open(t, Options{
+			if got, err := openAndReadSettings(t, Options{
 				URL: ops.Secret(through + "&search_path=app"), DedicatedSession: true,
 			}); err != nil || got != "app 1234ms off" {
-				t.Errorf("%q, %v, %v", got, err, errors.Unwrap(err))
+				t.Errorf("settings = %q, %v, %v, want app 1234ms off", got, err, errors.Unwrap(err))
 			}
 		})
 	}
 	for name, lines := range map[string][]string{
-		"transaction": nil, "transaction, one of them": {"default_pool_size = 1"}, "transaction, in turn": {"server_round_robin = 1", "min_pool_size = 3"}, "statement": nil,
+		"transaction": nil, "transaction, one slot": {"default_pool_size = 1"}, "transaction, round robin": {"server_round_robin = 1", "min_pool_size = 3"}, "statement": nil,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -58,15 +58,16 @@ func TestSessionsThroughProxiesAndPoolers(t *testing.T) {
 			if name == "statement" {
 				mode = name
 			}
-			through := clustertest.StartPgBouncer(t, past, mode, lines...)
+			through := clustertest.StartPgBouncer(t, directURL, mode, lines...)
 			for range 2 { // the second attempt gets the connections that the first one used
-				if _, err := open(t, Options{URL: ops.Secret(through), DedicatedSession: true}); !errors.Is(err, ErrPooled) {
-					t.Errorf("got %v", err)
+				if _, err := openAndReadSettings(t,
+					Options{URL: ops.Secret(through), DedicatedSession: true}); !errors.Is(err, ErrPooled) {
+					t.Errorf("error = %v, want ErrPooled", err)
 				}
 			}
 			if mode == "transaction" {
-				if _, err := open(t, Options{URL: ops.Secret(through)}); err != nil {
-					t.Errorf("for a short look: %v", err)
+				if _, err := openAndReadSettings(t, Options{URL: ops.Secret(through)}); err != nil {
+					t.Errorf("without a dedicated session: error = %v, want none", err)
 				}
 			}
 		})
@@ -75,14 +76,14 @@ func TestSessionsThroughProxiesAndPoolers(t *testing.T) {
 
 // At Neon, the database and its pooler have the same address and differ only in the host name. So the result for one says nothing about the
 // other.
-func TestNamesOfOneAddress(t *testing.T) {
+func TestPoolerDetectionIsSeparateForEachHostName(t *testing.T) {
 	t.Parallel()
-	past := clustertest.NewDatabase(t)
-	proxy := clustertest.NewProxy(t, past)
-	if _, err := open(t, Options{URL: ops.Secret(proxy.URL), DedicatedSession: true}); err != nil {
+	directURL := clustertest.NewDatabase(t)
+	proxy := clustertest.NewProxy(t, directURL)
+	if _, err := openAndReadSettings(t, Options{URL: ops.Secret(proxy.URL), DedicatedSession: true}); err != nil {
 		t.Fatal(err)
 	}
-	pooled, err := url.Parse(clustertest.StartPgBouncer(t, past, "transaction"))
+	pooled, err := url.Parse(clustertest.StartPgBouncer(t, directURL, "transaction"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -91,13 +92,14 @@ func TestNamesOfOneAddress(t *testing.T) {
 	}
 	_, port, _ := strings.Cut(proxy.Listen, ":")
 	pooled.Host = "localhost:" + port
-	if _, err := open(t, Options{URL: ops.Secret(pooled.String()), DedicatedSession: true}); !errors.Is(err, ErrPooled) {
-		t.Errorf("got %v", err)
+	if _, err := openAndReadSettings(t, Options{URL: ops.Secret(pooled.String()), DedicatedSession: true}); !errors.Is(err,
+		ErrPooled) {
+		t.Errorf("error = %v, want ErrPooled", err)
 	}
 }
 
 // The cancel request contains the pid that the proxy reported to the client.
-func TestACancelledStatementLeavesItsSession(t *testing.T) {
+func TestCancelThroughProxyKeepsSessionUsable(t *testing.T) {
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
 	conn, err := Open(t.Context(), Options{URL: ops.Secret(clustertest.StartManagedProxy(t, url)), CancelTimeout: time.Minute})
@@ -112,24 +114,24 @@ func TestACancelledStatementLeavesItsSession(t *testing.T) {
 			LOOP PERFORM pg_stat_clear_snapshot(), pg_sleep(0.001); END LOOP; END $$`)
 	}()
 	if _, err := conn.Exec(ctx, "SELECT pg_sleep(60)"); SQLState(err) != pgerrcode.QueryCanceled {
-		t.Errorf("got %v", err)
+		t.Errorf("error = %v, want query_canceled", err)
 	}
 	if err := conn.Ping(t.Context()); err != nil {
 		t.Error(err)
 	}
 }
 
-func TestRefusedSettingsAreNamed(t *testing.T) {
+func TestOpenErrorNamesRefusedURLSetting(t *testing.T) {
 	t.Parallel()
 	_, err := Open(t.Context(), Options{
 		URL: ops.Secret(clustertest.NewDatabase(t) + "&work_mem=much"), DisplayName: "orders", URLSetting: "url",
 	})
 	if err == nil || err.Error() != "orders does not accept the setting work_mem of its URL." {
-		t.Errorf("got %v", err)
+		t.Errorf("error = %v, want one that names work_mem", err)
 	}
 }
 
-func TestOrphanedSessionsEnd(t *testing.T) {
+func TestEndOrphanedSessionsEndsOnlyMatchingSessions(t *testing.T) {
 	t.Parallel()
 	url := ops.Secret(clustertest.NewDatabase(t))
 	var orphan, keeper string
@@ -148,32 +150,32 @@ func TestOrphanedSessionsEnd(t *testing.T) {
 	defer Close(conn)
 	ended, err := EndOrphanedSessions(t.Context(), conn, "application_name LIKE $1 || '%'", "dbbot lost")
 	if err != nil || len(ended) != 1 || ended[0].Application != orphan || ended[0].SessionStart == nil {
-		t.Errorf("%+v, %v", ended, err)
+		t.Errorf("ended = %+v, %v, want only %s", ended, err, orphan)
 	}
 	var left string
 	err = conn.QueryRow(t.Context(), "SELECT string_agg(application_name, ',') FROM pg_stat_activity WHERE datname = current_database() AND pid <> pg_backend_pid()").
 		Scan(&left)
 	if err != nil || left != keeper {
-		t.Errorf("left: %q, %v", left, err)
+		t.Errorf("remaining sessions = %q, %v, want %q", left, err, keeper)
 	}
 }
 
 // Supabase shows addresses with [YOUR-PASSWORD], and people write theirs between the brackets.
-func TestAPasswordInThePlaceholdersBrackets(t *testing.T) {
+func TestBracketedPasswordGetsPlaceholderHint(t *testing.T) {
 	t.Parallel()
 	database := clustertest.NewDatabase(t)
 	for password, wantHint := range map[string]bool{"[geheim]": true, "geheim": false} {
-		_, err := open(t, Options{URL: ops.Secret(clustertest.URLForRole(t, database, "postgres", password))})
+		_, err := openAndReadSettings(t, Options{URL: ops.Secret(clustertest.URLForRole(t, database, "postgres", password))})
 		visible, ok := errors.AsType[*ops.Error](err)
 		if !ok || strings.Contains(visible.Hint, "looks like a placeholder") != wantHint ||
 			!strings.Contains(visible.Hint, "ALTER ROLE") || strings.Contains(visible.MessageWithHint(), "geheim") {
-			t.Errorf("%s: %+v", password, visible)
+			t.Errorf("%s: error = %+v, want placeholder hint = %t, and no password", password, visible, wantHint)
 		}
 	}
 }
 
 // Amazon and Supabase have their own certificate authorities, and the hint says where to find their certificates.
-func TestWhichCertificateAServiceNeeds(t *testing.T) {
+func TestUnknownAuthorityHintNamesProviderCertificate(t *testing.T) {
 	t.Parallel()
 	for host, want := range map[string]string{
 		"orders.c1.eu-central-1.rds.amazonaws.com": "global-bundle.pem",
@@ -182,7 +184,7 @@ func TestWhichCertificateAServiceNeeds(t *testing.T) {
 	} {
 		o := Options{URL: ops.Secret("postgres://a:geheim@" + host + "/shop?sslmode=verify-full"), DisplayName: "orders"}
 		if explained := o.ExplainError(fmt.Errorf("tls: %w", x509.UnknownAuthorityError{})); !strings.Contains(explained.Hint, want) {
-			t.Errorf("%s: %s", host, explained.MessageWithHint())
+			t.Errorf("%s: error = %s, want %q in its hint", host, explained.MessageWithHint(), want)
 		}
 	}
 }

@@ -6,7 +6,7 @@ import (
 )
 
 // Messages of PostgreSQL, its drivers and poolers lead to their cause. Their values are not kept.
-func TestFind(t *testing.T) {
+func TestFindMapsErrorMessagesToCausesWithoutValues(t *testing.T) {
 	for line, want := range map[string]string{
 		`ERROR:  duplicate key value violates unique constraint "users_email_key"` + "\nDETAIL:  Key (email)=(secret@example.com) already exists.": "same value of users_email_key",
 		"PrismaClientKnownRequestError: Unique constraint failed on the fields: (`secret`)":                                                        "same value of the constraint",
@@ -45,22 +45,22 @@ func TestFind(t *testing.T) {
 	} {
 		e, ok := Find(line)
 		if !ok || e.Kind == nil {
-			t.Errorf("%s: not recognized", line)
+			t.Errorf("%s: not recognized, want a kind", line)
 			continue
 		}
 		if cause := e.Explain(e.Cause); !strings.Contains(cause, want) || strings.Contains(cause+e.Text, "secret") {
-			t.Errorf("%s: %s (%s)", line, cause, e.Text)
+			t.Errorf("%s: cause = %s (%s), want %q and no value", line, cause, e.Text, want)
 		}
 		if again, ok := Find(e.Text); !ok || again.Kind != e.Kind || again.Text != e.Text {
-			t.Errorf("%s: the kept text means something else: %+v", e.Text, again)
+			t.Errorf("Find(%s) = %+v, want the same kind and text", e.Text, again)
 		}
 	}
 }
 
-func TestFindsNoErrorInQuestions(t *testing.T) {
+func TestFindIgnoresCommandsButRecognizesUnknownErrors(t *testing.T) {
 	for _, line := range []string{"status orders", "500 errors", "12345", "explain 40001 orders", "locks", "errors since the release"} {
 		if e, ok := Find(line); ok {
-			t.Errorf("%s: %s", line, e.Text)
+			t.Errorf("Find(%s) = %s, want no error found", line, e.Text)
 		}
 	}
 	for _, line := range []string{
@@ -68,20 +68,20 @@ func TestFindsNoErrorInQuestions(t *testing.T) {
 		"org.postgresql.util.PSQLException secret",
 	} {
 		if e, ok := Find(line); !ok || e.Kind != nil || strings.Contains(e.Text, "secret") {
-			t.Errorf("%s is an unknown error: %+v, %t", line, e, ok)
+			t.Errorf("Find(%s) = %+v, %t, want an unknown error without its text", line, e, ok)
 		}
 	}
 }
 
-func TestEveryKindIsComplete(t *testing.T) {
+func TestEveryErrorKindHasCauseFixAndUniqueCodes(t *testing.T) {
 	codes := map[string]bool{}
 	for _, k := range kinds {
 		if k.Cause == "" || k.Fix == "" || k.Question == "" {
-			t.Errorf("%+v", k)
+			t.Errorf("kind = %+v, want cause, fix and question", k)
 		}
 		for code := range strings.FieldsSeq(k.codes) {
 			if codes[code] {
-				t.Errorf("%s is listed twice", code)
+				t.Errorf("code %s is listed twice, want once", code)
 			}
 			codes[code] = true
 		}

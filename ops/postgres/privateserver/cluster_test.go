@@ -15,16 +15,16 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// holdCluster is a variable that makes this test binary start a cluster, print its directory and wait until the test kills it. If the value
+// holdClusterVariable is a variable that makes this test binary start a cluster, print its directory and wait until the test kills it. If the value
 // is a path, the cluster is persistent and uses that folder.
-const holdCluster = "DBBOT_TEST_HOLD_CLUSTER"
+const holdClusterVariable = "DBBOT_TEST_HOLD_CLUSTER"
 
 func TestMain(m *testing.M) {
-	if os.Getenv(holdCluster) == "" {
+	if os.Getenv(holdClusterVariable) == "" {
 		os.Exit(m.Run())
 	}
 	startCluster := func() (*Cluster, error) { return StartTemporary(context.Background(), Options{}) }
-	if dir := os.Getenv(holdCluster); filepath.IsAbs(dir) {
+	if dir := os.Getenv(holdClusterVariable); filepath.IsAbs(dir) {
 		startCluster = func() (*Cluster, error) { return StartOrCreatePersistent(context.Background(), dir) }
 	}
 	c, err := startCluster()
@@ -36,7 +36,7 @@ func TestMain(m *testing.M) {
 	select {}
 }
 
-func start(t *testing.T, o Options) *Cluster {
+func startTestCluster(t *testing.T, o Options) *Cluster {
 	t.Helper()
 	c, err := StartTemporary(t.Context(), o)
 	if errors.Is(err, exec.ErrNotFound) {
@@ -53,8 +53,8 @@ func start(t *testing.T, o Options) *Cluster {
 	return c
 }
 
-func TestClusterAnswersWithItsSettings(t *testing.T) {
-	c := start(t, Options{Settings: map[string]string{"max_connections": "17"}})
+func TestClusterStartsWithGivenSettings(t *testing.T) {
+	c := startTestCluster(t, Options{Settings: map[string]string{"max_connections": "17"}})
 	conn, err := pgx.Connect(t.Context(), c.URL("postgres"))
 	if err != nil {
 		t.Fatal(err)
@@ -66,9 +66,9 @@ func TestClusterAnswersWithItsSettings(t *testing.T) {
 	}
 }
 
-func TestACopyIsAnotherServer(t *testing.T) {
+func TestTemplateCopiesHaveDifferentSystemIdentifiers(t *testing.T) {
 	t.Parallel()
-	start(t, Options{}) // skips the test if no server is installed
+	startTestCluster(t, Options{}) // skips the test if no server is installed
 	template, err := CreateTemporary(t.Context(), Options{})
 	if err != nil {
 		t.Fatal(err)
@@ -76,7 +76,7 @@ func TestACopyIsAnotherServer(t *testing.T) {
 	t.Cleanup(func() { _ = template.StopAndRemoveIfTemporary() })
 	seen := map[int64]bool{}
 	for range 2 {
-		conn, err := pgx.Connect(t.Context(), start(t, Options{Template: template}).URL("postgres"))
+		conn, err := pgx.Connect(t.Context(), startTestCluster(t, Options{Template: template}).URL("postgres"))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -84,7 +84,7 @@ func TestACopyIsAnotherServer(t *testing.T) {
 		var id int64
 		err = conn.QueryRow(t.Context(), "SELECT system_identifier FROM pg_control_system()").Scan(&id)
 		if err != nil || seen[id] || id <= 0 {
-			t.Errorf("its identifier is %d, %v; the others' %v", id, err, seen)
+			t.Errorf("identifier = %d, %v, want a positive one that is not in %v", id, err, seen)
 		}
 		seen[id] = true
 	}
@@ -92,7 +92,7 @@ func TestACopyIsAnotherServer(t *testing.T) {
 
 func TestACopyOfARunningServerHasItsData(t *testing.T) {
 	t.Parallel()
-	original := start(t, Options{})
+	original := startTestCluster(t, Options{})
 	conn, err := pgx.Connect(t.Context(), original.URL("postgres"))
 	if err != nil {
 		t.Fatal(err)
@@ -101,7 +101,8 @@ func TestACopyOfARunningServerHasItsData(t *testing.T) {
 	if _, err := conn.Exec(t.Context(), "CREATE DATABASE shop"); err != nil {
 		t.Fatal(err)
 	}
-	copied, err := pgx.Connect(t.Context(), start(t, Options{Binaries: original.Binaries, Template: original}).URL("shop"))
+	copied, err := pgx.Connect(t.Context(),
+		startTestCluster(t, Options{Binaries: original.Binaries, Template: original}).URL("shop"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -110,46 +111,46 @@ func TestACopyOfARunningServerHasItsData(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := conn.Exec(t.Context(), "CREATE DATABASE mine"); err != nil {
-		t.Errorf("a change of the copy has reached the original: %v", err)
+		t.Errorf("CREATE DATABASE on the original = %v, want no conflict with the copy", err)
 	}
 }
 
-func TestClusterWantsThePassword(t *testing.T) {
-	c := start(t, Options{})
+func TestClusterRequiresPasswordAndHasPrivateDataDir(t *testing.T) {
+	c := startTestCluster(t, Options{})
 	if _, err := pgx.Connect(t.Context(), c.URLWithLogin("postgres", "guess", "postgres")); err == nil {
-		t.Error("a wrong password was accepted")
+		t.Error("a wrong password was accepted, want an error")
 	}
 	if info, err := os.Stat(c.dataDir()); err != nil || info.Mode().Perm() != 0o700 {
 		t.Errorf("the data directory's mode is %v, %v; want 0700", info.Mode().Perm(), err)
 	}
 }
 
-func TestStopLeavesNothing(t *testing.T) {
-	c := start(t, Options{})
+func TestStopRemovesProcessAndDirectory(t *testing.T) {
+	c := startTestCluster(t, Options{})
 	pid := c.server.process.Pid
 	if err := c.StopAndRemoveIfTemporary(); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := os.Stat(c.Dir); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("%s is still running: %v", c.Dir, err)
+		t.Errorf("%s still exists (%v), want it removed", c.Dir, err)
 	}
 	if isServerProcess(pid, c.dataDir()) {
-		t.Errorf("process %d is still running", pid)
+		t.Errorf("process %d still runs, want it stopped", pid)
 	}
 }
 
-func TestStartSaysWhatTheServerSaid(t *testing.T) {
-	start(t, Options{}) // skips the test if no server is installed
+func TestStartReportsServerThatExitsEarly(t *testing.T) {
+	startTestCluster(t, Options{}) // skips the test if no server is installed
 	_, err := StartTemporary(t.Context(), Options{Settings: map[string]string{"shared_buffers": "plenty"}})
 	if err == nil || !strings.Contains(err.Error(), "before it was ready") {
-		t.Errorf("got %v", err)
+		t.Errorf("error = %v, want that the server ended before it was ready", err)
 	}
 }
 
-func TestSweepClearsWhatAKilledProcessLeft(t *testing.T) {
-	start(t, Options{}) // a running cluster, which must stay
+func TestRemoveOrphanedServersCleansUpAfterKilledProcess(t *testing.T) {
+	startTestCluster(t, Options{}) // a running cluster, which must stay
 	holder := exec.Command(os.Args[0])
-	holder.Env = append(os.Environ(), holdCluster+"=1")
+	holder.Env = append(os.Environ(), holdClusterVariable+"=1")
 	out, err := holder.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -170,15 +171,15 @@ func TestSweepClearsWhatAKilledProcessLeft(t *testing.T) {
 	_ = holder.Wait()
 	_, failed := RemoveOrphanedServers() // RemoveOrphanedServers may fail for directories of other killed processes
 	if _, err := os.Stat(dir); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("%s is still running: %v", dir, failed)
+		t.Errorf("%s still exists (%v), want it removed", dir, failed)
 	}
 	if isServerProcess(pid, dir) {
-		t.Errorf("server %d still runs", pid)
+		t.Errorf("process %d still runs, want it stopped", pid)
 	}
 }
 
-func TestSweepLeavesTheLivingAlone(t *testing.T) {
-	c := start(t, Options{})
+func TestRemoveOrphanedServersSparesRunningCluster(t *testing.T) {
+	c := startTestCluster(t, Options{})
 	if _, err := RemoveOrphanedServers(); err != nil {
 		t.Fatal(err)
 	}
@@ -189,7 +190,7 @@ func TestSweepLeavesTheLivingAlone(t *testing.T) {
 	conn.Close(t.Context())
 }
 
-func TestInstallerKnowsTheSystem(t *testing.T) {
+func TestInstallerMatchesOperatingSystem(t *testing.T) {
 	for name, tt := range map[string]struct {
 		goos    string
 		release string
@@ -220,7 +221,7 @@ func TestInstallerKnowsTheSystem(t *testing.T) {
 	}
 }
 
-func TestLogKeepsTheLastLinesAndSeesReadiness(t *testing.T) {
+func TestServerLogKeepsLastLinesAndDetectsReadiness(t *testing.T) {
 	l := newServerLog(nil)
 	pieces := []string{"one\ntwo", " and more\n", strings.Repeat("x", 3*maxLineBytes) + "\n", "LOG:  " + readyLine[:20], readyLine[20:] + "\n"}
 	for _, piece := range pieces {
@@ -231,10 +232,10 @@ func TestLogKeepsTheLastLinesAndSeesReadiness(t *testing.T) {
 	select {
 	case <-l.ready:
 	default:
-		t.Error("readiness was not noticed")
+		t.Error("ready is still open, want it closed")
 	}
 	lines := strings.Split(l.lastLines(), "\n")
 	if lines[1] != "two and more" || len(lines[2]) > 2*maxLineBytes {
-		t.Errorf("got %q", lines[:2])
+		t.Errorf("lines = %q, want pieces joined and the long line truncated", lines[:2])
 	}
 }

@@ -15,12 +15,12 @@ import (
 )
 
 // A killed process leaves no server, and the next process finds everything that was committed.
-func TestAKeptServerOutlivesItsProcessInItsDataAlone(t *testing.T) {
+func TestPersistentServerKeepsDataAfterOwnerIsKilled(t *testing.T) {
 	t.Parallel()
-	start(t, Options{}) // skips the test if no server is installed
-	dir := filepath.Join(openDir(t), "postgres")
+	startTestCluster(t, Options{}) // skips the test if no server is installed
+	dir := filepath.Join(createAccessibleDir(t), "postgres")
 	holder := exec.Command(os.Args[0])
-	holder.Env = append(os.Environ(), holdCluster+"="+dir)
+	holder.Env = append(os.Environ(), holdClusterVariable+"="+dir)
 	out, err := holder.StdoutPipe()
 	if err == nil {
 		err = holder.Start()
@@ -29,7 +29,7 @@ func TestAKeptServerOutlivesItsProcessInItsDataAlone(t *testing.T) {
 		t.Fatal(err)
 	}
 	if line, err := bufio.NewReader(out).ReadString('\n'); err != nil || strings.TrimSpace(line) != dir {
-		t.Fatalf("%q, %v", line, err)
+		t.Fatalf("directory = %q, %v, want %s", line, err, dir)
 	}
 	conn, err := pgx.Connect(t.Context(), PersistentURL(dir).Reveal())
 	if err != nil {
@@ -39,14 +39,14 @@ func TestAKeptServerOutlivesItsProcessInItsDataAlone(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := StartOrCreatePersistent(t.Context(), dir); !errors.Is(err, ErrInUse) {
-		t.Errorf("two processes share it: %v", err)
+		t.Errorf("second start: error = %v, want ErrInUse", err)
 	}
 	pid, _ := readPostmasterPID(filepath.Join(dir, "data"))
 	_ = holder.Process.Signal(syscall.SIGKILL)
 	_ = holder.Wait()
 	for end := time.Now().Add(fastShutdownTimeout); isServerProcess(pid, dir); time.Sleep(20 * time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatal("the server of a killed process still runs")
+			t.Fatal("the server of a killed process still runs, want it stopped")
 		}
 	}
 	restarted, err := StartOrCreatePersistent(t.Context(), dir)
@@ -59,12 +59,12 @@ func TestAKeptServerOutlivesItsProcessInItsDataAlone(t *testing.T) {
 		err = conn.QueryRow(t.Context(), "SELECT entry FROM record").Scan(&entry)
 	}
 	if err != nil || entry != 42 {
-		t.Errorf("%d, %v", entry, err)
+		t.Errorf("entry = %d, %v, want 42", entry, err)
 	}
 }
 
-// openDir returns a folder that the account can enter that runs servers for root.
-func openDir(t *testing.T) string {
+// createAccessibleDir returns a folder that the account can enter that runs servers for root.
+func createAccessibleDir(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
 	if err := os.Chmod(filepath.Dir(dir), 0o755); err != nil {

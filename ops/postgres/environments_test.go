@@ -15,8 +15,8 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// answers runs all reports of a Reader on a database, once.
-type answers struct {
+// reportSet has all reports of a Reader on one database.
+type reportSet struct {
 	Status      Status
 	Locks       Status
 	Activity    ActivityReport
@@ -34,7 +34,7 @@ type answers struct {
 	Diagnosis   Diagnosis
 }
 
-func askEverything(ctx context.Context, r *Reader) (a answers) {
+func readAllReports(ctx context.Context, r *Reader) (a reportSet) {
 	const name = "orders"
 	a.Status, a.Locks = r.Status(ctx, name), r.Locks(ctx, name)
 	a.Activity, a.Connections, a.Vacuum = r.Activity(ctx, name), r.Connections(ctx, name), r.VacuumState(ctx, name)
@@ -46,8 +46,8 @@ func askEverything(ctx context.Context, r *Reader) (a answers) {
 	return a
 }
 
-// blind lists the places in the answers that could not be read, such as "Settings.Files", with the reason and the fix.
-func blind(answer any) map[string]string {
+// faultsByPath lists the places in the answers that could not be read, such as "Settings.Files", with the reason and the fix.
+func faultsByPath(answer any) map[string]string {
 	all := map[string]string{}
 	var walk func(string, reflect.Value)
 	walk = func(path string, v reflect.Value) {
@@ -70,25 +70,25 @@ func blind(answer any) map[string]string {
 	return all
 }
 
-// untrue lists the answers that miss what is true in all surroundings: one session has locked the table orders, and another
+// missingFacts lists the answers that miss what is true in all environments: one session has locked the table orders, and another
 // one waits for it.
-func (a answers) untrue(holder, waiter int) (all []string) {
+func (r reportSet) missingFacts(holder, waiter int) (all []string) {
 	for what, is := range map[string]bool{
-		"who waits":         a.Status.Locks.Value.WaitingSessions == 1 && a.Locks.Locks.Value.WaitingSessions == 1 && a.Activity.Locks.Value.WaitingSessions == 1,
-		"for whom":          len(a.Locks.Locks.Value.Waits) == 1 && slices.Equal(a.Locks.Locks.Value.Waits[0].BlockerPIDs, []int{holder}) && a.Locks.Locks.Value.Waits[0].PID == waiter,
-		"for what":          len(a.Locks.Locks.Value.Waits) == 1 && a.Locks.Locks.Value.Waits[0].Relation == "public.orders",
-		"what runs":         slices.ContainsFunc(a.Activity.Sessions.Value.Longest, func(s BusySession) bool { return s.PID == waiter }),
-		"connections":       a.Connections.Connections.Value.InThisDatabase >= 3,
-		"dead rows":         a.Vacuum.Tables.Value.TableCount == 2,
-		"settings":          a.Settings.Settings.Value.findSetting("shared_buffers").FormatValue() == "16MB",
-		"own settings":      !slices.ContainsFunc(a.Settings.Settings.Value.RoleSettings, func(s RoleSetting) bool { return s.Secret || s.Value == "" }),
-		"redundant indexes": a.Indexes.Redundant.Value.Count == 2,
-		"size":              a.Sizes.Size.Value.Bytes > 1<<20 && len(a.Sizes.Tables.Value.Largest) == 2 && a.Sizes.Tables.Value.Largest[0].Name == "public.orders",
-		"the table":         a.Table.Lookup.Value.Table != nil && len(a.Table.Lookup.Value.Columns) == 2 && len(a.Table.Lookup.Value.Indexes) == 5,
-		"tables":            len(a.Tables.Tables.Value.Tables) == 2 && a.Tables.Tables.Value.Tables[0].Name == "public.orders",
-		"keys":              a.Readiness.Tables.Value.WithoutPrimaryKey.Count == 0,
-		"throughput":        a.Status.Counters.Value.Rollbacks == 0,
-		"way":               a.Diagnosis.Cause == nil,
+		"who waits":         r.Status.Locks.Value.WaitingSessions == 1 && r.Locks.Locks.Value.WaitingSessions == 1 && r.Activity.Locks.Value.WaitingSessions == 1,
+		"for whom":          len(r.Locks.Locks.Value.Waits) == 1 && slices.Equal(r.Locks.Locks.Value.Waits[0].BlockerPIDs, []int{holder}) && r.Locks.Locks.Value.Waits[0].PID == waiter,
+		"for what":          len(r.Locks.Locks.Value.Waits) == 1 && r.Locks.Locks.Value.Waits[0].Relation == "public.orders",
+		"what runs":         slices.ContainsFunc(r.Activity.Sessions.Value.Longest, func(s BusySession) bool { return s.PID == waiter }),
+		"connections":       r.Connections.Connections.Value.InThisDatabase >= 3,
+		"dead rows":         r.Vacuum.Tables.Value.TableCount == 2,
+		"settings":          r.Settings.Settings.Value.findSetting("shared_buffers").FormatValue() == "16MB",
+		"own settings":      !slices.ContainsFunc(r.Settings.Settings.Value.RoleSettings, func(s RoleSetting) bool { return s.Secret || s.Value == "" }),
+		"redundant indexes": r.Indexes.Redundant.Value.Count == 2,
+		"size":              r.Sizes.Size.Value.Bytes > 1<<20 && len(r.Sizes.Tables.Value.Largest) == 2 && r.Sizes.Tables.Value.Largest[0].Name == "public.orders",
+		"the table":         r.Table.Lookup.Value.Table != nil && len(r.Table.Lookup.Value.Columns) == 2 && len(r.Table.Lookup.Value.Indexes) == 5,
+		"tables":            len(r.Tables.Tables.Value.Tables) == 2 && r.Tables.Tables.Value.Tables[0].Name == "public.orders",
+		"keys":              r.Readiness.Tables.Value.WithoutPrimaryKey.Count == 0,
+		"throughput":        r.Status.Counters.Value.Rollbacks == 0,
+		"diagnosis":         r.Diagnosis.Cause == nil,
 	} {
 		if !is {
 			all = append(all, what)
@@ -99,34 +99,40 @@ func (a answers) untrue(holder, waiter int) (all []string) {
 }
 
 // The rights that pg_monitor does not include.
-var beyondMonitor = map[string]string{
+var faultsWithMonitor = map[string]string{
 	"Settings.Files": "GRANT SELECT ON pg_file_settings", "Readiness.Passwords": "only superusers", "Status.MigrationHistory": "GRANT SELECT ON ",
 }
 
-// surroundings are the different environments in which teams run PostgreSQL. Each creates one around a database and returns
+// environments are the different setups in which teams run PostgreSQL. Each creates one around a database and returns
 // the URL for dbbot. What dbbot cannot see there is reported with the fix, and everything else must be read correctly.
-var surroundings = map[string]struct {
-	database string // options of CREATE DATABASE
-	make     func(t *testing.T, c *privateserver.Cluster, super string) string
-	says     string            // a statement that runs there
-	unread   map[string]string // by place, with the reason
-	hidden   []string          // facts that are reported as hidden
+var environments = map[string]struct {
+	database  string // options of CREATE DATABASE
+	make      func(t *testing.T, c *privateserver.Cluster, super string) string
+	statement string            // a statement that runs there
+	unread    map[string]string // by place, with the reason
+	hidden    []string          // facts that are reported as hidden
 }{
-	"a role with pg_monitor": {make: monitor, unread: beyondMonitor},
-	"a role with nothing": {
-		make: func(t *testing.T, _ *privateserver.Cluster, super string) string { return role(t, super, "plain") },
-		unread: with(beyondMonitor, "Replication.Unarchived", `GRANT pg_monitor TO "plain"`, "Settings.Unarchived", "GRANT pg_monitor", "Readiness.Unarchived", "GRANT pg_monitor", "Indexes.Promoted", "GRANT pg_monitor",
+	"a role with pg_monitor": {make: createMonitorRole, unread: faultsWithMonitor},
+	"a role without rights": {
+		make: func(t *testing.T, _ *privateserver.Cluster, super string) string {
+			return createRole(t, super, "plain")
+		},
+		unread: withEntries(faultsWithMonitor, "Replication.Unarchived", `GRANT pg_monitor TO "plain"`,
+			"Settings.Unarchived", "GRANT pg_monitor", "Readiness.Unarchived", "GRANT pg_monitor", "Indexes.Promoted",
+			"GRANT pg_monitor",
 			"Status.LatentRisks.Unarchived", "GRANT pg_monitor", "Sizes.TemporaryFiles", "GRANT pg_monitor",
 			"Sizes.WAL", "GRANT pg_monitor", "Sizes.Unarchived", "GRANT pg_monitor"), hidden: []string{"what runs"},
 	},
 	"a managed service, where the owner is no superuser": {
 		make: func(t *testing.T, c *privateserver.Cluster, super string) string {
-			url := role(t, super, "owner")
-			do(t, clustertest.Connect(t, super), "CREATE ROLE cloudsuperuser CREATEROLE CREATEDB IN ROLE pg_monitor, pg_signal_backend", "GRANT cloudsuperuser TO owner",
+			url := createRole(t, super, "owner")
+			execSQL(t, clustertest.Connect(t, super),
+				"CREATE ROLE cloudsuperuser CREATEROLE CREATEDB IN ROLE pg_monitor, pg_signal_backend",
+				"GRANT cloudsuperuser TO owner",
 				"DROP EXTENSION pg_stat_statements", "CREATE SCHEMA extensions", "CREATE EXTENSION pg_stat_statements SCHEMA extensions",
 				"ALTER TABLE orders OWNER TO owner", "ALTER TABLE schema_migrations OWNER TO owner",
 				"REVOKE EXECUTE ON FUNCTION pg_ls_archive_statusdir() FROM pg_monitor", "REVOKE SELECT ON pg_stat_archiver, pg_replication_slots FROM PUBLIC")
-			t.Cleanup(func() { apart(super, "DROP ROLE cloudsuperuser") })
+			t.Cleanup(func() { execInNewSession(super, "DROP ROLE cloudsuperuser") })
 			return url
 		},
 		unread: map[string]string{
@@ -140,17 +146,17 @@ var surroundings = map[string]struct {
 			"Sizes.Replication": "pg_replication_slots", "Sizes.Archiver": "pg_stat_archiver", "Sizes.Unarchived": "pg_ls_archive_statusdir",
 		},
 	},
-	"statements that are counted, and nobody may ask for": {
+	"pg_stat_statements loaded but not created": {
 		make: func(t *testing.T, c *privateserver.Cluster, super string) string {
-			do(t, clustertest.Connect(t, super), "DROP EXTENSION pg_stat_statements")
-			return monitor(t, c, super)
+			execSQL(t, clustertest.Connect(t, super), "DROP EXTENSION pg_stat_statements")
+			return createMonitorRole(t, c, super)
 		},
-		unread: with(beyondMonitor, "Status.Statements", "CREATE EXTENSION", "Slow.Stats", "CREATE EXTENSION"),
+		unread: withEntries(faultsWithMonitor, "Status.Statements", "CREATE EXTENSION", "Slow.Stats", "CREATE EXTENSION"),
 	},
-	"settings of the role that change what SQL means, and what it says": {
+	"role settings that change syntax and output": {
 		make: func(t *testing.T, c *privateserver.Cluster, super string) string {
-			url := monitor(t, c, super)
-			shadow(t, super)
+			url := createMonitorRole(t, c, super)
+			createShadowObjects(t, super)
 			settings := []string{
 				"search_path = shadow, pg_catalog, public", "default_transaction_read_only = on", "work_mem = '64kB'", "statement_timeout = '100ms'", "lock_timeout = '1ms'",
 				"backslash_quote = off", "quote_all_identifiers = on", "DateStyle = 'German, DMY'", "IntervalStyle = sql_standard",
@@ -161,34 +167,36 @@ var surroundings = map[string]struct {
 				settings = append(settings, "standard_conforming_strings = off")
 			}
 			for _, setting := range settings {
-				do(t, clustertest.Connect(t, super), "ALTER ROLE monitor SET "+setting)
+				execSQL(t, clustertest.Connect(t, super), "ALTER ROLE monitor SET "+setting)
 			}
 			return url
-		}, unread: beyondMonitor,
+		}, unread: faultsWithMonitor,
 	},
 	"SQL_ASCII, with bytes that are no text": {
 		database: "TEMPLATE template0 ENCODING 'SQL_ASCII' LC_COLLATE 'C' LC_CTYPE 'C'",
-		make:     monitor, says: "SELECT 'caf\xe9', 'caf\xc3'", unread: beyondMonitor,
+		make:     createMonitorRole, statement: "SELECT 'caf\xe9', 'caf\xc3'", unread: faultsWithMonitor,
 	},
 	"a neighbour in another encoding": {
 		make: func(t *testing.T, c *privateserver.Cluster, super string) string {
-			neighbour := shop(t, c, "TEMPLATE template0 ENCODING 'SQL_ASCII' LC_COLLATE 'C' LC_CTYPE 'C'")
-			t.Cleanup(func() { apart(super, "SELECT pg_stat_statements_reset()") })
-			do(t, clustertest.Connect(t, neighbour), "SET client_encoding = SQL_ASCII", "SELECT 1 AS \"caf\xe9\" -- \xf0")
-			return monitor(t, c, super)
+			neighbour := createShop(t, c, "TEMPLATE template0 ENCODING 'SQL_ASCII' LC_COLLATE 'C' LC_CTYPE 'C'")
+			t.Cleanup(func() { execInNewSession(super, "SELECT pg_stat_statements_reset()") })
+			execSQL(t, clustertest.Connect(t, neighbour), "SET client_encoding = SQL_ASCII", "SELECT 1 AS \"caf\xe9\" -- \xf0")
+			return createMonitorRole(t, c, super)
 		},
-		unread: with(beyondMonitor, "Status.Statements", "this database's encoding lacks", "Slow.TextFault", "pg_stat_statements_reset"),
+		unread: withEntries(faultsWithMonitor, "Status.Statements", "this database's encoding lacks", "Slow.TextFault",
+			"pg_stat_statements_reset"),
 	},
 	"LATIN1": {
 		database: "TEMPLATE template0 ENCODING 'LATIN1' LC_COLLATE 'C' LC_CTYPE 'C'",
 		make: func(t *testing.T, c *privateserver.Cluster, super string) string {
-			do(t, clustertest.Connect(t, super), "SELECT pg_stat_statements_reset()") // the database's encoding cannot represent the texts of other tests
-			return monitor(t, c, super)
-		}, unread: beyondMonitor,
+			// the database's encoding cannot represent the texts of other tests
+			execSQL(t, clustertest.Connect(t, super), "SELECT pg_stat_statements_reset()")
+			return createMonitorRole(t, c, super)
+		}, unread: faultsWithMonitor,
 	},
 }
 
-func with(some map[string]string, more ...string) map[string]string {
+func withEntries(some map[string]string, more ...string) map[string]string {
 	all := maps.Clone(some)
 	for pair := range slices.Chunk(more, 2) {
 		all[pair[0]] = pair[1]
@@ -196,52 +204,54 @@ func with(some map[string]string, more ...string) map[string]string {
 	return all
 }
 
-// monitor is the recommended setup for dbbot.
-func monitor(t *testing.T, _ *privateserver.Cluster, super string) string {
-	url := role(t, super, "monitor")
-	do(t, clustertest.Connect(t, super), "GRANT pg_monitor TO monitor")
+// createMonitorRole creates the recommended role for dbbot.
+func createMonitorRole(t *testing.T, _ *privateserver.Cluster, super string) string {
+	url := createRole(t, super, "monitor")
+	execSQL(t, clustertest.Connect(t, super), "GRANT pg_monitor TO monitor")
 	return url
 }
 
-// shadow creates objects with the names of system objects.
-func shadow(t *testing.T, super string) {
-	do(t, clustertest.Connect(t, super), "CREATE SCHEMA shadow", "GRANT USAGE ON SCHEMA shadow TO PUBLIC", "CREATE VIEW shadow.pg_locks AS SELECT 1 AS pid",
+// createShadowObjects creates objects with the names of system objects.
+func createShadowObjects(t *testing.T, super string) {
+	execSQL(t, clustertest.Connect(t, super), "CREATE SCHEMA shadow", "GRANT USAGE ON SCHEMA shadow TO PUBLIC",
+		"CREATE VIEW shadow.pg_locks AS SELECT 1 AS pid",
 		"CREATE VIEW shadow.pg_class AS SELECT 'none' AS relname", "CREATE FUNCTION shadow.pg_database_size(name) RETURNS bigint LANGUAGE sql AS 'SELECT 1::bigint'",
 		"CREATE FUNCTION shadow.never(text, text) RETURNS boolean LANGUAGE plpgsql AS 'BEGIN RAISE EXCEPTION ''shadow''; END'",
 		"CREATE OPERATOR shadow.= (LEFTARG = text, RIGHTARG = text, FUNCTION = shadow.never)",
 		"CREATE FUNCTION shadow.set_config(text, text, boolean) RETURNS text LANGUAGE plpgsql AS 'BEGIN RAISE EXCEPTION ''shadow''; END'")
 }
 
-func TestSurroundings(t *testing.T) {
+func TestReportsAreCorrectWithUnusualRolesSettingsAndEncodings(t *testing.T) {
 	clustertest.SkipIfShort(t)
-	eachServer(t, func(t *testing.T, c *privateserver.Cluster) {
-		for _, name := range slices.Sorted(maps.Keys(surroundings)) {
+	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		for _, name := range slices.Sorted(maps.Keys(environments)) {
 			t.Run(name, func(t *testing.T) {
-				around := surroundings[name]
-				super := shop(t, c, around.database)
+				environment := environments[name]
+				super := createShop(t, c, environment.database)
 				holder, waiter := clustertest.Connect(t, super), clustertest.Connect(t, super)
-				do(t, holder, "SET client_encoding = SQL_ASCII", "CREATE INDEX one ON orders (note)", "CREATE INDEX two ON orders (note)",
+				execSQL(t, holder, "SET client_encoding = SQL_ASCII", "CREATE INDEX one ON orders (note)",
+					"CREATE INDEX two ON orders (note)",
 					"CREATE INDEX three ON orders ((id + 1)) WHERE note IS NOT NULL", "CREATE INDEX four ON orders ((id + 1)) WHERE note IS NOT NULL")
-				url := around.make(t, c, super)
-				do(t, holder, "BEGIN", "LOCK TABLE orders IN ACCESS EXCLUSIVE MODE", cmp.Or(around.says, "SELECT 1"))
+				url := environment.make(t, c, super)
+				execSQL(t, holder, "BEGIN", "LOCK TABLE orders IN ACCESS EXCLUSIVE MODE", cmp.Or(environment.statement, "SELECT 1"))
 				t.Cleanup(func() { _ = holder.Close(context.Background()) }) // before the roles are dropped with everything that belongs to them
-				inBackground(t, waiter, "SELECT * FROM orders")
-				r := reader(t, Database{URL: ops.Secret(url), MigrationTool: migrate.GolangMigrate})
-				eventually(t, r, func(s Status) bool { return s.Locks.Value.WaitingSessions == 1 || s.Locks.Fault != nil })
+				execInBackground(t, waiter, "SELECT * FROM orders")
+				r := newTestReader(t, Database{URL: ops.Secret(url), MigrationTool: migrate.GolangMigrate})
+				waitForStatus(t, r, func(s Status) bool { return s.Locks.Value.WaitingSessions == 1 || s.Locks.Fault != nil })
 
-				a := askEverything(t.Context(), r)
-				if wrong := a.untrue(pid(holder), pid(waiter)); !slices.Equal(wrong, around.hidden) {
-					t.Errorf("not told as it is: %q", wrong)
+				a := readAllReports(t.Context(), r)
+				if wrong := a.missingFacts(backendPID(holder), backendPID(waiter)); !slices.Equal(wrong, environment.hidden) {
+					t.Errorf("missing facts = %q, want %q", wrong, environment.hidden)
 				}
-				got := blind(a)
+				got := faultsByPath(a)
 				for place, why := range got {
-					if want, known := around.unread[place]; !known || !strings.Contains(why, want) {
-						t.Errorf("%s: %s", place, why)
+					if want, known := environment.unread[place]; !known || !strings.Contains(why, want) {
+						t.Errorf("%s has the fault %s, want %q", place, why, want)
 					}
 				}
-				for place := range around.unread {
+				for place := range environment.unread {
 					if got[place] == "" {
-						t.Errorf("%s could be read", place)
+						t.Errorf("%s has no fault, want one", place)
 					}
 				}
 			})

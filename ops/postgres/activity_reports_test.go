@@ -10,8 +10,8 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// unanswered runs all reports on the current activity, and returns the sections that could not be read.
-func unanswered(t *testing.T, r *Reader) map[string]string {
+// readActivityFaults runs all reports on the current activity, and returns the sections that could not be read.
+func readActivityFaults(t *testing.T, r *Reader) map[string]string {
 	t.Helper()
 	a, c, v := r.Activity(t.Context(), "orders"), r.Connections(t.Context(), "orders"), r.VacuumState(t.Context(), "orders")
 	p, s := r.Replication(t.Context(), "orders"), r.Settings(t.Context(), "orders")
@@ -33,18 +33,21 @@ func unanswered(t *testing.T, r *Reader) map[string]string {
 
 // While tables are locked even for readers, a role with pg_monitor can read everything except the configuration files. A role
 // without rights can read what the system catalogue shows to everybody.
-func TestQuestionsBesideAccessExclusive(t *testing.T) {
-	eachServer(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := shop(t, c)
-		monitor, plain := role(t, url, "monitor"), role(t, url, "plain_one")
+func TestActivityReportsAreReadableDuringExclusiveLock(t *testing.T) {
+	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := createShop(t, c)
+		monitor, plain := createRole(t, url, "monitor"), createRole(t, url, "plain_one")
 		migration := clustertest.Connect(t, url)
-		do(t, migration, "GRANT pg_monitor TO monitor", "BEGIN", "LOCK TABLE orders IN ACCESS EXCLUSIVE MODE", "LOCK TABLE schema_migrations IN ACCESS EXCLUSIVE MODE")
+		execSQL(t, migration, "GRANT pg_monitor TO monitor", "BEGIN", "LOCK TABLE orders IN ACCESS EXCLUSIVE MODE",
+			"LOCK TABLE schema_migrations IN ACCESS EXCLUSIVE MODE")
 		const hidden = "no permission to read"
-		if got := unanswered(t, reader(t, Database{URL: ops.Secret(monitor)})); len(got) != 1 || got["settings: files"] != hidden {
-			t.Errorf("with pg_monitor: %v", got)
+		if got := readActivityFaults(t, newTestReader(t, Database{URL: ops.Secret(monitor)})); len(got) != 1 ||
+			got["settings: files"] != hidden {
+			t.Errorf("faults with pg_monitor = %v, want only the files", got)
 		}
-		if got := unanswered(t, reader(t, Database{URL: ops.Secret(plain)})); len(got) != 2 || got["settings: files"] != hidden || got["replication: unarchived"] != hidden {
-			t.Errorf("a plain role: %v", got)
+		if got := readActivityFaults(t, newTestReader(t, Database{URL: ops.Secret(plain)})); len(got) != 2 ||
+			got["settings: files"] != hidden || got["replication: unarchived"] != hidden {
+			t.Errorf("faults without rights = %v, want only the files and the unarchived WAL", got)
 		}
 	})
 }

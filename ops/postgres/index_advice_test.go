@@ -9,7 +9,7 @@ import (
 )
 
 // No piece of advice removes an index that another piece of advice depends on.
-func TestIndexAdviceAgreesWithItself(t *testing.T) {
+func TestIndexAdviceNeverDropsIndexThatOtherAdviceNeeds(t *testing.T) {
 	const big = 5 << 20
 	tests := map[string]struct {
 		redundant, unused, bloated []Index
@@ -18,13 +18,13 @@ func TestIndexAdviceAgreesWithItself(t *testing.T) {
 		"the longer one is unused: it goes, and the shorter one stays": {
 			redundant: []Index{{Name: "a", CoveredBy: "ab", Bytes: big}}, unused: []Index{{Name: "ab", Bytes: big}}, want: "ab",
 		},
-		"of two doubled ones the kept one is never told unused": {
+		"the remaining duplicate is not reported as unused": {
 			redundant: []Index{{Name: "a2", CoveredBy: "a1", IsDuplicate: true}}, unused: []Index{{Name: "a1", Bytes: big}, {Name: "a2", Bytes: big}}, want: "a2",
 		},
-		"what goes is not made anew first": {
+		"an index to drop is not rebuilt": {
 			redundant: []Index{{Name: "a2", CoveredBy: "a1", IsDuplicate: true}}, bloated: []Index{{Name: "a2"}, {Name: "a1"}}, want: "a2 a1",
 		},
-		"what replaced a doubled one replaces a shorter one, too": {
+		"the remaining duplicate also covers a shorter index": {
 			redundant: []Index{{Name: "ab2", CoveredBy: "ab1", IsDuplicate: true}, {Name: "a", CoveredBy: "ab1", Bytes: big}}, want: "ab2 a",
 		},
 		"small ones that overlap cost little": {redundant: []Index{{Name: "a", CoveredBy: "ab", Bytes: 8192}}},
@@ -40,12 +40,12 @@ func TestIndexAdviceAgreesWithItself(t *testing.T) {
 			}
 		}
 		if strings.Join(got, " ") != test.want {
-			t.Errorf("%s: got %q", name, got)
+			t.Errorf("%s: indexes = %q, want %q", name, got, test.want)
 		}
 	}
 }
 
-func TestStatementsForIndexes(t *testing.T) {
+func TestIndexFixesHaveExpectedSQL(t *testing.T) {
 	x := IndexReport{}
 	x.Invalid.Value.Indexes = []Index{{Name: "a_ccnew"}, {Name: `"B_ccold1"`}, {Name: "c", Unique: true}, {Name: "d", Partitioned: true}, {Name: "ccnews"}}
 	x.Missing.Value.ForeignKeys = []ForeignKey{{Table: "t", Columns: []string{"a", `"B"`}, ReferencedDeletes: 1}, {Table: "p", Columns: []string{"c"}, Partitioned: true}}
@@ -64,11 +64,11 @@ func TestStatementsForIndexes(t *testing.T) {
 		"DROP INDEX whole;",
 	}
 	if !slices.Equal(got, want) {
-		t.Errorf("got\n%s", strings.Join(got, "\n"))
+		t.Errorf("fixes = %q, want %q", got, want)
 	}
 }
 
-func TestJudgeTable(t *testing.T) {
+func TestEachTableProblemGivesOneWarning(t *testing.T) {
 	well := func() TableLookup {
 		return TableLookup{
 			Table:    &TableProperties{Name: "public.orders", Kind: "r", RowSecurity: true, Policies: 1, StorageParameters: []string{"autovacuum_enabled=on", "fillfactor=90"}},
@@ -93,14 +93,14 @@ func TestJudgeTable(t *testing.T) {
 		for _, c := range f.Findings() {
 			got = append(got, c.Title)
 			if c.Severity != ops.Warning || c.Summary == "" || c.Why == "" {
-				t.Errorf("%+v", c)
+				t.Errorf("finding = %+v, want a warning with summary and reason", c)
 			}
 		}
 		if strings.Join(got, " ") != title {
-			t.Errorf("%q: got %q", title, got)
+			t.Errorf("findings = %q, want %q", got, title)
 		}
 	}
 	if got := (TableLookup{Table: &TableProperties{Kind: PlainView}}).Findings(); got != nil {
-		t.Errorf("a view: %+v", got)
+		t.Errorf("findings for a view = %+v, want none", got)
 	}
 }

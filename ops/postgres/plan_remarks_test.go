@@ -11,11 +11,11 @@ import (
 )
 
 // Each problem is created on a real server, where the plan shows it. Without the problem, there is no remark.
-func TestRemarks(t *testing.T) {
-	eachServer(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := shop(t, c)
-		app, r := clustertest.Connect(t, url), reader(t, Database{URL: ops.Secret(url)})
-		do(t, app, "CREATE TABLE customers (id int PRIMARY KEY, email text, region int, since date)",
+func TestRemarksNameProblemsOfRealPlans(t *testing.T) {
+	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := createShop(t, c)
+		app, r := clustertest.Connect(t, url), newTestReader(t, Database{URL: ops.Secret(url)})
+		execSQL(t, app, "CREATE TABLE customers (id int PRIMARY KEY, email text, region int, since date)",
 			"INSERT INTO customers SELECT n, 'c' || n, n % 500, date '2026-01-01' + n % 300 FROM generate_series(1, 40000) n",
 			"CREATE TABLE bills (id int PRIMARY KEY, customer int, note text)",
 			"INSERT INTO bills SELECT n, n % 40000, repeat('x', 150) FROM generate_series(1, 60000) n",
@@ -32,9 +32,9 @@ func TestRemarks(t *testing.T) {
 			"SELECT * FROM customers ORDER BY since LIMIT 5":                                                 {},
 			"SELECT region, count(*) FROM customers GROUP BY 1":                                              {},
 		} {
-			e := explained(t, app, r, sql)
+			e := runAndExplain(t, app, r, sql)
 			if e.Fault != nil {
-				t.Errorf("%s: %+v", sql, e.Fault)
+				t.Errorf("%s: fault = %+v, want none", sql, e.Fault)
 				continue
 			}
 			got := e.Remarks()
@@ -46,10 +46,10 @@ func TestRemarks(t *testing.T) {
 }
 
 // These plans cannot be created on a small server.
-func TestRemarksOnMade(t *testing.T) {
+func TestRemarksNameProblemsOfLargeSyntheticPlans(t *testing.T) {
 	big := PlanTable{Schema: "public", Name: "items", SQL: "public.items", Rows: 2e6}
 	small := PlanTable{Schema: "public", Name: "kinds", SQL: "public.kinds", Rows: 5000}
-	stage := PlanContext{WorkMem: 4 << 20, HashMemMultiplier: 2, Tables: []PlanTable{big, small}}
+	planContext := PlanContext{WorkMem: 4 << 20, HashMemMultiplier: 2, Tables: []PlanTable{big, small}}
 	scan := func(table string, rows float64) *PlanNode {
 		return &PlanNode{NodeType: "Seq Scan", Schema: "public", Table: table, Alias: table, Rows: rows, Width: 100}
 	}
@@ -64,34 +64,34 @@ func TestRemarksOnMade(t *testing.T) {
 		found StatementMatch
 		want  string
 	}{
-		"a table again and again": {&PlanNode{NodeType: "Nested Loop", Rows: 2e6, Children: []*PlanNode{scan("items", 2e6), scan("kinds", 5000)}}, found, "It reads all of kinds again for each of 2 million rows."},
-		"many rows, one by one":   {&PlanNode{NodeType: "Nested Loop", Rows: 2e6, Children: []*PlanNode{scan("items", 2e6), {NodeType: "Index Scan", Rows: 1}}}, found, "A nested loop processes 2 million rows one by one."},
-		"a large hash":            {&PlanNode{NodeType: "Hash", Rows: 2e6, Width: 100, Children: []*PlanNode{scan("items", 2e6)}}, found, "Hashing 2 million rows needs about 191 MB, but the limit is 8 MB. The rest uses temporary files."},
-		"too many rows expected":  {scan("items", 2e6), StatementMatch{Calls: 10, TotalTime: 1000, Rows: 30}, "PostgreSQL expects about 2 million rows, but the calls returned 3."},
-		"too few":                 {&PlanNode{NodeType: "ModifyTable", Children: []*PlanNode{scan("kinds", 5)}}, found, "PostgreSQL expects about 5 rows, but the calls returned 2 million."},
-		"compiled":                {scan("items", 2e6), StatementMatch{Calls: 10, TotalTime: 1000, JITTime: 300, Rows: 10 * 2e6}, "30% of its time was spent on compiling it (JIT)."},
-		"nothing":                 {scan("items", 2e6), found, ""},
-		"a page of many":          {&PlanNode{NodeType: "Limit", Rows: 2e5, Children: []*PlanNode{scan("items", 2e6)}}, StatementMatch{Calls: 10, TotalTime: 1000, Rows: 500}, ""},
-		"a page of a sort, by several": {
+		"repeated full scan":     {&PlanNode{NodeType: "Nested Loop", Rows: 2e6, Children: []*PlanNode{scan("items", 2e6), scan("kinds", 5000)}}, found, "It reads all of kinds again for each of 2 million rows."},
+		"many rows, one by one":  {&PlanNode{NodeType: "Nested Loop", Rows: 2e6, Children: []*PlanNode{scan("items", 2e6), {NodeType: "Index Scan", Rows: 1}}}, found, "A nested loop processes 2 million rows one by one."},
+		"a large hash":           {&PlanNode{NodeType: "Hash", Rows: 2e6, Width: 100, Children: []*PlanNode{scan("items", 2e6)}}, found, "Hashing 2 million rows needs about 191 MB, but the limit is 8 MB. The rest uses temporary files."},
+		"too many rows expected": {scan("items", 2e6), StatementMatch{Calls: 10, TotalTime: 1000, Rows: 30}, "PostgreSQL expects about 2 million rows, but the calls returned 3."},
+		"too few":                {&PlanNode{NodeType: "ModifyTable", Children: []*PlanNode{scan("kinds", 5)}}, found, "PostgreSQL expects about 5 rows, but the calls returned 2 million."},
+		"compiled":               {scan("items", 2e6), StatementMatch{Calls: 10, TotalTime: 1000, JITTime: 300, Rows: 10 * 2e6}, "30% of its time was spent on compiling it (JIT)."},
+		"nothing":                {scan("items", 2e6), found, ""},
+		"limit on a scan":        {&PlanNode{NodeType: "Limit", Rows: 2e5, Children: []*PlanNode{scan("items", 2e6)}}, StatementMatch{Calls: 10, TotalTime: 1000, Rows: 500}, ""},
+		"limit on a parallel sort": {
 			&PlanNode{NodeType: "Limit", Rows: 2e5, Children: []*PlanNode{{NodeType: "Gather Merge", Workers: 2, Rows: 2e6, Children: []*PlanNode{{NodeType: "Sort", Rows: 8e5, Width: 100, Children: []*PlanNode{scan("items", 8e5)}}}}}},
 			StatementMatch{Calls: 10, TotalTime: 1000, Rows: 500},
 			"",
 		},
-		"all of a sort, by several": {
+		"parallel sort": {
 			&PlanNode{NodeType: "Gather Merge", Workers: 2, Rows: 2e6, Children: []*PlanNode{{NodeType: "Sort", Rows: 8e5, Width: 100, Children: []*PlanNode{scan("items", 8e5)}}}},
 			found, "Sorting 800 thousand rows needs about 76 MB, but the limit is 4 MB. The rest uses temporary files.",
 		},
-		"a tenth, by several":     {gathered(83_000), StatementMatch{Calls: 10, TotalTime: 1000, Rows: 10 * 2e5}, ""},
-		"a hundredth, by several": {gathered(8_300), StatementMatch{Calls: 10, TotalTime: 1000, Rows: 10 * 2e4}, "It reads all 2 million rows of items to keep about 19.9 thousand."},
+		"parallel scan keeps a tenth":     {gathered(83_000), StatementMatch{Calls: 10, TotalTime: 1000, Rows: 10 * 2e5}, ""},
+		"parallel scan keeps a hundredth": {gathered(8_300), StatementMatch{Calls: 10, TotalTime: 1000, Rows: 10 * 2e4}, "It reads all 2 million rows of items to keep about 19.9 thousand."},
 	} {
-		got := ExplainReport{Plan: tt.plan, PlanContext: stage, Matches: []StatementMatch{tt.found}}.Remarks()
+		got := ExplainReport{Plan: tt.plan, PlanContext: planContext, Matches: []StatementMatch{tt.found}}.Remarks()
 		if (tt.want == "") != (len(got) == 0) || tt.want != "" && (len(got) != 1 || got[0].Problem != tt.want) {
-			t.Errorf("%s: %+v", name, got)
+			t.Errorf("%s: remarks = %+v, want %q", name, got, tt.want)
 		}
 	}
 }
 
-func TestComparedColumns(t *testing.T) {
+func TestIndexableColumnsAreExtractedFromCondition(t *testing.T) {
 	for condition, want := range map[string]string{
 		"(o.customer = $1)": "customer",
 		"((o.a = $1) AND (o.b > $2) AND ((o.c)::text = $3))":            "a c b",

@@ -78,11 +78,11 @@ func validateCalls(tb testing.TB, service string, emulator http.Handler) http.Ha
 	return mux
 }
 
-func (c apiOperation) checkRequest(tb testing.TB, route string, query url.Values, body []byte) {
+func (a apiOperation) checkRequest(tb testing.TB, route string, query url.Values, body []byte) {
 	for name, values := range query {
-		parameter, known := c.Query[name]
+		parameter, known := a.Query[name]
 		if !known {
-			tb.Errorf("%s has no parameter %s", route, name)
+			tb.Errorf("%s got the parameter %s, want only documented ones", route, name)
 			continue
 		}
 		value := any(values[0])
@@ -95,23 +95,23 @@ func (c apiOperation) checkRequest(tb testing.TB, route string, query url.Values
 		}
 		checkSchema(tb, route+": "+name, parameter.Schema, value)
 	}
-	for name, parameter := range c.Query {
+	for name, parameter := range a.Query {
 		if parameter.Required && !query.Has(name) {
-			tb.Errorf("%s is asked without %s", route, name)
+			tb.Errorf("%s was called without %s, want all required parameters", route, name)
 		}
 	}
-	if c.Body == nil && len(body) > 0 {
-		tb.Errorf("%s takes no body", route)
-	} else if c.Body != nil {
-		checkSchema(tb, route+": its body", c.Body, parseJSON(body))
+	if a.Body == nil && len(body) > 0 {
+		tb.Errorf("%s got a body, want none", route)
+	} else if a.Body != nil {
+		checkSchema(tb, route+": its body", a.Body, parseJSON(body))
 	}
 }
 
-func (c apiOperation) checkAnswer(tb testing.TB, route string, answer *httptest.ResponseRecorder) {
-	schema, known := c.Answers[strconv.Itoa(answer.Code)]
+func (a apiOperation) checkAnswer(tb testing.TB, route string, answer *httptest.ResponseRecorder) {
+	schema, known := a.Answers[strconv.Itoa(answer.Code)]
 	switch {
 	case !known:
-		tb.Errorf("%s never answers %d", route, answer.Code)
+		tb.Errorf("%s answered %d, want a documented status", route, answer.Code)
 	case schema != nil:
 		checkSchema(tb, route+": its answer "+strconv.Itoa(answer.Code), schema, parseJSON(answer.Body.Bytes()))
 	}
@@ -189,12 +189,12 @@ func validateAmazonCalls(tb testing.TB, emulator http.Handler) http.Handler {
 		action := form.Get("Action")
 		call, known := spec.Calls[action]
 		if !known {
-			tb.Errorf("%s is no call that is described", action)
+			tb.Errorf("got the action %s, want a documented one", action)
 		}
 		for _, name := range call.Needs {
 			hasPart := func(given string) bool { return strings.HasPrefix(given, name+".") }
 			if !form.Has(name) && !slices.ContainsFunc(slices.Collect(maps.Keys(form)), hasPart) {
-				tb.Errorf("%s is asked without %s", action, name)
+				tb.Errorf("%s was called without %s, want all required parameters", action, name)
 			}
 		}
 		for name, values := range form {

@@ -10,14 +10,14 @@ import (
 	"time"
 )
 
-// judgeWithin is the timeout for all official clients together, which also wait for rate limits and a refresh.
-const judgeWithin = 3 * time.Minute
+// officialClientsTimeout is the timeout for all official clients together, which also wait for rate limits and a refresh.
+const officialClientsTimeout = 3 * time.Minute
 
-var passed = regexp.MustCompile(`(?m)^# pass ([1-9]\d*)$`)
+var passCountPattern = regexp.MustCompile(`(?m)^# pass ([1-9]\d*)$`)
 
-// TestOfficialClients runs Slack's own Node clients (bolt, socket-mode, web-api) against the built program. They test
+// TestOfficialSlackClientsWorkWithWorkspace runs Slack's own Node clients (bolt, socket-mode, web-api) against the built program. They test
 // commands, clicks, modals, the Home tab, files, mentions, rate limits and a refresh.
-func TestOfficialClients(t *testing.T) {
+func TestOfficialSlackClientsWorkWithWorkspace(t *testing.T) {
 	if testing.Short() {
 		t.Skip("the official clients take half a minute; -short leaves them out")
 	}
@@ -33,7 +33,7 @@ func TestOfficialClients(t *testing.T) {
 	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", program, ".").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), judgeWithin)
+	ctx, cancel := context.WithTimeout(t.Context(), officialClientsTimeout)
 	defer cancel()
 	run := exec.CommandContext(ctx, node, "--test-reporter=tap", "judge.test.mjs")
 	run.Dir = judge
@@ -44,9 +44,9 @@ func TestOfficialClients(t *testing.T) {
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	count := passed.FindSubmatch(out)
+	count := passCountPattern.FindSubmatch(out)
 	if count == nil {
-		t.Fatalf("nothing was judged:\n%s", out)
+		t.Fatalf("output has no passed checks, want some:\n%s", out)
 	}
 	t.Logf("the official clients passed %s checks", count[1])
 }
