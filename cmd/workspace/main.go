@@ -1,5 +1,5 @@
 // Command workspace runs only the local Slack workspace, for apps in any language: the Web API, Socket Mode and a web page
-// on loopback. Package bot/workspace does all the work; this command imports nothing else of ours.
+// on loopback. Package bot/workspace does all the work. Start with main.go.
 package main
 
 import (

@@ -1,5 +1,6 @@
 // Package amazon finds dbbot's credentials for Amazon in the same way as Amazon's own tools. It signs requests to Amazon's services and
-// creates the tokens for logins to databases. It looks for credentials only when it has to sign something. It may import ops.
+// creates the tokens for logins to databases. It looks for credentials only when it has to sign something. Start with
+// credentials.go.
 package amazon
 
 import (

@@ -106,7 +106,8 @@ var (
 		"tuple": rowQueue, "transactionid": rowQueue,
 		"notify": {
 			isAlwaysQueue: true, summary: "%d commits wait for their turn to send a NOTIFY%s",
-			fix: "Only one transaction with a NOTIFY commits at a time. Send fewer notifications, or write the events to a table. Terminating a session does not help.",
+			fix: "Only one transaction with a NOTIFY commits at a time. " +
+				"Send fewer notifications, or write the events to a table. Terminating a session does not help.",
 		},
 		"extend": {
 			isAlwaysQueue: true, summary: "%d sessions wait to add pages to the same table%s",

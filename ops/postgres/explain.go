@@ -196,8 +196,10 @@ func (e *ExplainReport) planOnSearchPath(ctx context.Context, r *Reader, role as
 	}
 	e.PlanContext = planContext.Value
 	if len(e.PlanContext.UserCode) > 0 {
+		code := joinFormatted(e.PlanContext.UserCode, ", ", ops.PrintableName)
 		e.Fault = &ops.Error{
-			Message: "To plan this statement, PostgreSQL might run code of this database: " + joinFormatted(e.PlanContext.UserCode, ", ", ops.PrintableName) + ". dbbot runs no such code, so there is no plan.",
+			Message: "To plan this statement, PostgreSQL might run code of this database: " + code +
+				". dbbot runs no such code, so there is no plan.",
 		}
 		return
 	}

@@ -353,7 +353,8 @@ func (l Locks) judgeBlockedSessions(f *ops.Finding, t Thresholds) {
 			if longest >= ops.Duration(t.BlockedCritical) {
 				severity = ops.Critical
 			}
-			addProblem(f, severity, queue.fix, queue.summary+", the longest for %s", longestQueue.QueueLength, wrapName(" of ", longestQueue.Relation, ""), longest)
+			table := wrapName(" of ", longestQueue.Relation, "")
+			addProblem(f, severity, queue.fix, queue.summary+", the longest for %s", longestQueue.QueueLength, table, longest)
 			return
 		}
 		addProblem(f, ops.Warning, queue.fix, queue.summary, longestQueue.QueueLength, wrapName(" of ", longestQueue.Relation, ""))

@@ -105,13 +105,15 @@ func (e ErrorFacts) explainLogin(name, cause, fix string) (exactCause, exactFix 
 }
 
 func (er ErrorReport) explainConstraint(c ErrorConstraint, cause, fix string) (exactCause, exactFix string) {
-	table := ops.PrintableName(c.Table)
+	table, sequence := ops.PrintableName(c.Table), ops.PrintableName(c.Sequence)
 	isBehind := c.Sequence != "" && slices.Contains(er.NextIDs.Value.First, c.Sequence)
 	switch {
 	case isBehind:
-		return "The sequence " + ops.PrintableName(c.Sequence) + " is behind its table " + table + ", so new rows get ids that already exist.", c.RepairSQL + ";"
+		cause = "The sequence " + sequence + " is behind its table " + table + ", so new rows get ids that already exist."
+		return cause, c.RepairSQL + ";"
 	case c.Sequence != "" && er.NextIDs.Fault != nil:
-		return cause + " dbbot cannot check whether the sequence " + ops.PrintableName(c.Sequence) + " is behind " + table + ".", "If it is: " + c.RepairSQL + ";"
+		cause += " dbbot cannot check whether the sequence " + sequence + " is behind " + table + "."
+		return cause, "If it is: " + c.RepairSQL + ";"
 	}
 	return cause + " It belongs to " + table + ": " + ops.Printable(c.Definition, maxDefinitionLength) + ".", fix
 }

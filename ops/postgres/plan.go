@@ -313,7 +313,8 @@ func (p PlanContext) remarkOnNestedLoop(node *PlanNode) []PlanRemark {
 	table := p.tableOf(inner)
 	switch {
 	case inner.NodeType == "Seq Scan" && outer.Rows >= 100 && table.Rows >= 1000:
-		return []PlanRemark{{Problem: fmt.Sprintf("It reads all of %s again for each of %s rows.", ops.PrintableName(table.Name), ops.FormatRounded(outer.Rows))}}
+		name, rows := ops.PrintableName(table.Name), ops.FormatRounded(outer.Rows)
+		return []PlanRemark{{Problem: fmt.Sprintf("It reads all of %s again for each of %s rows.", name, rows)}}
 	case outer.Rows >= minLargeTableRows:
 		return []PlanRemark{{Problem: fmt.Sprintf("A nested loop processes %s rows one by one.", ops.FormatRounded(outer.Rows))}}
 	}
@@ -337,7 +338,8 @@ func (p PlanContext) remarkOnMemory(node *PlanNode) []PlanRemark {
 		return nil
 	}
 	return []PlanRemark{{
-		Problem: fmt.Sprintf("%s %s rows needs about %s, but the limit is %s. The rest uses temporary files.", operation, ops.FormatRounded(node.Rows), needed, allowed),
-		Fix:     "Raise work_mem in the session that runs it, if few run it at a time.",
+		Problem: fmt.Sprintf("%s %s rows needs about %s, but the limit is %s. The rest uses temporary files.",
+			operation, ops.FormatRounded(node.Rows), needed, allowed),
+		Fix: "Raise work_mem in the session that runs it, if few run it at a time.",
 	}}
 }

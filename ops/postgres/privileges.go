@@ -75,10 +75,12 @@ var privileges = []privilege{
 // missingPrivilegesQuery returns the query for all missing privileges. Its columns are place, duty, sql, brings and optional.
 func missingPrivilegesQuery() string {
 	const firstPlace = 20 // setup.sql has other steps before and after
+	const template = "SELECT %d AS place, duty, format(%s, quote_ident(name), it) AS sql, %s AS brings, %t AS optional\n" +
+		"  FROM (%s) lacking (duty, name, it)"
 	queries := make([]string, len(privileges))
 	for i, p := range privileges {
-		queries[i] = fmt.Sprintf("SELECT %d AS place, duty, format(%s, quote_ident(name), it) AS sql, %s AS brings, %t AS optional\n  FROM (%s) lacking (duty, name, it)",
-			firstPlace+i, ops.QuoteLiteral(p.grantTemplate), ops.QuoteLiteral(p.reveals), p.optional, p.missingSQL)
+		grant, reveals := ops.QuoteLiteral(p.grantTemplate), ops.QuoteLiteral(p.reveals)
+		queries[i] = fmt.Sprintf(template, firstPlace+i, grant, reveals, p.optional, p.missingSQL)
 	}
 	return strings.Join(queries, "\n  UNION ALL ")
 }

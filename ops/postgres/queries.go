@@ -116,7 +116,8 @@ func toAsk(queries []query, store func(q query, conn *ask.Conn, answer []byte, e
 				}
 				store(q, conn, answer, err)
 			},
-			HasForeignSQL: q.generateStatements != nil, ReadsBackendPID: q.fileName == serverQueryFile, MayNeedOwner: q.readsHistory() || q.fileName == nextIDsQueryFile,
+			HasForeignSQL: q.generateStatements != nil, ReadsBackendPID: q.fileName == serverQueryFile,
+			MayNeedOwner:        q.readsHistory() || q.fileName == nextIDsQueryFile,
 			ReadsStatStatements: q.usesStatStatements(), ReadsWALPosition: q.usesWALPosition(),
 		}
 	}

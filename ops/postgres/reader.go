@@ -1,7 +1,6 @@
 // Package postgres reads everything that dbbot shows about a PostgreSQL server, such as the status of a database in one round
 // trip, and judges it against thresholds. It changes no data; its only effect on a server is to cancel a query or end a
-// session (signal.go). It may import ops, ops/migrate, pgx and PostgreSQL's own parser, which proves that a statement is safe to
-// plan. Read reader.go first, then status.go. The package ask runs the queries.
+// session (signal.go). Read reader.go first, then status.go. The package ask runs the queries.
 package postgres
 
 import (
@@ -126,9 +125,11 @@ func (r *Reader) Ping(ctx context.Context, name string) (PingResult, error) {
 	timeouts := []string{pgerrcode.QueryCanceled, pgerrcode.LockNotAvailable}
 	fault := s.Server.Fault
 	if fault != nil && slices.Contains(timeouts, connect.SQLState(fault.Cause)) {
+		timeout := ops.Duration(ask.StatementTimeout).String()
 		return PingResult{}, &ops.Error{
-			Message: d.conns.Reader.PrintableName() + " accepts connections, but does not answer the simplest query within " + ops.Duration(ask.StatementTimeout).String() + ".",
-			Hint:    "Is the machine overloaded, its disk blocked, or a system table locked?", Cause: fault,
+			Message: d.conns.Reader.PrintableName() +
+				" accepts connections, but does not answer the simplest query within " + timeout + ".",
+			Hint: "Is the machine overloaded, its disk blocked, or a system table locked?", Cause: fault,
 		}
 	}
 	return PingResult{Version: s.Server.Value.Version, Replica: s.Server.Value.Replica, Took: s.Took}, nil

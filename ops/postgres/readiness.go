@@ -195,7 +195,9 @@ func (r ReadinessReport) Findings(now time.Time) []ops.Finding {
 		}),
 		CheckReading("Timeouts", r.Settings, SafetySettings.checkTimeouts),
 		CheckReading(ArchivingTopic, r.Archiver, func(Archiver) ops.Finding { return r.Archiving.check(r.ReportHeader) }),
-		CheckReading("Connections and pooler", r.Connections, func(v Connections) ops.Finding { return v.checkPoolerNeed(r.Thresholds, r.Server.Value.Pooled) }),
+		CheckReading("Connections and pooler", r.Connections, func(v Connections) ops.Finding {
+			return v.checkPoolerNeed(r.Thresholds, r.Server.Value.Pooled)
+		}),
 		CheckReading("Statement statistics", r.Settings, SafetySettings.checkStatStatements),
 		CheckReading(checksumsTopic, r.Settings, SafetySettings.checkChecksums),
 	))

@@ -275,7 +275,8 @@ func (r RowSecurity) checkViews(version int) ops.Finding {
 	}
 	return ops.Finding{
 		Severity: ops.Warning, Summary: "views show rows that policies hide: " + r.BypassingViews.String(),
-		Why: "A view reads with its owner's rights, and the policies do not apply to this owner. With security_invoker, callers also need rights on the tables.",
+		Why: "A view reads with its owner's rights, and the policies do not apply to this owner. " +
+			"With security_invoker, callers also need rights on the tables.",
 		Fix: r.BypassingViews.formatEach(fix),
 	}
 }

@@ -189,7 +189,8 @@ func (s Slot) judgeFailoverCopy(f *ops.Finding, t Thresholds) {
 	case s.WALStatus == "lost":
 		addProblem(f, ops.Critical, "After a failover, its consumer must be set up again.", "slot %s has lost WAL that its consumer needs", name)
 	case s.keepsTooMuchWAL(t):
-		const fix = "The WAL grows until the disk is full. If the slot is a copy for failover, check the same slot on the primary. Otherwise, let its consumer catch up."
+		const fix = "The WAL grows until the disk is full. " +
+			"If the slot is a copy for failover, check the same slot on the primary. Otherwise, let its consumer catch up."
 		addProblem(f, ops.Critical, fix, "slot %s keeps %s of WAL", name, s.KeptWAL)
 	case s.WALStatus == "unreserved":
 		s.judge(f, t)
@@ -202,7 +203,8 @@ func (s Slot) judge(f *ops.Finding, t Thresholds) {
 	case s.WALStatus == "lost":
 		addProblem(f, ops.Critical, "Set up its consumer again, then drop the slot.", "slot %s has lost WAL that its consumer needs", name)
 	case s.WALStatus == "unreserved":
-		addProblem(f, ops.Critical, "Let its consumer catch up now, or raise max_slot_wal_keep_size.", "slot %s is about to lose WAL that its consumer needs", name)
+		addProblem(f, ops.Critical, "Let its consumer catch up now, or raise max_slot_wal_keep_size.",
+			"slot %s is about to lose WAL that its consumer needs", name)
 	case s.keepsTooMuchWAL(t):
 		const fix = "The WAL grows until the disk is full. Let the slot's consumer catch up, or drop the slot if the consumer is gone."
 		addProblem(f, ops.Critical, fix, "slot %s keeps %s of WAL", name, s.KeptWAL)

@@ -173,9 +173,11 @@ func (s Settings) checkPendingRestart() ops.Finding {
 	if len(waiting) == 0 {
 		return okFinding("no changes are waiting")
 	}
+	names := joinFormatted(waiting, ", ", func(setting Setting) string { return setting.Name })
+
 	return ops.Finding{
 		Severity: ops.Warning,
-		Summary:  joinFormatted(waiting, ", ", func(setting Setting) string { return setting.Name }) + " changed, but PostgreSQL uses the old value until it restarts",
+		Summary:  names + " changed, but PostgreSQL uses the old value until it restarts",
 		Why:      "The new value applies after the next restart.", Fix: "Restart the server when it suits you.",
 	}
 }

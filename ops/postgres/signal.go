@@ -196,8 +196,9 @@ func (d *database) awaitSignalEffect(ctx context.Context, a SignalTarget) (Targe
 		}
 	case !a.isSettled(state):
 		return state, &ops.Error{
-			Message: fmt.Sprintf("dbbot asked session %d to %s, but it has not done so within %s.", a.PID, signalEffects[a.Signal], ops.Duration(signalTimeout)),
-			Hint:    "Its process may hang on a disk or on the network. Check the server's log and its machine.", Cause: ops.ErrOutcomeUnclear,
+			Message: fmt.Sprintf("dbbot asked session %d to %s, but it has not done so within %s.",
+				a.PID, signalEffects[a.Signal], ops.Duration(signalTimeout)),
+			Hint: "Its process may hang on a disk or on the network. Check the server's log and its machine.", Cause: ops.ErrOutcomeUnclear,
 		}
 	}
 	return state, nil
@@ -208,7 +209,7 @@ func (d *database) awaitSignalEffect(ctx context.Context, a SignalTarget) (Targe
 func (d *database) awaitSettled(ctx context.Context, a SignalTarget, timeout time.Duration) (state TargetState, err error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	for interval := firstCheckInterval; ; interval = min(2*interval, maxCheckInterval) {
+	for check := 0; ; check++ {
 		b, err := d.readBackend(ctx, d.conns.Reader, a.PID)
 		if err == nil {
 			state = a.stateIn(b)
@@ -216,7 +217,7 @@ func (d *database) awaitSettled(ctx context.Context, a SignalTarget, timeout tim
 				return state, nil
 			}
 		}
-		isTimeOver := !ops.Sleep(ctx, interval)
+		isTimeOver := !ops.Sleep(ctx, ops.Backoff(firstCheckInterval, maxCheckInterval, check))
 		switch {
 		case isTimeOver && state != "":
 			return state, nil

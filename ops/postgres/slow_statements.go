@@ -217,7 +217,9 @@ func (s *StatementCost) add(o StatementCost) {
 }
 
 // worstWithTexts returns the worst statements with their texts. If a text is unknown, it also returns the ids of the texts to read.
-func (s *statementHistory) worstWithTexts(statements []StatementCost, order StatementOrder, maxCount int, allStatementsTime ops.Duration) (worst []StatementCost, unknownIDs []int64) {
+func (s *statementHistory) worstWithTexts(
+	statements []StatementCost, order StatementOrder, maxCount int, allStatementsTime ops.Duration,
+) (worst []StatementCost, unknownIDs []int64) {
 	worst, ids := pickWorst(statements, order, maxCount)
 	worst = slices.Clone(worst) // so that the report does not keep the whole list in memory
 	isTextMissing := false

@@ -197,7 +197,9 @@ func BloatFinding(r Reading[Bloat]) ops.Finding {
 			return
 		}
 		worst := bloated[0]
-		addProblem(f, ops.Warning, "New rows reuse this space. VACUUM FULL "+worst.Name+" frees it, but blocks reads and writes meanwhile. pg_repack does not block.",
+		fix := "New rows reuse this space. VACUUM FULL " + worst.Name +
+			" frees it, but blocks reads and writes meanwhile. pg_repack does not block."
+		addProblem(f, ops.Warning, fix,
 			"about %.0f%% of %s is empty, %s", worst.EmptyPercent(), ops.Printable(worst.Name, maxNameLength), worst.EmptyBytes)
 	})
 }

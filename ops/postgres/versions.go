@@ -108,7 +108,8 @@ var sqlByVersion = map[string][]struct {
 // the number of required replicas, or requires one. The query must have a table replica with the columns state and sync.
 const missingReplicasSQL = `CASE WHEN pg_is_in_recovery() OR current_setting('synchronous_standby_names') = ''
     OR current_setting('synchronous_commit') IN ('off', 'local') OR EXISTS (SELECT FROM replica WHERE state IS NULL) THEN 0
-    ELSE greatest(0, coalesce(substring(current_setting('synchronous_standby_names') FROM '(?i)^[[:space:]]*(?:first|any)?[[:space:]]*([0-9]+)[[:space:]]*[(]')::int, 1)
+    ELSE greatest(0, coalesce(substring(current_setting('synchronous_standby_names')
+        FROM '(?i)^[[:space:]]*(?:first|any)?[[:space:]]*([0-9]+)[[:space:]]*[(]')::int, 1)
       - (SELECT count(*) FROM replica WHERE sync IN ('sync', 'quorum'))) END`
 
 // walPositionRemover removes the expressions that a server without a WAL of its own refuses: Aurora, unless its wal_level is

@@ -112,8 +112,9 @@ func (c *checker) checkAppsAndSetDatabases() {
 func (c *checker) checkStatusPages() {
 	for i, page := range c.config.Platform.StatusPages {
 		if statuspage.PageURLs[page] == "" && !IsSafeForToken(page) {
+			known := strings.Join(slices.Sorted(maps.Keys(statuspage.PageURLs)), ", ")
 			c.addFault(fmt.Sprintf("platform.status_pages[%d]", i), "is not a provider that dbbot knows",
-				"Write "+strings.Join(slices.Sorted(maps.Keys(statuspage.PageURLs)), ", ")+", or the address of a status page's summary, which begins with https://.")
+				"Write "+known+", or the address of a status page's summary, which begins with https://.")
 		}
 	}
 }

@@ -173,7 +173,8 @@ func (c *checker) checkAgentURL() {
 	case err != nil || u.Host == "" || u.User != nil || u.RawQuery != "":
 		c.addFault("http.agents", "is not the address of a server", "Write the address at which agents reach dbbot, such as https://dbbot.example.com/mcp.")
 	case !IsSafeForToken(h.Agents):
-		c.addFault("http.agents", "sends the tokens of agents unencrypted", "Put a proxy with TLS in front of http.listen, and write its address, beginning with https://.")
+		c.addFault("http.agents", "sends the tokens of agents unencrypted",
+			"Put a proxy with TLS in front of http.listen, and write its address, beginning with https://.")
 	case u.Scheme == "http" && !ops.IsLoopback(listenHost):
 		c.addFault("http.agents", "sends the tokens of agents unencrypted, because http.listen accepts other machines",
 			"Set http.listen to 127.0.0.1:9180, or use a proxy with TLS and its https:// address.")

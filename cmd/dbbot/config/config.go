@@ -1,6 +1,5 @@
 // Package config reads dbbot.yml and the environment, reports all faults of both at once, and derives the settings for the
-// other parts of dbbot. It may import commands and everything under ops, and never connects to a server. Read config.go
-// first.
+// other parts of dbbot. It never connects to a server. Read config.go first.
 package config
 
 import (

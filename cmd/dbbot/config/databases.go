@@ -101,7 +101,8 @@ func (c *checker) checkRowRehearsal(path string, d Database) {
 	case d.Backup == nil:
 		c.addFault(path+".migrations.rehearse", "needs rows, and there are no backups", "Add backup, or write rehearse: true.")
 	case d.Migrations.RehearsalURL == "" && d.RestoreURL == "":
-		c.addFault(path+".migrations.rehearse", "needs a server for the rows", "Set rehearsal_url to another server than production's, or write rehearse: true.")
+		c.addFault(path+".migrations.rehearse", "needs a server for the rows",
+			"Set rehearsal_url to another server than production's, or write rehearse: true.")
 	}
 }
 

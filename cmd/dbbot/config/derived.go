@@ -66,8 +66,8 @@ func (c Config) MigrationFolders() map[string]migrate.Folder {
 	return folders
 }
 
-// Channel returns the channel for a database's messages, else the default channel, which also belongs to the empty name. It returns "" for a private database without a channel
-// of its own, because others read the default channel.
+// Channel returns the channel for a database's messages, else the default channel, which also belongs to the empty
+// name. It returns "" for a private database without a channel of its own, because others read the default channel.
 func (c Config) Channel(database string) string {
 	d := c.Database(database)
 	if database != "" && d.Channel == "" && c.EffectivePolicy().Rule(ops.RiskRead, d.Target()).Private {

@@ -16,7 +16,12 @@ var envFiles = []string{".env.production.local", ".env.local", ".env.production"
 
 // assignmentPattern matches NAME=value in the same way as dotenv, the library of Next.js, Prisma and most others. A value in
 // quotation marks may have several lines.
-var assignmentPattern = lazyregexp.New(`(?m)^[ \t]*(?:export[ \t]+)?([A-Za-z_][A-Za-z0-9_.-]*)(?:[ \t]*=[ \t]*|:[ \t]+)('[^']*'|"(?:\\[\s\S]|[^"\\])*"|` + "`[^`]*`" + `|[^\r\n]*)`)
+var assignmentPattern = lazyregexp.New(`(?m)^[ \t]*(?:export[ \t]+)?` + assignedName + `(?:[ \t]*=[ \t]*|:[ \t]+)` + assignedValue)
+
+const (
+	assignedName  = `([A-Za-z_][A-Za-z0-9_.-]*)`
+	assignedValue = `('[^']*'|"(?:\\[\s\S]|[^"\\])*"|` + "`[^`]*`" + `|[^\r\n]*)`
+)
 
 // commentPattern matches a comment after a value without quotation marks. Without a space before it, a # is part of the
 // value, for example of a password.

@@ -238,7 +238,9 @@ func (s Slack) TokenFaults() (faults Faults) {
 		return faults
 	}
 	checkToken("SLACK_BOT_TOKEN", bot, "xoxb-", "Copy the Bot User OAuth Token from OAuth & Permissions in the app's settings.", &faults)
-	checkToken("SLACK_APP_TOKEN", app, "xapp-", "Create a token with the scope connections:write in the app's settings, under Basic Information, App-Level Tokens.", &faults)
+	const appTokenFix = "Create a token with the scope connections:write in the app's settings, " +
+		"under Basic Information, App-Level Tokens."
+	checkToken("SLACK_APP_TOKEN", app, "xapp-", appTokenFix, &faults)
 	return faults
 }
 

@@ -98,7 +98,8 @@ func (c *checker) checkPlatformAccess() {
 		c.refuseLiteralToken("platform."+path, variable)
 	}
 	if (p.RDS.Key == "") != (p.RDS.Secret == "") {
-		c.addFault("platform.rds", "has only one half of an access key", "Write both key and secret. Or remove both, and dbbot uses Amazon's default credentials.")
+		c.addFault("platform.rds", "has only one half of an access key",
+			"Write both key and secret. Or remove both, and dbbot uses Amazon's default credentials.")
 	}
 }
 

@@ -1,5 +1,5 @@
 // Package logsource is the contract for services that store the log of an application or of a PostgreSQL server. Each provider has its own
-// package next to this one. It imports nothing of ours.
+// package next to this one. Start with logsource.go.
 package logsource
 
 import (

@@ -1,6 +1,6 @@
 // Package neon restores databases at Neon. It reads what can be restored, and creates a snapshot before a change, a branch with earlier
 // data, or replaces the data of the branch itself. Its types have only the fields of Neon's answers that dbbot needs, because some others
-// are passwords. It may import ops, ops/platform/rest and ops/platform/restorepoint. Start with neon.go.
+// are passwords. Start with neon.go.
 package neon
 
 import (

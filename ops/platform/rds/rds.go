@@ -1,7 +1,6 @@
 // Package rds restores databases at Amazon RDS. It reads how far back an instance or an Aurora cluster can go, copies earlier data, and
 // restores data in place. Amazon only restores into a new server, so a restore in place swaps the names of the new and the live server. The
-// types have only the fields of Amazon's answers that dbbot needs. The package may import ops, ops/amazon, ops/lazyregexp,
-// ops/platform/rest, ops/platform/restorepoint and ops/platform/logsource. Start with rds.go.
+// types have only the fields of Amazon's answers that dbbot needs. Start with rds.go.
 package rds
 
 import (
@@ -173,12 +172,17 @@ func (s serverState) buildHistory() restorepoint.History {
 		Service: "Amazon RDS", Scope: "the " + kind + " " + rest.PrintableFirstLine(s.liveName(), maxNameLength),
 		LatestMoment: s.live.LatestRestoreTime, RetainsPresentState: true, NewPointKind: restorepoint.SnapshotPoint,
 		CopyCost: "The copy takes from ten minutes to hours, depending on its size. It costs as much as the live " + kind + " until it is deleted.",
-		OutageWarning: "Amazon restores into a new " + kind + ". This takes from ten minutes to hours, and the live one stays in use. Then both swap names, and " +
-			"the database is unreachable for about 20 minutes. Its address stays the same. Passwords changed since then are the old ones again. Data written before the swap stays only " +
-			"in the previous server. All databases on the server are restored, even those that dbbot does not know. Read replicas stay with the previous server.",
+		OutageWarning: "Amazon restores into a new " + kind + ". " +
+			"This takes from ten minutes to hours, and the live one stays in use. " +
+			"Then both swap names, and the database is unreachable for about 20 minutes. Its address stays the same. " +
+			"Passwords changed since then are the old ones again. " +
+			"Data written before the swap stays only in the previous server. " +
+			"All databases on the server are restored, even those that dbbot does not know. " +
+			"Read replicas stay with the previous server.",
 	}
 	if s.live.HasIAMLogin { // https://docs.aws.amazon.com/AmazonRDS/latest/UserGuide/UsingWithRDS.IAMDBAuth.IAMPolicy.html
-		past.OutageWarning += " Applications with IAM login are then locked out: their policy names " + rest.PrintableFirstLine(s.live.ResourceID, maxNameLength) +
+		resourceID := rest.PrintableFirstLine(s.live.ResourceID, maxNameLength)
+		past.OutageWarning += " Applications with IAM login are then locked out: their policy names " + resourceID +
 			", and the " + kind + " gets another resource id. Allow dbuser:*/… in the policy before anyone approves this."
 	}
 	if s.live.MasterSecretARN != "" {

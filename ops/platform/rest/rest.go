@@ -1,6 +1,6 @@
 // Package rest calls the web APIs of the services around a database. It repeats only requests that read. It never follows a redirect,
-// because that would send the token to another server. It limits every wait and the size of every answer. It imports only ops and
-// lazyregexp. Start with Service.
+// because that would send the token to another server. It limits every wait and the size of every answer. Start with
+// Service in rest.go.
 package rest
 
 import (
@@ -87,16 +87,15 @@ func (s *Service) readWithRetries(ctx context.Context, c apiCall) error {
 	if pause == nil {
 		pause = ops.Sleep
 	}
-	delay := minRetryDelay
 	for attempt := 1; ; attempt++ {
 		err := s.sendOnce(ctx, c)
+		delay := ops.Backoff(minRetryDelay, maxRetryDelay, attempt-1)
 		wait, mayHelp := s.chooseRetryDelay(err, attempt, delay)
 		deadline, hasDeadline := ctx.Deadline()
 		isTooLate := hasDeadline && time.Until(deadline) < wait
 		if !mayHelp || isTooLate || !pause(ctx, wait) {
 			return s.explainError(err)
 		}
-		delay *= 2
 	}
 }
 

@@ -1,6 +1,6 @@
 // Package restorepoint is the contract for services that can restore a database to an earlier time. It covers what can be restored, a
-// restore point before a change, a copy of earlier data, and a restore in place. Each provider has its own package next to this one. This
-// package may import ops and ops/platform/rest. Start with Service.
+// restore point before a change, a copy of earlier data, and a restore in place. Each provider has its own package
+// next to this one. Start with Service in restorepoint.go.
 package restorepoint
 
 import (
@@ -216,21 +216,26 @@ const maxAttempts = 3
 // request it again. The first status checks follow each other quickly, so that short changes end without delay.
 func (w WaitTimes) RunChange(ctx context.Context, report ProgressFunc, c Change) error {
 	run := changeRun{WaitTimes: w, Change: c, startedAt: time.Now()}
-	wait := min(w.CheckInterval, 250*time.Millisecond)
-	for {
+	for check := 0; ; check++ {
 		phase, isOver, err := run.advance(ctx)
 		if isOver {
 			return err
 		}
 		report(phase)
-		if !ops.Sleep(ctx, wait) {
+		if !ops.Sleep(ctx, w.delayAfter(check)) {
 			if run.requests == 0 {
 				return context.Cause(ctx)
 			}
 			return c.NewUnclearError(c.Service+" received the request, but dbbot stopped waiting for the result.", context.Cause(ctx))
 		}
-		wait = min(2*wait, w.CheckInterval)
 	}
+}
+
+// firstCheckDelay is the time between the first two status checks. It doubles up to WaitTimes.CheckInterval.
+const firstCheckDelay = 250 * time.Millisecond
+
+func (w WaitTimes) delayAfter(check int) time.Duration {
+	return ops.Backoff(firstCheckDelay, w.CheckInterval, check)
 }
 
 type changeRun struct {
@@ -323,7 +328,7 @@ func (w WaitTimes) WaitUntilStored(
 		}
 	}
 	startedAt := time.Now()
-	for wait := min(w.CheckInterval, 250*time.Millisecond); past.LatestMoment.Before(moment); wait = min(2*wait, w.CheckInterval) {
+	for check := 0; past.LatestMoment.Before(moment); check++ {
 		report("waiting until " + service + " has stored the latest data (takes minutes)")
 		if time.Since(startedAt) > w.StoreTimeout {
 			return &ops.Error{
@@ -331,7 +336,7 @@ func (w WaitTimes) WaitUntilStored(
 				Hint:    "Try again later, or choose an earlier time.",
 			}
 		}
-		if !ops.Sleep(ctx, wait) {
+		if !ops.Sleep(ctx, w.delayAfter(check)) {
 			return context.Cause(ctx)
 		}
 		if latest, err := readPast(ctx); err == nil {

@@ -1,4 +1,4 @@
-// Package sentry reads the new errors of an application. It may import ops and ops/platform/rest.
+// Package sentry reads the new errors of an application. Start with sentry.go.
 package sentry
 
 import (

@@ -1,5 +1,5 @@
 // Package statuspage reads the status pages of providers. It sends no token and reads each page at most once a minute. If a page does not
-// answer, the caller still gets a result quickly. It may import ops and ops/platform/rest.
+// answer, the caller still gets a result quickly. Start with statuspage.go.
 package statuspage
 
 import (

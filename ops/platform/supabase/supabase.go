@@ -1,6 +1,5 @@
 // Package supabase restores projects at Supabase: it reads which backups a project has, and restores the project to a moment if it has
-// point-in-time recovery. Its types have only the fields of Supabase's answers that dbbot needs. It may import ops, ops/platform/rest,
-// ops/platform/restorepoint and ops/platform/logsource.
+// point-in-time recovery. Its types have only the fields of Supabase's answers that dbbot needs. Start with supabase.go.
 package supabase
 
 import (
@@ -163,8 +162,8 @@ func (p *Project) RestoreInPlace(ctx context.Context, point restorepoint.Point, 
 	return p.waitTimes.RunChange(ctx, report, restorepoint.Change{
 		Service: "Supabase", ResultName: "restore", MayEndUnseen: true, Phase: "restoring the project at Supabase, which is unreachable until then",
 		// Only Supabase's support can end a restore that hangs (https://github.com/supabase/supabase/issues/45254).
-		ConsoleHint: "Check the project's dashboard. If the restore hangs, only Supabase can end it: https://supabase.com/dashboard/support/new, project reference " +
-			p.ref + ".",
+		ConsoleHint: "Check the project's dashboard. If the restore hangs, only Supabase can end it: " +
+			"https://supabase.com/dashboard/support/new, project reference " + p.ref + ".",
 		RequestChange: func(ctx context.Context) error {
 			isRequested = true
 			target := map[string]int64{"recovery_time_target_unix": point.At.Unix()}

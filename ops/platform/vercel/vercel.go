@@ -1,6 +1,5 @@
 // Package vercel lists the deployments of a Vercel project, finds out which one is live, and puts another one into production. Its types
-// have only the fields of Vercel's answers that dbbot needs, because some others are secrets. It may import ops, ops/lazyregexp,
-// ops/platform/rest and ops/platform/logsource. Start with vercel.go.
+// have only the fields of Vercel's answers that dbbot needs, because some others are secrets. Start with vercel.go.
 package vercel
 
 import (
@@ -239,7 +238,8 @@ type deployment struct {
 		GithubCommitSha, GithubCommitRef, GithubCommitMessage, GithubCommitAuthorLogin             rest.LenientText
 		GitlabCommitSha, GitlabCommitRef, GitlabCommitMessage, GitlabCommitAuthorLogin             rest.LenientText
 		BitbucketCommitSha, BitbucketCommitRef, BitbucketCommitMessage, BitbucketCommitAuthorLogin rest.LenientText
-		GitCommitSha, GitCommitMessage, GitDirty                                                   rest.LenientText // set by the command line in the team's own CI
+
+		GitCommitSha, GitCommitMessage, GitDirty rest.LenientText // set by the command line in the team's own CI
 	}
 }
 
@@ -250,7 +250,8 @@ func (d deployment) toDeployment() Deployment {
 	author := cmp.Or(m.GithubCommitAuthorLogin, m.GitlabCommitAuthorLogin, m.BitbucketCommitAuthorLogin, d.Creator.Username)
 	return Deployment{
 		ID: string(d.UID), Host: rest.PrintableFirstLine(string(d.URL), maxNameLength), CreatedAt: d.Created.Time, ReadyAt: d.Ready.Time,
-		State: BuildState(cmp.Or(d.ReadyState, d.State)), WasLive: d.ReadySubstate == "PROMOTED", IsRolling: d.ReadySubstate == "ROLLING", CanRollBackTo: d.IsRollbackCandidate,
+		State: BuildState(cmp.Or(d.ReadyState, d.State)), CanRollBackTo: d.IsRollbackCandidate,
+		WasLive: d.ReadySubstate == "PROMOTED", IsRolling: d.ReadySubstate == "ROLLING",
 		WaitsForChecks: d.Checks.Alias.State == "pending" || d.ChecksState != "" && d.ChecksState != statusCompleted,
 		FailedChecks:   d.Checks.Alias.State == "failed" || d.ChecksConclusion == "failed", ChecksCompletedAt: d.Checks.Alias.CompletedAt.Time,
 		BuildError: rest.PrintableFirstLine(string(d.ErrorMessage), maxErrorLength),

@@ -1,6 +1,6 @@
 // Package connect opens all connections to PostgreSQL servers. It reads a URL in the form in which its owner wrote it, and opens sessions
 // whose settings also hold behind the proxies of managed services. It recognizes poolers that do not keep a session, explains why a server
-// refuses a connection, and gives PostgreSQL's own programs the same address and the same trusted certificates. It may import ops and pgx.
+// refuses a connection, and gives PostgreSQL's own programs the same address and the same trusted certificates.
 // Start with Open in connect.go.
 package connect
 

@@ -11,7 +11,8 @@ import (
 var (
 	schemePattern = lazyregexp.New(`^[A-Za-z][A-Za-z0-9+._-]*://`)
 	// postgresSchemePattern matches the schemes that tools and libraries use for PostgreSQL: postgresql+psycopg2, pgx5, postgis and others.
-	postgresSchemePattern = lazyregexp.New(`^(?i:postgres|postgresql|pgsql|psql|pgx[0-9]*|pg|postgis|timescale|timescaledb|ecto|pdo-pgsql|pdo_pgsql)(?:\+[a-z0-9_]+)?://$`)
+	postgresSchemePattern = lazyregexp.New(`^(?i:postgres|postgresql|pgsql|psql|pgx[0-9]*|pg|postgis|` +
+		`timescale|timescaledb|ecto|pdo-pgsql|pdo_pgsql)(?:\+[a-z0-9_]+)?://$`)
 	// JDBC addresses can name wrappers before the database: jdbc:aws-wrapper:postgresql://
 	jdbcPrefixPattern  = lazyregexp.New(`^(?i:r2dbc|jdbc):`)
 	jdbcAddressPattern = lazyregexp.New(`^(?i)(r2dbc|jdbc)(?::[a-z0-9_-]+)*?:(?:postgresql|postgres|pgsql):(.*)$`)
@@ -20,7 +21,8 @@ var (
 	// variableNamePattern matches for example DATABASE_URL, written instead of the variable's value.
 	variableNamePattern  = lazyregexp.New(`^[A-Z][A-Z0-9]*(?:_[A-Z0-9]+)+$`)
 	clientCommand        = lazyregexp.New(`^(?:PG[A-Z]+=\S*\s+)*(?i:psql|pg_dump|pg_restore)\s`)
-	dotnetAddressPattern = lazyregexp.New(`(?i)(?:^(?:pgsql:)?|;)\s*(?:host|server|data source|user ?id|username|password|pwd|database|port)\s*=[^;]*;\s*[a-z][a-z ]*=`)
+	dotnetAddressPattern = lazyregexp.New(`(?i)(?:^(?:pgsql:)?|;)\s*` +
+		`(?:host|server|data source|user ?id|username|password|pwd|database|port)\s*=[^;]*;\s*[a-z][a-z ]*=`)
 
 	parameterNamePattern = lazyregexp.New(`^[A-Za-z_][A-Za-z0-9_.-]*$`)
 	hostNamePattern      = lazyregexp.New(`^[\p{L}\p{N}._-]*$`)

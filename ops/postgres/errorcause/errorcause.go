@@ -1,5 +1,5 @@
 // Package errorcause knows the errors that PostgreSQL and its drivers give to applications: why they happen, and what to do. It does
-// no I/O. kinds.go lists the errors.
+// no I/O. Start with errorcause.go; kinds.go lists the errors.
 package errorcause
 
 import (
@@ -32,7 +32,8 @@ const unknownText = "ERROR: unknown"
 var (
 	severityPattern = lazyregexp.New(`(?i)^\W*(?:\S+ ){0,8}?(?:error|fatal|panic):\s+\S`)
 	// driverPattern matches how PostgreSQL's drivers name their errors.
-	driverPattern = lazyregexp.New(`(?i)\b(?:(?:postgres(?:ql)?|pg|neondb|database|db|query(?:failed)?|sequelize\w+|prisma\w+|drizzle\w*|postgrest|operational|integrity|programming|psql)` +
+	driverPattern = lazyregexp.New(`(?i)\b(?:(?:postgres(?:ql)?|pg|neondb|database|db|query(?:failed)?|` +
+		`sequelize\w+|prisma\w+|drizzle\w*|postgrest|operational|integrity|programming|psql)` +
 		`(?:error|exception)\b|psycopg2?\.\w|asyncpg\.\w|PG::\w|SQLSTATE\W|pq: )`)
 	// codePattern matches a SQLSTATE or a code of Prisma: alone, or after a word that announces it.
 	codePattern = lazyregexp.New(`(?i)(?:^\W*|\b(?:sqlstate|code|error)\W{1,4})([0-9][0-9A-Z][0-9A-Z]{3}|XX[0-9]{3}|P[0-6][0-9]{3})\b`)

@@ -1,5 +1,5 @@
 // Package privateserver runs a private PostgreSQL server from the installed binaries, for the demo, for tests and for dbbot's own tables.
-// Each server has its own directory and ends with the process that started it. The package may import ops. Start with cluster.go.
+// Each server has its own directory and ends with the process that started it. Start with cluster.go.
 package privateserver
 
 import (

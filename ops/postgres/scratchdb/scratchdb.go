@@ -1,5 +1,5 @@
-// Package scratchdb creates temporary databases for rehearsals and restores, and finds those whose process has died. It may import
-// ops/postgres/connect and pgx. Read scratchdb.go first.
+// Package scratchdb creates temporary databases for rehearsals and restores, and finds those whose process has died.
+// Read scratchdb.go first.
 package scratchdb
 
 import (

@@ -1,4 +1,4 @@
-// Package configtest has sample variables and a small file for tests of the configuration. It imports nothing of ours.
+// Package configtest has sample variables and a small file for tests of the configuration. Start with configtest.go.
 package configtest
 
 import (
