@@ -2,7 +2,7 @@
 // and when the next one is due. Read backup.go first, then manifest.go.
 //
 // The package reads and writes only through a Store. The packages below it take backups (dump), store them (store),
-// find them (catalogue), count their contents (inventory) and restore them (restore). This package may import ops.
+// find them (catalogue), count their contents (inventory) and restore them (restore).
 package backup
 
 import (
@@ -99,7 +99,7 @@ func (b Backup) IsBeingVerified() bool {
 // KeepReason records who wants to keep a backup, whatever the retention rules say.
 type KeepReason struct {
 	At  time.Time
-	By  string // a person's id in Slack, "terminal" or ops.Itself
+	By  string // a person's id in Slack, "terminal" or ops.DbbotUser
 	Why string
 }
 

@@ -52,7 +52,9 @@ func (r RetentionRules) DecideRetention(backups []Backup, now time.Time, zone *t
 	pause := r.reasonToPauseDeletion(backups, notFailed, now)
 	decisions := make([]RetentionDecision, len(backups))
 	for i, b := range backups {
-		reason := cmp.Or(retentionExemptionReason(b, now), reasonToKeepAsNewest(i, newestPassed, newestVerified), verifiedReasons[b.ID], notFailedReasons[b.ID], pause)
+		asNewest := reasonToKeepAsNewest(i, newestPassed, newestVerified)
+		byRules := cmp.Or(verifiedReasons[b.ID], notFailedReasons[b.ID])
+		reason := cmp.Or(retentionExemptionReason(b, now), asNewest, byRules, pause)
 		switch {
 		case reason != "":
 			decisions[i] = RetentionDecision{ID: b.ID, Stays: true, Why: reason}

@@ -68,7 +68,7 @@ func TestIAMLoginSendsTokenOnlyOverTLS(t *testing.T) {
 		t.Skip(err)
 	}
 	if err := programs.CheckConnection(t.Context(), Command{URL: ops.Secret(address)}); err != nil {
-		t.Error(ops.ErrorMessageWithHint(err, err.Error()))
+		t.Errorf("CheckConnection = %s, want no error", ops.ErrorMessageWithHint(err, err.Error()))
 	}
 }
 

@@ -1,5 +1,5 @@
 // Package pgtools finds PostgreSQL's own client programs (pg_dump, pg_restore, pg_dumpall) by major version, and runs them in supervised
-// process groups. It does not depend on backups or migrations, and may import ops and ops/postgres/connect. Start with run.go.
+// process groups. It does not depend on backups or migrations. Read run.go first.
 package pgtools
 
 import (

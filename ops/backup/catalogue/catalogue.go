@@ -2,7 +2,7 @@
 // still knows all backups if its own database is lost. Read catalogue.go first.
 //
 // The package also records verifications, keeps backups from being deleted while somebody reads or wants them, and
-// deletes those that may go. It may import ops and ops/backup.
+// deletes those that may go.
 package catalogue
 
 import (

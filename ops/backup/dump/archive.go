@@ -174,7 +174,8 @@ func (b *backupRun) checkArchiveAndCopyRowCounts(ctx context.Context, contents d
 		}
 	}
 	if contents.IsKnownFormat && contents.LargeObjectCount != want.LargeObjects {
-		return damagedArchiveError{fmt.Errorf("the archive has %s, and the database has %d", ops.FormatCount(int(contents.LargeObjectCount), "large object"), want.LargeObjects)}
+		archived := ops.FormatCount(int(contents.LargeObjectCount), "large object")
+		return damagedArchiveError{fmt.Errorf("the archive has %s, and the database has %d", archived, want.LargeObjects)}
 	}
 	return nil
 }

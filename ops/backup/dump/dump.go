@@ -1,6 +1,5 @@
 // Package dump takes backups: pg_dump dumps one consistent snapshot, and dbbot counts its rows, compresses and encrypts
-// it, and streams it into a store. The backup becomes visible only when it is complete. Read dump.go first. The package
-// may import ops, ops/pgtools, ops/backup and the packages below that, and pgx.
+// it, and streams it into a store. The backup becomes visible only when it is complete. Read dump.go first.
 package dump
 
 import (

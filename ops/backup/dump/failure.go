@@ -3,6 +3,7 @@ package dump
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"slices"
@@ -43,7 +44,8 @@ func (b *backupRun) explainCause(ctx context.Context, err error) *ops.Error {
 	damage, isDamaged := errors.AsType[damagedArchiveError](err)
 	switch {
 	case errors.Is(err, errStoreStalled):
-		fault.Message = "The backup of " + name + " failed: the store " + b.options.Store.Location() + " accepted no data for " + b.timeouts.storeStall.String() + "."
+		fault.Message = fmt.Sprintf("The backup of %s failed: the store %s accepted no data for %s.",
+			name, b.options.Store.Location(), b.timeouts.storeStall)
 		fault.Hint = "Check the store and the network, then try again."
 	case errors.Is(err, errServerSilent):
 		fault.Message = "The backup of " + name + " failed: the server sent no data for " + b.timeouts.serverSilence.String() + "."
@@ -128,7 +130,10 @@ func (b *backupRun) explainProgramFailure(fault *ops.Error, failure *pgtools.Fai
 
 // conflictMessages are parts of messages that PostgreSQL does not translate. pg_dump shows them if somebody has dropped or locked something that
 // it was about to read.
-var conflictMessages = []string{"LOCK TABLE", "could not obtain lock on relation", "could not open relation with OID", "cache lookup failed", "last_value, is_called"}
+var conflictMessages = []string{
+	"LOCK TABLE", "could not obtain lock on relation", "could not open relation with OID",
+	"cache lookup failed", "last_value, is_called",
+}
 
 // isConflict reports whether pg_dump failed because somebody changed or dropped a table at the same time, so that another attempt can succeed.
 func (b *backupRun) isConflict(err error) bool {

@@ -165,7 +165,8 @@ func (p *preflightCheck) parseRecipients(keys []string) {
 		recipients, err := age.ParseRecipients(strings.NewReader(key))
 		if err != nil || len(recipients) != 1 {
 			p.addFault(&ops.Error{ // the message does not contain the key, because it may be a secret one
-				Message: fmt.Sprintf("Key %d of encrypt_to is not an age public key.", i+1), Hint: "A public key begins with age1. Print yours with age-keygen -y.", Cause: err,
+				Message: fmt.Sprintf("Key %d of encrypt_to is not an age public key.", i+1),
+				Hint:    "A public key begins with age1. Print yours with age-keygen -y.", Cause: err,
 			})
 			continue
 		}
@@ -279,8 +280,9 @@ func (p *preflightCheck) checkRights(ctx context.Context, tx pgx.Tx, o Options) 
 		if isForcedForOwner {
 			alternative = "If nobody can grant that: ALTER TABLE … NO FORCE ROW LEVEL SECURITY, and take backups as the tables' owner."
 		}
+		tables, names := ops.FormatCount(hiddenTables, "table"), ops.JoinNames(hiddenNames, hiddenTables)
 		p.addFault(&ops.Error{
-			Message: fmt.Sprintf("Row security would hide rows of %s from role %s: %s.", ops.FormatCount(hiddenTables, "table"), role, ops.JoinNames(hiddenNames, hiddenTables)),
+			Message: fmt.Sprintf("Row security would hide rows of %s from role %s: %s.", tables, role, names),
 			Hint:    "ALTER ROLE " + role + " BYPASSRLS. " + alternative,
 		})
 	}

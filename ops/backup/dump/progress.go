@@ -87,8 +87,10 @@ const sizeLockTimeout = "500ms"
 // be outdated.
 const (
 	tableSizeSQL          = "pg_table_size(c.oid)"
-	estimatedTableSizeSQL = "(c.relpages + coalesce((SELECT relpages FROM pg_class t WHERE t.oid = c.reltoastrelid), 0))::bigint * current_setting('block_size')::int"
-	tableSizesSQL         = `SELECT c.oid, nspname || '.' || relname, coalesce(%s, 0), reltuples::float8 FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
+	estimatedTableSizeSQL = `(c.relpages + coalesce((SELECT relpages FROM pg_class t WHERE t.oid = c.reltoastrelid), 0))::bigint
+		* current_setting('block_size')::int`
+	tableSizesSQL = `SELECT c.oid, nspname || '.' || relname, coalesce(%s, 0), reltuples::float8
+		FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
 		WHERE (relkind = 'r' AND nspname NOT LIKE 'pg\_%%' AND nspname <> 'information_schema') OR c.oid = 'pg_catalog.pg_largeobject'::regclass`
 )
 

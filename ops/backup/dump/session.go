@@ -179,7 +179,7 @@ func (b *backupRun) acquireLockAndAwaitMigrations(ctx context.Context) error {
 	defer cancel()
 	toolLocks := b.migrationToolLockKeys(waitCtx)
 	isLocked, holder := false, "a session"
-	for delay := minLockRetryDelay; ; delay = min(2*delay, maxLockRetryDelay) {
+	for retry := 0; ; retry++ {
 		blocker, err := b.tryLockAndFindBlocker(waitCtx, toolLocks, &isLocked)
 		if blocker == "" && err == nil {
 			return nil
@@ -190,7 +190,7 @@ func (b *backupRun) acquireLockAndAwaitMigrations(ctx context.Context) error {
 			return err
 		}
 		b.reportProgress(PhaseWaiting+holder, 0, 0)
-		if ops.Sleep(waitCtx, delay) {
+		if ops.Sleep(waitCtx, ops.Backoff(minLockRetryDelay, maxLockRetryDelay, retry)) {
 			continue
 		}
 		if !errors.Is(context.Cause(waitCtx), errLockTimeout) {

@@ -78,7 +78,7 @@ func readInventoryAfterChange(tb testing.TB, conn *pgx.Conn, change string) (con
 		err = tx.Rollback(tb.Context())
 	}
 	if err != nil {
-		tb.Fatalf("%s: %v", change, err)
+		tb.Fatalf("%s: error = %v, want an inventory", change, err)
 	}
 	return contents
 }

@@ -36,7 +36,7 @@ func findPrograms(tb testing.TB) pgtools.Programs {
 func runProgram(tb testing.TB, program string, args ...string) {
 	tb.Helper()
 	if out, err := exec.CommandContext(tb.Context(), program, args...).CombinedOutput(); err != nil {
-		tb.Fatalf("%s: %v: %s", program, err, out)
+		tb.Fatalf("%s = %v, want success: %s", program, err, out)
 	}
 }
 

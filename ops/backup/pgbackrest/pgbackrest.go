@@ -1,5 +1,6 @@
 // Package pgbackrest reads the list of a cluster's backups from pgBackRest. dbbot takes no such backups, but shows how
-// old they are beside its own. The package runs `pgbackrest info` on this machine as dbbot's user. It may import ops.
+// old they are beside its own. The package runs `pgbackrest info` on this machine as dbbot's user.
+// Read pgbackrest.go first.
 package pgbackrest
 
 import (

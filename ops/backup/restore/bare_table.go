@@ -16,7 +16,8 @@ import (
 )
 
 // mutableFunctionsSQL lists the functions of extensions that a statement calls and that are not immutable.
-const mutableFunctionsSQL = `SELECT p.oid::regprocedure::text FROM pg_proc p JOIN pg_depend d ON (d.classid, d.objid, d.deptype) = ('pg_proc'::regclass, p.oid, 'e')
+const mutableFunctionsSQL = `SELECT p.oid::regprocedure::text FROM pg_proc p
+	JOIN pg_depend d ON (d.classid, d.objid, d.deptype) = ('pg_proc'::regclass, p.oid, 'e')
 	WHERE provolatile <> 'i' AND position(quote_ident(proname) || '(' IN $1) > 0 ORDER BY 1`
 
 // createWithImmutableFunctions creates an object whose expression calls a function that was declared immutable in the source. pg_dump does not
@@ -98,11 +99,13 @@ func (r *restoreRun) typeExists(ctx context.Context, name string) (exists bool) 
 func removeTableParts(create *pg.CreateStmt, typeExists func(*pg.TypeName) bool) (addPartsSQL []string) {
 	alter := "ALTER TABLE " + sqltree.RangeVarSQL(create.GetRelation()) + " "
 	addConstraint := func(constraint *pg.Constraint) {
+		command := &pg.AlterTableCmd{
+			Subtype: pg.AlterTableType_AT_AddConstraint, Behavior: pg.DropBehavior_DROP_RESTRICT,
+			Def: &pg.Node{Node: &pg.Node_Constraint{Constraint: constraint}},
+		}
 		add := &pg.Node{Node: &pg.Node_AlterTableStmt{AlterTableStmt: &pg.AlterTableStmt{
-			Relation: create.GetRelation(), Objtype: pg.ObjectType_OBJECT_TABLE, Cmds: []*pg.Node{{Node: &pg.Node_AlterTableCmd{AlterTableCmd: &pg.AlterTableCmd{
-				Subtype: pg.AlterTableType_AT_AddConstraint, Behavior: pg.DropBehavior_DROP_RESTRICT,
-				Def: &pg.Node{Node: &pg.Node_Constraint{Constraint: constraint}},
-			}}}},
+			Relation: create.GetRelation(), Objtype: pg.ObjectType_OBJECT_TABLE,
+			Cmds: []*pg.Node{{Node: &pg.Node_AlterTableCmd{AlterTableCmd: command}}},
 		}}}
 		addPartsSQL = append(addPartsSQL, sqltree.Deparse(add))
 	}
@@ -114,7 +117,9 @@ func removeTableParts(create *pg.CreateStmt, typeExists func(*pg.TypeName) bool)
 		column := element.GetColumnDef()
 		name, typeSQL := sqltree.QuoteIdentifier(column.GetColname()), sqltree.TypeSQL(column.GetTypeName())
 		if generated := sqltree.FindConstraint(column, pg.ConstrType_CONSTR_GENERATED); generated != nil {
-			addPartsSQL = append(addPartsSQL, fmt.Sprintf("%sADD COLUMN %s %s GENERATED ALWAYS AS (%s) STORED;", alter, name, typeSQL, sqltree.ExpressionSQL(generated.GetRawExpr())))
+			expression := sqltree.ExpressionSQL(generated.GetRawExpr())
+			addColumn := fmt.Sprintf("%sADD COLUMN %s %s GENERATED ALWAYS AS (%s) STORED;", alter, name, typeSQL, expression)
+			addPartsSQL = append(addPartsSQL, addColumn)
 			return true // COPY has no values for it
 		}
 		column.Constraints = slices.DeleteFunc(column.GetConstraints(), func(c *pg.Node) bool {

@@ -45,9 +45,9 @@ func TestCleanupLeavesRunningRestoreAlone(t *testing.T) {
 	var repairs []string
 	onStep := func(step string) {
 		if step == "filled" || step == "marked" || step == "closed" {
-			did, err := CleanUpOrphanedRestores(t.Context(), ops.Secret(url))
+			repaired, err := CleanUpOrphanedRestores(t.Context(), ops.Secret(url))
 			must(t, err)
-			repairs = append(repairs, did...)
+			repairs = append(repairs, repaired...)
 		}
 	}
 	r, err := restoreOver(ops.WithCrashPoints(t.Context(), onStep), s, newTarget(url, databaseName(t, url)), ignoreProgress)

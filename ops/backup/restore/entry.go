@@ -20,10 +20,16 @@ import (
 
 var (
 	// undefinedNameCodes are errors that can mean that a name lacks its schema. pg_restore searches only pg_catalog.
-	undefinedNameCodes = []string{pgerrcode.UndefinedFunction, pgerrcode.UndefinedTable, pgerrcode.UndefinedColumn, pgerrcode.UndefinedObject, pgerrcode.InvalidSchemaName}
+	undefinedNameCodes = []string{
+		pgerrcode.UndefinedFunction, pgerrcode.UndefinedTable, pgerrcode.UndefinedColumn,
+		pgerrcode.UndefinedObject, pgerrcode.InvalidSchemaName,
+	}
 	// alreadyExistsCodes mean that the object exists already. An earlier attempt has created it, and only another part
 	// of the entry failed.
-	alreadyExistsCodes = []string{pgerrcode.DuplicateTable, pgerrcode.DuplicateFunction, pgerrcode.DuplicateObject, pgerrcode.DuplicateSchema, pgerrcode.InvalidTableDefinition}
+	alreadyExistsCodes = []string{
+		pgerrcode.DuplicateTable, pgerrcode.DuplicateFunction, pgerrcode.DuplicateObject,
+		pgerrcode.DuplicateSchema, pgerrcode.InvalidTableDefinition,
+	}
 	// serverFailureCodes mean a problem of the server: resources, an operator's intervention, the system, or damaged
 	// data. Connection errors (08) and internal errors (XX000) are not among them, because functions of extensions
 	// raise them, too.

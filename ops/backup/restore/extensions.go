@@ -27,7 +27,8 @@ func (r *restoreRun) findExtensionData() (dataEntryIDs map[int]bool) {
 // deleteExtensionRowsSQL builds statements that delete exactly the rows that pg_dump dumps, with the extension's own
 // conditions. Without superuser rights it skips tables whose deletions would cascade to other tables, since no dump
 // would restore those rows.
-const deleteExtensionRowsSQL = `SELECT format('DELETE FROM %s %s', c.oid::regclass, condition) FROM pg_extension, unnest(extconfig, extcondition) u (rel, condition)
+const deleteExtensionRowsSQL = `SELECT format('DELETE FROM %s %s', c.oid::regclass, condition)
+	FROM pg_extension, unnest(extconfig, extcondition) u (rel, condition)
 		JOIN pg_class c ON c.oid = rel JOIN pg_namespace n ON n.oid = relnamespace
 	WHERE relkind = 'r' AND concat(nspname, ' ', relname) = ANY ($1)
 		AND ($2 OR NOT EXISTS (SELECT FROM pg_constraint WHERE confrelid = rel AND conrelid <> rel AND confdeltype IN ('c', 'n', 'd')))`

@@ -197,7 +197,9 @@ func (s *scratchDatabase) restoreAndCompareArchive(
 		run.outcome.notes = append(run.outcome.notes, s.localeNote)
 	}
 	if n := len(run.unanalysedTables); n > 0 {
-		run.outcome.notes = append(run.outcome.notes, "Queries may be slow until ANALYZE succeeds, which failed for "+ops.JoinNames(run.unanalysedTables, n)+".")
+		tables := ops.JoinNames(run.unanalysedTables, n)
+		note := "Queries may be slow until ANALYZE succeeds, which failed for " + tables + "."
+		run.outcome.notes = append(run.outcome.notes, note)
 	}
 	lateEntries := 0
 	for _, scripts := range phases[phaseRowSecurity:] {

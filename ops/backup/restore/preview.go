@@ -159,10 +159,12 @@ func (p *Preview) addExtensionNotes() {
 		}
 	}
 	if len(notInstalled) > 0 {
-		p.addNote("These extensions are not installed on that server: %s. Install them first. Otherwise, the restore skips them and everything that needs them.", joinNames(notInstalled))
+		p.addNote("These extensions are not installed on that server: %s. Install them first. "+
+			"Otherwise, the restore skips them and everything that needs them.", joinNames(notInstalled))
 	}
 	if len(restricted) > 0 {
-		p.addNote("Only a superuser can create these extensions, unless the service allows it: %s. If that fails, the restore skips them and everything that needs them.", joinNames(restricted))
+		p.addNote("Only a superuser can create these extensions, unless the service allows it: %s. "+
+			"If that fails, the restore skips them and everything that needs them.", joinNames(restricted))
 	}
 }
 
@@ -177,8 +179,10 @@ func (s *server) requiredMembership() string {
 
 // foreignOwnersSQL returns the roles in $1 that dbbot's role is not a member of: first those that it cannot join, then
 // those that it can.
-const foreignOwnersSQL = `SELECT coalesce(array_agg(rolname::text ORDER BY rolname) FILTER (WHERE NOT may), '{}'), coalesce(array_agg(rolname::text ORDER BY rolname) FILTER (WHERE may), '{}')
-	FROM (SELECT rolname, pg_has_role(oid, 'MEMBER WITH ADMIN OPTION') OR $3 AND NOT rolsuper AS may FROM pg_roles WHERE rolname = ANY ($1) AND NOT pg_has_role(oid, $2)) r`
+const foreignOwnersSQL = `SELECT coalesce(array_agg(rolname::text ORDER BY rolname) FILTER (WHERE NOT may), '{}'),
+	coalesce(array_agg(rolname::text ORDER BY rolname) FILTER (WHERE may), '{}')
+	FROM (SELECT rolname, pg_has_role(oid, 'MEMBER WITH ADMIN OPTION') OR $3 AND NOT rolsuper AS may
+		FROM pg_roles WHERE rolname = ANY ($1) AND NOT pg_has_role(oid, $2)) r`
 
 // checkRoles checks that all roles of the backup exist or can be created, and that dbbot's role can give objects to
 // their owners.
@@ -199,12 +203,15 @@ func (s *server) checkRoles(ctx context.Context, b backup.Backup, preview *Previ
 		return explainServerError(err)
 	}
 	if len(preview.rolesToJoin) > 0 {
-		preview.addLastingNote("%s becomes a member of %s, to restore the owners of objects.", ops.PrintableName(s.Role), ops.RedactedExcerpt(strings.Join(preview.rolesToJoin, ", ")))
+		roles := ops.RedactedExcerpt(strings.Join(preview.rolesToJoin, ", "))
+		preview.addLastingNote("%s becomes a member of %s, to restore the owners of objects.", ops.PrintableName(s.Role), roles)
 	}
 	if len(preview.foreignOwners) > 0 {
 		preview.FallbackOwner = s.Role
+		owners := ops.RedactedExcerpt(strings.Join(preview.foreignOwners, ", "))
+		granted, grantee := s.formatNamesForHint(ctx, preview.foreignOwners...), s.formatNamesForHint(ctx, s.Role)
 		preview.addNote("Objects of %s will belong to %s. To keep the owner: GRANT %s TO %s.",
-			ops.RedactedExcerpt(strings.Join(preview.foreignOwners, ", ")), ops.PrintableName(s.Role), s.formatNamesForHint(ctx, preview.foreignOwners...), s.formatNamesForHint(ctx, s.Role))
+			owners, ops.PrintableName(s.Role), granted, grantee)
 	}
 	return nil
 }

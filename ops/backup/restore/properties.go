@@ -130,8 +130,9 @@ func (s *server) dropCreatedRoles(ctx context.Context, report *Report) error {
 
 // dropOrphanedRoles drops the roles of orphaned restores. Roles that somebody uses meanwhile stay.
 func (s *server) dropOrphanedRoles(ctx context.Context) (repairs []string, err error) {
-	rows, _ := s.conn.Query(ctx, `SELECT rolname::text FROM pg_roles r WHERE shobj_description(oid, 'pg_authid') LIKE '{"dbbot":"role"%' AND NOT rolcanlogin AND `+
-		scratchdb.IsUnlockedSQL("rolname::text"))
+	const markedRolesSQL = `SELECT rolname::text FROM pg_roles r
+		WHERE shobj_description(oid, 'pg_authid') LIKE '{"dbbot":"role"%' AND NOT rolcanlogin AND `
+	rows, _ := s.conn.Query(ctx, markedRolesSQL+scratchdb.IsUnlockedSQL("rolname::text"))
 	names, err := pgx.CollectRows(rows, pgx.RowTo[string])
 	for _, name := range names {
 		if s.exec(ctx, queryTimeout, "DROP ROLE "+connect.QuoteIdent(name)) == nil {

@@ -67,7 +67,8 @@ func (r *restoreRun) retryRowsDroppingObstacles(ctx context.Context, e *dumpfile
 	} else if failure != nil {
 		object := newIncompleteObject(e.Schema+"."+e.Name, "", "", failure)
 		r.outcome.refusedTables = append(r.outcome.refusedTables, [2]string{e.Schema, e.Name})
-		r.outcome.incompleteTables = append(r.outcome.incompleteTables, fmt.Sprintf("The rows of table %s are missing: %s (%s).", object.Object, object.Why, object.SQLState))
+		sentence := fmt.Sprintf("The rows of table %s are missing: %s (%s).", object.Object, object.Why, object.SQLState)
+		r.outcome.incompleteTables = append(r.outcome.incompleteTables, sentence)
 	} else if t.searchPath != "" {
 		r.addSearchPathNote(ctx, "table "+e.Schema+"."+e.Name, r.readDefaultsAndConstraints(ctx, t))
 	}
@@ -80,13 +81,15 @@ func (r *restoreRun) retryRowsDroppingObstacles(ctx context.Context, e *dumpfile
 			r.recreateGeneratedColumn(ctx, e, sql)
 			continue
 		}
-		scripts = append(scripts, entryScript{Entry: &dumpfile.Entry{Kind: kindDroppedConstraint, Name: describeRecreateStatement(sql)}, statements: []string{sql}})
+		entry := &dumpfile.Entry{Kind: kindDroppedConstraint, Name: describeRecreateStatement(sql)}
+		scripts = append(scripts, entryScript{Entry: entry, statements: []string{sql}})
 	}
 	return scripts, nil
 }
 
 // conflictClauseSQL builds the part of an INSERT that overwrites existing rows with the same primary key.
-const conflictClauseSQL = `SELECT coalesce((SELECT 'ON CONFLICT (' || string_agg(quote_ident(attname), ', ') FILTER (WHERE attnum = ANY (key)) || ') DO UPDATE SET '
+const conflictClauseSQL = `SELECT coalesce((SELECT 'ON CONFLICT ('
+	|| string_agg(quote_ident(attname), ', ') FILTER (WHERE attnum = ANY (key)) || ') DO UPDATE SET '
 		|| string_agg(format('%I = excluded.%1$I', attname), ', ') FILTER (WHERE attgenerated = '' AND attidentity <> 'a' AND attnum <> ALL (key))
 	FROM (SELECT indkey::int2[] AS key FROM pg_index WHERE indrelid = $1::text::regclass AND indisprimary) i, pg_attribute
 	WHERE attrelid = $1::text::regclass AND attnum > 0 AND NOT attisdropped), 'ON CONFLICT DO NOTHING')`
@@ -174,7 +177,8 @@ const checksSQL = `WITH RECURSIVE up AS (SELECT $1::text::regclass::oid AS rel U
 
 // generatedColumnsSQL builds statements that make generated columns plain ones, and compute them again.
 const generatedColumnsSQL = `SELECT format('ALTER TABLE %s ALTER %I DROP EXPRESSION', attrelid::regclass, attname),
-		format('ALTER TABLE %s DROP %I, ADD %2$I %3$s GENERATED ALWAYS AS (%4$s) STORED;', attrelid::regclass, attname, format_type(atttypid, atttypmod), pg_get_expr(adbin, adrelid))
+		format('ALTER TABLE %s DROP %I, ADD %2$I %3$s GENERATED ALWAYS AS (%4$s) STORED;',
+			attrelid::regclass, attname, format_type(atttypid, atttypmod), pg_get_expr(adbin, adrelid))
 	FROM pg_attribute JOIN pg_attrdef ON (adrelid, adnum) = (attrelid, attnum) WHERE attrelid = $1::text::regclass AND attgenerated = 's'`
 
 // suspendTableParts runs the first statement of each row that partsSQL finds, and remembers the second.

@@ -71,7 +71,8 @@ func (s *server) checkOwnerChanges(ctx context.Context, live *pgx.Conn, preview 
 	var owners []string
 	const ownersSQL = `SELECT coalesce(array_agg(DISTINCT owner::text), '{}') FROM (
 			SELECT pg_get_userbyid(relowner), oid, 'pg_class'::regclass, relnamespace FROM pg_class WHERE relkind IN ('r', 'p', 'v', 'm', 'S', 'f')
-			UNION ALL SELECT pg_get_userbyid(nspowner), oid, 'pg_namespace'::regclass, oid FROM pg_namespace WHERE nspname <> 'public') o (owner, id, class, space)
+			UNION ALL SELECT pg_get_userbyid(nspowner), oid, 'pg_namespace'::regclass, oid FROM pg_namespace WHERE nspname <> 'public'
+				) o (owner, id, class, space)
 		JOIN pg_namespace n ON n.oid = space AND nspname NOT LIKE 'pg\_%' AND nspname <> 'information_schema'
 		WHERE owner = ANY ($1) AND NOT EXISTS (SELECT FROM pg_depend e WHERE e.deptype = 'e' AND (e.classid, e.objid) = (class, id))`
 	err := live.QueryRow(ctx, ownersSQL, preview.foreignOwners).Scan(&owners)
@@ -92,7 +93,8 @@ func (s *server) checkCanRenameLive(ctx context.Context, preview *Preview) error
 		(SELECT count(*) FROM pg_prepared_xacts WHERE database = datname), (SELECT count(*) FROM pg_subscription WHERE subdbid = d.oid),
 		(SELECT count(*) FROM pg_stat_activity a JOIN pg_roles r ON r.oid = a.usesysid WHERE a.datid = d.oid AND rolsuper),
 		(SELECT coalesce(array_agg(slot_name::text), '{}') FROM pg_replication_slots WHERE database = datname)
-		FROM pg_database d WHERE datname = $1`, s.target.Name).Scan(&isOwner, &allowsConnections, &canEndSessions, &preparedTransactions, &subscriptions, &superuserSessions, &slots)
+		FROM pg_database d WHERE datname = $1`, s.target.Name).
+		Scan(&isOwner, &allowsConnections, &canEndSessions, &preparedTransactions, &subscriptions, &superuserSessions, &slots)
 	if err != nil {
 		return explainServerError(err)
 	}
@@ -112,10 +114,12 @@ func (s *server) checkCanRenameLive(ctx context.Context, preview *Preview) error
 		preview.addFault("%s does not accept connections. To change that: ALTER DATABASE … ALLOW_CONNECTIONS true.", name)
 	}
 	if preparedTransactions > 0 {
-		preview.addFault("%s in %s must end first, with COMMIT PREPARED or ROLLBACK PREPARED.", ops.FormatCount(preparedTransactions, "prepared transaction"), name)
+		transactions := ops.FormatCount(preparedTransactions, "prepared transaction")
+		preview.addFault("%s in %s must end first, with COMMIT PREPARED or ROLLBACK PREPARED.", transactions, name)
 	}
 	if subscriptions > 0 {
-		preview.addFault("%s has %s, which would continue to write to the previous database. Drop them first.", name, ops.FormatCount(subscriptions, "subscription"))
+		preview.addFault("%s has %s, which would continue to write to the previous database. Drop them first.",
+			name, ops.FormatCount(subscriptions, "subscription"))
 	}
 	for _, slot := range slots {
 		preview.addLastingNote("The replication slot %s stays with the previous database. Create it again after the restore.", ops.PrintableName(slot))
@@ -245,8 +249,8 @@ func (s *server) replaceLiveDatabase(ctx context.Context, source Source, preview
 		report.Name = live
 		report.RetainedName = retainedName
 		if report.excludedRows != "" {
-			report.Notes = append(report.Notes, fmt.Sprintf("The rows that the backup lacks are still in %s. To copy them: ALTER DATABASE %s ALLOW_CONNECTIONS true.",
-				ops.PrintableName(retainedName), connect.QuoteIdent(retainedName)))
+			const note = "The rows that the backup lacks are still in %s. To copy them: ALTER DATABASE %s ALLOW_CONNECTIONS true."
+			report.Notes = append(report.Notes, fmt.Sprintf(note, ops.PrintableName(retainedName), connect.QuoteIdent(retainedName)))
 		}
 		return err
 	})

@@ -104,7 +104,9 @@ func (s *server) tryCreateRestrictedExtensions(ctx context.Context, b backup.Bac
 		})
 	}
 	if len(unneeded) > 0 {
-		findings = append(findings, ops.Finding{Summary: "the extensions " + strings.Join(unneeded, ", ") + " are not restored, because only a superuser can create them. No data needs them"})
+		summary := "the extensions " + strings.Join(unneeded, ", ") +
+			" are not restored, because only a superuser can create them. No data needs them"
+		findings = append(findings, ops.Finding{Summary: summary})
 	}
 	return findings, nil
 }

@@ -1,7 +1,7 @@
 // Package restore restores backups: into a scratch database to verify them, into a new database, or in place of a live
 // one. Everything happens in a scratch database first, so that no database that people use is ever incomplete. Rows are
 // most important: an object that cannot be created is left out and reported. Read restore.go first, then run.go and
-// phases.go. The package may import ops, ops/postgres/connect, ops/backup and its inventory, pgx, age and zstd.
+// phases.go.
 package restore
 
 import (

@@ -36,7 +36,8 @@ const indexMemorySQL = `SELECT set_config('maintenance_work_mem', greatest(pg_si
 
 // restoreSessionSQL has the settings that pg_restore uses for its sessions. Asynchronous commits are safe: if the
 // server crashes, the restore begins again.
-const restoreSessionSQL = `; SET check_function_bodies = off; SET row_security = off; SET xmloption = content; SET lock_timeout = 0; SET client_min_messages = warning;
+const restoreSessionSQL = `; SET check_function_bodies = off; SET row_security = off; SET xmloption = content;
+	SET lock_timeout = 0; SET client_min_messages = warning;
 	SET synchronous_commit = off; SET default_tablespace = ''; SET default_table_access_method = heap`
 
 func (r *restoreRun) closeSessions() {

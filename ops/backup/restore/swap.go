@@ -132,7 +132,8 @@ func (s *server) endSessions(ctx context.Context, database string) error {
 	defer cancel()
 	const endSQL = `WITH there AS MATERIALIZED (SELECT pid, backend_start FROM pg_stat_activity
 			WHERE datname = $1 AND usesysid IS NOT NULL),
-		ended AS MATERIALIZED (SELECT pg_terminate_backend(a.pid) FROM pg_stat_activity a JOIN there t ON a.pid = t.pid AND a.backend_start IS NOT DISTINCT FROM t.backend_start)
+		ended AS MATERIALIZED (SELECT pg_terminate_backend(a.pid) FROM pg_stat_activity a
+			JOIN there t ON a.pid = t.pid AND a.backend_start IS NOT DISTINCT FROM t.backend_start)
 		SELECT (SELECT count(*) FROM there) + 0 * (SELECT count(*) FROM ended)`
 	for {
 		var remaining int
@@ -144,7 +145,8 @@ func (s *server) endSessions(ctx context.Context, database string) error {
 			return nil
 		case err != nil || !ops.Sleep(waitCtx, sessionPollInterval):
 			return errors.Join(context.Cause(ctx), &ops.Error{
-				Message: "Sessions in " + ops.PrintableName(database) + " do not end, so dbbot could not rename it.", Hint: "Try again when they have ended. pg_stat_activity lists them.",
+				Message: "Sessions in " + ops.PrintableName(database) + " do not end, so dbbot could not rename it.",
+				Hint:    "Try again when they have ended. pg_stat_activity lists them.",
 			})
 		}
 	}

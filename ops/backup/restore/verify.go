@@ -119,10 +119,15 @@ func (a *archive) restoreNotes(omitted omissions) (notes []string) {
 
 // missingPartsSQL returns four lists of names: extensions that only a superuser may create, extensions that are not
 // installed, missing roles, and roles that dbbot's role is not a member of.
-const missingPartsSQL = `WITH wanted AS (SELECT w.name, v.superuser AND NOT v.trusted AS super, e.name IS NOT NULL AS installed FROM unnest($1::text[]) w (name)
-		LEFT JOIN pg_available_extensions e ON e.name = w.name LEFT JOIN pg_available_extension_versions v ON v.name = e.name AND v.version = e.default_version WHERE w.name <> 'plpgsql')
-	SELECT (SELECT coalesce(array_agg(name), '{}') FROM wanted WHERE installed AND super AND NOT $3), (SELECT coalesce(array_agg(name), '{}') FROM wanted WHERE NOT installed),
-		(SELECT coalesce(array_agg(name ORDER BY name COLLATE "C"), '{}') FROM unnest($2::text[]) name WHERE NOT EXISTS (SELECT FROM pg_roles WHERE rolname = name)),
+const missingPartsSQL = `WITH wanted AS (SELECT w.name, v.superuser AND NOT v.trusted AS super, e.name IS NOT NULL AS installed
+	FROM unnest($1::text[]) w (name)
+		LEFT JOIN pg_available_extensions e ON e.name = w.name
+		LEFT JOIN pg_available_extension_versions v ON v.name = e.name AND v.version = e.default_version
+		WHERE w.name <> 'plpgsql')
+	SELECT (SELECT coalesce(array_agg(name), '{}') FROM wanted WHERE installed AND super AND NOT $3),
+		(SELECT coalesce(array_agg(name), '{}') FROM wanted WHERE NOT installed),
+		(SELECT coalesce(array_agg(name ORDER BY name COLLATE "C"), '{}') FROM unnest($2::text[]) name
+			WHERE NOT EXISTS (SELECT FROM pg_roles WHERE rolname = name)),
 		(SELECT coalesce(array_agg(rolname::text), '{}') FROM pg_roles WHERE NOT pg_has_role(oid, $4))`
 
 // findOmissions finds the parts of a backup that dbbot's role cannot create on this server, according to the system
@@ -134,7 +139,8 @@ func (s *server) findOmissions(ctx context.Context, b backup.Backup) (omissions,
 		names = append(names, e.Name)
 	}
 	var restricted, notInstalled, missingRoles, foreignRoles []string
-	err := s.conn.QueryRow(ctx, missingPartsSQL, names, b.Roles, s.IsSuperuser, s.requiredMembership()).Scan(&restricted, &notInstalled, &missingRoles, &foreignRoles)
+	err := s.conn.QueryRow(ctx, missingPartsSQL, names, b.Roles, s.IsSuperuser, s.requiredMembership()).
+		Scan(&restricted, &notInstalled, &missingRoles, &foreignRoles)
 	setAll := func(target map[string]bool, names []string, value bool) {
 		for _, name := range names {
 			target[name] = value

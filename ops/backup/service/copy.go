@@ -31,7 +31,8 @@ func (s *Service) awaitVerifiedBackup(ctx context.Context, database string) (*ba
 // CopyTables restores the newest verified backup into a scratch database, with the rows of only some tables. selectTables gets
 // the state of the database at the time of the backup.
 func (s *Service) CopyTables(
-	ctx context.Context, database string, findServer func(context.Context) (ops.Secret, error), selectTables func(scratchdb.RowOrigin) (scratchdb.TableSelection, error),
+	ctx context.Context, database string, findServer func(context.Context) (ops.Secret, error),
+	selectTables func(scratchdb.RowOrigin) (scratchdb.TableSelection, error),
 ) (c scratchdb.Copy, err error) {
 	server, err := findServer(ctx)
 	if err != nil {

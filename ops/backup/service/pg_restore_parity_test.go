@@ -126,7 +126,7 @@ func TestRestoreGivesSameDatabaseAsPgRestore(t *testing.T) {
 	run := func(program string, args ...string) string {
 		out, err := exec.CommandContext(t.Context(), program, args...).CombinedOutput()
 		if err != nil {
-			t.Fatalf("%s: %v: %s", program, err, out)
+			t.Fatalf("%s = %v, want success: %s", program, err, out)
 		}
 		return string(out)
 	}
@@ -135,21 +135,7 @@ func TestRestoreGivesSameDatabaseAsPgRestore(t *testing.T) {
 		db := fmt.Sprintf("shop%d", seed)
 		url := server.URL(db)
 		clustertest.Exec(t, server.URL("postgres"), "CREATE DATABASE "+db+" TEMPLATE template0 LOCALE 'C' ENCODING "+[]string{"UTF8", "LATIN1", "UTF8", "WIN1252"}[seed%4])
-		statements := []string{baseSchemaSQL}
-		for _, at := range r.Perm(len(featureTemplates))[:len(featureTemplates)/2] {
-			statements = append(statements, strings.ReplaceAll(expandTemplate(r, featureTemplates[at]), "DB", db))
-		}
-		rank := func(text string) int { // first, because settings apply to the next session
-			return strings.Count(text, "EVENT") - strings.Count(text[:min(len(text), 40)], " DATABASE ")
-		}
-		slices.SortStableFunc(statements, func(a, b string) int { return rank(a) - rank(b) })
-		var changed []string // what dbbot must name
-		for _, object := range slices.Sorted(maps.Keys(recomputedObjectTemplates)) {
-			if r.IntN(2) == 0 {
-				changed = append(changed, object)
-				statements = append(statements, expandTemplate(r, recomputedObjectTemplates[object]))
-			}
-		}
+		statements, changed := drawSchema(r, db)
 		first := slices.Index(statements, baseSchemaSQL)
 		clustertest.Exec(t, url, "ALTER DATABASE "+db+" SET app.key = 'it''s'", strings.Join(statements[:first], ";\n"))
 		clustertest.Exec(t, url, strings.Join(statements[first:], ";\n"))
@@ -188,6 +174,26 @@ func TestRestoreGivesSameDatabaseAsPgRestore(t *testing.T) {
 		}
 		clustertest.Exec(t, admin, "DROP DATABASE ours", "DROP DATABASE "+db)
 	}
+}
+
+// drawSchema returns the statements of a random database, and the objects that a restore must report as changed.
+func drawSchema(r *rand.Rand, db string) (statements, changed []string) {
+	statements = []string{baseSchemaSQL}
+	for _, at := range r.Perm(len(featureTemplates))[:len(featureTemplates)/2] {
+		statements = append(statements, strings.ReplaceAll(expandTemplate(r, featureTemplates[at]), "DB", db))
+	}
+	rank := func(text string) int { // first, because settings apply to the next session
+		return strings.Count(text, "EVENT") - strings.Count(text[:min(len(text), 40)], " DATABASE ")
+	}
+	slices.SortStableFunc(statements, func(a, b string) int { return rank(a) - rank(b) })
+
+	for _, object := range slices.Sorted(maps.Keys(recomputedObjectTemplates)) {
+		if r.IntN(2) == 0 {
+			changed = append(changed, object)
+			statements = append(statements, expandTemplate(r, recomputedObjectTemplates[object]))
+		}
+	}
+	return statements, changed
 }
 
 // valuesSQL returns all values, including generated ones, as a session of the database sees them.

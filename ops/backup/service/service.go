@@ -1,6 +1,6 @@
 // Package service takes, verifies, keeps, deletes and restores backups for Slack and the terminal alike. Its callers
 // describe the databases with their stores, keys and connections, and put the results into words. Read service.go
-// first, then take.go and restore.go. The package may import ops, ops/approval and everything below ops/backup.
+// first, then take.go and restore.go.
 package service
 
 import (

@@ -38,14 +38,17 @@ var s3ErrorTexts = ops.ErrorTexts[string]{
 	minio.EntityTooLarge:        {"The backup is larger than estimated, and the store accepts at most 10,000 parts", "Try again. The next estimate is larger."},
 	"QuotaExceeded":             {"The bucket {bucket} at {host} is full", "Free some space, or use another store."},
 	"SlowDown":                  {"{host} is overloaded or out of order", "Try again later."},
-	noCredentials:               {"dbbot has no credentials for {host}", "Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE, or run dbbot at Amazon with a role."},
-	notAllowed:                  {"The key may not {action} in {location}", "Allow {permissions}."},
-	"":                          {"{location} refuses to {action}", "Check the reason that it gives."},
-	ops.UnknownAuthority:        {"This machine does not trust the certificate of {host}", "Set SSL_CERT_FILE to a file with its certificate authority."},
-	ops.HostNotFound:            {"There is no server named {host}", "Correct the endpoint in the store's URL."},
-	ops.NoAnswer:                {"{host} does not answer", "Try again. Check if this machine can reach it."},
-	notReached:                  {"{host} cannot be reached", "Check the endpoint in the store's URL, and if this machine can reach it."},
-	ops.ConnectionClosed:        {"The connection to {host} broke", "Try again."},
+	noCredentials: {
+		"dbbot has no credentials for {host}",
+		"Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE, or run dbbot at Amazon with a role.",
+	},
+	notAllowed:           {"The key may not {action} in {location}", "Allow {permissions}."},
+	"":                   {"{location} refuses to {action}", "Check the reason that it gives."},
+	ops.UnknownAuthority: {"This machine does not trust the certificate of {host}", "Set SSL_CERT_FILE to a file with its certificate authority."},
+	ops.HostNotFound:     {"There is no server named {host}", "Correct the endpoint in the store's URL."},
+	ops.NoAnswer:         {"{host} does not answer", "Try again. Check if this machine can reach it."},
+	notReached:           {"{host} cannot be reached", "Check the endpoint in the store's URL, and if this machine can reach it."},
+	ops.ConnectionClosed: {"The connection to {host} broke", "Try again."},
 }
 
 // s3CodeSynonyms leads from the codes of some servers to those of s3ErrorTexts.

@@ -106,7 +106,8 @@ func (m *multipartUpload) sendParts(ctx context.Context, source io.Reader, partS
 func (m *multipartUpload) sendPart(ctx context.Context, partNumber int, content []byte) error {
 	sum := md5.Sum(content) // S3 demands a checksum if the bucket has Object Lock
 	options := minio.PutObjectPartOptions{Md5Base64: base64.StdEncoding.EncodeToString(sum[:])}
-	sent, err := m.client.PutObjectPart(ctx, m.s3Store.bucketName, m.prefix+m.name, m.uploadID, partNumber, bytes.NewReader(content), int64(len(content)), options)
+	body, size := bytes.NewReader(content), int64(len(content))
+	sent, err := m.client.PutObjectPart(ctx, m.s3Store.bucketName, m.prefix+m.name, m.uploadID, partNumber, body, size, options)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.completedParts = append(m.completedParts, minio.CompletePart{PartNumber: partNumber, ETag: sent.ETag})

@@ -1,5 +1,5 @@
 // Package store contains the implementations of backup.Store: a folder, Amazon S3 and compatible servers, Google Cloud
-// Storage, and Azure. Read store.go first, then file.go. The package may import ops and ops/backup.
+// Storage, and Azure. Read store.go first, then file.go.
 package store
 
 import (
@@ -91,7 +91,7 @@ const (
 
 // waitToRetry waits after a failed attempt. It returns false if there must be no further attempt.
 func (c cloudStore) waitToRetry(ctx context.Context, attempt int) bool {
-	delay := min(c.retryDelay<<attempt, maxRetryDelay)
+	delay := ops.Backoff(c.retryDelay, maxRetryDelay, attempt)
 	return attempt < maxAttempts-1 && ops.Sleep(ctx, delay/2+rand.N(delay/2+1))
 }
 

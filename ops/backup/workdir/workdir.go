@@ -1,6 +1,6 @@
 // Package workdir creates private folders for temporary data on a disk: an archive that pg_restore reads, or a dump by
 // several sessions. A folder is locked while its process lives, so that other processes can recognize and remove the
-// folders of dead processes. The package may import ops.
+// folders of dead processes. Read workdir.go first.
 package workdir
 
 import (
