@@ -31,7 +31,9 @@ func TestMain(m *testing.M) {
 		runChildTask(task)
 		return
 	}
+	tempDir := usePrivateTempDir()
 	code := clustertest.Run(m)
+	_ = os.RemoveAll(tempDir)
 	if code == 0 {
 		if err := goleak.Find(); err != nil { // for all tests together, because they run in parallel
 			fmt.Fprintln(os.Stderr, err)
@@ -39,6 +41,18 @@ func TestMain(m *testing.M) {
 		}
 	}
 	os.Exit(code)
+}
+
+// usePrivateTempDir hides the temporary folders of other processes, which RemoveOrphanedBackupParts would report.
+func usePrivateTempDir() string {
+	dir, err := os.MkdirTemp("", "dump-")
+	if err == nil {
+		err = errors.Join(os.Chmod(dir, 0o755), os.Setenv("TMPDIR", dir)) // the servers may run as another user
+	}
+	if err != nil {
+		panic(err)
+	}
+	return dir
 }
 
 // shortTimeouts has short timeouts for tests.
