@@ -285,7 +285,12 @@ func (t Tools) cleanUpAndInspectOrphanedBackup(ctx context.Context, r approval.R
 // it. The outcome of the request is known in any case.
 func (t Tools) cleanUpOrphanedBackupJob(ctx context.Context, database string, r approval.Request) []answer.Text {
 	removed, err := t.BackupTaker.CleanUpOrphanedJob(ctx, database, service.OriginOf(r))
-	problem := answer.ValueIf(err != nil, "dbbot could not check for other leftovers. "+answer.ErrorText(err))
+
+	problem := ""
+	if err != nil {
+		problem = "dbbot could not check for other leftovers. " + answer.ErrorText(err)
+	}
+
 	return append(leftoverNotes(removed), answer.NonEmptyLines(problem)...)
 }
 

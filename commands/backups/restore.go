@@ -193,8 +193,12 @@ func (d databaseBackups) restorePlanView(b backup.Backup, preview restore.Previe
 		})
 	}
 	view.Parts = append(view.Parts, d.summaryParts(b)...)
-	space := answer.ValueIf(preview.Current.FreeBytes > 0,
-		"; "+answer.FormatBytes(preview.Current.FreeBytes)+" free, about "+answer.FormatBytes(b.Server.Bytes)+" needed")
+
+	space := ""
+	if preview.Current.FreeBytes > 0 {
+		space = "; " + answer.FormatBytes(preview.Current.FreeBytes) + " free, about " + answer.FormatBytes(b.Server.Bytes) + " needed"
+	}
+
 	server := answer.Textf("PostgreSQL %d at %s%s", preview.Major, answer.ShortName(preview.ServerAddress), space)
 	view.Parts = append(view.Parts, answer.SectionPart("Where", server).WithID("server"))
 	if len(preview.MissingRoles) > 0 {

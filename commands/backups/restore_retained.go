@@ -117,7 +117,12 @@ func (u undoRestoreOrDeleteRetained) planView(p RetainedDatabasePlan, database r
 			"Changes since the restore will be kept in a separate database.",
 			answer.LiteralName(database.Name), answer.LiteralName(p.Database))
 	}
-	origin := answer.ValueIf(database.Request > 0, " by "+approval.RequestID(database.Request).String())
+
+	origin := ""
+	if database.Request > 0 {
+		origin = " by " + approval.RequestID(database.Request).String()
+	}
+
 	name, size := answer.LiteralName(database.Name), answer.FormatBytes(database.Bytes)
 	summary := answer.Textf("%v, %s, kept since %v%s", name, size, answer.MomentSpan(database.Since), origin)
 	view.Parts = []answer.Part{answer.SectionPart("Kept", summary).WithID("kept")}

@@ -99,8 +99,11 @@ func (t Tools) schemaDifferenceParts(ctx context.Context, database string, to re
 
 // rewindPlanView shows first what is lost, then which databases the provider returns to the earlier moment.
 func rewindPlanView(target ops.Target, past restorepoint.History, point restorepoint.Point) answer.View {
-	retention := cmp.Or(answer.ValueIf(past.RetainsPresentState, "The provider keeps the current data as a copy."),
-		"dbbot first takes and verifies a backup of "+answer.ShortName(target.Database)+". If that fails, nothing changes.")
+	retention := "dbbot first takes and verifies a backup of " + answer.ShortName(target.Database) + ". If that fails, nothing changes."
+	if past.RetainsPresentState {
+		retention = "The provider keeps the current data as a copy."
+	}
+
 	beginning := answer.Text{{Text: past.Service + " returns " + past.Scope + " to its data from "}}
 	view := answer.View{
 		Title: "Restore earlier data of " + answer.ShortName(target.Database), Severity: ops.Critical,

@@ -70,7 +70,11 @@ func (t Tools) scheduleSection(k databaseBackups) *answer.Section {
 			break
 		}
 		// Slack shows a moment in the reader's time zone, and terminals show it in UTC.
-		local := answer.ValueIf(k.Rules.TimeZone != time.UTC, run.In(k.Rules.TimeZone).Format(", there Mon 15:04 MST"))
+		local := ""
+		if k.Rules.TimeZone != time.UTC {
+			local = run.In(k.Rules.TimeZone).Format(", there Mon 15:04 MST")
+		}
+
 		section.Lines = append(section.Lines, answer.Textf("%v%s", answer.MomentSpan(run), local))
 	}
 	return section

@@ -73,7 +73,12 @@ func (d databaseBackups) detailView(b backup.Backup, requester answer.Text) answ
 	add := func(id, title string, summary answer.Text, details ...answer.Text) {
 		view.AddSection(answer.Section{ID: id, Title: title, Summary: summary, Lines: details})
 	}
-	reason := answer.ValueIf(b.Why != "", ", because "+answer.InCurlyQuotes(ops.Printable(b.Why, parse.MaxReasonRunes)))
+
+	reason := ""
+	if b.Why != "" {
+		reason = ", because " + answer.InCurlyQuotes(ops.Printable(b.Why, parse.MaxReasonRunes))
+	}
+
 	when := answer.Text{answer.MomentSpan(b.Started), {Text: " in " + backupDuration(b.Manifest) + " by "}}
 	source := answer.Textf("from %s on PostgreSQL %s with %s",
 		answer.ShortName(b.Server.DatabaseName), answer.ShortName(b.Server.Version), answer.ShortName(b.DumpProgram))

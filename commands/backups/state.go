@@ -359,5 +359,8 @@ func (t Tools) readBackupContents(ctx context.Context, b backup.Backup) (backup.
 
 // describeOtherBackup explains that "latest" means another backup than at the time of the approval.
 func describeOtherBackup(was, is backup.ID) string {
-	return answer.ValueIf(was != is, fmt.Sprintf("The request now means backup %s. When it was approved, it meant %s.", is, was))
+	if was != is {
+		return fmt.Sprintf("The request now means backup %s. When it was approved, it meant %s.", is, was)
+	}
+	return ""
 }

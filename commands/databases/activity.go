@@ -127,7 +127,12 @@ func progressLine(p postgres.Progress) answer.Text {
 	if p.Phase != "" {
 		progress = ": " + answer.ShortName(p.Phase) + answer.ValueIf(p.Total > 0, fmt.Sprintf(", %.0f%%", p.Percent()))
 	}
-	relation := answer.ValueIf(p.Relation != "", answer.Textf(" %v", answer.LiteralName(p.Relation)))
+
+	var relation answer.Text
+	if p.Relation != "" {
+		relation = answer.Textf(" %v", answer.LiteralName(p.Relation))
+	}
+
 	return answer.Textf("%v, %s%v%s", pidText(p.PID), answer.ShortName(p.Command), relation, progress)
 }
 

@@ -242,7 +242,12 @@ func (s SessionSignalChange) PlanView(b postgres.Backend) answer.View {
 		view.AddSection(answer.Section{ID: id, Title: title, Summary: summary, Lines: lines})
 	}
 	addSection("session", "Session", answer.Textf("%v, %v", pidText(b.PID), clientName(cmp.Or(b.User, b.BackendType), b.Application)))
-	client := answer.ValueIf(b.ClientAddress != "", "from "+answer.ShortName(b.ClientAddress)+", ")
+
+	client := ""
+	if b.ClientAddress != "" {
+		client = "from " + answer.ShortName(b.ClientAddress) + ", "
+	}
+
 	addSection("connected", "Connected", answer.Textf("%s%v", client, momentText(b.SessionStart, "since ", "")))
 	addSection("state", "Doing", describeSessionState(b))
 	addSection("transaction", "Transaction", momentText(b.TransactionStart, "open since ", "none open"))

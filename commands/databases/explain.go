@@ -127,6 +127,11 @@ func formatPlanNode(p *postgres.PlanNode) string {
 	if p.Rows == 0 && p.TotalCost == 0 {
 		return text
 	}
-	rows := cmp.Or(answer.ValueIf(p.Rows == 1, "1 row"), ops.FormatRounded(p.Rows)+" rows")
+
+	rows := ops.FormatRounded(p.Rows) + " rows"
+	if p.Rows == 1 {
+		rows = "1 row"
+	}
+
 	return text + ": " + rows + ", cost " + ops.FormatRounded(p.TotalCost)
 }

@@ -99,7 +99,12 @@ func suggestSessionToEnd(tree []*postgres.LockTreeNode) []answer.Text {
 		return nil
 	}
 	client := clientName(best.Session.User, best.Session.Application)
-	itself := answer.ValueIf(best != tree[0], ", which is blocked itself and can retry later")
+
+	itself := ""
+	if best != tree[0] {
+		itself = ", which is blocked itself and can retry later"
+	}
+
 	return []answer.Text{answer.Textf("Terminate %v, %v%s, to unblock %s.", pidText(best.Session.PID), client, itself,
 		ops.FormatCount(best.CountWaiters(), "session"))}
 }

@@ -1,7 +1,6 @@
 package databases
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"runtime"
@@ -72,7 +71,12 @@ func (t Tools) databaseProbe(target ops.Target) probe {
 			section.Buttons = []answer.Button{command.DatabaseCallButton("diagnose", target)}
 			return section.WithFailure(err, ops.Critical, "")
 		}
-		role := cmp.Or(answer.ValueIf(reply.Replica, "replica"), "primary")
+
+		role := "primary"
+		if reply.Replica {
+			role = "replica"
+		}
+
 		section.Summary = answer.Textf("%s, PostgreSQL %s, %s", ops.FormatMilliseconds(reply.Took), reply.Version, role)
 		return section
 	}

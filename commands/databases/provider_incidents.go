@@ -30,7 +30,11 @@ func AddProviderIncidents(ctx context.Context, pages StatusPageReader, buildView
 	var incidents []answer.Part
 	for _, r := range reports {
 		for _, i := range r.Incidents {
-			since := answer.ValueIf(!i.Since.IsZero(), answer.Textf(", since %v", answer.MomentSpan(i.Since)))
+			var since answer.Text
+			if !i.Since.IsZero() {
+				since = answer.Textf(", since %v", answer.MomentSpan(i.Since))
+			}
+
 			incidents = append(incidents, answer.Part{Section: &answer.Section{ // a warning, so that the first screen shows it
 				// a warning, so that the first screen shows it
 				ID:    "provider_incident",

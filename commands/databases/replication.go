@@ -57,7 +57,11 @@ const MaxDescribedItems = 5
 func replicaFacts(r postgres.Replication) command.FindingFacts {
 	f := command.FindingFacts{OkSummary: answer.PlainText(cmp.Or(answer.ValueIf(r.ReplicaCount > 0, ops.FormatCount(r.ReplicaCount, "replica")), "none"))}
 	for _, replica := range r.Replicas[:min(len(r.Replicas), MaxDescribedItems)] {
-		address := answer.ValueIf(replica.ClientAddress != "", " at "+answer.ShortName(replica.ClientAddress))
+		address := ""
+		if replica.ClientAddress != "" {
+			address = " at " + answer.ShortName(replica.ClientAddress)
+		}
+
 		f.AlwaysLines = append(f.AlwaysLines, answer.Textf("%v%s: %s, %s, %s",
 			answer.LiteralName(replica.Name), address, answer.ShortName(replica.State), answer.ShortName(replica.Sync), describeReplicaLag(replica)))
 	}
@@ -77,8 +81,11 @@ func describeReplicaLag(x postgres.Replica) string {
 func slotFacts(s postgres.Replication, server postgres.Server) command.FindingFacts {
 	f := command.FindingFacts{OkSummary: answer.PlainText("none")}
 	if s.SlotCount > 0 {
-		explanation := cmp.Or(answer.ValueIf(server.Replica, ". Inactive slots on a replica may be there for a failover"),
-			", all active")
+		explanation := ", all active"
+		if server.Replica {
+			explanation = ". Inactive slots on a replica may be there for a failover"
+		}
+
 		f.OkSummary = answer.PlainText(ops.FormatCount(s.SlotCount, "slot") + explanation)
 	}
 	for _, slot := range s.Slots[:min(len(s.Slots), MaxDescribedItems)] {
@@ -119,7 +126,11 @@ func walReceiverFacts(replication postgres.Replication) command.FindingFacts {
 }
 
 func subscriptionFacts(subscriptions []postgres.Subscription) command.FindingFacts {
-	count := answer.ValueIf(len(subscriptions) > 0, ops.FormatCount(len(subscriptions), "subscription")+", all running")
+	count := ""
+	if len(subscriptions) > 0 {
+		count = ops.FormatCount(len(subscriptions), "subscription") + ", all running"
+	}
+
 	f := command.FindingFacts{OkSummary: answer.PlainText(cmp.Or(count, "none"))}
 	for _, s := range subscriptions[:min(len(subscriptions), MaxDescribedItems)] {
 		state := answer.JoinNonEmpty(", ", cmp.Or(answer.ValueIf(s.Running, "running"), "not running"),

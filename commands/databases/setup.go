@@ -180,10 +180,13 @@ func superuserObjectSections(m postgres.MissingSetup) []answer.Section {
 			"Only superusers can create these, so they are skipped: "+m.SuperuserOnlyObjects.String()+"."),
 		answer.ValueIf(m.SuperuserObjects.Count > 0,
 			"These belong to a superuser, and after a restore to the restoring role: "+m.SuperuserObjects.String()+"."))
-	return answer.ValueIf(len(lines) > 0, []answer.Section{{
-		ID: "restore_changes", Title: "What a restore changes",
-		Summary: answer.PlainText("if restore_url is not a superuser's"), Lines: lines,
-	}})
+	if len(lines) > 0 {
+		return []answer.Section{{
+			ID: "restore_changes", Title: "What a restore changes",
+			Summary: answer.PlainText("if restore_url is not a superuser's"), Lines: lines,
+		}}
+	}
+	return nil
 }
 
 func publicCreateRightsSection(open postgres.NameList) answer.Section {

@@ -123,16 +123,19 @@ func ServerFilesSections(files postgres.ServerFiles, t postgres.Thresholds) []an
 
 // temporaryFilesSections warns about large temporary files. They fill the disk while a statement runs.
 func temporaryFilesSections(t postgres.TemporaryFiles) []answer.Section {
-	return answer.ValueIf(t.Bytes >= minNotableBytes, []answer.Section{{
-		ID: "temporary_files", Title: "Temporary files now", Severity: ops.Warning, Summary: answer.SizeText(t.Bytes),
-		NeedsTitle: true,
-		Lines: ops.Map(t.Sessions, func(s postgres.SessionTemporaryFiles) answer.Text {
-			if s.User == "" {
-				return answer.Textf("%v has ended, but its %s stay until the server restarts", pidText(s.PID), s.Bytes)
-			}
-			return answer.Textf("%v, %v in %s: %s", pidText(s.PID), clientName(s.User, s.Application), answer.ShortName(s.Database), s.Bytes)
-		}),
-	}})
+	if t.Bytes >= minNotableBytes {
+		return []answer.Section{{
+			ID: "temporary_files", Title: "Temporary files now", Severity: ops.Warning, Summary: answer.SizeText(t.Bytes),
+			NeedsTitle: true,
+			Lines: ops.Map(t.Sessions, func(s postgres.SessionTemporaryFiles) answer.Text {
+				if s.User == "" {
+					return answer.Textf("%v has ended, but its %s stay until the server restarts", pidText(s.PID), s.Bytes)
+				}
+				return answer.Textf("%v, %v in %s: %s", pidText(s.PID), clientName(s.User, s.Application), answer.ShortName(s.Database), s.Bytes)
+			}),
+		}}
+	}
+	return nil
 }
 
 // tableSizesTable has a column for the growth if there is an earlier sample.

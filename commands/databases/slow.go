@@ -170,7 +170,10 @@ func describeStatementCost(s postgres.StatementCost) string {
 }
 
 func timePercentText(s postgres.StatementCost) string {
-	return cmp.Or(answer.ValueIf(s.TimePercent() < 1, "under 1%"), fmt.Sprintf("%.0f%%", s.TimePercent()))
+	if s.TimePercent() < 1 {
+		return "under 1%"
+	}
+	return fmt.Sprintf("%.0f%%", s.TimePercent())
 }
 
 // describeExecution says how many rows a statement returns, how much it finds in the cache, and where its time goes.
@@ -191,8 +194,10 @@ func describeExecution(s postgres.StatementCost) string {
 
 // timePartText says how much of a statement's time went to one thing. It returns an empty string if that is little.
 func timePartText(part, total ops.Duration, spentOn string) string {
-	return answer.ValueIf(total != 0 && 100*part >= minNotableTimePercent*total,
-		fmt.Sprintf(", %.0f%% of its time %s", 100*float64(part)/float64(total), spentOn))
+	if total != 0 && 100*part >= minNotableTimePercent*total {
+		return fmt.Sprintf(", %.0f%% of its time %s", 100*float64(part)/float64(total), spentOn)
+	}
+	return ""
 }
 
 // explainButtons creates the buttons that explain statements: at most maxExplainButtons, and one for each statement.

@@ -117,7 +117,12 @@ const maxFigureQueryRunes = 80
 
 func serverFacts(v postgres.Server) command.FindingFacts {
 	version, _, _ := strings.Cut(v.Version, " ")
-	provider := answer.ValueIf(v.Provider != "", " on "+answer.ShortName(string(v.Provider)))
+
+	provider := ""
+	if v.Provider != "" {
+		provider = " on " + answer.ShortName(string(v.Provider))
+	}
+
 	text := answer.Textf("PostgreSQL %s%s, up %s", ops.PrintableName(version), provider, v.Uptime)
 	if v.SinceCrash > 0 {
 		text = answer.Textf("PostgreSQL %s%s, up %s since a crash", ops.PrintableName(version), provider, v.SinceCrash)
@@ -170,8 +175,17 @@ func deadlockAndTempFileFacts(c postgres.Counters) command.FindingFacts {
 	if c.SinceReset == 0 && c.Recent == nil {
 		period = "so far"
 	}
-	files := answer.ValueIf(values.TempFiles > 0, fmt.Sprintf("%s (%s)", ops.FormatCount(int(values.TempFiles), "temporary file"), values.TempBytes))
-	deadlocks := answer.ValueIf(values.Deadlocks > 0, ops.FormatCount(int(values.Deadlocks), "deadlock"))
+
+	files := ""
+	if values.TempFiles > 0 {
+		files = fmt.Sprintf("%s (%s)", ops.FormatCount(int(values.TempFiles), "temporary file"), values.TempBytes)
+	}
+
+	deadlocks := ""
+	if values.Deadlocks > 0 {
+		deadlocks = ops.FormatCount(int(values.Deadlocks), "deadlock")
+	}
+
 	text := answer.Textf("%s, %s, %s", cmp.Or(deadlocks, "no deadlock"), cmp.Or(files, "no temporary file"), period)
 	return command.FindingFacts{OkSummary: text, ProblemLines: []answer.Text{text}}
 }
@@ -186,7 +200,11 @@ func replicationFacts(v postgres.Replication) command.FindingFacts {
 
 // describeReplication summarizes the replicas of a primary, or the lag of a replica, and the number of slots.
 func describeReplication(v postgres.Replication) string {
-	text := cmp.Or(answer.ValueIf(v.ReplicaCount > 0, ops.FormatCount(v.ReplicaCount, "replica")), "no replica")
+	text := "no replica"
+	if v.ReplicaCount > 0 {
+		text = ops.FormatCount(v.ReplicaCount, "replica")
+	}
+
 	if v.Receiver != nil {
 		text = v.Receiver.String()
 	}
@@ -194,8 +212,16 @@ func describeReplication(v postgres.Replication) string {
 }
 
 func slotLine(s postgres.Slot) answer.Text {
-	state := cmp.Or(answer.ValueIf(s.Active, "active"), "inactive"+answer.AgeIfKnown(s.InactiveFor, ", for "))
-	kept := cmp.Or(answer.ValueIf(s.IsUnused(), "keeps no WAL"), fmt.Sprintf("keeps %s of WAL (%s)", s.KeptWAL, s.WALStatus))
+	state := "inactive" + answer.AgeIfKnown(s.InactiveFor, ", for ")
+	if s.Active {
+		state = "active"
+	}
+
+	kept := fmt.Sprintf("keeps %s of WAL (%s)", s.KeptWAL, s.WALStatus)
+	if s.IsUnused() {
+		kept = "keeps no WAL"
+	}
+
 	return answer.Textf("slot %v (%s): %s%s, %s", answer.LiteralName(s.Name), s.Kind, state,
 		answer.ValueIf(s.InvalidationReason != "", ", invalid: "+answer.ShortName(s.InvalidationReason)), kept)
 }
@@ -217,7 +243,11 @@ func sizeFacts(size postgres.Reading[postgres.Size], tables postgres.Reading[pos
 }
 
 func describeGrowthAndLimit(v postgres.Size) string {
-	text := answer.ValueIf(v.BranchLimit > 0, fmt.Sprintf(", and its branch uses %s of Neon's limit of %s", v.BranchBytes, v.BranchLimit))
+	text := ""
+	if v.BranchLimit > 0 {
+		text = fmt.Sprintf(", and its branch uses %s of Neon's limit of %s", v.BranchBytes, v.BranchLimit)
+	}
+
 	if g := v.Growth; g != nil && g.Bytes != 0 {
 		return fmt.Sprintf(" (%s%s in the last %s)%s", answer.ValueIf(g.Bytes > 0, "+"), g.Bytes, g.Period, text)
 	}

@@ -289,7 +289,12 @@ func formatTimes(n int64) string {
 func vacuumAndAnalyzeLines(f postgres.TableLookup) []answer.Text {
 	u := f.Activity
 	wasAnalyzed := u.SinceAnalyze != 0 || u.SinceAutoanalyze != 0
-	changed := answer.ValueIf(wasAnalyzed, "; "+answer.GroupThousands(u.ChangedSinceAnalyze)+" changed since the last ANALYZE")
+
+	changed := ""
+	if wasAnalyzed {
+		changed = "; " + answer.GroupThousands(u.ChangedSinceAnalyze) + " changed since the last ANALYZE"
+	}
+
 	lines := []answer.Text{
 		answer.PlainText(answer.FormatGroupedCount(u.DeadRows, "row") + " dead" + changed),
 		answer.Textf("vacuumed %s, analysed %s", describeLastRun(u.SinceVacuum, u.SinceAutovacuum), describeLastRun(u.SinceAnalyze, u.SinceAutoanalyze)),

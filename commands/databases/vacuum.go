@@ -57,7 +57,11 @@ func reportVacuum(asker command.Asker, v postgres.VacuumReport) command.Report {
 
 // vacuumBlockerFacts shows the session that prevents VACUUM from removing dead rows, with buttons that end this session.
 func vacuumBlockerFacts(asker command.Asker, v postgres.VacuumReport, tables postgres.VacuumTables) command.FindingFacts {
-	due := answer.ValueIf(tables.DueCount > 0, ops.FormatCount(tables.DueCount, "table")+" due for autovacuum, which runs every minute")
+	due := ""
+	if tables.DueCount > 0 {
+		due = ops.FormatCount(tables.DueCount, "table") + " due for autovacuum, which runs every minute"
+	}
+
 	f := command.FindingFacts{OkSummary: answer.PlainText(cmp.Or(due, "no table is due for autovacuum"))}
 	if blocker := v.OverdueBlocker(); blocker != nil && blocker.Kind == postgres.VacuumBlockerSession {
 		f.ProblemLines = []answer.Text{DescribedPIDs{}.formatSessionOnce(blocker.Session)}
@@ -77,7 +81,12 @@ func oldestTableFacts(v postgres.Wraparound, tables postgres.VacuumTables) comma
 		if t.Temporary {
 			line = answer.Textf("%v, a temporary table that only its own session can vacuum: end that session", answer.LiteralName(t.Name))
 		}
-		session := answer.ValueIf(t.SessionPID != 0, answer.Textf(", %v", pidText(t.SessionPID)))
+
+		var session answer.Text
+		if t.SessionPID != 0 {
+			session = answer.Textf(", %v", pidText(t.SessionPID))
+		}
+
 		f.ProblemLines = append(f.ProblemLines, answer.Textf("%d million transactions old: %v%v", t.XIDAge/1_000_000, line, session))
 	}
 	return f

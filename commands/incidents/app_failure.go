@@ -117,7 +117,12 @@ func (a AppFailure) Section(asker command.Asker) (s answer.Section, isFailing bo
 	if !isFailing {
 		return s, false
 	}
-	since := answer.ValueIf(!likeliest.FirstAt.IsZero(), answer.Textf(" since %v", answer.MomentSpan(likeliest.FirstAt)))
+
+	var since answer.Text
+	if !likeliest.FirstAt.IsZero() {
+		since = answer.Textf(" since %v", answer.MomentSpan(likeliest.FirstAt))
+	}
+
 	return answer.Section{
 		ID:       "app_failure",
 		Title:    cmp.Or(answer.ShortName(a.timeline.App.Name), answer.ShortName(a.timeline.Target.Database)) + " fails",

@@ -63,7 +63,11 @@ func endpointReport(target ops.Target, a endpoint.CheckResult) command.Report {
 	r.OverviewLines = append(answer.ReasonAndFixLines(a.Health), answer.ReasonAndFixLines(a.Encryption)...)
 	var healthy []string
 	for _, component := range a.Components {
-		duration := answer.ValueIf(component.Took != 0, " ("+ops.FormatMilliseconds(component.Took)+")")
+		duration := ""
+		if component.Took != 0 {
+			duration = " (" + ops.FormatMilliseconds(component.Took) + ")"
+		}
+
 		if component.Severity == ops.OK {
 			healthy = append(healthy, answer.ShortName(component.Name)+duration)
 			continue

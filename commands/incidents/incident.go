@@ -202,7 +202,10 @@ func acknowledgementNotes(i alarm.Incident) (notes []answer.Text) {
 
 // acknowledgementButtons returns no buttons once somebody has acknowledged the incident.
 func acknowledgementButtons(i alarm.Incident) []answer.Button {
-	return answer.ValueIf(i.AcknowledgedBy == nil, []answer.Button{{Name: Acknowledge, Style: answer.Primary}, {Name: Snooze}})
+	if i.AcknowledgedBy == nil {
+		return []answer.Button{{Name: Acknowledge, Style: answer.Primary}, {Name: Snooze}}
+	}
+	return nil
 }
 
 func incidentButtons(i alarm.Incident, worst alarmGroup) []answer.Button {

@@ -1,7 +1,6 @@
 package incidents
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -129,7 +128,11 @@ const (
 
 // View has a section for each deployment, with the events while this deployment was live.
 func (t TimelineData) View(asker command.Asker) answer.View {
-	title := cmp.Or(answer.ValueIf(t.App.Name != "", t.App.Title()), command.DatabaseTitle(t.Target))
+	title := command.DatabaseTitle(t.Target)
+	if t.App.Name != "" {
+		title = t.App.Title()
+	}
+
 	view := answer.View{
 		Title:    fmt.Sprintf("Timeline of %s: the last %s", title, answer.PeriodText(t.Now.Sub(t.Since))),
 		Severity: ops.OK, Buttons: answer.RefreshAndShareButtons(),
@@ -158,7 +161,11 @@ func (t TimelineData) describeNewErrorCount(periods []releases.LivePeriod) answe
 	period := answer.PeriodText(t.Now.Sub(t.Since))
 	switch {
 	case t.App.Issues != nil && t.UsualIssueCount >= 0:
-		previous := cmp.Or(answer.ValueIf(t.Hours == answer.HoursPerDay, "the day before"), "in the "+period+" before")
+		previous := "in the " + period + " before"
+		if t.Hours == answer.HoursPerDay {
+			previous = "the day before"
+		}
+
 		return answer.Textf("%s in %s (%d %s).", ops.FormatCount(len(t.NewIssues), "new error"), period, t.UsualIssueCount, previous)
 	case len(t.NewIssues) > 0:
 		return answer.Textf("%s in %s.", ops.FormatCount(len(t.NewIssues), "new error"), period)
@@ -211,7 +218,12 @@ func (t TimelineData) periodSection(period releases.LivePeriod) answer.Section {
 	switch {
 	case period.Deployment.ID != "":
 		section.ID, section.Title = "deployment", releases.DeploymentName(period.Deployment).String()
-		author := answer.ValueIf(period.Deployment.Author != "", ", by "+period.Deployment.Author)
+
+		author := ""
+		if period.Deployment.Author != "" {
+			author = ", by " + period.Deployment.Author
+		}
+
 		section.Summary = answer.Textf("live since %v%s", answer.MomentSpan(period.StartedAt), author)
 	case t.App.Name == "":
 		section.ID, section.Title = "database", answer.ShortName(t.Target.Database)
@@ -221,7 +233,11 @@ func (t TimelineData) periodSection(period releases.LivePeriod) answer.Section {
 		section.Lines = []answer.Text{answer.Textf("… %d earlier ones", first)}
 	}
 	for _, event := range period.Events[first:] {
-		critical := answer.ValueIf(event.Severity == ops.Critical, answer.Text{answer.StrongSpan("critical: ")})
+		var critical answer.Text
+		if event.Severity == ops.Critical {
+			critical = answer.Text{answer.StrongSpan("critical: ")}
+		}
+
 		section.Lines = append(section.Lines, answer.Textf("%v %v%v", answer.MomentSpan(event.At), critical, event.Text))
 	}
 	return section

@@ -68,8 +68,17 @@ const lockNotAvailableCode = "55P03"
 
 func addMigrationFailure(v *answer.View, database string, f apply.Failure) {
 	fromPostgres := f.Code != lockNotAvailableCode
-	messagePrefix := answer.ValueIf(fromPostgres, "PostgreSQL says: ")
-	hintPrefix := answer.ValueIf(fromPostgres && !f.IsDbbotHint, "Hint: ")
+
+	messagePrefix := ""
+	if fromPostgres {
+		messagePrefix = "PostgreSQL says: "
+	}
+
+	hintPrefix := ""
+	if fromPostgres && !f.IsDbbotHint {
+		hintPrefix = "Hint: "
+	}
+
 	appliedPart := fmt.Sprintf("Applied: the first %s.", ops.FormatCount(f.AppliedStatements, "statement"))
 	section := answer.Section{
 		ID: "failed_migration", Title: f.Name,

@@ -67,8 +67,10 @@ func rowApprovalCovers(approvedPlan, newPlan rowChangePlan) bool {
 }
 
 func describeRowDifference(was, is rowChangePlan) string {
-	return answer.ValueIf(is.RowCount > maxApprovedRows(was.RowCount),
-		fmt.Sprintf("This now affects %s. At the approval it was %d.", ops.FormatCount(int(is.RowCount), "row"), was.RowCount))
+	if is.RowCount > maxApprovedRows(was.RowCount) {
+		return fmt.Sprintf("This now affects %s. At the approval it was %d.", ops.FormatCount(int(is.RowCount), "row"), was.RowCount)
+	}
+	return ""
 }
 
 // toPlannedChange adds the identity of the server to the plan.

@@ -243,7 +243,12 @@ func describeAffectedRows(tag string, effect tablerows.StatementEffect) answer.T
 		consequence := " refer to them and " + cmp.Or(answer.ValueIf(table.Deleted, "are also deleted"), "also change") + ". "
 		text = append(text, answer.Span{Text: answer.FormatGroupedCount(table.Rows, "row") + " of "}, tableName(table.Table), answer.Span{Text: consequence})
 	}
-	kept := cmp.Or(answer.ValueIf(tag == "INSERT", "You can undo this for a week."), "The current rows are kept in the database for a week.")
+
+	kept := "The current rows are kept in the database for a week."
+	if tag == "INSERT" {
+		kept = "You can undo this for a week."
+	}
+
 	text = append(text, answer.Textf(kept+" If more than %s would change, everything is undone.",
 		ops.FormatCount(int(maxApprovedRows(effect.TotalRows())), "row"))...)
 	triggers := fmt.Sprintf(" dbbot does not keep what the triggers (%s) change elsewhere.", answer.ShortName(strings.Join(effect.Triggers, ", ")))

@@ -74,7 +74,12 @@ func (m migrationPreview) planView() answer.View {
 
 func (m migrationPreview) title() string {
 	first, last := m.steps[0].Step, m.steps[len(m.steps)-1].Step
-	direction := cmp.Or(answer.ValueIf(first.Down, "Down"), "Up")
+
+	direction := "Up"
+	if first.Down {
+		direction = "Down"
+	}
+
 	if m.Set.Tool != migrate.GolangMigrate {
 		return fmt.Sprintf("%s to %s", direction, describeVersionAfter(m.Set.Tool, last.Migration.Name, last.To, last.Down))
 	}

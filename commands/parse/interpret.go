@@ -322,7 +322,10 @@ func (c CommandSet) namesOnlyDatabases(words []Word) bool {
 // interpretProblem answers a sentence that reports a problem. It returns false if the words report none, or begin with a command.
 func (c CommandSet) interpretProblem(words []Word, matches []phraseMatch) (_ command.BoundCall, isProblem bool, _ error) {
 	texts := ops.Map(words, func(w Word) string {
-		return answer.ValueIf(!w.Quoted, strings.ReplaceAll(strings.ToLower(stripAccents(w.Text)), "'", ""))
+		if !w.Quoted {
+			return strings.ReplaceAll(strings.ToLower(stripAccents(w.Text)), "'", "")
+		}
+		return ""
 	})
 	if asksToUndo(texts) && c.indexOf("requests") >= 0 {
 		bound, err := c.bindCall(command.NewCall("requests", command.MyRequests))

@@ -14,12 +14,25 @@ import (
 
 // describeBuild says who built a deployment, from which branch, and when.
 func describeBuild(d vercel.Deployment) answer.Text {
-	source := answer.ValueIf(d.Commit.Dirty, "with uncommitted changes, ")
+	source := ""
+	if d.Commit.Dirty {
+		source = "with uncommitted changes, "
+	}
+
 	if d.Commit.SHA == "" {
 		source = "without a commit, "
 	}
-	author := answer.ValueIf(d.Author != "", "by "+d.Author+", ")
-	branch := answer.ValueIf(d.Commit.Branch != "", d.Commit.Branch+", ")
+
+	author := ""
+	if d.Author != "" {
+		author = "by " + d.Author + ", "
+	}
+
+	branch := ""
+	if d.Commit.Branch != "" {
+		branch = d.Commit.Branch + ", "
+	}
+
 	return answer.Textf("%s%s%s%v", author, branch, source, answer.MomentSpan(d.CreatedAt))
 }
 
@@ -84,7 +97,12 @@ func FetchRollbackHold(ctx context.Context, a command.App) (hold rollbackHold, e
 
 func (a AppReleases) noDeploymentWaitsView(endedAt time.Time) answer.View {
 	live, _ := a.LiveDeployment()
-	since := answer.ValueIf(!endedAt.IsZero(), answer.Textf(" since %v", answer.MomentSpan(endedAt)))
+
+	var since answer.Text
+	if !endedAt.IsZero() {
+		since = answer.Textf(" since %v", answer.MomentSpan(endedAt))
+	}
+
 	pushes := "go live only when someone promotes them."
 	if a.Production.DeploysAutomatically {
 		pushes = "go live automatically again."

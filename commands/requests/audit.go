@@ -211,11 +211,28 @@ func EntrySection(e audit.Entry, asker command.Asker) answer.Section {
 	if e.Event == string(approval.EventApproved) && e.FromState == "" { // approved when it was made
 		title = "requested, no approval needed"
 	}
-	command := answer.ValueIf(e.Command != "", answer.Text{answer.LiteralSpan(e.Command)})
-	database := answer.ValueIf(e.Database != "", answer.Textf("on %v", answer.StrongSpan(e.Database)))
+
+	var command answer.Text
+	if e.Command != "" {
+		command = answer.Text{answer.LiteralSpan(e.Command)}
+	}
+
+	var database answer.Text
+	if e.Database != "" {
+		database = answer.Textf("on %v", answer.StrongSpan(e.Database))
+	}
+
 	// The title shows the new state already.
-	outcome := answer.ValueIf(e.Outcome != e.ToState, e.Outcome)
-	detail := answer.ValueIf(e.Detail != e.ToState, e.Detail)
+	outcome := ""
+	if e.Outcome != e.ToState {
+		outcome = e.Outcome
+	}
+
+	detail := ""
+	if e.Detail != e.ToState {
+		detail = e.Detail
+	}
+
 	return answer.Section{
 		ID: "audit_entry", Title: answer.Capitalize(title),
 		Severity: entrySeverity(e),
@@ -262,7 +279,10 @@ func entryActor(e audit.Entry, asker command.Asker) answer.Text {
 
 func describeDetailsUnlikePrevious(e, previous audit.Entry) answer.Text {
 	ifChanged := func(text, value, before string) string {
-		return answer.ValueIf(value != "" && value != before, text+value)
+		if value != "" && value != before {
+			return text + value
+		}
+		return ""
 	}
 	text := answer.PlainText(answer.JoinNonEmpty(" · ",
 		fmt.Sprintf("entry %d", e.Seq),

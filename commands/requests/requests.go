@@ -120,7 +120,11 @@ func describeRequestCounts(scope string, list []approval.Request) string {
 
 // RequestSection summarizes a request in a list. link is the URL of its card, or empty.
 func RequestSection(r approval.Request, link string) answer.Section {
-	reason := answer.ValueIf(r.Reason != "" && !r.Requester.IsDbbot(), ": "+answer.InCurlyQuotes(r.Reason))
+	reason := ""
+	if r.Reason != "" && !r.Requester.IsDbbot() {
+		reason = ": " + answer.InCurlyQuotes(r.Reason)
+	}
+
 	section := answer.Section{
 		ID: "request", Title: RequestTitle(r), Summary: answer.Textf("%s · on %v, %s · requested by %v%s",
 			r.State, answer.StrongSpan(r.Target.Database), r.Target.Environment, command.RequesterText(r), reason),
@@ -128,7 +132,12 @@ func RequestSection(r approval.Request, link string) answer.Section {
 	if plan, ok := answer.ParseView(r.PlanView); ok && r.State == approval.Pending && len(plan.Lead) > 0 {
 		section.Lines = append(section.Lines, plan.Lead)
 	}
-	card := answer.ValueIf(link != "", answer.Text{{Kind: answer.Link, Text: "Open card", URL: link}})
+
+	var card answer.Text
+	if link != "" {
+		card = answer.Text{{Kind: answer.Link, Text: "Open card", URL: link}}
+	}
+
 	section.Lines = append(section.Lines, answer.JoinTexts(" ", requestStatus(r), card))
 	return section
 }
