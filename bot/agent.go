@@ -30,7 +30,9 @@ func (a *Agent) newInteraction(ctx context.Context, timeout time.Duration) *inte
 // AnswerQuestion answers a question. Errors are *ops.Error.
 func (a *Agent) AnswerQuestion(ctx context.Context, line string) (answer.View, error) {
 	r := a.newInteraction(ctx, a.bot.timeouts.read)
+	r.waitsForAll = true
 	defer r.finishAndLog()
+
 	result, err := catchPanicWithResult(r.log, func() (questionAnswer, error) {
 		if err := r.checkRateLimit(); err != nil {
 			return questionAnswer{}, err
@@ -98,8 +100,8 @@ func (a *Agent) RequestChange(ctx context.Context, line, reason string, series a
 // requestPollInterval is short enough for an agent, and adds few queries.
 const requestPollInterval = time.Second
 
-// WaitForRequest waits until a request has ended, a series has begun, or until the timeout. It returns the request as it is then, if the agent's owner can read its
-// database. Errors are *ops.Error.
+// WaitForRequest waits until a request has ended, a series has begun, or until the timeout. It returns the request as it
+// is then, if the agent's owner can read its database. Errors are *ops.Error.
 func (a *Agent) WaitForRequest(ctx context.Context, id approval.RequestID, timeout time.Duration) (approval.Request, error) {
 	r := a.newInteraction(ctx, timeout+a.bot.timeouts.read)
 	defer r.finishAndLog()

@@ -87,7 +87,7 @@ func (i *interaction) storeAnswer(token string, response storedAnswer) Post {
 		return post
 	}
 	value, err := json.Marshal(response)
-	if err != nil { // only for a year above 9999; then the buttons say that the answer is too old
+	if err != nil { // only for a year above 9999; then the buttons say that dbbot no longer has the answer
 		i.log.Error("an answer could not be stored", "error", errorForLog(err))
 	}
 	i.bot.Coordinator.StoreValue(ctx, token, value)

@@ -1,6 +1,7 @@
 // Package bot is dbbot's user interface in Slack. This file receives what users do and calls the file that handles it:
 //
 //	question.go     answers a question: parse, check permissions, read, reply
+//	complete.go     completes an answer for whose databases the time was too short
 //	answer.go       the buttons of an answer: refresh, share, details, CSV; also the pictures of charts
 //	change.go       turns a Change into a request: check permissions, plan, store
 //	decide.go       the buttons of a request: approve, reject, withdraw, cancel, and their forms
@@ -39,9 +40,8 @@
 //	bot/slack/messenger.go            calls Slack's API
 //	bot/blockkit/message.go           converts the message to Slack's blocks
 //
-// This package may import commands, ops and picture, which draws charts. The other packages below it import this one: blockkit converts
-// messages, slack connects to Slack, and clock starts work on a schedule. workspace is a local Slack for tests and demos and imports none
-// of them.
+// Below this package, picture draws charts, blockkit converts messages, slack connects to Slack, agent serves coding
+// agents, and clock starts work on a schedule. workspace is a local Slack for tests and demos.
 package bot
 
 import (
@@ -66,7 +66,7 @@ import (
 	"golang.org/x/sync/singleflight"
 )
 
-// Commands finds commands; commands.Set implements it.
+// Commands finds commands; parse.CommandSet implements it.
 type Commands interface {
 	// ParseLine parses a line that somebody typed.
 	ParseLine(line string) (command.BoundCall, error)
@@ -109,13 +109,14 @@ type Options struct {
 // Bot answers questions, turns Changes into requests, and runs approved requests.
 type Bot struct {
 	Options
-	timeouts       timeouts
-	people         *peopleLookup
-	metrics        *metrics
-	answerSlots    chan struct{} // holds one element for each answer that is being read
-	answeredCount  atomic.Int64  // answers since the start
-	messageLimiter *messageLimiter
-	backupPlans    singleflight.Group // plans of scheduled backups
+	timeouts        timeouts
+	people          *peopleLookup
+	metrics         *metrics
+	answerSlots     chan struct{} // holds one element for each answer that is being read
+	completionSlots chan struct{} // holds one element for each partial answer that is being completed
+	answeredCount   atomic.Int64  // answers since the start
+	messageLimiter  *messageLimiter
+	backupPlans     singleflight.Group // plans of scheduled backups
 }
 
 // New does no I/O.
@@ -126,6 +127,7 @@ func New(o Options) *Bot {
 	return &Bot{
 		Options: o, timeouts: newTimeouts(o.MinTimeout), people: newPeopleLookup(o), metrics: newMetrics(o.Registry),
 		answerSlots: make(chan struct{}, maxConcurrentAnswers), messageLimiter: newMessageLimiter(),
+		completionSlots: make(chan struct{}, maxConcurrentCompletions),
 	}
 }
 
@@ -134,27 +136,38 @@ func (b *Bot) CountAnswers() (answering int, answered int64) {
 	return len(b.answerSlots), b.answeredCount.Load()
 }
 
-// AnswerQuestionPrivately answers a question, visible only to the person who asked. It returns when the answer is sent.
+// AnswerQuestionPrivately answers a question, visible only to the person who asked. It returns when the complete answer
+// is sent.
 func (b *Bot) AnswerQuestionPrivately(ctx context.Context, in Invocation) {
 	r := b.newInteraction(ctx, "command", in.Who, in.Location, in.ReceivedAt)
+	token := newToken()
+	r.completion = b.newInvocationCompletion(&in, token)
 	charts := &chartUpload{interaction: r}
-	defer charts.postChartsAfterAnswer() // runs last: after the answer is sent and counted
+	defer r.completeAnswer()
+	defer charts.postChartsAfterAnswer() // runs after the answer is sent and counted
 	defer r.finishAndLog()
+
 	r.buildAndSend(func() (Post, error) {
 		if err := r.checkDuplicateAgeAndRate(in.IdempotencyKey); err != nil {
 			return Post{}, err
 		}
-		result, err := r.authoriseAndAnswer(b.parseInvocation(&in))
-		if err != nil {
-			return Post{}, err
-		}
-		if result.view.HasSecret {
-			return Post{View: r.withCallTokens(r.ctx, result.view)}, nil
-		}
-		answer := r.newPrivateAnswer(result, in.Who)
-		answer.IsExpanded = in.ShowAll
-		return r.storeAnswer(newToken(), answer), nil
+		return r.buildPrivateAnswer(&in, token)
 	}, charts.sendPrivateAnswerBeforeCharts, b.Responder.ReplyPrivately)
+}
+
+// buildPrivateAnswer runs a question, and stores its answer under the token.
+func (i *interaction) buildPrivateAnswer(in *Invocation, token string) (Post, error) {
+	result, err := i.authoriseAndAnswer(i.bot.parseInvocation(in))
+	if err != nil {
+		return Post{}, err
+	}
+	if result.view.HasSecret {
+		return Post{View: i.withCallTokens(i.ctx, result.view)}, nil
+	}
+
+	answer := i.newPrivateAnswer(result, in.Who)
+	answer.IsExpanded = in.ShowAll
+	return i.storeAnswer(token, answer), nil
 }
 
 // HandleAnswerButton handles a button of an answer. It checks the permissions of the person who pressed: the button itself grants nothing.
@@ -165,12 +178,14 @@ func (b *Bot) HandleAnswerButton(ctx context.Context, in Click) {
 	}
 	r := b.newInteraction(ctx, "click", in.Who, in.Location, in.ReceivedAt)
 	charts := &chartUpload{interaction: r}
+	defer r.completeAnswer()
 	defer charts.postChartsAfterAnswer()
 	defer r.finishAndLog()
+
 	press, send := refuseUnknownButton, sendFunc(b.Responder.ReplaceMessage)
 	switch {
 	case strings.EqualFold(in.Button, answer.Refresh):
-		press = r.refreshAnswer
+		press = r.refreshAndPrepareCompletion
 	case strings.EqualFold(in.Button, answer.Details):
 		press = r.expandAnswer
 	case strings.EqualFold(in.Button, answer.FewerDetails):
@@ -196,7 +211,9 @@ func (b *Bot) HandleAnswerButton(ctx context.Context, in Click) {
 // Errors are *ops.Error.
 func (b *Bot) AnswerTerminalQuestion(ctx context.Context, person ops.Person, line string) (answer.View, error) {
 	r := b.newInteraction(ctx, "ask", person.ID, Location{}, time.Now())
+	r.waitsForAll = true
 	defer r.finishAndLog()
+
 	view, err := catchPanicWithResult(r.log, func() (answer.View, error) {
 		call, err := r.requireQuestion(b.Commands.ParseLine(line))
 		if err == nil && call.OnlyInSlack {

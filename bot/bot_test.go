@@ -115,11 +115,11 @@ func TestNothingIsSharedWithOutsiders(t *testing.T) {
 
 func TestButtonsThatLeadNowhere(t *testing.T) {
 	w := newWorld(t)
-	same(t, "no such token", w.presses("U0ANA", "refresh", "FORGED"), "only U0ANA: This answer is more than 30 minutes old. Run the command again.")
+	same(t, "no such token", w.presses("U0ANA", "refresh", "FORGED"), "only U0ANA: dbbot no longer has this answer. Run the command again.")
 	w.says("U0ANA", "status")
 	same(t, "no such button", w.clicks("U0ANA", "approve"), "only U0ANA: This button is from another version of dbbot. Run the command again.")
 	w.coordinator.kept[w.chat.token] = []byte("null and void")
-	same(t, "unreadable", w.clicks("U0ANA", "share"), "only U0ANA: This answer is more than 30 minutes old. Run the command again.")
+	same(t, "unreadable", w.clicks("U0ANA", "share"), "only U0ANA: dbbot no longer has this answer. Run the command again.")
 }
 
 func TestSharingNeedsTheRightToRead(t *testing.T) {

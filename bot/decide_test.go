@@ -367,10 +367,10 @@ func TestButtonsThatType(t *testing.T) {
 	if got := w.world.presses("U0LEE", "Look", look.Token); w.MustAcceptBeforeAck(UserAction{Click: &look}) || !strings.HasPrefix(got, "only U0LEE: sessions") {
 		t.Errorf("a question needs no state: %s", got)
 	}
-	same(t, "an old question", w.world.presses("U0LEE", "Look", callTokenPrefix+"GONE"), "only U0LEE: This answer is more than 30 minutes old. Run the command again.")
+	same(t, "an old question", w.world.presses("U0LEE", "Look", callTokenPrefix+"GONE"), "only U0LEE: dbbot no longer has this answer. Run the command again.")
 	w.state.down = nil
 	w.state.facts = nil
-	same(t, "an old one", w.pressesAt("U0BEN", "End 4242", "GONE", at), "fault: This answer is more than 30 minutes old. Run the command again.")
+	same(t, "an old one", w.pressesAt("U0BEN", "End 4242", "GONE", at), "fault: dbbot no longer has this answer. Run the command again.")
 	same(t, "an answer's own token", w.pressesAt("U0ANA", "End 4242", post.ButtonToken, at), "fault: This button is from another version of dbbot. Run the command again.")
 	same(t, "both are facts", w.refusals()+"\n"+w.facts(), "End 4242 (unknown token)\nclick unknown U0ANA: end 4242: unknown token")
 	var kept storedAnswer

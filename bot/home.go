@@ -33,7 +33,10 @@ var statusCall = ops.CommandCall{Path: "status"}
 
 func (b *Bot) HandleHomeVisit(ctx context.Context, in HomeVisit) {
 	r := b.newInteraction(ctx, "home", in.Who, Location{Team: in.Who.Team}, in.ReceivedAt)
+	r.completion = &completion{build: (*interaction).buildCompleteHomeTab, send: b.sendHomeTab}
+	defer r.completeAnswer()
 	defer r.finishAndLog()
+
 	var requests homeRequests
 	r.buildAndSend(func() (Post, error) {
 		if err := r.checkDuplicateAgeAndRate(in.IdempotencyKey); err != nil {

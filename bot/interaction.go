@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 )
 
@@ -54,6 +55,11 @@ type interaction struct {
 	stateDB     StateDB   // nil for questions
 	commandPath string    // empty until the command is parsed
 	err         error     // nil if the user got an answer
+
+	progress       *command.ReadProgress // what the question has read so far
+	waitsForAll    bool                  // the question waits until all its databases are read
+	completion     *completion           // nil if a partial answer cannot be completed later
+	owesCompletion bool                  // the answer was partial, and has promised the rest
 }
 
 // sendFunc is the common signature of the Responder's methods.
@@ -67,7 +73,10 @@ func (b *Bot) newInteraction(ctx context.Context, kind string, who ops.PersonID,
 func (b *Bot) newInteractionWithTimeout(
 	ctx context.Context, timeout time.Duration, kind string, who ops.PersonID, location Location, receivedAt time.Time,
 ) *interaction {
-	r := &interaction{bot: b, baseCtx: ctx, who: who, rateLimitID: who, location: location, reference: ops.NewReference(), receivedAt: receivedAt}
+	r := &interaction{
+		bot: b, baseCtx: ctx, who: who, rateLimitID: who, location: location, receivedAt: receivedAt,
+		reference: ops.NewReference(), progress: command.NewReadProgress(),
+	}
 	r.ctx, r.cancel = context.WithDeadline(ctx, receivedAt.Add(timeout))
 	r.log = b.Log.With("reference", r.reference, "act", kind, "team", who.Team, "user", who.User, "channel", location.Channel)
 	return r

@@ -44,7 +44,7 @@ var (
 	errPanic         = errors.New("a panic, logged where it happened")
 	errUnknownButton = newOutcomeError(outcomeMisunderstood, "This button is from another version of dbbot.",
 		"Run the command again.")
-	errAnswerExpired        = newOutcomeError(outcomeMisunderstood, "This answer is more than 30 minutes old.", "Run the command again.")
+	errAnswerExpired        = newOutcomeError(outcomeMisunderstood, "dbbot no longer has this answer.", "Run the command again.")
 	errAnswerOfSomebodyElse = newOutcomeError(outcomeRefused, "This answer belongs to someone else.", "Run the command yourself.")
 	errTerminalReadsOnly    = newOutcomeError(outcomeRefused, "In a terminal, dbbot only answers questions.",
 		"Use Slack for changes, where others can approve them. See `dbbot --help`.")

@@ -144,13 +144,33 @@ func (i *interaction) requireQuestion(call command.BoundCall, parseErr error) (c
 	return call, nil
 }
 
-// runQuestion returns in time even if the command hangs. The terminal has more time, for many databases.
+// runQuestion returns in time even if the command hangs. If that time is too short for all databases, the answer is
+// partial (complete.go).
 func (i *interaction) runQuestion(call command.BoundCall, asker command.Asker, targets []ops.Target) (answer.View, error) {
-	timeout, timeoutText := i.bot.timeouts.abandonRead, fmt.Sprintf("“%s” did not answer in three seconds.", call.Path)
-	if asker.AtTerminal {
-		timeout, timeoutText = time.Minute, fmt.Sprintf("“%s” did not answer in a minute.", call.Path)
+	if i.waitsForAll {
+		return i.runQuestionForAllDatabases(call, asker, targets)
 	}
-	return runWithDeadline(i, timeout, timeoutText, func() (answer.View, error) { return call.Answer(i.ctx, asker, targets) })
+
+	ctx := i.progress.AnswerInTime(i.ctx)
+	timeoutText := fmt.Sprintf("“%s” did not answer in three seconds.", call.Path)
+	read := func() (answer.View, error) { return call.Answer(ctx, asker, targets) }
+	view, err := runWithDeadline(i, i.bot.timeouts.abandonRead, timeoutText, read)
+	if len(targets) > 1 && i.progress.WasPartial() {
+		return i.markPartial(view, err)
+	}
+	return view, err
+}
+
+func (i *interaction) runQuestionForAllDatabases(
+	call command.BoundCall, asker command.Asker, targets []ops.Target,
+) (answer.View, error) {
+	waitCtx, cancelWait := context.WithTimeout(i.baseCtx, readAllTimeout)
+	defer cancelWait()
+	ctx := i.progress.WaitForAll(i.ctx, waitCtx)
+
+	timeoutText := fmt.Sprintf("“%s” did not answer in a minute.", call.Path)
+	read := func() (answer.View, error) { return call.Answer(ctx, asker, targets) }
+	return runWithDeadline(i, time.Minute, timeoutText, read)
 }
 
 // handleStoredCallPress runs the stored call of a button as if the person who pressed had typed it.

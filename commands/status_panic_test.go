@@ -65,7 +65,7 @@ func TestPanicsReachTheRoad(t *testing.T) {
 			Tools{Reader: reading(falls{})}.SplitBySubject().Overview.DatabaseStatusView(t.Context(), ana, orders)
 		},
 		"of one of all": func() {
-			command.ReadAllRetryingAtTerminal(t.Context(), ana, []ops.Target{orders, archive}, Tools{Reader: reading(falls{})}.SplitBySubject().Overview.ReadDatabaseStatus, overview.DatabaseStatus.IsIncomplete)
+			Tools{Reader: reading(falls{})}.SplitBySubject().Overview.StatusOverview(t.Context(), ana, []ops.Target{orders, archive})
 		},
 		"beside it": func() {
 			Tools{Reader: reading(fakeStatus{}), RedisPinger: fakeRedis{}, Self: fallingSelf{}}.SplitBySubject().Overview.DatabaseStatusView(t.Context(), ana, orders)

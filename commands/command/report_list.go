@@ -29,51 +29,25 @@ func ReportQuestion(title string, about CommandInfo, readReport Reporter) Comman
 
 // ReportOnDatabases reads all databases in parallel. If a database is down, its report says only that.
 func ReportOnDatabases(ctx context.Context, asker Asker, title, path string, targets []ops.Target, readReport Reporter) answer.View {
-	reports := ReadAllRetryingAtTerminal(ctx, asker, targets, func(ctx context.Context, target ops.Target) Report {
+	reports := ReadReports(ctx, targets, func(ctx context.Context, target ops.Target) Report {
 		r := readReport(ctx, asker, target)
 		if r.Down != nil {
 			return Report{ReportHeader: r.ReportHeader}
 		}
 		return r
-	}, Report.isUnread)
+	})
 	if len(reports) == 1 {
 		return reports[0].FullView(title)
 	}
 	return BuildOverview(title, path, reports)
 }
 
-// maxReadRounds limits the attempts at a terminal. They take at most half a minute.
-const maxReadRounds = 15
-
-// ReadAllRetryingAtTerminal reads all targets in parallel. At a terminal it reads again those for which the time was too short.
-func ReadAllRetryingAtTerminal[A any](
-	ctx context.Context, asker Asker, targets []ops.Target, read func(context.Context, ops.Target) A, isUnread func(A) bool,
-) []A {
-	results := make([]A, len(targets))
-	for round := range maxReadRounds {
-		isRetry := round > 0
-		if isRetry && (!asker.AtTerminal || !slices.ContainsFunc(results, isUnread)) {
-			break
-		}
-		roundCtx, cancel := context.WithTimeout(ctx, StatusTimeout)
-		var reads []func()
-		for i, target := range targets {
-			if !isRetry || isUnread(results[i]) {
-				reads = append(reads, func() { results[i] = read(roundCtx, target) })
-			}
-		}
-		ops.RunParallel(reads...)
-		cancel()
-		ctx = context.WithoutCancel(ctx) // the first round may have used up the time of ctx
-	}
-	return results
-}
-
 // MaxOverviewSections is how many reports get a section of their own, because nobody reads more on a phone. If there are more
 // reports, only those with a problem get a section. The others are rows of a table.
 const MaxOverviewSections = 25
 
-// BuildOverview shows the reports with the worst first. A problem that all databases of a server share is shown once, for the server.
+// BuildOverview shows the reports with the worst first, and the databases that are not read yet last. A problem that all
+// databases of a server share is shown once, for the server.
 func BuildOverview(title, path string, reports []Report, columns ...answer.Column) answer.View {
 	if len(reports) == 0 {
 		return NoDatabaseView(title)
@@ -83,10 +57,15 @@ func BuildOverview(title, path string, reports []Report, columns ...answer.Colum
 	for _, server := range servers {
 		view.AddWithSeverity(new(server.OverviewSection("")))
 	}
+
 	answer.SortWorstFirst(reports, Report.overviewSeverity)
-	sectionCount := len(reports)
+	unread := ops.Filter(reports, Report.hasNothingToShow)
+	read := slices.DeleteFunc(slices.Clone(reports), Report.hasNothingToShow)
+	reports = slices.Concat(read, unread)
+
+	sectionCount := len(read)
 	hasColumns := len(columns) > 0 && reports[0].Figures != nil // figures are easier to compare in a table
-	if sectionCount > MaxOverviewSections || hasColumns {
+	if len(reports) > MaxOverviewSections || hasColumns {
 		problems := ops.Filter(reports, func(r Report) bool { return r.overviewSeverity() >= ops.Warning })
 		sectionCount = min(MaxOverviewSections, len(problems))
 	}
@@ -98,10 +77,12 @@ func BuildOverview(title, path string, reports []Report, columns ...answer.Colum
 			view.AddSection(r.OverviewSection(path))
 		}
 	}
+	view.AddSections(unreadSection(unread))
 	if sectionCount < len(reports) {
 		view.AddTable(remainingReportsTable(reports[sectionCount:], sectionCount, columns))
 	}
-	view.Lead = answer.PlainText(overviewLead(servers, reports))
+
+	view.Lead = answer.PlainText(partialOverviewLead(servers, read, unread))
 	isDatabase := func(r Report) bool { return r.Target.Database != "" } // the report about dbbot itself has no database
 	first := reports[max(slices.IndexFunc(reports, isDatabase), 0)]
 	view.Notes = []answer.Text{ReadingNote(first.At, slowest)}
@@ -109,6 +90,37 @@ func BuildOverview(title, path string, reports []Report, columns ...answer.Colum
 		view.Notes = append(view.Notes, answer.Text{{Text: "Details: "}, DatabaseCallLiteral(path, first.Target.Database)})
 	}
 	return view
+}
+
+// hasNothingToShow reports whether the database was not read, and no problem is known from elsewhere, such as its backups.
+func (r Report) hasNothingToShow() bool { return r.isUnread() && r.Severity() == ops.Unknown }
+
+// unreadSection names the databases that are not read yet; nil if there are none.
+func unreadSection(unread []Report) *answer.Section {
+	if len(unread) == 0 {
+		return nil
+	}
+	return &answer.Section{
+		Title:    "Not read yet",
+		Severity: ops.Unknown,
+		Summary:  answer.PlainText(ops.FormatCount(len(unread), "database")),
+		Lines:    []answer.Text{answer.PlainText(strings.Join(ops.Map(unread, Report.shortName), ", "))},
+	}
+}
+
+// partialOverviewLead never says that all is well while databases are not read yet.
+func partialOverviewLead(servers, read, unread []Report) string {
+	if len(unread) == 0 {
+		return overviewLead(servers, read)
+	}
+	missing := "Not read yet: " + answer.JoinFewNames(ops.Map(unread, Report.shortName)) + "."
+	switch {
+	case len(read) == 0:
+		return missing
+	case len(servers) == 0 && read[0].overviewSeverity() < ops.Warning:
+		return fmt.Sprintf("Nothing critical in the first %d of %d. %s", len(read), len(read)+len(unread), missing)
+	}
+	return overviewLead(servers, read) + " " + missing
 }
 
 // overviewSeverity is the severity of the report, or unknown if the server's section already shows the problem.
@@ -121,7 +133,8 @@ func (r Report) overviewSeverity() ops.Severity {
 
 // remainingReportsTable lists the reports without a section. alreadyShownCount is the number of reports that have one.
 func remainingReportsTable(reports []Report, alreadyShownCount int, columns []answer.Column) answer.Table {
-	table := answer.Table{Title: "Other databases", Columns: append([]answer.Column{{Name: "database"}, {Name: "environment"}, {Name: "state"}}, columns...)}
+	firstColumns := []answer.Column{{Name: "database"}, {Name: "environment"}, {Name: "state"}}
+	table := answer.Table{Title: "Other databases", Columns: append(firstColumns, columns...)}
 	if alreadyShownCount == 0 {
 		table.Title = "All databases"
 	}
@@ -131,11 +144,17 @@ func remainingReportsTable(reports []Report, alreadyShownCount int, columns []an
 	for _, r := range reports {
 		exactState, _ := r.Severity().MarshalText() // for programs; people read the other text
 		state := answer.Text{{Text: r.Severity().String(), ExactValue: string(exactState)}}
+		cells := r.OverviewCells
+		if r.hasNothingToShow() {
+			state[0].Text = "not read yet"
+			cells = make([]answer.Text, len(columns))
+		}
+
 		row := []answer.Text{answer.PlainText(r.shortName()), answer.PlainText(answer.ShortName(r.Target.Environment)), state}
 		if len(columns) == 0 {
 			row = append(row, r.OverviewSection("").Summary)
 		}
-		table.Rows = append(table.Rows, append(row, r.OverviewCells...))
+		table.Rows = append(table.Rows, append(row, cells...))
 	}
 	return table
 }
@@ -173,7 +192,7 @@ func overviewLead(servers, reports []Report) string {
 func describeWorstReport(reports []Report) string {
 	worst := reports[0]
 	text := worst.shortName() + " is down."
-	if worst.Down == nil {
+	if worst.Down == nil || worst.isUnread() {
 		text = worst.shortName() + ", " + worst.ProblemSections()[0].Headline() + "."
 	}
 	equallyBad := ops.Filter(reports[1:], func(r Report) bool { return r.overviewSeverity() == worst.Severity() })

@@ -54,9 +54,15 @@ func (t Tools) unknownErrorView(ctx context.Context, asker command.Asker, target
 // errorCauseView explains the error with the facts of the database in which it happened, and shows current problems that may be the
 // reason.
 func (t Tools) errorCauseView(ctx context.Context, asker command.Asker, pasted errorcause.Error, targets []ops.Target) answer.View {
-	reports := ops.MapParallel(targets, func(target ops.Target) postgres.ErrorReport {
-		return t.ErrorFacts.ReadErrorFacts(ctx, target.Database, pasted)
+	reports := command.ReadDatabases(ctx, targets, command.DatabaseRead[postgres.ErrorReport]{
+		Read: func(ctx context.Context, target ops.Target) postgres.ErrorReport {
+			return t.ErrorFacts.ReadErrorFacts(ctx, target.Database, pasted)
+		},
+		Header: func(r *postgres.ErrorReport) *postgres.ReportHeader { return &r.ReportHeader },
 	})
+	ctx, cancel := command.RenewTimeout(ctx)
+	defer cancel()
+
 	if matching := ops.Filter(reports, postgres.ErrorReport.KnowsNames); len(matching) > 0 {
 		reports = matching
 	}

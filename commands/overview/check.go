@@ -19,15 +19,16 @@ import (
 func CheckCommand(t Tools) command.Command {
 	return command.DatabasesQuestion(command.CommandInfo{
 		Aliases: []string{"checklist"}, Path: "check", Chapter: "Before production", HasTimeout: true,
-		Args:    []command.Arg{{Name: "database", Kind: command.DatabasesArg, Optional: true, Hint: "shows the full checklist of one database. Default: the worst problems of all databases"}},
+		Args: []command.Arg{{
+			Name: "database", Kind: command.DatabasesArg, Optional: true,
+			Hint: "shows the full checklist of one database. Default: the worst problems of all databases",
+		}},
 		Summary: "checklist before production: problems, why they matter, and how to fix them", Example: "check orders",
 	}, func(ctx context.Context, _ command.Asker, targets []ops.Target) (answer.View, error) {
 		var reports []command.Report
 		var redisFindings []ops.Finding
 		ops.RunParallel(
-			func() {
-				reports = ops.MapParallel(targets, func(target ops.Target) command.Report { return t.runChecklist(ctx, target) })
-			},
+			func() { reports = command.ReadReports(ctx, targets, t.runChecklist) },
 			func() { redisFindings = t.redisFindings(ctx) })
 		if len(reports) == 1 {
 			return reports[0].WithFindingSections(redisFindings).FullView("Checklist"), nil

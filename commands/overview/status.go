@@ -24,7 +24,10 @@ func StatusCommand(t Tools) command.Command {
 	return command.QuestionCommand(command.Question[bool]{
 		CommandInfo: command.CommandInfo{
 			Path: "status", Chapter: "How it is", Risk: ops.RiskRead, HasTimeout: true,
-			Args:    []command.Arg{{Name: "database", Kind: command.DatabasesArg, Optional: true, Hint: "shows the full report of one database. Default: all databases"}},
+			Args: []command.Arg{{
+				Name: "database", Kind: command.DatabasesArg, Optional: true,
+				Hint: "shows the full report of one database. Default: all databases",
+			}},
 			Summary: "state of the databases, worst first", Example: "status",
 			Aliases: []string{
 				"down", "broken", "stuck", "wrong", "going on", "not responding", "not working", "not work", "doesn't work", "nothing works", "failing",
@@ -74,9 +77,7 @@ func (t Tools) StatusOverview(ctx context.Context, asker command.Asker, targets 
 	var statuses []DatabaseStatus
 	var redis, dbbot command.Report
 	ops.RunParallel(
-		func() {
-			statuses = command.ReadAllRetryingAtTerminal(ctx, asker, targets, t.ReadDatabaseStatus, DatabaseStatus.IsIncomplete)
-		},
+		func() { statuses = t.readDatabaseStatuses(ctx, targets) },
 		func() { redis = t.Servers.ReportRedis(ctx) },
 		func() { dbbot = t.ReportDbbot(ctx) })
 	reports := make([]command.Report, len(statuses), len(statuses)+2)
@@ -87,9 +88,18 @@ func (t Tools) StatusOverview(ctx context.Context, asker command.Asker, targets 
 	reports = append(reports, ops.Filter([]command.Report{redis, dbbot}, func(r command.Report) bool {
 		return len(statuses) > 0 && r.Severity() != ops.OK
 	})...)
-	view := command.BuildOverview("Status", "status", reports, answer.Column{Name: "connections", AlignRight: true}, answer.Column{Name: "size", AlignRight: true})
+
+	columns := []answer.Column{{Name: "connections", AlignRight: true}, {Name: "size", AlignRight: true}}
+	view := command.BuildOverview("Status", "status", reports, columns...)
 	addAppFailures(&view, asker, statuses...)
 	return view
+}
+
+func (t Tools) readDatabaseStatuses(ctx context.Context, targets []ops.Target) []DatabaseStatus {
+	return command.ReadDatabases(ctx, targets, command.DatabaseRead[DatabaseStatus]{
+		Read:   t.ReadDatabaseStatus,
+		Header: func(s *DatabaseStatus) *postgres.ReportHeader { return &s.Status.ReportHeader },
+	})
 }
 
 type DatabaseStatus struct {
@@ -98,14 +108,6 @@ type DatabaseStatus struct {
 	backups    backups.BackupState
 	Findings   []ops.Finding
 	appFailure incidents.AppFailure // of the application on this database
-}
-
-// IsIncomplete reports whether the time was too short to read everything.
-func (d DatabaseStatus) IsIncomplete() bool {
-	if d.Status.Down != nil {
-		return postgres.DownSeverity(d.Status.Down) == ops.Unknown
-	}
-	return d.Status.Incomplete
 }
 
 // ReadDatabaseStatus reads in parallel the database, its migration files, its backups, and the state of its application and provider.
