@@ -20,8 +20,8 @@ const (
 	maxRetriesPerServer = maxReadsWithoutQueue / 2
 	// maxUnreadRetries is enough to outlast the reads that still wait in the queue of the server.
 	maxUnreadRetries = 15
-	// maxIncompleteRetries is small, because a database may be slow for a reason of its own.
-	maxIncompleteRetries = 2
+	// maxSlowRetries is small, because a database may be slow for a reason of its own.
+	maxSlowRetries = 2
 )
 
 // ReadProgress has the results of one question about several databases. A server allows only a few reads at a time, so
@@ -103,7 +103,8 @@ func ReadDatabases[A any](ctx context.Context, targets []ops.Target, read Databa
 	results := ops.Map(targets, r.loadResult)
 	lacksTime := func(result A) bool {
 		header := *read.Header(&result)
-		return isUnread(header) || isIncomplete(header) && len(targets) > maxReadsWithoutQueue
+		isIncomplete := header.Down == nil && header.Incomplete
+		return isUnread(header) || isIncomplete && len(targets) > maxReadsWithoutQueue
 	}
 	if slices.ContainsFunc(results, lacksTime) {
 		r.progress.mu.Lock()
@@ -201,25 +202,23 @@ func (r parallelRead[A]) readOnce(ctx context.Context, targets []ops.Target, lea
 
 // readMissing reads again what is missing: all servers at the same time, and a few databases of each.
 func (r parallelRead[A]) readMissing(ctx context.Context, targets []ops.Target) {
-	incompleteRetries := maxIncompleteRetries
-	if len(targets) == 1 { // no other database took its time
-		incompleteRetries = 0
-	}
-	queues := map[string]chan ops.Target{}
+	targetsByServer := map[string][]ops.Target{}
 	for _, target := range targets {
 		server := r.loadHeader(target).ServerAddress
-		if queues[server] == nil {
-			queues[server] = make(chan ops.Target, len(targets))
-		}
-		queues[server] <- target
+		targetsByServer[server] = append(targetsByServer[server], target)
 	}
 
 	var workers []func()
-	for _, queue := range queues {
+	for _, neighbours := range targetsByServer {
+		queue := make(chan ops.Target, len(neighbours))
+		for _, target := range neighbours {
+			queue <- target
+		}
 		close(queue)
+
 		work := func() {
 			for target := range queue {
-				r.retryUntilComplete(ctx, target, incompleteRetries)
+				r.retryUntilComplete(ctx, target, neighbours)
 			}
 		}
 		workers = append(workers, slices.Repeat([]func(){work}, maxRetriesPerServer)...)
@@ -227,25 +226,36 @@ func (r parallelRead[A]) readMissing(ctx context.Context, targets []ops.Target) 
 	ops.RunParallel(workers...)
 }
 
-func (r parallelRead[A]) retryUntilComplete(ctx context.Context, target ops.Target, incompleteRetries int) {
-	unreadRetries := maxUnreadRetries
-	for ctx.Err() == nil {
-		switch header := r.loadHeader(target); {
-		case isUnread(header) && unreadRetries > 0:
-			unreadRetries--
-		case isIncomplete(header) && incompleteRetries > 0:
-			incompleteRetries--
-		default:
+// retryUntilComplete reads one database again. neighbours are all targets on its server, including itself.
+func (r parallelRead[A]) retryUntilComplete(ctx context.Context, target ops.Target, neighbours []ops.Target) {
+	unreadRetries, slowRetries := 0, 0
+	for ctx.Err() == nil && unreadRetries < maxUnreadRetries {
+		header := r.loadHeader(target)
+		needsSlowRetry := slowRetries < maxSlowRetries && r.mayBeSlowedByNeighbours(header, neighbours)
+		if !isUnread(header) && !needsSlowRetry {
 			return
 		}
 
 		readCtx, cancel := context.WithTimeout(ctx, StatusTimeout)
-		r.storeResult(target, r.Read(readCtx, target))
+		result := r.Read(readCtx, target)
 		cancel()
+		r.storeResult(target, result)
+		if isUnread(*r.Header(&result)) {
+			unreadRetries++
+		} else {
+			slowRetries++
+		}
 	}
 }
 
-func isUnread(header postgres.ReportHeader) bool { return Report{ReportHeader: header}.isUnread() }
+// mayBeSlowedByNeighbours reports whether the reads of other databases may be why a database answered only in part, or
+// not at all although its server works.
+func (r parallelRead[A]) mayBeSlowedByNeighbours(header postgres.ReportHeader, neighbours []ops.Target) bool {
+	if header.Down == nil {
+		return header.Incomplete && len(neighbours) > 1
+	}
+	hasAnswered := func(target ops.Target) bool { return r.loadHeader(target).Down == nil }
+	return len(neighbours) > maxReadsWithoutQueue && slices.ContainsFunc(neighbours, hasAnswered)
+}
 
-// isIncomplete reports whether the database answered only some of the queries in time.
-func isIncomplete(header postgres.ReportHeader) bool { return header.Down == nil && header.Incomplete }
+func isUnread(header postgres.ReportHeader) bool { return Report{ReportHeader: header}.isUnread() }

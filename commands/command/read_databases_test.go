@@ -3,6 +3,7 @@ package command
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -140,6 +141,25 @@ func TestIncompleteReadMakesOnlyAnAnswerAboutManyDatabasesPartial(t *testing.T) 
 		ReadReports(progress.AnswerInTime(t.Context()), newShopTargets(count), readIncompletely)
 		if got := progress.WasPartial(); got != want {
 			t.Errorf("%d databases: partial = %t, want %t", count, got, want)
+		}
+	}
+}
+
+func TestDatabaseThatFailsAmongManyIsReadAgainOnlyIfItsServerAnswers(t *testing.T) {
+	targets := newShopTargets(60)
+	for failingCount, wantDown := range map[int]int{1: 0, 60: 60} {
+		var failedOnce sync.Map
+		read := func(_ context.Context, target ops.Target) Report {
+			r := newOKReport(target)
+			if _, hasFailed := failedOnce.LoadOrStore(target, true); !hasFailed && slices.Index(targets, target) < failingCount {
+				r.Down = &ops.Error{Message: "It does not answer."}
+			}
+			return r
+		}
+
+		reports := ReadReports(NewReadProgress().WaitForAll(t.Context(), t.Context()), targets, read)
+		if got := len(ops.Filter(reports, func(r Report) bool { return r.Down != nil })); got != wantDown {
+			t.Errorf("%d fail once: down = %d, want %d", failingCount, got, wantDown)
 		}
 	}
 }

@@ -147,11 +147,11 @@ func remainingReportsTable(reports []Report, alreadyShownCount int, columns []an
 		cells := r.OverviewCells
 		if r.hasNothingToShow() {
 			state[0].Text = "not read yet"
-			cells = make([]answer.Text, len(columns))
+			cells = make([]answer.Text, max(len(columns), 1))
 		}
 
 		row := []answer.Text{answer.PlainText(r.shortName()), answer.PlainText(answer.ShortName(r.Target.Environment)), state}
-		if len(columns) == 0 {
+		if len(columns) == 0 && !r.hasNothingToShow() {
 			row = append(row, r.OverviewSection("").Summary)
 		}
 		table.Rows = append(table.Rows, append(row, cells...))
