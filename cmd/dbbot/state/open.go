@@ -82,22 +82,33 @@ func OpenOn(
 }
 
 // StartPrivateServerIfUsed starts dbbot's private PostgreSQL if dbbot's own tables are there, or should be created there.
-// New tables go there if the configuration names no other place, the first database has none, its role may not create them, and the programs
-// of a PostgreSQL server are installed. Otherwise the result is nil. Replicas share the tables in the first database.
+// Otherwise the result is nil.
 func StartPrivateServerIfUsed(ctx context.Context, cfg config.Config) (*privateserver.Cluster, error) {
 	if cfg.State.URL != "" || cfg.Path == "" {
 		return nil, nil
 	}
 	if !privateserver.HasServerData(cfg.PrivateServerDir()) {
-		if _, err := privateserver.FindNewestBinaries(ctx); err != nil {
-			return nil, nil
-		}
-		hasTables, canCreate, err := findStateTables(ctx, cfg.Databases[0].URL, cfg.Databases[0].Name)
-		if err != nil || hasTables || canCreate {
+		isNeeded, err := NeedsNewPrivateServer(ctx, cfg)
+		if !isNeeded {
 			return nil, err
 		}
 	}
 	return privateserver.StartOrCreatePersistent(ctx, cfg.PrivateServerDir())
+}
+
+// NeedsNewPrivateServer reports whether dbbot's own tables belong on a private server that does not exist yet. They do if
+// the configuration names no other place, the first database has none, its role may not create them, and the programs of a
+// PostgreSQL server are installed. Replicas share the tables in the first database.
+func NeedsNewPrivateServer(ctx context.Context, cfg config.Config) (bool, error) {
+	if cfg.State.URL != "" || cfg.Path == "" || privateserver.HasServerData(cfg.PrivateServerDir()) {
+		return false, nil
+	}
+	if _, err := privateserver.FindNewestBinaries(ctx); err != nil {
+		return false, nil
+	}
+
+	hasTables, canCreate, err := findStateTables(ctx, cfg.Databases[0].URL, cfg.Databases[0].Name)
+	return err == nil && !hasTables && !canCreate, err
 }
 
 // findStateTables reports whether a database has dbbot's own tables, and whether the role may create them.

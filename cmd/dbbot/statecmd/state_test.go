@@ -82,9 +82,9 @@ func TestOwnTablesMoveBothWays(t *testing.T) {
 	}
 }
 
-// A new machine with the same key and store gets the record of a lost machine back.
-func TestOwnTablesComeBackFromTheStore(t *testing.T) {
-	t.Parallel()
+// newAfterLostMachine returns an installation without tables, whose store has a backup with two audit entries.
+func newAfterLostMachine(t *testing.T) *archive {
+	t.Helper()
 	a := newOwn(t)
 	cfg, kept := a.opened(t)
 	a.kept = kept
@@ -100,6 +100,13 @@ func TestOwnTablesComeBackFromTheStore(t *testing.T) {
 	if err := os.RemoveAll(filepath.Join(a.dir, "postgres")); err != nil {
 		t.Fatal(err)
 	}
+	return a
+}
+
+// A new machine with the same key and store gets the record of a lost machine back.
+func TestOwnTablesComeBackFromTheStore(t *testing.T) {
+	t.Parallel()
+	a := newAfterLostMachine(t)
 	a.said(t, 0, "OK: entries 1 to 2", "state", "restore")
 	a.said(t, 0, "OK: entries 1 to 2", "audit", "verify")
 }
