@@ -19,7 +19,7 @@ func TestSetupOnAManagedService(t *testing.T) {
 	if _, err := exec.LookPath("psql"); err != nil {
 		t.Skip("no psql: what /db setup prints cannot be pasted")
 	}
-	databases := programtest.CreateDatabases(t, clustertest.Start(t, map[string]string{"shared_preload_libraries": "pg_stat_statements"}))
+	databases := programtest.StartDatabases(t)
 	clustertest.Exec(t, databases.Server.URL("postgres"), "CREATE DATABASE managed")
 	admin, app := clustertest.CreateManagedRoles(t, databases.Server.URL("managed"))
 	clustertest.Exec(t, databases.Server.URL("managed"), // from PostgreSQL 16 on, an admin may only grant rights that it may pass on; without this, the reading role sees less

@@ -37,7 +37,7 @@ var ofSetup = []string{"setup_reader", "setup_migrator", "setup_keeper", "setup_
 
 func arrive(t *testing.T) *newcomer {
 	t.Helper()
-	databases := programtest.CreateDatabases(t, clustertest.Start(t, map[string]string{"shared_preload_libraries": "pg_stat_statements"})) // the test creates roles, which belong to a whole server
+	databases := programtest.StartDatabases(t) // the test creates roles, which belong to a whole server
 	h := &newcomer{T: t, shop: programtest.NewShop(t, databases)}
 	h.server, h.super = databases.Server.URL("postgres"), databases.Server.URL(h.shop.Database)
 	as := func(role string) string {

@@ -30,9 +30,8 @@ type fleet struct {
 
 const manyDatabases = 20
 
-func newFleet(t *testing.T) *fleet {
+func newFleet(t *testing.T, databases programtest.Databases) *fleet {
 	t.Helper()
-	databases := programtest.TakeDatabases(t)
 	w, _ := emptyWorld(t, databases)
 	h := &fleet{
 		conversation: &conversation{t: t, world: w, channel: "C0ORDERS", people: map[string]*listener{}, line: t.Name()},
@@ -117,7 +116,7 @@ func (h *fleet) hears(where lane, how, want string) { h.t.Helper(); h.reads("ana
 func TestNoStorm(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
-	h := newFleet(t)
+	h := newFleet(t, programtest.TakeDatabases(t))
 	h.look(2)
 	h.server.Stop()
 	h.look(1)
@@ -145,7 +144,7 @@ func TestNoStorm(t *testing.T) {
 func TestOutageIsSaidWithoutTheState(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
-	h := newFleet(t)
+	h := newFleet(t, programtest.TakeDatabases(t))
 	h.look(1)
 	h.server.Stop()
 	h.state.Stop()

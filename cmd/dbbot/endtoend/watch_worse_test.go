@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
@@ -13,7 +14,7 @@ import (
 func TestWhatGetsWorseIsHeard(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
-	h := newFleet(t)
+	h := newFleet(t, programtest.TakeDatabases(t))
 	h.sessions = map[string]*transaction{}
 	h.play("a session of orders, called bob")
 	h.play("somebody waits for bob")
@@ -35,28 +36,28 @@ func TestWhatGetsWorseIsHeard(t *testing.T) {
 func TestAStateThatKeepsNothingIsHeard(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
-	h := newFleet(t)
+	h := newFleet(t, programtest.StartDatabases(t))
 	h.channel = "C0DBOPS"
 	h.minuteBegins()
 	h.look(1)
 	h.goesBy(10*time.Minute, &alarm.State{})
 	h.passed.Store(int64(10 * time.Minute))
-	readOnly := func(on string) {
-		url := h.world.databases.Server.URL("postgres")
-		clustertest.Exec(t, url, "ALTER SYSTEM SET default_transaction_read_only = "+on, "SELECT pg_reload_conf()")
-		clustertest.WaitUntil(t, "the setting holds", func() bool {
-			var is string
-			store, _ := h.replicas[0].State.CurrentStore()
-			err := store.Pool().QueryRow(t.Context(), "SHOW default_transaction_read_only").Scan(&is)
-			return err == nil && is == on
-		})
-	}
-	readOnly("on")
+	setServerReadOnly(t, h.world.databases, "on")
+	for _, a := range h.replicas {
+		s, _ := a.State.CurrentStore()
+		var is string
+		e1 := s.Pool().QueryRow(t.Context(), "SHOW default_transaction_read_only").Scan(&is)
+		t.Log("EXP", s.Pool().Stat().TotalConns(), is, e1)
+		time.Sleep(7 * time.Second)
+		n := s.Pool().Stat().TotalConns()
+		e1 = s.Pool().QueryRow(t.Context(), "SHOW default_transaction_read_only").Scan(&is)
+		t.Log("EXP idle", n, e1)
+	} // X
 	h.look(3)
 	h.hears(everyone, "", "dbbot: critical\ndbbot's own database is read-only. … Until it recovers, approvals, changes and backups do not work. … @U0ANA, @U0BEN")
 	h.says("ana", "/db watch db01")
 	h.hears(alone, "", "Watch of db01: …\nThe active alarms are unknown. dbbot's own database …")
-	readOnly("off")
+	setServerReadOnly(t, h.world.databases, "off")
 	h.minuteBegins()
 	h.look(1)
 	h.hears(everyone, ", again", "dbbot: OK\ndbbot's own database answers again, after …")
@@ -64,4 +65,16 @@ func TestAStateThatKeepsNothingIsHeard(t *testing.T) {
 	h.says("ana", "/db watch db01")
 	h.hears(alone, "", "Watch of db01: OK\nNo active alarms. …")
 	h.nothingLeft()
+}
+
+// setServerReadOnly changes the setting for all sessions. It waits for a new session that has the value, because the server
+// tells the old sessions before it accepts the next one. dbbot's own pool cannot show the value: it closes idle connections,
+// and refuses new ones that are read-only.
+func setServerReadOnly(t *testing.T, databases programtest.Databases, value string) {
+	t.Helper()
+	url := databases.Server.URL("postgres")
+	clustertest.Exec(t, url, "ALTER SYSTEM SET default_transaction_read_only = "+value, "SELECT pg_reload_conf()")
+	clustertest.WaitUntil(t, "default_transaction_read_only is "+value, func() bool {
+		return clustertest.QueryText(t, url, "SHOW default_transaction_read_only") == value
+	})
 }

@@ -148,7 +148,7 @@ func TestInitDoesTheWork(t *testing.T) {
 // If the user may not create roles, init writes SQL for somebody who may. The SQL also works without psql.
 func TestInitWritesTheRolesForSomebodyElse(t *testing.T) {
 	t.Parallel()
-	super := programtest.TakeDatabases(t).Server.URL("orders")
+	super := programtest.StartDatabases(t).Server.URL("orders") // roles belong to a whole server
 	n, _ := newInstaller(t, super)
 	delete(n.vars, "DIRECT_URL")
 	if said := n.types(t, "DATABASE_URL=\""+super+"\"\n\nno\n"); !strings.Contains(said, "provider's SQL editor") {

@@ -33,6 +33,14 @@ var serverPool = clustertest.Pool{
 	Fill:     func(t testing.TB, server *privateserver.Cluster) { CreateDatabases(t, server) },
 }
 
+// StartDatabases starts a server for this test only. It is for tests that change the whole server, such as its settings or roles.
+func StartDatabases(t testing.TB) Databases {
+	t.Helper()
+	return CreateDatabases(t, clustertest.Start(t, serverPool.Settings))
+}
+
+// TakeDatabases returns a server that the test uses alone. Later tests get the same server, so the test must change nothing
+// outside its own databases.
 func TakeDatabases(t testing.TB) Databases {
 	t.Helper()
 	return Databases{serverPool.TakeServer(t)}
