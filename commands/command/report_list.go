@@ -101,7 +101,7 @@ func unreadSection(unread []Report) *answer.Section {
 		return nil
 	}
 	return &answer.Section{
-		Title:    "Not read yet",
+		ID: "not_read_yet", Title: "Not read yet",
 		Severity: ops.Unknown,
 		Summary:  answer.PlainText(ops.FormatCount(len(unread), "database")),
 		Lines:    []answer.Text{answer.PlainText(strings.Join(ops.Map(unread, Report.shortName), ", "))},
@@ -133,13 +133,17 @@ func (r Report) overviewSeverity() ops.Severity {
 
 // remainingReportsTable lists the reports without a section. alreadyShownCount is the number of reports that have one.
 func remainingReportsTable(reports []Report, alreadyShownCount int, columns []answer.Column) answer.Table {
-	firstColumns := []answer.Column{{Name: "database"}, {Name: "environment"}, {Name: "state"}}
-	table := answer.Table{Title: "Other databases", Columns: append(firstColumns, columns...)}
+	firstColumns := []answer.Column{
+		{ID: "database", Name: "database"},
+		{ID: "environment", Name: "environment"},
+		{ID: "state", Name: "state"},
+	}
+	table := answer.Table{ID: "databases", Title: "Other databases", Columns: append(firstColumns, columns...)}
 	if alreadyShownCount == 0 {
 		table.Title = "All databases"
 	}
 	if len(columns) == 0 {
-		table.Columns = append(table.Columns, answer.Column{Name: "summary"})
+		table.Columns = append(table.Columns, answer.Column{ID: "summary", Name: "summary"})
 	}
 	for _, r := range reports {
 		exactState, _ := r.Severity().MarshalText() // for programs; people read the other text
@@ -242,10 +246,10 @@ func moveSharedProblemsToServerReport(databases []*Report) (server Report) {
 			sectionCount[s.Title+s.Summary.String()]++
 		}
 	}
-	server.Title = "Server of " + answer.JoinFewNames(names)
+	server.ID, server.Title = "server", "Server of "+answer.JoinFewNames(names)
 	if down == len(databases) {
 		server.Sections = []answer.Section{{
-			Title: "Connection", Severity: ops.Critical,
+			ID: "connection", Title: "Connection", Severity: ops.Critical,
 			Summary: answer.PlainText("it does not answer"), Lines: answer.FormatFixLines(databases[0].Down.Hint),
 		}}
 	}

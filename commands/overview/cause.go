@@ -79,11 +79,12 @@ func (t Tools) errorCauseView(ctx context.Context, asker command.Asker, pasted e
 	}
 	view := command.NewDatabaseView("Error", report.ReportHeader)
 	view.Lead, view.Severity = answer.PlainText(cause), ops.Warning
-	view.AddSection(answer.Section{Title: "What to do", Lines: []answer.Text{answer.FormatFix(fix)}})
+	view.AddSection(answer.Section{ID: "what_to_do", Title: "What to do", Lines: []answer.Text{answer.FormatFix(fix)}})
 	status := databases.ServerStatus{Target: report.Target, Asker: asker, Status: t.Reader.Status(ctx, report.Target.Database)}
 	if down := status.Status.Down; down != nil {
 		view.AddWithSeverity(&answer.Section{
-			Title: command.DatabaseTitle(report.Target), Severity: postgres.DownSeverity(down), Summary: answer.PlainText(down.MessageWithHint()),
+			ID: "database", Title: command.DatabaseTitle(report.Target),
+			Severity: postgres.DownSeverity(down), Summary: answer.PlainText(down.MessageWithHint()),
 		})
 	}
 	described := databases.DescribedPIDs{}

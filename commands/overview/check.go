@@ -34,7 +34,7 @@ func CheckCommand(t Tools) command.Command {
 			return reports[0].WithFindingSections(redisFindings).FullView("Checklist"), nil
 		}
 		if len(reports) > 0 && len(redisFindings) > 0 {
-			reports = append(reports, command.Report{Title: "Redis"}.WithFindingSections(redisFindings))
+			reports = append(reports, command.Report{ID: "redis", Title: "Redis"}.WithFindingSections(redisFindings))
 		}
 		return command.BuildOverview("Checklists", "check", reports), nil
 	})
@@ -65,7 +65,12 @@ func (t Tools) endpointFindings(ctx context.Context, target ops.Target) []ops.Fi
 
 // providerAndSecretFindings checks the provider's backups, and the application's secrets that the configuration names.
 func (t Tools) providerAndSecretFindings(ctx context.Context, target ops.Target) []ops.Finding {
-	return append(t.Backups.ReadProviderBackups(ctx, target).Findings(), t.Databases[target.Database].SecretFindings...)
+	findings := t.Backups.ReadProviderBackups(ctx, target).Findings()
+	for _, secret := range t.Databases[target.Database].SecretFindings {
+		secret.ID = "secret"
+		findings = append(findings, secret)
+	}
+	return findings
 }
 
 // redisFindings checks the Redis that all databases share: password, exposure, memory, eviction and persistence.
@@ -80,8 +85,9 @@ func (t Tools) redisFindings(ctx context.Context) []ops.Finding {
 func backupChecklistFindings(b backups.BackupState) []ops.Finding {
 	if !b.Configured {
 		return []ops.Finding{{
-			Title: backups.BackupsTopic, Severity: ops.Unknown, Summary: "not configured in dbbot, which cannot see other tools' backups",
-			Fix: "Add backup: {store: …} to the database in dbbot.yml.",
+			ID: "backups", Title: backups.BackupsTopic, Severity: ops.Unknown,
+			Summary: "not configured in dbbot, which cannot see other tools' backups",
+			Fix:     "Add backup: {store: …} to the database in dbbot.yml.",
 		}}
 	}
 	finding := b.Finding()
@@ -102,7 +108,7 @@ const maxBackupDelay = 3 * time.Hour
 
 func backupScheduleFinding(b backups.BackupState) ops.Finding {
 	f := ops.Finding{
-		Title: "Backup schedule", Severity: ops.Warning,
+		ID: "backup_schedule", Title: "Backup schedule", Severity: ops.Warning,
 		Why: "People forget to take backups by hand.",
 	}
 	if b.Rules.Schedule == "" {
@@ -127,7 +133,7 @@ func backupScheduleFinding(b backups.BackupState) ops.Finding {
 		}
 	}
 	untilNext := ops.Duration(schedule.Next(b.ReadAt).Sub(b.ReadAt))
-	return ops.Finding{Title: f.Title, Severity: ops.OK, Summary: "the next one is due in " + untilNext.String()}
+	return ops.Finding{ID: f.ID, Title: f.Title, Severity: ops.OK, Summary: "the next one is due in " + untilNext.String()}
 }
 
 // MigrationFindings compares the applied migrations with the files, because the next deployment expects them to match. It returns

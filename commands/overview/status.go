@@ -89,7 +89,10 @@ func (t Tools) StatusOverview(ctx context.Context, asker command.Asker, targets 
 		return len(statuses) > 0 && r.Severity() != ops.OK
 	})...)
 
-	columns := []answer.Column{{Name: "connections", AlignRight: true}, {Name: "size", AlignRight: true}}
+	columns := []answer.Column{
+		{ID: "connections", Name: "connections", AlignRight: true},
+		{ID: "size", Name: "size", AlignRight: true},
+	}
 	view := command.BuildOverview("Status", "status", reports, columns...)
 	addAppFailures(&view, asker, statuses...)
 	return view
@@ -180,7 +183,7 @@ func (d DatabaseStatus) findingsWorstFirst() []ops.Finding {
 // ReportDbbot shows dbbot's version and load, and problems of its state database and its connection to Slack. Redis has its own
 // report.
 func (t Tools) ReportDbbot(ctx context.Context) command.Report {
-	r := command.Report{Title: "dbbot", OKSummary: "version " + t.Version}
+	r := command.Report{ID: "dbbot", Title: "dbbot", OKSummary: "version " + t.Version}
 	if t.Self != nil {
 		self := t.Self.ReadProcessState()
 		r.OKSummary += fmt.Sprintf(", up %s, %s answered, %d at this moment",
@@ -218,10 +221,14 @@ func (d DatabaseStatus) sections() (sections []answer.Section) {
 		sections = append(sections, d.findingSection(f, described))
 	}
 	if d.Status.Down == nil && !d.Migrations.Configured {
-		sections = append(sections, answer.Section{Title: migrations.MigrationsTopic, Summary: answer.PlainText("no folder is configured")})
+		sections = append(sections, answer.Section{
+			ID: "migrations", Title: migrations.MigrationsTopic, Summary: answer.PlainText("no folder is configured"),
+		})
 	}
 	if !d.backups.Configured {
-		sections = append(sections, answer.Section{Title: backups.BackupsTopic, Summary: answer.PlainText("not configured in dbbot")})
+		sections = append(sections, answer.Section{
+			ID: "backups", Title: backups.BackupsTopic, Summary: answer.PlainText("not configured in dbbot"),
+		})
 	}
 	return sections
 }
@@ -245,7 +252,10 @@ func (d DatabaseStatus) findingSection(f ops.Finding, described databases.Descri
 // keyFigures are the most important numbers of a database, without those that the given reasons already mention.
 func (d DatabaseStatus) keyFigures(alreadyShownSections []answer.Section) []string {
 	unlessReason := func(topic, figure string) string {
-		return answer.ValueIf(!slices.ContainsFunc(alreadyShownSections, func(s answer.Section) bool { return s.Title == topic }), figure)
+		if !slices.ContainsFunc(alreadyShownSections, func(s answer.Section) bool { return s.Title == topic }) {
+			return figure
+		}
+		return ""
 	}
 	v := d.Status
 	role := func(v postgres.Server) string {
