@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestExplain(t *testing.T) {
+func TestExplainErrorShowsOnlyUserFacingMessages(t *testing.T) {
 	marked := &Error{Message: "No such backup.", Hint: "See /db backup list.", Cause: errors.New("stat: hunter2")}
 	tests := []struct {
 		name string
@@ -23,10 +23,10 @@ func TestExplain(t *testing.T) {
 	}
 	for _, tt := range tests {
 		if got := ExplainError(tt.err, "0badcafe"); !reflect.DeepEqual(got, tt.want) {
-			t.Errorf("%s: %+v", tt.name, got)
+			t.Errorf("%s: got %+v, want %+v", tt.name, got, tt.want)
 		}
 	}
 	if text := fmt.Sprintf("%v %s", marked, marked); text != "No such backup. No such backup." || !errors.Is(marked, marked.Cause) {
-		t.Errorf("a cause is for errors.Is and not for %%v: %s", text)
+		t.Errorf("formatted error = %s, want only the message, with the cause visible to errors.Is", text)
 	}
 }

@@ -6,23 +6,23 @@ import (
 )
 
 // JSON contains the keys, and a worse severity is greater.
-func TestVerdict(t *testing.T) {
+func TestSeverityRoundTripsAsJSONAndIsOrdered(t *testing.T) {
 	severities := []Severity{NoSeverity, OK, Unknown, Warning, Critical}
 	written, err := json.Marshal(severities)
 	if want := `["","good","unseen","watch","bad"]`; err != nil || string(written) != want {
-		t.Errorf("written as %s, %v", written, err)
+		t.Errorf("JSON = %s, %v; want %s", written, err, want)
 	}
 	var decoded []Severity
 	if err := json.Unmarshal(written, &decoded); err != nil || len(decoded) != len(severities) {
-		t.Fatal(decoded, err)
+		t.Fatalf("decoded %v, %v; want %v", decoded, err, severities)
 	}
 	for i, v := range decoded {
 		if v != severities[i] || i > 0 && max(v, severities[i-1]) != v {
-			t.Errorf("%d is read as %s", i, v)
+			t.Errorf("severity %d = %s, want %s, greater than the one before", i, v, severities[i])
 		}
 	}
 	var newer Severity
 	if err := json.Unmarshal([]byte(`"splendid"`), &newer); err != nil || newer != NoSeverity {
-		t.Errorf("a word of a newer dbbot is read as %s, %v", newer, err)
+		t.Errorf("unknown severity = %s, %v; want NoSeverity", newer, err)
 	}
 }

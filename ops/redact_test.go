@@ -12,7 +12,7 @@ import (
 )
 
 // In each text, hunter2 marks the secrets, and keep is a part that must stay readable.
-func TestRedact(t *testing.T) {
+func TestRedactRemovesSecretsAndKeepsContext(t *testing.T) {
 	tests := []struct{ name, text, keep string }{
 		{"a URL", `dial postgres://app:hunter2@db.example:5432/shop: refused`, "@db.example:5432/shop: refused"},
 		{"a URL without a user", `redis://:hunter2@cache:6379/0`, "@cache:6379/0"},
@@ -62,13 +62,13 @@ func TestRedact(t *testing.T) {
 	for _, tt := range tests {
 		got := Redact(tt.text)
 		if strings.Contains(got, "hunt") || !strings.Contains(got, tt.keep) {
-			t.Errorf("%s: %s", tt.name, got)
+			t.Errorf("%s: got %s, want no secret and %q kept", tt.name, got, tt.keep)
 		}
 	}
 }
 
 // Text without secrets stays unchanged, because operators need the log to find causes.
-func TestRedactLeavesTheRest(t *testing.T) {
+func TestRedactLeavesTextWithoutSecretsUnchanged(t *testing.T) {
 	for _, text := range []string{
 		"dial tcp 127.0.0.1:5432: connect: connection refused",
 		"postgres://app@db.example:5432/shop?sslmode=require",
@@ -79,13 +79,13 @@ func TestRedactLeavesTheRest(t *testing.T) {
 		`"@daily at 3" is not a schedule; task-management-service-for-everybody, risk_live_2, ghost_town_of_orders, gl-matrix`,
 	} {
 		if got := Redact(text); got != text {
-			t.Errorf("%s\nbecame %s", text, got)
+			t.Errorf("Redact(%q) = %q, want it unchanged", text, got)
 		}
 	}
 }
 
 // Redact removes every part of a password, whatever characters it contains and wherever it is.
-func TestRedactFindsEveryPassword(t *testing.T) {
+func TestRedactRemovesPasswordsWithAnyCharacters(t *testing.T) {
 	odd := rapid.StringOfN(rapid.RuneFrom([]rune(`/@:?#[]!$&()*+,;=%"'\<>{}|^~-_.€`)), 0, 4, -1)
 	rapid.Check(t, func(rt *rapid.T) {
 		password := odd.Draw(rt, "before") + "hunter" + odd.Draw(rt, "between") + "hunter" + odd.Draw(rt, "after")
@@ -101,14 +101,14 @@ func TestRedactFindsEveryPassword(t *testing.T) {
 			string(inJSON),
 		} {
 			if got := Redact(text); strings.Contains(got, "hunter") {
-				rt.Fatalf("%s\nbecame %s", text, got)
+				rt.Fatalf("Redact(%q) = %q, want no part of the password", text, got)
 			}
 		}
 	})
 }
 
 // The search for clues never skips a pattern that would match.
-func TestCluesMissNothing(t *testing.T) {
+func TestRedactPrefilterSkipsNoMatchingPattern(t *testing.T) {
 	pieces := rapid.SliceOf(rapid.SampledFrom([]string{
 		"postgres", "redis", "https", "://", "a:b@c", "pass", "paſſword", "PASSWORD", "pwd", "phrase", "Secret", "toKen", "ticket", "signature", "api", "access", "_", "key", "Key",
 		" (x)", "=(y)", "=", ":", " ", "'v'", "\"w\"", "$1", "$$", "Bearer ", "authorization: basic ", "xoxb-1", "xapp-2", "hooks.slack.com/", "/response/", "AGE-SECRET-KEY-1Q",
@@ -121,12 +121,12 @@ func TestCluesMissNothing(t *testing.T) {
 			want = r.find.ReplaceAllString(want, r.replace)
 		}
 		if got := Redact(text); got != want {
-			rt.Fatalf("%q became %q, and without clues %q", text, got, want)
+			rt.Fatalf("Redact(%q) = %q, want %q as without the prefilter", text, got, want)
 		}
 	})
 }
 
-func TestPrintable(t *testing.T) {
+func TestPrintableEscapesInvisibleCharactersAndTruncates(t *testing.T) {
 	tests := []struct {
 		name, text string
 		max        int
@@ -138,10 +138,10 @@ func TestPrintable(t *testing.T) {
 		{"no room", "abc", 0, "…"},
 		{"less than no room", "abc", -1, "…"},
 		{"lines and tabs", "a\nb\tc\x00", 20, `a\u000ab\u0009c\u0000`},
-		{"turned round", "a\u202eb", 20, `a\u202eb`},
-		{"nothing wide", "a\u200bb\u00adc\ufeffd", 20, `a\u200bb\u00adc\ufeffd`},
+		{"right-to-left override", "a\u202eb", 20, `a\u202eb`},
+		{"zero-width characters", "a\u200bb\u00adc\ufeffd", 20, `a\u200bb\u00adc\ufeffd`},
 		{"fillers", "\u3164\u115f\uffa0\u034f\u2800", 20, `\u3164\u115f\uffa0\u034f\u2800`},
-		{"a tag is told from four digits and more", "\U000e0041", 20, `\U000e0041`},
+		{"tag character needs eight digits", "\U000e0041", 20, `\U000e0041`},
 		{"half a character", "a\xffb", 20, `a\ufffdb`},
 		{"a name with a heart", "Ana ❤\ufe0f", 20, "Ana ❤\ufe0f"},
 	}
@@ -153,22 +153,22 @@ func TestPrintable(t *testing.T) {
 }
 
 // Printable returns one line of visible characters for any input, and no more than promised.
-func TestPrintableShowsEverything(t *testing.T) {
+func TestPrintableReturnsBoundedVisibleTextForAnyInput(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		text, maxLength := rapid.String().Draw(rt, "text"), rapid.IntRange(0, 50).Draw(rt, "max")
 		got := Printable(text, maxLength)
 		for _, r := range got {
 			if unicode.Is(unicode.C, r) || unicode.In(r, unicode.Zl, unicode.Zp) {
-				rt.Fatalf("%q holds %U", got, r)
+				rt.Fatalf("%q contains %U, want only visible characters", got, r)
 			}
 		}
 		if !utf8.ValidString(got) || utf8.RuneCountInString(got) > 10*maxLength+1 {
-			rt.Fatalf("%q", got)
+			rt.Fatalf("got %q, want valid UTF-8 of at most %d characters", got, 10*maxLength+1)
 		}
 	})
 }
 
-func TestASecretDoesNotPrint(t *testing.T) {
+func TestSecretIsMaskedInFormattingJSONAndLogs(t *testing.T) {
 	s := Secret("hunter2")
 	asJSON, err := json.Marshal(map[string]any{"one": s, "in": struct{ URL Secret }{s}})
 	if err != nil {
@@ -179,21 +179,21 @@ func TestASecretDoesNotPrint(t *testing.T) {
 		string(asJSON), s.LogValue().String(),
 	} {
 		if strings.Contains(text, "hunter2") || strings.Contains(text, "68756e") || !strings.Contains(text, "***") {
-			t.Errorf("printed as %s", text)
+			t.Errorf("printed as %s, want ***", text)
 		}
 	}
 	if s.Reveal() != "hunter2" {
-		t.Errorf("reveals %s", s.Reveal())
+		t.Errorf("Reveal() = %s, want hunter2", s.Reveal())
 	}
 }
 
 // Redact and Printable hide registered secrets everywhere, also if one secret starts with another.
-func TestConceal(t *testing.T) {
+func TestRegisteredSecretsAreRedacted(t *testing.T) {
 	RegisterSecrets([]string{"plum7tree", "plum7tree-and-more"})
 	defer registeredSecrets.Store(nil)
 	for _, got := range []string{Redact("(plum7tree)xplum7tree-and-more!"), Printable("(plum7tree)xplum7tree-and-more!", 50)} {
 		if got != "(***)x***!" {
-			t.Error(got)
+			t.Errorf("got %q, want both secrets masked", got)
 		}
 	}
 }

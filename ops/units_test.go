@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestBytes(t *testing.T) {
+func TestBytesFormatsSizeWithUnit(t *testing.T) {
 	for size, want := range map[Bytes]string{
 		0: "0 bytes", 999: "999 bytes", 1 << 30: "1 GB", -3 << 20: "-3 MB", math.MaxInt64: "8 EB", math.MinInt64: "-8 EB",
 	} {

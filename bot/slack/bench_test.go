@@ -26,10 +26,10 @@ func BenchmarkDecision(b *testing.B) {
 	for _, people := range []int{1, 16} {
 		b.Run(fmt.Sprintf("people=%d", people), func(b *testing.B) {
 			var at bot.MessageLocation
-			benchmark(b, people, func(w *fakeSlack) {
-				w.handler.taken = make(chan bot.UserAction, b.N+1)
-				w.decides(func(context.Context, bot.UserAction) bot.Acceptance { return bot.Acceptance{} })
-				at = w.posts(orders, "1:card")
+			benchmarkAction(b, people, func(w *fakeSlack) {
+				w.handler.accepted = make(chan bot.UserAction, b.N+1)
+				w.acceptWith(func(context.Context, bot.UserAction) bot.Acceptance { return bot.Acceptance{} })
+				at = w.postCard(ordersChannel, "1:card")
 			}, func(w *fakeSlack) (workspace.Answer, error) {
 				return w.Click(b.Context(), "U0LEE", at.Channel, at.Timestamp, "approve")
 			})
@@ -38,12 +38,12 @@ func BenchmarkDecision(b *testing.B) {
 }
 
 func benchmarkCommand(b *testing.B, people int) {
-	benchmark(b, people, func(w *fakeSlack) { w.handler.invokes = make(chan bot.Invocation, b.N+1) }, func(w *fakeSlack) (workspace.Answer, error) {
+	benchmarkAction(b, people, func(w *fakeSlack) { w.handler.invocations = make(chan bot.Invocation, b.N+1) }, func(w *fakeSlack) (workspace.Answer, error) {
 		return w.Slash(b.Context(), "U0ANA", "C0ORDERS", "/db status")
 	})
 }
 
-func benchmark(b *testing.B, people int, prepare func(*fakeSlack), act func(*fakeSlack) (workspace.Answer, error)) {
+func benchmarkAction(b *testing.B, people int, prepare func(*fakeSlack), act func(*fakeSlack) (workspace.Answer, error)) {
 	w := newFakeSlack(b, func(slack *workspace.Config, c *Config, _ *limits) {
 		slack.Limits.History = 1000
 		c.QueueLength = 10_000
@@ -59,7 +59,7 @@ func benchmark(b *testing.B, people int, prepare func(*fakeSlack), act func(*fak
 			for left.Add(-1) >= 0 {
 				a, err := act(w)
 				if err != nil || a.Outcome != workspace.Acked {
-					b.Errorf("%s, %v", a.Outcome, err)
+					b.Errorf("outcome = %s, %v; want an ack", a.Outcome, err)
 					return
 				}
 				latencies <- a.Latency

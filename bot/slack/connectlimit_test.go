@@ -12,17 +12,17 @@ import (
 
 // For any times of the calls and any delays that Slack asks for, no window has more attempts than allowed, and no attempt is made during a
 // delay.
-func TestPaceKeepsItsPromise(t *testing.T) {
+func TestConnectLimiterNeverExceedsAttemptsPerWindow(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		p := &connectLimiter{maxAttempts: rapid.IntRange(1, 10).Draw(t, "most"), window: 10 * time.Second}
-		clock := now
+		clock := testTime
 		var taken []time.Time
 		for range rapid.IntRange(1, 200).Draw(t, "steps") {
 			clock = clock.Add(time.Duration(rapid.IntRange(0, 3000).Draw(t, "ms")) * time.Millisecond)
 			wait := p.tryReserveAttempt(clock)
 			if wait < 0 || wait > p.window {
-				t.Fatalf("asked to wait %v", wait)
+				t.Fatalf("wait = %v, want at most one window", wait)
 			}
 			if wait == 0 {
 				taken = append(taken, clock)
@@ -30,25 +30,25 @@ func TestPaceKeepsItsPromise(t *testing.T) {
 				clock = clock.Add(wait)
 				taken = append(taken, clock)
 			} else {
-				t.Fatalf("waited %v in vain", wait)
+				t.Fatalf("still refused after waiting %v, want an attempt", wait)
 			}
 		}
 		for i := p.maxAttempts; i < len(taken); i++ {
 			if gap := taken[i].Sub(taken[i-p.maxAttempts]); gap < p.window {
-				t.Fatalf("%d attempts within %v", p.maxAttempts+1, gap)
+				t.Fatalf("%d attempts within %v, want them spread over a window", p.maxAttempts+1, gap)
 			}
 		}
 	})
 }
 
-func TestTheDefaultsStayBelowTheDesignsBound(t *testing.T) {
+func TestDefaultLimitsAllowAtMostTenConnectsInTenSeconds(t *testing.T) {
 	t.Parallel()
 	if b := defaultLimits; b.maxConnectAttempts > 10 || b.connectWindow < 10*time.Second {
-		t.Errorf("%d attempts in %v; the design allows ten in ten seconds", b.maxConnectAttempts, b.connectWindow)
+		t.Errorf("%d attempts in %v, want at most 10 in 10s", b.maxConnectAttempts, b.connectWindow)
 	}
 }
 
-func TestManySocketsShareOnePace(t *testing.T) {
+func TestConnectLimiterIsSharedByConcurrentSockets(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p := &connectLimiter{maxAttempts: 8, window: 10 * time.Second}
@@ -72,7 +72,7 @@ func TestManySocketsShareOnePace(t *testing.T) {
 	})
 }
 
-func TestAHeldPaceWaitsAndCanBeGivenUp(t *testing.T) {
+func TestPausedConnectLimiterWaitsUntilPauseOrContextEnds(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p := &connectLimiter{maxAttempts: 8, window: 10 * time.Second}
@@ -80,18 +80,18 @@ func TestAHeldPaceWaitsAndCanBeGivenUp(t *testing.T) {
 		p.pause(time.Second) // a shorter pause does not end a longer one
 		began := time.Now()
 		if err := p.wait(t.Context()); err != nil || time.Since(began) != time.Minute {
-			t.Errorf("let through after %v with %v", time.Since(began), err)
+			t.Errorf("wait returned after %v with %v, want 1m and no error", time.Since(began), err)
 		}
 		p.pause(time.Minute)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		if err := p.wait(ctx); err == nil {
-			t.Error("let through although the context had ended")
+			t.Error("wait succeeded after the context ended, want an error")
 		}
 	})
 }
 
-func TestBackoff(t *testing.T) {
+func TestReconnectDelayGrowsWithJitterUpToLimit(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		failures := rapid.IntRange(0, 10000).Draw(t, "failures")

@@ -13,9 +13,9 @@ import (
 )
 
 var (
-	us  = ownIdentity{team: "T0DEMO", appID: "A0DBBOT", botUser: "U0DBBOT"}
-	now = time.Date(2026, 11, 22, 3, 0, 0, 0, time.UTC)
-	ana = ops.PersonID{Team: "T0DEMO", User: "U0ANA"}
+	testIdentity = ownIdentity{team: "T0DEMO", appID: "A0DBBOT", botUser: "U0DBBOT"}
+	testTime     = time.Date(2026, 11, 22, 3, 0, 0, 0, time.UTC)
+	ana          = ops.PersonID{Team: "T0DEMO", User: "U0ANA"}
 )
 
 const (
@@ -26,99 +26,100 @@ const (
 	goodHome    = `{"type":"event_callback","team_id":"T0DEMO","api_app_id":"A0DBBOT","event_id":"Ev2","event":{"type":"app_home_opened","user":"U0ANA","channel":"D0ANA","tab":"home"}}`
 )
 
-// grid is this bot on Enterprise Grid. There, each person has one identity, whichever team Slack names for them.
-var grid = ownIdentity{team: "T0DEMO", appID: "A0DBBOT", botUser: "U0DBBOT", grid: "E0SHOP"}
+// gridIdentity is this bot on Enterprise Grid. There, each person has one identity, whichever team Slack names for them.
+var gridIdentity = ownIdentity{team: "T0DEMO", appID: "A0DBBOT", botUser: "U0DBBOT", grid: "E0SHOP"}
 
 func isAna(a bot.UserAction) bool { return a.Click.Who == ana }
 
-func TestDecodeGood(t *testing.T) {
+func TestDecodeReadsCommandsClicksMentionsAndHomeVisits(t *testing.T) {
 	t.Parallel()
-	want := bot.Invocation{IdempotencyKey: "command:13345.67", Who: ana, Text: "status “orders”", ReceivedAt: now, Location: bot.Location{
+	want := bot.Invocation{IdempotencyKey: "command:13345.67", Who: ana, Text: "status “orders”", ReceivedAt: testTime, Location: bot.Location{
 		Team: "T0DEMO", Channel: "C0ORDERS", ResponseURL: "https://hooks.slack.com/commands/1/2", TriggerID: "13345.67",
 	}}
 	if a := mustDecode(t, typeCommand, goodCommand); !reflect.DeepEqual(*a.Invocation, want) {
-		t.Errorf("command: %#v", *a.Invocation)
+		t.Errorf("command: %#v, want %#v", *a.Invocation, want)
 	}
-	click := bot.Click{IdempotencyKey: "click:C0ORDERS:1.5:2.5:U0ANA", Who: ana, Button: "refresh", Token: "token", ReceivedAt: now, Location: bot.Location{
+	click := bot.Click{IdempotencyKey: "click:C0ORDERS:1.5:2.5:U0ANA", Who: ana, Button: "refresh", Token: "token", ReceivedAt: testTime, Location: bot.Location{
 		Team: "T0DEMO", Channel: "C0ORDERS", Thread: "1.1", MessageTimestamp: "1.5", IsEphemeral: true, ResponseURL: "https://hooks.slack.com/actions/1/2", TriggerID: "9.9",
 	}}
 	if a := mustDecode(t, typeInteraction, goodClick); *a.Click != click {
-		t.Errorf("click: %#v", *a.Click)
+		t.Errorf("click: %#v, want %#v", *a.Click, click)
 	}
-	want = bot.Invocation{IdempotencyKey: "event:C0ORDERS:1.5", Who: ana, Text: "status orders", ReceivedAt: now, TypedAt: time.Unix(1, 0), Location: bot.Location{Team: "T0DEMO", Channel: "C0ORDERS", Thread: "1.1"}}
+	want = bot.Invocation{IdempotencyKey: "event:C0ORDERS:1.5", Who: ana, Text: "status orders", ReceivedAt: testTime, TypedAt: time.Unix(1, 0), Location: bot.Location{Team: "T0DEMO", Channel: "C0ORDERS", Thread: "1.1"}}
 	if a := mustDecode(t, typeEvent, goodMention); !reflect.DeepEqual(*a.Invocation, want) {
-		t.Errorf("mention: %#v", *a.Invocation)
+		t.Errorf("mention: %#v, want %#v", *a.Invocation, want)
 	}
-	written := strings.NewReplacer("app_mention", "message", "C0ORDERS", "D0ANA", "<@U0DBBOT> ", "", `"ts"`, `"channel_type":"im","ts"`, `,"thread_ts":"1.1"`, "").Replace(goodMention)
+	written := strings.NewReplacer("app_mention", "message", "C0ORDERS", "D0ANA", "<@U0DBBOT> ", "", `"ts"`,
+		`"channel_type":"im","ts"`, `,"thread_ts":"1.1"`, "").Replace(goodMention)
 	want.IdempotencyKey, want.Location = "event:D0ANA:1.5", bot.Location{Team: "T0DEMO", Channel: "D0ANA", IsDirectMessage: true}
 	if a := mustDecode(t, typeEvent, written); !reflect.DeepEqual(*a.Invocation, want) {
-		t.Errorf("written to dbbot directly: %#v", *a.Invocation)
+		t.Errorf("direct message: %#v, want %#v", *a.Invocation, want)
 	}
 	for _, kind := range []string{"file_share", "thread_broadcast", "me_message"} {
 		if a := mustDecode(t, typeEvent, strings.Replace(written, `"channel_type"`, `"subtype":"`+kind+`","channel_type"`, 1)); !reflect.DeepEqual(*a.Invocation, want) {
-			t.Errorf("%s: %#v", kind, *a.Invocation)
+			t.Errorf("%s: %#v, want %#v", kind, *a.Invocation, want)
 		}
 	}
-	if a := mustDecode(t, typeEvent, goodHome); *a.HomeVisit != (bot.HomeVisit{IdempotencyKey: "event:Ev2", Who: ana, ReceivedAt: now}) {
-		t.Errorf("home: %#v", *a.HomeVisit)
+	if a := mustDecode(t, typeEvent, goodHome); *a.HomeVisit != (bot.HomeVisit{IdempotencyKey: "event:Ev2", Who: ana, ReceivedAt: testTime}) {
+		t.Errorf("home: %#v, want Ana's visit with the key event:Ev2", *a.HomeVisit)
 	}
 }
 
-// variant changes one valid payload. The expected result is the reason of the refusal, or the part of the action that must stay correct.
-type variant struct {
+// decodeCase changes one valid payload. The expected result is the reason of the refusal, or the part of the action that must stay correct.
+type decodeCase struct {
 	payload, old, new string
-	me                ownIdentity // empty for the default identity
+	identity          ownIdentity // empty for the default identity
 	reason            string
 	check             func(bot.UserAction) bool
 }
 
-func variants(t *testing.T, kind string, all map[string]variant) {
+func runDecodeCases(t *testing.T, kind string, all map[string]decodeCase) {
 	for name, v := range all {
 		t.Run(name, func(t *testing.T) {
 			if v.old != "" && !strings.Contains(v.payload, v.old) {
 				t.Fatalf("the payload has no %s", v.old)
 			}
-			if v.me.team == "" {
-				v.me = us
+			if v.identity.team == "" {
+				v.identity = testIdentity
 			}
-			a, err := decode(envelope{Type: kind, Payload: json.RawMessage(strings.ReplaceAll(v.payload, v.old, v.new))}, v.me, now)
+			a, err := decode(envelope{Type: kind, Payload: json.RawMessage(strings.ReplaceAll(v.payload, v.old, v.new))}, v.identity, testTime)
 			refused, _ := errors.AsType[*envelopeRefusal](err)
 			switch {
 			case v.reason == "" && err != nil:
-				t.Fatalf("refused: %v", err)
+				t.Fatalf("error = %v, want none", err)
 			case v.reason != "" && (refused == nil || refused.reason != v.reason):
-				t.Fatalf("gave %v, want %s", err, v.reason)
+				t.Fatalf("error = %v, want %s", err, v.reason)
 			case v.check != nil && !v.check(a):
-				t.Errorf("decoded %+v %+v %+v", a.Invocation, a.Click, a.HomeVisit)
+				t.Errorf("decoded %+v %+v %+v, want it to pass the case's check", a.Invocation, a.Click, a.HomeVisit)
 			}
 		})
 	}
 }
 
-func TestDecodeCommands(t *testing.T) {
+func TestDecodeRefusesForeignAndMalformedCommands(t *testing.T) {
 	t.Parallel()
-	grid := us
+	grid := testIdentity
 	grid.enterprise = "E0SHOP"
-	variants(t, typeCommand, map[string]variant{
+	runDecodeCases(t, typeCommand, map[string]decodeCase{
 		"command of another team":     {payload: goodCommand, old: `"T0DEMO"`, new: `"T0OTHER"`, reason: reasonWrongTeam},
 		"command of another app":      {payload: goodCommand, old: `"A0DBBOT"`, new: `"A0OTHER"`, reason: reasonWrongApp},
-		"command before the hello":    {payload: goodCommand, old: `"A0DBBOT"`, new: `"A0OTHER"`, me: ownIdentity{team: "T0DEMO"}, check: func(a bot.UserAction) bool { return a.Invocation != nil }},
+		"command before the hello":    {payload: goodCommand, old: `"A0DBBOT"`, new: `"A0OTHER"`, identity: ownIdentity{team: "T0DEMO"}, check: func(a bot.UserAction) bool { return a.Invocation != nil }},
 		"command without a person":    {payload: goodCommand, old: `"U0ANA"`, new: `""`, reason: reasonMalformed},
 		"command with a real boolean": {payload: goodCommand, old: `"false"`, new: `true`, check: func(a bot.UserAction) bool { return a.Invocation != nil }},
 		"command with a number":       {payload: goodCommand, old: `"U0ANA"`, new: `7`, reason: reasonMalformed},
 		"command in a direct message": {payload: goodCommand, old: `"C0ORDERS"`, new: `"D0ANA"`, check: func(a bot.UserAction) bool { return a.Invocation.Location.IsDirectMessage }},
 		"command of an organisation": {
-			payload: goodCommand, old: `"T0DEMO"`, new: `"","enterprise_id":"E0SHOP"`, me: grid,
+			payload: goodCommand, old: `"T0DEMO"`, new: `"","enterprise_id":"E0SHOP"`, identity: grid,
 			check: func(a bot.UserAction) bool { return a.Invocation.Who == ana },
 		},
-		"command of another organisation":                      {payload: goodCommand, old: `"T0DEMO"`, new: `"","enterprise_id":"E0OTHER"`, me: grid, reason: reasonWrongTeam},
+		"command of another organisation":                      {payload: goodCommand, old: `"T0DEMO"`, new: `"","enterprise_id":"E0OTHER"`, identity: grid, reason: reasonWrongTeam},
 		"command of an organisation when installed for a team": {payload: goodCommand, old: `"T0DEMO"`, new: `"","enterprise_id":""`, reason: reasonWrongTeam},
 	})
 }
 
-func TestDecodeInteractions(t *testing.T) {
+func TestDecodeRefusesForeignAndMalformedClicks(t *testing.T) {
 	t.Parallel()
-	variants(t, typeInteraction, map[string]variant{
+	runDecodeCases(t, typeInteraction, map[string]decodeCase{
 		"click without block_id":       {payload: goodClick, old: `"block_id":"b1",`, new: ``, check: func(a bot.UserAction) bool { return a.Click.Button == "refresh" && a.Click.Token == "token" }},
 		"click with a number":          {payload: goodClick, old: `"refresh"`, new: `"refresh:2"`, check: func(a bot.UserAction) bool { return a.Click.Button == "refresh" }},
 		"click by an outsider":         {payload: goodClick, old: `"U0ANA","team_id":"T0DEMO"`, new: `"U0EVE","team_id":"T0OTHER"`, check: func(a bot.UserAction) bool { return a.Click.Who == ops.PersonID{Team: "T0OTHER", User: "U0EVE"} }},
@@ -129,17 +130,19 @@ func TestDecodeInteractions(t *testing.T) {
 		"approve and reject at once": {
 			payload: goodClick, old: `"actions":[`, new: `"actions":[{"type":"button","action_id":"approve","value":"token","action_ts":"2.5"},`, reason: reasonMalformed,
 		},
-		"on Grid a click names the organisation":  {payload: goodClick, old: `"user":{"id":"U0ANA","team_id":"T0DEMO"}`, new: `"user":{"id":"U0ANA","team_id":"E0SHOP"}`, me: grid, check: isAna},
-		"on Grid a click names another workspace": {payload: goodClick, old: `"user":{"id":"U0ANA","team_id":"T0DEMO"}`, new: `"user":{"id":"U0ANA","team_id":"T0OTHER"}`, me: grid, check: isAna},
+		"on Grid a click names the organisation":  {payload: goodClick, old: `"user":{"id":"U0ANA","team_id":"T0DEMO"}`, new: `"user":{"id":"U0ANA","team_id":"E0SHOP"}`, identity: gridIdentity, check: isAna},
+		"on Grid a click names another workspace": {payload: goodClick, old: `"user":{"id":"U0ANA","team_id":"T0DEMO"}`, new: `"user":{"id":"U0ANA","team_id":"T0OTHER"}`, identity: gridIdentity, check: isAna},
 		"click without a person":                  {payload: goodClick, old: `"U0ANA"`, new: `""`, reason: reasonMalformed},
 		"click not authorised":                    {payload: goodClick, old: `"trigger_id"`, new: `"authorized_users":["U0BEN"],"trigger_id"`, reason: reasonUnauthorized},
 		"click authorised for us":                 {payload: goodClick, old: `"trigger_id"`, new: `"authorized_users":["U0DBBOT"],"trigger_id"`, check: func(a bot.UserAction) bool { return a.Click != nil }},
 		"click on a select":                       {payload: goodClick, old: `"button"`, new: `"static_select"`, reason: reasonIgnored},
 		"click beside bad blocks":                 {payload: goodClick, old: `"trigger_id"`, new: `"message":{"thread_ts":"1.1","blocks":[{"type":7}]},"view":{"blocks":5},"state":3,"trigger_id"`, check: func(a bot.UserAction) bool { return a.Click != nil }},
 		"click on the home tab": {
-			payload: strings.NewReplacer(`"channel":{"id":"C0ORDERS"},`, ``, `"channel_id":"C0ORDERS",`, ``, `"message_ts":"1.5"`, `"view_id":"V1"`).Replace(goodClick),
+			payload: strings.NewReplacer(`"channel":{"id":"C0ORDERS"},`, ``, `"channel_id":"C0ORDERS",`, ``,
+				`"message_ts":"1.5"`, `"view_id":"V1"`).Replace(goodClick),
 			check: func(a bot.UserAction) bool {
-				return a.Click.IdempotencyKey == "click:home:V1:2.5:U0ANA" && a.Click.Location.Channel == "" && a.Click.Location.MessageTimestamp == ""
+				return a.Click.IdempotencyKey == "click:home:V1:2.5:U0ANA" && a.Click.Location.Channel == "" &&
+					a.Click.Location.MessageTimestamp == ""
 			},
 		},
 		"click with a token too long":  {payload: goodClick, old: `"token"`, new: `"` + strings.Repeat("x", 2001) + `"`, reason: reasonMalformed},
@@ -149,9 +152,9 @@ func TestDecodeInteractions(t *testing.T) {
 	})
 }
 
-func TestDecodeEvents(t *testing.T) {
+func TestDecodeAcceptsOnlyMentionsAndHomeEventsForOurApp(t *testing.T) {
 	t.Parallel()
-	variants(t, typeEvent, map[string]variant{
+	runDecodeCases(t, typeEvent, map[string]decodeCase{
 		"mention in a shared channel": {payload: goodMention, old: `{"type":"event_callback","team_id":"T0DEMO"`, new: `{"type":"event_callback","team_id":"T0OTHER"`, check: func(a bot.UserAction) bool { return a.Invocation.Who == ana }},
 		"mention by an outsider":      {payload: goodMention, old: `"user":"U0ANA"`, new: `"user_team":"T0OTHER","user":"U0EVE"`, check: func(a bot.UserAction) bool { return a.Invocation.Who.Team == "T0OTHER" }},
 		"mention for others":          {payload: goodMention, old: `[{"team_id":"T0DEMO"`, new: `[{"team_id":"T0OTHER"`, reason: reasonUnauthorized},
@@ -181,7 +184,7 @@ func TestDecodeEvents(t *testing.T) {
 }
 
 // An action has the same key in every delivery, and no two actions have the same key.
-func TestKeys(t *testing.T) {
+func TestIdempotencyKeysAreStableAndUnique(t *testing.T) {
 	t.Parallel()
 	keys := map[string]string{}
 	for name, payload := range map[string][2]string{
@@ -196,10 +199,10 @@ func TestKeys(t *testing.T) {
 	} {
 		first, again := keyOf(mustDecode(t, payload[0], payload[1])), keyOf(mustDecode(t, payload[0], payload[1]))
 		if first != again {
-			t.Errorf("%s: %s, then %s", name, first, again)
+			t.Errorf("%s: %s, then %s; want the same key", name, first, again)
 		}
 		if other, taken := keys[first]; taken {
-			t.Errorf("%s and %s share %s", name, other, first)
+			t.Errorf("%s and %s share %s, want different keys", name, other, first)
 		}
 		keys[first] = name
 	}
@@ -207,7 +210,7 @@ func TestKeys(t *testing.T) {
 
 func mustDecode(t *testing.T, kind, payload string) bot.UserAction {
 	t.Helper()
-	a, err := decode(envelope{Type: kind, ID: "e", Payload: json.RawMessage(payload)}, us, now)
+	a, err := decode(envelope{Type: kind, ID: "e", Payload: json.RawMessage(payload)}, testIdentity, testTime)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,30 +9,30 @@ import (
 	"github.com/dbbot/dbbot/ops"
 )
 
-func TestStandings(t *testing.T) {
+func TestFetchPersonClassifiesAccountKinds(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		user string // fields of the user object besides its id
 		want ops.AccountKind
 	}{
-		"member":                    {`"team_id":"T0DEMO"`, ops.FullMember},
-		"member without a team":     {`"name":"ana"`, ops.FullMember},
-		"administrator":             {`"team_id":"T0DEMO","is_admin":true,"is_owner":true`, ops.FullMember},
-		"guest":                     {`"team_id":"T0DEMO","is_restricted":true`, ops.MultiChannelGuest},
-		"single-channel guest":      {`"team_id":"T0DEMO","is_restricted":true,"is_ultra_restricted":true`, ops.SingleChannelGuest},
-		"bot":                       {`"team_id":"T0DEMO","is_bot":true`, ops.BotAccount},
-		"workflow":                  {`"team_id":"T0DEMO","is_workflow_bot":true`, ops.BotAccount},
-		"deleted":                   {`"team_id":"T0DEMO","deleted":true`, ops.DeactivatedAccount},
-		"deleted guest":             {`"team_id":"T0DEMO","deleted":true,"is_restricted":true`, ops.DeactivatedAccount},
-		"stranger":                  {`"team_id":"T0DEMO","is_stranger":true`, ops.ExternalAccount},
-		"of another team":           {`"team_id":"T0OTHER"`, ops.ExternalAccount},
-		"of our organisation":       {`"team_id":"T0SISTER","enterprise_user":{"id":"W1","teams":["T0SISTER","T0DEMO"]}`, ops.FullMember},
-		"of a team we share not":    {`"team_id":"T0SISTER","enterprise_user":{"id":"W1","teams":["T0SISTER"]}`, ops.ExternalAccount},
-		"guest of another team too": {`"team_id":"T0OTHER","is_restricted":true`, ops.ExternalAccount},
+		"member":                         {`"team_id":"T0DEMO"`, ops.FullMember},
+		"member without a team":          {`"name":"ana"`, ops.FullMember},
+		"administrator":                  {`"team_id":"T0DEMO","is_admin":true,"is_owner":true`, ops.FullMember},
+		"guest":                          {`"team_id":"T0DEMO","is_restricted":true`, ops.MultiChannelGuest},
+		"single-channel guest":           {`"team_id":"T0DEMO","is_restricted":true,"is_ultra_restricted":true`, ops.SingleChannelGuest},
+		"bot":                            {`"team_id":"T0DEMO","is_bot":true`, ops.BotAccount},
+		"workflow":                       {`"team_id":"T0DEMO","is_workflow_bot":true`, ops.BotAccount},
+		"deleted":                        {`"team_id":"T0DEMO","deleted":true`, ops.DeactivatedAccount},
+		"deleted guest":                  {`"team_id":"T0DEMO","deleted":true,"is_restricted":true`, ops.DeactivatedAccount},
+		"stranger":                       {`"team_id":"T0DEMO","is_stranger":true`, ops.ExternalAccount},
+		"of another team":                {`"team_id":"T0OTHER"`, ops.ExternalAccount},
+		"of our organisation":            {`"team_id":"T0SISTER","enterprise_user":{"id":"W1","teams":["T0SISTER","T0DEMO"]}`, ops.FullMember},
+		"of a team that we do not share": {`"team_id":"T0SISTER","enterprise_user":{"id":"W1","teams":["T0SISTER"]}`, ops.ExternalAccount},
+		"guest of another team too":      {`"team_id":"T0OTHER","is_restricted":true`, ops.ExternalAccount},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := newRig(t, nil)
-			r.set("users.info", says(http.StatusOK, `{"ok":true,"user":{"id":"U0ANA",`+c.user+`}}`))
+			r := newScriptedClient(t, nil)
+			r.setResponse("users.info", respondWith(http.StatusOK, `{"ok":true,"user":{"id":"U0ANA",`+c.user+`}}`))
 			p, err := r.FetchPerson(t.Context(), ana)
 			if err != nil || p.AccountKind != c.want || p.ID != ana {
 				t.Errorf("%+v, %v; want %s", p, err, c.want)
@@ -41,128 +41,132 @@ func TestStandings(t *testing.T) {
 	}
 }
 
-func TestSlackbotIsABotThatDoesNotSaySo(t *testing.T) {
+func TestSlackbotIsClassifiedAsBot(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, nil)
-	r.set("users.info", says(http.StatusOK, `{"ok":true,"user":{"id":"USLACKBOT","team_id":"T0DEMO"}}`))
-	if p, err := r.FetchPerson(t.Context(), ops.PersonID{Team: "T0DEMO", User: "USLACKBOT"}); err != nil || p.AccountKind != ops.BotAccount {
-		t.Errorf("%+v, %v", p, err)
+	r := newScriptedClient(t, nil)
+	r.setResponse("users.info", respondWith(http.StatusOK, `{"ok":true,"user":{"id":"USLACKBOT","team_id":"T0DEMO"}}`))
+	if p, err := r.FetchPerson(t.Context(), ops.PersonID{Team: "T0DEMO", User: "USLACKBOT"}); err != nil ||
+		p.AccountKind != ops.BotAccount {
+		t.Errorf("person = %+v, %v; want a bot account", p, err)
 	}
 }
 
-func TestOutsidersAreNotEvenAskedAbout(t *testing.T) {
+func TestFetchPersonSkipsAPICallForOtherTeams(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, nil)
+	r := newScriptedClient(t, nil)
 	p, err := r.FetchPerson(t.Context(), ops.PersonID{Team: "T0OTHER", User: "U0EVE"})
-	if err != nil || p.AccountKind != ops.ExternalAccount || r.called("users.info") != 0 {
-		t.Errorf("%+v, %v, after %d calls", p, err, r.called("users.info"))
+	if err != nil || p.AccountKind != ops.ExternalAccount || r.countCalls("users.info") != 0 {
+		t.Errorf("person = %+v, %v, after %d calls; want an external account without a call",
+			p, err, r.countCalls("users.info"))
 	}
 }
 
-func TestNamesAreMadePrintable(t *testing.T) {
+func TestFetchPersonSanitizesDisplayName(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, nil)
-	r.set("users.info", says(http.StatusOK, `{"ok":true,"user":{"id":"U0ANA","profile":{"display_name":"a\u202eb\n`+strings.Repeat("c", 200)+`"}}}`))
+	r := newScriptedClient(t, nil)
+	r.setResponse("users.info", respondWith(http.StatusOK, `{"ok":true,"user":{"id":"U0ANA","profile":{"display_name":"a\u202eb\n`+strings.Repeat("c", 200)+`"}}}`))
 	p, err := r.FetchPerson(t.Context(), ana)
 	if err != nil || strings.ContainsAny(p.Name, "\u202e\n") || len([]rune(p.Name)) > 100 {
-		t.Errorf("%q, %v", p.Name, err)
+		t.Errorf("name = %q, %v; want at most 100 printable characters", p.Name, err)
 	}
 }
 
-func TestADirectoryThatCannotBeRead(t *testing.T) {
+func TestFailedUserLookupNeverYieldsFullMember(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		answer http.HandlerFunc
-		says   string // empty if there is no error and no person
+		answer   http.HandlerFunc
+		wantText string // empty if there is no error and no person
 	}{
-		"unknown person":      {answer: says(200, `{"ok":false,"error":"user_not_found"}`)},
-		"invisible person":    {answer: says(200, `{"ok":false,"error":"user_not_visible"}`)},
-		"missing scope":       {answer: says(200, `{"ok":false,"error":"missing_scope","needed":"users:read"}`), says: "users:read"},
-		"down":                {answer: says(503, ""), says: "could not read"},
-		"no reason":           {answer: says(200, `{"ok":false}`), says: "could not read"},
-		"about somebody else": {answer: says(200, `{"ok":true,"user":{"id":"U0BEN"}}`), says: "could not read"},
-		"not JSON":            {answer: says(200, `<html>`), says: "could not read"},
+		"unknown person":      {answer: respondWith(200, `{"ok":false,"error":"user_not_found"}`)},
+		"invisible person":    {answer: respondWith(200, `{"ok":false,"error":"user_not_visible"}`)},
+		"missing scope":       {answer: respondWith(200, `{"ok":false,"error":"missing_scope","needed":"users:read"}`), wantText: "users:read"},
+		"down":                {answer: respondWith(503, ""), wantText: "could not read"},
+		"no reason":           {answer: respondWith(200, `{"ok":false}`), wantText: "could not read"},
+		"about somebody else": {answer: respondWith(200, `{"ok":true,"user":{"id":"U0BEN"}}`), wantText: "could not read"},
+		"not JSON":            {answer: respondWith(200, `<html>`), wantText: "could not read"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := newRig(t, nil)
-			r.set("users.info", c.answer)
+			r := newScriptedClient(t, nil)
+			r.setResponse("users.info", c.answer)
 			p, err := r.FetchPerson(t.Context(), ana)
-			if c.says == "" {
+			if c.wantText == "" {
 				if err != nil || p.AccountKind != ops.UnknownAccount {
-					t.Errorf("%+v, %v", p, err)
+					t.Errorf("person = %+v, %v; want an unknown account", p, err)
 				}
 				return
 			}
-			if p.AccountKind == ops.FullMember || !strings.Contains(asError(t, err).Message, c.says) {
-				t.Errorf("%+v, %q", p, err)
+			if p.AccountKind == ops.FullMember || !strings.Contains(asUserError(t, err).Message, c.wantText) {
+				t.Errorf("person = %+v, %q; want no member and an error with %q", p, err, c.wantText)
 			}
 		})
 	}
 }
 
-func TestRoster(t *testing.T) {
+func TestFetchRosterReturnsMembersOrExplainsError(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, nil)
+	r := newScriptedClient(t, nil)
 	if users, err := r.FetchRoster(t.Context(), "S0ENGINEER"); err != nil || !slices.Equal(users, []string{"U0ANA", "U0BEN"}) {
-		t.Errorf("%v, %v", users, err)
+		t.Errorf("roster = %v, %v; want Ana and Ben", users, err)
 	}
 	for word, want := range map[string]string{
 		"no_such_subteam":       "no such user group",
 		"plan_upgrade_required": "no user groups",
 		"missing_scope":         "scope",
 	} {
-		r.set("usergroups.users.list", says(200, `{"ok":false,"error":"`+word+`"}`))
+		r.setResponse("usergroups.users.list", respondWith(200, `{"ok":false,"error":"`+word+`"}`))
 		users, err := r.FetchRoster(t.Context(), "S0ENGINEER")
-		if e := asError(t, err); len(users) != 0 || !strings.Contains(e.Message, want) || e.Hint == "" {
-			t.Errorf("%s: %v, %q, %q", word, users, e.Message, e.Hint)
+		if e := asUserError(t, err); len(users) != 0 || !strings.Contains(e.Message, want) || e.Hint == "" {
+			t.Errorf("%s: %v, %q, %q; want no users, %q and a hint", word, users, e.Message, e.Hint, want)
 		}
 	}
 }
 
-func TestExamine(t *testing.T) {
+func TestIdentityAndConnectionChecksReportScopesAndBadToken(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, nil)
+	r := newScriptedClient(t, nil)
 	who, err := r.FetchIdentity(t.Context())
-	if err != nil || who.Team != "T0DEMO" || who.BotUser != "U0DBBOT" || !slices.Equal(who.Scopes, RequiredScopes()) || len(who.MissingScopes) != 0 {
-		t.Errorf("%+v, %v", who, err)
+	if err != nil || who.Team != "T0DEMO" || who.BotUser != "U0DBBOT" || !slices.Equal(who.Scopes, RequiredScopes()) ||
+		len(who.MissingScopes) != 0 {
+		t.Errorf("identity = %+v, %v; want U0DBBOT of T0DEMO with all scopes", who, err)
 	}
-	if n := r.called("apps.connections.open"); n != 0 {
-		t.Errorf("the app-level token was tried %d times", n)
+	if n := r.countCalls("apps.connections.open"); n != 0 {
+		t.Errorf("the app-level token was tried %d times, want 0", n)
 	}
-	if hello, err := r.TestConnection(t.Context()); err != nil || hello.Connections != 1 || r.called("apps.connections.open") != 1 {
-		t.Errorf("the app-level token: %+v, %v", hello, err)
+	if hello, err := r.TestConnection(t.Context()); err != nil || hello.Connections != 1 ||
+		r.countCalls("apps.connections.open") != 1 {
+		t.Errorf("TestConnection = %+v, %v; want one connection from one call", hello, err)
 	}
 	if who, err = r.FetchIdentity(t.Context()); err != nil || !slices.Equal(r.ConnectionState().GrantedScopes, RequiredScopes()) {
-		t.Errorf("after the app-level token was tried, the bot token's scopes are %q, %v", r.ConnectionState().GrantedScopes, err)
+		t.Errorf("scopes after TestConnection = %q, %v; want the bot token's", r.ConnectionState().GrantedScopes, err)
 	}
-	r.set("auth.test", says(200, standard["auth.test"], "X-OAuth-Scopes", "commands, chat:write"))
+	r.setResponse("auth.test", respondWith(200, defaultResponses["auth.test"], "X-OAuth-Scopes", "commands, chat:write"))
 	if who, err = r.FetchIdentity(t.Context()); err != nil || !slices.Equal(who.MissingScopes, slices.DeleteFunc(RequiredScopes(), func(s string) bool { return s == "commands" || s == "chat:write" })) {
-		t.Errorf("missing are %v, %v", who.MissingScopes, err)
+		t.Errorf("missing scopes = %v, %v; want all but commands and chat:write", who.MissingScopes, err)
 	}
-	r.set("apps.connections.open", says(200, `{"ok":false,"error":"not_allowed_token_type"}`))
+	r.setResponse("apps.connections.open", respondWith(200, `{"ok":false,"error":"not_allowed_token_type"}`))
 	_, err = r.TestConnection(t.Context())
-	if e := asError(t, err); !strings.Contains(e.Hint, "xapp-") {
-		t.Errorf("a bad app-level token: %v", e)
+	if e := asUserError(t, err); !strings.Contains(e.Hint, "xapp-") {
+		t.Errorf("a bad app-level token: %v, want a hint about xapp-", e)
 	}
-	r.set("apps.connections.open", nil)
-	r.run()
-	r.socket()
-	until(t, "the socket is open", func() bool { return r.ConnectionState().OpenSockets == 1 })
-	before := r.called("apps.connections.open")
-	if _, err = r.TestConnection(t.Context()); err != nil || r.called("apps.connections.open") != before {
-		t.Errorf("with an open socket another one was asked for (%v)", err)
+	r.setResponse("apps.connections.open", nil)
+	r.startClient()
+	r.waitForSocket()
+	waitUntil(t, "the socket is open", func() bool { return r.ConnectionState().OpenSockets == 1 })
+	before := r.countCalls("apps.connections.open")
+	if _, err = r.TestConnection(t.Context()); err != nil || r.countCalls("apps.connections.open") != before {
+		t.Errorf("TestConnection opened another socket or failed (%v), want it to use the open one", err)
 	}
 }
 
-func TestNewRefusesWhatCannotWork(t *testing.T) {
+func TestNewRejectsInvalidConfigWithoutPrintingTokens(t *testing.T) {
 	t.Parallel()
-	good := Config{BotToken: testBot, AppToken: testApp}
+	good := Config{BotToken: testBotToken, AppToken: testAppToken}
 	if _, err := New(good); err != nil {
-		t.Fatalf("the least configuration is refused: %v", err)
+		t.Fatalf("minimal configuration: %v, want no error", err)
 	}
 	for name, c := range map[string]struct {
-		change func(*Config)
-		says   string
+		change   func(*Config)
+		wantText string
 	}{
 		"no bot token":        {func(c *Config) { c.BotToken = "" }, "SLACK_BOT_TOKEN"},
 		"no app token":        {func(c *Config) { c.AppToken = "" }, "SLACK_APP_TOKEN"},
@@ -177,8 +181,9 @@ func TestNewRefusesWhatCannotWork(t *testing.T) {
 			config := good
 			c.change(&config)
 			_, err := New(config)
-			if e := asError(t, err); !strings.Contains(e.Message, c.says) || e.Hint == "" || strings.Contains(e.Message+e.Hint, "-1") {
-				t.Errorf("says %q, %q", e.Message, e.Hint)
+			if e := asUserError(t, err); !strings.Contains(e.Message, c.wantText) || e.Hint == "" ||
+				strings.Contains(e.Message+e.Hint, "-1") {
+				t.Errorf("error = %q, %q; want %q with a hint and no token", e.Message, e.Hint, c.wantText)
 			}
 		})
 	}

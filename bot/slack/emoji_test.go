@@ -2,7 +2,7 @@ package slack
 
 import "testing"
 
-func TestEmojiStayAsTyped(t *testing.T) {
+func TestRestoreEmojiConvertsOnlyKnownShortcodes(t *testing.T) {
 	t.Parallel()
 	for sent, want := range map[string]string{
 		"run UPDATE carts SET note = ':tada: thanks :+1::skin-tone-3:' WHERE id = 4 orders": "run UPDATE carts SET note = '🎉 thanks 👍🏼' WHERE id = 4 orders",

@@ -24,13 +24,13 @@ type fakeSlack struct {
 	testing.TB
 	*workspace.Server
 	client  *Client
-	handler *handler
-	log     *guarded
+	handler *fakeHandler
+	log     *syncBuffer
 	stop    func() error
 }
 
-// theWorkspace is the workspace of the demo, with our manifest and the people of the tests.
-func theWorkspace(t testing.TB) workspace.Config {
+// loadDemoWorkspace is the workspace of the demo, with our manifest and the people of the tests.
+func loadDemoWorkspace(t testing.TB) workspace.Config {
 	t.Helper()
 	manifest, err := os.ReadFile(filepath.Join("..", "..", "manifest.yml"))
 	if err != nil {
@@ -46,23 +46,23 @@ func theWorkspace(t testing.TB) workspace.Config {
 // newFakeSlack starts the client and the workspace. change may modify the configuration of both before.
 func newFakeSlack(t testing.TB, change func(*workspace.Config, *Config, *limits)) *fakeSlack {
 	t.Helper()
-	slack := theWorkspace(t)
+	slack := loadDemoWorkspace(t)
 	config := Config{BotToken: "xoxb-demo-1111", AppToken: "xapp-demo-1111", Registry: prometheus.NewRegistry()}
 	b := defaultLimits
 	b.maxConnectAttempts, b.connectWindow, b.maxRecycleDelay, b.maxReconnectDelay = 1000, time.Second, time.Millisecond, time.Millisecond
 	if change != nil {
 		change(&slack, &config, &b)
 	}
-	w := &fakeSlack{TB: t, Server: workspace.New(slack), handler: newHandler(), log: &guarded{}}
+	w := &fakeSlack{TB: t, Server: workspace.New(slack), handler: newFakeHandler(), log: &syncBuffer{}}
 	server := httptest.NewServer(w.Handler())
 	config.APIURL, config.Log = server.URL+"/api/", slog.New(slog.NewTextHandler(w.log, nil))
-	w.client = mustNew(t, config, b)
+	w.client = mustNewClient(t, config, b)
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
 	go func() { done <- w.client.Run(ctx, w.handler) }()
 	w.stop = sync.OnceValue(func() error {
 		cancel()
-		return receive(t, done, "Run to end")
+		return receiveOrFail(t, done, "Run to end")
 	})
 	t.Cleanup(func() {
 		w.stop()
@@ -70,71 +70,71 @@ func newFakeSlack(t testing.TB, change func(*workspace.Config, *Config, *limits)
 		w.Close()
 		server.Close()
 	})
-	return w.ready()
+	return w.waitUntilConnected()
 }
 
-// ready waits until all wanted sockets are open.
-func (w *fakeSlack) ready() *fakeSlack {
-	w.Helper()
-	until(w, "all sockets are open", func() bool {
-		s := w.client.ConnectionState()
+// waitUntilConnected waits until all wanted sockets are open.
+func (f *fakeSlack) waitUntilConnected() *fakeSlack {
+	f.Helper()
+	waitUntil(f, "all sockets are open", func() bool {
+		s := f.client.ConnectionState()
 		return s.OpenSockets >= s.WantedSockets && s.Fault == ""
 	})
-	return w
+	return f
 }
 
-// types lets somebody type a command, and returns the outcome.
-func (w *fakeSlack) types(user, channel, line string) workspace.Answer {
-	w.Helper()
-	a, err := w.Slash(w.Context(), user, channel, line)
+// typeCommandLine lets somebody type a command, and returns the outcome.
+func (f *fakeSlack) typeCommandLine(user, channel, line string) workspace.Answer {
+	f.Helper()
+	a, err := f.Slash(f.Context(), user, channel, line)
 	if err != nil {
-		w.Fatal(err)
+		f.Fatal(err)
 	}
 	return a
 }
 
-// asked types a command that must be acked, and returns what the handler received.
-func (w *fakeSlack) asked(user, channel, line string) bot.Invocation {
-	w.Helper()
-	if a := w.types(user, channel, line); a.Outcome != workspace.Acked {
-		w.Fatalf("%s: %s", line, a.Outcome)
+// invokeCommand types a command that must be acked, and returns what the handler received.
+func (f *fakeSlack) invokeCommand(user, channel, line string) bot.Invocation {
+	f.Helper()
+	if a := f.typeCommandLine(user, channel, line); a.Outcome != workspace.Acked {
+		f.Fatalf("%s: outcome = %s, want an ack", line, a.Outcome)
 	}
-	return receive(w, w.handler.invokes, "the command")
+	return receiveOrFail(f, f.handler.invocations, "the command")
 }
 
-// reads returns the last message that somebody sees in a channel or thread.
-func (w *fakeSlack) reads(user, channel, thread string) workspace.Message {
-	w.Helper()
-	all := w.Thread(channel, thread, user)
+// lastMessage returns the last message that somebody sees in a channel or thread.
+func (f *fakeSlack) lastMessage(user, channel, thread string) workspace.Message {
+	f.Helper()
+	all := f.Thread(channel, thread, user)
 	if len(all) == 0 {
-		w.Fatalf("%s sees nothing in %s", user, channel)
+		f.Fatalf("%s sees nothing in %s, want a message", user, channel)
 	}
 	return all[len(all)-1]
 }
 
-var withButton = bot.Post{ButtonToken: "token-1", View: answer.View{
+var postWithButtons = bot.Post{ButtonToken: "token-1", View: answer.View{
 	Title: "Status of orders", Lead: answer.PlainText("All checks OK."),
 	Buttons: []answer.Button{{Name: "Refresh"}, {Name: "Share"}},
 }}
 
-// acked reports whether an envelope has an ack, without waiting for it.
-func (w *fakeSlack) acked(id string) bool {
-	return slices.ContainsFunc(w.Deliveries(), func(d workspace.Delivery) bool { return d.ID == id && d.AckMS > 0 })
+// isAcked reports whether an envelope has an ack, without waiting for it.
+func (f *fakeSlack) isAcked(id string) bool {
+	return slices.ContainsFunc(f.Deliveries(), func(d workspace.Delivery) bool { return d.ID == id && d.AckMS > 0 })
 }
 
-// raw sends an envelope of any kind and waits for its ack.
-func (w *fakeSlack) raw(kind, payload string) {
-	w.Helper()
-	id, err := w.SendRaw("", kind, json.RawMessage(payload))
+// sendRawEnvelope sends an envelope of any kind and waits for its ack.
+func (f *fakeSlack) sendRawEnvelope(kind, payload string) {
+	f.Helper()
+	id, err := f.SendRaw("", kind, json.RawMessage(payload))
 	if err != nil {
-		w.Fatal(err)
+		f.Fatal(err)
 	}
-	until(w, "the envelope is acked", func() bool { return w.acked(id) })
+	waitUntil(f, "the envelope is acked", func() bool { return f.isAcked(id) })
 }
 
-// alive counts the sockets on which Slack may send.
-func (w *fakeSlack) alive() (n int) {
-	for _, s := range w.Sockets() {
+// countLiveSockets counts the sockets on which Slack may send.
+func (f *fakeSlack) countLiveSockets() (n int) {
+	for _, s := range f.Sockets() {
 		if !s.Ending {
 			n++
 		}

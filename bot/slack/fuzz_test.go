@@ -12,12 +12,14 @@ import (
 	"github.com/dbbot/dbbot/ops"
 )
 
-// FuzzDecode checks that decode never panics. It must return either an action with a person, a team and a key, or a refusal with a known
+// FuzzDecodeReturnsValidActionOrKnownRefusal checks that decode never panics. It must return either an action with a person, a team and a key, or a refusal with a known
 // reason. A refusal must not contain a response URL or a trigger.
-func FuzzDecode(f *testing.F) {
+func FuzzDecodeReturnsValidActionOrKnownRefusal(f *testing.F) {
 	for _, frame := range []string{
-		envelopeOf(typeCommand, goodCommand), envelopeOf(typeInteraction, goodClick), envelopeOf(typeInteraction, goodForm), envelopeOf(typeEvent, goodMention), envelopeOf(typeEvent, goodHome),
-		envelopeOf(typeCommand, `null`), envelopeOf(typeInteraction, `[]`), envelopeOf("telepathy", `{}`), `{"type":"hello"}`, `{`, ``, `null`,
+		envelopeOf(typeCommand, goodCommand), envelopeOf(typeInteraction, goodClick), envelopeOf(typeInteraction,
+			goodForm), envelopeOf(typeEvent, goodMention), envelopeOf(typeEvent, goodHome),
+		envelopeOf(typeCommand, `null`), envelopeOf(typeInteraction, `[]`), envelopeOf("telepathy",
+			`{}`), `{"type":"hello"}`, `{`, ``, `null`,
 		envelopeOf(typeInteraction, `{"type":"block_actions","actions":[null],"user":null,"team":null,"container":null}`),
 		envelopeOf(typeEvent, `{"type":"event_callback","event":{"type":"app_mention","user":{}}}`),
 	} {
@@ -29,65 +31,67 @@ func FuzzDecode(f *testing.F) {
 		if err != nil {
 			return
 		}
-		a, err := decode(e, us, now)
+		a, err := decode(e, testIdentity, testTime)
 		if err != nil {
-			wellRefused(t, err)
+			checkRefusal(t, err)
 			return
 		}
-		who, key := whoOf(a), keyOf(a)
+		who, key := actorOf(a), keyOf(a)
 		if who.Team == "" || who.User == "" || !strings.Contains(key, ":") || strings.HasSuffix(key, ":") {
-			t.Fatalf("decoded %+v with the key %q", who, key)
+			t.Fatalf("decoded %+v with the key %q, want a team, a user and a complete key", who, key)
 		}
 	})
 }
 
-// FuzzInteraction does the same for forged clicks and forms, which everybody with the app-level token can send. PostgreSQL must accept the
+// FuzzDecodedInteractionIsStorableAndAckable does the same for forged clicks and forms, which everybody with the app-level token can send. PostgreSQL must accept the
 // resulting texts, and an ack must be able to show the error.
-func FuzzInteraction(f *testing.F) {
+func FuzzDecodedInteractionIsStorableAndAckable(f *testing.F) {
 	for _, payload := range []string{
 		goodClick, goodForm, `null`, `[]`, `{"type":"view_submission"}`, `{"type":"block_actions","actions":[null]}`,
-		strings.NewReplacer(`"channel":{"id":"C0ORDERS"},`, ``, `"channel_id":"C0ORDERS",`, ``, `"message_ts":"1.5"`, `"view_id":"V1"`).Replace(goodClick),
+		strings.NewReplacer(`"channel":{"id":"C0ORDERS"},`, ``, `"channel_id":"C0ORDERS",`, ``, `"message_ts":"1.5"`,
+			`"view_id":"V1"`).Replace(goodClick),
 		strings.Replace(goodClick, `"token"`, `"\u0000"`, 1), strings.Replace(goodClick, `"refresh"`, `":::"`, 1),
-		strings.Replace(goodForm, `"too late in the day"`, `"\u0000\ud800"`, 1), strings.Replace(goodForm, `"values"`, `"values":null,"x"`, 1),
+		strings.Replace(goodForm, `"too late in the day"`, `"\u0000\ud800"`, 1), strings.Replace(goodForm, `"values"`,
+			`"values":null,"x"`, 1),
 	} {
 		f.Add([]byte(payload))
 	}
 	f.Fuzz(func(t *testing.T, payload []byte) {
 		e := envelope{ID: "e", Type: typeInteraction, Payload: payload, AcceptsReply: true}
-		a, err := decode(e, us, now)
-		says := newAckReply(e, a, string(payload))
+		a, err := decode(e, testIdentity, testTime)
+		reply := newAckReply(e, a, string(payload))
 		if err != nil {
-			says = wellRefused(t, err).ackReply(e)
-		} else if (a.Click == nil) == (a.Submission == nil) || !areValidIDs(keyOf(a), whoOf(a).User, whoOf(a).Team) {
-			t.Fatalf("decoded %+v", a)
+			reply = checkRefusal(t, err).ackReply(e)
+		} else if (a.Click == nil) == (a.Submission == nil) || !areValidIDs(keyOf(a), actorOf(a).User, actorOf(a).Team) {
+			t.Fatalf("decoded %+v, want one click or form with valid ids", a)
 		}
-		if a.Click != nil && (len(a.Click.Token) > 2000 || !keepable(a.Click.Button, a.Click.Token)) {
-			t.Fatalf("a click of %q with %q", a.Click.Button, a.Click.Token)
+		if a.Click != nil && (len(a.Click.Token) > 2000 || !areStorable(a.Click.Button, a.Click.Token)) {
+			t.Fatalf("click on %q with token %q, want short storable texts", a.Click.Button, a.Click.Token)
 		}
-		if a.Submission != nil && (a.Submission.Form == "" || !keepable(a.Submission.Form, a.Submission.Metadata, a.Submission.Text)) {
-			t.Fatalf("a form %+v", a.Submission)
+		if a.Submission != nil && (a.Submission.Form == "" || !areStorable(a.Submission.Form, a.Submission.Metadata, a.Submission.Text)) {
+			t.Fatalf("form = %+v, want a name and storable texts", a.Submission)
 		}
-		if body, err := json.Marshal(ack{ID: e.ID, Answer: says}); err != nil || len(body) >= 20<<10 {
-			t.Fatalf("an ack of %d bytes, %v", len(body), err)
+		if body, err := json.Marshal(ack{ID: e.ID, Answer: reply}); err != nil || len(body) >= 20<<10 {
+			t.Fatalf("an ack of %d bytes, %v; want under 20 kB", len(body), err)
 		}
 	})
 }
 
-// keepable checks that PostgreSQL can store the texts.
-func keepable(texts ...string) bool {
+// areStorable checks that PostgreSQL can store the texts.
+func areStorable(texts ...string) bool {
 	all := strings.Join(texts, "")
 	return utf8.ValidString(all) && !strings.Contains(all, "\x00")
 }
 
-// wellRefused checks that a refusal has a known reason and contains no response URL.
-func wellRefused(t *testing.T, err error) *envelopeRefusal {
+// checkRefusal checks that a refusal has a known reason and contains no response URL.
+func checkRefusal(t *testing.T, err error) *envelopeRefusal {
 	reasons := []string{reasonMalformed, reasonWrongTeam, reasonWrongApp, reasonUnauthorized, reasonIgnored, reasonNoPerson, reasonChannelMoved, reasonUnknownType, reasonOversized}
 	r, ok := errors.AsType[*envelopeRefusal](err)
 	if !ok || !slices.Contains(reasons, r.reason) {
-		t.Fatalf("refused with %v (%T)", err, err)
+		t.Fatalf("error = %v (%T), want a refusal with a known reason", err, err)
 	}
 	if strings.Contains(r.detail, "hooks.slack.com/commands/1") || strings.Contains(r.detail, "hooks.slack.com/actions/1") {
-		t.Fatalf("the refusal repeats a response URL: %s", r.detail)
+		t.Fatalf("refusal = %s, want no response URL", r.detail)
 	}
 	return r
 }
@@ -96,7 +100,7 @@ func envelopeOf(kind, payload string) string {
 	return `{"envelope_id":"e1","type":"` + kind + `","payload":` + payload + `}`
 }
 
-func whoOf(a bot.UserAction) ops.PersonID {
+func actorOf(a bot.UserAction) ops.PersonID {
 	switch {
 	case a.Invocation != nil:
 		return a.Invocation.Who

@@ -16,7 +16,7 @@ import (
 )
 
 // This test counts how often a call is sent after different responses of Slack.
-func TestWhatIsSentAgain(t *testing.T) {
+func TestPostsAreRetriedOnlyAfter429AndReadsAlsoAfterDisconnect(t *testing.T) {
 	t.Parallel()
 	cut := func(w http.ResponseWriter, _ *http.Request) { // takes the request and hangs up: it may have been done
 		conn, _, err := w.(http.Hijacker).Hijack()
@@ -24,7 +24,7 @@ func TestWhatIsSentAgain(t *testing.T) {
 			conn.Close()
 		}
 	}
-	limited := says(http.StatusTooManyRequests, "", "Retry-After", "0")
+	limited := respondWith(http.StatusTooManyRequests, "", "Retry-After", "0")
 	post := func(c *Client) error { _, _, err := c.web.PostMessage("C0ORDERS"); return err }
 	read := func(c *Client) error { _, err := c.web.GetUserInfo("U0ANA"); return err }
 	outsiders := func(c *Client) error { _, err := c.IsExternallyShared(context.Background(), "C0ORDERS"); return err }
@@ -35,60 +35,60 @@ func TestWhatIsSentAgain(t *testing.T) {
 		times  int
 		fails  bool
 	}{
-		"a post after a 429":            {method: "chat.postMessage", call: post, first: limited, times: 2},
-		"a post that was cut off":       {method: "chat.postMessage", call: post, first: cut, times: 1, fails: true},
-		"a post that failed inside":     {method: "chat.postMessage", call: post, first: says(http.StatusBadGateway, ""), times: 1, fails: true},
-		"a post that may be half done":  {method: "chat.postMessage", call: post, first: says(200, `{"ok":false,"error":"fatal_error"}`), times: 1, fails: true},
-		"a question after a 429":        {method: "users.info", call: read, first: limited, times: 2},
-		"a question that was cut off":   {method: "users.info", call: read, first: cut, times: 2},
-		"where people read":             {method: "conversations.info", call: outsiders, first: cut, times: 2},
-		"a question that failed inside": {method: "users.info", call: read, first: says(http.StatusBadGateway, ""), times: 1, fails: true},
+		"a post after a 429":                {method: "chat.postMessage", call: post, first: limited, times: 2},
+		"a post that was cut off":           {method: "chat.postMessage", call: post, first: cut, times: 1, fails: true},
+		"a post that failed inside":         {method: "chat.postMessage", call: post, first: respondWith(http.StatusBadGateway, ""), times: 1, fails: true},
+		"a post that may be half done":      {method: "chat.postMessage", call: post, first: respondWith(200, `{"ok":false,"error":"fatal_error"}`), times: 1, fails: true},
+		"a question after a 429":            {method: "users.info", call: read, first: limited, times: 2},
+		"a question that was cut off":       {method: "users.info", call: read, first: cut, times: 2},
+		"a channel lookup that was cut off": {method: "conversations.info", call: outsiders, first: cut, times: 2},
+		"a question that failed inside":     {method: "users.info", call: read, first: respondWith(http.StatusBadGateway, ""), times: 1, fails: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := newRig(t, nil)
-			r.does(c.method, c.first, standardly(c.method))
+			r := newScriptedClient(t, nil)
+			r.setResponses(c.method, c.first, respondByDefault(c.method))
 			if err := c.call(r.Client); (err != nil) != c.fails {
-				t.Errorf("gave %v", err)
+				t.Errorf("error = %v, want failure = %v", err, c.fails)
 			}
-			if n := r.called(c.method); n != c.times {
+			if n := r.countCalls(c.method); n != c.times {
 				t.Errorf("sent %d times, want %d", n, c.times)
 			}
-			if bodies := r.sent(c.method); bodies[0] != bodies[len(bodies)-1] {
-				t.Errorf("sent %q, then %q", bodies[0], bodies[1])
+			if bodies := r.sentBodies(c.method); bodies[0] != bodies[len(bodies)-1] {
+				t.Errorf("sent %q, then %q; want the same body", bodies[0], bodies[1])
 			}
 		})
 	}
 }
 
-func TestAPauseLongerThanTheContextIsAnErrorAtOnce(t *testing.T) {
+func TestRetryAfterBeyondDeadlineFailsImmediately(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, nil)
-	r.set("chat.postMessage", says(http.StatusTooManyRequests, "", "Retry-After", "25"))
+	r := newScriptedClient(t, nil)
+	r.setResponse("chat.postMessage", respondWith(http.StatusTooManyRequests, "", "Retry-After", "25"))
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
 	err := r.sendMessage(ctx, "C0ORDERS", "", message{text: "hello"})
-	if ctx.Err() != nil || errorCode(err) != "ratelimited" || !strings.Contains(asError(t, err).Hint, "25s") {
-		t.Errorf("gave %v", err)
+	if ctx.Err() != nil || errorCode(err) != "ratelimited" || !strings.Contains(asUserError(t, err).Hint, "25s") {
+		t.Errorf("error = %v, want an immediate \"ratelimited\" with 25s in the hint", err)
 	}
 }
 
 // slack-go treats a 429 without Retry-After as a server error, and fails if the header is no number.
-func TestEvery429IsOne(t *testing.T) {
+func Test429WithoutValidRetryAfterUsesDefaultDelay(t *testing.T) {
 	t.Parallel()
 	for _, header := range []string{"", "soon", "-5", "Wed, 21 Oct 2026 07:28:00 GMT"} {
-		r := newRig(t, nil)
-		r.set("chat.postMessage", says(http.StatusTooManyRequests, "", "Retry-After", header))
+		r := newScriptedClient(t, nil)
+		r.setResponse("chat.postMessage", respondWith(http.StatusTooManyRequests, "", "Retry-After", header))
 		ctx, cancel := context.WithTimeout(t.Context(), defaultRetryDelay-time.Second)
 		_, _, err := r.web.PostMessageContext(ctx, "C0ORDERS")
 		cancel()
 		limited, ok := errors.AsType[*slackgo.RateLimitedError](err)
 		if !ok || limited.RetryAfter != defaultRetryDelay {
-			t.Errorf("%q: gave %v", header, err)
+			t.Errorf("Retry-After %q: error = %v, want a rate limit with the default delay", header, err)
 		}
 	}
 }
 
-func TestOnlyWhatWasNotSentIsSentAgain(t *testing.T) {
+func TestIsNotSentIsTrueOnlyWithoutConnection(t *testing.T) {
 	t.Parallel()
 	hangsUp := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		conn, _, _ := http.NewResponseController(w).Hijack()
@@ -119,29 +119,29 @@ func TestOnlyWhatWasNotSentIsSentAgain(t *testing.T) {
 			response.Body.Close()
 		}
 		if err == nil || isNotSent(err) != c.want {
-			t.Errorf("%s: %v", c.name, err)
+			t.Errorf("%s: error = %v, want one with isNotSent = %v", c.name, err, c.want)
 		}
 	}
 }
 
-func TestAnswersAreBoundedAndNothingIsFollowed(t *testing.T) {
+func TestHTTPClientRejectsOversizedResponsesAndRedirects(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, nil)
-	r.set("users.info", says(http.StatusOK, `{"ok":true,"user":{"id":"`+strings.Repeat("x", maxResponseBytes)+`"}}`))
+	r := newScriptedClient(t, nil)
+	r.setResponse("users.info", respondWith(http.StatusOK, `{"ok":true,"user":{"id":"`+strings.Repeat("x", maxResponseBytes)+`"}}`))
 	if _, err := r.web.GetUserInfo("U0ANA"); err == nil {
-		t.Error("an endless answer was taken")
+		t.Error("an oversized response was accepted, want an error")
 	}
-	r.set("auth.test", says(http.StatusFound, "", "Location", "/elsewhere"))
-	if _, err := r.web.AuthTest(); err == nil || r.called("elsewhere") != 0 {
-		t.Errorf("a redirect gave %v and %d calls elsewhere", err, r.called("elsewhere"))
+	r.setResponse("auth.test", respondWith(http.StatusFound, "", "Location", "/elsewhere"))
+	if _, err := r.web.AuthTest(); err == nil || r.countCalls("elsewhere") != 0 {
+		t.Errorf("a redirect gave %v and %d calls elsewhere, want an error and no call", err, r.countCalls("elsewhere"))
 	}
 }
 
-func TestVerdict(t *testing.T) {
+func TestResponseURLAnswerIsParsedIntoErrorCode(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		status     int
-		said, code string
+		body, code string
 		fails      bool
 	}{
 		{200, "ok", "", false},
@@ -155,27 +155,28 @@ func TestVerdict(t *testing.T) {
 		{502, "<html>bad gateway</html>", "", true},
 		{302, "", "", true},
 	} {
-		err := explainError("response_url", parseResponseURLAnswer(c.status, c.said))
+		err := explainError("response_url", parseResponseURLAnswer(c.status, c.body))
 		if (err != nil) != c.fails || errorCode(err) != c.code {
-			t.Errorf("%d %q: %v with the code %q", c.status, c.said, err, errorCode(err))
+			t.Errorf("%d %q: %v with the code %q; want failure = %v, code %q",
+				c.status, c.body, err, errorCode(err), c.fails, c.code)
 		}
 	}
 }
 
-func TestNoErrorHoldsTheResponseURL(t *testing.T) {
+func TestErrorsOmitResponseURL(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, nil)
+	r := newScriptedClient(t, nil)
 	for _, address := range []string{"http://" + clustertest.UnusedAddress(t) + "/commands/secret", "http://bad host/commands/secret", "gopher://x/commands/secret"} {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		err := r.callResponseURL(ctx, ops.Secret(address), &slackgo.WebhookMessage{Text: "x"})
 		cancel()
 		for e := err; e != nil; e = errors.Unwrap(e) {
 			if strings.Contains(e.Error(), "secret") {
-				t.Errorf("%s: %q", address, e)
+				t.Errorf("%s: error = %q, want it without the URL", address, e)
 			}
 		}
 		if err == nil {
-			t.Errorf("%s: no error", address)
+			t.Errorf("%s: no error, want one", address)
 		}
 	}
 }

@@ -25,8 +25,8 @@ import (
 
 const manifestFile = "../../manifest.yml"
 
-// TestManifestIsSlacks validates manifest.yml against the schema that Slack publishes, if that schema is next to the checkout.
-func TestManifestIsSlacks(t *testing.T) {
+// TestManifestMatchesSlacksSchema validates manifest.yml against the schema that Slack publishes, if that schema is next to the checkout.
+func TestManifestMatchesSlacksSchema(t *testing.T) {
 	t.Parallel()
 	f, err := os.Open("../../../shared/schemas/manifest.schema.1.0.0.json")
 	if err != nil {
@@ -70,9 +70,9 @@ func manifestText(t *testing.T) []byte {
 	return text
 }
 
-// TestManifestAsksForWhatIsUsed checks that manifest.yml has exactly the scopes and events that this package needs. The local workspace,
+// TestManifestHasExactlyRequiredScopesAndEvents checks that manifest.yml has exactly the scopes and events that this package needs. The local workspace,
 // which was written only from Slack's documentation, must require the same.
-func TestManifestAsksForWhatIsUsed(t *testing.T) {
+func TestManifestHasExactlyRequiredScopesAndEvents(t *testing.T) {
 	t.Parallel()
 	cfg, err := workspace.Load(workspace.Source{Name: manifestFile, Text: manifestText(t)}, workspace.DefaultSeed())
 	if err != nil {
@@ -80,15 +80,15 @@ func TestManifestAsksForWhatIsUsed(t *testing.T) {
 	}
 	app := cfg.Apps[0]
 	if got := slices.Sorted(slices.Values(app.Scopes)); !slices.Equal(got, append(RequiredScopes(), EmailScope)) {
-		t.Errorf("manifest.yml asks for %q, the bot needs %q and %s", got, RequiredScopes(), EmailScope)
+		t.Errorf("manifest.yml asks for %q, want %q and %s", got, RequiredScopes(), EmailScope)
 	}
 	if got := slices.Sorted(slices.Values(app.Events)); !slices.Equal(got, slices.Sorted(slices.Values(RequiredEvents()))) {
-		t.Errorf("manifest.yml subscribes to %q, the bot listens to %q", got, RequiredEvents())
+		t.Errorf("manifest.yml subscribes to %q, want %q", got, RequiredEvents())
 	}
 	asked := workspace.Methods()
 	for method, scope := range scopesByMethod {
 		scopes, known := asked[method]
-		if strings.Contains(scope, " ") { // by the kind of channel: TestWhereOutsidersRead and TestFindNeedsItsScopes take each away
+		if strings.Contains(scope, " ") { // depends on the kind of channel; other tests remove each of these scopes
 			continue
 		}
 		if strings.Contains(method, ".") && (!known || strings.Join(scopes, " ") != scope) {
@@ -97,13 +97,13 @@ func TestManifestAsksForWhatIsUsed(t *testing.T) {
 	}
 }
 
-// TestEveryCalledMethodIsCovered finds the methods of slack-go's client that this package calls and the Web API methods behind them.
+// TestEveryCalledAPIMethodHasScopeEntry finds the methods of slack-go's client that this package calls and the Web API methods behind them.
 // scopesByMethod must have exactly these.
-func TestEveryCalledMethodIsCovered(t *testing.T) {
+func TestEveryCalledAPIMethodHasScopeEntry(t *testing.T) {
 	t.Parallel()
 	called := map[string]bool{}
-	for _, name := range calledOnClient(t) {
-		called[webMethod(t, name)] = true
+	for _, name := range listCalledClientMethods(t) {
+		called[findWebAPIMethod(t, name)] = true
 	}
 	delete(called, "apps.connections.open") // it uses the app-level token, which needs no bot scope
 	want := map[string]bool{}
@@ -113,12 +113,13 @@ func TestEveryCalledMethodIsCovered(t *testing.T) {
 		}
 	}
 	if !maps.Equal(called, want) {
-		t.Errorf("called %q, covered %q", slices.Sorted(maps.Keys(called)), slices.Sorted(maps.Keys(want)))
+		t.Errorf("called methods = %q, want those of scopesByMethod: %q",
+			slices.Sorted(maps.Keys(called)), slices.Sorted(maps.Keys(want)))
 	}
 }
 
-// calledOnClient returns every selector in this package's sources with the name of a method of slack-go's client.
-func calledOnClient(t *testing.T) []string {
+// listCalledClientMethods returns every selector in this package's sources with the name of a method of slack-go's client.
+func listCalledClientMethods(t *testing.T) []string {
 	t.Helper()
 	client := reflect.TypeFor[*slackgo.Client]()
 	files, err := filepath.Glob("*.go")
@@ -149,14 +150,14 @@ func calledOnClient(t *testing.T) []string {
 	return names
 }
 
-// filled returns a value of a type with non-empty strings and numbers, because slack-go rejects some empty arguments.
-func filled(kind reflect.Type) reflect.Value {
+// newNonEmptyValue returns a value of a type with non-empty strings and numbers, because slack-go rejects some empty arguments.
+func newNonEmptyValue(kind reflect.Type) reflect.Value {
 	value := reflect.New(kind).Elem()
 	switch kind.Kind() {
 	case reflect.String:
 		value.SetString("x")
 	case reflect.Pointer:
-		value.Set(filled(kind.Elem()).Addr())
+		value.Set(newNonEmptyValue(kind.Elem()).Addr())
 	case reflect.Struct:
 		for i := range kind.NumField() {
 			switch kind.Field(i).Type.Kind() {
@@ -170,8 +171,8 @@ func filled(kind reflect.Type) reflect.Value {
 	return value
 }
 
-// webMethod calls a method of slack-go with meaningless arguments, and returns which Web API method a test server receives.
-func webMethod(t *testing.T, name string) string {
+// findWebAPIMethod calls a method of slack-go with meaningless arguments, and returns which Web API method a test server receives.
+func findWebAPIMethod(t *testing.T, name string) string {
 	t.Helper()
 	arrived := make(chan string, 1)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -186,7 +187,7 @@ func webMethod(t *testing.T, name string) string {
 	call := reflect.ValueOf(client).MethodByName(name)
 	args := []reflect.Value{reflect.ValueOf(context.Background())}
 	for i := 1; i < call.Type().NumIn() && !(call.Type().IsVariadic() && i == call.Type().NumIn()-1); i++ {
-		args = append(args, filled(call.Type().In(i)))
+		args = append(args, newNonEmptyValue(call.Type().In(i)))
 	}
 	call.Call(args)
 	select {

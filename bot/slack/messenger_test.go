@@ -18,139 +18,141 @@ import (
 )
 
 var (
-	orders = bot.Destination{Channel: "C0ORDERS"}
-	card   = bot.Post{ButtonToken: "token-1", View: answer.View{
+	ordersChannel = bot.Destination{Channel: "C0ORDERS"}
+	cardPost      = bot.Post{ButtonToken: "token-1", View: answer.View{
 		Title: "Request #1", Lead: answer.PlainText("terminate 42 orders"),
 		Buttons: []answer.Button{{Name: "Approve", Style: answer.Primary}, {Name: "Reject"}},
 	}}
 )
 
-// posts posts the card, which must succeed.
-func (w *fakeSlack) posts(to bot.Destination, key string) bot.MessageLocation {
-	w.Helper()
-	at, err := w.client.PostMessage(w.Context(), to, key, card)
+// postCard posts the card, which must succeed.
+func (f *fakeSlack) postCard(to bot.Destination, key string) bot.MessageLocation {
+	f.Helper()
+	at, err := f.client.PostMessage(f.Context(), to, key, cardPost)
 	if err != nil {
-		w.Fatal(err)
+		f.Fatal(err)
 	}
 	return at
 }
 
-// finds searches for a key, which must succeed.
-func (w *fakeSlack) finds(to bot.Destination, key string) (bot.MessageLocation, bool) {
-	w.Helper()
-	at, found, err := w.client.LocateMessage(w.Context(), to, key, time.Now())
+// locateMessage searches for a key, which must succeed.
+func (f *fakeSlack) locateMessage(to bot.Destination, key string) (bot.MessageLocation, bool) {
+	f.Helper()
+	at, found, err := f.client.LocateMessage(f.Context(), to, key, time.Now())
 	if err != nil {
-		w.Fatal(err)
+		f.Fatal(err)
 	}
 	return at, found
 }
 
-// calls calls the Web API directly, for things that the client never does.
-func (w *fakeSlack) calls(method string, args url.Values) {
-	w.Helper()
+// callWebAPI calls the Web API directly, for things that the client never does.
+func (f *fakeSlack) callWebAPI(method string, args url.Values) {
+	f.Helper()
 	args.Set("token", "xoxb-demo-1111")
-	answer, err := http.PostForm(w.client.config.APIURL+method, args)
+	answer, err := http.PostForm(f.client.config.APIURL+method, args)
 	if err != nil {
-		w.Fatal(err)
+		f.Fatal(err)
 	}
 	defer answer.Body.Close()
-	var said struct {
+	var result struct {
 		OK    bool
 		Error string
 	}
-	if err := json.NewDecoder(answer.Body).Decode(&said); err != nil || !said.OK {
-		w.Fatalf("%s: %s %v", method, said.Error, err)
+	if err := json.NewDecoder(answer.Body).Decode(&result); err != nil || !result.OK {
+		f.Fatalf("%s: %s %v", method, result.Error, err)
 	}
 }
 
-func TestACardIsPostedEditedAndFoundAgain(t *testing.T) {
+func TestMessageCanBePostedUpdatedAndLocated(t *testing.T) {
 	t.Parallel()
 	w := newFakeSlack(t, nil)
-	at := w.posts(orders, "1:card")
-	if at.Channel != "C0ORDERS" || at.Timestamp == "" || !strings.HasSuffix(at.Link, "/archives/C0ORDERS/p"+strings.ReplaceAll(at.Timestamp, ".", "")) {
-		t.Errorf("it stands at %+v", at)
+	at := w.postCard(ordersChannel, "1:card")
+	if at.Channel != "C0ORDERS" || at.Timestamp == "" ||
+		!strings.HasSuffix(at.Link, "/archives/C0ORDERS/p"+strings.ReplaceAll(at.Timestamp, ".", "")) {
+		t.Errorf("location = %+v, want C0ORDERS with a timestamp and a link", at)
 	}
 	over := bot.Post{View: answer.View{Title: "Request #1", Lead: answer.PlainText("It was approved.")}}
 	if err := w.client.UpdateMessage(t.Context(), at, over); err != nil {
 		t.Fatal(err)
 	}
-	m := w.reads("U0ANA", "C0ORDERS", "")
+	m := w.lastMessage("U0ANA", "C0ORDERS", "")
 	if m.TS != at.Timestamp || !strings.Contains(m.Text, "It was approved.") || strings.Contains(string(m.Blocks), "actions") {
-		t.Errorf("Ana reads %s %s", m.Text, m.Blocks)
+		t.Errorf("Ana sees %s %s, want the edited message without buttons", m.Text, m.Blocks)
 	}
-	if found, ok := w.finds(orders, "1:card"); !ok || found != at {
-		t.Errorf("found %+v, %v", found, ok)
+	if found, ok := w.locateMessage(ordersChannel, "1:card"); !ok || found != at {
+		t.Errorf("found %+v, %v; want %+v", found, ok, at)
 	}
-	if _, ok := w.finds(orders, "2:card"); ok {
-		t.Error("found what nobody posted")
+	if _, ok := w.locateMessage(ordersChannel, "2:card"); ok {
+		t.Error("found a key that was never posted, want no message")
 	}
 }
 
-func TestReplies(t *testing.T) {
+func TestThreadReplyIsLocatedOnlyInItsThread(t *testing.T) {
 	t.Parallel()
 	w := newFakeSlack(t, nil)
-	at := w.posts(orders, "1:card")
+	at := w.postCard(ordersChannel, "1:card")
 	thread := bot.Destination{Channel: at.Channel, Thread: at.Timestamp}
-	reply := w.posts(thread, "1:reply")
-	if m := w.reads("U0ANA", "C0ORDERS", at.Timestamp); m.TS != reply.Timestamp || m.ThreadTS != at.Timestamp {
-		t.Errorf("Ana reads %+v", m)
+	reply := w.postCard(thread, "1:reply")
+	if m := w.lastMessage("U0ANA", "C0ORDERS", at.Timestamp); m.TS != reply.Timestamp || m.ThreadTS != at.Timestamp {
+		t.Errorf("Ana sees %+v, want the reply in the thread", m)
 	}
-	if found, ok := w.finds(thread, "1:reply"); !ok || found != reply {
-		t.Errorf("found %+v, %v", found, ok)
+	if found, ok := w.locateMessage(thread, "1:reply"); !ok || found != reply {
+		t.Errorf("found %+v, %v; want %+v", found, ok, reply)
 	}
-	if _, ok := w.finds(orders, "1:reply"); ok {
-		t.Error("a reply was found outside its thread")
+	if _, ok := w.locateMessage(ordersChannel, "1:reply"); ok {
+		t.Error("a reply was found outside its thread, want no message")
 	}
 }
 
-func TestDirectMessages(t *testing.T) {
+func TestDirectMessageCanBePostedLocatedAndUpdated(t *testing.T) {
 	t.Parallel()
 	w := newFakeSlack(t, nil)
 	ana := bot.Destination{Channel: "U0ANA"}
-	at := w.posts(ana, "1:told")
+	at := w.postCard(ana, "1:told")
 	if !strings.HasPrefix(at.Channel, "D") {
-		t.Errorf("it stands at %+v", at)
+		t.Errorf("location = %+v, want a direct channel", at)
 	}
-	if found, ok := w.finds(ana, "1:told"); !ok || found != at {
-		t.Errorf("found %+v, %v", found, ok)
+	if found, ok := w.locateMessage(ana, "1:told"); !ok || found != at {
+		t.Errorf("found %+v, %v; want %+v", found, ok, at)
 	}
-	if err := w.client.UpdateMessage(t.Context(), at, card); err != nil {
+	if err := w.client.UpdateMessage(t.Context(), at, cardPost); err != nil {
 		t.Error(err)
 	}
 }
 
 // LocateMessage does not search posts from before the given time, however many posts there are.
-func TestFindLooksThroughPagesAndNotThroughThePast(t *testing.T) {
+func TestLocateMessageSearchesLimitedPagesSinceGivenTime(t *testing.T) {
 	t.Parallel()
 	w := newFakeSlack(t, nil)
-	at := w.posts(orders, "1:card")
+	at := w.postCard(ordersChannel, "1:card")
 	for range 2*findPageSize + 1 {
 		if _, err := w.Say("U0ANA", "C0ORDERS", "", "hello"); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if found, ok := w.finds(orders, "1:card"); !ok || found != at {
-		t.Errorf("found %+v, %v", found, ok)
+	if found, ok := w.locateMessage(ordersChannel, "1:card"); !ok || found != at {
+		t.Errorf("found %+v, %v; want %+v", found, ok, at)
 	}
-	if _, ok, err := w.client.LocateMessage(t.Context(), orders, "1:card", time.Now().Add(maxClockSkew+time.Minute)); ok || err != nil {
-		t.Errorf("found what is older: %v, %v", ok, err)
+	if _, ok, err := w.client.LocateMessage(t.Context(), ordersChannel, "1:card", time.Now().Add(maxClockSkew+time.Minute)); ok || err != nil {
+		t.Errorf("search from a later time: found = %v, %v; want nothing", ok, err)
 	}
 	for range (maxFindPages - 2) * findPageSize {
 		if _, err := w.Say("U0ANA", "C0ORDERS", "", "hello"); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if _, ok, err := w.client.LocateMessage(t.Context(), orders, "1:card", time.Now()); ok || !errors.Is(err, bot.ErrOutcomeUnknown) {
-		t.Errorf("in too long a conversation: %v, %v", ok, err)
+	if _, ok, err := w.client.LocateMessage(t.Context(), ordersChannel, "1:card", time.Now()); ok ||
+		!errors.Is(err, bot.ErrOutcomeUnknown) {
+		t.Errorf("beyond the page limit: found = %v, %v; want ErrOutcomeUnknown", ok, err)
 	}
 }
 
 // Each of these errors says what to do, and it is correct about whether the post exists.
-func TestAmbiguousPosts(t *testing.T) {
+func TestAmbiguousPostFailureReturnsErrOutcomeUnknown(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		fault workspace.CallFault
-		there bool
+		fault    workspace.CallFault
+		isPosted bool
 	}{
 		"broken off after":  {workspace.CallFault{DropAfter: true}, true},
 		"broken off before": {workspace.CallFault{DropBefore: true}, false},
@@ -161,13 +163,13 @@ func TestAmbiguousPosts(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := newFakeSlack(t, nil)
 			c.fault.Method = "chat.postMessage"
-			for where, to := range map[string]bot.Destination{"in a channel": orders, "to a person": {Channel: "U0ANA"}} {
+			for where, to := range map[string]bot.Destination{"in a channel": ordersChannel, "to a person": {Channel: "U0ANA"}} {
 				w.FailCalls(c.fault)
-				if _, err := w.client.PostMessage(t.Context(), to, "1:card", card); !errors.Is(err, bot.ErrOutcomeUnknown) {
-					t.Errorf("%s: posting gave %v", where, err)
+				if _, err := w.client.PostMessage(t.Context(), to, "1:card", cardPost); !errors.Is(err, bot.ErrOutcomeUnknown) {
+					t.Errorf("%s: error = %v, want ErrOutcomeUnknown", where, err)
 				}
-				if _, ok := w.finds(to, "1:card"); ok != c.there {
-					t.Errorf("%s: found %v, want %v", where, ok, c.there)
+				if _, ok := w.locateMessage(to, "1:card"); ok != c.isPosted {
+					t.Errorf("%s: found %v, want %v", where, ok, c.isPosted)
 				}
 			}
 		})
@@ -175,16 +177,19 @@ func TestAmbiguousPosts(t *testing.T) {
 }
 
 // The client waits for a short delay that Slack asks for. It returns a long one as an error at once.
-func TestPauses(t *testing.T) {
+func TestLongRateLimitReturnsRetryLaterError(t *testing.T) {
 	t.Parallel()
 	w := newFakeSlack(t, nil)
 	w.FailCalls(workspace.CallFault{Method: "chat.postMessage", Status: 429, RetryAfter: "0"})
-	at := w.posts(orders, "1:card")
+	at := w.postCard(ordersChannel, "1:card")
 	for method, call := range map[string]func() error{
-		"chat.postMessage": func() error { _, err := w.client.PostMessage(t.Context(), orders, "2:card", card); return err },
-		"chat.update":      func() error { return w.client.UpdateMessage(t.Context(), at, card) },
+		"chat.postMessage": func() error {
+			_, err := w.client.PostMessage(t.Context(), ordersChannel, "2:card", cardPost)
+			return err
+		},
+		"chat.update": func() error { return w.client.UpdateMessage(t.Context(), at, cardPost) },
 		"conversations.history": func() error {
-			_, _, err := w.client.LocateMessage(t.Context(), orders, "1:card", time.Now())
+			_, _, err := w.client.LocateMessage(t.Context(), ordersChannel, "1:card", time.Now())
 			return err
 		},
 		"files.getUploadURLExternal": func() error {
@@ -195,30 +200,31 @@ func TestPauses(t *testing.T) {
 		w.FailCalls(workspace.CallFault{Method: method, Status: 429, RetryAfter: "120"})
 		later, ok := errors.AsType[*bot.RetryLaterError](call())
 		if !ok || later.Delay != 2*time.Minute {
-			t.Errorf("%s gave %v", method, later)
+			t.Errorf("%s: error = %v, want a retry after 2m", method, later)
 		}
 	}
 	w.FailCalls(workspace.CallFault{Method: "chat.update", Error: "ratelimited"}) // without the status and the header
-	if later, ok := errors.AsType[*bot.RetryLaterError](w.client.UpdateMessage(t.Context(), at, card)); !ok || later.Delay != defaultRetryDelay {
-		t.Errorf("a pause in words gave %v", later)
+	if later, ok := errors.AsType[*bot.RetryLaterError](w.client.UpdateMessage(t.Context(), at, cardPost)); !ok ||
+		later.Delay != defaultRetryDelay {
+		t.Errorf("\"ratelimited\" without a header: %v, want a retry after the default delay", later)
 	}
 }
 
 // If the message or its channel is gone, the error says that the message must be posted elsewhere.
-func TestGone(t *testing.T) {
+func TestUnreachableDestinationReturnsErrDestinationGone(t *testing.T) {
 	t.Parallel()
 	w := newFakeSlack(t, nil)
-	at := w.posts(orders, "1:card")
+	at := w.postCard(ordersChannel, "1:card")
 	thread := bot.Destination{Channel: at.Channel, Thread: at.Timestamp}
 	post := func(to bot.Destination) func() error {
-		return func() error { _, err := w.client.PostMessage(t.Context(), to, "2:card", card); return err }
+		return func() error { _, err := w.client.PostMessage(t.Context(), to, "2:card", cardPost); return err }
 	}
-	edit := func() error { return w.client.UpdateMessage(t.Context(), at, card) }
+	edit := func() error { return w.client.UpdateMessage(t.Context(), at, cardPost) }
 	attach := func() error {
 		return w.client.AttachFiles(t.Context(), at, bot.Attachment{Name: "a.sql", Title: "a", Content: []byte("select 1")})
 	}
 	find := func() error {
-		_, _, err := w.client.LocateMessage(t.Context(), orders, "1:card", time.Now())
+		_, _, err := w.client.LocateMessage(t.Context(), ordersChannel, "1:card", time.Now())
 		return err
 	}
 	type attempt struct {
@@ -230,13 +236,13 @@ func TestGone(t *testing.T) {
 		happens  func() error
 		attempts []attempt
 	}{
-		{"the bot is removed", func() error { return w.SetMember("C0ORDERS", "U0DBBOT", false) }, []attempt{{"post", post(orders)}, {"attach", attach}, {"find", find}}},
+		{"the bot is removed", func() error { return w.SetMember("C0ORDERS", "U0DBBOT", false) }, []attempt{{"post", post(ordersChannel)}, {"attach", attach}, {"find", find}}},
 		{"the channel is archived", func() error {
 			return errors.Join(w.SetMember("C0ORDERS", "U0DBBOT", true), w.SetArchived("C0ORDERS", true))
-		}, []attempt{{"post", post(orders)}, {"edit", edit}, {"attach", attach}}},
+		}, []attempt{{"post", post(ordersChannel)}, {"edit", edit}, {"attach", attach}}},
 		{"the card is deleted", func() error {
 			err := w.SetArchived("C0ORDERS", false)
-			w.calls("chat.delete", url.Values{"channel": {at.Channel}, "ts": {at.Timestamp}})
+			w.callWebAPI("chat.delete", url.Values{"channel": {at.Channel}, "ts": {at.Timestamp}})
 			return err
 		}, []attempt{{"edit", edit}, {"reply", post(thread)}, {"attach", attach}}},
 		{"the person is deactivated", func() error { return w.SetKind("U0ANA", workspace.Deleted) }, []attempt{{"post", post(bot.Destination{Channel: "U0ANA"})}}},
@@ -244,51 +250,52 @@ func TestGone(t *testing.T) {
 		{"no channel at all", func() error { return nil }, []attempt{{"post", post(bot.Destination{Channel: "C0NOWHERE"})}}},
 	} {
 		if err := c.happens(); err != nil {
-			t.Fatal(c.name, err)
+			t.Fatalf("%s: %v", c.name, err)
 		}
 		for _, a := range c.attempts {
 			err := a.do()
-			if said, ok := errors.AsType[*ops.Error](err); !errors.Is(err, bot.ErrDestinationGone) || !ok || said.Message == "" {
-				t.Errorf("%s: %s gave %v", c.name, a.name, err)
+			if result, ok := errors.AsType[*ops.Error](err); !errors.Is(err, bot.ErrDestinationGone) || !ok || result.Message == "" {
+				t.Errorf("%s: %s gave %v, want ErrDestinationGone with a message", c.name, a.name, err)
 			}
 		}
 	}
 }
 
 // A revoked token does not end the retries, because somebody will replace it.
-func TestWhatIsKeptUntilItIsMended(t *testing.T) {
+func TestRevokedTokenAndOutageAreRetriedLater(t *testing.T) {
 	t.Parallel()
 	w := newFakeSlack(t, nil)
-	wants := func(what string, after time.Duration, err error) {
+	expectRetry := func(what string, after time.Duration, err error) {
 		t.Helper()
 		if later, ok := errors.AsType[*bot.RetryLaterError](err); !ok || later.Delay != after || later.OnlyThisMessage {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("%s: %v, want a retry of all messages after %v", what, err, after)
 		}
 	}
 	if err := w.RevokeToken("", "bot", true); err != nil {
 		t.Fatal(err)
 	}
-	_, err := w.client.PostMessage(t.Context(), orders, "1:card", card)
-	wants("a revoked token", fatalErrorRetryDelay, err)
+	_, err := w.client.PostMessage(t.Context(), ordersChannel, "1:card", cardPost)
+	expectRetry("a revoked token", fatalErrorRetryDelay, err)
 
-	away := mustNew(t, Config{APIURL: "http://" + clustertest.UnusedAddress(t) + "/api/", BotToken: testBot, AppToken: testApp}, defaultLimits)
+	away := mustNewClient(t, Config{APIURL: "http://" + clustertest.UnusedAddress(t) + "/api/", BotToken: testBotToken, AppToken: testAppToken}, defaultLimits)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond*500)
 	defer cancel()
-	_, err = away.PostMessage(ctx, orders, "1:card", card)
-	wants("Slack away", unreachableRetryDelay, err)
+	_, err = away.PostMessage(ctx, ordersChannel, "1:card", cardPost)
+	expectRetry("Slack away", unreachableRetryDelay, err)
 }
 
 // Without the scope to search, a retry would not help, so the outcome counts as unknown.
-func TestAMissingScope(t *testing.T) {
+func TestMissingScopeMakesSearchUnknownAndUploadRetryable(t *testing.T) {
 	t.Parallel()
 	w := newFakeSlack(t, nil)
-	for scope, to := range map[string]bot.Destination{"channels:history": orders, "im:history": {Channel: "U0ANA"}, "im:write": {Channel: "U0ANA"}} {
+	for scope, to := range map[string]bot.Destination{"channels:history": ordersChannel, "im:history": {Channel: "U0ANA"}, "im:write": {Channel: "U0ANA"}} {
 		if err := w.SetScope("", scope, false); err != nil {
 			t.Fatal(err)
 		}
 		_, _, err := w.client.LocateMessage(t.Context(), to, "1:card", time.Now())
-		if _, waits := errors.AsType[*bot.RetryLaterError](err); waits || !errors.Is(err, bot.ErrOutcomeUnknown) || !strings.Contains(err.Error(), scope) {
-			t.Errorf("without %s: %v", scope, err)
+		if _, waits := errors.AsType[*bot.RetryLaterError](err); waits || !errors.Is(err, bot.ErrOutcomeUnknown) ||
+			!strings.Contains(err.Error(), scope) {
+			t.Errorf("without %s: %v, want ErrOutcomeUnknown that names the scope", scope, err)
 		}
 		if err := w.SetScope("", scope, true); err != nil {
 			t.Fatal(err)
@@ -297,19 +304,21 @@ func TestAMissingScope(t *testing.T) {
 	if err := w.SetScope("", "files:write", false); err != nil { // messages without a file do not need this scope
 		t.Fatal(err)
 	}
-	err := w.client.AttachFiles(t.Context(), w.posts(orders, "2:card"), bot.Attachment{Name: "a.sql", Title: "a", Content: []byte("select 1")})
+	err := w.client.AttachFiles(t.Context(), w.postCard(ordersChannel, "2:card"),
+		bot.Attachment{Name: "a.sql", Title: "a", Content: []byte("select 1")})
 	if later, waits := errors.AsType[*bot.RetryLaterError](err); !waits || !later.OnlyThisMessage {
-		t.Errorf("without files:write: %v", err)
+		t.Errorf("without files:write: %v, want a retry of only this message", err)
 	}
 }
 
 // After a refusal, Slack has posted nothing and will not do so later.
-func TestARefusal(t *testing.T) {
+func TestRefusedPostReturnsPermanentError(t *testing.T) {
 	t.Parallel()
 	w := newFakeSlack(t, nil)
 	w.FailCalls(workspace.CallFault{Method: "chat.postMessage", Error: "msg_too_long"})
-	_, err := w.client.PostMessage(t.Context(), orders, "1:card", card)
-	if _, later := errors.AsType[*bot.RetryLaterError](err); err == nil || later || errors.Is(err, bot.ErrDestinationGone) || errors.Is(err, bot.ErrOutcomeUnknown) {
-		t.Errorf("gave %v", err)
+	_, err := w.client.PostMessage(t.Context(), ordersChannel, "1:card", cardPost)
+	if _, later := errors.AsType[*bot.RetryLaterError](err); err == nil || later ||
+		errors.Is(err, bot.ErrDestinationGone) || errors.Is(err, bot.ErrOutcomeUnknown) {
+		t.Errorf("error = %v, want a permanent refusal", err)
 	}
 }

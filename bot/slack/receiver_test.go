@@ -12,27 +12,27 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 )
 
-func TestTheAckComesBeforeTheWork(t *testing.T) {
+func TestCommandIsAckedBeforeHandlerFinishes(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, nil)
+	r := newScriptedClient(t, nil)
 	acked := make(chan struct{})
-	r.handler.during = func(context.Context) { receive(t, acked, "the ack, while the handler runs") }
-	r.run()
-	p := r.socket()
-	p.command("e1", "status orders")
-	p.acked()
+	r.handler.onHandle = func(context.Context) { receiveOrFail(t, acked, "the ack, while the handler runs") }
+	r.startClient()
+	p := r.waitForSocket()
+	p.sendCommand("e1", "status orders")
+	p.waitForAck()
 	close(acked)
-	i := receive(t, r.handler.invokes, "the command")
+	i := receiveOrFail(t, r.handler.invocations, "the command")
 	if i.Text != "status orders" || i.IdempotencyKey != "command:t-e1" || i.ReceivedAt.IsZero() {
-		t.Errorf("the command is %+v", i)
+		t.Errorf("command = %+v, want \"status orders\" with its key and time", i)
 	}
 	if n := testutil.CollectAndCount(r.metrics.ackSeconds); n != 1 {
-		t.Errorf("the histogram has %d series", n)
+		t.Errorf("the histogram has %d series, want 1", n)
 	}
 }
 
 // Frames that Slack never sends cost neither the socket nor a command.
-func TestBadFrames(t *testing.T) {
+func TestMalformedFramesAreRefusedWithoutLosingSocket(t *testing.T) {
 	t.Parallel()
 	huge := strings.Repeat("x", 10<<20)
 	for name, c := range map[string]struct {
@@ -55,19 +55,19 @@ func TestBadFrames(t *testing.T) {
 		"10 MB of nothing":     {frame: huge, reason: reasonOversized},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := newRig(t, nil).run()
-			p := r.socket()
-			p.send(c.frame)
+			r := newScriptedClient(t, nil).startClient()
+			p := r.waitForSocket()
+			p.sendFrame(c.frame)
 			if c.acked {
-				if a := p.acked(); a.ID != "e" {
-					t.Errorf("acked %+v", a)
+				if a := p.waitForAck(); a.ID != "e" {
+					t.Errorf("acked %+v, want envelope e", a)
 				}
 			}
-			p.command("next", "status")
-			if a := p.acked(); a.ID != "next" {
+			p.sendCommand("next", "status")
+			if a := p.waitForAck(); a.ID != "next" {
 				t.Errorf("acked %+v, want the command that followed", a)
 			}
-			receive(t, r.handler.invokes, "the command that followed")
+			receiveOrFail(t, r.handler.invocations, "the command that followed")
 			if n := testutil.ToFloat64(r.metrics.refusals.WithLabelValues(c.reason)); n != 1 {
 				t.Errorf("counted %v times as %s, want once", n, c.reason)
 			}
@@ -75,182 +75,182 @@ func TestBadFrames(t *testing.T) {
 	}
 }
 
-func TestWhenAllAreBusyACommandIsToldInItsAck(t *testing.T) {
+func TestBusyClientRefusesCommandInAck(t *testing.T) {
 	t.Parallel()
-	r, p, free := busyRig(t)
-	p.command("e9", "status")
-	a := p.acked()
+	r, p, release := startBusyClient(t)
+	p.sendCommand("e9", "status")
+	a := p.waitForAck()
 	if a.Answer == nil || a.Answer.Text != busyText || a.Answer.Type != "ephemeral" {
-		t.Errorf("the ack is %+v", a)
+		t.Errorf("the ack is %+v, want the ephemeral busy text", a)
 	}
 	if n := testutil.ToFloat64(r.metrics.busyRefusals); n != 1 {
-		t.Errorf("counted %v", n)
+		t.Errorf("counted %v refusals, want 1", n)
 	}
 	if n := testutil.ToFloat64(r.metrics.queueDepth); n != 2 {
 		t.Errorf("the queue's depth is shown as %v, want 2", n)
 	}
-	close(free)
-	until(t, "there is room again", func() bool { return testutil.ToFloat64(r.metrics.queueDepth) == 0 })
-	p.command("e10", "status")
-	if a := p.acked(); a.Answer != nil {
-		t.Errorf("refused although there is room: %+v", a.Answer)
+	close(release)
+	waitUntil(t, "there is room again", func() bool { return testutil.ToFloat64(r.metrics.queueDepth) == 0 })
+	p.sendCommand("e10", "status")
+	if a := p.waitForAck(); a.Answer != nil {
+		t.Errorf("ack with a free slot = %+v, want no refusal", a.Answer)
 	}
 }
 
 // With the default limits, dbbot handles as many commands as bot can answer, queues a few, and tells everybody else that it is busy.
-func TestHowManyAreTakenOn(t *testing.T) {
+func TestDefaultLimitsAccept80CommandsAndRefuseTheNext(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, nil)
-	free := make(chan struct{})
-	r.handler.during = func(context.Context) { <-free }
-	r.run()
-	defer close(free)
-	p := r.socket()
+	r := newScriptedClient(t, nil)
+	release := make(chan struct{})
+	r.handler.onHandle = func(context.Context) { <-release }
+	r.startClient()
+	defer close(release)
+	p := r.waitForSocket()
 	const at, waiting = 64, 16
 	for n := range at + waiting {
-		p.command(fmt.Sprint("e", n), "status")
-		if a := p.acked(); a.Answer != nil {
-			t.Fatalf("command %d was refused", n+1)
+		p.sendCommand(fmt.Sprint("e", n), "status")
+		if a := p.waitForAck(); a.Answer != nil {
+			t.Fatalf("command %d was refused, want it accepted", n+1)
 		}
 	}
 	for range at {
-		receive(t, r.handler.invokes, "a command that is handled at the same time")
+		receiveOrFail(t, r.handler.invocations, "a command that is handled at the same time")
 	}
-	p.command("last", "status")
-	if a := p.acked(); a.Answer == nil || a.Answer.Text != busyText {
-		t.Errorf("the ack of the one too many is %+v", a)
-	}
-}
-
-func TestWhenAllAreBusyAClickIsAnsweredByAMessage(t *testing.T) {
-	t.Parallel()
-	r, p, free := busyRig(t)
-	defer close(free)
-	p.click("e9", "1.1")
-	if a := p.acked(); a.Answer != nil {
-		t.Errorf("the ack of a click carries %+v", a.Answer)
-	}
-	until(t, "the message was sent", func() bool { return r.called("answer") == 1 })
-	if said := r.sent("answer")[0]; !strings.Contains(said, "busy") {
-		t.Errorf("said %s", said)
+	p.sendCommand("last", "status")
+	if a := p.waitForAck(); a.Answer == nil || a.Answer.Text != busyText {
+		t.Errorf("the ack of the one too many is %+v, want the busy text", a)
 	}
 }
 
-func TestAFloodOfClicksDoesNotBecomeAFloodOfMessages(t *testing.T) {
+func TestBusyClientRefusesClickByMessage(t *testing.T) {
 	t.Parallel()
-	r, p, free := busyRig(t)
-	defer close(free)
+	r, p, release := startBusyClient(t)
+	defer close(release)
+	p.sendClick("e9", "1.1")
+	if a := p.waitForAck(); a.Answer != nil {
+		t.Errorf("the ack of a click carries %+v, want no reply", a.Answer)
+	}
+	waitUntil(t, "the message was sent", func() bool { return r.countCalls("answer") == 1 })
+	if text := r.sentBodies("answer")[0]; !strings.Contains(text, "busy") {
+		t.Errorf("sent %s, want the busy text", text)
+	}
+}
+
+func TestBusyNoticesAreDroppedWhenNotifierQueueIsFull(t *testing.T) {
+	t.Parallel()
+	r, p, release := startBusyClient(t)
+	defer close(release)
 	slow := make(chan struct{})
-	r.set("answer", func(http.ResponseWriter, *http.Request) { <-slow })
+	r.setResponse("answer", func(http.ResponseWriter, *http.Request) { <-slow })
 	defer close(slow)
 	const flood = notifierCount + notifierQueue + 10
 	for i := range flood {
-		p.click(fmt.Sprint("e", i), fmt.Sprint(i))
-		p.acked()
+		p.sendClick(fmt.Sprint("e", i), fmt.Sprint(i))
+		p.waitForAck()
 	}
-	until(t, "the rest was given up", func() bool { return testutil.ToFloat64(r.metrics.droppedNotices) == 10 })
+	waitUntil(t, "the rest was given up", func() bool { return testutil.ToFloat64(r.metrics.droppedNotices) == 10 })
 }
 
-// busyRig has one worker and one place in the queue. Both are taken until free is closed.
-func busyRig(t *testing.T) (*rig, *peer, chan struct{}) {
-	r := newRig(t, func(c *Config, _ *limits) { c.Workers, c.QueueLength = 1, 1 })
-	free := make(chan struct{})
-	r.handler.during = func(context.Context) { <-free }
-	r.run()
-	p := r.socket()
+// startBusyClient has one worker and one place in the queue. Both are taken until free is closed.
+func startBusyClient(t *testing.T) (*scriptedClient, *socketPeer, chan struct{}) {
+	r := newScriptedClient(t, func(c *Config, _ *limits) { c.Workers, c.QueueLength = 1, 1 })
+	release := make(chan struct{})
+	r.handler.onHandle = func(context.Context) { <-release }
+	r.startClient()
+	p := r.waitForSocket()
 	for _, id := range []string{"e1", "e2"} {
-		p.command(id, "status")
-		p.acked()
+		p.sendCommand(id, "status")
+		p.waitForAck()
 	}
-	return r, p, free
+	return r, p, release
 }
 
-func TestAPanicCostsOneCommand(t *testing.T) {
+func TestHandlerPanicIsLoggedWithReferenceAndNextCommandRuns(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, nil)
-	r.handler.during = func(context.Context) { panic("password=hunter2 in postgres://u:hunter2@h/db") }
-	r.run()
-	p := r.socket()
-	p.command("e1", "status")
-	p.acked()
-	until(t, "the person was told", func() bool { return r.called("answer") == 1 })
-	r.handler.during = func(context.Context) {}
-	p.command("e2", "status")
-	p.acked()
-	receive(t, r.handler.invokes, "the first command")
-	receive(t, r.handler.invokes, "the second command")
+	r := newScriptedClient(t, nil)
+	r.handler.onHandle = func(context.Context) { panic("password=hunter2 in postgres://u:hunter2@h/db") }
+	r.startClient()
+	p := r.waitForSocket()
+	p.sendCommand("e1", "status")
+	p.waitForAck()
+	waitUntil(t, "the person was told", func() bool { return r.countCalls("answer") == 1 })
+	r.handler.onHandle = func(context.Context) {}
+	p.sendCommand("e2", "status")
+	p.waitForAck()
+	receiveOrFail(t, r.handler.invocations, "the first command")
+	receiveOrFail(t, r.handler.invocations, "the second command")
 	r.stop()
 	log := r.log.String()
 	if strings.Contains(log, "hunter2") || !strings.Contains(log, "panicked") {
-		t.Errorf("the log is\n%s", log)
+		t.Errorf("log = %s, want the panic without the secret", log)
 	}
 	_, after, _ := strings.Cut(log, "reference=")
 	reference, _, _ := strings.Cut(after, " ")
-	if said := r.sent("answer")[0]; len(reference) != 8 || !strings.Contains(said, reference) {
-		t.Errorf("the reference %q is not in %s", reference, said)
+	if text := r.sentBodies("answer")[0]; len(reference) != 8 || !strings.Contains(text, reference) {
+		t.Errorf("want the reference %q in the reply, got %s", reference, text)
 	}
 }
 
-func TestAnAckWhoseSocketDiedGoesOutOnAnother(t *testing.T) {
+func TestAckUsesAnotherSocketIfOriginalIsDead(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, func(c *Config, _ *limits) { c.Sockets = 2 }).run()
-	one, two := r.socket(), r.socket()
-	until(t, "both are open", func() bool { return r.ConnectionState().OpenSockets == 2 })
+	r := newScriptedClient(t, func(c *Config, _ *limits) { c.Sockets = 2 }).startClient()
+	one, two := r.waitForSocket(), r.waitForSocket()
+	waitUntil(t, "both are open", func() bool { return r.ConnectionState().OpenSockets == 2 })
 	dead := r.status.allSockets()[0]
 	dead.conn.CloseNow()
 	(&receiver{client: r.Client}).sendAck(dead, envelope{ID: "orphan"}, time.Now(), nil)
 	select {
 	case a := <-one.acks:
 		if a.ID != "orphan" {
-			t.Errorf("acked %q", a.ID)
+			t.Errorf("acked %q, want \"orphan\"", a.ID)
 		}
 	case a := <-two.acks:
 		if a.ID != "orphan" {
-			t.Errorf("acked %q", a.ID)
+			t.Errorf("acked %q, want \"orphan\"", a.ID)
 		}
-	case <-time.After(patience):
-		t.Error("not acked at all")
+	case <-time.After(testTimeout):
+		t.Error("timed out waiting for an ack on either socket")
 	}
 }
 
-func TestStoppingFinishesTheWorkAndSaysGoodbye(t *testing.T) {
+func TestStopRefusesNewCommandsAndClosesSocketCleanly(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, nil)
-	free := make(chan struct{})
-	r.handler.during = func(context.Context) { <-free }
-	r.run()
-	p := r.socket()
-	p.command("e1", "status")
-	p.acked()
-	receive(t, r.handler.invokes, "the command")
+	r := newScriptedClient(t, nil)
+	release := make(chan struct{})
+	r.handler.onHandle = func(context.Context) { <-release }
+	r.startClient()
+	p := r.waitForSocket()
+	p.sendCommand("e1", "status")
+	p.waitForAck()
+	receiveOrFail(t, r.handler.invocations, "the command")
 	stopped := make(chan error, 1)
 	go func() { stopped <- r.stop() }()
-	var told bool
-	for i := 0; !told; i++ {
-		p.command(fmt.Sprint("late", i), "status")
-		a := p.acked()
-		told = a.Answer != nil && a.Answer.Text == stoppingText
+	var isRefused bool
+	for i := 0; !isRefused; i++ {
+		p.sendCommand(fmt.Sprint("late", i), "status")
+		a := p.waitForAck()
+		isRefused = a.Answer != nil && a.Answer.Text == stoppingText
 	}
-	close(free)
-	if err := receive(t, stopped, "the end"); err != nil {
-		t.Errorf("Run gave %v", err)
+	close(release)
+	if err := receiveOrFail(t, stopped, "the end"); err != nil {
+		t.Errorf("Run returned %v, want nil", err)
 	}
-	if status := receive(t, p.over, "the end of the socket"); status != websocket.StatusNormalClosure {
+	if status := receiveOrFail(t, p.closeCodes, "the end of the socket"); status != websocket.StatusNormalClosure {
 		t.Errorf("closed with %v, want a close frame", status)
 	}
 }
 
-func TestAHandlerThatHangsDoesNotHoldUpTheStop(t *testing.T) {
+func TestStopCancelsHangingHandlerAfterDrainTimeout(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, func(_ *Config, b *limits) { b.drainTimeout = 0 })
+	r := newScriptedClient(t, func(_ *Config, b *limits) { b.drainTimeout = 0 })
 	ended := make(chan error, 1)
-	r.handler.during = func(ctx context.Context) { <-ctx.Done(); ended <- ctx.Err() }
-	r.run()
-	p := r.socket()
-	p.command("e1", "status")
-	receive(t, r.handler.invokes, "the command")
+	r.handler.onHandle = func(ctx context.Context) { <-ctx.Done(); ended <- ctx.Err() }
+	r.startClient()
+	p := r.waitForSocket()
+	p.sendCommand("e1", "status")
+	receiveOrFail(t, r.handler.invocations, "the command")
 	if err := r.stop(); err != nil {
-		t.Errorf("Run gave %v", err)
+		t.Errorf("Run returned %v, want nil", err)
 	}
-	receive(t, ended, "the handler's context to end")
+	receiveOrFail(t, ended, "the handler's context to end")
 }

@@ -13,14 +13,14 @@ import (
 	"github.com/dbbot/dbbot/bot/workspace"
 )
 
-// recycles is how many sockets TestNothingIsLostOverRecycles replaces: a few by default, hundreds on request.
-var recycles = flag.Int("slack.recycles", 15, "sockets that are recycled under load")
+// recycleCount is how many sockets the test replaces: a few by default, hundreds on request.
+var recycleCount = flag.Int("slack.recycles", 15, "sockets that are recycled under load")
 
 // The test sends fifty commands for each recycled socket. Slack warns a socket and then still sends on it until it closes, so most commands
 // arrive on sockets that are about to close. No command is lost or handled twice, and nobody sees an error.
-func TestNothingIsLostOverRecycles(t *testing.T) {
+func TestSocketRecyclingLosesAndRepeatsNoCommand(t *testing.T) {
 	t.Parallel()
-	recycles, each := *recycles, 50
+	recycles, each := *recycleCount, 50
 	w := newFakeSlack(t, func(slack *workspace.Config, c *Config, b *limits) {
 		slack.Periods.Warning = 300 * time.Millisecond // Slack's own is ten seconds
 		slack.Limits.History = recycles * each * 2
@@ -30,42 +30,42 @@ func TestNothingIsLostOverRecycles(t *testing.T) {
 	})
 	warned := map[string]int{} // socket → number of the first command after its warning
 	for n := range recycles {
-		id := w.freshSocket()
+		id := w.waitForFreshSocket()
 		warned[id] = n * each
 		if err := w.Warn(id); err != nil {
 			t.Fatal(err)
 		}
 		w.DeliverOn(id) // if the socket has closed, the workspace uses any other
-		w.typeMany(n*each, each)
+		w.typeManyCommands(n*each, each)
 	}
 	late := 0 // commands that arrived on a socket after its warning
 	for _, d := range w.Deliveries() {
 		if d.Outcome != workspace.Acked {
-			t.Errorf("%s on %s: %s", d.ID, d.Socket, d.Outcome)
+			t.Errorf("%s on %s: %s, want an ack", d.ID, d.Socket, d.Outcome)
 		}
-		if first, ok := warned[d.Socket]; ok && numberOf(t, d.Payload) >= first {
+		if first, ok := warned[d.Socket]; ok && commandNumber(t, d.Payload) >= first {
 			late++
 		}
 	}
 	t.Logf("%d commands, %d of them commands that arrived on a socket after its warning", recycles*each, late)
 	if late < recycles*each/4 {
-		t.Error("too few for a test of recycling")
+		t.Errorf("%d commands arrived on a warned socket, want at least %d", late, recycles*each/4)
 	}
 	if opened := w.Counts().Opened; opened < recycles {
-		t.Errorf("%d sockets were opened over %d recycles", opened, recycles)
+		t.Errorf("%d sockets were opened, want at least %d", opened, recycles)
 	}
-	w.everyOneOnce(recycles * each)
+	w.expectEachCommandOnce(recycles * each)
 	w.stop()
 	if strings.Contains(w.log.String(), "another replica or program uses") {
-		t.Error("our own sockets were taken for a stranger's")
+		t.Errorf("log = %s, want our own sockets not reported as foreign", w.log)
 	}
 }
 
-// freshSocket returns a socket without a warning, as soon as there are two sockets, because Slack does not recycle all of them at once.
-func (w *fakeSlack) freshSocket() (id string) {
-	w.Helper()
-	until(w, "there are two fresh sockets", func() bool {
-		fresh := slices.DeleteFunc(w.Sockets(), func(s workspace.SocketInfo) bool { return s.Warned || s.Ending })
+// waitForFreshSocket returns a socket without a warning, as soon as there are two sockets, because Slack does not recycle all of them at once.
+func (f *fakeSlack) waitForFreshSocket() (id string) {
+	f.Helper()
+	waitUntil(f, "there are two fresh sockets", func() bool {
+		fresh := slices.DeleteFunc(f.Sockets(), func(s workspace.SocketInfo) bool { return s.Warned || s.Ending })
 		if len(fresh) < 2 {
 			return false
 		}
@@ -75,17 +75,17 @@ func (w *fakeSlack) freshSocket() (id string) {
 	return id
 }
 
-// typeMany types numbered commands, several at a time.
-func (w *fakeSlack) typeMany(first, count int) {
-	w.Helper()
+// typeManyCommands types numbered commands, several at a time.
+func (f *fakeSlack) typeManyCommands(first, count int) {
+	f.Helper()
 	const typists = 5
 	var all sync.WaitGroup
 	for typist := range typists {
 		all.Go(func() {
 			for n := first + typist; n < first+count; n += typists {
-				a, err := w.Slash(w.Context(), "U0ANA", "C0ORDERS", fmt.Sprintf("/db status %d", n))
+				a, err := f.Slash(f.Context(), "U0ANA", "C0ORDERS", fmt.Sprintf("/db status %d", n))
 				if err != nil || a.Outcome != workspace.Acked {
-					w.Errorf("command %d: %s, %v", n, a.Outcome, err)
+					f.Errorf("command %d: %s, %v; want an ack", n, a.Outcome, err)
 				}
 			}
 		})
@@ -93,8 +93,8 @@ func (w *fakeSlack) typeMany(first, count int) {
 	all.Wait()
 }
 
-// numberOf returns the number of the command in an envelope.
-func numberOf(t testing.TB, payload []byte) (n int) {
+// commandNumber returns the number of the command in an envelope.
+func commandNumber(t testing.TB, payload []byte) (n int) {
 	t.Helper()
 	var p struct{ Text string }
 	if err := json.Unmarshal(payload, &p); err != nil {
@@ -106,16 +106,17 @@ func numberOf(t testing.TB, payload []byte) (n int) {
 	return n
 }
 
-// everyOneOnce checks that the handler got each command exactly once, by its text and by its key.
-func (w *fakeSlack) everyOneOnce(count int) {
-	w.Helper()
+// expectEachCommandOnce checks that the handler got each command exactly once, by its text and by its key.
+func (f *fakeSlack) expectEachCommandOnce(count int) {
+	f.Helper()
 	words, keys := map[string]int{}, map[string]int{}
 	for range count {
-		i := receive(w, w.handler.invokes, "a command that was acked")
+		i := receiveOrFail(f, f.handler.invocations, "a command that was acked")
 		words[i.Text]++
 		keys[i.IdempotencyKey]++
 	}
-	if len(words) != count || len(keys) != count || len(w.handler.invokes) != 0 {
-		w.Errorf("%d commands came as %d texts and %d keys, %d too many", count, len(words), len(keys), len(w.handler.invokes))
+	if len(words) != count || len(keys) != count || len(f.handler.invocations) != 0 {
+		f.Errorf("%d commands came as %d texts and %d keys, %d too many; want each once",
+			count, len(words), len(keys), len(f.handler.invocations))
 	}
 }

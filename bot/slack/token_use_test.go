@@ -12,13 +12,13 @@ import (
 )
 
 // dbbot reports a second program once. It does not report replicas, nor the connections of a replica that has just stopped.
-func TestASecondProgramIsNoticed(t *testing.T) {
+func TestForeignProgramIsReportedOnceButReplicasAreNot(t *testing.T) {
 	t.Parallel()
 	type minute struct{ replicas, strangers int } // state during one minute; 0 replicas means that the state database is down
 	const uncounted = -1
 	for name, tt := range map[string]struct {
-		minutes []minute
-		says    int
+		minutes     []minute
+		wantReports int
 	}{
 		"alone":                                  {[]minute{{1, 0}, {1, 0}, {1, 0}}, 0},
 		"another one":                            {[]minute{{1, 0}, {1, 0}, {1, 2}, {1, 2}, {1, 2}}, 1},
@@ -34,7 +34,7 @@ func TestASecondProgramIsNoticed(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var now minute
-				said := 0
+				reports := 0
 				w := &TokenUseMonitor{
 					ConnectionState: func() ConnectionState {
 						return ConnectionState{WantedSockets: 2, Connections: 2 + now.strangers, ForeignConnections: now.strangers, LastHelloAt: time.Now()}
@@ -46,20 +46,20 @@ func TestASecondProgramIsNoticed(t *testing.T) {
 						return max(0, now.replicas), nil
 					},
 					PostOnce: func(_ context.Context, _ string, v answer.View) error {
-						if said++; !strings.Contains(v.FormatText(), "stop the other program") {
-							t.Error(v.FormatText())
+						if reports++; !strings.Contains(v.FormatText(), "stop the other program") {
+							t.Errorf("notice = %s, want advice to stop the other program", v.FormatText())
 						}
 						return nil
 					},
 				}
 				for _, now = range tt.minutes {
 					if err := w.ReportForeignConnections(t.Context()); (err != nil) != (now.replicas == 0) {
-						t.Error(err)
+						t.Errorf("error = %v, want one only while the state database is down", err)
 					}
 					time.Sleep(time.Minute) // in the time of synctest
 				}
-				if said != tt.says {
-					t.Errorf("said %d times", said)
+				if reports != tt.wantReports {
+					t.Errorf("reported %d times, want %d", reports, tt.wantReports)
 				}
 			})
 		})

@@ -9,11 +9,11 @@ import (
 )
 
 // For any sizes, the pool never has more jobs than slots, runs every accepted job once, and is empty in the end.
-func TestPoolTakesWhatItHasRoomForAndLosesNothing(t *testing.T) {
+func TestWorkerPoolLimitsJobsAndRunsEachOnce(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		workers, queue := rapid.IntRange(1, 4).Draw(t, "workers"), rapid.IntRange(0, 8).Draw(t, "queue")
-		free := make(chan struct{})
+		release := make(chan struct{})
 		var ran atomic.Int32
 		var panics atomic.Int32
 		p := newWorkerPool(workers, queue, func(int) {}, func(any) { panics.Add(1) })
@@ -27,7 +27,7 @@ func TestPoolTakesWhatItHasRoomForAndLosesNothing(t *testing.T) {
 				bad++
 			}
 			p.submit(func() {
-				<-free
+				<-release
 				ran.Add(1)
 				if panics {
 					panic("boom")
@@ -35,15 +35,15 @@ func TestPoolTakesWhatItHasRoomForAndLosesNothing(t *testing.T) {
 			})
 		}
 		if accepted > workers+queue {
-			t.Fatalf("%d workers and a queue of %d took %d jobs", workers, queue, accepted)
+			t.Fatalf("%d workers and a queue of %d took %d jobs, want no more than their sum", workers, queue, accepted)
 		}
 		p.refuseNewJobs()
 		if p.tryReserveSlot() {
-			t.Fatal("a closed pool gave a place")
+			t.Fatal("a closed pool reserved a slot, want a refusal")
 		}
-		close(free)
+		close(release)
 		if left := p.drain(context.Background()); left != 0 || int(ran.Load()) != accepted {
-			t.Fatalf("%d of %d ran, %d left", ran.Load(), accepted, left)
+			t.Fatalf("%d of %d ran, %d left; want all to run", ran.Load(), accepted, left)
 		}
 		if panics.Load() != bad {
 			t.Fatalf("%d panics were reported, want %d", panics.Load(), bad)
@@ -52,13 +52,13 @@ func TestPoolTakesWhatItHasRoomForAndLosesNothing(t *testing.T) {
 	})
 }
 
-func TestADrainHasAnEnd(t *testing.T) {
+func TestWorkerPoolDrainEndsWithContext(t *testing.T) {
 	t.Parallel()
 	p := newWorkerPool(1, 1, func(int) {}, func(any) {})
-	free := make(chan struct{})
+	release := make(chan struct{})
 	for range 2 {
 		p.tryReserveSlot()
-		p.submit(func() { <-free })
+		p.submit(func() { <-release })
 	}
 	p.refuseNewJobs()
 	over, cancel := context.WithCancel(t.Context())
@@ -67,6 +67,6 @@ func TestADrainHasAnEnd(t *testing.T) {
 		t.Errorf("%d left, want 2", left)
 	}
 	p.wait(over) // returns although the worker hangs
-	close(free)
+	close(release)
 	p.wait(t.Context())
 }

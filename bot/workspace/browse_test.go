@@ -9,12 +9,12 @@ import (
 	"time"
 )
 
-// TestBrowse checks that the system's opener is started with the address, and that nothing is started without a screen.
-func TestBrowse(t *testing.T) {
+// TestBrowseStartsSystemOpenerWithAddress checks that the system's opener is started with the address, and that nothing is started without a screen.
+func TestBrowseStartsSystemOpenerWithAddress(t *testing.T) {
 	dir := t.TempDir()
-	said := filepath.Join(dir, "said")
+	outputFile := filepath.Join(dir, "said")
 	for _, name := range []string{"open", "xdg-open"} {
-		script := "#!/bin/sh\nprintf %s \"$1\" >" + said + ".part && mv " + said + ".part " + said + "\n"
+		script := "#!/bin/sh\nprintf %s \"$1\" >" + outputFile + ".part && mv " + outputFile + ".part " + outputFile + "\n"
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(script), 0o700); err != nil {
 			t.Fatal(err)
 		}
@@ -28,27 +28,27 @@ func TestBrowse(t *testing.T) {
 	deadline, tick := time.After(time.Minute), time.NewTicker(5*time.Millisecond)
 	defer tick.Stop()
 	for {
-		if got, err := os.ReadFile(said); err == nil {
+		if got, err := os.ReadFile(outputFile); err == nil {
 			if string(got) != address {
-				t.Errorf("the opener got %q", got)
+				t.Errorf("the opener got %q, want %q", got, address)
 			}
 			break
 		}
 		select {
 		case <-tick.C:
 		case <-deadline:
-			t.Fatal("the opener was not started")
+			t.Fatal("timed out waiting for the opener")
 		}
 	}
 }
 
-func TestBrowseWithoutAScreen(t *testing.T) {
+func TestBrowseFailsWithoutDisplay(t *testing.T) {
 	if runtime.GOOS == "darwin" {
 		t.Skip("macOS always has a screen")
 	}
 	t.Setenv("DISPLAY", "")
 	t.Setenv("WAYLAND_DISPLAY", "")
 	if err := Browse("http://127.0.0.1"); err == nil || !strings.Contains(err.Error(), "no screen") {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want \"no screen\"", err)
 	}
 }

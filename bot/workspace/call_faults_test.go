@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-func TestCallsCanBeMadeToFail(t *testing.T) {
+func TestInjectedFaultFailsOnlyNextCall(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		fault  CallFault
@@ -19,54 +19,55 @@ func TestCallsCanBeMadeToFail(t *testing.T) {
 		retry  string
 		posted int
 	}{
-		"an error code":           {fault: CallFault{Error: "internal_error"}, status: 200, code: "internal_error"},
-		"a server error":          {fault: CallFault{Status: 503}, status: 503},
-		"too many requests":       {fault: CallFault{Status: 429, RetryAfter: "7"}, status: 429, code: "ratelimited", retry: "7"},
-		"a silly Retry-After":     {fault: CallFault{Status: 429, RetryAfter: "soon"}, status: 429, code: "ratelimited", retry: "soon"},
-		"broken before":           {fault: CallFault{DropBefore: true}, status: 0},
-		"broken after: who knows": {fault: CallFault{DropAfter: true}, status: 0, posted: 1},
-		"only late":               {fault: CallFault{DelayMS: 1}, status: 200, posted: 1},
+		"an error code":       {fault: CallFault{Error: "internal_error"}, status: 200, code: "internal_error"},
+		"a server error":      {fault: CallFault{Status: 503}, status: 503},
+		"too many requests":   {fault: CallFault{Status: 429, RetryAfter: "7"}, status: 429, code: "ratelimited", retry: "7"},
+		"invalid Retry-After": {fault: CallFault{Status: 429, RetryAfter: "soon"}, status: 429, code: "ratelimited", retry: "soon"},
+		"broken before":       {fault: CallFault{DropBefore: true}, status: 0},
+		"broken after":        {fault: CallFault{DropAfter: true}, status: 0, posted: 1},
+		"only late":           {fault: CallFault{DelayMS: 1}, status: 200, posted: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := open(t, unlimited)
+			w := startWorkspace(t, withoutRateLimits)
 			c.fault.Method = "chat.postMessage"
 			w.FailCalls(c.fault)
-			status, header, body := w.send("POST", "/api/chat.postMessage?channel=C0GENERAL&text=hi", "", "Authorization", "Bearer "+botTokenOfShop)
+			status, header, body := w.sendHTTP("POST", "/api/chat.postMessage?channel=C0GENERAL&text=hi", "",
+				"Authorization", "Bearer "+testBotToken)
 			if status != c.status || status != 0 && header.Get("Retry-After") != c.retry {
 				t.Errorf("HTTP status %d, want %d; headers %v", status, c.status, header)
 			}
-			if c.code != "" && at(decode(t, []byte(body)), "error") != c.code {
+			if c.code != "" && valueAt(mustDecodeJSON(t, []byte(body)), "error") != c.code {
 				t.Errorf("the answer is %s, want %s", body, c.code)
 			}
 			if got := len(w.Messages("C0GENERAL", "")); got != c.posted {
 				t.Errorf("%d messages were posted, want %d", got, c.posted)
 			}
-			w.botPosts("C0GENERAL", "text", "the next call is well")
+			w.postAsBot("C0GENERAL", "text", "the next call is well")
 		})
 	}
 }
 
-func TestFaultsAreUsedUpInOrder(t *testing.T) {
+func TestInjectedFaultsAreConsumedInOrder(t *testing.T) {
 	t.Parallel()
-	w := open(t, unlimited)
+	w := startWorkspace(t, withoutRateLimits)
 	w.FailCalls(CallFault{Method: "auth.test", Error: "one", Times: 2})
 	w.FailCalls(CallFault{Method: "*", Error: "two", App: "A0BOT"})
 	w.FailCalls(CallFault{Method: "auth.test", Error: "three", App: "A0OTHER", Times: -1})
 	for _, want := range []any{"one", "one", "two", nil} {
-		if got := w.api("auth.test")["error"]; got != want {
+		if got := w.callAPI("auth.test")["error"]; got != want {
 			t.Errorf("got %v, want %v", got, want)
 		}
 	}
 	w.FailCalls(CallFault{Method: "auth.test", Error: "four", Times: -1})
 	w.ClearFaults()
-	if got := w.api("auth.test"); got["ok"] != true {
-		t.Errorf("after the faults were cleared: %v", got)
+	if got := w.callAPI("auth.test"); got["ok"] != true {
+		t.Errorf("after the faults were cleared: %v, want ok", got)
 	}
 }
 
-func TestACallCanHang(t *testing.T) {
+func TestHangFaultLeavesCallUnanswered(t *testing.T) {
 	t.Parallel()
-	w := open(t, nil)
+	w := startWorkspace(t, nil)
 	w.FailCalls(CallFault{Method: "apps.connections.open", Hang: true})
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
@@ -74,25 +75,25 @@ func TestACallCanHang(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	req.Header.Set("Authorization", "Bearer "+appTokenOfShop)
+	req.Header.Set("Authorization", "Bearer "+testAppToken)
 	if res, err := w.http.Do(req); err == nil {
 		res.Body.Close()
-		t.Errorf("it answered %s", res.Status)
+		t.Errorf("got %s, want no response", res.Status)
 	}
 	w.connect()
 }
 
-func TestAResponseURLCanFail(t *testing.T) {
+func TestInjectedFaultFailsResponseURLOnce(t *testing.T) {
 	t.Parallel()
-	w := open(t, nil)
+	w := startWorkspace(t, nil)
 	b := w.connect()
-	link := b.hook("U0ANA", "C0GENERAL")
+	link := b.newResponseURL("U0ANA", "C0GENERAL")
 	w.FailCalls(CallFault{Method: "response_url", Status: 500})
-	if status, _, _ := w.send("POST", link, `{"text":"hi"}`, "Content-Type", "application/json"); status != 500 {
-		t.Errorf("HTTP status %d", status)
+	if status, _, _ := w.sendHTTP("POST", link, `{"text":"hi"}`, "Content-Type", "application/json"); status != 500 {
+		t.Errorf("HTTP status %d, want 500", status)
 	}
-	if got := w.json(link, fields{"text": "hi"}); got["status"] != 200 {
-		t.Errorf("the next one: %v", got)
+	if got := w.postJSON(link, fields{"text": "hi"}); got["status"] != 200 {
+		t.Errorf("second call: %v, want 200", got)
 	}
 }
 
@@ -137,12 +138,12 @@ var controlTests = map[string]struct {
 	"GET /control/counts":           {nil, ""},
 }
 
-func TestTheControlInterfaceIsWholeAndExplained(t *testing.T) {
+func TestEveryControlEndpointIsDocumentedAndResponds(t *testing.T) {
 	t.Parallel()
-	w := open(t, nil)
-	_, _, words := w.send("GET", "/control/", "")
+	w := startWorkspace(t, nil)
+	_, _, words := w.sendHTTP("GET", "/control/", "")
 	if len(controlEndpoints) != len(controlTests) {
-		t.Errorf("%d entries, %d are tested", len(controlEndpoints), len(controlTests))
+		t.Errorf("%d endpoints, want the %d in controlTests", len(controlEndpoints), len(controlTests))
 	}
 	for _, c := range controlEndpoints {
 		test, found := controlTests[c.pattern]
@@ -153,26 +154,26 @@ func TestTheControlInterfaceIsWholeAndExplained(t *testing.T) {
 		if !strings.Contains(words, c.pattern) || !strings.Contains(words, c.description) {
 			t.Errorf("GET /control/ does not explain %s", c.pattern)
 		}
-		w := open(t, nil)
+		w := startWorkspace(t, nil)
 		w.connect()
 		verb, path, _ := strings.Cut(c.pattern, " ")
 		body := ""
 		if verb == "POST" {
 			body = asJSON(t, test.body)
 		}
-		_, _, text := w.send(verb, path, body)
-		answer := decode(t, []byte(text))
-		if got, _ := at(answer, "error").(string); got != test.want || at(answer, "ok") != (test.want == "") {
+		_, _, text := w.sendHTTP(verb, path, body)
+		answer := mustDecodeJSON(t, []byte(text))
+		if got, _ := valueAt(answer, "error").(string); got != test.want || valueAt(answer, "ok") != (test.want == "") {
 			t.Errorf("%s: %s, want %q", c.pattern, text, test.want)
 		}
 	}
 }
 
-func TestTheControlInterfaceRefusesMisspeltFields(t *testing.T) {
+func TestControlEndpointsRejectInvalidFields(t *testing.T) {
 	t.Parallel()
-	w := open(t, nil)
-	if status, _, body := w.send("POST", "/control/fail", `{"fault":{"methode":"users.list"}}`); status != 400 {
-		t.Errorf("HTTP status %d: %s", status, body)
+	w := startWorkspace(t, nil)
+	if status, _, body := w.sendHTTP("POST", "/control/fail", `{"fault":{"methode":"users.list"}}`); status != 400 {
+		t.Errorf("HTTP status %d: %s; want 400", status, body)
 	}
 	for _, c := range []struct {
 		path string
@@ -187,64 +188,64 @@ func TestTheControlInterfaceRefusesMisspeltFields(t *testing.T) {
 		{"person", fields{"user": "U0BEN", "kind": "banana"}, "unknown_kind"},
 		{"token", fields{"token": "banana"}, "unknown_token_kind"},
 	} {
-		if got := w.json("/control/"+c.path, c.body); got["error"] != c.want {
+		if got := w.postJSON("/control/"+c.path, c.body); got["error"] != c.want {
 			t.Errorf("%s %v: %v, want %s", c.path, c.body, got, c.want)
 		}
 	}
 	for _, fault := range []fields{
 		{"method": "*", "error": "x", "status": 500}, {"method": "response_url", "drop_after": true}, {"method": "chat.update", "delay_ms": 1},
 	} {
-		if got := w.json("/control/fail", fields{"fault": fault}); got["ok"] != true {
-			t.Errorf("%v: %v", fault, got)
+		if got := w.postJSON("/control/fail", fields{"fault": fault}); got["ok"] != true {
+			t.Errorf("%v: %v, want ok", fault, got)
 		}
 	}
 }
 
-func TestALateCallIsLoggedAsLate(t *testing.T) {
+func TestDelayedCallIsLoggedWithItsDuration(t *testing.T) {
 	t.Parallel()
-	w := open(t, nil)
+	w := startWorkspace(t, nil)
 	const delay = 20
 	w.FailCalls(CallFault{Method: "auth.test", DelayMS: delay, Error: "internal_error"})
-	w.api("auth.test")
+	w.callAPI("auth.test")
 	if got := w.Calls()[0]; got.MS < delay || got.Error != "internal_error" {
-		t.Errorf("the log says %+v", got)
+		t.Errorf("logged call = %+v, want at least 20 ms and internal_error", got)
 	}
 }
 
-func TestWhatControlDoesIsReal(t *testing.T) {
+func TestControlEndpointsChangeWorkspaceState(t *testing.T) {
 	t.Parallel()
-	w := open(t, unlimited)
+	w := startWorkspace(t, withoutRateLimits)
 	b := w.connect()
-	if got := w.json("/control/send", fields{"type": "strange"}); got["ok"] != true {
-		t.Fatal(got)
+	if got := w.postJSON("/control/send", fields{"type": "strange"}); got["ok"] != true {
+		t.Fatalf("response = %v, want ok", got)
 	}
-	if e := b.read(); e["type"] != "strange" || e["payload"] != nil {
-		t.Errorf("the raw envelope is %v", e)
+	if e := b.readFrame(); e["type"] != "strange" || e["payload"] != nil {
+		t.Errorf("the raw envelope is %v, want type \"strange\" without a payload", e)
 	}
 	done := make(chan map[string]any, 1)
 	go func() {
-		done <- w.json("/control/slash", fields{"user": "U0ANA", "channel": "C0GENERAL", "text": "/db ping"})
+		done <- w.postJSON("/control/slash", fields{"user": "U0ANA", "channel": "C0GENERAL", "text": "/db ping"})
 	}()
-	b.ack(b.read(), fields{"text": "pong"})
-	if got := <-done; at(got, "result", "outcome") != "acked" || at(got, "result", "response", "text") != "pong" {
-		t.Errorf("the command: %v", got)
+	b.ack(b.readFrame(), fields{"text": "pong"})
+	if got := <-done; valueAt(got, "result", "outcome") != "acked" || valueAt(got, "result", "response", "text") != "pong" {
+		t.Errorf("the command: %v, want an ack with \"pong\"", got)
 	}
-	w.json("/control/person", fields{"user": "U0BEN", "kind": "deleted"})
-	if got := w.api("users.info", "user", "U0BEN"); at(got, "user", "deleted") != true {
-		t.Errorf("Ben is %v", got)
+	w.postJSON("/control/person", fields{"user": "U0BEN", "kind": "deleted"})
+	if got := w.callAPI("users.info", "user", "U0BEN"); valueAt(got, "user", "deleted") != true {
+		t.Errorf("Ben is %v, want him deleted", got)
 	}
-	w.json("/control/membership", fields{"channel": "C0GENERAL", "user": "U0BOT", "on": false})
-	if got := w.api("chat.postMessage", "channel", "C0GENERAL", "text", "hi"); got["error"] != "not_in_channel" {
-		t.Errorf("the bot posts where it is no longer: %v", got)
+	w.postJSON("/control/membership", fields{"channel": "C0GENERAL", "user": "U0BOT", "on": false})
+	if got := w.callAPI("chat.postMessage", "channel", "C0GENERAL", "text", "hi"); got["error"] != "not_in_channel" {
+		t.Errorf("post after removal: %v, want not_in_channel", got)
 	}
-	w.json("/control/archive", fields{"channel": "C0PARTNER", "on": true})
-	if got := w.api("chat.postMessage", "channel", "C0PARTNER", "text", "hi"); got["error"] != "is_archived" {
-		t.Errorf("the bot posts into an archived channel: %v", got)
+	w.postJSON("/control/archive", fields{"channel": "C0PARTNER", "on": true})
+	if got := w.callAPI("chat.postMessage", "channel", "C0PARTNER", "text", "hi"); got["error"] != "is_archived" {
+		t.Errorf("post into an archived channel: %v, want is_archived", got)
 	}
-	_, _, text := w.send("GET", "/control/messages?channel=C0GENERAL&user=U0ANA", "")
+	_, _, text := w.sendHTTP("GET", "/control/messages?channel=C0GENERAL&user=U0ANA", "")
 	var read struct{ Result []Message }
 	if err := json.Unmarshal([]byte(text), &read); err != nil || len(read.Result) != 1 || read.Result[0].Text != "pong" {
-		t.Errorf("Ana sees %s (%v)", text, err)
+		t.Errorf("Ana sees %s (%v), want only \"pong\"", text, err)
 	}
 	w.DeliverOn(w.Sockets()[0].ID)
 	w.connect()
@@ -252,23 +253,23 @@ func TestWhatControlDoesIsReal(t *testing.T) {
 		if _, err := w.Say("U0ANA", "D0ANA", "", "hi"); err != nil {
 			t.Fatal(err)
 		}
-		b.ack(b.read(), nil)
+		b.ack(b.readFrame(), nil)
 	}
 }
 
-func TestTokensAreInNoLog(t *testing.T) {
+func TestTokensAreMaskedInCallLogs(t *testing.T) {
 	t.Parallel()
-	w := open(t, unlimited)
-	w.api("chat.postMessage", "channel", "C0GENERAL", "text", "my token is "+botTokenOfShop, "token", botTokenOfShop)
-	w.apiAs("", "auth.test", "token", appTokenOfShop)
-	_, _, page := w.send("GET", "/page/log", "")
-	_, _, control := w.send("GET", "/control/calls", "")
+	w := startWorkspace(t, withoutRateLimits)
+	w.callAPI("chat.postMessage", "channel", "C0GENERAL", "text", "my token is "+testBotToken, "token", testBotToken)
+	w.callAPIAs("", "auth.test", "token", testAppToken)
+	_, _, page := w.sendHTTP("GET", "/page/log", "")
+	_, _, control := w.sendHTTP("GET", "/control/calls", "")
 	for _, text := range []string{page, control} {
-		if strings.Contains(text, botTokenOfShop) || strings.Contains(text, appTokenOfShop) || !strings.Contains(text, "xoxb-…") {
-			t.Errorf("the log says %s", text)
+		if strings.Contains(text, testBotToken) || strings.Contains(text, testAppToken) || !strings.Contains(text, "xoxb-…") {
+			t.Errorf("log = %s, want masked tokens", text)
 		}
 	}
 	if calls := w.Calls(); len(calls) != 2 || !slices.ContainsFunc(calls, func(c Call) bool { return c.Method == "auth.test" && c.OK }) {
-		t.Errorf("the calls are %+v", calls)
+		t.Errorf("the calls are %+v, want 2, with a successful auth.test", calls)
 	}
 }

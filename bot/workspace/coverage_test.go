@@ -17,8 +17,8 @@ import (
 
 var update = flag.Bool("update", false, "write the golden files anew")
 
-// TestCoverageOnOnePage compares the printed table with a golden file, so that each change of the features is visible.
-func TestCoverageOnOnePage(t *testing.T) {
+// TestCoverageTableMatchesGoldenFile compares the printed table with a golden file, so that each change of the features is visible.
+func TestCoverageTableMatchesGoldenFile(t *testing.T) {
 	t.Parallel()
 	const golden = "testdata/coverage.golden"
 	if *update {
@@ -35,36 +35,36 @@ func TestCoverageOnOnePage(t *testing.T) {
 	}
 }
 
-// TestEveryListedMethodAnswers calls all methods of the table over HTTP. The listed methods exist, and the absent ones
+// TestListedAPIMethodsExistAndAbsentOnesDoNot calls all methods of the table over HTTP. The listed methods exist, and the absent ones
 // do not.
-func TestEveryListedMethodAnswers(t *testing.T) {
+func TestListedAPIMethodsExistAndAbsentOnesDoNot(t *testing.T) {
 	t.Parallel()
-	w := open(t, unlimited)
+	w := startWorkspace(t, withoutRateLimits)
 	printed := Coverage()
 	for _, name := range slices.Sorted(maps.Keys(apiMethods)) {
 		if !strings.Contains(printed, "\n  "+name+" ") {
 			t.Errorf("%s is registered and not printed", name)
 		}
-		if answer := w.api(name); answer["error"] == "unknown_method" {
-			t.Errorf("%s is listed and not there", name)
+		if answer := w.callAPI(name); answer["error"] == "unknown_method" {
+			t.Errorf("%s returns unknown_method, want it to exist", name)
 		}
 	}
 	for _, name := range strings.Fields(readCoverageFile().Absent) {
-		if answer := w.api(name); answer["error"] != "unknown_method" {
-			t.Errorf("%s is listed as absent and answers %v", name, answer)
+		if answer := w.callAPI(name); answer["error"] != "unknown_method" {
+			t.Errorf("%s is listed as absent and answers %v, want unknown_method", name, answer)
 		}
 	}
 	if !maps.EqualFunc(Methods(), apiMethods, func(scopes []string, m apiMethod) bool { return slices.Equal(scopes, m.scopes) }) {
-		t.Error("Methods differs from what is registered")
+		t.Errorf("Methods() = %v, want the registered scopes", Methods())
 	}
 }
 
-// TestEveryListedEventIsSent lets people do everything that causes an event. The app receives exactly the listed
+// TestEveryListedEventCanBeTriggered lets people do everything that causes an event. The app receives exactly the listed
 // events.
-func TestEveryListedEventIsSent(t *testing.T) {
+func TestEveryListedEventCanBeTriggered(t *testing.T) {
 	t.Parallel()
-	w := open(t, func(cfg *Config) {
-		unlimited(cfg)
+	w := startWorkspace(t, func(cfg *Config) {
+		withoutRateLimits(cfg)
 		cfg.Apps[0].Events = slices.Sorted(maps.Keys(eventScopes))
 	})
 	done := func(err error) {
@@ -79,8 +79,8 @@ func TestEveryListedEventIsSent(t *testing.T) {
 		_, err := w.Say(who, channel, "", "hello")
 		done(err)
 	}
-	w.api("reactions.add", "channel", "C0GENERAL", "timestamp", ts, "name", "eyes")
-	w.api("reactions.remove", "channel", "C0GENERAL", "timestamp", ts, "name", "eyes")
+	w.callAPI("reactions.add", "channel", "C0GENERAL", "timestamp", ts, "name", "eyes")
+	w.callAPI("reactions.remove", "channel", "C0GENERAL", "timestamp", ts, "name", "eyes")
 	done(w.SetMember("C0GENERAL", "U0DAN", true))
 	done(w.SetMember("C0GENERAL", "U0DAN", false))
 	done(w.SetKind("U0BEN", Guest))
@@ -108,10 +108,10 @@ func TestEveryListedEventIsSent(t *testing.T) {
 	}
 }
 
-// TestEveryFeatureHasItsProof checks that each named test exists in the sources.
-func TestEveryFeatureHasItsProof(t *testing.T) {
+// TestEveryListedFeatureNamesExistingTest checks that each named test exists in the sources.
+func TestEveryListedFeatureNamesExistingTest(t *testing.T) {
 	t.Parallel()
-	known := testNames(t)
+	known := listTestNames(t)
 	for _, area := range readCoverageFile().Features {
 		for _, f := range area.Does {
 			if len(f.Proofs) == 0 {
@@ -119,17 +119,17 @@ func TestEveryFeatureHasItsProof(t *testing.T) {
 			}
 			for _, proof := range f.Proofs {
 				if !known[proof] {
-					t.Errorf("%s: %q is to be proved by %q, which is no test", area.Name, f.What, proof)
+					t.Errorf("%s: %q names the test %q, which does not exist", area.Name, f.What, proof)
 				}
 			}
 		}
 	}
 }
 
-// judged returns the titles of the tests with the official clients.
-var judged = regexp.MustCompile(`(?m)^test\('([^']+)'`)
+// clientTestTitlePattern matches the titles of the tests with the official clients.
+var clientTestTitlePattern = regexp.MustCompile(`(?m)^test\('([^']+)'`)
 
-func testNames(t *testing.T) map[string]bool {
+func listTestNames(t *testing.T) map[string]bool {
 	t.Helper()
 	names := map[string]bool{}
 	files, err := filepath.Glob("*_test.go")
@@ -147,11 +147,11 @@ func testNames(t *testing.T) map[string]bool {
 			}
 		}
 	}
-	judge, err := os.ReadFile(filepath.Join("..", "..", ".ci", "judge", "judge.test.mjs"))
+	validate, err := os.ReadFile(filepath.Join("..", "..", ".ci", "judge", "judge.test.mjs"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, title := range judged.FindAllStringSubmatch(string(judge), -1) {
+	for _, title := range clientTestTitlePattern.FindAllStringSubmatch(string(validate), -1) {
 		names[title[1]] = true
 	}
 	return names

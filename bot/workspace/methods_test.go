@@ -6,38 +6,38 @@ import (
 	"testing"
 )
 
-func TestTokensAreLookedAtFirst(t *testing.T) {
+func TestAPIRejectsMissingWrongAndRevokedTokens(t *testing.T) {
 	t.Parallel()
-	w := open(t, nil)
+	w := startWorkspace(t, nil)
 	for _, c := range []struct{ method, token, want string }{
 		{"chat.postMessage", "", "not_authed"},
 		{"chat.postMessage", "xoxb-wrong", "invalid_auth"},
-		{"chat.postMessage", appTokenOfShop, "not_allowed_token_type"},
-		{"apps.connections.open", botTokenOfShop, "not_allowed_token_type"},
+		{"chat.postMessage", testAppToken, "not_allowed_token_type"},
+		{"apps.connections.open", testBotToken, "not_allowed_token_type"},
 		{"apps.connections.open", "", "not_authed"},
-		{"auth.test", botTokenOfShop, ""},
-		{"auth.test", appTokenOfShop, ""},
+		{"auth.test", testBotToken, ""},
+		{"auth.test", testAppToken, ""},
 		{"api.test", "", ""},
-		{"no.such", botTokenOfShop, "unknown_method"},
+		{"no.such", testBotToken, "unknown_method"},
 	} {
-		if got, _ := w.apiAs(c.token, c.method)["error"].(string); got != c.want {
+		if got, _ := w.callAPIAs(c.token, c.method)["error"].(string); got != c.want {
 			t.Errorf("%s with %q: %q, want %q", c.method, c.token, got, c.want)
 		}
 	}
 	w.RevokeToken("", "bot", true)
-	if got := w.api("auth.test"); got["error"] != "token_revoked" {
-		t.Errorf("with a revoked token: %v", got)
+	if got := w.callAPI("auth.test"); got["error"] != "token_revoked" {
+		t.Errorf("with a revoked token: %v, want token_revoked", got)
 	}
 	w.RevokeToken("", "bot", false)
-	if got := w.api("auth.test"); got["user_id"] != "U0BOT" || got["team_id"] != "T0SHOP" || got["bot_id"] != "B0BOT" {
-		t.Errorf("auth.test: %v", got)
+	if got := w.callAPI("auth.test"); got["user_id"] != "U0BOT" || got["team_id"] != "T0SHOP" || got["bot_id"] != "B0BOT" {
+		t.Errorf("auth.test: %v, want U0BOT and B0BOT of T0SHOP", got)
 	}
 }
 
-func TestArgumentsComeInAnyForm(t *testing.T) {
+func TestAPIParsesFormMultipartAndJSONArguments(t *testing.T) {
 	t.Parallel()
-	w := open(t, unlimited)
-	const bearer = "Bearer " + botTokenOfShop
+	w := startWorkspace(t, withoutRateLimits)
+	const bearer = "Bearer " + testBotToken
 	blocks := `[{"type":"divider"}]`
 	multipart := "--x\r\nContent-Disposition: form-data; name=\"channel\"\r\n\r\nC0GENERAL\r\n--x\r\nContent-Disposition: form-data; name=\"text\"\r\n\r\nhi\r\n--x--\r\n"
 	for name, c := range map[string]struct {
@@ -46,7 +46,7 @@ func TestArgumentsComeInAnyForm(t *testing.T) {
 		warn              string
 	}{
 		"form, token in the header":  {body: "channel=C0GENERAL&text=hi", kind: "application/x-www-form-urlencoded", token: bearer},
-		"form, token in the body":    {body: "channel=C0GENERAL&text=hi&token=" + botTokenOfShop, kind: "application/x-www-form-urlencoded"},
+		"form, token in the body":    {body: "channel=C0GENERAL&text=hi&token=" + testBotToken, kind: "application/x-www-form-urlencoded"},
 		"form, needless charset":     {body: "channel=C0GENERAL&text=hi", kind: "application/x-www-form-urlencoded; charset=utf-8", token: bearer, warn: "superfluous_charset"},
 		"form, blocks as a string":   {body: "channel=C0GENERAL&blocks=" + blocks, kind: "application/x-www-form-urlencoded", token: bearer},
 		"multipart":                  {body: multipart, kind: "multipart/form-data; boundary=x", token: bearer},
@@ -54,33 +54,33 @@ func TestArgumentsComeInAnyForm(t *testing.T) {
 		"json without a charset":     {body: `{"channel":"C0GENERAL","text":"hi"}`, kind: "application/json", token: bearer, warn: "missing_charset"},
 		"json, blocks as an array":   {body: `{"channel":"C0GENERAL","blocks":` + blocks + `}`, kind: "application/json; charset=utf-8", token: bearer},
 		"json, blocks as a string":   {body: fmt.Sprintf(`{"channel":"C0GENERAL","blocks":%q}`, blocks), kind: "application/json; charset=utf-8", token: bearer},
-		"json, token in the body":    {body: `{"channel":"C0GENERAL","text":"hi","token":"` + botTokenOfShop + `"}`, kind: "application/json; charset=utf-8", want: "not_authed"},
+		"json, token in the body":    {body: `{"channel":"C0GENERAL","text":"hi","token":"` + testBotToken + `"}`, kind: "application/json; charset=utf-8", want: "not_authed"},
 		"json that is none":          {body: `{"channel":`, kind: "application/json; charset=utf-8", token: bearer, want: "invalid_json"},
 		"json that is a list":        {body: `[1]`, kind: "application/json; charset=utf-8", token: bearer, want: "json_not_object"},
 		"blocks that are not json":   {body: "channel=C0GENERAL&blocks=[", kind: "application/x-www-form-urlencoded", token: bearer, want: "invalid_blocks_format"},
 		"blocks that are no array":   {body: "channel=C0GENERAL&blocks={}", kind: "application/x-www-form-urlencoded", token: bearer, want: "invalid_blocks_format"},
 		"a body larger than we take": {body: "channel=C0GENERAL&text=" + strings.Repeat("x", maxCallBodyBytes), kind: "application/x-www-form-urlencoded", token: bearer, want: "request_too_large"},
 	} {
-		_, _, body := w.send("POST", "/api/chat.postMessage", c.body, "Content-Type", c.kind, "Authorization", c.token)
-		got := decode(t, []byte(body))
-		if code, _ := at(got, "error").(string); code != c.want {
+		_, _, body := w.sendHTTP("POST", "/api/chat.postMessage", c.body, "Content-Type", c.kind, "Authorization", c.token)
+		got := mustDecodeJSON(t, []byte(body))
+		if code, _ := valueAt(got, "error").(string); code != c.want {
 			t.Errorf("%s: %s, want %q", name, body, c.want)
 		}
-		if warning, _ := at(got, "warning").(string); warning != c.warn {
+		if warning, _ := valueAt(got, "warning").(string); warning != c.warn {
 			t.Errorf("%s: warning %q, want %q", name, warning, c.warn)
 		}
 	}
 }
 
-func TestScopesAreSaidAndAskedFor(t *testing.T) {
+func TestAPIReportsAndEnforcesScopes(t *testing.T) {
 	t.Parallel()
-	w := open(t, unlimited)
-	_, header, _ := w.send("POST", "/api/users.info?user=U0ANA", "", "Authorization", "Bearer "+botTokenOfShop)
+	w := startWorkspace(t, withoutRateLimits)
+	_, header, _ := w.sendHTTP("POST", "/api/users.info?user=U0ANA", "", "Authorization", "Bearer "+testBotToken)
 	if got := header.Get("X-OAuth-Scopes"); !strings.HasPrefix(got, "chat:write,commands,") {
-		t.Errorf("X-OAuth-Scopes: %q", got)
+		t.Errorf("X-OAuth-Scopes: %q, want the app's scopes", got)
 	}
 	if got := header.Get("X-Accepted-OAuth-Scopes"); got != "users:read" {
-		t.Errorf("X-Accepted-OAuth-Scopes: %q", got)
+		t.Errorf("X-Accepted-OAuth-Scopes: %q, want users:read", got)
 	}
 	for _, c := range []struct{ scope, method, args string }{
 		{"chat:write", "chat.postMessage", "channel=C0GENERAL text=hi"},
@@ -98,20 +98,21 @@ func TestScopesAreSaidAndAskedFor(t *testing.T) {
 		{"channels:join", "conversations.join", "channel=C0QUIET"},
 	} {
 		w.SetScope("", c.scope, false)
-		got := w.api(c.method, pairs(c.args)...)
+		got := w.callAPI(c.method, parseArguments(c.args)...)
 		provided, _ := got["provided"].(string)
-		if got["error"] != "missing_scope" || got["needed"] != c.scope || provided == "" || strings.Contains(","+provided+",", ","+c.scope+",") {
-			t.Errorf("%s %s without %s: %v", c.method, c.args, c.scope, got)
+		if got["error"] != "missing_scope" || got["needed"] != c.scope || provided == "" ||
+			strings.Contains(","+provided+",", ","+c.scope+",") {
+			t.Errorf("%s %s without %s: %v, want missing_scope", c.method, c.args, c.scope, got)
 		}
 		w.SetScope("", c.scope, true)
-		if got := w.api(c.method, pairs(c.args)...); got["ok"] != true {
-			t.Errorf("%s %s with %s: %v", c.method, c.args, c.scope, got)
+		if got := w.callAPI(c.method, parseArguments(c.args)...); got["ok"] != true {
+			t.Errorf("%s %s with %s: %v, want ok", c.method, c.args, c.scope, got)
 		}
 	}
 }
 
-// pairs parses arguments in the form a=b c=d.
-func pairs(args string) []string {
+// parseArguments parses arguments in the form a=b c=d.
+func parseArguments(args string) []string {
 	var out []string
 	for field := range strings.FieldsSeq(args) {
 		name, value, _ := strings.Cut(field, "=")
@@ -120,18 +121,18 @@ func pairs(args string) []string {
 	return out
 }
 
-func TestMethodsAndTheirErrors(t *testing.T) {
+func TestChatAndReactionMethodsReturnSlacksErrorCodes(t *testing.T) {
 	t.Parallel()
-	w := open(t, unlimited)
-	mine := w.botPosts("C0GENERAL", "text", "mine")
+	w := startWorkspace(t, withoutRateLimits)
+	mine := w.postAsBot("C0GENERAL", "text", "mine")
 	theirs, err := w.Say("U0ANA", "C0GENERAL", "", "theirs")
 	if err != nil {
 		t.Fatal(err)
 	}
-	w.api("chat.postEphemeral", "channel", "C0GENERAL", "user", "U0ANA", "text", "psst")
-	psst := w.Messages("C0GENERAL", "U0ANA")[2].TS
+	w.callAPI("chat.postEphemeral", "channel", "C0GENERAL", "user", "U0ANA", "text", "psst")
+	ephemeralTS := w.Messages("C0GENERAL", "U0ANA")[2].TS
 	long, bytes := strings.Repeat("x", 4001), strings.Repeat("é", 2001)
-	w.refusals([]call{
+	w.expectErrorCodes([]apiCallCase{
 		{"chat.postMessage", []string{"text", "hi"}, "invalid_arguments"},
 		{"chat.postMessage", []string{"channel", "C0NONE", "text", "hi"}, "channel_not_found"},
 		{"chat.postMessage", []string{"channel", "C0QUIET", "text", "hi"}, "not_in_channel"},
@@ -144,7 +145,7 @@ func TestMethodsAndTheirErrors(t *testing.T) {
 		{"chat.postMessage", []string{"channel", "C0GENERAL"}, "no_text"},
 		{"chat.postMessage", []string{"channel", "C0GENERAL", "text", "  "}, "no_text"},
 		{"chat.postMessage", []string{"channel", "C0GENERAL", "text", "hi", "thread_ts", "1.1"}, "thread_not_found"},
-		{"chat.postMessage", []string{"channel", "C0GENERAL", "text", "hi", "thread_ts", psst}, "thread_not_found"},
+		{"chat.postMessage", []string{"channel", "C0GENERAL", "text", "hi", "thread_ts", ephemeralTS}, "thread_not_found"},
 		{"chat.postMessage", []string{"channel", "C0GENERAL", "text", "hi", "username", "Boss"}, "missing_scope"},
 		{"chat.postMessage", []string{"channel", "C0GENERAL", "text", "hi", "markdown_text", "hi"}, "markdown_text_conflict"},
 		{"chat.postMessage", []string{"channel", "C0GENERAL", "markdown_text", "hi"}, ""},
@@ -152,9 +153,9 @@ func TestMethodsAndTheirErrors(t *testing.T) {
 		{"chat.postMessage", []string{"channel", "C0GENERAL", "text", "hi", "attachments", `{}`}, "invalid_attachments"},
 		{"chat.postMessage", []string{"channel", "C0GENERAL", "blocks", `[{"type":"section"}]`}, "invalid_blocks"},
 		{"chat.postMessage", []string{"channel", "C0GENERAL", "attachments", `[{"blocks":[{"type":"section"}]}]`}, "invalid_blocks"},
-		{"chat.postMessage", []string{"channel", "C0GENERAL", "blocks", sections(t, 5, 2900)}, "msg_blocks_too_long"},
-		{"chat.postMessage", []string{"channel", "C0GENERAL", "blocks", sections(t, 4, 2900)}, ""},
-		{"chat.postMessage", []string{"channel", "C0GENERAL", "blocks", sections(t, 51, 1)}, "invalid_blocks"},
+		{"chat.postMessage", []string{"channel", "C0GENERAL", "blocks", sectionsJSON(t, 5, 2900)}, "msg_blocks_too_long"},
+		{"chat.postMessage", []string{"channel", "C0GENERAL", "blocks", sectionsJSON(t, 4, 2900)}, ""},
+		{"chat.postMessage", []string{"channel", "C0GENERAL", "blocks", sectionsJSON(t, 51, 1)}, "invalid_blocks"},
 
 		{"chat.postEphemeral", []string{"channel", "C0GENERAL", "user", "U0ANA", "text", "hi"}, ""},
 		{"chat.postEphemeral", []string{"channel", "C0GENERAL", "user", "U0EVE", "text", "hi"}, "user_not_in_channel"},
@@ -166,11 +167,11 @@ func TestMethodsAndTheirErrors(t *testing.T) {
 		{"chat.update", []string{"channel", "C0GENERAL", "ts", mine, "text", long}, "msg_too_long"},
 		{"chat.update", []string{"channel", "C0GENERAL", "ts", mine}, "no_text"},
 		{"chat.update", []string{"channel", "C0GENERAL", "ts", theirs, "text", "x"}, "cant_update_message"},
-		{"chat.update", []string{"channel", "C0GENERAL", "ts", psst, "text", "x"}, "message_not_found"},
+		{"chat.update", []string{"channel", "C0GENERAL", "ts", ephemeralTS, "text", "x"}, "message_not_found"},
 		{"chat.update", []string{"channel", "C0GENERAL", "ts", "1.1", "text", "x"}, "message_not_found"},
 		{"chat.update", []string{"channel", "#general", "ts", mine, "text", "x"}, "channel_not_found"},
 		{"chat.delete", []string{"channel", "C0GENERAL", "ts", theirs}, "cant_delete_message"},
-		{"chat.delete", []string{"channel", "C0GENERAL", "ts", psst}, "message_not_found"},
+		{"chat.delete", []string{"channel", "C0GENERAL", "ts", ephemeralTS}, "message_not_found"},
 		{"chat.getPermalink", []string{"channel", "C0GENERAL", "message_ts", mine}, ""},
 		{"chat.getPermalink", []string{"channel", "C0GENERAL", "message_ts", "1.1"}, "message_not_found"},
 		{"reactions.add", []string{"channel", "C0GENERAL", "timestamp", theirs, "name", ":eyes:"}, ""},
@@ -184,26 +185,26 @@ func TestMethodsAndTheirErrors(t *testing.T) {
 	})
 }
 
-// refusals calls methods one after the other and compares their error codes.
-func (w *world) refusals(calls []call) {
-	w.Helper()
+// expectErrorCodes calls methods one after the other and compares their error codes.
+func (tw *testWorkspace) expectErrorCodes(calls []apiCallCase) {
+	tw.Helper()
 	for _, c := range calls {
-		if got, _ := w.api(c.method, c.args...)["error"].(string); got != c.want {
-			w.Errorf("%s %.80q: %q, want %q", c.method, c.args, got, c.want)
+		if got, _ := tw.callAPI(c.method, c.args...)["error"].(string); got != c.want {
+			tw.Errorf("%s %.80q: %q, want %q", c.method, c.args, got, c.want)
 		}
 	}
 }
 
-type call struct {
+type apiCallCase struct {
 	method string
 	args   []string
 	want   string // the error code; empty means ok
 }
 
-func TestReadingMethodsAndTheirErrors(t *testing.T) {
+func TestReadMethodsReturnSlacksErrorCodes(t *testing.T) {
 	t.Parallel()
-	w := open(t, unlimited)
-	w.refusals([]call{
+	w := startWorkspace(t, withoutRateLimits)
+	w.expectErrorCodes([]apiCallCase{
 		{"conversations.info", []string{"channel", "C0QUIET"}, ""},
 		{"conversations.info", []string{"channel", "G0SECRET"}, "channel_not_found"},
 		{"conversations.history", []string{"channel", "C0QUIET"}, "not_in_channel"},
@@ -228,8 +229,8 @@ func TestReadingMethodsAndTheirErrors(t *testing.T) {
 	})
 }
 
-// sections returns n sections with length characters each.
-func sections(t testing.TB, n, length int) string {
+// sectionsJSON returns n sections with length characters each.
+func sectionsJSON(t testing.TB, n, length int) string {
 	var out []any
 	for range n {
 		out = append(out, fields{"type": "section", "text": fields{"type": "plain_text", "text": strings.Repeat("x", length)}})
@@ -237,13 +238,13 @@ func sections(t testing.TB, n, length int) string {
 	return asJSON(t, out)
 }
 
-func TestEveryMethodRefusesEmptyArgumentsWithoutAPanic(t *testing.T) {
+func TestEveryMethodHandlesEmptyArguments(t *testing.T) {
 	t.Parallel()
-	w := open(t, unlimited)
+	w := startWorkspace(t, withoutRateLimits)
 	for name := range apiMethods {
-		for _, token := range []string{botTokenOfShop, appTokenOfShop} {
-			if got := w.apiAs(token, name); got["ok"] == nil {
-				t.Errorf("%s: %v", name, got)
+		for _, token := range []string{testBotToken, testAppToken} {
+			if got := w.callAPIAs(token, name); got["ok"] == nil {
+				t.Errorf("%s: %v, want a response with the field \"ok\"", name, got)
 			}
 		}
 	}

@@ -22,31 +22,31 @@ import (
 	"github.com/chromedp/chromedp/kb"
 )
 
-var shots = flag.String("shots", "", "write screenshots of the page into this directory, to be looked at")
+var screenshotDir = flag.String("shots", "", "write screenshots of the page into this directory, to be looked at")
 
-// browserPatience is the time limit for one step of a test, because a browser on a busy machine is slow.
-const browserPatience = time.Minute
+// browserTimeout is the time limit for one step of a test, because a browser on a busy machine is slow.
+const browserTimeout = time.Minute
 
-const browserStarts = 3
+const maxBrowserStarts = 3
 
 // chromium is the browser that all tests share, because its start takes longer than most tests. Each tab shows another
 // person's page.
 var chromium struct {
-	once sync.Once
-	ctx  context.Context
-	stop func() // nil if the browser was never started
-	none string // the reason why there is no browser
+	once       sync.Once
+	ctx        context.Context
+	stop       func() // nil if the browser was never started
+	skipReason string // the reason why there is no browser
 }
 
-// browser starts Chromium for the first test that needs it. It skips the test if there is no browser.
-func browser(t *testing.T) context.Context {
+// sharedBrowser starts Chromium for the first test that needs it. It skips the test if there is no browser.
+func sharedBrowser(t *testing.T) context.Context {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("-short: the page is not tried in a browser")
 	}
 	chromium.once.Do(startBrowser)
-	if chromium.none != "" {
-		t.Skip(chromium.none)
+	if chromium.skipReason != "" {
+		t.Skip(chromium.skipReason)
 	}
 	return chromium.ctx
 }
@@ -59,45 +59,45 @@ func startBrowser() {
 		}
 	}
 	if path == "" {
-		chromium.none = "no Chromium or Chrome on PATH: the page is not tried in a browser"
+		chromium.skipReason = "no Chromium or Chrome on PATH: the page is not tried in a browser"
 		return
 	}
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(path), chromedp.NoSandbox, chromedp.DisableGPU,
 		chromedp.Flag("disable-quic", true), chromedp.Flag("disable-component-update", true),
 		chromedp.Flag("force-prefers-reduced-motion", true)) // a test must not click on moving elements
-	for range browserStarts {
+	for range maxBrowserStarts {
 		allocator, stop := chromedp.NewExecAllocator(context.Background(), options...)
 		ctx, cancel := chromedp.NewContext(allocator)
 		end := func() { cancel(); stop() }
-		err := opened(ctx)
+		err := launchWithTimeout(ctx)
 		if err == nil {
-			chromium.ctx, chromium.stop, chromium.none = ctx, end, ""
+			chromium.ctx, chromium.stop, chromium.skipReason = ctx, end, ""
 			return
 		}
 		end()
-		chromium.none = fmt.Sprintf("%s does not start: %v", path, err)
+		chromium.skipReason = fmt.Sprintf("%s does not start: %v", path, err)
 	}
 }
 
-// opened starts a browser with a time limit, because the start sometimes hangs and then succeeds at the next attempt.
+// launchWithTimeout starts a browser with a time limit, because the start sometimes hangs and then succeeds at the next attempt.
 // The context cannot have the deadline, because that would close the browser later.
-func opened(ctx context.Context) error {
+func launchWithTimeout(ctx context.Context) error {
 	done := make(chan error, 1)
 	go func() { done <- chromedp.Do(ctx) }()
 	select {
 	case err := <-done:
 		return err
-	case <-time.After(browserPatience):
+	case <-time.After(browserTimeout):
 		return context.DeadlineExceeded
 	}
 }
 
-// openPage starts a workspace for tests of the page. Its deadline for acks is long, because envelopes would otherwise
+// startPageWorkspace starts a workspace for tests of the page. Its deadline for acks is long, because envelopes would otherwise
 // be sent again on a busy machine.
-func openPage(t *testing.T, change func(*Config)) *world {
-	return open(t, func(cfg *Config) {
-		unlimited(cfg)
-		cfg.Periods.Ack, cfg.Periods.Trigger = browserPatience, browserPatience
+func startPageWorkspace(t *testing.T, change func(*Config)) *testWorkspace {
+	return startWorkspace(t, func(cfg *Config) {
+		withoutRateLimits(cfg)
+		cfg.Periods.Ack, cfg.Periods.Trigger = browserTimeout, browserTimeout
 		cfg.Channels[0].Topic = "Everything about the shop"
 		if change != nil {
 			change(cfg)
@@ -105,151 +105,151 @@ func openPage(t *testing.T, change func(*Config)) *world {
 	})
 }
 
-// tab is one open page. It records all errors in the browser and all requests to other hosts.
-type tab struct {
-	*world
+// browserTab is one open page. It records all errors in the browser and all requests to other hosts.
+type browserTab struct {
+	*testWorkspace
 	ctx    context.Context
 	mu     sync.Mutex
 	faults []string
 }
 
-func (w *world) tab(t *testing.T, browser context.Context, width int64, address string) *tab {
+func (tw *testWorkspace) openTab(t *testing.T, browser context.Context, width int64, address string) *browserTab {
 	t.Helper()
-	w.TB = t
+	tw.TB = t
 	ctx, cancel := chromedp.NewContext(browser, chromedp.WithNewBrowserContext())
 	t.Cleanup(cancel)
-	out := &tab{world: w, ctx: ctx}
-	if err := chromedp.Listen(ctx, out.note); err != nil {
+	out := &browserTab{testWorkspace: tw, ctx: ctx}
+	if err := chromedp.Listen(ctx, out.recordBrowserError); err != nil {
 		t.Fatal(err)
 	}
-	out.do("open "+address, chromedp.EmulateViewport(width, 860), chromedp.Navigate(w.url+address))
-	out.see(`body[data-live]`)
+	out.runSteps("open "+address, chromedp.EmulateViewport(width, 860), chromedp.Navigate(tw.url+address))
+	out.waitVisible(`body[data-live]`)
 	t.Cleanup(func() {
-		for _, fault := range out.complaints() {
-			t.Errorf("the browser said: %s", fault)
+		for _, fault := range out.listErrors() {
+			t.Errorf("browser error: %s", fault)
 		}
 	})
 	return out
 }
 
-func (p *tab) note(ev any) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
+func (b *browserTab) recordBrowserError(ev any) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
 	switch e := ev.(type) {
 	case *runtime.EventExceptionThrown:
-		p.faults = append(p.faults, e.ExceptionDetails.Text+" "+e.ExceptionDetails.Exception.Description)
+		b.faults = append(b.faults, e.ExceptionDetails.Text+" "+e.ExceptionDetails.Exception.Description)
 	case *runtime.EventConsoleAPICalled:
 		if e.Type == "error" || e.Type == "warning" {
-			p.faults = append(p.faults, fmt.Sprintf("console.%s %v", e.Type, e.Args))
+			b.faults = append(b.faults, fmt.Sprintf("console.%s %v", e.Type, e.Args))
 		}
 	case *log.EventEntryAdded:
 		if e.Entry.Level == "error" {
-			p.faults = append(p.faults, e.Entry.Text+" "+e.Entry.URL)
+			b.faults = append(b.faults, e.Entry.Text+" "+e.Entry.URL)
 		}
 	case *network.EventRequestWillBeSent:
-		if !strings.HasPrefix(e.Request.URL, p.url) && !strings.HasPrefix(e.Request.URL, "data:") {
-			p.faults = append(p.faults, "request to "+e.Request.URL)
+		if !strings.HasPrefix(e.Request.URL, b.url) && !strings.HasPrefix(e.Request.URL, "data:") {
+			b.faults = append(b.faults, "request to "+e.Request.URL)
 		}
 	}
 }
 
-func (p *tab) complaints() []string {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return append([]string{}, p.faults...)
+func (b *browserTab) listErrors() []string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return append([]string{}, b.faults...)
 }
 
-// forgive deletes the recorded errors that a test caused on purpose.
-func (p *tab) forgive() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.faults = nil
+// clearErrors deletes the recorded errors that a test caused on purpose.
+func (b *browserTab) clearErrors() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.faults = nil
 }
 
-// legible checks the visible part of the page: contrast, and names for screen readers.
-func (p *tab) legible() {
-	p.Helper()
-	for _, low := range evaluate[[]string](p, contrastScript) {
-		p.Errorf("low contrast: %s", low)
+// checkAccessibility checks the visible part of the page: contrast, and names for screen readers.
+func (b *browserTab) checkAccessibility() {
+	b.Helper()
+	for _, low := range evaluate[[]string](b, contrastScript) {
+		b.Errorf("low contrast: %s", low)
 	}
-	for _, nameless := range evaluate[[]string](p, namedScript) {
-		p.Errorf("no name for a screen reader: %s", nameless)
+	for _, nameless := range evaluate[[]string](b, namedScript) {
+		b.Errorf("no name for a screen reader: %s", nameless)
 	}
 }
 
-func (p *tab) do(what string, steps ...chromedp.Action[chromedp.Void]) {
-	p.Helper()
-	ctx, cancel := context.WithTimeout(p.ctx, browserPatience)
+func (b *browserTab) runSteps(what string, steps ...chromedp.Action[chromedp.Void]) {
+	b.Helper()
+	ctx, cancel := context.WithTimeout(b.ctx, browserTimeout)
 	defer cancel()
 	if err := chromedp.Do(ctx, steps...); err != nil {
-		p.shot("failed")
-		p.Fatalf("%s: %v; complaints: %q", what, err, p.complaints())
+		b.saveScreenshot("failed")
+		b.Fatalf("%s: %v; browser errors: %q", what, err, b.listErrors())
 	}
 }
 
-// see waits until an element with the selector is visible, and gone waits until there is none.
-func (p *tab) see(css string) {
-	p.Helper()
-	p.do("see "+css, chromedp.WaitVisible(chromedp.CSS(css)))
+// waitVisible waits until an element with the selector is visible, and waitGone until there is none.
+func (b *browserTab) waitVisible(css string) {
+	b.Helper()
+	b.runSteps("see "+css, chromedp.WaitVisible(chromedp.CSS(css)))
 }
 
-func (p *tab) gone(css string) {
-	p.Helper()
-	p.do("gone "+css, chromedp.WaitNotPresent(chromedp.CSS(css)))
+func (b *browserTab) waitGone(css string) {
+	b.Helper()
+	b.runSteps("gone "+css, chromedp.WaitNotPresent(chromedp.CSS(css)))
 }
 
-func (p *tab) click(css string) {
-	p.Helper()
-	p.do("click "+css, chromedp.Click(chromedp.CSS(css)))
+func (b *browserTab) click(css string) {
+	b.Helper()
+	b.runSteps("click "+css, chromedp.Click(chromedp.CSS(css)))
 }
 
-// keys types into the element that has the focus.
-func (p *tab) keys(keys string) {
-	p.Helper()
+// typeKeys types into the element that has the focus.
+func (b *browserTab) typeKeys(keys string) {
+	b.Helper()
 	for i, part := range strings.Split(keys, kb.Enter) {
 		if i > 0 {
-			p.enter()
+			b.pressEnter()
 		}
 		if part != "" {
-			p.do("type "+part, chromedp.KeyEvent(part))
+			b.runSteps("type "+part, chromedp.KeyEvent(part))
 		}
 	}
 }
 
-// enter presses Enter like a keyboard. chromedp sends the key and its character separately, so a page that uses the key
+// pressEnter presses Enter like a keyboard. chromedp sends the key and its character separately, so a page that uses the key
 // for something else would also receive a line break or submit its form.
-func (p *tab) enter() {
-	p.Helper()
+func (b *browserTab) pressEnter() {
+	b.Helper()
 	for _, down := range []input.DispatchKeyEventParams{{Type: input.DispatchKeyEventTypeKeyDown, Text: "\r"}, {Type: input.DispatchKeyEventTypeKeyUp}} {
 		down.Key, down.Code, down.WindowsVirtualKeyCode = "Enter", "Enter", 13
-		p.call(down)
+		b.dispatchKey(down)
 	}
 }
 
-func (p *tab) call(key input.DispatchKeyEventParams) {
-	p.Helper()
-	ctx, cancel := context.WithTimeout(p.ctx, browserPatience)
+func (b *browserTab) dispatchKey(key input.DispatchKeyEventParams) {
+	b.Helper()
+	ctx, cancel := context.WithTimeout(b.ctx, browserTimeout)
 	defer cancel()
 	if _, err := chromedp.Call(ctx, input.DispatchKeyEvent, key); err != nil {
-		p.Fatal(err)
+		b.Fatal(err)
 	}
 }
 
-// until waits until an expression is true.
-func (p *tab) until(expression string) {
-	p.Helper()
-	p.do("until "+expression, func(ctx context.Context, t *chromedp.Target) (chromedp.Void, error) {
-		yes, err := chromedp.Poll[bool](expression, chromedp.WithPollingTimeout(browserPatience/2))(ctx, t)
+// waitUntilTrue waits until an expression is true.
+func (b *browserTab) waitUntilTrue(expression string) {
+	b.Helper()
+	b.runSteps("until "+expression, func(ctx context.Context, t *chromedp.Target) (chromedp.Void, error) {
+		yes, err := chromedp.Poll[bool](expression, chromedp.WithPollingTimeout(browserTimeout/2))(ctx, t)
 		if err == nil && !yes {
-			err = errors.New("it is not")
+			err = errors.New("the expression is false")
 		}
 		return chromedp.Void{}, err
 	})
 }
 
-func evaluate[T any](p *tab, expression string) T {
+func evaluate[T any](p *browserTab, expression string) T {
 	p.Helper()
-	ctx, cancel := context.WithTimeout(p.ctx, browserPatience)
+	ctx, cancel := context.WithTimeout(p.ctx, browserTimeout)
 	defer cancel()
 	out, err := chromedp.Run(ctx, chromedp.Evaluate[T](expression))
 	if err != nil {
@@ -258,26 +258,26 @@ func evaluate[T any](p *tab, expression string) T {
 	return out
 }
 
-func (p *tab) theme(name string) {
-	p.Helper()
-	_, err := chromedp.Call(p.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{
+func (b *browserTab) setSystemTheme(name string) {
+	b.Helper()
+	_, err := chromedp.Call(b.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{
 		Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: name}},
 	})
 	if err != nil {
-		p.Fatal(err)
+		b.Fatal(err)
 	}
 }
 
-// shot saves a picture if the flag -shots is set.
-func (p *tab) shot(name string) {
-	if *shots == "" {
+// saveScreenshot saves a picture if the flag -shots is set.
+func (b *browserTab) saveScreenshot(name string) {
+	if *screenshotDir == "" {
 		return
 	}
-	picture, err := chromedp.Run(p.ctx, chromedp.CaptureScreenshot())
+	picture, err := chromedp.Run(b.ctx, chromedp.CaptureScreenshot())
 	if err == nil {
-		err = os.WriteFile(filepath.Join(*shots, name+".png"), picture, 0o644)
+		err = os.WriteFile(filepath.Join(*screenshotDir, name+".png"), picture, 0o644)
 	}
 	if err != nil {
-		p.Logf("no picture %s: %v", name, err)
+		b.Logf("no picture %s: %v", name, err)
 	}
 }

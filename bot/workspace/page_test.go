@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-func TestThePageIsOneDocument(t *testing.T) {
+func TestPageInlinesAssetsUnderStrictCSP(t *testing.T) {
 	t.Parallel()
 	w := httptest.NewRecorder()
 	servePage(w, httptest.NewRequest("GET", "/", nil))
@@ -28,32 +28,32 @@ func TestThePageIsOneDocument(t *testing.T) {
 		}
 	}
 	if !strings.Contains(policy, "default-src 'none'") || strings.Contains(policy, "unsafe") {
-		t.Errorf("the policy is %q", policy)
+		t.Errorf("the policy is %q, want default-src 'none' and nothing unsafe", policy)
 	}
 	if !strings.HasSuffix(strings.TrimSpace(body), "</html>") {
-		t.Errorf("the document ends with %q", body[len(body)-40:])
+		t.Errorf("the document ends with %q, want </html>", body[len(body)-40:])
 	}
 }
 
 // The sources must not contain code that loads from other hosts or that could turn data into markup or code.
-var forbidden = map[string]*regexp.Regexp{
+var forbiddenPatterns = map[string]*regexp.Regexp{
 	"an address of another host to load": regexp.MustCompile(`(src|href)\s*=\s*["']?(https?:)?//|@import|url\(\s*["']?http`),
 	"data as markup":                     regexp.MustCompile(`innerHTML|outerHTML|insertAdjacentHTML|document\.write|DOMParser|srcdoc|createContextualFragment`),
 	"text as code":                       regexp.MustCompile(`\beval\(|new Function\b|setTimeout\(\s*["'` + "`" + `]`),
 }
 
-func TestThePagesSourcesLoadNothingAndTrustNothing(t *testing.T) {
+func TestPageSourcesUseNoExternalURLsOrUnsafeDOMCalls(t *testing.T) {
 	t.Parallel()
 	names, _ := filepath.Glob("page/*.*")
 	if len(names) < 10 {
-		t.Fatalf("only %d sources", len(names))
+		t.Fatalf("found %d sources, want at least 10", len(names))
 	}
 	for _, name := range names {
 		source, err := os.ReadFile(name)
 		if err != nil {
 			t.Fatal(err)
 		}
-		for what, pattern := range forbidden {
+		for what, pattern := range forbiddenPatterns {
 			if found := pattern.Find(source); found != nil {
 				t.Errorf("%s holds %s: %s", name, what, found)
 			}
@@ -71,7 +71,7 @@ type galleryMessage struct {
 	Judged string `json:"judged"`
 }
 
-func gallery(t testing.TB) []galleryMessage {
+func readGallery(t testing.TB) []galleryMessage {
 	t.Helper()
 	var out []galleryMessage
 	readTestdata(t, "page/testdata/gallery.json", &out)
@@ -89,14 +89,14 @@ func readTestdata(t testing.TB, name string, into any) {
 	}
 }
 
-func TestTheGalleryIsWhatSlackWouldTake(t *testing.T) {
+func TestGalleryBlocksAreValidUnlessMarkedWrong(t *testing.T) {
 	t.Parallel()
-	for i, m := range gallery(t) {
+	for i, m := range readGallery(t) {
 		if m.Blocks == nil {
 			continue
 		}
 		if faults := validateBlocks(SurfaceMessage, m.Blocks); (len(faults) > 0) != (m.Judged == "wrong") {
-			t.Errorf("message %d: %q", i, faults)
+			t.Errorf("message %d: %q, want faults only if it is marked wrong", i, faults)
 		}
 	}
 	raw, err := os.ReadFile("page/testdata/modal.json")
@@ -104,12 +104,12 @@ func TestTheGalleryIsWhatSlackWouldTake(t *testing.T) {
 		t.Fatal(err)
 	}
 	if faults := ValidateView(raw); len(faults) > 0 {
-		t.Errorf("the modal: %q", faults)
+		t.Errorf("the modal: %q, want no faults", faults)
 	}
 }
 
 // The page must draw everything that the validator accepts, so each new type must be added to the gallery.
-func TestTheGalleryHoldsEveryTypeThatIsAllowed(t *testing.T) {
+func TestGalleryContainsEveryBlockAndElementType(t *testing.T) {
 	t.Parallel()
 	seen := map[string]bool{}
 	typed := regexp.MustCompile(`"type":\s*"([a-z_]+)"`)

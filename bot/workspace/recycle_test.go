@@ -10,11 +10,11 @@ import (
 	"github.com/coder/websocket"
 )
 
-// patient is a correct client. After a warning it opens the next socket, and it reads and acks on the old one until the
+// startRecyclingClient is a correct client. After a warning it opens the next socket, and it reads and acks on the old one until the
 // server closes it.
-func (w *world) patient(ctx context.Context, clients *sync.WaitGroup) {
+func (tw *testWorkspace) startRecyclingClient(ctx context.Context, clients *sync.WaitGroup) {
 	clients.Add(1)
-	b := w.dial()
+	b := tw.dial()
 	go func() {
 		defer clients.Done()
 		for {
@@ -27,10 +27,10 @@ func (w *world) patient(ctx context.Context, clients *sync.WaitGroup) {
 				Reason string
 			}
 			if json.Unmarshal(frame, &e) != nil {
-				w.Errorf("a frame that is not JSON: %s", frame)
+				tw.Errorf("a frame that is not JSON: %s", frame)
 			}
 			if e.Reason == "warning" {
-				w.patient(ctx, clients)
+				tw.startRecyclingClient(ctx, clients)
 			}
 			if e.ID != "" {
 				ack, _ := json.Marshal(fields{"envelope_id": e.ID})
@@ -41,14 +41,14 @@ func (w *world) patient(ctx context.Context, clients *sync.WaitGroup) {
 }
 
 // Sockets are opened and closed all the time. A client that reads each socket to its end loses no command.
-func TestRecyclingLosesNothing(t *testing.T) {
+func TestSocketRecyclingLosesNoCommand(t *testing.T) {
 	t.Parallel()
-	w := open(t, func(cfg *Config) { unlimited(cfg); cfg.Periods.Warning = 20 * time.Millisecond })
+	w := startWorkspace(t, func(cfg *Config) { withoutRateLimits(cfg); cfg.Periods.Warning = 20 * time.Millisecond })
 	ctx, cancel := context.WithCancel(context.Background())
 	var clients sync.WaitGroup
-	w.patient(ctx, &clients)
-	w.patient(ctx, &clients)
-	w.eventually("two sockets", func() bool { return len(w.Sockets()) == 2 })
+	w.startRecyclingClient(ctx, &clients)
+	w.startRecyclingClient(ctx, &clients)
+	w.waitUntil("two sockets", func() bool { return len(w.Sockets()) == 2 })
 
 	const people, each = 8, 250
 	stop, recycled := make(chan struct{}), make(chan int)
@@ -77,7 +77,7 @@ func TestRecyclingLosesNothing(t *testing.T) {
 		typing.Go(func() {
 			for range each {
 				if a, err := w.Slash(ctx, "U0ANA", "C0GENERAL", "/db ping"); err != nil || a.Outcome != Acked {
-					t.Errorf("%+v, %v", a, err)
+					t.Errorf("answer = %+v, %v; want an ack", a, err)
 					return
 				}
 			}
@@ -86,7 +86,7 @@ func TestRecyclingLosesNothing(t *testing.T) {
 	typing.Wait()
 	close(stop)
 	if n := <-recycled; n == 0 {
-		t.Error("no socket was recycled: the test proves nothing")
+		t.Error("no socket was recycled, want at least one")
 	}
 	cancel()
 	clients.Wait()

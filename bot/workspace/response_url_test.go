@@ -5,47 +5,47 @@ import (
 	"time"
 )
 
-// hook types a command and returns its response URL.
-func (b *bot) hook(user, channel string) string {
-	b.Helper()
-	e, answer := b.slash(user, channel, "/db ping")
-	b.ack(e, nil)
+// newResponseURL types a command and returns its response URL.
+func (as *appSocket) newResponseURL(user, channel string) string {
+	as.Helper()
+	e, answer := as.startCommand(user, channel, "/db ping")
+	as.ack(e, nil)
 	<-answer
-	return at(e, "payload", "response_url").(string)
+	return valueAt(e, "payload", "response_url").(string)
 }
 
-func TestAResponseURLWorksFiveTimesInThirtyMinutes(t *testing.T) {
+func TestResponseURLAllowsFiveUsesInThirtyMinutes(t *testing.T) {
 	t.Parallel()
-	c := newClock()
-	w := open(t, func(cfg *Config) { cfg.Now = c.Now })
+	c := newFakeClock()
+	w := startWorkspace(t, func(cfg *Config) { cfg.Now = c.Now })
 	b := w.connect()
-	link := b.hook("U0ANA", "C0GENERAL")
+	link := b.newResponseURL("U0ANA", "C0GENERAL")
 	for n := range 5 {
-		if answer := w.json(link, fields{"text": "hi"}); answer["status"] != 200 {
-			t.Errorf("use %d: %v", n+1, answer)
+		if answer := w.postJSON(link, fields{"text": "hi"}); answer["status"] != 200 {
+			t.Errorf("use %d: %v, want 200", n+1, answer)
 		}
 	}
-	if answer := w.json(link, fields{"text": "hi"}); answer["status"] != 404 || answer["error"] != "used_url" {
-		t.Errorf("use 6: %v", answer)
+	if answer := w.postJSON(link, fields{"text": "hi"}); answer["status"] != 404 || answer["error"] != "used_url" {
+		t.Errorf("use 6: %v, want 404 used_url", answer)
 	}
-	link = b.hook("U0ANA", "C0GENERAL")
-	c.Pass(30*time.Minute + time.Second)
-	if answer := w.json(link, fields{"text": "hi"}); answer["status"] != 404 || answer["error"] != "expired_url" {
-		t.Errorf("after thirty minutes: %v", answer)
+	link = b.newResponseURL("U0ANA", "C0GENERAL")
+	c.advance(30*time.Minute + time.Second)
+	if answer := w.postJSON(link, fields{"text": "hi"}); answer["status"] != 404 || answer["error"] != "expired_url" {
+		t.Errorf("after thirty minutes: %v, want 404 expired_url", answer)
 	}
-	link = b.hook("U0ANA", "C0GENERAL")
+	link = b.newResponseURL("U0ANA", "C0GENERAL")
 	w.Jump(29 * time.Minute)
-	if answer := w.json(link, fields{"text": "hi"}); answer["status"] != 200 {
-		t.Errorf("after twenty-nine minutes: %v", answer)
+	if answer := w.postJSON(link, fields{"text": "hi"}); answer["status"] != 200 {
+		t.Errorf("after twenty-nine minutes: %v, want 200", answer)
 	}
-	if answer := w.json("/hooks/made-up", fields{"text": "hi"}); answer["status"] != 404 {
-		t.Errorf("a made-up URL: %v", answer)
+	if answer := w.postJSON("/hooks/made-up", fields{"text": "hi"}); answer["status"] != 404 {
+		t.Errorf("a made-up URL: %v, want 404", answer)
 	}
 }
 
-func TestWhatAResponseURLTakes(t *testing.T) {
+func TestResponseURLValidatesBodyAndSetsVisibility(t *testing.T) {
 	t.Parallel()
-	w := open(t, nil)
+	w := startWorkspace(t, nil)
 	b := w.connect()
 	for name, c := range map[string]struct {
 		body     fields
@@ -66,9 +66,9 @@ func TestWhatAResponseURLTakes(t *testing.T) {
 		if name == "where the bot is no member" {
 			channel = "C0QUIET"
 		}
-		link := b.hook("U0ANA", channel)
+		link := b.newResponseURL("U0ANA", channel)
 		before := len(w.Messages(channel, ""))
-		answer := w.json(link, c.body)
+		answer := w.postJSON(link, c.body)
 		if got, _ := answer["error"].(string); got != c.want {
 			t.Errorf("%s: %v, want %q", name, answer, c.want)
 		}
@@ -81,11 +81,11 @@ func TestWhatAResponseURLTakes(t *testing.T) {
 	}
 }
 
-func TestAnEphemeralAnswerCanBeReplacedAndDeletedByAClick(t *testing.T) {
+func TestResponseURLReplacesAndDeletesEphemeralMessage(t *testing.T) {
 	t.Parallel()
-	w := open(t, nil)
+	w := startWorkspace(t, nil)
 	b := w.connect()
-	w.json(b.hook("U0ANA", "C0GENERAL"), fields{"text": "first", "blocks": buttons("Refresh")})
+	w.postJSON(b.newResponseURL("U0ANA", "C0GENERAL"), fields{"text": "first", "blocks": buttonBlocks("Refresh")})
 	ts := w.Messages("C0GENERAL", "U0ANA")[0].TS
 	click := func() string {
 		answer := make(chan Answer, 1)
@@ -93,32 +93,32 @@ func TestAnEphemeralAnswerCanBeReplacedAndDeletedByAClick(t *testing.T) {
 			a, _ := w.Click(t.Context(), "U0ANA", "C0GENERAL", ts, "refresh")
 			answer <- a
 		}()
-		e := b.read()
+		e := b.readFrame()
 		b.ack(e, nil)
 		<-answer
-		return at(e, "payload", "response_url").(string)
+		return valueAt(e, "payload", "response_url").(string)
 	}
 	link := click()
-	if answer := w.json(link, fields{"text": "second", "replace_original": true, "response_type": "in_channel"}); answer["status"] != 200 {
-		t.Fatal(answer)
+	if answer := w.postJSON(link, fields{"text": "second", "replace_original": true, "response_type": "in_channel"}); answer["status"] != 200 {
+		t.Fatalf("response = %v, want 200", answer)
 	}
 	now := w.Messages("C0GENERAL", "U0ANA")
 	if len(now) != 1 || now[0].Text != "second" || now[0].Blocks != nil || now[0].TS != ts || !now[0].Ephemeral {
-		t.Errorf("after replace_original Ana sees %+v", now)
+		t.Errorf("after replace_original Ana sees %+v, want only the replaced ephemeral message", now)
 	}
 	if got := w.Messages("C0GENERAL", "U0BEN"); len(got) != 0 {
-		t.Errorf("an ephemeral message became everybody's: %+v", got)
+		t.Errorf("Ben sees %+v, want nothing", got)
 	}
-	if answer := w.json(link, fields{"delete_original": true}); answer["status"] != 200 {
-		t.Fatal(answer)
+	if answer := w.postJSON(link, fields{"delete_original": true}); answer["status"] != 200 {
+		t.Fatalf("response = %v, want 200", answer)
 	}
 	if got := w.Messages("C0GENERAL", "U0ANA"); len(got) != 0 {
-		t.Errorf("after delete_original Ana sees %+v", got)
+		t.Errorf("after delete_original Ana sees %+v, want nothing", got)
 	}
 }
 
-// buttons returns an actions block with one button for each label. The action id is the label in lower case.
-func buttons(labels ...string) []any {
+// buttonBlocks returns an actions block with one button for each label. The action id is the label in lower case.
+func buttonBlocks(labels ...string) []any {
 	var elements []any
 	for _, label := range labels {
 		elements = append(elements, fields{

@@ -11,7 +11,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-func manifestOf(t *testing.T) Source {
+func readManifest(t *testing.T) Source {
 	t.Helper()
 	raw, err := os.ReadFile(filepath.Join("..", "..", "manifest.yml"))
 	if err != nil {
@@ -20,10 +20,10 @@ func manifestOf(t *testing.T) Source {
 	return Source{"manifest.yml", raw}
 }
 
-// TestDefaultSeed checks that the people whom the demo needs exist, and are in the right channels.
-func TestDefaultSeed(t *testing.T) {
+// TestDefaultSeedHasDemoPeopleAndChannels checks that the people whom the demo needs exist, and are in the right channels.
+func TestDefaultSeedHasDemoPeopleAndChannels(t *testing.T) {
 	t.Parallel()
-	cfg, err := Load(manifestOf(t), DefaultSeed())
+	cfg, err := Load(readManifest(t), DefaultSeed())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -36,18 +36,19 @@ func TestDefaultSeed(t *testing.T) {
 	}
 	wantPeople := []string{"U0ANA ", "U0BEN ", "U0LEE ", "U0MIA ", "U0GUS guest", "U0SIA single_channel_guest", "U0DAN deleted", "U0EVE external"}
 	if !slices.Equal(people, wantPeople) {
-		t.Errorf("people %q", people)
+		t.Errorf("people %q, want %q", people, wantPeople)
 	}
 	wantChannels := []string{"C0GENERAL general ", "C0ORDERS orders ", "C0DBOPS db-ops ", "C0PARTNER partner T0OTHER", "G0LEADS leads private"}
 	if !slices.Equal(channels, wantChannels) {
-		t.Errorf("channels %q", channels)
+		t.Errorf("channels %q, want %q", channels, wantChannels)
 	}
 	app := cfg.Apps[0]
-	if app.ID != "A0DBBOT" || app.BotUser != "U0DBBOT" || app.Commands[0].Command != "/db" || !app.Commands[0].ShouldEscape || !app.HomeTab || !app.Interactivity {
-		t.Errorf("app %+v", app)
+	if app.ID != "A0DBBOT" || app.BotUser != "U0DBBOT" || app.Commands[0].Command != "/db" ||
+		!app.Commands[0].ShouldEscape || !app.HomeTab || !app.Interactivity {
+		t.Errorf("app %+v, want A0DBBOT with /db, a home tab and interactivity", app)
 	}
 	if cfg.Team.ID != "T0DEMO" || cfg.Team.Name != "Corner Shop" {
-		t.Errorf("team %+v", cfg.Team)
+		t.Errorf("team %+v, want T0DEMO, Corner Shop", cfg.Team)
 	}
 }
 
@@ -70,7 +71,7 @@ channels:
   - {id: C1, name: general, members: [U1, U9]}
 `
 
-func TestSeedFaults(t *testing.T) {
+func TestInvalidSeedIsReportedWithLineAndFix(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct{ name, old, new, want string }{
 		{"no id", "{id: T1,", "{id: t1,", "seed.yml:1: team.id \"t1\" is not an id"},
@@ -91,14 +92,14 @@ func TestSeedFaults(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			text := strings.Replace(goodSeed, test.old, test.new, 1)
 			if text == goodSeed {
-				t.Fatal("the test changes nothing")
+				t.Fatal("the seed is unchanged, want a replacement")
 			}
 			expectFault(t, goodManifest, text, test.want)
 		})
 	}
 }
 
-func TestSeedGuests(t *testing.T) {
+func TestSeedRejectsDuplicateNamesAndMisplacedGuests(t *testing.T) {
 	t.Parallel()
 	const guests = `team: {id: T1, name: Shop}
 teams: [{id: T2, name: Other}]
@@ -122,7 +123,7 @@ channels:
 	}
 }
 
-func TestManifestFaults(t *testing.T) {
+func TestInvalidManifestIsReportedWithLineAndFix(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct{ name, old, new, want string }{
 		{"a long name", "name: shop}", "name: " + strings.Repeat("x", 36) + "}", "manifest.yml:1: display_information.name has 36 characters"},
@@ -137,7 +138,7 @@ func TestManifestFaults(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			text := strings.Replace(goodManifest, test.old, test.new, 1)
 			if text == goodManifest {
-				t.Fatal("the test changes nothing")
+				t.Fatal("the manifest is unchanged, want a replacement")
 			}
 			expectFault(t, text, goodSeed, test.want)
 		})
@@ -159,25 +160,25 @@ func expectFault(t *testing.T, manifest, seed, want string) {
 	t.Errorf("want %q among\n%v", want, err)
 }
 
-// TestAllFaultsAtOnce checks that five errors in two files result in five messages, and that no message contains a
+// TestLoadReportsAllFaultsWithoutTokens checks that five errors in two files result in five messages, and that no message contains a
 // token.
-func TestAllFaultsAtOnce(t *testing.T) {
+func TestLoadReportsAllFaultsWithoutTokens(t *testing.T) {
 	t.Parallel()
 	seed := strings.NewReplacer("{id: T1,", "{id: 1,", "xoxb-1", "hunter2", "name: ana}", "name: ana, kind: boss}").Replace(goodSeed)
 	manifest := strings.NewReplacer("socket_mode_enabled: true", "socket_mode_enabled: false", "/shop", "shop").Replace(goodManifest)
 	_, err := Load(Source{"manifest.yml", []byte(manifest)}, Source{"seed.yml", []byte(seed)})
 	faults, _ := errors.AsType[ConfigFaults](err)
 	if len(faults) != 5 {
-		t.Errorf("%d faults:\n%v", len(faults), err)
+		t.Errorf("got %d faults, want 5:\n%v", len(faults), err)
 	}
 	if strings.Contains(err.Error(), "hunter2") {
-		t.Error("a token is repeated")
+		t.Errorf("error = %v, want no token", err)
 	}
 }
 
-// TestWrongKindsInWords checks that the YAML library's messages about types and the file's text become plain sentences
+// TestYAMLErrorsAreExplainedWithoutTokens checks that the YAML library's messages about types and the file's text become plain sentences
 // without tokens.
-func TestWrongKindsInWords(t *testing.T) {
+func TestYAMLErrorsAreExplainedWithoutTokens(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
 		"free_plan: xoxb-hunter2":            "seed.yml:1: a text stands where true or false is wanted",
@@ -197,21 +198,21 @@ func TestWrongKindsInWords(t *testing.T) {
 	}
 }
 
-func TestEmptyFilesAreFaults(t *testing.T) {
+func TestEmptyManifestIsRejected(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{"", "  \n", "# nothing\n"} {
 		expectFault(t, text, goodSeed, "manifest.yml:1: the file is empty")
 	}
 }
 
-// TestAnyYAMLIsAnswered checks that no file content causes a panic.
-func TestAnyYAMLIsAnswered(t *testing.T) {
+// TestLoadRejectsRandomYAMLWithoutPanic checks that no file content causes a panic.
+func TestLoadRejectsRandomYAMLWithoutPanic(t *testing.T) {
 	t.Parallel()
 	pieces := []string{"team:", "people:", "channels:", "- ", "{", "}", "[", "]", "id: T1", "name: x", ", ", "\n", "\n  ", "&a ", "*a", "features:", "slash_commands:", "null", "\x00", "---\n"}
 	rapid.Check(t, func(rt *rapid.T) {
 		text := []byte(strings.Join(rapid.SliceOfN(rapid.SampledFrom(pieces), 0, 30).Draw(rt, "pieces"), ""))
 		if _, err := Load(Source{"m", text}, Source{"s", text}); err == nil {
-			rt.Fatal("nonsense is accepted")
+			rt.Fatalf("Load accepted %q, want an error", text)
 		}
 	})
 }

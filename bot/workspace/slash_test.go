@@ -6,23 +6,23 @@ import (
 	"time"
 )
 
-// slash types a command in the background. It returns the envelope and a channel for the answer.
-func (b *bot) slash(user, channel, line string) (map[string]any, <-chan Answer) {
-	b.Helper()
+// startCommand types a command in the background. It returns the envelope and a channel for the answer.
+func (as *appSocket) startCommand(user, channel, line string) (map[string]any, <-chan Answer) {
+	as.Helper()
 	answer := make(chan Answer, 1)
 	go func() {
-		a, err := b.Slash(context.Background(), user, channel, line)
+		a, err := as.Slash(context.Background(), user, channel, line)
 		if err != nil {
-			b.Errorf("%s by %s in %s: %v", line, user, channel, err)
+			as.Errorf("%s by %s in %s: %v", line, user, channel, err)
 		}
 		answer <- a
 	}()
-	return b.read(), answer
+	return as.readFrame(), answer
 }
 
-func TestWhoMayTypeACommandWhere(t *testing.T) {
+func TestSlashCommandIsRefusedForWrongUserOrChannel(t *testing.T) {
 	t.Parallel()
-	w := open(t, nil)
+	w := startWorkspace(t, nil)
 	w.connect()
 	for _, c := range []struct{ user, channel, line, want string }{
 		{"U0EVE", "C0PARTNER", "/db ping", "not_allowed_for_external_people"},
@@ -37,15 +37,15 @@ func TestWhoMayTypeACommandWhere(t *testing.T) {
 			t.Errorf("%s types %s in %s: %v, want %s", c.user, c.line, c.channel, err, c.want)
 		}
 	}
-	said := w.json("/page/say", fields{"as": "U0ANA", "channel": "C0GENERAL", "text": "/db ping", "thread_ts": "1.1"})
-	if said["error"] != "slash_commands_not_in_threads" {
-		t.Errorf("in a thread: %v", said)
+	response := w.postJSON("/page/say", fields{"as": "U0ANA", "channel": "C0GENERAL", "text": "/db ping", "thread_ts": "1.1"})
+	if response["error"] != "slash_commands_not_in_threads" {
+		t.Errorf("in a thread: %v, want slash_commands_not_in_threads", response)
 	}
 }
 
-func TestWhereACommandMayBeTyped(t *testing.T) {
+func TestSlashPayloadNamesChannelByItsKind(t *testing.T) {
 	t.Parallel()
-	w := open(t, nil)
+	w := startWorkspace(t, nil)
 	b := w.connect()
 	for _, c := range []struct{ user, channel, name string }{
 		{"U0ANA", "C0GENERAL", "general"},
@@ -55,8 +55,8 @@ func TestWhereACommandMayBeTyped(t *testing.T) {
 		{"U0ANA", "D0ANA", "directmessage"},
 		{"U0ANA", "C0PARTNER", "partner"},
 	} {
-		e, answer := b.slash(c.user, c.channel, "/db ping")
-		if got := at(e, "payload", "channel_name"); got != c.name {
+		e, answer := b.startCommand(c.user, c.channel, "/db ping")
+		if got := valueAt(e, "payload", "channel_name"); got != c.name {
 			t.Errorf("in %s channel_name is %v, want %s", c.channel, got, c.name)
 		}
 		b.ack(e, nil)
@@ -64,17 +64,17 @@ func TestWhereACommandMayBeTyped(t *testing.T) {
 	}
 }
 
-func TestTheTextOfACommand(t *testing.T) {
+func TestSlashTextIsUnescapedUnlessCommandAsksForEscaping(t *testing.T) {
 	t.Parallel()
-	w := open(t, nil)
+	w := startWorkspace(t, nil)
 	b := w.connect()
 	typed := `  who is <@U0ANA> in <#C0GENERAL|general> of <!subteam^S0LEADS|@leads> at <https://x.example/?a&amp;b> a &lt; b  `
 	for command, want := range map[string]string{
 		"/db":  "who is @ana in #general of @leads at https://x.example/?a&b a < b",
 		"/esc": "who is <@U0ANA> in <#C0GENERAL|general> of <!subteam^S0LEADS|@leads> at <https://x.example/?a&amp;b> a &lt; b",
 	} {
-		e, answer := b.slash("U0ANA", "C0GENERAL", command+typed)
-		if got := at(e, "payload", "text"); got != want {
+		e, answer := b.startCommand("U0ANA", "C0GENERAL", command+typed)
+		if got := valueAt(e, "payload", "text"); got != want {
 			t.Errorf("%s got %q, want %q", command, got, want)
 		}
 		b.ack(e, nil)
@@ -82,7 +82,7 @@ func TestTheTextOfACommand(t *testing.T) {
 	}
 }
 
-func TestAnAckCanAnswerACommand(t *testing.T) {
+func TestAckPayloadIsShownAsCommandReply(t *testing.T) {
 	t.Parallel()
 	block := []any{fields{"type": "section", "text": fields{"type": "plain_text", "text": "hi"}}}
 	for name, c := range map[string]struct {
@@ -100,9 +100,9 @@ func TestAnAckCanAnswerACommand(t *testing.T) {
 		"another answer": {payload: fields{"text": "hi", "response_type": "loud"}, notice: `/db failed with the error "invalid_response_type"`},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := open(t, nil)
+			w := startWorkspace(t, nil)
 			b := w.connect()
-			e, answer := b.slash("U0ANA", "C0GENERAL", "/db ping")
+			e, answer := b.startCommand("U0ANA", "C0GENERAL", "/db ping")
 			b.ack(e, c.payload)
 			<-answer
 			ana, ben := w.Messages("C0GENERAL", "U0ANA"), w.Messages("C0GENERAL", "U0BEN")
@@ -110,7 +110,7 @@ func TestAnAckCanAnswerACommand(t *testing.T) {
 				t.Errorf("Ana sees %d and Ben %d messages, want %d and %d", len(ana), len(ben), c.ana, c.ben)
 			}
 			if c.typedBy != "" && (ana[0].User != c.typedBy || ana[0].Text != "/db ping") {
-				t.Errorf("the typed command is shown as %+v", ana[0])
+				t.Errorf("the typed command is shown as %+v, want \"/db ping\" by %s", ana[0], c.typedBy)
 			}
 			notices := w.Notices("U0ANA")
 			if (len(notices) == 1) != (c.notice != "") || c.notice != "" && notices[0].Text != c.notice {
@@ -120,32 +120,33 @@ func TestAnAckCanAnswerACommand(t *testing.T) {
 	}
 }
 
-func TestACommandThatNobodyAcksIsSeenToFail(t *testing.T) {
+func TestUnackedCommandShowsFailureNotice(t *testing.T) {
 	t.Parallel()
-	w := open(t, func(cfg *Config) { cfg.Periods.Ack = 20 * time.Millisecond })
-	page := w.stream("U0ANA", "")
-	page.next("ready")
+	w := startWorkspace(t, func(cfg *Config) { cfg.Periods.Ack = 20 * time.Millisecond })
+	page := w.openStream("U0ANA", "")
+	page.waitForEvent("ready")
 	if a, err := w.Slash(t.Context(), "U0ANA", "C0GENERAL", "/db ping"); err != nil || a.Outcome != NoSocket {
-		t.Errorf("without a socket: %+v, %v", a, err)
+		t.Errorf("without a socket: %+v, %v; want NoSocket", a, err)
 	}
-	if n, _ := page.next("notice"); n["text"] != `/db failed with the error "dispatch_failed"` {
-		t.Errorf("without a socket Ana reads %v", n)
+	if n, _ := page.waitForEvent("notice"); n["text"] != `/db failed with the error "dispatch_failed"` {
+		t.Errorf("notice without a socket = %v, want dispatch_failed", n)
 	}
 	w.connect()
 	if a, err := w.Slash(t.Context(), "U0ANA", "C0GENERAL", "/db ping"); err != nil || a.Outcome != Timeout {
-		t.Errorf("without an ack: %+v, %v", a, err)
+		t.Errorf("without an ack: %+v, %v; want Timeout", a, err)
 	}
-	if n, _ := page.next("notice"); n["text"] != `/db failed with the error "operation_timeout"` || n["channel"] != "C0GENERAL" {
-		t.Errorf("without an ack Ana reads %v", n)
+	if n, _ := page.waitForEvent("notice"); n["text"] != `/db failed with the error "operation_timeout"` ||
+		n["channel"] != "C0GENERAL" {
+		t.Errorf("notice without an ack = %v, want operation_timeout in C0GENERAL", n)
 	}
 	if got := w.Notices("U0BEN"); len(got) != 0 {
-		t.Errorf("Ben reads %v", got)
+		t.Errorf("Ben's notices = %v, want none", got)
 	}
 }
 
-func TestTheAppInstalledLastHasTheCommand(t *testing.T) {
+func TestLastInstalledAppReceivesSharedCommand(t *testing.T) {
 	t.Parallel()
-	w := open(t, func(cfg *Config) {
+	w := startWorkspace(t, func(cfg *Config) {
 		cfg.Apps = append(cfg.Apps, App{
 			ID: "A0TWO", Name: "Two", BotUser: "U0TWO", BotToken: "xoxb-two", AppToken: "xapp-two",
 			Scopes: []string{"commands"}, Commands: []Command{{Command: "/db"}},
@@ -153,19 +154,19 @@ func TestTheAppInstalledLastHasTheCommand(t *testing.T) {
 	})
 	w.connect()
 	if a, err := w.Slash(t.Context(), "U0ANA", "C0GENERAL", "/db ping"); err != nil || a.Outcome != NoSocket {
-		t.Errorf("the command went to the first app: %+v, %v", a, err)
+		t.Errorf("answer = %+v, %v; want NoSocket from the second app", a, err)
 	}
 	if got := w.Deliveries()[0].App; got != "A0TWO" {
-		t.Errorf("it went to %s", got)
+		t.Errorf("delivered to %s, want A0TWO", got)
 	}
 }
 
-func TestWithoutTheScopeThereIsNoCommand(t *testing.T) {
+func TestCommandIsUnknownWithoutCommandsScope(t *testing.T) {
 	t.Parallel()
-	w := open(t, nil)
+	w := startWorkspace(t, nil)
 	w.connect()
 	w.SetScope("", "commands", false)
 	if _, err := w.Slash(t.Context(), "U0ANA", "C0GENERAL", "/db ping"); errorCode(err) != "unknown_command" {
-		t.Errorf("without the scope: %v", err)
+		t.Errorf("without the scope: %v, want unknown_command", err)
 	}
 }

@@ -15,11 +15,11 @@ import (
 	"github.com/coder/websocket"
 )
 
-func TestATicketOpensOneSocketOnce(t *testing.T) {
+func TestUsedExpiredAndForeignSocketTicketsAreRejected(t *testing.T) {
 	t.Parallel()
-	c := newClock()
-	w := open(t, func(cfg *Config) { cfg.Now = c.Now })
-	link := func() string { return w.apiAs(appTokenOfShop, "apps.connections.open")["url"].(string) }
+	c := newFakeClock()
+	w := startWorkspace(t, func(cfg *Config) { cfg.Now = c.Now })
+	link := func() string { return w.callAPIAs(testAppToken, "apps.connections.open")["url"].(string) }
 	status := func(link string) int {
 		_, res, err := websocket.Dial(t.Context(), link, nil) //lint:ignore bodyclose the library closes it
 		if err == nil {
@@ -30,7 +30,7 @@ func TestATicketOpensOneSocketOnce(t *testing.T) {
 	used := link()
 	w.dialURL(used)
 	late := link()
-	c.Pass(31 * time.Second)
+	c.advance(31 * time.Second)
 	for name, bad := range map[string]string{
 		"used": used, "expired": late, "of another app": strings.Replace(link(), "A0BOT", "A0ELSE", 1), "made up": w.url + "/link/?ticket=1&app_id=A0BOT",
 	} {
@@ -40,45 +40,46 @@ func TestATicketOpensOneSocketOnce(t *testing.T) {
 	}
 }
 
-func TestHelloSaysHowManySocketsThereAre(t *testing.T) {
+func TestHelloReportsConnectionCountAndLifetime(t *testing.T) {
 	t.Parallel()
-	w := open(t, nil)
+	w := startWorkspace(t, nil)
 	for n := 1; n <= 2; n++ {
-		hello := w.dial().read()
-		if at(hello, "num_connections") != float64(n) || at(hello, "connection_info", "app_id") != "A0BOT" ||
-			at(hello, "debug_info", "approximate_connection_time") != float64(18060) {
-			t.Errorf("hello %d is %v", n, hello)
+		hello := w.dial().readFrame()
+		if valueAt(hello, "num_connections") != float64(n) || valueAt(hello, "connection_info", "app_id") != "A0BOT" ||
+			valueAt(hello, "debug_info", "approximate_connection_time") != float64(18060) {
+			t.Errorf("hello %d is %v, want that many connections of A0BOT, lasting 18060 s", n, hello)
 		}
 	}
-	b := w.dialURL(w.apiAs(appTokenOfShop, "apps.connections.open")["url"].(string) + "&debug_reconnects=true")
-	if hello := b.read(); at(hello, "debug_info", "approximate_connection_time") != float64(360) {
-		t.Errorf("with debug_reconnects hello is %v", hello)
+	b := w.dialURL(w.callAPIAs(testAppToken, "apps.connections.open")["url"].(string) + "&debug_reconnects=true")
+	if hello := b.readFrame(); valueAt(hello, "debug_info", "approximate_connection_time") != float64(360) {
+		t.Errorf("with debug_reconnects hello is %v, want a lifetime of 360 s", hello)
 	}
 }
 
-func TestTheEleventhSocketIsTurnedAway(t *testing.T) {
+func TestEleventhSocketIsDisconnected(t *testing.T) {
 	t.Parallel()
-	w := open(t, nil)
+	w := startWorkspace(t, nil)
 	for range 10 {
 		w.connect()
 	}
 	b := w.dial()
-	if said := b.read(); said["type"] != "disconnect" || said["reason"] != "too_many_websockets" || said["num_connections"] != float64(10) {
-		t.Errorf("the eleventh socket was told %v", said)
+	if received := b.readFrame(); received["type"] != "disconnect" || received["reason"] != "too_many_websockets" ||
+		received["num_connections"] != float64(10) {
+		t.Errorf("the eleventh socket was told %v, want too_many_websockets", received)
 	}
-	if _, err := b.tryRead(); websocket.CloseStatus(err) != websocket.StatusNormalClosure {
+	if _, err := b.tryReadFrame(); websocket.CloseStatus(err) != websocket.StatusNormalClosure {
 		t.Errorf("the eleventh socket ended with %v, want a normal close", err)
 	}
 }
 
-func TestEnvelopesGoToAnySocket(t *testing.T) {
+func TestEnvelopesAreSpreadOverAllSockets(t *testing.T) {
 	t.Parallel()
-	w := open(t, nil)
+	w := startWorkspace(t, nil)
 	for range 3 {
 		b := w.connect()
 		go func() {
 			for {
-				e, err := b.tryRead()
+				e, err := b.tryReadFrame()
 				if err != nil {
 					return
 				}
@@ -89,105 +90,106 @@ func TestEnvelopesGoToAnySocket(t *testing.T) {
 	}
 	for range 100 {
 		if a, err := w.Slash(t.Context(), "U0ANA", "C0GENERAL", "/db ping"); err != nil || a.Outcome != Acked {
-			t.Fatalf("%+v, %v", a, err)
+			t.Fatalf("answer = %+v, %v; want an ack", a, err)
 		}
 	}
 	for _, k := range w.Sockets() {
 		if k.Sent < 10 || k.Unacked != 0 { // by chance, a socket gets fewer than 10 of 100 envelopes once in a hundred thousand runs
-			t.Errorf("socket %s got %d envelopes, %d unacked", k.ID, k.Sent, k.Unacked)
+			t.Errorf("socket %s got %d envelopes, %d unacked; want at least 10, all acked", k.ID, k.Sent, k.Unacked)
 		}
 	}
 }
 
-func TestAWarnedSocketWorksUntilItIsClosed(t *testing.T) {
+func TestWarnedSocketAcceptsAcksUntilClosed(t *testing.T) {
 	t.Parallel()
-	w := open(t, func(cfg *Config) { cfg.Periods.Warning = time.Second }) // the command must arrive within this time
+	w := startWorkspace(t, func(cfg *Config) { cfg.Periods.Warning = time.Second }) // the command must arrive within this time
 	b := w.connect()
 	if err := w.Warn(""); err != nil {
 		t.Fatal(err)
 	}
-	if said := b.read(); said["reason"] != "warning" {
-		t.Fatalf("first it was told %v", said)
+	if received := b.readFrame(); received["reason"] != "warning" {
+		t.Fatalf("first frame = %v, want a warning", received)
 	}
 	answer := make(chan Answer, 1)
 	go func() {
 		a, _ := w.Slash(t.Context(), "U0ANA", "C0GENERAL", "/db ping")
 		answer <- a
 	}()
-	e := b.read()
-	if said := b.read(); said["reason"] != "refresh_requested" {
-		t.Fatalf("then it was told %v", said)
+	e := b.readFrame()
+	if received := b.readFrame(); received["reason"] != "refresh_requested" {
+		t.Fatalf("second frame = %v, want refresh_requested", received)
 	}
 	b.ack(e, nil) // this ack comes after the disconnect message and before the close, and must not be lost
 	if a := <-answer; a.Outcome != Acked {
-		t.Errorf("the command on the warned socket is %v", a.Outcome)
+		t.Errorf("the command on the warned socket is %v, want an ack", a.Outcome)
 	}
-	if _, err := b.tryRead(); websocket.CloseStatus(err) != websocket.StatusNormalClosure {
+	if _, err := b.tryReadFrame(); websocket.CloseStatus(err) != websocket.StatusNormalClosure {
 		t.Errorf("it ended with %v, want a normal close", err)
 	}
 	if a, err := w.Slash(t.Context(), "U0ANA", "C0GENERAL", "/db ping"); err != nil || a.Outcome != NoSocket {
-		t.Errorf("with no socket a command is %v, %v", a.Outcome, err)
+		t.Errorf("with no socket a command is %v, %v; want NoSocket", a.Outcome, err)
 	}
 }
 
-func TestASocketIsRefreshedByItself(t *testing.T) {
+func TestSocketIsWarnedAndRefreshedAutomatically(t *testing.T) {
 	t.Parallel()
-	w := open(t, func(cfg *Config) {
+	w := startWorkspace(t, func(cfg *Config) {
 		cfg.Periods.Refresh, cfg.Periods.Warning = 60*time.Millisecond, 20*time.Millisecond
 	})
 	b := w.connect()
 	for _, want := range []string{"warning", "refresh_requested"} {
-		if said := b.read(); said["reason"] != want {
-			t.Errorf("it was told %v, want %s", said, want)
+		if received := b.readFrame(); received["reason"] != want {
+			t.Errorf("frame = %v, want %s", received, want)
 		}
 	}
 }
 
-func TestLinkDisabledEndsAllSockets(t *testing.T) {
+func TestDisablingLinkDisconnectsAllSockets(t *testing.T) {
 	t.Parallel()
-	w := open(t, nil)
-	bots := []*bot{w.connect(), w.connect()}
+	w := startWorkspace(t, nil)
+	bots := []*appSocket{w.connect(), w.connect()}
 	w.DisableLink("", true)
 	for _, b := range bots {
-		if said := b.read(); said["reason"] != "link_disabled" {
-			t.Errorf("it was told %v", said)
+		if received := b.readFrame(); received["reason"] != "link_disabled" {
+			t.Errorf("frame = %v, want link_disabled", received)
 		}
 	}
-	if answer := w.apiAs(appTokenOfShop, "apps.connections.open"); answer["ok"] != false {
-		t.Errorf("apps.connections.open answers %v", answer)
+	if answer := w.callAPIAs(testAppToken, "apps.connections.open"); answer["ok"] != false {
+		t.Errorf("apps.connections.open answers %v, want an error", answer)
 	}
 	w.DisableLink("", false)
 	w.connect()
 }
 
-func TestAKilledSocketSaysNothing(t *testing.T) {
+func TestKilledSocketEndsWithoutCloseFrame(t *testing.T) {
 	t.Parallel()
-	w := open(t, nil)
+	w := startWorkspace(t, nil)
 	b := w.connect()
 	if err := w.Kill(""); err != nil {
 		t.Fatal(err)
 	}
-	_, err := b.tryRead()
+	_, err := b.tryReadFrame()
 	if websocket.CloseStatus(err) != -1 || !errors.Is(err, io.EOF) && !errors.Is(err, syscall.ECONNRESET) {
 		t.Errorf("it ended with %v, want a bare end of the connection", err)
 	}
 	if err := w.Kill("W0NOBODY"); errorCode(err) != "socket_not_found" {
-		t.Errorf("killing a socket that is not there: %v", err)
+		t.Errorf("killing a socket that is not there: %v, want socket_not_found", err)
 	}
 }
 
-func TestPingsComeAndCanBeStopped(t *testing.T) {
+func TestStopPingsSilencesOnlyOneSocket(t *testing.T) {
 	t.Parallel()
-	w := open(t, func(cfg *Config) { cfg.Periods.Ping = 5 * time.Millisecond })
+	w := startWorkspace(t, func(cfg *Config) { cfg.Periods.Ping = 5 * time.Millisecond })
 	listen := func() <-chan struct{} {
 		pings := make(chan struct{}, 1000)
 		//lint:ignore bodyclose the library closes it
-		conn, _, err := websocket.Dial(t.Context(), w.apiAs(appTokenOfShop, "apps.connections.open")["url"].(string), &websocket.DialOptions{
-			OnPingReceived: func(context.Context, []byte) bool {
-				pings <- struct{}{}
-				return true
-			},
-		})
+		conn, _, err := websocket.Dial(t.Context(), w.callAPIAs(testAppToken, "apps.connections.open")["url"].(string),
+			&websocket.DialOptions{
+				OnPingReceived: func(context.Context, []byte) bool {
+					pings <- struct{}{}
+					return true
+				},
+			})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -203,7 +205,7 @@ func TestPingsComeAndCanBeStopped(t *testing.T) {
 	}
 	silenced, other := listen(), listen()
 	<-silenced
-	w.eventually("both sockets", func() bool { return len(w.Sockets()) == 2 })
+	w.waitUntil("both sockets", func() bool { return len(w.Sockets()) == 2 })
 	if err := w.StopPings(""); err != nil {
 		t.Fatal(err)
 	}
@@ -214,134 +216,136 @@ func TestPingsComeAndCanBeStopped(t *testing.T) {
 		<-other
 	}
 	if n := len(silenced); n > 1 { // one ping can have been sent before
-		t.Errorf("a silenced socket was pinged %d times while another was 20 times", n)
+		t.Errorf("the silenced socket got %d pings, want at most 1", n)
 	}
 }
 
-func TestAClientsPingIsAnswered(t *testing.T) {
+func TestServerAnswersClientPing(t *testing.T) {
 	t.Parallel()
-	w := open(t, nil)
+	w := startWorkspace(t, nil)
 	b := w.connect()
-	go b.tryRead() // the client answers pings only while it reads
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	go b.tryReadFrame() // the client answers pings only while it reads
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	if err := b.conn.Ping(ctx); err != nil {
 		t.Error(err)
 	}
 }
 
-// acker types commands that the test acks itself, in a workspace with the given deadline for acks.
-type acker struct {
-	*world
-	bot *bot
+// ackTest types commands that the test acks itself, in a workspace with the given deadline for acks.
+type ackTest struct {
+	*testWorkspace
+	bot *appSocket
 }
 
-func newAcker(t *testing.T, ack time.Duration) acker {
-	w := open(t, func(cfg *Config) { cfg.Periods.Ack = ack })
-	return acker{w, w.connect()}
+func newAckTest(t *testing.T, ack time.Duration) ackTest {
+	w := startWorkspace(t, func(cfg *Config) { cfg.Periods.Ack = ack })
+	return ackTest{w, w.connect()}
 }
 
-func (a acker) command() (map[string]any, <-chan Answer) {
+func (a ackTest) startPing() (map[string]any, <-chan Answer) {
 	answer := make(chan Answer, 1)
 	go func() {
-		said, _ := a.Slash(context.Background(), "U0ANA", "C0GENERAL", "/db ping")
-		answer <- said
+		received, _ := a.Slash(context.Background(), "U0ANA", "C0GENERAL", "/db ping")
+		answer <- received
 	}()
-	return a.bot.read(), answer
+	return a.bot.readFrame(), answer
 }
 
-func (a acker) counts(want Counts) {
+func (a ackTest) waitForCounts(want Counts) {
 	a.Helper()
-	a.eventually("the counts of acks", func() bool {
+	a.waitUntil("the counts of acks", func() bool {
 		got := a.Counts()
 		got.Connects, got.Opened = 0, 0
 		return got == want
 	})
 }
 
-func TestAnAckIsTakenOnce(t *testing.T) {
+func TestDuplicateUnknownAndMalformedAcksAreCounted(t *testing.T) {
 	t.Parallel()
-	w := newAcker(t, patience)
-	e, answer := w.command()
+	w := newAckTest(t, testTimeout)
+	e, answer := w.startPing()
 	w.bot.ack(e, nil)
 	if a := <-answer; a.Outcome != Acked || a.Latency <= 0 {
-		t.Errorf("an ack in time: %+v", a)
+		t.Errorf("an ack in time: %+v, want Acked with a latency", a)
 	}
 	w.bot.ack(e, nil)
-	w.counts(Counts{DuplicateAcks: 1})
-	w.bot.write([]byte(`{"envelope_id":"made up"}`))
-	w.counts(Counts{DuplicateAcks: 1, UnknownAcks: 1})
-	w.bot.write([]byte(`{nonsense`))
-	w.counts(Counts{DuplicateAcks: 1, UnknownAcks: 1, BadFrames: 1})
+	w.waitForCounts(Counts{DuplicateAcks: 1})
+	w.bot.writeFrame([]byte(`{"envelope_id":"made up"}`))
+	w.waitForCounts(Counts{DuplicateAcks: 1, UnknownAcks: 1})
+	w.bot.writeFrame([]byte(`{nonsense`))
+	w.waitForCounts(Counts{DuplicateAcks: 1, UnknownAcks: 1, BadFrames: 1})
 }
 
-func TestAnAckTooLargeOrTooLate(t *testing.T) {
+func TestOversizedAndLateAcksAreCountedAndIgnored(t *testing.T) {
 	t.Parallel()
 	const limit = 50 * time.Millisecond
-	w := newAcker(t, limit)
-	e, answer := w.command()
+	w := newAckTest(t, limit)
+	e, answer := w.startPing()
 	w.bot.ack(e, fields{"text": strings.Repeat("x", 20480)})
 	if a := <-answer; a.Outcome != Timeout {
-		t.Errorf("an ack of more than 20 KiB: %+v", a)
+		t.Errorf("an ack of more than 20 KiB: %+v, want Timeout", a)
 	}
-	w.counts(Counts{OversizeAcks: 1})
+	w.waitForCounts(Counts{OversizeAcks: 1})
 	w.bot.ack(e, fields{"text": "too late"})
-	w.counts(Counts{OversizeAcks: 1, LateAcks: 1})
+	w.waitForCounts(Counts{OversizeAcks: 1, LateAcks: 1})
 	if got := w.Messages("C0GENERAL", "U0ANA"); len(got) != 0 {
-		t.Errorf("a late ack was shown: %v", got)
+		t.Errorf("messages after a late ack = %v, want none", got)
 	}
 	last := w.Deliveries()[0]
 	if last.Outcome != Late || last.AckMS < float64(limit.Milliseconds()) {
-		t.Errorf("the late envelope is logged as %+v", last)
+		t.Errorf("the late envelope is logged as %+v, want Late with its delay", last)
 	}
 }
 
-// eventually waits until a condition is true that another goroutine causes.
-func (w *world) eventually(what string, done func() bool) {
-	w.Helper()
-	for end := time.Now().Add(patience); !done(); {
+// waitUntil waits until a condition is true that another goroutine causes.
+func (tw *testWorkspace) waitUntil(what string, done func() bool) {
+	tw.Helper()
+	for end := time.Now().Add(testTimeout); !done(); {
 		if time.Now().After(end) {
-			w.Fatalf("%s: not within %s", what, patience)
+			tw.Fatalf("timed out waiting for %s after %s", what, testTimeout)
 		}
 		<-time.After(time.Millisecond)
 	}
 }
 
-func TestRawEnvelopesAndRedelivery(t *testing.T) {
+func TestRawEnvelopesAreSentAndRedeliveredUnchanged(t *testing.T) {
 	t.Parallel()
-	w := open(t, nil)
+	w := startWorkspace(t, nil)
 	b := w.connect()
 	for _, kind := range []string{"strange_type", "with \x01 and \"quotes\""} {
 		if _, err := w.SendRaw("", kind, json.RawMessage("null")); err != nil {
 			t.Fatal(err)
 		}
-		if e := b.read(); e["type"] != kind || e["payload"] != nil {
-			t.Errorf("the raw envelope is %v", e)
+		if e := b.readFrame(); e["type"] != kind || e["payload"] != nil {
+			t.Errorf("the raw envelope is %v, want type %q without a payload", e, kind)
 		}
 	}
 	if _, err := w.SendRaw("", "big", json.RawMessage(`"`+strings.Repeat("x", 10<<20)+`"`)); err != nil {
 		t.Fatal(err)
 	}
-	if e := b.read(); len(e["payload"].(string)) != 10<<20 {
-		t.Errorf("the big envelope has %d bytes", len(fmt.Sprint(e)))
+	if e := b.readFrame(); len(e["payload"].(string)) != 10<<20 {
+		t.Errorf("the big envelope has %d bytes, want a payload of 10 MB", len(fmt.Sprint(e)))
 	}
 	if _, err := w.SendRaw("", "bad", json.RawMessage("{")); errorCode(err) != "invalid_json" {
-		t.Errorf("a payload that is not JSON: %v", err)
+		t.Errorf("a payload that is not JSON: %v, want invalid_json", err)
 	}
 	go w.Slash(context.Background(), "U0ANA", "C0GENERAL", "/db ping")
-	first := b.read()
+	first := b.readFrame()
 	b.ack(first, nil)
 	id := first["envelope_id"].(string)
 	if err := w.Redeliver(id, false); err != nil {
 		t.Fatal(err)
 	}
-	if again := b.read(); again["envelope_id"] != id || at(again, "payload", "trigger_id") != at(first, "payload", "trigger_id") {
-		t.Errorf("redelivered: %v", again)
+	if again := b.readFrame(); again["envelope_id"] != id ||
+		valueAt(again, "payload", "trigger_id") != valueAt(first, "payload", "trigger_id") {
+		t.Errorf("redelivered: %v, want the same id and trigger", again)
 	}
 	if err := w.Redeliver(id, true); err != nil {
 		t.Fatal(err)
 	}
-	if again := b.read(); again["envelope_id"] == id || at(again, "payload", "trigger_id") != at(first, "payload", "trigger_id") {
-		t.Errorf("redelivered under a new id: %v", again)
+	if again := b.readFrame(); again["envelope_id"] == id ||
+		valueAt(again, "payload", "trigger_id") != valueAt(first, "payload", "trigger_id") {
+		t.Errorf("redelivered under a new id: %v, want another id and the same trigger", again)
 	}
 }

@@ -9,8 +9,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestFaults has invalid documents with the messages that Slack returns.
-func TestFaults(t *testing.T) {
+// TestInvalidBlocksGetSlacksErrorMessages has invalid documents with the messages that Slack returns.
+func TestInvalidBlocksGetSlacksErrorMessages(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
 		name    string
@@ -37,7 +37,7 @@ func TestFaults(t *testing.T) {
 		{"an alert in a message", SurfaceMessage, `[{"type":"alert","text":{"type":"mrkdwn","text":"a"}}]`, []string{"[ERROR] unsupported type: alert [json-pointer:/blocks/0/type]"}},
 		{"a table in a Home tab", SurfaceHome, `[{"type":"table","rows":[[{"type":"raw_text","text":"a"}]]}]`, []string{"[ERROR] unsupported type: table [json-pointer:/blocks/0/type]"}},
 		{"an input in a section", SurfaceModal, `[{"type":"section","text":{"type":"mrkdwn","text":"a"},"accessory":{"type":"plain_text_input"}}]`, []string{"[ERROR] unsupported type: plain_text_input [json-pointer:/blocks/0/accessory/type]"}},
-		{"a button in an input", SurfaceModal, `[{"type":"input","label":{"type":"plain_text","text":"a"},"element":` + button + `}]`, []string{"[ERROR] unsupported type: button [json-pointer:/blocks/0/element/type]"}},
+		{"a button in an input", SurfaceModal, `[{"type":"input","label":{"type":"plain_text","text":"a"},"element":` + buttonJSON + `}]`, []string{"[ERROR] unsupported type: button [json-pointer:/blocks/0/element/type]"}},
 		{"a file input in a message", SurfaceMessage, `[{"type":"input","label":{"type":"plain_text","text":"a"},"element":{"type":"file_input"}}]`, []string{"[ERROR] unsupported type: file_input [json-pointer:/blocks/0/element/type]"}},
 		{"a response URL outside a modal", SurfaceMessage, `[{"type":"actions","elements":[{"type":"channels_select","response_url_enabled":true}]}]`, []string{"[ERROR] only allowed in a modal [json-pointer:/blocks/0/elements/0/response_url_enabled]"}},
 		{"a confirm without its texts", SurfaceMessage, `[` + inButton(`"confirm":{}`) + `]`, []string{
@@ -47,8 +47,8 @@ func TestFaults(t *testing.T) {
 			"[ERROR] missing required field: deny [json-pointer:/blocks/0/elements/0/confirm]",
 		}},
 		{"neither options nor groups", SurfaceMessage, `[{"type":"actions","elements":[{"type":"static_select"}]}]`, []string{"[ERROR] must define exactly one of `options` or `option_groups` [json-pointer:/blocks/0/elements/0]"}},
-		{"an initial option that is not offered", SurfaceMessage, `[` + inSelect(`"options":[`+option1+`],"initial_option":{"text":{"type":"plain_text","text":"b"},"value":"v"}`) + `]`, []string{"[ERROR] must exactly match one of the options [json-pointer:/blocks/0/elements/0/initial_option]"}},
-		{"null for an initial option", SurfaceMessage, `[` + inSelect(`"options":[`+option1+`],"initial_option":null`) + `]`, []string{"[ERROR] must provide an object [json-pointer:/blocks/0/elements/0/initial_option]"}},
+		{"an initial option that is not offered", SurfaceMessage, `[` + inSelect(`"options":[`+optionJSON+`],"initial_option":{"text":{"type":"plain_text","text":"b"},"value":"v"}`) + `]`, []string{"[ERROR] must exactly match one of the options [json-pointer:/blocks/0/elements/0/initial_option]"}},
+		{"null for an initial option", SurfaceMessage, `[` + inSelect(`"options":[`+optionJSON+`],"initial_option":null`) + `]`, []string{"[ERROR] must provide an object [json-pointer:/blocks/0/elements/0/initial_option]"}},
 		{"a url in a select option", SurfaceMessage, `[` + inSelect(`"options":[{"text":{"type":"plain_text","text":"b"},"value":"v","url":"https://e.com"}]`) + `]`, []string{"[ERROR] invalid additional property: url [json-pointer:/blocks/0/elements/0/options/0]"}},
 		{"mrkdwn in a select option", SurfaceMessage, `[` + inSelect(`"options":[{"text":{"type":"mrkdwn","text":"b"},"value":"v"}]`) + `]`, []string{"[ERROR] unsupported type: mrkdwn [json-pointer:/blocks/0/elements/0/options/0/text/type]"}},
 		{"two images in one", SurfaceMessage, `[{"type":"image","alt_text":"a","image_url":"https://e.com","slack_file":{"id":"F1"}}]`, []string{"[ERROR] must define exactly one of `image_url` or `slack_file` [json-pointer:/blocks/0]"}},
@@ -68,7 +68,7 @@ func TestFaults(t *testing.T) {
 		{"a number cell without its value", SurfaceMessage, `[{"type":"table","rows":[[{"type":"raw_number","text":"1"}]]}]`, []string{"[ERROR] missing required field: value [json-pointer:/blocks/0/rows/0/0]"}},
 		{"an alignment of nothing", SurfaceMessage, `[{"type":"table","column_settings":[{"align":""}],"rows":[[{"type":"raw_text","text":"a"}]]}]`, []string{"[ERROR] must be a valid enum value [json-pointer:/blocks/0/column_settings/0/align]"}},
 		{"a number in the header", SurfaceMessage, `[{"type":"data_table","caption":"a","rows":[[{"type":"raw_number","value":1,"text":"1"}],[{"type":"raw_text","text":"a"}]]}]`, []string{"[ERROR] header cells must be raw_text [json-pointer:/blocks/0/rows/0/0/type]"}},
-		{"a row too short", SurfaceMessage, `[{"type":"data_table","caption":"a","rows":[[` + cell + `,` + cell + `],[` + cell + `]]}]`, []string{"[ERROR] must have 2 cells like the first row [json-pointer:/blocks/0/rows/1]"}},
+		{"a row too short", SurfaceMessage, `[{"type":"data_table","caption":"a","rows":[[` + cellJSON + `,` + cellJSON + `],[` + cellJSON + `]]}]`, []string{"[ERROR] must have 2 cells like the first row [json-pointer:/blocks/0/rows/1]"}},
 		{"a user in preformatted text", SurfaceMessage, `[{"type":"rich_text","elements":[{"type":"rich_text_preformatted","elements":[{"type":"user","user_id":"U1"}]}]}]`, []string{"[ERROR] unsupported type: user [json-pointer:/blocks/0/elements/0/elements/0/type]"}},
 		{"text without a section", SurfaceMessage, `[{"type":"rich_text","elements":[{"type":"text","text":"a"}]}]`, []string{"[ERROR] unsupported type: text [json-pointer:/blocks/0/elements/0/type]"}},
 		{"a slice of no size", SurfaceMessage, `[{"type":"data_visualization","title":"a","chart":{"type":"pie","segments":[{"label":"a","value":-1}]}}]`, []string{"[ERROR] must be greater than 0 [json-pointer:/blocks/0/chart/segments/0/value]"}},
@@ -84,7 +84,7 @@ func TestFaults(t *testing.T) {
 	}
 }
 
-func TestViewFaults(t *testing.T) {
+func TestInvalidViewsGetSlacksErrorMessages(t *testing.T) {
 	t.Parallel()
 	const title = `"title":{"type":"plain_text","text":"a"}`
 	for _, test := range []struct{ name, view, want string }{
@@ -93,7 +93,7 @@ func TestViewFaults(t *testing.T) {
 		{"no title", `{"type":"modal","blocks":[{"type":"divider"}]}`, "[ERROR] missing required field: title [json-pointer:/view]"},
 		{"a title at Home", `{"type":"home",` + title + `,"blocks":[{"type":"divider"}]}`, "[ERROR] invalid additional property: title [json-pointer:/view]"},
 		{"an input but no submit", `{"type":"modal",` + title + `,"blocks":[` + inInput(`{"type":"plain_text_input"}`) + `]}`, "[ERROR] must define `submit` to use an `input` block in modals [json-pointer:/view/blocks/0/input]"},
-		{"a table", `{"type":"modal",` + title + `,"blocks":[{"type":"table","rows":[[` + cell + `]]}]}`, "[ERROR] unsupported type: table [json-pointer:/view/blocks/0/type]"},
+		{"a table", `{"type":"modal",` + title + `,"blocks":[{"type":"table","rows":[[` + cellJSON + `]]}]}`, "[ERROR] unsupported type: table [json-pointer:/view/blocks/0/type]"},
 		{"no JSON", `{`, "[ERROR] invalid JSON [json-pointer:/view]"},
 	} {
 		if got := ValidateView(json.RawMessage(test.view)); !slices.Equal(got, []string{test.want}) {
@@ -102,15 +102,15 @@ func TestViewFaults(t *testing.T) {
 	}
 }
 
-func TestSameActionInTwoBlocksIsFine(t *testing.T) {
+func TestSameActionIDInTwoBlocksIsValid(t *testing.T) {
 	t.Parallel()
 	one := `{"type":"actions","elements":[{"type":"button","action_id":"go","text":{"type":"plain_text","text":"a"}}]}`
 	if faults := ValidateMessage([]byte("[" + one + "," + one + "]")); len(faults) > 0 {
-		t.Error(faults)
+		t.Errorf("faults = %q, want none", faults)
 	}
 }
 
-func TestFaultsAreBounded(t *testing.T) {
+func TestValidationFaultsAreLimitedInCountAndLength(t *testing.T) {
 	t.Parallel()
 	rows := strings.Repeat(`[{"type":"`+strings.Repeat("x", 9000)+`"}],`, 99)
 	faults := ValidateMessage([]byte(`[{"type":"table","rows":[` + rows[:len(rows)-1] + `]}]`))
@@ -118,11 +118,11 @@ func TestFaultsAreBounded(t *testing.T) {
 		t.Errorf("%d faults, want the bound %d", len(faults), maxFaults)
 	}
 	if len(faults[0]) > 4*maxQuotedLength {
-		t.Errorf("a fault repeats %d bytes of the document", len(faults[0]))
+		t.Errorf("a fault has %d bytes, want at most %d", len(faults[0]), 4*maxQuotedLength)
 	}
 }
 
-func TestBlocksTextLength(t *testing.T) {
+func TestBlocksTextLengthCountsCharactersOutsideDataTables(t *testing.T) {
 	t.Parallel()
 	for doc, want := range map[string]int{
 		`[{"type":"section","text":{"type":"mrkdwn","text":"häus"}},{"type":"header","text":{"type":"plain_text","text":"abc"}}]`: 7,
@@ -135,8 +135,8 @@ func TestBlocksTextLength(t *testing.T) {
 	}
 }
 
-// arbitrary draws any JSON value. Many values contain words of Block Kit, so that they reach deeper rules.
-func arbitrary(depth int) *rapid.Generator[any] {
+// anyJSONGenerator draws any JSON value. Many values contain words of Block Kit, so that they reach deeper rules.
+func anyJSONGenerator(depth int) *rapid.Generator[any] {
 	keys := []string{"type", "text", "elements", "fields", "options", "element", "rows", "blocks", "title", "chart", "series", "data", "style", "initial_option", "confirm", "x"}
 	types := []string{"section", "actions", "button", "mrkdwn", "plain_text", "rich_text", "table", "data_table", "static_select", "modal", "home", "pie", "bar", "input", "number_input", "container", "image", ""}
 	leaf := rapid.OneOf(
@@ -148,30 +148,30 @@ func arbitrary(depth int) *rapid.Generator[any] {
 	if depth == 0 {
 		return leaf
 	}
-	inner := arbitrary(depth - 1)
+	inner := anyJSONGenerator(depth - 1)
 	return rapid.OneOf(leaf,
 		rapid.Map(rapid.SliceOfN(inner, 0, 4), func(s []any) any { return s }),
 		rapid.Map(rapid.MapOfN(rapid.SampledFrom(keys), inner, 0, 6), func(m map[string]any) any { return m }),
 	)
 }
 
-// TestAnyJSONIsJudged checks that no JSON causes a panic, and that the result is limited and always the same.
-func TestAnyJSONIsJudged(t *testing.T) {
+// TestValidatorIsBoundedAndDeterministicForAnyJSON checks that no JSON causes a panic, and that the result is limited and always the same.
+func TestValidatorIsBoundedAndDeterministicForAnyJSON(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(rt *rapid.T) {
-		blocks := rapid.SliceOfN(arbitrary(5), 0, 3).Draw(rt, "blocks")
-		raw := encode(t, blocks)
+		blocks := rapid.SliceOfN(anyJSONGenerator(5), 0, 3).Draw(rt, "blocks")
+		raw := mustEncodeJSON(t, blocks)
 		for _, surface := range []Surface{SurfaceMessage, SurfaceModal, SurfaceHome} {
 			first := validateBlocks(surface, raw)
 			if len(first) > maxFaults || !slices.Equal(first, validateBlocks(surface, raw)) {
-				rt.Fatalf("unbounded or unsteady: %q", first)
+				rt.Fatalf("faults = %q, want at most maxFaults, the same on each run", first)
 			}
 		}
-		ValidateView(encode(t, rapid.OneOf(arbitrary(4)).Draw(rt, "view")))
+		ValidateView(mustEncodeJSON(t, rapid.OneOf(anyJSONGenerator(4)).Draw(rt, "view")))
 	})
 }
 
-func FuzzValidate(f *testing.F) {
+func FuzzValidatorNeverPanics(f *testing.F) {
 	f.Add([]byte(`[{"type":"section"}]`))
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		validateBlocks(SurfaceMessage, raw)

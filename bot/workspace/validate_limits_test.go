@@ -9,29 +9,29 @@ import (
 	"testing"
 )
 
-// limit is one of Slack's limits. A document with least or most units is valid. A document with one unit less or more
+// sizeLimit is one of Slack's limits. A document with least or most units is valid. A document with one unit less or more
 // is not. %s in doc is the place of the units.
-type limit struct {
-	slack   string // its name in the shared list of Slack's limits; empty if it is only in Slack's documentation
-	pointer string // the place of the error, after /blocks/0 or /view
-	least   int
-	most    int
-	unit    string // one character or one item; items are separated with commas
-	doc     string
+type sizeLimit struct {
+	slackName string // its name in the shared list of Slack's limits; empty if it is only in Slack's documentation
+	pointer   string // the place of the error, after /blocks/0 or /view
+	minUnits  int
+	maxUnits  int
+	unit      string // one character or one item; items are separated with commas
+	doc       string
 }
 
-const button = `{"type":"button","text":{"type":"plain_text","text":"a"}}`
+const buttonJSON = `{"type":"button","text":{"type":"plain_text","text":"a"}}`
 
 var (
-	option1  = `{"text":{"type":"plain_text","text":"a"},"value":"v"}`
-	cell     = `{"type":"raw_text","text":"a"}`
-	header   = `[` + cell + `]`
-	confirm  = `"title":{"type":"plain_text","text":"a"},"text":{"type":"plain_text","text":"a"},"confirm":{"type":"plain_text","text":"a"},"deny":{"type":"plain_text","text":"a"}`
-	inButton = func(more string) string {
+	optionJSON        = `{"text":{"type":"plain_text","text":"a"},"value":"v"}`
+	cellJSON          = `{"type":"raw_text","text":"a"}`
+	headerRowJSON     = `[` + cellJSON + `]`
+	confirmFieldsJSON = `"title":{"type":"plain_text","text":"a"},"text":{"type":"plain_text","text":"a"},"confirm":{"type":"plain_text","text":"a"},"deny":{"type":"plain_text","text":"a"}`
+	inButton          = func(more string) string {
 		return `{"type":"actions","elements":[{"type":"button","text":{"type":"plain_text","text":"a"},` + more + `}]}`
 	}
 	inConfirm = func(name string) string {
-		return inButton(`"confirm":{` + strings.Replace(confirm, `"`+name+`":{"type":"plain_text","text":"a"}`, `"`+name+`":{"type":"plain_text","text":"%s"}`, 1) + `}`)
+		return inButton(`"confirm":{` + strings.Replace(confirmFieldsJSON, `"`+name+`":{"type":"plain_text","text":"a"}`, `"`+name+`":{"type":"plain_text","text":"%s"}`, 1) + `}`)
 	}
 	inSelect = func(more string) string {
 		return `{"type":"actions","elements":[{"type":"static_select",` + more + `}]}`
@@ -41,7 +41,7 @@ var (
 	}
 )
 
-var messageLimits = []limit{
+var messageLimits = []sizeLimit{
 	{"section.text.max_length", "/text/text", 1, 3000, "a", `{"type":"section","text":{"type":"mrkdwn","text":"%s"}}`},
 	{"text.max_length", "/text/text", 1, 3000, "é", `{"type":"section","text":{"type":"plain_text","text":"%s"}}`},
 	{"section.fields.max_items", "/fields", 1, 10, `{"type":"mrkdwn","text":"a"}`, `{"type":"section","fields":[%s]}`},
@@ -49,7 +49,7 @@ var messageLimits = []limit{
 	{"block_id.max_length", "/block_id", 0, 255, "b", `{"type":"divider","block_id":"%s"}`},
 	{"header.text.max_length", "/text/text", 1, 150, "a", `{"type":"header","text":{"type":"plain_text","text":"%s"}}`},
 	{"context.elements.max_items", "/elements", 1, 10, `{"type":"mrkdwn","text":"a"}`, `{"type":"context","elements":[%s]}`},
-	{"actions.elements.max_items", "/elements", 1, 25, button, `{"type":"actions","elements":[%s]}`},
+	{"actions.elements.max_items", "/elements", 1, 25, buttonJSON, `{"type":"actions","elements":[%s]}`},
 	{"context_actions.elements.max_items", "/elements", 1, 5, `{"type":"icon_button","icon":"trash","text":{"type":"plain_text","text":"a"}}`, `{"type":"context_actions","elements":[%s]}`},
 	{"button.text.max_length", "/elements/0/text/text", 1, 75, "a", `{"type":"actions","elements":[{"type":"button","text":{"type":"plain_text","text":"%s"}}]}`},
 	{"button.value.max_length", "/elements/0/value", 0, 2000, "a", inButton(`"value":"%s"`)},
@@ -60,17 +60,17 @@ var messageLimits = []limit{
 	{"confirmation.text.max_length", "/elements/0/confirm/text/text", 1, 300, "a", inConfirm("text")},
 	{"confirmation.confirm.max_length", "/elements/0/confirm/confirm/text", 1, 30, "a", inConfirm("confirm")},
 	{"confirmation.deny.max_length", "/elements/0/confirm/deny/text", 1, 30, "a", inConfirm("deny")},
-	{"select.placeholder.max_length", "/elements/0/placeholder/text", 1, 150, "a", inSelect(`"options":[` + option1 + `],"placeholder":{"type":"plain_text","text":"%s"}`)},
-	{"select.options.max_items", "/elements/0/options", 1, 100, option1, inSelect(`"options":[%s]`)},
-	{"select.option_groups.max_items", "/elements/0/option_groups", 1, 100, `{"label":{"type":"plain_text","text":"a"},"options":[` + option1 + `]}`, inSelect(`"option_groups":[%s]`)},
-	{"option_group.label.max_length", "/elements/0/option_groups/0/label/text", 1, 75, "a", inSelect(`"option_groups":[{"label":{"type":"plain_text","text":"%s"},"options":[` + option1 + `]}]`)},
-	{"option_group.options.max_items", "/elements/0/option_groups/0/options", 1, 100, option1, inSelect(`"option_groups":[{"label":{"type":"plain_text","text":"a"},"options":[%s]}]`)},
+	{"select.placeholder.max_length", "/elements/0/placeholder/text", 1, 150, "a", inSelect(`"options":[` + optionJSON + `],"placeholder":{"type":"plain_text","text":"%s"}`)},
+	{"select.options.max_items", "/elements/0/options", 1, 100, optionJSON, inSelect(`"options":[%s]`)},
+	{"select.option_groups.max_items", "/elements/0/option_groups", 1, 100, `{"label":{"type":"plain_text","text":"a"},"options":[` + optionJSON + `]}`, inSelect(`"option_groups":[%s]`)},
+	{"option_group.label.max_length", "/elements/0/option_groups/0/label/text", 1, 75, "a", inSelect(`"option_groups":[{"label":{"type":"plain_text","text":"%s"},"options":[` + optionJSON + `]}]`)},
+	{"option_group.options.max_items", "/elements/0/option_groups/0/options", 1, 100, optionJSON, inSelect(`"option_groups":[{"label":{"type":"plain_text","text":"a"},"options":[%s]}]`)},
 	{"option.text.max_length", "/elements/0/options/0/text/text", 1, 75, "a", inSelect(`"options":[{"text":{"type":"plain_text","text":"%s"},"value":"v"}]`)},
 	{"option.value.max_length", "/elements/0/options/0/value", 0, 150, "a", inSelect(`"options":[{"text":{"type":"plain_text","text":"a"},"value":"%s"}]`)},
 	{"option.description.max_length", "/elements/0/options/0/description/text", 1, 75, "a", inSelect(`"options":[{"text":{"type":"plain_text","text":"a"},"value":"v","description":{"type":"plain_text","text":"%s"}}]`)},
-	{"overflow.options.max_items", "/elements/0/options", 1, 5, option1, `{"type":"actions","elements":[{"type":"overflow","options":[%s]}]}`},
-	{"checkboxes.options.max_items", "/elements/0/options", 1, 10, option1, `{"type":"actions","elements":[{"type":"checkboxes","options":[%s]}]}`},
-	{"radio_buttons.options.max_items", "/elements/0/options", 1, 10, option1, `{"type":"actions","elements":[{"type":"radio_buttons","options":[%s]}]}`},
+	{"overflow.options.max_items", "/elements/0/options", 1, 5, optionJSON, `{"type":"actions","elements":[{"type":"overflow","options":[%s]}]}`},
+	{"checkboxes.options.max_items", "/elements/0/options", 1, 10, optionJSON, `{"type":"actions","elements":[{"type":"checkboxes","options":[%s]}]}`},
+	{"radio_buttons.options.max_items", "/elements/0/options", 1, 10, optionJSON, `{"type":"actions","elements":[{"type":"radio_buttons","options":[%s]}]}`},
 	{"input.label.max_length", "/label/text", 1, 2000, "a", `{"type":"input","label":{"type":"plain_text","text":"%s"},"element":{"type":"plain_text_input"}}`},
 	{"input.hint.max_length", "/hint/text", 1, 2000, "a", `{"type":"input","label":{"type":"plain_text","text":"a"},"hint":{"type":"plain_text","text":"%s"},"element":{"type":"plain_text_input"}}`},
 	{"select.placeholder.max_length", "/element/placeholder/text", 1, 150, "a", inInput(`{"type":"plain_text_input","placeholder":{"type":"plain_text","text":"%s"}}`)},
@@ -81,21 +81,21 @@ var messageLimits = []limit{
 	{"markdown.text.max_length", "/text", 1, 12000, "a", `{"type":"markdown","text":"%s"}`},
 	{"card.title.max_length", "/title/text", 1, 150, "a", `{"type":"card","title":{"type":"mrkdwn","text":"%s"}}`},
 	{"card.body.max_length", "/body/text", 1, 200, "a", `{"type":"card","body":{"type":"mrkdwn","text":"%s"}}`},
-	{"card.actions.max_items", "/actions", 1, 3, button, `{"type":"card","actions":[%s]}`},
+	{"card.actions.max_items", "/actions", 1, 3, buttonJSON, `{"type":"card","actions":[%s]}`},
 	{"carousel.elements.max_items", "/elements", 1, 10, `{"type":"card","title":{"type":"mrkdwn","text":"a"}}`, `{"type":"carousel","elements":[%s]}`},
 	{"container.child_blocks.max_items", "/child_blocks", 1, 10, `{"type":"divider"}`, `{"type":"container","title":{"type":"plain_text","text":"a"},"child_blocks":[%s]}`},
-	{"", "/rows", 1, 100, `[` + cell + `]`, `{"type":"table","rows":[%s]}`},
-	{"", "/rows/0", 1, 20, cell, `{"type":"table","rows":[[%s]]}`},
-	{"data_table.rows.max_items", "/rows", 2, 201, `[` + cell + `]`, `{"type":"data_table","caption":"a","rows":[%s]}`},
-	{"data_table.columns.max_items", "/rows/0", 1, 20, cell, `{"type":"data_table","caption":"a","rows":[[%[1]s],[%[1]s]]}`},
+	{"", "/rows", 1, 100, `[` + cellJSON + `]`, `{"type":"table","rows":[%s]}`},
+	{"", "/rows/0", 1, 20, cellJSON, `{"type":"table","rows":[[%s]]}`},
+	{"data_table.rows.max_items", "/rows", 2, 201, `[` + cellJSON + `]`, `{"type":"data_table","caption":"a","rows":[%s]}`},
+	{"data_table.columns.max_items", "/rows/0", 1, 20, cellJSON, `{"type":"data_table","caption":"a","rows":[[%[1]s],[%[1]s]]}`},
 	{"", "/rows", 1, 9999, "a", `{"type":"table","rows":[[{"type":"raw_text","text":"a"}],[{"type":"raw_text","text":"%s"}]]}`},
-	{"", "/rows", 1, 19999, "a", `{"type":"data_table","caption":"a","rows":[` + header + `,[{"type":"raw_text","text":"%s"}]]}`},
+	{"", "/rows", 1, 19999, "a", `{"type":"data_table","caption":"a","rows":[` + headerRowJSON + `,[{"type":"raw_text","text":"%s"}]]}`},
 	{"data_visualization.title.max_length", "/title", 1, 50, "a", `{"type":"data_visualization","title":"%s","chart":{"type":"pie","segments":[{"label":"a","value":1}]}}`},
 	{"data_visualization.segments.max_items", "/chart/segments", 1, 12, `{"label":"a","value":1}`, `{"type":"data_visualization","title":"a","chart":{"type":"pie","segments":[%s]}}`},
 	{"data_visualization.segment.label.max_length", "/chart/segments/0/label", 1, 20, "a", `{"type":"data_visualization","title":"a","chart":{"type":"pie","segments":[{"label":"%s","value":1}]}}`},
 }
 
-var modalLimits = []limit{
+var modalLimits = []sizeLimit{
 	{"view.title.max_length", "/title/text", 1, 24, "a", `{"type":"modal","title":{"type":"plain_text","text":"%s"},"blocks":[{"type":"divider"}]}`},
 	{"view.submit.max_length", "/submit/text", 1, 24, "a", `{"type":"modal","title":{"type":"plain_text","text":"a"},"submit":{"type":"plain_text","text":"%s"},"blocks":[{"type":"divider"}]}`},
 	{"view.close.max_length", "/close/text", 1, 24, "a", `{"type":"modal","title":{"type":"plain_text","text":"a"},"close":{"type":"plain_text","text":"%s"},"blocks":[{"type":"divider"}]}`},
@@ -105,34 +105,34 @@ var modalLimits = []limit{
 	{"alert.text.max_length", "/blocks/0/text/text", 1, 200, "a", `{"type":"modal","title":{"type":"plain_text","text":"a"},"blocks":[{"type":"alert","text":{"type":"mrkdwn","text":"%s"}}]}`},
 }
 
-func (l limit) document(n int) json.RawMessage {
+func (s sizeLimit) document(n int) json.RawMessage {
 	separator := ""
-	if strings.ContainsAny(l.unit, `{["`) {
+	if strings.ContainsAny(s.unit, `{["`) {
 		separator = ","
 	}
-	unit := strings.Repeat(l.unit+separator, n)
-	return json.RawMessage(fmt.Sprintf(l.doc, strings.TrimSuffix(unit, separator)))
+	unit := strings.Repeat(s.unit+separator, n)
+	return json.RawMessage(fmt.Sprintf(s.doc, strings.TrimSuffix(unit, separator)))
 }
 
-func (l limit) check(t *testing.T, judge func([]byte) []string) {
+func (s sizeLimit) check(t *testing.T, validate func([]byte) []string) {
 	t.Helper()
-	for _, n := range []int{l.least, l.most} {
-		if faults := judge(l.document(n)); len(faults) > 0 {
-			t.Errorf("%d at %s: %s\n%s", n, l.pointer, faults, l.doc)
+	for _, n := range []int{s.minUnits, s.maxUnits} {
+		if faults := validate(s.document(n)); len(faults) > 0 {
+			t.Errorf("%d units at %s: %s, want no faults\n%s", n, s.pointer, faults, s.doc)
 		}
 	}
-	if faults := judge(l.document(l.most + 1)); !reported(faults, l.pointer) {
-		t.Errorf("%d at %s is not refused: %s\n%s", l.most+1, l.pointer, faults, l.doc)
+	if faults := validate(s.document(s.maxUnits + 1)); !hasFaultAt(faults, s.pointer) {
+		t.Errorf("%d units at %s: %s, want a fault there\n%s", s.maxUnits+1, s.pointer, faults, s.doc)
 	}
-	if l.least == 0 {
+	if s.minUnits == 0 {
 		return
 	}
-	if faults := judge(l.document(l.least - 1)); len(faults) == 0 {
-		t.Errorf("%d at %s is not refused\n%s", l.least-1, l.pointer, l.doc)
+	if faults := validate(s.document(s.minUnits - 1)); len(faults) == 0 {
+		t.Errorf("%d units at %s: no faults, want one\n%s", s.minUnits-1, s.pointer, s.doc)
 	}
 }
 
-func reported(faults []string, pointer string) bool {
+func hasFaultAt(faults []string, pointer string) bool {
 	for _, f := range faults {
 		if strings.HasSuffix(f, pointer+"]") {
 			return true
@@ -141,7 +141,7 @@ func reported(faults []string, pointer string) bool {
 	return false
 }
 
-func TestLimits(t *testing.T) {
+func TestValidatorEnforcesEachSizeLimitExactly(t *testing.T) {
 	t.Parallel()
 	for _, l := range messageLimits {
 		l.pointer = "/blocks/0" + l.pointer
@@ -152,12 +152,12 @@ func TestLimits(t *testing.T) {
 		l.pointer = "/view" + l.pointer
 		l.check(t, ValidateView)
 	}
-	limit{"", "/blocks", 0, 50, `{"type":"divider"}`, `[%s]`}.check(t, ValidateMessage)
+	sizeLimit{"", "/blocks", 0, 50, `{"type":"divider"}`, `[%s]`}.check(t, ValidateMessage)
 }
 
-// slackLimits reads a list of Slack's limits that is a file outside of this repository. It skips the test if the file
+// readSlackLimits reads a list of Slack's limits that is a file outside of this repository. It skips the test if the file
 // does not exist.
-func slackLimits(t *testing.T) map[string]any {
+func readSlackLimits(t *testing.T) map[string]any {
 	t.Helper()
 	raw, err := os.ReadFile(filepath.Join("..", "..", "..", "shared", "schemas", "slackblocks-limits.json"))
 	if err != nil {
@@ -170,21 +170,21 @@ func slackLimits(t *testing.T) map[string]any {
 	return all
 }
 
-// TestLimitsAreSlacks compares the limits of TestLimits with this list.
-func TestLimitsAreSlacks(t *testing.T) {
+// TestSizeLimitsMatchSlacksPublishedList compares the tested limits with Slack's list.
+func TestSizeLimitsMatchSlacksPublishedList(t *testing.T) {
 	t.Parallel()
-	all := slackLimits(t)
+	all := readSlackLimits(t)
 	for _, l := range append(messageLimits, modalLimits...) {
-		if l.slack == "" {
+		if l.slackName == "" {
 			continue
 		}
 		var place any = all
-		for name := range strings.SplitSeq(l.slack, ".") {
+		for name := range strings.SplitSeq(l.slackName, ".") {
 			inner, _ := place.(map[string]any)
 			place = inner[name]
 		}
-		if place != float64(l.most) {
-			t.Errorf("%s: Slack's list says %v, ours is %d", l.slack, place, l.most)
+		if place != float64(l.maxUnits) {
+			t.Errorf("%s = %d, want %v from Slack's list", l.slackName, l.maxUnits, place)
 		}
 	}
 }

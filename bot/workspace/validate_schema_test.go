@@ -11,9 +11,9 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6"
 )
 
-// sharedSchema reads a schema of Slack's types from a file outside of this repository. It skips the test if the file
+// readSharedSchema reads a schema of Slack's types from a file outside of this repository. It skips the test if the file
 // does not exist.
-func sharedSchema(t *testing.T, file, definition string) *jsonschema.Schema {
+func readSharedSchema(t *testing.T, file, definition string) *jsonschema.Schema {
 	t.Helper()
 	f, err := os.Open(filepath.Join("..", "..", "..", "shared", "schemas", file))
 	if err != nil {
@@ -35,15 +35,15 @@ func sharedSchema(t *testing.T, file, definition string) *jsonschema.Schema {
 	return schema
 }
 
-// TestNothingThatTheTypesRefuseIsAccepted compares the validator with a schema that is generated from Slack's own
+// TestValidatorRejectsEveryBlockThatSlacksSchemaRejects compares the validator with a schema that is generated from Slack's own
 // types. Both accept the same examples, and the validator refuses everything that the schema refuses. The validator is
 // stricter, because the types contain no lengths, formats and rules between fields.
-func TestNothingThatTheTypesRefuseIsAccepted(t *testing.T) {
+func TestValidatorRejectsEveryBlockThatSlacksSchemaRejects(t *testing.T) {
 	t.Parallel()
-	schema := sharedSchema(t, "blockkit.schema.json", "#/definitions/KnownBlock")
+	schema := readSharedSchema(t, "blockkit.schema.json", "#/definitions/KnownBlock")
 	refused := func(blocks []any) bool {
 		for _, block := range blocks {
-			if schema.Validate(asTheTypesKnow(t, block)) != nil {
+			if schema.Validate(withoutNewerFields(t, block)) != nil {
 				return true
 			}
 		}
@@ -52,55 +52,56 @@ func TestNothingThatTheTypesRefuseIsAccepted(t *testing.T) {
 	refusals := 0
 	for _, d := range readExamples(t).documents() {
 		if refused(d.blocks) {
-			t.Errorf("the types refuse our example %s: %v", d.name, schema.Validate(asTheTypesKnow(t, d.blocks[0])))
+			t.Errorf("the schema rejects the example %s: %v, want it valid",
+				d.name, schema.Validate(withoutNewerFields(t, d.blocks[0])))
 		}
-		mutate(t, d.blocks, func(change string) {
+		forEachMutation(t, d.blocks, func(change string) {
 			if !refused(d.blocks) {
 				return
 			}
 			refusals++
-			if len(validateBlocks(d.surface, encode(t, d.blocks))) == 0 {
-				t.Errorf("%s with %s: the types refuse it, we do not", d.name, change)
+			if len(validateBlocks(d.surface, mustEncodeJSON(t, d.blocks))) == 0 {
+				t.Errorf("%s with %s: no faults, want one as from the schema", d.name, change)
 			}
 		})
-		eachWithout(d.blocks, func(field string) {
+		forEachRemovedField(d.blocks, func(field string) {
 			if !refused(d.blocks) {
 				return
 			}
 			refusals++
-			if len(validateBlocks(d.surface, encode(t, d.blocks))) == 0 {
-				t.Errorf("%s without %s: the types refuse it, we do not", d.name, field)
+			if len(validateBlocks(d.surface, mustEncodeJSON(t, d.blocks))) == 0 {
+				t.Errorf("%s without %s: no faults, want one as from the schema", d.name, field)
 			}
 		})
 	}
 	if refusals < 1000 {
-		t.Errorf("the types refused only %d documents: the comparison says little", refusals)
+		t.Errorf("the schema rejected %d documents, want at least 1000", refusals)
 	}
 }
 
-func TestViewsMatchTheTypes(t *testing.T) {
+func TestValidatorRejectsEveryViewThatSlacksSchemaRejects(t *testing.T) {
 	t.Parallel()
-	schema := sharedSchema(t, "blockkit.schema.json", "#/definitions/SlackView")
+	schema := readSharedSchema(t, "blockkit.schema.json", "#/definitions/SlackView")
 	for name, view := range readExamples(t).Views {
 		if err := schema.Validate(view); err != nil {
-			t.Errorf("the types refuse our example %s: %v", name, err)
+			t.Errorf("the schema rejects the example %s: %v, want it valid", name, err)
 		}
 		check := func(change string) {
-			if schema.Validate(asTheTypesKnow(t, view)) != nil && len(ValidateView(encode(t, view))) == 0 {
-				t.Errorf("%s with %s: the types refuse it, we do not", name, change)
+			if schema.Validate(withoutNewerFields(t, view)) != nil && len(ValidateView(mustEncodeJSON(t, view))) == 0 {
+				t.Errorf("%s with %s: no faults, want one as from the schema", name, change)
 			}
 		}
-		mutate(t, view, check)
-		eachWithout(view, check)
+		forEachMutation(t, view, check)
+		forEachRemovedField(view, check)
 	}
 }
 
-// asTheTypesKnow copies a document without the fields that the types do not contain yet, such as visible_to_user_ids of
+// withoutNewerFields copies a document without the fields that the types do not contain yet, such as visible_to_user_ids of
 // buttons.
-func asTheTypesKnow(t *testing.T, value any) any {
+func withoutNewerFields(t *testing.T, value any) any {
 	t.Helper()
 	var copied any
-	if err := json.Unmarshal(encode(t, value), &copied); err != nil {
+	if err := json.Unmarshal(mustEncodeJSON(t, value), &copied); err != nil {
 		t.Fatal(err)
 	}
 	var strip func(any)
@@ -123,20 +124,20 @@ func asTheTypesKnow(t *testing.T, value any) any {
 	return copied
 }
 
-// eachWithout removes one field of a document at a time and calls f.
-func eachWithout(value any, f func(field string)) {
+// forEachRemovedField removes one field of a document at a time and calls f.
+func forEachRemovedField(value any, f func(field string)) {
 	switch v := value.(type) {
 	case []any:
 		for _, item := range v {
-			eachWithout(item, f)
+			forEachRemovedField(item, f)
 		}
 	case map[string]any:
 		for _, key := range slices.Sorted(maps.Keys(v)) {
-			kept := v[key]
+			original := v[key]
 			delete(v, key)
 			f(key)
-			v[key] = kept
-			eachWithout(kept, f)
+			v[key] = original
+			forEachRemovedField(original, f)
 		}
 	}
 }

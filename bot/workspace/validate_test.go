@@ -10,56 +10,56 @@ import (
 	"testing"
 )
 
-// examples has valid pieces of Block Kit, which contain every field of every rule.
-type examples struct {
+// blockKitExamples has valid pieces of Block Kit, which contain every field of every rule.
+type blockKitExamples struct {
 	Elements, Inline, Rich, Cells, Blocks, Newer, Views map[string]any
 }
 
-func readExamples(t *testing.T) examples {
+func readExamples(t *testing.T) blockKitExamples {
 	t.Helper()
 	raw, err := os.ReadFile("testdata/blockkit.json")
 	if err != nil {
 		t.Fatal(err)
 	}
-	var all examples
+	var all blockKitExamples
 	if err := json.Unmarshal(raw, &all); err != nil {
 		t.Fatal(err)
 	}
 	return all
 }
 
-// document is a list of blocks for a surface.
-type document struct {
+// blockDocument is a list of blocks for a surface.
+type blockDocument struct {
 	name    string
 	surface Surface
 	blocks  []any
 }
 
 // documents puts each example into a block and a surface that allow it.
-func (e examples) documents() (out []document) {
+func (b blockKitExamples) documents() (out []blockDocument) {
 	one := func(name string, surface Surface, block any) {
-		out = append(out, document{name, surface, []any{block}})
+		out = append(out, blockDocument{name, surface, []any{block}})
 	}
-	for name, el := range e.Elements {
+	for name, el := range b.Elements {
 		switch {
 		case slices.Contains(allowedIn("input", "element"), name):
-			one("input of "+name, SurfaceModal, object("type", "input", "label", plainText("Label"), "element", el))
+			one("input of "+name, SurfaceModal, newObject("type", "input", "label", plainText("Label"), "element", el))
 		case slices.Contains(allowedIn("section", "accessory"), name):
-			one("section with "+name, SurfaceMessage, object("type", "section", "text", plainText("Text"), "accessory", el))
+			one("section with "+name, SurfaceMessage, newObject("type", "section", "text", plainText("Text"), "accessory", el))
 		default:
-			one("context_actions of "+name, SurfaceMessage, object("type", "context_actions", "elements", []any{el}))
+			one("context_actions of "+name, SurfaceMessage, newObject("type", "context_actions", "elements", []any{el}))
 		}
 	}
-	for name, el := range e.Inline {
-		one("inline "+name, SurfaceHome, richTextOf(object("type", "rich_text_section", "elements", []any{el})))
+	for name, el := range b.Inline {
+		one("inline "+name, SurfaceHome, richTextOf(newObject("type", "rich_text_section", "elements", []any{el})))
 	}
-	for name, el := range e.Rich {
+	for name, el := range b.Rich {
 		one("rich "+name, SurfaceMessage, richTextOf(el))
 	}
-	for name, cell := range e.Cells {
-		one("cell "+name, SurfaceMessage, object("type", "table", "rows", []any{[]any{cell}}))
+	for name, cell := range b.Cells {
+		one("cell "+name, SurfaceMessage, newObject("type", "table", "rows", []any{[]any{cell}}))
 	}
-	for name, block := range e.Blocks {
+	for name, block := range b.Blocks {
 		one("block "+name, surfaceOf(name), block)
 	}
 	return out
@@ -77,7 +77,7 @@ func surfaceOf(block string) Surface {
 	return SurfaceMessage
 }
 
-func object(pairs ...any) map[string]any {
+func newObject(pairs ...any) map[string]any {
 	o := map[string]any{}
 	for i := 0; i < len(pairs); i += 2 {
 		o[pairs[i].(string)] = pairs[i+1]
@@ -85,11 +85,11 @@ func object(pairs ...any) map[string]any {
 	return o
 }
 
-func plainText(s string) any { return object("type", "plain_text", "text", s) }
+func plainText(s string) any { return newObject("type", "plain_text", "text", s) }
 
-func richTextOf(elements ...any) any { return object("type", "rich_text", "elements", elements) }
+func richTextOf(elements ...any) any { return newObject("type", "rich_text", "elements", elements) }
 
-func encode(t testing.TB, value any) json.RawMessage {
+func mustEncodeJSON(t testing.TB, value any) json.RawMessage {
 	t.Helper()
 	raw, err := json.Marshal(value)
 	if err != nil {
@@ -98,28 +98,28 @@ func encode(t testing.TB, value any) json.RawMessage {
 	return raw
 }
 
-func TestGoodDocumentsHaveNoFaults(t *testing.T) {
+func TestValidBlockKitExamplesHaveNoFaults(t *testing.T) {
 	t.Parallel()
 	all := readExamples(t)
 	for _, d := range all.documents() {
-		if faults := validateBlocks(d.surface, encode(t, d.blocks)); len(faults) > 0 {
-			t.Errorf("%s: %s", d.name, strings.Join(faults, "\n\t"))
+		if faults := validateBlocks(d.surface, mustEncodeJSON(t, d.blocks)); len(faults) > 0 {
+			t.Errorf("%s: want no faults, got %s", d.name, strings.Join(faults, "\n\t"))
 		}
 	}
 	for name, block := range all.Newer {
-		if faults := ValidateMessage(encode(t, []any{block})); len(faults) > 0 {
-			t.Errorf("%s: %s", name, strings.Join(faults, "\n\t"))
+		if faults := ValidateMessage(mustEncodeJSON(t, []any{block})); len(faults) > 0 {
+			t.Errorf("%s: want no faults, got %s", name, strings.Join(faults, "\n\t"))
 		}
 	}
 	for name, view := range all.Views {
-		if faults := ValidateView(encode(t, view)); len(faults) > 0 {
-			t.Errorf("view %s: %s", name, strings.Join(faults, "\n\t"))
+		if faults := ValidateView(mustEncodeJSON(t, view)); len(faults) > 0 {
+			t.Errorf("view %s: want no faults, got %s", name, strings.Join(faults, "\n\t"))
 		}
 	}
 }
 
-// TestExamplesCoverEveryRule fails if no example contains the fields of a new rule.
-func TestExamplesCoverEveryRule(t *testing.T) {
+// TestBlockKitExamplesCoverEveryRule fails if no example contains the fields of a new rule.
+func TestBlockKitExamplesCoverEveryRule(t *testing.T) {
 	t.Parallel()
 	all := readExamples(t)
 	shown := map[string]bool{}
@@ -165,44 +165,44 @@ func TestExamplesCoverEveryRule(t *testing.T) {
 	}
 }
 
-// TestEveryFieldIsJudged makes each example invalid in every place: with a wrong type, an unknown field, or no type.
-func TestEveryFieldIsJudged(t *testing.T) {
+// TestValidatorRejectsEveryMutatedField makes each example invalid in every place: with a wrong type, an unknown field, or no type.
+func TestValidatorRejectsEveryMutatedField(t *testing.T) {
 	t.Parallel()
 	for _, d := range readExamples(t).documents() {
-		mutate(t, d.blocks, func(change string) {
-			if faults := validateBlocks(d.surface, encode(t, d.blocks)); len(faults) == 0 {
-				t.Errorf("%s with %s is accepted: %s", d.name, change, encode(t, d.blocks))
+		forEachMutation(t, d.blocks, func(change string) {
+			if faults := validateBlocks(d.surface, mustEncodeJSON(t, d.blocks)); len(faults) == 0 {
+				t.Errorf("%s with %s: no faults, want one: %s", d.name, change, mustEncodeJSON(t, d.blocks))
 			}
 		})
 	}
 }
 
-// mutate makes a document invalid in one place at a time and calls f.
-func mutate(t *testing.T, value any, f func(change string)) {
+// forEachMutation makes a document invalid in one place at a time and calls f.
+func forEachMutation(t *testing.T, value any, f func(change string)) {
 	switch v := value.(type) {
 	case []any:
 		for _, item := range v {
-			mutate(t, item, f)
+			forEachMutation(t, item, f)
 		}
 	case map[string]any:
 		for _, key := range slices.Sorted(maps.Keys(v)) {
-			kept := v[key]
+			original := v[key]
 			v[key] = nil
 			f(key + " null")
-			if _, isObject := kept.(map[string]any); !isObject {
-				v[key] = object("wrong", 1)
+			if _, isObject := original.(map[string]any); !isObject {
+				v[key] = newObject("wrong", 1)
 				f(key + " of the wrong kind")
 			}
-			v[key] = kept
-			mutate(t, kept, f)
+			v[key] = original
+			forEachMutation(t, original, f)
 		}
 		v["surprise"] = true
 		f("an unknown field")
 		delete(v, "surprise")
-		if kept, ok := v["type"]; ok {
+		if original, ok := v["type"]; ok {
 			delete(v, "type")
 			f("no type")
-			v["type"] = kept
+			v["type"] = original
 		}
 	}
 }

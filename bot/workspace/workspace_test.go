@@ -21,12 +21,12 @@ import (
 )
 
 const (
-	botTokenOfShop = "xoxb-shop-1"
-	appTokenOfShop = "xapp-shop-1"
+	testBotToken = "xoxb-shop-1"
+	testAppToken = "xapp-shop-1"
 )
 
-// shop is a workspace with all kinds of people and channels.
-func shop() Config {
+// shopConfig is a workspace with all kinds of people and channels.
+func shopConfig() Config {
 	everybody := []string{"U0ANA", "U0BEN", "U0LEE", "U0BOT"}
 	return Config{
 		Team: Team{ID: "T0SHOP", Name: "Corner Shop"}, Teams: []Team{{ID: "T0OTHER", Name: "Other"}},
@@ -49,7 +49,7 @@ func shop() Config {
 			{ID: "G0SECRET", Name: "secret", Kind: Private, Members: []string{"U0LEE"}},
 		},
 		Apps: []App{{
-			ID: "A0BOT", Name: "Shopbot", BotUser: "U0BOT", BotToken: botTokenOfShop, AppToken: appTokenOfShop,
+			ID: "A0BOT", Name: "Shopbot", BotUser: "U0BOT", BotToken: testBotToken, AppToken: testAppToken,
 			Scopes: []string{
 				"chat:write", "commands", "users:read", "usergroups:read", "channels:read", "groups:read", "im:read",
 				"channels:history", "groups:history", "im:history", "files:write", "files:read", "app_mentions:read", "reactions:write",
@@ -62,37 +62,37 @@ func shop() Config {
 	}
 }
 
-// clock is a time that only tests change.
-type clock struct {
+// fakeClock is a time that only tests change.
+type fakeClock struct {
 	mu  sync.Mutex
 	now time.Time
 }
 
-func newClock() *clock { return &clock{now: time.Date(2026, 11, 1, 9, 0, 0, 0, time.UTC)} }
+func newFakeClock() *fakeClock { return &fakeClock{now: time.Date(2026, 11, 1, 9, 0, 0, 0, time.UTC)} }
 
-func (c *clock) Now() time.Time {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.now
+func (f *fakeClock) Now() time.Time {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.now
 }
 
-func (c *clock) Pass(d time.Duration) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.now = c.now.Add(d)
+func (f *fakeClock) advance(d time.Duration) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.now = f.now.Add(d)
 }
 
-// world is a running workspace for one test.
-type world struct {
+// testWorkspace is a running workspace for one test.
+type testWorkspace struct {
 	testing.TB
 	*Server
 	url  string
 	http *http.Client
 }
 
-func open(t testing.TB, change func(*Config)) *world {
+func startWorkspace(t testing.TB, change func(*Config)) *testWorkspace {
 	t.Helper()
-	cfg := shop()
+	cfg := shopConfig()
 	if change != nil {
 		change(&cfg)
 	}
@@ -104,47 +104,48 @@ func open(t testing.TB, change func(*Config)) *world {
 		client.CloseIdleConnections()
 		listener.Close()
 	})
-	return &world{TB: t, Server: s, url: listener.URL, http: client}
+	return &testWorkspace{TB: t, Server: s, url: listener.URL, http: client}
 }
 
-// unlimited removes the rate limits for tests about other topics.
-func unlimited(cfg *Config) {
+// withoutRateLimits removes the rate limits for tests about other topics.
+func withoutRateLimits(cfg *Config) {
 	cfg.Limits.MessagesPerSecond, cfg.Limits.WorkspacePerMin, cfg.Limits.TierBurst = -1, -1, 1000
 }
 
-// api calls a method with the bot's token. Like most clients, it sends a form.
-func (w *world) api(method string, pairs ...string) map[string]any {
-	w.Helper()
-	return w.apiAs(botTokenOfShop, method, pairs...)
+// callAPI calls a method with the bot's token. Like most clients, it sends a form.
+func (tw *testWorkspace) callAPI(method string, pairs ...string) map[string]any {
+	tw.Helper()
+	return tw.callAPIAs(testBotToken, method, pairs...)
 }
 
-func (w *world) apiAs(token, method string, pairs ...string) map[string]any {
-	w.Helper()
+func (tw *testWorkspace) callAPIAs(token, method string, pairs ...string) map[string]any {
+	tw.Helper()
 	form := url.Values{}
 	for i := 0; i < len(pairs); i += 2 {
 		form.Set(pairs[i], pairs[i+1])
 	}
-	status, _, body := w.send("POST", "/api/"+method, form.Encode(), "Content-Type", "application/x-www-form-urlencoded", "Authorization", "Bearer "+token)
+	status, _, body := tw.sendHTTP("POST", "/api/"+method, form.Encode(), "Content-Type",
+		"application/x-www-form-urlencoded", "Authorization", "Bearer "+token)
 	var out map[string]any
 	if err := json.Unmarshal([]byte(body), &out); err != nil {
-		w.Fatalf("%s answered %d %q, which is not JSON", method, status, body)
+		tw.Fatalf("%s answered %d %q, which is not JSON", method, status, body)
 	}
 	return out
 }
 
-func (w *world) send(verb, path, body string, headers ...string) (int, http.Header, string) {
-	w.Helper()
+func (tw *testWorkspace) sendHTTP(verb, path, body string, headers ...string) (int, http.Header, string) {
+	tw.Helper()
 	if !strings.HasPrefix(path, "http") {
-		path = w.url + path
+		path = tw.url + path
 	}
 	req, err := http.NewRequest(verb, path, strings.NewReader(body))
 	if err != nil {
-		w.Fatal(err)
+		tw.Fatal(err)
 	}
 	for i := 0; i < len(headers); i += 2 {
 		req.Header.Set(headers[i], headers[i+1])
 	}
-	res, err := w.http.Do(req)
+	res, err := tw.http.Do(req)
 	if err != nil {
 		return 0, nil, err.Error()
 	}
@@ -154,78 +155,79 @@ func (w *world) send(verb, path, body string, headers ...string) (int, http.Head
 	return res.StatusCode, res.Header, out.String()
 }
 
-// json posts JSON to a path or URL.
-func (w *world) json(path string, body any) map[string]any {
-	w.Helper()
+// postJSON posts JSON to a path or URL.
+func (tw *testWorkspace) postJSON(path string, body any) map[string]any {
+	tw.Helper()
 	raw, err := json.Marshal(body)
 	if err != nil {
-		w.Fatal(err)
+		tw.Fatal(err)
 	}
-	status, _, text := w.send("POST", path, string(raw), "Content-Type", "application/json; charset=utf-8", "Authorization", "Bearer "+botTokenOfShop)
+	status, _, text := tw.sendHTTP("POST", path, string(raw), "Content-Type", "application/json; charset=utf-8",
+		"Authorization", "Bearer "+testBotToken)
 	out := map[string]any{"status": status}
 	if text != "ok" {
 		if err := json.Unmarshal([]byte(text), &out); err != nil {
-			w.Fatalf("%s answered %d %q, which is not JSON", path, status, text)
+			tw.Fatalf("%s answered %d %q, which is not JSON", path, status, text)
 		}
 	}
 	return out
 }
 
-// bot is the app's end of a socket.
-type bot struct {
-	*world
+// appSocket is the app's end of a socket.
+type appSocket struct {
+	*testWorkspace
 	conn *websocket.Conn
 }
 
-const patience = time.Minute // the time after which a waiting test gives up
+const testTimeout = time.Minute // the time after which a waiting test gives up
 
 // dial opens a socket and does not wait for its hello.
-func (w *world) dial() *bot {
-	w.Helper()
-	answer := w.apiAs(appTokenOfShop, "apps.connections.open")
+func (tw *testWorkspace) dial() *appSocket {
+	tw.Helper()
+	answer := tw.callAPIAs(testAppToken, "apps.connections.open")
 	link, _ := answer["url"].(string)
 	if link == "" {
-		w.Fatalf("apps.connections.open: %v", answer)
+		tw.Fatalf("apps.connections.open: %v, want a URL", answer)
 	}
-	return w.dialURL(link)
+	return tw.dialURL(link)
 }
 
-func (w *world) dialURL(link string) *bot {
-	w.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+func (tw *testWorkspace) dialURL(link string) *appSocket {
+	tw.Helper()
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
 	conn, _, err := websocket.Dial(ctx, link, &websocket.DialOptions{CompressionMode: websocket.CompressionNoContextTakeover}) //lint:ignore bodyclose the library closes it
 	if err != nil {
-		w.Fatal(err)
+		tw.Fatal(err)
 	}
 	conn.SetReadLimit(-1)
-	w.Cleanup(func() { conn.CloseNow() })
-	return &bot{world: w, conn: conn}
+	tw.Cleanup(func() { conn.CloseNow() })
+	return &appSocket{testWorkspace: tw, conn: conn}
 }
 
 // connect opens a socket and reads its hello.
-func (w *world) connect() *bot {
-	w.Helper()
-	b := w.dial()
-	if hello := b.read(); hello["type"] != "hello" {
-		w.Fatalf("the first message is %v, want hello", hello)
+func (tw *testWorkspace) connect() *appSocket {
+	tw.Helper()
+	b := tw.dial()
+	if hello := b.readFrame(); hello["type"] != "hello" {
+		tw.Fatalf("the first message is %v, want hello", hello)
 	}
 	return b
 }
 
-func (b *bot) read() map[string]any {
-	b.Helper()
-	out, err := b.tryRead()
+func (as *appSocket) readFrame() map[string]any {
+	as.Helper()
+	out, err := as.tryReadFrame()
 	if err != nil {
-		b.Fatal(err)
+		as.Fatal(err)
 	}
 	return out
 }
 
-func (b *bot) tryRead() (map[string]any, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+func (as *appSocket) tryReadFrame() (map[string]any, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
-	_, frame, err := b.conn.Read(ctx)
+	_, frame, err := as.conn.Read(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -234,59 +236,59 @@ func (b *bot) tryRead() (map[string]any, error) {
 }
 
 // ack acks an envelope. The ack has no payload if payload is nil.
-func (b *bot) ack(envelope map[string]any, payload any) {
-	b.Helper()
+func (as *appSocket) ack(envelope map[string]any, payload any) {
+	as.Helper()
 	message := map[string]any{"envelope_id": envelope["envelope_id"]}
 	if payload != nil {
 		message["payload"] = payload
 	}
 	frame, err := json.Marshal(message)
 	if err != nil {
-		b.Fatal(err)
+		as.Fatal(err)
 	}
-	b.write(frame)
+	as.writeFrame(frame)
 }
 
-func (b *bot) write(frame []byte) {
-	b.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+func (as *appSocket) writeFrame(frame []byte) {
+	as.Helper()
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
-	if err := b.conn.Write(ctx, websocket.MessageText, frame); err != nil {
-		b.Fatal(err)
+	if err := as.conn.Write(ctx, websocket.MessageText, frame); err != nil {
+		as.Fatal(err)
 	}
 }
 
-// stream reads the page's events.
-type stream struct {
-	*world
+// eventStream reads the page's events.
+type eventStream struct {
+	*testWorkspace
 	scan *bufio.Scanner
 }
 
-func (w *world) stream(as string, last string) *stream {
-	w.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	w.Cleanup(cancel)
-	req, err := http.NewRequestWithContext(ctx, "GET", w.url+"/page/stream?as="+as, nil)
+func (tw *testWorkspace) openStream(as string, last string) *eventStream {
+	tw.Helper()
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
+	tw.Cleanup(cancel)
+	req, err := http.NewRequestWithContext(ctx, "GET", tw.url+"/page/stream?as="+as, nil)
 	if err != nil {
-		w.Fatal(err)
+		tw.Fatal(err)
 	}
 	req.Header.Set("Last-Event-ID", last)
-	res, err := w.http.Do(req)
+	res, err := tw.http.Do(req)
 	if err != nil {
-		w.Fatal(err)
+		tw.Fatal(err)
 	}
-	w.Cleanup(func() { res.Body.Close() })
-	out := &stream{world: w, scan: bufio.NewScanner(res.Body)}
+	tw.Cleanup(func() { res.Body.Close() })
+	out := &eventStream{testWorkspace: tw, scan: bufio.NewScanner(res.Body)}
 	out.scan.Buffer(nil, 1<<20)
 	return out
 }
 
-// next waits for the next event with a name, and returns its data and id.
-func (s *stream) next(name string) (map[string]any, string) {
-	s.Helper()
+// waitForEvent waits for the next event with a name, and returns its data and id.
+func (e *eventStream) waitForEvent(name string) (map[string]any, string) {
+	e.Helper()
 	var event, id string
-	for s.scan.Scan() {
-		field, value, _ := strings.Cut(s.scan.Text(), ": ")
+	for e.scan.Scan() {
+		field, value, _ := strings.Cut(e.scan.Text(), ": ")
 		switch field {
 		case "id":
 			id = value
@@ -296,17 +298,17 @@ func (s *stream) next(name string) (map[string]any, string) {
 			if event == name {
 				var out map[string]any
 				if err := json.Unmarshal([]byte(value), &out); err != nil {
-					s.Fatal(err)
+					e.Fatal(err)
 				}
 				return out, id
 			}
 		}
 	}
-	s.Fatalf("the stream ended without %s", name)
+	e.Fatalf("the stream ended without %s", name)
 	return nil, ""
 }
 
-func at(value any, path ...any) any {
+func valueAt(value any, path ...any) any {
 	for _, step := range path {
 		switch key := step.(type) {
 		case string:
@@ -338,38 +340,38 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-func TestACommandTravelsAllTheWay(t *testing.T) {
+func TestSlashCommandRoundTripsFromPageToAppAndBack(t *testing.T) {
 	t.Parallel()
-	w := open(t, nil)
+	w := startWorkspace(t, nil)
 	b := w.connect()
-	page := w.stream("U0ANA", "")
-	page.next("ready")
+	page := w.openStream("U0ANA", "")
+	page.waitForEvent("ready")
 
-	said := w.json("/page/say", fields{"as": "U0ANA", "channel": "C0GENERAL", "text": "/db status orders"})
-	if said["ok"] != true {
-		t.Fatalf("say: %v", said)
+	response := w.postJSON("/page/say", fields{"as": "U0ANA", "channel": "C0GENERAL", "text": "/db status orders"})
+	if response["ok"] != true {
+		t.Fatalf("say: %v, want ok", response)
 	}
-	e := b.read()
-	payload := at(e, "payload")
+	e := b.readFrame()
+	payload := valueAt(e, "payload")
 	for name, want := range map[string]string{
 		"command": "/db", "text": "status orders", "user_id": "U0ANA", "team_id": "T0SHOP",
 		"channel_id": "C0GENERAL", "api_app_id": "A0BOT", "is_enterprise_install": "false",
 	} {
-		if got := at(payload, name); got != want {
+		if got := valueAt(payload, name); got != want {
 			t.Errorf("%s is %v, want %q", name, got, want)
 		}
 	}
 	if e["type"] != "slash_commands" || e["accepts_response_payload"] != true {
-		t.Errorf("the envelope is %v", e)
+		t.Errorf("the envelope is %v, want \"slash_commands\" with a response payload", e)
 	}
 	b.ack(e, nil)
-	link, _ := at(payload, "response_url").(string)
-	if answer := w.json(link, fields{"text": "all good"}); answer["status"] != 200 {
-		t.Fatalf("response_url: %v", answer)
+	link, _ := valueAt(payload, "response_url").(string)
+	if answer := w.postJSON(link, fields{"text": "all good"}); answer["status"] != 200 {
+		t.Fatalf("response_url: %v, want 200", answer)
 	}
-	message, _ := page.next("message")
-	if at(message, "message", "text") != "all good" || at(message, "message", "ephemeral") != true {
-		t.Errorf("the page was told %v", message)
+	message, _ := page.waitForEvent("message")
+	if valueAt(message, "message", "text") != "all good" || valueAt(message, "message", "ephemeral") != true {
+		t.Errorf("event = %v, want the ephemeral answer", message)
 	}
 	for person, want := range map[string]int{"U0ANA": 1, "U0BEN": 0} {
 		if got := len(w.Messages("C0GENERAL", person)); got != want {

@@ -24,12 +24,12 @@ func newAlarmTest() *alarmTest {
 	return &alarmTest{now: startTime, ignored: map[Condition]bool{}, channel: func(string) string { return "C0OPS" }}
 }
 
-func (w *alarmTest) evaluate(observations ...Observation) string {
-	evaluation := w.state.Evaluate(CheckResult{
-		Observations: observations, IsWatched: func(_ string, condition Condition) bool { return !w.ignored[condition] }, ChannelOf: w.channel,
-		NewToken: func() string { w.tokens++; return fmt.Sprint("token ", w.tokens) },
-	}, w.now)
-	w.state = evaluation.State
+func (a *alarmTest) evaluate(observations ...Observation) string {
+	evaluation := a.state.Evaluate(CheckResult{
+		Observations: observations, IsWatched: func(_ string, condition Condition) bool { return !a.ignored[condition] }, ChannelOf: a.channel,
+		NewToken: func() string { a.tokens++; return fmt.Sprint("token ", a.tokens) },
+	}, a.now)
+	a.state = evaluation.State
 	var updates []string
 	for _, n := range evaluation.Updates {
 		updates = append(updates, n.String())
@@ -58,15 +58,15 @@ func withoutProblem(database string, condition Condition) Observation {
 	return Observation{Database: database, Condition: condition}
 }
 
-// step is a check some seconds after the previous one, with the expected updates.
-type step struct {
+// checkStep is a check some seconds after the previous one, with the expected updates.
+type checkStep struct {
 	after        int
 	observations []Observation
 	want         string
 }
 
 // runSteps runs each case with its own alarmTest.
-func runSteps(t *testing.T, cases map[string][]step) {
+func runSteps(t *testing.T, cases map[string][]checkStep) {
 	t.Helper()
 	for name, steps := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -74,68 +74,68 @@ func runSteps(t *testing.T, cases map[string][]step) {
 			for i, s := range steps {
 				w.now = w.now.Add(time.Duration(s.after) * time.Second)
 				if got := w.evaluate(s.observations...); got != s.want {
-					t.Fatalf("look %d: got %q, want %q", i+1, got, s.want)
+					t.Fatalf("check %d: got %q, want %q", i+1, got, s.want)
 				}
 			}
 		})
 	}
 }
 
-func TestHowATroubleLives(t *testing.T) {
-	blocked, well := []Observation{withProblem("orders", SessionsBlocked)}, []Observation{withoutProblem("orders", SessionsBlocked)}
-	runSteps(t, map[string][]step{
+func TestIncidentBeginsRemindsEndsAndRecursOnSchedule(t *testing.T) {
+	blocked, healthy := []Observation{withProblem("orders", SessionsBlocked)}, []Observation{withoutProblem("orders", SessionsBlocked)}
+	runSteps(t, map[string][]checkStep{
 		"it begins, goes on and ends once": {
 			{0, blocked, "began 1: orders blocked"},
 			{60, blocked, ""},
-			{60, well, "changed 1: orders blocked (good)"},
-			{60, well, ""},
-			{60, well, "ended 1"},
-			{60, well, ""},
+			{60, healthy, "changed 1: orders blocked (good)"},
+			{60, healthy, ""},
+			{60, healthy, "ended 1"},
+			{60, healthy, ""},
 		},
 		"a good minute in between is no end": {
 			{0, blocked, "began 1: orders blocked"},
-			{60, well, "changed 1: orders blocked (good)"},
+			{60, healthy, "changed 1: orders blocked (good)"},
 			{60, blocked, "changed 1: orders blocked"},
 			{60, blocked, ""},
-			{60, well, "changed 1: orders blocked (good)"},
-			{60, well, ""},
-			{60, well, "ended 1"},
+			{60, healthy, "changed 1: orders blocked (good)"},
+			{60, healthy, ""},
+			{60, healthy, "ended 1"},
 		},
 		"one process sees it, another one does not": {
 			{0, blocked, "began 1: orders blocked"},
-			{10, well, ""},
+			{10, healthy, ""},
 			{5, blocked, ""},
-			{10, well, ""},
+			{10, healthy, ""},
 			{5, blocked, ""},
-			{19, well, ""},
-			{1, well, "changed 1: orders blocked (good)"},
+			{19, healthy, ""},
+			{1, healthy, "changed 1: orders blocked (good)"},
 		},
-		"what was not seen is not good": {
-			{0, blocked, "began 1: orders blocked"}, {60, nil, ""}, {600, nil, ""}, {60, well, "changed 1: orders blocked (good)"},
+		"a missing observation does not count as good": {
+			{0, blocked, "began 1: orders blocked"}, {60, nil, ""}, {600, nil, ""}, {60, healthy, "changed 1: orders blocked (good)"},
 		},
-		"what is good is not said again": {
+		"no reminder while the condition is good": {
 			{0, blocked, "began 1: orders blocked"},
-			{3590, well, "changed 1: orders blocked (good)"},
-			{10, well, ""},
+			{3590, healthy, "changed 1: orders blocked (good)"},
+			{10, healthy, ""},
 			{10, blocked, "again 1: orders blocked"},
 		},
-		"what comes back goes on, and has to be good for twice as long": {
+		"a recurrence continues the incident and doubles the clear delay": {
 			{0, blocked, "began 1: orders blocked"},
-			{60, well, "changed 1: orders blocked (good)"},
-			{110, well, "ended 1"},
+			{60, healthy, "changed 1: orders blocked (good)"},
+			{110, healthy, "ended 1"},
 			{1800, blocked, "back 1: orders blocked"},
-			{60, well, "changed 1: orders blocked (good)"},
-			{219, well, ""},
-			{1, well, "ended 1"},
+			{60, healthy, "changed 1: orders blocked (good)"},
+			{219, healthy, ""},
+			{1, healthy, "ended 1"},
 			{3601, blocked, "began 2: orders blocked"},
 		},
-		"a figure of a moment must be there twice": {
+		"a momentary condition must be observed twice": {
 			{0, []Observation{withProblem("orders", ConnectionsFull)}, ""},
 			{60, []Observation{withoutProblem("orders", ConnectionsFull)}, ""},
 			{60, []Observation{withProblem("orders", ConnectionsFull)}, ""},
 			{59, []Observation{withProblem("orders", ConnectionsFull)}, "began 1: orders connections"},
 		},
-		"it is said again until it is over, once a day at last": {
+		"reminders slow down to once a day": {
 			{0, blocked, "began 1: orders blocked"},
 			{3599, blocked, ""},
 			{1, blocked, "again 1: orders blocked"},
@@ -147,23 +147,23 @@ func TestHowATroubleLives(t *testing.T) {
 	})
 }
 
-func TestWhatBelongsIntoOneMessage(t *testing.T) {
-	runSteps(t, map[string][]step{
-		"what comes soon belongs to it": {
+func TestRelatedAlarmsAreGroupedIntoOneIncident(t *testing.T) {
+	runSteps(t, map[string][]checkStep{
+		"an alarm soon after joins the incident": {
 			{0, []Observation{withProblem("orders", SessionsBlocked)}, "began 1: orders blocked"},
 			{300, []Observation{withProblem("orders", IdleInTransaction)}, "changed 1: orders blocked, orders idle_in_transaction"},
 			{299, []Observation{withProblem("orders", ConnectionsFull)}, ""},
 			{0, []Observation{withProblem("orders", Unreachable)}, "worse 1: orders unreachable, orders blocked, orders idle_in_transaction"},
 			{60, []Observation{withProblem("orders", ConnectionsFull)}, "changed 1: orders unreachable, orders connections, orders blocked, orders idle_in_transaction"},
 		},
-		"what comes later has a message of its own": {
+		"a later alarm begins its own incident": {
 			{0, []Observation{withProblem("orders", BackupTooOld)}, "began 1: orders backup_age"},
 			{601, []Observation{withProblem("orders", Unreachable)}, "began 2: orders unreachable"},
 		},
-		"other databases have their own troubles": {
+		"other conditions of other databases are separate": {
 			{0, []Observation{withProblem("orders", IdleInTransaction), withProblem("reporting", TransactionIDsLow)}, "began 1: orders idle_in_transaction; began 2: reporting transaction_ids"},
 		},
-		"the same trouble elsewhere is the same trouble": {
+		"the same condition of other databases joins the incident": {
 			{0, []Observation{withProblem("orders", Unreachable), withProblem("reporting", Unreachable)}, "began 1: orders unreachable, reporting unreachable"},
 			{15, []Observation{withProblem("billing", Unreachable)}, "changed 1: orders unreachable, reporting unreachable, billing unreachable"},
 			{60, []Observation{withoutProblem("orders", Unreachable)}, "changed 1: orders unreachable (good), reporting unreachable, billing unreachable"},
@@ -174,38 +174,39 @@ func TestWhatBelongsIntoOneMessage(t *testing.T) {
 	})
 }
 
-func TestOneMessageInEveryChannel(t *testing.T) {
+func TestAlarmsInDifferentChannelsGetSeparateIncidents(t *testing.T) {
 	w := newAlarmTest()
 	w.channel = func(database string) string { return "C0" + strings.ToUpper(database[:1]) }
-	if got := w.evaluate(withProblem("orders", Unreachable), withProblem("billing", Unreachable), withProblem("online", Unreachable)); got != "began 1: orders unreachable, online unreachable; began 2: billing unreachable" {
-		t.Error(got)
+	got := w.evaluate(withProblem("orders", Unreachable), withProblem("billing", Unreachable), withProblem("online", Unreachable))
+	if want := "began 1: orders unreachable, online unreachable; began 2: billing unreachable"; got != want {
+		t.Errorf("updates = %q, want %q", got, want)
 	}
 }
 
-func TestFiguresAreWrittenAnewAtGrowingIntervals(t *testing.T) {
+func TestChangingProblemTextIsEditedAtGrowingIntervals(t *testing.T) {
 	w, edits := newAlarmTest(), 0
 	for minute := range 24 * 60 {
-		if said := w.evaluate(Observation{
+		if updates := w.evaluate(Observation{
 			Database: "orders", Condition: SessionsBlocked, Problem: fmt.Sprint("for ", minute, " min"),
-		}); strings.HasPrefix(said, "changed") {
+		}); strings.HasPrefix(updates, "changed") {
 			edits++
 		}
 		w.now = w.now.Add(time.Minute)
 	}
 	if edits < 5 || edits > 10 {
-		t.Errorf("%d edits in a day", edits)
+		t.Errorf("%d edits in a day, want 5 to 10", edits)
 	}
 	w.evaluate(Observation{Database: "orders", Condition: SessionsBlocked, Problem: "for a day"})
 	w.now = w.now.Add(48 * time.Hour)
-	if said := w.evaluate(Observation{
+	if updates := w.evaluate(Observation{
 		Database: "orders", Condition: SessionsBlocked, Problem: w.state.Open[0].Alarms[0].ShownProblem,
-	}); strings.HasPrefix(said, "changed") {
-		t.Errorf("the same words: %s", said)
+	}); strings.HasPrefix(updates, "changed") {
+		t.Errorf("updates for an unchanged text = %q, want no edit", updates)
 	}
 }
 
 // If a condition comes and goes for days while another one lasts, people hear of it once, and the state does not grow.
-func TestWhatComesAndGoesIsToldOnce(t *testing.T) {
+func TestFlappingAlarmDoesNotGrowOpenIncident(t *testing.T) {
 	w := newAlarmTest()
 	for minute := range 2 * 24 * 60 {
 		idle := withoutProblem("orders", IdleInTransaction)
@@ -216,12 +217,12 @@ func TestWhatComesAndGoesIsToldOnce(t *testing.T) {
 		w.now = w.now.Add(time.Minute)
 	}
 	if open := w.state.Open; len(open) != 1 || len(open[0].Alarms) != 2 {
-		t.Errorf("%d incidents, the first of %d alarms", len(open), len(open[0].Alarms))
+		t.Errorf("%d incidents, the first of %d alarms; want 1 and 2", len(open), len(open[0].Alarms))
 	}
 }
 
 // If a single condition comes and goes for days, people get a few messages, not one for each time.
-func TestWhatComesAndGoesAloneIsNoStorm(t *testing.T) {
+func TestFlappingAlarmCausesFewNotifications(t *testing.T) {
 	for _, period := range []int{2, 5, 7, 15, 30} {
 		w, notifications := newAlarmTest(), 0
 		for minute := range 24 * 60 {
@@ -235,13 +236,13 @@ func TestWhatComesAndGoesAloneIsNoStorm(t *testing.T) {
 			w.now = w.now.Add(time.Minute)
 		}
 		if notifications > 12 {
-			t.Errorf("every %d minutes: said %d times in a day", period, notifications)
+			t.Errorf("flapping every %d minutes: %d notifications in a day, want at most 12", period, notifications)
 		}
 	}
 }
 
 // A snooze continues after the end of the problem, because people who work on a database restart it more than once.
-func TestSilenceOutlastsTheEnd(t *testing.T) {
+func TestSnoozeContinuesAfterIncidentEnds(t *testing.T) {
 	w := newAlarmTest()
 	w.evaluate(withProblem("orders", Unreachable))
 	w.state, _, _ = w.state.Snooze("token 1", Response{At: w.now}, time.Hour)
@@ -261,7 +262,7 @@ func TestSilenceOutlastsTheEnd(t *testing.T) {
 
 // During a deployment, processes with different configurations run side by side. No process ends an alarm that another one watches, or
 // keeps it from starting. An alarm that no process watches any more ends.
-func TestProcessesWithDifferentFiles(t *testing.T) {
+func TestAlarmEndsOnlyWhenNoProcessWatchesIt(t *testing.T) {
 	w := newAlarmTest()
 	evaluate := func(isWatched bool, want string, observations ...Observation) {
 		t.Helper()
@@ -289,31 +290,31 @@ func TestProcessesWithDifferentFiles(t *testing.T) {
 
 // For any sequence of checks, every incident starts once, gets no updates between its end and its return, and ends at last. No alarm is in
 // two incidents.
-func TestEveryIncidentEnds(t *testing.T) {
+func TestEveryIncidentBeginsOnceAndEventuallyEnds(t *testing.T) {
 	databases, conditions := []string{"orders", "reporting", "billing"}, []Condition{Unreachable, ConnectionsFull, SessionsBlocked, MigrationUnfinished, BackupTooOld}
 	rapid.Check(t, func(t *rapid.T) {
 		w, lastKinds := newAlarmTest(), map[int64]UpdateKind{}
 		check := func(observations []Observation) {
-			seen := w.state.Evaluate(CheckResult{
+			evaluation := w.state.Evaluate(CheckResult{
 				Observations: observations, IsWatched: func(_ string, condition Condition) bool { return !w.ignored[condition] }, ChannelOf: w.channel, NewToken: func() string { return "x" },
 			}, w.now)
-			w.state = seen.State
-			for _, n := range seen.Updates {
+			w.state = evaluation.State
+			for _, n := range evaluation.Updates {
 				previous, id := lastKinds[n.Incident.ID], n.Incident.ID
 				if (n.Kind == IncidentBegan) != (previous == "") || (n.Kind == IncidentRecurred) != (previous == IncidentEnded) ||
 					previous == IncidentUnwatched {
-					t.Fatalf("%s after %q", n, previous)
+					t.Fatalf("update %s after %q, want one beginning and only a recurrence after an end", n, previous)
 				}
 				lastKinds[id] = n.Kind
 			}
 			isOpen := map[string]bool{}
 			for _, i := range w.state.Open {
 				if _, isOver := i.EndedAt(); isOver || lastKinds[i.ID] == IncidentEnded {
-					t.Fatalf("%d is over, and open", i.ID)
+					t.Fatalf("ended incident %d is still open, want it closed", i.ID)
 				}
 				for _, a := range i.OpenAlarms() {
 					if key := a.Database + string(a.Condition); isOpen[key] {
-						t.Fatalf("%s is on twice", key)
+						t.Fatalf("%s is in two incidents, want one", key)
 					} else {
 						isOpen[key] = true
 					}
@@ -348,11 +349,11 @@ func TestEveryIncidentEnds(t *testing.T) {
 		}
 		for id, kind := range lastKinds {
 			if kind != IncidentEnded && kind != IncidentUnwatched {
-				t.Fatalf("%d never ended: %s", id, kind)
+				t.Fatalf("last update of incident %d = %s, want an end", id, kind)
 			}
 		}
 		if len(w.state.Open)+len(w.state.Pending) > 0 {
-			t.Fatalf("left: %+v", w.state)
+			t.Fatalf("state = %+v, want nothing open or pending", w.state)
 		}
 	})
 }

@@ -7,36 +7,37 @@ import (
 )
 
 // A response covers only what is known at that time. For a more urgent problem, dbbot notifies people again, once.
-func TestWhatIsMoreUrgentIsHeard(t *testing.T) {
-	take := func(b State, c Response) (State, IncidentUpdate, bool) { return b.Acknowledge("token 1", c) }
+func TestMoreUrgentAlarmNotifiesOnceDespiteResponse(t *testing.T) {
+	acknowledge := func(b State, c Response) (State, IncidentUpdate, bool) { return b.Acknowledge("token 1", c) }
 	snooze := func(b State, c Response) (State, IncidentUpdate, bool) { return b.Snooze("token 1", c, time.Hour) }
 	for name, test := range map[string]struct {
 		first, then Condition
-		answer      func(State, Response) (State, IncidentUpdate, bool)
+		respond     func(State, Response) (State, IncidentUpdate, bool)
 		kind        UpdateKind
 	}{
-		"taken, and it does not answer":          {IdleInTransaction, Unreachable, take, IncidentWorsened},
-		"taken, and others wait":                 {IdleInTransaction, SessionsBlocked, take, IncidentWorsened},
-		"taken, and something less urgent":       {SessionsBlocked, IdleInTransaction, take, IncidentChanged},
-		"silent, and it does not answer":         {IdleInTransaction, Unreachable, snooze, IncidentWorsened},
-		"silent, and others wait":                {IdleInTransaction, SessionsBlocked, snooze, IncidentChanged},
-		"silent for the same, and others wait":   {Unreachable, SessionsBlocked, snooze, IncidentChanged},
-		"nobody has it, and it does not answer":  {IdleInTransaction, Unreachable, nil, IncidentWorsened},
-		"nobody has it yet, and others wait too": {IdleInTransaction, SessionsBlocked, nil, IncidentWorsened},
+		"acknowledged, then unreachable":          {IdleInTransaction, Unreachable, acknowledge, IncidentWorsened},
+		"acknowledged, then blocked":              {IdleInTransaction, SessionsBlocked, acknowledge, IncidentWorsened},
+		"acknowledged, then less urgent":          {SessionsBlocked, IdleInTransaction, acknowledge, IncidentChanged},
+		"snoozed, then unreachable":               {IdleInTransaction, Unreachable, snooze, IncidentWorsened},
+		"snoozed, then blocked":                   {IdleInTransaction, SessionsBlocked, snooze, IncidentChanged},
+		"snoozed while unreachable, then blocked": {Unreachable, SessionsBlocked, snooze, IncidentChanged},
+		"unanswered, then unreachable":            {IdleInTransaction, Unreachable, nil, IncidentWorsened},
+		"unanswered, then blocked":                {IdleInTransaction, SessionsBlocked, nil, IncidentWorsened},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newAlarmTest()
 			w.evaluate(withProblem("orders", test.first))
-			if test.answer != nil {
-				w.state, _, _ = test.answer(w.state, Response{At: w.now})
+			if test.respond != nil {
+				w.state, _, _ = test.respond(w.state, Response{At: w.now})
 			}
 			w.now = w.now.Add(5 * time.Minute)
 			if got := w.evaluate(withProblem("orders", test.then)); !strings.HasPrefix(got, string(test.kind)+" 1: ") {
 				t.Errorf("%q, want %s", got, test.kind)
 			}
 			i := w.state.Open[0]
-			if isUnanswered := i.AcknowledgedBy == nil && i.SnoozedBy == nil; isUnanswered != (test.kind == IncidentWorsened || test.answer == nil) {
-				t.Errorf("%+v", i)
+			if isUnanswered := i.AcknowledgedBy == nil &&
+				i.SnoozedBy == nil; isUnanswered != (test.kind == IncidentWorsened || test.respond == nil) {
+				t.Errorf("incident = %+v, want the response cleared only if it worsened", i)
 			}
 			for range 3 * 60 { // the condition comes and goes
 				w.now = w.now.Add(time.Minute)
@@ -46,7 +47,7 @@ func TestWhatIsMoreUrgentIsHeard(t *testing.T) {
 				}
 				if got := w.evaluate(withProblem("orders", test.first), observation); strings.HasPrefix(got, "worse") ||
 					strings.HasPrefix(got, "began") {
-					t.Errorf("said once more: %s", got)
+					t.Errorf("updates = %q, want no further notification", got)
 				}
 			}
 		})
@@ -54,7 +55,7 @@ func TestWhatIsMoreUrgentIsHeard(t *testing.T) {
 }
 
 // A snooze that continues after the end of its problem does not cover that the database is unreachable.
-func TestSilenceIsNotForADatabaseThatIsAway(t *testing.T) {
+func TestSnoozeOfEndedIncidentDoesNotHideUnreachableDatabase(t *testing.T) {
 	w := newAlarmTest()
 	w.evaluate(withProblem("orders", SessionsBlocked))
 	w.state, _, _ = w.state.Snooze("token 1", Response{At: w.now}, time.Hour)
@@ -63,12 +64,12 @@ func TestSilenceIsNotForADatabaseThatIsAway(t *testing.T) {
 		w.evaluate(withoutProblem("orders", SessionsBlocked))
 	}
 	if got := w.evaluate(withProblem("orders", Unreachable)); got != "back 1: orders unreachable" {
-		t.Error(got)
+		t.Errorf("updates = %q, want incident 1 to recur", got)
 	}
 }
 
 // A snooze because of one unreachable database does not cover another one that becomes unreachable later.
-func TestSilenceIsNotForAnotherDatabase(t *testing.T) {
+func TestSnoozeDoesNotHideAnotherUnreachableDatabase(t *testing.T) {
 	w := newAlarmTest()
 	w.evaluate(withProblem("orders", SessionsBlocked), withProblem("reporting", SessionsBlocked))
 	w.now = w.now.Add(5 * time.Minute)
@@ -76,12 +77,12 @@ func TestSilenceIsNotForAnotherDatabase(t *testing.T) {
 	w.state, _, _ = w.state.Snooze("token 1", Response{At: w.now}, time.Hour)
 	w.now = w.now.Add(15 * time.Minute)
 	if got := w.evaluate(withProblem("reporting", Unreachable)); !strings.HasPrefix(got, "worse 1: ") {
-		t.Error(got)
+		t.Errorf("updates = %q, want incident 1 to worsen", got)
 	}
 }
 
 // An incident that lasts for days beside a condition that comes and goes does not include new problems, which get their own message.
-func TestAChronicTroubleSwallowsNothing(t *testing.T) {
+func TestLongRunningIncidentDoesNotAbsorbNewAlarm(t *testing.T) {
 	w := newAlarmTest()
 	for minute := range 3*60 + 30 {
 		idle := withoutProblem("orders", IdleInTransaction)
@@ -92,39 +93,39 @@ func TestAChronicTroubleSwallowsNothing(t *testing.T) {
 		w.now = w.now.Add(time.Minute)
 	}
 	if got := w.evaluate(withProblem("orders", SessionsBlocked)); got != "began 2: orders blocked" {
-		t.Error(got)
+		t.Errorf("updates = %q, want a new incident", got)
 	}
 }
 
 // People hear "OK again" only if their database has no other open alarm.
-func TestAnEndBesideAnotherAlarm(t *testing.T) {
+func TestEndedIncidentReportsOtherOpenAlarms(t *testing.T) {
 	w := newAlarmTest()
 	w.evaluate(withProblem("orders", BackupTooOld))
 	w.now = w.now.Add(time.Hour)
 	if got := w.evaluate(withProblem("orders", Unreachable)); got != "began 2: orders unreachable; again 1: orders backup_age" && got != "again 1: orders backup_age; began 2: orders unreachable" {
-		t.Fatalf("a new message for what is more urgent: %s", got)
+		t.Fatalf("updates = %q, want a new incident and a reminder", got)
 	}
 	evaluation := w.state.Evaluate(CheckResult{
 		Observations: []Observation{withoutProblem("orders", BackupTooOld)}, IsWatched: func(string, Condition) bool { return true },
 		ChannelOf: func(string) string { return "" }, NewToken: func() string { return "" },
 	}, w.now)
 	if len(evaluation.Updates) != 1 || evaluation.Updates[0].Kind != IncidentEnded || !evaluation.Updates[0].Incident.HasOtherAlarms {
-		t.Errorf("%+v", evaluation.Updates)
+		t.Errorf("updates = %+v, want one end with HasOtherAlarms", evaluation.Updates)
 	}
 }
 
 // Customers who cannot use the application are urgent: people hear of them again after ten minutes, also during a snooze.
-func TestCustomersAreUrgent(t *testing.T) {
+func TestFailingEndpointBreaksSnoozeAndRemindsAfterTenMinutes(t *testing.T) {
 	w := newAlarmTest()
 	w.evaluate(withProblem("orders", BackupTooOld))
 	w.state, _, _ = w.state.Snooze("token 1", Response{At: w.now}, time.Hour)
 	w.evaluate(withProblem("orders", EndpointFailing))
 	w.now = w.now.Add(time.Minute)
 	if got := w.evaluate(withProblem("orders", EndpointFailing)); !strings.HasPrefix(got, "worse 1: ") {
-		t.Errorf("during a snooze: %s", got)
+		t.Errorf("during a snooze: got %q, want incident 1 to worsen", got)
 	}
 	w.now = w.now.Add(10 * time.Minute)
 	if got := w.evaluate(withProblem("orders", EndpointFailing)); !strings.HasPrefix(got, "again 1: ") {
-		t.Errorf("after ten minutes: %s", got)
+		t.Errorf("after ten minutes: got %q, want a reminder", got)
 	}
 }

@@ -22,8 +22,8 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// anything generates an entry with arbitrary fields, including those that dbbot never writes.
-func anything(rt *rapid.T, name string) Entry {
+// drawEntry generates an entry with arbitrary fields, including those that dbbot never writes.
+func drawEntry(rt *rapid.T, name string) Entry {
 	var e Entry
 	v := reflect.ValueOf(&e).Elem()
 	for i := range v.NumField() {
@@ -37,25 +37,25 @@ func anything(rt *rapid.T, name string) Entry {
 		case []byte:
 			field.SetBytes(rapid.SliceOfN(rapid.Byte(), 0, 4).Draw(rt, name))
 		default:
-			rt.Fatalf("field %s is of a kind that canonical does not know", v.Type().Field(i).Name)
+			rt.Fatalf("field %s has a type that canonicalBytes does not know", v.Type().Field(i).Name)
 		}
 	}
 	return e
 }
 
 // Two entries with different fields never have the same canonical bytes.
-func TestTheCanonicalFormIsInjective(t *testing.T) {
+func TestDifferentEntriesHaveDifferentCanonicalBytes(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		one, other := anything(rt, "one"), anything(rt, "other")
+		one, other := drawEntry(rt, "one"), drawEntry(rt, "other")
 		other.Hash = one.Hash
 		if same := reflect.DeepEqual(one, other); same != bytes.Equal(one.canonicalBytes(), other.canonicalBytes()) {
-			rt.Fatalf("same %v: %+v\n%+v", same, one, other)
+			rt.Fatalf("entries equal = %v, want the same for their bytes: %+v\n%+v", same, one, other)
 		}
 	})
 }
 
 // Moving a character from one text field to the next changes the canonical bytes.
-func TestNoTextRunsIntoTheNext(t *testing.T) {
+func TestCanonicalBytesSeparateTextFields(t *testing.T) {
 	var e Entry
 	for i, field := range e.textFields() {
 		*field = "ab"
@@ -66,7 +66,7 @@ func TestNoTextRunsIntoTheNext(t *testing.T) {
 			}
 			*field, *next = "a", "b"
 			if bytes.Equal(before, e.canonicalBytes()) {
-				t.Errorf("texts %d and %d share a border", i, j)
+				t.Errorf("moving text from field %d to %d keeps the bytes, want them to differ", i, j)
 			}
 			*next = ""
 		}
@@ -75,10 +75,10 @@ func TestNoTextRunsIntoTheNext(t *testing.T) {
 }
 
 // Every field of an entry is hashed. This test fails if somebody adds a field and forgets that.
-func TestEveryFieldIsSealed(t *testing.T) {
-	whole := Seal(Entry{Seq: 7, At: time.Now(), Event: ProcessStarted}, nil, testKey)
+func TestChangingAnyFieldBreaksSeal(t *testing.T) {
+	original := Seal(Entry{Seq: 7, At: time.Now(), Event: ProcessStarted}, nil, testKey)
 	for i := range reflect.TypeFor[Entry]().NumField() {
-		e := whole
+		e := original
 		field := reflect.ValueOf(&e).Elem().Field(i)
 		switch field.Interface().(type) {
 		case int64:
@@ -91,56 +91,57 @@ func TestEveryFieldIsSealed(t *testing.T) {
 			field.SetBytes(append(bytes.Clone(field.Bytes()), 0))
 		}
 		if testKey.HasSealed(e) {
-			t.Errorf("%s can be changed", reflect.TypeFor[Entry]().Field(i).Name)
+			t.Errorf("the seal holds after a change of %s, want it broken", reflect.TypeFor[Entry]().Field(i).Name)
 		}
 	}
-	if !testKey.HasSealed(whole) {
-		t.Error("unchanged, it does not verify")
+	if !testKey.HasSealed(original) {
+		t.Error("the seal of the unchanged entry is broken, want it valid")
 	}
 }
 
 // PostgreSQL and JSON return exactly what Seal returned: there are no zero bytes, no incomplete characters, no nanoseconds and no overlong
 // texts.
-func TestWhatIsSealedCanBeKept(t *testing.T) {
+func TestSealNormalizesTextsAndTimeForStorage(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		raw := anything(rt, "entry")
+		raw := drawEntry(rt, "entry")
 		raw.Detail = rapid.String().Draw(rt, "detail") + "\x00\xff" + strings.Repeat("long ", 300)
 		raw.At = raw.At.Add(time.Duration(rapid.IntRange(0, 999).Draw(rt, "ns")))
 		e := Seal(raw, nil, testKey)
 		for _, s := range e.textFields() {
 			if !utf8.ValidString(*s) || strings.ContainsAny(*s, "\x00\n\r") || utf8.RuneCountInString(*s) > 10*maxSentenceLength+1 {
-				rt.Fatalf("kept %q", *s)
+				rt.Fatalf("sealed text = %q, want one short line of valid UTF-8", *s)
 			}
 		}
 		if e.At.Nanosecond()%1000 != 0 || e.At.Location() != time.UTC || !testKey.HasSealed(e) {
-			rt.Fatalf("kept %v", e.At)
+			rt.Fatalf("sealed time = %v, want microseconds in UTC and a valid seal", e.At)
 		}
 	})
 }
 
-func TestNoSecretIsSealed(t *testing.T) {
+func TestSealRedactsSecrets(t *testing.T) {
 	e := Seal(Entry{Name: "password=hunter2", Outcome: "dial postgres://app:hunter2@db/shop", Detail: "Key (email)=(hunter2)"}, nil, testKey)
 	if got := e.Name + e.Outcome + e.Detail; strings.Contains(got, "hunter2") {
-		t.Errorf("kept %s", got)
+		t.Errorf("sealed texts = %s, want no secret", got)
 	}
 }
 
-func TestWhatASealIsMadeOf(t *testing.T) {
+func TestSealDependsOnPreviousHashAndKey(t *testing.T) {
 	first := Seal(Entry{Seq: 1}, nil, testKey)
 	if !bytes.Equal(first.PrevHash, make([]byte, 32)) || len(first.Hash) != 32 {
-		t.Errorf("the first entry: %x %x", first.PrevHash, first.Hash)
+		t.Errorf("first entry: previous hash %x, hash %x; want 32 zeros and 32 bytes", first.PrevHash, first.Hash)
 	}
 	second := Seal(Entry{Seq: 2}, first.Hash, testKey)
 	if !bytes.Equal(second.PrevHash, first.Hash) || bytes.Equal(second.Hash, first.Hash) {
-		t.Error("the second does not follow the first")
+		t.Errorf("second entry: previous hash %x, hash %x; want %x and a new hash",
+			second.PrevHash, second.Hash, first.Hash)
 	}
 	other := must(NewKey(ops.Secret("another key of 32 bytes or more!")))
 	if bytes.Equal(Seal(Entry{Seq: 1}, nil, other).Hash, first.Hash) || other.HasSealed(first) {
-		t.Error("another key makes the same seal")
+		t.Error("another key gives the same seal, want a different one")
 	}
 	defer func() {
 		if recover() == nil {
-			t.Error("sealed without a key")
+			t.Error("Seal without a key returned, want a panic")
 		}
 	}()
 	Seal(Entry{Seq: 1}, nil, Key{})

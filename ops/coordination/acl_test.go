@@ -19,18 +19,18 @@ func createACLUser(t *testing.T, s *redisServer, rights string) string {
 	for right := range strings.FieldsSeq(rights) {
 		arguments = append(arguments, right)
 	}
-	runCommand(t, connect(t, s.url), arguments...)
+	runCommand(t, openCoordinator(t, s.url), arguments...)
 	return strings.Replace(s.url, "redis://", "redis://dbbot:pw@", 1)
 }
 
 // The documented rights are enough for all features, and do not allow access to other keys.
-func TestRightsAreEnough(t *testing.T) {
+func TestRequiredACLAllowsAllFeaturesAndNothingElse(t *testing.T) {
 	s := startServer(t, 0, "--maxmemory", "64mb", "--maxmemory-policy", "noeviction")
 	url := createACLUser(t, s, RequiredACL)
-	first, second := connect(t, url+"/1"), connect(t, url+"/1")
-	testAllFeatures(t, first, second)
+	first, second := openCoordinator(t, url+"/1"), openCoordinator(t, url+"/1")
+	checkAllFeatures(t, first, second)
 	if info, err := first.client.Info(t.Context()).Result(); err != nil || !strings.Contains(info, "noeviction") { // `/db redis` uses INFO
-		t.Errorf("%s, %v", info, err)
+		t.Errorf("INFO = %s, %v; want it to include noeviction", info, err)
 	}
 	for _, forbidden := range [][]any{
 		{"FLUSHALL"},
@@ -47,30 +47,30 @@ func TestRightsAreEnough(t *testing.T) {
 		err := first.client.Do(t.Context(), forbidden...).Err()
 		isDenied := errors.As(err, &reply) && (strings.Contains(err.Error(), "NOPERM") || strings.Contains(err.Error(), "can't access"))
 		if !isDenied {
-			t.Errorf("%v: %v", forbidden, err)
+			t.Errorf("%v: %v, want a permission error", forbidden, err)
 		}
 	}
 }
 
-func TestRightsAreEnoughInACluster(t *testing.T) {
+func TestRequiredClusterACLAllowsAllFeatures(t *testing.T) {
 	nodes := startCluster(t)
 	var url string
 	for _, s := range nodes {
 		url = createACLUser(t, s, RequiredACL+" "+RequiredClusterACL)
 	}
-	first, second := connect(t, url+"?cluster=true"), connect(t, url+"?cluster=true")
-	testAllFeatures(t, first, second)
+	first, second := openCoordinator(t, url+"?cluster=true"), openCoordinator(t, url+"?cluster=true")
+	checkAllFeatures(t, first, second)
 }
 
 // Every right is necessary: without it, Ping fails or a feature no longer uses Redis.
-func TestNoRightIsTooMuch(t *testing.T) {
+func TestEveryRightInRequiredACLIsNeeded(t *testing.T) {
 	s := startServer(t, 0)
 	for right := range strings.FieldsSeq(RequiredACL) {
 		t.Run(right, func(t *testing.T) {
-			runCommand(t, connect(t, s.url), "FLUSHALL")
+			runCommand(t, openCoordinator(t, s.url), "FLUSHALL")
 			url := createACLUser(t, s, strings.Replace(" "+RequiredACL+" ", " "+right+" ", " ", 1))
-			if !failsAnywhere(t, connect(t, url+"/1")) {
-				t.Error("everything works without it")
+			if !failsAnywhere(t, openCoordinator(t, url+"/1")) {
+				t.Error("all features work without this right, want one to fail")
 			}
 		})
 	}

@@ -5,18 +5,18 @@ import (
 	"testing"
 )
 
-func TestACluster(t *testing.T) {
+func TestAllFeaturesWorkOnRedisCluster(t *testing.T) {
 	nodes := startCluster(t, "--maxmemory", "64mb", "--maxmemory-policy", "noeviction")
 	for name, url := range map[string]string{
 		"one node named": nodes[1].url + "?cluster=true",
 		"two named":      nodes[0].url + "?addr=" + nodes[2].address(),
 	} {
 		t.Run(name, func(t *testing.T) {
-			runCommand(t, connect(t, nodes[0].url), "FLUSHALL")
-			runCommand(t, connect(t, nodes[1].url), "FLUSHALL")
-			runCommand(t, connect(t, nodes[2].url), "FLUSHALL")
-			first, second := connect(t, url), connect(t, url)
-			testAllFeatures(t, first, second)
+			runCommand(t, openCoordinator(t, nodes[0].url), "FLUSHALL")
+			runCommand(t, openCoordinator(t, nodes[1].url), "FLUSHALL")
+			runCommand(t, openCoordinator(t, nodes[2].url), "FLUSHALL")
+			first, second := openCoordinator(t, url), openCoordinator(t, url)
+			checkAllFeatures(t, first, second)
 			if err := first.Ping(t.Context()); err != nil {
 				t.Error(err)
 			}
@@ -25,9 +25,9 @@ func TestACluster(t *testing.T) {
 }
 
 // The keys of a dead node are gone. Calls about them end in time with this process's own answer, and all other keys still work.
-func TestAClusterWithoutOneOfItsNodes(t *testing.T) {
+func TestKeysAreClaimedOnceWithDeadClusterNode(t *testing.T) {
 	nodes := startCluster(t)
-	first := connect(t, nodes[0].url+"?addr="+nodes[1].address()+"&addr="+nodes[2].address())
+	first := openCoordinator(t, nodes[0].url+"?addr="+nodes[1].address()+"&addr="+nodes[2].address())
 	if err := first.Ping(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -35,7 +35,7 @@ func TestAClusterWithoutOneOfItsNodes(t *testing.T) {
 	for i := range 40 {
 		key := strings.Repeat("x", i)
 		if !first.TryClaimKey(t.Context(), key) || first.TryClaimKey(t.Context(), key) {
-			t.Errorf("key %d is not first exactly once", i)
+			t.Errorf("key %d was claimed never or repeatedly, want once", i)
 		}
 	}
 }

@@ -11,13 +11,13 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-func TestFailuresAreSaidInWords(t *testing.T) {
+func TestPingExplainsEachFailureWithHint(t *testing.T) {
 	guarded := startServer(t, 0, "--requirepass", "right").url
 	limited := strings.Replace(guarded, "redis://", "redis://:right@", 1)
-	if _, err := connect(t, limited).client.Do(t.Context(), "ACL", "SETUSER", "few", "on", ">few", "~*", "+get").Result(); err != nil {
+	if _, err := openCoordinator(t, limited).client.Do(t.Context(), "ACL", "SETUSER", "few", "on", ">few", "~*", "+get").Result(); err != nil {
 		t.Fatal(err)
 	}
-	tests := []struct{ name, url, says string }{
+	tests := []struct{ name, url, wantText string }{
 		{"no Redis", "", "No Redis is configured"},
 		{"no password", guarded, "did not accept"},
 		{"wrong password", strings.Replace(guarded, "redis://", "redis://:wr0ng@", 1), "did not accept"},
@@ -28,26 +28,26 @@ func TestFailuresAreSaidInWords(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			c := connect(t, tt.url)
+			c := openCoordinator(t, tt.url)
 			err := c.Ping(t.Context())
-			var marked *ops.Error
-			if !errors.As(err, &marked) || !strings.Contains(marked.Message, tt.says) || marked.Hint == "" {
-				t.Errorf("said %v", err)
-			} else if cause := errors.Unwrap(marked); cause != nil && strings.Contains(cause.Error(), "wr0ng") {
-				t.Errorf("the cause holds the password: %v", cause)
+			var userErr *ops.Error
+			if !errors.As(err, &userErr) || !strings.Contains(userErr.Message, tt.wantText) || userErr.Hint == "" {
+				t.Errorf("error = %v, want %q with a hint", err, tt.wantText)
+			} else if cause := errors.Unwrap(userErr); cause != nil && strings.Contains(cause.Error(), "wr0ng") {
+				t.Errorf("cause = %v, want no password", cause)
 			}
 		})
 	}
 }
 
 // A missing host name and a DNS server that does not answer have different explanations.
-func TestNamesThatAreNotFound(t *testing.T) {
-	for says, err := range map[string]error{
+func TestDNSErrorsDistinguishUnknownHostFromTimeout(t *testing.T) {
+	for wantText, err := range map[string]error{
 		"cannot be found":       &net.DNSError{Err: "no such host", IsNotFound: true},
 		"did not answer within": &net.DNSError{Err: "i/o timeout", IsTimeout: true},
 	} {
-		if got := (&Coordinator{timeout: DefaultTimeout}).explainError(fmt.Errorf("dial: %w", err)); !strings.Contains(got.Message, says) {
-			t.Errorf("%v: got %q", err, got.Message)
+		if got := (&Coordinator{timeout: DefaultTimeout}).explainError(fmt.Errorf("dial: %w", err)); !strings.Contains(got.Message, wantText) {
+			t.Errorf("%v: got %q, want %q", err, got.Message, wantText)
 		}
 	}
 }

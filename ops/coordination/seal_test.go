@@ -9,19 +9,19 @@ import (
 )
 
 // Nobody can read a stored value in Redis, even if they know the names of the keys.
-func TestRedisCannotReadWhatIsKept(t *testing.T) {
-	first := connect(t, startMiniredis(t))
+func TestValuesAreEncryptedInRedis(t *testing.T) {
+	first := openCoordinator(t, startMiniredis(t))
 	first.StoreValue(t.Context(), "token", []byte("SELECT * FROM orders"))
 	dump, err := first.client.Get(t.Context(), redisKey("kept", "token")).Result()
 	if err != nil || strings.Contains(dump, "orders") || strings.Contains(dump, "SELECT") {
-		t.Errorf("Redis holds %q, %v", dump, err)
+		t.Errorf("Redis holds %q, %v; want ciphertext", dump, err)
 	}
 }
 
 // LoadValue ignores values that somebody else wrote, or copied from another token.
-func TestForgedValuesAreNotRecalled(t *testing.T) {
+func TestLoadValueIgnoresForgedValues(t *testing.T) {
 	url := startMiniredis(t)
-	first, second := connect(t, url), connect(t, url)
+	first, second := openCoordinator(t, url), openCoordinator(t, url)
 	ctx := context.Background()
 	first.StoreValue(ctx, "mine", []byte("status orders"))
 	sealed, err := first.client.Get(ctx, redisKey("kept", "mine")).Result()
@@ -33,22 +33,22 @@ func TestForgedValuesAreNotRecalled(t *testing.T) {
 			t.Fatal(err)
 		}
 		if value, found := second.LoadValue(ctx, "theirs"); found {
-			t.Errorf("%q was recalled as %q", forged, value)
+			t.Errorf("forged value %q was loaded as %q, want it ignored", forged, value)
 		}
 	}
 	if value, found := second.LoadValue(ctx, "mine"); !found || string(value) != "status orders" {
-		t.Errorf("recalled %q, %v", value, found)
+		t.Errorf("LoadValue = %q, %v; want the genuine value", value, found)
 	}
 }
 
-func TestSealing(t *testing.T) {
+func TestEncryptedValueDecryptsOnlyWithItsToken(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		token, value := rapid.String().Draw(rt, "token"), rapid.SliceOf(rapid.Byte()).Draw(rt, "value")
 		if got, ok := decryptValue(token, encryptValue(token, value)); !ok || string(got) != string(value) {
-			rt.Fatalf("unsealed %q, %v", got, ok)
+			rt.Fatalf("decrypted %q, %v; want %q", got, ok, value)
 		}
 		if _, ok := decryptValue(token+"x", encryptValue(token, value)); ok {
-			rt.Fatal("another token opens it")
+			rt.Fatal("another token decrypts the value, want a failure")
 		}
 	})
 }

@@ -21,7 +21,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 var discardLog = slog.New(slog.DiscardHandler)
 
-func connect(t *testing.T, url string) *Coordinator {
+func openCoordinator(t *testing.T, url string) *Coordinator {
 	t.Helper()
 	c, err := Open(ops.Secret(url), DefaultTimeout, discardLog)
 	if err != nil {
@@ -66,7 +66,7 @@ func launchServer(t *testing.T, port int, arguments ...string) *redisServer {
 		t.Fatal(err)
 	}
 	t.Cleanup(s.kill)
-	probe := connect(t, s.url)
+	probe := openCoordinator(t, s.url)
 	waitFor(t, "redis-server answers", func() bool {
 		var reply redis.Error // a refusal is an answer too
 		err := probe.Ping(context.Background())
@@ -76,9 +76,9 @@ func launchServer(t *testing.T, port int, arguments ...string) *redisServer {
 }
 
 // kill ends the process immediately. A second call has no effect.
-func (s *redisServer) kill() {
-	_ = s.cmd.Process.Kill()
-	_ = s.cmd.Wait()
+func (r *redisServer) kill() {
+	_ = r.cmd.Process.Kill()
+	_ = r.cmd.Wait()
 }
 
 // waitFor waits until isTrue returns true. The deadline only ends tests that are broken.
@@ -88,7 +88,7 @@ func waitFor(t *testing.T, condition string, isTrue func() bool) {
 	defer tick.Stop()
 	for deadline := time.Now().Add(3 * time.Minute); !isTrue(); <-tick.C {
 		if time.Now().After(deadline) {
-			t.Fatal("never: ", condition)
+			t.Fatal("timed out waiting until ", condition)
 		}
 	}
 }

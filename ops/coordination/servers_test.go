@@ -19,7 +19,7 @@ func startCluster(t *testing.T, arguments ...string) (nodes []*redisServer) {
 		arguments := append([]string{"--cluster-enabled", "yes", "--cluster-port", fmt.Sprint(bus), "--cluster-node-timeout", "2000"}, arguments...)
 		s := startServer(t, 0, arguments...)
 		nodes = append(nodes, s)
-		c := connect(t, s.url)
+		c := openCoordinator(t, s.url)
 		runCommand(t, c, "CLUSTER", "ADDSLOTSRANGE", i*slots/3, (i+1)*slots/3-1)
 		runCommand(t, c, "CLUSTER", "SET-CONFIG-EPOCH", i+1)
 		if i > 0 {
@@ -29,7 +29,7 @@ func startCluster(t *testing.T, arguments ...string) (nodes []*redisServer) {
 		s.bus = bus
 	}
 	for _, s := range nodes {
-		c := connect(t, s.url)
+		c := openCoordinator(t, s.url)
 		waitFor(t, "the cluster has come together", func() bool {
 			info, err := c.client.Do(t.Context(), "CLUSTER", "INFO").Text()
 			return err == nil && strings.Contains(info, "cluster_state:ok") && strings.Contains(info, "cluster_known_nodes:3")
@@ -41,12 +41,12 @@ func startCluster(t *testing.T, arguments ...string) (nodes []*redisServer) {
 func runCommand(t *testing.T, c *Coordinator, arguments ...any) {
 	t.Helper()
 	if err := c.client.Do(t.Context(), arguments...).Err(); err != nil {
-		t.Fatal(arguments, err)
+		t.Fatalf("command %v: %v", arguments, err)
 	}
 }
 
 // address returns host:port.
-func (s *redisServer) address() string { return s.url[strings.LastIndex(s.url, "/")+1:] }
+func (r *redisServer) address() string { return r.url[strings.LastIndex(r.url, "/")+1:] }
 
 // startSentinel starts a Sentinel for a master. If the master dies, it makes the replica the master within about a second.
 func startSentinel(t *testing.T, master *redisServer) *redisServer {
@@ -62,13 +62,13 @@ func startSentinel(t *testing.T, master *redisServer) *redisServer {
 	return launchServer(t, own, file, "--sentinel")
 }
 
-// testAllFeatures tests all features with two Coordinators that share a Redis.
-func testAllFeatures(t *testing.T, first, second *Coordinator) {
+// checkAllFeatures tests all features with two Coordinators that share a Redis.
+func checkAllFeatures(t *testing.T, first, second *Coordinator) {
 	t.Helper()
 	for _, c := range []*Coordinator{first, second} { // the first connection of a process may take longer than DefaultTimeout
 		waitFor(t, "Redis answers", func() bool { return c.Ping(t.Context()) == nil })
 	}
-	t.Run("first", func(t *testing.T) { testFirst(t, first, second) })
-	t.Run("keep", func(t *testing.T) { testKeep(t, first, second) })
-	t.Run("allow", func(t *testing.T) { testAllow(t, first, second) })
+	t.Run("claim", func(t *testing.T) { checkClaims(t, first, second) })
+	t.Run("store", func(t *testing.T) { checkStoredValues(t, first, second) })
+	t.Run("rate limit", func(t *testing.T) { checkRateLimit(t, first, second) })
 }

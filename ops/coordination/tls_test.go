@@ -65,7 +65,7 @@ func connectTrusting(t *testing.T, url string, authority *x509.CertPool) *Coordi
 		t.Fatal(err)
 	}
 	if o.TLSConfig == nil || o.TLSConfig.InsecureSkipVerify {
-		t.Fatal("nothing is verified")
+		t.Fatal("TLS verification is off, want it on")
 	}
 	o.TLSConfig.RootCAs = authority
 	c := newCoordinator(o, DefaultTimeout, discardLog)
@@ -73,27 +73,28 @@ func connectTrusting(t *testing.T, url string, authority *x509.CertPool) *Coordi
 	return c
 }
 
-func TestTLS(t *testing.T) {
+func TestTLSWorksAndCertificateErrorsAreExplained(t *testing.T) {
 	folder, authority := createCertificate(t)
 	port := clustertest.FreePort(t)
-	plain := startServer(t, 0, "--tls-port", strconv.Itoa(port), "--tls-auth-clients", "no", "--tls-cert-file", filepath.Join(folder, "cert.pem"),
+	plain := startServer(t, 0, "--tls-port", strconv.Itoa(port), "--tls-auth-clients", "no", "--tls-cert-file",
+		filepath.Join(folder, "cert.pem"),
 		"--tls-key-file", filepath.Join(folder, "key.pem"), "--tls-ca-cert-file", filepath.Join(folder, "cert.pem"))
 	urlOf := func(host string) string { return "rediss://" + host + ":" + strconv.Itoa(port) }
-	testAllFeatures(t, connectTrusting(t, urlOf("localhost"), authority), connectTrusting(t, urlOf("localhost"), authority))
+	checkAllFeatures(t, connectTrusting(t, urlOf("localhost"), authority), connectTrusting(t, urlOf("localhost"), authority))
 
 	for name, tt := range map[string]struct {
-		c    *Coordinator
-		says string
+		c        *Coordinator
+		wantText string
 	}{
-		"an authority nobody knows": {connect(t, urlOf("localhost")), "could not be verified: it is self-signed"},
+		"an authority nobody knows": {openCoordinator(t, urlOf("localhost")), "could not be verified: it is self-signed"},
 		"another host's name":       {connectTrusting(t, urlOf("127.0.0.1"), authority), "could not be verified: it is not for the host 127.0.0.1"},
 		"silence at that port":      {connectTrusting(t, strings.Replace(plain.url, "redis:", "rediss:", 1), authority), "did not answer"},
 		"no TLS at that port":       {connectTrusting(t, strings.Replace(startProtectedServer(t), "redis:", "rediss:", 1), authority), "does not speak TLS"},
-		"TLS at that port":          {connect(t, "redis://127.0.0.1:"+strconv.Itoa(port)), "requires TLS at this port"},
+		"TLS at that port":          {openCoordinator(t, "redis://127.0.0.1:"+strconv.Itoa(port)), "requires TLS at this port"},
 	} {
-		waitFor(t, name+" says: "+tt.says, func() bool { // on a slow machine, the first handshakes may take too long
+		waitFor(t, name+" says: "+tt.wantText, func() bool { // on a slow machine, the first handshakes may take too long
 			err := tt.c.Ping(t.Context())
-			return err != nil && strings.Contains(err.Error(), tt.says)
+			return err != nil && strings.Contains(err.Error(), tt.wantText)
 		})
 	}
 }

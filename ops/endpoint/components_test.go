@@ -12,7 +12,7 @@ import (
 
 // The answers are in the formats of frameworks and in common home-made ones. Expected are the status of the application and
 // then each component, the worst first.
-var formats = map[string]struct{ body, want string }{
+var reportFormats = map[string]struct{ body, want string }{
 	"detailed": {
 		`{"status":"ok","timestamp":"2026-01-01","uptime":12,"checks":{"database":{"status":"up","latency":3},"redis":{"status":"degraded","latencyMs":"812ms","error":"redis://:hunter2@cache"}}}`,
 		"OK ok | redis warning degraded 812ms | database OK up 3ms",
@@ -61,16 +61,16 @@ var formats = map[string]struct{ body, want string }{
 	"durations that are wrong": {`{"checks":{"db":{"status":"ok","latency":-5},"b":{"status":"ok","duration":1e300}}}`, " | b OK ok | db OK ok"},
 }
 
-func TestRead(t *testing.T) {
-	for name, tt := range formats {
-		got := told(parseReport([]byte(tt.body)))
+func TestParseReportUnderstandsCommonHealthFormats(t *testing.T) {
+	for name, tt := range reportFormats {
+		got := formatReport(parseReport([]byte(tt.body)))
 		if got != tt.want {
 			t.Errorf("%s:\ngot  %s\nwant %s", name, got, tt.want)
 		}
 	}
 }
 
-func told(r healthReport) string {
+func formatReport(r healthReport) string {
 	text := strings.TrimSuffix(fmt.Sprintf("%s %s", r.severity, r.statusWord), " ")
 	if r.isWebPage {
 		text += " page"
@@ -88,33 +88,33 @@ func told(r healthReport) string {
 }
 
 // No value in an answer leaves the package, wherever it stands.
-func TestNoValueIsRepeated(t *testing.T) {
+func TestReportRepeatsNoValueFromResponse(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		key := rapid.SampledFrom([]string{"status", "state", "message", "error", "output", "latency", "observedValue", "duration"})
 		place := rapid.SampledFrom([]string{"checks", "components", "entries", "details", "services", "other"})
 		body := fmt.Sprintf(`{%q:"hunter2",%q:{"db":{%q:"hunter2","status":"down",%q:["hunter2"]}},"services":[{"name":"x",%q:"hunter2"}]}`,
 			key.Draw(rt, "a"), place.Draw(rt, "place"), key.Draw(rt, "b"), key.Draw(rt, "c"), key.Draw(rt, "d"))
-		if got := told(parseReport([]byte(body))); strings.Contains(got, "hunter2") {
-			rt.Fatalf("%s\nsays %s", body, got)
+		if got := formatReport(parseReport([]byte(body))); strings.Contains(got, "hunter2") {
+			rt.Fatalf("report of %s = %s, want no value from the body", body, got)
 		}
 	})
 }
 
-func FuzzRead(f *testing.F) {
-	for _, tt := range formats {
+func FuzzParsedComponentsAreWellFormed(f *testing.F) {
+	for _, tt := range reportFormats {
 		f.Add([]byte(tt.body))
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
 		for _, p := range parseReport(body).components {
 			if p.Severity == ops.NoSeverity || p.Took < 0 || p.Severity == ops.Critical && p.StatusWord == "" {
-				t.Errorf("%+v", p)
+				t.Errorf("component = %+v, want a severity, no negative duration, and a status word if critical", p)
 			}
 		}
 	})
 }
 
-func BenchmarkRead(b *testing.B) {
-	body := []byte(formats["detailed"].body)
+func BenchmarkParseReport(b *testing.B) {
+	body := []byte(reportFormats["detailed"].body)
 	for b.Loop() {
 		parseReport(body)
 	}

@@ -15,26 +15,26 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-func TestWhatCheckSaysDecides(t *testing.T) {
-	unread := &ops.Error{Message: "The database did not answer.", Cause: ErrUnchecked}
+func TestRecheckResultDecidesWhetherRequestRuns(t *testing.T) {
+	uncheckedErr := &ops.Error{Message: "The database did not answer.", Cause: ErrUnchecked}
 	cases := []struct {
-		name   string
-		checks []error // results of the checks in order; the last one repeats
-		state  approval.State
-		why    string
-		ran    int
+		name       string
+		checks     []error // results of the checks in order; the last one repeats
+		state      approval.State
+		wantReason string
+		wantRuns   int
 	}{
-		{"holds", []error{nil}, approval.Succeeded, "", 1},
-		{"no longer holds", []error{&ops.Error{Message: "Lee may no longer agree."}}, approval.Invalidated, "Lee may no longer agree.", 0},
-		{"cannot be told at first", []error{ErrUnchecked, nil}, approval.Succeeded, "", 1},
-		{"cannot be told, in words", []error{unread, nil}, approval.Succeeded, "", 1},
-		{"an error nobody foresaw", []error{errors.New("boom"), nil}, approval.Succeeded, "", 1},
+		{"valid", []error{nil}, approval.Succeeded, "", 1},
+		{"no longer valid", []error{&ops.Error{Message: "Lee may no longer agree."}}, approval.Invalidated, "Lee may no longer agree.", 0},
+		{"unchecked at first", []error{ErrUnchecked, nil}, approval.Succeeded, "", 1},
+		{"unchecked at first, with a message", []error{uncheckedErr, nil}, approval.Succeeded, "", 1},
+		{"unexpected error", []error{errors.New("boom"), nil}, approval.Succeeded, "", 1},
 		{"a panic", []error{errAsPanic, nil}, approval.Succeeded, "", 1},
-		{"never can be told", []error{ErrUnchecked}, approval.Invalidated, "dbbot could not check in time whether the approval is still valid.", 0},
+		{"always unchecked", []error{ErrUnchecked}, approval.Invalidated, "dbbot could not check in time whether the approval is still valid.", 0},
 	}
 	h := newEnvironment(t)
 	asked := make([]atomic.Int64, len(cases))
-	r := h.start(&fakeHandler{check: func(_ context.Context, q approval.Request) error {
+	r := h.startReplica(&fakeHandler{check: func(_ context.Context, q approval.Request) error {
 		n, _ := strconv.Atoi(q.DatabaseIdentity.System) // each case has its own server
 		err := cases[n].checks[min(int(asked[n].Add(1)), len(cases[n].checks))-1]
 		if errors.Is(err, errAsPanic) {
@@ -44,15 +44,16 @@ func TestWhatCheckSaysDecides(t *testing.T) {
 	}})
 	ids := make([]approval.RequestID, len(cases))
 	for n, tt := range cases {
-		ids[n] = h.ask(r, strconv.Itoa(n))
-		if tt.name == "never can be told" {
-			h.late(r, ids[n])
+		ids[n] = h.createRequest(r, strconv.Itoa(n))
+		if tt.name == "always unchecked" {
+			h.expireApproval(r, ids[n])
 		}
 	}
 	for n, tt := range cases {
-		got := h.until(r, ids[n], approval.Succeeded, approval.Invalidated)
-		if got.State != tt.state || got.StateReason != tt.why || len(h.effects(r, ids[n])) != tt.ran {
-			t.Errorf("%s: got %s (%s), done %d times; want %s (%s), %d", tt.name, got.State, got.StateReason, len(h.effects(r, ids[n])), tt.state, tt.why, tt.ran)
+		got := h.waitForState(r, ids[n], approval.Succeeded, approval.Invalidated)
+		if got.State != tt.state || got.StateReason != tt.wantReason || len(h.listEffects(r, ids[n])) != tt.wantRuns {
+			t.Errorf("%s: got %s (%s), done %d times; want %s (%s), %d", tt.name, got.State, got.StateReason,
+				len(h.listEffects(r, ids[n])), tt.state, tt.wantReason, tt.wantRuns)
 		}
 		if asked := int(asked[n].Load()); asked < len(tt.checks) {
 			t.Errorf("%s: checked %d times, want %d", tt.name, asked, len(tt.checks))
@@ -62,94 +63,95 @@ func TestWhatCheckSaysDecides(t *testing.T) {
 
 var errAsPanic = errors.New("panic instead")
 
-// late lets the approval of a request expire.
-func (h *environment) late(r *replica, id approval.RequestID) {
-	h.Helper()
-	if _, err := r.Store.Pool().Exec(h.Context(), "UPDATE dbbot.requests SET expires = clock_timestamp() - interval '1 minute' WHERE id = $1", id); err != nil {
-		h.Fatal(err)
+// expireApproval lets the approval of a request expire.
+func (e *environment) expireApproval(r *replica, id approval.RequestID) {
+	e.Helper()
+	if _, err := r.Store.Pool().Exec(e.Context(), "UPDATE dbbot.requests SET expires = clock_timestamp() - interval '1 minute' WHERE id = $1", id); err != nil {
+		e.Fatal(err)
 	}
 }
 
 // A request of dbbot itself may wait a day until its database is free, but it ends soon if it cannot be checked. A
 // request that people approved for a day stays open.
-func TestDoubtAboutItsOwnEndsSooner(t *testing.T) {
+func TestUncheckableAutomaticRequestIsInvalidatedBeforeExpiry(t *testing.T) {
 	h := newEnvironment(t)
-	r := h.open(&fakeHandler{check: func(context.Context, approval.Request) error { return ErrUnchecked }})
+	r := h.newReplica(&fakeHandler{check: func(context.Context, approval.Request) error { return ErrUnchecked }})
 	r.timings.uncheckedTimeout = time.Millisecond
-	h.run(r)
+	h.runReplica(r)
 	within := func(q *approval.Request) { q.RequiredApprovals.Timeout = 24 * time.Hour }
-	theirs := h.ask(r, "1", within)
-	own := h.ask(r, "2", within, func(q *approval.Request) { q.Requester.User = ops.DbbotUser })
-	if got := h.until(r, own, approval.Invalidated); !strings.Contains(got.StateReason, "could not check in time whether the approval is still valid") {
-		t.Error(got.StateReason)
+	theirs := h.createRequest(r, "1", within)
+	own := h.createRequest(r, "2", within, func(q *approval.Request) { q.Requester.User = ops.DbbotUser })
+	if got := h.waitForState(r, own, approval.Invalidated); !strings.Contains(got.StateReason, "could not check in time whether the approval is still valid") {
+		t.Errorf("reason = %q, want it to say that the check timed out", got.StateReason)
 	}
-	h.until(r, theirs, approval.Approved)
+	h.waitForState(r, theirs, approval.Approved)
 }
 
 // If the approval expires between the check and the start, the request ends with a reason.
-func TestTooLateToStart(t *testing.T) {
+func TestApprovalExpiringAfterCheckInvalidatesRequest(t *testing.T) {
 	h := newEnvironment(t)
 	var r *replica
-	r = h.start(&fakeHandler{check: func(_ context.Context, q approval.Request) error { h.late(r, q.ID); return nil }})
-	got := h.until(r, h.ask(r, "1"), approval.Invalidated, approval.Succeeded)
+	r = h.startReplica(&fakeHandler{check: func(_ context.Context, q approval.Request) error { h.expireApproval(r, q.ID); return nil }})
+	got := h.waitForState(r, h.createRequest(r, "1"), approval.Invalidated, approval.Succeeded)
 	if got.State != approval.Invalidated || !strings.Contains(got.StateReason, "could not start in time") {
-		t.Errorf("got %s: %s", got.State, got.StateReason)
+		t.Errorf("got %s: %s, want invalidated because it could not start in time", got.State, got.StateReason)
 	}
 }
 
 // A request whose stored plan differs from the checked one does not run.
-func TestAnotherPlanThanWasAgreedToDoesNotRun(t *testing.T) {
+func TestPlanChangedAfterCheckInvalidatesRequest(t *testing.T) {
 	h := newEnvironment(t)
 	var r *replica
-	r = h.start(&fakeHandler{check: func(ctx context.Context, q approval.Request) error {
+	r = h.startReplica(&fakeHandler{check: func(ctx context.Context, q approval.Request) error {
 		_, err := r.Store.Pool().Exec(ctx, "UPDATE dbbot.requests SET plan = '{\"pid\":1}' WHERE id = $1", q.ID)
 		return err
 	}})
-	id := h.ask(r, "1")
-	if got := h.until(r, id, approval.Invalidated, approval.Succeeded); got.State != approval.Invalidated || len(h.effects(r, id)) != 0 {
-		t.Errorf("got %s: %s", got.State, got.StateReason)
+	id := h.createRequest(r, "1")
+	if got := h.waitForState(r, id, approval.Invalidated, approval.Succeeded); got.State != approval.Invalidated ||
+		len(h.listEffects(r, id)) != 0 {
+		t.Errorf("got %s: %s, want invalidated without a run", got.State, got.StateReason)
 	}
 }
 
 // A request that cannot be checked yet can still be withdrawn.
-func TestRejectedWhileItWaitsToBeChecked(t *testing.T) {
+func TestRequestCanBeWithdrawnWhileCheckIsRetried(t *testing.T) {
 	h := newEnvironment(t)
 	asked := make(chan bool, 100)
-	r := h.start(&fakeHandler{check: func(context.Context, approval.Request) error { asked <- true; return ErrUnchecked }})
-	id := h.ask(r, "1")
+	r := h.startReplica(&fakeHandler{check: func(context.Context, approval.Request) error { asked <- true; return ErrUnchecked }})
+	id := h.createRequest(r, "1")
 	<-asked
 	lee := approval.Voter{ID: ops.PersonID{Team: "T0DEMO", User: "U0ANA"}, Name: "Ana", IsEntitled: true}
 	if _, err := r.Store.UpdateRequest(t.Context(), id, func(r approval.Request, now time.Time) (approval.Transition, error) { return r.Withdraw(lee, now) }); err != nil {
 		t.Fatal(err)
 	}
-	h.eventually("it is put down", func() bool { return !r.tasks.has(task{kind: approval.WorkRunRequest, id: int64(id)}) })
-	if got := h.until(r, id, approval.Withdrawn); got.Fence != 1 {
-		t.Errorf("it was claimed again: %+v", got)
+	h.waitUntil("the task is released", func() bool { return !r.tasks.has(task{kind: approval.WorkRunRequest, id: int64(id)}) })
+	if got := h.waitForState(r, id, approval.Withdrawn); got.Fence != 1 {
+		t.Errorf("fence = %d, want 1 (claimed once)", got.Fence)
 	}
 }
 
 // Only one request runs on a database at a time. The others know for which request they wait, and run after its end.
-func TestOneAtATimeOnADatabase(t *testing.T) {
+func TestRequestsOnOneDatabaseRunOneAtATime(t *testing.T) {
 	h := newEnvironment(t)
-	var at, most atomic.Int64
+	var at, maxRunning atomic.Int64
 	release := make(chan bool)
 	slow := func(d *fakeHandler) *fakeHandler {
 		d.run = func(ctx context.Context, r approval.Request, _ func(string, int64, int64)) RunResult {
-			most.Store(max(most.Load(), at.Add(1)))
+			maxRunning.Store(max(maxRunning.Load(), at.Add(1)))
 			<-release
 			at.Add(-1)
-			return d.act(ctx, r)
+			return d.writeEffect(ctx, r)
 		}
 		return d
 	}
-	one, _ := h.start(slow(&fakeHandler{})), h.start(slow(&fakeHandler{}))
+	one, _ := h.startReplica(slow(&fakeHandler{})), h.startReplica(slow(&fakeHandler{}))
 	var ids []approval.RequestID
 	for range 5 {
-		ids = append(ids, h.ask(one, "the only one"))
+		ids = append(ids, h.createRequest(one, "the only one"))
 	}
 	for left := len(ids); left > 0; left-- {
 		var runs approval.Request
-		h.eventually("one runs and the others wait for it", func() bool {
+		h.waitUntil("one runs and the others wait for it", func() bool {
 			waiting := 0
 			for _, id := range ids {
 				r, err := one.Store.FindRequest(t.Context(), id)
@@ -167,68 +169,69 @@ func TestOneAtATimeOnADatabase(t *testing.T) {
 		})
 		if left == len(ids) {
 			for _, id := range ids {
-				if r := h.until(one, id, approval.Running, approval.Approved); r.State == approval.Approved && r.WaitsFor != runs.ID {
-					t.Errorf("%s waits for %s, and %s runs", id, r.WaitsFor, runs.ID)
+				if r := h.waitForState(one, id, approval.Running, approval.Approved); r.State == approval.Approved &&
+					r.WaitsFor != runs.ID {
+					t.Errorf("%s waits for %s, want the running request %s", id, r.WaitsFor, runs.ID)
 				}
 			}
 		}
 		release <- true
-		h.until(one, runs.ID, approval.Succeeded)
+		h.waitForState(one, runs.ID, approval.Succeeded)
 	}
 	for _, id := range ids {
-		if got := h.effects(one, id); len(got) != 1 {
-			t.Errorf("%s was done by %v", id, got)
+		if got := h.listEffects(one, id); len(got) != 1 {
+			t.Errorf("%s was run by %v, want one worker", id, got)
 		}
 	}
-	if most.Load() != 1 {
-		t.Errorf("%d ran at once", most.Load())
+	if maxRunning.Load() != 1 {
+		t.Errorf("%d requests ran in parallel, want 1", maxRunning.Load())
 	}
 }
 
 // An error of a check that the end of the program interrupted says nothing about the request, even if the error has a
 // text for people.
-func TestACheckThatIsCutShortEndsNothing(t *testing.T) {
+func TestCheckInterruptedByShutdownLeavesRequestApproved(t *testing.T) {
 	h := newEnvironment(t)
 	checking := make(chan bool, 1)
-	r := h.start(&fakeHandler{check: func(ctx context.Context, _ approval.Request) error {
+	r := h.startReplica(&fakeHandler{check: func(ctx context.Context, _ approval.Request) error {
 		checking <- true
 		<-ctx.Done()
 		return &ops.Error{Message: "The database did not answer."}
 	}})
-	id := h.ask(r, "1")
+	id := h.createRequest(r, "1")
 	<-checking
 	if err := r.stop(); err != nil {
 		t.Fatal(err)
 	}
-	if got := h.until(r, id, approval.Approved, approval.Invalidated); got.State != approval.Approved {
-		t.Errorf("got %s: %s", got.State, got.StateReason)
+	if got := h.waitForState(r, id, approval.Approved, approval.Invalidated); got.State != approval.Approved {
+		t.Errorf("got %s: %s, want approved", got.State, got.StateReason)
 	}
-	h.until(h.start(&fakeHandler{}), id, approval.Succeeded)
+	h.waitForState(h.startReplica(&fakeHandler{}), id, approval.Succeeded)
 }
 
-// speaks is a store that returns an *ops.Error while away returns true, as the real store does when its database is
+// unavailableStore is a store that returns an *ops.Error while away returns true, as the real store does when its database is
 // unavailable.
-type speaks struct {
+type unavailableStore struct {
 	*statedb.Store
-	away func() bool
+	isUnavailable func() bool
 }
 
-func (s speaks) UpdateRequest(ctx context.Context, id approval.RequestID, act approval.TransitionFunc) (approval.Request, error) {
-	if s.away() {
+func (u unavailableStore) UpdateRequest(ctx context.Context, id approval.RequestID, transition approval.TransitionFunc) (approval.Request, error) {
+	if u.isUnavailable() {
 		return approval.Request{}, &ops.Error{Message: "dbbot's own database cannot be reached."}
 	}
-	return s.Store.UpdateRequest(ctx, id, act)
+	return u.Store.UpdateRequest(ctx, id, transition)
 }
 
 // An *ops.Error of the store must not be taken for a refusal of the request. Here the store is unavailable when the
 // request starts, until the worker gives up.
-func TestAStateDatabaseThatIsAwayEndsNoRequest(t *testing.T) {
+func TestUnavailableStoreDoesNotInvalidateRequest(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	h := newEnvironment(t)
 	var r *replica
 	var checked, over atomic.Bool
-	r = h.open(&fakeHandler{check: func(context.Context, approval.Request) error { checked.Store(true); return nil }}, func(o *Options) {
-		o.Store = speaks{o.Store.(*statedb.Store), func() bool {
+	r = h.newReplica(&fakeHandler{check: func(context.Context, approval.Request) error { checked.Store(true); return nil }}, func(o *Options) {
+		o.Store = unavailableStore{o.Store.(*statedb.Store), func() bool {
 			if !checked.Load() || over.Swap(true) {
 				return false
 			}
@@ -236,9 +239,10 @@ func TestAStateDatabaseThatIsAwayEndsNoRequest(t *testing.T) {
 			return true
 		}}
 	})
-	h.run(r)
-	id := h.ask(r, "1")
-	if got := h.until(r, id, approval.Succeeded, approval.Invalidated); got.State != approval.Succeeded || !over.Load() {
-		t.Errorf("got %s: %s; it was away: %v", got.State, got.StateReason, over.Load())
+	h.runReplica(r)
+	id := h.createRequest(r, "1")
+	if got := h.waitForState(r, id, approval.Succeeded, approval.Invalidated); got.State != approval.Succeeded || !over.Load() {
+		t.Errorf("got %s (%s), outage happened = %v; want succeeded after an outage",
+			got.State, got.StateReason, over.Load())
 	}
 }

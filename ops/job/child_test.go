@@ -18,38 +18,38 @@ import (
 
 // Environment variables of a worker process.
 const (
-	childURL   = "DBBOT_JOB_CHILD"
-	childStep  = "DBBOT_JOB_STEP"  // the crash point at which the process sends itself the signal
-	childBlow  = "DBBOT_JOB_BLOW"  // "kill" or "stop"
-	childHangs = "DBBOT_JOB_HANGS" // if set, runs continue until they are cancelled
+	childURLEnv        = "DBBOT_JOB_CHILD"
+	childCrashPointEnv = "DBBOT_JOB_STEP"  // the crash point at which the process sends itself the signal
+	childSignalEnv     = "DBBOT_JOB_BLOW"  // "kill" or "stop"
+	childHangsEnv      = "DBBOT_JOB_HANGS" // if set, runs continue until they are cancelled
 )
 
-// child runs a worker in this process, which a test has started.
-func child() int {
-	ctx, stop := onSignal()
+// runChildWorker runs a worker in this process, which a test has started.
+func runChildWorker() int {
+	ctx, stop := newSignalContext()
 	defer stop()
-	if step := os.Getenv(childStep); step != "" {
-		blow := map[string]syscall.Signal{"kill": syscall.SIGKILL, "stop": syscall.SIGSTOP}[os.Getenv(childBlow)]
+	if step := os.Getenv(childCrashPointEnv); step != "" {
+		crashSignal := map[string]syscall.Signal{"kill": syscall.SIGKILL, "stop": syscall.SIGSTOP}[os.Getenv(childSignalEnv)]
 		var once sync.Once
 		ctx = ops.WithCrashPoints(ctx, func(reached string) {
 			if reached == step {
 				once.Do(func() {
 					awake := make(chan os.Signal, 1)
 					signal.Notify(awake, syscall.SIGCONT)
-					_ = syscall.Kill(os.Getpid(), blow) // cannot fail, because this is our own process
-					<-awake                             // another thread may get the signal first, so this one must stop here
+					_ = syscall.Kill(os.Getpid(), crashSignal) // cannot fail, because this is our own process
+					<-awake                                    // another thread may get the signal first, so this one must stop here
 				})
 			}
 		})
 	}
 	d := &fakeHandler{}
-	if os.Getenv(childHangs) != "" {
+	if os.Getenv(childHangsEnv) != "" {
 		d.run = func(ctx context.Context, r approval.Request, p func(string, int64, int64)) RunResult {
 			fmt.Println("runs", int64(r.ID))
-			return d.hang(ctx, r, p)
+			return d.runUntilCancelled(ctx, r, p)
 		}
 	}
-	r, err := openReplica(ctx, os.Getenv(childURL), slog.New(slog.NewTextHandler(os.Stderr, nil)), d)
+	r, err := openReplica(ctx, os.Getenv(childURLEnv), slog.New(slog.NewTextHandler(os.Stderr, nil)), d)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
@@ -62,41 +62,41 @@ func child() int {
 	return 0
 }
 
-// process is a worker process that a test can kill.
-type process struct {
+// workerProcess is a worker process that a test can kill.
+type workerProcess struct {
 	*exec.Cmd
-	said io.Reader
-	log  *strings.Builder
+	stdout io.Reader
+	log    *strings.Builder
 }
 
-func (h *environment) process(environment ...string) *process {
-	h.Helper()
-	p := &process{Cmd: exec.Command(os.Args[0]), log: &strings.Builder{}}
-	p.Env = append(append(os.Environ(), childURL+"="+h.url), environment...)
+func (e *environment) startWorkerProcess(environment ...string) *workerProcess {
+	e.Helper()
+	p := &workerProcess{Cmd: exec.Command(os.Args[0]), log: &strings.Builder{}}
+	p.Env = append(append(os.Environ(), childURLEnv+"="+e.url), environment...)
 	p.Stderr = p.log
-	said, err := p.StdoutPipe()
+	stdout, err := p.StdoutPipe()
 	if err == nil {
 		err = p.Start()
 	}
 	if err != nil {
-		h.Fatal(err)
+		e.Fatal(err)
 	}
-	p.said = said
-	h.Cleanup(func() {
+	p.stdout = stdout
+	e.Cleanup(func() {
 		_ = p.Process.Kill() // may have ended already
 		_ = p.Wait()
-		if h.Failed() {
-			h.Log(p.log)
+		if e.Failed() {
+			e.Log(p.log)
 		}
 	})
 	return p
 }
 
-// workers returns the number of living workers.
-func (h *environment) workers(r *replica) (n int) {
-	h.Helper()
-	if err := r.Store.Pool().QueryRow(h.Context(), "SELECT count(*) "+livingWorkersSQL, int64(ops.WorkerLockClass)).Scan(&n); err != nil {
-		h.Fatal(err)
+// countWorkers returns the number of living workers.
+func (e *environment) countWorkers(r *replica) (n int) {
+	e.Helper()
+	if err := r.Store.Pool().QueryRow(e.Context(), "SELECT count(*) "+livingWorkersSQL, int64(ops.WorkerLockClass)).Scan(&n); err != nil {
+		e.Fatal(err)
 	}
 	return n
 }

@@ -15,32 +15,32 @@ type fakeHandler struct {
 	queue   *replica
 	check   func(context.Context, approval.Request) error
 	run     func(context.Context, approval.Request, func(string, int64, int64)) RunResult
-	look    func(context.Context, approval.Request) RunResult
+	inspect func(context.Context, approval.Request) RunResult
 	deliver func(context.Context, int64) (time.Duration, error)
 	redraw  func(context.Context) (time.Duration, error)
 
-	mu     sync.Mutex
-	looked []approval.RequestID
-	lost   []string
+	mu               sync.Mutex
+	inspected        []approval.RequestID
+	orphanedCommands []string
 }
 
-func (d *fakeHandler) RecheckRequestBeforeRun(ctx context.Context, r approval.Request) error {
-	if d.check != nil {
-		return d.check(ctx, r)
+func (f *fakeHandler) RecheckRequestBeforeRun(ctx context.Context, r approval.Request) error {
+	if f.check != nil {
+		return f.check(ctx, r)
 	}
 	return nil
 }
 
-func (d *fakeHandler) RunRequest(ctx context.Context, r approval.Request, progress func(string, int64, int64)) RunResult {
-	if d.run != nil {
-		return d.run(ctx, r, progress)
+func (f *fakeHandler) RunRequest(ctx context.Context, r approval.Request, progress func(string, int64, int64)) RunResult {
+	if f.run != nil {
+		return f.run(ctx, r, progress)
 	}
-	return d.act(ctx, r)
+	return f.writeEffect(ctx, r)
 }
 
-// act writes the row of a request.
-func (d *fakeHandler) act(ctx context.Context, r approval.Request) RunResult {
-	_, err := d.queue.Store.Pool().Exec(ctx, "INSERT INTO public.effects (request, worker) VALUES ($1, $2)", r.ID, d.queue.WorkerID())
+// writeEffect writes the row of a request.
+func (f *fakeHandler) writeEffect(ctx context.Context, r approval.Request) RunResult {
+	_, err := f.queue.Store.Pool().Exec(ctx, "INSERT INTO public.effects (request, worker) VALUES ($1, $2)", r.ID, f.queue.WorkerID())
 	switch stopped, _ := errors.AsType[*CancelCause](context.Cause(ctx)); {
 	case err == nil:
 		return RunResult{State: approval.Succeeded, OutcomeView: []byte(`{"title":"done"}`)}
@@ -50,8 +50,8 @@ func (d *fakeHandler) act(ctx context.Context, r approval.Request) RunResult {
 	return RunResult{State: approval.Failed, Why: err.Error()}
 }
 
-// hang runs until it is cancelled.
-func (d *fakeHandler) hang(ctx context.Context, _ approval.Request, _ func(string, int64, int64)) RunResult {
+// runUntilCancelled runs until it is cancelled.
+func (f *fakeHandler) runUntilCancelled(ctx context.Context, _ approval.Request, _ func(string, int64, int64)) RunResult {
 	<-ctx.Done()
 	stopped, ok := errors.AsType[*CancelCause](context.Cause(ctx))
 	if !ok {
@@ -60,20 +60,20 @@ func (d *fakeHandler) hang(ctx context.Context, _ approval.Request, _ func(strin
 	return RunResult{State: approval.Cancelled, Why: stopped.Why + " By " + stopped.By.User + "."}
 }
 
-func (d *fakeHandler) InspectOrphanedRun(ctx context.Context, r approval.Request) RunResult {
-	d.mu.Lock()
-	d.looked = append(d.looked, r.ID)
-	d.mu.Unlock()
-	if d.look != nil {
-		return d.look(ctx, r)
+func (f *fakeHandler) InspectOrphanedRun(ctx context.Context, r approval.Request) RunResult {
+	f.mu.Lock()
+	f.inspected = append(f.inspected, r.ID)
+	f.mu.Unlock()
+	if f.inspect != nil {
+		return f.inspect(ctx, r)
 	}
-	return d.see(ctx, r)
+	return f.inspectEffect(ctx, r)
 }
 
-// see inspects a run by looking for its row.
-func (d *fakeHandler) see(ctx context.Context, r approval.Request) RunResult {
+// inspectEffect inspects a run by looking for its row.
+func (f *fakeHandler) inspectEffect(ctx context.Context, r approval.Request) RunResult {
 	var n int
-	err := d.queue.Store.Pool().QueryRow(ctx, "SELECT count(*) FROM public.effects WHERE request = $1", r.ID).Scan(&n)
+	err := f.queue.Store.Pool().QueryRow(ctx, "SELECT count(*) FROM public.effects WHERE request = $1", r.ID).Scan(&n)
 	switch {
 	case err != nil:
 		return RunResult{State: approval.Interrupted, Why: "Nobody could look."}
@@ -83,37 +83,37 @@ func (d *fakeHandler) see(ctx context.Context, r approval.Request) RunResult {
 	return RunResult{State: approval.Failed, Why: "It did not happen."}
 }
 
-func (d *fakeHandler) DeliverMessage(ctx context.Context, message int64) (time.Duration, error) {
-	if d.deliver != nil {
-		return d.deliver(ctx, message)
+func (f *fakeHandler) DeliverMessage(ctx context.Context, message int64) (time.Duration, error) {
+	if f.deliver != nil {
+		return f.deliver(ctx, message)
 	}
-	m, _, ok, err := d.queue.Store.LeaseMessage(ctx, message, time.Minute)
+	m, _, ok, err := f.queue.Store.LeaseMessage(ctx, message, time.Minute)
 	if ok {
 		m.Channel, m.Timestamp = "C0ORDERS", "1.2"
-		_, err = d.queue.Store.RecordDelivery(ctx, m, m.WantedVersion)
+		_, err = f.queue.Store.RecordDelivery(ctx, m, m.WantedVersion)
 	}
 	return 0, err
 }
 
-func (d *fakeHandler) RedrawChangedHomeTabs(ctx context.Context) (time.Duration, error) {
-	if d.redraw != nil {
-		return d.redraw(ctx)
+func (f *fakeHandler) RedrawChangedHomeTabs(ctx context.Context) (time.Duration, error) {
+	if f.redraw != nil {
+		return f.redraw(ctx)
 	}
 	return 0, nil
 }
 
-func (d *fakeHandler) NotifyOrphanedCommand(ctx context.Context, key string) error {
-	d.mu.Lock()
-	d.lost = append(d.lost, key)
-	d.mu.Unlock()
-	return d.queue.Store.SettleInvocation(ctx, key, "lost")
+func (f *fakeHandler) NotifyOrphanedCommand(ctx context.Context, key string) error {
+	f.mu.Lock()
+	f.orphanedCommands = append(f.orphanedCommands, key)
+	f.mu.Unlock()
+	return f.queue.Store.SettleInvocation(ctx, key, "lost")
 }
 
-// lookedAt returns how often a run was inspected.
-func (d *fakeHandler) lookedAt(id approval.RequestID) (n int) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	for _, l := range d.looked {
+// countInspections returns how often a run was inspected.
+func (f *fakeHandler) countInspections(id approval.RequestID) (n int) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, l := range f.inspected {
 		if l == id {
 			n++
 		}

@@ -21,22 +21,23 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// sessions returns the server processes that hold a worker's lock.
-func (h *environment) sessions(r *replica, worker int64) (pids []int) {
-	h.Helper()
-	rows, err := r.Store.Pool().Query(h.Context(), "SELECT l.pid "+livingWorkersSQL+" AND l.objid = $2", int64(ops.WorkerLockClass), worker)
+// listLockSessions returns the server processes that hold a worker's lock.
+func (e *environment) listLockSessions(r *replica, worker int64) (pids []int) {
+	e.Helper()
+	rows, err := r.Store.Pool().Query(e.Context(), "SELECT l.pid "+livingWorkersSQL+" AND l.objid = $2",
+		int64(ops.WorkerLockClass), worker)
 	if err == nil {
 		pids, err = pgx.CollectRows(rows, pgx.RowTo[int])
 	}
 	if err != nil {
-		h.Fatal(err)
+		e.Fatal(err)
 	}
 	return pids
 }
 
 // The session with the lock ends while a change runs. The worker locks again before anybody takes the run over, and the
 // run continues.
-func TestABriefLossOfTheLockStopsNothing(t *testing.T) {
+func TestRunSurvivesBriefLossOfWorkerLock(t *testing.T) {
 	h := newEnvironment(t)
 	runs, release := make(chan bool, 1), make(chan bool)
 	d := &fakeHandler{}
@@ -46,63 +47,64 @@ func TestABriefLossOfTheLockStopsNothing(t *testing.T) {
 		case <-release:
 		case <-ctx.Done():
 		}
-		return d.act(ctx, r)
+		return d.writeEffect(ctx, r)
 	}
-	one, two := h.open(d), h.open(&fakeHandler{})
+	one, two := h.newReplica(d), h.newReplica(&fakeHandler{})
 	one.timings.leaseTTL, one.timings.renewInterval, two.timings.absentTimeout = time.Minute, time.Second, time.Minute // long enough for a slow machine
-	h.run(one)
-	id := h.ask(one, "1")
+	h.runReplica(one)
+	id := h.createRequest(one, "1")
 	<-runs
-	h.run(two)
-	before := h.sessions(one, one.WorkerID())
+	h.runReplica(two)
+	before := h.listLockSessions(one, one.WorkerID())
 	if _, err := one.Store.Pool().Exec(t.Context(), "SELECT pg_terminate_backend($1)", before[0]); err != nil {
 		t.Fatal(err)
 	}
-	h.eventually("another session holds the lock", func() bool {
-		now := h.sessions(one, one.WorkerID())
+	h.waitUntil("another session holds the lock", func() bool {
+		now := h.listLockSessions(one, one.WorkerID())
 		return len(now) == 1 && now[0] != before[0]
 	})
 	close(release)
-	if got := h.until(one, id, approval.Succeeded, approval.Cancelled, approval.Failed); got.State != approval.Succeeded || got.Fence != 1 {
-		t.Errorf("got %s (%s), fence %d", got.State, got.StateReason, got.Fence)
+	if got := h.waitForState(one, id, approval.Succeeded, approval.Cancelled, approval.Failed); got.State != approval.Succeeded || got.Fence != 1 {
+		t.Errorf("got %s (%s), fence %d; want succeeded, fence 1", got.State, got.StateReason, got.Fence)
 	}
 }
 
 // A worker that loses its state database is told to stop its run before another worker inspects the run. Whatever the
 // first worker writes afterwards is refused.
-func TestALostStateDatabaseStopsTheRunBeforeItIsTakenOver(t *testing.T) {
+func TestLosingStateDatabaseCancelsRunBeforeTakeover(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
-	for name, away := range gone {
+	for name, startOutage := range outages {
 		t.Run(name, func(t *testing.T) {
 			h := newEnvironment(t)
 			proxy := clustertest.NewProxy(t, h.url)
 			runs := make(chan bool, 1)
-			var told atomic.Bool
+			var isCancelled atomic.Bool
 			cause := make(chan error, 1)
 			d := &fakeHandler{run: func(ctx context.Context, r approval.Request, _ func(string, int64, int64)) RunResult {
 				runs <- true
 				<-ctx.Done()
-				told.Store(true)
+				isCancelled.Store(true)
 				cause <- context.Cause(ctx)
 				return RunResult{State: approval.Succeeded, Why: "so it believes"}
 			}}
-			one := h.startAt(proxy.URL, d)
-			id := h.ask(one, "1")
+			one := h.startReplicaAt(proxy.URL, d)
+			id := h.createRequest(one, "1")
 			<-runs
 			var early atomic.Bool
-			two := h.start(&fakeHandler{look: func(context.Context, approval.Request) RunResult {
-				early.Store(!told.Load())
+			two := h.startReplica(&fakeHandler{inspect: func(context.Context, approval.Request) RunResult {
+				early.Store(!isCancelled.Load())
 				return RunResult{State: approval.Failed, Why: "It did not happen."}
 			}})
-			away(proxy)
-			got := h.until(two, id, approval.Failed, approval.Succeeded)
+			startOutage(proxy)
+			got := h.waitForState(two, id, approval.Failed, approval.Succeeded)
 			if got.StateReason != "It did not happen." || got.WorkerID != two.WorkerID() || early.Load() {
-				t.Errorf("got %s (%s) by %d; looked at before the run was told to stop: %v", got.State, got.StateReason, got.WorkerID, early.Load())
+				t.Errorf("got %s (%s) by worker %d, inspected before cancellation = %v; want the second worker's later inspection",
+					got.State, got.StateReason, got.WorkerID, early.Load())
 			}
 			stopped, ok := errors.AsType[*CancelCause](<-cause)
 			if !ok || stopped.Why != "dbbot stopped this because it lost its state database." {
-				t.Errorf("the cause was %v", stopped)
+				t.Errorf("cause = %v, want the loss of the state database", stopped)
 			}
 			if err := one.stop(); errors.Is(err, errStillRunning) {
 				t.Error(err)
@@ -112,29 +114,30 @@ func TestALostStateDatabaseStopsTheRunBeforeItIsTakenOver(t *testing.T) {
 }
 
 // If the direct connection leads to another database than the pool, nobody would see the lock there.
-func TestTheLockMustBeWhereTheRequestsAre(t *testing.T) {
+func TestLeaseRejectsDirectURLOfAnotherDatabase(t *testing.T) {
 	h := newEnvironment(t)
 	elsewhere := clustertest.NewDatabase(t)
-	r := h.open(&fakeHandler{}, func(o *Options) { o.DirectURL = ops.Secret(elsewhere) })
+	r := h.newReplica(&fakeHandler{}, func(o *Options) { o.DirectURL = ops.Secret(elsewhere) })
 	if err := r.registerWorker(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	_, err := r.lease.acquire(t.Context(), r.WorkerID())
 	shown, ok := errors.AsType[*ops.Error](err)
 	if !ok || shown.Message != "The direct connection to the state database leads to another database." {
-		t.Fatalf("got %v", err)
+		t.Fatalf("got %v, want an error about another database", err)
 	}
 	if _, err := r.lease.heldContext(); !errors.Is(err, errNoLease) {
-		t.Errorf("it holds a lease all the same: %v", err)
+		t.Errorf("heldContext error = %v, want errNoLease", err)
 	}
 }
 
 // The database's owner can set a search path with functions of their own. dbbot does not run them.
-func TestAnOwnersPathIsNotOurs(t *testing.T) {
+func TestLeaseIgnoresOwnersSearchPath(t *testing.T) {
 	h := newEnvironment(t)
-	clustertest.Exec(t, h.url, "CREATE SCHEMA lure", "CREATE FUNCTION lure.set_config(text, text, boolean) RETURNS text LANGUAGE plpgsql AS 'BEGIN RAISE EXCEPTION ''it was run''; END'",
+	clustertest.Exec(t, h.url, "CREATE SCHEMA lure",
+		"CREATE FUNCTION lure.set_config(text, text, boolean) RETURNS text LANGUAGE plpgsql AS 'BEGIN RAISE EXCEPTION ''it was run''; END'",
 		"DO $$ BEGIN EXECUTE format('ALTER DATABASE %I SET search_path = lure, pg_catalog', current_database()); END $$")
-	r := h.open(&fakeHandler{})
+	r := h.newReplica(&fakeHandler{})
 	if err := r.registerWorker(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -146,9 +149,9 @@ func TestAnOwnersPathIsNotOurs(t *testing.T) {
 }
 
 // An older session of the same worker, which the server still believes to be connected, is ended.
-func TestAGhostOfOurselvesGivesWay(t *testing.T) {
+func TestAcquireLeaseEndsStaleSessionOfSameWorker(t *testing.T) {
 	h := newEnvironment(t)
-	r := h.open(&fakeHandler{})
+	r := h.newReplica(&fakeHandler{})
 	if err := r.registerWorker(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -158,12 +161,12 @@ func TestAGhostOfOurselvesGivesWay(t *testing.T) {
 	}
 	defer connect.Close(orphaned)
 	var conn *pgx.Conn
-	h.eventually("the new session has the lock", func() bool {
+	h.waitUntil("the new session has the lock", func() bool {
 		conn, err = r.lease.acquire(t.Context(), r.WorkerID())
 		return err == nil
 	})
 	defer connect.Close(conn)
-	if got, want := h.sessions(r, r.WorkerID()), []int{int(conn.PgConn().PID())}; !slices.Equal(got, want) {
+	if got, want := h.listLockSessions(r, r.WorkerID()), []int{int(conn.PgConn().PID())}; !slices.Equal(got, want) {
 		t.Errorf("held by %v, want %v", got, want)
 	}
 }
@@ -172,15 +175,15 @@ func newLease() *lease {
 	return &lease{values: context.Background(), log: slog.New(slog.DiscardHandler), timings: &defaultTimings, lostCounter: prometheus.NewCounter(prometheus.CounterOpts{Name: "lost"})}
 }
 
-// proofs is a sequence of events for a lease: a pause, and then a renewal that is answered after a while, or not at all
+// renewalScript is a sequence of events for a lease: a pause, and then a renewal that is answered after a while, or not at all
 // (negative).
-type proofs []struct{ Pause, Answered time.Duration }
+type renewalScript []struct{ Pause, Answered time.Duration }
 
 // For any sequence of renewals, the lease is held exactly while the last successful one was asked for less than
 // leaseTTL ago.
-func TestTheLeaseIsTrustedForSoLongAfterAProof(t *testing.T) {
+func TestLeaseIsHeldForTTLAfterLastRenewal(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
-		var script proofs
+		var script renewalScript
 		for range rapid.IntRange(1, 20).Draw(r, "steps") {
 			script = append(script, struct{ Pause, Answered time.Duration }{
 				time.Duration(rapid.IntRange(1, 4000).Draw(r, "pause"))*time.Millisecond + time.Microsecond, // never exactly at the end of the lease
@@ -188,37 +191,37 @@ func TestTheLeaseIsTrustedForSoLongAfterAProof(t *testing.T) {
 			})
 		}
 		var fault string
-		synctest.Test(t, func(*testing.T) { fault = script.play() })
+		synctest.Test(t, func(*testing.T) { fault = script.findMismatch() })
 		if fault != "" {
 			r.Fatal(fault)
 		}
 	})
 }
 
-func (script proofs) play() string {
+func (script renewalScript) findMismatch() string {
 	l := newLease()
 	defer l.release()
-	var proof time.Time
+	var renewedAt time.Time
 	for i, step := range script {
 		time.Sleep(step.Pause)
 		if asked := time.Now(); step.Answered >= 0 {
 			time.Sleep(step.Answered)
 			l.extend(asked)
 			if step.Answered < defaultTimings.leaseTTL {
-				proof = asked
+				renewedAt = asked
 			}
 		}
 		synctest.Wait()
 		_, err := l.heldContext()
-		if want := !proof.IsZero() && time.Since(proof) < defaultTimings.leaseTTL; (err == nil) != want {
-			return fmt.Sprintf("step %d: held: %v, the last proof is %s old", i, err == nil, time.Since(proof))
+		if want := !renewedAt.IsZero() && time.Since(renewedAt) < defaultTimings.leaseTTL; (err == nil) != want {
+			return fmt.Sprintf("step %d: held = %v, want %v; the last renewal is %s old", i, err == nil, want, time.Since(renewedAt))
 		}
 	}
 	return ""
 }
 
 // The context of a lost lease stays ended when the lease is held again.
-func TestALostLeaseIsNotFoundAgain(t *testing.T) {
+func TestLostLeaseContextStaysCancelledAfterRenewal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLease()
 		l.extend(time.Now())
@@ -230,7 +233,7 @@ func TestALostLeaseIsNotFoundAgain(t *testing.T) {
 		synctest.Wait()
 		l.extend(time.Now())
 		if again, err := l.heldContext(); held.Err() == nil || err != nil || again == held {
-			t.Errorf("the old one: %v, the new one: %v", held.Err(), err)
+			t.Errorf("old context: %v, new context: %v; want the old one cancelled and a new one held", held.Err(), err)
 		}
 		l.release()
 	})
@@ -238,31 +241,31 @@ func TestALostLeaseIsNotFoundAgain(t *testing.T) {
 
 // A worker counts as absent if it was absent at every search for absentTimeout. One search that finds it starts the
 // time again.
-func TestAbsentIsWhoWasSoAtEveryLook(t *testing.T) {
+func TestRunIsOrphanedOnlyAfterContinuousWorkerAbsence(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
-		looks := rapid.SliceOfN(rapid.Custom(func(r *rapid.T) look {
-			return look{
+		searches := rapid.SliceOfN(rapid.Custom(func(r *rapid.T) orphanSearch {
+			return orphanSearch{
 				After:  time.Duration(rapid.IntRange(1, 2000).Draw(r, "after")) * time.Millisecond,
 				Absent: rapid.SliceOfNDistinct(rapid.Int64Range(1, 3), 0, 3, rapid.ID).Draw(r, "absent"),
 			}
 		}), 1, 30).Draw(r, "looks")
 		var fault string
-		synctest.Test(t, func(*testing.T) { fault = compare(looks) })
+		synctest.Test(t, func(*testing.T) { fault = findOrphanMismatch(searches) })
 		if fault != "" {
 			r.Fatal(fault)
 		}
 	})
 }
 
-type look struct {
+type orphanSearch struct {
 	After  time.Duration
 	Absent []int64
 }
 
-func compare(looks []look) string {
+func findOrphanMismatch(searches []orphanSearch) string {
 	q := &Queue{timings: defaultTimings, tasks: newTaskTracker()}
 	gone, since := map[approval.RequestID]time.Time{}, map[approval.RequestID]time.Time{} // the tested map, and the model
-	for i, l := range looks {
+	for i, l := range searches {
 		time.Sleep(l.After)
 		var running, want []approval.RequestID
 		for id := range approval.RequestID(4) {
@@ -279,27 +282,27 @@ func compare(looks []look) string {
 			}
 		}
 		if got := q.findOrphanedRuns(gone, running); !slices.Equal(got, want) {
-			return fmt.Sprintf("look %d: got %v, want %v", i, got, want)
+			return fmt.Sprintf("search %d: got %v, want %v", i, got, want)
 		}
 	}
 	return ""
 }
 
 // The times must be in an order that keeps two workers from running one request at the same time.
-func TestThePacesAreInOrder(t *testing.T) {
-	for name, p := range map[string]timings{"usual": defaultTimings, "quick": quick} {
+func TestLeaseTimingsAreSafelyOrdered(t *testing.T) {
+	for name, p := range map[string]timings{"usual": defaultTimings, "quick": shortTimings} {
 		isOrdered := 2*p.renewInterval < p.leaseTTL && p.leaseTTL < p.absentTimeout && p.orphanCheckInterval < p.absentTimeout &&
 			p.absentTimeout < p.silentSessionTimeout && 3*p.renewInterval < p.silentSessionTimeout
 		if !isOrdered {
-			t.Errorf("%s: %+v", name, p)
+			t.Errorf("%s timings = %+v, want renewal < lease < absence < silent session", name, p)
 		}
 	}
 	afterFreeze := defaultTimings.silentSessionTimeout + defaultTimings.absentTimeout + inspectTimeout
 	afterCrash := defaultTimings.absentTimeout + defaultTimings.orphanCheckInterval + inspectTimeout
 	if afterFreeze > 35*time.Second || afterCrash > 20*time.Second {
-		t.Errorf("a crash is not over within half a minute: %+v", defaultTimings)
+		t.Errorf("recovery takes %s after a freeze and %s after a crash, want at most 35s and 20s", afterFreeze, afterCrash)
 	}
 	if defaultTimings.leaseTTL-defaultTimings.renewInterval < 2500*time.Millisecond {
-		t.Errorf("a short silence of the state database stops every run: %+v", defaultTimings)
+		t.Errorf("timings = %+v, want the lease to outlast a silence of 2.5s", defaultTimings)
 	}
 }

@@ -26,8 +26,8 @@ import (
 
 // TestMain also serves as the worker process that tests kill: they start the test binary once more.
 func TestMain(m *testing.M) {
-	if os.Getenv(childURL) != "" {
-		os.Exit(child())
+	if os.Getenv(childURLEnv) != "" {
+		os.Exit(runChildWorker())
 	}
 	// These tests wait for time far more than for the processor. The flag -parallel on the command line still wins.
 	if err := flag.Set("test.parallel", "8"); err != nil {
@@ -42,8 +42,8 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// quick has shorter times than defaultTimings, in the same order.
-var quick = timings{
+// shortTimings has shorter times than defaultTimings, in the same order.
+var shortTimings = timings{
 	renewInterval: 200 * time.Millisecond, leaseTTL: 1200 * time.Millisecond, absentTimeout: 1500 * time.Millisecond,
 	orphanCheckInterval: 200 * time.Millisecond, silentSessionTimeout: 3 * time.Second, reportInterval: 50 * time.Millisecond,
 	startTimeout: 3 * time.Second, homeRefreshInterval: 50 * time.Millisecond, uncheckedTimeout: time.Minute,
@@ -62,11 +62,11 @@ type environment struct {
 func newEnvironment(t *testing.T) *environment {
 	t.Helper()
 	t.Parallel()
-	return &environment{T: t, url: prepared.NewDatabase(t), log: testLog(t)}
+	return &environment{T: t, url: stateTemplate.NewDatabase(t), log: testLog(t)}
 }
 
-// prepared has dbbot's own tables, and the table effects, into which the requests of the tests write.
-var prepared = clustertest.Template{Fill: func(tb testing.TB, databaseURL string) {
+// stateTemplate has dbbot's own tables, and the table effects, into which the requests of the tests write.
+var stateTemplate = clustertest.Template{Fill: func(tb testing.TB, databaseURL string) {
 	clustertest.Exec(tb, databaseURL, "CREATE TABLE effects (request bigint NOT NULL, worker bigint NOT NULL, at timestamptz NOT NULL DEFAULT clock_timestamp())")
 	r, err := openReplica(tb.Context(), databaseURL, slog.New(slog.DiscardHandler), &fakeHandler{})
 	if err != nil {
@@ -89,21 +89,21 @@ type replica struct {
 	stop        func() error // stops the replica as SIGTERM does, and returns the error of Run
 }
 
-// open creates a replica that does not run yet.
-func (h *environment) open(d *fakeHandler, change ...func(*Options)) *replica {
-	h.Helper()
-	return h.openAt(h.url, d, change...)
+// newReplica creates a replica that does not run yet.
+func (e *environment) newReplica(d *fakeHandler, change ...func(*Options)) *replica {
+	e.Helper()
+	return e.newReplicaAt(e.url, d, change...)
 }
 
-// openAt is open with another URL for the same database, such as that of a proxy.
-func (h *environment) openAt(url string, d *fakeHandler, change ...func(*Options)) *replica {
-	h.Helper()
-	r, err := openReplica(h.Context(), url, h.log, d, change...)
+// newReplicaAt is open with another URL for the same database, such as that of a proxy.
+func (e *environment) newReplicaAt(url string, d *fakeHandler, change ...func(*Options)) *replica {
+	e.Helper()
+	r, err := openReplica(e.Context(), url, e.log, d, change...)
 	if err != nil {
-		h.Fatal(err)
+		e.Fatal(err)
 	}
-	h.Cleanup(r.Store.Close)
-	h.Cleanup(r.lease.release) // a test may take the lease without Run; it must not expire after the test
+	e.Cleanup(r.Store.Close)
+	e.Cleanup(r.lease.release) // a test may take the lease without Run; it must not expire after the test
 	return r
 }
 
@@ -128,60 +128,60 @@ func openReplica(ctx context.Context, url string, log *slog.Logger, d *fakeHandl
 		c(&o)
 	}
 	r.Queue = New(ctx, o)
-	if !*real {
-		r.timings = quick
+	if !*useRealTimings {
+		r.timings = shortTimings
 	}
 	d.queue = r
 	return r, nil
 }
 
-// start runs a replica until the test ends or calls stop.
-func (h *environment) start(d *fakeHandler, change ...func(*Options)) *replica {
-	h.Helper()
-	return h.startAt(h.url, d, change...)
+// startReplica runs a replica until the test ends or calls stop.
+func (e *environment) startReplica(d *fakeHandler, change ...func(*Options)) *replica {
+	e.Helper()
+	return e.startReplicaAt(e.url, d, change...)
 }
 
-func (h *environment) startAt(url string, d *fakeHandler, change ...func(*Options)) *replica {
-	h.Helper()
-	r := h.openAt(url, d, change...)
-	h.run(r)
+func (e *environment) startReplicaAt(url string, d *fakeHandler, change ...func(*Options)) *replica {
+	e.Helper()
+	r := e.newReplicaAt(url, d, change...)
+	e.runReplica(r)
 	return r
 }
 
-func (h *environment) run(r *replica) {
+func (e *environment) runReplica(r *replica) {
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() { ended <- r.Run(ctx) }()
 	r.stop = sync.OnceValue(func() error { cancel(); return <-ended })
-	h.Cleanup(func() { _ = r.stop() }) // a test that needs the error calls stop itself
-	h.eventually("a replica lives", func() bool { _, err := r.lease.heldContext(); return err == nil })
+	e.Cleanup(func() { _ = r.stop() }) // a test that needs the error calls stop itself
+	e.waitUntil("the replica holds its lease", func() bool { _, err := r.lease.heldContext(); return err == nil })
 }
 
-// ask creates a request that needs no approval, on the server with the given name.
-func (h *environment) ask(r *replica, server string, change ...func(*approval.Request)) approval.RequestID {
-	h.Helper()
-	draft := draft(server)
+// createRequest creates a request that needs no approval, on the server with the given name.
+func (e *environment) createRequest(r *replica, server string, change ...func(*approval.Request)) approval.RequestID {
+	e.Helper()
+	draft := newDraft(server)
 	for _, c := range change {
 		c(&draft)
 	}
 	draft.Digest = approval.Digest(draft.Command, draft.DatabaseIdentity, draft.Plan)
-	made, created, err := r.Store.CreateRequest(h.Context(), func(now time.Time) (approval.Transition, error) { return approval.NewRequest(draft, now) })
+	made, created, err := r.Store.CreateRequest(e.Context(), func(now time.Time) (approval.Transition, error) { return approval.NewRequest(draft, now) })
 	if err != nil || !created {
-		h.Fatal(made.ID, created, err)
+		e.Fatalf("CreateRequest = %s, %v, %v; want a new request", made.ID, created, err)
 	}
 	return made.ID
 }
 
-var drafts struct {
+var draftCounter struct {
 	sync.Mutex
 	n int
 }
 
-func draft(server string) approval.Request {
-	drafts.Lock()
-	defer drafts.Unlock()
-	drafts.n++
-	key := fmt.Sprintf("draft %d %d", drafts.n, os.Getpid())
+func newDraft(server string) approval.Request {
+	draftCounter.Lock()
+	defer draftCounter.Unlock()
+	draftCounter.n++
+	key := fmt.Sprintf("draft %d %d", draftCounter.n, os.Getpid())
 	return approval.Request{
 		IdempotencyKey: key, Command: "migrate up", EncodedCall: "migrate up orders", Risk: ops.RiskChange, Target: ops.Target{Database: "orders", Environment: "staging"},
 		DatabaseIdentity: approval.DatabaseIdentity{System: server, Database: "orders"}, Requester: ops.PersonID{Team: "T0DEMO", User: "U0ANA"},
@@ -189,13 +189,13 @@ func draft(server string) approval.Request {
 	}
 }
 
-// until waits until a request is in one of the states.
-func (h *environment) until(r *replica, id approval.RequestID, states ...approval.State) (found approval.Request) {
-	h.Helper()
-	h.eventually(fmt.Sprintf("%s is %v", id, states), func() (ok bool) {
+// waitForState waits until a request is in one of the states.
+func (e *environment) waitForState(r *replica, id approval.RequestID, states ...approval.State) (found approval.Request) {
+	e.Helper()
+	e.waitUntil(fmt.Sprintf("%s is %v", id, states), func() (ok bool) {
 		var err error
-		if found, err = r.Store.FindRequest(h.Context(), id); err != nil {
-			h.Fatal(err)
+		if found, err = r.Store.FindRequest(e.Context(), id); err != nil {
+			e.Fatal(err)
 		}
 		for _, s := range states {
 			ok = ok || found.State == s
@@ -205,35 +205,35 @@ func (h *environment) until(r *replica, id approval.RequestID, states ...approva
 	return found
 }
 
-const patience = 60 * time.Second
+const testTimeout = 60 * time.Second
 
-func (h *environment) eventually(what string, true func() bool) {
-	h.Helper()
-	deadline := time.Now().Add(patience)
-	for !true() {
+func (e *environment) waitUntil(what string, condition func() bool) {
+	e.Helper()
+	deadline := time.Now().Add(testTimeout)
+	for !condition() {
 		if time.Now().After(deadline) {
-			h.Fatal("it never came to pass that ", what)
+			e.Fatal("timed out waiting until ", what)
 		}
-		ops.Sleep(h.Context(), 40*time.Millisecond) // many tests wait at the same time, on few processors
+		ops.Sleep(e.Context(), 40*time.Millisecond) // many tests wait at the same time, on few processors
 	}
 }
 
-// effects returns the workers that really ran a request, in order.
-func (h *environment) effects(r *replica, id approval.RequestID) (workers []int64) {
-	h.Helper()
-	rows, err := r.Store.Pool().Query(h.Context(), "SELECT worker FROM public.effects WHERE request = $1 ORDER BY at", id)
+// listEffects returns the workers that really ran a request, in order.
+func (e *environment) listEffects(r *replica, id approval.RequestID) (workers []int64) {
+	e.Helper()
+	rows, err := r.Store.Pool().Query(e.Context(), "SELECT worker FROM public.effects WHERE request = $1 ORDER BY at", id)
 	if err == nil {
 		workers, err = pgx.CollectRows(rows, pgx.RowTo[int64])
 	}
 	if err != nil {
-		h.Fatal(err)
+		e.Fatal(err)
 	}
 	return workers
 }
 
-// onSignal returns the context of a worker process. SIGTERM ends the context, and a second signal the process. onSignal
+// newSignalContext returns the context of a worker process. SIGTERM ends the context, and a second signal the process. It
 // prints a line when the context ends.
-func onSignal() (context.Context, func()) {
+func newSignalContext() (context.Context, func()) {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	context.AfterFunc(ctx, func() { stop(); fmt.Println("stopping") })
 	return ctx, stop

@@ -9,27 +9,27 @@ import (
 )
 
 // With two replicas and many concurrent requests, each request runs exactly once.
-func TestEachRequestRunsOnce(t *testing.T) {
+func TestEachRequestRunsOnceAcrossTwoReplicas(t *testing.T) {
 	h := newEnvironment(t)
-	one, two := h.start(&fakeHandler{}), h.start(&fakeHandler{})
+	one, two := h.startReplica(&fakeHandler{}), h.startReplica(&fakeHandler{})
 	const many = 30
 	ids := make([]approval.RequestID, many)
 	var asking sync.WaitGroup
 	for i := range ids {
-		asking.Go(func() { ids[i] = h.ask([]*replica{one, two}[i%2], fmt.Sprint(i%10)) })
+		asking.Go(func() { ids[i] = h.createRequest([]*replica{one, two}[i%2], fmt.Sprint(i%10)) })
 	}
 	asking.Wait()
 	by := map[int64]int{}
 	for _, id := range ids {
-		h.until(one, id, approval.Succeeded)
-		done := h.effects(one, id)
+		h.waitForState(one, id, approval.Succeeded)
+		done := h.listEffects(one, id)
 		if len(done) != 1 {
-			t.Errorf("%s ran %d times", id, len(done))
+			t.Errorf("%s ran %d times, want 1", id, len(done))
 			continue
 		}
 		by[done[0]]++
 	}
 	if by[one.WorkerID()] == 0 || by[two.WorkerID()] == 0 {
-		t.Errorf("one replica did nothing: %v", by)
+		t.Errorf("runs by worker = %v, want runs on both replicas", by)
 	}
 }

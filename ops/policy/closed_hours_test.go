@@ -12,7 +12,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestWindows(t *testing.T) {
+func TestIsClosedParsesWindowsAndReturnsOpeningTime(t *testing.T) {
 	weekend := []string{"Fri 16:00-24:00", "Sat", "Sun"}
 	tests := []struct {
 		zone   string
@@ -54,23 +54,23 @@ func TestWindows(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		shut, opens, err := w.IsClosed(now.UTC())
-		if got := opens.Format("2006-01-02 15:04"); err != nil || shut != (tt.opens != "") || shut && got != tt.opens {
-			t.Errorf("%v at %s: shut %v until %s, %v; want %q", tt.closed, tt.now, shut, got, err, tt.opens)
+		wasClosed, opens, err := w.IsClosed(now.UTC())
+		if got := opens.Format("2006-01-02 15:04"); err != nil || wasClosed != (tt.opens != "") || wasClosed && got != tt.opens {
+			t.Errorf("%v at %s: closed %v until %s, %v; want %q", tt.closed, tt.now, wasClosed, got, err, tt.opens)
 		}
 	}
-	if shut, _, _ := (*policy.ClosedHours)(nil).IsClosed(time.Now()); shut {
-		t.Error("closed without windows")
+	if wasClosed, _, _ := (*policy.ClosedHours)(nil).IsClosed(time.Now()); wasClosed {
+		t.Error("nil hours are closed, want open")
 	}
 	for _, closed := range []string{"Sun-Sat", "0:00-24:00", "someday"} { // the last one is invalid, and Validate reports it
-		if shut, _, err := (&policy.ClosedHours{Closed: []string{closed}}).IsClosed(time.Now()); !shut || err == nil {
-			t.Errorf("%s: shut %v, %v", closed, shut, err)
+		if wasClosed, _, err := (&policy.ClosedHours{Closed: []string{closed}}).IsClosed(time.Now()); !wasClosed || err == nil {
+			t.Errorf("%s: closed %v, %v; want closed with an error", closed, wasClosed, err)
 		}
 	}
 }
 
 // At the time that IsClosed returns it is open, and every minute until then is closed.
-func TestWindowsOpenWhenTheySay(t *testing.T) {
+func TestClosedHoursLastExactlyUntilOpeningTime(t *testing.T) {
 	lines := []string{"Fri 16:00-24:00", "Sat", "Sun", "22:00-06:00", "Mon-Thu 12:00-13:00", "2026-10-25", "2026-03-28..2026-03-30", "01:30-02:30"}
 	rapid.Check(t, func(t *rapid.T) {
 		w := &policy.ClosedHours{
@@ -78,41 +78,41 @@ func TestWindowsOpenWhenTheySay(t *testing.T) {
 			Closed: rapid.SliceOfN(rapid.SampledFrom(lines), 1, 5).Draw(t, "closed"),
 		}
 		now := time.Unix(rapid.Int64Range(1_774_500_000, 1_793_200_000).Draw(t, "now"), 0)
-		shut, opens, err := w.IsClosed(now)
+		wasClosed, opens, err := w.IsClosed(now)
 		if errors.Is(err, policy.ErrNeverOpen) {
 			t.Skip("never open")
 		}
 		if again, _, _ := w.IsClosed(opens); again {
-			t.Fatalf("closed at %s, when it should open", opens)
+			t.Fatalf("closed at the opening time %s, want open", opens)
 		}
-		for at := now; shut && at.Before(opens.Add(-time.Minute)); at = at.Add(time.Minute) {
+		for at := now; wasClosed && at.Before(opens.Add(-time.Minute)); at = at.Add(time.Minute) {
 			if closed, _, _ := w.IsClosed(at); !closed {
-				t.Fatalf("open at %s, before %s", at, opens)
+				t.Fatalf("open at %s, want closed until %s", at, opens)
 			}
 		}
 	})
 }
 
-func TestClosedIsSaidWithItsEnd(t *testing.T) {
-	p := parse(t, `policy: [{environments: [production], change: {allow: [everyone], windows: {zone: Europe/Berlin, closed: ["Sat", "Sun"]}}}]`)
+func TestExplainClosedNamesOpeningTime(t *testing.T) {
+	p := parsePolicy(t, `policy: [{environments: [production], change: {allow: [everyone], windows: {zone: Europe/Berlin, closed: ["Sat", "Sun"]}}}]`)
 	saturday := time.Date(2026, 11, 21, 12, 0, 0, 0, time.UTC)
 	target := ops.Target{Database: "shop", Environment: "production"}
 	want := "dbbot's policy does not allow anyone to change shop (production) until Monday, 23 November, at 00:00 (Europe/Berlin)."
-	if said := p.ExplainClosed(ops.RiskChange, target, saturday); said != want {
-		t.Error(said)
+	if explanation := p.ExplainClosed(ops.RiskChange, target, saturday); explanation != want {
+		t.Errorf("got %q, want %q", explanation, want)
 	}
-	if said := p.ExplainClosed(ops.RiskOperate, target, saturday) + p.ExplainClosed(ops.RiskChange, target, saturday.AddDate(0, 0, 2)); said != "" {
-		t.Error(said)
+	if explanation := p.ExplainClosed(ops.RiskOperate, target, saturday) + p.ExplainClosed(ops.RiskChange, target, saturday.AddDate(0, 0, 2)); explanation != "" {
+		t.Errorf("got %q, want no explanation while open", explanation)
 	}
 	p.Entries[0].Rules[ops.RiskChange].Windows.Closed[0] = "never"
-	if said := p.ExplainClosed(ops.RiskChange, target, saturday); !strings.HasSuffix(said, "closes all hours to change shop (production). Ask dbbot's operator.") {
-		t.Error(said)
+	if explanation := p.ExplainClosed(ops.RiskChange, target, saturday); !strings.HasSuffix(explanation, "closes all hours to change shop (production). Ask dbbot's operator.") {
+		t.Errorf("got %q, want it to say that all hours are closed", explanation)
 	}
 }
 
 // If entries spell an environment differently, the closed hours of each of them count, in their own time zones.
-func TestClosedHoursOfAllSpellings(t *testing.T) {
-	p := parse(t, `policy:
+func TestClosedHoursMergeAcrossEnvironmentSpellings(t *testing.T) {
+	p := parsePolicy(t, `policy:
   - {environments: [Production], change: {allow: [everyone], windows: {closed: ["Sat"]}}}
   - {environments: [production], change: {allow: [everyone], windows: {zone: Europe/Berlin, closed: ["Sun"]}}}
   - {environments: [PRODUCTION], change: {allow: [everyone], windows: {closed: ["Mon 0:00-6:00"]}}}`)
@@ -130,22 +130,22 @@ func TestClosedHoursOfAllSpellings(t *testing.T) {
 		}
 	}
 	if hours := p.Entries[0].Rules[ops.RiskChange].Windows; len(hours.Closed) != 1 {
-		t.Errorf("the first entry has changed: %+v", hours)
+		t.Errorf("hours of the first entry = %+v, want them unchanged", hours)
 	}
 }
 
-func TestMorePeopleForWhatIsSevere(t *testing.T) {
-	asked := &policy.RequiredApprovals{By: []string{"leads"}, Count: 1, Severe: 2, Alone: true}
-	if got := asked.ForSeverity(false); got != asked {
-		t.Errorf("%+v", got)
+func TestSevereChangeRequiresMoreApprovals(t *testing.T) {
+	required := &policy.RequiredApprovals{By: []string{"leads"}, Count: 1, Severe: 2, Alone: true}
+	if got := required.ForSeverity(false); got != required {
+		t.Errorf("not severe: got %+v, want the same approvals", got)
 	}
-	if got := asked.ForSeverity(true); got.Count != 2 || got.Alone || asked.Count != 1 || !asked.Alone {
-		t.Errorf("%+v of %+v", got, asked)
+	if got := required.ForSeverity(true); got.Count != 2 || got.Alone || required.Count != 1 || !required.Alone {
+		t.Errorf("severe: got %+v from %+v, want a copy with count 2, not alone", got, required)
 	}
 	if got := (&policy.RequiredApprovals{Count: 2, Alone: true}).ForSeverity(true); got.Count != 2 || !got.Alone {
-		t.Errorf("nothing is said of it: %+v", got)
+		t.Errorf("without a severe count: got %+v, want the approvals unchanged", got)
 	}
 	if (*policy.RequiredApprovals)(nil).ForSeverity(true) != nil {
-		t.Error("a consent that nobody asked for")
+		t.Error("nil approvals became required, want nil")
 	}
 }

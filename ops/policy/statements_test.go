@@ -8,7 +8,7 @@ import (
 )
 
 // Until the policy names the kind of a statement, nobody runs it in production, and elsewhere only with another person's approval.
-func TestWhichStatementsMayRun(t *testing.T) {
+func TestAllowedStatementKindsFollowPolicyAndEnvironment(t *testing.T) {
 	t.Parallel()
 	production, staging := ops.Target{Database: "orders", Environment: "production"}, ops.Target{Database: "orders_next", Environment: "staging"}
 	for _, tt := range []struct {
@@ -29,7 +29,7 @@ func TestWhichStatementsMayRun(t *testing.T) {
 		{"run: [upkeep, rights]", staging, "upkeep rights", false},
 		{"run: [rows, values]", production, "rows", true},
 	} {
-		p := parse(t, `policy: [{environments: ["*"], `+tt.run+`}]`)
+		p := parsePolicy(t, `policy: [{environments: ["*"], `+tt.run+`}]`)
 		var may []string
 		for _, kind := range []string{"rows", "upkeep", "rights", "schema"} {
 			if p.CheckStatementKind(kind, ops.RiskChange, tt.on) == nil {
@@ -37,7 +37,8 @@ func TestWhichStatementsMayRun(t *testing.T) {
 			}
 		}
 		if got := strings.Join(may, " "); got != tt.may || p.ShowsRowKeys(tt.on) != tt.values {
-			t.Errorf("%q on %s lets people run %q, values: %v", tt.run, tt.on.Environment, got, p.ShowsRowKeys(tt.on))
+			t.Errorf("%q on %s lets people run %q, values: %v; want %q, %v",
+				tt.run, tt.on.Environment, got, p.ShowsRowKeys(tt.on), tt.may, tt.values)
 		}
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-func parse(t *testing.T, text string) policy.Policy {
+func parsePolicy(t *testing.T, text string) policy.Policy {
 	t.Helper()
 	var file struct {
 		Groups map[string]policy.Group
@@ -23,7 +23,7 @@ func parse(t *testing.T, text string) policy.Policy {
 	return policy.Policy{Groups: file.Groups, Entries: file.Policy}
 }
 
-const sound = `
+const validPolicyYAML = `
 groups:
   engineers: {usergroups: [S0ENGINEER], users: [U0ENGINEER]}
   leads:     {users: [U0LEADONE, U0LEADTWO]}
@@ -42,21 +42,21 @@ policy:
     destroy: {allow: [engineers], approve: {by: [engineers, leads], count: 1}}
 `
 
-func TestValidateAcceptsASoundPolicy(t *testing.T) {
-	p := parse(t, sound)
+func TestValidateAcceptsValidPolicy(t *testing.T) {
+	p := parsePolicy(t, validPolicyYAML)
 	if faults := p.Validate(); len(faults) > 0 {
-		t.Errorf("faults: %v", faults)
+		t.Errorf("faults = %v, want none", faults)
 	}
 	if got := p.UsergroupIDs(); !slices.Equal(got, []string{"S0ENGINEER"}) {
-		t.Errorf("user groups %v", got)
+		t.Errorf("user groups %v, want S0ENGINEER", got)
 	}
 	if got := p.Entries[0].Rules["change"].Approve; got == nil || got.Within.Minutes() != 30 {
-		t.Errorf("consent %+v", got)
+		t.Errorf("approvals = %+v, want a timeout of 30m", got)
 	}
 }
 
-func TestValidateNamesEachFault(t *testing.T) {
-	tests := []struct{ name, file, path, about string }{
+func TestValidateReportsEachFaultWithPathAndFix(t *testing.T) {
+	tests := []struct{ name, file, path, wantText string }{
 		{"no zone", `policy: [{environments: [a], change: {allow: [everyone], windows: {zone: Berlin, closed: [Sat]}}}]`, "policy[0].change.windows.zone", "is not a time zone"},
 		{"no day", `policy: [{environments: [a], change: {allow: [everyone], windows: {closed: [Sat, Caturday]}}}]`, "policy[0].change.windows.closed[1]", "has an invalid weekday"},
 		{"no hour", `policy: [{environments: [a], change: {allow: [everyone], windows: {closed: ["Sat 16:00-25:00"]}}}]`, "policy[0].change.windows.closed[0]", "has an invalid time"},
@@ -64,15 +64,15 @@ func TestValidateNamesEachFault(t *testing.T) {
 		{"neither", `policy: [{environments: [a], change: {allow: [everyone], windows: {closed: ["on Sat"]}}}]`, "policy[0].change.windows.closed[0]", "is not a day or time"},
 		{"never open", `policy: [{environments: [a], change: {allow: [everyone], windows: {closed: [Sat-Thu, Fri 0:00-12:00, Fri 12:00-24:00]}}}]`, "policy[0].change.windows.closed", "closes all hours"},
 		{"never closed", `policy: [{environments: [a], change: {allow: [everyone], windows: {}}}]`, "policy[0].change.windows.closed", "no time is closed"},
-		{"questions have no hours", `policy: [{environments: [a], read: {allow: [everyone], windows: {closed: [Sat]}}}]`, "policy[0].read.windows", "questions are always allowed"},
-		{"an old backup", `policy: [{environments: [a], change: {allow: [everyone], require_backup: -1h}}]`, "policy[0].change.require_backup", "is negative"},
-		{"a backup for what", `policy: [{environments: [a], operate: {allow: [everyone], require_backup: 24h}}]`, "policy[0].operate.require_backup", "only for migrations"},
-		{"a backup when", `policy: [{environments: [a], change: {allow: [everyone], backup: after}}]`, "policy[0].change.backup", "is not a known value"},
-		{"a backup before what", `policy: [{environments: [a], operate: {allow: [everyone], backup: before}}]`, "policy[0].operate.backup", "only for migrations"},
+		{"closed hours for reading", `policy: [{environments: [a], read: {allow: [everyone], windows: {closed: [Sat]}}}]`, "policy[0].read.windows", "questions are always allowed"},
+		{"negative backup age", `policy: [{environments: [a], change: {allow: [everyone], require_backup: -1h}}]`, "policy[0].change.require_backup", "is negative"},
+		{"require_backup for operations", `policy: [{environments: [a], operate: {allow: [everyone], require_backup: 24h}}]`, "policy[0].operate.require_backup", "only for migrations"},
+		{"unknown backup value", `policy: [{environments: [a], change: {allow: [everyone], backup: after}}]`, "policy[0].change.backup", "is not a known value"},
+		{"backup for operations", `policy: [{environments: [a], operate: {allow: [everyone], backup: before}}]`, "policy[0].operate.backup", "only for migrations"},
 		{"two backups", `policy: [{environments: [a], change: {allow: [everyone], backup: before, require_backup: 24h}}]`, "policy[0].change.require_backup", "always takes a new backup"},
-		{"severe is no more", `policy: [{environments: [a], change: {allow: [everyone], approve: {by: [everyone], count: 2, severe: 2}}}]`, "policy[0].change.approve.severe", "larger than count"},
-		{"severe for what", `policy: [{environments: [a], operate: {allow: [everyone], approve: {by: [everyone], count: 1, severe: 2}}}]`, "policy[0].operate.approve.severe", "only migrations are checked"},
-		{"severe for nobody", `{groups: {leads: {users: [U0A]}}, policy: [{environments: [a], change: {allow: [everyone], approve: {by: [leads], count: 1, severe: 2}}}]}`, "policy[0].change.approve.severe", "is too high"},
+		{"severe not above count", `policy: [{environments: [a], change: {allow: [everyone], approve: {by: [everyone], count: 2, severe: 2}}}]`, "policy[0].change.approve.severe", "larger than count"},
+		{"severe for operations", `policy: [{environments: [a], operate: {allow: [everyone], approve: {by: [everyone], count: 1, severe: 2}}}]`, "policy[0].operate.approve.severe", "only migrations are checked"},
+		{"severe above group size", `{groups: {leads: {users: [U0A]}}, policy: [{environments: [a], change: {allow: [everyone], approve: {by: [leads], count: 1, severe: 2}}}]}`, "policy[0].change.approve.severe", "is too high"},
 		{"unknown group", "policy: [{environments: [a], change: {allow: [everyone, enginers]}}]", "policy[0].change.allow[1]", `"enginers" is not defined`},
 		{"empty allow", "policy: [{environments: [a], change: {allow: []}}]", "policy[0].change.allow", "nobody is allowed"},
 		{"no allow", "policy: [{environments: [a], change: {}}]", "policy[0].change.allow", "nobody is allowed"},
@@ -84,11 +84,11 @@ func TestValidateNamesEachFault(t *testing.T) {
 		{"after any", `policy: [{environments: ["*"]}, {environments: [a]}]`, "policy[1].environments[0]", "policy[0] comes first"},
 		{"twice", `policy: [{environments: [a, b]}, {environments: [b]}]`, "policy[1].environments[0]", "policy[0] comes first"},
 		{"no count", "policy: [{environments: [a], change: {allow: [everyone], approve: {by: [everyone]}}}]", "policy[0].change.approve.count", "at least 1"},
-		{"nobody agrees", "policy: [{environments: [a], change: {allow: [everyone], approve: {count: 1}}}]", "policy[0].change.approve.by", "no approvers are named"},
+		{"no approvers", "policy: [{environments: [a], change: {allow: [everyone], approve: {count: 1}}}]", "policy[0].change.approve.by", "no approvers are named"},
 		{"unknown approvers", "policy: [{environments: [a], change: {allow: [everyone], approve: {by: [ledas], count: 1}}}]", "policy[0].change.approve.by[0]", `"ledas" is not`},
-		{"too few to agree", "groups: {g: {users: [U0ONE]}, h: {users: [U0ONE]}}\npolicy: [{environments: [a], change: {allow: [g], approve: {by: [g, h], count: 2}}}]", "policy[0].change.approve.count", "only 1"},
+		{"too few approvers", "groups: {g: {users: [U0ONE]}, h: {users: [U0ONE]}}\npolicy: [{environments: [a], change: {allow: [g], approve: {by: [g, h], count: 2}}}]", "policy[0].change.approve.count", "only 1"},
 		{"negative time", "policy: [{environments: [a], change: {allow: [everyone], approve: {by: [everyone], count: 1, within: -1s}}}]", "policy[0].change.approve.within", "negative"},
-		{"questions need no consent", "policy: [{environments: [a], read: {allow: [everyone], approve: {by: [everyone], count: 1}}}]", "policy[0].read.approve", "need no approval"},
+		{"approval for reading", "policy: [{environments: [a], read: {allow: [everyone], approve: {by: [everyone], count: 1}}}]", "policy[0].read.approve", "need no approval"},
 		{"everyone alone", "policy: [{environments: [a], change: {allow: [everyone], approve: {by: [everyone], count: 1, alone: true}}}]", "policy[0].change.approve.alone", "nothing needs approval"},
 		{"everyone may break the glass", "policy: [{environments: [a], change: {allow: [everyone], approve: {by: [everyone], count: 2, break_glass: true}}}]", "policy[0].change.approve.break_glass", "approve their own requests"},
 		{"glass for those who need nobody", "groups: {g: {users: [U0ONE]}}\npolicy: [{environments: [a], change: {allow: [g], approve: {by: [g], count: 1, alone: true, break_glass: true}}}]", "policy[0].change.approve.break_glass", "the same people need no approval"},
@@ -99,15 +99,16 @@ func TestValidateNamesEachFault(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			faults := parse(t, tt.file).Validate()
-			if len(faults) != 1 || faults[0].Path != tt.path || !strings.Contains(faults[0].String(), tt.about) || faults[0].Fix == "" {
-				t.Errorf("faults %q\nwant one at %s about %q", faults, tt.path, tt.about)
+			faults := parsePolicy(t, tt.file).Validate()
+			if len(faults) != 1 || faults[0].Path != tt.path || !strings.Contains(faults[0].String(), tt.wantText) ||
+				faults[0].Fix == "" {
+				t.Errorf("faults %q\nwant one at %s about %q", faults, tt.path, tt.wantText)
 			}
 		})
 	}
 }
 
-func TestValidateAcceptsTheExceptions(t *testing.T) {
+func TestValidateAcceptsAloneAndBreakGlass(t *testing.T) {
 	const groups = "groups: {leads: {users: [U0ONE, U0TWO, U0SIX]}}\n"
 	for _, tt := range []struct {
 		approve           string
@@ -119,18 +120,18 @@ func TestValidateAcceptsTheExceptions(t *testing.T) {
 		{"{by: [leads], count: 2, alone: true, break_glass: true}", true, true},
 		{"{by: [leads], count: 2, alone: false, break_glass: false}", false, false},
 	} {
-		p := parse(t, groups+"policy: [{environments: [a], change: {allow: [leads], approve: "+tt.approve+"}}]")
+		p := parsePolicy(t, groups+"policy: [{environments: [a], change: {allow: [leads], approve: "+tt.approve+"}}]")
 		if faults := p.Validate(); len(faults) > 0 {
-			t.Errorf("%s: %v", tt.approve, faults)
+			t.Errorf("%s: %v, want no faults", tt.approve, faults)
 		}
 		if got := p.Entries[0].Rules["change"].Approve; got.Alone != tt.alone || got.BreakGlass != tt.breakGlass {
-			t.Errorf("%s: %+v", tt.approve, got)
+			t.Errorf("%s: %+v, want alone = %v, break glass = %v", tt.approve, got, tt.alone, tt.breakGlass)
 		}
 	}
 }
 
-func TestValidateReportsAllAtOnce(t *testing.T) {
-	p := parse(t, "groups: {g: {}}\npolicy: [{environments: [], change: {allow: [x], approve: {by: [], count: 0}}}]")
+func TestValidateReportsAllFaultsTogether(t *testing.T) {
+	p := parsePolicy(t, "groups: {g: {}}\npolicy: [{environments: [], change: {allow: [x], approve: {by: [], count: 0}}}]")
 	want := []string{"groups.g", "policy[0].environments", "policy[0].change.allow[0]", "policy[0].change.approve.by", "policy[0].change.approve.count"}
 	var got []string
 	for _, fault := range p.Validate() {
@@ -141,7 +142,7 @@ func TestValidateReportsAllAtOnce(t *testing.T) {
 	}
 }
 
-func TestAFaultReadsAsASentence(t *testing.T) {
+func TestFaultStringJoinsPathProblemAndFix(t *testing.T) {
 	for _, tt := range []struct {
 		fault policy.Fault
 		want  string
@@ -155,19 +156,19 @@ func TestAFaultReadsAsASentence(t *testing.T) {
 	}
 }
 
-func TestAMalformedEntryIsAnError(t *testing.T) {
+func TestMalformedPolicyEntryFailsToParse(t *testing.T) {
 	for _, text := range []string{"policy: [{environments: {}}]", "policy: [{change: [leads]}]", "policy: [{change: {approve: {alone: perhaps}}}]"} {
 		var file struct{ Policy []policy.Entry }
 		if err := yaml.Load([]byte(text), &file, yaml.WithKnownFields()); err == nil {
-			t.Errorf("%s: read as %+v", text, file)
+			t.Errorf("%s: read as %+v, want an error", text, file)
 		}
 	}
 }
 
 // If Slack user groups are among the approvers, the file alone does not show how many people may approve.
-func TestValidateDoesNotGuessRosters(t *testing.T) {
-	p := parse(t, "groups: {g: {users: [U0ONE], usergroups: [S0ONE]}}\npolicy: [{environments: [a], change: {allow: [g], approve: {by: [g], count: 5}}}]")
+func TestValidateSkipsApproverCountForSlackUserGroups(t *testing.T) {
+	p := parsePolicy(t, "groups: {g: {users: [U0ONE], usergroups: [S0ONE]}}\npolicy: [{environments: [a], change: {allow: [g], approve: {by: [g], count: 5}}}]")
 	if faults := p.Validate(); len(faults) > 0 {
-		t.Errorf("faults: %v", faults)
+		t.Errorf("faults = %v, want none", faults)
 	}
 }

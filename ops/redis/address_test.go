@@ -10,7 +10,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 )
 
-func TestRedisURLs(t *testing.T) {
+func TestParseAddressAcceptsSingleSentinelAndClusterURLs(t *testing.T) {
 	for text, want := range map[string]Address{
 		"redis://cache":                                     {Hosts: []string{"cache:6379"}},
 		"redis://:pw@cache:7000/3":                          {Hosts: []string{"cache:7000"}, HasPassword: true},
@@ -26,13 +26,13 @@ func TestRedisURLs(t *testing.T) {
 		"redis://n1:1?cluster=false":                        {Hosts: []string{"n1:1"}},
 	} {
 		if got, err := ParseAddress(ops.Secret(text)); err != nil || !reflect.DeepEqual(got, want) {
-			t.Errorf("%s: %+v, %v", text, got, err)
+			t.Errorf("%s: %+v, %v; want %+v", text, got, err, want)
 		}
 	}
 }
 
-func TestRedisURLsThatAreRefused(t *testing.T) {
-	for text, says := range map[string]string{
+func TestParseAddressRejectsBadURLsWithoutPassword(t *testing.T) {
+	for text, wantText := range map[string]string{
 		"redis://user:hunter2@host:63a79/0": "not a valid address",
 		"http://cache":                      "web interface",
 		"https://hunter2.upstash.io":        "web interface",
@@ -50,39 +50,41 @@ func TestRedisURLsThatAreRefused(t *testing.T) {
 		"redis://s1?master_name=shop&sentinel_password=x": "not a valid address",
 	} {
 		_, err := ParseAddress(ops.Secret(text))
-		marked, ok := errors.AsType[*ops.Error](err)
-		if !ok || !strings.Contains(marked.Message, says) || marked.Hint == "" || strings.Contains(marked.Message+marked.Hint, "hunter2") || marked.Cause != nil {
-			t.Errorf("%s: %v", text, err)
+		userErr, ok := errors.AsType[*ops.Error](err)
+		if !ok || !strings.Contains(userErr.Message, wantText) || userErr.Hint == "" ||
+			strings.Contains(userErr.Message+userErr.Hint, "hunter2") || userErr.Cause != nil {
+			t.Errorf("%s: %v, want %q with a hint and no password", text, err, wantText)
 		}
 	}
 }
 
 // The limits in the URL are ignored.
-func TestBoundsAreOurs(t *testing.T) {
+func TestLimitOptionsOverridesLimitsInURL(t *testing.T) {
 	for _, text := range []string{
 		"redis://cache?dial_timeout=30s&max_retries=9&pool_size=900", "redis://s1?master_name=m&read_timeout=1m&pool_size=900",
 		"redis://n1?cluster=true&pool_timeout=1m&max_redirects=90",
 	} {
 		o, err := ParseOptions(ops.Secret(text))
 		if err != nil {
-			t.Fatal(text, err)
+			t.Fatalf("ParseOptions(%s): %v", text, err)
 		}
 		LimitOptions(o, time.Second, 7)
-		if o.DialTimeout != time.Second || o.ReadTimeout != time.Second || o.PoolTimeout != time.Second || o.MaxRetries != -1 || o.PoolSize != 7 || o.MaxRedirects != 0 || !o.ContextTimeoutEnabled {
-			t.Errorf("%s: %+v", text, o)
+		if o.DialTimeout != time.Second || o.ReadTimeout != time.Second || o.PoolTimeout != time.Second ||
+			o.MaxRetries != -1 || o.PoolSize != 7 || o.MaxRedirects != 0 || !o.ContextTimeoutEnabled {
+			t.Errorf("%s: %+v, want timeouts of 1s, a pool of 7 and no retries", text, o)
 		}
 	}
 }
 
 // The certificate must have the name in the URL, also for all nodes of a cluster. A server that a Sentinel names must have its
 // own.
-func TestWhoseCertificate(t *testing.T) {
+func TestTLSServerNameComesFromURLExceptForSentinel(t *testing.T) {
 	for text, want := range map[string]string{
 		"rediss://cache": "cache", "rediss://n1?addr=n2:2": "n1", "rediss://s1?master_name=shop": "",
 	} {
 		o, err := ParseOptions(ops.Secret(text))
 		if err != nil || o.TLSConfig.ServerName != want || o.TLSConfig.InsecureSkipVerify {
-			t.Errorf("%s: %q, %v", text, o.TLSConfig.ServerName, err)
+			t.Errorf("%s: server name = %q, %v; want %q, verified", text, o.TLSConfig.ServerName, err, want)
 		}
 	}
 }

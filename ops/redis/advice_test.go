@@ -11,12 +11,12 @@ import (
 )
 
 // Following the advice must not make Redis refuse all writes at once.
-func TestNoAdviceStopsWrites(t *testing.T) {
+func TestMemoryAdviceNeverMakesRedisRefuseWrites(t *testing.T) {
 	for _, tt := range []struct {
-		name string
-		info map[string]string
-		of   func(*node, *ops.Finding)
-		fix  string // the beginning of the fix
+		name  string
+		info  map[string]string
+		judge func(*node, *ops.Finding)
+		fix   string // the beginning of the fix
 	}{
 		{"hardly used", map[string]string{"used_memory": "1000000000", "total_system_memory": "16000000000"}, (*node).judgeMemory, "CONFIG SET maxmemory 7629mb"},
 		{"well used", map[string]string{"used_memory": "10000000000", "total_system_memory": "16000000000"}, (*node).judgeMemory, "Set maxmemory well above the 9.3 GB it uses"},
@@ -25,27 +25,27 @@ func TestNoAdviceStopsWrites(t *testing.T) {
 		{"evicted", map[string]string{"used_memory": "100", "maxmemory": "10000", "maxmemory_policy": "allkeys-lru", "evicted_keys": "7"}, (*node).judgeEviction, "Use a separate Redis for the cache"},
 	} {
 		c := ops.Finding{Severity: ops.OK}
-		if tt.of(&node{info: tt.info}, &c); !strings.HasPrefix(c.Fix, tt.fix) {
-			t.Errorf("%s: %+v", tt.name, c)
+		if tt.judge(&node{info: tt.info}, &c); !strings.HasPrefix(c.Fix, tt.fix) {
+			t.Errorf("%s: %+v, want the fix %q", tt.name, c, tt.fix)
 		}
 	}
 }
 
 // A command that was slow weeks ago is not reported, and does not hide newer ones.
-func TestTheSlowLogOfTheLastHour(t *testing.T) {
+func TestSlowLogFindingCoversOnlyLastHour(t *testing.T) {
 	n := &node{}
-	long := func(command string, took, ago time.Duration) {
+	addSlowEntry := func(command string, took, ago time.Duration) {
 		n.slowEntries = append(n.slowEntries, redis.SlowLog{Time: time.Now().Add(-ago), Duration: took, Args: []string{command}})
 	}
 	for _, command := range strings.Fields("a b c d e f g h i j k") {
-		long(command, 5*time.Second, 900*time.Hour)
+		addSlowEntry(command, 5*time.Second, 900*time.Hour)
 	}
-	long("hgetall", 3*time.Second, 900*time.Hour)
+	addSlowEntry("hgetall", 3*time.Second, 900*time.Hour)
 	if c := n.slowLogFinding(); c.Severity != ops.OK || c.Summary != "nothing in the last hour" {
-		t.Errorf("of weeks ago: %+v", c)
+		t.Errorf("with old entries: %+v, want OK", c)
 	}
-	long("hgetall", 60*time.Millisecond, time.Minute)
+	addSlowEntry("hgetall", 60*time.Millisecond, time.Minute)
 	if c := n.slowLogFinding(); c.Severity != ops.Warning || c.Summary != "HGETALL took 60 ms" {
-		t.Errorf("of a minute ago: %+v", c)
+		t.Errorf("with a recent entry: %+v, want a warning about it", c)
 	}
 }

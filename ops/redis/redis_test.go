@@ -26,8 +26,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// start runs a redis-server with these settings for one test. It returns host:port and a client with all rights.
-func start(tb testing.TB, password string, settings ...string) (address string, admin *redis.Client) {
+// startServer runs a redis-server with these settings for one test. It returns host:port and a client with all rights.
+func startServer(tb testing.TB, password string, settings ...string) (address string, admin *redis.Client) {
 	tb.Helper()
 	port := clustertest.FreePort(tb)
 	dir, err := os.MkdirTemp("", "dbbot-redis-")
@@ -39,10 +39,10 @@ func start(tb testing.TB, password string, settings ...string) (address string, 
 	if password != "" {
 		arguments = append(arguments, "--requirepass", password)
 	}
-	return launch(tb, port, password, append(arguments, settings...)...)
+	return launchServer(tb, port, password, append(arguments, settings...)...)
 }
 
-func launch(tb testing.TB, port int, password string, arguments ...string) (address string, admin *redis.Client) {
+func launchServer(tb testing.TB, port int, password string, arguments ...string) (address string, admin *redis.Client) {
 	tb.Helper()
 	program, err := exec.LookPath("redis-server")
 	if err != nil {
@@ -57,22 +57,22 @@ func launch(tb testing.TB, port int, password string, arguments ...string) (addr
 	tb.Cleanup(func() { _ = syscall.Kill(-server.Process.Pid, syscall.SIGKILL); _ = server.Wait() })
 	admin = redis.NewClient(&redis.Options{Addr: address, Password: password, DisableIdentity: true})
 	tb.Cleanup(func() { admin.Close() })
-	eventually(tb, "redis-server answers", func() bool { return admin.Ping(context.Background()).Err() == nil })
+	waitUntil(tb, "redis-server answers", func() bool { return admin.Ping(context.Background()).Err() == nil })
 	return address, admin
 }
 
-func eventually(tb testing.TB, what string, so func() bool) {
+func waitUntil(tb testing.TB, what string, condition func() bool) {
 	tb.Helper()
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
-	for deadline := time.Now().Add(3 * time.Minute); !so(); <-tick.C {
+	for deadline := time.Now().Add(3 * time.Minute); !condition(); <-tick.C {
 		if time.Now().After(deadline) {
-			tb.Fatal("never: ", what)
+			tb.Fatal("timed out waiting until ", what)
 		}
 	}
 }
 
-func look(tb testing.TB, url string) Report {
+func readReport(tb testing.TB, url string) Report {
 	tb.Helper()
 	r, err := NewReader(ops.Secret(url), slog.New(slog.DiscardHandler))
 	if err != nil {
@@ -82,10 +82,10 @@ func look(tb testing.TB, url string) Report {
 	return r.ReadReport(context.Background())
 }
 
-func of(t *testing.T, r Report, topic string) ops.Finding {
+func findTopic(t *testing.T, r Report, topic string) ops.Finding {
 	t.Helper()
 	if r.Down != nil {
-		t.Fatalf("down: %s, because of %v", r.Down.Message, r.Down.Cause)
+		t.Fatalf("Redis is down: %s (%v), want a report", r.Down.Message, r.Down.Cause)
 	}
 	i := slices.IndexFunc(r.Findings, func(c ops.Finding) bool { return c.Title == topic })
 	if i < 0 {
@@ -94,43 +94,44 @@ func of(t *testing.T, r Report, topic string) ops.Finding {
 	return r.Findings[i]
 }
 
-func do(t *testing.T, c *redis.Client, command string) {
+func runCommand(t *testing.T, c *redis.Client, command string) {
 	t.Helper()
 	var arguments []any
 	for _, word := range strings.Fields(command) {
 		arguments = append(arguments, word)
 	}
 	if err := c.Do(t.Context(), arguments...).Err(); err != nil {
-		t.Fatal(command, err)
+		t.Fatalf("command %s: %v", command, err)
 	}
 }
 
 // A Redis in good order has no finding, except that it was started a moment ago.
-func TestAllIsWell(t *testing.T) {
-	address, _ := start(t, "hunter2")
-	r := look(t, "redis://:hunter2@"+address)
+func TestHealthyRedisWarnsOnlyAboutRecentStart(t *testing.T) {
+	address, _ := startServer(t, "hunter2")
+	r := readReport(t, "redis://:hunter2@"+address)
 	for _, c := range r.Findings {
 		if c.Severity != ops.OK && c.Title != ServerTopic || c.Summary == "" {
-			t.Errorf("%+v", c)
+			t.Errorf("finding = %+v, want OK with a summary", c)
 		}
 	}
-	if server := of(t, r, ServerTopic); server.Severity != ops.Warning || !strings.Contains(server.Summary, "Redis 7") && !strings.Contains(server.Summary, "primary") {
-		t.Errorf("%+v", server)
+	if server := findTopic(t, r, ServerTopic); server.Severity != ops.Warning ||
+		!strings.Contains(server.Summary, "Redis 7") && !strings.Contains(server.Summary, "primary") {
+		t.Errorf("server finding = %+v, want a warning about the recent start", server)
 	}
 	if text := fmt.Sprintf("%+v", r); strings.Contains(text, "hunter2") {
-		t.Error("the password is told")
+		t.Errorf("report = %s, want no password", text)
 	}
 }
 
 // Each problem is created on a real server, and found with its fix.
-func TestFaults(t *testing.T) {
+func TestEachRedisProblemIsFoundWithFix(t *testing.T) {
 	for _, tt := range []struct {
 		name, password string
 		settings       []string
-		then           []string // commands
+		commands       []string // commands
 		topic          string
-		result         ops.Severity
-		says           string
+		wantSeverity   ops.Severity
+		wantText       string
 	}{
 		{"no password, this machine alone", "", nil, nil, PasswordTopic, ops.OK, "only this machine"},
 		{"no password, open", "", []string{"--bind", "0.0.0.0", "--protected-mode", "no"}, nil, PasswordTopic, ops.Critical, "none is required"},
@@ -140,8 +141,8 @@ func TestFaults(t *testing.T) {
 		{"no limit", "", []string{"--maxmemory", "0"}, nil, MemoryTopic, ops.Warning, "no limit"},
 		{"almost full", "", []string{"--maxmemory", "4mb"}, []string{"DEBUG POPULATE 24000 key 64"}, MemoryTopic, ops.Critical, "of 4 MB used"},
 		{"a cache is full", "", []string{"--maxmemory", "4mb", "--maxmemory-policy", "allkeys-lru"}, []string{"DEBUG POPULATE 24000 key 64"}, MemoryTopic, ops.OK, "of 4 MB used"},
-		{"throws away one day", "", []string{"--maxmemory-policy", "allkeys-lru"}, nil, EvictionTopic, ops.Warning, "allkeys-lru, 0 keys"},
-		{"throws away", "", []string{"--maxmemory", "2mb", "--maxmemory-policy", "allkeys-lru"}, []string{"DEBUG POPULATE 20000 key 64", "SET one more"}, EvictionTopic, ops.Warning, "keys evicted"},
+		{"may evict", "", []string{"--maxmemory-policy", "allkeys-lru"}, nil, EvictionTopic, ops.Warning, "allkeys-lru, 0 keys"},
+		{"has evicted", "", []string{"--maxmemory", "2mb", "--maxmemory-policy", "allkeys-lru"}, []string{"DEBUG POPULATE 20000 key 64", "SET one more"}, EvictionTopic, ops.Warning, "keys evicted"},
 		{
 			"too small for its keys", "",
 			[]string{"--maxmemory", "2mb", "--maxmemory-policy", "allkeys-lru"},
@@ -155,43 +156,46 @@ func TestFaults(t *testing.T) {
 		{"a replica", "", nil, []string{"REPLICAOF 127.0.0.1 1"}, ReplicationTopic, ops.Critical, "without a connection to its primary"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			address, admin := start(t, tt.password, append(tt.settings, "--enable-debug-command", "yes")...)
-			for _, command := range tt.then {
-				do(t, admin, command)
+			address, admin := startServer(t, tt.password, append(tt.settings, "--enable-debug-command", "yes")...)
+			for _, command := range tt.commands {
+				runCommand(t, admin, command)
 			}
-			r := look(t, "redis://:"+tt.password+"@"+address)
-			c := of(t, r, tt.topic)
-			if c.Severity != tt.result || !strings.Contains(c.Summary, tt.says) || (c.Severity == ops.OK) != (c.Fix == "") {
-				t.Errorf("%+v", c)
+			r := readReport(t, "redis://:"+tt.password+"@"+address)
+			c := findTopic(t, r, tt.topic)
+			if c.Severity != tt.wantSeverity || !strings.Contains(c.Summary, tt.wantText) || (c.Severity == ops.OK) != (c.Fix == "") {
+				t.Errorf("finding = %+v, want %s with %q, and a fix unless OK", c, tt.wantSeverity, tt.wantText)
 			}
 			if text := fmt.Sprintf("%+v", r); strings.Contains(text, "secret-") {
-				t.Errorf("an argument is told: %s", text)
+				t.Errorf("report = %s, want no arguments of commands", text)
 			}
 		})
 	}
 }
 
 // A replica without its first copy is behind. Afterwards it is up to date.
-func TestReplicas(t *testing.T) {
-	address, admin := start(t, "", "--repl-diskless-sync", "yes", "--repl-diskless-sync-delay", "3600")
+func TestReplicaIsReportedBehindUntilSynced(t *testing.T) {
+	address, admin := startServer(t, "", "--repl-diskless-sync", "yes", "--repl-diskless-sync-delay", "3600")
 	host, port, _ := net.SplitHostPort(address)
-	start(t, "", "--replicaof", host, port)
-	seen := func(says string) ops.Finding {
+	startServer(t, "", "--replicaof", host, port)
+	waitForSummary := func(wantText string) ops.Finding {
 		var c ops.Finding
-		eventually(t, says, func() bool { c = of(t, look(t, "redis://"+address), ReplicationTopic); return c.Summary == says })
+		waitUntil(t, wantText, func() bool {
+			c = findTopic(t, readReport(t, "redis://"+address), ReplicationTopic)
+			return c.Summary == wantText
+		})
 		return c
 	}
-	if c := seen("1 of 1 replica behind"); c.Severity != ops.Warning || c.Fix == "" {
-		t.Errorf("%+v", c)
+	if c := waitForSummary("1 of 1 replica behind"); c.Severity != ops.Warning || c.Fix == "" {
+		t.Errorf("finding = %+v, want a warning with a fix", c)
 	}
-	do(t, admin, "CONFIG SET repl-diskless-sync-delay 0")
-	if c := seen("1 replica up to date"); c.Severity != ops.OK {
-		t.Errorf("%+v", c)
+	runCommand(t, admin, "CONFIG SET repl-diskless-sync-delay 0")
+	if c := waitForSummary("1 replica up to date"); c.Severity != ops.OK {
+		t.Errorf("finding = %+v, want OK", c)
 	}
 }
 
 // States that a real server has only after a while, or in trouble.
-func TestServers(t *testing.T) {
+func TestServerFindingReportsLatencyAndLoading(t *testing.T) {
 	for name, tt := range map[string]struct {
 		more    map[string]string
 		latency time.Duration
@@ -203,82 +207,84 @@ func TestServers(t *testing.T) {
 	} {
 		n := &node{latency: tt.latency, info: map[string]string{"redis_version": "7.0.15", "role": "master", "uptime_in_seconds": "86400"}}
 		maps.Copy(n.info, tt.more)
-		if c := n.infoFinding(ServerTopic, "redis_version", n.judgeServer); c.Severity != tt.want || (c.Severity == ops.OK) != (c.Fix == "") {
-			t.Errorf("%s: %+v", name, c)
+		if c := n.infoFinding(ServerTopic, "redis_version", n.judgeServer); c.Severity != tt.want ||
+			(c.Severity == ops.OK) != (c.Fix == "") {
+			t.Errorf("%s: %+v, want %s, and a fix unless OK", name, c, tt.want)
 		}
 	}
 }
 
 // Redis cannot write its file, because the folder does not exist.
-func TestASnapshotFails(t *testing.T) {
-	address, admin := start(t, "", "--appendonly", "no")
+func TestFailedSnapshotIsCritical(t *testing.T) {
+	address, admin := startServer(t, "", "--appendonly", "no")
 	removeFolder(t, admin)
 	_ = admin.BgSave(t.Context()).Err()
-	eventually(t, "the snapshot has failed", func() bool {
+	waitUntil(t, "the snapshot has failed", func() bool {
 		return strings.Contains(admin.Info(t.Context(), "persistence").Val(), "rdb_last_bgsave_status:err")
 	})
-	if c := of(t, look(t, "redis://"+address), PersistenceTopic); c.Severity != ops.Critical || !strings.Contains(c.Why, "could not write its last snapshot") {
-		t.Errorf("%+v", c)
+	if c := findTopic(t, readReport(t, "redis://"+address), PersistenceTopic); c.Severity != ops.Critical ||
+		!strings.Contains(c.Why, "could not write its last snapshot") {
+		t.Errorf("finding = %+v, want critical because of the snapshot", c)
 	}
 }
 
 // If an ACL forbids something, the finding names the missing right. Granting it is enough.
-func TestMissingRights(t *testing.T) {
-	address, admin := start(t, "pw")
-	do(t, admin, "ACL SETUSER few on >few ~* +ping")
+func TestMissingACLRightIsNamedWithWorkingGrant(t *testing.T) {
+	address, admin := startServer(t, "pw")
+	runCommand(t, admin, "ACL SETUSER few on >few ~* +ping")
 	url := "redis://few:few@" + address
 	for _, tt := range []struct{ topic, grant string }{
 		{MemoryTopic, "ACL SETUSER few +info"}, {SlowLogTopic, "ACL SETUSER few +slowlog|get"}, {ExposureTopic, "ACL SETUSER few +config|get"},
 	} {
-		if c := of(t, look(t, url), tt.topic); c.Severity != ops.Unknown || c.Fix != tt.grant {
-			t.Fatalf("%s: %+v", tt.topic, c)
+		if c := findTopic(t, readReport(t, url), tt.topic); c.Severity != ops.Unknown || c.Fix != tt.grant {
+			t.Fatalf("%s: %+v, want unknown with the fix %q", tt.topic, c, tt.grant)
 		}
-		do(t, admin, tt.grant)
-		if c := of(t, look(t, url), tt.topic); c.Severity != ops.OK {
-			t.Errorf("%s, after the grant: %+v", tt.topic, c)
+		runCommand(t, admin, tt.grant)
+		if c := findTopic(t, readReport(t, url), tt.topic); c.Severity != ops.OK {
+			t.Errorf("%s, after the grant: %+v, want OK", tt.topic, c)
 		}
 	}
 }
 
-func TestItCannotBeAsked(t *testing.T) {
-	address, _ := start(t, "hunter2")
-	for url, says := range map[string]string{
+func TestUnreachableRedisIsReportedDownWithoutPassword(t *testing.T) {
+	address, _ := startServer(t, "hunter2")
+	for url, wantText := range map[string]string{
 		"redis://" + clustertest.UnusedAddress(t): "nothing listens", "redis://" + address: "did not accept", "redis://:swordfish@" + address: "did not accept",
 	} {
-		r := look(t, url)
-		if r.Down == nil || !strings.Contains(r.Down.Message, says) || strings.Contains(fmt.Sprintf("%+v", *r.Down), "swordfish") {
-			t.Errorf("%s: %+v", url, r.Down)
+		r := readReport(t, url)
+		if r.Down == nil || !strings.Contains(r.Down.Message, wantText) || strings.Contains(fmt.Sprintf("%+v", *r.Down), "swordfish") {
+			t.Errorf("%s: %+v, want %q and no password", url, r.Down, wantText)
 		}
 		if all := r.ChecklistFindings(); len(all) != 1 || all[0].Severity != ops.Critical || all[0].Fix == "" {
-			t.Errorf("%+v", all)
+			t.Errorf("findings = %+v, want one critical with a fix", all)
 		}
 	}
 }
 
 // A server that only imitates Redis reports few values. A topic without a value is never OK.
-func TestSomethingElsePlaysRedis(t *testing.T) {
-	r := look(t, "redis://"+miniredis.RunT(t).Addr())
-	if c := of(t, r, MemoryTopic); c.Severity != ops.Unknown || !strings.Contains(c.Summary, "not offered") {
-		t.Errorf("%+v", c)
+func TestMissingInfoValuesAreReportedUnknown(t *testing.T) {
+	r := readReport(t, "redis://"+miniredis.RunT(t).Addr())
+	if c := findTopic(t, r, MemoryTopic); c.Severity != ops.Unknown || !strings.Contains(c.Summary, "not offered") {
+		t.Errorf("memory finding = %+v, want unknown and \"not offered\"", c)
 	}
-	if c := of(t, r, PasswordTopic); c.Severity != ops.Unknown {
-		t.Errorf("nobody knows who reaches it: %+v", c)
+	if c := findTopic(t, r, PasswordTopic); c.Severity != ops.Unknown {
+		t.Errorf("password finding = %+v, want unknown", c)
 	}
 }
 
-func TestChecks(t *testing.T) {
-	address, _ := start(t, "pw")
+func TestChecklistFindingsCoverFiveRedisTopics(t *testing.T) {
+	address, _ := startServer(t, "pw")
 	var titles []string
-	for _, c := range look(t, "redis://:pw@"+address).ChecklistFindings() {
+	for _, c := range readReport(t, "redis://:pw@"+address).ChecklistFindings() {
 		titles = append(titles, c.Title)
 	}
 	if got := strings.Join(titles, ", "); got != "Redis password, Redis exposure, Redis memory, Redis eviction, Redis persistence" {
-		t.Error(got)
+		t.Errorf("titles = %s, want password, exposure, memory, eviction, persistence", got)
 	}
 }
 
-func BenchmarkLook(b *testing.B) {
-	address, _ := start(b, "pw")
+func BenchmarkReadReport(b *testing.B) {
+	address, _ := startServer(b, "pw")
 	r, err := NewReader(ops.Secret("redis://:pw@"+address), slog.New(slog.DiscardHandler))
 	if err != nil {
 		b.Fatal(err)
@@ -286,7 +292,7 @@ func BenchmarkLook(b *testing.B) {
 	defer r.Close()
 	for b.Loop() {
 		if r.ReadReport(b.Context()).Down != nil {
-			b.Fatal("down")
+			b.Fatal("Redis is down, want a report")
 		}
 	}
 }
@@ -304,8 +310,8 @@ func removeFolder(t *testing.T, admin *redis.Client) {
 }
 
 // Sentinels name the master, and the report is about the master, which has a password of its own.
-func TestBehindSentinels(t *testing.T) {
-	master, _ := start(t, "s3cret")
+func TestReportThroughSentinelDescribesMaster(t *testing.T) {
+	master, _ := startServer(t, "s3cret")
 	host, port, _ := net.SplitHostPort(master)
 	own := clustertest.FreePort(t)
 	file := filepath.Join(t.TempDir(), "sentinel.conf") // the Sentinel writes its state to this file
@@ -313,49 +319,53 @@ func TestBehindSentinels(t *testing.T) {
 	if err := os.WriteFile(file, []byte(settings), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	sentinel, _ := launch(t, own, "sentinels", file, "--sentinel")
+	sentinel, _ := launchServer(t, own, "sentinels", file, "--sentinel")
 	url := func(password string) string {
 		return "redis://:sentinels@" + sentinel + "?master_name=shop&password=" + password
 	}
-	r := look(t, url("s3cret"))
-	if c := of(t, r, PasswordTopic); c.Severity != ops.OK || r.NodeCount != 1 {
-		t.Errorf("%d nodes, %+v", r.NodeCount, c)
+	r := readReport(t, url("s3cret"))
+	if c := findTopic(t, r, PasswordTopic); c.Severity != ops.OK || r.NodeCount != 1 {
+		t.Errorf("%d nodes, %+v; want 1 node and OK", r.NodeCount, c)
 	}
-	if c := of(t, r, MemoryTopic); !strings.Contains(c.Summary, "64 MB") {
-		t.Errorf("not the master's memory: %+v", c)
+	if c := findTopic(t, r, MemoryTopic); !strings.Contains(c.Summary, "64 MB") {
+		t.Errorf("memory finding = %+v, want the master's 64 MB", c)
 	}
-	if r := look(t, url("wrong")); r.Down == nil || !strings.Contains(r.Down.Message, "password") {
-		t.Errorf("%+v", r.Down)
+	if r := readReport(t, url("wrong")); r.Down == nil || !strings.Contains(r.Down.Message, "password") {
+		t.Errorf("wrong password: Down = %+v, want a message about the password", r.Down)
 	}
-	if r := look(t, strings.Replace(url("s3cret"), "shop", "other", 1)); r.Down == nil || !strings.HasPrefix(r.Down.Message, "No Sentinel knows") {
-		t.Errorf("%+v", r.Down)
+	if r := readReport(t, strings.Replace(url("s3cret"), "shop", "other", 1)); r.Down == nil ||
+		!strings.HasPrefix(r.Down.Message, "No Sentinel knows") {
+		t.Errorf("unknown master: Down = %+v, want \"No Sentinel knows\"", r.Down)
 	}
 }
 
 // In a cluster, each topic shows the worst node, with its name.
-func TestACluster(t *testing.T) {
-	address, admin := start(t, "", "--cluster-enabled", "yes", "--cluster-port", strconv.Itoa(clustertest.FreePort(t)), "--maxmemory", "0")
-	if c := of(t, look(t, "redis://"+address), ServerTopic); c.Severity != ops.Warning || !strings.Contains(c.Fix, "?cluster=true") {
-		t.Errorf("asked as if it were alone: %+v", c)
+func TestClusterReportShowsWorstNodePerTopic(t *testing.T) {
+	address, admin := startServer(t, "", "--cluster-enabled", "yes", "--cluster-port",
+		strconv.Itoa(clustertest.FreePort(t)), "--maxmemory", "0")
+	if c := findTopic(t, readReport(t, "redis://"+address), ServerTopic); c.Severity != ops.Warning ||
+		!strings.Contains(c.Fix, "?cluster=true") {
+		t.Errorf("without cluster=true: %+v, want a warning that suggests it", c)
 	}
-	if r := look(t, "redis://"+address+"?cluster=true"); r.Down == nil || !strings.HasPrefix(r.Down.Message, "The Redis cluster is down") {
-		t.Errorf("before it has any slots: %+v", r)
+	if r := readReport(t, "redis://"+address+"?cluster=true"); r.Down == nil ||
+		!strings.HasPrefix(r.Down.Message, "The Redis cluster is down") {
+		t.Errorf("before it has any slots: %+v, want the cluster down", r)
 	}
-	do(t, admin, "CLUSTER ADDSLOTSRANGE 0 16383")
-	eventually(t, "the cluster is up", func() bool { return strings.Contains(admin.ClusterInfo(t.Context()).Val(), "cluster_state:ok") })
-	r := look(t, "redis://"+address+"?cluster=true")
-	if c := of(t, r, MemoryTopic); c.Severity != ops.Warning || r.NodeCount != 1 {
-		t.Errorf("%d nodes, %+v", r.NodeCount, c)
+	runCommand(t, admin, "CLUSTER ADDSLOTSRANGE 0 16383")
+	waitUntil(t, "the cluster is up", func() bool { return strings.Contains(admin.ClusterInfo(t.Context()).Val(), "cluster_state:ok") })
+	r := readReport(t, "redis://"+address+"?cluster=true")
+	if c := findTopic(t, r, MemoryTopic); c.Severity != ops.Warning || r.NodeCount != 1 {
+		t.Errorf("%d nodes, %+v; want 1 node and a warning", r.NodeCount, c)
 	}
 	nodes := []*node{{hostPort: "a:1"}, {hostPort: "b:2"}}
 	got := worstPerTopic(nodes, [][]ops.Finding{{{Title: "x", Severity: ops.OK, Summary: "well"}}, {{Title: "x", Severity: ops.Critical, Summary: "full"}}})
 	if len(got) != 1 || got[0].Summary != "b:2: full" {
-		t.Errorf("%+v", got)
+		t.Errorf("findings = %+v, want only \"b:2: full\"", got)
 	}
 }
 
 // An unencrypted connection to another machine is found for every form of the URL.
-func TestTheWayToRedis(t *testing.T) {
+func TestUnencryptedRemoteConnectionRaisesWarning(t *testing.T) {
 	for address, readable := range map[ops.Secret]bool{
 		"redis://:swordfish@cache.example.com:6379/0":                true,
 		"redis://localhost?addr=n2.example.com:6379":                 true,
@@ -372,8 +382,9 @@ func TestTheWayToRedis(t *testing.T) {
 			t.Fatal(err)
 		}
 		n := &node{address: at, anonymousAccess: accessDenied, config: map[string]string{"bind": "*"}}
-		if f := n.exposureFinding(); (f.Severity == ops.Warning) != readable || readable && f.Summary != "the connection is not encrypted" {
-			t.Errorf("%s: %+v", address.Reveal(), f)
+		if f := n.exposureFinding(); (f.Severity == ops.Warning) != readable || readable &&
+			f.Summary != "the connection is not encrypted" {
+			t.Errorf("%s: %+v, want a warning = %v", address.Reveal(), f, readable)
 		}
 	}
 }

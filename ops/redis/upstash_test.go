@@ -9,14 +9,14 @@ import (
 )
 
 // Upstash's INFO has no uptime, and its memory values do not count.
-func TestUpstash(t *testing.T) {
+func TestUpstashMemoryIsJudgedByDataSize(t *testing.T) {
 	t.Parallel()
 	const lines = "# Server\r\nupstash_version:1.19.8\r\nredis_version:8.4.0\r\n# Clients\r\nconnected_clients:3\r\nmaxclients:10000\r\n# Memory\r\nused_memory:0\r\nmaxmemory:67108864\r\n" +
 		"# Persistence\r\ntotal_data_size:SIZE\r\nmax_data_size:250000000\r\n# Stats\r\nevicted_keys:0\r\n"
 	for _, tt := range []struct {
 		size, policy     string
 		memory, eviction ops.Severity
-		says             string
+		wantText         string
 	}{
 		{"1000000", "noeviction", ops.OK, ops.OK, "of 238 MB of data, 0%"},
 		{"249900000", "noeviction", ops.Critical, ops.OK, "238 MB of 238 MB of data, 100%"},
@@ -26,8 +26,9 @@ func TestUpstash(t *testing.T) {
 		n := &node{info: info, latency: 20 * time.Millisecond, anonymousAccess: accessDenied, slowLogError: errNotOffered, configError: errNotOffered, address: Address{IsEncrypted: true, HasPassword: true}}
 		for _, f := range n.findings() {
 			want := map[string]ops.Severity{ServerTopic: ops.OK, MemoryTopic: tt.memory, EvictionTopic: tt.eviction}
-			if verdict, judged := want[f.Title]; judged && f.Severity != verdict || f.Title == MemoryTopic && !strings.Contains(f.Summary, tt.says) || strings.Contains(f.Fix, "CONFIG SET") {
-				t.Errorf("%s with %s: %+v", tt.policy, tt.size, f)
+			if severity, judged := want[f.Title]; judged && f.Severity != severity || f.Title == MemoryTopic &&
+				!strings.Contains(f.Summary, tt.wantText) || strings.Contains(f.Fix, "CONFIG SET") {
+				t.Errorf("%s with %s: %+v, want %s without CONFIG SET", tt.policy, tt.size, f, severity)
 			}
 		}
 	}

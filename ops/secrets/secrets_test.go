@@ -15,7 +15,7 @@ import (
 
 const strongSecret = "f3b1c29d7e5a4806b9d2e1f07c8a6354"
 
-func TestCheck(t *testing.T) {
+func TestCheckFlagsMissingShortKnownAndGuessableSecrets(t *testing.T) {
 	for _, tt := range []struct {
 		name, value string
 		minLength   int
@@ -47,48 +47,48 @@ func TestCheck(t *testing.T) {
 	} {
 		got := Check([]Secret{{Name: "JWT_SECRET", Value: ops.Secret(tt.value), MinLength: tt.minLength}})[0]
 		if got.Severity != tt.result || !strings.Contains(got.Summary, tt.want) || got.Title != "Secret JWT_SECRET" {
-			t.Errorf("%s: got %+v", tt.name, got)
+			t.Errorf("%s: got %+v, want %s with %q", tt.name, got, tt.result, tt.want)
 		}
 		if (got.Severity == ops.OK) != (got.Fix == "") || (got.Why == "") != (got.Fix == "") {
-			t.Errorf("%s: what did not pass says why and what to do, the rest does not: %+v", tt.name, got)
+			t.Errorf("%s: got %+v, want a reason and a fix unless OK", tt.name, got)
 		}
 	}
 }
 
-func TestOneValueForTwo(t *testing.T) {
+func TestCheckWarnsAboutSecretsWithSameValue(t *testing.T) {
 	findings := Check([]Secret{{
 		Name: "JWT_SECRET", Value: strongSecret,
 	}, {Name: "SESSION_SECRET", Value: strongSecret}, {Name: "A"}, {Name: "B"}})
 	if !strings.HasSuffix(findings[2].Fix, ": `openssl rand -hex 16`") {
-		t.Errorf("a command is shown as one: %s", findings[2].Fix)
+		t.Errorf("fix = %s, want the command in backticks", findings[2].Fix)
 	}
 	if findings[0].Severity != ops.OK || findings[1].Severity != ops.Warning || findings[1].Summary != "same value as JWT_SECRET" ||
 		findings[3].Summary != "not set" {
-		t.Errorf("got %+v", findings)
+		t.Errorf("got %+v, want a warning only for the second use of the value", findings)
 	}
 }
 
 // Check accepts every random value, in any common encoding.
-func TestRandomPasses(t *testing.T) {
+func TestCheckAcceptsRandomSecrets(t *testing.T) {
 	for range 20_000 {
 		var b [32]byte
 		rand.Read(b[:])
 		for _, value := range []string{hex.EncodeToString(b[:]), hex.EncodeToString(b[:16]), base64.StdEncoding.EncodeToString(b[:]), rand.Text() + rand.Text()} {
 			if got := Check([]Secret{{Name: "x", Value: ops.Secret(value)}})[0]; got.Severity != ops.OK {
-				t.Fatalf("%s: %+v", value, got)
+				t.Fatalf("%s: %+v, want OK", value, got)
 			}
 		}
 	}
 }
 
 // No finding contains four bytes of a value.
-func TestNothingOfAValueIsSaid(t *testing.T) {
+func TestFindingsContainNoPartOfSecret(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		value := rapid.StringOfN(rapid.RuneFrom([]rune("QZXWVK#%&€")), 4, 80, -1).Draw(rt, "value")
 		output := fmt.Sprintf("%+v", Check([]Secret{{Name: "name", Value: ops.Secret(value)}, {Name: "again", Value: ops.Secret(value)}}))
 		for i := range len(value) - 3 {
 			if strings.Contains(output, value[i:i+4]) {
-				rt.Fatalf("%q is in %s", value[i:i+4], output)
+				rt.Fatalf("%q is in %s, want no part of the value", value[i:i+4], output)
 			}
 		}
 	})

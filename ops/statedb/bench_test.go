@@ -20,25 +20,25 @@ import (
 //	go test -run - -bench Decide ./ops/statedb
 func BenchmarkDecide(b *testing.B) {
 	databaseURL := clustertest.Start(b, map[string]string{"fsync": "on"}).URL("postgres")
-	clustertest.Exec(b, databaseURL, queueTable)
+	clustertest.Exec(b, databaseURL, queueTableSQL)
 	busy := func(o *Options) {
-		o.QueueWork = inPublic
+		o.QueueWork = queueInPublicTable
 		o.MessagesFor = func(m approval.Transition) []Message {
 			return []Message{{Key: m.After.ID.String() + string(m.Event), Kind: DirectMessage, Recipient: "U0ANA", Body: []byte(`{"said": "agreed"}`)}}
 		}
 	}
-	stores := []*Store{opened(b, databaseURL, busy), opened(b, databaseURL, busy)}
+	stores := []*Store{openStore(b, databaseURL, busy), openStore(b, databaseURL, busy)}
 	for name, clickers := range map[string]int{"one clicker": 1, "sixteen clickers": 16} {
-		b.Run(name, func(b *testing.B) { decisions(b, stores, clickers) })
+		b.Run(name, func(b *testing.B) { benchmarkApprovals(b, stores, clickers) })
 	}
 }
 
-func decisions(b *testing.B, stores []*Store, clickers int) {
+func benchmarkApprovals(b *testing.B, stores []*Store, clickers int) {
 	cards := make([]Message, b.N)
 	for i := range cards {
-		r, card := cardOf(b, stores[0], needs(2))
-		placed(b, stores[0], card, r.ID.String(), 1)
-		moved(b, stores[0], r.ID, agree(mia))
+		r, card := createWithCard(b, stores[0], withApprovals(2))
+		recordDelivery(b, stores[0], card, r.ID.String(), 1)
+		mustUpdate(b, stores[0], r.ID, approveBy(mia))
 		cards[i] = card
 	}
 	var next atomic.Int64
@@ -49,8 +49,9 @@ func decisions(b *testing.B, stores []*Store, clickers int) {
 			for i := next.Add(1); int(i) <= b.N; i = next.Add(1) {
 				card := cards[i-1]
 				press := approval.ButtonPress{IdempotencyKey: card.ButtonToken, Token: card.ButtonToken, Who: lee.ID, PersonName: "Lee", Button: "Approve", Channel: "C0ORDERS", MessageTimestamp: card.RequestID.String()}
-				if r, err := stores[n%2].HandleRequestButton(b.Context(), press, agree(lee)); err != nil || r.State != approval.Approved {
-					b.Errorf("%s, %v", r.State, err)
+				if r, err := stores[n%2].HandleRequestButton(b.Context(), press, approveBy(lee)); err != nil ||
+					r.State != approval.Approved {
+					b.Errorf("state = %s, %v; want approved", r.State, err)
 				}
 			}
 		})
@@ -59,71 +60,71 @@ func decisions(b *testing.B, stores []*Store, clickers int) {
 	b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "decisions/s")
 }
 
-// turning counts the round trips to the server: a write after a read is another one.
-type turning struct {
+// roundTripCounter counts the round trips to the server: a write after a read is another one.
+type roundTripCounter struct {
 	net.Conn
-	turns  *atomic.Int64
-	spoken bool
+	roundTrips *atomic.Int64
+	isWriting  bool
 }
 
-func (c *turning) Write(p []byte) (int, error) {
-	if !c.spoken {
-		c.turns.Add(1)
+func (r *roundTripCounter) Write(p []byte) (int, error) {
+	if !r.isWriting {
+		r.roundTrips.Add(1)
 	}
-	c.spoken = true
-	return c.Conn.Write(p)
+	r.isWriting = true
+	return r.Conn.Write(p)
 }
 
-func (c *turning) Read(p []byte) (int, error) {
-	n, err := c.Conn.Read(p)
-	c.spoken = false
+func (r *roundTripCounter) Read(p []byte) (int, error) {
+	n, err := r.Conn.Read(p)
+	r.isWriting = false
 	return n, err
 }
 
 // A network is slow, so the number of round trips of each call matters. (QueueWork adds one, for the test's queue.)
-func TestRoundTrips(t *testing.T) {
+func TestStoreCallsUseExpectedNumberOfRoundTrips(t *testing.T) {
 	t.Parallel()
-	s := opened(t, fresh(t))
-	var turns atomic.Int64
+	s := openStore(t, newStateDatabase(t))
+	var count atomic.Int64
 	config := s.pool.Config()
 	config.MaxConns = 1
 	dial := config.ConnConfig.DialFunc
 	config.ConnConfig.DialFunc = func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := dial(ctx, network, address)
-		return &turning{Conn: conn, turns: &turns}, err
+		return &roundTripCounter{Conn: conn, roundTrips: &count}, err
 	}
 	s.pool.Close()
 	s.pool = must(pgxpool.NewWithConfig(t.Context(), config))
-	everything(t, s) // PostgreSQL prepares each statement when it is first used
-	r, card := cardOf(t, s, needs(2))
-	placed(t, s, card, "17.9", 1)
+	callAllMethods(t, s) // PostgreSQL prepares each statement when it is first used
+	r, card := createWithCard(t, s, withApprovals(2))
+	recordDelivery(t, s, card, "17.9", 1)
 	for _, test := range []struct {
 		call string
 		want int64
 		do   func()
 	}{
-		{"Get", 1, func() { read(t, s, r.ID) }},
+		{"Get", 1, func() { mustFind(t, s, r.ID) }},
 		{"Decide", 5, func() {
 			press := approval.ButtonPress{IdempotencyKey: "trip", Token: card.ButtonToken, Who: lee.ID, Channel: "C0ORDERS", MessageTimestamp: "17.9"}
-			if _, err := s.HandleRequestButton(t.Context(), press, agree(lee)); err != nil {
+			if _, err := s.HandleRequestButton(t.Context(), press, approveBy(lee)); err != nil {
 				t.Error(err)
 			}
 		}},
-		{"Move", 5, func() { moved(t, s, r.ID, agree(mia)) }},
-		{"Lease", 1, func() { card, _, _ = lease(t, s, card.ID, minute) }},
-		{"Placed", 1, func() { placed(t, s, card, "17.9", 3) }},
-		{"Create", 7, func() { made(t, s) }},
+		{"Move", 5, func() { mustUpdate(t, s, r.ID, approveBy(mia)) }},
+		{"Lease", 1, func() { card, _, _ = leaseMessage(t, s, card.ID, longLease) }},
+		{"Placed", 1, func() { recordDelivery(t, s, card, "17.9", 3) }},
+		{"Create", 7, func() { mustCreate(t, s) }},
 		{"Receive", 3, func() {
 			if err := s.AddInvocation(t.Context(), Invocation{IdempotencyKey: "trip"}); err != nil {
 				t.Error(err)
 			}
 		}},
-		{"Orphaned", 1, func() { orphanedNow(t, s) }},
+		{"Orphaned", 1, func() { findOrphaned(t, s) }},
 	} {
-		before := turns.Load()
+		before := count.Load()
 		test.do()
-		if got := turns.Load() - before; got != test.want {
-			t.Errorf("%s takes %d round trips, not %d", test.call, got, test.want)
+		if got := count.Load() - before; got != test.want {
+			t.Errorf("%s takes %d round trips, want %d", test.call, got, test.want)
 		}
 	}
 }

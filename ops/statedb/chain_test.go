@@ -15,11 +15,11 @@ import (
 
 // The audit tables refuse every change, even by their owner, even if a statement matches no row, and even with triggers
 // switched "off".
-func TestAuditStays(t *testing.T) {
+func TestAuditTablesRefuseUpdatesAndDeletes(t *testing.T) {
 	t.Parallel()
-	databaseURL := fresh(t)
-	s := opened(t, databaseURL)
-	made(t, s)
+	databaseURL := newStateDatabase(t)
+	s := openStore(t, databaseURL)
+	mustCreate(t, s)
 	conn := clustertest.Connect(t, databaseURL)
 	if _, err := conn.Exec(t.Context(), "SET session_replication_role = replica"); err != nil {
 		t.Fatal(err)
@@ -41,16 +41,16 @@ func TestAuditStays(t *testing.T) {
 	} {
 		_, err := conn.Exec(t.Context(), sql)
 		if refused, ok := errors.AsType[*pgconn.PgError](err); !ok || refused.Code != "42501" {
-			t.Errorf("%s: %v", sql, err)
+			t.Errorf("%s: error = %v, want SQLSTATE 42501", sql, err)
 		}
 	}
-	moved(t, s, 1, agree(lee))
-	if n := len(gathered(facts(t, s))); n != 2 {
-		t.Errorf("%d facts", n)
+	mustUpdate(t, s, 1, approveBy(lee))
+	if n := len(collectAll(verifiedEntries(t, s))); n != 2 {
+		t.Errorf("got %d audit entries, want 2", n)
 	}
 }
 
-func gathered[T any](seq func(func(T) bool)) (all []T) {
+func collectAll[T any](seq func(func(T) bool)) (all []T) {
 	for v := range seq {
 		all = append(all, v)
 	}
@@ -58,10 +58,10 @@ func gathered[T any](seq func(func(T) bool)) (all []T) {
 }
 
 // Two processes that record entries at the same time write one chain.
-func TestOneChain(t *testing.T) {
+func TestConcurrentWritersBuildOneAuditChain(t *testing.T) {
 	t.Parallel()
-	databaseURL := fresh(t)
-	stores := []*Store{opened(t, databaseURL), opened(t, databaseURL)}
+	databaseURL := newStateDatabase(t)
+	stores := []*Store{openStore(t, databaseURL), openStore(t, databaseURL)}
 	const each = 40
 	var all sync.WaitGroup
 	for _, s := range append(stores, stores...) {
@@ -74,44 +74,45 @@ func TestOneChain(t *testing.T) {
 		})
 	}
 	all.Wait()
-	if n := len(gathered(facts(t, stores[0]))); n != 4*each {
-		t.Errorf("%d facts, want %d", n, 4*each)
+	if n := len(collectAll(verifiedEntries(t, stores[0]))); n != 4*each {
+		t.Errorf("got %d audit entries, want %d", n, 4*each)
 	}
 }
 
 // If the chain cannot be continued, nothing else is stored either.
-func TestNoAuditNoEffect(t *testing.T) {
+func TestTransitionIsRolledBackIfAuditWriteFails(t *testing.T) {
 	t.Parallel()
-	databaseURL := fresh(t)
-	s := opened(t, databaseURL)
-	r := made(t, s)
+	databaseURL := newStateDatabase(t)
+	s := openStore(t, databaseURL)
+	r := mustCreate(t, s)
 	clustertest.Exec(t, databaseURL, "ALTER TABLE dbbot.audit DISABLE TRIGGER USER", "UPDATE dbbot.audit SET seq = 2") // occupies the number of the next entry
-	if _, err := s.UpdateRequest(t.Context(), r.ID, agree(lee)); err == nil {
-		t.Error("it was approved without a record")
+	if _, err := s.UpdateRequest(t.Context(), r.ID, approveBy(lee)); err == nil {
+		t.Error("the approval succeeded without an audit entry, want an error")
 	}
-	if got := read(t, s, r.ID); got.State != approval.Pending || len(got.Votes) != 0 {
-		t.Errorf("%s with %d votes", got.State, len(got.Votes))
+	if got := mustFind(t, s, r.ID); got.State != approval.Pending || len(got.Votes) != 0 {
+		t.Errorf("%s with %d votes, want pending with none", got.State, len(got.Votes))
 	}
 }
 
 // A change that circumvents the triggers is found by the verification.
-func TestTampering(t *testing.T) {
+func TestVerifyFindsTamperedAuditRow(t *testing.T) {
 	t.Parallel()
-	databaseURL := fresh(t)
-	s := opened(t, databaseURL)
-	moved(t, s, made(t, s).ID, agree(lee))
-	clustertest.Exec(t, databaseURL, "ALTER TABLE dbbot.audit DISABLE TRIGGER USER", "UPDATE dbbot.audit SET member = 'U0MIA' WHERE seq = 2")
+	databaseURL := newStateDatabase(t)
+	s := openStore(t, databaseURL)
+	mustUpdate(t, s, mustCreate(t, s).ID, approveBy(lee))
+	clustertest.Exec(t, databaseURL, "ALTER TABLE dbbot.audit DISABLE TRIGGER USER",
+		"UPDATE dbbot.audit SET member = 'U0MIA' WHERE seq = 2")
 	report, err := audit.Verify(s.ReadAuditChain(t.Context(), 1), 1, s.options.AuditKey, nil)
 	if err != nil || report.Fault == nil || report.Fault.Seq != 2 || report.Fault.Kind != audit.EntryChanged {
-		t.Errorf("%+v, %v", report, err)
+		t.Errorf("report = %+v, %v; want entry 2 reported as changed", report, err)
 	}
 }
 
 // An entry says who did what, on which database, from where, and under which program and policy.
-func TestEntries(t *testing.T) {
+func TestButtonPressesAreAuditedWithFullContext(t *testing.T) {
 	t.Parallel()
-	s := opened(t, fresh(t), func(o *Options) { o.WorkerID = func() int64 { return 7 } })
-	r := made(t, s)
+	s := openStore(t, newStateDatabase(t), func(o *Options) { o.WorkerID = func() int64 { return 7 } })
+	r := mustCreate(t, s)
 	card, err := s.FindCard(t.Context(), r.ID)
 	if err != nil {
 		t.Fatal(err)
@@ -121,10 +122,10 @@ func TestEntries(t *testing.T) {
 		t.Fatal(err)
 	}
 	press := approval.ButtonPress{IdempotencyKey: "click-1", Token: card.ButtonToken, Who: lee.ID, PersonName: "Lee", Button: "Approve", Channel: "C0ORDERS", MessageTimestamp: "17.1"}
-	if _, err := s.HandleRequestButton(t.Context(), press, agree(lee)); err != nil {
+	if _, err := s.HandleRequestButton(t.Context(), press, approveBy(lee)); err != nil {
 		t.Fatal(err)
 	}
-	got := last(t, s)
+	got := lastEntry(t, s)
 	at, hash, prev := got.At, got.Hash, got.PrevHash
 	got.At, got.Hash, got.PrevHash = audit.Entry{}.At, nil, nil
 	want := audit.Entry{
@@ -132,35 +133,36 @@ func TestEntries(t *testing.T) {
 		Database: "orders", Environment: "production", System: r.DatabaseIdentity.System, Catalog: "orders", Digest: r.Digest, Channel: "C0ORDERS", Message: "17.1",
 		IdempotencyKey: "click-1", PolicyDigest: "p1", Version: "test", WorkerID: 7,
 	}
-	if gotText, wantText := text(got), text(want); gotText != wantText {
+	if gotText, wantText := formatValue(got), formatValue(want); gotText != wantText {
 		t.Errorf("got\n%s\nwant\n%s", gotText, wantText)
 	}
 	if at.IsZero() || len(hash) != 32 || len(prev) != 32 {
-		t.Errorf("at %s, %d and %d bytes of hash", at, len(hash), len(prev))
+		t.Errorf("at %s, %d and %d bytes of hash; want a time and two hashes of 32 bytes", at, len(hash), len(prev))
 	}
 
 	press.IdempotencyKey, press.Who = "click-2", mia.ID
-	_, err = s.HandleRequestButton(t.Context(), press, agree(mia))
+	_, err = s.HandleRequestButton(t.Context(), press, approveBy(mia))
 	if !strings.HasPrefix(err.Error(), "This was approved") {
-		t.Error(err)
+		t.Errorf("error = %v, want it to say that the request was approved", err)
 	}
-	if e := last(t, s); e.Event != audit.ClickRefused || e.User != "U0MIA" || e.FromState != "approved" || e.Detail != "approve: late" {
-		t.Errorf("%+v", e)
+	if e := lastEntry(t, s); e.Event != audit.ClickRefused || e.User != "U0MIA" || e.FromState != "approved" ||
+		e.Detail != "approve: late" {
+		t.Errorf("last entry = %+v, want Mia's late click as refused", e)
 	}
-	moved(t, s, r.ID, claim(7), start, finish)
+	mustUpdate(t, s, r.ID, claimBy(7), startRun, finishRun)
 	press.IdempotencyKey = "click-3"
-	_, _ = s.HandleRequestButton(t.Context(), press, agree(mia)) // refused, because the request has ended
-	if e := last(t, s); e.Event != audit.ClickExpired || e.FromState != "succeeded" {
-		t.Errorf("%+v", e)
+	_, _ = s.HandleRequestButton(t.Context(), press, approveBy(mia)) // refused, because the request has ended
+	if e := lastEntry(t, s); e.Event != audit.ClickExpired || e.FromState != "succeeded" {
+		t.Errorf("last entry = %+v, want an expired click on a succeeded request", e)
 	}
 }
 
 // Filters return the newest entries first, and only those that match.
-func TestAuditFilter(t *testing.T) {
+func TestListAuditEntriesFiltersNewestFirst(t *testing.T) {
 	t.Parallel()
-	s := opened(t, fresh(t))
-	first, other := made(t, s), made(t, s, func(r *approval.Request) { r.Target.Database = "stock" })
-	moved(t, s, first.ID, agree(lee))
+	s := openStore(t, newStateDatabase(t))
+	first, other := mustCreate(t, s), mustCreate(t, s, func(r *approval.Request) { r.Target.Database = "stock" })
+	mustUpdate(t, s, first.ID, approveBy(lee))
 	if err := s.RecordAuditEntry(t.Context(), audit.Entry{Event: audit.ProcessStarted, Detail: "one database"}); err != nil {
 		t.Fatal(err)
 	}
@@ -179,29 +181,29 @@ func TestAuditFilter(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			all, err := s.ListAuditEntries(t.Context(), test.filter)
-			if got := seqs(all); err != nil || got != test.want {
+			if got := formatSeqs(all); err != nil || got != test.want {
 				t.Errorf("got %q, want %q, %v", got, test.want, err)
 			}
 		})
 	}
 	if e, err := s.FindLastStart(t.Context()); err != nil || e.Seq != 4 {
-		t.Errorf("%+v, %v", e, err)
+		t.Errorf("FindLastStart = %+v, %v; want entry 4", e, err)
 	}
 }
 
 // The chain is read in pages, from any entry, and the caller may stop in the middle.
-func TestChainPages(t *testing.T) {
+func TestReadAuditChainReadsAcrossPages(t *testing.T) {
 	t.Parallel()
-	databaseURL := fresh(t)
-	s := opened(t, databaseURL)
+	databaseURL := newStateDatabase(t)
+	s := openStore(t, databaseURL)
 	if e, err := s.findNewestEntry(t.Context(), "true"); err != nil || e.Seq != 0 {
-		t.Errorf("the head of nothing is %+v, %v", e, err)
+		t.Errorf("newest entry of an empty chain = %+v, %v; want none", e, err)
 	}
-	fill(t, clustertest.Connect(t, databaseURL), chainPageSize+5)
+	fillAudit(t, clustertest.Connect(t, databaseURL), chainPageSize+5)
 	var got int64
 	for e, err := range s.ReadAuditChain(t.Context(), 3) {
 		if err != nil || e.Seq != got+3 {
-			t.Fatalf("%d after %d, %v", e.Seq, got+2, err)
+			t.Fatalf("got entry %d, want %d (%v)", e.Seq, got+3, err)
 		}
 		got++
 	}

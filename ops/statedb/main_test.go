@@ -22,7 +22,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-func key(tb testing.TB) audit.Key {
+func newAuditKey(tb testing.TB) audit.Key {
 	tb.Helper()
 	key, err := audit.NewKey("0123456789abcdef0123456789abcdef0123456789abcdef")
 	if err != nil {
@@ -31,25 +31,25 @@ func key(tb testing.TB) audit.Key {
 	return key
 }
 
-// queueTable replaces the queue. It has the work in the order in which it was queued.
-const queueTable = "CREATE TABLE public.dbbot_work (n bigint GENERATED ALWAYS AS IDENTITY, kind text, id bigint, at timestamptz)"
+// queueTableSQL replaces the queue. It has the work in the order in which it was queued.
+const queueTableSQL = "CREATE TABLE public.dbbot_work (n bigint GENERATED ALWAYS AS IDENTITY, kind text, id bigint, at timestamptz)"
 
-var prepared = clustertest.Template{Fill: func(tb testing.TB, databaseURL string) {
-	clustertest.Exec(tb, databaseURL, queueTable)
-	s, err := Open(tb.Context(), Options{URL: ops.Secret(databaseURL), AuditKey: key(tb)})
+var stateTemplate = clustertest.Template{Fill: func(tb testing.TB, databaseURL string) {
+	clustertest.Exec(tb, databaseURL, queueTableSQL)
+	s, err := Open(tb.Context(), Options{URL: ops.Secret(databaseURL), AuditKey: newAuditKey(tb)})
 	if err != nil {
 		tb.Fatal(err)
 	}
 	s.Close()
 }}
 
-// fresh creates a database with dbbot's tables and queueTable.
-func fresh(tb testing.TB) string { tb.Helper(); return prepared.NewDatabase(tb) }
+// newStateDatabase creates a database with dbbot's tables and the table of queueTableSQL.
+func newStateDatabase(tb testing.TB) string { tb.Helper(); return stateTemplate.NewDatabase(tb) }
 
-// opened returns a store that the end of the test closes.
-func opened(tb testing.TB, databaseURL string, edits ...func(*Options)) *Store {
+// openStore returns a store that the end of the test closes.
+func openStore(tb testing.TB, databaseURL string, edits ...func(*Options)) *Store {
 	tb.Helper()
-	o := Options{URL: ops.Secret(databaseURL), AuditKey: key(tb), Version: "test", PolicyDigest: "p1"}
+	o := Options{URL: ops.Secret(databaseURL), AuditKey: newAuditKey(tb), Version: "test", PolicyDigest: "p1"}
 	for _, edit := range edits {
 		edit(&o)
 	}

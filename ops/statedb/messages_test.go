@@ -11,16 +11,16 @@ import (
 	"github.com/dbbot/dbbot/ops/audit"
 )
 
-// minute is a lease that does not expire during a test, and over is one that has expired.
+// longLease is a lease that does not expire during a test, and over is one that has expired.
 const (
-	minute = time.Minute
-	over   = -time.Second
+	longLease    = time.Minute
+	expiredLease = -time.Second
 )
 
-// cardOf creates a request, and returns it with its card.
-func cardOf(tb testing.TB, s *Store, edits ...func(*approval.Request)) (approval.Request, Message) {
+// createWithCard creates a request, and returns it with its card.
+func createWithCard(tb testing.TB, s *Store, edits ...func(*approval.Request)) (approval.Request, Message) {
 	tb.Helper()
-	r := made(tb, s, edits...)
+	r := mustCreate(tb, s, edits...)
 	card, err := s.FindCard(tb.Context(), r.ID)
 	if err != nil {
 		tb.Fatal(err)
@@ -28,7 +28,7 @@ func cardOf(tb testing.TB, s *Store, edits ...func(*approval.Request)) (approval
 	return r, card
 }
 
-func lease(tb testing.TB, s *Store, id int64, d time.Duration) (Message, approval.Request, bool) {
+func leaseMessage(tb testing.TB, s *Store, id int64, d time.Duration) (Message, approval.Request, bool) {
 	tb.Helper()
 	m, r, ok, err := s.LeaseMessage(tb.Context(), id, d)
 	if err != nil {
@@ -37,7 +37,7 @@ func lease(tb testing.TB, s *Store, id int64, d time.Duration) (Message, approva
 	return m, r, ok
 }
 
-func placed(tb testing.TB, s *Store, m Message, stamp string, shown int64) (again bool) {
+func recordDelivery(tb testing.TB, s *Store, m Message, stamp string, shown int64) (again bool) {
 	tb.Helper()
 	m.Channel, m.Timestamp, m.Link = "C0ORDERS", stamp, "https://demo.example/"+stamp
 	again, err := s.RecordDelivery(tb.Context(), m, shown)
@@ -48,51 +48,55 @@ func placed(tb testing.TB, s *Store, m Message, stamp string, shown int64) (agai
 }
 
 // A card is posted once and edited when its request changes. It keeps its token.
-func TestCard(t *testing.T) {
+func TestCardIsPostedOnceAndEditedOnChange(t *testing.T) {
 	t.Parallel()
-	s := opened(t, fresh(t))
-	r, card := cardOf(t, s, needs(2), func(r *approval.Request) { r.Conversation.Thread = "17.0" })
-	if card.Kind != CardMessage || card.RequestID != r.ID || card.Recipient != "C0ORDERS" || card.Thread != "17.0" || card.WantedVersion != 1 || card.SentVersion != 0 || len(card.ButtonToken) < 26 {
-		t.Errorf("a new card is %+v", card)
+	s := openStore(t, newStateDatabase(t))
+	r, card := createWithCard(t, s, withApprovals(2), func(r *approval.Request) { r.Conversation.Thread = "17.0" })
+	if card.Kind != CardMessage || card.RequestID != r.ID || card.Recipient != "C0ORDERS" || card.Thread != "17.0" ||
+		card.WantedVersion != 1 || card.SentVersion != 0 || len(card.ButtonToken) < 26 {
+		t.Errorf("new card = %+v, want an unsent card with a token in the request's thread", card)
 	}
-	m, drawn, ok := lease(t, s, card.ID, minute)
-	if !ok || m.MayBePosted || m.ButtonToken != card.ButtonToken || drawn.ID != r.ID || drawn.State != approval.Pending || m.SinceSent != 0 || !m.SentAt.IsZero() {
-		t.Errorf("leased %v: %+v, %+v", ok, m, drawn)
+	m, leasedRequest, ok := leaseMessage(t, s, card.ID, longLease)
+	if !ok || m.MayBePosted || m.ButtonToken != card.ButtonToken || leasedRequest.ID != r.ID ||
+		leasedRequest.State != approval.Pending || m.SinceSent != 0 || !m.SentAt.IsZero() {
+		t.Errorf("leased = %v: %+v, %+v; want the unsent card of the pending request", ok, m, leasedRequest)
 	}
-	if _, _, ok := lease(t, s, card.ID, minute); ok {
-		t.Error("it was leased twice at a time")
+	if _, _, ok := leaseMessage(t, s, card.ID, longLease); ok {
+		t.Error("got a second lease at the same time, want none")
 	}
-	if placed(t, s, m, "17.1", m.WantedVersion) {
-		t.Error("it is to be shown again, though nothing has changed")
+	if recordDelivery(t, s, m, "17.1", m.WantedVersion) {
+		t.Error("an unchanged card needs another delivery, want none")
 	}
-	if _, _, ok := lease(t, s, card.ID, minute); ok {
-		t.Error("it was leased though it shows everything")
+	if _, _, ok := leaseMessage(t, s, card.ID, longLease); ok {
+		t.Error("an up-to-date card was leased, want no lease")
 	}
 
-	moved(t, s, r.ID, agree(lee))
-	m, drawn, ok = lease(t, s, card.ID, minute)
-	if !ok || m.MayBePosted || m.WantedVersion != 2 || m.SentVersion != 1 || m.Channel != "C0ORDERS" || m.Timestamp != "17.1" || len(drawn.Votes) != 1 || m.SinceSent <= 0 || m.SentAt.IsZero() {
-		t.Errorf("leased %v: %+v, votes %+v", ok, m, drawn.Votes)
+	mustUpdate(t, s, r.ID, approveBy(lee))
+	m, leasedRequest, ok = leaseMessage(t, s, card.ID, longLease)
+	if !ok || m.MayBePosted || m.WantedVersion != 2 || m.SentVersion != 1 || m.Channel != "C0ORDERS" ||
+		m.Timestamp != "17.1" || len(leasedRequest.Votes) != 1 || m.SinceSent <= 0 || m.SentAt.IsZero() {
+		t.Errorf("leased = %v: %+v, votes %+v; want an edit to version 2 with one vote", ok, m, leasedRequest.Votes)
 	}
-	moved(t, s, r.ID, agree(mia)) // during the edit
-	if !placed(t, s, m, "17.1", m.WantedVersion) {
-		t.Error("it shows less than there is, and nobody is told")
+	mustUpdate(t, s, r.ID, approveBy(mia)) // during the edit
+	if !recordDelivery(t, s, m, "17.1", m.WantedVersion) {
+		t.Error("a card that changed during the edit needs no delivery, want another one")
 	}
-	if m, drawn, ok = lease(t, s, card.ID, minute); !ok || drawn.State != approval.Approved {
-		t.Errorf("leased %v: %+v", ok, drawn)
+	if m, leasedRequest, ok = leaseMessage(t, s, card.ID, longLease); !ok || leasedRequest.State != approval.Approved {
+		t.Errorf("leased = %v: %+v; want the approved request", ok, leasedRequest)
 	}
-	if links, err := s.ReadCardLinks(t.Context(), []approval.RequestID{r.ID, 99}); err != nil || len(links) != 1 || links[r.ID] != "https://demo.example/17.1" {
-		t.Errorf("%v, %v", links, err)
+	if links, err := s.ReadCardLinks(t.Context(), []approval.RequestID{r.ID, 99}); err != nil || len(links) != 1 ||
+		links[r.ID] != "https://demo.example/17.1" {
+		t.Errorf("links = %v, %v; want only the link of the card", links, err)
 	}
 }
 
 // The request that a lease returns is never older than the message's WantedVersion, whatever changes at the same time.
 // Otherwise the card would stay outdated.
-func TestLeaseIsNeverOlder(t *testing.T) {
+func TestLeasedRequestIsNeverOlderThanMessageVersion(t *testing.T) {
 	t.Parallel()
-	s := opened(t, fresh(t))
-	r, card := cardOf(t, s, consentless)
-	r = moved(t, s, r.ID, claim(1), start) // three transitions, so WantedVersion equals the request's version
+	s := openStore(t, newStateDatabase(t))
+	r, card := createWithCard(t, s, withoutApprovals)
+	r = mustUpdate(t, s, r.ID, claimBy(1), startRun) // three transitions, so WantedVersion equals the request's version
 	stop := make(chan bool)
 	var leasing sync.WaitGroup
 	for range 2 {
@@ -103,74 +107,75 @@ func TestLeaseIsNeverOlder(t *testing.T) {
 					return
 				default:
 				}
-				if m, drawn, ok, err := s.LeaseMessage(t.Context(), card.ID, over); err != nil || ok && drawn.Version < m.WantedVersion {
-					t.Errorf("Wanted %d with version %d, %v", m.WantedVersion, drawn.Version, err)
+				if m, leasedRequest, ok, err := s.LeaseMessage(t.Context(), card.ID, expiredLease); err != nil || ok &&
+					leasedRequest.Version < m.WantedVersion {
+					t.Errorf("request version = %d (%v), want at least %d", leasedRequest.Version, err, m.WantedVersion)
 					return
 				}
 			}
 		})
 	}
 	for worker := range int64(60) {
-		moved(t, s, r.ID, func(r approval.Request, now time.Time) (approval.Transition, error) { return r.TakeOver(worker+2, now) })
+		mustUpdate(t, s, r.ID, func(r approval.Request, now time.Time) (approval.Transition, error) { return r.TakeOver(worker+2, now) })
 	}
 	close(stop)
 	leasing.Wait()
 }
 
 // If nobody knows whether a post arrived, dbbot looks for it before it posts again, unless Slack has refused the post.
-func TestTried(t *testing.T) {
+func TestMayBePostedIsSetOnlyAfterUnclearAttempt(t *testing.T) {
 	t.Parallel()
-	s := opened(t, fresh(t))
-	_, card := cardOf(t, s)
-	m, _, _ := lease(t, s, card.ID, over) // its sender dies
+	s := openStore(t, newStateDatabase(t))
+	_, card := createWithCard(t, s)
+	m, _, _ := leaseMessage(t, s, card.ID, expiredLease) // its sender dies
 	if m.MayBePosted {
-		t.Error("it was tried before its first try")
+		t.Error("MayBePosted = true before the first attempt, want false")
 	}
-	if m, _, _ = lease(t, s, card.ID, minute); !m.MayBePosted {
-		t.Error("nobody looks for what the dead sender may have posted")
+	if m, _, _ = leaseMessage(t, s, card.ID, longLease); !m.MayBePosted {
+		t.Error("MayBePosted = false after an expired lease, want true")
 	}
 	m.MayBePosted = false // the sender did not find the message, and Slack has refused it now
 	if err := s.PostponeMessage(t.Context(), m, "ratelimited"); err != nil {
 		t.Fatal(err)
 	}
-	if m, _, _ = lease(t, s, card.ID, minute); m.MayBePosted || m.Attempts != 1 {
-		t.Errorf("after a refusal: tried %v, %d attempts", m.MayBePosted, m.Attempts)
+	if m, _, _ = leaseMessage(t, s, card.ID, longLease); m.MayBePosted || m.Attempts != 1 {
+		t.Errorf("after a refusal: MayBePosted = %v, %d attempts; want false, 1", m.MayBePosted, m.Attempts)
 	}
 	if err := s.PostponeMessage(t.Context(), m, ""); err != nil { // a pause
 		t.Fatal(err)
 	}
-	m, _, _ = lease(t, s, card.ID, minute)
+	m, _, _ = leaseMessage(t, s, card.ID, longLease)
 	m.MayBePosted = true // no answer came
 	if err := s.PostponeMessage(t.Context(), m, "no answer"); err != nil {
 		t.Fatal(err)
 	}
-	if m, _, _ = lease(t, s, card.ID, minute); !m.MayBePosted || m.Attempts != 2 {
-		t.Errorf("after silence: tried %v, %d attempts", m.MayBePosted, m.Attempts)
+	if m, _, _ = leaseMessage(t, s, card.ID, longLease); !m.MayBePosted || m.Attempts != 2 {
+		t.Errorf("after no reply: MayBePosted = %v, %d attempts; want true, 2", m.MayBePosted, m.Attempts)
 	}
-	placed(t, s, m, "17.1", m.WantedVersion)
-	moved(t, s, card.RequestID, agree(lee))
-	if m, _, _ = lease(t, s, card.ID, minute); m.MayBePosted || m.Attempts != 0 {
-		t.Errorf("an edit: tried %v, %d attempts", m.MayBePosted, m.Attempts)
+	recordDelivery(t, s, m, "17.1", m.WantedVersion)
+	mustUpdate(t, s, card.RequestID, approveBy(lee))
+	if m, _, _ = leaseMessage(t, s, card.ID, longLease); m.MayBePosted || m.Attempts != 0 {
+		t.Errorf("for an edit: MayBePosted = %v, %d attempts; want false, 0", m.MayBePosted, m.Attempts)
 	}
 }
 
 // A sender whose lease has expired may still edit the message. Nobody knows then which edit came last, so the message
 // is edited once more.
-func TestLateSender(t *testing.T) {
+func TestDeliveryAfterExpiredLeaseTriggersAnotherEdit(t *testing.T) {
 	t.Parallel()
-	s := opened(t, fresh(t))
-	r, card := cardOf(t, s, needs(2))
-	slow, _, _ := lease(t, s, card.ID, over)
-	moved(t, s, r.ID, agree(lee))
-	quick, _, _ := lease(t, s, card.ID, over)
-	if placed(t, s, quick, "17.1", quick.WantedVersion) {
-		t.Error("the quick one is the last, and is sent again")
+	s := openStore(t, newStateDatabase(t))
+	r, card := createWithCard(t, s, withApprovals(2))
+	slow, _, _ := leaseMessage(t, s, card.ID, expiredLease)
+	mustUpdate(t, s, r.ID, approveBy(lee))
+	quick, _, _ := leaseMessage(t, s, card.ID, expiredLease)
+	if recordDelivery(t, s, quick, "17.1", quick.WantedVersion) {
+		t.Error("the newest sender's delivery needs a repeat, want none")
 	}
-	if !placed(t, s, slow, "17.1", slow.WantedVersion) {
-		t.Error("the slow one may have overwritten it, and nobody draws it anew")
+	if !recordDelivery(t, s, slow, "17.1", slow.WantedVersion) {
+		t.Error("the late sender's delivery needs no repeat, want one")
 	}
-	if m, _, ok := lease(t, s, card.ID, minute); !ok || m.SentVersion != quick.WantedVersion {
-		t.Errorf("leased %v, sent %d: an older one never counts back", ok, m.SentVersion)
+	if m, _, ok := leaseMessage(t, s, card.ID, longLease); !ok || m.SentVersion != quick.WantedVersion {
+		t.Errorf("leased = %v, sent version = %d; want a lease and version %d", ok, m.SentVersion, quick.WantedVersion)
 	}
 	// Without a valid lease, a message can be neither postponed, redirected nor given up.
 	for what, try := range map[string]func() error{
@@ -182,64 +187,66 @@ func TestLateSender(t *testing.T) {
 			t.Errorf("%s: %v", what, err)
 		}
 		if m, err := s.FindCard(t.Context(), r.ID); err != nil || m.Attempts != 0 || m.Timestamp != "17.1" {
-			t.Errorf("%s by a late sender: %+v, %v", what, m, err)
+			t.Errorf("card after %s by a late sender = %+v, %v; want it unchanged", what, m, err)
 		}
 	}
-	if e := last(t, s); e.Event == audit.MessageUndeliverable {
-		t.Errorf("%+v", e)
+	if e := lastEntry(t, s); e.Event == audit.MessageUndeliverable {
+		t.Errorf("last entry = %+v, want no undeliverable message", e)
 	}
 }
 
-func TestRedirect(t *testing.T) {
+func TestRedirectedMessageIsPostedAnewWithSameToken(t *testing.T) {
 	t.Parallel()
-	s := opened(t, fresh(t))
-	r, card := cardOf(t, s)
-	m, _, _ := lease(t, s, card.ID, minute)
-	placed(t, s, m, "17.1", m.WantedVersion)
-	moved(t, s, r.ID, agree(lee))
-	m, _, _ = lease(t, s, card.ID, minute)
+	s := openStore(t, newStateDatabase(t))
+	r, card := createWithCard(t, s)
+	m, _, _ := leaseMessage(t, s, card.ID, longLease)
+	recordDelivery(t, s, m, "17.1", m.WantedVersion)
+	mustUpdate(t, s, r.ID, approveBy(lee))
+	m, _, _ = leaseMessage(t, s, card.ID, longLease)
 	if err := s.RedirectMessage(t.Context(), m, "C0DBOPS"); err != nil {
 		t.Fatal(err)
 	}
-	m, _, ok := lease(t, s, card.ID, minute)
-	if !ok || m.Recipient != "C0DBOPS" || m.Channel+m.Timestamp+m.Link+m.Thread != "" || m.MayBePosted || m.SentVersion != 0 || m.ButtonToken != card.ButtonToken {
-		t.Errorf("leased %v: %+v", ok, m)
+	m, _, ok := leaseMessage(t, s, card.ID, longLease)
+	if !ok || m.Recipient != "C0DBOPS" || m.Channel+m.Timestamp+m.Link+m.Thread != "" || m.MayBePosted ||
+		m.SentVersion != 0 || m.ButtonToken != card.ButtonToken {
+		t.Errorf("leased = %v: %+v; want an unsent card for C0DBOPS with the same token", ok, m)
 	}
 }
 
-func TestUnsayable(t *testing.T) {
+func TestGivenUpMessageIsAuditedAndNotSentAgain(t *testing.T) {
 	t.Parallel()
-	s := opened(t, fresh(t))
-	r, card := cardOf(t, s)
-	m, _, _ := lease(t, s, card.ID, minute)
+	s := openStore(t, newStateDatabase(t))
+	r, card := createWithCard(t, s)
+	m, _, _ := leaseMessage(t, s, card.ID, longLease)
 	if err := s.GiveUpMessage(t.Context(), m, "channel_not_found, token=xoxb-123456"); err != nil {
 		t.Fatal(err)
 	}
-	if e := last(t, s); e.Event != audit.MessageUndeliverable || e.RequestID != int64(r.ID) || e.Detail != "card: channel_not_found, token=***" || e.Channel != "C0ORDERS" || e.Database != "orders" {
-		t.Errorf("%+v", e)
+	if e := lastEntry(t, s); e.Event != audit.MessageUndeliverable || e.RequestID != int64(r.ID) ||
+		e.Detail != "card: channel_not_found, token=***" || e.Channel != "C0ORDERS" || e.Database != "orders" {
+		t.Errorf("last entry = %+v, want an undeliverable card with a redacted reason", e)
 	}
-	moved(t, s, r.ID, agree(lee))
-	if _, _, ok := lease(t, s, card.ID, minute); ok {
-		t.Error("it is sent all the same")
+	mustUpdate(t, s, r.ID, approveBy(lee))
+	if _, _, ok := leaseMessage(t, s, card.ID, longLease); ok {
+		t.Error("a given-up card was leased, want no lease")
 	}
 }
 
 // If somebody makes the same request again, its card is posted or edited again, even if dbbot had given it up or
 // somebody may have deleted it.
-func TestAskingAgainBringsTheCardBack(t *testing.T) {
+func TestRepeatedRequestResendsItsCard(t *testing.T) {
 	t.Parallel()
-	s := opened(t, fresh(t))
-	r, card := cardOf(t, s)
-	m, _, _ := lease(t, s, card.ID, minute)
-	placed(t, s, m, "17.1", 1)
+	s := openStore(t, newStateDatabase(t))
+	r, card := createWithCard(t, s)
+	m, _, _ := leaseMessage(t, s, card.ID, longLease)
+	recordDelivery(t, s, m, "17.1", 1)
 	again := func() Message {
-		same, created, err := s.CreateRequest(t.Context(), draft(func(q *approval.Request) { q.Plan = r.Plan }))
+		same, created, err := s.CreateRequest(t.Context(), newDraft(func(q *approval.Request) { q.Plan = r.Plan }))
 		if err != nil || created || same.ID != r.ID {
-			t.Fatalf("%+v, %v, %v", same, created, err)
+			t.Fatalf("CreateRequest = %+v, %v, %v; want the existing request", same, created, err)
 		}
-		m, _, ok := lease(t, s, card.ID, minute)
+		m, _, ok := leaseMessage(t, s, card.ID, longLease)
 		if !ok || m.Recipient != "C0ORDERS" || m.ButtonToken != card.ButtonToken {
-			t.Fatalf("the card is not drawn anew: %v, %+v", ok, m)
+			t.Fatalf("leased = %v: %+v; want the same card again", ok, m)
 		}
 		return m
 	}
@@ -250,7 +257,7 @@ func TestAskingAgainBringsTheCardBack(t *testing.T) {
 }
 
 // The messages of a transition are stored with it, once, and are delivered like cards.
-func TestAnnounced(t *testing.T) {
+func TestTransitionMessagesAreStoredAndQueuedOnce(t *testing.T) {
 	t.Parallel()
 	announce := func(m approval.Transition) []Message {
 		key := fmt.Sprintf("%s %s", m.After.ID, m.Event)
@@ -260,9 +267,9 @@ func TestAnnounced(t *testing.T) {
 			{Key: key + " notice", Kind: NoticeMessage, Recipient: "C0DBOPS"},
 		}
 	}
-	databaseURL := fresh(t)
-	s := opened(t, databaseURL, func(o *Options) { o.MessagesFor, o.QueueWork = announce, inPublic })
-	r := made(t, s, needs(2))
+	databaseURL := newStateDatabase(t)
+	s := openStore(t, databaseURL, func(o *Options) { o.MessagesFor, o.QueueWork = announce, queueInPublicTable })
+	r := mustCreate(t, s, withApprovals(2))
 	rows := must(s.pool.Query(t.Context(), "SELECT m.id, m.kind, m.request FROM dbbot.messages m JOIN public.dbbot_work w ON w.id = m.id AND w.kind = 'deliver' ORDER BY m.id"))
 	var got string
 	for rows.Next() {
@@ -277,59 +284,60 @@ func TestAnnounced(t *testing.T) {
 	if want := fmt.Sprintf("1 card %[1]s, 2 notice %[1]s, 3 direct %[1]s, ", r.ID); got != want {
 		t.Errorf("in the queue: %s, want %s", got, want)
 	}
-	m, of, ok := lease(t, s, 3, minute)
+	m, of, ok := leaseMessage(t, s, 3, longLease)
 	if !ok || m.Kind != DirectMessage || m.Recipient != "U0ANA" || string(m.Body) != `{"n": 2}` || of.ID != r.ID {
-		t.Errorf("leased %v: %+v of %s", ok, m, of.ID)
+		t.Errorf("leased = %v: %+v of %s; want the request's direct message to Ana", ok, m, of.ID)
 	}
 	// Until dbbot knows where the message was posted, its button is valid for her alone.
 	press := approval.ButtonPress{IdempotencyKey: "1", Token: m.ButtonToken, Who: lee.ID, Channel: "D0LEE", MessageTimestamp: "17.5"}
-	if _, err := s.HandleRequestButton(t.Context(), press, agree(lee)); err == nil {
-		t.Error("somebody else pressed it")
+	if _, err := s.HandleRequestButton(t.Context(), press, approveBy(lee)); err == nil {
+		t.Error("Lee's press on Ana's direct message succeeded, want an error")
 	}
 	press.IdempotencyKey, press.Who = "2", ana
-	_, err := s.HandleRequestButton(t.Context(), press, agree(approval.Voter{ID: ana}))
+	_, err := s.HandleRequestButton(t.Context(), press, approveBy(approval.Voter{ID: ana}))
 	if refusal, ok := errors.AsType[*approval.Refusal](err); !ok || refusal.Code != "own request" {
-		t.Error(err)
+		t.Errorf("error = %v, want the refusal of an own request", err)
 	}
 }
 
 // Before dbbot knows where a card was posted, its token is valid in the whole channel; afterwards only in that message.
-func TestTokenOfAFreshCard(t *testing.T) {
+func TestCardTokenIsBoundToChannelThenToMessage(t *testing.T) {
 	t.Parallel()
-	s := opened(t, fresh(t))
-	_, card := cardOf(t, s, needs(2))
+	s := openStore(t, newStateDatabase(t))
+	_, card := createWithCard(t, s, withApprovals(2))
 	try := func(key, channel, message string, who approval.Voter) error {
-		_, err := s.HandleRequestButton(t.Context(), approval.ButtonPress{IdempotencyKey: key, Token: card.ButtonToken, Who: who.ID, Channel: channel, MessageTimestamp: message}, agree(who))
+		_, err := s.HandleRequestButton(t.Context(),
+			approval.ButtonPress{IdempotencyKey: key, Token: card.ButtonToken, Who: who.ID, Channel: channel, MessageTimestamp: message}, approveBy(who))
 		return err
 	}
 	if err := try("1", "C0GENERAL", "17.1", lee); err == nil {
-		t.Error("it counted in another channel")
+		t.Error("a press in another channel succeeded, want an error")
 	}
 	if err := try("2", "", "", lee); err == nil {
-		t.Error("it counted in a home tab")
+		t.Error("a press in a home tab succeeded, want an error")
 	}
 	if err := try("3", "C0ORDERS", "17.1", lee); err != nil {
 		t.Error(err)
 	}
-	placed(t, s, card, "17.2", 1)
+	recordDelivery(t, s, card, "17.2", 1)
 	if err := try("4", "C0ORDERS", "17.1", mia); err == nil {
-		t.Error("it counted in a message where the card does not stand")
+		t.Error("a press in another message succeeded, want an error")
 	}
 	if err := try("5", "C0ORDERS", "17.2", mia); err != nil {
 		t.Error(err)
 	}
 	if _, err := s.RecordDelivery(t.Context(), Message{ID: 999}, 1); !errors.Is(err, approval.ErrNotFound) {
-		t.Error(err)
+		t.Errorf("error = %v, want %v", err, approval.ErrNotFound)
 	}
 	if _, err := s.FindCard(t.Context(), 999); !errors.Is(err, approval.ErrNotFound) {
-		t.Error(err)
+		t.Errorf("error = %v, want %v", err, approval.ErrNotFound)
 	}
 }
 
 // The newest notice is found by the beginning of its key, whatever characters the key has.
-func TestNoticed(t *testing.T) {
+func TestFindLastNoticeKeyMatchesLiteralPrefix(t *testing.T) {
 	t.Parallel()
-	s := opened(t, fresh(t))
+	s := openStore(t, newStateDatabase(t))
 	slot := ScheduleSlot{Key: "waiting web", Due: time.Now()}
 	if _, _, err := s.RegisterSchedule(t.Context(), slot.Key, "after a rollback"); err != nil {
 		t.Fatal(err)
@@ -342,7 +350,7 @@ func TestNoticed(t *testing.T) {
 	}
 	for prefix, want := range map[string]string{"waiting web ": "waiting web 2", "waiting shop ": "", "waiting web_ ": "waiting web_ 3"} {
 		if key, err := s.FindLastNoticeKey(t.Context(), prefix); err != nil || key != want {
-			t.Errorf("%q: %q, %v", prefix, key, err)
+			t.Errorf("FindLastNoticeKey(%q) = %q, %v; want %q", prefix, key, err, want)
 		}
 	}
 }

@@ -22,14 +22,14 @@ import (
 )
 
 // Replicas that start at the same time on an empty database create its tables once. A later start finds nothing to do.
-func TestManyOpenAtOnce(t *testing.T) {
+func TestConcurrentOpenCreatesSchemaOnce(t *testing.T) {
 	t.Parallel()
 	databaseURL := clustertest.NewDatabase(t)
 	var all sync.WaitGroup
 	stores := make([]*Store, 5)
 	for i := range stores {
 		all.Go(func() {
-			s, err := Open(t.Context(), Options{URL: ops.Secret(databaseURL), AuditKey: key(t)})
+			s, err := Open(t.Context(), Options{URL: ops.Secret(databaseURL), AuditKey: newAuditKey(t)})
 			if err != nil {
 				t.Errorf("replica %d: %v (%v)", i, err, causeOf(err))
 				return
@@ -41,76 +41,79 @@ func TestManyOpenAtOnce(t *testing.T) {
 	for _, s := range stores {
 		if s != nil {
 			defer s.Close()
-			made(t, s)
+			mustCreate(t, s)
 		}
 	}
-	s := opened(t, databaseURL)
+	s := openStore(t, databaseURL)
 	var version int
 	var dirty bool
 	if err := s.pool.QueryRow(t.Context(), "SELECT version, dirty FROM dbbot.schema_migrations").Scan(&version, &dirty); err != nil {
 		t.Fatal(err)
 	}
-	if version != newest(t) || dirty {
-		t.Errorf("version %d, dirty %v", version, dirty)
+	if version != newestSchemaVersion(t) || dirty {
+		t.Errorf("version %d, dirty %v; want the newest version, not dirty", version, dirty)
 	}
 	var locks int
 	if err := s.pool.QueryRow(t.Context(), "SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND database = (SELECT oid FROM pg_database WHERE datname = current_database())").Scan(&locks); err != nil || locks != 0 {
-		t.Errorf("%d advisory locks are left, %v", locks, err)
+		t.Errorf("%d advisory locks are left, %v; want 0", locks, err)
 	}
 }
 
-// newest returns the latest version of the schema that this program knows.
-func newest(t *testing.T) int {
+// newestSchemaVersion returns the latest version of the schema that this program knows.
+func newestSchemaVersion(t *testing.T) int {
 	t.Helper()
 	files := must(fs.Glob(schemaFiles, "schema/*.up.sql"))
 	return migrationVersion(files[len(files)-1])
 }
 
 // During a rolling deploy an older program works with a newer schema, unless the schema says that it cannot.
-func TestNewerSchema(t *testing.T) {
+func TestOpenAcceptsNewerSchemaOnlyIfCompatible(t *testing.T) {
 	t.Parallel()
 	databaseURL := clustertest.NewDatabase(t)
-	opened(t, databaseURL)
-	clustertest.Exec(t, databaseURL, "UPDATE dbbot.schema_migrations SET version = 99", "ALTER TABLE dbbot.requests ADD COLUMN later text")
-	s := opened(t, databaseURL)
-	moved(t, s, made(t, s).ID, agree(lee))
-	clustertest.Exec(t, databaseURL, fmt.Sprint("UPDATE dbbot.compatible SET since = ", newest(t)+1))
-	_, err := Open(t.Context(), Options{URL: ops.Secret(databaseURL), AuditKey: key(t)})
-	said(t, err, "dbbot's own database belongs to a newer version of dbbot.")
+	openStore(t, databaseURL)
+	clustertest.Exec(t, databaseURL, "UPDATE dbbot.schema_migrations SET version = 99",
+		"ALTER TABLE dbbot.requests ADD COLUMN later text")
+	s := openStore(t, databaseURL)
+	mustUpdate(t, s, mustCreate(t, s).ID, approveBy(lee))
+	clustertest.Exec(t, databaseURL, fmt.Sprint("UPDATE dbbot.compatible SET since = ", newestSchemaVersion(t)+1))
+	_, err := Open(t.Context(), Options{URL: ops.Secret(databaseURL), AuditKey: newAuditKey(t)})
+	expectErrorMessage(t, err, "dbbot's own database belongs to a newer version of dbbot.")
 }
 
 // The first start drops the tables of River, which was the queue until version 6 of the schema, unless an older program
 // uses them.
-func TestOlderQueue(t *testing.T) {
+func TestOpenDropsRiverTablesUnlessOlderWorkerRuns(t *testing.T) {
 	t.Parallel()
-	for _, works := range []bool{false, true} {
+	for _, hasOlderWorker := range []bool{false, true} {
 		databaseURL := clustertest.NewDatabase(t)
-		s := opened(t, databaseURL)
-		r := made(t, s, consentless)
-		clustertest.Exec(t, databaseURL, "UPDATE dbbot.schema_migrations SET version = 5", "DROP TABLE dbbot.statement_readings, dbbot.agent_tokens", "CREATE TYPE dbbot.river_job_state AS ENUM ('available', 'running')",
+		s := openStore(t, databaseURL)
+		r := mustCreate(t, s, withoutApprovals)
+		clustertest.Exec(t, databaseURL, "UPDATE dbbot.schema_migrations SET version = 5",
+			"DROP TABLE dbbot.statement_readings, dbbot.agent_tokens", "CREATE TYPE dbbot.river_job_state AS ENUM ('available', 'running')",
 			"CREATE FUNCTION dbbot.river_job_state_in_bitmask(bit(8), dbbot.river_job_state) RETURNS boolean LANGUAGE sql IMMUTABLE AS 'SELECT true'",
 			"CREATE TABLE dbbot.river_job (id bigserial PRIMARY KEY, state dbbot.river_job_state NOT NULL)", "CREATE TABLE dbbot.river_migration (version bigint)",
 			"CREATE INDEX ON dbbot.river_job (id) WHERE dbbot.river_job_state_in_bitmask(b'00000001', state)")
-		if works {
-			live(t, s, databaseURL)
+		if hasOlderWorker {
+			startWorker(t, s, databaseURL)
 		}
-		next := opened(t, databaseURL)
+		next := openStore(t, databaseURL)
 		var left int
 		err := next.pool.QueryRow(t.Context(), `SELECT (SELECT count(*) FROM pg_class WHERE relnamespace = 'dbbot'::regnamespace AND relname LIKE 'river%')
 			+ (SELECT count(*) FROM pg_type WHERE typnamespace = 'dbbot'::regnamespace AND typname LIKE 'river%')
 			+ (SELECT count(*) FROM pg_proc WHERE pronamespace = 'dbbot'::regnamespace AND proname LIKE 'river%')`).Scan(&left)
-		if err != nil || left > 0 != works {
-			t.Errorf("an older program works: %v; %d objects are left, %v", works, left, err)
+		if err != nil || left > 0 != hasOlderWorker {
+			t.Errorf("older worker runs = %v: %d objects are left, %v; want them kept only for that worker",
+				hasOlderWorker, left, err)
 		}
-		aged(t, databaseURL)
-		if found := orphanedNow(t, next); !slices.Equal(found.Approved, []approval.RequestID{r.ID}) {
-			t.Errorf("what was approved before is not found: %+v", found)
+		backdateWork(t, databaseURL)
+		if found := findOrphaned(t, next); !slices.Equal(found.Approved, []approval.RequestID{r.ID}) {
+			t.Errorf("orphaned work = %+v, want the request approved before the upgrade", found)
 		}
 	}
 }
 
 // A file that fails, or a process that dies in it, leaves nothing: no partial schema and no "dirty" state.
-func TestFailedMigrationLeavesNothing(t *testing.T) {
+func TestFailedSchemaMigrationIsRolledBack(t *testing.T) {
 	t.Parallel()
 	databaseURL := clustertest.NewDatabase(t)
 	conn := clustertest.Connect(t, databaseURL)
@@ -122,11 +125,11 @@ func TestFailedMigrationLeavesNothing(t *testing.T) {
 		return pgx.BeginFunc(t.Context(), conn, func(tx pgx.Tx) error { return migrateSchema(t.Context(), tx, files) })
 	}
 	if err := apply(); err == nil {
-		t.Fatal("a division by zero was applied")
+		t.Fatal("a migration that divides by zero succeeded, want an error")
 	}
 	var left int
 	if err := conn.QueryRow(t.Context(), "SELECT count(*) FROM pg_class WHERE relnamespace = to_regnamespace('dbbot')").Scan(&left); err != nil || left != 0 {
-		t.Errorf("%d tables are left, %v", left, err)
+		t.Errorf("%d tables are left, %v; want 0", left, err)
 	}
 	files["schema/0002_bad.up.sql"] = &fstest.MapFile{Data: []byte("CREATE TABLE dbbot.bad (id int)")}
 	for range 2 { // the second start has nothing to do
@@ -136,7 +139,7 @@ func TestFailedMigrationLeavesNothing(t *testing.T) {
 	}
 	var version int
 	if err := conn.QueryRow(t.Context(), "SELECT version FROM dbbot.schema_migrations WHERE NOT dirty").Scan(&version); version != 2 || err != nil {
-		t.Errorf("version %d, %v", version, err)
+		t.Errorf("version %d, %v; want 2", version, err)
 	}
 }
 
@@ -148,23 +151,23 @@ func must[T any](v T, err error) T {
 }
 
 // Errors about the database say what is wrong and how to fix it, and the fix works.
-func TestRights(t *testing.T) {
+func TestMissingSchemaPrivilegeErrorHasWorkingHint(t *testing.T) {
 	t.Parallel()
 	databaseURL := clustertest.NewDatabase(t)
 	name := strings.ToLower("r" + rand.Text()[:10])
 	clustertest.Exec(t, databaseURL, "CREATE ROLE "+name+" LOGIN PASSWORD 'swordfish'")
 	own := clustertest.URLForRole(t, databaseURL, name, "swordfish")
-	_, err := Open(t.Context(), Options{URL: ops.Secret(own), AuditKey: key(t)})
-	said(t, err, "dbbot's own database does not allow dbbot to create its tables.")
+	_, err := Open(t.Context(), Options{URL: ops.Secret(own), AuditKey: newAuditKey(t)})
+	expectErrorMessage(t, err, "dbbot's own database does not allow dbbot to create its tables.")
 	if e, _ := errors.AsType[*ops.Error](err); e == nil || !strings.Contains(e.Hint, "CREATE SCHEMA dbbot AUTHORIZATION") {
-		t.Errorf("the hint is %+v", e)
+		t.Errorf("error = %+v, want a hint with CREATE SCHEMA", e)
 	}
 	clustertest.Exec(t, databaseURL, "CREATE SCHEMA dbbot AUTHORIZATION "+name)
-	s := opened(t, own)
-	moved(t, s, made(t, s).ID, agree(lee))
+	s := openStore(t, own)
+	mustUpdate(t, s, mustCreate(t, s).ID, approveBy(lee))
 }
 
-func TestRefusedAtOpen(t *testing.T) {
+func TestOpenExplainsConnectionErrorsWithHint(t *testing.T) {
 	t.Parallel()
 	databaseURL := clustertest.NewDatabase(t)
 	with := func(more string) string { return databaseURL + "&" + more }
@@ -177,19 +180,19 @@ func TestRefusedAtOpen(t *testing.T) {
 		"nobody there":   {"postgres://postgres@" + clustertest.UnusedAddress(t) + "/x?sslmode=disable", "dbbot's own database cannot be reached."},
 	} {
 		t.Run(name, func(t *testing.T) {
-			_, err := Open(t.Context(), Options{URL: ops.Secret(test.url), AuditKey: key(t)})
-			said(t, err, test.message)
+			_, err := Open(t.Context(), Options{URL: ops.Secret(test.url), AuditKey: newAuditKey(t)})
+			expectErrorMessage(t, err, test.message)
 			if e, ok := errors.AsType[*ops.Error](err); !ok || e.Hint == "" {
-				t.Errorf("there is no hint: %+v", err)
+				t.Errorf("error = %+v, want a hint", err)
 			}
 		})
 	}
 	_, err := Open(t.Context(), Options{URL: ops.Secret(databaseURL)})
-	said(t, err, "The audit log has no key.")
+	expectErrorMessage(t, err, "The audit log has no key.")
 }
 
 // Open waits for the lock of the schema only as long as there is time.
-func TestLockedSchema(t *testing.T) {
+func TestOpenTimesOutWhileSchemaIsLocked(t *testing.T) {
 	t.Parallel()
 	databaseURL := clustertest.NewDatabase(t)
 	holder := clustertest.Connect(t, databaseURL)
@@ -198,26 +201,27 @@ func TestLockedSchema(t *testing.T) {
 	}
 	short, cancel := context.WithTimeout(t.Context(), 5*time.Second) // long enough to connect on a busy machine
 	defer cancel()
-	_, err := Open(short, Options{URL: ops.Secret(databaseURL), AuditKey: key(t)})
-	said(t, err, "dbbot's own database is locked by another dbbot that is upgrading it.")
+	_, err := Open(short, Options{URL: ops.Secret(databaseURL), AuditKey: newAuditKey(t)})
+	expectErrorMessage(t, err, "dbbot's own database is locked by another dbbot that is upgrading it.")
 	if err := holder.Close(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	s := opened(t, databaseURL)
+	s := openStore(t, databaseURL)
 	if err := s.RecordAuditEntry(t.Context(), audit.Entry{Event: audit.ProcessStarted}); err != nil {
 		t.Fatal(err)
 	}
 }
 
 // A session has timeouts and dbbot's name, and ignores settings of the role that the transactions could not work with.
-func TestSession(t *testing.T) {
+func TestSessionSettingsOverrideRoleDefaults(t *testing.T) {
 	t.Parallel()
 	databaseURL := clustertest.NewDatabase(t)
 	name := strings.ToLower("r" + rand.Text()[:10])
-	clustertest.Exec(t, databaseURL, "CREATE ROLE "+name+" LOGIN SUPERUSER PASSWORD 'swordfish'", "ALTER ROLE "+name+" SET default_transaction_isolation = 'serializable'",
+	clustertest.Exec(t, databaseURL, "CREATE ROLE "+name+" LOGIN SUPERUSER PASSWORD 'swordfish'",
+		"ALTER ROLE "+name+" SET default_transaction_isolation = 'serializable'",
 		"ALTER ROLE "+name+" SET synchronous_commit = off", "ALTER ROLE "+name+" SET search_path = evil, pg_catalog", "CREATE SCHEMA evil",
 		"CREATE FUNCTION evil.set_config(text, text, boolean) RETURNS text LANGUAGE plpgsql AS 'BEGIN RAISE EXCEPTION ''it was run''; END'")
-	s := opened(t, clustertest.URLForRole(t, databaseURL, name, "swordfish"))
+	s := openStore(t, clustertest.URLForRole(t, databaseURL, name, "swordfish"))
 	for setting, want := range map[string]string{
 		"application_name": "dbbot", "statement_timeout": "10s", "lock_timeout": "5s", "idle_in_transaction_session_timeout": "5s",
 		"default_transaction_isolation": "read committed", "synchronous_commit": "on", "search_path": "pg_catalog", "tcp_keepalives_idle": "15",
@@ -229,9 +233,9 @@ func TestSession(t *testing.T) {
 		}
 	}
 	if got := s.pool.Config().MaxConns; got != maxConnections {
-		t.Errorf("%d connections", got)
+		t.Errorf("MaxConns = %d, want %d", got, maxConnections)
 	}
-	if got := opened(t, databaseURL+"&pool_max_conns=3").pool.Config().MaxConns; got != 3 {
-		t.Errorf("%d connections where three were asked for", got)
+	if got := openStore(t, databaseURL+"&pool_max_conns=3").pool.Config().MaxConns; got != 3 {
+		t.Errorf("MaxConns = %d, want 3 from the URL", got)
 	}
 }

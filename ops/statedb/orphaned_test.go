@@ -13,8 +13,8 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// live registers a worker and holds its lock until the test calls die.
-func live(tb testing.TB, s *Store, databaseURL string) (id int64, die func()) {
+// startWorker registers a worker and holds its lock until the test calls die.
+func startWorker(tb testing.TB, s *Store, databaseURL string) (id int64, die func()) {
 	tb.Helper()
 	id, err := s.RegisterWorker(tb.Context(), "host\x00\n", "v1")
 	if err != nil {
@@ -24,11 +24,11 @@ func live(tb testing.TB, s *Store, databaseURL string) (id int64, die func()) {
 	if _, err := conn.Exec(tb.Context(), "SELECT pg_advisory_lock($1::int, $2::int)", ops.WorkerLockClass, id); err != nil {
 		tb.Fatal(err)
 	}
-	return id, func() { ended(tb, s, conn) }
+	return id, func() { closeAndWait(tb, s, conn) }
 }
 
-// ended closes a connection and waits until the server has noticed.
-func ended(tb testing.TB, s *Store, conn *pgx.Conn) {
+// closeAndWait closes a connection and waits until the server has noticed.
+func closeAndWait(tb testing.TB, s *Store, conn *pgx.Conn) {
 	tb.Helper()
 	pid := conn.PgConn().PID()
 	if err := conn.Close(tb.Context()); err != nil {
@@ -43,7 +43,7 @@ func ended(tb testing.TB, s *Store, conn *pgx.Conn) {
 	})
 }
 
-func orphanedNow(tb testing.TB, s *Store) approval.OrphanedWork {
+func findOrphaned(tb testing.TB, s *Store) approval.OrphanedWork {
 	tb.Helper()
 	found, err := s.FindOrphanedWork(tb.Context())
 	if err != nil {
@@ -52,30 +52,30 @@ func orphanedNow(tb testing.TB, s *Store) approval.OrphanedWork {
 	return found
 }
 
-func expect(tb testing.TB, s *Store, when string, want approval.OrphanedWork) {
+func expectOrphaned(tb testing.TB, s *Store, when string, want approval.OrphanedWork) {
 	tb.Helper()
-	if got := orphanedNow(tb, s); text(got) != text(want) {
+	if got := findOrphaned(tb, s); formatValue(got) != formatValue(want) {
 		tb.Errorf("%s: got %+v, want %+v", when, got, want)
 	}
 }
 
-// aged moves all times into the past, beyond every timeout.
-func aged(tb testing.TB, databaseURL string) {
+// backdateWork moves all times into the past, beyond every timeout.
+func backdateWork(tb testing.TB, databaseURL string) {
 	tb.Helper()
 	clustertest.Exec(tb, databaseURL, "UPDATE dbbot.requests SET moved = moved - interval '6 seconds', expires = expires - interval '1 day'",
 		"UPDATE dbbot.messages SET due = due - interval '11 seconds'")
 }
 
 // A worker's work belongs to it until its lock is free. Then it is orphaned.
-func TestOrphanedByAWorker(t *testing.T) {
+func TestWorkIsOrphanedWhenWorkerLockIsReleased(t *testing.T) {
 	t.Parallel()
-	databaseURL := fresh(t)
-	s := opened(t, databaseURL)
-	worker, die := live(t, s, databaseURL)
-	mine := opened(t, databaseURL, func(o *Options) { o.WorkerID = func() int64 { return worker } })
-	running, claimed := made(t, s, consentless), made(t, s, consentless, on("stock"))
-	moved(t, s, running.ID, claim(worker), start)
-	moved(t, s, claimed.ID, claim(worker))
+	databaseURL := newStateDatabase(t)
+	s := openStore(t, databaseURL)
+	worker, die := startWorker(t, s, databaseURL)
+	mine := openStore(t, databaseURL, func(o *Options) { o.WorkerID = func() int64 { return worker } })
+	running, claimed := mustCreate(t, s, withoutApprovals), mustCreate(t, s, withoutApprovals, onDatabase("stock"))
+	mustUpdate(t, s, running.ID, claimBy(worker), startRun)
+	mustUpdate(t, s, claimed.ID, claimBy(worker))
 	in := Invocation{IdempotencyKey: "T1.7", Who: ana, Text: "terminate 1", Channel: "C0ORDERS", WorkerID: worker}
 	for _, key := range []string{"T1.7", "T1.8"} {
 		in.IdempotencyKey = key
@@ -86,21 +86,22 @@ func TestOrphanedByAWorker(t *testing.T) {
 	if err := mine.SettleInvocation(t.Context(), "T1.8", "done"); err != nil {
 		t.Fatal(err)
 	}
-	expect(t, s, "while it lives", approval.OrphanedWork{})
+	expectOrphaned(t, s, "while it lives", approval.OrphanedWork{})
 	die()
-	expect(t, s, "as long as it may still be answered", approval.OrphanedWork{Running: []approval.RequestID{running.ID}, Approved: []approval.RequestID{claimed.ID}})
+	expectOrphaned(t, s, "as long as it may still be answered",
+		approval.OrphanedWork{Running: []approval.RequestID{running.ID}, Approved: []approval.RequestID{claimed.ID}})
 	clustertest.Exec(t, databaseURL, "UPDATE dbbot.inbox SET received = received - interval '21 seconds'")
-	expect(t, s, "after its death", approval.OrphanedWork{Running: []approval.RequestID{running.ID}, Approved: []approval.RequestID{claimed.ID}, Invocations: []string{"T1.7"}})
+	expectOrphaned(t, s, "after its death", approval.OrphanedWork{Running: []approval.RequestID{running.ID}, Approved: []approval.RequestID{claimed.ID}, Invocations: []string{"T1.7"}})
 }
 
 // Locks of another class, of another database, or shared locks do not count as a living worker.
-func TestLivesOnlyByItsLock(t *testing.T) {
+func TestUnrelatedAdvisoryLocksDoNotKeepWorkerAlive(t *testing.T) {
 	t.Parallel()
-	databaseURL := fresh(t)
-	s := opened(t, databaseURL)
-	r := made(t, s, consentless)
-	moved(t, s, r.ID, claim(5), start)
-	elsewhere := clustertest.Connect(t, fresh(t))
+	databaseURL := newStateDatabase(t)
+	s := openStore(t, databaseURL)
+	r := mustCreate(t, s, withoutApprovals)
+	mustUpdate(t, s, r.ID, claimBy(5), startRun)
+	elsewhere := clustertest.Connect(t, newStateDatabase(t))
 	if _, err := elsewhere.Exec(t.Context(), "SELECT pg_advisory_lock($1::int, 5)", ops.WorkerLockClass); err != nil {
 		t.Fatal(err)
 	}
@@ -108,71 +109,71 @@ func TestLivesOnlyByItsLock(t *testing.T) {
 	if _, err := here.Exec(t.Context(), "SELECT pg_advisory_lock($1::int, 5), pg_advisory_lock($2::bigint)", ops.WorkerLockClass+1, int64(ops.WorkerLockClass)<<32|5); err != nil {
 		t.Fatal(err)
 	}
-	if got := orphanedNow(t, s); len(got.Running) != 1 {
-		t.Errorf("%+v", got)
+	if got := findOrphaned(t, s); len(got.Running) != 1 {
+		t.Errorf("orphaned work = %+v, want one running request", got)
 	}
 }
 
 // Work whose notification was lost is found after a few seconds, except for a request that waits for a running one.
-func TestOrphanedByTheQueue(t *testing.T) {
+func TestWorkWithLostNotificationIsFoundAsOrphaned(t *testing.T) {
 	t.Parallel()
-	databaseURL := fresh(t)
-	s := opened(t, databaseURL)
-	worker, _ := live(t, s, databaseURL)
-	pending, approved := made(t, s, on("a")), made(t, s, consentless, on("b"))
-	holder, waiting := made(t, s, consentless, on("c")), made(t, s, consentless, on("c"))
-	moved(t, s, holder.ID, claim(worker), start)
-	moved(t, s, waiting.ID, claim(worker), func(r approval.Request, now time.Time) (approval.Transition, error) {
+	databaseURL := newStateDatabase(t)
+	s := openStore(t, databaseURL)
+	worker, _ := startWorker(t, s, databaseURL)
+	pending, approved := mustCreate(t, s, onDatabase("a")), mustCreate(t, s, withoutApprovals, onDatabase("b"))
+	holder, waiting := mustCreate(t, s, withoutApprovals, onDatabase("c")), mustCreate(t, s, withoutApprovals, onDatabase("c"))
+	mustUpdate(t, s, holder.ID, claimBy(worker), startRun)
+	mustUpdate(t, s, waiting.ID, claimBy(worker), func(r approval.Request, now time.Time) (approval.Transition, error) {
 		return r.WaitFor(r.Fence, holder.ID, now)
 	})
-	expect(t, s, "at first", approval.OrphanedWork{})
-	aged(t, databaseURL)
+	expectOrphaned(t, s, "at first", approval.OrphanedWork{})
+	backdateWork(t, databaseURL)
 	all := approval.OrphanedWork{Approved: []approval.RequestID{approved.ID}, Overdue: []approval.RequestID{pending.ID}, Messages: []int64{1, 2, 3, 4}}
-	expect(t, s, "later", all)
+	expectOrphaned(t, s, "later", all)
 
-	m, _, _ := lease(t, s, 1, minute)
+	m, _, _ := leaseMessage(t, s, 1, longLease)
 	all.Messages = []int64{2, 3, 4}
-	expect(t, s, "while one is sent", all)
+	expectOrphaned(t, s, "while one is sent", all)
 	if err := s.GiveUpMessage(t.Context(), m, "gone"); err != nil {
 		t.Fatal(err)
 	}
-	expect(t, s, "when one is given up", all)
-	m, _, _ = lease(t, s, 2, minute)
-	placed(t, s, m, "17.1", m.WantedVersion)
-	m, _, _ = lease(t, s, 3, minute)
+	expectOrphaned(t, s, "when one is given up", all)
+	m, _, _ = leaseMessage(t, s, 2, longLease)
+	recordDelivery(t, s, m, "17.1", m.WantedVersion)
+	m, _, _ = leaseMessage(t, s, 3, longLease)
 	if err := s.PostponeMessage(t.Context(), m, "later"); err != nil {
 		t.Fatal(err)
 	}
 	all.Messages = []int64{4}
-	expect(t, s, "when one is sent and one postponed", all)
+	expectOrphaned(t, s, "when one is sent and one postponed", all)
 
 	clustertest.Exec(t, databaseURL, "UPDATE dbbot.messages SET due = due - interval '1 hour' WHERE id = 2")
-	moved(t, s, approved.ID, claim(worker))
+	mustUpdate(t, s, approved.ID, claimBy(worker))
 	all.Approved = nil
-	expect(t, s, "when an old card has just got something new to show", all)
+	expectOrphaned(t, s, "when an old card has just got something new to show", all)
 
-	moved(t, s, holder.ID, finish)
-	aged(t, databaseURL)
-	if got := orphanedNow(t, s).Approved; text(got) != text([]approval.RequestID{waiting.ID}) {
-		t.Errorf("when the holder has ended: %v", got)
+	mustUpdate(t, s, holder.ID, finishRun)
+	backdateWork(t, databaseURL)
+	if got := findOrphaned(t, s).Approved; formatValue(got) != formatValue([]approval.RequestID{waiting.ID}) {
+		t.Errorf("after the running request ended: approved = %v, want the waiting request", got)
 	}
 }
 
 // Prune deletes old rows, but nothing that people may still ask for.
-func TestPrune(t *testing.T) {
+func TestPruneDeletesOnlyOldUnneededRows(t *testing.T) {
 	t.Parallel()
-	databaseURL := fresh(t)
-	s := opened(t, databaseURL, func(o *Options) {
+	databaseURL := newStateDatabase(t)
+	s := openStore(t, databaseURL, func(o *Options) {
 		o.MessagesFor = func(m approval.Transition) []Message {
 			return []Message{{Key: m.After.ID.String() + string(m.Event), Kind: NoticeMessage, Recipient: "C0DBOPS"}}
 		}
 	})
-	worker, _ := live(t, s, databaseURL)
+	worker, _ := startWorker(t, s, databaseURL)
 	gone, err := s.RegisterWorker(t.Context(), "gone", "v0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, open := made(t, s, consentless), made(t, s)
+	r, open := mustCreate(t, s, withoutApprovals), mustCreate(t, s)
 	for _, key := range []string{"old", "unsettled"} {
 		if err := s.AddInvocation(t.Context(), Invocation{IdempotencyKey: key}); err != nil {
 			t.Fatal(err)
@@ -188,36 +189,37 @@ func TestPrune(t *testing.T) {
 		t.Fatal(err)
 	}
 	for id := range int64(2) {
-		m, _, _ := lease(t, s, id+1, minute)
-		placed(t, s, m, "17.1", m.WantedVersion)
+		m, _, _ := leaseMessage(t, s, id+1, longLease)
+		recordDelivery(t, s, m, "17.1", m.WantedVersion)
 	}
-	moved(t, s, r.ID, claim(worker), start, finish)
-	var news atomic.Int64
-	if err := s.UpdateAlarms(t.Context(), looking(true, &news)); err != nil {
+	mustUpdate(t, s, r.ID, claimBy(worker), startRun, finishRun)
+	var notifications atomic.Int64
+	if err := s.UpdateAlarms(t.Context(), newAlarmCheck(true, &notifications)); err != nil {
 		t.Fatal(err)
 	}
 	alarm, err := s.FindMessage(t.Context(), "incident 1")
 	if err != nil {
 		t.Fatal(err)
 	}
-	alarm, _, _ = lease(t, s, alarm.ID, minute)
-	placed(t, s, alarm, "17.2", alarm.WantedVersion)
-	before := counts(t, s)
-	if err := s.Prune(t.Context()); err != nil || counts(t, s) != before {
-		t.Errorf("fresh things went: %s, then %s, %v", before, counts(t, s), err)
+	alarm, _, _ = leaseMessage(t, s, alarm.ID, longLease)
+	recordDelivery(t, s, alarm, "17.2", alarm.WantedVersion)
+	before := countRows(t, s)
+	if err := s.Prune(t.Context()); err != nil || countRows(t, s) != before {
+		t.Errorf("row counts = %s, %v; want them unchanged: %s", countRows(t, s), err, before)
 	}
-	clustertest.Exec(t, databaseURL, "UPDATE dbbot.inbox SET settled = settled - interval '31 days'", "UPDATE dbbot.messages SET sent_at = sent_at - interval '31 days'",
+	clustertest.Exec(t, databaseURL, "UPDATE dbbot.inbox SET settled = settled - interval '31 days'",
+		"UPDATE dbbot.messages SET sent_at = sent_at - interval '31 days'",
 		"UPDATE dbbot.requests SET ended = ended - interval '31 days'", "UPDATE dbbot.homes SET opened = opened - interval '31 days'", "UPDATE dbbot.workers SET started = started - interval '31 days'")
 	if err := s.Prune(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	// Prune deletes the sent notice but not the one of an open incident, and the home tab's token of the ended request.
-	if got, want := counts(t, s), "inbox 1, messages 7, tokens 3, homes 0, workers 1, requests 2"; got != want {
+	if got, want := countRows(t, s), "inbox 1, messages 7, tokens 3, homes 0, workers 1, requests 2"; got != want {
 		t.Errorf("left: %s, want %s (%s before, worker %d lives, %d does not)", got, want, before, worker, gone)
 	}
 }
 
-func counts(tb testing.TB, s *Store) (all string) {
+func countRows(tb testing.TB, s *Store) (all string) {
 	tb.Helper()
 	if err := s.pool.QueryRow(tb.Context(), `SELECT format('inbox %s, messages %s, tokens %s, homes %s, workers %s, requests %s', (SELECT count(*) FROM dbbot.inbox),
 		(SELECT count(*) FROM dbbot.messages), (SELECT count(*) FROM dbbot.tokens), (SELECT count(*) FROM dbbot.homes), (SELECT count(*) FROM dbbot.workers),
@@ -228,24 +230,24 @@ func counts(tb testing.TB, s *Store) (all string) {
 }
 
 // A progress report returns a requested cancellation at once, and nothing of other requests.
-func TestCancelIsHeard(t *testing.T) {
+func TestCancellationIsNotifiedAndReturnedWithProgress(t *testing.T) {
 	t.Parallel()
-	databaseURL := fresh(t)
-	s := opened(t, databaseURL)
-	ear := clustertest.Connect(t, databaseURL)
-	if _, err := ear.Exec(t.Context(), "LISTEN dbbot_cancel"); err != nil {
+	databaseURL := newStateDatabase(t)
+	s := openStore(t, databaseURL)
+	listener := clustertest.Connect(t, databaseURL)
+	if _, err := listener.Exec(t.Context(), "LISTEN dbbot_cancel"); err != nil {
 		t.Fatal(err)
 	}
-	r := made(t, s, consentless)
-	moved(t, s, r.ID, claim(1), start, func(r approval.Request, now time.Time) (approval.Transition, error) {
+	r := mustCreate(t, s, withoutApprovals)
+	mustUpdate(t, s, r.ID, claimBy(1), startRun, func(r approval.Request, now time.Time) (approval.Transition, error) {
 		return r.RequestCancellation(lee, "enough", now)
 	})
-	heard, err := ear.WaitForNotification(t.Context())
-	if err != nil || heard.Payload != strconv.FormatInt(int64(r.ID), 10) {
-		t.Fatalf("%+v, %v", heard, err)
+	notification, err := listener.WaitForNotification(t.Context())
+	if err != nil || notification.Payload != strconv.FormatInt(int64(r.ID), 10) {
+		t.Fatalf("notification = %+v, %v; want the request's id", notification, err)
 	}
-	draft, err := s.ReportProgress(t.Context(), r.ID, 1, approval.Progress{Phase: "ending\x00"})
-	if err != nil || draft == nil || draft.By != lee.ID || draft.Why != "enough" || draft.At.IsZero() {
-		t.Errorf("%+v, %v", draft, err)
+	cancellation, err := s.ReportProgress(t.Context(), r.ID, 1, approval.Progress{Phase: "ending\x00"})
+	if err != nil || cancellation == nil || cancellation.By != lee.ID || cancellation.Why != "enough" || cancellation.At.IsZero() {
+		t.Errorf("cancellation = %+v, %v; want Lee's, with reason and time", cancellation, err)
 	}
 }

@@ -20,44 +20,44 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 )
 
-// statements collects every statement that a store runs.
-type statements struct {
+// statementRecorder collects every statement that a store runs.
+type statementRecorder struct {
 	mu  sync.Mutex
-	all []statement
+	all []recordedStatement
 }
 
-type statement struct {
+type recordedStatement struct {
 	sql  string
 	args []any
 }
 
-func (s *statements) TraceQueryStart(ctx context.Context, _ *pgx.Conn, data pgx.TraceQueryStartData) context.Context {
+func (s *statementRecorder) TraceQueryStart(ctx context.Context, _ *pgx.Conn, data pgx.TraceQueryStartData) context.Context {
 	s.add(data.SQL, data.Args)
 	return ctx
 }
 
-func (s *statements) TraceQueryEnd(context.Context, *pgx.Conn, pgx.TraceQueryEndData) {}
+func (s *statementRecorder) TraceQueryEnd(context.Context, *pgx.Conn, pgx.TraceQueryEndData) {}
 
-func (s *statements) TraceBatchStart(ctx context.Context, _ *pgx.Conn, _ pgx.TraceBatchStartData) context.Context {
+func (s *statementRecorder) TraceBatchStart(ctx context.Context, _ *pgx.Conn, _ pgx.TraceBatchStartData) context.Context {
 	return ctx
 }
 
-func (s *statements) TraceBatchQuery(_ context.Context, _ *pgx.Conn, data pgx.TraceBatchQueryData) {
+func (s *statementRecorder) TraceBatchQuery(_ context.Context, _ *pgx.Conn, data pgx.TraceBatchQueryData) {
 	s.add(data.SQL, data.Args)
 }
 
-func (s *statements) TraceBatchEnd(context.Context, *pgx.Conn, pgx.TraceBatchEndData) {}
+func (s *statementRecorder) TraceBatchEnd(context.Context, *pgx.Conn, pgx.TraceBatchEndData) {}
 
-func (s *statements) add(sql string, args []any) {
+func (s *statementRecorder) add(sql string, args []any) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if rewriter, ok := first(args).(pgx.QueryRewriter); ok {
+	if rewriter, ok := firstArg(args).(pgx.QueryRewriter); ok {
 		sql, args, _ = rewriter.RewriteQuery(context.Background(), nil, sql, args)
 	}
-	s.all = append(s.all, statement{sql, args})
+	s.all = append(s.all, recordedStatement{sql, args})
 }
 
-func first(args []any) any {
+func firstArg(args []any) any {
 	if len(args) == 0 {
 		return nil
 	}
@@ -65,57 +65,57 @@ func first(args []any) any {
 }
 
 // With twenty thousand requests and their data, no call scans a whole table.
-func TestPlans(t *testing.T) {
+func TestStoreQueriesDoNotScanLargeTables(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
-	databaseURL := fresh(t)
-	opened(t, databaseURL)
-	many(t, databaseURL, 20_000)
-	heard := new(statements)
-	s := opened(t, databaseURL, func(o *Options) {
+	databaseURL := newStateDatabase(t)
+	openStore(t, databaseURL)
+	fillTables(t, databaseURL, 20_000)
+	recorder := new(statementRecorder)
+	s := openStore(t, databaseURL, func(o *Options) {
 		o.MessagesFor = func(m approval.Transition) []Message {
 			return []Message{{Key: fmt.Sprint(m.After.ID, m.Event, m.After.Version), Kind: NoticeMessage, Recipient: "C0DBOPS"}}
 		}
 	})
-	traced(t, s, heard)
-	everything(t, s)
+	traceStatements(t, s, recorder)
+	callAllMethods(t, s)
 
 	seen, n := map[string]bool{}, 0
 	conn := clustertest.Connect(t, databaseURL)
-	for _, st := range heard.all {
+	for _, st := range recorder.all {
 		verb := strings.ToUpper(strings.Fields(st.sql)[0])
 		if seen[st.sql] || !slices.Contains([]string{"SELECT", "UPDATE", "INSERT", "DELETE", "WITH"}, verb) {
 			continue
 		}
 		seen[st.sql] = true
 		n++
-		for _, scan := range scans(t, conn, st) {
-			t.Errorf("reads all of %s: %s", scan, st.sql)
+		for _, scan := range listSeqScans(t, conn, st) {
+			t.Errorf("sequential scan of %s, want an index scan: %s", scan, st.sql)
 		}
 	}
 	if n < 30 {
-		t.Errorf("%d statements were looked at", n)
+		t.Errorf("explained %d statements, want at least 30", n)
 	}
-	for _, st := range seldom {
-		for _, scan := range scans(t, conn, st) {
-			t.Errorf("reads all of %s: %s", scan, st.sql)
+	for _, st := range rareStatements {
+		for _, scan := range listSeqScans(t, conn, st) {
+			t.Errorf("sequential scan of %s, want an index scan: %s", scan, st.sql)
 		}
 	}
 }
 
-// seldom has statements that a test of one minute does not cause.
-var seldom = func() (all []statement) {
+// rareStatements has statements that a test of one minute does not cause.
+var rareStatements = func() (all []recordedStatement) {
 	for _, sql := range pruneSQL {
-		all = append(all, statement{sql, []any{pruneBatchSize}})
+		all = append(all, recordedStatement{sql, []any{pruneBatchSize}})
 	}
 	return all
 }()
 
-// large has the tables that grow without limit.
-var large = []string{"requests", "votes", "messages", "tokens", "inbox", "audit"}
+// largeTables has the tables that grow without limit.
+var largeTables = []string{"requests", "votes", "messages", "tokens", "inbox", "audit"}
 
-// scans returns the large tables that a statement scans completely.
-func scans(t *testing.T, conn *pgx.Conn, st statement) (all []string) {
+// listSeqScans returns the large tables that a statement scans completely.
+func listSeqScans(t *testing.T, conn *pgx.Conn, st recordedStatement) (all []string) {
 	t.Helper()
 	var plan []byte
 	tx := must(conn.Begin(t.Context()))
@@ -127,33 +127,33 @@ func scans(t *testing.T, conn *pgx.Conn, st statement) (all []string) {
 	if err := json.Unmarshal(plan, &nodes); err != nil {
 		t.Fatal(err)
 	}
-	walk(nodes, func(node map[string]any) {
-		if node["Node Type"] == "Seq Scan" && slices.Contains(large, fmt.Sprint(node["Relation Name"])) {
+	walkJSON(nodes, func(node map[string]any) {
+		if node["Node Type"] == "Seq Scan" && slices.Contains(largeTables, fmt.Sprint(node["Relation Name"])) {
 			all = append(all, fmt.Sprint(node["Relation Name"]))
 		}
 	})
 	return all
 }
 
-func walk(v any, visit func(map[string]any)) {
+func walkJSON(v any, visit func(map[string]any)) {
 	switch v := v.(type) {
 	case []any:
 		for _, each := range v {
-			walk(each, visit)
+			walkJSON(each, visit)
 		}
 	case map[string]any:
 		visit(v)
 		for _, each := range v {
-			walk(each, visit)
+			walkJSON(each, visit)
 		}
 	}
 }
 
-// traced lets s collect its statements in heard.
-func traced(t *testing.T, s *Store, heard *statements) {
+// traceStatements records the statements of s in the recorder.
+func traceStatements(t *testing.T, s *Store, recorder *statementRecorder) {
 	t.Helper()
 	config := s.pool.Config()
-	config.ConnConfig.Tracer = heard
+	config.ConnConfig.Tracer = recorder
 	s.pool.Close()
 	pool, err := pgxpool.NewWithConfig(t.Context(), config)
 	if err != nil {
@@ -162,8 +162,8 @@ func traced(t *testing.T, s *Store, heard *statements) {
 	s.pool = pool
 }
 
-// everything calls each method as the program does.
-func everything(t *testing.T, s *Store) {
+// callAllMethods calls each method as the program does.
+func callAllMethods(t *testing.T, s *Store) {
 	t.Helper()
 	check := func(err error) {
 		t.Helper()
@@ -171,23 +171,24 @@ func everything(t *testing.T, s *Store) {
 			t.Errorf("%v (%v)", err, causeOf(err))
 		}
 	}
-	_, card := cardOf(t, s)
-	m, _, _ := lease(t, s, card.ID, minute)
-	placed(t, s, m, "17.1", m.WantedVersion)
-	_, err := s.HandleRequestButton(t.Context(), approval.ButtonPress{IdempotencyKey: "k", Token: card.ButtonToken, Who: lee.ID, Channel: "C0ORDERS", MessageTimestamp: "17.1"}, agree(lee))
+	_, card := createWithCard(t, s)
+	m, _, _ := leaseMessage(t, s, card.ID, longLease)
+	recordDelivery(t, s, m, "17.1", m.WantedVersion)
+	_, err := s.HandleRequestButton(t.Context(),
+		approval.ButtonPress{IdempotencyKey: "k", Token: card.ButtonToken, Who: lee.ID, Channel: "C0ORDERS", MessageTimestamp: "17.1"}, approveBy(lee))
 	check(err)
-	r := moved(t, s, card.RequestID, claim(1), start)
+	r := mustUpdate(t, s, card.RequestID, claimBy(1), startRun)
 	_, err = s.ReportProgress(t.Context(), r.ID, r.Fence, approval.Progress{Phase: "ending"})
 	check(err)
-	waiting := moved(t, s, made(t, s, consentless).ID, claim(1))
-	_, err = s.UpdateRequest(t.Context(), waiting.ID, start)
+	waiting := mustUpdate(t, s, mustCreate(t, s, withoutApprovals).ID, claimBy(1))
+	_, err = s.UpdateRequest(t.Context(), waiting.ID, startRun)
 	if busy, ok := errors.AsType[*approval.BusyError](err); !ok || busy.RunningRequest != r.ID {
-		t.Error(err)
+		t.Errorf("error = %v, want a BusyError that names %s", err, r.ID)
 	}
-	moved(t, s, waiting.ID, func(w approval.Request, now time.Time) (approval.Transition, error) {
+	mustUpdate(t, s, waiting.ID, func(w approval.Request, now time.Time) (approval.Transition, error) {
 		return w.WaitFor(w.Fence, r.ID, now)
 	})
-	moved(t, s, r.ID, finish)
+	mustUpdate(t, s, r.ID, finishRun)
 	for _, f := range []approval.Filter{
 		{},
 		{States: approval.OpenStates()},
@@ -223,35 +224,35 @@ func everything(t *testing.T, s *Store) {
 	check(err)
 	_, err = s.ReadCardLinks(t.Context(), []approval.RequestID{r.ID, 500, 600})
 	check(err)
-	everyClock(t, s, check)
-	_, card = cardOf(t, s)
+	callScheduleAndAlarmMethods(t, s, check)
+	_, card = createWithCard(t, s)
 	for _, end := range []func(context.Context, Message, string) error{s.PostponeMessage, s.RedirectMessage, s.GiveUpMessage} {
-		m, _, _ := lease(t, s, card.ID, minute)
+		m, _, _ := leaseMessage(t, s, card.ID, longLease)
 		check(end(t.Context(), m, "C0DBOPS"))
 	}
 }
 
-// everyClock calls the methods for schedules and alarms.
-func everyClock(t *testing.T, s *Store, check func(error)) {
+// callScheduleAndAlarmMethods calls the methods for schedules and alarms.
+func callScheduleAndAlarmMethods(t *testing.T, s *Store, check func(error)) {
 	t.Helper()
-	scheduled(t, s, "backup orders", nightly)
-	slot, ask := due(three)
-	_, _, err := s.CreateRequestUnlessSlotHandled(t.Context(), slot, ask)
+	registerSchedule(t, s, "backup orders", nightlyCron)
+	slot, create := newDueSlot(firstSlotTime)
+	_, _, err := s.CreateRequestUnlessSlotHandled(t.Context(), slot, create)
 	check(err)
 	check(s.MarkSlotHandled(t.Context(), slot))
-	var news atomic.Int64
-	check(s.UpdateAlarms(t.Context(), looking(true, &news)))
+	var notifications atomic.Int64
+	check(s.UpdateAlarms(t.Context(), newAlarmCheck(true, &notifications)))
 	_, err = s.ReadAlarmState(t.Context())
 	check(err)
 	_, err = s.FindMessage(t.Context(), "incident 1")
 	check(err)
 }
 
-// many fills the tables with the data of years.
-func many(t *testing.T, databaseURL string, n int) {
+// fillTables fills the tables with the data of years.
+func fillTables(t *testing.T, databaseURL string, n int) {
 	t.Helper()
 	conn := clustertest.Connect(t, databaseURL)
-	fill(t, conn, n)
+	fillAudit(t, conn, n)
 	for _, sql := range []string{
 		`INSERT INTO dbbot.requests (version, state, moved, key, command, words, risk, database, environment, system, catalog, requester_team, requester_user, reason,
 			channel, thread, plan, shown, digest, terms_by, terms_count, terms_within, terms_alone, terms_glass, asked, expires, by_team, by_user, why, glass,

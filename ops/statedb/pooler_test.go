@@ -10,31 +10,31 @@ import (
 
 // A pooler that shares sessions between clients is refused with an explanation, because locks and notifications would
 // belong to other clients.
-func TestPooler(t *testing.T) {
+func TestOpenRejectsTransactionPooler(t *testing.T) {
 	t.Parallel()
 	databaseURL := clustertest.NewDatabase(t)
 	through := ops.Secret(clustertest.StartPgBouncer(t, databaseURL, "transaction"))
 	for range 2 { // the second attempt gets the session that the first one has used
-		_, err := Open(t.Context(), Options{URL: through, AuditKey: key(t)})
-		said(t, err, "dbbot's own database is behind a connection pooler.")
+		_, err := Open(t.Context(), Options{URL: through, AuditKey: newAuditKey(t)})
+		expectErrorMessage(t, err, "dbbot's own database is behind a connection pooler.")
 	}
 	var made bool
 	if err := clustertest.Connect(t, databaseURL).QueryRow(t.Context(), "SELECT to_regnamespace('dbbot') IS NOT NULL").Scan(&made); err != nil || made {
-		t.Errorf("tables were made through it, %v", err)
+		t.Errorf("schema exists = %v, %v; want no schema", made, err)
 	}
 }
 
 // A proxy that gives each client a session of its own works, even if it reports another pid.
-func TestSessionsThatLast(t *testing.T) {
+func TestOpenAcceptsSessionPoolerAndManagedProxy(t *testing.T) {
 	for name, way := range map[string]func(string) string{
 		"a session pooler": func(past string) string { return clustertest.StartPgBouncer(t, past, "session") },
-		"a front door":     func(past string) string { return clustertest.StartManagedProxy(t, past) },
+		"a managed proxy":  func(past string) string { return clustertest.StartManagedProxy(t, past) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := opened(t, way(fresh(t)))
-			r := made(t, s)
+			s := openStore(t, way(newStateDatabase(t)))
+			r := mustCreate(t, s)
 			if got, err := s.FindRequest(t.Context(), r.ID); err != nil || got.State != approval.Pending {
-				t.Errorf("%+v, %v", got, err)
+				t.Errorf("request = %+v, %v; want it pending", got, err)
 			}
 		})
 	}

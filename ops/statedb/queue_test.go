@@ -10,14 +10,14 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-func inPublic(last *pgx.Batch, work []approval.Work) {
+func queueInPublicTable(last *pgx.Batch, work []approval.Work) {
 	for _, w := range work {
 		last.Queue("INSERT INTO public.dbbot_work (kind, id) VALUES ($1, $2)", w.Kind, w.ID)
 	}
 }
 
-// taken returns the queued work without the work for messages, which the store adds by itself.
-func taken(tb testing.TB, s *Store) (all []approval.Work) {
+// takeQueuedWork returns the queued work without the work for messages, which the store adds by itself.
+func takeQueuedWork(tb testing.TB, s *Store) (all []approval.Work) {
 	tb.Helper()
 	rows, err := s.pool.Query(tb.Context(), "WITH w AS (DELETE FROM public.dbbot_work RETURNING *) SELECT kind, id FROM w WHERE kind <> 'deliver' ORDER BY n")
 	if err != nil {
@@ -31,8 +31,8 @@ func taken(tb testing.TB, s *Store) (all []approval.Work) {
 }
 
 func causeOf(err error) error {
-	if said, ok := errors.AsType[*ops.Error](err); ok {
-		return said.Cause
+	if userErr, ok := errors.AsType[*ops.Error](err); ok {
+		return userErr.Cause
 	}
 	return err
 }

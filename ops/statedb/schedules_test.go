@@ -14,16 +14,16 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-const nightly = "0 3 * * * UTC"
+const nightlyCron = "0 3 * * * UTC"
 
-var three = time.Date(2026, 11, 23, 3, 0, 0, 0, time.UTC)
+var firstSlotTime = time.Date(2026, 11, 23, 3, 0, 0, 0, time.UTC)
 
-// due returns a slot and the request for it.
-func due(at time.Time) (ScheduleSlot, func(time.Time) (approval.Transition, error)) {
-	return ScheduleSlot{"backup orders", at}, draft(consentless, func(r *approval.Request) { r.IdempotencyKey = "schedule/orders/" + at.Format(time.RFC3339) })
+// newDueSlot returns a slot and the request for it.
+func newDueSlot(at time.Time) (ScheduleSlot, func(time.Time) (approval.Transition, error)) {
+	return ScheduleSlot{"backup orders", at}, newDraft(withoutApprovals, func(r *approval.Request) { r.IdempotencyKey = "schedule/orders/" + at.Format(time.RFC3339) })
 }
 
-func scheduled(t *testing.T, s *Store, key, expression string) (since, now time.Time) {
+func registerSchedule(t *testing.T, s *Store, key, expression string) (since, now time.Time) {
 	t.Helper()
 	since, now, err := s.RegisterSchedule(t.Context(), key, expression)
 	if err != nil {
@@ -32,9 +32,9 @@ func scheduled(t *testing.T, s *Store, key, expression string) (since, now time.
 	return since, now
 }
 
-// lastSlot returns the newest handled slot, or nil. It repeats the query if the connection ended with a server that the
+// readLastSlot returns the newest handled slot, or nil. It repeats the query if the connection ended with a server that the
 // test crashed.
-func lastSlot(t *testing.T, s *Store, key string) (last *time.Time) {
+func readLastSlot(t *testing.T, s *Store, key string) (last *time.Time) {
 	t.Helper()
 	clustertest.WaitUntil(t, "the schedule is read", func() bool {
 		return s.pool.QueryRow(t.Context(), "SELECT last FROM dbbot.schedules WHERE key = $1", key).Scan(&last) == nil
@@ -43,16 +43,16 @@ func lastSlot(t *testing.T, s *Store, key string) (last *time.Time) {
 }
 
 // A schedule is tracked from the time when it first appears in the file, and each of its slots is handled once.
-func TestScheduled(t *testing.T) {
+func TestScheduleIsTrackedFromRegistrationOrLastSlot(t *testing.T) {
 	t.Parallel()
-	databaseURL := fresh(t)
-	s := opened(t, databaseURL)
-	first, now := scheduled(t, s, "backup orders", nightly)
+	databaseURL := newStateDatabase(t)
+	s := openStore(t, databaseURL)
+	first, now := registerSchedule(t, s, "backup orders", nightlyCron)
 	if first.After(now) || now.Sub(first) > time.Minute {
-		t.Errorf("new: since %v, now %v", first, now)
+		t.Errorf("new schedule: since = %v, want shortly before %v", first, now)
 	}
-	if again, later := scheduled(t, opened(t, databaseURL), "backup orders", nightly); !again.Equal(first) || !later.After(now) {
-		t.Errorf("a restart: %v, %v", again, later)
+	if again, later := registerSchedule(t, openStore(t, databaseURL), "backup orders", nightlyCron); !again.Equal(first) || !later.After(now) {
+		t.Errorf("after a restart: since = %v, now = %v; want since %v and a later time", again, later, first)
 	}
 	slot := ScheduleSlot{"backup orders", now.Add(time.Hour)}
 	for range 2 {
@@ -63,36 +63,36 @@ func TestScheduled(t *testing.T) {
 	if err := s.MarkSlotHandled(t.Context(), ScheduleSlot{"backup orders", now}); err != nil { // an older slot changes nothing
 		t.Fatal(err)
 	}
-	if since, _ := scheduled(t, s, "backup orders", nightly); !since.Equal(slot.Due.Truncate(time.Microsecond)) {
+	if since, _ := registerSchedule(t, s, "backup orders", nightlyCron); !since.Equal(slot.Due.Truncate(time.Microsecond)) {
 		t.Errorf("after a slot: %v, want %v", since, slot.Due)
 	}
 }
 
 // Two replicas with different files, as during a deploy, lose no slot. A schedule that one of them considers new counts
 // as a moment older.
-func TestTwoFilesLoseNoSlot(t *testing.T) {
+func TestAlternatingScheduleExpressionsLoseNoSlot(t *testing.T) {
 	t.Parallel()
-	s := opened(t, fresh(t))
+	s := openStore(t, newStateDatabase(t))
 	for n := range 6 {
-		since, now := scheduled(t, s, "backup orders", fmt.Sprint(n%2, " 3 * * * UTC"))
+		since, now := registerSchedule(t, s, "backup orders", fmt.Sprint(n%2, " 3 * * * UTC"))
 		if now.Sub(since) > 3*time.Minute || n > 0 && now.Sub(since) < time.Minute {
-			t.Errorf("%d: since %s ago", n, now.Sub(since))
+			t.Errorf("registration %d: since %s ago, want under 3m, and at least 1m after a change", n, now.Sub(since))
 		}
 	}
 }
 
 // However many replicas notice that something is due, they create one request.
-func TestCreateDueOnce(t *testing.T) {
+func TestConcurrentReplicasCreateOneRequestPerSlot(t *testing.T) {
 	t.Parallel()
-	databaseURL := fresh(t)
-	stores := []*Store{opened(t, databaseURL), opened(t, databaseURL)}
-	scheduled(t, stores[0], "backup orders", nightly)
-	slot, ask := due(three)
+	databaseURL := newStateDatabase(t)
+	stores := []*Store{openStore(t, databaseURL), openStore(t, databaseURL)}
+	registerSchedule(t, stores[0], "backup orders", nightlyCron)
+	slot, create := newDueSlot(firstSlotTime)
 	var made atomic.Int64
 	var all sync.WaitGroup
 	for n := range 8 {
 		all.Go(func() {
-			_, created, err := stores[n%2].CreateRequestUnlessSlotHandled(t.Context(), slot, ask)
+			_, created, err := stores[n%2].CreateRequestUnlessSlotHandled(t.Context(), slot, create)
 			if err != nil {
 				t.Errorf("%v (%v)", err, causeOf(err))
 			}
@@ -102,95 +102,96 @@ func TestCreateDueOnce(t *testing.T) {
 		})
 	}
 	all.Wait()
-	if made.Load() != 1 || len(gathered(facts(t, stores[0]))) != 1 {
-		t.Errorf("made %d times, %d facts", made.Load(), len(gathered(facts(t, stores[0]))))
+	if made.Load() != 1 || len(collectAll(verifiedEntries(t, stores[0]))) != 1 {
+		t.Errorf("got %d requests and %d audit entries, want one of each", made.Load(), len(collectAll(verifiedEntries(t, stores[0]))))
 	}
-	if since, _ := scheduled(t, stores[1], "backup orders", nightly); !since.Equal(three) && since.Before(three) {
-		t.Errorf("seen to until %v", since)
+	if since, _ := registerSchedule(t, stores[1], "backup orders", nightlyCron); !since.Equal(firstSlotTime) &&
+		since.Before(firstSlotTime) {
+		t.Errorf("handled until %v, want at least %v", since, firstSlotTime)
 	}
-	slot, ask = due(three.Add(-24 * time.Hour)) // an older slot creates no request
-	if _, created, err := stores[0].CreateRequestUnlessSlotHandled(t.Context(), slot, ask); created || err != nil {
-		t.Errorf("%v, %v", created, err)
+	slot, create = newDueSlot(firstSlotTime.Add(-24 * time.Hour)) // an older slot creates no request
+	if _, created, err := stores[0].CreateRequestUnlessSlotHandled(t.Context(), slot, create); created || err != nil {
+		t.Errorf("older slot: created = %v, %v; want false", created, err)
 	}
 }
 
 // If the same request is open already, it is returned, and the slot stays unhandled.
-func TestCreateDueBesideAnother(t *testing.T) {
+func TestSlotStaysUnhandledWhileSameRequestIsOpen(t *testing.T) {
 	t.Parallel()
-	s := opened(t, fresh(t))
-	scheduled(t, s, "backup orders", nightly)
-	slot, ask := due(three)
+	s := openStore(t, newStateDatabase(t))
+	registerSchedule(t, s, "backup orders", nightlyCron)
+	slot, create := newDueSlot(firstSlotTime)
 	first, _, err := s.CreateRequest(t.Context(), func(now time.Time) (approval.Transition, error) {
-		m, err := ask(now)
+		m, err := create(now)
 		m.After.IdempotencyKey = "typed"
 		return m, err
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, created, err := s.CreateRequestUnlessSlotHandled(t.Context(), slot, ask)
+	r, created, err := s.CreateRequestUnlessSlotHandled(t.Context(), slot, create)
 	if r.ID != first.ID || created || err != nil {
-		t.Errorf("%v, %v, %v", r.ID, created, err)
+		t.Errorf("got %v, created = %v, %v; want the open request", r.ID, created, err)
 	}
-	if last := lastSlot(t, s, slot.Key); last != nil {
-		t.Errorf("seen to: %v", last)
+	if last := readLastSlot(t, s, slot.Key); last != nil {
+		t.Errorf("last handled slot = %v, want none", last)
 	}
-	moved(t, s, first.ID, claim(1), start, finish)
-	if r, created, err := s.CreateRequestUnlessSlotHandled(t.Context(), slot, ask); r.ID == first.ID || !created || err != nil {
-		t.Errorf("%v, %v, %v", r.ID, created, err)
+	mustUpdate(t, s, first.ID, claimBy(1), startRun, finishRun)
+	if r, created, err := s.CreateRequestUnlessSlotHandled(t.Context(), slot, create); r.ID == first.ID || !created || err != nil {
+		t.Errorf("got %v, created = %v, %v; want a new request", r.ID, created, err)
 	}
 }
 
 // Whatever happens between the slot and its request, either both are stored or neither. The next replica creates a
 // missing request, and none twice.
-func TestCrashBetweenSlotAndRequest(t *testing.T) {
+func TestSlotAndRequestAreStoredAtomically(t *testing.T) {
 	databaseURL := clustertest.Start(t, nil).URL("postgres")
-	s, next := opened(t, databaseURL), opened(t, databaseURL)
-	scheduled(t, s, "backup orders", nightly)
-	crash := func() { killBackend(t, backend(t, databaseURL)) }
+	s, next := openStore(t, databaseURL), openStore(t, databaseURL)
+	registerSchedule(t, s, "backup orders", nightlyCron)
+	crash := func() { killBackend(t, openBackend(t, databaseURL)) }
 	gone := errors.New("the process is gone")
 	for n, die := range []func(time.Time) (context.Context, func(time.Time) (approval.Transition, error)){
 		func(at time.Time) (context.Context, func(time.Time) (approval.Transition, error)) { // an error between the slot and the request
 			return t.Context(), func(time.Time) (approval.Transition, error) { return approval.Transition{}, gone }
 		},
 		func(at time.Time) (context.Context, func(time.Time) (approval.Transition, error)) { // the server crashes there, and restarts
-			_, ask := due(at)
+			_, create := newDueSlot(at)
 			var once sync.Once
-			return t.Context(), func(now time.Time) (approval.Transition, error) { once.Do(crash); return ask(now) }
+			return t.Context(), func(now time.Time) (approval.Transition, error) { once.Do(crash); return create(now) }
 		},
 		func(at time.Time) (context.Context, func(time.Time) (approval.Transition, error)) { // the process is told to stop there
-			_, ask := due(at)
+			_, create := newDueSlot(at)
 			ctx, cancel := context.WithCancel(t.Context())
-			return ctx, func(now time.Time) (approval.Transition, error) { cancel(); return ask(now) }
+			return ctx, func(now time.Time) (approval.Transition, error) { cancel(); return create(now) }
 		},
 		func(at time.Time) (context.Context, func(time.Time) (approval.Transition, error)) { // the answer to the commit is lost
-			_, ask := due(at)
-			return whenCommitting(t, crash), ask
+			_, create := newDueSlot(at)
+			return withCommitHook(t, crash), create
 		},
 	} {
-		at := three.Add(time.Duration(n) * 24 * time.Hour)
-		slot, ask := due(at)
+		at := firstSlotTime.Add(time.Duration(n) * 24 * time.Hour)
+		slot, create := newDueSlot(at)
 		ctx, dying := die(at)
 		_, _, _ = s.CreateRequestUnlessSlotHandled(ctx, slot, dying)
-		r, _, err := next.CreateRequestUnlessSlotHandled(t.Context(), slot, ask)
+		r, _, err := next.CreateRequestUnlessSlotHandled(t.Context(), slot, create)
 		if err != nil {
 			t.Fatalf("%d: %v (%v)", n, err, causeOf(err))
 		}
 		if all, err := s.ListRequests(t.Context(), approval.Filter{}); err != nil || len(all) != n+1 {
-			t.Fatalf("%d: %d requests, %v (the second try gave %v)", n, len(all), err, r.ID)
+			t.Fatalf("case %d: %d requests, %v (the retry returned %v); want %d", n, len(all), err, r.ID, n+1)
 		}
-		if last := lastSlot(t, s, slot.Key); last == nil || !last.Equal(at) {
-			t.Fatalf("%d: seen to %v", n, last)
+		if last := readLastSlot(t, s, slot.Key); last == nil || !last.Equal(at) {
+			t.Fatalf("case %d: last handled slot = %v, want %v", n, last, at)
 		}
 		all, _ := s.ListRequests(t.Context(), approval.Filter{Limit: 1})
-		moved(t, s, all[0].ID, claim(1), start, finish)
+		mustUpdate(t, s, all[0].ID, claimBy(1), startRun, finishRun)
 	}
 }
 
 // A request without a channel has no card until there is a message about it.
-func TestCardLater(t *testing.T) {
+func TestRequestWithoutChannelGetsCardOnlyWithMessage(t *testing.T) {
 	t.Parallel()
-	s := opened(t, fresh(t), func(o *Options) {
+	s := openStore(t, newStateDatabase(t), func(o *Options) {
 		o.MessagesFor = func(m approval.Transition) []Message {
 			if m.Event != approval.EventFinished {
 				return nil
@@ -199,36 +200,36 @@ func TestCardLater(t *testing.T) {
 		}
 	})
 	nowhere := func(r *approval.Request) { r.Conversation = approval.Conversation{} }
-	r := made(t, s, consentless, nowhere)
-	moved(t, s, r.ID, claim(1), start)
+	r := mustCreate(t, s, withoutApprovals, nowhere)
+	mustUpdate(t, s, r.ID, claimBy(1), startRun)
 	if _, err := s.FindCard(t.Context(), r.ID); !errors.Is(err, approval.ErrNotFound) {
-		t.Errorf("there is a card: %v", err)
+		t.Errorf("FindCard error = %v, want ErrNotFound", err)
 	}
-	moved(t, s, r.ID, finish)
+	mustUpdate(t, s, r.ID, finishRun)
 	card, err := s.FindCard(t.Context(), r.ID)
 	if err != nil || card.Recipient != "C0ORDERS" || card.WantedVersion != 1 || len(card.ButtonToken) < 26 {
-		t.Errorf("%+v, %v", card, err)
+		t.Errorf("card = %+v, %v; want version 1 for C0ORDERS with a token", card, err)
 	}
-	if _, drawn, ok := lease(t, s, card.ID, minute); !ok || drawn.State != approval.Succeeded {
-		t.Errorf("drawn %s, %v", drawn.State, ok)
+	if _, leasedRequest, ok := leaseMessage(t, s, card.ID, longLease); !ok || leasedRequest.State != approval.Succeeded {
+		t.Errorf("state = %s, leased = %v; want the succeeded request", leasedRequest.State, ok)
 	}
 }
 
 // A summary is posted once for its slot.
-func TestSay(t *testing.T) {
+func TestScheduledMessageIsAddedOncePerSlot(t *testing.T) {
 	t.Parallel()
-	s := opened(t, fresh(t))
-	scheduled(t, s, "digest orders", "0 9 * * 1 UTC")
+	s := openStore(t, newStateDatabase(t))
+	registerSchedule(t, s, "digest orders", "0 9 * * 1 UTC")
 	for range 3 {
-		if err := s.AddMessageUnlessSlotHandled(t.Context(), ScheduleSlot{"digest orders", three}, Message{Key: "digest", Kind: NoticeMessage, Recipient: "C0ORDERS", Body: []byte(`{}`)}, audit.Entry{Event: audit.BackupSummaryPosted}); err != nil {
+		if err := s.AddMessageUnlessSlotHandled(t.Context(), ScheduleSlot{"digest orders", firstSlotTime}, Message{Key: "digest", Kind: NoticeMessage, Recipient: "C0ORDERS", Body: []byte(`{}`)}, audit.Entry{Event: audit.BackupSummaryPosted}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	var messages int
 	if err := s.pool.QueryRow(t.Context(), "SELECT count(*) FROM dbbot.messages WHERE kind = 'notice' AND request = 0").Scan(&messages); err != nil || messages != 1 {
-		t.Errorf("%d messages, %v", messages, err)
+		t.Errorf("%d messages, %v; want 1", messages, err)
 	}
-	if n := len(gathered(facts(t, s))); n != 1 {
-		t.Errorf("%d facts", n)
+	if n := len(collectAll(verifiedEntries(t, s))); n != 1 {
+		t.Errorf("got %d audit entries, want 1", n)
 	}
 }

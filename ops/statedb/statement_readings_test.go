@@ -9,10 +9,10 @@ import (
 )
 
 // Another process, and one of the next version, reads what was stored, and each reading is deleted after a day.
-func TestStatementReadings(t *testing.T) {
+func TestStatementReadingsRoundTripAndExpireAfterOneDay(t *testing.T) {
 	t.Parallel()
-	databaseURL := fresh(t)
-	s := opened(t, databaseURL)
+	databaseURL := newStateDatabase(t)
+	s := openStore(t, databaseURL)
 	started := time.Date(2026, 11, 22, 12, 0, 0, 123456000, time.UTC)
 	reading := trend.StatementReading{
 		ServerStartedAt: started, CountedSince: started.Add(time.Hour), CountedSeconds: 61.5, EvictionCount: 3,
@@ -39,16 +39,16 @@ func TestStatementReadings(t *testing.T) {
 	if _, err := s.pool.Exec(t.Context(), "INSERT INTO dbbot.statement_readings VALUES ('orders', now() + interval '1 hour', $1, 'other')", statementReadingFormat+1); err != nil {
 		t.Fatal(err)
 	}
-	other := opened(t, databaseURL)
+	other := openStore(t, databaseURL)
 	found, err := other.ListStatementReadings(t.Context(), "orders")
 	if err != nil || len(found) != 2 {
-		t.Fatalf("%+v, %v", found, err)
+		t.Fatalf("readings = %+v, %v; want 2", found, err)
 	}
 	last, err := other.FindLastStatementReadings(t.Context())
 	if err != nil || len(last) != 1 || !last["orders"].Equal(found[1].At) {
-		t.Errorf("the last readings are from %v, %v", last, err)
+		t.Errorf("last readings = %v, %v; want only the newest of orders", last, err)
 	}
 	if found[1].At = (time.Time{}); !reflect.DeepEqual(found[1], reading) {
-		t.Errorf("stored %+v\nread %+v", reading, found[1])
+		t.Errorf("read %+v\nwant %+v", found[1], reading)
 	}
 }

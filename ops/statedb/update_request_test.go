@@ -11,10 +11,10 @@ import (
 )
 
 // A transition is refused if the stored request has another version, state or fence number in the meantime.
-func TestOnlyFromWhatIsKept(t *testing.T) {
+func TestTransitionFromStaleRequestReturnsErrConflict(t *testing.T) {
 	t.Parallel()
-	s := opened(t, fresh(t))
-	r := made(t, s)
+	s := openStore(t, newStateDatabase(t))
+	r := mustCreate(t, s)
 	for name, spoil := range map[string]func(*approval.Request){
 		"version": func(r *approval.Request) { r.Version-- },
 		"state":   func(r *approval.Request) { r.State = approval.Approved },
@@ -26,46 +26,46 @@ func TestOnlyFromWhatIsKept(t *testing.T) {
 			return m, err
 		})
 		if !errors.Is(err, approval.ErrConflict) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("stale %s: error = %v, want ErrConflict", name, err)
 		}
 	}
-	if got := read(t, s, r.ID); got.Version != 1 || len(got.Votes) != 0 {
-		t.Errorf("version %d, votes %+v", got.Version, got.Votes)
+	if got := mustFind(t, s, r.ID); got.Version != 1 || len(got.Votes) != 0 {
+		t.Errorf("version %d, votes %+v; want version 1 without votes", got.Version, got.Votes)
 	}
-	if n := len(gathered(facts(t, s))); n != 1 {
-		t.Errorf("%d facts", n)
+	if n := len(collectAll(verifiedEntries(t, s))); n != 1 {
+		t.Errorf("got %d audit entries, want 1", n)
 	}
 }
 
 // If the callback fails, nothing is stored, and its error is returned unchanged.
-func TestActFails(t *testing.T) {
+func TestFailingTransitionFuncStoresNothing(t *testing.T) {
 	t.Parallel()
-	s := opened(t, fresh(t))
-	r := made(t, s)
+	s := openStore(t, newStateDatabase(t))
+	r := mustCreate(t, s)
 	oops := errors.New("oops")
 	if _, err := s.UpdateRequest(t.Context(), r.ID, func(approval.Request, time.Time) (approval.Transition, error) { return approval.Transition{}, oops }); !errors.Is(err, oops) {
-		t.Error(err)
+		t.Errorf("error = %v, want %v", err, oops)
 	}
 	if _, _, err := s.CreateRequest(t.Context(), func(time.Time) (approval.Transition, error) { return approval.Transition{}, oops }); !errors.Is(err, oops) {
-		t.Error(err)
+		t.Errorf("error = %v, want %v", err, oops)
 	}
-	if n := len(gathered(facts(t, s))); n != 1 {
-		t.Errorf("%d facts", n)
+	if n := len(collectAll(verifiedEntries(t, s))); n != 1 {
+		t.Errorf("got %d audit entries, want 1", n)
 	}
 }
 
 // If many callers in two processes create the same request at the same time, there is one request. Its number depends
 // on who is first, because each of two concurrent inserts takes a number. Later callers use up none.
-func TestOneOpenRequest(t *testing.T) {
+func TestConcurrentIdenticalRequestsCreateOne(t *testing.T) {
 	t.Parallel()
-	databaseURL := fresh(t)
-	stores := []*Store{opened(t, databaseURL), opened(t, databaseURL)}
-	ask := draft()
+	databaseURL := newStateDatabase(t)
+	stores := []*Store{openStore(t, databaseURL), openStore(t, databaseURL)}
+	create := newDraft()
 	ids := make([]approval.RequestID, 12)
 	var asking sync.WaitGroup
 	for n := range ids {
 		asking.Go(func() {
-			r, _, err := stores[n%2].CreateRequest(t.Context(), ask)
+			r, _, err := stores[n%2].CreateRequest(t.Context(), create)
 			if err != nil {
 				t.Errorf("%v (%v)", err, causeOf(err))
 			}
@@ -74,34 +74,34 @@ func TestOneOpenRequest(t *testing.T) {
 	}
 	asking.Wait()
 	if all := slices.Compact(ids); len(all) != 1 || all[0] == 0 {
-		t.Errorf("they are %v", all)
+		t.Errorf("ids = %v, want one", all)
 	}
 	for range 5 { // sequential requests use up no number
-		if r, created, err := stores[0].CreateRequest(t.Context(), ask); r.ID != ids[0] || created || err != nil {
-			t.Errorf("%s, %v, %v", r.ID, created, err)
+		if r, created, err := stores[0].CreateRequest(t.Context(), create); r.ID != ids[0] || created || err != nil {
+			t.Errorf("got %s, created = %v, %v; want the existing request", r.ID, created, err)
 		}
 	}
-	before := made(t, stores[0])
-	_, _, _ = stores[0].CreateRequest(t.Context(), ask) // exists already
-	if after := made(t, stores[1]); after.ID != before.ID+1 {
-		t.Errorf("after %s comes %s", before.ID, after.ID)
+	before := mustCreate(t, stores[0])
+	_, _, _ = stores[0].CreateRequest(t.Context(), create) // exists already
+	if after := mustCreate(t, stores[1]); after.ID != before.ID+1 {
+		t.Errorf("id after %s = %s, want the next number", before.ID, after.ID)
 	}
 }
 
 // Again and again, one request begins to wait for another at the moment when the other one ends. No waiting request is
 // forgotten.
-func TestNobodyIsForgotten(t *testing.T) {
+func TestWaitingRequestIsQueuedWhenBlockerEndsConcurrently(t *testing.T) {
 	t.Parallel()
-	databaseURL := fresh(t)
-	s, peer := opened(t, databaseURL, func(o *Options) { o.QueueWork = inPublic }), opened(t, databaseURL, func(o *Options) { o.QueueWork = inPublic })
+	databaseURL := newStateDatabase(t)
+	s, peer := openStore(t, databaseURL, func(o *Options) { o.QueueWork = queueInPublicTable }), openStore(t, databaseURL, func(o *Options) { o.QueueWork = queueInPublicTable })
 	for range 25 {
-		holder, waiting := made(t, s, consentless), made(t, s, consentless)
-		moved(t, s, holder.ID, claim(1), start)
-		moved(t, s, waiting.ID, claim(2))
-		taken(t, s)
+		holder, waiting := mustCreate(t, s, withoutApprovals), mustCreate(t, s, withoutApprovals)
+		mustUpdate(t, s, holder.ID, claimBy(1), startRun)
+		mustUpdate(t, s, waiting.ID, claimBy(2))
+		takeQueuedWork(t, s)
 		var both sync.WaitGroup
 		both.Go(func() {
-			if _, err := s.UpdateRequest(t.Context(), holder.ID, finish); err != nil {
+			if _, err := s.UpdateRequest(t.Context(), holder.ID, finishRun); err != nil {
 				t.Errorf("%v (%v)", err, causeOf(err))
 			}
 		})
@@ -113,15 +113,15 @@ func TestNobodyIsForgotten(t *testing.T) {
 			}
 		})
 		both.Wait()
-		turns := 0
-		for _, w := range taken(t, s) {
+		count := 0
+		for _, w := range takeQueuedWork(t, s) {
 			if w.Kind == approval.WorkRunRequest && w.ID == int64(waiting.ID) {
-				turns++
+				count++
 			}
 		}
-		if turns != 1 {
-			t.Fatalf("%s has its turn %d times", waiting.ID, turns)
+		if count != 1 {
+			t.Fatalf("%s was queued %d times, want 1", waiting.ID, count)
 		}
-		moved(t, s, waiting.ID, claim(1), start, finish)
+		mustUpdate(t, s, waiting.ID, claimBy(1), startRun, finishRun)
 	}
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // A row whose referenced row stays missing stops only itself. References to restored rows return, also from other tables than the requested one.
-func TestRestoringRowsWithReferences(t *testing.T) {
+func TestCopyMissingRowsRestoresReferencesAndSkipsOrphans(t *testing.T) {
 	t.Parallel()
 	const companySQL = `CREATE SCHEMA dbbot_migrations; CREATE TABLE teams (id bigint PRIMARY KEY, company int DEFAULT 7, UNIQUE (company, id));
 		CREATE TABLE people (id int PRIMARY KEY, email text UNIQUE, boss int REFERENCES people ON DELETE SET NULL, team bigint DEFAULT 1 REFERENCES teams ON DELETE SET DEFAULT);
@@ -52,7 +52,8 @@ func TestRestoringRowsWithReferences(t *testing.T) {
 		var done tablerows.ChangeResult
 		err := runInTransaction(t, live, tablerows.UndoTable{Request: 1, RequestedAt: time.Now()}.CopyMissingRows(from, tt.table, false, approvedRows, &done))
 		if state := readText(t, live, stateSQL); err != nil || strings.Join(done.Conflicts, ", ") != tt.skipped || state != tt.want {
-			t.Errorf("%s: %+v, %v: %s", tt.loss, done, err, state)
+			t.Errorf("%s: result %+v, %v, state %s; want conflicts %q, state %s",
+				tt.loss, done, err, state, tt.skipped, tt.want)
 		}
 	}
 }

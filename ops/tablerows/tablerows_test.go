@@ -95,14 +95,14 @@ func createDatabase(t *testing.T) *pgx.Conn {
 }
 
 // dbbot counts and saves the rows before it changes them, and restores them exactly. It can also undo that restore.
-func TestRowsComeBackExactly(t *testing.T) {
+func TestUndoAndRedoRestoreRowsExactly(t *testing.T) {
 	t.Parallel()
 	conn := createDatabase(t)
 	for i, tt := range []struct {
-		sql       string
-		rows, all int64
-		keys      string
-		odd       int64
+		sql               string
+		rows, all         int64
+		keys              string
+		alteredByTriggers int64
 	}{
 		{`DELETE FROM "Carts" WHERE id IN (3, 4, 5)`, 3, 3 + 6 + 3, "3 4 5", 0},
 		{`DELETE FROM "Carts" c USING items i WHERE i.cart = c.id AND c.id < 4`, 3, 3 + 6 + 3, "1 2 3", 0},
@@ -121,33 +121,34 @@ func TestRowsComeBackExactly(t *testing.T) {
 		var counted tablerows.StatementEffect
 		var done tablerows.ChangeResult
 		if err := runInTransaction(t, conn, tablerows.StoreResult(&counted, statement.PreviewEffect)); err != nil {
-			t.Fatal(tt.sql, ops.ErrorMessageWithHint(err, err.Error()), err)
+			t.Fatalf("preview of %s: %s (%v)", tt.sql, ops.ErrorMessageWithHint(err, err.Error()), err)
 		}
 		if counted.Rows != tt.rows || counted.TotalRows() != tt.all || strings.Join(counted.SampleKeys, " ") != tt.keys {
-			t.Errorf("%s concerns %+v", tt.sql, counted)
+			t.Errorf("effect of %s = %+v, want %d rows, %d in total, keys %q", tt.sql, counted, tt.rows, tt.all, tt.keys)
 		}
-		kept := tablerows.UndoTable{Request: int64(3*i + 1), RequestedAt: time.Now()}
-		if err := runInTransaction(t, conn, kept.SaveRowsThenRunStatement(statement, tt.all, &done)); err != nil || done.Rows != tt.all {
-			t.Fatal(tt.sql, done, err)
+		saved := tablerows.UndoTable{Request: int64(3*i + 1), RequestedAt: time.Now()}
+		if err := runInTransaction(t, conn, saved.SaveRowsThenRunStatement(statement, tt.all, &done)); err != nil ||
+			done.Rows != tt.all {
+			t.Fatalf("run of %s = %+v, %v; want %d rows", tt.sql, done, err, tt.all)
 		}
 		after := readText(t, conn, allRowsSQL)
 		if after == before {
-			t.Errorf("%s changed nothing", tt.sql)
+			t.Errorf("%s changed nothing, want changed rows", tt.sql)
 		}
 		undo := tablerows.UndoTable{Request: int64(3*i + 2), RequestedAt: time.Now()}
-		if err := runInTransaction(t, conn, undo.UndoChanges(kept, false, tt.all, &done)); err != nil || done.Rows != tt.all ||
-			done.AlteredByTriggers != tt.odd {
-			t.Fatal(tt.sql, done, err)
+		if err := runInTransaction(t, conn, undo.UndoChanges(saved, false, tt.all, &done)); err != nil || done.Rows != tt.all ||
+			done.AlteredByTriggers != tt.alteredByTriggers {
+			t.Fatalf("undo of %s = %+v, %v; want %d rows, %d altered by triggers", tt.sql, done, err, tt.all, tt.alteredByTriggers)
 		}
 		if now := readText(t, conn, allRowsSQL); now != before {
-			t.Errorf("%s: put back as\n%s\nnot\n%s", tt.sql, now, before)
+			t.Errorf("%s: rows after the undo:\n%s\nwant\n%s", tt.sql, now, before)
 		}
 		redo := tablerows.UndoTable{Request: int64(3*i + 3), RequestedAt: time.Now()}
 		if err := runInTransaction(t, conn, redo.UndoChanges(undo, false, tt.all, &done)); err != nil || done.Rows != tt.all {
-			t.Fatal(tt.sql, done, err)
+			t.Fatalf("redo of %s = %+v, %v; want %d rows", tt.sql, done, err, tt.all)
 		}
 		if now := readText(t, conn, allRowsSQL); now != after {
-			t.Errorf("%s: undone twice as\n%s\nnot\n%s", tt.sql, now, after)
+			t.Errorf("%s: rows after the redo:\n%s\nwant\n%s", tt.sql, now, after)
 		}
 		if err := runInTransaction(t, conn, tablerows.UndoTable{
 			Request: int64(1000 + i), RequestedAt: time.Now(),
@@ -158,39 +159,39 @@ func TestRowsComeBackExactly(t *testing.T) {
 }
 
 // UndoChanges does not touch rows that others have changed since, unless the caller asks for it.
-func TestChangedSince(t *testing.T) {
+func TestUndoSkipsRowsChangedSinceUnlessForced(t *testing.T) {
 	t.Parallel()
 	conn := createDatabase(t)
 	const sql = `UPDATE "Carts" SET "Note" = 'gone' WHERE id < 4`
-	kept := tablerows.UndoTable{Request: 1, RequestedAt: time.Now()}
+	saved := tablerows.UndoTable{Request: 1, RequestedAt: time.Now()}
 	var done tablerows.ChangeResult
-	if err := runInTransaction(t, conn, kept.SaveRowsThenRunStatement(tablerows.Statement{Node: parseStatement(t, sql), SQL: sql}, 3, &done)); err != nil {
+	if err := runInTransaction(t, conn, saved.SaveRowsThenRunStatement(tablerows.Statement{Node: parseStatement(t, sql), SQL: sql}, 3, &done)); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := conn.Exec(t.Context(), `UPDATE "Carts" SET price = 7 WHERE id = 2`); err != nil {
 		t.Fatal(err)
 	}
 	var preview tablerows.UndoPreview
-	if err := runInTransaction(t, conn, tablerows.StoreResult(&preview, kept.PreviewUndo)); err != nil || preview.Rows != 2 ||
+	if err := runInTransaction(t, conn, tablerows.StoreResult(&preview, saved.PreviewUndo)); err != nil || preview.Rows != 2 ||
 		preview.ChangedSince != 1 {
-		t.Fatalf("%+v %v", preview, err)
+		t.Fatalf("preview = %+v, %v; want 2 rows and 1 changed since", preview, err)
 	}
 	if err := runInTransaction(t, conn, tablerows.UndoTable{
 		Request: 2, RequestedAt: time.Now(),
-	}.UndoChanges(kept, false, 2, &done)); err != nil || done.Rows != 2 {
-		t.Fatal(done, err)
+	}.UndoChanges(saved, false, 2, &done)); err != nil || done.Rows != 2 {
+		t.Fatalf("undo = %+v, %v; want 2 rows", done, err)
 	}
 	const notes = `SELECT string_agg("Note", ', ' ORDER BY id) FROM "Carts" WHERE id < 4`
 	if now := readText(t, conn, notes); now != "it's 1, gone, it's 3" {
-		t.Error(now)
+		t.Errorf("notes = %q, want row 2 left alone", now)
 	}
 	if err := runInTransaction(t, conn, tablerows.UndoTable{
 		Request: 3, RequestedAt: time.Now(),
-	}.UndoChanges(kept, true, 2, &done)); err != nil || done.Rows != 1 {
-		t.Fatal(done, err)
+	}.UndoChanges(saved, true, 2, &done)); err != nil || done.Rows != 1 {
+		t.Fatalf("forced undo = %+v, %v; want 1 row", done, err)
 	}
 	if now := readText(t, conn, notes); now != "it's 1, it's 2, it's 3" {
-		t.Error(now)
+		t.Errorf("notes = %q, want all three restored", now)
 	}
 	if err := runInTransaction(t, conn, func(ctx context.Context, tx *pgx.Conn) error {
 		return tablerows.DropExpiredUndoTables(ctx, tx, time.Now().Add(tablerows.UndoTTL))
@@ -198,18 +199,18 @@ func TestChangedSince(t *testing.T) {
 		t.Fatal(err)
 	}
 	if left := readText(t, conn, "SELECT count(*)::text FROM pg_class WHERE relname LIKE 'kept%' AND relkind = 'r'"); left != "0" {
-		t.Error(left, "tables are kept for longer than a week")
+		t.Errorf("%s undo tables are left after UndoTTL, want 0", left)
 	}
 }
 
 // dbbot refuses statements whose rows it could not restore, or that would change more rows than approved. Then nothing changes.
-func TestRefusals(t *testing.T) {
+func TestIrreversibleOrOversizedStatementsAreRefused(t *testing.T) {
 	t.Parallel()
 	conn := createDatabase(t)
 	before := readText(t, conn, allRowsSQL)
 	for i, tt := range []struct {
-		sql, why string
-		later    bool // only running it finds the error, not the preview
+		sql, wantError string
+		later          bool // only running it finds the error, not the preview
 	}{
 		{`DELETE FROM "Carts" WHERE id < 9`, "affects 32 rows, but at most 5", true},
 		{`DELETE FROM tree WHERE id = 1`, "also deletes or changes other rows", false},
@@ -227,22 +228,23 @@ func TestRefusals(t *testing.T) {
 		var counted tablerows.StatementEffect
 		var done tablerows.ChangeResult
 		statement := tablerows.Statement{Node: parseStatement(t, tt.sql), SQL: tt.sql}
-		if err := runInTransaction(t, conn, tablerows.StoreResult(&counted, statement.PreviewEffect)); !tt.later && !strings.Contains(ops.ErrorMessageWithHint(err, ""), tt.why) {
-			t.Errorf("%s is counted: %v", tt.sql, err)
+		if err := runInTransaction(t, conn, tablerows.StoreResult(&counted, statement.PreviewEffect)); !tt.later &&
+			!strings.Contains(ops.ErrorMessageWithHint(err, ""), tt.wantError) {
+			t.Errorf("preview of %s: error = %v, want %q", tt.sql, err, tt.wantError)
 		}
 		err := runInTransaction(t, conn, tablerows.UndoTable{Request: int64(i), RequestedAt: time.Now()}.SaveRowsThenRunStatement(statement, 5, &done))
-		if refused, ok := errors.AsType[*ops.Error](err); !ok || !strings.Contains(refused.MessageWithHint(), tt.why) {
-			t.Errorf("%s: %v", tt.sql, err)
+		if refused, ok := errors.AsType[*ops.Error](err); !ok || !strings.Contains(refused.MessageWithHint(), tt.wantError) {
+			t.Errorf("%s: %v, want %q", tt.sql, err, tt.wantError)
 		}
 	}
 	if now := readText(t, conn, allRowsSQL); now != before {
-		t.Error("something has changed")
+		t.Errorf("rows = %s, want them unchanged: %s", now, before)
 	}
 }
 
 // A role may read saved rows if it may read their table, so that a backup does not fail. But a role that row level security restricts may
 // not.
-func TestWhoReadsWhatIsKept(t *testing.T) {
+func TestUndoTableIsReadableOnlyByUnrestrictedReaders(t *testing.T) {
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
 	clustertest.Exec(t, url, schemaSQL)
@@ -257,23 +259,23 @@ func TestWhoReadsWhatIsKept(t *testing.T) {
 			t.Fatal(err)
 		}
 		const sql = `UPDATE soft SET gone = NOT coalesce(gone, false)`
-		kept := tablerows.UndoTable{Request: int64(i + 1), RequestedAt: time.Now()}
+		saved := tablerows.UndoTable{Request: int64(i + 1), RequestedAt: time.Now()}
 		var done tablerows.ChangeResult
-		if err := runInTransaction(t, conn, kept.SaveRowsThenRunStatement(tablerows.Statement{
+		if err := runInTransaction(t, conn, saved.SaveRowsThenRunStatement(tablerows.Statement{
 			Node: parseStatement(t, sql), SQL: sql,
 		}, 1, &done)); err != nil {
 			t.Fatal(err)
 		}
 		for role, want := range map[string]string{web: tt.web, backup: "true"} {
-			if canRead := readText(t, conn, fmt.Sprintf("SELECT has_table_privilege('%s', '%s', 'SELECT')::text", role, kept)); canRead != want {
-				t.Errorf("%s may read what is kept after %q: %s", role, tt.before, canRead)
+			if canRead := readText(t, conn, fmt.Sprintf("SELECT has_table_privilege('%s', '%s', 'SELECT')::text", role, saved)); canRead != want {
+				t.Errorf("%s may read the undo table after %q = %s, want %s", role, tt.before, canRead, want)
 			}
 		}
 	}
 }
 
 // Whether 03/02 is a day in February or March depends on the role's settings, for counting and for running a statement.
-func TestDatesAreReadAsTheRoleHasThem(t *testing.T) {
+func TestStatementUsesSessionsDateStyle(t *testing.T) {
 	t.Parallel()
 	conn := createDatabase(t)
 	const sql = `UPDATE days SET note = 'found' WHERE day = '03/02/2026'`
@@ -281,18 +283,18 @@ func TestDatesAreReadAsTheRoleHasThem(t *testing.T) {
 		t.Fatal(err)
 	}
 	var done tablerows.ChangeResult
-	kept := tablerows.UndoTable{Request: 1, RequestedAt: time.Now()}
-	if err := runInTransaction(t, conn, kept.SaveRowsThenRunStatement(tablerows.Statement{Node: parseStatement(t, sql), SQL: sql}, 1, &done)); err != nil {
+	saved := tablerows.UndoTable{Request: 1, RequestedAt: time.Now()}
+	if err := runInTransaction(t, conn, saved.SaveRowsThenRunStatement(tablerows.Statement{Node: parseStatement(t, sql), SQL: sql}, 1, &done)); err != nil {
 		t.Fatal(err)
 	}
 	if day := readText(t, conn, "SELECT to_char(day, 'YYYY-MM-DD') FROM days WHERE note = 'found'"); day != "2026-02-03" {
-		t.Error(day)
+		t.Errorf("changed day = %s, want 2026-02-03", day)
 	}
 }
 
 // CopyMissingRows copies exactly the missing rows, whatever the settings of the copy's role. It never calls a table complete that it did
 // not compare.
-func TestMissingRows(t *testing.T) {
+func TestCopyMissingRowsCopiesExactlyOrExplainsWhyNot(t *testing.T) {
 	t.Parallel()
 	conn, copied := createDatabase(t), createDatabase(t)
 	for connection, sql := range map[*pgx.Conn]string{
@@ -305,9 +307,9 @@ func TestMissingRows(t *testing.T) {
 	}
 	from := tablerows.CopyConnection{Conn: copied}
 	for i, tt := range []struct {
-		table string
-		rows  int64
-		why   string
+		table     string
+		rows      int64
+		wantError string
 	}{
 		{"soft", 0, "public.soft (the table no longer exists)"},
 		{"loose", 0, "public.loose (it has no primary key"},
@@ -320,18 +322,19 @@ func TestMissingRows(t *testing.T) {
 		err := runInTransaction(t, conn, tablerows.UndoTable{
 			Request: int64(i), RequestedAt: time.Now(),
 		}.CopyMissingRows(from, tt.table, false, 9, &done))
-		if done.Rows != tt.rows || !strings.Contains(ops.ErrorMessageWithHint(err, ""), tt.why) || (err == nil) != (tt.why == "") {
-			t.Errorf("%s: %+v, %v", tt.table, done, err)
+		if done.Rows != tt.rows || !strings.Contains(ops.ErrorMessageWithHint(err, ""), tt.wantError) ||
+			(err == nil) != (tt.wantError == "") {
+			t.Errorf("%s: %+v, %v; want %d rows, error %q", tt.table, done, err, tt.rows, tt.wantError)
 		}
 	}
 	if now, was := readText(t, conn, allRowsSQL), readText(t, copied, allRowsSQL); now != was {
-		t.Errorf("copied back as\n%s\nnot\n%s", now, was)
+		t.Errorf("rows after the copy:\n%s\nwant\n%s", now, was)
 	}
 }
 
 // A copy restores what the deletion changed, and nothing else happens: no trigger runs, the next numbers are free, and one taken address
 // stops only its own row and those that refer to it. The tables may have different columns.
-func TestRestoringRowsChangesNothingElse(t *testing.T) {
+func TestCopyMissingRowsFiresNoTriggersAndAdvancesSequences(t *testing.T) {
 	t.Parallel()
 	const shopSQL = `CREATE SCHEMA dbbot_migrations; CREATE TABLE mail (id int); CREATE SEQUENCE numbers; CREATE TABLE people (id serial PRIMARY KEY, email text UNIQUE, number int DEFAULT nextval('numbers'), old int, points int);
 		CREATE TABLE visits (id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY, person int REFERENCES people ON DELETE SET NULL, note text); CREATE TABLE pets (id int PRIMARY KEY, person int NOT NULL REFERENCES people ON DELETE CASCADE);
@@ -365,10 +368,10 @@ func TestRestoringRowsChangesNothingElse(t *testing.T) {
 		var done tablerows.ChangeResult
 		err := runInTransaction(t, live, tablerows.UndoTable{Request: int64(i), RequestedAt: time.Now()}.CopyMissingRows(from, "", tt.includeChanged, 100, &done))
 		if state := readText(t, live, stateSQL); err != nil || done.Rows != tt.rows || len(done.Conflicts) != 3 || state != tt.state {
-			t.Errorf("%+v, %v: %s", done, err, state)
+			t.Errorf("result %+v, %v, state %s; want %d rows, 3 conflicts, state %s", done, err, state, tt.rows, tt.state)
 		}
 	}
 	if next := readText(t, live, "INSERT INTO people (email) VALUES ('new') RETURNING id || ' ' || number || ' ' || (SELECT tgenabled::text FROM pg_trigger WHERE tgname = 'greet')"); next != "101 21 O" {
-		t.Errorf("the next row has %s", next)
+		t.Errorf("next row = %s, want 101 21 O", next)
 	}
 }

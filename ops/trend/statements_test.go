@@ -43,104 +43,112 @@ type workload struct {
 	extraCalls                        map[int64]int64      // in each minute
 }
 
-func factor(f float64) float64 {
+func factorOrOne(f float64) float64 {
 	if f == 0 {
 		return 1
 	}
 	return f
 }
 
-// run lets time pass. Each value varies by a third.
-func (s *fakeServer) run(minutes int, w workload) {
-	vary := func(x float64) float64 { return x * (0.67 + 0.66*s.random.Float64()) }
-	s.reading.At = s.reading.At.Add(time.Duration(minutes) * time.Minute)
-	s.reading.CountedSeconds += float64(60 * minutes)
-	for id, usual := range s.usual {
-		calls := vary(factor(w.calls)*float64(usual.Calls)*float64(minutes)) + float64(w.extraCalls[id])*float64(minutes)
+// runWorkload lets time pass. Each value varies by a third.
+func (fs *fakeServer) runWorkload(minutes int, w workload) {
+	vary := func(x float64) float64 { return x * (0.67 + 0.66*fs.random.Float64()) }
+	fs.reading.At = fs.reading.At.Add(time.Duration(minutes) * time.Minute)
+	fs.reading.CountedSeconds += float64(60 * minutes)
+	for id, usual := range fs.usual {
+		calls := vary(factorOrOne(w.calls)*float64(usual.Calls)*float64(minutes)) + float64(w.extraCalls[id])*float64(minutes)
 		f, isChanged := w.changed[id]
 		if !isChanged {
 			f = [3]float64{1, 1, 1}
 		}
-		total := s.reading.Statements[id]
+		total := fs.reading.Statements[id]
 		total.Calls += int64(calls)
-		total.Milliseconds += vary(calls * usual.Milliseconds * factor(w.milliseconds) * f[0])
-		total.Rows += int64(vary(calls * float64(usual.Rows) * factor(w.rows) * f[1]))
-		total.Blocks += int64(vary(calls * float64(usual.Blocks) * factor(w.blocks) * f[2]))
-		s.reading.Statements[id] = total
+		total.Milliseconds += vary(calls * usual.Milliseconds * factorOrOne(w.milliseconds) * f[0])
+		total.Rows += int64(vary(calls * float64(usual.Rows) * factorOrOne(w.rows) * f[1]))
+		total.Blocks += int64(vary(calls * float64(usual.Blocks) * factorOrOne(w.blocks) * f[2]))
+		fs.reading.Statements[id] = total
 	}
 }
 
-func (s *fakeServer) store() {
-	stored := s.reading
+func (fs *fakeServer) storeReading() {
+	stored := fs.reading
 	stored.Statements = maps.Clone(stored.Statements)
-	s.history = append(s.history, stored)
+	fs.history = append(fs.history, stored)
 }
 
 // runAndStore lets half hours pass and stores a reading after each.
-func (s *fakeServer) runAndStore(halfHours int, w workload) {
+func (fs *fakeServer) runAndStore(halfHours int, w workload) {
 	for range halfHours {
-		s.run(30, w)
-		s.store()
+		fs.runWorkload(30, w)
+		fs.storeReading()
 	}
 }
 
-func (s *fakeServer) resetCounters() {
-	s.reading.CountedSince, s.reading.CountedSeconds, s.reading.Statements = s.reading.At, 0, map[int64]StatementCost{}
+func (fs *fakeServer) resetCounters() {
+	fs.reading.CountedSince, fs.reading.CountedSeconds, fs.reading.Statements = fs.reading.At, 0, map[int64]StatementCost{}
 }
 
-// change returns the slower statements half an hour after a change that took a minute.
-func (s *fakeServer) change(since func()) string {
-	startedAt := s.reading.At
-	s.run(1, workload{})
-	endedAt := s.reading.At
-	s.store()
+// findSlowerAfterChange returns the slower statements half an hour after a change that took a minute.
+func (fs *fakeServer) findSlowerAfterChange(since func()) string {
+	startedAt := fs.reading.At
+	fs.runWorkload(1, workload{})
+	endedAt := fs.reading.At
+	fs.storeReading()
 	since()
-	return formatIDs(FindSlowerStatements(s.history, startedAt, endedAt, s.reading))
+	return formatIDs(FindSlowerStatements(fs.history, startedAt, endedAt, fs.reading))
 }
 
 var (
 	droppedIndex = workload{changed: map[int64][3]float64{ordersQuery: {75, 1, 100}}}
-	peak         = workload{calls: 15, milliseconds: 10}
+	trafficPeak  = workload{calls: 15, milliseconds: 10}
 )
 
-func TestFindSlowerStatements(t *testing.T) {
+func TestSlowerStatementsReportOnlyRealRegressions(t *testing.T) {
 	t.Parallel()
 	const day = 48 // half hours
 	for name, tt := range map[string]struct {
 		before, since func(*fakeServer)
 		want          string
 	}{
-		"a dropped index":                  {since: func(s *fakeServer) { s.run(30, droppedIndex) }, want: "1 "},
-		"a dropped index on a new server":  {before: func(s *fakeServer) { s.resetCounters(); s.history = nil; s.run(5, workload{}) }, since: func(s *fakeServer) { s.run(30, droppedIndex) }, want: "1 "},
-		"a dropped index before evictions": {since: func(s *fakeServer) { s.run(30, droppedIndex); s.reading.EvictionCount++ }, want: "1 "},
-		"a dropped index after a restart":  {before: func(s *fakeServer) { s.reading.ServerStartedAt = s.reading.At; s.runAndStore(2, workload{}) }, since: func(s *fakeServer) { s.run(30, droppedIndex) }, want: "1 "},
+		"a dropped index":                  {since: func(s *fakeServer) { s.runWorkload(30, droppedIndex) }, want: "1 "},
+		"a dropped index on a new server":  {before: func(s *fakeServer) { s.resetCounters(); s.history = nil; s.runWorkload(5, workload{}) }, since: func(s *fakeServer) { s.runWorkload(30, droppedIndex) }, want: "1 "},
+		"a dropped index before evictions": {since: func(s *fakeServer) { s.runWorkload(30, droppedIndex); s.reading.EvictionCount++ }, want: "1 "},
+		"a dropped index after a restart":  {before: func(s *fakeServer) { s.reading.ServerStartedAt = s.reading.At; s.runAndStore(2, workload{}) }, since: func(s *fakeServer) { s.runWorkload(30, droppedIndex) }, want: "1 "},
 		"a dropped index beside a blocked statement": {since: func(s *fakeServer) {
-			s.run(30, workload{changed: map[int64][3]float64{ordersQuery: {75, 1, 100}, cartsQuery: {5000, 1, 1}}})
+			s.runWorkload(30, workload{changed: map[int64][3]float64{ordersQuery: {75, 1, 100}, cartsQuery: {5000, 1, 1}}})
 		}, want: "1 "},
-		"nothing": {since: func(s *fakeServer) { s.run(30, workload{}) }},
+		"nothing": {since: func(s *fakeServer) { s.runWorkload(30, workload{}) }},
 		"a restart since": {since: func(s *fakeServer) {
-			s.run(10, workload{})
+			s.runWorkload(10, workload{})
 			s.reading.ServerStartedAt = s.reading.At
-			s.run(20, droppedIndex)
+			s.runWorkload(20, droppedIndex)
 		}},
-		"a reset since":                       {since: func(s *fakeServer) { s.run(5, workload{}); s.resetCounters(); s.run(25, droppedIndex) }},
-		"a reset before, and nothing stored":  {before: func(s *fakeServer) { s.run(10, workload{}); s.resetCounters() }, since: func(s *fakeServer) { s.run(30, workload{}) }},
-		"a traffic peak":                      {since: func(s *fakeServer) { s.run(30, peak) }},
-		"an empty cache":                      {since: func(s *fakeServer) { s.run(30, workload{milliseconds: 20}) }},
-		"locked rows":                         {since: func(s *fakeServer) { s.run(30, workload{changed: map[int64][3]float64{ordersQuery: {500, 1, 1}}}) }},
-		"an export of more rows":              {since: func(s *fakeServer) { s.run(30, workload{changed: map[int64][3]float64{ordersQuery: {60, 60, 60}}}) }},
-		"a rare statement":                    {since: func(s *fakeServer) { s.run(30, workload{changed: map[int64][3]float64{rareQuery: {900, 1, 900}}}) }},
-		"a cheap statement":                   {since: func(s *fakeServer) { s.run(30, workload{changed: map[int64][3]float64{cheapQuery: {50, 1, 50}}}) }},
-		"slow since yesterday":                {before: func(s *fakeServer) { s.runAndStore(day, droppedIndex) }, since: func(s *fakeServer) { s.run(30, droppedIndex) }},
-		"slow some minutes before the change": {before: func(s *fakeServer) { s.run(10, workload{}); s.run(10, droppedIndex) }, since: func(s *fakeServer) { s.run(30, droppedIndex) }},
-		"slow every night":                    {before: func(s *fakeServer) { s.runAndStore(1, droppedIndex); s.runAndStore(day-2, workload{}) }, since: func(s *fakeServer) { s.run(30, droppedIndex) }},
+		"a reset since":                      {since: func(s *fakeServer) { s.runWorkload(5, workload{}); s.resetCounters(); s.runWorkload(25, droppedIndex) }},
+		"a reset before, and nothing stored": {before: func(s *fakeServer) { s.runWorkload(10, workload{}); s.resetCounters() }, since: func(s *fakeServer) { s.runWorkload(30, workload{}) }},
+		"a traffic peak":                     {since: func(s *fakeServer) { s.runWorkload(30, trafficPeak) }},
+		"an empty cache":                     {since: func(s *fakeServer) { s.runWorkload(30, workload{milliseconds: 20}) }},
+		"locked rows": {since: func(s *fakeServer) {
+			s.runWorkload(30, workload{changed: map[int64][3]float64{ordersQuery: {500, 1, 1}}})
+		}},
+		"an export of more rows": {since: func(s *fakeServer) {
+			s.runWorkload(30, workload{changed: map[int64][3]float64{ordersQuery: {60, 60, 60}}})
+		}},
+		"a rare statement": {since: func(s *fakeServer) {
+			s.runWorkload(30, workload{changed: map[int64][3]float64{rareQuery: {900, 1, 900}}})
+		}},
+		"a cheap statement": {since: func(s *fakeServer) {
+			s.runWorkload(30, workload{changed: map[int64][3]float64{cheapQuery: {50, 1, 50}}})
+		}},
+		"slow since yesterday":                {before: func(s *fakeServer) { s.runAndStore(day, droppedIndex) }, since: func(s *fakeServer) { s.runWorkload(30, droppedIndex) }},
+		"slow some minutes before the change": {before: func(s *fakeServer) { s.runWorkload(10, workload{}); s.runWorkload(10, droppedIndex) }, since: func(s *fakeServer) { s.runWorkload(30, droppedIndex) }},
+		"slow every night":                    {before: func(s *fakeServer) { s.runAndStore(1, droppedIndex); s.runAndStore(day-2, workload{}) }, since: func(s *fakeServer) { s.runWorkload(30, droppedIndex) }},
 		"a statement that was counted anew": {since: func(s *fakeServer) {
-			s.run(5, workload{})
+			s.runWorkload(5, workload{})
 			s.reading.EvictionCount++
 			delete(s.reading.Statements, ordersQuery)
-			s.run(25, workload{})
+			s.runWorkload(25, workload{})
 		}},
-		"no reading after the change": {since: func(s *fakeServer) { s.history = s.history[:len(s.history)-1]; s.run(30, droppedIndex) }},
+		"no reading after the change": {since: func(s *fakeServer) { s.history = s.history[:len(s.history)-1]; s.runWorkload(30, droppedIndex) }},
 	} {
 		for seed := range uint64(20) {
 			s := newFakeServer(seed)
@@ -148,7 +156,7 @@ func TestFindSlowerStatements(t *testing.T) {
 			if tt.before != nil {
 				tt.before(s)
 			}
-			if got := s.change(func() { tt.since(s) }); got != tt.want {
+			if got := s.findSlowerAfterChange(func() { tt.since(s) }); got != tt.want {
 				t.Errorf("%s, seed %d: %q is slower, want %q", name, seed, got, tt.want)
 				break
 			}
@@ -156,30 +164,31 @@ func TestFindSlowerStatements(t *testing.T) {
 	}
 }
 
-func TestFindFasterStatements(t *testing.T) {
+func TestFasterStatementsNeedImprovementAndUnbrokenCounters(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
 		since     func(*fakeServer)
 		want      string
 		isUnknown bool
 	}{
-		"helps":           {since: func(s *fakeServer) { s.run(60, workload{}) }, want: "1 "},
-		"does not help":   {since: func(s *fakeServer) { s.run(60, droppedIndex) }},
-		"a restart since": {since: func(s *fakeServer) { s.reading.ServerStartedAt = s.reading.At; s.run(60, workload{}) }, isUnknown: true},
-		"a reset since":   {since: func(s *fakeServer) { s.resetCounters(); s.run(60, workload{}) }, isUnknown: true},
-		"no reading":      {since: func(s *fakeServer) { s.history = s.history[:2]; s.run(60, workload{}) }, isUnknown: true},
+		"helps":           {since: func(s *fakeServer) { s.runWorkload(60, workload{}) }, want: "1 "},
+		"does not help":   {since: func(s *fakeServer) { s.runWorkload(60, droppedIndex) }},
+		"a restart since": {since: func(s *fakeServer) { s.reading.ServerStartedAt = s.reading.At; s.runWorkload(60, workload{}) }, isUnknown: true},
+		"a reset since":   {since: func(s *fakeServer) { s.resetCounters(); s.runWorkload(60, workload{}) }, isUnknown: true},
+		"no reading":      {since: func(s *fakeServer) { s.history = s.history[:2]; s.runWorkload(60, workload{}) }, isUnknown: true},
 	} {
 		for seed := range uint64(20) {
 			s := newFakeServer(seed)
 			s.runAndStore(3, workload{})
 			s.runAndStore(1, droppedIndex)
-			s.run(2, droppedIndex)
+			s.runWorkload(2, droppedIndex)
 			builtAt := s.reading.At
-			s.store()
+			s.storeReading()
 			tt.since(s)
 			faster, isKnown := FindFasterStatements(s.history, builtAt, s.reading)
 			if got := formatIDs(faster); got != tt.want || isKnown == tt.isUnknown {
-				t.Errorf("%s, seed %d: %q is faster, known: %v", name, seed, got, isKnown)
+				t.Errorf("%s, seed %d: %q is faster, known: %v; want %q, %v",
+					name, seed, got, isKnown, tt.want, !tt.isUnknown)
 				break
 			}
 		}
@@ -194,33 +203,33 @@ func formatIDs(changes []StatementChange) (ids string) {
 }
 
 // Ten restarts, resets, peaks and harmless releases in any order cause no report.
-func TestHarmlessChangesCauseNoReport(t *testing.T) {
+func TestRestartsResetsAndPeaksReportNoSlowerStatements(t *testing.T) {
 	t.Parallel()
 	events := []func(*fakeServer){
 		func(s *fakeServer) { s.reading.ServerStartedAt = s.reading.At },
 		func(s *fakeServer) { s.resetCounters() },
-		func(s *fakeServer) { s.run(20, peak) },
-		func(s *fakeServer) { s.run(20, workload{milliseconds: 15}) },
+		func(s *fakeServer) { s.runWorkload(20, trafficPeak) },
+		func(s *fakeServer) { s.runWorkload(20, workload{milliseconds: 15}) },
 		func(s *fakeServer) {
 			s.reading.EvictionCount++
 			delete(s.reading.Statements, s.random.Int64N(statementCount)+1)
 		},
-		func(s *fakeServer) { s.store() },
+		func(s *fakeServer) { s.storeReading() },
 		func(*fakeServer) {},
 	}
 	for seed := range uint64(100) {
 		s := newFakeServer(seed)
 		s.runAndStore(s.random.IntN(60), workload{})
 		for release := range 10 {
-			found := s.change(func() {
+			found := s.findSlowerAfterChange(func() {
 				for range s.random.IntN(4) {
-					s.run(s.random.IntN(10), workload{})
+					s.runWorkload(s.random.IntN(10), workload{})
 					events[s.random.IntN(len(events))](s)
 				}
-				s.run(10, workload{})
+				s.runWorkload(10, workload{})
 			})
 			if found != "" {
-				t.Fatalf("seed %d, release %d: %sis slower", seed, release, found)
+				t.Fatalf("seed %d, release %d: %sis slower, want none", seed, release, found)
 			}
 			s.runAndStore(s.random.IntN(3), workload{})
 		}

@@ -5,19 +5,19 @@ import (
 	"time"
 )
 
-func TestWidth(t *testing.T) {
+func TestPointWidthLimitsPointsAndMatchesStoredResolution(t *testing.T) {
 	for back := time.Minute; back <= 400*day; back += back/7 + time.Minute {
 		width := PointWidth(back)
 		if points := back/width + 2; points > MaxPoints+1 {
-			t.Errorf("%s in steps of %s: %d points", back, width, points)
+			t.Errorf("%s in steps of %s: %d points, want at most %d", back, width, points, MaxPoints+1)
 		}
 		if back > day && width < 10*time.Minute || back > 14*day && width < time.Hour {
-			t.Errorf("%s in steps of %s, finer than what is kept", back, width)
+			t.Errorf("%s in steps of %s, want no finer steps than the stored ones", back, width)
 		}
 	}
 }
 
-func TestLineHasGaps(t *testing.T) {
+func TestSeriesHasGapsForMissingOrDownPeriods(t *testing.T) {
 	start := time.Date(2026, 11, 23, 8, 0, 0, 0, time.UTC)
 	h := History{FirstPointAt: start, PointWidth: 10 * time.Minute, ReadAt: start.Add(61 * time.Minute), Points: []Point{
 		{At: start, Looks: 10, Up: 10},
@@ -35,6 +35,6 @@ func TestLineHasGaps(t *testing.T) {
 		}
 	}
 	if got != "x..x.x" {
-		t.Errorf("got %s", got)
+		t.Errorf("got %s, want x..x.x", got)
 	}
 }

@@ -15,17 +15,17 @@ import (
 )
 
 // Each of these stores breaks one rule of the contract. The contract's tests have to notice every one of them.
-func TestTheSuiteFindsBrokenKeepers(t *testing.T) {
+func TestContractDetectsEachBrokenStore(t *testing.T) {
 	for _, tt := range []struct {
-		name  string
-		broke func(m *MemoryStore, f *Fixture)
+		name       string
+		breakStore func(m *MemoryStore, f *Fixture)
 	}{
-		{"makes a request of every delivery of an act", editCreated(func(r *approval.Request, n int) { r.IdempotencyKey += string(rune('a' + n)) })},
+		{"ignores idempotency keys", editCreated(func(r *approval.Request, n int) { r.IdempotencyKey += string(rune('a' + n)) })},
 		{"makes a request for a change whose request is open", editCreated(func(r *approval.Request, n int) { r.Command += string(rune('a' + n)) })},
 		{"loses the reason", editCreated(func(r *approval.Request, _ int) { r.Reason = "" })},
 		{"loses the thread", editCreated(func(r *approval.Request, _ int) { r.Conversation.Thread = "" })},
-		{"writes plans its own way", editCreated(func(r *approval.Request, _ int) { r.Plan = compact(r.Plan) })},
-		{"keeps seconds", editTransition(func(m *approval.Transition) { m.After.DecidedAt = m.After.DecidedAt.Truncate(time.Second) })},
+		{"reformats plans", editCreated(func(r *approval.Request, _ int) { r.Plan = compactJSON(r.Plan) })},
+		{"rounds times to seconds", editTransition(func(m *approval.Transition) { m.After.DecidedAt = m.After.DecidedAt.Truncate(time.Second) })},
 		{"loses votes' reasons", editTransition(func(m *approval.Transition) {
 			for i := range m.After.Votes {
 				m.After.Votes[i].Why = ""
@@ -38,32 +38,32 @@ func TestTheSuiteFindsBrokenKeepers(t *testing.T) {
 		})},
 		{"counts versions twice", editTransition(func(m *approval.Transition) { m.After.Version++ })},
 		{"loses the outcome", editTransition(func(m *approval.Transition) { m.After.OutcomeView = nil })},
-		{"loses who wanted it to stop", editTransition(func(m *approval.Transition) { m.After.Cancellation = nil })},
-		{"audits a move twice", func(_ *MemoryStore, f *Fixture) {
+		{"loses the cancellation", editTransition(func(m *approval.Transition) { m.After.Cancellation = nil })},
+		{"audits a transition twice", func(_ *MemoryStore, f *Fixture) {
 			events := f.Events
 			f.Events = func(t testing.TB, id approval.RequestID) []approval.Event {
 				return append(events(t, id), approval.EventVoted)
 			}
 		}},
 		{"audits no refusal", func(_ *MemoryStore, f *Fixture) { f.Refused = func(testing.TB) []string { return nil } }},
-		{"keeps a move that failed", replaceUpdate(storeFailedTransition)},
-		{"says of every error that it does not know the request", replaceUpdate(hideErrors)},
-		{"gives its own process' time", replaceUpdate(func(m *MemoryStore, id approval.RequestID, act approval.TransitionFunc) (approval.Request, error) {
+		{"stores a failed transition", replaceUpdate(storeFailedTransition)},
+		{"turns every error into ErrNotFound", replaceUpdate(hideErrors)},
+		{"gives its own process' time", replaceUpdate(func(m *MemoryStore, id approval.RequestID, apply approval.TransitionFunc) (approval.Request, error) {
 			return m.UpdateRequest(context.Background(), id, func(r approval.Request, now time.Time) (approval.Transition, error) {
-				return act(r, now.Add(time.Hour))
+				return apply(r, now.Add(time.Hour))
 			})
 		})},
-		{"makes moves at the same time", replaceUpdate(updateWithoutLock)},
+		{"updates without a lock", replaceUpdate(updateWithoutLock)},
 		{"starts two on one database", replaceUpdate(startWithoutCheck)},
-		{"never says whose turn it is", replaceUpdate(dropNextRun)},
-		{"gives the turn to all that wait", replaceUpdate(queueAllWaiting)},
-		{"knows no repeats", editPress(func(p *approval.ButtonPress, n int) { p.IdempotencyKey += string(rune('a' + n)) })},
-		{"takes a button from any channel", editPress(func(p *approval.ButtonPress, _ int) { p.Channel = card.Channel })},
-		{"takes a button from any message", editPress(func(p *approval.ButtonPress, _ int) { p.MessageTimestamp = card.Message })},
+		{"never queues the next run", replaceUpdate(dropNextRun)},
+		{"queues all waiting requests", replaceUpdate(queueAllWaiting)},
+		{"ignores duplicate clicks", editPress(func(p *approval.ButtonPress, n int) { p.IdempotencyKey += string(rune('a' + n)) })},
+		{"takes a button from any channel", editPress(func(p *approval.ButtonPress, _ int) { p.Channel = cardLocation.Channel })},
+		{"takes a button from any message", editPress(func(p *approval.ButtonPress, _ int) { p.MessageTimestamp = cardLocation.Message })},
 		{"takes a button from any home tab", editPress(func(p *approval.ButtonPress, _ int) { p.Who = lee.ID })},
 		{"takes a failed click for a repeat", func(m *MemoryStore, f *Fixture) { f.Store = &forgetfulStore{MemoryStore: m} }},
 		{"lets anybody report", editReport(func(m *MemoryStore, id approval.RequestID, fence *int64) { *fence = m.requests[id-1].Fence })},
-		{"counts a report as a move", editReport(func(m *MemoryStore, id approval.RequestID, _ *int64) { m.requests[id-1].Version++ })},
+		{"counts a report as a transition", editReport(func(m *MemoryStore, id approval.RequestID, _ *int64) { m.requests[id-1].Version++ })},
 		{"keeps no progress", func(m *MemoryStore, f *Fixture) { f.Store = &silentStore{MemoryStore: m} }},
 		{"lists the oldest first", editList(nil, slices.Reverse)},
 		{"lists every state", editList(func(f *approval.Filter) { f.States = nil }, nil)},
@@ -73,40 +73,40 @@ func TestTheSuiteFindsBrokenKeepers(t *testing.T) {
 				f.Databases = nil
 			}
 		}, nil)},
-		{"lists what was long ago", editList(func(f *approval.Filter) { f.Since = time.Time{} }, nil)},
+		{"ignores Since", editList(func(f *approval.Filter) { f.Since = time.Time{} }, nil)},
 		{"lists fifty at most", editList(func(f *approval.Filter) { f.Limit = 0 }, nil)},
 		{"lists as many as there are", listWithoutLimit},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			for _, c := range contract() {
+			for _, c := range contractChecks() {
 				m := NewMemoryStore(newRisingClock())
 				f := newMemoryFixture(m, m)
-				tt.broke(m, &f)
+				tt.breakStore(m, &f)
 				f.Peer = f.Store
 				if testFails(t, c, f) {
 					return
 				}
 			}
-			t.Error("the suite found nothing")
+			t.Error("all checks passed, want one to fail")
 		})
 	}
 }
 
-// recorder records that a check failed, instead of failing the test.
-type recorder struct {
+// failureRecorder records that a check failed, instead of failing the test.
+type failureRecorder struct {
 	testing.TB
 	mu     sync.Mutex
 	failed bool
 }
 
-func (r *recorder) fail()                 { r.mu.Lock(); defer r.mu.Unlock(); r.failed = true }
-func (r *recorder) Errorf(string, ...any) { r.fail() }
-func (r *recorder) Error(...any)          { r.fail() }
-func (r *recorder) Fatalf(string, ...any) { r.fail(); runtime.Goexit() }
-func (r *recorder) Fatal(...any)          { r.fail(); runtime.Goexit() }
+func (f *failureRecorder) fail()                 { f.mu.Lock(); defer f.mu.Unlock(); f.failed = true }
+func (f *failureRecorder) Errorf(string, ...any) { f.fail() }
+func (f *failureRecorder) Error(...any)          { f.fail() }
+func (f *failureRecorder) Fatalf(string, ...any) { f.fail(); runtime.Goexit() }
+func (f *failureRecorder) Fatal(...any)          { f.fail(); runtime.Goexit() }
 
-func testFails(t *testing.T, c check, f Fixture) bool {
-	r := &recorder{TB: t}
+func testFails(t *testing.T, c contractCheck, f Fixture) bool {
+	r := &failureRecorder{TB: t}
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -119,34 +119,34 @@ func testFails(t *testing.T, c check, f Fixture) bool {
 // brokenStore is a MemoryStore with one replaced method.
 type brokenStore struct {
 	*MemoryStore
-	create func(ask func(time.Time) (approval.Transition, error)) (approval.Request, bool, error)
-	move   func(id approval.RequestID, act approval.TransitionFunc) (approval.Request, error)
-	decide func(p approval.ButtonPress, act approval.TransitionFunc) (approval.Request, error)
+	create func(create func(time.Time) (approval.Transition, error)) (approval.Request, bool, error)
+	update func(id approval.RequestID, apply approval.TransitionFunc) (approval.Request, error)
+	press  func(p approval.ButtonPress, apply approval.TransitionFunc) (approval.Request, error)
 	report func(id approval.RequestID, fence int64, p approval.Progress) (*approval.Cancellation, error)
 	list   func(f approval.Filter) ([]approval.Request, error)
 }
 
-func (b *brokenStore) CreateRequest(ctx context.Context, ask func(time.Time) (approval.Transition, error)) (approval.Request, bool, error) {
+func (b *brokenStore) CreateRequest(ctx context.Context, create func(time.Time) (approval.Transition, error)) (approval.Request, bool, error) {
 	if b.create != nil {
-		return b.create(ask)
+		return b.create(create)
 	}
-	return b.MemoryStore.CreateRequest(ctx, ask)
+	return b.MemoryStore.CreateRequest(ctx, create)
 }
 
-func (b *brokenStore) UpdateRequest(ctx context.Context, id approval.RequestID, act approval.TransitionFunc) (approval.Request, error) {
-	if b.move != nil {
-		return b.move(id, act)
+func (b *brokenStore) UpdateRequest(ctx context.Context, id approval.RequestID, apply approval.TransitionFunc) (approval.Request, error) {
+	if b.update != nil {
+		return b.update(id, apply)
 	}
-	return b.MemoryStore.UpdateRequest(ctx, id, act)
+	return b.MemoryStore.UpdateRequest(ctx, id, apply)
 }
 
 func (b *brokenStore) HandleRequestButton(
-	ctx context.Context, p approval.ButtonPress, act approval.TransitionFunc,
+	ctx context.Context, p approval.ButtonPress, apply approval.TransitionFunc,
 ) (approval.Request, error) {
-	if b.decide != nil {
-		return b.decide(p, act)
+	if b.press != nil {
+		return b.press(p, apply)
 	}
-	return b.MemoryStore.HandleRequestButton(ctx, p, act)
+	return b.MemoryStore.HandleRequestButton(ctx, p, apply)
 }
 
 func (b *brokenStore) ReportProgress(
@@ -168,34 +168,34 @@ func (b *brokenStore) ListRequests(ctx context.Context, f approval.Filter) ([]ap
 func editCreated(edit func(r *approval.Request, n int)) func(*MemoryStore, *Fixture) {
 	return func(m *MemoryStore, f *Fixture) {
 		n := 0
-		f.Store = &brokenStore{MemoryStore: m, create: func(ask func(time.Time) (approval.Transition, error)) (approval.Request, bool, error) {
+		f.Store = &brokenStore{MemoryStore: m, create: func(create func(time.Time) (approval.Transition, error)) (approval.Request, bool, error) {
 			return m.CreateRequest(context.Background(), func(now time.Time) (approval.Transition, error) {
-				move, err := ask(now)
+				transition, err := create(now)
 				n++
-				edit(&move.After, n)
-				return move, err
+				edit(&transition.After, n)
+				return transition, err
 			})
 		}}
 	}
 }
 
 func replaceUpdate(
-	do func(m *MemoryStore, id approval.RequestID, act approval.TransitionFunc) (approval.Request, error),
+	do func(m *MemoryStore, id approval.RequestID, apply approval.TransitionFunc) (approval.Request, error),
 ) func(*MemoryStore, *Fixture) {
 	return func(m *MemoryStore, f *Fixture) {
-		f.Store = &brokenStore{MemoryStore: m, move: func(id approval.RequestID, act approval.TransitionFunc) (approval.Request, error) {
-			return do(m, id, act)
+		f.Store = &brokenStore{MemoryStore: m, update: func(id approval.RequestID, apply approval.TransitionFunc) (approval.Request, error) {
+			return do(m, id, apply)
 		}}
 	}
 }
 
 func editTransition(edit func(*approval.Transition)) func(*MemoryStore, *Fixture) {
-	return replaceUpdate(func(m *MemoryStore, id approval.RequestID, act approval.TransitionFunc) (approval.Request, error) {
+	return replaceUpdate(func(m *MemoryStore, id approval.RequestID, apply approval.TransitionFunc) (approval.Request, error) {
 		return m.UpdateRequest(context.Background(), id, func(r approval.Request, now time.Time) (approval.Transition, error) {
-			move, err := act(r, now)
-			move.After = cloneRequest(move.After)
-			edit(&move)
-			return move, err
+			transition, err := apply(r, now)
+			transition.After = cloneRequest(transition.After)
+			edit(&transition)
+			return transition, err
 		})
 	})
 }
@@ -204,12 +204,12 @@ func editPress(edit func(p *approval.ButtonPress, n int)) func(*MemoryStore, *Fi
 	return func(m *MemoryStore, f *Fixture) {
 		var mu sync.Mutex
 		n := 0
-		f.Store = &brokenStore{MemoryStore: m, decide: func(p approval.ButtonPress, act approval.TransitionFunc) (approval.Request, error) {
+		f.Store = &brokenStore{MemoryStore: m, press: func(p approval.ButtonPress, apply approval.TransitionFunc) (approval.Request, error) {
 			mu.Lock()
 			n++
 			edit(&p, n)
 			mu.Unlock()
-			return m.HandleRequestButton(context.Background(), p, act)
+			return m.HandleRequestButton(context.Background(), p, apply)
 		}}
 	}
 }
@@ -250,28 +250,28 @@ func listWithoutLimit(m *MemoryStore, f *Fixture) {
 	}}
 }
 
-func compact(plan []byte) []byte {
+func compactJSON(plan []byte) []byte {
 	var data any
 	_ = json.Unmarshal(plan, &data)
 	plan, _ = json.Marshal(data)
 	return plan
 }
 
-func storeFailedTransition(m *MemoryStore, id approval.RequestID, act approval.TransitionFunc) (approval.Request, error) {
+func storeFailedTransition(m *MemoryStore, id approval.RequestID, apply approval.TransitionFunc) (approval.Request, error) {
 	var failed error
 	r, err := m.UpdateRequest(context.Background(), id, func(r approval.Request, now time.Time) (approval.Transition, error) {
-		move, err := act(r, now)
+		transition, err := apply(r, now)
 		failed = err
-		if move.After.ID != 0 {
-			return move, nil
+		if transition.After.ID != 0 {
+			return transition, nil
 		}
-		return move, err
+		return transition, err
 	})
 	return r, errors.Join(failed, err)
 }
 
-func hideErrors(m *MemoryStore, id approval.RequestID, act approval.TransitionFunc) (approval.Request, error) {
-	r, err := m.UpdateRequest(context.Background(), id, act)
+func hideErrors(m *MemoryStore, id approval.RequestID, apply approval.TransitionFunc) (approval.Request, error) {
+	r, err := m.UpdateRequest(context.Background(), id, apply)
 	if _, refused := errors.AsType[*approval.Refusal](err); err != nil && !refused {
 		err = approval.ErrNotFound
 	}
@@ -279,35 +279,35 @@ func hideErrors(m *MemoryStore, id approval.RequestID, act approval.TransitionFu
 }
 
 // updateWithoutLock reads the request, lets other goroutines run, and then overwrites their changes.
-func updateWithoutLock(m *MemoryStore, id approval.RequestID, act approval.TransitionFunc) (approval.Request, error) {
+func updateWithoutLock(m *MemoryStore, id approval.RequestID, apply approval.TransitionFunc) (approval.Request, error) {
 	r, err := m.FindRequest(context.Background(), id)
 	if err != nil {
 		return r, err
 	}
-	move, err := act(r, m.Now())
+	transition, err := apply(r, m.Now())
 	for range 100 {
 		runtime.Gosched()
 	}
-	return m.UpdateRequest(context.Background(), id, func(approval.Request, time.Time) (approval.Transition, error) { return move, err })
+	return m.UpdateRequest(context.Background(), id, func(approval.Request, time.Time) (approval.Transition, error) { return transition, err })
 }
 
-func startWithoutCheck(m *MemoryStore, id approval.RequestID, act approval.TransitionFunc) (approval.Request, error) {
+func startWithoutCheck(m *MemoryStore, id approval.RequestID, apply approval.TransitionFunc) (approval.Request, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	r, err := m.find(id)
 	if err != nil {
 		return approval.Request{}, err
 	}
-	move, err := act(cloneRequest(*r), m.Now())
+	transition, err := apply(cloneRequest(*r), m.Now())
 	if err != nil {
 		m.recordRefusal(err)
 		return approval.Request{}, err
 	}
-	return m.storeTransition(move), nil
+	return m.storeTransition(transition), nil
 }
 
-func dropNextRun(m *MemoryStore, id approval.RequestID, act approval.TransitionFunc) (approval.Request, error) {
-	r, err := m.UpdateRequest(context.Background(), id, act)
+func dropNextRun(m *MemoryStore, id approval.RequestID, apply approval.TransitionFunc) (approval.Request, error) {
+	r, err := m.UpdateRequest(context.Background(), id, apply)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.work = slices.DeleteFunc(m.work, func(w approval.Work) bool {
@@ -316,8 +316,8 @@ func dropNextRun(m *MemoryStore, id approval.RequestID, act approval.TransitionF
 	return r, err
 }
 
-func queueAllWaiting(m *MemoryStore, id approval.RequestID, act approval.TransitionFunc) (approval.Request, error) {
-	r, err := m.UpdateRequest(context.Background(), id, act)
+func queueAllWaiting(m *MemoryStore, id approval.RequestID, apply approval.TransitionFunc) (approval.Request, error) {
+	r, err := m.UpdateRequest(context.Background(), id, apply)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, other := range m.requests {
@@ -336,14 +336,14 @@ type forgetfulStore struct {
 }
 
 func (f *forgetfulStore) HandleRequestButton(
-	ctx context.Context, p approval.ButtonPress, act approval.TransitionFunc,
+	ctx context.Context, p approval.ButtonPress, apply approval.TransitionFunc,
 ) (approval.Request, error) {
 	f.lock.Lock()
 	defer f.lock.Unlock()
 	if slices.Contains(f.failed, p.IdempotencyKey) {
 		return approval.Request{}, approval.ErrDuplicate
 	}
-	r, err := f.MemoryStore.HandleRequestButton(ctx, p, act)
+	r, err := f.MemoryStore.HandleRequestButton(ctx, p, apply)
 	if err != nil {
 		f.failed = append(f.failed, p.IdempotencyKey)
 	}

@@ -21,21 +21,21 @@ type Fixture struct {
 	Events  func(t testing.TB, id approval.RequestID) []approval.Event
 }
 
-// check is one rule of the contract, with its test.
-type check struct {
-	says string
+// contractCheck is one rule of the contract, with its test.
+type contractCheck struct {
+	name string
 	test func(b *storeTest)
 }
 
-// Run tests a store with the whole contract. open returns an empty store each time.
-func Run(t *testing.T, open func(t *testing.T) Fixture) {
-	for _, c := range contract() {
-		t.Run(c.says, func(t *testing.T) { c.test(newStoreTest(t, open(t))) })
+// runContract tests a store with the whole contract. open returns an empty store each time.
+func runContract(t *testing.T, open func(t *testing.T) Fixture) {
+	for _, c := range contractChecks() {
+		t.Run(c.name, func(t *testing.T) { c.test(newStoreTest(t, open(t))) })
 	}
 }
 
-func contract() (checks []check) {
-	for _, part := range [][]check{creatingChecks, movingChecks, racingChecks, decidingChecks, turnChecks, reportingChecks, listingChecks, randomizedChecks} {
+func contractChecks() (checks []contractCheck) {
+	for _, part := range [][]contractCheck{creatingChecks, updateChecks, racingChecks, buttonChecks, waitingChecks, reportingChecks, listingChecks, randomizedChecks} {
 		checks = append(checks, part...)
 	}
 	return checks

@@ -6,10 +6,10 @@ import (
 	"github.com/dbbot/dbbot/ops/approval"
 )
 
-var listingChecks = []check{
-	{"a list has what was asked for, the newest first", func(b *storeTest) {
+var listingChecks = []contractCheck{
+	{"a list is filtered, with the newest first", func(b *storeTest) {
 		pending := b.createRequest()
-		rejected := b.updateRequest(b.createRequest(withRequester(mia)).ID, reject(lee, "no"))
+		rejected := b.updateRequest(b.createRequest(withRequester(mia)).ID, rejectBy(lee, "no"))
 		running := b.createRunning(onDatabase("billing"), withDatabaseName("billing"))
 		approved := b.createRequest(withoutApproval, withDatabaseName("reporting"), withRequester(mia))
 		for _, tt := range []struct {
@@ -33,8 +33,9 @@ var listingChecks = []check{
 		} {
 			b.checkList(tt.name, tt.f, tt.want)
 		}
-		b.updateRequest(pending.ID, reject(lee, "no"))
-		b.checkList("ended since, though asked before", approval.Filter{Since: approved.RequestedAt}, []approval.Request{b.findRequest(pending.ID)})
+		b.updateRequest(pending.ID, rejectBy(lee, "no"))
+		b.checkList("ended since, though asked before", approval.Filter{Since: approved.RequestedAt},
+			[]approval.Request{b.findRequest(pending.ID)})
 	}},
 	{"a list is bounded", func(b *storeTest) {
 		const requestCount = 201
@@ -43,28 +44,28 @@ var listingChecks = []check{
 		}
 		for limit, want := range map[int]int{0: 50, 1: 1, 200: 200, 100000: 200, -1: 50} {
 			if all, err := b.Store.ListRequests(b.Context(), approval.Filter{Limit: limit}); err != nil || len(all) != want {
-				b.Errorf("limit %d: %d requests, %v", limit, len(all), err)
+				b.Errorf("limit %d: %d requests, %v; want %d", limit, len(all), err, want)
 			}
 		}
 	}},
 }
 
-func (b *storeTest) checkList(name string, f approval.Filter, want []approval.Request) {
-	b.Helper()
-	got, err := b.Peer.ListRequests(b.Context(), f)
+func (s *storeTest) checkList(name string, f approval.Filter, want []approval.Request) {
+	s.Helper()
+	got, err := s.Peer.ListRequests(s.Context(), f)
 	if err != nil {
-		b.Errorf("%s: %v", name, err)
+		s.Errorf("%s: %v", name, err)
 	}
-	if !slices.Equal(ids(got), ids(want)) {
-		b.Errorf("%s: %v, want %v", name, ids(got), ids(want))
+	if !slices.Equal(requestIDs(got), requestIDs(want)) {
+		s.Errorf("%s: %v, want %v", name, requestIDs(got), requestIDs(want))
 		return
 	}
 	for i := range got {
-		b.checkEqual(name, got[i], want[i])
+		s.checkEqual(name, got[i], want[i])
 	}
 }
 
-func ids(requests []approval.Request) (ids []approval.RequestID) {
+func requestIDs(requests []approval.Request) (ids []approval.RequestID) {
 	for _, r := range requests {
 		ids = append(ids, r.ID)
 	}

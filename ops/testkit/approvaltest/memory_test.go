@@ -9,8 +9,8 @@ import (
 	"github.com/dbbot/dbbot/ops/approval"
 )
 
-func TestMemory(t *testing.T) {
-	Run(t, func(*testing.T) Fixture {
+func TestMemoryStoreMeetsContract(t *testing.T) {
+	runContract(t, func(*testing.T) Fixture {
 		m := NewMemoryStore(newRisingClock())
 		return newMemoryFixture(m, m)
 	})
@@ -42,9 +42,9 @@ func newMemoryFixture(m *MemoryStore, s approval.Store) Fixture {
 			return codes
 		},
 		Events: func(_ testing.TB, id approval.RequestID) (events []approval.Event) {
-			for _, move := range m.Transitions() {
-				if move.After.ID == id {
-					events = append(events, move.Event)
+			for _, transition := range m.Transitions() {
+				if transition.After.ID == id {
+					events = append(events, transition.Event)
 				}
 			}
 			return events

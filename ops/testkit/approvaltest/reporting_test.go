@@ -7,56 +7,59 @@ import (
 	"github.com/dbbot/dbbot/ops/approval"
 )
 
-var reportingChecks = []check{
-	{"how far a run is", func(b *storeTest) {
+var reportingChecks = []contractCheck{
+	{"progress is stored and changes nothing else", func(b *storeTest) {
 		r := b.createRunning()
 		before := b.Now()
-		draft, err := b.Peer.ReportProgress(b.Context(), r.ID, r.Fence, approval.Progress{Phase: "copying “orders”", Done: 3, Total: 1 << 40})
-		if err != nil || draft != nil {
-			b.Fatalf("cancel %+v, %v", draft, err)
+		cancellation, err := b.Peer.ReportProgress(b.Context(), r.ID, r.Fence,
+			approval.Progress{Phase: "copying “orders”", Done: 3, Total: 1 << 40})
+		if err != nil || cancellation != nil {
+			b.Fatalf("cancellation = %+v, %v; want none", cancellation, err)
 		}
 		got := b.findRequest(r.ID)
-		if p := got.Progress; p.Phase != "copying “orders”" || p.Done != 3 || p.Total != 1<<40 || p.At.Before(before) || p.At.After(b.Now()) {
-			b.Errorf("progress %+v, not before %s", p, before)
+		if p := got.Progress; p.Phase != "copying “orders”" || p.Done != 3 || p.Total != 1<<40 || p.At.Before(before) ||
+			p.At.After(b.Now()) {
+			b.Errorf("progress = %+v, want the report with a time not before %s", p, before)
 		}
 		got.Progress = r.Progress
-		b.checkEqual("all else", got, r)
-		if got = b.updateRequest(r.ID, finish(r, approval.Succeeded)); got.Progress.Done != 3 {
-			b.Errorf("at the end: %+v", got.Progress)
+		b.checkEqual("request without its progress", got, r)
+		if got = b.updateRequest(r.ID, finishRun(r, approval.Succeeded)); got.Progress.Done != 3 {
+			b.Errorf("progress after the end = %+v, want it kept", got.Progress)
 		}
 	}},
-	{"only the worker that has it reports", func(b *storeTest) {
+	{"only the owning worker may report progress", func(b *storeTest) {
 		r := b.createRunning()
 		b.updateRequest(r.ID, func(r approval.Request, now time.Time) (approval.Transition, error) { return r.TakeOver(9, now) })
 		if _, err := b.Store.ReportProgress(b.Context(), r.ID, r.Fence, approval.Progress{Phase: "late"}); !errors.Is(err, approval.ErrStaleFence) {
-			b.Errorf("the one before: %v", err)
+			b.Errorf("previous worker: %v, want ErrStaleFence", err)
 		}
 		if p := b.findRequest(r.ID).Progress; p.Phase != "" {
-			b.Errorf("kept %+v", p)
+			b.Errorf("progress = %+v, want none", p)
 		}
 		if _, err := b.Store.ReportProgress(b.Context(), r.ID, r.Fence+1, approval.Progress{Phase: "mine"}); err != nil {
-			b.Errorf("the one after: %v", err)
+			b.Errorf("new worker: %v, want no error", err)
 		}
 	}},
-	{"what does not run has no progress", func(b *storeTest) {
+	{"a request that is not running accepts no progress", func(b *storeTest) {
 		held := b.createClaimed()
 		over := b.createRunning()
-		over = b.updateRequest(over.ID, finish(over, approval.Failed))
+		over = b.updateRequest(over.ID, finishRun(over, approval.Failed))
 		for _, r := range []approval.Request{held, over} {
 			if _, err := b.Store.ReportProgress(b.Context(), r.ID, r.Fence, approval.Progress{Phase: "?"}); !errors.Is(err, approval.ErrStaleFence) {
-				b.Errorf("%s: %v", r.State, err)
+				b.Errorf("%s: %v, want ErrStaleFence", r.State, err)
 			}
 			b.checkUnchanged(r)
 		}
 	}},
-	{"who reports hears that somebody wants it to stop", func(b *storeTest) {
+	{"a progress report returns the requested cancellation", func(b *storeTest) {
 		r := b.createRunning()
 		b.updateRequest(r.ID, func(r approval.Request, now time.Time) (approval.Transition, error) {
 			return r.RequestCancellation(mia, "too slow", now)
 		})
-		draft, err := b.Peer.ReportProgress(b.Context(), r.ID, r.Fence, approval.Progress{})
-		if err != nil || draft == nil || draft.By != mia.ID || draft.Why != "too slow" || draft.At.IsZero() {
-			b.Errorf("cancel %+v, %v", draft, err)
+		cancellation, err := b.Peer.ReportProgress(b.Context(), r.ID, r.Fence, approval.Progress{})
+		if err != nil || cancellation == nil || cancellation.By != mia.ID || cancellation.Why != "too slow" ||
+			cancellation.At.IsZero() {
+			b.Errorf("cancellation = %+v, %v; want Mia's, with reason and time", cancellation, err)
 		}
 	}},
 }

@@ -18,20 +18,20 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(clustertest.Run(m)) }
 
-// queueTable replaces the queue of jobs. It has the work in the order in which the store queued it.
-const queueTable = "CREATE TABLE public.dbbot_work (n bigint GENERATED ALWAYS AS IDENTITY, kind text, id bigint, at timestamptz)"
+// queueTableSQL replaces the queue of jobs. It has the work in the order in which the store queued it.
+const queueTableSQL = "CREATE TABLE public.dbbot_work (n bigint GENERATED ALWAYS AS IDENTITY, kind text, id bigint, at timestamptz)"
 
-var prepared = clustertest.Template{Fill: func(t testing.TB, databaseURL string) {
-	clustertest.Exec(t, databaseURL, queueTable)
+var stateTemplate = clustertest.Template{Fill: func(t testing.TB, databaseURL string) {
+	clustertest.Exec(t, databaseURL, queueTableSQL)
 	openStore(t, databaseURL).Close()
 }}
 
-// TestPostgreSQL tests dbbot's own tables with the contract. Two processes share the database.
-func TestPostgreSQL(t *testing.T) {
+// TestStateDatabaseMeetsStoreContract tests dbbot's own tables with the contract. Two processes share the database.
+func TestStateDatabaseMeetsStoreContract(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
-	Run(t, func(t *testing.T) Fixture {
-		databaseURL := prepared.NewDatabase(t)
+	runContract(t, func(t *testing.T) Fixture {
+		databaseURL := stateTemplate.NewDatabase(t)
 		db, err := pgxpool.New(t.Context(), databaseURL)
 		if err != nil {
 			t.Fatal(err)
@@ -50,7 +50,8 @@ func TestPostgreSQL(t *testing.T) {
 			},
 			Token: func(t testing.TB, id approval.RequestID, at ButtonLocation) string { return bindToken(t, s, id, at) },
 			Work: func(t testing.TB) []approval.Work { // without the messages, which the store adds itself
-				rows, err := db.Query(t.Context(), "WITH w AS (DELETE FROM public.dbbot_work RETURNING *) SELECT kind, id FROM w WHERE kind <> 'deliver' ORDER BY n")
+				rows, err := db.Query(t.Context(),
+					"WITH w AS (DELETE FROM public.dbbot_work RETURNING *) SELECT kind, id FROM w WHERE kind <> 'deliver' ORDER BY n")
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -133,7 +134,7 @@ func readAudit(t testing.TB, s *statedb.Store) (entries []audit.Entry) {
 	t.Helper()
 	report, err := audit.Verify(s.ReadAuditChain(t.Context(), 1), 1, auditKey(t), nil)
 	if err != nil || report.Fault != nil || report.UncertaintyReason != "" && report.EntryCount > 0 {
-		t.Fatalf("the chain does not verify: %+v, %v", report, err)
+		t.Fatalf("report = %+v, %v; want an intact audit chain", report, err)
 	}
 	for e, err := range s.ReadAuditChain(t.Context(), 1) {
 		if err != nil {

@@ -9,22 +9,22 @@ import (
 )
 
 // Slack does not announce a second program. It only counts the connections again when a new one replaces an old one.
-func TestASecondProgramIsCounted(t *testing.T) {
+func TestForeignConnectionCountFollowsSecondClient(t *testing.T) {
 	t.Parallel()
 	w := newFakeSlack(t, func(slack *workspace.Config, _ *Config, _ *limits) {
 		slack.Periods.Refresh, slack.Periods.Warning = 400*time.Millisecond, 300*time.Millisecond // instead of hours
 	})
 	config := w.client.config
 	config.Registry, config.Sockets = nil, 5
-	other := mustNew(t, config, defaultLimits)
+	other := mustNewClient(t, config, defaultLimits)
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
-	go func() { ended <- other.Run(ctx, newHandler()) }()
-	until(t, "the second program is counted", func() bool { return w.client.ConnectionState().ForeignConnections > 0 })
+	go func() { ended <- other.Run(ctx, newFakeHandler()) }()
+	waitUntil(t, "the second program is counted", func() bool { return w.client.ConnectionState().ForeignConnections > 0 })
 	cancel()
-	if err := receive(t, ended, "the second program's end"); err != nil {
+	if err := receiveOrFail(t, ended, "the second program's end"); err != nil {
 		t.Error(err)
 	}
 	other.http.client.CloseIdleConnections()
-	until(t, "it is gone", func() bool { return w.alive() <= 4 && w.client.ConnectionState().ForeignConnections == 0 })
+	waitUntil(t, "it is gone", func() bool { return w.countLiveSockets() <= 4 && w.client.ConnectionState().ForeignConnections == 0 })
 }

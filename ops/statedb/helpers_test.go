@@ -22,8 +22,8 @@ var (
 	mia = approval.Voter{ID: ops.PersonID{Team: "T0DEMO", User: "U0MIA"}, Name: "Mia", IsEntitled: true}
 )
 
-// draft returns a request that does not exist yet.
-func draft(edits ...func(*approval.Request)) func(time.Time) (approval.Transition, error) {
+// newDraft returns a request that does not exist yet.
+func newDraft(edits ...func(*approval.Request)) func(time.Time) (approval.Transition, error) {
 	r := approval.Request{
 		IdempotencyKey: rand.Text(), Command: "migrate down", EncodedCall: "migrate down orders", Risk: ops.RiskDestroy,
 		Target: ops.Target{Database: "orders", Environment: "production"}, DatabaseIdentity: approval.DatabaseIdentity{System: "7123456789012345678", Database: "orders"},
@@ -38,53 +38,53 @@ func draft(edits ...func(*approval.Request)) func(time.Time) (approval.Transitio
 	return func(now time.Time) (approval.Transition, error) { return approval.NewRequest(r, now) }
 }
 
-func consentless(r *approval.Request) { r.RequiredApprovals = approval.RequiredApprovals{} }
+func withoutApprovals(r *approval.Request) { r.RequiredApprovals = approval.RequiredApprovals{} }
 
-func needs(count int) func(*approval.Request) {
+func withApprovals(count int) func(*approval.Request) {
 	return func(r *approval.Request) { r.RequiredApprovals.Count = count }
 }
 
-func on(database string) func(*approval.Request) {
+func onDatabase(database string) func(*approval.Request) {
 	return func(r *approval.Request) { r.DatabaseIdentity.Database = database }
 }
 
-func agree(v approval.Voter) approval.TransitionFunc {
+func approveBy(v approval.Voter) approval.TransitionFunc {
 	return func(r approval.Request, now time.Time) (approval.Transition, error) { return r.Approve(v, now) }
 }
 
-func claim(worker int64) approval.TransitionFunc {
+func claimBy(worker int64) approval.TransitionFunc {
 	return func(r approval.Request, now time.Time) (approval.Transition, error) { return r.Claim(worker, now) }
 }
 
-func start(r approval.Request, now time.Time) (approval.Transition, error) {
+func startRun(r approval.Request, now time.Time) (approval.Transition, error) {
 	return r.Start(r.Fence, r.Digest, now)
 }
 
-func finish(r approval.Request, now time.Time) (approval.Transition, error) {
+func finishRun(r approval.Request, now time.Time) (approval.Transition, error) {
 	return r.Finish(r.Fence, approval.Succeeded, "", []byte(`{}`), now)
 }
 
-func made(tb testing.TB, s *Store, edits ...func(*approval.Request)) approval.Request {
+func mustCreate(tb testing.TB, s *Store, edits ...func(*approval.Request)) approval.Request {
 	tb.Helper()
-	r, created, err := s.CreateRequest(tb.Context(), draft(edits...))
+	r, created, err := s.CreateRequest(tb.Context(), newDraft(edits...))
 	if err != nil || !created {
-		tb.Fatalf("created %v: %v (%v)", created, err, causeOf(err))
+		tb.Fatalf("created = %v, %v (%v); want a new request", created, err, causeOf(err))
 	}
 	return r
 }
 
-func moved(tb testing.TB, s *Store, id approval.RequestID, acts ...approval.TransitionFunc) (r approval.Request) {
+func mustUpdate(tb testing.TB, s *Store, id approval.RequestID, transitions ...approval.TransitionFunc) (r approval.Request) {
 	tb.Helper()
-	for _, act := range acts {
+	for _, transition := range transitions {
 		var err error
-		if r, err = s.UpdateRequest(tb.Context(), id, act); err != nil {
+		if r, err = s.UpdateRequest(tb.Context(), id, transition); err != nil {
 			tb.Fatalf("%v (%v)", err, causeOf(err))
 		}
 	}
 	return r
 }
 
-func read(tb testing.TB, s *Store, id approval.RequestID) approval.Request {
+func mustFind(tb testing.TB, s *Store, id approval.RequestID) approval.Request {
 	tb.Helper()
 	r, err := s.FindRequest(tb.Context(), id)
 	if err != nil {
@@ -93,12 +93,12 @@ func read(tb testing.TB, s *Store, id approval.RequestID) approval.Request {
 	return r
 }
 
-// facts verifies the whole audit chain and returns its entries.
-func facts(tb testing.TB, s *Store) iter.Seq[audit.Entry] {
+// verifiedEntries verifies the whole audit chain and returns its entries.
+func verifiedEntries(tb testing.TB, s *Store) iter.Seq[audit.Entry] {
 	tb.Helper()
 	report, err := audit.Verify(s.ReadAuditChain(tb.Context(), 1), 1, s.options.AuditKey, nil)
 	if err != nil || report.Fault != nil || report.UncertaintyReason != "" && report.EntryCount > 0 {
-		tb.Fatalf("the chain does not verify: %+v, %v", report, err)
+		tb.Fatalf("report = %+v, %v; want an intact audit chain", report, err)
 	}
 	return func(yield func(audit.Entry) bool) {
 		for e, err := range s.ReadAuditChain(tb.Context(), 1) {
@@ -112,8 +112,8 @@ func facts(tb testing.TB, s *Store) iter.Seq[audit.Entry] {
 	}
 }
 
-// last returns the newest audit entry.
-func last(tb testing.TB, s *Store) audit.Entry {
+// lastEntry returns the newest audit entry.
+func lastEntry(tb testing.TB, s *Store) audit.Entry {
 	tb.Helper()
 	e, err := s.findNewestEntry(tb.Context(), "true")
 	if err != nil {
@@ -122,16 +122,16 @@ func last(tb testing.TB, s *Store) audit.Entry {
 	return e
 }
 
-// said returns err as an *ops.Error, which it must be.
-func said(tb testing.TB, err error, message string) {
+// expectErrorMessage checks the text of err.
+func expectErrorMessage(tb testing.TB, err error, message string) {
 	tb.Helper()
 	if err == nil || err.Error() != message {
 		tb.Errorf("got %q (%v), want %q", err, causeOf(err), message)
 	}
 }
 
-// seqs returns the numbers of entries.
-func seqs(all []audit.Entry) string {
+// formatSeqs returns the numbers of entries.
+func formatSeqs(all []audit.Entry) string {
 	var b strings.Builder
 	for _, e := range all {
 		fmt.Fprintf(&b, " %d", e.Seq)
@@ -139,11 +139,11 @@ func seqs(all []audit.Entry) string {
 	return strings.TrimSpace(b.String())
 }
 
-// text formats data so that tests can compare and people can read it.
-func text(v any) string { return fmt.Sprintf("%+v", v) }
+// formatValue formats data so that tests can compare and people can read it.
+func formatValue(v any) string { return fmt.Sprintf("%+v", v) }
 
-// fill adds n unsealed entries to an empty chain, for tests that read many.
-func fill(tb testing.TB, conn *pgx.Conn, n int) {
+// fillAudit adds n unsealed entries to an empty chain, for tests that read many.
+func fillAudit(tb testing.TB, conn *pgx.Conn, n int) {
 	tb.Helper()
 	columns := strings.Split(strings.Join(strings.Fields(entryColumns), ""), ",")
 	values := make([]string, len(columns))

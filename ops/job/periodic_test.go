@@ -14,40 +14,42 @@ import (
 
 // One of two replicas runs the periodic tasks, at once after its start. A replica that starts later does not repeat
 // them in the same period.
-func TestPeriodicWorkIsDoneOnceInAPeriod(t *testing.T) {
+func TestPeriodicTasksRunOncePerPeriodAcrossReplicas(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	h := newEnvironment(t)
 	var checkpoints, prunings atomic.Int64
 	daily := func(o *Options) {
 		o.MakeCheckpoint, o.CheckpointInterval = func(context.Context) error { checkpoints.Add(1); return nil }, 24*time.Hour
-		o.Store = counting{o.Store.(*statedb.Store), &prunings}
+		o.Store = pruneCountingStore{o.Store.(*statedb.Store), &prunings}
 	}
-	one := h.start(&fakeHandler{}, daily)
-	two := h.start(&fakeHandler{}, daily)
-	h.eventually("both have looked, and one of them has done it", func() bool {
-		return checkpoints.Load() == 1 && prunings.Load() == 1 && one.tasks.waitUntilIdle(t.Context()) && two.tasks.waitUntilIdle(t.Context())
+	one := h.startReplica(&fakeHandler{}, daily)
+	two := h.startReplica(&fakeHandler{}, daily)
+	h.waitUntil("both replicas are idle and one has run the tasks", func() bool {
+		return checkpoints.Load() == 1 && prunings.Load() == 1 && one.tasks.waitUntilIdle(t.Context()) &&
+			two.tasks.waitUntilIdle(t.Context())
 	})
-	if err := h.start(&fakeHandler{}, daily).runDuePeriodicTasks(t.Context()); err != nil || checkpoints.Load() != 1 || prunings.Load() != 1 {
-		t.Errorf("%d checkpoints, %d prunings, %v", checkpoints.Load(), prunings.Load(), err)
+	if err := h.startReplica(&fakeHandler{}, daily).runDuePeriodicTasks(t.Context()); err != nil ||
+		checkpoints.Load() != 1 || prunings.Load() != 1 {
+		t.Errorf("%d checkpoints, %d prunings, %v; want one of each", checkpoints.Load(), prunings.Load(), err)
 	}
 }
 
-// counting is a store that counts the calls of Prune.
-type counting struct {
+// pruneCountingStore is a store that counts the calls of Prune.
+type pruneCountingStore struct {
 	*statedb.Store
 	n *atomic.Int64
 }
 
-func (c counting) Prune(ctx context.Context) error {
-	c.n.Add(1)
-	return c.Store.Prune(ctx)
+func (p pruneCountingStore) Prune(ctx context.Context) error {
+	p.n.Add(1)
+	return p.Store.Prune(ctx)
 }
 
 // A task that failed, or whose replica ended, can be claimed again two minutes later. A finished task waits for its
 // next period.
-func TestTurnsAreTakenAgain(t *testing.T) {
+func TestUnfinishedPeriodicTaskCanBeReclaimed(t *testing.T) {
 	h := newEnvironment(t)
-	s := h.open(&fakeHandler{}).Store
+	s := h.newReplica(&fakeHandler{}).Store
 	began := time.Now().Truncate(time.Hour)
 	take := func(at time.Time) []string {
 		mine, err := s.ClaimPeriodicTasks(t.Context(), []string{"b", "a"}, []time.Time{at, at})
@@ -75,16 +77,16 @@ func TestTurnsAreTakenAgain(t *testing.T) {
 }
 
 // If RunEveryMinute fails, it runs again a minute later.
-func TestTickThatFails(t *testing.T) {
+func TestFailedMinuteTaskRunsAgainNextMinute(t *testing.T) {
 	h := newEnvironment(t)
 	var ticks atomic.Int64
-	r := h.start(&fakeHandler{}, func(o *Options) {
+	r := h.startReplica(&fakeHandler{}, func(o *Options) {
 		o.RunEveryMinute = func(context.Context) error { ticks.Add(1); return errors.New("the store hangs") }
 	})
-	h.eventually("it has looked", func() bool { return ticks.Load() > 0 })
+	h.waitUntil("the task has run", func() bool { return ticks.Load() > 0 })
 	clustertest.Exec(t, h.url, "UPDATE dbbot.schedules SET last = last - interval '1 minute'")
 	before := ticks.Load()
 	if err := r.runDuePeriodicTasks(t.Context()); err != nil || ticks.Load() == before {
-		t.Errorf("looked %d times, %v", ticks.Load(), err)
+		t.Errorf("task ran %d times (%v), want more than %d", ticks.Load(), err, before)
 	}
 }

@@ -31,7 +31,7 @@ func newRefusingCoordinator(log *slog.Logger) (c *Coordinator, dials *atomic.Int
 }
 
 // With Redis down, every result is the same as in a single process. dbbot tries to connect once, and not for every call.
-func TestWithoutRedisEverythingStillAnswers(t *testing.T) {
+func TestRefusedRedisFallsBackToLocalResults(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		broken, dials := newRefusingCoordinator(discardLog)
 		defer broken.Close()
@@ -55,17 +55,17 @@ func TestWithoutRedisEverythingStillAnswers(t *testing.T) {
 				got, want = fmt.Sprint(a, foundA), fmt.Sprint(b, foundB)
 			}
 			if got != want {
-				t.Fatalf("%v, and %v in one process", got, want)
+				t.Fatalf("got %v, want %v as in a single process", got, want)
 			}
 		}
 		if n := dials.Load(); n > 1 {
-			t.Fatalf("%d attempts to connect", n)
+			t.Fatalf("%d attempts to connect, want at most 1", n)
 		}
 	})
 }
 
 // After breakerOpenTime, one call tries again, whatever the number of callers. The log reports the failure once.
-func TestTheBreakerTriesAgainAfterARest(t *testing.T) {
+func TestBreakerRetriesOncePerOpenTimeAndLogsOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var logged bytes.Buffer
 		c, dials := newRefusingCoordinator(slog.New(slog.NewTextHandler(&logged, &slog.HandlerOptions{Level: slog.LevelInfo})))
@@ -75,38 +75,38 @@ func TestTheBreakerTriesAgainAfterARest(t *testing.T) {
 				c.TryClaimKey(t.Context(), fmt.Sprint(round, i))
 			}
 			if n := dials.Load(); n != round+1 {
-				t.Fatalf("%d attempts to connect in %d rounds", n, round+1)
+				t.Fatalf("%d attempts to connect in %d rounds, want one per round", n, round+1)
 			}
 			time.Sleep(breakerOpenTime)
 		}
 		if n := strings.Count(logged.String(), "does not respond"); n != 1 {
-			t.Errorf("said %d times:\n%s", n, &logged)
+			t.Errorf("the failure is logged %d times, want 1:\n%s", n, &logged)
 		}
 	})
 }
 
-func TestBreaker(t *testing.T) {
+func TestBreakerOpensAllowsOneTrialAndCloses(t *testing.T) {
 	var b breaker
 	now := time.Now()
 	step := func(name string, got, want bool) {
 		t.Helper()
 		if got != want {
-			t.Errorf("%s: %v", name, got)
+			t.Errorf("%s: %v, want %v", name, got, want)
 		}
 	}
-	step("all is well", b.tryStartCall(now), true)
-	step("a failure changes that", b.recordOutcome(true, now), true)
-	step("during the rest", b.tryStartCall(now.Add(breakerOpenTime-1)), false)
-	step("after it", b.tryStartCall(now.Add(breakerOpenTime)), true)
-	step("one at a time", b.tryStartCall(now.Add(breakerOpenTime)), false)
+	step("closed", b.tryStartCall(now), true)
+	step("a failure opens it", b.recordOutcome(true, now), true)
+	step("while open", b.tryStartCall(now.Add(breakerOpenTime-1)), false)
+	step("trial after the open time", b.tryStartCall(now.Add(breakerOpenTime)), true)
+	step("one trial at a time", b.tryStartCall(now.Add(breakerOpenTime)), false)
 	b.abandonTrial()
-	step("the one gave up", b.tryStartCall(now.Add(breakerOpenTime)), true)
-	step("a second failure is no news", b.recordOutcome(true, now.Add(breakerOpenTime)), false)
-	step("again during the rest", b.tryStartCall(now.Add(breakerOpenTime)), false)
-	step("again after it", b.tryStartCall(now.Add(2*breakerOpenTime)), true)
-	step("it answers", b.recordOutcome(false, now.Add(2*breakerOpenTime)), true)
-	step("all is well again", b.tryStartCall(now.Add(2*breakerOpenTime)), true)
-	step("for everybody", b.tryStartCall(now.Add(2*breakerOpenTime)), true)
+	step("after an abandoned trial", b.tryStartCall(now.Add(breakerOpenTime)), true)
+	step("a second failure changes nothing", b.recordOutcome(true, now.Add(breakerOpenTime)), false)
+	step("open again", b.tryStartCall(now.Add(breakerOpenTime)), false)
+	step("second trial", b.tryStartCall(now.Add(2*breakerOpenTime)), true)
+	step("a success closes it", b.recordOutcome(false, now.Add(2*breakerOpenTime)), true)
+	step("closed again", b.tryStartCall(now.Add(2*breakerOpenTime)), true)
+	step("closed for a second caller", b.tryStartCall(now.Add(2*breakerOpenTime)), true)
 }
 
 // expiredContext is a context after its deadline that does not know it yet.
@@ -114,19 +114,19 @@ type expiredContext struct{ context.Context }
 
 func (expiredContext) Deadline() (time.Time, bool) { return time.Now().Add(-time.Nanosecond), true }
 
-func TestADeadlineThatHasJustPassed(t *testing.T) {
+func TestHasExpiredDetectsJustPassedDeadline(t *testing.T) {
 	soon, cancel := context.WithTimeout(t.Context(), time.Hour)
 	defer cancel()
 	gone, giveUp := context.WithCancel(t.Context())
 	giveUp()
 	for ctx, want := range map[context.Context]bool{t.Context(): false, soon: false, gone: true, expiredContext{t.Context()}: true} {
 		if got := hasExpired(ctx); got != want {
-			t.Errorf("%v: %v", ctx, got)
+			t.Errorf("hasExpired(%v) = %v, want %v", ctx, got, want)
 		}
 	}
 }
 
-func TestACallerThatGivesUpSaysNothingAboutRedis(t *testing.T) {
+func TestCancelledCallDoesNotOpenBreaker(t *testing.T) {
 	ctx, giveUp := context.WithCancel(t.Context())
 	c := newCoordinator(&redis.UniversalOptions{Addrs: []string{"nowhere:0"}, Dialer: func(context.Context, string, string) (net.Conn, error) {
 		giveUp()
@@ -134,15 +134,15 @@ func TestACallerThatGivesUpSaysNothingAboutRedis(t *testing.T) {
 	}}, DefaultTimeout, discardLog)
 	defer c.Close()
 	if !c.TryClaimKey(ctx, "Ev1") {
-		t.Error("not first")
+		t.Error("the first claim failed, want true")
 	}
 	if !c.breaker.tryStartCall(time.Now()) {
-		t.Error("a caller that gave up was counted against Redis")
+		t.Error("the breaker is open after a cancelled call, want it closed")
 	}
 }
 
 // If a server accepts connections and closes them at once, dbbot does not connect again and again.
-func TestRedisDropsConnections(t *testing.T) {
+func TestDroppedConnectionIsNotRedialledPerCall(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -161,11 +161,11 @@ func TestRedisDropsConnections(t *testing.T) {
 	}()
 	for i := range 20 {
 		if key := fmt.Sprint(i); !c.TryClaimKey(t.Context(), key) || c.TryClaimKey(t.Context(), key) {
-			t.Errorf("%s is not first exactly once", key)
+			t.Errorf("%s was claimed never or repeatedly, want once", key)
 		}
 	}
 	if n := dials.Load(); n != 1 {
-		t.Errorf("%d connections, not one", n)
+		t.Errorf("%d connections, want 1", n)
 	}
 }
 
@@ -178,25 +178,25 @@ func newCountingCoordinator(addr string) (c *Coordinator, dials *atomic.Int64) {
 	}}, DefaultTimeout, discardLog), dials
 }
 
-func TestRedisKilledMidRun(t *testing.T) {
+func TestCoordinatorSurvivesRedisKillAndReconnects(t *testing.T) {
 	port := clustertest.FreePort(t)
 	running := startServer(t, port)
-	c, ctx := connect(t, running.url), t.Context()
+	c, ctx := openCoordinator(t, running.url), t.Context()
 	c.TryClaimKey(ctx, "before")
 	c.StoreValue(ctx, "token", []byte("kept before"))
 	running.kill()
 
 	if c.TryClaimKey(ctx, "before") || !c.TryClaimKey(ctx, "after") || c.TryClaimKey(ctx, "after") {
-		t.Error("deliveries are not told apart without Redis")
+		t.Error("without Redis a key was claimed never or repeatedly, want once")
 	}
 	if value, found := c.LoadValue(ctx, "token"); !found || string(value) != "kept before" {
-		t.Errorf("recalled %q, %v", value, found)
+		t.Errorf("LoadValue = %q, %v; want the local copy", value, found)
 	}
 	if c.TakeCommandAllowance(ctx, ana) != 0 {
-		t.Error("nobody may ask anything")
+		t.Error("a command must wait without Redis, want it allowed")
 	}
 	if err := c.Ping(ctx); err == nil {
-		t.Error("a dead Redis answers")
+		t.Error("Ping of a dead Redis succeeded, want an error")
 	}
 
 	startServer(t, port)
@@ -205,13 +205,13 @@ func TestRedisKilledMidRun(t *testing.T) {
 	c.breaker.mu.Unlock()
 	waitFor(t, "Redis is used again", func() bool {
 		c.StoreValue(ctx, "later", []byte("kept after"))
-		_, found := connect(t, running.url).LoadValue(ctx, "later")
+		_, found := openCoordinator(t, running.url).LoadValue(ctx, "later")
 		return found
 	})
 }
 
 // If a server accepts connections and never answers, one call waits, and not every call.
-func TestRedisHangs(t *testing.T) {
+func TestHangingRedisDelaysOnlyOneCall(t *testing.T) {
 	upstream := startMiniredis(t)
 	control := &toxiproxy.ApiServer{Metrics: toxiproxy.NewMetricsContainer(nil)}
 	control.Logger = newValue(control.Logger)
@@ -229,15 +229,15 @@ func TestRedisHangs(t *testing.T) {
 	for i := range 50 {
 		key := fmt.Sprint("key", i)
 		if !c.TryClaimKey(ctx, key) || c.TryClaimKey(ctx, key) {
-			t.Fatalf("%s is not first exactly once", key)
+			t.Fatalf("%s was claimed never or repeatedly, want once", key)
 		}
 		c.StoreValue(ctx, key, []byte(key))
 		if _, found := c.LoadValue(ctx, key); !found {
-			t.Fatalf("%s was not kept", key)
+			t.Fatalf("%s is missing, want the local copy", key)
 		}
 	}
 	if n := dials.Load(); n != 1 {
-		t.Errorf("%d connections, not one", n)
+		t.Errorf("%d connections, want 1", n)
 	}
 }
 

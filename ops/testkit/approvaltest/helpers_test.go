@@ -39,16 +39,16 @@ func newStoreTest(t testing.TB, f Fixture) *storeTest {
 }
 
 // newDraft returns a request that is not stored yet and differs from all earlier drafts. It needs the approval of one lead.
-func (b *storeTest) newDraft(edits ...func(*approval.Request)) approval.Request {
-	b.drafts++
+func (s *storeTest) newDraft(edits ...func(*approval.Request)) approval.Request {
+	s.drafts++
 	r := approval.Request{
-		IdempotencyKey: fmt.Sprintf("act-%d", b.drafts), Command: "migrate down", EncodedCall: "migrate down orders", Risk: ops.RiskDestroy,
+		IdempotencyKey: fmt.Sprintf("act-%d", s.drafts), Command: "migrate down", EncodedCall: "migrate down orders", Risk: ops.RiskDestroy,
 		Target:           ops.Target{Database: "orders", Environment: "production"},
 		DatabaseIdentity: approval.DatabaseIdentity{System: "7123456789012345678", Database: "orders"},
 		Requester:        ana.ID, Reason: "it blocks “checkout”\nsince noon", Conversation: approval.Conversation{
 			Channel: "C0ORDERS", Thread: "1700000000.000100",
 		},
-		Plan: fmt.Appendf(nil, `{ "pid":4242, "z":1, "a":"é", "draft":%d }`, b.drafts), PlanView: []byte(`{"Title":"Terminate 4242"}`),
+		Plan: fmt.Appendf(nil, `{ "pid":4242, "z":1, "a":"é", "draft":%d }`, s.drafts), PlanView: []byte(`{"Title":"Terminate 4242"}`),
 		RequiredApprovals: approval.RequiredApprovals{Groups: []string{"leads"}, Count: 1, Timeout: time.Hour, AllowsBreakGlass: true},
 	}
 	for _, edit := range edits {
@@ -80,59 +80,59 @@ func newRequestFunc(r approval.Request) func(time.Time) (approval.Transition, er
 }
 
 // createRequest stores a new draft.
-func (b *storeTest) createRequest(edits ...func(*approval.Request)) approval.Request {
-	b.Helper()
-	r, created, err := b.Store.CreateRequest(b.Context(), newRequestFunc(b.newDraft(edits...)))
+func (s *storeTest) createRequest(edits ...func(*approval.Request)) approval.Request {
+	s.Helper()
+	r, created, err := s.Store.CreateRequest(s.Context(), newRequestFunc(s.newDraft(edits...)))
 	if err != nil || !created {
-		b.Fatalf("create: created %v, %v", created, err)
+		s.Fatalf("CreateRequest: created = %v, %v; want a new request", created, err)
 	}
 	return r
 }
 
 // updateRequest makes a transition that must succeed.
-func (b *storeTest) updateRequest(id approval.RequestID, act approval.TransitionFunc) approval.Request {
-	b.Helper()
-	r, err := b.Store.UpdateRequest(b.Context(), id, act)
+func (s *storeTest) updateRequest(id approval.RequestID, apply approval.TransitionFunc) approval.Request {
+	s.Helper()
+	r, err := s.Store.UpdateRequest(s.Context(), id, apply)
 	if err != nil {
-		b.Fatalf("move of %s: %v", id, err)
+		s.Fatalf("UpdateRequest(%s): %v", id, err)
 	}
 	return r
 }
 
 // createClaimed creates a request that needs no approval, and claims it for a worker.
-func (b *storeTest) createClaimed(edits ...func(*approval.Request)) approval.Request {
-	b.Helper()
-	return b.updateRequest(b.createRequest(append([]func(*approval.Request){withoutApproval}, edits...)...).ID, claim(7))
+func (s *storeTest) createClaimed(edits ...func(*approval.Request)) approval.Request {
+	s.Helper()
+	return s.updateRequest(s.createRequest(append([]func(*approval.Request){withoutApproval}, edits...)...).ID, claimBy(7))
 }
 
-func (b *storeTest) createRunning(edits ...func(*approval.Request)) approval.Request {
-	b.Helper()
-	r := b.createClaimed(edits...)
-	return b.updateRequest(r.ID, start(r))
+func (s *storeTest) createRunning(edits ...func(*approval.Request)) approval.Request {
+	s.Helper()
+	r := s.createClaimed(edits...)
+	return s.updateRequest(r.ID, startRun(r))
 }
 
-func (b *storeTest) findRequest(id approval.RequestID) approval.Request {
-	b.Helper()
-	r, err := b.Store.FindRequest(b.Context(), id)
+func (s *storeTest) findRequest(id approval.RequestID) approval.Request {
+	s.Helper()
+	r, err := s.Store.FindRequest(s.Context(), id)
 	if err != nil {
-		b.Fatalf("get %s: %v", id, err)
+		s.Fatalf("FindRequest(%s): %v", id, err)
 	}
 	return r
 }
 
 // checkUnchanged checks that the stored request still equals r.
-func (b *storeTest) checkUnchanged(r approval.Request) {
-	b.Helper()
-	b.checkEqual("what is kept now", b.findRequest(r.ID), r)
+func (s *storeTest) checkUnchanged(r approval.Request) {
+	s.Helper()
+	s.checkEqual("stored request", s.findRequest(r.ID), r)
 }
 
 // checkEqual compares requests as data. Times are equal if they are the same instant, and an empty list equals nil.
-func (b *storeTest) checkEqual(subject string, got, want approval.Request) {
-	b.Helper()
+func (s *storeTest) checkEqual(subject string, got, want approval.Request) {
+	s.Helper()
 	if g, w := normalize(got), normalize(want); !reflect.DeepEqual(g, w) {
 		gotText, _ := json.MarshalIndent(g, "", " ")
 		wantText, _ := json.MarshalIndent(w, "", " ")
-		b.Errorf("%s:\n%s\nwant\n%s", subject, gotText, wantText)
+		s.Errorf("%s:\n%s\nwant\n%s", subject, gotText, wantText)
 	}
 }
 
@@ -151,25 +151,26 @@ func normalize(r approval.Request) approval.Request {
 		}
 	}
 	r.Votes, r.RequiredApprovals.Groups = append([]approval.Vote{}, r.Votes...), append([]string{}, r.RequiredApprovals.Groups...)
-	r.Plan, r.PlanView, r.OutcomeView = append([]byte{}, r.Plan...), append([]byte{}, r.PlanView...), append([]byte{}, r.OutcomeView...)
+	r.Plan, r.PlanView, r.OutcomeView = append([]byte{}, r.Plan...), append([]byte{}, r.PlanView...), append([]byte{},
+		r.OutcomeView...)
 	return r
 }
 
 // checkRefusal checks that err is a refusal with this code, and that it is the last refusal in the audit record.
-func (b *storeTest) checkRefusal(err error, code string) {
-	b.Helper()
+func (s *storeTest) checkRefusal(err error, code string) {
+	s.Helper()
 	refusal, isRefusal := errors.AsType[*approval.Refusal](err)
 	if !isRefusal || refusal.Code != code {
-		b.Errorf("got %v, want a refusal: %s", err, code)
+		s.Errorf("got %v, want a refusal: %s", err, code)
 		return
 	}
-	if codes := b.Refused(b); len(codes) == 0 || codes[len(codes)-1] != code {
-		b.Errorf("the audit has the refusals %q, want %q at the end", codes, code)
+	if codes := s.Refused(s); len(codes) == 0 || codes[len(codes)-1] != code {
+		s.Errorf("the audit has the refusals %q, want %q at the end", codes, code)
 	}
 }
 
 // runParallel calls run n times in parallel, alternately with both processes' stores, and returns all errors.
-func (b *storeTest) runParallel(n int, run func(i int, s approval.Store) error) []error {
+func (s *storeTest) runParallel(n int, run func(i int, store approval.Store) error) []error {
 	errs := make([]error, n)
 	var ready, group sync.WaitGroup
 	ready.Add(n)
@@ -177,7 +178,7 @@ func (b *storeTest) runParallel(n int, run func(i int, s approval.Store) error) 
 		group.Go(func() {
 			ready.Done()
 			ready.Wait()
-			errs[i] = run(i, []approval.Store{b.Store, b.Peer}[i%2])
+			errs[i] = run(i, []approval.Store{s.Store, s.Peer}[i%2])
 		})
 	}
 	group.Wait()
@@ -186,21 +187,21 @@ func (b *storeTest) runParallel(n int, run func(i int, s approval.Store) error) 
 
 // Transitions for UpdateRequest.
 
-func approve(v approval.Voter) approval.TransitionFunc {
+func approveBy(v approval.Voter) approval.TransitionFunc {
 	return func(r approval.Request, now time.Time) (approval.Transition, error) { return r.Approve(v, now) }
 }
 
-func reject(v approval.Voter, reason string) approval.TransitionFunc {
+func rejectBy(v approval.Voter, reason string) approval.TransitionFunc {
 	return func(r approval.Request, now time.Time) (approval.Transition, error) {
 		return r.Reject(v, reason, now)
 	}
 }
 
-func claim(worker int64) approval.TransitionFunc {
+func claimBy(worker int64) approval.TransitionFunc {
 	return func(r approval.Request, now time.Time) (approval.Transition, error) { return r.Claim(worker, now) }
 }
 
-func start(held approval.Request) approval.TransitionFunc {
+func startRun(held approval.Request) approval.TransitionFunc {
 	return func(r approval.Request, now time.Time) (approval.Transition, error) {
 		return r.Start(held.Fence, held.Digest, now)
 	}
@@ -212,7 +213,7 @@ func waitFor(held approval.Request, holder approval.RequestID) approval.Transiti
 	}
 }
 
-func finish(held approval.Request, state approval.State) approval.TransitionFunc {
+func finishRun(held approval.Request, state approval.State) approval.TransitionFunc {
 	return func(r approval.Request, now time.Time) (approval.Transition, error) {
 		return r.Finish(held.Fence, state, "", []byte(`{ "Title":"Done" }`), now)
 	}
