@@ -65,6 +65,6 @@ func reconnectDelay(failures int, maxDelay time.Duration) time.Duration {
 	if failures == 0 {
 		return 0
 	}
-	delay := min(maxDelay, minReconnectDelay<<min(failures-1, 10))
+	delay := ops.Backoff(minReconnectDelay, maxDelay, failures-1)
 	return delay - rand.N(delay/2+1)
 }

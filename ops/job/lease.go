@@ -86,12 +86,12 @@ func (l *lease) extend(askedAt time.Time) {
 func (l *lease) maintain(ctx context.Context, worker int64) {
 	defer l.release()
 	troubles := troubleLog{log: l.log}
-	delay := minReconnectDelay
+	retry := 0
 	for ctx.Err() == nil {
 		conn, err := l.acquire(ctx, worker)
 		if err == nil {
 			troubles.reset()
-			delay = minReconnectDelay
+			retry = 0
 			err = l.listenAndRenew(ctx, conn, worker)
 			connect.Close(conn)
 		}
@@ -99,8 +99,8 @@ func (l *lease) maintain(ctx context.Context, worker int64) {
 			return
 		}
 		troubles.warnOnce("lost the connection that holds this process's lock, reconnecting", err)
-		ops.Sleep(ctx, delay)
-		delay = min(2*delay, maxReconnectDelay)
+		ops.Sleep(ctx, ops.Backoff(minReconnectDelay, maxReconnectDelay, retry))
+		retry++
 	}
 }
 

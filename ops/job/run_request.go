@@ -13,8 +13,9 @@ import (
 )
 
 var (
-	errClaimed = errors.New("a worker has claimed this request already")
-	errStopped = errors.New("the program is being stopped")
+	errClaimed          = errors.New("a worker has claimed this request already")
+	errStopped          = errors.New("the program is being stopped")
+	errUncheckedTooLong = errors.New("it could not be checked in time")
 )
 
 // runRequest takes an approved request through its steps: claim, check, start, run, finish. isOrphaned says that its
@@ -107,7 +108,7 @@ func (q *Queue) markRequestRunning(lease context.Context, r approval.Request) (a
 func (q *Queue) checkOrInvalidateRequest(ctx context.Context, r approval.Request) error {
 	isRecorded := false
 	startedAt := time.Now()
-	for delay := minRecheckDelay; ; delay = min(2*delay, maxRecheckDelay) {
+	for retry := 0; ; retry++ {
 		err := q.checkOnce(ctx, r)
 		if err == nil {
 			return nil
@@ -116,16 +117,21 @@ func (q *Queue) checkOrInvalidateRequest(ctx context.Context, r approval.Request
 		if isRefused && !errors.Is(err, ErrUnchecked) {
 			return q.invalidateRequest(ctx, r, refusal)
 		}
+
 		q.Log.Warn("could not be checked", "request", r.ID, "error", ops.Redact(err.Error()))
 		if !isRecorded {
 			isRecorded = q.recordFailedCheck(ctx, r, err) == nil
 		}
-		if !ops.Sleep(ctx, delay) {
+		if !ops.Sleep(ctx, ops.Backoff(minRecheckDelay, maxRecheckDelay, retry)) {
 			return context.Cause(ctx)
 		}
-		err = q.invalidateIfLate(ctx, r, time.Since(startedAt))
-		if !errors.Is(err, approval.ErrNotDue) {
+
+		isInvalidated, err := q.invalidateIfLate(ctx, r, time.Since(startedAt))
+		if err != nil {
 			return err
+		}
+		if isInvalidated {
+			return errUncheckedTooLong
 		}
 	}
 }
@@ -158,11 +164,13 @@ func (q *Queue) recordFailedCheck(ctx context.Context, r approval.Request, check
 
 // invalidateIfLate ends a request whose approval expired while the request could not be checked. It also ends a request
 // of dbbot itself that could not be checked for longer than uncheckedTimeout: such a request may wait a day until its
-// database is free, but not a day for a check. invalidateIfLate returns approval.ErrNotDue if there is time left and
+// database is free, but not a day for a check. invalidateIfLate returns false and no error if there is time left and
 // the request still belongs to this worker.
-func (q *Queue) invalidateIfLate(ctx context.Context, r approval.Request, uncheckedFor time.Duration) (notDueOrInvalidated error) {
+func (q *Queue) invalidateIfLate(
+	ctx context.Context, r approval.Request, uncheckedFor time.Duration,
+) (isInvalidated bool, err error) {
 	const reason = "dbbot could not check in time whether the approval is still valid."
-	_, err := q.updateRequest(ctx, r.ID, func(current approval.Request, now time.Time) (approval.Transition, error) {
+	_, err = q.updateRequest(ctx, r.ID, func(current approval.Request, now time.Time) (approval.Transition, error) {
 		transition, err := current.Invalidate(r.Fence, reason, now)
 		isExpired := !now.Before(current.ExpiresAt)
 		isUncheckedTooLong := current.Requester.IsDbbot() && uncheckedFor > q.timings.uncheckedTimeout
@@ -171,10 +179,10 @@ func (q *Queue) invalidateIfLate(ctx context.Context, r approval.Request, unchec
 		}
 		return transition, err
 	})
-	if err == nil {
-		return errors.New("it could not be checked in time")
+	if errors.Is(err, approval.ErrNotDue) {
+		return false, nil
 	}
-	return err
+	return err == nil, err
 }
 
 // invalidateRequest ends the request, and returns the refusal as the reason why it does not run.
@@ -330,7 +338,7 @@ func (p *progressReporter) setProgress(phase string, done, total int64) {
 func (p *progressReporter) confirmOwnership(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, p.queue.timings.startTimeout, causeStaleCheck)
 	defer cancel()
-	for delay := minRetryDelay; ; delay = min(2*delay, maxRetryDelay) {
+	for retry := 0; ; retry++ {
 		err := p.reportAndCancelIfAsked()
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
@@ -339,7 +347,7 @@ func (p *progressReporter) confirmOwnership(ctx context.Context) error {
 		if err == nil || belongsToOthers {
 			return err
 		}
-		ops.Sleep(ctx, delay)
+		ops.Sleep(ctx, ops.Backoff(minRetryDelay, maxRetryDelay, retry))
 	}
 }
 

@@ -34,7 +34,7 @@ const maxTaskAttempts = 20
 
 // retryDelay doubles from one second to five minutes.
 func retryDelay(attempt int) time.Duration {
-	return min(time.Second<<min(attempt-1, 10), 5*time.Minute)
+	return ops.Backoff(time.Second, 5*time.Minute, attempt-1)
 }
 
 // notifiableWork has the kinds of work that a notification may start. Anybody who may connect to the database can send

@@ -21,7 +21,7 @@ func (q *Queue) updateRequest(ctx context.Context, id approval.RequestID, decide
 	ctx, cancel := mergeContexts(ctx, q.recordCtx)
 	defer cancel()
 	troubles := troubleLog{log: q.Log.With("request", id)}
-	for delay := minRetryDelay; ; delay = min(2*delay, maxRetryDelay) {
+	for retry := 0; ; retry++ {
 		var decideErr error
 		attemptCtx, cancel := context.WithTimeout(q.recordCtx, updateTimeout)
 		r, err := q.Store.UpdateRequest(attemptCtx, id, func(current approval.Request, now time.Time) (approval.Transition, error) {
@@ -41,7 +41,7 @@ func (q *Queue) updateRequest(ctx context.Context, id approval.RequestID, decide
 			return r, err
 		}
 		troubles.warnOnce("the state database did not store a step, retrying", err)
-		if !ops.Sleep(ctx, delay) {
+		if !ops.Sleep(ctx, ops.Backoff(minRetryDelay, maxRetryDelay, retry)) {
 			return r, &unavailableError{ops.Redact(err.Error())}
 		}
 	}

@@ -43,14 +43,13 @@ type transaction struct {
 func (s *Store) retry(ctx context.Context, work func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	delay := minRetryDelay
 	for attempt := 1; ; attempt++ {
 		err := work(ctx)
 		isFinal := err == nil || errors.Is(err, ErrCommitUnclear) || !canRetry(err)
+		delay := ops.Backoff(minRetryDelay, callTimeout, attempt-1)
 		if isFinal || attempt == maxAttempts || !ops.Sleep(ctx, delay) {
 			return explainError(err)
 		}
-		delay *= 2
 	}
 }
 
@@ -214,7 +213,7 @@ func (t *transaction) commit(ctx context.Context, proof commitProof, last *pgx.B
 func (s *Store) endSessionAndCheckCommitted(ctx context.Context, proof commitProof) (isCommitted bool, err error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), commitCheckTimeout+max(timeLeft(ctx), 0))
 	defer cancel()
-	for delay := minRetryDelay; ; delay = min(2*delay, commitCheckTimeout) {
+	for retry := 0; ; retry++ {
 		var sessionCount int
 		err = s.poolFor(ctx).QueryRow(ctx, `SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity
 			WHERE datname = current_database() AND backend_xid = $1::text::xid8::xid`, proof.xid).Scan(&sessionCount)
@@ -227,7 +226,7 @@ func (s *Store) endSessionAndCheckCommitted(ctx context.Context, proof commitPro
 		if err != nil && !isUnavailable(err) {
 			return false, err
 		}
-		if !ops.Sleep(ctx, delay) {
+		if !ops.Sleep(ctx, ops.Backoff(minRetryDelay, commitCheckTimeout, retry)) {
 			return false, ctx.Err()
 		}
 	}
