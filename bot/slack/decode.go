@@ -197,8 +197,10 @@ func decodeEvent(payload json.RawMessage, self ownIdentity, receivedAt time.Time
 		if err := decodePayload(*outer.InnerEvent, &p); err != nil {
 			return bot.UserAction{}, err
 		}
-		return refuse(reasonChannelMoved, fmt.Sprintf("channel %s is now %s, and people from another organisation can read it. Set another channel for its databases in dbbot.yml",
-			ops.PrintableName(p.OldChannelID), ops.PrintableName(p.NewChannelID)))
+		detail := fmt.Sprintf("channel %s is now %s, and people from another organisation can read it. "+
+			"Set another channel for its databases in dbbot.yml",
+			ops.PrintableName(p.OldChannelID), ops.PrintableName(p.NewChannelID))
+		return refuse(reasonChannelMoved, detail)
 	default:
 		return refuse(reasonIgnored, "event "+sanitizeSlackWord(kind.Type))
 	}
@@ -249,10 +251,12 @@ func decodeMessageToBot(
 		return refuse(reasonMalformed, "a mention with names that are none")
 	}
 	return bot.UserAction{Invocation: &bot.Invocation{
-		IdempotencyKey: newIdempotencyKey("event", p.Channel, p.TimeStamp), ReceivedAt: receivedAt, TypedAt: parseTimestamp(cmp.Or(p.Edited.TimeStamp, p.TimeStamp)),
-		Text:   restoreEmoji(replaceNUL(textAfterOrBeforeMention(p.Text, self.botUser))),
-		Who:    self.personID(p.User, p.UserTeam, p.SourceTeam, p.Team, outer.TeamID),
-		IsEdit: isEdit,
+		IdempotencyKey: newIdempotencyKey("event", p.Channel, p.TimeStamp),
+		ReceivedAt:     receivedAt,
+		TypedAt:        parseTimestamp(cmp.Or(p.Edited.TimeStamp, p.TimeStamp)),
+		Text:           restoreEmoji(replaceNUL(textAfterOrBeforeMention(p.Text, self.botUser))),
+		Who:            self.personID(p.User, p.UserTeam, p.SourceTeam, p.Team, outer.TeamID),
+		IsEdit:         isEdit,
 		Location: bot.Location{
 			Team: self.team, Channel: p.Channel, IsDirectMessage: isDirectMessage(p.Channel), Thread: p.ThreadTimeStamp,
 		},

@@ -2,8 +2,8 @@
 // passes it as a bot.UserAction to a Handler. It also implements bot.Messenger, bot.Responder and bot.Directory with the Web API and
 // response URLs. Read receiver.go first: it shows the way of an envelope from the socket to the handler.
 //
-// The package may import bot, bot/blockkit, commands (for the few texts of its own) and ops. It uses slack-go for the Web API and the types
-// of the payloads. Its socket loop is our own, because slack-go's drops what Slack sends on a socket that is being recycled.
+// The package uses slack-go for the Web API and the types of the payloads. Its socket loop is our own, because
+// slack-go's drops what Slack sends on a socket that is being recycled.
 package slack
 
 import (

@@ -70,10 +70,13 @@ func (t *TokenUseMonitor) ReportForeignConnections(ctx context.Context) error {
 }
 
 func secondProgramView(connections, foreign int) answer.View {
+	lead := fmt.Sprintf("Slack counts %d connections of this app, and %d of them belong to no dbbot of this installation. "+
+		"Slack hands each command and each click to one of them: "+
+		"part of what people type is answered by the other program, or by nobody.", connections, foreign)
+
 	return answer.View{
 		Title: "Another program uses dbbot's Slack token", Severity: ops.Warning,
-		Lead: answer.PlainText(fmt.Sprintf("Slack counts %d connections of this app, and %d of them belong to no dbbot of this installation. Slack hands each command and each "+
-			"click to one of them: part of what people type is answered by the other program, or by nobody.", connections, foreign)),
+		Lead: answer.PlainText(lead),
 		Parts: []answer.Part{{Section: &answer.Section{
 			Title: "What to do", Summary: answer.PlainText("stop the other program, or give it a Slack app of its own"),
 			Lines: []answer.Text{answer.PlainText("Often it is a dbbot on somebody's laptop or in staging. “/db ping” counts the connections.")},

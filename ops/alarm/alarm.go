@@ -1,6 +1,6 @@
 // Package alarm decides when dbbot tells people about problems of databases: when a problem is worth a message, which problems share a
 // message, and when a problem is over. It is pure. State.Evaluate gets the observations and the known state, and returns the new state and
-// the updates for people (evaluate.go). The package imports only ops. Start with this file.
+// the updates for people (evaluate.go). Start with this file.
 package alarm
 
 import (

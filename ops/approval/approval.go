@@ -1,6 +1,6 @@
 // Package approval decides what may happen to a request, when, and by whom. Read approval.go first: it has the request and its states.
 // transitions.go and votes.go have every step between them, as pure functions over plain data. store.go has the contract of every store of
-// requests; all stores pass the tests of the package approvaltest. This package reads no clock, network or file, and imports only ops.
+// requests; all stores pass the tests of the package approvaltest. This package reads no clock, network or file.
 package approval
 
 import (

@@ -1,6 +1,6 @@
 // Package audit has the entries of the audit record and the chain that connects them. With the chain, anybody can check that no entry was
 // changed, removed or inserted. Read audit.go for the entries, then seal.go and verify.go. The package is pure apart from reading and
-// writing checkpoint files, and imports only ops. ops/statedb stores the entries.
+// writing checkpoint files. ops/statedb stores the entries.
 package audit
 
 import (

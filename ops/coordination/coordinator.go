@@ -1,7 +1,7 @@
 // Package coordination has the data that replicas share through Redis: which deliveries of events are new, how many commands a person may
 // still send, and the data behind the buttons of recent answers. All of it may be lost. If Redis is down, slow or not configured, each
-// process uses its own data (local.go). So no call fails, and only one of them waits for a Redis that hangs. The package imports ops,
-// ops/redis and Redis clients. Start with this file.
+// process uses its own data (local.go). So no call fails, and only one of them waits for a Redis that hangs.
+// Start with this file.
 package coordination
 
 import (

@@ -41,9 +41,11 @@ var severityByWord = map[string]ops.Severity{}
 
 func init() {
 	for severity, words := range map[ops.Severity]string{
-		ops.OK:       "ok up pass passed passing healthy good green alive live ready available online connected running serving operational success successful true normal fine pong",
-		ops.Warning:  "warn warning degraded yellow partial partially_degraded slow unstable maintenance starting",
-		ops.Critical: "down fail failed failing failure error unhealthy bad red critical crashed dead offline disconnected unavailable out_of_service timeout false unreachable stopped",
+		ops.OK: "ok up pass passed passing healthy good green alive live ready available online connected running " +
+			"serving operational success successful true normal fine pong",
+		ops.Warning: "warn warning degraded yellow partial partially_degraded slow unstable maintenance starting",
+		ops.Critical: "down fail failed failing failure error unhealthy bad red critical crashed dead offline " +
+			"disconnected unavailable out_of_service timeout false unreachable stopped",
 	} {
 		for word := range strings.FieldsSeq(words) {
 			severityByWord[word] = severity

@@ -1,5 +1,5 @@
-// Package endpoint checks the health endpoints of applications: their status, response time, components and certificate. It
-// may import ops and ops/lazyregexp. Read endpoint.go first.
+// Package endpoint checks the health endpoints of applications: their status, response time, components and
+// certificate. Read endpoint.go first.
 //
 // Only the names of components, known harmless words and durations leave this package, because people put addresses with
 // passwords into the answers of health endpoints.

@@ -36,7 +36,8 @@ func (p *probe) healthFinding(took time.Duration) (ops.Finding, []Component) {
 		setFinding(ops.Warning, "a redirect to "+p.redirectTarget()+", which was not followed", "A redirect does not show whether the application is healthy.",
 			"Let the health endpoint answer without login or redirect, or correct its address.")
 	case status == http.StatusUnauthorized, status == http.StatusForbidden:
-		setFinding(ops.Unknown, "it requires a login", "Other monitoring tools see no more than this.", "Let it answer without a login. Details may still require one.")
+		setFinding(ops.Unknown, "it requires a login", "Other monitoring tools see no more than this.",
+			"Let it answer without a login. Details may still require one.")
 	case status == http.StatusTooManyRequests:
 		setFinding(ops.Unknown, "it refuses more requests now", "A firewall or a rate limit answers.", "Allow dbbot's requests there.")
 	case status == http.StatusNotFound, status == http.StatusMethodNotAllowed:

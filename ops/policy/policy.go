@@ -1,5 +1,5 @@
 // Package policy decides who may do what on which database, when, and with whose approval. It does no I/O except reading time
-// zone files, and it reads no clock, so that every rule can be tested with a table. It imports only ops and ops/lazyregexp.
+// zone files, and it reads no clock, so that every rule can be tested with a table.
 // Read policy.go first, then decide.go.
 //
 // Everything that is not allowed is refused. Only the first entry that names a database's environment applies.
@@ -46,7 +46,8 @@ type Rule struct { // groups that may request it, or everyone
 	// These conditions are only for migrations that run SQL, which have the risk change or destroy.
 	RequireBackup time.Duration `yaml:"require_backup"` // the greatest age of the newest verified backup; 0 if there is no limit
 	Backup        string        // "before": dbbot takes and verifies a backup first
-	RestorePoint  string        `json:",omitempty" yaml:"restore_point"` // "before": the provider creates a restore point first; if it cannot, dbbot takes a backup
+	// RestorePoint is "before" if the provider creates a restore point first. If it cannot, dbbot takes a backup.
+	RestorePoint string `json:",omitempty" yaml:"restore_point"`
 }
 
 // BeforeMigration is the value of Backup and RestorePoint that makes dbbot create one in each migration, before it runs

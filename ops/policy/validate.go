@@ -153,7 +153,8 @@ func (v *validator) checkEnoughApprovers(path string, requiredCount int, approve
 func (v *validator) checkApprovalExceptions(path string, a RequiredApprovals) {
 	mayEveryoneApprove := slices.Contains(a.By, Everyone)
 	if a.Alone && mayEveryoneApprove {
-		v.addFault(path+".alone", "true", "has the effect that nothing needs approval, because everyone can approve", "Name the groups under by, or remove approve.")
+		v.addFault(path+".alone", "true", "has the effect that nothing needs approval, because everyone can approve",
+			"Name the groups under by, or remove approve.")
 	}
 	if a.BreakGlass && mayEveryoneApprove {
 		v.addFault(path+".break_glass", "true", "lets everyone approve their own requests", "Name the groups under by, or remove break_glass.")

@@ -55,12 +55,18 @@ const loginHint = "Correct them in the Redis URL. With Sentinels, the part befor
 
 // errorTexts explains errors by replyWords and ops.ConnectionFailureCode.
 var errorTexts = ops.ErrorTexts[string]{
-	"WRONGPASS":           {"Redis did not accept the user name or the password.", loginHint},
-	"NOAUTH":              {"Redis did not accept the user name or the password.", loginHint},
-	errSpeaksTLS.Error():  {"Redis requires TLS at this port.", "Replace redis:// with rediss:// in its URL."},
-	ops.NoTLS:             {"Redis does not speak TLS at this port.", "Replace rediss:// with redis://, or use the TLS port."},
-	"DENIED":              {"Redis refuses other machines: it has no password, and its protected mode is on.", "Set a password (requirepass), and add it to the Redis URL."},
-	"MISCONF":             {"Redis refuses writes, because it could not save its last snapshot.", "Check its disk: is there free space, and can Redis write there?"},
+	"WRONGPASS":          {"Redis did not accept the user name or the password.", loginHint},
+	"NOAUTH":             {"Redis did not accept the user name or the password.", loginHint},
+	errSpeaksTLS.Error(): {"Redis requires TLS at this port.", "Replace redis:// with rediss:// in its URL."},
+	ops.NoTLS:            {"Redis does not speak TLS at this port.", "Replace rediss:// with redis://, or use the TLS port."},
+	"DENIED": {
+		"Redis refuses other machines: it has no password, and its protected mode is on.",
+		"Set a password (requirepass), and add it to the Redis URL.",
+	},
+	"MISCONF": {
+		"Redis refuses writes, because it could not save its last snapshot.",
+		"Check its disk: is there free space, and can Redis write there?",
+	},
 	"MOVED ":              {"This Redis is a node of a cluster, and the key is on another one.", "Add ?cluster=true to the Redis URL."},
 	"CLUSTERDOWN":         {"The Redis cluster is down: some of its keys have no node.", "For details, run redis-cli CLUSTER INFO."},
 	"all sentinels":       {"No Sentinel knows the address of Redis.", "Check that they run, and the addresses and master_name in the Redis URL."},
@@ -107,7 +113,8 @@ func explainCertificateError(err *tls.CertificateVerificationError, cause error)
 		return explain("it has expired, or is not valid yet.", "Renew it, and check this machine's clock.")
 	case isSelfSigned:
 		return explain("it is self-signed.",
-			"Save it to a file, and set SSL_CERT_FILE to its path: openssl s_client -showcerts -connect host:port prints it. Some services offer another port, or a proxy, with one of a known authority.")
+			"Save it to a file, and set SSL_CERT_FILE to its path: openssl s_client -showcerts -connect host:port prints it. "+
+				"Some services offer another port, or a proxy, with one of a known authority.")
 	}
 	return explain("its authority is unknown here.", "Set SSL_CERT_FILE to the certificate of the authority, which the service offers for download.")
 }
@@ -168,7 +175,8 @@ func ParseAddress(address ops.Secret) (Address, error) {
 
 // otherClientParameters are parameters that only clients for Python and JavaScript know. ParseOptions ignores them.
 var otherClientParameters = []string{
-	"family", "ssl_cert_reqs", "ssl_check_hostname", "decode_responses", "encoding", "encoding_errors", "health_check_interval", "socket_timeout", "socket_connect_timeout",
+	"family", "ssl_cert_reqs", "ssl_check_hostname", "decode_responses", "encoding", "encoding_errors",
+	"health_check_interval", "socket_timeout", "socket_connect_timeout",
 	"socket_keepalive", "retry_on_timeout", "max_connections", "prefix",
 	"keyPrefix", "enableReadyCheck", "maxRetriesPerRequest", "lazyConnect", "connectTimeout",
 }

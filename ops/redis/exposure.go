@@ -53,7 +53,8 @@ func (n *node) exposureFinding() ops.Finding {
 	case n.config["protected-mode"] == "no" && n.anonymousAccess == accessAllowed:
 		return ops.Finding{
 			Title: ExposureTopic, Severity: ops.Critical, Summary: "listens on " + describeBind(listens) + ", with its protected mode off",
-			Why: "Only the network protects it from strangers.", Fix: "CONFIG SET protected-mode yes, bind it to the addresses that need it, and set a password.",
+			Why: "Only the network protects it from strangers.",
+			Fix: "CONFIG SET protected-mode yes, bind it to the addresses that need it, and set a password.",
 		}
 	case n.anonymousAccess == accessAllowed:
 		check.Summary = "listens on " + describeBind(listens) + ", without a password"

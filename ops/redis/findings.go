@@ -302,7 +302,8 @@ func (n *node) judgeServer(c *ops.Finding) {
 	case n.info["cluster_enabled"] == "1" && !n.address.IsCluster:
 		raiseSeverity(c, ops.Warning, "It is a cluster node, and cannot store keys of the other nodes.", "Add ?cluster=true to the Redis URL.")
 	case n.latency >= latencyWarning:
-		raiseSeverity(c, ops.Warning, "Every request to it waits this long.", "Check the slow commands below, swapping, and the network between dbbot and Redis.")
+		raiseSeverity(c, ops.Warning, "Every request to it waits this long.",
+			"Check the slow commands below, swapping, and the network between dbbot and Redis.")
 	case isUptimeKnown && time.Duration(uptime) < minUptime:
 		raiseSeverity(c, ops.Warning, "It has just started.", "If nobody restarted it, check its log.")
 	}

@@ -1,5 +1,5 @@
 // Package redis connects to Redis and judges its state: memory, eviction, persistence, clients, slow commands, and who can
-// connect. It may import ops and the Redis client. Read redis.go first.
+// connect. Read redis.go first.
 package redis
 
 import (

@@ -35,13 +35,16 @@ const (
 // errorTexts explains errors of the server by SQLSTATE. The messages continue a sentence that begins with the database.
 var errorTexts = ops.ErrorTexts[string]{
 	// A prepared statement of another client exists, or ours is missing, if a pooler gives us another server session.
-	pgerrcode.DuplicatePreparedStatement:        {poolerMessage, poolerHint},
-	pgerrcode.InvalidSQLStatementName:           {poolerMessage, poolerHint},
-	pgerrcode.InvalidCatalogName:                connect.ErrorTexts[pgerrcode.InvalidCatalogName],
-	pgerrcode.DiskFull:                          connect.ErrorTexts[pgerrcode.DiskFull],
-	pgerrcode.CrashShutdown:                     connect.ErrorTexts[pgerrcode.CrashShutdown],
-	pgerrcode.InvalidPassword:                   {"refused the password", "Correct it in state.url."},
-	pgerrcode.InvalidAuthorizationSpecification: {"refuses dbbot's login", "Allow the role of state.url from dbbot's address in pg_hba.conf. If the server needs TLS, add sslmode=require."},
+	pgerrcode.DuplicatePreparedStatement: {poolerMessage, poolerHint},
+	pgerrcode.InvalidSQLStatementName:    {poolerMessage, poolerHint},
+	pgerrcode.InvalidCatalogName:         connect.ErrorTexts[pgerrcode.InvalidCatalogName],
+	pgerrcode.DiskFull:                   connect.ErrorTexts[pgerrcode.DiskFull],
+	pgerrcode.CrashShutdown:              connect.ErrorTexts[pgerrcode.CrashShutdown],
+	pgerrcode.InvalidPassword:            {"refused the password", "Correct it in state.url."},
+	pgerrcode.InvalidAuthorizationSpecification: {
+		"refuses dbbot's login",
+		"Allow the role of state.url from dbbot's address in pg_hba.conf. If the server needs TLS, add sslmode=require.",
+	},
 	pgerrcode.InsufficientPrivilege: {
 		"does not allow dbbot to create its tables",
 		"As the database's owner: GRANT CREATE ON DATABASE … TO the role of state.url. Or CREATE SCHEMA dbbot AUTHORIZATION that role.",

@@ -51,8 +51,9 @@ func (s *Store) FindLastStatementReadings(ctx context.Context) (map[string]time.
 		Database string
 		At       time.Time
 	}
-	rows, err := queryAll(ctx, s, pgx.RowToStructByPos[lastReading], "SELECT database, max(at) FROM dbbot.statement_readings WHERE format = $1 GROUP BY database",
-		statementReadingFormat)
+	const lastReadingsSQL = "SELECT database, max(at) FROM dbbot.statement_readings WHERE format = $1 GROUP BY database"
+	rows, err := queryAll(ctx, s, pgx.RowToStructByPos[lastReading], lastReadingsSQL, statementReadingFormat)
+
 	found := map[string]time.Time{}
 	for _, row := range rows {
 		found[row.Database] = row.At

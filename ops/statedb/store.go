@@ -1,7 +1,6 @@
 // Package statedb stores dbbot's own data in PostgreSQL, in the schema "dbbot": requests and votes, the commands and
 // clicks that dbbot received (the inbox), messages and where they were posted, and the audit chain. Each transition of
-// a request is one transaction with all that belongs to it. Read update_request.go first. The package may import ops
-// and the pure engines; pgx is its driver.
+// a request is one transaction with all that belongs to it. Read update_request.go first.
 package statedb
 
 import (

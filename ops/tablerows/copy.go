@@ -39,7 +39,8 @@ type TableDifference struct {
 
 // comparableTablesSQL selects the tables of a copy, without those of migration tools and of dbbot. $1 is the name of one table, or empty.
 const comparableTablesSQL = `SELECT c.oid::bigint FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
-	WHERE c.relkind IN ('r', 'p') AND NOT c.relispartition AND n.nspname !~ '^pg_' AND n.nspname <> ALL ('{information_schema,dbbot,dbbot_migrations,supabase_migrations}')
+	WHERE c.relkind IN ('r', 'p') AND NOT c.relispartition AND n.nspname !~ '^pg_'
+	AND n.nspname <> ALL ('{information_schema,dbbot,dbbot_migrations,supabase_migrations}')
 	AND c.relname <> ALL ('{schema_migrations,_prisma_migrations,__drizzle_migrations}') 
 	AND ($1 = '' OR lower($1) IN (lower(c.relname), lower(n.nspname || '.' || c.relname))) ORDER BY n.nspname, c.relname`
 
@@ -51,7 +52,9 @@ func (c CopyConnection) FindMissingRows(onlyTable string) func(context.Context, 
 }
 
 // textSettingsSQL returns SQL that gives another session the settings that influence how this session converts values to text.
-const textSettingsSQL = `SELECT string_agg(format('SELECT pg_catalog.set_config(%1$L, %2$L, false) WHERE pg_catalog.current_setting(%1$L) <> %2$L', name, setting), ';')
+const textSettingsSQL = `SELECT string_agg(
+		format('SELECT pg_catalog.set_config(%1$L, %2$L, false) WHERE pg_catalog.current_setting(%1$L) <> %2$L',
+			name, setting), ';')
 	FROM pg_catalog.pg_settings WHERE name = ANY ('{DateStyle,IntervalStyle,TimeZone,bytea_output,extra_float_digits,lc_monetary,search_path}')`
 
 func (c CopyConnection) findMissingRows(ctx context.Context, live *pgx.Conn, onlyTable string) (differences []TableDifference, err error) {
@@ -73,7 +76,8 @@ func (c CopyConnection) findMissingRows(ctx context.Context, live *pgx.Conn, onl
 		if err == nil && difference.MissingRows+difference.ChangedRows > maxCopiedRows {
 			err = &ops.Error{
 				Message: fmt.Sprintf("%s differs in more than %s.", ops.PrintableName(difference.Table), ops.FormatCount(maxCopiedRows, "row")),
-				Hint:    "pg_dump --data-only --table='" + difference.Table + "' <URL of the copy> | psql <URL of the live database> copies all rows into an empty table.",
+				Hint: "pg_dump --data-only --table='" + difference.Table + "' <URL of the copy> | " +
+					"psql <URL of the live database> copies all rows into an empty table.",
 			}
 		}
 		if err != nil {
@@ -186,7 +190,8 @@ type rowDigest struct{ key, digest string }
 // compareRows reads both tables in the order of their keys and compares the rows.
 func (td *TableDifference) compareRows(ctx context.Context, live, copied *pgx.Conn) error {
 	query := func(conn *pgx.Conn, t table) pgx.Rows {
-		rows, _ := conn.Query(ctx, fmt.Sprintf(`SELECT %s::text COLLATE "C" AS key, pg_catalog.md5(%s::text) FROM %s t ORDER BY key`, t.keyJSONSQL(), t.rowJSONSQL(), t.Name))
+		const checksumsSQL = `SELECT %s::text COLLATE "C" AS key, pg_catalog.md5(%s::text) FROM %s t ORDER BY key`
+		rows, _ := conn.Query(ctx, fmt.Sprintf(checksumsSQL, t.keyJSONSQL(), t.rowJSONSQL(), t.Name))
 		return rows
 	}
 	copiedRows, liveRows := query(copied, td.copied), query(live, td.table)
@@ -288,7 +293,8 @@ func (u UndoTable) CopyMissingRows(from CopyConnection, onlyTable string, includ
 func (u UndoTable) addRowsFromCopy(ctx context.Context, tx, copied *pgx.Conn, m TableDifference, keys []string) error {
 	selectSQL := fmt.Sprintf("SELECT %s::text, %s::text FROM %s t WHERE %s", m.copied.keyJSONSQL(), m.copied.rowJSONSQL(), m.Table, m.copied.hasKeySQL("$1"))
 	insertSQL := fmt.Sprintf(`INSERT INTO %s (relation, key, was, became) SELECT %s, key, (SELECT %s FROM %s t WHERE %s), state
-		FROM (SELECT %[2]s::text AS relation, key::jsonb, state::jsonb FROM ROWS FROM (pg_catalog.unnest($1::text[]), pg_catalog.unnest($2::text[])) u(key, state)) k`,
+		FROM (SELECT %[2]s::text AS relation, key::jsonb, state::jsonb
+			FROM ROWS FROM (pg_catalog.unnest($1::text[]), pg_catalog.unnest($2::text[])) u(key, state)) k`,
 		u, ops.QuoteLiteral(m.Table), m.table.rowJSONSQL(), m.Table, m.table.matchesStoredRowSQL())
 	for batch := range slices.Chunk(keys, copyBatchRows) {
 		found, _ := copied.Query(ctx, selectSQL, batch)

@@ -16,17 +16,23 @@ import (
 
 // quietSQL builds statements that disable and enable the triggers and rules that an INSERT or an UPDATE of a table would run. Foreign keys stay
 // enforced.
-const quietSQL = `WITH rels AS (SELECT pg_catalog.to_regclass($1)::oid AS relid UNION SELECT relid FROM pg_catalog.pg_partition_tree(pg_catalog.to_regclass($1)))
-	SELECT format('ALTER TABLE %s DISABLE TRIGGER %I', tgrelid::regclass, tgname), format('ALTER TABLE %s ENABLE %s TRIGGER %I', tgrelid::regclass, CASE tgenabled WHEN 'A' THEN 'ALWAYS' END, tgname)
+const quietSQL = `WITH rels AS (SELECT pg_catalog.to_regclass($1)::oid AS relid
+		UNION SELECT relid FROM pg_catalog.pg_partition_tree(pg_catalog.to_regclass($1)))
+	SELECT format('ALTER TABLE %s DISABLE TRIGGER %I', tgrelid::regclass, tgname),
+		format('ALTER TABLE %s ENABLE %s TRIGGER %I', tgrelid::regclass, CASE tgenabled WHEN 'A' THEN 'ALWAYS' END, tgname)
 	FROM pg_catalog.pg_trigger JOIN rels ON tgrelid = relid WHERE NOT tgisinternal AND tgparentid = 0 AND tgenabled IN ('O', 'A')
 	UNION ALL
-	SELECT format('ALTER TABLE %s DISABLE RULE %I', ev_class::regclass, rulename), format('ALTER TABLE %s ENABLE %s RULE %I', ev_class::regclass, CASE ev_enabled WHEN 'A' THEN 'ALWAYS' END, rulename)
+	SELECT format('ALTER TABLE %s DISABLE RULE %I', ev_class::regclass, rulename),
+		format('ALTER TABLE %s ENABLE %s RULE %I', ev_class::regclass, CASE ev_enabled WHEN 'A' THEN 'ALWAYS' END, rulename)
 	FROM pg_catalog.pg_rewrite JOIN rels ON ev_class = relid WHERE ev_type IN ('2', '3') AND ev_enabled IN ('O', 'A')`
 
 // sequencesSQL lists the sequences that give numbers to columns of a table, with the column.
 const sequencesSQL = `SELECT format('%I.%I', n.nspname, s.relname), attname::text, seqincrement > 0 FROM (
-		SELECT objid, refobjsubid FROM pg_catalog.pg_depend WHERE classid = 'pg_class'::regclass AND refclassid = 'pg_class'::regclass AND refobjid = pg_catalog.to_regclass($1) AND deptype IN ('a', 'i')
-		UNION SELECT refobjid, adnum FROM pg_catalog.pg_attrdef d JOIN pg_catalog.pg_depend ON classid = 'pg_attrdef'::regclass AND objid = d.oid AND refclassid = 'pg_class'::regclass
+		SELECT objid, refobjsubid FROM pg_catalog.pg_depend
+			WHERE classid = 'pg_class'::regclass AND refclassid = 'pg_class'::regclass
+			AND refobjid = pg_catalog.to_regclass($1) AND deptype IN ('a', 'i')
+		UNION SELECT refobjid, adnum FROM pg_catalog.pg_attrdef d
+			JOIN pg_catalog.pg_depend ON classid = 'pg_attrdef'::regclass AND objid = d.oid AND refclassid = 'pg_class'::regclass
 			WHERE adrelid = pg_catalog.to_regclass($1)) u (sequence, number)
 	JOIN pg_catalog.pg_sequence ON seqrelid = sequence JOIN pg_catalog.pg_class s ON s.oid = sequence JOIN pg_catalog.pg_namespace n ON n.oid = relnamespace
 	JOIN pg_catalog.pg_attribute ON attrelid = pg_catalog.to_regclass($1) AND attnum = number AND atttypid IN (20, 21, 23)`
@@ -104,15 +110,19 @@ func (u UndoTable) insertRows(ctx context.Context, tx *pgx.Conn, t table, later 
 	}
 	names := t.columnNames(func(column) bool { return true })
 	insertRowsWhere := func(condition string) (pgconn.CommandTag, error) {
-		return tx.Exec(ctx, fmt.Sprintf("INSERT INTO %s (%s) OVERRIDING SYSTEM VALUE SELECT %s FROM %s k WHERE %s AND k.was IS NULL AND %s ORDER BY n ON CONFLICT DO NOTHING",
-			t.Name, joinWithCommas(names, connect.QuoteIdent), joinWithCommas(names, func(name string) string { return t.storedValueSQL("became", name) }),
-			u, isOfTable, condition))
+		const insertSQL = "INSERT INTO %s (%s) OVERRIDING SYSTEM VALUE SELECT %s FROM %s k " +
+			"WHERE %s AND k.was IS NULL AND %s ORDER BY n ON CONFLICT DO NOTHING"
+		columns := joinWithCommas(names, connect.QuoteIdent)
+		values := joinWithCommas(names, func(name string) string { return t.storedValueSQL("became", name) })
+		return tx.Exec(ctx, fmt.Sprintf(insertSQL, t.Name, columns, values, u, isOfTable, condition))
 	}
 	lacksOwnParent := t.lacksParentSQL(func(parent string) bool { return parent == t.Name })
 	if err := insertAllOrParentsFirst(ctx, tx, insertRowsWhere, lacksOwnParent); err != nil {
 		return skippedRows, err
 	}
-	err = skipRows(fmt.Sprintf("(k.was IS NULL AND NOT EXISTS (SELECT FROM %s t WHERE %s) OR k.was IS NOT NULL AND %s)", t.Name, t.matchesStoredRowSQL(), lacksOwnParent))
+
+	const notRestoredSQL = "(k.was IS NULL AND NOT EXISTS (SELECT FROM %s t WHERE %s) OR k.was IS NOT NULL AND %s)"
+	err = skipRows(fmt.Sprintf(notRestoredSQL, t.Name, t.matchesStoredRowSQL(), lacksOwnParent))
 	return skippedRows, err
 }
 
@@ -157,7 +167,8 @@ func (t table) lacksParentSQL(isChecked func(parent string) bool) string {
 		if f.Parent == t.Name {
 			isSet = append(isSet, "("+strings.Join(isItself, " AND ")+") IS NOT TRUE")
 		}
-		conditions = append(conditions, fmt.Sprintf("%s AND NOT EXISTS (SELECT FROM %s t WHERE %s)", strings.Join(isSet, " AND "), f.Parent, strings.Join(isParent, " AND ")))
+		parentSQL := fmt.Sprintf("SELECT FROM %s t WHERE %s", f.Parent, strings.Join(isParent, " AND "))
+		conditions = append(conditions, fmt.Sprintf("%s AND NOT EXISTS (%s)", strings.Join(isSet, " AND "), parentSQL))
 	}
 	return "(" + strings.Join(conditions, " OR ") + ")"
 }
@@ -175,8 +186,11 @@ func advanceSequences(ctx context.Context, tx *pgx.Conn, t table) error {
 		if !c.IsAscending {
 			extreme, isBehind = "min", "<"
 		}
-		_, err := tx.Exec(ctx, fmt.Sprintf(`SELECT pg_catalog.setval($1::regclass, number) FROM (SELECT pg_catalog.%s(%s) AS number FROM %s) used, %s
-			WHERE number %s last_value OR number = last_value AND NOT is_called`, extreme, connect.QuoteIdent(c.Column), t.Name, c.Sequence, isBehind), c.Sequence)
+		const advanceSQL = `SELECT pg_catalog.setval($1::regclass, number)
+			FROM (SELECT pg_catalog.%s(%s) AS number FROM %s) used, %s
+			WHERE number %s last_value OR number = last_value AND NOT is_called`
+		sql := fmt.Sprintf(advanceSQL, extreme, connect.QuoteIdent(c.Column), t.Name, c.Sequence, isBehind)
+		_, err := tx.Exec(ctx, sql, c.Sequence)
 		if err != nil {
 			return err
 		}

@@ -88,7 +88,8 @@ func (u UndoTable) runInsert(s Statement, maxRows int64, result *ChangeResult) T
 		if err != nil {
 			return 0, err
 		}
-		const insertSQL = "WITH added AS (%s\nRETURNING *) INSERT INTO %s (relation, key, became) SELECT %s, %s, %s FROM added t" // the statement may end with a comment
+		// The line break ends a comment at the end of the statement.
+		const insertSQL = "WITH added AS (%s\nRETURNING *) INSERT INTO %s (relation, key, became) SELECT %s, %s, %s FROM added t"
 		sql := fmt.Sprintf(insertSQL, strings.TrimSpace(s.SQL), u, ops.QuoteLiteral(t.Name), t.keyJSONSQL(), t.rowJSONSQL())
 		tag, err := tx.Exec(ctx, sql, pgx.QueryExecModeSimpleProtocol)
 		return tag.RowsAffected(), err

@@ -25,9 +25,13 @@ func (c clearedReference) selectSQL(selectClause string) string {
 		isCleared = append(isCleared, fmt.Sprintf("(now->>%s IS NOT DISTINCT FROM (%s)::text OR now->%[1]s = reference->%[1]s)",
 			ops.QuoteLiteral(name), c.foreignKey.ClearedValuesSQL[i]))
 	}
-	return fmt.Sprintf(`%s FROM (SELECT key, reference, (SELECT %s FROM %s t WHERE %s) AS now
-		FROM (SELECT %s::text AS relation, key::jsonb, reference::jsonb FROM ROWS FROM (pg_catalog.unnest($1::text[]), pg_catalog.unnest($2::text[])) u(key, reference)) k) found
-		WHERE now IS NOT NULL AND %s`, selectClause, c.child.rowJSONSQL(), c.child.Name, c.child.matchesStoredRowSQL(), ops.QuoteLiteral(c.child.Name), strings.Join(isCleared, " AND "))
+
+	const clearedRowsSQL = `%s FROM (SELECT key, reference, (SELECT %s FROM %s t WHERE %s) AS now
+		FROM (SELECT %s::text AS relation, key::jsonb, reference::jsonb
+			FROM ROWS FROM (pg_catalog.unnest($1::text[]), pg_catalog.unnest($2::text[])) u(key, reference)) k) found
+		WHERE now IS NOT NULL AND %s`
+	return fmt.Sprintf(clearedRowsSQL, selectClause, c.child.rowJSONSQL(), c.child.Name, c.child.matchesStoredRowSQL(),
+		ops.QuoteLiteral(c.child.Name), strings.Join(isCleared, " AND "))
 }
 
 // visitClearedReferences finds the rows of the copy that refer to missing rows, and calls visit for each foreign key that clears references.

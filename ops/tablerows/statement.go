@@ -91,7 +91,8 @@ func quoteRelationName(r *pg.RangeVar) string {
 }
 
 // similarTableSQL finds a hint for a missing table: one whose name differs in capitals (Prisma uses them), in its schema or in a plural s.
-const similarTableSQL = `SELECT coalesce('Did you mean ' || min(CASE WHEN pg_table_is_visible(c.oid) THEN format('%I', relname) ELSE format('%I.%I', nspname, relname) END)
+const similarTableSQL = `SELECT coalesce('Did you mean '
+		|| min(CASE WHEN pg_table_is_visible(c.oid) THEN format('%I', relname) ELSE format('%I.%I', nspname, relname) END)
 		|| '? Capitals need quotation marks.', 'See /db tables.')
 	FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
 	WHERE relkind IN ('r', 'p') AND nspname NOT LIKE 'pg\_%' AND rtrim(lower(relname), 's') = rtrim(lower($1), 's')`
@@ -287,7 +288,8 @@ func (s Statement) PreviewEffect(ctx context.Context, tx *pgx.Conn) (c Statement
 	c.HasCondition = splitStatement(n).where != nil
 	for i, t := range affected {
 		var rows int64
-		err = tx.QueryRow(ctx, fmt.Sprintf("SELECT pg_catalog.count(*) FROM (SELECT FROM %s t WHERE %s LIMIT %d) found", t.Name, t.where, MaxRows+1)).Scan(&rows)
+		const countSQL = "SELECT pg_catalog.count(*) FROM (SELECT FROM %s t WHERE %s LIMIT %d) found"
+		err = tx.QueryRow(ctx, fmt.Sprintf(countSQL, t.Name, t.where, MaxRows+1)).Scan(&rows)
 		if err != nil {
 			return c, err
 		}
@@ -329,7 +331,8 @@ func (t table) hasOpaqueKey() bool {
 
 func (a affectedTable) readSampleKeys(ctx context.Context, tx *pgx.Conn) ([]string, error) {
 	columns := joinWithCommas(a.KeyColumns, rowColumnSQL)
-	found, _ := tx.Query(ctx, fmt.Sprintf("SELECT pg_catalog.concat_ws(', ', %s) FROM %s t WHERE %s ORDER BY %s LIMIT %d", columns, a.Name, a.where, columns, maxSampleKeys))
+	const sampleSQL = "SELECT pg_catalog.concat_ws(', ', %s) FROM %s t WHERE %s ORDER BY %s LIMIT %d"
+	found, _ := tx.Query(ctx, fmt.Sprintf(sampleSQL, columns, a.Name, a.where, columns, maxSampleKeys))
 	return pgx.CollectRows(found, pgx.RowTo[string])
 }
 

@@ -1,5 +1,6 @@
-// Package tablerows counts the rows that an INSERT, UPDATE or DELETE affects, saves them in the same database before the change, and restores
-// them. It may import ops, pgx and pg_query. Start with statement.go; undo.go restores rows, and copy.go fetches missing rows from a copy.
+// Package tablerows counts the rows that an INSERT, UPDATE or DELETE affects, saves them in the same database before
+// the change, and restores them. Start with statement.go; undo.go restores rows, and copy.go fetches missing rows from
+// a copy.
 package tablerows
 
 import (
@@ -167,7 +168,8 @@ func FindIndexUndoStatement(n *pg.Node, undoSQL *string) TxFunc {
 		created, dropped := n.GetIndexStmt(), n.GetDropStmt()
 		if created.GetIdxname() != "" {
 			var exists bool
-			err := tx.QueryRow(ctx, `SELECT format('DROP INDEX CONCURRENTLY %I.%I', n.nspname, $2::text), EXISTS (SELECT FROM pg_catalog.pg_class WHERE relname = $2 AND relnamespace = n.oid)
+			err := tx.QueryRow(ctx, `SELECT format('DROP INDEX CONCURRENTLY %I.%I', n.nspname, $2::text),
+					EXISTS (SELECT FROM pg_catalog.pg_class WHERE relname = $2 AND relnamespace = n.oid)
 				FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace WHERE c.oid = pg_catalog.to_regclass($1)`,
 				quoteRelationName(created.GetRelation()), created.GetIdxname()).Scan(undoSQL, &exists)
 			if err == nil && exists {
@@ -239,11 +241,14 @@ func checkCanGrant(ctx context.Context, tx *pgx.Conn, n *pg.Node) error {
 		return nil
 	}
 	var canGrant bool
-	err := tx.QueryRow(ctx, `SELECT rolsuper OR NOT EXISTS (SELECT FROM pg_catalog.pg_roles given WHERE given.rolname = ANY ($1::text[]) AND NOT pg_catalog.pg_has_role(given.oid, 'MEMBER WITH ADMIN OPTION')
+	const canGrantSQL = `SELECT rolsuper OR NOT EXISTS (SELECT FROM pg_catalog.pg_roles given
+				WHERE given.rolname = ANY ($1::text[]) AND NOT pg_catalog.pg_has_role(given.oid, 'MEMBER WITH ADMIN OPTION')
 				AND NOT (own.rolcreaterole AND pg_catalog.current_setting('server_version_num')::int < 160000))
 			AND NOT EXISTS (SELECT FROM unnest($2::text[]) name
-				WHERE NOT pg_catalog.has_table_privilege(pg_catalog.to_regclass(name), 'SELECT WITH GRANT OPTION, INSERT WITH GRANT OPTION, UPDATE WITH GRANT OPTION, DELETE WITH GRANT OPTION'))
-		FROM pg_catalog.pg_roles own WHERE rolname = current_user`, append([]string{}, roles...), append([]string{}, tables...)).Scan(&canGrant)
+				WHERE NOT pg_catalog.has_table_privilege(pg_catalog.to_regclass(name),
+					'SELECT WITH GRANT OPTION, INSERT WITH GRANT OPTION, UPDATE WITH GRANT OPTION, DELETE WITH GRANT OPTION'))
+		FROM pg_catalog.pg_roles own WHERE rolname = current_user`
+	err := tx.QueryRow(ctx, canGrantSQL, append([]string{}, roles...), append([]string{}, tables...)).Scan(&canGrant)
 	if err == nil && !canGrant {
 		err = &ops.Error{
 			Message: "dbbot's role for migrations may not grant or revoke this.",

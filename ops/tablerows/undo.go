@@ -38,8 +38,10 @@ func (u UndoTable) String() string { return pgx.Identifier{undoSchema, u.tableNa
 // createTable creates the table. It makes the session write times in ISO form, but read them in the role's own form, because a statement may
 // contain some.
 func (u UndoTable) createTable(ctx context.Context, tx *pgx.Conn) error {
-	_, err := tx.Exec(ctx, "CREATE TABLE "+u.String()+` (n bigint GENERATED ALWAYS AS IDENTITY, relation text NOT NULL, key jsonb NOT NULL, was jsonb, became jsonb,
-		PRIMARY KEY (relation, key)); SET LOCAL datestyle = 'ISO'; SET LOCAL intervalstyle = 'postgres'; SET LOCAL row_security = off`, pgx.QueryExecModeSimpleProtocol)
+	sql := "CREATE TABLE " + u.String() + ` (n bigint GENERATED ALWAYS AS IDENTITY, relation text NOT NULL,
+		key jsonb NOT NULL, was jsonb, became jsonb, PRIMARY KEY (relation, key));
+		SET LOCAL datestyle = 'ISO'; SET LOCAL intervalstyle = 'postgres'; SET LOCAL row_security = off`
+	_, err := tx.Exec(ctx, sql, pgx.QueryExecModeSimpleProtocol)
 	return err
 }
 
@@ -60,7 +62,8 @@ func (u UndoTable) readSavedTables(ctx context.Context, tx *pgx.Conn) (tables []
 			return nil, err
 		}
 		var savedColumns []string
-		err = tx.QueryRow(ctx, "SELECT ARRAY(SELECT jsonb_object_keys(coalesce(was, became))) FROM "+u.String()+" WHERE relation = $1 LIMIT 1", saved.Name).Scan(&savedColumns)
+		const columnsSQL = "SELECT ARRAY(SELECT jsonb_object_keys(coalesce(was, became))) FROM %s WHERE relation = $1 LIMIT 1"
+		err = tx.QueryRow(ctx, fmt.Sprintf(columnsSQL, u), saved.Name).Scan(&savedColumns)
 		if err != nil {
 			return nil, err
 		}
@@ -85,8 +88,11 @@ func (u UndoTable) saveResultingRows(ctx context.Context, tx *pgx.Conn) (unexpec
 	}
 	var names []string
 	for _, t := range tables {
-		tag, err := tx.Exec(ctx, fmt.Sprintf(`WITH found AS MATERIALIZED (SELECT n, (SELECT %s FROM %s t WHERE %s) AS now FROM %s k WHERE relation = %s)
-			UPDATE %[4]s k SET became = now FROM found WHERE k.n = found.n AND became IS DISTINCT FROM now`, t.rowJSONSQL(), t.Name, t.matchesStoredRowSQL(), u, ops.QuoteLiteral(t.Name)))
+		const updateSQL = `WITH found AS MATERIALIZED (
+				SELECT n, (SELECT %s FROM %s t WHERE %s) AS now FROM %s k WHERE relation = %s)
+			UPDATE %[4]s k SET became = now FROM found WHERE k.n = found.n AND became IS DISTINCT FROM now`
+		sql := fmt.Sprintf(updateSQL, t.rowJSONSQL(), t.Name, t.matchesStoredRowSQL(), u, ops.QuoteLiteral(t.Name))
+		tag, err := tx.Exec(ctx, sql)
 		if err != nil {
 			return 0, err
 		}
@@ -101,10 +107,12 @@ func (u UndoTable) saveResultingRows(ctx context.Context, tx *pgx.Conn) (unexpec
 func (u UndoTable) checkSizeAndGrantReading(ctx context.Context, tx *pgx.Conn, tables []string) error {
 	var bytes int64
 	var readers *string
-	err := tx.QueryRow(ctx, `SELECT pg_catalog.pg_total_relation_size($1::regclass), (SELECT string_agg(CASE grantee WHEN 0 THEN 'PUBLIC' ELSE quote_ident(pg_get_userbyid(grantee)) END, ', ')
+	const sizeAndReadersSQL = `SELECT pg_catalog.pg_total_relation_size($1::regclass),
+		(SELECT string_agg(CASE grantee WHEN 0 THEN 'PUBLIC' ELSE quote_ident(pg_get_userbyid(grantee)) END, ', ')
 		FROM (SELECT a.grantee FROM pg_class c, aclexplode(c.relacl) a WHERE c.oid = ANY ($2::regclass[]) AND a.privilege_type = 'SELECT'
-			AND (NOT c.relrowsecurity OR a.grantee IN (SELECT oid FROM pg_roles WHERE rolbypassrls)) GROUP BY a.grantee HAVING count(DISTINCT c.oid) = cardinality($2)) may)`,
-		u.String(), tables).Scan(&bytes, &readers)
+			AND (NOT c.relrowsecurity OR a.grantee IN (SELECT oid FROM pg_roles WHERE rolbypassrls))
+			GROUP BY a.grantee HAVING count(DISTINCT c.oid) = cardinality($2)) may)`
+	err := tx.QueryRow(ctx, sizeAndReadersSQL, u.String(), tables).Scan(&bytes, &readers)
 	if err == nil && bytes > maxUndoBytes {
 		err = &ops.Error{
 			Message: fmt.Sprintf("The rows are larger than %s, the most that dbbot can undo. Nothing was changed.", ops.Bytes(maxUndoBytes)),
@@ -147,8 +155,9 @@ func (u UndoTable) saveRowsThenChange(
 			return err
 		}
 		if result.Rows > maxRows {
+			affected := ops.FormatCount(int(result.Rows), "row")
 			return &ops.Error{
-				Message: fmt.Sprintf("This now affects %s, but at most %d were approved. Nothing was changed.", ops.FormatCount(int(result.Rows), "row"), maxRows),
+				Message: fmt.Sprintf("This now affects %s, but at most %d were approved. Nothing was changed.", affected, maxRows),
 				Hint:    "Request it again to see the new number.",
 			}
 		}
@@ -183,8 +192,9 @@ func (u UndoTable) PreviewUndo(ctx context.Context, tx *pgx.Conn) (b UndoPreview
 	tables, err := u.readSavedTables(ctx, tx)
 	for _, t := range tables {
 		var restorable, changedSince int64
-		err := tx.QueryRow(ctx, `SELECT count(*) FILTER (WHERE now IS DISTINCT FROM was AND now IS NOT DISTINCT FROM became),
-			count(*) FILTER (WHERE now IS DISTINCT FROM was AND now IS DISTINCT FROM became) FROM `+u.savedAndCurrentRowsSQL(t)+" kept").Scan(&restorable, &changedSince)
+		const countSQL = `SELECT count(*) FILTER (WHERE now IS DISTINCT FROM was AND now IS NOT DISTINCT FROM became),
+			count(*) FILTER (WHERE now IS DISTINCT FROM was AND now IS DISTINCT FROM became) FROM %s kept`
+		err := tx.QueryRow(ctx, fmt.Sprintf(countSQL, u.savedAndCurrentRowsSQL(t))).Scan(&restorable, &changedSince)
 		if err != nil {
 			return b, err
 		}
@@ -204,8 +214,9 @@ func (u UndoTable) UndoChanges(earlier UndoTable, includeChangedSince bool, maxR
 			if _, err := tx.Exec(ctx, fmt.Sprintf("SELECT FROM %s t, %s k WHERE %s FOR UPDATE OF t", t.Name, earlier, t.matchesStoredRowSQL())); err != nil {
 				return rows, err
 			}
-			tag, err := tx.Exec(ctx, fmt.Sprintf(`INSERT INTO %s (relation, key, was, became) SELECT relation, key, now, was FROM %s kept
-				WHERE now IS DISTINCT FROM was AND ($1 OR now IS NOT DISTINCT FROM became) ORDER BY n`, u, earlier.savedAndCurrentRowsSQL(t)), includeChangedSince)
+			const saveSQL = `INSERT INTO %s (relation, key, was, became) SELECT relation, key, now, was FROM %s kept
+				WHERE now IS DISTINCT FROM was AND ($1 OR now IS NOT DISTINCT FROM became) ORDER BY n`
+			tag, err := tx.Exec(ctx, fmt.Sprintf(saveSQL, u, earlier.savedAndCurrentRowsSQL(t)), includeChangedSince)
 			if err != nil {
 				return rows, err
 			}
@@ -230,8 +241,10 @@ func (u UndoTable) applyStoredRowStates(ctx context.Context, tx *pgx.Conn) (unex
 			statements = append(statements, update)
 		}
 		names := t.columnNames(func(column) bool { return true })
-		statements = append(statements, fmt.Sprintf("INSERT INTO %s (%s) OVERRIDING SYSTEM VALUE SELECT %s FROM %s k WHERE relation = %s AND was IS NULL ORDER BY n",
-			t.Name, joinWithCommas(names, connect.QuoteIdent), joinWithCommas(names, newValueSQL), u, ops.QuoteLiteral(t.Name)))
+		const insertSQL = "INSERT INTO %s (%s) OVERRIDING SYSTEM VALUE SELECT %s FROM %s k " +
+			"WHERE relation = %s AND was IS NULL ORDER BY n"
+		columns, values := joinWithCommas(names, connect.QuoteIdent), joinWithCommas(names, newValueSQL)
+		statements = append(statements, fmt.Sprintf(insertSQL, t.Name, columns, values, u, ops.QuoteLiteral(t.Name)))
 	}
 	for _, t := range slices.Backward(tables) {
 		statements = append(statements, fmt.Sprintf("DELETE FROM %s t USING %s k WHERE %s AND became IS NULL", t.Name, u, t.matchesStoredRowSQL()))

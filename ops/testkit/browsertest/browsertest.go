@@ -1,4 +1,4 @@
-// Package browsertest starts Chromium for tests of web pages.
+// Package browsertest starts Chromium for tests of web pages. Read browsertest.go first.
 package browsertest
 
 import (

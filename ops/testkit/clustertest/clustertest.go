@@ -1,5 +1,4 @@
-// Package clustertest provides real PostgreSQL servers for tests. It may import ops/postgres/privateserver and ops/secrets, and only test
-// code may import it. Start with Run and NewDatabase in clustertest.go.
+// Package clustertest provides real PostgreSQL servers for tests. Start with Run and NewDatabase in clustertest.go.
 package clustertest
 
 import (

@@ -178,7 +178,8 @@ func (r *RDS) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 	case !r.hasValidSignature(request, body):
 		refusal = &rdsRefusal{http.StatusForbidden, "SignatureDoesNotMatch", "The request signature we calculated does not match the signature you provided."}
 	case action == r.DeniedAction:
-		refusal = &rdsRefusal{http.StatusForbidden, "AccessDenied", "User: arn:aws:iam::123456789012:user/dbbot is not authorized to perform: rds:" + action + " on resource: *"}
+		message := "User: arn:aws:iam::123456789012:user/dbbot is not authorized to perform: rds:" + action + " on resource: *"
+		refusal = &rdsRefusal{http.StatusForbidden, "AccessDenied", message}
 	default:
 		answer, refusal = rdsActions[action](r, form)
 	}

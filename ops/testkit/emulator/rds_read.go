@@ -151,7 +151,8 @@ func (r *RDS) masterSecretXML() string {
 	if !r.HasManagedPassword {
 		return ""
 	}
-	return xmlElement("MasterUserSecret", xmlText("SecretArn", "arn:aws:secretsmanager:"+r.Region+":123456789012:secret:rds!"+r.Name), xmlText("SecretStatus", "active"))
+	secretARN := "arn:aws:secretsmanager:" + r.Region + ":123456789012:secret:rds!" + r.Name
+	return xmlElement("MasterUserSecret", xmlText("SecretArn", secretARN), xmlText("SecretStatus", "active"))
 }
 
 func (r *RDS) securityGroupsXML(s *rdsServer) string {
