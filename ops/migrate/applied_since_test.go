@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestStepsSinceABackup(t *testing.T) {
+func TestStepsSinceListsMigrationsAppliedAfterBackup(t *testing.T) {
 	t.Parallel()
 	backup := time.Date(2026, 12, 1, 3, 0, 0, 0, time.UTC)
 	migrations := []Migration{{Name: "8_a", Version: 8}, {Name: "9_b", Version: 9}, {Name: "10_c", Version: 10}}
@@ -31,10 +31,10 @@ func TestStepsSinceABackup(t *testing.T) {
 			names = append(names, s.Migration.Name)
 		}
 		if err != nil || !slices.Equal(names, tt.want) {
-			t.Errorf("%s since %q: %q, %v", tt.status.Tool, tt.version, names, err)
+			t.Errorf("%s since %q: got %q, %v, want %q", tt.status.Tool, tt.version, names, err, tt.want)
 		}
 	}
 	if _, err := numbered.StepsSince("11", backup); err == nil {
-		t.Error("a migration that was undone since")
+		t.Error("got no error, want one for a migration that was undone since the backup")
 	}
 }

@@ -37,7 +37,7 @@ func snapshotJSON(id int, parents []int, changes string) string {
 }
 
 // dbbot finds the contradictions that drizzle-kit check finds. With DRIZZLE, the real drizzle-kit reads the same folders.
-func TestDrizzleBranchConflicts(t *testing.T) {
+func TestDrizzleBranchConflictsMatchDrizzleKitCheck(t *testing.T) {
 	for name, c := range map[string]struct {
 		branches []string // the changes of a migration on each branch
 		isMerged bool
@@ -65,13 +65,13 @@ func TestDrizzleBranchConflicts(t *testing.T) {
 		for name := range files {
 			files[strings.Replace(name, "snapshot.json", "migration.sql", 1)] = "SELECT 1;"
 		}
-		conflicts := drizzleSet(t, files).BranchConflicts
+		conflicts := loadDrizzleFiles(t, files).BranchConflicts
 		if c.want == "" && len(conflicts) > 0 || c.want != "" && (len(conflicts) != 1 || !strings.HasPrefix(conflicts[0].String(), c.want)) {
-			t.Errorf("%s: got %v", name, conflicts)
+			t.Errorf("%s: got %v, want a conflict that begins with %q", name, conflicts, c.want)
 		}
 		if packages := os.Getenv("DRIZZLE"); packages != "" && !testing.Short() {
 			if output, err := checkWithDrizzle(t, packages, files); (err != nil) != (c.want != "") {
-				t.Errorf("%s: drizzle-kit check says %v: %s", name, err, output)
+				t.Errorf("%s: drizzle-kit check returned %v: %s, want conflict %q", name, err, output, c.want)
 			}
 		}
 	}
@@ -96,8 +96,8 @@ func checkWithDrizzle(t *testing.T, packages string, files map[string]string) ([
 }
 
 // What can be deleted depends on the database: --fix-conflicts also deletes migrations that have run.
-func TestAdviceForDrizzleBranchConflicts(t *testing.T) {
-	set := drizzleSet(t, map[string]string{
+func TestDrizzleConflictAdviceDependsOnAppliedMigrations(t *testing.T) {
+	set := loadDrizzleFiles(t, map[string]string{
 		"20261222221801_init/migration.sql": "SELECT 1;", "20261222221801_init/snapshot.json": snapshotJSON(1, nil, ""),
 		"20261222221802_a/migration.sql": "SELECT 2;", "20261222221802_a/snapshot.json": snapshotJSON(2, []int{1}, dropNote),
 		"20261222221803_b/migration.sql": "SELECT 3;", "20261222221803_b/snapshot.json": snapshotJSON(3, []int{1}, changeNote),

@@ -15,7 +15,7 @@ func TestInvalidDrizzleJournalFaultNamesLine(t *testing.T) {
 		"{\"entries\": [\n{\"when\": \"1\"}]}": "has a value of the wrong type (line 2)",
 		"{\n\n<<<<<<< HEAD\n":                  "has an unresolved merge conflict (line 3)",
 	} {
-		faults := drizzleSet(t, map[string]string{"meta/_journal.json": journal}).Faults
+		faults := loadDrizzleFiles(t, map[string]string{"meta/_journal.json": journal}).Faults
 		if len(faults) != 1 || !strings.Contains(faults[0], want) {
 			t.Errorf("%q: faults = %q, want one with %q", journal, faults, want)
 		}

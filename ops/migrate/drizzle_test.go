@@ -29,21 +29,21 @@ func TestOtherToolsRefuseDrizzleFolders(t *testing.T) {
 		for _, tool := range []Tool{GolangMigrate, Prisma} {
 			_, err := Folder{Tool: tool, Dir: "drizzle"}.loadFiles(folder, readLimits{MaxFileBytes, MaxFolderBytes, MaxFiles})
 			if err == nil || !strings.Contains(err.Error(), "Drizzle") {
-				t.Errorf("%s with tool %s: got %v", name, tool, err)
+				t.Errorf("%s with tool %s: got %v, want an error that names Drizzle", name, tool, err)
 			}
 		}
 		set, err := Folder{Tool: Supabase, Dir: "supabase/migrations"}.loadFiles(folder, readLimits{MaxFileBytes, MaxFolderBytes, MaxFiles})
 		if err != nil || len(set.Notes) == 0 {
-			t.Errorf("%s with Supabase: got notes %q, %v", name, set.Notes, err)
+			t.Errorf("%s with Supabase: got notes %q, %v, want a note and no error", name, set.Notes, err)
 		}
 		r := &folderReader{files: folder, limits: readLimits{MaxFileBytes, MaxFolderBytes, MaxFiles}}
 		if found, _ := r.searchForTools(); len(found) != 1 || found[0].name != string(Drizzle) {
-			t.Errorf("%s: found %+v", name, found)
+			t.Errorf("%s: found %+v, want only Drizzle", name, found)
 		}
 	}
 }
 
-func drizzleSet(t *testing.T, files map[string]string) MigrationSet {
+func loadDrizzleFiles(t *testing.T, files map[string]string) MigrationSet {
 	t.Helper()
 	folder := fstest.MapFS{}
 	for name, text := range files {
@@ -56,8 +56,8 @@ func drizzleSet(t *testing.T, files map[string]string) MigrationSet {
 	return set
 }
 
-// journalOf lists migrations that were generated in this order, one second after the other.
-func journalOf(tags ...string) string {
+// buildJournal lists migrations that were generated in this order, one second after the other.
+func buildJournal(tags ...string) string {
 	var entries []string
 	for i, tag := range tags {
 		entries = append(entries, fmt.Sprintf(`{"tag":%q,"idx":%d,"when":%d,"version":"6"}`, tag, i, 1797977880000+1000*i))
@@ -65,25 +65,26 @@ func journalOf(tags ...string) string {
 	return `{"entries":[` + strings.Join(entries, ",") + `],"dialect":"postgresql","version":"7"}`
 }
 
-func TestDrizzleFolderFaults(t *testing.T) {
+func TestInvalidDrizzleFolderReportsFaultsAndIgnoredFiles(t *testing.T) {
 	for name, c := range map[string]struct {
 		files       map[string]string
 		want        string // the beginning of the only fault
 		wantIgnored []string
 	}{
-		"a file that is missing":      {files: map[string]string{"meta/_journal.json": journalOf("0000_a")}, want: "0000_a.sql cannot be read"},
+		"a file that is missing":      {files: map[string]string{"meta/_journal.json": buildJournal("0000_a")}, want: "0000_a.sql cannot be read"},
 		"a merge conflict":            {files: map[string]string{"meta/_journal.json": "{\n<<<<<<< HEAD\n"}, want: "meta/_journal.json has an unresolved merge conflict"},
 		"a broken journal":            {files: map[string]string{"meta/_journal.json": "{"}, want: "meta/_journal.json is not valid JSON"},
 		"another database":            {files: map[string]string{"meta/_journal.json": `{"dialect":"mysql","entries":[]}`}, want: "These migrations are for mysql"},
 		"a name without a time":       {files: map[string]string{"add_tax/migration.sql": "SELECT 1"}, want: "The name of add_tax does not begin with a time"},
-		"both formats":                {files: map[string]string{"meta/_journal.json": journalOf(), "20261222221828_a/migration.sql": ""}, want: "The folder has the formats of Drizzle 1.0 and"},
-		"a file that is not listed":   {files: map[string]string{"meta/_journal.json": journalOf("0000_a"), "0000_a.sql": "", "0001_b.sql": ""}, wantIgnored: []string{"0001_b.sql"}},
-		"a down file beside the file": {files: map[string]string{"meta/_journal.json": journalOf("0000_a"), "0000_a.sql": "", "0000_a.down.sql": ""}},
+		"both formats":                {files: map[string]string{"meta/_journal.json": buildJournal(), "20261222221828_a/migration.sql": ""}, want: "The folder has the formats of Drizzle 1.0 and"},
+		"a file that is not listed":   {files: map[string]string{"meta/_journal.json": buildJournal("0000_a"), "0000_a.sql": "", "0001_b.sql": ""}, wantIgnored: []string{"0001_b.sql"}},
+		"a down file beside the file": {files: map[string]string{"meta/_journal.json": buildJournal("0000_a"), "0000_a.sql": "", "0000_a.down.sql": ""}},
 	} {
-		set := drizzleSet(t, c.files)
+		set := loadDrizzleFiles(t, c.files)
 		hasWantedFault := len(set.Faults) == 1 && strings.HasPrefix(set.Faults[0], c.want)
 		if c.want == "" && len(set.Faults) > 0 || c.want != "" && !hasWantedFault || !slices.Equal(set.IgnoredFiles, c.wantIgnored) {
-			t.Errorf("%s: got faults %q, ignored %q", name, set.Faults, set.IgnoredFiles)
+			t.Errorf("%s: got faults %q, ignored %q, want fault %q, ignored %q",
+				name, set.Faults, set.IgnoredFiles, c.want, c.wantIgnored)
 		}
 	}
 }
@@ -93,12 +94,12 @@ func drizzleRow(second int, sum string) HistoryRow {
 }
 
 // 1797977880 is 2026-12-22 22:18:00 UTC.
-func TestDrizzleHistories(t *testing.T) {
-	files := map[string]string{"meta/_journal.json": journalOf("0000_a", "0001_b", "0002_c")}
+func TestDrizzleStatusClassifiesMigrationsByHistoryRows(t *testing.T) {
+	files := map[string]string{"meta/_journal.json": buildJournal("0000_a", "0001_b", "0002_c")}
 	for _, tag := range []string{"0000_a", "0001_b", "0002_c"} {
 		files[tag+".sql"] = "CREATE TABLE t" + tag + " ()"
 	}
-	set := drizzleSet(t, files)
+	set := loadDrizzleFiles(t, files)
 	sums := []string{set.Migrations[0].Up.Sum, set.Migrations[1].Up.Sum, set.Migrations[2].Up.Sum}
 	a, b, c := drizzleRow(0, sums[0]), drizzleRow(1, sums[1]), drizzleRow(2, sums[2])
 	edited, renamed := drizzleRow(1, "other"), drizzleRow(40, sums[2])
@@ -124,12 +125,12 @@ func TestDrizzleHistories(t *testing.T) {
 		got := []int{len(v.Applied), len(v.Pending), len(v.OutOfOrder), len(v.Unconfirmed), len(v.Edited)}
 		hasNote := len(v.Notes) == 1 && strings.HasPrefix(v.Notes[0], c.note)
 		if !slices.Equal(got, []int{c.applied, c.pending, c.outOfOrder, c.unconfirmed, c.edits}) || !slices.Equal(v.MissingFromFolder, c.missing) || hasNote != (c.note != "") {
-			t.Errorf("%s: got %v, missing %q, notes %q", name, got, v.MissingFromFolder, v.Notes)
+			t.Errorf("%s: got %v, missing %q, notes %q, want %+v", name, got, v.MissingFromFolder, v.Notes, c)
 		}
 	}
 }
 
-func TestFindDrizzleConfig(t *testing.T) {
+func TestFindDrizzleConfigReadsHistoryTableAndSchemaFilter(t *testing.T) {
 	dir := t.TempDir()
 	migrationsDir := filepath.Join(dir, "src", "drizzle")
 	if err := os.MkdirAll(migrationsDir, 0o700); err != nil {
@@ -147,7 +148,7 @@ func TestFindDrizzleConfig(t *testing.T) {
 		}
 		want.Path = path
 		if got, err := FindDrizzleConfig(migrationsDir); err != nil || got != want {
-			t.Errorf("%s: got %+v, %v", text, got, err)
+			t.Errorf("%s: got %+v, %v, want %+v", text, got, err, want)
 		}
 	}
 }

@@ -18,9 +18,9 @@ import (
 	"github.com/dbbot/dbbot/ops"
 )
 
-// folder creates a folder with files of one statement. A name that ends in "/" is a directory, "name=text" sets the text, and
+// writeFolder creates a folder with files of one statement. A name that ends in "/" is a directory, "name=text" sets the text, and
 // "name>target" is a link.
-func folder(t testing.TB, names ...string) string {
+func writeFolder(t testing.TB, names ...string) string {
 	t.Helper()
 	dir := t.TempDir()
 	for _, name := range names {
@@ -49,16 +49,16 @@ func folder(t testing.TB, names ...string) string {
 	return dir
 }
 
-func load(t testing.TB, tool Tool, names ...string) MigrationSet {
+func loadFolder(t testing.TB, tool Tool, names ...string) MigrationSet {
 	t.Helper()
-	set, err := Folder{Tool: tool, Dir: folder(t, names...)}.Load()
+	set, err := Folder{Tool: tool, Dir: writeFolder(t, names...)}.Load()
 	if err != nil {
 		t.Fatal(err)
 	}
 	return set
 }
 
-func TestLoad(t *testing.T) {
+func TestLoadSortsMigrationsAndReportsFaultsAndIgnoredFiles(t *testing.T) {
 	for name, test := range map[string]struct {
 		tool    Tool
 		entries []string
@@ -125,7 +125,7 @@ func TestLoad(t *testing.T) {
 		"a file where a down migration may lie": {Prisma, []string{"1_a/migration.sql", "1_a/down.sql/"}, "[1_a] [1_a/down.sql cannot be read: it is not a file.] [] []"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			set := load(t, test.tool, test.entries...)
+			set := loadFolder(t, test.tool, test.entries...)
 			if got := fmt.Sprint(Names(set.Migrations), set.Faults, set.IgnoredFiles, set.Notes); got != test.want {
 				t.Errorf("got  %s\nwant %s", got, test.want)
 			}
@@ -133,62 +133,62 @@ func TestLoad(t *testing.T) {
 	}
 }
 
-func TestFilesAreReadWhole(t *testing.T) {
-	set := load(t, GolangMigrate, "1_a.up.sql=CREATE TABLE a ();\r\n", "1_a.down.sql=", "2_b.up.sql")
+func TestLoadKeepsExactContentAndChecksumOfFiles(t *testing.T) {
+	set := loadFolder(t, GolangMigrate, "1_a.up.sql=CREATE TABLE a ();\r\n", "1_a.down.sql=", "2_b.up.sql")
 	up := set.Migrations[0].Up
 	if string(up.SQL) != "CREATE TABLE a ();\r\n" || up.Path != "1_a.up.sql" || up.Sum != "9e249dc3a06499713bbed4cb9f4b11514cfe42433fa905189c3a9196d54c6425" {
-		t.Errorf("got %q, %s", up.SQL, up.Sum)
+		t.Errorf("got %q, %s, want the bytes, path and checksum of the file", up.SQL, up.Sum)
 	}
 	if down := set.Migrations[0].Down; down == nil || !down.IsBlank() || len(down.Sum) != 64 || set.Migrations[1].Down != nil {
-		t.Errorf("got %+v", set.Migrations)
+		t.Errorf("got %+v, want a blank down file for the first migration only", set.Migrations)
 	}
-	set = load(t, Prisma, "1_a/migration.sql=up", "1_a/down.sql=down", "1_a/notes.sql=x")
+	set = loadFolder(t, Prisma, "1_a/migration.sql=up", "1_a/down.sql=down", "1_a/notes.sql=x")
 	if m := set.Migrations[0]; string(m.Up.SQL) != "up" || string(m.Down.SQL) != "down" || m.Down.Path != "1_a/down.sql" {
-		t.Errorf("got %+v", m)
+		t.Errorf("got %+v, want migration.sql and down.sql", m)
 	}
 }
 
-func TestUnreadableFolder(t *testing.T) {
+func TestLoadOfUnreadableFolderReturnsErrorWithCause(t *testing.T) {
 	_, err := Folder{Tool: GolangMigrate, Dir: filepath.Join(t.TempDir(), "gone")}.Load()
 	marked, ok := errors.AsType[*ops.Error](err)
 	if !ok || !strings.Contains(marked.Message, "no such file or directory") || !strings.Contains(marked.Hint, "gone") {
-		t.Errorf("got %#v", err)
+		t.Errorf("got %#v, want an ops.Error that names the missing folder", err)
 	}
 	if !errors.Is(err, fs.ErrNotExist) {
-		t.Error("the cause is lost")
+		t.Errorf("got %v, want it to wrap fs.ErrNotExist", err)
 	}
-	file := filepath.Join(folder(t, "file"), "file")
+	file := filepath.Join(writeFolder(t, "file"), "file")
 	if _, err := (Folder{Tool: Prisma, Dir: file}).Load(); err == nil || !strings.Contains(err.Error(), "not a directory") {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want an error that it is not a directory", err)
 	}
 }
 
 // A file that cannot be read is a fault, but people still see all other files. The test uses a link to itself, since not even
 // root can read that.
-func TestUnreadableFile(t *testing.T) {
-	dir := folder(t, "2_b.up.sql")
+func TestUnreadableFileIsFaultAndOtherFilesStillLoad(t *testing.T) {
+	dir := writeFolder(t, "2_b.up.sql")
 	if err := os.Symlink("1_a.up.sql", filepath.Join(dir, "1_a.up.sql")); err != nil {
 		t.Fatal(err)
 	}
 	set, err := Folder{Tool: GolangMigrate, Dir: dir}.Load()
 	if err != nil || !slices.Equal(set.Faults, []string{"1_a.up.sql cannot be read: too many levels of symbolic links."}) || len(set.Migrations) != 2 {
-		t.Errorf("got %+v, %v", set, err)
+		t.Errorf("got %+v, %v, want two migrations and a fault about the link", set, err)
 	}
 }
 
 // Nobody may open a pipe, since reading it may never end.
-func TestAPipeIsNotOpened(t *testing.T) {
-	dir := folder(t)
+func TestLoadReportsNamedPipeWithoutOpeningIt(t *testing.T) {
+	dir := writeFolder(t)
 	if err := syscall.Mkfifo(filepath.Join(dir, "1_a.up.sql"), 0o600); err != nil {
 		t.Skip(err)
 	}
 	set, err := Folder{Tool: GolangMigrate, Dir: dir}.Load()
 	if err != nil || !slices.Equal(set.Faults, []string{"1_a.up.sql cannot be read: it is not a file."}) {
-		t.Errorf("got %+v, %v", set, err)
+		t.Errorf("got %+v, %v, want a fault that it is not a file", set, err)
 	}
 }
 
-func TestBounds(t *testing.T) {
+func TestLoadEnforcesSizeAndFileCountLimits(t *testing.T) {
 	const megabyte = 1 << 20
 	text := "=" + strings.Repeat(" ", megabyte)
 	for want, names := range map[string][]string{
@@ -196,20 +196,20 @@ func TestBounds(t *testing.T) {
 		"The migrations folder has more than 2 megabytes.":        {"1_a.up.sql" + text, "2_a.up.sql" + text, "3_a.up.sql"},
 		"The migrations folder has more than 3 files.":            {"1_a.up.sql", "2_a.up.sql", "3_a.up.sql", "4_a.up.sql"},
 	} {
-		_, err := Folder{Tool: GolangMigrate, Dir: folder(t, names...)}.loadWithLimits(readLimits{megabyte, 2 * megabyte, 3})
+		_, err := Folder{Tool: GolangMigrate, Dir: writeFolder(t, names...)}.loadWithLimits(readLimits{megabyte, 2 * megabyte, 3})
 		if marked, ok := errors.AsType[*ops.Error](err); !ok || marked.Message != want || marked.Hint == "" {
 			t.Errorf("got %v, want %s", err, want)
 		}
 	}
-	set, err := Folder{Tool: GolangMigrate, Dir: folder(t, "1_a.up.sql"+text, "2_a.up.sql"+text)}.loadWithLimits(readLimits{megabyte, 2 * megabyte, 2})
+	set, err := Folder{Tool: GolangMigrate, Dir: writeFolder(t, "1_a.up.sql"+text, "2_a.up.sql"+text)}.loadWithLimits(readLimits{megabyte, 2 * megabyte, 2})
 	if err != nil || len(set.Migrations[0].Up.SQL) != megabyte {
-		t.Errorf("at the bounds: %v", err)
+		t.Errorf("files exactly at the limits: got %v, want them loaded completely", err)
 	}
 }
 
 // Whatever the names of the files are: dbbot reports a fault if golang-migrate's own reader refuses the folder. Otherwise both
 // see the same versions in the same order.
-func TestOrderIsGolangMigrates(tt *testing.T) {
+func TestLoadOrdersAndRefusesFilesLikeGolangMigrate(tt *testing.T) {
 	rapid.Check(tt, func(t *rapid.T) {
 		names := rapid.SliceOfNDistinct(rapid.StringMatching(`(0{0,2}[0-9]{1,3}|1[0-9]{19,20}|9223372036854775[0-9]{3})[_-][a-c]?(\.(up|down))?\.(sql|txt)`), 0, 12, rapid.ID).Draw(t, "names")
 		dir := tt.TempDir()
@@ -224,28 +224,29 @@ func TestOrderIsGolangMigrates(tt *testing.T) {
 		}
 		theirs, err := iofs.New(os.DirFS(dir), ".")
 		unstorable := slices.ContainsFunc(set.Migrations, func(m Migration) bool { return m.Version > math.MaxInt64 })
-		unseen := len(set.Migrations) == 0 && len(set.IgnoredFiles) > 0 // an empty folder to golang-migrate, and a fault here
-		if (err != nil || unstorable || unseen) != (len(set.Faults) > 0) {
-			t.Fatalf("%v: golang-migrate says %v, we %v", names, err, set.Faults)
+		hasOnlyIgnoredFiles := len(set.Migrations) == 0 && len(set.IgnoredFiles) > 0 // an empty folder to golang-migrate, and a fault here
+		if (err != nil || unstorable || hasOnlyIgnoredFiles) != (len(set.Faults) > 0) {
+			t.Fatalf("%v: golang-migrate returns %v, dbbot has faults %v, want both or neither to refuse",
+				names, err, set.Faults)
 		}
-		if err != nil || unseen {
+		if err != nil || hasOnlyIgnoredFiles {
 			return
 		}
 		version, err := theirs.First()
 		for _, m := range set.Migrations {
 			if err != nil || uint64(version) != m.Version {
-				t.Fatalf("%v: %d follows for golang-migrate, %d for us (%v)", names, version, m.Version, err)
+				t.Fatalf("%v: next version in golang-migrate = %d, want dbbot's %d (%v)", names, version, m.Version, err)
 			}
 			version, err = theirs.Next(version)
 		}
 		if err == nil {
-			t.Fatalf("%v: we do not see %d", names, version)
+			t.Fatalf("%v: golang-migrate has the further version %d, want none", names, version)
 		}
 	})
 }
 
 // People name a folder that they know, and their migrations may be in a folder below.
-func TestFindFolder(t *testing.T) {
+func TestFindFolderDetectsMigrationsAndToolInSubfolders(t *testing.T) {
 	for want, entries := range map[string][]string{
 		"prisma .":                 {"1_a/migration.sql"},
 		"prisma migrations":        {"schema.prisma", "migrations/1_a/migration.sql", "migrations/migration_lock.toml"},
@@ -260,40 +261,40 @@ func TestFindFolder(t *testing.T) {
 		"supabase apps/web/supabase/migrations":            {"apps/web/supabase/migrations/20240101000000_a.sql", "apps/web/node_modules/a/1_a.up.sql"},
 		"golang-migrate services/orders/internal/db/files": {"services/orders/internal/db/files/1_a.up.sql", "services/events/clickhouse/migrations/1_a.up.sql"},
 	} {
-		dir := folder(t, entries...)
+		dir := writeFolder(t, entries...)
 		found, err := FindFolderAndTool(dir)
 		below, _ := filepath.Rel(dir, found.Dir)
 		if got := string(found.Tool) + " " + filepath.ToSlash(below); err != nil || got != want {
-			t.Errorf("%v: %s, %v", entries, got, err)
+			t.Errorf("%v: got %s, %v, want %s", entries, got, err, want)
 		}
 	}
-	several := folder(t, "services/a/migrations/1_a.up.sql", "services/b/prisma/migrations/1_a/migration.sql")
+	several := writeFolder(t, "services/a/migrations/1_a.up.sql", "services/b/prisma/migrations/1_a/migration.sql")
 	if folders, err := FindFolders(several); err != nil || len(folders) != 2 || folders[1].Tool != Prisma {
-		t.Errorf("several folders: %+v, %v", folders, err)
+		t.Errorf("several folders: %+v, %v, want two, the second of Prisma", folders, err)
 	}
 	if _, err := FindFolderAndTool(several); err == nil || !strings.Contains(ops.ErrorMessageWithHint(err, ""), "services/b/prisma/migrations") {
-		t.Errorf("several folders: %v", err)
+		t.Errorf("several folders: %v, want an error that lists them", err)
 	}
 	empty := t.TempDir()
 	if found, err := FindFolderAndTool(empty); err != nil || found != (Folder{Tool: GolangMigrate, Dir: empty}) {
-		t.Errorf("an empty folder: %+v, %v", found, err)
+		t.Errorf("an empty folder: %+v, %v, want the folder itself for golang-migrate", found, err)
 	}
 	for file, tool := range map[string]string{"V1__a.sql": "migrations of another tool", "a.sql": "migrations of another tool"} {
-		_, err := FindFolderAndTool(folder(t, file))
+		_, err := FindFolderAndTool(writeFolder(t, file))
 		if marked, ok := errors.AsType[*ops.Error](err); !ok || !strings.Contains(marked.Hint, tool) {
-			t.Errorf("%s: %v", file, err)
+			t.Errorf("%s: got %v, want a hint with %q", file, err, tool)
 		}
 	}
-	if _, err := FindFolderAndTool(folder(t, "migrations/app/1_a/ops.json")); err == nil || err.Error() != prisma8Message {
-		t.Errorf("Prisma 8: %v", err)
+	if _, err := FindFolderAndTool(writeFolder(t, "migrations/app/1_a/ops.json")); err == nil || err.Error() != prisma8Message {
+		t.Errorf("Prisma 8: %v, want %q", err, prisma8Message)
 	}
 	for file, command := range map[string]string{"db/schema.prisma": "prisma migrate dev", "packages/db/drizzle.config.ts": "drizzle-kit generate"} {
-		_, err := FindFolderAndTool(folder(t, file, "db/seed.sql"))
+		_, err := FindFolderAndTool(writeFolder(t, file, "db/seed.sql"))
 		if message := ops.ErrorMessageWithHint(err, ""); !strings.Contains(message, file+" but no migrations") || !strings.Contains(message, command) {
-			t.Errorf("%s: %s", file, message)
+			t.Errorf("%s: got %s, want a message about missing migrations with %q", file, message, command)
 		}
 	}
 	if _, err := FindFolderAndTool(filepath.Join(empty, "none")); err == nil || !strings.Contains(err.Error(), "no such file") {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want an error about the missing folder", err)
 	}
 }

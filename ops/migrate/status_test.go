@@ -12,74 +12,74 @@ import (
 )
 
 var (
-	noon = time.Date(2026, 3, 4, 12, 0, 0, 0, time.UTC)
-	over = noon.Add(time.Second)
+	noon       = time.Date(2026, 3, 4, 12, 0, 0, 0, time.UTC)
+	finishedAt = noon.Add(time.Second)
 )
 
-func file(path, sql string) *File {
+func newFile(path, sql string) *File {
 	sum := sha256.Sum256([]byte(sql))
 	return &File{Path: path, SQL: []byte(sql), Sum: hex.EncodeToString(sum[:])}
 }
 
-// numbered returns a golang-migrate folder with an up and a down file for each version.
-func numbered(versions ...uint64) MigrationSet {
+// golangMigrateSet returns a golang-migrate folder with an up and a down file for each version.
+func golangMigrateSet(versions ...uint64) MigrationSet {
 	set := MigrationSet{Tool: GolangMigrate}
 	for _, v := range versions {
 		name := fmt.Sprintf("%d_%c", v, 'a'+rune(v%26))
-		set.Migrations = append(set.Migrations, Migration{Name: name, Version: v, Up: file(name+".up.sql", "up "+name), Down: file(name+".down.sql", "down "+name)})
+		set.Migrations = append(set.Migrations, Migration{Name: name, Version: v, Up: newFile(name+".up.sql", "up "+name), Down: newFile(name+".down.sql", "down "+name)})
 	}
 	return set
 }
 
-func named(names ...string) MigrationSet {
+func prismaSet(names ...string) MigrationSet {
 	set := MigrationSet{Tool: Prisma}
 	for _, n := range names {
-		set.Migrations = append(set.Migrations, Migration{Name: n, Up: file(n+"/migration.sql", "up "+n), Down: file(n+"/down.sql", "down "+n)})
+		set.Migrations = append(set.Migrations, Migration{Name: n, Up: newFile(n+"/migration.sql", "up "+n), Down: newFile(n+"/down.sql", "down "+n)})
 	}
 	return set
 }
 
-func at(version string, dirty bool, own ...RecordedStep) History {
+func historyAtVersion(version string, dirty bool, own ...RecordedStep) History {
 	return History{Tool: GolangMigrate, Rows: []HistoryRow{{Version: version, Dirty: dirty}}, RecordedSteps: own}
 }
 
-func rows(records ...HistoryRow) History { return History{Tool: Prisma, Rows: records} }
+func prismaHistory(records ...HistoryRow) History { return History{Tool: Prisma, Rows: records} }
 
-func done(name string) HistoryRow {
-	return HistoryRow{Name: name, Finished: &over}
+func finishedRow(name string) HistoryRow {
+	return HistoryRow{Name: name, Finished: &finishedAt}
 }
 
-func failed(name string) HistoryRow { return HistoryRow{Name: name} }
+func failedRow(name string) HistoryRow { return HistoryRow{Name: name} }
 
-func undone(r HistoryRow) HistoryRow {
-	r.RolledBack = &over
+func rolledBackRow(r HistoryRow) HistoryRow {
+	r.RolledBack = &finishedAt
 	return r
 }
 
-// ran returns dbbot's record of an applied version from the folder of numbered.
-func ran(from string, version uint64) RecordedStep {
-	m := numbered(version).Migrations[0]
+// recordedStep returns dbbot's record of an applied version from the folder of numbered.
+func recordedStep(from string, version uint64) RecordedStep {
+	m := golangMigrateSet(version).Migrations[0]
 	return RecordedStep{Request: 1, Name: m.Name, Sum: m.Up.Sum, From: from, At: noon}
 }
 
-func down(o RecordedStep) RecordedStep {
+func asDownStep(o RecordedStep) RecordedStep {
 	o.Down = true
 	return o
 }
 
-// said formats the whole status on one line.
-func said(v Status) string {
+// formatStatus formats the whole status on one line.
+func formatStatus(v Status) string {
 	return fmt.Sprintf("at %q applied %v pending %v broken %v unknown %v edited %v older %v unsure %v faults %v",
 		v.CurrentVersion, Names(v.Applied), Names(v.Pending), v.Failed, v.MissingFromFolder, v.Edited, v.OutOfOrder, v.Unconfirmed, v.Faults)
 }
 
-func TestSurvey(t *testing.T) {
-	three, names := numbered(1, 2, 10), named("1_a", "2_b", "3_c")
+func TestStatusClassifiesMigrationsByGolangMigrateAndPrismaHistory(t *testing.T) {
+	three, names := golangMigrateSet(1, 2, 10), prismaSet("1_a", "2_b", "3_c")
 	with := func(r HistoryRow, sum string) HistoryRow {
 		r.Checksum = sum
 		return r
 	}
-	changed := ran("1", 2)
+	changed := recordedStep("1", 2)
 	changed.Sum = "0"
 	for name, test := range map[string]struct {
 		set     MigrationSet
@@ -87,49 +87,49 @@ func TestSurvey(t *testing.T) {
 		want    string
 	}{
 		"the tool never ran":       {three, History{TableMissing: true}, `at "" applied [] pending [1_b 2_c 10_k] broken [] unknown [] edited [] older [] unsure [] faults []`},
-		"in the middle":            {three, at("2", false), `at "2" applied [1_b 2_c] pending [10_k] broken [] unknown [] edited [] older [] unsure [] faults []`},
-		"all applied":              {three, at("10", false), `at "10" applied [1_b 2_c 10_k] pending [] broken [] unknown [] edited [] older [] unsure [] faults []`},
-		"failed":                   {three, at("2", true), `at "2" applied [1_b] pending [10_k] broken [2] unknown [] edited [] older [] unsure [] faults []`},
-		"a version without a file": {three, at("3", false), `at "3" applied [1_b 2_c] pending [10_k] broken [] unknown [3] edited [] older [] unsure [] faults []`},
-		"a version beyond all":     {three, at("99", false), `at "99" applied [1_b 2_c 10_k] pending [] broken [] unknown [99] edited [] older [] unsure [] faults []`},
-		"the first down failed":    {three, at("-1", true), `at "-1" applied [] pending [1_b 2_c 10_k] broken [-1] unknown [] edited [] older [] unsure [] faults []`},
+		"in the middle":            {three, historyAtVersion("2", false), `at "2" applied [1_b 2_c] pending [10_k] broken [] unknown [] edited [] older [] unsure [] faults []`},
+		"all applied":              {three, historyAtVersion("10", false), `at "10" applied [1_b 2_c 10_k] pending [] broken [] unknown [] edited [] older [] unsure [] faults []`},
+		"failed":                   {three, historyAtVersion("2", true), `at "2" applied [1_b] pending [10_k] broken [2] unknown [] edited [] older [] unsure [] faults []`},
+		"a version without a file": {three, historyAtVersion("3", false), `at "3" applied [1_b 2_c] pending [10_k] broken [] unknown [3] edited [] older [] unsure [] faults []`},
+		"a version beyond all":     {three, historyAtVersion("99", false), `at "99" applied [1_b 2_c 10_k] pending [] broken [] unknown [99] edited [] older [] unsure [] faults []`},
+		"the first down failed":    {three, historyAtVersion("-1", true), `at "-1" applied [] pending [1_b 2_c 10_k] broken [-1] unknown [] edited [] older [] unsure [] faults []`},
 		"two rows": {
 			three,
 			History{Rows: []HistoryRow{{Version: "1"}, {Version: "2"}}},
 			`at "1" applied [1_b] pending [2_c 10_k] broken [] unknown [] edited [] older [] unsure [] faults [The tool's table has 2 rows instead of one, and the tool reads any of them.]`,
 		},
 
-		"dbbot ran them all":            {three, at("10", false, ran("", 1), ran("1", 2), ran("2", 10)), `at "10" applied [1_b 2_c 10_k] pending [] broken [] unknown [] edited [] older [] unsure [] faults []`},
-		"edited since":                  {three, at("10", false, ran("", 1), changed, ran("2", 10)), `at "10" applied [1_b 2_c 10_k] pending [] broken [] unknown [] edited [2_c] older [] unsure [] faults []`},
-		"added below later":             {three, at("10", false, ran("", 1), ran("1", 10)), `at "10" applied [1_b 10_k] pending [] broken [] unknown [] edited [] older [2_c] unsure [] faults []`},
-		"added below the first":         {three, at("10", false, ran("", 2), ran("2", 10)), `at "10" applied [2_c 10_k] pending [] broken [] unknown [] edited [] older [1_b] unsure [] faults []`},
-		"by hand between, or never":     {three, at("10", false, ran("", 1), ran("2", 10)), `at "10" applied [1_b 2_c 10_k] pending [] broken [] unknown [] edited [] older [] unsure [2_c] faults []`},
-		"before dbbot came":             {three, at("10", false, ran("2", 10)), `at "10" applied [1_b 2_c 10_k] pending [] broken [] unknown [] edited [] older [] unsure [] faults []`},
-		"undone by dbbot, then by hand": {three, at("10", false, ran("", 1), ran("1", 2), down(ran("2", 2))), `at "10" applied [1_b 2_c 10_k] pending [] broken [] unknown [] edited [] older [] unsure [2_c 10_k] faults []`},
-		"leapt over, undone, run":       {three, at("10", false, ran("", 1), ran("1", 10), down(ran("10", 10)), ran("1", 2), ran("2", 10)), `at "10" applied [1_b 2_c 10_k] pending [] broken [] unknown [] edited [] older [] unsure [] faults []`},
-		"the file was deleted":          {numbered(1, 10), at("10", false, ran("", 1), ran("1", 2), ran("2", 10)), `at "10" applied [1_b 10_k] pending [] broken [] unknown [2_c] edited [] older [] unsure [] faults []`},
-		"deleted, but undone before":    {numbered(1, 10), at("10", false, ran("", 1), ran("1", 2), down(ran("2", 2)), ran("1", 10)), `at "10" applied [1_b 10_k] pending [] broken [] unknown [] edited [] older [] unsure [] faults []`},
+		"dbbot ran them all":            {three, historyAtVersion("10", false, recordedStep("", 1), recordedStep("1", 2), recordedStep("2", 10)), `at "10" applied [1_b 2_c 10_k] pending [] broken [] unknown [] edited [] older [] unsure [] faults []`},
+		"edited since":                  {three, historyAtVersion("10", false, recordedStep("", 1), changed, recordedStep("2", 10)), `at "10" applied [1_b 2_c 10_k] pending [] broken [] unknown [] edited [2_c] older [] unsure [] faults []`},
+		"added below later":             {three, historyAtVersion("10", false, recordedStep("", 1), recordedStep("1", 10)), `at "10" applied [1_b 10_k] pending [] broken [] unknown [] edited [] older [2_c] unsure [] faults []`},
+		"added below the first":         {three, historyAtVersion("10", false, recordedStep("", 2), recordedStep("2", 10)), `at "10" applied [2_c 10_k] pending [] broken [] unknown [] edited [] older [1_b] unsure [] faults []`},
+		"by hand between, or never":     {three, historyAtVersion("10", false, recordedStep("", 1), recordedStep("2", 10)), `at "10" applied [1_b 2_c 10_k] pending [] broken [] unknown [] edited [] older [] unsure [2_c] faults []`},
+		"before dbbot came":             {three, historyAtVersion("10", false, recordedStep("2", 10)), `at "10" applied [1_b 2_c 10_k] pending [] broken [] unknown [] edited [] older [] unsure [] faults []`},
+		"undone by dbbot, then by hand": {three, historyAtVersion("10", false, recordedStep("", 1), recordedStep("1", 2), asDownStep(recordedStep("2", 2))), `at "10" applied [1_b 2_c 10_k] pending [] broken [] unknown [] edited [] older [] unsure [2_c 10_k] faults []`},
+		"leapt over, undone, run":       {three, historyAtVersion("10", false, recordedStep("", 1), recordedStep("1", 10), asDownStep(recordedStep("10", 10)), recordedStep("1", 2), recordedStep("2", 10)), `at "10" applied [1_b 2_c 10_k] pending [] broken [] unknown [] edited [] older [] unsure [] faults []`},
+		"the file was deleted":          {golangMigrateSet(1, 10), historyAtVersion("10", false, recordedStep("", 1), recordedStep("1", 2), recordedStep("2", 10)), `at "10" applied [1_b 10_k] pending [] broken [] unknown [2_c] edited [] older [] unsure [] faults []`},
+		"deleted, but undone before":    {golangMigrateSet(1, 10), historyAtVersion("10", false, recordedStep("", 1), recordedStep("1", 2), asDownStep(recordedStep("2", 2)), recordedStep("1", 10)), `at "10" applied [1_b 10_k] pending [] broken [] unknown [] edited [] older [] unsure [] faults []`},
 
 		"Prisma never ran":      {names, History{TableMissing: true}, `at "" applied [] pending [1_a 2_b 3_c] broken [] unknown [] edited [] older [] unsure [] faults []`},
-		"an older one is added": {names, rows(done("1_a"), done("3_c")), `at "3_c" applied [1_a 3_c] pending [2_b] broken [] unknown [] edited [] older [2_b] unsure [] faults []`},
-		"in another order":      {names, rows(done("1_a"), done("3_c"), done("2_b")), `at "2_b" applied [1_a 2_b 3_c] pending [] broken [] unknown [] edited [] older [] unsure [] faults []`},
-		"a failed one":          {names, rows(done("1_a"), failed("2_b"), failed("2_b")), `at "1_a" applied [1_a] pending [3_c] broken [2_b] unknown [] edited [] older [] unsure [] faults []`},
-		"rolled back, so again": {names, rows(done("1_a"), undone(failed("2_b"))), `at "1_a" applied [1_a] pending [2_b 3_c] broken [] unknown [] edited [] older [] unsure [] faults []`},
+		"an older one is added": {names, prismaHistory(finishedRow("1_a"), finishedRow("3_c")), `at "3_c" applied [1_a 3_c] pending [2_b] broken [] unknown [] edited [] older [2_b] unsure [] faults []`},
+		"in another order":      {names, prismaHistory(finishedRow("1_a"), finishedRow("3_c"), finishedRow("2_b")), `at "2_b" applied [1_a 2_b 3_c] pending [] broken [] unknown [] edited [] older [] unsure [] faults []`},
+		"a failed one":          {names, prismaHistory(finishedRow("1_a"), failedRow("2_b"), failedRow("2_b")), `at "1_a" applied [1_a] pending [3_c] broken [2_b] unknown [] edited [] older [] unsure [] faults []`},
+		"rolled back, so again": {names, prismaHistory(finishedRow("1_a"), rolledBackRow(failedRow("2_b"))), `at "1_a" applied [1_a] pending [2_b 3_c] broken [] unknown [] edited [] older [] unsure [] faults []`},
 		"rolled back, then done": {
-			names, rows(undone(failed("1_a")), done("1_a")),
+			names, prismaHistory(rolledBackRow(failedRow("1_a")), finishedRow("1_a")),
 			`at "1_a" applied [1_a] pending [2_b 3_c] broken [] unknown [] edited [] older [] unsure [] faults []`,
 		},
-		"undone": {names, rows(done("1_a"), undone(done("2_b"))), `at "1_a" applied [1_a] pending [2_b 3_c] broken [] unknown [] edited [] older [] unsure [] faults []`},
+		"undone": {names, prismaHistory(finishedRow("1_a"), rolledBackRow(finishedRow("2_b"))), `at "1_a" applied [1_a] pending [2_b 3_c] broken [] unknown [] edited [] older [] unsure [] faults []`},
 		"a directory was deleted": {
-			names, rows(done("0_gone"), done("1_a"), done("2_b"), done("3_c")),
+			names, prismaHistory(finishedRow("0_gone"), finishedRow("1_a"), finishedRow("2_b"), finishedRow("3_c")),
 			`at "3_c" applied [1_a 2_b 3_c] pending [] broken [] unknown [0_gone] edited [] older [] unsure [] faults []`,
 		},
 		"a file was edited": {
-			names, rows(with(done("1_a"), names.Migrations[0].Up.Sum), with(done("2_b"), names.Migrations[0].Up.Sum)),
+			names, prismaHistory(with(finishedRow("1_a"), names.Migrations[0].Up.Sum), with(finishedRow("2_b"), names.Migrations[0].Up.Sum)),
 			`at "2_b" applied [1_a 2_b] pending [3_c] broken [] unknown [] edited [2_b] older [] unsure [] faults []`,
 		},
 		"edited before it was rolled back": {
-			names, rows(undone(with(failed("1_a"), "0")), with(done("1_a"), names.Migrations[0].Up.Sum)),
+			names, prismaHistory(rolledBackRow(with(failedRow("1_a"), "0")), with(finishedRow("1_a"), names.Migrations[0].Up.Sum)),
 			`at "1_a" applied [1_a] pending [2_b 3_c] broken [] unknown [] edited [] older [] unsure [] faults []`,
 		},
 		"Prisma 8": {
@@ -139,24 +139,24 @@ func TestSurvey(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if got := said(test.set.CompareWith(test.history)); got != test.want {
+			if got := formatStatus(test.set.CompareWith(test.history)); got != test.want {
 				t.Errorf("got  %s\nwant %s", got, test.want)
 			}
 		})
 	}
 }
 
-func TestNoDown(t *testing.T) {
-	set := numbered(1, 2, 3)
+func TestStatusListsMigrationsWithoutDownSQLAsIrreversible(t *testing.T) {
+	set := golangMigrateSet(1, 2, 3)
 	set.Migrations[0].Down = nil
-	set.Migrations[2].Down = file("3_d.down.sql", "-- later")
-	if got := set.CompareWith(at("2", false)).Irreversible; !slices.Equal(got, []string{"1_b", "3_d"}) {
-		t.Errorf("got %v", got)
+	set.Migrations[2].Down = newFile("3_d.down.sql", "-- later")
+	if got := set.CompareWith(historyAtVersion("2", false)).Irreversible; !slices.Equal(got, []string{"1_b", "3_d"}) {
+		t.Errorf("got %v, want [1_b 3_d]", got)
 	}
 }
 
-func TestMatches(t *testing.T) {
-	sum := func(s string) string { return file("", s).Sum }
+func TestChecksumMatchesAcrossLineEndingsAndUnpaddedFormat(t *testing.T) {
+	sum := func(s string) string { return newFile("", s).Sum }
 	unix, dos := "a\nb\n", "a\r\nb\r\n"
 	for _, test := range []struct {
 		sum, sql string
@@ -176,7 +176,7 @@ func TestMatches(t *testing.T) {
 		{sum("29")[1:], "29", false},
 	} {
 		if got := MatchesSumIgnoringLineEndings(test.sum, []byte(test.sql)); got != test.want {
-			t.Errorf("%q, %.10s…: got %v", test.sql, test.sum, got)
+			t.Errorf("%q, %.10s…: got %v, want %v", test.sql, test.sum, got, test.want)
 		}
 	}
 }
@@ -191,7 +191,7 @@ func unpaddedSum() string {
 }
 
 // Whatever was applied, in whatever order: no migration is both applied and pending, and none is missing.
-func TestPrismaForgetsNothing(t *testing.T) {
+func TestPrismaStatusAccountsForEveryFileAndHistoryRow(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var names []string
 		for i := range rapid.IntRange(0, 20).Draw(t, "files") {
@@ -199,40 +199,42 @@ func TestPrismaForgetsNothing(t *testing.T) {
 		}
 		var records []HistoryRow
 		for _, i := range rapid.SliceOf(rapid.IntRange(0, 25)).Draw(t, "rows") {
-			r := failed(fmt.Sprintf("%02d", i))
+			r := failedRow(fmt.Sprintf("%02d", i))
 			if rapid.Bool().Draw(t, "finished") {
-				r = done(r.Name)
+				r = finishedRow(r.Name)
 			}
 			if rapid.Bool().Draw(t, "rolled back") {
-				r = undone(r)
+				r = rolledBackRow(r)
 			}
 			records = append(records, r)
 		}
-		got := named(names...).CompareWith(rows(records...))
+		got := prismaSet(names...).CompareWith(prismaHistory(records...))
 		for _, name := range names {
-			stands := slices.ContainsFunc(records, func(r HistoryRow) bool { return r.Name == name && r.RolledBack == nil })
-			if stands == slices.Contains(Names(got.Pending), name) {
-				t.Fatalf("%s: has a row that stands: %v; pending: %v", name, stands, Names(got.Pending))
+			hasValidRow := slices.ContainsFunc(records, func(r HistoryRow) bool { return r.Name == name && r.RolledBack == nil })
+			if hasValidRow == slices.Contains(Names(got.Pending), name) {
+				t.Fatalf("%s: has a valid row = %v, pending = %v, want it pending only without such a row",
+					name, hasValidRow, Names(got.Pending))
 			}
-			if slices.Contains(Names(got.Applied), name) && (!stands || slices.Contains(Names(got.Pending), name)) {
-				t.Fatalf("%s is applied: %v", name, Names(got.Applied))
+			if slices.Contains(Names(got.Applied), name) && (!hasValidRow || slices.Contains(Names(got.Pending), name)) {
+				t.Fatalf("%s: applied = %v, want only migrations with a valid row that are not pending",
+					name, Names(got.Applied))
 			}
 		}
 		for _, r := range records {
 			if r.RolledBack == nil && !slices.Contains(names, r.Name) && !slices.Contains(append(got.MissingFromFolder, got.Failed...), r.Name) {
-				t.Fatalf("%s is forgotten", r.Name)
+				t.Fatalf("%s is neither missing nor failed, want one of them", r.Name)
 			}
 		}
 	})
 }
 
 // Other line endings and a byte order mark are no edit. A new space is one.
-func TestWhatCountsAsAnEdit(t *testing.T) {
+func TestLineEndingsAndByteOrderMarkDoNotCountAsEdit(t *testing.T) {
 	const unix, dos, marked = "CREATE TABLE a ();\nSELECT 1;\n", "CREATE TABLE a ();\r\nSELECT 1;\r\n", "\ufeffCREATE TABLE a ();\r\nSELECT 1;\r\n"
 	for _, ran := range []string{unix, dos, marked} {
 		for now, want := range map[string]bool{unix: false, dos: false, marked: false, unix + " ": true, "": true} {
-			if got := isEdited(file("a", ran).Sum, file("a", now)); got != want {
-				t.Errorf("%q, then %q: %v", ran, now, got)
+			if got := isEdited(newFile("a", ran).Sum, newFile("a", now)); got != want {
+				t.Errorf("%q, then %q: got %v, want %v", ran, now, got, want)
 			}
 		}
 	}

@@ -7,7 +7,7 @@ import (
 )
 
 // The expectations come from version 3.5.0 of the CLI.
-func TestSupabasesFiles(t *testing.T) {
+func TestLoadOrdersAndIgnoresFilesLikeSupabaseCLI(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		entries []string
@@ -26,7 +26,7 @@ func TestSupabasesFiles(t *testing.T) {
 		"an empty folder":                      {nil, "[] [] [] []"},
 		"a link out of it":                     {[]string{"1_a.sql>/etc/hostname"}, "[1_a] [1_a.sql cannot be read: path escapes from parent.] [] []"},
 	} {
-		set := load(t, Supabase, test.entries...)
+		set := loadFolder(t, Supabase, test.entries...)
 		if got := fmt.Sprint(Names(set.Migrations), set.Faults, set.IgnoredFiles, set.Notes); got != test.want {
 			t.Errorf("%s\ngot  %s\nwant %s", name, got, test.want)
 		}
@@ -34,25 +34,25 @@ func TestSupabasesFiles(t *testing.T) {
 }
 
 // The CLI drops a byte order mark, also in the statements that it stores.
-func TestSupabasesFileWithAByteOrderMark(t *testing.T) {
+func TestLoadStripsByteOrderMarkFromSupabaseFile(t *testing.T) {
 	t.Parallel()
-	set := load(t, Supabase, "1_a.sql=\ufeffSELECT 1;")
-	if up := set.Migrations[0].Up; string(up.SQL) != "SELECT 1;" || up.Sum != file("", "SELECT 1;").Sum {
-		t.Errorf("%q, sum %s", up.SQL, up.Sum)
+	set := loadFolder(t, Supabase, "1_a.sql=\ufeffSELECT 1;")
+	if up := set.Migrations[0].Up; string(up.SQL) != "SELECT 1;" || up.Sum != newFile("", "SELECT 1;").Sum {
+		t.Errorf("%q, sum %s, want the text and the checksum without the mark", up.SQL, up.Sum)
 	}
 }
 
-func stamped(names ...string) MigrationSet {
+func supabaseSet(names ...string) MigrationSet {
 	set := MigrationSet{Tool: Supabase}
 	for _, n := range names {
-		set.Migrations = append(set.Migrations, Migration{Name: n, Up: file(n+".sql", "up "+n)})
+		set.Migrations = append(set.Migrations, Migration{Name: n, Up: newFile(n+".sql", "up "+n)})
 	}
 	return set
 }
 
 // has returns a history with these versions, but without statements, as the first versions of the CLI left it.
 
-func has(versions ...string) History {
+func supabaseHistory(versions ...string) History {
 	h := History{Tool: Supabase}
 	for _, v := range versions {
 		h.Rows = append(h.Rows, HistoryRow{Version: v})
@@ -60,78 +60,78 @@ func has(versions ...string) History {
 	return h
 }
 
-func TestSupabasesSurvey(t *testing.T) {
+func TestSupabaseStatusClassifiesMigrationsByHistoryRows(t *testing.T) {
 	t.Parallel()
-	three := stamped("1_a", "2_b", "3_c")
-	kept := func(sql string) History {
-		h := has("1", "2")
+	three := supabaseSet("1_a", "2_b", "3_c")
+	historyWithSQL := func(sql string) History {
+		h := supabaseHistory("1", "2")
 		h.Rows[1].Checksum = supabaseSum([]byte(sql))
 		return h
 	}
-	broke := has("1")
-	broke.Rows = append(broke.Rows, HistoryRow{Version: "2", Name: "2_b", Dirty: true})
+	failedHistory := supabaseHistory("1")
+	failedHistory.Rows = append(failedHistory.Rows, HistoryRow{Version: "2", Name: "2_b", Dirty: true})
 	for name, test := range map[string]struct {
 		history History
 		want    string
 	}{
 		"the tool never ran":         {History{TableMissing: true}, `at "" applied [] pending [1_a 2_b 3_c] broken [] unknown [] edited [] older [] unsure [] faults []`},
-		"in the middle":              {has("1", "2"), `at "2" applied [1_a 2_b] pending [3_c] broken [] unknown [] edited [] older [] unsure [] faults []`},
-		"older than what ran":        {has("1", "3"), `at "3" applied [1_a 3_c] pending [2_b] broken [] unknown [] edited [] older [2_b] unsure [] faults []`},
-		"not in the folder":          {has("1", "2", "25"), `at "25" applied [1_a 2_b] pending [3_c] broken [] unknown [25] edited [] older [] unsure [] faults []`},
-		"as its statements say":      {kept("up 2_b"), `at "2" applied [1_a 2_b] pending [3_c] broken [] unknown [] edited [] older [] unsure [] faults []`},
-		"white space does not count": {kept("up\r\n2_b;\n"), `at "2" applied [1_a 2_b] pending [3_c] broken [] unknown [] edited [] older [] unsure [] faults []`},
-		"edited since":               {kept("up 2_x"), `at "2" applied [1_a 2_b] pending [3_c] broken [] unknown [] edited [2_b] older [] unsure [] faults []`},
-		"failed while dbbot ran it":  {broke, `at "1" applied [1_a] pending [3_c] broken [2_b] unknown [] edited [] older [] unsure [] faults []`},
+		"in the middle":              {supabaseHistory("1", "2"), `at "2" applied [1_a 2_b] pending [3_c] broken [] unknown [] edited [] older [] unsure [] faults []`},
+		"older than what ran":        {supabaseHistory("1", "3"), `at "3" applied [1_a 3_c] pending [2_b] broken [] unknown [] edited [] older [2_b] unsure [] faults []`},
+		"not in the folder":          {supabaseHistory("1", "2", "25"), `at "25" applied [1_a 2_b] pending [3_c] broken [] unknown [25] edited [] older [] unsure [] faults []`},
+		"as its statements say":      {historyWithSQL("up 2_b"), `at "2" applied [1_a 2_b] pending [3_c] broken [] unknown [] edited [] older [] unsure [] faults []`},
+		"white space does not count": {historyWithSQL("up\r\n2_b;\n"), `at "2" applied [1_a 2_b] pending [3_c] broken [] unknown [] edited [] older [] unsure [] faults []`},
+		"edited since":               {historyWithSQL("up 2_x"), `at "2" applied [1_a 2_b] pending [3_c] broken [] unknown [] edited [2_b] older [] unsure [] faults []`},
+		"failed while dbbot ran it":  {failedHistory, `at "1" applied [1_a] pending [3_c] broken [2_b] unknown [] edited [] older [] unsure [] faults []`},
 	} {
-		if got := said(three.CompareWith(test.history)); got != test.want {
+		if got := formatStatus(three.CompareWith(test.history)); got != test.want {
 			t.Errorf("%s\ngot  %s\nwant %s", name, got, test.want)
 		}
 	}
 }
 
-func TestSupabasesSteps(t *testing.T) {
+func TestSupabasePlansUpAndMarksButRefusesDownAndForce(t *testing.T) {
 	t.Parallel()
-	three := stamped("1_a", "2_b", "3_c")
+	three := supabaseSet("1_a", "2_b", "3_c")
 	resolve := func(name string, applied bool) func(Status) string {
 		return func(v Status) string {
 			m, err := v.PlanMarkAppliedOrRolledBack(name, applied)
 			if err != nil {
-				return way(nil, err)
+				return formatSteps(nil, err)
 			}
 			return m.Name + " then at " + v.VersionAfterMark(m, applied)
 		}
 	}
-	accepted := has("1", "25")
+	accepted := supabaseHistory("1", "25")
 	accepted.Accepted = []AcceptedDifference{{Name: "25"}}
-	broke := has("1")
-	broke.Rows = append(broke.Rows, HistoryRow{Version: "2", Name: "2_b", Dirty: true})
+	failedHistory := supabaseHistory("1")
+	failedHistory.Rows = append(failedHistory.Rows, HistoryRow{Version: "2", Name: "2_b", Dirty: true})
 	for name, test := range map[string]struct {
 		history History
-		ask     func(Status) string
+		plan    func(Status) string
 		want    string
 	}{
-		"all of them":              {History{TableMissing: true}, up(0, ""), "↑1_a →1, ↑2_b 1→2, ↑3_c 2→3"},
-		"up to a version":          {has("1"), up(0, "2"), "↑2_b 1→2"},
-		"up to a name":             {has("1"), up(0, "2_b"), "↑2_b 1→2"},
-		"the older one, too":       {has("1", "3"), up(0, ""), "↑2_b 3→2"},
-		"one that is not here":     {has("1", "25"), up(0, ""), "no: The folder lacks 25, which the database has applied. The Supabase CLI refuses to continue. | Check that the folder is right and up to date. If this is intended, use migrate accept. To correct the history, use migrate resolve 25 rolled-back."},
-		"not here, and accepted":   {accepted, up(1, ""), "↑2_b 25→2"},
-		"down":                     {has("1", "2"), back(1), "no: 2_b cannot be undone: the Supabase CLI has no down migrations. | Write a new migration that reverts it, or restore a backup."},
-		"down by its version":      {has("1", "2"), lead("1"), "no: 2_b cannot be undone: the Supabase CLI has no down migrations. | Write a new migration that reverts it, or restore a backup."},
-		"behind one that failed":   {broke, up(0, ""), "no: Migration 2_b failed. dbbot runs nothing more. | Check the tables, then mark it as applied or rolled back with migrate resolve."},
-		"that one counts":          {broke, resolve("2_b", true), "2_b then at 2"},
-		"that one does not":        {broke, resolve("2", false), "2_b then at 1"},
-		"taken out of the history": {has("1", "25"), resolve("25", false), "25 then at 1"},
-		"below the highest":        {has("1", "3"), resolve("2", true), "2_b then at 3"},
-		"applied already":          {has("1", "2"), resolve("2", true), "no: 2_b is already applied. | "},
-		"never applied":            {has("1"), resolve("2", false), "no: 2 is not in the migration history, so it cannot be removed. | "},
-		"nowhere":                  {has("1"), resolve("7", true), "no: The folder has no version 7. | The last one is 3_c."},
+		"all of them":              {History{TableMissing: true}, planUp(0, ""), "↑1_a →1, ↑2_b 1→2, ↑3_c 2→3"},
+		"up to a version":          {supabaseHistory("1"), planUp(0, "2"), "↑2_b 1→2"},
+		"up to a name":             {supabaseHistory("1"), planUp(0, "2_b"), "↑2_b 1→2"},
+		"the older one, too":       {supabaseHistory("1", "3"), planUp(0, ""), "↑2_b 3→2"},
+		"one that is not here":     {supabaseHistory("1", "25"), planUp(0, ""), "no: The folder lacks 25, which the database has applied. The Supabase CLI refuses to continue. | Check that the folder is right and up to date. If this is intended, use migrate accept. To correct the history, use migrate resolve 25 rolled-back."},
+		"not here, and accepted":   {accepted, planUp(1, ""), "↑2_b 25→2"},
+		"down":                     {supabaseHistory("1", "2"), planDown(1), "no: 2_b cannot be undone: the Supabase CLI has no down migrations. | Write a new migration that reverts it, or restore a backup."},
+		"down by its version":      {supabaseHistory("1", "2"), planGoto("1"), "no: 2_b cannot be undone: the Supabase CLI has no down migrations. | Write a new migration that reverts it, or restore a backup."},
+		"behind one that failed":   {failedHistory, planUp(0, ""), "no: Migration 2_b failed. dbbot runs nothing more. | Check the tables, then mark it as applied or rolled back with migrate resolve."},
+		"that one counts":          {failedHistory, resolve("2_b", true), "2_b then at 2"},
+		"that one does not":        {failedHistory, resolve("2", false), "2_b then at 1"},
+		"taken out of the history": {supabaseHistory("1", "25"), resolve("25", false), "25 then at 1"},
+		"below the highest":        {supabaseHistory("1", "3"), resolve("2", true), "2_b then at 3"},
+		"applied already":          {supabaseHistory("1", "2"), resolve("2", true), "no: 2_b is already applied. | "},
+		"never applied":            {supabaseHistory("1"), resolve("2", false), "no: 2 is not in the migration history, so it cannot be removed. | "},
+		"nowhere":                  {supabaseHistory("1"), resolve("7", true), "no: The folder has no version 7. | The last one is 3_c."},
 	} {
-		if got := test.ask(three.CompareWith(test.history)); got != test.want {
+		if got := test.plan(three.CompareWith(test.history)); got != test.want {
 			t.Errorf("%s\ngot  %s\nwant %s", name, got, test.want)
 		}
 	}
-	if _, err := three.CompareWith(has("1")).PlanForceRecordedVersion("2"); err == nil || !strings.Contains(err.Error(), "The Supabase CLI has no force") {
-		t.Errorf("force: %v", err)
+	if _, err := three.CompareWith(supabaseHistory("1")).PlanForceRecordedVersion("2"); err == nil || !strings.Contains(err.Error(), "The Supabase CLI has no force") {
+		t.Errorf("force: %v, want an error that the CLI has no force", err)
 	}
 }

@@ -10,47 +10,47 @@ import (
 )
 
 // An accepted difference is not reported again until the file changes once more. The tools' own tables do not change.
-func TestWhatWasAcceptedIsQuiet(t *testing.T) {
+func TestAcceptedEditIsNotReportedUntilFileChangesAgain(t *testing.T) {
 	t.Parallel()
 	for tool, was := range map[migrate.Tool]struct {
-		files       files
+		files       fileContents
 		first, rows string
 	}{
-		migrate.GolangMigrate: {three, "0001_orders.up.sql", "SELECT json_agg(t)::text FROM schema_migrations t"},
+		migrate.GolangMigrate: {threeMigrations, "0001_orders.up.sql", "SELECT json_agg(t)::text FROM schema_migrations t"},
 		migrate.Prisma:        {prismaFiles, "20260101000000_orders/migration.sql", "SELECT json_agg(t)::text FROM _prisma_migrations t"},
-		migrate.Supabase:      {files{"1_a.sql": "CREATE TABLE a ();", "2_b.sql": "CREATE TABLE b ();"}, "1_a.sql", keptSQL},
+		migrate.Supabase:      {fileContents{"1_a.sql": "CREATE TABLE a ();", "2_b.sql": "CREATE TABLE b ();"}, "1_a.sql", supabaseHistorySQL},
 	} {
 		t.Run(string(tool), func(t *testing.T) {
 			t.Parallel()
 			url := clustertest.NewDatabase(t)
-			if _, err := carry(t, url, 1, folder(t, tool, was.files), all); err != nil {
-				t.Fatal(explained(err))
+			if _, err := runMigrations(t, url, 1, writeFolder(t, tool, was.files), planAllUp); err != nil {
+				t.Fatal(formatErrorChain(err))
 			}
 			rows := clustertest.QueryText(t, url, was.rows)
 			with := func(sql string) migrate.Status {
 				squashed := maps.Clone(was.files)
 				squashed[was.first] = sql
-				return surveyed(t, url, folder(t, tool, squashed))
+				return readStatus(t, url, writeFolder(t, tool, squashed))
 			}
 			differs := with("CREATE TABLE squashed ();\n")
 			known, err := differs.PlanAcceptDifferences()
 			if err != nil || len(differs.Edited) != 1 || len(known) != 1 {
-				t.Fatalf("%+v, %v", differs, err)
+				t.Fatalf("got %+v, %v, want one edited migration to accept", differs, err)
 			}
-			if err := open(t, url, tool, 2).AcceptDifferences(t.Context(), known); err != nil {
-				t.Fatal(explained(err))
+			if err := openConn(t, url, tool, 2).AcceptDifferences(t.Context(), known); err != nil {
+				t.Fatal(formatErrorChain(err))
 			}
 			for _, same := range []string{"CREATE TABLE squashed ();\n", "CREATE TABLE squashed ();\r\n"} {
 				v := with(same)
 				if _, err := v.PlanAcceptDifferences(); err == nil || len(v.Edited)+len(v.Pending)+len(v.Faults) > 0 {
-					t.Errorf("accepted: %+v", v)
+					t.Errorf("accepted: %+v, want no differences", v)
 				}
 			}
 			if v := with("CREATE TABLE squashed_again ();\n"); !slices.Equal(v.Edited, differs.Edited) {
-				t.Errorf("changed again: %+v", v)
+				t.Errorf("changed again: %+v, want edited %v", v, differs.Edited)
 			}
 			if now := clustertest.QueryText(t, url, was.rows); now != rows {
-				t.Errorf("the tool's table had %s, and has %s", rows, now)
+				t.Errorf("history table changed from %s to %s, want it unchanged", rows, now)
 			}
 		})
 	}

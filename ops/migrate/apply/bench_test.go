@@ -20,20 +20,20 @@ import (
 //
 //	go test -bench Thousand -benchtime 1x ./ops/migrate/apply
 func BenchmarkThousandMigrations(b *testing.B) {
-	several, thousand := files{}, clustertest.BenchmarkSize(1000, 50)
+	several, thousand := fileContents{}, clustertest.BenchmarkSize(1000, 50)
 	for n := range thousand {
 		several[fmt.Sprintf("%04d_t.up.sql", n+1)] = fmt.Sprintf("CREATE TABLE t%d (id bigint PRIMARY KEY, note text);", n)
 	}
-	f := folder(b, migrate.GolangMigrate, several)
+	f := writeFolder(b, migrate.GolangMigrate, several)
 	server := clustertest.Start(b, nil)
 	for name, run := range map[string]func(b *testing.B, url string){
 		"dbbot": func(b *testing.B, url string) {
-			if report, err := carry(b, url, 1, f, all); err != nil || len(report.FinishedSteps) != thousand {
+			if report, err := runMigrations(b, url, 1, f, planAllUp); err != nil || len(report.FinishedSteps) != thousand {
 				b.Fatal(err)
 			}
 		},
 		"library": func(b *testing.B, url string) {
-			if err := library(b, url, f).Up(); err != nil {
+			if err := openLibrary(b, url, f).Up(); err != nil {
 				b.Fatal(err)
 			}
 		},
@@ -52,7 +52,7 @@ func BenchmarkThousandMigrations(b *testing.B) {
 		b.Run(name, func(b *testing.B) {
 			for n := range b.N {
 				b.StopTimer()
-				url := fresh(b, server, fmt.Sprintf("%s_%d_%d", name, b.N, n))
+				url := createDatabase(b, server, fmt.Sprintf("%s_%d_%d", name, b.N, n))
 				b.StartTimer()
 				run(b, url)
 			}
@@ -60,7 +60,7 @@ func BenchmarkThousandMigrations(b *testing.B) {
 	}
 }
 
-func fresh(tb testing.TB, server *privateserver.Cluster, name string) string {
+func createDatabase(tb testing.TB, server *privateserver.Cluster, name string) string {
 	tb.Helper()
 	clustertest.Exec(tb, server.URL("postgres"), "CREATE DATABASE "+name)
 	return server.URL(name)
@@ -68,12 +68,12 @@ func fresh(tb testing.TB, server *privateserver.Cluster, name string) string {
 
 // The longest wait of another session while a migration needs a table that a long transaction reads. dbbot gives the
 // lock up and retries; golang-migrate and psql wait in the queue until they get it.
-func BenchmarkOthersWait(b *testing.B) {
+func BenchmarkLongestWaitOfOtherSessions(b *testing.B) {
 	reads := time.Duration(clustertest.BenchmarkSize(5, 1)) * time.Second
-	for name, patient := range map[string]bool{"retries": true, "queue": false} {
+	for name, retriesLocks := range map[string]bool{"retries": true, "queue": false} {
 		b.Run(name, func(b *testing.B) {
 			url := clustertest.NewDatabase(b)
-			clustertest.Exec(b, url, first)
+			clustertest.Exec(b, url, createOrdersSQL)
 			reader, other := clustertest.Connect(b, url), clustertest.Connect(b, url)
 			if _, err := reader.Exec(b.Context(), "BEGIN; SELECT * FROM orders"); err != nil {
 				b.Fatal(err)
@@ -83,15 +83,15 @@ func BenchmarkOthersWait(b *testing.B) {
 				_, err := reader.Exec(context.Background(), "COMMIT")
 				over <- err
 			})
-			f := folder(b, migrate.GolangMigrate, files{"1_a.up.sql": "ALTER TABLE orders ADD note text;"})
+			f := writeFolder(b, migrate.GolangMigrate, fileContents{"1_a.up.sql": "ALTER TABLE orders ADD note text;"})
 			done := make(chan error)
 			go func() {
-				if patient {
-					_, err := carry(b, url, 1, f, all)
+				if retriesLocks {
+					_, err := runMigrations(b, url, 1, f, planAllUp)
 					done <- err
 					return
 				}
-				done <- library(b, url, f).Up()
+				done <- openLibrary(b, url, f).Up()
 			}()
 			var worst time.Duration
 			for waiting := true; waiting; {
@@ -118,10 +118,10 @@ func BenchmarkOthersWait(b *testing.B) {
 	}
 }
 
-// BenchmarkFarAway measures the queries for a plan: the migration history, and the size and use of the tables. The
+// BenchmarkPlanQueriesWithNetworkLatency measures the queries for a plan: the migration history, and the size and use of the tables. The
 // round trip to the server takes 20 ms. A managed service hides whether a session is dedicated, so dbbot has to test
 // that.
-func BenchmarkFarAway(b *testing.B) {
+func BenchmarkPlanQueriesWithNetworkLatency(b *testing.B) {
 	url := clustertest.NewDatabase(b)
 	clustertest.Exec(b, url, "CREATE TABLE orders (id bigint PRIMARY KEY, note text)")
 	for name, there := range map[string]string{"direct": url, "managed": clustertest.StartManagedProxy(b, url)} {

@@ -25,14 +25,14 @@ const objectsSQL = `SELECT string_agg(line, E'\n' ORDER BY line) FROM (
 	UNION ALL SELECT format('%s %s %s', relname, relrowsecurity, relacl) FROM pg_class WHERE relnamespace = 'public'::regnamespace
 ) everything WHERE line NOT LIKE '%dbbot\_migrations%'`
 
-func corpus(tool string) migrate.Folder {
+func corpusFolder(tool string) migrate.Folder {
 	kind := map[string]migrate.Tool{"golang": migrate.GolangMigrate, "prisma": migrate.Prisma}[tool]
 	dir, _ := filepath.Abs("../lint/testdata/corpus/" + tool) // fails only without a working directory
 	return migrate.Folder{Tool: kind, Dir: dir}
 }
 
-// same fails if two databases differ, and shows the different lines.
-func same(t *testing.T, when, ours, theirs string) {
+// assertSameSchema fails if two databases differ, and shows the different lines.
+func assertSameSchema(t *testing.T, when, ours, theirs string) {
 	t.Helper()
 	got, want := strings.Split(clustertest.QueryText(t, ours, objectsSQL), "\n"), strings.Split(clustertest.QueryText(t, theirs, objectsSQL), "\n")
 	in := func(all []string, line string) bool {
@@ -40,23 +40,23 @@ func same(t *testing.T, when, ours, theirs string) {
 	}
 	for _, line := range got {
 		if !in(want, line) {
-			t.Errorf("%s: only dbbot has %s", when, line)
+			t.Errorf("%s: only dbbot has %s, want equal schemas", when, line)
 		}
 	}
 	for _, line := range want {
 		if !in(got, line) {
-			t.Errorf("%s: only the tool has %s", when, line)
+			t.Errorf("%s: only the tool has %s, want equal schemas", when, line)
 		}
 	}
 }
 
 // A whole history of golang-migrate leaves the same database with dbbot as with the tool, all the way up and down, with
 // rows in the tables.
-func TestAHistoryOfGolangMigrate(t *testing.T) {
+func TestGolangMigrateCorpusGivesSameDatabaseAsTool(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
-	commandLine(t)
-	f := corpus("golang")
+	requireCLI(t)
+	f := corpusFolder("golang")
 	ours, theirs := clustertest.NewDatabase(t), clustertest.NewDatabase(t)
 	rows := []string{
 		"INSERT INTO members (id, email, display_name) SELECT md5(n::text)::uuid, n || '@example.com', 'Member ' || n FROM generate_series(1, 50) n",
@@ -64,20 +64,20 @@ func TestAHistoryOfGolangMigrate(t *testing.T) {
 		"INSERT INTO loans (tool_id, member_id, taken_at) SELECT 1 + n % 20, md5((1 + n % 50)::text)::uuid, '2026-01-01'::timestamptz + n * interval '1 day' FROM generate_series(1, 100) n",
 	}
 	for request, step := range []struct{ line, want string }{{"up 2", "up 2"}, {"up", "up"}, {"down -all", "goto none"}} {
-		if out, err := line(t, theirs, f, strings.Fields(step.line)...); err != nil {
+		if out, err := runCLI(t, theirs, f, strings.Fields(step.line)...); err != nil {
 			t.Fatalf("%s: %s", step.line, out)
 		}
-		want := all
+		want := planAllUp
 		switch step.want {
 		case "up 2":
 			want = func(v migrate.Status) ([]migrate.Step, error) { return v.PlanUp(2, "") }
 		case "goto none":
 			want = func(v migrate.Status) ([]migrate.Step, error) { return v.PlanGoto(migrate.NoVersion) }
 		}
-		if _, err := carry(t, ours, int64(request+1), f, want); err != nil {
-			t.Fatal(explained(err))
+		if _, err := runMigrations(t, ours, int64(request+1), f, want); err != nil {
+			t.Fatal(formatErrorChain(err))
 		}
-		same(t, step.line, ours, theirs)
+		assertSameSchema(t, step.line, ours, theirs)
 		if step.want == "up 2" {
 			clustertest.Exec(t, ours, rows...)
 			clustertest.Exec(t, theirs, rows...)
@@ -85,30 +85,30 @@ func TestAHistoryOfGolangMigrate(t *testing.T) {
 		if step.want == "up" {
 			const sums = `SELECT concat_ws(' ', (SELECT count(*) FROM members), (SELECT sum(price_cents) FROM tools), (SELECT md5(string_agg(due_at::text, ',' ORDER BY id)) FROM loans))`
 			if got, want := clustertest.QueryText(t, ours, sums), clustertest.QueryText(t, theirs, sums); got != want {
-				t.Errorf("rows: %s, not %s", got, want)
+				t.Errorf("rows = %s, want %s", got, want)
 			}
 		}
 	}
 }
 
 // The same for a history of Prisma, which has no down migrations.
-func TestAHistoryOfPrisma(t *testing.T) {
+func TestPrismaCorpusGivesSameDatabaseAsEngine(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	e := startEngine(t)
-	f := corpus("prisma")
+	f := corpusFolder("prisma")
 	ours, theirs := clustertest.NewDatabase(t), clustertest.NewDatabase(t)
-	if got := e.do(t, theirs, f, "deploy", ""); got.Message != "" {
+	if got := e.runAction(t, theirs, f, "deploy", ""); got.Message != "" {
 		t.Fatal(got.Message)
 	}
-	report, err := carry(t, ours, 1, f, all)
+	report, err := runMigrations(t, ours, 1, f, planAllUp)
 	if err != nil {
-		t.Fatal(explained(err))
+		t.Fatal(formatErrorChain(err))
 	}
-	same(t, fmt.Sprintf("after %d files", len(report.FinishedSteps)), ours, theirs)
-	if got, want := clustertest.QueryText(t, ours, prismasTable), clustertest.QueryText(t, theirs, prismasTable); got != want {
-		t.Errorf("got\n%s\nthe engine has\n%s", got, want)
+	assertSameSchema(t, fmt.Sprintf("after %d files", len(report.FinishedSteps)), ours, theirs)
+	if got, want := clustertest.QueryText(t, ours, prismaHistorySQL), clustertest.QueryText(t, theirs, prismaHistorySQL); got != want {
+		t.Errorf("got\n%s\nwant the engine's\n%s", got, want)
 	}
-	e.agrees(t, ours, f)
-	e.agrees(t, theirs, f)
+	e.assertSameStatus(t, ours, f)
+	e.assertSameStatus(t, theirs, f)
 }

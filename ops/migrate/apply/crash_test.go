@@ -16,65 +16,65 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// childOf is the environment variable that makes this test binary a process which migrates, and is killed at a crash
+// childTaskVariable is the environment variable that makes this test binary a process which migrates, and is killed at a crash
 // point.
-const childOf = "DBBOT_TEST_APPLY"
+const childTaskVariable = "DBBOT_TEST_APPLY"
 
-type task struct {
+type childTask struct {
 	URL, Dir, Step string
 	Tool           migrate.Tool
 	At             int // how often the process reaches the crash point until it dies
 }
 
-// child runs a whole folder as request 1, and ends itself at the given crash point, as kill -9 does.
-func child(text string) {
-	var todo task
-	if err := json.Unmarshal([]byte(text), &todo); err != nil {
+// runChildTask runs a whole folder as request 1, and ends itself at the given crash point, as kill -9 does.
+func runChildTask(text string) {
+	var task childTask
+	if err := json.Unmarshal([]byte(text), &task); err != nil {
 		panic(err)
 	}
 	ctx := ops.WithCrashPoints(context.Background(), func(step string) {
-		if step != todo.Step {
+		if step != task.Step {
 			return
 		}
-		if todo.At--; todo.At == 0 {
+		if task.At--; task.At == 0 {
 			_ = syscall.Kill(os.Getpid(), syscall.SIGKILL)
 			select {}
 		}
 	})
-	c, err := Open(ctx, options(todo.URL, todo.Tool, 1))
-	must(err)
-	set, err := migrate.Folder{Tool: todo.Tool, Dir: todo.Dir}.Load()
-	must(err)
+	c, err := Open(ctx, testOptions(task.URL, task.Tool, 1))
+	panicOnError(err)
+	set, err := migrate.Folder{Tool: task.Tool, Dir: task.Dir}.Load()
+	panicOnError(err)
 	j, err := c.ReadHistory(ctx)
-	must(err)
+	panicOnError(err)
 	steps, err := set.CompareWith(j).PlanUp(0, "")
-	must(err)
-	must(c.Lock(ctx, quiet))
+	panicOnError(err)
+	panicOnError(c.Lock(ctx, ignoreWaitReport))
 	_, err = c.Run(ctx, ParseSteps(steps), func(string, int64, int64) {})
-	must(err)
+	panicOnError(err)
 }
 
-func must(err error) {
+func panicOnError(err error) {
 	if err != nil {
-		panic(explained(err))
+		panic(formatErrorChain(err))
 	}
 }
 
-func TestKilledAtAnyStep(t *testing.T) {
+func TestRunKilledAtAnyCrashPointIsInspectedAndResumed(t *testing.T) {
 	t.Parallel()
-	golang := files{"0001_first.up.sql": first, "0002_next.up.sql": "CREATE TABLE a (); CREATE TABLE b ();"}
-	outside := files{"0001_first.up.sql": first, "0002_next.up.sql": "CREATE TABLE a (); CREATE INDEX CONCURRENTLY by_total ON orders (total); CREATE TABLE b ();"}
-	written := files{"0001_first.up.sql": first, "0002_next.up.sql": "BEGIN; CREATE TABLE a (); CREATE TABLE b (); COMMIT;"}
-	prisma := files{"1_first/migration.sql": first, "2_next/migration.sql": outside["0002_next.up.sql"]}
-	supabase := files{"1_first.sql": first, "2_next.sql": outside["0002_next.up.sql"]}
+	golang := fileContents{"0001_first.up.sql": createOrdersSQL, "0002_next.up.sql": "CREATE TABLE a (); CREATE TABLE b ();"}
+	outside := fileContents{"0001_first.up.sql": createOrdersSQL, "0002_next.up.sql": "CREATE TABLE a (); CREATE INDEX CONCURRENTLY by_total ON orders (total); CREATE TABLE b ();"}
+	written := fileContents{"0001_first.up.sql": createOrdersSQL, "0002_next.up.sql": "BEGIN; CREATE TABLE a (); CREATE TABLE b (); COMMIT;"}
+	prisma := fileContents{"1_first/migration.sql": createOrdersSQL, "2_next/migration.sql": outside["0002_next.up.sql"]}
+	supabase := fileContents{"1_first.sql": createOrdersSQL, "2_next.sql": outside["0002_next.up.sql"]}
 	for _, test := range []struct {
-		step   string
-		at     int
-		folder files
-		fate   Outcome
-		broken *InterruptedStep
-		tables string
-		state  string
+		step            string
+		at              int
+		folder          fileContents
+		wantOutcome     Outcome
+		wantInterrupted *InterruptedStep
+		tables          string
+		state           string
 	}{
 		{"begun", 1, golang, NoStepDone, nil, "0", "none"},
 		{"statement", 1, golang, NoStepDone, nil, "0", "none"},
@@ -97,83 +97,86 @@ func TestKilledAtAnyStep(t *testing.T) {
 	} {
 		t.Run(test.step, func(t *testing.T) {
 			t.Parallel()
-			todo := task{URL: clustertest.NewDatabase(t), Step: test.step, At: test.at, Tool: migrate.GolangMigrate}
+			task := childTask{URL: clustertest.NewDatabase(t), Step: test.step, At: test.at, Tool: migrate.GolangMigrate}
 			switch {
 			case test.folder["2_next.sql"] != "":
-				todo.Tool = migrate.Supabase
+				task.Tool = migrate.Supabase
 			case test.state == "":
-				todo.Tool = migrate.Prisma
+				task.Tool = migrate.Prisma
 			}
-			todo.Dir = folder(t, todo.Tool, test.folder).Dir
-			kill(t, todo)
-			found, err := EndAndInspectOrphanedRun(t.Context(), options(todo.URL, todo.Tool, 1), 2)
-			if err != nil || found.Outcome != test.fate || !reflect.DeepEqual(found.Interrupted, test.broken) || len(found.InvalidIndexes) != 0 || found.String() == "" {
-				t.Errorf("found %+v, %+v, %v", found, found.Interrupted, err)
+			task.Dir = writeFolder(t, task.Tool, test.folder).Dir
+			runUntilKilled(t, task)
+			found, err := EndAndInspectOrphanedRun(t.Context(), testOptions(task.URL, task.Tool, 1), 2)
+			if err != nil || found.Outcome != test.wantOutcome || !reflect.DeepEqual(found.Interrupted, test.wantInterrupted) || len(found.InvalidIndexes) != 0 || found.String() == "" {
+				t.Errorf("found %+v, %+v, %v, want outcome %v with %+v",
+					found, found.Interrupted, err, test.wantOutcome, test.wantInterrupted)
 			}
-			if got := clustertest.QueryText(t, todo.URL, "SELECT count(*)::text FROM pg_tables WHERE tablename IN ('a', 'b')"); got != test.tables {
-				t.Errorf("%s tables are there", got)
+			if got := clustertest.QueryText(t, task.URL, "SELECT count(*)::text FROM pg_tables WHERE tablename IN ('a', 'b')"); got != test.tables {
+				t.Errorf("got %s tables, want %v", got, test.tables)
 			}
-			if test.state != "" && state2(t, todo.URL) != test.state {
-				t.Errorf("the migration history says %s", state2(t, todo.URL))
+			if test.state != "" && readVersionOrNone(t, task.URL) != test.state {
+				t.Errorf("history = %s, want %s", readVersionOrNone(t, task.URL), test.state)
 			}
-			if test.fate != AllStepsDone && (test.broken == nil || !test.broken.OwnTransactions) {
-				wentOn(t, todo)
+			if test.wantOutcome != AllStepsDone && (test.wantInterrupted == nil || !test.wantInterrupted.OwnTransactions) {
+				assertResumesToEnd(t, task)
 			}
-			unlocked(t, todo.URL)
+			waitUntilUnlocked(t, task.URL)
 		})
 	}
 }
 
-// wentOn checks that a run after a crash continues where the first one ended, without any inspection, until everything
+// assertResumesToEnd checks that a run after a crash continues where the first one ended, without any inspection, until everything
 // is applied.
-func wentOn(t *testing.T, todo task) {
+func assertResumesToEnd(t *testing.T, task childTask) {
 	t.Helper()
-	if _, err := carry(t, todo.URL, 2, migrate.Folder{Tool: todo.Tool, Dir: todo.Dir}, all); err != nil {
-		t.Fatal(explained(err))
+	if _, err := runMigrations(t, task.URL, 2, migrate.Folder{Tool: task.Tool, Dir: task.Dir}, planAllUp); err != nil {
+		t.Fatal(formatErrorChain(err))
 	}
-	stands := clustertest.QueryText(t, todo.URL, `SELECT concat(to_regclass('a'), to_regclass('b'), (SELECT count(*) FROM pg_index WHERE NOT indisvalid))`)
-	if j := history(t, todo.URL, todo.Tool); stands != "ab0" || j.Partial != nil || len(j.RecordedSteps) < 1 {
-		t.Errorf("in the end there is %s, left %+v", stands, j.Partial)
+	applied := clustertest.QueryText(t, task.URL, `SELECT concat(to_regclass('a'), to_regclass('b'), (SELECT count(*) FROM pg_index WHERE NOT indisvalid))`)
+	if j := readHistory(t, task.URL, task.Tool); applied != "ab0" || j.Partial != nil || len(j.RecordedSteps) < 1 {
+		t.Errorf("objects = %s, partial migration = %+v, want ab0 and none", applied, j.Partial)
 	}
-	if todo.Tool == migrate.GolangMigrate && state(t, todo.URL) != "2" {
-		t.Errorf("in the end it is at %s", state(t, todo.URL))
+	if task.Tool == migrate.GolangMigrate && readVersion(t, task.URL) != "2" {
+		t.Errorf("final version = %s, want 2", readVersion(t, task.URL))
 	}
 }
 
-// kill runs a task in a process that ends by SIGKILL.
-func kill(tb testing.TB, todo task) {
+// runUntilKilled runs a task in a process that ends by SIGKILL.
+func runUntilKilled(tb testing.TB, task childTask) {
 	tb.Helper()
-	text, err := json.Marshal(todo)
+	text, err := json.Marshal(task)
 	if err != nil {
 		tb.Fatal(err)
 	}
 	cmd := exec.Command(os.Args[0])
-	cmd.Env = append(os.Environ(), childOf+"="+string(text))
+	cmd.Env = append(os.Environ(), childTaskVariable+"="+string(text))
 	out, err := cmd.CombinedOutput()
 	if status, ok := cmd.ProcessState.Sys().(syscall.WaitStatus); !ok || !status.Signaled() || status.Signal() != syscall.SIGKILL {
-		tb.Fatalf("%v: %s", err, out)
+		tb.Fatalf("child ended with %v: %s, want SIGKILL", err, out)
 	}
 }
 
 // If a process dies while a statement runs, its session continues. InspectOrphanedRun ends that session first.
-func TestWhatIsLeftRunningIsEnded(t *testing.T) { endsWhatIsLeft(t, clustertest.NewDatabase(t)) }
+func TestInspectionTerminatesSessionOfOrphanedRun(t *testing.T) {
+	assertOrphanedSessionIsTerminated(t, clustertest.NewDatabase(t))
+}
 
 // A role that switches to another one when it logs in cannot see when its own sessions began, and may not end any.
-func TestARoleThatBecomesAnother(t *testing.T) {
+func TestInspectionTerminatesOrphanedSessionDespiteSetRole(t *testing.T) {
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
 	clustertest.Exec(t, url, "CREATE ROLE shop_owner", "GRANT CREATE ON SCHEMA public TO shop_owner",
 		"CREATE ROLE shop_deploy LOGIN PASSWORD 'swordfish' IN ROLE shop_owner", "ALTER ROLE shop_deploy SET role = shop_owner")
 	url = clustertest.URLForRole(t, url, "shop_deploy", "swordfish")
 	if role := clustertest.QueryText(t, url, "SELECT current_user::text"); role != "shop_owner" {
-		t.Fatal(role)
+		t.Fatalf("role = %s, want shop_owner", role)
 	}
-	endsWhatIsLeft(t, url)
+	assertOrphanedSessionIsTerminated(t, url)
 }
 
-func endsWhatIsLeft(t *testing.T, url string) {
+func assertOrphanedSessionIsTerminated(t *testing.T, url string) {
 	t.Helper()
-	c := open(t, url, migrate.GolangMigrate, 1)
+	c := openConn(t, url, migrate.GolangMigrate, 1)
 	ctx, stop := context.WithCancel(t.Context())
 	var left sync.WaitGroup
 	left.Go(func() { _, _ = c.conn.Exec(ctx, "SELECT pg_sleep(600)") })
@@ -182,57 +185,57 @@ func endsWhatIsLeft(t *testing.T, url string) {
 	if _, err := stranger.Exec(t.Context(), "SET application_name = 'dbbot migration 2/60a24181e4000'"); err != nil {
 		t.Fatal(err)
 	}
-	found, err := EndAndInspectOrphanedRun(t.Context(), options(url, migrate.GolangMigrate, 1), 1)
+	found, err := EndAndInspectOrphanedRun(t.Context(), testOptions(url, migrate.GolangMigrate, 1), 1)
 	if err != nil || found.Outcome != NoStepDone {
-		t.Errorf("%+v, %v", found, err)
+		t.Errorf("got %+v, %v, want NoStepDone", found, err)
 	}
 	if left := clustertest.QueryText(t, url, "SELECT coalesce(string_agg(application_name, ' '), '') FROM pg_stat_activity WHERE application_name LIKE 'dbbot migration %' AND datname = current_database()"); !strings.HasPrefix(left, "dbbot migration 2/") {
-		t.Errorf("left: %s", left)
+		t.Errorf("remaining sessions = %s, want only that of request 2", left)
 	}
 }
 
-func TestAnInvalidIndexIsFound(t *testing.T) {
+func TestInspectionOfOrphanedRunListsInvalidIndex(t *testing.T) {
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
-	clustertest.Exec(t, url, first)
+	clustertest.Exec(t, url, createOrdersSQL)
 	conn := clustertest.Connect(t, url)
 	if _, err := conn.Exec(t.Context(), `CREATE UNIQUE INDEX CONCURRENTLY "By Total" ON orders (total)`); err == nil {
-		t.Fatal("it was built")
+		t.Fatal("the index was built, want an error")
 	}
-	found, err := EndAndInspectOrphanedRun(t.Context(), options(url, migrate.GolangMigrate, 1), 1)
+	found, err := EndAndInspectOrphanedRun(t.Context(), testOptions(url, migrate.GolangMigrate, 1), 1)
 	if err != nil || !reflect.DeepEqual(found.InvalidIndexes, []string{`public."By Total"`}) {
-		t.Errorf("%+v, %v", found, err)
+		t.Errorf("got %+v, %v, want the invalid index By Total", found, err)
 	}
 }
 
 // A process dies while its statement runs. The server itself ends the session a moment later and rolls its changes
 // back.
-func TestTheServerNoticesThatDbbotIsGone(t *testing.T) {
+func TestServerRollsBackStatementOfKilledProcess(t *testing.T) {
 	t.Parallel()
-	todo := task{URL: clustertest.NewDatabase(t), Tool: migrate.GolangMigrate}
-	todo.Dir = folder(t, todo.Tool, files{"1_a.up.sql": "CREATE TABLE a (); SELECT pg_sleep(600);"}).Dir
-	text, err := json.Marshal(todo)
+	task := childTask{URL: clustertest.NewDatabase(t), Tool: migrate.GolangMigrate}
+	task.Dir = writeFolder(t, task.Tool, fileContents{"1_a.up.sql": "CREATE TABLE a (); SELECT pg_sleep(600);"}).Dir
+	text, err := json.Marshal(task)
 	if err != nil {
 		t.Fatal(err)
 	}
 	cmd := exec.Command(os.Args[0])
-	cmd.Env = append(os.Environ(), childOf+"="+string(text))
+	cmd.Env = append(os.Environ(), childTaskVariable+"="+string(text))
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	sessions(t, todo.URL, "state = 'active' AND query LIKE '%pg_sleep%'", 1)
+	waitForSessions(t, task.URL, "state = 'active' AND query LIKE '%pg_sleep%'", 1)
 	if err := cmd.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
 	_ = cmd.Wait() // returns an error, because the process was killed
-	sessions(t, todo.URL, "true", 0)
-	if left := clustertest.QueryText(t, todo.URL, "SELECT concat(to_regclass('a'), ("+advisory+"))"); left != "0" {
-		t.Errorf("left: %s", left)
+	waitForSessions(t, task.URL, "true", 0)
+	if left := clustertest.QueryText(t, task.URL, "SELECT concat(to_regclass('a'), ("+advisoryLockCountSQL+"))"); left != "0" {
+		t.Errorf("remaining table and lock count = %s, want 0", left)
 	}
 }
 
-// sessions waits until the given number of a migration's sessions match a condition.
-func sessions(tb testing.TB, url, condition string, want int) {
+// waitForSessions waits until the given number of a migration's sessions match a condition.
+func waitForSessions(tb testing.TB, url, condition string, want int) {
 	tb.Helper()
 	conn := clustertest.Connect(tb, url)
 	for got := -1; got != want; {

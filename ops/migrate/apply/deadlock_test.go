@@ -8,7 +8,7 @@ import (
 )
 
 // A migration that PostgreSQL chose as the victim of a deadlock was rolled back, and is repeated.
-func TestADeadlockIsTriedAgain(t *testing.T) {
+func TestMigrationIsRetriedAfterDeadlock(t *testing.T) {
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
 	clustertest.Exec(t, url, "CREATE TABLE a ()", "CREATE TABLE b ()")
@@ -23,9 +23,9 @@ func TestADeadlockIsTriedAgain(t *testing.T) {
 			LOCK a; END $$; COMMIT`)
 		ended <- err
 	}()
-	report, err := carry(t, url, 1, folder(t, migrate.GolangMigrate, files{"1_c.up.sql": "LOCK a; LOCK b; CREATE TABLE c ();"}), all)
+	report, err := runMigrations(t, url, 1, writeFolder(t, migrate.GolangMigrate, fileContents{"1_c.up.sql": "LOCK a; LOCK b; CREATE TABLE c ();"}), planAllUp)
 	if err != nil {
-		t.Fatalf("%+v, %s", report, explained(err))
+		t.Fatalf("got %+v, %s, want a successful retry", report, formatErrorChain(err))
 	}
 	if err := <-ended; err != nil {
 		t.Fatal(err)

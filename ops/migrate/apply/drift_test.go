@@ -9,8 +9,8 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// everyKind creates one object of each kind that dbbot compares.
-const everyKind = `CREATE TABLE orders (id bigint PRIMARY KEY, state text DEFAULT 'new');
+// everyObjectKindSQL creates one object of each kind that dbbot compares.
+const everyObjectKindSQL = `CREATE TABLE orders (id bigint PRIMARY KEY, state text DEFAULT 'new');
 CREATE VIEW open_orders AS SELECT id FROM orders WHERE state = 'new';
 CREATE MATERIALIZED VIEW counts AS SELECT count(*) FROM orders;
 CREATE SEQUENCE numbers;
@@ -18,12 +18,12 @@ CREATE FUNCTION twice(n int) RETURNS int LANGUAGE sql AS 'SELECT 2 * n';
 CREATE TYPE mood AS ENUM ('glad', 'sad');
 CREATE TABLE events (at date) PARTITION BY RANGE (at);`
 
-// drifted applies migrations, and returns the notes about changes outside of migrations.
-func drifted(t *testing.T, url string, request int64, f migrate.Folder, want func(migrate.Status) ([]migrate.Step, error)) (notes []string) {
+// runForDriftNotes applies migrations, and returns the notes about changes outside of migrations.
+func runForDriftNotes(t *testing.T, url string, request int64, f migrate.Folder, want func(migrate.Status) ([]migrate.Step, error)) (notes []string) {
 	t.Helper()
-	report, err := carry(t, url, request, f, want)
+	report, err := runMigrations(t, url, request, f, want)
 	if err != nil {
-		t.Fatal(explained(err))
+		t.Fatal(formatErrorChain(err))
 	}
 	for _, note := range report.Notes {
 		if strings.Contains(note, " outside of migrations ") {
@@ -33,26 +33,24 @@ func drifted(t *testing.T, url string, request int64, f migrate.Folder, want fun
 	return notes
 }
 
-func upOne(v migrate.Status) ([]migrate.Step, error) { return v.PlanUp(1, "") }
-
-func TestWhatSomebodyElseChanged(t *testing.T) {
+func TestSchemaChangesOutsideMigrationsAreReportedOnce(t *testing.T) {
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
-	f := folder(t, migrate.GolangMigrate, files{
-		"1_all.up.sql": everyKind, "2_note.up.sql": "ALTER TABLE orders ADD note text;", "2_note.down.sql": "ALTER TABLE orders DROP note;",
+	f := writeFolder(t, migrate.GolangMigrate, fileContents{
+		"1_all.up.sql": everyObjectKindSQL, "2_note.up.sql": "ALTER TABLE orders ADD note text;", "2_note.down.sql": "ALTER TABLE orders DROP note;",
 		"3_more.up.sql": "CREATE TABLE more ();", "4_last.up.sql": "CREATE TABLE last ();",
 	})
-	if notes := drifted(t, url, 1, f, upOne); notes != nil {
-		t.Errorf("before anything was kept: %q", notes)
+	if notes := runForDriftNotes(t, url, 1, f, planOneUp); notes != nil {
+		t.Errorf("first run: notes = %q, want none", notes)
 	}
 	clustertest.Exec(t, url, "INSERT INTO orders VALUES (1)", "CREATE TABLE events_2026 PARTITION OF events FOR VALUES FROM ('2026-01-01') TO ('2027-01-01')",
 		"SELECT nextval('numbers')", "CREATE EXTENSION IF NOT EXISTS pg_trgm", "ANALYZE",
 		"CREATE SCHEMA dbbot_log", "CREATE FUNCTION dbbot_log.recent() RETURNS int LANGUAGE sql AS 'SELECT 1'")
-	if notes := drifted(t, url, 2, f, upOne); notes != nil {
-		t.Errorf("rows, partitions, extensions and what dbbot needs: %q", notes)
+	if notes := runForDriftNotes(t, url, 2, f, planOneUp); notes != nil {
+		t.Errorf("after changes of rows, partitions, extensions and dbbot's objects: notes = %q, want none", notes)
 	}
-	if notes := drifted(t, url, 3, f, down(1)); notes != nil {
-		t.Errorf("down: %q", notes)
+	if notes := runForDriftNotes(t, url, 3, f, planDown(1)); notes != nil {
+		t.Errorf("after a down migration: notes = %q, want none", notes)
 	}
 	clustertest.Exec(t, url,
 		"ALTER TABLE orders ALTER state DROP DEFAULT", "CREATE INDEX by_state ON orders (state)", `CREATE TABLE "by hand" ()`, "DROP SEQUENCE numbers",
@@ -63,25 +61,25 @@ func TestWhatSomebodyElseChanged(t *testing.T) {
 		"Dropped outside of migrations since #3: materialized view public.counts, sequence public.numbers.",
 		"Changed outside of migrations since #3: function public.twice(n integer), table public.orders, type public.mood, view public.open_orders.",
 	}
-	if notes := drifted(t, url, 4, f, upOne); !reflect.DeepEqual(notes, want) {
-		t.Errorf("%s", strings.Join(notes, "\n"))
+	if notes := runForDriftNotes(t, url, 4, f, planOneUp); !reflect.DeepEqual(notes, want) {
+		t.Errorf("got %s, want %q", strings.Join(notes, "\n"), want)
 	}
-	if notes := drifted(t, url, 5, f, upOne); notes != nil {
-		t.Errorf("it is told once: %q", notes)
+	if notes := runForDriftNotes(t, url, 5, f, planOneUp); notes != nil {
+		t.Errorf("second run after the drift: notes = %q, want none", notes)
 	}
 	if kept := clustertest.QueryText(t, url, "SELECT string_agg(request::text, ' ') FROM dbbot_migrations.steps WHERE objects IS NOT NULL"); kept != "5" {
-		t.Errorf("kept of %s", kept)
+		t.Errorf("requests with stored objects = %s, want 5", kept)
 	}
 }
 
 // Changes by a migration that somebody ran with the tool itself are not reported as changes outside of migrations.
-func TestTheToolByHandIsNoDrift(t *testing.T) {
+func TestMigrationRunByOriginalToolIsNotReportedAsDrift(t *testing.T) {
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
-	f := folder(t, migrate.GolangMigrate, files{"1_a.up.sql": "CREATE TABLE a ();", "2_b.up.sql": "CREATE TABLE b ();", "3_c.up.sql": "CREATE TABLE c ();"})
-	_ = drifted(t, url, 1, f, upOne)
+	f := writeFolder(t, migrate.GolangMigrate, fileContents{"1_a.up.sql": "CREATE TABLE a ();", "2_b.up.sql": "CREATE TABLE b ();", "3_c.up.sql": "CREATE TABLE c ();"})
+	_ = runForDriftNotes(t, url, 1, f, planOneUp)
 	clustertest.Exec(t, url, "CREATE TABLE b ()", "UPDATE schema_migrations SET version = 2")
-	if notes := drifted(t, url, 2, f, upOne); notes != nil {
-		t.Errorf("%q", notes)
+	if notes := runForDriftNotes(t, url, 2, f, planOneUp); notes != nil {
+		t.Errorf("got %q, want no notes", notes)
 	}
 }

@@ -22,7 +22,7 @@ var drizzleVersions = map[string]string{"stable": "bin.cjs", "one": "bin.js"}
 // drizzleFolder returns a folder in the format of a version. The keys of contents are the names of the migrations, in their order.
 func drizzleFolder(tb testing.TB, version string, contents ...[2]string) migrate.Folder {
 	tb.Helper()
-	all := files{}
+	all := fileContents{}
 	var entries []string
 	for i, migration := range contents {
 		name, sql := migration[0], migration[1]
@@ -37,7 +37,7 @@ func drizzleFolder(tb testing.TB, version string, contents ...[2]string) migrate
 	if version == "stable" {
 		all["meta/_journal.json"] = `{"version":"7","dialect":"postgresql","entries":[` + strings.Join(entries, ",") + "]}"
 	}
-	return folder(tb, migrate.Drizzle, all)
+	return writeFolder(tb, migrate.Drizzle, all)
 }
 
 // drizzlePackages skips a test without drizzle-kit. Only the test's own goroutine can do that.
@@ -69,7 +69,7 @@ func runDrizzleKit(tb testing.TB, version, url string, f migrate.Folder) error {
 	return nil
 }
 
-const drizzleRows = "SELECT string_agg(concat_ws(' ', hash, created_at), E'\n' ORDER BY created_at) FROM drizzle.__drizzle_migrations"
+const drizzleRowsSQL = "SELECT string_agg(concat_ws(' ', hash, created_at), E'\n' ORDER BY created_at) FROM drizzle.__drizzle_migrations"
 
 var drizzleMigrations = [][2]string{
 	{"init", "CREATE TABLE price (n int);--> statement-breakpoint\nINSERT INTO price VALUES (100)"},
@@ -79,7 +79,7 @@ var drizzleMigrations = [][2]string{
 }
 
 // Whoever runs a migration, dbbot or drizzle-kit, the other one does not run it again.
-func TestDrizzleAndDbbotTakeTurns(t *testing.T) {
+func TestAlternatingWithDrizzleKitRunsEachMigrationOnce(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	for version := range drizzleVersions {
@@ -94,22 +94,22 @@ func TestDrizzleAndDbbotTakeTurns(t *testing.T) {
 						if err := runDrizzleKit(t, version, url, f); err != nil {
 							t.Fatal(err)
 						}
-					} else if _, err := carry(t, url, int64(n+1), f, all); err != nil {
-						t.Fatal(explained(err))
+					} else if _, err := runMigrations(t, url, int64(n+1), f, planAllUp); err != nil {
+						t.Fatal(formatErrorChain(err))
 					}
-					if v := surveyed(t, url, f); len(v.Applied) != n+1 || len(v.Pending)+len(v.Edited)+len(v.MissingFromFolder)+len(v.Faults)+len(v.Notes) != 0 {
-						t.Fatalf("after migration %d: %+v", n, v)
+					if v := readStatus(t, url, f); len(v.Applied) != n+1 || len(v.Pending)+len(v.Edited)+len(v.MissingFromFolder)+len(v.Faults)+len(v.Notes) != 0 {
+						t.Fatalf("after migration %d: %+v, want all applied without remarks", n, v)
 					}
 				}
 				if got := clustertest.QueryText(t, url, "SELECT n::text FROM price"); got != "400" {
-					t.Errorf("dbbot runs %v: the price is %s", dbbotTurns, got)
+					t.Errorf("dbbot runs %v: price = %s, want 400", dbbotTurns, got)
 				}
-				rows := clustertest.QueryText(t, url, drizzleRows)
+				rows := clustertest.QueryText(t, url, drizzleRowsSQL)
 				if want == "" {
 					want = rows
 				}
 				if rows != want {
-					t.Errorf("dbbot runs %v: got\n%s\nand before\n%s", dbbotTurns, rows, want)
+					t.Errorf("dbbot runs %v: got\n%s\nwant\n%s", dbbotTurns, rows, want)
 				}
 			}
 		})
@@ -117,100 +117,100 @@ func TestDrizzleAndDbbotTakeTurns(t *testing.T) {
 }
 
 // While dbbot runs a file, Drizzle waits, and then finds nothing to do. Drizzle itself takes no lock.
-func TestDrizzleWaitsForDbbot(t *testing.T) {
+func TestDrizzleKitWaitsForRunningMigrationAndDoesNotRepeatIt(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	drizzlePackages(t)
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
 	f := drizzleFolder(t, "stable", drizzleMigrations[:2]...)
-	if _, err := carry(t, url, 1, f, next); err != nil {
-		t.Fatal(explained(err))
+	if _, err := runMigrations(t, url, 1, f, planOneUp); err != nil {
+		t.Fatal(formatErrorChain(err))
 	}
 	ended := make(chan error, 1)
-	ctx := reached(t.Context(), "statement", func() {
+	ctx := onFirstCrashPoint(t.Context(), "statement", func() {
 		go func() { ended <- runDrizzleKit(t, "stable", url, f) }()
 		const waiting = "SELECT count(*)::text FROM pg_locks WHERE NOT granted AND database = (SELECT oid FROM pg_database WHERE datname = current_database())"
 		for clustertest.QueryText(t, url, waiting) == "0" {
 			if !ops.Sleep(t.Context(), 10*time.Millisecond) {
-				t.Error("Drizzle does not wait")
+				t.Error("Drizzle never waited, want it to wait for the lock")
 				return
 			}
 		}
-		c := open(t, url, f.Tool, 0)
+		c := openConn(t, url, f.Tool, 0)
 		if _, err := c.ReadHistory(t.Context()); err == nil || !strings.Contains(err.Error(), "A migration is running in ") {
-			t.Errorf("the history can be read: %v", err)
+			t.Errorf("reading the history returned %v, want an error about the running migration", err)
 		}
 	})
-	if _, err := carryIn(ctx, t, url, 2, f, next); err != nil {
-		t.Fatal(explained(err))
+	if _, err := runMigrationsWithContext(ctx, t, url, 2, f, planOneUp); err != nil {
+		t.Fatal(formatErrorChain(err))
 	}
 	if err := <-ended; err != nil {
 		t.Error(err)
 	}
 	if got := clustertest.QueryText(t, url, "SELECT n::text FROM price"); got != "200" {
-		t.Errorf("the price is %s", got)
+		t.Errorf("price = %s, want 200", got)
 	}
 }
 
 // A failed file leaves nothing, and the files before it stay. drizzle-kit would have undone them.
-func TestDrizzleFilesHaveTheirOwnTransactions(t *testing.T) {
+func TestFailedDrizzleFileKeepsEarlierFilesApplied(t *testing.T) {
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
 	f := drizzleFolder(t, "one", drizzleMigrations[0], drizzleMigrations[1], [2]string{"wrong", "UPDATE price SET n = 0;--> statement-breakpoint\nSELECT 1 / 0"})
-	if _, err := carry(t, url, 1, f, all); err == nil || !strings.Contains(explained(err), "division by zero") {
-		t.Fatalf("got %v", err)
+	if _, err := runMigrations(t, url, 1, f, planAllUp); err == nil || !strings.Contains(formatErrorChain(err), "division by zero") {
+		t.Fatalf("got %v, want division by zero", err)
 	}
-	v := surveyed(t, url, f)
+	v := readStatus(t, url, f)
 	if got := clustertest.QueryText(t, url, "SELECT n::text FROM price"); got != "200" || len(v.Applied) != 2 || len(v.Pending) != 1 || len(v.Failed) != 0 {
-		t.Errorf("the price is %s; %+v", got, v)
+		t.Errorf("price = %s, status = %+v, want 200 with two applied and one pending", got, v)
 	}
 	steps, err := v.PlanUp(0, "")
 	if err != nil || len(steps) != 1 {
-		t.Errorf("got %v, %v", steps, err)
+		t.Errorf("got %v, %v, want one step", steps, err)
 	}
 }
 
 // drizzle-kit generates such files for a new value that becomes the default, and always fails to run them.
-func TestDrizzleFileWithANewEnumValue(t *testing.T) {
+func TestDrizzleFileCanAddAndUseEnumValue(t *testing.T) {
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
 	f := drizzleFolder(t, "stable",
 		[2]string{"init", `CREATE TYPE "public"."mood" AS ENUM('sad');--> statement-breakpoint` + "\n" + `CREATE TABLE "people" ("mood" "mood" DEFAULT 'sad');`},
 		[2]string{"calm", `ALTER TYPE "public"."mood" ADD VALUE 'calm';--> statement-breakpoint` + "\n" + `ALTER TABLE "people" ALTER COLUMN "mood" SET DEFAULT 'calm';`})
-	if _, err := carry(t, url, 1, f, all); err != nil {
-		t.Fatal(explained(err))
+	if _, err := runMigrations(t, url, 1, f, planAllUp); err != nil {
+		t.Fatal(formatErrorChain(err))
 	}
 	clustertest.Exec(t, url, "INSERT INTO people DEFAULT VALUES")
 	if got := clustertest.QueryText(t, url, "SELECT mood::text FROM people"); got != "calm" {
-		t.Errorf("the default is %s", got)
+		t.Errorf("default = %s, want calm", got)
 	}
 }
 
 // A table of Drizzle 1.0 has more columns, and a row without a name would run again.
-func TestDrizzleTablesOfBothVersions(t *testing.T) {
+func TestMarkAppliedRepairsDrizzleRowWithoutName(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
 	old, all1 := drizzleFolder(t, "stable", drizzleMigrations[0]), drizzleFolder(t, "one", drizzleMigrations[:2]...)
-	if _, err := carry(t, url, 1, old, all); err != nil {
-		t.Fatal(explained(err))
+	if _, err := runMigrations(t, url, 1, old, planAllUp); err != nil {
+		t.Fatal(formatErrorChain(err))
 	}
 	if err := runDrizzleKit(t, "one", url, all1); err != nil { // adds the columns, and runs the second migration
 		t.Fatal(err)
 	}
 	clustertest.Exec(t, url, "UPDATE drizzle.__drizzle_migrations SET name = NULL WHERE id = 1")
-	v := surveyed(t, url, all1)
+	v := readStatus(t, url, all1)
 	if len(v.Applied) != 2 || len(v.Notes) != 1 {
-		t.Fatalf("%+v", v)
+		t.Fatalf("got %+v, want two applied and one note", v)
 	}
-	resolved(t, url, all1, v.Applied[0].Name, true)
-	if v := surveyed(t, url, all1); len(v.Notes) != 0 {
-		t.Errorf("notes %q", v.Notes)
+	markMigration(t, url, all1, v.Applied[0].Name, true)
+	if v := readStatus(t, url, all1); len(v.Notes) != 0 {
+		t.Errorf("notes %q, want none", v.Notes)
 	}
 	if err := runDrizzleKit(t, "one", url, all1); err != nil {
 		t.Error(err)
 	}
 	if got := clustertest.QueryText(t, url, "SELECT n::text FROM price"); got != "200" {
-		t.Errorf("the price is %s", got)
+		t.Errorf("price = %s, want 200", got)
 	}
 }

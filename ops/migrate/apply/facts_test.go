@@ -13,37 +13,37 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// Anybody may ask dbbot to look at migrations, and dbbot then works as the role that owns everything. Somebody who may
+// Anybody may ask dbbot about migrations, and dbbot then works as the role that owns everything. Somebody who may
 // create functions in a schema of the search path must not get them run by that.
-func TestALookRunsNobodysCode(t *testing.T) {
+func TestReadingHistoryAndFactsRunsNoUserDefinedFunctions(t *testing.T) {
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
 	const trap = " LANGUAGE plpgsql AS 'BEGIN RAISE EXCEPTION ''it was run''; END'"
 	clustertest.Exec(t, url, "CREATE TABLE schema_migrations (version bigint, dirty boolean)", "INSERT INTO schema_migrations VALUES (7, false)",
 		"CREATE FUNCTION json_build_object(text, text, text, boolean) RETURNS json"+trap,
 		"CREATE FUNCTION joined(name, name) RETURNS text"+trap, "CREATE OPERATOR || (FUNCTION = joined, LEFTARG = name, RIGHTARG = name)")
-	c := open(t, url, migrate.GolangMigrate, 0)
+	c := openConn(t, url, migrate.GolangMigrate, 0)
 	if j, err := c.ReadHistory(t.Context()); err != nil || len(j.Rows) != 1 {
-		t.Errorf("%+v, %v", j, err)
+		t.Errorf("got %+v, %v, want one row", j, err)
 	}
 	if f, err := c.ReadFacts(t.Context(), nil); err != nil || len(f.Tables) != 1 {
-		t.Errorf("%+v, %v", f, err)
+		t.Errorf("got %+v, %v, want one table", f, err)
 	}
 }
 
 // The use of a table is its current use, not the average since the server began to count.
-func TestRecentUse(t *testing.T) {
+func TestTableActivityReflectsCurrentUseInsteadOfAverage(t *testing.T) {
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
 	clustertest.Exec(t, url, "CREATE TABLE orders (id int)")
-	c := open(t, url, migrate.GolangMigrate, 0)
+	c := openConn(t, url, migrate.GolangMigrate, 0)
 	used := func(average float64) float64 {
 		tables := map[string]schema.Table{"public.orders": {ScansPerSecond: average}}
 		c.measureRecentUse(t.Context(), tables)
 		return tables["public.orders"].ScansPerSecond
 	}
 	if got := used(10_000); got != 0 {
-		t.Errorf("filled an hour ago, and quiet now: %v", got)
+		t.Errorf("scans per second of a table that is quiet now = %v, want 0", got)
 	}
 	application := clustertest.Connect(t, url+"&application_name=shop")
 	ctx, stop := context.WithCancel(t.Context())
@@ -57,7 +57,7 @@ func TestRecentUse(t *testing.T) {
 	clustertest.WaitUntil(t, "somebody notices what is quiet on average, and busy now", func() bool { return used(1) >= schema.BusyRate })
 }
 
-func TestFacts(t *testing.T) {
+func TestReadFactsDescribesTablesIndexesPartitionsAndDomains(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
@@ -75,55 +75,57 @@ func TestFacts(t *testing.T) {
 	if _, err := holder.Exec(t.Context(), "BEGIN; LOCK TABLE aside IN ACCESS EXCLUSIVE MODE"); err != nil {
 		t.Fatal(err)
 	}
-	c := open(t, url, migrate.GolangMigrate, 0)
+	c := openConn(t, url, migrate.GolangMigrate, 0)
 	f, err := c.ReadFacts(t.Context(), nil)
 	for end := time.Now().Add(3 * time.Minute); err == nil && f.Tables["public.orders"].ScansPerSecond == 0 && time.Now().Before(end); {
 		f, err = c.ReadFacts(t.Context(), nil) // PostgreSQL 14 updates its counters a moment later
 	}
 	if err != nil {
-		t.Fatal(explained(err))
+		t.Fatal(formatErrorChain(err))
 	}
 	if f.Version < 13 || !reflect.DeepEqual(f.SearchPath, []string{"public"}) || !f.Superuser || f.ExposesNewTables || len(f.Tables) != 8 {
-		t.Errorf("%d, %v, %v, %v, %d", f.Version, f.SearchPath, f.Superuser, f.ExposesNewTables, len(f.Tables))
+		t.Errorf("version %d, path %v, superuser %v, exposes tables %v, %d tables; want >= 13, [public], true, false, 8",
+			f.Version, f.SearchPath, f.Superuser, f.ExposesNewTables, len(f.Tables))
 	}
 	orders := f.Tables["public.orders"]
 	if orders.Kind != schema.OrdinaryTable || orders.Rows != 1000 || orders.Bytes < 8192 || orders.WritesPerSecond <= 0 || orders.ScansPerSecond <= 0 || orders.LongestTransaction != 0 {
-		t.Errorf("%+v", orders)
+		t.Errorf("got %+v, want an unlocked table with 1000 rows, scans and writes", orders)
 	}
 	if want := []schema.Column{{Name: "id", Type: "bigint", NotNull: true, TypeKey: "pg_catalog.int8"}, {Name: "who", Type: "bigint", NotNull: true, TypeKey: "pg_catalog.int8"}, {Name: "total", Type: "numeric(10,2)", HasDefault: true, TypeKey: "pg_catalog.numeric"}}; !reflect.DeepEqual(orders.Columns, want) {
-		t.Errorf("%+v", orders.Columns)
+		t.Errorf("got %+v, want %+v", orders.Columns, want)
 	}
 	if want := []schema.Constraint{
 		{Name: "orders_pkey", Kind: schema.PrimaryKey, Columns: []string{"id"}, Definition: "PRIMARY KEY (id)", Valid: true},
 		{Name: "orders_who_fkey", Kind: schema.ForeignKey, Columns: []string{"who"}, ReferencedTable: "public.people", Definition: "FOREIGN KEY (who) REFERENCES public.people(id)", Valid: true},
 		{Name: "positive", Kind: schema.CheckConstraint, Columns: []string{"total"}, Definition: "CHECK ((total >= (0)::numeric))", Valid: true},
 	}; !reflect.DeepEqual(orders.Constraints, want) {
-		t.Errorf("%+v", orders.Constraints)
+		t.Errorf("got %+v, want %+v", orders.Constraints, want)
 	}
 	if i := orders.Indexes[0]; i.Name != "orders_mixed" || !reflect.DeepEqual(i.Columns, []string{"who", "", "total"}) || i.Unique || !i.Partial || !i.Valid || i.Bytes == 0 || i.IsRequired || !reflect.DeepEqual(i.TypeOrderedColumns, []string{"who", "total"}) || !reflect.DeepEqual(i.ExpressionColumns, []string{"total", "who"}) {
-		t.Errorf("%+v", i)
+		t.Errorf("got %+v, want the valid partial index orders_mixed with its columns", i)
 	}
 	events := f.Tables["public.events"]
 	of := func(demands bool) schema.Domain {
 		return schema.Domain{BaseType: "pg_catalog.int4", Type: "integer", HasConstraints: demands}
 	}
 	if domains := map[string]schema.Domain{"public.above": of(true), "public.positive": of(true), "public.plain": of(false)}; !reflect.DeepEqual(f.Domains, domains) {
-		t.Errorf("%+v", f.Domains)
+		t.Errorf("got %+v, want %+v", f.Domains, domains)
 	}
 	if same, known := f.BinaryCoercible["pg_catalog.int4"]["pg_catalog.oid"]; !known || same || f.Role != "postgres" || !slices.Contains(f.Schemas, "other") || f.SearchPathSetting == "" {
-		t.Errorf("%+v, %s, %s, %s", f.BinaryCoercible, f.Role, f.Schemas, f.SearchPathSetting)
+		t.Errorf("got %+v, %s, %s, %s, want a cast from int4 to oid, role postgres, schema other and a search path",
+			f.BinaryCoercible, f.Role, f.Schemas, f.SearchPathSetting)
 	}
 	if events.Kind != schema.PartitionedTable || !reflect.DeepEqual(events.PartitionKey, []string{"at"}) || !reflect.DeepEqual(events.Partitions, []string{"public.events_1", "public.events_rest"}) {
-		t.Errorf("%+v", events)
+		t.Errorf("got %+v, want a table with two partitions by at", events)
 	}
 	if rest := f.Tables["public.events_rest"]; rest.Parent != "public.events" || !rest.IsDefaultPartition || f.Tables["public.events_1"].IsDefaultPartition {
-		t.Errorf("%+v", rest)
+		t.Errorf("got %+v, want the only default partition of events", rest)
 	}
 	if aside := f.Tables["public.aside"]; !aside.Unlogged || aside.LongestTransaction <= 0 {
-		t.Errorf("%+v", aside)
+		t.Errorf("got %+v, want an unlogged table with an open transaction", aside)
 	}
 	if other := f.Tables["other.orders"]; other.Rows != 0 || other.Bytes != 0 {
-		t.Errorf("an empty table that nobody counted: %+v", other)
+		t.Errorf("uncounted empty table = %+v, want no rows and no bytes", other)
 	}
 	for _, test := range []struct {
 		names []string
@@ -132,7 +134,7 @@ func TestFacts(t *testing.T) {
 		{[]string{"seen"}, 1}, {[]string{"people"}, 2}, {[]string{"orders_mixed"}, 2}, {[]string{"events_1"}, 3}, {[]string{"orders"}, 3}, {[]string{}, 0},
 	} {
 		if f, err := c.ReadFacts(t.Context(), test.names); err != nil || len(f.Tables) != test.want {
-			t.Errorf("%v: %d, %v", test.names, len(f.Tables), err)
+			t.Errorf("%v: got %d tables, %v, want %d", test.names, len(f.Tables), err, test.want)
 		}
 	}
 }

@@ -16,8 +16,8 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// old opens a transaction for which CREATE INDEX CONCURRENTLY has to wait.
-func old(tb testing.TB, url string) *pgx.Conn {
+// beginOldTransaction opens a transaction for which CREATE INDEX CONCURRENTLY has to wait.
+func beginOldTransaction(tb testing.TB, url string) *pgx.Conn {
 	tb.Helper()
 	conn := clustertest.Connect(tb, url)
 	if _, err := conn.Exec(tb.Context(), "SET application_name = 'report'; BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT * FROM orders"); err != nil {
@@ -26,46 +26,46 @@ func old(tb testing.TB, url string) *pgx.Conn {
 	return conn
 }
 
-// indexing plans a CREATE INDEX CONCURRENTLY while such a transaction is open.
-func indexing(tb testing.TB) (url string, f migrate.Folder, c *Conn, steps []PreparedStep) {
+// planConcurrentIndex plans a CREATE INDEX CONCURRENTLY while such a transaction is open.
+func planConcurrentIndex(tb testing.TB) (url string, f migrate.Folder, c *Conn, steps []PreparedStep) {
 	tb.Helper()
 	url = clustertest.NewDatabase(tb)
-	f = folder(tb, migrate.GolangMigrate, files{"0001_first.up.sql": first, "0002_index.up.sql": "SET search_path = public;\nCREATE INDEX CONCURRENTLY by_total ON orders (total);"})
-	if _, err := carry(tb, url, 1, f, func(v migrate.Status) ([]migrate.Step, error) { return v.PlanUp(1, "") }); err != nil {
+	f = writeFolder(tb, migrate.GolangMigrate, fileContents{"0001_first.up.sql": createOrdersSQL, "0002_index.up.sql": "SET search_path = public;\nCREATE INDEX CONCURRENTLY by_total ON orders (total);"})
+	if _, err := runMigrations(tb, url, 1, f, planOneUp); err != nil {
 		tb.Fatal(err)
 	}
-	c = open(tb, url, f.Tool, 2)
+	c = openConn(tb, url, f.Tool, 2)
 	c.lockTimeout = 50 * time.Millisecond // must not apply to the index
-	steps = plan(tb, c, f, all)
-	if err := c.Lock(tb.Context(), quiet); err != nil {
+	steps = planSteps(tb, c, f, planAllUp)
+	if err := c.Lock(tb.Context(), ignoreWaitReport); err != nil {
 		tb.Fatal(err)
 	}
 	return url, f, c, steps
 }
 
-func TestWhomAnIndexWaitsFor(t *testing.T) {
+func TestConcurrentIndexProgressNamesBlockingSession(t *testing.T) {
 	clustertest.NewDatabase(t) // starts the server that all tests share
 	before := goleak.IgnoreCurrent()
 	t.Cleanup(func() { goleak.VerifyNone(t, before) })
-	url, _, c, steps := indexing(t)
-	reader, end := old(t, url), sync.Once{}
+	url, _, c, steps := planConcurrentIndex(t)
+	reader, end := beginOldTransaction(t, url), sync.Once{}
 	_, err := c.Run(t.Context(), steps, func(phase string, done, total int64) {
 		if strings.Contains(phase, "waiting for session ") && strings.Contains(phase, "(report)") && strings.Contains(phase, "in a transaction since ") && done == 1 && total == 2 {
 			end.Do(func() { _, _ = reader.Exec(context.Background(), "COMMIT") })
 		}
 	})
 	if err != nil {
-		t.Fatal(explained(err))
+		t.Fatal(formatErrorChain(err))
 	}
 	if got := clustertest.QueryText(t, url, "SELECT indisvalid::text FROM pg_index WHERE indexrelid = 'by_total'::regclass"); got != "true" {
-		t.Errorf("valid: %s", got)
+		t.Errorf("index is valid = %s, want true", got)
 	}
 }
 
-func TestAnIndexIsStopped(t *testing.T) {
+func TestStoppedConcurrentIndexIsReportedAsInvalid(t *testing.T) {
 	t.Parallel()
-	url, _, c, steps := indexing(t)
-	old(t, url)
+	url, _, c, steps := planConcurrentIndex(t)
+	beginOldTransaction(t, url)
 	ctx, stop := context.WithCancelCause(t.Context())
 	defer stop(nil)
 	report, err := c.Run(ctx, steps, func(phase string, _, _ int64) {
@@ -74,12 +74,12 @@ func TestAnIndexIsStopped(t *testing.T) {
 		}
 	})
 	if !errors.Is(err, errStop) || report.Failure == nil || report.Failure.AppliedStatements != 1 || report.Failure.NothingRemains || strings.Join(report.Failure.InvalidIndexes, " ") != "public.by_total" {
-		t.Fatalf("%+v, %v", report.Failure, err)
+		t.Fatalf("got %+v, %v, want a stop after one statement with the invalid index by_total", report.Failure, err)
 	}
 	if want := "Stopped. The index public.by_total is unfinished. Remove it with DROP INDEX CONCURRENTLY. 1 statement of 0002_index was applied and remains."; err.Error() != want {
-		t.Errorf("got %s", err)
+		t.Errorf("got %s, want %s", err, want)
 	}
-	if got := state(t, url); got != "2 dirty" {
-		t.Errorf("the migration history says %s", got)
+	if got := readVersion(t, url); got != "2 dirty" {
+		t.Errorf("history = %s, want 2 dirty", got)
 	}
 }

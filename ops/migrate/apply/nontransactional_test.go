@@ -12,8 +12,8 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// first creates a table with rows because of which a later statement can fail.
-const first = "CREATE TABLE orders (id bigint PRIMARY KEY, total int);\nINSERT INTO orders VALUES (1, 7), (2, 7);"
+// createOrdersSQL creates a table with rows because of which a later statement can fail.
+const createOrdersSQL = "CREATE TABLE orders (id bigint PRIMARY KEY, total int);\nINSERT INTO orders VALUES (1, 7), (2, 7);"
 
 var nontransactionalFiles = map[string]struct {
 	sql     string
@@ -73,90 +73,90 @@ var nontransactionalFiles = map[string]struct {
 	},
 }
 
-func TestOutsideATransaction(t *testing.T) {
+func TestNontransactionalFileRecordsAppliedStatementsAndDirtyState(t *testing.T) {
 	t.Parallel()
 	for name, test := range nontransactionalFiles {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			url := clustertest.NewDatabase(t)
-			f := folder(t, migrate.GolangMigrate, files{"0001_first.up.sql": first, "0002_next.up.sql": test.sql})
-			report, err := carry(t, url, 1, f, all)
+			f := writeFolder(t, migrate.GolangMigrate, fileContents{"0001_first.up.sql": createOrdersSQL, "0002_next.up.sql": test.sql})
+			report, err := runMigrations(t, url, 1, f, planAllUp)
 			if (err == nil) != (test.failure == nil) || err != nil && !strings.Contains(err.Error(), test.message) {
-				t.Fatalf("got %v", err)
+				t.Fatalf("got %v, want %q", err, test.message)
 			}
 			if got := report.Failure; got != nil {
 				short := Failure{Statement: got.Statement, Line: got.Line, Code: got.Code, AppliedStatements: got.AppliedStatements, NothingRemains: got.NothingRemains, InvalidIndexes: append([]string(nil), got.InvalidIndexes...)}
 				if !reflect.DeepEqual(short, *test.failure) {
-					t.Errorf("got %+v", short)
+					t.Errorf("got %+v, want %+v", short, *test.failure)
 				}
 			}
-			if got := state(t, url); got != test.state {
-				t.Errorf("the migration history says %s", got)
+			if got := readVersion(t, url); got != test.state {
+				t.Errorf("history = %s, want %v", got, test.state)
 			}
 			if got := clustertest.QueryText(t, url, "SELECT ("+test.check+")::text"); got != "true" {
-				t.Errorf("%s is %s", test.check, got)
+				t.Errorf("%s = %s, want true", test.check, got)
 			}
-			unlocked(t, url)
-			if err := library(t, url, f).Up(); strings.HasSuffix(test.state, "dirty") != errors.As(err, new(migratelib.ErrDirty)) {
-				t.Errorf("the library says %v", err)
+			waitUntilUnlocked(t, url)
+			if err := openLibrary(t, url, f).Up(); strings.HasSuffix(test.state, "dirty") != errors.As(err, new(migratelib.ErrDirty)) {
+				t.Errorf("the library returned %v, want ErrDirty only for a dirty state", err)
 			}
 		})
 	}
 }
 
-// state returns golang-migrate's row.
-func state(tb testing.TB, url string) string {
+// readVersion returns golang-migrate's row.
+func readVersion(tb testing.TB, url string) string {
 	tb.Helper()
 	return clustertest.QueryText(tb, url, "SELECT coalesce(string_agg(version || CASE WHEN dirty THEN ' dirty' ELSE '' END, ', '), 'none') FROM schema_migrations")
 }
 
 // If somebody changes the migration history while an index is built without the tools' locks, that change stays.
-func TestForcedMeanwhile(t *testing.T) {
+func TestHistoryChangedDuringIndexBuildIsNotOverwritten(t *testing.T) {
 	t.Parallel()
 	for tool, test := range map[migrate.Tool]struct {
-		folder        files
-		meddle, check string
+		folder           fileContents
+		interfere, check string
 	}{
 		migrate.GolangMigrate: {
-			files{"1_a.up.sql": first, "2_b.up.sql": "CREATE INDEX CONCURRENTLY by_total ON orders (total)"},
+			fileContents{"1_a.up.sql": createOrdersSQL, "2_b.up.sql": "CREATE INDEX CONCURRENTLY by_total ON orders (total)"},
 			"UPDATE schema_migrations SET version = 1, dirty = false", "SELECT version || dirty::text FROM schema_migrations",
 		},
 		migrate.Prisma: {
-			files{"1_a/migration.sql": first, "2_b/migration.sql": "CREATE INDEX CONCURRENTLY by_total ON orders (total)"},
+			fileContents{"1_a/migration.sql": createOrdersSQL, "2_b/migration.sql": "CREATE INDEX CONCURRENTLY by_total ON orders (total)"},
 			"UPDATE _prisma_migrations SET rolled_back_at = now() WHERE finished_at IS NULL", "SELECT count(*) || 'false' FROM _prisma_migrations WHERE finished_at IS NOT NULL",
 		},
 		migrate.Supabase: {
-			files{"1_a.sql": first, "2_b.sql": "CREATE INDEX CONCURRENTLY by_total ON orders (total)"},
+			fileContents{"1_a.sql": createOrdersSQL, "2_b.sql": "CREATE INDEX CONCURRENTLY by_total ON orders (total)"},
 			"INSERT INTO supabase_migrations.schema_migrations (version) VALUES ('2')", "SELECT count(*) || 'false' FROM supabase_migrations.schema_migrations WHERE statements IS NOT NULL",
 		},
 	} {
-		url, f := clustertest.NewDatabase(t), folder(t, tool, test.folder)
-		ctx := reached(t.Context(), "outside", func() { clustertest.Exec(t, url, test.meddle) })
-		report, err := carryIn(ctx, t, url, 1, f, all)
+		url, f := clustertest.NewDatabase(t), writeFolder(t, tool, test.folder)
+		ctx := onFirstCrashPoint(t.Context(), "outside", func() { clustertest.Exec(t, url, test.interfere) })
+		report, err := runMigrationsWithContext(ctx, t, url, 1, f, planAllUp)
 		if err == nil || !strings.Contains(err.Error(), "somebody changed the migration history at the same time") || len(report.FinishedSteps) != 1 || report.Failure.NothingRemains {
-			t.Errorf("%s: %+v, %v", tool, report.Failure, err)
+			t.Errorf("%s: got %+v, %v, want an error about the changed history after one step", tool, report.Failure, err)
 		}
 		if got := clustertest.QueryText(t, url, test.check); got != "1false" {
-			t.Errorf("%s: the migration history says %s", tool, got)
+			t.Errorf("%s: history = %s, want 1false", tool, got)
 		}
 	}
 }
 
-func TestWhatMayCommitByItself(t *testing.T) {
+func TestProcedureCallAsFirstStatementMayHaveLastingEffects(t *testing.T) {
 	t.Parallel()
 	file := func(sql string) PreparedStep {
 		return PreparedStep{Step: migrate.Step{Migration: migrate.Migration{Up: &migrate.File{SQL: []byte(sql)}}}}
 	}
 	if !mayHaveLastingEffects(file("CALL f()"), nil) || mayHaveLastingEffects(file("CALL f()"), []string{"SELECT 1"}) || mayHaveLastingEffects(file("SELECT 'call'"), nil) {
-		t.Error("a procedure may commit by itself where nothing ran before it")
+		t.Error("got another result, want lasting effects only for a CALL before which nothing ran")
 	}
 }
 
-func TestWhatStandsOfAFileAsWritten(t *testing.T) {
+func TestCommittedStatementsAreCountedFromCommandTags(t *testing.T) {
 	t.Parallel()
 	for tags, want := range map[string]int{"": 0, "BEGIN": 0, "BEGIN,SELECT 1,COMMIT": 3, "BEGIN,COMMIT,BEGIN,SELECT 1": 2, "BEGIN,PREPARE TRANSACTION": 2, "BEGIN,ROLLBACK": 0, "BEGIN,SELECT 1,ROLLBACK,BEGIN,COMMIT": 2, "COMMIT PREPARED": 1} {
 		if got := countCommittedStatements(strings.Split(tags, ",")); got != want {
-			t.Errorf("%s: %d", tags, got)
+			t.Errorf("%s: got %d, want %v", tags, got, want)
 		}
 	}
 }

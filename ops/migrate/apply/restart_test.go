@@ -17,9 +17,9 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// crash makes a server lose one of its processes. The server then ends all sessions at once and recovers from its log,
+// crashServer makes a server lose one of its processes. The server then ends all sessions at once and recovers from its log,
 // as after an immediate shutdown. crash returns when the server answers again.
-func crash(t *testing.T, server *privateserver.Cluster) {
+func crashServer(t *testing.T, server *privateserver.Cluster) {
 	t.Helper()
 	pid, _ := strconv.Atoi(clustertest.QueryText(t, server.URL("postgres"), "SELECT pid::text FROM pg_stat_activity WHERE backend_type = 'checkpointer'"))
 	if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
@@ -39,20 +39,20 @@ func crash(t *testing.T, server *privateserver.Cluster) {
 
 // The server restarts in the middle of a migration. The error agrees with what is applied, and a later inspection finds
 // the same.
-func TestARestartInTheMiddle(t *testing.T) {
+func TestServerRestartDuringRunReportsTrueOutcome(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	server := clustertest.Start(t, nil) // with synchronous_commit = off, as on some servers
-	transaction := files{"0001_first.up.sql": first, "0002_next.up.sql": "CREATE TABLE a ();\nCREATE TABLE b ();"}
-	alone := files{"0001_first.up.sql": first, "0002_next.up.sql": "CREATE TABLE a ();\nVACUUM orders;\nCREATE TABLE b ();"}
-	written := files{"0001_first.up.sql": first, "0002_next.up.sql": "BEGIN; CREATE TABLE a (); COMMIT;"}
+	transaction := fileContents{"0001_first.up.sql": createOrdersSQL, "0002_next.up.sql": "CREATE TABLE a ();\nCREATE TABLE b ();"}
+	alone := fileContents{"0001_first.up.sql": createOrdersSQL, "0002_next.up.sql": "CREATE TABLE a ();\nVACUUM orders;\nCREATE TABLE b ();"}
+	written := fileContents{"0001_first.up.sql": createOrdersSQL, "0002_next.up.sql": "BEGIN; CREATE TABLE a (); COMMIT;"}
 	for n, test := range []struct {
-		step   string
-		at     int // how often the run reaches the crash point until the server restarts
-		folder files
-		fate   Outcome
-		state  string
-		tables string
+		step        string
+		at          int // how often the run reaches the crash point until the server restarts
+		folder      fileContents
+		wantOutcome Outcome
+		state       string
+		tables      string
 	}{
 		{"statement", 3, transaction, SomeStepsDone, "1", "0"},
 		{"committed", 2, transaction, AllStepsDone, "2", "2"},
@@ -60,43 +60,43 @@ func TestARestartInTheMiddle(t *testing.T) {
 		{"outside", 1, written, OutcomeUnclear, "2 dirty", "1"},
 	} {
 		t.Run(test.step+" "+strconv.Itoa(n), func(t *testing.T) {
-			url := fresh(t, server, "restart_"+strconv.Itoa(n))
-			f, left := folder(t, migrate.GolangMigrate, test.folder), test.at
-			ctx := again(t.Context(), test.step, func() {
+			url := createDatabase(t, server, "restart_"+strconv.Itoa(n))
+			f, left := writeFolder(t, migrate.GolangMigrate, test.folder), test.at
+			ctx := onEveryCrashPoint(t.Context(), test.step, func() {
 				if left--; left == 0 {
-					crash(t, server)
+					crashServer(t, server)
 				}
 			})
-			report, err := carryIn(ctx, t, url, 1, f, all)
-			if test.fate != AllStepsDone && err == nil {
-				t.Errorf("it went through: %+v", report)
+			report, err := runMigrationsWithContext(ctx, t, url, 1, f, planAllUp)
+			if test.wantOutcome != AllStepsDone && err == nil {
+				t.Errorf("the run succeeded with %+v, want an error", report)
 			}
-			found, lookErr := EndAndInspectOrphanedRun(t.Context(), options(url, f.Tool, 1), 2)
-			if lookErr != nil || found.Outcome != test.fate {
-				t.Errorf("found %+v, %v", found, lookErr)
+			found, inspectErr := EndAndInspectOrphanedRun(t.Context(), testOptions(url, f.Tool, 1), 2)
+			if inspectErr != nil || found.Outcome != test.wantOutcome {
+				t.Errorf("found %+v, %v, want outcome %v", found, inspectErr, test.wantOutcome)
 			}
-			if got := state2(t, url); got != test.state {
-				t.Errorf("the migration history says %s", got)
+			if got := readVersionOrNone(t, url); got != test.state {
+				t.Errorf("history = %s, want %v", got, test.state)
 			}
 			if got := clustertest.QueryText(t, url, "SELECT count(*)::text FROM pg_tables WHERE tablename IN ('a', 'b')"); got != test.tables {
-				t.Errorf("%s tables are there", got)
+				t.Errorf("got %s tables, want %v", got, test.tables)
 			}
-			if f := report.Failure; f != nil && f.NothingRemains && test.tables != "0" || errors.Is(err, ops.ErrOutcomeUnclear) && test.fate == AllStepsDone {
-				t.Errorf("said %v, of %+v", err, f)
+			if f := report.Failure; f != nil && f.NothingRemains && test.tables != "0" || errors.Is(err, ops.ErrOutcomeUnclear) && test.wantOutcome == AllStepsDone {
+				t.Errorf("got %v with %+v, want an error that agrees with the database", err, f)
 			}
-			unlocked(t, url)
+			waitUntilUnlocked(t, url)
 		})
 	}
 }
 
 // After a failover the address may lead to a replica. Nothing can run there, and the error says so.
-func TestAFailoverToAReplica(t *testing.T) {
+func TestFailoverToReplicaStopsRunAndIsNamedInError(t *testing.T) {
 	t.Parallel()
 	server := clustertest.Start(t, nil)
-	url, f := fresh(t, server, "orders"), folder(t, migrate.GolangMigrate, files{"0001_first.up.sql": first, "0002_next.up.sql": "CREATE TABLE a ();"})
+	url, f := createDatabase(t, server, "orders"), writeFolder(t, migrate.GolangMigrate, fileContents{"0001_first.up.sql": createOrdersSQL, "0002_next.up.sql": "CREATE TABLE a ();"})
 	signal := filepath.Join(server.Dir, "data", "standby.signal")
 	left := 2
-	ctx := again(t.Context(), "begun", func() {
+	ctx := onEveryCrashPoint(t.Context(), "begun", func() {
 		if left--; left > 0 {
 			return
 		}
@@ -110,25 +110,25 @@ func TestAFailoverToAReplica(t *testing.T) {
 		if s := owner.Sys().(*syscall.Stat_t); os.Getuid() == 0 {
 			_ = os.Chown(signal, int(s.Uid), int(s.Gid))
 		}
-		crash(t, server)
+		crashServer(t, server)
 	})
-	report, err := carryIn(ctx, t, url, 1, f, all)
+	report, err := runMigrationsWithContext(ctx, t, url, 1, f, planAllUp)
 	if err == nil || len(report.FinishedSteps) != 1 || !report.Failure.NothingRemains {
-		t.Errorf("%+v, %v", report, err)
+		t.Errorf("got %+v, %v, want a failure after one step that leaves nothing", report, err)
 	}
 	if got := clustertest.QueryText(t, url, "SELECT pg_is_in_recovery()::text"); got != "true" {
-		t.Fatal("it is no replica")
+		t.Fatal("the server is a primary, want a replica")
 	}
-	_, err = Open(t.Context(), options(url, f.Tool, 2))
+	_, err = Open(t.Context(), testOptions(url, f.Tool, 2))
 	if err == nil || !strings.Contains(err.Error(), "is now a read-only replica") {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want an error about the replica", err)
 	}
-	if _, err := EndAndInspectOrphanedRun(t.Context(), options(url, f.Tool, 1), 2); err == nil || !strings.Contains(err.Error(), "is now a read-only replica") {
-		t.Errorf("got %v", err)
+	if _, err := EndAndInspectOrphanedRun(t.Context(), testOptions(url, f.Tool, 1), 2); err == nil || !strings.Contains(err.Error(), "is now a read-only replica") {
+		t.Errorf("got %v, want an error about the replica", err)
 	}
 	clustertest.Exec(t, url, "SELECT pg_promote()")
-	found, err := EndAndInspectOrphanedRun(t.Context(), options(url, f.Tool, 1), 2)
-	if err != nil || found.Outcome != SomeStepsDone || state(t, url) != "1" {
-		t.Errorf("found %+v, %v", found, err)
+	found, err := EndAndInspectOrphanedRun(t.Context(), testOptions(url, f.Tool, 1), 2)
+	if err != nil || found.Outcome != SomeStepsDone || readVersion(t, url) != "1" {
+		t.Errorf("found %+v, %v, want SomeStepsDone at version 1", found, err)
 	}
 }

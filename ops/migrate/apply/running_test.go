@@ -12,18 +12,18 @@ import (
 
 // While an index is built, the tool's table looks as if the migration had failed. dbbot reports that the migration
 // runs, and its progress.
-func TestAMigrationThatRunsHasNotFailed(t *testing.T) {
+func TestStatusShowsIndexBuildAsRunningInsteadOfFailed(t *testing.T) {
 	t.Parallel()
-	for tool, all := range map[migrate.Tool]files{
+	for tool, all := range map[migrate.Tool]fileContents{
 		migrate.GolangMigrate: {"1_a.up.sql": "CREATE TABLE a (x int);", "2_b.up.sql": "CREATE INDEX CONCURRENTLY by_x ON a (x);"},
 		migrate.Prisma:        {"1_a/migration.sql": "CREATE TABLE a (x int);", "2_b/migration.sql": "CREATE INDEX CONCURRENTLY by_x ON a (x);"},
 		migrate.Supabase:      {"1_a.sql": "CREATE TABLE a (x int);", "2_b.sql": "CREATE INDEX CONCURRENTLY by_x ON a (x);"},
 	} {
 		t.Run(string(tool), func(t *testing.T) {
 			t.Parallel()
-			url, f := clustertest.NewDatabase(t), folder(t, tool, all)
-			if _, err := carry(t, url, 1, f, next); err != nil {
-				t.Fatal(explained(err))
+			url, f := clustertest.NewDatabase(t), writeFolder(t, tool, all)
+			if _, err := runMigrations(t, url, 1, f, planOneUp); err != nil {
+				t.Fatal(formatErrorChain(err))
 			}
 			slow := clustertest.Connect(t, url)
 			if _, err := slow.Exec(t.Context(), "BEGIN; INSERT INTO a VALUES (1)"); err != nil {
@@ -31,29 +31,29 @@ func TestAMigrationThatRunsHasNotFailed(t *testing.T) {
 			}
 			ended := make(chan error, 1)
 			go func() {
-				_, err := carry(t, url, 2, f, next)
+				_, err := runMigrations(t, url, 2, f, planOneUp)
 				ended <- err
 			}()
 			for clustertest.QueryText(t, url, "SELECT count(*)::text FROM pg_stat_progress_create_index WHERE datname = current_database()") == "0" {
 				if !ops.Sleep(t.Context(), 10*time.Millisecond) {
-					t.Fatal("no index is built")
+					t.Fatal("no index build began, want one")
 				}
 			}
-			v := surveyed(t, url, f)
+			v := readStatus(t, url, f)
 			if v.Running == nil || v.Running.Request != 2 || !strings.HasSuffix(v.Running.Name, "2_b") || v.Running.TotalStatements != 1 || !strings.Contains(v.Running.Activity, "waiting for session") || len(v.Failed) > 0 {
-				t.Errorf("running %+v, failed %v", v.Running, v.Failed)
+				t.Errorf("running %+v, failed %v, want 2_b running and waiting, and none failed", v.Running, v.Failed)
 			}
 			if _, err := v.PlanUp(0, ""); err == nil || !strings.Contains(err.Error(), "2_b is running since") {
-				t.Errorf("up: %v", err)
+				t.Errorf("up: %v, want an error that 2_b is running", err)
 			}
 			if _, err := slow.Exec(t.Context(), "COMMIT"); err != nil {
 				t.Fatal(err)
 			}
 			if err := <-ended; err != nil {
-				t.Error(explained(err))
+				t.Error(formatErrorChain(err))
 			}
-			if v := surveyed(t, url, f); v.Running != nil || len(v.Pending) > 0 {
-				t.Errorf("afterwards: %+v, pending %v", v.Running, migrate.Names(v.Pending))
+			if v := readStatus(t, url, f); v.Running != nil || len(v.Pending) > 0 {
+				t.Errorf("afterwards: %+v, pending %v, want nothing running or pending", v.Running, migrate.Names(v.Pending))
 			}
 		})
 	}

@@ -20,67 +20,67 @@ import (
 var errStop = errors.New("stopped by Lee")
 
 // A run that is stopped at any crash point truly reports what is applied, and leaves no lock.
-func TestStoppedAtAnyStep(t *testing.T) {
+func TestRunCancelledAtAnyCrashPointReportsTrueStateAndUnlocks(t *testing.T) {
 	t.Parallel()
-	folders := map[string]files{
-		"transaction": {"0001_first.up.sql": first, "0002_next.up.sql": "CREATE TABLE a (); CREATE TABLE b ();"},
-		"alone":       {"0001_first.up.sql": first, "0002_next.up.sql": "CREATE TABLE a (); VACUUM orders; CREATE TABLE b ();"},
+	folders := map[string]fileContents{
+		"transaction": {"0001_first.up.sql": createOrdersSQL, "0002_next.up.sql": "CREATE TABLE a (); CREATE TABLE b ();"},
+		"alone":       {"0001_first.up.sql": createOrdersSQL, "0002_next.up.sql": "CREATE TABLE a (); VACUUM orders; CREATE TABLE b ();"},
 	}
 	for mode, all2 := range folders {
 		for _, step := range []string{"migrated", "begun", "statement", "written", "committed", "marked", "alone", "outside"} {
 			t.Run(mode+" "+step, func(t *testing.T) {
 				t.Parallel()
-				url, f := clustertest.NewDatabase(t), folder(t, migrate.GolangMigrate, all2)
+				url, f := clustertest.NewDatabase(t), writeFolder(t, migrate.GolangMigrate, all2)
 				ctx, stop := context.WithCancelCause(t.Context())
 				defer stop(nil)
-				ctx = reached(ctx, step, func() { stop(errStop) })
-				c := open(t, url, f.Tool, 1)
-				steps := plan(t, c, f, all)
-				if err := c.Lock(ctx, quiet); err != nil {
+				ctx = onFirstCrashPoint(ctx, step, func() { stop(errStop) })
+				c := openConn(t, url, f.Tool, 1)
+				steps := planSteps(t, c, f, planAllUp)
+				if err := c.Lock(ctx, ignoreWaitReport); err != nil {
 					t.Fatal(err)
 				}
 				report, err := c.Run(ctx, steps, func(string, int64, int64) {})
 				c.Close()
 				if err != nil && !errors.Is(err, errStop) {
-					t.Errorf("got %s", explained(err))
+					t.Errorf("got %s, want errStop", formatErrorChain(err))
 				}
-				history := state2(t, url)
+				history := readVersionOrNone(t, url)
 				tables := clustertest.QueryText(t, url, "SELECT count(*)::text FROM pg_tables WHERE tablename IN ('a', 'b')")
 				switch n := len(report.FinishedSteps); {
 				case n == 2 && (err != nil || history != "2" || tables != "2"),
 					n == 1 && report.Failure == nil && (err == nil || history != "1" || tables != "0"),
 					n == 0 && (err == nil || history != "none" || tables != "0"):
-					t.Errorf("%d done, %v, the migration history says %s, %s tables are there", n, err, history, tables)
+					t.Errorf("got %d steps, %v, history %s and %s tables, want them to agree", n, err, history, tables)
 				case n == 1 && report.Failure != nil && report.Failure.NothingRemains != (tables == "0" && history == "1"),
 					n == 1 && report.Failure != nil && !report.Failure.NothingRemains && history != "2 dirty":
-					t.Errorf("%+v: the migration history says %s, %s tables are there", report.Failure, history, tables)
+					t.Errorf("got %+v, history %s and %s tables, want them to agree", report.Failure, history, tables)
 				}
-				unlocked(t, url)
+				waitUntilUnlocked(t, url)
 			})
 		}
 	}
 }
 
-// state2 is state for a table that may be missing.
-func state2(tb testing.TB, url string) string {
+// readVersionOrNone is state for a table that may be missing.
+func readVersionOrNone(tb testing.TB, url string) string {
 	tb.Helper()
 	if clustertest.QueryText(tb, url, "SELECT (to_regclass('schema_migrations') IS NULL)::text") == "true" {
 		return "none"
 	}
-	return state(tb, url)
+	return readVersion(tb, url)
 }
 
 // PostgreSQL cancels the running statement, and the session continues.
-func TestStoppedInTheMiddle(t *testing.T) {
+func TestCancelRollsBackRunningStatementAndKeepsConnection(t *testing.T) {
 	url := clustertest.NewDatabase(t)
 	before := goleak.IgnoreCurrent()
 	t.Cleanup(func() { goleak.VerifyNone(t, before) })
-	f := folder(t, migrate.GolangMigrate, files{"0001_first.up.sql": first, "0002_long.up.sql": "CREATE TABLE a (); SELECT pg_sleep(600);"})
+	f := writeFolder(t, migrate.GolangMigrate, fileContents{"0001_first.up.sql": createOrdersSQL, "0002_long.up.sql": "CREATE TABLE a (); SELECT pg_sleep(600);"})
 	ctx, stop := context.WithCancelCause(t.Context())
 	defer stop(nil)
-	c := open(t, url, f.Tool, 1)
-	steps := plan(t, c, f, all)
-	if err := c.Lock(ctx, quiet); err != nil {
+	c := openConn(t, url, f.Tool, 1)
+	steps := planSteps(t, c, f, planAllUp)
+	if err := c.Lock(ctx, ignoreWaitReport); err != nil {
 		t.Fatal(err)
 	}
 	report, err := c.Run(ctx, steps, func(phase string, _, _ int64) {
@@ -89,65 +89,65 @@ func TestStoppedInTheMiddle(t *testing.T) {
 		}
 	})
 	if !errors.Is(err, errStop) || report.Failure == nil || !report.Failure.NothingRemains || report.Failure.Code != pgerrcode.QueryCanceled {
-		t.Fatalf("%+v, %v", report.Failure, err)
+		t.Fatalf("got %+v, %v, want a cancelled query that leaves nothing", report.Failure, err)
 	}
 	if want := "Stopped. No changes of 0002_long remain. Before that, 1 migration of this run was applied and remains."; err.Error() != want {
-		t.Errorf("got %s", err)
+		t.Errorf("got %s, want %s", err, want)
 	}
 	if c.conn.IsClosed() {
-		t.Error("the session is gone")
+		t.Error("the connection is closed, want it open")
 	}
 }
 
-func TestALockIsTriedAgain(t *testing.T) {
+func TestMigrationIsRetriedAfterLockTimeout(t *testing.T) {
 	t.Parallel()
 	for name, sql := range map[string]string{
 		"transaction": "ALTER TABLE orders ADD note text;", "alone": "ALTER TABLE orders ADD note text; VACUUM;", "as written": "BEGIN; ALTER TABLE orders ADD note text; COMMIT;",
 		"a word in a comment":         "VACUUM FULL orders; -- which cannot be done concurrently",
-		"words of another PostgreSQL": foreignWords,
+		"words of another PostgreSQL": unparsableSQLMarker,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			url := clustertest.NewDatabase(t)
-			if sql == foreignWords {
-				sql = foreign(t, url)
+			if sql == unparsableSQLMarker {
+				sql = sqlOnlyServerParses(t, url)
 			}
-			f := folder(t, migrate.GolangMigrate, files{"0001_first.up.sql": first, "0002_next.up.sql": sql})
-			if _, err := carry(t, url, 1, f, func(v migrate.Status) ([]migrate.Step, error) { return v.PlanUp(1, "") }); err != nil {
+			f := writeFolder(t, migrate.GolangMigrate, fileContents{"0001_first.up.sql": createOrdersSQL, "0002_next.up.sql": sql})
+			if _, err := runMigrations(t, url, 1, f, planOneUp); err != nil {
 				t.Fatal(err)
 			}
 			reader := clustertest.Connect(t, url)
 			if _, err := reader.Exec(t.Context(), "SET application_name = 'shop'; BEGIN; SELECT * FROM orders"); err != nil {
 				t.Fatal(err)
 			}
-			c := open(t, url, f.Tool, 2)
+			c := openConn(t, url, f.Tool, 2)
 			c.lockTimeout = 1500 * time.Millisecond // long enough for a busy machine to find the blocker
-			var said []string
-			if err := c.Lock(t.Context(), quiet); err != nil {
+			var reports []string
+			if err := c.Lock(t.Context(), ignoreWaitReport); err != nil {
 				t.Fatal(err)
 			}
 			ctx, stop := context.WithTimeout(t.Context(), time.Minute)
 			defer stop()
-			_, err := c.Run(ctx, plan(t, c, f, all), func(phase string, _, _ int64) {
+			_, err := c.Run(ctx, planSteps(t, c, f, planAllUp), func(phase string, _, _ int64) {
 				if strings.Contains(phase, "rolled back to let others continue") {
-					said = append(said, phase)
+					reports = append(reports, phase)
 					_, _ = reader.Exec(context.Background(), "COMMIT")
 				}
 			})
-			if err != nil || len(said) != 1 || !strings.Contains(said[0], "waiting for session ") || !strings.Contains(said[0], "(shop)") {
-				t.Errorf("%v, said %q", err, said)
+			if err != nil || len(reports) != 1 || !strings.Contains(reports[0], "waiting for session ") || !strings.Contains(reports[0], "(shop)") {
+				t.Errorf("got %v with progress %q, want one retry that names the blocking session", err, reports)
 			}
-			if got := state(t, url); got != "2" {
-				t.Errorf("the migration history says %s", got)
+			if got := readVersion(t, url); got != "2" {
+				t.Errorf("history = %s, want 2", got)
 			}
 		})
 	}
 }
 
-const foreignWords = "foreign words"
+const unparsableSQLMarker = "foreign words"
 
-// foreign returns a statement that the server understands and dbbot's parser of PostgreSQL 17 does not.
-func foreign(t *testing.T, url string) (sql string) {
+// sqlOnlyServerParses returns a statement that the server understands and dbbot's parser of PostgreSQL 17 does not.
+func sqlOnlyServerParses(t *testing.T, url string) (sql string) {
 	t.Helper()
 	switch version := clustertest.QueryText(t, url, "SELECT current_setting('server_version_num')"); {
 	case version < "160000":
@@ -158,37 +158,37 @@ func foreign(t *testing.T, url string) (sql string) {
 		t.Skip("it understands what the parser does")
 	}
 	if script.Parse([]byte(sql)).ParseError == "" {
-		t.Fatal("the parser understands it")
+		t.Fatal("the parser accepts the statement, want a parse error")
 	}
 	return sql
 }
 
-func TestALockThatIsNeverFree(t *testing.T) {
+func TestPermanentlyLockedTableFailsAndNamesBlockingSession(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
-	f := folder(t, migrate.GolangMigrate, files{"0001_first.up.sql": first, "0002_next.up.sql": "CREATE TABLE a (); ALTER TABLE orders ADD note text;"})
-	if _, err := carry(t, url, 1, f, func(v migrate.Status) ([]migrate.Step, error) { return v.PlanUp(1, "") }); err != nil {
+	f := writeFolder(t, migrate.GolangMigrate, fileContents{"0001_first.up.sql": createOrdersSQL, "0002_next.up.sql": "CREATE TABLE a (); ALTER TABLE orders ADD note text;"})
+	if _, err := runMigrations(t, url, 1, f, planOneUp); err != nil {
 		t.Fatal(err)
 	}
 	reader := clustertest.Connect(t, url)
 	if _, err := reader.Exec(t.Context(), "SET application_name = 'shop'; BEGIN; SELECT * FROM orders"); err != nil {
 		t.Fatal(err)
 	}
-	c := open(t, url, f.Tool, 2)
+	c := openConn(t, url, f.Tool, 2)
 	c.lockTimeout, c.lockRetryTimeout = 2*time.Second, 5*time.Second // long enough to find the blocker, even on a busy machine
-	if err := c.Lock(t.Context(), quiet); err != nil {
+	if err := c.Lock(t.Context(), ignoreWaitReport); err != nil {
 		t.Fatal(err)
 	}
-	report, err := c.Run(t.Context(), plan(t, c, f, all), func(string, int64, int64) {})
+	report, err := c.Run(t.Context(), planSteps(t, c, f, planAllUp), func(string, int64, int64) {})
 	if err == nil || report.Failure == nil || report.Failure.Code != pgerrcode.LockNotAvailable || !report.Failure.NothingRemains || report.Failure.Statement != 1 {
-		t.Errorf("%+v, %v", report.Failure, err)
+		t.Errorf("got %+v, %v, want a lock timeout in the second statement that leaves nothing", report.Failure, err)
 	}
 	pid := reader.PgConn().PID()
 	if message := fmt.Sprintf("0002_next.up.sql, line 1: session %d (shop) of ", pid); !strings.HasPrefix(err.Error(), message) || !strings.Contains(err.Error(), " UTC, is blocking the table. No changes of 0002_next remain.") {
-		t.Errorf("got %s", err)
+		t.Errorf("got %s, want an error that names the blocking session", err)
 	}
 	if want := fmt.Sprintf("Terminate that session, then retry: /db terminate %d %s.", pid, c.options.Name); report.Failure.Hint != want {
-		t.Errorf("got %s", report.Failure.Hint)
+		t.Errorf("got %s, want %s", report.Failure.Hint, want)
 	}
 }

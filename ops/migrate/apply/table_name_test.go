@@ -8,21 +8,21 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// next applies only the next migration.
-func next(v migrate.Status) ([]migrate.Step, error) { return v.PlanUp(1, "") }
+// planOneUp applies only the next migration.
+func planOneUp(v migrate.Status) ([]migrate.Step, error) { return v.PlanUp(1, "") }
 
-// surveyed returns the status that results from a folder and a database.
-func surveyed(tb testing.TB, url string, f migrate.Folder) migrate.Status {
+// readStatus returns the status that results from a folder and a database.
+func readStatus(tb testing.TB, url string, f migrate.Folder) migrate.Status {
 	tb.Helper()
 	set, err := f.Load()
 	if err != nil {
 		tb.Fatal(err)
 	}
-	return set.CompareWith(history(tb, url, f.Tool))
+	return set.CompareWith(readHistory(tb, url, f.Tool))
 }
 
 // If the first schema of the search path changes, dbbot continues with the table in which it recorded its last step.
-func TestTheHistoryIsFoundAgain(t *testing.T) {
+func TestHistoryTableIsFoundAfterSearchPathChanges(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]string{
 		"a schema named like the role": "CREATE SCHEMA AUTHORIZATION %s",
@@ -32,29 +32,29 @@ func TestTheHistoryIsFoundAgain(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			admin, url := owned(t)
+			admin, url := newOwnedDatabase(t)
 			role := clustertest.QueryText(t, url, "SELECT current_user::text")
-			f := folder(t, migrate.GolangMigrate, three)
-			if _, err := carry(t, url, 1, f, func(v migrate.Status) ([]migrate.Step, error) { return v.PlanUp(2, "") }); err != nil {
-				t.Fatal(explained(err))
+			f := writeFolder(t, migrate.GolangMigrate, threeMigrations)
+			if _, err := runMigrations(t, url, 1, f, func(v migrate.Status) ([]migrate.Step, error) { return v.PlanUp(2, "") }); err != nil {
+				t.Fatal(formatErrorChain(err))
 			}
 			sql := strings.ReplaceAll(change, "DATABASE CURRENT", "DATABASE "+clustertest.QueryText(t, url, "SELECT current_database()::text"))
 			clustertest.Exec(t, admin, strings.ReplaceAll(sql, "%s", role))
-			if v := surveyed(t, url, f); v.CurrentVersion != "2" || len(v.Pending) != 1 || len(v.Faults) > 0 || !strings.Contains(strings.Join(v.Notes, " "), "public.schema_migrations") {
-				t.Errorf("%+v", v)
+			if v := readStatus(t, url, f); v.CurrentVersion != "2" || len(v.Pending) != 1 || len(v.Faults) > 0 || !strings.Contains(strings.Join(v.Notes, " "), "public.schema_migrations") {
+				t.Errorf("got %+v, want version 2 with a note about public.schema_migrations", v)
 			}
-			if _, err := carry(t, url, 2, f, all); err != nil {
-				t.Fatal(explained(err))
+			if _, err := runMigrations(t, url, 2, f, planAllUp); err != nil {
+				t.Fatal(formatErrorChain(err))
 			}
 			if got := clustertest.QueryText(t, admin, "SELECT version::text || (SELECT count(*) FROM public.orders) FROM public.schema_migrations"); got != "32" {
-				t.Errorf("version and rows: %s", got)
+				t.Errorf("version and rows: got %s, want 32", got)
 			}
 		})
 	}
 }
 
-// owned creates a database that belongs to a role of its own, which is no superuser.
-func owned(t *testing.T) (admin, url string) {
+// newOwnedDatabase creates a database that belongs to a role of its own, which is no superuser.
+func newOwnedDatabase(t *testing.T) (admin, url string) {
 	t.Helper()
 	admin = clustertest.NewDatabase(t)
 	role := "owner_of_" + clustertest.QueryText(t, admin, "SELECT current_database()::text")
@@ -64,7 +64,7 @@ func owned(t *testing.T) (admin, url string) {
 
 // Without a record of its own, dbbot does not guess. It lists the tables that it found, and runs nothing until somebody
 // has chosen one.
-func TestNothingBeginsAgain(t *testing.T) {
+func TestHistoryTableInAnotherSchemaBlocksRunUntilConfigured(t *testing.T) {
 	t.Parallel()
 	for tool, sql := range map[migrate.Tool]string{
 		migrate.GolangMigrate: "CREATE TABLE schema_migrations (version bigint PRIMARY KEY, dirty boolean NOT NULL); INSERT INTO schema_migrations VALUES (2, false)",
@@ -72,28 +72,28 @@ func TestNothingBeginsAgain(t *testing.T) {
 	} {
 		t.Run(string(tool), func(t *testing.T) {
 			t.Parallel()
-			url, all := clustertest.NewDatabase(t), three
+			url, all := clustertest.NewDatabase(t), threeMigrations
 			if tool == migrate.Prisma {
 				all = prismaFiles
 			}
 			clustertest.Exec(t, url, sql, "CREATE SCHEMA later")
-			f, elsewhere := folder(t, tool, all), url+"&search_path=later,public"
-			v := surveyed(t, elsewhere, f)
+			f, elsewhere := writeFolder(t, tool, all), url+"&search_path=later,public"
+			v := readStatus(t, elsewhere, f)
 			if _, err := v.PlanUp(0, ""); err == nil || !strings.Contains(err.Error(), "Has the search path changed?") || len(v.Applied) == 0 {
-				t.Errorf("%v, applied %v", err, migrate.Names(v.Applied))
+				t.Errorf("got %v, applied %v, want a question about the search path", err, migrate.Names(v.Applied))
 			}
-			o := options(elsewhere, tool, 0)
+			o := testOptions(elsewhere, tool, 0)
 			for schema, applied := range map[string]int{"public": len(v.Applied), "later": 0} {
 				o.Table = schema + "." + map[migrate.Tool]string{migrate.GolangMigrate: "schema_migrations", migrate.Prisma: "_prisma_migrations"}[tool]
 				c, err := Open(t.Context(), o)
 				if err != nil {
-					t.Fatal(explained(err))
+					t.Fatal(formatErrorChain(err))
 				}
 				h, err := c.ReadHistory(t.Context())
 				c.Close()
 				set, _ := f.Load()
 				if v := set.CompareWith(h); err != nil || len(v.Faults) > 0 || len(v.Applied) != applied {
-					t.Errorf("%s: %+v, %v", schema, v, err)
+					t.Errorf("%s: got %+v, %v, want %d applied without faults", schema, v, err, applied)
 				}
 			}
 		})
@@ -101,37 +101,37 @@ func TestNothingBeginsAgain(t *testing.T) {
 }
 
 // The history of another application in the same database is ignored if its migrations have other names.
-func TestAnotherApplicationsHistory(t *testing.T) {
+func TestHistoryOfAnotherApplicationIsIgnored(t *testing.T) {
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
-	if _, err := carry(t, url, 1, folder(t, migrate.Prisma, files{"1_theirs/migration.sql": "CREATE TABLE theirs ()"}), all); err != nil {
-		t.Fatal(explained(err))
+	if _, err := runMigrations(t, url, 1, writeFolder(t, migrate.Prisma, fileContents{"1_theirs/migration.sql": "CREATE TABLE theirs ()"}), planAllUp); err != nil {
+		t.Fatal(formatErrorChain(err))
 	}
 	clustertest.Exec(t, url, "CREATE SCHEMA ours")
-	if _, err := carry(t, url+"&schema=ours", 2, folder(t, migrate.Prisma, prismaFiles), all); err != nil {
-		t.Fatal(explained(err))
+	if _, err := runMigrations(t, url+"&schema=ours", 2, writeFolder(t, migrate.Prisma, prismaFiles), planAllUp); err != nil {
+		t.Fatal(formatErrorChain(err))
 	}
 }
 
 // golang-migrate's own command line and dbbot work alternately on a table with another name.
-func TestTheCommandLineOnAnotherTable(t *testing.T) {
+func TestCustomHistoryTableIsSharedWithGolangMigrateCLI(t *testing.T) {
 	t.Parallel()
-	commandLine(t)
+	requireCLI(t)
 	for _, parameters := range []string{"&x-migrations-table=billing", "&x-migrations-table=%22ops%22.%22billing%22&x-migrations-table-quoted=true"} {
-		url, f := clustertest.NewDatabase(t), folder(t, migrate.GolangMigrate, three)
+		url, f := clustertest.NewDatabase(t), writeFolder(t, migrate.GolangMigrate, threeMigrations)
 		clustertest.Exec(t, url, "CREATE SCHEMA ops")
 		url += parameters
-		if out, err := line(t, url, f, "up", "1"); err != nil {
+		if out, err := runCLI(t, url, f, "up", "1"); err != nil {
 			t.Fatal(out)
 		}
-		if _, err := carry(t, url, 1, f, next); err != nil {
-			t.Fatal(explained(err))
+		if _, err := runMigrations(t, url, 1, f, planOneUp); err != nil {
+			t.Fatal(formatErrorChain(err))
 		}
-		if out, err := line(t, url, f, "up"); err != nil {
+		if out, err := runCLI(t, url, f, "up"); err != nil {
 			t.Fatal(out)
 		}
-		if v := surveyed(t, url, f); v.CurrentVersion != "3" {
-			t.Errorf("%s: at %s", parameters, v.CurrentVersion)
+		if v := readStatus(t, url, f); v.CurrentVersion != "3" {
+			t.Errorf("%s: at %s, want 3", parameters, v.CurrentVersion)
 		}
 	}
 }

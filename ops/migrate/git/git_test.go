@@ -12,60 +12,60 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate"
 )
 
-// team is a repository to which people push.
-type team struct {
+// testRepository is a repository to which people push.
+type testRepository struct {
 	t   *testing.T
 	dir string
 }
 
-func newTeam(t *testing.T) team {
+func newTestRepository(t *testing.T) testRepository {
 	t.Helper()
 	t.Setenv("CACHE_DIRECTORY", t.TempDir())
-	r := team{t, filepath.Join(t.TempDir(), "shop")}
-	r.git("init", "--quiet", "--initial-branch=main", r.dir)
+	r := testRepository{t, filepath.Join(t.TempDir(), "shop")}
+	r.runGit("init", "--quiet", "--initial-branch=main", r.dir)
 	return r
 }
 
-func (r team) git(args ...string) string {
-	r.t.Helper()
+func (t testRepository) runGit(args ...string) string {
+	t.t.Helper()
 	cmd := exec.Command("git", args...)
 	cmd.Env = append(os.Environ(), "GIT_CONFIG_GLOBAL=/dev/null", "GIT_AUTHOR_NAME=Ada", "GIT_AUTHOR_EMAIL=ada@acme.example", "GIT_COMMITTER_NAME=Ada", "GIT_COMMITTER_EMAIL=ada@acme.example")
-	if info, err := os.Stat(r.dir); err == nil && info.IsDir() {
-		cmd.Dir = r.dir
+	if info, err := os.Stat(t.dir); err == nil && info.IsDir() {
+		cmd.Dir = t.dir
 	}
 	out, err := cmd.CombinedOutput()
 	if err != nil {
-		r.t.Fatalf("git %v: %v\n%s", args, err, out)
+		t.t.Fatalf("git %v: %v\n%s", args, err, out)
 	}
 	return strings.TrimSpace(string(out))
 }
 
-func (r team) commit(subject string, files ...string) string {
-	r.t.Helper()
+func (t testRepository) commit(subject string, files ...string) string {
+	t.t.Helper()
 	for _, name := range files {
-		r.write(name, "SELECT '"+name+"';\n")
+		t.writeFile(name, "SELECT '"+name+"';\n")
 	}
-	r.git("add", "--all")
-	r.git("commit", "--quiet", "--allow-empty", "-m", subject)
-	return r.git("rev-parse", "HEAD")
+	t.runGit("add", "--all")
+	t.runGit("commit", "--quiet", "--allow-empty", "-m", subject)
+	return t.runGit("rev-parse", "HEAD")
 }
 
-func (r team) write(name, text string) {
-	r.t.Helper()
-	path := filepath.Join(r.dir, name)
+func (t testRepository) writeFile(name, text string) {
+	t.t.Helper()
+	path := filepath.Join(t.dir, name)
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		r.t.Fatal(err)
+		t.t.Fatal(err)
 	}
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		r.t.Fatal(err)
+		t.t.Fatal(err)
 	}
 }
 
-func (r team) folder(dir string) migrate.Folder {
-	return migrate.Folder{Tool: migrate.GolangMigrate, Dir: dir, Repository: New(Config{URL: r.dir, AnswerTimeout: readTimeout})}
+func (t testRepository) folder(dir string) migrate.Folder {
+	return migrate.Folder{Tool: migrate.GolangMigrate, Dir: dir, Repository: New(Config{URL: t.dir, AnswerTimeout: readTimeout})}
 }
 
-func load(t *testing.T, f migrate.Folder) migrate.MigrationSet {
+func loadFolder(t *testing.T, f migrate.Folder) migrate.MigrationSet {
 	t.Helper()
 	set, err := f.Load()
 	if err != nil {
@@ -74,75 +74,77 @@ func load(t *testing.T, f migrate.Folder) migrate.MigrationSet {
 	return set
 }
 
-func names(set migrate.MigrationSet) string { return strings.Join(migrate.Names(set.Migrations), " ") }
+func joinMigrationNames(set migrate.MigrationSet) string {
+	return strings.Join(migrate.Names(set.Migrations), " ")
+}
 
-func TestFilesComeFromTheBranch(t *testing.T) {
-	r := newTeam(t)
+func TestLoadFollowsBranchHeadAndDetectsForcePush(t *testing.T) {
+	r := newTestRepository(t)
 	r.commit("Orders", "db/1_orders.up.sql", "db/1_orders.down.sql", "web/page.js")
 	folder := r.folder("db/")
-	set := load(t, folder)
-	if got := set.Commit; names(set) != "1_orders" || got.Subject != "Orders" || got.Author != "Ada" || got.Email != "ada@acme.example" || got.Branch != "main" || got.UnreachableReason != "" {
-		t.Fatalf("got %v at %+v", names(set), got)
+	set := loadFolder(t, folder)
+	if got := set.Commit; joinMigrationNames(set) != "1_orders" || got.Subject != "Orders" || got.Author != "Ada" || got.Email != "ada@acme.example" || got.Branch != "main" || got.UnreachableReason != "" {
+		t.Fatalf("got %v at %+v, want 1_orders at Ada's commit on main", joinMigrationNames(set), got)
 	}
-	if sql := string(set.Migrations[0].Up.SQL); sql != "SELECT 'db/1_orders.up.sql';\n" {
-		t.Errorf("got %q", sql)
+	if sql, want := string(set.Migrations[0].Up.SQL), "SELECT 'db/1_orders.up.sql';\n"; sql != want {
+		t.Errorf("got %q, want %q", sql, want)
 	}
 	id := r.commit("Notes", "db/2_notes.up.sql")
-	if set = load(t, folder); names(set) != "1_orders 2_notes" || set.Commit.ID != id {
-		t.Errorf("after a merge: got %v at %+v", names(set), set.Commit)
+	if set = loadFolder(t, folder); joinMigrationNames(set) != "1_orders 2_notes" || set.Commit.ID != id {
+		t.Errorf("after a merge: got %v at %+v, want both migrations at the new commit", joinMigrationNames(set), set.Commit)
 	}
 	if set.Commit.ForcePushed {
-		t.Error("nobody forced it")
+		t.Error("ForcePushed = true, want false")
 	}
-	r.git("reset", "--quiet", "--hard", "HEAD~1")
+	r.runGit("reset", "--quiet", "--hard", "HEAD~1")
 	r.commit("Gifts", "db/2_gifts.up.sql")
-	if set = load(t, folder); names(set) != "1_orders 2_gifts" || !set.Commit.ForcePushed {
-		t.Errorf("after a force push: got %v at %+v", names(set), set.Commit)
+	if set = loadFolder(t, folder); joinMigrationNames(set) != "1_orders 2_gifts" || !set.Commit.ForcePushed {
+		t.Errorf("after a force push: got %v at %+v, want 2_gifts and ForcePushed", joinMigrationNames(set), set.Commit)
 	}
-	r.git("branch", "--move", "trunk")
+	r.runGit("branch", "--move", "trunk")
 	config := Config{URL: r.dir, Branch: "main", AnswerTimeout: readTimeout}
 	if _, _, err := New(config).ReadFolderOrLastKnown("db", ""); err == nil || !strings.Contains(err.Error(), "has no branch main.") {
-		t.Errorf("after the branch was renamed: %v", err)
+		t.Errorf("after the branch was renamed: %v, want an error about the missing branch", err)
 	}
 	left, err := filepath.Glob(filepath.Join(os.Getenv("CACHE_DIRECTORY"), "git", "*"))
 	if err != nil || len(left) != 1 {
-		t.Errorf("the cache holds %v, %v", left, err)
+		t.Errorf("cache files = %v, %v, want one", left, err)
 	}
 }
 
-func TestWhatIsKnownLastHasItsAge(t *testing.T) {
-	r := newTeam(t)
+func TestUnreachableRepositoryFallsBackToCacheWithItsAge(t *testing.T) {
+	r := newTestRepository(t)
 	id := r.commit("Orders", "db/1_orders.up.sql")
-	load(t, r.folder("db"))
+	loadFolder(t, r.folder("db"))
 	if err := os.Rename(r.dir, r.dir+" away"); err != nil {
 		t.Fatal(err)
 	}
 	folder := r.folder("db") // as another process has it
 	old := time.Now().Add(-3 * time.Hour).Truncate(time.Second)
-	kept := New(Config{URL: r.dir}).cacheFile("db")
-	if err := os.Chtimes(kept, old, old); err != nil {
+	cacheFile := New(Config{URL: r.dir}).cacheFile("db")
+	if err := os.Chtimes(cacheFile, old, old); err != nil {
 		t.Fatal(err)
 	}
-	set := load(t, folder)
-	if got := set.Commit; got.ID != id || got.UnreachableReason == "" || !got.ConfirmedAt.Equal(old) || names(set) != "1_orders" {
-		t.Errorf("got %+v", got)
+	set := loadFolder(t, folder)
+	if got := set.Commit; got.ID != id || got.UnreachableReason == "" || !got.ConfirmedAt.Equal(old) || joinMigrationNames(set) != "1_orders" {
+		t.Errorf("got %+v, want the cached commit with its age and the reason", got)
 	}
-	if err := os.WriteFile(kept, []byte("half of it"), 0o600); err != nil {
+	if err := os.WriteFile(cacheFile, []byte("half of it"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := folder.Load(); err == nil {
-		t.Error("nothing is known, and nobody says so")
+		t.Error("loading with a broken cache succeeded, want an error")
 	}
 }
 
-func TestRevisions(t *testing.T) {
-	r := newTeam(t)
+func TestRevisionResolvesBranchesCommitsPullRequestsAndURLs(t *testing.T) {
+	r := newTestRepository(t)
 	first := r.commit("Orders", "db/1_orders.up.sql")
 	main := r.commit("Notes", "db/2_notes.up.sql")
-	r.git("switch", "--quiet", "-c", "feature/gifts")
+	r.runGit("switch", "--quiet", "-c", "feature/gifts")
 	gifts := r.commit("Gifts", "db/3_gifts.up.sql")
-	r.git("update-ref", "refs/pull/12/head", gifts)
-	r.git("switch", "--quiet", "main")
+	r.runGit("update-ref", "refs/pull/12/head", gifts)
+	r.runGit("switch", "--quiet", "main")
 	for at, want := range map[string]string{
 		"": main, "main": main, "feature/gifts": gifts, "#12": gifts, "https://github.com/acme/shop/pull/12/files": gifts,
 		gifts: gifts, strings.ToUpper(gifts[:7]): gifts, first[:8]: first,
@@ -157,7 +159,7 @@ func TestRevisions(t *testing.T) {
 	} {
 		folder := r.folder("db")
 		folder.Revision = at
-		if set := load(t, folder); set.Commit.ID != want {
+		if set := loadFolder(t, folder); set.Commit.ID != want {
 			t.Errorf("%q: got %+v, want %s", at, set.Commit, want)
 		}
 	}
@@ -170,26 +172,26 @@ func TestRevisions(t *testing.T) {
 		folder := r.folder("db")
 		folder.Revision = at
 		if _, err := folder.Load(); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%q: got %v", at, err)
+			t.Errorf("%q: got %v, want %q", at, err, want)
 		}
 	}
 }
 
-func TestOddEntriesAreNamed(t *testing.T) {
-	r := newTeam(t)
+func TestSubmodulesLinksAndLFSPointersAreReportedAsFaults(t *testing.T) {
+	r := newTestRepository(t)
 	r.commit("Orders", "db/1_orders.up.sql")
-	r.write("db/2_large.up.sql", "version https://git-lfs.github.com/spec/v1\noid sha256:0\nsize 1\n")
+	r.writeFile("db/2_large.up.sql", "version https://git-lfs.github.com/spec/v1\noid sha256:0\nsize 1\n")
 	if err := os.Symlink("/etc/passwd", filepath.Join(r.dir, "db/3_link.up.sql")); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.Symlink("db", filepath.Join(r.dir, "linked")); err != nil {
 		t.Fatal(err)
 	}
-	r.git("update-index", "--add", "--cacheinfo", "160000,"+r.git("rev-parse", "HEAD")+",db/other")
-	r.git("update-index", "--add", "--cacheinfo", "160000,"+r.git("rev-parse", "HEAD")+",below/other")
-	r.git("add", "db/2_large.up.sql", "db/3_link.up.sql", "linked")
-	r.git("commit", "--quiet", "-m", "Odd")
-	faults := strings.Join(load(t, r.folder("db")).Faults, " ")
+	r.runGit("update-index", "--add", "--cacheinfo", "160000,"+r.runGit("rev-parse", "HEAD")+",db/other")
+	r.runGit("update-index", "--add", "--cacheinfo", "160000,"+r.runGit("rev-parse", "HEAD")+",below/other")
+	r.runGit("add", "db/2_large.up.sql", "db/3_link.up.sql", "linked")
+	r.runGit("commit", "--quiet", "-m", "Odd")
+	faults := strings.Join(loadFolder(t, r.folder("db")).Faults, " ")
 	for _, want := range []string{"other is a submodule", "2_large.up.sql cannot be read: it is a Git LFS pointer", "3_link.up.sql cannot be read: dbbot does not follow links"} {
 		if !strings.Contains(faults, want) {
 			t.Errorf("got %q, want %q", faults, want)
@@ -199,15 +201,15 @@ func TestOddEntriesAreNamed(t *testing.T) {
 		"below/other/migrations": "below/other is a submodule of", "linked": "linked is a symbolic link in", "nowhere/at/all": "has no folder nowhere/at/all",
 	} {
 		if _, err := r.folder(dir).Load(); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: got %v", dir, err)
+			t.Errorf("%s: got %v, want %q", dir, err, want)
 		}
 	}
-	if set := load(t, r.folder(".")); len(set.Migrations) != 0 {
-		t.Errorf("got %v", names(set))
+	if set := loadFolder(t, r.folder(".")); len(set.Migrations) != 0 {
+		t.Errorf("got %v, want no migrations", joinMigrationNames(set))
 	}
 }
 
-func TestAddresses(t *testing.T) {
+func TestRepositoryURLIsValidatedAndGivesNameAndCommitLink(t *testing.T) {
 	t.Parallel()
 	for address, want := range map[string]string{
 		"https://github.com/acme/shop.git": "", "git@github.com:acme/shop.git": "", "ssh://git@host/acme/shop": "", "file:///srv/shop": "", "/srv/shop": "",
@@ -230,70 +232,70 @@ func TestAddresses(t *testing.T) {
 	}
 }
 
-func TestACheckoutSaysWhereItIsFrom(t *testing.T) {
-	r := newTeam(t)
+func TestFindMigrationsInCheckoutUsesOriginWithoutPassword(t *testing.T) {
+	r := newTestRepository(t)
 	r.commit("Orders", "prisma/migrations/1_orders/migration.sql", "web/page.js")
 	if got, err := FindMigrationsInCheckout(r.dir); err != nil || len(got) != 1 || got[0].Repository != nil || !filepath.IsAbs(got[0].Dir) {
-		t.Errorf("it was cloned from nowhere, and: %+v", got)
+		t.Errorf("without a remote: got %+v, want one local folder", got)
 	}
-	r.git("remote", "add", "origin", "https://ada:hunter2@github.com/acme/shop.git")
+	r.runGit("remote", "add", "origin", "https://ada:hunter2@github.com/acme/shop.git")
 	found, err := FindMigrationsInCheckout(filepath.Join(r.dir, "web"))
 	if err != nil || len(found) != 1 {
-		t.Fatalf("got %+v, %v", found, err)
+		t.Fatalf("got %+v, %v, want one folder", found, err)
 	}
 	got := found[0]
 	if got.Repository == nil || got.Repository.Address() != "https://github.com/acme/shop.git" || got.Dir != "prisma/migrations" || got.Tool != migrate.Prisma {
-		t.Errorf("got %+v", got)
+		t.Errorf("got %+v, want Prisma's folder and the address without the password", got)
 	}
 }
 
 // Git 3.0 creates repositories with SHA-256, and has both formats.
-func TestRepositoriesWithSHA256(t *testing.T) {
-	r := newTeam(t)
+func TestLoadSupportsSHA256Repositories(t *testing.T) {
+	r := newTestRepository(t)
 	r.dir = filepath.Join(t.TempDir(), "shop")
-	r.git("init", "--quiet", "--initial-branch=main", "--object-format=sha256", r.dir)
+	r.runGit("init", "--quiet", "--initial-branch=main", "--object-format=sha256", r.dir)
 	first := r.commit("Orders", "db/1_orders.up.sql")
 	r.commit("Notes", "db/2_notes.up.sql")
 	folder := r.folder("db")
-	if set := load(t, folder); names(set) != "1_orders 2_notes" || len(set.Commit.ID) != sha256IDLength {
-		t.Errorf("%v at %+v", names(set), set.Commit)
+	if set := loadFolder(t, folder); joinMigrationNames(set) != "1_orders 2_notes" || len(set.Commit.ID) != sha256IDLength {
+		t.Errorf("got %v at %+v, want both migrations at a SHA-256 commit", joinMigrationNames(set), set.Commit)
 	}
 	for _, revision := range []string{first, first[:8]} {
 		folder.Revision = revision
-		if set := load(t, folder); names(set) != "1_orders" || set.Commit.ID != first {
-			t.Errorf("%s: %v at %+v", revision, names(set), set.Commit)
+		if set := loadFolder(t, folder); joinMigrationNames(set) != "1_orders" || set.Commit.ID != first {
+			t.Errorf("%s: got %v at %+v, want 1_orders at the first commit", revision, joinMigrationNames(set), set.Commit)
 		}
 	}
 }
 
 // Some servers ignore filters and send all files of each commit, so dbbot searches few commits first.
-func TestServersWithoutFilters(t *testing.T) {
-	r := newTeam(t)
-	r.git("config", "uploadpack.allowFilter", "false")
+func TestLoadAndAncestorSearchWorkWithoutServerFilters(t *testing.T) {
+	r := newTestRepository(t)
+	r.runGit("config", "uploadpack.allowFilter", "false")
 	first := r.commit("Orders", "db/1_orders.up.sql")
 	for range searchDepths[0] {
 		r.commit("Empty")
 	}
 	folder := r.folder("db")
-	load(t, folder)
+	loadFolder(t, folder)
 	last := r.commit("Notes", "db/2_notes.up.sql")
-	if set := load(t, folder); names(set) != "1_orders 2_notes" || set.Commit.ForcePushed {
-		t.Errorf("%v at %+v", names(set), set.Commit)
+	if set := loadFolder(t, folder); joinMigrationNames(set) != "1_orders 2_notes" || set.Commit.ForcePushed {
+		t.Errorf("got %v at %+v, want both migrations without a force push", joinMigrationNames(set), set.Commit)
 	}
 	if found, err := folder.Repository.HasRecentAncestor(t.Context(), last, first); !found || err != nil {
-		t.Errorf("the first commit: %v, %v", found, err)
+		t.Errorf("first commit is an ancestor = %v, %v, want true", found, err)
 	}
 	if found, err := folder.Repository.HasRecentAncestor(t.Context(), first, last); found || err != nil {
-		t.Errorf("a later commit: %v, %v", found, err)
+		t.Errorf("later commit is an ancestor = %v, %v, want false", found, err)
 	}
 }
 
 // A server may not have the time to send the history. Then dbbot still reads the newest migrations.
-func TestFilesComeWithoutTheHistory(t *testing.T) {
-	r := newTeam(t)
+func TestLoadSucceedsIfFetchingHistoryFails(t *testing.T) {
+	r := newTestRepository(t)
 	r.commit("Orders", "db/1_orders.up.sql")
 	folder := r.folder("db")
-	load(t, folder)
+	loadFolder(t, folder)
 	r.commit("Notes", "db/2_notes.up.sql")
 	realGit, err := exec.LookPath("git")
 	if err != nil {
@@ -305,7 +307,7 @@ func TestFilesComeWithoutTheHistory(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
-	if set := load(t, folder); names(set) != "1_orders 2_notes" || set.Commit.ForcePushed || set.Commit.UnreachableReason != "" {
-		t.Errorf("%v at %+v", names(set), set.Commit)
+	if set := loadFolder(t, folder); joinMigrationNames(set) != "1_orders 2_notes" || set.Commit.ForcePushed || set.Commit.UnreachableReason != "" {
+		t.Errorf("got %v at %+v, want both migrations without a force push", joinMigrationNames(set), set.Commit)
 	}
 }

@@ -14,9 +14,9 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate"
 )
 
-// TestNobodyMergesInAnothersName has three commits that all name Ada as the author. The fake GitHub answers as the pages "List
+// The test has three commits that all name Ada as the author. The fake GitHub answers as the pages "List
 // repository activities" and "Get a commit" document (docs.github.com/en/rest).
-func TestNobodyMergesInAnothersName(t *testing.T) {
+func TestAuthorEmailIsVerifiedOnlyIfGitHubNamesAuthorAsMerger(t *testing.T) {
 	github := httptest.NewTLSServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
 		switch {
 		case r.Header.Get("Authorization") != "Bearer token":
@@ -49,7 +49,7 @@ func TestNobodyMergesInAnothersName(t *testing.T) {
 	} {
 		r := New(Config{URL: tt.url, Token: tt.token})
 		if got := r.FindVerifiedAuthorEmail(t.Context(), migrate.Commit{ID: tt.id, Branch: "main", Email: "ada@acme.example"}); got != tt.want {
-			t.Errorf("%s at %s, with %s: got %q", tt.url, tt.id, tt.token.Reveal(), got)
+			t.Errorf("%s at %s, with %s: got %q, want %q", tt.url, tt.id, tt.token.Reveal(), got, tt.want)
 		}
 	}
 }

@@ -17,17 +17,17 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate"
 )
 
-// TestADeployKeyReachesSSH signs in with the installed ssh to a server that accepts one key and serves a folder.
-func TestADeployKeyReachesSSH(t *testing.T) {
+// TestLoadOverSSHNeedsDeployKeyAndKnownHost signs in with the installed ssh to a server that accepts one key and serves a folder.
+func TestLoadOverSSHNeedsDeployKeyAndKnownHost(t *testing.T) {
 	installed, err := exec.LookPath("ssh")
 	if err != nil {
 		t.Skip("ssh is not installed")
 	}
-	r := newTeam(t)
+	r := newTestRepository(t)
 	r.commit("Orders", "db/1_orders.up.sql")
 	key, public := newKey(t)
 	another, _ := newKey(t)
-	address, host := sshServer(t, public)
+	address, host := startSSHServer(t, public)
 	known := filepath.Join(t.TempDir(), "known_hosts")
 	port := address[strings.LastIndex(address, ":")+1:]
 	line := "[127.0.0.1]:" + port + " " + string(ssh.MarshalAuthorizedKey(host))
@@ -39,17 +39,17 @@ func TestADeployKeyReachesSSH(t *testing.T) {
 	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
 	at := migrate.Folder{Tool: migrate.GolangMigrate, Dir: "db", Repository: New(Config{URL: "ssh://git@" + address + r.dir, Key: key})}
 	if _, err := at.Load(); err == nil || !strings.Contains(ops.ErrorMessageWithHint(err, ""), "ssh does not know the host key of") {
-		t.Errorf("the host is not known, and: %v", err)
+		t.Errorf("got %v, want an error about the unknown host key", err)
 	}
 	if err := os.WriteFile(known, []byte(line), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if set := load(t, at); names(set) != "1_orders" || !strings.HasPrefix(set.Commit.URL, "https://127.0.0.1/") {
-		t.Errorf("got %v, %+v", names(set), set.Commit)
+	if set := loadFolder(t, at); joinMigrationNames(set) != "1_orders" || !strings.HasPrefix(set.Commit.URL, "https://127.0.0.1/") {
+		t.Errorf("got %v, %+v, want 1_orders with a link to the commit", joinMigrationNames(set), set.Commit)
 	}
 	at.Repository = New(Config{URL: "ssh://git@" + address + r.dir + "/.git", Key: another})
 	if _, err := at.Load(); err == nil || !strings.Contains(ops.ErrorMessageWithHint(err, ""), "refuses dbbot's SSH key. Set GIT_SSH_KEY") {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want an error about the refused key", err)
 	}
 }
 
@@ -73,7 +73,7 @@ func newKey(t *testing.T) (ops.Secret, ssh.PublicKey) {
 
 // sshServer runs the commands of a client that has the key. The only client is git.
 
-func sshServer(t *testing.T, allowed ssh.PublicKey) (address string, host ssh.PublicKey) {
+func startSSHServer(t *testing.T, allowed ssh.PublicKey) (address string, host ssh.PublicKey) {
 	t.Helper()
 	key, host := newKey(t)
 	signer, err := ssh.ParsePrivateKey([]byte(key.Reveal()))
@@ -111,8 +111,8 @@ func serveGit(conn net.Conn, config *ssh.ServerConfig) {
 		return // another key
 	}
 	go ssh.DiscardRequests(requests)
-	for asked := range channels {
-		channel, requests, err := asked.Accept()
+	for newChannel := range channels {
+		channel, requests, err := newChannel.Accept()
 		if err != nil {
 			return
 		}

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestBreaks(t *testing.T) {
+func TestFindBreakingChangesListsNetEffectOfMigrations(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		name string
@@ -49,33 +49,33 @@ func TestBreaks(t *testing.T) {
 				steps = append(steps, AppliedFile{Name: fmt.Sprint(i + 1), SQL: []byte(sql)})
 			}
 			all, unread := FindBreakingChanges(steps)
-			var said []string
+			var descriptions []string
 			for _, b := range all {
 				one := b.Migration + " " + string(b.Kind) + " " + b.Object
 				if b.NewValue != "" {
 					one += " to " + b.NewValue
 				}
-				said = append(said, one)
+				descriptions = append(descriptions, one)
 			}
 			if len(unread) > 0 {
-				said = append(said, "unread "+strings.Join(unread, ", "))
+				descriptions = append(descriptions, "unread "+strings.Join(unread, ", "))
 			}
-			if got := strings.Join(said, "; "); got != tt.want {
+			if got := strings.Join(descriptions, "; "); got != tt.want {
 				t.Errorf("got %q, want %q", got, tt.want)
 			}
 		})
 	}
 }
 
-func TestABreakIsASentence(t *testing.T) {
+func TestBreakingChangeDescriptionNamesObjectAndMigration(t *testing.T) {
 	t.Parallel()
 	all, _ := FindBreakingChanges([]AppliedFile{{Name: "20261201_drop_note", SQL: []byte("ALTER TABLE orders DROP COLUMN note")}})
 	if len(all) != 1 || all[0].String() != "This code may use orders.note, which 20261201_drop_note dropped." || !all[0].BreaksOlderCode() {
-		t.Errorf("got %v", all)
+		t.Errorf("got %v, want one change that breaks older code, as a sentence", all)
 	}
 }
 
-func TestABreakExplainsAnError(t *testing.T) {
+func TestBreakingChangeMatchesOnlyErrorsAboutItsObject(t *testing.T) {
 	t.Parallel()
 	all, _ := FindBreakingChanges([]AppliedFile{{Name: "1", SQL: []byte("ALTER TABLE orders DROP COLUMN note; DROP TABLE carts; ALTER TABLE orders ALTER total TYPE int")}})
 	for text, want := range map[string]string{

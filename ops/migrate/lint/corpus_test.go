@@ -11,10 +11,10 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 )
 
-// TestBesideSquawkOnHistories compares the rules with those of squawk on the two histories of testdata/corpus. The README there
+// TestDifferencesFromSquawkOnCorpusAreExplained compares the rules with those of squawk on the two histories of testdata/corpus. The README there
 // names their sources. Both tools work without a database here, so dbbot assumes that a table that the file does not create has
 // rows.
-func TestBesideSquawkOnHistories(t *testing.T) {
+func TestDifferencesFromSquawkOnCorpusAreExplained(t *testing.T) {
 	program, err := exec.LookPath(os.Getenv("SQUAWK"))
 	if err != nil {
 		t.Skip("squawk is not installed")
@@ -25,25 +25,25 @@ func TestBesideSquawkOnHistories(t *testing.T) {
 		names = append(names, found...)
 	}
 	if len(names) < 60 {
-		t.Fatalf("only %d files", len(names))
+		t.Fatalf("got %d files, want at least 60", len(names))
 	}
-	theirs := squawk(t, program, names)
+	theirs := runSquawk(t, program, names)
 	var b strings.Builder
 	for _, name := range names {
 		sql, err := os.ReadFile(name)
 		if err != nil {
 			t.Fatal(err)
 		}
-		p := parsed(string(sql))
+		p := parseStep(string(sql))
 		if p.Script.ParseError+p.Script.RefusalReason != "" {
-			t.Errorf("%s: %s%s", name, p.Script.ParseError, p.Script.RefusalReason)
+			t.Errorf("%s: got %s%s, want the file to parse", name, p.Script.ParseError, p.Script.RefusalReason)
 		}
-		for _, line := range differences(t, rulesOf(Check([]ParsedStep{p}, schema.Facts{})), theirs[name]) {
-			if reasons[line] == "" {
-				t.Errorf("%s: not explained: %s", name, line)
+		for _, line := range listDifferences(t, findingRules(Check([]ParsedStep{p}, schema.Facts{})), theirs[name]) {
+			if differenceReasons[line] == "" {
+				t.Errorf("%s: got the difference %s, want a reason for it", name, line)
 			}
-			fmt.Fprintf(&b, "%s: %s (%s)\n", strings.TrimPrefix(name, "testdata/corpus/"), line, reasons[line])
+			fmt.Fprintf(&b, "%s: %s (%s)\n", strings.TrimPrefix(name, "testdata/corpus/"), line, differenceReasons[line])
 		}
 	}
-	golden(t, "corpus.golden", b.String())
+	assertGolden(t, "corpus.golden", b.String())
 }

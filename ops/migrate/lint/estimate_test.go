@@ -8,8 +8,8 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate/script"
 )
 
-func TestAbout(t *testing.T) {
-	f := known()
+func TestDurationEstimateDependsOnTableSizeAndKindOfWork(t *testing.T) {
+	f := sampleFacts()
 	big := f.Tables["public.big"]
 	big.Bytes = 12 << 30
 	big.Indexes[0].Bytes = 3 << 30
@@ -28,14 +28,14 @@ func TestAbout(t *testing.T) {
 		"ALTER TABLE big ADD CONSTRAINT c CHECK (id > 0) NOT VALID": "",
 	} {
 		s := script.Parse([]byte(sql)).Statements[0]
-		e, there := estimateDuration(s, locking.Expected(s, f), f)
-		if got := e.String(); there != (want != "") || there && got != want {
-			t.Errorf("%s: %v %s, want %s", sql, there, got, want)
+		e, hasEstimate := estimateDuration(s, locking.Expected(s, f), f)
+		if got := e.String(); hasEstimate != (want != "") || hasEstimate && got != want {
+			t.Errorf("%s: %v %s, want %s", sql, hasEstimate, got, want)
 		}
 	}
 }
 
-func TestSpokenTimes(t *testing.T) {
+func TestApproximateDurationRoundsToReadableUnit(t *testing.T) {
 	for d, want := range map[time.Duration]string{
 		time.Millisecond: "less than a second", 1200 * time.Millisecond: "about 1 second", 89 * time.Second: "about 89 seconds",
 		100 * time.Second: "about 2 minutes", 3 * time.Hour: "about 3 hours",

@@ -1,13 +1,13 @@
 package lint
 
-var lossExamples = []example{
+var lossExamples = []ruleExample{
 	{
 		rule: "drop-column",
-		speaks: []string{
+		reported: []string{
 			"ALTER TABLE big DROP COLUMN note",
 			"ALTER TABLE empty DROP note, ADD x int",
 		},
-		silent: []string{
+		accepted: []string{
 			"CREATE TABLE t (a int); ALTER TABLE t DROP COLUMN a",
 			"ALTER TABLE big DROP COLUMN IF EXISTS never_was",
 			"ALTER TABLE big DROP CONSTRAINT price_there",
@@ -15,12 +15,12 @@ var lossExamples = []example{
 	},
 	{
 		rule: "drop-table",
-		speaks: []string{
+		reported: []string{
 			"DROP TABLE big",
 			"DROP TABLE IF EXISTS small, big",
 			"DROP MATERIALIZED VIEW totals",
 		},
-		silent: []string{
+		accepted: []string{
 			"CREATE TABLE t (a int); DROP TABLE t",
 			"DROP TABLE IF EXISTS never_was",
 			"DROP VIEW shown",
@@ -28,25 +28,25 @@ var lossExamples = []example{
 	},
 	{
 		rule: "drop-everything",
-		speaks: []string{
+		reported: []string{
 			"DROP SCHEMA old CASCADE",
 			"DROP DATABASE shop",
 			"DROP OWNED BY ana",
 			"DROP SCHEMA old",
 		},
-		silent: []string{
+		accepted: []string{
 			"CREATE SCHEMA new",
 		},
 	},
 	{
 		rule: "cascade",
-		speaks: []string{
+		reported: []string{
 			"DROP TYPE mood CASCADE",
 			"DROP VIEW shown CASCADE",
 			"ALTER TABLE big DROP COLUMN note CASCADE",
 			"ALTER TABLE customers DROP CONSTRAINT customers_pkey CASCADE",
 		},
-		silent: []string{
+		accepted: []string{
 			"DROP TYPE mood",
 			"ALTER TABLE big DROP COLUMN note",
 			"TRUNCATE big CASCADE",
@@ -54,19 +54,19 @@ var lossExamples = []example{
 	},
 	{
 		rule: "truncate",
-		speaks: []string{
+		reported: []string{
 			"TRUNCATE big",
 			"TRUNCATE customers CASCADE",
 			"TRUNCATE empty",
 		},
-		silent: []string{
+		accepted: []string{
 			"CREATE TABLE t (a int); TRUNCATE t",
 			"DELETE FROM big",
 		},
 	},
 	{
 		rule: "change-without-where",
-		speaks: []string{
+		reported: []string{
 			"UPDATE big SET total = 0",
 			"DELETE FROM small",
 			"DELETE FROM small WHERE id > 0 AND 1 = 1",
@@ -74,7 +74,7 @@ var lossExamples = []example{
 			"UPDATE big SET total = 0 WHERE total = 1 OR total <> 1",
 			"UPDATE big SET total = 1 FROM big b JOIN small s ON s.id = b.id WHERE s.total = 2",
 		},
-		silent: []string{
+		accepted: []string{
 			"UPDATE big SET total = 0 WHERE id < 10",
 			"DELETE FROM small WHERE id > 5",
 			"DELETE FROM small WHERE id = 5 OR id > 7",
@@ -86,11 +86,11 @@ var lossExamples = []example{
 	},
 	{
 		rule: "delete-rows",
-		speaks: []string{
+		reported: []string{
 			"DELETE FROM big WHERE id = 1",
 			"DELETE FROM big USING small WHERE big.id = small.id",
 		},
-		silent: []string{
+		accepted: []string{
 			"CREATE TABLE t (a int); DELETE FROM t WHERE a = 1",
 			"INSERT INTO big (id) VALUES (1)",
 		},

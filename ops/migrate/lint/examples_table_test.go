@@ -1,9 +1,9 @@
 package lint
 
-var tableExamples = []example{
+var tableExamples = []ruleExample{
 	{
 		rule: "closes-for-a-moment",
-		speaks: []string{
+		reported: []string{
 			"ALTER TABLE big ADD COLUMN x int",
 			"CREATE TRIGGER t AFTER INSERT ON busy EXECUTE FUNCTION f()",
 			"DROP TRIGGER t ON big",
@@ -13,7 +13,7 @@ var tableExamples = []example{
 			"DROP POLICY p ON big",
 			"ALTER TABLE big ENABLE ROW LEVEL SECURITY",
 		},
-		silent: []string{
+		accepted: []string{
 			"ALTER TABLE small ADD COLUMN x int",
 			"ALTER TABLE big ALTER total SET STATISTICS 10",
 			"ALTER TABLE big ADD CHECK (total > 0)",
@@ -23,11 +23,11 @@ var tableExamples = []example{
 	},
 	{
 		rule: "attach-scans",
-		speaks: []string{
+		reported: []string{
 			"ALTER TABLE events ATTACH PARTITION small FOR VALUES IN (1)",
 			"ALTER TABLE events ATTACH PARTITION big FOR VALUES IN (1)", // its CHECK says nothing of that
 		},
-		silent: []string{
+		accepted: []string{
 			"CREATE TABLE t (a int); ALTER TABLE events ATTACH PARTITION t FOR VALUES IN (1)",
 			"ALTER TABLE small ADD CONSTRAINT w CHECK (id IN (1, 2)) NOT VALID; ALTER TABLE small VALIDATE CONSTRAINT w; ALTER TABLE events ATTACH PARTITION small FOR VALUES IN (1)",
 			"ALTER TABLE events DETACH PARTITION events_1",
@@ -35,45 +35,45 @@ var tableExamples = []example{
 	},
 	{
 		rule: "default-partition-scans",
-		speaks: []string{
+		reported: []string{
 			"CREATE TABLE e2 PARTITION OF events FOR VALUES IN (2)",
 			"CREATE TABLE e2 (a int); ALTER TABLE events ATTACH PARTITION e2 FOR VALUES IN (1)",
 		},
-		silent: []string{
+		accepted: []string{
 			"ALTER TABLE events ADD CHECK (id > 0)",
 			"CREATE TABLE e2 (a int)",
 		},
 	},
 	{
 		rule: "partition-of-closes-parent",
-		speaks: []string{
+		reported: []string{
 			"CREATE TABLE e2 PARTITION OF events FOR VALUES IN (2)",
 		},
-		silent: []string{
+		accepted: []string{
 			"CREATE TABLE p (a int) PARTITION BY LIST (a); CREATE TABLE p1 PARTITION OF p FOR VALUES IN (1)",
 			"CREATE TABLE x () INHERITS (big)",
 		},
 	},
 	{
 		rule: "detach-closes-parent",
-		speaks: []string{
+		reported: []string{
 			"ALTER TABLE events DETACH PARTITION events_1",
 		},
-		silent: []string{
+		accepted: []string{
 			"ALTER TABLE events DETACH PARTITION events_1 CONCURRENTLY",
 			"ALTER TABLE events DETACH PARTITION events_1 FINALIZE",
 		},
 	},
 	{
 		rule: "rewritten-in-place",
-		speaks: []string{
+		reported: []string{
 			"CLUSTER big USING big_note",
 			"VACUUM FULL big",
 			"VACUUM (FULL, ANALYZE) middling",
 			"CLUSTER",
 			"VACUUM FULL",
 		},
-		silent: []string{
+		accepted: []string{
 			"VACUUM big",
 			"VACUUM (FULL false) big",
 			"ANALYZE big",
@@ -82,10 +82,10 @@ var tableExamples = []example{
 	},
 	{
 		rule: "refresh-closes-view",
-		speaks: []string{
+		reported: []string{
 			"REFRESH MATERIALIZED VIEW totals",
 		},
-		silent: []string{
+		accepted: []string{
 			"REFRESH MATERIALIZED VIEW CONCURRENTLY totals",
 			"REFRESH MATERIALIZED VIEW totals WITH NO DATA",
 			"CREATE MATERIALIZED VIEW m AS SELECT 1; REFRESH MATERIALIZED VIEW m",
@@ -93,21 +93,21 @@ var tableExamples = []example{
 	},
 	{
 		rule: "lock-table",
-		speaks: []string{
+		reported: []string{
 			"LOCK TABLE big",
 			"LOCK big IN SHARE MODE",
 		},
-		silent: []string{
+		accepted: []string{
 			"LOCK big IN ACCESS SHARE MODE",
 			"CREATE TABLE t (a int); LOCK t",
 		},
 	},
 }
 
-var transactionExamples = []example{
+var transactionExamples = []ruleExample{
 	{
 		rule: "lock-held",
-		speaks: []string{
+		reported: []string{
 			"ALTER TABLE small ADD COLUMN x int; CREATE INDEX i ON big (total)",
 			"ALTER TABLE big ADD COLUMN x int; UPDATE big SET x = 1 WHERE id > 5",
 			"ALTER TABLE small ADD COLUMN x int; INSERT INTO big (id) SELECT id FROM small",
@@ -115,7 +115,7 @@ var transactionExamples = []example{
 			"CREATE INDEX i ON small (total); CREATE INDEX j ON big (total)",
 			"CREATE TABLE fees (id bigint REFERENCES big); INSERT INTO fees SELECT id FROM big",
 		},
-		silent: []string{
+		accepted: []string{
 			"CREATE INDEX i ON big (total); ALTER TABLE small ADD COLUMN x int",
 			"ALTER TABLE small ADD COLUMN x int---CREATE INDEX i ON big (total)",
 			"CREATE TABLE t (a int); CREATE INDEX i ON big (total)",
@@ -128,10 +128,10 @@ var transactionExamples = []example{
 	},
 	{
 		rule: "several-tables-locked",
-		speaks: []string{
+		reported: []string{
 			"ALTER TABLE big ADD x int; ALTER TABLE small ADD x int",
 		},
-		silent: []string{
+		accepted: []string{
 			"ALTER TABLE big ADD x int; ALTER TABLE big ADD y int",
 			"ALTER TABLE big ADD x int; CREATE TABLE t (a int); ALTER TABLE t ADD b int",
 			"ALTER TABLE big ADD x int---ALTER TABLE small ADD x int",
@@ -140,11 +140,11 @@ var transactionExamples = []example{
 
 	{
 		rule: "own-timeout",
-		speaks: []string{
+		reported: []string{
 			"SET lock_timeout = 0; SELECT 1",
 			"SET LOCAL statement_timeout = '1h'",
 		},
-		silent: []string{
+		accepted: []string{
 			"SET LOCAL work_mem = '1GB'",
 			"SELECT 1",
 		},
@@ -152,11 +152,11 @@ var transactionExamples = []example{
 
 	{
 		rule: "own-transaction",
-		speaks: []string{
+		reported: []string{
 			"BEGIN; SELECT 1; COMMIT",
 			"SELECT 1; ROLLBACK",
 		},
-		silent: []string{
+		accepted: []string{
 			"SELECT 1; SAVEPOINT a; ROLLBACK TO a",
 			"SELECT 1",
 		},

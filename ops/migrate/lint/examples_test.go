@@ -1,15 +1,15 @@
 package lint
 
-var indexExamples = []example{
+var indexExamples = []ruleExample{
 	{
 		rule: "index-blocks-writes",
-		speaks: []string{
+		reported: []string{
 			"CREATE UNIQUE INDEX i ON big (note) WHERE total > 0",
 			"CREATE INDEX ON middling USING gin (note)",
 			"CREATE INDEX i ON events_1 (id)",
 			"CREATE INDEX ON events (id)",
 		},
-		silent: []string{
+		accepted: []string{
 			"CREATE INDEX CONCURRENTLY i ON big (note)",
 			"CREATE TABLE t (a int); CREATE INDEX ON t (a)",
 			"CREATE TABLE t (a int)---CREATE INDEX ON t (a)",
@@ -18,11 +18,11 @@ var indexExamples = []example{
 	},
 	{
 		rule: "used-index-dropped",
-		speaks: []string{
+		reported: []string{
 			"DROP INDEX counted_used",
 			"DROP INDEX CONCURRENTLY IF EXISTS counted_idle, counted_used",
 		},
-		silent: []string{
+		accepted: []string{
 			"DROP INDEX counted_idle",
 			"DROP INDEX counted_used; CREATE INDEX counted_used ON counted (note, id)",
 			"CREATE INDEX wider ON counted (note, id); DROP INDEX counted_used",
@@ -30,23 +30,23 @@ var indexExamples = []example{
 	},
 	{
 		rule: "drop-index-blocks",
-		speaks: []string{
+		reported: []string{
 			"DROP INDEX big_note",
 			"DROP INDEX IF EXISTS public.big_note, big_pkey",
 		},
-		silent: []string{
+		accepted: []string{
 			"DROP INDEX CONCURRENTLY big_note",
 			"CREATE TABLE t (a int); CREATE INDEX i ON t (a); DROP INDEX i",
 		},
 	},
 	{
 		rule: "reindex-blocks",
-		speaks: []string{
+		reported: []string{
 			"REINDEX TABLE big",
 			"REINDEX INDEX big_note",
 			"REINDEX SCHEMA public",
 		},
-		silent: []string{
+		accepted: []string{
 			"REINDEX TABLE CONCURRENTLY big",
 			"REINDEX (CONCURRENTLY) INDEX big_note",
 			"REINDEX TABLE empty",
@@ -54,39 +54,39 @@ var indexExamples = []example{
 	},
 	{
 		rule: "invalid-index-kept",
-		speaks: []string{
+		reported: []string{
 			"CREATE INDEX CONCURRENTLY IF NOT EXISTS big_broken ON big (total)",
 			"CREATE INDEX CONCURRENTLY IF NOT EXISTS big_note ON big (note)",
 			"CREATE INDEX CONCURRENTLY IF NOT EXISTS i ON big (note)",
 		},
-		silent: []string{
+		accepted: []string{
 			"CREATE INDEX CONCURRENTLY i ON big (note)",
 			"CREATE INDEX IF NOT EXISTS i ON big (note)",
 		},
 	},
 	{
 		rule: "several-concurrently",
-		speaks: []string{
+		reported: []string{
 			"CREATE INDEX CONCURRENTLY i ON big (note); CREATE INDEX CONCURRENTLY j ON big (total)",
 			"SELECT 1; VACUUM big",
 		},
-		silent: []string{
+		accepted: []string{
 			"CREATE INDEX CONCURRENTLY i ON big (note)",
 			"SELECT 1; SELECT 2",
 		},
 	},
 }
 
-var constraintExamples = []example{
+var constraintExamples = []ruleExample{
 	{
 		rule: "unique-blocks",
-		speaks: []string{
+		reported: []string{
 			"ALTER TABLE big ADD CONSTRAINT u UNIQUE (note, total)",
 			"ALTER TABLE big ADD PRIMARY KEY (id)",
 			"ALTER TABLE big ADD COLUMN code text UNIQUE",
 			"ALTER TABLE big ADD EXCLUDE USING gist (id WITH =)",
 		},
-		silent: []string{
+		accepted: []string{
 			"ALTER TABLE big ADD CONSTRAINT u UNIQUE USING INDEX big_note",
 			"ALTER TABLE empty ADD UNIQUE (note)",
 			"CREATE TABLE t (a int); ALTER TABLE t ADD UNIQUE (a)",
@@ -95,14 +95,14 @@ var constraintExamples = []example{
 	},
 	{
 		rule: "check-scans",
-		speaks: []string{
+		reported: []string{
 			"ALTER TABLE big ADD CONSTRAINT positive CHECK (total > 0)",
 			"ALTER TABLE big ADD CHECK (total > 0)",
 			"ALTER TABLE events ADD CHECK (id > 0)",
 			"ALTER TABLE big ADD COLUMN x int DEFAULT 1 CHECK (x > 0)",
 			"ALTER TABLE big ALTER price TYPE numeric(12,2)",
 		},
-		silent: []string{
+		accepted: []string{
 			"ALTER TABLE big ADD CONSTRAINT positive CHECK (total > 0) NOT VALID",
 			"ALTER TABLE empty ADD CHECK (total > 0)",
 			"ALTER TABLE big ADD COLUMN x int DEFAULT 1",
@@ -111,11 +111,11 @@ var constraintExamples = []example{
 	},
 	{
 		rule: "foreign-key-scans",
-		speaks: []string{
+		reported: []string{
 			"ALTER TABLE big ADD CONSTRAINT f FOREIGN KEY (customer) REFERENCES customers (id) ON DELETE CASCADE",
 			"ALTER TABLE middling ADD FOREIGN KEY (customer) REFERENCES customers",
 		},
-		silent: []string{
+		accepted: []string{
 			"ALTER TABLE big ADD CONSTRAINT f FOREIGN KEY (customer) REFERENCES customers (id) NOT VALID",
 			"CREATE TABLE t (a bigint); ALTER TABLE t ADD FOREIGN KEY (a) REFERENCES customers",
 			"ALTER TABLE empty ADD FOREIGN KEY (customer) REFERENCES customers",
@@ -123,23 +123,23 @@ var constraintExamples = []example{
 	},
 	{
 		rule: "reference-locks",
-		speaks: []string{
+		reported: []string{
 			"CREATE TABLE t (a bigint REFERENCES big)",
 			"CREATE TABLE t (a bigint, FOREIGN KEY (a) REFERENCES busy)",
 			"ALTER TABLE small ADD COLUMN c bigint REFERENCES customers",
 			"CREATE TABLE t (a bigint); ALTER TABLE t ADD FOREIGN KEY (a) REFERENCES customers",
 		},
-		silent: []string{
+		accepted: []string{
 			"CREATE TABLE p (a bigint PRIMARY KEY); CREATE TABLE t (a bigint REFERENCES p)",
 			"CREATE TABLE t (a bigint PRIMARY KEY, b bigint REFERENCES t)",
 		},
 	},
 	{
 		rule: "validate-in-same-transaction",
-		speaks: []string{
+		reported: []string{
 			"ALTER TABLE big ADD CONSTRAINT c CHECK (total > 0) NOT VALID; ALTER TABLE big VALIDATE CONSTRAINT c",
 		},
-		silent: []string{
+		accepted: []string{
 			"ALTER TABLE big VALIDATE CONSTRAINT total_there",
 			"ALTER TABLE big ADD CONSTRAINT c CHECK (total > 0) NOT VALID; ALTER TABLE big VALIDATE CONSTRAINT c; CREATE INDEX CONCURRENTLY i ON big (total)",
 			"ALTER TABLE big ADD CONSTRAINT c CHECK (total > 0) NOT VALID---ALTER TABLE big VALIDATE CONSTRAINT c",
@@ -148,13 +148,13 @@ var constraintExamples = []example{
 	},
 	{
 		rule: "set-not-null-scans",
-		speaks: []string{
+		reported: []string{
 			"ALTER TABLE big ALTER COLUMN total SET NOT NULL",
 			"ALTER TABLE big ALTER note SET NOT NULL",
 			"ALTER TABLE big ADD CONSTRAINT c CHECK (note IS NOT NULL) NOT VALID---ALTER TABLE big VALIDATE CONSTRAINT total_there---ALTER TABLE big ALTER note SET NOT NULL",
 			"ALTER TABLE big ADD CONSTRAINT c CHECK (note IS NOT NULL) NOT VALID; ALTER TABLE big ALTER note SET NOT NULL",
 		},
-		silent: []string{
+		accepted: []string{
 			"ALTER TABLE big ALTER COLUMN price SET NOT NULL",
 			"ALTER TABLE big ALTER COLUMN id SET NOT NULL",
 			"ALTER TABLE big VALIDATE CONSTRAINT total_there; ALTER TABLE big ALTER total SET NOT NULL",
@@ -164,13 +164,13 @@ var constraintExamples = []example{
 	},
 	{
 		rule: "drop-locks-referenced",
-		speaks: []string{
+		reported: []string{
 			"ALTER TABLE big DROP CONSTRAINT big_customer_fkey",
 			"DROP TABLE big",
 			"ALTER TABLE big DROP COLUMN customer",
 			"ALTER TABLE big ALTER customer TYPE int",
 		},
-		silent: []string{
+		accepted: []string{
 			"ALTER TABLE big ALTER total TYPE bigint",
 			"ALTER TABLE big DROP CONSTRAINT price_there",
 			"DROP TABLE small",
@@ -182,24 +182,24 @@ var constraintExamples = []example{
 	},
 	{
 		rule: "domain-constraint",
-		speaks: []string{
+		reported: []string{
 			"ALTER DOMAIN email ADD CONSTRAINT at CHECK (VALUE LIKE '%@%')",
 		},
-		silent: []string{
+		accepted: []string{
 			"ALTER DOMAIN email ADD CONSTRAINT at CHECK (VALUE LIKE '%@%') NOT VALID",
 			"ALTER DOMAIN email DROP NOT NULL",
 		},
 	},
 }
 
-var columnExamples = []example{
+var columnExamples = []ruleExample{
 	{
 		rule: "not-null-without-default",
-		speaks: []string{
+		reported: []string{
 			"ALTER TABLE big ADD COLUMN x int NOT NULL",
 			"ALTER TABLE small ADD COLUMN x int NOT NULL DEFAULT NULL",
 		},
-		silent: []string{
+		accepted: []string{
 			"ALTER TABLE big ADD COLUMN x int NOT NULL DEFAULT 0",
 			"ALTER TABLE big ADD COLUMN x int",
 			"ALTER TABLE empty ADD COLUMN x int NOT NULL",
@@ -209,7 +209,7 @@ var columnExamples = []example{
 	},
 	{
 		rule: "column-rewrites",
-		speaks: []string{
+		reported: []string{
 			"ALTER TABLE big ADD COLUMN x uuid DEFAULT gen_random_uuid()",
 			"ALTER TABLE big ADD COLUMN x bigserial",
 			"ALTER TABLE big ADD COLUMN x bigint GENERATED ALWAYS AS IDENTITY",
@@ -218,7 +218,7 @@ var columnExamples = []example{
 			"ALTER TABLE big ADD COLUMN x text DEFAULT upper(our_own())",
 			"CREATE DOMAIN positive AS int CHECK (VALUE > 0); ALTER TABLE big ADD COLUMN x positive",
 		},
-		silent: []string{
+		accepted: []string{
 			"ALTER TABLE big ADD COLUMN x timestamptz DEFAULT now()",
 			"ALTER TABLE big ADD COLUMN x timestamptz DEFAULT CURRENT_TIMESTAMP",
 			"ALTER TABLE big ADD COLUMN x text DEFAULT 'a' NOT NULL",
@@ -228,22 +228,22 @@ var columnExamples = []example{
 	},
 	{
 		rule: "serial-is-no-type",
-		speaks: []string{
+		reported: []string{
 			"ALTER TABLE big ALTER total TYPE bigserial",
 		},
-		silent: []string{
+		accepted: []string{
 			"ALTER TABLE big ALTER total TYPE bigint",
 			"ALTER TABLE big ADD x bigserial",
 		},
 	},
 	{
 		rule: "numbers-begin-anew",
-		speaks: []string{
+		reported: []string{
 			"ALTER TABLE big ALTER id ADD GENERATED ALWAYS AS IDENTITY",
 			"CREATE SEQUENCE numbers; ALTER TABLE big ALTER id SET DEFAULT nextval('numbers')",
 			"CREATE TABLE roles (id serial, name text); INSERT INTO roles (id, name) VALUES (1, 'admin')",
 		},
-		silent: []string{
+		accepted: []string{
 			"ALTER TABLE empty ALTER id ADD GENERATED ALWAYS AS IDENTITY",
 			"ALTER TABLE big ALTER id ADD GENERATED ALWAYS AS IDENTITY (START WITH 5000000)",
 			"CREATE SEQUENCE numbers; ALTER TABLE big ALTER total SET DEFAULT nextval('numbers')",
@@ -253,7 +253,7 @@ var columnExamples = []example{
 	},
 	{
 		rule: "enum-value-used",
-		speaks: []string{
+		reported: []string{
 			"ALTER TYPE mood ADD VALUE 'calm'; ALTER TABLE moods ALTER mood SET DEFAULT 'calm'",
 			"ALTER TYPE mood ADD VALUE 'calm'; ALTER TABLE big ADD mood mood DEFAULT 'calm'",
 			"ALTER TYPE mood ADD VALUE 'calm'; DELETE FROM moods WHERE mood IN ('sad', 'calm')",
@@ -261,7 +261,7 @@ var columnExamples = []example{
 			"ALTER TYPE mood ADD VALUE 'calm'; SELECT 'calm'::mood",
 			"CREATE TYPE tone AS ENUM ('a'); ALTER TYPE tone ADD VALUE 'calm'; SELECT 'calm'::tone", // PostgreSQL 17 accepts it
 		},
-		silent: []string{
+		accepted: []string{
 			"ALTER TYPE mood ADD VALUE 'calm'",
 			"ALTER TYPE mood ADD VALUE 'calm'---ALTER TABLE moods ALTER mood SET DEFAULT 'calm'",
 			"ALTER TYPE mood ADD VALUE 'calm'; UPDATE big SET note = 'calm' WHERE id = 1",
@@ -269,23 +269,23 @@ var columnExamples = []example{
 	},
 	{
 		rule: "table-kept",
-		speaks: []string{
+		reported: []string{
 			"CREATE TABLE IF NOT EXISTS big (id bigint, color text)",
 			"CREATE TABLE IF NOT EXISTS big (id uuid)",
 		},
-		silent: []string{
+		accepted: []string{
 			"CREATE TABLE IF NOT EXISTS big (id bigint, note varchar(20))",
 			"CREATE TABLE IF NOT EXISTS t (id int)",
 		},
 	},
 	{
 		rule: "sequence-ends-early",
-		speaks: []string{
+		reported: []string{
 			"ALTER TABLE counted ALTER id TYPE bigint",
 			"ALTER TABLE counted ALTER id SET DATA TYPE int8",
 			"ALTER TABLE counted ALTER id TYPE bigint; ALTER SEQUENCE counted_id_seq RESTART WITH 1000",
 		},
-		silent: []string{
+		accepted: []string{
 			"ALTER SEQUENCE counted_id_seq AS bigint; ALTER TABLE counted ALTER id TYPE bigint",
 			"ALTER TABLE counted ALTER id TYPE text",
 			"ALTER TABLE big ALTER total TYPE bigint",
@@ -293,7 +293,7 @@ var columnExamples = []example{
 	},
 	{
 		rule: "type-rewrites",
-		speaks: []string{
+		reported: []string{
 			"ALTER TABLE big ALTER COLUMN total TYPE bigint",
 			"ALTER TABLE big ALTER note TYPE varchar(10)",
 			"ALTER TABLE big ALTER price TYPE numeric(12,3)",
@@ -301,7 +301,7 @@ var columnExamples = []example{
 			"ALTER TABLE big ALTER note TYPE varchar(30) USING note::int",
 			"ALTER TABLE big ALTER at TYPE timestamptz",
 		},
-		silent: []string{
+		accepted: []string{
 			"ALTER TABLE big ALTER note TYPE varchar(30)",
 			"ALTER TABLE big ALTER note TYPE text",
 			"ALTER TABLE big ALTER note TYPE text USING note::text",
@@ -313,11 +313,11 @@ var columnExamples = []example{
 	},
 	{
 		rule: "type-rebuilds-indexes",
-		speaks: []string{
+		reported: []string{
 			"ALTER TABLE big ALTER note TYPE citext",
 			"CREATE INDEX early ON big (lower(note)); ALTER TABLE big ALTER note TYPE varchar(30)",
 		},
-		silent: []string{
+		accepted: []string{
 			"ALTER TABLE big ALTER note TYPE text",
 			"DROP INDEX big_note; ALTER TABLE big ALTER note TYPE citext",
 			"ALTER TABLE big ALTER total TYPE bigint",
@@ -326,12 +326,12 @@ var columnExamples = []example{
 	},
 	{
 		rule: "table-rewrites",
-		speaks: []string{
+		reported: []string{
 			"ALTER TABLE big SET UNLOGGED",
 			"ALTER TABLE big SET TABLESPACE fast",
 			"ALTER TABLE big SET ACCESS METHOD columnar",
 		},
-		silent: []string{
+		accepted: []string{
 			"ALTER TABLE big SET LOGGED",
 			"ALTER TABLE big SET (fillfactor = 70)",
 			"ALTER TABLE empty SET UNLOGGED",

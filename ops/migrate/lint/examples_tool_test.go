@@ -1,24 +1,24 @@
 package lint
 
-var toolExamples = []example{
+var toolExamples = []ruleExample{
 	{
 		rule: "cannot-run",
-		speaks: []string{
+		reported: []string{
 			"COPY big FROM stdin;\n1\n\\.\n",
 			"\\connect other\n",
 			"SELECT 1;\x00",
 			"BEGIN; CREATE INDEX CONCURRENTLY i ON big (total); COMMIT",
 		},
-		silent: []string{
+		accepted: []string{
 			"SELECT 1",
 		},
 	},
 	{
 		rule: "not-understood",
-		speaks: []string{
+		reported: []string{
 			"CREATE TABEL t (a int)",
 		},
-		silent: []string{
+		accepted: []string{
 			"ALTER TABLE big ADD CONSTRAINT c NOT NULL total NOT VALID",
 			"SELECT 1",
 			"COPY big FROM stdin;\n1\n\\.\n",
@@ -26,11 +26,11 @@ var toolExamples = []example{
 	},
 	{
 		rule: "empty-file",
-		speaks: []string{
+		reported: []string{
 			"-- later\n",
 			" \n;;",
 		},
-		silent: []string{
+		accepted: []string{
 			"SELECT 1",
 			"CREATE TABEL t",
 		},
@@ -38,60 +38,60 @@ var toolExamples = []example{
 
 	{
 		rule: "tools-own-table",
-		speaks: []string{
+		reported: []string{
 			"UPDATE schema_migrations SET version = 3",
 			"DROP TABLE _prisma_migrations",
 			"INSERT INTO dbbot_migrations VALUES (1)",
 			"TRUNCATE schema_migrations",
 		},
-		silent: []string{
+		accepted: []string{
 			"SELECT * FROM schema_migrations",
 			"UPDATE big SET note = 'schema_migrations' WHERE id = 1",
 		},
 	},
 	{
 		rule: "server-wide",
-		speaks: []string{
+		reported: []string{
 			"ALTER SYSTEM SET work_mem = '1GB'",
 			"CREATE DATABASE other",
 			"CREATE TABLESPACE fast LOCATION '/x'",
 			"DROP SUBSCRIPTION s",
 			"ALTER DATABASE shop SET work_mem = '1GB'",
 		},
-		silent: []string{
+		accepted: []string{
 			"SET work_mem = '1GB'",
 		},
 	},
 	{
 		rule: "unseen-code",
-		speaks: []string{
+		reported: []string{
 			"DO $$ BEGIN EXECUTE 'DROP TABLE ' || 'big'; END $$",
 			"DO $$ BEGIN PERFORM 1; END $$",
 			"CALL app.tidy()",
 			"ALTER TABLE big SPLIT PARTITION a INTO (PARTITION b DEFAULT, PARTITION c FOR VALUES IN (1))",
 		},
-		silent: []string{
+		accepted: []string{
 			"CREATE FUNCTION f() RETURNS int LANGUAGE sql AS 'SELECT 1'",
 			"SELECT f()",
 		},
 	},
 }
 
-var useExamples = []example{
+var liveCodeExamples = []ruleExample{
 	{
 		rule: "rename-column",
-		speaks: []string{
+		reported: []string{
 			"ALTER TABLE big RENAME COLUMN note TO remark",
 			"ALTER TABLE empty RENAME note TO remark",
 		},
-		silent: []string{
+		accepted: []string{
 			"CREATE TABLE t (a int); ALTER TABLE t RENAME a TO b",
 			"ALTER TABLE big RENAME CONSTRAINT a TO b",
 		},
 	},
 	{
 		rule: "rename",
-		speaks: []string{
+		reported: []string{
 			"ALTER TABLE big RENAME TO bigger",
 			"ALTER VIEW shown RENAME TO seen",
 			"ALTER TYPE mood RENAME VALUE 'calm' TO 'still'",
@@ -99,7 +99,7 @@ var useExamples = []example{
 			"ALTER TABLE big SET SCHEMA old",
 			"ALTER TYPE mood RENAME TO m",
 		},
-		silent: []string{
+		accepted: []string{
 			"CREATE TABLE t (a int); ALTER TABLE t RENAME TO u",
 			"ALTER INDEX i RENAME TO j",
 			"ALTER TYPE mood ADD VALUE 'x'",
@@ -108,31 +108,31 @@ var useExamples = []example{
 	},
 	{
 		rule: "default-changed",
-		speaks: []string{
+		reported: []string{
 			"ALTER TABLE big ALTER id SET DEFAULT 0",
 		},
-		silent: []string{
+		accepted: []string{
 			"ALTER TABLE big ALTER total SET DEFAULT 0",
 			"CREATE TABLE t (a int DEFAULT 1); ALTER TABLE t ALTER a DROP DEFAULT",
 		},
 	},
 	{
 		rule: "drop-not-null",
-		speaks: []string{
+		reported: []string{
 			"ALTER TABLE big ALTER id DROP NOT NULL",
 		},
-		silent: []string{
+		accepted: []string{
 			"ALTER TABLE big ALTER total DROP NOT NULL",
 			"CREATE TABLE t (a int NOT NULL); ALTER TABLE t ALTER a DROP NOT NULL",
 		},
 	},
 	{
 		rule: "enum-replaced",
-		speaks: []string{
+		reported: []string{
 			"CREATE TYPE mood_new AS ENUM ('calm')",
 			"DROP TYPE app.mood",
 		},
-		silent: []string{
+		accepted: []string{
 			"CREATE TYPE mood AS ENUM ('calm')",
 			"ALTER TYPE mood ADD VALUE 'x'",
 		},
@@ -140,22 +140,22 @@ var useExamples = []example{
 
 	{
 		rule: "function-dropped",
-		speaks: []string{
+		reported: []string{
 			"DROP FUNCTION app.total(int)",
 			"DROP PROCEDURE tidy",
 		},
-		silent: []string{
+		accepted: []string{
 			"CREATE OR REPLACE FUNCTION f() RETURNS int LANGUAGE sql AS 'SELECT 1'",
 			"DROP VIEW shown",
 		},
 	},
 	{
 		rule: "required-column",
-		speaks: []string{
+		reported: []string{
 			"ALTER TABLE big ALTER id DROP DEFAULT",
 			"ALTER TABLE big ADD x int NOT NULL DEFAULT 0; ALTER TABLE big ALTER x DROP DEFAULT",
 		},
-		silent: []string{
+		accepted: []string{
 			"ALTER TABLE big ALTER note DROP DEFAULT",
 			"ALTER TABLE big ALTER id DROP DEFAULT; ALTER TABLE big ALTER id SET DEFAULT 1",
 			"CREATE TABLE t (a int NOT NULL)",
@@ -163,24 +163,24 @@ var useExamples = []example{
 	},
 	{
 		rule: "changed-access",
-		speaks: []string{
+		reported: []string{
 			"REVOKE SELECT ON theirs FROM web",
 			"GRANT SELECT ON big TO PUBLIC",
 			"ALTER TABLE tenants DISABLE ROW LEVEL SECURITY",
 		},
-		silent: []string{
+		accepted: []string{
 			"REVOKE SELECT ON big FROM ana",
 			"REVOKE ALL ON big FROM PUBLIC",
 		},
 	},
 	{
 		rule: "grants",
-		speaks: []string{
+		reported: []string{
 			"GRANT EXECUTE ON FUNCTION secret() TO PUBLIC",
 			"REVOKE staff FROM app",
 			"GRANT USAGE ON SCHEMA shut TO web",
 		},
-		silent: []string{
+		accepted: []string{
 			"GRANT EXECUTE ON FUNCTION total(int, text[]) TO PUBLIC",
 			"REVOKE USAGE ON SCHEMA shut FROM web",
 			"REVOKE writers FROM ana",
@@ -188,30 +188,30 @@ var useExamples = []example{
 	},
 }
 
-var demandExamples = []example{{
+var offendingRowExamples = []ruleExample{{
 	rule: "rows-in-the-way",
-	speaks: []string{
+	reported: []string{
 		"ALTER TABLE small ALTER note SET NOT NULL",
 		"ALTER TABLE big ALTER total SET NOT NULL",
 		"ALTER TABLE big ADD CHECK (total > 0)",
 	},
-	silent: []string{
+	accepted: []string{
 		"ALTER TABLE small ALTER total SET NOT NULL",
 		"ALTER TABLE big ADD CHECK (total > 0) NOT VALID",
 		"ALTER TABLE middling ALTER note SET NOT NULL",
 	},
 }}
 
-var deferredExamples = []example{{
+var deferredExamples = []ruleExample{{
 	rule: "events-pending",
-	speaks: []string{
+	reported: []string{
 		"INSERT INTO bills (id) VALUES (1); ALTER TABLE bills ADD x int",
 		"UPDATE bills SET customer = 1 WHERE id = 1; CREATE INDEX i ON bills (note)",
 		"SET CONSTRAINTS ALL DEFERRED; UPDATE bills SET note = '' WHERE id = 1; ALTER TABLE bills ADD x int",
 		"DELETE FROM paid WHERE id = 1; DROP TABLE paid",
 		"BEGIN; INSERT INTO bills (id) VALUES (1); TRUNCATE bills; COMMIT",
 	},
-	silent: []string{
+	accepted: []string{
 		"INSERT INTO bills (id) VALUES (1); SET CONSTRAINTS ALL IMMEDIATE; ALTER TABLE bills ADD x int",
 		"INSERT INTO bills (id) VALUES (1); ALTER TABLE paid ADD x int",
 		"INSERT INTO bills (id) VALUES (1); ALTER TABLE bills RENAME note TO text",
@@ -221,10 +221,10 @@ var deferredExamples = []example{{
 	},
 }}
 
-var rightsExamples = []example{
+var rightsExamples = []ruleExample{
 	{
 		rule: "lacks-right",
-		speaks: []string{
+		reported: []string{
 			"ALTER TABLE theirs ADD x int",
 			"CREATE INDEX ON theirs (note)",
 			"DROP TABLE theirs",
@@ -248,7 +248,7 @@ var rightsExamples = []example{
 			"CREATE TYPE shut.t AS ENUM ('a')",
 			"CREATE VIEW shut.v AS SELECT 1 AS one",
 		},
-		silent: []string{
+		accepted: []string{
 			"DROP FUNCTION lent",
 			"CREATE OR REPLACE FUNCTION total(a int, b text[], OUT c int) LANGUAGE sql AS 'SELECT 1'",
 			"CREATE TYPE crm.t AS ENUM ('a'); ALTER TYPE crm.t ADD VALUE 'b'; DROP TYPE crm.t",
@@ -269,14 +269,14 @@ var rightsExamples = []example{
 	},
 	{
 		rule: "rows-hidden",
-		speaks: []string{
+		reported: []string{
 			"UPDATE tenants SET total = 0 WHERE id = 1",
 			"INSERT INTO tenants VALUES (1)",
 			"SET ROLE web; DELETE FROM tenants WHERE id = 1",
 			"DROP POLICY staff ON tenants; DELETE FROM tenants WHERE id = 1",
 			"ALTER TABLE theirs ENABLE ROW LEVEL SECURITY; UPDATE theirs SET total = 0 WHERE id = 1",
 		},
-		silent: []string{
+		accepted: []string{
 			"ALTER TABLE tenants NO FORCE ROW LEVEL SECURITY; UPDATE tenants SET total = 0 WHERE id = 1; ALTER TABLE tenants FORCE ROW LEVEL SECURITY",
 			"ALTER TABLE tenants DISABLE ROW LEVEL SECURITY; UPDATE tenants SET total = 0 WHERE id = 1",
 			"DELETE FROM tenants WHERE id = 1",
@@ -289,7 +289,7 @@ var rightsExamples = []example{
 	},
 	{
 		rule: "grants-missing",
-		speaks: []string{
+		reported: []string{
 			"DROP VIEW report; CREATE VIEW report WITH (security_invoker) AS SELECT 1 AS id",
 			"DROP VIEW report; CREATE VIEW report AS SELECT 1 AS id; GRANT SELECT ON report TO web, PUBLIC",
 			"DROP VIEW report; CREATE VIEW report WITH (security_invoker) AS SELECT 1 AS id; GRANT ALL ON report TO staff",
@@ -306,7 +306,7 @@ var rightsExamples = []example{
 			"CREATE SCHEMA billing",
 			"ALTER DEFAULT PRIVILEGES REVOKE EXECUTE ON FUNCTIONS FROM PUBLIC; CREATE FUNCTION strict.f() RETURNS int LANGUAGE sql AS 'SELECT 1'",
 		},
-		silent: []string{
+		accepted: []string{
 			"DROP FUNCTION total(int, text[]); CREATE FUNCTION total(a int, b text[]) RETURNS int LANGUAGE sql AS 'SELECT 1'",
 			"DROP FUNCTION secret(); CREATE FUNCTION secret() RETURNS int LANGUAGE sql AS 'SELECT 1'; " +
 				"REVOKE ALL ON FUNCTION secret() FROM PUBLIC; GRANT EXECUTE ON ALL FUNCTIONS IN SCHEMA public TO web",
@@ -333,38 +333,38 @@ var rightsExamples = []example{
 	},
 }
 
-var accessExamples = []example{
+var accessExamples = []ruleExample{
 	{
 		rule: "needs-superuser",
-		speaks: []string{
+		reported: []string{
 			"CREATE EXTENSION postgis",
 			"ALTER SYSTEM SET work_mem = '1GB'",
 			"COPY big FROM '/etc/passwd'",
 			"CREATE FUNCTION f() RETURNS int LANGUAGE c AS 'x'",
 			"CREATE EVENT TRIGGER t ON ddl_command_end EXECUTE FUNCTION f()",
 		},
-		silent: []string{
+		accepted: []string{
 			"CREATE EXTENSION IF NOT EXISTS pg_trgm",
 			"CREATE FUNCTION f() RETURNS int LANGUAGE sql AS 'SELECT 1'",
 		},
 	},
 	{
 		rule: "security-definer",
-		speaks: []string{
+		reported: []string{
 			"CREATE FUNCTION app.f() RETURNS int LANGUAGE sql SECURITY DEFINER AS 'SELECT 1'",
 		},
-		silent: []string{
+		accepted: []string{
 			"CREATE FUNCTION f() RETURNS int LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog AS 'SELECT 1'",
 			"CREATE FUNCTION f() RETURNS int LANGUAGE sql SECURITY INVOKER AS 'SELECT 1'",
 		},
 	},
 	{
 		rule: "triggers-off",
-		speaks: []string{
+		reported: []string{
 			"ALTER TABLE big DISABLE TRIGGER ALL",
 			"SET session_replication_role = replica",
 		},
-		silent: []string{
+		accepted: []string{
 			"ALTER TABLE big ENABLE TRIGGER ALL",
 			"SET session_replication_role = origin",
 			"RESET session_replication_role",
@@ -372,12 +372,12 @@ var accessExamples = []example{
 	},
 	{
 		rule: "password-in-file",
-		speaks: []string{
+		reported: []string{
 			"CREATE ROLE ana LOGIN PASSWORD 'hunter2'",
 			"ALTER USER ana WITH PASSWORD 'hunter2'",
 			"CREATE USER MAPPING FOR ana SERVER s OPTIONS (user 'a', password 'hunter2')",
 		},
-		silent: []string{
+		accepted: []string{
 			"CREATE ROLE ana LOGIN",
 			"ALTER ROLE ana PASSWORD NULL",
 			"ALTER ROLE ana NOLOGIN",
@@ -385,10 +385,10 @@ var accessExamples = []example{
 	},
 	{
 		rule: "no-row-security",
-		speaks: []string{
+		reported: []string{
 			"CREATE TABLE t (id bigint PRIMARY KEY)",
 		},
-		silent: []string{
+		accepted: []string{
 			"CREATE TABLE t (id bigint); ALTER TABLE t ENABLE ROW LEVEL SECURITY",
 			"CREATE TABLE app.t (id bigint)",
 		},

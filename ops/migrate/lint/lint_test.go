@@ -18,8 +18,8 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(clustertest.Run(m)) }
 
-// known describes a database with tables of all sizes.
-func known() schema.Facts {
+// sampleFacts describes a database with tables of all sizes.
+func sampleFacts() schema.Facts {
 	columns := []schema.Column{
 		{Name: "id", Type: "bigint", NotNull: true, HasDefault: true},
 		{Name: "note", Type: "character varying(20)"},
@@ -81,7 +81,7 @@ func known() schema.Facts {
 		"schema shut": {Owner: "admin", Grants: []schema.Grant{{Role: "app", Right: "USAGE"}}}, "schema crm": {Owner: "app", Grants: []schema.Grant{{Role: "web", Right: "USAGE"}}},
 		"function crm.f()": {Owner: "app", Grants: given[:1]},
 	}
-	return schema.Facts{Version: 15, SearchPath: []string{"public"}, ExposesNewTables: true, EstimatedRows: touched, CountedRows: counted, BinaryCoercible: becomes, Casts: casts, Role: "app", Members: map[string][]string{"staff": {"app"}}, CommonGrants: map[string][]schema.Grant{
+	return schema.Facts{Version: 15, SearchPath: []string{"public"}, ExposesNewTables: true, EstimatedRows: touched, CountedRows: counted, BinaryCoercible: binaryCoercibleTypes, Casts: casts, Role: "app", Members: map[string][]string{"staff": {"app"}}, CommonGrants: map[string][]schema.Grant{
 		"shop": {{Role: "web", Right: "SELECT"}, {Role: "web", Right: "INSERT"}, {Role: "app", Right: "SELECT"}}, "function strict": {{Role: "web", Right: "EXECUTE"}}, "schema ": {{Role: "web", Right: "USAGE"}},
 	}, DefaultGrants: []schema.DefaultGrants{{Role: "app", Schema: "easy", Grants: []schema.Grant{{Role: "web", Right: "SELECT"}}}, {Role: "app", Schema: "public", Grants: []schema.Grant{{Role: "anon", Right: "SELECT"}}}}, Objects: objects, Tables: map[string]schema.Table{
 		"public.bills": bills, "public.paid": paid, "public.theirs": theirs, "public.tenants": tenants, "public.report": report, "public.viewed": viewed, "easy.report": report,
@@ -95,8 +95,8 @@ func known() schema.Facts {
 	}}
 }
 
-// becomes is the value of Facts.BinaryCoercible for a server with the extension citext.
-var becomes = map[string]map[string]bool{
+// binaryCoercibleTypes is the value of Facts.BinaryCoercible for a server with the extension citext.
+var binaryCoercibleTypes = map[string]map[string]bool{
 	"pg_catalog.varchar": {"pg_catalog.text": true, "pg_catalog.bpchar": false, "public.citext": false},
 	"pg_catalog.text":    {"pg_catalog.varchar": true, "pg_catalog.bpchar": false, "public.citext": false},
 	"public.citext":      {"pg_catalog.varchar": false, "pg_catalog.text": false},
@@ -106,20 +106,20 @@ var becomes = map[string]map[string]bool{
 
 var casts = map[string][]string{"pg_catalog.int4": {"pg_catalog.int8"}, "pg_catalog.varchar": {"public.citext"}, "pg_catalog.text": {}, "pg_catalog.int8": {"pg_catalog.int4"}}
 
-func parsed(sql string) ParsedStep {
+func parseStep(sql string) ParsedStep {
 	file := &migrate.File{Path: "0002_x.up.sql", SQL: []byte(sql)}
 	return ParsedStep{Step: migrate.Step{Migration: migrate.Migration{Name: "0002_x", Version: 2, Up: file}}, Script: script.Parse(file.SQL)}
 }
 
-func check(f schema.Facts, files ...string) []Finding {
+func checkFiles(f schema.Facts, files ...string) []Finding {
 	var all []ParsedStep
 	for _, sql := range files {
-		all = append(all, parsed(sql))
+		all = append(all, parseStep(sql))
 	}
 	return Check(all, f)
 }
 
-func ofRule(name string, all []Finding) []Finding {
+func findingsOfRule(name string, all []Finding) []Finding {
 	var found []Finding
 	for _, f := range all {
 		if f.Rule == name {
@@ -129,8 +129,8 @@ func ofRule(name string, all []Finding) []Finding {
 	return found
 }
 
-// told formats findings, for comparisons and for people.
-func told(all []Finding) string {
+// formatFindings formats findings, for comparisons and for people.
+func formatFindings(all []Finding) string {
 	var b strings.Builder
 	for _, f := range all {
 		fmt.Fprintf(&b, "%d.%d line %d %s %s [%s] loses=%v allowed=%q\n  %s %s\n", f.Step, f.Statement, f.Line, f.Severity, f.Rule, f.Table, f.LosesData, f.AllowReason, f.Message, f.Why)
@@ -141,70 +141,70 @@ func told(all []Finding) string {
 	return b.String()
 }
 
-func TestSeverityGrowsWithTheTable(t *testing.T) {
-	longer := known()
+func TestSeverityGrowsWithTableSizeAndActivity(t *testing.T) {
+	longer := sampleFacts()
 	old := longer.Tables["public.middling"]
 	old.LongestTransaction = 2 * time.Minute
 	longer.Tables["public.middling"] = old
-	uncounted := known()
+	uncounted := sampleFacts()
 	uncounted.Tables["public.big"] = schema.Table{Kind: schema.OrdinaryTable, Rows: -1, Bytes: 500 << 20}
-	stale := known()
+	stale := sampleFacts()
 	stale.Tables["public.big"] = schema.Table{Kind: schema.OrdinaryTable, Rows: 0, Bytes: 500 << 20}
 	for _, c := range []struct {
 		facts schema.Facts
 		table string
 		want  Severity
 	}{
-		{known(), "big", Severe},
-		{known(), "middling", Warning},
-		{known(), "small", Note},
-		{known(), "empty", ""},
-		{known(), "busy", Warning},
-		{known(), "absent", ""},
+		{sampleFacts(), "big", Severe},
+		{sampleFacts(), "middling", Warning},
+		{sampleFacts(), "small", Note},
+		{sampleFacts(), "empty", ""},
+		{sampleFacts(), "busy", Warning},
+		{sampleFacts(), "absent", ""},
 		{longer, "middling", Severe},
 		{uncounted, "big", Severe},
 		{stale, "big", Severe},
 		{schema.Facts{}, "big", Warning},
 	} {
-		found := ofRule("index-blocks-writes", check(c.facts, "CREATE INDEX i ON "+c.table+" (note)"))
+		found := findingsOfRule("index-blocks-writes", checkFiles(c.facts, "CREATE INDEX i ON "+c.table+" (note)"))
 		if got := WorstUnallowedSeverity(found); got != c.want {
 			t.Errorf("%s: %q, want %q", c.table, got, c.want)
 		}
 	}
 }
 
-// TestPartitionsCountTogether ignores the parent's own figures, since they contain those of the partitions, or are 0.
-func TestPartitionsCountTogether(t *testing.T) {
-	f := known()
+// TestPartitionedTableSizeIsSumOfPartitions ignores the parent's own figures, since they contain those of the partitions, or are 0.
+func TestPartitionedTableSizeIsSumOfPartitions(t *testing.T) {
+	f := sampleFacts()
 	events := f.Tables["public.events"]
 	events.Rows = 3_020_000
 	events.Partitions = append(events.Partitions, "public.below")
 	f.Tables["public.events"] = events
 	f.Tables["public.below"] = schema.Table{Kind: schema.PartitionedTable, Rows: 900_000}
-	if found := ofRule("drop-table", check(f, "DROP TABLE events")); len(found) != 1 || found[0].Message != "events is dropped (about 3.0 million rows, 288 MB)." {
-		t.Error(told(found))
+	if found := findingsOfRule("drop-table", checkFiles(f, "DROP TABLE events")); len(found) != 1 || found[0].Message != "events is dropped (about 3.0 million rows, 288 MB)." {
+		t.Errorf("got %v, want one finding with the size of the partitions", formatFindings(found))
 	}
-	if found := ofRule("set-not-null-scans", check(f, "ALTER TABLE events ALTER id SET NOT NULL")); WorstUnallowedSeverity(found) != Severe {
-		t.Error(told(found))
-	}
-}
-
-// TestSaidOnce expects a finding about a whole table only once in a file.
-func TestSaidOnce(t *testing.T) {
-	all := check(known(), "ALTER TABLE big ADD a int; ALTER TABLE big ADD b int; ALTER TABLE big ADD c int; ALTER TABLE busy ADD a int", "ALTER TABLE big ADD d int")
-	if found := ofRule("closes-for-a-moment", all); len(found) != 3 || found[1].Table != "public.busy" || found[2].Step != 1 {
-		t.Error(told(found))
+	if found := findingsOfRule("set-not-null-scans", checkFiles(f, "ALTER TABLE events ALTER id SET NOT NULL")); WorstUnallowedSeverity(found) != Severe {
+		t.Errorf("got %v, want a severe finding", formatFindings(found))
 	}
 }
 
-func TestWorstLeavesOutWhatIsAllowed(t *testing.T) {
+// TestTableFindingAppearsOncePerFile expects a finding about a whole table only once in a file.
+func TestTableFindingAppearsOncePerFile(t *testing.T) {
+	all := checkFiles(sampleFacts(), "ALTER TABLE big ADD a int; ALTER TABLE big ADD b int; ALTER TABLE big ADD c int; ALTER TABLE busy ADD a int", "ALTER TABLE big ADD d int")
+	if found := findingsOfRule("closes-for-a-moment", all); len(found) != 3 || found[1].Table != "public.busy" || found[2].Step != 1 {
+		t.Errorf("got %v, want one finding for each table and file", formatFindings(found))
+	}
+}
+
+func TestWorstSeverityIgnoresAllowedFindings(t *testing.T) {
 	all := []Finding{{Severity: Severe, AllowReason: "we close the shop"}, {Severity: Note}}
 	if got := WorstUnallowedSeverity(all); got != Note {
-		t.Error(got)
+		t.Errorf("got %v, want note", got)
 	}
 }
 
-func TestAllowing(t *testing.T) {
+func TestAllowCommentNeedsReasonAndMatchingFinding(t *testing.T) {
 	const drop = "ALTER TABLE big DROP COLUMN note;"
 	for _, c := range []struct{ name, sql, allowed, fault string }{
 		{"with a reason", "-- dbbot:allow drop-column nobody reads it since May\n" + drop, "nobody reads it since May", ""},
@@ -214,25 +214,25 @@ func TestAllowing(t *testing.T) {
 		{"about another statement", "SELECT 1; -- dbbot:allow drop-column gone\n" + drop, "", "dbbot:allow drop-column in line 1: the rule finds nothing there."},
 		{"in a string", "SELECT '-- dbbot:allow drop-column gone';\n" + drop, "", ""},
 	} {
-		all := check(known(), c.sql)
-		dropped, faults := ofRule("drop-column", all), ofRule("allow", all)
+		all := checkFiles(sampleFacts(), c.sql)
+		dropped, faults := findingsOfRule("drop-column", all), findingsOfRule("allow", all)
 		if len(dropped) != 1 || dropped[0].AllowReason != c.allowed {
-			t.Errorf("%s: %s", c.name, told(all))
+			t.Errorf("%s: got %s, want one finding allowed with %q", c.name, formatFindings(all), c.allowed)
 		}
-		if fault := strings.Join(whats(faults), "|"); fault != c.fault {
+		if fault := strings.Join(findingMessages(faults), "|"); fault != c.fault {
 			t.Errorf("%s: %q, want %q", c.name, fault, c.fault)
 		}
 	}
 }
 
-func TestAllowingByAFormerRule(t *testing.T) {
-	all := check(known(), "-- dbbot:allow rows-in-the-way the next number is free\nALTER TABLE big ALTER id ADD GENERATED ALWAYS AS IDENTITY;")
-	if found := ofRule("numbers-begin-anew", all); len(found) != 1 || found[0].AllowReason != "the next number is free" || len(ofRule("allow", all)) > 0 {
-		t.Error(told(all))
+func TestAllowCommentAcceptsFormerRuleName(t *testing.T) {
+	all := checkFiles(sampleFacts(), "-- dbbot:allow rows-in-the-way the next number is free\nALTER TABLE big ALTER id ADD GENERATED ALWAYS AS IDENTITY;")
+	if found := findingsOfRule("numbers-begin-anew", all); len(found) != 1 || found[0].AllowReason != "the next number is free" || len(findingsOfRule("allow", all)) > 0 {
+		t.Errorf("got %v, want one finding that the former rule's name allows", formatFindings(all))
 	}
 }
 
-func whats(all []Finding) []string {
+func findingMessages(all []Finding) []string {
 	var s []string
 	for _, f := range all {
 		s = append(s, f.Message)
@@ -240,64 +240,64 @@ func whats(all []Finding) []string {
 	return s
 }
 
-func TestWhereAFindingStands(t *testing.T) {
-	all := Check([]ParsedStep{parsed("SELECT 1;"), parsed("SELECT 1;\n\n-- gone\nDROP TABLE big;")}, known())
-	found := ofRule("drop-table", all)
+func TestFindingHasStepStatementLineAndTable(t *testing.T) {
+	all := Check([]ParsedStep{parseStep("SELECT 1;"), parseStep("SELECT 1;\n\n-- gone\nDROP TABLE big;")}, sampleFacts())
+	found := findingsOfRule("drop-table", all)
 	if len(found) != 1 || found[0].Step != 1 || found[0].Statement != 1 || found[0].Line != 4 || found[0].Table != "public.big" || !found[0].LosesData {
-		t.Error(told(found))
+		t.Errorf("got %v, want one loss of data in step 1, statement 1, line 4", formatFindings(found))
 	}
 	if want := "big is dropped (about 2.4 million rows, 229 MB)."; found[0].Message != want {
-		t.Error(found[0].Message)
+		t.Errorf("got %v, want %s", found[0].Message, want)
 	}
 }
 
-func TestNothingIsLostWithAnEmptyTable(t *testing.T) {
+func TestDroppingEmptyTableIsNoDataLoss(t *testing.T) {
 	for sql, loses := range map[string]bool{
 		"DROP TABLE empty": false, "DROP TABLE small": true, "ALTER TABLE empty DROP COLUMN note": false, "ALTER TABLE small DROP COLUMN note": true,
 		"TRUNCATE empty": false, "TRUNCATE small": true, "DROP TABLE unknown": true, "DROP MATERIALIZED VIEW totals": false,
 	} {
-		all := check(known(), sql)
+		all := checkFiles(sampleFacts(), sql)
 		if slices.ContainsFunc(all, func(f Finding) bool { return f.LosesData }) != loses || (WorstUnallowedSeverity(all) == Severe) != loses {
-			t.Errorf("%s:\n%s", sql, told(all))
+			t.Errorf("%s: got\n%swant severe loss of data = %t", sql, formatFindings(all), loses)
 		}
 	}
 }
 
-func TestWhatDependsOnRoleAndProvider(t *testing.T) {
-	mighty := known()
-	mighty.Superuser, mighty.ExposesNewTables = true, false
-	for _, f := range []schema.Facts{mighty, {}} {
-		if found := ofRule("needs-superuser", check(f, "CREATE EXTENSION postgis")); len(found) > 0 {
-			t.Error(told(found))
+func TestSuperuserAndRowSecurityRulesAreSilentWhereIrrelevant(t *testing.T) {
+	superuser := sampleFacts()
+	superuser.Superuser, superuser.ExposesNewTables = true, false
+	for _, f := range []schema.Facts{superuser, {}} {
+		if found := findingsOfRule("needs-superuser", checkFiles(f, "CREATE EXTENSION postgis")); len(found) > 0 {
+			t.Errorf("got %v, want no finding", formatFindings(found))
 		}
-		if found := ofRule("no-row-security", check(f, "CREATE TABLE t (id bigint)")); len(found) > 0 {
-			t.Error(told(found))
+		if found := findingsOfRule("no-row-security", checkFiles(f, "CREATE TABLE t (id bigint)")); len(found) > 0 {
+			t.Errorf("got %v, want no finding", formatFindings(found))
 		}
 	}
 }
 
-// TestOldServers expects no advice that the server's version does not support.
-func TestOldServers(t *testing.T) {
-	old := known()
+// TestAdviceOmitsFeaturesThatOldServerLacks expects no advice that the server's version does not support.
+func TestAdviceOmitsFeaturesThatOldServerLacks(t *testing.T) {
+	old := sampleFacts()
 	old.Version = 11
-	if found := ofRule("detach-closes-parent", check(old, "ALTER TABLE events DETACH PARTITION events_1")); len(found) > 0 {
-		t.Error(told(found))
+	if found := findingsOfRule("detach-closes-parent", checkFiles(old, "ALTER TABLE events DETACH PARTITION events_1")); len(found) > 0 {
+		t.Errorf("got %v, want no finding", formatFindings(found))
 	}
-	if found := ofRule("set-not-null-scans", check(old, "ALTER TABLE big ALTER price SET NOT NULL")); len(found) != 1 || found[0].SaferSQL != "" {
-		t.Error(told(found))
+	if found := findingsOfRule("set-not-null-scans", checkFiles(old, "ALTER TABLE big ALTER price SET NOT NULL")); len(found) != 1 || found[0].SaferSQL != "" {
+		t.Errorf("got %v, want one finding without safer SQL", formatFindings(found))
 	}
 }
 
-func TestZonesInUTCAreTheSameBytes(t *testing.T) {
-	f := known()
+func TestChangeToTimestamptzInUTCNeedsNoRewrite(t *testing.T) {
+	f := sampleFacts()
 	f.UTC = true
-	if found := ofRule("type-rewrites", check(f, "ALTER TABLE big ALTER at TYPE timestamptz")); len(found) > 0 {
-		t.Error(told(found))
+	if found := findingsOfRule("type-rewrites", checkFiles(f, "ALTER TABLE big ALTER at TYPE timestamptz")); len(found) > 0 {
+		t.Errorf("got %v, want no finding", formatFindings(found))
 	}
 }
 
-func TestPathAndRenamesAreFollowed(t *testing.T) {
-	f := known()
+func TestFindingsFollowSearchPathAndTableRenames(t *testing.T) {
+	f := sampleFacts()
 	f.Tables["app.big"] = schema.Table{Kind: schema.OrdinaryTable}
 	for sql, tables := range map[string]string{
 		"SET LOCAL search_path = app, public; DROP TABLE big":   "app.big",
@@ -308,7 +308,7 @@ func TestPathAndRenamesAreFollowed(t *testing.T) {
 		"ALTER TABLE big RENAME TO big_old; DROP TABLE big_old":                           "public.big_old",
 	} {
 		var got []string
-		for _, found := range ofRule("drop-table", check(f, sql)) {
+		for _, found := range findingsOfRule("drop-table", checkFiles(f, sql)) {
 			got = append(got, found.Table)
 		}
 		if strings.Join(got, " ") != tables {
@@ -317,7 +317,7 @@ func TestPathAndRenamesAreFollowed(t *testing.T) {
 	}
 }
 
-func TestNamesInAdvice(t *testing.T) {
+func TestSaferSQLQuotesRelationNamesOnlyIfNeeded(t *testing.T) {
 	for key, want := range map[string]string{
 		"public.orders": "orders", "app.orders": "app.orders", "public.Order": `"Order"`, "public.order": `"order"`, `app.a"b`: `app."a""b"`, "public.two words": `"two words"`,
 	} {
@@ -327,10 +327,10 @@ func TestNamesInAdvice(t *testing.T) {
 	}
 }
 
-// TestNewTypes has a plain index, an index on an expression and an index with a condition for each column. PostgreSQL 14 to 18
+// TestTypeChangePredictsRewriteAndRebuiltIndexes has a plain index, an index on an expression and an index with a condition for each column. PostgreSQL 14 to 18
 // behaved as expected here.
-func TestNewTypes(t *testing.T) {
-	facts := schema.Facts{UTC: true, SearchPath: []string{"public"}, BinaryCoercible: becomes, Domains: map[string]schema.Domain{
+func TestTypeChangePredictsRewriteAndRebuiltIndexes(t *testing.T) {
+	facts := schema.Facts{UTC: true, SearchPath: []string{"public"}, BinaryCoercible: binaryCoercibleTypes, Domains: map[string]schema.Domain{
 		"public.short": {BaseType: "pg_catalog.varchar", Type: "character varying(20)"}, "public.filled": {BaseType: "pg_catalog.text", Type: "text", HasConstraints: true},
 	}}
 	for _, c := range []struct{ from, to, want string }{
@@ -383,12 +383,12 @@ func TestNewTypes(t *testing.T) {
 		}}}
 		change := script.Parse([]byte("ALTER TABLE t ALTER a TYPE " + c.to)).Statements[0].Node.GetAlterTableStmt().GetCmds()[0].GetAlterTableCmd()
 		got := facts.PredictTypeChange("public.t", change)
-		said := strings.Join(got.RebuiltIndexes, " ")
+		effect := strings.Join(got.RebuiltIndexes, " ")
 		if got.RewritesRows {
-			said = "rewrites"
+			effect = "rewrites"
 		}
-		if said != c.want {
-			t.Errorf("%s to %s: %s, not %s", c.from, c.to, said, c.want)
+		if effect != c.want {
+			t.Errorf("%s to %s: got %s, want %s", c.from, c.to, effect, c.want)
 		}
 	}
 }

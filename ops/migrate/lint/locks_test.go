@@ -13,19 +13,19 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// world creates the tables for the statements below.
+// fixtureSQL creates the tables for the statements below.
 //
 //go:embed testdata/world.sql
-var fixture string
+var fixtureSQL string
 
 //go:embed testdata/filling.sql
-var filling string
+var fixtureRowsSQL string
 
 // fixtureFacts are the facts about these tables.
 func fixtureFacts() schema.Facts {
 	col := func(name, kind string) schema.Column { return schema.Column{Name: name, Type: kind} }
 	id, notNullID := schema.Column{Name: "id", Type: "bigint", NotNull: true}, schema.Column{Name: "id", Type: "integer", NotNull: true}
-	return schema.Facts{Version: 15, SearchPath: []string{"public"}, UTC: true, Domains: map[string]schema.Domain{"public.positive": {BaseType: "pg_catalog.int4", Type: "integer", HasConstraints: true}, "public.plain": {BaseType: "pg_catalog.int4", Type: "integer"}}, BinaryCoercible: becomes, Tables: map[string]schema.Table{
+	return schema.Facts{Version: 15, SearchPath: []string{"public"}, UTC: true, Domains: map[string]schema.Domain{"public.positive": {BaseType: "pg_catalog.int4", Type: "integer", HasConstraints: true}, "public.plain": {BaseType: "pg_catalog.int4", Type: "integer"}}, BinaryCoercible: binaryCoercibleTypes, Tables: map[string]schema.Table{
 		"public.p": {Kind: schema.OrdinaryTable, Columns: []schema.Column{id, col("kind", "text")}},
 		"public.t": {
 			Kind:    schema.OrdinaryTable,
@@ -56,68 +56,68 @@ func fixtureFacts() schema.Facts {
 }
 
 //go:embed testdata/tried.sql
-var triedSQL string
+var measuredStatementsSQL string
 
-// tried are the statements whose locks the test measures, one for each line. The tests of rehearsals trace them, too.
-var tried = strings.Split(strings.TrimSpace(triedSQL), "\n")
+// measuredStatements are the statements whose locks the test measures, one for each line. The tests of rehearsals trace them, too.
+var measuredStatements = strings.Split(strings.TrimSpace(measuredStatementsSQL), "\n")
 
-// TestLocksAreTheServers runs every statement in a transaction, on empty tables and on tables with rows. It compares the
+// TestPredictedLocksMatchServer runs every statement in a transaction, on empty tables and on tables with rows. It compares the
 // server's locks, rewrites and scans with Expected, and rolls back.
-func TestLocksAreTheServers(t *testing.T) {
+func TestPredictedLocksMatchServer(t *testing.T) {
 	for _, filled := range []bool{false, true} {
 		url := clustertest.NewDatabase(t)
-		clustertest.Exec(t, url, fixture)
+		clustertest.Exec(t, url, fixtureSQL)
 		if filled {
-			clustertest.Exec(t, url, filling)
+			clustertest.Exec(t, url, fixtureRowsSQL)
 		}
 		conn := clustertest.Connect(t, url)
-		for _, sql := range tried {
+		for _, sql := range measuredStatements {
 			t.Run(fmt.Sprintf("filled=%v/%s", filled, sql), func(t *testing.T) {
 				s := script.Parse([]byte(sql)).Statements[0]
-				said := locking.Expected(s, fixtureFacts())
-				if slices.ContainsFunc(said, func(l locking.Lock) bool { return l.New }) {
-					t.Errorf("all of it was there before: %+v", said)
+				predicted := locking.Expected(s, fixtureFacts())
+				if slices.ContainsFunc(predicted, func(l locking.Lock) bool { return l.New }) {
+					t.Errorf("got %+v, want no lock on a new relation", predicted)
 				}
-				did := measured(t, conn, sql, said)
+				measured := measureLocks(t, conn, sql, predicted)
 				if !filled {
-					said = scannedBy(did, said)
+					predicted = withoutEmptyScans(measured, predicted)
 				}
-				if listed(said) != listed(did) {
-					t.Errorf("says\n%sthe server did\n%s", listed(said), listed(did))
+				if formatLocks(predicted) != formatLocks(measured) {
+					t.Errorf("predicted\n%swant as on the server\n%s", formatLocks(predicted), formatLocks(measured))
 				}
 			})
 		}
 	}
 }
 
-// TestLocksOnWhatIsNew expects that nobody waits for a table that another statement of the plan creates.
-func TestLocksOnWhatIsNew(t *testing.T) {
+// TestLocksOnMissingTableAreMarkedNew expects that nobody waits for a table that another statement of the plan creates.
+func TestLocksOnMissingTableAreMarkedNew(t *testing.T) {
 	s := script.Parse([]byte("ALTER TABLE fresh ADD FOREIGN KEY (pid) REFERENCES p")).Statements[0]
 	want := []locking.Lock{{Mode: locking.ShareRowExclusive, Relation: "public.fresh", Scan: true, New: true}, {Mode: locking.ShareRowExclusive, Relation: "public.p", Scan: true}}
 	if got := locking.Expected(s, fixtureFacts()); !slices.Equal(got, want) {
-		t.Errorf("%+v", got)
+		t.Errorf("got %+v, want %+v", got, want)
 	}
 	if got := locking.Expected(s, schema.Facts{}); got[0].New {
-		t.Errorf("without facts: %+v", got)
+		t.Errorf("without facts: %+v, want no new relation", got)
 	}
 }
 
-// TestNobodyWaitsForANewSequence has a sequence as pg_dump writes it for a serial column: a later statement gives it to its table.
-func TestNobodyWaitsForANewSequence(t *testing.T) {
+// TestLocksOnSequenceCreatedByPlanAreMarkedNew has a sequence as pg_dump writes it for a serial column: a later statement gives it to its table.
+func TestLocksOnSequenceCreatedByPlanAreMarkedNew(t *testing.T) {
 	for sql, isNew := range map[string]bool{
 		"CREATE SEQUENCE s; ALTER SEQUENCE s OWNED BY t.id":               true,
 		"CREATE SEQUENCE IF NOT EXISTS s; ALTER SEQUENCE s OWNED BY t.id": false,
 		"SELECT 1; ALTER SEQUENCE s OWNED BY t.id":                        false,
 	} {
-		_, work := CheckAndEstimate([]ParsedStep{parsed(sql)}, fixtureFacts())
+		_, work := CheckAndEstimate([]ParsedStep{parseStep(sql)}, fixtureFacts())
 		if locks := work[0][1].Locks; len(locks) != 1 || locks[0].New != isNew {
-			t.Errorf("%s: %+v", sql, locks)
+			t.Errorf("%s: got %+v, want one lock with New = %t", sql, locks, isNew)
 		}
 	}
 }
 
-// TestLocksOutsideTransactions has the statements that cannot be measured in a transaction.
-func TestLocksOutsideTransactions(t *testing.T) {
+// TestLocksArePredictedForConcurrentAndVacuumStatements has the statements that cannot be measured in a transaction.
+func TestLocksArePredictedForConcurrentAndVacuumStatements(t *testing.T) {
 	for sql, want := range map[string]string{
 		"CREATE INDEX CONCURRENTLY ON t (v)":                    "  public.t ShareUpdateExclusive scan\n",
 		"DROP INDEX CONCURRENTLY t_a":                           "  public.t ShareUpdateExclusive\n  public.t_a ShareUpdateExclusive\n",
@@ -126,26 +126,26 @@ func TestLocksOutsideTransactions(t *testing.T) {
 		"VACUUM t": "  public.t ShareUpdateExclusive\n", "VACUUM FULL t": "  public.t AccessExclusive rewrite scan\n",
 		"DO $$ BEGIN END $$": "", "SELECT 1": "", "CREATE TYPE m AS ENUM ('a')": "",
 	} {
-		if got := listed(locking.Expected(script.Parse([]byte(sql)).Statements[0], fixtureFacts())); got != want {
-			t.Errorf("%s:\n%s", sql, got)
+		if got := formatLocks(locking.Expected(script.Parse([]byte(sql)).Statements[0], fixtureFacts())); got != want {
+			t.Errorf("%s:\n%s, want %v", sql, got, want)
 		}
 	}
 }
 
-func TestBlocks(t *testing.T) {
+func TestBlockedAccessDependsOnLockMode(t *testing.T) {
 	for mode, want := range map[string]string{locking.AccessExclusive: "reads and writes", locking.Exclusive: "writes", locking.ShareRowExclusive: "writes", locking.Share: "writes", locking.ShareUpdateExclusive: "", locking.RowExclusive: ""} {
 		if got := (locking.Lock{Mode: mode}).BlockedAccess(); got != want {
-			t.Errorf("%s: %q", mode, got)
+			t.Errorf("%s: got %q, want %q", mode, got, want)
 		}
 	}
 }
 
-// scannedBy ignores scans of tables without rows, since they cost nothing.
-func scannedBy(did, said []locking.Lock) []locking.Lock {
-	said = slices.Clone(said)
-	for i, s := range said {
-		at := slices.IndexFunc(did, func(d locking.Lock) bool { return d.Relation == s.Relation })
-		said[i].Scan = s.Scan && at >= 0 && did[at].Scan
+// withoutEmptyScans ignores scans of tables without rows, since they cost nothing.
+func withoutEmptyScans(measured, predicted []locking.Lock) []locking.Lock {
+	predicted = slices.Clone(predicted)
+	for i, s := range predicted {
+		at := slices.IndexFunc(measured, func(d locking.Lock) bool { return d.Relation == s.Relation })
+		predicted[i].Scan = s.Scan && at >= 0 && measured[at].Scan
 	}
-	return said
+	return predicted
 }

@@ -11,52 +11,52 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate/lint/locking"
 )
 
-// relation is the state of a relation before or after a statement.
-type relation struct {
+// relationState is the state of a relation before or after a statement.
+type relationState struct {
 	name, kind string
 	file       uint32
 	scans      int64
 }
 
-// measured runs a statement, returns its locks, rewrites and scans of relations that existed before, and rolls back. The result
+// measureLocks runs a statement, returns its locks, rewrites and scans of relations that existed before, and rolls back. The result
 // contains only indexes that the statement names.
-func measured(t *testing.T, conn *pgx.Conn, sql string, said []locking.Lock) []locking.Lock {
+func measureLocks(t *testing.T, conn *pgx.Conn, sql string, predicted []locking.Lock) []locking.Lock {
 	t.Helper()
 	tx, err := conn.Begin(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _ = tx.Rollback(context.Background()) }()
-	before := relations(t, tx)
+	before := readRelationStates(t, tx)
 	if _, err := tx.Exec(t.Context(), sql); err != nil {
 		t.Fatal(err)
 	}
-	after, modes := relations(t, tx), held(t, tx)
-	var did []locking.Lock
+	after, modes := readRelationStates(t, tx), readHeldLockModes(t, tx)
+	var measured []locking.Lock
 	for oid, b := range before {
 		a, left := after[oid]
 		l := locking.Lock{Relation: b.name, Mode: locking.StrongestMode(modes[oid]), Rewrite: left && a.file != b.file, Scan: a.scans > b.scans}
-		about := b.kind != "i" && b.kind != "I" || slices.ContainsFunc(said, func(s locking.Lock) bool { return s.Relation == b.name })
+		isRelevant := b.kind != "i" && b.kind != "I" || slices.ContainsFunc(predicted, func(s locking.Lock) bool { return s.Relation == b.name })
 		if strings.HasPrefix(sql, "TRUNCATE") || b.kind == "S" { // a new file without rows, or with one
 			l.Rewrite, l.Scan = false, false
 		}
-		if about && locking.StrongerMode(l.Mode, locking.AccessShare) != locking.AccessShare {
-			did = append(did, l)
+		if isRelevant && locking.StrongerMode(l.Mode, locking.AccessShare) != locking.AccessShare {
+			measured = append(measured, l)
 		}
 	}
-	return did
+	return measured
 }
 
-func relations(t *testing.T, tx pgx.Tx) map[uint32]relation {
+func readRelationStates(t *testing.T, tx pgx.Tx) map[uint32]relationState {
 	t.Helper()
 	rows, err := tx.Query(t.Context(), `SELECT c.oid, n.nspname || '.' || c.relname, c.relkind::text, pg_relation_filenode(c.oid), coalesce(x.seq_scan, 0)
 		FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace LEFT JOIN pg_stat_xact_user_tables x ON x.relid = c.oid WHERE n.nspname = 'public'`)
 	if err != nil {
 		t.Fatal(err)
 	}
-	all := map[uint32]relation{}
+	all := map[uint32]relationState{}
 	var oid uint32
-	var r relation
+	var r relationState
 	var file *uint32
 	_, err = pgx.ForEachRow(rows, []any{&oid, &r.name, &r.kind, &file, &r.scans}, func() error {
 		r.file = 0
@@ -72,7 +72,7 @@ func relations(t *testing.T, tx pgx.Tx) map[uint32]relation {
 	return all
 }
 
-func held(t *testing.T, tx pgx.Tx) map[uint32][]string {
+func readHeldLockModes(t *testing.T, tx pgx.Tx) map[uint32][]string {
 	t.Helper()
 	rows, err := tx.Query(t.Context(), `SELECT relation, replace(mode, 'Lock', '') FROM pg_locks WHERE pid = pg_backend_pid() AND granted AND relation IS NOT NULL
 		AND database = (SELECT oid FROM pg_database WHERE datname = current_database())`)
@@ -88,8 +88,8 @@ func held(t *testing.T, tx pgx.Tx) map[uint32][]string {
 	return all
 }
 
-// listed formats locks, sorted by name.
-func listed(all []locking.Lock) string {
+// formatLocks formats locks, sorted by name.
+func formatLocks(all []locking.Lock) string {
 	var lines []string
 	for _, l := range all {
 		line := "  " + l.Relation + " " + l.Mode

@@ -10,8 +10,8 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// BenchmarkRates measures the speeds that Estimate assumes, in bytes per second, with a table of about 200 MB.
-func BenchmarkRates(b *testing.B) {
+// BenchmarkServerScanRewriteAndIndexSpeed measures the speeds that Estimate assumes, in bytes per second, with a table of about 200 MB.
+func BenchmarkServerScanRewriteAndIndexSpeed(b *testing.B) {
 	conn := clustertest.Connect(b, clustertest.NewDatabase(b))
 	run := func(sql string) {
 		if _, err := conn.Exec(b.Context(), sql); err != nil {
@@ -30,13 +30,13 @@ func BenchmarkRates(b *testing.B) {
 	} {
 		b.Run(name, func(b *testing.B) {
 			for b.Loop() {
-				undone(b, conn, sql, bytes)
+				measureAndRollBack(b, conn, sql, bytes)
 			}
 		})
 	}
 }
 
-func undone(b *testing.B, conn *pgx.Conn, sql string, bytes int) {
+func measureAndRollBack(b *testing.B, conn *pgx.Conn, sql string, bytes int) {
 	tx, err := conn.Begin(b.Context())
 	if err != nil {
 		b.Fatal(err)

@@ -7,10 +7,10 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 )
 
-// TestQuestions expects no query for rows that the plan may correct itself, and none that would run other code than
+// TestRowCountQueriesSkipUncertainRowsAndUserFunctions expects no query for rows that the plan may correct itself, and none that would run other code than
 // PostgreSQL's own.
-func TestQuestions(t *testing.T) {
-	facts := known()
+func TestRowCountQueriesSkipUncertainRowsAndUserFunctions(t *testing.T) {
+	facts := sampleFacts()
 	facts.CountedRows = nil
 	for key, table := range facts.Tables {
 		for i, c := range table.Columns {
@@ -54,23 +54,23 @@ func TestQuestions(t *testing.T) {
 	} {
 		var steps []ParsedStep
 		for file := range strings.SplitSeq(sql, "---") {
-			steps = append(steps, parsed(file))
+			steps = append(steps, parseStep(file))
 		}
-		var asked []string
+		var queries []string
 		for _, q := range ListFactQueries(steps, facts).RowCounts {
-			asked = append(asked, strings.TrimSuffix(strings.TrimPrefix(q, "SELECT "), " LIMIT 1000) r"))
+			queries = append(queries, strings.TrimSuffix(strings.TrimPrefix(q, "SELECT "), " LIMIT 1000) r"))
 		}
-		if got := strings.Join(asked, "; "); got != want {
+		if got := strings.Join(queries, "; "); got != want {
 			t.Errorf("%s\ngot  %s\nwant %s", sql, got, want)
 		}
 	}
 }
 
 // These statements contradict the schema in known(), or fit it.
-var fitExamples = []example{
+var schemaConflictExamples = []ruleExample{
 	{
 		rule: "does-not-fit",
-		speaks: []string{
+		reported: []string{
 			"ALTER TABLE big ADD note text", "CREATE TABLE big (id int)", "CREATE VIEW shown AS SELECT 1", "ALTER TABLE big DROP nothing", "ALTER TABLE nowhere ADD a int",
 			"ALTER TABLE small ADD a int; ALTER TABLE small ADD a int", "ALTER TABLE big RENAME nothing TO anything", "CREATE INDEX ON big (nothing)", "DROP TABLE nowhere",
 			"INSERT INTO big (nothing) VALUES (1)", "UPDATE big SET nothing = 1 WHERE id = 1", "ALTER TABLE big ADD CONSTRAINT price_there CHECK (price > 0)",
@@ -79,7 +79,7 @@ var fitExamples = []example{
 			"CREATE OR REPLACE VIEW shown AS SELECT id FROM big", "CREATE OR REPLACE VIEW shown AS SELECT id, total FROM big", "REFRESH MATERIALIZED VIEW CONCURRENTLY totals",
 			"CREATE TABLE t (id int); CREATE TABLE t (id int)", "CREATE INDEX big_note ON big (total)", "CREATE TYPE mood AS ENUM ('a')", "ALTER TABLE big DROP CONSTRAINT nothing",
 		},
-		silent: []string{
+		accepted: []string{
 			"ALTER TABLE big ADD IF NOT EXISTS note text", "CREATE TABLE IF NOT EXISTS big (id int)", "CREATE TEMP TABLE big (id int)", "ALTER TABLE IF EXISTS nowhere ADD a int",
 			"ALTER TABLE big DROP note, ADD note int", "ALTER TABLE big ADD a int, ALTER a SET NOT NULL", "DROP TYPE mood; CREATE TYPE mood AS ENUM ('a')", "DROP TABLE IF EXISTS nowhere", "DROP TABLE big; CREATE TABLE big (id int)", "ALTER TABLE big DROP note; ALTER TABLE big ADD note text",
 			"DO $$ BEGIN END $$; ALTER TABLE nowhere ADD a int", "CREATE EXTENSION postgis; INSERT INTO spatial_ref_sys (srid) VALUES (1)", "CREATE TABLE t (a int); ALTER TABLE t DROP b",

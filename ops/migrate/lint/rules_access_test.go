@@ -17,8 +17,8 @@ const accessHistory = `
 	CREATE SCHEMA private;
 	CREATE TABLE private.keys (id int);`
 
-// TestAccessChanges checks migrations of a folder alone. A migration without an expected finding changes nothing for anybody.
-func TestAccessChanges(t *testing.T) {
+// TestOnlyEffectiveAccessChangesAreReported checks migrations of a folder alone. A migration without an expected finding changes nothing for anybody.
+func TestOnlyEffectiveAccessChangesAreReported(t *testing.T) {
 	for _, test := range []struct{ name, sql, want string }{
 		{"row security off", "ALTER TABLE profiles DISABLE ROW LEVEL SECURITY", "severe anon and authenticated can now read and write all rows of profiles."},
 		{"the only policy dropped", `DROP POLICY "own profile" ON profiles`, "warning authenticated can no longer read any rows of profiles."},
@@ -56,10 +56,10 @@ func TestAccessChanges(t *testing.T) {
 		{"row security with a policy as before", "ALTER TABLE cities ENABLE ROW LEVEL SECURITY; CREATE POLICY everybody ON cities USING (true)", ""},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			findings := CheckHistory([]ParsedStep{parsed(accessHistory)}, [][]ParsedStep{{parsed(test.sql)}}, schema.FolderFacts(true))
+			findings := CheckHistory([]ParsedStep{parseStep(accessHistory)}, [][]ParsedStep{{parseStep(test.sql)}}, schema.FolderFacts(true))
 			var lines []string
 			for _, rule := range accessRules {
-				for _, f := range ofRule(rule, findings) {
+				for _, f := range findingsOfRule(rule, findings) {
 					lines = append(lines, fmt.Sprintf("%s %s", f.Severity, f.Message))
 				}
 			}

@@ -14,30 +14,30 @@ import (
 
 var update = flag.Bool("update", false, "write the golden files anew")
 
-// speaking has an example with a finding for each rule, and silent has a similar one without. A line "---" separates the files
+// ruleExample has statements for which a rule has a finding, and similar ones for which it has none. "---" separates the files
 // of a migration.
-type example struct {
-	rule   string
-	speaks []string
-	silent []string
+type ruleExample struct {
+	rule     string
+	reported []string
+	accepted []string
 }
 
-var examples = slices.Concat(waitExamples, textExamples, lossExamples, rowExamples, indexExamples, constraintExamples, columnExamples, tableExamples, transactionExamples, toolExamples, useExamples, demandExamples, fitExamples, deferredExamples, rightsExamples, accessExamples)
+var examples = slices.Concat(waitExamples, textExamples, lossExamples, rowExamples, indexExamples, constraintExamples, columnExamples, tableExamples, transactionExamples, toolExamples, liveCodeExamples, offendingRowExamples, schemaConflictExamples, deferredExamples, rightsExamples, accessExamples)
 
-func TestEveryRuleSpeaksAndKeepsSilent(t *testing.T) {
+func TestEveryRuleReportsBadExamplesAndAcceptsGoodOnes(t *testing.T) {
 	for _, e := range examples {
 		if e.rule == "seen-in-rehearsal" {
 			continue // it needs a rehearsal: see TestWhatWasSeenBeatsTheRules
 		}
 		t.Run(e.rule, func(t *testing.T) {
-			for _, sql := range e.speaks {
-				if len(ofRule(e.rule, check(known(), strings.Split(sql, "---")...))) == 0 {
-					t.Errorf("silent about %s\n%s", sql, told(check(known(), sql)))
+			for _, sql := range e.reported {
+				if len(findingsOfRule(e.rule, checkFiles(sampleFacts(), strings.Split(sql, "---")...))) == 0 {
+					t.Errorf("got no finding for %s, want one; other findings:\n%s", sql, formatFindings(checkFiles(sampleFacts(), sql)))
 				}
 			}
-			for _, sql := range e.silent {
-				if found := ofRule(e.rule, check(known(), strings.Split(sql, "---")...)); len(found) > 0 {
-					t.Errorf("speaks about %s\n%s", sql, told(found))
+			for _, sql := range e.accepted {
+				if found := findingsOfRule(e.rule, checkFiles(sampleFacts(), strings.Split(sql, "---")...)); len(found) > 0 {
+					t.Errorf("want no finding for %s, got\n%s", sql, formatFindings(found))
 				}
 			}
 		})
@@ -46,16 +46,16 @@ func TestEveryRuleSpeaksAndKeepsSilent(t *testing.T) {
 
 func TestEveryRuleHasExamples(t *testing.T) {
 	for _, r := range rules {
-		i := slices.IndexFunc(examples, func(e example) bool { return e.rule == r.name })
+		i := slices.IndexFunc(examples, func(e ruleExample) bool { return e.rule == r.name })
 		if r.name == "seen-in-rehearsal" {
 			continue
 		}
-		if i < 0 || len(examples[i].speaks) == 0 || len(examples[i].silent) == 0 {
-			t.Errorf("%s: no example", r.name)
+		if i < 0 || len(examples[i].reported) == 0 || len(examples[i].accepted) == 0 {
+			t.Errorf("%s: got no examples, want some with and without findings", r.name)
 		}
 	}
 	if names := ruleNames(); len(slices.Compact(slices.Sorted(slices.Values(names)))) != len(names) {
-		t.Error("a name is used twice")
+		t.Errorf("rule names = %v, want no duplicates", names)
 	}
 }
 
@@ -67,17 +67,17 @@ func ruleNames() []string {
 	return all
 }
 
-// TestWords logs the findings of every rule for its first example, for people to read.
-func TestWords(t *testing.T) {
+// TestRuleMessagesMatchGoldenFile logs the findings of every rule for its first example, for people to read.
+func TestRuleMessagesMatchGoldenFile(t *testing.T) {
 	var b strings.Builder
 	for _, e := range examples {
-		fmt.Fprintf(&b, "== %s\n%s\n", e.rule, strings.TrimSpace(e.speaks[0]))
-		b.WriteString(told(ofRule(e.rule, check(known(), strings.Split(e.speaks[0], "---")...))) + "\n")
+		fmt.Fprintf(&b, "== %s\n%s\n", e.rule, strings.TrimSpace(e.reported[0]))
+		b.WriteString(formatFindings(findingsOfRule(e.rule, checkFiles(sampleFacts(), strings.Split(e.reported[0], "---")...))) + "\n")
 	}
-	golden(t, "rules.golden", b.String())
+	assertGolden(t, "rules.golden", b.String())
 }
 
-func golden(t *testing.T, name, got string) {
+func assertGolden(t *testing.T, name, got string) {
 	t.Helper()
 	path := filepath.Join("testdata", name)
 	if *update {
@@ -92,21 +92,21 @@ func golden(t *testing.T, name, got string) {
 	have, expected := strings.Split(got, "\n"), strings.Split(string(want), "\n")
 	for i := range max(len(have), len(expected)) {
 		if i >= len(have) || i >= len(expected) || have[i] != expected[i] {
-			t.Fatalf("%s differs from line %d on: run with -update and look at the difference", path, i+1)
+			t.Fatalf("%s differs from line %d on, want it equal: run with -update and read the difference", path, i+1)
 		}
 	}
 }
 
-// TestSafeFormsAreSQL checks that PostgreSQL's parser accepts the advice, unless it is a comment.
-func TestSafeFormsAreSQL(t *testing.T) {
+// TestSaferSQLParses checks that PostgreSQL's parser accepts the advice, unless it is a comment.
+func TestSaferSQLParses(t *testing.T) {
 	for _, e := range examples {
-		for _, sql := range e.speaks {
-			for _, f := range ofRule(e.rule, check(known(), strings.Split(sql, "---")...)) {
+		for _, sql := range e.reported {
+			for _, f := range findingsOfRule(e.rule, checkFiles(sampleFacts(), strings.Split(sql, "---")...)) {
 				if strings.Contains(f.SaferSQL, "…") {
 					continue
 				}
 				if s := script.Parse([]byte(f.SaferSQL)); s.ParseError != "" || s.RefusalReason != "" {
-					t.Errorf("%s: %s%s\n%s", e.rule, s.ParseError, s.RefusalReason, f.SaferSQL)
+					t.Errorf("%s: got %s%s, want valid SQL:\n%s", e.rule, s.ParseError, s.RefusalReason, f.SaferSQL)
 				}
 			}
 		}
@@ -115,18 +115,18 @@ func TestSafeFormsAreSQL(t *testing.T) {
 
 // The rules check statements in a DO block, as Drizzle and many people write them, like other statements. If the block ran
 // before, there are no findings.
-func TestInADoBlockAsOutside(t *testing.T) {
-	for _, e := range slices.Concat(lossExamples, constraintExamples, columnExamples, tableExamples, demandExamples) {
-		for _, sql := range e.speaks {
-			if strings.Contains(sql, ";") || strings.Contains(sql, "---") || strings.Contains(sql, "CONCURRENTLY") || len(ofRule("does-not-fit", check(known(), sql))) > 0 {
+func TestRulesApplyToStatementsInsideDoBlocks(t *testing.T) {
+	for _, e := range slices.Concat(lossExamples, constraintExamples, columnExamples, tableExamples, offendingRowExamples) {
+		for _, sql := range e.reported {
+			if strings.Contains(sql, ";") || strings.Contains(sql, "---") || strings.Contains(sql, "CONCURRENTLY") || len(findingsOfRule("does-not-fit", checkFiles(sampleFacts(), sql))) > 0 {
 				continue
 			}
 			for _, block := range []string{
 				"DO $$ BEGIN\n%s;\nEXCEPTION WHEN duplicate_object THEN null; END $$",
 				"DO $$ BEGIN IF NOT EXISTS (SELECT FROM pg_constraint WHERE conname = 'c') THEN %s; END IF; END $$",
 			} {
-				if all := check(known(), fmt.Sprintf(block, sql)); len(ofRule(e.rule, all)) == 0 || len(ofRule("unseen-code", all)) > 0 {
-					t.Errorf("%s has another thing to say of %s: %s", e.rule, fmt.Sprintf(block, sql), told(all))
+				if all := checkFiles(sampleFacts(), fmt.Sprintf(block, sql)); len(findingsOfRule(e.rule, all)) == 0 || len(findingsOfRule("unseen-code", all)) > 0 {
+					t.Errorf("want %s and no unseen-code for %s, got %s", e.rule, fmt.Sprintf(block, sql), formatFindings(all))
 				}
 			}
 		}
@@ -136,8 +136,8 @@ func TestInADoBlockAsOutside(t *testing.T) {
 		"DO $$ BEGIN CREATE TYPE mood AS ENUM ('a'); EXCEPTION WHEN duplicate_object THEN null; END $$",
 		"DO $$ BEGIN IF EXISTS (SELECT FROM information_schema.columns WHERE column_name = 'gone') THEN ALTER TABLE big RENAME gone TO kept; END IF; END $$",
 	} {
-		if all := check(known(), again); len(all) > 0 {
-			t.Errorf("%s: %s", again, told(all))
+		if all := checkFiles(sampleFacts(), again); len(all) > 0 {
+			t.Errorf("%s: got %s, want no findings", again, formatFindings(all))
 		}
 	}
 }

@@ -19,8 +19,8 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// advisedWorld creates a new schema for each statement below.
-const advisedWorld = `
+// saferSchemaSQL creates a new schema for each statement below.
+const saferSchemaSQL = `
 CREATE DOMAIN positive AS int CHECK (VALUE > 0);
 CREATE TABLE customers (id bigint PRIMARY KEY);
 CREATE TABLE big (id bigint PRIMARY KEY, code varchar(20), total int, price numeric(10,2) CONSTRAINT paid CHECK (price > 0), at timestamp, customer bigint);
@@ -41,8 +41,8 @@ INSERT INTO customers VALUES (1); INSERT INTO big VALUES (1, 'a', 1, 1, now(), 1
 INSERT INTO events VALUES (1, '2025-05-05', 'a', 1), (2, '2026-05-05', 'a', 1); INSERT INTO loose VALUES (1, '2027-05-05', 'a', 1);
 INSERT INTO areas VALUES (1, 'north', 1), (2, 'west', 2); INSERT INTO areas_loose VALUES (1, 'south', 1); REFRESH MATERIALIZED VIEW totals`
 
-// advised are the statements for which the rules have advice.
-var advised = []string{
+// statementsWithSaferSQL are the statements for which the rules have advice.
+var statementsWithSaferSQL = []string{
 	"CREATE INDEX i ON big (total, code DESC)", "CREATE UNIQUE INDEX ON big (id, total) INCLUDE (at) WHERE total > 0", "CREATE INDEX ON events (customer)",
 	"CREATE INDEX by_kind ON events (lower(kind))", "CREATE INDEX IF NOT EXISTS i ON areas (n)", "CREATE INDEX CONCURRENTLY IF NOT EXISTS i ON big (at)",
 	"DROP INDEX big_total", "DROP INDEX events_kind", "REINDEX TABLE big", "REINDEX INDEX big_total", "REINDEX TABLE events",
@@ -67,18 +67,18 @@ var advised = []string{
 	"ALTER DOMAIN positive ADD CHECK (VALUE < 100)", "ALTER DOMAIN positive ADD CONSTRAINT low CHECK (VALUE < 100)",
 }
 
-// TestPostgreSQLTakesWhatIsAdvised runs every line of SaferSQL, one after the other, without the original statement.
-func TestPostgreSQLTakesWhatIsAdvised(t *testing.T) {
+// TestSaferSQLRunsOnServer runs every line of SaferSQL, one after the other, without the original statement.
+func TestSaferSQLRunsOnServer(t *testing.T) {
 	t.Parallel()
-	for some := range slices.Chunk(advised, 14) {
+	for some := range slices.Chunk(statementsWithSaferSQL, 14) {
 		t.Run(some[0], func(t *testing.T) {
 			t.Parallel()
-			takes(t, some)
+			assertSaferSQLRuns(t, some)
 		})
 	}
 }
 
-func takes(t *testing.T, statements []string) {
+func assertSaferSQLRuns(t *testing.T, statements []string) {
 	t.Helper()
 	url := clustertest.NewDatabase(t)
 	conn := clustertest.Connect(t, url)
@@ -87,7 +87,7 @@ func takes(t *testing.T, statements []string) {
 		return err
 	}
 	for i := range statements {
-		if err := exec(fmt.Sprintf("CREATE SCHEMA w%d; SET search_path = w%[1]d; %s", i, advisedWorld)); err != nil {
+		if err := exec(fmt.Sprintf("CREATE SCHEMA w%d; SET search_path = w%[1]d; %s", i, saferSchemaSQL)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -110,23 +110,25 @@ func takes(t *testing.T, statements []string) {
 		for _, f := range lint.Check([]lint.ParsedStep{step}, facts) {
 			safe := script.Parse([]byte(f.SaferSQL))
 			if safe.ParseError+safe.RefusalReason != "" || strings.Contains(f.SaferSQL, "…") {
-				t.Errorf("%s: %s advises what is no SQL: %s%s\n%s", sql, f.Rule, safe.ParseError, safe.RefusalReason, f.SaferSQL)
+				t.Errorf("%s: %s: got %s%s, want valid safer SQL:\n%s",
+					sql, f.Rule, safe.ParseError, safe.RefusalReason, f.SaferSQL)
 			}
 			for _, s := range safe.Statements {
 				ran++
 				if err := exec(s.Text); err != nil {
-					t.Errorf("%s: %s advises %s\n%v\nin\n%s", sql, f.Rule, strings.TrimSpace(s.Text), err, f.SaferSQL)
+					t.Errorf("%s: %s advises %s\ngot %v, want no error, in\n%s",
+						sql, f.Rule, strings.TrimSpace(s.Text), err, f.SaferSQL)
 				}
 			}
 		}
 	}
 	if ran < len(statements) {
-		t.Errorf("only %d statements are advised", ran)
+		t.Errorf("got %d advised statements, want at least %d", ran, len(statements))
 	}
 }
 
-// filled inserts a row into every table that accepts one, and grants rights on all tables to other roles.
-const filled = `DO $$ DECLARE t record; names text; given text; BEGIN
+// fillTablesSQL inserts a row into every table that accepts one, and grants rights on all tables to other roles.
+const fillTablesSQL = `DO $$ DECLARE t record; names text; given text; BEGIN
 	FOR t IN SELECT oid, oid::regclass::text AS name FROM pg_class WHERE relkind = 'r' AND relnamespace = 'public'::regnamespace ORDER BY oid LOOP
 		SELECT string_agg(quote_ident(attname), ', '), string_agg(CASE
 			WHEN typtype = 'e' THEN quote_literal((SELECT min(enumlabel) FROM pg_enum WHERE enumtypid = y.oid)) || '::' || y.oid::regtype
@@ -140,9 +142,9 @@ const filled = `DO $$ DECLARE t record; names text; given text; BEGIN
 	END LOOP;
 END $$; GRANT SELECT, INSERT ON ALL TABLES IN SCHEMA public TO advised_reader`
 
-// TestAdviceFitsHistories runs each piece of advice at its place in complete histories. The tables have rows, and the role is
+// TestSaferSQLRunsAtItsPlaceInMigrationCorpus runs each piece of advice at its place in complete histories. The tables have rows, and the role is
 // no superuser.
-func TestAdviceFitsHistories(t *testing.T) {
+func TestSaferSQLRunsAtItsPlaceInMigrationCorpus(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	clustertest.Exec(t, clustertest.NewDatabase(t), "CREATE ROLE advised_reader", "CREATE ROLE advised_owner LOGIN PASSWORD 'swordfish'")
@@ -176,11 +178,11 @@ func TestAdviceFitsHistories(t *testing.T) {
 			step := lint.ParsedStep{Step: migrate.Step{Migration: m}, Script: script.Parse(m.Up.SQL)}
 			advised := map[int][]lint.Finding{} // by the number of statements before it
 			for _, f := range lint.Check([]lint.ParsedStep{step}, facts) {
-				behind := f.Statement
+				position := f.Statement
 				if f.Rule == "grants-missing" { // which follows what it is about
-					behind++
+					position++
 				}
-				advised[behind] = append(advised[behind], f)
+				advised[position] = append(advised[position], f)
 			}
 			run := func(s script.Statement) error {
 				if s.Node.GetTransactionStmt() != nil {
@@ -191,8 +193,8 @@ func TestAdviceFitsHistories(t *testing.T) {
 			if err := exec("BEGIN"); err != nil {
 				t.Fatal(err)
 			}
-			for behind := range len(step.Script.Statements) + 1 {
-				for _, f := range advised[behind] {
+			for position := range len(step.Script.Statements) + 1 {
+				for _, f := range advised[position] {
 					err := exec("SAVEPOINT here")
 					for _, s := range script.Parse([]byte(f.SaferSQL)).Statements {
 						if err == nil {
@@ -201,13 +203,14 @@ func TestAdviceFitsHistories(t *testing.T) {
 						}
 					}
 					if err != nil {
-						t.Errorf("%s, line %d: %s advises %s\n%v", m.Name, f.Line, f.Rule, f.SaferSQL, err)
+						t.Errorf("%s, line %d: %s advises %s\ngot %v, want no error",
+							m.Name, f.Line, f.Rule, f.SaferSQL, err)
 					}
 					if err := exec("ROLLBACK TO here"); err != nil {
 						t.Fatal(err)
 					}
 				}
-				if behind < len(step.Script.Statements) && run(step.Script.Statements[behind]) != nil { // by the rows below
+				if position < len(step.Script.Statements) && run(step.Script.Statements[position]) != nil { // by the rows below
 					break
 				}
 			}
@@ -219,7 +222,7 @@ func TestAdviceFitsHistories(t *testing.T) {
 			if err != nil {
 				t.Fatalf("%s: %v", m.Name, err)
 			}
-			if err := exec(filled); err != nil {
+			if err := exec(fillTablesSQL); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -11,8 +11,8 @@ import (
 	"testing"
 )
 
-// counterparts maps the rules of squawk 2.66 to the rules here. A rule that is in neither of these lists is new in squawk.
-var counterparts = map[string][]string{
+// squawkCounterparts maps the rules of squawk 2.66 to the rules here. A rule that is in neither of these lists is new in squawk.
+var squawkCounterparts = map[string][]string{
 	"require-concurrent-index-creation": {"index-blocks-writes"}, "require-concurrent-index-deletion": {"drop-index-blocks"}, "require-concurrent-reindex": {"reindex-blocks"},
 	"disallowed-unique-constraint": {"unique-blocks"}, "constraint-missing-not-valid": {"check-scans", "foreign-key-scans", "unique-blocks"},
 	"adding-foreign-key-constraint": {"foreign-key-scans", "reference-locks"}, "adding-not-nullable-field": {"set-not-null-scans"}, "adding-required-field": {"not-null-without-default"},
@@ -24,8 +24,8 @@ var counterparts = map[string][]string{
 	"syntax-error": {"not-understood", "cannot-run"}, "require-concurrent-refresh-matview": {"refresh-closes-view"},
 }
 
-// others are the rules of squawk without a counterpart.
-var others = map[string]string{
+// squawkOnlyRules are the rules of squawk without a counterpart.
+var squawkOnlyRules = map[string]string{
 	"prefer-robust-stmts": "IF NOT EXISTS is not wanted: a file runs once, whole or not at all", "require-lock-timeout": "dbbot sets it", "require-statement-timeout": "dbbot sets it", "require-timeout-settings": "dbbot sets them",
 	"prefer-bigint-over-int": "/db status shows sequences near their end", "prefer-bigint-over-smallint": "/db status shows sequences near their end",
 	"identifier-too-long": "a matter of taste", "ban-char-field": "a matter of taste", "prefer-timestamp-tz": "a matter of taste",
@@ -34,8 +34,8 @@ var others = map[string]string{
 	"ban-create-domain-with-constraint": "a new domain has no rows to check", "require-table-schema": "the search path of the database is followed",
 }
 
-// reasons explains the findings that only one of the tools has, by tool and rule.
-var reasons = map[string]string{
+// differenceReasons explains the findings that only one of the tools has, by tool and rule.
+var differenceReasons = map[string]string{
 	"only dbbot: check-scans":                           "a CHECK of a new column or of a new type reads the table too, as measured",
 	"only dbbot: column-rewrites":                       "serials and domains with a CHECK go through every row; squawk speaks of required fields or of keys only",
 	"only dbbot: drop-everything":                       "squawk has a rule for databases only",
@@ -67,9 +67,9 @@ var reasons = map[string]string{
 	"only squawk: transaction-nesting":                  "a savepoint lives within the transaction",
 }
 
-// TestBesideSquawk compares the rules with those of squawk on all examples. It runs only if squawk is installed (npm install
+// TestDifferencesFromSquawkOnExamplesAreExplained compares the rules with those of squawk on all examples. It runs only if squawk is installed (npm install
 // squawk-cli@2.66.0) and on the PATH, or if the environment variable SQUAWK names it.
-func TestBesideSquawk(t *testing.T) {
+func TestDifferencesFromSquawkOnExamplesAreExplained(t *testing.T) {
 	program, err := exec.LookPath(os.Getenv("SQUAWK"))
 	if err != nil {
 		program, err = exec.LookPath("squawk")
@@ -77,32 +77,32 @@ func TestBesideSquawk(t *testing.T) {
 	if err != nil {
 		t.Skip("squawk is not installed")
 	}
-	files, names := exampleFiles(t)
-	theirs := squawk(t, program, names)
+	files, names := writeExampleFiles(t)
+	theirs := runSquawk(t, program, names)
 	var b strings.Builder
 	needed := map[string]bool{}
 	for i, sql := range files {
-		ours := rulesOf(check(known(), sql))
-		for _, line := range differences(t, ours, theirs[names[i]]) {
-			fmt.Fprintf(&b, "%s\n    %s\n    (%s)\n", line, strings.Join(strings.Fields(sql), " "), reasons[line])
+		ours := findingRules(checkFiles(sampleFacts(), sql))
+		for _, line := range listDifferences(t, ours, theirs[names[i]]) {
+			fmt.Fprintf(&b, "%s\n    %s\n    (%s)\n", line, strings.Join(strings.Fields(sql), " "), differenceReasons[line])
 			needed[line] = true
-			if reasons[line] == "" {
-				t.Errorf("%s: not explained: %s", line, sql)
+			if differenceReasons[line] == "" {
+				t.Errorf("%s: got no reason for %s, want one", line, sql)
 			}
 		}
 	}
-	for line := range reasons {
+	for line := range differenceReasons {
 		if !needed[line] {
-			t.Errorf("explained, but no difference: %s", line)
+			t.Errorf("got a reason for %s, want none without a difference", line)
 		}
 	}
-	golden(t, "squawk.golden", b.String())
+	assertGolden(t, "squawk.golden", b.String())
 }
 
-func exampleFiles(t *testing.T) (files, names []string) {
+func writeExampleFiles(t *testing.T) (files, names []string) {
 	dir := t.TempDir()
 	for _, e := range examples {
-		for _, sql := range slices.Concat(e.speaks, e.silent) {
+		for _, sql := range slices.Concat(e.reported, e.accepted) {
 			if strings.Contains(sql, "---") || slices.Contains(files, sql) {
 				continue
 			}
@@ -116,8 +116,8 @@ func exampleFiles(t *testing.T) (files, names []string) {
 	return files, names
 }
 
-// squawk returns the names of squawk's rules that have findings, by file.
-func squawk(t *testing.T, program string, names []string) map[string][]string {
+// runSquawk returns the names of squawk's rules that have findings, by file.
+func runSquawk(t *testing.T, program string, names []string) map[string][]string {
 	t.Helper()
 	out, err := exec.CommandContext(t.Context(), program, append([]string{"--pg-version=15.0", "--reporter=json"}, names...)...).Output()
 	if len(out) == 0 {
@@ -137,7 +137,7 @@ func squawk(t *testing.T, program string, names []string) map[string][]string {
 	return byFile
 }
 
-func rulesOf(all []Finding) []string {
+func findingRules(all []Finding) []string {
 	var names []string
 	for _, f := range all {
 		names = append(names, f.Rule)
@@ -145,7 +145,7 @@ func rulesOf(all []Finding) []string {
 	return names
 }
 
-func differences(t *testing.T, ours, theirs []string) []string {
+func listDifferences(t *testing.T, ours, theirs []string) []string {
 	t.Helper()
 	both := func(mine []string) bool {
 		return slices.ContainsFunc(mine, func(m string) bool { return slices.Contains(ours, m) })
@@ -153,9 +153,9 @@ func differences(t *testing.T, ours, theirs []string) []string {
 	var lines []string
 	met := []string{}
 	for _, r := range theirs {
-		mine, known := counterparts[r]
-		if _, other := others[r]; !known && !other {
-			t.Errorf("squawk has a rule that is in no list: %s", r)
+		mine, known := squawkCounterparts[r]
+		if _, other := squawkOnlyRules[r]; !known && !other {
+			t.Errorf("squawk's rule %s is in no list, want it in one", r)
 		}
 		if known && !both(mine) {
 			lines = append(lines, "only squawk: "+r)
@@ -163,7 +163,7 @@ func differences(t *testing.T, ours, theirs []string) []string {
 		met = append(met, mine...)
 	}
 	for _, m := range ours {
-		if shared(m) && !slices.Contains(met, m) {
+		if hasSquawkCounterpart(m) && !slices.Contains(met, m) {
 			lines = append(lines, "only dbbot: "+m)
 		}
 	}
@@ -173,8 +173,8 @@ func differences(t *testing.T, ours, theirs []string) []string {
 
 // shared reports whether squawk has a rule for the same problem.
 
-func shared(rule string) bool {
-	for _, mine := range counterparts {
+func hasSquawkCounterpart(rule string) bool {
+	for _, mine := range squawkCounterparts {
 		if slices.Contains(mine, rule) {
 			return true
 		}

@@ -27,26 +27,26 @@ func BenchmarkRehearsal(b *testing.B) {
 		}
 		files = append(files, sql.String())
 	}
-	o := beside(b, url)
-	all := steps(files...)
+	o := sameServerOptions(b, url)
+	all := parseSteps(files...)
 	b.Run("first", func(b *testing.B) {
 		for b.Loop() {
-			r := New(quiet())
+			r := New(discardLogger())
 			t := r.Rehearse(context.Background(), o, all)
-			if len(told(t)) != 50 || t.Failure != nil {
-				b.Fatalf("%+v", t)
+			if len(formatTracedLocks(t)) != 50 || t.Failure != nil {
+				b.Fatalf("got %+v, want 50 traced statements", t)
 			}
 			b.ReportMetric(t.Took.Seconds(), "s/trace")
 			r.Close()
 		}
 	})
 	b.Run("again", func(b *testing.B) {
-		r := New(quiet())
+		r := New(discardLogger())
 		defer r.Close()
 		r.Rehearse(context.Background(), o, all)
 		for b.Loop() {
-			if t := r.Rehearse(context.Background(), o, all); len(told(t)) != 50 {
-				b.Fatalf("%+v", t)
+			if t := r.Rehearse(context.Background(), o, all); len(formatTracedLocks(t)) != 50 {
+				b.Fatalf("got %+v, want 50 traced statements", t)
 			}
 		}
 	})

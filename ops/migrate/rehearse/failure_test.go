@@ -9,11 +9,11 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-func TestFailuresAreCertainOnlyWhereTheSchemaDecides(t *testing.T) {
+func TestFailureIsCertainOnlyIfCausedBySchema(t *testing.T) {
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
-	clustertest.Exec(t, url, strings.Split(shop, "INSERT")[0]+"CREATE VIEW sums AS SELECT customer, total FROM orders; CREATE TYPE mood AS ENUM ('sad')")
-	conn := unprepared(t, url)
+	clustertest.Exec(t, url, strings.Split(shopSQL, "INSERT")[0]+"CREATE VIEW sums AS SELECT customer, total FROM orders; CREATE TYPE mood AS ENUM ('sad')")
+	conn := connectUnprepared(t, url)
 	var trace Trace
 	w, err := newLockTracer(t.Context(), conn, false)
 	if err != nil {
@@ -24,7 +24,7 @@ func TestFailuresAreCertainOnlyWhereTheSchemaDecides(t *testing.T) {
 		sql, code string
 		line      int
 		certain   bool
-		says      string
+		wantText  string
 	}{
 		{"SELECT 1;\nALTER TABLE orders ADD CHECK (nota > 1)", "42703", 2, true, `column "nota" does not exist`},
 		{"\n\nALTER TABLE ordrs ADD x int", "42P01", 3, true, `relation "ordrs" does not exist`},
@@ -43,7 +43,7 @@ func TestFailuresAreCertainOnlyWhereTheSchemaDecides(t *testing.T) {
 		{"INSERT INTO customers VALUES (1, NULL)", "23502", 1, false, ""},
 	} {
 		trace = Trace{}
-		if err := p.runSteps(t.Context(), steps("SELECT 1", tt.sql)); err != nil {
+		if err := p.runSteps(t.Context(), parseSteps("SELECT 1", tt.sql)); err != nil {
 			t.Fatalf("%s: %v", tt.sql, err)
 		}
 		if err := p.exec(t.Context(), "ROLLBACK"); err != nil {
@@ -51,22 +51,22 @@ func TestFailuresAreCertainOnlyWhereTheSchemaDecides(t *testing.T) {
 		}
 		f := trace.Failure
 		if f == nil {
-			t.Errorf("%s: went through", tt.sql)
+			t.Errorf("%s: succeeded, want a failure", tt.sql)
 			continue
 		}
 		f.judgeCertainty(failureConditions{sameServer: true, sameVersion: true, sameSchema: true})
-		if f.Code != tt.code || f.Line != tt.line || f.Certain != tt.certain || f.Certain != (f.Doubt == "") || f.Step != 1 || !strings.Contains(f.Message, tt.says) {
-			t.Errorf("%s: %+v", tt.sql, f)
+		if f.Code != tt.code || f.Line != tt.line || f.Certain != tt.certain || f.Certain != (f.Doubt == "") || f.Step != 1 || !strings.Contains(f.Message, tt.wantText) {
+			t.Errorf("%s: got %+v, want %+v", tt.sql, f, tt)
 		}
 		if strings.Contains(f.Message, "Ana") {
-			t.Errorf("a value is shown: %s", f.Message)
+			t.Errorf("message = %s, want no row value", f.Message)
 		}
 		for name, in := range map[string]failureConditions{
 			"another version": {sameServer: true, sameSchema: true}, "not alike": {sameServer: true, sameVersion: true}, "a file left out": {sameServer: true, sameVersion: true, earlierFileRefused: true},
 			"something lacks": {sameServer: true, sameVersion: true, missing: missingObjects{others: []string{"x"}}},
 		} {
 			if f.judgeCertainty(in); f.Certain {
-				t.Errorf("%s: certain with %s", tt.sql, name)
+				t.Errorf("%s: the failure is certain with %s, want uncertain", tt.sql, name)
 			}
 		}
 	}
@@ -74,7 +74,7 @@ func TestFailuresAreCertainOnlyWhereTheSchemaDecides(t *testing.T) {
 
 // dbbot reads the real database as the role that owns it, and must not run functions that others have created in the
 // schemas of its search path.
-func TestALookRunsNobodysCode(t *testing.T) {
+func TestOpeningRealDatabaseRunsNoUserDefinedFunctions(t *testing.T) {
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
 	clustertest.Exec(t, url, "CREATE SCHEMA \"Od d\"", "DO $$ BEGIN EXECUTE format('ALTER DATABASE %I SET search_path = \"Od d\", public', current_database()); END $$",
@@ -85,6 +85,6 @@ func TestALookRunsNobodysCode(t *testing.T) {
 	}
 	defer connect.Close(r.Conn)
 	if r.currentSchemas != `"Od d", public` {
-		t.Errorf("its path is %s", r.currentSchemas)
+		t.Errorf("search path = %s, want both schemas", r.currentSchemas)
 	}
 }

@@ -14,32 +14,32 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// childOf is the environment variable that makes the test binary a process which rehearses. It has the URLs.
-const childOf = "DBBOT_REHEARSAL_CHILD"
+// childURLsVariable is the environment variable that makes the test binary a process which rehearses. It has the URLs.
+const childURLsVariable = "DBBOT_REHEARSAL_CHILD"
 
-// child rehearses a file that never ends, until the process is killed.
-func child(urls string) {
+// rehearseUntilKilled rehearses a file that never ends, until the process is killed.
+func rehearseUntilKilled(urls string) {
 	url, keeper, _ := strings.Cut(urls, " ")
-	New(quiet()).Rehearse(context.Background(), Options{Name: "orders", URL: ops.Secret(url), SameServerURL: ops.Secret(keeper)}, steps("SELECT pg_sleep(600)"))
+	New(discardLogger()).Rehearse(context.Background(), Options{Name: "orders", URL: ops.Secret(url), SameServerURL: ops.Secret(keeper)}, parseSteps("SELECT pg_sleep(600)"))
 }
 
-func TestWhatAKilledRehearsalLeavesIsFoundAndRemoved(t *testing.T) {
-	url := shopped(t)
-	o := beside(t, url)
+func TestScratchDatabaseOfKilledRehearsalIsDropped(t *testing.T) {
+	url := newShopDatabase(t)
+	o := sameServerOptions(t, url)
 	cmd := exec.Command(os.Args[0])
-	cmd.Env = append(os.Environ(), childOf+"="+o.URL.Reveal()+" "+o.SameServerURL.Reveal())
+	cmd.Env = append(os.Environ(), childURLsVariable+"="+o.URL.Reveal()+" "+o.SameServerURL.Reveal())
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
 	sleeping := "SELECT count(*)::text FROM pg_stat_activity WHERE query LIKE '%pg_sleep(600)' AND datname LIKE 'dbbot_scratch_%'"
-	eventually(t, "the child's statement", func() bool { return clustertest.QueryText(t, url, sleeping) == "1" })
-	r := rooms(t)
+	waitUntil(t, "the child's statement", func() bool { return clustertest.QueryText(t, url, sleeping) == "1" })
+	r := newTestRehearser(t)
 	if left, err := r.FindAndDropOrphanedDatabases(t.Context(), o); err != nil || len(left) > 0 {
-		t.Errorf("while its maker lives: %v, %v", left, err)
+		t.Errorf("while the child runs: got %v, %v, want no orphaned database", left, err)
 	}
 	comment := clustertest.QueryText(t, url, "SELECT shobj_description(oid, 'pg_database') FROM pg_database WHERE datname LIKE 'dbbot_scratch_%'")
 	if !strings.HasPrefix(comment, "dbbot rehearsal of migrations of orders, begun 20") {
-		t.Error(comment)
+		t.Errorf("comment = %s, want it to name the rehearsal", comment)
 	}
 	if err := cmd.Process.Kill(); err != nil {
 		t.Fatal(err)
@@ -48,7 +48,7 @@ func TestWhatAKilledRehearsalLeavesIsFoundAndRemoved(t *testing.T) {
 
 	// The server notices within a second that the client of the statement is gone. Until then the database is in use.
 	named := ""
-	eventually(t, "the removal", func() bool {
+	waitUntil(t, "the removal", func() bool {
 		left, err := r.FindAndDropOrphanedDatabases(t.Context(), o)
 		if err != nil {
 			t.Fatal(err)
@@ -57,53 +57,53 @@ func TestWhatAKilledRehearsalLeavesIsFoundAndRemoved(t *testing.T) {
 			named = left[0].String()
 		}
 		r.running.Wait()
-		return len(scratches(t, url)) == 0
+		return len(listScratchDatabases(t, url)) == 0
 	})
 	if !strings.Contains(named, "(dbbot rehearsal of migrations of orders, begun ") {
-		t.Errorf("named %q", named)
+		t.Errorf("description = %q, want it to name the rehearsal", named)
 	}
 	if left, err := r.FindAndDropOrphanedDatabases(t.Context(), o); err != nil || len(left) > 0 {
-		t.Errorf("afterwards: %v, %v", left, err)
+		t.Errorf("after the removal: got %v, %v, want no orphaned database", left, err)
 	}
 }
 
 // Other scratch databases stay: those of other parts of dbbot, and those to which somebody else has given such a name.
-func TestSweepingLeavesOthersAlone(t *testing.T) {
-	url := shopped(t)
-	o := beside(t, url)
+func TestCleanupKeepsScratchDatabasesOfOthers(t *testing.T) {
+	url := newShopDatabase(t)
+	o := sameServerOptions(t, url)
 	keeper := o.SameServerURL.Reveal()
 	mine := scratchPrefix + "dead"
 	clustertest.Exec(t, keeper, "CREATE DATABASE dbbot_scratch_restored", "CREATE DATABASE "+mine, "CREATE DATABASE "+scratchPrefix+"theirs")
 	clustertest.Exec(t, keeper, "COMMENT ON DATABASE "+scratchPrefix+"theirs IS 'do not touch'")
-	if got := rehearsed(t, o, "SELECT 1"); got.RefusalReason != "" {
+	if got := rehearseFiles(t, o, "SELECT 1"); got.RefusalReason != "" {
 		t.Fatal(got.RefusalReason)
 	}
-	if left := strings.Join(scratches(t, url), " "); left != scratchPrefix+"theirs dbbot_scratch_restored" {
-		t.Errorf("what stays: %s", left)
+	if left := strings.Join(listScratchDatabases(t, url), " "); left != scratchPrefix+"theirs dbbot_scratch_restored" {
+		t.Errorf("remaining databases = %s, want the two of others", left)
 	}
 	clustertest.Exec(t, keeper, "DROP DATABASE dbbot_scratch_restored", "DROP DATABASE "+scratchPrefix+"theirs")
 }
 
 // Somebody uses the database for longer than its removal waits for a lock.
-func TestARefusedRemovalIsTriedAgain(t *testing.T) {
+func TestDropOfLockedScratchDatabaseIsRetried(t *testing.T) {
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
-	maker, other := unprepared(t, url), unprepared(t, url)
-	made := &scratchDatabase{adminConn: maker, name: scratchPrefix + newID()}
+	creator, other := connectUnprepared(t, url), connectUnprepared(t, url)
+	scratch := &scratchDatabase{adminConn: creator, name: scratchPrefix + newID()}
 	for conn, sql := range map[*pgx.Conn]string{
-		maker: "SET lock_timeout = '10ms'", other: "CREATE DATABASE " + made.name,
+		creator: "SET lock_timeout = '10ms'", other: "CREATE DATABASE " + scratch.name,
 	} {
 		if _, err := conn.Exec(t.Context(), sql); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if _, err := other.Exec(t.Context(), "BEGIN; COMMENT ON DATABASE "+made.name+" IS 'held'"); err != nil {
+	if _, err := other.Exec(t.Context(), "BEGIN; COMMENT ON DATABASE "+scratch.name+" IS 'held'"); err != nil {
 		t.Fatal(err)
 	}
 	removed := make(chan error, 1)
-	pid := maker.PgConn().PID()
-	go func() { removed <- made.dropWithRetries(t.Context()) }()
-	eventually(t, "it was refused", func() bool {
+	pid := creator.PgConn().PID()
+	go func() { removed <- scratch.dropWithRetries(t.Context()) }()
+	waitUntil(t, "it was refused", func() bool {
 		return clustertest.QueryText(t, url, fmt.Sprintf("SELECT (state = 'idle' AND query LIKE 'DROP %%')::text FROM pg_stat_activity WHERE pid = %d", pid)) == "true"
 	})
 	if _, err := other.Exec(t.Context(), "ROLLBACK"); err != nil {

@@ -23,15 +23,15 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	if todo := os.Getenv(childOf); todo != "" {
-		child(todo)
+	if todo := os.Getenv(childURLsVariable); todo != "" {
+		rehearseUntilKilled(todo)
 		return
 	}
 	os.Exit(clustertest.Run(m))
 }
 
-// steps returns the steps for files, in the order of their names.
-func steps(files ...string) []lint.ParsedStep {
+// parseSteps returns the steps for files, in the order of their names.
+func parseSteps(files ...string) []lint.ParsedStep {
 	var all []lint.ParsedStep
 	for i, sql := range files {
 		name := string(rune('1'+i)) + "_file"
@@ -41,17 +41,17 @@ func steps(files ...string) []lint.ParsedStep {
 	return all
 }
 
-func quiet() *slog.Logger { return slog.New(slog.DiscardHandler) }
+func discardLogger() *slog.Logger { return slog.New(slog.DiscardHandler) }
 
-func rooms(tb testing.TB) *Rehearser {
+func newTestRehearser(tb testing.TB) *Rehearser {
 	tb.Helper()
-	r := New(quiet())
+	r := New(discardLogger())
 	tb.Cleanup(r.Close)
 	return r
 }
 
-// unprepared opens a session without prepared statements, because the DISCARD ALL before each file would remove them.
-func unprepared(tb testing.TB, url string) *pgx.Conn {
+// connectUnprepared opens a session without prepared statements, because the DISCARD ALL before each file would remove them.
+func connectUnprepared(tb testing.TB, url string) *pgx.Conn {
 	tb.Helper()
 	conn, err := connect.Open(tb.Context(), connect.Options{URL: ops.Secret(url)})
 	if err != nil {
@@ -61,24 +61,24 @@ func unprepared(tb testing.TB, url string) *pgx.Conn {
 	return conn
 }
 
-// rehearsed waits for the end of a rehearsal and for the removal of its database.
-func rehearsed(tb testing.TB, o Options, files ...string) Trace {
+// rehearseFiles waits for the end of a rehearsal and for the removal of its database.
+func rehearseFiles(tb testing.TB, o Options, files ...string) Trace {
 	tb.Helper()
-	r := rooms(tb)
-	t := r.Rehearse(context.Background(), o, steps(files...))
+	r := newTestRehearser(tb)
+	t := r.Rehearse(context.Background(), o, parseSteps(files...))
 	r.running.Wait()
 	return t
 }
 
-// beside rehearses on the real server, with a role that may create databases and little else.
-func beside(tb testing.TB, url string) Options {
+// sameServerOptions rehearses on the real server, with a role that may create databases and little else.
+func sameServerOptions(tb testing.TB, url string) Options {
 	tb.Helper()
 	clustertest.Exec(tb, url, "DO $$ BEGIN CREATE ROLE keeper LOGIN CREATEDB PASSWORD 'k'; EXCEPTION WHEN duplicate_object OR unique_violation THEN END $$")
 	return Options{Name: "orders", URL: ops.Secret(url), SameServerURL: ops.Secret(clustertest.URLForRole(tb, url, "keeper", "k"))}
 }
 
-// scratches returns the scratch databases of a server.
-func scratches(tb testing.TB, url string) []string {
+// listScratchDatabases returns the scratch databases of a server.
+func listScratchDatabases(tb testing.TB, url string) []string {
 	tb.Helper()
 	conn := clustertest.Connect(tb, url)
 	var names []string
@@ -90,14 +90,14 @@ func scratches(tb testing.TB, url string) []string {
 	return names
 }
 
-// eventually waits until another process has done something.
-func eventually(tb testing.TB, what string, holds func() bool) {
+// waitUntil waits until another process has done something.
+func waitUntil(tb testing.TB, what string, condition func() bool) {
 	tb.Helper()
 	ctx, cancel := context.WithTimeout(tb.Context(), 3*time.Minute)
 	defer cancel()
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
-	for !holds() {
+	for !condition() {
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
@@ -106,7 +106,7 @@ func eventually(tb testing.TB, what string, holds func() bool) {
 	}
 }
 
-func listed(all []locking.Lock) string {
+func formatLocks(all []locking.Lock) string {
 	var lines []string
 	for _, l := range all {
 		line := l.Relation + " " + l.Mode
@@ -121,8 +121,8 @@ func listed(all []locking.Lock) string {
 	return strings.Join(lines, "; ")
 }
 
-// corpus returns a file of the linter's tests.
-func corpus(tb testing.TB, name string) string {
+// readLintTestdata returns a file of the linter's tests.
+func readLintTestdata(tb testing.TB, name string) string {
 	tb.Helper()
 	text, err := os.ReadFile(filepath.Join("..", "lint", "testdata", name))
 	if err != nil {

@@ -8,22 +8,22 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-const shop = `CREATE TABLE customers (id bigint PRIMARY KEY, name text NOT NULL);
+const shopSQL = `CREATE TABLE customers (id bigint PRIMARY KEY, name text NOT NULL);
 CREATE TABLE orders (id bigint PRIMARY KEY, customer bigint REFERENCES customers, total numeric, note varchar(20));
 CREATE INDEX orders_total ON orders (total);
 INSERT INTO customers SELECT i, 'x' FROM generate_series(1, 500) i;
 INSERT INTO orders SELECT i, i, i, 'x' FROM generate_series(1, 500) i;`
 
-func shopped(tb testing.TB) string {
+func newShopDatabase(tb testing.TB) string {
 	tb.Helper()
 	url := clustertest.NewDatabase(tb)
-	clustertest.Exec(tb, url, shop)
+	clustertest.Exec(tb, url, shopSQL)
 	return url
 }
 
-func TestARehearsalTracesEachStatement(t *testing.T) {
-	url := shopped(t)
-	got := rehearsed(t, beside(t, url),
+func TestRehearsalTracesLocksOfEachStatement(t *testing.T) {
+	url := newShopDatabase(t)
+	got := rehearseFiles(t, sameServerOptions(t, url),
 		"ALTER TABLE orders ADD COLUMN paid boolean;\nALTER TABLE orders ALTER total TYPE bigint;\nCREATE INDEX ON orders (note);",
 		"CREATE INDEX CONCURRENTLY late ON orders (paid);\nALTER TABLE customers ALTER name SET NOT NULL;",
 		"BEGIN; CREATE TABLE fresh (id bigint REFERENCES customers); COMMIT; DO $$ BEGIN EXECUTE 'ALTER TABLE customers ADD x uuid DEFAULT gen_random_uuid()'; END $$;",
@@ -35,41 +35,41 @@ func TestARehearsalTracesEachStatement(t *testing.T) {
 		"untraced", "public.customers ShareRowExclusive", "untraced", "public.customers AccessExclusive rewrite scan",
 		"public.orders AccessExclusive", "public.orders  scan",
 	}
-	if said := told(got); strings.Join(said, "\n") != strings.Join(want, "\n") {
-		t.Errorf("%+v\n%s", got, strings.Join(said, "\n"))
+	if reported := formatTracedLocks(got); strings.Join(reported, "\n") != strings.Join(want, "\n") {
+		t.Errorf("%+v\ngot\n%s\nwant\n%s", got, strings.Join(reported, "\n"), strings.Join(want, "\n"))
 	}
 	if held := got.Steps[0].Statements[2].Trace.HeldModes["public.orders"]; held != "AccessExclusive" {
-		t.Errorf("held %q", held)
+		t.Errorf("held mode = %q, want AccessExclusive", held)
 	}
 	if got.Failure != nil || got.RefusalReason+got.StopReason != "" || got.IsRunning || got.HasRows || len(got.Missing) > 0 || got.Server != "the same server" || got.Took == 0 {
-		t.Errorf("%+v", got)
+		t.Errorf("got %+v, want a finished rehearsal without rows on the same server", got)
 	}
-	if left := scratches(t, url); len(left) > 0 {
-		t.Errorf("%q stay behind", left)
+	if left := listScratchDatabases(t, url); len(left) > 0 {
+		t.Errorf("scratch databases = %q, want none", left)
 	}
 	if n := clustertest.QueryText(t, url, "SELECT count(*)::text FROM information_schema.columns WHERE table_name = 'orders'"); n != "4" {
-		t.Errorf("the real table has %s columns", n)
+		t.Errorf("columns of the real table = %s, want 4", n)
 	}
 }
 
-func told(trace Trace) (all []string) {
+func formatTracedLocks(trace Trace) (all []string) {
 	for _, s := range trace.Steps {
 		for _, one := range s.Statements {
 			if !one.Traced {
 				all = append(all, "untraced")
 				continue
 			}
-			all = append(all, listed(one.Trace.Locks))
+			all = append(all, formatLocks(one.Trace.Locks))
 		}
 	}
 	return all
 }
 
-// refused has the reasons for which dbbot does not rehearse at all.
-func TestWhereNothingIsRehearsed(t *testing.T) {
-	url := shopped(t)
+// Each case is a reason for which dbbot does not rehearse at all.
+func TestRehearsalIsRefusedForUnsafeOrUnreachableServers(t *testing.T) {
+	url := newShopDatabase(t)
 	other := clustertest.NewDatabase(t)
-	good := beside(t, url)
+	good := sameServerOptions(t, url)
 	clustertest.Exec(t, url, "CREATE ROLE weak LOGIN PASSWORD 'w'", "CREATE ROLE reader LOGIN CREATEDB PASSWORD 'r' IN ROLE pg_read_server_files")
 	for _, tt := range []struct {
 		change func(*Options)
@@ -93,12 +93,12 @@ func TestWhereNothingIsRehearsed(t *testing.T) {
 	} {
 		o := good
 		tt.change(&o)
-		got := rehearsed(t, o, "ALTER TABLE orders ADD x int")
+		got := rehearseFiles(t, o, "ALTER TABLE orders ADD x int")
 		if !strings.HasPrefix(got.RefusalReason, tt.want) || len(got.Steps) > 0 || strings.Contains(got.RefusalReason, "hunter2") {
 			t.Errorf("want %q, got %+v", tt.want, got)
 		}
 	}
-	if left := scratches(t, url); len(left) > 0 {
-		t.Errorf("%q stay behind", left)
+	if left := listScratchDatabases(t, url); len(left) > 0 {
+		t.Errorf("scratch databases = %q, want none", left)
 	}
 }

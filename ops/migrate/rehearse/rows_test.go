@@ -14,8 +14,8 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// savedRows is a source whose copies have the state after some SQL.
-type savedRows struct {
+// fakeRowSource is a source whose copies have the state after some SQL.
+type fakeRowSource struct {
 	tb        testing.TB
 	sql       string
 	version   string
@@ -23,51 +23,51 @@ type savedRows struct {
 	onCopied  func()
 }
 
-func (s *savedRows) CopyTables(
+func (f *fakeRowSource) CopyTables(
 	ctx context.Context, _ string, findServer func(context.Context) (ops.Secret, error), selectTables func(scratchdb.RowOrigin) (scratchdb.TableSelection, error),
 ) (c scratchdb.Copy, err error) {
 	server, err := findServer(ctx)
 	if err != nil {
 		return c, err
 	}
-	c.Origin = scratchdb.RowOrigin{At: time.Date(2026, 12, 1, 3, 0, 0, 0, time.UTC), MigrationVersion: s.version}
-	s.selection, err = selectTables(c.Origin)
+	c.Origin = scratchdb.RowOrigin{At: time.Date(2026, 12, 1, 3, 0, 0, 0, time.UTC), MigrationVersion: f.version}
+	f.selection, err = selectTables(c.Origin)
 	if err != nil {
 		return c, err
 	}
 	name := "dbbot_scratch_" + newID()
-	clustertest.Exec(s.tb, server.Reveal(), "CREATE DATABASE "+name)
+	clustertest.Exec(f.tb, server.Reveal(), "CREATE DATABASE "+name)
 	url := strings.Replace(server.Reveal(), "/postgres?", "/"+name+"?", 1)
-	clustertest.Exec(s.tb, url, s.sql)
-	if s.onCopied != nil {
-		s.onCopied()
+	clustertest.Exec(f.tb, url, f.sql)
+	if f.onCopied != nil {
+		f.onCopied()
 	}
 	c.URL, c.Drop = ops.Secret(url), func(context.Context) error {
-		clustertest.Exec(s.tb, server.Reveal(), scratchdb.DropSQL(name))
+		clustertest.Exec(f.tb, server.Reveal(), scratchdb.DropSQL(name))
 		return nil
 	}
 	return c, nil
 }
 
-func TestRehearsalsOnRows(t *testing.T) {
+func TestRehearsalOnRowsCopiesOnlyUsedTablesAndDropsCopy(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
-	url, other := shopped(t), clustertest.Start(t, nil)
-	rows := &savedRows{tb: t, sql: shop}
+	url, other := newShopDatabase(t), clustertest.Start(t, nil)
+	rows := &fakeRowSource{tb: t, sql: shopSQL}
 	o := Options{Name: "orders", URL: ops.Secret(url), ScratchServerURL: ops.Secret(other.URL("postgres")), Rows: rows, Tool: migrate.GolangMigrate}
-	r := rooms(t)
-	rehearsed := func(files ...string) Trace {
-		return r.RehearseOnRows(t.Context(), o, migrate.Status{Tool: migrate.GolangMigrate}, steps(files...))
+	r := newTestRehearser(t)
+	rehearse := func(files ...string) Trace {
+		return r.RehearseOnRows(t.Context(), o, migrate.Status{Tool: migrate.GolangMigrate}, parseSteps(files...))
 	}
-	got := rehearsed("UPDATE orders SET note = 'y'", "ALTER TABLE orders ALTER total TYPE bigint")
-	if got.RefusalReason+got.StopReason != "" || got.Failure != nil || !got.HasRows || got.RowsAt.Hour() != 3 || len(told(got)) != 2 {
-		t.Errorf("%+v %+v", got, got.Failure)
+	got := rehearse("UPDATE orders SET note = 'y'", "ALTER TABLE orders ALTER total TYPE bigint")
+	if got.RefusalReason+got.StopReason != "" || got.Failure != nil || !got.HasRows || got.RowsAt.Hour() != 3 || len(formatTracedLocks(got)) != 2 {
+		t.Errorf("got %+v %+v, want two statements traced on rows", got, got.Failure)
 	}
 	if s := rows.selection; !s.IsUsed("public", "orders") || s.IsUsed("public", "customers") || !s.WithReferringTables {
-		t.Errorf("%+v", s)
+		t.Errorf("got %+v, want orders and its referring tables", s)
 	}
-	if left := scratches(t, other.URL("postgres")); len(left) > 0 {
-		t.Errorf("%q stay behind", left)
+	if left := listScratchDatabases(t, other.URL("postgres")); len(left) > 0 {
+		t.Errorf("scratch databases = %q, want none", left)
 	}
 }
 
@@ -140,44 +140,44 @@ var brokenMigrations = []struct{ first, sql, code, want string }{
 	{"", "UPDATE orders SET total = 1 / 0", pgerrcode.DivisionByZero, ""},
 }
 
-func TestRowsThatBreakAMigration(t *testing.T) {
+func TestRehearsalOnRowsListsOffendingRowsAndRepairSQL(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
-	url, other := shopped(t), clustertest.Start(t, nil)
-	o := Options{Name: "orders", URL: ops.Secret(url), ScratchServerURL: ops.Secret(other.URL("postgres")), Rows: &savedRows{tb: t, sql: shop}, Tool: migrate.GolangMigrate}
+	url, other := newShopDatabase(t), clustertest.Start(t, nil)
+	o := Options{Name: "orders", URL: ops.Secret(url), ScratchServerURL: ops.Secret(other.URL("postgres")), Rows: &fakeRowSource{tb: t, sql: shopSQL}, Tool: migrate.GolangMigrate}
 	for _, tt := range brokenMigrations {
-		got := rooms(t).RehearseOnRows(t.Context(), o, migrate.Status{Tool: migrate.GolangMigrate}, steps(tt.first, tt.sql))
+		got := newTestRehearser(t).RehearseOnRows(t.Context(), o, migrate.Status{Tool: migrate.GolangMigrate}, parseSteps(tt.first, tt.sql))
 		if got.Failure == nil || got.Failure.Code != tt.code || got.Failure.Certain {
-			t.Errorf("%s: %+v %+v", tt.sql, got, got.Failure)
+			t.Errorf("%s: got %+v %+v, want an uncertain failure with %s", tt.sql, got, got.Failure, tt.code)
 			continue
 		}
-		said := ""
+		reported := ""
 		if rows := got.Failure.Rows; rows != nil {
 			if rows.MayBeMore {
-				said = "at least "
+				reported = "at least "
 			}
-			said += ops.FormatCount(int(rows.Count), "row") + " of " + rows.Table + ": " + strings.Join(rows.Keys, ", ") + "; "
+			reported += ops.FormatCount(int(rows.Count), "row") + " of " + rows.Table + ": " + strings.Join(rows.Keys, ", ") + "; "
 			if rows.IsRepairInFile && rows.RepairSQL != "" {
-				said += "in the file: "
+				reported += "in the file: "
 			}
-			said += rows.RepairSQL
+			reported += rows.RepairSQL
 		}
-		if said != tt.want {
-			t.Errorf("%s:\n got %s\nwant %s", tt.sql, said, tt.want)
+		if reported != tt.want {
+			t.Errorf("%s:\n got %s\nwant %s", tt.sql, reported, tt.want)
 		}
 	}
-	if left := scratches(t, other.URL("postgres")); len(left) > 0 {
-		t.Errorf("%q stay behind", left)
+	if left := listScratchDatabases(t, other.URL("postgres")); len(left) > 0 {
+		t.Errorf("scratch databases = %q, want none", left)
 	}
 }
 
 // The application's own statements run beside the files, with values of the copy. They wait as long as a lock lasts.
-func TestTheApplicationsStatementsWait(t *testing.T) {
+func TestRehearsalMeasuresLockWaitsOfApplicationQueries(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	live, other := clustertest.Start(t, map[string]string{"shared_preload_libraries": "pg_stat_statements"}), clustertest.Start(t, nil)
 	url := live.URL("postgres")
-	const shop = shop + "; CREATE TABLE notes AS SELECT 1 AS id"
+	const shop = shopSQL + "; CREATE TABLE notes AS SELECT 1 AS id"
 	clustertest.Exec(t, url, "CREATE EXTENSION pg_stat_statements", shop)
 	conn := clustertest.Connect(t, url)
 	for n := range 9 { // the most frequent write fails with the id of an existing row
@@ -197,24 +197,24 @@ func TestTheApplicationsStatementsWait(t *testing.T) {
 		}
 	}
 	o := Options{
-		Name: "orders", URL: ops.Secret(url), ScratchServerURL: ops.Secret(other.URL("postgres")), Rows: &savedRows{tb: t, sql: shop}, Tool: migrate.GolangMigrate,
+		Name: "orders", URL: ops.Secret(url), ScratchServerURL: ops.Secret(other.URL("postgres")), Rows: &fakeRowSource{tb: t, sql: shop}, Tool: migrate.GolangMigrate,
 	}
-	rehearsed := func(sql string) Trace {
-		return rooms(t).RehearseOnRows(t.Context(), o, migrate.Status{Tool: migrate.GolangMigrate}, steps(sql))
+	rehearse := func(sql string) Trace {
+		return newTestRehearser(t).RehearseOnRows(t.Context(), o, migrate.Status{Tool: migrate.GolangMigrate}, parseSteps(sql))
 	}
-	got := rehearsed("ALTER TABLE orders ADD x int; SELECT pg_sleep(1)")
+	got := rehearse("ALTER TABLE orders ADD x int; SELECT pg_sleep(1)")
 	waits := got.TableWaits()
 	if got.UnmeasuredReason != "" || len(waits) != 1 || len(got.MeasuredWaits) != 1 || waits[0].Duration != got.MeasuredWaits["orders"] || waits[0].Duration < time.Second/2 {
-		t.Errorf("%+v, %+v, %+v", got, got.Failure, waits)
+		t.Errorf("got %+v, %+v, %+v, want a measured wait for orders", got, got.Failure, waits)
 	}
-	got = rehearsed("UPDATE orders SET total = 1; SELECT pg_sleep(2)")
+	got = rehearse("UPDATE orders SET total = 1; SELECT pg_sleep(2)")
 	if waits := got.TableWaits(); len(waits) != 1 || waits[0].Access != "writes" {
-		t.Errorf("writes wait for locked rows: %+v", waits)
+		t.Errorf("waits for locked rows = %+v, want one of writes", waits)
 	}
-	if got := rehearsed("ALTER TABLE notes ADD x int"); got.UnmeasuredReason != "" {
-		t.Errorf("a read with LIMIT and OFFSET: %s", got.UnmeasuredReason)
+	if got := rehearse("ALTER TABLE notes ADD x int"); got.UnmeasuredReason != "" {
+		t.Errorf("read with LIMIT and OFFSET: got %s, want a measurement", got.UnmeasuredReason)
 	}
-	if got := rehearsed("ALTER TABLE customers ADD x int"); got.UnmeasuredReason == "" || len(got.TableWaits()) != 1 || len(got.MeasuredWaits) != 0 {
-		t.Errorf("nobody uses this table: %+v", got)
+	if got := rehearse("ALTER TABLE customers ADD x int"); got.UnmeasuredReason == "" || len(got.TableWaits()) != 1 || len(got.MeasuredWaits) != 0 {
+		t.Errorf("unused table: got %+v, want a wait that was not measured", got)
 	}
 }

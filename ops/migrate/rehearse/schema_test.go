@@ -8,8 +8,8 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// rich has an object of every kind that a schema can have.
-const rich = `CREATE SCHEMA side; CREATE EXTENSION pg_trgm; CREATE EXTENSION pg_stat_statements; CREATE TYPE mood AS ENUM ('sad', 'glad'); CREATE DOMAIN short AS text CHECK (length(value) < 9);
+// everyObjectKindSQL has an object of every kind that a schema can have.
+const everyObjectKindSQL = `CREATE SCHEMA side; CREATE EXTENSION pg_trgm; CREATE EXTENSION pg_stat_statements; CREATE TYPE mood AS ENUM ('sad', 'glad'); CREATE DOMAIN short AS text CHECK (length(value) < 9);
 CREATE TABLE old (gone int, id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY, m mood DEFAULT 'sad', s short, sum numeric GENERATED ALWAYS AS (id * 2) STORED, t text COLLATE "C") WITH (fillfactor = 70);
 ALTER TABLE old DROP COLUMN gone; ALTER TABLE old ALTER t SET STATISTICS 7; ALTER TABLE old ADD CONSTRAINT later CHECK (id > 0) NOT VALID; ALTER TABLE old REPLICA IDENTITY FULL;
 CREATE INDEX ON old USING gin (t gin_trgm_ops); CREATE INDEX part ON old (m) WHERE id > 5;
@@ -19,17 +19,17 @@ CREATE FUNCTION touch() RETURNS trigger LANGUAGE plpgsql SET search_path = publi
 ALTER TABLE old ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON old TO PUBLIC USING (id > 0); CREATE RULE r AS ON DELETE TO u DO INSTEAD NOTHING; CREATE SEQUENCE side.s INCREMENT 5;
 CREATE TABLE schema_migrations (version bigint PRIMARY KEY, dirty boolean);`
 
-func TestTheScratchDatabaseHasTheVerySchema(t *testing.T) {
+func TestRehearsalCopiesWholeSchemaAndListsChangedObjects(t *testing.T) {
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
-	clustertest.Exec(t, url, rich)
+	clustertest.Exec(t, url, everyObjectKindSQL)
 	const sql = `ALTER TABLE old ADD later int CHECK (later > 0); DROP VIEW v CASCADE; ALTER TABLE side.days ENABLE ROW LEVEL SECURITY;
 		CREATE TABLE side.fresh (id bigserial PRIMARY KEY, up bigint REFERENCES old); CREATE INDEX ON side.fresh (up);
 		DO $$ BEGIN EXECUTE 'CREATE OR REPLACE FUNCTION touch() RETURNS trigger LANGUAGE plpgsql AS ''BEGIN RETURN OLD; END'''; END $$`
-	o, r := beside(t, url), rooms(t)
-	got := r.Rehearse(context.Background(), o, steps(sql))
+	o, r := sameServerOptions(t, url), newTestRehearser(t)
+	got := r.Rehearse(context.Background(), o, parseSteps(sql))
 	if got.Failure != nil || got.RefusalReason != "" || len(got.Missing) != 1 || got.Missing[0] != "the extension pg_stat_statements" {
-		t.Fatalf("%+v %+v", got, got.Failure)
+		t.Fatalf("got %+v %+v, want success with only pg_stat_statements missing", got, got.Failure)
 	}
 	want := []Change{
 		{Altered, "function", "touch()"},
@@ -41,6 +41,6 @@ func TestTheScratchDatabaseHasTheVerySchema(t *testing.T) {
 		{Added, "table", "side.fresh"},
 	}
 	if !slices.Equal(got.Changes, want) {
-		t.Errorf("changes: %v", got.Changes)
+		t.Errorf("changes: %v, want %v", got.Changes, want)
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate/lint/locking"
 )
 
-func TestWaitsLastUntilTheTransactionEnds(t *testing.T) {
+func TestTableWaitsLastUntilTransactionEnds(t *testing.T) {
 	t.Parallel()
 	statement := func(seconds int, held string, locks ...locking.Lock) Statement {
 		return Statement{Took: time.Duration(seconds) * time.Second, Trace: lint.StatementTrace{Locks: locks, HeldModes: map[string]string{"orders": held}}}
@@ -23,9 +23,9 @@ func TestWaitsLastUntilTheTransactionEnds(t *testing.T) {
 		{Statements: []Statement{statement(2, "", locking.Lock{Relation: "orders", Mode: locking.AccessExclusive})}},
 	}}
 	if got := fmt.Sprint(trace.TableWaits()); got != "[{orders writes 3s} {customers reads and writes 2s}]" {
-		t.Error(got)
+		t.Errorf("waits = %s", got)
 	}
 	if got := trace.StatementTime(); got != 10*time.Second {
-		t.Error(got)
+		t.Errorf("statement time = %v, want 10s", got)
 	}
 }

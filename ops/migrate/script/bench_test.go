@@ -13,8 +13,8 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// ten is a text of ten statements that are typical for migrations.
-const ten = `CREATE TABLE orders_%[1]d (id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY, customer_id bigint NOT NULL REFERENCES customers (id), total numeric(12,2) NOT NULL DEFAULT 0, note text, created_at timestamptz NOT NULL DEFAULT now());
+// tenStatementsSQL is a text of ten statements that are typical for migrations.
+const tenStatementsSQL = `CREATE TABLE orders_%[1]d (id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY, customer_id bigint NOT NULL REFERENCES customers (id), total numeric(12,2) NOT NULL DEFAULT 0, note text, created_at timestamptz NOT NULL DEFAULT now());
 CREATE INDEX orders_%[1]d_customer ON orders_%[1]d (customer_id);
 ALTER TABLE customers ADD COLUMN last_order_%[1]d bigint;
 ALTER TABLE orders_%[1]d ADD CONSTRAINT positive CHECK (total >= 0) NOT VALID;
@@ -31,7 +31,7 @@ COMMENT ON TABLE orders_%[1]d IS 'one of many';
 func BenchmarkFolder(b *testing.B) {
 	dir := b.TempDir()
 	for i := range 300 {
-		if err := os.WriteFile(filepath.Join(dir, fmt.Sprintf("%04d_more.up.sql", i)), fmt.Appendf(nil, ten, i), 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, fmt.Sprintf("%04d_more.up.sql", i)), fmt.Appendf(nil, tenStatementsSQL, i), 0o600); err != nil {
 			b.Fatal(err)
 		}
 	}
@@ -51,7 +51,7 @@ func BenchmarkFolder(b *testing.B) {
 			n += len(held[len(held)-1].Statements)
 		}
 		if n != 3000 {
-			b.Fatal(n)
+			b.Fatalf("got %d statements, want 3000", n)
 		}
 	}
 	runtime.GC()

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestSQLInTheLineOfABreakpointIsRefused(t *testing.T) {
+func TestSQLAfterDrizzleBreakpointOnSameLineIsRefused(t *testing.T) {
 	for sql, want := range map[string]string{
 		"SELECT 1;--> statement-breakpoint DROP TABLE a": "Line 1 has SQL after --> statement-breakpoint",
 		"SELECT 1;\n--> statement-breakpoint\tSELECT 2":  "Line 2 has SQL after --> statement-breakpoint",
@@ -14,7 +14,7 @@ func TestSQLInTheLineOfABreakpointIsRefused(t *testing.T) {
 		"SELECT 1;--> statement-breakpoint \r\nSELECT 2": "",
 	} {
 		if got := Parse([]byte(sql)).RefusalReason; !strings.HasPrefix(got, want) || want == "" && got != "" {
-			t.Errorf("%q: got %q", sql, got)
+			t.Errorf("%q: got %q, want %q", sql, got, want)
 		}
 	}
 }
@@ -33,7 +33,7 @@ func TestDrizzleBreakpointsEndStatements(t *testing.T) {
 				got = append(got, strings.TrimRight(statement.Text, " "))
 			}
 			if s.ParseError != "" || strings.Join(got, "") != strings.TrimRight(text, " ") || !slices.Equal(got, want) {
-				t.Errorf("%.60q: got %q, %s", text, got, s.ParseError)
+				t.Errorf("%.60q: got %q, %s, want %q", text, got, s.ParseError, want)
 			}
 		}
 	}

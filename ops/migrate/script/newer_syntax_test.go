@@ -7,7 +7,7 @@ import (
 )
 
 // Each statement of PostgreSQL 18 or 19 is judged as the older statement that does the same to the rows.
-func TestNewerSyntax(t *testing.T) {
+func TestNewerSyntaxParsesAsEquivalentOlderStatement(t *testing.T) {
 	for sql, older := range map[string]string{
 		"ALTER TABLE t ADD CONSTRAINT c NOT NULL a NOT VALID":                                                                                     "ALTER TABLE t ADD CONSTRAINT c CHECK (a IS NOT NULL) NOT VALID",
 		"ALTER TABLE t ADD NOT NULL \"a b\"":                                                                                                      "ALTER TABLE t ADD CHECK (\"a b\" IS NOT NULL)",
@@ -24,12 +24,12 @@ func TestNewerSyntax(t *testing.T) {
 	} {
 		got, want := Parse([]byte("SELECT 1; "+sql+";")), Parse([]byte(older))
 		if got.ParseError != "" || want.ParseError != "" || len(got.Statements) != 2 {
-			t.Errorf("%s: %q, %s: %q", sql, got.ParseError, older, want.ParseError)
+			t.Errorf("%s: got %q, %s: got %q, want both to parse", sql, got.ParseError, older, want.ParseError)
 			continue
 		}
 		s := got.Statements[1]
 		if deparse(s.Node) != deparse(want.Statements[0].Node) || s.Text != " "+sql+";" || s.NeedsVersion < 18 || got.Statements[0].NeedsVersion != 0 {
-			t.Errorf("%s: %+v is %s", sql, s, deparse(s.Node))
+			t.Errorf("%s: got %+v as %s, want %s for version 18 or later", sql, s, deparse(s.Node), older)
 		}
 	}
 }

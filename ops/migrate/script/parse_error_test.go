@@ -7,7 +7,7 @@ import (
 	"unicode/utf16"
 )
 
-func TestRefused(t *testing.T) {
+func TestBadEncodingPsqlCommandsAndOpenTransactionsAreRefused(t *testing.T) {
 	wide := []byte{0xff, 0xfe}
 	for _, u := range utf16.Encode([]rune("SELECT 1;")) {
 		wide = append(wide, byte(u), byte(u>>8))
@@ -36,13 +36,13 @@ func TestRefused(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := Parse([]byte(test.sql))
 			if !strings.Contains(s.RefusalReason, test.want) || s.RefusalReason != RefusalReason([]byte(test.sql)) || s.Statements != nil || s.ParseError != "" {
-				t.Errorf("got %q, %q", s.RefusalReason, s.ParseError)
+				t.Errorf("got %q, %q, want %q", s.RefusalReason, s.ParseError, test.want)
 			}
 		})
 	}
 }
 
-func TestFault(t *testing.T) {
+func TestParseErrorNamesLineWithoutQuotingLiterals(t *testing.T) {
 	for name, test := range map[string]struct{ sql, want string }{
 		"a newer server's syntax":  {"SELECT 1;\nCREATE PROPERTY GRAPH shop;", `syntax error at or near "PROPERTY" (line 2)`},
 		"a slip":                   {"CREATE TABEL a (b int)", `syntax error at or near "TABEL" (line 1)`},
@@ -65,14 +65,14 @@ func TestFault(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := Parse([]byte(test.sql))
 			if s.ParseError != test.want || s.Mode != AsWritten || s.Statements != nil || s.RefusalReason != "" {
-				t.Errorf("got %q, %s, %q", s.ParseError, s.Mode, s.RefusalReason)
+				t.Errorf("got %q, %s, %q, want %q", s.ParseError, s.Mode, s.RefusalReason, test.want)
 			}
 		})
 	}
 }
 
 // Statements with many rows, columns or sibling conditions are long, but no problem.
-func TestLongButFlat(t *testing.T) {
+func TestLongFlatStatementsParseCompletely(t *testing.T) {
 	for name, sql := range map[string]string{
 		"rows":    "INSERT INTO t (a, b) VALUES (now(), (1+1))" + strings.Repeat(", (now(), (2))", 100_000) + " ON CONFLICT DO NOTHING;",
 		"inserts": strings.Repeat("INSERT INTO t (a, b) VALUES (now(), 'x;y');\n", 50_000),
@@ -83,23 +83,24 @@ func TestLongButFlat(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := Parse([]byte(sql))
-			if s.ParseError+s.RefusalReason != "" || joined(s) != sql {
-				t.Errorf("got %q, %q, %d statements", s.ParseError, s.RefusalReason, len(s.Statements))
+			if s.ParseError+s.RefusalReason != "" || joinStatements(s) != sql {
+				t.Errorf("got %q, %q, %d statements, want the whole text without an error",
+					s.ParseError, s.RefusalReason, len(s.Statements))
 			}
 		})
 	}
 }
 
 // The tree of an INSERT keeps only the first row, but everything after the rows.
-func TestRowsAreLeftOut(t *testing.T) {
+func TestInsertTreeKeepsOnlyFirstRow(t *testing.T) {
 	for _, rows := range []int{3, 60_000} { // at once, and piece by piece
 		s := Parse([]byte("INSERT INTO t VALUES (1, 'a')" + strings.Repeat(", (2, 'b')", rows) + " ON CONFLICT (a) DO NOTHING RETURNING a; DROP TABLE u"))
-		if got := fmt.Sprint(tagsOf(s)); got != "[INSERT DROP TABLE]" {
-			t.Fatalf("%d rows: %s %s", rows, got, s.ParseError)
+		if got := fmt.Sprint(statementTags(s)); got != "[INSERT DROP TABLE]" {
+			t.Fatalf("%d rows: %s %s, want INSERT and DROP TABLE", rows, got, s.ParseError)
 		}
 		insert := s.Statements[0].Node.GetInsertStmt()
 		if n := len(insert.GetSelectStmt().GetSelectStmt().GetValuesLists()); n != 1 || insert.GetOnConflictClause() == nil || insert.GetReturningList() == nil {
-			t.Errorf("%d rows: %d kept; %v", rows, n, insert)
+			t.Errorf("%d rows: got %d in %v, want 1, with ON CONFLICT and RETURNING", rows, n, insert)
 		}
 	}
 }

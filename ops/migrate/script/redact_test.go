@@ -6,7 +6,7 @@ import (
 	"unicode/utf8"
 )
 
-func TestRedact(t *testing.T) {
+func TestRedactHidesSecretsAndKeepsOtherSQL(t *testing.T) {
 	for _, sql := range []string{
 		"CREATE ROLE a LOGIN PASSWORD 'hunter2'",
 		"ALTER USER a WITH ENCRYPTED PASSWORD 'hunter2' VALID UNTIL '2030-01-01'",
@@ -31,21 +31,21 @@ func TestRedact(t *testing.T) {
 		"INSERT INTO users (name, token) VALUES ('a', 'hunter2'), (",                                                                       // cut off
 	} {
 		if got := Redact(sql); strings.Contains(got, "hunter2") || !strings.Contains(got, "***") {
-			t.Errorf("%s\nis shown as %s", sql, got)
+			t.Errorf("%s\ngot %s, want the secret hidden", sql, got)
 		}
 		if s := Parse([]byte(sql)); len(s.Statements) == 1 && strings.Contains(s.Statements[0].DisplayText(), "hunter2") {
-			t.Errorf("%s\nis shown as %s", sql, s.Statements[0].DisplayText())
+			t.Errorf("%s\ngot %s, want the secret hidden", sql, s.Statements[0].DisplayText())
 		}
 	}
-	if got := Redact("INSERT INTO users (name, password) VALUES ('ana', 'hunter2')"); got != "INSERT INTO users (name, password) VALUES ('ana', '***')" {
-		t.Errorf("got %s", got)
+	if got, want := Redact("INSERT INTO users (name, password) VALUES ('ana', 'hunter2')"), "INSERT INTO users (name, password) VALUES ('ana', '***')"; got != want {
+		t.Errorf("got %s, want %v", got, want)
 	}
 	if got := Redact("UPDATE logs SET url = regexp_replace(url, 'token=[^&]+', 'token=');\nDROP TABLE orders;"); !strings.HasSuffix(got, ", 'token=');\nDROP TABLE orders;") {
-		t.Errorf("what runs is not shown: %s", got)
+		t.Errorf("got %s, want the following SQL unchanged", got)
 	}
 	long := Statement{Text: "\nINSERT INTO users (name, token) VALUES ('é', 'hunter2')" + strings.Repeat(", ('é', 'hunter2')", 100_000)}
 	if got := long.DisplayText(); len(got) > maxShownBytes+100 || strings.Contains(got, "hunter") || !strings.HasSuffix(got, " …") || !utf8.ValidString(got) {
-		t.Errorf("%d bytes: %.200s", len(got), got)
+		t.Errorf("got %d bytes: %.200s, want short valid text without the secret", len(got), got)
 	}
 	for _, sql := range []string{
 		"INSERT INTO users (token) VALUES (1), (NULL)",
@@ -58,7 +58,7 @@ func TestRedact(t *testing.T) {
 		"CREATE FUNCTION f() RETURNS text LANGUAGE sql AS $$ SELECT password $$;\nDROP TABLE orders;",
 	} {
 		if got := Redact(sql); got != sql {
-			t.Errorf("%s\nis shown as %s", sql, got)
+			t.Errorf("want %s unchanged, got %s", sql, got)
 		}
 	}
 }

@@ -7,14 +7,14 @@ import (
 	"testing"
 )
 
-func tagsOf(s Script) (all []string) {
+func statementTags(s Script) (all []string) {
 	for _, st := range s.Statements {
 		all = append(all, st.Tag)
 	}
 	return all
 }
 
-func TestParse(t *testing.T) {
+func TestParseSplitsStatementsAndChoosesRunMode(t *testing.T) {
 	for name, test := range map[string]struct {
 		sql  string
 		mode RunMode
@@ -49,17 +49,17 @@ func TestParse(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := Parse([]byte(test.sql))
-			if got := fmt.Sprint(tagsOf(s)); got != test.want || s.Mode != test.mode || s.ParseError+s.RefusalReason != "" {
-				t.Errorf("got %s, %s, %q, %q", got, s.Mode, s.ParseError, s.RefusalReason)
+			if got := fmt.Sprint(statementTags(s)); got != test.want || s.Mode != test.mode || s.ParseError+s.RefusalReason != "" {
+				t.Errorf("got %s, %s, %q, %q, want %s, %s", got, s.Mode, s.ParseError, s.RefusalReason, test.want, test.mode)
 			}
-			if len(s.Statements) > 0 && joined(s) != test.sql {
-				t.Errorf("joined: %q", joined(s))
+			if len(s.Statements) > 0 && joinStatements(s) != test.sql {
+				t.Errorf("joined = %q, want %q", joinStatements(s), test.sql)
 			}
 		})
 	}
 }
 
-func joined(s Script) string {
+func joinStatements(s Script) string {
 	var b strings.Builder
 	for _, st := range s.Statements {
 		b.WriteString(st.Text)
@@ -68,7 +68,7 @@ func joined(s Script) string {
 }
 
 // PostgreSQL refuses these statements inside a transaction. TestAloneIsWhatTheServerRefuses checks this with a real server.
-var loners = []string{
+var nontransactionalStatements = []string{
 	"CREATE INDEX CONCURRENTLY i ON t (a)", "DROP INDEX CONCURRENTLY i", "REINDEX INDEX CONCURRENTLY i",
 	"REINDEX (CONCURRENTLY, VERBOSE) TABLE t", "REINDEX (CONCURRENTLY 1) TABLE t", "REINDEX SCHEMA public", "VACUUM t", "VACUUM (FULL) t", "CLUSTER",
 	"ALTER TABLE p DETACH PARTITION p1 CONCURRENTLY", "ALTER SYSTEM SET work_mem = '5MB'", "CREATE DATABASE d", "DROP DATABASE d",
@@ -77,19 +77,19 @@ var loners = []string{
 	"DO $$ BEGIN COMMIT AND CHAIN; END $$",
 }
 
-var social = []string{
+var transactionalStatements = []string{
 	"CREATE INDEX i ON t (a)", "DROP INDEX i", "REINDEX INDEX i", "REINDEX (CONCURRENTLY false) TABLE t", "REINDEX (CONCURRENTLY 0) TABLE t", "ANALYZE t", "CLUSTER t USING i",
 	"ALTER TABLE p DETACH PARTITION p1", "ALTER DATABASE postgres SET work_mem = '5MB'", "ALTER DATABASE postgres CONNECTION LIMIT 10",
 	"DISCARD TEMP", "CREATE SUBSCRIPTION s CONNECTION 'dbname=x' PUBLICATION p WITH (connect = false)",
 	"REFRESH MATERIALIZED VIEW CONCURRENTLY m", "ALTER TYPE e ADD VALUE 'x'", "TRUNCATE t", "DO $$ BEGIN NULL; END $$",
 }
 
-func TestAlone(t *testing.T) {
-	for want, all := range map[bool][]string{true: loners, false: social} {
+func TestStatementsThatForbidTransactionAreDetected(t *testing.T) {
+	for want, all := range map[bool][]string{true: nontransactionalStatements, false: transactionalStatements} {
 		for _, sql := range all {
 			s := Parse([]byte(sql))
 			if len(s.Statements) != 1 || s.Statements[0].ForbidsTransaction != want {
-				t.Errorf("%s: alone should be %v: %+v %s", sql, want, s.Mode, s.ParseError)
+				t.Errorf("%s: want ForbidsTransaction = %v, got mode %+v %s", sql, want, s.Mode, s.ParseError)
 			}
 		}
 	}
@@ -105,19 +105,19 @@ func TestAlone(t *testing.T) {
 		"ALTER TABLE p DETACH PARTITION p1 FINALIZE":                                 false,
 	} {
 		if s := Parse([]byte(sql)); s.Statements[0].ForbidsTransaction != want {
-			t.Errorf("%s: alone should be %v", sql, want)
+			t.Errorf("%s: got the opposite, want ForbidsTransaction = %v", sql, want)
 		}
 	}
 }
 
-func TestLinesAndPlaces(t *testing.T) {
+func TestStatementPositionMapsToLineAndColumnOfFile(t *testing.T) {
 	s := Parse([]byte("-- head\n\nCREATE TABLE a (\n  b int\n); SELECT 'é', x;\n\n/* two\nlines */\nDROP TABLE c"))
 	var lines []int
 	for _, st := range s.Statements {
 		lines = append(lines, st.Line)
 	}
 	if !slices.Equal(lines, []int{3, 5, 9}) {
-		t.Fatalf("got %v", lines)
+		t.Fatalf("got %v, want [3 5 9]", lines)
 	}
 	second := s.Statements[1] // its text begins with the blank behind the semicolon
 	for position, want := range map[int][2]int{0: {5, 0}, 1: {5, 3}, 2: {5, 4}, 9: {5, 11}, 14: {5, 16}} {
@@ -127,11 +127,11 @@ func TestLinesAndPlaces(t *testing.T) {
 	}
 	x := strings.Index(s.Statements[2].Text, "DROP")
 	if line, column := s.Statements[2].LineAndColumn(x + 1); line != 9 || column != 1 {
-		t.Errorf("got %d:%d", line, column)
+		t.Errorf("got %d:%d, want 9:1", line, column)
 	}
 }
 
-func TestLeaks(t *testing.T) {
+func TestLeakedSettingsListsSettingsThatOutliveFile(t *testing.T) {
 	for sql, want := range map[string]string{
 		"SET search_path = a":                                    "[search_path]",
 		"SET LOCAL search_path = a":                              "[]",
@@ -153,7 +153,7 @@ func TestLeaks(t *testing.T) {
 	}
 }
 
-func TestAllows(t *testing.T) {
+func TestAllowCommentsAttachToTheirStatement(t *testing.T) {
 	s := Parse([]byte(strings.Join([]string{
 		"-- dbbot:allow 38 the table was never used",
 		"DROP TABLE a; -- dbbot:allow 39 on its own line",
@@ -167,24 +167,24 @@ func TestAllows(t *testing.T) {
 		{"38", "the table was never used", 0, 1}, {"39", "on its own line", 0, 2}, {"index", "small table", 1, 4}, {"bare", "", 3, 7},
 	}
 	if !slices.Equal(s.AllowComments, want) {
-		t.Errorf("got %+v (%s)", s.AllowComments, s.ParseError)
+		t.Errorf("got %+v (%s), want %+v", s.AllowComments, s.ParseError, want)
 	}
 	if s := Parse([]byte("-- dbbot:allow 69 syntax of tomorrow\nSELEC 1")); len(s.AllowComments) != 1 || s.AllowComments[0].Statement != -1 {
-		t.Errorf("got %+v", s)
+		t.Errorf("got %+v, want one comment for the whole file", s)
 	}
 }
 
-func TestWarnings(t *testing.T) {
+func TestPrismaWarningsAreReadFromBlockComment(t *testing.T) {
 	s := Parse([]byte("/*\n  Warnings:\n\n  - You are about to drop the column `a` on the `B` table. All the data in the column will be lost.\n  - Added the required column `c`\n    to the `B` table.\n\n*/\nSELECT 1;"))
 	want := []string{
 		"You are about to drop the column `a` on the `B` table. All the data in the column will be lost.",
 		"Added the required column `c` to the `B` table.",
 	}
 	if !slices.Equal(s.PrismaWarnings, want) {
-		t.Errorf("got %q", s.PrismaWarnings)
+		t.Errorf("got %q, want %q", s.PrismaWarnings, want)
 	}
 	if s := Parse([]byte("-- Warnings:\n-- - none\nSELECT 1")); s.PrismaWarnings != nil {
-		t.Errorf("got %q", s.PrismaWarnings)
+		t.Errorf("got %q, want no warnings", s.PrismaWarnings)
 	}
 }
 
@@ -204,11 +204,11 @@ func TestNewEnumValuesAreCommittedBeforeTheirUse(t *testing.T) {
 	} {
 		s := Parse([]byte(sql))
 		if s.Mode != want || s.RefusalReason != "" {
-			t.Errorf("%s: %s %s", sql, s.Mode, s.RefusalReason)
+			t.Errorf("%s: got %s %s, want %s", sql, s.Mode, s.RefusalReason, want)
 		}
 	}
 	afterCommit := Parse([]byte("COMMIT; ALTER TYPE e ADD VALUE 'x'; UPDATE t SET a = 'x'; UPDATE t SET b = 1"))
 	if end := afterCommit.AtomicGroupEnd(1); end != 2 {
-		t.Errorf("the new value belongs to a transaction up to statement %d", end)
+		t.Errorf("the new value belongs to a transaction up to statement %d, want 2", end)
 	}
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/dbbot/dbbot/ops"
 )
 
-// fragments are statements that a simple splitter would split in the wrong places.
-var fragments = []string{
+// trickyStatements are statements that a simple splitter would split in the wrong places.
+var trickyStatements = []string{
 	"SELECT 1", "SELECT 'a;b'", `SELECT E'\';'`, `SELECT E'a\\'`, "SELECT '\\'", `SELECT "x;""y" FROM "a;"`, "SELECT $$;$$", "SELECT $a$;$$;$b$;$a$",
 	"SELECT U&'d\\0061t\\+000061;'", "SELECT B'01', X'ff', N'x;'", "SELECT 1.5e3, .5", "SELECT E'a'\n'\\';'", "SELECT 'a' -- ;\n", "SELECT a$1$2",
 	"SELECT N'\\'", "SELECT $x9$;$x9$, a9z_e FROM e9", "SELECT $1", "SELECT 1/*;*//*/*;*/;*/", "SELECT 1--;\n", "SELECT a -- '\n, b", "SELECT 5 /**/ - -- x\n 3", "SELECT 'é;ü', \"ö;\"",
@@ -23,14 +23,14 @@ var fragments = []string{
 	"EXPLAIN SELECT 1", "CREATE FUNCTION f(begin int) RETURNS int LANGUAGE sql AS 'SELECT 1;'", "COMMENT ON TABLE t IS E'it\\'s; -- /* $$'", "SELECT a<b, c||';', d->>'x;', @-5",
 }
 
-// drawn returns a random file of statements with random text between them.
-func drawn(t *rapid.T) string {
+// drawFile returns a random file of statements with random text between them.
+func drawFile(t *rapid.T) string {
 	gaps := []string{"", " ", "\n", "\r\n\t", "-- a ; comment\n", "/* a ; /* deep ' */ \" */", ";", " ; ;", "/**/", "\f\v"}
 	var b strings.Builder
 	n := rapid.IntRange(0, 12).Draw(t, "statements")
 	for i := range n {
 		b.WriteString(rapid.SampledFrom(gaps).Draw(t, "gap"))
-		b.WriteString(rapid.SampledFrom(fragments).Draw(t, "statement"))
+		b.WriteString(rapid.SampledFrom(trickyStatements).Draw(t, "statement"))
 		b.WriteString(rapid.SampledFrom([]string{"", " ", "\n"}).Draw(t, "behind"))
 		if i < n-1 || rapid.Bool().Draw(t, "ended") {
 			b.WriteString(";")
@@ -42,61 +42,61 @@ func drawn(t *rapid.T) string {
 
 // Whatever the file contains: its statements joined are the file, each begins at its Offset, and the scanner, which splits long
 // files, finds the same ends as the parser.
-func TestNothingIsLost(t *testing.T) {
+func TestSplitStatementsJoinToOriginalText(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		text := drawn(t)
+		text := drawFile(t)
 		s := Parse([]byte(text))
 		if s.ParseError+s.RefusalReason != "" {
-			t.Fatalf("%q: %s%s", text, s.ParseError, s.RefusalReason)
+			t.Fatalf("%q: got %s%s, want it to parse", text, s.ParseError, s.RefusalReason)
 		}
-		if len(s.Statements) > 0 && joined(s) != text {
-			t.Fatalf("%q\njoined: %q", text, joined(s))
+		if len(s.Statements) > 0 && joinStatements(s) != text {
+			t.Fatalf("want %q, got joined %q", text, joinStatements(s))
 		}
 		for _, st := range s.Statements {
 			if text[st.Offset:st.Offset+len(st.Text)] != st.Text {
-				t.Fatalf("%q is not at %d", st.Text, st.Offset)
+				t.Fatalf("want %q at offset %d, got other text", st.Text, st.Offset)
 			}
 			if first := st.Offset + ops.FirstSQLTokenOffset(st.Text); st.Line != 1+strings.Count(text[:first], "\n") {
-				t.Fatalf("%q is in another line than %d", st.Text, st.Line)
+				t.Fatalf("%q: line = %d, want the line of its first token", st.Text, st.Line)
 			}
 		}
-		same(t, text, s.Statements)
+		assertScannerAgrees(t, text, s.Statements)
 	})
 }
 
-// same checks that the parser and the scanner find the same statements.
-func same(t interface{ Fatalf(string, ...any) }, text string, want []Statement) {
+// assertScannerAgrees checks that the parser and the scanner find the same statements.
+func assertScannerAgrees(t interface{ Fatalf(string, ...any) }, text string, want []Statement) {
 	pieces, err := scanStatements(text)
 	c := splitter{text: text, originalText: text, line: 1}
 	if err == nil {
 		err = c.parseEachStatement(pieces)
 	}
 	if err != nil || len(c.statements) != len(want) {
-		t.Fatalf("%q: %v; %d statements, not %d", text, err, len(c.statements), len(want))
+		t.Fatalf("%q: got %v and %d statements, want %d", text, err, len(c.statements), len(want))
 	}
 	for i, st := range c.statements {
 		if w := want[i]; st.Text != w.Text || st.Offset != w.Offset || st.Line != w.Line || st.Tag != w.Tag || st.column != w.column {
-			t.Fatalf("statement %d:\n%+v, not\n%+v", i, st, w)
+			t.Fatalf("statement %d: got\n%+v, want\n%+v", i, st, w)
 		}
 	}
 }
 
-func FuzzParse(f *testing.F) {
-	for _, fragment := range fragments {
+func FuzzParseKeepsTextAndAgreesWithScanner(f *testing.F) {
+	for _, fragment := range trickyStatements {
 		f.Add([]byte(fragment + ";" + fragment))
 	}
 	f.Fuzz(func(t *testing.T, sql []byte) {
 		s := Parse(sql)
-		if len(s.Statements) > 0 && joined(s) != string(sql) {
-			t.Fatalf("joined: %q", joined(s))
+		if len(s.Statements) > 0 && joinStatements(s) != string(sql) {
+			t.Fatalf("joined = %q, want %q", joinStatements(s), sql)
 		}
 		if (s.ParseError != "" || s.RefusalReason != "") && len(s.Statements) > 0 || s.ParseError != "" && s.RefusalReason != "" {
-			t.Fatalf("%q, %q and %d statements", s.ParseError, s.RefusalReason, len(s.Statements))
+			t.Fatalf("%q, %q and %d statements, want only one of them", s.ParseError, s.RefusalReason, len(s.Statements))
 		}
 		if pieces, err := scanStatements(string(sql)); err == nil && len(s.Statements) > 0 {
 			c := splitter{text: string(sql), originalText: string(sql), line: 1}
 			if c.parseEachStatement(pieces) == nil { // a name such as END may mislead the scanner: then it must notice
-				same(t, string(sql), s.Statements)
+				assertScannerAgrees(t, string(sql), s.Statements)
 			}
 		}
 		for _, st := range s.Statements {

@@ -12,7 +12,7 @@ import (
 // every statement can run after the previous ones on an empty database as a superuser. So the test can compare commandTag with
 // the server's own tags.
 
-var every = []string{
+var statementsOfEveryKind = []string{
 	"CREATE SCHEMA s", "CREATE TABLE t (a int PRIMARY KEY, b text)", "CREATE TABLE u AS SELECT 1 AS a", "SELECT 1 AS a INTO v", "CREATE VIEW w AS SELECT * FROM t",
 	"CREATE MATERIALIZED VIEW m AS SELECT * FROM t", "REFRESH MATERIALIZED VIEW m", "ALTER MATERIALIZED VIEW m RENAME TO n", "DROP MATERIALIZED VIEW n", "ALTER VIEW w RENAME TO x",
 	"ALTER TABLE t ADD c int", "ALTER TABLE t RENAME COLUMN c TO d", "ALTER TABLE t RENAME CONSTRAINT t_pkey TO t_key", "ALTER TABLE t SET SCHEMA s", "ALTER TABLE s.t SET SCHEMA public",
@@ -35,61 +35,62 @@ var every = []string{
 	"DROP VIEW x", "DROP TABLE t, u, v CASCADE", "DROP FUNCTION f", "DROP SCHEMA s", "START TRANSACTION", "COMMIT", "BEGIN", "ROLLBACK", "BEGIN", "END", "BEGIN", "ABORT", "BEGIN", "PREPARE TRANSACTION 'x'",
 }
 
-var counts = regexp.MustCompile(` [0-9 ]+$`)
+var rowCountSuffix = regexp.MustCompile(` [0-9 ]+$`)
 
-var selects = map[string]bool{"CREATE TABLE AS": true, "SELECT INTO": true, "CREATE MATERIALIZED VIEW": true, "EXECUTE": true}
+var tagsReportedAsSelect = map[string]bool{"CREATE TABLE AS": true, "SELECT INTO": true, "CREATE MATERIALIZED VIEW": true, "EXECUTE": true}
 
-func TestTagsAreTheServers(t *testing.T) {
+func TestCommandTagsMatchServer(t *testing.T) {
 	c := connect(t)
-	if _, err := answers(t, c, "BEGIN; CREATE FUNCTION ef() RETURNS event_trigger LANGUAGE plpgsql AS 'BEGIN END'"); err != nil {
+	if _, err := execForResults(t, c, "BEGIN; CREATE FUNCTION ef() RETURNS event_trigger LANGUAGE plpgsql AS 'BEGIN END'"); err != nil {
 		t.Fatal(err)
 	}
 	old := strings.HasPrefix(c.ParameterStatus("server_version"), "14.")
-	for _, sql := range every {
+	for _, sql := range statementsOfEveryKind {
 		statements, err := splitStatements(sql)
 		if old && strings.HasPrefix(sql, "MERGE") {
 			continue // it came with 15
 		}
 		if len(statements) != 1 {
-			t.Errorf("%s: %v", sql, err)
+			t.Errorf("%s: got %v, want one statement", sql, err)
 			continue
 		}
-		said, err := answers(t, c, sql)
+		results, err := execForResults(t, c, sql)
 		switch failed, _ := errors.AsType[*pgconn.PgError](err); {
 		case failed != nil && failed.Code == "55000" && statements[0].Tag == "PREPARE TRANSACTION": // off by default
 		case err != nil:
 			t.Errorf("%s: %v", sql, err)
-		case counts.ReplaceAllString(said[0], "") != statements[0].Tag && !selects[statements[0].Tag]:
-			t.Errorf("%s: the server says %q, we %q", sql, said[0], statements[0].Tag)
+		case rowCountSuffix.ReplaceAllString(results[0], "") != statements[0].Tag && !tagsReportedAsSelect[statements[0].Tag]:
+			t.Errorf("%s: want the server's tag %q, got %q", sql, results[0], statements[0].Tag)
 		}
 		if statements[0].ForbidsTransaction && statements[0].Tag != "CALL" { // which might commit
-			t.Errorf("%s ran in a transaction, and we say that it cannot", sql)
+			t.Errorf("%s: ForbidsTransaction = true, want false since it ran in a transaction", sql)
 		}
 	}
 }
 
-func TestAloneIsWhatTheServerRefuses(t *testing.T) {
+func TestForbidsTransactionMatchesServerRefusals(t *testing.T) {
 	c := connect(t)
-	if _, err := answers(t, c, `CREATE TABLE t (a int); CREATE INDEX i ON t (a); CREATE TABLE p (a int) PARTITION BY LIST (a);
+	if _, err := execForResults(t, c, `CREATE TABLE t (a int); CREATE INDEX i ON t (a); CREATE TABLE p (a int) PARTITION BY LIST (a);
 		CREATE TABLE p1 PARTITION OF p FOR VALUES IN (1); CREATE TYPE e AS ENUM (); CREATE MATERIALIZED VIEW m AS SELECT 1 AS a; CREATE UNIQUE INDEX ON m (a)`); err != nil {
 		t.Fatal(err)
 	}
-	for want, all := range map[bool][]string{true: loners, false: social} {
+	for want, all := range map[bool][]string{true: nontransactionalStatements, false: transactionalStatements} {
 		for _, sql := range all {
-			if _, err := answers(t, c, "BEGIN"); err != nil {
+			if _, err := execForResults(t, c, "BEGIN"); err != nil {
 				t.Fatal(err)
 			}
-			_, err := answers(t, c, sql)
+			_, err := execForResults(t, c, sql)
 			failed, _ := errors.AsType[*pgconn.PgError](err)
 			if refused := failed != nil && (failed.Code == "25001" || failed.Code == "2D000"); refused != want {
-				t.Errorf("%s: refused in a transaction should be %v: %v", sql, want, err)
+				t.Errorf("%s: want refusal in a transaction = %v, got %v", sql, want, err)
 			}
-			if _, err := answers(t, c, "ROLLBACK"); err != nil {
+			if _, err := execForResults(t, c, "ROLLBACK"); err != nil {
 				t.Fatal(err)
 			}
-			inside, behind := Parse([]byte("BEGIN; "+sql+"; COMMIT")), Parse([]byte("BEGIN; COMMIT; "+sql))
-			if refused := want && !strings.HasPrefix(sql, "DO"); refused != (inside.RefusalReason != "") || behind.RefusalReason != "" {
-				t.Errorf("%s: in the file's own transaction %q, behind it %q", sql, inside.RefusalReason, behind.RefusalReason)
+			inside, after := Parse([]byte("BEGIN; "+sql+"; COMMIT")), Parse([]byte("BEGIN; COMMIT; "+sql))
+			if refused := want && !strings.HasPrefix(sql, "DO"); refused != (inside.RefusalReason != "") || after.RefusalReason != "" {
+				t.Errorf("%s: refusal inside the transaction = %q, after it = %q, want refusal inside = %t and none after",
+					sql, inside.RefusalReason, after.RefusalReason, refused)
 			}
 		}
 	}

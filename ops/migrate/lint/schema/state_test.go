@@ -9,8 +9,8 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate/script"
 )
 
-// applied returns the state of a small database after the statements.
-func applied(sql string) *State {
+// stateAfter returns the state of a small database after the statements.
+func stateAfter(sql string) *State {
 	orders := Table{Kind: OrdinaryTable, Rows: 900, Columns: []Column{{Name: "id", Type: "bigint"}, {Name: "note", Type: "text"}}}
 	orders.Access = Access{Owner: "app", Grants: []Grant{{Role: "web", Right: "SELECT"}}}
 	s := NewState(Facts{Role: "app", SearchPath: []string{"public"}, Tables: map[string]Table{"public.orders": orders}})
@@ -21,7 +21,7 @@ func applied(sql string) *State {
 	return s
 }
 
-func TestApply(t *testing.T) {
+func TestApplyTracksColumnsGrantsRoleAndSearchPath(t *testing.T) {
 	t.Parallel()
 	columnsOf := func(key string) func(*State) any {
 		return func(s *State) any {
@@ -48,13 +48,13 @@ func TestApply(t *testing.T) {
 		{"BEGIN; SET LOCAL ROLE admin; COMMIT", func(s *State) any { return s.SessionRole() }, "app"},
 		{"SET search_path TO shop, public", func(s *State) any { return s.KeyOfNewRelation(&pg.RangeVar{Relname: "carts"}) }, "shop.carts"},
 	} {
-		if got := fmt.Sprint(tt.read(applied(tt.sql))); got != tt.want {
+		if got := fmt.Sprint(tt.read(stateAfter(tt.sql))); got != tt.want {
 			t.Errorf("%s: %s, want %s", tt.sql, got, tt.want)
 		}
 	}
 }
 
-func TestMentioned(t *testing.T) {
+func TestNamesInStatementsListsEachRelationOnce(t *testing.T) {
 	sql := `ALTER TABLE a ADD FOREIGN KEY (x) REFERENCES s.b; DROP INDEX s.i, j; DROP TRIGGER t ON c; UPDATE d SET x = (SELECT 1 FROM "E");
 		CREATE TABLE f (LIKE g); ALTER TABLE f ATTACH PARTITION h FOR VALUES IN (1); CREATE VIEW v AS SELECT * FROM a; COMMENT ON TABLE k IS 'x'; DROP POLICY p ON s.l;
 		REINDEX INDEX m; GRANT SELECT ON n TO ana; DROP TABLE o`
@@ -69,7 +69,7 @@ func TestMentioned(t *testing.T) {
 	}
 }
 
-func TestSizes(t *testing.T) {
+func TestTableSizeIsFormattedWithRoundedRowsAndBytes(t *testing.T) {
 	for _, c := range []struct {
 		rows, bytes int64
 		want        string

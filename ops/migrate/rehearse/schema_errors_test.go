@@ -7,15 +7,15 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// TestARehearsalRefusesWhatTheSchemaDecides has failures that no rule of the linter predicts, because a rehearsal is
+// TestRehearsalFindsSchemaErrorsThatLintCannotPredict has failures that no rule of the linter predicts, because a rehearsal is
 // certain of them.
-func TestARehearsalRefusesWhatTheSchemaDecides(t *testing.T) {
+func TestRehearsalFindsSchemaErrorsThatLintCannotPredict(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	h := readHistory(t, "testdata/refused.sql")
 	url := clustertest.NewDatabase(t)
 	clustertest.Exec(t, url, h.seed)
-	w, err := newLockTracer(t.Context(), unprepared(t, url), false)
+	w, err := newLockTracer(t.Context(), connectUnprepared(t, url), false)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -24,7 +24,7 @@ func TestARehearsalRefusesWhatTheSchemaDecides(t *testing.T) {
 	for _, text := range h.files {
 		name, sql, _ := strings.Cut(text, "\n")
 		trace = Trace{}
-		if err := p.runSteps(t.Context(), steps(sql)); err != nil {
+		if err := p.runSteps(t.Context(), parseSteps(sql)); err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
 		if trace.Failure != nil {
@@ -33,15 +33,15 @@ func TestARehearsalRefusesWhatTheSchemaDecides(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		said := ""
+		reported := ""
 		switch {
 		case trace.Failure != nil && trace.Failure.Certain:
-			said = "refused"
+			reported = "refused"
 		case trace.Failure != nil:
-			said = "in doubt"
+			reported = "in doubt"
 		}
-		if _, want, _ := strings.Cut(name, ", "); said != want {
-			t.Errorf("%s: %s, %+v", name, said, trace.Failure)
+		if _, want, _ := strings.Cut(name, ", "); reported != want {
+			t.Errorf("%s: got %s, %+v, want %q", name, reported, trace.Failure, want)
 		}
 	}
 }

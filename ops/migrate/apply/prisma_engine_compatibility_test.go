@@ -13,133 +13,133 @@ import (
 
 // In a database that has tables already, Prisma's engine and dbbot both refuse to begin. After a baseline both have
 // written the same rows.
-func TestPrismasBaselineBesideTheEngine(t *testing.T) {
+func TestBaselineWritesSameRowsAsPrismaEngine(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	e := startEngine(t)
-	f := folder(t, migrate.Prisma, prismaTurnFiles)
+	f := writeFolder(t, migrate.Prisma, prismaActionFiles)
 	theirs, ours := clustertest.NewDatabase(t), clustertest.NewDatabase(t)
 	for _, database := range []string{theirs, ours} {
 		clustertest.Exec(t, database, "CREATE TABLE a (x int)")
 	}
-	if got := e.do(t, theirs, f, "deploy", ""); got.Error != "P3005" {
-		t.Errorf("%+v", got)
+	if got := e.runAction(t, theirs, f, "deploy", ""); got.Error != "P3005" {
+		t.Errorf("got %+v, want P3005", got)
 	}
 	set, _ := f.Load()
-	v := set.CompareWith(history(t, ours, f.Tool))
+	v := set.CompareWith(readHistory(t, ours, f.Tool))
 	if _, err := v.PlanUp(0, ""); err == nil || !strings.Contains(err.Error(), "P3005") {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want P3005", err)
 	}
 	for _, name := range []string{"1_a", "2_b", "3_c"} {
-		if got := e.do(t, theirs, f, "applied", name); got.Message != "" {
-			t.Fatalf("%+v", got)
+		if got := e.runAction(t, theirs, f, "applied", name); got.Message != "" {
+			t.Fatalf("got %+v, want no error", got)
 		}
 	}
 	list, err := v.PlanBaseline("3_c")
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := locked(t, ours, f.Tool)
+	c := openLocked(t, ours, f.Tool)
 	if err := c.BaselineMigrations(t.Context(), list); err != nil {
-		t.Fatal(explained(err))
+		t.Fatal(formatErrorChain(err))
 	}
 	c.Close()
-	if got, want := clustertest.QueryText(t, ours, prismasTable), clustertest.QueryText(t, theirs, prismasTable); got != want {
-		t.Errorf("got\n%s\nthe engine has\n%s", got, want)
+	if got, want := clustertest.QueryText(t, ours, prismaHistorySQL), clustertest.QueryText(t, theirs, prismaHistorySQL); got != want {
+		t.Errorf("got\n%s\nwant the engine's\n%s", got, want)
 	}
-	e.agrees(t, ours, f)
-	if got := e.do(t, ours, f, "deploy", ""); got.Message != "" || len(got.Applied) != 1 || got.Applied[0] != "4_d" {
-		t.Errorf("%+v", got)
+	e.assertSameStatus(t, ours, f)
+	if got := e.runAction(t, ours, f, "deploy", ""); got.Message != "" || len(got.Applied) != 1 || got.Applied[0] != "4_d" {
+		t.Errorf("got %+v, want only 4_d applied", got)
 	}
-	if _, err := carry(t, theirs, 1, f, all); err != nil {
-		t.Error(explained(err))
+	if _, err := runMigrations(t, theirs, 1, f, planAllUp); err != nil {
+		t.Error(formatErrorChain(err))
 	}
 }
 
 // dbbot creates the same history table as the engine.
-func TestPrismasTableBesideTheEngine(t *testing.T) {
+func TestHistoryTableHasSameColumnsAsPrismaEngine(t *testing.T) {
 	t.Parallel()
 	e := startEngine(t)
 	const columns = `SELECT string_agg(concat_ws(' ', attname, format_type(atttypid, atttypmod), attnotnull, pg_get_expr(d.adbin, d.adrelid),
 		(SELECT conname FROM pg_constraint WHERE conrelid = attrelid AND attnum = ANY (conkey) AND contype = 'p')), ', ' ORDER BY attnum)
 		FROM pg_attribute a LEFT JOIN pg_attrdef d ON (d.adrelid, d.adnum) = (a.attrelid, a.attnum) WHERE attrelid = '_prisma_migrations'::regclass AND attnum > 0`
-	f := folder(t, migrate.Prisma, files{"1_a/migration.sql": "CREATE TABLE a ();"})
+	f := writeFolder(t, migrate.Prisma, fileContents{"1_a/migration.sql": "CREATE TABLE a ();"})
 	theirs, ours := clustertest.NewDatabase(t), clustertest.NewDatabase(t)
-	e.do(t, theirs, f, "deploy", "")
-	if _, err := carry(t, ours, 1, f, all); err != nil {
-		t.Fatal(explained(err))
+	e.runAction(t, theirs, f, "deploy", "")
+	if _, err := runMigrations(t, ours, 1, f, planAllUp); err != nil {
+		t.Fatal(formatErrorChain(err))
 	}
 	if got, want := clustertest.QueryText(t, ours, columns), clustertest.QueryText(t, theirs, columns); got != want {
-		t.Errorf("got %s\nthe engine has %s", got, want)
+		t.Errorf("got %s\nwant the engine's %s", got, want)
 	}
 }
 
 // If a file fails and nothing of it remains, the engine keeps a row that only a person can resolve (P3009). dbbot
 // leaves no row, and the engine continues from there. A down migration, which Prisma does not have, leaves a row that
 // the engine understands.
-func TestWhatTheEngineFindsOfDbbots(t *testing.T) {
+func TestPrismaEngineContinuesAfterRolledBackFailureAndDownMigration(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	e := startEngine(t)
-	bad := files{"1_a/migration.sql": "CREATE TABLE a ();", "1_a/down.sql": "DROP TABLE a;", "2_b/migration.sql": "CREATE TABLE b (); SELECT 1 / 0;"}
-	f := folder(t, migrate.Prisma, bad)
+	bad := fileContents{"1_a/migration.sql": "CREATE TABLE a ();", "1_a/down.sql": "DROP TABLE a;", "2_b/migration.sql": "CREATE TABLE b (); SELECT 1 / 0;"}
+	f := writeFolder(t, migrate.Prisma, bad)
 	theirs, ours := clustertest.NewDatabase(t), clustertest.NewDatabase(t)
-	e.do(t, theirs, f, "deploy", "")
-	if _, err := carry(t, ours, 1, f, all); err == nil {
-		t.Fatal("it went through")
+	e.runAction(t, theirs, f, "deploy", "")
+	if _, err := runMigrations(t, ours, 1, f, planAllUp); err == nil {
+		t.Fatal("the migration succeeded, want an error")
 	}
 	for database, want := range map[string]string{theirs: "2", ours: "1"} {
 		if got := clustertest.QueryText(t, database, "SELECT count(*)::text FROM _prisma_migrations"); got != want {
-			t.Errorf("%s rows, not %s", got, want)
+			t.Errorf("got %s rows, want %s", got, want)
 		}
-		e.agrees(t, database, f)
+		e.assertSameStatus(t, database, f)
 	}
 	if err := os.WriteFile(filepath.Join(f.Dir, "2_b/migration.sql"), []byte("CREATE TABLE b ();"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if got := e.do(t, ours, f, "deploy", ""); strings.Join(got.Applied, " ") != "2_b" {
-		t.Errorf("%+v", got)
+	if got := e.runAction(t, ours, f, "deploy", ""); strings.Join(got.Applied, " ") != "2_b" {
+		t.Errorf("got %+v, want only 2_b applied", got)
 	}
 	if err := os.WriteFile(filepath.Join(f.Dir, "2_b/down.sql"), []byte("DROP TABLE b;"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := carry(t, ours, 2, f, down(2)); err != nil {
-		t.Fatal(explained(err))
+	if _, err := runMigrations(t, ours, 2, f, planDown(2)); err != nil {
+		t.Fatal(formatErrorChain(err))
 	}
-	e.agrees(t, ours, f)
-	if got := e.do(t, ours, f, "deploy", ""); strings.Join(got.Applied, " ") != "1_a 2_b" {
-		t.Errorf("%+v", got)
+	e.assertSameStatus(t, ours, f)
+	if got := e.runAction(t, ours, f, "deploy", ""); strings.Join(got.Applied, " ") != "1_a 2_b" {
+		t.Errorf("got %+v, want 1_a and 2_b applied", got)
 	}
-	e.agrees(t, ours, f)
+	e.assertSameStatus(t, ours, f)
 }
 
 // A failed down migration stops the engine, and the engine's own resolve command helps.
-func TestTheEngineStopsAtADownMigrationThatFailed(t *testing.T) {
+func TestFailedDownMigrationBlocksPrismaEngineUntilResolved(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	e := startEngine(t)
-	f := undoable(t, "DROP INDEX CONCURRENTLY by_x; DROP TABLE nothere;")
+	f := writeFolderWithDown(t, "DROP INDEX CONCURRENTLY by_x; DROP TABLE nothere;")
 	for _, truth := range []string{"applied", "rolled-back"} {
 		database := clustertest.NewDatabase(t)
-		if got := e.do(t, database, f, "deploy", ""); got.Message != "" {
-			t.Fatalf("%+v", got)
+		if got := e.runAction(t, database, f, "deploy", ""); got.Message != "" {
+			t.Fatalf("got %+v, want no error", got)
 		}
-		if _, err := carry(t, database, 1, f, down(1)); err == nil {
-			t.Fatal("it went through")
+		if _, err := runMigrations(t, database, 1, f, planDown(1)); err == nil {
+			t.Fatal("the migration succeeded, want an error")
 		}
-		e.agrees(t, database, f)
-		if got := e.do(t, database, f, "deploy", ""); got.Error != "P3009" {
-			t.Errorf("it goes on: %+v", got)
+		e.assertSameStatus(t, database, f)
+		if got := e.runAction(t, database, f, "deploy", ""); got.Error != "P3009" {
+			t.Errorf("deploy returned %+v, want P3009", got)
 		}
-		if got := e.do(t, database, f, truth, "1_a"); got.Message != "" {
-			t.Errorf("%s: %+v", truth, got)
+		if got := e.runAction(t, database, f, truth, "1_a"); got.Message != "" {
+			t.Errorf("%s: got %+v, want no error", truth, got)
 		}
-		e.agrees(t, database, f)
+		e.assertSameStatus(t, database, f)
 	}
 }
 
 // Changes of the folder after the files were applied are reported by both in the same way, or only by dbbot.
-func TestFoldersThatChangedBesideTheEngine(t *testing.T) {
+func TestStatusOfChangedFolderMatchesPrismaEngine(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	e := startEngine(t)
@@ -161,65 +161,65 @@ func TestFoldersThatChangedBesideTheEngine(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			database, f := clustertest.NewDatabase(t), folder(t, migrate.Prisma, files{"1_a/migration.sql": "CREATE TABLE a ();\n", "2_b/migration.sql": "CREATE TABLE b ();\n"})
-			if got := e.do(t, database, f, "deploy", ""); got.Message != "" {
-				t.Fatalf("%+v", got)
+			database, f := clustertest.NewDatabase(t), writeFolder(t, migrate.Prisma, fileContents{"1_a/migration.sql": "CREATE TABLE a ();\n", "2_b/migration.sql": "CREATE TABLE b ();\n"})
+			if got := e.runAction(t, database, f, "deploy", ""); got.Message != "" {
+				t.Fatalf("got %+v, want no error", got)
 			}
 			if err := change(f.Dir); err != nil {
 				t.Fatal(err)
 			}
-			e.agrees(t, database, f)
+			e.assertSameStatus(t, database, f)
 		})
 	}
 }
 
 // The engine waits inside PostgreSQL while dbbot works, and then finds nothing to do.
-func TestTheEngineAndDbbotExcludeEachOther(t *testing.T) {
+func TestPrismaEngineAndDbbotNeverMigrateConcurrently(t *testing.T) {
 	t.Parallel()
 	e := startEngine(t)
 	database := clustertest.NewDatabase(t)
 	clustertest.Exec(t, database, "CREATE SCHEMA beside", "CREATE TABLE beside.gate ()")
-	f := folder(t, migrate.Prisma, files{"1_a/migration.sql": "LOCK TABLE beside.gate; CREATE TABLE a ();", "2_b/migration.sql": "CREATE TABLE b ();"})
-	c := locked(t, database, f.Tool)
-	steps := plan(t, c, f, func(v migrate.Status) ([]migrate.Step, error) { return v.PlanUp(1, "") })
-	answer := make(chan said, 1)
-	go func() { answer <- e.do(t, database, f, "deploy", "") }()
-	waiting(t, database, 1)
+	f := writeFolder(t, migrate.Prisma, fileContents{"1_a/migration.sql": "LOCK TABLE beside.gate; CREATE TABLE a ();", "2_b/migration.sql": "CREATE TABLE b ();"})
+	c := openLocked(t, database, f.Tool)
+	steps := planSteps(t, c, f, planOneUp)
+	answer := make(chan engineResponse, 1)
+	go func() { answer <- e.runAction(t, database, f, "deploy", "") }()
+	waitForLockWaiters(t, database, 1)
 	if _, err := c.Run(t.Context(), steps, func(string, int64, int64) {}); err != nil {
-		t.Fatal(explained(err))
+		t.Fatal(formatErrorChain(err))
 	}
 	c.Close()
 	if got := <-answer; got.Message != "" || strings.Join(got.Applied, " ") != "2_b" {
-		t.Errorf("%+v", got)
+		t.Errorf("got %+v, want only 2_b applied", got)
 	}
 	gate := clustertest.Connect(t, database)
 	if _, err := gate.Exec(t.Context(), "BEGIN; LOCK TABLE beside.gate"); err != nil {
 		t.Fatal(err)
 	}
-	f = folder(t, migrate.Prisma, files{"1_a/migration.sql": "LOCK TABLE beside.gate; CREATE TABLE a ();", "2_b/migration.sql": "CREATE TABLE b ();", "3_c/migration.sql": "CREATE TABLE c AS SELECT * FROM beside.gate;"})
-	go func() { answer <- e.do(t, database, f, "deploy", "") }()
-	atTheGate(t, database, "beside.gate")
-	late := open(t, database, f.Tool, 10)
+	f = writeFolder(t, migrate.Prisma, fileContents{"1_a/migration.sql": "LOCK TABLE beside.gate; CREATE TABLE a ();", "2_b/migration.sql": "CREATE TABLE b ();", "3_c/migration.sql": "CREATE TABLE c AS SELECT * FROM beside.gate;"})
+	go func() { answer <- e.runAction(t, database, f, "deploy", "") }()
+	waitForBlockedSession(t, database, "beside.gate")
+	late := openConn(t, database, f.Tool, 10)
 	late.migrationLockTimeout = 100 * time.Millisecond
-	if err := late.Lock(t.Context(), quiet); err == nil || !strings.Contains(err.Error(), "Another migration is running in orders: session ") {
-		t.Errorf("got %v", err)
+	if err := late.Lock(t.Context(), ignoreWaitReport); err == nil || !strings.Contains(err.Error(), "Another migration is running in orders: session ") {
+		t.Errorf("got %v, want an error about the running migration", err)
 	}
 	if _, err := gate.Exec(t.Context(), "COMMIT"); err != nil {
 		t.Fatal(err)
 	}
 	if got := <-answer; got.Message != "" {
-		t.Errorf("%+v", got)
+		t.Errorf("got %+v, want no error", got)
 	}
 }
 
 // Prisma 8 stores its history in another way. dbbot recognizes and refuses it.
-func TestPrisma8IsRefused(t *testing.T) {
+func TestPlanUpRefusesPrisma8Database(t *testing.T) {
 	t.Parallel()
 	database := clustertest.NewDatabase(t)
 	clustertest.Exec(t, database, "CREATE SCHEMA prisma_contract", "CREATE TABLE prisma_contract.marker (hash text)", "CREATE TABLE prisma_contract.ledger (id bigint)")
-	f := folder(t, migrate.Prisma, prismaFiles)
+	f := writeFolder(t, migrate.Prisma, prismaFiles)
 	set, _ := f.Load()
-	if _, err := set.CompareWith(history(t, database, f.Tool)).PlanUp(0, ""); err == nil || !strings.Contains(err.Error(), "Prisma 8") {
-		t.Errorf("got %v", err)
+	if _, err := set.CompareWith(readHistory(t, database, f.Tool)).PlanUp(0, ""); err == nil || !strings.Contains(err.Error(), "Prisma 8") {
+		t.Errorf("got %v, want an error about Prisma 8", err)
 	}
 }

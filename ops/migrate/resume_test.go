@@ -6,17 +6,17 @@ import (
 )
 
 // PlanUp first continues a failed migration, if it is certain how far the migration came.
-func TestGoingOn(t *testing.T) {
-	set := numbered(1, 2, 10)
-	left := &PartialMigration{Name: set.Migrations[1].Name, Sum: set.Migrations[1].Up.Sum, From: "1", To: "2", AppliedStatements: 3, TotalStatements: 7}
+func TestPlanUpResumesPartiallyAppliedMigrationFirst(t *testing.T) {
+	set := golangMigrateSet(1, 2, 10)
+	partial := &PartialMigration{Name: set.Migrations[1].Name, Sum: set.Migrations[1].Up.Sum, From: "1", To: "2", AppliedStatements: 3, TotalStatements: 7}
 	dirty := []HistoryRow{{Version: "2", Dirty: true}}
-	goesOn := func(n int, to string) string {
-		steps, err := set.CompareWith(History{Tool: GolangMigrate, Rows: dirty, Partial: left}).PlanUp(n, to)
-		said := way(steps, err)
+	planResume := func(n int, to string) string {
+		steps, err := set.CompareWith(History{Tool: GolangMigrate, Rows: dirty, Partial: partial}).PlanUp(n, to)
+		result := formatSteps(steps, err)
 		if err == nil {
-			said += fmt.Sprintf(" (resume %v, %d)", steps[0].Resume, steps[0].AppliedStatements)
+			result += fmt.Sprintf(" (resume %v, %d)", steps[0].Resume, steps[0].AppliedStatements)
 		}
-		return said
+		return result
 	}
 	first, last := set.Migrations[1].Name, set.Migrations[2].Name
 	for _, tt := range []struct {
@@ -32,39 +32,39 @@ func TestGoingOn(t *testing.T) {
 		{0, "10", "↑" + first + " 1→2, ↑" + last + " 2→10 (resume true, 3)"},
 		{0, "1", "no: " + set.Migrations[0].Name + " is not pending: " + first + " failed and must continue first. | "},
 	} {
-		if got := goesOn(tt.n, tt.to); got != tt.want {
-			t.Errorf("up %d %q: %s", tt.n, tt.to, got)
+		if got := planResume(tt.n, tt.to); got != tt.want {
+			t.Errorf("up %d %q: got %s, want %v", tt.n, tt.to, got, tt.want)
 		}
 	}
 }
 
 // If anything has changed since the failure, PlanUp does not continue: a person must say what is true.
-func TestNotGoingOn(t *testing.T) {
+func TestPlanUpDoesNotResumeAfterHistoryOrFileChanged(t *testing.T) {
 	for name, change := range map[string]func(*History, *MigrationSet){
 		"clean by now":        func(j *History, _ *MigrationSet) { j.Rows[0].Dirty = false },
 		"another version":     func(j *History, _ *MigrationSet) { j.Rows[0].Version = "10" },
 		"nothing is known":    func(j *History, _ *MigrationSet) { j.Partial = nil },
-		"the file changed":    func(_ *History, s *MigrationSet) { s.Migrations[1].Up = file("2_c.up.sql", "other") },
+		"the file changed":    func(_ *History, s *MigrationSet) { s.Migrations[1].Up = newFile("2_c.up.sql", "other") },
 		"the file is gone":    func(_ *History, s *MigrationSet) { s.Migrations = s.Migrations[:1] },
 		"another fault":       func(_ *History, s *MigrationSet) { s.Faults = []string{"Version 1 has two up files."} },
 		"it led elsewhere":    func(j *History, _ *MigrationSet) { j.Partial.To = "3" },
 		"another file's name": func(j *History, _ *MigrationSet) { j.Partial.Name = "9_other" },
 	} {
-		set := numbered(1, 2, 10)
+		set := golangMigrateSet(1, 2, 10)
 		j := History{Tool: GolangMigrate, Rows: []HistoryRow{{Version: "2", Dirty: true}}, Partial: &PartialMigration{Name: set.Migrations[1].Name, Sum: set.Migrations[1].Up.Sum, From: "1", To: "2"}}
-		if _, can := set.CompareWith(j).FindResumableMigration(); !can {
-			t.Fatal("it does not even go on as it was left")
+		if _, canResume := set.CompareWith(j).FindResumableMigration(); !canResume {
+			t.Fatal("the unchanged migration is not resumable, want resumable")
 		}
 		step := *set.CompareWith(j).findResumeStep()
 		change(&j, &set)
-		if left, can := set.CompareWith(j).FindResumableMigration(); can && name != "another version" {
-			t.Errorf("%s: it goes on: %+v", name, left)
+		if partial, canResume := set.CompareWith(j).FindResumableMigration(); canResume && name != "another version" {
+			t.Errorf("%s: got resumable migration %+v, want none", name, partial)
 		}
 		if steps, err := set.CompareWith(j).PlanUp(0, ""); err == nil && len(steps) > 0 && steps[0].Resume && name != "another version" {
-			t.Errorf("%s: %+v", name, steps)
+			t.Errorf("%s: got %+v, want no resumed step", name, steps)
 		}
 		if name == "clean by now" && set.CompareWith(j).CanBeginStep(step) {
-			t.Errorf("%s: a run would begin there", name)
+			t.Errorf("%s: CanBeginStep = true, want false", name)
 		}
 	}
 }

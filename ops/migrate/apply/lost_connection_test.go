@@ -15,11 +15,11 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// cutter is a proxy between dbbot and the server. Once the test tells it to, it drops everything from the server, but
+// startCuttableProxy is a proxy between dbbot and the server. Once the test tells it to, it drops everything from the server, but
 // still forwards what dbbot sends.
-func cutter(t *testing.T, past string) (through string, cut func()) {
+func startCuttableProxy(t *testing.T, directURL string) (proxyURL string, cut func()) {
 	t.Helper()
-	server, err := url.Parse(past)
+	server, err := url.Parse(directURL)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -59,44 +59,44 @@ func cutter(t *testing.T, past string) (through string, cut func()) {
 }
 
 // The answer to the COMMIT never arrives, so the result is unknown until somebody inspects it.
-func TestTheAnswerToTheCommitIsLost(t *testing.T) {
+func TestLostCommitResponseIsUnclearUntilInspected(t *testing.T) {
 	t.Parallel()
-	past := clustertest.NewDatabase(t)
-	through, cut := cutter(t, past)
-	f := folder(t, migrate.GolangMigrate, three)
-	ctx := reached(t.Context(), "written", cut)
-	report, err := carryIn(ctx, t, through, 1, f, all)
+	directURL := clustertest.NewDatabase(t)
+	proxyURL, cut := startCuttableProxy(t, directURL)
+	f := writeFolder(t, migrate.GolangMigrate, threeMigrations)
+	ctx := onFirstCrashPoint(t.Context(), "written", cut)
+	report, err := runMigrationsWithContext(ctx, t, proxyURL, 1, f, planAllUp)
 	if !errors.Is(err, ops.ErrOutcomeUnclear) || len(report.FinishedSteps) != 0 {
-		t.Fatalf("%+v, %v", report, err)
+		t.Fatalf("got %+v, %v, want ErrOutcomeUnclear without finished steps", report, err)
 	}
-	found, err := EndAndInspectOrphanedRun(t.Context(), options(past, f.Tool, 1), 3)
+	found, err := EndAndInspectOrphanedRun(t.Context(), testOptions(directURL, f.Tool, 1), 3)
 	if err != nil || found.Outcome != SomeStepsDone || len(found.FinishedSteps) != 1 {
-		t.Errorf("%+v, %v", found, err)
+		t.Errorf("got %+v, %v, want SomeStepsDone with one step", found, err)
 	}
-	if got := state(t, past); got != "1" {
-		t.Errorf("the migration history says %s", got)
+	if got := readVersion(t, directURL); got != "1" {
+		t.Errorf("history = %s, want 1", got)
 	}
 }
 
 // Somebody ends the session before the commit, as the shutdown of a server does. Nothing remains.
-func TestTheSessionIsEnded(t *testing.T) {
+func TestSessionTerminatedBeforeCommitLeavesNoChanges(t *testing.T) {
 	t.Parallel()
 	for _, step := range []string{"begun", "statement", "written"} {
 		t.Run(step, func(t *testing.T) {
 			t.Parallel()
-			url, f := clustertest.NewDatabase(t), folder(t, migrate.GolangMigrate, three)
-			ctx := reached(t.Context(), step, func() {
+			url, f := clustertest.NewDatabase(t), writeFolder(t, migrate.GolangMigrate, threeMigrations)
+			ctx := onFirstCrashPoint(t.Context(), step, func() {
 				clustertest.Exec(t, url, "SELECT pg_terminate_backend(pid, 5000) FROM pg_stat_activity WHERE application_name LIKE 'dbbot migration %' AND datname = current_database()")
 			})
-			report, err := carryIn(ctx, t, url, 1, f, all)
+			report, err := runMigrationsWithContext(ctx, t, url, 1, f, planAllUp)
 			if step == "written" != errors.Is(err, ops.ErrOutcomeUnclear) || err == nil || len(report.FinishedSteps) != 0 {
-				t.Errorf("%+v, %v", report, err)
+				t.Errorf("got %+v, %v, want an error, unclear only after the history was written", report, err)
 			}
 			if step != "written" && !strings.Contains(err.Error(), "No changes of 0001_orders remain.") {
-				t.Errorf("got %v", err)
+				t.Errorf("got %v, want an error that no changes remain", err)
 			}
-			if found, err := EndAndInspectOrphanedRun(t.Context(), options(url, f.Tool, 1), 3); err != nil || found.Outcome != NoStepDone {
-				t.Errorf("%+v, %v", found, err)
+			if found, err := EndAndInspectOrphanedRun(t.Context(), testOptions(url, f.Tool, 1), 3); err != nil || found.Outcome != NoStepDone {
+				t.Errorf("got %+v, %v, want NoStepDone", found, err)
 			}
 		})
 	}
@@ -104,26 +104,26 @@ func TestTheSessionIsEnded(t *testing.T) {
 
 // The connection breaks, and somebody else starts a migration before dbbot has reconnected. The error says that, and
 // not that the database does not answer.
-func TestSomebodyElseBeginsWhenTheConnectionBreaks(t *testing.T) {
+func TestLostConnectionErrorNamesMigrationThatTookOverLock(t *testing.T) {
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
-	f := folder(t, migrate.GolangMigrate, files{"1_a.up.sql": first, "2_b.up.sql": "CREATE INDEX CONCURRENTLY by_total ON orders (total)"})
-	if _, err := carry(t, url, 1, f, one); err != nil {
+	f := writeFolder(t, migrate.GolangMigrate, fileContents{"1_a.up.sql": createOrdersSQL, "2_b.up.sql": "CREATE INDEX CONCURRENTLY by_total ON orders (total)"})
+	if _, err := runMigrations(t, url, 1, f, planOneUp); err != nil {
 		t.Fatal(err)
 	}
-	c, tool := open(t, url, f.Tool, 2), clustertest.Connect(t, url)
+	c, tool := openConn(t, url, f.Tool, 2), clustertest.Connect(t, url)
 	defer c.Close()
-	steps := plan(t, c, f, all)
-	if err := c.Lock(t.Context(), quiet); err != nil {
+	steps := planSteps(t, c, f, planAllUp)
+	if err := c.Lock(t.Context(), ignoreWaitReport); err != nil {
 		t.Fatal(err)
 	}
 	recording, cancel := c.newRecordingContext(t.Context())
 	defer cancel()
 	if end, _ := recording.Deadline(); time.Until(end) <= migrationLockTimeout {
-		t.Error("the time for the recording is over before that for the lock")
+		t.Errorf("recording ends in %v, want more than the lock timeout", time.Until(end))
 	}
 	c.migrationLockTimeout = 100 * time.Millisecond
-	ctx := reached(t.Context(), "alone", func() {
+	ctx := onFirstCrashPoint(t.Context(), "alone", func() {
 		clustertest.Exec(t, url, "SELECT pg_terminate_backend(pid, 5000) FROM pg_stat_activity WHERE application_name LIKE 'dbbot migration %' AND datname = current_database()")
 		if _, err := tool.Exec(t.Context(), "SELECT pg_advisory_lock($1)", c.lockKeys()[1]); err != nil {
 			t.Error(err)
@@ -131,6 +131,6 @@ func TestSomebodyElseBeginsWhenTheConnectionBreaks(t *testing.T) {
 	})
 	_, err := c.Run(ctx, steps, func(string, int64, int64) {})
 	if !errors.Is(err, ops.ErrOutcomeUnclear) || !strings.HasPrefix(err.Error(), "The connection was lost during 2_b. Another migration is running in orders: session ") {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want an unclear outcome that names the other migration", err)
 	}
 }

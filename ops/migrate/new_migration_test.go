@@ -6,7 +6,7 @@ import (
 )
 
 // A new migration has the name that its tool would give it, and comes after all existing ones.
-func TestNext(t *testing.T) {
+func TestNewMigrationPathFollowsToolNamingAndSortsLast(t *testing.T) {
 	t.Parallel()
 	now := time.Date(2026, 12, 22, 8, 15, 0, 0, time.UTC)
 	for _, tt := range []struct {
@@ -27,7 +27,7 @@ func TestNext(t *testing.T) {
 			set.Migrations = []Migration{tt.last}
 		}
 		if got := set.NewMigrationPath("db", `ALTER TABLE "Orders" ADD colour`, now); got != tt.want {
-			t.Errorf("%s after %s: %s, not %s", tt.tool, tt.last.Name, got, tt.want)
+			t.Errorf("%s after %s: got %s, want %s", tt.tool, tt.last.Name, got, tt.want)
 		}
 	}
 }

@@ -16,8 +16,8 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// three has three migrations with their down migrations.
-var three = files{
+// threeMigrations has three migrations with their down migrations.
+var threeMigrations = fileContents{
 	"0001_orders.up.sql":   "CREATE TABLE orders (id bigint PRIMARY KEY);\nINSERT INTO orders VALUES (1), (2);",
 	"0001_orders.down.sql": "DROP TABLE orders;",
 	"0002_total.up.sql":    "ALTER TABLE orders ADD COLUMN total numeric;",
@@ -26,8 +26,8 @@ var three = files{
 	"0003_note.down.sql":   "ALTER TABLE orders DROP COLUMN note;",
 }
 
-// library opens golang-migrate itself for the same folder and database.
-func library(tb testing.TB, url string, f migrate.Folder) *migratelib.Migrate {
+// openLibrary opens golang-migrate itself for the same folder and database.
+func openLibrary(tb testing.TB, url string, f migrate.Folder) *migratelib.Migrate {
 	tb.Helper()
 	db, err := sql.Open("pgx/v5", url)
 	if err != nil {
@@ -45,93 +45,93 @@ func library(tb testing.TB, url string, f migrate.Folder) *migratelib.Migrate {
 	return m
 }
 
-func version(tb testing.TB, m *migratelib.Migrate) uint {
+func libraryVersion(tb testing.TB, m *migratelib.Migrate) uint {
 	tb.Helper()
 	v, dirty, err := m.Version()
 	if err != nil && !errors.Is(err, migratelib.ErrNilVersion) || dirty {
-		tb.Fatalf("version %d, dirty %v, %v", v, dirty, err)
+		tb.Fatalf("version %d, dirty %v, %v, want a clean version", v, dirty, err)
 	}
 	return v
 }
 
-func TestTheLibraryGoesOnWhereDbbotStopped(t *testing.T) {
+func TestGolangMigrateLibraryContinuesFromDbbotVersion(t *testing.T) {
 	t.Parallel()
-	url, f := clustertest.NewDatabase(t), folder(t, migrate.GolangMigrate, three)
-	if report, err := carry(t, url, 1, f, func(v migrate.Status) ([]migrate.Step, error) { return v.PlanUp(2, "") }); err != nil || len(report.FinishedSteps) != 2 {
-		t.Fatalf("%+v, %v", report, err)
+	url, f := clustertest.NewDatabase(t), writeFolder(t, migrate.GolangMigrate, threeMigrations)
+	if report, err := runMigrations(t, url, 1, f, func(v migrate.Status) ([]migrate.Step, error) { return v.PlanUp(2, "") }); err != nil || len(report.FinishedSteps) != 2 {
+		t.Fatalf("got %+v, %v, want two finished steps", report, err)
 	}
-	m := library(t, url, f)
-	if got := version(t, m); got != 2 {
-		t.Fatalf("the library finds version %d", got)
+	m := openLibrary(t, url, f)
+	if got := libraryVersion(t, m); got != 2 {
+		t.Fatalf("version in the library = %d, want 2", got)
 	}
 	if err := m.Up(); err != nil {
 		t.Fatal(err)
 	}
-	if report, err := carry(t, url, 2, f, down(2)); err != nil || len(report.FinishedSteps) != 2 || !report.FinishedSteps[0].Step.Down {
-		t.Fatalf("%+v, %v", report, err)
+	if report, err := runMigrations(t, url, 2, f, planDown(2)); err != nil || len(report.FinishedSteps) != 2 || !report.FinishedSteps[0].Step.Down {
+		t.Fatalf("got %+v, %v, want two finished steps down", report, err)
 	}
-	if got := version(t, m); got != 1 {
-		t.Errorf("the library finds version %d", got)
+	if got := libraryVersion(t, m); got != 1 {
+		t.Errorf("version in the library = %d, want 1", got)
 	}
 	if err := m.Steps(-1); err != nil {
 		t.Fatal(err)
 	}
-	if report, err := carry(t, url, 3, f, all); err != nil || len(report.FinishedSteps) != 3 {
-		t.Fatalf("%+v, %v", report, err)
+	if report, err := runMigrations(t, url, 3, f, planAllUp); err != nil || len(report.FinishedSteps) != 3 {
+		t.Fatalf("got %+v, %v, want three finished steps", report, err)
 	}
 	if err := m.Up(); !errors.Is(err, migratelib.ErrNoChange) {
-		t.Errorf("the library says %v", err)
+		t.Errorf("the library returned %v, want ErrNoChange", err)
 	}
-	if _, err := carry(t, url, 4, f, down(3)); err != nil {
+	if _, err := runMigrations(t, url, 4, f, planDown(3)); err != nil {
 		t.Fatal(err)
 	}
 	if _, _, err := m.Version(); !errors.Is(err, migratelib.ErrNilVersion) {
-		t.Errorf("the library says %v", err)
+		t.Errorf("the library returned %v, want ErrNilVersion", err)
 	}
 }
 
 // dbbot creates the same history table as the library.
-func TestTheTableIsTheTools(t *testing.T) {
+func TestHistoryTableHasSameColumnsAsGolangMigrate(t *testing.T) {
 	t.Parallel()
 	const columns = `SELECT string_agg(concat_ws(' ', attname, format_type(atttypid, atttypmod), attnotnull,
 		(SELECT contype FROM pg_constraint WHERE conrelid = attrelid AND attnum = ANY (conkey) AND contype = 'p')), ', ' ORDER BY attnum)
 		FROM pg_attribute WHERE attrelid = 'schema_migrations'::regclass AND attnum > 0`
 	ours, theirs := clustertest.NewDatabase(t), clustertest.NewDatabase(t)
-	f := folder(t, migrate.GolangMigrate, three)
-	if _, err := carry(t, ours, 1, f, all); err != nil {
+	f := writeFolder(t, migrate.GolangMigrate, threeMigrations)
+	if _, err := runMigrations(t, ours, 1, f, planAllUp); err != nil {
 		t.Fatal(err)
 	}
-	library(t, theirs, f)
+	openLibrary(t, theirs, f)
 	if got, want := clustertest.QueryText(t, ours, columns), clustertest.QueryText(t, theirs, columns); got != want {
-		t.Errorf("got %s, the tool has %s", got, want)
+		t.Errorf("got %s, want the tool's %s", got, want)
 	}
 }
 
-func TestAFailureLeavesNothing(t *testing.T) {
+func TestFailedTransactionalMigrationRollsBackAndNamesLine(t *testing.T) {
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
-	f := folder(t, migrate.GolangMigrate, files{
-		"0001_orders.up.sql": three["0001_orders.up.sql"],
+	f := writeFolder(t, migrate.GolangMigrate, fileContents{
+		"0001_orders.up.sql": threeMigrations["0001_orders.up.sql"],
 		"0002_bad.up.sql":    "CREATE TABLE half ();\n\n-- the next one fails\nINSERT INTO orders\n  VALUES (1);\nCREATE TABLE never ();",
 	})
-	report, err := carry(t, url, 1, f, all)
+	report, err := runMigrations(t, url, 1, f, planAllUp)
 	if err == nil || report.Failure == nil || len(report.FinishedSteps) != 1 {
-		t.Fatalf("%+v, %v", report, err)
+		t.Fatalf("got %+v, %v, want a failure after one step", report, err)
 	}
 	got := *report.Failure
 	if got.Statement != 1 || got.Line != 4 || got.Code != pgerrcode.UniqueViolation || !got.NothingRemains || got.Name != "0002_bad" {
-		t.Errorf("%+v", got)
+		t.Errorf("got %+v, want a unique violation in line 4 of 0002_bad that leaves nothing", got)
 	}
 	if want := `0002_bad.up.sql, line 4: duplicate key value violates unique constraint "orders_pkey". No changes of 0002_bad remain.`; !strings.HasPrefix(err.Error(), want) {
-		t.Errorf("got %s", err)
+		t.Errorf("got %s, want the prefix %q", err, want)
 	}
 	if left := clustertest.QueryText(t, url, "SELECT concat(to_regclass('half'), (SELECT count(*) FROM dbbot_migrations.steps))"); left != "1" {
-		t.Errorf("left: %s", left)
+		t.Errorf("remaining table and step count = %s, want 1", left)
 	}
-	if m := library(t, url, f); version(t, m) != 1 {
-		t.Error("the library finds another version")
+	if m := openLibrary(t, url, f); libraryVersion(t, m) != 1 {
+		t.Errorf("version in the library = %d, want 1", libraryVersion(t, m))
 	}
-	if j := history(t, url, f.Tool); len(j.RecordedSteps) != 1 || j.RecordedSteps[0].Name != "0001_orders" || j.RecordedSteps[0].From != "" || j.RecordedSteps[0].Request != 1 || j.RecordedSteps[0].Sum == "" {
-		t.Errorf("%+v", j)
+	if j := readHistory(t, url, f.Tool); len(j.RecordedSteps) != 1 || j.RecordedSteps[0].Name != "0001_orders" || j.RecordedSteps[0].From != "" || j.RecordedSteps[0].Request != 1 || j.RecordedSteps[0].Sum == "" {
+		t.Errorf("got %+v, want only the step 0001_orders of request 1", j)
 	}
 }

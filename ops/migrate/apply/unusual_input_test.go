@@ -14,27 +14,27 @@ import (
 )
 
 // Rails, Ecto and dbmate have a table with the same name as golang-migrate's.
-func TestAnotherToolsTable(t *testing.T) {
+func TestReadHistoryRefusesSameNamedTableOfAnotherTool(t *testing.T) {
 	t.Parallel()
 	for _, columns := range []string{"version varchar PRIMARY KEY", "version bigint, inserted_at timestamp"} {
 		url := clustertest.NewDatabase(t)
 		clustertest.Exec(t, url, "CREATE TABLE schema_migrations ("+columns+")")
-		_, err := open(t, url, migrate.GolangMigrate, 0).ReadHistory(t.Context())
+		_, err := openConn(t, url, migrate.GolangMigrate, 0).ReadHistory(t.Context())
 		if err == nil || !strings.Contains(err.Error(), "does not belong to golang-migrate") || errors.Is(err, ops.ErrUnavailable) {
-			t.Errorf("%s: %v", columns, err)
+			t.Errorf("%s: got %v, want an error that the table belongs to another tool", columns, err)
 		}
 	}
 }
 
 // Files as people and their editors write them. dbbot runs what a server can run, and refuses everything else before
 // anything runs.
-func TestFilesAsPeopleSaveThem(t *testing.T) {
+func TestFilesWithUnusualEncodingOrSyntaxRunOrAreRefusedCleanly(t *testing.T) {
 	t.Parallel()
 	wide := []byte("\xff\xfe")
 	for _, u := range utf16.Encode([]rune("CREATE TABLE a ();")) {
 		wide = append(wide, byte(u), byte(u>>8))
 	}
-	for name, test := range map[string]struct{ sql, said, check string }{
+	for name, test := range map[string]struct{ sql, wantText, check string }{
 		"lines end as on Windows": {"-- why\r\nCREATE TABLE a (\r\n  b text DEFAULT 'x\r\ny'\r\n);\r\nINSERT INTO a VALUES (DEFAULT);\r\n", "", "(SELECT b = E'x\\r\\ny' FROM a)"},
 		"and fail":                {"CREATE TABLE a ();\r\n\r\n-- next\r\nSELECT 1 / 0;\r\n", "1_a.up.sql, line 4: division by zero.", "to_regclass('a') IS NULL"},
 		"empty":                   {"", "", "true"},
@@ -51,23 +51,23 @@ func TestFilesAsPeopleSaveThem(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			url, f := clustertest.NewDatabase(t), folder(t, migrate.GolangMigrate, files{"1_a.up.sql": test.sql})
-			_, err := carry(t, url, 1, f, all)
-			if (err == nil) != (test.said == "") || err != nil && !strings.Contains(err.Error(), test.said) {
-				t.Errorf("got %v", err)
+			url, f := clustertest.NewDatabase(t), writeFolder(t, migrate.GolangMigrate, fileContents{"1_a.up.sql": test.sql})
+			_, err := runMigrations(t, url, 1, f, planAllUp)
+			if (err == nil) != (test.wantText == "") || err != nil && !strings.Contains(err.Error(), test.wantText) {
+				t.Errorf("got %v, want %q", err, test.wantText)
 			}
 			if got := clustertest.QueryText(t, url, "SELECT ("+test.check+")::text"); got != "true" {
-				t.Errorf("%s is %s", test.check, got)
+				t.Errorf("%s = %s, want true", test.check, got)
 			}
-			if got, want := state2(t, url), map[bool]string{true: "1", false: "none"}[test.said == ""]; got != want {
-				t.Errorf("the migration history says %s", got)
+			if got, want := readVersionOrNone(t, url), map[bool]string{true: "1", false: "none"}[test.wantText == ""]; got != want {
+				t.Errorf("history = %s, want %v", got, want)
 			}
 		})
 	}
 }
 
-// manyRows returns SQL of at least the given number of bytes: many small statements and a very long one.
-func manyRows(bytes int) string {
+// buildLargeInserts returns SQL of at least the given number of bytes: many small statements and a very long one.
+func buildLargeInserts(bytes int) string {
 	var b strings.Builder
 	b.WriteString("CREATE TABLE IF NOT EXISTS filled (n int, text text);\n")
 	for n := 0; b.Len() < 256<<10; n++ {
@@ -82,7 +82,7 @@ func manyRows(bytes int) string {
 
 // Files with megabytes of rows work. If the last of many statements fails, the error has its line and a readable part
 // of its text, and nothing remains.
-func TestMegabytesOfSQL(t *testing.T) {
+func TestLargeFileRunsAndItsFailureShowsShortRedactedStatement(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	size := 1 << 20
@@ -90,49 +90,49 @@ func TestMegabytesOfSQL(t *testing.T) {
 		size = 20 << 20
 	}
 	url := clustertest.NewDatabase(t)
-	f := folder(t, migrate.GolangMigrate, files{"1_a.up.sql": manyRows(size) + ";", "2_b.up.sql": manyRows(1<<19) + ",\n(1 / 0, 'swordfish');\n"})
-	report, err := carry(t, url, 1, f, all)
+	f := writeFolder(t, migrate.GolangMigrate, fileContents{"1_a.up.sql": buildLargeInserts(size) + ";", "2_b.up.sql": buildLargeInserts(1<<19) + ",\n(1 / 0, 'swordfish');\n"})
+	report, err := runMigrations(t, url, 1, f, planAllUp)
 	if err == nil || len(report.FinishedSteps) != 1 || report.Failure == nil || !report.Failure.NothingRemains || report.Failure.Line < 3_000 || !strings.Contains(err.Error(), "division by zero") {
-		t.Fatalf("%v", err)
+		t.Fatalf("got %v, want a division by zero late in the second file that leaves nothing", err)
 	}
 	if text := report.Failure.Text; len(text) > 20_000 || strings.Contains(text, "swordfish") {
-		t.Errorf("%d bytes of the statement are shown: %.200s", len(text), text)
+		t.Errorf("got %d bytes of the statement: %.200s, want at most 20,000 without the secret", len(text), text)
 	}
 	if rows := clustertest.QueryText(t, url, fmt.Sprintf("SELECT (count(*) > %d)::text FROM filled", size/70)); rows != "true" {
-		t.Error("rows are missing")
+		t.Errorf("got too few rows, want more than %d", size/70)
 	}
 }
 
 // One database may be configured under two names, with two addresses. A migration under one name excludes those under
 // the other.
-func TestOneDatabaseUnderTwoNames(t *testing.T) {
+func TestTwoAliasesOfOneDatabaseShareMigrationLock(t *testing.T) {
 	t.Parallel()
-	url, f := clustertest.NewDatabase(t), folder(t, migrate.GolangMigrate, three)
-	c := open(t, url, f.Tool, 9)
-	other, err := Open(t.Context(), Options{Name: "the same", URL: options(strings.Replace(url, "127.0.0.1", "localhost", 1), f.Tool, 0).URL, Tool: f.Tool, Request: 2, RequestedAt: time.Unix(1, 0)})
+	url, f := clustertest.NewDatabase(t), writeFolder(t, migrate.GolangMigrate, threeMigrations)
+	c := openConn(t, url, f.Tool, 9)
+	other, err := Open(t.Context(), Options{Name: "the same", URL: testOptions(strings.Replace(url, "127.0.0.1", "localhost", 1), f.Tool, 0).URL, Tool: f.Tool, Request: 2, RequestedAt: time.Unix(1, 0)})
 	if err != nil {
-		t.Fatal(explained(err))
+		t.Fatal(formatErrorChain(err))
 	}
 	t.Cleanup(other.Close)
 	if c.Server() != other.Server() {
-		t.Errorf("%+v and %+v are one", c.Server(), other.Server())
+		t.Errorf("servers = %+v and %+v, want them equal", c.Server(), other.Server())
 	}
-	late := plan(t, other, f, all)
-	if err := c.Lock(t.Context(), quiet); err != nil {
-		t.Fatal(explained(err))
+	late := planSteps(t, other, f, planAllUp)
+	if err := c.Lock(t.Context(), ignoreWaitReport); err != nil {
+		t.Fatal(formatErrorChain(err))
 	}
 	other.migrationLockTimeout = 50 * time.Millisecond
-	if err := other.Lock(t.Context(), quiet); err == nil || !strings.Contains(err.Error(), "Another migration is running in the same: session ") {
-		t.Errorf("got %v", err)
+	if err := other.Lock(t.Context(), ignoreWaitReport); err == nil || !strings.Contains(err.Error(), "Another migration is running in the same: session ") {
+		t.Errorf("got %v, want an error about the running migration", err)
 	}
-	if _, err := c.Run(t.Context(), plan(t, c, f, all), func(string, int64, int64) {}); err != nil {
-		t.Fatal(explained(err))
+	if _, err := c.Run(t.Context(), planSteps(t, c, f, planAllUp), func(string, int64, int64) {}); err != nil {
+		t.Fatal(formatErrorChain(err))
 	}
 	c.Close()
-	if err := other.Lock(t.Context(), quiet); err != nil {
-		t.Fatal(explained(err))
+	if err := other.Lock(t.Context(), ignoreWaitReport); err != nil {
+		t.Fatal(formatErrorChain(err))
 	}
 	if _, err := other.Run(t.Context(), late, func(string, int64, int64) {}); err == nil || !strings.Contains(err.Error(), "has changed since this was planned") {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want an error about the outdated plan", err)
 	}
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // The planner's estimates are close to the true numbers if the tables have statistics, and no statement runs for them.
-func TestTouched(t *testing.T) {
+func TestChangedRowsAreEstimatedWithoutRunningStatements(t *testing.T) {
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
 	clustertest.Exec(t, url,
@@ -35,43 +35,43 @@ func TestTouched(t *testing.T) {
 	unknown := []string{
 		"UPDATE orders SET nothere = 1", "DELETE FROM shut", "UPDATE orders SET total = 1; DROP TABLE kept", "UPDATE orders SET total = 5 WHERE id > sly()", "VACUUM", "UPDATE",
 	}
-	c := open(t, url, migrate.GolangMigrate, 0)
-	asked := unknown
+	c := openConn(t, url, migrate.GolangMigrate, 0)
+	statements := unknown
 	for sql := range wanted {
-		asked = append(asked, sql)
+		statements = append(statements, sql)
 	}
-	got := c.EstimateChangedRows(t.Context(), asked)
+	got := c.EstimateChangedRows(t.Context(), statements)
 	for sql, want := range wanted {
 		if rows := got[sql]; rows < want*8/10 || rows > want*12/10 {
-			t.Errorf("%s: %d rows, not about %d", sql, rows, want)
+			t.Errorf("%s: got %d rows, want about %d", sql, rows, want)
 		}
 	}
 	for _, sql := range unknown {
 		if rows, known := got[sql]; known {
-			t.Errorf("%s: %d rows", sql, rows)
+			t.Errorf("%s: got %d rows, want no estimate", sql, rows)
 		}
 	}
 	if left := clustertest.QueryText(t, url, "SELECT concat_ws(' ', (SELECT count(*) FROM orders WHERE total < 2), (SELECT count(*) FROM events), (SELECT count(*) FROM kept), (SELECT is_called FROM called))"); left != "20000 2000 0 f" {
-		t.Errorf("something was run: %s", left)
+		t.Errorf("row counts and sequence = %s", left)
 	}
 	if held := clustertest.QueryText(t, url, "SELECT count(*)::text FROM pg_locks l JOIN pg_class ON relation = pg_class.oid WHERE database = (SELECT oid FROM pg_database WHERE datname = current_database()) AND relname IN ('orders', 'events', 'kept')"); held != "0" {
-		t.Errorf("%s locks are left", held)
+		t.Errorf("remaining locks = %s, want 0", held)
 	}
 	c.Close()
-	if got := c.EstimateChangedRows(t.Context(), asked); len(got) != 0 {
-		t.Errorf("%v over a closed connection", got)
+	if got := c.EstimateChangedRows(t.Context(), statements); len(got) != 0 {
+		t.Errorf("got %v over a closed connection, want no estimates", got)
 	}
 }
 
-func TestNotAllStatementsAreExplained(t *testing.T) {
+func TestEstimateChangedRowsLimitsNumberOfStatements(t *testing.T) {
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
 	clustertest.Exec(t, url, "CREATE TABLE orders (id int)")
-	var asked []string
+	var statements []string
 	for i := range maxExplained + 10 {
-		asked = append(asked, fmt.Sprintf("UPDATE orders SET id = %d", i))
+		statements = append(statements, fmt.Sprintf("UPDATE orders SET id = %d", i))
 	}
-	if got := open(t, url, migrate.GolangMigrate, 0).EstimateChangedRows(t.Context(), asked); len(got) > maxExplained {
-		t.Errorf("%d were asked about", len(got))
+	if got := openConn(t, url, migrate.GolangMigrate, 0).EstimateChangedRows(t.Context(), statements); len(got) > maxExplained {
+		t.Errorf("got %d estimates, want at most %d", len(got), maxExplained)
 	}
 }

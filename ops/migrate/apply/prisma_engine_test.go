@@ -15,14 +15,14 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// engine is Prisma's own migration engine in a Node process. .ci/prisma/engine.mjs documents its input.
-type engine struct {
+// prismaEngine is Prisma's own migration engine in a Node process. .ci/prisma/engine.mjs documents its input.
+type prismaEngine struct {
 	in  io.Writer
 	out *bufio.Scanner
 }
 
-// said is the engine's answer.
-type said struct {
+// engineResponse is the engine's answer.
+type engineResponse struct {
 	Error, Message string
 	Applied        []string `json:"appliedMigrationNames"`
 	Edited         []string `json:"editedMigrationNames"`
@@ -34,7 +34,7 @@ type said struct {
 	}
 }
 
-func startEngine(tb testing.TB) *engine {
+func startEngine(tb testing.TB) *prismaEngine {
 	tb.Helper()
 	program := os.Getenv("PRISMA_ENGINE")
 	if program == "" {
@@ -54,34 +54,34 @@ func startEngine(tb testing.TB) *engine {
 		tb.Fatal(err)
 	}
 	tb.Cleanup(func() { _ = in.Close(); _ = cmd.Wait() })
-	e := &engine{in: in, out: bufio.NewScanner(out)}
+	e := &prismaEngine{in: in, out: bufio.NewScanner(out)}
 	e.out.Buffer(nil, 1<<20)
 	return e
 }
 
-// do runs one action: deploy, status, applied or rolled-back.
-func (e *engine) do(tb testing.TB, database string, f migrate.Folder, what, name string) said {
+// runAction runs one action: deploy, status, applied or rolled-back.
+func (p *prismaEngine) runAction(tb testing.TB, database string, f migrate.Folder, what, name string) engineResponse {
 	tb.Helper()
 	request, _ := json.Marshal(map[string]string{"do": what, "url": database, "dir": f.Dir, "name": name})
-	if _, err := fmt.Fprintf(e.in, "%s\n", request); err != nil || !e.out.Scan() {
-		tb.Fatalf("the engine is gone: %v", err)
+	if _, err := fmt.Fprintf(p.in, "%s\n", request); err != nil || !p.out.Scan() {
+		tb.Fatalf("the engine did not answer: %v", err)
 	}
-	var answer said
-	if err := json.Unmarshal(e.out.Bytes(), &answer); err != nil {
-		tb.Fatalf("%v: %s", err, e.out.Bytes())
+	var answer engineResponse
+	if err := json.Unmarshal(p.out.Bytes(), &answer); err != nil {
+		tb.Fatalf("parsing the engine's answer failed with %v: %s", err, p.out.Bytes())
 	}
 	return answer
 }
 
-// prismaTurn is one action. name is the migration for a resolve.
-type prismaTurn struct {
-	what, name string
-	fails      bool
+// prismaAction is one action. name is the migration for a resolve.
+type prismaAction struct {
+	command, name string
+	fails         bool
 }
 
-// prismaTurns cause every state that Prisma's table can have. The failing file has committed something before, for the
+// prismaActions cause every state that Prisma's table can have. The failing file has committed something before, for the
 // same reason as in turns.
-var prismaTurns = []prismaTurn{
+var prismaActions = []prismaAction{
 	{"deploy", "", true}, // migration 3 fails
 	{"deploy", "", true}, // P3009
 	{"rolled-back", "3_c", false},
@@ -94,7 +94,7 @@ var prismaTurns = []prismaTurn{
 	{"deploy", "", false},
 }
 
-var prismaTurnFiles = files{
+var prismaActionFiles = fileContents{
 	"migration_lock.toml": "provider = \"postgresql\"\n",
 	"1_a/migration.sql":   "CREATE TABLE a (x int);\r\nCREATE FUNCTION f() RETURNS int LANGUAGE sql AS $$ SELECT 1; $$;\r\n",
 	"2_b/migration.sql":   "-- This is an empty migration.",
@@ -102,86 +102,87 @@ var prismaTurnFiles = files{
 	"4_d/migration.sql":   "CREATE INDEX CONCURRENTLY by_x ON a (x);",
 }
 
-func (e *engine) byEngine(tb testing.TB, database string, f migrate.Folder, turn prismaTurn, _ int64) bool {
-	answer := e.do(tb, database, f, turn.what, turn.name)
+func (p *prismaEngine) runWithEngine(tb testing.TB, database string, f migrate.Folder, turn prismaAction, _ int64) bool {
+	answer := p.runAction(tb, database, f, turn.command, turn.name)
 	return answer.Message == ""
 }
 
-func (e *engine) byDbbot(tb testing.TB, database string, f migrate.Folder, turn prismaTurn, request int64) bool {
+func (p *prismaEngine) runWithDbbot(tb testing.TB, database string, f migrate.Folder, turn prismaAction, request int64) bool {
 	tb.Helper()
 	set, err := f.Load()
 	if err != nil {
 		tb.Fatal(err)
 	}
-	v := set.CompareWith(history(tb, database, f.Tool))
-	if turn.what == "deploy" {
+	v := set.CompareWith(readHistory(tb, database, f.Tool))
+	if turn.command == "deploy" {
 		if len(v.Pending) == 0 {
 			return true // the engine accepts that
 		}
 		if _, err := v.PlanUp(0, ""); err != nil {
 			return false
 		}
-		_, err := carry(tb, database, request, f, all)
+		_, err := runMigrations(tb, database, request, f, planAllUp)
 		return err == nil
 	}
-	m, err := v.PlanMarkAppliedOrRolledBack(turn.name, turn.what == "applied")
+	m, err := v.PlanMarkAppliedOrRolledBack(turn.name, turn.command == "applied")
 	if err != nil {
 		return false
 	}
-	c := locked(tb, database, f.Tool)
+	c := openLocked(tb, database, f.Tool)
 	defer c.Close()
-	return c.MarkAppliedOrRolledBack(tb.Context(), m, turn.what == "applied") == nil
+	return c.MarkAppliedOrRolledBack(tb.Context(), m, turn.command == "applied") == nil
 }
 
-// prismasTable returns the content of _prisma_migrations without ids and times. It shows whether a time is set, the
+// prismaHistorySQL returns the content of _prisma_migrations without ids and times. It shows whether a time is set, the
 // order in which the rows began, and whether there is an error text.
-const prismasTable = `SELECT coalesce(string_agg(concat_ws(' ', migration_name, checksum, length(id), applied_steps_count, 'began', finished_at >= started_at, finished_at = started_at AND applied_steps_count = 0,
+const prismaHistorySQL = `SELECT coalesce(string_agg(concat_ws(' ', migration_name, checksum, length(id), applied_steps_count, 'began', finished_at >= started_at, finished_at = started_at AND applied_steps_count = 0,
 	'undone', rolled_back_at IS NOT NULL, 'logs', logs IS NULL, logs = ''), E'\n' ORDER BY started_at), 'none') FROM _prisma_migrations`
 
-// TestPrismasEngineAndDbbotTakeTurns runs the same actions four times, as TestTheCommandLineAndDbbotTakeTurns does, and
+// TestAlternatingWithPrismaEngineGivesSameHistory runs the same actions four times, as TestTheCommandLineAndDbbotTakeTurns does, and
 // compares the engine's status each time.
-func TestPrismasEngineAndDbbotTakeTurns(t *testing.T) {
+func TestAlternatingWithPrismaEngineGivesSameHistory(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	e := startEngine(t)
-	type runner func(testing.TB, string, migrate.Folder, prismaTurn, int64) bool
-	f := folder(t, migrate.Prisma, prismaTurnFiles)
+	type runner func(testing.TB, string, migrate.Folder, prismaAction, int64) bool
+	f := writeFolder(t, migrate.Prisma, prismaActionFiles)
 	var alone []string
-	for _, order := range [][]runner{{e.byEngine}, {e.byDbbot}, {e.byEngine, e.byDbbot}, {e.byDbbot, e.byEngine}} {
+	for _, order := range [][]runner{{e.runWithEngine}, {e.runWithDbbot}, {e.runWithEngine, e.runWithDbbot}, {e.runWithDbbot, e.runWithEngine}} {
 		database := clustertest.NewDatabase(t)
-		for n, do := range prismaTurns {
+		for n, do := range prismaActions {
 			if good := order[n%len(order)](t, database, f, do, int64(n+1)); good == do.fails {
-				t.Fatalf("%+v, turn %d of %d runners: %v", do, n, len(order), good)
+				t.Fatalf("%+v, turn %d of %d runners: succeeded = %v, want %v", do, n, len(order), good, !do.fails)
 			}
-			now := clustertest.QueryText(t, database, prismasTable)
+			now := clustertest.QueryText(t, database, prismaHistorySQL)
 			if len(alone) <= n {
 				alone = append(alone, now)
 			} else if now != alone[n] {
-				t.Errorf("%+v, turn %d of %d runners: got\n%s\nthe engine alone has\n%s", do, n, len(order), now, alone[n])
+				t.Errorf("%+v, turn %d of %d runners: got\n%s\nwant as with the engine alone\n%s",
+					do, n, len(order), now, alone[n])
 			}
-			e.agrees(t, database, f)
+			e.assertSameStatus(t, database, f)
 		}
 	}
 	if last := alone[len(alone)-1]; strings.Count(last, "\n") != 5 {
-		t.Errorf("the turns lead elsewhere: %s", last)
+		t.Errorf("final table = %s, want six rows", last)
 	}
 }
 
-// agrees compares the status of a database according to the engine and to dbbot.
-func (e *engine) agrees(t *testing.T, database string, f migrate.Folder) {
+// assertSameStatus compares the status of a database according to the engine and to dbbot.
+func (p *prismaEngine) assertSameStatus(t *testing.T, database string, f migrate.Folder) {
 	t.Helper()
 	set, err := f.Load()
 	if err != nil {
 		t.Fatal(err)
 	}
-	v, status := set.CompareWith(history(t, database, f.Tool)), e.do(t, database, f, "status", "")
+	v, status := set.CompareWith(readHistory(t, database, f.Tool)), p.runAction(t, database, f, "status", "")
 	var unapplied, unknown []string
 	if status.History != nil {
 		unapplied, unknown = status.History.Unapplied, status.History.Unknown
 	}
 	for what, pair := range map[string][2][]string{"pending": {migrate.Names(v.Pending), unapplied}, "broken": {v.Failed, status.Failed}, "edited": {v.Edited, status.Edited}, "unknown": {v.MissingFromFolder, unknown}} {
 		if !slices.Equal(pair[0], pair[1]) {
-			t.Errorf("%s: dbbot says %q, the engine %q", what, pair[0], pair[1])
+			t.Errorf("%s: got %q, want the engine's %q", what, pair[0], pair[1])
 		}
 	}
 }

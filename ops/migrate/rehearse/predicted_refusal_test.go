@@ -12,11 +12,11 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// TestThePlanPredictsWhatPostgreSQLRefuses plans the files of each history one by one, on tables with rows, and then runs them.
-func TestThePlanPredictsWhatPostgreSQLRefuses(t *testing.T) {
+// TestLintPredictsExactlyTheFilesThatServerRefuses plans the files of each history one by one, on tables with rows, and then runs them.
+func TestLintPredictsExactlyTheFilesThatServerRefuses(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
-	for _, h := range append(histories(t), readHistory(t, "testdata/refused_by_rows.sql"), readHistory(t, "testdata/refused_by_names.sql")) {
+	for _, h := range append(readHistories(t), readHistory(t, "testdata/refused_by_rows.sql"), readHistory(t, "testdata/refused_by_names.sql")) {
 		t.Run(h.name, func(t *testing.T) {
 			t.Parallel()
 			url := clustertest.NewDatabase(t)
@@ -27,10 +27,10 @@ func TestThePlanPredictsWhatPostgreSQLRefuses(t *testing.T) {
 			conn := clustertest.Connect(t, url)
 			for _, text := range h.files {
 				name, sql, _ := strings.Cut(text, "\n")
-				plan := steps(sql)
+				plan := parseSteps(sql)
 				predicted := ""
-				for _, f := range lint.Check(plan, factsFor(t, named(url), plan)) {
-					if f.PredictsRefusal() || f.Severity != lint.Note && slices.Contains(failing, f.Rule) {
+				for _, f := range lint.Check(plan, readPlanFacts(t, withApplicationName(url), plan)) {
+					if f.PredictsRefusal() || f.Severity != lint.Note && slices.Contains(failureRules, f.Rule) {
 						predicted = f.Message
 					}
 				}
@@ -40,12 +40,12 @@ func TestThePlanPredictsWhatPostgreSQLRefuses(t *testing.T) {
 				err := runAsPlanned(t, conn, plan[0].Script, sql)
 				switch {
 				case err == nil && predicted != "":
-					t.Errorf("%s succeeds, but the plan says: %s", name, predicted)
+					t.Errorf("%s succeeds, want no predicted refusal, got: %s", name, predicted)
 				case err != nil && predicted == "":
-					t.Errorf("%s fails, and the plan does not say so: %v", name, err)
+					t.Errorf("%s fails with %v, want a predicted refusal", name, err)
 				}
 				if _, want, hasWant := strings.Cut(name, ", "); hasWant && want == "refused" && err == nil {
-					t.Errorf("%s was not refused", name)
+					t.Errorf("%s succeeded, want a refusal", name)
 				}
 				if err != nil {
 					if _, err := conn.PgConn().Exec(t.Context(), "ROLLBACK").ReadAll(); err != nil {

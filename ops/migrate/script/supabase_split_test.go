@@ -6,7 +6,7 @@ import (
 )
 
 // The expectations are what the Supabase CLI 3.5.0 wrote into its table for these files.
-func TestCut(t *testing.T) {
+func TestSplitAsSupabaseMatchesStatementsStoredByCLI(t *testing.T) {
 	t.Parallel()
 	for sql, want := range map[string][]string{
 		"":               {},
@@ -18,7 +18,7 @@ func TestCut(t *testing.T) {
 		"BEGIN;\nCREATE TABLE d ();\nCOMMIT;\nCREATE TABLE e();": {"BEGIN", "CREATE TABLE d ()", "COMMIT", "CREATE TABLE e()"},
 	} {
 		if got := SplitAsSupabase(sql); !slices.Equal(got, want) {
-			t.Errorf("%q: %q", sql, got)
+			t.Errorf("%q: got %q, want %q", sql, got, want)
 		}
 	}
 }

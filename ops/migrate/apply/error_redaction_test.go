@@ -12,14 +12,14 @@ import (
 )
 
 // Neither row values nor passwords appear in messages, in dbbot's record or in Prisma's logs.
-func TestNoValueIsSaid(t *testing.T) {
+func TestErrorsContainNoRowValuesOrPasswords(t *testing.T) {
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
 	clustertest.Exec(t, url, "CREATE TABLE people (id int PRIMARY KEY, name text UNIQUE, age int CHECK (age < 100))",
 		"INSERT INTO people VALUES (1, 'swordfish', 7), (4711, '47114711', 8)",
 		"CREATE FUNCTION shout() RETURNS void LANGUAGE plpgsql AS $$ BEGIN RAISE EXCEPTION 'it is swordfish'; END $$",
 		"CREATE FUNCTION disguised() RETURNS void LANGUAGE plpgsql AS $$ BEGIN RAISE EXCEPTION USING MESSAGE = 'it is swordfish', ERRCODE = '42P01', HINT = 'swordfish'; END $$")
-	for name, test := range map[string]struct{ sql, said string }{
+	for name, test := range map[string]struct{ sql, wantText string }{
 		"a key":             {"INSERT INTO people SELECT 2, name FROM people WHERE id = 1", `duplicate key value violates unique constraint "people_name_key"`},
 		"a check":           {"UPDATE people SET age = age + id", `violates check constraint`},
 		"not null":          {"ALTER TABLE people ADD CONSTRAINT c CHECK (name <> 'swordfish')", `check constraint "c" of relation "people" is violated by some row`},
@@ -35,40 +35,40 @@ func TestNoValueIsSaid(t *testing.T) {
 		"a password alone":  {"ALTER ROLE nothere PASSWORD 'swordfish'", `role "nothere" does not exist`},
 	} {
 		t.Run(name, func(t *testing.T) {
-			f := folder(t, migrate.GolangMigrate, files{"1_a.up.sql": "SELECT 1;\n  " + test.sql + ";"})
-			report, err := carry(t, url, 1, f, all)
+			f := writeFolder(t, migrate.GolangMigrate, fileContents{"1_a.up.sql": "SELECT 1;\n  " + test.sql + ";"})
+			report, err := runMigrations(t, url, 1, f, planAllUp)
 			if err == nil {
-				t.Fatal("it went through")
+				t.Fatal("the migration succeeded, want an error")
 			}
-			if !strings.Contains(err.Error(), test.said) {
-				t.Errorf("got %s", err)
+			if !strings.Contains(err.Error(), test.wantText) {
+				t.Errorf("got %s, want %q", err, test.wantText)
 			}
-			said := *report.Failure
-			if everything := err.Error() + said.Message + said.Hint; strings.Contains(everything, "swordfish") || strings.Contains(everything, "4711") {
-				t.Errorf("said %s", everything)
+			wantText := *report.Failure
+			if everything := err.Error() + wantText.Message + wantText.Hint; strings.Contains(everything, "swordfish") || strings.Contains(everything, "4711") {
+				t.Errorf("got %s, want no row values", everything)
 			}
-			if strings.Contains(said.Text, "PASSWORD 'swordfish'") {
-				t.Errorf("shown %s", said.Text)
+			if strings.Contains(wantText.Text, "PASSWORD 'swordfish'") {
+				t.Errorf("statement = %s, want no password", wantText.Text)
 			}
 		})
 	}
 }
 
-func TestWhatPostgreSQLSaysIsPassedOn(t *testing.T) {
+func TestFailureIncludesServerPositionHintAndDetail(t *testing.T) {
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
-	f := folder(t, migrate.GolangMigrate, files{"1_a.up.sql": "CREATE TABLE orders (total int);\nCREATE VIEW sums AS SELECT total FROM orders;\n\nSELECT totl\n  FROM orders;"})
-	report, err := carry(t, url, 1, f, all)
+	f := writeFolder(t, migrate.GolangMigrate, fileContents{"1_a.up.sql": "CREATE TABLE orders (total int);\nCREATE VIEW sums AS SELECT total FROM orders;\n\nSELECT totl\n  FROM orders;"})
+	report, err := runMigrations(t, url, 1, f, planAllUp)
 	if err == nil || report.Failure.Line != 4 || report.Failure.Column != 8 || !strings.Contains(report.Failure.Hint, "orders.total") {
-		t.Errorf("%+v, %v", report.Failure, err)
+		t.Errorf("got %+v, %v, want line 4, column 8 and a hint about orders.total", report.Failure, err)
 	}
-	f = folder(t, migrate.GolangMigrate, files{"1_a.up.sql": "CREATE TABLE orders (total int); CREATE VIEW sums AS SELECT total FROM orders; DROP TABLE orders"})
-	if _, err := carry(t, url, 1, f, all); err == nil || !strings.Contains(err.Error(), "view sums depends on table orders") {
-		t.Errorf("got %v", err)
+	f = writeFolder(t, migrate.GolangMigrate, fileContents{"1_a.up.sql": "CREATE TABLE orders (total int); CREATE VIEW sums AS SELECT total FROM orders; DROP TABLE orders"})
+	if _, err := runMigrations(t, url, 1, f, planAllUp); err == nil || !strings.Contains(err.Error(), "view sums depends on table orders") {
+		t.Errorf("got %v, want an error that names the dependent view", err)
 	}
 }
 
-func TestAnApostropheBeginsNoString(t *testing.T) {
+func TestRedactServerErrorHidesStringsButKeepsApostrophes(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
 		"Change the ownership of the index's table, instead.":            "",
@@ -80,7 +80,7 @@ func TestAnApostropheBeginsNoString(t *testing.T) {
 	} {
 		message, hint := RedactServerError(&pgconn.PgError{Code: "42601", Message: text, Hint: text}, "")
 		if want = cmp.Or(want, text); message != want || hint != want {
-			t.Errorf("%s: %s, %s", text, message, hint)
+			t.Errorf("%s: got %s, %s, want %s", text, message, hint, want)
 		}
 	}
 }

@@ -8,7 +8,7 @@ import (
 )
 
 // If a statement fails because of rows, the report has a query that finds them, and the query works.
-func TestARunFindsTheRowsInTheWay(t *testing.T) {
+func TestConstraintFailureIncludesQueryForOffendingRows(t *testing.T) {
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
 	before := clustertest.Connect(t, url)
@@ -29,17 +29,17 @@ func TestARunFindsTheRowsInTheWay(t *testing.T) {
 		`ALTER TABLE orders ALTER "State" SET NOT NULL`:                                                                    `SELECT * FROM orders WHERE "State" IS NULL;`,
 		`ALTER TABLE orders ADD CHECK (total > 0 OR id = 10)`:                                                              `SELECT * FROM orders WHERE NOT (total > 0 OR id = 10);`,
 	} {
-		report, err := carry(t, url, 1, folder(t, migrate.GolangMigrate, files{"1_a.up.sql": sql}), all)
+		report, err := runMigrations(t, url, 1, writeFolder(t, migrate.GolangMigrate, fileContents{"1_a.up.sql": sql}), planAllUp)
 		if err == nil || report.Failure.OffendingRowsSQL != want {
 			t.Errorf("%s\ngot  %s\nwant %s\n%v", sql, report.Failure.OffendingRowsSQL, want, err)
 			continue
 		}
 		if tag, err := before.Exec(t.Context(), report.Failure.OffendingRowsSQL); err != nil || tag.RowsAffected() == 0 {
-			t.Errorf("%s: %s, %v", report.Failure.OffendingRowsSQL, tag, err)
+			t.Errorf("%s: got %s, %v, want at least one row", report.Failure.OffendingRowsSQL, tag, err)
 		}
 	}
 	gone := `ALTER TABLE orders ADD note text; ALTER TABLE orders ALTER note SET NOT NULL` // the query would name the column, but the rollback has removed it
-	if report, err := carry(t, url, 1, folder(t, migrate.GolangMigrate, files{"1_a.up.sql": gone}), all); err == nil || report.Failure.OffendingRowsSQL != "" {
-		t.Errorf("%v, and advises: %s", err, report.Failure.OffendingRowsSQL)
+	if report, err := runMigrations(t, url, 1, writeFolder(t, migrate.GolangMigrate, fileContents{"1_a.up.sql": gone}), planAllUp); err == nil || report.Failure.OffendingRowsSQL != "" {
+		t.Errorf("got %v with query %s, want an error without a query", err, report.Failure.OffendingRowsSQL)
 	}
 }

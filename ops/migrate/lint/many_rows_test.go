@@ -6,16 +6,16 @@ import (
 	"testing"
 )
 
-var rowExamples = []example{
+var rowExamples = []ruleExample{
 	{
-		rule:   "many-rows",
-		speaks: []string{"UPDATE big SET total = 1 WHERE id > 7"},
-		silent: []string{"DELETE FROM big WHERE id > 7", "UPDATE big SET total = 1 WHERE id > 8", "UPDATE big SET total = 1"},
+		rule:     "many-rows",
+		reported: []string{"UPDATE big SET total = 1 WHERE id > 7"},
+		accepted: []string{"DELETE FROM big WHERE id > 7", "UPDATE big SET total = 1 WHERE id > 8", "UPDATE big SET total = 1"},
 	},
 }
 
 // The rule needs the planner's estimate. Without an estimate, it has no finding.
-func TestManyRows(t *testing.T) {
+func TestManyRowsSeverityFollowsPlannerEstimate(t *testing.T) {
 	const where = " WHERE id > 7"
 	for sql, test := range map[string]struct {
 		rows int64
@@ -31,22 +31,22 @@ func TestManyRows(t *testing.T) {
 		"CREATE TABLE t (id int); UPDATE t SET id = 1" + where:        {-1, ""},
 		"UPDATE gone SET total = 1" + where:                           {-1, ""},
 	} {
-		p, f := parsed(sql), known()
+		p, f := parseStep(sql), sampleFacts()
 		countable := RowEstimateQueries([]ParsedStep{p, p}, f)
-		asked := p.Script.Statements[len(p.Script.Statements)-1].Text
+		queries := p.Script.Statements[len(p.Script.Statements)-1].Text
 		if test.rows >= 0 {
-			f.EstimatedRows = map[string]int64{asked: test.rows}
+			f.EstimatedRows = map[string]int64{queries: test.rows}
 		}
 		exists := !strings.Contains(sql, "UPDATE t ") && !strings.Contains(sql, "UPDATE gone ")
-		if slices.Contains(countable, asked) != exists || len(countable) > 1 {
-			t.Errorf("%s: countable %q", sql, countable)
+		if slices.Contains(countable, queries) != exists || len(countable) > 1 {
+			t.Errorf("%s: queries = %q, want one only for an existing table", sql, countable)
 		}
-		said := ""
-		for _, found := range ofRule("many-rows", Check([]ParsedStep{p}, f)) {
-			said = string(found.Severity) + " " + found.Message
+		got := ""
+		for _, found := range findingsOfRule("many-rows", Check([]ParsedStep{p}, f)) {
+			got = string(found.Severity) + " " + found.Message
 		}
-		if said != test.want {
-			t.Errorf("%s: got %s", sql, said)
+		if got != test.want {
+			t.Errorf("%s: got %s, want %v", sql, got, test.want)
 		}
 	}
 }

@@ -7,9 +7,9 @@ import (
 )
 
 // Changes outside the database that are not visible in the file are found before the commit, and rolled back.
-func TestWhatIsSharedIsNotChangedByARehearsal(t *testing.T) {
-	url := shopped(t)
-	o := beside(t, url)
+func TestRehearsalRollsBackHiddenChangesToServerWideObjects(t *testing.T) {
+	url := newShopDatabase(t)
+	o := sameServerOptions(t, url)
 	database := clustertest.QueryText(t, url, "SELECT current_database()::text")
 	clustertest.Exec(t, url, "CREATE ROLE reader_of_y", "GRANT CREATE ON DATABASE "+database+" TO keeper WITH GRANT OPTION")
 	const state = `SELECT (SELECT md5(string_agg(datname || coalesce(datacl::text, '') || coalesce(shobj_description(oid, 'pg_database'), ''), '' ORDER BY datname)) FROM pg_database WHERE datname NOT LIKE 'dbbot\_scratch\_%')
@@ -24,16 +24,16 @@ func TestWhatIsSharedIsNotChangedByARehearsal(t *testing.T) {
 		"CREATE TABLE z (); COMMIT; " + password,
 	}
 	harmless := "ALTER TABLE orders ADD x int; CREATE TABLE y (); ALTER TABLE y OWNER TO keeper; GRANT SELECT ON y TO reader_of_y; COMMENT ON TABLE y IS 'x'; DROP TABLE y"
-	got := rehearsed(t, o, append(hidden, harmless)...)
+	got := rehearseFiles(t, o, append(hidden, harmless)...)
 	if got.Failure != nil || len(got.Steps) != len(hidden)+1 {
-		t.Fatalf("%+v %+v", got, got.Failure)
+		t.Fatalf("got %+v %+v, want a step for each file and no failure", got, got.Failure)
 	}
 	for i, s := range got.Steps {
 		if i < len(hidden) != (s.RefusalReason == "It changes objects that all databases share.") {
-			t.Errorf("file %d: %q", i+1, s.RefusalReason)
+			t.Errorf("file %d: %q, want a refusal only for changes of shared objects", i+1, s.RefusalReason)
 		}
 	}
 	if clustertest.QueryText(t, url, state) != before {
-		t.Error("something that all databases share has changed")
+		t.Error("objects that all databases share have changed, want them unchanged")
 	}
 }

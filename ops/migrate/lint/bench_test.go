@@ -11,7 +11,7 @@ import (
 
 // BenchmarkCheck checks 300 files with 3,000 statements for 300 tables.
 func BenchmarkCheck(b *testing.B) {
-	f := known()
+	f := sampleFacts()
 	var steps []ParsedStep
 	for i := range 300 {
 		f.Tables[fmt.Sprintf("public.t_%d", i)] = f.Tables["public.big"]
@@ -20,12 +20,12 @@ func BenchmarkCheck(b *testing.B) {
 			CREATE INDEX ON n_@ (t); CREATE INDEX i_@ ON t_@ (total, note); UPDATE t_@ SET total = 0 WHERE note IS NULL;
 			ALTER TABLE t_@ ALTER total SET NOT NULL; ALTER TABLE t_@ ADD CONSTRAINT k_@ CHECK (total > 0) NOT VALID;
 			INSERT INTO n_@ (id, t) SELECT id, id FROM t_@; COMMENT ON TABLE t_@ IS 'x'; DROP INDEX big_note;`, "@", fmt.Sprint(i))
-		steps = append(steps, parsed(sql))
+		steps = append(steps, parseStep(sql))
 	}
 	b.ReportAllocs()
 	for b.Loop() {
 		if len(Check(steps, f)) == 0 || len(MentionedNames(steps)) == 0 {
-			b.Fatal("nothing found")
+			b.Fatal("got no findings or names, want some")
 		}
 	}
 }
@@ -33,7 +33,7 @@ func BenchmarkCheck(b *testing.B) {
 // BenchmarkParseAndCheck includes the time to parse the files.
 func BenchmarkParseAndCheck(b *testing.B) {
 	sql := []byte(strings.Repeat("ALTER TABLE big ADD COLUMN c int NOT NULL DEFAULT 0;\n", clustertest.BenchmarkSize(3000, 100)))
-	f := known()
+	f := sampleFacts()
 	b.ReportAllocs()
 	for b.Loop() {
 		Check([]ParsedStep{{Script: script.Parse(sql)}}, f)
@@ -42,11 +42,11 @@ func BenchmarkParseAndCheck(b *testing.B) {
 
 // BenchmarkPlanOfHundredFiles runs the two checks that the preview of a plan needs.
 func BenchmarkPlanOfHundredFiles(b *testing.B) {
-	f := known()
+	f := sampleFacts()
 	var steps []ParsedStep
 	for i := range 100 {
 		sql := fmt.Sprintf("CREATE TABLE many_%d (id bigint PRIMARY KEY); ALTER TABLE big ADD COLUMN c_%[1]d int;", i)
-		steps = append(steps, parsed(sql))
+		steps = append(steps, parseStep(sql))
 	}
 	b.ReportAllocs()
 	for b.Loop() {

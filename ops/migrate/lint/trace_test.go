@@ -8,49 +8,50 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate/lint/locking"
 )
 
-// checkSeen checks a file for which a rehearsal traced every statement.
-func checkSeen(sql string, seen ...StatementTrace) []Finding {
-	p := parsed(sql)
-	for i := range seen {
-		p.Traces = append(p.Traces, &seen[i])
+// checkWithTraces checks a file for which a rehearsal traced every statement.
+func checkWithTraces(sql string, trace ...StatementTrace) []Finding {
+	p := parseStep(sql)
+	for i := range trace {
+		p.Traces = append(p.Traces, &trace[i])
 	}
-	return Check([]ParsedStep{p}, known())
+	return Check([]ParsedStep{p}, sampleFacts())
 }
 
-func TestWhatWasSeenBeatsTheRules(t *testing.T) {
+func TestRehearsalTraceOverridesPredictedRewritesAndScans(t *testing.T) {
 	closed := locking.Lock{Relation: "public.big", Mode: locking.AccessExclusive}
-	anew, read := closed, closed
-	anew.Rewrite, read.Scan = true, true
+	rewritten, read := closed, closed
+	rewritten.Rewrite, read.Scan = true, true
 	tests := []struct {
-		sql  string
-		seen StatementTrace
-		rule string
-		says bool
+		sql         string
+		trace       StatementTrace
+		rule        string
+		wantFinding bool
 	}{
-		{"ALTER TABLE big ALTER total TYPE money USING total::money", StatementTrace{Locks: []locking.Lock{anew}}, "type-rewrites", true},
+		{"ALTER TABLE big ALTER total TYPE money USING total::money", StatementTrace{Locks: []locking.Lock{rewritten}}, "type-rewrites", true},
 		{"ALTER TABLE big ALTER total TYPE money USING total::money", StatementTrace{Locks: []locking.Lock{closed}}, "type-rewrites", false},
 		{"ALTER TABLE big ADD COLUMN x int DEFAULT f()", StatementTrace{Locks: []locking.Lock{closed}}, "column-rewrites", false},
 		{"ALTER TABLE big ALTER total SET NOT NULL", StatementTrace{Locks: []locking.Lock{closed}}, "set-not-null-scans", false},
 		{"ALTER TABLE big ALTER total SET NOT NULL", StatementTrace{Locks: []locking.Lock{read}}, "set-not-null-scans", true},
 		{"ALTER TABLE big ADD FOREIGN KEY (customer) REFERENCES customers", StatementTrace{Locks: []locking.Lock{{Relation: "public.big", Mode: locking.ShareRowExclusive}}}, "foreign-key-scans", true}, // empty tables mislead
 		{"ALTER TABLE big ADD FOREIGN KEY (customer) REFERENCES customers", StatementTrace{HadRows: true, Locks: []locking.Lock{{Relation: "public.big", Mode: locking.ShareRowExclusive}}}, "foreign-key-scans", false},
-		{"DO $$ BEGIN PERFORM f(); END $$", StatementTrace{Locks: []locking.Lock{anew}}, "seen-in-rehearsal", true},
+		{"DO $$ BEGIN PERFORM f(); END $$", StatementTrace{Locks: []locking.Lock{rewritten}}, "seen-in-rehearsal", true},
 		{"DO $$ BEGIN PERFORM f(); END $$", StatementTrace{Locks: []locking.Lock{{Relation: "public.big", Mode: locking.RowExclusive}}}, "seen-in-rehearsal", false},
 		{"ALTER TABLE big ADD COLUMN x int", StatementTrace{Locks: []locking.Lock{closed}}, "seen-in-rehearsal", false},
-		{"ALTER TABLE big ADD COLUMN x int", StatementTrace{Locks: []locking.Lock{anew}}, "seen-in-rehearsal", true},
+		{"ALTER TABLE big ADD COLUMN x int", StatementTrace{Locks: []locking.Lock{rewritten}}, "seen-in-rehearsal", true},
 		{"ALTER TABLE events ALTER id SET NOT NULL", StatementTrace{Locks: []locking.Lock{{Relation: "public.events", Mode: locking.AccessExclusive}, {Relation: "public.events_1", Mode: locking.AccessExclusive, Scan: true}}}, "set-not-null-scans", true},
 	}
 	for _, tt := range tests {
-		if found := ofRule(tt.rule, checkSeen(tt.sql, tt.seen)); (len(found) > 0) != tt.says {
-			t.Errorf("%s, seen %+v: %s says %s", tt.sql, tt.seen.Locks, tt.rule, told(found))
+		if found := findingsOfRule(tt.rule, checkWithTraces(tt.sql, tt.trace)); (len(found) > 0) != tt.wantFinding {
+			t.Errorf("%s, traced %+v: %s found %s, want a finding = %t",
+				tt.sql, tt.trace.Locks, tt.rule, formatFindings(found), tt.wantFinding)
 		}
 	}
 }
 
 // A rehearsal does not show a lock that the transaction already has. So the mode comes from the rules, and the rehearsal shows
 // whether the statement reads or rewrites the rows.
-func TestLocksThatAreHeldAlready(t *testing.T) {
-	p := parsed("ALTER TABLE big ADD COLUMN x int; CREATE INDEX ON big (total); ALTER TABLE big ALTER total SET NOT NULL; COMMENT ON TABLE small IS 'x'; ALTER TABLE big ALTER total TYPE money USING total::money")
+func TestLocksHeldEarlierCombinePredictedModeWithTracedScan(t *testing.T) {
+	p := parseStep("ALTER TABLE big ADD COLUMN x int; CREATE INDEX ON big (total); ALTER TABLE big ALTER total SET NOT NULL; COMMENT ON TABLE small IS 'x'; ALTER TABLE big ALTER total TYPE money USING total::money")
 	held := map[string]string{"public.big": locking.AccessExclusive}
 	p.Traces = []*StatementTrace{
 		{Locks: []locking.Lock{{Relation: "public.big", Mode: locking.AccessExclusive}}, HeldModes: map[string]string{}},
@@ -61,26 +62,26 @@ func TestLocksThatAreHeldAlready(t *testing.T) {
 	}
 	want := []string{"  public.big AccessExclusive\n", "  public.big Share scan\n", "  public.big AccessExclusive\n", "", "  public.big AccessExclusive\n"}
 	for i := range want {
-		if got := listed(p.TracedOrExpectedLocks(i, p.Script.Statements[i], known())); got != want[i] {
-			t.Errorf("statement %d: %q", i, got)
+		if got := formatLocks(p.TracedOrExpectedLocks(i, p.Script.Statements[i], sampleFacts())); got != want[i] {
+			t.Errorf("statement %d: got %q, want %q", i, got, want[i])
 		}
 	}
-	if found := ofRule("lock-held", Check([]ParsedStep{p}, known())); len(found) != 1 || !strings.Contains(found[0].Message, "CREATE INDEX reads or writes all of big") {
-		t.Errorf("%+v", found)
+	if found := findingsOfRule("lock-held", Check([]ParsedStep{p}, sampleFacts())); len(found) != 1 || !strings.Contains(found[0].Message, "CREATE INDEX reads or writes all of big") {
+		t.Errorf("got %+v, want one finding about CREATE INDEX", found)
 	}
-	if p.Traces = nil; slices.Equal(p.TracedOrExpectedLocks(2, p.Script.Statements[2], known()), nil) || !p.TracedOrExpectedLocks(2, p.Script.Statements[2], known())[0].Scan {
-		t.Error("without a rehearsal the rules hold")
+	if p.Traces = nil; slices.Equal(p.TracedOrExpectedLocks(2, p.Script.Statements[2], sampleFacts()), nil) || !p.TracedOrExpectedLocks(2, p.Script.Statements[2], sampleFacts())[0].Scan {
+		t.Error("without a trace: got no scan, want the predicted one")
 	}
 }
 
 // PostgreSQL may read an empty table completely although it would use an index on a full one, and the other way round.
-func TestScansOfEmptyTables(t *testing.T) {
+func TestTracedScanOfRowChangeCountsOnlyIfTableHadRows(t *testing.T) {
 	read := locking.Lock{Relation: "public.big", Mode: locking.RowExclusive, Scan: true}
 	unread := locking.Lock{Relation: "public.big", Mode: locking.RowExclusive}
 	for _, tt := range []struct {
-		sql  string
-		seen StatementTrace
-		want string
+		sql   string
+		trace StatementTrace
+		want  string
 	}{
 		{"DELETE FROM big WHERE id = 1", StatementTrace{Locks: []locking.Lock{read}}, "  public.big RowExclusive\n"},
 		{"DELETE FROM big WHERE id = 1", StatementTrace{Locks: []locking.Lock{read}, HadRows: true}, "  public.big RowExclusive scan\n"},
@@ -89,10 +90,10 @@ func TestScansOfEmptyTables(t *testing.T) {
 		{"DO $$ BEGIN END $$", StatementTrace{Locks: []locking.Lock{read}}, "  public.big RowExclusive\n"},
 		{"DO $$ BEGIN END $$", StatementTrace{Locks: []locking.Lock{{Relation: "public.big", Mode: locking.AccessExclusive, Scan: true}}}, "  public.big AccessExclusive scan\n"},
 	} {
-		p := parsed(tt.sql)
-		p.Traces = []*StatementTrace{&tt.seen}
-		if got := listed(p.TracedOrExpectedLocks(0, p.Script.Statements[0], known())); got != tt.want {
-			t.Errorf("%s, rows %v: %q", tt.sql, tt.seen.HadRows, got)
+		p := parseStep(tt.sql)
+		p.Traces = []*StatementTrace{&tt.trace}
+		if got := formatLocks(p.TracedOrExpectedLocks(0, p.Script.Statements[0], sampleFacts())); got != tt.want {
+			t.Errorf("%s, rows %v: got %q, want %q", tt.sql, tt.trace.HadRows, got, tt.want)
 		}
 	}
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // Rows of a plan that PostgreSQL would refuse are counted before anybody approves the plan.
-func TestRowsThatAPlanWritesAreRefusedBefore(t *testing.T) {
+func TestLintCountsRowsThatWritesWouldMakeInvalid(t *testing.T) {
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
 	clustertest.Exec(t, url, `CREATE TABLE users (id uuid PRIMARY KEY, email varchar(50) NOT NULL UNIQUE, age int CONSTRAINT adult CHECK (age >= 18), kind text, password text CHECK (password <> ''))`,
@@ -38,17 +38,17 @@ func TestRowsThatAPlanWritesAreRefusedBefore(t *testing.T) {
 		"UPDATE users SET email = NULLIF(email, 'u7@x.org'), kind = 'b'":                                           "severe 1 row of users conflicts: email must not be NULL.",
 		"UPDATE users SET password = '', kind = 'b' WHERE age = 21":                                                "severe 1 row of users conflicts: users_password_check refuses their new values.",
 	} {
-		step, said := steps(sql), ""
-		for _, f := range lint.Check(step, factsFor(t, url, step)) {
+		step, reported := parseSteps(sql), ""
+		for _, f := range lint.Check(step, readPlanFacts(t, url, step)) {
 			if f.Rule == "rows-in-the-way" || f.Rule == "numbers-begin-anew" {
-				said += string(f.Severity) + " " + f.Message
+				reported += string(f.Severity) + " " + f.Message
 			}
 			if strings.Contains(f.OffendingRowsSQL, "password") {
-				t.Errorf("%s is shown: %s", sql, f.OffendingRowsSQL)
+				t.Errorf("%s: query = %s, want no password column", sql, f.OffendingRowsSQL)
 			}
 		}
-		if said != want {
-			t.Errorf("%s\ngot  %s\nwant %s", sql, said, want)
+		if reported != want {
+			t.Errorf("%s\ngot  %s\nwant %s", sql, reported, want)
 		}
 	}
 }

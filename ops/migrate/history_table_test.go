@@ -6,7 +6,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 )
 
-func TestNamesOfTables(t *testing.T) {
+func TestHistoryTableComesFromSettingURLOrToolDefault(t *testing.T) {
 	for _, test := range []struct {
 		tool         Tool
 		url, setting string
@@ -27,7 +27,7 @@ func TestNamesOfTables(t *testing.T) {
 		{tool: GolangMigrate, setting: "a b", fails: true},
 	} {
 		if got, err := ConfiguredHistoryTable(test.tool, ops.Secret("postgres://a@b/c"+test.url), test.setting); got != test.want || (err != nil) != test.fails {
-			t.Errorf("%+v: %+v, %v", test, got, err)
+			t.Errorf("case %+v: got %+v, %v, want the case's table or failure", test, got, err)
 		}
 	}
 }

@@ -1,0 +1,107 @@
+package rehearse
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgerrcode"
+
+	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+)
+
+// A caller with little time gets what is known by then, and later the rest, without a second rehearsal.
+func TestRehearsalReturnsPartialTraceAtDeadlineAndCachesResult(t *testing.T) {
+	url := newShopDatabase(t)
+	o, r := sameServerOptions(t, url), newTestRehearser(t)
+	clustertest.Exec(t, url, "SELECT pg_advisory_lock(1)") // released at the end of the session; the lock below is another one
+	gate := clustertest.Connect(t, o.SameServerURL.Reveal())
+	if _, err := gate.Exec(t.Context(), "SELECT pg_advisory_lock(77)"); err != nil {
+		t.Fatal(err)
+	}
+	// Locks are separate for each database, so the files poll for one that they can see.
+	files := parseSteps("ALTER TABLE orders ADD a int", "DO $$ BEGIN WHILE EXISTS (SELECT FROM pg_locks WHERE locktype = 'advisory' AND objid = 77) LOOP PERFORM pg_sleep(0.01); END LOOP; END $$; ALTER TABLE orders ADD b int")
+	var early Trace
+	waitUntil(t, "the first file", func() bool {
+		ctx, cancel := context.WithTimeout(t.Context(), answerMargin+50*time.Millisecond)
+		defer cancel()
+		early = r.Rehearse(ctx, o, files)
+		return len(early.Steps) == 2
+	})
+	if !early.IsRunning || early.Failure != nil || len(formatTracedLocks(early)) != 1 || early.Took != 0 {
+		t.Errorf("got %+v, want a running rehearsal with one statement", early)
+	}
+	if len(listScratchDatabases(t, url)) != 1 {
+		t.Errorf("got %d scratch databases, want one for all callers", len(listScratchDatabases(t, url)))
+	}
+	if _, err := gate.Exec(t.Context(), "SELECT pg_advisory_unlock(77)"); err != nil {
+		t.Fatal(err)
+	}
+	whole := r.Rehearse(context.Background(), o, files)
+	if whole.IsRunning || whole.StopReason != "" || len(formatTracedLocks(whole)) != 3 || whole.Took == 0 {
+		t.Errorf("got %+v, want a finished rehearsal with three statements", whole)
+	}
+	r.running.Wait()
+
+	// The same files on the same schema are not rehearsed again, but on another schema they are.
+	again := r.Rehearse(context.Background(), o, files)
+	r.running.Wait()
+	if again.Took != whole.Took || !slices.Equal(formatTracedLocks(again), formatTracedLocks(whole)) {
+		t.Errorf("got %+v, want the cached trace", again)
+	}
+	clustertest.Exec(t, url, "ALTER TABLE orders ADD a int")
+	changed := r.Rehearse(context.Background(), o, files)
+	r.running.Wait()
+	if changed.Failure == nil || !changed.Failure.Certain || changed.Failure.Code != pgerrcode.DuplicateColumn {
+		t.Errorf("got %+v, want a certain failure for the duplicate column", changed)
+	}
+}
+
+func TestCloseStopsRehearsalsAndDropsScratchDatabases(t *testing.T) {
+	url := newShopDatabase(t)
+	o, r := sameServerOptions(t, url), New(discardLogger())
+	done := make(chan Trace, 1)
+	go func() { done <- r.Rehearse(context.Background(), o, parseSteps("SELECT pg_sleep(600)")) }()
+	waitUntil(t, "the statement", func() bool {
+		return clustertest.QueryText(t, url, "SELECT count(*)::text FROM pg_stat_activity WHERE query LIKE '%pg_sleep(600)' AND datname LIKE 'dbbot_scratch_%'") == "1"
+	})
+	r.Close()
+	if got := <-done; got.StopReason != "dbbot is stopping." || got.Failure != nil {
+		t.Errorf("got %+v, want a stop without a failure", got)
+	}
+	if left := listScratchDatabases(t, url); len(left) > 0 {
+		t.Errorf("scratch databases = %q, want none", left)
+	}
+	if got := r.Rehearse(context.Background(), o, parseSteps("SELECT 1")); got.RefusalReason == "" {
+		t.Errorf("after Close: got %+v, want a refusal", got)
+	}
+}
+
+func TestRehearsalStopsAtWriteLimit(t *testing.T) {
+	url := newShopDatabase(t)
+	r := newTestRehearser(t)
+	r.sizeCheckInterval, r.maxWrittenBytes = 10*time.Millisecond, 1<<20
+	got := r.Rehearse(context.Background(), sameServerOptions(t, url), parseSteps("CREATE TABLE rows AS SELECT repeat('x', 1000), generate_series(1, 100000000)"))
+	r.running.Wait()
+	if got.StopReason != "It wrote more than 1 GB." || got.Failure != nil {
+		t.Errorf("got %+v, want a stop because of the written bytes", got)
+	}
+	if left := listScratchDatabases(t, url); len(left) > 0 {
+		t.Errorf("scratch databases = %q, want none", left)
+	}
+}
+
+// A statement that waits for a lock, or needs more time than there is, says nothing about the file.
+func TestStatementTimeoutStopsRehearsalWithoutFailure(t *testing.T) {
+	t.Parallel()
+	url := newShopDatabase(t)
+	got := rehearseFiles(t, sameServerOptions(t, url), "SET LOCAL statement_timeout = '20ms'; SELECT pg_sleep(60)")
+	if got.Failure != nil || got.StopReason != "The rehearsal server stopped it." {
+		t.Errorf("got %+v, want a stop by the server without a failure", got)
+	}
+	if strings.Contains(strings.Join(got.Missing, ""), "rows") {
+		t.Errorf("missing = %q, want no mention of rows", got.Missing)
+	}
+}
