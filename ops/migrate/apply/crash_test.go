@@ -164,7 +164,7 @@ func TestInspectionTerminatesSessionOfOrphanedRun(t *testing.T) {
 // A role that switches to another one when it logs in cannot see when its own sessions began, and may not end any.
 func TestInspectionTerminatesOrphanedSessionDespiteSetRole(t *testing.T) {
 	t.Parallel()
-	url := clustertest.NewDatabase(t)
+	url := createDatabase(t, clustertest.Start(t, nil), "orders")
 	clustertest.Exec(t, url, "CREATE ROLE shop_owner", "GRANT CREATE ON SCHEMA public TO shop_owner",
 		"CREATE ROLE shop_deploy LOGIN PASSWORD 'swordfish' IN ROLE shop_owner", "ALTER ROLE shop_deploy SET role = shop_owner")
 	url = clustertest.URLForRole(t, url, "shop_deploy", "swordfish")

@@ -48,7 +48,7 @@ type cliAction struct {
 }
 
 // cliActions cause every state that golang-migrate's table can have. The failing files have committed something before, so
-// that dbbot leaves a dirty state, too. TestAFailureThatLeavesNothing covers failures that leave nothing.
+// that dbbot leaves a dirty state, too. Another test covers failures that leave nothing.
 var cliActions = []cliAction{
 	{"up 1", false},
 	{"up 2", false},

@@ -72,9 +72,9 @@ func TestResumeAcceptsExistingIndexOnlyWithSameDefinition(t *testing.T) {
 // file continues once the right is granted.
 func TestResumeNamesMissingRightToCreateTemporaryTables(t *testing.T) {
 	t.Parallel()
-	url := clustertest.NewDatabase(t)
+	url := createDatabase(t, clustertest.Start(t, nil), "orders")
 	database := clustertest.QueryText(t, url, "SELECT current_database()::text")
-	clustertest.Exec(t, url, "DROP ROLE IF EXISTS mover", "CREATE ROLE mover LOGIN PASSWORD 'swordfish'", "GRANT ALL ON SCHEMA public TO mover",
+	clustertest.Exec(t, url, "CREATE ROLE mover LOGIN PASSWORD 'swordfish'", "GRANT ALL ON SCHEMA public TO mover",
 		"REVOKE ALL ON DATABASE "+database+" FROM PUBLIC", "GRANT CONNECT ON DATABASE "+database+" TO mover")
 	mover := clustertest.URLForRole(t, url, "mover", "swordfish")
 	f := writeFolder(t, migrate.GolangMigrate, fileContents{"0001_first.up.sql": createOrdersSQL, "0002_next.up.sql": "SELECT 1; CREATE INDEX CONCURRENTLY by_total ON orders (total)"})

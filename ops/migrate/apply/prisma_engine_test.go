@@ -138,7 +138,7 @@ func (p *prismaEngine) runWithDbbot(tb testing.TB, database string, f migrate.Fo
 const prismaHistorySQL = `SELECT coalesce(string_agg(concat_ws(' ', migration_name, checksum, length(id), applied_steps_count, 'began', finished_at >= started_at, finished_at = started_at AND applied_steps_count = 0,
 	'undone', rolled_back_at IS NOT NULL, 'logs', logs IS NULL, logs = ''), E'\n' ORDER BY started_at), 'none') FROM _prisma_migrations`
 
-// TestAlternatingWithPrismaEngineGivesSameHistory runs the same actions four times, as TestTheCommandLineAndDbbotTakeTurns does, and
+// The test runs the same actions four times: with the engine, with dbbot, and alternating with either one first. It
 // compares the engine's status each time.
 func TestAlternatingWithPrismaEngineGivesSameHistory(t *testing.T) {
 	clustertest.SkipIfShort(t)

@@ -37,8 +37,8 @@ func TestRunMovesStepsFromOlderRecordTable(t *testing.T) {
 			if _, err := runMigrations(t, url, 8, f, planOneUp); err != nil {
 				t.Fatal(formatErrorChain(err))
 			}
-			if got := clustertest.QueryText(t, url, "SELECT string_agg(concat(request, name, history), ' ' ORDER BY request) FROM dbbot_migrations.steps"); got != `70001_orders"public"."schema_migrations" 80002_total"public"."schema_migrations"` {
-				t.Errorf("moved steps = %s", got)
+			if got, want := clustertest.QueryText(t, url, "SELECT string_agg(concat(request, name, history), ' ' ORDER BY request) FROM dbbot_migrations.steps"), `70001_orders"public"."schema_migrations" 80002_total"public"."schema_migrations"`; got != want {
+				t.Errorf("moved steps = %s, want %s", got, want)
 			}
 			clustertest.Exec(t, url, strings.ReplaceAll(olderStepSQL, "(7,", "(9,"), "UPDATE dbbot_migrations SET done = 1 WHERE request = 9")
 			if h := readHistory(t, url, f.Tool); len(h.RecordedSteps) != 3 || clustertest.QueryText(t, url, "SELECT count(*)::text FROM public.dbbot_migrations") != "3" {

@@ -48,8 +48,8 @@ func TestFailedFileResumesAtFailedStatement(t *testing.T) {
 				t.Errorf("second failure = %s, want it to count 4 applied statements", output)
 			}
 			clustertest.Exec(t, url, "DROP TABLE shop.archive")
-			if output := runAndDescribe(t.Context(), t, url, 3, f); output != "shop.notes shop.archive t 2" {
-				t.Errorf("final state = %s", output)
+			if output, want := runAndDescribe(t.Context(), t, url, 3, f), "shop.notes shop.archive t 2"; output != want {
+				t.Errorf("final state = %s, want %s", output, want)
 			}
 			if j := readHistory(t, url, tool); j.Partial != nil || len(j.RecordedSteps) != 3 {
 				t.Errorf("got %+v, want three steps and no partial migration", j)
@@ -58,8 +58,8 @@ func TestFailedFileResumesAtFailedStatement(t *testing.T) {
 				t.Error("the table last is missing, want the next migration applied")
 			}
 			if tool == migrate.Prisma {
-				if rows := clustertest.QueryText(t, url, "SELECT string_agg(migration_name || applied_steps_count || coalesce(logs, ''), ' ' ORDER BY started_at) FROM _prisma_migrations WHERE finished_at IS NOT NULL"); rows != "1_first1 2_next1 3_last1" {
-					t.Errorf("Prisma's rows = %s", rows)
+				if rows, want := clustertest.QueryText(t, url, "SELECT string_agg(migration_name || applied_steps_count || coalesce(logs, ''), ' ' ORDER BY started_at) FROM _prisma_migrations WHERE finished_at IS NOT NULL"), "1_first1 2_next1 3_last1"; rows != want {
+					t.Errorf("Prisma's rows = %s, want %s", rows, want)
 				}
 			}
 		})

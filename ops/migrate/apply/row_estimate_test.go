@@ -51,8 +51,8 @@ func TestChangedRowsAreEstimatedWithoutRunningStatements(t *testing.T) {
 			t.Errorf("%s: got %d rows, want no estimate", sql, rows)
 		}
 	}
-	if left := clustertest.QueryText(t, url, "SELECT concat_ws(' ', (SELECT count(*) FROM orders WHERE total < 2), (SELECT count(*) FROM events), (SELECT count(*) FROM kept), (SELECT is_called FROM called))"); left != "20000 2000 0 f" {
-		t.Errorf("row counts and sequence = %s", left)
+	if left, want := clustertest.QueryText(t, url, "SELECT concat_ws(' ', (SELECT count(*) FROM orders WHERE total < 2), (SELECT count(*) FROM events), (SELECT count(*) FROM kept), (SELECT is_called FROM called))"), "20000 2000 0 f"; left != want {
+		t.Errorf("row counts and sequence = %s, want %s", left, want)
 	}
 	if held := clustertest.QueryText(t, url, "SELECT count(*)::text FROM pg_locks l JOIN pg_class ON relation = pg_class.oid WHERE database = (SELECT oid FROM pg_database WHERE datname = current_database()) AND relname IN ('orders', 'events', 'kept')"); held != "0" {
 		t.Errorf("remaining locks = %s, want 0", held)

@@ -14,10 +14,11 @@ import (
 // Settings that one file leaves in its session affect neither the next file nor the history.
 func TestSessionSettingsDoNotLeakIntoNextFile(t *testing.T) {
 	t.Parallel()
+	server := clustertest.Start(t, nil)
 	for mode, more := range map[string]string{"transaction": "", "alone": "VACUUM;", "as written": "BEGIN; COMMIT;"} {
 		t.Run(mode, func(t *testing.T) {
 			t.Parallel()
-			url := clustertest.NewDatabase(t)
+			url := createDatabase(t, server, "settings_"+mode[:2])
 			role := "nobody_" + mode[:2]
 			clustertest.Exec(t, url, "CREATE ROLE "+role, "CREATE SCHEMA other", "GRANT ALL ON SCHEMA other TO "+role)
 			f := writeFolder(t, migrate.GolangMigrate, fileContents{
@@ -87,8 +88,8 @@ func TestSelfTerminatingStatementReportsWhichChangesRemain(t *testing.T) {
 
 func TestMissingPrivilegesAreNamedInErrors(t *testing.T) {
 	t.Parallel()
-	url := clustertest.NewDatabase(t)
-	clustertest.Exec(t, url, "DROP ROLE IF EXISTS weak", "CREATE ROLE weak LOGIN PASSWORD 'swordfish'", "REVOKE CREATE ON SCHEMA public FROM PUBLIC")
+	url := createDatabase(t, clustertest.Start(t, nil), "orders")
+	clustertest.Exec(t, url, "CREATE ROLE weak LOGIN PASSWORD 'swordfish'", "REVOKE CREATE ON SCHEMA public FROM PUBLIC")
 	weak := clustertest.URLForRole(t, url, "weak", "swordfish")
 	f := writeFolder(t, migrate.GolangMigrate, threeMigrations)
 	report, err := runMigrations(t, weak, 1, f, planAllUp)

@@ -166,7 +166,7 @@ type Estimate struct {
 	BytesPerSecond int64 // the assumed speed
 }
 
-// Speeds in bytes per second. They are about a quarter of what BenchmarkRates measures on an idle machine with everything in
+// Speeds in bytes per second. They are about a quarter of what rates_test.go measures on an idle machine with everything in
 // memory, since a server with normal traffic is slower.
 const (
 	scanRate    = 200 << 20

@@ -27,7 +27,7 @@ var examples = slices.Concat(waitExamples, textExamples, lossExamples, rowExampl
 func TestEveryRuleReportsBadExamplesAndAcceptsGoodOnes(t *testing.T) {
 	for _, e := range examples {
 		if e.rule == "seen-in-rehearsal" {
-			continue // it needs a rehearsal: see TestWhatWasSeenBeatsTheRules
+			continue // it needs a rehearsal: see trace_test.go
 		}
 		t.Run(e.rule, func(t *testing.T) {
 			for _, sql := range e.reported {

@@ -3,6 +3,7 @@ package lint_test
 import (
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -147,13 +148,16 @@ END $$; GRANT SELECT, INSERT ON ALL TABLES IN SCHEMA public TO advised_reader`
 func TestSaferSQLRunsAtItsPlaceInMigrationCorpus(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
-	clustertest.Exec(t, clustertest.NewDatabase(t), "CREATE ROLE advised_reader", "CREATE ROLE advised_owner LOGIN PASSWORD 'swordfish'")
+	server := clustertest.Start(t, nil)
+	clustertest.Exec(t, server.URL("postgres"), "CREATE ROLE advised_reader", "CREATE ROLE advised_owner LOGIN PASSWORD 'swordfish'")
 	for tool, dir := range map[migrate.Tool]string{migrate.GolangMigrate: "testdata/corpus/golang", migrate.Prisma: "testdata/corpus/prisma"} {
 		set, err := migrate.Folder{Tool: tool, Dir: dir}.Load()
 		if err != nil {
 			t.Fatal(err)
 		}
-		url := clustertest.NewDatabase(t)
+		database := filepath.Base(dir)
+		clustertest.Exec(t, server.URL("postgres"), "CREATE DATABASE "+database)
+		url := server.URL(database)
 		clustertest.Exec(t, url, "ALTER SCHEMA public OWNER TO advised_owner", "DO $$ BEGIN EXECUTE format('ALTER DATABASE %I OWNER TO advised_owner', current_database()); END $$")
 		url = clustertest.URLForRole(t, url, "advised_owner", "swordfish")
 		conn := clustertest.Connect(t, url)

@@ -103,7 +103,7 @@ func TestDropOfLockedScratchDatabaseIsRetried(t *testing.T) {
 	removed := make(chan error, 1)
 	pid := creator.PgConn().PID()
 	go func() { removed <- scratch.dropWithRetries(t.Context()) }()
-	waitUntil(t, "it was refused", func() bool {
+	waitUntil(t, "the refusal of DROP DATABASE", func() bool {
 		return clustertest.QueryText(t, url, fmt.Sprintf("SELECT (state = 'idle' AND query LIKE 'DROP %%')::text FROM pg_stat_activity WHERE pid = %d", pid)) == "true"
 	})
 	if _, err := other.Exec(t.Context(), "ROLLBACK"); err != nil {

@@ -101,7 +101,7 @@ func waitUntil(tb testing.TB, what string, condition func() bool) {
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
-			tb.Fatal("never: " + what)
+			tb.Fatal("timed out waiting for " + what)
 		}
 	}
 }

@@ -21,6 +21,15 @@ func newShopDatabase(tb testing.TB) string {
 	return url
 }
 
+// startShopServer is for tests that create roles. It returns the URLs of the shop and of another database.
+func startShopServer(tb testing.TB) (shopURL, otherURL string) {
+	tb.Helper()
+	server := clustertest.Start(tb, nil)
+	clustertest.Exec(tb, server.URL("postgres"), "CREATE DATABASE shop", "CREATE DATABASE other")
+	clustertest.Exec(tb, server.URL("shop"), shopSQL)
+	return server.URL("shop"), server.URL("other")
+}
+
 func TestRehearsalTracesLocksOfEachStatement(t *testing.T) {
 	url := newShopDatabase(t)
 	got := rehearseFiles(t, sameServerOptions(t, url),
@@ -67,8 +76,7 @@ func formatTracedLocks(trace Trace) (all []string) {
 
 // Each case is a reason for which dbbot does not rehearse at all.
 func TestRehearsalIsRefusedForUnsafeOrUnreachableServers(t *testing.T) {
-	url := newShopDatabase(t)
-	other := clustertest.NewDatabase(t)
+	url, other := startShopServer(t)
 	good := sameServerOptions(t, url)
 	clustertest.Exec(t, url, "CREATE ROLE weak LOGIN PASSWORD 'w'", "CREATE ROLE reader LOGIN CREATEDB PASSWORD 'r' IN ROLE pg_read_server_files")
 	for _, tt := range []struct {

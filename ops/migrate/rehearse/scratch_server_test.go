@@ -57,7 +57,7 @@ func checkRehearsalOnBranch(t *testing.T, branch *privateserver.Cluster) {
 // checkRehearsalWithOtherRoles rehearses on a server with other roles. A statement that fails there may succeed on the real server.
 func checkRehearsalWithOtherRoles(t *testing.T, other *privateserver.Cluster) {
 	t.Helper()
-	url := newShopDatabase(t)
+	url, _ := startShopServer(t)
 	clustertest.Exec(t, url, "CREATE ROLE app; GRANT SELECT ON orders TO app; CREATE EXTENSION pg_trgm; CREATE INDEX ON customers USING gin (name gin_trgm_ops)")
 	away := Options{Name: "orders", URL: ops.Secret(url), ScratchServerURL: ops.Secret(other.URL("postgres"))}
 	got := rehearseFiles(t, away, "GRANT SELECT ON customers TO app")

@@ -8,7 +8,7 @@ import (
 
 // Changes outside the database that are not visible in the file are found before the commit, and rolled back.
 func TestRehearsalRollsBackHiddenChangesToServerWideObjects(t *testing.T) {
-	url := newShopDatabase(t)
+	url, _ := startShopServer(t)
 	o := sameServerOptions(t, url)
 	database := clustertest.QueryText(t, url, "SELECT current_database()::text")
 	clustertest.Exec(t, url, "CREATE ROLE reader_of_y", "GRANT CREATE ON DATABASE "+database+" TO keeper WITH GRANT OPTION")

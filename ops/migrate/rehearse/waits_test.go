@@ -22,8 +22,8 @@ func TestTableWaitsLastUntilTransactionEnds(t *testing.T) {
 		}},
 		{Statements: []Statement{statement(2, "", locking.Lock{Relation: "orders", Mode: locking.AccessExclusive})}},
 	}}
-	if got := fmt.Sprint(trace.TableWaits()); got != "[{orders writes 3s} {customers reads and writes 2s}]" {
-		t.Errorf("waits = %s", got)
+	if got, want := fmt.Sprint(trace.TableWaits()), "[{orders writes 3s} {customers reads and writes 2s}]"; got != want {
+		t.Errorf("waits = %s, want %s", got, want)
 	}
 	if got := trace.StatementTime(); got != 10*time.Second {
 		t.Errorf("statement time = %v, want 10s", got)

@@ -67,7 +67,7 @@ func joinStatements(s Script) string {
 	return b.String()
 }
 
-// PostgreSQL refuses these statements inside a transaction. TestAloneIsWhatTheServerRefuses checks this with a real server.
+// PostgreSQL refuses these statements inside a transaction. A test in tag_test.go checks this with a real server.
 var nontransactionalStatements = []string{
 	"CREATE INDEX CONCURRENTLY i ON t (a)", "DROP INDEX CONCURRENTLY i", "REINDEX INDEX CONCURRENTLY i",
 	"REINDEX (CONCURRENTLY, VERBOSE) TABLE t", "REINDEX (CONCURRENTLY 1) TABLE t", "REINDEX SCHEMA public", "VACUUM t", "VACUUM (FULL) t", "CLUSTER",
