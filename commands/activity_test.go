@@ -40,20 +40,20 @@ func (f fakeReports) Connections(_ context.Context, database string) postgres.Co
 	return f.connections[database]
 }
 
-// askedAs copies the part of a status that all reports have.
-func askedAs(s postgres.Status) postgres.ReportHeader {
+// headerOf copies the part of a status that all reports have.
+func headerOf(s postgres.Status) postgres.ReportHeader {
 	return postgres.ReportHeader{Target: s.Target, At: s.At, Took: s.Took, Down: s.Down, Server: s.Server, Thresholds: s.Thresholds}
 }
 
 func activityOf(s postgres.Status) postgres.ActivityReport {
-	a := postgres.ActivityReport{Status: postgres.Status{ReportHeader: askedAs(s), Activity: s.Activity, Locks: s.Locks}}
+	a := postgres.ActivityReport{Status: postgres.Status{ReportHeader: headerOf(s), Activity: s.Activity, Locks: s.Locks}}
 	a.Sessions.Value = postgres.SessionSummary{CountByState: map[string]int{"idle": 20}}
 	return a
 }
 
-// busy is a database where a session blocks others. It also has a VACUUM, which is not to blame.
-func busy(target ops.Target) postgres.ActivityReport {
-	s := blocking(target)
+// busyActivity is a database where a session blocks others. It also has a VACUUM, which is not to blame.
+func busyActivity(target ops.Target) postgres.ActivityReport {
+	s := blockedStatus(target)
 	a := activityOf(s)
 	a.Sessions.Value.CountByState = map[string]int{"idle": 90, "active": 3, "idle in transaction": 1}
 	a.Sessions.Value.BusyCount = 5
@@ -62,9 +62,9 @@ func busy(target ops.Target) postgres.ActivityReport {
 	}
 	a.Sessions.Value.Longest = append(a.Sessions.Value.Longest,
 		postgres.BusySession{BackendType: "autovacuum worker", WaitEvent: "VacuumDelay", ParallelWorkers: 2, Session: postgres.Session{
-			PID: 4250, State: "active", WaitEventType: "Timeout", QueryAge: 80 * seconds, TransactionAge: 80 * seconds, Query: "autovacuum: VACUUM public.items", SessionStart: &began,
+			PID: 4250, State: "active", WaitEventType: "Timeout", QueryAge: 80 * seconds, TransactionAge: 80 * seconds, Query: "autovacuum: VACUUM public.items", SessionStart: &sessionStart,
 		}},
-		postgres.BusySession{BackendType: "client backend", HoldsAdvisoryLock: true, Session: postgres.Session{PID: 4251, User: "deploy", State: "idle", StateAge: 9 * seconds, SessionStart: &began}})
+		postgres.BusySession{BackendType: "client backend", HoldsAdvisoryLock: true, Session: postgres.Session{PID: 4251, User: "deploy", State: "idle", StateAge: 9 * seconds, SessionStart: &sessionStart}})
 	a.Progress.Value = []postgres.Progress{
 		{Command: "VACUUM", PID: 4250, Relation: "public.items", Phase: "scanning heap", Done: 370, Total: 1000},
 		{Command: "COPY FROM", PID: 4252, Relation: "public.parcels", Phase: "120000 rows"},
@@ -73,52 +73,52 @@ func busy(target ops.Target) postgres.ActivityReport {
 }
 
 func activityTools(t *testing.T) Tools {
-	box := toolbox(t)
-	box.Reader = reading(fakeReports{activity: map[string]postgres.ActivityReport{
-		"orders": busy(orders), "reporting": activityOf(well(reporting)), "archive": activityOf(down(archive)),
+	tools := statusTools(t)
+	tools.Reader = fakeReader(fakeReports{activity: map[string]postgres.ActivityReport{
+		"orders": busyActivity(orders), "reporting": activityOf(healthyStatus(reporting)), "archive": activityOf(downStatus(archive)),
 	}})
-	return box
+	return tools
 }
 
-func TestActivity(t *testing.T) {
-	box := activityTools(t)
-	golden(t, "activity.golden", asks(t, box, lee, "activity").FormatText()+"\n")
-	golden(t, "activity_orders.golden", asks(t, box, lee, "activity orders").FormatText()+"\n")
-	golden(t, "activity_quiet.golden", asks(t, box, lee, "activity reporting").FormatText()+"\n")
-	golden(t, "activity_down.golden", asks(t, box, lee, "activity archive").FormatText()+"\n")
+func TestActivityAnswersMatchGoldenFiles(t *testing.T) {
+	tools := activityTools(t)
+	expectGolden(t, "activity.golden", ask(t, tools, lee, "activity").FormatText()+"\n")
+	expectGolden(t, "activity_orders.golden", ask(t, tools, lee, "activity orders").FormatText()+"\n")
+	expectGolden(t, "activity_quiet.golden", ask(t, tools, lee, "activity reporting").FormatText()+"\n")
+	expectGolden(t, "activity_down.golden", ask(t, tools, lee, "activity archive").FormatText()+"\n")
 }
 
 // Below the problems are buttons that end sessions, as far as the asker may use them.
-func TestButtonsOfActivity(t *testing.T) {
-	box, a := activityTools(t), busy(orders)
-	for _, b := range buttons(asks(t, box, lee, "activity orders")) {
+func TestActivityOffersOnlyPermittedButtonsToEndSessions(t *testing.T) {
+	tools, a := activityTools(t), busyActivity(orders)
+	for _, b := range listButtons(ask(t, tools, lee, "activity orders")) {
 		if strings.Contains(b, "4243") {
-			t.Errorf("%q ends a session that is held up itself, which helps nobody", b)
+			t.Errorf("got button %q, want none for a session that is blocked itself", b)
 		}
 	}
 	for i := range a.Sessions.Value.Longest {
 		a.Sessions.Value.Longest[i].WaitEventType = ""
 	}
-	box.Reader = reading(fakeReports{activity: map[string]postgres.ActivityReport{
-		"orders": a, "reporting": activityOf(well(reporting)), "archive": activityOf(down(archive)),
+	tools.Reader = fakeReader(fakeReports{activity: map[string]postgres.ActivityReport{
+		"orders": a, "reporting": activityOf(healthyStatus(reporting)), "archive": activityOf(downStatus(archive)),
 	}})
 	longest := "Cancel query 4243: cancel 4243 orders started=2026-11-22T08:00:00.123456Z since=2026-11-22T11:01:00.123456Z"
-	if got := buttons(asks(t, box, ana, "activity orders")); !slices.Equal(got, []string{"Locks orders: locks orders", longest}) {
-		t.Errorf("Ana's: %q", got)
+	if got := listButtons(ask(t, tools, ana, "activity orders")); !slices.Equal(got, []string{"Locks orders: locks orders", longest}) {
+		t.Errorf("Ana's buttons = %q, want locks and %q", got, longest)
 	}
-	got := buttons(asks(t, box, lee, "activity orders"))
+	got := listButtons(ask(t, tools, lee, "activity orders"))
 	if len(got) != 4 || !strings.HasPrefix(got[0], "Terminate 4242: terminate") || got[2] != longest || !strings.HasPrefix(got[3], "Terminate 4243") {
-		t.Errorf("Lee's: %q", got)
+		t.Errorf("Lee's buttons = %q, want 4 that terminate 4242, and cancel and terminate 4243", got)
 	}
-	if got := buttons(asks(t, box, ana, "activity")); !slices.Equal(got, []string{"Diagnose archive: diagnose archive", "Locks orders: locks orders", "Activity orders: activity orders"}) {
-		t.Errorf("of all: %q", got)
+	if got := listButtons(ask(t, tools, ana, "activity")); !slices.Equal(got, []string{"Diagnose archive: diagnose archive", "Locks orders: locks orders", "Activity orders: activity orders"}) {
+		t.Errorf("buttons for all databases = %q, want diagnose, locks and activity", got)
 	}
 }
 
 // BenchmarkActivityOfManySessions formats a view of two thousand sessions, of which the table contains a thousand, as a message and
 // as a file.
 func BenchmarkActivityOfManySessions(b *testing.B) {
-	a := busy(orders)
+	a := busyActivity(orders)
 	a.Sessions.Value.BusyCount = 2000
 	one := a.Sessions.Value.Longest[1]
 	for len(a.Sessions.Value.Longest) < 1000 {
@@ -128,7 +128,7 @@ func BenchmarkActivityOfManySessions(b *testing.B) {
 	for b.Loop() {
 		view := databases.ReportActivity(lee, a).FullView("Activity")
 		if brief, cut := answer.TruncateTables(view); !cut || len(brief.FormatText()) > 10_000 || len(answer.LongTableFiles(view)) != 1 {
-			b.Fatalf("%d characters", len(brief.FormatText()))
+			b.Fatalf("message has %d characters, want at most 10,000 and one file", len(brief.FormatText()))
 		}
 	}
 }

@@ -15,14 +15,14 @@ import (
 
 // fakeAudit filters entries like ops/statedb, and records the filters.
 type fakeAudit struct {
-	entries []audit.Entry
-	asked   *audit.Filter
-	err     error
+	entries    []audit.Entry
+	lastFilter *audit.Filter
+	err        error
 }
 
 func (f fakeAudit) ListAuditEntries(_ context.Context, filter audit.Filter) (found []audit.Entry, err error) {
-	if f.asked != nil {
-		*f.asked = filter
+	if f.lastFilter != nil {
+		*f.lastFilter = filter
 	}
 	for _, e := range slices.Backward(f.entries) {
 		if (filter.Databases == nil || slices.Contains(filter.Databases, e.Database)) && (filter.RequestID == 0 || filter.RequestID == e.RequestID) &&
@@ -33,8 +33,8 @@ func (f fakeAudit) ListAuditEntries(_ context.Context, filter audit.Filter) (fou
 	return found, f.err
 }
 
-// night has the audit entries between two and three o'clock.
-func night() (out []audit.Entry) {
+// auditEntries has the audit entries between two and three o'clock.
+func auditEntries() (out []audit.Entry) {
 	at := noon
 	add := func(e audit.Entry) {
 		at = at.Add(41 * time.Second)
@@ -59,14 +59,14 @@ func night() (out []audit.Entry) {
 	return out
 }
 
-func TestAudit(t *testing.T) {
-	all := All(Tools{Targets: shop, Audit: fakeAudit{entries: night()}})
-	golden(t, "audit.golden", say(t, all, "audit"))
-	golden(t, "audit_request.golden", say(t, all, "audit #42"))
-	golden(t, "audit_nothing.golden", say(t, all, "audit reporting <@U0LEE|lee>"))
+func TestAuditAnswersMatchGoldenFiles(t *testing.T) {
+	all := All(Tools{Targets: shopTargets, Audit: fakeAudit{entries: auditEntries()}})
+	expectGolden(t, "audit.golden", askAsText(t, all, "audit"))
+	expectGolden(t, "audit_request.golden", askAsText(t, all, "audit #42"))
+	expectGolden(t, "audit_nothing.golden", askAsText(t, all, "audit reporting <@U0LEE|lee>"))
 }
 
-func TestAuditFilters(t *testing.T) {
+func TestAuditArgumentsBecomeFilters(t *testing.T) {
 	for line, want := range map[string]audit.Filter{
 		"audit":                         {Databases: []string{"orders", "reporting", ""}},
 		"audit orders":                  {Databases: []string{"orders"}},
@@ -78,10 +78,10 @@ func TestAuditFilters(t *testing.T) {
 		"show me the audit of <@W0BEN>": {Databases: []string{"orders", "reporting", ""}, Actor: ops.PersonID{Team: ana.Person.ID.Team, User: "W0BEN"}},
 	} {
 		var asked audit.Filter
-		call, err := All(Tools{Targets: shop, Audit: fakeAudit{asked: &asked}}).ParseLine(line)
+		call, err := All(Tools{Targets: shopTargets, Audit: fakeAudit{lastFilter: &asked}}).ParseLine(line)
 		if err != nil || call.Path != "audit" {
 			if want.Databases != nil {
-				t.Errorf("%q: %q, %v", line, call.Path, err)
+				t.Errorf("%q: got command %q, %v, want audit", line, call.Path, err)
 			}
 			continue
 		}
@@ -89,61 +89,61 @@ func TestAuditFilters(t *testing.T) {
 			t.Fatal(err)
 		}
 		if asked.Limit != requests.MaxAuditEntries || !slices.Equal(asked.Databases, want.Databases) || asked.Actor != want.Actor || asked.RequestID != want.RequestID {
-			t.Errorf("%q asks for %+v", line, asked)
+			t.Errorf("%q: filter = %+v, want %+v", line, asked, want)
 		}
 	}
 }
 
 // The audit shows nothing about databases that the asker may not read or that are no longer configured.
-func TestAuditShowsWhatTheAskerMayRead(t *testing.T) {
-	call, err := All(Tools{Targets: shop, Audit: fakeAudit{entries: night()}}).ParseLine("audit")
+func TestAuditShowsOnlyReadableDatabases(t *testing.T) {
+	call, err := All(Tools{Targets: shopTargets, Audit: fakeAudit{entries: auditEntries()}}).ParseLine("audit")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for name, tt := range map[string]struct {
-		may  []ops.Target
-		says string
-		not  string
+		may          []ops.Target
+		wantText     string
+		unwantedText string
 	}{
-		"both":      {shop, "terminate on orders", "payroll"},
+		"both":      {shopTargets, "terminate on orders", "payroll"},
 		"reporting": {[]ops.Target{reporting}, "started dbbot", "orders"},
 		"none":      {nil, "started dbbot", "orders"},
 	} {
 		view, err := call.Answer(t.Context(), ana, tt.may)
-		if text := strings.ToLower(view.FormatText()); err != nil || !strings.Contains(text, tt.says) || strings.Contains(text, tt.not) {
-			t.Errorf("%s: %v\n%s", name, err, text)
+		if text := strings.ToLower(view.FormatText()); err != nil || !strings.Contains(text, tt.wantText) || strings.Contains(text, tt.unwantedText) {
+			t.Errorf("%s: got %v\n%s\nwant %q and not %q", name, err, text, tt.wantText, tt.unwantedText)
 		}
 	}
 }
 
-func TestAuditRefusals(t *testing.T) {
-	tools := Tools{Targets: shop, Audit: fakeAudit{}}
+func TestAuditRefusesBadArgumentsAndMissingLog(t *testing.T) {
+	tools := Tools{Targets: shopTargets, Audit: fakeAudit{}}
 	for _, line := range []string{"audit ordrs", "audit @lee", "audit -3", "audit <#C0ORDERS>"} {
 		if call, err := All(tools).ParseLine(line); err == nil {
-			t.Errorf("%q was understood as %+v", line, call.CommandInfo)
+			t.Errorf("%q: got %+v, want an error", line, call.CommandInfo)
 		} else if marked, ok := errors.AsType[*ops.Error](err); !ok || marked.Hint == "" {
-			t.Errorf("%q: %v", line, err)
+			t.Errorf("%q: error = %v, want an ops.Error with a hint", line, err)
 		}
 	}
 	away := &ops.Error{Message: "The state database cannot be reached."}
-	for says, tools := range map[string]Tools{"There is no audit log": {Targets: shop}, "cannot be reached": {Targets: shop, Audit: fakeAudit{err: away}}} {
+	for wantText, tools := range map[string]Tools{"There is no audit log": {Targets: shopTargets}, "cannot be reached": {Targets: shopTargets, Audit: fakeAudit{err: away}}} {
 		call, err := All(tools).ParseLine("audit")
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := call.Answer(t.Context(), ana, shop); err == nil || !strings.Contains(err.Error(), says) {
-			t.Errorf("got %v", err)
+		if _, err := call.Answer(t.Context(), ana, shopTargets); err == nil || !strings.Contains(err.Error(), wantText) {
+			t.Errorf("error = %v, want %q", err, wantText)
 		}
 	}
 }
 
-func TestAFullAnswerSaysThatThereIsMore(t *testing.T) {
+func TestTruncatedAuditSaysThatMoreEntriesExist(t *testing.T) {
 	var entries []audit.Entry
 	for i := range 2 * requests.MaxAuditEntries {
 		entries = append(entries, audit.Entry{Seq: int64(i), At: noon, Event: "something new", FromState: "a", ToState: "b"})
 	}
-	text := say(t, All(Tools{Audit: fakeAudit{entries: entries}}), "audit")
+	text := askAsText(t, All(Tools{Audit: fakeAudit{entries: entries}}), "audit")
 	if !strings.Contains(text, "the newest 15") || strings.Count(text, "Something new") != requests.MaxAuditEntries {
-		t.Errorf("said:\n%s", text)
+		t.Errorf("answer =\n%s\nwant the newest 15 entries and a note about them", text)
 	}
 }

@@ -18,257 +18,257 @@ import (
 	"github.com/dbbot/dbbot/ops/backup/service"
 )
 
-// fakeDumps takes backups into a fake store, returns the given results, and records its calls.
-type fakeDumps struct {
-	needed    []backup.ID
-	store     *fakeStores
-	ready     dump.Preview
-	refuses   error  // result of Preflight
-	fails     error  // result of Take
-	elsewhere string // takes the backup of this other server
-	found     []string
-	broken    error // result of Verify
-	pruning   error
-	spared    []string
-	swept     []string
-	done      []string
+// fakeBackupTaker takes backups into a fake store, returns the given results, and records its calls.
+type fakeBackupTaker struct {
+	needed         []backup.ID
+	store          *fakeBackupStore
+	preview        dump.Preview
+	preflightErr   error  // result of Preflight
+	changeErr      error  // result of TakeBackup
+	otherSystemID  string // takes the backup of this other server
+	verifyProblems []string
+	verifyErr      error // result of VerifyAndRecord
+	pruneErr       error
+	spared         []string
+	removed        []string
+	calls          []string
 }
 
-func (f *fakeDumps) Preflight(context.Context, string) (dump.Preview, error) {
-	return f.ready, f.refuses
+func (f *fakeBackupTaker) Preflight(context.Context, string) (dump.Preview, error) {
+	return f.preview, f.preflightErr
 }
 
-func (f *fakeDumps) TakeBackup(_ context.Context, database string, j service.Origin, progress ops.Progress) (backup.Manifest, error) {
-	f.done = append(f.done, "take "+database)
+func (f *fakeBackupTaker) TakeBackup(_ context.Context, database string, j service.Origin, progress ops.Progress) (backup.Manifest, error) {
+	f.calls = append(f.calls, "take "+database)
 	progress("copying", 1, 2)
-	b := taken(0, nil)
-	b.ID, b.Started, b.Finished, b.Request, b.RequestedAt = "orders-20261123-090000-beef", lookedAt, lookedAt.Add(80*time.Second), j.Request, j.RequestedAt
-	b.Server.SystemID, b.Server.DatabaseName = cmp.Or(f.elsewhere, f.ready.Server.SystemID), f.ready.Server.DatabaseName
-	if f.fails == nil {
-		f.store.store.Backups = append([]backup.Backup{b}, f.store.store.Backups...)
+	b := backupDaysAgo(0, nil)
+	b.ID, b.Started, b.Finished, b.Request, b.RequestedAt = "orders-20261123-090000-beef", backupsReadAt, backupsReadAt.Add(80*time.Second), j.Request, j.RequestedAt
+	b.Server.SystemID, b.Server.DatabaseName = cmp.Or(f.otherSystemID, f.preview.Server.SystemID), f.preview.Server.DatabaseName
+	if f.changeErr == nil {
+		f.store.contents.Backups = append([]backup.Backup{b}, f.store.contents.Backups...)
 	}
-	return b.Manifest, f.fails
+	return b.Manifest, f.changeErr
 }
 
-func (f *fakeDumps) VerifyAndRecord(_ context.Context, _ string, id backup.ID, how backup.VerifyMethod, _ service.Origin, progress ops.Progress) (backup.Verification, error) {
-	f.done = append(f.done, fmt.Sprintf("verify %s: %s", id, how))
+func (f *fakeBackupTaker) VerifyAndRecord(_ context.Context, _ string, id backup.ID, how backup.VerifyMethod, _ service.Origin, progress ops.Progress) (backup.Verification, error) {
+	f.calls = append(f.calls, fmt.Sprintf("verify %s: %s", id, how))
 	progress("restoring into a scratch database", 1, 2)
-	v := backup.Verification{At: lookedAt.Add(3 * time.Minute), Took: 95 * time.Second, Method: how, Problems: f.found}
-	for i, b := range f.store.store.Backups {
-		if b.ID == id && f.broken == nil {
-			f.store.store.Backups[i].LastVerification = &v
+	v := backup.Verification{At: backupsReadAt.Add(3 * time.Minute), Took: 95 * time.Second, Method: how, Problems: f.verifyProblems}
+	for i, b := range f.store.contents.Backups {
+		if b.ID == id && f.verifyErr == nil {
+			f.store.contents.Backups[i].LastVerification = &v
 		}
 	}
-	return v, f.broken
+	return v, f.verifyErr
 }
 
-func (f *fakeDumps) Prune(_ context.Context, _ string, needed []backup.ID) ([]backup.ID, []string, error) {
+func (f *fakeBackupTaker) Prune(_ context.Context, _ string, needed []backup.ID) ([]backup.ID, []string, error) {
 	f.needed = needed
-	f.done = append(f.done, "prune")
-	return []backup.ID{"orders-20261120-030000-7f3a"}, f.spared, f.pruning
+	f.calls = append(f.calls, "prune")
+	return []backup.ID{"orders-20261120-030000-7f3a"}, f.spared, f.pruneErr
 }
 
-func (f *fakeDumps) CleanUpOrphanedJob(context.Context, string, service.Origin) ([]string, error) {
-	return f.swept, nil
+func (f *fakeBackupTaker) CleanUpOrphanedJob(context.Context, string, service.Origin) ([]string, error) {
+	return f.removed, nil
 }
 
-func (f *fakeDumps) Keep(_ context.Context, _ string, id backup.ID, as backup.KeepReason) error {
-	f.done = append(f.done, fmt.Sprintf("keep %s for %s: %s", id, as.By, as.Why))
-	return f.fails
+func (f *fakeBackupTaker) Keep(_ context.Context, _ string, id backup.ID, as backup.KeepReason) error {
+	f.calls = append(f.calls, fmt.Sprintf("keep %s for %s: %s", id, as.By, as.Why))
+	return f.changeErr
 }
 
-func (f *fakeDumps) StopKeeping(_ context.Context, _ string, id backup.ID) error {
-	f.done = append(f.done, "release "+string(id))
-	return f.fails
+func (f *fakeBackupTaker) StopKeeping(_ context.Context, _ string, id backup.ID) error {
+	f.calls = append(f.calls, "release "+string(id))
+	return f.changeErr
 }
 
-func (f *fakeDumps) Delete(_ context.Context, _ string, id backup.ID) error {
-	f.done = append(f.done, "delete "+string(id))
-	return f.fails
+func (f *fakeBackupTaker) Delete(_ context.Context, _ string, id backup.ID) error {
+	f.calls = append(f.calls, "delete "+string(id))
+	return f.changeErr
 }
 
-func dumpTools(s service.StoreContents) (*fakeDumps, Tools) {
-	f := &fakeDumps{
-		store: &fakeStores{store: s},
-		ready: dump.Preview{Server: backup.Server{SystemID: "7291", DatabaseName: "shop", Version: "15.18"}, DumpProgram: "pg_dump (PostgreSQL) 15.18", TableCount: 12, TableBytes: 1500 << 20},
+func backupTakerTools(s service.StoreContents) (*fakeBackupTaker, Tools) {
+	f := &fakeBackupTaker{
+		store:   &fakeBackupStore{contents: s},
+		preview: dump.Preview{Server: backup.Server{SystemID: "7291", DatabaseName: "shop", Version: "15.18"}, DumpProgram: "pg_dump (PostgreSQL) 15.18", TableCount: 12, TableBytes: 1500 << 20},
 	}
-	return f, Tools{Targets: shop, Databases: backedUp("orders"), BackupReader: f.store, BackupTaker: f, BackupEditor: f}
+	return f, Tools{Targets: shopTargets, Databases: databasesWithBackups("orders"), BackupReader: f.store, BackupTaker: f, BackupEditor: f}
 }
 
-func changes(t *testing.T, tools Tools, line string) askedChange {
+func parseChange(t *testing.T, tools Tools, line string) parsedChange {
 	t.Helper()
 	call, err := All(tools).ParseLine(line)
 	if err != nil || call.Change == nil {
-		t.Fatalf("%q: %v", line, err)
+		t.Fatalf("%q: got %v, want a change", line, err)
 	}
-	return askedChange{call.Change, typedAs(call), call.Call.Reason}
+	return parsedChange{call.Change, formatBoundCall(call), call.Call.Reason}
 }
 
-// askedChange is a change with the text that people would type.
-type askedChange struct {
+// parsedChange is a change with the text that people would type.
+type parsedChange struct {
 	*command.BoundChange
 	Words, Reason string
 }
 
-// plannedAs returns the plan as text and as data, or the error with its hint.
-func plannedAs(t *testing.T, tools Tools, line string) string {
+// planAsText returns the plan as text and as data, or the error with its hint.
+func planAsText(t *testing.T, tools Tools, line string) string {
 	t.Helper()
-	planned, err := changes(t, tools, line).Plan(t.Context())
+	planned, err := parseChange(t, tools, line).Plan(t.Context())
 	if marked, ok := errors.AsType[*ops.Error](err); ok {
 		return "refused: " + marked.Message + " " + marked.Hint
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	again, err := changes(t, tools, line).Plan(t.Context())
+	again, err := parseChange(t, tools, line).Plan(t.Context())
 	if err != nil || string(again.Plan) != string(planned.Plan) {
-		t.Errorf("%s: the same request has another plan: %s, %v", line, again.Plan, err)
+		t.Errorf("%s: second plan = %s, %v, want %s", line, again.Plan, err, planned.Plan)
 	}
 	return fmt.Sprintf("%s\n\n%s\n%+v\n", planned.View.FormatText(), planned.Plan, planned.DatabaseIdentity)
 }
 
-// ranAs plans and runs a change. It returns the phases and the result.
-func ranAs(t *testing.T, tools Tools, line string) (said string, fault error) {
+// runAsText plans and runs a change. It returns the phases and the result.
+func runAsText(t *testing.T, tools Tools, line string) (output string, fault error) {
 	t.Helper()
-	change := changes(t, tools, line)
+	change := parseChange(t, tools, line)
 	planned, err := change.Plan(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
 	var phases []string
-	r := approval.Request{ID: 42, RequestedAt: lookedAt, StartedAt: lookedAt, Requester: anaID, Reason: change.Reason}
+	r := approval.Request{ID: 42, RequestedAt: backupsReadAt, StartedAt: backupsReadAt, Requester: anaID, Reason: change.Reason}
 	view, fault := change.Run(t.Context(), r, planned.Plan, func(phase string, done, total int64) {
 		phases = append(phases, fmt.Sprintf("%s %d/%d", phase, done, total))
 	})
-	said = fmt.Sprintf("%s\n\n%s\n", strings.Join(phases, "; "), view.FormatText())
+	output = fmt.Sprintf("%s\n\n%s\n", strings.Join(phases, "; "), view.FormatText())
 	if marked, ok := errors.AsType[*ops.Error](fault); ok {
-		said += "\nerror: " + marked.Message + " " + marked.Hint + "\n"
+		output += "\nerror: " + marked.Message + " " + marked.Hint + "\n"
 	}
-	return said, fault
+	return output, fault
 }
 
-func TestBackupNowIsPlanned(t *testing.T) {
-	_, tools := dumpTools(nights())
-	golden(t, "backup_now_plan.golden", plannedAs(t, tools, "backup now orders -- before I touch it"))
-	f, first := dumpTools(service.StoreContents{ReadAt: lookedAt})
+func TestBackupNowPlanShowsSettingsOrRefuses(t *testing.T) {
+	_, tools := backupTakerTools(nightlyBackups())
+	expectGolden(t, "backup_now_plan.golden", planAsText(t, tools, "backup now orders -- before I touch it"))
+	f, first := backupTakerTools(service.StoreContents{ReadAt: backupsReadAt})
 	rules := first.Databases["orders"].Backups
 	rules.Recipients, rules.VerifyPolicy = nil, "never"
-	golden(t, "backup_now_first.golden", plannedAs(t, first, "backup now orders"))
-	rules.Recipients, rules.HasKey = []string{recipient}, false
-	if said := plannedAs(t, first, "backup now orders"); !strings.Contains(said, "Verification: checksum only, because dbbot has no key to decrypt it") {
-		t.Errorf("without a key: %s", said)
+	expectGolden(t, "backup_now_first.golden", planAsText(t, first, "backup now orders"))
+	rules.Recipients, rules.HasKey = []string{ageRecipient}, false
+	if output := planAsText(t, first, "backup now orders"); !strings.Contains(output, "Verification: checksum only, because dbbot has no key to decrypt it") {
+		t.Errorf("plan without a key = %s, want verification by checksum only", output)
 	}
-	f.refuses = &ops.Error{Message: "PostgreSQL 15's pg_dump is not installed here.", Hint: "Install it."}
+	f.preflightErr = &ops.Error{Message: "PostgreSQL 15's pg_dump is not installed here.", Hint: "Install it."}
 	for line, want := range map[string]string{
 		"backup now orders":    "refused: PostgreSQL 15's pg_dump is not installed here. Install it.",
 		"backup now reporting": "refused: No backups are configured for reporting. Add backup: {store: file:///var/backups/reporting} to the database in dbbot.yml. s3://, gs:// and azblob:// work too.",
 	} {
-		if got := plannedAs(t, first, line); got != want {
-			t.Errorf("%s: %s", line, got)
+		if got := planAsText(t, first, line); got != want {
+			t.Errorf("%s: got %s, want %s", line, got, want)
 		}
 	}
 }
 
 // Another configuration or another server leads to another plan.
-func TestBackupPlansDiffer(t *testing.T) {
-	_, tools := dumpTools(nights())
-	base := plannedAs(t, tools, "backup now orders")
-	for what, spoil := range map[string]func(*fakeDumps, *command.BackupRules){
-		"another server":    func(f *fakeDumps, _ *command.BackupRules) { f.ready.Server.SystemID = "7292" },
-		"another version":   func(f *fakeDumps, _ *command.BackupRules) { f.ready.Server.Version = "15.19" },
-		"another client":    func(f *fakeDumps, _ *command.BackupRules) { f.ready.DumpProgram = "pg_dump (PostgreSQL) 16.4" },
-		"another store":     func(_ *fakeDumps, r *command.BackupRules) { r.StoreLocation = "file:///tmp" },
-		"other recipients":  func(_ *fakeDumps, r *command.BackupRules) { r.Recipients = nil },
-		"less verified":     func(_ *fakeDumps, r *command.BackupRules) { r.VerifyPolicy = "never" },
-		"others deleted":    func(_ *fakeDumps, r *command.BackupRules) { r.Retention.Last = 1 },
-		"another format":    func(_ *fakeDumps, r *command.BackupRules) { r.DumpSessions = 4 },
-		"nothing: a size":   func(f *fakeDumps, _ *command.BackupRules) { f.ready.TableBytes++ },
-		"nothing: a table":  func(f *fakeDumps, _ *command.BackupRules) { f.ready.TableCount++ },
-		"nothing: schedule": func(_ *fakeDumps, r *command.BackupRules) { r.Schedule = "" },
+func TestBackupPlanChangesWithServerOrConfiguration(t *testing.T) {
+	_, tools := backupTakerTools(nightlyBackups())
+	base := planAsText(t, tools, "backup now orders")
+	for what, modify := range map[string]func(*fakeBackupTaker, *command.BackupRules){
+		"another server":    func(f *fakeBackupTaker, _ *command.BackupRules) { f.preview.Server.SystemID = "7292" },
+		"another version":   func(f *fakeBackupTaker, _ *command.BackupRules) { f.preview.Server.Version = "15.19" },
+		"another client":    func(f *fakeBackupTaker, _ *command.BackupRules) { f.preview.DumpProgram = "pg_dump (PostgreSQL) 16.4" },
+		"another store":     func(_ *fakeBackupTaker, r *command.BackupRules) { r.StoreLocation = "file:///tmp" },
+		"other recipients":  func(_ *fakeBackupTaker, r *command.BackupRules) { r.Recipients = nil },
+		"less verified":     func(_ *fakeBackupTaker, r *command.BackupRules) { r.VerifyPolicy = "never" },
+		"others deleted":    func(_ *fakeBackupTaker, r *command.BackupRules) { r.Retention.Last = 1 },
+		"another format":    func(_ *fakeBackupTaker, r *command.BackupRules) { r.DumpSessions = 4 },
+		"nothing: a size":   func(f *fakeBackupTaker, _ *command.BackupRules) { f.preview.TableBytes++ },
+		"nothing: a table":  func(f *fakeBackupTaker, _ *command.BackupRules) { f.preview.TableCount++ },
+		"nothing: schedule": func(_ *fakeBackupTaker, r *command.BackupRules) { r.Schedule = "" },
 	} {
-		f, tools := dumpTools(nights())
-		spoil(f, tools.Databases["orders"].Backups)
+		f, tools := backupTakerTools(nightlyBackups())
+		modify(f, tools.Databases["orders"].Backups)
 		last := func(s string) string {
 			lines := strings.Split(strings.TrimSpace(s), "\n")
 			return strings.Join(lines[len(lines)-2:], "\n")
 		}
-		if same := last(plannedAs(t, tools, "backup now orders")) == last(base); same != strings.HasPrefix(what, "nothing") {
-			t.Errorf("%s: the same plan: %v", what, same)
+		if same := last(planAsText(t, tools, "backup now orders")) == last(base); same != strings.HasPrefix(what, "nothing") {
+			t.Errorf("%s: plans are equal = %v, want %v", what, same, !same)
 		}
 	}
 }
 
-func TestBackupNowRuns(t *testing.T) {
-	f, tools := dumpTools(nights())
-	said, err := ranAs(t, tools, "backup now orders")
-	if want := []string{"take orders", "verify orders-20261123-090000-beef: restored", "prune"}; err != nil || !reflect.DeepEqual(f.done, want) {
-		t.Errorf("did %q, %v", f.done, err)
+func TestBackupNowTakesVerifiesPrunesAndReportsFailures(t *testing.T) {
+	f, tools := backupTakerTools(nightlyBackups())
+	output, err := runAsText(t, tools, "backup now orders")
+	if want := []string{"take orders", "verify orders-20261123-090000-beef: restored", "prune"}; err != nil || !reflect.DeepEqual(f.calls, want) {
+		t.Errorf("calls = %q, %v, want %q", f.calls, err, want)
 	}
-	golden(t, "backup_now_ran.golden", said)
+	expectGolden(t, "backup_now_ran.golden", output)
 
-	f, tools = dumpTools(nights())
-	f.found = []string{"public.lines has 9,099,998 rows, and had 9,100,000.", "The index lines_order is missing."}
-	said, err = ranAs(t, tools, "backup now orders")
-	if want := 2; err == nil || len(f.done) != want {
-		t.Errorf("not good: did %q, %v", f.done, err)
+	f, tools = backupTakerTools(nightlyBackups())
+	f.verifyProblems = []string{"public.lines has 9,099,998 rows, and had 9,100,000.", "The index lines_order is missing."}
+	output, err = runAsText(t, tools, "backup now orders")
+	if want := 2; err == nil || len(f.calls) != want {
+		t.Errorf("failed verification: calls = %q, %v, want 2 calls and an error", f.calls, err)
 	}
-	golden(t, "backup_now_bad.golden", said)
+	expectGolden(t, "backup_now_bad.golden", output)
 
-	f, tools = dumpTools(nights())
-	f.broken = &ops.Error{Message: "The server for scratch databases does not answer."}
-	said, err = ranAs(t, tools, "backup now orders")
-	if err == nil || len(f.done) != 2 {
-		t.Errorf("not verified: did %q, %v", f.done, err)
+	f, tools = backupTakerTools(nightlyBackups())
+	f.verifyErr = &ops.Error{Message: "The server for scratch databases does not answer."}
+	output, err = runAsText(t, tools, "backup now orders")
+	if err == nil || len(f.calls) != 2 {
+		t.Errorf("verification error: calls = %q, %v, want 2 calls and an error", f.calls, err)
 	}
-	golden(t, "backup_now_unverified.golden", said)
+	expectGolden(t, "backup_now_unverified.golden", output)
 
-	f, tools = dumpTools(nights())
-	f.fails = fmt.Errorf("stopped: %w", context.Canceled)
-	if said, err = ranAs(t, tools, "backup now orders"); !errors.Is(err, context.Canceled) || !strings.Contains(said, "There is no new backup.") || len(f.done) != 1 {
-		t.Errorf("stopped: did %q, %s, %v", f.done, said, err)
+	f, tools = backupTakerTools(nightlyBackups())
+	f.changeErr = fmt.Errorf("stopped: %w", context.Canceled)
+	if output, err = runAsText(t, tools, "backup now orders"); !errors.Is(err, context.Canceled) || !strings.Contains(output, "There is no new backup.") || len(f.calls) != 1 {
+		t.Errorf("cancelled: calls = %q, %s, %v, want 1 call, no new backup and context.Canceled", f.calls, output, err)
 	}
-	f.fails, f.elsewhere = nil, "9000"
-	if said, err = ranAs(t, tools, "backup now orders"); err == nil || !strings.Contains(err.Error(), "another server") || !strings.Contains(said, "Backup taken from another database: warning") || strings.Contains(said, "no new backup") {
-		t.Errorf("of another server: %s, %v", said, err)
+	f.changeErr, f.otherSystemID = nil, "9000"
+	if output, err = runAsText(t, tools, "backup now orders"); err == nil || !strings.Contains(err.Error(), "another server") || !strings.Contains(output, "Backup taken from another database: warning") || strings.Contains(output, "no new backup") {
+		t.Errorf("backup of another server: got %s, %v, want a warning and an error", output, err)
 	}
 
-	f, tools = dumpTools(nights())
-	f.pruning, f.spared = &ops.Error{Message: "The store is full."}, []string{"Backup x was not deleted: it is being read."}
-	said, err = ranAs(t, tools, "backup now orders")
-	if err != nil || !strings.Contains(said, "Not deleted: warning, Backup x was not deleted: it is being read. The store is full.") {
-		t.Errorf("pruning fails: %s, %v", said, err)
+	f, tools = backupTakerTools(nightlyBackups())
+	f.pruneErr, f.spared = &ops.Error{Message: "The store is full."}, []string{"Backup x was not deleted: it is being read."}
+	output, err = runAsText(t, tools, "backup now orders")
+	if err != nil || !strings.Contains(output, "Not deleted: warning, Backup x was not deleted: it is being read. The store is full.") {
+		t.Errorf("pruning fails: got %s, %v, want a warning and no error", output, err)
 	}
 }
 
-func TestWhatCameOfALostBackup(t *testing.T) {
+func TestOrphanedBackupIsDoneIfStoreHasItsBackup(t *testing.T) {
 	for what, tt := range map[string]struct {
-		spoil    func(*backup.Backup)
-		happened command.ChangeOutcome
-		says     string
+		modify   func(*backup.Backup)
+		outcome  command.ChangeOutcome
+		wantText string
 	}{
-		"good":          {func(b *backup.Backup) { b.LastVerification = restored(0) }, command.ChangeDone, "The backup exists: OK\n\norders-20261123-030000-7f3a was taken and verified by restoring it.\n\nRemoved: a session"},
-		"not good":      {func(b *backup.Backup) { b.LastVerification = restored(0, "It is cut.") }, command.ChangeDone, "The backup exists: critical\n\norders-20261123-030000-7f3a was taken, but failed verification: It is cut.\n\nRemoved: a session"},
+		"verified":      {func(b *backup.Backup) { b.LastVerification = verificationDaysAgo(0) }, command.ChangeDone, "The backup exists: OK\n\norders-20261123-030000-7f3a was taken and verified by restoring it.\n\nRemoved: a session"},
+		"not good":      {func(b *backup.Backup) { b.LastVerification = verificationDaysAgo(0, "It is cut.") }, command.ChangeDone, "The backup exists: critical\n\norders-20261123-030000-7f3a was taken, but failed verification: It is cut.\n\nRemoved: a session"},
 		"not verified":  {func(*backup.Backup) {}, command.ChangeDone, "The backup exists: warning\n\norders-20261123-030000-7f3a was taken, but not verified, because dbbot stopped.\n\nNot verified: warning, Verify it with /db backup verify orders-20261123-030000-7f3a\n\nRemoved: a session"},
 		"another's":     {func(b *backup.Backup) { b.Request = 41 }, command.ChangeNotDone, "No backup was taken\n\nThe store has no files of it.\n\nRemoved: a session"},
-		"another state": {func(b *backup.Backup) { b.RequestedAt = lookedAt.Add(1) }, command.ChangeNotDone, "No backup was taken\n\nThe store has no files of it.\n\nRemoved: a session"},
+		"another state": {func(b *backup.Backup) { b.RequestedAt = backupsReadAt.Add(1) }, command.ChangeNotDone, "No backup was taken\n\nThe store has no files of it.\n\nRemoved: a session"},
 	} {
-		b := taken(0, nil)
-		b.Request, b.RequestedAt = 42, lookedAt
-		tt.spoil(&b)
-		f, tools := dumpTools(service.StoreContents{ReadAt: lookedAt, Backups: []backup.Backup{b}})
-		f.swept = []string{"a session"}
-		change := changes(t, tools, "backup now orders")
+		b := backupDaysAgo(0, nil)
+		b.Request, b.RequestedAt = 42, backupsReadAt
+		tt.modify(&b)
+		f, tools := backupTakerTools(service.StoreContents{ReadAt: backupsReadAt, Backups: []backup.Backup{b}})
+		f.removed = []string{"a session"}
+		change := parseChange(t, tools, "backup now orders")
 		planned, err := change.Plan(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
-		happened, view, err := change.InspectOrphaned(t.Context(), approval.Request{ID: 42, RequestedAt: lookedAt}, planned.Plan)
-		if happened != tt.happened || view.FormatText() != tt.says || err != nil {
-			t.Errorf("%s: %s, %v:\n%s", what, happened, err, view.FormatText())
+		outcome, view, err := change.InspectOrphaned(t.Context(), approval.Request{ID: 42, RequestedAt: backupsReadAt}, planned.Plan)
+		if outcome != tt.outcome || view.FormatText() != tt.wantText || err != nil {
+			t.Errorf("%s: got %s, %v:\n%s\nwant %s:\n%s", what, outcome, err, view.FormatText(), tt.outcome, tt.wantText)
 		}
 		f.store.err = errors.New("away")
-		if happened, _, err = change.InspectOrphaned(t.Context(), approval.Request{}, planned.Plan); happened != command.ChangeUnclear || !errors.Is(err, ops.ErrUnavailable) {
-			t.Errorf("%s, and an unreadable store: %s, %v", what, happened, err)
+		if outcome, _, err = change.InspectOrphaned(t.Context(), approval.Request{}, planned.Plan); outcome != command.ChangeUnclear || !errors.Is(err, ops.ErrUnavailable) {
+			t.Errorf("%s, unreadable store: got %s, %v, want unclear and ErrUnavailable", what, outcome, err)
 		}
 	}
 }

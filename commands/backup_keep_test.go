@@ -14,30 +14,30 @@ import (
 	"github.com/dbbot/dbbot/ops/backup"
 )
 
-func TestBackupsAreKeptReleasedAndDeleted(t *testing.T) {
+func TestBackupKeepReleaseAndDeleteChangeTheStore(t *testing.T) {
 	for line, want := range map[string]string{
 		"backup keep latest orders -- before the move": "keep orders-20261123-030000-7f3a for U0ANA: before the move",
 		"backup release orders-20261114":               "release orders-20261114-030000-7f3a",
 		"backup delete orders-20261120":                "delete orders-20261120-030000-7f3a",
 	} {
-		f, tools := dumpTools(nights())
+		f, tools := backupTakerTools(nightlyBackups())
 		word, _, _ := strings.Cut(strings.TrimPrefix(line, "backup "), " ")
-		golden(t, "backup_"+word+"_plan.golden", plannedAs(t, tools, line))
-		said, err := ranAs(t, tools, line)
-		if err != nil || len(f.done) != 1 || f.done[0] != want {
-			t.Errorf("%s: did %q, %v", line, f.done, err)
+		expectGolden(t, "backup_"+word+"_plan.golden", planAsText(t, tools, line))
+		output, err := runAsText(t, tools, line)
+		if err != nil || len(f.calls) != 1 || f.calls[0] != want {
+			t.Errorf("%s: calls = %q, %v, want %q", line, f.calls, err, want)
 		}
-		if !strings.HasPrefix(said, "\n\nDone: OK") {
-			t.Errorf("%s: %s", line, said)
+		if !strings.HasPrefix(output, "\n\nDone: OK") {
+			t.Errorf("%s: got %s, want Done: OK", line, output)
 		}
-		f.fails = &ops.Error{Message: "The store is away."}
-		if _, err := ranAs(t, tools, line); err == nil {
-			t.Errorf("%s: what fails is said to be done", line)
+		f.changeErr = &ops.Error{Message: "The store is away."}
+		if _, err := runAsText(t, tools, line); err == nil {
+			t.Errorf("%s: got no error, want the error of the store", line)
 		}
 	}
 }
 
-func TestWhatIsNotDoneToBackups(t *testing.T) {
+func TestInvalidBackupKeepReleaseAndDeleteAreRefused(t *testing.T) {
 	for line, want := range map[string]string{
 		"backup keep orders-20261114":    "refused: orders-20261114-030000-7f3a is kept already. /db backup release orders-20261114-030000-7f3a applies the retention rules again.",
 		"backup release latest orders":   "refused: orders-20261123-030000-7f3a is not kept by anyone. The retention rules already apply. /db backup schedule shows what they will delete.",
@@ -47,37 +47,37 @@ func TestWhatIsNotDoneToBackups(t *testing.T) {
 		"backup delete orders-20251122":  "refused: There is no backup “orders-20251122” of orders. Did you mean orders-20261123-030000-7f3a, or orders-20261122-030000-7f3a, or orders-20261121-030000-7f3a? /db backup list orders shows all.",
 		"backup delete latest reporting": "refused: No backups are configured for reporting. Add backup: {store: file:///var/backups/reporting} to the database in dbbot.yml. s3://, gs:// and azblob:// work too.",
 	} {
-		_, tools := dumpTools(nights())
-		if got := plannedAs(t, tools, line); got != want {
-			t.Errorf("%s: %s", line, got)
+		_, tools := backupTakerTools(nightlyBackups())
+		if got := planAsText(t, tools, line); got != want {
+			t.Errorf("%s: got %s, want %s", line, got, want)
 		}
 	}
 }
 
 // While a request to restore a backup waits for approval, nobody may delete this backup, and the retention rules keep it.
-func TestOpenRequestsKeepTheirBackups(t *testing.T) {
-	f, tools := dumpTools(nights())
-	one := f.store.store.Backups[3].ID
-	tools.Requests = oneRequest{approval.Request{
-		ID: 12, Command: "restore", State: approval.Pending, ExpiresAt: lookedAt.Add(time.Hour), Plan: fmt.Appendf(nil, `{"alias":"orders","id":%q}`, one),
+func TestBackupOfOpenRestoreRequestCannotBeDeleted(t *testing.T) {
+	f, tools := backupTakerTools(nightlyBackups())
+	one := f.store.contents.Backups[3].ID
+	tools.Requests = singleRequestStore{approval.Request{
+		ID: 12, Command: "restore", State: approval.Pending, ExpiresAt: backupsReadAt.Add(time.Hour), Plan: fmt.Appendf(nil, `{"alias":"orders","id":%q}`, one),
 	}}
-	if got := plannedAs(t, tools, "backup delete "+string(one)); !strings.Contains(got, "is in use, so dbbot does not delete it. In use by #12, until") {
-		t.Error(got)
+	if got := planAsText(t, tools, "backup delete "+string(one)); !strings.Contains(got, "is in use, so dbbot does not delete it. In use by #12, until") {
+		t.Errorf("plan = %s, want a refusal that names request #12", got)
 	}
-	if got := say(t, All(tools), "backup schedule orders"); strings.Contains(got, string(one)) {
-		t.Errorf("it would be deleted: %s", got)
+	if got := askAsText(t, All(tools), "backup schedule orders"); strings.Contains(got, string(one)) {
+		t.Errorf("schedule = %s, want it not to delete %s", got, one)
 	}
-	if _, err := ranAs(t, tools, "backup now orders"); err != nil || !slices.Equal(f.needed, []backup.ID{one}) {
-		t.Errorf("spared: %q, %v", f.needed, err)
+	if _, err := runAsText(t, tools, "backup now orders"); err != nil || !slices.Equal(f.needed, []backup.ID{one}) {
+		t.Errorf("needed backups = %q, %v, want %s", f.needed, err, one)
 	}
 }
 
 // An orphaned run counts as done if the backup is in the wanted state, whoever brought it there.
-func TestWhatCameOfALostKeeping(t *testing.T) {
+func TestOrphanedKeepOrDeleteIsDoneIfBackupHasWantedState(t *testing.T) {
 	for _, tt := range []struct {
-		line string
-		so   func(*backup.Backup) bool // returns false if the backup is deleted
-		want command.ChangeOutcome
+		line  string
+		apply func(*backup.Backup) bool // returns false if the backup is deleted
+		want  command.ChangeOutcome
 	}{
 		{"backup keep latest orders", func(b *backup.Backup) bool { b.KeepReason = &backup.KeepReason{}; return true }, command.ChangeDone},
 		{"backup keep latest orders", func(*backup.Backup) bool { return true }, command.ChangeNotDone},
@@ -87,95 +87,95 @@ func TestWhatCameOfALostKeeping(t *testing.T) {
 		{"backup delete orders-20261120", func(*backup.Backup) bool { return false }, command.ChangeDone},
 		{"backup delete orders-20261120", func(*backup.Backup) bool { return true }, command.ChangeNotDone},
 	} {
-		f, tools := dumpTools(nights())
-		change := changes(t, tools, tt.line)
+		f, tools := backupTakerTools(nightlyBackups())
+		change := parseChange(t, tools, tt.line)
 		planned, err := change.Plan(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
 		var left []backup.Backup
-		for _, b := range f.store.store.Backups {
-			if string(b.ID) != planned.DatabaseIdentity.Database || tt.so(&b) {
+		for _, b := range f.store.contents.Backups {
+			if string(b.ID) != planned.DatabaseIdentity.Database || tt.apply(&b) {
 				left = append(left, b)
 			}
 		}
-		f.store.store.Backups = left
-		if happened, _, err := change.InspectOrphaned(t.Context(), approval.Request{}, planned.Plan); happened != tt.want || err != nil {
-			t.Errorf("%s: %s, %v", tt.line, happened, err)
+		f.store.contents.Backups = left
+		if outcome, _, err := change.InspectOrphaned(t.Context(), approval.Request{}, planned.Plan); outcome != tt.want || err != nil {
+			t.Errorf("%s: outcome = %s, %v, want %s", tt.line, outcome, err, tt.want)
 		}
 		f.store.err = errors.New("away")
-		if happened, _, err := change.InspectOrphaned(t.Context(), approval.Request{}, planned.Plan); happened != command.ChangeUnclear || !errors.Is(err, ops.ErrUnavailable) {
-			t.Errorf("%s: unreadable: %s, %v", tt.line, happened, err)
+		if outcome, _, err := change.InspectOrphaned(t.Context(), approval.Request{}, planned.Plan); outcome != command.ChangeUnclear || !errors.Is(err, ops.ErrUnavailable) {
+			t.Errorf("%s, unreadable store: got %s, %v, want unclear and ErrUnavailable", tt.line, outcome, err)
 		}
 	}
 }
 
-func TestLatestIsAnotherBackupByNow(t *testing.T) {
-	f, tools := dumpTools(nights())
-	change := changes(t, tools, "backup keep latest orders")
+func TestPlanChangesWhenLatestMeansAnotherBackup(t *testing.T) {
+	f, tools := backupTakerTools(nightlyBackups())
+	change := parseChange(t, tools, "backup keep latest orders")
 	before, err := change.Plan(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
-	f.store.store.Backups = f.store.store.Backups[1:]
+	f.store.contents.Backups = f.store.contents.Backups[1:]
 	after, err := change.Plan(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
 	want := "The request now means backup orders-20261122-030000-7f3a. When it was approved, it meant orders-20261123-030000-7f3a."
 	if got := change.DescribeDifference(before.Plan, after.Plan); got != want || string(before.Plan) == string(after.Plan) {
-		t.Errorf("got %q", got)
+		t.Errorf("difference = %q, want %q", got, want)
 	}
 	if got := change.DescribeDifference(before.Plan, before.Plan); got != "" {
-		t.Errorf("the same: %q", got)
+		t.Errorf("difference of equal plans = %q, want none", got)
 	}
 }
 
-func TestBackupVerify(t *testing.T) {
-	f, tools := dumpTools(nights())
-	golden(t, "backup_verify_plan.golden", plannedAs(t, tools, "backup verify orders-20261119"))
-	said, err := ranAs(t, tools, "backup verify orders-20261119")
-	if err != nil || f.done[0] != "verify orders-20261119-030000-7f3a: restored" {
-		t.Errorf("did %q, %v", f.done, err)
+func TestBackupVerifyReportsGoodDamagedAndUnverifiedBackups(t *testing.T) {
+	f, tools := backupTakerTools(nightlyBackups())
+	expectGolden(t, "backup_verify_plan.golden", planAsText(t, tools, "backup verify orders-20261119"))
+	output, err := runAsText(t, tools, "backup verify orders-20261119")
+	if err != nil || f.calls[0] != "verify orders-20261119-030000-7f3a: restored" {
+		t.Errorf("calls = %q, %v, want a verification by restoring", f.calls, err)
 	}
-	golden(t, "backup_verify_ran.golden", said)
+	expectGolden(t, "backup_verify_ran.golden", output)
 
-	f, tools = dumpTools(nights())
-	f.found = []string{"The archive ends early."}
-	said, err = ranAs(t, tools, "backup verify latest orders")
+	f, tools = backupTakerTools(nightlyBackups())
+	f.verifyProblems = []string{"The archive ends early."}
+	output, err = runAsText(t, tools, "backup verify latest orders")
 	if err == nil {
-		t.Error("what is not good is called good")
+		t.Error("got no error, want one for a damaged backup")
 	}
-	golden(t, "backup_verify_bad.golden", said)
+	expectGolden(t, "backup_verify_bad.golden", output)
 
-	f, tools = dumpTools(nights())
+	f, tools = backupTakerTools(nightlyBackups())
 	tools.Databases["orders"].Backups.HasKey = false
-	if said := plannedAs(t, tools, "backup verify orders"); !strings.Contains(said, "can only compare its checksum") || !strings.Contains(said, `"how":"checksum"`) {
-		t.Errorf("without a key: %s", said)
+	if output := planAsText(t, tools, "backup verify orders"); !strings.Contains(output, "can only compare its checksum") || !strings.Contains(output, `"how":"checksum"`) {
+		t.Errorf("plan without a key = %s, want verification by checksum", output)
 	}
-	f.broken = &ops.Error{Message: "The server for scratch databases does not answer."}
-	if said, err := ranAs(t, tools, "backup verify orders"); err == nil || !strings.Contains(said, "Not verified\n\nThe scratch database is dropped, and orders-20261123-030000-7f3a is unchanged.") {
-		t.Errorf("could not: %s, %v", said, err)
+	f.verifyErr = &ops.Error{Message: "The server for scratch databases does not answer."}
+	if output, err := runAsText(t, tools, "backup verify orders"); err == nil || !strings.Contains(output, "Not verified\n\nThe scratch database is dropped, and orders-20261123-030000-7f3a is unchanged.") {
+		t.Errorf("verification error: got %s, %v, want Not verified and an error", output, err)
 	}
 }
 
-func TestWhatCameOfALostVerification(t *testing.T) {
-	at := restored(0).At
+func TestOrphanedVerificationIsDoneIfResultIsNewerThanStart(t *testing.T) {
+	at := verificationDaysAgo(0).At
 	for what, tt := range map[string]struct {
 		started approval.Request
 		want    command.ChangeOutcome
 	}{
-		"written down since": {approval.Request{StartedAt: at.Add(-1)}, command.ChangeDone},
-		"from before":        {approval.Request{StartedAt: at.Add(1)}, command.ChangeNotDone},
+		"verified after the start":  {approval.Request{StartedAt: at.Add(-1)}, command.ChangeDone},
+		"verified before the start": {approval.Request{StartedAt: at.Add(1)}, command.ChangeNotDone},
 	} {
-		_, tools := dumpTools(nights())
-		change := changes(t, tools, "backup verify latest orders")
+		_, tools := backupTakerTools(nightlyBackups())
+		change := parseChange(t, tools, "backup verify latest orders")
 		planned, err := change.Plan(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
-		if happened, _, err := change.InspectOrphaned(t.Context(), tt.started, planned.Plan); happened != tt.want || err != nil {
-			t.Errorf("%s: %s, %v", what, happened, err)
+		if outcome, _, err := change.InspectOrphaned(t.Context(), tt.started, planned.Plan); outcome != tt.want || err != nil {
+			t.Errorf("%s: outcome = %s, %v, want %s", what, outcome, err, tt.want)
 		}
 	}
 }

@@ -11,8 +11,8 @@ import (
 )
 
 // Requests, outcomes and buttons from commits af5ca2d and f094a0b9 contain a line instead of a call. They must work until they end.
-func TestCallsOfEarlierVersions(t *testing.T) {
-	c := All(Tools{Targets: shop})
+func TestCallsStoredByEarlierVersionsStillBind(t *testing.T) {
+	c := All(Tools{Targets: shopTargets})
 	var button answer.Button
 	err := json.Unmarshal([]byte(`{"Name":"Undo","Style":"","Confirm":null,"Words":"restore undo orders shop_old_20261101_090000"}`), &button)
 	if err != nil {
@@ -32,22 +32,22 @@ func TestCallsOfEarlierVersions(t *testing.T) {
 	} {
 		bound, err := c.Bind(tt.old)
 		if got := bound.Call.String(); err == nil && got != tt.want || (err != nil) != (tt.want == "") {
-			t.Errorf("%s: %s, %v", tt.old.LegacyLine, got, err)
+			t.Errorf("%s: got %s, %v, want %s", tt.old.LegacyLine, got, err, tt.want)
 		}
 		again, err := c.Bind(ops.ParseCommandCall(tt.want))
 		if got := again.Call.String(); tt.want != "" && (err != nil || got != tt.want) {
-			t.Errorf("%s binds to %s, %v", tt.want, got, err)
+			t.Errorf("%s binds to %s, %v, want the same call", tt.want, got, err)
 		}
 	}
 	failed := approval.Request{State: approval.Failed, Command: "migrate up", EncodedCall: "migrate up orders", Reason: "fixes ERROR: no column"}
 	if retry, err := c.Bind(requests.FindButtonCall(failed, answer.Retry)); err != nil || retry.Path != "migrate up" || retry.Call.Reason != failed.Reason {
-		t.Errorf("%+v, %v", retry.Call, err)
+		t.Errorf("retry = %+v, %v, want migrate up with the original reason", retry.Call, err)
 	}
 }
 
 // Binding a call checks names, kinds and databases, but parses no text.
-func TestBindRefuses(t *testing.T) {
-	c := All(Tools{Targets: shop})
+func TestBindRefusesUnknownCommandsArgumentsAndDatabases(t *testing.T) {
+	c := All(Tools{Targets: shopTargets})
 	for call, want := range map[string]string{
 		`{"command":"dance"}`: "This version of dbbot does not know “dance”.",
 		`{"command":"terminate","args":{"database":"orders","pid":"4242"}}`:         "This version of dbbot does not know “terminate 4242 orders”.",
@@ -57,7 +57,7 @@ func TestBindRefuses(t *testing.T) {
 		`{"command":"locks","args":{"database":"status orders"}}`:                   "There is no database called “status orders”.",
 	} {
 		if _, err := c.Bind(ops.ParseCommandCall(call)); err == nil || err.Error() != want {
-			t.Errorf("%s: %v", call, err)
+			t.Errorf("%s: error = %v, want %s", call, err, want)
 		}
 	}
 }

@@ -12,34 +12,34 @@ import (
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
 )
 
-// sides is a Neon project with branches of preview deployments.
-type sides struct {
+// fakeBranches is a Neon project with branches of preview deployments.
+type fakeBranches struct {
 	restorepoint.Service
-	found   neon.BranchUsage
+	usage   neon.BranchUsage
 	deleted *[]string
 }
 
-func (s sides) DeleteStaleBranches(_ context.Context, ids []string, told func(int)) ([]string, error) {
-	told(0)
+func (s fakeBranches) DeleteStaleBranches(_ context.Context, ids []string, report func(int)) ([]string, error) {
+	report(0)
 	*s.deleted = ids
 	return nil, nil
 }
 
-func (s sides) ReadBranchUsage(context.Context) (neon.BranchUsage, error) { return s.found, nil }
+func (s fakeBranches) ReadBranchUsage(context.Context) (neon.BranchUsage, error) { return s.usage, nil }
 
-func TestBranchesThatCost(t *testing.T) {
+func TestBranchesListsUnusedBranchesWithTheirCost(t *testing.T) {
 	t.Parallel()
-	s, _ := deployed(t)
+	s, _ := newAppFixture(t)
 	old := neon.OtherBranch{Name: "preview/<!here>", LastUsedAt: time.Now().Add(-30 * 24 * time.Hour), Size: 30 << 20}
 	used, kept := old, old
 	used.Name, used.LastUsedAt, kept.Name, kept.IsNeeded = "preview/new", time.Now(), "staging", true
 	s.tools.configure("orders", func(d *command.Database) {
-		d.Provider = sides{found: neon.BranchUsage{BranchCount: 14, IncludedCount: 10, Others: []neon.OtherBranch{old, used, kept}, ReadAt: time.Now()}}
+		d.Provider = fakeBranches{usage: neon.BranchUsage{BranchCount: 14, IncludedCount: 10, Others: []neon.OtherBranch{old, used, kept}, ReadAt: time.Now()}}
 	})
-	text := asks(t, s.tools, ana, "branches orders").FormatText()
+	text := ask(t, s.tools, ana, "branches orders").FormatText()
 	for _, want := range []string{"1 of 14 branches is unused for a week. The project has 4 more than the 10 of its plan. They cost about $6.00 a month.", "preview/<!here>", "30 MB"} {
 		if !strings.Contains(text, want) || strings.Contains(text, "preview/new") || strings.Contains(text, "staging") {
-			t.Errorf("without %q: %s", want, text)
+			t.Errorf("want %q and no branch that is in use, got %s", want, text)
 		}
 	}
 	call, err := All(s.tools).ParseLine("branches reporting")
@@ -47,41 +47,41 @@ func TestBranchesThatCost(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := call.Answer(t.Context(), ana, call.Targets); err == nil || !strings.Contains(err.Error(), "cannot see branches of reporting") {
-		t.Errorf("%v", err)
+		t.Errorf("error = %v, want that dbbot cannot see the branches", err)
 	}
 }
 
 // A plan contains the ids of the branches. It never contains a branch that is in use or kept on purpose.
-func TestDeletingPreviewBranches(t *testing.T) {
+func TestBranchesDeleteRemovesOnlyUnusedBranches(t *testing.T) {
 	t.Parallel()
-	s, _ := deployed(t)
+	s, _ := newAppFixture(t)
 	now := time.Now()
 	long := now.Add(-30 * 24 * time.Hour)
 	var deleted []string
 	all := []neon.OtherBranch{{ID: "br-1", Name: "preview/one", LastUsedAt: long}, {ID: "br-2", Name: "preview/two", LastUsedAt: long}, {ID: "br-3", Name: "staging", LastUsedAt: long, IsNeeded: true}, {ID: "br-4", Name: "preview/new", LastUsedAt: now}}
 	s.tools.configure("orders", func(d *command.Database) {
-		d.Provider = sides{found: neon.BranchUsage{Others: all, ReadAt: now}, deleted: &deleted}
+		d.Provider = fakeBranches{usage: neon.BranchUsage{Others: all, ReadAt: now}, deleted: &deleted}
 	})
 	for line, want := range map[string]string{
 		"branches delete orders": "br-1 br-2", "branches delete orders preview/two": "br-2", "branches delete orders staging": "", "branches delete orders preview/new": "",
 	} {
-		change := changes(t, s.tools, line)
+		change := parseChange(t, s.tools, line)
 		planned, err := change.Plan(t.Context())
 		if want == "" {
 			if err == nil || !strings.Contains(err.Error(), "is not a branch that is unused for a week") {
-				t.Errorf("%s: %v", line, err)
+				t.Errorf("%s: error = %v, want a refusal to delete a branch in use", line, err)
 			}
 			continue
 		}
 		if err != nil {
 			t.Fatal(err)
 		}
-		if happened, _, err := change.InspectOrphaned(t.Context(), approval.Request{}, planned.Plan); happened != command.ChangeNotDone || err != nil {
-			t.Errorf("%s: %s, %v", line, happened, err)
+		if outcome, _, err := change.InspectOrphaned(t.Context(), approval.Request{}, planned.Plan); outcome != command.ChangeNotDone || err != nil {
+			t.Errorf("%s: outcome = %s, %v, want not done", line, outcome, err)
 		}
-		view, err := change.Run(t.Context(), approval.Request{}, planned.Plan, silentProgress)
+		view, err := change.Run(t.Context(), approval.Request{}, planned.Plan, ignoreProgress)
 		if err != nil || strings.Join(deleted, " ") != want || !strings.Contains(view.FormatText(), "deleted") {
-			t.Errorf("%s: %q, %v", line, deleted, err)
+			t.Errorf("%s: deleted %q, %v, want %s", line, deleted, err, want)
 		}
 	}
 }

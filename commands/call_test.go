@@ -11,21 +11,21 @@ import (
 	"github.com/dbbot/dbbot/ops/approval"
 )
 
-// walking returns the Change of migrate up, as the bot gets it.
-func walking(t *testing.T, line string) *command.BoundChange {
+// parseFakeChange returns the Change of migrate up, as the bot gets it.
+func parseFakeChange(t *testing.T, line string) *command.BoundChange {
 	t.Helper()
-	call, err := testSet(shop...).ParseLine(line)
+	call, err := newSmallSet(shopTargets...).ParseLine(line)
 	if err != nil || call.Change == nil || call.Answer != nil {
-		t.Fatalf("%q: got %+v, %v", line, call, err)
+		t.Fatalf("%q: got %+v, %v, want a change", line, call, err)
 	}
 	return call.Change
 }
 
-func TestChangeIsErased(t *testing.T) {
-	change := walking(t, "migrate up orders 3 from=here -- it is time")
+func TestBoundChangePassesPlanAsJSONToRunAndInspection(t *testing.T) {
+	change := parseFakeChange(t, "migrate up orders 3 from=here -- it is time")
 	planned, err := change.Plan(context.Background())
 	if err != nil || string(planned.Plan) != `{"Database":"orders","From":"here","Count":3}` || planned.View.Title != "Forward" || planned.DatabaseIdentity.System != "7" {
-		t.Fatalf("got %+v, %v", planned, err)
+		t.Fatalf("got %+v, %v, want a plan of 3 steps from here", planned, err)
 	}
 	var phase string
 	view, err := change.Run(context.Background(), approval.Request{}, planned.Plan, func(p string, done, total int64) {
@@ -34,35 +34,35 @@ func TestChangeIsErased(t *testing.T) {
 		}
 	})
 	if err != nil || view.Title != "3 steps from here" || phase != "walking" {
-		t.Errorf("run: got %q in phase %q, %v", view.Title, phase, err)
+		t.Errorf("run: got %q in phase %q, %v, want 3 steps in phase walking", view.Title, phase, err)
 	}
-	happened, view, err := change.InspectOrphaned(context.Background(), approval.Request{}, planned.Plan)
-	if err != nil || happened != command.ChangeDone || view.Title != "came to 3" {
-		t.Errorf("look: got %s, %q, %v", happened, view.Title, err)
+	outcome, view, err := change.InspectOrphaned(context.Background(), approval.Request{}, planned.Plan)
+	if err != nil || outcome != command.ChangeDone || view.Title != "came to 3" {
+		t.Errorf("inspection: got %s, %q, %v, want done at 3", outcome, view.Title, err)
 	}
 }
 
-func TestNothingToDoIsNoPlan(t *testing.T) {
-	planned, err := walking(t, "migrate up orders").Plan(context.Background())
+func TestFailedPlanningReturnsErrorAndNoPlan(t *testing.T) {
+	planned, err := parseFakeChange(t, "migrate up orders").Plan(context.Background())
 	if err == nil || err.Error() != "Nothing to do." || planned.Plan != nil {
-		t.Errorf("got %s, %v", planned.Plan, err)
+		t.Errorf("got %s, %v, want no plan and the error of Plan", planned.Plan, err)
 	}
 }
 
 // A plan of another version may mean something else, so dbbot neither runs it nor looks for its outcome.
 func TestPlansOfOtherVersionsAreRefused(t *testing.T) {
-	change := walking(t, "migrate up orders 3")
+	change := parseFakeChange(t, "migrate up orders 3")
 	for _, body := range []string{
 		``, `null`, `[]`, `{}`, `{"Database":"orders","From":"","Count":3,"Force":true}`,
 		`{"Database":"orders","Count":3}`, `{"database":"orders","from":"","count":3}`, `{"Database":"orders","From":"","Count":3} `,
 	} {
 		_, err := change.Run(context.Background(), approval.Request{}, json.RawMessage(body), func(string, int64, int64) {})
 		if marked, ok := errors.AsType[*ops.Error](err); !ok || marked.Hint != "Request it again to get a new plan." {
-			t.Errorf("%s was run: %v", body, err)
+			t.Errorf("%s: run error = %v, want a refusal", body, err)
 		}
-		happened, _, err := change.InspectOrphaned(context.Background(), approval.Request{}, json.RawMessage(body))
-		if happened != command.ChangeUnclear || err == nil {
-			t.Errorf("%s was looked for: %s, %v", body, happened, err)
+		outcome, _, err := change.InspectOrphaned(context.Background(), approval.Request{}, json.RawMessage(body))
+		if outcome != command.ChangeUnclear || err == nil {
+			t.Errorf("%s: inspection = %s, %v, want unclear and an error", body, outcome, err)
 		}
 	}
 }

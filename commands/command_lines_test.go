@@ -9,10 +9,10 @@ import (
 	"github.com/dbbot/dbbot/ops"
 )
 
-// TestCommandLines checks that dbbot understands what people copy from a terminal, with everything around it.
-func TestCommandLines(t *testing.T) {
+// TestPastedShellCommandsLeadToMatchingQuestions checks that dbbot understands what people copy from a terminal, with everything around it.
+func TestPastedShellCommandsLeadToMatchingQuestions(t *testing.T) {
 	t.Parallel()
-	understands(t, map[string]string{
+	expectCommands(t, map[string]string{
 		"npx prisma migrate status orders":                             "migrate status orders",
 		"pnpm prisma migrate status --schema=db/schema.prisma orders":  "migrate status orders",
 		"supabase inspect db locks --linked":                           "locks orders reporting",
@@ -25,10 +25,10 @@ func TestCommandLines(t *testing.T) {
 	})
 }
 
-// TestChangesOfCommandLines checks that dbbot only suggests a change if the line was meant for another program.
-func TestChangesOfCommandLines(t *testing.T) {
+// TestPastedShellCommandsOnlySuggestChanges checks that dbbot only suggests a change if the line was meant for another program.
+func TestPastedShellCommandsOnlySuggestChanges(t *testing.T) {
 	t.Parallel()
-	c := All(Tools{Targets: shop, Apps: []command.App{{Name: "web", Target: orders}}})
+	c := All(Tools{Targets: shopTargets, Apps: []command.App{{Name: "web", Target: orders}}})
 	for line, want := range map[string]string{
 		"npx prisma migrate deploy": "migrate up orders|migrate up reporting",
 		"$ DATABASE_URL=postgres://app:pw@db/orders npx prisma@6 migrate deploy":              "migrate up orders|migrate up reporting",
@@ -47,15 +47,15 @@ func TestChangesOfCommandLines(t *testing.T) {
 		"supabase db reset --linked":                                                          "",
 		"psql postgres://app:pw@db/orders":                                                    "",
 	} {
-		for _, words := range offers(t, c, line, want) {
-			if call, err := c.ParseLine(words); err != nil || call.Change == nil || typedAs(call) == "" {
-				t.Errorf("%q: offers %q, which is refused: %v", line, words, err)
+		for _, words := range expectSuggestions(t, c, line, want) {
+			if call, err := c.ParseLine(words); err != nil || call.Change == nil || formatBoundCall(call) == "" {
+				t.Errorf("%q: suggestion %q gives %v, want a change", line, words, err)
 			}
 		}
 		_, err := c.ParseLine(line)
 		refused, _ := errors.AsType[*ops.Error](err)
-		if told := refused != nil && strings.Contains(refused.Hint, "contains a password or key"); told != strings.Contains(line, ":pw@") {
-			t.Errorf("%q: %v", line, err)
+		if report := refused != nil && strings.Contains(refused.Hint, "contains a password or key"); report != strings.Contains(line, ":pw@") {
+			t.Errorf("%q: error = %v, want a warning only if the line has a password", line, err)
 		}
 	}
 }

@@ -16,37 +16,41 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
-// repository has a branch, and a pull request that lacks the newest commits of this branch.
-type repository struct {
-	away   string
-	branch fstest.MapFS
-	change fstest.MapFS
+// fakeRepository has a branch, and a pull request that lacks the newest commits of this branch.
+type fakeRepository struct {
+	unreachableReason string
+	branch            fstest.MapFS
+	pullRequest       fstest.MapFS
 }
 
-func (*repository) HasRecentAncestor(context.Context, string, string) (bool, error) { return true, nil }
-func (*repository) FindVerifiedAuthorEmail(context.Context, migrate.Commit) string  { return "" }
-func (*repository) Address() string                                                 { return "https://github.com/acme/shop" }
+func (*fakeRepository) HasRecentAncestor(context.Context, string, string) (bool, error) {
+	return true, nil
+}
 
-func (r *repository) ReadFolderOrLastKnown(_, at string) (fs.FS, migrate.Commit, error) {
-	c := migrate.Commit{ID: "1f0c3ab9d0", Branch: at, Subject: "Gift <notes>", Author: "Ada", URL: "https://github.com/acme/shop/commit/1f0c3ab9d0", ConfirmedAt: time.Unix(1_764_000_000, 0), UnreachableReason: r.away}
+func (*fakeRepository) FindVerifiedAuthorEmail(context.Context, migrate.Commit) string { return "" }
+
+func (*fakeRepository) Address() string { return "https://github.com/acme/shop" }
+
+func (r *fakeRepository) ReadFolderOrLastKnown(_, at string) (fs.FS, migrate.Commit, error) {
+	c := migrate.Commit{ID: "1f0c3ab9d0", Branch: at, Subject: "Gift <notes>", Author: "Ada", URL: "https://github.com/acme/shop/commit/1f0c3ab9d0", ConfirmedAt: time.Unix(1_764_000_000, 0), UnreachableReason: r.unreachableReason}
 	switch at {
 	case "":
 		return r.branch, c, nil
 	case "#12":
-		return r.change, c, nil
+		return r.pullRequest, c, nil
 	}
 	return nil, c, &ops.Error{Message: "acme/shop has no branch or pull request " + at + "."}
 }
 
-func fromGit(t *testing.T) (*scene, *repository) {
+func newGitFixture(t *testing.T) (*migrationFixture, *fakeRepository) {
 	t.Helper()
-	s, r := newScene(t, migrate.GolangMigrate, nil), &repository{branch: fstest.MapFS{}, change: fstest.MapFS{}}
-	for path, sql := range sqlFiles {
+	s, r := newMigrationFixture(t, migrate.GolangMigrate, nil), &fakeRepository{branch: fstest.MapFS{}, pullRequest: fstest.MapFS{}}
+	for path, sql := range migrationFiles {
 		if path < "0004" {
 			r.branch[path] = &fstest.MapFile{Data: []byte(sql)}
 		}
 		if path < "0003" || path > "0004" && path < "0005" {
-			r.change[path] = &fstest.MapFile{Data: []byte(sql)}
+			r.pullRequest[path] = &fstest.MapFile{Data: []byte(sql)}
 		}
 	}
 	s.tools.configure("orders", func(d *command.Database) {
@@ -55,7 +59,7 @@ func fromGit(t *testing.T) (*scene, *repository) {
 	return s, r
 }
 
-func answers(t *testing.T, s *scene, line string) string {
+func answerOrRefusalWithHint(t *testing.T, s *migrationFixture, line string) string {
 	t.Helper()
 	call, err := All(s.tools).ParseLine(line)
 	if err != nil {
@@ -68,8 +72,8 @@ func answers(t *testing.T, s *scene, line string) string {
 	return view.FormatText()
 }
 
-func TestAPlanOfWhatIsNotMerged(t *testing.T) {
-	s, _ := fromGit(t)
+func TestMigratePlanReadsBranchOrPullRequest(t *testing.T) {
+	s, _ := newGitFixture(t)
 	for line, want := range map[string]string{
 		"migrate plan orders from #12":                                   "“Gift <notes>” by Ada.",
 		"migrate plan from #12 orders":                                   "Up from 3 to 4",
@@ -83,40 +87,40 @@ func TestAPlanOfWhatIsNotMerged(t *testing.T) {
 		"migrate plan orders from <https://github.com/acme/shop/pull/9>": "refused: acme/shop has no branch or pull request https://github.com/acme/shop/pull/9.",
 		"migrate status orders":                                          "3 applied, 0 pending. From 1f0c3ab",
 	} {
-		if got := answers(t, s, line); !strings.Contains(got, want) {
+		if got := answerOrRefusalWithHint(t, s, line); !strings.Contains(got, want) {
 			t.Errorf("%s:\n%s\nwant %s", line, got, want)
 		}
 	}
 	s.tools.configure("orders", func(d *command.Database) {
 		d.Migrations = migrate.Folder{Tool: migrate.GolangMigrate, Dir: t.TempDir()}
 	})
-	if got := answers(t, s, "migrate plan orders from #12"); !strings.Contains(got, "which has no branches") {
-		t.Errorf("a folder without a repository: %s", got)
+	if got := answerOrRefusalWithHint(t, s, "migrate plan orders from #12"); !strings.Contains(got, "which has no branches") {
+		t.Errorf("folder without a repository: got %s, want an error about branches", got)
 	}
 }
 
-func TestNothingIsPendingOnlyWhereThatIsKnown(t *testing.T) {
-	s, r := fromGit(t)
-	r.away = "acme/shop does not answer."
+func TestPendingMigrationsAreUnknownWhileRepositoryIsUnreachable(t *testing.T) {
+	s, r := newGitFixture(t)
+	r.unreachableReason = "acme/shop does not answer."
 	for line, want := range map[string]string{
 		"migrate status orders": "Version 3 (golang-migrate): 3 applied. Pending migrations are unknown. From 1f0c3ab (https://github.com/acme/shop/commit/1f0c3ab9d0) “Gift <notes>” by Ada. acme/shop does not answer. dbbot uses its content from",
 		"migrate plan orders":   "refused: It is not known whether migrations are pending: acme/shop does not answer. None were pending at 1f0c3ab, which dbbot read 2025-11-24 16:00 UTC.",
 	} {
-		if got := answers(t, s, line); !strings.Contains(got, want) {
+		if got := answerOrRefusalWithHint(t, s, line); !strings.Contains(got, want) {
 			t.Errorf("%s:\n%s\nwant %s", line, got, want)
 		}
 	}
 	if got := s.tools.SplitBySubject().Overview.MigrationFindings(t.Context(), orders); got[0].Severity != ops.Unknown {
-		t.Errorf("/db check says %+v", got)
+		t.Errorf("findings = %+v, want severity unknown", got)
 	}
-	history := well(orders)
+	history := healthyStatus(orders)
 	history.MigrationHistory.Value.Rows = []postgres.MigrationRow{{Version: "3"}}
 	status := migrations.CompareMigrationsWithFolder(history, migrations.FolderReading{Set: mustLoad(t, s.tools.Databases["orders"].Migrations)})
 	if status.ShortStatus() != "migrations unknown" || status.Finding().Severity != ops.Unknown {
-		t.Errorf("/db status says %q, %+v", status.ShortStatus(), status.Finding())
+		t.Errorf("status = %q, %+v, want migrations unknown", status.ShortStatus(), status.Finding())
 	}
 	if _, err := s.tools.Databases["orders"].Migrations.Load(); errors.Is(err, ops.ErrUnavailable) {
-		t.Error("what was known last is of use")
+		t.Error("Load returned ErrUnavailable, want the last known content")
 	}
 }
 

@@ -8,7 +8,7 @@ import (
 )
 
 func connectionsOf(s postgres.Status) postgres.ConnectionReport {
-	c := postgres.ConnectionReport{Status: postgres.Status{ReportHeader: askedAs(s), Connections: s.Connections}}
+	c := postgres.ConnectionReport{Status: postgres.Status{ReportHeader: headerOf(s), Connections: s.Connections}}
 	c.Clients.Value = postgres.Clients{GroupCount: 1, Groups: []postgres.ClientGroup{
 		{User: "shop", Application: "web", Client: "10.0.0.7", Database: "orders", Sessions: 18, Active: 2, Idle: 16, LongestIdle: 40 * seconds},
 	}}
@@ -16,37 +16,37 @@ func connectionsOf(s postgres.Status) postgres.ConnectionReport {
 }
 
 func connectionTools(t *testing.T) Tools {
-	full := connectionsOf(incident(orders))
+	full := connectionsOf(incidentStatus(orders))
 	full.Connections.Value.RoleLimits = []postgres.RoleLimit{{User: "shop", Limit: 90, Sessions: 89}, {User: "report", Limit: 5}}
 	full.Clients.Value.LongIdleCount = 14
-	full.Clients.Value.LongestIdle = []postgres.Session{{PID: 77, User: "shop", Application: "old_worker", State: "idle", StateAge: 3 * days, SessionStart: &began, Query: "COMMIT"}}
+	full.Clients.Value.LongestIdle = []postgres.Session{{PID: 77, User: "shop", Application: "old_worker", State: "idle", StateAge: 3 * days, SessionStart: &sessionStart, Query: "COMMIT"}}
 	full.Clients.Value.GroupCount = 1200
 	full.Clients.Value.Groups = append(full.Clients.Value.Groups, postgres.ClientGroup{User: "pgbouncer", Database: "orders", Sessions: 1, Idle: 1})
-	box := toolbox(t)
-	box.Reader = reading(fakeReports{connections: map[string]postgres.ConnectionReport{
-		"orders": full, "reporting": connectionsOf(well(reporting)), "archive": connectionsOf(down(archive)),
+	tools := statusTools(t)
+	tools.Reader = fakeReader(fakeReports{connections: map[string]postgres.ConnectionReport{
+		"orders": full, "reporting": connectionsOf(healthyStatus(reporting)), "archive": connectionsOf(downStatus(archive)),
 	}})
-	return box
+	return tools
 }
 
-func TestConnections(t *testing.T) {
-	box := connectionTools(t)
-	golden(t, "connections.golden", asks(t, box, lee, "connections").FormatText()+"\n")
-	golden(t, "connections_orders.golden", asks(t, box, lee, "connections orders").FormatText()+"\n")
-	golden(t, "connections_well.golden", asks(t, box, lee, "connections reporting").FormatText()+"\n")
+func TestConnectionsAnswersMatchGoldenFiles(t *testing.T) {
+	tools := connectionTools(t)
+	expectGolden(t, "connections.golden", ask(t, tools, lee, "connections").FormatText()+"\n")
+	expectGolden(t, "connections_orders.golden", ask(t, tools, lee, "connections orders").FormatText()+"\n")
+	expectGolden(t, "connections_well.golden", ask(t, tools, lee, "connections reporting").FormatText()+"\n")
 }
 
 // The buttons that end idle sessions appear only if connection slots are scarce.
-func TestSleepersHaveButtonsWhereSlotsAreShort(t *testing.T) {
-	box := connectionTools(t)
-	if got := buttons(asks(t, box, lee, "connections orders")); len(got) != 1 || !strings.HasPrefix(got[0], "Terminate 77: terminate 77 orders started=") {
-		t.Errorf("got %q", got)
+func TestIdleSessionsGetButtonsOnlyWhenConnectionsAreScarce(t *testing.T) {
+	tools := connectionTools(t)
+	if got := listButtons(ask(t, tools, lee, "connections orders")); len(got) != 1 || !strings.HasPrefix(got[0], "Terminate 77: terminate 77 orders started=") {
+		t.Errorf("buttons = %q, want one that terminates 77", got)
 	}
-	reports := box.Reader.(partReader).ConnectionReader.(fakeReports)
+	reports := tools.Reader.(partReader).ConnectionReader.(fakeReports)
 	roomy := reports.connections["orders"]
 	roomy.Connections.Value.Used, roomy.Connections.Value.RoleLimits = 5, nil
 	reports.connections["orders"] = roomy
-	if got := buttons(asks(t, box, lee, "connections orders")); got != nil {
-		t.Errorf("with room: %q", got)
+	if got := listButtons(ask(t, tools, lee, "connections orders")); got != nil {
+		t.Errorf("buttons with free connections = %q, want none", got)
 	}
 }

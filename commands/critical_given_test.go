@@ -26,13 +26,13 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/emulator"
 )
 
-// givenStates are the states into which a test cannot bring a real PostgreSQL server, with what the servers would answer.
-func givenStates(t *testing.T) map[string]Tools {
+// simulatedStates are the states into which a test cannot bring a real PostgreSQL server, with what the servers would answer.
+func simulatedStates(t *testing.T) map[string]Tools {
 	all := map[string]Tools{}
 	of := func(name string, change func(*postgres.Status)) {
-		s := well(orders)
+		s := healthyStatus(orders)
 		change(&s)
-		all[name] = Tools{Reader: reading(fakeStatus{"orders": s})}
+		all[name] = Tools{Reader: fakeReader(fakeStatus{"orders": s})}
 	}
 	// This state needs a second server. A test in ops/postgres reads the same from a real replica.
 	for name, answer := range map[string]string{
@@ -73,12 +73,12 @@ func givenStates(t *testing.T) map[string]Tools {
 	for _, address := range []string{site.URL + "/ailing", site.URL + "/says", site.URL + "/missing", closed.URL} {
 		all["an endpoint: "+address] = withEndpoints(Tools{}, fakeEndpoints{"orders": endpoint.NewChecker().CheckAll(t.Context(), []string{address})})
 	}
-	public := api() // no test calls a public host
+	public := healthyEndpoint() // no test calls a public host
 	public.Encryption = ops.Finding{Title: "HTTPS", Severity: ops.Critical, Summary: "plain http on a public host", Why: "Anyone can read it."}
 	all["an endpoint without TLS"] = withEndpoints(Tools{}, fakeEndpoints{"orders": {public}})
 
 	all["a secret that everybody knows"] = Tools{Databases: map[string]command.Database{"orders": {SecretFindings: secrets.Check([]secrets.Secret{{Name: "JWT_SECRET", Value: "changeme"}})}}}
-	all["a provider without backups"] = Tools{Databases: map[string]command.Database{"orders": {Provider: &fakeProvider{past: restorepoint.History{Service: "Neon", Scope: "shop"}}}}}
+	all["a provider without backups"] = Tools{Databases: map[string]command.Database{"orders": {Provider: &fakeProvider{history: restorepoint.History{Service: "Neon", Scope: "shop"}}}}}
 	for name, info := range map[string]string{
 		"memory": "used_memory:99\nmaxmemory:100\nmaxmemory_policy:noeviction", "size": "upstash_version:1\nused_memory:1\ntotal_data_size:99\nmax_data_size:100\nmaxmemory_policy:noeviction",
 		"snapshot": "rdb_last_save_time:1\nrdb_last_bgsave_status:err", "log": "rdb_last_save_time:1\naof_last_write_status:err", "loading": "redis_version:7\nloading:1",
@@ -88,36 +88,36 @@ func givenStates(t *testing.T) map[string]Tools {
 		if name == "password" || name == "exposure" {
 			listens = "*"
 		}
-		all["Redis: "+name] = Tools{RedisReader: redisThatSays(t, info, listens)}
+		all["Redis: "+name] = Tools{RedisReader: startFakeRedis(t, info, listens)}
 	}
 	all["Redis is down"] = Tools{RedisPinger: fakeRedis{}, RedisReader: fakeRedisReport{Down: &ops.Error{Message: "Redis is not there."}}}
-	stateBackups(all)
-	stateMigrations(t, all)
-	stateReleases(t, all)
+	addBackupStates(all)
+	addMigrationStates(t, all)
+	addReleaseStates(t, all)
 	return all
 }
 
-func stateBackups(all map[string]Tools) {
+func addBackupStates(all map[string]Tools) {
 	for name, change := range map[string]func(*service.StoreContents, *command.BackupRules){
 		"the last is bad": func(s *service.StoreContents, _ *command.BackupRules) {
-			s.Backups[0].LastVerification = restored(0, "It is cut.")
+			s.Backups[0].LastVerification = verificationDaysAgo(0, "It is cut.")
 		},
 		"one has not come":     func(s *service.StoreContents, _ *command.BackupRules) { s.Backups = s.Backups[1:] },
 		"no schedule is read":  func(_ *service.StoreContents, r *command.BackupRules) { r.Schedule = "at night" },
 		"there is none":        func(s *service.StoreContents, _ *command.BackupRules) { s.Backups = nil },
 		"nobody can take them": func(*service.StoreContents, *command.BackupRules) {},
 	} {
-		store, rules := nights(), ordersRules()
+		store, rules := nightlyBackups(), ordersBackupRules()
 		change(&store, rules)
-		box := Tools{Requests: oneRequest{}, Databases: map[string]command.Database{"orders": {Backups: rules}}, BackupReader: fakeStores{store: store}}
+		tools := Tools{Requests: singleRequestStore{}, Databases: map[string]command.Database{"orders": {Backups: rules}}, BackupReader: fakeBackupStore{contents: store}}
 		if name == "nobody can take them" {
-			box.Requests = nil
+			tools.Requests = nil
 		}
-		all["backups: "+name] = box
+		all["backups: "+name] = tools
 	}
 }
 
-func stateMigrations(t *testing.T, all map[string]Tools) {
+func addMigrationStates(t *testing.T, all map[string]Tools) {
 	for name, files := range map[string]map[string]string{
 		"one failed": {"1_a.up.sql": "SELECT 1;"}, "two of a kind": {"1_a.up.sql": "SELECT 1;", "1_b.up.sql": "SELECT 1;"}, "one cannot run": {"1_a.up.sql": "\xff\xfeS"},
 	} {
@@ -127,38 +127,38 @@ func stateMigrations(t *testing.T, all map[string]Tools) {
 				t.Fatal(err)
 			}
 		}
-		s := well(orders)
+		s := healthyStatus(orders)
 		s.MigrationHistory.Value.Rows = nil
 		if name == "one failed" {
 			s.MigrationHistory.Value.Rows = []postgres.MigrationRow{{Version: "1", Dirty: true}}
 		}
-		all["migrations: "+name] = Tools{Reader: reading(fakeStatus{"orders": s}), Databases: map[string]command.Database{"orders": {Migrations: migrate.Folder{Tool: migrate.GolangMigrate, Dir: dir}}}}
+		all["migrations: "+name] = Tools{Reader: fakeReader(fakeStatus{"orders": s}), Databases: map[string]command.Database{"orders": {Migrations: migrate.Folder{Tool: migrate.GolangMigrate, Dir: dir}}}}
 	}
 }
 
-// stateReleases has releases of three applications: one whose build runs the migrations, one without its migrations, and one without
+// addReleaseStates has releases of three applications: one whose build runs the migrations, one without its migrations, and one without
 // a required variable.
-func stateReleases(t *testing.T, all map[string]Tools) {
+func addReleaseStates(t *testing.T, all map[string]Tools) {
 	for name, build := range map[string]emulator.Build{
-		"a build that migrates": {SHA: sha(0), LogLines: []string{"> prisma generate && prisma migrate deploy && next build"}}, "a release without its migrations": {SHA: sha(1)},
+		"a build that migrates": {SHA: commitSHA(0), LogLines: []string{"> prisma generate && prisma migrate deploy && next build"}}, "a release without its migrations": {SHA: commitSHA(1)},
 	} {
-		r, end := newReleases(t)
+		r, end := newReleaseFixture(t)
 		t.Cleanup(end)
-		r.branch = branchOf{1, 2}
+		r.branch = fakeBranch{1, 2}
 		build.ID, build.Created, build.ReadyAt = "dpl_new", noon, noon
-		r.site.Deploy(build)
-		if _, err := r.app.Deployments.ReleaseDeployment(t.Context(), build.ID, nil, agree); err != nil {
+		r.vercel.Deploy(build)
+		if _, err := r.app.Deployments.ReleaseDeployment(t.Context(), build.ID, nil, confirmRelease); err != nil {
 			t.Fatal(err)
 		}
 		r.tools.Apps, r.tools.Reader = []command.App{r.app}, nil
 		all[name] = r.tools
 	}
-	_, f := deployed(t)
+	_, f := newAppFixture(t)
 	all["a variable is missing"] = Tools{Apps: []command.App{{Name: "web", Target: orders, RequiredVariables: []string{"STRIPE_KEY"}, Deployments: f}}}
 }
 
-// redisThatSays emulates a Redis without a password that returns this INFO.
-func redisThatSays(t *testing.T, info, listens string) databases.RedisReader {
+// startFakeRedis emulates a Redis without a password that returns this INFO.
+func startFakeRedis(t *testing.T, info, listens string) databases.RedisReader {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -13,29 +13,29 @@ import (
 	"testing"
 )
 
-// judges are the packages whose findings can be critical.
-var judges = []string{".", "../ops/postgres", "../ops/redis", "../ops/endpoint", "../ops/secrets", "../ops/platform/restorepoint"}
+// findingPackages are the packages whose findings can be critical.
+var findingPackages = []string{".", "../ops/postgres", "../ops/redis", "../ops/endpoint", "../ops/secrets", "../ops/platform/restorepoint"}
 
-// verdicts are the functions that make a finding worse, with the index of the argument that describes the problem.
-var verdicts = map[string]int{"addProblem": 3, "addProblemIfAbove": 5, "addProblemIfOlder": 5, "say": 1, "setFinding": 1, "raiseSeverity": 2}
+// severityFunctions are the functions that make a finding worse, with the index of the argument that describes the problem.
+var severityFunctions = map[string]int{"addProblem": 3, "addProblemIfAbove": 5, "addProblemIfOlder": 5, "say": 1, "setFinding": 1, "raiseSeverity": 2}
 
-// saidOf has the constant parts of the text about a critical problem. If the statement that sets the severity has no text, pieces
+// criticalText has the constant parts of the text about a critical problem. If the statement that sets the severity has no text, pieces
 // are all texts of the function, and any of them is enough.
-type saidOf struct {
-	pieces []string
-	any    bool
+type criticalText struct {
+	pieces     []string
+	matchesAny bool
 }
 
-func (s saidOf) in(text string) bool {
-	said := func(piece string) bool { return strings.Contains(text, piece) }
-	return slices.ContainsFunc(s.pieces, said) && (s.any || !slices.ContainsFunc(s.pieces, func(piece string) bool { return !said(piece) }))
+func (s criticalText) appearsIn(text string) bool {
+	output := func(piece string) bool { return strings.Contains(text, piece) }
+	return slices.ContainsFunc(s.pieces, output) && (s.matchesAny || !slices.ContainsFunc(s.pieces, func(piece string) bool { return !output(piece) }))
 }
 
 // criticalSentences returns the texts of all critical problems, by their place in the source.
-func criticalSentences(t *testing.T) map[string]saidOf {
+func criticalSentences(t *testing.T) map[string]criticalText {
 	t.Helper()
-	all := map[string]saidOf{}
-	for _, dir := range judges {
+	all := map[string]criticalText{}
+	for _, dir := range findingPackages {
 		files, err := filepath.Glob(dir + "/*.go")
 		if err != nil || len(files) == 0 {
 			t.Fatal(dir, err)
@@ -50,10 +50,10 @@ func criticalSentences(t *testing.T) map[string]saidOf {
 				t.Fatal(err)
 			}
 			for _, d := range file.Decls {
-				if f, is := d.(*ast.FuncDecl); is && judging(f.Type) {
-					for at, said := range criticalIn(f) {
-						if len(said.pieces) > 0 { // addProblemIfAbove and addProblemIfOlder only forward the texts of others
-							all[fmt.Sprintf("%s, line %d (%s)", path, places.Position(at).Line, f.Name.Name)] = said
+				if f, is := d.(*ast.FuncDecl); is && usesFinding(f.Type) {
+					for at, output := range findCriticalTexts(f) {
+						if len(output.pieces) > 0 { // addProblemIfAbove and addProblemIfOlder only forward the texts of others
+							all[fmt.Sprintf("%s, line %d (%s)", path, places.Position(at).Line, f.Name.Name)] = output
 						}
 					}
 				}
@@ -63,8 +63,8 @@ func criticalSentences(t *testing.T) map[string]saidOf {
 	return all
 }
 
-// judging returns true if a function has a Finding among its parameters or results.
-func judging(f *ast.FuncType) (is bool) {
+// usesFinding returns true if a function has a Finding among its parameters or results.
+func usesFinding(f *ast.FuncType) (is bool) {
 	ast.Inspect(f, func(n ast.Node) bool {
 		s, selects := n.(*ast.SelectorExpr)
 		is = is || selects && s.Sel.Name == "Finding"
@@ -73,21 +73,21 @@ func judging(f *ast.FuncType) (is bool) {
 	return is
 }
 
-// criticalIn returns each place in a function where something becomes critical, with its text.
-func criticalIn(f *ast.FuncDecl) map[token.Pos]saidOf {
-	found, everything := map[token.Pos]saidOf{}, []string(nil)
-	note := func(at token.Pos, critical bool, said ast.Expr) {
-		pieces := literalsIn(said)
+// findCriticalTexts returns each place in a function where something becomes critical, with its text.
+func findCriticalTexts(f *ast.FuncDecl) map[token.Pos]criticalText {
+	found, everything := map[token.Pos]criticalText{}, []string(nil)
+	note := func(at token.Pos, critical bool, output ast.Expr) {
+		pieces := literalsIn(output)
 		everything = append(everything, pieces...)
 		if critical {
-			found[at] = saidOf{pieces: pieces}
+			found[at] = criticalText{pieces: pieces}
 		}
 	}
 	ast.Inspect(f.Body, func(n ast.Node) bool {
 		switch n := n.(type) {
 		case *ast.CallExpr:
-			if name, is := n.Fun.(*ast.Ident); is && verdicts[name.Name] > 0 {
-				note(n.Pos(), slices.ContainsFunc(n.Args, isBad) || name.Name == "addProblemIfAbove" || name.Name == "addProblemIfOlder", n.Args[verdicts[name.Name]])
+			if name, is := n.Fun.(*ast.Ident); is && severityFunctions[name.Name] > 0 {
+				note(n.Pos(), slices.ContainsFunc(n.Args, isCritical) || name.Name == "addProblemIfAbove" || name.Name == "addProblemIfOlder", n.Args[severityFunctions[name.Name]])
 			}
 		case *ast.CompositeLit:
 			fields := map[string]ast.Expr{}
@@ -98,7 +98,7 @@ func criticalIn(f *ast.FuncDecl) map[token.Pos]saidOf {
 					}
 				}
 			}
-			note(n.Pos(), fields["Severity"] != nil && isBad(fields["Severity"]), said(fields))
+			note(n.Pos(), fields["Severity"] != nil && isCritical(fields["Severity"]), findTextField(fields))
 		case *ast.AssignStmt:
 			fields := map[string]ast.Expr{}
 			for i, to := range n.Lhs {
@@ -106,19 +106,19 @@ func criticalIn(f *ast.FuncDecl) map[token.Pos]saidOf {
 					fields[s.Sel.Name] = n.Rhs[i]
 				}
 			}
-			note(n.Pos(), fields["Severity"] != nil && isBad(fields["Severity"]), said(fields))
+			note(n.Pos(), fields["Severity"] != nil && isCritical(fields["Severity"]), findTextField(fields))
 		}
 		return true
 	})
 	for at, s := range found {
 		if len(s.pieces) == 0 {
-			found[at] = saidOf{everything, true}
+			found[at] = criticalText{everything, true}
 		}
 	}
 	return found
 }
 
-func said(fields map[string]ast.Expr) ast.Expr {
+func findTextField(fields map[string]ast.Expr) ast.Expr {
 	for _, name := range []string{"Summary", "Why", "Title"} {
 		if e := fields[name]; e != nil && len(literalsIn(e)) > 0 {
 			return e
@@ -127,12 +127,12 @@ func said(fields map[string]ast.Expr) ast.Expr {
 	return nil
 }
 
-func isBad(e ast.Expr) bool {
+func isCritical(e ast.Expr) bool {
 	s, is := e.(*ast.SelectorExpr)
 	return is && s.Sel.Name == "Critical"
 }
 
-var filledIn = regexp.MustCompile(`%[^a-zA-Z%]*[a-zA-Z%]`)
+var formatVerbPattern = regexp.MustCompile(`%[^a-zA-Z%]*[a-zA-Z%]`)
 
 // literalsIn returns the constant parts of a text.
 func literalsIn(e ast.Expr) (all []string) {
@@ -145,7 +145,7 @@ func literalsIn(e ast.Expr) (all []string) {
 		}
 	case *ast.BasicLit:
 		text, _ := strconv.Unquote(e.Value)
-		for _, piece := range filledIn.Split(text, -1) {
+		for _, piece := range formatVerbPattern.Split(text, -1) {
 			if piece = strings.Trim(piece, " ,;:"); len(piece) > 2 {
 				all = append(all, piece)
 			}

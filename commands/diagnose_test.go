@@ -13,19 +13,21 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
-// fakeWays has a diagnosis for each database. It records the addresses that people typed.
-type fakeWays map[string]postgres.Diagnosis
+// fakeDiagnoser has a diagnosis for each database. It records the addresses that people typed.
+type fakeDiagnoser map[string]postgres.Diagnosis
 
-func (f fakeWays) Diagnose(_ context.Context, database string) postgres.Diagnosis { return f[database] }
+func (f fakeDiagnoser) Diagnose(_ context.Context, database string) postgres.Diagnosis {
+	return f[database]
+}
 
-func (f fakeWays) DiagnoseAddressNetwork(_ context.Context, _ ops.PersonID, typed postgres.TypedAddress, _ bool) postgres.Diagnosis {
+func (f fakeDiagnoser) DiagnoseAddressNetwork(_ context.Context, _ ops.PersonID, typed postgres.TypedAddress, _ bool) postgres.Diagnosis {
 	return postgres.Diagnosis{
 		Target: ops.Target{Database: typed.Host}, At: noon, Took: time.Millisecond,
 		Steps: []postgres.DiagnosisStep{{Finding: ops.Finding{Title: "Address", Severity: ops.OK, Summary: typed.Host + " " + typed.SSLMode}}},
 	}
 }
 
-func walked(target ops.Target, cause *ops.Error, results ...ops.Severity) postgres.Diagnosis {
+func newDiagnosis(target ops.Target, cause *ops.Error, results ...ops.Severity) postgres.Diagnosis {
 	d := postgres.Diagnosis{Target: target, At: noon, Took: 12 * time.Millisecond, Cause: cause}
 	for i, result := range results {
 		check := ops.Finding{Title: []string{"Address", "DNS", "TCP", "TLS"}[i], Severity: result, Summary: "seen"}
@@ -37,19 +39,19 @@ func walked(target ops.Target, cause *ops.Error, results ...ops.Severity) postgr
 	return d
 }
 
-func TestDiagnose(t *testing.T) {
+func TestDiagnoseAnswersMatchGoldenFiles(t *testing.T) {
 	shut := &ops.Error{Message: "orders is unreachable: nothing listens at the address in its URL.", Hint: "Start PostgreSQL, or correct host and port."}
-	tools := Tools{Targets: shop, Reader: reading(fakeWays{
-		"orders": walked(orders, shut, ops.OK, ops.OK, ops.Critical), "reporting": walked(reporting, nil, ops.OK, ops.OK, ops.OK, ops.Warning),
+	tools := Tools{Targets: shopTargets, Reader: fakeReader(fakeDiagnoser{
+		"orders": newDiagnosis(orders, shut, ops.OK, ops.OK, ops.Critical), "reporting": newDiagnosis(reporting, nil, ops.OK, ops.OK, ops.OK, ops.Warning),
 	})}
 	all := All(tools)
-	golden(t, "diagnose_orders.golden", say(t, all, "diagnose orders"))
-	golden(t, "diagnose_reporting.golden", say(t, all, "diagnose reporting"))
-	golden(t, "diagnose.golden", say(t, all, "diagnose"))
+	expectGolden(t, "diagnose_orders.golden", askAsText(t, all, "diagnose orders"))
+	expectGolden(t, "diagnose_reporting.golden", askAsText(t, all, "diagnose reporting"))
+	expectGolden(t, "diagnose.golden", askAsText(t, all, "diagnose"))
 }
 
-func TestDiagnoseATypedAddress(t *testing.T) {
-	all := All(Tools{Targets: shop, Reader: reading(fakeWays{})})
+func TestDiagnoseOfTypedAddressNeedsPermissionAndHidesPassword(t *testing.T) {
+	all := All(Tools{Targets: shopTargets, Reader: fakeReader(fakeDiagnoser{})})
 	may := func(allowed bool) command.Asker {
 		return command.Asker{CheckPermission: func(risk ops.Risk, _ ops.Target) (bool, string) { return allowed && risk == ops.RiskOperate, "" }}
 	}
@@ -61,8 +63,8 @@ func TestDiagnoseATypedAddress(t *testing.T) {
 				return view.FormatText()
 			}
 		}
-		said := ops.ExplainError(err, "")
-		return said.Message + " " + said.Hint
+		output := ops.ExplainError(err, "")
+		return output.Message + " " + output.Hint
 	}
 	for line, want := range map[string]string{
 		"diagnose host=db.example.com port=5432 sslmode=require":                      "db.example.com require",
@@ -79,32 +81,32 @@ func TestDiagnoseATypedAddress(t *testing.T) {
 		"frobnicate password=hunter2":                                                 "Unknown command:",
 		"diagnose ordrs":                                                              "Did you mean orders?",
 	} {
-		said := ask(line, may(true))
-		if !strings.Contains(said, want) || strings.Contains(said, "hunter2") {
-			t.Errorf("%s: %s", line, said)
+		output := ask(line, may(true))
+		if !strings.Contains(output, want) || strings.Contains(output, "hunter2") {
+			t.Errorf("%s: got %s, want %q and no password", line, output, want)
 		}
 		needsWarning := strings.Contains(want, "There is no ") || strings.Contains(want, "Unknown command") // the other refusals are about the password
-		if strings.Contains(said, "contains a password or key") != needsWarning {
-			t.Errorf("%s: a warning: %t: %s", line, !needsWarning, said)
+		if strings.Contains(output, "contains a password or key") != needsWarning {
+			t.Errorf("%s: has a warning = %t, want the opposite: %s", line, !needsWarning, output)
 		}
 	}
 	terminal := may(false)
 	terminal.AtTerminal = true // a person who runs dbbot
-	if said := ask("diagnose host=db.example.com", terminal); !strings.Contains(said, "Connection to db.example.com") {
-		t.Error(said)
+	if output := ask("diagnose host=db.example.com", terminal); !strings.Contains(output, "Connection to db.example.com") {
+		t.Errorf("at a terminal: got %s, want a diagnosis", output)
 	}
-	if said := ask("diagnose host=db.example.com", may(false)); !strings.Contains(said, "Only people who may operate a database") {
-		t.Error(said)
+	if output := ask("diagnose host=db.example.com", may(false)); !strings.Contains(output, "Only people who may operate a database") {
+		t.Errorf("without permission: got %s, want a refusal", output)
 	}
 }
 
 // Missing rights have a line each, even if nothing else is wrong.
-func TestDiagnoseNamesMissingRights(t *testing.T) {
-	for _, verdict := range []ops.Severity{ops.OK, ops.Warning} {
-		d := walked(orders, nil, verdict)
+func TestDiagnoseListsEachMissingGrant(t *testing.T) {
+	for _, severity := range []ops.Severity{ops.OK, ops.Warning} {
+		d := newDiagnosis(orders, nil, severity)
 		d.Steps[0].Why, d.Steps[0].Fix = "Some stays hidden.", "GRANT a TO b;\nGRANT c TO b;"
 		if text := databases.ConnectionView(databases.DiagnosisReport(d)).FormatText(); !strings.Contains(text, "  GRANT a TO b;\n  GRANT c TO b;\n") {
-			t.Errorf("%s: %s", verdict, text)
+			t.Errorf("%s: got %s\nwant a line for each GRANT", severity, text)
 		}
 	}
 }

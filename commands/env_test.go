@@ -14,9 +14,9 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/emulator"
 )
 
-func TestVariables(t *testing.T) {
+func TestEnvReportsMissingAndHiddenVariables(t *testing.T) {
 	t.Parallel()
-	s, f := deployed(t)
+	s, f := newAppFixture(t)
 	hours := func(n int) time.Time { return noon.Add(time.Duration(n) * time.Hour) }
 	f.variables.All = []vercel.Variable{
 		{Name: "DATABASE_URL", Environments: vercel.Environments(), ChangedAt: hours(0)},
@@ -25,44 +25,44 @@ func TestVariables(t *testing.T) {
 		{Name: "STRIPE_KEY", Environments: []vercel.Environment{vercel.ForProduction, vercel.ForPreview}, ChangedAt: hours(7)},
 	}
 	s.tools.Apps[0].RequiredVariables = []string{"DATABASE_URL", "JWT_SECRET"}
-	golden(t, "env.golden", asks(t, s.tools, ana, "env web").FormatText()+"\n")
+	expectGolden(t, "env.golden", ask(t, s.tools, ana, "env web").FormatText()+"\n")
 
 	f.variables.HiddenCount = 1
-	if text := asks(t, s.tools, ana, "env").FormatText(); !strings.Contains(text, "not visible") || strings.Contains(text, "missing in production") {
-		t.Errorf("what the token does not see is not missing: %s", text)
+	if text := ask(t, s.tools, ana, "env").FormatText(); !strings.Contains(text, "not visible") || strings.Contains(text, "missing in production") {
+		t.Errorf("got %s\nwant hidden variables as not visible, and not as missing", text)
 	}
 	f.variables = vercel.Variables{All: []vercel.Variable{{Name: "DATABASE_URL", Environments: []vercel.Environment{vercel.ForProduction}}}}
-	if text := asks(t, s.tools, ana, "env").FormatText(); !strings.Contains(text, "JWT_SECRET: critical, missing in production\n") {
-		t.Errorf("nobody keeps variables for development there: %s", text)
+	if text := ask(t, s.tools, ana, "env").FormatText(); !strings.Contains(text, "JWT_SECRET: critical, missing in production\n") {
+		t.Errorf("got %s\nwant JWT_SECRET as missing in production only", text)
 	}
 	findings := s.tools.SplitBySubject().Releases.ReleaseFindings(t.Context(), orders)
 	namesEnv := func(f ops.Finding) bool { return f.FixCall != nil && command.FormatCall(*f.FixCall) == "env web" }
 	if !slices.ContainsFunc(findings, namesEnv) {
-		t.Errorf("no finding leads to the variables: %+v", findings)
+		t.Errorf("findings = %+v, want one whose fix is env web", findings)
 	}
 	f.variables, s.tools.Apps[0].RequiredVariables = vercel.Variables{}, nil
-	if text := asks(t, s.tools, ana, "env").FormatText(); !strings.Contains(text, "No variable is set.") {
-		t.Errorf("without variables: %s", text)
+	if text := ask(t, s.tools, ana, "env").FormatText(); !strings.Contains(text, "No variable is set.") {
+		t.Errorf("got %s\nwant that no variable is set", text)
 	}
 }
 
 // Vercel returns values without being asked. None of them may appear in an answer, in whatever field it came.
-func TestNoValueIsEverShown(t *testing.T) {
+func TestEnvNeverShowsValuesOfVariables(t *testing.T) {
 	t.Parallel()
 	v := &emulator.Vercel{Token: "only-for-tests", Project: "web", Domain: "shop.example.com"}
 	v.Deploy(emulator.Build{ID: "dpl_1", Created: noon, ReadyAt: noon})
 	v.SetVariables(emulator.Variable{Key: "DATABASE_URL", Targets: []string{"production"}, Updated: noon}, emulator.Variable{Key: "SHARED", Shared: true, Targets: []string{"preview", "production"}, Updated: noon.Add(time.Hour)})
 	site := httptest.NewServer(v)
 	t.Cleanup(site.Close)
-	s, _ := deployed(t)
+	s, _ := newAppFixture(t)
 	s.tools.Apps = []command.App{{Name: "web", Target: orders, Deployments: vercel.New(vercel.Config{APIURL: site.URL, Token: ops.Secret(v.Token), Project: "web"})}}
 	for _, line := range []string{"env web", "deploy list web"} {
-		shown, err := json.Marshal(asks(t, s.tools, ana, line))
+		shown, err := json.Marshal(ask(t, s.tools, ana, line))
 		if err != nil || strings.Contains(string(shown), emulator.UnrequestedSecret) || !strings.Contains(string(shown), "web, production") {
-			t.Errorf("%s: %v, %s", line, err, shown)
+			t.Errorf("%s: got %v, %s, want an answer without the secret", line, err, shown)
 		}
 	}
-	if text := asks(t, s.tools, ana, "env web").FormatText(); !strings.Contains(text, "DATABASE_URL") || !strings.Contains(text, "SHARED: warning, set ") {
-		t.Errorf("got %s", text)
+	if text := ask(t, s.tools, ana, "env web").FormatText(); !strings.Contains(text, "DATABASE_URL") || !strings.Contains(text, "SHARED: warning, set ") {
+		t.Errorf("got %s\nwant DATABASE_URL, and a warning about SHARED", text)
 	}
 }

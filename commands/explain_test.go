@@ -11,22 +11,22 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
-type fakePlans struct {
-	explained postgres.ExplainReport
-	id        string
+type fakeExplainer struct {
+	report postgres.ExplainReport
+	id     string
 }
 
-func (f *fakePlans) Explain(_ context.Context, database, id string) postgres.ExplainReport {
+func (f *fakeExplainer) Explain(_ context.Context, database, id string) postgres.ExplainReport {
 	f.id = id
-	f.explained.ReportHeader = postgres.ReportHeader{Target: ops.Target{Database: database}, At: noon, Took: 14 * time.Millisecond}
-	return f.explained
+	f.report.ReportHeader = postgres.ReportHeader{Target: ops.Target{Database: database}, At: noon, Took: 14 * time.Millisecond}
+	return f.report
 }
 
-var search = postgres.StatementMatch{ID: 0x4f3a9c0000000001, Calls: 400, TotalTime: 400 * 125e6, Rows: 4000, Query: "SELECT * FROM orders o JOIN customers c ON c.id = o.customer WHERE o.note = $1 LIMIT $2"}
+var searchStatement = postgres.StatementMatch{ID: 0x4f3a9c0000000001, Calls: 400, TotalTime: 400 * 125e6, Rows: 4000, Query: "SELECT * FROM orders o JOIN customers c ON c.id = o.customer WHERE o.note = $1 LIMIT $2"}
 
-func searching() postgres.ExplainReport {
+func searchPlan() postgres.ExplainReport {
 	return postgres.ExplainReport{
-		Matches:     []postgres.StatementMatch{search},
+		Matches:     []postgres.StatementMatch{searchStatement},
 		PlanContext: postgres.PlanContext{WorkMem: 4 << 20, HashMemMultiplier: 2, Tables: []postgres.PlanTable{{Schema: "public", Name: "orders", SQL: "public.orders", Rows: 1.2e6}}},
 		Plan: &postgres.PlanNode{NodeType: "Limit", TotalCost: 25_012.4, Rows: 10, Children: []*postgres.PlanNode{{
 			NodeType: "Nested Loop", JoinType: "Left", TotalCost: 25_012.4, Rows: 10, Children: []*postgres.PlanNode{
@@ -37,10 +37,10 @@ func searching() postgres.ExplainReport {
 	}
 }
 
-func TestExplain(t *testing.T) {
-	plans := &fakePlans{explained: searching()}
-	box := Tools{Targets: shop, Reader: reading(plans)}
-	golden(t, "explain.golden", asks(t, box, ana, "explain 4f3a9c orders").FormatText()+"\n")
+func TestExplainAcceptsStatementIDOrTypedSQL(t *testing.T) {
+	plans := &fakeExplainer{report: searchPlan()}
+	tools := Tools{Targets: shopTargets, Reader: fakeReader(plans)}
+	expectGolden(t, "explain.golden", ask(t, tools, ana, "explain 4f3a9c orders").FormatText()+"\n")
 	for line, id := range map[string]string{
 		"explain 4f3a9c orders": "4f3a9c", "explain orders 123456": "123456", "explain -8476060957269687309 orders": "-8476060957269687309",
 		"/db Explain 4F3A9C orders please":                                                             "4F3A9C",
@@ -50,32 +50,32 @@ func TestExplain(t *testing.T) {
 		"<@U0DBBOT> explain on orders\nwith x as (select 1)\n  select * from x where y = '\"quoted\"'": "with x as (select 1)\n  select * from x where y = '\"quoted\"'",
 		"explain (costs off) orders update orders set note = 'a & b' where id = 7":                     "update orders set note = 'a & b' where id = 7",
 	} {
-		if asks(t, box, ana, line); plans.id != id {
-			t.Errorf("%s: asked for %q", line, plans.id)
+		if ask(t, tools, ana, line); plans.id != id {
+			t.Errorf("%s: explained %q, want %q", line, plans.id, id)
 		}
 	}
 }
 
-func TestExplainWithoutAPlan(t *testing.T) {
-	refused := searching()
+func TestExplainReportsDeniedUnknownAndAmbiguousStatements(t *testing.T) {
+	refused := searchPlan()
 	refused.Plan, refused.Fault = nil, &ops.Error{Message: "no permission to read the tables of this statement", Hint: `GRANT SELECT ON public.orders TO "dbbot";`}
-	golden(t, "explain_refused.golden", asks(t, Tools{Targets: shop, Reader: reading(&fakePlans{explained: refused})}, ana, "explain 4f3a9c orders").FormatText()+"\n")
+	expectGolden(t, "explain_refused.golden", ask(t, Tools{Targets: shopTargets, Reader: fakeReader(&fakeExplainer{report: refused})}, ana, "explain 4f3a9c orders").FormatText()+"\n")
 
-	private := searching()
+	private := searchPlan()
 	private.Matches, private.GivenAsSQL, private.AsOwner, private.GrantSQL = nil, true, true, refused.Fault.Hint
 	private.Plan = &postgres.PlanNode{NodeType: "Seq Scan", Table: "orders", Alias: "orders", Filter: "(total > $1)"}
-	view := asks(t, Tools{Targets: shop, Reader: reading(&fakePlans{explained: private})}, ana, "explain orders SELECT * FROM orders WHERE total > 5")
-	golden(t, "explain_private.golden", view.FormatText()+"\n")
+	view := ask(t, Tools{Targets: shopTargets, Reader: fakeReader(&fakeExplainer{report: private})}, ana, "explain orders SELECT * FROM orders WHERE total > 5")
+	expectGolden(t, "explain_private.golden", view.FormatText()+"\n")
 
-	nothing := asks(t, Tools{Targets: shop, Reader: reading(&fakePlans{})}, ana, "explain 4f3a9c orders")
+	nothing := ask(t, Tools{Targets: shopTargets, Reader: fakeReader(&fakeExplainer{})}, ana, "explain 4f3a9c orders")
 	if !strings.HasPrefix(nothing.Lead.String(), "No statement has this id.") {
-		t.Errorf("an id of nothing: %s", nothing.FormatText())
+		t.Errorf("unknown id: got %s\nwant that no statement has it", nothing.FormatText())
 	}
-	other := search
+	other := searchStatement
 	other.ID++
-	several := asks(t, Tools{Targets: shop, Reader: reading(&fakePlans{explained: postgres.ExplainReport{Matches: []postgres.StatementMatch{search, other}}})}, ana, "explain 4f3a orders")
+	several := ask(t, Tools{Targets: shopTargets, Reader: fakeReader(&fakeExplainer{report: postgres.ExplainReport{Matches: []postgres.StatementMatch{searchStatement, other}}})}, ana, "explain 4f3a orders")
 	want := []string{"Explain 5709047001459458049: explain 5709047001459458049 orders", "Explain 5709047001459458050: explain 5709047001459458050 orders"}
-	if got := buttons(several); !slices.Equal(got, want) {
-		t.Errorf("an id of two: %q", got)
+	if got := listButtons(several); !slices.Equal(got, want) {
+		t.Errorf("ambiguous id: buttons = %q, want %q", got, want)
 	}
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/dbbot/dbbot/ops/trend"
 )
 
-// aroundNoon has the readings of a database before and after a change that ended at noon.
-func aroundNoon(before, since trend.Counters) trend.History {
+// historyAroundNoon has the readings of a database before and after a change that ended at noon.
+func historyAroundNoon(before, since trend.Counters) trend.History {
 	h := trend.History{ReadAt: noon.Add(10 * time.Minute), PointWidth: time.Minute}
 	for i := -10; i < 10; i++ {
 		p := trend.Point{At: noon.Add(time.Duration(i) * time.Minute), Looks: 1, Up: 1, Counters: before}
@@ -27,14 +27,14 @@ func aroundNoon(before, since trend.Counters) trend.History {
 	return h
 }
 
-func counts(transactions, rollbacks, deadlocks int64) trend.Counters {
+func newCounters(transactions, rollbacks, deadlocks int64) trend.Counters {
 	return trend.Counters{Transactions: &transactions, Rollbacks: &rollbacks, Deadlocks: &deadlocks}
 }
 
 // The card of a migration or a deployment says what has broken since. If something has, the thread gets the details.
-func TestWhatBrokeSinceAChange(t *testing.T) {
+func TestFollowUpReportsErrorsAndAlarmsSinceChange(t *testing.T) {
 	t.Parallel()
-	quiet := counts(1000, 1, 0)
+	quiet := newCounters(1000, 1, 0)
 	note := sentry.Issue{ID: "WEB-2", Title: "PrismaClientKnownRequestError: P2022 The column `orders.note` does not exist", Culprit: "POST /api/checkout", Level: "error", EventCount: 3, UserCount: 2}
 	before := alarm.Alarm{Observation: alarm.Observation{Database: "orders", Condition: alarm.SessionsBlocked, Problem: "1 session waits"}, FirstSeenAt: noon.Add(30 * time.Second)}
 	blocked := alarm.Alarm{Observation: alarm.Observation{Database: "orders", Condition: alarm.SessionsBlocked, Problem: "3 sessions wait"}, FirstSeenAt: noon.Add(2 * time.Minute)}
@@ -47,46 +47,46 @@ func TestWhatBrokeSinceAChange(t *testing.T) {
 		want    string // summary on the card
 		news    string // part of the thread's message; empty if there is none
 	}{
-		{"nothing", fakeIssues{}, aroundNoon(quiet, quiet), nil, 10 * time.Minute, "Since then: OK, no new errors, the database is unchanged, checked until 2026-11-22 12:00:05 UTC", ""},
-		{"nothing until the end", fakeIssues{}, aroundNoon(quiet, quiet), nil, incidents.FollowUpDuration, "Since then: OK, no new errors, the database is unchanged, for 30 minutes", ""},
-		{"an error that a migration explains", fakeIssues{issues: []sentry.Issue{note}}, aroundNoon(quiet, quiet), nil, 10 * time.Minute, "Since then: critical, 1 new error, usually 0: 20261201_drop_note dropped orders.note", "20261201_drop_note dropped orders.note"},
-		{"one that somebody met once", fakeIssues{issues: []sentry.Issue{{Title: "TypeError", Level: "error", EventCount: 1}}}, aroundNoon(quiet, quiet), nil, 10 * time.Minute, "OK, 1 new error, usually 0", ""},
-		{"one that everybody meets", fakeIssues{issues: []sentry.Issue{{Title: "TypeError: cart", Level: "error", EventCount: 212, UserCount: 97}}}, aroundNoon(quiet, quiet), nil, 10 * time.Minute, "critical, 1 new error, usually 0: TypeError: cart", "212 times, 97 people"},
-		{"as many as usual", fakeIssues{issues: make([]sentry.Issue, 4), usual: 5}, aroundNoon(quiet, quiet), nil, 10 * time.Minute, "OK, 4 new errors, usually 5", ""},
-		{"nobody counts", fakeIssues{err: &ops.Error{Message: "Sentry could not be reached."}}, aroundNoon(quiet, quiet), nil, 10 * time.Minute, "unknown, the errors of web could not be read, the database is unchanged", ""},
-		{"transactions fail", fakeIssues{}, aroundNoon(quiet, counts(1000, 100, 0)), nil, 10 * time.Minute, "critical, 10% of transactions fail, usually 0.1%", "10% of transactions fail"},
-		{"deadlocks", fakeIssues{}, aroundNoon(quiet, counts(1000, 1, 1)), nil, 10 * time.Minute, "critical, 9 deadlocks, usually 0", "9 deadlocks"},
-		{"an alarm of something that began before", fakeIssues{}, aroundNoon(quiet, quiet), []alarm.Alarm{before}, 10 * time.Minute, "OK, no new errors, the database is unchanged", ""},
-		{"an alarm", fakeIssues{}, aroundNoon(quiet, quiet), []alarm.Alarm{blocked}, 10 * time.Minute, "critical, 3 sessions wait", "3 sessions wait. Detected"},
+		{"no problem", fakeIssues{}, historyAroundNoon(quiet, quiet), nil, 10 * time.Minute, "Since then: OK, no new errors, the database is unchanged, checked until 2026-11-22 12:00:05 UTC", ""},
+		{"nothing until the end", fakeIssues{}, historyAroundNoon(quiet, quiet), nil, incidents.FollowUpDuration, "Since then: OK, no new errors, the database is unchanged, for 30 minutes", ""},
+		{"an error that a migration explains", fakeIssues{issues: []sentry.Issue{note}}, historyAroundNoon(quiet, quiet), nil, 10 * time.Minute, "Since then: critical, 1 new error, usually 0: 20261201_drop_note dropped orders.note", "20261201_drop_note dropped orders.note"},
+		{"one that somebody met once", fakeIssues{issues: []sentry.Issue{{Title: "TypeError", Level: "error", EventCount: 1}}}, historyAroundNoon(quiet, quiet), nil, 10 * time.Minute, "OK, 1 new error, usually 0", ""},
+		{"one that everybody meets", fakeIssues{issues: []sentry.Issue{{Title: "TypeError: cart", Level: "error", EventCount: 212, UserCount: 97}}}, historyAroundNoon(quiet, quiet), nil, 10 * time.Minute, "critical, 1 new error, usually 0: TypeError: cart", "212 times, 97 people"},
+		{"as many as usual", fakeIssues{issues: make([]sentry.Issue, 4), usual: 5}, historyAroundNoon(quiet, quiet), nil, 10 * time.Minute, "OK, 4 new errors, usually 5", ""},
+		{"nobody counts", fakeIssues{err: &ops.Error{Message: "Sentry could not be reached."}}, historyAroundNoon(quiet, quiet), nil, 10 * time.Minute, "unknown, the errors of web could not be read, the database is unchanged", ""},
+		{"transactions fail", fakeIssues{}, historyAroundNoon(quiet, newCounters(1000, 100, 0)), nil, 10 * time.Minute, "critical, 10% of transactions fail, usually 0.1%", "10% of transactions fail"},
+		{"deadlocks", fakeIssues{}, historyAroundNoon(quiet, newCounters(1000, 1, 1)), nil, 10 * time.Minute, "critical, 9 deadlocks, usually 0", "9 deadlocks"},
+		{"an alarm of something that began before", fakeIssues{}, historyAroundNoon(quiet, quiet), []alarm.Alarm{before}, 10 * time.Minute, "OK, no new errors, the database is unchanged", ""},
+		{"an alarm", fakeIssues{}, historyAroundNoon(quiet, quiet), []alarm.Alarm{blocked}, 10 * time.Minute, "critical, 3 sessions wait", "3 sessions wait. Detected"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			s, _ := deployed(t)
-			s.tools.Apps[0].Issues, s.tools.Trends = &tt.issues, &diary{kept: tt.history}
+			s, _ := newAppFixture(t)
+			s.tools.Apps[0].Issues, s.tools.Trends = &tt.issues, &fakeTrends{history: tt.history}
 			r := approval.Request{ID: 12, Command: "migrate up", EncodedCall: "migrate up orders", State: approval.Succeeded, Target: orders, Requester: ana.Person.ID, StartedAt: noon, EndedAt: noon}
 			f, ok := s.tools.SplitBySubject().Incidents.FindProblemsSinceChange(t.Context(), r, alarm.State{ReadAt: noon.Add(tt.after), Open: []alarm.Incident{{Alarms: tt.alarms}}})
 			line := answer.View{Parts: []answer.Part{{Section: &f.CardSection}}}.FormatText()
 			if !incidents.NeedsFollowUp(r) || !ok || !strings.Contains(line, tt.want) {
-				t.Errorf("%s\nwant %s", line, tt.want)
+				t.Errorf("card = %s\nwant %s", line, tt.want)
 			}
 			if (f.ThreadView != nil) != (tt.news != "") || f.ThreadView != nil && !strings.Contains(f.ThreadView.FormatText(), tt.news) {
-				t.Errorf("in the thread: %v", f.ThreadView)
+				t.Errorf("thread message = %v, want %q", f.ThreadView, tt.news)
 			}
 		})
 	}
 }
 
 // A deployment only affects its own application. Without any reading, there is no result.
-func TestWhoFeelsAChange(t *testing.T) {
+func TestFollowUpIgnoresOtherAppsAndQuestions(t *testing.T) {
 	t.Parallel()
-	s, _ := deployed(t)
+	s, _ := newAppFixture(t)
 	r := approval.Request{Command: "deploy rollback", State: approval.Succeeded, Target: orders, EndedAt: noon, Plan: []byte(`{"app":"admin"}`)}
 	s.tools.Apps[0].Issues = &fakeIssues{}
 	if f, ok := s.tools.SplitBySubject().Incidents.FindProblemsSinceChange(t.Context(), r, alarm.State{ReadAt: noon}); ok {
-		t.Errorf("web was asked: %+v", f)
+		t.Errorf("follow-up = %+v, want none for another application", f)
 	}
 	r.Command = "migrate status"
 	if incidents.NeedsFollowUp(r) {
-		t.Error("a question is followed")
+		t.Error("NeedsFollowUp = true for a question, want false")
 	}
 }

@@ -32,11 +32,11 @@ type fakeRedisReport redis.Report
 
 func (f fakeRedisReport) ReadReport(context.Context) redis.Report { return redis.Report(f) }
 
-// wellRedis is a Redis without any problem.
-var wellRedis = fakeRedisReport{ReadAt: noon, Took: time.Millisecond, NodeCount: 1, Findings: []ops.Finding{{Title: redis.ServerTopic, Severity: ops.OK, Summary: "Redis 7.0.15, primary, up 2 days"}}}
+// healthyRedis is a Redis without any problem.
+var healthyRedis = fakeRedisReport{ReadAt: noon, Took: time.Millisecond, NodeCount: 1, Findings: []ops.Finding{{Title: redis.ServerTopic, Severity: ops.OK, Summary: "Redis 7.0.15, primary, up 2 days"}}}
 
-// api is an endpoint without any problem.
-func api() endpoint.CheckResult {
+// healthyEndpoint is an endpoint without any problem.
+func healthyEndpoint() endpoint.CheckResult {
 	return endpoint.CheckResult{
 		Address: "https://shop.example.com/api/health", Host: "shop.example.com", CheckedAt: noon, Took: 43 * time.Millisecond, StatusCode: 200,
 		Health:     ops.Finding{Severity: ops.OK, Summary: "200 in 43 ms"},
@@ -47,27 +47,27 @@ func api() endpoint.CheckResult {
 	}
 }
 
-func TestHealth(t *testing.T) {
-	sick := api()
+func TestHealthShowsHealthyFailingAndMissingEndpoints(t *testing.T) {
+	sick := healthyEndpoint()
 	sick.Address, sick.StatusCode = "https://reports.example.com/health", 503
 	sick.Health = ops.Finding{Severity: ops.Critical, Summary: "503 in 12 ms, redis is down", Why: "The application reports that it is unhealthy.", Fix: "Check the application's log."}
 	sick.Components = []endpoint.Component{{Name: "redis", Severity: ops.Critical, StatusWord: "down", Took: 812 * time.Millisecond}, {Name: "mail", Severity: ops.Unknown}, sick.Components[0]}
-	old := api()
+	old := healthyEndpoint()
 	old.Encryption = ops.Finding{Title: "HTTPS", Severity: ops.Warning, Summary: "certificate ends in 19 days, on 2026-03-30", Why: "It should have been renewed by now.", Fix: "Renew it."}
-	tools := withEndpoints(Tools{Targets: shop}, fakeEndpoints{"orders": {api(), old}, "reporting": {sick}})
-	golden(t, "health.golden", say(t, All(tools), "health"))
-	tools.Endpoints = fakeEndpoints{"orders": {api()}}
-	golden(t, "health_well.golden", say(t, All(tools), "health"))
+	tools := withEndpoints(Tools{Targets: shopTargets}, fakeEndpoints{"orders": {healthyEndpoint(), old}, "reporting": {sick}})
+	expectGolden(t, "health.golden", askAsText(t, All(tools), "health"))
+	tools.Endpoints = fakeEndpoints{"orders": {healthyEndpoint()}}
+	expectGolden(t, "health_well.golden", askAsText(t, All(tools), "health"))
 	tools.Endpoints = fakeEndpoints{}
-	if said := say(t, All(tools), "health orders"); !strings.Contains(said, "No health endpoint is configured") {
-		t.Error(said)
+	if output := askAsText(t, All(tools), "health orders"); !strings.Contains(output, "No health endpoint is configured") {
+		t.Errorf("got %s\nwant that no endpoint is configured", output)
 	}
 }
 
-func TestRedis(t *testing.T) {
-	tools := Tools{Targets: shop}
-	if said := say(t, All(tools), "redis"); !strings.Contains(said, "not configured: dbbot uses its own memory") {
-		t.Error(said)
+func TestRedisAnswerShowsFindingsOrOutage(t *testing.T) {
+	tools := Tools{Targets: shopTargets}
+	if output := askAsText(t, All(tools), "redis"); !strings.Contains(output, "not configured: dbbot uses its own memory") {
+		t.Errorf("got %s\nwant that Redis is not configured", output)
 	}
 	report := redis.Report{ReadAt: noon, Took: 4 * time.Millisecond, NodeCount: 1, Findings: []ops.Finding{
 		{Title: redis.ServerTopic, Severity: ops.OK, Summary: "Redis 7.0.15, primary, up 12 days, answers in 0.2 ms"},
@@ -75,7 +75,7 @@ func TestRedis(t *testing.T) {
 		{Title: redis.MemoryTopic, Severity: ops.OK, Summary: "3 MB of 64 MB used, 5%; fragmentation 1.1"},
 	}}
 	tools.RedisReader = fakeRedisReport(report)
-	golden(t, "redis_well.golden", say(t, All(tools), "redis"))
+	expectGolden(t, "redis_well.golden", askAsText(t, All(tools), "redis"))
 	report.Findings = append(report.Findings,
 		ops.Finding{Title: redis.SlowLogTopic, Severity: ops.Unknown, Summary: "user dbbot cannot read it", Fix: "ACL SETUSER dbbot +slowlog|get"},
 		ops.Finding{Title: redis.KeysTopic, Severity: ops.Unknown, Summary: "not offered by this Redis", Fix: "Check the provider's console."},
@@ -83,12 +83,12 @@ func TestRedis(t *testing.T) {
 		ops.Finding{Title: redis.EvictionTopic, Severity: ops.Warning, Summary: "allkeys-lru, 4711 keys evicted since the start", Why: "What was thrown away was not asked about.", Fix: "CONFIG SET maxmemory-policy noeviction"})
 	report.SlowCommands = []redis.SlowCommand{{Command: "KEYS", Count: 3, MaxDuration: 120 * time.Millisecond, LastAt: noon}}
 	tools.RedisReader = fakeRedisReport(report)
-	golden(t, "redis.golden", say(t, All(tools), "redis"))
+	expectGolden(t, "redis.golden", askAsText(t, All(tools), "redis"))
 	report.Down = &ops.Error{Message: "Redis is unreachable: nothing listens at the address in its URL.", Hint: "Start it, or correct host and port."}
 	tools.RedisReader = fakeRedisReport(report)
-	if said := say(t, All(tools), "redis"); strings.Contains(said, "limits") {
-		t.Errorf("of an application's Redis, which dbbot does not need: %s", said)
+	if output := askAsText(t, All(tools), "redis"); strings.Contains(output, "limits") {
+		t.Errorf("got %s\nwant nothing about dbbot's limits for an application's Redis", output)
 	}
 	tools.RedisPinger = fakeRedis{}
-	golden(t, "redis_down.golden", say(t, All(tools), "redis"))
+	expectGolden(t, "redis_down.golden", askAsText(t, All(tools), "redis"))
 }

@@ -27,8 +27,8 @@ var ana = command.Asker{
 	},
 }
 
-// say returns the answer to Ana's question as text.
-func say(t *testing.T, c parse.CommandSet, line string) string {
+// askAsText returns the answer to Ana's question as text.
+func askAsText(t *testing.T, c parse.CommandSet, line string) string {
 	t.Helper()
 	call, err := c.ParseLine(line)
 	if err != nil {
@@ -38,27 +38,27 @@ func say(t *testing.T, c parse.CommandSet, line string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	marksAdvice(t, line, view)
+	expectAdviceMarked(t, line, view)
 	return view.FormatText() + "\n"
 }
 
-func TestHelp(t *testing.T) {
-	golden(t, "help.golden", say(t, testSet(shop...), "help"))
-	golden(t, "help_all.golden", say(t, testSet(shop...), "help all"))
-	golden(t, "help_migrate.golden", say(t, testSet(shop...), "help migrate"))
-	golden(t, "help_migrate_up.golden", say(t, testSet(shop...), "help migrate up"))
-	golden(t, "help_backup_show.golden", say(t, testSet(shop...), "help backup show"))
-	golden(t, "help_no_database.golden", say(t, testSet(), "help status"))
+func TestHelpPagesMatchGoldenFiles(t *testing.T) {
+	expectGolden(t, "help.golden", askAsText(t, newSmallSet(shopTargets...), "help"))
+	expectGolden(t, "help_all.golden", askAsText(t, newSmallSet(shopTargets...), "help all"))
+	expectGolden(t, "help_migrate.golden", askAsText(t, newSmallSet(shopTargets...), "help migrate"))
+	expectGolden(t, "help_migrate_up.golden", askAsText(t, newSmallSet(shopTargets...), "help migrate up"))
+	expectGolden(t, "help_backup_show.golden", askAsText(t, newSmallSet(shopTargets...), "help backup show"))
+	expectGolden(t, "help_no_database.golden", askAsText(t, newSmallSet(), "help status"))
 }
 
 // Every command on the first page of the help must work exactly as it is written.
-func TestTheFirstPageWorksAsTyped(t *testing.T) {
-	tools := Tools{Targets: shop, Databases: map[string]command.Database{
+func TestCommandsOnFirstHelpPageParseAsWritten(t *testing.T) {
+	tools := Tools{Targets: shopTargets, Databases: map[string]command.Database{
 		reporting.Database: {Migrations: migrate.Folder{Tool: migrate.Prisma}, Backups: &command.BackupRules{}},
 	}}
 	all := All(tools)
 	view := tools.helpStartView(ana)
-	golden(t, "help_first_page.golden", view.FormatText()+"\n")
+	expectGolden(t, "help_first_page.golden", view.FormatText()+"\n")
 	tried := 0
 	for _, line := range slices.Concat(view.Parts[0].Section.Lines, view.Notes) {
 		for _, span := range line {
@@ -70,61 +70,61 @@ func TestTheFirstPageWorksAsTyped(t *testing.T) {
 			call, err := all.ParseLine(typed)
 			switch {
 			case err != nil:
-				t.Errorf("/db %s: %v", typed, err)
+				t.Errorf("/db %s: error = %v, want none", typed, err)
 			case typed == "the site is slow":
 				if call.Path != "status" {
-					t.Errorf("/db %s is understood as %s", typed, call.Path)
+					t.Errorf("/db %s: command = %s, want status", typed, call.Path)
 				}
 			case command.FormatCall(call.Call) != typed:
-				t.Errorf("/db %s is understood as /db %s", typed, command.FormatCall(call.Call))
+				t.Errorf("/db %s: parsed as /db %s, want the same", typed, command.FormatCall(call.Call))
 			}
 		}
 	}
 	if tried != 11 {
-		t.Errorf("%d commands were tried", tried)
+		t.Errorf("tried %d commands, want 11", tried)
 	}
 	operator := ana
 	operator.AtTerminal = true
 	if text := tools.helpStartView(operator).FormatText(); strings.Contains(text, "/db") || !strings.Contains(text, "dbbot ask status") {
-		t.Errorf("at a terminal:\n%s", text)
+		t.Errorf("help at a terminal =\n%s\nwant dbbot ask instead of /db", text)
 	}
 }
 
-func TestHelpAllNamesEveryCommand(t *testing.T) {
-	all := All(Tools{Targets: shop})
-	listed, pages := say(t, all, "help all"), 0
+func TestHelpListsEveryCommand(t *testing.T) {
+	all := All(Tools{Targets: shopTargets})
+	listed, pages := askAsText(t, all, "help all"), 0
 	for _, about := range all.Commands() {
 		page := listed
 		if main := helpParents[about.Path]; main != "" {
-			page = say(t, all, "help "+main)
+			page = askAsText(t, all, "help "+main)
 		} else {
 			pages++
 		}
 		if !strings.Contains(page, about.Summary) {
-			t.Errorf("help does not say what %q does", about.Path)
+			t.Errorf("help lacks the summary of %q, want it listed", about.Path)
 		}
 	}
 	if pages > 42 {
-		t.Errorf("%d commands are listed: one way for each wish is enough", pages)
+		t.Errorf("help lists %d commands, want at most 42", pages)
 	}
 }
 
-func TestWhoami(t *testing.T) {
-	golden(t, "whoami.golden", say(t, All(Tools{Targets: shop}), "whoami"))
+func TestWhoamiMatchesGoldenFile(t *testing.T) {
+	expectGolden(t, "whoami.golden", askAsText(t, All(Tools{Targets: shopTargets}), "whoami"))
 }
 
-func TestWhoamiWithoutGroups(t *testing.T) {
+func TestWhoamiShowsNoneForPersonWithoutGroups(t *testing.T) {
 	loner := ana
 	loner.Groups = nil
 	view := identityView(loner, nil)
 	if got := view.Parts[0].Section.Summary.String(); got != "none" {
-		t.Errorf("got %q", got)
+		t.Errorf("groups = %q, want none", got)
 	}
 }
 
 // A person at a terminal is not known in Slack, so the help claims nothing about Slack.
-func TestWhoamiAtATerminal(t *testing.T) {
+func TestWhoamiAtTerminalShowsNoSlackAccount(t *testing.T) {
 	operator := ana
 	operator.AtTerminal = true
-	golden(t, "whoami_terminal.golden", identityView(operator, shop).FormatText()+"\n")
+	expectGolden(t, "whoami_terminal.golden", identityView(operator, shopTargets).FormatText()+"\n")
 }

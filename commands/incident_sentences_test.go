@@ -42,7 +42,7 @@ var incidentSentences = map[string][]string{
 	"migrate status":  {"migration failed halfway in prod", "half applied migration", "deploy stuck on prisma migrate"},
 }
 
-func TestSentencesOfIncidents(t *testing.T) {
+func TestOutageMessagesLeadToHelpfulCommands(t *testing.T) {
 	t.Parallel()
-	leadTo(t, incidentSentences)
+	expectHelpfulCommands(t, incidentSentences)
 }

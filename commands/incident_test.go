@@ -10,21 +10,21 @@ import (
 	"github.com/dbbot/dbbot/ops/alarm"
 )
 
-// shift is a series of observations, each some minutes after the previous one: "orders" is down, "+orders" answers, "~orders" has
+// observationSeries is a series of observations, each some minutes after the previous one: "orders" is down, "+orders" answers, "~orders" has
 // waiting sessions, "+~orders" has none any more, "+~~orders" has only a few, and "-orders" is no longer configured.
-type shift []struct {
-	after int
-	saw   string
+type observationSeries []struct {
+	after    int
+	observed string
 }
 
-// told returns the incident's last message, and the new messages about it.
-func (n shift) told() (said string) {
-	var board alarm.State
-	now, removed := lookedAt, []string{}
+// lastMessages returns the incident's last message, and the new messages about it.
+func (n observationSeries) lastMessages() (output string) {
+	var alarms alarm.State
+	now, removed := backupsReadAt, []string{}
 	for _, look := range n {
 		now = now.Add(time.Duration(look.after) * time.Minute)
-		var sights []alarm.Observation
-		for _, word := range strings.Fields(look.saw) {
+		var observations []alarm.Observation
+		for _, word := range strings.Fields(look.observed) {
 			name := strings.TrimLeft(word, "+~-")
 			s := alarm.Observation{Database: name, Condition: alarm.Unreachable, Problem: name + " does not answer"}
 			if strings.Contains(word, "~") {
@@ -40,76 +40,76 @@ func (n shift) told() (said string) {
 				removed = append(removed, name)
 				continue
 			}
-			sights = append(sights, s)
+			observations = append(observations, s)
 		}
-		seen := board.Evaluate(alarm.CheckResult{
-			Observations: sights, IsWatched: func(database string, _ alarm.Condition) bool { return !slices.Contains(removed, database) },
+		seen := alarms.Evaluate(alarm.CheckResult{
+			Observations: observations, IsWatched: func(database string, _ alarm.Condition) bool { return !slices.Contains(removed, database) },
 			ChannelOf: func(string) string { return "C0OPS" }, NewToken: func() string { return "token" },
 		}, now)
-		board = seen.State
+		alarms = seen.State
 		for _, news := range seen.Updates {
-			said = incidents.IncidentView(news.Incident).FormatText()
+			output = incidents.IncidentView(news.Incident).FormatText()
 			if !slices.Contains([]alarm.UpdateKind{alarm.IncidentBegan, alarm.IncidentChanged, alarm.IncidentUnwatched}, news.Kind) {
-				said += "\n" + incidents.IncidentUpdateView(news, now).FormatText()
+				output += "\n" + incidents.IncidentUpdateView(news, now).FormatText()
 			}
 		}
 	}
-	return said
+	return output
 }
 
 // Messages name the databases with a problem, and never call a database OK that nobody has checked.
-func TestWhatANightIsToldAs(t *testing.T) {
+func TestIncidentMessagesNameOnlyAffectedDatabases(t *testing.T) {
 	for name, test := range map[string]struct {
-		night shift
-		says  string
-		not   string
+		series       observationSeries
+		wantText     string
+		unwantedText string
 	}{
-		"it comes and goes": {
-			shift{{0, "orders"}, {1, "+orders"}, {2, "+orders"}, {20, "orders"}, {1, "+orders"}, {4, "+orders"}},
+		"problem returns and ends": {
+			observationSeries{{0, "orders"}, {1, "+orders"}, {2, "+orders"}, {20, "orders"}, {1, "+orders"}, {4, "+orders"}},
 			"🟢 orders is OK again, after 24 min, with 2 occurrences.", "all",
 		},
-		"it came back an hour ago": {
-			shift{{0, "orders"}, {1, "+orders"}, {2, "+orders"}, {50, "orders"}, {60, "orders"}},
+		"problem returned an hour ago": {
+			observationSeries{{0, "orders"}, {1, "+orders"}, {2, "+orders"}, {50, "orders"}, {60, "orders"}},
 			"🔴 orders: still critical after 1 h, not", "1 h 53",
 		},
-		"one of two is well": {
-			shift{{0, "orders billing"}, {59, "+orders billing"}, {1, "+orders billing"}},
+		"one of two databases recovers": {
+			observationSeries{{0, "orders billing"}, {59, "+orders billing"}, {1, "+orders billing"}},
 			"🔴 billing: still critical", "orders, billing",
 		},
 		"each is named": {
-			shift{{0, "~orders ~billing"}, {2, "~orders +~billing"}},
+			observationSeries{{0, "~orders ~billing"}, {2, "~orders +~billing"}},
 			"orders: 3 sessions wait.", "orders, billing",
 		},
-		"whose it was": {
-			shift{{0, "~orders ~billing"}, {2, "~orders +~billing"}},
+		"the recovered database is named": {
+			observationSeries{{0, "~orders ~billing"}, {2, "~orders +~billing"}},
 			"billing: OK again since", "orders: OK",
 		},
-		"it was well, and is away": {
-			shift{{0, "~orders"}, {1, "+~orders"}, {1, "orders"}},
+		"database recovers and then is unreachable": {
+			observationSeries{{0, "~orders"}, {1, "+~orders"}, {1, "orders"}},
 			"orders does not answer", "OK again",
 		},
-		"one is taken out of the file": {
-			shift{{0, "orders old"}, {1, "orders -old"}, {6, "orders"}},
+		"one database is removed from the configuration": {
+			observationSeries{{0, "orders old"}, {1, "orders -old"}, {6, "orders"}},
 			"orders does not answer", "OK again",
 		},
-		"and then the other one is well": {
-			shift{{0, "orders old"}, {1, "orders -old"}, {6, "orders"}, {1, "+orders"}, {2, "+orders"}},
+		"the remaining database recovers": {
+			observationSeries{{0, "orders old"}, {1, "orders -old"}, {6, "orders"}, {1, "+orders"}, {2, "+orders"}},
 			"🟢 orders is OK again, after 8 min.", "old",
 		},
-		"it is better and not good": {
-			shift{{0, "~orders"}, {1, "+~~orders"}, {2, "+~~orders"}},
+		"problem becomes a warning": {
+			observationSeries{{0, "~orders"}, {1, "+~~orders"}, {2, "+~~orders"}},
 			"🟢 orders is no longer critical, after 1 min. Warning: orders, 1 session waits.", "OK again",
 		},
-		"it was not good at first": {
-			shift{{0, "~orders"}, {1, "+~~orders"}, {2, "+~orders"}}, "🟢 orders is OK again, after 1 min.", "Still",
+		"problem becomes a warning and ends": {
+			observationSeries{{0, "~orders"}, {1, "+~~orders"}, {2, "+~orders"}}, "🟢 orders is OK again, after 1 min.", "Still",
 		},
-		"the only one is taken out": {
-			shift{{0, "old"}, {1, "-old"}, {6, ""}},
+		"the only database is removed": {
+			observationSeries{{0, "old"}, {1, "-old"}, {6, ""}},
 			"dbbot no longer checks this.", "OK",
 		},
 	} {
-		if said := test.night.told(); !strings.Contains(said, test.says) || strings.Contains(said, test.not) {
-			t.Errorf("%s: %s", name, said)
+		if output := test.series.lastMessages(); !strings.Contains(output, test.wantText) || strings.Contains(output, test.unwantedText) {
+			t.Errorf("%s: got %s\nwant %q and not %q", name, output, test.wantText, test.unwantedText)
 		}
 	}
 }

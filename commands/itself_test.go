@@ -13,7 +13,7 @@ import (
 )
 
 // dbbot is never mentioned as a person, because it has no user in Slack.
-func TestItselfIsNoPerson(t *testing.T) {
+func TestScheduleIsNeverMentionedAsSlackUser(t *testing.T) {
 	itself := ops.PersonID{Team: "T0DEMO", User: ops.DbbotUser}
 	r := approval.Request{
 		ID: 7, State: approval.Succeeded, Command: "backup now", EncodedCall: "backup now orders", Risk: ops.RiskOperate,
@@ -35,18 +35,18 @@ func TestItselfIsNoPerson(t *testing.T) {
 	} {
 		text := tt.view.FormatText()
 		if !strings.Contains(text, tt.want) || strings.Contains(text, "@dbbot") {
-			t.Errorf("%s: %q is not in\n%s", name, tt.want, text)
+			t.Errorf("%s: want %q and no mention of dbbot, got\n%s", name, tt.want, text)
 		}
 	}
 }
 
 // Every command that dbbot writes must mean the same when people type it, whatever the name of the database.
-func TestTyping(t *testing.T) {
+func TestFormatCallQuotesAmbiguousNames(t *testing.T) {
 	for want, args := range map[string][]string{
 		"backup now orders": {"orders"}, `backup now "my ""shop"""`: {`my "shop"`}, "backup now": nil, `backup now "status"`: {"status"},
 	} {
 		if got := command.FormatCall(command.NewCall("backup now", args...)); got != want {
-			t.Errorf("%s, want %s", got, want)
+			t.Errorf("got %s, want %s", got, want)
 		}
 	}
 }

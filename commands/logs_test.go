@@ -14,15 +14,15 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
-// wrote emulates a server whose log can or cannot be read.
-type wrote struct {
+// fakeServerLog emulates a server whose log can or cannot be read.
+type fakeServerLog struct {
 	host  postgres.Provider
 	lines []postgres.ServerLogLine
 	fault *ops.Error
 	down  *ops.Error // the server does not answer
 }
 
-func (w wrote) QueryJSON(_ context.Context, database, _ string) (asked postgres.ReportHeader, answer postgres.Reading[json.RawMessage]) {
+func (w fakeServerLog) QueryJSON(_ context.Context, database, _ string) (asked postgres.ReportHeader, answer postgres.Reading[json.RawMessage]) {
 	asked.Target, asked.At = ops.Target{Database: database}, noon
 	asked.Server.Value.Provider, asked.Server.Value.User = w.host, "reader"
 	answer.Value, _ = json.Marshal(w.lines)
@@ -30,91 +30,91 @@ func (w wrote) QueryJSON(_ context.Context, database, _ string) (asked postgres.
 	return asked, answer
 }
 
-func TestLogsOfAnApplication(t *testing.T) {
+func TestAppLogGroupsErrorsAndShowsFailedBuild(t *testing.T) {
 	t.Parallel()
-	s, f := deployed(t)
+	s, f := newAppFixture(t)
 	for range 180 {
-		f.logged = append(f.logged, logsource.Line{Severity: "ERROR", Message: "Error: column orders.note does not exist, request 4711", RequestPath: "/api/checkout"})
+		f.logLines = append(f.logLines, logsource.Line{Severity: "ERROR", Message: "Error: column orders.note does not exist, request 4711", RequestPath: "/api/checkout"})
 	}
-	f.logged = append(f.logged, logsource.Line{Severity: "ERROR", Message: "Error: column orders.note does not exist, request 12", RequestPath: "/api/orders"}, logsource.Line{Severity: "ERROR", Message: "<!channel> timeout"})
-	text := asks(t, s.tools, ana, "logs web 30m").FormatText()
+	f.logLines = append(f.logLines, logsource.Line{Severity: "ERROR", Message: "Error: column orders.note does not exist, request 12", RequestPath: "/api/orders"}, logsource.Line{Severity: "ERROR", Message: "<!channel> timeout"})
+	text := ask(t, s.tools, ana, "logs web 30m").FormatText()
 	for _, want := range []string{"Log of web, production: the last 30 min: critical", "182 lines, of 2 kinds.", "181 times, at /api/checkout, /api/orders", "<!channel> timeout: critical, 1 time"} {
 		if !strings.Contains(text, want) {
-			t.Errorf("without %q: %s", want, text)
+			t.Errorf("want %q, got %s", want, text)
 		}
 	}
 	f.builds = f.builds[1:] // the newest is now the one whose build failed
-	f.unlogged = &ops.Error{Message: "Vercel does not allow this token to read the application's log.", Hint: "Open the project's page at Vercel, Logs."}
-	if text := asks(t, s.tools, ana, "logs web").FormatText(); !strings.Contains(text, "Open the project's page") || !strings.Contains(text, "The newest build failed: eeeeeee “Typo”") || !strings.Contains(text, "Type error: teapotts") {
-		t.Errorf("%s", text)
+	f.logErr = &ops.Error{Message: "Vercel does not allow this token to read the application's log.", Hint: "Open the project's page at Vercel, Logs."}
+	if text := ask(t, s.tools, ana, "logs web").FormatText(); !strings.Contains(text, "Open the project's page") || !strings.Contains(text, "The newest build failed: eeeeeee “Typo”") || !strings.Contains(text, "Type error: teapotts") {
+		t.Errorf("got %s\nwant the hint and the log of the failed build", text)
 	}
-	if text := asks(t, s.tools, ana, "logs web errors").FormatText(); strings.Contains(text, "teapotts") {
-		t.Errorf("errors alone: %s", text)
+	if text := ask(t, s.tools, ana, "logs web errors").FormatText(); strings.Contains(text, "teapotts") {
+		t.Errorf("errors only: got %s\nwant no build log", text)
 	}
 }
 
-func TestLogsOfADatabase(t *testing.T) {
+func TestDatabaseLogGroupsLinesAndHidesValues(t *testing.T) {
 	t.Parallel()
-	s, _ := deployed(t)
+	s, _ := newAppFixture(t)
 	line := func(minutes int, severity, message string) postgres.ServerLogLine {
 		return postgres.ServerLogLine{At: noon.Add(-time.Duration(minutes) * time.Minute), Severity: severity, Message: message}
 	}
-	s.tools.Reader = reading(wrote{lines: []postgres.ServerLogLine{
+	s.tools.Reader = fakeReader(fakeServerLog{lines: []postgres.ServerLogLine{
 		line(1, "ERROR", "column \"note\" does not exist"), line(2, "ERROR", "column \"note\" does not exist"), line(3, "LOG", "duration: 1200 ms"),
 		line(4, "ERROR", "invalid input syntax for type integer: \"hunter2\""), line(70, "FATAL", "too long ago"),
 	}})
-	text := asks(t, s.tools, ana, "logs orders").FormatText()
+	text := ask(t, s.tools, ana, "logs orders").FormatText()
 	for _, want := range []string{"Log of orders, production: the last 1 h: critical", "4 lines, of 3 kinds.", "ERROR: column \"note\" does not exist: critical, 2 times", "LOG: duration: 1200 ms"} {
 		if !strings.Contains(text, want) {
-			t.Errorf("without %q: %s", want, text)
+			t.Errorf("want %q, got %s", want, text)
 		}
 	}
 	if strings.Contains(text, "hunter2") || strings.Contains(text, "too long ago") {
-		t.Errorf("too much: %s", text)
+		t.Errorf("got %s\nwant neither row values nor old lines", text)
 	}
-	if text := asks(t, s.tools, ana, "logs errors of orders for 2h").FormatText(); strings.Contains(text, "duration") || !strings.Contains(text, "FATAL: too long ago") {
-		t.Errorf("errors alone: %s", text)
+	if text := ask(t, s.tools, ana, "logs errors of orders for 2h").FormatText(); strings.Contains(text, "duration") || !strings.Contains(text, "FATAL: too long ago") {
+		t.Errorf("errors only: got %s\nwant the old FATAL line and no LOG line", text)
 	}
 	for host, want := range map[postgres.Provider]string{"": "GRANT EXECUTE ON FUNCTION dbbot_log.recent() TO \"reader\"", "Neon": "Neon does not provide PostgreSQL's log. dbbot can show this instead:"} {
-		s.tools.Reader = reading(wrote{host: host, fault: &ops.Error{Message: "not there"}})
-		if text := asks(t, s.tools, ana, "logs orders").FormatText(); !strings.Contains(text, want) || !strings.Contains(text, "/db slow orders") {
-			t.Errorf("at %q: %s", host, text)
+		s.tools.Reader = fakeReader(fakeServerLog{host: host, fault: &ops.Error{Message: "not there"}})
+		if text := ask(t, s.tools, ana, "logs orders").FormatText(); !strings.Contains(text, want) || !strings.Contains(text, "/db slow orders") {
+			t.Errorf("at %q: got %s\nwant %q", host, text, want)
 		}
 	}
 }
 
-// keptLog emulates a provider that stores PostgreSQL's log.
-type keptLog struct {
+// fakeProviderLog emulates a provider that stores PostgreSQL's log.
+type fakeProviderLog struct {
 	restorepoint.Service
 	lines []logsource.Line
 	fault error
 }
 
-func (k keptLog) FetchLog(context.Context, time.Time) ([]logsource.Line, bool, error) {
+func (k fakeProviderLog) FetchLog(context.Context, time.Time) ([]logsource.Line, bool, error) {
 	return k.lines, false, k.fault
 }
 
 // If the server's files cannot be read, dbbot reads the provider's log, even while the database does not answer.
-func TestLogsThatAProviderKeeps(t *testing.T) {
+func TestDatabaseLogFallsBackToProviderLog(t *testing.T) {
 	t.Parallel()
-	s, _ := deployed(t)
-	s.tools.Reader = reading(wrote{host: "Supabase", fault: &ops.Error{Message: "not there"}})
-	keeps := func(k keptLog) string {
+	s, _ := newAppFixture(t)
+	s.tools.Reader = fakeReader(fakeServerLog{host: "Supabase", fault: &ops.Error{Message: "not there"}})
+	keeps := func(k fakeProviderLog) string {
 		s.tools.configure("orders", func(d *command.Database) { d.Provider = k })
-		return asks(t, s.tools, ana, "logs orders").FormatText()
+		return ask(t, s.tools, ana, "logs orders").FormatText()
 	}
 	missing := logsource.Line{Severity: "ERROR", Message: "column \"note\" does not exist"}
-	text := keeps(keptLog{lines: []logsource.Line{missing, missing, {Severity: "WARNING", Message: "there is no transaction in progress"}}})
+	text := keeps(fakeProviderLog{lines: []logsource.Line{missing, missing, {Severity: "WARNING", Message: "there is no transaction in progress"}}})
 	for _, want := range []string{"3 lines, of 2 kinds.", "ERROR: column \"note\" does not exist: critical, 2 times", "WARNING: there is no transaction", "From its provider's log"} {
 		if !strings.Contains(text, want) {
-			t.Errorf("without %q: %s", want, text)
+			t.Errorf("want %q, got %s", want, text)
 		}
 	}
-	if text := keeps(keptLog{fault: &ops.Error{Message: "Supabase does not allow this token to read PostgreSQL's log.", Hint: "It needs analytics_logs_read."}}); !strings.Contains(text, "It needs analytics_logs_read. dbbot can show this instead:") {
-		t.Errorf("refused: %s", text)
+	if text := keeps(fakeProviderLog{fault: &ops.Error{Message: "Supabase does not allow this token to read PostgreSQL's log.", Hint: "It needs analytics_logs_read."}}); !strings.Contains(text, "It needs analytics_logs_read. dbbot can show this instead:") {
+		t.Errorf("provider refuses: got %s\nwant its hint", text)
 	}
-	s.tools.Reader = reading(wrote{down: &ops.Error{Message: "Nobody listens there."}})
-	if text := keeps(keptLog{lines: []logsource.Line{{Severity: "PANIC", Message: "could not write to file: No space left on device"}}}); !strings.Contains(text, "does not answer. Nobody listens there.") || !strings.Contains(text, "No space left") {
-		t.Errorf("down: %s", text)
+	s.tools.Reader = fakeReader(fakeServerLog{down: &ops.Error{Message: "Nobody listens there."}})
+	if text := keeps(fakeProviderLog{lines: []logsource.Line{{Severity: "PANIC", Message: "could not write to file: No space left on device"}}}); !strings.Contains(text, "does not answer. Nobody listens there.") || !strings.Contains(text, "No space left") {
+		t.Errorf("database is down: got %s\nwant its error and the provider's log", text)
 	}
 }

@@ -10,9 +10,9 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// BenchmarkPlan reads, parses and checks 300 pending files with 3,000 statements, and builds the view and the card. It does not
+// BenchmarkPlanManyMigrations reads, parses and checks 300 pending files with 3,000 statements, and builds the view and the card. It does not
 // include the database.
-func BenchmarkPlan(b *testing.B) {
+func BenchmarkPlanManyMigrations(b *testing.B) {
 	files := map[string]string{}
 	for i := range clustertest.BenchmarkSize(300, 30) {
 		var sql strings.Builder
@@ -21,7 +21,7 @@ func BenchmarkPlan(b *testing.B) {
 		}
 		files[fmt.Sprintf("%04d_step.up.sql", i+1)] = sql.String()
 	}
-	s := newScene(b, migrate.GolangMigrate, files)
+	s := newMigrationFixture(b, migrate.GolangMigrate, files)
 	s.history.Rows = nil
 	call, err := All(s.tools).ParseLine("migrate up orders")
 	if err != nil {

@@ -16,13 +16,13 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 )
 
-const inSteps = "ALTER TABLE orders ADD COLUMN note text;\nCREATE INDEX CONCURRENTLY orders_note ON orders (note);\nALTER TABLE orders ADD COLUMN sum int;\n"
+const stepwiseSQL = "ALTER TABLE orders ADD COLUMN note text;\nCREATE INDEX CONCURRENTLY orders_note ON orders (note);\nALTER TABLE orders ADD COLUMN sum int;\n"
 
-// brokeOff is a dirty database at version 4. The given number of statements of the failed file are applied.
-func brokeOff(t *testing.T, applied int) *scene {
+// newDirtyFixture is a dirty database at version 4. The given number of statements of the failed file are applied.
+func newDirtyFixture(t *testing.T, applied int) *migrationFixture {
 	t.Helper()
-	s := newScene(t, migrate.GolangMigrate, map[string]string{
-		"0003_total.up.sql": "SELECT 1;", "0003_total.down.sql": "SELECT 2;", "0004_note.up.sql": inSteps, "0005_more.up.sql": "SELECT 3;",
+	s := newMigrationFixture(t, migrate.GolangMigrate, map[string]string{
+		"0003_total.up.sql": "SELECT 1;", "0003_total.down.sql": "SELECT 2;", "0004_note.up.sql": stepwiseSQL, "0005_more.up.sql": "SELECT 3;",
 	})
 	set, err := s.tools.Databases["orders"].Migrations.Load()
 	if err != nil {
@@ -33,107 +33,107 @@ func brokeOff(t *testing.T, applied int) *scene {
 	return s
 }
 
-func TestPlanThatGoesOn(t *testing.T) {
+func TestFailedMigrationResumesAtFirstUnappliedStatement(t *testing.T) {
 	for applied, want := range []string{
 		"0004_note: critical, it failed in its first statement and starts there again: 3 statements, one by one, outside a transaction",
 		"0004_note: critical, it failed and continues at statement 2 of 3, line 2. Earlier statements do not run again",
 		"0004_note: critical, it failed and continues at statement 3 of 3, line 3. Earlier statements do not run again",
 		"0004_note: critical, it failed after all 3 statements: only the migration history is corrected",
 	} {
-		s := brokeOff(t, applied)
-		planned := s.planned(t, "migrate up orders")
+		s := newDirtyFixture(t, applied)
+		planned := s.plan(t, "migrate up orders")
 		if text := planned.View.FormatText(); !strings.Contains(text, want[len("0004_note: critical, "):]) {
-			t.Errorf("%d stand:\n%s", applied, text)
+			t.Errorf("%d statements applied: plan =\n%s\nwant %q", applied, text, want)
 		}
-		change := s.change(t, "migrate up orders")
-		if _, err := change.Run(t.Context(), approval.Request{ID: 7}, planned.Plan, silentProgress); err != nil || len(s.ran) != 2 {
-			t.Fatalf("%d stand: ran %d, %v", applied, len(s.ran), err)
+		change := s.parseChange(t, "migrate up orders")
+		if _, err := change.Run(t.Context(), approval.Request{ID: 7}, planned.Plan, ignoreProgress); err != nil || len(s.ranSteps) != 2 {
+			t.Fatalf("%d statements applied: ran %d steps, %v, want 2", applied, len(s.ranSteps), err)
 		}
-		if step := s.ran[0].Step; !step.Resume || step.AppliedStatements != applied || step.From != "3" || step.To != "4" || s.ran[1].Step.Resume {
-			t.Errorf("%d stand: ran %+v", applied, step)
+		if step := s.ranSteps[0].Step; !step.Resume || step.AppliedStatements != applied || step.From != "3" || step.To != "4" || s.ranSteps[1].Step.Resume {
+			t.Errorf("%d statements applied: first step = %+v, want it to resume from 3 to 4", applied, step)
 		}
 		s.history.Partial.AppliedStatements = (applied + 1) % 4
-		if said := change.DescribeDifference(planned.Plan, s.planned(t, "migrate up orders").Plan); said != "The applied part of 0004_note has changed since the approval." {
-			t.Errorf("%d stand: %q", applied, said)
+		if output := change.DescribeDifference(planned.Plan, s.plan(t, "migrate up orders").Plan); output != "The applied part of 0004_note has changed since the approval." {
+			t.Errorf("%d statements applied: difference = %q, want a changed applied part", applied, output)
 		}
 	}
 }
 
 // A run that broke off may leave a valid index. The rest can still run.
-func TestPlanGoesOnBehindAWholeIndex(t *testing.T) {
-	s := brokeOff(t, 1)
+func TestResumeIsPlannedDespiteExistingValidIndex(t *testing.T) {
+	s := newDirtyFixture(t, 1)
 	table := s.facts.Tables["public.orders"]
 	table.Indexes = []schema.Index{{Name: "orders_note", Valid: true}}
 	s.facts.Tables["public.orders"] = table
-	s.planned(t, "migrate up 1 orders")
+	s.plan(t, "migrate up 1 orders")
 }
 
 // People approve the removal of a half-built index.
-func TestPlanRemovesAHalfBuiltIndex(t *testing.T) {
-	s := brokeOff(t, 1)
-	was := s.planned(t, "migrate up 1 orders")
+func TestResumeDropsUnfinishedIndexFirst(t *testing.T) {
+	s := newDirtyFixture(t, 1)
+	was := s.plan(t, "migrate up 1 orders")
 	table := s.facts.Tables["public.orders"]
 	table.Indexes = []schema.Index{{Name: "orders_note"}, {Name: "orders_other"}, {Name: "orders_pkey", Valid: true}}
 	s.facts.Tables["public.orders"] = table
-	planned, change := s.planned(t, "migrate up 1 orders"), s.change(t, "migrate up 1 orders")
+	planned, change := s.plan(t, "migrate up 1 orders"), s.parseChange(t, "migrate up 1 orders")
 	if !strings.Contains(planned.View.FormatText(), "dbbot first drops the unfinished index orders_note of an earlier attempt.") || !strings.Contains(string(planned.Plan), `"removes":["orders_note"]`) {
-		t.Errorf("%s\n%s", planned.Plan, planned.View.FormatText())
+		t.Errorf("got %s\n%s\nwant the removal of orders_note", planned.Plan, planned.View.FormatText())
 	}
-	if said := change.DescribeDifference(was.Plan, planned.Plan); said != "The unfinished indexes have changed since the approval." {
-		t.Error(said)
+	if output := change.DescribeDifference(was.Plan, planned.Plan); output != "The unfinished indexes have changed since the approval." {
+		t.Errorf("difference = %q, want changed unfinished indexes", output)
 	}
-	if _, err := change.Run(t.Context(), approval.Request{}, planned.Plan, silentProgress); err != nil || len(s.ran) != 1 || strings.Join(s.ran[0].IndexesToRemove, " ") != "orders_note" {
-		t.Errorf("%+v, %v", s.ran, err)
+	if _, err := change.Run(t.Context(), approval.Request{}, planned.Plan, ignoreProgress); err != nil || len(s.ranSteps) != 1 || strings.Join(s.ranSteps[0].IndexesToRemove, " ") != "orders_note" {
+		t.Errorf("ran %+v, %v, want one step that removes orders_note", s.ranSteps, err)
 	}
 }
 
 // After an unclear run, dbbot shows the possible states, with a button for each.
-func TestWhatMayBeTrueAfterARun(t *testing.T) {
-	s := brokeOff(t, 1)
+func TestUnclearMigrationOffersResumeAndForceButtons(t *testing.T) {
+	s := newDirtyFixture(t, 1)
 	s.history.Rows[0] = migrate.HistoryRow{Version: "3"}
 	left := s.history.Partial
 	s.history.Partial = nil
-	change, planned := s.change(t, "migrate up 1 orders"), s.planned(t, "migrate up 1 orders")
+	change, planned := s.parseChange(t, "migrate up 1 orders"), s.plan(t, "migrate up 1 orders")
 	s.history.Rows[0], s.history.Partial = migrate.HistoryRow{Version: "4", Dirty: true}, left
 	s.report = apply.Report{Failure: &apply.Failure{Name: "0004_note", Path: "0004_note.up.sql", Statement: 1, Line: 2, AppliedStatements: 1}}
-	s.failure = &ops.Error{Message: "0004_note.up.sql, line 2 failed."}
-	view, err := change.Run(t.Context(), approval.Request{}, planned.Plan, silentProgress)
+	s.runErr = &ops.Error{Message: "0004_note.up.sql, line 2 failed."}
+	view, err := change.Run(t.Context(), approval.Request{}, planned.Plan, ignoreProgress)
 	if err == nil {
-		t.Fatal("it did not fail")
+		t.Fatal("got no error, want the failure of the step")
 	}
 	check := func(view answer.View) {
 		t.Helper()
-		golden(t, "migrate_truths.golden", view.Parts[len(view.Parts)-1].Section.Title+"\n"+view.FormatText()+"\n"+pressable(view))
+		expectGolden(t, "migrate_truths.golden", view.Parts[len(view.Parts)-1].Section.Title+"\n"+view.FormatText()+"\n"+formatButtonsWithConfirmations(view))
 	}
 	check(answer.View{Parts: view.Parts[len(view.Parts)-1:]})
 
-	s.found = apply.OrphanedRun{Outcome: apply.OutcomeUnclear, Interrupted: &apply.InterruptedStep{Name: "0004_note", AppliedStatements: 1, TotalStatements: 3}}
+	s.orphanedRun = apply.OrphanedRun{Outcome: apply.OutcomeUnclear, Interrupted: &apply.InterruptedStep{Name: "0004_note", AppliedStatements: 1, TotalStatements: 3}}
 	happened, view, err := change.InspectOrphaned(t.Context(), approval.Request{RequestedAt: time.Now()}, planned.Plan)
 	if err != nil || happened != command.ChangeUnclear {
-		t.Fatal(happened, err)
+		t.Fatalf("outcome = %s, %v, want unclear", happened, err)
 	}
 	check(answer.View{Parts: view.Parts[len(view.Parts)-1:]})
 
 	outcome, _ := json.Marshal(view)
 	r := approval.Request{State: approval.Interrupted, OutcomeView: outcome, EncodedCall: "migrate up 1 orders"}
 	if words := command.FormatCall(requests.FindButtonCall(r, "resume")); words != "migrate up 1 orders" {
-		t.Error(words)
+		t.Errorf("resume button = %s, want migrate up 1 orders", words)
 	}
 	if words := command.FormatCall(requests.FindButtonCall(r, "force 3")); words != "migrate force 3 orders" {
-		t.Error(words)
+		t.Errorf("force button = %s, want migrate force 3 orders", words)
 	}
 	s.history.Partial = nil
-	if _, view, _ = change.InspectOrphaned(t.Context(), approval.Request{}, planned.Plan); strings.Contains(pressable(view), "Go on") {
-		t.Error("it would go on where nobody knows how far it came")
+	if _, view, _ = change.InspectOrphaned(t.Context(), approval.Request{}, planned.Plan); strings.Contains(formatButtonsWithConfirmations(view), "Go on") {
+		t.Error("got a button to resume, want none while the progress is unknown")
 	}
 	s.history.Rows[0].Dirty = false
-	if _, view, _ = change.InspectOrphaned(t.Context(), approval.Request{}, planned.Plan); pressable(view) != "" {
-		t.Error("there is nothing to choose any more")
+	if _, view, _ = change.InspectOrphaned(t.Context(), approval.Request{}, planned.Plan); formatButtonsWithConfirmations(view) != "" {
+		t.Error("got buttons, want none for a clean history")
 	}
 }
 
-// pressable lists the buttons of all sections, with the commands that they run.
-func pressable(v answer.View) string {
+// formatButtonsWithConfirmations lists the buttons of all sections, with the commands that they run.
+func formatButtonsWithConfirmations(v answer.View) string {
 	var all []string
 	for _, part := range v.Parts {
 		if part.Section != nil {

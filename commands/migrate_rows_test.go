@@ -13,14 +13,14 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate/rehearse"
 )
 
-// requestedUp is a request for all migrations of a scene.
-func requestedUp(t *testing.T, s *scene) approval.Request {
+// migrateUpRequest is a request for all migrations of a scene.
+func migrateUpRequest(t *testing.T, s *migrationFixture) approval.Request {
 	t.Helper()
-	return approval.Request{Command: "migrate up", Target: ops.Target{Database: "orders", Environment: "production"}, Plan: s.planned(t, "migrate up orders").Plan}
+	return approval.Request{Command: "migrate up", Target: ops.Target{Database: "orders", Environment: "production"}, Plan: s.plan(t, "migrate up orders").Plan}
 }
 
-func TestWhatACardSaysAboutRealRows(t *testing.T) {
-	rewrite := sawLock(3200*time.Millisecond, lint.Lock{Relation: "public.orders", Mode: lint.ShareRowExclusive, Scan: true})
+func TestRehearsalOnRowsResultsMatchGoldenFile(t *testing.T) {
+	rewrite := tracedStatement(3200*time.Millisecond, lint.Lock{Relation: "public.orders", Mode: lint.ShareRowExclusive, Scan: true})
 	rewrite.Trace.HeldModes = map[string]string{}
 	whole := rehearse.Trace{HasRows: true, RowsAt: time.Date(2026, 12, 23, 3, 0, 0, 0, time.UTC), Steps: []rehearse.Step{
 		{Statements: []rehearse.Statement{rewrite}}, {Statements: []rehearse.Statement{{Took: 37800 * time.Millisecond}}}, {},
@@ -48,14 +48,14 @@ func TestWhatACardSaysAboutRealRows(t *testing.T) {
 	} {
 		trace := whole
 		change(&trace)
-		s := newScene(t, migrate.GolangMigrate, sqlFiles)
-		s.tools.Rehearsals = fakeStage{onRows: trace, unwanted: true}
-		tools, r := s.tools.SplitBySubject().Migrations, requestedUp(t, s)
+		s := newMigrationFixture(t, migrate.GolangMigrate, migrationFiles)
+		s.tools.Rehearsals = fakeRehearser{onRows: trace, isDisabled: true}
+		tools, r := s.tools.SplitBySubject().Migrations, migrateUpRequest(t, s)
 		if !tools.CanRehearseOnRows(r) {
-			t.Error("it can be tried")
+			t.Error("CanRehearseOnRows = false, want true")
 		}
 		section, _ := tools.RehearseOnRows(t.Context(), r)
 		text.WriteString(answer.View{Parts: []answer.Part{{Section: &section}}}.FormatText() + "\n")
 	}
-	golden(t, "migrate_up_on_rows.golden", text.String())
+	expectGolden(t, "migrate_up_on_rows.golden", text.String())
 }

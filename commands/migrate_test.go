@@ -26,55 +26,57 @@ import (
 
 // fakeMigrator is a database with a migration history and facts. It remembers what ran there.
 type fakeMigrator struct {
-	server  apply.Server
-	history migrate.History
-	facts   schema.Facts
-	unread  error // of History
-	unfound error // of Facts
-	report  apply.Report
-	failure error // of Run and Mend
-	found   apply.OrphanedRun
-	lost    error // of Look
+	server      apply.Server
+	history     migrate.History
+	facts       schema.Facts
+	historyErr  error // result of ReadHistory
+	factsErr    error // result of ReadFacts
+	report      apply.Report
+	runErr      error // result of RunSteps and EditHistory
+	orphanedRun apply.OrphanedRun
+	inspectErr  error // result of InspectOrphanedRun
 
-	asked []string // names that facts were asked for
-	ran   []apply.PreparedStep
-	on    approval.DatabaseIdentity
-	wrote []string
+	factNames     []string // names that facts were asked for
+	ranSteps      []apply.PreparedStep
+	identity      approval.DatabaseIdentity
+	historyWrites []string
 }
 
 func (f *fakeMigrator) ReadHistory(context.Context, string) (apply.Server, migrate.History, error) {
-	return f.server, f.history, f.unread
+	return f.server, f.history, f.historyErr
 }
 
 func (f *fakeMigrator) ReadFacts(_ context.Context, _ string, names []string, _ []lint.ParsedStep) (schema.Facts, error) {
-	f.asked = names
-	return f.facts, f.unfound
+	f.factNames = names
+	return f.facts, f.factsErr
 }
 
 func (f *fakeMigrator) RunSteps(_ context.Context, _ string, _ approval.Request, on approval.DatabaseIdentity, steps []apply.PreparedStep, progress ops.Progress) (apply.Report, error) {
-	f.ran, f.on = steps, on
+	f.ranSteps, f.identity = steps, on
 	progress("0004: ALTER TABLE, statement 1 of 1", 0, 1)
-	return f.report, f.failure
+	return f.report, f.runErr
 }
 
 func (f *fakeMigrator) InspectOrphanedRun(context.Context, string, approval.Request, int) (apply.OrphanedRun, error) {
-	return f.found, f.lost
+	return f.orphanedRun, f.inspectErr
 }
 
 func (f *fakeMigrator) EditHistory(ctx context.Context, _ string, _ approval.Request, on approval.DatabaseIdentity, _ ops.Progress, do func(context.Context, apply.HistoryWriter) error) error {
-	f.on = on
-	if f.failure != nil {
-		return f.failure
+	f.identity = on
+	if f.runErr != nil {
+		return f.runErr
 	}
-	return do(ctx, openHistory{f})
+	return do(ctx, fakeHistoryWriter{f})
 }
 
-type openHistory struct{ f *fakeMigrator }
+type fakeHistoryWriter struct{ f *fakeMigrator }
 
-func (o openHistory) ReadHistory(context.Context) (migrate.History, error) { return o.f.history, nil }
+func (o fakeHistoryWriter) ReadHistory(context.Context) (migrate.History, error) {
+	return o.f.history, nil
+}
 
-func (o openHistory) AcceptDifferences(_ context.Context, all []migrate.Migration) error {
-	o.f.wrote = append(o.f.wrote, "accept "+strings.Join(migrate.Names(all), " "))
+func (o fakeHistoryWriter) AcceptDifferences(_ context.Context, all []migrate.Migration) error {
+	o.f.historyWrites = append(o.f.historyWrites, "accept "+strings.Join(migrate.Names(all), " "))
 	for _, m := range all {
 		a := migrate.AcceptedDifference{Name: m.Name}
 		if m.Up != nil {
@@ -85,33 +87,33 @@ func (o openHistory) AcceptDifferences(_ context.Context, all []migrate.Migratio
 	return nil
 }
 
-func (o openHistory) ForceVersion(_ context.Context, version string) error {
-	o.f.wrote = append(o.f.wrote, "force "+version)
+func (o fakeHistoryWriter) ForceVersion(_ context.Context, version string) error {
+	o.f.historyWrites = append(o.f.historyWrites, "force "+version)
 	return nil
 }
 
-func (o openHistory) MarkAppliedOrRolledBack(_ context.Context, m migrate.Migration, applied bool) error {
+func (o fakeHistoryWriter) MarkAppliedOrRolledBack(_ context.Context, m migrate.Migration, applied bool) error {
 	how := "rolled back"
 	if applied {
 		how = "applied"
 	}
-	o.f.wrote = append(o.f.wrote, m.Name+" "+how)
+	o.f.historyWrites = append(o.f.historyWrites, m.Name+" "+how)
 	return nil
 }
 
-func (o openHistory) BaselineMigrations(_ context.Context, all []migrate.Migration) error {
-	o.f.wrote = append(o.f.wrote, "baseline "+strings.Join(migrate.Names(all), " "))
+func (o fakeHistoryWriter) BaselineMigrations(_ context.Context, all []migrate.Migration) error {
+	o.f.historyWrites = append(o.f.historyWrites, "baseline "+strings.Join(migrate.Names(all), " "))
 	return nil
 }
 
-// scene is a folder with six migrations and a database at version 3.
-type scene struct {
+// migrationFixture is a folder with six migrations and a database at version 3.
+type migrationFixture struct {
 	*fakeMigrator
 	dir   string
 	tools Tools
 }
 
-var sqlFiles = map[string]string{
+var migrationFiles = map[string]string{
 	"0001_customers.up.sql": "CREATE TABLE customers (id bigint);", "0001_customers.down.sql": "DROP TABLE customers;",
 	"0002_orders.up.sql": "CREATE TABLE orders (id bigint);", "0002_orders.down.sql": "DROP TABLE orders;",
 	"0003_total.up.sql": "ALTER TABLE orders ADD COLUMN total numeric;", "0003_total.down.sql": "ALTER TABLE orders DROP COLUMN total;",
@@ -120,21 +122,21 @@ var sqlFiles = map[string]string{
 	"0006_forget.up.sql": "ALTER TABLE orders DROP COLUMN total;\n", "0007-typo.up.sql": "SELECT 1;",
 }
 
-func newScene(t testing.TB, tool migrate.Tool, files map[string]string) *scene {
+func newMigrationFixture(t testing.TB, tool migrate.Tool, files map[string]string) *migrationFixture {
 	t.Helper()
-	s := &scene{dir: t.TempDir(), fakeMigrator: &fakeMigrator{server: apply.Server{System: "7291", Database: "shop", Schema: "public", Role: "owner", Version: 150018}}}
+	s := &migrationFixture{dir: t.TempDir(), fakeMigrator: &fakeMigrator{server: apply.Server{System: "7291", Database: "shop", Schema: "public", Role: "owner", Version: 150018}}}
 	for path, sql := range files {
-		s.write(t, path, sql)
+		s.writeFile(t, path, sql)
 	}
 	s.history = migrate.History{Tool: tool, Rows: []migrate.HistoryRow{{Version: "3"}}}
 	s.facts = schema.Facts{Version: 15, SearchPath: []string{"public"}, Tables: map[string]schema.Table{
 		"public.orders": {Kind: schema.OrdinaryTable, Rows: 2_400_000, Bytes: 240_000_000, ScansPerSecond: 12, LongestTransaction: 3 * time.Minute, Columns: []schema.Column{{Name: "id", Type: "bigint"}, {Name: "total", Type: "numeric"}}},
 	}}
-	s.tools = Tools{Targets: shop, Migrator: s.fakeMigrator, Databases: map[string]command.Database{"orders": {Migrations: migrate.Folder{Tool: tool, Dir: s.dir}}}}
+	s.tools = Tools{Targets: shopTargets, Migrator: s.fakeMigrator, Databases: map[string]command.Database{"orders": {Migrations: migrate.Folder{Tool: tool, Dir: s.dir}}}}
 	return s
 }
 
-func (s *scene) write(t testing.TB, path, sql string) {
+func (s *migrationFixture) writeFile(t testing.TB, path, sql string) {
 	t.Helper()
 	full := filepath.Join(s.dir, path)
 	if err := os.MkdirAll(filepath.Dir(full), 0o700); err != nil {
@@ -145,18 +147,18 @@ func (s *scene) write(t testing.TB, path, sql string) {
 	}
 }
 
-func (s *scene) change(t *testing.T, line string) *command.BoundChange {
+func (s *migrationFixture) parseChange(t *testing.T, line string) *command.BoundChange {
 	t.Helper()
 	call, err := All(s.tools).ParseLine(line)
 	if err != nil || call.Change == nil {
-		t.Fatalf("%q: %+v, %v", line, call, err)
+		t.Fatalf("%q: got %+v, %v, want a change", line, call, err)
 	}
 	return call.Change
 }
 
-func (s *scene) planned(t *testing.T, line string) command.PlannedChange[json.RawMessage] {
+func (s *migrationFixture) plan(t *testing.T, line string) command.PlannedChange[json.RawMessage] {
 	t.Helper()
-	planned, err := s.change(t, line).Plan(t.Context())
+	planned, err := s.parseChange(t, line).Plan(t.Context())
 	if err != nil {
 		t.Fatalf("%s: %v", line, err)
 	}
@@ -165,15 +167,15 @@ func (s *scene) planned(t *testing.T, line string) command.PlannedChange[json.Ra
 
 func TestPlanNamesSizeOfDroppedTableOnce(t *testing.T) {
 	t.Parallel()
-	s := newScene(t, migrate.GolangMigrate, map[string]string{"0003_a.up.sql": "SELECT 1;", "0004_b.up.sql": "DROP TABLE customers;"})
+	s := newMigrationFixture(t, migrate.GolangMigrate, map[string]string{"0003_a.up.sql": "SELECT 1;", "0004_b.up.sql": "DROP TABLE customers;"})
 	s.facts.Tables["public.customers"] = schema.Table{Kind: schema.OrdinaryTable, Rows: 2_000_000, Bytes: 200_000_000}
-	text := s.planned(t, "migrate up orders").View.FormatText()
+	text := s.plan(t, "migrate up orders").View.FormatText()
 	if want := "0004_b, line 1: customers is dropped (about 2.0 million rows, 191 MB).\n"; !strings.Contains(text, want) {
-		t.Errorf("without %q: %s", want, text)
+		t.Errorf("want %q, got %s", want, text)
 	}
 }
 
-func TestMigrationsAreParsed(t *testing.T) {
+func TestMigrateArgumentsAreParsedOrRefused(t *testing.T) {
 	tests := []struct{ line, words string }{
 		{"migrate up orders", "migrate up orders"},
 		{"migrate up", "refused: Which database? Choose orders or reporting."},
@@ -203,49 +205,49 @@ func TestMigrationsAreParsed(t *testing.T) {
 		{"migrate upp orders", "refused: “migrate upp orders” may mean several things."},
 	}
 	for _, tt := range tests {
-		call, err := All(Tools{Targets: shop}).ParseLine(tt.line)
+		call, err := All(Tools{Targets: shopTargets}).ParseLine(tt.line)
 		switch {
 		case err != nil:
 			if got := "refused: " + err.Error(); got != tt.words {
-				t.Errorf("%q: %s", tt.line, got)
+				t.Errorf("%q: got %s, want %s", tt.line, got, tt.words)
 			}
-		case typedAs(call) != tt.words || call.Targets[0] != orders:
-			t.Errorf("%q: %q about %v", tt.line, typedAs(call), call.Targets)
+		case formatBoundCall(call) != tt.words || call.Targets[0] != orders:
+			t.Errorf("%q: got %q about %v, want %q about orders", tt.line, formatBoundCall(call), call.Targets, tt.words)
 		default:
-			again, err := All(Tools{Targets: shop}).ParseLine(typedAs(call))
-			if err != nil || typedAs(again) != tt.words || again.Path != call.Path {
-				t.Errorf("%q does not bind to itself again: %v", typedAs(call), err)
+			again, err := All(Tools{Targets: shopTargets}).ParseLine(formatBoundCall(call))
+			if err != nil || formatBoundCall(again) != tt.words || again.Path != call.Path {
+				t.Errorf("%q: parsing it again gives another call or %v, want the same call", formatBoundCall(call), err)
 			}
 		}
 	}
 }
 
-func TestUpPlan(t *testing.T) {
-	s := newScene(t, migrate.GolangMigrate, sqlFiles)
-	planned := s.planned(t, "migrate up orders")
-	golden(t, "migrate_up_plan.golden", planned.View.FormatText()+"\n\n"+string(planned.Plan)+"\n")
+func TestMigrateUpPlanIsStableAndHidesPasswords(t *testing.T) {
+	s := newMigrationFixture(t, migrate.GolangMigrate, migrationFiles)
+	planned := s.plan(t, "migrate up orders")
+	expectGolden(t, "migrate_up_plan.golden", planned.View.FormatText()+"\n\n"+string(planned.Plan)+"\n")
 	if planned.DatabaseIdentity != (approval.DatabaseIdentity{System: "7291", Database: "shop"}) {
-		t.Errorf("on %+v", planned.DatabaseIdentity)
+		t.Errorf("database = %+v, want shop on 7291", planned.DatabaseIdentity)
 	}
 	if strings.Contains(planned.View.FormatText()+string(planned.Plan), "swordfish") {
-		t.Error("a password of the file is shown")
+		t.Error("plan shows the password in the file, want it redacted")
 	}
-	if want := []string{"orders"}; !slices.Equal(s.asked, want) {
-		t.Errorf("facts are asked about %q", s.asked)
+	if want := []string{"orders"}; !slices.Equal(s.factNames, want) {
+		t.Errorf("read facts of %q, want %q", s.factNames, want)
 	}
 	s.facts.Tables = nil
-	s.unfound = &ops.Error{Message: "no rights"}
-	again := s.planned(t, "migrate up orders")
+	s.factsErr = &ops.Error{Message: "no rights"}
+	again := s.plan(t, "migrate up orders")
 	if string(again.Plan) != string(planned.Plan) {
-		t.Error("the same request on unchanged files gives another plan")
+		t.Errorf("second plan = %s, want %s", again.Plan, planned.Plan)
 	}
 	if !strings.Contains(again.View.FormatText(), "could not be read: no rights") {
-		t.Error("nothing says that the sizes are not known")
+		t.Error("plan lacks the error of ReadFacts, want it shown")
 	}
 }
 
 // A message shows a few screens of a long plan; the file in the thread has everything.
-func TestPlanOfThreeHundredFiles(t *testing.T) {
+func TestPlanOfManyFilesIsTruncatedOnCardAndCompleteInFile(t *testing.T) {
 	files := map[string]string{}
 	for i := range 300 {
 		files[string(rune('a'+i/26))+strings.Repeat("x", i%26)] = ""
@@ -254,29 +256,29 @@ func TestPlanOfThreeHundredFiles(t *testing.T) {
 	n := 1
 	for name := range files {
 		for _, column := range []string{"a", "b", "c", "d"} {
-			many[pad(n)+"_"+name+".up.sql"] += "ALTER TABLE orders ADD COLUMN " + column + name + " int DEFAULT random();\n"
+			many[padVersion(n)+"_"+name+".up.sql"] += "ALTER TABLE orders ADD COLUMN " + column + name + " int DEFAULT random();\n"
 		}
 		n++
 	}
-	s := newScene(t, migrate.GolangMigrate, many)
+	s := newMigrationFixture(t, migrate.GolangMigrate, many)
 	s.history.Rows = nil
-	view := s.planned(t, "migrate up orders").View
+	view := s.plan(t, "migrate up orders").View
 	short, whole := answer.TruncateForMessage(view)
 	if lines := strings.Count(short.FormatText(), "\n"); lines > 200 || len(short.Parts) > answer.MaxMessageParts+1 {
-		t.Errorf("the card has %d lines in %d parts", lines, len(short.Parts))
+		t.Errorf("card has %d lines in %d parts, want at most 200 lines and one message", lines, len(short.Parts))
 	}
 	for m := range many {
 		if !strings.Contains(whole, strings.TrimSuffix(m, ".up.sql")) {
-			t.Fatalf("%s is nowhere", m)
+			t.Fatalf("the full plan lacks %s, want every migration", m)
 		}
 	}
 	if !strings.Contains(short.FormatText(), "in the file in the thread") {
-		t.Error("nothing says that there is more")
+		t.Error("card does not mention the file in the thread, want a note")
 	}
 }
 
 // Approvers read all SQL of a plan, whatever its length. dbbot refuses a plan that is too long for that.
-func TestApproversReadAllSQLOfAPlan(t *testing.T) {
+func TestPlanShowsAllSQLToApproversOrIsRefused(t *testing.T) {
 	file := func(size int) string {
 		const start, end = "INSERT INTO orders VALUES (1, '", "'); -- the end"
 		return start + strings.Repeat("x", size-len(start)-len(end)) + end
@@ -299,13 +301,13 @@ func TestApproversReadAllSQLOfAPlan(t *testing.T) {
 		for i, size := range test.sizes {
 			files[fmt.Sprintf("000%d_rows.up.sql", i+1)] = file(size)
 		}
-		s := newScene(t, migrate.GolangMigrate, files)
+		s := newMigrationFixture(t, migrate.GolangMigrate, files)
 		s.history.Rows = nil
 		s.tools.Policy.Entries = []policy.Entry{{Environments: []string{"*"}, Rules: map[ops.Risk]policy.Rule{ops.RiskChange: test.rule}}}
-		planned, err := s.change(t, "migrate up orders").Plan(t.Context())
+		planned, err := s.parseChange(t, "migrate up orders").Plan(t.Context())
 		if test.want != "" {
 			if got := ops.ErrorMessageWithHint(err, ""); !strings.Contains(got, test.want) {
-				t.Errorf("%v: %s", test.sizes, got)
+				t.Errorf("%v: error = %s, want %q", test.sizes, got, test.want)
 			}
 			continue
 		}
@@ -313,64 +315,66 @@ func TestApproversReadAllSQLOfAPlan(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := strings.Count(planned.View.FormatText(), "'); -- the end"); got != len(files) {
-			t.Errorf("%v: the plan has the end of %d files", test.sizes, got)
+			t.Errorf("%v: plan has the end of %d files, want %d", test.sizes, got, len(files))
 		}
 	}
 }
 
 // Without approvers, dbbot runs larger files, too. The plan is still small enough to be stored, and says what it leaves out.
-func TestPlanOfAHugeFile(t *testing.T) {
-	s := newScene(t, migrate.GolangMigrate, map[string]string{"0001_rows.up.sql": strings.Repeat("UPDATE orders SET total = 1;\n", 5_000) + "-- " + strings.Repeat("x", migrations.MaxShownSQLBytes)})
+func TestPlanOfHugeFileIsTruncatedWithNote(t *testing.T) {
+	s := newMigrationFixture(t, migrate.GolangMigrate, map[string]string{"0001_rows.up.sql": strings.Repeat("UPDATE orders SET total = 1;\n", 5_000) + "-- " + strings.Repeat("x", migrations.MaxShownSQLBytes)})
 	s.history.Rows = nil
-	planned := s.planned(t, "migrate up orders")
+	planned := s.plan(t, "migrate up orders")
 	body, err := json.Marshal(planned.View)
 	if err != nil || len(body) > 4<<20 || len(planned.Plan) > 1000 {
-		t.Errorf("view of %d bytes, plan of %d, %v", len(body), len(planned.Plan), err)
+		t.Errorf("view of %d bytes, plan of %d, %v, want at most 4 MB and 1000 bytes", len(body), len(planned.Plan), err)
 	}
 	for _, want := range []string{"more about this file are not shown", "0001_rows.up.sql, sum ", ": the first 2 MB of"} {
 		if !strings.Contains(planned.View.FormatText(), want) {
-			t.Errorf("nothing says %q", want)
+			t.Errorf("plan lacks %q, want it shown", want)
 		}
 	}
 }
 
-func pad(n int) string {
+func padVersion(n int) string {
 	text := "0000" + string(rune('0'+n/100)) + string(rune('0'+n/10%10)) + string(rune('0'+n%10))
 	return text[len(text)-4:]
 }
 
-func TestPlansWithoutAChance(t *testing.T) {
-	dirty := func(s *scene) { s.history.Rows[0].Dirty = true }
+func TestImpossibleMigrationsAreRefusedWithReason(t *testing.T) {
+	dirty := func(s *migrationFixture) { s.history.Rows[0].Dirty = true }
 	tests := []struct {
-		line  string
-		spoil func(*scene)
-		want  string
+		line   string
+		modify func(*migrationFixture)
+		want   string
 	}{
-		{"migrate up orders", func(s *scene) { s.history.Rows[0].Version = "6" }, "Nothing is pending: the database is at 6."},
+		{"migrate up orders", func(s *migrationFixture) { s.history.Rows[0].Version = "6" }, "Nothing is pending: the database is at 6."},
 		{"migrate up orders", dirty, "Version 3 is dirty: a migration failed there. golang-migrate runs nothing more."},
-		{"migrate up to 9 orders", func(*scene) {}, "The folder has no version 9."},
-		{"migrate down orders", func(s *scene) { s.history.Rows[0].Version = "6" }, "0006_forget has no down file. golang-migrate would mark it as undone and run nothing."},
-		{"migrate down to 4 orders", func(*scene) {}, "4 is newer than the current version."},
-		{"migrate up orders", func(s *scene) { s.history.Rows[0].Version = "9" }, "The database is at version 9, which is not in the folder. golang-migrate cannot continue from there."},
-		{"migrate up orders", func(s *scene) { s.unread = &ops.Error{Message: "orders cannot be reached.", Cause: ops.ErrUnavailable} }, "orders cannot be reached."},
-		{"migrate up orders", func(s *scene) { s.tools.Databases = nil }, "No folder of migrations is configured for orders."},
-		{"migrate up 1 orders", func(s *scene) {
+		{"migrate up to 9 orders", func(*migrationFixture) {}, "The folder has no version 9."},
+		{"migrate down orders", func(s *migrationFixture) { s.history.Rows[0].Version = "6" }, "0006_forget has no down file. golang-migrate would mark it as undone and run nothing."},
+		{"migrate down to 4 orders", func(*migrationFixture) {}, "4 is newer than the current version."},
+		{"migrate up orders", func(s *migrationFixture) { s.history.Rows[0].Version = "9" }, "The database is at version 9, which is not in the folder. golang-migrate cannot continue from there."},
+		{"migrate up orders", func(s *migrationFixture) {
+			s.historyErr = &ops.Error{Message: "orders cannot be reached.", Cause: ops.ErrUnavailable}
+		}, "orders cannot be reached."},
+		{"migrate up orders", func(s *migrationFixture) { s.tools.Databases = nil }, "No folder of migrations is configured for orders."},
+		{"migrate up 1 orders", func(s *migrationFixture) {
 			_ = os.WriteFile(filepath.Join(s.dir, "0004_note.up.sql"), []byte("COPY orders FROM STDIN;"), 0o600)
 		}, "0004_note.up.sql cannot be run. "},
-		{"migrate force 3 orders", func(*scene) {}, "The database is already at 3 and not dirty."},
-		{"migrate baseline 3 orders", func(*scene) {}, "The database already has a migration history, at 3."},
-		{"migrate resolve 0003_total applied orders", func(*scene) {}, "The database is already at 3 and not dirty."},
-		{"migrate resolve 0002_orders rolled-back orders", func(*scene) {}, "The database is at 3, and golang-migrate counts all migrations up to that version."},
+		{"migrate force 3 orders", func(*migrationFixture) {}, "The database is already at 3 and not dirty."},
+		{"migrate baseline 3 orders", func(*migrationFixture) {}, "The database already has a migration history, at 3."},
+		{"migrate resolve 0003_total applied orders", func(*migrationFixture) {}, "The database is already at 3 and not dirty."},
+		{"migrate resolve 0002_orders rolled-back orders", func(*migrationFixture) {}, "The database is at 3, and golang-migrate counts all migrations up to that version."},
 	}
 	for _, tt := range tests {
-		s := newScene(t, migrate.GolangMigrate, sqlFiles)
-		tt.spoil(s)
-		_, err := s.change(t, tt.line).Plan(t.Context())
+		s := newMigrationFixture(t, migrate.GolangMigrate, migrationFiles)
+		tt.modify(s)
+		_, err := s.parseChange(t, tt.line).Plan(t.Context())
 		if err == nil || !strings.HasPrefix(err.Error(), tt.want) {
 			t.Errorf("%s: %v, want %s", tt.line, err, tt.want)
 		}
-		if errors.Is(err, ops.ErrUnavailable) != (s.unread != nil) {
-			t.Errorf("%s: whether it may be read later: %v", tt.line, err)
+		if errors.Is(err, ops.ErrUnavailable) != (s.historyErr != nil) {
+			t.Errorf("%s: error = %v, want ErrUnavailable only for an unreachable database", tt.line, err)
 		}
 	}
 }

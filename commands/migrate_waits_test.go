@@ -15,25 +15,25 @@ import (
 )
 
 // Approvers see which session blocks the migration, and can end this session first.
-func TestACardNamesWhoIsInTheWay(t *testing.T) {
-	s := newScene(t, migrate.GolangMigrate, sqlFiles)
+func TestMigrationCardNamesBlockingSession(t *testing.T) {
+	s := newMigrationFixture(t, migrate.GolangMigrate, migrationFiles)
 	held := s.facts.Tables["public.orders"]
 	held.Holders = []schema.Holder{{
 		PID: 4242, User: "shop", Application: "support", State: "idle in transaction", Modes: []string{lint.RowExclusive},
 		TransactionAge: 3 * time.Minute, SessionStart: noon, TransactionStart: noon, QueryStart: noon,
 	}}
 	s.facts.Tables["public.orders"] = held
-	planned := s.planned(t, "migrate up 1 orders")
+	planned := s.plan(t, "migrate up 1 orders")
 	shown, err := json.Marshal(planned.View)
 	if err != nil {
 		t.Fatal(err)
 	}
 	view := requests.PartsWithButtons(approval.Request{ID: 1, Command: "migrate up", Target: orders, State: approval.Pending, PlanView: shown})
 	if len(view) != 1 {
-		t.Fatalf("%d parts", len(view))
+		t.Fatalf("got %d parts with buttons, want 1", len(view))
 	}
 	const want = "Session 4242 (support) of shop has locked orders for 3 minutes. The run will wait for it."
 	if got := view[0].Section; got.Summary.String() != want || !strings.Contains(command.FormatCall(got.Buttons[0].Call), "terminate 4242") {
-		t.Errorf("got %s, %+v", got.Summary, got.Buttons)
+		t.Errorf("got %s, %+v, want %q and a button to terminate", got.Summary, got.Buttons, want)
 	}
 }

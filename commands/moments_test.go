@@ -13,7 +13,7 @@ import (
 
 // "yesterday" becomes a fixed time, so that the approvers approve the same moment. If no provider can return to this moment,
 // dbbot takes the backup from before it.
-func TestMomentsAsPeopleSayThem(t *testing.T) {
+func TestRelativeTimeSelectsBackupFromBeforeIt(t *testing.T) {
 	t.Parallel()
 	now := time.Date(2026, 12, 20, 14, 5, 30, 0, time.UTC)
 	for word, want := range map[string]string{
@@ -22,17 +22,17 @@ func TestMomentsAsPeopleSayThem(t *testing.T) {
 		"7": "7", "nightly": "nightly", "latest": "latest",
 	} {
 		if got := parse.ResolveRelativeTime(word, now); got != want {
-			t.Errorf("%s: %s", word, got)
+			t.Errorf("%s: got %s, want %s", word, got, want)
 		}
 	}
-	_, _, tools := yard(nights())
+	_, _, tools := restoreTools(nightlyBackups())
 	call, err := All(tools).ParseLine("rewind look orders 2h ago")
-	if err != nil || !strings.HasPrefix(typedAs(call), "rewind look 20") {
-		t.Errorf("%q, %v", typedAs(call), err)
+	if err != nil || !strings.HasPrefix(formatBoundCall(call), "rewind look 20") {
+		t.Errorf("got %q, %v, want rewind look with a fixed time", formatBoundCall(call), err)
 	}
 	for word, want := range map[string]string{"2026-11-22T12:00Z": "orders-20261122-030000-7f3a", "2020-01-01T00:00Z": "orders-20261114-030000-7f3a", "2026-12-19T14:05Z": "orders-20261123-030000-7f3a"} {
 		if b, err := tools.SplitBySubject().Backups.FindBackupBeforeOrOldest(t.Context(), backups.WantedPoint{Target: orders, TypedPoint: word}); err != nil || string(b.ID) != want {
-			t.Errorf("%s: %s, %v", word, b.ID, err)
+			t.Errorf("%s: backup = %s, %v, want %s", word, b.ID, err, want)
 		}
 	}
 	live := time.Date(2026, 11, 22, 12, 0, 0, 0, time.UTC)
@@ -40,12 +40,12 @@ func TestMomentsAsPeopleSayThem(t *testing.T) {
 	for name, now := range map[string]vercel.Production{
 		"live": {LiveDeployment: "bad"}, "rolled back": {LiveDeployment: "good", LastChange: vercel.LastChange{Kind: vercel.Rollback, From: "bad", To: "good"}},
 	} {
-		tools.Apps = []command.App{{Name: "web", Target: orders, Deployments: &fakeDeploys{now: now, builds: []vercel.Deployment{bad, good}}}}
+		tools.Apps = []command.App{{Name: "web", Target: orders, Deployments: &fakeDeployments{production: now, builds: []vercel.Deployment{bad, good}}}}
 		if b, err := tools.SplitBySubject().Backups.FindBackupBeforeOrOldest(t.Context(), backups.WantedPoint{Target: orders, TypedPoint: command.LastReleaseWord}); err != nil || string(b.ID) != "orders-20261122-030000-7f3a" {
-			t.Errorf("before the release, %s: %s, %v", name, b.ID, err)
+			t.Errorf("before the release, %s: backup = %s, %v, want that of November 22", name, b.ID, err)
 		}
 	}
-	if _, err := changes(t, tools, "restore 2020-01-01T00:00Z over orders").Plan(t.Context()); err == nil || !strings.HasPrefix(err.Error(), "No backup of orders is from before 2020-01-01 00:00 UTC.") {
-		t.Errorf("older than all: %v", err)
+	if _, err := parseChange(t, tools, "restore 2020-01-01T00:00Z over orders").Plan(t.Context()); err == nil || !strings.HasPrefix(err.Error(), "No backup of orders is from before 2020-01-01 00:00 UTC.") {
+		t.Errorf("before the oldest backup: error = %v, want that there is none", err)
 	}
 }

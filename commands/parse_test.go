@@ -18,13 +18,13 @@ import (
 )
 
 var (
-	orders    = ops.Target{Database: "orders", Environment: "production"}
-	reporting = ops.Target{Database: "reporting", Environment: "staging"}
-	shop      = []ops.Target{orders, reporting}
+	orders      = ops.Target{Database: "orders", Environment: "production"}
+	reporting   = ops.Target{Database: "reporting", Environment: "staging"}
+	shopTargets = []ops.Target{orders, reporting}
 )
 
-// echo is a command that answers with its arguments.
-func echo(path string, args ...command.Arg) func(Tools) command.Command {
+// echoCommand is a command that answers with its arguments.
+func echoCommand(path string, args ...command.Arg) func(Tools) command.Command {
 	chapter := cmp.Or(map[string]string{"status": "How it is", "backup show": "Backups", "migrate status": "Migrations"}[path], "Slow or stuck")
 	return func(Tools) command.Command {
 		return command.QuestionCommand(command.Question[command.Values]{
@@ -38,62 +38,62 @@ func echo(path string, args ...command.Arg) func(Tools) command.Command {
 }
 
 var (
-	all  = command.Arg{Name: "database", Kind: command.DatabasesArg, Hint: "which"}
-	one  = command.Arg{Name: "database", Kind: command.DatabaseArg, Hint: "which"}
-	rows = command.Arg{Name: "rows", Kind: command.NumberArg, Optional: true, Hint: "how many"}
-	id   = command.Arg{Name: "id", Kind: command.WordArg, Hint: "which one"}
+	databasesArg = command.Arg{Name: "database", Kind: command.DatabasesArg, Hint: "which"}
+	databaseArg  = command.Arg{Name: "database", Kind: command.DatabaseArg, Hint: "which"}
+	rowsArg      = command.Arg{Name: "rows", Kind: command.NumberArg, Optional: true, Hint: "how many"}
+	idArg        = command.Arg{Name: "id", Kind: command.WordArg, Hint: "which one"}
 )
 
-// forward is a Change that does nothing.
-var forward = command.Change[steps, steps]{
+// fakeChange is a Change that does nothing.
+var fakeChange = command.Change[fakePlan, fakePlan]{
 	CommandInfo: command.CommandInfo{
-		Path: "migrate up", Chapter: "Migrations", Args: []command.Arg{one, rows, {Name: "from", Kind: command.NamedArg, Hint: "where it begins"}},
+		Path: "migrate up", Chapter: "Migrations", Args: []command.Arg{databaseArg, rowsArg, {Name: "from", Kind: command.NamedArg, Hint: "where it begins"}},
 		Risk: ops.RiskChange, Summary: "moves forward", Example: "migrate up",
 	},
-	Parse: func(v command.Values) (steps, ops.Target, error) {
+	Parse: func(v command.Values) (fakePlan, ops.Target, error) {
 		n, _ := v.Number("rows")
-		return steps{Database: v.Word("database"), From: v.Word("from"), Count: n}, v.Databases()[0], nil
+		return fakePlan{Database: v.Word("database"), From: v.Word("from"), Count: n}, v.Databases()[0], nil
 	},
-	Plan: func(_ context.Context, s steps) (command.PlannedChange[steps], error) {
+	Plan: func(_ context.Context, s fakePlan) (command.PlannedChange[fakePlan], error) {
 		if s.Count == 0 {
-			return command.PlannedChange[steps]{}, &ops.Error{Message: "Nothing to do."}
+			return command.PlannedChange[fakePlan]{}, &ops.Error{Message: "Nothing to do."}
 		}
-		return command.PlannedChange[steps]{Plan: s, View: answer.View{Title: "Forward"}, DatabaseIdentity: approval.DatabaseIdentity{System: "7", Database: "shop"}}, nil
+		return command.PlannedChange[fakePlan]{Plan: s, View: answer.View{Title: "Forward"}, DatabaseIdentity: approval.DatabaseIdentity{System: "7", Database: "shop"}}, nil
 	},
-	Run: func(_ context.Context, _ approval.Request, s steps, progress ops.Progress) (answer.View, error) {
+	Run: func(_ context.Context, _ approval.Request, s fakePlan, progress ops.Progress) (answer.View, error) {
 		progress("walking", int64(s.Count), 10)
 		return answer.View{Title: fmt.Sprint(s.Count, " steps from ", s.From)}, nil
 	},
-	InspectOrphaned: func(_ context.Context, _ approval.Request, s steps) (command.ChangeOutcome, answer.View, error) {
+	InspectOrphaned: func(_ context.Context, _ approval.Request, s fakePlan) (command.ChangeOutcome, answer.View, error) {
 		return command.ChangeDone, answer.View{Title: fmt.Sprint("came to ", s.Count)}, nil
 	},
 }
 
-type steps struct {
+type fakePlan struct {
 	Database string
 	From     string
 	Count    int
 }
 
-func testSet(databases ...ops.Target) parse.CommandSet {
-	return newTestSet(databases, []func(Tools) command.Command{
-		helpCommand, echo("status", all), echo("locks", one), echo("slow", one, rows), echo("backup show", id), echo("migrate status", one),
+func newSmallSet(databases ...ops.Target) parse.CommandSet {
+	return newSetOf(databases, []func(Tools) command.Command{
+		helpCommand, echoCommand("status", databasesArg), echoCommand("locks", databaseArg), echoCommand("slow", databaseArg, rowsArg), echoCommand("backup show", idArg), echoCommand("migrate status", databaseArg),
 		func(Tools) command.Command {
-			return command.ChangeCommand(forward)
+			return command.ChangeCommand(fakeChange)
 		},
 	})
 }
 
-// typedAs formats a call as people type it, without its reason.
-func typedAs(call command.BoundCall) string { return call.FormatCall(call.Call) }
+// formatBoundCall formats a call as people type it, without its reason.
+func formatBoundCall(call command.BoundCall) string { return call.FormatCall(call.Call) }
 
-// understood formats a call as "path: databases, words, numbers".
-func understood(call command.BoundCall, err error) string {
+// describeParsed formats a call as "path: databases, words, numbers".
+func describeParsed(call command.BoundCall, err error) string {
 	if err != nil {
 		return "refused: " + err.Error()
 	}
 	if call.Answer == nil {
-		return fmt.Sprint(call.Path, ": ", call.Targets, " ", typedAs(call))
+		return fmt.Sprint(call.Path, ": ", call.Targets, " ", formatBoundCall(call))
 	}
 	view, err := call.Answer(context.Background(), ana, call.Targets)
 	if err != nil || call.Path == "help" {
@@ -102,7 +102,7 @@ func understood(call command.BoundCall, err error) string {
 	return call.Path + ": " + view.Lead.String()
 }
 
-func TestFind(t *testing.T) {
+func TestParseLineFindsCommandInAnyWordOrderAndSpelling(t *testing.T) {
 	const ordersStatus = "status: [{orders production}] map[database:orders]"
 	const overview = "help: What dbbot can do"
 	tests := []struct{ line, want string }{
@@ -164,13 +164,13 @@ func TestFind(t *testing.T) {
 		{"help migrate", overview},
 	}
 	for _, tt := range tests {
-		if got := understood(testSet(shop...).ParseLine(tt.line)); got != tt.want {
+		if got := describeParsed(newSmallSet(shopTargets...).ParseLine(tt.line)); got != tt.want {
 			t.Errorf("%q:\n got %s\nwant %s", tt.line, got, tt.want)
 		}
 	}
 }
 
-func TestFindRefuses(t *testing.T) {
+func TestParseLineRefusesBadInputWithHint(t *testing.T) {
 	const there = "Choose orders or reporting."
 	tests := []struct{ line, message, hint string }{
 		{"stauts ordres", "There is no database called “ordres”.", "Did you mean orders? " + there},
@@ -202,10 +202,10 @@ func TestFindRefuses(t *testing.T) {
 		{"nonsense " + strings.Repeat("x", 500), "Unknown command: “nonsense " + strings.Repeat("x", 51) + "…”.", "See /db help."},
 	}
 	for _, tt := range tests {
-		_, err := testSet(shop...).ParseLine(tt.line)
+		_, err := newSmallSet(shopTargets...).ParseLine(tt.line)
 		marked, ok := errors.AsType[*ops.Error](err)
 		if !ok {
-			t.Errorf("%q: understood", tt.line)
+			t.Errorf("%q: got no ops.Error, want a refusal", tt.line)
 			continue
 		}
 		if marked.Message != tt.message || marked.Hint != tt.hint {
@@ -215,8 +215,8 @@ func TestFindRefuses(t *testing.T) {
 }
 
 // People use their own words. dbbot answers a question, but it only suggests a change.
-func TestOtherNames(t *testing.T) {
-	c := All(Tools{Targets: shop})
+func TestAliasesAnswerQuestionsButOnlySuggestChanges(t *testing.T) {
+	c := All(Tools{Targets: shopTargets})
 	for line, want := range map[string]string{
 		"slow queries orders":         "slow",
 		"who blocks orders?":          "locks",
@@ -270,17 +270,17 @@ func TestOtherNames(t *testing.T) {
 		"recover 20261101-030000-7f3a":      "backup list",
 		"run migrations on orders, please":  "migrate up orders",
 	} {
-		offers(t, c, line, want)
+		expectSuggestions(t, c, line, want)
 	}
 }
 
-// offers checks and returns the suggestions for a line that dbbot refuses. want has them joined by |.
-func offers(t *testing.T, c parse.CommandSet, line, want string) (offered []string) {
+// expectSuggestions checks and returns the suggestions for a line that dbbot refuses. want has them joined by |.
+func expectSuggestions(t *testing.T, c parse.CommandSet, line, want string) (offered []string) {
 	t.Helper()
 	call, err := c.ParseLine(line)
 	marked, ok := errors.AsType[*ops.Error](err)
 	if !ok {
-		t.Errorf("%q: understood as %s", line, call.Path)
+		t.Errorf("%q: parsed as %s, want a refusal", line, call.Path)
 		return nil
 	}
 	for _, next := range marked.Suggestions {
@@ -292,21 +292,21 @@ func offers(t *testing.T, c parse.CommandSet, line, want string) (offered []stri
 	return offered
 }
 
-func TestValues(t *testing.T) {
-	c := testSet(shop...)
+func TestParseArgsFillsTypedAndDefaultValues(t *testing.T) {
+	c := newSmallSet(shopTargets...)
 	words, _ := parse.SplitWords("orders 5")
-	v, err := c.ParseArgs(command.CommandInfo{Args: []command.Arg{one, rows}}, words)
+	v, err := c.ParseArgs(command.CommandInfo{Args: []command.Arg{databaseArg, rowsArg}}, words)
 	n, given := v.Number("rows")
 	if err != nil || n != 5 || !given || v.Word("database") != "orders" || len(v.Databases()) != 1 {
-		t.Errorf("got %+v, %v", v, err)
+		t.Errorf("got %+v, %v, want orders and 5 rows", v, err)
 	}
-	v, err = c.ParseArgs(command.CommandInfo{Args: []command.Arg{all, rows}}, nil)
+	v, err = c.ParseArgs(command.CommandInfo{Args: []command.Arg{databasesArg, rowsArg}}, nil)
 	if _, given := v.Number("rows"); err != nil || given || v.Word("database") != "" || len(v.Databases()) != 2 {
-		t.Errorf("nothing typed: got %+v, %v", v, err)
+		t.Errorf("without words: got %+v, %v, want both databases and no rows", v, err)
 	}
 }
 
-func TestFindWithFewAndManyDatabases(t *testing.T) {
+func TestParseLineResolvesDatabaseAmongNoneOneOrMany(t *testing.T) {
 	many := make([]ops.Target, 20)
 	for i := range many {
 		many[i].Database = fmt.Sprintf("shard%02d", i)
@@ -316,7 +316,7 @@ func TestFindWithFewAndManyDatabases(t *testing.T) {
 		line      string
 		want      string
 	}{
-		{shop[:1], "locks", "locks: [{orders production}] map[database:orders]"},
+		{shopTargets[:1], "locks", "locks: [{orders production}] map[database:orders]"},
 		{nil, "locks", "refused: No database is configured here."},
 		{nil, "status", "status: [] map[]"},
 		{many, "locks", "refused: Which database? Choose shard00, shard01, shard02, shard03, shard04, shard05, shard06, " +
@@ -331,37 +331,37 @@ func TestFindWithFewAndManyDatabases(t *testing.T) {
 		},
 	}
 	for _, tt := range tests {
-		if got := understood(testSet(tt.databases...).ParseLine(tt.line)); got != tt.want {
+		if got := describeParsed(newSmallSet(tt.databases...).ParseLine(tt.line)); got != tt.want {
 			t.Errorf("%q:\n got %s\nwant %s", tt.line, got, tt.want)
 		}
 	}
 }
 
 // dbbot understands every typed line or refuses it with an error that people may see. It never panics.
-func TestFindTakesAnything(t *testing.T) {
-	c := testSet(shop...)
+func TestParseLineParsesOrExplainsAnyInput(t *testing.T) {
+	c := newSmallSet(shopTargets...)
 	known := rapid.SampledFrom([]string{"status", "migrate", "up", "orders", "help", "slow", "5", "the", "?", "\"", "'", "<@U1|x>", "<!here>", "/db", "—", "…"})
 	rapid.Check(t, func(t *rapid.T) {
 		line := strings.Join(rapid.SliceOfN(rapid.OneOf(known, rapid.String()), 0, 8).Draw(t, "words"), " ")
 		if _, err := c.ParseLine(line); err != nil {
 			if marked, ok := errors.AsType[*ops.Error](err); !ok || marked.Message == "" || marked.Hint == "" {
-				t.Fatalf("%q: %v has no words for people", line, err)
+				t.Fatalf("%q: error = %v, want an ops.Error with a message and a hint", line, err)
 			}
 		}
 	})
 }
 
 // The reason after "--" may contain anything: in an incident, people paste log lines, SQL and command lines of other tools.
-func TestAReasonIsNeverInterpreted(t *testing.T) {
-	c := testSet(shop...)
+func TestReasonNeverChangesParsedCommand(t *testing.T) {
+	c := newSmallSet(shopTargets...)
 	wanted, err := c.ParseLine("migrate up orders 2")
 	if err != nil {
 		t.Fatal(err)
 	}
-	same := func(t require, reason string) {
+	same := func(t fataler, reason string) {
 		call, err := c.ParseLine("migrate up orders 2 -- " + reason)
-		if err != nil || call.Change == nil || typedAs(call) != typedAs(wanted) {
-			t.Fatalf("-- %q: got %s", reason, understood(call, err))
+		if err != nil || call.Change == nil || formatBoundCall(call) != formatBoundCall(wanted) {
+			t.Fatalf("-- %q: got %s, want migrate up orders 2", reason, describeParsed(call, err))
 		}
 	}
 	for _, reason := range []string{
@@ -376,6 +376,6 @@ func TestAReasonIsNeverInterpreted(t *testing.T) {
 	})
 }
 
-type require interface {
+type fataler interface {
 	Fatalf(format string, args ...any)
 }

@@ -12,16 +12,16 @@ import (
 )
 
 // The golden file lists the phrase table on one page: each command with its aliases and phrases.
-func TestTheTableOfWords(t *testing.T) {
+func TestPhraseTableMatchesGoldenFile(t *testing.T) {
 	var page strings.Builder
 	for _, about := range All(Tools{}).Commands() {
-		said := about.Aliases
+		output := about.Aliases
 		for _, row := range parse.CommandPhrases {
 			if row.Path == about.Path && row.Explanation == "" {
-				said = append(said, row.Phrases...)
+				output = append(output, row.Phrases...)
 			}
 		}
-		fmt.Fprintf(&page, "%-18s %s\n", about.Path, strings.Join(said, ", "))
+		fmt.Fprintf(&page, "%-18s %s\n", about.Path, strings.Join(output, ", "))
 	}
 	page.WriteString("\nWhat dbbot does not do, what it says, and the command that it offers:\n")
 	for _, row := range parse.CommandPhrases {
@@ -29,7 +29,7 @@ func TestTheTableOfWords(t *testing.T) {
 			fmt.Fprintf(&page, "%s\n    %s /db %s\n", strings.Join(row.Phrases, ", "), row.Explanation, row.Path)
 		}
 	}
-	golden(t, "words.golden", page.String())
+	expectGolden(t, "words.golden", page.String())
 }
 
 // ordinarySentences has lines that people type, by the command or the beginning of the refusal to which they lead.
@@ -113,9 +113,9 @@ var ordinarySentences = map[string][]string{
 }
 
 // Messages from incidents, public reports and error logs lead to the cause, or to the question which database is meant.
-func TestOrdinarySentences(t *testing.T) {
+func TestEverydaySentencesLeadToExpectedCommands(t *testing.T) {
 	t.Parallel()
-	c := All(Tools{Targets: shop})
+	c := All(Tools{Targets: shopTargets})
 	for want, lines := range ordinarySentences {
 		for _, line := range lines {
 			call, err := c.ParseLine(line)
@@ -130,10 +130,10 @@ func TestOrdinarySentences(t *testing.T) {
 }
 
 // The words before the reason select the suggested change. The reason has no influence.
-func TestOffersHeedNoReason(t *testing.T) {
-	_, err := All(Tools{Targets: shop}).ParseLine("kill 42 orders -- FATAL: sorry, too many clients already")
+func TestReasonDoesNotAffectSuggestions(t *testing.T) {
+	_, err := All(Tools{Targets: shopTargets}).ParseLine("kill 42 orders -- FATAL: sorry, too many clients already")
 	asked, ok := errors.AsType[*ops.Error](err)
 	if !ok || len(asked.Suggestions) != 1 || command.FormatCall(asked.Suggestions[0].Call) != "terminate 42 orders" {
-		t.Errorf("%+v", asked)
+		t.Errorf("error = %+v, want the suggestion terminate 42 orders", asked)
 	}
 }

@@ -61,16 +61,16 @@ var problemSentences = map[string][]string{
 	"diagnose":                {"the app cannot connect to the database", "cant connect to db"},
 }
 
-func TestProblemsComeBeforeNames(t *testing.T) {
+func TestProblemDescriptionsLeadToHelpfulCommands(t *testing.T) {
 	t.Parallel()
-	leadTo(t, problemSentences)
+	expectHelpfulCommands(t, problemSentences)
 }
 
-// leadTo checks that sentences lead to one of the commands in their key, whatever the databases are called.
-func leadTo(t *testing.T, sentences map[string][]string) {
+// expectHelpfulCommands checks that sentences lead to one of the commands in their key, whatever the databases are called.
+func expectHelpfulCommands(t *testing.T, sentences map[string][]string) {
 	t.Helper()
 	sets := map[string][]ops.Target{
-		"two databases": shop,
+		"two databases": shopTargets,
 		"one database":  {orders},
 		"other names":   {{Database: "customers", Environment: "production"}, {Database: "check", Environment: "staging"}},
 	}
@@ -97,9 +97,9 @@ func leadTo(t *testing.T, sentences map[string][]string) {
 }
 
 // A line that begins with a command is that command, even if it also sounds like a problem.
-func TestCommandsAreNotProblems(t *testing.T) {
+func TestLeadingCommandWinsOverProblemDescription(t *testing.T) {
 	t.Parallel()
-	understands(t, map[string]string{
+	expectCommands(t, map[string]string{
 		"locks orders": "locks orders",
 		"run update orders set paid = false where id = 1 orders": "run orders",
 		"check orders":   "check orders",

@@ -11,18 +11,18 @@ import (
 )
 
 // /db backup list shows the provider's backups next to dbbot's, even if dbbot takes none.
-func TestTheProvidersBackupsAreListed(t *testing.T) {
-	neon := atNeon()
-	neon.past.EarliestMoment = neon.past.EarliestMoment.Add(-time.Hour)
-	_, _, tools := yard(nights())
+func TestBackupListIncludesProviderBackups(t *testing.T) {
+	neon := newFakeNeon()
+	neon.history.EarliestMoment = neon.history.EarliestMoment.Add(-time.Hour)
+	_, _, tools := restoreTools(nightlyBackups())
 	tools.configure("orders", func(d *command.Database) { d.Provider = neon })
 	tools.configure("reporting", func(d *command.Database) { d.Provider = neon })
 	for _, database := range []string{"orders", "reporting"} {
-		view := asks(t, tools, ana, "backup list "+database)
+		view := ask(t, tools, ana, "backup list "+database)
 		text := view.FormatText()
 		for _, want := range []string{database + ", at its provider: warning, Neon can only restore the last 1 day 1 h, less than a weekend", "nightly, ", "manual"} {
 			if !strings.Contains(text, want) {
-				t.Errorf("%s, without %q:\n%s", database, want, text)
+				t.Errorf("%s: want %q, got:\n%s", database, want, text)
 			}
 		}
 		var words []string
@@ -36,11 +36,11 @@ func TestTheProvidersBackupsAreListed(t *testing.T) {
 		if !slices.ContainsFunc(words, func(w string) bool {
 			return strings.HasPrefix(w, "rewind look 20") && strings.HasSuffix(w, "Z "+database)
 		}) {
-			t.Errorf("%s: nothing leads to yesterday: %q", database, words)
+			t.Errorf("%s: buttons = %q, want rewind look with a time", database, words)
 		}
 	}
-	neon.fault = &ops.Error{Message: "Neon could not be reached."}
-	if text := asks(t, tools, ana, "backup list orders").FormatText(); !strings.Contains(text, "at its provider: unknown, Neon could not be reached.") || !strings.Contains(text, "Newest first") {
-		t.Errorf("a provider that is away hides dbbot's own:\n%s", text)
+	neon.readErr = &ops.Error{Message: "Neon could not be reached."}
+	if text := ask(t, tools, ana, "backup list orders").FormatText(); !strings.Contains(text, "at its provider: unknown, Neon could not be reached.") || !strings.Contains(text, "Newest first") {
+		t.Errorf("with an unreachable provider: got\n%s\nwant its error and dbbot's own backups", text)
 	}
 }

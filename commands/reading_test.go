@@ -30,8 +30,8 @@ type partReader struct {
 	databases.VacuumReader
 }
 
-// reading builds a DatabaseReader from something that implements some of its parts.
-func reading(part any) DatabaseReader {
+// fakeReader builds a DatabaseReader from something that implements some of its parts.
+func fakeReader(part any) DatabaseReader {
 	var r partReader
 	r.JSONQuerier, _ = part.(postgres.JSONQuerier)
 	r.ActivityReader, _ = part.(databases.ActivityReader)

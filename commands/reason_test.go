@@ -11,7 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 )
 
-func TestReason(t *testing.T) {
+func TestTextAfterDashesBecomesReason(t *testing.T) {
 	tests := []struct{ line, words, reason string }{
 		{"migrate up orders", "migrate up orders", ""},
 		{"migrate up orders --", "migrate up orders", ""},
@@ -35,21 +35,21 @@ func TestReason(t *testing.T) {
 		{"<@U0BOT> migrate up orders — why", "migrate up orders", "why"},
 	}
 	for _, tt := range tests {
-		call, err := testSet(shop...).ParseLine(tt.line)
+		call, err := newSmallSet(shopTargets...).ParseLine(tt.line)
 		switch {
 		case tt.words == "":
 			if call.Change != nil {
-				t.Errorf("%q: understood as %q", tt.line, typedAs(call))
+				t.Errorf("%q: parsed as %q, want no change", tt.line, formatBoundCall(call))
 			}
 		case err != nil || call.Change == nil:
-			t.Errorf("%q: %+v, %v", tt.line, call, err)
-		case typedAs(call) != tt.words || call.Call.Reason != tt.reason:
-			t.Errorf("%q:\n got %q because %q\nwant %q because %q", tt.line, typedAs(call), call.Call.Reason, tt.words, tt.reason)
+			t.Errorf("%q: got %+v, %v, want a change", tt.line, call, err)
+		case formatBoundCall(call) != tt.words || call.Call.Reason != tt.reason:
+			t.Errorf("%q:\n got %q because %q\nwant %q because %q", tt.line, formatBoundCall(call), call.Call.Reason, tt.words, tt.reason)
 		}
 	}
 }
 
-func TestReasonRefused(t *testing.T) {
+func TestMisplacedOrTooLongReasonIsRefused(t *testing.T) {
 	tests := []struct{ line, message, hint string }{
 		{"status orders -- just looking", "“status” does not accept “looking”.", "Usage: /db status [database]"},
 		{"migrate up -- orders", "Which database? Choose orders or reporting.", "For example /db migrate up orders"},
@@ -66,7 +66,7 @@ func TestReasonRefused(t *testing.T) {
 		{"migrate up 'orders -- why", "The quotation mark at character 12 is not closed.", "Close or remove it. Names without spaces need no quotation marks."},
 	}
 	for _, tt := range tests {
-		_, err := testSet(shop...).ParseLine(tt.line)
+		_, err := newSmallSet(shopTargets...).ParseLine(tt.line)
 		marked, ok := errors.AsType[*ops.Error](err)
 		if !ok || marked.Message != tt.message || marked.Hint != tt.hint {
 			t.Errorf("%q:\n got %v\nwant %q %q", tt.line, marked, tt.message, tt.hint)
@@ -74,30 +74,30 @@ func TestReasonRefused(t *testing.T) {
 	}
 }
 
-func TestReasonAtItsBound(t *testing.T) {
+func TestReasonOfMaximumLengthIsAccepted(t *testing.T) {
 	want := strings.Repeat("é", parse.MaxReasonRunes)
-	call, err := testSet(shop...).ParseLine("migrate up orders -- " + want)
+	call, err := newSmallSet(shopTargets...).ParseLine("migrate up orders -- " + want)
 	if err != nil || call.Call.Reason != want {
-		t.Errorf("got %+v, %v", call, err)
+		t.Errorf("got %+v, %v, want the whole reason", call, err)
 	}
 }
 
 // Questions ignore two dashes.
-func TestDashesInQuestions(t *testing.T) {
+func TestQuestionsIgnoreDoubleDashes(t *testing.T) {
 	for line, want := range map[string]string{
 		"status -- orders":    "status: [{orders production}] map[database:orders]",
 		"status — orders":     "status: [{orders production}] map[database:orders]",
 		"-- slow orders -- 5": "slow: [{orders production}] map[database:orders rows:5]",
 		"help -- migrate up":  "help: /db migrate up <database> [rows] [-- reason]",
 	} {
-		if got := understood(testSet(shop...).ParseLine(line)); got != want {
+		if got := describeParsed(newSmallSet(shopTargets...).ParseLine(line)); got != want {
 			t.Errorf("%q:\n got %s\nwant %s", line, got, want)
 		}
 	}
 }
 
 // A formatted Change parses to the same Change again, with every name of a database and every reason.
-func TestWordsBindAgain(t *testing.T) {
+func TestFormattedChangeParsesToSameCall(t *testing.T) {
 	names := []string{
 		"orders", "up", "migrate", "status", "help", "the", "5", "0", "my shop", `the "new" one`, "'x'", "a--b", "--", "—", "shop.", "&amp;", "&",
 		"from=x", "<@U1|x>", "<http://a|b>", "é", "ü.1", "-", "?", "\n", "/db", "ORDERS2", "x=«", "„x“ »",
@@ -106,7 +106,7 @@ func TestWordsBindAgain(t *testing.T) {
 	for _, name := range names {
 		targets = append(targets, ops.Target{Database: name})
 	}
-	c := testSet(targets...)
+	c := newSmallSet(targets...)
 	rapid.Check(t, func(t *rapid.T) {
 		args := ops.Args{"database": rapid.SampledFrom(names).Draw(t, "database")}
 		if rapid.Bool().Draw(t, "counted") {
@@ -115,13 +115,13 @@ func TestWordsBindAgain(t *testing.T) {
 		if rapid.Bool().Draw(t, "named") {
 			args["from"] = rapid.StringN(0, 30, -1).Draw(t, "from")
 		}
-		words := forward.FormatCall(ops.CommandCall{Path: forward.Path, Args: args})
+		words := fakeChange.FormatCall(ops.CommandCall{Path: fakeChange.Path, Args: args})
 		call, err := c.ParseLine(words + " -- " + rapid.StringN(0, 20, -1).Draw(t, "reason"))
-		if err != nil || call.Change == nil || typedAs(call) != words {
-			t.Fatalf("%q: got %+v, %v", words, call, err)
+		if err != nil || call.Change == nil || formatBoundCall(call) != words {
+			t.Fatalf("%q: got %+v, %v, want the same call", words, call, err)
 		}
 		if call.Targets[0].Database != args["database"] {
-			t.Fatalf("%q is about %q", words, call.Targets[0].Database)
+			t.Fatalf("%q: database = %q, want %q", words, call.Targets[0].Database, args["database"])
 		}
 	})
 }

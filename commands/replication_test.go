@@ -10,7 +10,7 @@ import (
 )
 
 func replicationTools(t *testing.T) Tools {
-	trouble := postgres.ReplicationReport{ReportHeader: askedAs(well(orders))}
+	trouble := postgres.ReplicationReport{ReportHeader: headerOf(healthyStatus(orders))}
 	safe := ops.Bytes(3 << 30)
 	trouble.Replication.Value = postgres.Replication{ReplicaCount: 2, SlotCount: 2, MaxSlotWAL: 50 << 30, Replicas: []postgres.Replica{
 		{Name: "replica_b", State: "streaming", Sync: "async", UnreplayedBytes: 70 << 20, ReplayLag: 9 * seconds, ClientAddress: "10.0.0.8", WriteLag: 1 * seconds, FlushLag: 2 * seconds},
@@ -22,29 +22,29 @@ func replicationTools(t *testing.T) Tools {
 	trouble.Subscriptions.Value = []postgres.Subscription{{Name: "prices", Enabled: true, UncopiedTables: 1, ErrorCount: 12, SinceLastMessage: 20 * minutes}}
 	trouble.Archiver.Value = postgres.Archiver{On: true, Failing: true, Archived: 900, Failed: 44, SinceLastSuccess: 50 * minutes}
 	trouble.Unarchived.Value = postgres.UnarchivedWAL{Files: 60, Bytes: 960 << 20}
-	copied := postgres.ReplicationReport{ReportHeader: askedAs(well(reporting))}
+	copied := postgres.ReplicationReport{ReportHeader: headerOf(healthyStatus(reporting))}
 	copied.Server.Value.Replica = true
 	copied.Replication.Value = postgres.Replication{
 		SlotCount: 1, Slots: []postgres.Slot{{Name: "warehouse", Kind: "logical", WALStatus: "reserved", KeptWAL: 16 << 20}},
 		Receiver: &postgres.WALReceiver{Streaming: true, Sender: "10.0.0.6", Conflicts: map[string]int{"snapshot": 4, "buffer_pin": 1, "lock": 0}},
 	}
-	box := toolbox(t)
-	box.Reader = reading(fakeReports{replication: map[string]postgres.ReplicationReport{
-		"orders": trouble, "reporting": copied, "archive": {ReportHeader: askedAs(down(archive))},
+	tools := statusTools(t)
+	tools.Reader = fakeReader(fakeReports{replication: map[string]postgres.ReplicationReport{
+		"orders": trouble, "reporting": copied, "archive": {ReportHeader: headerOf(downStatus(archive))},
 	}})
-	return box
+	return tools
 }
 
-func TestReplication(t *testing.T) {
-	box := replicationTools(t)
-	golden(t, "replication.golden", asks(t, box, lee, "replication").FormatText()+"\n")
-	golden(t, "replication_orders.golden", asks(t, box, lee, "replication orders").FormatText()+"\n")
-	golden(t, "replication_replica.golden", asks(t, box, lee, "replication reporting").FormatText()+"\n")
+func TestReplicationAnswersMatchGoldenFiles(t *testing.T) {
+	tools := replicationTools(t)
+	expectGolden(t, "replication.golden", ask(t, tools, lee, "replication").FormatText()+"\n")
+	expectGolden(t, "replication_orders.golden", ask(t, tools, lee, "replication orders").FormatText()+"\n")
+	expectGolden(t, "replication_replica.golden", ask(t, tools, lee, "replication reporting").FormatText()+"\n")
 }
 
 // Many replicas are listed in a table. A message truncates the table; a file has all of it.
-func TestManySlots(t *testing.T) {
-	r := postgres.ReplicationReport{ReportHeader: askedAs(well(orders))}
+func TestManyReplicasAndSlotsAreExportedAsFiles(t *testing.T) {
+	r := postgres.ReplicationReport{ReportHeader: headerOf(healthyStatus(orders))}
 	copies := &r.Replication.Value
 	for range 30 {
 		copies.Slots = append(copies.Slots, postgres.Slot{Name: "connector", Kind: "logical", Active: true, WALStatus: "reserved"})
@@ -52,6 +52,6 @@ func TestManySlots(t *testing.T) {
 	}
 	view := databases.ReportReplication(lee, r).FullView("Replication")
 	if got := answer.LongTableFiles(view); len(got) != 2 || len(view.Parts[1].Section.Lines) != databases.MaxDescribedItems {
-		t.Errorf("got %d lists in %s", len(got), view.FormatText())
+		t.Errorf("got %d files, want 2 and a shortened list in %s", len(got), view.FormatText())
 	}
 }

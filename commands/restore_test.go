@@ -21,78 +21,78 @@ import (
 
 // fakeRestores returns the given preview, and remembers its arguments.
 type fakeRestores struct {
-	landing restore.Preview
-	refuses error // of Landing and Aside
-	holds   error // of Replaceable
-	fails   error
-	left    []string
-	aside   []restore.RetainedDatabase
-	came    restore.OrphanedRunOutcome
-	lent    []restore.RetainedDatabase
-	done    []string
+	preview         restore.Preview
+	readErr         error // result of PreviewRestore and ListReplacedDatabases
+	replaceableErr  error // result of CheckLiveReplaceable
+	changeErr       error
+	leftovers       []string
+	replaced        []restore.RetainedDatabase
+	orphanedOutcome restore.OrphanedRunOutcome
+	copies          []restore.RetainedDatabase
+	calls           []string
 }
 
 func (f *fakeRestores) PreviewRestore(_ context.Context, _ string, _ backup.ID, to service.Destination) (restore.Preview, error) {
-	landing := f.landing
+	preview := f.preview
 	if !to.ReplacesLive {
-		landing.Name, landing.Current.DataLoss, landing.ReplacedDatabase = to.Name, nil, nil
+		preview.Name, preview.Current.DataLoss, preview.ReplacedDatabase = to.Name, nil, nil
 	}
-	return landing, f.refuses
+	return preview, f.readErr
 }
 
 func (f *fakeRestores) Restore(_ context.Context, database string, id backup.ID, to service.Destination, _ service.Origin, progress ops.Progress) (restore.Report, error) {
 	progress("restoring", 1, 2)
 	switch {
 	case to.ReplacesLive:
-		f.done = append(f.done, fmt.Sprintf("%s over %s", id, database))
-		return restore.Report{Name: "shop", RetainedName: "shop_old_20261123_090000", Leftovers: f.left}, f.fails
+		f.calls = append(f.calls, fmt.Sprintf("%s over %s", id, database))
+		return restore.Report{Name: "shop", RetainedName: "shop_old_20261123_090000", Leftovers: f.leftovers}, f.changeErr
 	case !to.DropAt.IsZero():
-		f.done = append(f.done, fmt.Sprintf("%s lent as %s", id, to.Name))
-		f.lent = append(f.lent, restore.RetainedDatabase{Name: to.Name, DropAt: lookedAt.Add(24 * time.Hour)})
-		return restore.Report{Name: to.Name}, f.fails
+		f.calls = append(f.calls, fmt.Sprintf("%s lent as %s", id, to.Name))
+		f.copies = append(f.copies, restore.RetainedDatabase{Name: to.Name, DropAt: backupsReadAt.Add(24 * time.Hour)})
+		return restore.Report{Name: to.Name}, f.changeErr
 	}
-	f.done = append(f.done, fmt.Sprintf("%s into %s", id, to.Name))
-	return restore.Report{Name: to.Name, Notes: []string{"The roles shop_app were made."}, Leftovers: f.left}, f.fails
+	f.calls = append(f.calls, fmt.Sprintf("%s into %s", id, to.Name))
+	return restore.Report{Name: to.Name, Notes: []string{"The roles shop_app were made."}, Leftovers: f.leftovers}, f.changeErr
 }
 
 func (f *fakeRestores) ListInspectionCopies(context.Context, string) ([]restore.RetainedDatabase, error) {
-	return f.lent, nil
+	return f.copies, nil
 }
 
 func (f *fakeRestores) ListReplacedDatabases(context.Context, string) ([]restore.RetainedDatabase, approval.DatabaseIdentity, error) {
-	return f.aside, approval.DatabaseIdentity{System: "7291", Database: "shop"}, f.refuses
+	return f.replaced, approval.DatabaseIdentity{System: "7291", Database: "shop"}, f.readErr
 }
 
-func (f *fakeRestores) CheckLiveReplaceable(context.Context, string) error { return f.holds }
+func (f *fakeRestores) CheckLiveReplaceable(context.Context, string) error { return f.replaceableErr }
 
-func (f *fakeRestores) UndoRestore(_ context.Context, database, aside string, _ service.Origin, _ ops.Progress) (restore.Report, error) {
-	f.done = append(f.done, "undo "+database+": "+aside)
-	return restore.Report{Name: "shop", RetainedName: "shop_undone_20261123_100000"}, f.fails
+func (f *fakeRestores) UndoRestore(_ context.Context, database, replaced string, _ service.Origin, _ ops.Progress) (restore.Report, error) {
+	f.calls = append(f.calls, "undo "+database+": "+replaced)
+	return restore.Report{Name: "shop", RetainedName: "shop_undone_20261123_100000"}, f.changeErr
 }
 
-func (f *fakeRestores) DropRetainedDatabase(_ context.Context, database, aside string) error {
-	f.done = append(f.done, "drop "+database+": "+aside)
-	return f.fails
+func (f *fakeRestores) DropRetainedDatabase(_ context.Context, database, replaced string) error {
+	f.calls = append(f.calls, "drop "+database+": "+replaced)
+	return f.changeErr
 }
 
 func (f *fakeRestores) CleanUpAndFindRestoreOutcome(context.Context, string, service.Origin) (restore.OrphanedRunOutcome, error) {
-	return f.came, f.fails
+	return f.orphanedOutcome, f.changeErr
 }
 
-// yard is a dumpTools with a server for restores.
-func yard(s service.StoreContents) (*fakeRestores, *fakeDumps, Tools) {
-	dumps, tools := dumpTools(s)
+// restoreTools adds a server for restores to the tools that take backups.
+func restoreTools(s service.StoreContents) (*fakeRestores, *fakeBackupTaker, Tools) {
+	dumps, tools := backupTakerTools(s)
 	r := &fakeRestores{
-		landing: restore.Preview{
+		preview: restore.Preview{
 			SystemID: "7291", Name: "shop", ServerAddress: "db1:5432", Major: 15, ReplacedDatabase: &restore.LiveDatabase{RetainedName: "shop_old_20261123_100000"},
 			MissingRoles: []string{"shop_app"}, Notes: []string{"The extension pg_stat_statements is left out: only a superuser may create it."},
 			Current: restore.CurrentState{FreeBytes: 80 << 30, DataLoss: &restore.DataLoss{
 				Sessions: []string{"14 sessions of shop_app"}, ChangedTables: []restore.TableChange{{Name: "public.orders", LiveRows: 2_401_220, BackupRows: 2_400_000}},
 			}},
 		},
-		aside: []restore.RetainedDatabase{
-			{Name: "shop_old_20261123_090000", Since: lookedAt, Bytes: 1500 << 20, Request: 42},
-			{Name: "shop_old_20261101_090000", Since: lookedAt.AddDate(0, 0, -22), Bytes: 1400 << 20},
+		replaced: []restore.RetainedDatabase{
+			{Name: "shop_old_20261123_090000", Since: backupsReadAt, Bytes: 1500 << 20, Request: 42},
+			{Name: "shop_old_20261101_090000", Since: backupsReadAt.AddDate(0, 0, -22), Bytes: 1400 << 20},
 		},
 	}
 	tools.Restores = r
@@ -100,9 +100,9 @@ func yard(s service.StoreContents) (*fakeRestores, *fakeDumps, Tools) {
 }
 
 // An approved plan still runs after an upgrade. Older plans named the program that restores.
-func TestARestoreThatWaitsOverAnUpgrade(t *testing.T) {
-	_, _, tools := yard(nights())
-	change := changes(t, tools, "restore latest over orders")
+func TestRestoreApprovalOfOlderVersionCoversNewPlan(t *testing.T) {
+	_, _, tools := restoreTools(nightlyBackups())
+	change := parseChange(t, tools, "restore latest over orders")
 	planned, err := change.Plan(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -110,38 +110,38 @@ func TestARestoreThatWaitsOverAnUpgrade(t *testing.T) {
 	older := json.RawMessage(strings.Replace(string(planned.Plan), `"roles"`, `"client":"pg_restore (PostgreSQL) 15.18","roles"`, 1))
 	other := json.RawMessage(strings.Replace(string(older), `"7291"`, `"7292"`, 1))
 	if !change.ApprovalCovers(older, planned.Plan) || change.ApprovalCovers(other, planned.Plan) {
-		t.Errorf("%s\n%s", older, planned.Plan)
+		t.Errorf("approved %s\nplanned %s\nwant the approval to cover the plan on the same server only", older, planned.Plan)
 	}
 }
 
 // A person who names a moment gets the backup from before it, and a note if the provider can return to this exact moment.
-func TestRestoreNamesTheVeryMoment(t *testing.T) {
-	_, _, tools := yard(nights())
-	at := lookedAt.Add(-time.Hour)
-	neon := &fakeProvider{past: restorepoint.History{Service: "Neon", EarliestMoment: at.Add(-time.Hour), LatestMoment: lookedAt}}
+func TestRestoreToTimeSuggestsExactRewindAtProvider(t *testing.T) {
+	_, _, tools := restoreTools(nightlyBackups())
+	at := backupsReadAt.Add(-time.Hour)
+	neon := &fakeProvider{history: restorepoint.History{Service: "Neon", EarliestMoment: at.Add(-time.Hour), LatestMoment: backupsReadAt}}
 	tools.configure("orders", func(d *command.Database) { d.Provider = neon })
 	tools.configure("reporting", func(d *command.Database) { d.Provider = neon })
 	for line, want := range map[string]string{"restore %s over reporting": "rewind live %s reporting", "restore %s into then reporting": "rewind look %s reporting"} {
-		_, err := changes(t, tools, fmt.Sprintf(line, at.Format(command.PointTimeFormat))).Plan(t.Context())
+		_, err := parseChange(t, tools, fmt.Sprintf(line, at.Format(command.PointTimeFormat))).Plan(t.Context())
 		refused, _ := errors.AsType[*ops.Error](err)
 		if refused == nil || len(refused.Suggestions) != 1 || command.FormatCall(refused.Suggestions[0].Call) != fmt.Sprintf(want, at.Format(command.PointTimeFormat)) {
-			t.Errorf("%s: %v, %+v", line, err, refused)
+			t.Errorf("%s: got %v, %+v, want the suggestion %s", line, err, refused, want)
 		}
 	}
-	if got := plannedAs(t, tools, "restore "+at.Format(command.PointTimeFormat)+" over orders"); !strings.Contains(got, "restore exactly that time: /db rewind live "+at.Format(command.PointTimeFormat)) {
-		t.Error(got)
+	if got := planAsText(t, tools, "restore "+at.Format(command.PointTimeFormat)+" over orders"); !strings.Contains(got, "restore exactly that time: /db rewind live "+at.Format(command.PointTimeFormat)) {
+		t.Errorf("plan = %s\nwant a note about rewind live", got)
 	}
 }
 
-func TestRestoresArePlanned(t *testing.T) {
-	_, _, tools := yard(nights())
-	golden(t, "restore_into_plan.golden", plannedAs(t, tools, "restore orders-20261122 into Shop_Before -- to look"))
-	golden(t, "restore_over_plan.golden", plannedAs(t, tools, "restore latest over orders"))
-	golden(t, "restore_undo_plan.golden", plannedAs(t, tools, "restore undo orders"))
-	golden(t, "restore_release_plan.golden", plannedAs(t, tools, "restore release orders shop_old_20261101_090000"))
+func TestRestorePlansMatchGoldenFiles(t *testing.T) {
+	_, _, tools := restoreTools(nightlyBackups())
+	expectGolden(t, "restore_into_plan.golden", planAsText(t, tools, "restore orders-20261122 into Shop_Before -- to look"))
+	expectGolden(t, "restore_over_plan.golden", planAsText(t, tools, "restore latest over orders"))
+	expectGolden(t, "restore_undo_plan.golden", planAsText(t, tools, "restore undo orders"))
+	expectGolden(t, "restore_release_plan.golden", planAsText(t, tools, "restore release orders shop_old_20261101_090000"))
 }
 
-func TestRestoresAreTypedAsTheyAreSaid(t *testing.T) {
+func TestRestoreArgumentsParseInNaturalWordOrder(t *testing.T) {
 	for line, want := range map[string]string{
 		"restore orders-20261122 into shop_before":                      "restore orders-20261122 into shop_before",
 		"please restore latest of orders into shop_before":              "restore latest into shop_before orders",
@@ -149,18 +149,18 @@ func TestRestoresAreTypedAsTheyAreSaid(t *testing.T) {
 		"restore over orders latest":                                    "restore latest over orders",
 		"restore undo orders":                                           "restore undo orders",
 	} {
-		change := changes(t, backupTools(nights()), line)
+		change := parseChange(t, backupTools(nightlyBackups()), line)
 		if change.Words != want {
-			t.Errorf("%s: got %q", line, change.Words)
+			t.Errorf("%s: got %q, want %q", line, change.Words, want)
 		}
-		if again := changes(t, backupTools(nights()), want); again.Words != want {
-			t.Errorf("%s, typed again: %q", want, again.Words)
+		if again := parseChange(t, backupTools(nightlyBackups()), want); again.Words != want {
+			t.Errorf("%s, parsed again: got %q, want the same", want, again.Words)
 		}
 	}
 }
 
-func TestRestoresWithoutAChance(t *testing.T) {
-	elsewhere := &ops.Error{Message: "There is a database shop_before already.", Hint: "Give another name."}
+func TestImpossibleRestoresAreRefusedWithReason(t *testing.T) {
+	other := &ops.Error{Message: "There is a database shop_before already.", Hint: "Give another name."}
 	for line, want := range map[string]string{
 		"restore orders-20261119 over orders":      "refused: orders-20261119-030000-7f3a was never verified, so it cannot replace a live database. The latest verified backup is orders-20261123-030000-7f3a, taken 6 h ago. To verify this one: /db backup verify orders-20261119-030000-7f3a",
 		"restore orders-20261121 over orders":      "refused: orders-20261121-030000-7f3a failed verification: public.lines has 9,099,998 rows, and had 9,100,000. The latest verified backup is orders-20261123-030000-7f3a, taken 6 h ago.",
@@ -171,30 +171,30 @@ func TestRestoresWithoutAChance(t *testing.T) {
 		"restore release orders shop_old_20261102": "refused: There is no “shop_old_20261102” among the previous databases. There is shop_old_20261123_090000, shop_old_20261101_090000.",
 		"restore orders-20261122 into shop_before": "refused: There is a database shop_before already. Give another name.",
 	} {
-		r, _, tools := yard(nights())
+		r, _, tools := restoreTools(nightlyBackups())
 		if strings.HasSuffix(line, "shop_before") {
-			r.refuses = elsewhere
+			r.readErr = other
 		}
-		if got := plannedAs(t, tools, line); got != want {
-			t.Errorf("%s: %s", line, got)
+		if got := planAsText(t, tools, line); got != want {
+			t.Errorf("%s: got %s, want %s", line, got, want)
 		}
 	}
-	r, _, tools := yard(nights())
-	r.aside = nil
-	if got := plannedAs(t, tools, "restore undo orders"); !strings.HasPrefix(got, "refused: There is no previous database of orders") {
-		t.Errorf("nothing to undo: %s", got)
+	r, _, tools := restoreTools(nightlyBackups())
+	r.replaced = nil
+	if got := planAsText(t, tools, "restore undo orders"); !strings.HasPrefix(got, "refused: There is no previous database of orders") {
+		t.Errorf("nothing to undo: got %s, want a refusal", got)
 	}
-	r.holds, r.aside = &ops.Error{Message: "dbbot's own tables lie in orders."}, []restore.RetainedDatabase{{Name: "shop_old"}}
-	if got := plannedAs(t, tools, "restore undo orders"); !strings.HasPrefix(got, "refused: dbbot's own tables lie in orders.") {
-		t.Errorf("undone: %s", got)
+	r.replaceableErr, r.replaced = &ops.Error{Message: "dbbot's own tables lie in orders."}, []restore.RetainedDatabase{{Name: "shop_old"}}
+	if got := planAsText(t, tools, "restore undo orders"); !strings.HasPrefix(got, "refused: dbbot's own tables lie in orders.") {
+		t.Errorf("undo over dbbot's tables: got %s, want a refusal", got)
 	}
-	if got := plannedAs(t, tools, "restore release orders"); strings.HasPrefix(got, "refused") {
-		t.Errorf("released: %s", got)
+	if got := planAsText(t, tools, "restore release orders"); strings.HasPrefix(got, "refused") {
+		t.Errorf("release: got %s, want a plan", got)
 	}
 	tools.Databases["orders"].Backups.HasKey = false
 	for _, line := range []string{"restore latest over orders", "restore orders-20261122 into shop_x"} {
-		if got := plannedAs(t, tools, line); !strings.Contains(got, "is encrypted, and dbbot has no key to decrypt it.") {
-			t.Errorf("without a key: %s", got)
+		if got := planAsText(t, tools, line); !strings.Contains(got, "is encrypted, and dbbot has no key to decrypt it.") {
+			t.Errorf("without a key: got %s, want a refusal", got)
 		}
 	}
 	for line, want := range map[string]string{
@@ -204,16 +204,16 @@ func TestRestoresWithoutAChance(t *testing.T) {
 		"restore orders-20261122 into":            "“restore into” also needs the name.",
 	} {
 		if _, err := All(tools).ParseLine(line); err == nil || err.Error() != want {
-			t.Errorf("%s: %v", line, err)
+			t.Errorf("%s: error = %v, want %s", line, err, want)
 		}
 	}
 	_, err := All(tools).ParseLine("restore latest into orders")
 	if marked, ok := errors.AsType[*ops.Error](err); !ok || !strings.HasPrefix(marked.Hint, "dbbot read “orders” as the database.") {
-		t.Errorf("the database's name for the new one: %v", err)
+		t.Errorf("configured name as the new name: error = %v, want a hint about it", err)
 	}
 }
 
-func TestRestoresRun(t *testing.T) {
+func TestRestoreCommandsRunAndReportCancellation(t *testing.T) {
 	var all strings.Builder
 	for line, want := range map[string]string{
 		"restore orders-20261122 into shop_before": "orders-20261122-030000-7f3a into shop_before",
@@ -221,151 +221,151 @@ func TestRestoresRun(t *testing.T) {
 		"restore undo orders":                      "undo orders: shop_old_20261123_090000",
 		"restore release orders":                   "drop orders: shop_old_20261123_090000",
 	} {
-		r, _, tools := yard(nights())
-		said, err := ranAs(t, tools, line)
-		if err != nil || len(r.done) != 1 || r.done[0] != want {
-			t.Errorf("%s: did %q, %v", line, r.done, err)
+		r, _, tools := restoreTools(nightlyBackups())
+		output, err := runAsText(t, tools, line)
+		if err != nil || len(r.calls) != 1 || r.calls[0] != want {
+			t.Errorf("%s: calls = %q, %v, want %q", line, r.calls, err, want)
 		}
-		golden(t, "restore_"+map[bool]string{true: "into"}[strings.Contains(line, "into")]+map[bool]string{true: "over"}[strings.Contains(line, "over")]+
-			map[bool]string{true: "undo"}[strings.Contains(line, "undo")]+map[bool]string{true: "release"}[strings.Contains(line, "release")]+"_ran.golden", said)
-		r.fails = fmt.Errorf("stopped: %w", context.Canceled)
-		said, err = ranAs(t, tools, line)
-		if !errors.Is(err, context.Canceled) || strings.Contains(said, "good") {
-			t.Errorf("%s, stopped: %s, %v", line, said, err)
+		expectGolden(t, "restore_"+map[bool]string{true: "into"}[strings.Contains(line, "into")]+map[bool]string{true: "over"}[strings.Contains(line, "over")]+
+			map[bool]string{true: "undo"}[strings.Contains(line, "undo")]+map[bool]string{true: "release"}[strings.Contains(line, "release")]+"_ran.golden", output)
+		r.changeErr = fmt.Errorf("stopped: %w", context.Canceled)
+		output, err = runAsText(t, tools, line)
+		if !errors.Is(err, context.Canceled) || strings.Contains(output, "good") {
+			t.Errorf("%s, cancelled: got %s, %v, want context.Canceled", line, output, err)
 		}
-		all.WriteString(said)
+		all.WriteString(output)
 	}
 	for _, want := range []string{"dbbot did not create shop_before. The partial restore is deleted.", "shop is unchanged. dbbot deleted the partial restore.", "shop is unchanged."} {
 		if !strings.Contains(all.String(), want) {
-			t.Errorf("a stopped restore does not say: %s", want)
+			t.Errorf("messages of cancelled restores = %s\nwant %q", want, all.String(), want)
 		}
 	}
 }
 
-func TestWhatCameOfALostRestore(t *testing.T) {
+func TestOrphanedRestoreReportsWhetherItFinished(t *testing.T) {
 	for _, tt := range []struct {
-		line string
-		came command.ChangeOutcome
-		says string
+		line     string
+		outcome  command.ChangeOutcome
+		wantText string
 	}{
 		{"restore latest over orders", command.ChangeDone, "Restored: OK\n\nshop has the data of the backup.\n\nKept: the replaced database, as shop_old_1"},
 		{"restore latest over orders", command.ChangeNotDone, "Nothing changed\n\nshop is unchanged. dbbot deleted the partial restore.\n\nRemoved: dbbot_scratch_1"},
 		{"restore orders-20261122 into shop_x", command.ChangeDone, "Restored: OK\n\nshop_x has the data of the backup."},
 		{"restore orders-20261122 into shop_x", command.ChangeNotDone, "Nothing changed\n\ndbbot did not create shop_x. The partial restore is deleted."},
 	} {
-		r, _, tools := yard(nights())
-		r.came = restore.OrphanedRunOutcome{IsFinished: tt.came == command.ChangeDone, Repairs: []string{"dbbot_scratch_1"}}
-		if strings.Contains(tt.line, "over") && tt.came == command.ChangeDone {
-			r.came.RetainedName = "shop_old_1"
+		r, _, tools := restoreTools(nightlyBackups())
+		r.orphanedOutcome = restore.OrphanedRunOutcome{IsFinished: tt.outcome == command.ChangeDone, Repairs: []string{"dbbot_scratch_1"}}
+		if strings.Contains(tt.line, "over") && tt.outcome == command.ChangeDone {
+			r.orphanedOutcome.RetainedName = "shop_old_1"
 		}
-		change := changes(t, tools, tt.line)
+		change := parseChange(t, tools, tt.line)
 		planned, err := change.Plan(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
-		happened, view, err := change.InspectOrphaned(t.Context(), approval.Request{ID: 42}, planned.Plan)
-		if happened != tt.came || err != nil || !strings.HasPrefix(view.FormatText(), tt.says) {
-			t.Errorf("%s: %s, %v:\n%s", tt.line, happened, err, view.FormatText())
+		outcome, view, err := change.InspectOrphaned(t.Context(), approval.Request{ID: 42}, planned.Plan)
+		if outcome != tt.outcome || err != nil || !strings.HasPrefix(view.FormatText(), tt.wantText) {
+			t.Errorf("%s: got %s, %v:\n%s\nwant %s:\n%s", tt.line, outcome, err, view.FormatText(), tt.outcome, tt.wantText)
 		}
-		r.fails = ops.ErrUnavailable
-		if happened, _, err = change.InspectOrphaned(t.Context(), approval.Request{}, planned.Plan); happened != command.ChangeUnclear || !errors.Is(err, ops.ErrUnavailable) {
-			t.Errorf("%s, and no answer: %s, %v", tt.line, happened, err)
+		r.changeErr = ops.ErrUnavailable
+		if outcome, _, err = change.InspectOrphaned(t.Context(), approval.Request{}, planned.Plan); outcome != command.ChangeUnclear || !errors.Is(err, ops.ErrUnavailable) {
+			t.Errorf("%s, unreachable server: got %s, %v, want unclear and ErrUnavailable", tt.line, outcome, err)
 		}
 	}
 }
 
-func TestWhatCameOfALostUndo(t *testing.T) {
+func TestOrphanedUndoOrReleaseIsDoneIfRetainedDatabaseIsGone(t *testing.T) {
 	for _, line := range []string{"restore undo orders", "restore release orders"} {
-		r, _, tools := yard(nights())
-		change := changes(t, tools, line)
+		r, _, tools := restoreTools(nightlyBackups())
+		change := parseChange(t, tools, line)
 		planned, err := change.Plan(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
-		r.came.Repairs = []string{"shop takes connections again"}
-		happened, view, err := change.InspectOrphaned(t.Context(), approval.Request{}, planned.Plan)
-		if happened != command.ChangeNotDone || err != nil || !strings.Contains(view.FormatText(), "shop takes connections again") {
-			t.Errorf("%s: still aside: %s, %v: %s", line, happened, err, view.FormatText())
+		r.orphanedOutcome.Repairs = []string{"shop takes connections again"}
+		outcome, view, err := change.InspectOrphaned(t.Context(), approval.Request{}, planned.Plan)
+		if outcome != command.ChangeNotDone || err != nil || !strings.Contains(view.FormatText(), "shop takes connections again") {
+			t.Errorf("%s, still retained: got %s, %v: %s, want not done and the repair", line, outcome, err, view.FormatText())
 		}
-		r.fails = ops.ErrUnavailable
-		if happened, _, err := change.InspectOrphaned(t.Context(), approval.Request{}, planned.Plan); happened != command.ChangeUnclear || !errors.Is(err, ops.ErrUnavailable) {
-			t.Errorf("%s: not put right: %s, %v", line, happened, err)
+		r.changeErr = ops.ErrUnavailable
+		if outcome, _, err := change.InspectOrphaned(t.Context(), approval.Request{}, planned.Plan); outcome != command.ChangeUnclear || !errors.Is(err, ops.ErrUnavailable) {
+			t.Errorf("%s, unreachable server: got %s, %v, want unclear and ErrUnavailable", line, outcome, err)
 		}
-		r.fails = nil
-		r.aside[0].Since = r.aside[0].Since.Add(time.Hour)
-		if happened, _, err := change.InspectOrphaned(t.Context(), approval.Request{}, planned.Plan); happened != command.ChangeDone || err != nil {
-			t.Errorf("%s: another of that name is aside: %s, %v", line, happened, err)
+		r.changeErr = nil
+		r.replaced[0].Since = r.replaced[0].Since.Add(time.Hour)
+		if outcome, _, err := change.InspectOrphaned(t.Context(), approval.Request{}, planned.Plan); outcome != command.ChangeDone || err != nil {
+			t.Errorf("%s, another database of that name is retained: got %s, %v, want done", line, outcome, err)
 		}
 		if again, err := change.Plan(t.Context()); err != nil || string(again.Plan) == string(planned.Plan) {
-			t.Errorf("%s: another of that name has the same plan: %v", line, err)
+			t.Errorf("%s, another database of that name: got the same plan or %v, want another plan", line, err)
 		}
-		r.aside = r.aside[1:]
-		if happened, _, err := change.InspectOrphaned(t.Context(), approval.Request{}, planned.Plan); happened != command.ChangeDone || err != nil {
-			t.Errorf("%s: not aside: %s, %v", line, happened, err)
+		r.replaced = r.replaced[1:]
+		if outcome, _, err := change.InspectOrphaned(t.Context(), approval.Request{}, planned.Plan); outcome != command.ChangeDone || err != nil {
+			t.Errorf("%s, no longer retained: got %s, %v, want done", line, outcome, err)
 		}
 	}
 }
 
-func TestOtherRolesMakeAnotherRestore(t *testing.T) {
-	r, _, tools := yard(nights())
-	change := changes(t, tools, "restore latest over orders")
+func TestRestorePlanChangesWithMissingRoles(t *testing.T) {
+	r, _, tools := restoreTools(nightlyBackups())
+	change := parseChange(t, tools, "restore latest over orders")
 	before, _ := change.Plan(t.Context())
-	r.landing.MissingRoles = []string{"shop_app", "somebody"}
-	r.landing.Current, r.landing.ReplacedDatabase = restore.CurrentState{FreeBytes: 1, DataLoss: &restore.DataLoss{}}, &restore.LiveDatabase{RetainedName: "another"}
+	r.preview.MissingRoles = []string{"shop_app", "somebody"}
+	r.preview.Current, r.preview.ReplacedDatabase = restore.CurrentState{FreeBytes: 1, DataLoss: &restore.DataLoss{}}, &restore.LiveDatabase{RetainedName: "another"}
 	after, err := change.Plan(t.Context())
 	if err != nil || change.DescribeDifference(before.Plan, after.Plan) != "The missing roles have changed since the approval." {
-		t.Errorf("%q, %v", change.DescribeDifference(before.Plan, after.Plan), err)
+		t.Errorf("difference = %q, %v, want changed missing roles", change.DescribeDifference(before.Plan, after.Plan), err)
 	}
 }
 
 // dbbot does not say that it removed what it could not remove.
-func TestWhatARestoreLeavesIsSaid(t *testing.T) {
-	restores, _, tools := yard(nights())
-	restores.fails, restores.left = &ops.Error{Message: "The server went away."}, []string{"The unfinished database dbbot_scratch_1 could not be removed."}
+func TestFailedRestoreReportsLeftoverDatabase(t *testing.T) {
+	restores, _, tools := restoreTools(nightlyBackups())
+	restores.changeErr, restores.leftovers = &ops.Error{Message: "The server went away."}, []string{"The unfinished database dbbot_scratch_1 could not be removed."}
 	for words, want := range map[string]string{
 		"restore latest into shop_before orders": "dbbot did not create shop_before. The unfinished database dbbot_scratch_1 could not be removed.",
 		"restore latest over orders":             "shop is unchanged. The unfinished database dbbot_scratch_1 could not be removed.",
 	} {
-		if said, err := ranAs(t, tools, words); err == nil || !strings.Contains(said, want) || strings.Contains(said, "is removed") {
-			t.Errorf("%s: %v\n%s", words, err, said)
+		if output, err := runAsText(t, tools, words); err == nil || !strings.Contains(output, want) || strings.Contains(output, "is removed") {
+			t.Errorf("%s: got %v\n%s\nwant an error and %q", words, err, output, want)
 		}
 	}
 }
 
 // If the id stands inside the path, dbbot suggests only the form of the command. A corrected line could mean another restore.
-func TestAMistypedRestoreIsOfferedItsForm(t *testing.T) {
-	_, _, tools := yard(nights())
+func TestMistypedRestoreShowsUsageOfBothForms(t *testing.T) {
+	_, _, tools := restoreTools(nightlyBackups())
 	for _, line := range []string{"restore latest ovre orders", "restore latest"} {
 		_, err := All(tools).ParseLine(line)
-		said := ops.ExplainError(err, "")
-		if !strings.Contains(said.Hint, "/db restore <id> into <name>") || !strings.Contains(said.Hint, "/db restore <id> over <database>") {
-			t.Errorf("%s: %+v", line, said)
+		output := ops.ExplainError(err, "")
+		if !strings.Contains(output.Hint, "/db restore <id> into <name>") || !strings.Contains(output.Hint, "/db restore <id> over <database>") {
+			t.Errorf("%s: error = %+v, want both forms of restore in the hint", line, output)
 		}
 	}
 }
 
 // The card of a restore repeats what the last verification could not restore.
-func TestAPlanNamesIncompleteObjects(t *testing.T) {
+func TestRestorePlanListsIncompleteObjects(t *testing.T) {
 	left := backup.IncompleteObject{Object: "foreign key has_parent of public.child", State: "not validated", Why: "it is violated", SQLState: "23503"}
-	store := nights()
+	store := nightlyBackups()
 	store.Backups[0].LastVerification.IncompleteObjects = []backup.IncompleteObject{left}
-	_, _, tools := yard(store)
-	if said := plannedAs(t, tools, "restore latest over orders"); !strings.Contains(said, "has_parent of public.child is not validated") {
-		t.Errorf("%s", said)
+	_, _, tools := restoreTools(store)
+	if output := planAsText(t, tools, "restore latest over orders"); !strings.Contains(output, "has_parent of public.child is not validated") {
+		t.Errorf("plan = %s\nwant the foreign key that is not validated", output)
 	}
 }
 
-func TestWhatARestoreLosesIsSaid(t *testing.T) {
+func TestDataLossDescriptionComparesRowCounts(t *testing.T) {
 	lost := restore.DataLoss{
 		ChangedTables: []restore.TableChange{{Name: "public.orders", LiveRows: 2_401_220, BackupRows: 2_400_000, IsEstimate: true}, {Name: "public.lines", LiveRows: -1, BackupRows: 1}, {Name: "public.items", LiveRows: 7, BackupRows: 8}},
 		MissingTables: []string{"public.gifts"},
 	}
 	want := "orders has about 2,401,220 rows now, and 2,400,000 rows in the backup. lines has an unknown number of rows now, and 1 row in the backup. items has 7 rows now, and 8 rows in the backup. gifts is not in the backup."
 	if got := strings.Join(backups.DescribeDataLoss(lost), " "); got != want {
-		t.Errorf("got %s", got)
+		t.Errorf("got %s, want %s", got, want)
 	}
 	lost.MissingTables = []string{"shop.gifts"}
 	if got := backups.DescribeDataLoss(lost); !strings.HasPrefix(got[0], "public.orders has") || got[3] != "shop.gifts is not in the backup." {
-		t.Errorf("of two schemas: %s", got)
+		t.Errorf("with two schemas: got %s, want qualified names", got)
 	}
 }

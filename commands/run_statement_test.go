@@ -8,10 +8,10 @@ import (
 	"github.com/dbbot/dbbot/ops/policy"
 )
 
-// TestStatementsAsPeopleTypeThem checks which call dbbot makes of typed SQL, or which answer it gives at once.
-func TestStatementsAsPeopleTypeThem(t *testing.T) {
+// TestRunParsesTypedSQLOrRefusesIt checks which call dbbot makes of typed SQL, or which answer it gives at once.
+func TestRunParsesTypedSQLOrRefusesIt(t *testing.T) {
 	rules := policy.Policy{Entries: []policy.Entry{{Environments: []string{"*"}, Run: policy.StatementKinds{"upkeep", "rows", "rights", "schema"}}}}
-	c := All(Tools{Targets: shop, Statements: able{}, Policy: rules})
+	c := All(Tools{Targets: shopTargets, Statements: stubStatementRunner{}, Policy: rules})
 	for line, want := range map[string]string{
 		"run ```UPDATE users\nSET active = false -- they left\nWHERE id = 3;``` orders": "run \"UPDATE users\nSET active = false -- they left\nWHERE id = 3\" orders",
 		"run delete from carts where id = 4 orders -- ordered twice":                    `run "delete from carts where id = 4" orders`,

@@ -7,7 +7,7 @@ import (
 	"github.com/dbbot/dbbot/ops/approval"
 )
 
-func TestSaying(t *testing.T) {
+func TestFormatRequestCallOmitsButtonOnlyArguments(t *testing.T) {
 	tests := []struct{ command, words, want string }{
 		{"terminate", "terminate 4242 orders", "terminate 4242 orders"},
 		{"terminate", "terminate 4242 orders started=2026-11-23T01:07:22.531514Z since=2026-11-23T01:07:23Z", "terminate 4242 orders"},
@@ -18,7 +18,7 @@ func TestSaying(t *testing.T) {
 	}
 	for _, tt := range tests {
 		if got := command.FormatRequestCall(approval.Request{Command: tt.command, EncodedCall: tt.words}); got != tt.want {
-			t.Errorf("%s: %s, want %s", tt.words, got, tt.want)
+			t.Errorf("%s: got %s, want %s", tt.words, got, tt.want)
 		}
 	}
 }

@@ -16,17 +16,17 @@ import (
 // fakeSchema has the same tables in every database except archive, which is down.
 type fakeSchema struct{ *testing.T }
 
-func (f fakeSchema) asked(database string) postgres.ReportHeader {
+func (f fakeSchema) header(database string) postgres.ReportHeader {
 	target := ops.Target{Database: database, Environment: "production"}
 	a := postgres.ReportHeader{Target: target, At: noon, Took: 12 * time.Millisecond}
 	if a.Server.Value.User = "dbbot"; database == "archive" {
-		a.Down = down(archive).Down
+		a.Down = downStatus(archive).Down
 	}
 	return a
 }
 
 func (f fakeSchema) Sizes(_ context.Context, database string) postgres.SizeReport {
-	s := postgres.SizeReport{ReportHeader: f.asked(database)}
+	s := postgres.SizeReport{ReportHeader: f.header(database)}
 	s.Size.Value = postgres.Size{Bytes: 13 << 30, Growth: &postgres.Growth{Bytes: 40 << 20, Period: 60 * minutes}}
 	s.Tables.Value = postgres.TableSizes{Count: 1204, Largest: []postgres.TableSize{
 		{Name: "public.orders", PartitionCount: 1, RowBytes: 6 << 30, IndexBytes: 3 << 30, TOASTBytes: 1 << 28, Growth: &postgres.Growth{Bytes: 38 << 20, Period: 60 * minutes}},
@@ -54,7 +54,7 @@ func (f fakeSchema) DatabaseSizes(ctx context.Context, databases []string) (all 
 }
 
 func (f fakeSchema) FindIndexProblems(_ context.Context, database string) postgres.IndexReport {
-	x := postgres.IndexReport{ReportHeader: f.asked(database)}
+	x := postgres.IndexReport{ReportHeader: f.header(database)}
 	x.Unused.Value.SinceReset = 40 * days
 	if database != "orders" {
 		return x
@@ -76,7 +76,7 @@ func (f fakeSchema) FindIndexProblems(_ context.Context, database string) postgr
 }
 
 func (f fakeSchema) TableList(_ context.Context, database string) postgres.TableListReport {
-	l := postgres.TableListReport{ReportHeader: f.asked(database)}
+	l := postgres.TableListReport{ReportHeader: f.header(database)}
 	l.Tables.Value = postgres.ListedTables{Count: 12_000, Tables: []postgres.ListedTable{
 		{Name: "public.items", Bytes: 9 << 30, Rows: 51_204_331, DeadRows: 120_000, SinceVacuum: 50 * minutes},
 		{Name: "public.customers", Bytes: 1 << 30, Rows: 204_331},
@@ -88,7 +88,7 @@ func (f fakeSchema) TableList(_ context.Context, database string) postgres.Table
 }
 
 func (f fakeSchema) Table(_ context.Context, database, table string) postgres.TableReport {
-	r := postgres.TableReport{ReportHeader: f.asked(database)}
+	r := postgres.TableReport{ReportHeader: f.header(database)}
 	switch table {
 	case "bills":
 		r.Lookup.Value.MatchingNames = []string{"archive.bills", "sales.bills"}
@@ -97,12 +97,12 @@ func (f fakeSchema) Table(_ context.Context, database, table string) postgres.Ta
 	case "unread":
 		r.Lookup.Fault = &ops.Error{Message: "took longer than 1.0 s", Hint: "Refresh to try again."}
 	default:
-		r.Lookup.Value = items()
+		r.Lookup.Value = itemsTable()
 	}
 	return r
 }
 
-func items() postgres.TableLookup {
+func itemsTable() postgres.TableLookup {
 	return postgres.TableLookup{
 		MatchingNames: []string{"public.items", "archive.items"},
 		Table: &postgres.TableProperties{
@@ -134,52 +134,52 @@ func items() postgres.TableLookup {
 }
 
 func schemaTools(t *testing.T) Tools {
-	box := toolbox(t)
-	box.Reader = reading(fakeSchema{t})
-	return box
+	tools := statusTools(t)
+	tools.Reader = fakeReader(fakeSchema{t})
+	return tools
 }
 
-func TestSchemaQuestions(t *testing.T) {
-	box := schemaTools(t)
+func TestSizesIndexesAndTablesMatchGoldenFiles(t *testing.T) {
+	tools := schemaTools(t)
 	for file, line := range map[string]string{
 		"sizes_all": "sizes", "sizes_orders": "sizes orders", "sizes_down": "sizes archive", "indexes_all": "indexes", "indexes_orders": "indexes orders", "indexes_well": "indexes reporting",
 		"tables_list": "tables orders", "tables_one": "tables items orders", "tables_several": "tables bills orders", "tables_near": "tables sales.itmes orders",
 	} {
-		golden(t, file+".golden", asks(t, box, lee, line).FormatText()+"\n")
+		expectGolden(t, file+".golden", ask(t, tools, lee, line).FormatText()+"\n")
 	}
-	if view := asks(t, box, lee, "tables unread orders"); view.Severity != ops.Unknown || !strings.Contains(view.FormatText(), "Took longer than 1.0 s") {
-		t.Errorf("got %s", view.FormatText())
+	if view := ask(t, tools, lee, "tables unread orders"); view.Severity != ops.Unknown || !strings.Contains(view.FormatText(), "Took longer than 1.0 s") {
+		t.Errorf("got %s\nwant severity unknown and the timeout", view.FormatText())
 	}
 	if got := command.FormatCall(command.TableButton(`public."Post"`, orders).Call); got != "tables public.Post orders" {
-		t.Errorf("got %s", got)
+		t.Errorf("button = %s, want tables public.Post orders", got)
 	}
-	box.Targets = nil
-	if got := asks(t, box, lee, "sizes").FormatText(); got != "Sizes\n\nNo database is configured." {
-		t.Errorf("got %s", got)
+	tools.Targets = nil
+	if got := ask(t, tools, lee, "sizes").FormatText(); got != "Sizes\n\nNo database is configured." {
+		t.Errorf("got %s\nwant that no database is configured", got)
 	}
 }
 
-func TestTableThatIsNot(t *testing.T) {
+func TestUnknownTableIsRefused(t *testing.T) {
 	call, err := All(schemaTools(t)).ParseLine("tables zzz orders")
 	if err != nil {
 		t.Fatal(err)
 	}
 	if _, err = call.Answer(t.Context(), lee, call.Targets); err == nil || err.Error() != "There is no table called “zzz” in orders." {
-		t.Errorf("got %v", err)
+		t.Errorf("error = %v, want that there is no such table", err)
 	}
 }
 
 // If a word names both a database and a table, dbbot takes it for the database, and a button shows the table.
-func TestTableCalledLikeItsDatabase(t *testing.T) {
-	box := schemaTools(t)
-	got := buttons(asks(t, box, lee, "tables orders"))
+func TestTableWithNameOfItsDatabaseCanBeShown(t *testing.T) {
+	tools := schemaTools(t)
+	got := listButtons(ask(t, tools, lee, "tables orders"))
 	if !slices.Contains(got, "Table orders: tables public.orders orders") {
-		t.Errorf("got %q", got)
+		t.Errorf("buttons = %q, want one for the table orders", got)
 	}
-	if view := asks(t, box, lee, "tables public.orders orders"); !strings.HasPrefix(view.Title, "Table ") {
-		t.Errorf("the button gives %q", view.Title)
+	if view := ask(t, tools, lee, "tables public.orders orders"); !strings.HasPrefix(view.Title, "Table ") {
+		t.Errorf("command of the button: title = %q, want a table", view.Title)
 	}
-	if view := asks(t, box, lee, `tables orders orders`); !strings.HasPrefix(view.Title, "Table ") {
-		t.Errorf("both words give %q", view.Title)
+	if view := ask(t, tools, lee, `tables orders orders`); !strings.HasPrefix(view.Title, "Table ") {
+		t.Errorf("name typed twice: title = %q, want a table", view.Title)
 	}
 }

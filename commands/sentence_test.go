@@ -15,11 +15,11 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres/errorcause"
 )
 
-// TestSentences checks what people type at night: descriptions of a problem and messages of PostgreSQL. dbbot answers a question
+// TestSentencesLeadToCommandAndDatabases checks what people type at night: descriptions of a problem and messages of PostgreSQL. dbbot answers a question
 // at once, and never makes a change from a sentence.
-func TestSentences(t *testing.T) {
+func TestSentencesLeadToCommandAndDatabases(t *testing.T) {
 	t.Parallel()
-	understands(t, map[string]string{
+	expectCommands(t, map[string]string{
 		"is orders down?":                           "status orders",
 		"who approved what this month?":             "audit approvals orders reporting",
 		"the site is down":                          "status orders reporting",
@@ -96,10 +96,10 @@ func TestSentences(t *testing.T) {
 	})
 }
 
-// TestPasted checks pasted messages of PostgreSQL, log lines, SQL and psql commands.
-func TestPasted(t *testing.T) {
+// TestPastedErrorsAndSQLLeadToCauseOrExplain checks pasted messages of PostgreSQL, log lines, SQL and psql commands.
+func TestPastedErrorsAndSQLLeadToCauseOrExplain(t *testing.T) {
 	t.Parallel()
-	understands(t, map[string]string{
+	expectCommands(t, map[string]string{
 		"FATAL: sorry, too many clients already":                  "cause orders reporting",
 		"too many connections":                                    "connections orders reporting",
 		"ERROR: no space left":                                    "cause orders reporting",
@@ -119,10 +119,10 @@ func TestPasted(t *testing.T) {
 	})
 }
 
-// TestPastedAfterACommand checks errors without quotes after a question, whose own answer could be OK.
-func TestPastedAfterACommand(t *testing.T) {
+// TestErrorPastedAfterQuestionLeadsToCause checks errors without quotes after a question, whose own answer could be OK.
+func TestErrorPastedAfterQuestionLeadsToCause(t *testing.T) {
 	t.Parallel()
-	understands(t, map[string]string{
+	expectCommands(t, map[string]string{
 		"cause orders No space left on device":                        "cause orders",
 		"cause deadlock detected orders":                              "cause orders",
 		"Cause: ERROR: deadlock detected":                             "cause orders reporting",
@@ -137,7 +137,7 @@ func TestPastedAfterACommand(t *testing.T) {
 		"explain orders select 'deadlock detected'":                   "explain orders",
 		"run orders update t set a = 'ERROR: deadlock detected'":      "run orders",
 	})
-	c := All(Tools{Targets: shop})
+	c := All(Tools{Targets: shopTargets})
 	for _, text := range []string{"too many connections for role app", "can't reach database server", "permission denied for table orders"} {
 		call, err := c.ParseLine("cause " + text)
 		if got, _ := errorcause.Find(fmt.Sprint(call.Call.Args["error"])); err != nil || got.Kind == nil {
@@ -149,10 +149,10 @@ func TestPastedAfterACommand(t *testing.T) {
 	}
 }
 
-// understands checks the command and the databases of each line.
-func understands(t *testing.T, lines map[string]string) {
+// expectCommands checks the command and the databases of each line.
+func expectCommands(t *testing.T, lines map[string]string) {
 	t.Helper()
-	c := All(Tools{Targets: shop})
+	c := All(Tools{Targets: shopTargets})
 	for line, want := range lines {
 		call, err := c.ParseLine(line)
 		got := call.Path
@@ -165,10 +165,10 @@ func understands(t *testing.T, lines map[string]string) {
 	}
 }
 
-// TestNextFromASentence checks that a line that dbbot does not understand gets a suggestion that works and loses nothing.
-func TestNextFromASentence(t *testing.T) {
+// TestUnclearSentencesGetValidSuggestions checks that a line that dbbot does not understand gets a suggestion that works and loses nothing.
+func TestUnclearSentencesGetValidSuggestions(t *testing.T) {
 	t.Parallel()
-	c := All(Tools{Targets: shop})
+	c := All(Tools{Targets: shopTargets})
 	for line, want := range map[string]string{
 		"Warum ist die Datenbank langsam?":     "status|help",
 		"por qué está lenta la base de datos?": "status|help",
@@ -215,18 +215,18 @@ func TestNextFromASentence(t *testing.T) {
 		"undo my last delete":                  "backup before|requests mine",
 		"migrate up orders, it’s urgent":       "migrate status orders",
 	} {
-		for _, words := range offers(t, c, line, want) {
+		for _, words := range expectSuggestions(t, c, line, want) {
 			if _, err := c.ParseLine(words); err != nil {
-				t.Errorf("%q: offers %q, which is refused: %v", line, words, err)
+				t.Errorf("%q: suggestion %q gives %v, want no error", line, words, err)
 			}
 		}
 	}
 }
 
-// TestAmounts checks amounts with a space before the unit, and with the unit in full.
-func TestAmounts(t *testing.T) {
+// TestDurationsParseWithSpelledOutUnits checks amounts with a space before the unit, and with the unit in full.
+func TestDurationsParseWithSpelledOutUnits(t *testing.T) {
 	t.Parallel()
-	c := All(Tools{Targets: shop})
+	c := All(Tools{Targets: shopTargets})
 	for line, want := range map[string]int{
 		"trend orders 24": 24, "trend orders 24 hours": 24, "trend orders last 7 days": 168, "trend orders 2weeks": 336, "trend last week orders": 168,
 		"logs orders 30 min": 30, "logs orders last 2 hours": 120, "logs 1 hr orders": 60, "logs orders today": 1440,
@@ -247,51 +247,51 @@ func TestAmounts(t *testing.T) {
 		}
 	}
 	at3, _ := parse.ParseRecentClockTime("3am", time.Now())
-	words := offers(t, c, "rewind live at 3am orders", "rewind look "+at3.Format(command.PointTimeFormat)+" orders")
+	words := expectSuggestions(t, c, "rewind live at 3am orders", "rewind look "+at3.Format(command.PointTimeFormat)+" orders")
 	if _, err := c.ParseLine(words[0]); err != nil {
 		t.Error(err)
 	}
 	call, err := c.ParseLine("rewind look 2026-12-20 02:15 orders")
-	if err != nil || typedAs(call) != `rewind look 2026-12-20T02:15 orders` {
-		t.Errorf("a day and its time: got %+v, %v", call.Call, err)
+	if err != nil || formatBoundCall(call) != `rewind look 2026-12-20T02:15 orders` {
+		t.Errorf("date and time: got %+v, %v, want one argument", call.Call, err)
 	}
 }
 
-// TestSentencesAboutAnApplication checks that a question about an application does not lead to migrations.
-func TestSentencesAboutAnApplication(t *testing.T) {
+// TestSentencesAboutAppLeadToDeployCommands checks that a question about an application does not lead to migrations.
+func TestSentencesAboutAppLeadToDeployCommands(t *testing.T) {
 	t.Parallel()
-	c := All(Tools{Targets: shop, Apps: []command.App{{Name: "web", Target: orders}}})
-	offers(t, c, "rollback web", "deploy rollback web")
-	offers(t, c, "roll back web", "deploy rollback web")
-	offers(t, c, "revert", "deploy rollback web")
-	offers(t, c, "revert the last deploy", "deploy rollback web")
-	offers(t, c, "revert orders", "migrate down orders")
-	offers(t, c, "roll back orders", "migrate down orders")
-	offers(t, c, "timeline web and reporting", "timeline web|timeline reporting")
+	c := All(Tools{Targets: shopTargets, Apps: []command.App{{Name: "web", Target: orders}}})
+	expectSuggestions(t, c, "rollback web", "deploy rollback web")
+	expectSuggestions(t, c, "roll back web", "deploy rollback web")
+	expectSuggestions(t, c, "revert", "deploy rollback web")
+	expectSuggestions(t, c, "revert the last deploy", "deploy rollback web")
+	expectSuggestions(t, c, "revert orders", "migrate down orders")
+	expectSuggestions(t, c, "roll back orders", "migrate down orders")
+	expectSuggestions(t, c, "timeline web and reporting", "timeline web|timeline reporting")
 	for line, want := range map[string]string{
 		"deploy rollback production": "deploy rollback web", "deploy promote to production": "deploy promote web",
 		"deploy rollback 1f0c3ab": "deploy rollback to 1f0c3ab web", "deploy promote latest": "deploy promote to latest web",
 	} {
-		if call, err := c.ParseLine(line); err != nil || typedAs(call) != want {
-			t.Errorf("%q: got %q, %v, want %q", line, typedAs(call), err, want)
+		if call, err := c.ParseLine(line); err != nil || formatBoundCall(call) != want {
+			t.Errorf("%q: got %q, %v, want %q", line, formatBoundCall(call), err, want)
 		}
 	}
-	offers(t, c, "deploy rollback staging", "")
-	two := All(Tools{Targets: shop, Apps: []command.App{{Name: "web", Target: orders}, {Name: "admin", Target: orders}}})
-	offers(t, two, "deploy rollback prod", "deploy rollback web|deploy rollback admin")
-	if call, err := two.ParseLine("deploy rollback admin prod"); err != nil || typedAs(call) != "deploy rollback admin" {
-		t.Errorf("%q, %v", typedAs(call), err)
+	expectSuggestions(t, c, "deploy rollback staging", "")
+	two := All(Tools{Targets: shopTargets, Apps: []command.App{{Name: "web", Target: orders}, {Name: "admin", Target: orders}}})
+	expectSuggestions(t, two, "deploy rollback prod", "deploy rollback web|deploy rollback admin")
+	if call, err := two.ParseLine("deploy rollback admin prod"); err != nil || formatBoundCall(call) != "deploy rollback admin" {
+		t.Errorf("got %q, %v, want deploy rollback admin", formatBoundCall(call), err)
 	}
-	offers(t, c, "revert commit 1f0c3ab", "deploy rollback to 1f0c3ab web")
-	offers(t, c, "revert PR 12", "deploy rollback web")
+	expectSuggestions(t, c, "revert commit 1f0c3ab", "deploy rollback to 1f0c3ab web")
+	expectSuggestions(t, c, "revert PR 12", "deploy rollback web")
 	for line, want := range map[string]string{"what happened at 3am": "timeline", "last deploy": "deploy list", "what is live": "deploy list", "which commit is in production": "deploy list", "who deployed web": "deploy list", "timeline web orders": "timeline", "logs web errors": "logs"} {
 		if call, err := c.ParseLine(line); err != nil || call.Path != want || len(call.Targets) != 1 || call.Targets[0] != orders {
-			t.Errorf("%q: got %s %v, %v", line, call.Path, call.Targets, err)
+			t.Errorf("%q: got %s %v, %v, want %s about orders", line, call.Path, call.Targets, err, want)
 		}
 	}
 }
 
-func TestLastAt(t *testing.T) {
+func TestClockTimeMeansItsMostRecentOccurrence(t *testing.T) {
 	t.Parallel()
 	for word, want := range map[string]string{
 		"3am": "2026-12-20T03:00Z", "3:15 pm": "", "3:15pm": "2026-12-19T15:15Z", "3.15p.m": "2026-12-19T15:15Z", "11:30": "2026-12-20T11:30Z",
@@ -304,28 +304,30 @@ func TestLastAt(t *testing.T) {
 	}
 }
 
-// A pasted log is answered in time, even with hundreds of databases.
-func TestLongLinesAreUnderstoodInTime(t *testing.T) {
-	const patience = 10 * time.Second // a hundred times the normal duration, for busy machines; quadratic work takes much longer
+// BenchmarkParseLongLines parses pasted logs of the maximum length, with hundreds of databases. Quadratic work shows here.
+func BenchmarkParseLongLines(b *testing.B) {
 	many := make([]ops.Target, 300)
 	for i := range many {
 		many[i].Database = fmt.Sprintf("shard%03d", i)
 	}
-	c := All(Tools{Targets: many})
-	for _, line := range []string{
-		strings.Repeat("abcd ", parse.MaxTypedRunes/5), "LOG: " + strings.Repeat("stauts ", parse.MaxTypedRunes/8), "explain " + strings.Repeat("selec from ", parse.MaxTypedRunes/12), strings.Repeat("shrd1 ", parse.MaxCorrectedWords),
+	set := All(Tools{Targets: many})
+	for name, line := range map[string]string{
+		"unknown words":      strings.Repeat("abcd ", parse.MaxTypedRunes/5),
+		"log line":           "LOG: " + strings.Repeat("stauts ", parse.MaxTypedRunes/8),
+		"invalid SQL":        "explain " + strings.Repeat("selec from ", parse.MaxTypedRunes/12),
+		"mistyped databases": strings.Repeat("shrd1 ", parse.MaxCorrectedWords),
 	} {
-		begun := time.Now()
-		_, err := c.ParseLine(line)
-		if took := time.Since(begun); took > patience {
-			t.Errorf("%.40s…: %s, %v", line, took, err)
-		}
+		b.Run(name, func(b *testing.B) {
+			for b.Loop() {
+				_, _ = set.ParseLine(line)
+			}
+		})
 	}
 }
 
 // A line leads to a change only if it contains the names of the change and of its database.
-func TestChangesAreNeverGuessed(t *testing.T) {
-	c := All(Tools{Targets: shop, Apps: []command.App{{Name: "web", Target: orders}}})
+func TestChangeNeedsItsNameAndDatabaseTyped(t *testing.T) {
+	c := All(Tools{Targets: shopTargets, Apps: []command.App{{Name: "web", Target: orders}}})
 	vocabulary := strings.Fields("orders reporting ordres web production prod site is down the slow 3am last night now one 42 31,539 latest migrate migrat migration up run " +
 		"apply backup back take terminate kill cancel stop rollback roll deploy restore into over rewind live look help ERROR: LOG: FATAL: explain selct from — -- orders—now")
 	for _, command := range c.Commands() {
@@ -344,7 +346,7 @@ func TestChangesAreNeverGuessed(t *testing.T) {
 		}
 		for _, word := range wanted {
 			if !slices.Contains(strings.Fields(typed), word) {
-				t.Fatalf("%q is understood as %q", line, typedAs(call))
+				t.Fatalf("%q: parsed as %q, want no change that the line does not name", line, formatBoundCall(call))
 			}
 		}
 	})

@@ -7,8 +7,8 @@ import (
 	"github.com/dbbot/dbbot/ops"
 )
 
-func TestSeriesAsPeopleTypeIt(t *testing.T) {
-	c := All(Tools{Targets: shop, Statements: able{}})
+func TestSeriesArgumentsAreParsedOrRefused(t *testing.T) {
+	c := All(Tools{Targets: shopTargets, Statements: stubStatementRunner{}})
 	for line, want := range map[string]string{
 		"series 200 30m carts,users orders -- remove duplicates": "series 200 30m carts users orders",
 		"series carts 200 30 orders":                             "series 200 30m carts orders",

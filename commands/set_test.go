@@ -14,8 +14,8 @@ import (
 
 var update = flag.Bool("update", false, "write the golden files of testdata again")
 
-// golden compares a text with a file in testdata, or updates the file.
-func golden(t *testing.T, name, got string) {
+// expectGolden compares a text with a file in testdata, or updates the file.
+func expectGolden(t *testing.T, name, got string) {
 	t.Helper()
 	file := "testdata/" + name
 	if *update {
@@ -28,25 +28,25 @@ func golden(t *testing.T, name, got string) {
 		t.Fatal(err)
 	}
 	if got != string(want) {
-		t.Errorf("%s differs (go test ./commands -update writes it again); got:\n%s", file, got)
+		t.Errorf("%s differs (go test -update writes it again)\ngot:\n%s\nwant:\n%s", file, got, want)
 	}
 }
 
 // The golden file lists all commands on one page, so that a review shows a new command or a changed risk.
-func TestSetOnOnePage(t *testing.T) {
+func TestCommandCatalogMatchesGoldenFile(t *testing.T) {
 	var page strings.Builder
-	for _, about := range All(Tools{Targets: shop}).Commands() {
+	for _, about := range All(Tools{Targets: shopTargets}).Commands() {
 		fmt.Fprintf(&page, "%-52s %-8s %s\n", about.Usage(), about.Risk, about.Summary)
 	}
-	golden(t, "catalog.golden", page.String())
+	expectGolden(t, "catalog.golden", page.String())
 }
 
-func TestEveryExampleIsUnderstood(t *testing.T) {
-	catalogue := All(Tools{Targets: shop, Apps: []command.App{{Name: "web", Target: orders}}})
+func TestEveryExampleParsesToItsCommand(t *testing.T) {
+	catalogue := All(Tools{Targets: shopTargets, Apps: []command.App{{Name: "web", Target: orders}}})
 	for _, about := range catalogue.Commands() {
 		call, err := catalogue.ParseLine(about.Example)
 		if err != nil || call.Path != about.Path {
-			t.Errorf("the example %q of %q is understood as %q: %v", about.Example, about.Path, call.Path, err)
+			t.Errorf("example %q: want command %q, got %q, %v", about.Example, about.Path, call.Path, err)
 		}
 	}
 }
@@ -54,9 +54,9 @@ func TestEveryExampleIsUnderstood(t *testing.T) {
 func TestIncompleteDeclarationsPanic(t *testing.T) {
 	whole := command.CommandInfo{Path: "locks", Chapter: "Slow or stuck", Risk: ops.RiskRead, Summary: "who waits", Example: "locks"}
 	tests := []struct {
-		name  string
-		spoil func(*command.CommandInfo)
-		want  string
+		name   string
+		modify func(*command.CommandInfo)
+		want   string
 	}{
 		{"no path", func(a *command.CommandInfo) { a.Path = "" }, "the path must be"},
 		{"capitals", func(a *command.CommandInfo) { a.Path = "Locks" }, "the path must be"},
@@ -70,49 +70,49 @@ func TestIncompleteDeclarationsPanic(t *testing.T) {
 		{"a question that changes", func(a *command.CommandInfo) { a.Risk = ops.RiskDestroy }, "a Question has the risk read"},
 		{"no name", func(a *command.CommandInfo) { a.Args = []command.Arg{{Hint: "x"}} }, `argument ""`},
 		{"no hint", func(a *command.CommandInfo) { a.Args = []command.Arg{{Name: "x"}} }, `argument "x"`},
-		{"twice the same", func(a *command.CommandInfo) { a.Args = []command.Arg{id, id} }, `argument "id"`},
+		{"twice the same", func(a *command.CommandInfo) { a.Args = []command.Arg{idArg, idArg} }, `argument "id"`},
 	}
 	for _, tt := range tests {
 		about := whole
-		tt.spoil(&about)
-		if got := panics(func(Tools) command.Command { return command.QuestionCommand(command.Question[int]{CommandInfo: about}) }); !strings.Contains(got, tt.want) {
-			t.Errorf("%s: %q, want %q", tt.name, got, tt.want)
+		tt.modify(&about)
+		if got := capturePanicOfSet(func(Tools) command.Command { return command.QuestionCommand(command.Question[int]{CommandInfo: about}) }); !strings.Contains(got, tt.want) {
+			t.Errorf("%s: panic = %q, want %q", tt.name, got, tt.want)
 		}
 	}
-	if got := panics(echo("locks"), echo("locks")); !strings.Contains(got, "registered twice") {
-		t.Errorf("duplicate: %q", got)
+	if got := capturePanicOfSet(echoCommand("locks"), echoCommand("locks")); !strings.Contains(got, "registered twice") {
+		t.Errorf("duplicate: panic = %q, want registered twice", got)
 	}
-	if got := panics(func(Tools) command.Command {
+	if got := capturePanicOfSet(func(Tools) command.Command {
 		return command.ChangeCommand(command.Change[int, int]{CommandInfo: whole})
 	}); !strings.Contains(got, "a Change has not") {
-		t.Errorf("a change that reads: %q", got)
+		t.Errorf("change with the risk read: panic = %q, want one about the risk", got)
 	}
-	for name, spoil := range map[string]func(*command.Change[steps, steps]){
-		"Parse": func(c *command.Change[steps, steps]) { c.Parse = nil }, "Plan": func(c *command.Change[steps, steps]) { c.Plan = nil },
-		"Run": func(c *command.Change[steps, steps]) { c.Run = nil }, "Look": func(c *command.Change[steps, steps]) { c.InspectOrphaned = nil },
+	for name, modify := range map[string]func(*command.Change[fakePlan, fakePlan]){
+		"Parse": func(c *command.Change[fakePlan, fakePlan]) { c.Parse = nil }, "Plan": func(c *command.Change[fakePlan, fakePlan]) { c.Plan = nil },
+		"Run": func(c *command.Change[fakePlan, fakePlan]) { c.Run = nil }, "Look": func(c *command.Change[fakePlan, fakePlan]) { c.InspectOrphaned = nil },
 	} {
-		part := forward
-		spoil(&part)
-		if got := panics(func(Tools) command.Command { return command.ChangeCommand(part) }); !strings.Contains(got, "needs Parse, Plan, Run and Look") {
-			t.Errorf("a change without %s: %q", name, got)
+		part := fakeChange
+		modify(&part)
+		if got := capturePanicOfSet(func(Tools) command.Command { return command.ChangeCommand(part) }); !strings.Contains(got, "needs Parse, Plan, Run and Look") {
+			t.Errorf("change without %s: panic = %q, want one about its functions", name, got)
 		}
 	}
-	if got := panics(func(Tools) command.Command { return command.ChangeCommand(forward) }, echo("locks"), echo("locks now")); got != "" {
-		t.Errorf("whole declarations: %q", got)
+	if got := capturePanicOfSet(func(Tools) command.Command { return command.ChangeCommand(fakeChange) }, echoCommand("locks"), echoCommand("locks now")); got != "" {
+		t.Errorf("complete declarations: panic = %q, want none", got)
 	}
 }
 
-func panics(makers ...func(Tools) command.Command) (said string) {
+func capturePanicOfSet(makers ...func(Tools) command.Command) (output string) {
 	defer func() {
 		if r := recover(); r != nil {
-			said = fmt.Sprint(r)
+			output = fmt.Sprint(r)
 		}
 	}()
-	newTestSet(nil, makers)
+	newSetOf(nil, makers)
 	return ""
 }
 
-func newTestSet(databases []ops.Target, constructors []func(Tools) command.Command) parse.CommandSet {
+func newSetOf(databases []ops.Target, constructors []func(Tools) command.Command) parse.CommandSet {
 	var set parse.CommandSet
 	tools := Tools{Targets: databases, declarations: func() []command.CommandInfo { return set.Commands() }}
 	set = parse.NewCommandSet(databases, nil, ops.Map(constructors, func(newCommand func(Tools) command.Command) command.Command { return newCommand(tools) }))

@@ -9,8 +9,8 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
-func TestSettings(t *testing.T) {
-	s := postgres.SettingsReport{ReportHeader: askedAs(well(orders))}
+func TestSettingsAnswersMatchGoldenFiles(t *testing.T) {
+	s := postgres.SettingsReport{ReportHeader: headerOf(healthyStatus(orders))}
 	s.Safety.Value = postgres.SafetySettings{SSL: true, Durable: true, PasswordEncryption: "scram-sha-256", HasStatStatements: true}
 	s.Archiver.Value = postgres.Archiver{On: true, SinceLastSuccess: 2 * minutes}
 	s.Autovacuum.Value.On = true
@@ -31,13 +31,13 @@ func TestSettings(t *testing.T) {
 	}
 	s.Files.Fault = &ops.Error{Message: "no permission to read", Hint: `GRANT SELECT ON pg_file_settings TO "dbbot";`}
 	other := s
-	other.ReportHeader = askedAs(well(reporting))
-	box := toolbox(t)
-	box.Reader = reading(fakeReports{settings: map[string]postgres.SettingsReport{"orders": s, "reporting": other, "archive": {ReportHeader: askedAs(down(archive))}}})
-	all := regexp.MustCompile(`Read .*`).ReplaceAllString(asks(t, box, lee, "settings").FormatText(), "Read.")
-	golden(t, "settings.golden", all+"\n")
-	golden(t, "settings_orders.golden", asks(t, box, lee, "settings orders").FormatText()+"\n")
-	if text := asks(t, box, lee, "settings archive").FormatText(); !strings.Contains(text, "archive has no free connections.") {
-		t.Errorf("got %s", text)
+	other.ReportHeader = headerOf(healthyStatus(reporting))
+	tools := statusTools(t)
+	tools.Reader = fakeReader(fakeReports{settings: map[string]postgres.SettingsReport{"orders": s, "reporting": other, "archive": {ReportHeader: headerOf(downStatus(archive))}}})
+	all := regexp.MustCompile(`Read .*`).ReplaceAllString(ask(t, tools, lee, "settings").FormatText(), "Read.")
+	expectGolden(t, "settings.golden", all+"\n")
+	expectGolden(t, "settings_orders.golden", ask(t, tools, lee, "settings orders").FormatText()+"\n")
+	if text := ask(t, tools, lee, "settings archive").FormatText(); !strings.Contains(text, "archive has no free connections.") {
+		t.Errorf("got %s\nwant the error of archive", text)
 	}
 }

@@ -10,24 +10,24 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
-type fakeRights postgres.SetupReport
+type fakeSetup postgres.SetupReport
 
-func (f fakeRights) CheckSetup(context.Context, string, []postgres.Duty) postgres.SetupReport {
+func (f fakeSetup) CheckSetup(context.Context, string, []postgres.Duty) postgres.SetupReport {
 	return postgres.SetupReport(f)
 }
 
-func rights(m postgres.MissingSetup) fakeRights {
-	s := fakeRights{Missing: postgres.Reading[postgres.MissingSetup]{Value: m}}
+func newFakeSetup(m postgres.MissingSetup) fakeSetup {
+	s := fakeSetup{Missing: postgres.Reading[postgres.MissingSetup]{Value: m}}
 	s.At = noon
 	return s
 }
 
-func TestSetup(t *testing.T) {
-	box := Tools{Targets: []ops.Target{orders}, Databases: map[string]command.Database{"orders": {Duties: []postgres.Duty{{Name: "read", Role: `watch"er`}}}}}
+func TestSetupAnswersMatchGoldenFiles(t *testing.T) {
+	tools := Tools{Targets: []ops.Target{orders}, Databases: map[string]command.Database{"orders": {Duties: []postgres.Duty{{Name: "read", Role: `watch"er`}}}}}
 	complete := []postgres.DutyAccount{{Duty: "read", Role: "dbbot", ConfiguredRole: "dbbot"}, {Duty: "backup", Role: "keeper", ConfiguredRole: "keeper"}}
-	for file, found := range map[string]fakeRights{
-		"setup_complete.golden": rights(postgres.MissingSetup{Database: "orders", Accounts: complete}),
-		"setup_missing.golden": rights(postgres.MissingSetup{
+	for file, found := range map[string]fakeSetup{
+		"setup_complete.golden": newFakeSetup(postgres.MissingSetup{Database: "orders", Accounts: complete}),
+		"setup_missing.golden": newFakeSetup(postgres.MissingSetup{
 			Database: "orders", OpenSchemas: postgres.NameList{Count: 1, First: []string{"public"}},
 			Steps:         []postgres.SetupStep{{Duty: "read", SQL: "CREATE ROLE dbbot LOGIN"}, {Duty: "read", SQL: "GRANT pg_monitor TO dbbot"}, {Duty: "backup", SQL: "CREATE ROLE dbbot_backup LOGIN"}},
 			OptionalSteps: []postgres.SetupStep{{Duty: "read", SQL: "GRANT SELECT ON pg_file_settings TO dbbot", Reveals: "what is in the configuration files"}},
@@ -35,7 +35,7 @@ func TestSetup(t *testing.T) {
 				{Duty: "read", Role: "dbbot", ConfiguredRole: "postgres", IsNew: true}, {Duty: "migrate", Role: "shop", ConfiguredRole: "shop"}, {Duty: "backup", Role: "dbbot_backup", IsNew: true},
 			},
 		}),
-		"setup_managed.golden": rights(postgres.MissingSetup{
+		"setup_managed.golden": newFakeSetup(postgres.MissingSetup{
 			Database: "orders", Admin: "neondb_owner",
 			Steps: []postgres.SetupStep{
 				{Duty: "restore", SQL: "GRANT app TO neondb_owner"},
@@ -48,36 +48,36 @@ func TestSetup(t *testing.T) {
 				{Duty: "read", Role: "dbbot", ConfiguredRole: "dbbot"}, {Duty: "backup", Role: "neondb_owner", ConfiguredRole: "keeper"}, {Duty: "restore", Role: "neondb_owner", ConfiguredRole: "neondb_owner"},
 			},
 		}),
-		"setup_unused.golden": rights(postgres.MissingSetup{Database: "orders", Accounts: []postgres.DutyAccount{{Duty: "read", Role: "dbbot", ConfiguredRole: "postgres"}}}),
+		"setup_unused.golden": newFakeSetup(postgres.MissingSetup{Database: "orders", Accounts: []postgres.DutyAccount{{Duty: "read", Role: "dbbot", ConfiguredRole: "postgres"}}}),
 		"setup_replica.golden": {
 			ReportHeader: postgres.ReportHeader{At: noon, Server: postgres.Reading[postgres.Server]{Value: postgres.Server{Replica: true}}},
 			Missing:      postgres.Reading[postgres.MissingSetup]{Value: postgres.MissingSetup{Database: "orders", Accounts: complete, Steps: []postgres.SetupStep{{Duty: "read", SQL: "GRANT pg_monitor TO dbbot"}}}},
 		},
 		"setup_down.golden": {ReportHeader: postgres.ReportHeader{At: noon, Down: &ops.Error{Message: "orders does not let watch\"er in.", Hint: "Check the password in url."}}},
 	} {
-		box.Reader = reading(found)
-		golden(t, file, unhurried(say(t, All(box), "setup orders")))
+		tools.Reader = fakeReader(found)
+		expectGolden(t, file, withoutReadTime(askAsText(t, All(tools), "setup orders")))
 	}
 }
 
 // No managed service lets its customers grant access to its files.
-func TestSetupOnAManagedService(t *testing.T) {
-	found := rights(postgres.MissingSetup{OptionalSteps: []postgres.SetupStep{{Duty: "read", SQL: "GRANT SELECT ON pg_file_settings TO dbbot"}}})
+func TestSetupOmitsFileGrantsOnManagedService(t *testing.T) {
+	found := newFakeSetup(postgres.MissingSetup{OptionalSteps: []postgres.SetupStep{{Duty: "read", SQL: "GRANT SELECT ON pg_file_settings TO dbbot"}}})
 	for host, offers := range map[postgres.Provider]bool{"": true, "Azure": false} {
 		found.Server.Value.Provider = host
-		box := Tools{Targets: []ops.Target{orders}, Reader: reading(found)}
-		if text := say(t, All(box), "setup orders"); strings.Contains(text, "pg_file_settings") != offers {
-			t.Errorf("on %q: %s", host, text)
+		tools := Tools{Targets: []ops.Target{orders}, Reader: fakeReader(found)}
+		if text := askAsText(t, All(tools), "setup orders"); strings.Contains(text, "pg_file_settings") != offers {
+			t.Errorf("on %q: got %s\nwant a grant on pg_file_settings: %v", host, text, offers)
 		}
 	}
 }
 
 // An external name cannot end the string or the block that contains it.
-func TestSetupQuotesNames(t *testing.T) {
+func TestSetupScriptQuotesNames(t *testing.T) {
 	script := postgres.MissingSetup{Database: `a"b`, NewOwner: `x'; $do$ \`, Schemas: []string{"it's"}}.Script()
 	for _, want := range []string{`\connect "a""b"`, `E'x''; $do$ \\'`, `'it''s'`, "DO $doo$", "END $doo$;"} {
 		if !strings.Contains(script, want) {
-			t.Errorf("%s is not in\n%s", want, script)
+			t.Errorf("want %s, got\n%s", want, script)
 		}
 	}
 }

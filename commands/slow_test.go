@@ -22,8 +22,8 @@ func (f fakeSlow) SlowStatements(_ context.Context, database string, by postgres
 	return s
 }
 
-// spending is the database of a shop whose search has become slow.
-func spending(target ops.Target) postgres.SlowStatementReport {
+// slowSearchReport is the database of a shop whose search has become slow.
+func slowSearchReport(target ops.Target) postgres.SlowStatementReport {
 	const whole = 40 * minutes
 	ms := ops.Duration(time.Millisecond)
 	search := postgres.StatementCost{
@@ -54,68 +54,68 @@ func spending(target ops.Target) postgres.SlowStatementReport {
 }
 
 func slowTools(t *testing.T) Tools {
-	box := toolbox(t)
+	tools := statusTools(t)
 	quiet := postgres.SlowStatementReport{ReportHeader: postgres.ReportHeader{Target: reporting, At: noon}}
-	box.Reader = reading(fakeSlow{"orders": spending(orders), "reporting": quiet, "archive": {ReportHeader: postgres.ReportHeader{Target: archive, At: noon, Down: down(archive).Down}}})
-	return box
+	tools.Reader = fakeReader(fakeSlow{"orders": slowSearchReport(orders), "reporting": quiet, "archive": {ReportHeader: postgres.ReportHeader{Target: archive, At: noon, Down: downStatus(archive).Down}}})
+	return tools
 }
 
-func TestSlow(t *testing.T) {
-	box := slowTools(t)
-	golden(t, "slow.golden", asks(t, box, ana, "slow").FormatText()+"\n")
-	view := asks(t, box, ana, "slow orders")
-	golden(t, "slow_orders.golden", view.FormatText()+"\n")
+func TestSlowListsStatementsWithExplainButtons(t *testing.T) {
+	tools := slowTools(t)
+	expectGolden(t, "slow.golden", ask(t, tools, ana, "slow").FormatText()+"\n")
+	view := ask(t, tools, ana, "slow orders")
+	expectGolden(t, "slow_orders.golden", view.FormatText()+"\n")
 	want := []string{"Explain 4f3a9c: explain 4f3a9c orders", "Explain ff0000: explain ff0000 orders"}
-	if got := buttons(view); !slices.Equal(got, want) {
-		t.Errorf("buttons: %q", got)
+	if got := listButtons(view); !slices.Equal(got, want) {
+		t.Errorf("buttons = %q, want %q", got, want)
 	}
 }
 
 // The answer says what dbbot could not read, and how to change that.
-func TestSlowUnseen(t *testing.T) {
-	box := slowTools(t)
-	s := spending(orders)
+func TestSlowExplainsUnreadableStatistics(t *testing.T) {
+	tools := slowTools(t)
+	s := slowSearchReport(orders)
 	s.Recent, s.Server.Value.User = nil, "dbbot"
 	s.Stats.Value = postgres.StatementStats{SinceReset: days, EvictionCount: 12, MaxStatements: 5000, HiddenTime: 30, TotalTime: 100}
 	s.TextFault = &ops.Error{Message: "took longer than 1 s"}
-	box.Reader = reading(fakeSlow{"orders": s})
-	golden(t, "slow_unseen.golden", asks(t, box, ana, "slow orders").FormatText()+"\n")
+	tools.Reader = fakeReader(fakeSlow{"orders": s})
+	expectGolden(t, "slow_unseen.golden", ask(t, tools, ana, "slow orders").FormatText()+"\n")
 	s.Stats.Fault = &ops.Error{Message: "pg_stat_statements is not installed in this database", Hint: "CREATE EXTENSION pg_stat_statements;"}
-	box.Reader = reading(fakeSlow{"orders": s})
-	if view := asks(t, box, ana, "slow orders"); view.Severity != ops.Unknown || !strings.Contains(view.FormatText(), "this database.\n\nStatements: unknown\n  CREATE EXTENSION pg_stat_statements;") {
-		t.Errorf("got %s", view.FormatText())
+	tools.Reader = fakeReader(fakeSlow{"orders": s})
+	if view := ask(t, tools, ana, "slow orders"); view.Severity != ops.Unknown || !strings.Contains(view.FormatText(), "this database.\n\nStatements: unknown\n  CREATE EXTENSION pg_stat_statements;") {
+		t.Errorf("got %s\nwant severity unknown and CREATE EXTENSION", view.FormatText())
 	}
 }
 
-func TestSlowOrders(t *testing.T) {
+func TestSlowParsesSortOrder(t *testing.T) {
 	for line, want := range map[string]postgres.StatementOrder{
 		"slow": postgres.ByTotalTime, "slow orders Calls": postgres.ByCalls, "mean slow of orders": postgres.ByMeanTime, "slow total": postgres.ByTotalTime,
 	} {
-		asked := &askedOrder{}
-		if asks(t, Tools{Targets: shop, Reader: reading(asked)}, ana, line); asked.by != want {
-			t.Errorf("%s: by %q", line, asked.by)
+		asked := &orderRecorder{}
+		if ask(t, Tools{Targets: shopTargets, Reader: fakeReader(asked)}, ana, line); asked.by != want {
+			t.Errorf("%s: order = %q, want %q", line, asked.by, want)
 		}
 	}
 	_, err := All(slowTools(t)).ParseLine("slow ordesr")
-	if said, ok := errors.AsType[*ops.Error](err); !ok || said.Message != "“ordesr” is not a database and not a sort order." || !strings.Contains(said.Hint, "total, mean and calls") {
-		t.Errorf("got %v", err)
+	if output, ok := errors.AsType[*ops.Error](err); !ok || output.Message != "“ordesr” is not a database and not a sort order." || !strings.Contains(output.Hint, "total, mean and calls") {
+		t.Errorf("error = %v, want one that lists the sort orders", err)
 	}
 }
 
-// askedOrder handles questions about several databases at the same time.
-type askedOrder struct {
+// orderRecorder handles questions about several databases at the same time.
+type orderRecorder struct {
 	mu sync.Mutex
 	by postgres.StatementOrder
 }
 
-func (a *askedOrder) SlowStatements(_ context.Context, _ string, by postgres.StatementOrder) postgres.SlowStatementReport {
+func (a *orderRecorder) SlowStatements(_ context.Context, _ string, by postgres.StatementOrder) postgres.SlowStatementReport {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.by = by
 	return postgres.SlowStatementReport{}
 }
 
-func TestNamesKeepTheirLettersInFront(t *testing.T) {
+func TestCapitalizeLeavesIdentifiersUnchanged(t *testing.T) {
 	for s, want := range map[string]string{
 		"nobody waits":                        "Nobody waits",
 		"pg_stat_statements is not installed": "pg_stat_statements is not installed",
@@ -128,14 +128,14 @@ func TestNamesKeepTheirLettersInFront(t *testing.T) {
 }
 
 // Problems of running statements come before the statistics, which only count statements that have ended.
-func TestWhatHangsComesBeforeWhatWasSlow(t *testing.T) {
-	box := slowTools(t)
-	box.Reader = reading(struct {
+func TestSlowShowsBlockedSessionsBeforeStatistics(t *testing.T) {
+	tools := slowTools(t)
+	tools.Reader = fakeReader(struct {
 		fakeSlow
 		fakeReports
-	}{fakeSlow{"orders": spending(orders)}, fakeReports{activity: map[string]postgres.ActivityReport{"orders": activityOf(blocking(orders))}}})
-	view := asks(t, box, lee, "slow orders")
+	}{fakeSlow{"orders": slowSearchReport(orders)}, fakeReports{activity: map[string]postgres.ActivityReport{"orders": activityOf(blockedStatus(orders))}}})
+	view := ask(t, tools, lee, "slow orders")
 	if text := view.FormatText(); view.Severity != ops.Critical || !strings.HasPrefix(view.Lead.String(), "2 sessions are blocked") || !strings.Contains(text, "Terminate pid 4242") {
-		t.Errorf("got %s", text)
+		t.Errorf("got %s\nwant the blocked sessions first, as critical", text)
 	}
 }

@@ -14,12 +14,12 @@ import (
 	"github.com/dbbot/dbbot/ops/trend"
 )
 
-// costsOf returns the reading at a time, of a statement that got slower at noon, as the server sends it.
-func costsOf(t *testing.T, at time.Time, calls int64, milliseconds float64, blocks int64, indexes ...trend.UsedIndex) (trend.StatementReading, string) {
+// statementReading returns the reading at a time, of a statement that got slower at noon, as the server sends it.
+func statementReading(t *testing.T, at time.Time, calls int64, milliseconds float64, blocks int64, indexes ...trend.UsedIndex) (trend.StatementReading, string) {
 	t.Helper()
 	r := trend.StatementReading{
 		At: at, ServerStartedAt: noon.Add(-time.Hour), CountedSince: noon.Add(-time.Hour), CountedSeconds: at.Sub(noon.Add(-time.Hour)).Seconds(),
-		Statements: map[int64]trend.StatementCost{search.ID: {Calls: calls, Milliseconds: milliseconds, Blocks: blocks}}, Indexes: indexes,
+		Statements: map[int64]trend.StatementCost{searchStatement.ID: {Calls: calls, Milliseconds: milliseconds, Blocks: blocks}}, Indexes: indexes,
 	}
 	data, err := json.Marshal(r)
 	if err != nil {
@@ -29,7 +29,7 @@ func costsOf(t *testing.T, at time.Time, calls int64, milliseconds float64, bloc
 }
 
 // The line names the statement, the change and the index, and has a button for the index if the policy allows it.
-func TestSlowerStatements(t *testing.T) {
+func TestStatementSlowerAfterChangeIsReportedWithIndexFix(t *testing.T) {
 	t.Parallel()
 	dropped := trend.UsedIndex{Name: "orders_note", Table: "public.orders", FirstColumn: "note", Definition: "CREATE UNIQUE INDEX orders_note ON public.orders USING btree (note)"}
 	onTotal := trend.UsedIndex{Name: "orders_total", Table: "public.orders", FirstColumn: "total", Definition: "CREATE INDEX orders_total ON public.orders USING btree (total)"}
@@ -63,7 +63,7 @@ func TestSlowerStatements(t *testing.T) {
 		"a migration from a commit":           {request: approval.Request{ID: 12, Command: "migrate up", PlanView: planView}, edit: func(e *postgres.ExplainReport) { e.Plan = nil }, want: slower},
 		"a migration from a folder":           {request: approval.Request{ID: 12, Command: "migrate up"}, edit: func(e *postgres.ExplainReport) { e.Plan = nil }, want: strings.Replace(slower, "9115cc1", "#12", 1)},
 	} {
-		e := searching()
+		e := searchPlan()
 		e.PlanContext.Tables[0].Indexes = nil
 		if tt.edit != nil {
 			tt.edit(&e)
@@ -71,21 +71,21 @@ func TestSlowerStatements(t *testing.T) {
 		if tt.run == nil {
 			tt.run = policy.StatementKinds{"upkeep"}
 		}
-		before, _ := costsOf(t, noon.Add(-5*time.Minute), 1000, 4000, 12_000, tt.indexes...)
-		after, _ := costsOf(t, noon.Add(time.Minute), 1100, 4400, 13_200)
-		_, latest := costsOf(t, noon.Add(30*time.Minute), 1200, 4400+31_000, 2e6)
-		box := Tools{Targets: shop, Policy: policy.Policy{Entries: []policy.Entry{{Environments: []string{"*"}, Run: tt.run}}}, Reader: reading(struct {
-			fakeAnswers
-			*fakePlans
-		}{fakeAnswers{"orders": latest}, &fakePlans{explained: e}})}
+		before, _ := statementReading(t, noon.Add(-5*time.Minute), 1000, 4000, 12_000, tt.indexes...)
+		after, _ := statementReading(t, noon.Add(time.Minute), 1100, 4400, 13_200)
+		_, latest := statementReading(t, noon.Add(30*time.Minute), 1200, 4400+31_000, 2e6)
+		tools := Tools{Targets: shopTargets, Policy: policy.Policy{Entries: []policy.Entry{{Environments: []string{"*"}, Run: tt.run}}}, Reader: fakeReader(struct {
+			fakeJSONQuerier
+			*fakeExplainer
+		}{fakeJSONQuerier{"orders": latest}, &fakeExplainer{report: e}})}
 		tt.request.Target, tt.request.StartedAt, tt.request.EndedAt = orders, noon.Add(-time.Second), noon
-		view, found := box.SplitBySubject().Incidents.FindSlowerStatements(t.Context(), incidents.RequestedChange(tt.request), []trend.StatementReading{before, after}, noon.Add(30*time.Minute))
+		view, found := tools.SplitBySubject().Incidents.FindSlowerStatements(t.Context(), incidents.RequestedChange(tt.request), []trend.StatementReading{before, after}, noon.Add(30*time.Minute))
 		text := strings.ReplaceAll(strings.TrimSpace(view.FormatText()), "\n\n", "\n")
 		if found != (tt.want != "") || strings.Join(strings.Fields(text), " ") != strings.Join(strings.Fields(tt.want), " ") {
 			t.Errorf("%s:\n got %s\nwant %s", name, text, tt.want)
 		}
-		if got := strings.Join(buttons(view), ", "); got != tt.wantCall {
-			t.Errorf("%s: the buttons are %s", name, got)
+		if got := strings.Join(listButtons(view), ", "); got != tt.wantCall {
+			t.Errorf("%s: buttons = %s, want %s", name, got, tt.wantCall)
 		}
 	}
 }

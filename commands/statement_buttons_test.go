@@ -12,9 +12,9 @@ import (
 	"github.com/dbbot/dbbot/ops/policy"
 )
 
-// marksAdvice fails if an answer shows a statement that is not marked as recommended, because the statement would have neither a
+// expectAdviceMarked fails if an answer shows a statement that is not marked as recommended, because the statement would have neither a
 // button nor a reason. Code blocks are exempt: people copy them as a whole, and their title says who runs them.
-func marksAdvice(t *testing.T, line string, view answer.View) {
+func expectAdviceMarked(t *testing.T, line string, view answer.View) {
 	t.Helper()
 	parts := append(slices.Clone(view.Parts), answer.Part{Section: &answer.Section{Lines: append(slices.Clone(view.Notes), view.Lead)}})
 	for _, part := range parts {
@@ -24,26 +24,26 @@ func marksAdvice(t *testing.T, line string, view answer.View) {
 		for _, shown := range part.FormatLines() {
 			for _, span := range answer.MarkRecommendedStatements(shown) {
 				if span.IsRecommended && !slices.Contains(part.RecommendedStatements(), span.Text) {
-					t.Errorf("/db %s shows %q as no advice", line, span.Text)
+					t.Errorf("/db %s shows %q as plain text, want it marked as recommended", line, span.Text)
 				}
 			}
 		}
 	}
 }
 
-// able is a StatementRunner that only says that statements can run.
-type able struct{ migrations.StatementRunner }
+// stubStatementRunner is a StatementRunner that only says that statements can run.
+type stubStatementRunner struct{ migrations.StatementRunner }
 
 // Every recommended statement has a button, or a note says why not.
-func TestAdvice(t *testing.T) {
+func TestRecommendedStatementsGetButtonOrReason(t *testing.T) {
 	t.Parallel()
 	rules := policy.Policy{Entries: []policy.Entry{{Environments: []string{"production"}, Run: policy.StatementKinds{"upkeep"}}}}
-	box := Tools{Targets: shop, Statements: able{}, Policy: rules, Databases: map[string]command.Database{"orders": {Migrations: migrate.Folder{Tool: migrate.Prisma, Dir: "prisma/migrations"}}}}
+	tools := Tools{Targets: shopTargets, Statements: stubStatementRunner{}, Policy: rules, Databases: map[string]command.Database{"orders": {Migrations: migrate.Folder{Tool: migrate.Prisma, Dir: "prisma/migrations"}}}}
 	table := answer.Table{Columns: []answer.Column{{Name: "statement"}}}
 	for _, index := range []string{"a", "b", "c", "d", "e"} {
 		table.Rows = append(table.Rows, []answer.Text{answer.FormatFix("DROP INDEX CONCURRENTLY public." + index + ";")})
 	}
-	view := box.SplitBySubject().Migrations.AddStatementButtons(answer.View{
+	view := tools.SplitBySubject().Migrations.AddStatementButtons(answer.View{
 		Parts: []answer.Part{
 			{Section: &answer.Section{Title: "One", Lines: []answer.Text{answer.FormatFix(`Give it up: SELECT pg_drop_replication_slot('old'); Then VACUUM public."it;s";`)}}},
 			{Section: &answer.Section{Title: "Two", Lines: []answer.Text{answer.FormatFix("REINDEX INDEX CONCURRENTLY a;"), answer.FormatFix("ALTER TABLE c ADD PRIMARY KEY (…);"), answer.FormatFix("ALTER TABLE notes ENABLE ROW LEVEL SECURITY;")}}},
@@ -51,6 +51,6 @@ func TestAdvice(t *testing.T) {
 			{Table: &table},
 		},
 		Notes: []answer.Text{answer.FormatFix("GRANT pg_monitor TO dbbot;")},
-	}, ana, shop[:1])
-	golden(t, "advice.golden", view.FormatText()+"\n\n"+strings.Join(buttons(view), "\n")+"\n")
+	}, ana, shopTargets[:1])
+	expectGolden(t, "advice.golden", view.FormatText()+"\n\n"+strings.Join(listButtons(view), "\n")+"\n")
 }

@@ -14,7 +14,7 @@ import (
 
 var noon = time.Date(2026, 11, 22, 12, 30, 5, 0, time.FixedZone("CET", 3600))
 
-func TestTextOfEverything(t *testing.T) {
+func TestViewWithAllPartKindsMatchesGoldenText(t *testing.T) {
 	view := answer.View{
 		Title: "orders", Severity: ops.Warning, Lead: answer.PlainText("Two sessions wait."),
 		Parts: []answer.Part{
@@ -33,10 +33,10 @@ func TestTextOfEverything(t *testing.T) {
 		},
 		Notes: []answer.Text{answer.PlainText("Read in 12 ms."), {{Text: "At "}, {Kind: answer.Moment, When: noon}}},
 	}
-	golden(t, "view.golden", view.FormatText()+"\n")
+	expectGolden(t, "view.golden", view.FormatText()+"\n")
 }
 
-func TestTextLeavesOutWhatIsNotThere(t *testing.T) {
+func TestFormatTextOmitsEmptyParts(t *testing.T) {
 	tests := []struct {
 		view answer.View
 		want string
@@ -58,7 +58,7 @@ func TestTextLeavesOutWhatIsNotThere(t *testing.T) {
 }
 
 // External names cannot begin a new line, move the cursor of a terminal, or hide or reverse text.
-func TestTextIsInert(t *testing.T) {
+func TestFormatTextEscapesControlCharacters(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		evil := strings.Join(rapid.SliceOfN(rapid.OneOf(rapid.String(), rapid.SampledFrom([]string{"\x1b[2J", "\n", "\r", "\u202e", "\u2028", "\t"})), 1, 8).Draw(t, "name"), "")
 		view := answer.View{Title: evil, Lead: answer.PlainText(evil), Parts: []answer.Part{
@@ -67,17 +67,17 @@ func TestTextIsInert(t *testing.T) {
 		}, Notes: []answer.Text{answer.PlainText(evil)}}
 		text := view.FormatText()
 		if lines := strings.Count(text, "\n"); lines > 15 {
-			t.Fatalf("%d line breaks in %q", lines, text)
+			t.Fatalf("got %d line breaks in %q, want at most 15", lines, text)
 		}
 		for _, r := range text {
 			if r != '\n' && r != ' ' && !unicode.IsGraphic(r) {
-				t.Fatalf("%U is in %q", r, text)
+				t.Fatalf("got %U in %q, want only printable characters", r, text)
 			}
 		}
 	})
 }
 
-func TestCodeIsInert(t *testing.T) {
+func TestCodeBlockEscapesControlCharacters(t *testing.T) {
 	got := answer.View{Parts: []answer.Part{{Code: &answer.Code{Text: "a\x1b[2J\u202eb\n\nc"}}}}.FormatText()
 	if want := "  a\\u001b[2J\\u202eb\n  \n  c"; got != want {
 		t.Errorf("got %q, want %q", got, want)

@@ -27,9 +27,9 @@ func (f *fakeIssues) ListNewIssues(context.Context, time.Duration) ([]sentry.Iss
 }
 
 // The timeline shows changes and errors together, grouped by the deployment that was live.
-func TestTimeline(t *testing.T) {
+func TestTimelineOfChangesAndErrorsMatchesGoldenFile(t *testing.T) {
 	t.Parallel()
-	s, f := deployed(t)
+	s, f := newAppFixture(t)
 	hours := func(n int) time.Time { return noon.Add(time.Duration(n) * time.Hour) }
 	f.variables.All = []vercel.Variable{{Name: "STRIPE_KEY", Environments: vercel.Environments(), ChangedAt: hours(3)}}
 	p := incidents.TimelineData{WantedTimeline: incidents.WantedTimeline{App: s.tools.Apps[0], Target: orders, Hours: 10}, Now: hours(9), Since: hours(-1), UsualIssueCount: 1, Variables: f.variables}
@@ -59,26 +59,26 @@ func TestTimeline(t *testing.T) {
 	p.ServerErrors = []logsource.Line{line(8, "ERROR", "column orders.note does not exist"), line(2, "FATAL", "sorry, too many clients already")}
 	p.Incidents = []statuspage.ProviderStatus{{Provider: "Vercel", Incidents: []statuspage.Incident{{Title: "Slow <!here> builds", Since: hours(8)}}}, {Provider: "Neon"}}
 	view := p.View(ana)
-	golden(t, "timeline.golden", view.FormatText()+"\n\n"+strings.Join(buttons(view), "\n")+"\n")
+	expectGolden(t, "timeline.golden", view.FormatText()+"\n\n"+strings.Join(listButtons(view), "\n")+"\n")
 }
 
-func TestATimelineWithoutItsSources(t *testing.T) {
+func TestTimelineReportsUnreadableSources(t *testing.T) {
 	t.Parallel()
-	s, f := deployed(t)
-	s.tools.Reader = reading(wrote{fault: &ops.Error{Message: "not there"}})
+	s, f := newAppFixture(t)
+	s.tools.Reader = fakeReader(fakeServerLog{fault: &ops.Error{Message: "not there"}})
 	away := &ops.Error{Message: "Vercel could not be reached."}
-	f.away, s.tools.Apps[0].Issues = away, &fakeIssues{err: &ops.Error{Message: "Sentry could not be reached."}}
-	text := asks(t, s.tools, ana, "timeline web 7d").FormatText()
+	f.readErr, s.tools.Apps[0].Issues = away, &fakeIssues{err: &ops.Error{Message: "Sentry could not be reached."}}
+	text := ask(t, s.tools, ana, "timeline web 7d").FormatText()
 	for _, want := range []string{"Timeline of web, production: the last 7 days", "Deployments could not be read: Vercel could not be reached.", "Errors could not be read: Sentry could not be reached."} {
 		if !strings.Contains(text, want) {
-			t.Errorf("without %q: %s", want, text)
+			t.Errorf("want %q, got %s", want, text)
 		}
 	}
 	s.tools.Apps = nil
-	if text := asks(t, s.tools, ana, "timeline orders").FormatText(); !strings.Contains(text, "Timeline of orders, production: the last 24 hours") || strings.Contains(text, "could not be read") {
-		t.Errorf("of a database alone: %s", text)
+	if text := ask(t, s.tools, ana, "timeline orders").FormatText(); !strings.Contains(text, "Timeline of orders, production: the last 24 hours") || strings.Contains(text, "could not be read") {
+		t.Errorf("without an application: got %s\nwant the timeline of orders without errors", text)
 	}
 	if _, err := All(s.tools).ParseLine("timeline"); err == nil || !strings.Contains(err.Error(), "Which application or database?") {
-		t.Errorf("of nothing: %v", err)
+		t.Errorf("without a name: error = %v, want a question about the application or database", err)
 	}
 }

@@ -10,10 +10,10 @@ import (
 	"github.com/dbbot/dbbot/ops"
 )
 
-// inTrouble has messages that people wrote in public, shortened if they were long: in reports to Supabase, Prisma, Neon, Umami,
+// troubleReports has messages that people wrote in public, shortened if they were long: in reports to Supabase, Prisma, Neon, Umami,
 // Sidekiq, Medusa, pgAdmin, PgBouncer and Concourse, and in stories of outages. Each must lead to a command that shows the cause,
 // or to the question which database is meant. For some messages, several commands are right.
-var inTrouble = map[string][]string{
+var troubleReports = map[string][]string{
 	"status": {
 		"my database is unresponsive",
 		"the database is unhealthy and a restart does not help",
@@ -96,10 +96,10 @@ var inTrouble = map[string][]string{
 	"vacuum|bloat":   {"autovacuum cannot keep up", "the table is 300 GB and has 10 GB of data, bloat"},
 }
 
-func TestTrouble(t *testing.T) {
+func TestPublicTroubleReportsLeadToHelpfulCommands(t *testing.T) {
 	t.Parallel()
-	c := All(Tools{Targets: shop, Apps: []command.App{{Name: "web", Target: orders}}})
-	for answers, sentences := range inTrouble {
+	c := All(Tools{Targets: shopTargets, Apps: []command.App{{Name: "web", Target: orders}}})
+	for answers, sentences := range troubleReports {
 		for _, line := range sentences {
 			call, err := c.ParseLine(line)
 			path := call.Path

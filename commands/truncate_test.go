@@ -16,47 +16,47 @@ import (
 
 // The first screen of the most important answers has the severity, the reasons in their order, the button for the worst reason,
 // and one line for everything that is OK.
-func TestGlance(t *testing.T) {
+func TestImportantAnswersFitOnFirstScreen(t *testing.T) {
 	var all strings.Builder
 	screens := cardScreens(t)
 	for _, one := range []struct {
-		box  Tools
-		line string
+		tools Tools
+		line  string
 	}{
-		{toolbox(t), "status"},
-		{toolbox(t), "status orders"},
-		{toolbox(t), "status reporting"},
-		{toolbox(t), "status archive"},
-		{checkBox(t), "check"},
-		{checkBox(t), "check orders"},
-		{checkBox(t), "check reporting"},
+		{statusTools(t), "status"},
+		{statusTools(t), "status orders"},
+		{statusTools(t), "status reporting"},
+		{statusTools(t), "status archive"},
+		{checkTools(t), "check"},
+		{checkTools(t), "check orders"},
+		{checkTools(t), "check reporting"},
 		{slowTools(t), "slow orders"},
 		{lockTools(t), "locks orders"},
 	} {
-		whole := asks(t, one.box, lee, one.line)
+		whole := ask(t, one.tools, lee, one.line)
 		short, folded := command.TruncateToScreen(whole)
 		lines := answer.TextHeight(short.Lead)
 		for _, part := range short.Parts {
 			lines += part.Height()
 		}
 		if lines > command.MaxScreenLines+2*command.MinWorstLines || short.Severity != whole.Severity {
-			t.Errorf("/db %s: %d lines, folded: %v", one.line, lines, folded)
+			t.Errorf("/db %s: got %d lines, truncated: %v, want one screen with the same severity", one.line, lines, folded)
 		}
 		short.Notes = nil // when it was read
 		all.WriteString("/db " + one.line + "\n\n" + short.FormatText())
-		if pressed := buttons(short); len(pressed) > 0 {
+		if pressed := listButtons(short); len(pressed) > 0 {
 			all.WriteString("\n\n[" + strings.Join(pressed, "] [") + "]")
 		}
 		all.WriteString("\n\n\n")
 		short.Buttons = append(slices.Clone(short.Buttons), answer.Button{Name: answer.Details})
 		screens = append(screens, firstScreen{"/db " + one.line, short})
 	}
-	golden(t, "glance.golden", still(all.String()))
+	expectGolden(t, "glance.golden", withoutVolatileValues(all.String()))
 	drawn, err := json.MarshalIndent(screens, "", " ")
 	if err != nil {
 		t.Fatal(err)
 	}
-	golden(t, "screens.json", still(string(drawn)+"\n"))
+	expectGolden(t, "screens.json", withoutVolatileValues(string(drawn)+"\n"))
 }
 
 // firstScreen is a message that bot/blockkit draws in a browser, to check that the message fits a phone.
@@ -67,9 +67,9 @@ type firstScreen struct {
 
 // cardScreens are the cards of a migration that waits for approval, that runs, and that has failed.
 func cardScreens(t *testing.T) (all []firstScreen) {
-	planned := rehearsedScene(t, orders0004to0006()).planned(t, "migrate up orders")
+	planned := newRehearsedFixture(t, sampleRehearsal()).plan(t, "migrate up orders")
 	asked := pendingRequest(func(r *approval.Request) {
-		r.Command, r.EncodedCall, r.Risk, r.PlanView, r.Reason = "migrate up", "migrate up orders", ops.RiskChange, asJSON(planned.View), "gift notes before Friday"
+		r.Command, r.EncodedCall, r.Risk, r.PlanView, r.Reason = "migrate up", "migrate up orders", ops.RiskChange, marshalView(planned.View), "gift notes before Friday"
 	})
 	for _, one := range []struct {
 		name    string
@@ -96,7 +96,7 @@ func cardScreens(t *testing.T) (all []firstScreen) {
 }
 
 // The first screen shows or counts every problem. It does not repeat the command of a button.
-func TestGlanceOfMuch(t *testing.T) {
+func TestFirstScreenShowsOrCountsEveryProblem(t *testing.T) {
 	view := answer.View{Severity: ops.Critical, Lead: answer.PlainText("Much is wrong.")}
 	for range 9 {
 		view.AddSection(answer.Section{
@@ -108,18 +108,18 @@ func TestGlanceOfMuch(t *testing.T) {
 	short, folded := command.TruncateToScreen(view)
 	if text := short.FormatText(); !folded || strings.Count(text, "Backups: critical, none") != command.MaxHeadlines || !strings.Contains(text, "and 3 more\n") ||
 		!strings.HasSuffix(text, "Size: OK") || strings.Contains(text, "/db backup") {
-		t.Errorf("got %s", text)
+		t.Errorf("got %s\nwant the headlines, a count of the other 3, and no command as text", text)
 	}
 	if n := len(short.Parts[0].Section.Buttons); n != 1 {
-		t.Errorf("the worst has %d buttons", n)
+		t.Errorf("first section has %d buttons, want 1", n)
 	}
 }
 
 // A short answer is not shortened.
-func TestGlanceOfLittle(t *testing.T) {
+func TestShortAnswerIsNotTruncated(t *testing.T) {
 	view := answer.View{Title: "Locks", Severity: ops.OK, Lead: answer.PlainText("Nobody waits.")}
 	view.AddSection(answer.Section{Title: "orders", Severity: ops.OK, Summary: answer.PlainText("nobody waits")})
 	if short, folded := command.TruncateToScreen(view); folded || len(short.Parts) != 1 || short.Lead == nil {
-		t.Errorf("folded: %v, %s", folded, short.FormatText())
+		t.Errorf("truncated = %v, %s, want the view unchanged", folded, short.FormatText())
 	}
 }

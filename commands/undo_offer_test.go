@@ -29,7 +29,7 @@ func rowRequest(t *testing.T, id approval.RequestID, at time.Time) approval.Requ
 }
 
 // After a deletion, dbbot first offers the rows that it kept itself.
-func TestKeptRowsAreOfferedFirst(t *testing.T) {
+func TestUndoOfRecentRowChangeIsOfferedFirst(t *testing.T) {
 	t.Parallel()
 	now := time.Now()
 	undone := rowRequest(t, 5, now.Add(-time.Hour))
@@ -37,11 +37,11 @@ func TestKeptRowsAreOfferedFirst(t *testing.T) {
 		ID: 6, State: approval.Succeeded, Command: "undo", Target: orders, Requester: ana.Person.ID, RequestedAt: now, EndedAt: now,
 		EncodedCall: ops.CommandCall{Path: "undo", Args: ops.Args{"request": 5, "database": "orders"}}.String(),
 	}
-	tools := Tools{Targets: shop, Requests: &store{kept: []approval.Request{
+	tools := Tools{Targets: shopTargets, Requests: &fakeRequestStore{requests: []approval.Request{
 		rowRequest(t, 16, now.Add(-time.Minute)), undo, undone, rowRequest(t, 4, now.Add(-8*24*time.Hour)),
 	}}}
 	for line, wantFirst := range map[string]bool{"i deleted some orders by accident": true, "undo the last change": false} {
-		view := asks(t, tools, ana, line)
+		view := ask(t, tools, ana, line)
 		var buttons []string
 		for _, part := range view.Parts {
 			for _, button := range part.Section.Buttons {
@@ -49,10 +49,10 @@ func TestKeptRowsAreOfferedFirst(t *testing.T) {
 			}
 		}
 		if names := strings.Join(buttons, ", "); !strings.HasPrefix(names, "Undo #16") || strings.Contains(names, "#5") || strings.Contains(names, "#4") {
-			t.Errorf("%s: the buttons are %q", line, names)
+			t.Errorf("%s: buttons = %q, want Undo #16 first, and neither #5 nor #4", line, names)
 		}
 		if first := view.Parts[0].Section.Title; wantFirst && !strings.Contains(first, "#16") {
-			t.Errorf("%s: begins with %q", line, first)
+			t.Errorf("%s: first title = %q, want request #16", line, first)
 		}
 	}
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
-func TestVacuum(t *testing.T) {
-	piled := postgres.VacuumReport{ReportHeader: askedAs(well(orders))}
+func TestVacuumShowsDeadRowsAndOffersToEndBlocker(t *testing.T) {
+	piled := postgres.VacuumReport{ReportHeader: headerOf(healthyStatus(orders))}
 	piled.Wraparound.Value = postgres.Wraparound{XIDAge: 1_700_000_000, FreezeBlocker: &postgres.VacuumBlocker{Kind: "slot", Name: "warehouse", XIDAge: 900_000_000, IsUnreadSlot: true, CatalogOnly: true}}
 	forgotten := postgres.Session{PID: 4242, User: "shop", Application: "support", State: "idle in transaction", StateAge: 180 * minutes, Query: "UPDATE orders SET status = ?", SessionStart: new(time.Now())}
 	piled.Wraparound.Value.VacuumBlocker = &postgres.VacuumBlocker{Kind: "session", Name: "4242", HeldFor: 180 * minutes, Session: forgotten}
@@ -33,22 +33,22 @@ func TestVacuum(t *testing.T) {
 	piled.Progress.Value = []postgres.Progress{{Command: "VACUUM", PID: 77, Relation: "public.items", Phase: "scanning heap", Done: 1, Total: 4}}
 	piled.Bloat.Value = postgres.Bloat{ExaminedCount: 4, Tables: []postgres.TableBloat{{Name: "public.orders", Bytes: 9 << 30, EmptyBytes: 7 << 30}}}
 
-	tidy := postgres.VacuumReport{ReportHeader: askedAs(well(reporting))}
+	tidy := postgres.VacuumReport{ReportHeader: headerOf(healthyStatus(reporting))}
 	tidy.Tables.Value.TableCount = 12
 	tidy.Autovacuum.Value = postgres.Autovacuum{On: true, MaxWorkers: 3}
 	tidy.Bloat.Value.UnreadableTables = []string{"public.orders"}
 
-	box := toolbox(t)
-	box.Reader = reading(fakeReports{vacuum: map[string]postgres.VacuumReport{"orders": piled, "reporting": tidy, "archive": {ReportHeader: askedAs(down(archive))}}})
-	golden(t, "vacuum.golden", asks(t, box, lee, "vacuum").FormatText()+"\n")
-	golden(t, "vacuum_orders.golden", asks(t, box, lee, "vacuum orders").FormatText()+"\n")
+	tools := statusTools(t)
+	tools.Reader = fakeReader(fakeReports{vacuum: map[string]postgres.VacuumReport{"orders": piled, "reporting": tidy, "archive": {ReportHeader: headerOf(downStatus(archive))}}})
+	expectGolden(t, "vacuum.golden", ask(t, tools, lee, "vacuum").FormatText()+"\n")
+	expectGolden(t, "vacuum_orders.golden", ask(t, tools, lee, "vacuum orders").FormatText()+"\n")
 	ends := func(b string) bool { return strings.HasPrefix(b, "Terminate 4242: terminate 4242 orders started=") }
-	if got := buttons(asks(t, box, lee, "vacuum orders")); !slices.ContainsFunc(got, ends) {
-		t.Errorf("whom dead rows are kept for has no button: %q", got)
+	if got := listButtons(ask(t, tools, lee, "vacuum orders")); !slices.ContainsFunc(got, ends) {
+		t.Errorf("buttons = %q, want one that terminates 4242", got)
 	}
-	view := asks(t, box, lee, "vacuum reporting")
-	golden(t, "vacuum_tidy.golden", view.FormatText()+"\n")
+	view := ask(t, tools, lee, "vacuum reporting")
+	expectGolden(t, "vacuum_tidy.golden", view.FormatText()+"\n")
 	if view.Severity != ops.OK {
-		t.Errorf("what pg_monitor does not reach makes it %s", view.Severity)
+		t.Errorf("severity with unreadable tables = %s, want OK", view.Severity)
 	}
 }

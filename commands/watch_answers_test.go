@@ -11,12 +11,12 @@ import (
 	"github.com/dbbot/dbbot/ops/alarm"
 )
 
-type knownBoard alarm.State
+type fakeAlarms alarm.State
 
-func (b knownBoard) ReadAlarmState(context.Context) (alarm.State, error) { return alarm.State(b), nil }
+func (b fakeAlarms) ReadAlarmState(context.Context) (alarm.State, error) { return alarm.State(b), nil }
 
 // /db watch shows databases with an alarm first. It has the buttons of each incident once, for people who may press them.
-func TestWatchOffersAnswers(t *testing.T) {
+func TestWatchListsAlarmsFirstWithPermittedButtons(t *testing.T) {
 	at := time.Date(2026, 11, 23, 3, 0, 0, 0, time.UTC)
 	down := func(database string) alarm.Alarm {
 		return alarm.Alarm{FirstSeenAt: at, Observation: alarm.Observation{Database: database, Condition: alarm.Unreachable, Problem: database + " does not answer"}}
@@ -25,7 +25,7 @@ func TestWatchOffersAnswers(t *testing.T) {
 	for _, name := range []string{"billing", "orders", "reporting"} {
 		targets = append(targets, ops.Target{Database: name, Environment: "production"})
 	}
-	call, err := All(Tools{Targets: targets, Alarms: knownBoard{Open: []alarm.Incident{
+	call, err := All(Tools{Targets: targets, Alarms: fakeAlarms{Open: []alarm.Incident{
 		{ID: 1, ButtonToken: "alarm-1", Alarms: []alarm.Alarm{down("orders"), down("reporting")}},
 	}}}).ParseLine("watch")
 	if err != nil {
@@ -48,7 +48,7 @@ func TestWatchOffersAnswers(t *testing.T) {
 			want = "orders, Acknowledge alarm-1, Snooze 1 h alarm-1, reporting, billing"
 		}
 		if strings.Join(got, ", ") != want {
-			t.Errorf("may %v: %q", may, got)
+			t.Errorf("allowed = %v: got %q, want %s", may, got, want)
 		}
 	}
 }

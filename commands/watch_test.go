@@ -16,23 +16,23 @@ import (
 
 // These tests check the alarm conditions of a reading. The tests of ops/postgres and cmd/dbbot check that a real server gives
 // such readings.
-func TestFaultsOfReadings(t *testing.T) {
-	status := func(spoil func(*postgres.Status)) postgres.Status {
+func TestOnlyCriticalReadingsBecomeAlarmProblems(t *testing.T) {
+	status := func(modify func(*postgres.Status)) postgres.Status {
 		s := postgres.Status{ReportHeader: postgres.ReportHeader{Target: ops.Target{Database: "orders"}, Thresholds: postgres.DefaultThresholds()}}
-		spoil(&s)
+		modify(&s)
 		return s
 	}
 	for name, test := range map[string]struct {
 		status postgres.Status
 		want   string
 	}{
-		"well":       {status(func(*postgres.Status) {}), ""},
+		"no problem": {status(func(*postgres.Status) {}), ""},
 		"wraparound": {status(func(s *postgres.Status) { s.Wraparound.Value.XIDAge = 1_700_000_000 }), "transaction_ids: 79% of the transaction ids are used. At 100%, PostgreSQL refuses writes"},
 		"lag": {status(func(s *postgres.Status) {
 			s.Replication.Value.Replicas = []postgres.Replica{{Name: "b", ReplayLag: ops.Duration(2 * time.Minute)}}
 		}), "replication: replica b is 2 min behind"},
-		"worth a look": {status(func(s *postgres.Status) { s.Wraparound.Value.XIDAge = 1_200_000_000 }), ""},
-		"what Supabase's table does not have": {status(func(s *postgres.Status) {
+		"only a warning": {status(func(s *postgres.Status) { s.Wraparound.Value.XIDAge = 1_200_000_000 }), ""},
+		"unfinished migration of Supabase": {status(func(s *postgres.Status) {
 			s.MigrationTool, s.MigrationHistory.Value.Rows = migrate.Supabase, []postgres.MigrationRow{{Version: "20240101000000"}, {Version: "20240102000000"}}
 			s.UnfinishedMigrations.Value = []postgres.MigrationRow{{Version: "20240102000000", Name: "applied since", Dirty: true}, {Version: "20240103000000", Name: "20240103000000_c", Dirty: true}}
 		}), "migration: migration 20240103000000_c is unfinished, and no other migrations run until this is fixed"},
@@ -44,25 +44,25 @@ func TestFaultsOfReadings(t *testing.T) {
 			}
 		}
 		if strings.Join(got, "; ") != test.want {
-			t.Errorf("%s: %q", name, got)
+			t.Errorf("%s: problems = %q, want %q", name, got, test.want)
 		}
 	}
 	if got := incidents.AlarmObservations(status(func(s *postgres.Status) { s.Wraparound.Fault = &ops.Error{Message: "not read"} })); len(got) != 6 {
-		t.Errorf("what was not read was seen: %+v", got)
+		t.Errorf("with an unread value: observations = %+v, want 6", got)
 	}
 	hidden := status(func(s *postgres.Status) {
 		s.Activity.Value.Hidden, s.Connections.Value.Hidden, s.Replication.Value.Hidden = 3, 3, 1
 	})
 	if got := incidents.AlarmObservations(hidden); len(got) != 7 {
-		t.Errorf("what is hidden keeps an alarm from its end: %+v", got)
+		t.Errorf("with hidden sessions: observations = %+v, want 7", got)
 	}
 	if got := incidents.AlarmObservations(postgres.Status{ReportHeader: postgres.ReportHeader{Down: &ops.Error{}}}); got != nil {
-		t.Errorf("a look that failed says nothing: %+v", got)
+		t.Errorf("database is down: observations = %+v, want none", got)
 	}
 }
 
 // One failing health endpoint is enough for an alarm. An endpoint with an unknown state raises none.
-func TestEndpointsThatFail(t *testing.T) {
+func TestFailingHealthEndpointBecomesAlarmProblem(t *testing.T) {
 	status := http.StatusOK
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }))
 	defer server.Close()
@@ -74,7 +74,7 @@ func TestEndpointsThatFail(t *testing.T) {
 		answers := fakeEndpoints{"orders": endpoint.NewChecker().CheckAll(t.Context(), []string{server.URL})}
 		s, seen := withEndpoints(Tools{}, answers).SplitBySubject().Incidents.ObserveAppEndpoints(t.Context(), orders)
 		if seen != test.seen || (s.Problem != "") != test.wrong || test.wrong && !strings.HasPrefix(s.Problem, "customers cannot use the application: its health endpoint answers 503 in") {
-			t.Errorf("%d: %+v, %v", test.status, s, seen)
+			t.Errorf("status %d: got %+v, %v, want observed %v, problem %v", test.status, s, seen, test.seen, test.wrong)
 		}
 	}
 }

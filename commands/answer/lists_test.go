@@ -12,7 +12,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-var vacuumed = time.Date(2026, 12, 1, 3, 4, 5, 0, time.UTC)
+var vacuumTime = time.Date(2026, 12, 1, 3, 4, 5, 0, time.UTC)
 
 func tableOf(rows ...[]Text) View {
 	return View{Title: "Sizes of orders", Severity: ops.Warning, Parts: []Part{
@@ -21,8 +21,8 @@ func tableOf(rows ...[]Text) View {
 	}}
 }
 
-func TestADocumentHasExactValues(t *testing.T) {
-	view := tableOf([]Text{PlainText("orders"), SizeText(2 << 30), {{Kind: Moment, When: vacuumed}}}, []Text{PlainText("notes")})
+func TestJSONDocumentHasExactValues(t *testing.T) {
+	view := tableOf([]Text{PlainText("orders"), SizeText(2 << 30), {{Kind: Moment, When: vacuumTime}}}, []Text{PlainText("notes")})
 	body, err := MarshalDocument(view)
 	if err != nil {
 		t.Fatal(err)
@@ -33,24 +33,24 @@ func TestADocumentHasExactValues(t *testing.T) {
 	}
 	row := d.Tables[0].Rows[0]
 	if d.Title != view.Title || d.Severity != ops.Warning || row["size"] != "2147483648" || row["vacuumed"] != "2026-12-01T03:04:05Z" || d.Sections[0].Summary != "none" {
-		t.Errorf("got %s", body)
+		t.Errorf("document = %s, want exact sizes and times", body)
 	}
 	if text := view.FormatText(); !strings.Contains(text, "2 GB") || strings.Contains(text, "2147483648") {
-		t.Errorf("people read %s", text)
+		t.Errorf("text = %s, want rounded sizes", text)
 	}
 }
 
 // Spreadsheets that separate cells by semicolons must not find a formula after one.
-func TestNoHalfOfACellIsAFormula(t *testing.T) {
+func TestCSVEscapesFormulasAfterSeparators(t *testing.T) {
 	for cell, want := range map[string]string{"a;=1+1": "a;'=1+1", "a\t@SUM(1)": "a\t'@SUM(1)", "=1;-1": "'=1;'-1", "a; b": "a; b", "-1.5": "-1.5"} {
 		if got := escapeFormulas(cell); got != want {
-			t.Errorf("%q became %q", cell, got)
+			t.Errorf("%q: got %q, want %q", cell, got, want)
 		}
 	}
 }
 
 // Any content of a database can be read back from the file cell by cell, and no cell is a formula.
-func TestCSVReadsBack(t *testing.T) {
+func TestCSVRoundTripsAnyCellWithoutFormulas(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		var rows [][]Text
 		for range rapid.IntRange(maxMessageRows+1, maxMessageRows+5).Draw(rt, "rows") {
@@ -58,28 +58,29 @@ func TestCSVReadsBack(t *testing.T) {
 		}
 		lists := LongTableFiles(tableOf(rows...))
 		if len(lists) != 1 || lists[0].Name != "sizes-of-orders-largest.csv" {
-			rt.Fatalf("lists: %+v", lists)
+			rt.Fatalf("files = %+v, want sizes-of-orders-largest.csv", lists)
 		}
 		read, err := csv.NewReader(strings.NewReader(string(lists[0].CSV))).ReadAll()
 		if err != nil || len(read) != len(rows)+1 {
-			rt.Fatalf("%d lines, %v", len(read), err)
+			rt.Fatalf("read %d lines, %v, want %d", len(read), err, len(rows)+1)
 		}
 		for i, line := range read[1:] {
 			cell, want := line[0], rows[i][0].exactValues()
 			if strings.ReplaceAll(cell, "'", "") != strings.ReplaceAll(want, "'", "") || cell != "" && strings.Contains("=+@\t\r", cell[:1]) && !numberPattern.MatchString(cell) || line[1] != "-1.5" {
-				rt.Fatalf("%q became %q", want, line)
+				rt.Fatalf("want the cell %q without a formula, got %q", want, line)
 			}
 		}
 	})
 }
 
-func TestBriefKeepsTheAnswerWhole(t *testing.T) {
+func TestTruncateTablesLeavesOriginalUnchanged(t *testing.T) {
 	view := tableOf(make([][]Text, 3*maxMessageRows)...)
 	brief, cut := TruncateTables(view)
 	if !cut || len(brief.Parts[0].Table.Rows) != maxMessageRows || len(view.Parts[0].Table.Rows) != 3*maxMessageRows {
-		t.Errorf("cut %t, %d and %d rows", cut, len(brief.Parts[0].Table.Rows), len(view.Parts[0].Table.Rows))
+		t.Errorf("truncated = %t, to %d of %d rows, want %d rows and an unchanged original",
+			cut, len(brief.Parts[0].Table.Rows), len(view.Parts[0].Table.Rows), maxMessageRows)
 	}
 	if _, cut := TruncateTables(tableOf(make([][]Text, maxMessageRows)...)); cut {
-		t.Error("a short one is cut")
+		t.Error("a short table is truncated, want it unchanged")
 	}
 }

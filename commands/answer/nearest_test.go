@@ -8,7 +8,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestNearest(t *testing.T) {
+func TestSimilarNamesFindsTyposAndPrefixes(t *testing.T) {
 	paths := []string{"help", "locks", "migrate status", "migrate up", "ping", "slow", "status", "whoami"}
 	tests := []struct {
 		typed string
@@ -34,27 +34,27 @@ func TestNearest(t *testing.T) {
 	}
 }
 
-func TestNearestIsShort(t *testing.T) {
+func TestSimilarNamesLimitsNumberOfResults(t *testing.T) {
 	if got := SimilarNames("shard", []string{"shard1", "shard2", "shard3", "shard4"}); len(got) != MaxSimilarNames {
-		t.Errorf("got %q", got)
+		t.Errorf("got %q, want %d names", got, MaxSimilarNames)
 	}
 }
 
 var letters = rapid.SliceOfN(rapid.SampledFrom([]rune("abcdé")), 0, 12)
 
-func TestDistanceIsADistance(t *testing.T) {
+func TestEditDistanceIsSymmetricAndBounded(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		a, b := letters.Draw(t, "a"), letters.Draw(t, "b")
 		d := EditDistance(a, b)
 		longer, shorter := max(len(a), len(b)), min(len(a), len(b))
 		if d != EditDistance(b, a) || (d == 0) != slices.Equal(a, b) || d > longer || d < longer-shorter {
-			t.Fatalf("%q %q: %d, the other way %d", string(a), string(b), d, EditDistance(b, a))
+			t.Fatalf("%q to %q: distance = %d, reversed %d, want equal distances within the bounds", string(a), string(b), d, EditDistance(b, a))
 		}
 	})
 }
 
 // Every kind of single typo has the distance 1, and always gets a suggestion.
-func TestOneSlipIsNear(t *testing.T) {
+func TestSingleTypoAlwaysGetsSuggestion(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		name := rapid.SampledFrom([]string{"status", "orders", "reporting", "slow", "migrate up"}).Draw(t, "name")
 		typed := []rune(name)
@@ -70,10 +70,10 @@ func TestOneSlipIsNear(t *testing.T) {
 			typed[at], typed[at+1] = typed[at+1], typed[at]
 		}
 		if d := EditDistance(typed, []rune(name)); d > 1 {
-			t.Fatalf("%q to %q: %d", string(typed), name, d)
+			t.Fatalf("%q to %q: distance = %d, want at most 1", string(typed), name, d)
 		}
 		if near := SimilarNames(string(typed), []string{"whoami", name}); !slices.Contains(near, name) {
-			t.Fatalf("%q is not suggested for %q", name, string(typed))
+			t.Fatalf("want %q among the suggestions for %q, got %q", name, string(typed), near)
 		}
 	})
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 )
 
-func TestAtOnce(t *testing.T) {
+func TestRunParallelRunsFunctionsConcurrently(t *testing.T) {
 	met, done := make(chan bool), [3]bool{}
 	ops.RunParallel(
 		func() { met <- true; done[0] = true },
@@ -15,22 +15,22 @@ func TestAtOnce(t *testing.T) {
 		func() { done[2] = true },
 	)
 	if done != [3]bool{true, true, true} {
-		t.Errorf("done: %v", done)
+		t.Errorf("finished = %v, want all", done)
 	}
 	ops.RunParallel()
 }
 
-func breaks() { panic("a plate fell") }
+func panicForTest() { panic("a plate fell") }
 
 // A panic reaches the caller with its original stack, and the other functions still finish.
-func TestAtOncePanicsHere(t *testing.T) {
+func TestRunParallelForwardsPanicToCaller(t *testing.T) {
 	finished := false
 	defer func() {
 		text, _ := recover().(string)
 		if !finished || !strings.HasPrefix(text, "a plate fell\n") || !strings.Contains(text, "answer.breaks") {
-			t.Errorf("finished: %v, panic: %s", finished, text)
+			t.Errorf("finished = %v, panic = %s, want true and the original stack", finished, text)
 		}
 	}()
-	ops.RunParallel(breaks, func() { finished = true })
-	t.Error("no panic")
+	ops.RunParallel(panicForTest, func() { finished = true })
+	t.Error("RunParallel returned, want a panic")
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/dbbot/dbbot/ops/backup/restore"
 )
 
-func TestBackupsAreRestoredByHand(t *testing.T) {
+func TestManualRestoreCommandFitsArchiveFormat(t *testing.T) {
 	for want, file := range map[string]backup.File{
 		"pg_restore --create --exit-on-error --dbname=… a.dump":                                                 {Name: "a.dump", Format: "custom"},
 		"zstd -d -c a.dump.zst | pg_restore --create --exit-on-error --dbname=…":                                {Name: "a.dump.zst", Format: "custom", HasZstdLayer: true},
@@ -23,19 +23,19 @@ func TestBackupsAreRestoredByHand(t *testing.T) {
 }
 
 // Missing rows come first, and an incomplete restore is never called good.
-func TestWhatARestoreLeftOutIsSaid(t *testing.T) {
+func TestIncompleteRestoreIsReportedWithMissingRowsFirst(t *testing.T) {
 	left := backup.IncompleteObject{Object: "foreign key has_parent of public.child", State: "not validated", Why: "it is violated", SQLState: "23503", RepairSQL: "ALTER TABLE public.child VALIDATE CONSTRAINT has_parent;"}
 	for title, is := range map[string]restore.Report{
 		"Restored, 1 object differs: warning\n":      {Name: "shop", IncompleteObjects: []backup.IncompleteObject{left}},
 		"Restored, but rows are missing: critical\n": {Name: "shop", IncompleteObjects: []backup.IncompleteObject{left}, IncompleteTables: []string{"Table public.sale is missing."}},
 		"Restored: OK\n": {Name: "shop"},
 	} {
-		said := restoredView(is).FormatText()
-		if !strings.HasPrefix(said, title) || strings.Contains(said, left.RepairSQL) != (len(is.IncompleteObjects) > 0) || strings.Contains(said, "(23503)") != (len(is.IncompleteObjects) > 0) {
-			t.Errorf("%s", said)
+		output := restoredView(is).FormatText()
+		if !strings.HasPrefix(output, title) || strings.Contains(output, left.RepairSQL) != (len(is.IncompleteObjects) > 0) || strings.Contains(output, "(23503)") != (len(is.IncompleteObjects) > 0) {
+			t.Errorf("got %s\nwant title %q, and the repair of incomplete objects", output, title)
 		}
-		if at := strings.Index(said, "public.sale"); len(is.IncompleteTables) > 0 && (at < 0 || at > strings.Index(said, "has_parent")) {
-			t.Errorf("not first: %s", said)
+		if at := strings.Index(output, "public.sale"); len(is.IncompleteTables) > 0 && (at < 0 || at > strings.Index(output, "has_parent")) {
+			t.Errorf("got %s\nwant missing tables first", output)
 		}
 	}
 }

@@ -6,10 +6,10 @@ import (
 	"time"
 )
 
-func TestHowLongItTakesIsSaidOnceItIsKnown(t *testing.T) {
-	var said []string
+func TestProgressShowsRemainingTimeOnceEstimable(t *testing.T) {
+	var output []string
 	at := time.Date(2026, 11, 23, 9, 0, 0, 0, time.UTC)
-	p := &remainingTimeReporter{forward: func(phase string, _, _ int64) { said = append(said, phase) }, now: func() time.Time { return at }}
+	p := &remainingTimeReporter{forward: func(phase string, _, _ int64) { output = append(output, phase) }, now: func() time.Time { return at }}
 	for _, step := range []struct {
 		after time.Duration
 		phase string
@@ -32,18 +32,18 @@ func TestHowLongItTakesIsSaidOnceItIsKnown(t *testing.T) {
 		"copying", "copying", "copying, about 50 seconds left", "copying, about 10 seconds left",
 		"restoring", "restoring, about 3 minutes left", "restoring", "checking",
 	}
-	if !reflect.DeepEqual(said, want) {
-		t.Errorf("got %q", said)
+	if !reflect.DeepEqual(output, want) {
+		t.Errorf("phases = %q, want %q", output, want)
 	}
 }
 
-func TestTimesToComeAreSaidRoughly(t *testing.T) {
+func TestRemainingTimeIsRounded(t *testing.T) {
 	for d, want := range map[time.Duration]string{
 		2 * time.Second: "a few seconds left", 47 * time.Second: "about 50 seconds left", 62 * time.Second: "about a minute left",
 		100 * time.Second: "about 2 minutes left", 89 * time.Minute: "about 89 minutes left", 200 * time.Minute: "about 3 hours left", 90 * time.Hour: "days left",
 	} {
 		if got := formatRemainingTime(d); got != want {
-			t.Errorf("%s: %s", d, got)
+			t.Errorf("%s: got %s, want %s", d, got, want)
 		}
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
-func TestWaitsInPlainWords(t *testing.T) {
+func TestWaitEventsAreDescribedInPlainWords(t *testing.T) {
 	for want, s := range map[string]postgres.BusySession{
 		"runs":                                     {Session: postgres.Session{State: "active"}},
 		"waits for the disk (DataFileRead)":        {Session: postgres.Session{State: "active", WaitEventType: "IO"}, WaitEvent: "DataFileRead"},
@@ -28,7 +28,7 @@ func TestWaitsInPlainWords(t *testing.T) {
 	}
 }
 
-func TestNoButtons(t *testing.T) {
+func TestOnlyIdentifiableBlockersGetButtonsUpToLimit(t *testing.T) {
 	lead := command.Asker{CheckPermission: func(ops.Risk, ops.Target) (bool, string) { return true, "" }}
 	orders := ops.Target{Database: "orders", Environment: "production"}
 	start := time.Date(2026, 11, 22, 8, 0, 0, 0, time.UTC)
@@ -53,32 +53,32 @@ func TestNoButtons(t *testing.T) {
 	}
 	for name, test := range tests {
 		if got := endBlockerButtons(lead, orders, test.locks.Tree()); len(got) != test.want {
-			t.Errorf("%s: got %+v", name, got)
+			t.Errorf("%s: buttons = %+v, want %d", name, got, test.want)
 		}
 	}
 }
 
 // A plan with hundreds of partitions is shortened, and says so.
-func TestLongPlans(t *testing.T) {
+func TestLongQueryPlanIsTruncated(t *testing.T) {
 	plan := &postgres.PlanNode{NodeType: "Append"}
 	for range 300 {
 		plan.Children = append(plan.Children, &postgres.PlanNode{NodeType: "Seq Scan", Table: "part", Rows: 1})
 	}
 	if lines := formatQueryPlan(plan); len(lines) != maxPlanLines+1 || lines[maxPlanLines] != "… and 241 lines" {
-		t.Errorf("%d lines, the last is %q", len(lines), lines[len(lines)-1])
+		t.Errorf("got %d lines that end with %q, want %d and a count of the rest", len(lines), lines[len(lines)-1], maxPlanLines)
 	}
 }
 
-func TestSmallFigures(t *testing.T) {
+func TestStatusOmitsSmallStatementsAndZeroGrowth(t *testing.T) {
 	const minutes = ops.Duration(time.Minute)
 	s := postgres.Statements{TotalTime: 100 * minutes, Top: []postgres.Statement{{Calls: 3, TotalTime: 6 * minutes}, {Calls: 1681, TotalTime: 4 * minutes}}}
 	if lines := statementFacts(s).AlwaysLines; len(lines) != 1 || lines[0][0].Text != "6%, 3 calls of 2 min: " {
-		t.Errorf("got %s", lines)
+		t.Errorf("lines = %s, want one, for the statement with 6%%", lines)
 	}
 	if got := describeGrowthAndLimit(postgres.Size{Growth: &postgres.Growth{Period: minutes}}); got != "" {
-		t.Errorf("no growth is said as %q", got)
+		t.Errorf("without growth: got %q, want nothing", got)
 	}
 	if got := describeGrowthAndLimit(postgres.Size{BranchBytes: 400 << 20, BranchLimit: 512 << 20}); got != ", and its branch uses 400 MB of Neon's limit of 512 MB" {
-		t.Errorf("at Neon: %q", got)
+		t.Errorf("at Neon: got %q, want the limit of the branch", got)
 	}
 }

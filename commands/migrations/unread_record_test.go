@@ -9,14 +9,14 @@ import (
 )
 
 // A failed migration of Supabase or Drizzle is only in dbbot's own record. If that was not read, the migration may not seem pending.
-func TestAnUnreadRecordLeavesMigrationsUnknown(t *testing.T) {
+func TestUnreadableRecordMakesMigrationStateUnknown(t *testing.T) {
 	files := FolderReading{Set: migrate.MigrationSet{Tool: migrate.Supabase}}
 	status := postgres.Status{}
 	if got := CompareMigrationsWithFolder(status, files).Finding().Severity; got != ops.OK {
-		t.Errorf("with a record that was read: %v", got)
+		t.Errorf("severity with a readable record = %v, want OK", got)
 	}
 	status.UnfinishedMigrations.Fault = &ops.Error{Message: "The server did not answer in time."}
 	if got := CompareMigrationsWithFolder(status, files).Finding().Severity; got != ops.Unknown {
-		t.Errorf("got %v", got)
+		t.Errorf("severity = %v, want unknown", got)
 	}
 }

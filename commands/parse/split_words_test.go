@@ -11,7 +11,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 )
 
-func TestLex(t *testing.T) {
+func TestSplitWordsHandlesQuotesAndSlackMarkup(t *testing.T) {
 	tests := []struct{ line, want string }{ // words divided by |, quoted ones in []
 		{"", ""},
 		{"  \t \u00a0", ""},
@@ -52,7 +52,7 @@ func TestLex(t *testing.T) {
 	}
 }
 
-func TestLexRefuses(t *testing.T) {
+func TestSplitWordsRefusesUnclosedQuotesAndLongLines(t *testing.T) {
 	tests := []struct{ line, want string }{
 		{`status "orders`, "The quotation mark at character 8 is not closed."},
 		{"“orders status", "The quotation mark at character 1 is not closed."},
@@ -66,7 +66,7 @@ func TestLexRefuses(t *testing.T) {
 	}
 }
 
-func TestLabel(t *testing.T) {
+func TestVisibleTextStripsSlackMarkup(t *testing.T) {
 	tests := []struct{ text, want string }{
 		{"orders", "orders"},
 		{"<@U0ANA>", "U0ANA"},
@@ -84,38 +84,38 @@ func TestLabel(t *testing.T) {
 		}
 	}
 	if got := (Word{Text: "<@U0ANA>", Quoted: true}).visibleText(); got != "<@U0ANA>" {
-		t.Errorf("in quotes: got %q", got)
+		t.Errorf("quoted word: got %q, want it unchanged", got)
 	}
 }
 
 // For any input, SplitWords neither panics nor loses or adds letters of plain words.
-func TestLexTakesAnything(t *testing.T) {
+func TestSplitWordsReturnsWordsOrErrorForAnyInput(t *testing.T) {
 	pieces := rapid.SampledFrom([]string{`"`, "'", "“", "”", "‘", "<", ">", "|", "@", "&lt;", "&", "—", "–", " ", "\n", "a", "ß", "\x00", "\xff", "\u202e"})
 	rapid.Check(t, func(t *rapid.T) {
 		line := strings.Join(rapid.SliceOfN(pieces, 0, 40).Draw(t, "pieces"), "") + rapid.StringN(0, 40, -1).Draw(t, "rest")
 		words, err := SplitWords(line)
 		nothing := func(r rune) bool { return unicode.IsSpace(r) || isInvisible(r) }
 		if err == nil && strings.TrimFunc(line, nothing) != "" && len(words) == 0 {
-			t.Fatalf("%q: no words and no error", line)
+			t.Fatalf("%q: got no words and no error, want one of them", line)
 		}
 	})
 }
 
 // Quoted text with doubled quotes comes out unchanged.
-func TestQuotingRoundTrip(t *testing.T) {
+func TestQuotedTextSplitsToOriginalText(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		letters := rapid.SampledFrom([]rune("ab \"'.?<>|&;\t\n—–é日\u202e"))
 		want := string(rapid.SliceOfN(letters, 0, 30).Draw(t, "text"))
 		line := `status "` + strings.ReplaceAll(want, `"`, `""`) + `" please`
 		words, err := SplitWords(line)
 		if err != nil || len(words) != 3 || words[1] != (Word{Text: want, Quoted: true}) {
-			t.Fatalf("%q: got %v, %v", line, words, err)
+			t.Fatalf("%q: got %v, %v, want the quoted word %q", line, words, err, want)
 		}
 	})
 }
 
 // A shell removes quotes. QuoteArg makes the text one word again.
-func TestTyped(t *testing.T) {
+func TestShellArgumentsWithSpacesStayOneWord(t *testing.T) {
 	for _, tt := range []struct{ given, want []string }{
 		{[]string{"status", "orders"}, []string{"status", "orders"}},
 		{[]string{"status orders"}, []string{"status", "orders"}},
@@ -128,7 +128,7 @@ func TestTyped(t *testing.T) {
 			got = append(got, w.Text)
 		}
 		if err != nil || !slices.Equal(got, tt.want) {
-			t.Errorf("%q became %q, %v", tt.given, got, err)
+			t.Errorf("%q: got %q, %v, want %q", tt.given, got, err, tt.want)
 		}
 	}
 }

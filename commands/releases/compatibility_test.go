@@ -9,7 +9,7 @@ import (
 )
 
 // golang-migrate stores no times. The time of a migration that dbbot ran also limits the times of its neighbours.
-func TestTimesThatNobodyWroteDown(t *testing.T) {
+func TestUnknownMigrationTimesAreBoundedByNeighbours(t *testing.T) {
 	t.Parallel()
 	noon := time.Date(2026, 11, 22, 12, 0, 0, 0, time.UTC)
 	ran := func(name, sql string, hours int) appliedFile {

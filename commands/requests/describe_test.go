@@ -13,7 +13,7 @@ import (
 )
 
 // A terminal cannot mention people. Names from people and servers must not break the line.
-func TestWhoActed(t *testing.T) {
+func TestAuditActorIsMentionedOnlyInOwnWorkspace(t *testing.T) {
 	here := command.Asker{Person: ops.Person{ID: ops.PersonID{Team: "T0DEMO", User: "U0ANA"}}}
 	terminal := here
 	terminal.AtTerminal = true
@@ -34,7 +34,7 @@ func TestWhoActed(t *testing.T) {
 }
 
 // A running request never shows 100 %, whatever it reports.
-func TestProgress(t *testing.T) {
+func TestRunningRequestNeverShowsHundredPercent(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		p := approval.Progress{Phase: "x", Done: rapid.Int64().Draw(t, "done"), Total: rapid.Int64Min(1).Draw(t, "total")}
 		var percent int
