@@ -1,12 +1,18 @@
-package commands
+package commands_test
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"testing"
 
+	"github.com/dbbot/dbbot/commands"
+	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	. "github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 )
@@ -14,7 +20,7 @@ import (
 // parseFakeChange returns the Change of migrate up, as the bot gets it.
 func parseFakeChange(t *testing.T, line string) *command.BoundChange {
 	t.Helper()
-	call, err := newSmallSet(shopTargets...).ParseLine(line)
+	call, err := newSmallSet(ShopTargets...).ParseLine(line)
 	if err != nil || call.Change == nil || call.Answer != nil {
 		t.Fatalf("%q: got %+v, %v, want a change", line, call, err)
 	}
@@ -65,4 +71,61 @@ func TestPlansOfOtherVersionsAreRefused(t *testing.T) {
 			t.Errorf("%s: inspection = %s, %v, want unclear and an error", body, outcome, err)
 		}
 	}
+}
+
+// echoCommand is a command that answers with its arguments.
+func echoCommand(path string, args ...command.Arg) command.Command {
+	chapter := cmp.Or(map[string]string{"status": "How it is", "backup show": "Backups", "migrate status": "Migrations"}[path], "Slow or stuck")
+	return command.QuestionCommand(command.Question[command.Values]{
+		CommandInfo: command.CommandInfo{Path: path, Chapter: chapter, Args: args, Risk: ops.RiskRead, Summary: "says what it got", Example: path},
+		Parse:       func(v command.Values) (command.Values, []ops.Target, error) { return v, v.Databases(), nil },
+		Answer: func(_ context.Context, _ command.Asker, v command.Values, targets []ops.Target) (answer.View, error) {
+			return answer.View{Lead: answer.PlainText(fmt.Sprint(targets, v.Args))}, nil
+		},
+	})
+}
+
+var (
+	databasesArg = command.Arg{Name: "database", Kind: command.DatabasesArg, Hint: "which"}
+	databaseArg  = command.Arg{Name: "database", Kind: command.DatabaseArg, Hint: "which"}
+	rowsArg      = command.Arg{Name: "rows", Kind: command.NumberArg, Optional: true, Hint: "how many"}
+	idArg        = command.Arg{Name: "id", Kind: command.WordArg, Hint: "which one"}
+)
+
+// fakeChange is a Change that does nothing.
+var fakeChange = command.Change[fakePlan, fakePlan]{
+	CommandInfo: command.CommandInfo{
+		Path: "migrate up", Chapter: "Migrations", Args: []command.Arg{databaseArg, rowsArg, {Name: "from", Kind: command.NamedArg, Hint: "where it begins"}},
+		Risk: ops.RiskChange, Summary: "moves forward", Example: "migrate up",
+	},
+	Parse: func(v command.Values) (fakePlan, ops.Target, error) {
+		n, _ := v.Number("rows")
+		return fakePlan{Database: v.Word("database"), From: v.Word("from"), Count: n}, v.Databases()[0], nil
+	},
+	Plan: func(_ context.Context, s fakePlan) (command.PlannedChange[fakePlan], error) {
+		if s.Count == 0 {
+			return command.PlannedChange[fakePlan]{}, &ops.Error{Message: "Nothing to do."}
+		}
+		return command.PlannedChange[fakePlan]{Plan: s, View: answer.View{Title: "Forward"}, DatabaseIdentity: approval.DatabaseIdentity{System: "7", Database: "shop"}}, nil
+	},
+	Run: func(_ context.Context, _ approval.Request, s fakePlan, progress ops.Progress) (answer.View, error) {
+		progress("walking", int64(s.Count), 10)
+		return answer.View{Title: fmt.Sprint(s.Count, " steps from ", s.From)}, nil
+	},
+	InspectOrphaned: func(_ context.Context, _ approval.Request, s fakePlan) (command.ChangeOutcome, answer.View, error) {
+		return command.ChangeDone, answer.View{Title: fmt.Sprint("came to ", s.Count)}, nil
+	},
+}
+
+type fakePlan struct {
+	Database string
+	From     string
+	Count    int
+}
+
+func newSmallSet(databases ...ops.Target) parse.CommandSet {
+	return commands.NewSetWithHelp(databases,
+		echoCommand("status", databasesArg), echoCommand("locks", databaseArg), echoCommand("slow", databaseArg, rowsArg),
+		echoCommand("backup show", idArg), echoCommand("migrate status", databaseArg), command.ChangeCommand(fakeChange),
+	)
 }

@@ -1,7 +1,6 @@
-package commands
+package commands_test
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,82 +9,11 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
 )
-
-var (
-	orders      = ops.Target{Database: "orders", Environment: "production"}
-	reporting   = ops.Target{Database: "reporting", Environment: "staging"}
-	shopTargets = []ops.Target{orders, reporting}
-)
-
-// echoCommand is a command that answers with its arguments.
-func echoCommand(path string, args ...command.Arg) func(Tools) command.Command {
-	chapter := cmp.Or(map[string]string{"status": "How it is", "backup show": "Backups", "migrate status": "Migrations"}[path], "Slow or stuck")
-	return func(Tools) command.Command {
-		return command.QuestionCommand(command.Question[command.Values]{
-			CommandInfo: command.CommandInfo{Path: path, Chapter: chapter, Args: args, Risk: ops.RiskRead, Summary: "says what it got", Example: path},
-			Parse:       func(v command.Values) (command.Values, []ops.Target, error) { return v, v.Databases(), nil },
-			Answer: func(_ context.Context, _ command.Asker, v command.Values, targets []ops.Target) (answer.View, error) {
-				return answer.View{Lead: answer.PlainText(fmt.Sprint(targets, v.Args))}, nil
-			},
-		})
-	}
-}
-
-var (
-	databasesArg = command.Arg{Name: "database", Kind: command.DatabasesArg, Hint: "which"}
-	databaseArg  = command.Arg{Name: "database", Kind: command.DatabaseArg, Hint: "which"}
-	rowsArg      = command.Arg{Name: "rows", Kind: command.NumberArg, Optional: true, Hint: "how many"}
-	idArg        = command.Arg{Name: "id", Kind: command.WordArg, Hint: "which one"}
-)
-
-// fakeChange is a Change that does nothing.
-var fakeChange = command.Change[fakePlan, fakePlan]{
-	CommandInfo: command.CommandInfo{
-		Path: "migrate up", Chapter: "Migrations", Args: []command.Arg{databaseArg, rowsArg, {Name: "from", Kind: command.NamedArg, Hint: "where it begins"}},
-		Risk: ops.RiskChange, Summary: "moves forward", Example: "migrate up",
-	},
-	Parse: func(v command.Values) (fakePlan, ops.Target, error) {
-		n, _ := v.Number("rows")
-		return fakePlan{Database: v.Word("database"), From: v.Word("from"), Count: n}, v.Databases()[0], nil
-	},
-	Plan: func(_ context.Context, s fakePlan) (command.PlannedChange[fakePlan], error) {
-		if s.Count == 0 {
-			return command.PlannedChange[fakePlan]{}, &ops.Error{Message: "Nothing to do."}
-		}
-		return command.PlannedChange[fakePlan]{Plan: s, View: answer.View{Title: "Forward"}, DatabaseIdentity: approval.DatabaseIdentity{System: "7", Database: "shop"}}, nil
-	},
-	Run: func(_ context.Context, _ approval.Request, s fakePlan, progress ops.Progress) (answer.View, error) {
-		progress("walking", int64(s.Count), 10)
-		return answer.View{Title: fmt.Sprint(s.Count, " steps from ", s.From)}, nil
-	},
-	InspectOrphaned: func(_ context.Context, _ approval.Request, s fakePlan) (command.ChangeOutcome, answer.View, error) {
-		return command.ChangeDone, answer.View{Title: fmt.Sprint("came to ", s.Count)}, nil
-	},
-}
-
-type fakePlan struct {
-	Database string
-	From     string
-	Count    int
-}
-
-func newSmallSet(databases ...ops.Target) parse.CommandSet {
-	return newSetOf(databases, []func(Tools) command.Command{
-		helpCommand, echoCommand("status", databasesArg), echoCommand("locks", databaseArg), echoCommand("slow", databaseArg, rowsArg), echoCommand("backup show", idArg), echoCommand("migrate status", databaseArg),
-		func(Tools) command.Command {
-			return command.ChangeCommand(fakeChange)
-		},
-	})
-}
-
-// formatBoundCall formats a call as people type it, without its reason.
-func formatBoundCall(call command.BoundCall) string { return call.FormatCall(call.Call) }
 
 // describeParsed formats a call as "path: databases, words, numbers".
 func describeParsed(call command.BoundCall, err error) string {
@@ -93,9 +21,9 @@ func describeParsed(call command.BoundCall, err error) string {
 		return "refused: " + err.Error()
 	}
 	if call.Answer == nil {
-		return fmt.Sprint(call.Path, ": ", call.Targets, " ", formatBoundCall(call))
+		return fmt.Sprint(call.Path, ": ", call.Targets, " ", FormatBoundCall(call))
 	}
-	view, err := call.Answer(context.Background(), ana, call.Targets)
+	view, err := call.Answer(context.Background(), Ana, call.Targets)
 	if err != nil || call.Path == "help" {
 		return call.Path + ": " + view.Title
 	}
@@ -164,7 +92,7 @@ func TestParseLineFindsCommandInAnyWordOrderAndSpelling(t *testing.T) {
 		{"help migrate", overview},
 	}
 	for _, tt := range tests {
-		if got := describeParsed(newSmallSet(shopTargets...).ParseLine(tt.line)); got != tt.want {
+		if got := describeParsed(newSmallSet(ShopTargets...).ParseLine(tt.line)); got != tt.want {
 			t.Errorf("%q:\n got %s\nwant %s", tt.line, got, tt.want)
 		}
 	}
@@ -202,7 +130,7 @@ func TestParseLineRefusesBadInputWithHint(t *testing.T) {
 		{"nonsense " + strings.Repeat("x", 500), "Unknown command: “nonsense " + strings.Repeat("x", 51) + "…”.", "See /db help."},
 	}
 	for _, tt := range tests {
-		_, err := newSmallSet(shopTargets...).ParseLine(tt.line)
+		_, err := newSmallSet(ShopTargets...).ParseLine(tt.line)
 		marked, ok := errors.AsType[*ops.Error](err)
 		if !ok {
 			t.Errorf("%q: got no ops.Error, want a refusal", tt.line)
@@ -214,86 +142,8 @@ func TestParseLineRefusesBadInputWithHint(t *testing.T) {
 	}
 }
 
-// People use their own words. dbbot answers a question, but it only suggests a change.
-func TestAliasesAnswerQuestionsButOnlySuggestChanges(t *testing.T) {
-	c := All(Tools{Targets: shopTargets})
-	for line, want := range map[string]string{
-		"slow queries orders":         "slow",
-		"who blocks orders?":          "locks",
-		"who is blocking orders":      "locks",
-		"disk":                        "sizes",
-		"orders disk usage":           "sizes",
-		"backups":                     "backup list",
-		"migrations orders":           "migrate status",
-		"replica lag":                 "replication",
-		"trends orders":               "trend",
-		"status orders":               "status",
-		"tables events orders":        "tables",
-		"describe events orders":      "tables",
-		"who am i":                    "whoami",
-		"my permissions":              "whoami",
-		"help kill":                   "help",
-		"connection pool orders":      "connections",
-		"locks":                       "locks",
-		"show me running queries now": "activity",
-		"prod":                        "status",
-		"#12":                         "request",
-		"migrate up orders prod":      "migrate up",
-		"why did request 12 fail":     "request",
-		"staging?":                    "status",
-		"dbbot locks orders":          "locks",
-		"largest tables orders":       "sizes",
-		"is the backup running":       "backup list",
-		"connections orders at 100%":  "connections",
-	} {
-		call, err := c.ParseLine(line)
-		if err != nil {
-			call.Path = "refused"
-		}
-		if call.Path != want {
-			t.Errorf("%q: got %s, %v, want %s", line, call.Path, err, want)
-		}
-	}
-	for line, want := range map[string]string{
-		"kill 42 orders":                    "terminate 42 orders",
-		"migrate up prod":                   "migrate up orders",
-		"terminate 42 staging":              "terminate 42 reporting",
-		"apply migrations to production":    "migrate up orders",
-		"run prisma migrate deploy on prod": "migrate up orders",
-		"did my migration run":              "migrate status orders|migrate status reporting",
-		"run the nightly job":               "status|help",
-		"kill query 42 orders":              "cancel 42 orders",
-		"rollback orders":                   "migrate down orders",
-		"terminate 42":                      "terminate 42 orders|terminate 42 reporting",
-		"stauts ordres":                     "status orders",
-		"vacuum ordres":                     "vacuum orders",
-		"recover 20261101-030000-7f3a":      "backup list",
-		"run migrations on orders, please":  "migrate up orders",
-	} {
-		expectSuggestions(t, c, line, want)
-	}
-}
-
-// expectSuggestions checks and returns the suggestions for a line that dbbot refuses. want has them joined by |.
-func expectSuggestions(t *testing.T, c parse.CommandSet, line, want string) (offered []string) {
-	t.Helper()
-	call, err := c.ParseLine(line)
-	marked, ok := errors.AsType[*ops.Error](err)
-	if !ok {
-		t.Errorf("%q: parsed as %s, want a refusal", line, call.Path)
-		return nil
-	}
-	for _, next := range marked.Suggestions {
-		offered = append(offered, command.FormatCall(next.Call))
-	}
-	if got := strings.Join(offered, "|"); got != want {
-		t.Errorf("%q: offers %q, want %q (%s %s)", line, got, want, marked.Message, marked.Hint)
-	}
-	return offered
-}
-
 func TestParseArgsFillsTypedAndDefaultValues(t *testing.T) {
-	c := newSmallSet(shopTargets...)
+	c := newSmallSet(ShopTargets...)
 	words, _ := parse.SplitWords("orders 5")
 	v, err := c.ParseArgs(command.CommandInfo{Args: []command.Arg{databaseArg, rowsArg}}, words)
 	n, given := v.Number("rows")
@@ -316,7 +166,7 @@ func TestParseLineResolvesDatabaseAmongNoneOneOrMany(t *testing.T) {
 		line      string
 		want      string
 	}{
-		{shopTargets[:1], "locks", "locks: [{orders production}] map[database:orders]"},
+		{ShopTargets[:1], "locks", "locks: [{orders production}] map[database:orders]"},
 		{nil, "locks", "refused: No database is configured here."},
 		{nil, "status", "status: [] map[]"},
 		{many, "locks", "refused: Which database? Choose shard00, shard01, shard02, shard03, shard04, shard05, shard06, " +
@@ -339,7 +189,7 @@ func TestParseLineResolvesDatabaseAmongNoneOneOrMany(t *testing.T) {
 
 // dbbot understands every typed line or refuses it with an error that people may see. It never panics.
 func TestParseLineParsesOrExplainsAnyInput(t *testing.T) {
-	c := newSmallSet(shopTargets...)
+	c := newSmallSet(ShopTargets...)
 	known := rapid.SampledFrom([]string{"status", "migrate", "up", "orders", "help", "slow", "5", "the", "?", "\"", "'", "<@U1|x>", "<!here>", "/db", "—", "…"})
 	rapid.Check(t, func(t *rapid.T) {
 		line := strings.Join(rapid.SliceOfN(rapid.OneOf(known, rapid.String()), 0, 8).Draw(t, "words"), " ")
@@ -353,14 +203,14 @@ func TestParseLineParsesOrExplainsAnyInput(t *testing.T) {
 
 // The reason after "--" may contain anything: in an incident, people paste log lines, SQL and command lines of other tools.
 func TestReasonNeverChangesParsedCommand(t *testing.T) {
-	c := newSmallSet(shopTargets...)
+	c := newSmallSet(ShopTargets...)
 	wanted, err := c.ParseLine("migrate up orders 2")
 	if err != nil {
 		t.Fatal(err)
 	}
 	same := func(t fataler, reason string) {
 		call, err := c.ParseLine("migrate up orders 2 -- " + reason)
-		if err != nil || call.Change == nil || formatBoundCall(call) != formatBoundCall(wanted) {
+		if err != nil || call.Change == nil || FormatBoundCall(call) != FormatBoundCall(wanted) {
 			t.Fatalf("-- %q: got %s, want migrate up orders 2", reason, describeParsed(call, err))
 		}
 	}

@@ -1,4 +1,4 @@
-package commands
+package commands_test
 
 import (
 	"errors"
@@ -7,6 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/ops"
 )
@@ -35,16 +36,16 @@ func TestTextAfterDashesBecomesReason(t *testing.T) {
 		{"<@U0BOT> migrate up orders — why", "migrate up orders", "why"},
 	}
 	for _, tt := range tests {
-		call, err := newSmallSet(shopTargets...).ParseLine(tt.line)
+		call, err := newSmallSet(ShopTargets...).ParseLine(tt.line)
 		switch {
 		case tt.words == "":
 			if call.Change != nil {
-				t.Errorf("%q: parsed as %q, want no change", tt.line, formatBoundCall(call))
+				t.Errorf("%q: parsed as %q, want no change", tt.line, FormatBoundCall(call))
 			}
 		case err != nil || call.Change == nil:
 			t.Errorf("%q: got %+v, %v, want a change", tt.line, call, err)
-		case formatBoundCall(call) != tt.words || call.Call.Reason != tt.reason:
-			t.Errorf("%q:\n got %q because %q\nwant %q because %q", tt.line, formatBoundCall(call), call.Call.Reason, tt.words, tt.reason)
+		case FormatBoundCall(call) != tt.words || call.Call.Reason != tt.reason:
+			t.Errorf("%q:\n got %q because %q\nwant %q because %q", tt.line, FormatBoundCall(call), call.Call.Reason, tt.words, tt.reason)
 		}
 	}
 }
@@ -66,7 +67,7 @@ func TestMisplacedOrTooLongReasonIsRefused(t *testing.T) {
 		{"migrate up 'orders -- why", "The quotation mark at character 12 is not closed.", "Close or remove it. Names without spaces need no quotation marks."},
 	}
 	for _, tt := range tests {
-		_, err := newSmallSet(shopTargets...).ParseLine(tt.line)
+		_, err := newSmallSet(ShopTargets...).ParseLine(tt.line)
 		marked, ok := errors.AsType[*ops.Error](err)
 		if !ok || marked.Message != tt.message || marked.Hint != tt.hint {
 			t.Errorf("%q:\n got %v\nwant %q %q", tt.line, marked, tt.message, tt.hint)
@@ -76,7 +77,7 @@ func TestMisplacedOrTooLongReasonIsRefused(t *testing.T) {
 
 func TestReasonOfMaximumLengthIsAccepted(t *testing.T) {
 	want := strings.Repeat("é", parse.MaxReasonRunes)
-	call, err := newSmallSet(shopTargets...).ParseLine("migrate up orders -- " + want)
+	call, err := newSmallSet(ShopTargets...).ParseLine("migrate up orders -- " + want)
 	if err != nil || call.Call.Reason != want {
 		t.Errorf("got %+v, %v, want the whole reason", call, err)
 	}
@@ -90,7 +91,7 @@ func TestQuestionsIgnoreDoubleDashes(t *testing.T) {
 		"-- slow orders -- 5": "slow: [{orders production}] map[database:orders rows:5]",
 		"help -- migrate up":  "help: /db migrate up <database> [rows] [-- reason]",
 	} {
-		if got := describeParsed(newSmallSet(shopTargets...).ParseLine(line)); got != want {
+		if got := describeParsed(newSmallSet(ShopTargets...).ParseLine(line)); got != want {
 			t.Errorf("%q:\n got %s\nwant %s", line, got, want)
 		}
 	}
@@ -117,7 +118,7 @@ func TestFormattedChangeParsesToSameCall(t *testing.T) {
 		}
 		words := fakeChange.FormatCall(ops.CommandCall{Path: fakeChange.Path, Args: args})
 		call, err := c.ParseLine(words + " -- " + rapid.StringN(0, 20, -1).Draw(t, "reason"))
-		if err != nil || call.Change == nil || formatBoundCall(call) != words {
+		if err != nil || call.Change == nil || FormatBoundCall(call) != words {
 			t.Fatalf("%q: got %+v, %v, want the same call", words, call, err)
 		}
 		if call.Targets[0].Database != args["database"] {

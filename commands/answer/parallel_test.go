@@ -27,7 +27,7 @@ func TestRunParallelForwardsPanicToCaller(t *testing.T) {
 	finished := false
 	defer func() {
 		text, _ := recover().(string)
-		if !finished || !strings.HasPrefix(text, "a plate fell\n") || !strings.Contains(text, "answer.breaks") {
+		if !finished || !strings.HasPrefix(text, "a plate fell\n") || !strings.Contains(text, "answer.panicForTest") {
 			t.Errorf("finished = %v, panic = %s, want true and the original stack", finished, text)
 		}
 	}()

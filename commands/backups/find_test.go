@@ -1,0 +1,52 @@
+package backups_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dbbot/dbbot/commands/backups"
+	"github.com/dbbot/dbbot/commands/command"
+	. "github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/commands/parse"
+	"github.com/dbbot/dbbot/ops/platform/vercel"
+)
+
+// "yesterday" becomes a fixed time, so that the approvers approve the same moment. If no provider can return to this moment,
+// dbbot takes the backup from before it.
+func TestRelativeTimeSelectsBackupFromBeforeIt(t *testing.T) {
+	t.Parallel()
+	now := time.Date(2026, 12, 20, 14, 5, 30, 0, time.UTC)
+	for word, want := range map[string]string{
+		"yesterday": "2026-12-19T14:05Z", "Yesterday": "2026-12-19T14:05Z", "2h": "2026-12-20T12:05Z", "30m": "2026-12-20T13:35Z", "1w": "2026-12-13T14:05Z",
+		"night": "2026-12-20T06:00Z", "noon": "2026-12-20T12:00Z", "Friday": "2026-12-19T00:00Z", "sunday": "2026-12-14T00:00Z",
+		"7": "7", "nightly": "nightly", "latest": "latest",
+	} {
+		if got := parse.ResolveRelativeTime(word, now); got != want {
+			t.Errorf("%s: got %s, want %s", word, got, want)
+		}
+	}
+	_, _, tools := restoreTools(NightlyBackups())
+	call, err := AllCommands(tools).ParseLine("rewind look orders 2h ago")
+	if err != nil || !strings.HasPrefix(FormatBoundCall(call), "rewind look 20") {
+		t.Errorf("got %q, %v, want rewind look with a fixed time", FormatBoundCall(call), err)
+	}
+	for word, want := range map[string]string{"2026-11-22T12:00Z": "orders-20261122-030000-7f3a", "2020-01-01T00:00Z": "orders-20261114-030000-7f3a", "2026-12-19T14:05Z": "orders-20261123-030000-7f3a"} {
+		if b, err := tools.Subjects().Backups.FindBackupBeforeOrOldest(t.Context(), backups.WantedPoint{Target: Orders, TypedPoint: word}); err != nil || string(b.ID) != want {
+			t.Errorf("%s: backup = %s, %v, want %s", word, b.ID, err, want)
+		}
+	}
+	live := time.Date(2026, 11, 22, 12, 0, 0, 0, time.UTC)
+	bad, good := vercel.Deployment{ID: "bad", ReadyAt: live}, vercel.Deployment{ID: "good", ReadyAt: live.AddDate(0, 0, -5)}
+	for name, now := range map[string]vercel.Production{
+		"live": {LiveDeployment: "bad"}, "rolled back": {LiveDeployment: "good", LastChange: vercel.LastChange{Kind: vercel.Rollback, From: "bad", To: "good"}},
+	} {
+		tools.Apps = []command.App{{Name: "web", Target: Orders, Deployments: &FakeDeployments{Production: now, Builds: []vercel.Deployment{bad, good}}}}
+		if b, err := tools.Subjects().Backups.FindBackupBeforeOrOldest(t.Context(), backups.WantedPoint{Target: Orders, TypedPoint: command.LastReleaseWord}); err != nil || string(b.ID) != "orders-20261122-030000-7f3a" {
+			t.Errorf("before the release, %s: backup = %s, %v, want that of November 22", name, b.ID, err)
+		}
+	}
+	if _, err := ParseChange(t, tools, "restore 2020-01-01T00:00Z over orders").Plan(t.Context()); err == nil || !strings.HasPrefix(err.Error(), "No backup of orders is from before 2020-01-01 00:00 UTC.") {
+		t.Errorf("before the oldest backup: error = %v, want that there is none", err)
+	}
+}

@@ -1,0 +1,82 @@
+package commandtest
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/parse"
+)
+
+// AskAsText returns the answer to Ana's question as text.
+func AskAsText(t *testing.T, c parse.CommandSet, line string) string {
+	t.Helper()
+	call, err := c.ParseLine(line)
+	if err != nil {
+		t.Fatal(err)
+	}
+	view, err := call.Answer(context.Background(), Ana, call.Targets)
+	if err != nil {
+		t.Fatal(err)
+	}
+	expectAdviceMarked(t, line, view)
+	return view.FormatText() + "\n"
+}
+
+// Ask returns the view of an answer.
+func Ask(t *testing.T, tools Tools, who command.Asker, line string) answer.View {
+	t.Helper()
+	call, err := AllCommands(tools).ParseLine(line)
+	if err != nil {
+		t.Fatal(err)
+	}
+	view, err := call.Answer(t.Context(), who, call.Targets)
+	if err != nil {
+		t.Fatal(err)
+	}
+	expectAdviceMarked(t, line, view)
+	return view
+}
+
+// ListButtons returns the names of all buttons in the sections of a view, with their commands.
+func ListButtons(view answer.View) (all []string) {
+	for _, part := range view.Parts {
+		if part.Section != nil {
+			for _, b := range part.Section.Buttons {
+				all = append(all, fmt.Sprintf("%s: %s", b.Name, command.FormatCall(b.Call)))
+			}
+		}
+	}
+	for _, b := range view.Buttons {
+		if !b.Call.IsZero() {
+			all = append(all, fmt.Sprintf("%s: %s", b.Name, command.FormatCall(b.Call)))
+		}
+	}
+	return all
+}
+
+// expectAdviceMarked fails if an answer shows a statement that is not marked as recommended, because the statement would have neither a
+// button nor a reason. Code blocks are exempt: people copy them as a whole, and their title says who runs them.
+func expectAdviceMarked(t *testing.T, line string, view answer.View) {
+	t.Helper()
+	parts := append(
+		slices.Clone(view.Parts),
+		answer.Part{Section: &answer.Section{Lines: append(slices.Clone(view.Notes), view.Lead)}},
+	)
+	for _, part := range parts {
+		if part.Code != nil || strings.HasPrefix(line, "migrate") || part.Section != nil && part.Section.Title == "Only a superuser can run this" {
+			continue // a migration shows what it will run, and the title says why there is no button
+		}
+		for _, shown := range part.FormatLines() {
+			for _, span := range answer.MarkRecommendedStatements(shown) {
+				if span.IsRecommended && !slices.Contains(part.RecommendedStatements(), span.Text) {
+					t.Errorf("/db %s shows %q as plain text, want it marked as recommended", line, span.Text)
+				}
+			}
+		}
+	}
+}

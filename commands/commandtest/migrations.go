@@ -1,0 +1,217 @@
+package commandtest
+
+import (
+	"context"
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dbbot/dbbot/commands"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/migrations"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrate/apply"
+	"github.com/dbbot/dbbot/ops/migrate/lint"
+	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
+	"github.com/dbbot/dbbot/ops/policy"
+	"github.com/dbbot/dbbot/ops/postgres"
+)
+
+func (m *MigrationFixture) WithPolicy(rule policy.Rule, backups *FakeRequiredBackups) *MigrationFixture {
+	rule.Allow = []string{policy.Everyone}
+	m.Tools.Policy = policy.Policy{
+		Entries: []policy.Entry{
+			{Environments: []string{policy.AnyEnvironment}, Rules: map[ops.Risk]policy.Rule{ops.RiskChange: rule}},
+		},
+	}
+	if backups != nil {
+		m.Tools.RequiredBackups = backups
+	}
+	return m
+}
+
+// FakeMigrator is a database with a migration history and facts. It remembers what ran there.
+type FakeMigrator struct {
+	Server      apply.Server
+	History     migrate.History
+	Facts       schema.Facts
+	HistoryErr  error // result of ReadHistory
+	FactsErr    error // result of ReadFacts
+	Report      apply.Report
+	RunErr      error // result of RunSteps and EditHistory
+	OrphanedRun apply.OrphanedRun
+	InspectErr  error // result of InspectOrphanedRun
+
+	FactNames     []string // names that facts were asked for
+	RanSteps      []apply.PreparedStep
+	Identity      approval.DatabaseIdentity
+	HistoryWrites []string
+}
+
+func (f *FakeMigrator) ReadHistory(context.Context, string) (apply.Server, migrate.History, error) {
+	return f.Server, f.History, f.HistoryErr
+}
+
+func (f *FakeMigrator) ReadFacts(_ context.Context, _ string, names []string, _ []lint.ParsedStep) (schema.Facts, error) {
+	f.FactNames = names
+	return f.Facts, f.FactsErr
+}
+
+func (f *FakeMigrator) RunSteps(
+	_ context.Context, _ string, _ approval.Request, on approval.DatabaseIdentity, steps []apply.PreparedStep,
+	progress ops.Progress,
+) (apply.Report, error) {
+	f.RanSteps, f.Identity = steps, on
+	progress("0004: ALTER TABLE, statement 1 of 1", 0, 1)
+	return f.Report, f.RunErr
+}
+
+func (f *FakeMigrator) InspectOrphanedRun(context.Context, string, approval.Request, int) (apply.OrphanedRun, error) {
+	return f.OrphanedRun, f.InspectErr
+}
+
+func (f *FakeMigrator) EditHistory(
+	ctx context.Context, _ string, _ approval.Request, on approval.DatabaseIdentity, _ ops.Progress,
+	do func(context.Context, apply.HistoryWriter) error,
+) error {
+	f.Identity = on
+	if f.RunErr != nil {
+		return f.RunErr
+	}
+	return do(ctx, fakeHistoryWriter{f})
+}
+
+type fakeHistoryWriter struct{ f *FakeMigrator }
+
+func (f fakeHistoryWriter) ReadHistory(context.Context) (migrate.History, error) {
+	return f.f.History, nil
+}
+
+func (f fakeHistoryWriter) AcceptDifferences(_ context.Context, all []migrate.Migration) error {
+	f.f.HistoryWrites = append(f.f.HistoryWrites, "accept "+strings.Join(migrate.Names(all), " "))
+	for _, m := range all {
+		a := migrate.AcceptedDifference{Name: m.Name}
+		if m.Up != nil {
+			a.Sum = m.Up.Sum
+		}
+		f.f.History.Accepted = append(f.f.History.Accepted, a)
+	}
+	return nil
+}
+
+func (f fakeHistoryWriter) ForceVersion(_ context.Context, version string) error {
+	f.f.HistoryWrites = append(f.f.HistoryWrites, "force "+version)
+	return nil
+}
+
+func (f fakeHistoryWriter) MarkAppliedOrRolledBack(_ context.Context, m migrate.Migration, applied bool) error {
+	how := "rolled back"
+	if applied {
+		how = "applied"
+	}
+	f.f.HistoryWrites = append(f.f.HistoryWrites, m.Name+" "+how)
+	return nil
+}
+
+func (f fakeHistoryWriter) BaselineMigrations(_ context.Context, all []migrate.Migration) error {
+	f.f.HistoryWrites = append(f.f.HistoryWrites, "baseline "+strings.Join(migrate.Names(all), " "))
+	return nil
+}
+
+// MigrationFixture is a folder with six migrations and a database at version 3.
+type MigrationFixture struct {
+	*FakeMigrator
+	Dir   string
+	Tools Tools
+}
+
+var MigrationFiles = map[string]string{
+	"0001_customers.up.sql": "CREATE TABLE customers (id bigint);", "0001_customers.down.sql": "DROP TABLE customers;",
+	"0002_orders.up.sql": "CREATE TABLE orders (id bigint);", "0002_orders.down.sql": "DROP TABLE orders;",
+	"0003_total.up.sql":   "ALTER TABLE orders ADD COLUMN total numeric;",
+	"0003_total.down.sql": "ALTER TABLE orders DROP COLUMN total;",
+	"0004_note.up.sql":    "ALTER TABLE orders ADD COLUMN note text;\n", "0004_note.down.sql": "ALTER TABLE orders DROP COLUMN note;",
+	"0005_index.up.sql":  "CREATE INDEX orders_note ON orders (note);\nALTER ROLE shop PASSWORD 'swordfish';\n",
+	"0006_forget.up.sql": "ALTER TABLE orders DROP COLUMN total;\n", "0007-typo.up.sql": "SELECT 1;",
+}
+
+func NewMigrationFixture(t testing.TB, tool migrate.Tool, files map[string]string) *MigrationFixture {
+	t.Helper()
+	s := &MigrationFixture{
+		Dir: t.TempDir(),
+		FakeMigrator: &FakeMigrator{
+			Server: apply.Server{System: "7291", Database: "shop", Schema: "public", Role: "owner", Version: 150018},
+		},
+	}
+	for path, sql := range files {
+		s.WriteFile(t, path, sql)
+	}
+	s.History = migrate.History{Tool: tool, Rows: []migrate.HistoryRow{{Version: "3"}}}
+	s.Facts = schema.Facts{Version: 15, SearchPath: []string{"public"}, Tables: map[string]schema.Table{
+		"public.orders": {
+			Kind: schema.OrdinaryTable, Rows: 2_400_000, Bytes: 240_000_000, ScansPerSecond: 12, LongestTransaction: 3 * time.Minute,
+			Columns: []schema.Column{{Name: "id", Type: "bigint"}, {Name: "total", Type: "numeric"}},
+		},
+	}}
+	s.Tools = Tools{
+		Targets: ShopTargets, Migrator: s.FakeMigrator,
+		Databases: map[string]command.Database{"orders": {Migrations: migrate.Folder{Tool: tool, Dir: s.Dir}}},
+	}
+	return s
+}
+
+func (m *MigrationFixture) WriteFile(t testing.TB, path, sql string) {
+	t.Helper()
+	full := filepath.Join(m.Dir, path)
+	if err := os.MkdirAll(filepath.Dir(full), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(full, []byte(sql), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func (m *MigrationFixture) ParseChange(t *testing.T, line string) *command.BoundChange {
+	t.Helper()
+	call, err := AllCommands(m.Tools).ParseLine(line)
+	if err != nil || call.Change == nil {
+		t.Fatalf("%q: got %+v, %v, want a change", line, call, err)
+	}
+	return call.Change
+}
+
+func (m *MigrationFixture) Plan(t *testing.T, line string) command.PlannedChange[json.RawMessage] {
+	t.Helper()
+	planned, err := m.ParseChange(t, line).Plan(t.Context())
+	if err != nil {
+		t.Fatalf("%s: %v", line, err)
+	}
+	return planned
+}
+
+// fakeClockQuerier answers the query for the database's current time.
+type fakeClockQuerier struct{ commands.DatabaseReader }
+
+func (fakeClockQuerier) QueryJSON(context.Context, string, string) (postgres.ReportHeader, postgres.Reading[json.RawMessage]) {
+	return postgres.ReportHeader{}, postgres.Reading[json.RawMessage]{
+		Value: json.RawMessage(`{"now":"2026-12-20T14:00:00.123456+00:00"}`),
+	}
+}
+
+var RestorePointRule = policy.Rule{RestorePoint: policy.BeforeMigration}
+
+// WithProvider is a scene whose database belongs to a provider, and whose policy requires a restore point.
+func (m *MigrationFixture) WithProvider(f *FakeProvider, requiredBackups *FakeRequiredBackups) *MigrationFixture {
+	m.WithPolicy(RestorePointRule, requiredBackups)
+	m.Tools.Reader = fakeClockQuerier{}
+	m.Tools.Configure("orders", func(d *command.Database) { d.Provider = f })
+	return m
+}
+
+// StubStatementRunner is a StatementRunner that only says that statements can run.
+type StubStatementRunner struct{ migrations.StatementRunner }

@@ -1,0 +1,73 @@
+package commandtest
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrate/lint"
+	"github.com/dbbot/dbbot/ops/migrate/rehearse"
+)
+
+// FakeRehearser is a rehearser with a finished rehearsal.
+type FakeRehearser struct {
+	Trace       rehearse.Trace
+	OnRows      rehearse.Trace
+	IsDisabled  bool
+	Orphaned    []rehearse.OrphanedDatabase
+	OrphanedErr error
+}
+
+func (f FakeRehearser) CanRehearse(string) bool { return !f.IsDisabled }
+
+func (f FakeRehearser) Rehearse(context.Context, string, []lint.ParsedStep) rehearse.Trace {
+	return f.Trace
+}
+
+func (f FakeRehearser) CanRehearseOnRows(string) bool { return f.OnRows.HasRows }
+
+func (f FakeRehearser) RehearseOnRows(context.Context, string, migrate.Status, []lint.ParsedStep) rehearse.Trace {
+	return f.OnRows
+}
+
+func (f FakeRehearser) FindAndDropOrphaned(context.Context, string) ([]rehearse.OrphanedDatabase, error) {
+	return f.Orphaned, f.OrphanedErr
+}
+
+func TracedStatement(took time.Duration, locks ...lint.Lock) rehearse.Statement {
+	return rehearse.Statement{Traced: true, Took: took, Trace: lint.StatementTrace{Locks: locks, HadRows: true}}
+}
+
+// SampleRehearsal is what a rehearsal of sqlFiles observes on a branch with rows.
+func SampleRehearsal() rehearse.Trace {
+	closed := lint.Lock{Relation: "public.orders", Mode: lint.AccessExclusive}
+	return rehearse.Trace{
+		Server: "the server of rehearsal_url", HasRows: true, Version: 160003, Took: 1240 * time.Millisecond,
+		Missing: []string{"the extension pg_cron"},
+		Changes: []rehearse.Change{
+			{Action: rehearse.Removed, Kind: "column", Name: "orders.total"},
+			{Action: rehearse.Added, Kind: "column", Name: "orders.note"},
+			{Action: rehearse.Added, Kind: "index", Name: "orders_note"},
+		},
+		Steps: []rehearse.Step{
+			{Statements: []rehearse.Statement{TracedStatement(2*time.Millisecond, closed)}},
+			{RefusalReason: "Line 2, ALTER ROLE, acts outside the database."},
+			{
+				Statements: []rehearse.Statement{
+					TracedStatement(
+						312*time.Millisecond,
+						lint.Lock{Relation: "public.orders", Mode: lint.AccessExclusive, Rewrite: true},
+					),
+				},
+			},
+		},
+	}
+}
+
+func NewRehearsedFixture(t testing.TB, trace rehearse.Trace) *MigrationFixture {
+	t.Helper()
+	s := NewMigrationFixture(t, migrate.GolangMigrate, MigrationFiles)
+	s.Tools.Rehearsals = FakeRehearser{Trace: trace}
+	return s
+}

@@ -1,0 +1,109 @@
+package commandtest
+
+import (
+	"context"
+	"fmt"
+	"io/fs"
+	"net/http/httptest"
+	"strconv"
+	"testing"
+	"testing/fstest"
+	"time"
+
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/releases"
+	"github.com/dbbot/dbbot/ops/audit"
+	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/platform/vercel"
+	"github.com/dbbot/dbbot/ops/testkit/emulator"
+)
+
+// FakeBranch is a branch in which each commit follows the one before. The numbers say how many migrations each commit has.
+type FakeBranch []int
+
+func CommitSHA(commit int) string { return fmt.Sprintf("%040d", commit) }
+
+func CommitNumber(sha string) int { n, _ := strconv.Atoi(sha); return n }
+
+func (*FakeBranch) Address() string { return "/shop" }
+
+func (*FakeBranch) HasRecentAncestor(_ context.Context, commit, other string) (bool, error) {
+	return CommitNumber(other) <= CommitNumber(commit), nil
+}
+
+func (*FakeBranch) FindVerifiedAuthorEmail(context.Context, migrate.Commit) string { return "" }
+
+func (f *FakeBranch) ReadFolderOrLastKnown(_, at string) (fs.FS, migrate.Commit, error) {
+	files := fstest.MapFS{}
+	for n := range (*f)[CommitNumber(at)] {
+		files[fmt.Sprintf("%04d_step.up.sql", n+1)] = &fstest.MapFile{Data: []byte("SELECT 1;")}
+	}
+	return files, migrate.Commit{ID: at}, nil
+}
+
+// ReleaseFixture is an application whose builds wait for their migrations. Its methods simulate everything that can happen to it.
+type ReleaseFixture struct {
+	*MigrationFixture
+	Branch         FakeBranch
+	Vercel         *emulator.Vercel
+	App            command.App
+	Builds         int
+	ready          map[int]bool
+	LastLiveCommit int // the commit that was live at the last check
+
+	Released []audit.Entry // what dbbot has recorded
+}
+
+func NewReleaseFixture(t testing.TB) (*ReleaseFixture, func()) {
+	t.Helper()
+	r := &ReleaseFixture{
+		MigrationFixture: NewMigrationFixture(t, migrate.GolangMigrate, nil), Branch: FakeBranch{1}, ready: map[int]bool{},
+		Vercel: &emulator.Vercel{Token: "token", Project: "web", Domain: "shop.example.com"},
+	}
+	server := httptest.NewServer(r.Vercel)
+	r.App = command.App{
+		Name: "web", Target: Orders, ReleaseAfterMigrations: true,
+		Deployments: vercel.New(vercel.Config{APIURL: server.URL, Token: "token", Project: "web"}),
+	}
+	r.Tools.Configure("orders", func(d *command.Database) {
+		d.Migrations = migrate.Folder{Tool: migrate.GolangMigrate, Dir: "db", Repository: &r.Branch}
+	})
+	r.MigrateTo(1)
+	r.StartBuild(0)
+	if err := r.App.Deployments.SetWaitForMigrations(context.Background(), true); err != nil {
+		t.Fatal(err)
+	}
+	return r, server.Close
+}
+
+func (r *ReleaseFixture) MigrateTo(to int) {
+	r.History.Rows = []migrate.HistoryRow{{Version: strconv.Itoa(to)}}
+}
+
+func (r *ReleaseFixture) Version() int { n, _ := strconv.Atoi(r.History.Rows[0].Version); return n }
+
+// StartBuild starts the build of a commit. The first one is live at once.
+func (r *ReleaseFixture) StartBuild(commit int) {
+	at := Noon.Add(time.Duration(r.Builds) * time.Minute)
+	b := emulator.Build{ID: fmt.Sprintf("dpl_%d", r.Builds), SHA: CommitSHA(commit), Branch: "main", Message: "Step", Created: at}
+	if r.Builds == 0 {
+		b.ReadyAt = at
+	}
+	r.Vercel.Deploy(b)
+	r.Builds++
+}
+
+func (r *ReleaseFixture) FinishBuild(build int) {
+	r.ready[build] = true
+	r.Vercel.FinishBuild(fmt.Sprintf("dpl_%d", build), Noon.Add(time.Hour))
+}
+
+func (r *ReleaseFixture) ReleaseNewest(note func(vercel.Deployment) error) (releases.ReleaseOutcome, error) {
+	r.Tools.Audit = FakeAudit{Entries: r.Released}
+	return r.Tools.Subjects().Releases.ReleaseNewestMigratedBuild(context.Background(), r.App, func(d vercel.Deployment) error {
+		r.Released = append(r.Released, audit.Entry{Event: audit.DeploymentReleased, Database: "orders", Detail: "web, " + d.ID})
+		return note(d)
+	})
+}
+
+func ConfirmRelease() error { return nil }

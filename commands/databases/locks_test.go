@@ -1,0 +1,114 @@
+package databases_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	. "github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres"
+)
+
+func TestLocksAnswersMatchGoldenFiles(t *testing.T) {
+	tools := LockTools(t)
+	ExpectGolden(t, "locks.golden", Ask(t, tools, Lee, "locks").FormatText()+"\n")
+	ExpectGolden(t, "locks_orders.golden", Ask(t, tools, Lee, "locks orders").FormatText()+"\n")
+	ExpectGolden(t, "locks_nobody.golden", Ask(t, tools, Lee, "locks reporting").FormatText()+"\n")
+}
+
+func TestUnreadableLocksAreReportedAsUnknown(t *testing.T) {
+	tools := LockTools(t)
+	s := HealthyStatus(Orders)
+	s.Locks.Fault = &ops.Error{Message: "took longer than 1 s", Hint: "Request it."}
+	tools.Reader = FakeReader(FakeStatus{"orders": s})
+	view := Ask(t, tools, Lee, "locks orders")
+	if view.Severity != ops.Unknown || !strings.Contains(view.FormatText(), "Nothing critical found. Unknown: blocked sessions, locks.") || !strings.Contains(view.FormatText(), "took longer than 1 s\n  Request it.") {
+		t.Errorf("got %s\nwant severity unknown, the error and its hint", view.FormatText())
+	}
+	tools.Targets = nil
+	if got := Ask(t, tools, Lee, "locks").FormatText(); got != "Locks\n\nNo database is configured." {
+		t.Errorf("got %s\nwant that no database is configured", got)
+	}
+}
+
+// If fifty sessions wait in a chain, the tree is complete but has a maximum length.
+func TestLongLockTreeIsTruncated(t *testing.T) {
+	s := HealthyStatus(Orders)
+	s.Locks.Value.WaitingSessions = 60
+	for i := range 50 {
+		s.Locks.Value.Waits = append(s.Locks.Value.Waits, postgres.LockWait{PID: 100 + i, LockType: "relation", Relation: "public.orders", Waited: Minutes, BlockerPIDs: []int{99 + i}})
+	}
+	tools := LockTools(t)
+	tools.Reader = FakeReader(FakeStatus{"orders": s})
+	text := Ask(t, tools, Lee, "locks orders").FormatText()
+	if !strings.Contains(text, "60 sessions are blocked") || !strings.Contains(text, "pid 149") || strings.Contains(text, "lines more") {
+		t.Errorf("got %s\nwant the whole chain", text)
+	}
+	for i := range 50 { // a separate blocker for each, so that there are fifty trees
+		s.Locks.Value.Waits[i].BlockerPIDs = []int{1000 + i}
+	}
+	if text := Ask(t, tools, Lee, "locks orders").FormatText(); !strings.Contains(text, "and 20 lines more") {
+		t.Errorf("got %s\nwant 20 lines cut off", text)
+	}
+}
+
+const blockerArgs = " 4242 orders started=2026-11-22T08:00:00.123456Z since=2026-11-22T11:00:00.123456Z"
+
+func TestBlockingSessionGetsOnlyPermittedButtons(t *testing.T) {
+	tools := LockTools(t)
+	tools.Databases = nil // pending migrations would add another button
+	for _, line := range []string{"status orders", "locks orders"} {
+		if got := ListButtons(Ask(t, tools, Lee, line)); !slices.Equal(got, []string{"Terminate 4242: terminate" + blockerArgs}) {
+			t.Errorf("%s: buttons = %q, want one that terminates 4242", line, got)
+		}
+		if got := ListButtons(Ask(t, tools, Ana, line)); got != nil { // only leads may terminate
+			t.Errorf("%s: Ana's buttons = %q, want none", line, got)
+		}
+	}
+	down := "Diagnose archive: diagnose archive"
+	for line, want := range map[string][]string{
+		"status": {down, "Terminate 4242: terminate" + blockerArgs, "Status orders: status orders"},
+		"locks":  {down, "Terminate 4242: terminate" + blockerArgs, "Locks orders: locks orders"},
+	} {
+		if got := ListButtons(Ask(t, tools, Lee, line)); !slices.Equal(got, want) {
+			t.Errorf("%s of all databases: buttons = %q, want %q", line, got, want)
+		}
+	}
+
+	s := BlockedStatus(Orders)
+	s.Locks.Value.Sessions[0].State = "active"
+	tools.Reader = FakeReader(FakeStatus{"orders": s})
+	// While the blocker still works, ending the waiting session is cheaper: people can run that statement again.
+	waits := strings.Replace(blockerArgs, "4242", "4243", 1)
+	cancelling := "Cancel query 4243: cancel" + strings.Replace(waits, "T11:00:00", "T11:01:00", 1)
+	if got := ListButtons(Ask(t, tools, Lee, "locks orders")); !slices.Equal(got, []string{cancelling, "Terminate 4243: terminate" + waits}) {
+		t.Errorf("with an active blocker: buttons = %q, want cancel and terminate for 4243", got)
+	}
+	if got := ListButtons(Ask(t, tools, Ana, "locks orders")); !slices.Equal(got, []string{cancelling}) {
+		t.Errorf("Ana's buttons = %q, want %q", got, cancelling)
+	}
+}
+
+// The command of a button names the exact session. Pressing the button makes a new plan.
+func TestTerminateButtonRefusesReusedPID(t *testing.T) {
+	view := Ask(t, LockTools(t), Lee, "locks orders")
+	button := view.Parts[0].Section.Buttons[0]
+	if button.Style != answer.Danger || button.Confirm == nil {
+		t.Errorf("button = %+v, want a dangerous one with a confirmation", button)
+	}
+	sessions := &fakeSessions{backend: blockingBackend()}
+	call, err := AllCommands(Tools{Targets: ShopTargets, Sessions: sessions}).Bind(button.Call)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := call.Change.Plan(t.Context()); err != nil {
+		t.Error(err)
+	}
+	sessions.backend.SessionStart = new(SessionStart.Add(time.Second))
+	if _, err := call.Change.Plan(t.Context()); err == nil {
+		t.Error("got a plan for a reused pid, want an error")
+	}
+}

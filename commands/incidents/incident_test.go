@@ -1,0 +1,116 @@
+package incidents_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	. "github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/commands/incidents"
+	"github.com/dbbot/dbbot/ops/alarm"
+)
+
+// observationSeries is a series of observations, each some minutes after the previous one: "orders" is down, "+orders" answers, "~orders" has
+// waiting sessions, "+~orders" has none any more, "+~~orders" has only a few, and "-orders" is no longer configured.
+type observationSeries []struct {
+	after    int
+	observed string
+}
+
+// lastMessages returns the incident's last message, and the new messages about it.
+func (o observationSeries) lastMessages() (output string) {
+	var alarms alarm.State
+	now, removed := BackupsReadAt, []string{}
+	for _, look := range o {
+		now = now.Add(time.Duration(look.after) * time.Minute)
+		var observations []alarm.Observation
+		for _, word := range strings.Fields(look.observed) {
+			name := strings.TrimLeft(word, "+~-")
+			s := alarm.Observation{Database: name, Condition: alarm.Unreachable, Problem: name + " does not answer"}
+			if strings.Contains(word, "~") {
+				s.Condition, s.Problem = alarm.SessionsBlocked, "3 sessions wait"
+			}
+			if word[0] == '+' {
+				s.Problem = ""
+			}
+			if strings.HasPrefix(word, "+~~") {
+				s.Remark = "1 session waits"
+			}
+			if word[0] == '-' {
+				removed = append(removed, name)
+				continue
+			}
+			observations = append(observations, s)
+		}
+		seen := alarms.Evaluate(alarm.CheckResult{
+			Observations: observations, IsWatched: func(database string, _ alarm.Condition) bool { return !slices.Contains(removed, database) },
+			ChannelOf: func(string) string { return "C0OPS" }, NewToken: func() string { return "token" },
+		}, now)
+		alarms = seen.State
+		for _, news := range seen.Updates {
+			output = incidents.IncidentView(news.Incident).FormatText()
+			if !slices.Contains([]alarm.UpdateKind{alarm.IncidentBegan, alarm.IncidentChanged, alarm.IncidentUnwatched}, news.Kind) {
+				output += "\n" + incidents.IncidentUpdateView(news, now).FormatText()
+			}
+		}
+	}
+	return output
+}
+
+// Messages name the databases with a problem, and never call a database OK that nobody has checked.
+func TestIncidentMessagesNameOnlyAffectedDatabases(t *testing.T) {
+	for name, test := range map[string]struct {
+		series       observationSeries
+		wantText     string
+		unwantedText string
+	}{
+		"problem returns and ends": {
+			observationSeries{{0, "orders"}, {1, "+orders"}, {2, "+orders"}, {20, "orders"}, {1, "+orders"}, {4, "+orders"}},
+			"🟢 orders is OK again, after 24 min, with 2 occurrences.", "all",
+		},
+		"problem returned an hour ago": {
+			observationSeries{{0, "orders"}, {1, "+orders"}, {2, "+orders"}, {50, "orders"}, {60, "orders"}},
+			"🔴 orders: still critical after 1 h, not", "1 h 53",
+		},
+		"one of two databases recovers": {
+			observationSeries{{0, "orders billing"}, {59, "+orders billing"}, {1, "+orders billing"}},
+			"🔴 billing: still critical", "orders, billing",
+		},
+		"each is named": {
+			observationSeries{{0, "~orders ~billing"}, {2, "~orders +~billing"}},
+			"orders: 3 sessions wait.", "orders, billing",
+		},
+		"the recovered database is named": {
+			observationSeries{{0, "~orders ~billing"}, {2, "~orders +~billing"}},
+			"billing: OK again since", "orders: OK",
+		},
+		"database recovers and then is unreachable": {
+			observationSeries{{0, "~orders"}, {1, "+~orders"}, {1, "orders"}},
+			"orders does not answer", "OK again",
+		},
+		"one database is removed from the configuration": {
+			observationSeries{{0, "orders old"}, {1, "orders -old"}, {6, "orders"}},
+			"orders does not answer", "OK again",
+		},
+		"the remaining database recovers": {
+			observationSeries{{0, "orders old"}, {1, "orders -old"}, {6, "orders"}, {1, "+orders"}, {2, "+orders"}},
+			"🟢 orders is OK again, after 8 min.", "old",
+		},
+		"problem becomes a warning": {
+			observationSeries{{0, "~orders"}, {1, "+~~orders"}, {2, "+~~orders"}},
+			"🟢 orders is no longer critical, after 1 min. Warning: orders, 1 session waits.", "OK again",
+		},
+		"problem becomes a warning and ends": {
+			observationSeries{{0, "~orders"}, {1, "+~~orders"}, {2, "+~orders"}}, "🟢 orders is OK again, after 1 min.", "Still",
+		},
+		"the only database is removed": {
+			observationSeries{{0, "old"}, {1, "-old"}, {6, ""}},
+			"dbbot no longer checks this.", "OK",
+		},
+	} {
+		if output := test.series.lastMessages(); !strings.Contains(output, test.wantText) || strings.Contains(output, test.unwantedText) {
+			t.Errorf("%s: got %s\nwant %q and not %q", name, output, test.wantText, test.unwantedText)
+		}
+	}
+}

@@ -1,0 +1,126 @@
+package incidents_test
+
+import (
+	"context"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dbbot/dbbot/commands/command"
+	. "github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/commands/incidents"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/alarm"
+	"github.com/dbbot/dbbot/ops/endpoint"
+	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/postgres"
+)
+
+type fakeAlarms alarm.State
+
+func (f fakeAlarms) ReadAlarmState(context.Context) (alarm.State, error) { return alarm.State(f), nil }
+
+// /db watch shows databases with an alarm first. It has the buttons of each incident once, for people who may press them.
+func TestWatchListsAlarmsFirstWithPermittedButtons(t *testing.T) {
+	at := time.Date(2026, 11, 23, 3, 0, 0, 0, time.UTC)
+	down := func(database string) alarm.Alarm {
+		return alarm.Alarm{FirstSeenAt: at, Observation: alarm.Observation{Database: database, Condition: alarm.Unreachable, Problem: database + " does not answer"}}
+	}
+	var targets []ops.Target
+	for _, name := range []string{"billing", "orders", "reporting"} {
+		targets = append(targets, ops.Target{Database: name, Environment: "production"})
+	}
+	call, err := AllCommands(Tools{Targets: targets, Alarms: fakeAlarms{Open: []alarm.Incident{
+		{ID: 1, ButtonToken: "alarm-1", Alarms: []alarm.Alarm{down("orders"), down("reporting")}},
+	}}}).ParseLine("watch")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, may := range []bool{true, false} {
+		view, err := call.Answer(t.Context(), command.Asker{CheckPermission: func(ops.Risk, ops.Target) (bool, string) { return may, "" }}, call.Targets)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var got []string
+		for _, part := range view.Parts {
+			got = append(got, part.Section.Title)
+			for _, b := range part.Section.Buttons {
+				got = append(got, b.Name+" "+b.Token)
+			}
+		}
+		want := "orders, reporting, billing"
+		if may {
+			want = "orders, Acknowledge alarm-1, Snooze 1 h alarm-1, reporting, billing"
+		}
+		if strings.Join(got, ", ") != want {
+			t.Errorf("allowed = %v: got %q, want %s", may, got, want)
+		}
+	}
+}
+
+// These tests check the alarm conditions of a reading. The tests of ops/postgres and cmd/dbbot check that a real server gives
+// such readings.
+func TestOnlyCriticalReadingsBecomeAlarmProblems(t *testing.T) {
+	status := func(modify func(*postgres.Status)) postgres.Status {
+		s := postgres.Status{ReportHeader: postgres.ReportHeader{Target: ops.Target{Database: "orders"}, Thresholds: postgres.DefaultThresholds()}}
+		modify(&s)
+		return s
+	}
+	for name, test := range map[string]struct {
+		status postgres.Status
+		want   string
+	}{
+		"no problem": {status(func(*postgres.Status) {}), ""},
+		"wraparound": {status(func(s *postgres.Status) { s.Wraparound.Value.XIDAge = 1_700_000_000 }), "transaction_ids: 79% of the transaction ids are used. At 100%, PostgreSQL refuses writes"},
+		"lag": {status(func(s *postgres.Status) {
+			s.Replication.Value.Replicas = []postgres.Replica{{Name: "b", ReplayLag: ops.Duration(2 * time.Minute)}}
+		}), "replication: replica b is 2 min behind"},
+		"only a warning": {status(func(s *postgres.Status) { s.Wraparound.Value.XIDAge = 1_200_000_000 }), ""},
+		"unfinished migration of Supabase": {status(func(s *postgres.Status) {
+			s.MigrationTool, s.MigrationHistory.Value.Rows = migrate.Supabase, []postgres.MigrationRow{{Version: "20240101000000"}, {Version: "20240102000000"}}
+			s.UnfinishedMigrations.Value = []postgres.MigrationRow{{Version: "20240102000000", Name: "applied since", Dirty: true}, {Version: "20240103000000", Name: "20240103000000_c", Dirty: true}}
+		}), "migration: migration 20240103000000_c is unfinished, and no other migrations run until this is fixed"},
+	} {
+		var got []string
+		for _, s := range incidents.AlarmObservations(test.status) {
+			if s.Problem != "" {
+				got = append(got, string(s.Condition)+": "+s.Problem)
+			}
+		}
+		if strings.Join(got, "; ") != test.want {
+			t.Errorf("%s: problems = %q, want %q", name, got, test.want)
+		}
+	}
+	if got := incidents.AlarmObservations(status(func(s *postgres.Status) { s.Wraparound.Fault = &ops.Error{Message: "not read"} })); len(got) != 6 {
+		t.Errorf("with an unread value: observations = %+v, want 6", got)
+	}
+	hidden := status(func(s *postgres.Status) {
+		s.Activity.Value.Hidden, s.Connections.Value.Hidden, s.Replication.Value.Hidden = 3, 3, 1
+	})
+	if got := incidents.AlarmObservations(hidden); len(got) != 7 {
+		t.Errorf("with hidden sessions: observations = %+v, want 7", got)
+	}
+	if got := incidents.AlarmObservations(postgres.Status{ReportHeader: postgres.ReportHeader{Down: &ops.Error{}}}); got != nil {
+		t.Errorf("database is down: observations = %+v, want none", got)
+	}
+}
+
+// One failing health endpoint is enough for an alarm. An endpoint with an unknown state raises none.
+func TestFailingHealthEndpointBecomesAlarmProblem(t *testing.T) {
+	status := http.StatusOK
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }))
+	defer server.Close()
+	for _, test := range []struct {
+		status      int
+		seen, wrong bool
+	}{{http.StatusOK, true, false}, {http.StatusServiceUnavailable, true, true}, {http.StatusUnauthorized, false, false}} {
+		status = test.status
+		answers := FakeEndpoints{"orders": endpoint.NewChecker().CheckAll(t.Context(), []string{server.URL})}
+		s, seen := WithEndpoints(Tools{}, answers).Subjects().Incidents.ObserveAppEndpoints(t.Context(), Orders)
+		if seen != test.seen || (s.Problem != "") != test.wrong || test.wrong && !strings.HasPrefix(s.Problem, "customers cannot use the application: its health endpoint answers 503 in") {
+			t.Errorf("status %d: got %+v, %v, want observed %v, problem %v", test.status, s, seen, test.seen, test.wrong)
+		}
+	}
+}

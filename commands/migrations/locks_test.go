@@ -1,0 +1,40 @@
+package migrations_test
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dbbot/dbbot/commands/command"
+	. "github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/commands/requests"
+	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrate/lint"
+	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
+)
+
+// Approvers see which session blocks the migration, and can end this session first.
+func TestMigrationCardNamesBlockingSession(t *testing.T) {
+	s := NewMigrationFixture(t, migrate.GolangMigrate, MigrationFiles)
+	held := s.Facts.Tables["public.orders"]
+	held.Holders = []schema.Holder{{
+		PID: 4242, User: "shop", Application: "support", State: "idle in transaction", Modes: []string{lint.RowExclusive},
+		TransactionAge: 3 * time.Minute, SessionStart: Noon, TransactionStart: Noon, QueryStart: Noon,
+	}}
+	s.Facts.Tables["public.orders"] = held
+	planned := s.Plan(t, "migrate up 1 orders")
+	shown, err := json.Marshal(planned.View)
+	if err != nil {
+		t.Fatal(err)
+	}
+	view := requests.PartsWithButtons(approval.Request{ID: 1, Command: "migrate up", Target: Orders, State: approval.Pending, PlanView: shown})
+	if len(view) != 1 {
+		t.Fatalf("got %d parts with buttons, want 1", len(view))
+	}
+	const want = "Session 4242 (support) of shop has locked orders for 3 minutes. The run will wait for it."
+	if got := view[0].Section; got.Summary.String() != want || !strings.Contains(command.FormatCall(got.Buttons[0].Call), "terminate 4242") {
+		t.Errorf("got %s, %+v, want %q and a button to terminate", got.Summary, got.Buttons, want)
+	}
+}

@@ -1,0 +1,156 @@
+package migrations_test
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dbbot/dbbot/commands/command"
+	. "github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrate/lint"
+	"github.com/dbbot/dbbot/ops/migrate/rehearse"
+)
+
+func TestRehearsalAppearsInViewButNotInApprovedPlan(t *testing.T) {
+	s := NewMigrationFixture(t, migrate.GolangMigrate, MigrationFiles)
+	byRules := s.Plan(t, "migrate up orders")
+	s = NewRehearsedFixture(t, SampleRehearsal())
+	planned := s.Plan(t, "migrate up orders")
+	ExpectGolden(t, "migrate_up_rehearsed.golden", planned.View.FormatText()+"\n")
+	if string(planned.Plan) != string(byRules.Plan) {
+		t.Errorf("plan with a rehearsal = %s, want %s", planned.Plan, byRules.Plan)
+	}
+	ExpectGolden(t, "migrate_plan_rehearsed.golden", AskAsText(t, AllCommands(s.Tools), "migrate plan orders"))
+}
+
+func TestPlanSaysThatRehearsalSucceeded(t *testing.T) {
+	trace := SampleRehearsal()
+	trace.Steps[1] = rehearse.Step{Statements: make([]rehearse.Statement, 2)}
+	for rows, want := range map[bool]string{true: "It succeeded in a rehearsal. No down", false: "It succeeded in a rehearsal without rows. No down"} {
+		trace.HasRows = rows
+		if lead := NewRehearsedFixture(t, trace).Plan(t, "migrate up orders").View.Lead.String(); !strings.Contains(lead, want) {
+			t.Errorf("lead = %s, want %q", lead, want)
+		}
+	}
+}
+
+func TestLongListOfSchemaChangesIsTruncated(t *testing.T) {
+	trace := SampleRehearsal()
+	trace.Changes = nil
+	for range 40 {
+		trace.Changes = append(trace.Changes, rehearse.Change{Action: rehearse.Added, Kind: "table", Name: "one"})
+	}
+	text := NewRehearsedFixture(t, trace).Plan(t, "migrate up orders").View.FormatText()
+	if !strings.Contains(text, "Schema changes: 40 new, in the rehearsal\n  new: table one, table one") || !strings.Contains(text, "table one and 28 more\n") {
+		t.Errorf("plan =\n%s\nwant 12 of 40 changes and a count of the rest", text)
+	}
+}
+
+func TestFailedRehearsalMakesPlanSevereOrRefusesIt(t *testing.T) {
+	trace := SampleRehearsal()
+	trace.Steps, trace.Took, trace.HasRows, trace.Changes = trace.Steps[:2], time.Second, false, nil
+	trace.Steps[1] = rehearse.Step{Statements: nil}
+	trace.Failure = &rehearse.Failure{
+		Step: 1, Statement: 0, Line: 1, Column: 34, Code: "P0001", Message: "a function raised an error. The error text may contain row values, so read it in PostgreSQL's log",
+		Doubt: "The scratch database has no rows, and the statement may need some.",
+	}
+	s := NewRehearsedFixture(t, trace)
+	planned := s.Plan(t, "migrate up orders")
+	if !planned.Severe || planned.View.Severity != ops.Critical {
+		t.Errorf("severe = %v, severity = %s, want true and critical", planned.Severe, planned.View.Severity)
+	}
+	ExpectGolden(t, "migrate_up_rehearsal_doubt.golden", planned.View.FormatText()+"\n")
+
+	certain := *trace.Failure
+	certain.Certain, certain.Doubt, certain.Code, certain.Message, certain.Hint = true, "", "42703", `column "nota" does not exist`, `Perhaps you meant to reference the column "orders.note".`
+	trace.Failure = &certain
+	s = NewRehearsedFixture(t, trace)
+	_, err := s.ParseChange(t, "migrate up orders").Plan(t.Context())
+	explained, marked := errors.AsType[*ops.Error](err)
+	if !marked || explained.Message != `0005_index.up.sql, line 1 would fail: column "nota" does not exist (42703). dbbot tried it in a scratch database on the server of rehearsal_url, made from the schema, without rows.` {
+		t.Errorf("error = %v, want the failure of the rehearsal", err)
+	}
+	if answer := AskAsText(t, AllCommands(s.Tools), "migrate plan orders"); !strings.Contains(answer, "The rehearsal failed: critical, 0005_index, line 1") || !strings.Contains(answer, "The real database would also refuse it.") {
+		t.Errorf("migrate plan =\n%s\nwant the certain failure of the rehearsal", answer)
+	}
+}
+
+func TestPlanExplainsWhyRehearsalIsIncomplete(t *testing.T) {
+	first := SampleRehearsal()
+	first.Steps, first.Took = first.Steps[:1], 0
+	for _, tt := range []struct {
+		modify func(*rehearse.Trace)
+		want   []string
+	}{
+		{func(r *rehearse.Trace) { *r = rehearse.Trace{RefusalReason: "The rehearsal server is a replica."} }, []string{"Not rehearsed. Blocking is estimated by the linter's rules. The rehearsal server is a replica."}},
+		{func(r *rehearse.Trace) { *r = rehearse.Trace{IsRunning: true} }, []string{"The rehearsal is starting"}},
+		{func(r *rehearse.Trace) { r.IsRunning = true }, []string{"The rehearsal is still running. The rest is estimated by the linter's rules."}},
+		{func(r *rehearse.Trace) { r.StopReason = "It took longer than 60 seconds." }, []string{"The rehearsal stopped. The rest is estimated by the linter's rules. It took longer than 60 seconds."}},
+	} {
+		trace := first
+		tt.modify(&trace)
+		text := NewRehearsedFixture(t, trace).Plan(t, "migrate up orders").View.FormatText()
+		for _, want := range tt.want {
+			if !strings.Contains(text, want) {
+				t.Errorf("want %q, got\n%s", want, text)
+			}
+		}
+		if strings.Contains(text, "It succeeded") {
+			t.Error("plan says that an unfinished rehearsal succeeded, want no such claim")
+		}
+	}
+	s := NewRehearsedFixture(t, first)
+	s.Tools.Rehearsals = FakeRehearser{Trace: first, IsDisabled: true}
+	if text := s.Plan(t, "migrate up orders").View.FormatText(); !strings.Contains(text, "Not rehearsed. ") || strings.Contains(text, "traced") {
+		t.Errorf("plan =\n%s\nwant it not rehearsed", text)
+	}
+}
+
+// The rehearsal also locks tables that no file names. The plan needs their sizes, too.
+func TestPlanReadsSizesOfTablesLockedInRehearsal(t *testing.T) {
+	trace := SampleRehearsal()
+	trace.Steps[0].Statements[0].Trace.Locks = append(trace.Steps[0].Statements[0].Trace.Locks, lint.Lock{Relation: "public.unnamed", Mode: lint.AccessExclusive})
+	s := NewRehearsedFixture(t, trace)
+	s.Plan(t, "migrate up orders")
+	if want := "orders unnamed"; strings.Join(s.FactNames, " ") != want {
+		t.Errorf("read facts of %q, want %s", s.FactNames, want)
+	}
+}
+
+// dbbot rehearses SQL only for people who may request the migration.
+func TestReadOnlyUserGetsNoRehearsal(t *testing.T) {
+	s := NewRehearsedFixture(t, SampleRehearsal())
+	call, err := AllCommands(s.Tools).ParseLine("migrate plan orders")
+	if err != nil {
+		t.Fatal(err)
+	}
+	guest := command.Asker{CheckPermission: func(risk ops.Risk, _ ops.Target) (bool, string) { return risk == ops.RiskRead, "no" }}
+	view, err := call.Answer(t.Context(), guest, call.Targets)
+	if text := view.FormatText(); err != nil || strings.Contains(text, "traced") || !strings.Contains(text, "Rehearsals run in Slack, for people who may request the migration.") {
+		t.Errorf("got %v\n%s\nwant no rehearsal, and the reason", err, text)
+	}
+}
+
+func TestMigrateStatusListsOrphanedScratchDatabases(t *testing.T) {
+	s := NewRehearsedFixture(t, rehearse.Trace{})
+	s.Tools.Rehearsals = FakeRehearser{Orphaned: []rehearse.OrphanedDatabase{
+		{Name: "dbbot_scratch_rehearsal_a", Comment: "dbbot rehearsal of migrations of orders, begun 2026-11-23 03:12 UTC. It may be dropped when nobody is connected to it."},
+		{Name: "dbbot_scratch_rehearsal_b", Sessions: 2},
+	}}
+	text := AskAsText(t, AllCommands(s.Tools), "migrate status orders")
+	for _, want := range []string{
+		"Old scratch databases: warning, 2 scratch databases", "dbbot_scratch_rehearsal_a (dbbot rehearsal of migrations of orders, begun 2026-11-23 03:12 UTC)",
+		"dbbot_scratch_rehearsal_b, used by 2 sessions", "dbbot drops the unused ones now",
+	} {
+		if !strings.Contains(text, want) {
+			t.Errorf("want %q, got\n%s", want, text)
+		}
+	}
+	s.Tools.Rehearsals = FakeRehearser{OrphanedErr: &ops.Error{Message: "The rehearsal server did not answer."}}
+	if text := AskAsText(t, AllCommands(s.Tools), "migrate status orders"); !strings.Contains(text, "could not check for old scratch databases: The rehearsal server did not answer.") {
+		t.Errorf("status =\n%s\nwant the error of the rehearsal server", text)
+	}
+}

@@ -1,0 +1,135 @@
+package migrations_test
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"strings"
+	"testing"
+	"testing/fstest"
+	"time"
+
+	"github.com/dbbot/dbbot/commands/command"
+	. "github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/commands/migrations"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/postgres"
+)
+
+// fakeRepository has a branch, and a pull request that lacks the newest commits of this branch.
+type fakeRepository struct {
+	unreachableReason string
+	branch            fstest.MapFS
+	pullRequest       fstest.MapFS
+}
+
+func (*fakeRepository) HasRecentAncestor(context.Context, string, string) (bool, error) {
+	return true, nil
+}
+
+func (*fakeRepository) FindVerifiedAuthorEmail(context.Context, migrate.Commit) string { return "" }
+
+func (*fakeRepository) Address() string { return "https://github.com/acme/shop" }
+
+func (f *fakeRepository) ReadFolderOrLastKnown(_, at string) (fs.FS, migrate.Commit, error) {
+	c := migrate.Commit{ID: "1f0c3ab9d0", Branch: at, Subject: "Gift <notes>", Author: "Ada", URL: "https://github.com/acme/shop/commit/1f0c3ab9d0", ConfirmedAt: time.Unix(1_764_000_000, 0), UnreachableReason: f.unreachableReason}
+	switch at {
+	case "":
+		return f.branch, c, nil
+	case "#12":
+		return f.pullRequest, c, nil
+	}
+	return nil, c, &ops.Error{Message: "acme/shop has no branch or pull request " + at + "."}
+}
+
+func newGitFixture(t *testing.T) (*MigrationFixture, *fakeRepository) {
+	t.Helper()
+	s, r := NewMigrationFixture(t, migrate.GolangMigrate, nil), &fakeRepository{branch: fstest.MapFS{}, pullRequest: fstest.MapFS{}}
+	for path, sql := range MigrationFiles {
+		if path < "0004" {
+			r.branch[path] = &fstest.MapFile{Data: []byte(sql)}
+		}
+		if path < "0003" || path > "0004" && path < "0005" {
+			r.pullRequest[path] = &fstest.MapFile{Data: []byte(sql)}
+		}
+	}
+	s.Tools.Configure("orders", func(d *command.Database) {
+		d.Migrations = migrate.Folder{Tool: migrate.GolangMigrate, Dir: "db", Repository: r}
+	})
+	return s, r
+}
+
+func answerOrRefusalWithHint(t *testing.T, s *MigrationFixture, line string) string {
+	t.Helper()
+	call, err := AllCommands(s.Tools).ParseLine(line)
+	if err != nil {
+		t.Fatal(err)
+	}
+	view, err := call.Answer(t.Context(), command.Asker{CheckPermission: func(ops.Risk, ops.Target) (bool, string) { return true, "" }}, call.Targets)
+	if err != nil {
+		return "refused: " + ops.ErrorMessageWithHint(err, err.Error())
+	}
+	return view.FormatText()
+}
+
+func TestMigratePlanReadsBranchOrPullRequest(t *testing.T) {
+	s, _ := newGitFixture(t)
+	for line, want := range map[string]string{
+		"migrate plan orders from #12":                                   "“Gift <notes>” by Ada.",
+		"migrate plan from #12 orders":                                   "Up from 3 to 4",
+		"migrate plan orders #12":                                        "Up from 3 to 4",
+		"migrate plan orders from pull request #12":                      "Up from 3 to 4",
+		"migrate plan orders branch gifts":                               "no branch or pull request gifts.",
+		"migrate plan from the gifts branch orders":                      "no branch or pull request gifts.",
+		"migrate plan from branch release orders":                        "no branch or pull request release.",
+		"migrate plan orders from gifts":                                 "no branch or pull request gifts.",
+		"migrate plan orders":                                            "refused: Nothing is pending: the database is at 3.",
+		"migrate plan orders from <https://github.com/acme/shop/pull/9>": "refused: acme/shop has no branch or pull request https://github.com/acme/shop/pull/9.",
+		"migrate status orders":                                          "3 applied, 0 pending. From 1f0c3ab",
+	} {
+		if got := answerOrRefusalWithHint(t, s, line); !strings.Contains(got, want) {
+			t.Errorf("%s:\n%s\nwant %s", line, got, want)
+		}
+	}
+	s.Tools.Configure("orders", func(d *command.Database) {
+		d.Migrations = migrate.Folder{Tool: migrate.GolangMigrate, Dir: t.TempDir()}
+	})
+	if got := answerOrRefusalWithHint(t, s, "migrate plan orders from #12"); !strings.Contains(got, "which has no branches") {
+		t.Errorf("folder without a repository: got %s, want an error about branches", got)
+	}
+}
+
+func TestPendingMigrationsAreUnknownWhileRepositoryIsUnreachable(t *testing.T) {
+	s, r := newGitFixture(t)
+	r.unreachableReason = "acme/shop does not answer."
+	for line, want := range map[string]string{
+		"migrate status orders": "Version 3 (golang-migrate): 3 applied. Pending migrations are unknown. From 1f0c3ab (https://github.com/acme/shop/commit/1f0c3ab9d0) “Gift <notes>” by Ada. acme/shop does not answer. dbbot uses its content from",
+		"migrate plan orders":   "refused: It is not known whether migrations are pending: acme/shop does not answer. None were pending at 1f0c3ab, which dbbot read 2025-11-24 16:00 UTC.",
+	} {
+		if got := answerOrRefusalWithHint(t, s, line); !strings.Contains(got, want) {
+			t.Errorf("%s:\n%s\nwant %s", line, got, want)
+		}
+	}
+	if got := s.Tools.Subjects().Overview.MigrationFindings(t.Context(), Orders); got[0].Severity != ops.Unknown {
+		t.Errorf("findings = %+v, want severity unknown", got)
+	}
+	history := HealthyStatus(Orders)
+	history.MigrationHistory.Value.Rows = []postgres.MigrationRow{{Version: "3"}}
+	status := migrations.CompareMigrationsWithFolder(history, migrations.FolderReading{Set: mustLoad(t, s.Tools.Databases["orders"].Migrations)})
+	if status.ShortStatus() != "migrations unknown" || status.Finding().Severity != ops.Unknown {
+		t.Errorf("status = %q, %+v, want migrations unknown", status.ShortStatus(), status.Finding())
+	}
+	if _, err := s.Tools.Databases["orders"].Migrations.Load(); errors.Is(err, ops.ErrUnavailable) {
+		t.Error("Load returned ErrUnavailable, want the last known content")
+	}
+}
+
+func mustLoad(t *testing.T, f migrate.Folder) migrate.MigrationSet {
+	t.Helper()
+	set, err := f.Load()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return set
+}

@@ -1,0 +1,89 @@
+package overview_test
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	. "github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/backup/service"
+)
+
+// Backups appear in a database's full status and in its line, and they affect the severity.
+func TestBackupProblemsRaiseStatusSeverity(t *testing.T) {
+	tools := StatusTools(t)
+	tools.Targets, tools.Reader, tools.Databases = ShopTargets[:1], FakeReader(FakeStatus{"orders": HealthyStatus(Orders)}), DatabasesWithBackups("orders")
+	for what, tt := range map[string]struct {
+		modify   func(*FakeBackupStore)
+		severity string
+		section  string
+		line     string
+	}{
+		"no problem": {
+			func(*FakeBackupStore) {}, "OK",
+			"Backups: OK, latest verified backup: orders-20261123-030000-7f3a, taken 6 h ago, verified by restoring it", "verified backup 6 h ago",
+		},
+		"newest backup failed verification": {
+			func(f *FakeBackupStore) {
+				f.Contents.Backups[0].LastVerification = VerificationDaysAgo(0, "It is cut.")
+			}, "critical",
+			"Backups: critical, the last backup failed verification: It is cut\n  /db backup show orders-20261123-030000-7f3a", "critical, the last backup failed verification",
+		},
+		"too old": {
+			func(f *FakeBackupStore) { f.Contents.Backups = f.Contents.Backups[3:] }, "critical", // a scheduled backup is missing
+			"Backups: warning, latest verified backup: orders-20261120-030000-7f3a, taken 3 days ago, verified by restoring it, but the limit is 1 day 2 h\n  /db backup now orders", "; latest verified backup: ",
+		},
+		"none": {
+			func(f *FakeBackupStore) { f.Contents.Backups = nil }, "critical",
+			"Backups: critical, there is no verified backup\n  /db backup now orders\n  0 backups, 0 bytes in s3://backups/orders", "critical, there is no verified backup",
+		},
+		"a fault": {
+			func(f *FakeBackupStore) { f.Contents.Faults = []string{"x has no manifest."} }, "warning",
+			"Backups: warning, in the store: x has no manifest", "warning, in the store: x has no manifest",
+		},
+		"unreadable store": {
+			func(f *FakeBackupStore) { f.Err = &ops.Error{Message: "The store does not answer.", Hint: "Is it up?"} }, "unknown",
+			"Backups: unknown, The store does not answer\n  Is it up?", "unknown: backups",
+		},
+		"unreadable store with an internal error": {
+			func(f *FakeBackupStore) { f.Err = errors.New("secret") }, "unknown",
+			"Backups: unknown, dbbot could not read the backup store", "backups unknown",
+		},
+		"recent cluster backup": {
+			func(f *FakeBackupStore) {
+				f.Contents.ClusterBackup = &service.ClusterBackup{Name: "pgBackRest", NewestBackupAt: BackupsReadAt.Add(-2 * time.Hour)}
+			}, "OK",
+			"  Point-in-time recovery: pgBackRest, latest backup 2 h ago", "verified backup 6 h ago",
+		},
+		"old cluster backup": {
+			func(f *FakeBackupStore) {
+				f.Contents.ClusterBackup = &service.ClusterBackup{Name: "pgBackRest", NewestBackupAt: BackupsReadAt.Add(-30 * time.Hour)}
+			}, "warning",
+			"Backups: warning, the latest backup of pgBackRest is older than 1 day 2 h", "warning, the latest backup of pgBackRest is older than 1 day 2 h",
+		},
+		"unreadable cluster backup": {
+			func(f *FakeBackupStore) {
+				f.Contents.ClusterBackup = &service.ClusterBackup{Name: "pgBackRest", Fault: "It is not installed."}
+			}, "unknown",
+			"Point-in-time recovery: pgBackRest did not answer. It is not installed.", "unknown: backups",
+		},
+	} {
+		store := &FakeBackupStore{Contents: NightlyBackups()}
+		tt.modify(store)
+		tools.BackupReader = store
+		tools.Requests = SingleRequestStore{}
+		report, screen := AskAsText(t, AllCommands(tools), "status orders"), AskAsText(t, AllCommands(tools), "status")
+		if !strings.Contains(report, tt.section) || !strings.HasPrefix(report, "orders, production: "+tt.severity) {
+			t.Errorf("%s: status = %s\nwant %s with %q", what, report, tt.severity, tt.section)
+		}
+		if !strings.Contains(screen, tt.line) {
+			t.Errorf("%s: overview = %s\nwant %q", what, screen, tt.line)
+		}
+	}
+	tools.Reader, tools.BackupReader = FakeReader(FakeStatus{"orders": DownStatus(Orders)}), BackupTools(NightlyBackups()).BackupReader
+	if text := AskAsText(t, AllCommands(tools), "status orders"); !strings.Contains(text, "Backups: OK, latest verified backup:") {
+		t.Errorf("status of a database that is down = %s\nwant its backups", text)
+	}
+}

@@ -1,0 +1,44 @@
+package overview_test
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	. "github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/commands/migrations"
+	"github.com/dbbot/dbbot/commands/overview"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/postgres"
+)
+
+// panickingReader panics on every read.
+type panickingReader struct{}
+
+func (panickingReader) Status(context.Context, string) postgres.Status { panic("a plate fell") }
+
+// A panic below a status reaches the bot, which handles it. A panic in another goroutine would end the process.
+func TestPanicWhileReadingStatusReachesCaller(t *testing.T) {
+	fell := func() (migrate.MigrationSet, error) { panic("a plate fell") }
+	for name, call := range map[string]func(){
+		"in one database": func() {
+			Tools{Reader: FakeReader(panickingReader{})}.Subjects().Overview.DatabaseStatusView(t.Context(), Ana, Orders)
+		},
+		"in one of several databases": func() {
+			Tools{Reader: FakeReader(panickingReader{})}.Subjects().Overview.StatusOverview(t.Context(), Ana, []ops.Target{Orders, Archive})
+		},
+		"in dbbot's own state": func() {
+			Tools{Reader: FakeReader(FakeStatus{}), RedisPinger: FakeRedis{}, Self: panickingProcess{}}.Subjects().Overview.DatabaseStatusView(t.Context(), Ana, Orders)
+		},
+		"in a migrations folder": func() { migrations.ReadFolder(t.Context(), migrate.Folder{Dir: "/falls"}, fell) },
+	} {
+		if text, _ := ops.CapturePanic(call).(string); !strings.HasPrefix(text, "a plate fell\n") || !strings.Contains(text, "status_panic_test.go") {
+			t.Errorf("%s: panic = %s, want the original value and stack", name, text)
+		}
+	}
+}
+
+type panickingProcess struct{}
+
+func (panickingProcess) ReadProcessState() overview.ProcessState { panic("a plate fell") }

@@ -1,0 +1,47 @@
+package overview_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	. "github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres"
+)
+
+// A problem that sixty databases of one server share is shown once. Each database still has its own line.
+func TestProblemOfSharedServerIsShownOnce(t *testing.T) {
+	tools, status := StatusTools(t), FakeStatus{}
+	tools.Databases, tools.Targets = nil, nil
+	for i := range 60 {
+		target := ops.Target{Database: fmt.Sprintf("shop%02d", i)}
+		s := HealthyStatus(target)
+		s.ServerAddress, s.Server.Value.Uptime = "db:5432", 10*Seconds
+		if i == 59 {
+			s.Connections.Value.InThisDatabase, s.Connections.Value.DatabaseLimit = 20, 20
+		}
+		status[target.Database], tools.Targets = s, append(tools.Targets, target)
+	}
+	tools.Reader = FakeReader(status)
+	view := Ask(t, tools, Ana, "status")
+	text := view.FormatText()
+	if strings.Count(text, "started 10 s ago") != 2 || !strings.HasPrefix(view.Lead.String(), "The server of 60 databases: started 10 s ago.") { // in the lead and in its section
+		t.Errorf("got %s\nwant the restart only in the lead and in one section", text)
+	}
+	if !strings.Contains(text, "shop59: critical, this database uses 20 of its 20 connections") || len(view.Parts[len(view.Parts)-1].Table.Rows) != 59 {
+		t.Errorf("got %s\nwant a line for every database", text)
+	}
+}
+
+// A database that dbbot had no time to read is not down.
+func TestDatabaseNotReadInTimeIsUnknownNotDown(t *testing.T) {
+	late := postgres.Status{ReportHeader: postgres.ReportHeader{Target: Orders, Down: &ops.Error{Message: "orders was not read in time.", Cause: postgres.ErrNotQueried}}}
+	tools := StatusTools(t)
+	tools.Targets, tools.Reader, tools.Databases = []ops.Target{Orders, Reporting}, FakeReader(FakeStatus{"orders": late, "reporting": HealthyStatus(Reporting)}), nil
+	for _, question := range []string{"status", "status orders", "locks"} {
+		if view := Ask(t, tools, Ana, question); view.Severity != ops.Unknown || strings.Contains(view.FormatText(), "down") {
+			t.Errorf("%s: got %s\nwant unknown, not down", question, view.FormatText())
+		}
+	}
+}
