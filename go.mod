@@ -11,7 +11,10 @@ require (
 	github.com/DataDog/zstd v1.5.7 // zstd's own library, for the dumps of PostgreSQL 14 and 15: a quarter less processor time than in Go
 	github.com/Shopify/toxiproxy/v2 v2.12.0 // tests: latency, resets and silence between us and a server; 2.13 needs Go 1.27
 	github.com/alicebob/miniredis/v2 v2.41.0 // tests: a Redis inside the process
-	github.com/aws/aws-sdk-go-v2 v1.51.1 // databases at Amazon: its signature alone, since its client and its login take four times as long to build each
+	github.com/aws/aws-sdk-go-v2 v1.51.1 // requests to Amazon: its signature, without the clients of S3 and RDS
+	github.com/aws/aws-sdk-go-v2/config v1.34.2 // Amazon's credentials: profiles, roles and SSO; adds 7 s of processor time to the first build, and 2.2 MB as packaged
+	github.com/aws/aws-sdk-go-v2/credentials v1.22.2 // the name and duration of a role's session
+	github.com/aws/smithy-go v1.31.2 // what Amazon's library says when a login fails
 	github.com/cespare/xxhash/v2 v2.3.0 // the checksum in a frame of zstd
 	github.com/chromedp/cdproto v0.162.1 // tests: what the browser says of the page, in chromedp's own types
 	github.com/chromedp/chromedp v0.24.8 // tests: the workspace's page in a real browser
@@ -55,7 +58,16 @@ require (
 	filippo.io/hpke v0.4.0 // indirect
 	github.com/Azure/azure-sdk-for-go/sdk/internal v1.13.1 // indirect
 	github.com/AzureAD/microsoft-authentication-library-for-go v1.10.1 // indirect
-	github.com/aws/smithy-go v1.31.2 // indirect
+	github.com/aws/aws-sdk-go-v2/feature/ec2/imds v1.20.16 // indirect
+	github.com/aws/aws-sdk-go-v2/internal/configsources v1.5.19 // indirect
+	github.com/aws/aws-sdk-go-v2/internal/endpoints/v2 v2.8.19 // indirect
+	github.com/aws/aws-sdk-go-v2/internal/v4a v1.5.19 // indirect
+	github.com/aws/aws-sdk-go-v2/service/internal/accept-encoding v1.13.31 // indirect
+	github.com/aws/aws-sdk-go-v2/service/internal/presigned-url v1.14.19 // indirect
+	github.com/aws/aws-sdk-go-v2/service/signin v1.16.2 // indirect
+	github.com/aws/aws-sdk-go-v2/service/sso v1.41.2 // indirect
+	github.com/aws/aws-sdk-go-v2/service/ssooidc v1.46.2 // indirect
+	github.com/aws/aws-sdk-go-v2/service/sts v1.57.2 // indirect
 	github.com/beorn7/perks v1.0.1 // indirect
 	github.com/dustin/go-humanize v1.0.1 // indirect
 	github.com/go-analyze/bulk v0.1.6 // indirect

@@ -32,7 +32,17 @@ func setProfiles(t *testing.T, config, keys string) {
 	} {
 		t.Setenv(name, "")
 	}
+	t.Setenv("AWS_DEFAULT_PROFILE", "")
 	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
+
+	// No request of the library may leave this machine.
+	guard := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		t.Errorf("got a request for %s, want none", r.URL)
+		w.WriteHeader(http.StatusForbidden)
+	}))
+	t.Cleanup(guard.Close)
+	t.Setenv("AWS_EC2_METADATA_SERVICE_ENDPOINT", guard.URL)
+	t.Setenv("AWS_ENDPOINT_URL", guard.URL)
 }
 
 // startSTS starts a server that issues credentials for roles. trusted maps each role to the access key that may assume it.
@@ -108,25 +118,41 @@ sso_start_url = https://company.example
 [profile throughsso]
 role_arn = writer
 source_profile = sso
+[profile empty]
+region = eu-central-1
+[profile throughempty]
+role_arn = writer
+source_profile = empty
+[profile throughstrangers]
+role_arn = second
+source_profile = strangers
+[profile process]
+credential_process = echo '{"Version": 1, "AccessKeyId": "process", "SecretAccessKey": "hunter2"}'
+[profile failing]
+credential_process = false
 `
 
 func TestAWSProfilesGiveCredentialsOrExplainedErrors(t *testing.T) {
 	const keys = "[default]\naws_access_key_id = usual\naws_secret_access_key = hunter2\n[people]\naws_access_key_id = people\naws_secret_access_key = hunter2\n"
 	for name, tt := range map[string]struct{ key, message, hint string }{
-		"":           {key: "usual"},
-		"people":     {key: "people"},
-		"backups":    {key: "of-writer"},
-		"further":    {key: "of-second"},
-		"itself":     {key: "of-own"},
-		"strangers":  {message: "may not assume the role writer: not authorized to perform sts:AssumeRole (AccessDenied).", hint: "trust policy"},
-		"code":       {message: "needs a code from a person", hint: "without mfa_serial"},
-		"nobody":     {message: "has a role but no source of credentials", hint: "source_profile"},
-		"a":          {message: "name each other", hint: "source_profile"},
-		"lost":       {message: "There is no AWS profile none", hint: "source_profile"},
-		"machine":    {message: "needs the role of this machine", hint: "source_profile"},
-		"unheard":    {message: "There is no AWS profile unheard", hint: "AWS_PROFILE"},
-		"sso":        {message: "The SSO login of the AWS profile sso has expired", hint: "aws sso login --profile sso"},
-		"throughsso": {message: "The SSO login of the AWS profile sso has expired", hint: "aws sso login --profile sso"},
+		"":                 {key: "usual"},
+		"people":           {key: "people"},
+		"backups":          {key: "of-writer"},
+		"further":          {key: "of-second"},
+		"itself":           {key: "of-own"},
+		"strangers":        {message: "may not assume the role writer: not authorized to perform sts:AssumeRole (AccessDenied).", hint: "trust policy"},
+		"code":             {message: "needs a code from a person", hint: "without mfa_serial"},
+		"nobody":           {message: "has a role but no source of credentials", hint: "source_profile"},
+		"a":                {message: "name each other", hint: "source_profile"},
+		"lost":             {message: "There is no AWS profile none", hint: "source_profile"},
+		"machine":          {message: "needs the role of this machine", hint: "source_profile"},
+		"process":          {key: "process"},
+		"failing":          {message: "The AWS profile failing cannot be used", hint: "~/.aws/config"},
+		"throughempty":     {message: "The AWS profile empty has no credentials", hint: "source_profile"},
+		"throughstrangers": {message: "The AWS profile strangers may not assume the role writer", hint: "trust policy"},
+		"unheard":          {message: "There is no AWS profile unheard", hint: "AWS_PROFILE"},
+		"sso":              {message: "The SSO login of the AWS profile sso has expired", hint: "aws sso login --profile sso"},
+		"throughsso":       {message: "The SSO login of the AWS profile sso has expired", hint: "aws sso login --profile sso"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			setProfiles(t, testProfiles, keys)
@@ -159,5 +185,83 @@ func TestEnvironmentCredentialsOverrideProfileFiles(t *testing.T) {
 	setProfiles(t, "", "")
 	if got, err := (&credentialProvider{}).Retrieve(); err != nil || !got.SignerType.IsAnonymous() {
 		t.Errorf("signer = %v, %v, want anonymous", got.SignerType, err)
+	}
+}
+
+// startRoleServer answers like the metadata service of a machine, of a container, and like STS for a web identity.
+func startRoleServer(t *testing.T) (address string) {
+	t.Helper()
+	const keys = `{"Code": "Success", "AccessKeyId": "%s", "SecretAccessKey": "hunter2", "Token": "token", ` +
+		`"Expiration": "2099-01-01T00:00:00Z"}`
+	const roles = "/latest/meta-data/iam/security-credentials/"
+	answers := map[string]string{
+		"/latest/api/token": "token",
+		roles:               "shop",
+		roles + "shop":      fmt.Sprintf(keys, "machine"),
+		"/container":        fmt.Sprintf(keys, "container"),
+		"/": `<AssumeRoleWithWebIdentityResponse><AssumeRoleWithWebIdentityResult><Credentials><AccessKeyId>web</AccessKeyId>` +
+			`<SecretAccessKey>hunter2</SecretAccessKey><SessionToken>token</SessionToken>` +
+			`<Expiration>2099-01-01T00:00:00Z</Expiration></Credentials>` +
+			`</AssumeRoleWithWebIdentityResult></AssumeRoleWithWebIdentityResponse>`,
+	}
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("X-Aws-Ec2-Metadata-Token-Ttl-Seconds", "300")
+		if answers[r.URL.Path] == "" {
+			w.WriteHeader(http.StatusNotFound)
+		}
+		fmt.Fprint(w, answers[r.URL.Path])
+	}))
+	t.Cleanup(server.Close)
+	return server.URL
+}
+
+func TestMachineAndContainerRolesAreUsedUnlessProfileHasKeys(t *testing.T) {
+	address, tokenFile := startRoleServer(t), filepath.Join(t.TempDir(), "token")
+	if err := os.WriteFile(tokenFile, []byte("token"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	webIdentity := map[string]string{
+		"AWS_WEB_IDENTITY_TOKEN_FILE": tokenFile, "AWS_ROLE_ARN": "writer", "AWS_ENDPOINT_URL_STS": address,
+	}
+
+	for name, tt := range map[string]struct {
+		variables     map[string]string
+		keys, wantKey string
+		wantMessage   string
+	}{
+		"machine": {
+			variables: map[string]string{"AWS_EC2_METADATA_SERVICE_ENDPOINT": address, "AWS_EC2_METADATA_DISABLED": ""},
+			wantKey:   "machine",
+		},
+		"container": {
+			variables: map[string]string{"AWS_CONTAINER_CREDENTIALS_FULL_URI": address + "/container"},
+			wantKey:   "container",
+		},
+		"container without a role": {
+			variables:   map[string]string{"AWS_CONTAINER_CREDENTIALS_FULL_URI": address + "/none"},
+			wantMessage: "The role that AWS_CONTAINER_CREDENTIALS_FULL_URI names cannot be used.",
+		},
+		"web identity": {variables: webIdentity, wantKey: "web"},
+		"web identity and a profile": {
+			variables: webIdentity, wantKey: "usual",
+			keys: "[default]\naws_access_key_id = usual\naws_secret_access_key = hunter2\n",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			setProfiles(t, "[default]\nregion = eu-central-1\n", tt.keys)
+			for variable, value := range tt.variables {
+				t.Setenv(variable, value)
+			}
+
+			provider := &credentialProvider{}
+			got, err := provider.Retrieve()
+			if tt.wantMessage != "" {
+				checkError(t, err, tt.wantMessage, "Check the role")
+				return
+			}
+			if err != nil || got.AccessKeyID != tt.wantKey || provider.isTemporary != (tt.keys == "") {
+				t.Errorf("key = %s, %v, temporary = %t, want %s", got.AccessKeyID, err, provider.isTemporary, tt.wantKey)
+			}
+		})
 	}
 }
