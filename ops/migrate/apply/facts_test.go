@@ -127,6 +127,11 @@ func TestReadFactsDescribesTablesIndexesPartitionsAndDomains(t *testing.T) {
 	if other := f.Tables["other.orders"]; other.Rows != 0 || other.Bytes != 0 {
 		t.Errorf("uncounted empty table = %+v, want no rows and no bytes", other)
 	}
+	assertFactsIncludeRelatedTables(t, c)
+}
+
+func assertFactsIncludeRelatedTables(t *testing.T, c *Conn) {
+	t.Helper()
 	for _, test := range []struct {
 		names []string
 		want  int

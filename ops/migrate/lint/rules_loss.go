@@ -262,7 +262,8 @@ func checkRenameColumn(s *judgedStatement) {
 	if known {
 		f.SaferSQL = safersql.AlterTable(key, "ADD COLUMN %s %s", sqltree.QuoteIdentifier(r.GetNewname()), old.Type)
 	}
-	f.SaferSQL = safersql.JoinLines(f.SaferSQL, "-- copy the values with a trigger and in batches, release code that uses the new name, and then drop the old column")
+	f.SaferSQL = safersql.JoinLines(f.SaferSQL,
+		"-- copy the values with a trigger and in batches, release code that uses the new name, and then drop the old column")
 	s.addRelevantFinding(f.withMessage("The column %s of %s becomes %s.", truncateName(r.GetSubname()), displayName(key), truncateName(r.GetNewname())))
 }
 

@@ -135,7 +135,7 @@ func checkBlockingSessions(s *judgedStatement) {
 		for _, holder := range s.schema.Tables[l.Relation].Holders {
 			isYoung := holder.TransactionAge < minHeldAge
 			isDbbot := strings.HasPrefix(holder.Application, "dbbot")
-			conflicts := slices.ContainsFunc(holder.Modes, func(mode string) bool { return slices.Contains(conflictingModes[l.Mode], mode) })
+			conflicts := slices.ContainsFunc(holder.Modes, func(mode string) bool { return slices.Contains(locking.ConflictingModes[l.Mode], mode) })
 			if isYoung && isDbbot || !conflicts || !s.markReportedIfNew("held", l.Relation) {
 				continue
 			}
@@ -161,18 +161,6 @@ func formatDuration(d time.Duration) string {
 		return ops.FormatCount(int(d.Minutes()), "minute")
 	}
 	return ops.FormatCount(int(d.Hours()), "hour")
-}
-
-// conflictingModes has, for each lock mode, the modes for which it must wait (table 13.2 in PostgreSQL's manual).
-var conflictingModes = map[string][]string{
-	locking.AccessShare:          {locking.AccessExclusive},
-	locking.RowShare:             {locking.Exclusive, locking.AccessExclusive},
-	locking.RowExclusive:         {locking.Share, locking.ShareRowExclusive, locking.Exclusive, locking.AccessExclusive},
-	locking.ShareUpdateExclusive: {locking.ShareUpdateExclusive, locking.Share, locking.ShareRowExclusive, locking.Exclusive, locking.AccessExclusive},
-	locking.Share:                {locking.RowExclusive, locking.ShareUpdateExclusive, locking.ShareRowExclusive, locking.Exclusive, locking.AccessExclusive},
-	locking.ShareRowExclusive:    {locking.RowExclusive, locking.ShareUpdateExclusive, locking.Share, locking.ShareRowExclusive, locking.Exclusive, locking.AccessExclusive},
-	locking.Exclusive:            {locking.RowShare, locking.RowExclusive, locking.ShareUpdateExclusive, locking.Share, locking.ShareRowExclusive, locking.Exclusive, locking.AccessExclusive},
-	locking.AccessExclusive:      locking.Modes,
 }
 
 // checkPendingTriggerEvents finds statements that PostgreSQL refuses because an earlier statement wrote rows with deferred

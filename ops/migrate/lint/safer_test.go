@@ -16,6 +16,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/migrate/lint"
+	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/migrate/script"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
@@ -180,20 +181,8 @@ func TestSaferSQLRunsAtItsPlaceInMigrationCorpus(t *testing.T) {
 				t.Fatal(err)
 			}
 			step := lint.ParsedStep{Step: migrate.Step{Migration: m}, Script: script.Parse(m.Up.SQL)}
-			advised := map[int][]lint.Finding{} // by the number of statements before it
-			for _, f := range lint.Check([]lint.ParsedStep{step}, facts) {
-				position := f.Statement
-				if f.Rule == "grants-missing" { // which follows what it is about
-					position++
-				}
-				advised[position] = append(advised[position], f)
-			}
-			run := func(s script.Statement) error {
-				if s.Node.GetTransactionStmt() != nil {
-					return nil
-				}
-				return exec(strings.Replace(s.Text, " CONCURRENTLY", "", 1))
-			}
+			advised := findingsByAdvicePosition(step, facts)
+			run := inOpenTransaction(exec)
 			if err := exec("BEGIN"); err != nil {
 				t.Fatal(err)
 			}
@@ -231,5 +220,28 @@ func TestSaferSQLRunsAtItsPlaceInMigrationCorpus(t *testing.T) {
 			}
 		}
 		t.Logf("%s: %d statements", tool, taken)
+	}
+}
+
+// findingsByAdvicePosition groups findings by the number of statements that run before their safer SQL.
+func findingsByAdvicePosition(step lint.ParsedStep, facts schema.Facts) map[int][]lint.Finding {
+	advised := map[int][]lint.Finding{}
+	for _, f := range lint.Check([]lint.ParsedStep{step}, facts) {
+		position := f.Statement
+		if f.Rule == "grants-missing" { // which follows what it is about
+			position++
+		}
+		advised[position] = append(advised[position], f)
+	}
+	return advised
+}
+
+// inOpenTransaction returns a function that runs a statement without ending the open transaction.
+func inOpenTransaction(exec func(sql string) error) func(script.Statement) error {
+	return func(s script.Statement) error {
+		if s.Node.GetTransactionStmt() != nil {
+			return nil
+		}
+		return exec(strings.Replace(s.Text, " CONCURRENTLY", "", 1))
 	}
 }

@@ -60,24 +60,9 @@ func Expected(s script.Statement, f schema.Facts) []Lock {
 	case *pg.Node_ClusterStmt:
 		l.addLockWithPartitions(AccessExclusive, f.KeyOfRelation(n.ClusterStmt.GetRelation()), rowWork{rewrites: true, scans: true})
 	case *pg.Node_VacuumStmt:
-		isFull := n.VacuumStmt.GetIsVacuumcmd() && script.IsOptionOn(n.VacuumStmt.GetOptions(), "full", script.OffByDefault)
-		mode := ShareUpdateExclusive
-		if isFull {
-			mode = AccessExclusive
-		}
-		for _, r := range n.VacuumStmt.GetRels() {
-			key := f.KeyOfRelation(r.GetVacuumRelation().GetRelation())
-			l.addLockWithPartitions(mode, key, rowWork{rewrites: isFull, scans: isFull})
-		}
+		l.addVacuumLocks(n.VacuumStmt)
 	case *pg.Node_RefreshMatViewStmt:
-		isConcurrent := n.RefreshMatViewStmt.GetConcurrent()
-		mode := AccessExclusive
-		if isConcurrent {
-			mode = Exclusive
-		}
-		lock := l.addLock(mode, f.KeyOfRelation(n.RefreshMatViewStmt.GetRelation()))
-		lock.Rewrite = !isConcurrent
-		lock.Scan = true
+		l.addRefreshLock(n.RefreshMatViewStmt)
 	case *pg.Node_CreateStatsStmt:
 		for _, r := range n.CreateStatsStmt.GetRelations() {
 			l.addLock(ShareUpdateExclusive, f.KeyOfRelation(r.GetRangeVar()))
@@ -218,4 +203,27 @@ func (l *lockCollector) addIndexLocks(key string) {
 			l.addIndexOrSequenceLock(AccessExclusive, schema.RelationKey(schemaName, i.Name)).Rewrite = l.facts.Tables[k].Kind != schema.PartitionedTable
 		}
 	}
+}
+
+func (l *lockCollector) addVacuumLocks(s *pg.VacuumStmt) {
+	isFull := s.GetIsVacuumcmd() && script.IsOptionOn(s.GetOptions(), "full", script.OffByDefault)
+	mode := ShareUpdateExclusive
+	if isFull {
+		mode = AccessExclusive
+	}
+	for _, r := range s.GetRels() {
+		key := l.facts.KeyOfRelation(r.GetVacuumRelation().GetRelation())
+		l.addLockWithPartitions(mode, key, rowWork{rewrites: isFull, scans: isFull})
+	}
+}
+
+func (l *lockCollector) addRefreshLock(s *pg.RefreshMatViewStmt) {
+	isConcurrent := s.GetConcurrent()
+	mode := AccessExclusive
+	if isConcurrent {
+		mode = Exclusive
+	}
+	lock := l.addLock(mode, l.facts.KeyOfRelation(s.GetRelation()))
+	lock.Rewrite = !isConcurrent
+	lock.Scan = true
 }
