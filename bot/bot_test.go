@@ -18,7 +18,7 @@ import (
 	"github.com/dbbot/dbbot/ops/policy"
 )
 
-func same(t *testing.T, what, got, want string) {
+func expectEqual(t *testing.T, what, got, want string) {
 	t.Helper()
 	if got != want {
 		t.Errorf("%s:\n got %s\nwant %s", what, got, want)
@@ -28,231 +28,231 @@ func same(t *testing.T, what, got, want string) {
 const onlyEngineers = "Only engineers can read orders (production). Ask one of them."
 
 // Ana, an engineer, asks, refreshes and shares. Ben, also an engineer, and Lee, who is none, press her buttons.
-func TestAnAnswerAndItsButtons(t *testing.T) {
-	w := newWorld(t)
-	same(t, "ana asks", w.says("U0ANA", "status"), "only U0ANA: look 1 / orders and reporting [Refresh] [Share]")
-	mine := w.chat.token
-	same(t, "ana looks again", w.clicks("U0ANA", "refresh"), "message 1.1: look 2 / orders and reporting [Refresh] [Share]")
-	same(t, "the same button", w.chat.token, mine)
-	same(t, "ana shares what she sees", w.clicks("U0ANA", "share"), "C0ORDERS: look 2 / orders and reporting (by U0ANA) [Refresh]")
-	shared := w.chat.token
-	if shared == mine || shared == "" || len(shared) < 26 {
-		t.Errorf("the shared message has the token %q, her own %q", shared, mine)
+func TestRefreshAndShareCheckPermissionsOfThePersonWhoPresses(t *testing.T) {
+	w := newBotFixture(t)
+	expectEqual(t, "ana asks", w.askQuestion("U0ANA", "status"), "only U0ANA: look 1 / orders and reporting [Refresh] [Share]")
+	privateToken := w.responder.lastToken
+	expectEqual(t, "ana refreshes", w.pressLastButton("U0ANA", "refresh"), "message 1.1: look 2 / orders and reporting [Refresh] [Share]")
+	expectEqual(t, "the token stays", w.responder.lastToken, privateToken)
+	expectEqual(t, "ana shares what she sees", w.pressLastButton("U0ANA", "share"), "C0ORDERS: look 2 / orders and reporting (by U0ANA) [Refresh]")
+	shared := w.responder.lastToken
+	if shared == privateToken || shared == "" || len(shared) < 26 {
+		t.Errorf("shared token = %q, want 26 characters or more, and not the private token %q", shared, privateToken)
 	}
-	same(t, "ben looks again", w.presses("U0BEN", "Refresh", shared),
+	expectEqual(t, "ben refreshes", w.pressAnswerButton("U0BEN", "Refresh", shared),
 		"message 1.1: look 3 / orders and reporting / Refreshed by @U0BEN (by U0ANA) [Refresh]")
-	same(t, "lee may see less, and takes nothing from the others", w.presses("U0LEE", "Refresh", shared),
+	expectEqual(t, "lee cannot read all of it", w.pressAnswerButton("U0LEE", "Refresh", shared),
 		"only U0LEE: This answer contains data about orders, which you cannot read. See your permissions with /db whoami.")
-	same(t, "gus is a guest", strings.SplitN(w.presses("U0GUS", "Refresh", shared), ":", 2)[0], "only U0GUS")
-	same(t, "eve is not from here", strings.SplitN(w.presses("U0EVE", "Refresh", shared), ":", 2)[0], "only U0EVE")
-	same(t, "ben presses what only ana can see", w.presses("U0BEN", "share", mine),
+	expectEqual(t, "gus is a guest", strings.SplitN(w.pressAnswerButton("U0GUS", "Refresh", shared), ":", 2)[0], "only U0GUS")
+	expectEqual(t, "eve is external", strings.SplitN(w.pressAnswerButton("U0EVE", "Refresh", shared), ":", 2)[0], "only U0EVE")
+	expectEqual(t, "ben presses what only ana can see", w.pressAnswerButton("U0BEN", "share", privateToken),
 		"only U0BEN: This answer belongs to someone else. Run the command yourself.")
-	if w.asked != 3 {
-		t.Errorf("the command was called %d times", w.asked)
+	if w.commandCalls != 3 {
+		t.Errorf("command calls = %d, want 3", w.commandCalls)
 	}
 }
 
-func TestWhatIsNotAllowedIsNotRead(t *testing.T) {
-	w := newWorld(t)
-	same(t, "one", w.says("U0LEE", "status orders"), "only U0LEE: "+onlyEngineers+" See your permissions with /db whoami.")
-	same(t, "one of two", w.says("U0LEE", "status"), "only U0LEE: look 1 / reporting / Not included: orders. "+onlyEngineers+" [Refresh] [Share]")
-	same(t, "about none", w.says("U0LEE", "whoami"), "only U0LEE: look 2 [Refresh] [Share]")
-	same(t, "no such", w.says("U0ANA", "dance"), "only U0ANA: There is no command like that. /db help")
+func TestQuestionLeavesOutDatabasesWithoutReadPermission(t *testing.T) {
+	w := newBotFixture(t)
+	expectEqual(t, "one", w.askQuestion("U0LEE", "status orders"), "only U0LEE: "+onlyEngineers+" See your permissions with /db whoami.")
+	expectEqual(t, "one of two", w.askQuestion("U0LEE", "status"), "only U0LEE: look 1 / reporting / Not included: orders. "+onlyEngineers+" [Refresh] [Share]")
+	expectEqual(t, "no database", w.askQuestion("U0LEE", "whoami"), "only U0LEE: look 2 [Refresh] [Share]")
+	expectEqual(t, "unknown command", w.askQuestion("U0ANA", "dance"), "only U0ANA: There is no command like that. /db help")
 }
 
 // People who may not use dbbot get the reason. dbbot does not even parse what they typed, so they learn nothing from it.
-func TestStrangersAreRefused(t *testing.T) {
-	w := newWorld(t)
-	told := map[string]string{}
+func TestNonMembersGetTheSameRefusalForAnyCommand(t *testing.T) {
+	w := newBotFixture(t)
+	replies := map[string]string{}
 	for _, user := range []string{"U0GUS", "U0SIA", "U0DAN", "U0EVE", "U0BOT", "U0NOBODY"} {
 		for _, words := range []string{"status", "whoami", "stauts", "up"} {
-			got := w.says(user, words)
-			if why, before := told[user]; before && why != got {
-				t.Errorf("%s hears %q, and to other words %q", user, got, why)
+			got := w.askQuestion(user, words)
+			if why, before := replies[user]; before && why != got {
+				t.Errorf("reply to %s = %q, want %q as for other words", user, got, why)
 			}
-			told[user] = got
+			replies[user] = got
 		}
 	}
 	reasons := map[string]bool{}
-	for user, why := range told {
+	for user, why := range replies {
 		reasons[strings.TrimPrefix(why, "only "+user+": ")] = true
 	}
-	if w.asked != 0 || len(reasons) != len(told) {
-		t.Errorf("%d calls; the reasons: %q", w.asked, told)
+	if w.commandCalls != 0 || len(reasons) != len(replies) {
+		t.Errorf("got %d command calls and the reasons %q, want no call and a different reason for each", w.commandCalls, replies)
 	}
 }
 
 // Lee, who may not read orders, shares an answer. Ana may read more, but when she presses Refresh, the channel still sees only the
 // databases that Lee shared.
-func TestRefreshingShowsAChannelNoMore(t *testing.T) {
-	w := newWorld(t)
-	w.says("U0LEE", "status")
-	w.clicks("U0LEE", "share")
-	same(t, "ana looks again", w.clicks("U0ANA", "refresh"),
+func TestRefreshAddsNoDatabaseToSharedAnswer(t *testing.T) {
+	w := newBotFixture(t)
+	w.askQuestion("U0LEE", "status")
+	w.pressLastButton("U0LEE", "share")
+	expectEqual(t, "ana refreshes", w.pressLastButton("U0ANA", "refresh"),
 		"message 1.1: look 2 / reporting / Not included: orders, as in the shared answer. / Refreshed by @U0ANA (by U0LEE) [Refresh]")
 }
 
 // Nobody can share an answer in a channel that another organisation reads, or if Slack does not say who reads the channel.
-func TestNothingIsSharedWithOutsiders(t *testing.T) {
+func TestShareIsRefusedInExternallySharedChannel(t *testing.T) {
 	const outsiders = "only U0ANA: People from another organisation can read this channel, so dbbot shows nothing here. Use a channel of your own workspace."
-	w := newWorld(t)
-	same(t, "ana asks", w.says("U0ANA", "status"), "only U0ANA: look 1 / orders and reporting [Refresh] [Share]")
-	mine := w.chat.token
-	w.directory.shared = map[string]bool{"C0ORDERS": true}
-	same(t, "shares", w.presses("U0ANA", "share", mine), outsiders)
-	same(t, "looks again, alone", w.presses("U0ANA", "refresh", mine), "message 1.1: look 2 / orders and reporting [Refresh] [Share]")
-	w.directory.shared = nil
+	w := newBotFixture(t)
+	expectEqual(t, "ana asks", w.askQuestion("U0ANA", "status"), "only U0ANA: look 1 / orders and reporting [Refresh] [Share]")
+	privateToken := w.responder.lastToken
+	w.directory.externalChannels = map[string]bool{"C0ORDERS": true}
+	expectEqual(t, "shares", w.pressAnswerButton("U0ANA", "share", privateToken), outsiders)
+	expectEqual(t, "refreshes the private answer", w.pressAnswerButton("U0ANA", "refresh", privateToken), "message 1.1: look 2 / orders and reporting [Refresh] [Share]")
+	w.directory.externalChannels = nil
 	w.directory.err = errSlackDown // people come from the cache for a minute, but channels never do
-	same(t, "shares, and Slack says nothing", w.presses("U0ANA", "share", mine), "only U0ANA: Slack did not say who can read this channel.")
+	expectEqual(t, "shares while Slack is down", w.pressAnswerButton("U0ANA", "share", privateToken), "only U0ANA: Slack did not say who can read this channel.")
 	w.directory.err = nil
-	w.presses("U0ANA", "share", mine)
-	w.directory.shared = map[string]bool{"C0ORDERS": true}
-	same(t, "looks again where outsiders have come since", w.clicks("U0ANA", "refresh"), outsiders)
-	if w.asked != 2 {
-		t.Errorf("the command was called %d times", w.asked)
+	w.pressAnswerButton("U0ANA", "share", privateToken)
+	w.directory.externalChannels = map[string]bool{"C0ORDERS": true}
+	expectEqual(t, "refreshes after the channel became external", w.pressLastButton("U0ANA", "refresh"), outsiders)
+	if w.commandCalls != 2 {
+		t.Errorf("command calls = %d, want 2", w.commandCalls)
 	}
 }
 
-func TestButtonsThatLeadNowhere(t *testing.T) {
-	w := newWorld(t)
-	same(t, "no such token", w.presses("U0ANA", "refresh", "FORGED"), "only U0ANA: dbbot no longer has this answer. Run the command again.")
-	w.says("U0ANA", "status")
-	same(t, "no such button", w.clicks("U0ANA", "approve"), "only U0ANA: This button is from another version of dbbot. Run the command again.")
-	w.coordinator.kept[w.chat.token] = []byte("null and void")
-	same(t, "unreadable", w.clicks("U0ANA", "share"), "only U0ANA: dbbot no longer has this answer. Run the command again.")
+func TestUnknownTokenOrButtonAsksToRunTheCommandAgain(t *testing.T) {
+	w := newBotFixture(t)
+	expectEqual(t, "no such token", w.pressAnswerButton("U0ANA", "refresh", "FORGED"), "only U0ANA: dbbot no longer has this answer. Run the command again.")
+	w.askQuestion("U0ANA", "status")
+	expectEqual(t, "no such button", w.pressLastButton("U0ANA", "approve"), "only U0ANA: This button is from another version of dbbot. Run the command again.")
+	w.coordinator.values[w.responder.lastToken] = []byte("null and void")
+	expectEqual(t, "unreadable", w.pressLastButton("U0ANA", "share"), "only U0ANA: dbbot no longer has this answer. Run the command again.")
 }
 
-func TestSharingNeedsTheRightToRead(t *testing.T) {
-	w := newWorld(t)
-	w.says("U0ANA", "status")
+func TestShareIsRefusedAfterReadPermissionIsLost(t *testing.T) {
+	w := newBotFixture(t)
+	w.askQuestion("U0ANA", "status")
 	w.people.rosterCache = newLookupCache(w.Log, func(context.Context, string) ([]string, error) { return nil, nil }) // she has left the group
-	same(t, "shares both", w.clicks("U0ANA", "share"), "only U0ANA: This answer contains data about orders, which you cannot read. See your permissions with /db whoami.")
-	w.says("U0ANA", "status reporting")
-	same(t, "shares one", w.clicks("U0ANA", "share"), "C0ORDERS: look 2 / reporting (by U0ANA) [Refresh]")
+	expectEqual(t, "shares both", w.pressLastButton("U0ANA", "share"), "only U0ANA: This answer contains data about orders, which you cannot read. See your permissions with /db whoami.")
+	w.askQuestion("U0ANA", "status reporting")
+	expectEqual(t, "shares one", w.pressLastButton("U0ANA", "share"), "C0ORDERS: look 2 / reporting (by U0ANA) [Refresh]")
 }
 
 // An answer may contain a database that the question does not name, for example the answer about a request.
-func TestOldAnswersAreForWhoMayReadThem(t *testing.T) {
-	w := newWorld(t)
+func TestAnswerButtonsNeedPermissionForDatabasesTheQuestionDidNotName(t *testing.T) {
+	w := newBotFixture(t)
 	orders := ops.Target{Database: "orders", Environment: "production"}
 	w.answer = func(context.Context, command.Asker, []ops.Target) (answer.View, error) {
 		return answer.View{Title: "#42", Buttons: []answer.Button{{Name: answer.Share}}, OtherTargets: []ops.Target{orders}}, nil
 	}
-	w.says("U0ANA", "whoami")
+	w.askQuestion("U0ANA", "whoami")
 	w.people.rosterCache = newLookupCache(w.Log, func(context.Context, string) ([]string, error) { return nil, nil }) // she has left the group
 	for _, button := range []string{"share", "csv", "details"} {
-		same(t, button, w.clicks("U0ANA", button), "only U0ANA: This answer contains data about orders, which you cannot read. See your permissions with /db whoami.")
+		expectEqual(t, button, w.pressLastButton("U0ANA", button), "only U0ANA: This answer contains data about orders, which you cannot read. See your permissions with /db whoami.")
 	}
 }
 
 // If the policy keeps answers out of channels, there is no Share button, and an earlier one does nothing.
-func TestAnswersThatArePrivate(t *testing.T) {
-	w := newWorld(t)
-	w.says("U0ANA", "status orders")
+func TestAnswerAboutPrivateDatabaseCannotBeShared(t *testing.T) {
+	w := newBotFixture(t)
+	w.askQuestion("U0ANA", "status orders")
 	entry := w.people.policy.Entries[0]
 	entry.Rules = maps.Clone(entry.Rules)
 	read := entry.Rules[ops.RiskRead]
 	read.Private = true
 	entry.Rules[ops.RiskRead] = read
 	w.people.policy.Entries = []policy.Entry{entry}
-	same(t, "shares", w.clicks("U0ANA", "share"), "only U0ANA: The policy does not allow answers about orders in channels. People with permission can run /db status orders")
-	same(t, "asks again", w.says("U0ANA", "status orders"), "only U0ANA: look 2 / orders [Refresh]")
+	expectEqual(t, "shares", w.pressLastButton("U0ANA", "share"), "only U0ANA: The policy does not allow answers about orders in channels. People with permission can run /db status orders")
+	expectEqual(t, "asks again", w.askQuestion("U0ANA", "status orders"), "only U0ANA: look 2 / orders [Refresh]")
 }
 
-func TestADirectMessageHasNobodyToShareWith(t *testing.T) {
-	w := newWorld(t)
-	w.AnswerQuestionPrivately(t.Context(), Invocation{IdempotencyKey: "1", Who: id("U0ANA"), Text: "status", Location: Location{Team: team, Channel: "D0ANA", IsDirectMessage: true}, ReceivedAt: time.Now()})
-	same(t, "asks", w.chat.since(), "only U0ANA: look 1 / orders and reporting [Refresh]")
+func TestAnswerInDirectMessageHasNoShareButton(t *testing.T) {
+	w := newBotFixture(t)
+	w.AnswerQuestionPrivately(t.Context(), Invocation{IdempotencyKey: "1", Who: personID("U0ANA"), Text: "status", Location: Location{Team: testTeam, Channel: "D0ANA", IsDirectMessage: true}, ReceivedAt: time.Now()})
+	expectEqual(t, "asks", w.responder.takeMessages(), "only U0ANA: look 1 / orders and reporting [Refresh]")
 }
 
-func TestAMentionInAThreadIsAnsweredThere(t *testing.T) {
-	w := newWorld(t, func(o *Options) { o.Commands = commands.All(commands.Tools{}) })
+func TestMentionInThreadIsAnsweredInThatThread(t *testing.T) {
+	w := newBotFixture(t, func(o *Options) { o.Commands = commands.All(commands.Tools{}) })
 	for key, words := range map[string]string{"1": "", "2": "help", "3": "<@U0DBBOT> help", "4": "please help me"} {
-		w.AnswerQuestionPrivately(t.Context(), Invocation{IdempotencyKey: key, Who: id("U0ANA"), Text: words, Location: Location{Team: team, Channel: "C0ORDERS", Thread: "1.5"}, ReceivedAt: time.Now()})
-		if got := w.chat.since(); !strings.HasPrefix(got, "only U0ANA in thread 1.5: What dbbot can do") {
-			t.Errorf("%q: %s", words, got)
+		w.AnswerQuestionPrivately(t.Context(), Invocation{IdempotencyKey: key, Who: personID("U0ANA"), Text: words, Location: Location{Team: testTeam, Channel: "C0ORDERS", Thread: "1.5"}, ReceivedAt: time.Now()})
+		if got := w.responder.takeMessages(); !strings.HasPrefix(got, "only U0ANA in thread 1.5: What dbbot can do") {
+			t.Errorf("reply to %q = %s, want the help in thread 1.5", words, got)
 		}
 	}
 }
 
-func TestRepeatsEndSilently(t *testing.T) {
-	w := newWorld(t)
-	act := Invocation{IdempotencyKey: "Ev1", Who: id("U0ANA"), Text: "status", ReceivedAt: time.Now()}
-	w.AnswerQuestionPrivately(t.Context(), act)
-	w.AnswerQuestionPrivately(t.Context(), act)
-	same(t, "once", w.chat.since(), "only U0ANA: look 1 / orders and reporting [Refresh] [Share]")
+func TestRedeliveredQuestionGetsNoSecondReply(t *testing.T) {
+	w := newBotFixture(t)
+	action := Invocation{IdempotencyKey: "Ev1", Who: personID("U0ANA"), Text: "status", ReceivedAt: time.Now()}
+	w.AnswerQuestionPrivately(t.Context(), action)
+	w.AnswerQuestionPrivately(t.Context(), action)
+	expectEqual(t, "once", w.responder.takeMessages(), "only U0ANA: look 1 / orders and reporting [Refresh] [Share]")
 	if !strings.Contains(w.log.String(), "outcome=repeated") {
-		t.Errorf("the log: %s", w.log)
+		t.Errorf("log = %s, want outcome=repeated", w.log)
 	}
 }
 
-func TestTooManyAreToldHowLongToWait(t *testing.T) {
-	w := newWorld(t)
+func TestRateLimitedReplyRoundsTheWaitUpToSeconds(t *testing.T) {
+	w := newBotFixture(t)
 	w.coordinator.wait = 2300 * time.Millisecond
-	same(t, "too many", w.says("U0ANA", "status"), "only U0ANA: Too many requests. Try again in 3 s.")
+	expectEqual(t, "too many", w.askQuestion("U0ANA", "status"), "only U0ANA: Too many requests. Try again in 3 s.")
 	w.coordinator.wait = time.Millisecond
-	same(t, "hardly", w.says("U0ANA", "status"), "only U0ANA: Too many requests. Try again in 1 s.")
+	expectEqual(t, "less than a second to wait", w.askQuestion("U0ANA", "status"), "only U0ANA: Too many requests. Try again in 1 s.")
 }
 
-func TestHomeTab(t *testing.T) {
-	w := newWorld(t)
+func TestHomeTabShowsOnlyReadableDatabases(t *testing.T) {
+	w := newBotFixture(t)
 	open := func(user, key string) string {
-		w.HandleHomeVisit(t.Context(), HomeVisit{IdempotencyKey: key, Who: id(user), ReceivedAt: time.Now()})
-		return w.chat.since()
+		w.HandleHomeVisit(t.Context(), HomeVisit{IdempotencyKey: key, Who: personID(user), ReceivedAt: time.Now()})
+		return w.responder.takeMessages()
 	}
 	got := open("U0LEE", "1")
 	if !strings.HasPrefix(got, "home of U0LEE: Your databases / reporting / Commands for any channel") || !strings.Contains(got, "Not included: orders") || strings.Contains(got, "[") {
-		t.Errorf("lee's home: %s", got)
+		t.Errorf("lee's home tab = %s, want reporting without orders and without buttons", got)
 	}
 	if got := open("U0GUS", "2"); !strings.HasPrefix(got, "home of U0GUS: ") || strings.Contains(got, "reporting") {
-		t.Errorf("gus' home: %s", got)
+		t.Errorf("the guest's home tab = %s, want one without databases", got)
 	}
-	same(t, "a repeat", open("U0LEE", "1"), "")
+	expectEqual(t, "a repeat", open("U0LEE", "1"), "")
 }
 
-func TestAskNeedsNoChat(t *testing.T) {
-	w := newWorld(t, func(o *Options) { *o = Options{Commands: o.Commands, Log: o.Log} })
+func TestTerminalAnswersQuestionsWithoutSlackAndRefusesChanges(t *testing.T) {
+	w := newBotFixture(t, func(o *Options) { *o = Options{Commands: o.Commands, Log: o.Log} })
 	view, err := w.AnswerTerminalQuestion(t.Context(), ops.Person{Name: "operator"}, "status")
 	if err != nil {
 		t.Fatal(err)
 	}
-	same(t, "both", view.FormatText(), "look 1\n\norders and reporting")
+	expectEqual(t, "both", view.FormatText(), "look 1\n\norders and reporting")
 	_, err = w.AnswerTerminalQuestion(t.Context(), ops.Person{}, "up")
-	same(t, "a change", err.Error(), "In a terminal, dbbot only answers questions.")
+	expectEqual(t, "a change", err.Error(), "In a terminal, dbbot only answers questions.")
 	_, err = w.AnswerTerminalQuestion(t.Context(), ops.Person{}, "dance")
-	same(t, "no such", err.Error(), "There is no command like that.")
+	expectEqual(t, "unknown command", err.Error(), "There is no command like that.")
 	w.answer = func(_ context.Context, asker command.Asker, _ []ops.Target) (answer.View, error) {
 		reads, _ := asker.CheckPermission(ops.RiskRead, orders)
 		changes, why := asker.CheckPermission(ops.RiskChange, orders)
 		return answer.View{Lead: answer.PlainText(fmt.Sprint(asker.AtTerminal, " ", reads, " ", changes, " ", why))}, nil
 	}
 	view, _ = w.AnswerTerminalQuestion(t.Context(), ops.Person{}, "whoami")
-	same(t, "rights", view.FormatText(), "true true false In a terminal, dbbot only answers questions.")
+	expectEqual(t, "rights", view.FormatText(), "true true false In a terminal, dbbot only answers questions.")
 	w.answer = func(context.Context, command.Asker, []ops.Target) (answer.View, error) { panic("secret") }
 	_, err = w.AnswerTerminalQuestion(t.Context(), ops.Person{}, "status")
-	same(t, "broken", err.Error(), "Something went wrong here, not with what you typed.")
+	expectEqual(t, "broken", err.Error(), "Something went wrong here, not with what you typed.")
 }
 
-func TestLoad(t *testing.T) {
-	w := newWorld(t)
+func TestCountAnswersCountsActiveAndSuccessfulAnswers(t *testing.T) {
+	w := newBotFixture(t)
 	during := 0
 	w.answer = func(context.Context, command.Asker, []ops.Target) (answer.View, error) {
 		during, _ = w.CountAnswers()
 		return answer.View{}, nil
 	}
-	w.says("U0ANA", "status")
-	w.says("U0ANA", "dance")
+	w.askQuestion("U0ANA", "status")
+	w.askQuestion("U0ANA", "dance")
 	if _, answered := w.CountAnswers(); during != 1 || answered != 1 {
-		t.Errorf("%d were being answered, %d were answered", during, answered)
+		t.Errorf("active answers = %d, finished answers = %d, want 1 and 1", during, answered)
 	}
 }
 
-func TestMetricsHaveFewLabels(t *testing.T) {
-	w := newWorld(t)
+func TestRequestMetricLabelsContainNoTypedText(t *testing.T) {
+	w := newBotFixture(t)
 	for _, words := range []string{"status", "status orders", "dance", "drop table", "whoami"} {
-		w.says("U0ANA", words)
+		w.askQuestion("U0ANA", words)
 	}
-	w.says("U0GUS", "status")
+	w.askQuestion("U0GUS", "status")
 	want := `
 # HELP dbbot_requests_total Commands, clicks and home tabs, by command and outcome.
 # TYPE dbbot_requests_total counter
@@ -267,15 +267,15 @@ dbbot_requests_total{command="whoami",outcome="answered"} 1
 }
 
 // Whatever somebody types, they get exactly one answer, and the log does not contain their words.
-func TestEveryCommandHasOneAnswer(t *testing.T) {
+func TestAnyTypedTextGetsOneReplyAndIsNotLogged(t *testing.T) {
 	catalogue := commands.All(commands.Tools{Targets: []ops.Target{orders, reporting}})
 	rapid.Check(t, func(rt *rapid.T) {
-		w := newWorld(t, func(o *Options) { o.Commands = catalogue })
+		w := newBotFixture(t, func(o *Options) { o.Commands = catalogue })
 		user := rapid.SampledFrom([]string{"U0ANA", "U0LEE", "U0GUS", "U0EVE"}).Draw(rt, "user")
 		words := rapid.SampledFrom([]string{"", "help ", "whoami ", "<!channel> ", "\"", "/db "}).Draw(rt, "begin") + "hunter2" + rapid.String().Draw(rt, "words")
-		got := w.says(user, words)
+		got := w.askQuestion(user, words)
 		if strings.Count(got, "only "+user+": ") != 1 || strings.Contains(w.log.String(), "hunter2") || strings.Contains(w.log.String(), "panic") {
-			rt.Fatalf("%q: %q\n%s", words, got, w.log)
+			rt.Fatalf("reply to %q = %q, want one reply, and a log without the words or a panic:\n%s", words, got, w.log)
 		}
 	})
 }

@@ -17,13 +17,13 @@ import (
 	"github.com/dbbot/dbbot/ops/approval"
 )
 
-func TestFirstIsWhatMustBeCertain(t *testing.T) {
-	w := newWorks(t)
+func TestOnlyChangesAndDecisionsMustBeAcceptedBeforeAck(t *testing.T) {
+	w := newChangeFixture(t)
 	typed := func(words string) UserAction { return UserAction{Invocation: &Invocation{Text: words}} }
 	pressed := func(button string) UserAction { return UserAction{Click: &Click{Button: button}} }
 	tests := []struct {
-		act  UserAction
-		want bool
+		action UserAction
+		want   bool
 	}{
 		{typed("up orders"), true},
 		{typed("drop orders -- it is old"), true},
@@ -44,87 +44,87 @@ func TestFirstIsWhatMustBeCertain(t *testing.T) {
 		{UserAction{}, false},
 	}
 	for _, tt := range tests {
-		if got := w.MustAcceptBeforeAck(tt.act); got != tt.want {
-			t.Errorf("%+v: %v", tt.act, got)
+		if got := w.MustAcceptBeforeAck(tt.action); got != tt.want {
+			t.Errorf("MustAcceptBeforeAck(%+v) = %v, want %v", tt.action, got, tt.want)
 		}
-		if newWorld(t).MustAcceptBeforeAck(tt.act) {
-			t.Errorf("%+v is first where nothing is changed", tt.act)
+		if newBotFixture(t).MustAcceptBeforeAck(tt.action) {
+			t.Errorf("MustAcceptBeforeAck(%+v) without a state database = true, want false", tt.action)
 		}
 	}
-	if taken := w.AcceptBeforeAck(t.Context(), UserAction{}); taken.Refusal != "" || taken.AfterAck != nil {
-		t.Errorf("nothing became %+v", taken)
+	if acceptance := w.AcceptBeforeAck(t.Context(), UserAction{}); acceptance.Refusal != "" || acceptance.AfterAck != nil {
+		t.Errorf("acceptance of an empty action = %+v, want an empty one", acceptance)
 	}
 }
 
 // dbbot refuses a Change in private, with the reason, and records the refusal.
-func TestAskingIsRefusedWithAReason(t *testing.T) {
+func TestRefusedChangeIsExplainedPrivatelyAndAudited(t *testing.T) {
 	tests := []struct {
-		name   string
-		change func(*works)
-		user   string
-		words  string
-		want   string // empty if there is a card and no reply
-		fact   string
+		name       string
+		change     func(*changeFixture)
+		user       string
+		words      string
+		want       string // empty if there is a card and no reply
+		auditEntry string
 	}{
 		{"an engineer", nil, "U0ANA", "up orders", "", ""},
 		{"a guest", nil, "U0GUS", "up orders", "You are a guest in this workspace", "command refused U0GUS up orders: You are a guest in this workspace"},
 		{"an outsider", nil, "U0EVE", "up orders", "You are from another organisation", "command refused U0EVE up orders: You are from another"},
 		{
-			"whom the policy does not name", func(w *works) { w.directory.rosters["S0ENGINEER"] = nil }, "U0ANA", "up orders",
+			"a person without permission", func(w *changeFixture) { w.directory.rosters["S0ENGINEER"] = nil }, "U0ANA", "up orders",
 			"Only engineers or leads can change orders (production). Ask one of them. See your permissions with /db whoami.", "command refused U0ANA up orders: Only engineers or leads can",
 		},
-		{"when slack is down", func(w *works) { w.directory.err = errSlackDown }, "U0ANA", "up orders", "dbbot could not read your account", "command refused U0ANA up orders: dbbot could not read your account"},
-		{"nothing to do", func(w *works) { w.planFails(&ops.Error{Message: "Nothing is pending."}) }, "U0ANA", "up orders", "Nothing is pending.", "command refused U0ANA up orders: Nothing is pending."},
-		{"a plan that falls over", func(w *works) {
+		{"when slack is down", func(w *changeFixture) { w.directory.err = errSlackDown }, "U0ANA", "up orders", "dbbot could not read your account", "command refused U0ANA up orders: dbbot could not read your account"},
+		{"nothing to do", func(w *changeFixture) { w.failPlanWith(&ops.Error{Message: "Nothing is pending."}) }, "U0ANA", "up orders", "Nothing is pending.", "command refused U0ANA up orders: Nothing is pending."},
+		{"a plan that panics", func(w *changeFixture) {
 			w.plan = func(context.Context) (command.PlannedChange[json.RawMessage], error) { panic("planning") }
 		}, "U0ANA", "up orders", "Something went wrong here", "command refused U0ANA up orders: Something went wrong here"},
-		{"too much at once", func(w *works) { w.coordinator.wait = time.Second }, "U0ANA", "up orders", "Too many requests. Try again in 1 s.", ""},
+		{"rate limit", func(w *changeFixture) { w.coordinator.wait = time.Second }, "U0ANA", "up orders", "Too many requests. Try again in 1 s.", ""},
 		{
-			"where outsiders read along", func(w *works) { w.directory.shared = map[string]bool{"C0ORDERS": true} }, "U0ANA", "up orders",
+			"externally shared channel", func(w *changeFixture) { w.directory.externalChannels = map[string]bool{"C0ORDERS": true} }, "U0ANA", "up orders",
 			"People from another organisation can read this channel, so you cannot request changes here. Use a channel of your own workspace.", "command refused U0ANA up orders: People from another",
 		},
 	}
 	for _, tt := range tests {
-		w := newWorks(t)
+		w := newChangeFixture(t)
 		if tt.change != nil {
 			tt.change(w)
 		}
-		got := w.asks(tt.user, tt.words)
+		got := w.requestChangeAs(tt.user, tt.words)
 		if tt.want == "" && got != "" || !strings.HasPrefix(strings.TrimPrefix(got, "only "+tt.user+": "), tt.want) {
-			t.Errorf("%s: %s", tt.name, got)
+			t.Errorf("%s: reply = %s, want %q", tt.name, got, tt.want)
 		}
-		if !strings.HasPrefix(w.facts(), tt.fact) || tt.fact == "" && w.facts() != "" {
-			t.Errorf("%s is noted as %q", tt.name, w.facts())
+		if !strings.HasPrefix(w.formatAuditEntries(), tt.auditEntry) || tt.auditEntry == "" && w.formatAuditEntries() != "" {
+			t.Errorf("%s: audit entries = %q, want %q", tt.name, w.formatAuditEntries(), tt.auditEntry)
 		}
-		if asked, _ := w.state.ListRequests(t.Context(), approval.Filter{}); len(asked) != 0 && tt.want != "" {
-			t.Errorf("%s: %d requests", tt.name, len(asked))
+		if requested, _ := w.state.ListRequests(t.Context(), approval.Filter{}); len(requested) != 0 && tt.want != "" {
+			t.Errorf("%s: requests = %d, want 0", tt.name, len(requested))
 		}
-		if became := w.state.became["type 1"]; became == "" {
-			t.Errorf("%s: the command could not be marked as handled", tt.name)
+		if outcome := w.state.outcomes["type 1"]; outcome == "" {
+			t.Errorf("%s: the command has no outcome in the inbox, want one", tt.name)
 		}
 	}
 }
 
 // If the same change is already requested, the answer refers to that request. A command that is delivered twice makes one request.
-func TestTheSameRequestTwice(t *testing.T) {
-	w := newWorks(t)
-	w.asks("U0ANA", "up orders")
-	same(t, "ben asks for it too", w.asks("U0BEN", "up orders -- please"),
+func TestDuplicateChangeRefersToTheOpenRequest(t *testing.T) {
+	w := newChangeFixture(t)
+	w.requestChangeAs("U0ANA", "up orders")
+	expectEqual(t, "ben asks for it too", w.requestChangeAs("U0BEN", "up orders -- please"),
 		"only U0BEN: Already requested: #1 (https://demo.example/1) by @U0ANA. No new request was created.")
-	again := UserAction{Invocation: &Invocation{IdempotencyKey: "type 1", Who: id("U0ANA"), Text: "up orders", Location: Location{Team: team, Channel: "C0ORDERS"}, ReceivedAt: time.Now()}}
-	same(t, "slack delivers it again", w.does(again), "fault: dbbot has already received this.")
-	w.presses("U0ANA", "withdraw", 1)
-	same(t, "once it is over, it can be asked for again", w.asks("U0BEN", "up orders")+w.is(2), "pending")
+	retry := UserAction{Invocation: &Invocation{IdempotencyKey: "type 1", Who: personID("U0ANA"), Text: "up orders", Location: Location{Team: testTeam, Channel: "C0ORDERS"}, ReceivedAt: time.Now()}}
+	expectEqual(t, "slack delivers it again", w.handleAction(retry), "fault: dbbot has already received this.")
+	w.pressCardButton("U0ANA", "withdraw", 1)
+	expectEqual(t, "once it is over, it can be asked for again", w.requestChangeAs("U0BEN", "up orders")+w.describeState(2), "pending")
 }
 
 // The card is posted where the user asked. In a direct message, or if Slack does not say who reads the channel, it goes to the database's
 // channel, and the requester is told where.
-func TestWhereTheCardStands(t *testing.T) {
+func TestCardIsPostedWhereTypedOrElseInDatabaseChannel(t *testing.T) {
 	const there = "only U0ANA: Your request #1 is in #C0ORDERS, where others can see it."
 	tests := []struct {
 		name     string
 		location Location
-		change   func(*works)
+		change   func(*changeFixture)
 		want     string
 		place    approval.Conversation
 	}{
@@ -132,96 +132,97 @@ func TestWhereTheCardStands(t *testing.T) {
 		{"in a thread", Location{Channel: "C0GENERAL", Thread: "3.3"}, nil, "", approval.Conversation{Channel: "C0GENERAL", Thread: "3.3"}},
 		{"in a direct message", Location{Channel: "D0ANA", IsDirectMessage: true}, nil, there, approval.Conversation{Channel: "C0ORDERS"}},
 		{"in a home tab", Location{}, nil, there, approval.Conversation{Channel: "C0ORDERS"}},
-		{"where slack does not say who reads", Location{Channel: "G0LEADS"}, func(w *works) { w.directory.closed = true }, there, approval.Conversation{Channel: "C0ORDERS"}},
+		{"where slack does not say who reads", Location{Channel: "G0LEADS"}, func(w *changeFixture) { w.directory.hidesChannelInfo = true }, there, approval.Conversation{Channel: "C0ORDERS"}},
 		{
-			"nowhere",
+			"no channel works",
 			Location{},
-			func(w *works) { w.ChannelOf = func(string) string { return "" } },
+			func(w *changeFixture) { w.ChannelOf = func(string) string { return "" } },
 			"only U0ANA: dbbot found no channel in which others can approve this. Request it in a channel that dbbot is in.",
 			approval.Conversation{},
 		},
 	}
 	for _, tt := range tests {
-		w := newWorks(t)
+		w := newChangeFixture(t)
 		if tt.change != nil {
 			tt.change(w)
 		}
-		tt.location.Team = team
-		same(t, tt.name, w.asksIn("U0ANA", "up orders", tt.location), tt.want)
+		tt.location.Team = testTeam
+		expectEqual(t, tt.name, w.requestChangeIn("U0ANA", "up orders", tt.location), tt.want)
 		if q, _ := w.state.FindRequest(t.Context(), 1); q.Conversation != tt.place {
-			t.Errorf("%s: %+v", tt.name, q.Conversation)
+			t.Errorf("%s: conversation = %+v, want %+v", tt.name, q.Conversation, tt.place)
 		}
 	}
 }
 
 // If the state database is missing, slow or not configured, the person is told in time that nothing was accepted, and nothing happens.
-func TestWhatCannotBeKeptIsNotAccepted(t *testing.T) {
-	const notNow = "fault: dbbot's own database did not answer in time. Nothing was done, and nothing will run later. Try again in a moment. To see what does not answer: /db ping"
+func TestActionsAreRefusedWhileStateDatabaseIsUnavailable(t *testing.T) {
+	const wantReply = "fault: dbbot's own database did not answer in time. Nothing was done, and nothing will run later. Try again in a moment. To see what does not answer: /db ping"
 	tests := []struct {
 		name   string
-		change func(*vault)
+		change func(*fakeStateDB)
 		want   string
 	}{
-		{"not set up", func(v *vault) {
-			v.down = &ops.Error{Message: "Nothing can be changed here yet.", Hint: "Set state.url."}
+		{"not set up", func(v *fakeStateDB) {
+			v.openErr = &ops.Error{Message: "Nothing can be changed here yet.", Hint: "Set state.url."}
 		}, "fault: Nothing can be changed here yet. Set state.url."},
-		{"away", func(v *vault) { v.fail = errors.New("dial tcp 10.0.0.1: refused") }, notNow},
-		{"slow", func(v *vault) { v.hang = true }, notNow},
+		{"away", func(v *fakeStateDB) { v.callErr = errors.New("dial tcp 10.0.0.1: refused") }, wantReply},
+		{"slow", func(v *fakeStateDB) { v.hangs = true }, wantReply},
 	}
 	for _, tt := range tests {
 		synctest.Test(t, func(t *testing.T) {
-			w := newWorks(t)
-			w.asks("U0ANA", "up orders")
+			w := newChangeFixture(t)
+			w.requestChangeAs("U0ANA", "up orders")
 			tt.change(w.state)
-			for _, act := range []func() string{
-				func() string { return w.asks("U0ANA", "drop orders") },
-				func() string { return w.presses("U0LEE", "approve", 1) },
-				func() string { return w.presses("U0LEE", "reject", 1) },
-				func() string { return w.sends("U0LEE", "orders") },
+			for _, action := range []func() string{
+				func() string { return w.requestChangeAs("U0ANA", "drop orders") },
+				func() string { return w.pressCardButton("U0LEE", "approve", 1) },
+				func() string { return w.pressCardButton("U0LEE", "reject", 1) },
+				func() string { return w.submitForm("U0LEE", "orders") },
 			} {
-				begun := time.Now()
-				if got := act(); got != tt.want && !strings.HasPrefix(got, "fault: This button is from another version") {
-					t.Errorf("%s: %s", tt.name, got)
+				startedAt := time.Now()
+				if got := action(); got != tt.want && !strings.HasPrefix(got, "fault: This button is from another version") {
+					t.Errorf("%s: reply = %s, want %s", tt.name, got, tt.want)
 				}
-				if took := time.Since(begun); took >= 3*time.Second { // a bubble's clock: exact
-					t.Errorf("%s: took %s", tt.name, took)
+				if took := time.Since(startedAt); took >= 3*time.Second { // the clock of synctest: exact
+					t.Errorf("%s: took %s, want less than 3s", tt.name, took)
 				}
 			}
-			w.state.down, w.state.fail, w.state.hang = nil, nil, false
+			w.state.openErr, w.state.callErr, w.state.hangs = nil, nil, false
 			time.Sleep(time.Minute)
 			synctest.Wait()
-			asked, _ := w.state.ListRequests(t.Context(), approval.Filter{})
-			if same(t, tt.name, w.is(1), "pending"); len(asked) != 1 || len(w.state.Transitions()) != 1 || len(w.state.inbox) != 1 {
-				t.Errorf("%s: something happened later: %d requests, %d moves, %d commands", tt.name, len(asked), len(w.state.Transitions()), len(w.state.inbox))
+			requested, _ := w.state.ListRequests(t.Context(), approval.Filter{})
+			if expectEqual(t, tt.name, w.describeState(1), "pending"); len(requested) != 1 || len(w.state.Transitions()) != 1 || len(w.state.inbox) != 1 {
+				t.Errorf("%s: got %d requests, %d transitions and %d commands, want 1 of each",
+					tt.name, len(requested), len(w.state.Transitions()), len(w.state.inbox))
 			}
 		})
 	}
 }
 
 // If the state database fails after storing the command, the requester is told within ten seconds that the command was not accepted.
-func TestAStateThatGoesAwayMeanwhile(t *testing.T) {
+func TestRequesterIsToldIfStateDatabaseHangsDuringPlanning(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorks(t)
+		w := newChangeFixture(t)
 		plan := w.plan
 		w.plan = func(ctx context.Context) (command.PlannedChange[json.RawMessage], error) {
-			w.state.hang = true
+			w.state.hangs = true
 			return plan(ctx)
 		}
-		begun := time.Now()
-		if got := w.asks("U0ANA", "up orders"); !strings.HasPrefix(got, "only U0ANA: dbbot's own database did not answer") {
-			t.Errorf("got %s", got)
+		startedAt := time.Now()
+		if got := w.requestChangeAs("U0ANA", "up orders"); !strings.HasPrefix(got, "only U0ANA: dbbot's own database did not answer") {
+			t.Errorf("reply = %s, want that dbbot's own database did not answer", got)
 		}
-		if took := time.Since(begun); took >= 10*time.Second {
-			t.Errorf("took %s", took)
+		if took := time.Since(startedAt); took >= 10*time.Second {
+			t.Errorf("took %s, want less than 10s", took)
 		}
 	})
 }
 
 // dbbot gives up a database that hangs within ten seconds, whether it respects its context or not.
-func TestAPlanThatHangs(t *testing.T) {
+func TestHangingPlanTimesOutWithoutCreatingRequest(t *testing.T) {
 	for name, ignores := range map[string]bool{"stops in time": false, "never stops": true} {
 		synctest.Test(t, func(t *testing.T) {
-			w, release := newWorks(t), make(chan struct{})
+			w, release := newChangeFixture(t), make(chan struct{})
 			defer close(release)
 			w.plan = func(ctx context.Context) (command.PlannedChange[json.RawMessage], error) {
 				if ignores {
@@ -230,11 +231,11 @@ func TestAPlanThatHangs(t *testing.T) {
 				<-ctx.Done()
 				return command.PlannedChange[json.RawMessage]{}, ctx.Err()
 			}
-			begun := time.Now()
-			same(t, name, w.asks("U0ANA", "up orders"),
+			startedAt := time.Now()
+			expectEqual(t, name, w.requestChangeAs("U0ANA", "up orders"),
 				"only U0ANA: “up” could not be planned in 6 seconds. No request was created. Try again in a moment. To see what does not answer: /db ping")
-			if took := time.Since(begun); took >= 10*time.Second {
-				t.Errorf("%s: took %s", name, took)
+			if took := time.Since(startedAt); took >= 10*time.Second {
+				t.Errorf("%s: took %s, want less than 10s", name, took)
 			}
 		})
 	}
@@ -242,105 +243,105 @@ func TestAPlanThatHangs(t *testing.T) {
 
 // If Slack does not accept the reply, the outbox sends it, so that the person is never told later that the command was lost. If the reply
 // cannot be stored either, the command stays in the inbox, and whichever process finds it there tells the person.
-func TestAnAnswerThatCannotBeSaidGoesThroughTheOutbox(t *testing.T) {
+func TestReplyThatSlackRefusesIsSentThroughOutbox(t *testing.T) {
 	for _, tt := range []struct {
 		name, user, want string
-		before           func(*works)
+		before           func(*changeFixture)
 	}{
-		{"a refusal", "U0GUS", "You are a guest in this workspace, and dbbot only works for full members. Ask a full member to check for you.", func(*works) {}},
-		{"a hint", "U0ANA", "Already requested: #1 by @U0BEN. No new request was created.", func(w *works) { w.asks("U0BEN", "up orders") }},
+		{"a refusal", "U0GUS", "You are a guest in this workspace, and dbbot only works for full members. Ask a full member to check for you.", func(*changeFixture) {}},
+		{"a hint", "U0ANA", "Already requested: #1 by @U0BEN. No new request was created.", func(w *changeFixture) { w.requestChangeAs("U0BEN", "up orders") }},
 	} {
-		happens(t, tt.name, func(t *testing.T, p *post) {
-			tt.before(p.works)
-			p.chat.fail = 1
-			same(t, "where it was asked", p.asks(tt.user, "up orders -- xoxb-1-hunter2"), "")
-			for _, say := range p.box.dropped {
-				p.box.add(say)
+		runDeliveryTest(t, tt.name, func(t *testing.T, p *deliveryFixture) {
+			tt.before(p.changeFixture)
+			p.responder.failuresLeft = 1
+			expectEqual(t, "where it was asked", p.requestChangeAs(tt.user, "up orders -- xoxb-1-hunter2"), "")
+			for _, notice := range p.outbox.notices {
+				p.outbox.addMessage(notice)
 			}
-			p.delivers(t)
-			if got := p.fakeRoom.in(tt.user); got != tt.want+" / Answer to: up orders -- ***" {
-				t.Errorf("%s heard %q", tt.user, got)
+			p.deliverAll(t)
+			if got := p.workspace.formatChannel(tt.user); got != tt.want+" / Answer to: up orders -- ***" {
+				t.Errorf("direct message to %s = %q, want %q and the redacted command", tt.user, got, tt.want)
 			}
-			if err := p.NotifyOrphanedCommand(t.Context(), fmt.Sprint("type ", p.acts)); err != nil || len(p.box.dropped) != 1 {
-				t.Errorf("after a restart: %v, %+v", err, p.box.dropped)
+			if err := p.NotifyOrphanedCommand(t.Context(), fmt.Sprint("type ", p.actionCount)); err != nil || len(p.outbox.notices) != 1 {
+				t.Errorf("after a restart: error = %v, notices = %+v, want no error and 1 notice", err, p.outbox.notices)
 			}
 		})
 	}
-	w := newWorks(t)
-	w.chat.fail = 1
+	w := newChangeFixture(t)
+	w.responder.failuresLeft = 1
 	w.plan = func(context.Context) (command.PlannedChange[json.RawMessage], error) {
-		w.state.fail = errors.New("away")
-		return planned("to version 7"), nil
+		w.state.callErr = errors.New("away")
+		return newPlan("to version 7"), nil
 	}
-	same(t, "nothing can be kept", w.asks("U0ANA", "up orders"), "")
-	if became, settled := w.state.became["type 1"]; settled && became != "" {
-		t.Errorf("settled as %q", became)
+	expectEqual(t, "the state database fails too", w.requestChangeAs("U0ANA", "up orders"), "")
+	if outcome, settled := w.state.outcomes["type 1"]; settled && outcome != "" {
+		t.Errorf("outcome in the inbox = %q, want none", outcome)
 	}
 }
 
 // If the program stops in the meantime, the person is told.
-func TestAStopWhilePlanningIsSaid(t *testing.T) {
-	w := newWorks(t)
+func TestShutdownDuringPlanningTellsRequesterToRetry(t *testing.T) {
+	w := newChangeFixture(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	w.plan = func(ctx context.Context) (command.PlannedChange[json.RawMessage], error) {
 		cancel()
 		<-ctx.Done()
 		return command.PlannedChange[json.RawMessage]{}, ctx.Err()
 	}
-	taken := w.AcceptBeforeAck(ctx, UserAction{Invocation: &Invocation{IdempotencyKey: "1", Who: id("U0ANA"), Text: "up orders", Location: Location{Channel: "C0ORDERS"}, ReceivedAt: time.Now()}})
-	taken.AfterAck(ctx)
-	same(t, "said", w.chat.since(), "only U0ANA: dbbot is restarting. Try again in a minute.")
-	same(t, "settled", w.state.became["1"], "busy up")
-	same(t, "that is no refusal", w.facts(), "")
+	acceptance := w.AcceptBeforeAck(ctx, UserAction{Invocation: &Invocation{IdempotencyKey: "1", Who: personID("U0ANA"), Text: "up orders", Location: Location{Channel: "C0ORDERS"}, ReceivedAt: time.Now()}})
+	acceptance.AfterAck(ctx)
+	expectEqual(t, "said", w.responder.takeMessages(), "only U0ANA: dbbot is restarting. Try again in a minute.")
+	expectEqual(t, "settled", w.state.outcomes["1"], "busy up")
+	expectEqual(t, "that is no refusal", w.formatAuditEntries(), "")
 
 	ctx, cancel = context.WithCancel(t.Context())
 	w.plan = func(context.Context) (command.PlannedChange[json.RawMessage], error) {
-		w.state.hang = true
+		w.state.hangs = true
 		cancel()
-		return planned("to version 7"), nil
+		return newPlan("to version 7"), nil
 	}
-	taken = w.AcceptBeforeAck(ctx, UserAction{Invocation: &Invocation{IdempotencyKey: "2", Who: id("U0ANA"), Text: "up orders", Location: Location{Channel: "C0ORDERS"}, ReceivedAt: time.Now()}})
-	taken.AfterAck(ctx)
-	same(t, "while it is being kept", w.chat.since(), "only U0ANA: dbbot is restarting. Try again in a minute.")
+	acceptance = w.AcceptBeforeAck(ctx, UserAction{Invocation: &Invocation{IdempotencyKey: "2", Who: personID("U0ANA"), Text: "up orders", Location: Location{Channel: "C0ORDERS"}, ReceivedAt: time.Now()}})
+	acceptance.AfterAck(ctx)
+	expectEqual(t, "shutdown while the request is stored", w.responder.takeMessages(), "only U0ANA: dbbot is restarting. Try again in a minute.")
 }
 
 // The crash tests kill the process exactly at these points.
-func TestTheStepsOfARequestAreNamed(t *testing.T) {
+func TestRequestAndApprovalPassCrashPointsInOrder(t *testing.T) {
 	var steps []string
-	w := newWorks(t)
+	w := newChangeFixture(t)
 	w.ctx = ops.WithCrashPoints(t.Context(), func(step string) { steps = append(steps, step) })
-	w.asks("U0ANA", "up orders")
-	w.presses("U0LEE", "approve", 1)
-	same(t, "steps", strings.Join(steps, " "), "received planned asked decided")
+	w.requestChangeAs("U0ANA", "up orders")
+	w.pressCardButton("U0LEE", "approve", 1)
+	expectEqual(t, "steps", strings.Join(steps, " "), "received planned asked decided")
 }
 
 // The inbox stores who typed what and where, without secrets and with a limited length. The audit record has who made the request.
-func TestWhatIsKeptOfACommand(t *testing.T) {
-	w := newWorks(t)
-	w.asksIn("U0ANA", "up orders -- xoxb-1-hunter2", Location{Team: team, Channel: "C0GENERAL", Thread: "3.3"})
+func TestInboxStoresCommandRedactedAndTruncated(t *testing.T) {
+	w := newChangeFixture(t)
+	w.requestChangeIn("U0ANA", "up orders -- xoxb-1-hunter2", Location{Team: testTeam, Channel: "C0GENERAL", Thread: "3.3"})
 	in := w.state.inbox["type 1"]
-	if in.Who != id("U0ANA") || in.Channel != "C0GENERAL" || in.Thread != "3.3" || in.ReceivedAt.IsZero() || strings.Contains(in.Text, "hunter2") ||
+	if in.Who != personID("U0ANA") || in.Channel != "C0GENERAL" || in.Thread != "3.3" || in.ReceivedAt.IsZero() || strings.Contains(in.Text, "hunter2") ||
 		in.Text != "up orders -- ***" {
-		t.Errorf("kept: %+v", in)
+		t.Errorf("stored invocation = %+v, want ana's redacted command with channel, thread and time", in)
 	}
 	if long := newStoredInvocation(Invocation{Text: strings.Repeat("ä", 2*maxStoredTextLength)}); len([]rune(long.Text)) > maxStoredTextLength+1 { // one more character shows that the text was truncated
-		t.Errorf("kept: %d characters", len([]rune(long.Text)))
+		t.Errorf("stored characters = %d, want at most %d", len([]rune(long.Text)), maxStoredTextLength+1)
 	}
-	same(t, "the first move", w.state.Transitions()[0].ActorName, "U0ANA")
+	expectEqual(t, "actor of the first transition", w.state.Transitions()[0].ActorName, "U0ANA")
 }
 
 // The metrics count commands and their outcomes, with few labels.
-func TestMetricsOfChanges(t *testing.T) {
-	w := newWorks(t)
-	w.asks("U0ANA", "up orders")
-	w.presses("U0BEN", "approve", 1)
-	w.presses("U0LEE", "reject", 1)
-	w.sends("U0LEE", "no")
-	w.pressesAt("U0LEE", "End 4242", "GONE", Location{Team: team, Channel: "C0ORDERS"})
-	w.state.fail = approval.ErrConflict
-	same(t, "a crowd", w.presses("U0MIA", "approve", 1), "fault: Your click was not counted, because many people pressed at the same moment. Press again.")
-	w.state.down = &ops.Error{Message: "not yet"}
-	w.presses("U0MIA", "approve", 1)
+func TestRequestMetricCountsChangesAndClicksByOutcome(t *testing.T) {
+	w := newChangeFixture(t)
+	w.requestChangeAs("U0ANA", "up orders")
+	w.pressCardButton("U0BEN", "approve", 1)
+	w.pressCardButton("U0LEE", "reject", 1)
+	w.submitForm("U0LEE", "no")
+	w.pressButtonAt("U0LEE", "End 4242", "GONE", Location{Team: testTeam, Channel: "C0ORDERS"})
+	w.state.callErr = approval.ErrConflict
+	expectEqual(t, "conflicting clicks", w.pressCardButton("U0MIA", "approve", 1), "fault: Your click was not counted, because many people pressed at the same moment. Press again.")
+	w.state.openErr = &ops.Error{Message: "not yet"}
+	w.pressCardButton("U0MIA", "approve", 1)
 	want := `
 # HELP dbbot_requests_total Commands, clicks and home tabs, by command and outcome.
 # TYPE dbbot_requests_total counter

@@ -13,16 +13,16 @@ import (
 	"github.com/dbbot/dbbot/ops/statedb"
 )
 
-// ended returns Ana's request after a run that ended in the given state, with an outcome that offers a choice.
-func ended(t *testing.T, state approval.State) *works {
+// newEndedRequestFixture returns Ana's request after a run that ended in the given state, with an outcome that offers a choice.
+func newEndedRequestFixture(t *testing.T, state approval.State) *changeFixture {
 	t.Helper()
-	w := newWorks(t)
-	w.asks("U0ANA", "up orders -- for the release")
-	w.presses("U0LEE", "approve", 1)
-	w.starts(t, 1)
+	w := newChangeFixture(t)
+	w.requestChangeAs("U0ANA", "up orders -- for the release")
+	w.pressCardButton("U0LEE", "approve", 1)
+	w.startRun(t, 1)
 	outcome, _ := json.Marshal(answer.View{Title: "What ran", Parts: []answer.Part{{Section: &answer.Section{
 		Title: "What is true?", Lines: []answer.Text{answer.PlainText("Nothing of it is there: force 3.")},
-		Buttons: []answer.Button{{Name: "Force 3", Call: calls("drop", "orders")}},
+		Buttons: []answer.Button{{Name: "Force 3", Call: newDatabaseCall("drop", "orders")}},
 	}}}})
 	_, err := w.state.UpdateRequest(t.Context(), 1, func(r approval.Request, now time.Time) (approval.Transition, error) {
 		return r.Finish(r.Fence, state, "It was interrupted.", outcome, now)
@@ -34,102 +34,102 @@ func ended(t *testing.T, state approval.State) *works {
 }
 
 // If existing rows prevented the change, the question before a retry says that they must be corrected first.
-func TestRetryWarnsOfTheSameRows(t *testing.T) {
+func TestRetryConfirmationWarnsOfConflictingRows(t *testing.T) {
 	outcome, _ := json.Marshal(answer.View{Parts: []answer.Part{{Code: &answer.Code{Title: "Query to find conflicting rows", Text: "SELECT 1;"}}}})
 	buttons := requests.EndedRequestButtons(approval.Request{State: approval.Failed, Command: "migrate up", OutcomeView: outcome})
 	if ask := buttons[0].Confirm; buttons[0].Name != answer.Retry || !strings.HasPrefix(ask.Text, "It fails again until the conflicting rows are corrected") {
-		t.Errorf("%+v, %+v", buttons[0], ask)
+		t.Errorf("button = %+v, confirmation = %+v, want Retry with a warning about conflicting rows", buttons[0], ask)
 	}
 }
 
 // After an unsuccessful run, anybody can press Retry or a choice that the outcome offers. That counts as if they had typed the command.
-func TestChoicesAfterAFailure(t *testing.T) {
+func TestRetryAndChoiceButtonsOfEndedRequestCreateNewRequests(t *testing.T) {
 	for _, state := range []approval.State{approval.Failed, approval.Interrupted, approval.Cancelled, approval.Succeeded} {
-		w := ended(t, state)
+		w := newEndedRequestFixture(t, state)
 		r, _ := w.state.FindRequest(t.Context(), 1)
 		card := w.buildRequestCard(t.Context(), statedb.Message{Recipient: r.Conversation.Channel, ButtonToken: "TOKEN"}, r)
-		again := state == approval.Failed || state == approval.Interrupted
-		if got := card.View.Buttons; (got[0].Name == answer.Retry) != again || got[len(got)-1].Name != "Status orders" {
-			t.Errorf("%s: below the card: %+v", state, card.View.Buttons)
+		retry := state == approval.Failed || state == approval.Interrupted
+		if got := card.View.Buttons; (got[0].Name == answer.Retry) != retry || got[len(got)-1].Name != "Status orders" {
+			t.Errorf("%s: buttons = %+v, want Status orders last, and Retry first = %t", state, card.View.Buttons, retry)
 		}
 		if text := card.View.FormatText(); !strings.Contains(text, "Nothing of it is there: force 3.") || card.ButtonToken != "TOKEN" {
-			t.Errorf("%s, token %q:\n%s", state, card.ButtonToken, text)
+			t.Errorf("%s: token = %q, want TOKEN and a card with the choice force 3:\n%s", state, card.ButtonToken, text)
 		}
 
-		said := w.presses("U0BEN", "retry", 1)
-		if again {
-			same(t, "ben asks again", said, "")
+		got := w.pressCardButton("U0BEN", "retry", 1)
+		if retry {
+			expectEqual(t, "ben asks again", got, "")
 			q, err := w.state.FindRequest(t.Context(), 2)
-			if err != nil || q.Requester != id("U0BEN") || command.FormatRequestCall(q) != "up orders" || q.Reason != "for the release" || q.State != approval.Pending || q.Conversation.Channel != "C0ORDERS" {
-				t.Errorf("%s: %+v, %v", state, q, err)
+			if err != nil || q.Requester != personID("U0BEN") || command.FormatRequestCall(q) != "up orders" || q.Reason != "for the release" || q.State != approval.Pending || q.Conversation.Channel != "C0ORDERS" {
+				t.Errorf("%s: request = %+v, %v, want ben's pending copy of the first request", state, q, err)
 			}
-			same(t, "twice is once", w.presses("U0LEE", "Retry", 1), "only U0LEE: Already requested: #2 (https://demo.example/2) by @U0BEN. No new request was created. [Approve]")
+			expectEqual(t, "a second retry is a duplicate", w.pressCardButton("U0LEE", "Retry", 1), "only U0LEE: Already requested: #2 (https://demo.example/2) by @U0BEN. No new request was created. [Approve]")
 		} else {
-			same(t, string(state), said, "fault: This button is no longer available here. Use the buttons on the card.")
+			expectEqual(t, string(state), got, "fault: This button is no longer available here. Use the buttons on the card.")
 		}
-		same(t, "a choice", w.presses("U0BEN", "force 3", 1), "")
+		expectEqual(t, "a choice", w.pressCardButton("U0BEN", "force 3", 1), "")
 		q, _ := w.state.FindRequest(t.Context(), approval.RequestID(len(w.state.cards)))
-		if command.FormatRequestCall(q) != "drop orders" || q.Requester != id("U0BEN") {
-			t.Errorf("%s: %+v", state, q)
+		if command.FormatRequestCall(q) != "drop orders" || q.Requester != personID("U0BEN") {
+			t.Errorf("%s: request = %+v, want ben's drop orders", state, q)
 		}
-		if got := w.presses("U0GUS", "force 3", 1); !strings.Contains(got, "You are a guest in this workspace") {
-			t.Errorf("gus: %s", got)
+		if got := w.pressCardButton("U0GUS", "force 3", 1); !strings.Contains(got, "You are a guest in this workspace") {
+			t.Errorf("reply to a guest = %s, want a refusal of guests", got)
 		}
-		if got := w.presses("U0ANA", "force 4", 1); !strings.Contains(got, "no longer available here") {
-			t.Errorf("what nobody offered: %s", got)
+		if got := w.pressCardButton("U0ANA", "force 4", 1); !strings.Contains(got, "no longer available here") {
+			t.Errorf("reply to a choice that was not offered = %s, want no longer available", got)
 		}
 	}
 }
 
 // The new card is posted next to the old one, not in the old one's thread.
-func TestTheNewCardStandsBesideTheOld(t *testing.T) {
-	w := ended(t, approval.Failed)
+func TestRetryPostsNewCardInChannelInsteadOfOldThread(t *testing.T) {
+	w := newEndedRequestFixture(t, approval.Failed)
 	card := w.state.cards[1]
-	at := Location{Team: team, Channel: card.Channel, MessageTimestamp: card.Timestamp} // the location that bot/slack decodes for a card with replies
-	same(t, "below a card with a thread", w.pressesAt("U0BEN", "retry", card.ButtonToken, at), "")
+	at := Location{Team: testTeam, Channel: card.Channel, MessageTimestamp: card.Timestamp} // the location that bot/slack decodes for a card with replies
+	expectEqual(t, "below a card with a thread", w.pressButtonAt("U0BEN", "retry", card.ButtonToken, at), "")
 	if q, err := w.state.FindRequest(t.Context(), 2); err != nil || q.Conversation != (approval.Conversation{Channel: card.Channel}) {
-		t.Errorf("%+v, %v", q.Conversation, err)
+		t.Errorf("conversation = %+v, %v, want channel %s without a thread", q.Conversation, err, card.Channel)
 	}
 }
 
 // Before a request has ended, its card has no such buttons, and a forged click does nothing.
-func TestNoChoiceBeforeTheEnd(t *testing.T) {
-	w := newWorks(t)
-	w.asks("U0ANA", "up orders")
+func TestRetryAndChoiceButtonsAreRefusedWhileRequestIsPending(t *testing.T) {
+	w := newChangeFixture(t)
+	w.requestChangeAs("U0ANA", "up orders")
 	for _, button := range []string{"retry", "force 3", ""} {
-		if got := w.presses("U0BEN", button, 1); !strings.HasPrefix(got, "fault: This button is no longer available here.") {
-			t.Errorf("%q: %s", button, got)
+		if got := w.pressCardButton("U0BEN", button, 1); !strings.HasPrefix(got, "fault: This button is no longer available here.") {
+			t.Errorf("reply to %q = %s, want no longer available", button, got)
 		}
 	}
-	same(t, "nothing came of it", w.is(1), "pending")
-	same(t, "noted", w.refusals(), "press retry (no such choice), press force 3 (no such choice), press  (no such choice)")
+	expectEqual(t, "state", w.describeState(1), "pending")
+	expectEqual(t, "recorded refusals", w.formatRefusals(), "press retry (no such choice), press force 3 (no such choice), press  (no such choice)")
 }
 
 // A final outcome has no buttons.
-func TestDetailsHaveNoButtons(t *testing.T) {
-	w := ended(t, approval.Failed)
-	for _, move := range w.state.Transitions() {
-		for _, m := range w.MessagesFor(move) {
+func TestOutcomeMessagesHaveNoChoiceButtons(t *testing.T) {
+	w := newEndedRequestFixture(t, approval.Failed)
+	for _, transition := range w.state.Transitions() {
+		for _, m := range w.MessagesFor(transition) {
 			if strings.Contains(string(m.Body), "Force 3") {
-				t.Errorf("%s: %s", m.Key, m.Body)
+				t.Errorf("message %s = %s, want it without the button Force 3", m.Key, m.Body)
 			}
 		}
 	}
 }
 
 // A message that dbbot sends by itself may have a button that requests a Change. That counts as if the person who presses had typed it.
-func TestAButtonWhoseNameIsAChange(t *testing.T) {
-	w := newWorks(t)
-	at := Location{Team: team, Channel: "C0ORDERS", MessageTimestamp: "17.1"}
-	same(t, "ana presses", w.pressesAt("U0ANA", "up orders", legacyCallToken, at), "")
+func TestLegacyCallButtonRequestsTheChangeInItsName(t *testing.T) {
+	w := newChangeFixture(t)
+	at := Location{Team: testTeam, Channel: "C0ORDERS", MessageTimestamp: "17.1"}
+	expectEqual(t, "ana presses", w.pressButtonAt("U0ANA", "up orders", legacyCallToken, at), "")
 	q, err := w.state.FindRequest(t.Context(), 1)
-	if err != nil || q.Requester != id("U0ANA") || q.State != approval.Pending || command.FormatRequestCall(q) != "up orders" {
-		t.Errorf("%+v, %v", q, err)
+	if err != nil || q.Requester != personID("U0ANA") || q.State != approval.Pending || command.FormatRequestCall(q) != "up orders" {
+		t.Errorf("request = %+v, %v, want ana's pending up orders", q, err)
 	}
-	if got := w.pressesAt("U0GUS", "up orders", legacyCallToken, at); !strings.Contains(got, "You are a guest in this workspace") {
-		t.Errorf("gus: %s", got)
+	if got := w.pressButtonAt("U0GUS", "up orders", legacyCallToken, at); !strings.Contains(got, "You are a guest in this workspace") {
+		t.Errorf("reply to a guest = %s, want a refusal of guests", got)
 	}
-	if got := w.pressesAt("U0ANA", "status orders", legacyCallToken, at); got != "not first" {
-		t.Errorf("a question waits for nothing: %s", got)
+	if got := w.pressButtonAt("U0ANA", "status orders", legacyCallToken, at); got != "handled after the ack" {
+		t.Errorf("result for a question = %s, want that it is handled after the ack", got)
 	}
 }

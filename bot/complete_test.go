@@ -14,12 +14,12 @@ import (
 )
 
 const (
-	partialAnswer  = "read: orders / " + stillReadingText + " [Refresh]"
-	completeAnswer = "read: orders and reporting [Refresh] [Share]"
+	partialReply  = "read: orders / " + stillReadingText + " [Refresh]"
+	completeReply = "read: orders and reporting [Refresh] [Share]"
 )
 
 // delayReporting makes the database reporting unread until the delay is over. It needs the clock of synctest.
-func (w *world) delayReporting(delay time.Duration) {
+func (b *botFixture) delayReporting(delay time.Duration) {
 	readyAt := time.Now().Add(delay)
 	read := func(ctx context.Context, target ops.Target) command.Report {
 		report := command.Report{ReportHeader: postgres.ReportHeader{Target: target}}
@@ -28,25 +28,25 @@ func (w *world) delayReporting(delay time.Duration) {
 		}
 		return report
 	}
-	w.answer = func(ctx context.Context, _ command.Asker, targets []ops.Target) (answer.View, error) {
+	b.answer = func(ctx context.Context, _ command.Asker, targets []ops.Target) (answer.View, error) {
 		var readTargets []ops.Target
 		for _, report := range command.ReadReports(ctx, targets, read) {
 			if report.Down == nil {
 				readTargets = append(readTargets, report.Target)
 			}
 		}
-		return answer.View{Lead: answer.PlainText("read: " + names(readTargets)), Buttons: answer.RefreshAndShareButtons()}, nil
+		return answer.View{Lead: answer.PlainText("read: " + joinDatabaseNames(readTargets)), Buttons: answer.RefreshAndShareButtons()}, nil
 	}
 }
 
 func TestPartialAnswerIsReplacedByTheCompleteOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := newBotFixture(t)
 		w.delayReporting(5 * time.Second)
-		same(t, "typed", w.says("U0ANA", "status"), "only U0ANA: "+partialAnswer+"\nmessage : "+completeAnswer)
+		expectEqual(t, "typed", w.askQuestion("U0ANA", "status"), "only U0ANA: "+partialReply+"\nmessage : "+completeReply)
 
 		w.delayReporting(5 * time.Second)
-		same(t, "refreshed", w.clicks("U0ANA", "refresh"), "message 1.1: "+partialAnswer+"\nmessage 1.1: "+completeAnswer)
+		expectEqual(t, "refreshed", w.pressLastButton("U0ANA", "refresh"), "message 1.1: "+partialReply+"\nmessage 1.1: "+completeReply)
 		if _, answered := w.CountAnswers(); answered != 2 || len(w.completionSlots) != 0 {
 			t.Errorf("answers = %d, used slots = %d, want 2 and 0", answered, len(w.completionSlots))
 		}
@@ -55,20 +55,20 @@ func TestPartialAnswerIsReplacedByTheCompleteOne(t *testing.T) {
 
 func TestCompleteAnswerDoesNotReplaceTheMessageOfACallButton(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := newBotFixture(t)
 		w.delayReporting(5 * time.Second)
-		got := w.presses("U0ANA", "Status", callTokenPrefix+statusCall.String())
-		same(t, "pressed", got, "only U0ANA: "+partialAnswer+"\nonly U0ANA: "+completeAnswer)
+		got := w.pressAnswerButton("U0ANA", "Status", callTokenPrefix+statusCall.String())
+		expectEqual(t, "pressed", got, "only U0ANA: "+partialReply+"\nonly U0ANA: "+completeReply)
 	})
 }
 
 func TestHomeTabIsRedrawnWhenAllDatabasesAreRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := newBotFixture(t)
 		w.delayReporting(5 * time.Second)
-		w.HandleHomeVisit(t.Context(), HomeVisit{IdempotencyKey: "1", Who: id("U0ANA"), ReceivedAt: time.Now()})
+		w.HandleHomeVisit(t.Context(), HomeVisit{IdempotencyKey: "1", Who: personID("U0ANA"), ReceivedAt: time.Now()})
 
-		partial, complete, _ := strings.Cut(w.chat.since(), "\n")
+		partial, complete, _ := strings.Cut(w.responder.takeMessages(), "\n")
 		if !strings.Contains(partial, stillReadingText) || !strings.Contains(complete, "read: orders and reporting") {
 			t.Errorf("home tabs = %q and %q, want a partial and a complete one", partial, complete)
 		}
@@ -77,51 +77,51 @@ func TestHomeTabIsRedrawnWhenAllDatabasesAreRead(t *testing.T) {
 
 func TestTerminalAndAgentGetOnlyTheCompleteAnswer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := newBotFixture(t)
 		w.delayReporting(10 * time.Second)
 		view, err := w.AnswerTerminalQuestion(t.Context(), ops.Person{}, "status")
 		if err != nil {
 			t.Fatal(err)
 		}
-		same(t, "terminal", view.FormatText(), "read: orders and reporting")
+		expectEqual(t, "terminal", view.FormatText(), "read: orders and reporting")
 
 		w.delayReporting(10 * time.Second)
-		view, err = w.NewAgent(ops.AgentToken{Owner: id("U0ANA")}).AnswerQuestion(t.Context(), "status")
+		view, err = w.NewAgent(ops.AgentToken{Owner: personID("U0ANA")}).AnswerQuestion(t.Context(), "status")
 		if err != nil {
 			t.Fatal(err)
 		}
-		same(t, "agent", view.FormatText(), "read: orders and reporting")
+		expectEqual(t, "agent", view.FormatText(), "read: orders and reporting")
 	})
 }
 
 func TestDatabaseThatIsNeverReadStillGetsAFinalAnswer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := newBotFixture(t)
 		w.delayReporting(time.Hour)
-		same(t, "typed", w.says("U0ANA", "status"), "only U0ANA: "+partialAnswer+"\nmessage : read: orders [Refresh] [Share]")
+		expectEqual(t, "typed", w.askQuestion("U0ANA", "status"), "only U0ANA: "+partialReply+"\nmessage : read: orders [Refresh] [Share]")
 	})
 }
 
 func TestPartialAnswerPromisesNothingIfTooManyAreBeingCompleted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := newBotFixture(t)
 		for range maxConcurrentCompletions {
 			w.completionSlots <- struct{}{}
 		}
 		w.delayReporting(5 * time.Second)
-		same(t, "typed", w.says("U0ANA", "status"), "only U0ANA: read: orders / "+refreshForRestText+" [Refresh] [Share]")
+		expectEqual(t, "typed", w.askQuestion("U0ANA", "status"), "only U0ANA: read: orders / "+refreshForRestText+" [Refresh] [Share]")
 	})
 }
 
 func TestTimeoutWhileDatabasesAreReadIsFollowedByTheCompleteAnswer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := newBotFixture(t)
 		w.delayReporting(5 * time.Second)
 		readAnswer := w.answer
 		w.answer = func(ctx context.Context, asker command.Asker, targets []ops.Target) (answer.View, error) {
 			defer time.Sleep(time.Second) // an overloaded machine
 			return readAnswer(ctx, asker, targets)
 		}
-		same(t, "typed", w.says("U0ANA", "status"), "only U0ANA: "+stillReadingText+"\nmessage : "+completeAnswer)
+		expectEqual(t, "typed", w.askQuestion("U0ANA", "status"), "only U0ANA: "+stillReadingText+"\nmessage : "+completeReply)
 	})
 }

@@ -12,62 +12,62 @@ import (
 	"github.com/dbbot/dbbot/ops/statedb"
 )
 
-func (b *mailbox) FindMessage(ctx context.Context, key string) (statedb.Message, error) {
-	for _, m := range b.mail {
+func (f *fakeOutbox) FindMessage(ctx context.Context, key string) (statedb.Message, error) {
+	for _, m := range f.messages {
 		if m.Key == key {
 			return m.Message, nil
 		}
 	}
-	return b.vault.FindMessage(ctx, key)
+	return f.fakeStateDB.FindMessage(ctx, key)
 }
 
-func (b *mailbox) SupplementCard(_ context.Context, card statedb.Message, body []byte, _ ...statedb.Message) error {
-	kept := b.own(card)
-	kept.Body = body
-	kept.WantedVersion++
-	return b.fails("supplement")
+func (f *fakeOutbox) SupplementCard(_ context.Context, card statedb.Message, body []byte, _ ...statedb.Message) error {
+	stored := f.findLeased(card)
+	stored.Body = body
+	stored.WantedVersion++
+	return f.injectedError("supplement")
 }
 
-func TestFiles(t *testing.T) {
+func TestLongPlanIsAttachedAsFileInCardThread(t *testing.T) {
 	long := func(r *approval.Request) {
 		code := strings.Repeat("create index concurrently on orders (customer_id);\n", 100)
-		r.PlanView = asJSON(answer.View{Title: "Apply 1 migration", Parts: []answer.Part{{Code: &answer.Code{Title: "7.sql", Text: code}}}})
+		r.PlanView = encodeTestView(answer.View{Title: "Apply 1 migration", Parts: []answer.Part{{Code: &answer.Code{Title: "7.sql", Text: code}}}})
 	}
-	happens(t, "a long plan is a file in the thread", func(t *testing.T, p *post) {
+	runDeliveryTest(t, "a long plan is a file in the thread", func(t *testing.T, p *deliveryFixture) {
 		p.newRequest(t, long)
-		p.delivers(t)
-		same(t, "file", strings.Join(p.fakeRoom.files, "\n"), "1.0 plan-1.txt (Plan of #1), 5324 bytes")
-		if card := p.fakeRoom.notes[0].text; !strings.Contains(card, "… 95 more lines") {
-			t.Error(card)
+		p.deliverAll(t)
+		expectEqual(t, "file", strings.Join(p.workspace.files, "\n"), "1.0 plan-1.txt (Plan of #1), 5324 bytes")
+		if card := p.workspace.messages[0].text; !strings.Contains(card, "… 95 more lines") {
+			t.Errorf("card = %s, want a note about 95 more lines", card)
 		}
 	})
-	happens(t, "which Slack refuses", func(t *testing.T, p *post) {
-		p.fakeRoom.fate = func(call, _ string) error {
+	runDeliveryTest(t, "Slack refuses the file", func(t *testing.T, p *deliveryFixture) {
+		p.workspace.errorFor = func(call, _ string) error {
 			if call == "attach" {
 				return errors.New("missing_scope")
 			}
 			return nil
 		}
 		p.newRequest(t, long)
-		p.delivers(t)
-		if got := p.fakeRoom.notes[1].text; !strings.HasSuffix(got, "Slack did not accept the file. To see everything, run dbbot ask request 1 in a terminal.") {
-			t.Error(got)
+		p.deliverAll(t)
+		if got := p.workspace.messages[1].text; !strings.HasSuffix(got, "Slack did not accept the file. To see everything, run dbbot ask request 1 in a terminal.") {
+			t.Errorf("message in the thread = %s, want that Slack did not accept the file", got)
 		}
 	})
-	happens(t, "or takes later", func(t *testing.T, p *post) {
-		tries := 0
-		p.fakeRoom.fate = func(call, _ string) error {
+	runDeliveryTest(t, "Slack accepts the file after a delay", func(t *testing.T, p *deliveryFixture) {
+		attempts := 0
+		p.workspace.errorFor = func(call, _ string) error {
 			if call == "attach" {
-				if tries++; tries < 3 {
+				if attempts++; attempts < 3 {
 					return &RetryLaterError{Delay: time.Second}
 				}
 			}
 			return nil
 		}
 		p.newRequest(t, long)
-		p.delivers(t)
-		if len(p.fakeRoom.files) != 1 || len(p.fakeRoom.notes) != 2 {
-			t.Errorf("files %v, %d messages", p.fakeRoom.files, len(p.fakeRoom.notes))
+		p.deliverAll(t)
+		if len(p.workspace.files) != 1 || len(p.workspace.messages) != 2 {
+			t.Errorf("got the files %v and %d messages, want 1 file and 2 messages", p.workspace.files, len(p.workspace.messages))
 		}
 	})
 }

@@ -15,126 +15,128 @@ import (
 	"github.com/dbbot/dbbot/ops/statedb"
 )
 
-// happens runs a test in a synctest bubble, where waiting takes no time.
-func happens(t *testing.T, name string, do func(t *testing.T, p *post)) {
+// runDeliveryTest runs a test in a synctest bubble, where waiting takes no time.
+func runDeliveryTest(t *testing.T, name string, do func(t *testing.T, p *deliveryFixture)) {
 	t.Run(name, func(t *testing.T) {
-		synctest.Test(t, func(t *testing.T) { do(t, newPost(t)) })
+		synctest.Test(t, func(t *testing.T) { do(t, newDeliveryFixture(t)) })
 	})
 }
 
-func TestOneLivingCard(t *testing.T) {
-	happens(t, "asked, agreed, run", func(t *testing.T, p *post) {
+func TestOneCardIsUpdatedFromRequestToOutcome(t *testing.T) {
+	runDeliveryTest(t, "requested, approved, run", func(t *testing.T, p *deliveryFixture) {
 		id := p.newRequest(t)
-		p.delivers(t)
-		same(t, "asked", p.fakeRoom.in("C0GENERAL"),
+		p.deliverAll(t)
+		expectEqual(t, "asked", p.workspace.formatChannel("C0GENERAL"),
 			"✋ #1 up orders: pending / @U0LEE or @U0MIA must approve by 2000-01-01 01:00:00 UTC. [Approve] [Reject] [Withdraw]")
-		card := p.fakeRoom.notes[0]
-		if card.token != p.box.card(id).ButtonToken {
-			t.Errorf("%+v", card)
+		card := p.workspace.messages[0]
+		if card.token != p.outbox.findCardMessage(id).ButtonToken {
+			t.Errorf("card = %+v, want the token %q", card, p.outbox.findCardMessage(id).ButtonToken)
 		}
-		p.moves(id, ballot(lee, true, ""))
-		p.delivers(t)
-		same(t, "agreed", p.fakeRoom.in("C0GENERAL"), "👍 #1 up orders: approved / Fully approved. It starts soon. [Reject] [Withdraw]")
-		p.runs(id)
-		p.delivers(t)
-		same(t, "runs", p.fakeRoom.in("C0GENERAL"), "⏳ #1 up orders: running / Running since 2000-01-01 00:00:02 UTC. [Cancel]")
+		p.applyTransition(id, voteTransition(lee, true, ""))
+		p.deliverAll(t)
+		expectEqual(t, "agreed", p.workspace.formatChannel("C0GENERAL"), "👍 #1 up orders: approved / Fully approved. It starts soon. [Reject] [Withdraw]")
+		p.claimAndStart(id)
+		p.deliverAll(t)
+		expectEqual(t, "runs", p.workspace.formatChannel("C0GENERAL"), "⏳ #1 up orders: running / Running since 2000-01-01 00:00:02 UTC. [Cancel]")
 		time.Sleep(time.Minute)
-		p.moves(id, finishes(approval.Succeeded, "", &answer.View{Lead: answer.PlainText("It is at version 7."), Parts: []answer.Part{{Section: &answer.Section{Title: "Applied", Summary: answer.PlainText("7_add_index")}}}}))
-		p.delivers(t)
-		same(t, "done, with its details in the thread", p.fakeRoom.in("C0GENERAL"),
+		p.applyTransition(id, finishTransition(approval.Succeeded, "", &answer.View{Lead: answer.PlainText("It is at version 7."), Parts: []answer.Part{{Section: &answer.Section{Title: "Applied", Summary: answer.PlainText("7_add_index")}}}}))
+		p.deliverAll(t)
+		expectEqual(t, "done, with its details in the thread", p.workspace.formatChannel("C0GENERAL"),
 			"✅ #1 up orders: succeeded / Done in 1 min 1 s. It is at version 7. [Status orders]\nin thread 1.0: It is at version 7. / Applied: 7_add_index")
-		same(t, "what ana hears", p.fakeRoom.in("U0ANA"), "✅ #1 up orders: succeeded / Done in 1 min 1 s. It is at version 7.")
-		same(t, "what the database's channel hears", p.fakeRoom.in("C0ORDERS"), "✅ #1 up orders: succeeded / Done in 1 min 1 s. It is at version 7.")
-		if dm := p.fakeRoom.notes[1]; !strings.HasSuffix(dm.text, "Open card #1 (https://demo.example/C0GENERAL/1.0)") && !strings.HasSuffix(dm.text, "Open card #1") {
-			t.Errorf("no link to the card: %q", dm.text)
+		expectEqual(t, "direct message to ana", p.workspace.formatChannel("U0ANA"), "✅ #1 up orders: succeeded / Done in 1 min 1 s. It is at version 7.")
+		expectEqual(t, "notice in the database's channel", p.workspace.formatChannel("C0ORDERS"), "✅ #1 up orders: succeeded / Done in 1 min 1 s. It is at version 7.")
+		if dm := p.workspace.messages[1]; !strings.HasSuffix(dm.text, "Open card #1 (https://demo.example/C0GENERAL/1.0)") && !strings.HasSuffix(dm.text, "Open card #1") {
+			t.Errorf("direct message = %q, want a link to the card at its end", dm.text)
 		}
 	})
-	happens(t, "in a thread", func(t *testing.T, p *post) {
+	runDeliveryTest(t, "in a thread", func(t *testing.T, p *deliveryFixture) {
 		id := p.newRequest(t, func(r *approval.Request) { r.Conversation = approval.Conversation{Channel: "C0ORDERS", Thread: "0.5"} })
-		p.moves(id, ballot(lee, true, ""))
-		p.runs(id)
-		p.moves(id, finishes(approval.Failed, "no room", &answer.View{Parts: []answer.Part{{Code: &answer.Code{Text: "disk full"}}}}))
-		p.delivers(t)
-		if got := p.fakeRoom.in("C0ORDERS"); !strings.HasPrefix(got, "in thread 0.5: ❌ #1 up orders: failed") || !strings.HasSuffix(got, "in thread 0.5:   disk full") {
-			t.Error(got)
+		p.applyTransition(id, voteTransition(lee, true, ""))
+		p.claimAndStart(id)
+		p.applyTransition(id, finishTransition(approval.Failed, "no room", &answer.View{Parts: []answer.Part{{Code: &answer.Code{Text: "disk full"}}}}))
+		p.deliverAll(t)
+		if got := p.workspace.formatChannel("C0ORDERS"); !strings.HasPrefix(got, "in thread 0.5: ❌ #1 up orders: failed") || !strings.HasSuffix(got, "in thread 0.5:   disk full") {
+			t.Errorf("channel = %s, want the failed card and its details in thread 0.5", got)
 		}
 	})
 }
 
-func TestWhatIsSaidOfAMove(t *testing.T) {
+func TestTransitionsNotifyRequesterOrRemindApprovers(t *testing.T) {
 	tests := []struct {
-		name  string
-		asked func(*approval.Request)
-		then  func(p *post, id approval.RequestID)
-		where string
-		want  string
+		name      string
+		requested func(*approval.Request)
+		then      func(p *deliveryFixture, id approval.RequestID)
+		where     string
+		want      string
 	}{
 		{
-			"the requester is told who rejected it, and why", nil, func(p *post, id approval.RequestID) { p.moves(id, ballot(lee, false, "not now")) },
+			"the requester is told who rejected it, and why", nil, func(p *deliveryFixture, id approval.RequestID) {
+				p.applyTransition(id, voteTransition(lee, false, "not now"))
+			},
 			"U0ANA", "⛔ #1 up orders: rejected / @U0LEE rejected this: “not now”. Nothing ran.",
 		},
-		{"and that nobody decided", nil, func(p *post, id approval.RequestID) {
+		{"the requester is told that it expired", nil, func(p *deliveryFixture, id approval.RequestID) {
 			time.Sleep(time.Hour)
-			p.moves(id, func(r approval.Request, now time.Time) (approval.Transition, error) { return r.Expire(now) })
+			p.applyTransition(id, func(r approval.Request, now time.Time) (approval.Transition, error) { return r.Expire(now) })
 		}, "U0ANA", "⌛ #1 up orders: expired / Expired with 0 of 1 approvals. Nothing ran."},
-		{"and that it does not hold any more", nil, func(p *post, id approval.RequestID) {
-			p.moves(id, ballot(lee, true, ""))
-			p.moves(id, claims)
-			p.moves(id, func(r approval.Request, now time.Time) (approval.Transition, error) {
+		{"the requester is told that it is invalid", nil, func(p *deliveryFixture, id approval.RequestID) {
+			p.applyTransition(id, voteTransition(lee, true, ""))
+			p.applyTransition(id, claimTransition)
+			p.applyTransition(id, func(r approval.Request, now time.Time) (approval.Transition, error) {
 				return r.Invalidate(r.Fence, "Lee is no lead any more.", now)
 			})
 		}, "U0ANA", "🚫 #1 up orders: invalidated / No longer valid. Lee is no lead any more. Nothing ran."},
-		{"who withdraws knows it", nil, func(p *post, id approval.RequestID) {
-			p.moves(id, func(r approval.Request, now time.Time) (approval.Transition, error) {
+		{"a withdrawal causes no message", nil, func(p *deliveryFixture, id approval.RequestID) {
+			p.applyTransition(id, func(r approval.Request, now time.Time) (approval.Transition, error) {
 				return r.Withdraw(approval.Voter{ID: ana}, now)
 			})
 		}, "U0ANA", ""},
-		{"who needs nobody is not told that it was agreed", func(r *approval.Request) { r.RequiredApprovals = approval.RequiredApprovals{} }, func(p *post, _ approval.RequestID) {}, "U0ANA", ""},
-		{"those who may agree are reminded, by name", nil, func(p *post, id approval.RequestID) {
-			p.moves(id, func(r approval.Request, now time.Time) (approval.Transition, error) { return r.Remind(now) })
+		{"an automatic approval causes no message", func(r *approval.Request) { r.RequiredApprovals = approval.RequiredApprovals{} }, func(p *deliveryFixture, _ approval.RequestID) {}, "U0ANA", ""},
+		{"the reminder mentions the approvers", nil, func(p *deliveryFixture, id approval.RequestID) {
+			p.applyTransition(id, func(r approval.Request, now time.Time) (approval.Transition, error) { return r.Remind(now) })
 		}, "C0GENERAL", "✋ #1 up orders: pending / @U0LEE or @U0MIA must approve by 2000-01-01 01:00:00 UTC. [Approve] [Reject] [Withdraw]\n" +
 			"in thread 1.0: Reminder: Needs 1 approval from leads by 2000-01-01 01:00:00 UTC. @U0LEE, @U0MIA"},
 	}
 	for _, tt := range tests {
-		happens(t, tt.name, func(t *testing.T, p *post) {
+		runDeliveryTest(t, tt.name, func(t *testing.T, p *deliveryFixture) {
 			id := p.newRequest(t, func(r *approval.Request) {
-				if tt.asked != nil {
-					tt.asked(r)
+				if tt.requested != nil {
+					tt.requested(r)
 				}
 			})
-			p.delivers(t)
+			p.deliverAll(t)
 			tt.then(p, id)
-			p.delivers(t)
-			same(t, tt.name, p.fakeRoom.in(tt.where), tt.want)
+			p.deliverAll(t)
+			expectEqual(t, tt.name, p.workspace.formatChannel(tt.where), tt.want)
 		})
 	}
 }
 
-func TestBrokenGlassIsHeardByEveryLead(t *testing.T) {
-	happens(t, "groups of Slack too", func(t *testing.T, p *post) {
+func TestBreakGlassNotifiesEveryOtherApproverOnce(t *testing.T) {
+	runDeliveryTest(t, "members of Slack user groups are notified", func(t *testing.T, p *deliveryFixture) {
 		p.Policy.Groups = map[string]Group{"leads": {Users: []string{"U0LEE", "U0MIA"}, Usergroups: []string{"S0ENGINEER"}}}
 		p.directory.rosters["S0ENGINEER"] = []string{"U0ANA", "U0BEN", "U0MIA", "U0DAN"}
-		p.fakeRoom.fate = func(call, channel string) error {
+		p.workspace.errorFor = func(call, channel string) error {
 			if channel == "U0DAN" {
 				return errors.New("user_disabled")
 			}
 			return nil
 		}
 		id := p.newRequest(t, func(r *approval.Request) { r.RequiredApprovals.AllowsBreakGlass = true })
-		p.moves(id, func(r approval.Request, now time.Time) (approval.Transition, error) {
+		p.applyTransition(id, func(r approval.Request, now time.Time) (approval.Transition, error) {
 			return r.BreakGlass(approval.Voter{ID: lee, IsEntitled: true}, "the shop is down", now)
 		})
-		p.delivers(t)
-		const said = "👍 #1 up orders: approved / @U0LEE approved alone (break glass): “the shop is down”. It starts soon."
-		same(t, "ben", p.fakeRoom.in("U0BEN"), said)
-		same(t, "mia, once", p.fakeRoom.in("U0MIA"), said)
-		same(t, "ana, who asked", p.fakeRoom.in("U0ANA"), said)
-		same(t, "lee, who did it", p.fakeRoom.in("U0LEE"), "")
-		if len(p.box.lost) > 0 {
-			t.Errorf("lost: %v", p.box.lost)
+		p.deliverAll(t)
+		const got = "👍 #1 up orders: approved / @U0LEE approved alone (break glass): “the shop is down”. It starts soon."
+		expectEqual(t, "ben", p.workspace.formatChannel("U0BEN"), got)
+		expectEqual(t, "mia, once", p.workspace.formatChannel("U0MIA"), got)
+		expectEqual(t, "ana, who asked", p.workspace.formatChannel("U0ANA"), got)
+		expectEqual(t, "lee, who did it", p.workspace.formatChannel("U0LEE"), "")
+		if len(p.outbox.abandoned) > 0 {
+			t.Errorf("abandoned messages = %v, want none", p.outbox.abandoned)
 		}
 	})
-	happens(t, "and nobody's messages are searched for what was never said", func(t *testing.T, p *post) {
+	runDeliveryTest(t, "first attempts search no direct messages", func(t *testing.T, p *deliveryFixture) {
 		p.Policy.Groups = map[string]Group{"leads": {Usergroups: []string{"S0ENGINEER"}}}
 		var all []string
 		for n := range maxNotifiedMembers {
@@ -143,43 +145,43 @@ func TestBrokenGlassIsHeardByEveryLead(t *testing.T) {
 		}
 		p.directory.rosters["S0ENGINEER"] = all
 		searched := 0
-		p.fakeRoom.fate = func(call, _ string) error {
+		p.workspace.errorFor = func(call, _ string) error {
 			if call == "find" {
 				searched++
 			}
 			return nil
 		}
 		id := p.newRequest(t, func(r *approval.Request) { r.RequiredApprovals.AllowsBreakGlass = true })
-		p.moves(id, func(r approval.Request, now time.Time) (approval.Transition, error) {
+		p.applyTransition(id, func(r approval.Request, now time.Time) (approval.Transition, error) {
 			return r.BreakGlass(approval.Voter{ID: lee, IsEntitled: true}, "the shop is down", now)
 		})
-		p.delivers(t)
-		if last := p.fakeRoom.in(all[maxNotifiedMembers-1]); searched > 0 || !strings.Contains(last, "approved alone (break glass)") {
-			t.Errorf("%d searches; the last of them heard %q", searched, last)
+		p.deliverAll(t)
+		if last := p.workspace.formatChannel(all[maxNotifiedMembers-1]); searched > 0 || !strings.Contains(last, "approved alone (break glass)") {
+			t.Errorf("searches = %d, message to the last lead = %q, want 0 and the notice about break glass", searched, last)
 		}
 	})
-	happens(t, "once, though Slack does not answer", func(t *testing.T, p *post) {
+	runDeliveryTest(t, "an unconfirmed notice is not posted twice", func(t *testing.T, p *deliveryFixture) {
 		p.Policy.Groups = map[string]Group{"leads": {Usergroups: []string{"S0ENGINEER"}}}
 		id := p.newRequest(t, func(r *approval.Request) { r.RequiredApprovals.AllowsBreakGlass = true })
-		p.delivers(t)
-		p.fakeRoom.fate = func(call, channel string) error {
+		p.deliverAll(t)
+		p.workspace.errorFor = func(call, channel string) error {
 			if channel == "U0BEN" && call == "post" {
-				p.fakeRoom.fate = nil
-				return errDone
+				p.workspace.errorFor = nil
+				return errDoneUnconfirmed
 			}
 			return nil
 		}
-		p.moves(id, func(r approval.Request, now time.Time) (approval.Transition, error) {
+		p.applyTransition(id, func(r approval.Request, now time.Time) (approval.Transition, error) {
 			return r.BreakGlass(approval.Voter{ID: lee, IsEntitled: true}, "the shop is down", now)
 		})
-		p.delivers(t)
-		if n := len(p.fakeRoom.by("1-2-lead-S0ENGINEER-U0BEN")); n != 1 {
-			t.Errorf("ben was told %d times", n)
+		p.deliverAll(t)
+		if n := len(p.workspace.findByKey("1-2-lead-S0ENGINEER-U0BEN")); n != 1 {
+			t.Errorf("messages to ben = %d, want 1", n)
 		}
 	})
 }
 
-func TestElsewhere(t *testing.T) {
+func TestMessageIsRedirectedIfItsChannelIsUnusable(t *testing.T) {
 	gone := func(channels ...string) func(string, string) error {
 		return func(_, channel string) error {
 			for _, c := range channels {
@@ -190,93 +192,95 @@ func TestElsewhere(t *testing.T) {
 			return nil
 		}
 	}
-	happens(t, "dbbot is not in the channel", func(t *testing.T, p *post) {
-		p.fakeRoom.fate = gone("C0GENERAL")
+	runDeliveryTest(t, "dbbot is not in the channel", func(t *testing.T, p *deliveryFixture) {
+		p.workspace.errorFor = gone("C0GENERAL")
 		p.newRequest(t)
-		p.delivers(t)
-		if got := p.fakeRoom.in("C0ORDERS"); !strings.Contains(got, "[Approve]") || !strings.HasSuffix(p.fakeRoom.notes[0].text, "Requested in #C0GENERAL, where dbbot cannot post.") {
-			t.Error(p.fakeRoom.notes[0].text)
+		p.deliverAll(t)
+		if got := p.workspace.formatChannel("C0ORDERS"); !strings.Contains(got, "[Approve]") || !strings.HasSuffix(p.workspace.messages[0].text, "Requested in #C0GENERAL, where dbbot cannot post.") {
+			t.Errorf("card = %q, want it in C0ORDERS, with Approve and a note about C0GENERAL", p.workspace.messages[0].text)
 		}
-		if got := p.fakeRoom.in("U0ANA"); !strings.HasPrefix(got, "Your request #1 is in #C0ORDERS, because dbbot cannot post where you typed it. Open card #1") {
-			t.Error(got)
+		if got := p.workspace.formatChannel("U0ANA"); !strings.HasPrefix(got, "Your request #1 is in #C0ORDERS, because dbbot cannot post where you typed it. Open card #1") {
+			t.Errorf("direct message = %q, want that the request is in C0ORDERS", got)
 		}
 	})
-	happens(t, "nor in the database's", func(t *testing.T, p *post) {
-		p.fakeRoom.fate = gone("C0GENERAL", "C0ORDERS")
+	runDeliveryTest(t, "dbbot is not in the database's channel either", func(t *testing.T, p *deliveryFixture) {
+		p.workspace.errorFor = gone("C0GENERAL", "C0ORDERS")
 		id := p.newRequest(t)
-		p.moves(id, ballot(lee, true, ""))
-		p.runs(id)
-		p.moves(id, finishes(approval.Failed, "no room", &answer.View{Parts: []answer.Part{{Code: &answer.Code{Text: "disk full"}}}}))
-		p.delivers(t)
-		got := p.fakeRoom.in("U0ANA")
+		p.applyTransition(id, voteTransition(lee, true, ""))
+		p.claimAndStart(id)
+		p.applyTransition(id, finishTransition(approval.Failed, "no room", &answer.View{Parts: []answer.Part{{Code: &answer.Code{Text: "disk full"}}}}))
+		p.deliverAll(t)
+		got := p.workspace.formatChannel("U0ANA")
 		for _, want := range []string{"❌ #1 up orders: failed", "disk full"} {
 			if !strings.Contains(got, want) {
-				t.Errorf("no %q in\n%s", want, got)
+				t.Errorf("direct messages = %s, want %q in them", got, want)
 			}
 		}
-		same(t, "what was given up", strings.Join(p.box.lost, "\n"), "notice to C0ORDERS: "+ErrDestinationGone.Error())
+		expectEqual(t, "what was given up", strings.Join(p.outbox.abandoned, "\n"), "notice to C0ORDERS: "+ErrDestinationGone.Error())
 	})
-	happens(t, "an alarm is said where dbbot can", func(t *testing.T, p *post) {
-		p.fakeRoom.fate = gone("C0ORDERS")
-		p.box.add(statedb.Message{Key: "incident 1", Kind: statedb.NoticeMessage, Recipient: "C0ORDERS", Body: MessageBody{View: answer.View{Lead: answer.PlainText("It is down.")}, IntendedChannel: "C0ORDERS"}.Encode()})
-		p.delivers(t)
-		same(t, "in dbbot's own channel", p.fakeRoom.in(p.configuredChannel("")), "It is down. / dbbot cannot post this in #C0ORDERS. Invite it there: /invite @dbbot")
+	runDeliveryTest(t, "an alarm goes to the default channel", func(t *testing.T, p *deliveryFixture) {
+		p.workspace.errorFor = gone("C0ORDERS")
+		p.outbox.addMessage(statedb.Message{Key: "incident 1", Kind: statedb.NoticeMessage, Recipient: "C0ORDERS", Body: MessageBody{View: answer.View{Lead: answer.PlainText("It is down.")}, IntendedChannel: "C0ORDERS"}.Encode()})
+		p.deliverAll(t)
+		expectEqual(t, "in dbbot's own channel", p.workspace.formatChannel(p.configuredChannel("")), "It is down. / dbbot cannot post this in #C0ORDERS. Invite it there: /invite @dbbot")
 	})
-	happens(t, "without the details of a private database", func(t *testing.T, p *post) {
-		p.fakeRoom.fate = gone("C0ORDERS")
+	runDeliveryTest(t, "without the details of a private database", func(t *testing.T, p *deliveryFixture) {
+		p.workspace.errorFor = gone("C0ORDERS")
 		body := MessageBody{View: answer.View{Lead: answer.PlainText("A salary.")}, PublicView: &answer.View{Lead: answer.PlainText("A problem.")}, IntendedChannel: "C0ORDERS"}
-		p.box.add(statedb.Message{Key: "incident 1", Kind: statedb.NoticeMessage, Recipient: "C0ORDERS", Body: body.Encode()})
-		p.delivers(t)
-		same(t, "in dbbot's own channel", p.fakeRoom.in(p.configuredChannel("")), "A problem. / dbbot cannot post this in #C0ORDERS. Invite it there: /invite @dbbot")
+		p.outbox.addMessage(statedb.Message{Key: "incident 1", Kind: statedb.NoticeMessage, Recipient: "C0ORDERS", Body: body.Encode()})
+		p.deliverAll(t)
+		expectEqual(t, "in dbbot's own channel", p.workspace.formatChannel(p.configuredChannel("")), "A problem. / dbbot cannot post this in #C0ORDERS. Invite it there: /invite @dbbot")
 	})
-	happens(t, "the card is deleted", func(t *testing.T, p *post) {
+	runDeliveryTest(t, "the card is deleted", func(t *testing.T, p *deliveryFixture) {
 		id := p.newRequest(t)
-		p.delivers(t)
-		p.fakeRoom.remove(p.fakeRoom.place(p.fakeRoom.notes[0]))
-		p.moves(id, ballot(lee, false, ""))
-		p.delivers(t)
-		same(t, "it is posted anew", p.fakeRoom.in("C0GENERAL"), "⛔ #1 up orders: rejected / @U0LEE rejected this. Nothing ran.")
+		p.deliverAll(t)
+		p.workspace.deleteMessage(p.workspace.locationOf(p.workspace.messages[0]))
+		p.applyTransition(id, voteTransition(lee, false, ""))
+		p.deliverAll(t)
+		expectEqual(t, "it is posted anew", p.workspace.formatChannel("C0GENERAL"), "⛔ #1 up orders: rejected / @U0LEE rejected this. Nothing ran.")
 	})
-	happens(t, "people of another organisation read the channel", func(t *testing.T, p *post) {
-		p.directory.shared = map[string]bool{"C0GENERAL": true}
+	runDeliveryTest(t, "people of another organisation read the channel", func(t *testing.T, p *deliveryFixture) {
+		p.directory.externalChannels = map[string]bool{"C0GENERAL": true}
 		p.newRequest(t)
-		p.delivers(t)
-		if p.fakeRoom.in("C0GENERAL") != "" || !strings.Contains(p.fakeRoom.in("C0ORDERS"), "[Approve]") {
-			t.Error(p.fakeRoom.in("C0GENERAL"), p.fakeRoom.in("C0ORDERS"))
+		p.deliverAll(t)
+		if p.workspace.formatChannel("C0GENERAL") != "" || !strings.Contains(p.workspace.formatChannel("C0ORDERS"), "[Approve]") {
+			t.Errorf("C0GENERAL = %q, C0ORDERS = %q, want the card only in C0ORDERS",
+				p.workspace.formatChannel("C0GENERAL"), p.workspace.formatChannel("C0ORDERS"))
 		}
 	})
-	happens(t, "they are invited while the card stands there", func(t *testing.T, p *post) {
+	runDeliveryTest(t, "the channel becomes external after the card is posted", func(t *testing.T, p *deliveryFixture) {
 		id := p.newRequest(t)
-		p.delivers(t)
-		p.directory.shared = map[string]bool{"C0GENERAL": true}
-		p.moves(id, ballot(lee, true, ""))
-		p.runs(id)
-		p.moves(id, finishes(approval.Failed, "no room", &answer.View{Parts: []answer.Part{{Code: &answer.Code{Text: "disk full"}}}}))
-		p.delivers(t)
-		if got := p.fakeRoom.in("C0GENERAL"); strings.Contains(got, "disk full") || !strings.Contains(got, "failed") || !strings.Contains(p.fakeRoom.in("U0ANA"), "disk full") {
-			t.Errorf("they read\n%s\nana reads\n%s", got, p.fakeRoom.in("U0ANA"))
+		p.deliverAll(t)
+		p.directory.externalChannels = map[string]bool{"C0GENERAL": true}
+		p.applyTransition(id, voteTransition(lee, true, ""))
+		p.claimAndStart(id)
+		p.applyTransition(id, finishTransition(approval.Failed, "no room", &answer.View{Parts: []answer.Part{{Code: &answer.Code{Text: "disk full"}}}}))
+		p.deliverAll(t)
+		if got := p.workspace.formatChannel("C0GENERAL"); strings.Contains(got, "disk full") || !strings.Contains(got, "failed") || !strings.Contains(p.workspace.formatChannel("U0ANA"), "disk full") {
+			t.Errorf("channel = %q, direct messages = %q, want the details only in the direct messages",
+				got, p.workspace.formatChannel("U0ANA"))
 		}
 	})
 }
 
-func TestGivenUp(t *testing.T) {
-	happens(t, "Slack refuses for good, and then not", func(t *testing.T, p *post) {
+func TestDeliveryIsAbandonedOnlyAfterRepeatedRefusalsOrOneDay(t *testing.T) {
+	runDeliveryTest(t, "Slack accepts the last attempt", func(t *testing.T, p *deliveryFixture) {
 		refused := 0
-		p.fakeRoom.fate = func(call, channel string) error {
+		p.workspace.errorFor = func(call, channel string) error {
 			if refused++; refused < maxRefusedAttempts {
 				return errors.New("invalid_blocks")
 			}
 			return nil
 		}
 		p.newRequest(t)
-		p.delivers(t)
-		if !strings.Contains(p.fakeRoom.in("C0GENERAL"), "[Approve]") {
-			t.Errorf("gave up after %d refusals", refused)
+		p.deliverAll(t)
+		if !strings.Contains(p.workspace.formatChannel("C0GENERAL"), "[Approve]") {
+			t.Errorf("got no card after %d attempts, want one", refused)
 		}
 	})
-	happens(t, "dbbot may not look whether it stands there", func(t *testing.T, p *post) {
+	runDeliveryTest(t, "dbbot may not search for an unconfirmed post", func(t *testing.T, p *deliveryFixture) {
 		first := true
-		p.fakeRoom.fate = func(call, _ string) error {
+		p.workspace.errorFor = func(call, _ string) error {
 			switch {
 			case call == "find":
 				return ErrOutcomeUnknown // it lacks the scope
@@ -287,79 +291,79 @@ func TestGivenUp(t *testing.T) {
 			return nil
 		}
 		p.newRequest(t)
-		p.delivers(t)
-		if got := p.fakeRoom.notes; len(got) != 1 || !strings.Contains(got[0].text, "This message may be a duplicate, because Slack did not confirm the first one.") {
-			t.Errorf("%d cards; given up: %q", len(got), p.box.lost)
+		p.deliverAll(t)
+		if got := p.workspace.messages; len(got) != 1 || !strings.Contains(got[0].text, "This message may be a duplicate, because Slack did not confirm the first one.") {
+			t.Errorf("cards = %d, abandoned = %q, want 1 card that warns of a duplicate", len(got), p.outbox.abandoned)
 		}
 	})
-	happens(t, "nowhere", func(t *testing.T, p *post) {
-		p.fakeRoom.fate = func(string, string) error { return errors.New("account_inactive") }
+	runDeliveryTest(t, "no channel works", func(t *testing.T, p *deliveryFixture) {
+		p.workspace.errorFor = func(string, string) error { return errors.New("account_inactive") }
 		p.newRequest(t)
-		p.delivers(t)
-		same(t, "given up", strings.Join(p.box.lost, "\n"), "card to U0ANA: account_inactive")
+		p.deliverAll(t)
+		expectEqual(t, "given up", strings.Join(p.outbox.abandoned, "\n"), "card to U0ANA: account_inactive")
 	})
-	happens(t, "Slack is away for more than a day", func(t *testing.T, p *post) {
-		p.fakeRoom.fate = func(string, string) error { return ErrOutcomeUnknown }
+	runDeliveryTest(t, "Slack is away for more than a day", func(t *testing.T, p *deliveryFixture) {
+		p.workspace.errorFor = func(string, string) error { return ErrOutcomeUnknown }
 		p.newRequest(t)
-		p.box.pump()
-		var again time.Duration
+		p.outbox.queueNewMessages()
+		var retry time.Duration
 		for range 5000 {
-			if again, _ = p.DeliverMessage(t.Context(), 1); again == 0 {
+			if retry, _ = p.DeliverMessage(t.Context(), 1); retry == 0 {
 				break
 			}
-			time.Sleep(again)
+			time.Sleep(retry)
 		}
-		same(t, "given up", strings.Join(p.box.lost, "\n"), "card to C0GENERAL: Slack did not accept the message for a day")
-		if tries := p.fakeRoom.calls; tries > 2*int(maxDeliveryTime/maxRetryDelay)+20 /* looked for, then posted */ {
-			t.Errorf("%d calls in a day", tries)
+		expectEqual(t, "given up", strings.Join(p.outbox.abandoned, "\n"), "card to C0GENERAL: Slack did not accept the message for a day")
+		if attempts := p.workspace.calls; attempts > 2*int(maxDeliveryTime/maxRetryDelay)+20 /* looked for, then posted */ {
+			t.Errorf("calls in a day = %d, want about 2 per maxRetryDelay", attempts)
 		}
 	})
 }
 
 // A message that was posted days ago and then changes is not too old to retry.
-func TestAnOldMessageIsStillKeptUpToDate(t *testing.T) {
-	happens(t, "Slack asks for a pause", func(t *testing.T, p *post) {
+func TestUpdateOfOldCardIsRetriedForOneDay(t *testing.T) {
+	runDeliveryTest(t, "Slack asks for a pause", func(t *testing.T, p *deliveryFixture) {
 		id := p.newRequest(t)
-		p.moves(id, ballot(lee, true, ""))
-		p.runs(id)
-		p.delivers(t)
+		p.applyTransition(id, voteTransition(lee, true, ""))
+		p.claimAndStart(id)
+		p.deliverAll(t)
 		time.Sleep(3 * maxDeliveryTime)
-		p.fakeRoom.fate = func(string, string) error { p.fakeRoom.fate = nil; return &RetryLaterError{Delay: time.Second} }
-		p.moves(id, finishes(approval.Succeeded, "", nil))
-		p.delivers(t)
-		if got := p.fakeRoom.in("C0GENERAL"); !strings.Contains(got, "succeeded") {
-			t.Errorf("%s; given up: %q", got, p.box.lost)
+		p.workspace.errorFor = func(string, string) error { p.workspace.errorFor = nil; return &RetryLaterError{Delay: time.Second} }
+		p.applyTransition(id, finishTransition(approval.Succeeded, "", nil))
+		p.deliverAll(t)
+		if got := p.workspace.formatChannel("C0GENERAL"); !strings.Contains(got, "succeeded") {
+			t.Errorf("card = %s, abandoned = %q, want the state succeeded", got, p.outbox.abandoned)
 		}
 	})
-	happens(t, "it does not answer for another day", func(t *testing.T, p *post) {
+	runDeliveryTest(t, "it does not answer for another day", func(t *testing.T, p *deliveryFixture) {
 		id := p.newRequest(t)
-		p.moves(id, ballot(lee, true, ""))
-		p.runs(id)
-		p.delivers(t)
-		p.fakeRoom.fate = func(string, string) error { return ErrOutcomeUnknown }
-		p.moves(id, finishes(approval.Succeeded, "", nil))
-		p.box.pump()
-		for again := time.Second; again > 0; time.Sleep(again) {
-			again, _ = p.DeliverMessage(t.Context(), 1)
+		p.applyTransition(id, voteTransition(lee, true, ""))
+		p.claimAndStart(id)
+		p.deliverAll(t)
+		p.workspace.errorFor = func(string, string) error { return ErrOutcomeUnknown }
+		p.applyTransition(id, finishTransition(approval.Succeeded, "", nil))
+		p.outbox.queueNewMessages()
+		for retry := time.Second; retry > 0; time.Sleep(retry) {
+			retry, _ = p.DeliverMessage(t.Context(), 1)
 		}
-		same(t, "given up", strings.Join(p.box.lost, "\n"), "card to C0GENERAL: Slack did not accept the message for a day")
+		expectEqual(t, "given up", strings.Join(p.outbox.abandoned, "\n"), "card to C0GENERAL: Slack did not accept the message for a day")
 	})
 }
 
 type Group = policy.Group
 
-func TestNothingToSay(t *testing.T) {
-	happens(t, "a body that is not ours", func(t *testing.T, p *post) {
+func TestDeliveryAbandonsInvalidBodyAndReturnsStateErrors(t *testing.T) {
+	runDeliveryTest(t, "an invalid body", func(t *testing.T, p *deliveryFixture) {
 		p.newRequest(t)
-		p.box.pump()
-		p.box.add(statedb.Message{Key: "broken", RequestID: 1, Kind: statedb.DirectMessage, Recipient: "U0ANA", Body: []byte("{")})
-		p.delivers(t)
-		same(t, "given up", strings.Join(p.box.lost, "\n"), "direct to U0ANA: "+errInvalidBody.Error())
+		p.outbox.queueNewMessages()
+		p.outbox.addMessage(statedb.Message{Key: "broken", RequestID: 1, Kind: statedb.DirectMessage, Recipient: "U0ANA", Body: []byte("{")})
+		p.deliverAll(t)
+		expectEqual(t, "given up", strings.Join(p.outbox.abandoned, "\n"), "direct to U0ANA: "+errInvalidBody.Error())
 	})
-	happens(t, "the state database is away", func(t *testing.T, p *post) {
-		p.box.down = &ops.Error{Message: "away"}
-		if again, err := p.DeliverMessage(t.Context(), 1); !errors.Is(err, p.box.down) || again != 0 {
-			t.Error(again, err)
+	runDeliveryTest(t, "the state database is away", func(t *testing.T, p *deliveryFixture) {
+		p.outbox.openErr = &ops.Error{Message: "away"}
+		if retry, err := p.DeliverMessage(t.Context(), 1); !errors.Is(err, p.outbox.openErr) || retry != 0 {
+			t.Errorf("DeliverMessage = %s, %v, want 0 and the error of the state database", retry, err)
 		}
 	})
 }

@@ -17,9 +17,9 @@ import (
 
 var errSlackDown = errors.New("slack: 503")
 
-// rights returns whether a person can read orders, in one line.
-func rights(w *world, user string) string {
-	asker, admitted := w.people.identifyAsker(context.Background(), id(user))
+// describeRights returns whether a person can read orders, in one line.
+func describeRights(w *botFixture, user string) string {
+	asker, admitted := w.people.identifyAsker(context.Background(), personID(user))
 	if !admitted.Allowed {
 		return "stranger: " + admitted.Why
 	}
@@ -27,50 +27,50 @@ func rights(w *world, user string) string {
 	return fmt.Sprint(allowed, " ", asker.Groups, " ", why)
 }
 
-func TestPeopleAreBelievedForAMinute(t *testing.T) {
+func TestPersonLookupIsCachedForAMinuteAndLongerIfSlackIsDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		same(t, "ana", rights(w, "U0ANA"), "true [engineers] ")
+		w := newBotFixture(t)
+		expectEqual(t, "ana", describeRights(w, "U0ANA"), "true [engineers] ")
 		lookups := w.directory.lookups
 		w.directory.err = errSlackDown
 		time.Sleep(lookupTTL - time.Second)
-		same(t, "within a minute", rights(w, "U0ANA"), "true [engineers] ")
+		expectEqual(t, "within a minute", describeRights(w, "U0ANA"), "true [engineers] ")
 		if w.directory.lookups != lookups {
-			t.Errorf("%d more lookups within a minute", w.directory.lookups-lookups)
+			t.Errorf("more lookups within a minute = %d, want 0", w.directory.lookups-lookups)
 		}
 		time.Sleep(2 * time.Second)
-		same(t, "after a minute, with the directory down", rights(w, "U0ANA"), "true [engineers] ")
+		expectEqual(t, "after a minute, with the directory down", describeRights(w, "U0ANA"), "true [engineers] ")
 		if w.directory.lookups == lookups {
-			t.Error("nobody is looked up after a minute")
+			t.Error("got no new lookup after a minute, want one")
 		}
 		time.Sleep(staleLookupTTL)
-		if got := rights(w, "U0ANA"); !strings.HasPrefix(got, "stranger: ") || !strings.Contains(got, "could not read your account") {
-			t.Errorf("after ten minutes, with the directory down: %s", got)
+		if got := describeRights(w, "U0ANA"); !strings.HasPrefix(got, "stranger: ") || !strings.Contains(got, "could not read your account") {
+			t.Errorf("rights after ten minutes without the directory = %s, want that the account could not be read", got)
 		}
 		w.directory.err = nil
-		same(t, "when it is back", rights(w, "U0ANA"), "true [engineers] ")
+		expectEqual(t, "when it is back", describeRights(w, "U0ANA"), "true [engineers] ")
 	})
 }
 
 // Data that is older than ten minutes can only be a reason to refuse.
-func TestAnOldEntryMayOnlyRefuse(t *testing.T) {
+func TestStaleCachedPersonCanRefuseButNotAdmit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		guest := rights(w, "U0GUS")
-		rights(w, "U0ANA")
+		w := newBotFixture(t)
+		guest := describeRights(w, "U0GUS")
+		describeRights(w, "U0ANA")
 		w.directory.err = errSlackDown
 		time.Sleep(time.Hour)
-		same(t, "a guest stays one", rights(w, "U0GUS"), guest)
-		if got := rights(w, "U0ANA"); got == guest || !strings.HasPrefix(got, "stranger: ") {
-			t.Errorf("a member cannot be told any more: %s", got)
+		expectEqual(t, "a guest stays one", describeRights(w, "U0GUS"), guest)
+		if got := describeRights(w, "U0ANA"); got == guest || !strings.HasPrefix(got, "stranger: ") {
+			t.Errorf("rights of a member = %s, want a refusal other than that of a guest", got)
 		}
 	})
 }
 
-func TestAnOldRosterAllowsNothing(t *testing.T) {
+func TestStaleCachedRosterGrantsNoPermission(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		rights(w, "U0ANA")
+		w := newBotFixture(t)
+		describeRights(w, "U0ANA")
 		time.Sleep(2 * staleLookupTTL)
 		read := w.people.rosterCache.fetch
 		w.people.rosterCache.fetch = func(ctx context.Context, id string) ([]string, error) {
@@ -79,64 +79,64 @@ func TestAnOldRosterAllowsNothing(t *testing.T) {
 			}
 			return read(ctx, id)
 		}
-		if got := rights(w, "U0ANA"); !strings.HasPrefix(got, "false [] ") || !strings.Contains(got, "could not read from Slack whether you are a member") {
-			t.Errorf("got %s", got)
+		if got := describeRights(w, "U0ANA"); !strings.HasPrefix(got, "false [] ") || !strings.Contains(got, "could not read from Slack whether you are a member") {
+			t.Errorf("rights = %s, want that the membership could not be read", got)
 		}
 	})
 }
 
 // If Slack's directory hangs, it costs one second, even if many people wait for the same lookup.
-func TestAHangingDirectoryIsGivenUp(t *testing.T) {
+func TestHangingDirectoryLookupTimesOutOnceForAllWaiters(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		w.directory.hang = true
-		begun := time.Now()
+		w := newBotFixture(t)
+		w.directory.hangs = true
+		startedAt := time.Now()
 		var all sync.WaitGroup
 		for range 20 {
 			all.Go(func() {
-				if got := rights(w, "U0ANA"); !strings.Contains(got, "could not read your account") {
-					t.Errorf("got %s", got)
+				if got := describeRights(w, "U0ANA"); !strings.Contains(got, "could not read your account") {
+					t.Errorf("rights = %s, want that the account could not be read", got)
 				}
 			})
 		}
 		all.Wait()
-		if took := time.Since(begun); took != questionLookupTimeout {
-			t.Errorf("took %s", took)
+		if took := time.Since(startedAt); took != questionLookupTimeout {
+			t.Errorf("took %s, want %s", took, questionLookupTimeout)
 		}
 		time.Sleep(time.Second)
 		synctest.Wait()
 		if w.directory.lookups != 2 { // the person and the roster, once each
-			t.Errorf("%d lookups", w.directory.lookups)
+			t.Errorf("lookups = %d, want 2", w.directory.lookups)
 		}
 	})
 }
 
-func TestTheDirectoryAnswersAboutWhomWeAsked(t *testing.T) {
-	w := newWorld(t)
+func TestAskerIsRefusedIfDirectoryReturnsAnotherPerson(t *testing.T) {
+	w := newBotFixture(t)
 	w.people.personCache.fetch = func(context.Context, ops.PersonID) (ops.Person, error) {
-		return ops.Person{ID: id("U0LEE"), AccountKind: ops.FullMember}, nil
+		return ops.Person{ID: personID("U0LEE"), AccountKind: ops.FullMember}, nil
 	}
-	if got := rights(w, "U0GUS"); !strings.HasPrefix(got, "stranger: ") {
-		t.Errorf("somebody else's entry was believed: %s", got)
+	if got := describeRights(w, "U0GUS"); !strings.HasPrefix(got, "stranger: ") {
+		t.Errorf("rights = %s, want a refusal", got)
 	}
 }
 
-func TestACacheIsBounded(t *testing.T) {
-	c := newLookupCache(newWorld(t).Log, func(_ context.Context, n int) (int, error) { return n, nil })
+func TestLookupCacheStaysWithinItsSizeLimit(t *testing.T) {
+	c := newLookupCache(newBotFixture(t).Log, func(_ context.Context, n int) (int, error) { return n, nil })
 	for n := range maxCachedLookups + 10 {
 		if got, fresh := c.getOrFetch(t.Context(), n); got != n || !fresh {
-			t.Fatalf("%d: got %d, %v", n, got, fresh)
+			t.Fatalf("getOrFetch(%d) = %d, %v, want the same number and true", n, got, fresh)
 		}
 	}
 	if len(c.entries) > maxCachedLookups {
-		t.Errorf("%d entries", len(c.entries))
+		t.Errorf("entries = %d, want at most %d", len(c.entries), maxCachedLookups)
 	}
 }
 
-func TestConsentInWords(t *testing.T) {
+func TestRequiredApprovalsAreDescribedWithApproverNames(t *testing.T) {
 	tests := []struct {
-		consent *policy.RequiredApprovals
-		want    string
+		required *policy.RequiredApprovals
+		want     string
 	}{
 		{nil, ""},
 		{&policy.RequiredApprovals{By: []string{"leads"}, Count: 1}, "if U0LEE approves"},
@@ -145,13 +145,13 @@ func TestConsentInWords(t *testing.T) {
 		{&policy.RequiredApprovals{By: []string{"leads"}, Count: 2, Alone: true}, ""},
 	}
 	for _, tt := range tests {
-		same(t, "consent", newWorld(t).people.describeRequiredApprovals(t.Context(), tt.consent, "U0ANA"), tt.want)
+		expectEqual(t, "consent", newBotFixture(t).people.describeRequiredApprovals(t.Context(), tt.required, "U0ANA"), tt.want)
 	}
-	asker, _ := newWorld(t).people.identifyAsker(t.Context(), id("U0ANA"))
+	asker, _ := newBotFixture(t).people.identifyAsker(t.Context(), personID("U0ANA"))
 	if allowed, words := asker.CheckPermission(ops.RiskChange, orders); !allowed || words != "if U0LEE approves" {
-		t.Errorf("ana may change orders: %v %q", allowed, words)
+		t.Errorf("ana's permission to change orders = %v, %q, want true, if U0LEE approves", allowed, words)
 	}
-	if lee, _ := newWorld(t).people.identifyAsker(t.Context(), id("U0LEE")); !slices.Equal(lee.Groups, []string{"leads"}) {
-		t.Errorf("lee's groups: %q", lee.Groups)
+	if lee, _ := newBotFixture(t).people.identifyAsker(t.Context(), personID("U0LEE")); !slices.Equal(lee.Groups, []string{"leads"}) {
+		t.Errorf("lee's groups = %q, want leads", lee.Groups)
 	}
 }

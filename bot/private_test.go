@@ -14,7 +14,7 @@ import (
 
 // Only the channel of a private database gets values from it. In other channels, people read that there is a problem, and the command for
 // the details.
-func TestValuesOfPrivateDatabasesStayInTheirChannel(t *testing.T) {
+func TestValuesOfPrivateDatabaseAppearOnlyInItsOwnChannel(t *testing.T) {
 	const defaultChannel, secret = "C0OPS", "role payroll uses 89 of its 90 connections"
 	rules := policy.Policy{Entries: []policy.Entry{
 		{Environments: []string{"hr"}, Rules: map[ops.Risk]policy.Rule{ops.RiskRead: {Allow: []string{policy.Everyone}, Private: true}}},
@@ -44,13 +44,13 @@ func TestValuesOfPrivateDatabasesStayInTheirChannel(t *testing.T) {
 			}
 			text := body.View.FormatText()
 			if strings.Contains(text, "89") != test.showsValues || !strings.Contains(text, test.database) {
-				t.Errorf("%s: %s", test.database, text)
+				t.Errorf("%s: message = %s, want the name, and values shown = %t", test.database, text, test.showsValues)
 			}
 			if (body.PublicView != nil) != test.hasPublicView {
-				t.Errorf("%s has a public view: %t", test.database, !test.hasPublicView)
+				t.Errorf("%s: has a public view = %t, want %t", test.database, !test.hasPublicView, test.hasPublicView)
 			}
 			if body.PublicView != nil && (strings.Contains(body.PublicView.FormatText(), "89") || strings.Contains(body.PublicView.FormatText(), "4242")) {
-				t.Errorf("%s: everybody reads %s", test.database, body.PublicView.FormatText())
+				t.Errorf("%s: public view = %s, want no values", test.database, body.PublicView.FormatText())
 			}
 		}
 	}
@@ -59,6 +59,6 @@ func TestValuesOfPrivateDatabasesStayInTheirChannel(t *testing.T) {
 	}
 	messages := b.MessagesFor(approval.Transition{After: failed, Event: approval.EventFinished})
 	if len(messages) != 1 || messages[0].Recipient != defaultChannel || strings.Contains(string(messages[0].Body), "89") || !strings.Contains(string(messages[0].Body), "/db request 7") {
-		t.Errorf("a failed backup: %+v", messages)
+		t.Errorf("messages about a failed backup = %+v, want one without values in the default channel", messages)
 	}
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 )
 
-// crowded returns the status of a database on which 95 of 97 connections are in use.
-func crowded(target ops.Target) postgres.Status {
+// newNearlyFullStatus returns the status of a database on which 95 of 97 connections are in use.
+func newNearlyFullStatus(target ops.Target) postgres.Status {
 	s := postgres.Status{ReportHeader: postgres.ReportHeader{Target: target, Thresholds: postgres.DefaultThresholds()}}
 	s.Connections.Value = postgres.Connections{Used: 95, Max: 100, Reserved: 3}
 	s.Wraparound.Value.XIDAge = 429_489_729
@@ -23,12 +23,12 @@ func crowded(target ops.Target) postgres.Status {
 }
 
 // Only the replica that read the databases exports the values, for a short time. Every replica exports the alarms.
-func TestGauges(t *testing.T) {
-	n := newNights(t, func(d *BackupSettings) { d.Schedule = nil })
-	n.Databases[0].ReadStatus = func(context.Context) postgres.Status { return crowded(orders) }
-	n.off = []alarm.Condition{alarm.DatabaseTooLarge}
-	n.ticks(t, 0)
-	n.ticks(t, minute)
+func TestDatabaseAndAlarmGaugesAreExportedUntilTheyExpire(t *testing.T) {
+	n := newSchedulerFixture(t, func(d *BackupSettings) { d.Schedule = nil })
+	n.Databases[0].ReadStatus = func(context.Context) postgres.Status { return newNearlyFullStatus(orders) }
+	n.disabledAlarms = []alarm.Condition{alarm.DatabaseTooLarge}
+	n.advanceAndTick(t, 0)
+	n.advanceAndTick(t, minute)
 	n.RaiseAlarmsOrPostStateDBOutage(t.Context(), nil)
 	for text, want := range map[string]int{
 		`dbbot_database_connections{database="orders"} 95`:                  1,
@@ -39,21 +39,21 @@ func TestGauges(t *testing.T) {
 		`dbbot_alarm{database="orders",what="blocked"} 0`:                   1,
 		`what="size"`: 0,
 	} {
-		if got := strings.Count(exported(t, n), text); got != want {
-			t.Errorf("%s: %d times in\n%s", text, got, exported(t, n))
+		if got := strings.Count(formatGauges(t, n), text); got != want {
+			t.Errorf("%s appears %d times, want %d, in\n%s", text, got, want, formatGauges(t, n))
 		}
 	}
 	n.now = n.now.Add(gaugeTTL)
-	if got := exported(t, n); got != "" {
-		t.Errorf("nobody has looked since:\n%s", got)
+	if got := formatGauges(t, n); got != "" {
+		t.Errorf("gauges after gaugeTTL = %s, want none", got)
 	}
 	if problems, err := testutil.GatherAndLint(n.registry); err != nil || len(problems) > 0 {
-		t.Error(problems, err)
+		t.Errorf("lint of the metrics = %v, %v, want no problems", problems, err)
 	}
 }
 
-// exported returns the lines of our gauges.
-func exported(t *testing.T, n *nights) string {
+// formatGauges returns the lines of our gauges.
+func formatGauges(t *testing.T, n *schedulerFixture) string {
 	t.Helper()
 	families, err := n.registry.Gather()
 	if err != nil {
@@ -75,26 +75,26 @@ func exported(t *testing.T, n *nights) string {
 	return strings.Join(lines, "\n")
 }
 
-func TestEndpointsAreWatched(t *testing.T) {
-	wrong, judged := "customers cannot use checkout. Likely cause: release 1a2b3c", true
-	n := newNights(t, func(d *BackupSettings) { d.Schedule = nil })
+func TestFailingEndpointRaisesAlarmUntilItRecovers(t *testing.T) {
+	problem, isKnown := "customers cannot use checkout. Likely cause: release 1a2b3c", true
+	n := newSchedulerFixture(t, func(d *BackupSettings) { d.Schedule = nil })
 	n.Databases[0].ObserveApp = func(context.Context) (alarm.Observation, bool) {
-		return alarm.Observation{Database: "orders", Condition: alarm.EndpointFailing, Problem: wrong, Suggestion: &ops.Suggestion{Name: "Roll back", Call: ops.CommandCall{Path: "deploy rollback"}}}, judged
+		return alarm.Observation{Database: "orders", Condition: alarm.EndpointFailing, Problem: problem, Suggestion: &ops.Suggestion{Name: "Roll back", Call: ops.CommandCall{Path: "deploy rollback"}}}, isKnown
 	}
-	if said := n.ticks(t, 0); said != "" {
-		t.Errorf("one look may fail: %s", said)
+	if messages := n.advanceAndTick(t, 0); messages != "" {
+		t.Errorf("messages after one failed check = %s, want none", messages)
 	}
 	want := "C0ORDERS: orders, production: critical / Customers cannot use checkout. Likely cause: release 1a2b3c."
-	if said := n.ticks(t, minute); !strings.HasPrefix(said, want) {
-		t.Errorf("%s\nwant\n%s", said, want)
+	if messages := n.advanceAndTick(t, minute); !strings.HasPrefix(messages, want) {
+		t.Errorf("messages = %s\nwant\n%s", messages, want)
 	}
-	judged = false
-	n.ticks(t, 10*minute)
-	wrong, judged = "", true
-	if said := n.ticks(t, minute); strings.Contains(said, ": OK") {
-		t.Errorf("too early: %s", said)
+	isKnown = false
+	n.advanceAndTick(t, 10*minute)
+	problem, isKnown = "", true
+	if messages := n.advanceAndTick(t, minute); strings.Contains(messages, ": OK") {
+		t.Errorf("messages after one good check = %s, want no OK yet", messages)
 	}
-	if said := n.ticks(t, 2*minute); !strings.Contains(said, "orders is OK again") {
-		t.Error(said)
+	if messages := n.advanceAndTick(t, 2*minute); !strings.Contains(messages, "orders is OK again") {
+		t.Errorf("messages = %s, want that orders is OK again", messages)
 	}
 }

@@ -26,12 +26,12 @@ import (
 )
 
 // A database that is down, or whose check panics, still gets a status. The others are not affected.
-func TestEveryDatabaseIsLookedAt(t *testing.T) {
-	n := newNights(t, func(d *BackupSettings) { d.Schedule = nil })
+func TestEveryDatabaseIsSampledEvenIfOthersAreDownOrPanic(t *testing.T) {
+	n := newSchedulerFixture(t, func(d *BackupSettings) { d.Schedule = nil })
 	n.Databases = nil
 	for i := range 3 * maxConcurrentReads {
 		target := ops.Target{Database: fmt.Sprint("db", i)}
-		d := n.watched(target)
+		d := n.newWatchedDatabase(target)
 		d.ReadStatus = func(context.Context) postgres.Status {
 			s := postgres.Status{ReportHeader: postgres.ReportHeader{Target: target}}
 			s.Server.Value.Uptime = ops.Duration(time.Hour)
@@ -41,13 +41,13 @@ func TestEveryDatabaseIsLookedAt(t *testing.T) {
 			case 1:
 				s.Down = &ops.Error{Message: "away"}
 			case 2:
-				panic("a fault of ours")
+				panic("reading panics")
 			}
 			return s
 		}
 		d.ObserveApp = func(context.Context) (s alarm.Observation, ok bool) {
 			if i == 3 {
-				panic("another fault of ours")
+				panic("observing panics")
 			}
 			return s, false
 		}
@@ -56,56 +56,56 @@ func TestEveryDatabaseIsLookedAt(t *testing.T) {
 	if err := n.Tick(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if len(n.looks) != 3*maxConcurrentReads {
-		t.Fatalf("%d looks", len(n.looks))
+	if len(n.samples) != 3*maxConcurrentReads {
+		t.Fatalf("samples = %d, want %d", len(n.samples), 3*maxConcurrentReads)
 	}
-	for i, l := range n.looks {
+	for i, l := range n.samples {
 		up := i != 1 && i != 2
 		if l.Database != fmt.Sprint("db", i) || (l.UptimeSeconds != nil) != up || (l.Connections != nil) != up || l.Blocked != nil {
-			t.Errorf("%d: %+v", i, l)
+			t.Errorf("sample %d = %+v, want figures = %t, and none about locks", i, l, up)
 		} else if up && (*l.Connections != int64(i) || *l.UptimeSeconds != 3600) {
-			t.Errorf("%d: %d connections, up for %d s", i, *l.Connections, *l.UptimeSeconds)
+			t.Errorf("sample %d has %d connections and %d s of uptime, want %d and 3600", i, *l.Connections, *l.UptimeSeconds, i)
 		}
 	}
 }
 
 // A database that hangs delays neither the others nor the backups.
-func TestBackupsDoNotWaitForAReading(t *testing.T) {
-	n := newNights(t)
-	n.ticks(t, 0)
+func TestBackupCheckDoesNotWaitForHangingStatusRead(t *testing.T) {
+	n := newSchedulerFixture(t)
+	n.advanceAndTick(t, 0)
 	var mu sync.Mutex
 	var order []string
-	note := func(what string) { mu.Lock(); defer mu.Unlock(); order = append(order, what) }
-	asked := make(chan struct{})
+	record := func(what string) { mu.Lock(); defer mu.Unlock(); order = append(order, what) }
+	storeRead := make(chan struct{})
 	n.Databases = n.Databases[:1]
 	n.Databases[0].ReadStatus = func(ctx context.Context) postgres.Status {
 		select {
-		case <-asked:
+		case <-storeRead:
 		case <-ctx.Done():
 		}
-		note("read")
+		record("read")
 		return postgres.Status{}
 	}
 	store := n.Backups[0].ReadStore
 	n.Backups[0].ReadStore = func(ctx context.Context) (service.StoreContents, error) {
-		defer close(asked)
-		note("backups")
+		defer close(storeRead)
+		record("backups")
 		return store(ctx)
 	}
-	n.ticks(t, minute)
+	n.advanceAndTick(t, minute)
 	if !slices.Equal(order, []string{"backups", "read"}) {
-		t.Errorf("%q", order)
+		t.Errorf("order = %q, want backups, then read", order)
 	}
 }
 
 // Even if two hundred databases and all their applications hang, the check ends in time, and its results are stored.
-func TestALookAtWhatHangsEndsInTime(t *testing.T) {
+func TestTickStoresAlarmsForTwoHundredHangingDatabases(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := newNights(t, func(d *BackupSettings) { d.Schedule = nil })
+		n := newSchedulerFixture(t, func(d *BackupSettings) { d.Schedule = nil })
 		n.Databases, n.ChannelOf = nil, func(string) string { return "C0OPS" }
 		for i := range 200 {
 			target := ops.Target{Database: fmt.Sprint("db", i)}
-			d := n.watched(target)
+			d := n.newWatchedDatabase(target)
 			d.ReadStatus = func(context.Context) postgres.Status {
 				time.Sleep(2 * time.Second)
 				return postgres.Status{ReportHeader: postgres.ReportHeader{Target: target, Down: &ops.Error{Message: "silent"}}}
@@ -116,53 +116,53 @@ func TestALookAtWhatHangsEndsInTime(t *testing.T) {
 			}
 			n.Databases = append(n.Databases, d)
 		}
-		n.ticks(t, 0)
-		n.ticks(t, minute)
-		if len(n.board.Open) != 1 || len(n.board.Open[0].Alarms) != 200 {
-			t.Errorf("%d incidents are known", len(n.board.Open))
+		n.advanceAndTick(t, 0)
+		n.advanceAndTick(t, minute)
+		if len(n.alarms.Open) != 1 || len(n.alarms.Open[0].Alarms) != 200 {
+			t.Errorf("open incidents = %d, want 1 with 200 alarms", len(n.alarms.Open))
 		}
 	})
 }
 
-func TestALiveReleaseWithoutItsMigrationsIsAnAlarm(t *testing.T) {
-	n := newNights(t, func(d *BackupSettings) { d.Schedule = nil })
+func TestLiveReleaseWithPendingMigrationsRaisesAlarm(t *testing.T) {
+	n := newSchedulerFixture(t, func(d *BackupSettings) { d.Schedule = nil })
 	n.Databases[0].ReadStatus = func(context.Context) postgres.Status {
 		return postgres.Status{ReportHeader: postgres.ReportHeader{Target: orders, Thresholds: postgres.DefaultThresholds()}, MigrationTool: "golang-migrate"}
 	}
-	lacking, fault := []ops.Finding{{Summary: "1f0c3ab is live, and not all of its migrations have run"}}, error(nil)
+	findings, fault := []ops.Finding{{Summary: "1f0c3ab is live, and not all of its migrations have run"}}, error(nil)
 	n.MergedMigrations = MergedMigrations{
 		Databases: []ops.Target{orders},
 		Read: func(context.Context, ops.Target, migrations.MergedMigrations) (m migrations.MergedMigrations, err error) {
 			return m, ops.ErrUnavailable
 		},
-		FindUnmigratedReleases: func(context.Context, ops.Target) ([]ops.Finding, error) { return lacking, fault },
+		FindUnmigratedReleases: func(context.Context, ops.Target) ([]ops.Finding, error) { return findings, fault },
 	}
-	if said := n.ticks(t, 0); said != "" {
-		t.Errorf("they may run in a moment: %s", said)
+	if messages := n.advanceAndTick(t, 0); messages != "" {
+		t.Errorf("messages after the first check = %s, want none", messages)
 	}
-	said := ""
+	messages := ""
 	for range 11 {
-		said += n.ticks(t, minute)
+		messages += n.advanceAndTick(t, minute)
 	}
-	if !strings.Contains(said, "elease 1f0c3ab is live, and not all") {
-		t.Errorf("said %q", said)
+	if !strings.Contains(messages, "elease 1f0c3ab is live, and not all") {
+		t.Errorf("messages = %q, want that a release is live without its migrations", messages)
 	}
-	lacking, fault = nil, ops.ErrUnavailable
-	if said := n.ticks(t, minute); strings.Contains(said, "OK again") {
-		t.Errorf("nobody knows that: %s", said)
+	findings, fault = nil, ops.ErrUnavailable
+	if messages := n.advanceAndTick(t, minute); strings.Contains(messages, "OK again") {
+		t.Errorf("messages while the releases are unreadable = %s, want no OK", messages)
 	}
 	fault = nil
-	if said := n.ticks(t, minute); !strings.Contains(said, "OK again") {
-		t.Errorf("it is over: %q", said)
+	if messages := n.advanceAndTick(t, minute); !strings.Contains(messages, "OK again") {
+		t.Errorf("messages = %q, want OK again", messages)
 	}
 }
 
 // With notices turned off, merges are announced only if a build waits for the migrations.
-func TestQuietMergesOfAReleaseThatWaits(t *testing.T) {
+func TestMutedMergeIsAnnouncedOnlyIfReleaseWaitsForIt(t *testing.T) {
 	for name, waits := range map[string]bool{"nothing waits": false, "a release waits": true} {
 		t.Run(name, func(t *testing.T) {
-			n := newNights(t, func(d *BackupSettings) { d.Schedule = nil })
-			n.Apps = []command.App{{Name: "web", Target: orders, Deployments: &heldBack{}, ReleaseAfterMigrations: waits}}
+			n := newSchedulerFixture(t, func(d *BackupSettings) { d.Schedule = nil })
+			n.Apps = []command.App{{Name: "web", Target: orders, Deployments: &rolledBackApp{}, ReleaseAfterMigrations: waits}}
 			n.MergedMigrations = MergedMigrations{
 				Databases: []ops.Target{orders}, WithoutNotices: []ops.Target{orders},
 				Read: func(context.Context, ops.Target, migrations.MergedMigrations) (migrations.MergedMigrations, error) {
@@ -176,16 +176,16 @@ func TestQuietMergesOfAReleaseThatWaits(t *testing.T) {
 				},
 				FindUnmigratedReleases: func(context.Context, ops.Target) ([]ops.Finding, error) { return nil, nil },
 			}
-			if said := n.ticks(t, 0); strings.Contains(said, "Merged for orders") != waits {
-				t.Errorf("said %q", said)
+			if messages := n.advanceAndTick(t, 0); strings.Contains(messages, "Merged for orders") != waits {
+				t.Errorf("messages = %q, want a notice = %t", messages, waits)
 			}
 		})
 	}
 }
 
 // If a token expires, dbbot must not silently stop announcing merges. Whoever replaces the token restarts dbbot.
-func TestMergesThatBringNoCard(t *testing.T) {
-	n := newNights(t, func(d *BackupSettings) { d.Schedule = nil })
+func TestUnreadableRepositoryIsReportedOnceAndResolvedAfterRestart(t *testing.T) {
+	n := newSchedulerFixture(t, func(d *BackupSettings) { d.Schedule = nil })
 	unread := "acme/shop does not accept dbbot's token."
 	n.MergedMigrations = MergedMigrations{
 		Databases: []ops.Target{orders},
@@ -194,24 +194,24 @@ func TestMergesThatBringNoCard(t *testing.T) {
 		},
 		FindUnmigratedReleases: func(context.Context, ops.Target) ([]ops.Finding, error) { return nil, nil },
 	}
-	about := func(later time.Duration) (all string) {
-		for line := range strings.Lines(n.ticks(t, later)) {
+	tickForRepositoryMessages := func(later time.Duration) (all string) {
+		for line := range strings.Lines(n.advanceAndTick(t, later)) {
 			if strings.Contains(line, "the repository of") {
 				all += line
 			}
 		}
 		return all
 	}
-	if said := about(0) + about(30*minute); said != "" {
-		t.Errorf("it may be back in a moment: %s", said)
+	if messages := tickForRepositoryMessages(0) + tickForRepositoryMessages(30*minute); messages != "" {
+		t.Errorf("messages in the first half hour = %s, want none", messages)
 	}
-	if said := about(31*minute) + about(minute); strings.Count(said, "not accept dbbot's token") != 1 {
-		t.Errorf("said %q", said)
+	if messages := tickForRepositoryMessages(31*minute) + tickForRepositoryMessages(minute); strings.Count(messages, "not accept dbbot's token") != 1 {
+		t.Errorf("messages = %q, want one about the token", messages)
 	}
-	anew := n.Options
-	anew.Registry, unread = prometheus.NewRegistry(), ""
-	n.Scheduler = New(anew)
-	if said := about(minute) + about(minute); strings.Count(said, "again: dbbot reads the repository of orders again") != 1 {
-		t.Errorf("said %q", said)
+	options := n.Options
+	options.Registry, unread = prometheus.NewRegistry(), ""
+	n.Scheduler = New(options)
+	if messages := tickForRepositoryMessages(minute) + tickForRepositoryMessages(minute); strings.Count(messages, "update: dbbot reads the repository of orders again") != 1 {
+		t.Errorf("messages = %q, want one update that the repository is read again", messages)
 	}
 }

@@ -19,172 +19,174 @@ import (
 	"github.com/dbbot/dbbot/ops/platform/vercel"
 )
 
-// migrated returns a migration of orders that has just ended.
-func (n *nights) migrated(t *testing.T, key string) approval.RequestID {
+// addFinishedMigration returns a migration of orders that has just ended.
+func (s *schedulerFixture) addFinishedMigration(t *testing.T, key string) approval.RequestID {
 	t.Helper()
-	return n.ran(t, key, ops.CommandCall{Path: "migrate up", Args: ops.Args{"database": "orders"}})
+	return s.addFinishedRequest(t, key, ops.CommandCall{Path: "migrate up", Args: ops.Args{"database": "orders"}})
 }
 
-// ran returns a request for orders that has just ended.
-func (n *nights) ran(t *testing.T, key string, call ops.CommandCall) approval.RequestID {
+// addFinishedRequest returns a request for orders that has just ended.
+func (s *schedulerFixture) addFinishedRequest(t *testing.T, key string, call ops.CommandCall) approval.RequestID {
 	t.Helper()
 	r := approval.Request{
-		IdempotencyKey: key, Command: call.Path, EncodedCall: call.String(), Risk: ops.RiskChange, Target: orders, DatabaseIdentity: planned.DatabaseIdentity, Plan: planned.Plan,
-		Requester: ops.PersonID{Team: team, User: "U0ANA"}, Conversation: approval.Conversation{Channel: "C0ORDERS"},
+		IdempotencyKey: key, Command: call.Path, EncodedCall: call.String(), Risk: ops.RiskChange, Target: orders, DatabaseIdentity: backupPlan.DatabaseIdentity, Plan: backupPlan.Plan,
+		Requester: ops.PersonID{Team: testTeam, User: "U0ANA"}, Conversation: approval.Conversation{Channel: "C0ORDERS"},
 	}
 	r.Digest = approval.Digest(r.Command, r.DatabaseIdentity, r.Plan)
-	q, created, err := n.CreateRequest(t.Context(), func(now time.Time) (approval.Transition, error) { return approval.NewRequest(r, now) })
+	q, created, err := s.CreateRequest(t.Context(), func(now time.Time) (approval.Transition, error) { return approval.NewRequest(r, now) })
 	if err != nil || !created {
-		t.Fatal(created, err)
+		t.Fatalf("CreateRequest = %t, %v, want a new request", created, err)
 	}
-	n.end(t, approval.Succeeded)
+	s.finishNewestRequest(t, approval.Succeeded)
 	return q.ID
 }
 
 // For half an hour after a migration, dbbot checks several times what it has broken. Any process can continue these checks.
-func TestAChangeIsFollowed(t *testing.T) {
-	n := newNights(t, func(d *BackupSettings) { d.Schedule = nil })
-	var looked []string
+func TestMigrationIsCheckedFiveTimesInTheNextHalfHour(t *testing.T) {
+	n := newSchedulerFixture(t, func(d *BackupSettings) { d.Schedule = nil })
+	var checked []string
 	broken := false
-	n.FollowUp = func(_ context.Context, r approval.Request, board alarm.State) (f incidents.FollowUp, ok bool) {
-		looked = append(looked, board.ReadAt.Sub(r.EndedAt).String())
-		f.CardSection = answer.Section{Title: "Since then", Summary: answer.PlainText(fmt.Sprint("look ", len(looked)))}
+	n.FollowUp = func(_ context.Context, r approval.Request, alarms alarm.State) (f incidents.FollowUp, ok bool) {
+		checked = append(checked, alarms.ReadAt.Sub(r.EndedAt).String())
+		f.CardSection = answer.Section{Title: "Since then", Summary: answer.PlainText(fmt.Sprint("look ", len(checked)))}
 		if broken {
 			f.ThreadView = &answer.View{Lead: answer.PlainText("7 new errors"), Buttons: []answer.Button{{Name: "Timeline web", Call: ops.CommandCall{Path: "timeline", Args: ops.Args{"app": "web"}}}}}
 		}
 		return f, true
 	}
-	id := n.migrated(t, "ana migrates")
-	var said []string
+	id := n.addFinishedMigration(t, "ana migrates")
+	var messages []string
 	for range 70 {
-		broken = len(looked) >= 2
-		if news := n.ticks(t, minute); news != "" {
-			said = append(said, news)
+		broken = len(checked) >= 2
+		if posted := n.advanceAndTick(t, minute); posted != "" {
+			messages = append(messages, posted)
 		}
 	}
-	if got := strings.Join(looked, " "); got != "2m0s 5m0s 10m0s 20m0s 30m0s" {
-		t.Errorf("looked after %s", got)
+	if got := strings.Join(checked, " "); got != "2m0s 5m0s 10m0s 20m0s 30m0s" {
+		t.Errorf("checks after %s, want after 2, 5, 10, 20 and 30 minutes", got)
 	}
-	if want := "C0ORDERS, aloud in the thread: 7 new errors|C0ORDERS, again: 7 new errors|C0ORDERS, again: 7 new errors"; strings.Join(said, "|") != want {
-		t.Errorf("said %q", said)
+	if want := "C0ORDERS, thread reply: 7 new errors|C0ORDERS, update: 7 new errors|C0ORDERS, update: 7 new errors"; strings.Join(messages, "|") != want {
+		t.Errorf("messages = %q, want %q", messages, want)
 	}
-	if below := bot.ParseCardSupplement(n.below[id]); below.CheckCount != len(followUpTimes) || below.Section.Summary.String() != "look 5" {
-		t.Errorf("%+v", below)
+	if supplement := bot.ParseCardSupplement(n.supplements[id]); supplement.CheckCount != len(followUpTimes) || supplement.Section.Summary.String() != "look 5" {
+		t.Errorf("card supplement = %+v, want the result of the fifth check", supplement)
 	}
 }
 
 // Problems after a second change do not count for the first one.
-func TestAnotherChangeComes(t *testing.T) {
-	n := newNights(t, func(d *BackupSettings) { d.Schedule = nil })
-	var looked []approval.RequestID
+func TestSecondChangeEndsFollowUpChecksOfTheFirst(t *testing.T) {
+	n := newSchedulerFixture(t, func(d *BackupSettings) { d.Schedule = nil })
+	var checked []approval.RequestID
 	n.FollowUp = func(_ context.Context, r approval.Request, _ alarm.State) (f incidents.FollowUp, ok bool) {
-		looked = append(looked, r.ID)
+		checked = append(checked, r.ID)
 		return incidents.FollowUp{CardSection: answer.Section{Title: "Since then", Severity: ops.OK, Summary: answer.PlainText("no new errors")}}, true
 	}
-	first := n.migrated(t, "first")
-	n.ticks(t, 2*minute)
+	first := n.addFinishedMigration(t, "first")
+	n.advanceAndTick(t, 2*minute)
 	n.now = n.now.Add(minute)
-	second := n.migrated(t, "second")
-	n.ticks(t, 2*minute)
-	if len(looked) != 2 || looked[0] != first || looked[1] != second {
-		t.Errorf("looked at %v", looked)
+	second := n.addFinishedMigration(t, "second")
+	n.advanceAndTick(t, 2*minute)
+	if len(checked) != 2 || checked[0] != first || checked[1] != second {
+		t.Errorf("checked requests = %v, want %s and %s", checked, first, second)
 	}
-	if below := bot.ParseCardSupplement(n.below[first]); below.Section.Summary.String() != "no problems until "+second.String() {
-		t.Errorf("%+v", below)
+	if supplement := bot.ParseCardSupplement(n.supplements[first]); supplement.Section.Summary.String() != "no problems until "+second.String() {
+		t.Errorf("card supplement = %+v, want no problems until %s", supplement, second)
 	}
 }
 
 // If dbbot was not running, it makes up for the last check, unless it is too late.
-func TestFollowingAfterAPause(t *testing.T) {
+func TestMissedFollowUpCheckRunsLateUnlessTooOld(t *testing.T) {
 	for pause, want := range map[time.Duration]int{45 * time.Minute: 1, 2 * time.Hour: 0} {
-		n := newNights(t, func(d *BackupSettings) { d.Schedule = nil })
-		looks := 0
+		n := newSchedulerFixture(t, func(d *BackupSettings) { d.Schedule = nil })
+		checks := 0
 		n.FollowUp = func(context.Context, approval.Request, alarm.State) (f incidents.FollowUp, ok bool) {
-			looks++
+			checks++
 			return f, true
 		}
-		n.migrated(t, "ana migrates")
-		n.ticks(t, pause)
-		n.ticks(t, minute)
-		if looks != want {
-			t.Errorf("%d looks after a pause of %s", looks, pause)
+		n.addFinishedMigration(t, "ana migrates")
+		n.advanceAndTick(t, pause)
+		n.advanceAndTick(t, minute)
+		if checks != want {
+			t.Errorf("checks after a pause of %s = %d, want %d", pause, checks, want)
 		}
 	}
 }
 
-// heldBack is an application that was rolled back.
-type heldBack struct {
-	builds   []vercel.Deployment
-	promoted time.Time // when somebody promoted the newest deployment
-	asked    int
-	away     error
+// rolledBackApp is an application that was rolled back.
+type rolledBackApp struct {
+	builds     []vercel.Deployment
+	promotedAt time.Time // when somebody promoted the newest deployment
+	readCount  int
+	err        error
 }
 
-func (h *heldBack) ReadProduction(context.Context) (vercel.Production, error) {
-	h.asked++
-	if !h.promoted.IsZero() {
-		return vercel.Production{LiveDeployment: h.builds[0].ID, DeploysAutomatically: true, LastChange: vercel.LastChange{Kind: vercel.Promote, From: "dpl_old", To: h.builds[0].ID, At: h.promoted, Status: "succeeded"}}, h.away
+func (r *rolledBackApp) ReadProduction(context.Context) (vercel.Production, error) {
+	r.readCount++
+	if !r.promotedAt.IsZero() {
+		return vercel.Production{LiveDeployment: r.builds[0].ID, DeploysAutomatically: true, LastChange: vercel.LastChange{Kind: vercel.Promote, From: "dpl_old", To: r.builds[0].ID, At: r.promotedAt, Status: "succeeded"}}, r.err
 	}
-	return vercel.Production{LiveDeployment: "dpl_old", LastChange: vercel.LastChange{Kind: vercel.Rollback, From: "dpl_bad", To: "dpl_old", At: start, Status: "succeeded"}}, h.away
+	return vercel.Production{LiveDeployment: "dpl_old", LastChange: vercel.LastChange{Kind: vercel.Rollback, From: "dpl_bad", To: "dpl_old", At: testStart, Status: "succeeded"}}, r.err
 }
 
-func (h *heldBack) ListDeployments(context.Context) ([]vercel.Deployment, error) {
-	return h.builds, nil
+func (r *rolledBackApp) ListDeployments(context.Context) ([]vercel.Deployment, error) {
+	return r.builds, nil
 }
-func (h *heldBack) ListVariables(context.Context) (v vercel.Variables, err error) { return v, nil }
-func (h *heldBack) ReadBuildLog(context.Context, string) ([]string, error)        { return nil, nil }
 
-func (h *heldBack) FetchLog(context.Context, time.Time) ([]logsource.Line, bool, error) {
+func (r *rolledBackApp) ListVariables(context.Context) (v vercel.Variables, err error) { return v, nil }
+
+func (r *rolledBackApp) ReadBuildLog(context.Context, string) ([]string, error) { return nil, nil }
+
+func (r *rolledBackApp) FetchLog(context.Context, time.Time) ([]logsource.Line, bool, error) {
 	return nil, false, nil
 }
-func (*heldBack) FindBuildMigration(context.Context, string) (string, error) { return "", nil }
-func (*heldBack) WaitsForMigrations(context.Context) (bool, error)           { return false, nil }
-func (*heldBack) SetWaitForMigrations(context.Context, bool) error           { return nil }
-func (*heldBack) ReleaseDeployment(context.Context, string, []string, func() error) (r vercel.BuildRelease, err error) {
+func (*rolledBackApp) FindBuildMigration(context.Context, string) (string, error) { return "", nil }
+func (*rolledBackApp) WaitsForMigrations(context.Context) (bool, error)           { return false, nil }
+func (*rolledBackApp) SetWaitForMigrations(context.Context, bool) error           { return nil }
+func (*rolledBackApp) ReleaseDeployment(context.Context, string, []string, func() error) (r vercel.BuildRelease, err error) {
 	return r, nil
 }
 
-func (h *heldBack) ChangeProduction(context.Context, vercel.ProductionChange, func(string)) error {
+func (r *rolledBackApp) ChangeProduction(context.Context, vercel.ProductionChange, func(string)) error {
 	return nil
 }
 
-func (h *heldBack) WaitForChange(context.Context, vercel.ProductionChange, func(string)) (vercel.ChangeStatus, error) {
+func (r *rolledBackApp) WaitForChange(context.Context, vercel.ProductionChange, func(string)) (vercel.ChangeStatus, error) {
 	return vercel.ChangeDone, nil
 }
 
 // After a rollback, dbbot tells people once for each new deployment that it is not live. All of that is in one message.
-func TestADeploymentWaits(t *testing.T) {
-	n := newNights(t, func(d *BackupSettings) { d.Schedule = nil })
-	web := &heldBack{}
+func TestDeploymentsHeldBackAfterRollbackAreReportedInOneMessage(t *testing.T) {
+	n := newSchedulerFixture(t, func(d *BackupSettings) { d.Schedule = nil })
+	web := &rolledBackApp{}
 	n.Apps = []command.App{{Name: "web", Target: orders, Deployments: web}}
 	push := func(id string, minutes int) vercel.Deployment {
-		at := start.Add(time.Duration(minutes) * time.Minute)
+		at := testStart.Add(time.Duration(minutes) * time.Minute)
 		return vercel.Deployment{ID: id, CreatedAt: at, ReadyAt: at.Add(minute), State: vercel.Ready, Author: "ben", Commit: vercel.Commit{SHA: "c0ffee1234", Subject: "Fix the checkout"}}
 	}
 	web.builds = []vercel.Deployment{push("dpl_bad", -10)}
-	if said := n.ticks(t, minute); said != "" {
-		t.Errorf("the one that was rolled back: %s", said)
+	if messages := n.advanceAndTick(t, minute); messages != "" {
+		t.Errorf("messages about the deployment that was rolled back = %s, want none", messages)
 	}
 	web.builds = append([]vercel.Deployment{push("dpl_fix", 5)}, web.builds...)
-	if said := n.ticks(t, minute); !strings.HasPrefix(said, "C0ORDERS: A deployment of web waits: warning / c0ffee1 “Fix the checkout” by ben") || !strings.Contains(said, "is ready but not live") {
-		t.Errorf("%s", said)
+	if messages := n.advanceAndTick(t, minute); !strings.HasPrefix(messages, "C0ORDERS: A deployment of web waits: warning / c0ffee1 “Fix the checkout” by ben") || !strings.Contains(messages, "is ready but not live") {
+		t.Errorf("messages = %s, want that a deployment is ready but not live", messages)
 	}
-	if said := n.ticks(t, minute); said != "" {
-		t.Errorf("again: %s", said)
+	if messages := n.advanceAndTick(t, minute); messages != "" {
+		t.Errorf("messages a minute later = %s, want none", messages)
 	}
 	web.builds = append([]vercel.Deployment{push("dpl_more", 9)}, web.builds...)
-	if said := n.ticks(t, minute); !strings.HasPrefix(said, "C0ORDERS, again: ") || !strings.Contains(said, "2 deployments are waiting") {
-		t.Errorf("%s", said)
+	if messages := n.advanceAndTick(t, minute); !strings.HasPrefix(messages, "C0ORDERS, update: ") || !strings.Contains(messages, "2 deployments are waiting") {
+		t.Errorf("messages = %s, want an update with 2 waiting deployments", messages)
 	}
-	web.away = errors.New("Vercel is away")
-	if said := n.ticks(t, minute); said != "" {
-		t.Errorf("a service that is away: %s", said)
+	web.err = errors.New("Vercel is away")
+	if messages := n.advanceAndTick(t, minute); messages != "" {
+		t.Errorf("messages while Vercel is down = %s, want none", messages)
 	}
-	web.away, web.promoted = nil, start.Add(time.Hour)
+	web.err, web.promotedAt = nil, testStart.Add(time.Hour)
 	for _, clock := range []string{"the same", "another process"} { // the other process has no memory and must find the message
-		said := n.ticks(t, minute)
-		if clock == "the same" != (strings.HasPrefix(said, "C0ORDERS, again: No deployment of web is waiting: OK / Live now: c0ffee1 “Fix the checkout” since") && strings.Contains(said, "automatically again")) {
-			t.Errorf("promoted, %s: %s", clock, said)
+		messages := n.advanceAndTick(t, minute)
+		if clock == "the same" != (strings.HasPrefix(messages, "C0ORDERS, update: No deployment of web is waiting: OK / Live now: c0ffee1 “Fix the checkout” since") && strings.Contains(messages, "automatically again")) {
+			t.Errorf("%s: messages after the promotion = %s, want the update only from the first process", clock, messages)
 		}
 		n.noticeStates.Clear()
 	}

@@ -15,299 +15,299 @@ import (
 	"github.com/dbbot/dbbot/ops/alarm"
 )
 
-// wall is a Messenger that remembers all messages.
-type wall struct {
+// fakeMessenger is a Messenger that remembers all messages.
+type fakeMessenger struct {
 	bot.Messenger
-	mu      sync.Mutex
-	notes   []*note
-	shut    []string // channels of which dbbot is no member
-	refuses error    // error of every post and update
+	mu              sync.Mutex
+	messages        []*postedMessage
+	foreignChannels []string // channels of which dbbot is no member
+	err             error    // error of every post and update
 }
 
-type note struct {
+type postedMessage struct {
 	bot.MessageLocation
 	key, text string
 }
 
-func written(p bot.Post) string { return strings.ReplaceAll(p.View.FormatText(), "\n\n", " / ") }
+func formatPost(p bot.Post) string { return strings.ReplaceAll(p.View.FormatText(), "\n\n", " / ") }
 
-func (w *wall) PostMessage(_ context.Context, to bot.Destination, key string, post bot.Post) (bot.MessageLocation, error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if slices.Contains(w.shut, to.Channel) {
+func (f *fakeMessenger) PostMessage(_ context.Context, to bot.Destination, key string, post bot.Post) (bot.MessageLocation, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if slices.Contains(f.foreignChannels, to.Channel) {
 		return bot.MessageLocation{}, bot.ErrDestinationGone
 	}
-	if w.refuses != nil {
-		return bot.MessageLocation{}, w.refuses
+	if f.err != nil {
+		return bot.MessageLocation{}, f.err
 	}
-	n := &note{bot.MessageLocation{Channel: to.Channel, Timestamp: fmt.Sprintf("%d.0", len(w.notes)+1)}, key, written(post)}
-	w.notes = append(w.notes, n)
+	n := &postedMessage{bot.MessageLocation{Channel: to.Channel, Timestamp: fmt.Sprintf("%d.0", len(f.messages)+1)}, key, formatPost(post)}
+	f.messages = append(f.messages, n)
 	return n.MessageLocation, nil
 }
 
-func (w *wall) UpdateMessage(_ context.Context, at bot.MessageLocation, post bot.Post) error {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.refuses != nil {
-		return w.refuses
+func (f *fakeMessenger) UpdateMessage(_ context.Context, at bot.MessageLocation, post bot.Post) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.err != nil {
+		return f.err
 	}
-	for _, n := range w.notes {
+	for _, n := range f.messages {
 		if n.MessageLocation == at {
-			n.text = written(post)
+			n.text = formatPost(post)
 			return nil
 		}
 	}
 	return bot.ErrDestinationGone
 }
 
-func (w *wall) LocateMessage(_ context.Context, to bot.Destination, key string, since time.Time) (bot.MessageLocation, bool, error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for _, n := range slices.Backward(w.notes) { // newest first, as Slack returns a channel
-		if n.Channel == to.Channel && n.key == key && !start.Before(since) {
+func (f *fakeMessenger) LocateMessage(_ context.Context, to bot.Destination, key string, since time.Time) (bot.MessageLocation, bool, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, n := range slices.Backward(f.messages) { // newest first, as Slack returns a channel
+		if n.Channel == to.Channel && n.key == key && !testStart.Before(since) {
 			return n.MessageLocation, true, nil
 		}
 	}
 	return bot.MessageLocation{}, false, nil
 }
 
-// from returns the messages from an index on, with their current text.
-func (w *wall) from(first int) string {
+// textsFrom returns the messages from an index on, with their current text.
+func (f *fakeMessenger) textsFrom(first int) string {
 	var all []string
-	for _, n := range w.notes[first:] {
+	for _, n := range f.messages[first:] {
 		all = append(all, n.text)
 	}
 	return strings.Join(all, "\n")
 }
 
-type coordinator struct {
+type fakeCoordinator struct {
 	bot.Coordinator
-	mu   sync.Mutex
-	seen map[string]bool
-	kept map[string][]byte
+	mu          sync.Mutex
+	claimedKeys map[string]bool
+	values      map[string][]byte
 }
 
-func newCoordinator() *coordinator {
-	return &coordinator{seen: map[string]bool{}, kept: map[string][]byte{}}
+func newFakeCoordinator() *fakeCoordinator {
+	return &fakeCoordinator{claimedKeys: map[string]bool{}, values: map[string][]byte{}}
 }
 
-func (d *coordinator) TryClaimKey(_ context.Context, key string) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	defer func() { d.seen[key] = true }()
-	return !d.seen[key]
+func (f *fakeCoordinator) TryClaimKey(_ context.Context, key string) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	defer func() { f.claimedKeys[key] = true }()
+	return !f.claimedKeys[key]
 }
 
-func (d *coordinator) StoreValue(_ context.Context, token string, value []byte) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.kept[token] = value
+func (f *fakeCoordinator) StoreValue(_ context.Context, token string, value []byte) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.values[token] = value
 }
 
-func (d *coordinator) LoadValue(_ context.Context, token string) ([]byte, bool) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	value, found := d.kept[token]
+func (f *fakeCoordinator) LoadValue(_ context.Context, token string) ([]byte, bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	value, found := f.values[token]
 	return value, found
 }
 
-// process is one dbbot process. Its own database answers while away is nil.
-func process(t *testing.T, room *wall, shared *coordinator, away *error) *nights {
+// newReplica is one dbbot process. Its own database answers while *stateErr is nil.
+func newReplica(t *testing.T, messenger *fakeMessenger, shared *fakeCoordinator, stateErr *error) *schedulerFixture {
 	t.Helper()
-	n := newNights(t)
-	n.Messenger, n.Coordinator = room, shared
-	n.StateDB = func() (StateDB, error) { return n.calendar, *away }
+	n := newSchedulerFixture(t)
+	n.Messenger, n.Coordinator = messenger, shared
+	n.StateDB = func() (StateDB, error) { return n.fakeStateDB, *stateErr }
 	return n
 }
 
 // During an outage of dbbot's own database, there is one message in each channel, even with several replicas. It also shows the end of the
 // outage. After that, dbbot evaluates the alarms again.
-func TestOutage(t *testing.T) {
-	var away error
-	room, shared := &wall{}, newCoordinator()
-	replicas := []*nights{process(t, room, shared, &away), process(t, room, shared, &away)}
+func TestStateDatabaseOutageIsPostedOnceAcrossReplicas(t *testing.T) {
+	var stateErr error
+	messenger, shared := &fakeMessenger{}, newFakeCoordinator()
+	replicas := []*schedulerFixture{newReplica(t, messenger, shared, &stateErr), newReplica(t, messenger, shared, &stateErr)}
 	down := []alarm.Observation{
 		{Database: "orders", Condition: alarm.Unreachable, Problem: "orders does not answer.", Fix: "Is the server up?"},
 	}
-	looks := func(times int, down ...alarm.Observation) string {
-		before := len(room.notes)
+	runChecks := func(times int, down ...alarm.Observation) string {
+		before := len(messenger.messages)
 		for range times {
 			for _, n := range replicas {
 				n.now = n.now.Add(15 * time.Second)
 				n.RaiseAlarmsOrPostStateDBOutage(t.Context(), down)
 			}
 		}
-		return room.from(before)
+		return messenger.textsFrom(before)
 	}
-	if said := looks(2); said != "" {
-		t.Errorf("all is well: %s", said)
+	if messages := runChecks(2); messages != "" {
+		t.Errorf("messages without an outage = %s, want none", messages)
 	}
-	away = errors.New("connection refused")
-	if said := looks(1, down...); said != "" {
-		t.Errorf("one look may fail: %s", said)
+	stateErr = errors.New("connection refused")
+	if messages := runChecks(1, down...); messages != "" {
+		t.Errorf("messages after one failed check = %s, want none", messages)
 	}
-	if said := looks(5, down...); len(room.notes) != 1 || !strings.Contains(said, "orders does not answer.") || !strings.Contains(said, "approvals, changes and backups do not work") {
-		t.Errorf("one message for all: %s", said)
+	if messages := runChecks(5, down...); len(messenger.messages) != 1 || !strings.Contains(messages, "orders does not answer.") || !strings.Contains(messages, "approvals, changes and backups do not work") {
+		t.Errorf("messages = %s, want one about the outage from all replicas together", messages)
 	}
-	away = nil
-	if said := looks(1, down...); strings.Count(said, "answers again") != 1 || !strings.HasPrefix(room.from(0), "dbbot: OK / dbbot's own database answers again") {
-		t.Errorf("the end, in the message and beside it: %s\n%s", said, room.from(0))
+	stateErr = nil
+	if messages := runChecks(1, down...); strings.Count(messages, "answers again") != 1 || !strings.HasPrefix(messenger.textsFrom(0), "dbbot: OK / dbbot's own database answers again") {
+		t.Errorf("new messages = %s, all = %s, want the end in the first message and in a new one", messages, messenger.textsFrom(0))
 	}
-	if said := looks(3); said != "" || len(replicas[0].board.Open) != 0 {
-		t.Errorf("after the end: %s", said)
+	if messages := runChecks(3); messages != "" || len(replicas[0].alarms.Open) != 0 {
+		t.Errorf("messages after the end = %s, want none, and no open incident", messages)
 	}
 }
 
 // If somebody restarts all servers at night, including dbbot, the new process continues the message of the old one.
-func TestAnOutageOutlivesItsProcess(t *testing.T) {
-	for name, back := range map[string]bool{"restarted meanwhile": false, "restarted when it is over": true} {
+func TestRestartedProcessContinuesExistingOutageMessage(t *testing.T) {
+	for name, isRecovered := range map[string]bool{"restarted meanwhile": false, "restarted when it is over": true} {
 		t.Run(name, func(t *testing.T) {
-			away, room := errors.New("connection refused"), &wall{}
-			looks := func() string {
-				n := process(t, room, newCoordinator(), &away)
+			stateErr, messenger := errors.New("connection refused"), &fakeMessenger{}
+			runChecks := func() string {
+				n := newReplica(t, messenger, newFakeCoordinator(), &stateErr)
 				for range 3 {
 					n.RaiseAlarmsOrPostStateDBOutage(t.Context(), nil)
 				}
-				return room.from(0)
+				return messenger.textsFrom(0)
 			}
-			if got := looks(); !strings.HasPrefix(got, "dbbot: critical / dbbot's own database does not answer") {
-				t.Fatal(got)
+			if got := runChecks(); !strings.HasPrefix(got, "dbbot: critical / dbbot's own database does not answer") {
+				t.Fatalf("messages = %s, want one about the outage", got)
 			}
-			if !back {
-				if got := looks(); len(room.notes) != 1 {
-					t.Errorf("said again: %s", got)
+			if !isRecovered {
+				if got := runChecks(); len(messenger.messages) != 1 {
+					t.Errorf("messages after a restart = %s, want still one", got)
 				}
 			}
-			away = nil
-			if got := looks(); !strings.HasPrefix(got, "dbbot: OK / dbbot's own database answers again") || len(room.notes) != 2 {
-				t.Errorf("not over: %s", got)
+			stateErr = nil
+			if got := runChecks(); !strings.HasPrefix(got, "dbbot: OK / dbbot's own database answers again") || len(messenger.messages) != 2 {
+				t.Errorf("messages = %s, want the updated one and one about the end", got)
 			}
-			if got := looks(); len(room.notes) != 2 {
-				t.Errorf("over twice: %s", got)
+			if got := runChecks(); len(messenger.messages) != 2 {
+				t.Errorf("messages after another restart = %s, want still two", got)
 			}
 		})
 	}
 }
 
-// outing is one process during an outage, with a check every fifteen seconds.
-type outing struct {
-	*nights
-	t    *testing.T
-	room *wall
-	away error
+// outageFixture is one process during an outage, with a check every fifteen seconds.
+type outageFixture struct {
+	*schedulerFixture
+	t         *testing.T
+	messenger *fakeMessenger
+	stateErr  error
 }
 
-func newOuting(t *testing.T) *outing {
+func newOutageFixture(t *testing.T) *outageFixture {
 	t.Helper()
-	o := &outing{t: t, room: &wall{}}
-	o.nights = process(t, o.room, newCoordinator(), &o.away)
-	o.call = map[string][]string{"": {"keepers"}, "orders": {"keepers"}, "reporting": {"reporters"}}
+	o := &outageFixture{t: t, messenger: &fakeMessenger{}}
+	o.schedulerFixture = newReplica(t, o.messenger, newFakeCoordinator(), &o.stateErr)
+	o.alertGroups = map[string][]string{"": {"keepers"}, "orders": {"keepers"}, "reporting": {"reporters"}}
 	return o
 }
 
-// looks runs a number of checks, and returns the new messages.
-func (o *outing) looks(times int, down ...string) string {
+// runChecks runs a number of checks, and returns the new messages.
+func (o *outageFixture) runChecks(times int, down ...string) string {
 	o.t.Helper()
-	var sights []alarm.Observation
+	var observations []alarm.Observation
 	for _, name := range down {
-		sights = append(sights, alarm.Observation{Database: name, Condition: alarm.Unreachable, Problem: name + " does not answer."})
+		observations = append(observations, alarm.Observation{Database: name, Condition: alarm.Unreachable, Problem: name + " does not answer."})
 	}
-	before := len(o.room.notes)
+	before := len(o.messenger.messages)
 	for range times {
 		o.now = o.now.Add(15 * time.Second)
-		o.RaiseAlarmsOrPostStateDBOutage(o.t.Context(), sights)
+		o.RaiseAlarmsOrPostStateDBOutage(o.t.Context(), observations)
 	}
-	return o.room.from(before)
+	return o.messenger.textsFrom(before)
 }
 
-func (o *outing) says(said string, want ...string) {
+func (o *outageFixture) expectMessages(messages string, want ...string) {
 	o.t.Helper()
 	for _, text := range want {
-		if !strings.Contains(said, text) {
-			o.t.Errorf("%q is not in: %s", text, said)
+		if !strings.Contains(messages, text) {
+			o.t.Errorf("messages = %s, want %q in them", messages, text)
 		}
 	}
-	if len(want) == 0 && said != "" {
-		o.t.Errorf("said: %s", said)
+	if len(want) == 0 && messages != "" {
+		o.t.Errorf("messages = %s, want none", messages)
 	}
 }
 
 // dbbot mentions the people responsible, also for databases that go down later. Databases that go down together with their server cause one
 // notification.
-func TestAnOutageCallsPeople(t *testing.T) {
-	o := newOuting(t)
+func TestOutageMessageMentionsAlertGroupsOfDownDatabases(t *testing.T) {
+	o := newOutageFixture(t)
 	o.ChannelOf = func(string) string { return "C0OPS" }
-	o.away = errors.New("connection refused")
-	o.says(o.looks(2, "orders"), "orders does not answer.", "@U0ANA")
-	o.says(o.looks(1, "orders"))
-	o.says(o.looks(1, "orders", "reporting"), "🔴 reporting does not answer. @U0BEN")
-	o.says(o.looks(8, "orders", "reporting"))
-	restarted := newOuting(t)
-	restarted.ChannelOf, restarted.Messenger, restarted.room, restarted.away = o.ChannelOf, o.room, o.room, o.away
-	restarted.says(restarted.looks(8, "orders", "reporting"))
+	o.stateErr = errors.New("connection refused")
+	o.expectMessages(o.runChecks(2, "orders"), "orders does not answer.", "@U0ANA")
+	o.expectMessages(o.runChecks(1, "orders"))
+	o.expectMessages(o.runChecks(1, "orders", "reporting"), "🔴 reporting does not answer. @U0BEN")
+	o.expectMessages(o.runChecks(8, "orders", "reporting"))
+	restarted := newOutageFixture(t)
+	restarted.ChannelOf, restarted.Messenger, restarted.messenger, restarted.stateErr = o.ChannelOf, o.messenger, o.messenger, o.stateErr
+	restarted.expectMessages(restarted.runChecks(8, "orders", "reporting"))
 
-	o = newOuting(t)
+	o = newOutageFixture(t)
 	o.ChannelOf = func(string) string { return "C0OPS" }
-	o.away = errors.New("connection refused")
-	o.says(o.looks(3), "dbbot's own database does not answer.", "@U0ANA")
-	o.says(o.looks(1, "reporting"), "🔴 reporting does not answer. @U0BEN")
+	o.stateErr = errors.New("connection refused")
+	o.expectMessages(o.runChecks(3), "dbbot's own database does not answer.", "@U0ANA")
+	o.expectMessages(o.runChecks(1, "reporting"), "🔴 reporting does not answer. @U0BEN")
 
-	o = newOuting(t)
+	o = newOutageFixture(t)
 	o.ChannelOf = func(string) string { return "C0OPS" }
-	o.call["reporting"] = o.call["orders"]
-	o.away = errors.New("connection refused")
-	o.looks(2, "orders")
-	o.says(o.looks(8, "reporting", "orders"))
-	o.says(o.room.from(0), "2 databases do not answer", "@U0ANA")
+	o.alertGroups["reporting"] = o.alertGroups["orders"]
+	o.stateErr = errors.New("connection refused")
+	o.runChecks(2, "orders")
+	o.expectMessages(o.runChecks(8, "reporting", "orders"))
+	o.expectMessages(o.messenger.textsFrom(0), "2 databases do not answer", "@U0ANA")
 
-	o = newOuting(t)
+	o = newOutageFixture(t)
 	o.ChannelOf = func(string) string { return "C0OPS" }
-	o.call["reporting"] = o.call["orders"]
-	o.away = errors.New("connection refused")
-	o.looks(6, "orders")
-	o.says(o.looks(8, "reporting", "orders"), "🔴 reporting does not answer. @U0ANA")
+	o.alertGroups["reporting"] = o.alertGroups["orders"]
+	o.stateErr = errors.New("connection refused")
+	o.runChecks(6, "orders")
+	o.expectMessages(o.runChecks(8, "reporting", "orders"), "🔴 reporting does not answer. @U0ANA")
 }
 
 // If dbbot is no member of a channel, it posts in the general channel instead, including the end of the outage.
-func TestAnOutageIsHeardElsewhere(t *testing.T) {
-	o := newOuting(t)
-	o.room.shut, o.away = []string{"C0ORDERS"}, errors.New("connection refused")
-	o.says(o.looks(2, "orders"), "orders does not answer.", "dbbot cannot post this in #C0ORDERS.")
-	if o.room.notes[0].Channel != "C0" {
-		t.Errorf("in %s", o.room.notes[0].Channel)
+func TestOutageMessageFallsBackToDefaultChannel(t *testing.T) {
+	o := newOutageFixture(t)
+	o.messenger.foreignChannels, o.stateErr = []string{"C0ORDERS"}, errors.New("connection refused")
+	o.expectMessages(o.runChecks(2, "orders"), "orders does not answer.", "dbbot cannot post this in #C0ORDERS.")
+	if o.messenger.messages[0].Channel != "C0" {
+		t.Errorf("channel = %s, want C0", o.messenger.messages[0].Channel)
 	}
-	o.says(o.looks(5, "orders"))
-	o.away = nil
-	o.says(o.looks(1), "dbbot's own database answers again")
-	o.says(o.room.from(0), "dbbot: OK / dbbot's own database answers again")
+	o.expectMessages(o.runChecks(5, "orders"))
+	o.stateErr = nil
+	o.expectMessages(o.runChecks(1), "dbbot's own database answers again")
+	o.expectMessages(o.messenger.textsFrom(0), "dbbot: OK / dbbot's own database answers again")
 }
 
 // If Slack refuses a message, dbbot tries again later, so that no message shows an outage forever. The checks continue.
-func TestTheEndOfAnOutageIsSaidInTheEnd(t *testing.T) {
-	o := newOuting(t)
-	o.away = errors.New("connection refused")
-	o.looks(2, "orders", "reporting")
-	o.away, o.room.refuses = nil, &bot.RetryLaterError{Delay: time.Minute}
-	o.says(o.looks(3, "orders"))
-	if len(o.board.Open) != 1 {
-		t.Errorf("nobody looked: %+v", o.board)
+func TestEndOfOutageIsPostedLaterIfSlackRefusesAtFirst(t *testing.T) {
+	o := newOutageFixture(t)
+	o.stateErr = errors.New("connection refused")
+	o.runChecks(2, "orders", "reporting")
+	o.stateErr, o.messenger.err = nil, &bot.RetryLaterError{Delay: time.Minute}
+	o.expectMessages(o.runChecks(3, "orders"))
+	if len(o.alarms.Open) != 1 {
+		t.Errorf("alarm state = %+v, want 1 open incident", o.alarms)
 	}
-	o.says(o.room.from(0), "orders does not answer.")
-	o.room.refuses = nil
-	if said := o.looks(3); strings.Count(said, "answers again") != 2 {
-		t.Errorf("the end in both channels: %s", said)
+	o.expectMessages(o.messenger.textsFrom(0), "orders does not answer.")
+	o.messenger.err = nil
+	if messages := o.runChecks(3); strings.Count(messages, "answers again") != 2 {
+		t.Errorf("messages = %s, want the end in both channels", messages)
 	}
-	if all := o.room.from(0); strings.Contains(all, "critical") || strings.Count(all, "dbbot: OK") != 2 {
-		t.Error(all)
+	if all := o.messenger.textsFrom(0); strings.Contains(all, "critical") || strings.Count(all, "dbbot: OK") != 2 {
+		t.Errorf("messages = %s, want both outage messages updated to OK", all)
 	}
 }
 
 // If one process has ended a message, a slower one does not change it again. The next outage gets a new message.
-func TestAnEndedOutageStaysEnded(t *testing.T) {
-	room, shared := &wall{}, newCoordinator()
-	var here, there error
-	replicas := []*nights{process(t, room, shared, &here), process(t, room, shared, &there)}
-	looks := func(times int) {
+func TestSlowerReplicaDoesNotReopenEndedOutageMessage(t *testing.T) {
+	messenger, shared := &fakeMessenger{}, newFakeCoordinator()
+	var firstErr, secondErr error
+	replicas := []*schedulerFixture{newReplica(t, messenger, shared, &firstErr), newReplica(t, messenger, shared, &secondErr)}
+	runChecks := func(times int) {
 		for range times {
 			for _, n := range replicas {
 				n.now = n.now.Add(15 * time.Second)
@@ -315,63 +315,63 @@ func TestAnEndedOutageStaysEnded(t *testing.T) {
 			}
 		}
 	}
-	here, there = errors.New("connection refused"), errors.New("connection refused")
-	looks(4)
-	for _, late := range []*error{&there, &here} {
-		here, there = nil, nil
+	firstErr, secondErr = errors.New("connection refused"), errors.New("connection refused")
+	runChecks(4)
+	for _, late := range []*error{&secondErr, &firstErr} {
+		firstErr, secondErr = nil, nil
 		*late = errors.New("no route to host")
-		looks(3)
-		if all := room.from(0); strings.Contains(all, "critical") || strings.Count(all, "answers again") != len(room.notes) {
-			t.Errorf("it was over: %s", all)
+		runChecks(3)
+		if all := messenger.textsFrom(0); strings.Contains(all, "critical") || strings.Count(all, "answers again") != len(messenger.messages) {
+			t.Errorf("messages while one replica still fails = %s, want all to show the end", all)
 		}
-		ended := room.from(0)
-		here, there = nil, nil
-		looks(2)
-		if room.from(0) != ended { // a process that sees the end later must not change the time
-			t.Errorf("said anew: %s, after %s", room.from(0), ended)
+		ended := messenger.textsFrom(0)
+		firstErr, secondErr = nil, nil
+		runChecks(2)
+		if messenger.textsFrom(0) != ended { // a process that sees the end later must not change the time
+			t.Errorf("messages = %s, want them unchanged: %s", messenger.textsFrom(0), ended)
 		}
-		if all := room.from(0); strings.Contains(all, "critical") || strings.Count(all, "answers again") != len(room.notes) {
-			t.Errorf("it is over: %s", all)
+		if all := messenger.textsFrom(0); strings.Contains(all, "critical") || strings.Count(all, "answers again") != len(messenger.messages) {
+			t.Errorf("messages = %s, want all to show the end", all)
 		}
-		here, there = errors.New("connection refused"), errors.New("connection refused")
-		before := len(room.notes)
-		looks(4)
-		if said := room.from(before); len(room.notes) != before+1 || !strings.Contains(said, "critical") {
-			t.Errorf("the next outage: %s", said)
+		firstErr, secondErr = errors.New("connection refused"), errors.New("connection refused")
+		before := len(messenger.messages)
+		runChecks(4)
+		if messages := messenger.textsFrom(before); len(messenger.messages) != before+1 || !strings.Contains(messages, "critical") {
+			t.Errorf("messages about the next outage = %s, want one new critical message", messages)
 		}
 	}
 }
 
 // The message shows the error of dbbot's own database and what to do, not the errors that wrap it.
-func TestWhyAnOutageIs(t *testing.T) {
-	o := newOuting(t)
-	o.away = &ops.Error{
+func TestOutageMessageShowsStateDatabaseErrorWithoutItsCause(t *testing.T) {
+	o := newOutageFixture(t)
+	o.stateErr = &ops.Error{
 		Message: "Nothing can be changed at the moment. It refused the password.",
 		Cause:   &ops.Error{Message: "dbbot's own database refused the password.", Hint: "Correct it in state.url.", Cause: errors.New("for swordfish")},
 	}
-	said := o.looks(4)
-	o.says(said, "dbbot: critical / dbbot's own database refused the password. Correct it in state.url. Until it recovers, approvals")
-	if strings.Contains(said, "swordfish") {
-		t.Error(said)
+	messages := o.runChecks(4)
+	o.expectMessages(messages, "dbbot: critical / dbbot's own database refused the password. Correct it in state.url. Until it recovers, approvals")
+	if strings.Contains(messages, "swordfish") {
+		t.Errorf("messages = %s, want them without the cause", messages)
 	}
 }
 
 // A database that answers but cannot store anything counts as an outage, too. The message shows its own error.
-func TestWhatCannotBeKeptIsHeard(t *testing.T) {
-	o := newOuting(t)
-	o.full = &ops.Error{Message: "dbbot's own database has no disk space left."}
-	o.says(o.looks(4))
-	o.says(o.looks(1, "orders"))
-	o.says(o.looks(1, "orders"), "orders does not answer.", "@U0ANA", "dbbot's own database has no disk space left.")
-	o.says(o.looks(5, "orders"))
-	o.away = &ops.Error{Message: "dbbot's own database is being restarted."}
-	o.looks(1, "orders")
-	o.away = nil
-	o.says(o.looks(2, "orders")) // reads work again, but the disk is still full
-	o.looks(1)                   // the same without other problems
-	o.full = nil
-	o.says(o.looks(1, "orders"), "dbbot's own database answers again")
-	if len(o.board.Open) != 1 {
-		t.Errorf("nothing was kept: %+v", o.board)
+func TestStateDatabaseThatCannotWriteIsReportedAsOutage(t *testing.T) {
+	o := newOutageFixture(t)
+	o.updateAlarmsErr = &ops.Error{Message: "dbbot's own database has no disk space left."}
+	o.expectMessages(o.runChecks(4))
+	o.expectMessages(o.runChecks(1, "orders"))
+	o.expectMessages(o.runChecks(1, "orders"), "orders does not answer.", "@U0ANA", "dbbot's own database has no disk space left.")
+	o.expectMessages(o.runChecks(5, "orders"))
+	o.stateErr = &ops.Error{Message: "dbbot's own database is being restarted."}
+	o.runChecks(1, "orders")
+	o.stateErr = nil
+	o.expectMessages(o.runChecks(2, "orders")) // reads work again, but the disk is still full
+	o.runChecks(1)                             // the same without other problems
+	o.updateAlarmsErr = nil
+	o.expectMessages(o.runChecks(1, "orders"), "dbbot's own database answers again")
+	if len(o.alarms.Open) != 1 {
+		t.Errorf("alarm state = %+v, want 1 open incident", o.alarms)
 	}
 }

@@ -11,26 +11,26 @@ import (
 	"github.com/dbbot/dbbot/ops/approval"
 )
 
-// pendingMigration returns a request that waits for an approval.
-func (n *nights) pendingMigration(t *testing.T) approval.Request {
+// addPendingMigration returns a request that waits for an approval.
+func (s *schedulerFixture) addPendingMigration(t *testing.T) approval.Request {
 	t.Helper()
 	r := approval.Request{
 		IdempotencyKey: "ana", Command: "migrate up", EncodedCall: "migrate up orders", Risk: ops.RiskChange, Target: orders,
-		DatabaseIdentity: planned.DatabaseIdentity, Plan: planned.Plan, Requester: ops.PersonID{Team: team, User: "U0ANA"},
+		DatabaseIdentity: backupPlan.DatabaseIdentity, Plan: backupPlan.Plan, Requester: ops.PersonID{Team: testTeam, User: "U0ANA"},
 		Conversation:      approval.Conversation{Channel: "C0ORDERS"},
 		RequiredApprovals: approval.RequiredApprovals{Groups: []string{"keepers"}, Count: 1, Timeout: time.Hour},
 	}
 	r.Digest = approval.Digest(r.Command, r.DatabaseIdentity, r.Plan)
-	q, created, err := n.CreateRequest(t.Context(), func(now time.Time) (approval.Transition, error) { return approval.NewRequest(r, now) })
+	q, created, err := s.CreateRequest(t.Context(), func(now time.Time) (approval.Transition, error) { return approval.NewRequest(r, now) })
 	if err != nil || !created {
-		t.Fatal(created, err)
+		t.Fatalf("CreateRequest = %t, %v, want a new request", created, err)
 	}
 	return q
 }
 
-// onCard returns what the card says about the rehearsal.
-func (n *nights) onCard(r approval.Request) string {
-	card, _ := n.FindCard(context.Background(), r.ID)
+// rehearsalTextOnCard returns what the card says about the rehearsal.
+func (s *schedulerFixture) rehearsalTextOnCard(r approval.Request) string {
+	card, _ := s.FindCard(context.Background(), r.ID)
 	rehearsal := bot.ParseCardSupplement(card.Body).Rehearsal
 	if rehearsal == nil {
 		return "nothing"
@@ -38,15 +38,15 @@ func (n *nights) onCard(r approval.Request) string {
 	return rehearsal.Section.Summary.String()
 }
 
-func TestRehearsalsOnRows(t *testing.T) {
-	n := newNights(t, func(d *BackupSettings) { d.Schedule = nil })
+func TestInterruptedRowRehearsalIsRepeatedButCompletedOneIsNot(t *testing.T) {
+	n := newSchedulerFixture(t, func(d *BackupSettings) { d.Schedule = nil })
 	count, isStopping, duringRehearsal := 0, true, ""
-	r := n.pendingMigration(t)
+	r := n.addPendingMigration(t)
 	n.RowRehearsals = RowRehearsals{
 		CanRehearse: func(q approval.Request) bool { return q.Command == "migrate up" },
 		Rehearse: func(context.Context, approval.Request) (answer.Section, bool) {
 			count++
-			duringRehearsal = n.onCard(r)
+			duringRehearsal = n.rehearsalTextOnCard(r)
 			return answer.Section{Summary: answer.PlainText("3.2 s")}, !isStopping
 		},
 	}
@@ -61,32 +61,32 @@ func TestRehearsalsOnRows(t *testing.T) {
 	// The process stops during the rehearsal. Another one repeats it when the lease has expired.
 	n.QueueRowRehearsal(r)
 	rehearseQueued()
-	n.ticks(t, minute)
+	n.advanceAndTick(t, minute)
 	rehearseQueued()
-	if count != 1 || duringRehearsal != "dbbot is trying it." || n.onCard(r) != duringRehearsal {
-		t.Errorf("%d rehearsals, %q, then %q", count, duringRehearsal, n.onCard(r))
+	if count != 1 || duringRehearsal != "dbbot is trying it." || n.rehearsalTextOnCard(r) != duringRehearsal {
+		t.Errorf("rehearsals = %d, card = %q, then %q, want 1 that stays in progress", count, duringRehearsal, n.rehearsalTextOnCard(r))
 	}
 	isStopping = false
-	n.ticks(t, 2*minute)
+	n.advanceAndTick(t, 2*minute)
 	rehearseQueued()
-	if count != 2 || n.onCard(r) != "3.2 s" {
-		t.Errorf("%d rehearsals, then %q", count, n.onCard(r))
+	if count != 2 || n.rehearsalTextOnCard(r) != "3.2 s" {
+		t.Errorf("rehearsals = %d, card = %q, want 2 and the result", count, n.rehearsalTextOnCard(r))
 	}
-	n.ticks(t, 10*minute)
+	n.advanceAndTick(t, 10*minute)
 	n.QueueRowRehearsal(r)
 	rehearseQueued()
 	if count != 2 {
-		t.Error("a rehearsal that is complete is repeated")
+		t.Errorf("rehearsals = %d, want 2: a complete one is not repeated", count)
 	}
 }
 
-func TestDecidedRequestsAreNotRehearsed(t *testing.T) {
-	n := newNights(t, func(d *BackupSettings) { d.Schedule = nil })
-	r := n.pendingMigration(t)
+func TestWithdrawnRequestIsNotRehearsed(t *testing.T) {
+	n := newSchedulerFixture(t, func(d *BackupSettings) { d.Schedule = nil })
+	r := n.addPendingMigration(t)
 	n.RowRehearsals = RowRehearsals{
 		CanRehearse: func(approval.Request) bool { return true },
 		Rehearse: func(context.Context, approval.Request) (answer.Section, bool) {
-			t.Error("it was rehearsed")
+			t.Error("Rehearse was called, want no rehearsal of a withdrawn request")
 			return answer.Section{}, true
 		},
 	}
@@ -97,7 +97,7 @@ func TestDecidedRequestsAreNotRehearsed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := n.rehearseAndUpdateCard(t.Context(), <-n.queuedRehearsals); err != nil || n.onCard(r) != "nothing" {
-		t.Errorf("%v, %q", err, n.onCard(r))
+	if err := n.rehearseAndUpdateCard(t.Context(), <-n.queuedRehearsals); err != nil || n.rehearsalTextOnCard(r) != "nothing" {
+		t.Errorf("error = %v, card = %q, want nil and nothing", err, n.rehearsalTextOnCard(r))
 	}
 }

@@ -12,10 +12,10 @@ import (
 )
 
 // People are told once that a build is live, when visitors get it and not when dbbot no longer holds it back.
-func TestReleasesAreAnnouncedWhenTheyAreLive(t *testing.T) {
-	n := newNights(t, func(d *BackupSettings) { d.Schedule = nil })
+func TestHeldReleaseIsAnnouncedOnceWhenItGoesLive(t *testing.T) {
+	n := newSchedulerFixture(t, func(d *BackupSettings) { d.Schedule = nil })
 	var outcome releases.ReleaseOutcome
-	n.Apps = []command.App{{Name: "web", Target: orders, Deployments: &heldBack{}, ReleaseAfterMigrations: true}}
+	n.Apps = []command.App{{Name: "web", Target: orders, Deployments: &rolledBackApp{}, ReleaseAfterMigrations: true}}
 	n.MergedMigrations = MergedMigrations{
 		ReleaseApp: func(context.Context, command.App, func(vercel.Deployment) error) (releases.ReleaseOutcome, error) {
 			return outcome, nil
@@ -31,7 +31,7 @@ func TestReleasesAreAnnouncedWhenTheyAreLive(t *testing.T) {
 		{"it waits for its migrations", releases.ReleaseOutcome{Live: build("dpl_0"), WaitingIDs: []string{"dpl_1"}}, ""},
 		{"Vercel holds it back", releases.ReleaseOutcome{Live: build("dpl_0"), Released: build("dpl_1")}, ""},
 		{"Vercel holds it back for long", releases.ReleaseOutcome{Live: build("dpl_0"), Released: build("dpl_1"), Blocked: build("dpl_1"), BlockedReason: "Vercel waits."}, "dpl_1 is not live. Vercel waits."},
-		{"still", releases.ReleaseOutcome{Live: build("dpl_0"), Released: build("dpl_1"), Blocked: build("dpl_1"), BlockedReason: "Vercel waits."}, ""},
+		{"it is still held back", releases.ReleaseOutcome{Live: build("dpl_0"), Released: build("dpl_1"), Blocked: build("dpl_1"), BlockedReason: "Vercel waits."}, ""},
 		{"it is live", releases.ReleaseOutcome{Live: build("dpl_1")}, "dpl_1 is live. Its migrations ran first."},
 		{"it stays live", releases.ReleaseOutcome{Live: build("dpl_1")}, ""},
 		{"without migrations", releases.ReleaseOutcome{Live: build("dpl_2"), Released: build("dpl_2")}, ""},
@@ -39,8 +39,8 @@ func TestReleasesAreAnnouncedWhenTheyAreLive(t *testing.T) {
 		{"somebody forces it", releases.ReleaseOutcome{Live: build("dpl_3")}, ""},
 	} {
 		outcome = tt.outcome
-		if said := n.ticks(t, minute); (said == "") != (tt.want == "") || !strings.Contains(said, tt.want) {
-			t.Errorf("%s: %q", tt.name, said)
+		if messages := n.advanceAndTick(t, minute); (messages == "") != (tt.want == "") || !strings.Contains(messages, tt.want) {
+			t.Errorf("%s: messages = %q, want %q", tt.name, messages, tt.want)
 		}
 	}
 }

@@ -20,20 +20,20 @@ import (
 )
 
 // dbbot stores a reading every half hour and after a change, and tells people half an hour after the change what has become slower.
-func TestSlowerStatementsAreReported(t *testing.T) {
+func TestStatementsSlowerAfterMigrationAreReportedOnCardAndInThread(t *testing.T) {
 	for _, tt := range []struct {
-		name       string
-		hasOthers  bool // other checks have data
-		isSlower   bool
-		hasProblem bool // other checks have found a problem
-		card, said string
+		name           string
+		hasOthers      bool // other checks have data
+		isSlower       bool
+		hasProblem     bool // other checks have found a problem
+		card, messages string
 	}{
 		{"nothing", true, false, false, "Since then: no new errors", ""},
-		{"slower", true, true, false, "Since then: warning, 2 statements are slower", "C0ORDERS, aloud in the thread: 2 statements are slower"},
-		{"slower, and nothing else is known", false, true, false, "Since then: warning, 2 statements are slower", "C0ORDERS, aloud in the thread: 2 statements are slower"},
-		{"slower, and errors", true, true, true, "Since then: critical, 7 new errors|  2 statements are slower", "C0ORDERS, again: 7 new errors / Slower statements: warning\n  2 statements are slower"},
+		{"slower", true, true, false, "Since then: warning, 2 statements are slower", "C0ORDERS, thread reply: 2 statements are slower"},
+		{"slower, and nothing else is known", false, true, false, "Since then: warning, 2 statements are slower", "C0ORDERS, thread reply: 2 statements are slower"},
+		{"slower, and errors", true, true, true, "Since then: critical, 7 new errors|  2 statements are slower", "C0ORDERS, update: 7 new errors / Slower statements: warning\n  2 statements are slower"},
 	} {
-		n := newNights(t, func(d *BackupSettings) { d.Schedule = nil })
+		n := newSchedulerFixture(t, func(d *BackupSettings) { d.Schedule = nil })
 		n.Databases[1].OnlyOnRequest = true
 		n.FollowUp = func(context.Context, approval.Request, alarm.State) (f incidents.FollowUp, ok bool) {
 			f.CardSection = answer.Section{Title: incidents.FollowUpTitle, Summary: answer.PlainText("no new errors")}
@@ -50,36 +50,38 @@ func TestSlowerStatementsAreReported(t *testing.T) {
 		n.FindSlowerStatements = func(_ context.Context, r incidents.DatabaseChange, history []trend.StatementReading, now time.Time) (answer.View, bool) {
 			compared++
 			if after := now.Sub(r.EndedAt); len(history) < 2 || !history[0].At.Before(r.StartedAt) || history[1].At.Before(r.EndedAt) || after != incidents.FollowUpDuration {
-				t.Errorf("%s: compares %d readings after %s", tt.name, len(history), after)
+				t.Errorf("%s: got %d readings after %s, want one before and one after the change, after %s",
+					tt.name, len(history), after, incidents.FollowUpDuration)
 			}
 			return answer.View{Lead: answer.PlainText("2 statements are slower")}, tt.isSlower
 		}
-		n.ticks(t, 20*minute)
+		n.advanceAndTick(t, 20*minute)
 		n.now = n.now.Add(minute)
-		id := n.migrated(t, "ana migrates")
-		said := ""
+		id := n.addFinishedMigration(t, "ana migrates")
+		messages := ""
 		for range 31 {
-			if news := n.ticks(t, minute); news != "" {
-				said = news
+			if posted := n.advanceAndTick(t, minute); posted != "" {
+				messages = posted
 			}
 		}
-		if compared != 1 || len(n.costs["reporting"]) != 0 {
-			t.Errorf("%s: compared %d times, and %d readings of a database that sleeps", tt.name, compared, len(n.costs["reporting"]))
+		if compared != 1 || len(n.statementReadings["reporting"]) != 0 {
+			t.Errorf("%s: comparisons = %d, readings of the suspended database = %d, want 1 and 0",
+				tt.name, compared, len(n.statementReadings["reporting"]))
 		}
-		section := bot.ParseCardSupplement(n.below[id]).Section
+		section := bot.ParseCardSupplement(n.supplements[id]).Section
 		card := (&answer.View{Parts: []answer.Part{{Section: &section}}}).FormatText()
 		if card = strings.ReplaceAll(strings.TrimSpace(card), "\n", "|"); card != tt.card {
-			t.Errorf("%s: the card says %q", tt.name, card)
+			t.Errorf("%s: card = %q, want %q", tt.name, card, tt.card)
 		}
-		if said != tt.said {
-			t.Errorf("%s: said %q", tt.name, said)
+		if messages != tt.messages {
+			t.Errorf("%s: last message = %q, want %q", tt.name, messages, tt.messages)
 		}
 	}
 }
 
 // A database without the extension is read again only for a few minutes after a change, so that dbbot does not keep it awake.
-func TestUnreadableStatementCosts(t *testing.T) {
-	n := newNights(t, func(d *BackupSettings) { d.Schedule = nil })
+func TestFailedStatementReadingIsRetriedOnlyBriefly(t *testing.T) {
+	n := newSchedulerFixture(t, func(d *BackupSettings) { d.Schedule = nil })
 	n.FollowUp = func(context.Context, approval.Request, alarm.State) (f incidents.FollowUp, ok bool) { return f, false }
 	readCount := 0
 	n.Databases = n.Databases[:1]
@@ -88,19 +90,19 @@ func TestUnreadableStatementCosts(t *testing.T) {
 		readCount++
 		return r, errors.New("the extension is missing")
 	}
-	n.migrated(t, "ana migrates")
-	said := ""
+	n.addFinishedMigration(t, "ana migrates")
+	messages := ""
 	for range 60 {
-		said += n.ticks(t, minute)
+		messages += n.advanceAndTick(t, minute)
 	}
-	if got := fmt.Sprint(readCount, " ", said); got != "4 " {
-		t.Errorf("reads and messages: %s", got)
+	if got := fmt.Sprint(readCount, " ", messages); got != "4 " {
+		t.Errorf("reads and messages = %s, want 4 reads and no message", got)
 	}
 }
 
 // An hour after an index was built, dbbot says once whether it helps. The index is no new change for which a migration is no longer checked.
-func TestBuiltIndexIsChecked(t *testing.T) {
-	n := newNights(t, func(d *BackupSettings) { d.Schedule = nil })
+func TestEffectOfNewIndexIsReportedOnceAfterAnHour(t *testing.T) {
+	n := newSchedulerFixture(t, func(d *BackupSettings) { d.Schedule = nil })
 	checks := 0
 	n.FollowUp = func(context.Context, approval.Request, alarm.State) (f incidents.FollowUp, ok bool) {
 		checks++
@@ -108,57 +110,57 @@ func TestBuiltIndexIsChecked(t *testing.T) {
 	}
 	n.DescribeIndexEffect = func(_ context.Context, r approval.Request, history []trend.StatementReading, now time.Time) answer.Text {
 		if now.Sub(r.EndedAt) < time.Hour || len(history) == 0 {
-			t.Errorf("compares %d readings after %s", len(history), now.Sub(r.EndedAt))
+			t.Errorf("got %d readings after %s, want some after at least an hour", len(history), now.Sub(r.EndedAt))
 		}
 		return answer.PlainText("The index helped.")
 	}
-	n.migrated(t, "ana migrates")
-	n.ticks(t, minute)
-	id := n.ran(t, "ana builds", ops.CommandCall{Path: "run", Args: ops.Args{"statement": "create index concurrently on orders (note)", "database": "orders"}})
-	n.ran(t, "ana updates", ops.CommandCall{Path: "run", Args: ops.Args{"statement": "UPDATE orders SET note = ''", "database": "orders"}})
-	said := ""
+	n.addFinishedMigration(t, "ana migrates")
+	n.advanceAndTick(t, minute)
+	id := n.addFinishedRequest(t, "ana builds", ops.CommandCall{Path: "run", Args: ops.Args{"statement": "create index concurrently on orders (note)", "database": "orders"}})
+	n.addFinishedRequest(t, "ana updates", ops.CommandCall{Path: "run", Args: ops.Args{"statement": "UPDATE orders SET note = ''", "database": "orders"}})
+	messages := ""
 	for range 85 {
-		said += n.ticks(t, minute)
+		messages += n.advanceAndTick(t, minute)
 	}
-	if said != "C0ORDERS, aloud in the thread: The index helped." || checks != len(followUpTimes) {
-		t.Errorf("%d checks of the migration, said %q", checks, said)
+	if messages != "C0ORDERS, thread reply: The index helped." || checks != len(followUpTimes) {
+		t.Errorf("checks = %d, messages = %q, want %d and that the index helped", checks, messages, len(followUpTimes))
 	}
-	if card := bot.ParseCardSupplement(n.below[id]).Section.Summary.String(); card != "The index helped." {
-		t.Errorf("the card says %q", card)
+	if card := bot.ParseCardSupplement(n.supplements[id]).Section.Summary.String(); card != "The index helped." {
+		t.Errorf("card = %q, want that the index helped", card)
 	}
 }
 
 // A release without a request has no card, so its report is a notice. If a migration ran for the release, the migration's card has the report.
-func TestSlowerSinceARelease(t *testing.T) {
+func TestStatementsSlowerAfterReleaseAreReportedAsNoticeOrOnMigrationCard(t *testing.T) {
 	for _, isMigrated := range []bool{false, true} {
-		n := newNights(t, func(d *BackupSettings) { d.Schedule = nil })
+		n := newSchedulerFixture(t, func(d *BackupSettings) { d.Schedule = nil })
 		n.FollowUp = func(context.Context, approval.Request, alarm.State) (f incidents.FollowUp, ok bool) { return f, false }
 		n.FindSlowerStatements = func(_ context.Context, change incidents.DatabaseChange, _ []trend.StatementReading, _ time.Time) (answer.View, bool) {
 			return answer.View{Lead: answer.Textf("1 statement is slower since %v", change.Name)}, true
 		}
-		n.ticks(t, minute)
+		n.advanceAndTick(t, minute)
 		if isMigrated {
-			n.migrated(t, "ana migrates")
+			n.addFinishedMigration(t, "ana migrates")
 		}
 		live := vercel.Deployment{ID: "dpl_old", CreatedAt: n.now.Add(-minute), ReadyAt: n.now.Add(minute), State: vercel.Ready, Commit: vercel.Commit{SHA: "c0ffee1234"}}
-		n.Apps = []command.App{{Name: "web", Target: orders, Deployments: &heldBack{builds: []vercel.Deployment{live}, promoted: live.ReadyAt}}}
-		said := ""
+		n.Apps = []command.App{{Name: "web", Target: orders, Deployments: &rolledBackApp{builds: []vercel.Deployment{live}, promotedAt: live.ReadyAt}}}
+		messages := ""
 		for range 70 {
-			said += n.ticks(t, minute)
+			messages += n.advanceAndTick(t, minute)
 		}
 		want := "C0ORDERS: Slower since a release of web: warning / 1 statement is slower since c0ffee1"
 		if isMigrated {
-			want = "C0ORDERS, aloud in the thread: 1 statement is slower since #1"
+			want = "C0ORDERS, thread reply: 1 statement is slower since #1"
 		}
-		if said != want {
-			t.Errorf("migrated: %v, said %q", isMigrated, said)
+		if messages != want {
+			t.Errorf("migrated = %t: messages = %q, want %q", isMigrated, messages, want)
 		}
 	}
 }
 
 // If the next change follows soon, dbbot compares only the time until then, so that each change has its own report.
-func TestSlowerUntilTheNextChange(t *testing.T) {
-	n := newNights(t, func(d *BackupSettings) { d.Schedule = nil })
+func TestStatementComparisonEndsAtTheNextChange(t *testing.T) {
+	n := newSchedulerFixture(t, func(d *BackupSettings) { d.Schedule = nil })
 	n.FollowUp = func(context.Context, approval.Request, alarm.State) (f incidents.FollowUp, ok bool) { return f, false }
 	var compared []string
 	n.FindSlowerStatements = func(_ context.Context, change incidents.DatabaseChange, history []trend.StatementReading, _ time.Time) (view answer.View, found bool) {
@@ -168,19 +170,19 @@ func TestSlowerUntilTheNextChange(t *testing.T) {
 		}
 		compared = append(compared, fmt.Sprintf("%s until %s", change.Name.Text, until))
 		if last := history[len(history)-1].At; last.Before(change.EndedAt.Add(5 * minute)) {
-			t.Errorf("%s: the last reading is from %s", change.Name.Text, last)
+			t.Errorf("%s: last reading at %s, want at least 5 minutes after the change", change.Name.Text, last)
 		}
 		return view, false
 	}
-	n.migrated(t, "first")
+	n.addFinishedMigration(t, "first")
 	for range 12 {
-		n.ticks(t, minute)
+		n.advanceAndTick(t, minute)
 	}
-	n.migrated(t, "second")
+	n.addFinishedMigration(t, "second")
 	for range 40 {
-		n.ticks(t, minute)
+		n.advanceAndTick(t, minute)
 	}
 	if got := strings.Join(compared, ", "); got != "#1 until 12m0s, #2 until now" {
-		t.Errorf("compared %s", got)
+		t.Errorf("comparisons = %s, want #1 until 12m0s, #2 until now", got)
 	}
 }

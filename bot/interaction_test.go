@@ -14,45 +14,45 @@ import (
 	"github.com/dbbot/dbbot/ops"
 )
 
-const tooLate = "only U0ANA: “status” did not answer in three seconds. Try again in a moment. To see what does not answer: /db ping"
+const timeoutReply = "only U0ANA: “status” did not answer in three seconds. Try again in a moment. To see what does not answer: /db ping"
 
 // However a command hangs, the person gets an answer within three seconds, with everything that the command has found by then.
-func TestAnAnswerComesInThreeSeconds(t *testing.T) {
+func TestHangingQuestionGetsReplyWithinThreeSeconds(t *testing.T) {
 	tests := []struct {
 		name   string
 		answer func(release chan struct{}) func(context.Context) (answer.View, error)
 		want   string
 	}{
-		{"stops in time and gives what it knows", func(chan struct{}) func(context.Context) (answer.View, error) {
+		{"returns a partial result in time", func(chan struct{}) func(context.Context) (answer.View, error) {
 			return func(ctx context.Context) (answer.View, error) {
 				<-ctx.Done()
 				return answer.View{Lead: answer.PlainText("half of it")}, nil
 			}
 		}, "only U0ANA: half of it"},
-		{"stops in time and gives up", func(chan struct{}) func(context.Context) (answer.View, error) {
+		{"returns an error in time", func(chan struct{}) func(context.Context) (answer.View, error) {
 			return func(ctx context.Context) (answer.View, error) { <-ctx.Done(); return answer.View{}, ctx.Err() }
-		}, tooLate},
+		}, timeoutReply},
 		{"never stops", func(release chan struct{}) func(context.Context) (answer.View, error) {
 			return func(context.Context) (answer.View, error) { <-release; return answer.View{}, nil }
-		}, tooLate},
+		}, timeoutReply},
 	}
 	for _, tt := range tests {
 		synctest.Test(t, func(t *testing.T) {
-			w, release := newWorld(t), make(chan struct{})
+			w, release := newBotFixture(t), make(chan struct{})
 			defer close(release)
 			response := tt.answer(release)
 			w.answer = func(ctx context.Context, _ command.Asker, _ []ops.Target) (answer.View, error) { return response(ctx) }
-			begun := time.Now()
-			same(t, tt.name, w.says("U0ANA", "status"), tt.want)
-			if took := time.Since(begun); took >= 3*time.Second { // a bubble's clock: exact
-				t.Errorf("%s: took %s", tt.name, took)
+			startedAt := time.Now()
+			expectEqual(t, tt.name, w.askQuestion("U0ANA", "status"), tt.want)
+			if took := time.Since(startedAt); took >= 3*time.Second { // the clock of synctest: exact
+				t.Errorf("%s: took %s, want less than 3s", tt.name, took)
 			}
 		})
 	}
 }
 
 // The time in the queue is part of the three seconds.
-func TestWaitingForATurnCounts(t *testing.T) {
+func TestTimeInQueueCountsTowardsAnswerTimeout(t *testing.T) {
 	tests := []struct {
 		name   string
 		waited time.Duration
@@ -65,75 +65,75 @@ func TestWaitingForATurnCounts(t *testing.T) {
 	}
 	for _, tt := range tests {
 		synctest.Test(t, func(t *testing.T) {
-			w := newWorld(t)
+			w := newBotFixture(t)
 			w.answer = func(ctx context.Context, _ command.Asker, _ []ops.Target) (answer.View, error) {
 				<-ctx.Done()
 				return answer.View{Lead: answer.PlainText("half of it")}, nil
 			}
 			typed := time.Now()
-			time.Sleep(tt.waited) // a bubble's clock
-			w.AnswerQuestionPrivately(t.Context(), Invocation{IdempotencyKey: "1", Who: id("U0ANA"), Text: "status", ReceivedAt: typed})
-			same(t, tt.name, w.chat.since(), tt.want)
+			time.Sleep(tt.waited) // the clock of synctest
+			w.AnswerQuestionPrivately(t.Context(), Invocation{IdempotencyKey: "1", Who: personID("U0ANA"), Text: "status", ReceivedAt: typed})
+			expectEqual(t, tt.name, w.responder.takeMessages(), tt.want)
 			if took := time.Since(typed); took >= max(3*time.Second, tt.waited+time.Millisecond) {
-				t.Errorf("%s: took %s", tt.name, took)
+				t.Errorf("%s: took %s, want less than 3s, or no time after the queue", tt.name, took)
 			}
 		})
 	}
 }
 
 // If reading took all of the time, the answer is still stored, so that its buttons work.
-func TestALateAnswerKeepsItsButtons(t *testing.T) {
+func TestButtonsWorkAfterQuestionUsedAllItsTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := newBotFixture(t)
 		w.answer = func(ctx context.Context, _ command.Asker, _ []ops.Target) (answer.View, error) {
 			<-ctx.Done()
 			return answer.View{Lead: answer.PlainText("half of it"), Buttons: []answer.Button{{Name: answer.Refresh}}}, nil
 		}
-		same(t, "ana asks", w.says("U0ANA", "status"), "only U0ANA: half of it [Refresh]")
-		same(t, "and again", w.clicks("U0ANA", "refresh"), "message 1.1: half of it [Refresh]")
+		expectEqual(t, "ana asks", w.askQuestion("U0ANA", "status"), "only U0ANA: half of it [Refresh]")
+		expectEqual(t, "and again", w.pressLastButton("U0ANA", "refresh"), "message 1.1: half of it [Refresh]")
 	})
 }
 
 // The number of answers that never end is limited. If it is reached, dbbot says that it is busy until one of them has ended.
-func TestAnswersThatNeverEndAreBounded(t *testing.T) {
+func TestBotRepliesBusyWhileTooManyQuestionsHang(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, release := newWorld(t), make(chan struct{})
+		w, release := newBotFixture(t), make(chan struct{})
 		quick := w.answer
 		w.answer = func(context.Context, command.Asker, []ops.Target) (answer.View, error) {
 			<-release
 			return answer.View{}, nil
 		}
 		for range maxConcurrentAnswers {
-			go w.AnswerQuestionPrivately(t.Context(), Invocation{IdempotencyKey: ops.NewReference(), Who: id("U0ANA"), Text: "status", ReceivedAt: time.Now()})
+			go w.AnswerQuestionPrivately(t.Context(), Invocation{IdempotencyKey: ops.NewReference(), Who: personID("U0ANA"), Text: "status", ReceivedAt: time.Now()})
 		}
 		time.Sleep(10 * time.Second)
 		synctest.Wait()
-		w.chat.since()
+		w.responder.takeMessages()
 		w.answer = quick
-		same(t, "one more", w.says("U0BEN", "status"),
+		expectEqual(t, "one more", w.askQuestion("U0BEN", "status"),
 			"only U0BEN: dbbot is busy: 64 questions are waiting for an answer. Try again in a moment. If this continues, find the database that hangs with /db ping.")
 		close(release)
 		synctest.Wait()
-		same(t, "afterwards", w.says("U0BEN", "status"), "only U0BEN: look 1 / orders and reporting [Refresh] [Share]")
+		expectEqual(t, "afterwards", w.askQuestion("U0BEN", "status"), "only U0BEN: look 1 / orders and reporting [Refresh] [Share]")
 	})
 }
 
-func TestAStopIsSaid(t *testing.T) {
-	w := newWorld(t)
+func TestShutdownDuringQuestionTellsUserToRetry(t *testing.T) {
+	w := newBotFixture(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	w.answer = func(ctx context.Context, _ command.Asker, _ []ops.Target) (answer.View, error) {
 		cancel()
 		<-ctx.Done()
 		return answer.View{}, ctx.Err()
 	}
-	w.AnswerQuestionPrivately(ctx, Invocation{IdempotencyKey: "1", Who: id("U0ANA"), Text: "status", ReceivedAt: time.Now()})
-	same(t, "stopping", w.chat.since(), "only U0ANA: dbbot is restarting. Try again in a minute.")
+	w.AnswerQuestionPrivately(ctx, Invocation{IdempotencyKey: "1", Who: personID("U0ANA"), Text: "status", ReceivedAt: time.Now()})
+	expectEqual(t, "stopping", w.responder.takeMessages(), "only U0ANA: dbbot is restarting. Try again in a minute.")
 }
 
-var reference = regexp.MustCompile(`under ([0-9a-f]{8})\.`)
+var referencePattern = regexp.MustCompile(`under ([0-9a-f]{8})\.`)
 
 // For an internal error, the person gets one sentence and a reference. The log has the cause under that reference, without secrets.
-func TestFaultsAreAnsweredAndLogged(t *testing.T) {
+func TestInternalErrorGetsReferenceAndRedactedLogEntry(t *testing.T) {
 	tests := []struct {
 		name  string
 		fault func() (answer.View, error)
@@ -144,51 +144,51 @@ func TestFaultsAreAnsweredAndLogged(t *testing.T) {
 		{"a long panic", func() (answer.View, error) { panic(strings.Repeat("ä", 5000) + " xoxb-1234-hunter2") }, "ä stack="},
 	}
 	for _, tt := range tests {
-		w := newWorld(t)
+		w := newBotFixture(t)
 		w.answer = func(context.Context, command.Asker, []ops.Target) (answer.View, error) { return tt.fault() }
-		got := w.says("U0ANA", "status")
-		ref := reference.FindStringSubmatch(got)
+		got := w.askQuestion("U0ANA", "status")
+		ref := referencePattern.FindStringSubmatch(got)
 		if ref == nil || !strings.HasPrefix(got, "only U0ANA: Something went wrong here") {
-			t.Fatalf("%s: %s", tt.name, got)
+			t.Fatalf("%s: reply = %s, want an internal error with a reference", tt.name, got)
 		}
 		log := w.log.String()
 		if !strings.Contains(log, "reference="+ref[1]) || !strings.Contains(log, tt.log) || !strings.Contains(log, "outcome=failed") || strings.Contains(log, "hunter2") {
-			t.Errorf("%s: the log: %s", tt.name, log)
+			t.Errorf("%s: log = %s, want the reference, %q and outcome=failed, and no secret", tt.name, log, tt.log)
 		}
 	}
 }
 
-func TestMarkedErrorsAreShownAndTheirCausesLogged(t *testing.T) {
-	w := newWorld(t)
+func TestUserErrorIsShownAndItsCauseOnlyLogged(t *testing.T) {
+	w := newBotFixture(t)
 	w.answer = func(context.Context, command.Asker, []ops.Target) (answer.View, error) {
 		return answer.View{}, &ops.Error{Message: "No backup is called that.", Hint: "See /db backup list.", Cause: errors.New("stat: no file")}
 	}
-	same(t, "shown", w.says("U0ANA", "status"), "only U0ANA: No backup is called that. See /db backup list.")
+	expectEqual(t, "shown", w.askQuestion("U0ANA", "status"), "only U0ANA: No backup is called that. See /db backup list.")
 	if log := w.log.String(); !strings.Contains(log, "No backup is called that.: stat: no file") {
-		t.Errorf("the log: %s", log)
+		t.Errorf("log = %s, want the message with its cause", log)
 	}
 }
 
 // If Slack refuses an answer, dbbot tries a short one. If that fails, too, the log has the error.
-func TestAnAnswerThatSlackRefuses(t *testing.T) {
-	w := newWorld(t)
-	w.chat.fail = 1
-	if got := w.says("U0ANA", "status"); !strings.HasPrefix(got, "only U0ANA: Something went wrong here") {
-		t.Errorf("once: %s", got)
+func TestAnswerThatSlackRefusesFallsBackToErrorReplyThenLog(t *testing.T) {
+	w := newBotFixture(t)
+	w.responder.failuresLeft = 1
+	if got := w.askQuestion("U0ANA", "status"); !strings.HasPrefix(got, "only U0ANA: Something went wrong here") {
+		t.Errorf("reply after one refusal = %s, want an internal error", got)
 	}
-	w.chat.fail = 2
-	same(t, "twice", w.says("U0ANA", "status"), "")
+	w.responder.failuresLeft = 2
+	expectEqual(t, "twice", w.askQuestion("U0ANA", "status"), "")
 	if log := w.log.String(); !strings.Contains(log, "the answer could not be sent") || strings.Contains(log, "xoxb") {
-		t.Errorf("the log: %s", log)
+		t.Errorf("log = %s, want that the answer could not be sent, and no token", log)
 	}
-	w.chat.panic = true
-	same(t, "a broken chat", w.says("U0ANA", "status"), "")
+	w.responder.panics = true
+	expectEqual(t, "the responder panics", w.askQuestion("U0ANA", "status"), "")
 }
 
-func TestABrokenDirectoryIsNoReasonToFall(t *testing.T) {
-	w := newWorld(t)
-	w.directory.panic = true
-	if got := w.says("U0ANA", "whoami"); !strings.Contains(got, "could not read your account") {
-		t.Errorf("got %s", got)
+func TestDirectoryPanicBecomesRefusal(t *testing.T) {
+	w := newBotFixture(t)
+	w.directory.panics = true
+	if got := w.askQuestion("U0ANA", "whoami"); !strings.Contains(got, "could not read your account") {
+		t.Errorf("reply = %s, want that the account could not be read", got)
 	}
 }

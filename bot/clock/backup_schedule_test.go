@@ -1,0 +1,197 @@
+package clock
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/backup/service"
+)
+
+func TestScheduledBackupIsRequestedOncePerDueTime(t *testing.T) {
+	n := newSchedulerFixture(t)
+	for _, later := range []time.Duration{0, minute, 88 * minute} { // until one minute before three
+		n.advanceAndTick(t, later)
+	}
+	if got := n.formatRequests(t); got != "" {
+		t.Fatalf("requests before the due time = %s, want none", got)
+	}
+	if messages := n.advanceAndTick(t, 90*time.Second); messages != "" {
+		t.Errorf("messages = %s, want none", messages)
+	}
+	want := `approved backup now orders by dbbot in "C0ORDERS": 0 3 * * * Europe/Berlin (schedule/orders/2026-11-23T02:00:00Z)`
+	if got := n.formatRequests(t); got != want {
+		t.Fatalf("requests = %s\nwant\n%s", got, want)
+	}
+	if q, err := n.FindRequest(t.Context(), 1); err != nil || q.ExpiresAt.Sub(q.RequestedAt) < 23*time.Hour { // a hundred may begin at three o'clock
+		t.Errorf("expiry = %s, %v, want at least 23 hours after the request", q.ExpiresAt, err)
+	}
+	for range 3 {
+		n.advanceAndTick(t, minute)
+	}
+	n.finishNewestRequest(t, approval.Succeeded)
+	n.advanceAndTick(t, minute)
+	if got := strings.Count(n.formatRequests(t), "\n"); got != 0 {
+		t.Errorf("requests = %s, want only one", n.formatRequests(t))
+	}
+	n.advanceAndTick(t, 24*time.Hour)
+	if got := n.formatRequests(t); !strings.HasPrefix(got, `approved backup now orders by dbbot in "C0ORDERS": 0 3 * * * Europe/Berlin (schedule/orders/2026-11-24T02:00:00Z)`) {
+		t.Errorf("requests = %s, want one for the next night", got)
+	}
+}
+
+// Stores that hang, of any number of databases, delay the backup of another database by at most a minute.
+func TestHangingBackupStoresDoNotBlockOtherScheduledBackups(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newSchedulerFixture(t)
+		n.advanceAndTick(t, 0)
+		due := n.Backups[0]
+		n.Backups = nil
+		for i := range 4 * maxConcurrentTasks {
+			hangs := func(ctx context.Context) (service.StoreContents, error) {
+				<-ctx.Done()
+				return service.StoreContents{}, ctx.Err()
+			}
+			n.Backups = append(n.Backups, BackupSettings{Target: ops.Target{Database: fmt.Sprint("db", i)}, ReadStore: hangs})
+		}
+		n.Backups = append(n.Backups, due, n.Backups[0])
+		n.advanceAndTick(t, 91*minute)
+		n.advanceAndTick(t, minute)
+		if got := n.formatRequests(t); !strings.HasPrefix(got, "approved backup now orders") {
+			t.Errorf("requests after two minutes = %q, want the backup of orders", got)
+		}
+	})
+}
+
+// A plan that ignores its context, for example on a file system that hangs, does not delay the clock. dbbot requests the backup when the
+// file system works again.
+func TestHangingBackupPlanRaisesAlarmWithoutBlockingScheduler(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newSchedulerFixture(t)
+		n.advanceAndTick(t, 0)
+		n.planGate = make(chan struct{})
+		n.advanceAndTick(t, 91*minute)
+		if messages := n.advanceAndTick(t, 10*minute); !strings.Contains(messages, "has not started: The plan was not ready in time.") {
+			t.Errorf("messages = %s, want that the plan was not ready in time", messages)
+		}
+		close(n.planGate)
+		n.advanceAndTick(t, minute)
+		if got := n.formatRequests(t); !strings.HasPrefix(got, "approved backup now orders") {
+			t.Errorf("requests after the plan has ended = %q, want the backup of orders", got)
+		}
+	})
+}
+
+// Missed backups run once, late, and the request says so, even with OnlyFailures.
+func TestMissedScheduledBackupsRunOnceMarkedAsLate(t *testing.T) {
+	n := newSchedulerFixture(t, func(d *BackupSettings) { d.OnlyFailures = true })
+	n.advanceAndTick(t, 0)
+	n.advanceAndTick(t, 2*time.Hour)
+	n.finishNewestRequest(t, approval.Succeeded)
+	if got := n.formatRequests(t); !strings.Contains(got, `by dbbot in "C0ORDERS": 0 3 * * * Europe/Berlin, late (due 2026-11-23 02:00 UTC) (`) {
+		t.Errorf("requests = %s, want one that is marked as late", got)
+	}
+	n.advanceAndTick(t, 70*time.Hour+30*minute)
+	n.advanceAndTick(t, minute)
+	got := strings.Split(n.formatRequests(t), "\n")
+	if len(got) != 2 || !strings.Contains(got[0], "late (due 2026-11-26 02:00 UTC), 2 times before it did not run (schedule/orders/2026-11-26T02:00:00Z)") && !strings.Contains(got[0], "2026-11-25") {
+		t.Errorf("requests after three nights = %q, want 2, the newer one for the missed nights", got)
+	}
+}
+
+// With OnlyFailures, the request for a backup that runs in time has no channel.
+func TestOnlyFailuresSettingLeavesPunctualBackupWithoutChannel(t *testing.T) {
+	n := newSchedulerFixture(t, func(d *BackupSettings) { d.OnlyFailures = true })
+	n.advanceAndTick(t, 0)
+	n.advanceAndTick(t, 91*minute)
+	if got := n.formatRequests(t); !strings.Contains(got, `by dbbot in ""`) {
+		t.Errorf("requests = %s, want one without a channel", got)
+	}
+}
+
+// dbbot tries every minute to request a due backup. It posts once when the backup is late, and once when the problem is over.
+func TestBackupThatCannotStartRaisesOneAlarmAndIsRetried(t *testing.T) {
+	n := newSchedulerFixture(t)
+	n.advanceAndTick(t, 0)
+	n.planErr = &ops.Error{Message: "PostgreSQL 15's pg_dump is not installed here.", Hint: "Install it."}
+	for range 9 {
+		if messages := n.advanceAndTick(t, 10*minute); !strings.HasPrefix(messages, " [") && messages != "" {
+			t.Errorf("messages before the backup is late = %s, want none", messages)
+		}
+	}
+	messages := n.advanceAndTick(t, 10*minute)
+	want := "C0ORDERS: orders, production: critical / The backup of orders due 2026-11-23 02:00 UTC has not started: PostgreSQL 15's pg_dump is not installed here. Install it. dbbot retries every minute. Detected 2026-11-23 02:10:00 UTC."
+	if !strings.HasPrefix(messages, want) {
+		t.Errorf("messages = %s\nwant\n%s", messages, want)
+	}
+	if messages := n.advanceAndTick(t, minute); !strings.HasPrefix(messages, " [") {
+		t.Errorf("result a minute later = %s, want an error and no message", messages)
+	}
+	n.planErr = nil
+	if messages := n.advanceAndTick(t, minute); messages != "" {
+		t.Errorf("messages when the backup begins = %s, want none", messages)
+	}
+	if messages := n.advanceAndTick(t, minute); !strings.HasPrefix(messages, "C0ORDERS, update: orders, production: OK / Resolved 2026-11-23 02:13:00 UTC, after 3 min. What happened: / Backup due: ") {
+		t.Errorf("messages = %s, want that the alarm is resolved", messages)
+	}
+	if messages := n.advanceAndTick(t, minute); messages != "" || n.formatRequests(t) == "" {
+		t.Errorf("messages = %q, requests = %q, want no message and a request", messages, n.formatRequests(t))
+	}
+}
+
+// If the state database fails between the plan and the request, the next check makes the request, once.
+func TestScheduledBackupIsRequestedOnceAfterStateDatabaseFailure(t *testing.T) {
+	n := newSchedulerFixture(t)
+	n.advanceAndTick(t, 0)
+	n.createErr = errors.New("it is away")
+	n.advanceAndTick(t, 91*minute)
+	if got := n.formatRequests(t); got != "" {
+		t.Fatalf("requests = %s, want none", got)
+	}
+	n.advanceAndTick(t, minute)
+	n.advanceAndTick(t, minute)
+	if got := n.formatRequests(t); strings.Count(got, "schedule/orders/2026-11-23T02:00:00Z") != 1 {
+		t.Errorf("requests = %s, want exactly one for the slot", got)
+	}
+}
+
+// If a person has requested the same backup, dbbot uses that request if it is approved. It posts if the request still waits for approvals.
+func TestScheduledBackupDoesNotDuplicateAPersonsOpenRequest(t *testing.T) {
+	for name, required := range map[string]approval.RequiredApprovals{"runs": {}, "waits": {Groups: []string{"leads"}, Count: 1, Timeout: 3 * time.Hour}} {
+		t.Run(name, func(t *testing.T) {
+			n := newSchedulerFixture(t)
+			n.advanceAndTick(t, 0)
+			_, _, err := n.CreateRequest(t.Context(), func(now time.Time) (approval.Transition, error) {
+				return approval.NewRequest(approval.Request{
+					IdempotencyKey: "typed", Command: "backup now", EncodedCall: "backup now orders", Risk: ops.RiskOperate, Target: orders, DatabaseIdentity: backupPlan.DatabaseIdentity,
+					Requester: ops.PersonID{Team: testTeam, User: "U0ANA"}, Plan: backupPlan.Plan, Digest: approval.Digest("backup now", backupPlan.DatabaseIdentity, backupPlan.Plan), RequiredApprovals: required,
+				}, now)
+			})
+			if err != nil {
+				t.Fatal(err)
+			}
+			messages := n.advanceAndTick(t, 91*minute)
+			handledAt := n.lastHandled["backup orders"]
+			if name == "runs" && (messages != "" || handledAt.IsZero()) || name == "waits" && (!strings.Contains(messages, "waits for approval") || !handledAt.IsZero()) {
+				t.Errorf("messages = %q, handled slot = %v, want a message only if it waits, else a handled slot", messages, handledAt)
+			}
+			if got := strings.Count(n.formatRequests(t), "\n"); got != 0 {
+				t.Errorf("requests = %s, want only one", n.formatRequests(t))
+			}
+		})
+	}
+}
+
+// If the plan of one backup panics, the others still run.
+func TestTickReturnsPanicOfBackupCheckAsError(t *testing.T) {
+	n := newSchedulerFixture(t, func(d *BackupSettings) { d.ReadStore = nil })
+	if messages := n.advanceAndTick(t, 0); !strings.Contains(messages, "panic") {
+		t.Errorf("result = %s, want an error about the panic", messages)
+	}
+}

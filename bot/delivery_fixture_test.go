@@ -1,0 +1,403 @@
+package bot
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/testkit/approvaltest"
+)
+
+var ana, lee, mia = ops.PersonID{Team: testTeam, User: "U0ANA"}, ops.PersonID{Team: testTeam, User: "U0LEE"}, ops.PersonID{Team: testTeam, User: "U0MIA"}
+
+// fakeOutbox is a fakeStateDB with an outbox like that of the state database.
+type fakeOutbox struct {
+	*fakeStateDB
+	messagesFor       func(approval.Transition) []statedb.Message
+	queuedTransitions int // number of transitions whose messages are queued
+	messages          []*queuedMessage
+	abandoned         []string                // messages that were given up, with the reason
+	errorFor          func(call string) error // error of the state database; nil if it works
+}
+
+type queuedMessage struct {
+	statedb.Message
+	leasedUntil  time.Time
+	isAbandoned  bool // given up
+	postAttempts int
+}
+
+// queueNewMessages queues the messages of new transitions, as the state database does in each transaction.
+func (f *fakeOutbox) queueNewMessages() {
+	transitions := f.Transitions()
+	for _, transition := range transitions[f.queuedTransitions:] {
+		r := transition.After
+		if transition.Before.ID == 0 {
+			f.addMessage(statedb.Message{Key: "card " + r.ID.String(), RequestID: r.ID, Kind: statedb.CardMessage, Recipient: r.Conversation.Channel, Thread: r.Conversation.Thread, ButtonToken: newToken()})
+		} else {
+			f.findCardMessage(r.ID).WantedVersion++
+		}
+		for _, m := range f.messagesFor(transition) {
+			f.addMessage(m)
+		}
+	}
+	f.queuedTransitions = len(transitions)
+}
+
+func (f *fakeOutbox) addMessage(m statedb.Message) {
+	m.ID, m.WantedVersion, m.CreatedAt = int64(len(f.messages)+1), 1, f.Now()
+	f.messages = append(f.messages, &queuedMessage{Message: m})
+}
+
+func (f *fakeOutbox) findCardMessage(id approval.RequestID) *queuedMessage {
+	for _, m := range f.messages {
+		if m.Kind == statedb.CardMessage && m.RequestID == id {
+			return m
+		}
+	}
+	return nil
+}
+
+func (f *fakeOutbox) injectedError(call string) error {
+	if f.errorFor == nil {
+		return nil
+	}
+	return f.errorFor(call)
+}
+
+func (f *fakeOutbox) LeaseMessage(ctx context.Context, message int64, lease time.Duration) (statedb.Message, approval.Request, bool, error) {
+	f.queueNewMessages()
+	m := f.messages[message-1]
+	if err := f.injectedError("lease"); err != nil || m.isAbandoned || m.SentVersion >= m.WantedVersion || f.Now().Before(m.leasedUntil) {
+		return statedb.Message{}, approval.Request{}, false, err
+	}
+	m.leasedUntil, m.LeaseNumber, m.MayBePosted, m.SinceSent = f.Now().Add(lease), m.LeaseNumber+1, m.Timestamp == "" && m.postAttempts > 0, 0
+	if m.Timestamp == "" {
+		m.postAttempts++
+	}
+	if !m.SentAt.IsZero() {
+		m.SinceSent = f.Now().Sub(m.SentAt)
+	}
+	r := approval.Request{}
+	if m.Kind == statedb.CardMessage {
+		r, _ = f.FindRequest(ctx, m.RequestID)
+	}
+	return m.Message, r, true, nil
+}
+
+// findLeased returns the stored message if m has its last lease.
+func (f *fakeOutbox) findLeased(m statedb.Message) *queuedMessage {
+	stored := f.messages[m.ID-1]
+	if stored.LeaseNumber != m.LeaseNumber {
+		return &queuedMessage{}
+	}
+	return stored
+}
+
+func (f *fakeOutbox) RecordDelivery(_ context.Context, m statedb.Message, shown int64) (bool, error) {
+	f.queueNewMessages()
+	if err := f.injectedError("placed"); err != nil {
+		return false, err
+	}
+	stored := f.findLeased(m)
+	stored.Channel, stored.Timestamp, stored.Link, stored.SentVersion, stored.SentAt = m.Channel, m.Timestamp, m.Link, shown, f.Now()
+	stored.leasedUntil, stored.postAttempts, stored.Attempts = time.Time{}, 0, 0
+	f.BindToken(m.ButtonToken, m.RequestID, approvaltest.ButtonLocation{Channel: m.Channel, Message: m.Timestamp})
+	return stored.SentVersion < stored.WantedVersion, nil
+}
+
+func (f *fakeOutbox) PostponeMessage(_ context.Context, m statedb.Message, why string) error {
+	stored := f.findLeased(m)
+	stored.leasedUntil, stored.postAttempts = time.Time{}, 0
+	if m.MayBePosted {
+		stored.postAttempts = 1
+	}
+	if why != "" {
+		stored.Attempts++
+	}
+	return f.injectedError("postpone")
+}
+
+func (f *fakeOutbox) GiveUpMessage(_ context.Context, m statedb.Message, why string) error {
+	f.findLeased(m).isAbandoned = true
+	f.abandoned = append(f.abandoned, string(m.Kind)+" to "+m.Recipient+": "+why)
+	return f.injectedError("unsayable")
+}
+
+func (f *fakeOutbox) RedirectMessage(_ context.Context, m statedb.Message, to string) error {
+	stored := f.findLeased(m)
+	stored.Recipient, stored.Thread, stored.Channel, stored.Timestamp, stored.Link, stored.SentVersion, stored.postAttempts, stored.Attempts, stored.leasedUntil = to, "", "", "", "", 0, 0, 0, time.Time{}
+	return f.injectedError("redirect")
+}
+
+func (f *fakeOutbox) FindCard(_ context.Context, id approval.RequestID) (statedb.Message, error) {
+	if card := f.findCardMessage(id); card != nil {
+		return card.Message, f.injectedError("card")
+	}
+	return statedb.Message{}, approval.ErrNotFound
+}
+
+// fakeWorkspace is a Slack workspace in memory in which every call can fail.
+type fakeWorkspace struct {
+	*fakeMessenger
+	messages []*postedMessage
+	files    []string
+	calls    int
+	errorFor func(call, channel string) error // nil if every call succeeds. See errDoneUnconfirmed
+}
+
+// postedMessage is a message in the fakeWorkspace.
+type postedMessage struct {
+	Destination
+	key, timestamp, text string
+	buttons              []string
+	token                string
+	edits                []time.Time
+	postedAt             time.Time
+	deleted              bool
+}
+
+// errDoneUnconfirmed is ErrOutcomeUnknown after Slack has done what it was asked.
+var errDoneUnconfirmed = fmt.Errorf("done, but not confirmed: %w", ErrOutcomeUnknown)
+
+func (f *fakeWorkspace) recordCall(call, channel string) error {
+	f.calls++
+	if f.errorFor == nil {
+		return nil
+	}
+	return f.errorFor(call, channel)
+}
+
+func (p *postedMessage) setContent(post Post) {
+	p.text, p.token, p.buttons = post.View.FormatText(), post.ButtonToken, nil
+	for _, b := range post.View.Buttons {
+		p.buttons = append(p.buttons, b.Name)
+	}
+}
+
+func (f *fakeWorkspace) PostMessage(_ context.Context, to Destination, key string, post Post) (MessageLocation, error) {
+	err := f.recordCall("post", to.Channel)
+	if err != nil && !errors.Is(err, errDoneUnconfirmed) {
+		return MessageLocation{}, err
+	}
+	n := &postedMessage{Destination: to, key: key, timestamp: fmt.Sprintf("%d.0", len(f.messages)+1), postedAt: time.Now().Add(-slackClockLag)}
+	n.setContent(post)
+	f.messages = append(f.messages, n)
+	return f.locationOf(n), err
+}
+
+func (f *fakeWorkspace) locationOf(n *postedMessage) MessageLocation {
+	return MessageLocation{Channel: n.Channel, Timestamp: n.timestamp, Link: "https://demo.example/" + n.Channel + "/" + n.timestamp}
+}
+
+func (f *fakeWorkspace) UpdateMessage(_ context.Context, at MessageLocation, post Post) error {
+	err := f.recordCall("edit", at.Channel)
+	if errors.Is(err, ErrDestinationGone) {
+		f.deleteMessage(at)
+	}
+	if err != nil && !errors.Is(err, errDoneUnconfirmed) {
+		return err
+	}
+	for _, n := range f.messages {
+		if n.Channel == at.Channel && n.timestamp == at.Timestamp && !n.deleted {
+			n.setContent(post)
+			n.edits = append(n.edits, time.Now())
+			return err
+		}
+	}
+	return ErrDestinationGone
+}
+
+// slackClockLag is how much Slack's clock is behind in these tests.
+const slackClockLag = 30 * time.Second
+
+func (f *fakeWorkspace) LocateMessage(_ context.Context, to Destination, key string, since time.Time) (MessageLocation, bool, error) {
+	if err := f.recordCall("find", to.Channel); err != nil {
+		return MessageLocation{}, false, err
+	}
+	for _, n := range slices.Backward(f.messages) { // newest first, as Slack returns a channel
+		if n.Channel == to.Channel && n.key == key && !n.deleted && !n.postedAt.Before(since) {
+			return f.locationOf(n), true, nil
+		}
+	}
+	return MessageLocation{}, false, nil
+}
+
+// deleteMessage deletes a message, as a user can do in Slack.
+func (f *fakeWorkspace) deleteMessage(at MessageLocation) {
+	for _, n := range f.messages {
+		n.deleted = n.deleted || n.Channel == at.Channel && n.timestamp == at.Timestamp
+	}
+}
+
+func (f *fakeWorkspace) AttachFiles(_ context.Context, to MessageLocation, files ...Attachment) error {
+	err := f.recordCall("attach", to.Channel)
+	for _, attachment := range files {
+		if err == nil {
+			f.files = append(f.files, fmt.Sprintf("%s %s (%s), %d bytes", to.Timestamp, attachment.Name, attachment.Title, len(attachment.Content)))
+		}
+	}
+	return err
+}
+
+// findByKey returns the messages with a key, oldest first.
+func (f *fakeWorkspace) findByKey(key string) (all []*postedMessage) {
+	for _, n := range f.messages {
+		if n.key == key && !n.deleted {
+			all = append(all, n)
+		}
+	}
+	return all
+}
+
+// formatChannel returns the content of a channel: the first two lines of each message, and its buttons.
+func (f *fakeWorkspace) formatChannel(channel string) string {
+	var all []string
+	for _, n := range f.messages {
+		if n.Channel != channel || n.deleted {
+			continue
+		}
+		lines := strings.SplitN(strings.ReplaceAll(n.text, "\n\n", "\n"), "\n", 3)
+		line := strings.Join(lines[:min(len(lines), 2)], " / ")
+		if n.Thread != "" {
+			line = "in thread " + n.Thread + ": " + line
+		}
+		if len(n.buttons) > 0 {
+			line += " [" + strings.Join(n.buttons, "] [") + "]"
+		}
+		all = append(all, line)
+	}
+	return strings.Join(all, "\n")
+}
+
+// failureReporter is a *testing.T or a *rapid.T.
+type failureReporter interface {
+	Helper()
+	Fatal(...any)
+	Fatalf(string, ...any)
+}
+
+// deliveryFixture is a bot whose messages go through a fakeOutbox to a fakeWorkspace.
+type deliveryFixture struct {
+	*changeFixture
+	outbox    *fakeOutbox
+	workspace *fakeWorkspace
+}
+
+func newDeliveryFixture(t testing.TB, change ...func(*Options)) *deliveryFixture {
+	t.Helper()
+	p := &deliveryFixture{outbox: &fakeOutbox{fakeStateDB: newFakeStateDB()}, workspace: &fakeWorkspace{fakeMessenger: &fakeMessenger{}}}
+	options := []func(*Options){func(o *Options) {
+		o.StateDB, o.Messenger = func() (StateDB, error) { return p.outbox, p.outbox.openErr }, p.workspace
+	}}
+	p.changeFixture = newChangeFixture(t, append(options, change...)...)
+	p.outbox.messagesFor = p.MessagesFor
+	return p
+}
+
+// newRequest stores a request and returns its id.
+func (d *deliveryFixture) newRequest(t failureReporter, change ...func(*approval.Request)) approval.RequestID {
+	t.Helper()
+	plan, server := []byte(`"to version 7"`), approval.DatabaseIdentity{System: "7", Database: "shop"}
+	r := approval.Request{
+		IdempotencyKey: fmt.Sprint("request ", len(d.outbox.Transitions())), Command: "up", EncodedCall: "up orders", Risk: ops.RiskChange, Target: orders, DatabaseIdentity: server,
+		Requester: ana, Conversation: approval.Conversation{Channel: "C0GENERAL"}, Plan: plan,
+		PlanView:          []byte(`{"Lead":[{"text":"to version 7"}]}`),
+		RequiredApprovals: approval.RequiredApprovals{Groups: []string{"leads"}, Count: 1, Timeout: time.Hour},
+	}
+	for _, c := range change {
+		c(&r)
+	}
+	r.Digest = approval.Digest(r.Command, r.DatabaseIdentity, r.Plan)
+	made, _, err := d.outbox.MemoryStore.CreateRequest(context.Background(), func(now time.Time) (approval.Transition, error) { return approval.NewRequest(r, now) })
+	if err != nil {
+		t.Fatal(err)
+	}
+	return made.ID
+}
+
+// applyTransition applies a transition. It ignores transitions that the current state does not allow.
+func (d *deliveryFixture) applyTransition(id approval.RequestID, action approval.TransitionFunc) bool {
+	_, err := d.outbox.UpdateRequest(context.Background(), id, action)
+	d.outbox.queueNewMessages()
+	return err == nil
+}
+
+func voteTransition(who ops.PersonID, approves bool, why string) approval.TransitionFunc {
+	return func(r approval.Request, now time.Time) (approval.Transition, error) {
+		voter := approval.Voter{ID: who, Name: who.User, IsEntitled: true}
+		if approves {
+			return r.Approve(voter, now)
+		}
+		return r.Reject(voter, why, now)
+	}
+}
+
+func claimTransition(r approval.Request, now time.Time) (approval.Transition, error) {
+	return r.Claim(1, now)
+}
+
+func startTransition(r approval.Request, now time.Time) (approval.Transition, error) {
+	return r.Start(r.Fence, r.Digest, now)
+}
+
+func finishTransition(state approval.State, why string, outcome *answer.View) approval.TransitionFunc {
+	return func(r approval.Request, now time.Time) (approval.Transition, error) {
+		var stored []byte
+		if outcome != nil {
+			stored, _ = json.Marshal(outcome)
+		}
+		return r.Finish(r.Fence, state, why, stored, now)
+	}
+}
+
+// claimAndStart takes an approved request to the state running.
+func (d *deliveryFixture) claimAndStart(id approval.RequestID) {
+	_ = d.applyTransition(id, claimTransition) && d.applyTransition(id, startTransition)
+}
+
+// reportProgress stores progress, so that the card is out of date.
+func (d *deliveryFixture) reportProgress(id approval.RequestID, done, total int64) {
+	r, _ := d.outbox.FindRequest(context.Background(), id)
+	if _, err := d.outbox.ReportProgress(context.Background(), id, r.Fence, approval.Progress{Phase: "copying", Done: done, Total: total}); err == nil {
+		d.outbox.findCardMessage(id).WantedVersion++
+	}
+}
+
+// maxRounds is more than any successful delivery needs.
+const maxRounds = 400
+
+// deliverAll sends all messages, and waits if it must. Call it in a synctest bubble, where waiting takes no time.
+func (d *deliveryFixture) deliverAll(t failureReporter) {
+	t.Helper()
+	for range maxRounds {
+		d.outbox.queueNewMessages()
+		busy := false
+		for _, m := range slices.Clone(d.outbox.messages) {
+			if m.isAbandoned || m.SentVersion >= m.WantedVersion {
+				continue
+			}
+			busy = true
+			retry, err := d.DeliverMessage(context.Background(), m.ID)
+			if err != nil {
+				retry = 10 * time.Second // the interval of the search for orphaned work
+			}
+			time.Sleep(max(retry, time.Second)) // until then, an unused lease has expired
+		}
+		if !busy {
+			return
+		}
+	}
+	t.Fatalf("outbox after %d rounds = %+v, want all messages sent", maxRounds, d.outbox.messages)
+}
+
+func encodeTestView(v answer.View) []byte { data, _ := json.Marshal(v); return data }
