@@ -10,7 +10,7 @@ import (
 )
 
 // A person presses a button while the text of the card changes. Slack looks for the button in the new message by its ids.
-func TestButtonsKeepTheirIDsWhileTheTextChanges(t *testing.T) {
+func TestButtonIDsStayTheSameWhenMessageTextChanges(t *testing.T) {
 	buttonIDs := func(lead string, names ...string) (ids []string) {
 		view := answer.View{Title: "#7 migrate up orders: running", Lead: answer.PlainText(lead)}
 		for _, name := range names {
@@ -28,9 +28,9 @@ func TestButtonsKeepTheirIDsWhileTheTextChanges(t *testing.T) {
 	}
 	first, later := buttonIDs("waits for 3 s", "Terminate 42", "Terminate 42"), buttonIDs("waits for 5 s", "Terminate 42", "Terminate 42")
 	if len(first) != 2 || first[0] == first[1] || first[0] != later[0] || first[1] != later[1] {
-		t.Errorf("%q, then %q", first, later)
+		t.Errorf("ids = %q, then %q, want two different ids that stay the same", first, later)
 	}
 	if other := buttonIDs("waits for 5 s", "Terminate 43"); other[0] == first[0] {
-		t.Errorf("another button has the same id: %q", other)
+		t.Errorf("id of another button = %q, want one other than %q", other, first[0])
 	}
 }

@@ -19,8 +19,8 @@ import (
 
 var ana, lee = ops.PersonID{Team: "T0DEMO", User: "U0ANA"}, ops.PersonID{Team: "T0DEMO", User: "U0LEE"}
 
-// one is a state database with one request and its card, and a Slack that records its calls.
-type one struct {
+// singleRequestFake is a state database with one request and its card, and a Slack that records its calls.
+type singleRequestFake struct {
 	bot.StateDB
 	bot.Messenger
 	bot.Coordinator
@@ -30,79 +30,98 @@ type one struct {
 	post    bot.Post
 }
 
-func (o *one) LeaseMessage(context.Context, int64, time.Duration) (statedb.Message, approval.Request, bool, error) {
-	return o.card, o.request, true, nil
+func (s *singleRequestFake) LeaseMessage(context.Context, int64, time.Duration) (statedb.Message, approval.Request, bool, error) {
+	return s.card, s.request, true, nil
 }
 
-func (o *one) RecordDelivery(context.Context, statedb.Message, int64) (bool, error) {
+func (s *singleRequestFake) RecordDelivery(context.Context, statedb.Message, int64) (bool, error) {
 	return false, nil
 }
 
-func (o *one) ListRequests(_ context.Context, f approval.Filter) ([]approval.Request, error) {
-	if f.States[0].IsOpen() == o.request.State.IsOpen() {
-		return []approval.Request{o.request}, nil
+func (s *singleRequestFake) ListRequests(_ context.Context, f approval.Filter) ([]approval.Request, error) {
+	if f.States[0].IsOpen() == s.request.State.IsOpen() {
+		return []approval.Request{s.request}, nil
 	}
 	return nil, nil
 }
-func (o *one) ListHomeTabs(context.Context) ([]statedb.HomeTab, error)     { return nil, nil }
-func (o *one) RecordHomeOpened(context.Context, ops.PersonID) error        { return nil }
-func (o *one) RecordHomeShown(context.Context, ops.PersonID, string) error { return nil }
-func (o *one) EnsureHomeButtonTokens(context.Context, ops.PersonID, []approval.RequestID) (map[approval.RequestID]string, error) {
-	return map[approval.RequestID]string{o.request.ID: "h0me"}, nil
+
+func (s *singleRequestFake) ListHomeTabs(context.Context) ([]statedb.HomeTab, error) { return nil, nil }
+
+func (s *singleRequestFake) RecordHomeOpened(context.Context, ops.PersonID) error { return nil }
+
+func (s *singleRequestFake) RecordHomeShown(context.Context, ops.PersonID, string) error { return nil }
+
+func (s *singleRequestFake) EnsureHomeButtonTokens(context.Context, ops.PersonID, []approval.RequestID) (map[approval.RequestID]string, error) {
+	return map[approval.RequestID]string{s.request.ID: "h0me"}, nil
 }
 
-func (o *one) PostMessage(_ context.Context, _ bot.Destination, _ string, post bot.Post) (bot.MessageLocation, error) {
-	o.post = post
+func (s *singleRequestFake) PostMessage(_ context.Context, _ bot.Destination, _ string, post bot.Post) (bot.MessageLocation, error) {
+	s.post = post
 	return bot.MessageLocation{Channel: "C0ORDERS", Timestamp: "1.1"}, nil
 }
 
-func (o *one) TryClaimKey(context.Context, string) bool                         { return true }
-func (o *one) TakeCommandAllowance(context.Context, ops.PersonID) time.Duration { return 0 }
-func (o *one) ListChannelMembers(context.Context, string) ([]string, error)     { return nil, nil }
-func (o *one) IsExternallyShared(context.Context, string) (bool, error)         { return false, nil }
+func (s *singleRequestFake) TryClaimKey(context.Context, string) bool { return true }
 
-func (o *one) FetchPerson(_ context.Context, id ops.PersonID) (ops.Person, error) {
+func (s *singleRequestFake) TakeCommandAllowance(context.Context, ops.PersonID) time.Duration {
+	return 0
+}
+
+func (s *singleRequestFake) ListChannelMembers(context.Context, string) ([]string, error) {
+	return nil, nil
+}
+
+func (s *singleRequestFake) IsExternallyShared(context.Context, string) (bool, error) {
+	return false, nil
+}
+
+func (s *singleRequestFake) FetchPerson(_ context.Context, id ops.PersonID) (ops.Person, error) {
 	return ops.Person{ID: id, Name: id.User, AccountKind: ops.FullMember}, nil
 }
 
-func (o *one) Find(string) (command.BoundCall, error) {
+func (s *singleRequestFake) Find(string) (command.BoundCall, error) {
 	return command.BoundCall{
-		CommandInfo: command.CommandInfo{Path: "status", Risk: ops.RiskRead}, Targets: []ops.Target{o.request.Target},
+		CommandInfo: command.CommandInfo{Path: "status", Risk: ops.RiskRead}, Targets: []ops.Target{s.request.Target},
 		Answer: func(context.Context, command.Asker, []ops.Target) (answer.View, error) {
-			return golden["overview"].View, nil
+			return goldenPosts["overview"].View, nil
 		},
 	}, nil
 }
 
-// catalogue returns the command of the request for every line and call.
-type catalogue struct{ *one }
+// fakeCommands returns the command of the request for every line and call.
+type fakeCommands struct{ *singleRequestFake }
 
-func (c catalogue) ParseLine(words string) (command.BoundCall, error) { return c.one.Find(words) }
+func (f fakeCommands) ParseLine(words string) (command.BoundCall, error) {
+	return f.singleRequestFake.Find(words)
+}
 
-func (c catalogue) Bind(ops.CommandCall) (command.BoundCall, error) { return c.one.Find("") }
+func (f fakeCommands) Bind(ops.CommandCall) (command.BoundCall, error) {
+	return f.singleRequestFake.Find("")
+}
 
-type room struct{ *one }
+type fakeMessenger struct{ *singleRequestFake }
 
-func (r room) LocateMessage(context.Context, bot.Destination, string, time.Time) (bot.MessageLocation, bool, error) {
+func (f fakeMessenger) LocateMessage(context.Context, bot.Destination, string, time.Time) (bot.MessageLocation, bool, error) {
 	return bot.MessageLocation{}, false, nil
 }
 
-// chat is for the Home tab, to which nobody replies.
-type chat struct {
+// homeTabResponder is for the Home tab, to which nobody replies.
+type homeTabResponder struct {
 	bot.Responder
-	*one
+	*singleRequestFake
 }
 
-func (c chat) ReplyPrivately(context.Context, ops.PersonID, bot.Location, bot.Post) error { return nil }
-
-func (c chat) ShowHomeTab(_ context.Context, _ ops.PersonID, post bot.Post) error {
-	c.post = post
+func (h homeTabResponder) ReplyPrivately(context.Context, ops.PersonID, bot.Location, bot.Post) error {
 	return nil
 }
 
-func (o *one) bot() *bot.Bot {
+func (h homeTabResponder) ShowHomeTab(_ context.Context, _ ops.PersonID, post bot.Post) error {
+	h.post = post
+	return nil
+}
+
+func (s *singleRequestFake) newBot() *bot.Bot {
 	return bot.New(bot.Options{
-		Commands: catalogue{o}, StateDB: func() (bot.StateDB, error) { return o, nil }, Messenger: room{o}, Responder: chat{one: o}, Directory: o, Coordinator: o,
+		Commands: fakeCommands{s}, StateDB: func() (bot.StateDB, error) { return s, nil }, Messenger: fakeMessenger{s}, Responder: homeTabResponder{singleRequestFake: s}, Directory: s, Coordinator: s,
 		Team: func() string { return "T0DEMO" }, Log: slog.New(slog.DiscardHandler),
 		Policy: policy.Policy{
 			Groups:  map[string]policy.Group{"leads": {Users: []string{"U0LEE", "U0MIA"}}},
@@ -111,60 +130,60 @@ func (o *one) bot() *bot.Bot {
 	})
 }
 
-// asked returns a request as people see it, with the changes of a test.
-func asked(change func(*approval.Request)) *one {
+// newRequestFake returns a request as people see it, with the changes of a test.
+func newRequestFake(change func(*approval.Request)) *singleRequestFake {
 	shown, _ := json.Marshal(answer.View{
 		Title: "End session 4242", Lead: answer.PlainText("shop-web of ana, idle in transaction for 4 min, blocks 3 others."),
 		Parts: []answer.Part{{Code: &answer.Code{Title: "Its last statement", Text: "update stock set n = n - $1 -- <!channel>"}}},
 	})
-	o := &one{
+	o := &singleRequestFake{
 		card: statedb.Message{ID: 1, Key: "card #42", RequestID: 42, Kind: statedb.CardMessage, Recipient: "C0ORDERS", WantedVersion: 1, ButtonToken: "t0ken"},
 		request: approval.Request{
 			ID: 42, State: approval.Pending, Command: "terminate", EncodedCall: "terminate 4242 orders", Risk: ops.RiskDestroy,
 			Target: ops.Target{Database: "orders", Environment: "production"}, Requester: ana, Reason: "the checkout hangs <@U0LEE>",
 			Conversation: approval.Conversation{Channel: "C0ORDERS"}, PlanView: shown, Digest: "a1b2c3d4e5f60718",
 			RequiredApprovals: approval.RequiredApprovals{Groups: []string{"leads"}, Count: 2, Timeout: 15 * time.Minute, AllowsBreakGlass: true},
-			RequestedAt:       read, ExpiresAt: read.Add(15 * time.Minute),
+			RequestedAt:       readAt, ExpiresAt: readAt.Add(15 * time.Minute),
 		},
 	}
 	change(&o.request)
 	return o
 }
 
-// cards has a request in each state in which its card looks different.
-var cards = map[string]func(*approval.Request){
-	"pending": func(r *approval.Request) { r.Votes = []approval.Vote{{By: lee, Approves: true, At: read}} },
+// cardVariants has a request in each state in which its card looks different.
+var cardVariants = map[string]func(*approval.Request){
+	"pending": func(r *approval.Request) { r.Votes = []approval.Vote{{By: lee, Approves: true, At: readAt}} },
 	"running": func(r *approval.Request) {
-		r.State, r.StartedAt = approval.Running, read.Add(time.Minute)
+		r.State, r.StartedAt = approval.Running, readAt.Add(time.Minute)
 		r.Progress = approval.Progress{Phase: "waiting for it to go", Done: 7, Total: 12}
 	},
 	"succeeded": func(r *approval.Request) {
-		r.State, r.StartedAt, r.EndedAt = approval.Succeeded, read, read.Add(3*time.Second)
+		r.State, r.StartedAt, r.EndedAt = approval.Succeeded, readAt, readAt.Add(3*time.Second)
 		r.OutcomeView = []byte(`{"Lead":[{"Text":"Session 4242 is gone."}]}`)
 	},
 	"elsewhere": func(r *approval.Request) { r.Conversation.Channel = "C0GENERAL" },
 }
 
 // Every card is within Slack's limits and contains no mention from data.
-func TestCards(t *testing.T) {
-	for name, change := range cards {
+func TestRequestCardsMatchGoldenFilesAndSlackLimits(t *testing.T) {
+	for name, change := range cardVariants {
 		t.Run(name, func(t *testing.T) {
-			o := asked(change)
-			if again, err := o.bot().DeliverMessage(t.Context(), 1); again != 0 || err != nil {
-				t.Fatal(again, err)
+			o := newRequestFake(change)
+			if again, err := o.newBot().DeliverMessage(t.Context(), 1); again != 0 || err != nil {
+				t.Fatalf("DeliverMessage = %s, %v, want 0 and nil", again, err)
 			}
 			blocks, text := blockkit.Message(o.post)
-			compare(t, "card-"+name+".json", map[string]any{"blocks": blocks, "text": text})
-			if faults := check(t, o.post, "U0ANA", "U0LEE", "U0MIA", "C0ORDERS", "C0GENERAL"); len(faults) > 0 {
-				t.Errorf("faults: %q", faults)
+			compareWithGolden(t, "card-"+name+".json", map[string]any{"blocks": blocks, "text": text})
+			if violations := findViolations(t, o.post, "U0ANA", "U0LEE", "U0MIA", "C0ORDERS", "C0GENERAL"); len(violations) > 0 {
+				t.Errorf("violations = %q, want none", violations)
 			}
 		})
 	}
 }
 
 // The Home tab lists a request that waits for a decision.
-func TestHomeWithRequests(t *testing.T) {
-	o := asked(func(*approval.Request) {})
-	o.bot().HandleHomeVisit(t.Context(), bot.HomeVisit{IdempotencyKey: "1", Who: lee, ReceivedAt: time.Now()})
-	compare(t, "home-requests.json", blockkit.HomeView(o.post))
+func TestHomeTabWithPendingRequestMatchesGoldenFile(t *testing.T) {
+	o := newRequestFake(func(*approval.Request) {})
+	o.newBot().HandleHomeVisit(t.Context(), bot.HomeVisit{IdempotencyKey: "1", Who: lee, ReceivedAt: time.Now()})
+	compareWithGolden(t, "home-requests.json", blockkit.HomeView(o.post))
 }

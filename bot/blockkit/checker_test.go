@@ -18,55 +18,55 @@ import (
 // checker checks drawn messages against Slack's published limits and against dbbot's own rules. It reads the JSON that
 // Slack receives, and shares no code with the drawing. The local workspace also checks each message, as Slack does.
 type checker struct {
-	faults     []string
+	violations []string
 	characters int
-	ids        map[string]bool // block ids
-	taken      map[string]bool // action ids
+	blockIDs   map[string]bool // block ids
+	actionIDs  map[string]bool // action ids
 	people     map[string]bool // who can be mentioned
 }
 
 type object = map[string]any
 
-func (c *checker) fault(format string, args ...any) {
-	c.faults = append(c.faults, fmt.Sprintf(format, args...))
+func (c *checker) addViolation(format string, args ...any) {
+	c.violations = append(c.violations, fmt.Sprintf(format, args...))
 }
 
-// check draws a post as a message and as a Home tab, and returns all errors.
-func check(t interface{ Fatal(...any) }, p bot.Post, people ...string) []string {
+// findViolations draws a post as a message and as a Home tab, and returns all errors.
+func findViolations(t interface{ Fatal(...any) }, p bot.Post, people ...string) []string {
 	c := checker{people: map[string]bool{}}
 	for _, id := range people {
 		c.people[id] = true
 	}
 	blocks, text := blockkit.Message(p)
-	c.surface(wire(t, blocks), 50)
-	c.faults = append(c.faults, workspace.ValidateMessage(encoded(t, blocks))...)
+	c.checkSurface(decodeBlocks(t, blocks), 50)
+	c.violations = append(c.violations, workspace.ValidateMessage(encodeJSON(t, blocks))...)
 	if text == "" || len(text) > 4000 || !utf8.ValidString(text) {
-		c.fault("text has %d bytes", len(text))
+		c.addViolation("text has %d bytes", len(text))
 	}
-	c.mrkdwn("text", text)
+	c.checkMrkdwn("text", text)
 	view := blockkit.HomeView(p)
 	if view.Type != slack.VTHomeTab {
-		c.fault("home is of type %q", view.Type)
+		c.addViolation("home is of type %q", view.Type)
 	}
-	c.faults = append(c.faults, workspace.ValidateView(encoded(t, view))...)
-	home := wire(t, view.Blocks.BlockSet)
-	c.surface(home, 100)
+	c.violations = append(c.violations, workspace.ValidateView(encodeJSON(t, view))...)
+	home := decodeBlocks(t, view.Blocks.BlockSet)
+	c.checkSurface(home, 100)
 	for _, block := range home {
 		if block["type"] == "table" || block["type"] == "data_visualization" {
-			c.fault("a %s in a Home tab", block["type"])
+			c.addViolation("a %s in a Home tab", block["type"])
 		}
 	}
-	return append(c.faults, typed(t, blocks, view)...)
+	return append(c.violations, validateBlockTypes(t, blocks, view)...)
 }
 
-func wire(t interface{ Fatal(...any) }, blocks []slack.Block) (list []object) {
-	if err := json.Unmarshal(encoded(t, blocks), &list); err != nil {
+func decodeBlocks(t interface{ Fatal(...any) }, blocks []slack.Block) (list []object) {
+	if err := json.Unmarshal(encodeJSON(t, blocks), &list); err != nil {
 		t.Fatal(err)
 	}
 	return list
 }
 
-func encoded(t interface{ Fatal(...any) }, value any) []byte {
+func encodeJSON(t interface{ Fatal(...any) }, value any) []byte {
 	raw, err := json.Marshal(value)
 	if err != nil {
 		t.Fatal(err)
@@ -74,155 +74,155 @@ func encoded(t interface{ Fatal(...any) }, value any) []byte {
 	return raw
 }
 
-func (c *checker) surface(blocks []object, limit int) {
-	c.characters, c.ids, c.taken = 0, map[string]bool{}, map[string]bool{}
+func (c *checker) checkSurface(blocks []object, limit int) {
+	c.characters, c.blockIDs, c.actionIDs = 0, map[string]bool{}, map[string]bool{}
 	if len(blocks) < 1 || len(blocks) > limit {
-		c.fault("%d blocks", len(blocks))
+		c.addViolation("%d blocks", len(blocks))
 	}
 	tables, charts := 0, 0
 	for _, b := range blocks {
 		id, _ := b["block_id"].(string)
-		if id == "" || len(id) > 255 || c.ids[id] {
-			c.fault("block_id %q", id)
+		if id == "" || len(id) > 255 || c.blockIDs[id] {
+			c.addViolation("block_id %q", id)
 		}
-		c.ids[id] = true
+		c.blockIDs[id] = true
 		switch b["type"] {
 		case "header":
-			c.words(b["text"], 150, "plain_text")
+			c.checkTextObject(b["text"], 150, "plain_text")
 		case "context":
-			c.list(b["elements"], 1, 10, func(e object) { c.words(e, 3000, "") })
+			c.checkList(b["elements"], 1, 10, func(e object) { c.checkTextObject(e, 3000, "") })
 		case "rich_text":
-			c.rich(b["elements"])
+			c.checkRichText(b["elements"])
 		case "actions":
-			c.actions(b)
+			c.checkActions(b)
 		case "table":
-			c.table(b)
+			c.checkTable(b)
 			tables++
 		case "data_visualization":
 			charts++
-			c.count("title of a chart", b["title"], 50)
+			c.checkAndCountText("title of a chart", b["title"], 50)
 			for _, name := range b["chart"].(object)["axis_config"].(object)["categories"].([]any) {
-				c.count("name of a point", name, 20)
+				c.checkAndCountText("name of a point", name, 20)
 			}
 		default:
-			c.fault("a block of type %v", b["type"])
+			c.addViolation("a block of type %v", b["type"])
 		}
 	}
 	if tables > 1 || charts > 2 || c.characters > 13000 {
-		c.fault("%d tables, %d charts, %d characters", tables, charts, c.characters)
+		c.addViolation("%d tables, %d charts, %d characters", tables, charts, c.characters)
 	}
 }
 
-// count checks a text and adds its length to the sum.
-func (c *checker) count(what string, value any, max int) string {
+// checkAndCountText checks a text and adds its length to the sum.
+func (c *checker) checkAndCountText(what string, value any, max int) string {
 	s, _ := value.(string)
 	n := utf8.RuneCountInString(s)
 	c.characters += n
 	if n < 1 || n > max {
-		c.fault("%s has %d characters", what, n)
+		c.addViolation("%s has %d characters", what, n)
 	}
 	if strings.ContainsAny(s, "\u202e\u2028\u200b\x00\x1b\r") {
-		c.fault("%s has invisible characters: %q", what, s)
+		c.addViolation("%s has invisible characters: %q", what, s)
 	}
 	return s
 }
 
-func (c *checker) words(value any, max int, kind string) {
+func (c *checker) checkTextObject(value any, max int, kind string) {
 	o, _ := value.(object)
-	s := c.count("a text object", o["text"], max)
+	s := c.checkAndCountText("a text object", o["text"], max)
 	switch {
 	case kind != "" && o["type"] != kind:
-		c.fault("a text of type %v, not %s", o["type"], kind)
+		c.addViolation("a text of type %v, not %s", o["type"], kind)
 	case o["type"] == "mrkdwn":
 		if o["verbatim"] != true {
-			c.fault("mrkdwn that makes links of addresses")
+			c.addViolation("mrkdwn that makes links of addresses")
 		}
-		c.mrkdwn("mrkdwn", s)
+		c.checkMrkdwn("mrkdwn", s)
 	case o["type"] != "plain_text":
-		c.fault("a text of type %v", o["type"])
+		c.addViolation("a text of type %v", o["type"])
 	}
 }
 
-// ours matches the addresses that can become links: over https, or on this machine.
-const ours = `https://[a-zA-Z0-9.-]+(?::\d+)?(?:[/?#][^\s<>|"]*)?|http://(?:localhost|127\.\d+\.\d+\.\d+|\[::1\])(?::\d+)?(?:[/?#][^\s<>|"]*)?`
+// linkAddressPattern matches the addresses that can become links: over https, or on this machine.
+const linkAddressPattern = `https://[a-zA-Z0-9.-]+(?::\d+)?(?:[/?#][^\s<>|"]*)?|http://(?:localhost|127\.\d+\.\d+\.\d+|\[::1\])(?::\d+)?(?:[/?#][^\s<>|"]*)?`
 
 var (
-	angled   = regexp.MustCompile(`<[^>]*>?`)
-	harmless = regexp.MustCompile(`^<(?:@([UW][A-Z0-9]+)|#([CGD][A-Z0-9]+)|!date\^\d+\^[^<>|]*\|[0-9: UTC-]+|(?:` + ours + `)\|[^<>]+)>$`)
-	address  = regexp.MustCompile(`^(?:` + ours + `)$`)
-	entities = regexp.MustCompile(`&(?:amp|lt|gt);`)
+	angleMarkup   = regexp.MustCompile(`<[^>]*>?`)
+	allowedMarkup = regexp.MustCompile(`^<(?:@([UW][A-Z0-9]+)|#([CGD][A-Z0-9]+)|!date\^\d+\^[^<>|]*\|[0-9: UTC-]+|(?:` + linkAddressPattern + `)\|[^<>]+)>$`)
+	linkAddress   = regexp.MustCompile(`^(?:` + linkAddressPattern + `)$`)
+	entities      = regexp.MustCompile(`&(?:amp|lt|gt);`)
 )
 
-// mrkdwn checks that a text contains no mark-up except dates, and mentions of people and channels that the view names.
-func (c *checker) mrkdwn(what, s string) {
-	for _, mark := range angled.FindAllString(s, -1) {
-		found := harmless.FindStringSubmatch(mark)
+// checkMrkdwn checks that a text contains no mark-up except dates, and mentions of people and channels that the view names.
+func (c *checker) checkMrkdwn(what, s string) {
+	for _, mark := range angleMarkup.FindAllString(s, -1) {
+		found := allowedMarkup.FindStringSubmatch(mark)
 		if found == nil || found[1]+found[2] != "" && !c.people[found[1]+found[2]] {
-			c.fault("%s holds %q", what, mark)
+			c.addViolation("%s holds %q", what, mark)
 		}
 	}
-	if rest := entities.ReplaceAllString(angled.ReplaceAllString(s, ""), ""); strings.ContainsAny(rest, "&>") {
-		c.fault("%s is not escaped: %q", what, rest)
+	if rest := entities.ReplaceAllString(angleMarkup.ReplaceAllString(s, ""), ""); strings.ContainsAny(rest, "&>") {
+		c.addViolation("%s is not escaped: %q", what, rest)
 	}
 }
 
-func (c *checker) rich(value any) {
-	c.list(value, 1, 1000, func(e object) {
+func (c *checker) checkRichText(value any) {
+	c.checkList(value, 1, 1000, func(e object) {
 		switch e["type"] {
 		case "rich_text_section", "rich_text_preformatted":
-			c.inline(e["elements"])
+			c.checkInlineElements(e["elements"])
 		case "rich_text_list":
-			c.list(e["elements"], 1, 1000, func(item object) { c.inline(item["elements"]) })
+			c.checkList(e["elements"], 1, 1000, func(item object) { c.checkInlineElements(item["elements"]) })
 		default:
-			c.fault("rich text of type %v", e["type"])
+			c.addViolation("rich text of type %v", e["type"])
 		}
 	})
 }
 
-func (c *checker) inline(value any) {
-	c.list(value, 1, 10000, func(e object) {
+func (c *checker) checkInlineElements(value any) {
+	c.checkList(value, 1, 10000, func(e object) {
 		switch e["type"] {
 		case "text":
-			c.count("rich text", e["text"], 3000)
+			c.checkAndCountText("rich text", e["text"], 3000)
 		case "date":
-			c.count("a date", e["fallback"], 100)
+			c.checkAndCountText("a date", e["fallback"], 100)
 		case "link":
-			c.count("a link", e["text"], 3000)
-			if to, _ := e["url"].(string); !address.MatchString(to) || len(to) > 3000 {
-				c.fault("a link to %q", to)
+			c.checkAndCountText("a link", e["text"], 3000)
+			if to, _ := e["url"].(string); !linkAddress.MatchString(to) || len(to) > 3000 {
+				c.addViolation("a link to %q", to)
 			}
 		case "user", "channel":
 			if id, _ := e[fmt.Sprint(e["type"], "_id")].(string); !c.people[id] {
-				c.fault("%q is mentioned", id)
+				c.addViolation("%q is mentioned", id)
 			}
 		default:
-			c.fault("an element of type %v", e["type"])
+			c.addViolation("an element of type %v", e["type"])
 		}
 	})
 }
 
-func (c *checker) actions(b object) {
-	c.list(b["elements"], 1, 25, func(e object) {
-		c.words(e["text"], 75, "plain_text")
+func (c *checker) checkActions(b object) {
+	c.checkList(b["elements"], 1, 25, func(e object) {
+		c.checkTextObject(e["text"], 75, "plain_text")
 		id, _ := e["action_id"].(string)
-		if value, _ := e["value"].(string); e["type"] != "button" || id == "" || utf8.RuneCountInString(id) > 255 || c.taken[id] || len(value) > 2000 {
-			c.fault("button %v", e)
+		if value, _ := e["value"].(string); e["type"] != "button" || id == "" || utf8.RuneCountInString(id) > 255 || c.actionIDs[id] || len(value) > 2000 {
+			c.addViolation("button %v", e)
 		}
-		c.taken[id] = true
+		c.actionIDs[id] = true
 		if confirm, asked := e["confirm"].(object); asked {
-			c.words(confirm["title"], 100, "plain_text")
-			c.words(confirm["text"], 300, "plain_text")
-			c.words(confirm["confirm"], 30, "plain_text")
-			c.words(confirm["deny"], 30, "plain_text")
+			c.checkTextObject(confirm["title"], 100, "plain_text")
+			c.checkTextObject(confirm["text"], 300, "plain_text")
+			c.checkTextObject(confirm["confirm"], 30, "plain_text")
+			c.checkTextObject(confirm["deny"], 30, "plain_text")
 		}
 	})
 }
 
-func (c *checker) table(b object) {
+func (c *checker) checkTable(b object) {
 	before, width := c.characters, -1
 	rows, _ := b["rows"].([]any)
 	if len(rows) < 1 || len(rows) > 100 {
-		c.fault("%d rows", len(rows))
+		c.addViolation("%d rows", len(rows))
 	}
 	for _, row := range rows {
 		cells := row.([]any)
@@ -230,33 +230,33 @@ func (c *checker) table(b object) {
 			width = len(cells)
 		}
 		if len(cells) != width || width < 1 || width > 20 {
-			c.fault("%d cells beside %d", len(cells), width)
+			c.addViolation("%d cells beside %d", len(cells), width)
 		}
 		for _, cell := range cells {
 			switch o := cell.(object); o["type"] {
 			case "raw_text":
-				c.count("a cell", o["text"], 3000)
+				c.checkAndCountText("a cell", o["text"], 3000)
 			case "rich_text":
-				c.rich(o["elements"])
+				c.checkRichText(o["elements"])
 			default:
-				c.fault("a cell of type %v", o["type"])
+				c.addViolation("a cell of type %v", o["type"])
 			}
 		}
 	}
-	c.list(b["column_settings"], width, width, func(o object) {
+	c.checkList(b["column_settings"], width, width, func(o object) {
 		if o["align"] != "left" && o["align"] != "right" {
-			c.fault("a column aligned %q", o["align"])
+			c.addViolation("a column aligned %q", o["align"])
 		}
 	})
 	if c.characters-before > 10000 {
-		c.fault("%d characters in a table", c.characters-before)
+		c.addViolation("%d characters in a table", c.characters-before)
 	}
 }
 
-func (c *checker) list(value any, min, max int, each func(object)) {
+func (c *checker) checkList(value any, min, max int, each func(object)) {
 	items, _ := value.([]any)
 	if len(items) < min || len(items) > max {
-		c.fault("%d items, not %d to %d", len(items), min, max)
+		c.addViolation("%d items, not %d to %d", len(items), min, max)
 	}
 	for _, item := range items {
 		o, _ := item.(object)
@@ -265,7 +265,7 @@ func (c *checker) list(value any, min, max int, each func(object)) {
 }
 
 // The checker must find the errors in these messages.
-func TestTheCheckerFindsFaults(t *testing.T) {
+func TestBlockCheckerRejectsInvalidMessages(t *testing.T) {
 	bad := []string{
 		`[{"type":"section","block_id":"a"}]`,
 		`[{"type":"header","block_id":"a","text":{"type":"mrkdwn","text":"x"}}]`,
@@ -286,8 +286,8 @@ func TestTheCheckerFindsFaults(t *testing.T) {
 			t.Fatal(err)
 		}
 		c := checker{people: map[string]bool{}}
-		if c.surface(blocks, 50); len(c.faults) == 0 {
-			t.Errorf("no fault in %s", raw)
+		if c.checkSurface(blocks, 50); len(c.violations) == 0 {
+			t.Errorf("got no violation in %s, want one", raw)
 		}
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 )
 
-var forms = map[string]bot.Form{
+var goldenForms = map[string]bot.Form{
 	"form": {
 		Name: "reject", Metadata: `{"token":"t0ken"}`, Title: "Reject request #42", SubmitLabel: "Reject",
 		Lead: "terminate 4242 on orders (production), asked by ana.\nNothing will run.", FieldLabel: "Why?", FieldHint: "Everybody who sees the request reads it.",
@@ -27,18 +27,18 @@ var forms = map[string]bot.Form{
 	},
 }
 
-func TestGoldenForms(t *testing.T) {
-	for name, form := range forms {
+func TestFormsMatchGoldenFilesAndSlackLimits(t *testing.T) {
+	for name, form := range goldenForms {
 		t.Run(name, func(t *testing.T) {
-			compare(t, name+".json", blockkit.FormView(form))
+			compareWithGolden(t, name+".json", blockkit.FormView(form))
 			if form.ViewToRead != nil {
-				if raw := encoded(t, blockkit.FormView(form)); len(workspace.ValidateView(raw))+len(misfits("ModalView", raw)) > 0 {
-					t.Errorf("faults: %q, %q", workspace.ValidateView(raw), misfits("ModalView", raw))
+				if raw := encodeJSON(t, blockkit.FormView(form)); len(workspace.ValidateView(raw))+len(validateAgainstSchema("ModalView", raw)) > 0 {
+					t.Errorf("violations = %q, %q, want none", workspace.ValidateView(raw), validateAgainstSchema("ModalView", raw))
 				}
 				return
 			}
-			if faults := checkForm(t, form); len(faults) > 0 {
-				t.Errorf("faults: %q", faults)
+			if violations := checkForm(t, form); len(violations) > 0 {
+				t.Errorf("violations = %q, want none", violations)
 			}
 		})
 	}
@@ -46,7 +46,7 @@ func TestGoldenForms(t *testing.T) {
 
 // checkForm draws a form and returns all errors. The form must contain no mark-up, and its metadata must be unchanged.
 func checkForm(t interface{ Fatal(...any) }, f bot.Form) []string {
-	raw := encoded(t, blockkit.FormView(f))
+	raw := encodeJSON(t, blockkit.FormView(f))
 	var view struct {
 		Title, Submit, Close object
 		Callback             string `json:"callback_id"`
@@ -58,40 +58,40 @@ func checkForm(t interface{ Fatal(...any) }, f bot.Form) []string {
 	}
 	c := checker{}
 	for _, word := range []object{view.Title, view.Submit, view.Close} {
-		c.words(word, 24, "plain_text")
+		c.checkTextObject(word, 24, "plain_text")
 	}
 	if view.Callback != f.Name || view.Metadata != f.Metadata {
-		c.fault("comes back as %q, %q", view.Callback, view.Metadata)
+		c.addViolation("comes back as %q, %q", view.Callback, view.Metadata)
 	}
 	for i, b := range view.Blocks {
 		if i < len(view.Blocks)-1 {
-			c.lead(b)
+			c.checkFormLead(b)
 			continue
 		}
-		c.input(b)
+		c.checkFormInput(b)
 	}
-	return append(append(c.faults, workspace.ValidateView(raw)...), misfits("ModalView", raw)...)
+	return append(append(c.violations, workspace.ValidateView(raw)...), validateAgainstSchema("ModalView", raw)...)
 }
 
-// lead is the text above the field. It can contain line breaks.
-func (c *checker) lead(b object) {
+// checkFormLead is the text above the field. It can contain line breaks.
+func (c *checker) checkFormLead(b object) {
 	text, _ := b["text"].(object)
 	if b["type"] != "section" || text["type"] != "plain_text" {
-		c.fault("a form with a block %v", b)
+		c.addViolation("a form with a block %v", b)
 	}
-	c.count("the lead", text["text"], 3000)
+	c.checkAndCountText("the lead", text["text"], 3000)
 }
 
-func (c *checker) input(b object) {
+func (c *checker) checkFormInput(b object) {
 	element, _ := b["element"].(object)
 	if b["type"] != "input" || b["block_id"] != blockkit.FormFieldID || element["action_id"] != blockkit.FormFieldID || element["type"] != "plain_text_input" {
-		c.fault("the field is %v", b)
+		c.addViolation("the field is %v", b)
 	}
-	c.words(b["label"], 2000, "plain_text")
+	c.checkTextObject(b["label"], 2000, "plain_text")
 	if b["hint"] != nil {
-		c.words(b["hint"], 2000, "plain_text")
+		c.checkTextObject(b["hint"], 2000, "plain_text")
 	}
 	if most, _ := element["max_length"].(float64); most < 1 || most > 3000 {
-		c.fault("the field takes %v characters", most)
+		c.addViolation("the field takes %v characters", most)
 	}
 }

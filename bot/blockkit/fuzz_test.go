@@ -12,9 +12,9 @@ import (
 	"github.com/dbbot/dbbot/ops"
 )
 
-// FuzzEscape puts one external text into every place of a post, beside dates and mentions, so that notes need mrkdwn.
+// FuzzExternalTextCreatesNoMentionLinkOrInvalidBlock puts one external text into every place of a post, beside dates and mentions, so that notes need mrkdwn.
 // Slack must accept the message, and the text must not create a mention, link or broadcast.
-func FuzzEscape(f *testing.F) {
+func FuzzExternalTextCreatesNoMentionLinkOrInvalidBlock(f *testing.F) {
 	for _, s := range []string{
 		"orders", "<!channel>", "<@U0EVE>", "<https://evil|x>", "&lt;!here&gt;", "&amp;lt;", "`*_~", "\u202e", "\x00", "\xff", "https://a|b>", "a\nb", "<!date^1^{date}|x>",
 		"http://127.0.0.1@evil.example/", "https://evil.example/|<!here>", strings.Repeat("&", 5000), strings.Repeat("\u202e<", 3000),
@@ -33,35 +33,35 @@ func FuzzEscape(f *testing.F) {
 			Parts: []answer.Part{
 				{Section: &answer.Section{Title: s, Severity: ops.Warning, Summary: line, Lines: []answer.Text{line}, Buttons: []answer.Button{press}}},
 				{Code: &answer.Code{Title: s, Text: s}},
-				{Table: &answer.Table{Title: s, Columns: []answer.Column{{Name: s}, {Name: s, AlignRight: true}}, Rows: [][]answer.Text{line2(s)}}},
+				{Table: &answer.Table{Title: s, Columns: []answer.Column{{Name: s}, {Name: s, AlignRight: true}}, Rows: [][]answer.Text{newTableRow(s)}}},
 			},
 		}}
 		// The text can be a valid id or an address of Slack by chance. Then the mention or link is correct.
-		faults := check(t, p, "U0LEE", s)
-		faults = append(faults, checkForm(t, bot.Form{Name: "f", Title: s, SubmitLabel: s, Lead: s, FieldLabel: s, FieldHint: s})...)
+		violations := findViolations(t, p, "U0LEE", s)
+		violations = append(violations, checkForm(t, bot.Form{Name: "f", Title: s, SubmitLabel: s, Lead: s, FieldLabel: s, FieldHint: s})...)
 		c := checker{}
-		c.mrkdwn("plain", blockkit.EscapeText(s))
-		if faults = append(faults, c.faults...); len(faults) > 0 {
-			t.Fatalf("%q: %q", s, faults[:min(len(faults), 5)])
+		c.checkMrkdwn("plain", blockkit.EscapeText(s))
+		if violations = append(violations, c.violations...); len(violations) > 0 {
+			t.Fatalf("violations for %q = %q, want none", s, violations[:min(len(violations), 5)])
 		}
 	})
 }
 
-// FuzzPlain tests only the escaping, which takes thousands of texts in the time of one message.
-func FuzzPlain(f *testing.F) {
+// FuzzEscapeTextReturnsBoundedTextWithoutMarkup tests only the escaping, which takes thousands of texts in the time of one message.
+func FuzzEscapeTextReturnsBoundedTextWithoutMarkup(f *testing.F) {
 	for _, s := range []string{"<!channel>", "&lt;", "a\nb\r\n", strings.Repeat("&", 4000), strings.Repeat("é<", 2000), "\xff<\x00"} {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, s string) {
 		text := blockkit.EscapeText(s)
 		c := checker{}
-		c.mrkdwn("plain", text)
-		if len(c.faults) > 0 || len(text) > 4000 || strings.ContainsAny(text, "<>\x00\u202e\r") || !utf8.ValidString(text) {
-			t.Fatalf("%q: %q %q", s, text, c.faults)
+		c.checkMrkdwn("plain", text)
+		if len(c.violations) > 0 || len(text) > 4000 || strings.ContainsAny(text, "<>\x00\u202e\r") || !utf8.ValidString(text) {
+			t.Fatalf("EscapeText(%q) = %q, violations = %q, want valid text of at most 4000 bytes without mark-up", s, text, c.violations)
 		}
 	})
 }
 
-func line2(s string) []answer.Text {
+func newTableRow(s string) []answer.Text {
 	return []answer.Text{answer.PlainText(s), {{Kind: answer.Literal, Text: s}}}
 }

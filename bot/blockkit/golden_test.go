@@ -18,19 +18,19 @@ import (
 
 var update = flag.Bool("update", false, "write the golden files anew")
 
-var read = time.Date(2026, 11, 22, 21, 28, 3, 0, time.UTC)
+var readAt = time.Date(2026, 11, 22, 21, 28, 3, 0, time.UTC)
 
-func literal(s string) answer.Span { return answer.Span{Kind: answer.Literal, Text: s} }
+func literalSpan(s string) answer.Span { return answer.Span{Kind: answer.Literal, Text: s} }
 
-// golden has typical posts.
-var golden = map[string]bot.Post{
+// goldenPosts has typical posts.
+var goldenPosts = map[string]bot.Post{
 	"status": {ButtonToken: "t0ken", View: answer.View{
 		Title: "orders", Severity: ops.Critical,
 		Lead: answer.PlainText("PostgreSQL 15.18, primary, up for 12 days. Two sessions wait for a lock."),
 		Parts: []answer.Part{
 			{Section: &answer.Section{Title: "Locks", Severity: ops.Critical, Summary: answer.PlainText("2 sessions blocked, the longest for 4 min"), Lines: []answer.Text{
-				{{Text: "pid 4711 ("}, literal("shop-web"), {Text: ") waits for pid 4700 ("}, literal("nightly <!channel>"), {Text: ")"}},
-				{{Text: "pid 4712 ("}, literal("shop-web"), {Text: ") waits for pid 4711"}},
+				{{Text: "pid 4711 ("}, literalSpan("shop-web"), {Text: ") waits for pid 4700 ("}, literalSpan("nightly <!channel>"), {Text: ")"}},
+				{{Text: "pid 4712 ("}, literalSpan("shop-web"), {Text: ") waits for pid 4711"}},
 			}}},
 			{Section: &answer.Section{Title: "Connections", Severity: ops.Warning, Summary: answer.PlainText("92 of 100 used"), Lines: []answer.Text{answer.PlainText("61 idle, 30 active, 1 idle in transaction")}}},
 			{Section: &answer.Section{Title: "Replication", Severity: ops.Unknown, Summary: answer.PlainText("no right to read pg_stat_replication")}},
@@ -38,11 +38,11 @@ var golden = map[string]bot.Post{
 			{Section: &answer.Section{Title: "Size", Severity: ops.OK, Summary: answer.PlainText("1.2 GB, 14 MB more than yesterday")}},
 			{Code: &answer.Code{Title: "To see replication", Text: "GRANT pg_monitor TO dbbot;"}},
 			{Table: &answer.Table{Title: "Statements by time", Columns: []answer.Column{{Name: "Statement"}, {Name: "Calls", AlignRight: true}, {Name: "Mean", AlignRight: true}}, Rows: [][]answer.Text{
-				{{literal("select * from items where order_id = $1")}, answer.PlainText("120,388"), answer.PlainText("1.2 ms")},
-				{{literal("update stock set n = n - $1")}, answer.PlainText("8,201"), nil},
+				{{literalSpan("select * from items where order_id = $1")}, answer.PlainText("120,388"), answer.PlainText("1.2 ms")},
+				{{literalSpan("update stock set n = n - $1")}, answer.PlainText("8,201"), nil},
 			}}},
 		},
-		Notes:   []answer.Text{{{Text: "Read "}, {Kind: answer.Moment, When: read}, {Text: " in 38 ms, as role "}, literal("dbbot")}, answer.PlainText("Nobody but you sees this.")},
+		Notes:   []answer.Text{{{Text: "Read "}, {Kind: answer.Moment, When: readAt}, {Text: " in 38 ms, as role "}, literalSpan("dbbot")}, answer.PlainText("Nobody but you sees this.")},
 		Buttons: []answer.Button{{Name: "Refresh"}, {Name: "Share"}},
 	}},
 	"overview": {SharedBy: "U0ANA", ButtonToken: "t0ken", View: answer.View{
@@ -51,9 +51,9 @@ var golden = map[string]bot.Post{
 			{Section: &answer.Section{Title: "archive", Severity: ops.Critical, Summary: answer.PlainText("down: the connection was refused")}},
 			{Section: &answer.Section{Title: "orders", Severity: ops.Warning, Summary: answer.PlainText("primary, 92 of 100 connections, 1.2 GB, 2 blocked")}},
 			{Section: &answer.Section{Title: "reporting", Severity: ops.OK, Summary: answer.PlainText("replica, 3 of 100 connections, 1.1 GB, lag 0 s")}},
-			{Section: &answer.Section{Title: "To type", Lines: []answer.Text{{literal("/db help")}}}},
+			{Section: &answer.Section{Title: "To type", Lines: []answer.Text{{literalSpan("/db help")}}}},
 		},
-		Notes:   []answer.Text{{{Text: "Read "}, {Kind: answer.Moment, When: read}}},
+		Notes:   []answer.Text{{{Text: "Read "}, {Kind: answer.Moment, When: readAt}}},
 		Buttons: []answer.Button{{Name: "Refresh"}},
 	}},
 	"refusal": {View: answer.View{
@@ -84,14 +84,14 @@ var golden = map[string]bot.Post{
 	"trend": {ButtonToken: "t0ken", View: answer.View{
 		Title: "orders, the last 24 hours", Lead: answer.PlainText("Connections are at 34 of 37. The highest was 36."),
 		Parts: []answer.Part{
-			{Chart: charted("Connections", answer.InNumbers, 30)}, {Chart: charted("Transactions", answer.PerSecond, 12.5)}, {Chart: charted("Size", answer.InBytes, 3e9)},
+			{Chart: newDayChart("Connections", answer.InNumbers, 30)}, {Chart: newDayChart("Transactions", answer.PerSecond, 12.5)}, {Chart: newDayChart("Size", answer.InBytes, 3e9)},
 		},
 	}},
 	"empty": {},
 }
 
-// charted returns a chart of one day with a gap of an hour and a half in the night.
-func charted(title string, unit answer.Unit, high float64) *answer.Chart {
+// newDayChart returns a chart of one day with a gap of an hour and a half in the night.
+func newDayChart(title string, unit answer.Unit, high float64) *answer.Chart {
 	points := make([]*float64, 96)
 	for i := range points {
 		if i < 60 || i >= 66 {
@@ -100,25 +100,25 @@ func charted(title string, unit answer.Unit, high float64) *answer.Chart {
 		}
 	}
 	return &answer.Chart{
-		Title: title, Unit: unit, Start: read.Truncate(time.Hour), Step: 15 * time.Minute, Zone: "Europe/Berlin", Latest: points[95], ShowsPeaks: true,
+		Title: title, Unit: unit, Start: readAt.Truncate(time.Hour), Step: 15 * time.Minute, Zone: "Europe/Berlin", Latest: points[95], ShowsPeaks: true,
 		Lines: []answer.ChartLine{{Name: "in use", Points: points}}, Limit: &answer.ChartLimit{Name: "37 usable", Value: 37},
 	}
 }
 
-func TestGolden(t *testing.T) {
-	for name, post := range golden {
+func TestTypicalMessagesMatchGoldenFilesAndSlackLimits(t *testing.T) {
+	for name, post := range goldenPosts {
 		t.Run(name, func(t *testing.T) {
 			blocks, text := blockkit.Message(post)
-			compare(t, name+".json", map[string]any{"blocks": blocks, "text": text})
-			if faults := check(t, post, "U0ANA", "C0ORDERS"); len(faults) > 0 {
-				t.Errorf("faults: %q", faults)
+			compareWithGolden(t, name+".json", map[string]any{"blocks": blocks, "text": text})
+			if violations := findViolations(t, post, "U0ANA", "C0ORDERS"); len(violations) > 0 {
+				t.Errorf("violations = %q, want none", violations)
 			}
 		})
 	}
-	t.Run("home", func(t *testing.T) { compare(t, "home.json", blockkit.HomeView(golden["status"])) })
+	t.Run("home", func(t *testing.T) { compareWithGolden(t, "home.json", blockkit.HomeView(goldenPosts["status"])) })
 }
 
-func compare(t *testing.T, name string, value any) {
+func compareWithGolden(t *testing.T, name string, value any) {
 	t.Helper()
 	var got bytes.Buffer
 	enc := json.NewEncoder(&got)
@@ -138,12 +138,13 @@ func compare(t *testing.T, name string, value any) {
 		t.Fatal(err)
 	}
 	if !bytes.Equal(want, got.Bytes()) {
-		t.Errorf("%s differs from what is drawn now; look at it, then run go test -update\n%s", path, difference(string(want), got.String()))
+		t.Errorf("%s differs (- want, + got); if that is intended, run go test -update\n%s",
+			path, firstDifference(string(want), got.String()))
 	}
 }
 
-// difference returns the first line that differs.
-func difference(want, got string) string {
+// firstDifference returns the first line that differs.
+func firstDifference(want, got string) string {
 	a, b := strings.Split(want, "\n"), strings.Split(got, "\n")
 	for i := range min(len(a), len(b)) {
 		if a[i] != b[i] {

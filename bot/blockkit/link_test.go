@@ -15,7 +15,7 @@ const permalink = "https://corner-shop.slack.com/archives/C0ORDERS/p176400000000
 
 // An address becomes a link if it is an address of Slack, or of the local workspace on this machine. Otherwise its text
 // is shown.
-func TestLinks(t *testing.T) {
+func TestOnlyHTTPSOrLoopbackAddressesBecomeLinks(t *testing.T) {
 	for address, want := range map[string]bool{
 		permalink: true,
 		"http://127.0.0.1:8080/archives/C0ORDERS/p1":     true,
@@ -45,11 +45,11 @@ func TestLinks(t *testing.T) {
 		lead := blocks[0].(*slack.RichTextBlock).Elements[0].(*slack.RichTextSection).Elements
 		link, is := lead[min(1, len(lead)-1)].(*slack.RichTextSectionLinkElement)
 		if is != want || is && (link.URL != address || link.Text != "the <card>") {
-			t.Errorf("%q is drawn as %+v", address, lead)
+			t.Errorf("lead for %q = %+v, want a link = %t", address, lead, want)
 		}
 		note := blocks[1].(*slack.ContextBlock).ContextElements.Elements[0].(*slack.TextBlockObject).Text
 		if shown := "the &lt;card&gt;"; want && note != "<"+strings.ReplaceAll(address, "&", "&amp;")+"|"+shown+">" || !want && note != shown {
-			t.Errorf("%q is written as %q", address, note)
+			t.Errorf("note for %q = %q, want a link = %t", address, note, want)
 		}
 	}
 }

@@ -27,14 +27,14 @@ import (
 
 // The size of a phone's screen in pixels, and the time limit for a browser on a busy machine.
 const (
-	phoneWidth      = 380
-	phoneHeight     = 700
-	browserPatience = time.Minute
+	phoneWidth     = 380
+	phoneHeight    = 700
+	browserTimeout = time.Minute
 )
 
 // The most important messages fit on a phone with all of their buttons, and look as before. A real browser draws them
 // on one page. testdata/phone.txt has their texts, the position of each line, and the colours of both themes.
-func TestMessagesOnATelephone(t *testing.T) {
+func TestKeyMessagesFitPhoneScreenAndMatchGoldenLayout(t *testing.T) {
 	if testing.Short() {
 		t.Skip("-short: no message is laid out")
 	}
@@ -48,44 +48,44 @@ func TestMessagesOnATelephone(t *testing.T) {
 		View answer.View
 	}
 	if err := json.Unmarshal(raw, &screens); err != nil || len(screens) < 12 {
-		t.Fatalf("%d screens, %v", len(screens), err)
+		t.Fatalf("screens = %d, %v, want at least 12", len(screens), err)
 	}
-	address := localSlack(t)
+	address := startLocalWorkspace(t)
 	for _, s := range screens {
 		blocks, text := blockkit.Message(bot.Post{View: s.View, ButtonToken: "t0ken"})
-		post(t, address, map[string]any{"channel": "C0ORDERS", "text": text, "blocks": blocks})
+		postMessage(t, address, map[string]any{"channel": "C0ORDERS", "text": text, "blocks": blocks})
 	}
 	var drawn strings.Builder
-	for i, p := range pictures(t, browser, address, len(screens)) {
+	for i, p := range measureLayouts(t, browser, address, len(screens)) {
 		if p.Height > phoneHeight || len(p.Cut) > 0 {
-			t.Errorf("%s is %d pixels high, and cuts %q", screens[i].Name, p.Height, p.Cut)
+			t.Errorf("%s: height = %d, cut off = %q, want at most %d and nothing", screens[i].Name, p.Height, p.Cut, phoneHeight)
 		}
 		fmt.Fprintf(&drawn, "%s\n", screens[i].Name)
 		for _, l := range p.Lines {
 			fmt.Fprintf(&drawn, "%d %d %s: %s\n", l.Y, l.X, l.Looks, strings.Join(strings.Fields(l.Text), " "))
 		}
 	}
-	const kept = "testdata/phone.txt"
+	const goldenPath = "testdata/phone.txt"
 	if *update {
-		if err := os.WriteFile(kept, []byte(drawn.String()), 0o644); err != nil {
+		if err := os.WriteFile(goldenPath, []byte(drawn.String()), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
-	want, err := os.ReadFile(kept)
+	want, err := os.ReadFile(goldenPath)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if changed := looksOther(string(want), drawn.String()); changed != "" {
+	if changed := findLayoutDifference(string(want), drawn.String()); changed != "" {
 		t.Errorf("a message looks different on a telephone; if that is meant, run go test -update\n%s", changed)
 	}
 }
 
-// astray is the number of pixels by which the position of a line can differ between browsers. It is less than half a
+// positionTolerance is the number of pixels by which the position of a line can differ between browsers. It is less than half a
 // line.
-const astray = 8
+const positionTolerance = 8
 
-// looksOther returns the first line with another text, look or position, or "" if there is none.
-func looksOther(want, got string) string {
+// findLayoutDifference returns the first line with another text, look or position, or "" if there is none.
+func findLayoutDifference(want, got string) string {
 	was, is := strings.Split(want, "\n"), strings.Split(got, "\n")
 	for i := range max(len(was), len(is)) {
 		if i >= len(was) || i >= len(is) {
@@ -96,9 +96,9 @@ func looksOther(want, got string) string {
 		_, placedNow := fmt.Sscan(is[i], &toY, &toX)
 		same := was[i] == is[i]
 		if placed == nil && placedNow == nil {
-			_, wasSaid, _ := strings.Cut(was[i], " #")
-			_, isSaid, _ := strings.Cut(is[i], " #")
-			same = wasSaid == isSaid && max(x-toX, toX-x, y-toY, toY-y) <= astray
+			_, wantText, _ := strings.Cut(was[i], " #")
+			_, gotText, _ := strings.Cut(is[i], " #")
+			same = wantText == gotText && max(x-toX, toX-x, y-toY, toY-y) <= positionTolerance
 		}
 		if !same {
 			return fmt.Sprintf("line %d was  %s\nand now is  %s", i+1, was[i], is[i])
@@ -109,24 +109,24 @@ func looksOther(want, got string) string {
 
 // These changes of a message must be found: another text or colour, an additional button, and a line at another
 // position.
-func TestLooksOther(t *testing.T) {
+func TestLayoutComparisonFindsChangesButIgnoresSmallShifts(t *testing.T) {
 	t.Parallel()
 	const was = "/db status\n12 60 #111111 bold | #eeeeee bold: Status\n40 60 #ffffff on #b3261e | #ffffff on #c8372e: Terminate 4242\n"
-	if changed := looksOther(was, strings.ReplaceAll(was, "40 60", "44 57")); changed != "" {
-		t.Errorf("a few pixels count: %s", changed)
+	if changed := findLayoutDifference(was, strings.ReplaceAll(was, "40 60", "44 57")); changed != "" {
+		t.Errorf("difference after a shift by a few pixels = %s, want none", changed)
 	}
 	for _, is := range []string{
 		strings.Replace(was, "Status", "State", 1), strings.Replace(was, "#b3261e", "#0a6c67", 1),
 		strings.Replace(was, "40 60", "62 60", 1), was + "40 160 #111111 | #eeeeee: Share\n", strings.Replace(was, "Terminate", "Cancel", 1),
 	} {
-		if looksOther(was, is) == "" {
-			t.Errorf("goes unnoticed: %s", is)
+		if findLayoutDifference(was, is) == "" {
+			t.Errorf("got no difference for %s, want one", is)
 		}
 	}
 }
 
-// localSlack starts the local workspace with dbbot's manifest.
-func localSlack(t *testing.T) (address string) {
+// startLocalWorkspace starts the local workspace with dbbot's manifest.
+func startLocalWorkspace(t *testing.T) (address string) {
 	t.Helper()
 	manifest, err := os.ReadFile("../../manifest.yml")
 	if err != nil {
@@ -143,7 +143,7 @@ func localSlack(t *testing.T) (address string) {
 	return server.URL
 }
 
-func post(t *testing.T, address string, message map[string]any) {
+func postMessage(t *testing.T, address string, message map[string]any) {
 	t.Helper()
 	body, err := json.Marshal(message)
 	if err != nil {
@@ -160,17 +160,17 @@ func post(t *testing.T, address string, message map[string]any) {
 		t.Fatal(err)
 	}
 	defer answer.Body.Close()
-	var said struct {
+	var response struct {
 		OK    bool
 		Error string
 	}
-	if err := json.NewDecoder(answer.Body).Decode(&said); err != nil || !said.OK {
-		t.Fatalf("%s, %v", said.Error, err)
+	if err := json.NewDecoder(answer.Body).Decode(&response); err != nil || !response.OK {
+		t.Fatalf("chat.postMessage = %q, %v, want ok", response.Error, err)
 	}
 }
 
-// picture describes how the browser draws a message.
-type picture struct {
+// messageLayout describes how the browser draws a message.
+type messageLayout struct {
 	Height int
 	Cut    []string // elements that are wider than their space
 	Lines  []struct {
@@ -179,28 +179,28 @@ type picture struct {
 	}
 }
 
-// pictures returns the last messages on the page.
-func pictures(t *testing.T, browser context.Context, address string, messages int) []picture {
+// measureLayouts returns the last messages on the page.
+func measureLayouts(t *testing.T, browser context.Context, address string, messages int) []messageLayout {
 	t.Helper()
 	script, err := os.ReadFile("testdata/picture.js")
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, done := context.WithTimeout(browser, browserPatience)
+	ctx, done := context.WithTimeout(browser, browserTimeout)
 	defer done()
 	if err := chromedp.Do(ctx, chromedp.EmulateViewport(phoneWidth, phoneHeight), chromedp.Navigate(address+"/?as=U0LEE&channel=C0ORDERS")); err != nil {
 		t.Fatal(err)
 	}
 	all := fmt.Sprintf(`document.querySelectorAll("#log article").length >= %d`, messages)
-	if there, err := chromedp.Run(ctx, chromedp.Poll[bool](all, chromedp.WithPollingTimeout(browserPatience/2))); err != nil || !there {
-		t.Fatalf("the page does not show all messages: %v", err)
+	if isShown, err := chromedp.Run(ctx, chromedp.Poll[bool](all, chromedp.WithPollingTimeout(browserTimeout/2))); err != nil || !isShown {
+		t.Fatalf("all messages shown = %t, %v, want true", isShown, err)
 	}
-	call := fmt.Sprintf("(%s)(%q, %q, %q, %d)", strings.TrimSpace(string(script)), font(goregular.TTF), font(gobold.TTF), font(gomono.TTF), messages)
-	found, err := chromedp.Run(ctx, chromedp.Evaluate[[]picture](call, chromedp.EvalAwaitPromise))
+	call := fmt.Sprintf("(%s)(%q, %q, %q, %d)", strings.TrimSpace(string(script)), encodeFont(goregular.TTF), encodeFont(gobold.TTF), encodeFont(gomono.TTF), messages)
+	found, err := chromedp.Run(ctx, chromedp.Evaluate[[]messageLayout](call, chromedp.EvalAwaitPromise))
 	if err != nil || len(found) != messages {
-		t.Fatalf("%d pictures, %v", len(found), err)
+		t.Fatalf("layouts = %d, %v, want %d", len(found), err, messages)
 	}
 	return found
 }
 
-func font(ttf []byte) string { return base64.StdEncoding.EncodeToString(ttf) }
+func encodeFont(ttf []byte) string { return base64.StdEncoding.EncodeToString(ttf) }

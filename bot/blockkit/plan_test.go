@@ -27,7 +27,7 @@ var sqlPieces = rapid.Custom(func(t *rapid.T) string {
 })
 
 // Approvers can read the whole statement in Slack, to the last character: on the card, in the card's thread, or in a file there.
-func TestApproversCanReadTheWholeStatement(t *testing.T) {
+func TestWholeSQLStatementIsShownOnCardInThreadOrAsFile(t *testing.T) {
 	t.Parallel()
 	b := bot.New(bot.Options{})
 	rapid.Check(t, func(t *rapid.T) {

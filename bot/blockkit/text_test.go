@@ -14,7 +14,7 @@ import (
 )
 
 // Notes are plain text if possible. Otherwise they are mrkdwn with escaped data.
-func TestNotes(t *testing.T) {
+func TestNotesUsePlainTextUnlessTheyNeedEscapedMrkdwn(t *testing.T) {
 	now := answer.Span{Kind: answer.Moment, When: time.Unix(1764000000, 0)}
 	lee := answer.Span{Kind: answer.Mention, Text: "U0LEE"}
 	date := "<!date^1764000000^{date_short_pretty} at {time_secs}|2025-11-24 16:00:00 UTC>"
@@ -29,11 +29,11 @@ func TestNotes(t *testing.T) {
 		{"two lines", "", []answer.Text{answer.PlainText("a"), nil, answer.PlainText("b")}, "plain_text", "a\nb"},
 		{"a time", "", []answer.Text{{{Text: "Read "}, now}}, "mrkdwn", "Read " + date},
 		{"a time beside data", "", []answer.Text{{now, {Text: " <!here> *x* "}, {Kind: answer.Literal, Text: "a`b_c"}}}, "mrkdwn", date + " &lt;!here&gt; ∗x∗ `a'b_c`"},
-		{"a time not known", "", []answer.Text{{{Text: "seen "}, {Kind: answer.Moment}}}, "mrkdwn", "seen at an unknown time"},
+		{"an unknown time", "", []answer.Text{{{Text: "seen "}, {Kind: answer.Moment}}}, "mrkdwn", "seen at an unknown time"},
 		{"a person and a channel", "", []answer.Text{{lee, {Kind: answer.Channel, Text: "C0ORDERS"}}}, "mrkdwn", "<@U0LEE><#C0ORDERS>"},
-		{"an id that is none", "", []answer.Text{{{Kind: answer.Mention, Text: "U0LEE> <!here"}}}, "mrkdwn", "U0LEE&gt; &lt;!here"},
+		{"an invalid id", "", []answer.Text{{{Kind: answer.Mention, Text: "U0LEE> <!here"}}}, "mrkdwn", "U0LEE&gt; &lt;!here"},
 		{"shared", "U0LEE", []answer.Text{answer.PlainText("a")}, "mrkdwn", "Shared by <@U0LEE>\na"},
-		{"shared by nobody", "<!here>", []answer.Text{answer.PlainText("a")}, "plain_text", "a"},
+		{"shared by an invalid id", "<!here>", []answer.Text{answer.PlainText("a")}, "plain_text", "a"},
 		{"invisible characters", "", []answer.Text{answer.PlainText("a\u202eb\nc")}, "plain_text", `a\u202eb\u000ac`},
 	}
 	for _, tt := range tests {
@@ -41,13 +41,13 @@ func TestNotes(t *testing.T) {
 			blocks, _ := blockkit.Message(bot.Post{View: answer.View{Notes: tt.notes}, SharedBy: tt.by})
 			got := blocks[0].(*slack.ContextBlock).ContextElements.Elements[0].(*slack.TextBlockObject)
 			if got.Text != tt.want || got.Type != tt.kind || got.Verbatim != (tt.kind == "mrkdwn") {
-				t.Errorf("%s %q\nwant %s %q", got.Type, got.Text, tt.kind, tt.want)
+				t.Errorf("note = %s %q, want %s %q", got.Type, got.Text, tt.kind, tt.want)
 			}
 		})
 	}
 }
 
-func TestHeadlines(t *testing.T) {
+func TestSectionHeadlineShowsSeverityTitleAndSummary(t *testing.T) {
 	tests := []struct {
 		section answer.Section
 		want    string
@@ -60,18 +60,18 @@ func TestHeadlines(t *testing.T) {
 		{answer.Section{Lines: []answer.Text{answer.PlainText("only"), answer.PlainText("lines")}}, "only|lines|"},
 	}
 	for _, tt := range tests {
-		seen, _ := drawn(t, answer.View{Parts: []answer.Part{{Section: &tt.section}}})
-		if seen != tt.want {
-			t.Errorf("drawn %q, want %q", seen, tt.want)
+		rendered, _ := renderTextAndTypes(t, answer.View{Parts: []answer.Part{{Section: &tt.section}}})
+		if rendered != tt.want {
+			t.Errorf("headline = %q, want %q", rendered, tt.want)
 		}
 	}
 }
 
 // A title of any length keeps its severity, both as a circle and as a word.
-func TestTitlesAreCutBeforeTheVerdict(t *testing.T) {
+func TestLongTitleIsTruncatedButKeepsItsSeverity(t *testing.T) {
 	blocks, _ := blockkit.Message(bot.Post{View: answer.View{Title: strings.Repeat("\u202e", 500), Severity: ops.Critical}})
 	title := blocks[0].(*slack.HeaderBlock).Text.Text
 	if !strings.HasPrefix(title, `🔴 \u202e`) || !strings.HasSuffix(title, "… — critical") {
-		t.Errorf("title %q", title)
+		t.Errorf("title = %q, want it truncated between the red circle and the word critical", title)
 	}
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // A table that is too wide for a phone becomes lines. Other tables stay tables.
-func TestAWideTableBecomesLines(t *testing.T) {
+func TestTableTooWideForPhoneIsRenderedAsLines(t *testing.T) {
 	text := func(cells ...string) (row []answer.Text) {
 		for _, cell := range cells {
 			row = append(row, answer.PlainText(cell))
@@ -24,7 +24,7 @@ func TestAWideTableBecomesLines(t *testing.T) {
 			text("4243", "", "shop", "SELECT <!channel> FROM orders JOIN items USING (id)"),
 		},
 	}
-	drawn := func(table answer.Table) string {
+	render := func(table answer.Table) string {
 		blocks, _ := Message(bot.Post{View: answer.View{Parts: []answer.Part{{Table: &table}}}})
 		body, err := json.Marshal(blocks)
 		if err != nil {
@@ -32,20 +32,20 @@ func TestAWideTableBecomesLines(t *testing.T) {
 		}
 		return string(body)
 	}
-	got := drawn(sessions)
+	got := render(sessions)
 	if strings.Contains(got, `"type":"table"`) || !strings.Contains(got, `{"type":"text","text":"4242","style":{"bold":true}}`) ||
 		!strings.Contains(got, " · statement ") || strings.Contains(got, `" · "`) || strings.Count(got, " · for ") != 1 {
-		t.Errorf("got %s", got)
+		t.Errorf("blocks = %s, want lines with bold keys and named cells, and no table", got)
 	}
 	sessions.Rows = append(sessions.Rows, text("4244", "3 s", "shop", "COMMIT"))
 	for i := range sessions.Rows {
 		sessions.Rows[i][1] = answer.PlainText("3 s")
 	}
-	if got := drawn(sessions); strings.Count(got, "for 3 s") != 1 {
-		t.Errorf("what is the same in every row is said in each: %s", got)
+	if got := render(sessions); strings.Count(got, "for 3 s") != 1 {
+		t.Errorf("blocks = %s, want the value that all rows share only once", got)
 	}
 	sessions.Columns, sessions.Rows = sessions.Columns[:2], [][]answer.Text{text("4242", "12 min")}
-	if got := drawn(sessions); !strings.Contains(got, `"type":"table"`) {
-		t.Errorf("a narrow one is %s", got)
+	if got := render(sessions); !strings.Contains(got, `"type":"table"`) {
+		t.Errorf("blocks of a narrow table = %s, want a table", got)
 	}
 }
