@@ -137,7 +137,8 @@ func (t *transitionMessages) addNoticeOfFailedDbbotRequest() {
 	switch {
 	case !r.Requester.IsDbbot() || !endedBadly(r) || defaultChannel == "" && channel == "":
 	case channel == "": // the database is private, and others read the default channel
-		view := answer.View{Title: requests.RequestUpdateView(r).Title, Lead: answer.PlainText("Details: /db request " + strings.TrimPrefix(r.ID.String(), "#"))}
+		lead := answer.PlainText("Details: /db request " + strings.TrimPrefix(r.ID.String(), "#"))
+		view := answer.View{Title: requests.RequestUpdateView(r).Title, Lead: lead}
 		t.addMessage("failed", statedb.NoticeMessage, defaultChannel, MessageBody{View: view})
 	case r.Conversation.Channel == "":
 		card := statedb.Message{Key: "card " + r.ID.String(), RequestID: r.ID, Kind: statedb.CardMessage, Recipient: channel}

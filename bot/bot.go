@@ -252,11 +252,12 @@ func (b *Bot) sendHomeTab(ctx context.Context, who ops.PersonID, _ Location, pos
 // MustAcceptBeforeAck reports whether AcceptBeforeAck must store or decide an action before Slack gets its ack: Changes, and decisions
 // about them. It does no I/O.
 func (b *Bot) MustAcceptBeforeAck(a UserAction) (mustAccept bool) {
-	defer func() {
-		if recover() != nil {
-			mustAccept = false // the handler after the ack panics in the same way, and tells the user
-		}
-	}()
+	// After a panic, the handler after the ack panics in the same way, and tells the user.
+	_ = ops.CapturePanic(func() { mustAccept = b.isChangeOrDecision(a) })
+	return mustAccept
+}
+
+func (b *Bot) isChangeOrDecision(a UserAction) bool {
 	switch {
 	case b.StateDB == nil:
 		return false

@@ -230,9 +230,10 @@ func (b *Bot) explainClosedHours(command string, risk ops.Risk, target ops.Targe
 	return b.people.policy.ExplainClosed(risk, target, b.Now())
 }
 
-// chooseCardChannel returns the channel where the user asked. It returns the database's own channel instead if the user asked in a direct
-// message, if the policy keeps answers about the database private, or if Slack does not say whether people outside the organisation read the channel. Plans contain sessions and statements, so
-// such people must not see the card.
+// chooseCardChannel returns the channel where the user asked. It returns the database's own channel instead if the user
+// asked in a direct message, if the policy keeps answers about the database private, or if Slack does not say whether
+// people outside the organisation read the channel. Plans contain sessions and statements, so such people must not see
+// the card.
 func (c *changeRequest) chooseCardChannel() (conversation approval.Conversation, isOtherChannel bool, err error) {
 	if thread, isFound := c.findSeriesThread(); isFound {
 		return thread, false, nil

@@ -201,7 +201,8 @@ func (d *delivery) postOrUpdateEarlierPost(ctx context.Context, to Destination, 
 		if mustWait || d.message.Attempts < maxFindAttempts {
 			return err
 		}
-		post.View.Notes = append(slices.Clone(post.View.Notes), answer.PlainText("This message may be a duplicate, because Slack did not confirm the first one."))
+		note := answer.PlainText("This message may be a duplicate, because Slack did not confirm the first one.")
+		post.View.Notes = append(slices.Clone(post.View.Notes), note)
 	}
 	if found {
 		err = d.bot.Messenger.UpdateMessage(ctx, location, post) // the post may show an older state

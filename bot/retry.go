@@ -80,7 +80,7 @@ func maxAttemptsAfter(err error) int {
 // retryDelay returns the delay before the next attempt. Even the first is long enough for Slack to show a message whose posting it did not
 // confirm.
 func (d *delivery) retryDelay() time.Duration {
-	return min(maxRetryDelay, minRetryDelay<<min(d.message.Attempts, 10))
+	return ops.Backoff(minRetryDelay, maxRetryDelay, d.message.Attempts)
 }
 
 // redirectToNextChannelOrGiveUp sends the message to the next possible channel. A message that was deleted in Slack is posted again in the same channel.

@@ -41,11 +41,15 @@ func addChangeTools(server *mcp.Server, commands []command.CommandInfo, desk Cha
 	mcp.AddTool(server, &mcp.Tool{
 		Name: "ask", Title: "Request a change",
 		Description: "Requests a change and returns its number at once. Another person than your user must approve it in Slack. " +
-			"Then dbbot runs it. Use wait to read the outcome. If many statements must change rows, request a series first: one approval covers all. The commands:\n" + listUsages(commands, true),
+			"Then dbbot runs it. Use wait to read the outcome. If many statements must change rows, request a series first: " +
+			"one approval covers all. The commands:\n" + listUsages(commands, true),
 		Annotations: &mcp.ToolAnnotations{DestructiveHint: new(false), IdempotentHint: true, OpenWorldHint: new(false)}, // the request itself changes nothing
 	}, func(ctx context.Context, _ *mcp.CallToolRequest, in askArguments) (*mcp.CallToolResult, any, error) {
 		if strings.TrimSpace(in.Reason) == "" {
-			return newErrorResult(&ops.Error{Message: "The reason is empty.", Hint: "Write in a sentence why this is needed. A person reads it before the approval."}), nil, nil
+			return newErrorResult(&ops.Error{
+				Message: "The reason is empty.",
+				Hint:    "Write in a sentence why this is needed. A person reads it before the approval.",
+			}), nil, nil
 		}
 		return newRequestResult(desk.RequestChange(ctx, answer.EscapeForSlack(in.Command), in.Reason, approval.RequestID(in.Series)))
 	})

@@ -1,6 +1,6 @@
-// Package agent lets coding agents use dbbot over the Model Context Protocol (MCP). Begin with server.go, which declares the tool for
-// reading. changes.go has those that request changes, and content.go converts dbbot's answers to results of tools. The package does not know where the agent connects from: cmd/dbbot
-// chooses the transport.
+// Package agent lets coding agents use dbbot over the Model Context Protocol (MCP). Begin with server.go, which declares
+// the tool for reading. changes.go has those that request changes, and content.go converts dbbot's answers to results of
+// tools. The package does not know where the agent connects from: cmd/dbbot chooses the transport.
 package agent
 
 import (

@@ -1,7 +1,6 @@
 // Package blockkit converts posts to Slack's Block Kit, without any I/O. It is the only package that knows Slack's
 // limits and mark-up. Its results are always within the limits, and data can never create a mention, link or broadcast.
-// If something does not fit, the message says so. The package imports bot, commands, ops and slack-go's types. Read
-// this file first.
+// If something does not fit, the message says so. Read message.go first.
 //
 // Text with data is drawn as rich_text or plain_text, which have no mark-up. Only notes with times or people, and the
 // fallback text, use mrkdwn. The functions in text.go escape both.

@@ -39,7 +39,8 @@ func (c *CheckpointPublisher) VerifyAuditAndPublishCheckpoint(ctx context.Contex
 	}
 	err = c.PostView(ctx, answer.View{
 		Title: "Checkpoint of the audit",
-		Lead:  answer.PlainText("Whoever keeps this line can prove later that nothing up to here was changed or cut off: dbbot audit verify --checkpoint FILE."),
+		Lead: answer.PlainText("Whoever keeps this line can prove later that nothing up to here was changed or cut off: " +
+			"dbbot audit verify --checkpoint FILE."),
 		Parts: []answer.Part{{Code: &answer.Code{Text: checkpoint.String()}}},
 	})
 	entry := audit.Entry{Event: audit.Checkpointed, Detail: fmt.Sprintf("of entry %d", checkpoint.Seq)}
@@ -54,7 +55,9 @@ func (c *CheckpointPublisher) postAndRecordTampering(ctx context.Context, fault 
 	err := c.PostView(ctx, answer.View{
 		Title: "The audit was tampered with", Severity: ops.Critical, Lead: answer.PlainText(fault.Message + "."),
 		Parts: []answer.Part{{Section: &answer.Section{
-			Title: "What to do", Summary: answer.PlainText("keep dbbot's database and its file of checkpoints as they are, and find out who could write to the table"),
+			Title: "What to do",
+			Summary: answer.PlainText("keep dbbot's database and its file of checkpoints as they are, " +
+				"and find out who could write to the table"),
 			Lines: []answer.Text{answer.PlainText("“dbbot audit verify” says the same. No checkpoint is made until this is settled.")},
 		}}},
 	})

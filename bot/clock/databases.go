@@ -70,9 +70,11 @@ func (s *Scheduler) checkDatabases(ctx context.Context, state StateDB) error {
 	return errors.Join(samplesErr, alarmsErr)
 }
 
-// readStatusesAndCheckEndpoints reads the status of all databases except those with OnlyOnRequest. At the same time, it checks the health endpoints of all
-// applications.
-func (s *Scheduler) readStatusesAndCheckEndpoints(ctx context.Context, databases []Database) (databaseStatuses []postgres.Status, endpointObservations []alarm.Observation) {
+// readStatusesAndCheckEndpoints reads the status of all databases except those with OnlyOnRequest. At the same time, it
+// checks the health endpoints of all applications.
+func (s *Scheduler) readStatusesAndCheckEndpoints(
+	ctx context.Context, databases []Database,
+) (databaseStatuses []postgres.Status, endpointObservations []alarm.Observation) {
 	readable := slices.DeleteFunc(slices.Clone(databases), func(d Database) bool { return d.OnlyOnRequest })
 	statuses, observations := make([]postgres.Status, len(readable)), make([]alarm.Observation, len(databases))
 	var group errgroup.Group

@@ -59,8 +59,8 @@ func (s *Scheduler) requestAndAnnounceAllMergedMigrations(ctx context.Context, s
 	})
 }
 
-// requestAndAnnounceMergedMigrations updates the announcement of one database if something has changed. openRequest is the pending request for "migrate up"; zero if
-// there is none.
+// requestAndAnnounceMergedMigrations updates the announcement of one database if something has changed. openRequest is
+// the pending request for "migrate up"; zero if there is none.
 func (s *Scheduler) requestAndAnnounceMergedMigrations(ctx context.Context, state StateDB, target ops.Target, openRequest approval.Request) error {
 	value, _ := s.mergeNotices.Load(target.Database)
 	last, _ := value.(mergeNotice)

@@ -1,9 +1,10 @@
-// Package clock starts the work that nobody asks for. Read scheduler.go first: Tick runs every minute on one replica. It checks the
-// databases (databases.go) and their backups (backups.go), rehearses requested changes on copied rows (rehearsals.go), follows up on
-// migrations and deployments (followup.go), announces merged migrations (merges.go) and releases builds after their migrations (release.go). RaiseAlarmsOrPostStateDBOutage runs more often and on every
+// Package clock starts the work that nobody asks for. Read scheduler.go first: Tick runs every minute on one replica. It
+// checks the databases (databases.go) and their backups (backups.go), rehearses requested changes on copied rows
+// (rehearsals.go), follows up on migrations and deployments (followup.go), announces merged migrations (merges.go) and
+// releases builds after their migrations (release.go). RaiseAlarmsOrPostStateDBOutage runs more often and on every
 // replica, also while dbbot's own database does not answer (outage.go).
 //
-// The package bot builds the requests and the messages. This package may also import commands and ops.
+// The package bot builds the requests and the messages.
 package clock
 
 import (
@@ -37,7 +38,9 @@ type Options struct {
 	FollowUp func(context.Context, approval.Request, alarm.State) (result incidents.FollowUp, ok bool)
 	// ReadStatementCosts reads the costs that dbbot stores, and FindSlowerStatements compares them with those since a change.
 	ReadStatementCosts   func(ctx context.Context, database string) (trend.StatementReading, error)
-	FindSlowerStatements func(ctx context.Context, change incidents.DatabaseChange, history []trend.StatementReading, now time.Time) (view answer.View, found bool)
+	FindSlowerStatements func(
+		ctx context.Context, change incidents.DatabaseChange, history []trend.StatementReading, now time.Time,
+	) (view answer.View, found bool)
 	// DescribeIndexEffect says whether an index that a request has built helps. It returns nil if that is unknown.
 	DescribeIndexEffect func(ctx context.Context, r approval.Request, history []trend.StatementReading, now time.Time) answer.Text
 	RowRehearsals       RowRehearsals
@@ -95,9 +98,13 @@ type Scheduler struct {
 
 // New does no I/O.
 func New(o Options) *Scheduler {
-	c := &Scheduler{Options: o, queuedRehearsals: make(chan approval.RequestID, maxQueuedRehearsals), copies: copyCleanup{cleanedRequests: map[approval.RequestID]bool{}}}
-	c.gauges = newGauges(c)
-	return c
+	s := &Scheduler{
+		Options:          o,
+		queuedRehearsals: make(chan approval.RequestID, maxQueuedRehearsals),
+		copies:           copyCleanup{cleanedRequests: map[approval.RequestID]bool{}},
+	}
+	s.gauges = newGauges(s)
+	return s
 }
 
 // tickTimeout ends a check before the next one begins, a minute later.
@@ -111,9 +118,17 @@ func (s *Scheduler) Tick(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, tickTimeout)
 	defer cancel()
+
 	tasks := []func(context.Context, StateDB) error{
-		s.checkDatabases, s.requestAndCheckBackups, s.checkAfterChangesAndUpdateCards, s.announceDeploymentsHeldByRollback, s.requestAndAnnounceAllMergedMigrations, s.releaseApps,
-		s.deleteExpiredCopies, s.resumeProviderRestores, s.queueMissedRowRehearsals,
+		s.checkDatabases,
+		s.requestAndCheckBackups,
+		s.checkAfterChangesAndUpdateCards,
+		s.announceDeploymentsHeldByRollback,
+		s.requestAndAnnounceAllMergedMigrations,
+		s.releaseApps,
+		s.deleteExpiredCopies,
+		s.resumeProviderRestores,
+		s.queueMissedRowRehearsals,
 		func(ctx context.Context, _ StateDB) error { return s.BackUpState(ctx) },
 	}
 	errs := make([]error, len(tasks))

@@ -1,5 +1,5 @@
 // Package picture draws a chart as a PNG for a chat. The text is large, because phones show the picture at a third of
-// its width. The background is always dark, because the reader's theme is unknown. The package imports only commands.
+// its width. The background is always dark, because the reader's theme is unknown. All of it is in picture.go.
 //
 // github.com/go-analyze/charts provides the canvas and the fonts. Its axes support neither times nor a separate line
 // for a limit, so this package places everything itself.
