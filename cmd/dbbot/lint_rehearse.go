@@ -15,8 +15,10 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate/rehearse"
 )
 
-// rehearseOnRows runs the new migrations on a copy of the rows, as dbbot.yml configures it for the database c.Rehearse.
-func (l lintNewMigrationsCommand) rehearseOnRows(ctx context.Context, p *terminal.Process, set migrate.MigrationSet, steps []lint.ParsedStep) ([]report.Finding, error) {
+// rehearseOnRows runs the new migrations on a copy of the rows, as dbbot.yml configures it for the database of --rehearse.
+func (l lintNewMigrationsCommand) rehearseOnRows(
+	ctx context.Context, p *terminal.Process, set migrate.MigrationSet, steps []lint.ParsedStep,
+) ([]report.Finding, error) {
 	env, err := l.AddEnvFile(p.Env)
 	if err != nil {
 		return nil, err

@@ -9,7 +9,6 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/app"
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
-	"github.com/dbbot/dbbot/ops"
 )
 
 type fetchReadinessCommand struct{ terminal.ConfigFlag }
@@ -38,7 +37,8 @@ func (f fetchReadinessCommand) Run(p *terminal.Process) error {
 	client := &http.Client{Timeout: app.ResponseTimeout}
 	response, err := client.Get("http://" + net.JoinHostPort(host, port) + "/readyz")
 	if err != nil {
-		return &ops.Error{Message: "No dbbot responds at " + cfg.HTTP.Listen + ".", Hint: "Start it with `dbbot serve`, or correct http.listen.", Cause: terminal.ExitUnknown}
+		return terminal.NewUsageError("No dbbot responds at "+cfg.HTTP.Listen+".",
+			"Start it with `dbbot serve`, or correct http.listen.")
 	}
 	defer response.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(response.Body, maxReadyBytes))

@@ -23,7 +23,14 @@ import (
 
 type MCPCommand struct {
 	terminal.ConfigFlag
-	URL string `name:"url" placeholder:"URL" help:"Use the dbbot at this address instead of a configuration. DBBOT_AGENT_TOKEN has the token that /db agent gives in Slack."`
+	URL string `name:"url" placeholder:"URL"`
+}
+
+func (MCPCommand) FieldHelp() map[string]string {
+	return map[string]string{
+		"URL": "Use the dbbot at this address instead of a configuration. DBBOT_AGENT_TOKEN has the token that /db " +
+			"agent gives in Slack.",
+	}
 }
 
 func (MCPCommand) Help() string {
@@ -96,7 +103,9 @@ func (m MCPCommand) forwardToServer(ctx context.Context, p *terminal.Process, to
 		}
 	}
 	defer func() { _ = remote.Close() }()
-	server := mcp.NewServer(&mcp.Implementation{Name: "dbbot", Version: version.String()}, &mcp.ServerOptions{Instructions: remote.InitializeResult().Instructions})
+
+	options := &mcp.ServerOptions{Instructions: remote.InitializeResult().Instructions}
+	server := mcp.NewServer(&mcp.Implementation{Name: "dbbot", Version: version.String()}, options)
 	for tool, err := range remote.Tools(ctx, nil) {
 		if err != nil {
 			return err

@@ -79,9 +79,12 @@ func backupSettings(
 			continue
 		}
 		all = append(all, clock.BackupSettings{
-			Target: d.Target(), Schedule: d.Backup.ParseScheduleInTimeZone(d.Backup.Schedule), DigestSchedule: d.Backup.ParseScheduleInTimeZone(d.Backup.Digest),
-			OnlyFailures: d.Backup.Notify == "failures", MaxAge: d.Backup.MaxAgeOfNewest(),
-			ReadStore: func(ctx context.Context) (service.StoreContents, error) { return readStore(ctx, d.Name) },
+			Target:         d.Target(),
+			Schedule:       d.Backup.ParseScheduleInTimeZone(d.Backup.Schedule),
+			DigestSchedule: d.Backup.ParseScheduleInTimeZone(d.Backup.Digest),
+			OnlyFailures:   d.Backup.Notify == "failures",
+			MaxAge:         d.Backup.MaxAgeOfNewest(),
+			ReadStore:      func(ctx context.Context) (service.StoreContents, error) { return readStore(ctx, d.Name) },
 		})
 	}
 	return all

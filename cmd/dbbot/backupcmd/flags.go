@@ -10,7 +10,14 @@ import (
 
 // identityFlag is for sub-commands that open encrypted backups.
 type identityFlag struct {
-	Identity string `short:"i" placeholder:"FILE" help:"The file with the private age key for encrypted backups, as age-keygen writes it. Default: the configured key, then DBBOT_AGE_IDENTITY or DBBOT_AGE_IDENTITY_FILE."`
+	Identity string `short:"i" placeholder:"FILE"`
+}
+
+func (identityFlag) FieldHelp() map[string]string {
+	return map[string]string{
+		"Identity": "The file with the private age key for encrypted backups, as age-keygen writes it. Default: the " +
+			"configured key, then DBBOT_AGE_IDENTITY or DBBOT_AGE_IDENTITY_FILE.",
+	}
 }
 
 // applyAgeKey sets the age key from the flag, else from the configuration, else from the environment.

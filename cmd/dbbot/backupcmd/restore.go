@@ -27,15 +27,25 @@ type RestoreCommand struct {
 	backupStoreFlags
 	identityFlag
 	backupServerFlag
-	Words   []string `arg:"" name:"what" help:"<backup> into <new database>, <backup> over <live database>, undo <database>, or release <database>. A backup is its id, the first part of its id, or latest. The word latest skips backups that failed their verification."`
+	Words   []string `arg:"" name:"what"`
 	Jobs    int      `short:"j" placeholder:"N" help:"Number of parallel sessions. Default: 1 up to 32 MB, otherwise one for each processor, up to 4."`
 	Look    bool     `help:"Only show what the restore would do, and what prevents it."`
 	Confirm string   `placeholder:"NAME" help:"For scripts: the name that you must otherwise type before dbbot replaces something."`
 }
 
+func (RestoreCommand) FieldHelp() map[string]string {
+	return map[string]string{
+		"Words": "<backup> into <new database>, <backup> over <live database>, undo <database>, or release <database>. " +
+			"A backup is its id, the first part of its id, or latest. The word latest skips backups that failed " +
+			"their verification.",
+	}
+}
+
 // Help is written for an emergency: it needs no other documentation.
 func (RestoreCommand) Help() string {
-	return `This works even if you have lost Slack, dbbot's own database or the whole server. You need this program, the store's URL and its credentials, and a PostgreSQL server with a role that can create databases. For encrypted backups, you also need the age key. You need no configuration file.
+	return "This works even if you have lost Slack, dbbot's own database or the whole server. You need this " +
+		"program, the store's URL and its credentials, and a PostgreSQL server with a role that can create " +
+		"databases. For encrypted backups, you also need the age key. You need no configuration file." + `
 
 1. List the backups:
 
@@ -48,7 +58,10 @@ func (RestoreCommand) Help() string {
     dbbot restore latest into orders_new --store s3://backups/shop \
         --identity key.txt --server postgres://postgres@localhost/postgres
 
-The database gets its name only after dbbot has compared it with the backup's manifest. If PostgreSQL refuses an object, such as a view, dbbot still restores all rows. It lists the object and writes its SQL to a file. dbbot creates missing roles without a login and without a password. The original roles are in the backup's globals.sql.
+` + "The database gets its name only after dbbot has compared it with the backup's manifest. If " +
+		"PostgreSQL refuses an object, such as a view, dbbot still restores all rows. It lists the object and " +
+		"writes its SQL to a file. dbbot creates missing roles without a login and without a password. The " +
+		"original roles are in the backup's globals.sql." + `
 
 3. Or replace a live database. dbbot closes the old database and keeps it under a name with the date:
 
@@ -189,7 +202,8 @@ func (r RestoreCommand) printReport(p *terminal.Process, b backup.Backup, report
 		return err
 	}
 	if report.RetainedName != "" {
-		fmt.Fprintf(p.Stdout, "The previous database is kept as %s. To undo the restore: dbbot restore undo %s. To delete the previous database: dbbot restore release %s\n",
+		fmt.Fprintf(p.Stdout, "The previous database is kept as %s. To undo the restore: dbbot restore undo %s. "+
+			"To delete the previous database: dbbot restore release %s\n",
 			report.RetainedName, report.Name, report.Name)
 	}
 	if len(report.CreatedRoles) > 0 {

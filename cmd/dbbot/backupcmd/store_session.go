@@ -27,9 +27,18 @@ import (
 // nothing else is left.
 type backupStoreFlags struct {
 	terminal.ConfigFlag
-	Store    string `placeholder:"URL" help:"The store of the backups. With this flag, dbbot reads no configuration file. Use a folder, s3://bucket/prefix?endpoint=https://host&region=name, gs://bucket/prefix or azblob://container/prefix. Credentials come from the environment, such as AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY."`
+	Store    string `placeholder:"URL"`
 	Database string `short:"d" placeholder:"NAME" help:"The name of the database in dbbot.yml. You can omit it if there is only one."`
 	JSON     bool   `name:"json" help:"Print the answer as JSON, for scripts."`
+}
+
+func (backupStoreFlags) FieldHelp() map[string]string {
+	return map[string]string{
+		"Store": "The store of the backups. With this flag, dbbot reads no configuration file. Use a folder, " +
+			"s3://bucket/prefix?endpoint=https://host&region=name, gs://bucket/prefix or " +
+			"azblob://container/prefix. Credentials come from the environment, such as AWS_ACCESS_KEY_ID and " +
+			"AWS_SECRET_ACCESS_KEY.",
+	}
 }
 
 // databaseArgument allows to name the database as in Slack: backup now orders.
@@ -217,7 +226,8 @@ func (bss *backupStoreSession) findBackup(ctx context.Context, idOrLatest string
 	case 1:
 		return bss.Get(ctx, bss.database.Name, all[0].ID)
 	case 0:
-		return backup.Backup{}, terminal.NewUsageError("There is no complete backup "+ops.Printable(idOrLatest, terminal.MaxLineLength)+" in "+bss.store.Location()+".",
+		id := ops.Printable(idOrLatest, terminal.MaxLineLength)
+		return backup.Backup{}, terminal.NewUsageError("There is no complete backup "+id+" in "+bss.store.Location()+".",
 			"To list all backups: dbbot backup list")
 	}
 	return backup.Backup{}, terminal.NewUsageError(fmt.Sprintf("%d backup ids begin with %s.", len(all), ops.Printable(idOrLatest, terminal.MaxLineLength)),

@@ -19,7 +19,15 @@ type VerifyCommand struct {
 	identityFlag
 	backupServerFlag
 	Backup string `arg:"" optional:"" default:"latest" help:"The backup's id, the first part of its id, or latest."`
-	How    string `enum:"surest,checksum,read,restored" default:"surest" help:"checksum: compare the checksum. read: decrypt, decompress and read the whole backup. restored: restore it into a scratch database and compare it with the manifest. surest: the most thorough level that the key and the server allow."`
+	How    string `enum:"surest,checksum,read,restored" default:"surest"`
+}
+
+func (VerifyCommand) FieldHelp() map[string]string {
+	return map[string]string{
+		"How": "checksum: compare the checksum. read: decrypt, decompress and read the whole backup. restored: " +
+			"restore it into a scratch database and compare it with the manifest. surest: the most thorough level " +
+			"that the key and the server allow.",
+	}
 }
 
 func (VerifyCommand) Help() string {
@@ -28,7 +36,8 @@ func (VerifyCommand) Help() string {
     dbbot verify latest --store s3://backups/shop --identity key.txt \
         --server postgres://postgres@localhost/postgres
 
-Without --server, dbbot only reads the backup. Without the key of an encrypted backup, dbbot only compares its checksum. dbbot stores the result next to the backup, if the store allows this.
+` + "Without --server, dbbot only reads the backup. Without the key of an encrypted backup, dbbot only " +
+		"compares its checksum. dbbot stores the result next to the backup, if the store allows this." + `
 
 Exit codes: 0 OK, 1 failed verification, 2 unknown.`
 }

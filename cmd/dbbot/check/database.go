@@ -106,7 +106,8 @@ func (r roleAccess) reportReadingRoleRights(report checkReport) {
 	if !r.CanMonitor && !r.IsSuperuser {
 		report.addWarning("the role "+r.Role+" cannot read statistics and other sessions", postgres.GrantMonitorSQL(r.Role))
 	}
-	const fix = "If dbbot's own tables are here, move them: `dbbot state move`. Then use a role that can only read: CREATE ROLE dbbot LOGIN PASSWORD '…' IN ROLE pg_monitor;"
+	const fix = "If dbbot's own tables are here, move them: `dbbot state move`. " +
+		"Then use a role that can only read: CREATE ROLE dbbot LOGIN PASSWORD '…' IN ROLE pg_monitor;"
 	switch {
 	case r.IsSuperuser:
 		report.addWarning("the role "+r.Role+" should only read, but is a superuser", fix)
@@ -200,7 +201,8 @@ func (ic installationChecker) checkCanTakeBackups(ctx context.Context, report ch
 	if err != nil {
 		report.addError(err)
 	} else if backup.IsStoreSharedByInstallations(append([]backup.Backup{nextBackup}, contents.Backups...)) {
-		report.addWarning(preview.StoreLocation+" also has backups of another environment or server with the same name. dbbot deletes none of them, and “latest” may be the wrong one",
+		report.addWarning(preview.StoreLocation+" also has backups of another environment or server with the same name. "+
+			"dbbot deletes none of them, and “latest” may be the wrong one",
 			"Give each installation its own folder in backup.store.")
 	}
 	unprovenKeys, _ := adapter.UnprovenKeys(ctx, d.Name) // ReadBackupStore has reported a store that cannot be read

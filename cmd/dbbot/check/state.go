@@ -83,7 +83,9 @@ type stateDatabaseFacts struct {
 
 const stateDatabaseSQL = `
 SELECT s.ready, EXISTS (SELECT FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace WHERE nspname = 'dbbot' AND relname = 'audit'
-           AND has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'SELECT')), CASE WHEN s.ready THEN has_schema_privilege(current_user, 'dbbot', 'CREATE') ELSE has_database_privilege(current_database(), 'CREATE') END,
+           AND has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'SELECT')),
+       CASE WHEN s.ready THEN has_schema_privilege(current_user, 'dbbot', 'CREATE')
+            ELSE has_database_privilege(current_database(), 'CREATE') END,
        pg_is_in_recovery(), current_user, current_database()
 FROM (SELECT to_regnamespace('dbbot') IS NOT NULL AS ready) s`
 

@@ -1,12 +1,13 @@
 // Package cli parses the program's command line into structs. The tags of a field say whether it is a sub-command, a flag or
-// an argument. The package may import commands, ops/lazyregexp and github.com/spf13/pflag, which parses the flags. Read
-// cli.go first.
+// an argument. Read cli.go first.
 //
 //	cmd:""            a sub-command; help is its summary, and its method Help returns more
 //	arg:""            an argument; with optional:"", it may be missing
 //	name, short       the names of a flag; default: derived from the field
 //	help, placeholder for the output of --help
 //	default, enum     the default value, and the allowed values
+//
+// A tag cannot span lines. So a struct may return long help texts from its method FieldHelp, by the names of the fields.
 //
 // We do not use a library that also calls the methods of the chosen command. Such libraries find methods by name, so that
 // the linker keeps every method of the whole program, which was a quarter of the program's size.
@@ -195,9 +196,15 @@ var innerCapitalPattern = lazyregexp.New(`\B[A-Z]`)
 
 // addFields adds the fields of a struct, and of structs that are embedded in it.
 func (c *commandNode) addFields(value reflect.Value) {
+	var longHelp map[string]string
+	if explained, ok := reflect.Zero(value.Type()).Interface().(interface{ FieldHelp() map[string]string }); ok {
+		longHelp = explained.FieldHelp()
+	}
+
 	for i := range value.NumField() {
 		field, v := value.Type().Field(i), value.Field(i)
 		tag := field.Tag
+		help := cmp.Or(tag.Get("help"), longHelp[field.Name])
 		name := cmp.Or(tag.Get("name"), strings.ToLower(innerCapitalPattern.ReplaceAllString(field.Name, "-$0")))
 		_, isCommand := tag.Lookup("cmd")
 		_, isArgument := tag.Lookup("arg")
@@ -205,23 +212,23 @@ func (c *commandNode) addFields(value reflect.Value) {
 		case field.Anonymous:
 			c.addFields(v)
 		case isCommand:
-			c.children = append(c.children, newCommandNode(c.path+" "+name, tag.Get("help"), v))
+			c.children = append(c.children, newCommandNode(c.path+" "+name, help, v))
 		case isArgument:
 			_, isOptional := tag.Lookup("optional")
 			if defaultValue := tag.Get("default"); defaultValue != "" {
 				v.SetString(defaultValue)
 			}
-			a := argument{name: name, help: tag.Get("help"), optional: isOptional, value: v}
+			a := argument{name: name, help: help, optional: isOptional, value: v}
 			c.arguments = append(c.arguments, a)
 			c.addEnumRule(a.formatUsage(), tag, v)
 		default:
-			c.addFlag(name, tag, v)
+			c.addFlag(name, help, tag, v)
 		}
 	}
 }
 
-func (c *commandNode) addFlag(name string, tag reflect.StructTag, v reflect.Value) {
-	short, help := tag.Get("short"), tag.Get("help")
+func (c *commandNode) addFlag(name, help string, tag reflect.StructTag, v reflect.Value) {
+	short := tag.Get("short")
 	switch target := v.Addr().Interface().(type) {
 	case *string:
 		if c.addEnumRule("--"+name, tag, v) {

@@ -8,8 +8,10 @@ import (
 )
 
 type file struct {
-	Config string `short:"c" placeholder:"FILE" help:"The file."`
+	Config string `short:"c" placeholder:"FILE"`
 }
+
+func (file) FieldHelp() map[string]string { return map[string]string{"Config": "The file."} }
 
 type copyCommand struct {
 	file

@@ -70,7 +70,9 @@ func (d *demoShop) swapPastAndPresentDatabases(ctx context.Context, pastTimeOrZe
 		_ = d.exec(ctx, "postgres", // it fails if the demo is just ending
 			"ALTER DATABASE "+name+hiddenDatabaseSQL,
 			"SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = '"+name+"'",
-			fmt.Sprintf("ALTER DATABASE %s RENAME TO %[1]s_now; ALTER DATABASE %[1]s_then RENAME TO %[1]s; ALTER DATABASE %[1]s_now RENAME TO %[1]s_then", name),
+			fmt.Sprintf("ALTER DATABASE %s RENAME TO %[1]s_now; "+
+				"ALTER DATABASE %[1]s_then RENAME TO %[1]s; "+
+				"ALTER DATABASE %[1]s_now RENAME TO %[1]s_then", name),
 			"ALTER DATABASE "+name+" ALLOW_CONNECTIONS true IS_TEMPLATE false")
 	}
 }

@@ -14,7 +14,6 @@ import (
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/script"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
 )
 
@@ -161,7 +160,11 @@ func (d *demoShop) writeMigration(dir, name string, sql []byte) error {
 	if d.tool != migrate.GolangMigrate {
 		title, isUp := strings.CutSuffix(title, ".up.sql")
 		title = strings.TrimSuffix(title, ".down.sql")
-		path = filepath.Join(dir, "migrations", d.migrationPrefix(number)+"_"+title, script.Ternary(isUp, "migration.sql", "down.sql"))
+		file := "down.sql"
+		if isUp {
+			file = "migration.sql"
+		}
+		path = filepath.Join(dir, "migrations", d.migrationPrefix(number)+"_"+title, file)
 	}
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err

@@ -17,7 +17,7 @@ import (
 
 // findOrAskForDatabaseAddress returns the database's address with the owner's login: from the environment or from an application's
 // file of variables, else from somebody who types it.
-func (s *setup) findOrAskForDatabaseAddress(migrationsDir string) (dsn ops.Secret, address *connect.Address, err error) {
+func (s *setupRun) findOrAskForDatabaseAddress(migrationsDir string) (dsn ops.Secret, address *connect.Address, err error) {
 	checkout := foldersUpToCheckoutRoot(".")
 	root := checkout[len(checkout)-1]
 	if !filepath.IsAbs(migrationsDir) { // it is in the repository
@@ -82,7 +82,7 @@ func pathFromCurrentFolder(path string) string {
 
 // chooseAddressOfPackages looks for the address in the packages of a monorepo, such as apps/web. If they have several databases, somebody
 // chooses one.
-func (s *setup) chooseAddressOfPackages(root string) (dsn ops.Secret, source string, err error) {
+func (s *setupRun) chooseAddressOfPackages(root string) (dsn ops.Secret, source string, err error) {
 	var addresses []ops.Secret
 	var sources, descriptions []string
 	known := map[string]bool{}

@@ -17,7 +17,6 @@ import (
 	"github.com/dbbot/dbbot/ops/audit"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/script"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/secrets"
@@ -32,7 +31,7 @@ const rolesFile = config.CredentialsDir + "/roles.sql"
 
 // configureDatabaseAndCreateRoles adds a database, its migrations and its backups, as far as they are not configured yet, and creates the roles
 // for them.
-func (s *setup) configureDatabaseAndCreateRoles(ctx context.Context) error {
+func (s *setupRun) configureDatabaseAndCreateRoles(ctx context.Context) error {
 	migrations, err := s.findMigrations()
 	if err != nil {
 		return err
@@ -74,7 +73,7 @@ func (s *setup) configureDatabaseAndCreateRoles(ctx context.Context) error {
 }
 
 // askForBackupStore repeats the question for answers like “no”, and for ~/backups, which only a shell understands.
-func (s *setup) askForBackupStore() string {
+func (s *setupRun) askForBackupStore() string {
 	for {
 		store, isAnswered := s.prompt.readLine(
 			"Where do you want to store backups? Type a folder's full path, s3://bucket/path, gs://… or azblob://… (Enter: decide later)")
@@ -86,7 +85,7 @@ func (s *setup) askForBackupStore() string {
 }
 
 // findConfiguredDatabase returns the configured database with this address, or the zero Database.
-func (s *setup) findConfiguredDatabase(address *connect.Address) config.Database {
+func (s *setupRun) findConfiguredDatabase(address *connect.Address) config.Database {
 	for _, d := range s.cfg.Databases {
 		configured, fault := connect.ParseAddress(d.URL)
 		if fault == nil && config.ServerKey(configured) == config.ServerKey(address) && configured.Database == address.Database {
@@ -98,7 +97,7 @@ func (s *setup) findConfiguredDatabase(address *connect.Address) config.Database
 
 // secretVariableName returns the name for a new secret. The secrets of the first database have the usual names, such as
 // DATABASE_URL, unless the environment has another value under that name, which would take precedence.
-func (s *setup) secretVariableName(d config.Database, name string) string {
+func (s *setupRun) secretVariableName(d config.Database, name string) string {
 	_, isTaken := s.process.Env(name)
 	isFirstDatabase := len(s.cfg.Databases) == 0 || s.cfg.Databases[0].Name == d.Name
 	if isFirstDatabase && !isTaken {
@@ -111,7 +110,7 @@ func (s *setup) secretVariableName(d config.Database, name string) string {
 const rehearsalVariable = "REHEARSAL_URL"
 
 // missingSettings returns the YAML lines that a database still needs, without indentation.
-func (s *setup) missingSettings(d config.Database, migrations migrate.Folder) (lines string) {
+func (s *setupRun) missingSettings(d config.Database, migrations migrate.Folder) (lines string) {
 	if d.URL == "" {
 		lines = fmt.Sprintf("environment: %s\nurl: ${%s}\n", d.Environment, s.secretVariableName(d, "DATABASE_URL"))
 	}
@@ -120,8 +119,12 @@ func (s *setup) missingSettings(d config.Database, migrations migrate.Folder) (l
 		if migrations.Repository != nil {
 			repository = fmt.Sprintf(", git: {url: %q}", migrations.Repository.Address())
 		}
+
+		rehearsal := ""
 		canRehearse := s.Backups != "" || d.RestoreURL != "" // the role of restore_url may create scratch databases
-		rehearsal := script.Ternary(canRehearse, ", rehearse: true", "")
+		if canRehearse {
+			rehearsal = ", rehearse: true"
+		}
 		if strings.HasPrefix(d.Provider, "neon://") { // on a branch
 			rehearsal = ", rehearse: rows"
 		} else if s.Backups != "" || d.Backup != nil {
@@ -131,8 +134,11 @@ func (s *setup) missingSettings(d config.Database, migrations migrate.Folder) (l
 				lines += "# To also try migrations on the rows of the newest backup, add rehearse: rows, and rehearsal_url with another server.\n"
 			}
 		}
-		options := script.Ternary(migrations.Table != "", fmt.Sprintf(", table: %q", migrations.Table), "") +
-			repository + rehearsal
+
+		options := repository + rehearsal
+		if migrations.Table != "" {
+			options = fmt.Sprintf(", table: %q", migrations.Table) + options
+		}
 		lines += fmt.Sprintf("migrate_url: ${%s}\nmigrations: {tool: %s, dir: %q%s}\n", s.secretVariableName(d, "MIGRATE_URL"),
 			migrations.Tool, migrations.Dir, options)
 	}
@@ -171,7 +177,7 @@ func indentLines(lines, indent string) string {
 }
 
 // findMissingRights asks the server which rights dbbot's roles lack for the new settings. The roles need not exist.
-func (s *setup) findMissingRights(
+func (s *setupRun) findMissingRights(
 	ctx context.Context, d config.Database, dsn ops.Secret, tool migrate.Tool,
 ) (postgres.MissingSetup, error) {
 	reader, err := postgres.NewReader([]postgres.Database{{Target: d.Target(), URL: dsn, AnswerTimeout: s.cfg.MinServerTimeout}}, slog.New(slog.DiscardHandler))
@@ -194,7 +200,7 @@ func (s *setup) findMissingRights(
 }
 
 // planRoles returns the addresses with the logins of dbbot's roles, by variable name, and the SQL that creates the roles.
-func (s *setup) planRoles(
+func (s *setupRun) planRoles(
 	d config.Database, address *connect.Address, missing postgres.MissingSetup,
 ) (urlsByVariable map[string]string, createRolesSQL string) {
 	variables := map[string]string{"read": "DATABASE_URL", "migrate": "MIGRATE_URL", "backup": "BACKUP_URL", "restore": "RESTORE_URL"}
@@ -224,7 +230,7 @@ func (s *setup) planRoles(
 
 // createRolesOrWriteScript runs the SQL after a yes, with the login of the given address. Otherwise, it writes the SQL to a file for
 // somebody who may create roles.
-func (s *setup) createRolesOrWriteScript(ctx context.Context, address *connect.Address, missing postgres.MissingSetup, sql string) error {
+func (s *setupRun) createRolesOrWriteScript(ctx context.Context, address *connect.Address, missing postgres.MissingSetup, sql string) error {
 	names := []string{}
 	for _, account := range missing.Accounts {
 		names = append(names, account.Role)
@@ -280,7 +286,7 @@ func hashPasswords(sql string) string {
 
 // readAskForOrCreateAuditKey returns the key that signs the audit record. If the database already has dbbot's tables, the key must be
 // the one with which they began.
-func (s *setup) readAskForOrCreateAuditKey(ctx context.Context, dsn ops.Secret) (string, error) {
+func (s *setupRun) readAskForOrCreateAuditKey(ctx context.Context, dsn ops.Secret) (string, error) {
 	if given, err := terminal.ReadSecretVariable(s.process, "DBBOT_AUDIT_KEY"); given != "" || err != nil {
 		return given.Reveal(), err
 	}

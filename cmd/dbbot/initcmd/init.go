@@ -26,13 +26,22 @@ import (
 
 // Command creates the configuration, or adds to it. It neither asks for nor changes what is there already.
 type Command struct {
-	Dir         string `arg:"" optional:"" help:"The folder for the configuration. Default: /etc/dbbot if the package or the image is installed, otherwise this folder."`
+	Dir         string `arg:"" optional:""`
 	Name        string `placeholder:"NAME" help:"The name that people type after /db status. Default: the database's own name."`
 	Environment string `default:"production" help:"The database's environment, which selects the policy."`
 	App         string `default:"dbbot" help:"The name of the app in Slack."`
-	Migrations  string `placeholder:"FOLDER" help:"A folder with migrations of Prisma, Drizzle, Supabase or golang-migrate. Default: the migrations in the current git checkout."`
+	Migrations  string `placeholder:"FOLDER"`
 	Backups     string `placeholder:"STORE" help:"The store for backups: /var/backups/dbbot, s3://bucket/path, gs://… or azblob://…"`
 	terminal.EnvFlag
+}
+
+func (Command) FieldHelp() map[string]string {
+	return map[string]string{
+		"Dir": "The folder for the configuration. Default: /etc/dbbot if the package or the image is installed, " +
+			"otherwise this folder.",
+		"Migrations": "A folder with migrations of Prisma, Drizzle, Supabase or golang-migrate. Default: the migrations in " +
+			"the current git checkout.",
+	}
 }
 
 func (Command) Help() string {
@@ -41,8 +50,8 @@ func (Command) Help() string {
 		"--migrations or --backups, or with --name and another DATABASE_URL."
 }
 
-// setup holds what one run of init knows and has created so far.
-type setup struct {
+// setupRun holds what one run of init knows and has created so far.
+type setupRun struct {
 	Command
 	process       *terminal.Process
 	prompt        prompter
@@ -66,8 +75,14 @@ func (i Command) Run(ctx context.Context, p *terminal.Process) error {
 		return terminal.NewUsageError("Another `dbbot init` is running in "+i.Dir+".", "Wait until it has finished, or stop it.")
 	}
 	defer unlock()
-	s := &setup{Command: i, process: p, prompt: prompter{p, bufio.NewReader(p.Stdin)}, unlockFolder: unlock}
-	steps := []func(context.Context) error{s.readConfig, s.configureDatabaseAndCreateRoles, s.askForSlackTokens, s.chooseApproversAndChannel, s.checkAndOfferToStart}
+	s := &setupRun{Command: i, process: p, prompt: prompter{p, bufio.NewReader(p.Stdin)}, unlockFolder: unlock}
+	steps := []func(context.Context) error{
+		s.readConfig,
+		s.configureDatabaseAndCreateRoles,
+		s.askForSlackTokens,
+		s.chooseApproversAndChannel,
+		s.checkAndOfferToStart,
+	}
 	for _, step := range steps {
 		if err := step(ctx); err != nil {
 			return err
@@ -76,11 +91,11 @@ func (i Command) Run(ctx context.Context, p *terminal.Process) error {
 	return nil
 }
 
-func (s *setup) pathInConfigFolder(name string) string { return filepath.Join(s.Dir, name) }
+func (s *setupRun) pathInConfigFolder(name string) string { return filepath.Join(s.Dir, name) }
 
 // lookupUnlessStored returns a variable of the environment, unless the folder of secrets has it too. If DATABASE_URL is in
 // that folder, the environment's DATABASE_URL may be another database that is to be added.
-func (s *setup) lookupUnlessStored(name string) (string, bool) {
+func (s *setupRun) lookupUnlessStored(name string) (string, bool) {
 	if !isFileMissing(s.pathInConfigFolder(filepath.Join(config.CredentialsDir, strings.TrimSuffix(name, "_FILE")))) {
 		return "", false
 	}
@@ -88,7 +103,7 @@ func (s *setup) lookupUnlessStored(name string) (string, bool) {
 }
 
 // readConfig reads the configuration. It treats a file with nothing but comments, as packages install it, like a missing one.
-func (s *setup) readConfig(context.Context) (err error) {
+func (s *setupRun) readConfig(context.Context) (err error) {
 	content, err := os.ReadFile(s.pathInConfigFolder(config.DefaultFile))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return terminal.NewUsageError(s.pathInConfigFolder(config.DefaultFile)+" cannot be read: "+terminal.InnermostErrorMessage(err)+".",
@@ -105,7 +120,7 @@ func (s *setup) readConfig(context.Context) (err error) {
 }
 
 // findMigrations returns the given folder of migrations, else one in the current git checkout. The result is empty if there is none.
-func (s *setup) findMigrations() (found migrate.Folder, err error) {
+func (s *setupRun) findMigrations() (found migrate.Folder, err error) {
 	if s.Migrations != "" {
 		found, err = migrate.FindFolderAndTool(terminal.AbsolutePath(s.Migrations))
 		if marked, ok := errors.AsType[*ops.Error](err); ok {
@@ -118,7 +133,7 @@ func (s *setup) findMigrations() (found migrate.Folder, err error) {
 }
 
 // chooseMigrations returns the only folder, or the one that somebody chooses for the database.
-func (s *setup) chooseMigrations(folders []migrate.Folder, searchError error) (none migrate.Folder) {
+func (s *setupRun) chooseMigrations(folders []migrate.Folder, searchError error) (none migrate.Folder) {
 	lacksMigrations := func(d config.Database) bool { return d.Migrations == nil }
 	isComplete := len(s.cfg.Databases) > 0 && s.Name == "" && !slices.ContainsFunc(s.cfg.Databases, lacksMigrations)
 	if len(folders) == 1 {
@@ -143,7 +158,7 @@ func (s *setup) chooseMigrations(folders []migrate.Folder, searchError error) (n
 }
 
 // writeConfig writes the text and the new secrets if dbbot would accept them, and reads everything again.
-func (s *setup) writeConfig(text string, secrets map[string]string) error {
+func (s *setupRun) writeConfig(text string, secrets map[string]string) error {
 	lookup := func(name string) (string, bool) {
 		if value, isNew := secrets[name]; isNew {
 			return value, true
@@ -175,7 +190,7 @@ func (s *setup) writeConfig(text string, secrets map[string]string) error {
 }
 
 // writeFiles writes files into the folder of the configuration. Only the owner may read the secrets.
-func (s *setup) writeFiles(files map[string]string) error {
+func (s *setupRun) writeFiles(files map[string]string) error {
 	secretsDir := s.pathInConfigFolder(config.CredentialsDir)
 	if err := os.MkdirAll(s.Dir, 0o755); err != nil {
 		return err
@@ -194,7 +209,7 @@ func (s *setup) writeFiles(files map[string]string) error {
 	return cmp.Or(err, terminal.ChownToFolderOwner(s.Dir, append(slices.Collect(maps.Keys(files)), secretsDir)...))
 }
 
-func (s *setup) checkAndOfferToStart(ctx context.Context) error {
+func (s *setupRun) checkAndOfferToStart(ctx context.Context) error {
 	file := terminal.ConfigFlag{Config: s.pathInConfigFolder(config.DefaultFile), EnvFlag: s.EnvFlag}
 	startCommand := "dbbot serve -c " + shellQuote(file.Config)
 	isSystemFolder := terminal.AbsolutePath(s.Dir) == filepath.Dir(config.SystemFile)

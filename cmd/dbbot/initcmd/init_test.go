@@ -202,7 +202,7 @@ func TestInitWritesNothingThatIsRefused(t *testing.T) {
 // If one file cannot be written, init still writes the others.
 func TestInitWritesWhatItCan(t *testing.T) {
 	t.Parallel()
-	s := &setup{Command: Command{Dir: t.TempDir()}}
+	s := &setupRun{Command: Command{Dir: t.TempDir()}}
 	blocked := s.pathInConfigFolder("blocked") // a folder, which cannot be written like a file
 	files := map[string]string{blocked: ""}
 	for _, name := range strings.Fields("a b c d e f g h") {
@@ -228,7 +228,7 @@ func TestInitAsksWhichMigrations(t *testing.T) {
 	for answer, want := range map[string]string{"2\n": "apps/web/supabase/migrations", "prisma\n": "packages/db/prisma/migrations", "\n": "", "": ""} {
 		var out bytes.Buffer
 		p := &terminal.Process{Stdin: strings.NewReader(answer), Stdout: &out, Stderr: &out}
-		s := &setup{process: p, prompt: prompter{p, bufio.NewReader(p.Stdin)}}
+		s := &setupRun{process: p, prompt: prompter{p, bufio.NewReader(p.Stdin)}}
 		got := s.chooseMigrations(folders, nil).Dir
 		if got != want || want == "" && !strings.Contains(out.String(), "dbbot init --migrations FOLDER") {
 			t.Errorf("%q chooses %q:\n%s", answer, got, out.String())
@@ -261,7 +261,7 @@ func TestInitFindsTheAddressInAMonorepo(t *testing.T) {
 		t.Chdir(filepath.Join(root, test.dir))
 		var out bytes.Buffer
 		p := &terminal.Process{Env: configtest.NewEnvironment(nil), Stdin: strings.NewReader(test.answer), Stdout: &out, Stderr: &out}
-		s := &setup{process: p, prompt: prompter{p, bufio.NewReader(p.Stdin)}}
+		s := &setupRun{process: p, prompt: prompter{p, bufio.NewReader(p.Stdin)}}
 		_, address, err := s.findOrAskForDatabaseAddress("packages/db/drizzle")
 		if found := err == nil && address.Host == test.want; found != (test.want != "") {
 			t.Errorf("%s: %+v, %v\n%s", test.name, address, err, &out)

@@ -21,7 +21,7 @@ import (
 )
 
 // askForSlackTokens explains how to get the two tokens, asks for them, and tries each at once.
-func (s *setup) askForSlackTokens(ctx context.Context) error {
+func (s *setupRun) askForSlackTokens(ctx context.Context) error {
 	secrets := map[string]string{}
 	configured := map[string]ops.Secret{"SLACK_BOT_TOKEN": s.cfg.Slack.BotToken, "SLACK_APP_TOKEN": s.cfg.Slack.AppToken}
 	for name, token := range configured {
@@ -84,7 +84,7 @@ func isFileMissing(path string) bool {
 
 // slackAppURL returns the address of Slack's form for a new app, filled in from the manifest
 // (https://docs.slack.dev/app-manifests).
-func (s *setup) slackAppURL() string {
+func (s *setupRun) slackAppURL() string {
 	var app map[string]any
 	err := yaml.Unmarshal(manifest.YAML, &app)
 	if err == nil {
@@ -102,7 +102,7 @@ func (s *setup) slackAppURL() string {
 
 // chooseApproversAndChannel lets somebody choose who approves changes, and where dbbot posts, from the people and channels
 // of the workspace.
-func (s *setup) chooseApproversAndChannel(ctx context.Context) error {
+func (s *setupRun) chooseApproversAndChannel(ctx context.Context) error {
 	if s.cfg.Policy != nil || s.cfg.Slack.BotToken == "" || s.remainingTask != "" {
 		return nil
 	}

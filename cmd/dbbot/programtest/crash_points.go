@@ -10,7 +10,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 )
 
-// The crash tests run the program in separate processes and kill them. This test binary is the program if asProgram is set.
+// The crash tests run the program in separate processes and kill them. This test binary is the program if AsProgramVariable is set.
 const (
 	CrashPointVariable = "DBBOT_TEST_CRASH_AT" // the step at which the program kills itself; "a>b" means the first b after an a
 	StepsFileVariable  = "DBBOT_TEST_STEPS"    // a file to which the program writes each step that it reaches

@@ -28,7 +28,7 @@ const AuditKey = "0123456789abcdef0123456789abcdef"
 // AsProgramVariable makes this test binary run as dbbot, for the tests that kill it.
 const AsProgramVariable = "DBBOT_TEST_AS_PROGRAM"
 
-// WithRealTimeouts is the value of asProgram for a program with the real timeouts.
+// WithRealTimeouts is the value of AsProgramVariable for a program with the real timeouts.
 const WithRealTimeouts = "in haste"
 
 // ServerTimeout is the timeout for servers in tests, because the machine may be busy.

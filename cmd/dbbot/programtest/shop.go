@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/emulator"
@@ -58,8 +59,10 @@ func NewSupabaseShop(t testing.TB, databases Databases) Shop {
 	databases.createDatabase(t, "template1", s.Database)
 	s.URL = databases.OwnerURL(s.Database)
 	clustertest.Exec(t, s.URL, "CREATE TABLE carts (id bigint PRIMARY KEY, note text)",
-		"CREATE SCHEMA supabase_migrations", "CREATE TABLE supabase_migrations.schema_migrations (version text NOT NULL PRIMARY KEY, statements text[], name text)",
-		"INSERT INTO supabase_migrations.schema_migrations SELECT * FROM json_populate_recordset(NULL::supabase_migrations.schema_migrations, '"+strings.ReplaceAll(string(history), "'", "''")+"')")
+		"CREATE SCHEMA supabase_migrations",
+		"CREATE TABLE supabase_migrations.schema_migrations (version text NOT NULL PRIMARY KEY, statements text[], name text)",
+		"INSERT INTO supabase_migrations.schema_migrations SELECT * FROM "+
+			"json_populate_recordset(NULL::supabase_migrations.schema_migrations, "+ops.QuoteLiteral(string(history))+")")
 	return s
 }
 
@@ -67,12 +70,14 @@ func NewSupabaseShop(t testing.TB, databases Databases) Shop {
 func NewDrizzleShop(t testing.TB, databases Databases) Shop {
 	t.Helper()
 	s := Shop{Database: "shop_" + strings.ToLower(rand.Text()), Dir: t.TempDir(), Tool: "drizzle"}
-	s.WriteFile(t, "meta/_journal.json", `{"version":"7","dialect":"postgresql","entries":[{"when":1797977880000,"tag":"0000_carts"},{"when":1797977882000,"tag":"0001_tax"},{"when":1797977884000,"tag":"0002_notes"}]}`)
+	s.WriteFile(t, "meta/_journal.json", `{"version":"7","dialect":"postgresql","entries":[{"when":1797977880000,"tag":"0000_carts"},`+
+		`{"when":1797977882000,"tag":"0001_tax"},{"when":1797977884000,"tag":"0002_notes"}]}`)
 	statements := []string{"CREATE SCHEMA drizzle", "CREATE TABLE drizzle.__drizzle_migrations (id serial PRIMARY KEY, hash text NOT NULL, created_at bigint)"}
 	for i, sql := range []string{"CREATE TABLE carts (id bigint PRIMARY KEY)", "ALTER TABLE carts ADD tax int", "ALTER TABLE carts ADD note text"} {
 		s.WriteFile(t, []string{"0000_carts.sql", "0001_tax.sql", "0002_notes.sql"}[i], sql)
 		if i != 1 {
-			statements = append(statements, sql, fmt.Sprintf("INSERT INTO drizzle.__drizzle_migrations (hash, created_at) VALUES ('%x', %d)", sha256.Sum256([]byte(sql)), 1797977880000+2000*i))
+			const historySQL = "INSERT INTO drizzle.__drizzle_migrations (hash, created_at) VALUES ('%x', %d)"
+			statements = append(statements, sql, fmt.Sprintf(historySQL, sha256.Sum256([]byte(sql)), 1797977880000+2000*i))
 		}
 	}
 	databases.createDatabase(t, "template1", s.Database)
@@ -206,8 +211,15 @@ func (s Shop) Variable(name string) string {
 	return map[string]string{
 		"SHOP_URL":        s.URL + PrismaParameters,
 		"SHOP_RDS_URL":    s.URL,
-		"SHOP_MIGRATIONS": s.Dir, "SHOP_REPOSITORY": s.Repository, "SHOP_QUIET": strconv.FormatBool(s.Quiet), "SHOP_TOOL": s.Tool, "SHOP_KEEPER_URL": s.BackupURL, "SHOP_COPIES_URL": s.RehearsalURL, "SHOP_STORE": s.Store,
-		"SHOP_SCHEDULE": cmp.Or(s.Schedule, "0 3 1 1 *"), "SHOP_NOTIFY": cmp.Or(s.Notify, "all"),
+		"SHOP_MIGRATIONS": s.Dir,
+		"SHOP_REPOSITORY": s.Repository,
+		"SHOP_QUIET":      strconv.FormatBool(s.Quiet),
+		"SHOP_TOOL":       s.Tool,
+		"SHOP_KEEPER_URL": s.BackupURL,
+		"SHOP_COPIES_URL": s.RehearsalURL,
+		"SHOP_STORE":      s.Store,
+		"SHOP_SCHEDULE":   cmp.Or(s.Schedule, "0 3 1 1 *"),
+		"SHOP_NOTIFY":     cmp.Or(s.Notify, "all"),
 	}[name]
 }
 

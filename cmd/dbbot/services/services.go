@@ -90,8 +90,8 @@ type copyPasswordReader interface {
 	ReadCopyPassword(ctx context.Context, copyName, database, role string) (ops.Secret, error)
 }
 
-// NewMigrations creates the service that runs migrations and other changes. backups have the rows for rehearsals. showOnCard shows on the card of a running request
-// what people can do about it.
+// NewMigrations creates the service that runs migrations and other changes. backups have the rows for rehearsals.
+// showOnCard shows on the card of a running request what people can do about it.
 func NewMigrations(
 	cfg config.Config, rehearser *rehearse.Rehearser, backups rehearse.RowSource, showOnCard func(approval.Request, answer.View),
 ) migrateservice.Service {

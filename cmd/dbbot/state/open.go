@@ -53,7 +53,7 @@ func OpenForCommand(ctx context.Context, c config.Config, key audit.Key) (*state
 	return s, err
 }
 
-// open opens dbbot's own database. If the database is on dbbot's private server, openStateDB starts the server, which
+// open opens dbbot's own database. If the database is on dbbot's private server, open starts the server, which
 // stops when the store is closed.
 func open(ctx context.Context, cfg config.Config, o statedb.Options) (*statedb.Store, error) {
 	server, err := StartPrivateServerIfUsed(ctx, cfg)

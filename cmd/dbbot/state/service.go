@@ -46,7 +46,7 @@ type Service struct {
 	}
 }
 
-// NewService opens nothing. If changes are not configured, currentStore returns the reason.
+// NewService opens nothing. If changes are not configured, CurrentStore returns the reason.
 func NewService(cfg config.Config, log *slog.Logger, metrics prometheus.Registerer) *Service {
 	c := &Service{config: cfg, log: log, metrics: metrics, firstAttemptDone: make(chan struct{})}
 	c.unavailableReason.Store(cmp.Or(cfg.ChangesDisabledError(), &ops.Error{

@@ -89,7 +89,7 @@ func ExitFailureUnless(err error, isGood bool) error {
 	return err
 }
 
-// NewUsageError returns an error with exit code 2, which exitCodeOf finds in its cause.
+// NewUsageError returns an error with exit code 2, which ExitCodeOf finds in its cause.
 func NewUsageError(message, hint string) error {
 	return &ops.Error{Message: message, Hint: hint, Cause: ExitUnknown}
 }

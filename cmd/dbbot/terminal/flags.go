@@ -10,7 +10,15 @@ import (
 
 // ServerFlag is for sub-commands that connect to any PostgreSQL server.
 type ServerFlag struct {
-	Server string `short:"s" placeholder:"URL" help:"The PostgreSQL server, without a password: postgres://user@host:5432/postgres. Set the password in PGPASSWORD or ~/.pgpass, because every user of this machine can read arguments. Or set the whole URL in DBBOT_SERVER_URL or DBBOT_SERVER_URL_FILE."`
+	Server string `short:"s" placeholder:"URL"`
+}
+
+func (ServerFlag) FieldHelp() map[string]string {
+	return map[string]string{
+		"Server": "The PostgreSQL server, without a password: postgres://user@host:5432/postgres. Set the password in " +
+			"PGPASSWORD or ~/.pgpass, because every user of this machine can read arguments. Or set the whole URL " +
+			"in DBBOT_SERVER_URL or DBBOT_SERVER_URL_FILE.",
+	}
 }
 
 // ServerURL returns the URL from the flag, else from the environment, else the first configured one, else "".
