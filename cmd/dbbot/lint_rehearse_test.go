@@ -13,7 +13,7 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-func TestLintOnRows(t *testing.T) {
+func TestLintRehearsalReportsRowsThatViolateNewConstraint(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	databases := programtest.TakeDatabases(t)
@@ -41,7 +41,7 @@ func TestLintOnRows(t *testing.T) {
 		var out bytes.Buffer
 		code := programtest.Program.Run(t.Context(), []string{"lint", "--all", "--config", "endtoend/testdata/rehearse.yml", "--rehearse", database, shop.Dir}, env, &out, &out)
 		if code == 0 || !strings.Contains(out.String(), want) {
-			t.Errorf("%s: %d\n%s", database, code, &out)
+			t.Errorf("%s: exit %d, want a failure with %q:\n%s", database, code, want, &out)
 		}
 	}
 }

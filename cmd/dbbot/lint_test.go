@@ -15,8 +15,8 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// repository creates a git repository, with a branch that adds files to main and changes some.
-func repository(t *testing.T, main, branch map[string]string) (dir string) {
+// createRepository creates a git repository, with a branch that adds files to main and changes some.
+func createRepository(t *testing.T, main, branch map[string]string) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
 	git := func(args ...string) {
@@ -48,7 +48,7 @@ func repository(t *testing.T, main, branch map[string]string) (dir string) {
 	return dir
 }
 
-func TestLint(t *testing.T) {
+func TestLintReportsFindingsAndExitCodeForBranchChanges(t *testing.T) {
 	t.Parallel()
 	const orders, total, index = "CREATE TABLE orders (id bigint);\n", "ALTER TABLE orders ADD total bigint;\n", "CREATE INDEX by_total ON orders (total);\n"
 	golang := map[string]string{"db/1_orders.up.sql": orders, "db/3_total.up.sql": total}
@@ -60,11 +60,11 @@ func TestLint(t *testing.T) {
 		want         string
 	}{
 		"only what is new":      {golang, map[string]string{"db/4_index.up.sql": "\n" + index}, "", 0, "db/4_index.up.sql:2 warning (index-blocks-writes)\n"},
-		"its count":             {golang, map[string]string{"db/4_index.up.sql": index}, "", 0, "\n0 severe, 1 warning, 0 notes in 1 migration that main lacks.\n"},
-		"a stricter one":        {golang, map[string]string{"db/4_index.up.sql": index}, "--fail-on warning", 1, "warning"},
+		"summary":               {golang, map[string]string{"db/4_index.up.sql": index}, "", 0, "\n0 severe, 1 warning, 0 notes in 1 migration that main lacks.\n"},
+		"fail on warnings":      {golang, map[string]string{"db/4_index.up.sql": index}, "--fail-on warning", 1, "warning"},
 		"allowed":               {golang, map[string]string{"db/4_index.up.sql": "-- dbbot:allow index-blocks-writes the table is small\n" + index}, "--fail-on note", 0, "0 notes in 1 migration that main lacks; 1 allowed by the files."},
 		"severe":                {golang, map[string]string{"db/4_drop.up.sql": "ALTER TABLE orders DROP total;"}, "db", 1, "severe (drop-column)"},
-		"but never fails":       {golang, map[string]string{"db/4_drop.up.sql": "ALTER TABLE orders DROP total;"}, "--fail-on never", 0, "severe (drop-column)"},
+		"fail on nothing":       {golang, map[string]string{"db/4_drop.up.sql": "ALTER TABLE orders DROP total;"}, "--fail-on never", 0, "severe (drop-column)"},
 		"edited":                {prisma, map[string]string{"prisma/migrations/3_total/migration.sql": total + index}, "", 1, "3_total was edited after it had been merged."},
 		"a lost default":        {map[string]string{"db/1_orders.up.sql": "CREATE TABLE orders (id bigint, state text NOT NULL DEFAULT 'new');"}, map[string]string{"db/4_state.up.sql": "ALTER TABLE orders ALTER state DROP DEFAULT;"}, "", 0, "warning (required-column)"},
 		"a required column":     {map[string]string{"db/1_orders.up.sql": "CREATE TABLE orders (id bigint, state text NOT NULL);"}, map[string]string{"db/4_state.up.sql": "ALTER TABLE orders RENAME state TO status;"}, "", 1, "1 severe, 0 warnings"},
@@ -84,21 +84,21 @@ func TestLint(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			dir, args := repository(t, tt.main, tt.branch), strings.Fields(tt.args)
+			dir, args := createRepository(t, tt.main, tt.branch), strings.Fields(tt.args)
 			if len(args) == 1 && args[0] == "db" {
 				dir, args = filepath.Join(dir, "db"), nil
 			}
 			code, out, errs := programtest.Run(t, nil, append([]string{"lint", dir}, args...)...)
 			if code != tt.code || !strings.Contains(out+errs, tt.want) {
-				t.Errorf("exit %d\n%s%s", code, out, errs)
+				t.Errorf("exit %d, want %d and %q:\n%s%s", code, tt.code, tt.want, out, errs)
 			}
 		})
 	}
 }
 
 // The examples in the manual work in a pull request. Each format is what its reader accepts.
-func TestLintInPullRequests(t *testing.T) {
-	dir := repository(t, map[string]string{"db/1_a.up.sql": "CREATE TABLE a (b int);"},
+func TestManualLintExamplesProduceGitHubGitLabAndSARIFOutput(t *testing.T) {
+	dir := createRepository(t, map[string]string{"db/1_a.up.sql": "CREATE TABLE a (b int);"},
 		map[string]string{"db/2_b.up.sql": "CREATE INDEX c ON a (b);\nALTER TABLE a\n  DROP b;"})
 	page := programtest.ReadManual(t)[filepath.Join(programtest.Root, "cmd/dbbot/docs/migrations.md")]
 	t.Chdir(dir)
@@ -112,14 +112,14 @@ func TestLintInPullRequests(t *testing.T) {
 				typed, _, _ = strings.Cut(typed, " > ")
 				code, out, errs := programtest.Run(t, map[string]string{"GITHUB_BASE_REF": "main"}, append([]string{"lint"}, strings.Fields(typed)...)...)
 				if code != 1 {
-					t.Errorf("%s: exit %d: %s", typed, code, errs)
+					t.Errorf("%s: exit %d, want 1: %s", typed, code, errs)
 				}
 				ran[strings.TrimSpace(typed)] = out
 			}
 		}
 	}
 	if github := ran["--format github"]; !strings.HasPrefix(github, "::error file=db/2_b.up.sql,line=2,title=drop-column::The column b of a is dropped.") || !strings.Contains(github, "%0ASafer:%0A") {
-		t.Errorf("GitHub's: %s", github)
+		t.Errorf("want a GitHub annotation for drop-column, got: %s", github)
 	}
 	var quality []struct {
 		Description, Fingerprint, Severity string
@@ -129,28 +129,28 @@ func TestLintInPullRequests(t *testing.T) {
 		}
 	}
 	if err := json.Unmarshal([]byte(ran["--format gitlab"]), &quality); err != nil || len(quality) < 2 || quality[0].Severity != "critical" || quality[0].Location.Lines.Begin != 2 {
-		t.Errorf("GitLab's: %v, %+v", err, quality)
+		t.Errorf("want a critical GitLab finding in line 2, got: %v, %+v", err, quality)
 	}
 	_, sarif, _ := programtest.Run(t, nil, "lint", "--format", "sarif")
 	if !strings.Contains(sarif, `"uri": "db/2_b.up.sql"`) || !strings.Contains(sarif, `"level": "error"`) {
-		t.Errorf("SARIF: %s", sarif)
+		t.Errorf("want a SARIF error in db/2_b.up.sql, got: %s", sarif)
 	}
 }
 
 // With a server, the size of the table matters.
-func TestLintWithAServer(t *testing.T) {
+func TestLintWithServerLowersSeverityForSmallTable(t *testing.T) {
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
 	clustertest.Exec(t, url, "CREATE TABLE a (b int)", "INSERT INTO a SELECT generate_series(1, 100)", "ANALYZE a")
-	dir := repository(t, map[string]string{"db/1_a.up.sql": "CREATE TABLE a (b int);"}, map[string]string{"db/2_b.up.sql": "CREATE INDEX c ON a (b);"})
+	dir := createRepository(t, map[string]string{"db/1_a.up.sql": "CREATE TABLE a (b int);"}, map[string]string{"db/2_b.up.sql": "CREATE INDEX c ON a (b);"})
 	code, out, errs := programtest.Run(t, map[string]string{"DBBOT_SERVER_URL": url}, "lint", dir)
 	if code != 0 || !strings.Contains(out, "note (index-blocks-writes)") {
-		t.Errorf("exit %d: %s%s", code, out, errs)
+		t.Errorf("exit %d, want 0 and a note: %s%s", code, out, errs)
 	}
 }
 
 // The target branch goes on while a pull request is open. Its new migrations count, since they are there after the merge.
-func TestLintComparesWithTheTargetBranch(t *testing.T) {
+func TestLintFindsVersionConflictsWithTargetBranch(t *testing.T) {
 	t.Parallel()
 	const table = "CREATE TABLE carts (id bigint PRIMARY KEY);"
 	for name, tt := range map[string]struct {
@@ -168,7 +168,7 @@ func TestLintComparesWithTheTargetBranch(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			first := filepath.Join(filepath.Dir(tt.branch), "1_orders"+strings.TrimPrefix(filepath.Base(tt.branch), "2_carts"))
-			dir := repository(t, map[string]string{first: "CREATE TABLE orders (id bigint PRIMARY KEY);"}, map[string]string{tt.branch: table})
+			dir := createRepository(t, map[string]string{first: "CREATE TABLE orders (id bigint PRIMARY KEY);"}, map[string]string{tt.branch: table})
 			onMain := strings.NewReplacer("FILE", tt.target, "DIR", dir).Replace(
 				`cd DIR && git switch -q main && echo 'SELECT 1;' > FILE && git add -A && git -c user.name=ana -c user.email=ana@example.com commit -qm more && git switch -q feature`)
 			if out, err := exec.Command("sh", "-c", onMain).CombinedOutput(); err != nil {
@@ -176,15 +176,15 @@ func TestLintComparesWithTheTargetBranch(t *testing.T) {
 			}
 			code, out, errs := programtest.Run(t, nil, "lint", dir)
 			if code != tt.code || !strings.Contains(out+errs, tt.want) {
-				t.Errorf("exit %d\n%s%s", code, out, errs)
+				t.Errorf("exit %d, want %d and %q:\n%s%s", code, tt.code, tt.want, out, errs)
 			}
 		})
 	}
 }
 
-func TestLintJudgesAllFoldersOfAMonorepo(t *testing.T) {
+func TestLintChecksAllMigrationFoldersOfMonorepo(t *testing.T) {
 	t.Parallel()
-	dir := repository(t, map[string]string{
+	dir := createRepository(t, map[string]string{
 		"packages/db/prisma/migrations/1_orders/migration.sql": "CREATE TABLE orders (id bigint PRIMARY KEY, note text);", "apps/web/supabase/migrations/1_users.sql": "SELECT 1;",
 	}, map[string]string{
 		"packages/db/prisma/migrations/2_note/migration.sql": "ALTER TABLE orders DROP note;", "apps/web/supabase/migrations/2_users.sql": "DROP TABLE users;",
@@ -198,10 +198,10 @@ func TestLintJudgesAllFoldersOfAMonorepo(t *testing.T) {
 }
 
 // CI systems link findings to files by their path from the root of the repository.
-func TestLintAllNamesFilesFromTheRoot(t *testing.T) {
+func TestLintAllPrintsPathsRelativeToRepositoryRoot(t *testing.T) {
 	const file = "services/users/migrations/1_note.up.sql"
 	files := map[string]string{file: "ALTER TABLE a DROP b;"}
-	withGit, withoutGit := repository(t, map[string]string{"readme.md": "a shop"}, files), t.TempDir()
+	withGit, withoutGit := createRepository(t, map[string]string{"readme.md": "a shop"}, files), t.TempDir()
 	if err := os.CopyFS(filepath.Join(withoutGit, "services"), os.DirFS(filepath.Join(withGit, "services"))); err != nil {
 		t.Fatal(err)
 	}
@@ -215,28 +215,28 @@ func TestLintAllNamesFilesFromTheRoot(t *testing.T) {
 	} {
 		t.Chdir(tt.dir)
 		if _, out, errs := programtest.Run(t, nil, "lint", "--all", "--format", "github", tt.folder); !strings.Contains(out, "file="+file+",line=1,") {
-			t.Errorf("%s in %s: %s%s", tt.folder, tt.dir, out, errs)
+			t.Errorf("%s in %s: want the path from the root, got: %s%s", tt.folder, tt.dir, out, errs)
 		}
 	}
 }
 
 // drizzle-kit before 1.0 runs only what is newer than the newest migration in the database.
-func TestLintFindsWhatDrizzleSkips(t *testing.T) {
+func TestLintReportsOutOfOrderDrizzleMigration(t *testing.T) {
 	t.Parallel()
 	journal := func(entries string) string { return `{"dialect":"postgresql","entries":[` + entries + `]}` }
 	const orders, carts = `{"when":1797977886000,"tag":"0000_orders"}`, `{"when":1797977880000,"tag":"0001_carts"}`
-	dir := repository(t, map[string]string{
+	dir := createRepository(t, map[string]string{
 		"drizzle/0000_orders.sql": "CREATE TABLE orders (id bigint PRIMARY KEY);", "drizzle/meta/_journal.json": journal(orders),
 	}, map[string]string{
 		"drizzle/0001_carts.sql": "CREATE TABLE carts (id bigint PRIMARY KEY);", "drizzle/meta/_journal.json": journal(orders + "," + carts),
 	})
 	code, out, errs := programtest.Run(t, nil, "lint", dir)
 	if code != 1 || !strings.Contains(out, "0001_carts was generated before 0000_orders.") {
-		t.Errorf("exit %d\n%s%s", code, out, errs)
+		t.Errorf("exit %d, want 1 and a finding about the order:\n%s%s", code, out, errs)
 	}
 
 	const gifts = `{"when":1797977888000,"tag":"0001_gifts"}`
-	dir = repository(t, map[string]string{"drizzle/meta/_journal.json": journal("")}, map[string]string{
+	dir = createRepository(t, map[string]string{"drizzle/meta/_journal.json": journal("")}, map[string]string{
 		"drizzle/0001_carts.sql": "CREATE TABLE carts (id bigint PRIMARY KEY);", "drizzle/meta/_journal.json": journal(carts),
 	})
 	onMain := `cd "$0" && git switch -q main && echo "$1" > drizzle/meta/_journal.json && git -c user.name=ana -c user.email=ana@example.com commit -qam more && git switch -q feature`
@@ -245,6 +245,6 @@ func TestLintFindsWhatDrizzleSkips(t *testing.T) {
 	}
 	code, out, errs = programtest.Run(t, nil, "lint", dir)
 	if code != 1 || !strings.Contains(out, "0001_carts was generated before 0001_gifts.") {
-		t.Errorf("after another merge: exit %d\n%s%s", code, out, errs)
+		t.Errorf("after another merge: exit %d, want 1 and a finding about the order:\n%s%s", code, out, errs)
 	}
 }

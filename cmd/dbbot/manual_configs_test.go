@@ -21,10 +21,10 @@ var (
 	exportLine = regexp.MustCompile(`export ((?:[A-Z_]+='[^']*' ?)+)`)
 )
 
-// TestFilesOfThePagesAreWhole checks that every configuration file in the manual is valid. The file of the installation page
+// TestConfigurationExamplesInManualAreValid checks that every configuration file in the manual is valid. The file of the installation page
 // must work with only the variables on that page, so that a reader gets the first answer directly. Other pages mention more
 // roles.
-func TestFilesOfThePagesAreWhole(t *testing.T) {
+func TestConfigurationExamplesInManualAreValid(t *testing.T) {
 	t.Parallel()
 	all := programtest.ReadManual(t)
 	vars := map[string]string{}
@@ -57,6 +57,6 @@ func TestFilesOfThePagesAreWhole(t *testing.T) {
 		}
 	}
 	if shown < 4 || len(vars) < 3 {
-		t.Fatalf("the pages show %d files, and the installation exports %v", shown, vars)
+		t.Fatalf("the manual has %d files and exports %v, want at least 4 files and 3 variables", shown, vars)
 	}
 }

@@ -12,43 +12,43 @@ import (
 )
 
 var (
-	link    = regexp.MustCompile(`\]\(([^)#:]*)(?:#([^)]*))?\)`)
-	heading = regexp.MustCompile(`(?m)^#+ (.+)$`)
-	source  = regexp.MustCompile("`((?:cmd|bot|commands|ops|\\.ci)/[\\w/.]+)`")
+	linkPattern       = regexp.MustCompile(`\]\(([^)#:]*)(?:#([^)]*))?\)`)
+	headingPattern    = regexp.MustCompile(`(?m)^#+ (.+)$`)
+	sourcePathPattern = regexp.MustCompile("`((?:cmd|bot|commands|ops|\\.ci)/[\\w/.]+)`")
 )
 
-// TestPagesLeadSomewhere checks that every link, heading and file in the pages exists, and that README links to each page.
-func TestPagesLeadSomewhere(t *testing.T) {
+// TestLinksAndPathsInManualExist checks that every link, heading and file in the pages exists, and that README links to each page.
+func TestLinksAndPathsInManualExist(t *testing.T) {
 	t.Parallel()
 	all := programtest.ReadManual(t)
 	readme := all[filepath.Join(programtest.Root, "README.md")]
 	for path, text := range all {
 		if !strings.Contains(readme, "](cmd/dbbot/docs/"+filepath.Base(path)+")") && filepath.Base(path) != "README.md" {
-			t.Errorf("README does not lead to %s", path)
+			t.Errorf("README has no link to %s", path)
 		}
-		for _, to := range link.FindAllStringSubmatch(text, -1) {
+		for _, to := range linkPattern.FindAllStringSubmatch(text, -1) {
 			target := path
 			if to[1] != "" {
 				target = filepath.Join(filepath.Dir(path), to[1])
 			}
 			if _, err := os.Stat(target); err != nil {
-				t.Errorf("%s leads to %s: %v", path, to[0], err)
+				t.Errorf("%s has a broken link %s: %v", path, to[0], err)
 			}
-			if to[2] != "" && !slices.Contains(anchors(all[target]), to[2]) {
-				t.Errorf("%s leads to %s, which has no such heading", path, to[0])
+			if to[2] != "" && !slices.Contains(listAnchors(all[target]), to[2]) {
+				t.Errorf("%s links to %s, which has no such heading", path, to[0])
 			}
 		}
-		for _, name := range source.FindAllStringSubmatch(text, -1) {
+		for _, name := range sourcePathPattern.FindAllStringSubmatch(text, -1) {
 			if _, err := os.Stat(filepath.Join(programtest.Root, name[1])); err != nil {
-				t.Errorf("%s speaks of %s: %v", path, name[1], err)
+				t.Errorf("%s names %s, which does not exist: %v", path, name[1], err)
 			}
 		}
 	}
 }
 
-// anchors returns the link targets of a page's headings.
-func anchors(text string) (all []string) {
-	for _, h := range heading.FindAllStringSubmatch(text, -1) {
+// listAnchors returns the link targets of a page's headings.
+func listAnchors(text string) (all []string) {
+	for _, h := range headingPattern.FindAllStringSubmatch(text, -1) {
 		all = append(all, strings.ReplaceAll(strings.ToLower(strings.ReplaceAll(h[1], ",", "")), " ", "-"))
 	}
 	return all

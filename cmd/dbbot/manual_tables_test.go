@@ -25,15 +25,15 @@ import (
 
 var update = flag.Bool("update", false, "write the pages' tables and pictures anew")
 
-// TestTheTablesOfThePagesAreTrue keeps the tables of commands and metrics in the manual equal to the code. -update writes them.
-func TestTheTablesOfThePagesAreTrue(t *testing.T) {
+// TestCommandAndMetricTablesMatchTheCode keeps the tables of commands and metrics in the manual equal to the code. -update writes them.
+func TestCommandAndMetricTablesMatchTheCode(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
 		path, from, to string // the table is the text between these marks, or the whole file without marks
 		table          func(*testing.T) string
 	}{
-		"commands": {"docs/commands.md", "\n\n| type |", "<!-- end -->", commandTable},
-		"metrics":  {path: "testdata/metrics.golden", table: metricTable},
+		"commands": {"docs/commands.md", "\n\n| type |", "<!-- end -->", buildCommandTable},
+		"metrics":  {path: "testdata/metrics.golden", table: buildMetricTable},
 	} {
 		t.Run(name, func(t *testing.T) {
 			text, err := os.ReadFile(tt.path)
@@ -51,7 +51,7 @@ func TestTheTablesOfThePagesAreTrue(t *testing.T) {
 			switch was := string(text[from:to]); {
 			case was == want:
 			case !*update:
-				t.Fatalf("`go test ./cmd/dbbot -run TheTables -update` writes it anew.\n--- page ---\n%s\n--- code ---\n%s", was, want)
+				t.Fatalf("`go test ./cmd/dbbot -run MetricTables -update` writes it anew.\n--- page ---\n%s\n--- code ---\n%s", was, want)
 			default:
 				if err := os.WriteFile(tt.path, slices.Concat(text[:from], []byte(want), text[to:]), 0o644); err != nil {
 					t.Fatal(err)
@@ -61,8 +61,8 @@ func TestTheTablesOfThePagesAreTrue(t *testing.T) {
 	}
 }
 
-// commandTable has the same chapters and order as `/db help all`.
-func commandTable(t *testing.T) string {
+// buildCommandTable has the same chapters and order as `/db help all`.
+func buildCommandTable(t *testing.T) string {
 	_, help, _ := programtest.Run(t, map[string]string{"DATABASE_URL": "postgres://reader@" + clustertest.UnusedAddress(t) + "/orders"}, "ask", "help", "all")
 	all := commands.All(commands.Tools{}).Commands()
 	place := func(about command.CommandInfo) uint { return uint(strings.Index(help, about.Chapter)) } // commands that the help mentions under another one come last
@@ -82,10 +82,10 @@ func commandTable(t *testing.T) string {
 	return strings.Join(lines, "\n") + "\n"
 }
 
-var metric = regexp.MustCompile(`fqName: "(dbbot_\w+)", help: "(.*?)", (?:unit: "", )?constLabels: .*, variableLabels: {(.*)}}`)
+var metricPattern = regexp.MustCompile(`fqName: "(dbbot_\w+)", help: "(.*?)", (?:unit: "", )?constLabels: .*, variableLabels: {(.*)}}`)
 
-// metricTable has all metrics of a running dbbot, except those that Prometheus' client adds to every program.
-func metricTable(t *testing.T) string {
+// buildMetricTable has all metrics of a running dbbot, except those that Prometheus' client adds to every program.
+func buildMetricTable(t *testing.T) string {
 	url := ops.Secret(clustertest.NewDatabase(t))
 	a, err := app.NewForSlack(config.Config{
 		Databases: []config.Database{{Name: "orders", Environment: "production", URL: url}},
@@ -106,7 +106,7 @@ func metricTable(t *testing.T) string {
 	go func() { a.Metrics.Describe(all); close(all) }()
 	var rows []string
 	for desc := range all {
-		if m := metric.FindStringSubmatch(desc.String()); m != nil {
+		if m := metricPattern.FindStringSubmatch(desc.String()); m != nil {
 			rows = append(rows, fmt.Sprintf("%s{%s}\n    %s\n", m[1], m[3], m[2]))
 		}
 	}

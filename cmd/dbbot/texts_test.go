@@ -19,8 +19,8 @@ var (
 // maxSentenceWords is a little more than the 20 words of docs/developing.md.
 const maxSentenceWords = 25
 
-// TestTextsArePlain checks the manual and all help texts against the rules of docs/developing.md that a program can check.
-func TestTextsArePlain(t *testing.T) {
+// TestManualAndHelpHaveShortSentencesWithoutContractions checks the manual and all help texts against the rules of docs/developing.md that a program can check.
+func TestManualAndHelpHaveShortSentencesWithoutContractions(t *testing.T) {
 	t.Parallel()
 	texts := programtest.ReadManual(t)
 	for _, about := range commands.All(commands.Tools{}).Commands() {

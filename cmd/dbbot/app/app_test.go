@@ -12,7 +12,7 @@ import (
 	"github.com/dbbot/dbbot/commands"
 )
 
-func wired(t *testing.T, text string, withSlack bool) (*App, config.Config) {
+func newTestApp(t *testing.T, text string, withSlack bool) (*App, config.Config) {
 	t.Helper()
 	cfg, err := config.Load(configtest.WriteFile(t, text), configtest.NewEnvironment(configtest.ExampleVariables), config.Need{})
 	if err != nil {
@@ -30,8 +30,8 @@ func wired(t *testing.T, text string, withSlack bool) (*App, config.Config) {
 	return a, cfg
 }
 
-// unfilled returns the exported fields of a toolbox that are nil or zero.
-func unfilled(tools commands.Tools) (names []string) {
+// listEmptyTools returns the exported fields of a toolbox that are nil or zero.
+func listEmptyTools(tools commands.Tools) (names []string) {
 	v := reflect.ValueOf(tools)
 	for i := range v.NumField() {
 		if f := v.Type().Field(i); f.IsExported() && v.Field(i).IsZero() {
@@ -41,9 +41,9 @@ func unfilled(tools commands.Tools) (names []string) {
 	return names
 }
 
-func TestNothingIsForgottenInTheToolbox(t *testing.T) {
+func TestNewToolsFillsEveryConfiguredTool(t *testing.T) {
 	t.Parallel()
-	whole := configtest.SmallFile + "    migrations: {tool: prisma, dir: m}\nstate: {url: '${DATABASE_URL}'}\nredis: {url: '${REDIS_URL}'}\n" +
+	fullConfig := configtest.SmallFile + "    migrations: {tool: prisma, dir: m}\nstate: {url: '${DATABASE_URL}'}\nredis: {url: '${REDIS_URL}'}\n" +
 		"policy: [{environments: ['*'], destroy: {allow: [everyone]}}]\napps: [{name: web, vercel: {project: web, token: '${SLACK_BOT_TOKEN}'}}]\nplatform: {status_pages: [neon]}\n" +
 		"http: {listen: 127.0.0.1:9180, agents: 'https://dbbot.example.com/mcp'}\n"
 	for name, tt := range map[string]struct {
@@ -51,38 +51,38 @@ func TestNothingIsForgottenInTheToolbox(t *testing.T) {
 		withSlack bool
 		without   []string
 	}{
-		"everything configured": {whole, true, nil},
-		"at a terminal":         {whole, false, []string{"AgentTokens", "AgentURL", "Self", "Chat"}},
+		"everything configured": {fullConfig, true, nil},
+		"at a terminal":         {fullConfig, false, []string{"AgentTokens", "AgentURL", "Self", "Chat"}},
 		"the least":             {configtest.SmallFile, true, []string{"Apps", "RedisPinger", "RedisReader", "Trends", "Alarms", "StatusPages", "Requests", "Audit", "AgentURL", "StateDatabase"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			a, cfg := wired(t, tt.text, tt.withSlack)
-			if got := unfilled(a.NewTools(cfg)); !reflect.DeepEqual(got, tt.without) {
+			a, cfg := newTestApp(t, tt.text, tt.withSlack)
+			if got := listEmptyTools(a.NewTools(cfg)); !reflect.DeepEqual(got, tt.without) {
 				t.Errorf("without %v; want without %v", got, tt.without)
 			}
 		})
 	}
 }
 
-func TestPartsKnowWhatTheFileSays(t *testing.T) {
+func TestAppPartsStartWithConfiguredValues(t *testing.T) {
 	t.Parallel()
-	a, cfg := wired(t, config.Example, true)
+	a, cfg := newTestApp(t, config.Example, true)
 	if got := cfg.PostgresDatabases()[0]; got.MigrateURL.Reveal() != configtest.ExampleVariables["ORDERS_MIGRATE_URL"] || got.MigrationTool != "golang-migrate" || got.Thresholds.ConnectionsCritical != 90 {
-		t.Errorf("got %+v", got)
+		t.Errorf("database = %+v, want the example's migrate_url, tool and thresholds", got)
 	}
 	if got := a.Health.CurrentReadiness(); got.Ready || len(got.Databases) != 1 {
-		t.Errorf("nothing was looked at yet, and it says %+v", got)
+		t.Errorf("readiness before the first ping = %+v, want not ready, with 1 database", got)
 	}
 	if got := (chatStateReader{a.Slack, a.State.LastReplicaCount}).State(); got.WantedSockets != 2 || len(got.NeededScopes) == 0 {
-		t.Errorf("got %+v", got)
+		t.Errorf("chat state = %+v, want 2 wanted sockets and the needed scopes", got)
 	}
 	if got := a.ReadProcessState(); got.StartedAt.IsZero() || got.AnsweredCommands != 0 {
-		t.Errorf("got %+v", got)
+		t.Errorf("process state = %+v, want a start time and no answered commands", got)
 	}
 }
 
-// TestNothingIsForgottenOfTheConnection checks that commands get every field of the connection state.
-func TestNothingIsForgottenOfTheConnection(t *testing.T) {
+// TestConvertChatStateCopiesEveryField checks that commands get every field of the connection state.
+func TestConvertChatStateCopiesEveryField(t *testing.T) {
 	t.Parallel()
 	known := convertChatState(slack.ConnectionState{
 		OpenSockets: 2, WantedSockets: 3, Connections: 4, ForeignConnections: 1, Fault: "warned", Since: time.Now(), GrantedScopes: []string{"commands"},
@@ -90,10 +90,10 @@ func TestNothingIsForgottenOfTheConnection(t *testing.T) {
 	v := reflect.ValueOf(known)
 	for i := range v.NumField() {
 		if v.Field(i).IsZero() {
-			t.Errorf("%s holds nothing", v.Type().Field(i).Name)
+			t.Errorf("%s is zero, want the value of the connection state", v.Type().Field(i).Name)
 		}
 	}
 	if known.OpenSockets != 2 || known.WantedSockets != 3 || known.Connections != 4 || known.ForeignConnections != 1 {
-		t.Errorf("got %+v", known)
+		t.Errorf("chat state = %+v, want the counts 2, 3, 4 and 1", known)
 	}
 }

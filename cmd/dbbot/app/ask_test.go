@@ -14,22 +14,22 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-func TestAskARealServer(t *testing.T) {
+func TestAskAnswersQuestionsFromRealServer(t *testing.T) {
 	t.Parallel()
 	vars := map[string]string{"DATABASE_URL": programtest.TakeDatabases(t).ReaderURL("orders")}
 	code, out, errs := programtest.Run(t, vars, "ask", "ping")
 	if code != 0 || !strings.Contains(out, "PostgreSQL 1") || errs != "" {
-		t.Errorf("exit %d\n%s%s", code, out, errs)
+		t.Errorf("exit %d, want 0, the server's version and no errors:\n%s%s", code, out, errs)
 	}
 	for _, words := range [][]string{{"ask", "status"}, {"ask", "whoami"}, {"ask", "help status"}} {
 		if code, out, errs := programtest.Run(t, vars, words...); code > 1 || out == "" || errs != "" || strings.Contains(out, "could not be seen") {
-			t.Errorf("%v: exit %d\n%s%s", words, code, out, errs)
+			t.Errorf("%v: exit %d, want 0 or 1, a complete answer and no errors:\n%s%s", words, code, out, errs)
 		}
 	}
 }
 
 // Every question works at a terminal, as text and as JSON, or says what is missing there.
-func TestAskEverything(t *testing.T) {
+func TestEveryQuestionWorksAtTerminalAsTextAndJSON(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	vars := map[string]string{"DATABASE_URL": programtest.TakeDatabases(t).ReaderURL("orders")}
@@ -41,36 +41,37 @@ func TestAskEverything(t *testing.T) {
 		_, out, errs := programtest.Run(t, vars, "ask", "--json", about.Example)
 		var document answer.Document
 		if lacks == "" && (text == "" || errs != "" || json.Unmarshal([]byte(out), &document) != nil) || lacks != errs {
-			t.Errorf("%s:\n%s%s\n%s%s", about.Example, text, lacks, out, errs)
+			t.Errorf("%s: want an answer as text and as JSON, or the same error twice; got:\n%s%s\n%s%s",
+				about.Example, text, lacks, out, errs)
 		}
 	}
 }
 
-func TestAskWithoutServerIsNotGood(t *testing.T) {
+func TestAskUnreachableDatabaseExitsWithOneAndHidesPassword(t *testing.T) {
 	t.Parallel()
 	vars := map[string]string{"DATABASE_URL": "postgres://reader:swordfish@" + clustertest.UnusedAddress(t) + "/orders"}
 	code, out, errs := programtest.Run(t, vars, "ask", "status orders")
 	if code != 1 || !strings.Contains(out, "orders") || strings.Contains(out, "swordfish") || errs != "" { // cron would mail everything on standard error
-		t.Errorf("exit %d\n%s%s", code, out, errs)
+		t.Errorf("exit %d, want 1 and an answer about orders without password or errors:\n%s%s", code, out, errs)
 	}
 }
 
-func TestAskLogsWhereTheFileSaysDebug(t *testing.T) {
+func TestAskLogsWarningsIfLogLevelIsDebug(t *testing.T) {
 	t.Parallel()
 	path := configtest.WriteFile(t, configtest.SmallFile+"log: {level: debug}\n")
 	code, _, errs := programtest.Run(t, map[string]string{"DATABASE_URL": "postgres://reader:swordfish@" + clustertest.UnusedAddress(t) + "/orders"}, "ask", "-c", path, "status")
 	if code != 1 || !strings.Contains(errs, "level=WARN") || strings.Contains(errs, "swordfish") {
-		t.Errorf("exit %d\n%s", code, errs)
+		t.Errorf("exit %d, want 1 and a warning without the password:\n%s", code, errs)
 	}
 }
 
-func TestVerdictsHaveExitCodes(t *testing.T) {
+func TestEachSeverityMapsToItsExitCode(t *testing.T) {
 	t.Parallel()
-	for verdict, want := range map[ops.Severity]terminal.ExitCode{
+	for severity, want := range map[ops.Severity]terminal.ExitCode{
 		ops.NoSeverity: terminal.ExitSuccess, ops.OK: terminal.ExitSuccess, ops.Unknown: terminal.ExitUnknown, ops.Warning: terminal.ExitFailure, ops.Critical: terminal.ExitFailure,
 	} {
-		if got := terminal.ExitCodeOf(severityExitCode(verdict)); got != want {
-			t.Errorf("%q ends with %d, want %d", verdict, got, want)
+		if got := terminal.ExitCodeOf(severityExitCode(severity)); got != want {
+			t.Errorf("%q ends with %d, want %d", severity, got, want)
 		}
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops/backup/service"
 )
 
-func TestBacked(t *testing.T) {
+func TestBackupSettingsFollowEachDatabaseConfiguration(t *testing.T) {
 	t.Parallel()
 	c := config.Config{Databases: []config.Database{
 		{Name: "plain"},
@@ -27,21 +27,21 @@ func TestBacked(t *testing.T) {
 		return service.StoreContents{Backups: []backup.Backup{{}}, SpaceWarning: database + " is full"}, errors.New("away")
 	})
 	if len(all) != 3 {
-		t.Fatalf("%+v", all)
+		t.Fatalf("settings = %+v, want those of 3 databases", all)
 	}
 	orders, reporting := all[0], all[1]
 	if orders.Target != c.Databases[1].Target() || orders.Schedule.String() != "0 3 * * * Europe/Berlin" || orders.DigestSchedule.String() != "0 9 * * 1 Europe/Berlin" ||
 		!orders.OnlyFailures || orders.MaxAge != 26*time.Hour {
-		t.Errorf("%+v", orders)
+		t.Errorf("orders = %+v, want its target, schedules, notices and age limit", orders)
 	}
 	if reporting.Schedule != nil || reporting.DigestSchedule != nil || reporting.OnlyFailures || reporting.MaxAge != 0 {
-		t.Errorf("%+v", reporting)
+		t.Errorf("reporting = %+v, want no schedules and no age limit", reporting)
 	}
 	if shop := all[2]; shop.MaxAge != 2*time.Hour {
-		t.Errorf("%+v", shop)
+		t.Errorf("shop = %+v, want an age limit of 2h", shop)
 	}
 	found, err := orders.ReadStore(t.Context())
 	if len(found.Backups) != 1 || found.SpaceWarning != "orders is full" || err == nil || asked != "orders" {
-		t.Errorf("%v, %v of %q", found, err, asked)
+		t.Errorf("ReadStore = %v, %v for %q, want the contents and the error for orders", found, err, asked)
 	}
 }

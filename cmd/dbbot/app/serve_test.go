@@ -16,15 +16,15 @@ import (
 	"go.uber.org/goleak"
 )
 
-// quickly is a configuration for serve with any free port.
-const quickly = configtest.SmallFile + "http: {listen: 127.0.0.1:0}\n"
+// freePortConfig is a configuration for serve with any free port.
+const freePortConfig = configtest.SmallFile + "http: {listen: 127.0.0.1:0}\n"
 
-func TestServeIsReadyWithRedisDownAndEndsCleanly(t *testing.T) {
+func TestServeBecomesReadyWithoutRedisAndStopsCleanly(t *testing.T) {
 	database := clustertest.NewDatabase(t)
 	before := goleak.IgnoreCurrent()
 	t.Cleanup(func() { goleak.VerifyNone(t, before) }) // runs last, after the workspace has closed its connections
 	vars, _ := programtest.StartSlack(t, nil)
-	path := configtest.WriteFile(t, quickly+"redis: {url: 'redis://:swordfish@"+clustertest.UnusedAddress(t)+"/0'}\n")
+	path := configtest.WriteFile(t, freePortConfig+"redis: {url: 'redis://:swordfish@"+clustertest.UnusedAddress(t)+"/0'}\n")
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	var log programtest.LockedBuffer
@@ -36,17 +36,17 @@ func TestServeIsReadyWithRedisDownAndEndsCleanly(t *testing.T) {
 	address := "http://" + programtest.WaitForLog(t, &log, `http=([0-9.:]+)`)
 	programtest.WaitForLog(t, &log, "msg=ready")
 	if code, body := programtest.FetchPage(t, address+"/readyz"); code != http.StatusOK || !strings.Contains(body, "orders: up") {
-		t.Errorf("/readyz: %d %s", code, body)
+		t.Errorf("/readyz = %d %s, want 200 and orders: up", code, body)
 	}
-	for _, figure := range []string{`dbbot_database_up{database="orders"} 1`, "dbbot_slack_"} {
-		if _, body := programtest.FetchPage(t, address+"/metrics"); !strings.Contains(body, figure) {
-			t.Errorf("/metrics lacks %s", figure)
+	for _, metric := range []string{`dbbot_database_up{database="orders"} 1`, "dbbot_slack_"} {
+		if _, body := programtest.FetchPage(t, address+"/metrics"); !strings.Contains(body, metric) {
+			t.Errorf("/metrics lacks %s", metric)
 		}
 	}
 
 	stop()
 	if code := <-ended; code != 0 || !strings.Contains(log.String(), "msg=stopped") {
-		t.Errorf("exit %d\n%s", code, &log)
+		t.Errorf("exit %d, want 0 and msg=stopped:\n%s", code, &log)
 	}
 	http.DefaultClient.CloseIdleConnections()
 	if strings.Contains(log.String(), "swordfish") {
@@ -54,7 +54,7 @@ func TestServeIsReadyWithRedisDownAndEndsCleanly(t *testing.T) {
 	}
 }
 
-func TestServeWithoutATeamLearnsItFromSlack(t *testing.T) {
+func TestServeTakesTeamFromSlackIfNotConfigured(t *testing.T) {
 	t.Chdir(t.TempDir())
 	vars, workspace := programtest.StartSlack(t, nil)
 	vars = configtest.WithVariables(vars, "DATABASE_URL", clustertest.NewDatabase(t))
@@ -82,11 +82,11 @@ func TestServeWithoutATeamLearnsItFromSlack(t *testing.T) {
 	})
 	stop()
 	if code := <-ended; code != 0 {
-		t.Errorf("exit %d\n%s", code, &log)
+		t.Errorf("exit %d, want 0:\n%s", code, &log)
 	}
 }
 
-func TestServeWithTheEnvironmentAlone(t *testing.T) {
+func TestServeAnswersWithoutConfigurationFile(t *testing.T) {
 	t.Chdir(t.TempDir()) // a folder without a configuration file
 	free, err := Listen(config.Defaults().HTTP.Listen)
 	if err != nil {
@@ -112,21 +112,21 @@ func TestServeWithTheEnvironmentAlone(t *testing.T) {
 	})
 	stop()
 	if code := <-ended; code != 0 {
-		t.Errorf("exit %d\n%s", code, &log)
+		t.Errorf("exit %d, want 0:\n%s", code, &log)
 	}
 }
 
-func TestServeEndsWithWhatNobodyCanMendByWaiting(t *testing.T) {
+func TestServeExitsIfSlackRejectsToken(t *testing.T) {
 	t.Parallel()
 	vars, _ := programtest.StartSlack(t, nil)
 	vars = configtest.WithVariables(vars, "DATABASE_URL", "postgres://"+clustertest.UnusedAddress(t)+"/orders", "SLACK_BOT_TOKEN", "xoxb-unknown")
-	code, _, errs := programtest.Run(t, vars, "serve", "-c", configtest.WriteFile(t, quickly))
+	code, _, errs := programtest.Run(t, vars, "serve", "-c", configtest.WriteFile(t, freePortConfig))
 	if code != 1 || !strings.Contains(errs, "dbbot: ") || strings.Contains(errs, "xoxb-unknown") {
-		t.Errorf("exit %d\n%s", code, errs)
+		t.Errorf("exit %d, want 1 and an error without the token:\n%s", code, errs)
 	}
 }
 
-func TestServeSaysThatItsAddressIsTaken(t *testing.T) {
+func TestServeExitsIfHTTPAddressIsInUse(t *testing.T) {
 	t.Parallel()
 	taken, err := Listen("127.0.0.1:0")
 	if err != nil {
@@ -137,20 +137,20 @@ func TestServeSaysThatItsAddressIsTaken(t *testing.T) {
 	vars = configtest.WithVariables(vars, "DATABASE_URL", "postgres://"+clustertest.UnusedAddress(t)+"/orders")
 	code, _, errs := programtest.Run(t, vars, "serve", "-c", configtest.WriteFile(t, configtest.SmallFile+"http: {listen: "+taken.Addr().String()+"}\n"))
 	if code != 1 || !strings.Contains(errs, "address already in use") {
-		t.Errorf("exit %d\n%s", code, errs)
+		t.Errorf("exit %d, want 1 and an error about the address:\n%s", code, errs)
 	}
 }
 
-func TestServeEndsOnSIGTERM(t *testing.T) {
+func TestServeStopsCleanlyOnSIGTERM(t *testing.T) {
 	t.Parallel()
 	vars, _ := programtest.StartSlack(t, nil)
 	vars = configtest.WithVariables(vars, "DATABASE_URL", "postgres://"+clustertest.UnusedAddress(t)+"/orders")
-	child, log := programtest.StartProcess(t, vars, "serve", "-c", configtest.WriteFile(t, quickly))
+	child, log := programtest.StartProcess(t, vars, "serve", "-c", configtest.WriteFile(t, freePortConfig))
 	programtest.WaitForLog(t, log, "msg=ready") // by then, dbbot knows that the database is down
 	if err := child.Process.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
 	if err := child.Wait(); err != nil || !strings.Contains(log.String(), "msg=stopped") {
-		t.Errorf("%v\n%s", err, log)
+		t.Errorf("Wait = %v, want success and msg=stopped:\n%s", err, log)
 	}
 }

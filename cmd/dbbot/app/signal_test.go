@@ -21,14 +21,14 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// deafSlack is a proxy for a workspace. When told to be deaf, it accepts every call and answers none.
-type deafSlack struct {
-	deaf   atomic.Bool
-	called chan struct{} // closed by the first call without an answer
-	once   sync.Once
+// hangingSlackProxy is a proxy for a workspace. When told to be deaf, it accepts every call and answers none.
+type hangingSlackProxy struct {
+	isHanging atomic.Bool
+	called    chan struct{} // closed by the first call without an answer
+	once      sync.Once
 }
 
-func (d *deafSlack) before(t *testing.T, api string) string {
+func (d *hangingSlackProxy) start(t *testing.T, api string) string {
 	t.Helper()
 	behind, err := url.Parse(api)
 	if err != nil {
@@ -37,7 +37,7 @@ func (d *deafSlack) before(t *testing.T, api string) string {
 	behind.Path = ""
 	through := httputil.NewSingleHostReverseProxy(behind)
 	site := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if d.deaf.Load() {
+		if d.isHanging.Load() {
 			d.once.Do(func() { close(d.called) })
 			<-t.Context().Done() // the context ends before the server closes
 			return
@@ -48,18 +48,18 @@ func (d *deafSlack) before(t *testing.T, api string) string {
 	return site.URL + "/api/"
 }
 
-// TestASecondSignalEndsTheProgramAtOnce sends a first signal while the program has work that it cannot finish.
-func TestASecondSignalEndsTheProgramAtOnce(t *testing.T) {
+// TestSecondSignalEndsServeImmediately sends a first signal while the program has work that it cannot finish.
+func TestSecondSignalEndsServeImmediately(t *testing.T) {
 	t.Parallel()
 	for _, which := range []syscall.Signal{syscall.SIGINT, syscall.SIGTERM} {
 		t.Run(which.String(), func(t *testing.T) {
-			heeded(t, which)
+			unignoreSignal(t, which)
 			vars, workspace := programtest.StartSlack(t, nil)
-			slack := &deafSlack{called: make(chan struct{})}
-			vars = configtest.WithVariables(vars, "DATABASE_URL", "postgres://"+clustertest.UnusedAddress(t)+"/orders", "SLACK_API_URL", slack.before(t, vars["SLACK_API_URL"]))
-			child, log := programtest.StartProcess(t, vars, "serve", "-c", configtest.WriteFile(t, quickly))
+			slack := &hangingSlackProxy{called: make(chan struct{})}
+			vars = configtest.WithVariables(vars, "DATABASE_URL", "postgres://"+clustertest.UnusedAddress(t)+"/orders", "SLACK_API_URL", slack.start(t, vars["SLACK_API_URL"]))
+			child, log := programtest.StartProcess(t, vars, "serve", "-c", configtest.WriteFile(t, freePortConfig))
 			programtest.WaitForLog(t, log, "msg=ready")
-			slack.deaf.Store(true)
+			slack.isHanging.Store(true)
 			if _, err := workspace.Slash(t.Context(), "U0ANA", "C0ORDERS", "/db whoami"); err != nil {
 				t.Fatal(err)
 			}
@@ -72,24 +72,24 @@ func TestASecondSignalEndsTheProgramAtOnce(t *testing.T) {
 				t.Fatal(err)
 			}
 			programtest.WaitForLog(t, log, "msg=stopping")
-			if got := repeat(child, which); !got.Signaled() || got.Signal() != which {
-				t.Errorf("it ended with %v, not by the second signal\n%s", got, log)
+			if got := signalUntilExit(child, which); !got.Signaled() || got.Signal() != which {
+				t.Errorf("exit status = %v, want an end by the second signal:\n%s", got, log)
 			}
 		})
 	}
 }
 
-// heeded makes programs that the test starts react to a signal as at a terminal. A shell lets its background jobs, and all
+// unignoreSignal makes programs that the test starts react to a signal as at a terminal. A shell lets its background jobs, and all
 // programs that they start, ignore SIGINT.
-func heeded(t *testing.T, s os.Signal) {
+func unignoreSignal(t *testing.T, s os.Signal) {
 	t.Helper()
 	heard := make(chan os.Signal, 1)
 	signal.Notify(heard, s)
 	t.Cleanup(func() { signal.Stop(heard) })
 }
 
-// repeat sends a signal again and again until the program has ended, and returns its exit status.
-func repeat(child *exec.Cmd, again syscall.Signal) syscall.WaitStatus {
+// signalUntilExit sends a signal again and again until the program has ended, and returns its exit status.
+func signalUntilExit(child *exec.Cmd, again syscall.Signal) syscall.WaitStatus {
 	ended := make(chan struct{})
 	go func() {
 		_ = child.Wait() // the exit status is in the process state
@@ -105,8 +105,8 @@ func repeat(child *exec.Cmd, again syscall.Signal) syscall.WaitStatus {
 	}
 }
 
-// TestAClosedPipeEndsItInOrder simulates `dbbot serve 2>&1 | tee log`, in which Ctrl-C ends tee first.
-func TestAClosedPipeEndsItInOrder(t *testing.T) {
+// TestServeStopsCleanlyAfterOutputPipeIsClosed simulates `dbbot serve 2>&1 | tee log`, in which Ctrl-C ends tee first.
+func TestServeStopsCleanlyAfterOutputPipeIsClosed(t *testing.T) {
 	t.Parallel()
 	vars, _ := programtest.StartSlack(t, nil)
 	from, to, err := os.Pipe()
@@ -114,7 +114,7 @@ func TestAClosedPipeEndsItInOrder(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer from.Close()
-	child := exec.CommandContext(t.Context(), os.Args[0], "serve", "-c", configtest.WriteFile(t, quickly))
+	child := exec.CommandContext(t.Context(), os.Args[0], "serve", "-c", configtest.WriteFile(t, freePortConfig))
 	child.Env, child.Stdout, child.Stderr = append(os.Environ(), programtest.AsProgramVariable+"=1", "DATABASE_URL=postgres://"+clustertest.UnusedAddress(t)+"/orders"), to, to
 	for name, value := range vars {
 		if name != "DATABASE_URL" {
@@ -132,6 +132,6 @@ func TestAClosedPipeEndsItInOrder(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := child.Wait(); err != nil {
-		t.Errorf("it ended with %v", err)
+		t.Errorf("Wait = %v, want exit code 0", err)
 	}
 }

@@ -12,10 +12,10 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// broken adds some common problems to a database: a materialized view that cannot be refreshed, a violated foreign key, a
+// problematicSchemaSQL adds some common problems to a database: a materialized view that cannot be refreshed, a violated foreign key, a
 // function that uses another one without its schema, a column that depends on a setting of the database, and an event
 // trigger that enforces row level security.
-const broken = `DO $$ BEGIN EXECUTE format('ALTER DATABASE %I SET app.rate = 3', current_database()); END $$; SET app.rate = 3;
+const problematicSchemaSQL = `DO $$ BEGIN EXECUTE format('ALTER DATABASE %I SET app.rate = 3', current_database()); END $$; SET app.rate = 3;
 	CREATE FUNCTION rated(int) RETURNS int LANGUAGE sql IMMUTABLE AS $$ SELECT $1 * current_setting('app.rate')::int $$;
 	CREATE TABLE price (n int, rated int GENERATED ALWAYS AS (public.rated(n)) STORED); INSERT INTO price VALUES (7);
 	CREATE SCHEMA auth; CREATE TABLE auth.account (tenant text); CREATE POLICY own ON auth.account USING (tenant = current_user); ALTER TABLE auth.account ENABLE ROW LEVEL SECURITY;
@@ -28,63 +28,63 @@ const broken = `DO $$ BEGIN EXECUTE format('ALTER DATABASE %I SET app.rate = 3',
 	CREATE TABLE person (name text, plain text GENERATED ALWAYS AS (plain(name)) STORED); INSERT INTO person VALUES ('Åsa');
 	SET session_replication_role = replica; DELETE FROM shipment WHERE id = 7`
 
-// TestPageOfTheBadDay types every command of the manual's page about restoring, one after the other. It only replaces the
+// TestRestoreCommandsInManualWorkAsWritten types every command of the manual's page about restoring, one after the other. It only replaces the
 // names of servers, files and databases.
-func TestPageOfTheBadDay(t *testing.T) {
+func TestRestoreCommandsInManualWorkAsWritten(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	_, page, found := strings.Cut(programtest.ReadManual(t)[filepath.Join(programtest.Root, "cmd/dbbot/docs/restoring.md")], "\n## The bad day\n")
 	page, _, _ = strings.Cut(page, "\n## ")
 	lines := regexp.MustCompile(`(?m)^ +((?:dbbot|psql) .+)$`).FindAllStringSubmatch(page, -1)
 	if !found || len(lines) != 6 {
-		t.Fatalf("%d commands on the page", len(lines))
+		t.Fatalf("the page has %d commands, want 6", len(lines))
 	}
-	d := newBadDay(t)
+	d := newBareMachine(t)
 	t.Cleanup(func() { // dbbot writes the SQL of incomplete objects to its current folder
 		kept, _ := filepath.Glob(d.live + "*-left-out*.sql") // Glob only fails for an invalid pattern
 		for _, file := range kept {
 			_ = os.Remove(file)
 		}
 	})
-	clustertest.Exec(t, d.url, broken)
-	d.does(0, "backup", "now", "--store", d.store, "-d", "orders", "--encrypt-to", d.recipient, "-i", d.key)
-	d.does(0, "verify", "--store", d.store, "-i", d.key)
+	clustertest.Exec(t, d.url, problematicSchemaSQL)
+	d.expectExit(0, "backup", "now", "--store", d.store, "-d", "orders", "--encrypt-to", d.recipient, "-i", d.key)
+	d.expectExit(0, "verify", "--store", d.store, "-i", d.key)
 	d.vars["DBBOT_SERVER_URL"] = strings.Replace(d.url, "/"+d.live, "/postgres", 1)
 	here := strings.NewReplacer("s3://backups/shop", d.store, "key.txt", d.key, "orders", d.live, " --server postgres://postgres@localhost/postgres", "")
 	for _, line := range lines {
 		args := strings.Fields(here.Replace(line[1]))
 		if args[0] == "psql" {
-			d.completes(d.live+"_new", args[len(args)-1])
+			d.runRepairScript(d.live+"_new", args[len(args)-1])
 			continue
 		}
 		if strings.Contains(line[1], " over ") || strings.Contains(line[1], " undo ") {
 			args = append(args, "--confirm", d.live)
 		}
-		said, _ := d.does(0, args[1:]...)
+		output, _ := d.expectExit(0, args[1:]...)
 		if strings.Contains(line[1], " into ") || strings.Contains(line[1], " over ") {
-			d.says(said, "with all rows: 2 objects differ", "has_parent of public.child is not validated", "public.parts is not filled", "ALTER FUNCTION public.plain(text) SET search_path")
+			d.expectContains(output, "with all rows: 2 objects differ", "has_parent of public.child is not validated", "public.parts is not filled", "ALTER FUNCTION public.plain(text) SET search_path")
 		}
 	}
 }
 
-// completes solves the problems of the incomplete objects, and runs the file that creates them.
-func (d badDay) completes(database, file string) {
+// runRepairScript solves the problems of the incomplete objects, and runs the file that creates them.
+func (d bareMachine) runRepairScript(database, file string) {
 	d.t.Helper()
 	url := strings.Replace(d.url, "/"+d.live, "/"+database, 1)
 	clustertest.Exec(d.t, url, "UPDATE share SET n = 5", "DELETE FROM child WHERE parent = 7")
-	if said, err := exec.CommandContext(d.t.Context(), "psql", "--set=ON_ERROR_STOP=1", "--dbname="+url, "--file="+file).CombinedOutput(); err != nil {
-		d.t.Fatalf("%v\n%s", err, said)
+	if output, err := exec.CommandContext(d.t.Context(), "psql", "--set=ON_ERROR_STOP=1", "--dbname="+url, "--file="+file).CombinedOutput(); err != nil {
+		d.t.Fatalf("psql failed: %v\n%s", err, output)
 	}
 	conn := clustertest.Connect(d.t, url)
 	defer conn.Close(d.t.Context())
 	whole := false
 	if err := conn.QueryRow(d.t.Context(), "SELECT convalidated AND (SELECT count(*) = 499 FROM parts) FROM pg_constraint WHERE conname = 'has_parent'").Scan(&whole); err != nil || !whole {
-		d.t.Errorf("not all is as it was: %v", err)
+		d.t.Errorf("repaired = %v, %v, want a valid constraint and a filled view", whole, err)
 	}
 }
 
 // --help explains a restore without a network, and to readers who do not know dbbot's terms.
-func TestHelpOfTheBadDay(t *testing.T) {
+func TestRestoreHelpHasCompleteInstructions(t *testing.T) {
 	t.Parallel()
 	_, help, _ := programtest.Run(t, nil, "restore", "--help")
 	for _, want := range []string{"dbbot backup list --store s3://backups/shop", "--identity", "PGPASSWORD", "dbbot restore latest into orders_new", "pg_restore --create -d postgres", "Exit codes"} {
@@ -94,7 +94,7 @@ func TestHelpOfTheBadDay(t *testing.T) {
 	}
 	for _, line := range strings.Split(help, "\n") {
 		if len([]rune(line)) > 120 {
-			t.Errorf("too long for a terminal: %s", line)
+			t.Errorf("help line has more than 120 characters: %s", line)
 		}
 	}
 }

@@ -12,26 +12,26 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// interrupting is a terminal at which somebody presses Ctrl-C when a phase begins.
-type interrupting struct {
+// interruptingWriter is a terminal at which somebody presses Ctrl-C when a phase begins.
+type interruptingWriter struct {
 	bytes.Buffer
-	at    string
-	press context.CancelFunc
+	phase  string
+	cancel context.CancelFunc
 }
 
-func (i *interrupting) Write(p []byte) (int, error) {
-	if strings.HasPrefix(string(p), i.at) {
-		i.press()
+func (i *interruptingWriter) Write(p []byte) (int, error) {
+	if strings.HasPrefix(string(p), i.phase) {
+		i.cancel()
 	}
 	return i.Buffer.Write(p)
 }
 
 // After Ctrl-C in any phase, dbbot reports the cancellation, and nothing unfinished is left in the store or on the server.
-func TestCancelledAtATerminal(t *testing.T) {
+func TestInterruptedBackupOrRestoreLeavesNothingBehind(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
-	d := newBadDay(t)
-	d.does(0, "backup", "now", "--store", d.store, "-d", "orders")
+	d := newBareMachine(t)
+	d.expectExit(0, "backup", "now", "--store", d.store, "-d", "orders")
 	for _, tt := range []struct {
 		at   string
 		args []string
@@ -44,17 +44,18 @@ func TestCancelledAtATerminal(t *testing.T) {
 	} {
 		ctx, cancel := context.WithCancel(t.Context())
 		var out bytes.Buffer
-		errs := &interrupting{at: tt.at, press: cancel}
+		errs := &interruptingWriter{phase: tt.at, cancel: cancel}
 		code := programtest.Program.Run(ctx, append(tt.args, "--store", d.store), configtest.NewEnvironment(d.vars), &out, errs)
 		if code == 0 || !strings.Contains(errs.String(), "Cancelled. Unfinished data was removed.") {
-			t.Errorf("%s, at %s: exit %d: %s%s", tt.args[0], tt.at, code, errs, &out)
+			t.Errorf("%s, cancelled at %s: exit %d, want a failure that reports the cancellation: %s%s",
+				tt.args[0], tt.at, code, errs, &out)
 		}
 		cancel()
 	}
-	if left := d.databases(d.live + "_cancelled"); len(left) > 0 {
-		t.Errorf("databases are left: %q", left)
+	if left := d.listDatabases(d.live + "_cancelled"); len(left) > 0 {
+		t.Errorf("remaining databases = %q, want none", left)
 	}
 	if found, _ := filepath.Glob(strings.TrimPrefix(d.store, "file://") + "/orders/*"); len(found) != 1 {
-		t.Errorf("in the store: %q", found)
+		t.Errorf("backups in the store = %q, want only the first one", found)
 	}
 }

@@ -16,8 +16,8 @@ import (
 	"filippo.io/age"
 )
 
-// badDay is a machine with only a store, a key and a server: no configuration file, no Slack, no state database.
-type badDay struct {
+// bareMachine is a machine with only a store, a key and a server: no configuration file, no Slack, no state database.
+type bareMachine struct {
 	t          *testing.T
 	vars       map[string]string
 	store, key string
@@ -25,7 +25,7 @@ type badDay struct {
 	url, live  string // the database in the backups, and its name
 }
 
-func newBadDay(t *testing.T) badDay {
+func newBareMachine(t *testing.T) bareMachine {
 	t.Helper()
 	server := programtest.TakeDatabases(t).Server // the test checks which databases restores leave there
 	name := "day_" + strings.ToLower(rand.Text())
@@ -37,7 +37,7 @@ func newBadDay(t *testing.T) badDay {
 	if err != nil {
 		t.Fatal(err)
 	}
-	day := badDay{
+	day := bareMachine{
 		t: t, store: "file://" + t.TempDir(), key: filepath.Join(t.TempDir(), "key.txt"), recipient: identity.Recipient().String(),
 		vars: map[string]string{"DBBOT_SERVER_URL": url}, url: url, live: url[strings.LastIndex(url, "/")+1:],
 	}
@@ -48,8 +48,8 @@ func newBadDay(t *testing.T) badDay {
 	return day
 }
 
-// does runs the program, expects an exit code, and returns the output.
-func (d badDay) does(want int, args ...string) (out, errs string) {
+// expectExit runs the program, expects an exit code, and returns the output.
+func (d bareMachine) expectExit(want int, args ...string) (out, errs string) {
 	d.t.Helper()
 	code, out, errs := programtest.Run(d.t, d.vars, args...)
 	if code != want {
@@ -58,7 +58,7 @@ func (d badDay) does(want int, args ...string) (out, errs string) {
 	return out, errs
 }
 
-func (d badDay) says(text string, wanted ...string) {
+func (d bareMachine) expectContains(text string, wanted ...string) {
 	d.t.Helper()
 	for _, want := range wanted {
 		if !strings.Contains(text, want) {
@@ -67,8 +67,8 @@ func (d badDay) says(text string, wanted ...string) {
 	}
 }
 
-// rows returns the number of rows in the live database.
-func (d badDay) rows() (n int) {
+// countRows returns the number of rows in the live database.
+func (d bareMachine) countRows() (n int) {
 	d.t.Helper()
 	conn := clustertest.Connect(d.t, d.url)
 	defer conn.Close(d.t.Context())
@@ -78,8 +78,8 @@ func (d badDay) rows() (n int) {
 	return n
 }
 
-// databases returns the databases with this name, and all scratch databases.
-func (d badDay) databases(name string) (found []string) {
+// listDatabases returns the databases with this name, and all scratch databases.
+func (d bareMachine) listDatabases(name string) (found []string) {
 	d.t.Helper()
 	conn := clustertest.Connect(d.t, d.url)
 	defer conn.Close(d.t.Context())
@@ -90,69 +90,69 @@ func (d badDay) databases(name string) (found []string) {
 	return found
 }
 
-// TestTheBadDay takes a backup, finds it by the store's URL alone, verifies it, restores it next to the live database,
+// TestBackupVerifyAndRestoreWorkWithoutConfiguration takes a backup, finds it by the store's URL alone, verifies it, restores it next to the live database,
 // replaces the live database, undoes that, and drops the replaced database.
-func TestTheBadDay(t *testing.T) {
+func TestBackupVerifyAndRestoreWorkWithoutConfiguration(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
-	d := newBadDay(t)
-	out, _ := d.does(0, "backup", "now", "--store", d.store, "-d", "orders", "--encrypt-to", d.recipient, "-i", d.key, "--why", "a test")
-	d.says(out, "was taken: 1 table", "was read completely and is intact (level read)")
+	d := newBareMachine(t)
+	out, _ := d.expectExit(0, "backup", "now", "--store", d.store, "-d", "orders", "--encrypt-to", d.recipient, "-i", d.key, "--why", "a test")
+	d.expectContains(out, "was taken: 1 table", "was read completely and is intact (level read)")
 
-	out, _ = d.does(0, "backup", "list", "--store", d.store)
-	d.says(out, "orders-20", "verified by reading it", "encrypted")
-	out, _ = d.does(0, "backup", "show", "--store", d.store)
-	d.says(out, "public.shipment", "500", "age -d -i key.txt", d.recipient, "a test")
-	out, _ = d.does(0, "backup", "show", "--store", d.store, "--json")
+	out, _ = d.expectExit(0, "backup", "list", "--store", d.store)
+	d.expectContains(out, "orders-20", "verified by reading it", "encrypted")
+	out, _ = d.expectExit(0, "backup", "show", "--store", d.store)
+	d.expectContains(out, "public.shipment", "500", "age -d -i key.txt", d.recipient, "a test")
+	out, _ = d.expectExit(0, "backup", "show", "--store", d.store, "--json")
 	var b backup.Backup
 	if err := json.Unmarshal([]byte(out), &b); err != nil || b.By != services.TerminalRequester || !b.PassedVerification() || b.Contents.Tables[0].Rows != 500 {
-		t.Errorf("%v: %s", err, out)
+		t.Errorf("want a verified backup of 500 rows by the terminal; got %v: %s", err, out)
 	}
 
-	out, _ = d.does(0, "verify", "--store", d.store, "-i", d.key)
-	d.says(out, "was restored and equals its manifest")
-	out, _ = d.does(0, "verify", string(b.ID), "--store", d.store, "--how", "checksum", "--json")
-	d.says(out, `"How":"checksum"`, `"ID":"`+string(b.ID)+`"`)
+	out, _ = d.expectExit(0, "verify", "--store", d.store, "-i", d.key)
+	d.expectContains(out, "was restored and equals its manifest")
+	out, _ = d.expectExit(0, "verify", string(b.ID), "--store", d.store, "--how", "checksum", "--json")
+	d.expectContains(out, `"How":"checksum"`, `"ID":"`+string(b.ID)+`"`)
 
-	_, errs := d.does(0, "restore", "latest", "into", d.live+"_new", "--store", d.store, "-i", d.key, "--look")
-	d.says(errs, "dbbot restores it into "+d.live+"_new on")
-	out, _ = d.does(0, "restore", "latest", "into", d.live+"_new", "--store", d.store, "-i", d.key)
-	d.says(out, d.live+"_new is restored from "+string(b.ID))
-	_, errs = d.does(1, "restore", "latest", "into", d.live+"_new", "--store", d.store, "-i", d.key)
-	d.says(errs, "already exists")
+	_, errs := d.expectExit(0, "restore", "latest", "into", d.live+"_new", "--store", d.store, "-i", d.key, "--look")
+	d.expectContains(errs, "dbbot restores it into "+d.live+"_new on")
+	out, _ = d.expectExit(0, "restore", "latest", "into", d.live+"_new", "--store", d.store, "-i", d.key)
+	d.expectContains(out, d.live+"_new is restored from "+string(b.ID))
+	_, errs = d.expectExit(1, "restore", "latest", "into", d.live+"_new", "--store", d.store, "-i", d.key)
+	d.expectContains(errs, "already exists")
 }
 
 // A restore over the live database, its undo and the final drop each ask for the name first.
-func TestOverTheLiveOneAndBack(t *testing.T) {
+func TestRestoreOverLiveDatabaseNeedsConfirmationAndCanBeUndone(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
-	d := newBadDay(t)
-	d.does(0, "backup", "now", "--store", d.store, "-d", "orders")
-	d.does(0, "verify", "--store", d.store)
+	d := newBareMachine(t)
+	d.expectExit(0, "backup", "now", "--store", d.store, "-d", "orders")
+	d.expectExit(0, "verify", "--store", d.store)
 	clustertest.Exec(t, d.url, "DELETE FROM shipment WHERE id > 10")
 	clustertest.Exec(t, d.url, "ANALYZE shipment")
 	d.vars["DBBOT_SERVER_URL"] = strings.Replace(d.url, "/"+d.live, "/postgres", 1)
 
 	over := []string{"restore", "latest", "over", d.live, "--store", d.store}
-	_, errs := d.does(1, append(over, "--confirm", "another")...)
-	d.says(errs, "Nothing was changed", "shipment has 10 rows now, and 500 rows in the backup.", "will be closed and kept as")
-	if n := d.rows(); n != 10 {
-		t.Errorf("%d rows although nothing was confirmed", n)
+	_, errs := d.expectExit(1, append(over, "--confirm", "another")...)
+	d.expectContains(errs, "Nothing was changed", "shipment has 10 rows now, and 500 rows in the backup.", "will be closed and kept as")
+	if n := d.countRows(); n != 10 {
+		t.Errorf("rows without confirmation = %d, want 10", n)
 	}
-	out, _ := d.does(0, append(over, "--confirm", d.live)...)
-	d.says(out, d.live+" is restored from", "The previous database is kept as")
-	if n := d.rows(); n != 500 {
-		t.Errorf("%d rows after the restore", n)
+	out, _ := d.expectExit(0, append(over, "--confirm", d.live)...)
+	d.expectContains(out, d.live+" is restored from", "The previous database is kept as")
+	if n := d.countRows(); n != 500 {
+		t.Errorf("rows after the restore = %d, want 500", n)
 	}
-	d.does(1, "restore", "undo", d.live, "--confirm", "no")
-	out, _ = d.does(0, "restore", "undo", d.live, "--confirm", d.live)
-	d.says(out, "now has the data from before the restore")
-	if n := d.rows(); n != 10 {
-		t.Errorf("%d rows after it was taken back", n)
+	d.expectExit(1, "restore", "undo", d.live, "--confirm", "no")
+	out, _ = d.expectExit(0, "restore", "undo", d.live, "--confirm", d.live)
+	d.expectContains(out, "now has the data from before the restore")
+	if n := d.countRows(); n != 10 {
+		t.Errorf("rows after the undo = %d, want 10", n)
 	}
-	_, errs = d.does(1, "restore", "release", d.live, "--confirm", "no")
+	_, errs = d.expectExit(1, "restore", "release", d.live, "--confirm", "no")
 	_, name, _ := strings.Cut(errs, "--confirm ")
-	d.does(0, "restore", "release", d.live, "--confirm", strings.TrimSuffix(strings.TrimSpace(name), "."))
-	_, errs = d.does(1, "restore", "undo", d.live)
-	d.says(errs, "There is no previous database of "+d.live)
+	d.expectExit(0, "restore", "release", d.live, "--confirm", strings.TrimSuffix(strings.TrimSpace(name), "."))
+	_, errs = d.expectExit(1, "restore", "undo", d.live)
+	d.expectContains(errs, "There is no previous database of "+d.live)
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // A database can be named by an argument, by a backup's id and by --database. dbbot refuses two different names, and shows both.
-func TestADatabaseNamedTwice(t *testing.T) {
+func TestConflictingDatabaseNamesAreRefused(t *testing.T) {
 	t.Parallel()
 	const (
 		id     = "orders-20261101-030000-7f3a"
@@ -47,7 +47,7 @@ func TestADatabaseNamedTwice(t *testing.T) {
 }
 
 // dbbot shows a backup as text, or, with --json, as nothing but JSON.
-func TestShowABackup(t *testing.T) {
+func TestBackupShowPrintsTextOrJSON(t *testing.T) {
 	t.Parallel()
 	const id = "orders-20261101-030000-7f3a"
 	store := t.TempDir()
@@ -65,11 +65,11 @@ func TestShowABackup(t *testing.T) {
 	}
 	code, out, errs := programtest.Run(t, nil, "backup", "show", "--store", store)
 	if code != 1 || !strings.Contains(out, id) || json.Valid([]byte(out)) { // 1: it was never verified
-		t.Errorf("exit %d:\n%s%s", code, out, errs)
+		t.Errorf("exit %d, want 1 and the backup as text:\n%s%s", code, out, errs)
 	}
 	var shown backup.Backup
 	code, out, errs = programtest.Run(t, nil, "backup", "show", "--store", store, "--json")
 	if err := json.Unmarshal([]byte(out), &shown); err != nil || code != 1 || shown.ID != id {
-		t.Errorf("exit %d, %v:\n%s%s", code, err, out, errs)
+		t.Errorf("exit %d, %v, want 1 and the backup as JSON:\n%s%s", code, err, out, errs)
 	}
 }

@@ -15,47 +15,47 @@ import (
 	"filippo.io/age"
 )
 
-// found runs some checks and returns their findings.
-func found(t *testing.T, all ...func(context.Context, checkReport)) (found []ops.Finding) {
+// collectFindings runs some checks and returns their findings.
+func collectFindings(t *testing.T, all ...func(context.Context, checkReport)) (findings []ops.Finding) {
 	t.Helper()
 	for _, try := range all {
-		try(t.Context(), checkReport{"orders", &found})
+		try(t.Context(), checkReport{"orders", &findings})
 	}
-	return found
+	return findings
 }
 
-// said returns all findings as one text.
-func said(found []ops.Finding) string {
+// formatFindings returns all findings as one text.
+func formatFindings(findings []ops.Finding) string {
 	var all strings.Builder
-	for _, f := range found {
+	for _, f := range findings {
 		all.WriteString(severityLabels[f.Severity] + ": " + f.Summary + " → " + f.Fix + "\n")
 	}
 	return all.String()
 }
 
-func TestCheckLooksWhetherABackupCanBeTaken(t *testing.T) {
+func TestCheckReportsProblemsOfBackupSettings(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	shop := programtest.NewShop(t, programtest.TakeDatabases(t))
 	key, other := newIdentity(t), newIdentity(t)
 	scheduled := config.Backup{Store: "file://" + t.TempDir(), Schedule: "0 3 * * *", Keep: config.RetentionRules{Last: 3}}
-	look := func(d config.Database, with func(*config.Backup)) string {
+	runCheck := func(d config.Database, with func(*config.Backup)) string {
 		b := scheduled
 		with(&b)
 		d.Backup = &b
-		return said(found(t, func(ctx context.Context, on checkReport) {
-			installationChecker{config.Config{MinServerTimeout: programtest.ServerTimeout, Databases: []config.Database{d}}}.checkCanTakeBackups(ctx, on, d)
+		return formatFindings(collectFindings(t, func(ctx context.Context, report checkReport) {
+			installationChecker{config.Config{MinServerTimeout: programtest.ServerTimeout, Databases: []config.Database{d}}}.checkCanTakeBackups(ctx, report, d)
 		}))
 	}
 	good := config.Database{Name: "shop", URL: ops.Secret(shop.BackupURL)}
 	for _, tt := range []struct {
-		name string
-		of   config.Database
-		with func(*config.Backup)
-		says []string
-		not  string
+		name     string
+		of       config.Database
+		with     func(*config.Backup)
+		wantText []string
+		unwanted string
 	}{
-		{"all is well", good, func(b *config.Backup) {
+		{"no problems", good, func(b *config.Backup) {
 			b.EncryptTo, b.Identity = []string{key.Recipient().String()}, ops.Secret(key.String())
 		}, []string{"OK: ready: ", "pg_dump"}, "warning"},
 		{"not encrypted", good, func(*config.Backup) {}, []string{"warning: not encrypted"}, "critical"},
@@ -64,7 +64,7 @@ func TestCheckLooksWhetherABackupCanBeTaken(t *testing.T) {
 		{"the wrong key", good, func(b *config.Backup) {
 			b.EncryptTo, b.Identity = []string{key.Recipient().String()}, ops.Secret(other.String())
 		}, []string{"critical: the configured identity cannot decrypt them"}, "OK: encrypted"},
-		{"not a key, and a folder that cannot be", good, func(b *config.Backup) { b.EncryptTo, b.Store = []string{"age1…"}, "file:///dev/null/backups" }, []string{"critical: ", "age1"}, "OK: ready"},
+		{"invalid key and folder", good, func(b *config.Backup) { b.EncryptTo, b.Store = []string{"age1…"}, "file:///dev/null/backups" }, []string{"critical: ", "age1"}, "OK: ready"},
 		{
 			"a role that may not read",
 			config.Database{Name: "shop", URL: ops.Secret(strings.Replace(shop.BackupURL, "keeper", "reader", 1))},
@@ -74,40 +74,40 @@ func TestCheckLooksWhetherABackupCanBeTaken(t *testing.T) {
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			found := look(tt.of, tt.with)
-			for _, words := range tt.says {
-				if !strings.Contains(found, words) {
-					t.Errorf("%q is not said:\n%s", words, found)
+			findings := runCheck(tt.of, tt.with)
+			for _, words := range tt.wantText {
+				if !strings.Contains(findings, words) {
+					t.Errorf("want %q in the findings:\n%s", words, findings)
 				}
 			}
-			if strings.Contains(found, tt.not) || strings.Contains(found, key.String()) || strings.Contains(found, programtest.Password) {
-				t.Errorf("said, and should not be:\n%s", found)
+			if strings.Contains(findings, tt.unwanted) || strings.Contains(findings, key.String()) || strings.Contains(findings, programtest.Password) {
+				t.Errorf("want neither %q nor a secret in the findings:\n%s", tt.unwanted, findings)
 			}
 		})
 	}
 }
 
 // Two installations with the same store and the same name would delete each other's backups.
-func TestCheckSeesBackupsOfAnotherInstallation(t *testing.T) {
+func TestCheckWarnsAboutStoreSharedWithOtherInstallation(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	shop := programtest.NewShop(t, programtest.TakeDatabases(t))
 	d := config.Database{Name: "shop", Environment: "staging", URL: ops.Secret(shop.BackupURL), Backup: &config.Backup{Store: "file://" + t.TempDir()}}
-	look := func(environment string) string {
+	runCheck := func(environment string) string {
 		d.Environment = environment
-		return said(found(t, func(ctx context.Context, on checkReport) {
-			installationChecker{config.Config{MinServerTimeout: programtest.ServerTimeout, Databases: []config.Database{d}}}.checkCanTakeBackups(ctx, on, d)
+		return formatFindings(collectFindings(t, func(ctx context.Context, report checkReport) {
+			installationChecker{config.Config{MinServerTimeout: programtest.ServerTimeout, Databases: []config.Database{d}}}.checkCanTakeBackups(ctx, report, d)
 		}))
 	}
 	all := services.NewBackups(config.Config{Databases: []config.Database{d}})
 	if _, err := all.TakeBackup(t.Context(), d.Name, service.Origin{}, nil); err != nil {
 		t.Fatal(err)
 	}
-	if got := look("staging"); strings.Contains(got, "another environment") {
-		t.Error(got)
+	if got := runCheck("staging"); strings.Contains(got, "another environment") {
+		t.Errorf("want no warning for the same environment, got:\n%s", got)
 	}
-	if got := look("production"); !strings.Contains(got, "also has backups of another environment") || !strings.Contains(got, "its own folder") {
-		t.Error(got)
+	if got := runCheck("production"); !strings.Contains(got, "also has backups of another environment") || !strings.Contains(got, "its own folder") {
+		t.Errorf("want a warning about the shared store, got:\n%s", got)
 	}
 	if err := all.Close(); err != nil {
 		t.Error(err)

@@ -15,22 +15,22 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// tap is a proxy for a PostgreSQL server that records the name of every prepared statement.
-type tap struct {
+// recordingProxy is a proxy for a PostgreSQL server that records the name of every prepared statement.
+type recordingProxy struct {
 	url string // the URL of the same database through the proxy
 
 	mu       sync.Mutex
 	prepared []string
 }
 
-func (w *tap) names() []string {
+func (w *recordingProxy) preparedNames() []string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return slices.Clone(w.prepared)
 }
 
-// tapped starts the proxy on a host until the test ends.
-func tapped(t *testing.T, host, database string) *tap {
+// startRecordingProxy starts the proxy on a host until the test ends.
+func startRecordingProxy(t *testing.T, host, database string) *recordingProxy {
 	t.Helper()
 	u, err := url.Parse(database)
 	if err != nil {
@@ -43,7 +43,7 @@ func tapped(t *testing.T, host, database string) *tap {
 	t.Cleanup(func() { l.Close() })
 	server := u.Host
 	u.Host, u.RawQuery = l.Addr().String(), "sslmode=disable"
-	w := &tap{url: u.String()}
+	w := &recordingProxy{url: u.String()}
 	go func() {
 		for {
 			client, err := l.Accept()
@@ -56,7 +56,7 @@ func tapped(t *testing.T, host, database string) *tap {
 	return w
 }
 
-func (w *tap) connect(client net.Conn, address string) {
+func (w *recordingProxy) connect(client net.Conn, address string) {
 	defer client.Close()
 	server, err := net.Dial("tcp", address)
 	if err != nil {
@@ -70,7 +70,7 @@ func (w *tap) connect(client net.Conn, address string) {
 }
 
 // forward passes on the client's messages one by one. The first message has no type; the others begin with one byte for it.
-func (w *tap) forward(client io.Reader, server io.Writer) {
+func (w *recordingProxy) forward(client io.Reader, server io.Writer) {
 	for kind := []byte{}; ; kind = make([]byte, 1) {
 		length := make([]byte, 4)
 		if _, err := io.ReadFull(client, kind); err != nil {
@@ -95,36 +95,36 @@ func (w *tap) forward(client io.Reader, server io.Writer) {
 	}
 }
 
-// TestCheckPreparesNothingByName checks that `dbbot check` works behind a pooler in transaction mode. Such a pooler may use
+// TestCheckUsesNoNamedPreparedStatements checks that `dbbot check` works behind a pooler in transaction mode. Such a pooler may use
 // another server connection for each transaction, which does not know earlier prepared statements.
-func TestCheckPreparesNothingByName(t *testing.T) {
+func TestCheckUsesNoNamedPreparedStatements(t *testing.T) {
 	t.Parallel()
-	w := tapped(t, "127.0.0.1", clustertest.NewDatabase(t))
+	w := startRecordingProxy(t, "127.0.0.1", clustertest.NewDatabase(t))
 	vars, _ := programtest.StartSlack(t, nil)
 	if code, out, errs := programtest.Run(t, configtest.WithVariables(vars, "DATABASE_URL", w.url), "check"); code != 0 {
-		t.Errorf("exit %d\n%s%s", code, out, errs)
+		t.Errorf("exit %d, want 0:\n%s%s", code, out, errs)
 	}
-	names := w.names()
+	names := w.preparedNames()
 	if len(names) == 0 || slices.ContainsFunc(names, func(name string) bool { return name != "" }) {
-		t.Errorf("prepared: %q", names)
+		t.Errorf("prepared statements = %q, want only unnamed ones", names)
 	}
 }
 
-func TestCheckWarnsOfAnUnencryptedConnectionElsewhere(t *testing.T) {
+func TestCheckWarnsAboutUnencryptedRemoteConnection(t *testing.T) {
 	t.Parallel()
-	host := elsewhere(t)
-	w := tapped(t, host, clustertest.NewDatabase(t))
+	host := findNonLoopbackAddress(t)
+	w := startRecordingProxy(t, host, clustertest.NewDatabase(t))
 	vars, _ := programtest.StartSlack(t, nil)
 	code, out, _ := programtest.Run(t, configtest.WithVariables(vars, "DATABASE_URL", w.url), "check")
 	for _, words := range []string{"warning   the connection to " + host + " is not encrypted", "→ Add sslmode=verify-full to its URL"} {
 		if code != 0 || !strings.Contains(out, words) {
-			t.Errorf("exit %d, and %q is not said in:\n%s", code, words, out)
+			t.Errorf("exit %d, want 0 and %q in:\n%s", code, words, out)
 		}
 	}
 }
 
-// elsewhere returns an address of this machine that is not a loopback address.
-func elsewhere(t *testing.T) string {
+// findNonLoopbackAddress returns an address of this machine that is not a loopback address.
+func findNonLoopbackAddress(t *testing.T) string {
 	t.Helper()
 	all, err := net.InterfaceAddrs()
 	if err != nil {

@@ -22,33 +22,33 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// newcomer is a person with a configured dbbot at a terminal. The four roles for the database do not exist yet.
-type newcomer struct {
+// setupSession is a person with a configured dbbot at a terminal. The four roles for the database do not exist yet.
+type setupSession struct {
 	*testing.T
-	server, super string // URLs of a superuser or of a managed service's admin: for any database, and for the shop's
-	shop          programtest.Shop
-	app           *app.App
-	catalogue     parse.CommandSet
-	requests      int64
+	server, adminURL string // URLs of a superuser or of a managed service's admin: for any database, and for the shop's
+	shop             programtest.Shop
+	app              *app.App
+	commands         parse.CommandSet
+	requests         int64
 }
 
-// ofSetup are the roles in the configuration.
-var ofSetup = []string{"setup_reader", "setup_migrator", "setup_keeper", "setup_mason"}
+// configuredRoles are the roles in the configuration.
+var configuredRoles = []string{"setup_reader", "setup_migrator", "setup_keeper", "setup_mason"}
 
-func arrive(t *testing.T) *newcomer {
+func newSetupSession(t *testing.T) *setupSession {
 	t.Helper()
 	databases := programtest.StartDatabases(t) // the test creates roles, which belong to a whole server
-	h := &newcomer{T: t, shop: programtest.NewShop(t, databases)}
-	h.server, h.super = databases.Server.URL("postgres"), databases.Server.URL(h.shop.Database)
+	h := &setupSession{T: t, shop: programtest.NewShop(t, databases)}
+	h.server, h.adminURL = databases.Server.URL("postgres"), databases.Server.URL(h.shop.Database)
 	as := func(role string) string {
 		return databases.Server.URLWithLogin(role, programtest.Password, h.shop.Database)
 	}
-	h.configure(databases.CreateStateDatabase(t), as(ofSetup[0]), as(ofSetup[1]), as(ofSetup[2]), as(ofSetup[3]))
+	h.configure(databases.CreateStateDatabase(t), as(configuredRoles[0]), as(configuredRoles[1]), as(configuredRoles[2]), as(configuredRoles[3]))
 	return h
 }
 
 // configure creates dbbot with these URLs.
-func (h *newcomer) configure(state, reading, migrating, backingUp, restoring string) config.Config {
+func (h *setupSession) configure(state, reading, migrating, backingUp, restoring string) config.Config {
 	h.Helper()
 	cfg, err := config.Load("testdata/setup.yml", configtest.NewEnvironment(map[string]string{
 		"SHOP_URL": reading, "SHOP_MIGRATE_URL": migrating, "SHOP_BACKUP_URL": backingUp, "SHOP_RESTORE_URL": restoring,
@@ -63,12 +63,12 @@ func (h *newcomer) configure(state, reading, migrating, backingUp, restoring str
 		h.Fatal(err)
 	}
 	h.Cleanup(h.app.Close)
-	h.catalogue = commands.All(h.app.NewTools(cfg))
+	h.commands = commands.All(h.app.NewTools(cfg))
 	return cfg
 }
 
 // ask answers a question.
-func (h *newcomer) ask(words string) answer.View {
+func (h *setupSession) ask(words string) answer.View {
 	h.Helper()
 	view, err := h.app.Bot.AnswerTerminalQuestion(h.Context(), terminal.User(), words)
 	if err != nil {
@@ -77,104 +77,104 @@ func (h *newcomer) ask(words string) answer.View {
 	return view
 }
 
-// run does what an approved request would do.
-func (h *newcomer) run(words string) string {
+// runChange does what an approved request would do.
+func (h *setupSession) runChange(words string) string {
 	h.Helper()
-	call, err := h.catalogue.ParseLine(words)
+	call, err := h.commands.ParseLine(words)
 	if err != nil {
 		h.Fatalf("%s: %v", words, err)
 	}
 	planned, err := call.Change.Plan(h.Context())
 	if err != nil {
-		h.Fatalf("planning %s: %s", words, explained(err))
+		h.Fatalf("planning %s: %s", words, describeError(err))
 	}
 	h.requests++
 	r := approval.Request{ID: approval.RequestID(h.requests), RequestedAt: time.Now().UTC().Truncate(time.Microsecond), DatabaseIdentity: planned.DatabaseIdentity}
 	view, err := call.Change.Run(h.Context(), r, planned.Plan, func(string, int64, int64) {})
 	if err != nil {
-		h.Fatalf("%s: %s\n%s", words, explained(err), view.FormatText())
+		h.Fatalf("%s: %s\n%s", words, describeError(err), view.FormatText())
 	}
 	return view.FormatText()
 }
 
-func explained(err error) string {
-	said := ops.ExplainError(err, "no words for it: "+err.Error())
-	return said.Message + " " + said.Hint
+func describeError(err error) string {
+	explanation := ops.ExplainError(err, "no words for it: "+err.Error())
+	return explanation.Message + " " + explanation.Hint
 }
 
-// paste runs the SQL in a view with psql as a superuser, and gives each role the password in its URL.
-func (h *newcomer) paste(view answer.View) {
+// runPrintedSQL runs the SQL in a view with psql as a superuser, and gives each role the password in its URL.
+func (h *setupSession) runPrintedSQL(view answer.View) {
 	h.Helper()
 	for _, part := range view.Parts {
 		if part.Code == nil || strings.HasPrefix(part.Code.Text, `\password`) {
 			continue
 		}
-		psql := exec.Command("psql", "--no-psqlrc", "-v", "ON_ERROR_STOP=1", h.super)
+		psql := exec.Command("psql", "--no-psqlrc", "-v", "ON_ERROR_STOP=1", h.adminURL)
 		psql.Stdin = strings.NewReader(part.Code.Text)
 		if out, err := psql.CombinedOutput(); err != nil {
 			h.Fatalf("%v: %s\n%s", err, out, part.Code.Text)
 		}
 	}
-	for _, role := range ofSetup {
-		clustertest.Exec(h, h.super, "DO $$ BEGIN ALTER ROLE "+role+" PASSWORD '"+programtest.Password+"'; EXCEPTION WHEN undefined_object THEN NULL; END $$")
+	for _, role := range configuredRoles {
+		clustertest.Exec(h, h.adminURL, "DO $$ BEGIN ALTER ROLE "+role+" PASSWORD '"+programtest.Password+"'; EXCEPTION WHEN undefined_object THEN NULL; END $$")
 	}
 }
 
-// TestRolesOfSetupDoTheirWork runs the SQL of /db setup on a server without dbbot's roles until nothing is missing. Then
+// TestRolesFromSetupSQLCanMigrateBackUpAndRestore runs the SQL of /db setup on a server without dbbot's roles until nothing is missing. Then
 // everything must work with exactly these roles.
-func TestRolesOfSetupDoTheirWork(t *testing.T) {
+func TestRolesFromSetupSQLCanMigrateBackUpAndRestore(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	if _, err := exec.LookPath("psql"); err != nil {
 		t.Skip("no psql: what /db setup prints cannot be pasted")
 	}
-	h := arrive(t)
+	h := newSetupSession(t)
 	first := h.ask("setup shop")
 	if first.Severity != ops.Unknown || !strings.Contains(first.FormatText(), `CREATE ROLE "setup_reader" LOGIN;`) {
-		t.Fatalf("with no role at all: %s", first.FormatText())
+		t.Fatalf("want an unknown result that creates the reading role, got: %s", first.FormatText())
 	}
-	h.paste(first)
+	h.runPrintedSQL(first)
 	rest := h.ask("setup shop")
 	if rest.Severity != ops.Warning || strings.Contains(rest.FormatText(), "CREATE ROLE setup_reader") {
-		t.Fatalf("with the first role: %s", rest.FormatText())
+		t.Fatalf("want a warning that creates only the other roles, got: %s", rest.FormatText())
 	}
-	h.paste(rest)
+	h.runPrintedSQL(rest)
 	if last := h.ask("setup shop"); last.Severity != ops.OK || !strings.Contains(last.FormatText(), "Nothing is missing.") {
-		t.Fatalf("after\n%s\nit says\n%s", rest.FormatText(), last.FormatText())
+		t.Fatalf("want nothing to be missing after\n%s\ngot\n%s", rest.FormatText(), last.FormatText())
 	}
 
 	if text := h.ask("status shop").FormatText(); strings.Contains(text, "unknown") || strings.Contains(text, "GRANT") {
-		t.Errorf("status: %s", text)
+		t.Errorf("want a status without missing rights, got: %s", text)
 	}
 	checklist := h.ask("check shop").FormatText()
 	if strings.Contains(checklist, "unknown") || !strings.Contains(checklist, "dbbot's own rights: OK") {
-		t.Errorf("check: %s", checklist)
+		t.Errorf("want a checklist without missing rights, got: %s", checklist)
 	}
-	h.migratesMore()
-	if text := h.run("backup now shop"); !strings.Contains(text, "verified by restoring it") {
-		t.Errorf("backup: %s", text)
+	h.expectMigrationWorks()
+	if text := h.runChange("backup now shop"); !strings.Contains(text, "verified by restoring it") {
+		t.Errorf("want a backup that was verified by restoring, got: %s", text)
 	}
-	h.cancels()
-	h.run("restore latest over shop")
+	h.expectCancelWorks()
+	h.runChange("restore latest over shop")
 	clustertest.Exec(t, h.shop.URL, "INSERT INTO later (note) VALUES ('after the restore')")
 	if last, _, _ := strings.Cut(h.ask("setup shop").FormatText(), "Optional"); strings.Contains(last, "GRANT") || strings.Contains(last, "ROLE") { // an extension may be missing that only superusers can create
-		t.Errorf("after a restore: %s", last)
+		t.Errorf("want no missing rights after a restore, got: %s", last)
 	}
 }
 
-// migratesMore creates a table that the application and dbbot's other roles can use.
-func (h *newcomer) migratesMore() {
+// expectMigrationWorks creates a table that the application and dbbot's other roles can use.
+func (h *setupSession) expectMigrationWorks() {
 	h.Helper()
 	h.shop.WriteFile(h, "000004_gift_notes.up.sql", "CREATE TABLE later (id serial PRIMARY KEY, note text);")
-	h.run("migrate up 1 shop")
+	h.runChange("migrate up 1 shop")
 	clustertest.Exec(h, h.shop.URL, "INSERT INTO later (note) VALUES ('by the application')")
 	if again := h.ask("setup shop"); again.Severity != ops.OK {
-		h.Errorf("after a migration: %s", again.FormatText())
+		h.Errorf("want no missing rights after a migration, got: %s", again.FormatText())
 	}
 }
 
-// cancels cancels a query of the application.
-func (h *newcomer) cancels() {
+// expectCancelWorks cancels a query of the application.
+func (h *setupSession) expectCancelWorks() {
 	h.Helper()
 	conn := clustertest.Connect(h, h.shop.URL)
 	ended := make(chan error, 1)
@@ -186,8 +186,8 @@ func (h *newcomer) cancels() {
 	for running := false; !running; {
 		running = programtest.QueryValue[bool](h, super, "SELECT EXISTS (SELECT FROM pg_stat_activity WHERE query LIKE 'SELECT pg_sleep%' AND state = 'active')")
 	}
-	h.run("cancel " + strconv.Itoa(int(conn.PgConn().PID())) + " shop")
+	h.runChange("cancel " + strconv.Itoa(int(conn.PgConn().PID())) + " shop")
 	if err := <-ended; err == nil {
-		h.Error("the query ended by itself")
+		h.Error("the query succeeded, want it cancelled")
 	}
 }

@@ -23,7 +23,7 @@ import (
 )
 
 // `dbbot check` finds channels that nobody reads, and groups in which nobody can approve.
-func TestCheckFindsPlacesAndPeople(t *testing.T) {
+func TestCheckReportsUnusableSlackChannelsGroupsAndPeople(t *testing.T) {
 	t.Parallel()
 	vars, _ := programtest.StartSlack(t, func(c *workspace.Config) {
 		c.Channels = append(c.Channels,
@@ -32,9 +32,9 @@ func TestCheckFindsPlacesAndPeople(t *testing.T) {
 	})
 	vars["DATABASE_URL"] = clustertest.NewDatabase(t)
 	for _, tt := range []struct {
-		file string
-		code int
-		says []string
+		file     string
+		code     int
+		wantText []string
 	}{
 		{
 			"    channel: C0ORDERS\nslack: {channel: C0DBOPS}\ngroups: {leads: {usergroups: [S0LEADS], users: [U0LEE]}}\n", 0,
@@ -52,9 +52,9 @@ func TestCheckFindsPlacesAndPeople(t *testing.T) {
 		},
 	} {
 		code, out, errs := programtest.Run(t, vars, "check", "-c", configtest.WriteFile(t, configtest.SmallFile+tt.file))
-		for _, words := range tt.says {
+		for _, words := range tt.wantText {
 			if !strings.Contains(out, words) {
-				t.Errorf("%q is not said", words)
+				t.Errorf("the output lacks %q", words)
 			}
 		}
 		if code != tt.code || t.Failed() {
@@ -64,7 +64,7 @@ func TestCheckFindsPlacesAndPeople(t *testing.T) {
 }
 
 // If a proxy inspects TLS, the error names the host and the variable that helps.
-func TestCheckNamesWhatInspectsTLS(t *testing.T) {
+func TestCheckExplainsUntrustedSlackCertificate(t *testing.T) {
 	t.Parallel()
 	proxy := httptest.NewUnstartedServer(http.NotFoundHandler())
 	proxy.Config.ErrorLog = log.New(io.Discard, "", 0)
@@ -85,6 +85,6 @@ func TestCheckNamesWhatInspectsTLS(t *testing.T) {
 	code, out, _ := programtest.Run(t, vars, "check")
 	host := strings.TrimPrefix(proxy.URL, "https://")
 	if code != 1 || !strings.Contains(out, "Slack could not be reached: "+host+" has a certificate that this machine does not trust") || !strings.Contains(out, "SSL_CERT_FILE") {
-		t.Errorf("exit %d\n%s", code, out)
+		t.Errorf("exit %d, want 1 and advice about the certificate:\n%s", code, out)
 	}
 }

@@ -7,14 +7,14 @@ import (
 	"testing"
 )
 
-type file struct {
+type fileFlag struct {
 	Config string `short:"c" placeholder:"FILE"`
 }
 
-func (file) FieldHelp() map[string]string { return map[string]string{"Config": "The file."} }
+func (fileFlag) FieldHelp() map[string]string { return map[string]string{"Config": "The file."} }
 
 type copyCommand struct {
-	file
+	fileFlag
 	What  string   `arg:"" optional:"" default:"all" enum:"all,new" help:"What to copy."`
 	Times int      `default:"2" help:"How often."`
 	Port  uint16   `help:"Where."`
@@ -37,26 +37,26 @@ type commandLine struct {
 	} `cmd:"" help:"Talk."`
 }
 
-func TestWhatWasTyped(t *testing.T) {
+func TestParseFillsFlagsArgumentsAndDefaults(t *testing.T) {
 	var line commandLine
 	chosen, _, err := Parse(&line, "program", "", strings.Fields("copy -c x.yml new --times=3 --to a,b --to c --no-log --port 80 --way fast"))
 	c, ok := chosen.(*copyCommand)
 	if err != nil || !ok || c.Config != "x.yml" || c.What != "new" || c.Times != 3 || !slices.Equal(c.To, []string{"a", "b", "c"}) || !c.NoLog || c.Port != 80 || c.Way != "fast" {
-		t.Errorf("%+v, %v", chosen, err)
+		t.Errorf("Parse = %+v, %v, want copy with all typed values", chosen, err)
 	}
 	line = commandLine{}
 	chosen, _, err = Parse(&line, "program", "", []string{"copy"})
 	if c, ok := chosen.(*copyCommand); err != nil || !ok || c.What != "all" || c.Times != 2 || c.Way != "safe" {
-		t.Errorf("%+v, %v", chosen, err)
+		t.Errorf("Parse = %+v, %v, want copy with the defaults", chosen, err)
 	}
 	line = commandLine{}
 	chosen, _, err = Parse(&line, "program", "", strings.Fields("talk say one --json two -- --three"))
 	if c, ok := chosen.(*sayCommand); err != nil || !ok || !c.JSON || !slices.Equal(c.Words, []string{"one", "two", "--three"}) {
-		t.Errorf("%+v, %v", chosen, err)
+		t.Errorf("Parse = %+v, %v, want say with JSON and three words", chosen, err)
 	}
 }
 
-func TestMisuse(t *testing.T) {
+func TestParseExplainsWrongUsage(t *testing.T) {
 	for typed, want := range map[string]string{
 		"cpy":               `unexpected argument cpy, did you mean "copy"?`,
 		"--json":            "unexpected flag --json: put flags after the command",
@@ -75,12 +75,12 @@ func TestMisuse(t *testing.T) {
 	} {
 		_, _, err := Parse(&commandLine{}, "program", "", strings.Fields(typed))
 		if wrong, ok := errors.AsType[*UsageError](err); !ok || wrong.Message != want {
-			t.Errorf("%s: %v", typed, err)
+			t.Errorf("%s: error = %v, want %s", typed, err, want)
 		}
 	}
 }
 
-func TestHelp(t *testing.T) {
+func TestHelpListsUsageCommandsAndFlagsWithinWidth(t *testing.T) {
 	for typed, want := range map[string][]string{
 		"":              {"Usage: program <command>\n\nAbout it.", "  copy        Copy it.\n  talk say    Say it.\n"},
 		"help":          {"Usage: program <command>"},
@@ -90,7 +90,7 @@ func TestHelp(t *testing.T) {
 	} {
 		chosen, help, err := Parse(&commandLine{}, "program", "About it.", strings.Fields(typed))
 		if err != nil || chosen != nil {
-			t.Errorf("%s: %v, %v", typed, chosen, err)
+			t.Errorf("%s: Parse = %v, %v, want only help", typed, chosen, err)
 		}
 		for _, part := range want {
 			if !strings.Contains(help, part) {
@@ -99,7 +99,7 @@ func TestHelp(t *testing.T) {
 		}
 		for line := range strings.Lines(help) {
 			if len([]rune(line)) > helpWidth+1 {
-				t.Errorf("too long: %s", line)
+				t.Errorf("help line is wider than %d: %s", helpWidth, line)
 			}
 		}
 	}

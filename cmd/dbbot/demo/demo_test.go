@@ -19,10 +19,10 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-const demoIsUp = "Ctrl-C stops the demo"
+const readyMessage = "Ctrl-C stops the demo"
 
-// temporary returns a directory that other users may enter, because PostgreSQL does not run as root.
-func temporary(t *testing.T) string {
+// createOpenTempDir returns a directory that other users may enter, because PostgreSQL does not run as root.
+func createOpenTempDir(t *testing.T) string {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "dbbot-demo-test-")
 	if err != nil {
@@ -35,8 +35,8 @@ func temporary(t *testing.T) string {
 	return dir
 }
 
-// demoIn starts the demo in a separate process whose temporary files are all in dir.
-func demoIn(t *testing.T, dir string, vars ...string) (*exec.Cmd, *programtest.LockedBuffer) {
+// startDemoProcess starts the demo in a separate process whose temporary files are all in dir.
+func startDemoProcess(t *testing.T, dir string, vars ...string) (*exec.Cmd, *programtest.LockedBuffer) {
 	t.Helper()
 	if _, err := privateserver.FindNewestBinaries(t.Context()); errors.Is(err, exec.ErrNotFound) {
 		t.Skip(err)
@@ -44,12 +44,12 @@ func demoIn(t *testing.T, dir string, vars ...string) (*exec.Cmd, *programtest.L
 	return programtest.StartProcess(t, configtest.WithVariables(map[string]string{"TMPDIR": dir, "REDIS_URL": ""}, vars...), "demo", "--no-open")
 }
 
-// server returns the pid and the data directory of the PostgreSQL server in dir.
-func server(t *testing.T, dir string) (pid int, data string) {
+// findServerProcess returns the pid and the data directory of the PostgreSQL server in dir.
+func findServerProcess(t *testing.T, dir string) (pid int, data string) {
 	t.Helper()
 	found, err := filepath.Glob(filepath.Join(dir, "*", "data", "postmaster.pid"))
 	if err != nil || len(found) != 2 { // the second one is for rehearsals
-		t.Fatalf("%d servers, %v", len(found), err)
+		t.Fatalf("found %d servers, %v, want 2", len(found), err)
 	}
 	content, err := os.ReadFile(found[0])
 	if err != nil {
@@ -62,74 +62,74 @@ func server(t *testing.T, dir string) (pid int, data string) {
 	return pid, filepath.Dir(found[0])
 }
 
-func gone(pid int) bool { return errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) }
+func hasExited(pid int) bool { return errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) }
 
-func interrupt(t *testing.T, child *exec.Cmd, log *programtest.LockedBuffer) {
+func interruptDemo(t *testing.T, child *exec.Cmd, log *programtest.LockedBuffer) {
 	t.Helper()
 	if err := child.Process.Signal(os.Interrupt); err != nil {
 		t.Fatal(err)
 	}
 	if err := child.Wait(); err != nil || !strings.Contains(log.String(), "removed all files") {
-		t.Errorf("%v\n%s", err, log)
+		t.Errorf("Wait = %v, want success and a cleanup:\n%s", err, log)
 	}
 }
 
-func leftIn(t *testing.T, dir string) {
+func expectEmptyDir(t *testing.T, dir string) {
 	t.Helper()
 	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
-		t.Errorf("left behind: %v %v", left, err)
+		t.Errorf("remaining files = %v, %v, want none", left, err)
 	}
 }
 
-func TestDemoLeavesNothingAlsoAfterKill(t *testing.T) {
+func TestDemoCleansUpAfterKilledEarlierRun(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
-	dir := temporary(t)
-	first, log := demoIn(t, dir)
-	programtest.WaitForLog(t, log, demoIsUp)
-	pid, data := server(t, dir)
+	dir := createOpenTempDir(t)
+	first, log := startDemoProcess(t, dir)
+	programtest.WaitForLog(t, log, readyMessage)
+	pid, data := findServerProcess(t, dir)
 	if err := first.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
 	_ = first.Wait() // the error is that it was killed
 	if _, err := os.Stat(data); err != nil {
-		t.Fatal("a killed process cannot clean up, and yet:", err)
+		t.Fatal("want the data of the killed demo to remain:", err)
 	}
 
-	second, log := demoIn(t, dir)
+	second, log := startDemoProcess(t, dir)
 	page := programtest.WaitForLog(t, log, `Open (http://\S+) and type`)
 	programtest.WaitForLog(t, log, "removed the files of an earlier run")
-	if !gone(pid) {
+	if !hasExited(pid) {
 		t.Errorf("the server %d of the killed demo still runs", pid)
 	}
 	if _, err := os.Stat(data); err == nil {
 		t.Errorf("%s is still there", data)
 	}
 	if code, body := programtest.FetchPage(t, page); code != 200 || !strings.Contains(body, "<html") {
-		t.Errorf("the page: %d", code)
+		t.Errorf("page status = %d, want 200 and HTML", code)
 	}
-	pid, _ = server(t, dir)
-	interrupt(t, second, log)
-	if !gone(pid) {
+	pid, _ = findServerProcess(t, dir)
+	interruptDemo(t, second, log)
+	if !hasExited(pid) {
 		t.Errorf("the server %d still runs", pid)
 	}
-	leftIn(t, dir)
+	expectEmptyDir(t, dir)
 }
 
-func TestDemoInterruptedWhileItStarts(t *testing.T) {
+func TestDemoInterruptedDuringStartLeavesNoFiles(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
-	dir := temporary(t)
-	child, log := demoIn(t, dir)
+	dir := createOpenTempDir(t)
+	child, log := startDemoProcess(t, dir)
 	programtest.WaitForLog(t, log, "PostgreSQL .* only for the demo, in") // the next step creates the rows, which takes a second or more
-	interrupt(t, child, log)
+	interruptDemo(t, child, log)
 	if strings.Contains(log.String(), "dbbot: ") {
-		t.Errorf("being told to stop is no error:\n%s", log)
+		t.Errorf("want no error after Ctrl-C, got:\n%s", log)
 	}
-	leftIn(t, dir)
+	expectEmptyDir(t, dir)
 }
 
-func TestDemoEndsAtOnceWhereItsPortIsTaken(t *testing.T) {
+func TestDemoFailsBeforeStartingServersIfPortIsInUse(t *testing.T) {
 	t.Parallel()
 	taken, err := listenForPage(0)
 	if err != nil {
@@ -139,41 +139,41 @@ func TestDemoEndsAtOnceWhereItsPortIsTaken(t *testing.T) {
 	_, port, _ := strings.Cut(taken.Addr().String(), ":")
 	code, out, errs := programtest.Run(t, nil, "demo", "--no-open", "--port", port)
 	if code != 1 || !strings.Contains(errs, "Choose another port with --port") || strings.Contains(out, "PostgreSQL") {
-		t.Errorf("exit %d\n%s%s", code, out, errs)
+		t.Errorf("exit %d, want 1, advice about --port and no server:\n%s%s", code, out, errs)
 	}
 }
 
-func TestDemoEndsByItselfWhenAPartDoes(t *testing.T) {
+func TestDemoExitsAndCleansUpIfStartFails(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
-	dir := temporary(t)
-	child, log := demoIn(t, dir, "REDIS_URL", "http://this-is-no-redis") // only the last step reads this variable
+	dir := createOpenTempDir(t)
+	child, log := startDemoProcess(t, dir, "REDIS_URL", "http://this-is-no-redis") // only the last step reads this variable
 	if err := child.Wait(); child.ProcessState.ExitCode() != 2 || !strings.Contains(log.String(), "redis.url") {
-		t.Errorf("%v\n%s", err, log)
+		t.Errorf("Wait = %v, want exit code 2 and an error about redis.url:\n%s", err, log)
 	}
-	leftIn(t, dir)
+	expectEmptyDir(t, dir)
 }
 
-func TestInstallOnlyWhereItWasTried(t *testing.T) {
+func TestInstallRunsOnlyOnSupportedSystemsAndStopsAtFirstError(t *testing.T) {
 	t.Parallel()
 	err := installPostgres(t.Context(), privateserver.Installer{Commands: [][]string{{"false"}}}, &programtest.LockedBuffer{})
 	if err == nil || !strings.Contains(err.Error(), "only on Debian and Ubuntu") {
-		t.Errorf("got %v", err)
+		t.Errorf("error = %v, want a refusal on this system", err)
 	}
 	if os.Geteuid() != 0 {
 		t.Skip("the rest would ask sudo for a password")
 	}
 	log := &programtest.LockedBuffer{}
 	if err := installPostgres(t.Context(), privateserver.Installer{Tested: true, Commands: [][]string{{"echo", "one"}, {"echo", "two"}}}, log); err != nil || log.String() != "one\ntwo\n" {
-		t.Errorf("%v, %s", err, log)
+		t.Errorf("installPostgres = %v with output %q, want both commands to run", err, log)
 	}
 	err = installPostgres(t.Context(), privateserver.Installer{Tested: true, Commands: [][]string{{"false"}, {"echo", "never"}}}, log)
 	if err == nil || strings.Contains(log.String(), "never") {
-		t.Errorf("%v, %s", err, log)
+		t.Errorf("installPostgres = %v with output %q, want an error before the second command", err, log)
 	}
 }
 
-func TestInstallIsOfferedWhereItWasTried(t *testing.T) {
+func TestInstallHintAppearsOnlyOnSupportedSystems(t *testing.T) {
 	t.Parallel()
 	missing := &ops.Error{Message: "not installed", Hint: "Install them with: x", Cause: exec.ErrNotFound}
 	for name, tt := range map[string]struct {
@@ -185,17 +185,17 @@ func TestInstallIsOfferedWhereItWasTried(t *testing.T) {
 		"broken": {errors.New("initdb crashed"), true, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			var said bytes.Buffer
+			var output bytes.Buffer
 			err := addInstallHint(tt.err, privateserver.Installer{Tested: tt.tested})
-			terminal.PrintError(&said, err)
-			if strings.Contains(said.String(), "demo --install") != tt.offers || (err == nil) != (tt.err == nil) {
-				t.Errorf("got %s", &said)
+			terminal.PrintError(&output, err)
+			if strings.Contains(output.String(), "demo --install") != tt.offers || (err == nil) != (tt.err == nil) {
+				t.Errorf("output = %s, want an offer to install: %v", &output, tt.offers)
 			}
 		})
 	}
 }
 
-func TestPageListenerTakesAnyPortButTheOneThatWasAskedFor(t *testing.T) {
+func TestPageFallsBackToFreePortUnlessPortWasGiven(t *testing.T) {
 	t.Parallel()
 	first, err := listenForPage(0)
 	if err != nil {
@@ -213,6 +213,6 @@ func TestPageListenerTakesAnyPortButTheOneThatWasAskedFor(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := listenForPage(uint16(taken)); err == nil || !strings.Contains(err.Error(), "cannot be used") {
-		t.Errorf("got %v", err)
+		t.Errorf("error = %v, want one about the port in use", err)
 	}
 }

@@ -19,7 +19,7 @@ func TestMain(m *testing.M) {
 // onRequest are long tests. Smaller tests find the same faults.
 var onRequest = []string{
 	// ops/postgres/privateserver tests the cleanup after a killed process, and the browser test ends the demo normally
-	"TestDemoLeavesNothingAlsoAfterKill",
+	"TestDemoCleansUpAfterKilledEarlierRun",
 	// the test that interrupts the start also ends the running parts
-	"TestDemoEndsByItselfWhenAPartDoes",
+	"TestDemoExitsAndCleansUpIfStartFails",
 }

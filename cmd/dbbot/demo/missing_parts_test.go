@@ -13,21 +13,21 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 )
 
-// hidden is the folder of PostgreSQL's server programs on Debian. Only the tested program sees it empty.
-const hidden = "/usr/lib/postgresql"
+// serverProgramsDir is the folder of PostgreSQL's server programs on Debian. Only the tested program sees it empty.
+const serverProgramsDir = "/usr/lib/postgresql"
 
-// withoutPostgreSQL starts the program in its own mount namespace, in which the server programs are missing.
-func withoutPostgreSQL(t *testing.T, args ...string) *exec.Cmd {
+// newCommandWithoutPostgres starts the program in its own mount namespace, in which the server programs are missing.
+func newCommandWithoutPostgres(t *testing.T, args ...string) *exec.Cmd {
 	t.Helper()
 	unshare, err := exec.LookPath("unshare")
 	if err != nil {
 		t.Skip("a file system of its own is made with unshare, which is not here:", err)
 	}
 	t.Setenv("PATH", "/usr/bin:/bin") // without folders that may contain links to the server programs
-	if found, err := privateserver.FindNewestBinaries(t.Context()); err == nil && !strings.HasPrefix(found.Dir, hidden+"/") {
+	if found, err := privateserver.FindNewestBinaries(t.Context()); err == nil && !strings.HasPrefix(found.Dir, serverProgramsDir+"/") {
 		t.Skip("PostgreSQL's programs are in a place that this test does not hide:", found.Dir)
 	}
-	script := `if [ -d ` + hidden + ` ]; then mount -t tmpfs none ` + hidden + ` || exit 77; fi; exec "$@"`
+	script := `if [ -d ` + serverProgramsDir + ` ]; then mount -t tmpfs none ` + serverProgramsDir + ` || exit 77; fi; exec "$@"`
 	in := []string{"--user", "--map-root-user", "--mount", "sh", "-c", script, "sh"}
 	if out, err := exec.Command(unshare, append(in, "true")...).CombinedOutput(); err != nil {
 		t.Skipf("this system does not let the test hide the programs: %v, %s", err, out)
@@ -37,43 +37,43 @@ func withoutPostgreSQL(t *testing.T, args ...string) *exec.Cmd {
 	return child
 }
 
-func TestDemoWithoutPostgreSQLSaysWhatToInstall(t *testing.T) {
-	child := withoutPostgreSQL(t, "demo", "--no-open")
+func TestDemoWithoutPostgreSQLExplainsInstallation(t *testing.T) {
+	child := newCommandWithoutPostgres(t, "demo", "--no-open")
 	var out, errs programtest.LockedBuffer
 	child.Stdout, child.Stderr = &out, &errs
 	_ = child.Run() // the test checks the exit code
 	if code := child.ProcessState.ExitCode(); code != int(terminal.ExitFailure) {
-		t.Errorf("exit %d", code)
+		t.Errorf("exit %d, want 1", code)
 	}
 	for _, words := range []string{
 		"dbbot: PostgreSQL's server programs (initdb, postgres) are not installed, or not in a usual place.\n",
 		"Install them with: " + privateserver.InstallCommand(),
 	} {
 		if !strings.Contains(errs.String(), words) {
-			t.Errorf("%q is not said in:\n%s", words, &errs)
+			t.Errorf("want %q in:\n%s", words, &errs)
 		}
 	}
 	if offers := strings.Contains(errs.String(), "dbbot demo --install"); offers != privateserver.SystemInstaller().Tested {
-		t.Errorf("it offers to install: %v\n%s", offers, &errs)
+		t.Errorf("offers to install = %v, want the opposite:\n%s", offers, &errs)
 	}
 	if strings.Contains(out.String(), "private") {
-		t.Errorf("something was started:\n%s", &out)
+		t.Errorf("want no server to start, got:\n%s", &out)
 	}
 }
 
-func TestDemoSaysThatThereIsNoPlaceForTemporaryFiles(t *testing.T) {
+func TestDemoExplainsUnusableTempDirectory(t *testing.T) {
 	t.Setenv("TMPDIR", "/nowhere/at/all")
 	code, out, errs := programtest.Run(t, nil, "demo", "--no-open")
 	if code != 1 || out != "" || !strings.Contains(errs, "temporary files, /nowhere/at/all: no such file") || !strings.Contains(errs, "Set TMPDIR") {
-		t.Errorf("exit %d\n%s%s", code, out, errs)
+		t.Errorf("exit %d, want 1 and advice about TMPDIR:\n%s%s", code, out, errs)
 	}
 }
 
-func TestDemoWithoutAPortForAService(t *testing.T) {
+func TestStartEmulatorsReturnsListenError(t *testing.T) {
 	t.Parallel()
 	noPort := errors.New("no port is free")
 	_, err := StartEmulators(nil, nil, func(http.Handler) (string, error) { return "", noPort })
 	if !errors.Is(err, noPort) {
-		t.Errorf("got %v", err)
+		t.Errorf("error = %v, want %v", err, noPort)
 	}
 }

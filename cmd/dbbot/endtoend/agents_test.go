@@ -42,8 +42,8 @@ func newAgentConversationWith(t *testing.T, configuration string, databases prog
 func (c *conversation) newToken(name string) string {
 	c.t.Helper()
 	c.line = name + "> /db agent"
-	c.says(name, "/db agent")
-	text := c.person(name).next(c.t, alone, false, c.line).said()
+	c.sendMessage(name, "/db agent")
+	text := c.person(name).waitForNext(c.t, lanePrivate, false, c.line).text()
 	token := regexp.MustCompile(`dbbot_agent_\w+`).FindString(text)
 	for _, line := range []string{
 		`claude mcp add --scope user --transport http dbbot http://localhost/mcp --header "Authorization: Bearer ` + token + `"`,
@@ -68,7 +68,7 @@ func (c *conversation) setAccountKind(user, kind string) {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	c.world.read(c.t, answer, &struct{}{})
+	c.world.decodeResponse(c.t, answer, &struct{}{})
 }
 
 // bearerToken is a transport that sends itself with each request.
@@ -107,7 +107,7 @@ func readAsAgent(t *testing.T, session *mcp.ClientSession, command string) strin
 	return callAgentTool(t, session, "read", map[string]any{"command": command})
 }
 
-func TestAgentReadsWhatItsOwnerMayRead(t *testing.T) {
+func TestAgentTokenAllowsReadingUntilRevokedOrOwnerLeaves(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	c, address := newAgentConversation(t)
@@ -118,7 +118,7 @@ func TestAgentReadsWhatItsOwnerMayRead(t *testing.T) {
 			t.Fatalf("%s: %v", version, err)
 		}
 		if text := readAsAgent(t, session, "status orders"); !strings.Contains(text, "orders, production") {
-			t.Errorf("%s:\n%s", version, text)
+			t.Errorf("%s: want the status of orders, got:\n%s", version, text)
 		}
 	}
 	session, err := connectAgent(t, address, token, "")
@@ -138,19 +138,19 @@ func TestAgentReadsWhatItsOwnerMayRead(t *testing.T) {
 
 	forwarded := startProgramForAgent(t, map[string]string{"DBBOT_AGENT_TOKEN": token}, "", "--url", address)
 	if text := readAsAgent(t, forwarded, "whoami"); !strings.Contains(text, "U0ANA") {
-		t.Errorf("over standard input:\n%s", text)
+		t.Errorf("want the token's owner over standard input, got:\n%s", text)
 	}
 
 	id := strings.Split(token, "_")[2]
-	c.play("ana> /db agent list")
-	c.play("bot to ana: Your agent tokens\nYou have 1 valid token.\n" + id + "…last used…")
-	c.play("ana clicks Revoke " + id)
-	c.play("bot to ana: Token " + id + " is revoked.…")
+	c.playStep("ana> /db agent list")
+	c.playStep("bot to ana: Your agent tokens\nYou have 1 valid token.\n" + id + "…last used…")
+	c.playStep("ana clicks Revoke " + id)
+	c.playStep("bot to ana: Token " + id + " is revoked.…")
 	if _, err := connectAgent(t, address, token, ""); err == nil || !strings.Contains(err.Error(), "Unauthorized") {
-		t.Errorf("a revoked token: %v", err)
+		t.Errorf("connecting with a revoked token = %v, want Unauthorized", err)
 	}
-	c.play("ana> /db audit <@U0ANA>")
-	c.play("bot to ana: Audit…Agent token revoked…token " + id + "…Agent token created…token " + id + "…")
+	c.playStep("ana> /db audit <@U0ANA>")
+	c.playStep("bot to ana: Audit…Agent token revoked…token " + id + "…Agent token created…token " + id + "…")
 
 	session, err = connectAgent(t, address, c.newToken("ben"), "")
 	if err != nil {
@@ -158,13 +158,13 @@ func TestAgentReadsWhatItsOwnerMayRead(t *testing.T) {
 	}
 	c.setAccountKind("U0BEN", "deleted")
 	if text := readAsAgent(t, session, "status orders"); !strings.Contains(text, "This Slack account is deactivated.") {
-		t.Errorf("after the owner has left:\n%s", text)
+		t.Errorf("want a refusal after the owner has left, got:\n%s", text)
 	}
 	for tool, arguments := range map[string]map[string]any{
 		"ask": {"command": "terminate 4242 orders", "reason": "tests"}, "wait": {"request": 1, "seconds": 1},
 	} {
 		if text := callAgentTool(t, session, tool, arguments); strings.Contains(text, "pending") || strings.HasPrefix(text, "Request") {
-			t.Errorf("%s after the owner has left:\n%s", tool, text)
+			t.Errorf("%s: want a refusal after the owner has left, got:\n%s", tool, text)
 		}
 	}
 	if strings.Contains(c.world.log.String(), "dbbot_agent_") {
@@ -173,7 +173,7 @@ func TestAgentReadsWhatItsOwnerMayRead(t *testing.T) {
 }
 
 // Browsers send the origin of the page. No page but dbbot's own may use a token, and none may reach dbbot through a foreign name.
-func TestAgentsOnlyFromTheirOwnOrigin(t *testing.T) {
+func TestAgentEndpointRejectsForeignOriginsAndHosts(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	c, address := newAgentConversation(t)
@@ -214,30 +214,30 @@ func TestAgentsOnlyFromTheirOwnOrigin(t *testing.T) {
 
 // The story of an agent without a model: it finds a blocked table, asks to end the session that blocks it, and reads the outcome after a lead has
 // pressed Approve.
-func TestAgentEndsABlockingSession(t *testing.T) {
+func TestAgentTerminatesBlockingSessionAfterApproval(t *testing.T) {
 	t.Parallel()
 	c, address := newAgentConversation(t)
 	session, err := connectAgent(t, address, c.newToken("ana"), "")
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.play("lee hears nothing")
-	c.play("mia hears nothing")
-	c.play("a session of orders, called bob")
-	c.play("somebody waits for bob")
+	c.playStep("lee hears nothing")
+	c.playStep("mia hears nothing")
+	c.playStep("a session of orders, called bob")
+	c.playStep("somebody waits for bob")
 	locks := readAsAgent(t, session, "locks orders")
 	found := regexp.MustCompile(`: (terminate .*) \(needs approval\)`).FindStringSubmatch(locks)
 	if found == nil {
-		t.Fatalf("no session to end in:\n%s", locks)
+		t.Fatalf("want a command that ends the session, got:\n%s", locks)
 	}
 	for range 2 { // a repeated request leads to the same card
 		text := callAgentTool(t, session, "ask", map[string]any{"command": found[1], "reason": "it blocks the deploy"})
 		if !strings.HasPrefix(text, "Request 1: pending. Nothing has run.") {
-			t.Fatalf("asked:\n%s", text)
+			t.Fatalf("want a pending request, got:\n%s", text)
 		}
 	}
 	if text := callAgentTool(t, session, "wait", map[string]any{"request": 1, "seconds": 1}); !strings.HasPrefix(text, "Request 1: pending.") {
-		t.Errorf("too early:\n%s", text)
+		t.Errorf("want a pending request before the approval, got:\n%s", text)
 	}
 	other, err := connectAgent(t, address, c.newToken("lee"), "")
 	if err != nil {
@@ -245,30 +245,30 @@ func TestAgentEndsABlockingSession(t *testing.T) {
 	}
 	text := callAgentTool(t, other, "ask", map[string]any{"command": found[1], "reason": "it blocks me, too"})
 	if !strings.HasPrefix(text, "Request 1: pending.") {
-		t.Errorf("the same change, requested by another agent:\n%s", text)
+		t.Errorf("want the same request for another agent's equal change, got:\n%s", text)
 	}
 	if text := callAgentTool(t, other, "wait", map[string]any{"request": 1, "seconds": 1}); !strings.HasPrefix(text, "Request 1: pending.") {
-		t.Errorf("the request of another agent:\n%s", text)
+		t.Errorf("want another agent to see the pending request, got:\n%s", text)
 	}
-	c.play(c.withPids("bot to everyone: … #1 terminate {bob} orders…: pending…Requester: @U0ANA's agent, because “it blocks the deploy”…"))
-	c.play("ana clicks Approve")
-	c.play("bot to ana: Your agent requested this, so someone else must approve it…")
-	c.play("lee clicks Approve")
-	c.play("mia clicks Approve")
+	c.playStep(c.expandPlaceholders("bot to everyone: … #1 terminate {bob} orders…: pending…Requester: @U0ANA's agent, because “it blocks the deploy”…"))
+	c.playStep("ana clicks Approve")
+	c.playStep("bot to ana: Your agent requested this, so someone else must approve it…")
+	c.playStep("lee clicks Approve")
+	c.playStep("mia clicks Approve")
 	text = callAgentTool(t, session, "wait", map[string]any{"request": 1})
 	if !strings.HasPrefix(text, "Request 1: succeeded. It is done.") || !strings.Contains(text, "The session has ended.") {
-		t.Errorf("the outcome:\n%s", text)
+		t.Errorf("want success and an ended session, got:\n%s", text)
 	}
-	c.play("bob is gone")
+	c.playStep("bob is gone")
 	if text := callAgentTool(t, session, "ask", map[string]any{"command": "status", "reason": "x"}); !strings.Contains(text, "Use the tool read.") {
-		t.Errorf("a question:\n%s", text)
+		t.Errorf("want advice to use the tool read, got:\n%s", text)
 	}
-	c.play("mia> /db audit #1")
-	c.play("bot to mia: Audit…Requested…@U0ANA's agent…")
+	c.playStep("mia> /db audit #1")
+	c.playStep("bot to mia: Audit…Requested…@U0ANA's agent…")
 }
 
 // The policy lets engineers change reporting alone, but not their agents. If nobody else may approve, dbbot refuses.
-func TestAgentNeverActsAlone(t *testing.T) {
+func TestAgentChangesAlwaysNeedAnotherPersonsApproval(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	c, address := newAgentConversation(t)
@@ -276,30 +276,30 @@ func TestAgentNeverActsAlone(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.play("a session of reporting, called bob")
-	ask := map[string]any{"command": c.withPids("terminate {bob} reporting"), "reason": "tests"}
+	c.playStep("a session of reporting, called bob")
+	ask := map[string]any{"command": c.expandPlaceholders("terminate {bob} reporting"), "reason": "tests"}
 	if text := callAgentTool(t, session, "ask", ask); !strings.HasPrefix(text, "Request 1: pending.") {
-		t.Errorf("Lee alone:\n%s", text)
+		t.Errorf("want a pending request, got:\n%s", text)
 	}
-	c.person("lee").next(t, everyone.of("C0DBOPS"), false, "the card")
-	c.play("lee clicks Withdraw")
+	c.person("lee").waitForNext(t, laneChannel.inChannel("C0DBOPS"), false, "the card")
+	c.playStep("lee clicks Withdraw")
 	if text := callAgentTool(t, session, "wait", map[string]any{"request": 1}); !strings.HasPrefix(text, "Request 1: withdrawn. Nothing ran") {
-		t.Errorf("withdrawn:\n%s", text)
+		t.Errorf("want a withdrawn request, got:\n%s", text)
 	}
 	text := callAgentTool(t, session, "ask", map[string]any{"command": "terminate 999999 orders", "reason": "tests"})
 	if !strings.Contains(text, "Session 999999 does not exist") {
-		t.Errorf("no such session:\n%s", text)
+		t.Errorf("want an error about the missing session, got:\n%s", text)
 	}
-	c.play("a session of orders, called eva")
-	text = callAgentTool(t, session, "ask", map[string]any{"command": c.withPids("terminate {eva} orders"), "reason": "tests"})
+	c.playStep("a session of orders, called eva")
+	text = callAgentTool(t, session, "ask", map[string]any{"command": c.expandPlaceholders("terminate {eva} orders"), "reason": "tests"})
 	if !strings.Contains(text, "Too few people can approve this") {
-		t.Errorf("orders needs two other leads, and there is one:\n%s", text)
+		t.Errorf("want a refusal, because orders needs two other leads; got:\n%s", text)
 	}
-	c.play("bob is there")
+	c.playStep("bob is there")
 
 	// Engineers may cancel a query without approval. For an agent, another engineer must approve.
-	c.play("ben hears nothing")
-	c.play("somebody waits for bob")
+	c.playStep("ben hears nothing")
+	c.playStep("somebody waits for bob")
 	session, err = connectAgent(t, address, c.newToken("ana"), "")
 	if err != nil {
 		t.Fatal(err)
@@ -307,14 +307,14 @@ func TestAgentNeverActsAlone(t *testing.T) {
 	activity := readAsAgent(t, session, "activity reporting")
 	found := regexp.MustCompile(`↳ pid (\d+)`).FindStringSubmatch(activity)
 	if found == nil {
-		t.Fatalf("no query to cancel in:\n%s", activity)
+		t.Fatalf("want a waiting query, got:\n%s", activity)
 	}
 	text = callAgentTool(t, session, "ask", map[string]any{"command": "cancel " + found[1] + " reporting", "reason": "tests"})
 	if !strings.HasPrefix(text, "Request 2: pending.") || !strings.Contains(text, "Needs 1 approval from engineers") {
-		t.Fatalf("without an approval in the policy:\n%s", text)
+		t.Fatalf("want a request that needs another engineer, got:\n%s", text)
 	}
-	c.play("ben clicks Approve")
+	c.playStep("ben clicks Approve")
 	if text := callAgentTool(t, session, "wait", map[string]any{"request": 2}); !strings.HasPrefix(text, "Request 2: succeeded.") {
-		t.Errorf("approved by another engineer:\n%s", text)
+		t.Errorf("want success after the approval, got:\n%s", text)
 	}
 }

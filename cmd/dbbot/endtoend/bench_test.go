@@ -22,28 +22,28 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// BenchmarkBesideBolt sends the same slash commands over the same local workspace to `dbbot serve` and to a minimal app that
+// BenchmarkSlashCommandsComparedWithBolt sends the same slash commands over the same local workspace to `dbbot serve` and to a minimal app that
 // uses @slack/bolt. dbbot does all its steps (identity, policy, help text, Block Kit); Bolt acks and answers with a fixed
 // text. The command is the help of one command, whose length does not depend on the number of commands. One operation is one
 // command: sent, acked and answered through its response URL.
-func BenchmarkBesideBolt(b *testing.B) {
+func BenchmarkSlashCommandsComparedWithBolt(b *testing.B) {
 	program := filepath.Join(b.TempDir(), "dbbot")
 	if out, err := exec.Command("go", "build", "-o", program, "..").CombinedOutput(); err != nil {
 		b.Fatalf("%v\n%s", err, out)
 	}
-	dbbotProcess := func(b *testing.B, w benchWorkspace) *exec.Cmd { return dbbotProcess(b, w, program) }
+	dbbotProcess := func(b *testing.B, w benchWorkspace) *exec.Cmd { return startDbbot(b, w, program) }
 	for _, outstanding := range []int{1, 16} {
 		b.Run(fmt.Sprintf("dbbot/outstanding=%d", outstanding), func(b *testing.B) {
 			benchmarkCommands(b, outstanding, dbbotProcess)
 		})
 		b.Run(fmt.Sprintf("bolt/outstanding=%d", outstanding), func(b *testing.B) {
-			benchmarkCommands(b, outstanding, boltProcess)
+			benchmarkCommands(b, outstanding, startBolt)
 		})
 	}
 }
 
-// crowd is the number of people who type, because dbbot limits the commands of each person.
-const crowd = 2000
+// benchUserCount is the number of people who type, because dbbot limits the commands of each person.
+const benchUserCount = 2000
 
 func benchmarkCommands(b *testing.B, outstanding int, start func(*testing.B, benchWorkspace) *exec.Cmd) {
 	w := newBenchWorkspace(b)
@@ -58,9 +58,9 @@ func benchmarkCommands(b *testing.B, outstanding int, start func(*testing.B, ben
 	for range outstanding {
 		senders.Go(func() {
 			for i := range turns {
-				answer, err := w.Slash(b.Context(), fmt.Sprintf("U0CROWD%04d", i%crowd), "C0GENERAL", "/db help whoami")
+				answer, err := w.Slash(b.Context(), fmt.Sprintf("U0CROWD%04d", i%benchUserCount), "C0GENERAL", "/db help whoami")
 				if err != nil || answer.Outcome != "acked" {
-					b.Errorf("%v %v", answer.Outcome, err)
+					b.Errorf("outcome = %v, %v, want acked", answer.Outcome, err)
 				}
 				if bytes.Contains(answer.Response, []byte(`"text"`)) {
 					busy.Add(1) // an ack with text means that dbbot refuses the command for now
@@ -100,7 +100,7 @@ func newBenchWorkspace(b *testing.B) benchWorkspace {
 		b.Fatal(err)
 	}
 	cfg.Limits.MessagesPerSecond, cfg.Limits.TiersPerMin = -1, [5]float64{-1, -1, -1, -1, -1}
-	for i := range crowd {
+	for i := range benchUserCount {
 		id := fmt.Sprintf("U0CROWD%04d", i)
 		cfg.People = append(cfg.People, workspace.Person{ID: id, Name: strings.ToLower(id)})
 		cfg.Channels[0].Members = append(cfg.Channels[0].Members, id)
@@ -115,7 +115,7 @@ func newBenchWorkspace(b *testing.B) benchWorkspace {
 	}}
 }
 
-func dbbotProcess(b *testing.B, w benchWorkspace, program string) *exec.Cmd {
+func startDbbot(b *testing.B, w benchWorkspace, program string) *exec.Cmd {
 	file := filepath.Join(b.TempDir(), "dbbot.yml")
 	settings := "slack: {team: T0DEMO}\ndatabases: [{name: none, environment: staging, url: \"${DATABASE_URL}\"}]\n" +
 		"policy: [{environments: [\"*\"], read: {allow: [everyone]}}]\nhttp: {listen: \"127.0.0.1:0\"}\n"
@@ -125,7 +125,7 @@ func dbbotProcess(b *testing.B, w benchWorkspace, program string) *exec.Cmd {
 	return startBench(b, w, 2, program, "serve", "--config", file)
 }
 
-func boltProcess(b *testing.B, w benchWorkspace) *exec.Cmd {
+func startBolt(b *testing.B, w benchWorkspace) *exec.Cmd {
 	script := filepath.Join(programtest.Root, ".ci/judge/bolt-bench.mjs")
 	node, err := exec.LookPath("node")
 	if _, missing := os.Stat(filepath.Join(filepath.Dir(script), "node_modules")); err != nil || missing != nil {

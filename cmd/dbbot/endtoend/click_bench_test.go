@@ -11,12 +11,12 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// BenchmarkClickToCard measures a lead's press of Approve over the local workspace and a real PostgreSQL: the time until the
+// BenchmarkApprovalClickToCardUpdate measures a lead's press of Approve over the local workspace and a real PostgreSQL: the time until the
 // card changes for other people, and until the card says that the change has succeeded. One operation is one request, from
 // the command to the result.
-func BenchmarkClickToCard(b *testing.B) {
+func BenchmarkApprovalClickToCardUpdate(b *testing.B) {
 	w := newWorld(b, programtest.TakeDatabases(b), 1)
-	ana, lee := w.listen(b, "U0ANA"), w.listen(b, "U0LEE")
+	ana, lee := w.openListener(b, "U0ANA"), w.openListener(b, "U0LEE")
 	var changed, done []time.Duration
 	for n := 0; b.Loop(); n++ {
 		b.StopTimer()
@@ -28,21 +28,21 @@ func BenchmarkClickToCard(b *testing.B) {
 		if err := victim.QueryRow(b.Context(), "SELECT pg_backend_pid()").Scan(&pid); err != nil {
 			b.Fatal(err)
 		}
-		w.page(b, "say", map[string]any{"as": []string{"U0ANA", "U0BEN"}[n%2], "channel": "C0ORDERS", "text": fmt.Sprintf("/db terminate %d reporting", pid)}, nil)
-		channel, pending := everyone.of("C0ORDERS"), fmt.Sprintf("…terminate %d …pending…", pid)
-		lee.finally(b, channel, "the card", pending)
-		ana.finally(b, channel, "the card", pending)
-		press := lee.button("Approve")
+		w.callPage(b, "say", map[string]any{"as": []string{"U0ANA", "U0BEN"}[n%2], "channel": "C0ORDERS", "text": fmt.Sprintf("/db terminate %d reporting", pid)}, nil)
+		channel, pending := laneChannel.inChannel("C0ORDERS"), fmt.Sprintf("…terminate %d …pending…", pid)
+		lee.waitForText(b, channel, "the card", pending)
+		ana.waitForText(b, channel, "the card", pending)
+		press := lee.findButton("Approve")
 		press["as"], press["state"] = "U0LEE", map[string]any{}
 		b.StartTimer()
 		pressed := time.Now()
-		w.page(b, "action", press, nil)
-		lee.next(b, channel, true, "the card, decided")
+		w.callPage(b, "action", press, nil)
+		lee.waitForNext(b, channel, true, "the card, decided")
 		changed = append(changed, time.Since(pressed))
-		ana.finally(b, channel, "the card, at the end", "…succeeded…")
+		ana.waitForText(b, channel, "the card, at the end", "…succeeded…")
 		done = append(done, time.Since(pressed))
 		b.StopTimer()
-		lee.finally(b, channel, "the card, at the end", "…succeeded…")
+		lee.waitForText(b, channel, "the card, at the end", "…succeeded…")
 		b.StartTimer()
 	}
 	for name, all := range map[string][]time.Duration{"card": changed, "done": done} {

@@ -47,17 +47,17 @@ import (
 // Those that are about sharing are held with two replicas of dbbot that share PostgreSQL and Redis, all others with one;
 // with DBBOT_TEST_ALL=1 all are held with both. Where one replica migrates or backs up, it reaches PostgreSQL through the
 // front door of a managed service.
-func TestConversations(t *testing.T) {
+func TestScriptedSlackConversationsGetExpectedReplies(t *testing.T) {
 	t.Parallel()
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(files) == 0 {
 		t.Fatal("no conversations found", err)
 	}
 	for _, file := range files {
-		for _, replicas := range replicasOf(filepath.Base(file)) {
+		for _, replicas := range replicaCounts(filepath.Base(file)) {
 			t.Run(fmt.Sprintf("%s/%d", strings.TrimSuffix(filepath.Base(file), ".txt"), replicas), func(t *testing.T) {
 				t.Parallel()
-				if !slices.Contains(brief, filepath.Base(file)) {
+				if !slices.Contains(inShortMode, filepath.Base(file)) {
 					clustertest.SkipIfShort(t)
 				}
 				databases := programtest.TakeDatabases(t)
@@ -66,39 +66,39 @@ func TestConversations(t *testing.T) {
 					t: t, channel: "C0ORDERS",
 					world: newWorld(t, databases, replicas, with, func(w *world) {
 						if strings.HasPrefix(file, "testdata/merge_") { // dbbot checks merged migrations every minute
-							w.withoutMinutes(t)
+							w.startWithStoppedClock(t)
 						}
 						if replicas == 1 && w.shop.Database != "" {
-							w.behindADoor(t)
+							w.useManagedProxy(t)
 						}
 					}),
 					people: map[string]*listener{}, sessions: map[string]*transaction{},
 				}
-				c.playAll(file)
-				c.nothingLeft()
+				c.playFile(file)
+				c.expectNoMoreMessages()
 			})
 		}
 	}
 }
 
-// together lists the conversations with two replicas. In them, one replica continues what the other one began: a click, a
+// withTwoReplicas lists the conversations with two replicas. In them, one replica continues what the other one began: a click, a
 // form, the home tab or the scheduler.
-var together = []string{
+var withTwoReplicas = []string{
 	"backup_schedule.txt", "expired.txt", "first_answer.txt", "inbox.txt", "migrate_up.txt", "rejected.txt", "terminate.txt", "watch.txt",
 }
 
-// brief lists the conversations that also run with -short: a question, and a change from the command to the result.
-var brief = []string{"activity.txt", "audit.txt", "health.txt", "migrate_up.txt", "other_words.txt", "terminate.txt"}
+// inShortMode lists the conversations that also run with -short: a question, and a change from the command to the result.
+var inShortMode = []string{"activity.txt", "audit.txt", "health.txt", "migrate_up.txt", "other_words.txt", "terminate.txt"}
 
-// aloneToo lists the conversations that also run with one replica, because two replicas could hide each other's faults in
+// withOneAndTwoReplicas lists the conversations that also run with one replica, because two replicas could hide each other's faults in
 // reminders, expiry and alarms.
-var aloneToo = []string{"expired.txt", "watch.txt"}
+var withOneAndTwoReplicas = []string{"expired.txt", "watch.txt"}
 
-func replicasOf(file string) []int {
+func replicaCounts(file string) []int {
 	switch {
-	case clustertest.WantsAllTests() || slices.Contains(aloneToo, file):
+	case clustertest.WantsAllTests() || slices.Contains(withOneAndTwoReplicas, file):
 		return []int{1, 2}
-	case slices.Contains(together, file):
+	case slices.Contains(withTwoReplicas, file):
 		return []int{2}
 	}
 	return []int{1}
@@ -115,78 +115,78 @@ type conversation struct {
 	sessions map[string]*transaction
 }
 
-type verb struct {
-	shape *regexp.Regexp
-	do    func(c *conversation, words []string)
+type stepKind struct {
+	pattern *regexp.Regexp
+	run     func(c *conversation, words []string)
 }
 
-var verbs = []verb{
-	{regexp.MustCompile(`^in (#[\w-]+)$`), func(c *conversation, w []string) { c.channel, c.thread = c.world.channel(c.t, w[1]), "" }},
+var stepKinds = []stepKind{
+	{regexp.MustCompile(`^in (#[\w-]+)$`), func(c *conversation, w []string) { c.channel, c.thread = c.world.findChannelID(c.t, w[1]), "" }},
 	{regexp.MustCompile(`^in a thread$`), func(c *conversation, _ []string) { c.thread = c.startThread() }},
 	{regexp.MustCompile(`^out of the thread$`), func(c *conversation, _ []string) { c.thread = "" }},
-	{regexp.MustCompile(`(?s)^(\w+)> (.*)$`), func(c *conversation, w []string) { c.says(w[1], w[2]) }},
-	{regexp.MustCompile(`^(\w+) clicks ([\w {}…]+?)( at home)?$`), func(c *conversation, w []string) { c.clicks(w[1], w[2], w[3] != "") }},
-	{regexp.MustCompile(`^(\w+) opens the home tab$`), func(c *conversation, w []string) { c.opensHome(w[1]) }},
-	{regexp.MustCompile(`(?s)^(\w+) writes: (.*)$`), func(c *conversation, w []string) { c.writes(w[1], w[2]) }},
-	{regexp.MustCompile(`^(\w+) sends the form$`), func(c *conversation, w []string) { c.writes(w[1], "") }},
-	{regexp.MustCompile(`^(\w+) hears nothing$`), func(c *conversation, w []string) { c.hearsNothing(w[1]) }},
-	{regexp.MustCompile(`(?s)^bot to everyone( in the thread)?(, again|, finally)?: (.*)$`), func(c *conversation, w []string) { c.everyoneReads(w[1], w[2], w[3]) }},
+	{regexp.MustCompile(`(?s)^(\w+)> (.*)$`), func(c *conversation, w []string) { c.sendMessage(w[1], w[2]) }},
+	{regexp.MustCompile(`^(\w+) clicks ([\w {}…]+?)( at home)?$`), func(c *conversation, w []string) { c.clickButton(w[1], w[2], w[3] != "") }},
+	{regexp.MustCompile(`^(\w+) opens the home tab$`), func(c *conversation, w []string) { c.openHomeTab(w[1]) }},
+	{regexp.MustCompile(`(?s)^(\w+) writes: (.*)$`), func(c *conversation, w []string) { c.submitForm(w[1], w[2]) }},
+	{regexp.MustCompile(`^(\w+) sends the form$`), func(c *conversation, w []string) { c.submitForm(w[1], "") }},
+	{regexp.MustCompile(`^(\w+) hears nothing$`), func(c *conversation, w []string) { c.expectNoMessage(w[1]) }},
+	{regexp.MustCompile(`(?s)^bot to everyone( in the thread)?(, again|, finally)?: (.*)$`), func(c *conversation, w []string) { c.expectMessageForAll(w[1], w[2], w[3]) }},
 	{regexp.MustCompile(`(?s)^bot to (\w+)( directly| in the thread| in a form| at home)?(, again|, finally)?: (.*)$`), func(c *conversation, w []string) {
-		c.reads(w[1], cmp.Or(lane(strings.TrimSpace(w[2])), alone), w[3], w[4])
+		c.expectMessage(w[1], cmp.Or(lane(strings.TrimSpace(w[2])), lanePrivate), w[3], w[4])
 	}},
-	{regexp.MustCompile(`(?s)^slackbot to (\w+): (.*)$`), func(c *conversation, w []string) { c.reads(w[1], slackbot, "", w[2]) }},
+	{regexp.MustCompile(`(?s)^slackbot to (\w+): (.*)$`), func(c *conversation, w []string) { c.expectMessage(w[1], laneSlackbot, "", w[2]) }},
 	{regexp.MustCompile(`^a session of (\w+), called (\w+)$`), func(c *conversation, w []string) { c.sessions[w[2]] = c.startSession(w[1]) }},
-	{regexp.MustCompile(`^somebody waits for (\w+)$`), func(c *conversation, w []string) { c.sessions[w[1]].block(c) }},
+	{regexp.MustCompile(`^somebody waits for (\w+)$`), func(c *conversation, w []string) { c.sessions[w[1]].blockOtherSession(c) }},
 	{regexp.MustCompile(`(?s)^the file ([\w./]+): (.*)$`), func(c *conversation, w []string) { c.world.shop.WriteFile(c.t, w[1], w[2]) }},
-	{regexp.MustCompile(`^the file ([\w./]+) is gone$`), func(c *conversation, w []string) { c.fileIsGone(w[1]) }},
+	{regexp.MustCompile(`^the file ([\w./]+) is gone$`), func(c *conversation, w []string) { c.removeMigrationFile(w[1]) }},
 	{regexp.MustCompile(`^somebody merges "(.*)"$`), func(c *conversation, w []string) { c.world.shop.Commit(c.t, w[1]) }},
 	{regexp.MustCompile(`^a build of it is ready$`), func(c *conversation, _ []string) { c.world.Vercel.Deploy(c.world.shop.NewestBuild(c.t)) }},
 	{regexp.MustCompile(`^visitors get "(.*)"$`), func(c *conversation, w []string) {
 		if live := c.world.Vercel.Live().Message; live != w[1] {
-			c.t.Errorf("%s\nthey get %s", c.line, live)
+			c.t.Errorf("%s\nlive build = %s, want %s", c.line, live, w[1])
 		}
 	}},
 	{regexp.MustCompile(`^ana merges "(.*)"$`), func(c *conversation, w []string) { c.world.shop.Commit(c.t, w[1], "--author=Ana <ana@example.com>") }},
 	{regexp.MustCompile(`^the branch (\w+) has "(.*)"$`), func(c *conversation, w []string) { c.world.shop.CommitOnBranch(c.t, w[1], w[2]) }},
 	{regexp.MustCompile(`^the repository is (away|there)$`), func(c *conversation, w []string) { c.world.shop.MoveRepository(c.t, w[1]) }},
-	{regexp.MustCompile(`^the shop runs: (.*)$`), func(c *conversation, w []string) { c.shopRuns(w[1]) }},
-	{regexp.MustCompile(`^the shop runs (\d+) times: (.*)$`), func(c *conversation, w []string) { c.shopRepeats(w[1], w[2]) }},
-	{regexp.MustCompile(`^(\d+) minutes pass since the changes$`), func(c *conversation, w []string) { c.timePassesSinceChanges(w[1]) }},
-	{regexp.MustCompile(`^the shop says (.*?) to: (.*)$`), func(c *conversation, w []string) { c.shopSays(w[1], w[2]) }},
-	{regexp.MustCompile(`^(\d+ \w+) pass for "(.*)"$`), func(c *conversation, w []string) { c.timePasses(w[2], w[1]) }},
+	{regexp.MustCompile(`^the shop runs: (.*)$`), func(c *conversation, w []string) { c.execInShop(w[1]) }},
+	{regexp.MustCompile(`^the shop runs (\d+) times: (.*)$`), func(c *conversation, w []string) { c.repeatInShop(w[1], w[2]) }},
+	{regexp.MustCompile(`^(\d+) minutes pass since the changes$`), func(c *conversation, w []string) { c.backdateChanges(w[1]) }},
+	{regexp.MustCompile(`^the shop says (.*?) to: (.*)$`), func(c *conversation, w []string) { c.expectShopValue(w[1], w[2]) }},
+	{regexp.MustCompile(`^(\d+ \w+) pass for "(.*)"$`), func(c *conversation, w []string) { c.backdateTask(w[2], w[1]) }},
 	{regexp.MustCompile(`^the clock stands still$`), func(c *conversation, _ []string) { c.stopClock() }},
-	{regexp.MustCompile(`^minutes pass until (.*)$`), func(c *conversation, w []string) { c.minutesUntil(w[1]) }},
-	{regexp.MustCompile(`^an hour passes$`), func(c *conversation, _ []string) { c.later(time.Hour) }},
+	{regexp.MustCompile(`^minutes pass until (.*)$`), func(c *conversation, w []string) { c.advanceUntilAlarmState(w[1]) }},
+	{regexp.MustCompile(`^an hour passes$`), func(c *conversation, _ []string) { c.advanceClock(time.Hour) }},
 	{regexp.MustCompile(`^the newest card is deleted$`), func(c *conversation, _ []string) { c.deleteCard() }},
-	{regexp.MustCompile(`^(\w+) lets go$`), func(c *conversation, w []string) { c.sessions[w[1]].end(c) }},
-	{regexp.MustCompile(`^a minute begins$`), func(c *conversation, _ []string) { c.minuteBegins() }},
-	{regexp.MustCompile(`^(\w+) is (gone|there)$`), func(c *conversation, w []string) { c.sessions[w[1]].is(c, w[2]) }},
+	{regexp.MustCompile(`^(\w+) lets go$`), func(c *conversation, w []string) { c.sessions[w[1]].commit(c) }},
+	{regexp.MustCompile(`^a minute begins$`), func(c *conversation, _ []string) { c.runSchedulerTick() }},
+	{regexp.MustCompile(`^(\w+) is (gone|there)$`), func(c *conversation, w []string) { c.sessions[w[1]].expectPresence(c, w[2]) }},
 }
 
-func (c *conversation) playAll(file string) {
+func (c *conversation) playFile(file string) {
 	c.t.Helper()
 	for _, step := range readSteps(c.t, file) {
 		c.line = fmt.Sprintf("%s:%d: %s", file, step.line, step.text)
-		c.play(c.withPids(step.text))
+		c.playStep(c.expandPlaceholders(step.text))
 	}
 }
 
-func (c *conversation) play(text string) {
+func (c *conversation) playStep(text string) {
 	c.t.Helper()
-	for _, v := range verbs {
-		if words := v.shape.FindStringSubmatch(text); words != nil {
-			v.do(c, words)
+	for _, v := range stepKinds {
+		if words := v.pattern.FindStringSubmatch(text); words != nil {
+			v.run(c, words)
 			return
 		}
 	}
-	c.t.Fatalf("%s\nno such line: see TestConversations", c.line)
+	c.t.Fatalf("%s\nunknown step: see the comment in conversation_test.go", c.line)
 }
 
 // person returns a person's listener. The first call opens the person's page.
 func (c *conversation) person(name string) *listener {
 	c.t.Helper()
 	if c.people[name] == nil {
-		c.people[name] = c.world.listen(c.t, userID(name))
+		c.people[name] = c.world.openListener(c.t, userID(name))
 	}
 	return c.people[name]
 }
@@ -196,24 +196,24 @@ func userID(name string) string { return "U0" + strings.ToUpper(name) }
 func (c *conversation) startThread() string {
 	c.t.Helper()
 	var answer struct{ TS string }
-	c.world.page(c.t, "say", map[string]any{"as": userID("ana"), "channel": c.channel, "text": "How is it going here?"}, &answer)
+	c.world.callPage(c.t, "say", map[string]any{"as": userID("ana"), "channel": c.channel, "text": "How is it going here?"}, &answer)
 	return answer.TS
 }
 
-func (c *conversation) says(name, text string) {
+func (c *conversation) sendMessage(name, text string) {
 	c.t.Helper()
 	c.person(name)
 	text = strings.ReplaceAll(text, "@dbbot", "<@U0DBBOT>")
-	c.world.page(c.t, "say", map[string]any{
+	c.world.callPage(c.t, "say", map[string]any{
 		"as": userID(name), "channel": c.channel, "thread_ts": c.thread, "text": text,
 	}, nil)
 }
 
-func (c *conversation) clicks(name, button string, home bool) {
+func (c *conversation) clickButton(name, button string, home bool) {
 	c.t.Helper()
-	find := c.person(name).button
+	find := c.person(name).findButton
 	if home {
-		find = c.person(name).homeButton
+		find = c.person(name).findHomeButton
 	}
 	press := find(button)
 	for until := time.Now().Add(programtest.WaitTimeout); press == nil && time.Now().Before(until); press = find(button) {
@@ -224,74 +224,74 @@ func (c *conversation) clicks(name, button string, home bool) {
 	}
 	press["as"], press["state"] = userID(name), map[string]any{}
 	c.person(name).pressed.Store(&press)
-	c.world.page(c.t, "action", press, nil)
+	c.world.callPage(c.t, "action", press, nil)
 }
 
-func (c *conversation) opensHome(name string) {
+func (c *conversation) openHomeTab(name string) {
 	c.t.Helper()
 	c.person(name)
-	c.world.page(c.t, "home", map[string]any{"as": userID(name)}, nil)
+	c.world.callPage(c.t, "home", map[string]any{"as": userID(name)}, nil)
 }
 
-// writes fills in the only field of the open form and sends it. If the form shows an error below the field, the person reads
+// submitForm fills in the only field of the open form and sends it. If the form shows an error below the field, the person reads
 // the error as its text.
-func (c *conversation) writes(name, text string) {
+func (c *conversation) submitForm(name, text string) {
 	c.t.Helper()
 	c.person(name).submit(c.t, c.line, text)
 }
 
-// reads checks what a person reads: the next message, the new text of an earlier one, or the final text.
-func (c *conversation) reads(name string, where lane, how, want string) {
+// expectMessage checks what a person reads: the next message, the new text of an earlier one, or the final text.
+func (c *conversation) expectMessage(name string, where lane, how, want string) {
 	c.t.Helper()
-	if where == everyone || where == inThread {
-		where = where.of(c.channel)
+	if where == laneChannel || where == laneThread {
+		where = where.inChannel(c.channel)
 	}
 	if how == ", finally" {
-		c.person(name).finally(c.t, where, c.line, want)
+		c.person(name).waitForText(c.t, where, c.line, want)
 		return
 	}
-	heard := c.person(name).next(c.t, where, how == ", again", c.line)
-	if got := heard.said(); !matches(got, want) {
+	event := c.person(name).waitForNext(c.t, where, how == ", again", c.line)
+	if got := event.text(); !matchesPattern(got, want) {
 		c.t.Errorf("%s\n--- said ---\n%s\n--- wanted ---\n%s", c.line, got, want)
 	}
 }
 
-// everyoneReads is reads for all people who are in the channel and take part in the conversation.
-func (c *conversation) everyoneReads(where, how, want string) {
+// expectMessageForAll is expectMessage for all people who are in the channel and take part in the conversation.
+func (c *conversation) expectMessageForAll(where, how, want string) {
 	c.t.Helper()
 	for name := range c.people {
 		if c.world.inChannel(c.t, userID(name), c.channel) {
-			c.reads(name, cmp.Or(lane(strings.TrimSpace(where)), everyone), how, want)
+			c.expectMessage(name, cmp.Or(lane(strings.TrimSpace(where)), laneChannel), how, want)
 		}
 	}
 }
 
-func (c *conversation) hearsNothing(name string) {
+func (c *conversation) expectNoMessage(name string) {
 	c.t.Helper()
-	if heard, any := c.person(name).pending(c.t); any {
-		c.t.Errorf("%s\n%s heard: %s", c.line, name, heard.said())
+	if event, any := c.person(name).findUnexpected(c.t); any {
+		c.t.Errorf("%s\nwant no message for %s, got: %s", c.line, name, event.text())
 	}
 }
 
-func (c *conversation) nothingLeft() {
+func (c *conversation) expectNoMoreMessages() {
 	c.t.Helper()
 	c.line = "at the end"
 	for name := range c.people {
-		c.hearsNothing(name)
+		c.expectNoMessage(name)
 	}
 }
 
-// matches compares a text with a pattern in which "…" stands for anything. It ignores indentation and empty lines.
-func matches(got, want string) bool {
-	got = flat(got)
-	pieces := strings.Split(flat(want), "…")
+// matchesPattern compares a text with a pattern in which "…" stands for anything. It ignores indentation and empty lines.
+func matchesPattern(got, want string) bool {
+	got = normalizeLines(got)
+	pieces := strings.Split(normalizeLines(want), "…")
 	for i := range pieces {
 		pieces[i] = regexp.QuoteMeta(strings.Trim(pieces[i], " \n"))
 	}
 	return regexp.MustCompile(`(?s)^\s*` + strings.Join(pieces, `.*`) + `\s*$`).MatchString(got)
 }
 
-func flat(text string) string {
+func normalizeLines(text string) string {
 	lines := strings.Split(text, "\n")
 	for i := range lines {
 		lines[i] = strings.TrimSpace(lines[i])
@@ -299,7 +299,7 @@ func flat(text string) string {
 	return strings.Join(slices.DeleteFunc(lines, func(line string) bool { return line == "" }), "\n")
 }
 
-func readable(text string) string {
+func unescapeSlackText(text string) string {
 	return strings.NewReplacer("&lt;", "<", "&gt;", ">", "&amp;", "&").Replace(text)
 }
 
@@ -332,7 +332,7 @@ func readSteps(t *testing.T, file string) (steps []step) {
 	return steps
 }
 
-func TestMatchesKnowsItsWildcard(t *testing.T) {
+func TestEllipsisInPatternMatchesAnyText(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		got, want string
@@ -347,7 +347,7 @@ func TestMatchesKnowsItsWildcard(t *testing.T) {
 		{"a (b)", "a (b", false},
 		{"", "…", true},
 	} {
-		if matches(tt.got, tt.want) != tt.ok {
+		if matchesPattern(tt.got, tt.want) != tt.ok {
 			t.Errorf("%q against %q: want %v", tt.got, tt.want, tt.ok)
 		}
 	}

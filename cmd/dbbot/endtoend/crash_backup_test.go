@@ -12,14 +12,14 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// ruin is a step of a backup or of a restore over a live database at which the only replica is killed.
-type ruin struct {
-	at     string
-	over   bool // true for a restore, false for a backup
-	always bool // false if it only runs when many kills are requested
+// backupCrash is a step of a backup or of a restore over a live database at which the only replica is killed.
+type backupCrash struct {
+	at        string
+	isRestore bool // true for a restore, false for a backup
+	always    bool // false if it only runs when many kills are requested
 }
 
-var ruins = []ruin{
+var backupCrashes = []backupCrash{
 	{at: "backup locked"},
 	{at: "backup snapshot", always: true},
 	{at: "backup dumped"},
@@ -28,20 +28,20 @@ var ruins = []ruin{
 	{at: "scratch made"},
 	{at: "filled"},
 	{at: "compared"},
-	{at: "scratch made", over: true},
-	{at: "filled", over: true},
-	{at: "framed", over: true},
-	{at: "closed", over: true, always: true},
-	{at: "emptied", over: true},
-	{at: "swapped", over: true},
+	{at: "scratch made", isRestore: true},
+	{at: "filled", isRestore: true},
+	{at: "framed", isRestore: true},
+	{at: "closed", isRestore: true, always: true},
+	{at: "emptied", isRestore: true},
+	{at: "swapped", isRestore: true},
 }
 
-// TestCrashInBackups kills the only replica at steps of backups and restores. Afterwards, the request shows the true result,
+// TestCrashDuringBackupOrRestoreLeavesTrueResultAndNoLeftovers kills the only replica at steps of backups and restores. Afterwards, the request shows the true result,
 // the live database answers, nothing unfinished is left, and the next backup works. The tests of ops/backup kill at every
 // step.
-func TestCrashInBackups(t *testing.T) {
+func TestCrashDuringBackupOrRestoreLeavesTrueResultAndNoLeftovers(t *testing.T) {
 	t.Parallel()
-	for _, r := range slices.DeleteFunc(slices.Clone(ruins), func(r ruin) bool { return !r.always && !everyStep() }) {
+	for _, r := range slices.DeleteFunc(slices.Clone(backupCrashes), func(r backupCrash) bool { return !r.always && !wantsEveryStep() }) {
 		t.Run(r.at, func(t *testing.T) {
 			t.Parallel()
 			crashInBackup(t, r)
@@ -49,9 +49,9 @@ func TestCrashInBackups(t *testing.T) {
 	}
 }
 
-func crashInBackup(t *testing.T, r ruin) {
+func crashInBackup(t *testing.T, r backupCrash) {
 	t.Helper()
-	h := newEnvironment(t)
+	h := newCrashEnvironment(t)
 	shop := programtest.NewShop(t, h.world.databases)
 	cfg, err := os.ReadFile("testdata/crash_migrate.yml")
 	if err == nil {
@@ -64,53 +64,55 @@ func crashInBackup(t *testing.T, r ruin) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	h.ruin(t, r, shop)
-	for _, left := range h.leftBehind(t) {
+	h.crashDuringBackup(t, r, shop)
+	for _, left := range h.findLeftovers(t) {
 		t.Error(left)
 	}
 }
 
-// ruin kills the replica at one step, and checks the result.
-func (h *crashEnvironment) ruin(t *testing.T, r ruin, shop programtest.Shop) {
+// crashDuringBackup kills the replica at one step, and checks the result.
+func (h *crashEnvironment) crashDuringBackup(t *testing.T, r backupCrash, shop programtest.Shop) {
 	t.Helper()
-	state, last := h.look(t), int64(0)
+	state, last := h.connectToState(t), int64(0)
 	words := "backup now shop"
-	if r.over {
-		healthy := h.start("")
-		last = h.asks(t, state, words, last)
-		if ended := h.ends(t, state, last); ended != "succeeded" {
-			t.Fatalf("%+v: the backup to restore %s", r, ended)
+	if r.isRestore {
+		healthy := h.startReplica("")
+		last = h.requestChange(t, state, words, last)
+		if ended := h.waitForEnd(t, state, last); ended != "succeeded" {
+			t.Fatalf("%+v: state of the first backup = %s, want succeeded", r, ended)
 		}
 		healthy.stop()
 		words = "restore latest over shop"
 	}
 	clustertest.Exec(t, shop.URL, "CREATE TABLE IF NOT EXISTS since (n int)", "INSERT INTO since VALUES (1)") // a restore loses this row
-	before, rows := manifests(t, shop), asked(t, clustertest.Connect(t, shop.URL), "SELECT count(*)::text FROM since")
-	doomed := h.start(r.at)
-	last = h.asks(t, state, words, last)
-	h.until("the replica is killed at "+r.at, func() bool { return !doomed.lives() })
-	heir := h.start("")
-	ended := h.ends(t, state, last)
-	now := asked(t, clustertest.Connect(t, shop.URL), "SELECT coalesce((SELECT count(*)::text FROM since), '0')")
+	before, rows := countBackups(t, shop), queryText(t, clustertest.Connect(t, shop.URL), "SELECT count(*)::text FROM since")
+	crashing := h.startReplica(r.at)
+	last = h.requestChange(t, state, words, last)
+	h.waitUntil("the replica is killed at "+r.at, func() bool { return !crashing.isRunning() })
+	successor := h.startReplica("")
+	ended := h.waitForEnd(t, state, last)
+	now := queryText(t, clustertest.Connect(t, shop.URL), "SELECT coalesce((SELECT count(*)::text FROM since), '0')")
 	switch {
-	case r.over && (ended == "succeeded") != (now != rows), ended != "succeeded" && ended != "failed":
-		t.Errorf("killed at %s: the restore %s, and there were %s rows, and are %s", r.at, ended, rows, now)
-	case !r.over && (ended == "succeeded") != (manifests(t, shop) == before+1):
-		t.Errorf("killed at %s: the backup %s, and there were %d, and are %d", r.at, ended, before, manifests(t, shop))
+	case r.isRestore && (ended == "succeeded") != (now != rows), ended != "succeeded" && ended != "failed":
+		t.Errorf("killed at %s: restore %s with %s rows before and %s after, want a state that matches the rows",
+			r.at, ended, rows, now)
+	case !r.isRestore && (ended == "succeeded") != (countBackups(t, shop) == before+1):
+		t.Errorf("killed at %s: backup %s with %d backups before and %d after, want a state that matches the store",
+			r.at, ended, before, countBackups(t, shop))
 	}
-	last = h.asks(t, state, "backup now shop", last)
-	if again := h.ends(t, state, last); again != "succeeded" {
-		t.Errorf("killed at %s: the next backup %s", r.at, again)
+	last = h.requestChange(t, state, "backup now shop", last)
+	if again := h.waitForEnd(t, state, last); again != "succeeded" {
+		t.Errorf("killed at %s: state of the next backup = %s, want succeeded", r.at, again)
 	}
-	if scratch := asked(t, clustertest.Connect(t, h.world.databases.Server.URL("postgres")), "SELECT count(*)::text FROM pg_database WHERE datname LIKE 'dbbot\\_scratch%'"); scratch != "0" {
-		t.Errorf("killed at %s: %s scratch databases are left", r.at, scratch)
+	if scratch := queryText(t, clustertest.Connect(t, h.world.databases.Server.URL("postgres")), "SELECT count(*)::text FROM pg_database WHERE datname LIKE 'dbbot\\_scratch%'"); scratch != "0" {
+		t.Errorf("killed at %s: %s scratch databases are left, want 0", r.at, scratch)
 	}
-	heir.stop()
-	t.Logf("killed at %-16s over %-5v: it %s", r.at, r.over, ended)
+	successor.stop()
+	t.Logf("killed at %-16s over %-5v: it %s", r.at, r.isRestore, ended)
 }
 
-// manifests returns the number of complete backups in a store. It fails the test if other files are there.
-func manifests(t *testing.T, shop programtest.Shop) int {
+// countBackups returns the number of complete backups in a store. It fails the test if other files are there.
+func countBackups(t *testing.T, shop programtest.Shop) int {
 	t.Helper()
 	whole, err := filepath.Glob(filepath.Join(shop.Store, "shop", "*", "manifest.json"))
 	if err != nil {

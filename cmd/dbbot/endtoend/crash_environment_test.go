@@ -31,25 +31,25 @@ type crashEnvironment struct {
 	log   *programtest.LockedBuffer
 	steps string
 
-	witness *programtest.LockedBuffer // the log of the PostgreSQL server
-	killed  atomic.Int64              // the time of the last kill, in nanoseconds since 1970
+	serverLog *programtest.LockedBuffer // the log of the PostgreSQL server
+	killed    atomic.Int64              // the time of the last kill, in nanoseconds since 1970
 }
 
-// witnessed starts a server that logs every statement.
-func witnessed(t *testing.T, into io.Writer) *privateserver.Cluster {
+// startLoggingServer starts a server that logs every statement.
+func startLoggingServer(t *testing.T, into io.Writer) *privateserver.Cluster {
 	t.Helper()
 	return clustertest.StartWithLog(t, map[string]string{"log_statement": "all", "shared_preload_libraries": "pg_stat_statements"}, into)
 }
 
-func newEnvironment(t *testing.T) *crashEnvironment {
+func newCrashEnvironment(t *testing.T) *crashEnvironment {
 	t.Helper()
 	witness := &programtest.LockedBuffer{}
-	w, space := emptyWorld(t, programtest.CreateDatabases(t, witnessed(t, witness)))
+	w, space := emptyWorld(t, programtest.CreateDatabases(t, startLoggingServer(t, witness)))
 	file, err := filepath.Abs("testdata/crash.yml")
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &crashEnvironment{t: t, world: w, space: space, file: file, witness: witness, log: w.log, steps: filepath.Join(t.TempDir(), "steps")}
+	return &crashEnvironment{t: t, world: w, space: space, file: file, serverLog: witness, log: w.log, steps: filepath.Join(t.TempDir(), "steps")}
 }
 
 // replica is a process of dbbot.
@@ -58,8 +58,8 @@ type replica struct {
 	ended   chan struct{}
 }
 
-// start starts a replica that kills itself at a step, or never if crash is empty.
-func (h *crashEnvironment) start(crash string) *replica {
+// startReplica starts a replica that kills itself at a step, or never if crash is empty.
+func (h *crashEnvironment) startReplica(crash string) *replica {
 	h.t.Helper()
 	before := h.sockets()
 	r := &replica{process: exec.Command(os.Args[0], "serve", "--config", h.file), ended: make(chan struct{})}
@@ -78,13 +78,13 @@ func (h *crashEnvironment) start(crash string) *replica {
 	}
 	go func() { _ = r.process.Wait(); close(r.ended) }() // the tests check how the process ended
 	h.t.Cleanup(r.kill)
-	h.until("a replica is connected", func() bool {
+	h.waitUntil("a replica is connected", func() bool {
 		for id := range h.sockets() {
 			if !before[id] { // connections of a killed process may still be open for a while
 				return true
 			}
 		}
-		return !r.lives()
+		return !r.isRunning()
 	})
 	return r
 }
@@ -97,7 +97,7 @@ func (h *crashEnvironment) sockets() map[string]bool {
 	return ids
 }
 
-func (r *replica) lives() bool {
+func (r *replica) isRunning() bool {
 	select {
 	case <-r.ended:
 		return false
@@ -118,30 +118,30 @@ func (r *replica) stop() {
 	<-r.ended
 }
 
-// until waits until a condition is true that depends on other processes. While replicas are killed, dbbot cannot keep its
+// waitUntil waits until a condition is true that depends on other processes. While replicas are killed, dbbot cannot keep its
 // usual time limits.
-func (h *crashEnvironment) until(what string, is func() bool) {
+func (h *crashEnvironment) waitUntil(what string, is func() bool) {
 	h.t.Helper()
 	for begun := time.Now(); !is(); {
 		last := time.Unix(0, h.killed.Load())
-		if h.t.Context().Err() != nil || time.Since(begun) > truth && time.Since(last) > truth {
-			h.t.Fatalf("%s: not within %v; the replicas' log ends with:\n%s", what, truth, tail(h.log.String(), 60))
+		if h.t.Context().Err() != nil || time.Since(begun) > recoveryTimeout && time.Since(last) > recoveryTimeout {
+			h.t.Fatalf("%s: not within %v; the replicas' log ends with:\n%s", what, recoveryTimeout, lastLines(h.log.String(), 60))
 		}
 		ops.Sleep(h.t.Context(), 5*time.Millisecond)
 	}
 }
 
-// truth is how long a request may take to reach its true state after a replica has started. dbbot promises thirty seconds;
+// recoveryTimeout is how long a request may take to reach its true state after a replica has started. dbbot promises thirty seconds;
 // the rest is for machines that are busy with other tests.
-const truth = 2 * time.Minute
+const recoveryTimeout = 2 * time.Minute
 
-func tail(text string, lines int) string {
+func lastLines(text string, lines int) string {
 	all := strings.Split(text, "\n")
 	return strings.Join(all[max(0, len(all)-lines):], "\n")
 }
 
-// reached returns the steps that the replicas have reached so far, each once, in the order of their first time.
-func (h *crashEnvironment) reached() (steps []string) {
+// listReachedSteps returns the steps that the replicas have reached so far, each once, in the order of their first time.
+func (h *crashEnvironment) listReachedSteps() (steps []string) {
 	h.t.Helper()
 	file, err := os.Open(h.steps)
 	if errors.Is(err, fs.ErrNotExist) {

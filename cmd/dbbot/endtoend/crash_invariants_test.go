@@ -13,23 +13,23 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// violations checks, while no replica runs, everything that must be true after any kill: dbbot's own tables, the server's
+// findViolations checks, while no replica runs, everything that must be true after any kill: dbbot's own tables, the server's
 // log, which dbbot cannot change, the messages in the workspace, and leftovers.
-func (h *crashEnvironment) violations(t *testing.T, state *pgx.Conn) (found []string) {
+func (h *crashEnvironment) findViolations(t *testing.T, state *pgx.Conn) (found []string) {
 	t.Helper()
-	found = append(found, rows(t, state, "still open: ", `
+	found = append(found, queryProblems(t, state, "still open: ", `
 		SELECT format('#%s is %s', id, state) FROM dbbot.requests WHERE state IN ('pending', 'approved', 'running')`)...)
-	found = append(found, rows(t, state, "ran without consent: ", `
+	found = append(found, queryProblems(t, state, "ran without approval: ", `
 		SELECT format('#%s', r.id) FROM dbbot.requests r
 		WHERE started IS NOT NULL AND (
 			SELECT count(DISTINCT v.member) FROM dbbot.votes v
 			WHERE v.request = r.id AND agree AND v.member IN ('U0LEE', 'U0MIA') AND v.member <> r.requester_user) < 1`)...)
-	found = append(found, rows(t, state, "started more than once: ", `
+	found = append(found, queryProblems(t, state, "started more than once: ", `
 		SELECT format('#%s, %s times', request, count(*)) FROM dbbot.audit WHERE event = 'started' GROUP BY request HAVING count(*) > 1`)...)
-	found = append(found, h.ranTwice(t)...)
-	found = append(found, h.untrue(t, state)...)
-	found = append(found, h.wrongCards(t, state)...)
-	found = append(found, h.leftBehind(t)...)
+	found = append(found, h.findRepeatedSignals(t)...)
+	found = append(found, h.findFalseSuccesses(t, state)...)
+	found = append(found, h.findWrongCards(t, state)...)
+	found = append(found, h.findLeftovers(t)...)
 	var out, errs strings.Builder
 	if code := programtest.Program.Run(context.WithoutCancel(t.Context()), []string{"audit", "verify", "--config", h.file}, h.world.env, &out, &errs); code != 0 {
 		found = append(found, fmt.Sprintf("the audit does not verify (%d): %s%s", code, &out, &errs))
@@ -37,7 +37,7 @@ func (h *crashEnvironment) violations(t *testing.T, state *pgx.Conn) (found []st
 	return found
 }
 
-func rows(t *testing.T, conn *pgx.Conn, what, sql string) (found []string) {
+func queryProblems(t *testing.T, conn *pgx.Conn, what, sql string) (found []string) {
 	t.Helper()
 	answer, err := conn.Query(t.Context(), sql)
 	if err != nil {
@@ -53,15 +53,15 @@ func rows(t *testing.T, conn *pgx.Conn, what, sql string) (found []string) {
 	return found
 }
 
-// signalled matches the parameters of a signal in the server's log (ops/postgres, signal.sql): the pid and the action.
-var signalled = regexp.MustCompile(`DETAIL:  .*\$1 = '(\d+)'.*\$6 = 'terminate'`)
+// signalLogPattern matches the parameters of a signal in the server's log (ops/postgres, signal.sql): the pid and the action.
+var signalLogPattern = regexp.MustCompile(`DETAIL:  .*\$1 = '(\d+)'.*\$6 = 'terminate'`)
 
-// ranTwice returns sessions that were signalled twice according to the server's log.
-func (h *crashEnvironment) ranTwice(t *testing.T) (found []string) {
+// findRepeatedSignals returns sessions that were signalled twice according to the server's log.
+func (h *crashEnvironment) findRepeatedSignals(t *testing.T) (found []string) {
 	t.Helper()
 	times := map[string]int{}
-	for line := range strings.Lines(h.witness.String()) {
-		if call := signalled.FindStringSubmatch(line); call != nil {
+	for line := range strings.Lines(h.serverLog.String()) {
+		if call := signalLogPattern.FindStringSubmatch(line); call != nil {
 			times[call[1]]++
 		}
 	}
@@ -71,22 +71,22 @@ func (h *crashEnvironment) ranTwice(t *testing.T) (found []string) {
 		}
 	}
 	if len(times) == 0 {
-		found = append(found, "the server's log tells of no signal at all: the witness does not see")
+		found = append(found, "the server's log has no signal, so this check cannot work")
 	}
 	return found
 }
 
-// untrue compares the results of requests with their target sessions. If a request succeeded, its session must be gone.
-func (h *crashEnvironment) untrue(t *testing.T, state *pgx.Conn) (found []string) {
+// findFalseSuccesses compares the results of requests with their target sessions. If a request succeeded, its session must be gone.
+func (h *crashEnvironment) findFalseSuccesses(t *testing.T, state *pgx.Conn) (found []string) {
 	t.Helper()
-	return rows(t, state, "said to have succeeded, and is still there: ", `
+	return queryProblems(t, state, "succeeded, but its session exists: ", `
 		SELECT format('#%s', id) FROM dbbot.requests
 		WHERE state = 'succeeded' AND EXISTS (
 			SELECT FROM pg_stat_activity WHERE pid = (words::jsonb -> 'args' ->> 'pid')::int AND backend_start < requests.started)`)
 }
 
-// wrongCards checks that every request has one card. The card must show the result, and may only have a button to ask again.
-func (h *crashEnvironment) wrongCards(t *testing.T, state *pgx.Conn) (found []string) {
+// findWrongCards checks that every request has one card. The card must show the result, and may only have a button to ask again.
+func (h *crashEnvironment) findWrongCards(t *testing.T, state *pgx.Conn) (found []string) {
 	t.Helper()
 	answer, err := state.Query(t.Context(), "SELECT id, state FROM dbbot.requests")
 	if err != nil {
@@ -101,20 +101,20 @@ func (h *crashEnvironment) wrongCards(t *testing.T, state *pgx.Conn) (found []st
 		t.Fatal(err)
 	}
 	for _, r := range all {
-		cards := h.cards(r.ID)
+		cards := h.listCards(r.ID)
 		if len(cards) != 1 {
 			found = append(found, fmt.Sprintf("#%d has %d cards", r.ID, len(cards)))
 			continue
 		}
-		if !strings.Contains(cards[0].Text, r.State) || decidable(string(cards[0].Blocks)) {
+		if !strings.Contains(cards[0].Text, r.State) || hasDecisionButton(string(cards[0].Blocks)) {
 			found = append(found, fmt.Sprintf("the card of #%d, which is %s, says: %s", r.ID, r.State, cards[0].Text))
 		}
 	}
 	return found
 }
 
-// leftBehind returns sessions and locks of dbbot that are still on the server after every replica has stopped.
-func (h *crashEnvironment) leftBehind(t *testing.T) (found []string) {
+// findLeftovers returns sessions and locks of dbbot that are still on the server after every replica has stopped.
+func (h *crashEnvironment) findLeftovers(t *testing.T) (found []string) {
 	t.Helper()
 	conn, err := pgx.Connect(t.Context(), h.world.databases.Server.URL("postgres"))
 	if err != nil {
@@ -124,6 +124,6 @@ func (h *crashEnvironment) leftBehind(t *testing.T) (found []string) {
 	const sql = `
 		SELECT format('session %s of %s', pid, application_name) FROM pg_stat_activity WHERE application_name LIKE 'dbbot%'
 		UNION ALL SELECT format('advisory lock %s/%s of session %s', classid, objid, pid) FROM pg_locks WHERE locktype = 'advisory'`
-	h.until("sessions of dead replicas end", func() bool { return len(rows(t, conn, "", sql)) == 0 })
-	return rows(t, conn, "left behind: ", sql)
+	h.waitUntil("sessions of dead replicas end", func() bool { return len(queryProblems(t, conn, "", sql)) == 0 })
+	return queryProblems(t, conn, "left behind: ", sql)
 }

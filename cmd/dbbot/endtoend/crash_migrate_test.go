@@ -1,6 +1,7 @@
 package endtoend
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -58,12 +59,12 @@ var crashFiles = map[string]string{
 	"3_last":   "CREATE TABLE lasts (id int);",
 }
 
-// whatStands returns one letter for each existing object that the files create.
-const whatStands = `SELECT concat((SELECT 'l' WHERE to_regclass('labels') IS NOT NULL), (SELECT 's' WHERE to_regclass('shelves') IS NOT NULL), (SELECT 'r' WHERE to_regclass('racks') IS NOT NULL),
+// existingObjectsSQL returns one letter for each existing object that the files create.
+const existingObjectsSQL = `SELECT concat((SELECT 'l' WHERE to_regclass('labels') IS NOT NULL), (SELECT 's' WHERE to_regclass('shelves') IS NOT NULL), (SELECT 'r' WHERE to_regclass('racks') IS NOT NULL),
 	(SELECT 'i' FROM pg_index WHERE indexrelid = to_regclass('labels_id') AND indisvalid), (SELECT 'b' WHERE to_regclass('bins') IS NOT NULL), (SELECT 'L' WHERE to_regclass('lasts') IS NOT NULL))`
 
-// truths are the allowed texts of status for each combination of existing objects.
-var truths = map[string]string{
+// allowedStatuses are the allowed texts of status for each combination of existing objects.
+var allowedStatuses = map[string]string{
 	"":       `^Nothing applied yet \(.*\): 0 applied, 3 pending\.$`,
 	"ls":     `: 1 applied, 2 pending\.$|: 1 applied, 1 pending\. It failed in its first statement. To run it again$`,
 	"lsr":    `: 1 applied, 1 pending\. The first of its 3 statements was applied. To run the rest$`,
@@ -72,32 +73,32 @@ var truths = map[string]string{
 	"lsribL": `: 3 applied, 0 pending\.$`,
 }
 
-// TestCrashInMigrations kills the only replica at each step of a migration. Afterwards, status shows what exists, the
+// TestCrashDuringMigrationLeavesTrueStatusAndCanBeResumed kills the only replica at each step of a migration. Afterwards, status shows what exists, the
 // request claims no more than that, nothing is left behind, and the migration can be completed.
-func TestCrashInMigrations(t *testing.T) {
+func TestCrashDuringMigrationLeavesTrueStatusAndCanBeResumed(t *testing.T) {
 	t.Parallel()
-	migrationCrashes := slices.DeleteFunc(slices.Clone(migrationCrashes), func(w crashCase) bool { return !w.always && !everyStep() })
-	for n := range min(environments, len(migrationCrashes)) {
+	migrationCrashes := slices.DeleteFunc(slices.Clone(migrationCrashes), func(w crashCase) bool { return !w.always && !wantsEveryStep() })
+	for n := range min(environmentCount, len(migrationCrashes)) {
 		t.Run(fmt.Sprintf("environment %d", n+1), func(t *testing.T) {
 			t.Parallel()
 			var here []crashCase
-			for i := n; i < len(migrationCrashes); i += environments {
+			for i := n; i < len(migrationCrashes); i += environmentCount {
 				here = append(here, migrationCrashes[i])
 			}
-			h := newEnvironment(t)
-			h.settle(t, here)
+			h := newCrashEnvironment(t)
+			h.createCaseDatabases(t, here)
 			for _, w := range here {
-				h.crash(t, w)
+				h.crashDuringMigration(t, w)
 			}
-			for _, left := range h.leftBehind(t) {
+			for _, left := range h.findLeftovers(t) {
 				t.Error(left)
 			}
 		})
 	}
 }
 
-// settle creates the databases, the folders and their configuration.
-func (h *crashEnvironment) settle(t *testing.T, here []crashCase) {
+// createCaseDatabases creates the databases, the folders and their configuration.
+func (h *crashEnvironment) createCaseDatabases(t *testing.T, here []crashCase) {
 	t.Helper()
 	cfg, err := os.ReadFile("testdata/crash_migrate.yml")
 	if err != nil {
@@ -120,53 +121,54 @@ func (h *crashEnvironment) settle(t *testing.T, here []crashCase) {
 	}
 }
 
-func (h *crashEnvironment) crash(t *testing.T, w crashCase) {
+func (h *crashEnvironment) crashDuringMigration(t *testing.T, w crashCase) {
 	t.Helper()
-	state, shop := h.look(t), clustertest.Connect(t, w.shop.URL)
-	doomed := h.start(w.at)
-	first := h.migrates(t, state, w, 0)
-	h.until("the replica is killed at "+w.at, func() bool { return !doomed.lives() })
-	heir := h.start("")
-	ended := h.ends(t, state, first)
-	stands := asked(t, shop, whatStands)
-	said := h.statusOf(t, w)
-	if want, known := truths[stands]; !known || !regexp.MustCompile(want).MatchString(said) {
-		t.Errorf("%s: %q stands, and status says: %s", w.name(), stands, said)
+	state, shop := h.connectToState(t), clustertest.Connect(t, w.shop.URL)
+	crashing := h.startReplica(w.at)
+	first := h.requestMigration(t, state, w, 0)
+	h.waitUntil("the replica is killed at "+w.at, func() bool { return !crashing.isRunning() })
+	successor := h.startReplica("")
+	ended := h.waitForEnd(t, state, first)
+	existing := queryText(t, shop, existingObjectsSQL)
+	text := h.readMigrationStatus(t, w)
+	if want, known := allowedStatuses[existing]; !known || !regexp.MustCompile(want).MatchString(text) {
+		t.Errorf("%s: objects %q exist, status = %s, want %s", w.name(), existing, text, want)
 	}
-	if want := map[string]string{"": "failed", "lsribL": "succeeded"}[stands]; ended != want && (want != "" || ended != "interrupted") {
-		t.Errorf("%s: %q stands, and the request %s", w.name(), stands, ended)
+	if want := map[string]string{"": "failed", "lsribL": "succeeded"}[existing]; ended != want && (want != "" || ended != "interrupted") {
+		t.Errorf("%s: objects %q exist, state = %s, want %s", w.name(), existing, ended, cmp.Or(want, "interrupted"))
 	}
-	if stands != "lsribL" {
-		if again := h.ends(t, state, h.migrates(t, state, w, first)); again != "succeeded" {
-			t.Errorf("%s: brought to its end, it %s: %s", w.name(), again, tail(h.log.String(), 5))
+	if existing != "lsribL" {
+		if again := h.waitForEnd(t, state, h.requestMigration(t, state, w, first)); again != "succeeded" {
+			t.Errorf("%s: state of the resumed migration = %s, want succeeded: %s",
+				w.name(), again, lastLines(h.log.String(), 5))
 		}
 	}
-	if all, said := asked(t, shop, whatStands), h.statusOf(t, w); all != "lsribL" || !strings.HasSuffix(said, ": 3 applied, 0 pending.") {
-		t.Errorf("%s: in the end %q stands, and status says: %s", w.name(), all, said)
+	if all, text := queryText(t, shop, existingObjectsSQL), h.readMigrationStatus(t, w); all != "lsribL" || !strings.HasSuffix(text, ": 3 applied, 0 pending.") {
+		t.Errorf("%s: objects %q exist, status = %s, want all 3 migrations applied", w.name(), all, text)
 	}
-	heir.stop()
-	t.Logf("killed at %-20s of %-14s the request %-11s stands: %s", w.at, w.tool, ended, stands)
+	successor.stop()
+	t.Logf("killed at %-20s of %-14s the request %-11s stands: %s", w.at, w.tool, ended, existing)
 }
 
-func (h *crashEnvironment) migrates(t *testing.T, state *pgx.Conn, w crashCase, behind int64) (id int64) {
+func (h *crashEnvironment) requestMigration(t *testing.T, state *pgx.Conn, w crashCase, afterID int64) (id int64) {
 	t.Helper()
-	return h.asks(t, state, "migrate up "+w.name(), behind)
+	return h.requestChange(t, state, "migrate up "+w.name(), afterID)
 }
 
-// asks types a command until there is a request with an id higher than behind, and returns that id.
-func (h *crashEnvironment) asks(t *testing.T, state *pgx.Conn, words string, behind int64) (id int64) {
+// requestChange types a command until there is a request with an id higher than afterID, and returns that id.
+func (h *crashEnvironment) requestChange(t *testing.T, state *pgx.Conn, words string, afterID int64) (id int64) {
 	t.Helper()
 	database := words[strings.LastIndex(words, " ")+1:]
 	found := func() bool {
-		return state.QueryRow(t.Context(), "SELECT id FROM dbbot.requests WHERE database = $1 AND id > $2", database, behind).Scan(&id) == nil
+		return state.QueryRow(t.Context(), "SELECT id FROM dbbot.requests WHERE database = $1 AND id > $2", database, afterID).Scan(&id) == nil
 	}
-	h.until("a request to "+words, func() bool {
+	h.waitUntil("a request to "+words, func() bool {
 		if found() {
 			return true
 		}
-		ctx, cancel := context.WithTimeout(t.Context(), truth)
+		ctx, cancel := context.WithTimeout(t.Context(), recoveryTimeout)
 		defer cancel()
-		_, _ = h.space.Slash(ctx, "U0ANA", where, "/db "+words) // the state database shows the result
+		_, _ = h.space.Slash(ctx, "U0ANA", ordersChannel, "/db "+words) // the state database shows the result
 		for range 200 {
 			if found() {
 				return true
@@ -178,34 +180,34 @@ func (h *crashEnvironment) asks(t *testing.T, state *pgx.Conn, words string, beh
 	return id
 }
 
-func (h *crashEnvironment) ends(t *testing.T, state *pgx.Conn, id int64) (ended string) {
+func (h *crashEnvironment) waitForEnd(t *testing.T, state *pgx.Conn, id int64) (ended string) {
 	t.Helper()
-	h.until(fmt.Sprintf("request %d is over", id), func() bool {
+	h.waitUntil(fmt.Sprintf("request %d is over", id), func() bool {
 		err := state.QueryRow(t.Context(), "SELECT state FROM dbbot.requests WHERE id = $1", id).Scan(&ended)
-		return err == nil && over.MatchString(ended)
+		return err == nil && finalStatePattern.MatchString(ended)
 	})
 	return ended
 }
 
-// statusOf returns the progress and the interrupted migration from `dbbot ask status`.
-func (h *crashEnvironment) statusOf(t *testing.T, w crashCase) string {
+// readMigrationStatus returns the progress and the interrupted migration from `dbbot ask status`.
+func (h *crashEnvironment) readMigrationStatus(t *testing.T, w crashCase) string {
 	t.Helper()
 	var out, errs strings.Builder
 	if code := programtest.Program.Run(context.WithoutCancel(t.Context()), []string{"ask", "--config", h.file, "migrate status " + w.name()}, h.world.env, &out, &errs); code == 2 {
-		t.Fatalf("%d: %s%s", code, &out, &errs)
+		t.Fatalf("migrate status: exit %d, want 0 or 1: %s%s", code, &out, &errs)
 	}
-	var said []string
+	var text []string
 	for line := range strings.Lines(out.String()) {
 		if line = strings.TrimSpace(line); strings.Contains(line, " applied, ") {
-			said = append(said, line)
+			text = append(text, line)
 		} else if before, _, goesOn := strings.Cut(line, ": /db migrate up 1 "); goesOn {
-			said = append(said, before)
+			text = append(text, before)
 		}
 	}
-	return strings.Join(said, " ")
+	return strings.Join(text, " ")
 }
 
-func asked(t *testing.T, conn *pgx.Conn, sql string) (text string) {
+func queryText(t *testing.T, conn *pgx.Conn, sql string) (text string) {
 	t.Helper()
 	if err := conn.QueryRow(t.Context(), sql).Scan(&text); err != nil {
 		t.Fatal(err)

@@ -33,13 +33,13 @@ databases:
 `
 
 // The only replica is killed when the copy for a rehearsal is complete. The next one removes it at its start.
-func TestCrashInRehearsalsOnRows(t *testing.T) {
+func TestCrashDuringRehearsalLeavesCopyThatNextReplicaRemoves(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	for name, provider := range map[string]string{"from a backup": "", "on a branch": "neon://shop/main"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			h := newEnvironment(t)
+			h := newCrashEnvironment(t)
 			shop, copies := programtest.NewShop(t, h.world.databases), clustertest.Start(t, nil).URL("postgres")
 			neon := h.world.Neon
 			h.file = filepath.Join(t.TempDir(), "dbbot.yml")
@@ -47,24 +47,24 @@ func TestCrashInRehearsalsOnRows(t *testing.T) {
 			if err := os.WriteFile(h.file, text, 0o600); err != nil {
 				t.Fatal(err)
 			}
-			state, copiesConn, branches := h.look(t), clustertest.Connect(t, copies), neon.BranchNames()
+			state, copiesConn, branches := h.connectToState(t), clustertest.Connect(t, copies), neon.BranchNames()
 			hasCopy := func() bool {
-				databases := asked(t, copiesConn, `SELECT count(*)::text FROM pg_database WHERE datname ~ '^dbbot_scratch_[a-z0-9]{10}$'`)
+				databases := queryText(t, copiesConn, `SELECT count(*)::text FROM pg_database WHERE datname ~ '^dbbot_scratch_[a-z0-9]{10}$'`)
 				return databases != "0" || !slices.Equal(neon.BranchNames(), branches)
 			}
-			doomed := h.start("copied")
-			last := h.asks(t, state, "backup now shop", 0)
-			if ended := h.ends(t, state, last); ended != "succeeded" {
-				t.Fatalf("the backup %s", ended)
+			crashing := h.startReplica("copied")
+			last := h.requestChange(t, state, "backup now shop", 0)
+			if ended := h.waitForEnd(t, state, last); ended != "succeeded" {
+				t.Fatalf("state of the backup = %s, want succeeded", ended)
 			}
-			h.asks(t, state, "migrate up 1 shop", last)
-			h.until("the replica is killed", func() bool { return !doomed.lives() })
-			if left := h.leftBehind(t); len(left) > 0 || !hasCopy() {
-				t.Fatalf("a killed process leaves its copy, and nothing else: %q", left)
+			h.requestChange(t, state, "migrate up 1 shop", last)
+			h.waitUntil("the replica is killed", func() bool { return !crashing.isRunning() })
+			if left := h.findLeftovers(t); len(left) > 0 || !hasCopy() {
+				t.Fatalf("leftovers = %q, want only the copy", left)
 			}
-			heir := h.start("")
-			h.until("the copy is removed", func() bool { return !hasCopy() })
-			heir.stop()
+			successor := h.startReplica("")
+			h.waitUntil("the copy is removed", func() bool { return !hasCopy() })
+			successor.stop()
 		})
 	}
 }

@@ -17,10 +17,10 @@ import (
 // releaseCrashes are the steps before and after the call that releases a build at Vercel.
 var releaseCrashes = []string{"releasing", "released"}
 
-// TestCrashInReleases kills the only replica while a build goes live that waited for its migration. Visitors must never get
+// TestCrashDuringReleaseNeverPublishesBuildBeforeMigration kills the only replica while a build goes live that waited for its migration. Visitors must never get
 // a build before its migrations, or an older one again. The channel must have a button as long as the build waits, and the
 // build must go live in the end.
-func TestCrashInReleases(t *testing.T) {
+func TestCrashDuringReleaseNeverPublishesBuildBeforeMigration(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	databases := programtest.TakeDatabases(t)
@@ -30,7 +30,7 @@ func TestCrashInReleases(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	h := &crashEnvironment{t: t, world: w, space: space, file: file, witness: &programtest.LockedBuffer{}, log: w.log, steps: filepath.Join(t.TempDir(), "steps")}
+	h := &crashEnvironment{t: t, world: w, space: space, file: file, serverLog: &programtest.LockedBuffer{}, log: w.log, steps: filepath.Join(t.TempDir(), "steps")}
 	for _, later := range []string{"000004", "000005", "000006"} {
 		files, _ := filepath.Glob(filepath.Join(w.shop.Dir, later+"*")) // Glob only fails for an invalid pattern
 		for _, file := range files {
@@ -48,7 +48,7 @@ func TestCrashInReleases(t *testing.T) {
 	}
 	c := &conversation{t: t, world: w}
 	for n, step := range releaseCrashes {
-		if n > 0 && !everyStep() {
+		if n > 0 && !wantsEveryStep() {
 			break
 		}
 		version := 4 + n
@@ -58,13 +58,13 @@ func TestCrashInReleases(t *testing.T) {
 		late.ID, late.Created, late.ReadyAt = live.ID+"_late", time.Now(), time.Time{}
 		next.Created = late.Created.Add(time.Millisecond)
 		w.Vercel.Deploy(late, next)
-		doomed := h.start(step)
-		c.minuteBegins()
+		crashing := h.startReplica(step)
+		c.runSchedulerTick()
 		if got := w.Vercel.Live().SHA; got != live.SHA {
-			t.Fatalf("%s: visitors have %s before its migration", step, got)
+			t.Fatalf("%s: live commit before the migration = %s, want %s", step, got, live.SHA)
 		}
-		h.until("the channel says what to press", func() bool {
-			for _, m := range space.Messages(where, "") {
+		h.waitUntil("the channel says what to press", func() bool {
+			for _, m := range space.Messages(ordersChannel, "") {
 				if strings.Contains(m.Text, "A shelf for "+step) && strings.Contains(string(m.Blocks), "Request it") {
 					return true
 				}
@@ -76,20 +76,20 @@ func TestCrashInReleases(t *testing.T) {
 			clustertest.Exec(t, w.state, "UPDATE dbbot.schedules SET last = '-infinity' WHERE key = 'tick'", "NOTIFY dbbot_work, 'tick 0'")
 			for range 20 {
 				if got := w.Vercel.Live().SHA; got != live.SHA && got != next.SHA {
-					t.Errorf("%s: visitors have %s", step, got)
+					t.Errorf("%s: live commit = %s, want %s or %s", step, got, live.SHA, next.SHA)
 				}
 				ops.Sleep(t.Context(), 100*time.Millisecond)
 			}
 		}
-		h.until("the replica is killed at "+step, func() bool { minute(); return !doomed.lives() })
-		heir := h.start("")
-		h.until("the build is live", func() bool { minute(); return w.Vercel.Live().SHA == next.SHA })
+		h.waitUntil("the replica is killed at "+step, func() bool { minute(); return !crashing.isRunning() })
+		successor := h.startReplica("")
+		h.waitUntil("the build is live", func() bool { minute(); return w.Vercel.Live().SHA == next.SHA })
 		w.Vercel.FinishBuild(late.ID, time.Now())
 		minute()
 		if got := w.Vercel.Live().SHA; got != next.SHA {
-			t.Errorf("%s: the older %s took the place of %s", step, got, next.SHA)
+			t.Errorf("%s: live commit after an older build has finished = %s, want %s", step, got, next.SHA)
 		}
-		heir.stop()
+		successor.stop()
 		live = next
 	}
 }

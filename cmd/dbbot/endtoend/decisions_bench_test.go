@@ -15,19 +15,19 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// BenchmarkDecisions measures clicks that approve a request, on two replicas that share one PostgreSQL with every commit on
+// BenchmarkApprovalsOnTwoReplicas measures clicks that approve a request, on two replicas that share one PostgreSQL with every commit on
 // disk. Each click stores an inbox entry, the vote, the state transition, a message, the card and a signed audit entry, and
 // notifies all replicas.
-func BenchmarkDecisions(b *testing.B) {
+func BenchmarkApprovalsOnTwoReplicas(b *testing.B) {
 	url := clustertest.Start(b, map[string]string{"fsync": "on"}).URL("postgres")
-	replicas := []*statedb.Store{replicaOf(b, url), replicaOf(b, url)}
+	replicas := []*statedb.Store{openReplicaStore(b, url), openReplicaStore(b, url)}
 	for _, clickers := range []int{1, 16} {
-		b.Run(fmt.Sprintf("clickers=%d", clickers), func(b *testing.B) { decide(b, replicas, clickers) })
+		b.Run(fmt.Sprintf("clickers=%d", clickers), func(b *testing.B) { benchmarkApprovals(b, replicas, clickers) })
 	}
 }
 
-// replicaOf opens a store like serve, but without a queue that runs approved requests.
-func replicaOf(b *testing.B, url string) *statedb.Store {
+// openReplicaStore opens a store like serve, but without a queue that runs approved requests.
+func openReplicaStore(b *testing.B, url string) *statedb.Store {
 	b.Helper()
 	key, err := audit.NewKey(ops.Secret(strings.Repeat("only for tests. ", 4)))
 	if err != nil {
@@ -48,13 +48,13 @@ func replicaOf(b *testing.B, url string) *statedb.Store {
 
 var (
 	benchSeries atomic.Int64 // makes each draft unique
-	lead        = approval.Voter{ID: ops.PersonID{Team: "T0DEMO", User: "U0LEE"}, Name: "Lee", IsEntitled: true}
+	leadVoter   = approval.Voter{ID: ops.PersonID{Team: "T0DEMO", User: "U0LEE"}, Name: "Lee", IsEntitled: true}
 )
 
-func decide(b *testing.B, replicas []*statedb.Store, clickers int) {
+func benchmarkApprovals(b *testing.B, replicas []*statedb.Store, clickers int) {
 	cards := make([]statedb.Message, b.N)
 	for i := range cards {
-		cards[i] = postedCard(b, replicas[0])
+		cards[i] = createPostedCard(b, replicas[0])
 	}
 	var next atomic.Int64
 	var all sync.WaitGroup
@@ -64,13 +64,13 @@ func decide(b *testing.B, replicas []*statedb.Store, clickers int) {
 			for i := next.Add(1); int(i) <= b.N; i = next.Add(1) {
 				card := cards[i-1]
 				press := approval.ButtonPress{
-					IdempotencyKey: card.ButtonToken, Token: card.ButtonToken, Who: lead.ID, PersonName: lead.Name, Button: "Approve", Channel: card.Channel, MessageTimestamp: card.Timestamp,
+					IdempotencyKey: card.ButtonToken, Token: card.ButtonToken, Who: leadVoter.ID, PersonName: leadVoter.Name, Button: "Approve", Channel: card.Channel, MessageTimestamp: card.Timestamp,
 				}
 				r, err := replicas[n%len(replicas)].HandleRequestButton(b.Context(), press, func(r approval.Request, now time.Time) (approval.Transition, error) {
-					return r.Approve(lead, now)
+					return r.Approve(leadVoter, now)
 				})
 				if err != nil || r.State != approval.Approved {
-					b.Errorf("%s, %v", r.State, err)
+					b.Errorf("state = %s, %v, want approved", r.State, err)
 				}
 			}
 		})
@@ -79,8 +79,8 @@ func decide(b *testing.B, replicas []*statedb.Store, clickers int) {
 	b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "decisions/s")
 }
 
-// postedCard creates a request and marks its card as posted.
-func postedCard(b *testing.B, s *statedb.Store) statedb.Message {
+// createPostedCard creates a request and marks its card as posted.
+func createPostedCard(b *testing.B, s *statedb.Store) statedb.Message {
 	b.Helper()
 	n := benchSeries.Add(1)
 	server, plan := approval.DatabaseIdentity{System: "7", Database: fmt.Sprint("d", n)}, []byte(`{}`)

@@ -15,12 +15,12 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// worthLookingAt checks that the shop has rows, a pending migration and three problems. It solves one of them.
-func worthLookingAt(t *testing.T, s demo.Addresses) {
+// expectShopProblems checks that the shop has rows, a pending migration and three problems. It solves one of them.
+func expectShopProblems(t *testing.T, s demo.Addresses) {
 	t.Helper()
-	readsOnly(t, s)
-	readsLog(t, s)
-	hasMigrations(t, s)
+	expectReaderCannotWrite(t, s)
+	expectReadableLog(t, s)
+	expectInitialMigrations(t, s)
 	conn, err := pgx.Connect(t.Context(), s.OrdersReader.Reveal())
 	if err != nil {
 		t.Fatal(err)
@@ -35,7 +35,7 @@ func worthLookingAt(t *testing.T, s demo.Addresses) {
 		"statements counted":  `SELECT count(*) > 0 FROM pg_extension WHERE extname = 'pg_stat_statements'`,
 		"traffic":             `SELECT xact_commit > 100 FROM pg_stat_database WHERE datname = 'orders'`,
 	} {
-		eventually(t, conn, what, sql)
+		waitForSQLCondition(t, conn, what, sql)
 	}
 
 	// Somebody terminates the session that forgot its transaction: the session is gone, the waiting session continues, and
@@ -51,28 +51,28 @@ func worthLookingAt(t *testing.T, s demo.Addresses) {
 			t.Fatal(err)
 		}
 	}
-	eventually(t, conn, "nobody blocked", `SELECT count(*) = 0 FROM pg_stat_activity WHERE cardinality(pg_blocking_pids(pid)) > 0`)
-	eventually(t, conn, "the others are back", `SELECT count(*) = 4 FROM pg_stat_activity WHERE application_name = 'storefront'`)
+	waitForSQLCondition(t, conn, "nobody blocked", `SELECT count(*) = 0 FROM pg_stat_activity WHERE cardinality(pg_blocking_pids(pid)) > 0`)
+	waitForSQLCondition(t, conn, "the others are back", `SELECT count(*) = 4 FROM pg_stat_activity WHERE application_name = 'storefront'`)
 }
 
-// eventually repeats a query until it returns true.
-func eventually(t *testing.T, conn *pgx.Conn, what, sql string) {
+// waitForSQLCondition repeats a query until it returns true.
+func waitForSQLCondition(t *testing.T, conn *pgx.Conn, what, sql string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), programtest.WaitTimeout)
 	defer cancel()
 	for {
-		var so bool
-		if err := conn.QueryRow(ctx, sql).Scan(&so); err != nil {
+		var condition bool
+		if err := conn.QueryRow(ctx, sql).Scan(&condition); err != nil {
 			t.Fatalf("%s: %v", what, err)
 		}
-		if so {
+		if condition {
 			return
 		}
 		ops.Sleep(ctx, 20*time.Millisecond)
 	}
 }
 
-func readsOnly(t *testing.T, s demo.Addresses) {
+func expectReaderCannotWrite(t *testing.T, s demo.Addresses) {
 	t.Helper()
 	conn, err := pgx.Connect(t.Context(), s.OrdersReader.Reveal())
 	if err != nil {
@@ -81,13 +81,13 @@ func readsOnly(t *testing.T, s demo.Addresses) {
 	defer connect.Close(conn)
 	for _, sql := range []string{"UPDATE orders SET status = 'sent'", "SELECT * FROM customers", "CREATE TABLE x (y int)", "SELECT * FROM schema_migrations"} {
 		if _, err := conn.Exec(t.Context(), sql); err == nil {
-			t.Errorf("the reading role may %s", sql)
+			t.Errorf("the reading role ran %s, want a refusal", sql)
 		}
 	}
 }
 
-// readsLog checks that /db logs finds the errors of the failing checkout, although the demo's log is not in JSON.
-func readsLog(t *testing.T, s demo.Addresses) {
+// expectReadableLog checks that /db logs finds the errors of the failing checkout, although the demo's log is not in JSON.
+func expectReadableLog(t *testing.T, s demo.Addresses) {
 	t.Helper()
 	database := postgres.Database{Target: ops.Target{Database: "orders"}, URL: s.OrdersReader}
 	reader, err := postgres.NewReader([]postgres.Database{database}, slog.New(slog.DiscardHandler))
@@ -108,7 +108,7 @@ func readsLog(t *testing.T, s demo.Addresses) {
 	}
 }
 
-func hasMigrations(t *testing.T, s demo.Addresses) {
+func expectInitialMigrations(t *testing.T, s demo.Addresses) {
 	t.Helper()
 	var version int
 	var dirty bool
@@ -119,6 +119,6 @@ func hasMigrations(t *testing.T, s demo.Addresses) {
 	defer connect.Close(conn)
 	err = conn.QueryRow(t.Context(), "SELECT version, dirty FROM schema_migrations").Scan(&version, &dirty)
 	if err != nil || version != programtest.AppliedMigrationCount || dirty {
-		t.Errorf("version %d, dirty %v, %v", version, dirty, err)
+		t.Errorf("version %d, dirty %v, %v, want the clean version 3", version, dirty, err)
 	}
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // With each provider, the demo has the same story of a bad release, from the alarm to the restored data.
-func TestDemoStory(t *testing.T) {
+func TestDemoRecoversFromBadReleaseWithEachProvider(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	if _, err := privateserver.FindNewestBinaries(t.Context()); err != nil {
@@ -27,12 +27,12 @@ func TestDemoStory(t *testing.T) {
 			log := &programtest.LockedBuffer{}
 			d := startDemo(t, demo.Command{Provider: provider, NoOpen: true, Tool: "golang-migrate"}, log)
 			if provider == "supabase" {
-				worthLookingAt(t, d.Addresses())
+				expectShopProblems(t, d.Addresses())
 			}
 			c := &conversation{t: t, channel: "C0ORDERS", people: map[string]*listener{}, sessions: map[string]*transaction{}, world: &world{
 				base: strings.TrimSuffix(d.Addresses().Page, "/"), bot: "U0DBBOT", log: log, state: d.Addresses().State.Reveal(), shop: programtest.Shop{URL: d.Addresses().OrdersOwner.Reveal()},
 			}}
-			c.playAll("testdata/demo/story.txt")
+			c.playFile("testdata/demo/story.txt")
 		})
 	}
 }
@@ -73,7 +73,7 @@ func TestDemoRehearsesMigrationsOnRows(t *testing.T) {
 			c := &conversation{t: t, channel: "C0ORDERS", people: map[string]*listener{}, sessions: map[string]*transaction{}, world: &world{
 				base: strings.TrimSuffix(d.Addresses().Page, "/"), bot: "U0DBBOT", log: log, state: d.Addresses().State.Reveal(), shop: shop,
 			}}
-			c.playAll("testdata/demo/rehearsal.txt")
+			c.playFile("testdata/demo/rehearsal.txt")
 			clustertest.WaitUntil(t, "the branches of the rehearsals are deleted", func() bool {
 				return !slices.ContainsFunc(d.NeonBranchNames(), restorepoint.IsCopyName)
 			})

@@ -15,8 +15,8 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 )
 
-// heard is an event on a person's page.
-type heard struct {
+// pageEvent is an event on a person's page.
+type pageEvent struct {
 	event   string
 	Text    string // of a notice
 	Channel string
@@ -46,45 +46,45 @@ type view struct {
 type lane string
 
 const (
-	alone    lane = "alone"    // in a channel, visible to one person
-	everyone lane = "everyone" // in a channel, visible to everyone
-	inThread lane = "in the thread"
-	directly lane = "directly" // in the person's direct messages with the bot
-	slackbot lane = "slackbot"
-	inForm   lane = "in a form"
-	atHome   lane = "at home"
+	lanePrivate  lane = "alone"    // in a channel, visible to one person
+	laneChannel  lane = "everyone" // in a channel, visible to everyone
+	laneThread   lane = "in the thread"
+	laneDirect   lane = "directly" // in the person's direct messages with the bot
+	laneSlackbot lane = "slackbot"
+	laneForm     lane = "in a form"
+	laneHome     lane = "at home"
 )
 
-func (h heard) lane() lane {
+func (h pageEvent) lane() lane {
 	switch {
 	case h.event == "notice":
-		return slackbot
+		return laneSlackbot
 	case h.event == "view":
-		return inForm
+		return laneForm
 	case h.event == "home":
-		return atHome
+		return laneHome
 	case h.Message.Ephemeral:
-		return alone
+		return lanePrivate
 	case strings.HasPrefix(h.Message.Channel, "D"):
-		return directly
+		return laneDirect
 	case h.Message.Thread != "" && h.Message.Thread != h.Message.TS:
-		return inThread.of(h.Message.Channel)
+		return laneThread.inChannel(h.Message.Channel)
 	}
-	return everyone.of(h.Message.Channel)
+	return laneChannel.inChannel(h.Message.Channel)
 }
 
-// of returns the lane for one channel.
-func (l lane) of(channel string) lane { return l + " of " + lane(channel) }
+// inChannel returns the lane for one channel.
+func (l lane) inChannel(channel string) lane { return l + " of " + lane(channel) }
 
-// said returns the text that a person reads.
-func (h heard) said() string {
+// text returns the text that a person reads.
+func (h pageEvent) text() string {
 	switch h.event {
 	case "notice":
-		return readable(h.Text)
+		return unescapeSlackText(h.Text)
 	case "view", "home":
-		return wordsOf(h.View.Title) + "\n" + wordsOf(h.View.Blocks)
+		return extractTexts(h.View.Title) + "\n" + extractTexts(h.View.Blocks)
 	}
-	text := readable(h.Message.Text)
+	text := unescapeSlackText(h.Message.Text)
 	for _, file := range h.Message.Files {
 		text += "\n[" + file.Name + "]"
 	}
@@ -100,21 +100,21 @@ type listener struct {
 	sockets int
 	pressed atomic.Pointer[map[string]any] // the last press of a button, as the page sent it
 
-	mu    sync.Mutex
-	heard map[lane][]heard // unexpected events from the bot or the workspace, oldest first
-	more  chan struct{}    // closed and replaced when a new event arrives
-	last  map[string]heard // the newest state of each message, for its buttons
-	seen  []string         // messages in the order of their last change
-	home  view
-	form  view
+	mu      sync.Mutex
+	queued  map[lane][]pageEvent // unexpected events from the bot or the workspace, oldest first
+	arrived chan struct{}        // closed and replaced when a new event arrives
+	last    map[string]pageEvent // the newest state of each message, for its buttons
+	seen    []string             // messages in the order of their last change
+	home    view
+	form    view
 }
 
-// listen opens a page and reads its events until the test ends.
-func (w *world) listen(t testing.TB, user string) *listener {
+// openListener opens a page and reads its events until the test ends.
+func (w *world) openListener(t testing.TB, user string) *listener {
 	t.Helper()
 	l := &listener{
 		world: w, user: user, fence: make(chan string, 10), changed: make(chan struct{}, 100),
-		heard: map[lane][]heard{}, more: make(chan struct{}), last: map[string]heard{},
+		queued: map[lane][]pageEvent{}, arrived: make(chan struct{}), last: map[string]pageEvent{},
 	}
 	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, w.base+"/page/stream?as="+user, nil)
 	if err != nil {
@@ -137,13 +137,13 @@ func (l *listener) read(lines *bufio.Scanner) {
 			event = name
 		}
 		if data, ok := strings.CutPrefix(lines.Text(), "data: "); ok {
-			l.hear(event, data)
+			l.handleEvent(event, data)
 		}
 	}
 }
 
-func (l *listener) hear(event, data string) {
-	h := heard{event: event}
+func (l *listener) handleEvent(event, data string) {
+	h := pageEvent{event: event}
 	if json.Unmarshal([]byte(data), &h) != nil {
 		return
 	}
@@ -152,15 +152,15 @@ func (l *listener) hear(event, data string) {
 		l.changed <- struct{}{}
 	case event == "message" && h.Message.User == l.user:
 		l.fence <- h.Message.Text
-	case l.pressed.Load() != nil && slow.MatchString(h.said()):
+	case l.pressed.Load() != nil && retryMessagePattern.MatchString(h.text()):
 		go l.pressAgain()
 	case strings.Contains(h.Message.Text, "dbbot-checkpoint-v1"): // checkpoints appear at their own time, whatever the conversation is about
 	case event == "notice", event == "home", event == "view", (event == "message" || event == "changed") && h.Message.User == l.world.bot:
-		l.keep(h)
+		l.storeEvent(h)
 	}
 }
 
-func (l *listener) keep(h heard) {
+func (l *listener) storeEvent(h pageEvent) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch h.event {
@@ -176,25 +176,25 @@ func (l *listener) keep(h heard) {
 		before, known := l.last[h.Message.TS]
 		l.last[h.Message.TS] = h
 		l.seen = append(l.seen, h.Message.TS)
-		if known && h.event == "changed" && h.lane() != alone && before.said() == h.said() { // the card was updated without a change
+		if known && h.event == "changed" && h.lane() != lanePrivate && before.text() == h.text() { // the card was updated without a change
 			return
 		}
 	}
-	l.heard[h.lane()] = append(l.heard[h.lane()], h)
-	close(l.more)
-	l.more = make(chan struct{})
+	l.queued[h.lane()] = append(l.queued[h.lane()], h)
+	close(l.arrived)
+	l.arrived = make(chan struct{})
 }
 
-// next waits for the next new message in a lane, or for the next change of an earlier one. The two are independent.
-func (l *listener) next(t testing.TB, where lane, again bool, line string) heard {
+// waitForNext waits for the next new message in a lane, or for the next change of an earlier one. The two are independent.
+func (l *listener) waitForNext(t testing.TB, where lane, again bool, line string) pageEvent {
 	t.Helper()
 	late := time.After(programtest.WaitTimeout)
 	for {
 		l.mu.Lock()
-		more, waiting := l.more, l.heard[where]
-		if i := slices.IndexFunc(waiting, func(h heard) bool { return (h.event == "changed") == again }); i >= 0 {
+		more, waiting := l.arrived, l.queued[where]
+		if i := slices.IndexFunc(waiting, func(h pageEvent) bool { return (h.event == "changed") == again }); i >= 0 {
 			next := waiting[i]
-			l.heard[where] = slices.Delete(waiting, i, i+1)
+			l.queued[where] = slices.Delete(waiting, i, i+1)
 			l.mu.Unlock()
 			return next
 		}
@@ -202,22 +202,23 @@ func (l *listener) next(t testing.TB, where lane, again bool, line string) heard
 		select {
 		case <-more:
 		case <-late:
-			t.Fatalf("%s\nnothing came within %v, but %+v; dbbot's log:\n%s", line, programtest.WaitTimeout, waiting, l.world.log)
+			t.Fatalf("%s\nwant a message within %v, got only %+v; dbbot's log:\n%s",
+				line, programtest.WaitTimeout, waiting, l.world.log)
 		}
 	}
 }
 
-// finally waits until a message has the wanted text, however often it changes before.
-func (l *listener) finally(t testing.TB, where lane, line, want string) {
+// waitForText waits until a message has the wanted text, however often it changes before.
+func (l *listener) waitForText(t testing.TB, where lane, line, want string) {
 	t.Helper()
 	late, last := time.After(programtest.WaitTimeout), "nothing"
 	for {
 		l.mu.Lock()
-		more, waiting := l.more, l.heard[where]
-		l.heard[where] = nil
+		more, waiting := l.arrived, l.queued[where]
+		l.queued[where] = nil
 		l.mu.Unlock()
 		for i, h := range waiting {
-			if last = h.said(); matches(last, want) {
+			if last = h.text(); matchesPattern(last, want) {
 				l.putBack(where, waiting[i+1:])
 				return
 			}
@@ -230,43 +231,43 @@ func (l *listener) finally(t testing.TB, where lane, line, want string) {
 	}
 }
 
-func (l *listener) putBack(where lane, rest []heard) {
+func (l *listener) putBack(where lane, rest []pageEvent) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.heard[where] = append(rest, l.heard[where]...)
+	l.queued[where] = append(rest, l.queued[where]...)
 }
 
-// unexpected returns the first event that no line of the conversation expects. It ignores updates of the home tab.
-func (l *listener) unexpected() (heard, bool) {
+// firstUnexpected returns the first event that no line of the conversation expects. It ignores updates of the home tab.
+func (l *listener) firstUnexpected() (pageEvent, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for where, waiting := range l.heard {
-		if len(waiting) > 0 && where != atHome {
+	for where, waiting := range l.queued {
+		if len(waiting) > 0 && where != laneHome {
 			return waiting[0], true
 		}
 	}
-	return heard{}, false
+	return pageEvent{}, false
 }
 
-// pending returns an unexpected event. To be sure that earlier events have arrived, the person first writes a message and
+// findUnexpected returns an unexpected event. To be sure that earlier events have arrived, the person first writes a message and
 // waits for it, because the events of a page arrive in order.
-func (l *listener) pending(t testing.TB) (heard, bool) {
+func (l *listener) findUnexpected(t testing.TB) (pageEvent, bool) {
 	t.Helper()
 	word := fmt.Sprintf("fence %d", time.Now().UnixNano())
-	channels := l.world.boot(t, l.user).Channels
+	channels := l.world.fetchBootData(t, l.user).Channels
 	if len(channels) == 0 {
-		return heard{}, false
+		return pageEvent{}, false
 	}
-	l.world.page(t, "say", map[string]any{"as": l.user, "channel": channels[0].ID, "text": word}, nil)
+	l.world.callPage(t, "say", map[string]any{"as": l.user, "channel": channels[0].ID, "text": word}, nil)
 	for {
 		select {
 		case text := <-l.fence:
 			if text != word {
 				continue
 			}
-			return l.unexpected()
+			return l.firstUnexpected()
 		case <-time.After(programtest.WaitTimeout):
-			t.Fatal("the fence did not come back")
+			t.Fatal("the person's own message did not arrive in time")
 		}
 	}
 }

@@ -27,11 +27,15 @@ func TestMain(m *testing.M) {
 var onRequest = []string{
 	// ops/job, ops/statedb, ops/backup/dump and ops/backup/restore kill at each of their steps, and the crash test of
 	// migrations kills the whole program
-	"TestCrashAtEveryStep", "TestCrashAtRandom", "TestCrashInBackups",
+	"TestCrashAtEachStepNeverRunsChangeTwiceOrUnapproved",
+	"TestCrashAtRandomTimesNeverRunsChangeTwiceOrUnapproved",
+	"TestCrashDuringBackupOrRestoreLeavesTrueResultAndNoLeftovers",
 	// they always run with one replica
-	"TestConversations/expired/2", "TestConversations/watch/2",
+	"TestScriptedSlackConversationsGetExpectedReplies/expired/2",
+	"TestScriptedSlackConversationsGetExpectedReplies/watch/2",
 	// Supabase has the same story, and rewind_neon and rewind_rds test the other providers
-	"TestDemoStory/neon", "TestDemoStory/aurora",
+	"TestDemoRecoversFromBadReleaseWithEachProvider/neon",
+	"TestDemoRecoversFromBadReleaseWithEachProvider/aurora",
 	// ops/job runs periodic work once, and backup_quiet and backup_late test the schedule
-	"TestConversations/backup_schedule/2",
+	"TestScriptedSlackConversationsGetExpectedReplies/backup_schedule/2",
 }

@@ -36,13 +36,13 @@ func startProgramForAgent(t *testing.T, vars map[string]string, version string, 
 	t.Cleanup(func() {
 		_ = session.Close()
 		if err := <-ended; err != nil || errs.Len() > 0 {
-			t.Errorf("ended with %v:\n%s", err, errs.String())
+			t.Errorf("want a clean end, got %v:\n%s", err, errs.String())
 		}
 	})
 	return session
 }
 
-func TestAgentReadsOverStandardInput(t *testing.T) {
+func TestMCPOverStdioAnswersQuestionsAndRefusesChanges(t *testing.T) {
 	t.Parallel()
 	vars := map[string]string{"DATABASE_URL": programtest.TakeDatabases(t).ReaderURL("orders")}
 	for _, version := range []string{"", "2025-06-18", "2024-11-05"} {

@@ -12,7 +12,7 @@ import (
 )
 
 // A hundred pending files fit on one card, and run once.
-func TestAHundredFilesOnOneCard(t *testing.T) {
+func TestHundredMigrationsFitOnOneCardAndAreApplied(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	var script strings.Builder
@@ -51,6 +51,6 @@ the shop says 100 to: SELECT count(*) FROM pg_tables WHERE tablename LIKE 'many%
 	}
 	for _, step := range readSteps(t, file) {
 		c.line = fmt.Sprintf("line %d: %.200s", step.line, step.text)
-		c.play(step.text)
+		c.playStep(step.text)
 	}
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/emulator"
 )
 
-var ofTheShop = regexp.MustCompile(`(?ms)^databases:\n.*?^platform:`)
+var databasesSectionPattern = regexp.MustCompile(`(?ms)^databases:\n.*?^platform:`)
 
 // followReleasesPage does the first four steps of docs/releases.md, with the configuration on that page. A local git server
 // and an emulator replace GitHub and Vercel, and accept no more than the real ones.
@@ -35,7 +35,7 @@ func (w *world) followReleasesPage(t *testing.T, databases programtest.Databases
 	shop.Commit(t, "Carts")
 
 	token := rand.Text()
-	github := gitServer(t, hub, token)
+	github := startGitServer(t, hub, token)
 	w.shop, w.Vercel = shop, &emulator.Vercel{Token: rand.Text(), Team: "team_1", TeamSlug: "acme", Project: "web", Domain: "shop.example.com"}
 	vercel := httptest.NewServer(w.Vercel)
 	t.Cleanup(vercel.Close)
@@ -55,29 +55,29 @@ func (w *world) followReleasesPage(t *testing.T, databases programtest.Databases
 	}
 	_, typed, _ := strings.Cut(strings.ReplaceAll(page[2], "https://github.com", github), "\ndatabases:")
 	typed = "databases:" + typed
-	w.file = configtest.WriteFile(t, ofTheShop.ReplaceAllLiteralString(string(around), typed+"platform:"))
+	w.file = configtest.WriteFile(t, databasesSectionPattern.ReplaceAllLiteralString(string(around), typed+"platform:"))
 
 	built := shop.NewestBuild(t)
 	built.LogLines = []string{"> web@1.0.0 vercel-build", "> prisma generate && prisma migrate deploy && next build"}
 	w.Vercel.Deploy(built)
-	checked := w.checks(t)
+	checked := w.runCheck(t)
 	for _, want := range []string{"the build runs prisma migrate deploy itself", "builds do not wait for their migrations", "/db deploy wait web"} {
 		if !strings.Contains(checked, want) {
-			t.Errorf("dbbot check does not say %q:\n%s", want, checked)
+			t.Errorf("want %q in the output of check:\n%s", want, checked)
 		}
 	}
 }
 
-// checks returns the output of `dbbot check`.
-func (w *world) checks(t *testing.T) string {
+// runCheck returns the output of `dbbot check`.
+func (w *world) runCheck(t *testing.T) string {
 	t.Helper()
 	var out programtest.LockedBuffer
 	programtest.Program.Run(t.Context(), []string{"check", "--config", w.file}, w.env, &out, &out)
 	return out.String()
 }
 
-// gitServer serves the repositories in a folder over https, with a token.
-func gitServer(t *testing.T, folder, token string) string {
+// startGitServer serves the repositories in a folder over https, with a token.
+func startGitServer(t *testing.T, folder, token string) string {
 	t.Helper()
 	git, err := exec.LookPath("git")
 	if err != nil {

@@ -17,109 +17,109 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// noMinute prevents the scheduler from starting a minute by itself.
-const noMinute = `CREATE FUNCTION dbbot.later() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END';
+// stopClockSQL prevents the scheduler from starting a minute by itself.
+const stopClockSQL = `CREATE FUNCTION dbbot.later() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END';
 	CREATE TRIGGER later BEFORE UPDATE ON dbbot.schedules FOR EACH ROW
 	WHEN (NEW.key = 'tick' AND NEW.expression = 'begun' AND OLD.last > '-infinity') EXECUTE FUNCTION dbbot.later()`
 
-// withoutMinutes makes dbbot start as if the scheduler had just run, so that the conversation also decides about its first run.
-func (w *world) withoutMinutes(t testing.TB) {
+// startWithStoppedClock makes dbbot start as if the scheduler had just run, so that the conversation also decides about its first run.
+func (w *world) startWithStoppedClock(t testing.TB) {
 	t.Helper()
-	clustertest.Exec(t, w.state, "INSERT INTO dbbot.schedules (key, expression, since, last) VALUES ('tick', 'done', now(), now())", noMinute)
+	clustertest.Exec(t, w.state, "INSERT INTO dbbot.schedules (key, expression, since, last) VALUES ('tick', 'done', now(), now())", stopClockSQL)
 }
 
 // stopClock prevents the scheduler from running by itself, so that messages come in the order of the conversation.
 func (c *conversation) stopClock() {
 	c.t.Helper()
 	stopped := false
-	c.eventually("the first look at the clock", func(conn *pgx.Conn) error {
+	c.pollState("the first tick", func(conn *pgx.Conn) error {
 		err := conn.QueryRow(c.t.Context(), "SELECT EXISTS (SELECT FROM dbbot.schedules WHERE key = 'tick' AND expression = 'done')").Scan(&stopped)
 		if err == nil && stopped {
-			_, err = conn.Exec(c.t.Context(), noMinute)
+			_, err = conn.Exec(c.t.Context(), stopClockSQL)
 		}
 		return err
 	}, func() bool { return stopped })
 }
 
-// timePasses backdates the last run of a task, as if that much time had passed, and starts the next minute. If the next
+// backdateTask backdates the last run of a task, as if that much time had passed, and starts the next minute. If the next
 // scheduled time is near, it waits, because that run would also be due.
-func (c *conversation) timePasses(key, time string) {
+func (c *conversation) backdateTask(key, time string) {
 	c.t.Helper()
-	c.minuteBegins() // the first run may not have happened yet
+	c.runSchedulerTick() // the first run may not have happened yet
 	moved := false
-	c.eventually("dbbot keeps "+key, func(conn *pgx.Conn) error {
+	c.pollState("the schedule of "+key, func(conn *pgx.Conn) error {
 		tag, err := conn.Exec(c.t.Context(), `UPDATE dbbot.schedules SET since = clock_timestamp() - $2::interval, last = NULL
 			WHERE key = $1 AND extract(epoch FROM clock_timestamp())::bigint % 300 < 280`, key, time)
 		moved = tag.RowsAffected() == 1
 		return err
 	}, func() bool { return moved })
-	c.minuteBegins()
+	c.runSchedulerTick()
 }
 
-// timePassesSinceChanges backdates all requests and the costs of statements, as if that much time had passed, and starts the next minute.
-func (c *conversation) timePassesSinceChanges(minutes string) {
+// backdateChanges backdates all requests and the costs of statements, as if that much time had passed, and starts the next minute.
+func (c *conversation) backdateChanges(minutes string) {
 	c.t.Helper()
 	clustertest.Exec(c.t, c.world.state,
 		"UPDATE dbbot.requests SET started = started - interval '"+minutes+" min', ended = ended - interval '"+minutes+" min'",
 		"UPDATE dbbot.statement_readings SET at = at - interval '"+minutes+" min'")
-	c.minuteBegins()
+	c.runSchedulerTick()
 }
 
 // States of an alarm.
 const (
-	somethingWrong = "something is wrong"
-	goodAgain      = "it is good again" // but the alarm is not closed yet
-	allWell        = "all is well"
+	alarmActive    = "something is wrong"
+	alarmRecovered = "it is good again" // but the alarm is not closed yet
+	alarmClosed    = "all is well"
 )
 
-func howItIs(known alarm.State) string {
+func describeAlarmState(known alarm.State) string {
 	switch {
 	case len(known.Open) == 0:
-		return allWell
+		return alarmClosed
 	case slices.ContainsFunc(known.Open, func(i alarm.Incident) bool { return len(i.ActiveAlarms()) > 0 }):
-		return somethingWrong
+		return alarmActive
 	}
-	return goodAgain
+	return alarmRecovered
 }
 
-// minutesUntil lets minutes pass until an alarm has the given state, or contains the given words.
-func (c *conversation) minutesUntil(so string) {
+// advanceUntilAlarmState lets minutes pass until an alarm has the given state, or contains the given words.
+func (c *conversation) advanceUntilAlarmState(condition string) {
 	c.t.Helper()
 	for until := time.Now().Add(programtest.WaitTimeout); ; {
-		known := c.later(time.Minute)
-		if howItIs(known) == so || strings.Contains(fmt.Sprintf("%+v", known.Open), so) {
+		known := c.advanceClock(time.Minute)
+		if describeAlarmState(known) == condition || strings.Contains(fmt.Sprintf("%+v", known.Open), condition) {
 			return
 		}
 		if time.Now().After(until) {
-			c.t.Fatalf("%s\ndbbot does not see it: %+v\n%s", c.line, known, c.world.log)
+			c.t.Fatalf("%s\nalarms = %+v, want %q\n%s", c.line, known, condition, c.world.log)
 		}
 	}
 }
 
-var times = regexp.MustCompile(`\b\d{4}-\d\d-\d\dT[\d:.]+(Z|[+-]\d\d:\d\d)`)
+var timestampPattern = regexp.MustCompile(`\b\d{4}-\d\d-\d\dT[\d:.]+(Z|[+-]\d\d:\d\d)`)
 
-// later backdates all alarms, as if that much time had passed, and runs the scheduler.
-func (c *conversation) later(by time.Duration) (board alarm.State) {
+// advanceClock backdates all alarms, as if that much time had passed, and runs the scheduler.
+func (c *conversation) advanceClock(by time.Duration) (board alarm.State) {
 	c.t.Helper()
-	read := c.goesBy(by, &board)
-	c.minuteBegins()
-	c.eventually("the board", read, func() bool { return true })
+	read := c.backdateAlarms(by, &board)
+	c.runSchedulerTick()
+	c.pollState("the stored alarms", read, func() bool { return true })
 	return board
 }
 
-// goesBy backdates all alarms, and returns a function that reads them.
-func (c *conversation) goesBy(by time.Duration, board *alarm.State) (read func(*pgx.Conn) error) {
+// backdateAlarms backdates all alarms, and returns a function that reads them.
+func (c *conversation) backdateAlarms(by time.Duration, board *alarm.State) (read func(*pgx.Conn) error) {
 	c.t.Helper()
-	var kept string
+	var stored string
 	read = func(conn *pgx.Conn) error {
-		err := conn.QueryRow(c.t.Context(), "SELECT alarms FROM dbbot.board FOR UPDATE").Scan(&kept)
+		err := conn.QueryRow(c.t.Context(), "SELECT alarms FROM dbbot.board FOR UPDATE").Scan(&stored)
 		if err == nil {
 			*board = alarm.State{}
-			err = json.Unmarshal([]byte(kept), board)
+			err = json.Unmarshal([]byte(stored), board)
 		}
 		return err
 	}
-	c.eventually("the board", func(conn *pgx.Conn) error { // in one transaction, because dbbot checks the databases at the same time
+	c.pollState("the stored alarms", func(conn *pgx.Conn) error { // in one transaction, because dbbot checks the databases at the same time
 		tx, err := conn.Begin(c.t.Context())
 		if err == nil {
 			defer func() { _ = tx.Rollback(c.t.Context()) }() // has no effect after a commit
@@ -128,7 +128,7 @@ func (c *conversation) goesBy(by time.Duration, board *alarm.State) (read func(*
 		if err != nil {
 			return err
 		}
-		_, err = tx.Exec(c.t.Context(), "UPDATE dbbot.board SET alarms = $1", times.ReplaceAllStringFunc(kept, func(at string) string {
+		_, err = tx.Exec(c.t.Context(), "UPDATE dbbot.board SET alarms = $1", timestampPattern.ReplaceAllStringFunc(stored, func(at string) string {
 			was, err := time.Parse(time.RFC3339Nano, at)
 			if err != nil || was.Year() < 2000 {
 				return at
@@ -143,11 +143,11 @@ func (c *conversation) goesBy(by time.Duration, board *alarm.State) (read func(*
 	return read
 }
 
-// minuteBegins starts a new minute, and waits until all replicas have finished it.
-func (c *conversation) minuteBegins() {
+// runSchedulerTick starts a new minute, and waits until all replicas have finished it.
+func (c *conversation) runSchedulerTick() {
 	c.t.Helper()
 	begun, looked := false, false
-	c.eventually("a look at the clock", func(conn *pgx.Conn) (err error) {
+	c.pollState("the end of the tick", func(conn *pgx.Conn) (err error) {
 		if !begun { // wait until the previous minute has finished
 			begun, err = beginMinute(c.t.Context(), conn)
 		} else {
@@ -167,8 +167,8 @@ func beginMinute(ctx context.Context, state *pgx.Conn) (bool, error) {
 	return true, err
 }
 
-// eventually repeats a query of the state database until done returns true.
-func (c *conversation) eventually(what string, do func(*pgx.Conn) error, done func() bool) {
+// pollState repeats a query of the state database until done returns true.
+func (c *conversation) pollState(what string, do func(*pgx.Conn) error, done func() bool) {
 	c.t.Helper()
 	conn, err := pgx.Connect(c.t.Context(), c.world.state)
 	if err != nil {
@@ -180,7 +180,7 @@ func (c *conversation) eventually(what string, do func(*pgx.Conn) error, done fu
 			return
 		}
 		if time.Now().After(until) {
-			c.t.Fatalf("%s\n%s did not come: %v\n%s", c.line, what, err, c.world.log)
+			c.t.Fatalf("%s\ntimeout while waiting for %s: %v\n%s", c.line, what, err, c.world.log)
 		}
 		time.Sleep(10 * time.Millisecond) // waits for another process
 	}

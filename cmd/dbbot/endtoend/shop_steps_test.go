@@ -11,20 +11,20 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-func (c *conversation) fileIsGone(path string) {
+func (c *conversation) removeMigrationFile(path string) {
 	c.t.Helper()
 	if err := os.Remove(filepath.Join(c.world.shop.Dir, path)); err != nil {
 		c.t.Fatal(err)
 	}
 }
 
-// shopRuns runs SQL in the shop's database.
-func (c *conversation) shopRuns(sql string) {
+// execInShop runs SQL in the shop's database.
+func (c *conversation) execInShop(sql string) {
 	c.t.Helper()
 	clustertest.Exec(c.t, c.world.shop.URL, sql)
 }
 
-func (c *conversation) shopRepeats(times, sql string) {
+func (c *conversation) repeatInShop(times, sql string) {
 	c.t.Helper()
 	n, err := strconv.Atoi(times)
 	if err != nil {
@@ -33,8 +33,8 @@ func (c *conversation) shopRepeats(times, sql string) {
 	clustertest.Exec(c.t, c.world.shop.URL, slices.Repeat([]string{sql}, n)...)
 }
 
-// shopSays expects one value from a query in the shop's database.
-func (c *conversation) shopSays(want, sql string) {
+// expectShopValue expects one value from a query in the shop's database.
+func (c *conversation) expectShopValue(want, sql string) {
 	c.t.Helper()
 	var got *string
 	if err := clustertest.Connect(c.t, c.world.shop.URL).QueryRow(context.Background(), "SELECT ("+sql+")::text").Scan(&got); err != nil {
@@ -43,7 +43,7 @@ func (c *conversation) shopSays(want, sql string) {
 	if got == nil {
 		got = new(string)
 	}
-	if said := cmp.Or(*got, "nothing"); said != want {
-		c.t.Errorf("%s\nthe shop says %s", c.line, said)
+	if text := cmp.Or(*got, "nothing"); text != want {
+		c.t.Errorf("%s\nresult = %s, want %s", c.line, text, want)
 	}
 }

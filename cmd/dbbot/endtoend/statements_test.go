@@ -31,58 +31,58 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// counter runs statements for /db run like an approved request. It has its own server, because statements about roles affect
+// statementRunner runs statements for /db run like an approved request. It has its own server, because statements about roles affect
 // a whole server.
-type counter struct {
+type statementRunner struct {
 	commands parse.CommandSet
 	url      string
 	shop     *pgx.Conn
 	requests map[approval.RequestID]approval.Request
 }
 
-func (c *counter) FindRequest(_ context.Context, id approval.RequestID) (approval.Request, error) {
+func (c *statementRunner) FindRequest(_ context.Context, id approval.RequestID) (approval.Request, error) {
 	return c.requests[id], nil
 }
 
-func (c *counter) ListRequests(context.Context, approval.Filter) ([]approval.Request, error) {
+func (c *statementRunner) ListRequests(context.Context, approval.Filter) ([]approval.Request, error) {
 	return nil, nil
 }
 
-func (c *counter) ReadCardLinks(context.Context, []approval.RequestID) (map[approval.RequestID]string, error) {
+func (c *statementRunner) ReadCardLinks(context.Context, []approval.RequestID) (map[approval.RequestID]string, error) {
 	return nil, nil
 }
 
-func newCounter(t *testing.T, schema string) *counter {
+func newStatementRunner(t *testing.T, schema string) *statementRunner {
 	t.Helper()
 	server := clustertest.Start(t, nil)
 	clustertest.Exec(t, server.URL("postgres"), "CREATE DATABASE orders")
-	c := &counter{url: server.URL("orders"), requests: map[approval.RequestID]approval.Request{}}
+	c := &statementRunner{url: server.URL("orders"), requests: map[approval.RequestID]approval.Request{}}
 	clustertest.Exec(t, c.url, schema)
 	c.shop = clustertest.Connect(t, c.url)
-	c.commands = c.as(c.url)
+	c.commands = c.commandsFor(c.url)
 	return c
 }
 
-// as returns the commands for a configuration whose migrate_url has another role.
-func (c *counter) as(url string) parse.CommandSet {
+// commandsFor returns the commands for a configuration whose migrate_url has another role.
+func (c *statementRunner) commandsFor(url string) parse.CommandSet {
 	d := config.Database{Name: "orders", Environment: "staging", URL: ops.Secret(url)}
 	return commands.All(commands.Tools{
 		Policy:  policy.Policy{Entries: []policy.Entry{{Environments: []string{"*"}, Run: policy.StatementKinds{"rows", "upkeep", "rights", "schema"}}}},
-		Targets: []ops.Target{d.Target()}, Requests: c, Databases: map[string]command.Database{d.Name: {Provider: atAProvider{}}},
+		Targets: []ops.Target{d.Target()}, Requests: c, Databases: map[string]command.Database{d.Name: {Provider: fakeProvider{}}},
 		Statements: services.NewMigrations(config.Config{Databases: []config.Database{d}}, nil, nil, func(approval.Request, answer.View) {}).ForStatements(),
 	})
 }
 
-// asks plans a typed command, and returns a function that runs the plan.
-func (c *counter) asks(ctx context.Context, line string) (run func(context.Context) (answer.View, error), err error) {
+// planLine plans a typed command, and returns a function that runs the plan.
+func (c *statementRunner) planLine(ctx context.Context, line string) (run func(context.Context) (answer.View, error), err error) {
 	call, err := c.commands.ParseLine(line)
 	if err != nil {
 		return nil, err
 	}
-	return c.plans(ctx, call)
+	return c.planCall(ctx, call)
 }
 
-func (c *counter) plans(ctx context.Context, call command.BoundCall) (func(context.Context) (answer.View, error), error) {
+func (c *statementRunner) planCall(ctx context.Context, call command.BoundCall) (func(context.Context) (answer.View, error), error) {
 	planned, err := call.Change.Plan(ctx)
 	if err != nil {
 		return nil, err
@@ -94,9 +94,9 @@ func (c *counter) plans(ctx context.Context, call command.BoundCall) (func(conte
 	}, nil
 }
 
-func (c *counter) does(t *testing.T, line string) answer.View {
+func (c *statementRunner) runLine(t *testing.T, line string) answer.View {
 	t.Helper()
-	run, err := c.asks(t.Context(), line)
+	run, err := c.planLine(t.Context(), line)
 	if err != nil {
 		t.Fatalf("%s: %s", line, ops.ErrorMessageWithHint(err, err.Error()))
 	}
@@ -107,19 +107,19 @@ func (c *counter) does(t *testing.T, line string) answer.View {
 	return view
 }
 
-// undoes presses the undo button of a result.
-func (c *counter) undoes(t *testing.T, view answer.View) {
+// pressUndo presses the undo button of a result.
+func (c *statementRunner) pressUndo(t *testing.T, view answer.View) {
 	t.Helper()
 	for _, part := range view.Parts {
 		if part.Section != nil && len(part.Section.Buttons) > 0 {
-			c.does(t, command.FormatCall(part.Section.Buttons[0].Call))
+			c.runLine(t, command.FormatCall(part.Section.Buttons[0].Call))
 			return
 		}
 	}
-	t.Errorf("%s cannot be undone", view.Title)
+	t.Errorf("%s has no undo button", view.Title)
 }
 
-const shopOfStatements = `
+const statementsSchemaSQL = `
 CREATE TABLE orders (id int PRIMARY KEY, note text, total int, state text, customer int);
 INSERT INTO orders SELECT n, 'note ' || n, n FROM generate_series(1, 1000) n;
 CREATE INDEX orders_note ON orders (note);
@@ -131,12 +131,12 @@ CREATE ROLE web;
 CREATE ROLE dbbot;`
 
 // Every kind of statement runs once, is recorded, has the announced effect, and can be undone if that is possible.
-func TestEveryKindOfStatement(t *testing.T) {
+func TestEachStatementKindRunsOnceAndIsRecorded(t *testing.T) {
 	t.Parallel()
-	c := newCounter(t, shopOfStatements)
+	c := newStatementRunner(t, statementsSchemaSQL)
 	for _, tt := range []struct {
-		sql, says, before, after string
-		undo                     bool
+		sql, wantText, before, after string
+		undo                         bool
 	}{
 		{"UPDATE orders SET total = 0 WHERE id < 4", "SELECT sum(total)::text FROM orders", "500500", "500494", true},
 		{"DELETE FROM orders WHERE id = 17", "SELECT count(*)::text FROM orders", "1000", "999", true},
@@ -152,22 +152,22 @@ func TestEveryKindOfStatement(t *testing.T) {
 		{"VACUUM (ANALYZE) orders", "SELECT (relallvisible > 0)::text FROM pg_class WHERE relname = 'orders'", "false", "true", false},
 		{"ANALYZE orders", "SELECT (reltuples > 900)::text FROM pg_class WHERE relname = 'orders'", "true", "true", false},
 	} {
-		if is := asked(t, c.shop, tt.says); is != tt.before {
-			t.Errorf("before %s: %s, not %s", tt.sql, is, tt.before)
+		if is := queryText(t, c.shop, tt.wantText); is != tt.before {
+			t.Errorf("before %s: got %s, want %s", tt.sql, is, tt.before)
 		}
-		done := c.does(t, "run "+tt.sql+" orders")
-		if is := asked(t, c.shop, tt.says); is != tt.after {
-			t.Errorf("after %s: %s, not %s", tt.sql, is, tt.after)
+		done := c.runLine(t, "run "+tt.sql+" orders")
+		if is := queryText(t, c.shop, tt.wantText); is != tt.after {
+			t.Errorf("after %s: got %s, want %s", tt.sql, is, tt.after)
 		}
-		if n := asked(t, c.shop, "SELECT count(*)::text FROM dbbot_migrations.steps WHERE finished IS NOT NULL AND request = (SELECT max(request) FROM dbbot_migrations.steps)"); n != "1" {
-			t.Errorf("%s is recorded %s times", tt.sql, n)
+		if n := queryText(t, c.shop, "SELECT count(*)::text FROM dbbot_migrations.steps WHERE finished IS NOT NULL AND request = (SELECT max(request) FROM dbbot_migrations.steps)"); n != "1" {
+			t.Errorf("%s is recorded %s times, want once", tt.sql, n)
 		}
 		if !tt.undo {
 			continue
 		}
-		c.undoes(t, done)
-		if is := asked(t, c.shop, tt.says); is != tt.before {
-			t.Errorf("%s was undone to %s, not %s", tt.sql, is, tt.before)
+		c.pressUndo(t, done)
+		if is := queryText(t, c.shop, tt.wantText); is != tt.before {
+			t.Errorf("after the undo of %s: got %s, want %s", tt.sql, is, tt.before)
 		}
 	}
 }
@@ -176,75 +176,75 @@ func TestEveryKindOfStatement(t *testing.T) {
 var shownSQL = regexp.MustCompile(`\b(?:ALTER|ANALYZE|CREATE|DELETE|DROP|GRANT|REFRESH|REINDEX|REVOKE|SELECT|UPDATE|VACUUM) [^;\n]*;`)
 
 // After a waiting statement is cancelled, it has no effect, its session is gone, and it can be requested again.
-func TestCancelledStatements(t *testing.T) {
+func TestCancelledStatementLeavesNoChangeOrSession(t *testing.T) {
 	t.Parallel()
-	c := newCounter(t, shopOfStatements)
+	c := newStatementRunner(t, statementsSchemaSQL)
 	other := clustertest.Connect(t, c.url)
 	const state = `SELECT concat((SELECT sum(total) FROM orders), ' ', (SELECT count(*) FROM pg_index WHERE indrelid = 'orders'::regclass), ' ',
 		(SELECT count(*) FROM pg_class WHERE relname LIKE 'kept\\_%' AND relkind = 'r'))`
-	before := asked(t, c.shop, state)
+	before := queryText(t, c.shop, state)
 	for _, sql := range []string{"UPDATE orders SET total = 0", "CREATE INDEX CONCURRENTLY orders_total ON orders (total)", "VACUUM orders"} {
 		for _, hold := range []string{"BEGIN", "LOCK TABLE orders IN SHARE UPDATE EXCLUSIVE MODE", "UPDATE orders SET note = note WHERE id = 1", "UPDATE pg_class SET relname = relname WHERE relname = 'orders'"} {
 			if _, err := other.Exec(t.Context(), hold); err != nil {
 				t.Fatal(err)
 			}
 		}
-		run, err := c.asks(t.Context(), "run "+sql+" orders")
+		run, err := c.planLine(t.Context(), "run "+sql+" orders")
 		if err != nil {
 			t.Fatal(sql, ops.ErrorMessageWithHint(err, err.Error()))
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error, 1)
 		go func() { _, err := run(ctx); ended <- err }()
-		for asked(t, c.shop, "SELECT EXISTS (SELECT FROM pg_locks WHERE NOT granted)::text") == "false" {
+		for queryText(t, c.shop, "SELECT EXISTS (SELECT FROM pg_locks WHERE NOT granted)::text") == "false" {
 		}
 		cancel()
 		if err := <-ended; !errors.Is(err, context.Canceled) || ops.ErrorMessage(err, "") != "Stopped. No changes of the statement remain." {
-			t.Errorf("%s was cancelled: %v", sql, err)
+			t.Errorf("%s: error = %v, want a cancellation without changes", sql, err)
 		}
 		if _, err := other.Exec(t.Context(), "ROLLBACK"); err != nil {
 			t.Fatal(err)
 		}
-		if is := asked(t, c.shop, state); is != before {
-			t.Errorf("%s has left %s, where %s was", sql, is, before)
+		if is := queryText(t, c.shop, state); is != before {
+			t.Errorf("after %s was cancelled: got %s, want %s", sql, is, before)
 		}
-		if n := asked(t, c.shop, "SELECT count(*)::text FROM pg_stat_activity WHERE datname = 'orders' AND state <> 'idle' AND pid <> pg_backend_pid()"); n != "0" {
-			t.Errorf("%s has left %s sessions", sql, n)
+		if n := queryText(t, c.shop, "SELECT count(*)::text FROM pg_stat_activity WHERE datname = 'orders' AND state <> 'idle' AND pid <> pg_backend_pid()"); n != "0" {
+			t.Errorf("%s has left %s sessions, want 0", sql, n)
 		}
 	}
 }
 
 // dbbot refuses a request if its role cannot run it, for example to grant rights that the role does not have, or to change
 // rows that a policy hides from it.
-func TestWhatTheRoleCannotDo(t *testing.T) {
+func TestStatementIsRefusedIfRoleLacksRights(t *testing.T) {
 	t.Parallel()
-	c := newCounter(t, shopOfStatements)
+	c := newStatementRunner(t, statementsSchemaSQL)
 	owner, url := clustertest.NewRole(t, c.url, "owner", "")
 	clustertest.Exec(t, c.url, "GRANT CREATE ON DATABASE orders TO "+owner, "ALTER TABLE orders OWNER TO "+owner, "ALTER TABLE orders ENABLE ROW LEVEL SECURITY")
-	c.commands = c.as(url)
-	c.does(t, "run UPDATE orders SET total = 0 WHERE id = 1 orders")
+	c.commands = c.commandsFor(url)
+	c.runLine(t, "run UPDATE orders SET total = 0 WHERE id = 1 orders")
 	for sql, may := range map[string]bool{"GRANT SELECT ON orders TO web": true, "GRANT pg_monitor TO web": false, "GRANT SELECT ON pg_authid TO web": false} {
-		if _, err := c.asks(t.Context(), "run "+sql+" orders"); (err == nil) != may {
-			t.Errorf("%s by the owner: %v", sql, err)
+		if _, err := c.planLine(t.Context(), "run "+sql+" orders"); (err == nil) != may {
+			t.Errorf("%s by the owner: error = %v, want allowed: %v", sql, err, may)
 		}
 	}
 	clustertest.Exec(t, c.url, "ALTER TABLE orders FORCE ROW LEVEL SECURITY")
-	if _, err := c.asks(t.Context(), "run UPDATE orders SET total = 0 WHERE id = 2 orders"); !strings.Contains(ops.ErrorMessageWithHint(err, ""), "row-level security") {
-		t.Errorf("rows that a policy hides: %v", err)
+	if _, err := c.planLine(t.Context(), "run UPDATE orders SET total = 0 WHERE id = 2 orders"); !strings.Contains(ops.ErrorMessageWithHint(err, ""), "row-level security") {
+		t.Errorf("error = %v, want one about row-level security", err)
 	}
 }
 
-// atAProvider is a provider whose copies are on another host.
-type atAProvider struct{ restorepoint.Service }
+// fakeProvider is a provider whose copies are on another host.
+type fakeProvider struct{ restorepoint.Service }
 
-func (atAProvider) ReadHistory(context.Context) (restorepoint.History, error) {
+func (fakeProvider) ReadHistory(context.Context) (restorepoint.History, error) {
 	return restorepoint.History{Service: "Neon", Copies: []restorepoint.Copy{{Name: "dbbot-look-7", CreatedAt: time.Now(), Host: "127.0.0.2"}}}, nil
 }
 
 // Deleted rows come back from a provider's copy, which only differs in its address.
-func TestRowsComeBackFromAProvidersCopy(t *testing.T) {
+func TestDeletedRowsAreRestoredFromProviderCopy(t *testing.T) {
 	t.Parallel()
-	c, then := newCounter(t, shopOfStatements), newCounter(t, shopOfStatements)
+	c, then := newStatementRunner(t, statementsSchemaSQL), newStatementRunner(t, statementsSchemaSQL)
 	live, err := pgx.ParseConfig(c.url)
 	if err != nil {
 		t.Fatal(err)
@@ -254,14 +254,14 @@ func TestRowsComeBackFromAProvidersCopy(t *testing.T) {
 		t.Fatal(err)
 	}
 	clustertest.Exec(t, then.url, "ALTER ROLE postgres PASSWORD '"+live.Password+"'")
-	door, err := net.Listen("tcp", fmt.Sprintf("127.0.0.2:%d", live.Port))
+	proxy, err := net.Listen("tcp", fmt.Sprintf("127.0.0.2:%d", live.Port))
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = door.Close() })
+	t.Cleanup(func() { _ = proxy.Close() })
 	go func() {
 		for {
-			from, err := door.Accept()
+			from, err := proxy.Accept()
 			if err != nil {
 				return
 			}
@@ -276,24 +276,24 @@ func TestRowsComeBackFromAProvidersCopy(t *testing.T) {
 	}()
 	clustertest.Exec(t, c.url, "DELETE FROM orders WHERE id < 6", "UPDATE orders SET total = 0 WHERE id = 7")
 	const state = "SELECT concat(count(*), ' ', sum(total)) FROM orders"
-	done := c.does(t, "restore rows dbbot-look-7 orders")
-	if is := asked(t, c.shop, state); is != "1000 500493" {
-		t.Errorf("the rows came back as %s", is)
+	done := c.runLine(t, "restore rows dbbot-look-7 orders")
+	if is := queryText(t, c.shop, state); is != "1000 500493" {
+		t.Errorf("count and sum after the restore = %s, want 1000 500493", is)
 	}
-	c.undoes(t, done)
-	if is := asked(t, c.shop, state); is != "995 500478" {
-		t.Errorf("that was undone to %s", is)
+	c.pressUndo(t, done)
+	if is := queryText(t, c.shop, state); is != "995 500478" {
+		t.Errorf("count and sum after the undo = %s, want 995 500478", is)
 	}
 }
 
-// numbers matches numbers, so that the test treats statements that only differ in a number as the same.
-var numbers = regexp.MustCompile(`\d+`)
+// numberPattern matches numbers, so that the test treats statements that only differ in a number as the same.
+var numberPattern = regexp.MustCompile(`\d+`)
 
 // Every statement in dbbot's answers runs if somebody requests it, or the refusal says what to do instead.
-func TestEveryAdviceRuns(t *testing.T) {
+func TestRecommendedSQLRunsOrIsRefusedWithHint(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
-	c := newCounter(t, shopOfStatements+`
+	c := newStatementRunner(t, statementsSchemaSQL+`
 		CREATE TABLE items (id int PRIMARY KEY, order_id int, state text, total int);
 		ALTER TABLE items ADD CONSTRAINT items_total_check CHECK (total > 0) NOT VALID;
 		CREATE INDEX items_state ON items (state);
@@ -325,22 +325,24 @@ func TestEveryAdviceRuns(t *testing.T) {
 		order := func(sql string) int { return map[string]int{"CREA": -1, "DROP": 1}[sql[:4]] }
 		return cmp.Or(cmp.Compare(order(a), order(b)), strings.Compare(a, b))
 	})
-	all = slices.CompactFunc(all, func(a, b string) bool { return numbers.ReplaceAllString(a, "") == numbers.ReplaceAllString(b, "") })
+	all = slices.CompactFunc(all, func(a, b string) bool {
+		return numberPattern.ReplaceAllString(a, "") == numberPattern.ReplaceAllString(b, "")
+	})
 	ran := 0
 	for _, sql := range all {
-		run, err := c.asks(t.Context(), "run "+sql+" orders")
+		run, err := c.planLine(t.Context(), "run "+sql+" orders")
 		if err == nil {
 			_, err = run(t.Context())
 			ran++
 		}
 		refused, _ := errors.AsType[*ops.Error](err)
 		if err != nil && (refused == nil || refused.Hint == "") || run != nil && err != nil {
-			t.Errorf("%s: %s", sql, ops.ErrorMessageWithHint(err, err.Error()))
+			t.Errorf("%s: want success or a refusal with a hint, got: %s", sql, ops.ErrorMessageWithHint(err, err.Error()))
 		} else if err != nil {
 			t.Logf("%s is refused: %s", sql, refused.MessageWithHint())
 		}
 	}
 	if ran < 20 {
-		t.Errorf("%d of %d statements ran", ran, len(all))
+		t.Errorf("%d of %d statements ran, want at least 20", ran, len(all))
 	}
 }

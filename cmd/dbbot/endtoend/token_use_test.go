@@ -11,7 +11,7 @@ import (
 )
 
 // Two replicas see the second program, and post one message.
-func TestASecondProgramIsSaidOnce(t *testing.T) {
+func TestForeignUseOfSlackTokenIsPostedOnceByTwoReplicas(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	databases := programtest.TakeDatabases(t)
@@ -20,9 +20,9 @@ func TestASecondProgramIsSaidOnce(t *testing.T) {
 		conversation: &conversation{t: t, world: w, channel: "C0DBOPS", people: map[string]*listener{}, line: t.Name()},
 		server:       clustertest.Proxy{URL: databases.ReaderURL("orders")}, state: clustertest.Proxy{URL: w.state}, config: "testdata/watch.yml",
 	}
-	h.serve()
-	h.serve()
-	said := func() (all []string) {
+	h.startReplica()
+	h.startReplica()
+	text := func() (all []string) {
 		for _, m := range space.Thread("C0DBOPS", "", "U0ANA") {
 			if strings.Contains(m.Text, "uses dbbot's Slack token") {
 				all = append(all, m.Text)
@@ -42,8 +42,8 @@ func TestASecondProgramIsSaidOnce(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	clustertest.WaitUntil(t, "it is said", func() bool { return len(said()) > 0 })
-	if all := said(); len(all) != 1 {
-		t.Errorf("said %q", all)
+	clustertest.WaitUntil(t, "the notice is posted", func() bool { return len(text()) > 0 })
+	if all := text(); len(all) != 1 {
+		t.Errorf("notices = %q, want one", all)
 	}
 }

@@ -36,8 +36,8 @@ func (c *conversation) startSession(database string) *transaction {
 	return s
 }
 
-// block makes another session wait for this one, and returns when it waits. The other session ends with the conversation.
-func (s *transaction) block(c *conversation) {
+// blockOtherSession makes another session wait for this one, and returns when it waits. The other session ends with the conversation.
+func (s *transaction) blockOtherSession(c *conversation) {
 	c.t.Helper()
 	other := clustertest.Connect(c.t, s.watch.Config().ConnString())
 	ctx, cancel := context.WithCancel(context.Background())
@@ -52,23 +52,23 @@ func (s *transaction) block(c *conversation) {
 		err := s.watch.QueryRow(ctx, "SELECT EXISTS (SELECT FROM pg_locks WHERE NOT granted AND $1 = ANY (pg_blocking_pids(pid)))", s.pid).Scan(&blocked)
 		switch {
 		case err != nil || time.Now().After(until):
-			c.t.Fatalf("%s\nnobody waits: %v", c.line, err)
+			c.t.Fatalf("%s\nwant a blocked session, got none: %v", c.line, err)
 		case blocked:
 			return
 		}
 	}
 }
 
-// end commits the transaction, so that the waiting session can continue.
-func (s *transaction) end(c *conversation) {
+// commit commits the transaction, so that the waiting session can continue.
+func (s *transaction) commit(c *conversation) {
 	c.t.Helper()
 	if _, err := s.conn.Exec(c.t.Context(), "COMMIT"); err != nil {
 		c.t.Fatalf("%s\n%v", c.line, err)
 	}
 }
 
-// is waits until the session is there or gone, up to a timeout.
-func (s *transaction) is(c *conversation, want string) {
+// expectPresence waits until the session is there or gone, up to a timeout.
+func (s *transaction) expectPresence(c *conversation, want string) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), programtest.WaitTimeout)
 	defer cancel()
@@ -81,7 +81,7 @@ func (s *transaction) is(c *conversation, want string) {
 			return
 		}
 		if want == "there" {
-			c.t.Fatalf("%s\nit is gone", c.line)
+			c.t.Fatalf("%s\nthe session has ended, want it to exist", c.line)
 		}
 		select {
 		case <-time.After(10 * time.Millisecond):
@@ -90,11 +90,11 @@ func (s *transaction) is(c *conversation, want string) {
 	}
 }
 
-var braces = regexp.MustCompile(`\{(\w+)\}`)
+var placeholderPattern = regexp.MustCompile(`\{(\w+)\}`)
 
-// withPids replaces the names of sessions with their pids.
-func (c *conversation) withPids(text string) string {
-	return braces.ReplaceAllStringFunc(text, func(name string) string {
+// expandPlaceholders replaces the names of sessions with their pids.
+func (c *conversation) expandPlaceholders(text string) string {
+	return placeholderPattern.ReplaceAllStringFunc(text, func(name string) string {
 		s, known := c.sessions[name[1:len(name)-1]]
 		if name == "{shop}" {
 			return c.world.shop.Database
@@ -112,10 +112,10 @@ func (c *conversation) withPids(text string) string {
 	})
 }
 
-func TestWordsOfABlock(t *testing.T) {
+func TestBlockTextsAreExtractedInOrder(t *testing.T) {
 	t.Parallel()
 	raw := `[{"type":"header","text":{"type":"plain_text","text":"One"}},{"type":"rich_text","elements":[{"type":"text","text":"two"},{"type":"user","user_id":"U1"},{"type":"date","timestamp":7}]}]`
-	if got := wordsOf([]byte(raw)); got != "One\ntwo\nU1\n7" {
-		t.Errorf("got %q", got)
+	if got := extractTexts([]byte(raw)); got != "One\ntwo\nU1\n7" {
+		t.Errorf("texts = %q, want One, two, U1 and 7", got)
 	}
 }

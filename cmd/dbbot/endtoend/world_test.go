@@ -28,17 +28,17 @@ import (
 // one or several replicas.
 type world struct {
 	demo.EmulatedServices
-	base      string // the address of the workspace
-	log       *programtest.LockedBuffer
-	bot       string // the bot's user id
-	databases programtest.Databases
-	state     string // this world's own state database
-	redis     string
-	health    string // the health endpoint of the application that uses orders
-	config    workspace.Config
-	file      string           // dbbot's configuration file
-	shop      programtest.Shop // for conversations about migrations
-	door      string           // the address of the proxy that stands for a managed service; empty for direct connections
+	base         string // the address of the workspace
+	log          *programtest.LockedBuffer
+	bot          string // the bot's user id
+	databases    programtest.Databases
+	state        string // this world's own state database
+	redis        string
+	health       string // the health endpoint of the application that uses orders
+	config       workspace.Config
+	file         string           // dbbot's configuration file
+	shop         programtest.Shop // for conversations about migrations
+	proxyAddress string           // the address of the proxy that stands for a managed service; empty for direct connections
 }
 
 func newWorld(t testing.TB, databases programtest.Databases, replicas int, with ...func(*world)) *world {
@@ -48,7 +48,7 @@ func newWorld(t testing.TB, databases programtest.Databases, replicas int, with 
 	for _, more := range with {
 		more(w)
 	}
-	ana := w.listen(t, "U0ANA")
+	ana := w.openListener(t, "U0ANA")
 	for n := range replicas {
 		w.serve(t, ana, 2*(n+1))
 	}
@@ -103,20 +103,20 @@ func (w *world) env(name string) (string, bool) {
 	if of := cmp.Or(w.shop.Variable(name), w.EmulatedServices.Env[name]); of != "" {
 		value, ok = of, true
 	}
-	if w.door != "" {
-		value = strings.NewReplacer(fmt.Sprintf("127.0.0.1:%d", w.databases.Server.Port), w.door, "sslmode=disable", "sslmode=require").Replace(value)
+	if w.proxyAddress != "" {
+		value = strings.NewReplacer(fmt.Sprintf("127.0.0.1:%d", w.databases.Server.Port), w.proxyAddress, "sslmode=disable", "sslmode=require").Replace(value)
 	}
 	return value, ok
 }
 
-// behindADoor makes dbbot connect to all databases through a proxy, like at a managed service.
-func (w *world) behindADoor(t testing.TB) {
+// useManagedProxy makes dbbot connect to all databases through a proxy, like at a managed service.
+func (w *world) useManagedProxy(t testing.TB) {
 	t.Helper()
 	u, err := url.Parse(clustertest.StartManagedProxy(t, w.databases.Server.URL("postgres")))
 	if err != nil {
 		t.Fatal(err)
 	}
-	w.door = u.Host
+	w.proxyAddress = u.Host
 }
 
 // serve runs the program in this process until the test ends. It returns when the given number of sockets is open.
@@ -134,7 +134,7 @@ func (w *world) serve(t testing.TB, ana *listener, sockets int) {
 	t.Cleanup(func() {
 		stop()
 		if code := <-ended; code != 0 {
-			t.Errorf("serve ended with %d:\n%s", code, w.log)
+			t.Errorf("serve: exit %d, want 0:\n%s", code, w.log)
 		}
 	})
 	for ana.sockets < sockets {
@@ -143,7 +143,7 @@ func (w *world) serve(t testing.TB, ana *listener, sockets int) {
 			ended <- code
 			t.Fatalf("serve ended with %d before it was connected:\n%s", code, w.log)
 		case <-ana.changed:
-			ana.sockets = w.sockets(t)
+			ana.sockets = w.countSockets(t)
 		case <-time.After(programtest.WaitTimeout):
 			t.Fatalf("not connected:\n%s", w.log)
 		}
@@ -151,8 +151,8 @@ func (w *world) serve(t testing.TB, ana *listener, sockets int) {
 	clustertest.WaitUntil(t, "the replica can change things", func() bool { return strings.Count(w.log.String(), "msg=working") >= sockets/2 })
 }
 
-// page calls the workspace like its web page.
-func (w *world) page(t testing.TB, what string, in map[string]any, out any) {
+// callPage calls the workspace like its web page.
+func (w *world) callPage(t testing.TB, what string, in map[string]any, out any) {
 	t.Helper()
 	body, err := json.Marshal(in)
 	if err != nil {
@@ -162,10 +162,10 @@ func (w *world) page(t testing.TB, what string, in map[string]any, out any) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w.read(t, answer, out)
+	w.decodeResponse(t, answer, out)
 }
 
-func (w *world) read(t testing.TB, answer *http.Response, out any) {
+func (w *world) decodeResponse(t testing.TB, answer *http.Response, out any) {
 	t.Helper()
 	defer answer.Body.Close()
 	var raw json.RawMessage
@@ -186,7 +186,7 @@ func (w *world) read(t testing.TB, answer *http.Response, out any) {
 	}
 }
 
-type boot struct {
+type bootData struct {
 	Channels []struct {
 		ID, Name string
 		Members  []string
@@ -194,23 +194,26 @@ type boot struct {
 	App struct{ Sockets int }
 }
 
-func (w *world) boot(t testing.TB, as string) (b boot) {
+func (w *world) fetchBootData(t testing.TB, as string) (b bootData) {
 	t.Helper()
 	answer, err := http.Get(w.base + "/page/boot?as=" + as)
 	if err != nil {
 		t.Fatal(err)
 	}
-	w.read(t, answer, &b)
+	w.decodeResponse(t, answer, &b)
 	return b
 }
 
-func (w *world) sockets(t testing.TB) int { t.Helper(); return w.boot(t, "U0ANA").App.Sockets }
+func (w *world) countSockets(t testing.TB) int {
+	t.Helper()
+	return w.fetchBootData(t, "U0ANA").App.Sockets
+}
 
-// channel returns the id of a channel such as "#orders". Ben is a member of every channel.
-func (w *world) channel(t testing.TB, name string) string {
+// findChannelID returns the id of a channel such as "#orders". Ben is a member of every channel.
+func (w *world) findChannelID(t testing.TB, name string) string {
 	t.Helper()
 	for _, as := range []string{"U0BEN", "U0LEE"} {
-		for _, c := range w.boot(t, as).Channels {
+		for _, c := range w.fetchBootData(t, as).Channels {
 			if "#"+c.Name == name {
 				return c.ID
 			}
@@ -222,7 +225,7 @@ func (w *world) channel(t testing.TB, name string) string {
 
 func (w *world) inChannel(t testing.TB, user, channel string) bool {
 	t.Helper()
-	for _, c := range w.boot(t, user).Channels {
+	for _, c := range w.fetchBootData(t, user).Channels {
 		if c.ID == channel {
 			return true
 		}

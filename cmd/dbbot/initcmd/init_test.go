@@ -23,10 +23,10 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// TestInitSaysWhatIsNoAddress also checks that init then writes nothing.
-func TestInitSaysWhatIsNoAddress(t *testing.T) {
+// TestInitRejectsInvalidDatabaseURLAndWritesNothing also checks that init then writes nothing.
+func TestInitRejectsInvalidDatabaseURLAndWritesNothing(t *testing.T) {
 	t.Parallel()
-	for url, says := range map[string]string{
+	for url, wantText := range map[string]string{
 		"postgres://ana:geheim@nis@localhost:1/orders":        "Write %40 for @",
 		"Host=localhost;Password=geheim":                      "with semicolons",
 		"postgres://ana:geheim@localhost:1":                   "has no database name",
@@ -35,23 +35,24 @@ func TestInitSaysWhatIsNoAddress(t *testing.T) {
 		dir := filepath.Join(t.TempDir(), "new")
 		var out bytes.Buffer
 		code := programtest.Program.Run(t.Context(), []string{"init", dir, "--backups=/b"}, configtest.NewEnvironment(map[string]string{"DATABASE_URL": url}), &out, &out)
-		if _, err := os.Stat(dir); code != int(terminal.ExitUnknown) || !strings.Contains(out.String(), says) || strings.Contains(out.String(), "geheim") || err == nil {
-			t.Errorf("%s: %d, %v\n%s", url, code, err, &out)
+		if _, err := os.Stat(dir); code != int(terminal.ExitUnknown) || !strings.Contains(out.String(), wantText) || strings.Contains(out.String(), "geheim") || err == nil {
+			t.Errorf("%s: exit %d, Stat = %v, want 2, no folder and %q without the password:\n%s",
+				url, code, err, wantText, &out)
 		}
 	}
 }
 
 // init reports unusable arguments before it asks or writes anything.
-func TestInitSaysWhatItCannotUse(t *testing.T) {
+func TestInitRejectsMissingPathsAndWritesNothing(t *testing.T) {
 	t.Parallel()
-	for says, args := range map[string][]string{
+	for wantText, args := range map[string][]string{
 		"no such file or directory":    {"--migrations", "none"},
 		"The file none cannot be read": {"--env-file", "none"},
 	} {
 		dir := filepath.Join(t.TempDir(), "new")
 		code, out, errs := programtest.Run(t, nil, append([]string{"init", dir}, args...)...)
-		if _, err := os.Stat(dir); code != int(terminal.ExitUnknown) || !strings.Contains(out+errs, says) || err == nil {
-			t.Errorf("%v: %d, %v\n%s", args, code, err, out+errs)
+		if _, err := os.Stat(dir); code != int(terminal.ExitUnknown) || !strings.Contains(out+errs, wantText) || err == nil {
+			t.Errorf("%v: exit %d, Stat = %v, want 2, no folder and %q:\n%s", args, code, err, wantText, out+errs)
 		}
 	}
 }
@@ -62,8 +63,8 @@ type installer struct {
 	app, dir string
 }
 
-// types runs `dbbot init` with one line for each answer, and returns its output.
-func (n installer) types(t *testing.T, answers string, args ...string) string {
+// runInit runs `dbbot init` with one line for each answer, and returns its output.
+func (n installer) runInit(t *testing.T, answers string, args ...string) string {
 	t.Helper()
 	var out bytes.Buffer
 	if err := os.MkdirAll(filepath.Dir(n.dir), 0o755); err != nil {
@@ -94,15 +95,15 @@ func newInstaller(t *testing.T, super string) (installer, map[string]string) {
 	return n, slack
 }
 
-func (n installer) says(t *testing.T, code int, says string, args ...string) {
+func (n installer) expectRun(t *testing.T, code int, wantText string, args ...string) {
 	t.Helper()
 	got, out, errs := programtest.Run(t, map[string]string{"SLACK_API_URL": n.vars["SLACK_API_URL"]}, append(args, "-c", filepath.Join(n.dir, "dbbot.yml"))...)
-	if got != code || !strings.Contains(out+errs, says) {
-		t.Errorf("%v: exit %d, want %d and %q\n%s%s", args, got, code, says, out, errs)
+	if got != code || !strings.Contains(out+errs, wantText) {
+		t.Errorf("%v: exit %d, want %d and %q\n%s%s", args, got, code, wantText, out, errs)
 	}
 }
 
-func (n installer) file(t *testing.T, name string) string {
+func (n installer) readFile(t *testing.T, name string) string {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(n.dir, name))
 	if err != nil {
@@ -112,58 +113,58 @@ func (n installer) file(t *testing.T, name string) string {
 }
 
 // One run leads from an address to a configuration without problems. Later runs add what was left out.
-func TestInitDoesTheWork(t *testing.T) {
+func TestInitCreatesWorkingConfigurationAndExtendsItLater(t *testing.T) {
 	t.Parallel()
 	server := clustertest.Start(t, nil) // roles belong to a whole server
 	clustertest.Exec(t, server.URL("postgres"), "CREATE DATABASE orders")
 	clustertest.Exec(t, server.URL("postgres"), "CREATE DATABASE reporting")
 	n, slack := newInstaller(t, server.URL("orders"))
-	said := n.types(t, "no\n\nyes\n"+slack["SLACK_APP_TOKEN"]+"\nxoxb-wrong\n"+slack["SLACK_BOT_TOKEN"]+"\nnobody at all\nana, 2\norders\nno\n")
+	output := n.runInit(t, "no\n\nyes\n"+slack["SLACK_APP_TOKEN"]+"\nxoxb-wrong\n"+slack["SLACK_BOT_TOKEN"]+"\nnobody at all\nana, 2\norders\nno\n")
 	for _, part := range []string{"DIRECT_URL", "Create the roles dbbot, dbbot_migrate in orders now", "manifest_json=%7B", "shopbot", "does not accept the token", "No name matches “nobody at all”", "/invite @shopbot", "dbbot serve -c "} {
-		if !strings.Contains(said, part) {
-			t.Errorf("it does not say %s:\n%s", part, said)
+		if !strings.Contains(output, part) {
+			t.Errorf("want %q in:\n%s", part, output)
 		}
 	}
-	n.says(t, 0, "the policy allows them", "check")
-	n.says(t, 0, "Nothing is missing", "ask", "setup", "orders")
-	before, key := n.file(t, "dbbot.yml"), n.file(t, "credentials/DBBOT_AUDIT_KEY")
+	n.expectRun(t, 0, "the policy allows them", "check")
+	n.expectRun(t, 0, "Nothing is missing", "ask", "setup", "orders")
+	before, key := n.readFile(t, "dbbot.yml"), n.readFile(t, "credentials/DBBOT_AUDIT_KEY")
 	if !strings.Contains(before, "slack: {channel: C0ORDERS}") || strings.Contains(before, "backup") {
-		t.Errorf("it wrote\n%s", before)
+		t.Errorf("want a configuration with the channel and without backups, got:\n%s", before)
 	}
 
-	if again := n.types(t, "\nno\n"); strings.Contains(again, "To create the Slack app") || strings.Contains(again, "Create the roles") || n.file(t, "dbbot.yml") != before {
-		t.Errorf("a second run repeats something:\n%s", again)
+	if again := n.runInit(t, "\nno\n"); strings.Contains(again, "To create the Slack app") || strings.Contains(again, "Create the roles") || n.readFile(t, "dbbot.yml") != before {
+		t.Errorf("want a second run to repeat and change nothing, got:\n%s", again)
 	}
-	n.types(t, "yes\nno\n", "backups", filepath.Join(n.dir, "backups"))
-	n.says(t, 0, "Nothing is missing", "ask", "setup", "orders")
+	n.runInit(t, "yes\nno\n", "backups", filepath.Join(n.dir, "backups"))
+	n.expectRun(t, 0, "Nothing is missing", "ask", "setup", "orders")
 	n.vars["DATABASE_URL"], n.vars["DIRECT_URL"] = strings.Replace(n.vars["DIRECT_URL"], "/orders", "/reporting", 1), ""
-	added := n.types(t, "\nyes\nno\n", "name", "reports", "environment", "staging")
-	n.says(t, 0, "Nothing is missing", "ask", "setup", "reports")
-	after := n.file(t, "dbbot.yml")
-	if !strings.Contains(after, "url: ${REPORTS_DATABASE_URL}") || strings.Count(after, "backup:") != 1 || n.file(t, "credentials/DBBOT_AUDIT_KEY") != key {
-		t.Errorf("it added\n%s\nand said\n%s", after, added)
+	added := n.runInit(t, "\nyes\nno\n", "name", "reports", "environment", "staging")
+	n.expectRun(t, 0, "Nothing is missing", "ask", "setup", "reports")
+	after := n.readFile(t, "dbbot.yml")
+	if !strings.Contains(after, "url: ${REPORTS_DATABASE_URL}") || strings.Count(after, "backup:") != 1 || n.readFile(t, "credentials/DBBOT_AUDIT_KEY") != key {
+		t.Errorf("want a second database, one backup and the same key, got:\n%s\noutput:\n%s", after, added)
 	}
 }
 
 // If the user may not create roles, init writes SQL for somebody who may. The SQL also works without psql.
-func TestInitWritesTheRolesForSomebodyElse(t *testing.T) {
+func TestInitWritesRoleScriptIfUserDeclinesToCreateRoles(t *testing.T) {
 	t.Parallel()
 	super := programtest.StartDatabases(t).Server.URL("orders") // roles belong to a whole server
 	n, _ := newInstaller(t, super)
 	delete(n.vars, "DIRECT_URL")
-	if said := n.types(t, "DATABASE_URL=\""+super+"\"\n\nno\n"); !strings.Contains(said, "provider's SQL editor") {
-		t.Error(said)
+	if output := n.runInit(t, "DATABASE_URL=\""+super+"\"\n\nno\n"); !strings.Contains(output, "provider's SQL editor") {
+		t.Errorf("want advice about the SQL editor, got:\n%s", output)
 	}
-	sql := n.file(t, rolesFile)
+	sql := n.readFile(t, rolesFile)
 	if strings.Contains(sql, "\\") || !strings.Contains(sql, "SCRAM-SHA-256$") {
-		t.Errorf("it is for psql alone, or has passwords:\n%s", sql)
+		t.Errorf("want SQL with hashed passwords and without psql commands, got:\n%s", sql)
 	}
 	clustertest.Exec(t, super, sql)
-	n.says(t, 0, "Nothing is missing", "ask", "setup", "orders")
+	n.expectRun(t, 0, "Nothing is missing", "ask", "setup", "orders")
 }
 
 // Existing tables of dbbot only work with their own key, so init asks for it.
-func TestInitAsksForTheKeyOfTablesThatAreThere(t *testing.T) {
+func TestInitAsksForAuditKeyOfExistingTables(t *testing.T) {
 	t.Parallel()
 	super := clustertest.NewDatabase(t)
 	n, _ := newInstaller(t, super)
@@ -171,36 +172,36 @@ func TestInitAsksForTheKeyOfTablesThatAreThere(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	kept, err := statedb.Open(t.Context(), statedb.Options{URL: ops.Secret(super), AuditKey: key})
+	store, err := statedb.Open(t.Context(), statedb.Options{URL: ops.Secret(super), AuditKey: key})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := kept.RecordAuditEntry(t.Context(), audit.Entry{Event: "one", Database: "orders"}); err != nil {
+	if err := store.RecordAuditEntry(t.Context(), audit.Entry{Event: "one", Database: "orders"}); err != nil {
 		t.Fatal(err)
 	}
-	kept.Close()
-	if said := n.types(t, "\n"); !strings.Contains(said, "needs its own key") || programtest.FileExists(n.dir) {
-		t.Errorf("without the key:\n%s", said)
+	store.Close()
+	if output := n.runInit(t, "\n"); !strings.Contains(output, "needs its own key") || programtest.FileExists(n.dir) {
+		t.Errorf("want a refusal and no folder without the key, got:\n%s", output)
 	}
-	n.types(t, "\n0123456789abcdef0123456789abcdee\n"+programtest.AuditKey+"\n")
-	if got := strings.TrimSpace(n.file(t, "credentials/DBBOT_AUDIT_KEY")); got != programtest.AuditKey {
-		t.Errorf("the key is %s", got)
+	n.runInit(t, "\n0123456789abcdef0123456789abcdee\n"+programtest.AuditKey+"\n")
+	if got := strings.TrimSpace(n.readFile(t, "credentials/DBBOT_AUDIT_KEY")); got != programtest.AuditKey {
+		t.Errorf("stored key = %s, want %s", got, programtest.AuditKey)
 	}
 }
 
 // init does not write a configuration that dbbot would refuse.
-func TestInitWritesNothingThatIsRefused(t *testing.T) {
+func TestInitDoesNotWriteInvalidConfiguration(t *testing.T) {
 	t.Parallel()
 	n, _ := newInstaller(t, clustertest.NewDatabase(t))
 	for _, flag := range [][]string{{"name", "Shop DB"}, {"environment", "Production"}, {"backups", `C:\backups`}} {
-		if said := n.types(t, "\n", flag...); programtest.FileExists(n.dir) || !strings.Contains(said, "databases[0].") {
-			t.Errorf("%s:\n%s", flag, said)
+		if output := n.runInit(t, "\n", flag...); programtest.FileExists(n.dir) || !strings.Contains(output, "databases[0].") {
+			t.Errorf("%s: want an error about the database and no folder, got:\n%s", flag, output)
 		}
 	}
 }
 
 // If one file cannot be written, init still writes the others.
-func TestInitWritesWhatItCan(t *testing.T) {
+func TestInitWritesRemainingFilesAfterOneFails(t *testing.T) {
 	t.Parallel()
 	s := &setupRun{Command: Command{Dir: t.TempDir()}}
 	blocked := s.pathInConfigFolder("blocked") // a folder, which cannot be written like a file
@@ -212,7 +213,7 @@ func TestInitWritesWhatItCan(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := s.writeFiles(files); err == nil {
-		t.Error("no error")
+		t.Error("writeFiles succeeded, want an error")
 	}
 	for path := range files {
 		if !programtest.FileExists(path) {
@@ -222,7 +223,7 @@ func TestInitWritesWhatItCan(t *testing.T) {
 }
 
 // If a repository has several folders with migrations, somebody chooses. Nobody gets a configuration without migrations unnoticed.
-func TestInitAsksWhichMigrations(t *testing.T) {
+func TestInitAsksWhichOfSeveralMigrationFoldersToUse(t *testing.T) {
 	t.Parallel()
 	folders := []migrate.Folder{{Tool: migrate.Prisma, Dir: "packages/db/prisma/migrations"}, {Tool: migrate.Supabase, Dir: "apps/web/supabase/migrations"}}
 	for answer, want := range map[string]string{"2\n": "apps/web/supabase/migrations", "prisma\n": "packages/db/prisma/migrations", "\n": "", "": ""} {
@@ -231,13 +232,13 @@ func TestInitAsksWhichMigrations(t *testing.T) {
 		s := &setupRun{process: p, prompt: prompter{p, bufio.NewReader(p.Stdin)}}
 		got := s.chooseMigrations(folders, nil).Dir
 		if got != want || want == "" && !strings.Contains(out.String(), "dbbot init --migrations FOLDER") {
-			t.Errorf("%q chooses %q:\n%s", answer, got, out.String())
+			t.Errorf("answer %q chooses %q, want %q:\n%s", answer, got, want, &out)
 		}
 	}
 }
 
 // In a monorepo, the address may be in the file of a package above, below or beside the current folder.
-func TestInitFindsTheAddressInAMonorepo(t *testing.T) {
+func TestInitFindsDatabaseURLInMonorepo(t *testing.T) {
 	const web, admin = "DATABASE_URL=postgres://a:b@web.example/shop", "DATABASE_URL=postgres://a:b@admin.example/shop"
 	for _, test := range []struct {
 		name, dir, answer, want string
@@ -264,36 +265,36 @@ func TestInitFindsTheAddressInAMonorepo(t *testing.T) {
 		s := &setupRun{process: p, prompt: prompter{p, bufio.NewReader(p.Stdin)}}
 		_, address, err := s.findOrAskForDatabaseAddress("packages/db/drizzle")
 		if found := err == nil && address.Host == test.want; found != (test.want != "") {
-			t.Errorf("%s: %+v, %v\n%s", test.name, address, err, &out)
+			t.Errorf("%s: address = %+v, %v, want the host %q:\n%s", test.name, address, err, test.want, &out)
 		}
 	}
 }
 
 // A word must match one person exactly, because dbbot must not guess who may approve changes.
-func TestWhomAWordNames(t *testing.T) {
+func TestNamesAreFoundByNumberExactNameOrSubstring(t *testing.T) {
 	t.Parallel()
 	names := []string{"Ashlee", "Lee", "Lee Ann", "Dan 1"}
 	for word, want := range map[string][]int{"lee": {1}, "le": {0, 1, 2}, "ash": {0}, "1": {0}, "5": nil, "0": nil, "mia": nil} {
 		if got := findNamesByNumberOrPart(names, word); !slices.Equal(got, want) {
-			t.Errorf("%s: %v", word, got)
+			t.Errorf("%s matches %v, want %v", word, got, want)
 		}
 	}
 }
 
 // init inserts new lines in the right place, and keeps everything that somebody wrote.
-func TestWhereInitAddsToAFile(t *testing.T) {
+func TestInitInsertsSettingsWithoutChangingExistingLines(t *testing.T) {
 	t.Parallel()
 	const text = "# ours\ndatabases:\n- name: shop # the shop\n  url: x\n\n# people\ngroups: {}\n"
 	shop := config.Database{Name: "shop", URL: "x"}
 	if got := insertDatabaseSettings(text, shop, "a: 1\nb: 2\n"); got != strings.Replace(text, "the shop\n", "the shop\n  a: 1\n  b: 2\n", 1) {
-		t.Errorf("got\n%s", got)
+		t.Errorf("want the settings below the name of shop, got:\n%s", got)
 	}
 	if got := insertDatabaseSettings(text, config.Database{Name: "new"}, "a: 1\n"); got != strings.Replace(text, "  url: x\n", "  url: x\n- name: new\n  a: 1\n", 1) {
-		t.Errorf("got\n%s", got)
+		t.Errorf("want the new database after shop, got:\n%s", got)
 	}
 	for path, want := range map[string]string{"/etc/dbbot/dbbot.yml": "/etc/dbbot/dbbot.yml", "my files/roles.sql": "'my files/roles.sql'", "ana's/x": `'ana'\''s/x'`} {
 		if got := shellQuote(path); got != want {
-			t.Errorf("%s is typed %s", path, got)
+			t.Errorf("shellQuote(%s) = %s, want %s", path, got, want)
 		}
 	}
 }

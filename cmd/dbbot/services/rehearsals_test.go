@@ -17,7 +17,7 @@ import (
 )
 
 // dbbot rehearses the shop's pending migrations where the configuration says: with the backup role, on the same server.
-func TestRehearsalsAsConfigured(t *testing.T) {
+func TestRehearsalRunsOnConfiguredServerAndLeavesNothing(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	databases := programtest.TakeDatabases(t)
@@ -40,16 +40,16 @@ func TestRehearsalsAsConfigured(t *testing.T) {
 		}
 		got := r.Rehearse(context.Background(), "shop", steps)
 		if got.RefusalReason+got.StopReason != "" || got.Failure != nil || len(got.Steps) != len(steps) || got.Server != "the same server" || len(got.Missing) > 0 {
-			t.Errorf("%s: %+v %+v", s.Tool, got, got.Failure)
+			t.Errorf("%s: trace = %+v %+v, want all steps to succeed on the same server", s.Tool, got, got.Failure)
 		}
 		rehearser.Close()
 		if left, err := r.FindAndDropOrphaned(t.Context(), "shop"); err != nil || len(left) > 0 {
-			t.Errorf("%v, %v", left, err)
+			t.Errorf("orphaned databases = %v, %v, want none", left, err)
 		}
 	}
 }
 
-func TestRehearsalsThatNobodyWants(t *testing.T) {
+func TestRehearsalsAreOnlyAvailableWhereConfigured(t *testing.T) {
 	t.Parallel()
 	rehearser := rehearse.New(slog.New(slog.DiscardHandler))
 	r := NewMigrations(config.Config{Databases: []config.Database{
@@ -60,17 +60,17 @@ func TestRehearsalsThatNobodyWants(t *testing.T) {
 		{Name: "neon", Provider: "neon://shop/main", Migrations: &config.Migrations{Rehearse: config.RehearseRows}}, {Name: "quiet", Migrations: &config.Migrations{Rehearse: config.RehearseSchema}},
 	}}, rehearser, nil, nil)
 	if !branches.CanRehearseOnRows("neon") || branches.CanRehearseOnRows("quiet") {
-		t.Error("a branch has rows, and nobody wants them for the other one")
+		t.Error("CanRehearseOnRows is wrong, want true for neon and false for quiet")
 	}
 	for name, want := range map[string]bool{"plain": false, "quiet": false, "branch": true, "unknown": false} {
 		if r.CanRehearse(name) != want {
-			t.Errorf("%s: %v", name, !want)
+			t.Errorf("CanRehearse(%s) = %v, want %v", name, !want, want)
 		}
 	}
 	if left, err := r.FindAndDropOrphaned(t.Context(), "quiet"); left != nil || err != nil {
-		t.Errorf("%v, %v", left, err)
+		t.Errorf("orphaned databases = %v, %v, want none", left, err)
 	}
 	if got := r.Rehearse(t.Context(), "branch", nil); !strings.HasPrefix(got.RefusalReason, "The url of branch ") {
-		t.Errorf("%+v", got)
+		t.Errorf("trace = %+v, want a refusal because of the URL", got)
 	}
 }

@@ -15,7 +15,7 @@ import (
 
 // The audit records if the policy, or the environment of a database, has changed since the last start. Another password or a
 // restart is no change.
-func TestOtherRulesAreAFact(t *testing.T) {
+func TestStartRecordsPolicyChangeInAuditLog(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
@@ -27,9 +27,9 @@ func TestOtherRulesAreAFact(t *testing.T) {
 	cfg := config.Config{Audit: config.Audit{Key: secret}, Databases: []config.Database{{Name: "orders", URL: ops.Secret(url), Environment: "production"}}}
 	var lastSeq int64
 	for _, tt := range []struct {
-		what    string
-		change  func(*config.Config)
-		noticed bool
+		name       string
+		change     func(*config.Config)
+		isRecorded bool
 	}{
 		{"the first start", func(*config.Config) {}, false},
 		{"a restart", func(*config.Config) {}, false},
@@ -42,30 +42,30 @@ func TestOtherRulesAreAFact(t *testing.T) {
 		{"and that again", func(*config.Config) {}, false},
 	} {
 		tt.change(&cfg)
-		kept, err := statedb.Open(t.Context(), statedb.Options{URL: ops.Secret(url), AuditKey: key, Version: "test", PolicyDigest: cfg.PolicyDigest()})
+		store, err := statedb.Open(t.Context(), statedb.Options{URL: ops.Secret(url), AuditKey: key, Version: "test", PolicyDigest: cfg.PolicyDigest()})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := (&storeWithQueue{Store: kept}).recordProcessStart(t.Context(), cfg); err != nil {
+		if err := (&storeWithQueue{Store: store}).recordProcessStart(t.Context(), cfg); err != nil {
 			t.Fatal(err)
 		}
-		noticed := false
-		for e, err := range kept.ReadAuditChain(t.Context(), lastSeq+1) {
+		isRecorded := false
+		for e, err := range store.ReadAuditChain(t.Context(), lastSeq+1) {
 			if err != nil {
 				t.Fatal(err)
 			}
 			lastSeq = e.Seq
-			noticed = noticed || e.Event == audit.Reconfigured
+			isRecorded = isRecorded || e.Event == audit.Reconfigured
 		}
-		if noticed != tt.noticed {
-			t.Errorf("%s: noticed %v", tt.what, noticed)
+		if isRecorded != tt.isRecorded {
+			t.Errorf("%s: recorded as a change = %v, want %v", tt.name, isRecorded, tt.isRecorded)
 		}
-		kept.Close()
+		store.Close()
 	}
 }
 
 // dbbot refuses a wrong audit key before it signs anything with it.
-func TestAStartWithAnotherKey(t *testing.T) {
+func TestStartWithWrongAuditKeyIsRefused(t *testing.T) {
 	t.Parallel()
 	key, err := audit.NewKey(programtest.AuditKey)
 	if err != nil {
@@ -82,7 +82,7 @@ func TestAStartWithAnotherKey(t *testing.T) {
 
 	cfg := config.Config{Audit: config.Audit{Key: "another key of 32 bytes or more!"}}
 	if err := (&storeWithQueue{Store: store}).recordProcessStart(t.Context(), cfg); err == nil || !strings.Contains(err.Error(), "another key") {
-		t.Errorf("got %v", err)
+		t.Errorf("error = %v, want one about another key", err)
 	}
 	cfg.Audit.Key = programtest.AuditKey
 	if err := (&storeWithQueue{Store: store}).recordProcessStart(t.Context(), cfg); err != nil {

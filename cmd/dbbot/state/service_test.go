@@ -14,7 +14,7 @@ import (
 )
 
 // dbbot tries to open the state database again after a failure in any step, also after a connection was possible.
-func TestStateIsOpenedAgainAfterItFailed(t *testing.T) {
+func TestOpenSucceedsAfterEarlierAttemptFailed(t *testing.T) {
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
 	cfg := config.Config{
@@ -29,7 +29,7 @@ func TestStateIsOpenedAgainAfterItFailed(t *testing.T) {
 	c := NewService(cfg, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
 	clustertest.Exec(t, url, "ALTER TABLE dbbot.audit RENAME TO elsewhere")
 	if _, err := c.OpenStoreAndQueue(t.Context()); err == nil {
-		t.Fatal("opened without an audit")
+		t.Fatal("the database opened without its audit table, want an error")
 	}
 	clustertest.Exec(t, url, "ALTER TABLE dbbot.elsewhere RENAME TO audit")
 	o, err := c.OpenStoreAndQueue(t.Context())

@@ -13,18 +13,18 @@ import (
 )
 
 // newInFirstDatabase returns an installation with two audit entries, whose tables are in its first database.
-func newInFirstDatabase(t *testing.T) *archive {
+func newInFirstDatabase(t *testing.T) *installation {
 	t.Helper()
-	a := newOwn(t)
+	a := newWithPrivateServer(t)
 	a.vars["DATABASE_URL"] = a.url
-	_, a.kept = a.opened(t)
-	a.note(t, "one", "two")
-	a.kept.Close()
+	_, a.store = a.openState(t)
+	a.recordEvents(t, "one", "two")
+	a.store.Close()
 	return a
 }
 
 // expectFolders checks the folders beside the configuration.
-func (a *archive) expectFolders(t *testing.T, want ...string) {
+func (a *installation) expectFolders(t *testing.T, want ...string) {
 	t.Helper()
 	entries, err := os.ReadDir(a.dir)
 	if err != nil {
@@ -42,7 +42,7 @@ func (a *archive) expectFolders(t *testing.T, want ...string) {
 }
 
 // runUntilKilled runs a sub-command of state in a process that kills itself at a step.
-func (a *archive) runUntilKilled(t *testing.T, step, command string) {
+func (a *installation) runUntilKilled(t *testing.T, step, command string) {
 	t.Helper()
 	vars := configtest.WithVariables(a.vars, programtest.CrashPointVariable, step)
 	child, log := programtest.StartProcess(t, vars, "state", command, "--config", filepath.Join(a.dir, "dbbot.yml"))
@@ -55,9 +55,9 @@ func (a *archive) runUntilKilled(t *testing.T, step, command string) {
 func TestRestoreWithoutBackupKeepsAuditLogVisible(t *testing.T) {
 	t.Parallel()
 	a := newInFirstDatabase(t)
-	a.said(t, 2, "There is no backup of dbbot's own tables", "state", "restore")
+	a.expectRun(t, 2, "There is no backup of dbbot's own tables", "state", "restore")
 	a.expectFolders(t)
-	a.said(t, 0, "OK: entries 1 to 2", "audit", "verify")
+	a.expectRun(t, 0, "OK: entries 1 to 2", "audit", "verify")
 }
 
 func TestFailedOrKilledRestoreLeavesNoServerAndCanBeRepeated(t *testing.T) {
@@ -66,7 +66,7 @@ func TestFailedOrKilledRestoreLeavesNoServerAndCanBeRepeated(t *testing.T) {
 	a := newAfterLostMachine(t)
 
 	a.vars["DBBOT_AUDIT_KEY"] = "another key of 32 bytes or more!"
-	a.said(t, 2, "No entry matches this key", "state", "restore")
+	a.expectRun(t, 2, "No entry matches this key", "state", "restore")
 	a.expectFolders(t)
 
 	a.vars["DBBOT_AUDIT_KEY"] = programtest.AuditKey
@@ -75,9 +75,9 @@ func TestFailedOrKilledRestoreLeavesNoServerAndCanBeRepeated(t *testing.T) {
 		a.expectFolders(t, "pg-draft")
 	}
 
-	a.said(t, 0, "OK: entries 1 to 2", "state", "restore")
+	a.expectRun(t, 0, "OK: entries 1 to 2", "state", "restore")
 	a.expectFolders(t, "postgres")
-	a.said(t, 0, "OK: entries 1 to 2", "audit", "verify")
+	a.expectRun(t, 0, "OK: entries 1 to 2", "audit", "verify")
 }
 
 func TestFailedMoveLeavesNoServerAndKeepsOldTables(t *testing.T) {
@@ -102,9 +102,9 @@ func TestFailedMoveLeavesNoServerAndKeepsOldTables(t *testing.T) {
 			t.Parallel()
 			a := newInFirstDatabase(t)
 			clustertest.Exec(t, a.url, tt.sql)
-			a.said(t, 1, tt.wantText, "state", "move")
+			a.expectRun(t, 1, tt.wantText, "state", "move")
 			a.expectFolders(t)
-			a.said(t, tt.wantAuditCode, tt.wantAudit, "audit", "verify")
+			a.expectRun(t, tt.wantAuditCode, tt.wantAudit, "audit", "verify")
 		})
 	}
 }
@@ -115,11 +115,11 @@ func TestKilledMoveKeepsOldTablesAndCanBeRepeated(t *testing.T) {
 	a := newInFirstDatabase(t)
 	a.runUntilKilled(t, "state verified", "move")
 	a.expectFolders(t, "pg-draft")
-	a.said(t, 0, "OK: entries 1 to 2", "audit", "verify")
+	a.expectRun(t, 0, "OK: entries 1 to 2", "audit", "verify")
 
-	a.said(t, 0, "dbbot's own tables are moved", "state", "move")
+	a.expectRun(t, 0, "dbbot's own tables are moved", "state", "move")
 	a.expectFolders(t, "credentials", "postgres")
-	a.said(t, 0, "OK: entries 1 to 2", "audit", "verify")
+	a.expectRun(t, 0, "OK: entries 1 to 2", "audit", "verify")
 }
 
 // The folder may be a mounted volume.
@@ -129,13 +129,13 @@ func TestMoveFillsExistingEmptyServerFolder(t *testing.T) {
 	if err := os.Mkdir(filepath.Join(a.dir, "postgres"), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	a.said(t, 0, "dbbot's own tables are moved", "state", "move")
-	a.said(t, 0, "OK: entries 1 to 2", "audit", "verify")
+	a.expectRun(t, 0, "dbbot's own tables are moved", "state", "move")
+	a.expectRun(t, 0, "OK: entries 1 to 2", "audit", "verify")
 }
 
 func TestMoveWithoutTablesCreatesNoServer(t *testing.T) {
 	t.Parallel()
-	a := newOwn(t)
-	a.said(t, 2, "dbbot has no tables on this machine yet", "state", "move")
+	a := newWithPrivateServer(t)
+	a.expectRun(t, 2, "dbbot has no tables on this machine yet", "state", "move")
 	a.expectFolders(t)
 }

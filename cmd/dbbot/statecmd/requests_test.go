@@ -11,10 +11,10 @@ import (
 )
 
 // Scripts can list requests without knowing the id of the workspace.
-func TestRequestsAtATerminal(t *testing.T) {
+func TestRequestsCommandListsAndFiltersRequests(t *testing.T) {
 	t.Parallel()
-	a := newArchive(t)
-	a.write(t, "dbbot.yml", "databases: [{name: orders, environment: production, url: \"${DATABASE_URL}\"}]\n"+
+	a := newInstallation(t)
+	a.writeFile(t, "dbbot.yml", "databases: [{name: orders, environment: production, url: \"${DATABASE_URL}\"}]\n"+
 		"policy: [{environments: ['*'], operate: {allow: [everyone]}}]\naudit: {key: \"${DBBOT_AUDIT_KEY}\"}\n")
 	for _, user := range []string{"U0ANA", "U0BEN"} {
 		draft := approval.Request{
@@ -23,17 +23,17 @@ func TestRequestsAtATerminal(t *testing.T) {
 			Plan: []byte(`{"for": "` + user + `"}`), PlanView: []byte("{}"), RequiredApprovals: approval.RequiredApprovals{Groups: []string{"leads"}, Count: 1, Timeout: time.Hour},
 		}
 		draft.Digest = approval.Digest(draft.Command, draft.DatabaseIdentity, draft.Plan)
-		if _, created, err := a.kept.CreateRequest(t.Context(), func(now time.Time) (approval.Transition, error) { return approval.NewRequest(draft, now) }); err != nil || !created {
-			t.Fatal(created, err)
+		if _, created, err := a.store.CreateRequest(t.Context(), func(now time.Time) (approval.Transition, error) { return approval.NewRequest(draft, now) }); err != nil || !created {
+			t.Fatalf("CreateRequest = %v, %v, want a new request", created, err)
 		}
 	}
 	var line requestJSONLine
-	out := a.said(t, 0, "U0BEN", "requests", "--by", "U0BEN", "--json")
+	out := a.expectRun(t, 0, "U0BEN", "requests", "--by", "U0BEN", "--json")
 	if err := json.Unmarshal([]byte(out), &line); err != nil || line.Requester != "U0BEN" || line.State != approval.Pending || line.Needed != 1 {
-		t.Errorf("%v: %s", err, out)
+		t.Errorf("want Ben's pending request as JSON, got %v: %s", err, out)
 	}
-	if out := a.said(t, 0, "#2", "requests", "all"); strings.Count(out, "cancel 42 orders") != 2 {
-		t.Errorf("all of them: %s", out)
+	if out := a.expectRun(t, 0, "#2", "requests", "all"); strings.Count(out, "cancel 42 orders") != 2 {
+		t.Errorf("want both requests, got: %s", out)
 	}
-	a.said(t, 0, "No open requests.", "requests", "--by", "U0NOBODY")
+	a.expectRun(t, 0, "No open requests.", "requests", "--by", "U0NOBODY")
 }

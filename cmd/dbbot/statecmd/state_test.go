@@ -17,79 +17,79 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// newOwn returns an archive whose tables are in dbbot's private PostgreSQL.
-func newOwn(t *testing.T) *archive {
+// newWithPrivateServer returns an installation whose tables are in dbbot's private PostgreSQL.
+func newWithPrivateServer(t *testing.T) *installation {
 	t.Helper()
 	if _, err := privateserver.FindNewestBinaries(t.Context()); err != nil {
 		t.Skip(err)
 	}
-	a := &archive{url: clustertest.NewDatabase(t), dir: t.TempDir()}
+	a := &installation{url: clustertest.NewDatabase(t), dir: t.TempDir()}
 	if err := os.Chmod(filepath.Dir(a.dir), 0o755); err != nil { // root's dbbot runs the PostgreSQL server as another user
 		t.Fatal(err)
 	}
 	_, readerURL := clustertest.NewRole(t, a.url, "reader", "") // which may not create the tables in the first database
 	a.vars = map[string]string{"DATABASE_URL": readerURL, "DBBOT_AUDIT_KEY": programtest.AuditKey, "STORE": "file://" + t.TempDir()}
-	a.write(t, "dbbot.yml", "databases: [{name: orders, environment: production, url: \"${DATABASE_URL}\", backup: {store: \"${STORE}\"}}]\n"+
+	a.writeFile(t, "dbbot.yml", "databases: [{name: orders, environment: production, url: \"${DATABASE_URL}\", backup: {store: \"${STORE}\"}}]\n"+
 		"policy: [{environments: ['*'], operate: {allow: [everyone]}}]\n")
 	return a
 }
 
-// opened reads the current configuration, and opens its state database.
-func (a *archive) opened(t *testing.T) (config.Config, *statedb.Store) {
+// openState reads the current configuration, and opens its state database.
+func (a *installation) openState(t *testing.T) (config.Config, *statedb.Store) {
 	t.Helper()
 	cfg, err := config.Load(filepath.Join(a.dir, "dbbot.yml"), configtest.NewEnvironment(a.vars), config.Need{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	kept, err := state.OpenIfEnabled(t.Context(), cfg)
+	store, err := state.OpenIfEnabled(t.Context(), cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return cfg, kept
+	return cfg, store
 }
 
 // The tables move from the private server to another one and back, and the audit record is complete each time.
-func TestOwnTablesMoveBothWays(t *testing.T) {
+func TestStateMoveKeepsAuditLogInBothDirections(t *testing.T) {
 	t.Parallel()
-	a := newOwn(t)
-	cfg, kept := a.opened(t)
+	a := newWithPrivateServer(t)
+	cfg, store := a.openState(t)
 	if !privateserver.HasServerData(cfg.PrivateServerDir()) {
 		t.Fatal("the tables are not in the private server")
 	}
-	a.kept = kept
-	a.note(t, "one", "two", "three")
-	kept.Close()
+	a.store = store
+	a.recordEvents(t, "one", "two", "three")
+	store.Close()
 
 	server := clustertest.NewDatabase(t)
 	a.vars["DBBOT_SERVER_URL"] = server
-	a.said(t, 0, "OK: entries 1 to 3 are unchanged", "state", "move")
-	a.said(t, 2, "are already there", "state", "move")
-	a.said(t, 0, "OK: entries 1 to 3", "audit", "verify")
-	if cfg, kept = a.opened(t); cfg.StateURL() != ops.Secret(server) {
-		t.Error("the configuration does not lead to the server")
+	a.expectRun(t, 0, "OK: entries 1 to 3 are unchanged", "state", "move")
+	a.expectRun(t, 2, "are already there", "state", "move")
+	a.expectRun(t, 0, "OK: entries 1 to 3", "audit", "verify")
+	if cfg, store = a.openState(t); cfg.StateURL() != ops.Secret(server) {
+		t.Error("state URL after the move is the old one, want the new server")
 	}
-	a.kept = kept
-	a.note(t, "four")
-	kept.Close()
+	a.store = store
+	a.recordEvents(t, "four")
+	store.Close()
 
 	delete(a.vars, "DBBOT_SERVER_URL")
-	a.said(t, 0, "OK: entries 1 to 4", "state", "move")
-	a.said(t, 0, "OK: entries 1 to 4", "audit", "verify")
-	cfg, kept = a.opened(t)
-	kept.Close()
+	a.expectRun(t, 0, "OK: entries 1 to 4", "state", "move")
+	a.expectRun(t, 0, "OK: entries 1 to 4", "audit", "verify")
+	cfg, store = a.openState(t)
+	store.Close()
 	if cfg.StateURL() != privateserver.PersistentURL(cfg.PrivateServerDir()) {
-		t.Error("the configuration does not lead back")
+		t.Error("state URL after the second move is another one, want the private server")
 	}
 }
 
 // newAfterLostMachine returns an installation without tables, whose store has a backup with two audit entries.
-func newAfterLostMachine(t *testing.T) *archive {
+func newAfterLostMachine(t *testing.T) *installation {
 	t.Helper()
-	a := newOwn(t)
-	cfg, kept := a.opened(t)
-	a.kept = kept
-	a.note(t, "one", "two")
-	kept.Close()
+	a := newWithPrivateServer(t)
+	cfg, store := a.openState(t)
+	a.store = store
+	a.recordEvents(t, "one", "two")
+	store.Close()
 	service := state.NewService(cfg, nil, nil)
 	service.IsAtTerminal = true // Ping opens the database
 	err := errors.Join(service.Ping(t.Context()), service.BackUpIfDue(t.Context()))
@@ -104,51 +104,51 @@ func newAfterLostMachine(t *testing.T) *archive {
 }
 
 // A new machine with the same key and store gets the record of a lost machine back.
-func TestOwnTablesComeBackFromTheStore(t *testing.T) {
+func TestStateRestoreRecoversAuditLogFromBackup(t *testing.T) {
 	t.Parallel()
 	a := newAfterLostMachine(t)
-	a.said(t, 0, "OK: entries 1 to 2", "state", "restore")
-	a.said(t, 0, "OK: entries 1 to 2", "audit", "verify")
+	a.expectRun(t, 0, "OK: entries 1 to 2", "state", "restore")
+	a.expectRun(t, 0, "OK: entries 1 to 2", "audit", "verify")
 }
 
 // If dbbot's tables are in the first database, as in earlier versions, they stay there.
-func TestEarlierTablesStayWhereTheyAre(t *testing.T) {
+func TestExistingStateTablesStayInFirstDatabase(t *testing.T) {
 	t.Parallel()
-	a := newOwn(t)
+	a := newWithPrivateServer(t)
 	clustertest.Exec(t, a.url, "CREATE SCHEMA dbbot")
 	a.vars["DATABASE_URL"] = a.url
-	cfg, kept := a.opened(t)
-	kept.Close()
+	cfg, store := a.openState(t)
+	store.Close()
 	if privateserver.HasServerData(cfg.PrivateServerDir()) || !strings.Contains(cfg.StateURL().Reveal(), a.url) {
-		t.Error("the tables are somewhere else")
+		t.Error("the tables are on another server, want them in the first database")
 	}
 }
 
 // Replicas without state.url share the tables in the first database, if its role may create them.
-func TestReplicasShareTheFirstDatabase(t *testing.T) {
+func TestReplicasWithoutStateURLShareFirstDatabase(t *testing.T) {
 	t.Parallel()
-	a := newOwn(t)
+	a := newWithPrivateServer(t)
 	a.vars["DATABASE_URL"] = a.url
 	for range 2 {
 		a.dir = t.TempDir()
-		a.write(t, "dbbot.yml", "databases: [{name: orders, environment: production, url: \"${DATABASE_URL}\"}]\npolicy: [{environments: ['*'], change: {allow: [everyone]}}]\n")
-		cfg, kept := a.opened(t)
-		kept.Close()
+		a.writeFile(t, "dbbot.yml", "databases: [{name: orders, environment: production, url: \"${DATABASE_URL}\"}]\npolicy: [{environments: ['*'], change: {allow: [everyone]}}]\n")
+		cfg, store := a.openState(t)
+		store.Close()
 		if privateserver.HasServerData(cfg.PrivateServerDir()) || cfg.StateURL() != ops.Secret(a.url) {
-			t.Error("the tables are somewhere else")
+			t.Error("the tables are on another server, want them in the first database")
 		}
 	}
 }
 
 // The first versions did not read DBBOT_STATE_URL beside a configuration file.
-func TestStateURLOfTheEnvironmentDoesNotHideEarlierTables(t *testing.T) {
+func TestStateURLVariableDoesNotHideExistingTables(t *testing.T) {
 	t.Parallel()
-	a := newOwn(t)
+	a := newWithPrivateServer(t)
 	a.vars["DATABASE_URL"] = a.url
-	_, kept := a.opened(t)
-	a.kept = kept
-	a.note(t, "one", "two")
-	kept.Close()
+	_, store := a.openState(t)
+	a.store = store
+	a.recordEvents(t, "one", "two")
+	store.Close()
 	a.vars["DBBOT_STATE_URL"] = clustertest.NewDatabase(t)
-	a.said(t, 0, "OK: entries 1 to 2", "audit", "verify")
+	a.expectRun(t, 0, "OK: entries 1 to 2", "audit", "verify")
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // Ctrl-C ends the program while it waits for the name of a live database.
-func TestNobodyWaitsForAWordAfterCtrlC(t *testing.T) {
+func TestConfirmStopsWaitingWhenCancelled(t *testing.T) {
 	read, write, err := os.Pipe() // nobody ever writes to this pipe
 	if err != nil {
 		t.Fatal(err)
@@ -20,6 +20,6 @@ func TestNobodyWaitsForAWordAfterCtrlC(t *testing.T) {
 	ctx, interrupt := context.WithCancel(t.Context())
 	interrupt()
 	if err := (&Process{Stderr: io.Discard}).Confirm(ctx, "orders", "", "orders is closed."); !errors.Is(err, context.Canceled) {
-		t.Errorf("got %v", err)
+		t.Errorf("Confirm = %v, want context.Canceled", err)
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 )
 
-func TestLogHoldsNoSecret(t *testing.T) {
+func TestLogRedactsSecretsInAllAttributes(t *testing.T) {
 	t.Parallel()
 	secret := "postgres://reader:swordfish@db.example.com/orders"
 	for _, format := range []string{"text", "json"} {
@@ -23,37 +23,37 @@ func TestLogHoldsNoSecret(t *testing.T) {
 			"any", struct{ URL string }{secret}, "list", []string{secret}, slog.Group("g", "inner", secret))
 		log.With("early", secret).WithGroup("g").Info("x", "late", secret)
 		if text := b.String(); strings.Contains(text, "swordfish") || strings.Count(text, "reader:***@db") < 8 {
-			t.Errorf("%s: %s", format, text)
+			t.Errorf("%s: want 8 redacted URLs and no password, got: %s", format, text)
 		}
 	}
 }
 
-func TestLogHoldsTheCauseOfWhatPeopleAreTold(t *testing.T) {
+func TestLogIncludesCausesOfExplainedErrors(t *testing.T) {
 	t.Parallel()
 	var b bytes.Buffer
 	inner := &ops.Error{Message: "The call failed.", Cause: errors.New("dial postgres://u:swordfish@h/d: refused")}
 	NewLog(&b, config.Log{}).Warn("x", "cause", fmt.Errorf("asking: %w", &ops.Error{Message: "It is away.", Cause: inner}))
 	if got := b.String(); !strings.Contains(got, "asking: It is away. (The call failed. (dial postgres://u:***@h/d: refused))") {
-		t.Error(got)
+		t.Errorf("log = %s, want the error with all redacted causes", got)
 	}
 }
 
-func TestLogLevelAndFormat(t *testing.T) {
+func TestLogUsesConfiguredLevelAndFormat(t *testing.T) {
 	t.Parallel()
 	var b bytes.Buffer
 	log := NewLog(&b, config.Log{Format: "json", Level: "warn"})
 	log.Info("quiet")
 	log.Warn("loud", "after", 3)
 	if got := b.String(); !strings.HasPrefix(got, "{") || strings.Contains(got, "quiet") || !strings.Contains(got, `"after":3`) {
-		t.Error(got)
+		t.Errorf("log = %s, want only the warning, as JSON", got)
 	}
 }
 
-func TestUnmarkedErrorsAreRedacted(t *testing.T) {
+func TestPlainErrorsAreRedactedAndExitWithOne(t *testing.T) {
 	t.Parallel()
 	var b bytes.Buffer
 	PrintError(&b, errors.New("dial postgres://u:swordfish@h/d"))
 	if strings.Contains(b.String(), "swordfish") || ExitCodeOf(errors.New("x")) != ExitFailure || ExitCodeOf(context.Canceled) != ExitFailure {
-		t.Error(b.String())
+		t.Errorf("output = %s, want no password, and exit code 1 for plain errors", &b)
 	}
 }

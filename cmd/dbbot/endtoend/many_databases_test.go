@@ -16,19 +16,19 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// ofOneServer is the number of databases in TestManyDatabasesOfOneServer. The server has PostgreSQL's default number of
+// databasesPerServer is the number of databases in TestSixtyDatabasesOnOneServerAreAllUpAtStart. The server has PostgreSQL's default number of
 // connections.
-const ofOneServer = 60
+const databasesPerServer = 60
 
 // At the start, dbbot connects to all databases of one server. With the real timeouts, none of them counts as down only
 // because it has to wait for the others.
-func TestManyDatabasesOfOneServer(t *testing.T) {
+func TestSixtyDatabasesOnOneServerAreAllUpAtStart(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	server := clustertest.Start(t, map[string]string{"max_connections": "100"})
 	vars, _ := programtest.StartSlack(t, nil)
 	vars[programtest.AsProgramVariable] = programtest.WithRealTimeouts
 	file := "http: {listen: 127.0.0.1:0}\ndatabases:\n"
-	for n := range ofOneServer {
+	for n := range databasesPerServer {
 		name := fmt.Sprintf("db%02d", n+1)
 		clustertest.Exec(t, server.URL("postgres"), "CREATE DATABASE "+name)
 		vars["URL_"+name] = server.URL(name)
@@ -38,18 +38,18 @@ func TestManyDatabasesOfOneServer(t *testing.T) {
 	_, log := programtest.StartProcess(t, vars, "serve", "-c", configtest.WriteFile(t, file))
 	address := programtest.WaitForLog(t, log, `http=([0-9.:]+)`)
 	programtest.WaitForLog(t, log, "msg=ready")
-	t.Logf("%d databases of one server: ready after %v", ofOneServer, time.Since(begun).Round(time.Millisecond))
+	t.Logf("%d databases of one server: ready after %v", databasesPerServer, time.Since(begun).Round(time.Millisecond))
 	if strings.Contains(log.String(), "database: down") {
-		t.Errorf("called down:\n%s", log)
+		t.Errorf("want no database to be reported down, got:\n%s", log)
 	}
-	if _, figures := programtest.FetchPage(t, "http://"+address+"/metrics"); strings.Count(figures, "dbbot_database_up{") != ofOneServer || strings.Count(figures, "\"} 1\n") < ofOneServer {
-		t.Errorf("not all are up:\n%s", figures)
+	if _, metrics := programtest.FetchPage(t, "http://"+address+"/metrics"); strings.Count(metrics, "dbbot_database_up{") != databasesPerServer || strings.Count(metrics, "\"} 1\n") < databasesPerServer {
+		t.Errorf("want all databases up, got:\n%s", metrics)
 	}
 }
 
 // dbbot does not wake a suspended database: in ten minutes without a question, it never connects to the database, whatever
 // else it does.
-func TestADatabaseThatSleepsIsLeftAlone(t *testing.T) {
+func TestSuspendedDatabaseGetsNoConnectionUntilQuestion(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	databases := programtest.TakeDatabases(t)
@@ -61,7 +61,7 @@ func TestADatabaseThatSleepsIsLeftAlone(t *testing.T) {
 	const name = "sleeper"
 	admin := clustertest.Connect(t, databases.Server.URL("postgres"))
 	clustertest.Exec(t, databases.Server.URL("postgres"), "DROP DATABASE IF EXISTS "+name, "CREATE DATABASE "+name+" OWNER application")
-	var looks, disturbed atomic.Int64
+	var pingCount, wakeCount atomic.Int64
 	h := &fleet{
 		conversation: &conversation{t: t, world: w, channel: "C0ORDERS", people: map[string]*listener{}, line: t.Name()},
 		server:       clustertest.Proxy{URL: databases.ReaderURL(name)}, state: clustertest.Proxy{URL: w.state},
@@ -73,9 +73,9 @@ func TestADatabaseThatSleepsIsLeftAlone(t *testing.T) {
 		a.Health.Ping = func(ctx context.Context, database string) error {
 			switch database {
 			case "orders":
-				looks.Add(1)
+				pingCount.Add(1)
 			case name:
-				disturbed.Add(1)
+				wakeCount.Add(1)
 			}
 			return ping(ctx, database)
 		}
@@ -83,20 +83,20 @@ func TestADatabaseThatSleepsIsLeftAlone(t *testing.T) {
 	connections := func() int {
 		return programtest.QueryValue[int](t, admin, "SELECT (SELECT sessions FROM pg_stat_database WHERE datname = '"+name+"') + (SELECT count(*) FROM pg_stat_activity WHERE datname = '"+name+"')")
 	}
-	h.serve()
+	h.startReplica()
 	a := h.replicas[0]
 	for range 10 { // minutes
-		h.passed.Add(int64(time.Minute))
+		h.clockOffset.Add(int64(time.Minute))
 		if err := a.Scheduler.Tick(t.Context()); err != nil {
 			t.Error(err)
 		}
 	}
-	clustertest.WaitUntil(t, "as many looks as in ten minutes", func() bool { return looks.Load() >= int64(10*time.Minute/app.HealthCheckInterval) })
-	if n := connections(); n != 0 || disturbed.Load() != 0 {
-		t.Errorf("%d connections without a question, %d signs of life asked for", n, disturbed.Load())
+	clustertest.WaitUntil(t, "the pings of ten minutes are done", func() bool { return pingCount.Load() >= int64(10*time.Minute/app.HealthCheckInterval) })
+	if n := connections(); n != 0 || wakeCount.Load() != 0 {
+		t.Errorf("%d connections and %d pings without a question, want none", n, wakeCount.Load())
 	}
 	if view, err := a.Bot.AnswerTerminalQuestion(t.Context(), terminal.User(), "status "+name); err != nil || !strings.Contains(view.FormatText(), "PostgreSQL") {
-		t.Errorf("%s, %v", view.FormatText(), err)
+		t.Errorf("status = %s, %v, want the server's version", view.FormatText(), err)
 	}
 	clustertest.WaitUntil(t, "the question has connected", func() bool { return connections() > 0 })
 }

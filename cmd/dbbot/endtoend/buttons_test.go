@@ -11,21 +11,21 @@ import (
 	"testing"
 )
 
-// button finds the newest message with a button of this name, and returns what the page sends for a press.
-func (l *listener) button(name string) map[string]any {
+// findButton finds the newest message with a button of this name, and returns what the page sends for a press.
+func (l *listener) findButton(name string) map[string]any {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for i := len(l.seen) - 1; i >= 0; i-- {
 		h := l.last[l.seen[i]]
-		if action := buttonIn(h.Message.Blocks, name); action != nil {
+		if action := findButtonInBlocks(h.Message.Blocks, name); action != nil {
 			return map[string]any{"channel": h.Message.Channel, "message_ts": h.Message.TS, "action": action}
 		}
 	}
 	return nil
 }
 
-// slow matches messages that ask a person to press again. They can appear on a busy machine.
-var slow = regexp.MustCompile(`dbbot's own database does not answer in time|The form came too late`)
+// retryMessagePattern matches messages that ask a person to press again. They can appear on a busy machine.
+var retryMessagePattern = regexp.MustCompile(`dbbot's own database does not answer in time|The form came too late`)
 
 // pressAgain repeats the last press.
 func (l *listener) pressAgain() {
@@ -35,18 +35,18 @@ func (l *listener) pressAgain() {
 	}
 }
 
-// homeButton finds a button in the current home tab.
-func (l *listener) homeButton(name string) map[string]any {
+// findHomeButton finds a button in the current home tab.
+func (l *listener) findHomeButton(name string) map[string]any {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if action := buttonIn(l.home.Blocks, name); action != nil {
+	if action := findButtonInBlocks(l.home.Blocks, name); action != nil {
 		return map[string]any{"view_id": l.home.ID, "action": action}
 	}
 	return nil
 }
 
-// buttonIn finds a button by its text in some blocks.
-func buttonIn(raw json.RawMessage, name string) map[string]any {
+// findButtonInBlocks finds a button by its text in some blocks.
+func findButtonInBlocks(raw json.RawMessage, name string) map[string]any {
 	var blocks []struct {
 		Type     string
 		BlockID  string `json:"block_id"`
@@ -64,7 +64,7 @@ func buttonIn(raw json.RawMessage, name string) map[string]any {
 				Value    string
 				Text     struct{ Text string }
 			}
-			if json.Unmarshal(element, &button) == nil && button.Type == "button" && matches(button.Text.Text, "…"+name) {
+			if json.Unmarshal(element, &button) == nil && button.Type == "button" && matchesPattern(button.Text.Text, "…"+name) {
 				return map[string]any{
 					"type": "button", "block_id": b.BlockID, "action_id": button.ActionID, "value": button.Value,
 					"text": map[string]any{"type": "plain_text", "text": button.Text.Text},
@@ -98,13 +98,13 @@ func (l *listener) submit(t *testing.T, line, text string) {
 			b.Element.ActionID: map[string]any{"type": "plain_text_input", "value": text},
 		}}}
 		var answer struct{ Errors map[string]string }
-		l.world.page(t, "view", map[string]any{"as": l.user, "view_id": form.ID, "event": "submit", "state": state}, &answer)
+		l.world.callPage(t, "view", map[string]any{"as": l.user, "view_id": form.ID, "event": "submit", "state": state}, &answer)
 		if fault := answer.Errors[b.BlockID]; fault != "" {
-			h := heard{event: "view"}
+			h := pageEvent{event: "view"}
 			h.View.Blocks, _ = json.Marshal(map[string]string{"text": fault}) // a map of strings can always be encoded
 			h.View.ID = form.ID
 			l.mu.Lock()
-			l.heard[inForm] = append(l.heard[inForm], h)
+			l.queued[laneForm] = append(l.queued[laneForm], h)
 			l.mu.Unlock()
 		}
 		return
@@ -112,11 +112,11 @@ func (l *listener) submit(t *testing.T, line, text string) {
 	if form.ID == "" || text != "" {
 		t.Fatalf("%s\nno form with a field is open", line)
 	}
-	l.world.page(t, "view", map[string]any{"as": l.user, "view_id": form.ID, "event": "submit", "state": map[string]any{"values": map[string]any{}}}, nil)
+	l.world.callPage(t, "view", map[string]any{"as": l.user, "view_id": form.ID, "event": "submit", "state": map[string]any{"values": map[string]any{}}}, nil)
 }
 
-// wordsOf returns all texts in a block or an element, in their order.
-func wordsOf(raw json.RawMessage) string {
+// extractTexts returns all texts in a block or an element, in their order.
+func extractTexts(raw json.RawMessage) string {
 	var lines []string
 	decoder := json.NewDecoder(strings.NewReader(string(raw)))
 	key := ""
@@ -154,7 +154,7 @@ func wordsOf(raw json.RawMessage) string {
 // deleteCard deletes the newest message with buttons in the channel, as a person could.
 func (c *conversation) deleteCard() {
 	c.t.Helper()
-	press := c.person("lee").button("Approve")
+	press := c.person("lee").findButton("Approve")
 	if press == nil {
 		c.t.Fatalf("%s\nno card is there", c.line)
 	}
@@ -163,5 +163,5 @@ func (c *conversation) deleteCard() {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	c.world.read(c.t, answer, nil)
+	c.world.decodeResponse(c.t, answer, nil)
 }

@@ -20,7 +20,7 @@ import (
 )
 
 // Each alarm rule finds its problem on a real server, and finds nothing before.
-func TestFaultsAreSeen(t *testing.T) {
+func TestEachAlarmConditionIsDetectedOnRealServer(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	server := clustertest.Start(t, map[string]string{"max_connections": "16", "wal_level": "logical", "autovacuum": "off"})
@@ -36,57 +36,57 @@ func TestFaultsAreSeen(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(reader.Close)
-	wrong := func() map[alarm.Condition]string {
+	findProblems := func() map[alarm.Condition]string {
 		found := map[alarm.Condition]string{}
 		status := reader.Status(t.Context(), "orders")
-		sights := incidents.AlarmObservations(status)
-		if len(sights) != 8 {
-			t.Fatalf("%d sights: %+v; %v", len(sights), sights, status.Down)
+		observations := incidents.AlarmObservations(status)
+		if len(observations) != 8 {
+			t.Fatalf("got %d observations, want 8: %+v; %v", len(observations), observations, status.Down)
 		}
-		for _, s := range sights {
+		for _, s := range observations {
 			if s.Problem != "" {
 				found[s.Condition] = s.Problem
 			}
 		}
 		return found
 	}
-	if found := wrong(); len(found) > 0 {
-		t.Fatalf("nothing was done yet: %v", found)
+	if found := findProblems(); len(found) > 0 {
+		t.Fatalf("problems of a new server = %v, want none", found)
 	}
 	for _, fault := range []struct {
-		what alarm.Condition
-		says string
-		make func() (undo func())
+		what     alarm.Condition
+		wantText string
+		make     func() (undo func())
 	}{
-		{alarm.IdleInTransaction, "a session has been idle in a transaction for", func() func() { return inTransaction(t, url, "SELECT 1") }},
-		{alarm.SessionsBlocked, "1 session is blocked", func() func() { return waiting(t, url) }},
-		{alarm.ConnectionsFull, "of 13 usable connections are in use", func() func() { return occupy(t, url, 12) }},
+		{alarm.IdleInTransaction, "a session has been idle in a transaction for", func() func() { return openTransaction(t, url, "SELECT 1") }},
+		{alarm.SessionsBlocked, "1 session is blocked", func() func() { return createLockWait(t, url) }},
+		{alarm.ConnectionsFull, "of 13 usable connections are in use", func() func() { return openConnections(t, url, 12) }},
 		{alarm.MigrationUnfinished, "migration 7 is unfinished", func() func() {
-			return undone(t, url, "UPDATE schema_migrations SET dirty = true", "UPDATE schema_migrations SET dirty = false")
+			return execWithUndo(t, url, "UPDATE schema_migrations SET dirty = true", "UPDATE schema_migrations SET dirty = false")
 		}},
 		{alarm.ReplicationBehind, "slot forgotten keeps", func() func() {
 			clustertest.Exec(t, url, "SELECT pg_create_physical_replication_slot('forgotten', true)")
-			return undone(t, url, "CREATE TABLE much AS SELECT repeat('x', 1000) FROM generate_series(1, 5000)", "SELECT pg_drop_replication_slot('forgotten')")
+			return execWithUndo(t, url, "CREATE TABLE much AS SELECT repeat('x', 1000) FROM generate_series(1, 5000)", "SELECT pg_drop_replication_slot('forgotten')")
 		}},
 		{alarm.TransactionIDsLow, "79% of the transaction ids are used", func() func() { // changes only the catalogue
-			return undone(t, url, "UPDATE pg_database SET datfrozenxid = (txid_current() + 2594967296)::text::xid WHERE datname = current_database()", "VACUUM (FREEZE)")
+			return execWithUndo(t, url, "UPDATE pg_database SET datfrozenxid = (txid_current() + 2594967296)::text::xid WHERE datname = current_database()", "VACUUM (FREEZE)")
 		}},
 		{alarm.DatabaseTooLarge, "its limit is 64 MB", func() func() {
-			return undone(t, url, "CREATE TABLE more AS SELECT repeat(md5(n::text), 60) FROM generate_series(1, 40000) n", "DROP TABLE more")
+			return execWithUndo(t, url, "CREATE TABLE more AS SELECT repeat(md5(n::text), 60) FROM generate_series(1, 40000) n", "DROP TABLE more")
 		}},
 	} {
 		undo := fault.make()
-		found := wrong()
-		if !strings.Contains(found[fault.what], fault.says) {
-			t.Errorf("%s is not seen: %v", fault.what, found)
+		found := findProblems()
+		if !strings.Contains(found[fault.what], fault.wantText) {
+			t.Errorf("%s: problems = %v, want %q", fault.what, found, fault.wantText)
 		}
 		undo()
-		clustertest.WaitUntil(t, string(fault.what)+" is over", func() bool { return len(wrong()) == 0 })
+		clustertest.WaitUntil(t, string(fault.what)+" is over", func() bool { return len(findProblems()) == 0 })
 	}
 }
 
 // A role without the right to see other sessions' queries still sees an alarm begin and end.
-func TestFaultsEndWithoutRights(t *testing.T) {
+func TestAlarmBeginsAndEndsWithoutMonitoringRights(t *testing.T) {
 	t.Parallel()
 	server := clustertest.Start(t, map[string]string{"max_connections": "16"})
 	url := server.URL("postgres")
@@ -99,54 +99,54 @@ func TestFaultsEndWithoutRights(t *testing.T) {
 	}
 	t.Cleanup(reader.Close)
 	clustertest.Connect(t, url) // the role cannot see what this session does
-	seen := func(what alarm.Condition) (sights []string) {
+	seen := func(what alarm.Condition) (observations []string) {
 		for _, s := range incidents.AlarmObservations(reader.Status(t.Context(), "orders")) {
 			if s.Condition == what {
-				sights = append(sights, s.Problem)
+				observations = append(observations, s.Problem)
 			}
 		}
-		return sights
+		return observations
 	}
 	for _, what := range []alarm.Condition{alarm.ConnectionsFull, alarm.IdleInTransaction, alarm.ReplicationBehind} {
 		if got := seen(what); !slices.Equal(got, []string{""}) {
-			t.Errorf("%s, all is well: %q", what, got)
+			t.Errorf("%s: problems = %q, want one observation without a problem", what, got)
 		}
 	}
-	release := occupy(t, url, 11)
+	release := openConnections(t, url, 11)
 	if got := seen(alarm.ConnectionsFull); len(got) != 1 || !strings.Contains(got[0], "usable connections are in use") {
-		t.Errorf("%q", got)
+		t.Errorf("problems = %q, want one about connections", got)
 	}
 	release()
 	clustertest.WaitUntil(t, "the alarm is over", func() bool { return slices.Equal(seen(alarm.ConnectionsFull), []string{""}) })
 }
 
-func undone(t *testing.T, url, sql, undo string) func() {
+func execWithUndo(t *testing.T, url, sql, undo string) func() {
 	t.Helper()
 	clustertest.Exec(t, url, sql)
 	return func() { clustertest.Exec(t, url, undo) }
 }
 
-// inTransaction opens a transaction and leaves it open.
-func inTransaction(t *testing.T, url, sql string) func() {
+// openTransaction opens a transaction and leaves it open.
+func openTransaction(t *testing.T, url, sql string) func() {
 	t.Helper()
 	conn := clustertest.Connect(t, url)
 	if _, err := conn.Exec(t.Context(), "BEGIN; "+sql); err != nil {
 		t.Fatal(err)
 	}
-	return func() { hangUp(t, conn) }
+	return func() { closeConn(t, conn) }
 }
 
-func hangUp(t *testing.T, conn *pgx.Conn) {
+func closeConn(t *testing.T, conn *pgx.Conn) {
 	t.Helper()
 	if err := conn.Close(t.Context()); err != nil {
 		t.Error(err)
 	}
 }
 
-// waiting makes one session wait for another.
-func waiting(t *testing.T, url string) func() {
+// createLockWait makes one session wait for another.
+func createLockWait(t *testing.T, url string) func() {
 	t.Helper()
-	release := inTransaction(t, url, "LOCK TABLE goods")
+	release := openTransaction(t, url, "LOCK TABLE goods")
 	conn, watch := clustertest.Connect(t, url), clustertest.Connect(t, url)
 	done := make(chan struct{})
 	go func() {
@@ -157,11 +157,11 @@ func waiting(t *testing.T, url string) func() {
 		var waits bool
 		return watch.QueryRow(t.Context(), "SELECT EXISTS (SELECT FROM pg_locks WHERE NOT granted)").Scan(&waits) == nil && waits
 	})
-	return func() { release(); <-done; hangUp(t, conn); hangUp(t, watch) }
+	return func() { release(); <-done; closeConn(t, conn); closeConn(t, watch) }
 }
 
-// occupy opens n connections.
-func occupy(t *testing.T, url string, n int) func() {
+// openConnections opens n connections.
+func openConnections(t *testing.T, url string, n int) func() {
 	t.Helper()
 	var all []*pgx.Conn
 	for range n {
@@ -169,7 +169,7 @@ func occupy(t *testing.T, url string, n int) func() {
 	}
 	return func() {
 		for _, conn := range all {
-			hangUp(t, conn)
+			closeConn(t, conn)
 		}
 	}
 }

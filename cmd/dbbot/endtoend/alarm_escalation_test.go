@@ -1,0 +1,70 @@
+package endtoend
+
+import (
+	"testing"
+	"time"
+
+	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
+	"github.com/dbbot/dbbot/ops/alarm"
+	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+)
+
+// Somebody has acknowledged an alarm about waiting sessions, and then the server goes down. dbbot mentions people again, in
+// the thread of the same message.
+func TestAcknowledgedAlarmMentionsPeopleAgainWhenItWorsens(t *testing.T) {
+	clustertest.SkipIfShort(t)
+	t.Parallel()
+	h := newFleet(t, programtest.TakeDatabases(t))
+	h.sessions = map[string]*transaction{}
+	h.playStep("a session of orders, called bob")
+	h.playStep("somebody waits for bob")
+	clustertest.WaitUntil(t, "all databases have an alarm about blocked sessions", func() bool {
+		open := h.advanceClock(time.Minute).Open
+		return len(open) == 1 && len(open[0].Alarms) == fleetDatabaseCount
+	})
+	h.expectAnaReceives(laneChannel, ", finally", "20 databases: critical\n20 databases have blocked sessions: … @U0ANA, @U0BEN")
+	h.clickButton("ana", "Acknowledge", false)
+	h.expectAnaReceives(laneChannel, ", finally", "20 databases: critical\n…@U0ANA has acknowledged this, …")
+	h.server.Stop()
+	h.pingDatabases(3)
+	h.expectAnaReceives(laneThread, "", "🔴 db01, db02, db03, and 17 more: it got worse. … not answer… @U0ANA, @U0BEN")
+	h.expectAnaReceives(laneChannel, ", finally", "20 databases: critical\n20 databases do not answer: … @U0ANA, @U0BEN\nBlocked sessions: …")
+}
+
+// If dbbot's own database is read-only, dbbot can store no readings and no alarms. It tells people so, and /db watch does
+// not claim that all is well.
+func TestReadOnlyStateDatabaseRaisesAlarm(t *testing.T) {
+	clustertest.SkipIfShort(t)
+	t.Parallel()
+	h := newFleet(t, programtest.StartDatabases(t))
+	h.channel = "C0DBOPS"
+	h.runSchedulerTick()
+	h.pingDatabases(1)
+	h.backdateAlarms(10*time.Minute, &alarm.State{})
+	h.clockOffset.Store(int64(10 * time.Minute))
+	setServerReadOnly(t, h.world.databases, "on")
+	h.pingDatabases(3)
+	h.expectAnaReceives(laneChannel, "", "dbbot: critical\ndbbot's own database is read-only. … Until it recovers, approvals, changes and backups do not work. … @U0ANA, @U0BEN")
+	h.sendMessage("ana", "/db watch db01")
+	h.expectAnaReceives(lanePrivate, "", "Watch of db01: …\nThe active alarms are unknown. dbbot's own database …")
+	setServerReadOnly(t, h.world.databases, "off")
+	h.runSchedulerTick()
+	h.pingDatabases(1)
+	h.expectAnaReceives(laneChannel, ", again", "dbbot: OK\ndbbot's own database answers again, after …")
+	h.expectAnaReceives(laneThread, "", "dbbot's own database answers again, after …")
+	h.sendMessage("ana", "/db watch db01")
+	h.expectAnaReceives(lanePrivate, "", "Watch of db01: OK\nNo active alarms. …")
+	h.expectNoMoreMessages()
+}
+
+// setServerReadOnly changes the setting for all sessions. It waits for a new session that has the value, because the server
+// tells the old sessions before it accepts the next one. dbbot's own pool cannot show the value: it closes idle connections,
+// and refuses new ones that are read-only.
+func setServerReadOnly(t *testing.T, databases programtest.Databases, value string) {
+	t.Helper()
+	url := databases.Server.URL("postgres")
+	clustertest.Exec(t, url, "ALTER SYSTEM SET default_transaction_read_only = "+value, "SELECT pg_reload_conf()")
+	clustertest.WaitUntil(t, "default_transaction_read_only is "+value, func() bool {
+		return clustertest.QueryText(t, url, "SHOW default_transaction_read_only") == value
+	})
+}
