@@ -51,13 +51,13 @@ func TestServeWaitBlocksUntilConfigurationIsValid(t *testing.T) {
 // channelWriter sends everything that is written to a channel.
 type channelWriter struct{ writes chan string }
 
-func (l *channelWriter) Write(text []byte) (int, error) {
-	l.writes <- string(text)
+func (c *channelWriter) Write(text []byte) (int, error) {
+	c.writes <- string(text)
 	return len(text), nil
 }
 
-func (l *channelWriter) waitForText(t *testing.T, part string) {
+func (c *channelWriter) waitForText(t *testing.T, part string) {
 	t.Helper()
-	for !strings.Contains(<-l.writes, part) {
+	for !strings.Contains(<-c.writes, part) {
 	}
 }

@@ -23,16 +23,16 @@ type singleConnListener struct {
 	closed chan struct{}
 }
 
-func (l singleConnListener) Accept() (net.Conn, error) {
+func (s singleConnListener) Accept() (net.Conn, error) {
 	select {
-	case c := <-l.conns:
+	case c := <-s.conns:
 		return c, nil
-	case <-l.closed:
+	case <-s.closed:
 		return nil, net.ErrClosed
 	}
 }
-func (l singleConnListener) Close() error   { close(l.closed); return nil }
-func (l singleConnListener) Addr() net.Addr { return &net.TCPAddr{} }
+func (s singleConnListener) Close() error   { close(s.closed); return nil }
+func (s singleConnListener) Addr() net.Addr { return &net.TCPAddr{} }
 
 // serveOneConnection serves one connection until stop is called.
 func serveOneConnection(t *testing.T, handler http.Handler) (caller net.Conn, stop func(), ended chan error) {

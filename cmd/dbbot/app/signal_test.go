@@ -28,7 +28,7 @@ type hangingSlackProxy struct {
 	once      sync.Once
 }
 
-func (d *hangingSlackProxy) start(t *testing.T, api string) string {
+func (h *hangingSlackProxy) start(t *testing.T, api string) string {
 	t.Helper()
 	behind, err := url.Parse(api)
 	if err != nil {
@@ -37,8 +37,8 @@ func (d *hangingSlackProxy) start(t *testing.T, api string) string {
 	behind.Path = ""
 	through := httputil.NewSingleHostReverseProxy(behind)
 	site := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if d.isHanging.Load() {
-			d.once.Do(func() { close(d.called) })
+		if h.isHanging.Load() {
+			h.once.Do(func() { close(h.called) })
 			<-t.Context().Done() // the context ends before the server closes
 			return
 		}

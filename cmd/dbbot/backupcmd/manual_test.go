@@ -68,18 +68,18 @@ func TestRestoreCommandsInManualWorkAsWritten(t *testing.T) {
 }
 
 // runRepairScript solves the problems of the incomplete objects, and runs the file that creates them.
-func (d bareMachine) runRepairScript(database, file string) {
-	d.t.Helper()
-	url := strings.Replace(d.url, "/"+d.live, "/"+database, 1)
-	clustertest.Exec(d.t, url, "UPDATE share SET n = 5", "DELETE FROM child WHERE parent = 7")
-	if output, err := exec.CommandContext(d.t.Context(), "psql", "--set=ON_ERROR_STOP=1", "--dbname="+url, "--file="+file).CombinedOutput(); err != nil {
-		d.t.Fatalf("psql failed: %v\n%s", err, output)
+func (b bareMachine) runRepairScript(database, file string) {
+	b.t.Helper()
+	url := strings.Replace(b.url, "/"+b.live, "/"+database, 1)
+	clustertest.Exec(b.t, url, "UPDATE share SET n = 5", "DELETE FROM child WHERE parent = 7")
+	if output, err := exec.CommandContext(b.t.Context(), "psql", "--set=ON_ERROR_STOP=1", "--dbname="+url, "--file="+file).CombinedOutput(); err != nil {
+		b.t.Fatalf("psql failed: %v\n%s", err, output)
 	}
-	conn := clustertest.Connect(d.t, url)
-	defer conn.Close(d.t.Context())
+	conn := clustertest.Connect(b.t, url)
+	defer conn.Close(b.t.Context())
 	whole := false
-	if err := conn.QueryRow(d.t.Context(), "SELECT convalidated AND (SELECT count(*) = 499 FROM parts) FROM pg_constraint WHERE conname = 'has_parent'").Scan(&whole); err != nil || !whole {
-		d.t.Errorf("repaired = %v, %v, want a valid constraint and a filled view", whole, err)
+	if err := conn.QueryRow(b.t.Context(), "SELECT convalidated AND (SELECT count(*) = 499 FROM parts) FROM pg_constraint WHERE conname = 'has_parent'").Scan(&whole); err != nil || !whole {
+		b.t.Errorf("repaired = %v, %v, want a valid constraint and a filled view", whole, err)
 	}
 }
 

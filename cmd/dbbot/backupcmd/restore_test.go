@@ -49,43 +49,43 @@ func newBareMachine(t *testing.T) bareMachine {
 }
 
 // expectExit runs the program, expects an exit code, and returns the output.
-func (d bareMachine) expectExit(want int, args ...string) (out, errs string) {
-	d.t.Helper()
-	code, out, errs := programtest.Run(d.t, d.vars, args...)
+func (b bareMachine) expectExit(want int, args ...string) (out, errs string) {
+	b.t.Helper()
+	code, out, errs := programtest.Run(b.t, b.vars, args...)
 	if code != want {
-		d.t.Fatalf("dbbot %s: exit %d, want %d\n%s%s", strings.Join(args, " "), code, want, out, errs)
+		b.t.Fatalf("dbbot %s: exit %d, want %d\n%s%s", strings.Join(args, " "), code, want, out, errs)
 	}
 	return out, errs
 }
 
-func (d bareMachine) expectContains(text string, wanted ...string) {
-	d.t.Helper()
+func (b bareMachine) expectContains(text string, wanted ...string) {
+	b.t.Helper()
 	for _, want := range wanted {
 		if !strings.Contains(text, want) {
-			d.t.Errorf("%q is not in:\n%s", want, text)
+			b.t.Errorf("%q is not in:\n%s", want, text)
 		}
 	}
 }
 
 // countRows returns the number of rows in the live database.
-func (d bareMachine) countRows() (n int) {
-	d.t.Helper()
-	conn := clustertest.Connect(d.t, d.url)
-	defer conn.Close(d.t.Context())
-	if err := conn.QueryRow(d.t.Context(), "SELECT count(*) FROM shipment").Scan(&n); err != nil {
-		d.t.Fatal(err)
+func (b bareMachine) countRows() (n int) {
+	b.t.Helper()
+	conn := clustertest.Connect(b.t, b.url)
+	defer conn.Close(b.t.Context())
+	if err := conn.QueryRow(b.t.Context(), "SELECT count(*) FROM shipment").Scan(&n); err != nil {
+		b.t.Fatal(err)
 	}
 	return n
 }
 
 // listDatabases returns the databases with this name, and all scratch databases.
-func (d bareMachine) listDatabases(name string) (found []string) {
-	d.t.Helper()
-	conn := clustertest.Connect(d.t, d.url)
-	defer conn.Close(d.t.Context())
-	err := conn.QueryRow(d.t.Context(), "SELECT coalesce(array_agg(datname::text), '{}') FROM pg_database WHERE datname = $1 OR datname LIKE 'dbbot_scratch%'", name).Scan(&found)
+func (b bareMachine) listDatabases(name string) (found []string) {
+	b.t.Helper()
+	conn := clustertest.Connect(b.t, b.url)
+	defer conn.Close(b.t.Context())
+	err := conn.QueryRow(b.t.Context(), "SELECT coalesce(array_agg(datname::text), '{}') FROM pg_database WHERE datname = $1 OR datname LIKE 'dbbot_scratch%'", name).Scan(&found)
 	if err != nil {
-		d.t.Fatal(err)
+		b.t.Fatal(err)
 	}
 	return found
 }

@@ -62,10 +62,10 @@ func TestSetupSQLWorksOnManagedServiceWithoutSuperuser(t *testing.T) {
 }
 
 // expectCheckFindings runs `dbbot check`, and expects these words and no other problems.
-func (h *setupSession) expectCheckFindings(cfg config.Config, want ...string) {
-	h.Helper()
+func (s *setupSession) expectCheckFindings(cfg config.Config, want ...string) {
+	s.Helper()
 	c, d := installationChecker{cfg}, cfg.Database("shop")
-	findings := collectFindings(h.T, func(ctx context.Context, report checkReport) {
+	findings := collectFindings(s.T, func(ctx context.Context, report checkReport) {
 		c.checkMigrationAccess(ctx, report, d)
 		c.checkCanTakeBackups(ctx, report, d)
 		c.checkMissingRights(ctx, report, d)
@@ -73,14 +73,14 @@ func (h *setupSession) expectCheckFindings(cfg config.Config, want ...string) {
 	all := formatFindings(findings)
 	for _, words := range want {
 		if !strings.Contains(all, words) {
-			h.Errorf("the findings lack %q", words)
+			s.Errorf("the findings lack %q", words)
 		}
 		all = strings.Replace(all, words, "", 1)
 	}
 	if strings.Contains(all, "critical") {
-		h.Error("the findings have another critical one")
+		s.Error("the findings have another critical one")
 	}
-	if h.Failed() {
-		h.Log(formatFindings(findings))
+	if s.Failed() {
+		s.Log(formatFindings(findings))
 	}
 }

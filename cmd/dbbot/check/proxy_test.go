@@ -23,10 +23,10 @@ type recordingProxy struct {
 	prepared []string
 }
 
-func (w *recordingProxy) preparedNames() []string {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return slices.Clone(w.prepared)
+func (r *recordingProxy) preparedNames() []string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.Clone(r.prepared)
 }
 
 // startRecordingProxy starts the proxy on a host until the test ends.
@@ -56,7 +56,7 @@ func startRecordingProxy(t *testing.T, host, database string) *recordingProxy {
 	return w
 }
 
-func (w *recordingProxy) connect(client net.Conn, address string) {
+func (r *recordingProxy) connect(client net.Conn, address string) {
 	defer client.Close()
 	server, err := net.Dial("tcp", address)
 	if err != nil {
@@ -64,13 +64,13 @@ func (w *recordingProxy) connect(client net.Conn, address string) {
 	}
 	go func() {
 		defer server.Close()
-		w.forward(client, server)
+		r.forward(client, server)
 	}()
 	_, _ = io.Copy(client, server) // ends when either side closes the connection
 }
 
 // forward passes on the client's messages one by one. The first message has no type; the others begin with one byte for it.
-func (w *recordingProxy) forward(client io.Reader, server io.Writer) {
+func (r *recordingProxy) forward(client io.Reader, server io.Writer) {
 	for kind := []byte{}; ; kind = make([]byte, 1) {
 		length := make([]byte, 4)
 		if _, err := io.ReadFull(client, kind); err != nil {
@@ -85,9 +85,9 @@ func (w *recordingProxy) forward(client io.Reader, server io.Writer) {
 		}
 		if string(kind) == "P" { // a Parse message begins with the statement's name
 			name, _, _ := strings.Cut(string(body), "\x00")
-			w.mu.Lock()
-			w.prepared = append(w.prepared, name)
-			w.mu.Unlock()
+			r.mu.Lock()
+			r.prepared = append(r.prepared, name)
+			r.mu.Unlock()
 		}
 		if _, err := server.Write(slices.Concat(kind, length, body)); err != nil {
 			return

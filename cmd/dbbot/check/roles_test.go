@@ -48,51 +48,51 @@ func newSetupSession(t *testing.T) *setupSession {
 }
 
 // configure creates dbbot with these URLs.
-func (h *setupSession) configure(state, reading, migrating, backingUp, restoring string) config.Config {
-	h.Helper()
+func (s *setupSession) configure(state, reading, migrating, backingUp, restoring string) config.Config {
+	s.Helper()
 	cfg, err := config.Load("testdata/setup.yml", configtest.NewEnvironment(map[string]string{
 		"SHOP_URL": reading, "SHOP_MIGRATE_URL": migrating, "SHOP_BACKUP_URL": backingUp, "SHOP_RESTORE_URL": restoring,
-		"SHOP_MIGRATIONS": h.shop.Dir, "SHOP_STORE": h.shop.Store,
+		"SHOP_MIGRATIONS": s.shop.Dir, "SHOP_STORE": s.shop.Store,
 		"DBBOT_STATE_URL": state, "DBBOT_AUDIT_KEY": rand.Text() + rand.Text(),
 	}), config.Need{})
 	if err != nil {
-		h.Fatal(err)
+		s.Fatal(err)
 	}
-	h.app, err = app.NewForTerminal(cfg, terminal.NewLog(h.Output(), cfg.Log))
+	s.app, err = app.NewForTerminal(cfg, terminal.NewLog(s.Output(), cfg.Log))
 	if err != nil {
-		h.Fatal(err)
+		s.Fatal(err)
 	}
-	h.Cleanup(h.app.Close)
-	h.commands = commands.All(h.app.NewTools(cfg))
+	s.Cleanup(s.app.Close)
+	s.commands = commands.All(s.app.NewTools(cfg))
 	return cfg
 }
 
 // ask answers a question.
-func (h *setupSession) ask(words string) answer.View {
-	h.Helper()
-	view, err := h.app.Bot.AnswerTerminalQuestion(h.Context(), terminal.User(), words)
+func (s *setupSession) ask(words string) answer.View {
+	s.Helper()
+	view, err := s.app.Bot.AnswerTerminalQuestion(s.Context(), terminal.User(), words)
 	if err != nil {
-		h.Fatalf("%s: %v", words, err)
+		s.Fatalf("%s: %v", words, err)
 	}
 	return view
 }
 
 // runChange does what an approved request would do.
-func (h *setupSession) runChange(words string) string {
-	h.Helper()
-	call, err := h.commands.ParseLine(words)
+func (s *setupSession) runChange(words string) string {
+	s.Helper()
+	call, err := s.commands.ParseLine(words)
 	if err != nil {
-		h.Fatalf("%s: %v", words, err)
+		s.Fatalf("%s: %v", words, err)
 	}
-	planned, err := call.Change.Plan(h.Context())
+	planned, err := call.Change.Plan(s.Context())
 	if err != nil {
-		h.Fatalf("planning %s: %s", words, describeError(err))
+		s.Fatalf("planning %s: %s", words, describeError(err))
 	}
-	h.requests++
-	r := approval.Request{ID: approval.RequestID(h.requests), RequestedAt: time.Now().UTC().Truncate(time.Microsecond), DatabaseIdentity: planned.DatabaseIdentity}
-	view, err := call.Change.Run(h.Context(), r, planned.Plan, func(string, int64, int64) {})
+	s.requests++
+	r := approval.Request{ID: approval.RequestID(s.requests), RequestedAt: time.Now().UTC().Truncate(time.Microsecond), DatabaseIdentity: planned.DatabaseIdentity}
+	view, err := call.Change.Run(s.Context(), r, planned.Plan, func(string, int64, int64) {})
 	if err != nil {
-		h.Fatalf("%s: %s\n%s", words, describeError(err), view.FormatText())
+		s.Fatalf("%s: %s\n%s", words, describeError(err), view.FormatText())
 	}
 	return view.FormatText()
 }
@@ -103,20 +103,20 @@ func describeError(err error) string {
 }
 
 // runPrintedSQL runs the SQL in a view with psql as a superuser, and gives each role the password in its URL.
-func (h *setupSession) runPrintedSQL(view answer.View) {
-	h.Helper()
+func (s *setupSession) runPrintedSQL(view answer.View) {
+	s.Helper()
 	for _, part := range view.Parts {
 		if part.Code == nil || strings.HasPrefix(part.Code.Text, `\password`) {
 			continue
 		}
-		psql := exec.Command("psql", "--no-psqlrc", "-v", "ON_ERROR_STOP=1", h.adminURL)
+		psql := exec.Command("psql", "--no-psqlrc", "-v", "ON_ERROR_STOP=1", s.adminURL)
 		psql.Stdin = strings.NewReader(part.Code.Text)
 		if out, err := psql.CombinedOutput(); err != nil {
-			h.Fatalf("%v: %s\n%s", err, out, part.Code.Text)
+			s.Fatalf("%v: %s\n%s", err, out, part.Code.Text)
 		}
 	}
 	for _, role := range configuredRoles {
-		clustertest.Exec(h, h.adminURL, "DO $$ BEGIN ALTER ROLE "+role+" PASSWORD '"+programtest.Password+"'; EXCEPTION WHEN undefined_object THEN NULL; END $$")
+		clustertest.Exec(s, s.adminURL, "DO $$ BEGIN ALTER ROLE "+role+" PASSWORD '"+programtest.Password+"'; EXCEPTION WHEN undefined_object THEN NULL; END $$")
 	}
 }
 
@@ -163,31 +163,31 @@ func TestRolesFromSetupSQLCanMigrateBackUpAndRestore(t *testing.T) {
 }
 
 // expectMigrationWorks creates a table that the application and dbbot's other roles can use.
-func (h *setupSession) expectMigrationWorks() {
-	h.Helper()
-	h.shop.WriteFile(h, "000004_gift_notes.up.sql", "CREATE TABLE later (id serial PRIMARY KEY, note text);")
-	h.runChange("migrate up 1 shop")
-	clustertest.Exec(h, h.shop.URL, "INSERT INTO later (note) VALUES ('by the application')")
-	if again := h.ask("setup shop"); again.Severity != ops.OK {
-		h.Errorf("want no missing rights after a migration, got: %s", again.FormatText())
+func (s *setupSession) expectMigrationWorks() {
+	s.Helper()
+	s.shop.WriteFile(s, "000004_gift_notes.up.sql", "CREATE TABLE later (id serial PRIMARY KEY, note text);")
+	s.runChange("migrate up 1 shop")
+	clustertest.Exec(s, s.shop.URL, "INSERT INTO later (note) VALUES ('by the application')")
+	if again := s.ask("setup shop"); again.Severity != ops.OK {
+		s.Errorf("want no missing rights after a migration, got: %s", again.FormatText())
 	}
 }
 
 // expectCancelWorks cancels a query of the application.
-func (h *setupSession) expectCancelWorks() {
-	h.Helper()
-	conn := clustertest.Connect(h, h.shop.URL)
+func (s *setupSession) expectCancelWorks() {
+	s.Helper()
+	conn := clustertest.Connect(s, s.shop.URL)
 	ended := make(chan error, 1)
 	go func() {
 		_, err := conn.Exec(context.Background(), "SELECT pg_sleep(600)")
 		ended <- err
 	}()
-	super := clustertest.Connect(h, h.server)
+	super := clustertest.Connect(s, s.server)
 	for running := false; !running; {
-		running = programtest.QueryValue[bool](h, super, "SELECT EXISTS (SELECT FROM pg_stat_activity WHERE query LIKE 'SELECT pg_sleep%' AND state = 'active')")
+		running = programtest.QueryValue[bool](s, super, "SELECT EXISTS (SELECT FROM pg_stat_activity WHERE query LIKE 'SELECT pg_sleep%' AND state = 'active')")
 	}
-	h.runChange("cancel " + strconv.Itoa(int(conn.PgConn().PID())) + " shop")
+	s.runChange("cancel " + strconv.Itoa(int(conn.PgConn().PID())) + " shop")
 	if err := <-ended; err == nil {
-		h.Error("the query succeeded, want it cancelled")
+		s.Error("the query succeeded, want it cancelled")
 	}
 }

@@ -129,67 +129,67 @@ func openPage(t *testing.T, browser context.Context, width, height int64, addres
 	return v
 }
 
-func (v *browserPage) runActions(steps ...chromedp.Action[chromedp.Void]) {
-	v.Helper()
-	ctx, cancel := context.WithTimeout(v.ctx, programtest.WaitTimeout)
+func (b *browserPage) runActions(steps ...chromedp.Action[chromedp.Void]) {
+	b.Helper()
+	ctx, cancel := context.WithTimeout(b.ctx, programtest.WaitTimeout)
 	defer cancel()
 	if err := chromedp.Do(ctx, steps...); err != nil {
-		v.Fatalf("%v; the page shows:\n%s", err, v.readText("body"))
+		b.Fatalf("%v; the page shows:\n%s", err, b.readText("body"))
 	}
 }
 
-func (v *browserPage) waitVisible(css string) {
-	v.Helper()
-	v.runActions(chromedp.WaitVisible(chromedp.CSS(css)))
+func (b *browserPage) waitVisible(css string) {
+	b.Helper()
+	b.runActions(chromedp.WaitVisible(chromedp.CSS(css)))
 }
 
-func (v *browserPage) click(css string)     { v.Helper(); v.runActions(chromedp.Click(chromedp.CSS(css))) }
-func (v *browserPage) typeKeys(keys string) { v.Helper(); v.runActions(chromedp.KeyEvent(keys)) }
+func (b *browserPage) click(css string)     { b.Helper(); b.runActions(chromedp.Click(chromedp.CSS(css))) }
+func (b *browserPage) typeKeys(keys string) { b.Helper(); b.runActions(chromedp.KeyEvent(keys)) }
 
-func (v *browserPage) readText(css string) string {
-	v.Helper()
-	return evaluate[string](v, `document.querySelector(`+quoteJS(css)+`)?.innerText ?? ""`)
+func (b *browserPage) readText(css string) string {
+	b.Helper()
+	return evaluate[string](b, `document.querySelector(`+quoteJS(css)+`)?.innerText ?? ""`)
 }
 
 // expectText checks that the visible text of an element matches each expression.
-func (v *browserPage) expectText(css string, expressions ...string) {
-	v.Helper()
-	shown := v.readText(css)
+func (b *browserPage) expectText(css string, expressions ...string) {
+	b.Helper()
+	shown := b.readText(css)
 	for _, expression := range expressions {
 		if !regexp.MustCompile(expression).MatchString(shown) {
-			v.Errorf("the page does not say %q:\n%s", expression, shown)
+			b.Errorf("the page does not say %q:\n%s", expression, shown)
 		}
 	}
 }
 
 // waitForTextChange waits until the text of an element has changed.
-func (v *browserPage) waitForTextChange(css, before string) {
-	v.Helper()
-	v.waitUntil(`document.querySelector(` + quoteJS(css) + `)?.innerText !== ` + quoteJS(before))
+func (b *browserPage) waitForTextChange(css, before string) {
+	b.Helper()
+	b.waitUntil(`document.querySelector(` + quoteJS(css) + `)?.innerText !== ` + quoteJS(before))
 }
 
 // waitUntil waits until a JavaScript expression is true in the page.
-func (v *browserPage) waitUntil(expression string) {
-	v.Helper()
-	ctx, cancel := context.WithTimeout(v.ctx, programtest.WaitTimeout)
+func (b *browserPage) waitUntil(expression string) {
+	b.Helper()
+	ctx, cancel := context.WithTimeout(b.ctx, programtest.WaitTimeout)
 	defer cancel()
 	if ok, err := chromedp.Run(ctx, chromedp.Poll[bool](expression, chromedp.WithPollingTimeout(programtest.WaitTimeout/2))); err != nil || !ok {
-		v.Fatalf("still not %s: %v\n%s", expression, err, v.readText("body"))
+		b.Fatalf("still not %s: %v\n%s", expression, err, b.readText("body"))
 	}
 }
 
 // saveScreenshot writes a screenshot if the test runs with -update.
-func (v *browserPage) saveScreenshot(path string) {
-	v.Helper()
+func (b *browserPage) saveScreenshot(path string) {
+	b.Helper()
 	if !*updatePictures {
 		return
 	}
-	picture, err := chromedp.Run(v.ctx, chromedp.CaptureScreenshot())
+	picture, err := chromedp.Run(b.ctx, chromedp.CaptureScreenshot())
 	if err == nil {
 		err = os.WriteFile(path, picture, 0o644)
 	}
 	if err != nil {
-		v.Fatal(err)
+		b.Fatal(err)
 	}
 }
 

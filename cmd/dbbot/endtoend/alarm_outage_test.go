@@ -56,62 +56,62 @@ func newFleet(t *testing.T, databases programtest.Databases) *fleet {
 }
 
 // startReplica starts another replica.
-func (h *fleet) startReplica() {
-	h.t.Helper()
-	cfg, err := config.Load(h.config, func(name string) (string, bool) {
-		own := map[string]string{"SERVER_URL": h.server.URL, "DBBOT_STATE_URL": h.state.URL}
+func (f *fleet) startReplica() {
+	f.t.Helper()
+	cfg, err := config.Load(f.config, func(name string) (string, bool) {
+		own := map[string]string{"SERVER_URL": f.server.URL, "DBBOT_STATE_URL": f.state.URL}
 		if value, ok := own[name]; ok {
 			return value, true
 		}
-		return h.world.env(name)
+		return f.world.env(name)
 	}, config.Need{Slack: true})
 	if err != nil {
-		h.t.Fatal(err)
+		f.t.Fatal(err)
 	}
-	a, err := app.NewForSlack(cfg, terminal.NewLog(h.world.log, cfg.Log))
+	a, err := app.NewForSlack(cfg, terminal.NewLog(f.world.log, cfg.Log))
 	if err != nil {
-		h.t.Fatal(err)
+		f.t.Fatal(err)
 	}
 	a.Health.PingInterval = time.Hour // only the test starts pings
-	a.Scheduler.Now = func() time.Time { return time.Now().Add(time.Duration(h.clockOffset.Load())) }
-	if h.prepare != nil {
-		h.prepare(a)
+	a.Scheduler.Now = func() time.Time { return time.Now().Add(time.Duration(f.clockOffset.Load())) }
+	if f.prepare != nil {
+		f.prepare(a)
 	}
 	at, err := app.Listen(cfg.HTTP.Listen)
 	if err != nil {
-		h.t.Fatal(err)
+		f.t.Fatal(err)
 	}
-	ctx, cancel := context.WithCancel(h.t.Context())
+	ctx, cancel := context.WithCancel(f.t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- a.Serve(ctx, at) }()
 	end := func() {
 		cancel()
 		if err := <-ended; err != nil {
-			h.t.Error(err)
+			f.t.Error(err)
 		}
 		ended <- nil
 	}
-	h.t.Cleanup(end)
-	h.replicas, h.stopReplicas = append(h.replicas, a), append(h.stopReplicas, end)
-	clustertest.WaitUntil(h.t, "the state database is open", func() bool { _, err := a.State.CurrentStore(); return err == nil })
+	f.t.Cleanup(end)
+	f.replicas, f.stopReplicas = append(f.replicas, a), append(f.stopReplicas, end)
+	clustertest.WaitUntil(f.t, "the state database is open", func() bool { _, err := a.State.CurrentStore(); return err == nil })
 }
 
 // pingDatabases makes every replica ping every database several times, and report the result.
-func (h *fleet) pingDatabases(times int) {
-	h.t.Helper()
+func (f *fleet) pingDatabases(times int) {
+	f.t.Helper()
 	for range times {
-		for _, a := range h.replicas {
+		for _, a := range f.replicas {
 			for _, name := range a.Health.Databases {
-				a.Health.PingDatabase(h.t.Context(), name)
+				a.Health.PingDatabase(f.t.Context(), name)
 			}
-			a.Scheduler.RaiseAlarmsOrPostStateDBOutage(h.t.Context(), a.Health.UnreachableDatabases())
+			a.Scheduler.RaiseAlarmsOrPostStateDBOutage(f.t.Context(), a.Health.UnreachableDatabases())
 		}
 	}
 }
 
-func (h *fleet) expectAnaReceives(where lane, how, want string) {
-	h.t.Helper()
-	h.expectMessage("ana", where, how, want)
+func (f *fleet) expectAnaReceives(where lane, how, want string) {
+	f.t.Helper()
+	f.expectMessage("ana", where, how, want)
 }
 
 // If a server with twenty databases stops, there is one message, however many replicas notice it and however often, even if

@@ -71,14 +71,14 @@ func crashInBackup(t *testing.T, r backupCrash) {
 }
 
 // crashDuringBackup kills the replica at one step, and checks the result.
-func (h *crashEnvironment) crashDuringBackup(t *testing.T, r backupCrash, shop programtest.Shop) {
+func (c *crashEnvironment) crashDuringBackup(t *testing.T, r backupCrash, shop programtest.Shop) {
 	t.Helper()
-	state, last := h.connectToState(t), int64(0)
+	state, last := c.connectToState(t), int64(0)
 	words := "backup now shop"
 	if r.isRestore {
-		healthy := h.startReplica("")
-		last = h.requestChange(t, state, words, last)
-		if ended := h.waitForEnd(t, state, last); ended != "succeeded" {
+		healthy := c.startReplica("")
+		last = c.requestChange(t, state, words, last)
+		if ended := c.waitForEnd(t, state, last); ended != "succeeded" {
 			t.Fatalf("%+v: state of the first backup = %s, want succeeded", r, ended)
 		}
 		healthy.stop()
@@ -86,11 +86,11 @@ func (h *crashEnvironment) crashDuringBackup(t *testing.T, r backupCrash, shop p
 	}
 	clustertest.Exec(t, shop.URL, "CREATE TABLE IF NOT EXISTS since (n int)", "INSERT INTO since VALUES (1)") // a restore loses this row
 	before, rows := countBackups(t, shop), queryText(t, clustertest.Connect(t, shop.URL), "SELECT count(*)::text FROM since")
-	crashing := h.startReplica(r.at)
-	last = h.requestChange(t, state, words, last)
-	h.waitUntil("the replica is killed at "+r.at, func() bool { return !crashing.isRunning() })
-	successor := h.startReplica("")
-	ended := h.waitForEnd(t, state, last)
+	crashing := c.startReplica(r.at)
+	last = c.requestChange(t, state, words, last)
+	c.waitUntil("the replica is killed at "+r.at, func() bool { return !crashing.isRunning() })
+	successor := c.startReplica("")
+	ended := c.waitForEnd(t, state, last)
 	now := queryText(t, clustertest.Connect(t, shop.URL), "SELECT coalesce((SELECT count(*)::text FROM since), '0')")
 	switch {
 	case r.isRestore && (ended == "succeeded") != (now != rows), ended != "succeeded" && ended != "failed":
@@ -100,11 +100,11 @@ func (h *crashEnvironment) crashDuringBackup(t *testing.T, r backupCrash, shop p
 		t.Errorf("killed at %s: backup %s with %d backups before and %d after, want a state that matches the store",
 			r.at, ended, before, countBackups(t, shop))
 	}
-	last = h.requestChange(t, state, "backup now shop", last)
-	if again := h.waitForEnd(t, state, last); again != "succeeded" {
+	last = c.requestChange(t, state, "backup now shop", last)
+	if again := c.waitForEnd(t, state, last); again != "succeeded" {
 		t.Errorf("killed at %s: state of the next backup = %s, want succeeded", r.at, again)
 	}
-	if scratch := queryText(t, clustertest.Connect(t, h.world.databases.Server.URL("postgres")), "SELECT count(*)::text FROM pg_database WHERE datname LIKE 'dbbot\\_scratch%'"); scratch != "0" {
+	if scratch := queryText(t, clustertest.Connect(t, c.world.databases.Server.URL("postgres")), "SELECT count(*)::text FROM pg_database WHERE datname LIKE 'dbbot\\_scratch%'"); scratch != "0" {
 		t.Errorf("killed at %s: %s scratch databases are left, want 0", r.at, scratch)
 	}
 	successor.stop()

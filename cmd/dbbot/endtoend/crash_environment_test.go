@@ -59,27 +59,27 @@ type replica struct {
 }
 
 // startReplica starts a replica that kills itself at a step, or never if crash is empty.
-func (h *crashEnvironment) startReplica(crash string) *replica {
-	h.t.Helper()
-	before := h.sockets()
-	r := &replica{process: exec.Command(os.Args[0], "serve", "--config", h.file), ended: make(chan struct{})}
+func (c *crashEnvironment) startReplica(crash string) *replica {
+	c.t.Helper()
+	before := c.sockets()
+	r := &replica{process: exec.Command(os.Args[0], "serve", "--config", c.file), ended: make(chan struct{})}
 	for _, name := range []string{
 		"SLACK_API_URL", "SLACK_BOT_TOKEN", "SLACK_APP_TOKEN", "ORDERS_URL", "REPORTING_URL", "ORDERS_OWNER_URL", "REPORTING_OWNER_URL",
 		"DBBOT_STATE_URL", "REDIS_URL", "DBBOT_AUDIT_KEY", "SHOP_URL", "SHOP_REPOSITORY", "SHOP_QUIET", "VERCEL_API", "VERCEL_TOKEN",
 		"NEON_API", "NEON_API_KEY",
 	} {
-		value, _ := h.world.env(name)
+		value, _ := c.world.env(name)
 		r.process.Env = append(r.process.Env, name+"="+value)
 	}
-	r.process.Env = append(r.process.Env, programtest.AsProgramVariable+"=1", programtest.CrashPointVariable+"="+crash, programtest.StepsFileVariable+"="+h.steps, "PATH="+os.Getenv("PATH"), "TMPDIR="+os.TempDir())
-	r.process.Stdout, r.process.Stderr = h.log, h.log
+	r.process.Env = append(r.process.Env, programtest.AsProgramVariable+"=1", programtest.CrashPointVariable+"="+crash, programtest.StepsFileVariable+"="+c.steps, "PATH="+os.Getenv("PATH"), "TMPDIR="+os.TempDir())
+	r.process.Stdout, r.process.Stderr = c.log, c.log
 	if err := r.process.Start(); err != nil {
-		h.t.Fatal(err)
+		c.t.Fatal(err)
 	}
 	go func() { _ = r.process.Wait(); close(r.ended) }() // the tests check how the process ended
-	h.t.Cleanup(r.kill)
-	h.waitUntil("a replica is connected", func() bool {
-		for id := range h.sockets() {
+	c.t.Cleanup(r.kill)
+	c.waitUntil("a replica is connected", func() bool {
+		for id := range c.sockets() {
 			if !before[id] { // connections of a killed process may still be open for a while
 				return true
 			}
@@ -89,9 +89,9 @@ func (h *crashEnvironment) startReplica(crash string) *replica {
 	return r
 }
 
-func (h *crashEnvironment) sockets() map[string]bool {
+func (c *crashEnvironment) sockets() map[string]bool {
 	ids := map[string]bool{}
-	for _, socket := range h.space.Sockets() {
+	for _, socket := range c.space.Sockets() {
 		ids[socket.ID] = true
 	}
 	return ids
@@ -120,14 +120,14 @@ func (r *replica) stop() {
 
 // waitUntil waits until a condition is true that depends on other processes. While replicas are killed, dbbot cannot keep its
 // usual time limits.
-func (h *crashEnvironment) waitUntil(what string, is func() bool) {
-	h.t.Helper()
+func (c *crashEnvironment) waitUntil(what string, is func() bool) {
+	c.t.Helper()
 	for begun := time.Now(); !is(); {
-		last := time.Unix(0, h.killed.Load())
-		if h.t.Context().Err() != nil || time.Since(begun) > recoveryTimeout && time.Since(last) > recoveryTimeout {
-			h.t.Fatalf("%s: not within %v; the replicas' log ends with:\n%s", what, recoveryTimeout, lastLines(h.log.String(), 60))
+		last := time.Unix(0, c.killed.Load())
+		if c.t.Context().Err() != nil || time.Since(begun) > recoveryTimeout && time.Since(last) > recoveryTimeout {
+			c.t.Fatalf("%s: not within %v; the replicas' log ends with:\n%s", what, recoveryTimeout, lastLines(c.log.String(), 60))
 		}
-		ops.Sleep(h.t.Context(), 5*time.Millisecond)
+		ops.Sleep(c.t.Context(), 5*time.Millisecond)
 	}
 }
 
@@ -141,14 +141,14 @@ func lastLines(text string, lines int) string {
 }
 
 // listReachedSteps returns the steps that the replicas have reached so far, each once, in the order of their first time.
-func (h *crashEnvironment) listReachedSteps() (steps []string) {
-	h.t.Helper()
-	file, err := os.Open(h.steps)
+func (c *crashEnvironment) listReachedSteps() (steps []string) {
+	c.t.Helper()
+	file, err := os.Open(c.steps)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err != nil {
-		h.t.Fatal(err)
+		c.t.Fatal(err)
 	}
 	defer file.Close()
 	seen := map[string]bool{}

@@ -15,7 +15,7 @@ import (
 
 // findViolations checks, while no replica runs, everything that must be true after any kill: dbbot's own tables, the server's
 // log, which dbbot cannot change, the messages in the workspace, and leftovers.
-func (h *crashEnvironment) findViolations(t *testing.T, state *pgx.Conn) (found []string) {
+func (c *crashEnvironment) findViolations(t *testing.T, state *pgx.Conn) (found []string) {
 	t.Helper()
 	found = append(found, queryProblems(t, state, "still open: ", `
 		SELECT format('#%s is %s', id, state) FROM dbbot.requests WHERE state IN ('pending', 'approved', 'running')`)...)
@@ -26,12 +26,12 @@ func (h *crashEnvironment) findViolations(t *testing.T, state *pgx.Conn) (found 
 			WHERE v.request = r.id AND agree AND v.member IN ('U0LEE', 'U0MIA') AND v.member <> r.requester_user) < 1`)...)
 	found = append(found, queryProblems(t, state, "started more than once: ", `
 		SELECT format('#%s, %s times', request, count(*)) FROM dbbot.audit WHERE event = 'started' GROUP BY request HAVING count(*) > 1`)...)
-	found = append(found, h.findRepeatedSignals(t)...)
-	found = append(found, h.findFalseSuccesses(t, state)...)
-	found = append(found, h.findWrongCards(t, state)...)
-	found = append(found, h.findLeftovers(t)...)
+	found = append(found, c.findRepeatedSignals(t)...)
+	found = append(found, c.findFalseSuccesses(t, state)...)
+	found = append(found, c.findWrongCards(t, state)...)
+	found = append(found, c.findLeftovers(t)...)
 	var out, errs strings.Builder
-	if code := programtest.Program.Run(context.WithoutCancel(t.Context()), []string{"audit", "verify", "--config", h.file}, h.world.env, &out, &errs); code != 0 {
+	if code := programtest.Program.Run(context.WithoutCancel(t.Context()), []string{"audit", "verify", "--config", c.file}, c.world.env, &out, &errs); code != 0 {
 		found = append(found, fmt.Sprintf("the audit does not verify (%d): %s%s", code, &out, &errs))
 	}
 	return found
@@ -57,10 +57,10 @@ func queryProblems(t *testing.T, conn *pgx.Conn, what, sql string) (found []stri
 var signalLogPattern = regexp.MustCompile(`DETAIL:  .*\$1 = '(\d+)'.*\$6 = 'terminate'`)
 
 // findRepeatedSignals returns sessions that were signalled twice according to the server's log.
-func (h *crashEnvironment) findRepeatedSignals(t *testing.T) (found []string) {
+func (c *crashEnvironment) findRepeatedSignals(t *testing.T) (found []string) {
 	t.Helper()
 	times := map[string]int{}
-	for line := range strings.Lines(h.serverLog.String()) {
+	for line := range strings.Lines(c.serverLog.String()) {
 		if call := signalLogPattern.FindStringSubmatch(line); call != nil {
 			times[call[1]]++
 		}
@@ -77,7 +77,7 @@ func (h *crashEnvironment) findRepeatedSignals(t *testing.T) (found []string) {
 }
 
 // findFalseSuccesses compares the results of requests with their target sessions. If a request succeeded, its session must be gone.
-func (h *crashEnvironment) findFalseSuccesses(t *testing.T, state *pgx.Conn) (found []string) {
+func (c *crashEnvironment) findFalseSuccesses(t *testing.T, state *pgx.Conn) (found []string) {
 	t.Helper()
 	return queryProblems(t, state, "succeeded, but its session exists: ", `
 		SELECT format('#%s', id) FROM dbbot.requests
@@ -86,7 +86,7 @@ func (h *crashEnvironment) findFalseSuccesses(t *testing.T, state *pgx.Conn) (fo
 }
 
 // findWrongCards checks that every request has one card. The card must show the result, and may only have a button to ask again.
-func (h *crashEnvironment) findWrongCards(t *testing.T, state *pgx.Conn) (found []string) {
+func (c *crashEnvironment) findWrongCards(t *testing.T, state *pgx.Conn) (found []string) {
 	t.Helper()
 	answer, err := state.Query(t.Context(), "SELECT id, state FROM dbbot.requests")
 	if err != nil {
@@ -101,7 +101,7 @@ func (h *crashEnvironment) findWrongCards(t *testing.T, state *pgx.Conn) (found 
 		t.Fatal(err)
 	}
 	for _, r := range all {
-		cards := h.listCards(r.ID)
+		cards := c.listCards(r.ID)
 		if len(cards) != 1 {
 			found = append(found, fmt.Sprintf("#%d has %d cards", r.ID, len(cards)))
 			continue
@@ -114,9 +114,9 @@ func (h *crashEnvironment) findWrongCards(t *testing.T, state *pgx.Conn) (found 
 }
 
 // findLeftovers returns sessions and locks of dbbot that are still on the server after every replica has stopped.
-func (h *crashEnvironment) findLeftovers(t *testing.T) (found []string) {
+func (c *crashEnvironment) findLeftovers(t *testing.T) (found []string) {
 	t.Helper()
-	conn, err := pgx.Connect(t.Context(), h.world.databases.Server.URL("postgres"))
+	conn, err := pgx.Connect(t.Context(), c.world.databases.Server.URL("postgres"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -124,6 +124,6 @@ func (h *crashEnvironment) findLeftovers(t *testing.T) (found []string) {
 	const sql = `
 		SELECT format('session %s of %s', pid, application_name) FROM pg_stat_activity WHERE application_name LIKE 'dbbot%'
 		UNION ALL SELECT format('advisory lock %s/%s of session %s', classid, objid, pid) FROM pg_locks WHERE locktype = 'advisory'`
-	h.waitUntil("sessions of dead replicas end", func() bool { return len(queryProblems(t, conn, "", sql)) == 0 })
+	c.waitUntil("sessions of dead replicas end", func() bool { return len(queryProblems(t, conn, "", sql)) == 0 })
 	return queryProblems(t, conn, "left behind: ", sql)
 }

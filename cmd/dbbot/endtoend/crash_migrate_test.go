@@ -26,8 +26,8 @@ type crashCase struct {
 	shop     programtest.Shop
 }
 
-func (w crashCase) name() string {
-	return w.tool[:1] + "-" + strings.NewReplacer(">", "-").Replace(w.at)
+func (c crashCase) name() string {
+	return c.tool[:1] + "-" + strings.NewReplacer(">", "-").Replace(c.at)
 }
 
 // migrationCrashes are all steps of a migration with three files, the second of which cannot run in a transaction. The tests
@@ -98,7 +98,7 @@ func TestCrashDuringMigrationLeavesTrueStatusAndCanBeResumed(t *testing.T) {
 }
 
 // createCaseDatabases creates the databases, the folders and their configuration.
-func (h *crashEnvironment) createCaseDatabases(t *testing.T, here []crashCase) {
+func (c *crashEnvironment) createCaseDatabases(t *testing.T, here []crashCase) {
 	t.Helper()
 	cfg, err := os.ReadFile("testdata/crash_migrate.yml")
 	if err != nil {
@@ -106,7 +106,7 @@ func (h *crashEnvironment) createCaseDatabases(t *testing.T, here []crashCase) {
 	}
 	for i := range here {
 		w := &here[i]
-		w.shop = programtest.NewPrismaShop(t, h.world.databases)
+		w.shop = programtest.NewPrismaShop(t, c.world.databases)
 		if err := os.RemoveAll(filepath.Join(w.shop.Dir, "20260101000000_carts")); err != nil {
 			t.Fatal(err)
 		}
@@ -115,22 +115,22 @@ func (h *crashEnvironment) createCaseDatabases(t *testing.T, here []crashCase) {
 		}
 		cfg = fmt.Appendf(cfg, "  - {name: %s, environment: staging, url: %q, migrations: {tool: %s, dir: %q}}\n", w.name(), w.shop.URL, w.tool, w.shop.Dir)
 	}
-	h.file = filepath.Join(t.TempDir(), "dbbot.yml")
-	if err := os.WriteFile(h.file, cfg, 0o600); err != nil {
+	c.file = filepath.Join(t.TempDir(), "dbbot.yml")
+	if err := os.WriteFile(c.file, cfg, 0o600); err != nil {
 		t.Fatal(err)
 	}
 }
 
-func (h *crashEnvironment) crashDuringMigration(t *testing.T, w crashCase) {
+func (c *crashEnvironment) crashDuringMigration(t *testing.T, w crashCase) {
 	t.Helper()
-	state, shop := h.connectToState(t), clustertest.Connect(t, w.shop.URL)
-	crashing := h.startReplica(w.at)
-	first := h.requestMigration(t, state, w, 0)
-	h.waitUntil("the replica is killed at "+w.at, func() bool { return !crashing.isRunning() })
-	successor := h.startReplica("")
-	ended := h.waitForEnd(t, state, first)
+	state, shop := c.connectToState(t), clustertest.Connect(t, w.shop.URL)
+	crashing := c.startReplica(w.at)
+	first := c.requestMigration(t, state, w, 0)
+	c.waitUntil("the replica is killed at "+w.at, func() bool { return !crashing.isRunning() })
+	successor := c.startReplica("")
+	ended := c.waitForEnd(t, state, first)
 	existing := queryText(t, shop, existingObjectsSQL)
-	text := h.readMigrationStatus(t, w)
+	text := c.readMigrationStatus(t, w)
 	if want, known := allowedStatuses[existing]; !known || !regexp.MustCompile(want).MatchString(text) {
 		t.Errorf("%s: objects %q exist, status = %s, want %s", w.name(), existing, text, want)
 	}
@@ -138,37 +138,37 @@ func (h *crashEnvironment) crashDuringMigration(t *testing.T, w crashCase) {
 		t.Errorf("%s: objects %q exist, state = %s, want %s", w.name(), existing, ended, cmp.Or(want, "interrupted"))
 	}
 	if existing != "lsribL" {
-		if again := h.waitForEnd(t, state, h.requestMigration(t, state, w, first)); again != "succeeded" {
+		if again := c.waitForEnd(t, state, c.requestMigration(t, state, w, first)); again != "succeeded" {
 			t.Errorf("%s: state of the resumed migration = %s, want succeeded: %s",
-				w.name(), again, lastLines(h.log.String(), 5))
+				w.name(), again, lastLines(c.log.String(), 5))
 		}
 	}
-	if all, text := queryText(t, shop, existingObjectsSQL), h.readMigrationStatus(t, w); all != "lsribL" || !strings.HasSuffix(text, ": 3 applied, 0 pending.") {
+	if all, text := queryText(t, shop, existingObjectsSQL), c.readMigrationStatus(t, w); all != "lsribL" || !strings.HasSuffix(text, ": 3 applied, 0 pending.") {
 		t.Errorf("%s: objects %q exist, status = %s, want all 3 migrations applied", w.name(), all, text)
 	}
 	successor.stop()
 	t.Logf("killed at %-20s of %-14s the request %-11s stands: %s", w.at, w.tool, ended, existing)
 }
 
-func (h *crashEnvironment) requestMigration(t *testing.T, state *pgx.Conn, w crashCase, afterID int64) (id int64) {
+func (c *crashEnvironment) requestMigration(t *testing.T, state *pgx.Conn, w crashCase, afterID int64) (id int64) {
 	t.Helper()
-	return h.requestChange(t, state, "migrate up "+w.name(), afterID)
+	return c.requestChange(t, state, "migrate up "+w.name(), afterID)
 }
 
 // requestChange types a command until there is a request with an id higher than afterID, and returns that id.
-func (h *crashEnvironment) requestChange(t *testing.T, state *pgx.Conn, words string, afterID int64) (id int64) {
+func (c *crashEnvironment) requestChange(t *testing.T, state *pgx.Conn, words string, afterID int64) (id int64) {
 	t.Helper()
 	database := words[strings.LastIndex(words, " ")+1:]
 	found := func() bool {
 		return state.QueryRow(t.Context(), "SELECT id FROM dbbot.requests WHERE database = $1 AND id > $2", database, afterID).Scan(&id) == nil
 	}
-	h.waitUntil("a request to "+words, func() bool {
+	c.waitUntil("a request to "+words, func() bool {
 		if found() {
 			return true
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), recoveryTimeout)
 		defer cancel()
-		_, _ = h.space.Slash(ctx, "U0ANA", ordersChannel, "/db "+words) // the state database shows the result
+		_, _ = c.space.Slash(ctx, "U0ANA", ordersChannel, "/db "+words) // the state database shows the result
 		for range 200 {
 			if found() {
 				return true
@@ -180,9 +180,9 @@ func (h *crashEnvironment) requestChange(t *testing.T, state *pgx.Conn, words st
 	return id
 }
 
-func (h *crashEnvironment) waitForEnd(t *testing.T, state *pgx.Conn, id int64) (ended string) {
+func (c *crashEnvironment) waitForEnd(t *testing.T, state *pgx.Conn, id int64) (ended string) {
 	t.Helper()
-	h.waitUntil(fmt.Sprintf("request %d is over", id), func() bool {
+	c.waitUntil(fmt.Sprintf("request %d is over", id), func() bool {
 		err := state.QueryRow(t.Context(), "SELECT state FROM dbbot.requests WHERE id = $1", id).Scan(&ended)
 		return err == nil && finalStatePattern.MatchString(ended)
 	})
@@ -190,10 +190,10 @@ func (h *crashEnvironment) waitForEnd(t *testing.T, state *pgx.Conn, id int64) (
 }
 
 // readMigrationStatus returns the progress and the interrupted migration from `dbbot ask status`.
-func (h *crashEnvironment) readMigrationStatus(t *testing.T, w crashCase) string {
+func (c *crashEnvironment) readMigrationStatus(t *testing.T, w crashCase) string {
 	t.Helper()
 	var out, errs strings.Builder
-	if code := programtest.Program.Run(context.WithoutCancel(t.Context()), []string{"ask", "--config", h.file, "migrate status " + w.name()}, h.world.env, &out, &errs); code == 2 {
+	if code := programtest.Program.Run(context.WithoutCancel(t.Context()), []string{"ask", "--config", c.file, "migrate status " + w.name()}, c.world.env, &out, &errs); code == 2 {
 		t.Fatalf("migrate status: exit %d, want 0 or 1: %s%s", code, &out, &errs)
 	}
 	var text []string

@@ -50,14 +50,14 @@ func TestCrashDuringSeriesEndsItAndAllowsUndo(t *testing.T) {
 }
 
 // approveSeries presses Approve as Ben until a series runs.
-func (h *crashEnvironment) approveSeries(t *testing.T, state *pgx.Conn, id int64) {
+func (c *crashEnvironment) approveSeries(t *testing.T, state *pgx.Conn, id int64) {
 	t.Helper()
-	h.waitUntil(fmt.Sprintf("series %d has begun", id), func() bool {
-		card, _ := h.findCard(id)
+	c.waitUntil(fmt.Sprintf("series %d has begun", id), func() bool {
+		card, _ := c.findCard(id)
 		if button := findButtonInBlocks(card.Blocks, "Approve"); button != nil {
 			ctx, cancel := context.WithTimeout(t.Context(), recoveryTimeout)
 			defer cancel()
-			_, _ = h.space.Act(ctx, "U0BEN", card.Channel, card.TS, button) // the state database shows the result
+			_, _ = c.space.Act(ctx, "U0BEN", card.Channel, card.TS, button) // the state database shows the result
 		}
 		return queryText(t, state, fmt.Sprintf("SELECT state FROM dbbot.requests WHERE id = %d", id)) == "running"
 	})

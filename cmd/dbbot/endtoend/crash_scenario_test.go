@@ -26,15 +26,15 @@ type terminateScenario struct {
 
 const ordersChannel = "C0ORDERS"
 
-func (h *crashEnvironment) connectToState(t *testing.T) *pgx.Conn {
+func (c *crashEnvironment) connectToState(t *testing.T) *pgx.Conn {
 	t.Helper()
-	return clustertest.Connect(t, h.world.state)
+	return clustertest.Connect(t, c.world.state)
 }
 
 // openTargetSession opens a session that may be terminated.
-func (h *crashEnvironment) openTargetSession(t *testing.T) (pid int) {
+func (c *crashEnvironment) openTargetSession(t *testing.T) (pid int) {
 	t.Helper()
-	conn := clustertest.Connect(t, h.world.databases.OwnerURL("reporting"))
+	conn := clustertest.Connect(t, c.world.databases.OwnerURL("reporting"))
 	if err := conn.QueryRow(t.Context(), "SELECT pg_backend_pid()").Scan(&pid); err != nil {
 		t.Fatal(err)
 	}
@@ -42,20 +42,20 @@ func (h *crashEnvironment) openTargetSession(t *testing.T) (pid int) {
 }
 
 // request types a command as Ana does. She types it again if Slack shows an error or if nothing has happened.
-func (s *terminateScenario) request(t *testing.T) {
+func (ts *terminateScenario) request(t *testing.T) {
 	t.Helper()
-	s.h.waitUntil(fmt.Sprintf("a request to terminate %d", s.pid), func() bool {
-		if s.findRequest(t) {
+	ts.h.waitUntil(fmt.Sprintf("a request to terminate %d", ts.pid), func() bool {
+		if ts.findRequest(t) {
 			return true
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), recoveryTimeout)
 		defer cancel()
-		answer, err := s.h.space.Slash(ctx, "U0ANA", ordersChannel, fmt.Sprintf("/db terminate %d reporting -- it is in the way", s.pid))
+		answer, err := ts.h.space.Slash(ctx, "U0ANA", ordersChannel, fmt.Sprintf("/db terminate %d reporting -- it is in the way", ts.pid))
 		if err != nil || answer.Outcome != workspace.Acked || len(answer.Response) > 2 {
 			return false // Slack or dbbot said that the command did not arrive, so she types it again
 		}
 		for deadline := time.Now().Add(recoveryTimeout / 6); time.Now().Before(deadline); ops.Sleep(t.Context(), 10*time.Millisecond) {
-			if s.findRequest(t) {
+			if ts.findRequest(t) {
 				return true
 			}
 		}
@@ -63,29 +63,29 @@ func (s *terminateScenario) request(t *testing.T) {
 	})
 }
 
-func (s *terminateScenario) findRequest(t *testing.T) bool {
+func (ts *terminateScenario) findRequest(t *testing.T) bool {
 	t.Helper()
-	err := s.state.QueryRow(t.Context(), "SELECT id FROM dbbot.requests WHERE command = 'terminate' AND (words::jsonb -> 'args' ->> 'pid')::int = $1 ORDER BY id DESC LIMIT 1",
-		s.pid).Scan(&s.id)
+	err := ts.state.QueryRow(t.Context(), "SELECT id FROM dbbot.requests WHERE command = 'terminate' AND (words::jsonb -> 'args' ->> 'pid')::int = $1 ORDER BY id DESC LIMIT 1",
+		ts.pid).Scan(&ts.id)
 	return err == nil // before the first replica has started, the table does not exist
 }
 
-func (s *terminateScenario) readState(t *testing.T) (state string) {
+func (ts *terminateScenario) readState(t *testing.T) (state string) {
 	t.Helper()
-	if err := s.state.QueryRow(t.Context(), "SELECT state FROM dbbot.requests WHERE id = $1", s.id).Scan(&state); err != nil {
+	if err := ts.state.QueryRow(t.Context(), "SELECT state FROM dbbot.requests WHERE id = $1", ts.id).Scan(&state); err != nil {
 		t.Fatal(err)
 	}
 	return state
 }
 
 // approve presses Approve as Lee until the request is no longer pending.
-func (s *terminateScenario) approve(t *testing.T) {
+func (ts *terminateScenario) approve(t *testing.T) {
 	t.Helper()
-	s.h.waitUntil(fmt.Sprintf("request %d is decided", s.id), func() bool {
-		if s.readState(t) != "pending" {
+	ts.h.waitUntil(fmt.Sprintf("request %d is decided", ts.id), func() bool {
+		if ts.readState(t) != "pending" {
 			return true
 		}
-		card, found := s.h.findCard(s.id)
+		card, found := ts.h.findCard(ts.id)
 		if !found {
 			return false
 		}
@@ -95,19 +95,19 @@ func (s *terminateScenario) approve(t *testing.T) {
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), recoveryTimeout)
 		defer cancel()
-		_, _ = s.h.space.Act(ctx, "U0LEE", card.Channel, card.TS, button) // the state database shows the result
-		return s.readState(t) != "pending"
+		_, _ = ts.h.space.Act(ctx, "U0LEE", card.Channel, card.TS, button) // the state database shows the result
+		return ts.readState(t) != "pending"
 	})
 }
 
 var finalStatePattern = regexp.MustCompile(`^(succeeded|failed|cancelled|interrupted|rejected|expired|withdrawn|invalidated)$`)
 
 // waitForEnd waits until the request has ended and its card says so.
-func (s *terminateScenario) waitForEnd(t *testing.T) (state string) {
+func (ts *terminateScenario) waitForEnd(t *testing.T) (state string) {
 	t.Helper()
-	s.h.waitUntil(fmt.Sprintf("request %d is over", s.id), func() bool { state = s.readState(t); return finalStatePattern.MatchString(state) })
-	s.h.waitUntil(fmt.Sprintf("the card of request %d says %s", s.id, state), func() bool {
-		card, found := s.h.findCard(s.id)
+	ts.h.waitUntil(fmt.Sprintf("request %d is over", ts.id), func() bool { state = ts.readState(t); return finalStatePattern.MatchString(state) })
+	ts.h.waitUntil(fmt.Sprintf("the card of request %d says %s", ts.id, state), func() bool {
+		card, found := ts.h.findCard(ts.id)
 		return found && strings.Contains(card.Text, state) && !hasDecisionButton(string(card.Blocks))
 	})
 	return state
@@ -119,18 +119,18 @@ var decisionButtonPattern = regexp.MustCompile(`"action_id":"(approve|reject|wit
 func hasDecisionButton(blocks string) bool { return decisionButtonPattern.MatchString(blocks) }
 
 // findCard returns the newest message in the channel about the request.
-func (h *crashEnvironment) findCard(id int64) (workspace.Message, bool) {
-	if all := h.listCards(id); len(all) > 0 {
+func (c *crashEnvironment) findCard(id int64) (workspace.Message, bool) {
+	if all := c.listCards(id); len(all) > 0 {
 		return all[len(all)-1], true
 	}
 	return workspace.Message{}, false
 }
 
-func (h *crashEnvironment) listCards(id int64) (found []workspace.Message) {
+func (c *crashEnvironment) listCards(id int64) (found []workspace.Message) {
 	named := regexp.MustCompile(fmt.Sprintf(`#%d\b`, id))
-	for _, m := range h.space.Messages(ordersChannel, "") {
+	for _, m := range c.space.Messages(ordersChannel, "") {
 		first, _, _ := strings.Cut(m.Text, "\n")
-		if m.User == h.world.bot && m.ThreadTS == "" && named.MatchString(first) {
+		if m.User == c.world.bot && m.ThreadTS == "" && named.MatchString(first) {
 			m.Channel = ordersChannel
 			found = append(found, m)
 		}

@@ -66,16 +66,16 @@ func recordStepsWithoutCrash(t *testing.T) (steps []string) {
 }
 
 // crashAtStep makes a change during which the replica kills itself at a step, and then starts the replica again.
-func (h *crashEnvironment) crashAtStep(t *testing.T, step string) {
+func (c *crashEnvironment) crashAtStep(t *testing.T, step string) {
 	t.Helper()
-	s := &terminateScenario{h: h, state: h.connectToState(t), pid: h.openTargetSession(t)}
-	crashing := h.startReplica(step)
+	s := &terminateScenario{h: c, state: c.connectToState(t), pid: c.openTargetSession(t)}
+	crashing := c.startReplica(step)
 	watch := make(chan struct{})
 	var successor atomic.Pointer[replica]
 	go func() {
 		defer close(watch)
 		<-crashing.ended
-		successor.Store(h.startReplica(""))
+		successor.Store(c.startReplica(""))
 	}()
 	s.request(t)
 	s.approve(t)
@@ -86,7 +86,7 @@ func (h *crashEnvironment) crashAtStep(t *testing.T, step string) {
 		t.Fatalf("step %q was not reached again", step)
 	}
 	successor.Load().stop()
-	violations := h.findViolations(t, s.state)
+	violations := c.findViolations(t, s.state)
 	if len(violations) > 0 {
 		t.Errorf("killed at %q, state %s: violations = %v, want none", step, state, violations)
 	}

@@ -55,37 +55,37 @@ const (
 	laneHome     lane = "at home"
 )
 
-func (h pageEvent) lane() lane {
+func (p pageEvent) lane() lane {
 	switch {
-	case h.event == "notice":
+	case p.event == "notice":
 		return laneSlackbot
-	case h.event == "view":
+	case p.event == "view":
 		return laneForm
-	case h.event == "home":
+	case p.event == "home":
 		return laneHome
-	case h.Message.Ephemeral:
+	case p.Message.Ephemeral:
 		return lanePrivate
-	case strings.HasPrefix(h.Message.Channel, "D"):
+	case strings.HasPrefix(p.Message.Channel, "D"):
 		return laneDirect
-	case h.Message.Thread != "" && h.Message.Thread != h.Message.TS:
-		return laneThread.inChannel(h.Message.Channel)
+	case p.Message.Thread != "" && p.Message.Thread != p.Message.TS:
+		return laneThread.inChannel(p.Message.Channel)
 	}
-	return laneChannel.inChannel(h.Message.Channel)
+	return laneChannel.inChannel(p.Message.Channel)
 }
 
 // inChannel returns the lane for one channel.
 func (l lane) inChannel(channel string) lane { return l + " of " + lane(channel) }
 
 // text returns the text that a person reads.
-func (h pageEvent) text() string {
-	switch h.event {
+func (p pageEvent) text() string {
+	switch p.event {
 	case "notice":
-		return unescapeSlackText(h.Text)
+		return unescapeSlackText(p.Text)
 	case "view", "home":
-		return extractTexts(h.View.Title) + "\n" + extractTexts(h.View.Blocks)
+		return extractTexts(p.View.Title) + "\n" + extractTexts(p.View.Blocks)
 	}
-	text := unescapeSlackText(h.Message.Text)
-	for _, file := range h.Message.Files {
+	text := unescapeSlackText(p.Message.Text)
+	for _, file := range p.Message.Files {
 		text += "\n[" + file.Name + "]"
 	}
 	return text

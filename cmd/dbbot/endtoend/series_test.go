@@ -39,44 +39,44 @@ func newSeriesAgent(t *testing.T) seriesAgent {
 }
 
 // callTool calls a tool again as long as the agent is too fast.
-func (a seriesAgent) callTool(tool string, arguments map[string]any) (text string) {
-	a.t.Helper()
+func (s seriesAgent) callTool(tool string, arguments map[string]any) (text string) {
+	s.t.Helper()
 	for {
-		text = callAgentTool(a.t, a.session, tool, arguments)
-		if !strings.Contains(text, "Too many requests.") || !ops.Sleep(a.t.Context(), time.Second) {
+		text = callAgentTool(s.t, s.session, tool, arguments)
+		if !strings.Contains(text, "Too many requests.") || !ops.Sleep(s.t.Context(), time.Second) {
 			return text
 		}
 	}
 }
 
 // request requests a command and returns the answer.
-func (a seriesAgent) request(command string, series int) string {
-	a.t.Helper()
-	return a.callTool("ask", map[string]any{"command": command, "reason": "tests", "series": series})
+func (s seriesAgent) request(command string, series int) string {
+	s.t.Helper()
+	return s.callTool("ask", map[string]any{"command": command, "reason": "tests", "series": series})
 }
 
 // expectOutcome expects the beginning of the final answer about a request.
-func (a seriesAgent) expectOutcome(request int, want string) {
-	a.t.Helper()
-	if text := a.callTool("wait", map[string]any{"request": request}); !strings.HasPrefix(text, want) {
-		a.t.Errorf("request %d: want %s\n%s", request, want, text)
+func (s seriesAgent) expectOutcome(request int, want string) {
+	s.t.Helper()
+	if text := s.callTool("wait", map[string]any{"request": request}); !strings.HasPrefix(text, want) {
+		s.t.Errorf("request %d: want %s\n%s", request, want, text)
 	}
 }
 
-func (a seriesAgent) expectRefusal(command string, series int, want string) {
-	a.t.Helper()
-	if text := a.request(command, series); !strings.Contains(text, want) {
-		a.t.Errorf("%s: want %s\n%s", command, want, text)
+func (s seriesAgent) expectRefusal(command string, series int, want string) {
+	s.t.Helper()
+	if text := s.request(command, series); !strings.Contains(text, want) {
+		s.t.Errorf("%s: want %s\n%s", command, want, text)
 	}
 }
 
-func (a seriesAgent) startSeries(series int, command string) {
-	a.t.Helper()
-	if text := a.request(command, 0); !strings.Contains(text, "pending. Nothing has run.") {
-		a.t.Fatalf("%s: want a pending request, got:\n%s", command, text)
+func (s seriesAgent) startSeries(series int, command string) {
+	s.t.Helper()
+	if text := s.request(command, 0); !strings.Contains(text, "pending. Nothing has run.") {
+		s.t.Fatalf("%s: want a pending request, got:\n%s", command, text)
 	}
-	a.playStep("lee clicks Approve")
-	a.expectOutcome(series, "Request "+strconv.Itoa(series)+": running. Request each statement with the command run and series "+strconv.Itoa(series)+".")
+	s.playStep("lee clicks Approve")
+	s.expectOutcome(series, "Request "+strconv.Itoa(series)+": running. Request each statement with the command run and series "+strconv.Itoa(series)+".")
 }
 
 // One approval covers a series of statements. It stops at its limit of rows, and one button restores all of them.

@@ -40,15 +40,15 @@ type statementRunner struct {
 	requests map[approval.RequestID]approval.Request
 }
 
-func (c *statementRunner) FindRequest(_ context.Context, id approval.RequestID) (approval.Request, error) {
-	return c.requests[id], nil
+func (s *statementRunner) FindRequest(_ context.Context, id approval.RequestID) (approval.Request, error) {
+	return s.requests[id], nil
 }
 
-func (c *statementRunner) ListRequests(context.Context, approval.Filter) ([]approval.Request, error) {
+func (s *statementRunner) ListRequests(context.Context, approval.Filter) ([]approval.Request, error) {
 	return nil, nil
 }
 
-func (c *statementRunner) ReadCardLinks(context.Context, []approval.RequestID) (map[approval.RequestID]string, error) {
+func (s *statementRunner) ReadCardLinks(context.Context, []approval.RequestID) (map[approval.RequestID]string, error) {
 	return nil, nil
 }
 
@@ -64,39 +64,39 @@ func newStatementRunner(t *testing.T, schema string) *statementRunner {
 }
 
 // commandsFor returns the commands for a configuration whose migrate_url has another role.
-func (c *statementRunner) commandsFor(url string) parse.CommandSet {
+func (s *statementRunner) commandsFor(url string) parse.CommandSet {
 	d := config.Database{Name: "orders", Environment: "staging", URL: ops.Secret(url)}
 	return commands.All(commands.Tools{
 		Policy:  policy.Policy{Entries: []policy.Entry{{Environments: []string{"*"}, Run: policy.StatementKinds{"rows", "upkeep", "rights", "schema"}}}},
-		Targets: []ops.Target{d.Target()}, Requests: c, Databases: map[string]command.Database{d.Name: {Provider: fakeProvider{}}},
+		Targets: []ops.Target{d.Target()}, Requests: s, Databases: map[string]command.Database{d.Name: {Provider: fakeProvider{}}},
 		Statements: services.NewMigrations(config.Config{Databases: []config.Database{d}}, nil, nil, func(approval.Request, answer.View) {}).ForStatements(),
 	})
 }
 
 // planLine plans a typed command, and returns a function that runs the plan.
-func (c *statementRunner) planLine(ctx context.Context, line string) (run func(context.Context) (answer.View, error), err error) {
-	call, err := c.commands.ParseLine(line)
+func (s *statementRunner) planLine(ctx context.Context, line string) (run func(context.Context) (answer.View, error), err error) {
+	call, err := s.commands.ParseLine(line)
 	if err != nil {
 		return nil, err
 	}
-	return c.planCall(ctx, call)
+	return s.planCall(ctx, call)
 }
 
-func (c *statementRunner) planCall(ctx context.Context, call command.BoundCall) (func(context.Context) (answer.View, error), error) {
+func (s *statementRunner) planCall(ctx context.Context, call command.BoundCall) (func(context.Context) (answer.View, error), error) {
 	planned, err := call.Change.Plan(ctx)
 	if err != nil {
 		return nil, err
 	}
-	r := approval.Request{ID: approval.RequestID(len(c.requests) + 1), RequestedAt: time.Now().UTC().Truncate(time.Microsecond), Command: call.Path, Target: call.Targets[0]}
-	c.requests[r.ID] = r
+	r := approval.Request{ID: approval.RequestID(len(s.requests) + 1), RequestedAt: time.Now().UTC().Truncate(time.Microsecond), Command: call.Path, Target: call.Targets[0]}
+	s.requests[r.ID] = r
 	return func(ctx context.Context) (answer.View, error) {
 		return call.Change.Run(ctx, r, planned.Plan, func(string, int64, int64) {})
 	}, nil
 }
 
-func (c *statementRunner) runLine(t *testing.T, line string) answer.View {
+func (s *statementRunner) runLine(t *testing.T, line string) answer.View {
 	t.Helper()
-	run, err := c.planLine(t.Context(), line)
+	run, err := s.planLine(t.Context(), line)
 	if err != nil {
 		t.Fatalf("%s: %s", line, ops.ErrorMessageWithHint(err, err.Error()))
 	}
@@ -108,11 +108,11 @@ func (c *statementRunner) runLine(t *testing.T, line string) answer.View {
 }
 
 // pressUndo presses the undo button of a result.
-func (c *statementRunner) pressUndo(t *testing.T, view answer.View) {
+func (s *statementRunner) pressUndo(t *testing.T, view answer.View) {
 	t.Helper()
 	for _, part := range view.Parts {
 		if part.Section != nil && len(part.Section.Buttons) > 0 {
-			c.runLine(t, command.FormatCall(part.Section.Buttons[0].Call))
+			s.runLine(t, command.FormatCall(part.Section.Buttons[0].Call))
 			return
 		}
 	}

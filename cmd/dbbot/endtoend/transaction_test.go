@@ -37,9 +37,9 @@ func (c *conversation) startSession(database string) *transaction {
 }
 
 // blockOtherSession makes another session wait for this one, and returns when it waits. The other session ends with the conversation.
-func (s *transaction) blockOtherSession(c *conversation) {
+func (t *transaction) blockOtherSession(c *conversation) {
 	c.t.Helper()
-	other := clustertest.Connect(c.t, s.watch.Config().ConnString())
+	other := clustertest.Connect(c.t, t.watch.Config().ConnString())
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
 	go func() {
@@ -49,7 +49,7 @@ func (s *transaction) blockOtherSession(c *conversation) {
 	c.t.Cleanup(func() { cancel(); <-done })
 	for until := time.Now().Add(programtest.WaitTimeout); ; {
 		var blocked bool
-		err := s.watch.QueryRow(ctx, "SELECT EXISTS (SELECT FROM pg_locks WHERE NOT granted AND $1 = ANY (pg_blocking_pids(pid)))", s.pid).Scan(&blocked)
+		err := t.watch.QueryRow(ctx, "SELECT EXISTS (SELECT FROM pg_locks WHERE NOT granted AND $1 = ANY (pg_blocking_pids(pid)))", t.pid).Scan(&blocked)
 		switch {
 		case err != nil || time.Now().After(until):
 			c.t.Fatalf("%s\nwant a blocked session, got none: %v", c.line, err)
@@ -60,21 +60,21 @@ func (s *transaction) blockOtherSession(c *conversation) {
 }
 
 // commit commits the transaction, so that the waiting session can continue.
-func (s *transaction) commit(c *conversation) {
+func (t *transaction) commit(c *conversation) {
 	c.t.Helper()
-	if _, err := s.conn.Exec(c.t.Context(), "COMMIT"); err != nil {
+	if _, err := t.conn.Exec(c.t.Context(), "COMMIT"); err != nil {
 		c.t.Fatalf("%s\n%v", c.line, err)
 	}
 }
 
 // expectPresence waits until the session is there or gone, up to a timeout.
-func (s *transaction) expectPresence(c *conversation, want string) {
+func (t *transaction) expectPresence(c *conversation, want string) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), programtest.WaitTimeout)
 	defer cancel()
 	for {
 		var there bool
-		if err := s.watch.QueryRow(ctx, "SELECT EXISTS (SELECT FROM pg_stat_activity WHERE pid = $1)", s.pid).Scan(&there); err != nil {
+		if err := t.watch.QueryRow(ctx, "SELECT EXISTS (SELECT FROM pg_stat_activity WHERE pid = $1)", t.pid).Scan(&there); err != nil {
 			c.t.Fatalf("%s\n%v", c.line, err)
 		}
 		if there == (want == "there") {

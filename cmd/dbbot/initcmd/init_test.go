@@ -64,19 +64,19 @@ type installer struct {
 }
 
 // runInit runs `dbbot init` with one line for each answer, and returns its output.
-func (n installer) runInit(t *testing.T, answers string, args ...string) string {
+func (in installer) runInit(t *testing.T, answers string, args ...string) string {
 	t.Helper()
 	var out bytes.Buffer
-	if err := os.MkdirAll(filepath.Dir(n.dir), 0o755); err != nil {
+	if err := os.MkdirAll(filepath.Dir(in.dir), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	command := Command{Dir: n.dir, Environment: "production", App: "shopbot", Migrations: n.app}
+	command := Command{Dir: in.dir, Environment: "production", App: "shopbot", Migrations: in.app}
 	for i := 0; i < len(args); i += 2 {
 		*map[string]*string{"name": &command.Name, "backups": &command.Backups, "environment": &command.Environment}[args[i]] = args[i+1]
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // in case it starts dbbot by mistake
 	defer cancel()
-	err := command.Run(ctx, &terminal.Process{Env: configtest.NewEnvironment(n.vars), Stdin: strings.NewReader(answers), Stdout: &out, Stderr: &out})
+	err := command.Run(ctx, &terminal.Process{Env: configtest.NewEnvironment(in.vars), Stdin: strings.NewReader(answers), Stdout: &out, Stderr: &out})
 	terminal.PrintError(&out, err)
 	return out.String()
 }
@@ -95,17 +95,17 @@ func newInstaller(t *testing.T, super string) (installer, map[string]string) {
 	return n, slack
 }
 
-func (n installer) expectRun(t *testing.T, code int, wantText string, args ...string) {
+func (in installer) expectRun(t *testing.T, code int, wantText string, args ...string) {
 	t.Helper()
-	got, out, errs := programtest.Run(t, map[string]string{"SLACK_API_URL": n.vars["SLACK_API_URL"]}, append(args, "-c", filepath.Join(n.dir, "dbbot.yml"))...)
+	got, out, errs := programtest.Run(t, map[string]string{"SLACK_API_URL": in.vars["SLACK_API_URL"]}, append(args, "-c", filepath.Join(in.dir, "dbbot.yml"))...)
 	if got != code || !strings.Contains(out+errs, wantText) {
 		t.Errorf("%v: exit %d, want %d and %q\n%s%s", args, got, code, wantText, out, errs)
 	}
 }
 
-func (n installer) readFile(t *testing.T, name string) string {
+func (in installer) readFile(t *testing.T, name string) string {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join(n.dir, name))
+	text, err := os.ReadFile(filepath.Join(in.dir, name))
 	if err != nil {
 		t.Fatal(err)
 	}

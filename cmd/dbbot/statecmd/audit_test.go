@@ -51,36 +51,36 @@ func newInstallation(t *testing.T) *installation {
 }
 
 // writeFile creates a file in the installation's folder. expectRun finds the file by its name.
-func (a *installation) writeFile(t *testing.T, name, text string) {
+func (in *installation) writeFile(t *testing.T, name, text string) {
 	t.Helper()
-	programtest.WriteFile(t, filepath.Join(a.dir, name), text)
+	programtest.WriteFile(t, filepath.Join(in.dir, name), text)
 }
 
-func (a *installation) recordEvents(t *testing.T, events ...string) {
+func (in *installation) recordEvents(t *testing.T, events ...string) {
 	t.Helper()
 	for _, event := range events {
-		if err := a.store.RecordAuditEntry(t.Context(), audit.Entry{Event: event, Database: "orders", Detail: "of " + event}); err != nil {
+		if err := in.store.RecordAuditEntry(t.Context(), audit.Entry{Event: event, Database: "orders", Detail: "of " + event}); err != nil {
 			t.Fatal(err)
 		}
 	}
 }
 
 // tamperWithAudit changes rows as the owner of the tables can: it disables the triggers that refuse changes.
-func (a *installation) tamperWithAudit(t *testing.T, sql ...string) {
+func (in *installation) tamperWithAudit(t *testing.T, sql ...string) {
 	t.Helper()
-	clustertest.Exec(t, a.url, append([]string{"ALTER TABLE dbbot.audit DISABLE TRIGGER ALL", "ALTER TABLE dbbot.audit_head DISABLE TRIGGER ALL"}, sql...)...)
+	clustertest.Exec(t, in.url, append([]string{"ALTER TABLE dbbot.audit DISABLE TRIGGER ALL", "ALTER TABLE dbbot.audit_head DISABLE TRIGGER ALL"}, sql...)...)
 }
 
 // expectRun runs dbbot, and expects an exit code and words in the output.
-func (a *installation) expectRun(t *testing.T, code int, wantText string, args ...string) (out string) {
+func (in *installation) expectRun(t *testing.T, code int, wantText string, args ...string) (out string) {
 	t.Helper()
 	args = append(slices.Clone(args), "--config", "dbbot.yml")
 	for i, arg := range args {
-		if path := filepath.Join(a.dir, arg); filepath.IsLocal(arg) && programtest.FileExists(path) {
+		if path := filepath.Join(in.dir, arg); filepath.IsLocal(arg) && programtest.FileExists(path) {
 			args[i] = path
 		}
 	}
-	got, out, errs := programtest.Run(t, a.vars, args...)
+	got, out, errs := programtest.Run(t, in.vars, args...)
 	if got != code || !strings.Contains(out+errs, wantText) {
 		t.Errorf("dbbot %s: exit %d; want %d and %q in:\n%s%s", strings.Join(args, " "), got, code, wantText, out, errs)
 	}

@@ -24,9 +24,9 @@ func newInFirstDatabase(t *testing.T) *installation {
 }
 
 // expectFolders checks the folders beside the configuration.
-func (a *installation) expectFolders(t *testing.T, want ...string) {
+func (in *installation) expectFolders(t *testing.T, want ...string) {
 	t.Helper()
-	entries, err := os.ReadDir(a.dir)
+	entries, err := os.ReadDir(in.dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,10 +42,10 @@ func (a *installation) expectFolders(t *testing.T, want ...string) {
 }
 
 // runUntilKilled runs a sub-command of state in a process that kills itself at a step.
-func (a *installation) runUntilKilled(t *testing.T, step, command string) {
+func (in *installation) runUntilKilled(t *testing.T, step, command string) {
 	t.Helper()
-	vars := configtest.WithVariables(a.vars, programtest.CrashPointVariable, step)
-	child, log := programtest.StartProcess(t, vars, "state", command, "--config", filepath.Join(a.dir, "dbbot.yml"))
+	vars := configtest.WithVariables(in.vars, programtest.CrashPointVariable, step)
+	child, log := programtest.StartProcess(t, vars, "state", command, "--config", filepath.Join(in.dir, "dbbot.yml"))
 	err := child.Wait()
 	if child.ProcessState.Sys().(syscall.WaitStatus).Signal() != syscall.SIGKILL {
 		t.Fatalf("state %s ended with %v, want a kill at %q:\n%s", command, err, step, log)

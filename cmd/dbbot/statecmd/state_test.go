@@ -35,9 +35,9 @@ func newWithPrivateServer(t *testing.T) *installation {
 }
 
 // openState reads the current configuration, and opens its state database.
-func (a *installation) openState(t *testing.T) (config.Config, *statedb.Store) {
+func (in *installation) openState(t *testing.T) (config.Config, *statedb.Store) {
 	t.Helper()
-	cfg, err := config.Load(filepath.Join(a.dir, "dbbot.yml"), configtest.NewEnvironment(a.vars), config.Need{})
+	cfg, err := config.Load(filepath.Join(in.dir, "dbbot.yml"), configtest.NewEnvironment(in.vars), config.Need{})
 	if err != nil {
 		t.Fatal(err)
 	}
