@@ -22,6 +22,7 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 
 	gomigrate "github.com/golang-migrate/migrate/v4"
+	_ "github.com/golang-migrate/migrate/v4/database/pgx/v5" // the driver behind pgx5://
 	"github.com/golang-migrate/migrate/v4/source/iofs"
 	"github.com/jackc/pgx/v5"
 )
