@@ -155,15 +155,24 @@ func (c *commandNode) explainError(err error) string {
 	}
 	if invalid, ok := errors.AsType[*pflag.InvalidValueError](err); ok {
 		name, value := invalid.GetFlag().Name, strconv.Quote(invalid.GetValue())
-		if number, ok := errors.AsType[*strconv.NumError](err); ok && errors.Is(number.Err, strconv.ErrRange) {
-			return "--" + name + ": " + value + " is too large or too small"
-		}
 		if invalid.GetFlag().Value.Type() == "bool" {
 			return "--" + name + " must be true or false, not " + value
+		}
+		if isOutOfRange(invalid.GetValue(), invalid.GetFlag().Value.Type()) {
+			return "--" + name + ": " + value + " is too large or too small"
 		}
 		return "--" + name + " must be a whole number, not " + value
 	}
 	return err.Error()
+}
+
+// isOutOfRange parses a refused number again, because pflag's error does not contain the reason.
+func isOutOfRange(number, flagType string) bool {
+	_, err := strconv.ParseInt(number, 0, 64)
+	if flagType == "uint16" {
+		_, err = strconv.ParseUint(number, 0, 16)
+	}
+	return errors.Is(err, strconv.ErrRange)
 }
 
 // CompletionWords returns the sub-commands and flags that can follow each sub-command, such as "backup". The key of the

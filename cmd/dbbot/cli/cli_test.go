@@ -58,20 +58,21 @@ func TestParseFillsFlagsArgumentsAndDefaults(t *testing.T) {
 
 func TestParseExplainsWrongUsage(t *testing.T) {
 	for typed, want := range map[string]string{
-		"cpy":               `unexpected argument cpy, did you mean "copy"?`,
-		"--json":            "unexpected flag --json: put flags after the command",
-		"talk":              `expected one of "say"`,
-		"talk say":          `expected "<words> ..."`,
-		"copy old":          `[<what>] must be one of "all", "new", not "old"`,
-		"copy all too":      "unexpected argument too",
-		"copy --tmies 3":    `unknown flag --tmies, did you mean "--times"?`,
-		"copy -z":           "unknown flag -z",
-		"copy --times":      "--times needs a value",
-		"copy --times two":  `--times must be a whole number, not "two"`,
-		"copy --port 1e9":   `--port must be a whole number, not "1e9"`,
-		"copy --port 70000": `--port: "70000" is too large or too small`,
-		"copy --no-log=so":  `--no-log must be true or false, not "so"`,
-		"copy --way slow":   `--way must be one of "fast", "safe", not "slow"`,
+		"cpy":                              `unexpected argument cpy, did you mean "copy"?`,
+		"--json":                           "unexpected flag --json: put flags after the command",
+		"talk":                             `expected one of "say"`,
+		"talk say":                         `expected "<words> ..."`,
+		"copy old":                         `[<what>] must be one of "all", "new", not "old"`,
+		"copy all too":                     "unexpected argument too",
+		"copy --tmies 3":                   `unknown flag --tmies, did you mean "--times"?`,
+		"copy -z":                          "unknown flag -z",
+		"copy --times":                     "--times needs a value",
+		"copy --times two":                 `--times must be a whole number, not "two"`,
+		"copy --port 1e9":                  `--port must be a whole number, not "1e9"`,
+		"copy --port 70000":                `--port: "70000" is too large or too small`,
+		"copy --times 9223372036854775808": `--times: "9223372036854775808" is too large or too small`,
+		"copy --no-log=so":                 `--no-log must be true or false, not "so"`,
+		"copy --way slow":                  `--way must be one of "fast", "safe", not "slow"`,
 	} {
 		_, _, err := Parse(&commandLine{}, "program", "", strings.Fields(typed))
 		if wrong, ok := errors.AsType[*UsageError](err); !ok || wrong.Message != want {
