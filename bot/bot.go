@@ -54,7 +54,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	_ "github.com/dbbot/dbbot/commands" // declares all commands, so that calls can be written as people type them
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"

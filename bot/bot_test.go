@@ -11,9 +11,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"pgregory.net/rapid"
 
-	"github.com/dbbot/dbbot/commands"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/policy"
 )
@@ -166,7 +166,7 @@ func TestAnswerInDirectMessageHasNoShareButton(t *testing.T) {
 }
 
 func TestMentionInThreadIsAnsweredInThatThread(t *testing.T) {
-	w := newBotFixture(t, func(o *Options) { o.Commands = commands.All(commands.Tools{}) })
+	w := newBotFixture(t, func(o *Options) { o.Commands = commandtest.AllCommands(commandtest.Tools{}) })
 	for key, words := range map[string]string{"1": "", "2": "help", "3": "<@U0DBBOT> help", "4": "please help me"} {
 		w.AnswerQuestionPrivately(t.Context(), Invocation{IdempotencyKey: key, Who: personID("U0ANA"), Text: words, Location: Location{Team: testTeam, Channel: "C0ORDERS", Thread: "1.5"}, ReceivedAt: time.Now()})
 		if got := w.responder.takeMessages(); !strings.HasPrefix(got, "only U0ANA in thread 1.5: What dbbot can do") {
@@ -268,7 +268,7 @@ dbbot_requests_total{command="whoami",outcome="answered"} 1
 
 // Whatever somebody types, they get exactly one answer, and the log does not contain their words.
 func TestAnyTypedTextGetsOneReplyAndIsNotLogged(t *testing.T) {
-	catalogue := commands.All(commands.Tools{Targets: []ops.Target{orders, reporting}})
+	catalogue := commandtest.AllCommands(commandtest.Tools{Targets: []ops.Target{orders, reporting}})
 	rapid.Check(t, func(rt *rapid.T) {
 		w := newBotFixture(t, func(o *Options) { o.Commands = catalogue })
 		user := rapid.SampledFrom([]string{"U0ANA", "U0LEE", "U0GUS", "U0EVE"}).Draw(rt, "user")

@@ -13,109 +13,105 @@ import (
 	"github.com/dbbot/dbbot/ops"
 )
 
-// newCommands lists all commands. Add a new one here, or to newDatabaseCommands.
-func newCommands(t Tools) []command.Command {
-	s := t.SplitBySubject()
-	return append(newDatabaseCommands(t, s.Databases), []command.Command{
-		helpCommand(t),
-		whoamiCommand(t),
-
-		overview.CheckCommand(s.Overview),
-		overview.ErrorCauseCommand(s.Overview),
-		overview.StatusCommand(s.Overview),
-
-		migrations.AcceptDifferencesCommand(s.Migrations),
-		migrations.BaselineCommand(s.Migrations),
-		migrations.DeferUntilReleaseCommand(s.Migrations),
-		migrations.DownCommand(s.Migrations),
-		migrations.ForceCommand(s.Migrations),
-		migrations.GotoCommand(s.Migrations),
-		migrations.HistoryCommand(s.Migrations),
-		migrations.PlanCommand(s.Migrations),
-		migrations.ResolveCommand(s.Migrations),
-		migrations.StatusCommand(s.Migrations),
-		migrations.UpCommand(s.Migrations),
-		migrations.RestoreRowsCommand(s.Migrations),
-		migrations.RunStatementCommand(s.Migrations),
-		migrations.SeriesCommand(s.Migrations),
-		migrations.UndoRowChangeCommand(s.Migrations),
-
-		backups.StateBeforeLossCommand(s.Backups),
-		backups.DeleteCommand(s.Backups),
-		backups.KeepCommand(s.Backups),
-		backups.ListCommand(s.Backups),
-		backups.TakeBackupCommand(s.Backups),
-		backups.StopKeepingBackupCommand(s.Backups),
-		backups.ScheduleCommand(s.Backups),
-		backups.ShowCommand(s.Backups),
-		backups.VerifyCommand(s.Backups),
-		backups.RestoreIntoCommand(s.Backups),
-		backups.RestoreOverCommand(s.Backups),
-		backups.DropReplacedDatabaseCommand(s.Backups),
-		backups.RestoreUndoCommand(s.Backups),
-		backups.DeleteTemporaryCopyCommand(s.Backups),
-		backups.RewindLiveCommand(s.Backups),
-		backups.CreateTemporaryCopyCommand(s.Backups),
-
-		requests.AuditTrailCommand(s.Requests),
-		requests.CreateAgentTokenCommand(s.Requests),
-		requests.ListAgentTokensCommand(s.Requests),
-		requests.RevokeAgentTokenCommand(s.Requests),
-		requests.ApprovalsCommand(s.Requests),
-		requests.RequestCommand(s.Requests),
-		requests.RequestsCommand(s.Requests),
-
-		releases.BranchesCommand(s.Releases),
-		releases.BranchesDeleteCommand(s.Releases),
-		releases.DeployListCommand(s.Releases),
-		releases.DeployPromoteCommand(s.Releases),
-		releases.DeployRollbackCommand(s.Releases),
-		releases.EnvCommand(s.Releases),
-		releases.SetWaitForMigrationsCommand(s.Releases),
-
-		incidents.HealthCommand(s.Incidents),
-		incidents.LogsCommand(s.Incidents),
-		incidents.TimelineCommand(s.Incidents),
-		incidents.AlarmStatusCommand(s.Incidents),
-	}...)
-}
-
-func newDatabaseCommands(t Tools, servers databases.Tools) []command.Command {
-	return []command.Command{
-		databases.ActivityCommand(t.Reader),
-		databases.BloatCommand(t.Reader),
-		databases.CancelQueryCommand(t.Sessions),
-		databases.ConnectionsCommand(t.Reader),
-		databases.DiagnoseCommand(t.Reader, t.StatusPages, t.Targets),
-		databases.ExplainCommand(t.Reader),
-		databases.ExtensionsCommand(t.Reader),
-		databases.IndexesCommand(t.Reader),
-		databases.LocksCommand(t.Reader),
-		databases.PingCommand(servers),
-		databases.RedisCommand(servers),
-		databases.ReplicationCommand(t.Reader),
-		databases.SettingsCommand(t.Reader),
-		databases.SetupCommand(t.Reader, t.Databases),
-		databases.SizesCommand(t.Reader),
-		databases.SlowStatementsCommand(t.Reader, t.Targets),
-		databases.TablesCommand(t.Reader),
-		databases.TerminateSessionCommand(t.Sessions),
-		databases.TrendsCommand(t.Trends),
-		databases.VacuumCommand(t.Reader),
-	}
-}
-
 // All returns all commands, ready to parse what people type. It panics if a declaration is incomplete.
-func All(t Tools) parse.CommandSet {
+func All(t Tools) parse.CommandSet { return NewSet(t, List(t)) }
+
+// NewSet returns these commands and their help, ready to parse what people type.
+func NewSet(t Tools, list []command.Command) parse.CommandSet {
 	var set parse.CommandSet
-	t.declarations = func() []command.CommandInfo { return set.Commands() }
-	withButtons := ops.Map(newCommands(t), t.SplitBySubject().Migrations.WithStatementButtons)
+	help := helpCommand(t, func() []command.CommandInfo { return set.Commands() })
+	withButtons := ops.Map(append([]command.Command{help}, list...), t.Migrations.WithStatementButtons)
 	set = parse.NewCommandSet(t.Targets, t.Apps, withButtons)
 	return set
 }
 
-func init() {
-	command.DeclareCommands(func() []command.CommandInfo {
-		return ops.Map(newCommands(Tools{}), func(c command.Command) command.CommandInfo { return c.CommandInfo })
-	})
+// List returns all commands except help. Add a new one here, or to listDatabaseCommands.
+func List(t Tools) []command.Command {
+	return append(listDatabaseCommands(t), []command.Command{
+		whoamiCommand(t),
+
+		overview.CheckCommand(t.Overview),
+		overview.ErrorCauseCommand(t.Overview),
+		overview.StatusCommand(t.Overview),
+
+		migrations.AcceptDifferencesCommand(t.Migrations),
+		migrations.BaselineCommand(t.Migrations),
+		migrations.DeferUntilReleaseCommand(t.Migrations),
+		migrations.DownCommand(t.Migrations),
+		migrations.ForceCommand(t.Migrations),
+		migrations.GotoCommand(t.Migrations),
+		migrations.HistoryCommand(t.Migrations),
+		migrations.PlanCommand(t.Migrations),
+		migrations.ResolveCommand(t.Migrations),
+		migrations.StatusCommand(t.Migrations),
+		migrations.UpCommand(t.Migrations),
+		migrations.RestoreRowsCommand(t.Migrations),
+		migrations.RunStatementCommand(t.Migrations),
+		migrations.SeriesCommand(t.Migrations),
+		migrations.UndoRowChangeCommand(t.Migrations),
+
+		backups.StateBeforeLossCommand(t.Backups),
+		backups.DeleteCommand(t.Backups),
+		backups.KeepCommand(t.Backups),
+		backups.ListCommand(t.Backups),
+		backups.TakeBackupCommand(t.Backups),
+		backups.StopKeepingBackupCommand(t.Backups),
+		backups.ScheduleCommand(t.Backups),
+		backups.ShowCommand(t.Backups),
+		backups.VerifyCommand(t.Backups),
+		backups.RestoreIntoCommand(t.Backups),
+		backups.RestoreOverCommand(t.Backups),
+		backups.DropReplacedDatabaseCommand(t.Backups),
+		backups.RestoreUndoCommand(t.Backups),
+		backups.DeleteTemporaryCopyCommand(t.Backups),
+		backups.RewindLiveCommand(t.Backups),
+		backups.CreateTemporaryCopyCommand(t.Backups),
+
+		requests.AuditTrailCommand(t.Requests),
+		requests.CreateAgentTokenCommand(t.Requests),
+		requests.ListAgentTokensCommand(t.Requests),
+		requests.RevokeAgentTokenCommand(t.Requests),
+		requests.ApprovalsCommand(t.Requests),
+		requests.RequestCommand(t.Requests),
+		requests.RequestsCommand(t.Requests),
+
+		releases.BranchesCommand(t.Releases),
+		releases.BranchesDeleteCommand(t.Releases),
+		releases.DeployListCommand(t.Releases),
+		releases.DeployPromoteCommand(t.Releases),
+		releases.DeployRollbackCommand(t.Releases),
+		releases.EnvCommand(t.Releases),
+		releases.SetWaitForMigrationsCommand(t.Releases),
+
+		incidents.HealthCommand(t.Incidents),
+		incidents.LogsCommand(t.Incidents),
+		incidents.TimelineCommand(t.Incidents),
+		incidents.AlarmStatusCommand(t.Incidents),
+	}...)
+}
+
+func listDatabaseCommands(t Tools) []command.Command {
+	reader := t.Reader
+	return []command.Command{
+		databases.ActivityCommand(reader.Activity),
+		databases.BloatCommand(reader),
+		databases.CancelQueryCommand(reader),
+		databases.ConnectionsCommand(reader.Connections),
+		databases.DiagnoseCommand(reader.Diagnose, reader.DiagnoseAddressNetwork, t.Servers.StatusPages, t.Targets),
+		databases.ExplainCommand(reader.Explain),
+		databases.ExtensionsCommand(reader),
+		databases.IndexesCommand(reader.FindIndexProblems),
+		databases.LocksCommand(reader.Locks),
+		databases.PingCommand(t.Servers),
+		databases.RedisCommand(t.Servers),
+		databases.ReplicationCommand(reader.Replication),
+		databases.SettingsCommand(reader.Settings),
+		databases.SetupCommand(reader.CheckSetup, t.Databases),
+		databases.SizesCommand(reader.Sizes, reader.DatabaseSizes),
+		databases.SlowStatementsCommand(reader.SlowStatements, reader.Activity, t.Targets),
+		databases.TablesCommand(reader.TableList, reader.Table),
+		databases.TerminateSessionCommand(reader),
+		databases.TrendsCommand(t.Servers.Trends),
+		databases.VacuumCommand(reader.VacuumState),
+	}
 }

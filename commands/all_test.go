@@ -2,12 +2,12 @@ package commands_test
 
 import (
 	"fmt"
+	"reflect"
 	"strings"
 	"testing"
 
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
-	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/ops"
 )
 
@@ -30,61 +30,10 @@ func TestEveryExampleParsesToItsCommand(t *testing.T) {
 	}
 }
 
-func TestIncompleteDeclarationsPanic(t *testing.T) {
-	whole := command.CommandInfo{Path: "locks", Chapter: "Slow or stuck", Risk: ops.RiskRead, Summary: "who waits", Example: "locks"}
-	tests := []struct {
-		name   string
-		modify func(*command.CommandInfo)
-		want   string
-	}{
-		{"no path", func(a *command.CommandInfo) { a.Path = "" }, "the path must be"},
-		{"capitals", func(a *command.CommandInfo) { a.Path = "Locks" }, "the path must be"},
-		{"two spaces", func(a *command.CommandInfo) { a.Path = "locks  now" }, "the path must be"},
-		{"four words", func(a *command.CommandInfo) { a.Path = "show me all locks" }, "too long"},
-		{"no chapter", func(a *command.CommandInfo) { a.Chapter = "" }, "the chapter of help must be one of"},
-		{"no risk", func(a *command.CommandInfo) { a.Risk = "" }, `unknown risk ""`},
-		{"no summary", func(a *command.CommandInfo) { a.Summary = "" }, "the summary"},
-		{"a sentence", func(a *command.CommandInfo) { a.Summary = "Shows it." }, "the summary"},
-		{"no example", func(a *command.CommandInfo) { a.Example = "" }, "no example"},
-		{"a question that changes", func(a *command.CommandInfo) { a.Risk = ops.RiskDestroy }, "a Question has the risk read"},
-		{"no name", func(a *command.CommandInfo) { a.Args = []command.Arg{{Hint: "x"}} }, `argument ""`},
-		{"no hint", func(a *command.CommandInfo) { a.Args = []command.Arg{{Name: "x"}} }, `argument "x"`},
-		{"twice the same", func(a *command.CommandInfo) { a.Args = []command.Arg{idArg, idArg} }, `argument "id"`},
+func TestEveryDeclaredCommandIsListed(t *testing.T) {
+	listed, declared := AllCommands(Tools{}).Commands(), command.Catalog()
+	if !reflect.DeepEqual(listed, declared) {
+		path := func(info command.CommandInfo) string { return info.Path }
+		t.Errorf("all.go lists %q, want the unchanged declarations of %q", ops.Map(listed, path), ops.Map(declared, path))
 	}
-	for _, tt := range tests {
-		about := whole
-		tt.modify(&about)
-		if got := capturePanicOfSet(command.QuestionCommand(command.Question[int]{CommandInfo: about})); !strings.Contains(got, tt.want) {
-			t.Errorf("%s: panic = %q, want %q", tt.name, got, tt.want)
-		}
-	}
-	if got := capturePanicOfSet(echoCommand("locks"), echoCommand("locks")); !strings.Contains(got, "registered twice") {
-		t.Errorf("duplicate: panic = %q, want registered twice", got)
-	}
-	if got := capturePanicOfSet(command.ChangeCommand(command.Change[int, int]{CommandInfo: whole})); !strings.Contains(got, "a Change has not") {
-		t.Errorf("change with the risk read: panic = %q, want one about the risk", got)
-	}
-	for name, modify := range map[string]func(*command.Change[fakePlan, fakePlan]){
-		"Parse": func(c *command.Change[fakePlan, fakePlan]) { c.Parse = nil }, "Plan": func(c *command.Change[fakePlan, fakePlan]) { c.Plan = nil },
-		"Run": func(c *command.Change[fakePlan, fakePlan]) { c.Run = nil }, "Look": func(c *command.Change[fakePlan, fakePlan]) { c.InspectOrphaned = nil },
-	} {
-		part := fakeChange
-		modify(&part)
-		if got := capturePanicOfSet(command.ChangeCommand(part)); !strings.Contains(got, "needs Parse, Plan, Run and Look") {
-			t.Errorf("change without %s: panic = %q, want one about its functions", name, got)
-		}
-	}
-	if got := capturePanicOfSet(command.ChangeCommand(fakeChange), echoCommand("locks"), echoCommand("locks now")); got != "" {
-		t.Errorf("complete declarations: panic = %q, want none", got)
-	}
-}
-
-func capturePanicOfSet(list ...command.Command) (output string) {
-	defer func() {
-		if r := recover(); r != nil {
-			output = fmt.Sprint(r)
-		}
-	}()
-	parse.NewCommandSet(nil, nil, list)
-	return ""
 }

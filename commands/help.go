@@ -11,19 +11,12 @@ import (
 	"github.com/dbbot/dbbot/ops"
 )
 
-func helpCommand(t Tools) command.Command {
+func helpCommand(t Tools, listInfos func() []command.CommandInfo) command.Command {
 	return command.QuestionCommand(command.Question[string]{
-		CommandInfo: command.CommandInfo{
-			Aliases: []string{"commands", "hello", "hey", "hi"},
-			Path:    "help", Chapter: "dbbot itself", Risk: ops.RiskRead,
-			Args: []command.Arg{{
-				Name: "command", Kind: command.CommandArg, Optional: true, Hint: "the command to explain, or all for a list of all commands",
-			}},
-			Summary: "what you can type, or how one command works", Example: "help status",
-		},
-		Parse: func(v command.Values) (string, []ops.Target, error) { return v.Word("command"), nil, nil },
+		CommandInfo: command.HelpInfo,
+		Parse:       func(v command.Values) (string, []ops.Target, error) { return v.Word("command"), nil, nil },
 		Answer: func(_ context.Context, asker command.Asker, wanted string, _ []ops.Target) (answer.View, error) {
-			commands := t.declarations()
+			commands := listInfos()
 			i := slices.IndexFunc(commands, func(a command.CommandInfo) bool { return a.Path == wanted })
 			if i >= 0 {
 				view := commandHelpView(commands[i], asker, t.Targets)

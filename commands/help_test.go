@@ -12,12 +12,12 @@ import (
 )
 
 func TestHelpPagesMatchGoldenFiles(t *testing.T) {
-	ExpectGolden(t, "help.golden", AskAsText(t, newSmallSet(ShopTargets...), "help"))
-	ExpectGolden(t, "help_all.golden", AskAsText(t, newSmallSet(ShopTargets...), "help all"))
-	ExpectGolden(t, "help_migrate.golden", AskAsText(t, newSmallSet(ShopTargets...), "help migrate"))
-	ExpectGolden(t, "help_migrate_up.golden", AskAsText(t, newSmallSet(ShopTargets...), "help migrate up"))
-	ExpectGolden(t, "help_backup_show.golden", AskAsText(t, newSmallSet(ShopTargets...), "help backup show"))
-	ExpectGolden(t, "help_no_database.golden", AskAsText(t, newSmallSet(), "help status"))
+	ExpectGolden(t, "help.golden", AskAsText(t, NewSmallSet(ShopTargets...), "help"))
+	ExpectGolden(t, "help_all.golden", AskAsText(t, NewSmallSet(ShopTargets...), "help all"))
+	ExpectGolden(t, "help_migrate.golden", AskAsText(t, NewSmallSet(ShopTargets...), "help migrate"))
+	ExpectGolden(t, "help_migrate_up.golden", AskAsText(t, NewSmallSet(ShopTargets...), "help migrate up"))
+	ExpectGolden(t, "help_backup_show.golden", AskAsText(t, NewSmallSet(ShopTargets...), "help backup show"))
+	ExpectGolden(t, "help_no_database.golden", AskAsText(t, NewSmallSet(), "help status"))
 }
 
 // Every command on the first page of the help must work exactly as it is written.
@@ -26,7 +26,7 @@ func TestCommandsOnFirstHelpPageParseAsWritten(t *testing.T) {
 		Reporting.Database: {Migrations: migrate.Folder{Tool: migrate.Prisma}, Backups: &command.BackupRules{}},
 	}}
 	all := AllCommands(tools)
-	view := commands.HelpStartView(commands.Tools(tools), Ana)
+	view := commands.HelpStartView(tools.Wire(), Ana)
 	ExpectGolden(t, "help_first_page.golden", view.FormatText()+"\n")
 	tried := 0
 	for _, line := range slices.Concat(view.Parts[0].Section.Lines, view.Notes) {
@@ -54,7 +54,7 @@ func TestCommandsOnFirstHelpPageParseAsWritten(t *testing.T) {
 	}
 	operator := Ana
 	operator.AtTerminal = true
-	if text := commands.HelpStartView(commands.Tools(tools), operator).FormatText(); strings.Contains(text, "/db") || !strings.Contains(text, "dbbot ask status") {
+	if text := commands.HelpStartView(tools.Wire(), operator).FormatText(); strings.Contains(text, "/db") || !strings.Contains(text, "dbbot ask status") {
 		t.Errorf("help at a terminal =\n%s\nwant dbbot ask instead of /db", text)
 	}
 }

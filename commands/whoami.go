@@ -11,10 +11,7 @@ import (
 )
 
 func whoamiCommand(t Tools) command.Command {
-	return command.DatabasesQuestion(command.CommandInfo{
-		Aliases: []string{"who am i", "permissions", "my rights"}, Path: "whoami", Chapter: "Who did what",
-		Summary: "your account, your groups, and what you can do on each database", Example: "whoami",
-	}, func(_ context.Context, asker command.Asker, _ []ops.Target) (answer.View, error) {
+	return command.DatabasesQuestion(command.WhoamiInfo, func(_ context.Context, asker command.Asker, _ []ops.Target) (answer.View, error) {
 		view := identityView(asker, t.Targets)
 		for _, finding := range t.Policy.FindUnclearEnvironments(t.Targets) {
 			view.Notes = append(view.Notes, answer.PlainText("dbbot's "+finding.Summary+". "+finding.Fix))

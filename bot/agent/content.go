@@ -106,7 +106,7 @@ func listNextCommands(view answer.View) (next []nextCommand) {
 		if button.Call.IsZero() {
 			continue
 		}
-		info := command.Declarations()[button.Call.Path]
+		info := command.FindInfo(button.Call.Path)
 		n := nextCommand{button.Name, command.FormatCall(button.Call), info.Risk != ops.RiskRead}
 		isListed := slices.ContainsFunc(next, func(other nextCommand) bool { return other.Command == n.Command })
 		if !isListed {

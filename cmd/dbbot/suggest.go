@@ -4,7 +4,6 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
-	"github.com/dbbot/dbbot/commands"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 )
@@ -35,13 +34,13 @@ var commandSynonyms = map[string]string{
 // findSlackCommand returns the arguments as one line if they begin like a command in Slack, else "".
 func findSlackCommand(args []string) (typed string, isChange bool) {
 	line := command.ShellArgsToTypedLine(args)
-	for _, command := range commands.All(commands.Tools{}).Commands() {
-		firstWord, _, _ := strings.Cut(command.Path, " ")
-		matchesPath := strings.HasPrefix(line+" ", command.Path+" ")
+	for _, info := range command.Catalog() {
+		firstWord, _, _ := strings.Cut(info.Path, " ")
+		matchesPath := strings.HasPrefix(line+" ", info.Path+" ")
 		matchesFirstWord := strings.HasPrefix(line+" ", firstWord+" ")
 		if matchesPath || matchesFirstWord && typed == "" {
 			typed = ops.Printable(line, 100)
-			isChange = matchesPath && command.Risk != ops.RiskRead
+			isChange = matchesPath && info.Risk != ops.RiskRead
 		}
 	}
 	return typed, isChange

@@ -16,15 +16,6 @@ import (
 	"github.com/dbbot/dbbot/ops/platform/vercel"
 )
 
-// backupIDArg returns the argument that names a backup. It is optional if people usually mean the newest one.
-func backupIDArg(optional bool) command.Arg {
-	hint := "the backup: its id or the beginning of it, latest, or a time (the last backup before it)"
-	if optional {
-		hint += " (default: latest)"
-	}
-	return command.Arg{Name: "id", Kind: command.PointInTimeArg, Optional: optional, Hint: hint}
-}
-
 // wantedBackup is a backup as a person named it.
 type wantedBackup struct {
 	target      ops.Target

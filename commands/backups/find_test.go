@@ -32,7 +32,7 @@ func TestRelativeTimeSelectsBackupFromBeforeIt(t *testing.T) {
 		t.Errorf("got %q, %v, want rewind look with a fixed time", FormatBoundCall(call), err)
 	}
 	for word, want := range map[string]string{"2026-11-22T12:00Z": "orders-20261122-030000-7f3a", "2020-01-01T00:00Z": "orders-20261114-030000-7f3a", "2026-12-19T14:05Z": "orders-20261123-030000-7f3a"} {
-		if b, err := tools.Subjects().Backups.FindBackupBeforeOrOldest(t.Context(), backups.WantedPoint{Target: Orders, TypedPoint: word}); err != nil || string(b.ID) != want {
+		if b, err := tools.Wire().Backups.FindBackupBeforeOrOldest(t.Context(), backups.WantedPoint{Target: Orders, TypedPoint: word}); err != nil || string(b.ID) != want {
 			t.Errorf("%s: backup = %s, %v, want %s", word, b.ID, err, want)
 		}
 	}
@@ -42,7 +42,7 @@ func TestRelativeTimeSelectsBackupFromBeforeIt(t *testing.T) {
 		"live": {LiveDeployment: "bad"}, "rolled back": {LiveDeployment: "good", LastChange: vercel.LastChange{Kind: vercel.Rollback, From: "bad", To: "good"}},
 	} {
 		tools.Apps = []command.App{{Name: "web", Target: Orders, Deployments: &FakeDeployments{Production: now, Builds: []vercel.Deployment{bad, good}}}}
-		if b, err := tools.Subjects().Backups.FindBackupBeforeOrOldest(t.Context(), backups.WantedPoint{Target: Orders, TypedPoint: command.LastReleaseWord}); err != nil || string(b.ID) != "orders-20261122-030000-7f3a" {
+		if b, err := tools.Wire().Backups.FindBackupBeforeOrOldest(t.Context(), backups.WantedPoint{Target: Orders, TypedPoint: command.LastReleaseWord}); err != nil || string(b.ID) != "orders-20261122-030000-7f3a" {
 			t.Errorf("before the release, %s: backup = %s, %v, want that of November 22", name, b.ID, err)
 		}
 	}

@@ -35,10 +35,7 @@ func KeepCommand(t Tools) command.Command {
 			return store.Keep(ctx, p.Alias, p.ID, backup.KeepReason{At: r.StartedAt.UTC(), By: r.Requester.User, Why: r.Reason})
 		},
 		isDone: func(b *backup.Backup) bool { return b != nil && b.KeepReason != nil },
-	}.newCommand(command.CommandInfo{
-		Path: "backup keep", Chapter: "Backups", Risk: ops.RiskOperate,
-		Summary: "keep a backup, whatever the retention rules say", Example: "backup keep latest orders -- before the move to 16",
-	})
+	}.newCommand(command.BackupKeepInfo)
 }
 
 // StopKeepingBackupCommand applies the retention rules to a kept backup again. They may delete it.
@@ -70,10 +67,7 @@ func StopKeepingBackupCommand(t Tools) command.Command {
 			return store.StopKeeping(ctx, p.Alias, p.ID)
 		},
 		isDone: func(b *backup.Backup) bool { return b != nil && b.KeepReason == nil },
-	}.newCommand(command.CommandInfo{
-		Path: "backup release", Chapter: "Backups", Risk: ops.RiskDestroy,
-		Summary: "apply the retention rules to a kept backup again, which may delete it", Example: "backup release orders-20261123-030000-7f3a",
-	})
+	}.newCommand(command.BackupReleaseInfo)
 }
 
 // retentionAfterRelease returns what the retention rules will decide about a kept backup once it is released.
@@ -101,10 +95,7 @@ func DeleteCommand(t Tools) command.Command {
 			return store.Delete(ctx, p.Alias, p.ID)
 		},
 		isDone: func(b *backup.Backup) bool { return b == nil },
-	}.newCommand(command.CommandInfo{
-		Path: "backup delete", Chapter: "Backups", Risk: ops.RiskDestroy,
-		Summary: "delete a backup, but never the latest verified one", Example: "backup delete orders-20261123-030000-7f3a",
-	})
+	}.newCommand(command.BackupDeleteInfo)
 }
 
 // checkDeletable returns an error if a backup must not be deleted. The store checks this again when it deletes the backup.
@@ -145,7 +136,6 @@ type StoredBackupPlan struct {
 }
 
 func (s storedBackupChange) newCommand(about command.CommandInfo) command.Command {
-	about.Args = []command.Arg{backupIDArg(false), command.BackupDatabaseArg}
 	return command.ChangeCommand(command.Change[wantedBackup, StoredBackupPlan]{
 		CommandInfo: about, Parse: s.tools.parseBackup, Plan: s.plan, Run: s.run, InspectOrphaned: s.inspectOrphaned,
 		DescribeDifference: func(was, is StoredBackupPlan) string { return describeOtherBackup(was.ID, is.ID) },

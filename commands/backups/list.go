@@ -17,14 +17,9 @@ import (
 )
 
 func ListCommand(t Tools) command.Command {
-	return backupsQuestion(t, command.CommandInfo{
-		Aliases: []string{
-			"backups", "last backup", "newest backup", "backup ok", "backup okay", "backup run", "backup work",
-			"backup status", "backup history", "backup size", "backup big", "backup ls", "backup encrypted",
-		},
-		Path: "backup list", Chapter: "Backups", Risk: ops.RiskRead, Args: []command.Arg{optionalDatabasesArg},
-		Summary: "the backups, and the age of the latest verified one", Example: "backup list orders",
-	}, backupsView{title: "Backups", hasProviderBackups: true, sections: func(_ context.Context, k databaseBackups, isOnly bool) []*answer.Section {
+	return backupsQuestion(t, command.BackupListInfo, backupsView{title: "Backups", hasProviderBackups: true, sections: func(
+		_ context.Context, k databaseBackups, isOnly bool,
+	) []*answer.Section {
 		sections := []*answer.Section{new(k.backupHealthSection())}
 		if isOnly && len(k.Backups) > 0 {
 			newest := k.listSection(maxListedBackups)
@@ -54,7 +49,7 @@ func backupsQuestion(t Tools, about command.CommandInfo, content backupsView) co
 	return command.QuestionCommand(command.Question[bool]{
 		CommandInfo: about,
 		Parse: func(v command.Values) (bool, []ops.Target, error) {
-			return v.Word(optionalDatabasesArg.Name) != "", v.Databases(), nil
+			return v.Word(command.BackupDatabasesArg.Name) != "", v.Databases(), nil
 		},
 		Answer: func(ctx context.Context, _ command.Asker, isNamed bool, targets []ops.Target) (answer.View, error) {
 			readings := ops.MapParallel(targets, func(target ops.Target) (s storeReading) {

@@ -74,7 +74,7 @@ func TestManifestRequesterIsNotMentionedWithoutMatchingRequest(t *testing.T) {
 		"another request": {ID: 43, RequestedAt: when, Requester: ops.PersonID{User: "U0LEE"}},
 	} {
 		tools := Tools{Requests: SingleRequestStore{Request: r}}
-		for _, span := range tools.Subjects().Backups.BackupRequester(t.Context(), b.Manifest) {
+		for _, span := range tools.Wire().Backups.BackupRequester(t.Context(), b.Manifest) {
 			if span.Kind == answer.Mention {
 				t.Errorf("%s: got a mention of %s, want none", say, span.Text)
 			}
@@ -122,12 +122,12 @@ func TestBackupIsFoundByPrefixOrLatest(t *testing.T) {
 func TestBackupIDBelongsToDatabaseWithLongestMatchingName(t *testing.T) {
 	tools := Tools{Targets: []ops.Target{{Database: "orders"}, {Database: "orders-eu"}, {Database: "x"}}, Databases: DatabasesWithBackups("orders", "x")}
 	for id, want := range map[string]string{"orders-2026": "orders", "orders-eu-2026": "orders-eu", "x-1": "x", "orders": "", "y-1": "", "latest": ""} {
-		if got, err := tools.Subjects().Backups.FindDatabaseOfBackup(id); got.Database != want || (err == nil) != (want != "") {
+		if got, err := tools.Wire().Backups.FindDatabaseOfBackup(id); got.Database != want || (err == nil) != (want != "") {
 			t.Errorf("%s: database = %q, %v, want %q", id, got.Database, err, want)
 		}
 	}
 	delete(tools.Databases, "x") // this database has no backups
-	if got, err := tools.Subjects().Backups.FindDatabaseOfBackup("latest"); got.Database != "orders" || err != nil {
+	if got, err := tools.Wire().Backups.FindDatabaseOfBackup("latest"); got.Database != "orders" || err != nil {
 		t.Errorf("latest: database = %q, %v, want orders", got.Database, err)
 	}
 }

@@ -18,12 +18,7 @@ import (
 // TakeBackupCommand takes a backup and verifies it, and then deletes the backups that the retention rules no longer keep.
 func TakeBackupCommand(t Tools) command.Command {
 	return command.ChangeCommand(command.Change[ops.Target, BackupPlan]{
-		CommandInfo: command.CommandInfo{
-			Aliases: []string{"take backup", "dump", "make backup", "back up", "back up now"},
-			Path:    "backup now", Chapter: "Backups", Risk: ops.RiskOperate,
-			Args:    []command.Arg{{Name: "database", Kind: command.DatabaseArg, Hint: "what to back up"}},
-			Summary: "take a backup, verify it, and delete expired backups", Example: "backup now orders -- before I touch it",
-		},
+		CommandInfo: command.BackupNowInfo,
 		Parse: func(v command.Values) (ops.Target, ops.Target, error) {
 			target := v.Databases()[0]
 			return target, target, nil

@@ -22,24 +22,12 @@ import (
 
 // RestoreIntoCommand restores a backup into a new database.
 func RestoreIntoCommand(t Tools) command.Command {
-	return t.restoreCommand(command.CommandInfo{
-		Aliases: []string{"recover"},
-		Path:    "restore into", Chapter: "Restoring", ArgInsidePath: true, Risk: ops.RiskOperate,
-		Args: []command.Arg{
-			backupIDArg(false), {Name: "name", Kind: command.WordArg, Hint: "the name of the new database"}, command.BackupDatabaseArg,
-		},
-		Summary: "restore a backup into a new database", Example: "restore latest into orders_before orders -- to look at what was there",
-	}, t.parseRestoreInto)
+	return t.restoreCommand(command.RestoreIntoInfo, t.parseRestoreInto)
 }
 
 // RestoreOverCommand replaces the live database with a backup of it.
 func RestoreOverCommand(t Tools) command.Command {
-	return t.restoreCommand(command.CommandInfo{
-		Path: "restore over", Chapter: "Restoring", ArgInsidePath: true, Risk: ops.RiskDestroy,
-		Args:    []command.Arg{backupIDArg(false), {Name: "database", Kind: command.DatabaseArg, Hint: "the live database to replace"}},
-		Summary: "replace the live database with a verified backup, and keep the previous one",
-		Example: "restore latest over orders -- the import went wrong",
-	}, t.parseRestoreOver)
+	return t.restoreCommand(command.RestoreOverInfo, t.parseRestoreOver)
 }
 
 func (t Tools) restoreCommand(about command.CommandInfo, parse func(command.Values) (wantedBackup, ops.Target, error)) command.Command {

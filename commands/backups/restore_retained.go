@@ -16,17 +16,11 @@ import (
 
 // RestoreUndoCommand makes the database live again that a restore has replaced.
 func RestoreUndoCommand(t Tools) command.Command {
-	return undoRestoreOrDeleteRetained{tools: t, isUndo: true}.newCommand(command.CommandInfo{
-		Path: "restore undo", Chapter: "Restoring", Risk: ops.RiskDestroy,
-		Summary: "undo a restore: make the previous database live again", Example: "restore undo orders",
-	})
+	return undoRestoreOrDeleteRetained{tools: t, isUndo: true}.newCommand(command.RestoreUndoInfo)
 }
 
 func DropReplacedDatabaseCommand(t Tools) command.Command {
-	return undoRestoreOrDeleteRetained{tools: t}.newCommand(command.CommandInfo{
-		Path: "restore release", Chapter: "Restoring", Risk: ops.RiskDestroy,
-		Summary: "delete for good the database that a restore replaced", Example: "restore release orders",
-	})
+	return undoRestoreOrDeleteRetained{tools: t}.newCommand(command.RestoreReleaseInfo)
 }
 
 // undoRestoreOrDeleteRetained is the common part of restore undo and restore release.
@@ -50,10 +44,6 @@ func (r RetainedDatabasePlan) copyReference() copyReference {
 }
 
 func (u undoRestoreOrDeleteRetained) newCommand(about command.CommandInfo) command.Command {
-	about.Args = []command.Arg{
-		{Name: "database", Kind: command.DatabaseArg, Hint: "the live database"},
-		{Name: "name", Kind: command.WordArg, Optional: true, Hint: "the previous database (default: the last one)"},
-	}
 	return command.ChangeCommand(command.Change[RetainedDatabasePlan, RetainedDatabasePlan]{
 		CommandInfo: about,
 		Parse: func(v command.Values) (RetainedDatabasePlan, ops.Target, error) {

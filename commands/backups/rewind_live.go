@@ -18,17 +18,8 @@ import (
 
 func RewindLiveCommand(t Tools) command.Command {
 	return command.ChangeCommand(command.Change[WantedPoint, rewindPlan]{
-		CommandInfo: command.CommandInfo{
-			Aliases: []string{"go back in time", "put the data back"},
-			Path:    "rewind live", Chapter: "Back in time", Risk: ops.RiskDestroy,
-			Args: []command.Arg{rewindPointArg, {
-				Name: "database", Kind: command.DatabaseArg,
-				Hint: "the database. All others of the same provider project return too",
-			}},
-			Summary: "restore earlier data at the provider, and keep the current data",
-			Example: "rewind live 2026-12-20T14:05Z orders -- the import went wrong",
-		},
-		Parse: parseUnambiguousPoint, Plan: t.planRewindLive, DescribeDifference: describeRewindDifference,
+		CommandInfo: command.RewindLiveInfo,
+		Parse:       parseUnambiguousPoint, Plan: t.planRewindLive, DescribeDifference: describeRewindDifference,
 		Run: t.backUpIfNeededAndRewindLive, InspectOrphaned: t.determineOrphanedRewindOutcome,
 	})
 }

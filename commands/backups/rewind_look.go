@@ -19,13 +19,8 @@ import (
 // CreateTemporaryCopyCommand makes a copy of earlier data next to the live database. dbbot deletes the copy after a day.
 func CreateTemporaryCopyCommand(t Tools) command.Command {
 	return command.ChangeCommand(command.Change[WantedPoint, rewindPlan]{
-		CommandInfo: command.CommandInfo{
-			Aliases: []string{"look back", "show old data"},
-			Path:    command.RewindLookPath, Chapter: "Back in time", Risk: ops.RiskOperate,
-			Args:    []command.Arg{rewindPointArg, {Name: "database", Kind: command.DatabaseArg, Hint: "whose data"}},
-			Summary: "restore earlier data to a temporary copy, for one day", Example: "rewind look 2026-12-20T14:05Z orders",
-		},
-		Parse: parseUnambiguousPoint, Plan: t.planTemporaryCopy, DescribeDifference: describeRewindDifference,
+		CommandInfo: command.RewindLookInfo,
+		Parse:       parseUnambiguousPoint, Plan: t.planTemporaryCopy, DescribeDifference: describeRewindDifference,
 		Run: t.createTemporaryCopy, InspectOrphaned: t.cleanUpOrphanedCopyCreation,
 		ApprovalCovers: func(was, is rewindPlan) bool {
 			useBackups := was.RestorePlan != nil && is.RestorePlan != nil
@@ -225,15 +220,7 @@ func (t Tools) cleanUpOrphanedCopyCreation(ctx context.Context, request approval
 // DeleteTemporaryCopyCommand deletes a copy that rewind look has made, before its day is over.
 func DeleteTemporaryCopyCommand(t Tools) command.Command {
 	return command.ChangeCommand(command.Change[copyReference, copyReference]{
-		CommandInfo: command.CommandInfo{
-			Path: "rewind forget", Chapter: "Back in time", Risk: ops.RiskOperate,
-			Args: []command.Arg{
-				{Name: "copy", Kind: command.WordArg, Hint: "the copy that rewind look created"},
-				{Name: "database", Kind: command.DatabaseArg, Hint: "whose copy"},
-			},
-			Summary: "delete a temporary copy before its day is over",
-			Example: "rewind forget dbbot-look-42-20261220-140500 orders",
-		},
+		CommandInfo: command.RewindForgetInfo,
 		Parse: func(v command.Values) (copyReference, ops.Target, error) {
 			return copyReference{Alias: v.Databases()[0].Database, CopyName: v.Word("copy")}, v.Databases()[0], nil
 		},

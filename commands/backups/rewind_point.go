@@ -18,14 +18,8 @@ import (
 
 // This file has what rewind look and rewind live share: which moment the person means, and who can restore it.
 
-// rewindPointArg is a moment to which the data can return.
-var rewindPointArg = command.Arg{
-	Name: "point", Kind: command.PointInTimeArg,
-	Hint: "yesterday, 2h (2 hours ago), a time such as 2026-12-20T14:05Z, a restore point or a backup",
-}
-
 func parseUnambiguousPoint(v command.Values) (WantedPoint, ops.Target, error) {
-	wanted := WantedPoint{Target: v.Databases()[0], TypedPoint: v.Word(rewindPointArg.Name)}
+	wanted := WantedPoint{Target: v.Databases()[0], TypedPoint: v.Word(command.RewindPointArg.Name)}
 	if at, ok := parse.ParseRecentClockTime(wanted.TypedPoint, time.Now()); ok {
 		look := command.NewCall(command.RewindLookPath, at.Format(command.PointTimeFormat), wanted.Target.Database)
 		return wanted, wanted.Target, &ops.Error{
@@ -136,18 +130,7 @@ func describeLossPeriod(since, now time.Time) answer.Text {
 // StateBeforeLossCommand shows where deleted rows may still exist, and how to copy them back.
 func StateBeforeLossCommand(t Tools) command.Command {
 	return command.QuestionCommand(command.Question[WantedPoint]{
-		CommandInfo: command.CommandInfo{
-			Path: "backup before", Chapter: "Restoring", Risk: ops.RiskRead, HasTimeout: true,
-			Args: []command.Arg{
-				command.AgoArg,
-				{
-					Name: command.LastReleaseWord, Kind: command.FlagArg, Optional: true,
-					Hint: "before the live release, or before the one that was rolled back",
-				},
-				optionalDatabasesArg,
-			},
-			Summary: "where deleted rows may still exist, and how to restore them", Example: "backup before 1h orders",
-		},
+		CommandInfo: command.BackupBeforeInfo,
 		Parse: func(v command.Values) (wanted WantedPoint, _ []ops.Target, _ error) {
 			minutes, _ := v.Number(command.AgoArg.Name)
 			wanted.TypedPoint = time.Now().Add(-time.Duration(minutes) * time.Minute).UTC().Format(time.RFC3339)

@@ -34,10 +34,10 @@ func TestRewindLookCreatesTemporaryCopy(t *testing.T) {
 	if outcome, _, err := change.InspectOrphaned(t.Context(), SampleRequest, planned.Plan); outcome != command.ChangeDone || err != nil {
 		t.Errorf("after a crash: outcome = %s, %v, want done", outcome, err)
 	}
-	if over, err := tools.Subjects().Backups.ListExpiredCopies(t.Context(), "orders", time.Now()); err != nil || len(over) != 0 {
+	if over, err := tools.Wire().Backups.ListExpiredCopies(t.Context(), "orders", time.Now()); err != nil || len(over) != 0 {
 		t.Errorf("expired copies = %+v, %v, want none yet", over, err)
 	}
-	over, err := tools.Subjects().Backups.ListExpiredCopies(t.Context(), "orders", time.Now().Add(25*time.Hour))
+	over, err := tools.Wire().Backups.ListExpiredCopies(t.Context(), "orders", time.Now().Add(25*time.Hour))
 	if err != nil || len(over) != 1 || over[0].Delete(t.Context()) != nil || neon.History.HasCopy(called) {
 		t.Errorf("expired copies after a day = %+v, %v, want one that can be deleted", over, err)
 	}
@@ -150,7 +150,7 @@ func TestBackupBeforeFindsDataFromBeforeLoss(t *testing.T) {
 	t.Parallel()
 	_, _, tools := restoreTools(NightlyBackups())
 	lost := func(at string) string {
-		return answer.View{Parts: []answer.Part{{Section: new(tools.Subjects().Backups.StateBeforeLossSection(t.Context(), backups.WantedPoint{Target: Orders, TypedPoint: at}))}}}.FormatText()
+		return answer.View{Parts: []answer.Part{{Section: new(tools.Wire().Backups.StateBeforeLossSection(t.Context(), backups.WantedPoint{Target: Orders, TypedPoint: at}))}}}.FormatText()
 	}
 	if text := lost("2026-11-22T12:00Z"); !strings.Contains(text, "data from 2026-11-22 03:00") {
 		t.Errorf("got %s\nwant the backup of November 22", text)

@@ -21,11 +21,9 @@ const (
 
 // ScheduleCommand shows when the next backups are due, how the last ones went, and which backups the rules will delete.
 func ScheduleCommand(t Tools) command.Command {
-	return backupsQuestion(t, command.CommandInfo{
-		Aliases: []string{"next backup", "next backups"},
-		Path:    "backup schedule", Chapter: "Backups", Risk: ops.RiskRead, Args: []command.Arg{optionalDatabasesArg},
-		Summary: "the next backups, the last results, and which backups will be deleted", Example: "backup schedule orders",
-	}, backupsView{title: "Schedule of backups", sections: func(ctx context.Context, k databaseBackups, _ bool) []*answer.Section {
+	return backupsQuestion(t, command.BackupScheduleInfo, backupsView{title: "Schedule of backups", sections: func(
+		ctx context.Context, k databaseBackups, _ bool,
+	) []*answer.Section {
 		deletedSection := &answer.Section{ID: "deleted_next", Title: "Deleted next", Summary: answer.PlainText("nothing")}
 		how := backup.ChooseVerifyMethod(k.Rules.VerifyPolicy, k.Backups, k.canDecrypt(k.Rules.Recipients), k.ReadAt)
 		if deleted := k.deletedByNextBackup(how, "schedule"); len(deleted) > 0 {

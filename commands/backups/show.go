@@ -20,10 +20,7 @@ const maxShownTables = 10
 
 func ShowCommand(t Tools) command.Command {
 	return command.QuestionCommand(command.Question[wantedBackup]{
-		CommandInfo: command.CommandInfo{
-			Path: "backup show", Chapter: "Backups", Risk: ops.RiskRead, Args: []command.Arg{backupIDArg(true), command.BackupDatabaseArg},
-			Summary: "one backup: contents, verification, and how long it is kept", Example: "backup show latest orders",
-		},
+		CommandInfo: command.BackupShowInfo,
 		Parse: func(v command.Values) (wantedBackup, []ops.Target, error) {
 			w, target, err := t.parseBackup(v)
 			return w, []ops.Target{target}, err

@@ -349,8 +349,6 @@ func (d databaseBackups) clusterBackupLines() []answer.Text {
 	return append([]answer.Text{summary}, ops.Map(c.Details, answer.PlainText)...)
 }
 
-var optionalDatabasesArg = command.Arg{Name: "database", Kind: command.DatabasesArg, Optional: true, Hint: "whose backups (default: all databases)"}
-
 func (t Tools) readBackupContents(ctx context.Context, b backup.Backup) (backup.Backup, error) {
 	stored, err := t.BackupReader.Get(ctx, b.Database, b.ID)
 	b.Contents = stored.Contents

@@ -15,11 +15,8 @@ import (
 // cannot decrypt it.
 func VerifyCommand(t Tools) command.Command {
 	return command.ChangeCommand(command.Change[wantedBackup, VerifyPlan]{
-		CommandInfo: command.CommandInfo{
-			Path: "backup verify", Chapter: "Backups", Risk: ops.RiskOperate, Args: []command.Arg{backupIDArg(true), command.BackupDatabaseArg},
-			Summary: "verify a backup: restore it into a scratch database and compare", Example: "backup verify latest orders",
-		},
-		Parse: t.parseBackup, Plan: t.planVerification, Run: t.runVerification, InspectOrphaned: t.cleanUpAndInspectOrphanedVerification,
+		CommandInfo: command.BackupVerifyInfo,
+		Parse:       t.parseBackup, Plan: t.planVerification, Run: t.runVerification, InspectOrphaned: t.cleanUpAndInspectOrphanedVerification,
 	})
 }
 

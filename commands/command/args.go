@@ -82,3 +82,9 @@ const PointTimeFormat = "2006-01-02T15:04Z"
 var AgoArg = Arg{Name: "ago", Kind: MinutesArg, Optional: true, Hint: "when the data still existed: 30m, 2h, yesterday or 3am"}
 
 const TableArg = "table"
+
+// RewindLivePath is the command that returns a provider's data to an earlier moment.
+const RewindLivePath = "rewind live"
+
+// RewindLookPath is the command that makes a temporary copy of earlier data.
+const RewindLookPath = "rewind look"

@@ -9,7 +9,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 	"unicode"
 
@@ -146,25 +145,11 @@ func DecodePlanOfSameVersion[P any](body json.RawMessage) (plan P, err error) {
 	return plan, nil
 }
 
-// listCommands lists the declarations of all commands. Package commands sets it before main begins: only that package knows them all.
-var listCommands func() []CommandInfo
-
-func DeclareCommands(list func() []CommandInfo) { listCommands = list }
-
-// Declarations has the declarations of all commands by path.
-var Declarations = sync.OnceValue(func() map[string]CommandInfo {
-	declarations := map[string]CommandInfo{}
-	for _, info := range listCommands() {
-		declarations[info.Path] = info
-	}
-	return declarations
-})
-
 // NewCall builds a call. The arguments are in the order of the command's declaration.
 func NewCall(path string, args ...string) ops.CommandCall {
 	call := ops.CommandCall{Path: path, Args: ops.Args{}}
 	for i, arg := range args {
-		call.Args[Declarations()[path].Args[i].Name] = arg
+		call.Args[infoByPath[path].Args[i].Name] = arg
 	}
 	return call
 }
@@ -184,7 +169,7 @@ func CallButton(call ops.CommandCall) answer.Button {
 
 // FormatCall formats a call as people type it. It quotes names that would otherwise mean something else.
 func FormatCall(call ops.CommandCall) string {
-	about, isKnown := Declarations()[call.Path]
+	about, isKnown := infoByPath[call.Path]
 	if !isKnown { // from another version of dbbot
 		about.Path = call.Path
 		about.Args = ops.Map(slices.Sorted(maps.Keys(call.Args)), func(name string) Arg { return Arg{Name: name} })
@@ -234,7 +219,7 @@ func QuoteArg(text string) string {
 
 // IsPathWord returns true if a word is part of any command's path.
 func IsPathWord(word string) bool {
-	for path := range Declarations() {
+	for path := range infoByPath {
 		if slices.Contains(strings.Fields(path), word) {
 			return true
 		}
@@ -283,7 +268,6 @@ func RequesterText(r approval.Request) answer.Text {
 
 // DatabasesQuestion builds a question whose only arguments are databases.
 func DatabasesQuestion(about CommandInfo, response func(context.Context, Asker, []ops.Target) (answer.View, error)) Command {
-	about.Risk = ops.RiskRead
 	return QuestionCommand(Question[struct{}]{
 		CommandInfo: about,
 		Parse:       func(v Values) (struct{}, []ops.Target, error) { return struct{}{}, v.Databases(), nil },
@@ -319,12 +303,6 @@ func WithoutButtons(v answer.View) answer.View {
 var UnrestrictedAsker = Asker{CheckPermission: func(ops.Risk, ops.Target) (bool, string) { return true, "" }}
 
 const MaxSearchedRequests = 200 // of one database; the store returns no more at once
-
-// RewindLivePath is the command that returns a provider's data to an earlier moment.
-const RewindLivePath = "rewind live"
-
-// RewindLookPath is the command that makes a temporary copy of earlier data.
-const RewindLookPath = "rewind look"
 
 func NewRequestConfirm(title, text string) *answer.Confirm {
 	return &answer.Confirm{Title: title, Text: text + " Nothing runs before the required approvals.", Yes: "Request", No: answer.GoBack}

@@ -3,7 +3,6 @@ package command_test
 import (
 	"testing"
 
-	_ "github.com/dbbot/dbbot/commands" // declares the commands
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops/approval"
 )

@@ -18,10 +18,6 @@ type Reporter func(ctx context.Context, asker Asker, target ops.Target) Report
 // ReportQuestion is a question about one or several databases. For one database it shows the full report; for several it shows an
 // overview, worst first.
 func ReportQuestion(title string, about CommandInfo, readReport Reporter) Command {
-	about.Example = about.Path + " orders"
-	about.Args = []Arg{{
-		Name: "database", Kind: DatabasesArg, Optional: true, Hint: "shows everything about one database. Default: the worst problem of each database",
-	}}
 	return DatabasesQuestion(about, func(ctx context.Context, asker Asker, targets []ops.Target) (answer.View, error) {
 		return ReportOnDatabases(ctx, asker, title, about.Path, targets, readReport), nil
 	})

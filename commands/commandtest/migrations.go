@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dbbot/dbbot/commands"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
@@ -195,7 +194,7 @@ func (m *MigrationFixture) Plan(t *testing.T, line string) command.PlannedChange
 }
 
 // fakeClockQuerier answers the query for the database's current time.
-type fakeClockQuerier struct{ commands.DatabaseReader }
+type fakeClockQuerier struct{}
 
 func (fakeClockQuerier) QueryJSON(context.Context, string, string) (postgres.ReportHeader, postgres.Reading[json.RawMessage]) {
 	return postgres.ReportHeader{}, postgres.Reading[json.RawMessage]{

@@ -100,7 +100,7 @@ func (r *ReleaseFixture) FinishBuild(build int) {
 
 func (r *ReleaseFixture) ReleaseNewest(note func(vercel.Deployment) error) (releases.ReleaseOutcome, error) {
 	r.Tools.Audit = FakeAudit{Entries: r.Released}
-	return r.Tools.Subjects().Releases.ReleaseNewestMigratedBuild(context.Background(), r.App, func(d vercel.Deployment) error {
+	return r.Tools.Wire().Releases.ReleaseNewestMigratedBuild(context.Background(), r.App, func(d vercel.Deployment) error {
 		r.Released = append(r.Released, audit.Entry{Event: audit.DeploymentReleased, Database: "orders", Detail: "web, " + d.ID})
 		return note(d)
 	})

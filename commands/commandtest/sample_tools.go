@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/postgres"
@@ -17,10 +18,8 @@ func CheckTools(t *testing.T) Tools {
 	silent := GoodReadiness(Archive)
 	silent.Down = &ops.Error{Message: "archive has no free connections.", Hint: "End sessions that are idle."}
 	return Tools{
-		Targets: []ops.Target{Reporting, Archive, Orders},
-		Reader: FakeReader(
-			FakeReadiness{"orders": badReadiness(Orders), "reporting": GoodReadiness(Reporting), "archive": silent},
-		),
+		Targets:      []ops.Target{Reporting, Archive, Orders},
+		Reader:       FakeReadiness{"orders": badReadiness(Orders), "reporting": GoodReadiness(Reporting), "archive": silent},
 		BackupReader: &FakeBackupStore{Contents: NightlyBackups()},
 		Requests:     SingleRequestStore{},
 		Endpoints:    noEndpoints{},
@@ -51,19 +50,18 @@ func LockTools(t *testing.T) Tools {
 		},
 	}
 	status := FakeStatus{"orders": BlockedStatus(Orders), "reporting": left, "archive": DownStatus(Archive)}
-	tools.Reader = FakeReader(status)
+	tools.Reader = status
 	return tools
 }
 
 func SlowTools(t *testing.T) Tools {
 	tools := StatusTools(t)
 	quiet := postgres.SlowStatementReport{ReportHeader: postgres.ReportHeader{Target: Reporting, At: Noon}}
-	tools.Reader = FakeReader(
-		FakeSlow{
-			"orders": SlowSearchReport(Orders), "reporting": quiet,
-			"archive": {ReportHeader: postgres.ReportHeader{Target: Archive, At: Noon, Down: DownStatus(Archive).Down}},
-		},
-	)
+	statements := FakeSlow{
+		"orders": SlowSearchReport(Orders), "reporting": quiet,
+		"archive": {ReportHeader: postgres.ReportHeader{Target: Archive, At: Noon, Down: DownStatus(Archive).Down}},
+	}
+	tools.Use(databases.SlowStatementsCommand(statements.SlowStatements, nil, tools.Targets))
 	return tools
 }
 
@@ -81,11 +79,9 @@ func StatusTools(t *testing.T) Tools {
 	return Tools{
 		Targets: []ops.Target{Reporting, Archive, Orders}, Version: "1.2.3", RedisPinger: FakePinger{},
 		RedisReader: healthyRedis, Chat: ConnectedChat, Self: fakeProcess{},
-		Reader: FakeReader(
-			FakeStatus{
-				"orders": IncidentStatus(Orders), "reporting": HealthyStatus(Reporting), "archive": DownStatus(Archive),
-			},
-		),
+		Reader: FakeStatus{
+			"orders": IncidentStatus(Orders), "reporting": HealthyStatus(Reporting), "archive": DownStatus(Archive),
+		},
 		Databases: map[string]command.Database{"orders": {Migrations: migrate.Folder{Tool: migrate.GolangMigrate, Dir: dir}}},
 	}
 }

@@ -3,21 +3,63 @@
 package commandtest
 
 import (
+	"context"
 	"maps"
+	"slices"
 
 	"github.com/dbbot/dbbot/commands"
+	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/databases"
+	"github.com/dbbot/dbbot/commands/incidents"
+	"github.com/dbbot/dbbot/commands/migrations"
+	"github.com/dbbot/dbbot/commands/overview"
 	"github.com/dbbot/dbbot/commands/parse"
+	"github.com/dbbot/dbbot/commands/releases"
+	"github.com/dbbot/dbbot/commands/requests"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/policy"
+	"github.com/dbbot/dbbot/ops/postgres"
 )
 
-// Tools has the configuration and the fakes of one test.
-type Tools commands.Tools
+// Tools has the configuration and the fakes of one test. A test sets only what it needs.
+type Tools struct {
+	Targets   []ops.Target
+	Databases map[string]command.Database
+	Apps      []command.App
+	Policy    policy.Policy
+	Version   string
 
-// AllCommands returns all commands, working with these tools.
-func AllCommands(t Tools) parse.CommandSet { return commands.All(commands.Tools(t)) }
+	// Reader replaces postgres.Reader for several subjects at once. It has some of the methods Status, Locks, Readiness,
+	// Ping, Explain and QueryJSON. For the other questions about databases, call Use.
+	Reader any
 
-// Subjects returns the tools of each subject, for tests that call their methods directly.
-func (t Tools) Subjects() commands.SubjectTools { return commands.Tools(t).SplitBySubject() }
+	Endpoints     incidents.EndpointReader
+	Alarms        incidents.AlarmReader
+	RedisPinger   databases.Pinger
+	RedisReader   databases.RedisReader
+	Trends        databases.TrendReader
+	StatusPages   databases.StatusPageReader
+	Chat          databases.ChatStateReader
+	StateDatabase databases.Pinger
+	Self          overview.ProcessReporter
+
+	Migrator        migrations.Migrator
+	Statements      migrations.StatementRunner
+	Rehearsals      migrations.Rehearser
+	RequiredBackups backups.RequiredBackupTaker
+	BackupReader    backups.BackupReader
+	BackupTaker     backups.BackupTaker
+	BackupEditor    backups.BackupEditor
+	Restores        backups.Restorer
+	Requests        requests.RequestReader
+	Audit           requests.AuditReader
+
+	replacements []command.Command
+}
+
+// Use replaces the command that has the same path, for example by one that reads from a fake.
+func (t *Tools) Use(c command.Command) { t.replacements = append(slices.Clip(t.replacements), c) }
 
 // Configure changes the configuration of one database.
 func (t *Tools) Configure(database string, change func(*command.Database)) {
@@ -29,3 +71,87 @@ func (t *Tools) Configure(database string, change func(*command.Database)) {
 	}
 	t.Databases[database] = changed
 }
+
+// AllCommands returns all commands, working with these tools.
+func AllCommands(t Tools) parse.CommandSet {
+	if reader, ok := t.Reader.(lockReader); ok {
+		t.Use(databases.LocksCommand(reader.Locks))
+	}
+
+	wired := t.Wire()
+	list := commands.List(wired)
+	for _, replacement := range t.replacements {
+		list[slices.IndexFunc(list, func(c command.Command) bool { return c.Path == replacement.Path })] = replacement
+	}
+	return commands.NewSet(wired, list)
+}
+
+// Wire gives each subject its fakes. Tests use the result to call a subject's methods directly.
+func (t Tools) Wire() commands.Tools {
+	querier, _ := t.Reader.(postgres.JSONQuerier)
+	w := commands.Tools{Targets: t.Targets, Databases: t.Databases, Apps: t.Apps, Policy: t.Policy}
+	w.Servers = databases.Tools{
+		Targets: t.Targets, Version: t.Version, StatusPages: t.StatusPages, Trends: t.Trends,
+		RedisPinger: t.RedisPinger, RedisReader: t.RedisReader, Chat: t.Chat, StateDatabase: t.StateDatabase,
+	}
+	if reader, ok := t.Reader.(databasePinger); ok {
+		w.Servers.PingDatabase = reader.Ping
+	}
+
+	w.Requests = requests.Tools{Targets: t.Targets, Requests: t.Requests, Audit: t.Audit}
+	w.Backups = backups.Tools{
+		Targets: t.Targets, Databases: t.Databases, Apps: t.Apps, Requests: t.Requests, CanRunStatements: t.Statements != nil,
+		BackupReader: t.BackupReader, BackupTaker: t.BackupTaker, BackupEditor: t.BackupEditor,
+		Restores: t.Restores, RequiredBackups: t.RequiredBackups,
+	}
+	w.Migrations = migrations.Tools{
+		Databases: t.Databases, Apps: t.Apps, Policy: t.Policy, Reader: querier, Requests: t.Requests,
+		Migrator: t.Migrator, Statements: t.Statements, Rehearsals: t.Rehearsals, RequiredBackups: t.RequiredBackups,
+		Backups: w.Backups,
+	}
+	w.Releases = releases.Tools{
+		Databases: t.Databases, Apps: t.Apps, Migrator: t.Migrator, Requests: t.Requests, Audit: t.Audit,
+		Migrations: w.Migrations,
+	}
+
+	w.Incidents = incidents.Tools{
+		Targets: t.Targets, Databases: t.Databases, Apps: t.Apps, Reader: querier, Endpoints: t.Endpoints,
+		Alarms: t.Alarms, StatusPages: t.StatusPages, Trends: t.Trends, Requests: t.Requests,
+		Releases: w.Releases,
+	}
+	if reader, ok := t.Reader.(explainer); ok {
+		w.Incidents.Explain = reader.Explain
+	}
+
+	w.Overview = overview.Tools{
+		Databases: t.Databases, Version: t.Version, Self: t.Self,
+		StatusPages: t.StatusPages, Endpoints: t.Endpoints, RedisReader: t.RedisReader,
+		Servers: w.Servers, Backups: w.Backups, Migrations: w.Migrations, Releases: w.Releases, Incidents: w.Incidents,
+	}
+	if reader, ok := t.Reader.(statusReader); ok {
+		w.Overview.ReadStatus = reader.Status
+	}
+	if reader, ok := t.Reader.(readinessReader); ok {
+		w.Overview.ReadReadiness = reader.Readiness
+	}
+	return w
+}
+
+// The methods that Tools.Reader may have.
+type (
+	statusReader interface {
+		Status(ctx context.Context, database string) postgres.Status
+	}
+	lockReader interface {
+		Locks(ctx context.Context, database string) postgres.Status
+	}
+	readinessReader interface {
+		Readiness(ctx context.Context, database string) postgres.ReadinessReport
+	}
+	databasePinger interface {
+		Ping(ctx context.Context, database string) (postgres.PingResult, error)
+	}
+	explainer interface {
+		Explain(ctx context.Context, database, statement string) postgres.ExplainReport
+	}
+)

@@ -2,7 +2,6 @@ package databases
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -13,18 +12,8 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
-type ActivityReader interface {
-	Activity(ctx context.Context, database string) postgres.ActivityReport
-}
-
-func ActivityCommand(reader ActivityReader) command.Command {
-	return command.ReportQuestion("Activity", command.CommandInfo{
-		Path: "activity", Chapter: "Slow or stuck", Summary: "running queries, longest first: who, since when, and what they wait for",
-		Aliases: []string{
-			"queries", "running queries", "processes", "processlist", "sessions", "running", "cpu", "memory", "out of memory",
-			"ram", "ram full", "oldest transaction", "index progress", "terminating connection idle-in-transaction timeout",
-		},
-	}, newReporter(reader, ActivityReader.Activity, ReportActivity))
+func ActivityCommand(read ReadFunc[postgres.ActivityReport]) command.Command {
+	return command.ReportQuestion("Activity", command.ActivityInfo, newReporter(read, ReportActivity))
 }
 
 func ReportActivity(asker command.Asker, a postgres.ActivityReport) command.Report {

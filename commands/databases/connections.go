@@ -1,7 +1,6 @@
 package databases
 
 import (
-	"context"
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
@@ -10,15 +9,8 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
-type ConnectionReader interface {
-	Connections(ctx context.Context, database string) postgres.ConnectionReport
-}
-
-func ConnectionsCommand(reader ConnectionReader) command.Command {
-	return command.ReportQuestion("Connections", command.CommandInfo{
-		Path: "connections", Chapter: "Slow or stuck", Summary: "who uses the connections, which are idle, and how many are left",
-		Aliases: []string{"connection", "clients", "pool", "connection pool", "too many clients", "connection slots", "pooler", "pgbouncer", "connected"},
-	}, newReporter(reader, ConnectionReader.Connections, reportConnections))
+func ConnectionsCommand(read ReadFunc[postgres.ConnectionReport]) command.Command {
+	return command.ReportQuestion("Connections", command.ConnectionsInfo, newReporter(read, reportConnections))
 }
 
 func reportConnections(asker command.Asker, c postgres.ConnectionReport) command.Report {

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	. "github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
@@ -16,22 +17,26 @@ func connectionsOf(s postgres.Status) postgres.ConnectionReport {
 	return c
 }
 
-func connectionTools(t *testing.T) Tools {
+func crowdedConnections() postgres.ConnectionReport {
 	full := connectionsOf(IncidentStatus(Orders))
 	full.Connections.Value.RoleLimits = []postgres.RoleLimit{{User: "shop", Limit: 90, Sessions: 89}, {User: "report", Limit: 5}}
 	full.Clients.Value.LongIdleCount = 14
 	full.Clients.Value.LongestIdle = []postgres.Session{{PID: 77, User: "shop", Application: "old_worker", State: "idle", StateAge: 3 * Days, SessionStart: &SessionStart, Query: "COMMIT"}}
 	full.Clients.Value.GroupCount = 1200
 	full.Clients.Value.Groups = append(full.Clients.Value.Groups, postgres.ClientGroup{User: "pgbouncer", Database: "orders", Sessions: 1, Idle: 1})
+	return full
+}
+
+func connectionTools(t *testing.T, orders postgres.ConnectionReport) Tools {
 	tools := StatusTools(t)
-	tools.Reader = FakeReader(fakeReports{connections: map[string]postgres.ConnectionReport{
-		"orders": full, "reporting": connectionsOf(HealthyStatus(Reporting)), "archive": connectionsOf(DownStatus(Archive)),
-	}})
+	tools.Use(databases.ConnectionsCommand(fakeReports{connections: map[string]postgres.ConnectionReport{
+		"orders": orders, "reporting": connectionsOf(HealthyStatus(Reporting)), "archive": connectionsOf(DownStatus(Archive)),
+	}}.Connections))
 	return tools
 }
 
 func TestConnectionsAnswersMatchGoldenFiles(t *testing.T) {
-	tools := connectionTools(t)
+	tools := connectionTools(t, crowdedConnections())
 	ExpectGolden(t, "connections.golden", Ask(t, tools, Lee, "connections").FormatText()+"\n")
 	ExpectGolden(t, "connections_orders.golden", Ask(t, tools, Lee, "connections orders").FormatText()+"\n")
 	ExpectGolden(t, "connections_well.golden", Ask(t, tools, Lee, "connections reporting").FormatText()+"\n")
@@ -39,14 +44,13 @@ func TestConnectionsAnswersMatchGoldenFiles(t *testing.T) {
 
 // The buttons that end idle sessions appear only if connection slots are scarce.
 func TestIdleSessionsGetButtonsOnlyWhenConnectionsAreScarce(t *testing.T) {
-	tools := connectionTools(t)
+	tools := connectionTools(t, crowdedConnections())
 	if got := ListButtons(Ask(t, tools, Lee, "connections orders")); len(got) != 1 || !strings.HasPrefix(got[0], "Terminate 77: terminate 77 orders started=") {
 		t.Errorf("buttons = %q, want one that terminates 77", got)
 	}
-	reports := tools.Reader.(PartReader).ConnectionReader.(fakeReports)
-	roomy := reports.connections["orders"]
+	roomy := crowdedConnections()
 	roomy.Connections.Value.Used, roomy.Connections.Value.RoleLimits = 5, nil
-	reports.connections["orders"] = roomy
+	tools = connectionTools(t, roomy)
 	if got := ListButtons(Ask(t, tools, Lee, "connections orders")); got != nil {
 		t.Errorf("buttons with free connections = %q, want none", got)
 	}

@@ -11,32 +11,17 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
-type Diagnoser interface {
-	Diagnose(ctx context.Context, database string) postgres.Diagnosis
-	DiagnoseAddressNetwork(ctx context.Context, who ops.PersonID, typed postgres.TypedAddress, here bool) postgres.Diagnosis
-}
+// DiagnoseAddressFunc checks the network path to an address that a person typed.
+type DiagnoseAddressFunc func(
+	ctx context.Context, who ops.PersonID, typed postgres.TypedAddress, atTerminal bool,
+) postgres.Diagnosis
 
-func DiagnoseCommand(reader Diagnoser, statusPages StatusPageReader, configured []ops.Target) command.Command {
+func DiagnoseCommand(
+	diagnoseDatabase ReadFunc[postgres.Diagnosis], diagnoseTyped DiagnoseAddressFunc,
+	statusPages StatusPageReader, configured []ops.Target,
+) command.Command {
 	return command.QuestionCommand(command.Question[*postgres.TypedAddress]{
-		CommandInfo: command.CommandInfo{
-			Aliases: []string{
-				"unreachable", "cannot connect", "can't connect", "connection refused", "not reachable", "can't reach", "authentication failed", "pg_hba.conf",
-				"connection timed", "could not connect", "role does not exist", "closed the connection", "connection closed", "ssl syscall eof",
-			},
-			Path: "diagnose", Chapter: "Slow or stuck", Risk: ops.RiskRead,
-			Args: []command.Arg{
-				{
-					Name: "database", Kind: command.DatabasesArg, Optional: true,
-					Hint: "checks one database step by step. Default: a short check of all databases",
-				},
-				{
-					Name: "address", Kind: command.AddressArg, Optional: true,
-					Hint: "of another server: db.example.com:5432, host=db.example.com port=5432 sslmode=require, " +
-						"or a URL with *** for the password",
-				},
-			},
-			Summary: "why a database is unreachable: DNS, TCP, TLS, login, rights, and how to fix it", Example: "diagnose orders",
-		},
+		CommandInfo: command.DiagnoseInfo,
 		Parse: func(v command.Values) (*postgres.TypedAddress, []ops.Target, error) {
 			address := v.Word("address")
 			if address == "" {
@@ -47,11 +32,11 @@ func DiagnoseCommand(reader Diagnoser, statusPages StatusPageReader, configured 
 		},
 		Answer: func(ctx context.Context, asker command.Asker, typed *postgres.TypedAddress, targets []ops.Target) (answer.View, error) {
 			if typed != nil {
-				return diagnoseAddress(ctx, reader, configured, asker, *typed)
+				return diagnoseAddress(ctx, diagnoseTyped, configured, asker, *typed)
 			}
 			return AddProviderIncidents(ctx, statusPages, func() (answer.View, error) {
 				reports := ops.MapParallel(targets, func(target ops.Target) command.Report {
-					return DiagnosisReport(reader.Diagnose(ctx, target.Database))
+					return DiagnosisReport(diagnoseDatabase(ctx, target.Database))
 				})
 				if len(reports) == 1 {
 					return ConnectionView(reports[0]), nil
@@ -64,7 +49,8 @@ func DiagnoseCommand(reader Diagnoser, statusPages StatusPageReader, configured 
 
 // diagnoseAddress is only for people who may operate a database, because others could use it to explore the network.
 func diagnoseAddress(
-	ctx context.Context, reader Diagnoser, configured []ops.Target, asker command.Asker, typed postgres.TypedAddress,
+	ctx context.Context, diagnose DiagnoseAddressFunc, configured []ops.Target,
+	asker command.Asker, typed postgres.TypedAddress,
 ) (answer.View, error) {
 	canOperate := func(target ops.Target) bool { return asker.IsAllowed(ops.RiskOperate, target) }
 	if !asker.AtTerminal && !slices.ContainsFunc(configured, canOperate) {
@@ -73,7 +59,7 @@ func diagnoseAddress(
 			Hint:    "/db whoami shows your permissions. For a database that you may read, use /db diagnose with its name.",
 		}
 	}
-	d := reader.DiagnoseAddressNetwork(ctx, asker.Person.ID, typed, asker.AtTerminal)
+	d := diagnose(ctx, asker.Person.ID, typed, asker.AtTerminal)
 	view := ConnectionView(DiagnosisReport(d))
 	if len(d.Steps) > 0 {
 		view.Notes = append(view.Notes, answer.PlainText("dbbot sent no user name and no password."))

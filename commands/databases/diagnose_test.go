@@ -28,6 +28,12 @@ func (f fakeDiagnoser) DiagnoseAddressNetwork(_ context.Context, _ ops.PersonID,
 	}
 }
 
+func (f fakeDiagnoser) tools(pages databases.StatusPageReader) Tools {
+	tools := Tools{Targets: ShopTargets}
+	tools.Use(databases.DiagnoseCommand(f.Diagnose, f.DiagnoseAddressNetwork, pages, tools.Targets))
+	return tools
+}
+
 func newDiagnosis(target ops.Target, cause *ops.Error, results ...ops.Severity) postgres.Diagnosis {
 	d := postgres.Diagnosis{Target: target, At: Noon, Took: 12 * time.Millisecond, Cause: cause}
 	for i, result := range results {
@@ -42,9 +48,9 @@ func newDiagnosis(target ops.Target, cause *ops.Error, results ...ops.Severity) 
 
 func TestDiagnoseAnswersMatchGoldenFiles(t *testing.T) {
 	shut := &ops.Error{Message: "orders is unreachable: nothing listens at the address in its URL.", Hint: "Start PostgreSQL, or correct host and port."}
-	tools := Tools{Targets: ShopTargets, Reader: FakeReader(fakeDiagnoser{
+	tools := fakeDiagnoser{
 		"orders": newDiagnosis(Orders, shut, ops.OK, ops.OK, ops.Critical), "reporting": newDiagnosis(Reporting, nil, ops.OK, ops.OK, ops.OK, ops.Warning),
-	})}
+	}.tools(nil)
 	all := AllCommands(tools)
 	ExpectGolden(t, "diagnose_orders.golden", AskAsText(t, all, "diagnose orders"))
 	ExpectGolden(t, "diagnose_reporting.golden", AskAsText(t, all, "diagnose reporting"))
@@ -52,7 +58,7 @@ func TestDiagnoseAnswersMatchGoldenFiles(t *testing.T) {
 }
 
 func TestDiagnoseOfTypedAddressNeedsPermissionAndHidesPassword(t *testing.T) {
-	all := AllCommands(Tools{Targets: ShopTargets, Reader: FakeReader(fakeDiagnoser{})})
+	all := AllCommands(fakeDiagnoser{}.tools(nil))
 	may := func(allowed bool) command.Asker {
 		return command.Asker{CheckPermission: func(risk ops.Risk, _ ops.Target) (bool, string) { return allowed && risk == ops.RiskOperate, "" }}
 	}

@@ -41,11 +41,7 @@ func CancelQueryCommand(sessions SessionEnder) command.Command {
 			postgres.WorkEnded:    "The query has stopped. The session is still connected.",
 			postgres.SessionEnded: "dbbot cancelled its query, and the whole session has ended.",
 		},
-	}.newChange(command.CommandInfo{
-		Aliases: []string{"stop", "kill query", "stop query"},
-		Path:    "cancel", Chapter: "Slow or stuck", Risk: ops.RiskOperate, Args: sessionArgs("start of the query. Buttons fill this in"),
-		Summary: "stop the query that a session runs", Example: "cancel 4242 orders -- it holds up checkout",
-	}))
+	}.newChange(command.CancelInfo))
 }
 
 // TerminateSessionCommand ends a session. PostgreSQL then rolls back the session's open transaction.
@@ -62,11 +58,7 @@ func TerminateSessionCommand(sessions SessionEnder) command.Command {
 		doneTexts: map[postgres.TargetState]string{
 			postgres.SessionEnded: "The session has ended. Its uncommitted changes are rolled back.",
 		},
-	}.newChange(command.CommandInfo{
-		Aliases: []string{"kill", "end session", "kill session"},
-		Path:    "terminate", Chapter: "Slow or stuck", Risk: ops.RiskDestroy, Args: sessionArgs("start of its transaction. Buttons fill this in"),
-		Summary: "end a session and roll its transaction back", Example: "terminate 4242 orders -- forgotten since noon",
-	}))
+	}.newChange(command.TerminateInfo))
 }
 
 // SessionSignalChange is the common part of cancel and terminate. The texts differ.
@@ -81,17 +73,6 @@ type SessionSignalChange struct {
 	waitPhase   string                          // phase of the progress after that
 	doneTitles  map[postgres.TargetState]string // the states that mean success
 	doneTexts   map[postgres.TargetState]string
-}
-
-// sessionArgs returns the arguments that name a session. Buttons also name the times at which the session and its work began.
-func sessionArgs(workStartHint string) []command.Arg {
-	workStart := command.WorkStartArg
-	workStart.Hint = workStartHint
-	return []command.Arg{
-		{Name: "pid", Kind: command.NumberArg, Hint: "the session's number, as status and locks show it"},
-		{Name: "database", Kind: command.DatabaseArg, Hint: "the database that the session is connected to"},
-		command.SessionStartArg, workStart,
-	}
 }
 
 // wantedSession is a session as a person or a button named it.

@@ -62,10 +62,17 @@ func slowBackend() postgres.Backend {
 	return b
 }
 
+func sessionTools(sessions *fakeSessions) Tools {
+	tools := Tools{Targets: ShopTargets}
+	tools.Use(databases.CancelQueryCommand(sessions))
+	tools.Use(databases.TerminateSessionCommand(sessions))
+	return tools
+}
+
 // parseSessionChange parses a line to a Change of these sessions.
 func parseSessionChange(t *testing.T, sessions *fakeSessions, line string) *command.BoundChange {
 	t.Helper()
-	call, err := AllCommands(Tools{Targets: ShopTargets, Sessions: sessions}).ParseLine(line)
+	call, err := AllCommands(sessionTools(sessions)).ParseLine(line)
 	if err != nil || call.Change == nil {
 		t.Fatalf("%q: got %+v, %v, want a change", line, call, err)
 	}

@@ -12,24 +12,15 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
-// StatementExplainer plans a statement without running it.
-type StatementExplainer interface {
-	Explain(ctx context.Context, database, statement string) postgres.ExplainReport
-}
+// ExplainFunc plans a statement without running it.
+type ExplainFunc func(ctx context.Context, database, statement string) postgres.ExplainReport
 
-func ExplainCommand(reader StatementExplainer) command.Command {
+func ExplainCommand(explain ExplainFunc) command.Command {
 	return command.QuestionCommand(command.Question[string]{
-		CommandInfo: command.CommandInfo{
-			Path: "explain", Chapter: "Slow or stuck", Risk: ops.RiskRead, HasTimeout: true,
-			Args: []command.Arg{
-				{Name: "statement", Kind: command.WordArg, Hint: "SQL, or the id that /db slow shows"},
-				{Name: "database", Kind: command.DatabaseArg, Hint: "where it was seen"},
-			},
-			Summary: "how PostgreSQL would run a statement, without running it", Example: "explain 4f3a9c orders",
-		},
-		Parse: func(v command.Values) (string, []ops.Target, error) { return v.Word("statement"), v.Databases(), nil },
+		CommandInfo: command.ExplainInfo,
+		Parse:       func(v command.Values) (string, []ops.Target, error) { return v.Word("statement"), v.Databases(), nil },
 		Answer: func(ctx context.Context, _ command.Asker, id string, targets []ops.Target) (answer.View, error) {
-			return explainView(id, reader.Explain(ctx, targets[0].Database, id)), nil
+			return explainView(id, explain(ctx, targets[0].Database, id)), nil
 		},
 	})
 }

@@ -6,13 +6,20 @@ import (
 	"testing"
 
 	. "github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
+func explainTools(explainer *FakeExplainer) Tools {
+	tools := Tools{Targets: ShopTargets}
+	tools.Use(databases.ExplainCommand(explainer.Explain))
+	return tools
+}
+
 func TestExplainAcceptsStatementIDOrTypedSQL(t *testing.T) {
 	plans := &FakeExplainer{Report: SearchPlan()}
-	tools := Tools{Targets: ShopTargets, Reader: FakeReader(plans)}
+	tools := explainTools(plans)
 	ExpectGolden(t, "explain.golden", Ask(t, tools, Ana, "explain 4f3a9c orders").FormatText()+"\n")
 	for line, id := range map[string]string{
 		"explain 4f3a9c orders": "4f3a9c", "explain orders 123456": "123456", "explain -8476060957269687309 orders": "-8476060957269687309",
@@ -32,21 +39,21 @@ func TestExplainAcceptsStatementIDOrTypedSQL(t *testing.T) {
 func TestExplainReportsDeniedUnknownAndAmbiguousStatements(t *testing.T) {
 	refused := SearchPlan()
 	refused.Plan, refused.Fault = nil, &ops.Error{Message: "no permission to read the tables of this statement", Hint: `GRANT SELECT ON public.orders TO "dbbot";`}
-	ExpectGolden(t, "explain_refused.golden", Ask(t, Tools{Targets: ShopTargets, Reader: FakeReader(&FakeExplainer{Report: refused})}, Ana, "explain 4f3a9c orders").FormatText()+"\n")
+	ExpectGolden(t, "explain_refused.golden", Ask(t, explainTools(&FakeExplainer{Report: refused}), Ana, "explain 4f3a9c orders").FormatText()+"\n")
 
 	private := SearchPlan()
 	private.Matches, private.GivenAsSQL, private.AsOwner, private.GrantSQL = nil, true, true, refused.Fault.Hint
 	private.Plan = &postgres.PlanNode{NodeType: "Seq Scan", Table: "orders", Alias: "orders", Filter: "(total > $1)"}
-	view := Ask(t, Tools{Targets: ShopTargets, Reader: FakeReader(&FakeExplainer{Report: private})}, Ana, "explain orders SELECT * FROM orders WHERE total > 5")
+	view := Ask(t, explainTools(&FakeExplainer{Report: private}), Ana, "explain orders SELECT * FROM orders WHERE total > 5")
 	ExpectGolden(t, "explain_private.golden", view.FormatText()+"\n")
 
-	nothing := Ask(t, Tools{Targets: ShopTargets, Reader: FakeReader(&FakeExplainer{})}, Ana, "explain 4f3a9c orders")
+	nothing := Ask(t, explainTools(&FakeExplainer{}), Ana, "explain 4f3a9c orders")
 	if !strings.HasPrefix(nothing.Lead.String(), "No statement has this id.") {
 		t.Errorf("unknown id: got %s\nwant that no statement has it", nothing.FormatText())
 	}
 	other := SearchStatement
 	other.ID++
-	several := Ask(t, Tools{Targets: ShopTargets, Reader: FakeReader(&FakeExplainer{Report: postgres.ExplainReport{Matches: []postgres.StatementMatch{SearchStatement, other}}})}, Ana, "explain 4f3a orders")
+	several := Ask(t, explainTools(&FakeExplainer{Report: postgres.ExplainReport{Matches: []postgres.StatementMatch{SearchStatement, other}}}), Ana, "explain 4f3a orders")
 	want := []string{"Explain 5709047001459458049: explain 5709047001459458049 orders", "Explain 5709047001459458050: explain 5709047001459458050 orders"}
 	if got := ListButtons(several); !slices.Equal(got, want) {
 		t.Errorf("ambiguous id: buttons = %q, want %q", got, want)

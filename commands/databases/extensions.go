@@ -11,10 +11,7 @@ import (
 )
 
 func ExtensionsCommand(reader postgres.JSONQuerier) command.Command {
-	return command.ReportQuestion("Extensions", command.CommandInfo{
-		Path: "extensions", Chapter: "Size and upkeep", Summary: "the installed extensions, their versions, and which have an update",
-		Aliases: []string{"extension", "plugins", "installed extensions"},
-	},
+	return command.ReportQuestion("Extensions", command.ExtensionsInfo,
 		func(ctx context.Context, _ command.Asker, target ops.Target) command.Report {
 			asked, installed := postgres.QueryFile[[]extension](ctx, reader, target.Database, "extensions")
 			finding := postgres.CheckReading("Extensions", installed, judgeExtensions)

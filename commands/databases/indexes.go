@@ -1,7 +1,6 @@
 package databases
 
 import (
-	"context"
 	"fmt"
 
 	"github.com/dbbot/dbbot/commands/answer"
@@ -10,15 +9,8 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
-type IndexReader interface {
-	FindIndexProblems(ctx context.Context, database string) postgres.IndexReport
-}
-
-func IndexesCommand(reader IndexReader) command.Command {
-	return command.ReportQuestion("Indexes", command.CommandInfo{
-		Path: "indexes", Chapter: "Size and upkeep", Summary: "invalid, missing, duplicate or unused indexes, and how to fix them",
-		Aliases: []string{"index", "unused indexes", "index usage", "missing indexes"},
-	}, newReporter(reader, IndexReader.FindIndexProblems, reportIndexes))
+func IndexesCommand(read ReadFunc[postgres.IndexReport]) command.Command {
+	return command.ReportQuestion("Indexes", command.IndexesInfo, newReporter(read, reportIndexes))
 }
 
 // maxDetailedIndexes is how many indexes with the same problem have their own lines. The others are in a table.

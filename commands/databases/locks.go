@@ -1,7 +1,6 @@
 package databases
 
 import (
-	"context"
 	"strings"
 
 	"github.com/dbbot/dbbot/commands/answer"
@@ -11,18 +10,8 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
-type LockReader interface {
-	Locks(ctx context.Context, database string) postgres.Status
-}
-
-func LocksCommand(reader LockReader) command.Command {
-	return command.ReportQuestion("Locks", command.CommandInfo{
-		Path: "locks", Chapter: "Slow or stuck", Summary: "blocked sessions, who blocks them, and how to fix it",
-		Aliases: []string{
-			"who blocks", "who is blocking", "blocked", "blocking", "blockers", "deadlocks", "waiting", "deadlock", "deadlock detected",
-			"lock timeout", "statement lock timeout", "obtain lock", "sharelock", "lock", "locked", "serialize access",
-		},
-	}, newReporter(reader, LockReader.Locks, reportLocks))
+func LocksCommand(read ReadFunc[postgres.Status]) command.Command {
+	return command.ReportQuestion("Locks", command.LocksInfo, newReporter(read, reportLocks))
 }
 
 // reportLocks shows all waiting sessions of a database as a tree, with buttons that end the sessions that block the others.

@@ -23,7 +23,7 @@ func TestUnreadableLocksAreReportedAsUnknown(t *testing.T) {
 	tools := LockTools(t)
 	s := HealthyStatus(Orders)
 	s.Locks.Fault = &ops.Error{Message: "took longer than 1 s", Hint: "Request it."}
-	tools.Reader = FakeReader(FakeStatus{"orders": s})
+	tools.Reader = FakeStatus{"orders": s}
 	view := Ask(t, tools, Lee, "locks orders")
 	if view.Severity != ops.Unknown || !strings.Contains(view.FormatText(), "Nothing critical found. Unknown: blocked sessions, locks.") || !strings.Contains(view.FormatText(), "took longer than 1 s\n  Request it.") {
 		t.Errorf("got %s\nwant severity unknown, the error and its hint", view.FormatText())
@@ -42,7 +42,7 @@ func TestLongLockTreeIsTruncated(t *testing.T) {
 		s.Locks.Value.Waits = append(s.Locks.Value.Waits, postgres.LockWait{PID: 100 + i, LockType: "relation", Relation: "public.orders", Waited: Minutes, BlockerPIDs: []int{99 + i}})
 	}
 	tools := LockTools(t)
-	tools.Reader = FakeReader(FakeStatus{"orders": s})
+	tools.Reader = FakeStatus{"orders": s}
 	text := Ask(t, tools, Lee, "locks orders").FormatText()
 	if !strings.Contains(text, "60 sessions are blocked") || !strings.Contains(text, "pid 149") || strings.Contains(text, "lines more") {
 		t.Errorf("got %s\nwant the whole chain", text)
@@ -80,7 +80,7 @@ func TestBlockingSessionGetsOnlyPermittedButtons(t *testing.T) {
 
 	s := BlockedStatus(Orders)
 	s.Locks.Value.Sessions[0].State = "active"
-	tools.Reader = FakeReader(FakeStatus{"orders": s})
+	tools.Reader = FakeStatus{"orders": s}
 	// While the blocker still works, ending the waiting session is cheaper: people can run that statement again.
 	waits := strings.Replace(blockerArgs, "4242", "4243", 1)
 	cancelling := "Cancel query 4243: cancel" + strings.Replace(waits, "T11:00:00", "T11:01:00", 1)
@@ -100,7 +100,7 @@ func TestTerminateButtonRefusesReusedPID(t *testing.T) {
 		t.Errorf("button = %+v, want a dangerous one with a confirmation", button)
 	}
 	sessions := &fakeSessions{backend: blockingBackend()}
-	call, err := AllCommands(Tools{Targets: ShopTargets, Sessions: sessions}).Bind(button.Call)
+	call, err := AllCommands(sessionTools(sessions)).Bind(button.Call)
 	if err != nil {
 		t.Fatal(err)
 	}

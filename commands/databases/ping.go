@@ -18,12 +18,8 @@ const PingTimeout = 2 * time.Second
 
 func PingCommand(t Tools) command.Command {
 	return command.QuestionCommand(command.Question[struct{}]{
-		CommandInfo: command.CommandInfo{
-			Aliases: []string{"version"},
-			Path:    "ping", Chapter: "dbbot itself", Risk: ops.RiskRead,
-			Summary: "whether dbbot reaches all services it needs, and their versions", Example: "ping",
-		},
-		Parse: func(command.Values) (struct{}, []ops.Target, error) { return struct{}{}, t.Targets, nil },
+		CommandInfo: command.PingInfo,
+		Parse:       func(command.Values) (struct{}, []ops.Target, error) { return struct{}{}, t.Targets, nil },
 		Answer: func(ctx context.Context, _ command.Asker, _ struct{}, targets []ops.Target) (answer.View, error) {
 			view := answer.View{Title: "ping", Buttons: answer.RefreshAndShareButtons()}
 			for _, section := range RunProbes(ctx, t.BuildConnectionProbes(targets)) {
@@ -66,7 +62,7 @@ func RunProbes(ctx context.Context, probes []probe) []answer.Section {
 func (t Tools) databaseProbe(target ops.Target) probe {
 	return func(ctx context.Context) answer.Section {
 		section := answer.Section{ID: "database", Title: target.Database, Severity: ops.OK}
-		reply, err := t.Reader.Ping(ctx, target.Database)
+		reply, err := t.PingDatabase(ctx, target.Database)
 		if err != nil {
 			section.Buttons = []answer.Button{command.DatabaseCallButton("diagnose", target)}
 			return section.WithFailure(err, ops.Critical, "")

@@ -29,11 +29,11 @@ func (f fakePostgres) Ping(ctx context.Context, database string) (postgres.PingR
 
 func TestPingShowsHealthyAndFailingServices(t *testing.T) {
 	down := &ops.Error{Message: "The server refused the connection.", Hint: "Is it running?", Cause: errors.New("secret")}
-	full := Tools{Targets: ShopTargets, Version: "1.2.3", Reader: FakeReader(fakePostgres{}), Chat: ConnectedChat, StateDatabase: FakePinger{}, RedisPinger: FakePinger{}}
+	full := Tools{Targets: ShopTargets, Version: "1.2.3", Reader: fakePostgres{}, Chat: ConnectedChat, StateDatabase: FakePinger{}, RedisPinger: FakePinger{}}
 	ExpectGolden(t, "ping.golden", WithoutMachineDetails(AskAsText(t, AllCommands(full), "ping")))
 
 	broken := full
-	broken.Reader = FakeReader(fakePostgres{"orders": down, "reporting": context.DeadlineExceeded})
+	broken.Reader = fakePostgres{"orders": down, "reporting": context.DeadlineExceeded}
 	broken.StateDatabase, broken.RedisPinger = hangingPinger{}, FakePinger{Err: errors.New("dial redis://:pw@host")}
 	broken.Chat = FakeChat{
 		OpenSockets: 1, WantedSockets: 2, Connections: 3, ForeignConnections: 1, Since: Noon, Fault: "Slack closed a socket: link_disabled.",
@@ -75,7 +75,7 @@ func TestPingRatesSlackSocketsAndScopes(t *testing.T) {
 }
 
 func TestPingShowsOnlyReadableDatabases(t *testing.T) {
-	call, err := AllCommands(Tools{Targets: ShopTargets, Reader: FakeReader(fakePostgres{})}).ParseLine("ping")
+	call, err := AllCommands(Tools{Targets: ShopTargets, Reader: fakePostgres{}}).ParseLine("ping")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,7 +8,6 @@ import (
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/ops/platform/statuspage"
-	"github.com/dbbot/dbbot/ops/postgres"
 )
 
 type fakeStatusPages []statuspage.ProviderStatus
@@ -23,26 +22,22 @@ func (panickingStatusPages) ReadStatusesWithShortTimeout(context.Context) []stat
 	panic("a fault of ours")
 }
 
-type emptyDiagnoser struct{ databases.Diagnoser }
-
-func (emptyDiagnoser) Diagnose(_ context.Context, database string) postgres.Diagnosis {
-	return postgres.Diagnosis{Target: Orders}
+func diagnotools(pages databases.StatusPageReader) Tools {
+	return fakeDiagnoser{"orders": {Target: Orders}}.tools(pages)
 }
 
 // A person who asks why a database cannot be reached also sees the provider's incident.
 func TestDiagnoseShowsProviderIncidents(t *testing.T) {
 	t.Parallel()
-	s, _ := NewAppFixture(t)
-	s.Tools.Reader = FakeReader(emptyDiagnoser{})
-	s.Tools.StatusPages = fakeStatusPages{{Provider: "Neon", Incidents: []statuspage.Incident{{Title: "Slow <!here> starts", Since: Noon}}}, {Provider: "Vercel", IsUnreadable: true}, {Provider: "Sentry"}}
-	text := Ask(t, s.Tools, Ana, "diagnose orders").FormatText()
+	tools := diagnotools(fakeStatusPages{{Provider: "Neon", Incidents: []statuspage.Incident{{Title: "Slow <!here> starts", Since: Noon}}}, {Provider: "Vercel", IsUnreadable: true}, {Provider: "Sentry"}})
+	text := Ask(t, tools, Ana, "diagnose orders").FormatText()
 	for _, want := range []string{"All checks OK on our side: orders can be reached.", "Neon: warning, reports an incident: “Slow <!here> starts”, since 2026", "not known whether there is an incident at Vercel: no answer from the status page"} {
 		if !strings.Contains(text, want) || strings.Contains(text, "Sentry") {
 			t.Errorf("want %q and nothing about Sentry, got %s", want, text)
 		}
 	}
-	s.Tools.StatusPages = panickingStatusPages{}
-	if text := Ask(t, s.Tools, Ana, "diagnose orders").FormatText(); !strings.Contains(text, "All checks OK: orders can be reached.") {
+	tools = diagnotools(panickingStatusPages{})
+	if text := Ask(t, tools, Ana, "diagnose orders").FormatText(); !strings.Contains(text, "All checks OK: orders can be reached.") {
 		t.Errorf("after a panic in the status pages: got %s\nwant the diagnosis", text)
 	}
 }

@@ -12,14 +12,7 @@ import (
 
 func RedisCommand(t Tools) command.Command {
 	return command.QuestionCommand(command.Question[struct{}]{
-		CommandInfo: command.CommandInfo{
-			Aliases: []string{
-				"redis memory", "redis connections", "redis clients", "redis latency", "redis timeout", "redis version", "redis keys",
-				"redis replication", "redis persistence", "redis eviction", "redis evicting", "maxmemory", "noauth", "wrongpass",
-			},
-			Path: "redis", Chapter: "Size and upkeep", Risk: ops.RiskRead,
-			Summary: "how Redis is: memory, evictions, persistence, clients, slow commands, who gets in", Example: "redis",
-		},
+		CommandInfo: command.RedisInfo,
 		Parse: func(command.Values) (struct{}, []ops.Target, error) {
 			return struct{}{}, t.Targets, nil // people who may read at least one database may read Redis
 		},

@@ -2,7 +2,6 @@ package databases
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -14,16 +13,8 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
-type ReplicationReader interface {
-	Replication(ctx context.Context, database string) postgres.ReplicationReport
-}
-
-func ReplicationCommand(reader ReplicationReader) command.Command {
-	return command.ReportQuestion("Replication", command.CommandInfo{
-		Path: "replication", Chapter: "Size and upkeep",
-		Summary: "replicas and how far behind they are, slots and the WAL they keep, subscriptions, archiving",
-		Aliases: []string{"replicas", "replica", "lag", "replica lag", "replica behind", "standby", "primary", "failover"},
-	}, newReporter(reader, ReplicationReader.Replication, ReportReplication))
+func ReplicationCommand(read ReadFunc[postgres.ReplicationReport]) command.Command {
+	return command.ReportQuestion("Replication", command.ReplicationInfo, newReporter(read, ReportReplication))
 }
 
 func ReportReplication(_ command.Asker, v postgres.ReplicationReport) command.Report {

@@ -30,9 +30,9 @@ func replicationTools(t *testing.T) Tools {
 		Receiver: &postgres.WALReceiver{Streaming: true, Sender: "10.0.0.6", Conflicts: map[string]int{"snapshot": 4, "buffer_pin": 1, "lock": 0}},
 	}
 	tools := StatusTools(t)
-	tools.Reader = FakeReader(fakeReports{replication: map[string]postgres.ReplicationReport{
+	tools.Use(databases.ReplicationCommand(fakeReports{replication: map[string]postgres.ReplicationReport{
 		"orders": trouble, "reporting": copied, "archive": {ReportHeader: HeaderOf(DownStatus(Archive))},
-	}})
+	}}.Replication))
 	return tools
 }
 

@@ -1,7 +1,6 @@
 package databases
 
 import (
-	"context"
 	"fmt"
 	"slices"
 
@@ -11,16 +10,8 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
-type SettingsReader interface {
-	Settings(ctx context.Context, database string) postgres.SettingsReport
-}
-
-func SettingsCommand(reader SettingsReader) command.Command {
-	return command.ReportQuestion("Settings", command.CommandInfo{
-		Path: "settings", Chapter: "Before production",
-		Summary: "unsafe settings, settings that need a restart, and those that differ from the default",
-		Aliases: []string{"setting", "config", "configuration", "parameters"},
-	}, newReporter(reader, SettingsReader.Settings, reportSettings))
+func SettingsCommand(read ReadFunc[postgres.SettingsReport]) command.Command {
+	return command.ReportQuestion("Settings", command.SettingsInfo, newReporter(read, reportSettings))
 }
 
 // reportSettings shows unsafe settings first, then a table of the others that differ from the default.

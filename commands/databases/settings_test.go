@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	. "github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
 )
@@ -34,7 +35,7 @@ func TestSettingsAnswersMatchGoldenFiles(t *testing.T) {
 	other := s
 	other.ReportHeader = HeaderOf(HealthyStatus(Reporting))
 	tools := StatusTools(t)
-	tools.Reader = FakeReader(fakeReports{settings: map[string]postgres.SettingsReport{"orders": s, "reporting": other, "archive": {ReportHeader: HeaderOf(DownStatus(Archive))}}})
+	tools.Use(databases.SettingsCommand(fakeReports{settings: map[string]postgres.SettingsReport{"orders": s, "reporting": other, "archive": {ReportHeader: HeaderOf(DownStatus(Archive))}}}.Settings))
 	all := regexp.MustCompile(`Read .*`).ReplaceAllString(Ask(t, tools, Lee, "settings").FormatText(), "Read.")
 	ExpectGolden(t, "settings.golden", all+"\n")
 	ExpectGolden(t, "settings_orders.golden", Ask(t, tools, Lee, "settings orders").FormatText()+"\n")

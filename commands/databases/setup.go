@@ -12,18 +12,13 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
-type SetupChecker interface {
-	CheckSetup(ctx context.Context, database string, duties []postgres.Duty) postgres.SetupReport
-}
-
-func SetupCommand(reader SetupChecker, databases map[string]command.Database) command.Command {
-	return command.DatabasesQuestion(command.CommandInfo{
-		Aliases: []string{"grants", "roles", "privileges"},
-		Path:    "setup", Chapter: "Before production", Args: []command.Arg{{Name: "database", Kind: command.DatabaseArg, Hint: "whose roles"}},
-		Summary: "the SQL that gives dbbot's roles their missing rights", Example: "setup orders",
-	}, func(ctx context.Context, _ command.Asker, targets []ops.Target) (answer.View, error) {
+func SetupCommand(
+	check func(ctx context.Context, database string, duties []postgres.Duty) postgres.SetupReport,
+	databases map[string]command.Database,
+) command.Command {
+	return command.DatabasesQuestion(command.SetupInfo, func(ctx context.Context, _ command.Asker, targets []ops.Target) (answer.View, error) {
 		duties := databases[targets[0].Database].Duties
-		return setupView(targets[0], duties, reader.CheckSetup(ctx, targets[0].Database, duties)), nil
+		return setupView(targets[0], duties, check(ctx, targets[0].Database, duties)), nil
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
 )
@@ -56,7 +57,7 @@ func TestSetupAnswersMatchGoldenFiles(t *testing.T) {
 		},
 		"setup_down.golden": {ReportHeader: postgres.ReportHeader{At: Noon, Down: &ops.Error{Message: "orders does not let watch\"er in.", Hint: "Check the password in url."}}},
 	} {
-		tools.Reader = FakeReader(found)
+		tools.Use(databases.SetupCommand(found.CheckSetup, tools.Databases))
 		ExpectGolden(t, file, WithoutReadTime(AskAsText(t, AllCommands(tools), "setup orders")))
 	}
 }
@@ -66,7 +67,8 @@ func TestSetupOmitsFileGrantsOnManagedService(t *testing.T) {
 	found := newFakeSetup(postgres.MissingSetup{OptionalSteps: []postgres.SetupStep{{Duty: "read", SQL: "GRANT SELECT ON pg_file_settings TO dbbot"}}})
 	for host, offers := range map[postgres.Provider]bool{"": true, "Azure": false} {
 		found.Server.Value.Provider = host
-		tools := Tools{Targets: []ops.Target{Orders}, Reader: FakeReader(found)}
+		tools := Tools{Targets: []ops.Target{Orders}}
+		tools.Use(databases.SetupCommand(found.CheckSetup, tools.Databases))
 		if text := AskAsText(t, AllCommands(tools), "setup orders"); strings.Contains(text, "pg_file_settings") != offers {
 			t.Errorf("on %q: got %s\nwant a grant on pg_file_settings: %v", host, text, offers)
 		}

@@ -13,28 +13,15 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
-type SizeReader interface {
-	Sizes(ctx context.Context, database string) postgres.SizeReport
-	DatabaseSizes(ctx context.Context, databases []string) []postgres.DatabaseSizeReport
-}
-
-func SizesCommand(reader SizeReader) command.Command {
-	return command.DatabasesQuestion(command.CommandInfo{
-		Aliases: []string{
-			"size", "disk", "disk usage", "disk space", "storage", "biggest tables", "largest tables", "how big", "how large",
-			"no space left", "disk full", "out of disk", `\l`, "full", "free space", "tables by size",
-		},
-		Path: "sizes", Chapter: "Size and upkeep", HasTimeout: true,
-		Args: []command.Arg{{
-			Name: "database", Kind: command.DatabasesArg, Optional: true,
-			Hint: "shows the largest tables and indexes of one database. Default: all databases in one table",
-		}},
-		Summary: "what uses the disk: databases, tables, indexes, and how they grow", Example: "sizes orders",
-	}, func(ctx context.Context, _ command.Asker, targets []ops.Target) (answer.View, error) {
+func SizesCommand(
+	readOne ReadFunc[postgres.SizeReport],
+	readSeveral func(ctx context.Context, databases []string) []postgres.DatabaseSizeReport,
+) command.Command {
+	return command.DatabasesQuestion(command.SizesInfo, func(ctx context.Context, _ command.Asker, targets []ops.Target) (answer.View, error) {
 		if len(targets) == 1 {
-			return reportSizes(reader.Sizes(ctx, targets[0].Database)).FullView("Sizes"), nil
+			return reportSizes(readOne(ctx, targets[0].Database)).FullView("Sizes"), nil
 		}
-		return databaseSizesView(reader.DatabaseSizes(ctx, parse.DatabaseNames(targets))), nil
+		return databaseSizesView(readSeveral(ctx, parse.DatabaseNames(targets))), nil
 	})
 }
 

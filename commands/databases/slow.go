@@ -16,25 +16,13 @@ import (
 
 var statementOrders = []postgres.StatementOrder{postgres.ByTotalTime, postgres.ByMeanTime, postgres.ByCalls}
 
-type SlowStatementReader interface {
-	ActivityReader
-	SlowStatements(ctx context.Context, database string, by postgres.StatementOrder) postgres.SlowStatementReport
-}
+type ReadSlowFunc func(ctx context.Context, database string, by postgres.StatementOrder) postgres.SlowStatementReport
 
-func SlowStatementsCommand(reader SlowStatementReader, configured []ops.Target) command.Command {
+func SlowStatementsCommand(
+	readSlow ReadSlowFunc, readActivity ReadFunc[postgres.ActivityReport], configured []ops.Target,
+) command.Command {
 	return command.QuestionCommand(command.Question[postgres.StatementOrder]{
-		CommandInfo: command.CommandInfo{
-			Aliases: []string{"slow query", "slow queries", "slow statements", "slowest queries", "top queries", "statement timeout"},
-			Path:    "slow", Chapter: "Slow or stuck", Risk: ops.RiskRead,
-			Args: []command.Arg{
-				{
-					Name: "database", Kind: command.DatabasesArg, Optional: true,
-					Hint: "shows everything about one database. Default: the worst statements of each database",
-				},
-				{Name: "order", Kind: command.WordArg, Optional: true, Hint: "total (most time in total), mean (most time per call) or calls (most calls)"},
-			},
-			Summary: "which statements take the most time, now and since the statistics began", Example: "slow orders mean",
-		},
+		CommandInfo: command.SlowInfo,
 		Parse: func(v command.Values) (postgres.StatementOrder, []ops.Target, error) {
 			order := cmp.Or(postgres.StatementOrder(strings.ToLower(v.Word("order"))), postgres.ByTotalTime)
 			if !slices.Contains(statementOrders, order) {
@@ -48,7 +36,7 @@ func SlowStatementsCommand(reader SlowStatementReader, configured []ops.Target) 
 		},
 		Answer: func(ctx context.Context, asker command.Asker, order postgres.StatementOrder, targets []ops.Target) (answer.View, error) {
 			readReport := func(ctx context.Context, asker command.Asker, target ops.Target) command.Report {
-				return reportSlowAndRunning(ctx, reader, asker, target, order)
+				return reportSlowAndRunning(ctx, readSlow, readActivity, asker, target, order)
 			}
 			return command.ReportOnDatabases(ctx, asker, "Slow statements", "slow", targets, readReport), nil
 		},
@@ -58,14 +46,15 @@ func SlowStatementsCommand(reader SlowStatementReader, configured []ops.Target) 
 // reportSlowAndRunning shows problems of running statements before the statistics, because the statistics only count statements
 // that have ended.
 func reportSlowAndRunning(
-	ctx context.Context, reader SlowStatementReader, asker command.Asker, target ops.Target, order postgres.StatementOrder,
+	ctx context.Context, readSlow ReadSlowFunc, readActivity ReadFunc[postgres.ActivityReport],
+	asker command.Asker, target ops.Target, order postgres.StatementOrder,
 ) command.Report {
 	var statements postgres.SlowStatementReport
 	var activity command.Report
 	ops.RunParallel(
-		func() { statements = reader.SlowStatements(ctx, target.Database, order) },
+		func() { statements = readSlow(ctx, target.Database, order) },
 		func() { // if this panics, the statistics are still shown
-			_ = ops.CapturePanic(func() { activity = ReportActivity(asker, reader.Activity(ctx, target.Database)) })
+			_ = ops.CapturePanic(func() { activity = ReportActivity(asker, readActivity(ctx, target.Database)) })
 		})
 	r := reportSlowStatements(statements)
 	if activity.Down == nil {

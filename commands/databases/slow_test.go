@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	. "github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
 )
@@ -31,10 +32,10 @@ func TestSlowExplainsUnreadableStatistics(t *testing.T) {
 	s.Recent, s.Server.Value.User = nil, "dbbot"
 	s.Stats.Value = postgres.StatementStats{SinceReset: Days, EvictionCount: 12, MaxStatements: 5000, HiddenTime: 30, TotalTime: 100}
 	s.TextFault = &ops.Error{Message: "took longer than 1 s"}
-	tools.Reader = FakeReader(FakeSlow{"orders": s})
+	tools.Use(databases.SlowStatementsCommand(FakeSlow{"orders": s}.SlowStatements, nil, tools.Targets))
 	ExpectGolden(t, "slow_unseen.golden", Ask(t, tools, Ana, "slow orders").FormatText()+"\n")
 	s.Stats.Fault = &ops.Error{Message: "pg_stat_statements is not installed in this database", Hint: "CREATE EXTENSION pg_stat_statements;"}
-	tools.Reader = FakeReader(FakeSlow{"orders": s})
+	tools.Use(databases.SlowStatementsCommand(FakeSlow{"orders": s}.SlowStatements, nil, tools.Targets))
 	if view := Ask(t, tools, Ana, "slow orders"); view.Severity != ops.Unknown || !strings.Contains(view.FormatText(), "this database.\n\nStatements: unknown\n  CREATE EXTENSION pg_stat_statements;") {
 		t.Errorf("got %s\nwant severity unknown and CREATE EXTENSION", view.FormatText())
 	}
@@ -45,7 +46,9 @@ func TestSlowParsesSortOrder(t *testing.T) {
 		"slow": postgres.ByTotalTime, "slow orders Calls": postgres.ByCalls, "mean slow of orders": postgres.ByMeanTime, "slow total": postgres.ByTotalTime,
 	} {
 		asked := &orderRecorder{}
-		if Ask(t, Tools{Targets: ShopTargets, Reader: FakeReader(asked)}, Ana, line); asked.by != want {
+		tools := Tools{Targets: ShopTargets}
+		tools.Use(databases.SlowStatementsCommand(asked.SlowStatements, nil, tools.Targets))
+		if Ask(t, tools, Ana, line); asked.by != want {
 			t.Errorf("%s: order = %q, want %q", line, asked.by, want)
 		}
 	}
@@ -71,10 +74,9 @@ func (o *orderRecorder) SlowStatements(_ context.Context, _ string, by postgres.
 // Problems of running statements come before the statistics, which only count statements that have ended.
 func TestSlowShowsBlockedSessionsBeforeStatistics(t *testing.T) {
 	tools := SlowTools(t)
-	tools.Reader = FakeReader(struct {
-		FakeSlow
-		fakeReports
-	}{FakeSlow{"orders": SlowSearchReport(Orders)}, fakeReports{activity: map[string]postgres.ActivityReport{"orders": activityOf(BlockedStatus(Orders))}}})
+	statements := FakeSlow{"orders": SlowSearchReport(Orders)}
+	reports := fakeReports{activity: map[string]postgres.ActivityReport{"orders": activityOf(BlockedStatus(Orders))}}
+	tools.Use(databases.SlowStatementsCommand(statements.SlowStatements, reports.Activity, tools.Targets))
 	view := Ask(t, tools, Lee, "slow orders")
 	if text := view.FormatText(); view.Severity != ops.Critical || !strings.HasPrefix(view.Lead.String(), "2 sessions are blocked") || !strings.Contains(text, "Terminate pid 4242") {
 		t.Errorf("got %s\nwant the blocked sessions first, as critical", text)

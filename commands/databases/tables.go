@@ -12,25 +12,12 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
-type TableReader interface {
-	TableList(ctx context.Context, database string) postgres.TableListReport
-	Table(ctx context.Context, database, table string) postgres.TableReport
-}
-
-func TablesCommand(reader TableReader) command.Command {
+func TablesCommand(
+	listTables ReadFunc[postgres.TableListReport],
+	readTable func(ctx context.Context, database, table string) postgres.TableReport,
+) command.Command {
 	return command.QuestionCommand(command.Question[string]{
-		CommandInfo: command.CommandInfo{
-			Aliases: []string{
-				"table", "columns", "describe", "describe table", "list tables", "all tables", "list all tables",
-				"how many rows", "row count", "number of rows", `\d`, `\dt`,
-			},
-			Path: "tables", Chapter: "Size and upkeep", Risk: ops.RiskRead, HasTimeout: true,
-			Args: []command.Arg{
-				{Name: command.TableArg, Kind: command.WordArg, Optional: true, Hint: "the table, with or without its schema. Default: a list of all tables"},
-				{Name: "database", Kind: command.DatabaseArg, Hint: "where it is"},
-			},
-			Summary: "a list of all tables, or one in detail: columns, indexes, size, use, vacuum", Example: "tables items orders",
-		},
+		CommandInfo: command.TablesInfo,
 		Parse: func(v command.Values) (string, []ops.Target, error) {
 			return v.Word(command.TableArg), v.Databases(), nil
 		},
@@ -39,9 +26,9 @@ func TablesCommand(reader TableReader) command.Command {
 				return command.NoDatabaseView("Tables"), nil
 			}
 			if table == "" {
-				return reportTableList(reader.TableList(ctx, targets[0].Database)).FullView("Tables"), nil
+				return reportTableList(listTables(ctx, targets[0].Database)).FullView("Tables"), nil
 			}
-			return tableOrSuggestionsView(table, reader.Table(ctx, targets[0].Database, table))
+			return tableOrSuggestionsView(table, readTable(ctx, targets[0].Database, table))
 		},
 	})
 }

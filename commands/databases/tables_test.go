@@ -10,6 +10,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
 )
@@ -136,7 +137,10 @@ func itemsTable() postgres.TableLookup {
 
 func schemaTools(t *testing.T) Tools {
 	tools := StatusTools(t)
-	tools.Reader = FakeReader(fakeSchema{t})
+	schema := fakeSchema{t}
+	tools.Use(databases.SizesCommand(schema.Sizes, schema.DatabaseSizes))
+	tools.Use(databases.IndexesCommand(schema.FindIndexProblems))
+	tools.Use(databases.TablesCommand(schema.TableList, schema.Table))
 	return tools
 }
 

@@ -14,21 +14,22 @@ import (
 	"github.com/dbbot/dbbot/ops/trend"
 )
 
-// Tools are what ping, the report about Redis and the charts of the status work with. The other commands take small interfaces.
+// Tools are what ping, diagnose, the report about Redis and the charts work with.
+// The other commands take the functions that they need.
 type Tools struct {
 	Targets       []ops.Target // the configured databases
 	Version       string       // of dbbot
-	Reader        DatabasePinger
-	RedisPinger   Pinger          // nil if no Redis is configured for dbbot itself
-	RedisReader   RedisReader     // reads dbbot's or the application's Redis; nil if there is none
-	Trends        TrendReader     // nil if nothing stores samples
-	Chat          ChatStateReader // nil at a terminal
-	StateDatabase Pinger          // nil if dbbot has no state database
+	PingDatabase  func(ctx context.Context, database string) (postgres.PingResult, error)
+	StatusPages   StatusPageReader // of the providers; nil if no status page is configured
+	RedisPinger   Pinger           // nil if no Redis is configured for dbbot itself
+	RedisReader   RedisReader      // reads dbbot's or the application's Redis; nil if there is none
+	Trends        TrendReader      // nil if nothing stores samples
+	Chat          ChatStateReader  // nil at a terminal
+	StateDatabase Pinger           // nil if dbbot has no state database
 }
 
-type DatabasePinger interface {
-	Ping(ctx context.Context, database string) (postgres.PingResult, error)
-}
+// ReadFunc reads something about one database. It always returns a report, at the latest when ctx ends.
+type ReadFunc[Report any] func(ctx context.Context, database string) Report
 
 // TrendReader reads the stored samples of a database. period is how far back they go. An error says why there are none.
 type TrendReader interface {
@@ -64,10 +65,8 @@ type StatusPageReader interface {
 	ReadStatusesWithShortTimeout(ctx context.Context) []statuspage.ProviderStatus
 }
 
-func newReporter[Reader, Result any](
-	reader Reader, read func(Reader, context.Context, string) Result, describe func(command.Asker, Result) command.Report,
-) command.Reporter {
+func newReporter[Result any](read ReadFunc[Result], describe func(command.Asker, Result) command.Report) command.Reporter {
 	return func(ctx context.Context, asker command.Asker, target ops.Target) command.Report {
-		return describe(asker, read(reader, ctx, target.Database))
+		return describe(asker, read(ctx, target.Database))
 	}
 }

@@ -21,15 +21,7 @@ const (
 
 func TrendsCommand(trends TrendReader) command.Command {
 	return command.QuestionCommand(command.Question[time.Duration]{
-		CommandInfo: command.CommandInfo{
-			Aliases: []string{"trends", "graph", "graphs", "charts"},
-			Path:    "trend", Chapter: "How it is", Risk: ops.RiskRead, HasTimeout: true,
-			Args: []command.Arg{
-				{Name: "database", Kind: command.DatabaseArg, Hint: "not needed if there is only one"},
-				{Name: "hours", Kind: command.HoursArg, Optional: true, Hint: "how far back, for example 24, 7d or 2w. Default: 24 hours, at most 400d"},
-			},
-			Summary: "charts of connections, throughput, size and more over time", Example: "trend orders 7d",
-		},
+		CommandInfo: command.TrendInfo,
 		Parse: func(v command.Values) (time.Duration, []ops.Target, error) {
 			n, isGiven := v.Number("hours")
 			if !isGiven {

@@ -11,16 +11,8 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
-type VacuumReader interface {
-	VacuumState(ctx context.Context, database string) postgres.VacuumReport
-}
-
-func VacuumCommand(reader VacuumReader) command.Command {
-	return command.ReportQuestion("Vacuum", command.CommandInfo{
-		Path: "vacuum", Chapter: "Size and upkeep",
-		Summary: "dead rows, empty space, transaction ids, and the work of autovacuum",
-		Aliases: []string{"autovacuum", "dead rows", "wraparound"},
-	}, newReporter(reader, VacuumReader.VacuumState, reportVacuum))
+func VacuumCommand(read ReadFunc[postgres.VacuumReport]) command.Command {
+	return command.ReportQuestion("Vacuum", command.VacuumInfo, newReporter(read, reportVacuum))
 }
 
 func reportVacuum(asker command.Asker, v postgres.VacuumReport) command.Report {
@@ -165,11 +157,7 @@ func agoText(age ops.Duration) answer.Text {
 }
 
 func BloatCommand(reader postgres.JSONQuerier) command.Command {
-	return command.ReportQuestion("Bloat", command.CommandInfo{
-		Path: "bloat", Chapter: "Size and upkeep",
-		Summary: "tables with much empty space, by estimate, and how to free it",
-		Aliases: []string{"table bloat", "wasted space"},
-	},
+	return command.ReportQuestion("Bloat", command.BloatInfo,
 		func(ctx context.Context, _ command.Asker, target ops.Target) command.Report {
 			header, bloat := postgres.QueryFile[postgres.Bloat](ctx, reader, target.Database, "bloat")
 			return reportBloat(header, bloat)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	. "github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
 )
@@ -40,7 +41,7 @@ func TestVacuumShowsDeadRowsAndOffersToEndBlocker(t *testing.T) {
 	tidy.Bloat.Value.UnreadableTables = []string{"public.orders"}
 
 	tools := StatusTools(t)
-	tools.Reader = FakeReader(fakeReports{vacuum: map[string]postgres.VacuumReport{"orders": piled, "reporting": tidy, "archive": {ReportHeader: HeaderOf(DownStatus(Archive))}}})
+	tools.Use(databases.VacuumCommand(fakeReports{vacuum: map[string]postgres.VacuumReport{"orders": piled, "reporting": tidy, "archive": {ReportHeader: HeaderOf(DownStatus(Archive))}}}.VacuumState))
 	ExpectGolden(t, "vacuum.golden", Ask(t, tools, Lee, "vacuum").FormatText()+"\n")
 	ExpectGolden(t, "vacuum_orders.golden", Ask(t, tools, Lee, "vacuum orders").FormatText()+"\n")
 	ends := func(b string) bool { return strings.HasPrefix(b, "Terminate 4242: terminate 4242 orders started=") }

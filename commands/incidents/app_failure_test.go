@@ -43,7 +43,7 @@ func TestTimelineBlamesReleaseOrMigrationForNewErrors(t *testing.T) {
 		}
 		s.Tools.Apps[0].Issues = &FakeIssues{Issues: c.issues, Usual: 1}
 		p := incidents.TimelineData{WantedTimeline: incidents.WantedTimeline{App: s.Tools.Apps[0], Target: Orders}, Now: Noon.Add(10 * time.Hour), Since: Noon.Add(-time.Hour), UsualIssueCount: 1, NewIssues: c.issues}
-		p.Releases, _ = s.Tools.Subjects().Releases.FetchDeploymentsMigrationsAndErrors(t.Context(), p.App)
+		p.Releases, _ = s.Tools.Wire().Releases.FetchDeploymentsMigrationsAndErrors(t.Context(), p.App)
 		view := p.View(Ana)
 		text, pressed := view.FormatText(), ""
 		for _, b := range ListButtons(view) {

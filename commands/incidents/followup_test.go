@@ -65,7 +65,7 @@ func TestFollowUpReportsErrorsAndAlarmsSinceChange(t *testing.T) {
 			s, _ := NewAppFixture(t)
 			s.Tools.Apps[0].Issues, s.Tools.Trends = &tt.issues, &FakeTrends{History: tt.history}
 			r := approval.Request{ID: 12, Command: "migrate up", EncodedCall: "migrate up orders", State: approval.Succeeded, Target: Orders, Requester: Ana.Person.ID, StartedAt: Noon, EndedAt: Noon}
-			f, ok := s.Tools.Subjects().Incidents.FindProblemsSinceChange(t.Context(), r, alarm.State{ReadAt: Noon.Add(tt.after), Open: []alarm.Incident{{Alarms: tt.alarms}}})
+			f, ok := s.Tools.Wire().Incidents.FindProblemsSinceChange(t.Context(), r, alarm.State{ReadAt: Noon.Add(tt.after), Open: []alarm.Incident{{Alarms: tt.alarms}}})
 			line := answer.View{Parts: []answer.Part{{Section: &f.CardSection}}}.FormatText()
 			if !incidents.NeedsFollowUp(r) || !ok || !strings.Contains(line, tt.want) {
 				t.Errorf("card = %s\nwant %s", line, tt.want)
@@ -83,7 +83,7 @@ func TestFollowUpIgnoresOtherAppsAndQuestions(t *testing.T) {
 	s, _ := NewAppFixture(t)
 	r := approval.Request{Command: "deploy rollback", State: approval.Succeeded, Target: Orders, EndedAt: Noon, Plan: []byte(`{"app":"admin"}`)}
 	s.Tools.Apps[0].Issues = &FakeIssues{}
-	if f, ok := s.Tools.Subjects().Incidents.FindProblemsSinceChange(t.Context(), r, alarm.State{ReadAt: Noon}); ok {
+	if f, ok := s.Tools.Wire().Incidents.FindProblemsSinceChange(t.Context(), r, alarm.State{ReadAt: Noon}); ok {
 		t.Errorf("follow-up = %+v, want none for another application", f)
 	}
 	r.Command = "migrate status"

@@ -12,14 +12,7 @@ import (
 )
 
 func HealthCommand(t Tools) command.Command {
-	return command.DatabasesQuestion(command.CommandInfo{
-		Aliases: []string{"endpoints"}, Path: "health", Chapter: "Applications",
-		Args: []command.Arg{{
-			Name: "database", Kind: command.DatabasesArg, Optional: true,
-			Hint: "checks the application that uses this database. Default: all applications",
-		}},
-		Summary: "the answers of the applications' health endpoints, and when their certificates expire", Example: "health",
-	}, func(ctx context.Context, _ command.Asker, targets []ops.Target) (answer.View, error) {
+	return command.DatabasesQuestion(command.HealthInfo, func(ctx context.Context, _ command.Asker, targets []ops.Target) (answer.View, error) {
 		var reports []command.Report
 		var unmonitored []string
 		results := ops.MapParallel(targets, func(target ops.Target) []endpoint.CheckResult {

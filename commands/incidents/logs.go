@@ -34,19 +34,11 @@ type wantedLogs struct {
 
 // LogsCommand groups the lines of a log, because nobody reads a thousand lines on a phone.
 func LogsCommand(t Tools) command.Command {
-	database := command.Arg{Name: "database", Kind: command.DatabaseArg, Optional: true, Hint: "for what PostgreSQL wrote about it"}
-	app := command.Arg{Name: "app", Kind: command.AppArg, Optional: true, Hint: "for what the application wrote, and why its newest build failed"}
-	onlyErrors := command.Arg{Name: "errors", Kind: command.FlagArg, Hint: "skips builds, warnings and notices"}
-	minutes := command.Arg{Name: "minutes", Kind: command.MinutesArg, Optional: true, Hint: "how far back: 30, 30m, 2h or 1d. Default: one hour"}
 	return command.QuestionCommand(command.Question[wantedLogs]{
-		CommandInfo: command.CommandInfo{
-			Aliases: []string{"log", "build log", "server log", "errors", "exceptions", "stack trace"}, HasTimeout: true,
-			Path: "logs", Chapter: "Applications", Risk: ops.RiskRead, Args: []command.Arg{database, app, onlyErrors, minutes},
-			Summary: "errors in the log of an application or PostgreSQL, and why a build failed", Example: "logs orders errors 30m",
-		},
+		CommandInfo: command.LogsInfo,
 		Parse: func(v command.Values) (wantedLogs, []ops.Target, error) {
-			w := wantedLogs{onlyErrors: v.Word(onlyErrors.Name) != "", lookBack: defaultLogMinutes * time.Minute}
-			if n, isSet := v.Number(minutes.Name); isSet {
+			w := wantedLogs{onlyErrors: v.Word("errors") != "", lookBack: defaultLogMinutes * time.Minute}
+			if n, isSet := v.Number("minutes"); isSet {
 				w.lookBack = time.Duration(min(n, maxLogMinutes)) * time.Minute
 			}
 			switch {
@@ -56,8 +48,8 @@ func LogsCommand(t Tools) command.Command {
 				if i >= 0 {
 					w.app, w.includesServerLog = t.Apps[i], true
 				}
-			case v.Word(app.Name) != "":
-				w.app, _ = command.FindApp(t.Apps, v.Word(app.Name))
+			case v.Word("app") != "":
+				w.app, _ = command.FindApp(t.Apps, v.Word("app"))
 				w.target = w.app.Target
 			case len(t.Targets) == 1:
 				w.target = t.Targets[0]
@@ -318,7 +310,7 @@ func (t Tools) addLogAlternatives(view *answer.View, target ops.Target, server p
 	for _, path := range []string{"activity", "slow", "locks", "trend"} {
 		view.AddSection(answer.Section{
 			ID: "related_command", Title: "/db " + command.FormatCall(command.DatabaseCall(path, target.Database)),
-			Summary: answer.PlainText(command.Declarations()[path].Summary),
+			Summary: answer.PlainText(command.FindInfo(path).Summary),
 		})
 		view.Buttons = append(view.Buttons, command.DatabaseCallButton(path, target))
 	}

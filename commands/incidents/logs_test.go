@@ -43,10 +43,10 @@ func TestDatabaseLogGroupsLinesAndHidesValues(t *testing.T) {
 	line := func(minutes int, severity, message string) postgres.ServerLogLine {
 		return postgres.ServerLogLine{At: Noon.Add(-time.Duration(minutes) * time.Minute), Severity: severity, Message: message}
 	}
-	s.Tools.Reader = FakeReader(FakeServerLog{Lines: []postgres.ServerLogLine{
+	s.Tools.Reader = FakeServerLog{Lines: []postgres.ServerLogLine{
 		line(1, "ERROR", "column \"note\" does not exist"), line(2, "ERROR", "column \"note\" does not exist"), line(3, "LOG", "duration: 1200 ms"),
 		line(4, "ERROR", "invalid input syntax for type integer: \"hunter2\""), line(70, "FATAL", "too long ago"),
-	}})
+	}}
 	text := Ask(t, s.Tools, Ana, "logs orders").FormatText()
 	for _, want := range []string{"Log of orders, production: the last 1 h: critical", "4 lines, of 3 kinds.", "ERROR: column \"note\" does not exist: critical, 2 times", "LOG: duration: 1200 ms"} {
 		if !strings.Contains(text, want) {
@@ -60,7 +60,7 @@ func TestDatabaseLogGroupsLinesAndHidesValues(t *testing.T) {
 		t.Errorf("errors only: got %s\nwant the old FATAL line and no LOG line", text)
 	}
 	for host, want := range map[postgres.Provider]string{"": "GRANT EXECUTE ON FUNCTION dbbot_log.recent() TO \"reader\"", "Neon": "Neon does not provide PostgreSQL's log. dbbot can show this instead:"} {
-		s.Tools.Reader = FakeReader(FakeServerLog{Host: host, Fault: &ops.Error{Message: "not there"}})
+		s.Tools.Reader = FakeServerLog{Host: host, Fault: &ops.Error{Message: "not there"}}
 		if text := Ask(t, s.Tools, Ana, "logs orders").FormatText(); !strings.Contains(text, want) || !strings.Contains(text, "/db slow orders") {
 			t.Errorf("at %q: got %s\nwant %q", host, text, want)
 		}
@@ -82,7 +82,7 @@ func (f fakeProviderLog) FetchLog(context.Context, time.Time) ([]logsource.Line,
 func TestDatabaseLogFallsBackToProviderLog(t *testing.T) {
 	t.Parallel()
 	s, _ := NewAppFixture(t)
-	s.Tools.Reader = FakeReader(FakeServerLog{Host: "Supabase", Fault: &ops.Error{Message: "not there"}})
+	s.Tools.Reader = FakeServerLog{Host: "Supabase", Fault: &ops.Error{Message: "not there"}}
 	keeps := func(k fakeProviderLog) string {
 		s.Tools.Configure("orders", func(d *command.Database) { d.Provider = k })
 		return Ask(t, s.Tools, Ana, "logs orders").FormatText()
@@ -97,7 +97,7 @@ func TestDatabaseLogFallsBackToProviderLog(t *testing.T) {
 	if text := keeps(fakeProviderLog{fault: &ops.Error{Message: "Supabase does not allow this token to read PostgreSQL's log.", Hint: "It needs analytics_logs_read."}}); !strings.Contains(text, "It needs analytics_logs_read. dbbot can show this instead:") {
 		t.Errorf("provider refuses: got %s\nwant its hint", text)
 	}
-	s.Tools.Reader = FakeReader(FakeServerLog{Down: &ops.Error{Message: "Nobody listens there."}})
+	s.Tools.Reader = FakeServerLog{Down: &ops.Error{Message: "Nobody listens there."}}
 	if text := keeps(fakeProviderLog{lines: []logsource.Line{{Severity: "PANIC", Message: "could not write to file: No space left on device"}}}); !strings.Contains(text, "does not answer. Nobody listens there.") || !strings.Contains(text, "No space left") {
 		t.Errorf("database is down: got %s\nwant its error and the provider's log", text)
 	}

@@ -112,7 +112,7 @@ func (t Tools) explainStatements(ctx context.Context, database string, statement
 	var explained []postgres.ExplainReport
 	for len(explained) < min(len(statements), maxExplainedStatements) {
 		i := len(explained)
-		e := t.Statements.Explain(ctx, database, strconv.FormatInt(statements[i].ID, 10))
+		e := t.Explain(ctx, database, strconv.FormatInt(statements[i].ID, 10))
 		if len(e.Matches) != 1 || e.Matches[0].Query == "" || e.Matches[0].IsDbbots {
 			statements = slices.Delete(statements, i, i+1)
 			continue

@@ -75,12 +75,12 @@ func TestStatementSlowerAfterChangeIsReportedWithIndexFix(t *testing.T) {
 		before, _ := statementReading(t, Noon.Add(-5*time.Minute), 1000, 4000, 12_000, tt.indexes...)
 		after, _ := statementReading(t, Noon.Add(time.Minute), 1100, 4400, 13_200)
 		_, latest := statementReading(t, Noon.Add(30*time.Minute), 1200, 4400+31_000, 2e6)
-		tools := Tools{Targets: ShopTargets, Policy: policy.Policy{Entries: []policy.Entry{{Environments: []string{"*"}, Run: tt.run}}}, Reader: FakeReader(struct {
+		tools := Tools{Targets: ShopTargets, Policy: policy.Policy{Entries: []policy.Entry{{Environments: []string{"*"}, Run: tt.run}}}, Reader: struct {
 			FakeJSONQuerier
 			*FakeExplainer
-		}{FakeJSONQuerier{"orders": latest}, &FakeExplainer{Report: e}})}
+		}{FakeJSONQuerier{"orders": latest}, &FakeExplainer{Report: e}}}
 		tt.request.Target, tt.request.StartedAt, tt.request.EndedAt = Orders, Noon.Add(-time.Second), Noon
-		view, found := tools.Subjects().Incidents.FindSlowerStatements(t.Context(), incidents.RequestedChange(tt.request), []trend.StatementReading{before, after}, Noon.Add(30*time.Minute))
+		view, found := tools.Wire().Incidents.FindSlowerStatements(t.Context(), incidents.RequestedChange(tt.request), []trend.StatementReading{before, after}, Noon.Add(30*time.Minute))
 		text := strings.ReplaceAll(strings.TrimSpace(view.FormatText()), "\n\n", "\n")
 		if found != (tt.want != "") || strings.Join(strings.Fields(text), " ") != strings.Join(strings.Fields(tt.want), " ") {
 			t.Errorf("%s:\n got %s\nwant %s", name, text, tt.want)

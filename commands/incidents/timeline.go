@@ -19,18 +19,11 @@ const (
 
 // TimelineCommand shows what changed next to what broke, so that people see the cause.
 func TimelineCommand(t Tools) command.Command {
-	database := command.Arg{Name: "database", Kind: command.DatabaseArg, Optional: true, Hint: "one that no application uses"}
-	hours := command.Arg{Name: "hours", Kind: command.HoursArg, Optional: true, Hint: "how far back: 24, 24h, 7d or 2w. Default: one day"}
 	return command.QuestionCommand(command.Question[WantedTimeline]{
-		CommandInfo: command.CommandInfo{
-			Aliases: []string{"what changed", "what broke", "what happened", "relation does not exist", "column does not exist"},
-			Path:    "timeline", Chapter: "Applications", Risk: ops.RiskRead, Args: []command.Arg{command.OptionalAppArg, database, hours}, HasTimeout: true,
-			Summary: "changes and problems: deployments, migrations, restores, variables, errors, alarms, provider incidents",
-			Example: "timeline orders 24h",
-		},
+		CommandInfo: command.TimelineInfo,
 		Parse: func(v command.Values) (WantedTimeline, []ops.Target, error) {
 			wanted := WantedTimeline{Hours: answer.HoursPerDay}
-			if n, given := v.Number(hours.Name); given {
+			if n, given := v.Number("hours"); given {
 				wanted.Hours = min(n, maxTimelineHours)
 			}
 			word := v.Word(command.OptionalAppArg.Name)

@@ -25,7 +25,7 @@ func TestTimelineOfChangesAndErrorsMatchesGoldenFile(t *testing.T) {
 	p := incidents.TimelineData{WantedTimeline: incidents.WantedTimeline{App: s.Tools.Apps[0], Target: Orders, Hours: 10}, Now: hours(9), Since: hours(-1), UsualIssueCount: 1, Variables: f.Variables}
 	p.App.Issues = &FakeIssues{}
 	var err error
-	if p.Releases, err = s.Tools.Subjects().Releases.FetchDeploymentsMigrationsAndErrors(t.Context(), p.App); err != nil {
+	if p.Releases, err = s.Tools.Wire().Releases.FetchDeploymentsMigrationsAndErrors(t.Context(), p.App); err != nil {
 		t.Fatal(err)
 	}
 	p.NewIssues = []sentry.Issue{
@@ -55,7 +55,7 @@ func TestTimelineOfChangesAndErrorsMatchesGoldenFile(t *testing.T) {
 func TestTimelineReportsUnreadableSources(t *testing.T) {
 	t.Parallel()
 	s, f := NewAppFixture(t)
-	s.Tools.Reader = FakeReader(FakeServerLog{Fault: &ops.Error{Message: "not there"}})
+	s.Tools.Reader = FakeServerLog{Fault: &ops.Error{Message: "not there"}}
 	away := &ops.Error{Message: "Vercel could not be reached."}
 	f.ReadErr, s.Tools.Apps[0].Issues = away, &FakeIssues{Err: &ops.Error{Message: "Sentry could not be reached."}}
 	text := Ask(t, s.Tools, Ana, "timeline web 7d").FormatText()

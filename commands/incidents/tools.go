@@ -20,7 +20,7 @@ type Tools struct {
 	Databases   map[string]command.Database // by name
 	Apps        []command.App
 	Reader      postgres.JSONQuerier
-	Statements  databases.StatementExplainer
+	Explain     databases.ExplainFunc
 	Endpoints   EndpointReader
 	Alarms      AlarmReader                // nil if changes are not configured
 	StatusPages databases.StatusPageReader // of the providers; nil if no status page is configured

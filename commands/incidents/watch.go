@@ -16,12 +16,7 @@ import (
 )
 
 func AlarmStatusCommand(t Tools) command.Command {
-	return command.DatabasesQuestion(command.CommandInfo{
-		Aliases: []string{"alarm", "alarms", "alert", "alerts", "incident", "incidents"},
-		Path:    "watch", Chapter: "How it is", HasTimeout: true,
-		Args:    []command.Arg{{Name: "database", Kind: command.DatabasesArg, Optional: true, Hint: "for every rule with its threshold"}},
-		Summary: "active alarms, who acknowledged them, and what dbbot checks by itself", Example: "watch",
-	}, func(ctx context.Context, asker command.Asker, targets []ops.Target) (answer.View, error) {
+	return command.DatabasesQuestion(command.WatchInfo, func(ctx context.Context, asker command.Asker, targets []ops.Target) (answer.View, error) {
 		if t.Alarms == nil {
 			return answer.View{}, &ops.Error{
 				Message: "dbbot has no alarms here, because it has no state database.",

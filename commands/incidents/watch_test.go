@@ -118,7 +118,7 @@ func TestFailingHealthEndpointBecomesAlarmProblem(t *testing.T) {
 	}{{http.StatusOK, true, false}, {http.StatusServiceUnavailable, true, true}, {http.StatusUnauthorized, false, false}} {
 		status = test.status
 		answers := FakeEndpoints{"orders": endpoint.NewChecker().CheckAll(t.Context(), []string{server.URL})}
-		s, seen := WithEndpoints(Tools{}, answers).Subjects().Incidents.ObserveAppEndpoints(t.Context(), Orders)
+		s, seen := WithEndpoints(Tools{}, answers).Wire().Incidents.ObserveAppEndpoints(t.Context(), Orders)
 		if seen != test.seen || (s.Problem != "") != test.wrong || test.wrong && !strings.HasPrefix(s.Problem, "customers cannot use the application: its health endpoint answers 503 in") {
 			t.Errorf("status %d: got %+v, %v, want observed %v, problem %v", test.status, s, seen, test.seen, test.wrong)
 		}

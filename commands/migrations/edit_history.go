@@ -17,10 +17,7 @@ import (
 
 // ForceCommand sets the version in the history of golang-migrate, and marks it as clean.
 func ForceCommand(t Tools) command.Command {
-	return historyEditChange{tools: t, newEdit: newForceEdit}.newCommand(command.CommandInfo{
-		Path: "migrate force", Chapter: "Migrations", Risk: ops.RiskDestroy, Args: []command.Arg{command.VersionArg, command.RequiredDatabaseArg},
-		Summary: "set the recorded version without running SQL (golang-migrate)", Example: "migrate force 4 orders -- 5 was undone by hand",
-	}, parseVersion)
+	return historyEditChange{tools: t, newEdit: newForceEdit}.newCommand(command.MigrateForceInfo, parseVersion)
 }
 
 func newForceEdit(s DatabaseMigrations, w wantedHistoryEdit) (e historyEdit, err error) {
@@ -44,10 +41,7 @@ func newForceEdit(s DatabaseMigrations, w wantedHistoryEdit) (e historyEdit, err
 
 // BaselineCommand marks migrations as applied in a database that already has their tables.
 func BaselineCommand(t Tools) command.Command {
-	return historyEditChange{tools: t, isBaseline: true, newEdit: newBaselineEdit}.newCommand(command.CommandInfo{
-		Path: "migrate baseline", Chapter: "Migrations", Risk: ops.RiskDestroy, Args: []command.Arg{command.VersionArg, command.RequiredDatabaseArg},
-		Summary: "mark migrations as applied on an existing database", Example: "migrate baseline 3 orders",
-	}, parseVersion)
+	return historyEditChange{tools: t, isBaseline: true, newEdit: newBaselineEdit}.newCommand(command.MigrateBaselineInfo, parseVersion)
 }
 
 func newBaselineEdit(s DatabaseMigrations, w wantedHistoryEdit) (e historyEdit, err error) {
@@ -74,26 +68,12 @@ func AcceptDifferencesCommand(t Tools) command.Command {
 			Parts: []answer.Part{migrationNamesPart("Migrations", e.migrations)},
 		}
 		return e, err
-	}}.newCommand(command.CommandInfo{
-		Path: "migrate accept", Chapter: "Migrations", Risk: ops.RiskOperate, Args: []command.Arg{command.RequiredDatabaseArg},
-		Summary: "accept differences between the files and the migration history", Example: "migrate accept orders -- the first ten were squashed",
-	}, parseVersion)
+	}}.newCommand(command.MigrateAcceptInfo, parseVersion)
 }
 
 // ResolveCommand marks one migration as applied or rolled back.
 func ResolveCommand(t Tools) command.Command {
-	return historyEditChange{tools: t, newEdit: newResolveEdit}.newCommand(command.CommandInfo{
-		Path: "migrate resolve", Chapter: "Migrations", Risk: ops.RiskDestroy,
-		Args: []command.Arg{
-			{Name: "name", Kind: command.WordArg, Hint: "of the migration"},
-			{
-				Name: command.AppliedWord + "|" + command.RolledBackWord, Kind: command.WordArg,
-				Hint: "applied, so that migrate up skips it, or rolled-back, so that it is pending again",
-			},
-			command.RequiredDatabaseArg,
-		},
-		Summary: "mark one migration as applied or rolled back, without running it", Example: "migrate resolve 20260110120000_gift_notes rolled-back orders",
-	}, parseMigrationResolution)
+	return historyEditChange{tools: t, newEdit: newResolveEdit}.newCommand(command.MigrateResolveInfo, parseMigrationResolution)
 }
 
 // parseMigrationResolution accepts the name of the migration and its new state in any order.

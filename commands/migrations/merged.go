@@ -140,8 +140,5 @@ func DeferUntilReleaseCommand(t Tools) command.Command {
 		e, err := s.newAcceptEdit(s.planDefer())
 		e.view = answer.View{Title: "After the release: " + answer.JoinNames(migrate.Names(e.migrations)), Lead: answer.PlainText(effect)}
 		return e, err
-	}}.newCommand(command.CommandInfo{
-		Path: "migrate defer", Chapter: "Migrations", Risk: ops.RiskOperate, Args: []command.Arg{command.RequiredDatabaseArg},
-		Summary: "run migrations that only drop or rename after the next release", Example: "migrate defer orders",
-	}, parseVersion)
+	}}.newCommand(command.MigrateDeferInfo, parseVersion)
 }

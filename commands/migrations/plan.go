@@ -19,16 +19,7 @@ import (
 func PlanCommand(t Tools) command.Command {
 	var sharedPlans singleflight.Group // planning a large file takes much memory, so concurrent askers share one plan
 	return command.QuestionCommand(command.Question[wantedSteps]{
-		CommandInfo: command.CommandInfo{
-			Path: "migrate plan", Chapter: "Migrations", Risk: ops.RiskRead,
-			Args: []command.Arg{
-				{Name: "n", Kind: command.NumberArg, Optional: true, Hint: "number of migrations. Default: all pending migrations"},
-				command.UpToVersionArg,
-				command.UnmergedChangeArg,
-				command.RequiredDatabaseArg,
-			},
-			Summary: "what migrate up would do: the SQL, its locks, lost data", Example: "migrate plan orders",
-		},
+		CommandInfo: command.MigratePlanInfo,
 		Parse: func(v command.Values) (wantedSteps, []ops.Target, error) {
 			wanted, target, err := parseUp(v)
 			wanted.revision = v.Word(command.UnmergedChangeArg.Name)

@@ -51,7 +51,7 @@ func TestRehearsalOnRowsResultsMatchGoldenFile(t *testing.T) {
 		change(&trace)
 		s := NewMigrationFixture(t, migrate.GolangMigrate, MigrationFiles)
 		s.Tools.Rehearsals = FakeRehearser{OnRows: trace, IsDisabled: true}
-		tools, r := s.Tools.Subjects().Migrations, migrateUpRequest(t, s)
+		tools, r := s.Tools.Wire().Migrations, migrateUpRequest(t, s)
 		if !tools.CanRehearseOnRows(r) {
 			t.Error("CanRehearseOnRows = false, want true")
 		}

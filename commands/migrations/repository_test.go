@@ -111,7 +111,7 @@ func TestPendingMigrationsAreUnknownWhileRepositoryIsUnreachable(t *testing.T) {
 			t.Errorf("%s:\n%s\nwant %s", line, got, want)
 		}
 	}
-	if got := s.Tools.Subjects().Overview.MigrationFindings(t.Context(), Orders); got[0].Severity != ops.Unknown {
+	if got := s.Tools.Wire().Overview.MigrationFindings(t.Context(), Orders); got[0].Severity != ops.Unknown {
 		t.Errorf("findings = %+v, want severity unknown", got)
 	}
 	history := HealthyStatus(Orders)

@@ -12,25 +12,12 @@ import (
 	"github.com/dbbot/dbbot/ops/tablerows"
 )
 
-// restoreChangedFlag also gives changed rows their old values.
-const restoreChangedFlag = "changed"
-
 // RestoreRowsCommand copies the rows that a copy has and the live database lacks.
 func RestoreRowsCommand(t Tools) command.Command {
-	return rowChangeCommand(t, command.CommandInfo{
-		Path: "restore rows", Chapter: "Restoring",
-		Args: []command.Arg{
-			{Name: "copy", Kind: command.WordArg, Hint: "the database created by /db rewind look"},
-			{Name: "database", Kind: command.DatabaseArg, Hint: "the live one"},
-			{Name: restoreChangedFlag, Kind: command.FlagArg, Optional: true, Hint: "also give changed rows their old values"},
-			{Name: command.TableArg, Kind: command.WordArg, Optional: true, Hint: "only this table"},
-		},
-		Summary: "restore missing rows from a copy",
-		Example: "restore rows orders_20261220_0300 orders",
-	}, func(v command.Values) (rowChangePlan, ops.Target, error) {
+	return rowChangeCommand(t, command.RestoreRowsInfo, func(v command.Values) (rowChangePlan, ops.Target, error) {
 		target := v.Databases()[0]
 		return rowChangePlan{
-			Alias: target.Database, CopyName: v.Word("copy"), Table: v.Word(command.TableArg), IncludeChanged: v.Word(restoreChangedFlag) != "",
+			Alias: target.Database, CopyName: v.Word("copy"), Table: v.Word(command.TableArg), IncludeChanged: v.Word(command.RestoreChangedFlag) != "",
 		}, target, nil
 	}, t.planRestoreMissingRows)
 }
@@ -64,7 +51,9 @@ func (t Tools) planRestoreMissingRows(ctx context.Context, plan rowChangePlan) (
 	}
 	copyName, live := answer.ShortName(plan.CopyName), answer.ShortName(plan.Alias)
 	if plan.RowCount == 0 && changedRows > 0 {
-		call := ops.CommandCall{Path: "restore rows", Args: ops.Args{"copy": plan.CopyName, "database": plan.Alias, restoreChangedFlag: restoreChangedFlag}}
+		call := ops.CommandCall{Path: "restore rows", Args: ops.Args{
+			"copy": plan.CopyName, "database": plan.Alias, command.RestoreChangedFlag: command.RestoreChangedFlag,
+		}}
 		if plan.Table != "" {
 			call.Args[command.TableArg] = plan.Table
 		}

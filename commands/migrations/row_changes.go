@@ -45,7 +45,6 @@ func rowChangeCommand[A any](
 	t Tools, about command.CommandInfo,
 	parse func(command.Values) (A, ops.Target, error), plan func(context.Context, A) (command.PlannedChange[rowChangePlan], error),
 ) command.Command {
-	about.Risk = ops.RiskChange
 	return command.ChangeCommand(command.Change[A, rowChangePlan]{
 		CommandInfo: about, Parse: parse, Plan: plan, Run: t.runStatementOrRestoreRows, InspectOrphaned: t.endAndInspectOrphanedRowChange,
 		DescribeDifference: describeRowDifference, ApprovalCovers: rowApprovalCovers,
@@ -191,22 +190,12 @@ func (t Tools) endAndInspectOrphanedRowChange(ctx context.Context, request appro
 	return command.ChangeUnclear, answer.View{Title: "It is not known whether this ran", Lead: answer.PlainText(run.String())}, nil
 }
 
-const includeChangedFlag = "all"
-
 // UndoRowChangeCommand restores the rows that a request has changed or deleted.
 func UndoRowChangeCommand(t Tools) command.Command {
-	return rowChangeCommand(t, command.CommandInfo{
-		Path: "undo", Chapter: "One statement",
-		Args: []command.Arg{
-			{Name: "request", Kind: command.NumberArg, Hint: "its rows are restored"},
-			{Name: "database", Kind: command.DatabaseArg, Hint: "where it ran"},
-			{Name: includeChangedFlag, Kind: command.FlagArg, Hint: "also rows that somebody has changed since"},
-		},
-		Summary: "restore the rows that a request changed or deleted", Example: "undo 12 orders",
-	}, func(v command.Values) (rowChangePlan, ops.Target, error) {
+	return rowChangeCommand(t, command.UndoInfo, func(v command.Values) (rowChangePlan, ops.Target, error) {
 		request, _ := v.Number("request")
 		target, undoTable := v.Databases()[0], tablerows.UndoTable{Request: int64(request)}
-		return rowChangePlan{Alias: target.Database, UndoTable: undoTable, IncludeChanged: v.Word(includeChangedFlag) != ""}, target, nil
+		return rowChangePlan{Alias: target.Database, UndoTable: undoTable, IncludeChanged: v.Word(command.IncludeChangedFlag) != ""}, target, nil
 	}, t.planUndo)
 }
 
@@ -252,7 +241,7 @@ func (t Tools) planUndo(ctx context.Context, plan rowChangePlan) (planned comman
 		err := &ops.Error{Message: "The rows are already as before " + request.ID.String() + ".", Hint: "There is nothing to restore."}
 		if preview.ChangedSince > 0 {
 			call := undoButton(request).Call
-			call.Args[includeChangedFlag] = includeChangedFlag
+			call.Args[command.IncludeChangedFlag] = command.IncludeChangedFlag
 			err = &ops.Error{
 				Message:     "All of these rows have changed since then.",
 				Hint:        "/db " + command.FormatCall(call) + " restores them anyway.",

@@ -16,32 +16,12 @@ import (
 
 // UpCommand applies the pending migrations in the order of the migration tool.
 func UpCommand(t Tools) command.Command {
-	return migrationChange{tools: t, chooseSteps: planUpSteps}.newCommand(command.CommandInfo{
-		Aliases: []string{"migrate deploy", "run migrations", "run pending migrations", "apply pending migrations", "apply migrations"},
-		Path:    "migrate up", Chapter: "Migrations", Risk: ops.RiskChange,
-		Args: []command.Arg{
-			{Name: "n", Kind: command.NumberArg, Optional: true, Hint: "number of migrations. Default: all pending migrations"},
-			command.UpToVersionArg,
-			command.RequiredDatabaseArg,
-		},
-		Summary: "apply the pending migrations, the next n, or all up to a version", Example: "migrate up orders -- the gift notes",
-	}, parseUp)
+	return migrationChange{tools: t, chooseSteps: planUpSteps}.newCommand(command.MigrateUpInfo, parseUp)
 }
-
-// downToVersionArg is the version or migration that stays applied.
-var downToVersionArg = command.Arg{Name: "version", Kind: command.ToArg, Optional: true, Hint: "down to this version or migration, which stays applied"}
 
 // DownCommand undoes the last migrations. dbbot refuses if one of them has no down migration.
 func DownCommand(t Tools) command.Command {
-	return migrationChange{tools: t, chooseSteps: planDownSteps}.newCommand(command.CommandInfo{
-		Aliases: []string{"rollback", "roll back", "undo migration", "revert", "revert migration", "roll back migration"},
-		Path:    "migrate down", Chapter: "Migrations", Risk: ops.RiskDestroy,
-		Args: []command.Arg{
-			{Name: "n", Kind: command.NumberArg, Optional: true, Hint: "number of migrations. Default: 1"}, downToVersionArg, command.RequiredDatabaseArg,
-		},
-		Summary: "undo the last migration, the last n, or all after a version",
-		Example: "migrate down 1 orders -- back to before the gift notes",
-	}, func(v command.Values) (wantedSteps, ops.Target, error) {
+	return migrationChange{tools: t, chooseSteps: planDownSteps}.newCommand(command.MigrateDownInfo, func(v command.Values) (wantedSteps, ops.Target, error) {
 		return parseMigrationCountOrVersion(v, "down", 1, "3")
 	})
 }
@@ -65,10 +45,7 @@ func GotoCommand(t Tools) command.Command {
 	gotoSteps := func(status migrate.Status, wanted wantedSteps) ([]migrate.Step, error) {
 		return status.PlanGoto(wanted.toVersion)
 	}
-	return migrationChange{tools: t, chooseSteps: gotoSteps}.newCommand(command.CommandInfo{
-		Path: "migrate goto", Chapter: "Migrations", Risk: ops.RiskDestroy, Args: []command.Arg{command.VersionArg, command.RequiredDatabaseArg},
-		Summary: "go up or down to a version", Example: "migrate goto 3 orders",
-	}, func(v command.Values) (wantedSteps, ops.Target, error) {
+	return migrationChange{tools: t, chooseSteps: gotoSteps}.newCommand(command.MigrateGotoInfo, func(v command.Values) (wantedSteps, ops.Target, error) {
 		return parseMigrationCountOrVersion(v, "", 0, "")
 	})
 }

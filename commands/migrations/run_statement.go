@@ -22,21 +22,10 @@ import (
 	"github.com/dbbot/dbbot/ops/tablerows"
 )
 
-const statementArg = "statement"
-
 // RunStatementCommand runs one approved statement and stores the rows that it changes. If the statement belongs in a migration, the
 // answer is a migration file.
 func RunStatementCommand(t Tools) command.Command {
-	c := rowChangeCommand(t, command.CommandInfo{
-		Path: "run", Chapter: "One statement",
-		Args: []command.Arg{
-			{Name: statementArg, Kind: command.WordArg, Hint: "one INSERT, UPDATE or DELETE, or a statement for maintenance or privileges"},
-			{Name: "database", Kind: command.DatabaseArg, Hint: "where it runs"},
-			{Name: approval.SeriesArg, Kind: command.NamedArg, Hint: "the number of an approved series"},
-		},
-		Summary: "run one statement, and keep the old rows for a week",
-		Example: `run "DELETE FROM carts WHERE id = 17" orders -- ordered twice`,
-	}, func(v command.Values) (wantedStatement, ops.Target, error) {
+	c := rowChangeCommand(t, command.RunInfo, func(v command.Values) (wantedStatement, ops.Target, error) {
 		wanted, err := t.parseStatementOfSeries(v)
 		return wanted, wanted.target, err
 	}, t.planStatement)
@@ -61,7 +50,7 @@ func RunStatementCommand(t Tools) command.Command {
 }
 
 func (t Tools) parseStatementOfSeries(v command.Values) (wantedStatement, error) {
-	wanted, err := t.parseStatement(v.Word(statementArg), v.Databases()[0])
+	wanted, err := t.parseStatement(v.Word(command.StatementArg), v.Databases()[0])
 	text := v.Word(approval.SeriesArg)
 	if err != nil || text == "" {
 		return wanted, err

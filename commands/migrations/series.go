@@ -26,17 +26,7 @@ const (
 // SeriesCommand requests one approval for many statements of a coding agent.
 func SeriesCommand(t Tools) command.Command {
 	return command.ChangeCommand(command.Change[requestedSeries, seriesPlan]{
-		CommandInfo: command.CommandInfo{
-			Path: approval.SeriesCommand, Chapter: "One statement", Risk: ops.RiskChange,
-			Args: []command.Arg{
-				{Name: "rows", Kind: command.NumberArg, Hint: "how many rows may change. A row that changes twice counts twice"},
-				{Name: "minutes", Kind: command.MinutesArg, Hint: "how long the series lasts, at most 4h"},
-				{Name: "tables", Kind: command.TablesArg, Hint: "the tables whose rows may change"},
-				{Name: "database", Kind: command.DatabaseArg, Hint: "where the statements run"},
-			},
-			Summary: "let your coding agent change rows of some tables, with one approval for all statements",
-			Example: "series 200 30m carts users orders -- remove duplicate carts",
-		},
+		CommandInfo: command.SeriesInfo,
 		Parse: func(v command.Values) (requestedSeries, ops.Target, error) {
 			rows, _ := v.Number("rows")
 			minutes, _ := v.Number("minutes")

@@ -92,7 +92,7 @@ func addFittingButtons(s *answer.Section, buttons []answer.Button) (remaining []
 	n := min(len(buttons), maxStatementButtons)
 	for _, b := range buttons[:n] {
 		if len(buttons) > 1 {
-			sql := b.Call.Args[statementArg].(string)
+			sql := b.Call.Args[command.StatementArg].(string)
 			b.Name += ": " + ops.Printable(strings.TrimPrefix(sql, wordsBeforeName.FindString(sql)), parse.MaxButtonNameRunes)
 		}
 		s.Buttons = append(slices.Clip(s.Buttons), b)

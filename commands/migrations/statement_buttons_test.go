@@ -20,7 +20,7 @@ func TestRecommendedStatementsGetButtonOrReason(t *testing.T) {
 	for _, index := range []string{"a", "b", "c", "d", "e"} {
 		table.Rows = append(table.Rows, []answer.Text{answer.FormatFix("DROP INDEX CONCURRENTLY public." + index + ";")})
 	}
-	view := tools.Subjects().Migrations.AddStatementButtons(answer.View{
+	view := tools.Wire().Migrations.AddStatementButtons(answer.View{
 		Parts: []answer.Part{
 			{Section: &answer.Section{Title: "One", Lines: []answer.Text{answer.FormatFix(`Give it up: SELECT pg_drop_replication_slot('old'); Then VACUUM public."it;s";`)}}},
 			{Section: &answer.Section{Title: "Two", Lines: []answer.Text{answer.FormatFix("REINDEX INDEX CONCURRENTLY a;"), answer.FormatFix("ALTER TABLE c ADD PRIMARY KEY (…);"), answer.FormatFix("ALTER TABLE notes ENABLE ROW LEVEL SECURITY;")}}},

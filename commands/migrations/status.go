@@ -17,11 +17,7 @@ import (
 
 // StatusCommand shows how far a database's migrations are, and also what the migration tool itself does not report.
 func StatusCommand(t Tools) command.Command {
-	return migrationsQuestion(t, command.CommandInfo{
-		Aliases: []string{"migration", "migrations", "pending migrations"},
-		Path:    "migrate status", Chapter: "Migrations", Risk: ops.RiskRead, Args: []command.Arg{command.RequiredDatabaseArg},
-		Summary: "applied and pending migrations, and problems that the tool does not show", Example: "migrate status orders",
-	}, func(ctx context.Context, asker command.Asker, s DatabaseMigrations) answer.View {
+	return migrationsQuestion(t, command.MigrateStatusInfo, func(ctx context.Context, asker command.Asker, s DatabaseMigrations) answer.View {
 		return t.dropOrphanedDatabasesAndReport(ctx, s.Target, s.statusView(asker, t.runningMigrationSection(ctx, s)))
 	})
 }
@@ -179,11 +175,7 @@ const maxShownMigrationRequests = 12 // the newest
 // HistoryCommand lists the migrations of a database with their requesters and approvers, and also those that were applied without
 // dbbot.
 func HistoryCommand(t Tools) command.Command {
-	return migrationsQuestion(t, command.CommandInfo{
-		Aliases: []string{"migration history", "last migration", "recent migrations", "who ran migration", "who migrated"},
-		Path:    "migrate history", Chapter: "Migrations", Risk: ops.RiskRead, Args: []command.Arg{command.RequiredDatabaseArg},
-		Summary: "which migrations were requested and approved, by whom, and how they ended", Example: "migrate history orders",
-	}, func(ctx context.Context, _ command.Asker, s DatabaseMigrations) answer.View {
+	return migrationsQuestion(t, command.MigrateHistoryInfo, func(ctx context.Context, _ command.Asker, s DatabaseMigrations) answer.View {
 		return t.migrationHistoryView(ctx, s)
 	})
 }

@@ -25,8 +25,8 @@ type Tools struct {
 	Reader          postgres.JSONQuerier
 	Migrator        Migrator
 	Statements      StatementRunner
-	Rehearsals      Rehearser                   // nil if no rehearsal is configured
-	RequiredBackups backups.RequiredBackupTaker // nil if no database has a store for backups
+	Rehearsals      Rehearser
+	RequiredBackups backups.RequiredBackupTaker
 	Policy          policy.Policy
 	Requests        requests.RequestReader // nil if changes are not configured
 	Backups         backups.Tools

@@ -15,14 +15,7 @@ import (
 // ErrorCauseCommand explains an error. People need not type the command: it is enough to paste the error.
 func ErrorCauseCommand(t Tools) command.Command {
 	return command.QuestionCommand(command.Question[string]{
-		CommandInfo: command.CommandInfo{
-			Path: command.ErrorCausePath, Chapter: "How it is", Risk: ops.RiskRead, HasTimeout: true,
-			Args: []command.Arg{
-				command.PastedErrorArg,
-				{Name: "database", Kind: command.DatabasesArg, Optional: true, Hint: "where the error happened. Default: all databases"},
-			},
-			Summary: "why a PostgreSQL error happened, and how to fix it. Pasting the error is enough", Example: `cause "deadlock detected" orders`,
-		},
+		CommandInfo: command.CauseInfo,
 		Parse: func(v command.Values) (string, []ops.Target, error) {
 			return v.Word(command.PastedErrorArg.Name), v.Databases(), nil
 		},
@@ -56,7 +49,7 @@ func (t Tools) unknownErrorView(ctx context.Context, asker command.Asker, target
 func (t Tools) errorCauseView(ctx context.Context, asker command.Asker, pasted errorcause.Error, targets []ops.Target) answer.View {
 	reports := command.ReadDatabases(ctx, targets, command.DatabaseRead[postgres.ErrorReport]{
 		Read: func(ctx context.Context, target ops.Target) postgres.ErrorReport {
-			return t.ErrorFacts.ReadErrorFacts(ctx, target.Database, pasted)
+			return t.ReadErrorFacts(ctx, target.Database, pasted)
 		},
 		Header: func(r *postgres.ErrorReport) *postgres.ReportHeader { return &r.ReportHeader },
 	})
@@ -80,7 +73,7 @@ func (t Tools) errorCauseView(ctx context.Context, asker command.Asker, pasted e
 	view := command.NewDatabaseView("Error", report.ReportHeader)
 	view.Lead, view.Severity = answer.PlainText(cause), ops.Warning
 	view.AddSection(answer.Section{ID: "what_to_do", Title: "What to do", Lines: []answer.Text{answer.FormatFix(fix)}})
-	status := databases.ServerStatus{Target: report.Target, Asker: asker, Status: t.Reader.Status(ctx, report.Target.Database)}
+	status := databases.ServerStatus{Target: report.Target, Asker: asker, Status: t.ReadStatus(ctx, report.Target.Database)}
 	if down := status.Status.Down; down != nil {
 		view.AddWithSeverity(&answer.Section{
 			ID: "database", Title: command.DatabaseTitle(report.Target),
@@ -95,7 +88,7 @@ func (t Tools) errorCauseView(ctx context.Context, asker command.Asker, pasted e
 		}
 	}
 	if pasted.Question == "sizes" && status.Status.Down == nil { // the files of the server may fill the disk, and no table
-		sizes := t.ErrorFacts.Sizes(ctx, report.Target.Database)
+		sizes := t.ReadSizes(ctx, report.Target.Database)
 		for _, section := range databases.ServerFilesSections(sizes.ServerFiles, sizes.Thresholds) {
 			view.AddWithSeverity(&section)
 		}

@@ -17,14 +17,7 @@ import (
 )
 
 func CheckCommand(t Tools) command.Command {
-	return command.DatabasesQuestion(command.CommandInfo{
-		Aliases: []string{"checklist"}, Path: "check", Chapter: "Before production", HasTimeout: true,
-		Args: []command.Arg{{
-			Name: "database", Kind: command.DatabasesArg, Optional: true,
-			Hint: "shows the full checklist of one database. Default: the worst problems of all databases",
-		}},
-		Summary: "checklist before production: problems, why they matter, and how to fix them", Example: "check orders",
-	}, func(ctx context.Context, _ command.Asker, targets []ops.Target) (answer.View, error) {
+	return command.DatabasesQuestion(command.CheckInfo, func(ctx context.Context, _ command.Asker, targets []ops.Target) (answer.View, error) {
 		var reports []command.Report
 		var redisFindings []ops.Finding
 		ops.RunParallel(
@@ -45,7 +38,7 @@ func (t Tools) runChecklist(ctx context.Context, target ops.Target) command.Repo
 	var database postgres.ReadinessReport
 	var backups, provider, migrations, releases, endpoints []ops.Finding
 	ops.RunParallel(
-		func() { database = t.Reader.Readiness(ctx, target.Database) },
+		func() { database = t.ReadReadiness(ctx, target.Database) },
 		func() { backups = backupChecklistFindings(t.Backups.ReadBackupState(ctx, target)) },
 		func() { provider = t.providerAndSecretFindings(ctx, target) },
 		func() { migrations = t.MigrationFindings(ctx, target) },

@@ -84,7 +84,7 @@ func TestCheckReportsMissingBackupsAndSchedules(t *testing.T) {
 func TestCheckCountsSharedRedisAsSeparateItem(t *testing.T) {
 	tools := CheckTools(t)
 	tools.Targets, tools.Databases = []ops.Target{Reporting, Orders}, DatabasesWithBackups("orders", "reporting")
-	tools.Reader = FakeReader(FakeReadiness{"orders": GoodReadiness(Orders), "reporting": GoodReadiness(Reporting)})
+	tools.Reader = FakeReadiness{"orders": GoodReadiness(Orders), "reporting": GoodReadiness(Reporting)}
 	for severity, want := range map[ops.Severity]string{ops.OK: "All checks OK.", ops.Critical: "1 of 3 is critical: Redis, none is required."} {
 		tools.RedisReader = FakeRedisReport{Findings: []ops.Finding{{Title: redis.PasswordTopic, Severity: severity, Summary: "none is required"}}}
 		if text := AskAsText(t, AllCommands(tools), "check"); !strings.Contains(text, want) || !strings.Contains(text, "\nRedis: "+severity.String()) {
@@ -127,7 +127,7 @@ func TestCheckRatesPendingAndUnknownMigrations(t *testing.T) {
 		"warning: the database has 3, which the folder lacks":    {"4_a.up.sql": "SELECT 4;"},
 	} {
 		s := NewMigrationFixture(t, migrate.GolangMigrate, files)
-		found := s.Tools.Subjects().Overview.MigrationFindings(t.Context(), Orders)
+		found := s.Tools.Wire().Overview.MigrationFindings(t.Context(), Orders)
 		if got := found[0].Severity.String() + ": " + found[0].Summary; len(found) != 1 || got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}

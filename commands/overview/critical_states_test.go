@@ -33,7 +33,7 @@ func simulatedStates(t *testing.T) map[string]Tools {
 	of := func(name string, change func(*postgres.Status)) {
 		s := HealthyStatus(Orders)
 		change(&s)
-		all[name] = Tools{Reader: FakeReader(FakeStatus{"orders": s})}
+		all[name] = Tools{Reader: FakeStatus{"orders": s}}
 	}
 	// This state needs a second server. A test in ops/postgres reads the same from a real replica.
 	for name, answer := range map[string]string{
@@ -133,7 +133,7 @@ func addMigrationStates(t *testing.T, all map[string]Tools) {
 		if name == "one failed" {
 			s.MigrationHistory.Value.Rows = []postgres.MigrationRow{{Version: "1", Dirty: true}}
 		}
-		all["migrations: "+name] = Tools{Reader: FakeReader(FakeStatus{"orders": s}), Databases: map[string]command.Database{"orders": {Migrations: migrate.Folder{Tool: migrate.GolangMigrate, Dir: dir}}}}
+		all["migrations: "+name] = Tools{Reader: FakeStatus{"orders": s}, Databases: map[string]command.Database{"orders": {Migrations: migrate.Folder{Tool: migrate.GolangMigrate, Dir: dir}}}}
 	}
 }
 

@@ -204,7 +204,7 @@ func TestStatusBeginsWithEveryKindOfCriticalFinding(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			tools.Targets = []ops.Target{Orders}
 			if tools.Reader == nil {
-				tools.Reader = FakeReader(FakeStatus{"orders": HealthyStatus(Orders)})
+				tools.Reader = FakeStatus{"orders": HealthyStatus(Orders)}
 			}
 			observed(t, Ask(t, tools, Ana, "status orders"))
 		})

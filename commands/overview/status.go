@@ -22,21 +22,7 @@ import (
 
 func StatusCommand(t Tools) command.Command {
 	return command.QuestionCommand(command.Question[bool]{
-		CommandInfo: command.CommandInfo{
-			Path: "status", Chapter: "How it is", Risk: ops.RiskRead, HasTimeout: true,
-			Args: []command.Arg{{
-				Name: "database", Kind: command.DatabasesArg, Optional: true,
-				Hint: "shows the full report of one database. Default: all databases",
-			}},
-			Summary: "state of the databases, worst first", Example: "status",
-			Aliases: []string{
-				"down", "broken", "stuck", "wrong", "going on", "not responding", "not working", "not work", "doesn't work", "nothing works", "failing",
-				"can't log in", "cannot log in", "is up", "what's up", "whats up", "alive", "ok", "okay", "uptime", "cache hit ratio", "cache",
-				"healthy", "state", "all good", "on fire", "can't write", "cannot write", "disk io", "iowait", "load", "last restart", "did restart",
-				"reached maximum sequence", "queuepool limit reached connection timed", "connection not available request timed",
-				"sequelizeconnectionacquiretimeouterror",
-			},
-		},
+		CommandInfo: command.StatusInfo,
 		Parse: func(v command.Values) (bool, []ops.Target, error) {
 			return v.Word("database") != "", v.Databases(), nil
 		},
@@ -119,7 +105,7 @@ func (t Tools) ReadDatabaseStatus(ctx context.Context, target ops.Target) Databa
 	var releases, providerFindings []ops.Finding
 	database := t.Databases[target.Database]
 	ops.RunParallel(
-		func() { s.Status = t.Reader.Status(ctx, target.Database) },
+		func() { s.Status = t.ReadStatus(ctx, target.Database) },
 		func() {
 			if database.HasMigrations() {
 				files = migrations.ReadFolder(ctx, database.Migrations, database.Migrations.Load)

@@ -15,10 +15,10 @@ import (
 func TestStatusBeginsWithFailingAppAndRollbackButton(t *testing.T) {
 	t.Parallel()
 	s, _ := NewAppFixture(t)
-	s.Tools.Reader = FakeReader(struct {
+	s.Tools.Reader = struct {
 		FakeStatus
 		FakeServerLog
-	}{FakeStatus: FakeStatus{"orders": HealthyStatus(Orders)}})
+	}{FakeStatus: FakeStatus{"orders": HealthyStatus(Orders)}}
 	s.Tools.Targets = []ops.Target{Orders}
 	s.Tools.Apps[0].Issues = &FakeIssues{Issues: []sentry.Issue{{Title: "no column `orders.note`", Level: "error", FirstSeenAt: Noon.Add(370 * time.Minute), EventCount: 2, UserCount: 2}}}
 	s.Tools = WithEndpoints(s.Tools, FakeEndpoints{"orders": {{

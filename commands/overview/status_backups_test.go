@@ -14,7 +14,7 @@ import (
 // Backups appear in a database's full status and in its line, and they affect the severity.
 func TestBackupProblemsRaiseStatusSeverity(t *testing.T) {
 	tools := StatusTools(t)
-	tools.Targets, tools.Reader, tools.Databases = ShopTargets[:1], FakeReader(FakeStatus{"orders": HealthyStatus(Orders)}), DatabasesWithBackups("orders")
+	tools.Targets, tools.Reader, tools.Databases = ShopTargets[:1], FakeStatus{"orders": HealthyStatus(Orders)}, DatabasesWithBackups("orders")
 	for what, tt := range map[string]struct {
 		modify   func(*FakeBackupStore)
 		severity string
@@ -82,7 +82,7 @@ func TestBackupProblemsRaiseStatusSeverity(t *testing.T) {
 			t.Errorf("%s: overview = %s\nwant %q", what, screen, tt.line)
 		}
 	}
-	tools.Reader, tools.BackupReader = FakeReader(FakeStatus{"orders": DownStatus(Orders)}), BackupTools(NightlyBackups()).BackupReader
+	tools.Reader, tools.BackupReader = FakeStatus{"orders": DownStatus(Orders)}, BackupTools(NightlyBackups()).BackupReader
 	if text := AskAsText(t, AllCommands(tools), "status orders"); !strings.Contains(text, "Backups: OK, latest verified backup:") {
 		t.Errorf("status of a database that is down = %s\nwant its backups", text)
 	}

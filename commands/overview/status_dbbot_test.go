@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dbbot/dbbot/commands"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
@@ -24,7 +23,7 @@ func TestStatusMentionsSlackConnectionOnlyIfFaulty(t *testing.T) {
 		"all sockets open": {databases.ChatState{OpenSockets: 2, WantedSockets: 2}, ops.OK, 0},
 		"one socket off":   {databases.ChatState{OpenSockets: 1, WantedSockets: 2, Fault: "Slack closed a socket."}, ops.Warning, 1},
 	} {
-		section := Tools{Chat: FakeChat(test.chat)}.Subjects().Overview.ReportDbbot(t.Context()).OverviewSection("")
+		section := Tools{Chat: FakeChat(test.chat)}.Wire().Overview.ReportDbbot(t.Context()).OverviewSection("")
 		if section.Severity != test.severity || len(section.Lines) != test.lines {
 			t.Errorf("%s: got %s, want %s with %d lines", name, section.FormatLines(), test.severity, test.lines)
 		}
@@ -52,8 +51,8 @@ func (fakeDatabase) Ping(context.Context, string) (postgres.PingResult, error) {
 	return postgres.PingResult{}, nil
 }
 
-func readerWithStatus(s postgres.Status) commands.DatabaseReader {
-	return FakeReader(fakeDatabase{FakeStatus{"orders": s}, FakeReadiness{"orders": GoodReadiness(Orders)}})
+func readerWithStatus(s postgres.Status) fakeDatabase {
+	return fakeDatabase{FakeStatus{"orders": s}, FakeReadiness{"orders": GoodReadiness(Orders)}}
 }
 
 // The status shows everything that any other question calls critical. The test asks each question about each possible problem.

@@ -23,13 +23,13 @@ func TestPanicWhileReadingStatusReachesCaller(t *testing.T) {
 	fell := func() (migrate.MigrationSet, error) { panic("a plate fell") }
 	for name, call := range map[string]func(){
 		"in one database": func() {
-			Tools{Reader: FakeReader(panickingReader{})}.Subjects().Overview.DatabaseStatusView(t.Context(), Ana, Orders)
+			Tools{Reader: panickingReader{}}.Wire().Overview.DatabaseStatusView(t.Context(), Ana, Orders)
 		},
 		"in one of several databases": func() {
-			Tools{Reader: FakeReader(panickingReader{})}.Subjects().Overview.StatusOverview(t.Context(), Ana, []ops.Target{Orders, Archive})
+			Tools{Reader: panickingReader{}}.Wire().Overview.StatusOverview(t.Context(), Ana, []ops.Target{Orders, Archive})
 		},
 		"in dbbot's own state": func() {
-			Tools{Reader: FakeReader(FakeStatus{}), RedisPinger: FakeRedis{}, Self: panickingProcess{}}.Subjects().Overview.DatabaseStatusView(t.Context(), Ana, Orders)
+			Tools{Reader: FakeStatus{}, RedisPinger: FakeRedis{}, Self: panickingProcess{}}.Wire().Overview.DatabaseStatusView(t.Context(), Ana, Orders)
 		},
 		"in a migrations folder": func() { migrations.ReadFolder(t.Context(), migrate.Folder{Dir: "/falls"}, fell) },
 	} {

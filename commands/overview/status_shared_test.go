@@ -23,7 +23,7 @@ func TestProblemOfSharedServerIsShownOnce(t *testing.T) {
 		}
 		status[target.Database], tools.Targets = s, append(tools.Targets, target)
 	}
-	tools.Reader = FakeReader(status)
+	tools.Reader = status
 	view := Ask(t, tools, Ana, "status")
 	text := view.FormatText()
 	if strings.Count(text, "started 10 s ago") != 2 || !strings.HasPrefix(view.Lead.String(), "The server of 60 databases: started 10 s ago.") { // in the lead and in its section
@@ -38,7 +38,7 @@ func TestProblemOfSharedServerIsShownOnce(t *testing.T) {
 func TestDatabaseNotReadInTimeIsUnknownNotDown(t *testing.T) {
 	late := postgres.Status{ReportHeader: postgres.ReportHeader{Target: Orders, Down: &ops.Error{Message: "orders was not read in time.", Cause: postgres.ErrNotQueried}}}
 	tools := StatusTools(t)
-	tools.Targets, tools.Reader, tools.Databases = []ops.Target{Orders, Reporting}, FakeReader(FakeStatus{"orders": late, "reporting": HealthyStatus(Reporting)}), nil
+	tools.Targets, tools.Reader, tools.Databases = []ops.Target{Orders, Reporting}, FakeStatus{"orders": late, "reporting": HealthyStatus(Reporting)}, nil
 	for _, question := range []string{"status", "status orders", "locks"} {
 		if view := Ask(t, tools, Ana, question); view.Severity != ops.Unknown || strings.Contains(view.FormatText(), "down") {
 			t.Errorf("%s: got %s\nwant unknown, not down", question, view.FormatText())

@@ -18,28 +18,21 @@ import (
 type Tools struct {
 	Databases   map[string]command.Database // by name
 	Version     string                      // of dbbot
-	Reader      StatusReader
-	ErrorFacts  ErrorFactsReader
-	Self        ProcessReporter            // nil at a terminal
-	StatusPages databases.StatusPageReader // of the providers; nil if no status page is configured
+	Self        ProcessReporter             // nil at a terminal
+	StatusPages databases.StatusPageReader  // of the providers; nil if no status page is configured
 	Endpoints   incidents.EndpointReader
 	RedisReader databases.RedisReader // reads dbbot's or the application's Redis; nil if there is none
+
+	ReadStatus     databases.ReadFunc[postgres.Status]
+	ReadReadiness  databases.ReadFunc[postgres.ReadinessReport]
+	ReadSizes      databases.ReadFunc[postgres.SizeReport]
+	ReadErrorFacts func(ctx context.Context, database string, pasted errorcause.Error) postgres.ErrorReport
 
 	Servers    databases.Tools
 	Backups    backups.Tools
 	Migrations migrations.Tools
 	Releases   releases.Tools
 	Incidents  incidents.Tools
-}
-
-type StatusReader interface {
-	Status(ctx context.Context, database string) postgres.Status
-	Readiness(ctx context.Context, database string) postgres.ReadinessReport
-}
-
-type ErrorFactsReader interface {
-	ReadErrorFacts(ctx context.Context, database string, pasted errorcause.Error) postgres.ErrorReport
-	Sizes(ctx context.Context, database string) postgres.SizeReport
 }
 
 // ProcessReporter returns the state of this dbbot process, without I/O.

@@ -287,7 +287,7 @@ func (c CommandSet) asksAboutPast(r phraseMatch) bool {
 		return false
 	}
 	isPast := false
-	for _, w := range c.joinTimeWords(command.Declarations()["timeline"], r.RemainingWords) {
+	for _, w := range c.joinTimeWords(command.TimelineInfo, r.RemainingWords) {
 		_, isTime := parseMinutes(w.Text)
 		isPast = isPast || isTime && !w.Quoted && !wholeNumber.MatchString(w.Text) && !ignoresWord(r.CommandInfo, w)
 		if strings.EqualFold(w.Text, "since") || strings.EqualFold(w.Text, "for") {
@@ -314,8 +314,8 @@ func isComplaint(words []Word) bool {
 }
 
 func (c CommandSet) namesOnlyDatabases(words []Word) bool {
-	v, _ := c.assignWords(command.Declarations()["status"], words)
-	unplaced, _ := c.countUnplacedWords(command.Declarations()["status"], words)
+	v, _ := c.assignWords(command.StatusInfo, words)
+	unplaced, _ := c.countUnplacedWords(command.StatusInfo, words)
 	return len(v.Targets) > 0 && unplaced == 0
 }
 

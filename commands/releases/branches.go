@@ -30,11 +30,7 @@ func (t Tools) findBranchService(target ops.Target) (branchService, error) {
 
 // BranchesCommand lists the unused branches of a Neon project, because Neon charges for them.
 func BranchesCommand(t Tools) command.Command {
-	return command.DatabasesQuestion(command.CommandInfo{
-		Aliases: []string{"preview branches", "stale branches"}, HasTimeout: true,
-		Path: "branches", Chapter: "Applications", Args: []command.Arg{{Name: "database", Kind: command.DatabaseArg, Hint: "a database at Neon"}},
-		Summary: "preview branches unused for a week, and what they cost", Example: "branches orders",
-	}, func(ctx context.Context, _ command.Asker, targets []ops.Target) (answer.View, error) {
+	return command.DatabasesQuestion(command.BranchesInfo, func(ctx context.Context, _ command.Asker, targets []ops.Target) (answer.View, error) {
 		service, err := t.findBranchService(targets[0])
 		if err != nil {
 			return answer.View{}, err
@@ -106,15 +102,7 @@ func unusedBranchesTable(branches []neon.OtherBranch) answer.Table {
 // BranchesDeleteCommand deletes the unused branches of a Neon project.
 func BranchesDeleteCommand(t Tools) command.Command {
 	return command.ChangeCommand(command.Change[wantedNeonBranches, neonBranchDeletionPlan]{
-		CommandInfo: command.CommandInfo{
-			Aliases: []string{"delete preview branches"},
-			Path:    "branches delete", Chapter: "Applications", Risk: ops.RiskDestroy,
-			Args: []command.Arg{
-				{Name: "database", Kind: command.DatabaseArg, Hint: "the database at Neon"},
-				{Name: "branch", Kind: command.WordArg, Optional: true, Hint: "one branch (default: all unused branches)"},
-			},
-			Summary: "delete preview branches unused for a week", Example: "branches delete orders",
-		},
+		CommandInfo: command.BranchesDeleteInfo,
 		Parse: func(v command.Values) (wantedNeonBranches, ops.Target, error) {
 			return wantedNeonBranches{v.Databases()[0], v.Word("branch")}, v.Databases()[0], nil
 		},

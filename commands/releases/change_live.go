@@ -19,19 +19,11 @@ import (
 
 // DeployPromoteCommand gives visitors a waiting deployment. After a rollback it also lets new pushes go live again.
 func DeployPromoteCommand(t Tools) command.Command {
-	return t.newDeploymentChangeCommand(vercel.Promote, command.CommandInfo{
-		Aliases: []string{"promote", "promote deployment", "undo rollback"},
-		Path:    "deploy promote", Chapter: "Applications", Risk: ops.RiskChange,
-		Summary: "put a waiting deployment live, and let new pushes go live again", Example: "deploy promote web -- the fix is in",
-	})
+	return t.newDeploymentChangeCommand(vercel.Promote, command.DeployPromoteInfo)
 }
 
 func DeployRollbackCommand(t Tools) command.Command {
-	return t.newDeploymentChangeCommand(vercel.Rollback, command.CommandInfo{
-		Aliases: []string{"undo deploy", "revert deploy", "undo release", "roll back release", "roll back deploy", "roll back last deploy", "previous release"},
-		Path:    "deploy rollback", Chapter: "Applications", Risk: ops.RiskChange,
-		Summary: "put an older deployment live again, and show if the database fits it", Example: "deploy rollback web -- checkout fails",
-	})
+	return t.newDeploymentChangeCommand(vercel.Rollback, command.DeployRollbackInfo)
 }
 
 // checkCanRollBackTo returns an error if Vercel would refuse the rollback. Vercel rolls back only to deployments that visitors had.
@@ -80,7 +72,6 @@ func (d deployPlan) productionChange(note string) vercel.ProductionChange {
 }
 
 func (t Tools) newDeploymentChangeCommand(kind vercel.ChangeKind, about command.CommandInfo) command.Command {
-	about.Args = []command.Arg{command.DeploymentArg, command.RequiredAppArg}
 	return command.ChangeCommand(command.Change[deployPlan, deployPlan]{
 		CommandInfo: about,
 		Parse: func(v command.Values) (deployPlan, ops.Target, error) {

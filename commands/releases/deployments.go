@@ -121,11 +121,7 @@ const (
 // DeployListCommand shows which deployment visitors get, and which others they could get.
 func DeployListCommand(t Tools) command.Command {
 	return command.QuestionCommand(command.Question[[]command.App]{
-		CommandInfo: command.CommandInfo{
-			Aliases: []string{"deployments", "deploys", "releases", "last deploy", "last deployment", "last release", "who deployed"},
-			Path:    "deploy list", Chapter: "Applications", Risk: ops.RiskRead, Args: []command.Arg{command.OptionalAppArg}, HasTimeout: true,
-			Summary: "which deployment is live, earlier ones, and if their code still fits the database", Example: "deploy list web",
-		},
+		CommandInfo: command.DeployListInfo,
 		Parse: func(v command.Values) ([]command.App, []ops.Target, error) {
 			apps := t.Apps
 			if word := v.Word(command.OptionalAppArg.Name); word != "" || len(apps) == 0 {

@@ -15,7 +15,7 @@ func TestReleaseFindingsReportMigratingBuildAndMissingMigrations(t *testing.T) {
 	r, end := NewReleaseFixture(t)
 	defer end()
 	r.Tools.Apps = []command.App{r.App}
-	if got := r.Tools.Subjects().Releases.ReleaseFindings(t.Context(), Orders); len(got) != 0 {
+	if got := r.Tools.Wire().Releases.ReleaseFindings(t.Context(), Orders); len(got) != 0 {
 		t.Errorf("findings = %+v, want none", got)
 	}
 	r.Branch = FakeBranch{2}
@@ -25,12 +25,12 @@ func TestReleaseFindingsReportMigratingBuildAndMissingMigrations(t *testing.T) {
 	if _, err := r.App.Deployments.ReleaseDeployment(t.Context(), "dpl_self", nil, ConfirmRelease); err != nil { // somebody forces it
 		t.Fatal(err)
 	}
-	got := r.Tools.Subjects().Releases.ReleaseFindings(t.Context(), Orders)
+	got := r.Tools.Wire().Releases.ReleaseFindings(t.Context(), Orders)
 	if len(got) != 2 || got[0].Summary != "it runs prisma migrate deploy itself" || !strings.Contains(got[1].Summary, "and not all of its migrations have run") {
 		t.Errorf("findings = %+v, want a build that migrates, and missing migrations", got)
 	}
-	r.Tools.Reader = FakeReader(FakeStatus{"orders": {ReportHeader: postgres.ReportHeader{Target: Orders, At: Noon}}})
-	if output := r.Tools.Subjects().Overview.ReadDatabaseStatus(t.Context(), Orders).BuildReport().SummarizeProblems().String(); !strings.Contains(output, "not all of its migrations have run") {
+	r.Tools.Reader = FakeStatus{"orders": {ReportHeader: postgres.ReportHeader{Target: Orders, At: Noon}}}
+	if output := r.Tools.Wire().Overview.ReadDatabaseStatus(t.Context(), Orders).BuildReport().SummarizeProblems().String(); !strings.Contains(output, "not all of its migrations have run") {
 		t.Errorf("status = %s, want the missing migrations", output)
 	}
 }

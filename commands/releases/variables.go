@@ -16,11 +16,7 @@ import (
 // EnvCommand shows where an application's variables are set. It never shows a value.
 func EnvCommand(t Tools) command.Command {
 	return command.QuestionCommand(command.Question[command.App]{
-		CommandInfo: command.CommandInfo{
-			Aliases: []string{"variables", "environment variables"},
-			Path:    "env", Chapter: "Applications", Risk: ops.RiskRead, Args: []command.Arg{command.RequiredAppArg}, HasTimeout: true,
-			Summary: "which variables of an app are set, missing or newer than the live build (without values)", Example: "env web",
-		},
+		CommandInfo: command.EnvInfo,
 		Parse: func(v command.Values) (command.App, []ops.Target, error) {
 			app, err := command.FindApp(t.Apps, v.Word(command.RequiredAppArg.Name))
 			return app, []ops.Target{app.Target}, err

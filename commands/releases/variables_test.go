@@ -36,7 +36,7 @@ func TestEnvReportsMissingAndHiddenVariables(t *testing.T) {
 	if text := Ask(t, s.Tools, Ana, "env").FormatText(); !strings.Contains(text, "JWT_SECRET: critical, missing in production\n") {
 		t.Errorf("got %s\nwant JWT_SECRET as missing in production only", text)
 	}
-	findings := s.Tools.Subjects().Releases.ReleaseFindings(t.Context(), Orders)
+	findings := s.Tools.Wire().Releases.ReleaseFindings(t.Context(), Orders)
 	namesEnv := func(f ops.Finding) bool { return f.FixCall != nil && command.FormatCall(*f.FixCall) == "env web" }
 	if !slices.ContainsFunc(findings, namesEnv) {
 		t.Errorf("findings = %+v, want one whose fix is env web", findings)

@@ -295,10 +295,7 @@ func SetWaitForMigrationsCommand(t Tools) command.Command {
 		}
 	}
 	return command.ChangeCommand(command.Change[waitForMigrationsPlan, waitForMigrationsPlan]{
-		CommandInfo: command.CommandInfo{
-			Path: "deploy wait", Chapter: "Applications", Risk: ops.RiskChange, Args: []command.Arg{off, command.RequiredAppArg},
-			Summary: "let production builds wait for their migrations", Example: "deploy wait web",
-		},
+		CommandInfo: command.DeployWaitInfo,
 		Parse: func(v command.Values) (waitForMigrationsPlan, ops.Target, error) {
 			app, err := command.FindApp(t.Apps, v.Word(command.RequiredAppArg.Name))
 			return waitForMigrationsPlan{App: app.Name, WaitsForMigrations: v.Word(off.Name) == ""}, app.Target, err

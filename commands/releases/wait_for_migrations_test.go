@@ -259,20 +259,20 @@ func TestDeferredMigrationRunsAfterRelease(t *testing.T) {
 		t.Errorf("before the release: error = %v, want that 0003_step runs afterwards", err)
 	}
 	r.Plan(t, "migrate up to 3 orders")
-	if m, err := r.Tools.Subjects().Migrations.CheckMergedMigrations(t.Context(), Orders, migrations.MergedMigrations{}); err != nil || m.WaitReason == "" || m.ReleaseIsLive {
+	if m, err := r.Tools.Wire().Migrations.CheckMergedMigrations(t.Context(), Orders, migrations.MergedMigrations{}); err != nil || m.WaitReason == "" || m.ReleaseIsLive {
 		t.Errorf("before the release: got %+v, %v, want a reason to wait", m, err)
 	}
 	if found, err := r.ReleaseNewest(allowRelease); err != nil || found.Live.ID != "dpl_1" {
 		t.Errorf("got %+v, %v, want dpl_1 live without the deferred migration", found, err)
 	}
-	if m, err := r.Tools.Subjects().Migrations.CheckMergedMigrations(t.Context(), Orders, migrations.MergedMigrations{}); err != nil || m.WaitReason != "" || !m.ReleaseIsLive {
+	if m, err := r.Tools.Wire().Migrations.CheckMergedMigrations(t.Context(), Orders, migrations.MergedMigrations{}); err != nil || m.WaitReason != "" || !m.ReleaseIsLive {
 		t.Errorf("after the release: got %+v, %v, want no reason to wait", m, err)
 	}
 	if now := r.Plan(t, "migrate up orders"); strings.Contains(now.View.FormatText(), "Live code") {
 		t.Errorf("after the release: plan = %s, want no warning about live code", now.View.FormatText())
 	}
 	r.MigrateTo(3) // its time is unknown, so the commits show which builds lack it
-	ran := r.Tools.Subjects().Releases.ReadSchemaHistory(t.Context(), Orders)
+	ran := r.Tools.Wire().Releases.ReadSchemaHistory(t.Context(), Orders)
 	for build, want := range []string{"ran on orders since this build and dropped something that the build may use", "no migration ran on orders since"} {
 		d := vercel.Deployment{CreatedAt: Noon, Commit: vercel.Commit{SHA: CommitSHA(build)}}
 		if output := (answer.View{Parts: []answer.Part{{Section: new(ran.CompatibilitySection(d))}}}).FormatText(); !strings.Contains(output, want) {

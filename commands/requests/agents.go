@@ -21,7 +21,6 @@ var errAgentsDisabled = &ops.Error{
 func agentCommand(
 	t Tools, info command.CommandInfo, respond func(ctx context.Context, asker command.Asker, id string) (answer.View, error),
 ) command.Command {
-	info.Chapter, info.Risk, info.OnlyInSlack = "dbbot itself", ops.RiskRead, true
 	return command.QuestionCommand(command.Question[string]{
 		CommandInfo: info,
 		Parse: func(v command.Values) (string, []ops.Target, error) {
@@ -37,10 +36,7 @@ func agentCommand(
 }
 
 func CreateAgentTokenCommand(t Tools) command.Command {
-	return agentCommand(t, command.CommandInfo{
-		Path: "agent", Aliases: []string{"mcp", "agent token", "coding agent"},
-		Summary: "a token for your own coding agent, and how to set it up", Example: "agent",
-	}, func(ctx context.Context, asker command.Asker, _ string) (answer.View, error) {
+	return agentCommand(t, command.AgentInfo, func(ctx context.Context, asker command.Asker, _ string) (answer.View, error) {
 		token, err := t.AgentTokens.CreateAgentToken(ctx, asker.Person)
 		if err != nil {
 			return answer.View{}, err
@@ -72,9 +68,7 @@ func encodeSettings(settings map[string]any) string {
 }
 
 func ListAgentTokensCommand(t Tools) command.Command {
-	return agentCommand(t, command.CommandInfo{
-		Path: "agent list", Summary: "the tokens of your coding agents, with a button to revoke each", Example: "agent list",
-	}, func(ctx context.Context, asker command.Asker, _ string) (answer.View, error) {
+	return agentCommand(t, command.AgentListInfo, func(ctx context.Context, asker command.Asker, _ string) (answer.View, error) {
 		tokens, err := t.AgentTokens.ListAgentTokens(ctx, asker.Person.ID)
 		view := answer.View{Title: "Your agent tokens", Lead: answer.PlainText("You have " + ops.FormatCount(len(tokens), "valid token") + ".")}
 		for _, token := range tokens {
@@ -93,10 +87,7 @@ func ListAgentTokensCommand(t Tools) command.Command {
 }
 
 func RevokeAgentTokenCommand(t Tools) command.Command {
-	return agentCommand(t, command.CommandInfo{
-		Path: "agent revoke", Args: []command.Arg{{Name: "id", Kind: command.WordArg, Hint: "the token's name in /db agent list"}},
-		Summary: "makes the token of a coding agent invalid", Example: "agent revoke k3f9ab",
-	}, func(ctx context.Context, asker command.Asker, id string) (answer.View, error) {
+	return agentCommand(t, command.AgentRevokeInfo, func(ctx context.Context, asker command.Asker, id string) (answer.View, error) {
 		err := t.AgentTokens.RevokeAgentToken(ctx, asker.Person, id)
 		if errors.Is(err, approval.ErrNotFound) {
 			return answer.View{}, &ops.Error{

@@ -29,14 +29,7 @@ type auditArgs struct {
 
 func AuditTrailCommand(t Tools) command.Command {
 	return command.QuestionCommand(command.Question[auditArgs]{
-		CommandInfo: command.CommandInfo{
-			Path: "audit", Chapter: "Who did what", Args: []command.Arg{
-				{Name: "database", Kind: command.DatabaseArg, Optional: true, Hint: "only events on this database"},
-				{Name: "person|request", Kind: command.WordArg, Optional: true, Hint: "only events of this person or request"},
-				{Name: "period", Kind: command.PeriodArg, Optional: true, Hint: "only events of this time: 30d, today or this month"},
-			},
-			Risk: ops.RiskRead, Summary: "who did what, and who was refused", Example: "audit orders",
-		},
+		CommandInfo: command.AuditInfo,
 		Parse: func(v command.Values) (auditArgs, []ops.Target, error) {
 			args := auditArgs{database: v.Word("database"), period: v.Word("period")}
 			targets := t.Targets
@@ -64,12 +57,7 @@ const approvalPeriod = 31 * 24 * time.Hour
 
 // ApprovalsCommand lists who approved which requests in the last month.
 func ApprovalsCommand(t Tools) command.Command {
-	return command.DatabasesQuestion(command.CommandInfo{
-		Aliases: []string{"who approved", "who approved what", "who agreed"},
-		Path:    "audit approvals", Chapter: "Who did what",
-		Args:    []command.Arg{{Name: "database", Kind: command.DatabasesArg, Optional: true, Hint: "only requests for this database"}},
-		Summary: "who approved what in the last month", Example: "audit approvals",
-	}, func(ctx context.Context, asker command.Asker, targets []ops.Target) (answer.View, error) {
+	return command.DatabasesQuestion(command.AuditApprovalsInfo, func(ctx context.Context, asker command.Asker, targets []ops.Target) (answer.View, error) {
 		if t.Audit == nil {
 			return answer.View{}, errNoAudit
 		}

@@ -19,14 +19,7 @@ const MaxShownRequests = 20
 
 func RequestsCommand(t Tools) command.Command {
 	return command.QuestionCommand(command.Question[string]{
-		CommandInfo: command.CommandInfo{
-			Aliases: []string{"approvals"},
-			Path:    "requests", Chapter: "Who did what", Args: []command.Arg{
-				{Name: "open|mine|all", Kind: command.WordArg, Optional: true, Hint: "open (default), mine or all"},
-				{Name: "database", Kind: command.DatabasesArg, Optional: true, Hint: "only requests for this database"},
-			},
-			Risk: ops.RiskRead, Summary: "requested changes and their state", Example: "requests mine",
-		},
+		CommandInfo: command.RequestsInfo,
 		Parse: func(v command.Values) (string, []ops.Target, error) {
 			scope, err := parseRequestScope(v.Word("open|mine|all"))
 			if v.Word("database") != "" && v.Word("open|mine|all") == "" {
@@ -144,10 +137,7 @@ func RequestSection(r approval.Request, link string) answer.Section {
 
 func RequestCommand(t Tools) command.Command {
 	return command.QuestionCommand(command.Question[approval.RequestID]{
-		CommandInfo: command.CommandInfo{
-			Path: "request", Chapter: "Who did what", Args: []command.Arg{{Name: "id", Kind: command.WordArg, Hint: "the number on its card"}},
-			Risk: ops.RiskRead, Summary: "one request: full plan, approvers and result", Example: "request 42",
-		},
+		CommandInfo: command.RequestInfo,
 		Parse: func(v command.Values) (approval.RequestID, []ops.Target, error) {
 			id, err := parseRequestID(v.Word("id"))
 			return id, nil, err // the request's database is not known yet: Answer checks the permission

@@ -3,13 +3,13 @@ package app
 import (
 	"log/slog"
 	"reflect"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/dbbot/dbbot/bot/slack"
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/config/configtest"
-	"github.com/dbbot/dbbot/commands"
 )
 
 func newTestApp(t *testing.T, text string, withSlack bool) (*App, config.Config) {
@@ -30,15 +30,19 @@ func newTestApp(t *testing.T, text string, withSlack bool) (*App, config.Config)
 	return a, cfg
 }
 
-// listEmptyTools returns the exported fields of a toolbox that are nil or zero.
-func listEmptyTools(tools commands.Tools) (names []string) {
+// listEmptyTools returns the sorted names of the fields that are nil or zero in these tools or in those of any subject.
+func listEmptyTools(tools any) (names []string) {
 	v := reflect.ValueOf(tools)
 	for i := range v.NumField() {
-		if f := v.Type().Field(i); f.IsExported() && v.Field(i).IsZero() {
-			names = append(names, f.Name)
+		switch field := v.Type().Field(i); {
+		case field.Type.Name() == "Tools":
+			names = append(names, listEmptyTools(v.Field(i).Interface())...)
+		case v.Field(i).IsZero():
+			names = append(names, field.Name)
 		}
 	}
-	return names
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 func TestNewToolsFillsEveryConfiguredTool(t *testing.T) {
@@ -57,8 +61,9 @@ func TestNewToolsFillsEveryConfiguredTool(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			a, cfg := newTestApp(t, tt.text, tt.withSlack)
-			if got := listEmptyTools(a.NewTools(cfg)); !reflect.DeepEqual(got, tt.without) {
-				t.Errorf("without %v; want without %v", got, tt.without)
+			got, want := listEmptyTools(a.NewTools(cfg)), slices.Sorted(slices.Values(tt.without))
+			if !slices.Equal(got, want) {
+				t.Errorf("empty tools = %v, want %v", got, want)
 			}
 		})
 	}

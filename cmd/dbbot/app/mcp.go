@@ -13,8 +13,8 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/cmd/dbbot/version"
-	"github.com/dbbot/dbbot/commands"
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 
 	"github.com/modelcontextprotocol/go-sdk/mcp"
@@ -60,7 +60,7 @@ func (m MCPCommand) Run(ctx context.Context, p *terminal.Process) error {
 }
 
 func newAgentOptions() agent.Options {
-	return agent.Options{Version: version.String(), Commands: commands.All(commands.Tools{}).Commands()}
+	return agent.Options{Version: version.String(), Commands: command.Catalog()}
 }
 
 func runOverStandardInput(ctx context.Context, p *terminal.Process, server *mcp.Server) error {

@@ -18,21 +18,20 @@ import (
 
 // newScheduler creates the part of dbbot that works without a request: it checks the databases, backups and releases regularly.
 func (a *App) newScheduler(cfg config.Config, tools commands.Tools) *clock.Scheduler {
-	subjects := tools.SplitBySubject()
 	o := clock.Options{
 		Bot:     a.Bot,
 		Backups: backupSettings(cfg, a.Backups.TryReadBackupStore),
-		Apps:    tools.Apps, FollowUp: subjects.Incidents.FindProblemsSinceChange,
-		ReadStatementCosts: subjects.Incidents.ReadStatementCosts, FindSlowerStatements: subjects.Incidents.FindSlowerStatements,
-		DescribeIndexEffect: subjects.Incidents.DescribeIndexEffect,
+		Apps:    tools.Apps, FollowUp: tools.Incidents.FindProblemsSinceChange,
+		ReadStatementCosts: tools.Incidents.ReadStatementCosts, FindSlowerStatements: tools.Incidents.FindSlowerStatements,
+		DescribeIndexEffect: tools.Incidents.DescribeIndexEffect,
 		MergedMigrations: clock.MergedMigrations{
-			Read: subjects.Migrations.CheckMergedMigrations, BuildView: subjects.Migrations.RehearsedMergedMigrationsView,
-			ReleaseApp: subjects.Releases.ReleaseNewestMigratedBuild, FindUnmigratedReleases: subjects.Releases.FindUnmigratedReleases,
+			Read: tools.Migrations.CheckMergedMigrations, BuildView: tools.Migrations.RehearsedMergedMigrationsView,
+			ReleaseApp: tools.Releases.ReleaseNewestMigratedBuild, FindUnmigratedReleases: tools.Releases.FindUnmigratedReleases,
 		},
-		RowRehearsals:         clock.RowRehearsals{CanRehearse: subjects.Migrations.CanRehearseOnRows, Rehearse: subjects.Migrations.RehearseOnRows},
-		ListExpiredCopies:     subjects.Backups.ListExpiredCopies,
+		RowRehearsals:         clock.RowRehearsals{CanRehearse: tools.Migrations.CanRehearseOnRows, Rehearse: tools.Migrations.RehearseOnRows},
+		ListExpiredCopies:     tools.Backups.ListExpiredCopies,
 		DropExpiredUndoTables: services.NewMigrations(cfg, nil, nil, nil).ForStatements().DropExpiredUndoTables,
-		ResumableProviders:    subjects.Backups.ResumableRewindProviders(),
+		ResumableProviders:    tools.Backups.ResumableRewindProviders(),
 		BackUpState:           a.State.BackUpIfDue,
 		StateDB:               func() (clock.StateDB, error) { return a.State.CurrentStore() },
 		Messenger:             a.Slack, Coordinator: a.coordinator, ChannelOf: cfg.Channel,
@@ -50,7 +49,7 @@ func (a *App) newScheduler(cfg config.Config, tools commands.Tools) *clock.Sched
 			OnlyOnRequest: !incidents.QueriesDatabase(tools.Databases[d.Name]),
 			ReadStatus:    func(ctx context.Context) postgres.Status { return a.reader.Status(ctx, d.Name) },
 			ObserveApp: func(ctx context.Context) (alarm.Observation, bool) {
-				return subjects.Incidents.ObserveAppEndpoints(ctx, d.Target())
+				return tools.Incidents.ObserveAppEndpoints(ctx, d.Target())
 			},
 		})
 	}

@@ -6,8 +6,14 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/services"
 	"github.com/dbbot/dbbot/cmd/dbbot/version"
 	"github.com/dbbot/dbbot/commands"
+	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/databases"
+	"github.com/dbbot/dbbot/commands/incidents"
+	"github.com/dbbot/dbbot/commands/migrations"
+	"github.com/dbbot/dbbot/commands/overview"
+	"github.com/dbbot/dbbot/commands/releases"
+	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops/endpoint"
 	"github.com/dbbot/dbbot/ops/platform/sentry"
 	"github.com/dbbot/dbbot/ops/platform/statuspage"
@@ -17,50 +23,91 @@ import (
 // NewTools returns everything that commands work with. Tools stay nil if they are not configured, or if a terminal does not
 // have them.
 func (a *App) NewTools(cfg config.Config) commands.Tools {
-	migrations := services.NewMigrations(cfg, a.rehearser, a.Backups, a.State.ShowOnCard)
-	tools := commands.Tools{
-		Version:   version.String(),
-		Targets:   cfg.Targets(),
-		Databases: a.databases,
-		Apps:      newApps(cfg),
-		Policy:    cfg.EffectivePolicy(),
+	t := commands.Tools{
+		Targets: cfg.Targets(), Databases: a.databases, Apps: newApps(cfg), Policy: cfg.EffectivePolicy(), Reader: a.reader,
+	}
+	migrator := services.NewMigrations(cfg, a.rehearser, a.Backups, a.State.ShowOnCard)
+	endpoints := endpoint.NewChecker()
+	optional := a.newOptionalTools(cfg)
 
-		Reader:    a.reader,
-		Sessions:  a.reader,
-		Endpoints: endpoint.NewChecker(),
-
-		Migrator:   migrations,
-		Statements: migrations.ForStatements(),
-		Rehearsals: migrations,
-
-		BackupReader:    a.Backups,
-		BackupTaker:     a.Backups,
-		BackupEditor:    a.Backups,
-		Restores:        a.Backups,
+	t.Servers = databases.Tools{
+		Targets: t.Targets, Version: version.String(), PingDatabase: a.reader.Ping, StatusPages: optional.statusPages,
+		RedisPinger: optional.redisPinger, RedisReader: optional.redisReader, Chat: optional.chat,
+		Trends: optional.state, StateDatabase: optional.state,
+	}
+	t.Requests = requests.Tools{
+		Targets: t.Targets, Requests: optional.state, Audit: optional.state,
+		AgentTokens: optional.agentTokens, AgentURL: optional.agentURL,
+	}
+	t.Backups = backups.Tools{
+		Targets: t.Targets, Databases: t.Databases, Apps: t.Apps, Requests: optional.state, CanRunStatements: true,
+		BackupReader: a.Backups, BackupTaker: a.Backups, BackupEditor: a.Backups, Restores: a.Backups,
 		RequiredBackups: a.Backups,
 	}
+	t.Migrations = migrations.Tools{
+		Databases: t.Databases, Apps: t.Apps, Policy: t.Policy, Reader: a.reader, Requests: optional.state,
+		Migrator: migrator, Statements: migrator.ForStatements(), Rehearsals: migrator, RequiredBackups: a.Backups,
+		Backups: t.Backups,
+	}
+	t.Releases = releases.Tools{
+		Databases: t.Databases, Apps: t.Apps, Migrator: migrator, Requests: optional.state, Audit: optional.state,
+		Migrations: t.Migrations,
+	}
+	t.Incidents = incidents.Tools{
+		Targets: t.Targets, Databases: t.Databases, Apps: t.Apps, Reader: a.reader, Explain: a.reader.Explain,
+		Endpoints: endpoints, StatusPages: optional.statusPages,
+		Alarms: optional.state, Trends: optional.state, Requests: optional.state,
+		Releases: t.Releases,
+	}
+	t.Overview = overview.Tools{
+		Databases: t.Databases, Version: version.String(), Self: optional.process, Endpoints: endpoints,
+		StatusPages: optional.statusPages, RedisReader: optional.redisReader,
+		ReadStatus: a.reader.Status, ReadReadiness: a.reader.Readiness, ReadSizes: a.reader.Sizes,
+		ReadErrorFacts: a.reader.ReadErrorFacts,
+
+		Servers: t.Servers, Backups: t.Backups, Migrations: t.Migrations, Releases: t.Releases, Incidents: t.Incidents,
+	}
+	return t
+}
+
+// optionalTools has the tools that may be missing. They are interfaces, because commands would not recognize a nil pointer
+// as missing.
+type optionalTools struct {
+	statusPages databases.StatusPageReader
+	redisPinger databases.Pinger
+	redisReader databases.RedisReader
+	chat        databases.ChatStateReader
+	process     overview.ProcessReporter
+	agentTokens requests.AgentTokenStore
+	agentURL    string
+	state       interface {
+		databases.Pinger
+		databases.TrendReader
+		incidents.AlarmReader
+		requests.AuditReader
+		requests.RequestReader
+	}
+}
+
+func (a *App) newOptionalTools(cfg config.Config) (optional optionalTools) {
 	if pages := cfg.Platform.StatusPages; len(pages) > 0 {
-		tools.StatusPages = statuspage.New(pages)
+		optional.statusPages = statuspage.New(pages)
 	}
 	if cfg.Redis.URL != "" {
-		tools.RedisPinger = a.coordinator
+		optional.redisPinger = a.coordinator
 	}
 	if a.redis != nil {
-		tools.RedisReader = a.redis
+		optional.redisReader = a.redis
 	}
 	if a.Slack != nil {
-		tools.Chat = chatStateReader{a.Slack, a.State.LastReplicaCount}
-		tools.Self = a
-		tools.AgentTokens, tools.AgentURL = a.State, cfg.HTTP.AgentURL()
+		optional.chat = chatStateReader{a.Slack, a.State.LastReplicaCount}
+		optional.process = a
+		optional.agentTokens, optional.agentURL = a.State, cfg.HTTP.AgentURL()
 	}
 	if cfg.ChangesDisabledError() == nil {
-		tools.StateDatabase = a.State
-		tools.Requests = a.State
-		tools.Audit = a.State
-		tools.Alarms = a.State
-		tools.Trends = a.State
+		optional.state = a.State
 	}
-	return tools
+	return optional
 }
 
 type chatStateReader struct {

@@ -19,7 +19,9 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/services"
 	"github.com/dbbot/dbbot/commands"
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
@@ -66,11 +68,19 @@ func newStatementRunner(t *testing.T, schema string) *statementRunner {
 // commandsFor returns the commands for a configuration whose migrate_url has another role.
 func (s *statementRunner) commandsFor(url string) parse.CommandSet {
 	d := config.Database{Name: "orders", Environment: "staging", URL: ops.Secret(url)}
-	return commands.All(commands.Tools{
-		Policy:  policy.Policy{Entries: []policy.Entry{{Environments: []string{"*"}, Run: policy.StatementKinds{"rows", "upkeep", "rights", "schema"}}}},
-		Targets: []ops.Target{d.Target()}, Requests: s, Databases: map[string]command.Database{d.Name: {Provider: fakeProvider{}}},
-		Statements: services.NewMigrations(config.Config{Databases: []config.Database{d}}, nil, nil, func(approval.Request, answer.View) {}).ForStatements(),
-	})
+	kinds := policy.StatementKinds{"rows", "upkeep", "rights", "schema"}
+	migrator := services.NewMigrations(
+		config.Config{Databases: []config.Database{d}}, nil, nil, func(approval.Request, answer.View) {},
+	)
+	tools := commands.Tools{
+		Policy:  policy.Policy{Entries: []policy.Entry{{Environments: []string{"*"}, Run: kinds}}},
+		Targets: []ops.Target{d.Target()}, Databases: map[string]command.Database{d.Name: {Provider: fakeProvider{}}},
+	}
+	tools.Migrations = migrations.Tools{
+		Databases: tools.Databases, Policy: tools.Policy, Requests: s, Statements: migrator.ForStatements(),
+		Backups: backups.Tools{Targets: tools.Targets, Databases: tools.Databases, Requests: s, CanRunStatements: true},
+	}
+	return commands.All(tools)
 }
 
 // planLine plans a typed command, and returns a function that runs the plan.
@@ -301,7 +311,7 @@ func TestRecommendedSQLRunsOrIsRefusedWithHint(t *testing.T) {
 		CREATE TABLE notes (id int);
 		CREATE ROLE app; CREATE ROLE neondb_owner; CREATE ROLE ana SUPERUSER; CREATE ROLE "Night Job"; CREATE ROLE "watch""er";
 		DO $$ BEGIN FOR n IN 0..19 LOOP EXECUTE 'CREATE INDEX report_' || n || ' ON notes (id)'; END LOOP; END $$`)
-	files, err := filepath.Glob("../../../commands/testdata/*.golden")
+	files, err := filepath.Glob("../../../commands/*/testdata/*.golden")
 	if err != nil || len(files) == 0 {
 		t.Fatal("no answers", err)
 	}

@@ -1,4 +1,4 @@
-package commands_test
+package parse_test
 
 import (
 	"errors"
@@ -36,7 +36,7 @@ func TestTextAfterDashesBecomesReason(t *testing.T) {
 		{"<@U0BOT> migrate up orders — why", "migrate up orders", "why"},
 	}
 	for _, tt := range tests {
-		call, err := newSmallSet(ShopTargets...).ParseLine(tt.line)
+		call, err := NewSmallSet(ShopTargets...).ParseLine(tt.line)
 		switch {
 		case tt.words == "":
 			if call.Change != nil {
@@ -67,7 +67,7 @@ func TestMisplacedOrTooLongReasonIsRefused(t *testing.T) {
 		{"migrate up 'orders -- why", "The quotation mark at character 12 is not closed.", "Close or remove it. Names without spaces need no quotation marks."},
 	}
 	for _, tt := range tests {
-		_, err := newSmallSet(ShopTargets...).ParseLine(tt.line)
+		_, err := NewSmallSet(ShopTargets...).ParseLine(tt.line)
 		marked, ok := errors.AsType[*ops.Error](err)
 		if !ok || marked.Message != tt.message || marked.Hint != tt.hint {
 			t.Errorf("%q:\n got %v\nwant %q %q", tt.line, marked, tt.message, tt.hint)
@@ -77,7 +77,7 @@ func TestMisplacedOrTooLongReasonIsRefused(t *testing.T) {
 
 func TestReasonOfMaximumLengthIsAccepted(t *testing.T) {
 	want := strings.Repeat("é", parse.MaxReasonRunes)
-	call, err := newSmallSet(ShopTargets...).ParseLine("migrate up orders -- " + want)
+	call, err := NewSmallSet(ShopTargets...).ParseLine("migrate up orders -- " + want)
 	if err != nil || call.Call.Reason != want {
 		t.Errorf("got %+v, %v, want the whole reason", call, err)
 	}
@@ -91,7 +91,7 @@ func TestQuestionsIgnoreDoubleDashes(t *testing.T) {
 		"-- slow orders -- 5": "slow: [{orders production}] map[database:orders rows:5]",
 		"help -- migrate up":  "help: /db migrate up <database> [rows] [-- reason]",
 	} {
-		if got := describeParsed(newSmallSet(ShopTargets...).ParseLine(line)); got != want {
+		if got := describeParsed(NewSmallSet(ShopTargets...).ParseLine(line)); got != want {
 			t.Errorf("%q:\n got %s\nwant %s", line, got, want)
 		}
 	}
@@ -107,7 +107,7 @@ func TestFormattedChangeParsesToSameCall(t *testing.T) {
 	for _, name := range names {
 		targets = append(targets, ops.Target{Database: name})
 	}
-	c := newSmallSet(targets...)
+	c := NewSmallSet(targets...)
 	rapid.Check(t, func(t *rapid.T) {
 		args := ops.Args{"database": rapid.SampledFrom(names).Draw(t, "database")}
 		if rapid.Bool().Draw(t, "counted") {
@@ -116,7 +116,7 @@ func TestFormattedChangeParsesToSameCall(t *testing.T) {
 		if rapid.Bool().Draw(t, "named") {
 			args["from"] = rapid.StringN(0, 30, -1).Draw(t, "from")
 		}
-		words := fakeChange.FormatCall(ops.CommandCall{Path: fakeChange.Path, Args: args})
+		words := FakeChange.FormatCall(ops.CommandCall{Path: FakeChange.Path, Args: args})
 		call, err := c.ParseLine(words + " -- " + rapid.StringN(0, 20, -1).Draw(t, "reason"))
 		if err != nil || call.Change == nil || FormatBoundCall(call) != words {
 			t.Fatalf("%q: got %+v, %v, want the same call", words, call, err)

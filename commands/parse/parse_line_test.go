@@ -1,4 +1,4 @@
-package commands_test
+package parse_test
 
 import (
 	"context"
@@ -92,7 +92,7 @@ func TestParseLineFindsCommandInAnyWordOrderAndSpelling(t *testing.T) {
 		{"help migrate", overview},
 	}
 	for _, tt := range tests {
-		if got := describeParsed(newSmallSet(ShopTargets...).ParseLine(tt.line)); got != tt.want {
+		if got := describeParsed(NewSmallSet(ShopTargets...).ParseLine(tt.line)); got != tt.want {
 			t.Errorf("%q:\n got %s\nwant %s", tt.line, got, tt.want)
 		}
 	}
@@ -130,7 +130,7 @@ func TestParseLineRefusesBadInputWithHint(t *testing.T) {
 		{"nonsense " + strings.Repeat("x", 500), "Unknown command: “nonsense " + strings.Repeat("x", 51) + "…”.", "See /db help."},
 	}
 	for _, tt := range tests {
-		_, err := newSmallSet(ShopTargets...).ParseLine(tt.line)
+		_, err := NewSmallSet(ShopTargets...).ParseLine(tt.line)
 		marked, ok := errors.AsType[*ops.Error](err)
 		if !ok {
 			t.Errorf("%q: got no ops.Error, want a refusal", tt.line)
@@ -143,14 +143,14 @@ func TestParseLineRefusesBadInputWithHint(t *testing.T) {
 }
 
 func TestParseArgsFillsTypedAndDefaultValues(t *testing.T) {
-	c := newSmallSet(ShopTargets...)
+	c := NewSmallSet(ShopTargets...)
 	words, _ := parse.SplitWords("orders 5")
-	v, err := c.ParseArgs(command.CommandInfo{Args: []command.Arg{databaseArg, rowsArg}}, words)
+	v, err := c.ParseArgs(command.CommandInfo{Args: []command.Arg{DatabaseArg, RowsArg}}, words)
 	n, given := v.Number("rows")
 	if err != nil || n != 5 || !given || v.Word("database") != "orders" || len(v.Databases()) != 1 {
 		t.Errorf("got %+v, %v, want orders and 5 rows", v, err)
 	}
-	v, err = c.ParseArgs(command.CommandInfo{Args: []command.Arg{databasesArg, rowsArg}}, nil)
+	v, err = c.ParseArgs(command.CommandInfo{Args: []command.Arg{DatabasesArg, RowsArg}}, nil)
 	if _, given := v.Number("rows"); err != nil || given || v.Word("database") != "" || len(v.Databases()) != 2 {
 		t.Errorf("without words: got %+v, %v, want both databases and no rows", v, err)
 	}
@@ -181,7 +181,7 @@ func TestParseLineResolvesDatabaseAmongNoneOneOrMany(t *testing.T) {
 		},
 	}
 	for _, tt := range tests {
-		if got := describeParsed(newSmallSet(tt.databases...).ParseLine(tt.line)); got != tt.want {
+		if got := describeParsed(NewSmallSet(tt.databases...).ParseLine(tt.line)); got != tt.want {
 			t.Errorf("%q:\n got %s\nwant %s", tt.line, got, tt.want)
 		}
 	}
@@ -189,7 +189,7 @@ func TestParseLineResolvesDatabaseAmongNoneOneOrMany(t *testing.T) {
 
 // dbbot understands every typed line or refuses it with an error that people may see. It never panics.
 func TestParseLineParsesOrExplainsAnyInput(t *testing.T) {
-	c := newSmallSet(ShopTargets...)
+	c := NewSmallSet(ShopTargets...)
 	known := rapid.SampledFrom([]string{"status", "migrate", "up", "orders", "help", "slow", "5", "the", "?", "\"", "'", "<@U1|x>", "<!here>", "/db", "—", "…"})
 	rapid.Check(t, func(t *rapid.T) {
 		line := strings.Join(rapid.SliceOfN(rapid.OneOf(known, rapid.String()), 0, 8).Draw(t, "words"), " ")
@@ -203,7 +203,7 @@ func TestParseLineParsesOrExplainsAnyInput(t *testing.T) {
 
 // The reason after "--" may contain anything: in an incident, people paste log lines, SQL and command lines of other tools.
 func TestReasonNeverChangesParsedCommand(t *testing.T) {
-	c := newSmallSet(ShopTargets...)
+	c := NewSmallSet(ShopTargets...)
 	wanted, err := c.ParseLine("migrate up orders 2")
 	if err != nil {
 		t.Fatal(err)

@@ -1,0 +1,178 @@
+package command
+
+import "github.com/dbbot/dbbot/ops"
+
+var backupCatalog = []CommandInfo{
+	BackupBeforeInfo, BackupDeleteInfo, BackupKeepInfo, BackupListInfo, BackupNowInfo, BackupReleaseInfo,
+	BackupScheduleInfo, BackupShowInfo, BackupVerifyInfo, RestoreIntoInfo, RestoreOverInfo, RestoreReleaseInfo,
+	RestoreUndoInfo, RewindForgetInfo, RewindLiveInfo, RewindLookInfo,
+}
+
+var backupIDArg = Arg{
+	Name: "id", Kind: PointInTimeArg,
+	Hint: "the backup: its id or the beginning of it, latest, or a time (the last backup before it)",
+}
+
+var optionalBackupIDArg = Arg{
+	Name: "id", Kind: PointInTimeArg, Optional: true,
+	Hint: "the backup: its id or the beginning of it, latest, or a time (the last backup before " +
+		"it) (default: latest)",
+}
+
+var BackupDatabasesArg = Arg{
+	Name: "database", Kind: DatabasesArg, Optional: true,
+	Hint: "whose backups (default: all databases)",
+}
+
+// RewindPointArg is a moment to which the data can return.
+var RewindPointArg = Arg{
+	Name: "point", Kind: PointInTimeArg,
+	Hint: "yesterday, 2h (2 hours ago), a time such as 2026-12-20T14:05Z, a restore point or a backup",
+}
+
+var BackupBeforeInfo = CommandInfo{
+	Path: "backup before", Chapter: "Restoring", Risk: ops.RiskRead, HasTimeout: true,
+	Summary: "where deleted rows may still exist, and how to restore them",
+	Example: "backup before 1h orders",
+	Args: []Arg{
+		AgoArg,
+		{
+			Name: "last-release", Kind: FlagArg, Optional: true,
+			Hint: "before the live release, or before the one that was rolled back",
+		},
+		BackupDatabasesArg,
+	},
+}
+
+var BackupDeleteInfo = CommandInfo{
+	Path: "backup delete", Chapter: "Backups", Risk: ops.RiskDestroy,
+	Summary: "delete a backup, but never the latest verified one",
+	Example: "backup delete orders-20261123-030000-7f3a",
+	Args:    []Arg{backupIDArg, BackupDatabaseArg},
+}
+
+var BackupKeepInfo = CommandInfo{
+	Path: "backup keep", Chapter: "Backups", Risk: ops.RiskOperate,
+	Summary: "keep a backup, whatever the retention rules say",
+	Example: "backup keep latest orders -- before the move to 16",
+	Args:    []Arg{backupIDArg, BackupDatabaseArg},
+}
+
+var BackupListInfo = CommandInfo{
+	Path: "backup list", Chapter: "Backups", Risk: ops.RiskRead,
+	Summary: "the backups, and the age of the latest verified one",
+	Example: "backup list orders",
+	Aliases: []string{
+		"backups", "last backup", "newest backup", "backup ok", "backup okay", "backup run", "backup work",
+		"backup status", "backup history", "backup size", "backup big", "backup ls", "backup encrypted",
+	},
+	Args: []Arg{BackupDatabasesArg},
+}
+
+var BackupNowInfo = CommandInfo{
+	Path: "backup now", Chapter: "Backups", Risk: ops.RiskOperate,
+	Summary: "take a backup, verify it, and delete expired backups",
+	Example: "backup now orders -- before I touch it",
+	Aliases: []string{"take backup", "dump", "make backup", "back up", "back up now"},
+	Args:    []Arg{{Name: "database", Kind: DatabaseArg, Hint: "what to back up"}},
+}
+
+var BackupReleaseInfo = CommandInfo{
+	Path: "backup release", Chapter: "Backups", Risk: ops.RiskDestroy,
+	Summary: "apply the retention rules to a kept backup again, which may delete it",
+	Example: "backup release orders-20261123-030000-7f3a",
+	Args:    []Arg{backupIDArg, BackupDatabaseArg},
+}
+
+var BackupScheduleInfo = CommandInfo{
+	Path: "backup schedule", Chapter: "Backups", Risk: ops.RiskRead,
+	Summary: "the next backups, the last results, and which backups will be deleted",
+	Example: "backup schedule orders",
+	Aliases: []string{"next backup", "next backups"},
+	Args:    []Arg{BackupDatabasesArg},
+}
+
+var BackupShowInfo = CommandInfo{
+	Path: "backup show", Chapter: "Backups", Risk: ops.RiskRead,
+	Summary: "one backup: contents, verification, and how long it is kept",
+	Example: "backup show latest orders",
+	Args:    []Arg{optionalBackupIDArg, BackupDatabaseArg},
+}
+
+var BackupVerifyInfo = CommandInfo{
+	Path: "backup verify", Chapter: "Backups", Risk: ops.RiskOperate,
+	Summary: "verify a backup: restore it into a scratch database and compare",
+	Example: "backup verify latest orders",
+	Args:    []Arg{optionalBackupIDArg, BackupDatabaseArg},
+}
+
+var RestoreIntoInfo = CommandInfo{
+	Path: "restore into", Chapter: "Restoring", Risk: ops.RiskOperate, ArgInsidePath: true,
+	Summary: "restore a backup into a new database",
+	Example: "restore latest into orders_before orders -- to look at what was there",
+	Aliases: []string{"recover"},
+	Args: []Arg{
+		backupIDArg,
+		{Name: "name", Kind: WordArg, Hint: "the name of the new database"},
+		BackupDatabaseArg,
+	},
+}
+
+var RestoreOverInfo = CommandInfo{
+	Path: "restore over", Chapter: "Restoring", Risk: ops.RiskDestroy, ArgInsidePath: true,
+	Summary: "replace the live database with a verified backup, and keep the previous one",
+	Example: "restore latest over orders -- the import went wrong",
+	Args:    []Arg{backupIDArg, {Name: "database", Kind: DatabaseArg, Hint: "the live database to replace"}},
+}
+
+var RestoreReleaseInfo = CommandInfo{
+	Path: "restore release", Chapter: "Restoring", Risk: ops.RiskDestroy,
+	Summary: "delete for good the database that a restore replaced",
+	Example: "restore release orders",
+	Args: []Arg{
+		{Name: "database", Kind: DatabaseArg, Hint: "the live database"},
+		{Name: "name", Kind: WordArg, Optional: true, Hint: "the previous database (default: the last one)"},
+	},
+}
+
+var RestoreUndoInfo = CommandInfo{
+	Path: "restore undo", Chapter: "Restoring", Risk: ops.RiskDestroy,
+	Summary: "undo a restore: make the previous database live again",
+	Example: "restore undo orders",
+	Args: []Arg{
+		{Name: "database", Kind: DatabaseArg, Hint: "the live database"},
+		{Name: "name", Kind: WordArg, Optional: true, Hint: "the previous database (default: the last one)"},
+	},
+}
+
+var RewindForgetInfo = CommandInfo{
+	Path: "rewind forget", Chapter: "Back in time", Risk: ops.RiskOperate,
+	Summary: "delete a temporary copy before its day is over",
+	Example: "rewind forget dbbot-look-42-20261220-140500 orders",
+	Args: []Arg{
+		{Name: "copy", Kind: WordArg, Hint: "the copy that rewind look created"},
+		{Name: "database", Kind: DatabaseArg, Hint: "whose copy"},
+	},
+}
+
+var RewindLiveInfo = CommandInfo{
+	Path: RewindLivePath, Chapter: "Back in time", Risk: ops.RiskDestroy,
+	Summary: "restore earlier data at the provider, and keep the current data",
+	Example: "rewind live 2026-12-20T14:05Z orders -- the import went wrong",
+	Aliases: []string{"go back in time", "put the data back"},
+	Args: []Arg{
+		RewindPointArg,
+		{
+			Name: "database", Kind: DatabaseArg,
+			Hint: "the database. All others of the same provider project return too",
+		},
+	},
+}
+
+var RewindLookInfo = CommandInfo{
+	Path: RewindLookPath, Chapter: "Back in time", Risk: ops.RiskOperate,
+	Summary: "restore earlier data to a temporary copy, for one day",
+	Example: "rewind look 2026-12-20T14:05Z orders",
+	Aliases: []string{"look back", "show old data"},
+	Args:    []Arg{RewindPointArg, {Name: "database", Kind: DatabaseArg, Hint: "whose data"}},
+}

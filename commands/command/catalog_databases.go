@@ -1,0 +1,252 @@
+package command
+
+import "github.com/dbbot/dbbot/ops"
+
+var databaseCatalog = []CommandInfo{
+	ActivityInfo, BloatInfo, CancelInfo, ConnectionsInfo, DiagnoseInfo, ExplainInfo, ExtensionsInfo, IndexesInfo,
+	LocksInfo, PingInfo, RedisInfo, ReplicationInfo, SettingsInfo, SetupInfo, SizesInfo, SlowInfo, TablesInfo,
+	TerminateInfo, TrendInfo, VacuumInfo,
+}
+
+var reportDatabaseArg = Arg{
+	Name: "database", Kind: DatabasesArg, Optional: true,
+	Hint: "shows everything about one database. Default: the worst problem of each database",
+}
+
+var pidArg = Arg{
+	Name: "pid", Kind: NumberArg,
+	Hint: "the session's number, as status and locks show it",
+}
+
+var ActivityInfo = CommandInfo{
+	Path: "activity", Chapter: "Slow or stuck", Risk: ops.RiskRead,
+	Summary: "running queries, longest first: who, since when, and what they wait for",
+	Example: "activity orders",
+	Aliases: []string{
+		"queries", "running queries", "processes", "processlist", "sessions", "running", "cpu", "memory",
+		"out of memory", "ram", "ram full", "oldest transaction", "index progress",
+		"terminating connection idle-in-transaction timeout",
+	},
+	Args: []Arg{reportDatabaseArg},
+}
+
+var BloatInfo = CommandInfo{
+	Path: "bloat", Chapter: "Size and upkeep", Risk: ops.RiskRead,
+	Summary: "tables with much empty space, by estimate, and how to free it",
+	Example: "bloat orders",
+	Aliases: []string{"table bloat", "wasted space"},
+	Args:    []Arg{reportDatabaseArg},
+}
+
+var CancelInfo = CommandInfo{
+	Path: "cancel", Chapter: "Slow or stuck", Risk: ops.RiskOperate,
+	Summary: "stop the query that a session runs",
+	Example: "cancel 4242 orders -- it holds up checkout",
+	Aliases: []string{"stop", "kill query", "stop query"},
+	Args: []Arg{
+		pidArg,
+		{Name: "database", Kind: DatabaseArg, Hint: "the database that the session is connected to"},
+		SessionStartArg,
+		{Name: WorkStartArg.Name, Kind: NamedArg, Hint: "start of the query. Buttons fill this in"},
+	},
+}
+
+var ConnectionsInfo = CommandInfo{
+	Path: "connections", Chapter: "Slow or stuck", Risk: ops.RiskRead,
+	Summary: "who uses the connections, which are idle, and how many are left",
+	Example: "connections orders",
+	Aliases: []string{
+		"connection", "clients", "pool", "connection pool", "too many clients", "connection slots", "pooler",
+		"pgbouncer", "connected",
+	},
+	Args: []Arg{reportDatabaseArg},
+}
+
+var DiagnoseInfo = CommandInfo{
+	Path: "diagnose", Chapter: "Slow or stuck", Risk: ops.RiskRead,
+	Summary: "why a database is unreachable: DNS, TCP, TLS, login, rights, and how to fix it",
+	Example: "diagnose orders",
+	Aliases: []string{
+		"unreachable", "cannot connect", "can't connect", "connection refused", "not reachable", "can't reach",
+		"authentication failed", "pg_hba.conf", "connection timed", "could not connect", "role does not exist",
+		"closed the connection", "connection closed", "ssl syscall eof",
+	},
+	Args: []Arg{
+		{
+			Name: "database", Kind: DatabasesArg, Optional: true,
+			Hint: "checks one database step by step. Default: a short check of all databases",
+		},
+		{
+			Name: "address", Kind: AddressArg, Optional: true,
+			Hint: "of another server: db.example.com:5432, host=db.example.com port=5432 " +
+				"sslmode=require, or a URL with *** for the password",
+		},
+	},
+}
+
+var ExplainInfo = CommandInfo{
+	Path: "explain", Chapter: "Slow or stuck", Risk: ops.RiskRead, HasTimeout: true,
+	Summary: "how PostgreSQL would run a statement, without running it",
+	Example: "explain 4f3a9c orders",
+	Args: []Arg{
+		{Name: "statement", Kind: WordArg, Hint: "SQL, or the id that /db slow shows"},
+		{Name: "database", Kind: DatabaseArg, Hint: "where it was seen"},
+	},
+}
+
+var ExtensionsInfo = CommandInfo{
+	Path: "extensions", Chapter: "Size and upkeep", Risk: ops.RiskRead,
+	Summary: "the installed extensions, their versions, and which have an update",
+	Example: "extensions orders",
+	Aliases: []string{"extension", "plugins", "installed extensions"},
+	Args:    []Arg{reportDatabaseArg},
+}
+
+var IndexesInfo = CommandInfo{
+	Path: "indexes", Chapter: "Size and upkeep", Risk: ops.RiskRead,
+	Summary: "invalid, missing, duplicate or unused indexes, and how to fix them",
+	Example: "indexes orders",
+	Aliases: []string{"index", "unused indexes", "index usage", "missing indexes"},
+	Args:    []Arg{reportDatabaseArg},
+}
+
+var LocksInfo = CommandInfo{
+	Path: "locks", Chapter: "Slow or stuck", Risk: ops.RiskRead,
+	Summary: "blocked sessions, who blocks them, and how to fix it",
+	Example: "locks orders",
+	Aliases: []string{
+		"who blocks", "who is blocking", "blocked", "blocking", "blockers", "deadlocks", "waiting", "deadlock",
+		"deadlock detected", "lock timeout", "statement lock timeout", "obtain lock", "sharelock", "lock", "locked",
+		"serialize access",
+	},
+	Args: []Arg{reportDatabaseArg},
+}
+
+var PingInfo = CommandInfo{
+	Path: "ping", Chapter: "dbbot itself", Risk: ops.RiskRead,
+	Summary: "whether dbbot reaches all services it needs, and their versions",
+	Example: "ping",
+	Aliases: []string{"version"},
+}
+
+var RedisInfo = CommandInfo{
+	Path: "redis", Chapter: "Size and upkeep", Risk: ops.RiskRead,
+	Summary: "how Redis is: memory, evictions, persistence, clients, slow commands, who gets in",
+	Example: "redis",
+	Aliases: []string{
+		"redis memory", "redis connections", "redis clients", "redis latency", "redis timeout", "redis version",
+		"redis keys", "redis replication", "redis persistence", "redis eviction", "redis evicting", "maxmemory",
+		"noauth", "wrongpass",
+	},
+}
+
+var ReplicationInfo = CommandInfo{
+	Path: "replication", Chapter: "Size and upkeep", Risk: ops.RiskRead,
+	Summary: "replicas and how far behind they are, slots and the WAL they keep, subscriptions, archiving",
+	Example: "replication orders",
+	Aliases: []string{"replicas", "replica", "lag", "replica lag", "replica behind", "standby", "primary", "failover"},
+	Args:    []Arg{reportDatabaseArg},
+}
+
+var SettingsInfo = CommandInfo{
+	Path: "settings", Chapter: "Before production", Risk: ops.RiskRead,
+	Summary: "unsafe settings, settings that need a restart, and those that differ from the default",
+	Example: "settings orders",
+	Aliases: []string{"setting", "config", "configuration", "parameters"},
+	Args:    []Arg{reportDatabaseArg},
+}
+
+var SetupInfo = CommandInfo{
+	Path: "setup", Chapter: "Before production", Risk: ops.RiskRead,
+	Summary: "the SQL that gives dbbot's roles their missing rights",
+	Example: "setup orders",
+	Aliases: []string{"grants", "roles", "privileges"},
+	Args:    []Arg{{Name: "database", Kind: DatabaseArg, Hint: "whose roles"}},
+}
+
+var SizesInfo = CommandInfo{
+	Path: "sizes", Chapter: "Size and upkeep", Risk: ops.RiskRead, HasTimeout: true,
+	Summary: "what uses the disk: databases, tables, indexes, and how they grow",
+	Example: "sizes orders",
+	Aliases: []string{
+		"size", "disk", "disk usage", "disk space", "storage", "biggest tables", "largest tables", "how big",
+		"how large", "no space left", "disk full", "out of disk", "\\l", "full", "free space", "tables by size",
+	},
+	Args: []Arg{
+		{
+			Name: "database", Kind: DatabasesArg, Optional: true,
+			Hint: "shows the largest tables and indexes of one database. Default: all databases in one table",
+		},
+	},
+}
+
+var SlowInfo = CommandInfo{
+	Path: "slow", Chapter: "Slow or stuck", Risk: ops.RiskRead,
+	Summary: "which statements take the most time, now and since the statistics began",
+	Example: "slow orders mean",
+	Aliases: []string{
+		"slow query", "slow queries", "slow statements", "slowest queries", "top queries", "statement timeout",
+	},
+	Args: []Arg{
+		{
+			Name: "database", Kind: DatabasesArg, Optional: true,
+			Hint: "shows everything about one database. Default: the worst statements of each database",
+		},
+		{
+			Name: "order", Kind: WordArg, Optional: true,
+			Hint: "total (most time in total), mean (most time per call) or calls (most calls)",
+		},
+	},
+}
+
+var TablesInfo = CommandInfo{
+	Path: "tables", Chapter: "Size and upkeep", Risk: ops.RiskRead, HasTimeout: true,
+	Summary: "a list of all tables, or one in detail: columns, indexes, size, use, vacuum",
+	Example: "tables items orders",
+	Aliases: []string{
+		"table", "columns", "describe", "describe table", "list tables", "all tables", "list all tables",
+		"how many rows", "row count", "number of rows", "\\d", "\\dt",
+	},
+	Args: []Arg{
+		{
+			Name: TableArg, Kind: WordArg, Optional: true,
+			Hint: "the table, with or without its schema. Default: a list of all tables",
+		},
+		{Name: "database", Kind: DatabaseArg, Hint: "where it is"},
+	},
+}
+
+var TerminateInfo = CommandInfo{
+	Path: "terminate", Chapter: "Slow or stuck", Risk: ops.RiskDestroy,
+	Summary: "end a session and roll its transaction back",
+	Example: "terminate 4242 orders -- forgotten since noon",
+	Aliases: []string{"kill", "end session", "kill session"},
+	Args: []Arg{
+		pidArg,
+		{Name: "database", Kind: DatabaseArg, Hint: "the database that the session is connected to"},
+		SessionStartArg,
+		{Name: WorkStartArg.Name, Kind: NamedArg, Hint: "start of its transaction. Buttons fill this in"},
+	},
+}
+
+var TrendInfo = CommandInfo{
+	Path: "trend", Chapter: "How it is", Risk: ops.RiskRead, HasTimeout: true,
+	Summary: "charts of connections, throughput, size and more over time",
+	Example: "trend orders 7d",
+	Aliases: []string{"trends", "graph", "graphs", "charts"},
+	Args: []Arg{
+		{Name: "database", Kind: DatabaseArg, Hint: "not needed if there is only one"},
+		{
+			Name: "hours", Kind: HoursArg, Optional: true,
+			Hint: "how far back, for example 24, 7d or 2w. Default: 24 hours, at most 400d",
+		},
+	},
+}
+
+var VacuumInfo = CommandInfo{
+	Path: "vacuum", Chapter: "Size and upkeep", Risk: ops.RiskRead,
+	Summary: "dead rows, empty space, transaction ids, and the work of autovacuum",
+	Example: "vacuum orders",
+	Aliases: []string{"autovacuum", "dead rows", "wraparound"},
+	Args:    []Arg{reportDatabaseArg},
+}

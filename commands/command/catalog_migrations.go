@@ -1,0 +1,182 @@
+package command
+
+import (
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/approval"
+)
+
+var migrationCatalog = []CommandInfo{
+	MigrateAcceptInfo, MigrateBaselineInfo, MigrateDeferInfo, MigrateDownInfo, MigrateForceInfo, MigrateGotoInfo,
+	MigrateHistoryInfo, MigratePlanInfo, MigrateResolveInfo, MigrateStatusInfo, MigrateUpInfo, RestoreRowsInfo,
+	RunInfo, SeriesInfo, UndoInfo,
+}
+
+const (
+	StatementArg       = "statement"
+	RestoreChangedFlag = "changed" // also gives changed rows their old values
+	IncludeChangedFlag = "all"
+)
+
+// DownToVersionArg is the version or migration that stays applied.
+var DownToVersionArg = Arg{
+	Name: "version", Kind: ToArg, Optional: true,
+	Hint: "down to this version or migration, which stays applied",
+}
+
+var MigrateAcceptInfo = CommandInfo{
+	Path: "migrate accept", Chapter: "Migrations", Risk: ops.RiskOperate,
+	Summary: "accept differences between the files and the migration history",
+	Example: "migrate accept orders -- the first ten were squashed",
+	Args:    []Arg{RequiredDatabaseArg},
+}
+
+var MigrateBaselineInfo = CommandInfo{
+	Path: "migrate baseline", Chapter: "Migrations", Risk: ops.RiskDestroy,
+	Summary: "mark migrations as applied on an existing database",
+	Example: "migrate baseline 3 orders",
+	Args:    []Arg{VersionArg, RequiredDatabaseArg},
+}
+
+var MigrateDeferInfo = CommandInfo{
+	Path: "migrate defer", Chapter: "Migrations", Risk: ops.RiskOperate,
+	Summary: "run migrations that only drop or rename after the next release",
+	Example: "migrate defer orders",
+	Args:    []Arg{RequiredDatabaseArg},
+}
+
+var MigrateDownInfo = CommandInfo{
+	Path: "migrate down", Chapter: "Migrations", Risk: ops.RiskDestroy,
+	Summary: "undo the last migration, the last n, or all after a version",
+	Example: "migrate down 1 orders -- back to before the gift notes",
+	Aliases: []string{"rollback", "roll back", "undo migration", "revert", "revert migration", "roll back migration"},
+	Args: []Arg{
+		{Name: "n", Kind: NumberArg, Optional: true, Hint: "number of migrations. Default: 1"},
+		DownToVersionArg,
+		RequiredDatabaseArg,
+	},
+}
+
+var MigrateForceInfo = CommandInfo{
+	Path: "migrate force", Chapter: "Migrations", Risk: ops.RiskDestroy,
+	Summary: "set the recorded version without running SQL (golang-migrate)",
+	Example: "migrate force 4 orders -- 5 was undone by hand",
+	Args:    []Arg{VersionArg, RequiredDatabaseArg},
+}
+
+var MigrateGotoInfo = CommandInfo{
+	Path: "migrate goto", Chapter: "Migrations", Risk: ops.RiskDestroy,
+	Summary: "go up or down to a version",
+	Example: "migrate goto 3 orders",
+	Args:    []Arg{VersionArg, RequiredDatabaseArg},
+}
+
+var MigrateHistoryInfo = CommandInfo{
+	Path: "migrate history", Chapter: "Migrations", Risk: ops.RiskRead,
+	Summary: "which migrations were requested and approved, by whom, and how they ended",
+	Example: "migrate history orders",
+	Aliases: []string{"migration history", "last migration", "recent migrations", "who ran migration", "who migrated"},
+	Args:    []Arg{RequiredDatabaseArg},
+}
+
+var MigratePlanInfo = CommandInfo{
+	Path: "migrate plan", Chapter: "Migrations", Risk: ops.RiskRead,
+	Summary: "what migrate up would do: the SQL, its locks, lost data",
+	Example: "migrate plan orders",
+	Args: []Arg{
+		{
+			Name: "n", Kind: NumberArg, Optional: true,
+			Hint: "number of migrations. Default: all pending migrations",
+		},
+		UpToVersionArg,
+		UnmergedChangeArg,
+		RequiredDatabaseArg,
+	},
+}
+
+var MigrateResolveInfo = CommandInfo{
+	Path: "migrate resolve", Chapter: "Migrations", Risk: ops.RiskDestroy,
+	Summary: "mark one migration as applied or rolled back, without running it",
+	Example: "migrate resolve 20260110120000_gift_notes rolled-back orders",
+	Args: []Arg{
+		{Name: "name", Kind: WordArg, Hint: "of the migration"},
+		{
+			Name: "applied|rolled-back", Kind: WordArg,
+			Hint: "applied, so that migrate up skips it, or rolled-back, so that it is pending again",
+		},
+		RequiredDatabaseArg,
+	},
+}
+
+var MigrateStatusInfo = CommandInfo{
+	Path: "migrate status", Chapter: "Migrations", Risk: ops.RiskRead,
+	Summary: "applied and pending migrations, and problems that the tool does not show",
+	Example: "migrate status orders",
+	Aliases: []string{"migration", "migrations", "pending migrations"},
+	Args:    []Arg{RequiredDatabaseArg},
+}
+
+var MigrateUpInfo = CommandInfo{
+	Path: "migrate up", Chapter: "Migrations", Risk: ops.RiskChange,
+	Summary: "apply the pending migrations, the next n, or all up to a version",
+	Example: "migrate up orders -- the gift notes",
+	Aliases: []string{
+		"migrate deploy", "run migrations", "run pending migrations", "apply pending migrations", "apply migrations",
+	},
+	Args: []Arg{
+		{
+			Name: "n", Kind: NumberArg, Optional: true,
+			Hint: "number of migrations. Default: all pending migrations",
+		},
+		UpToVersionArg,
+		RequiredDatabaseArg,
+	},
+}
+
+var RestoreRowsInfo = CommandInfo{
+	Path: "restore rows", Chapter: "Restoring", Risk: ops.RiskChange,
+	Summary: "restore missing rows from a copy",
+	Example: "restore rows orders_20261220_0300 orders",
+	Args: []Arg{
+		{Name: "copy", Kind: WordArg, Hint: "the database created by /db rewind look"},
+		{Name: "database", Kind: DatabaseArg, Hint: "the live one"},
+		{Name: RestoreChangedFlag, Kind: FlagArg, Optional: true, Hint: "also give changed rows their old values"},
+		{Name: TableArg, Kind: WordArg, Optional: true, Hint: "only this table"},
+	},
+}
+
+var RunInfo = CommandInfo{
+	Path: "run", Chapter: "One statement", Risk: ops.RiskChange,
+	Summary: "run one statement, and keep the old rows for a week",
+	Example: `run "DELETE FROM carts WHERE id = 17" orders -- ordered twice`,
+	Args: []Arg{
+		{
+			Name: StatementArg, Kind: WordArg,
+			Hint: "one INSERT, UPDATE or DELETE, or a statement for maintenance or privileges",
+		},
+		{Name: "database", Kind: DatabaseArg, Hint: "where it runs"},
+		{Name: approval.SeriesArg, Kind: NamedArg, Hint: "the number of an approved series"},
+	},
+}
+
+var SeriesInfo = CommandInfo{
+	Path: approval.SeriesCommand, Chapter: "One statement", Risk: ops.RiskChange,
+	Summary: "let your coding agent change rows of some tables, with one approval for all statements",
+	Example: "series 200 30m carts users orders -- remove duplicate carts",
+	Args: []Arg{
+		{Name: "rows", Kind: NumberArg, Hint: "how many rows may change. A row that changes twice counts twice"},
+		{Name: "minutes", Kind: MinutesArg, Hint: "how long the series lasts, at most 4h"},
+		{Name: "tables", Kind: TablesArg, Hint: "the tables whose rows may change"},
+		{Name: "database", Kind: DatabaseArg, Hint: "where the statements run"},
+	},
+}
+
+var UndoInfo = CommandInfo{
+	Path: "undo", Chapter: "One statement", Risk: ops.RiskChange,
+	Summary: "restore the rows that a request changed or deleted",
+	Example: "undo 12 orders",
+	Args: []Arg{
+		{Name: "request", Kind: NumberArg, Hint: "its rows are restored"},
+		{Name: "database", Kind: DatabaseArg, Hint: "where it ran"},
+		{Name: IncludeChangedFlag, Kind: FlagArg, Hint: "also rows that somebody has changed since"},
+	},
+}

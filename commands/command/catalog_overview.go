@@ -1,0 +1,73 @@
+package command
+
+import "github.com/dbbot/dbbot/ops"
+
+var overviewCatalog = []CommandInfo{
+	CauseInfo, CheckInfo, HelpInfo, StatusInfo, WhoamiInfo,
+}
+
+var CauseInfo = CommandInfo{
+	Path: ErrorCausePath, Chapter: "How it is", Risk: ops.RiskRead, HasTimeout: true,
+	Summary: "why a PostgreSQL error happened, and how to fix it. Pasting the error is enough",
+	Example: `cause "deadlock detected" orders`,
+	Args: []Arg{
+		PastedErrorArg,
+		{
+			Name: "database", Kind: DatabasesArg, Optional: true,
+			Hint: "where the error happened. Default: all databases",
+		},
+	},
+}
+
+var CheckInfo = CommandInfo{
+	Path: "check", Chapter: "Before production", Risk: ops.RiskRead, HasTimeout: true,
+	Summary: "checklist before production: problems, why they matter, and how to fix them",
+	Example: "check orders",
+	Aliases: []string{"checklist"},
+	Args: []Arg{
+		{
+			Name: "database", Kind: DatabasesArg, Optional: true,
+			Hint: "shows the full checklist of one database. Default: the worst problems of all databases",
+		},
+	},
+}
+
+var HelpInfo = CommandInfo{
+	Path: "help", Chapter: "dbbot itself", Risk: ops.RiskRead,
+	Summary: "what you can type, or how one command works",
+	Example: "help status",
+	Aliases: []string{"commands", "hello", "hey", "hi"},
+	Args: []Arg{
+		{
+			Name: "command", Kind: CommandArg, Optional: true,
+			Hint: "the command to explain, or all for a list of all commands",
+		},
+	},
+}
+
+var StatusInfo = CommandInfo{
+	Path: "status", Chapter: "How it is", Risk: ops.RiskRead, HasTimeout: true,
+	Summary: "state of the databases, worst first",
+	Example: "status",
+	Aliases: []string{
+		"down", "broken", "stuck", "wrong", "going on", "not responding", "not working", "not work", "doesn't work",
+		"nothing works", "failing", "can't log in", "cannot log in", "is up", "what's up", "whats up", "alive", "ok",
+		"okay", "uptime", "cache hit ratio", "cache", "healthy", "state", "all good", "on fire", "can't write",
+		"cannot write", "disk io", "iowait", "load", "last restart", "did restart", "reached maximum sequence",
+		"queuepool limit reached connection timed", "connection not available request timed",
+		"sequelizeconnectionacquiretimeouterror",
+	},
+	Args: []Arg{
+		{
+			Name: "database", Kind: DatabasesArg, Optional: true,
+			Hint: "shows the full report of one database. Default: all databases",
+		},
+	},
+}
+
+var WhoamiInfo = CommandInfo{
+	Path: "whoami", Chapter: "Who did what", Risk: ops.RiskRead,
+	Summary: "your account, your groups, and what you can do on each database",
+	Example: "whoami",
+	Aliases: []string{"who am i", "permissions", "my rights"},
+}

@@ -1,0 +1,71 @@
+package command
+
+import "github.com/dbbot/dbbot/ops"
+
+var releaseCatalog = []CommandInfo{
+	BranchesInfo, BranchesDeleteInfo, DeployListInfo, DeployPromoteInfo, DeployRollbackInfo, DeployWaitInfo,
+	EnvInfo,
+}
+
+var BranchesInfo = CommandInfo{
+	Path: "branches", Chapter: "Applications", Risk: ops.RiskRead, HasTimeout: true,
+	Summary: "preview branches unused for a week, and what they cost",
+	Example: "branches orders",
+	Aliases: []string{"preview branches", "stale branches"},
+	Args:    []Arg{{Name: "database", Kind: DatabaseArg, Hint: "a database at Neon"}},
+}
+
+var BranchesDeleteInfo = CommandInfo{
+	Path: "branches delete", Chapter: "Applications", Risk: ops.RiskDestroy,
+	Summary: "delete preview branches unused for a week",
+	Example: "branches delete orders",
+	Aliases: []string{"delete preview branches"},
+	Args: []Arg{
+		{Name: "database", Kind: DatabaseArg, Hint: "the database at Neon"},
+		{Name: "branch", Kind: WordArg, Optional: true, Hint: "one branch (default: all unused branches)"},
+	},
+}
+
+var DeployListInfo = CommandInfo{
+	Path: "deploy list", Chapter: "Applications", Risk: ops.RiskRead, HasTimeout: true,
+	Summary: "which deployment is live, earlier ones, and if their code still fits the database",
+	Example: "deploy list web",
+	Aliases: []string{
+		"deployments", "deploys", "releases", "last deploy", "last deployment", "last release", "who deployed",
+	},
+	Args: []Arg{OptionalAppArg},
+}
+
+var DeployPromoteInfo = CommandInfo{
+	Path: "deploy promote", Chapter: "Applications", Risk: ops.RiskChange,
+	Summary: "put a waiting deployment live, and let new pushes go live again",
+	Example: "deploy promote web -- the fix is in",
+	Aliases: []string{"promote", "promote deployment", "undo rollback"},
+	Args:    []Arg{DeploymentArg, RequiredAppArg},
+}
+
+var DeployRollbackInfo = CommandInfo{
+	Path: "deploy rollback", Chapter: "Applications", Risk: ops.RiskChange,
+	Summary: "put an older deployment live again, and show if the database fits it",
+	Example: "deploy rollback web -- checkout fails",
+	Aliases: []string{
+		"undo deploy", "revert deploy", "undo release", "roll back release", "roll back deploy",
+		"roll back last deploy", "previous release",
+	},
+	Args: []Arg{DeploymentArg, RequiredAppArg},
+}
+
+var DeployWaitInfo = CommandInfo{
+	Path: "deploy wait", Chapter: "Applications", Risk: ops.RiskChange,
+	Summary: "let production builds wait for their migrations",
+	Example: "deploy wait web",
+	Args:    []Arg{{Name: "off", Kind: FlagArg, Hint: "let builds go live without waiting again"}, RequiredAppArg},
+}
+
+var EnvInfo = CommandInfo{
+	Path: "env", Chapter: "Applications", Risk: ops.RiskRead, HasTimeout: true,
+	Summary: "which variables of an app are set, missing or newer than the live build (without values)",
+	Example: "env web",
+	Aliases: []string{"variables", "environment variables"},
+	Args:    []Arg{RequiredAppArg},
+}
