@@ -197,7 +197,7 @@ func Capitalize(s string) string {
 	return strings.ToUpper(s[:first]) + s[first:]
 }
 
-// RecommendedStatement is a statement that an answer recommends. AddStatementButtons adds a button for it, or the reason why
+// RecommendedStatement is a statement that an answer recommends. addStatementButtons adds a button for it, or the reason why
 // there is none.
 func RecommendedStatement(sql string) Span {
 	return Span{Kind: Literal, Text: sql, IsRecommended: true}

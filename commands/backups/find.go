@@ -33,14 +33,14 @@ func (t Tools) parseBackup(v command.Values) (w wantedBackup, target ops.Target,
 	if databases := v.Databases(); len(databases) > 0 {
 		w.target = databases[0]
 	} else {
-		w.target, err = t.FindDatabaseOfBackup(w.id)
+		w.target, err = t.findDatabaseOfBackup(w.id)
 	}
 	return w, w.target, err
 }
 
-// FindDatabaseOfBackup returns the database to which the id of a backup belongs: "orders-2026" belongs to orders, unless there is a
+// findDatabaseOfBackup returns the database to which the id of a backup belongs: "orders-2026" belongs to orders, unless there is a
 // database orders-2026.
-func (t Tools) FindDatabaseOfBackup(id string) (found ops.Target, err error) {
+func (t Tools) findDatabaseOfBackup(id string) (found ops.Target, err error) {
 	found = t.findDatabaseByIDPrefix(id)
 	if found.Database != "" {
 		return found, nil
@@ -144,8 +144,8 @@ func backupIDs(backups []backup.Backup) []string {
 	return ops.Map(backups, func(b backup.Backup) string { return string(b.ID) })
 }
 
-// FindBackupBeforeOrOldest finds the newest backup from before a moment. If there is none, it takes the oldest backup.
-func (t Tools) FindBackupBeforeOrOldest(ctx context.Context, wanted WantedPoint) (backup.Backup, error) {
+// findBackupBeforeOrOldest finds the newest backup from before a moment. If there is none, it takes the oldest backup.
+func (t Tools) findBackupBeforeOrOldest(ctx context.Context, wanted wantedPoint) (backup.Backup, error) {
 	backups, b, err := t.findBackup(ctx, wanted.Target, strings.ToLower(wanted.TypedPoint))
 	if errors.Is(err, errNoBackupBefore) {
 		return t.readBackupContents(ctx, backups.Backups[len(backups.Backups)-1])
@@ -191,8 +191,8 @@ func (t Tools) parseTimeOrLastRelease(ctx context.Context, target ops.Target, wo
 	}
 }
 
-// WantedPoint is a moment in the past of a database, as a person typed it.
-type WantedPoint struct {
+// wantedPoint is a moment in the past of a database, as a person typed it.
+type wantedPoint struct {
 	Target     ops.Target
 	TypedPoint string
 }

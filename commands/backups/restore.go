@@ -104,7 +104,7 @@ func (t Tools) suggestRewindToExactTime(ctx context.Context, wanted wantedBackup
 	}
 	ctx, cancel := context.WithTimeout(ctx, exactPointTimeout)
 	defer cancel()
-	past, point, err := t.findProviderPoint(ctx, WantedPoint{wanted.target, wanted.id})
+	past, point, err := t.findProviderPoint(ctx, wantedPoint{wanted.target, wanted.id})
 	path, refusal := command.RewindLookPath, past.NoCopyReason
 	if wanted.replacesLive() {
 		path, refusal = command.RewindLivePath, past.NoRestoreReason

@@ -17,16 +17,16 @@ import (
 )
 
 func RewindLiveCommand(t Tools) command.Command {
-	return command.ChangeCommand(command.Change[WantedPoint, rewindPlan]{
+	return command.ChangeCommand(command.Change[wantedPoint, rewindPlan]{
 		CommandInfo: command.RewindLiveInfo,
 		Parse:       parseUnambiguousPoint, Plan: t.planRewindLive, DescribeDifference: describeRewindDifference,
 		Run: t.backUpIfNeededAndRewindLive, InspectOrphaned: t.determineOrphanedRewindOutcome,
 	})
 }
 
-func (t Tools) planRewindLive(ctx context.Context, wanted WantedPoint) (command.PlannedChange[rewindPlan], error) {
+func (t Tools) planRewindLive(ctx context.Context, wanted wantedPoint) (command.PlannedChange[rewindPlan], error) {
 	if t.meansDbbotBackup(wanted) {
-		b, err := t.FindBackupBeforeOrOldest(ctx, wanted)
+		b, err := t.findBackupBeforeOrOldest(ctx, wanted)
 		if err != nil {
 			return command.PlannedChange[rewindPlan]{}, err
 		}

@@ -18,7 +18,7 @@ import (
 
 // CreateTemporaryCopyCommand makes a copy of earlier data next to the live database. dbbot deletes the copy after a day.
 func CreateTemporaryCopyCommand(t Tools) command.Command {
-	return command.ChangeCommand(command.Change[WantedPoint, rewindPlan]{
+	return command.ChangeCommand(command.Change[wantedPoint, rewindPlan]{
 		CommandInfo: command.RewindLookInfo,
 		Parse:       parseUnambiguousPoint, Plan: t.planTemporaryCopy, DescribeDifference: describeRewindDifference,
 		Run: t.createTemporaryCopy, InspectOrphaned: t.cleanUpOrphanedCopyCreation,
@@ -31,7 +31,7 @@ func CreateTemporaryCopyCommand(t Tools) command.Command {
 
 const deletedAfterDayText = "dbbot deletes the copy after a day."
 
-func (t Tools) planTemporaryCopy(ctx context.Context, wanted WantedPoint) (command.PlannedChange[rewindPlan], error) {
+func (t Tools) planTemporaryCopy(ctx context.Context, wanted wantedPoint) (command.PlannedChange[rewindPlan], error) {
 	if t.meansDbbotBackup(wanted) {
 		return t.planTemporaryCopyOfBackup(ctx, wanted)
 	}
@@ -39,7 +39,7 @@ func (t Tools) planTemporaryCopy(ctx context.Context, wanted WantedPoint) (comma
 	hasStore := t.Databases[wanted.Target.Database].Backups != nil
 	if err == nil && past.NoCopyReason != "" {
 		if hasStore {
-			return t.planTemporaryCopyOfBackup(ctx, WantedPoint{Target: wanted.Target, TypedPoint: point.At.UTC().Format(time.RFC3339)})
+			return t.planTemporaryCopyOfBackup(ctx, wantedPoint{Target: wanted.Target, TypedPoint: point.At.UTC().Format(time.RFC3339)})
 		}
 		err = &ops.Error{
 			Message: past.NoCopyReason,
@@ -67,8 +67,8 @@ func (t Tools) planTemporaryCopy(ctx context.Context, wanted WantedPoint) (comma
 
 // planTemporaryCopyOfBackup plans a restore into a new database. Its name comes from the id of the backup, so that a second copy of the
 // same backup is refused.
-func (t Tools) planTemporaryCopyOfBackup(ctx context.Context, wanted WantedPoint) (command.PlannedChange[rewindPlan], error) {
-	b, err := t.FindBackupBeforeOrOldest(ctx, wanted)
+func (t Tools) planTemporaryCopyOfBackup(ctx context.Context, wanted wantedPoint) (command.PlannedChange[rewindPlan], error) {
+	b, err := t.findBackupBeforeOrOldest(ctx, wanted)
 	if err != nil {
 		return command.PlannedChange[rewindPlan]{}, err
 	}

@@ -18,8 +18,8 @@ import (
 
 // This file has what rewind look and rewind live share: which moment the person means, and who can restore it.
 
-func parseUnambiguousPoint(v command.Values) (WantedPoint, ops.Target, error) {
-	wanted := WantedPoint{Target: v.Databases()[0], TypedPoint: v.Word(command.RewindPointArg.Name)}
+func parseUnambiguousPoint(v command.Values) (wantedPoint, ops.Target, error) {
+	wanted := wantedPoint{Target: v.Databases()[0], TypedPoint: v.Word(command.RewindPointArg.Name)}
 	if at, ok := parse.ParseRecentClockTime(wanted.TypedPoint, time.Now()); ok {
 		look := command.NewCall(command.RewindLookPath, at.Format(command.PointTimeFormat), wanted.Target.Database)
 		return wanted, wanted.Target, &ops.Error{
@@ -53,7 +53,7 @@ func describeRewindDifference(was, is rewindPlan) string {
 }
 
 // meansDbbotBackup reports whether the person means a backup of dbbot instead of a restore point of the provider.
-func (t Tools) meansDbbotBackup(wanted WantedPoint) bool {
+func (t Tools) meansDbbotBackup(wanted wantedPoint) bool {
 	database := t.Databases[wanted.Target.Database]
 	word := strings.ToLower(wanted.TypedPoint)
 	namesBackup := word == command.Latest || strings.HasPrefix(word, strings.ToLower(wanted.Target.Database)+"-")
@@ -61,7 +61,7 @@ func (t Tools) meansDbbotBackup(wanted WantedPoint) bool {
 }
 
 // findProviderPoint finds a moment or a named restore point at the database's provider.
-func (t Tools) findProviderPoint(ctx context.Context, wanted WantedPoint) (past restorepoint.History, point restorepoint.Point, err error) {
+func (t Tools) findProviderPoint(ctx context.Context, wanted wantedPoint) (past restorepoint.History, point restorepoint.Point, err error) {
 	provider := t.Databases[wanted.Target.Database].Provider
 	if provider == nil {
 		return past, point, &ops.Error{
@@ -129,9 +129,9 @@ func describeLossPeriod(since, now time.Time) answer.Text {
 
 // StateBeforeLossCommand shows where deleted rows may still exist, and how to copy them back.
 func StateBeforeLossCommand(t Tools) command.Command {
-	return command.QuestionCommand(command.Question[WantedPoint]{
+	return command.QuestionCommand(command.Question[wantedPoint]{
 		CommandInfo: command.BackupBeforeInfo,
-		Parse: func(v command.Values) (wanted WantedPoint, _ []ops.Target, _ error) {
+		Parse: func(v command.Values) (wanted wantedPoint, _ []ops.Target, _ error) {
 			minutes, _ := v.Number(command.AgoArg.Name)
 			wanted.TypedPoint = time.Now().Add(-time.Duration(minutes) * time.Minute).UTC().Format(time.RFC3339)
 			if v.Word(command.LastReleaseWord) != "" {
@@ -139,7 +139,7 @@ func StateBeforeLossCommand(t Tools) command.Command {
 			}
 			return wanted, v.Databases(), nil
 		},
-		Answer: func(ctx context.Context, _ command.Asker, wanted WantedPoint, targets []ops.Target) (answer.View, error) {
+		Answer: func(ctx context.Context, _ command.Asker, wanted wantedPoint, targets []ops.Target) (answer.View, error) {
 			view := answer.View{
 				Title: "Lost rows", Buttons: answer.RefreshAndShareButtons(),
 				Lead: answer.PlainText("A backup may still have your data. Restore it to a copy: the live database does not change. " +
@@ -150,7 +150,7 @@ func StateBeforeLossCommand(t Tools) command.Command {
 				view.AddSections(changes...)
 			}
 			view.AddSections(ops.MapParallel(targets, func(target ops.Target) *answer.Section {
-				return new(t.StateBeforeLossSection(ctx, WantedPoint{target, wanted.TypedPoint}))
+				return new(t.stateBeforeLossSection(ctx, wantedPoint{target, wanted.TypedPoint}))
 			})...)
 			return view, nil
 		},
@@ -160,21 +160,21 @@ func StateBeforeLossCommand(t Tools) command.Command {
 // maxTimeUncertainty is how much earlier than people say the loss may have happened.
 const maxTimeUncertainty = 15 * time.Minute
 
-// StateBeforeLossSection finds the newest state of a database from before a loss. It prefers a backup of dbbot, because rows can
+// stateBeforeLossSection finds the newest state of a database from before a loss. It prefers a backup of dbbot, because rows can
 // be copied back from there, and otherwise takes a moment at the provider. If neither is old enough, it shows the oldest backup.
-func (t Tools) StateBeforeLossSection(ctx context.Context, wanted WantedPoint) answer.Section {
+func (t Tools) stateBeforeLossSection(ctx context.Context, wanted wantedPoint) answer.Section {
 	section := answer.Section{ID: "database", Title: answer.ShortName(wanted.Target.Database)}
 	loss, _, err := t.parseTimeOrLastRelease(ctx, wanted.Target, wanted.TypedPoint)
 	var b backup.Backup
 	hasStore := t.Databases[wanted.Target.Database].Backups != nil
 	if hasStore && err == nil {
-		b, err = t.FindBackupBeforeOrOldest(ctx, wanted)
+		b, err = t.findBackupBeforeOrOldest(ctx, wanted)
 	}
 	at, point := b.Started, string(b.ID)
 	if err == nil && (!hasStore || at.After(loss)) {
 		// People remember the time of a loss only roughly, so go back by another quarter of its age.
 		before := loss.Add(-min(time.Since(loss)/4, maxTimeUncertainty)).Truncate(time.Minute)
-		past, _, providerErr := t.findProviderPoint(ctx, WantedPoint{Target: wanted.Target, TypedPoint: before.Format(command.PointTimeFormat)})
+		past, _, providerErr := t.findProviderPoint(ctx, wantedPoint{Target: wanted.Target, TypedPoint: before.Format(command.PointTimeFormat)})
 		switch {
 		case !hasStore, providerErr == nil && past.NoCopyReason == "":
 			at, point, err = before, before.Format(command.PointTimeFormat), providerErr

@@ -30,7 +30,7 @@ func ShowCommand(t Tools) command.Command {
 			if err != nil {
 				return answer.View{}, err
 			}
-			return k.detailView(b, t.BackupRequester(ctx, b.Manifest)), nil
+			return k.detailView(b, t.backupRequester(ctx, b.Manifest)), nil
 		},
 	})
 }
@@ -39,12 +39,12 @@ func ShowCommand(t Tools) command.Command {
 func ShowBackup(ctx context.Context, s service.StoreContents, rules command.BackupRules, b backup.Backup) answer.View {
 	s.Backups = slices.DeleteFunc(s.Backups, func(other backup.Backup) bool { return other.Database != b.Database })
 	k := databaseBackups{Target: ops.Target{Database: b.Database}, Rules: rules, StoreContents: s}
-	return k.detailView(b, Tools{}.BackupRequester(ctx, b.Manifest))
+	return k.detailView(b, Tools{}.backupRequester(ctx, b.Manifest))
 }
 
-// BackupRequester names the person or program that requested a backup. It mentions a person only if the request confirms the name,
+// backupRequester names the person or program that requested a backup. It mentions a person only if the request confirms the name,
 // because anybody who can write to the store can change a manifest.
-func (t Tools) BackupRequester(ctx context.Context, m backup.Manifest) answer.Text {
+func (t Tools) backupRequester(ctx context.Context, m backup.Manifest) answer.Text {
 	requester := answer.Text{answer.LiteralSpan(answer.ShortName(m.By))}
 	if slices.Contains([]string{"schedule", "migration", "terminal"}, m.By) {
 		requester = answer.PlainText("the " + m.By)

@@ -13,7 +13,7 @@ import (
 
 const (
 	MaxScreenLines = 21
-	MaxHeadlines   = 6 // headlines of problems; an answer only counts the others
+	maxHeadlines   = 6 // headlines of problems; an answer only counts the others
 	maxNotes       = 3 // lines of small print
 	minTableRows   = 3 // a shorter table is not useful
 	MaxSQLLines    = 12
@@ -78,7 +78,7 @@ func (s *ScreenBuilder) selectHeadlines() {
 			s.problemCount++
 		}
 		s.actionableCount++
-		if s.actionableCount > MaxHeadlines {
+		if s.actionableCount > maxHeadlines {
 			s.HidesDetails = true
 			continue
 		}
@@ -222,7 +222,7 @@ func (s *ScreenBuilder) buildParts() []answer.Part {
 		return ops.NoSeverity
 	})
 	parts := slices.DeleteFunc(s.excerpts, func(p answer.Part) bool { return p == answer.Part{} })
-	if hidden := s.actionableCount - MaxHeadlines; hidden > 0 {
+	if hidden := s.actionableCount - maxHeadlines; hidden > 0 {
 		parts = append(parts, answer.SectionPart("", answer.Textf("and %d more", hidden)).WithID("more_problems"))
 	}
 	for _, severity := range []ops.Severity{ops.Unknown, ops.OK} {

@@ -13,10 +13,10 @@ import (
 )
 
 func ActivityCommand(read ReadFunc[postgres.ActivityReport]) command.Command {
-	return command.ReportQuestion("Activity", command.ActivityInfo, newReporter(read, ReportActivity))
+	return command.ReportQuestion("Activity", command.ActivityInfo, newReporter(read, reportActivity))
 }
 
-func ReportActivity(asker command.Asker, a postgres.ActivityReport) command.Report {
+func reportActivity(asker command.Asker, a postgres.ActivityReport) command.Report {
 	f := command.Report{ReportHeader: a.ReportHeader, OKSummary: describeSessionCounts(a.Sessions), Tables: []answer.Table{busySessionsTable(a)}}
 	s := ServerStatus{Target: a.Target, Asker: asker, Status: a.Status}
 	described := DescribedPIDs{}

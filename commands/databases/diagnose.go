@@ -36,10 +36,10 @@ func DiagnoseCommand(
 			}
 			return AddProviderIncidents(ctx, statusPages, func() (answer.View, error) {
 				reports := ops.MapParallel(targets, func(target ops.Target) command.Report {
-					return DiagnosisReport(diagnoseDatabase(ctx, target.Database))
+					return diagnosisReport(diagnoseDatabase(ctx, target.Database))
 				})
 				if len(reports) == 1 {
-					return ConnectionView(reports[0]), nil
+					return connectionView(reports[0]), nil
 				}
 				return command.BuildOverview("Connections to the databases", "diagnose", reports), nil
 			})
@@ -60,15 +60,15 @@ func diagnoseAddress(
 		}
 	}
 	d := diagnose(ctx, asker.Person.ID, typed, asker.AtTerminal)
-	view := ConnectionView(DiagnosisReport(d))
+	view := connectionView(diagnosisReport(d))
 	if len(d.Steps) > 0 {
 		view.Notes = append(view.Notes, answer.PlainText("dbbot sent no user name and no password."))
 	}
 	return view, nil
 }
 
-// DiagnosisReport lists the cause, and then the steps in the order in which dbbot tried them.
-func DiagnosisReport(d postgres.Diagnosis) command.Report {
+// diagnosisReport lists the cause, and then the steps in the order in which dbbot tried them.
+func diagnosisReport(d postgres.Diagnosis) command.Report {
 	r := command.Report{KeepsOrder: true, OKSummary: answer.ShortName(d.Target.Database) + " can be reached"}
 	r.Target, r.At, r.Took, r.Down = d.Target, d.At, d.Took, d.Cause
 	for _, s := range d.Steps {
@@ -85,7 +85,7 @@ func DiagnosisReport(d postgres.Diagnosis) command.Report {
 	return r
 }
 
-func ConnectionView(r command.Report) answer.View {
+func connectionView(r command.Report) answer.View {
 	view := r.FullView("")
 	if r.Down == nil && len(r.ProblemSections()) > 0 {
 		view.Lead = answer.PlainText(answer.Capitalize(r.OKSummary) + ". " + view.Lead.String())

@@ -25,7 +25,7 @@ type SessionEnder interface {
 }
 
 func CancelQueryCommand(sessions SessionEnder) command.Command {
-	return command.ChangeCommand(SessionSignalChange{
+	return command.ChangeCommand(sessionSignalChange{
 		sessions: sessions, signal: postgres.CancelQuery,
 		TitleFormat: "Cancel the query of session %d",
 		effectText: "The query stops with an error and the session stays. " +
@@ -46,7 +46,7 @@ func CancelQueryCommand(sessions SessionEnder) command.Command {
 
 // TerminateSessionCommand ends a session. PostgreSQL then rolls back the session's open transaction.
 func TerminateSessionCommand(sessions SessionEnder) command.Command {
-	return command.ChangeCommand(SessionSignalChange{
+	return command.ChangeCommand(sessionSignalChange{
 		sessions: sessions, signal: postgres.TerminateSession,
 		TitleFormat: "Terminate session %d",
 		effectText: "The session ends: its open transaction is rolled back, its locks are released, " +
@@ -61,8 +61,8 @@ func TerminateSessionCommand(sessions SessionEnder) command.Command {
 	}.newChange(command.TerminateInfo))
 }
 
-// SessionSignalChange is the common part of cancel and terminate. The texts differ.
-type SessionSignalChange struct {
+// sessionSignalChange is the common part of cancel and terminate. The texts differ.
+type sessionSignalChange struct {
 	sessions SessionEnder
 	signal   postgres.Signal
 
@@ -102,7 +102,7 @@ func (s SessionSignalPlan) signalTarget(signal postgres.Signal) postgres.SignalT
 	}
 }
 
-func (s SessionSignalChange) newChange(about command.CommandInfo) command.Change[wantedSession, SessionSignalPlan] {
+func (s sessionSignalChange) newChange(about command.CommandInfo) command.Change[wantedSession, SessionSignalPlan] {
 	return command.Change[wantedSession, SessionSignalPlan]{
 		CommandInfo: about, Parse: parseSession, Plan: s.plan, Run: s.run, InspectOrphaned: s.inspectOrphaned,
 	}
@@ -129,7 +129,7 @@ func parseSession(v command.Values) (w wantedSession, target ops.Target, err err
 	return w, w.target, nil
 }
 
-func (s SessionSignalChange) plan(ctx context.Context, w wantedSession) (planned command.PlannedChange[SessionSignalPlan], err error) {
+func (s sessionSignalChange) plan(ctx context.Context, w wantedSession) (planned command.PlannedChange[SessionSignalPlan], err error) {
 	b, exists, err := s.sessions.ReadBackend(ctx, w.target.Database, w.pid)
 	if err != nil {
 		return planned, err
@@ -166,7 +166,7 @@ func (s SessionSignalChange) plan(ctx context.Context, w wantedSession) (planned
 	return planned, nil
 }
 
-func (s SessionSignalChange) run(ctx context.Context, _ approval.Request, p SessionSignalPlan, progress ops.Progress) (answer.View, error) {
+func (s sessionSignalChange) run(ctx context.Context, _ approval.Request, p SessionSignalPlan, progress ops.Progress) (answer.View, error) {
 	progress(s.signalPhase, 0, 0)
 	state, err := s.sessions.SignalSession(ctx, p.Alias, p.signalTarget(s.signal), func() { progress(s.waitPhase, 0, 0) })
 	if err != nil {
@@ -179,7 +179,7 @@ func (s SessionSignalChange) run(ctx context.Context, _ approval.Request, p Sess
 }
 
 // inspectOrphaned checks the session. If the session is gone, the change counts as done, whoever ended the session.
-func (s SessionSignalChange) inspectOrphaned(ctx context.Context, _ approval.Request, p SessionSignalPlan) (command.ChangeOutcome, answer.View, error) {
+func (s sessionSignalChange) inspectOrphaned(ctx context.Context, _ approval.Request, p SessionSignalPlan) (command.ChangeOutcome, answer.View, error) {
 	state, err := s.sessions.AwaitTargetState(ctx, p.Alias, p.signalTarget(s.signal))
 	name := fmt.Sprintf("session %d", p.PID)
 	if s.signal == postgres.CancelQuery {
@@ -211,13 +211,13 @@ func (s SessionSignalChange) inspectOrphaned(ctx context.Context, _ approval.Req
 }
 
 const (
-	MaxShownBlocked   = 5    // blocked sessions that a plan lists; it counts the others
+	maxShownBlocked   = 5    // blocked sessions that a plan lists; it counts the others
 	maxPlanQueryRunes = 1500 // characters of the session's statement: as much as people read before they approve
 )
 
 // PlanView shows a session to approvers. It shows start times instead of durations, because the card stays the same while it is
 // open.
-func (s SessionSignalChange) PlanView(b postgres.Backend) answer.View {
+func (s sessionSignalChange) PlanView(b postgres.Backend) answer.View {
 	view := answer.View{Title: fmt.Sprintf(s.TitleFormat, b.PID), Lead: answer.PlainText(s.effectText)}
 	addSection := func(id, title string, summary answer.Text, lines ...answer.Text) {
 		view.AddSection(answer.Section{ID: id, Title: title, Summary: summary, Lines: lines})
@@ -269,7 +269,7 @@ func describeBlockedCount(b postgres.Backend) answer.Text {
 }
 
 func blockedSessionLines(b postgres.Backend) []answer.Text {
-	return answer.TruncateLines(MaxShownBlocked, ops.Map(b.Blocked, func(w postgres.LockWait) answer.Text {
+	return answer.TruncateLines(maxShownBlocked, ops.Map(b.Blocked, func(w postgres.LockWait) answer.Text {
 		return answer.Textf("%v, waits %s for %v", pidText(w.PID), w.Waited, describeAwaitedLock(w))
 	}), "and %d more")
 }

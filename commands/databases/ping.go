@@ -35,8 +35,8 @@ type probe func(ctx context.Context) answer.Section
 
 func (t Tools) BuildConnectionProbes(targets []ops.Target) (probes []probe) {
 	if t.Chat != nil {
-		probes = append(probes, func(context.Context) answer.Section { return SlackSocketsSection(t.Chat.State()) },
-			func(context.Context) answer.Section { return SlackScopesSection(t.Chat.State()) })
+		probes = append(probes, func(context.Context) answer.Section { return slackSocketsSection(t.Chat.State()) },
+			func(context.Context) answer.Section { return slackScopesSection(t.Chat.State()) })
 	}
 	probes = append(probes, ops.Map(targets, t.databaseProbe)...)
 	if t.StateDatabase != nil {
@@ -90,7 +90,7 @@ func pingProbe(id, title string, service Pinger, severityIfDown ops.Severity, co
 	}
 }
 
-func SlackSocketsSection(state ChatState) answer.Section {
+func slackSocketsSection(state ChatState) answer.Section {
 	section := answer.Section{ID: "slack", Title: "Slack", Severity: ops.OK, Lines: answer.NonEmptyLines(state.Fault)}
 	section.Summary = answer.Textf("%d of %d sockets open, since %v", state.OpenSockets, state.WantedSockets, answer.MomentSpan(state.Since))
 	switch {
@@ -107,7 +107,7 @@ func SlackSocketsSection(state ChatState) answer.Section {
 	return section
 }
 
-func SlackScopesSection(state ChatState) answer.Section {
+func slackScopesSection(state ChatState) answer.Section {
 	section := answer.Section{
 		ID: "scopes", Title: "Scopes", Severity: ops.OK,
 		Summary: answer.PlainText(fmt.Sprintf("all %d needed scopes", len(state.NeededScopes))),

@@ -14,10 +14,10 @@ import (
 )
 
 func ReplicationCommand(read ReadFunc[postgres.ReplicationReport]) command.Command {
-	return command.ReportQuestion("Replication", command.ReplicationInfo, newReporter(read, ReportReplication))
+	return command.ReportQuestion("Replication", command.ReplicationInfo, newReporter(read, reportReplication))
 }
 
-func ReportReplication(_ command.Asker, v postgres.ReplicationReport) command.Report {
+func reportReplication(_ command.Asker, v postgres.ReplicationReport) command.Report {
 	f := command.Report{ReportHeader: v.ReportHeader, OKSummary: describeReplication(v.Replication.Value)}
 	if n := len(v.Subscriptions.Value); n > 0 {
 		f.OKSummary += ", " + ops.FormatCount(n, "subscription")
@@ -41,13 +41,13 @@ func ReportReplication(_ command.Asker, v postgres.ReplicationReport) command.Re
 	return f
 }
 
-// MaxDescribedItems is how many replicas, slots or subscriptions are described in lines. If there are more, a table lists all of
+// maxDescribedItems is how many replicas, slots or subscriptions are described in lines. If there are more, a table lists all of
 // them.
-const MaxDescribedItems = 5
+const maxDescribedItems = 5
 
 func replicaFacts(r postgres.Replication) command.FindingFacts {
 	f := command.FindingFacts{OkSummary: answer.PlainText(cmp.Or(answer.ValueIf(r.ReplicaCount > 0, ops.FormatCount(r.ReplicaCount, "replica")), "none"))}
-	for _, replica := range r.Replicas[:min(len(r.Replicas), MaxDescribedItems)] {
+	for _, replica := range r.Replicas[:min(len(r.Replicas), maxDescribedItems)] {
 		address := ""
 		if replica.ClientAddress != "" {
 			address = " at " + answer.ShortName(replica.ClientAddress)
@@ -79,7 +79,7 @@ func slotFacts(s postgres.Replication, server postgres.Server) command.FindingFa
 
 		f.OkSummary = answer.PlainText(ops.FormatCount(s.SlotCount, "slot") + explanation)
 	}
-	for _, slot := range s.Slots[:min(len(s.Slots), MaxDescribedItems)] {
+	for _, slot := range s.Slots[:min(len(s.Slots), maxDescribedItems)] {
 		line := slotLine(slot)
 		if slot.RemainingWAL != nil && slot.WALStatus != "lost" {
 			line = answer.Textf("%v, safe for %s more", line, max(*slot.RemainingWAL, 0))
@@ -123,7 +123,7 @@ func subscriptionFacts(subscriptions []postgres.Subscription) command.FindingFac
 	}
 
 	f := command.FindingFacts{OkSummary: answer.PlainText(cmp.Or(count, "none"))}
-	for _, s := range subscriptions[:min(len(subscriptions), MaxDescribedItems)] {
+	for _, s := range subscriptions[:min(len(subscriptions), maxDescribedItems)] {
 		state := answer.JoinNonEmpty(", ", cmp.Or(answer.ValueIf(s.Running, "running"), "not running"),
 			answer.ValueIf(s.UncopiedTables > 0, ops.FormatCount(s.UncopiedTables, "table")+" not completely copied yet"),
 			answer.ValueIf(s.ErrorCount > 0, ops.FormatCount(s.ErrorCount, "error")+" so far"))
@@ -158,7 +158,7 @@ func replicaTableIfMany(replicas []postgres.Replica) answer.Table {
 		{ID: "flushed", Name: "flushed", AlignRight: true},
 		{ID: "replayed", Name: "replayed", AlignRight: true},
 	}}
-	if len(replicas) <= MaxDescribedItems {
+	if len(replicas) <= maxDescribedItems {
 		return table
 	}
 	for _, replica := range replicas {
@@ -185,7 +185,7 @@ func slotTableIfMany(slots []postgres.Slot) answer.Table {
 		{ID: "wal", Name: "WAL"},
 		{ID: "keeps", Name: "keeps", AlignRight: true},
 	}}
-	if len(slots) <= MaxDescribedItems {
+	if len(slots) <= maxDescribedItems {
 		return table
 	}
 	for _, slot := range slots {

@@ -25,7 +25,7 @@ func (d DescribedPIDs) formatSessionOnce(s postgres.Session) answer.Text {
 	return answer.Textf("%v, %v%s%v", pidText(s.PID), clientName(s.User, s.Application), describeStateDuration(s), lastStatementText(s))
 }
 
-func (d DescribedPIDs) LongestRunningFacts(a postgres.Activity) command.FindingFacts {
+func (d DescribedPIDs) longestRunningFacts(a postgres.Activity) command.FindingFacts {
 	var parts []string
 	if len(a.LongestQueries) > 0 {
 		parts = append(parts, "query "+a.LongestQueries[0].QueryAge.String())

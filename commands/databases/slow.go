@@ -54,7 +54,7 @@ func reportSlowAndRunning(
 	ops.RunParallel(
 		func() { statements = readSlow(ctx, target.Database, order) },
 		func() { // if this panics, the statistics are still shown
-			_ = ops.CapturePanic(func() { activity = ReportActivity(asker, readActivity(ctx, target.Database)) })
+			_ = ops.CapturePanic(func() { activity = reportActivity(asker, readActivity(ctx, target.Database)) })
 		})
 	r := reportSlowStatements(statements)
 	if activity.Down == nil {

@@ -44,7 +44,7 @@ func (s ServerStatus) factsOfTopic(topic string, described DescribedPIDs) comman
 		postgres.RoleTopic:                  func() command.FindingFacts { return command.ReadingFacts(v.Server, primaryOrReplicaFacts) },
 		postgres.LocksTopic:                 func() command.FindingFacts { return command.ReadingFacts(v.Locks, exclusiveLockFacts) },
 		postgres.IdleInTransactionTopic:     func() command.FindingFacts { return command.ReadingFacts(v.Activity, described.idleInTransactionFacts) },
-		postgres.LongestRunningTopic:        func() command.FindingFacts { return command.ReadingFacts(v.Activity, described.LongestRunningFacts) },
+		postgres.LongestRunningTopic:        func() command.FindingFacts { return command.ReadingFacts(v.Activity, described.longestRunningFacts) },
 		postgres.ConnectionsTopic:           func() command.FindingFacts { return command.ReadingFacts(v.Connections, connectionFacts) },
 		postgres.ReplicationTopic:           func() command.FindingFacts { return command.ReadingFacts(v.Replication, replicationFacts) },
 		postgres.ThroughputTopic:            func() command.FindingFacts { return command.ReadingFacts(v.Counters, throughputFacts) },

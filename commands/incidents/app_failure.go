@@ -19,7 +19,7 @@ import (
 // and why.
 type AppFailure struct {
 	EndpointAnswers []endpoint.CheckResult
-	timeline        *TimelineData // nil if nothing fails
+	timeline        *timelineData // nil if nothing fails
 }
 
 // causeSearchDelay is how long dbbot waits for the endpoints before it begins to look for a cause, so that a slow endpoint does not
@@ -33,7 +33,7 @@ func (t Tools) CheckEndpointsAndFindCause(ctx context.Context, target ops.Target
 		return failure
 	}
 	answered := make(chan struct{})
-	var timeline TimelineData
+	var timeline timelineData
 	fails := func() bool {
 		return slices.ContainsFunc(failure.EndpointAnswers, func(a endpoint.CheckResult) bool { return a.Health.Severity == ops.Critical })
 	}

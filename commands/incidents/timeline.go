@@ -52,8 +52,8 @@ func TimelineCommand(t Tools) command.Command {
 	})
 }
 
-func (t Tools) readTimeline(ctx context.Context, wanted WantedTimeline) TimelineData {
-	p := TimelineData{WantedTimeline: wanted, Now: time.Now(), UsualIssueCount: -1}
+func (t Tools) readTimeline(ctx context.Context, wanted WantedTimeline) timelineData {
+	p := timelineData{WantedTimeline: wanted, Now: time.Now(), UsualIssueCount: -1}
 	period := time.Duration(wanted.Hours) * time.Hour
 	p.Since, p.Releases.App = p.Now.Add(-period), wanted.App
 	var sources []string
@@ -120,7 +120,7 @@ const (
 )
 
 // View has a section for each deployment, with the events while this deployment was live.
-func (t TimelineData) View(asker command.Asker) answer.View {
+func (t timelineData) View(asker command.Asker) answer.View {
 	title := command.DatabaseTitle(t.Target)
 	if t.App.Name != "" {
 		title = t.App.Title()
@@ -150,7 +150,7 @@ func (t TimelineData) View(asker command.Asker) answer.View {
 }
 
 // describeNewErrorCount compares the number of new errors with the period before.
-func (t TimelineData) describeNewErrorCount(periods []releases.LivePeriod) answer.Text {
+func (t timelineData) describeNewErrorCount(periods []releases.LivePeriod) answer.Text {
 	period := answer.PeriodText(t.Now.Sub(t.Since))
 	switch {
 	case t.App.Issues != nil && t.UsualIssueCount >= 0:
@@ -172,7 +172,7 @@ func (t TimelineData) describeNewErrorCount(periods []releases.LivePeriod) answe
 const maxShownCauses = 2
 
 // causeSections explain the errors with the changes that fit them. The first section has the buttons that help.
-func (t TimelineData) causeSections(asker command.Asker) (sections []answer.Section) {
+func (t timelineData) causeSections(asker command.Asker) (sections []answer.Section) {
 	shownReleases := map[string]bool{}
 	for _, cause := range t.findErrorCauses() {
 		isFirst := len(sections) == 0
@@ -199,14 +199,14 @@ func (t TimelineData) causeSections(asker command.Asker) (sections []answer.Sect
 }
 
 // currentSeverity is at most a warning for a deployment that is not live any more, because nobody needs to act.
-func (t TimelineData) currentSeverity(period releases.LivePeriod) ops.Severity {
+func (t timelineData) currentSeverity(period releases.LivePeriod) ops.Severity {
 	if period.Deployment.ID != t.Releases.Production.LiveDeployment {
 		return min(period.Severity(), ops.Warning)
 	}
 	return period.Severity()
 }
 
-func (t TimelineData) periodSection(period releases.LivePeriod) answer.Section {
+func (t timelineData) periodSection(period releases.LivePeriod) answer.Section {
 	section := answer.Section{ID: "earlier_events", Title: "Before that", Severity: t.currentSeverity(period)}
 	switch {
 	case period.Deployment.ID != "":

@@ -22,7 +22,7 @@ import (
 )
 
 // collectEvents returns everything that happened in the period in the order of time, except the releases: they are the LivePeriods.
-func (t TimelineData) collectEvents() (events []releases.TimelineEvent) {
+func (t timelineData) collectEvents() (events []releases.TimelineEvent) {
 	add := func(at time.Time, severity ops.Severity, text ...answer.Span) {
 		if at.After(t.Since) && !at.After(t.Now) {
 			events = append(events, releases.TimelineEvent{At: at, Severity: severity, Text: text})
@@ -79,7 +79,7 @@ func (t TimelineData) collectEvents() (events []releases.TimelineEvent) {
 
 // groupEventsByLiveDeployment assigns the events to the deployments that were live at the time. It returns the worst period first, and
 // newer ones before older ones.
-func (t TimelineData) groupEventsByLiveDeployment() []releases.LivePeriod {
+func (t timelineData) groupEventsByLiveDeployment() []releases.LivePeriod {
 	periods := append([]releases.LivePeriod{{}}, t.Releases.LivePeriods()...)
 	for _, event := range t.collectEvents() {
 		current := 0
@@ -124,7 +124,7 @@ const maxShownLogErrors = 3
 
 // loggedErrorEvents groups the logged errors by their meaning, and dates each group by its first error. It omits errors that Sentry or
 // the other log already has.
-func (t TimelineData) loggedErrorEvents() (events []releases.TimelineEvent) {
+func (t timelineData) loggedErrorEvents() (events []releases.TimelineEvent) {
 	shown := map[string]bool{}
 	for _, i := range t.NewIssues {
 		shown[t.errorGroupKey(i.Title+" "+i.Culprit)] = true
@@ -151,12 +151,12 @@ func (t TimelineData) loggedErrorEvents() (events []releases.TimelineEvent) {
 
 // errorGroupKey is equal for errors with the same cause. It is the migration that explains the error, or else the message without
 // its numbers.
-func (t TimelineData) errorGroupKey(message string) string {
+func (t timelineData) errorGroupKey(message string) string {
 	return cmp.Or(t.Releases.Schema.DescribeMigrationBehindError(message).String(), maskNumbers(message))
 }
 
 // providerIncidentEvents returns the incidents of the status pages. An incident without a time gets the current time.
-func (t TimelineData) providerIncidentEvents() (events []releases.TimelineEvent) {
+func (t timelineData) providerIncidentEvents() (events []releases.TimelineEvent) {
 	for _, r := range t.Incidents {
 		for _, i := range r.Incidents {
 			text := answer.PlainText(r.Provider + " reports an incident: " + answer.InCurlyQuotes(i.Title))
@@ -166,8 +166,8 @@ func (t TimelineData) providerIncidentEvents() (events []releases.TimelineEvent)
 	return events
 }
 
-// TimelineData is what was read for a timeline. A source that could not be read only adds a note.
-type TimelineData struct {
+// timelineData is what was read for a timeline. A source that could not be read only adds a note.
+type timelineData struct {
 	WantedTimeline
 	Now   time.Time
 	Since time.Time
@@ -186,7 +186,7 @@ type TimelineData struct {
 
 // findErrorCauses finds the causes of all known errors. Of PostgreSQL's own errors it uses only those that name an object which a
 // migration changed, because the others can have any reason.
-func (t TimelineData) findErrorCauses() []releases.ErrorCause {
+func (t timelineData) findErrorCauses() []releases.ErrorCause {
 	errors := releases.ToCustomerErrors(t.NewIssues)
 	server := slices.DeleteFunc(slices.Clone(t.ServerErrors), func(l logsource.Line) bool {
 		return t.Releases.Schema.DescribeMigrationBehindError(l.Message) == nil

@@ -276,7 +276,7 @@ func (m MigrationState) Facts() (f command.FindingFacts) {
 	case m.Status.CurrentVersion != "":
 		position = answer.Text{{Text: "at "}, answer.LiteralSpan(answer.ShortName(m.Status.CurrentName()))}
 	}
-	position = append(position, m.DescribeLastMigrationInFolder()...)
+	position = append(position, m.describeLastMigrationInFolder()...)
 	f = command.FindingFacts{OkSummary: position, ProblemLines: []answer.Text{position}}
 	if len(m.Status.Pending) > 0 {
 		f.ProblemLines = append(f.ProblemLines, answer.Text{{Text: "pending: "}, answer.LiteralSpan(answer.JoinNames(migrate.Names(m.Status.Pending)))})
@@ -287,8 +287,8 @@ func (m MigrationState) Facts() (f command.FindingFacts) {
 	return f
 }
 
-// DescribeLastMigrationInFolder names the last migration in the folder: its version, or its name for Prisma.
-func (m MigrationState) DescribeLastMigrationInFolder() answer.Text {
+// describeLastMigrationInFolder names the last migration in the folder: its version, or its name for Prisma.
+func (m MigrationState) describeLastMigrationInFolder() answer.Text {
 	if len(m.Set.Migrations) == 0 {
 		return answer.PlainText(", and the folder is empty")
 	}

@@ -24,7 +24,7 @@ func (t Tools) WithStatementButtons(c command.Command) command.Command {
 			bound.Answer = func(ctx context.Context, asker command.Asker, targets []ops.Target) (answer.View, error) {
 				view, err := response(ctx, asker, targets)
 				if !asker.AtTerminal {
-					view = t.AddStatementButtons(view, asker, targets)
+					view = t.addStatementButtons(view, asker, targets)
 				}
 				return view, err
 			}
@@ -34,10 +34,10 @@ func (t Tools) WithStatementButtons(c command.Command) command.Command {
 	return c
 }
 
-// AddStatementButtons adds a button for each statement that a view recommends, or a note that says why there is none. In a view
+// addStatementButtons adds a button for each statement that a view recommends, or a note that says why there is none. In a view
 // of several databases, the title of a section tells the database. Buttons that do not fit their section, and those of tables and
 // notes, go into a section at the end.
-func (t Tools) AddStatementButtons(view answer.View, asker command.Asker, targets []ops.Target) answer.View {
+func (t Tools) addStatementButtons(view answer.View, asker command.Asker, targets []ops.Target) answer.View {
 	var remaining []answer.Button
 	refusedStatements := map[string][]string{}
 	parts := append(slices.Clone(view.Parts), answer.Part{Section: &answer.Section{ID: "notes", Lines: view.Notes}})

@@ -32,9 +32,9 @@ func ErrorCauseCommand(t Tools) command.Command {
 // statusView shows one database in full, or several as an overview.
 func (t Tools) statusView(ctx context.Context, asker command.Asker, targets []ops.Target) answer.View {
 	if len(targets) == 1 {
-		return t.DatabaseStatusView(ctx, asker, targets[0])
+		return t.databaseStatusView(ctx, asker, targets[0])
 	}
-	return t.StatusOverview(ctx, asker, targets)
+	return t.statusOverview(ctx, asker, targets)
 }
 
 func (t Tools) unknownErrorView(ctx context.Context, asker command.Asker, targets []ops.Target) answer.View {

@@ -29,23 +29,23 @@ func StatusCommand(t Tools) command.Command {
 		Answer: func(ctx context.Context, asker command.Asker, namesDatabase bool, targets []ops.Target) (answer.View, error) {
 			return databases.AddProviderIncidents(ctx, t.StatusPages, func() (answer.View, error) {
 				if namesDatabase && len(targets) == 1 {
-					return t.DatabaseStatusView(ctx, asker, targets[0]), nil
+					return t.databaseStatusView(ctx, asker, targets[0]), nil
 				}
-				return t.StatusOverview(ctx, asker, targets), nil
+				return t.statusOverview(ctx, asker, targets), nil
 			})
 		},
 	})
 }
 
-// DatabaseStatusView shows everything about one database, the problems first.
-func (t Tools) DatabaseStatusView(ctx context.Context, asker command.Asker, target ops.Target) answer.View {
+// databaseStatusView shows everything about one database, the problems first.
+func (t Tools) databaseStatusView(ctx context.Context, asker command.Asker, target ops.Target) answer.View {
 	var s DatabaseStatus
 	var redis, dbbot command.Report
 	var charts []answer.Part
 	ops.RunParallel(
 		func() { s = t.ReadDatabaseStatus(ctx, target) },
 		func() { redis = t.Servers.ReportRedis(ctx) },
-		func() { dbbot = t.ReportDbbot(ctx) },
+		func() { dbbot = t.reportDbbot(ctx) },
 		func() { // if this panics, the status is still shown
 			_ = ops.CapturePanic(func() { charts = t.Servers.StatusCharts(ctx, asker, target) })
 		})
@@ -58,14 +58,14 @@ func (t Tools) DatabaseStatusView(ctx context.Context, asker command.Asker, targ
 	return view
 }
 
-// StatusOverview shows all databases. It shows Redis and dbbot itself only if they have a problem.
-func (t Tools) StatusOverview(ctx context.Context, asker command.Asker, targets []ops.Target) answer.View {
+// statusOverview shows all databases. It shows Redis and dbbot itself only if they have a problem.
+func (t Tools) statusOverview(ctx context.Context, asker command.Asker, targets []ops.Target) answer.View {
 	var statuses []DatabaseStatus
 	var redis, dbbot command.Report
 	ops.RunParallel(
 		func() { statuses = t.readDatabaseStatuses(ctx, targets) },
 		func() { redis = t.Servers.ReportRedis(ctx) },
-		func() { dbbot = t.ReportDbbot(ctx) })
+		func() { dbbot = t.reportDbbot(ctx) })
 	reports := make([]command.Report, len(statuses), len(statuses)+2)
 	for i, s := range statuses {
 		s.Asker = asker
@@ -166,9 +166,9 @@ func (d DatabaseStatus) findingsWorstFirst() []ops.Finding {
 	return findings
 }
 
-// ReportDbbot shows dbbot's version and load, and problems of its state database and its connection to Slack. Redis has its own
+// reportDbbot shows dbbot's version and load, and problems of its state database and its connection to Slack. Redis has its own
 // report.
-func (t Tools) ReportDbbot(ctx context.Context) command.Report {
+func (t Tools) reportDbbot(ctx context.Context) command.Report {
 	r := command.Report{ID: "dbbot", Title: "dbbot", OKSummary: "version " + t.Version}
 	if t.Self != nil {
 		self := t.Self.ReadProcessState()

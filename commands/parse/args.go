@@ -14,9 +14,9 @@ import (
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 )
 
-// ParseArgs assigns the words after a command's name to the command's arguments, in any order. It returns an error for a word that
+// parseArgs assigns the words after a command's name to the command's arguments, in any order. It returns an error for a word that
 // belongs to no argument, unless the word has no meaning for the command.
-func (c CommandSet) ParseArgs(about command.CommandInfo, rest []Word) (command.Values, error) {
+func (c CommandSet) parseArgs(about command.CommandInfo, rest []Word) (command.Values, error) {
 	v, left := c.assignWords(about, rest)
 	var otherDatabases []Word
 	for i, w := range left {

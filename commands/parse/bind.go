@@ -95,7 +95,7 @@ func (c CommandSet) completeArgs(about command.CommandInfo, v *command.Values) e
 			v.Args[arg.Name], v.Targets = c.databases[0].Database, c.databases
 		case arg.Kind == command.DatabaseArg, arg.Kind == command.AppArg:
 			return c.missingNameError(about, *v, arg)
-		case isNewName: // "restore orders into copy" has no id, so ParseArgs took the name for it
+		case isNewName: // "restore orders into copy" has no id, so parseArgs took the name for it
 			args := maps.Clone(v.Args)
 			args["id"], args[arg.Name] = command.Latest, v.Args["id"]
 			return c.didYouMeanError("Which backup?", ops.CommandCall{Path: about.Path, Args: args})
@@ -120,11 +120,11 @@ func (c CommandSet) replaceCommandArgWithPath(v *command.Values, arg command.Arg
 	if text == command.EveryCommand || isPath {
 		return nil
 	}
-	words, err := SplitWords(text)
+	words, err := splitWords(text)
 	if err != nil {
 		return err
 	}
-	matches := c.FindMatches(words)
+	matches := c.findMatches(words)
 	if len(matches) == 0 {
 		return c.unknownCommandError(words)
 	}

@@ -16,7 +16,7 @@ import (
 // chooses the most likely meaning.
 func (c CommandSet) interpretWords(words []Word) (command.BoundCall, error) {
 	mayBeStatement := len(words) == 1 || slices.ContainsFunc(words, func(w Word) bool { return w.Quoted })
-	matches := c.FindMatches(words)
+	matches := c.findMatches(words)
 	if bound, isProblem, err := c.interpretProblem(words, matches); isProblem {
 		return bound, err
 	}
@@ -108,7 +108,7 @@ func splitQuotedTexts(words []Word) (split []Word) {
 
 // isQuestion reports whether the best match of the words is a question.
 func (c CommandSet) isQuestion(words []Word) bool {
-	matches := c.FindMatches(words)
+	matches := c.findMatches(words)
 	return len(matches) > 0 && !matches[0].IsChange
 }
 
@@ -243,7 +243,7 @@ func (c CommandSet) recognizableArgs(question command.CommandInfo, words []Word)
 }
 
 func (c CommandSet) bindWords(about command.CommandInfo, rest []Word) (command.BoundCall, error) {
-	values, err := c.ParseArgs(about, rest)
+	values, err := c.parseArgs(about, rest)
 	if err != nil {
 		return command.BoundCall{}, err
 	}

@@ -22,7 +22,7 @@ func (c CommandSet) ParseLine(line string) (command.BoundCall, error) {
 	head, reason, hasReason := splitReason(line)
 	if hasReason {
 		words, err := c.parseWords(head)
-		matches := c.FindMatches(words)
+		matches := c.findMatches(words)
 		if err == nil && len(matches) > 0 && matches[0].IsChange {
 			bound, err := c.interpretWords(words)
 			if err != nil || bound.Change == nil {
@@ -67,7 +67,7 @@ func (c CommandSet) isProblemReport(words []Word, line string) bool {
 	if len(words) < 3 || strings.ContainsAny(line, "=(*;") || script.Parse([]byte(line)).ParseError == "" {
 		return false
 	}
-	matches := c.FindMatches(words[2:])
+	matches := c.findMatches(words[2:])
 	return len(matches) > 0 && slices.Contains(currentStateQuestions, matches[0].Path)
 }
 
@@ -76,8 +76,8 @@ func (c CommandSet) parseWords(line string) ([]Word, error) {
 	if restoreVerbPattern.MatchString(line) {
 		line = beforeReleasePattern.ReplaceAllString(line, command.LastReleaseWord)
 	}
-	words, err := SplitWords(line)
-	words = c.splitDatabaseLists(RemoveMentionAndChatMarks(words))
+	words, err := splitWords(line)
+	words = c.splitDatabaseLists(removeMentionAndChatMarks(words))
 	if err == nil && len(words) == 0 {
 		words = []Word{{Text: "help"}}
 	}

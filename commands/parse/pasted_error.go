@@ -17,7 +17,7 @@ var serverSeverityPattern = lazyregexp.New(`(?:^|\s)(?:ERROR|FATAL|PANIC):\s`)
 // state could be OK although the error has happened. A question before the error does not change that: "explain ERROR: deadlock detected".
 func (c CommandSet) bindPastedError(line string, words []Word) (bound command.BoundCall, isError bool, err error) {
 	pasted, isError := errorcause.Find(line)
-	matches := c.FindMatches(words)
+	matches := c.findMatches(words)
 	leading := findLeadingCommand(matches)
 	asksForCause := leading.Path == command.ErrorCausePath && c.countFreeWords(leading) > 1
 	if !isError && !asksForCause || c.indexOf(command.ErrorCausePath) < 0 || c.takesErrorAsArgument(leading) {

@@ -19,7 +19,7 @@ func (c *CommandSet) buildPhraseTable() {
 			c.addPhrase(phrase{text: alias, commandIndex: i})
 		}
 	}
-	for _, s := range CommandPhrases {
+	for _, s := range commandPhrases {
 		index := c.indexOf(s.Path)
 		for _, text := range s.Phrases {
 			c.addPhrase(phrase{text: text, explanation: s.Explanation, commandIndex: index})
@@ -62,9 +62,9 @@ type phraseMatch struct {
 	RemainingWords []Word // the words outside the phrase, for the arguments
 }
 
-// FindMatches returns everything that the words may mean, the likeliest first. A phrase scores higher the more letters of the
+// findMatches returns everything that the words may mean, the likeliest first. A phrase scores higher the more letters of the
 // line it explains.
-func (c CommandSet) FindMatches(words []Word) (matches []phraseMatch) {
+func (c CommandSet) findMatches(words []Word) (matches []phraseMatch) {
 	stems, isTypo := c.correctedStems(words)
 	for _, p := range c.phraseTable {
 		if r, ok := p.matchWords(words, stems, isTypo); ok {
@@ -135,7 +135,7 @@ func (c CommandSet) correctedStems(words []Word) (stems []string, isTypo []bool)
 		stems[i] = stemWord(w.Text)
 		_, isDatabase := c.findDatabase(w)
 		isKnown := isDatabase || w.Quoted || isSmallTalk(w) || isChatter(w) || slices.Contains(command.ComplaintSubjects, stems[i])
-		if isKnown || c.phraseStems[stems[i]] || len(words) > MaxCorrectedWords {
+		if isKnown || c.phraseStems[stems[i]] || len(words) > maxCorrectedWords {
 			continue
 		}
 		isCode := i == 0 || slices.Contains(errorCodeWords, stems[i-1])
@@ -223,4 +223,4 @@ func isLetterSwap(typed, known string) bool {
 	return letters(typed) == letters(known) && answer.EditDistance([]rune(typed), []rune(known)) == 1
 }
 
-const MaxCorrectedWords = 40 // a longer line was pasted, and each of its words would be compared with all known words
+const maxCorrectedWords = 40 // a longer line was pasted, and each of its words would be compared with all known words

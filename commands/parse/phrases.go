@@ -7,9 +7,9 @@ type commandPhrase struct {
 	Phrases     []string
 }
 
-// CommandPhrases is what people say for a command besides its path and Aliases: problems, messages of PostgreSQL and its drivers,
+// commandPhrases is what people say for a command besides its path and Aliases: problems, messages of PostgreSQL and its drivers,
 // and command lines of other tools. The words of a phrase match in any order, also with other words between them.
-var CommandPhrases = []commandPhrase{
+var commandPhrases = []commandPhrase{
 	{Path: "status", Phrases: []string{
 		"hang", "hung", "stuck", "dying", "dead", "crash", "fail", "outage", "unavailable", "unresponsive", "unhealthy",
 		"inaccessible", "frozen", "through roof", "complain", "offline", "broke", "performance", "degraded", "http-4xx",

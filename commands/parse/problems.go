@@ -72,7 +72,7 @@ func asksToUndo(texts []string) bool {
 
 // findProblem returns the path of the question that explains a reported problem. It returns "" if the words report none.
 func (c CommandSet) findProblem(texts []string) string {
-	if len(texts) > MaxCorrectedWords {
+	if len(texts) > maxCorrectedWords {
 		return ""
 	}
 	for _, p := range problems {

@@ -38,7 +38,7 @@ func TestSplitWordsHandlesQuotesAndSlackMarkup(t *testing.T) {
 		{"; | $(rm) `rm` $HOME #x", ";|||$(rm)|`rm`|$HOME|#x"},
 	}
 	for _, tt := range tests {
-		words, err := SplitWords(tt.line)
+		words, err := splitWords(tt.line)
 		var got []string
 		for _, w := range words {
 			if w.Quoted {
@@ -57,10 +57,10 @@ func TestSplitWordsRefusesUnclosedQuotesAndLongLines(t *testing.T) {
 		{`status "orders`, "The quotation mark at character 8 is not closed."},
 		{"“orders status", "The quotation mark at character 1 is not closed."},
 		{"&amp; 'x", "The quotation mark at character 7 is not closed."},
-		{strings.Repeat("é", MaxTypedRunes+1), "The command has 8001 characters. The limit is 8000."},
+		{strings.Repeat("é", maxTypedRunes+1), "The command has 8001 characters. The limit is 8000."},
 	}
 	for _, tt := range tests {
-		if _, err := SplitWords(tt.line); err == nil || err.Error() != tt.want {
+		if _, err := splitWords(tt.line); err == nil || err.Error() != tt.want {
 			t.Errorf("%q: got %v, want %q", tt.line, err, tt.want)
 		}
 	}
@@ -93,7 +93,7 @@ func TestSplitWordsReturnsWordsOrErrorForAnyInput(t *testing.T) {
 	pieces := rapid.SampledFrom([]string{`"`, "'", "“", "”", "‘", "<", ">", "|", "@", "&lt;", "&", "—", "–", " ", "\n", "a", "ß", "\x00", "\xff", "\u202e"})
 	rapid.Check(t, func(t *rapid.T) {
 		line := strings.Join(rapid.SliceOfN(pieces, 0, 40).Draw(t, "pieces"), "") + rapid.StringN(0, 40, -1).Draw(t, "rest")
-		words, err := SplitWords(line)
+		words, err := splitWords(line)
 		nothing := func(r rune) bool { return unicode.IsSpace(r) || isInvisible(r) }
 		if err == nil && strings.TrimFunc(line, nothing) != "" && len(words) == 0 {
 			t.Fatalf("%q: got no words and no error, want one of them", line)
@@ -107,7 +107,7 @@ func TestQuotedTextSplitsToOriginalText(t *testing.T) {
 		letters := rapid.SampledFrom([]rune("ab \"'.?<>|&;\t\n—–é日\u202e"))
 		want := string(rapid.SliceOfN(letters, 0, 30).Draw(t, "text"))
 		line := `status "` + strings.ReplaceAll(want, `"`, `""`) + `" please`
-		words, err := SplitWords(line)
+		words, err := splitWords(line)
 		if err != nil || len(words) != 3 || words[1] != (Word{Text: want, Quoted: true}) {
 			t.Fatalf("%q: got %v, %v, want the quoted word %q", line, words, err, want)
 		}
@@ -122,7 +122,7 @@ func TestShellArgumentsWithSpacesStayOneWord(t *testing.T) {
 		{[]string{"table", `Order "Items" & more`, "orders"}, []string{"table", `Order "Items" & more`, "orders"}},
 		{[]string{"explain", "SELECT 'a b'\nFROM c"}, []string{"explain", "SELECT 'a b'\nFROM c"}},
 	} {
-		words, err := SplitWords(command.ShellArgsToTypedLine(tt.given))
+		words, err := splitWords(command.ShellArgsToTypedLine(tt.given))
 		var got []string
 		for _, w := range words {
 			got = append(got, w.Text)

@@ -54,8 +54,8 @@ func decodeSlackText(runes []rune) string {
 	return strings.TrimSpace(b.String())
 }
 
-// MaxTypedRunes is long enough for the SQL of an application, which people paste after /db explain.
-const MaxTypedRunes = 8000
+// maxTypedRunes is long enough for the SQL of an application, which people paste after /db explain.
+const maxTypedRunes = 8000
 
 // Word is one word of a typed line, with decoded entities and without its quotes. Slack's <…> markup is one word.
 type Word struct {
@@ -63,14 +63,14 @@ type Word struct {
 	Quoted bool // a quoted word is a value, and never the name of a command or small talk
 }
 
-// SplitWords splits a line into words. It accepts what phones and Slack make of a line: curly quotes, dashes instead of two
+// splitWords splits a line into words. It accepts what phones and Slack make of a line: curly quotes, dashes instead of two
 // hyphens, &lt; &gt; &amp;, and markup with spaces such as <@U1|ana> or <http://…|…>. There are no variables and no escapes. A
 // doubled quote inside quotes is one quote, and an apostrophe inside a word is only an apostrophe.
-func SplitWords(line string) ([]Word, error) {
+func splitWords(line string) ([]Word, error) {
 	runes := []rune(line)
-	if len(runes) > MaxTypedRunes {
+	if len(runes) > maxTypedRunes {
 		return nil, &ops.Error{
-			Message: fmt.Sprintf("The command has %d characters. The limit is %d.", len(runes), MaxTypedRunes),
+			Message: fmt.Sprintf("The command has %d characters. The limit is %d.", len(runes), maxTypedRunes),
 			Hint:    "See /db help.",
 		}
 	}
@@ -234,8 +234,8 @@ func trimChatMarks(text string) string {
 	return text
 }
 
-// RemoveMentionAndChatMarks removes what surrounds a command: a mention of the bot, a typed "/db", chat marks, and punctuation at the end of words.
-func RemoveMentionAndChatMarks(words []Word) []Word {
+// removeMentionAndChatMarks removes what surrounds a command: a mention of the bot, a typed "/db", chat marks, and punctuation at the end of words.
+func removeMentionAndChatMarks(words []Word) []Word {
 	for i, w := range words {
 		if !w.Quoted {
 			words[i].Text = trimChatMarks(w.Text)

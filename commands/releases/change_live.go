@@ -169,7 +169,7 @@ func promoteCommandText(app string) answer.Text {
 // deploymentChangePlanView shows first whether the code fits the database, and then which deployment replaces which.
 func (t Tools) deploymentChangePlanView(ctx context.Context, kind vercel.ChangeKind, r AppReleases, to vercel.Deployment) answer.View {
 	live, _ := r.LiveDeployment()
-	database := r.Schema.CompatibilitySection(to)
+	database := r.Schema.compatibilitySection(to)
 	causes := r.errorsOfRelease(to.ID)
 	if len(causes) > 0 && causes[0].IsCertain() {
 		database = answer.Section{
@@ -230,7 +230,7 @@ func (t Tools) runDeploymentChange(ctx context.Context, request approval.Request
 	app, _ := command.FindApp(t.Apps, p.App)
 	progress("checking for new migrations", 0, 0)
 	if history := t.ReadSchemaHistory(ctx, app.Target); history.Fault == nil {
-		if later := history.MigrationsSince(request.RequestedAt); later.hasCertainBreak() {
+		if later := history.migrationsSince(request.RequestedAt); later.hasCertainBreak() {
 			return answer.View{}, &ops.Error{
 				Message: "A migration has run since this request. " + later.breakingChanges[0].String() + " Nothing was changed.",
 				Hint:    "Request it again to see the new plan.",

@@ -113,7 +113,7 @@ func (l *laterMigrations) addFilesAndBreakingChanges(files []appliedFile) {
 // those that ran after the build.
 func (s SchemaHistory) migrationsUnknownTo(d vercel.Deployment) (later laterMigrations) {
 	if s.readFilesAt == nil || d.Commit.SHA == "" {
-		return s.MigrationsSince(d.BuiltAt())
+		return s.migrationsSince(d.BuiltAt())
 	}
 	files := s.readFilesAt(d.Commit.SHA)
 	later.fault = files.Err
@@ -128,9 +128,9 @@ func (s SchemaHistory) migrationsUnknownTo(d vercel.Deployment) (later laterMigr
 	return later
 }
 
-// MigrationsSince returns the migrations that ran after a moment. A migration without a time ran between its neighbours in the
+// migrationsSince returns the migrations that ran after a moment. A migration without a time ran between its neighbours in the
 // history.
-func (s SchemaHistory) MigrationsSince(since time.Time) (later laterMigrations) {
+func (s SchemaHistory) migrationsSince(since time.Time) (later laterMigrations) {
 	isBefore := func(f appliedFile) bool { return !f.EndedAt.IsZero() && !f.EndedAt.After(since) }
 	isAfter := func(f appliedFile) bool { return f.EndedAt.After(since) }
 	var certain []appliedFile
@@ -168,8 +168,8 @@ const (
 	maxShownPossibleBreaks = 4
 )
 
-// CompatibilitySection says whether the code of a deployment fits the present schema of the database.
-func (s SchemaHistory) CompatibilitySection(d vercel.Deployment) answer.Section {
+// compatibilitySection says whether the code of a deployment fits the present schema of the database.
+func (s SchemaHistory) compatibilitySection(d vercel.Deployment) answer.Section {
 	section := answer.Section{ID: "database", Title: "Database", Severity: ops.OK}
 	later := laterMigrations{fault: s.Fault}
 	if s.Fault == nil {

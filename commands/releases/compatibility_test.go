@@ -26,7 +26,7 @@ func TestUnknownMigrationTimesAreBoundedByNeighbours(t *testing.T) {
 	for hours, want := range map[int][2]string{ // certain breaks, and possible ones
 		0: {"2 3 4 5 20261224120000_late", "1"}, 3: {"4 5 20261224120000_late", "3"}, 6: {"20261224120000_late", "5"}, 24 * 40: {"", "20261224120000_late 5"},
 	} {
-		found := s.MigrationsSince(noon.Add(time.Duration(hours) * time.Hour))
+		found := s.migrationsSince(noon.Add(time.Duration(hours) * time.Hour))
 		var maybe []string
 		for _, b := range found.PossibleBreaks {
 			maybe = append(maybe, b.Migration)

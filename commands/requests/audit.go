@@ -15,8 +15,8 @@ import (
 	"github.com/dbbot/dbbot/ops/audit"
 )
 
-// MaxAuditEntries is more than fits on the screen of a phone, and less than Slack's limit of blocks.
-const MaxAuditEntries = 15
+// maxAuditEntries is more than fits on the screen of a phone, and less than Slack's limit of blocks.
+const maxAuditEntries = 15
 
 // auditArgs are the conditions for an entry. Empty fields do not count.
 type auditArgs struct {
@@ -75,11 +75,11 @@ func approvalsView(asker command.Asker, entries []audit.Entry) answer.View {
 	byPeople := ops.Filter(entries, func(e audit.Entry) bool { return e.FromState != "" }) // others needed no approval
 	view := answer.View{Title: "Approvals", Buttons: answer.RefreshAndShareButtons()}
 	view.Lead = answer.Textf("%s in the last 31 days.", ops.FormatCount(len(byPeople), "approval"))
-	for _, e := range byPeople[:min(len(byPeople), MaxAuditEntries)] {
-		view.AddSection(EntrySection(e, asker))
+	for _, e := range byPeople[:min(len(byPeople), maxAuditEntries)] {
+		view.AddSection(entrySection(e, asker))
 	}
-	if len(byPeople) > MaxAuditEntries {
-		view.Notes = []answer.Text{answer.Textf("Only the newest %d are shown. %v exports all.", MaxAuditEntries, answer.LiteralSpan("dbbot audit export"))}
+	if len(byPeople) > maxAuditEntries {
+		view.Notes = []answer.Text{answer.Textf("Only the newest %d are shown. %v exports all.", maxAuditEntries, answer.LiteralSpan("dbbot audit export"))}
 	}
 	return view
 }
@@ -109,7 +109,7 @@ func (a *auditArgs) parsePersonOrRequest(word string) error {
 // filter selects the entries about databases that the asker may read, and those about no database: starts and stops of dbbot,
 // checkpoints, and commands that dbbot did not understand.
 func (a auditArgs) filter(asker command.Asker, targets []ops.Target) audit.Filter {
-	f := audit.Filter{Databases: parse.DatabaseNames(targets), RequestID: a.requestID, Since: a.since, Limit: MaxAuditEntries}
+	f := audit.Filter{Databases: parse.DatabaseNames(targets), RequestID: a.requestID, Since: a.since, Limit: maxAuditEntries}
 	if a.database == "" {
 		f.Databases = append(f.Databases, "")
 	}
@@ -123,16 +123,16 @@ func (a auditArgs) view(asker command.Asker, filteredEntries []audit.Entry) answ
 	view := answer.View{Title: "Audit", Lead: a.summarizeFilter(len(filteredEntries)), Buttons: answer.RefreshAndShareButtons()}
 	var previous audit.Entry
 	for _, e := range filteredEntries {
-		section := EntrySection(e, asker)
+		section := entrySection(e, asker)
 		if a.requestID != 0 {
 			section.Lines = append(section.Lines, describeDetailsUnlikePrevious(e, previous))
 			previous = e
 		}
 		view.AddSection(section)
 	}
-	if len(filteredEntries) == MaxAuditEntries {
+	if len(filteredEntries) == maxAuditEntries {
 		view.Notes = append(view.Notes, answer.Text{
-			{Text: fmt.Sprintf("Only the newest %d are shown. ", MaxAuditEntries)}, answer.LiteralSpan("dbbot audit export"), {Text: " exports all."},
+			{Text: fmt.Sprintf("Only the newest %d are shown. ", maxAuditEntries)}, answer.LiteralSpan("dbbot audit export"), {Text: " exports all."},
 		})
 	}
 	view.Notes = append(view.Notes, answer.Text{{Kind: answer.Literal, Text: "dbbot audit verify"}, {Text: " checks that no entry was changed or removed."}})
@@ -191,7 +191,7 @@ var eventLabels = map[string]struct {
 	audit.WorkerGone:                      {severity: ops.Warning},
 }
 
-func EntrySection(e audit.Entry, asker command.Asker) answer.Section {
+func entrySection(e audit.Entry, asker command.Asker) answer.Section {
 	title := cmp.Or(eventLabels[e.Event].label, e.Event)
 	if e.Event == string(approval.EventFinished) && e.ToState != "" {
 		title = e.ToState

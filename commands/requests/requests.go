@@ -14,8 +14,8 @@ import (
 	"github.com/dbbot/dbbot/ops/approval"
 )
 
-// MaxShownRequests is how many requests an answer shows, the newest first.
-const MaxShownRequests = 20
+// maxShownRequests is how many requests an answer shows, the newest first.
+const maxShownRequests = 20
 
 func RequestsCommand(t Tools) command.Command {
 	return command.QuestionCommand(command.Question[string]{
@@ -36,7 +36,7 @@ func RequestsCommand(t Tools) command.Command {
 				return answer.View{}, err
 			}
 			links, err := t.Requests.ReadCardLinks(ctx, RequestIDs(list))
-			return requestListView(scope, list, MaxShownRequests, links), err
+			return requestListView(scope, list, maxShownRequests, links), err
 		},
 	})
 }
