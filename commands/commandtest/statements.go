@@ -6,33 +6,34 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/explain"
 )
 
 type FakeExplainer struct {
-	Report postgres.ExplainReport
+	Report explain.Report
 	Id     string
 }
 
-func (f *FakeExplainer) Explain(_ context.Context, database, id string) postgres.ExplainReport {
+func (f *FakeExplainer) Explain(_ context.Context, database, id string) explain.Report {
 	f.Id = id
 	f.Report.ReportHeader = postgres.ReportHeader{Target: ops.Target{Database: database}, At: Noon, Took: 14 * time.Millisecond}
 	return f.Report
 }
 
-var SearchStatement = postgres.StatementMatch{
+var SearchStatement = explain.StatementMatch{
 	ID: 0x4f3a9c0000000001, Calls: 400, TotalTime: 400 * 125e6, Rows: 4000,
 	Query: "SELECT * FROM orders o JOIN customers c ON c.id = o.customer WHERE o.note = $1 LIMIT $2",
 }
 
-func SearchPlan() postgres.ExplainReport {
-	return postgres.ExplainReport{
-		Matches: []postgres.StatementMatch{SearchStatement},
-		PlanContext: postgres.PlanContext{
+func SearchPlan() explain.Report {
+	return explain.Report{
+		Matches: []explain.StatementMatch{SearchStatement},
+		PlanContext: explain.PlanContext{
 			WorkMem: 4 << 20, HashMemMultiplier: 2,
-			Tables: []postgres.PlanTable{{Schema: "public", Name: "orders", SQL: "public.orders", Rows: 1.2e6}},
+			Tables: []explain.PlanTable{{Schema: "public", Name: "orders", SQL: "public.orders", Rows: 1.2e6}},
 		},
-		Plan: &postgres.PlanNode{NodeType: "Limit", TotalCost: 25_012.4, Rows: 10, Children: []*postgres.PlanNode{{
-			NodeType: "Nested Loop", JoinType: "Left", TotalCost: 25_012.4, Rows: 10, Children: []*postgres.PlanNode{
+		Plan: &explain.PlanNode{NodeType: "Limit", TotalCost: 25_012.4, Rows: 10, Children: []*explain.PlanNode{{
+			NodeType: "Nested Loop", JoinType: "Left", TotalCost: 25_012.4, Rows: 10, Children: []*explain.PlanNode{
 				{
 					NodeType: "Seq Scan", Parallel: true, Schema: "public", Table: "orders", Alias: "o",
 					Filter: "((o.note)::text = $1)", TotalCost: 25_000, Rows: 10,

@@ -20,6 +20,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/explain"
 )
 
 // Tools has the configuration and the fakes of one test. A test sets only what it needs.
@@ -152,6 +153,6 @@ type (
 		Ping(ctx context.Context, database string) (postgres.PingResult, error)
 	}
 	explainer interface {
-		Explain(ctx context.Context, database, statement string) postgres.ExplainReport
+		Explain(ctx context.Context, database, statement string) explain.Report
 	}
 )

@@ -7,6 +7,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/explain"
 )
 
 func TestWaitEventsAreDescribedInPlainWords(t *testing.T) {
@@ -60,9 +61,9 @@ func TestOnlyIdentifiableBlockersGetButtonsUpToLimit(t *testing.T) {
 
 // A plan with hundreds of partitions is shortened, and says so.
 func TestLongQueryPlanIsTruncated(t *testing.T) {
-	plan := &postgres.PlanNode{NodeType: "Append"}
+	plan := &explain.PlanNode{NodeType: "Append"}
 	for range 300 {
-		plan.Children = append(plan.Children, &postgres.PlanNode{NodeType: "Seq Scan", Table: "part", Rows: 1})
+		plan.Children = append(plan.Children, &explain.PlanNode{NodeType: "Seq Scan", Table: "part", Rows: 1})
 	}
 	if lines := formatQueryPlan(plan); len(lines) != maxPlanLines+1 || lines[maxPlanLines] != "… and 241 lines" {
 		t.Errorf("got %d lines that end with %q, want %d and a count of the rest", len(lines), lines[len(lines)-1], maxPlanLines)

@@ -8,29 +8,29 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/diagnose"
 )
 
 // DiagnoseAddressFunc checks the network path to an address that a person typed.
 type DiagnoseAddressFunc func(
-	ctx context.Context, who ops.PersonID, typed postgres.TypedAddress, atTerminal bool,
-) postgres.Diagnosis
+	ctx context.Context, who ops.PersonID, typed diagnose.TypedAddress, atTerminal bool,
+) diagnose.Diagnosis
 
 func DiagnoseCommand(
-	diagnoseDatabase ReadFunc[postgres.Diagnosis], diagnoseTyped DiagnoseAddressFunc,
+	diagnoseDatabase ReadFunc[diagnose.Diagnosis], diagnoseTyped DiagnoseAddressFunc,
 	statusPages StatusPageReader, configured []ops.Target,
 ) command.Command {
-	return command.QuestionCommand(command.Question[*postgres.TypedAddress]{
+	return command.QuestionCommand(command.Question[*diagnose.TypedAddress]{
 		CommandInfo: command.DiagnoseInfo,
-		Parse: func(v command.Values) (*postgres.TypedAddress, []ops.Target, error) {
+		Parse: func(v command.Values) (*diagnose.TypedAddress, []ops.Target, error) {
 			address := v.Word("address")
 			if address == "" {
 				return nil, v.Databases(), nil
 			}
-			typed, err := postgres.ParseTypedAddress(address)
+			typed, err := diagnose.ParseTypedAddress(address)
 			return &typed, nil, err
 		},
-		Answer: func(ctx context.Context, asker command.Asker, typed *postgres.TypedAddress, targets []ops.Target) (answer.View, error) {
+		Answer: func(ctx context.Context, asker command.Asker, typed *diagnose.TypedAddress, targets []ops.Target) (answer.View, error) {
 			if typed != nil {
 				return diagnoseAddress(ctx, diagnoseTyped, configured, asker, *typed)
 			}
@@ -50,7 +50,7 @@ func DiagnoseCommand(
 // diagnoseAddress is only for people who may operate a database, because others could use it to explore the network.
 func diagnoseAddress(
 	ctx context.Context, diagnose DiagnoseAddressFunc, configured []ops.Target,
-	asker command.Asker, typed postgres.TypedAddress,
+	asker command.Asker, typed diagnose.TypedAddress,
 ) (answer.View, error) {
 	canOperate := func(target ops.Target) bool { return asker.IsAllowed(ops.RiskOperate, target) }
 	if !asker.AtTerminal && !slices.ContainsFunc(configured, canOperate) {
@@ -68,7 +68,7 @@ func diagnoseAddress(
 }
 
 // diagnosisReport lists the cause, and then the steps in the order in which dbbot tried them.
-func diagnosisReport(d postgres.Diagnosis) command.Report {
+func diagnosisReport(d diagnose.Diagnosis) command.Report {
 	r := command.Report{KeepsOrder: true, OKSummary: answer.ShortName(d.Target.Database) + " can be reached"}
 	r.Target, r.At, r.Took, r.Down = d.Target, d.At, d.Took, d.Cause
 	for _, s := range d.Steps {

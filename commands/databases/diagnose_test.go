@@ -11,20 +11,20 @@ import (
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/diagnose"
 )
 
 // fakeDiagnoser has a diagnosis for each database. It records the addresses that people typed.
-type fakeDiagnoser map[string]postgres.Diagnosis
+type fakeDiagnoser map[string]diagnose.Diagnosis
 
-func (f fakeDiagnoser) Diagnose(_ context.Context, database string) postgres.Diagnosis {
+func (f fakeDiagnoser) Diagnose(_ context.Context, database string) diagnose.Diagnosis {
 	return f[database]
 }
 
-func (f fakeDiagnoser) DiagnoseAddressNetwork(_ context.Context, _ ops.PersonID, typed postgres.TypedAddress, _ bool) postgres.Diagnosis {
-	return postgres.Diagnosis{
+func (f fakeDiagnoser) DiagnoseAddressNetwork(_ context.Context, _ ops.PersonID, typed diagnose.TypedAddress, _ bool) diagnose.Diagnosis {
+	return diagnose.Diagnosis{
 		Target: ops.Target{Database: typed.Host}, At: Noon, Took: time.Millisecond,
-		Steps: []postgres.DiagnosisStep{{Finding: ops.Finding{Title: "Address", Severity: ops.OK, Summary: typed.Host + " " + typed.SSLMode}}},
+		Steps: []diagnose.Step{{Finding: ops.Finding{Title: "Address", Severity: ops.OK, Summary: typed.Host + " " + typed.SSLMode}}},
 	}
 }
 
@@ -34,14 +34,14 @@ func (f fakeDiagnoser) tools(pages databases.StatusPageReader) Tools {
 	return tools
 }
 
-func newDiagnosis(target ops.Target, cause *ops.Error, results ...ops.Severity) postgres.Diagnosis {
-	d := postgres.Diagnosis{Target: target, At: Noon, Took: 12 * time.Millisecond, Cause: cause}
+func newDiagnosis(target ops.Target, cause *ops.Error, results ...ops.Severity) diagnose.Diagnosis {
+	d := diagnose.Diagnosis{Target: target, At: Noon, Took: 12 * time.Millisecond, Cause: cause}
 	for i, result := range results {
 		check := ops.Finding{Title: []string{"Address", "DNS", "TCP", "TLS"}[i], Severity: result, Summary: "seen"}
 		if result == ops.Warning {
 			check.Why, check.Fix = "The URL does not ask to verify it.", "Write sslmode=verify-full."
 		}
-		d.Steps = append(d.Steps, postgres.DiagnosisStep{Finding: check, Took: time.Duration(i) * time.Millisecond})
+		d.Steps = append(d.Steps, diagnose.Step{Finding: check, Took: time.Duration(i) * time.Millisecond})
 	}
 	return d
 }

@@ -14,32 +14,33 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/backends"
 )
 
 // SessionEnder reads one session, and ends it or its query. Its errors are *ops.Error. They wrap ops.ErrUnavailable or ops.ErrOutcomeUnclear
 // where these apply.
 type SessionEnder interface {
-	ReadBackend(ctx context.Context, database string, pid int) (b postgres.Backend, exists bool, err error)
-	SignalSession(ctx context.Context, database string, target postgres.SignalTarget, sent func()) (postgres.TargetState, error)
-	AwaitTargetState(ctx context.Context, database string, target postgres.SignalTarget) (postgres.TargetState, error)
+	ReadBackend(ctx context.Context, database string, pid int) (b backends.Backend, exists bool, err error)
+	SignalSession(ctx context.Context, database string, target backends.SignalTarget, sent func()) (backends.TargetState, error)
+	AwaitTargetState(ctx context.Context, database string, target backends.SignalTarget) (backends.TargetState, error)
 }
 
 func CancelQueryCommand(sessions SessionEnder) command.Command {
 	return command.ChangeCommand(sessionSignalChange{
-		sessions: sessions, signal: postgres.CancelQuery,
+		sessions: sessions, signal: backends.CancelQuery,
 		TitleFormat: "Cancel the query of session %d",
 		effectText: "The query stops with an error and the session stays. " +
 			"A longer transaction keeps its locks until the client rolls it back.",
 		queryTitle:  "Its query, without values",
 		signalPhase: "asking it to stop",
 		waitPhase:   "waiting until it stops",
-		doneTitles: map[postgres.TargetState]string{
-			postgres.WorkEnded:    "The query of session %d was cancelled",
-			postgres.SessionEnded: "Session %d has ended",
+		doneTitles: map[backends.TargetState]string{
+			backends.WorkEnded:    "The query of session %d was cancelled",
+			backends.SessionEnded: "Session %d has ended",
 		},
-		doneTexts: map[postgres.TargetState]string{
-			postgres.WorkEnded:    "The query has stopped. The session is still connected.",
-			postgres.SessionEnded: "dbbot cancelled its query, and the whole session has ended.",
+		doneTexts: map[backends.TargetState]string{
+			backends.WorkEnded:    "The query has stopped. The session is still connected.",
+			backends.SessionEnded: "dbbot cancelled its query, and the whole session has ended.",
 		},
 	}.newChange(command.CancelInfo))
 }
@@ -47,16 +48,16 @@ func CancelQueryCommand(sessions SessionEnder) command.Command {
 // TerminateSessionCommand ends a session. PostgreSQL then rolls back the session's open transaction.
 func TerminateSessionCommand(sessions SessionEnder) command.Command {
 	return command.ChangeCommand(sessionSignalChange{
-		sessions: sessions, signal: postgres.TerminateSession,
+		sessions: sessions, signal: backends.TerminateSession,
 		TitleFormat: "Terminate session %d",
 		effectText: "The session ends: its open transaction is rolled back, its locks are released, " +
 			"and its client loses the connection. What was committed stays.",
 		queryTitle:  "Last statement, without values",
 		signalPhase: "asking it to end",
 		waitPhase:   "waiting until it ends",
-		doneTitles:  map[postgres.TargetState]string{postgres.SessionEnded: "Session %d was terminated"},
-		doneTexts: map[postgres.TargetState]string{
-			postgres.SessionEnded: "The session has ended. Its uncommitted changes are rolled back.",
+		doneTitles:  map[backends.TargetState]string{backends.SessionEnded: "Session %d was terminated"},
+		doneTexts: map[backends.TargetState]string{
+			backends.SessionEnded: "The session has ended. Its uncommitted changes are rolled back.",
 		},
 	}.newChange(command.TerminateInfo))
 }
@@ -64,15 +65,15 @@ func TerminateSessionCommand(sessions SessionEnder) command.Command {
 // sessionSignalChange is the common part of cancel and terminate. The texts differ.
 type sessionSignalChange struct {
 	sessions SessionEnder
-	signal   postgres.Signal
+	signal   backends.Signal
 
 	TitleFormat string                          // like all texts with %d, gets the pid
 	effectText  string                          // shown to approvers
 	queryTitle  string                          // title above the session's statement
 	signalPhase string                          // phase of the progress before the signal is sent
 	waitPhase   string                          // phase of the progress after that
-	doneTitles  map[postgres.TargetState]string // the states that mean success
-	doneTexts   map[postgres.TargetState]string
+	doneTitles  map[backends.TargetState]string // the states that mean success
+	doneTexts   map[backends.TargetState]string
 }
 
 // wantedSession is a session as a person or a button named it.
@@ -96,8 +97,8 @@ type SessionSignalPlan struct {
 	ClientAddress string     `json:"client"`
 }
 
-func (s SessionSignalPlan) signalTarget(signal postgres.Signal) postgres.SignalTarget {
-	return postgres.SignalTarget{
+func (s SessionSignalPlan) signalTarget(signal backends.Signal) backends.SignalTarget {
+	return backends.SignalTarget{
 		Signal: signal, SystemID: s.SystemID, Database: s.Database, PID: s.PID, SessionStart: s.SessionStart, WorkStart: s.WorkStart,
 	}
 }
@@ -182,13 +183,13 @@ func (s sessionSignalChange) run(ctx context.Context, _ approval.Request, p Sess
 func (s sessionSignalChange) inspectOrphaned(ctx context.Context, _ approval.Request, p SessionSignalPlan) (command.ChangeOutcome, answer.View, error) {
 	state, err := s.sessions.AwaitTargetState(ctx, p.Alias, p.signalTarget(s.signal))
 	name := fmt.Sprintf("session %d", p.PID)
-	if s.signal == postgres.CancelQuery {
+	if s.signal == backends.CancelQuery {
 		name = "the query of " + name
 	}
 	switch {
 	case err != nil && !errors.Is(err, ops.ErrUnavailable):
 		return command.ChangeUnclear, answer.View{}, err
-	case err != nil || state == postgres.TargetReplaced:
+	case err != nil || state == backends.TargetReplaced:
 		return command.ChangeUnclear, answer.View{
 			Title: "It is not known whether " + name + " has ended",
 			Lead:  answer.PlainText("The server does not answer, or a different server does."),
@@ -198,7 +199,7 @@ func (s sessionSignalChange) inspectOrphaned(ctx context.Context, _ approval.Req
 			Title: answer.Capitalize(name) + " has ended",
 			Lead:  answer.PlainText("It is not known whether dbbot ended it, because dbbot was interrupted."),
 		}, nil
-	case state == postgres.WorkEnded:
+	case state == backends.WorkEnded:
 		return command.ChangeNotDone, answer.View{
 			Title: answer.Capitalize(name) + " was not ended",
 			Lead:  answer.PlainText("It is now in a different transaction."),
@@ -217,7 +218,7 @@ const (
 
 // PlanView shows a session to approvers. It shows start times instead of durations, because the card stays the same while it is
 // open.
-func (s sessionSignalChange) PlanView(b postgres.Backend) answer.View {
+func (s sessionSignalChange) PlanView(b backends.Backend) answer.View {
 	view := answer.View{Title: fmt.Sprintf(s.TitleFormat, b.PID), Lead: answer.PlainText(s.effectText)}
 	addSection := func(id, title string, summary answer.Text, lines ...answer.Text) {
 		view.AddSection(answer.Section{ID: id, Title: title, Summary: summary, Lines: lines})
@@ -244,7 +245,7 @@ func momentText(t *time.Time, before, otherwise string) answer.Text {
 	return answer.Textf("%s%v", before, answer.MomentSpan(*t))
 }
 
-func describeSessionState(b postgres.Backend) answer.Text {
+func describeSessionState(b backends.Backend) answer.Text {
 	switch {
 	case b.State == "active" && b.WaitEventType == "Lock":
 		return momentText(b.QueryStart, "running and waiting for a lock, since ", "waiting for a lock")
@@ -258,7 +259,7 @@ func describeSessionState(b postgres.Backend) answer.Text {
 	return momentText(b.StateChange, answer.ShortName(b.State)+" since ", answer.ShortName(b.State))
 }
 
-func describeBlockedCount(b postgres.Backend) answer.Text {
+func describeBlockedCount(b backends.Backend) answer.Text {
 	switch {
 	case b.BlockedFault != nil:
 		return answer.PlainText("unknown: " + b.BlockedFault.Message)
@@ -268,7 +269,7 @@ func describeBlockedCount(b postgres.Backend) answer.Text {
 	return answer.Textf("%s, the longest for %s, when dbbot checked", ops.FormatCount(len(b.Blocked), "session"), b.Blocked[0].Waited)
 }
 
-func blockedSessionLines(b postgres.Backend) []answer.Text {
+func blockedSessionLines(b backends.Backend) []answer.Text {
 	return answer.TruncateLines(maxShownBlocked, ops.Map(b.Blocked, func(w postgres.LockWait) answer.Text {
 		return answer.Textf("%v, waits %s for %v", pidText(w.PID), w.Waited, describeAwaitedLock(w))
 	}), "and %d more")

@@ -16,35 +16,36 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/backends"
 )
 
 // fakeSessions has one session, and records the signals.
 type fakeSessions struct {
-	backend   postgres.Backend
+	backend   backends.Backend
 	readErr   error // result of ReadBackend
-	state     postgres.TargetState
+	state     backends.TargetState
 	signalErr error // result of SignalSession and AwaitTargetState
-	targets   []postgres.SignalTarget
+	targets   []backends.SignalTarget
 }
 
-func (f *fakeSessions) ReadBackend(_ context.Context, _ string, pid int) (postgres.Backend, bool, error) {
+func (f *fakeSessions) ReadBackend(_ context.Context, _ string, pid int) (backends.Backend, bool, error) {
 	return f.backend, f.backend.PID == pid && f.readErr == nil, f.readErr
 }
 
-func (f *fakeSessions) SignalSession(_ context.Context, _ string, aim postgres.SignalTarget, sent func()) (postgres.TargetState, error) {
+func (f *fakeSessions) SignalSession(_ context.Context, _ string, aim backends.SignalTarget, sent func()) (backends.TargetState, error) {
 	f.targets = append(f.targets, aim)
 	sent()
 	return f.state, f.signalErr
 }
 
-func (f *fakeSessions) AwaitTargetState(_ context.Context, _ string, aim postgres.SignalTarget) (postgres.TargetState, error) {
+func (f *fakeSessions) AwaitTargetState(_ context.Context, _ string, aim backends.SignalTarget) (backends.TargetState, error) {
 	f.targets = append(f.targets, aim)
 	return f.state, f.signalErr
 }
 
 // blockingBackend is a session that blocks two others.
-func blockingBackend() postgres.Backend {
-	return postgres.Backend{
+func blockingBackend() backends.Backend {
+	return backends.Backend{
 		SystemID: "7291", Database: "shop", Role: "dbbot", PID: 4242, InThisDatabase: true, BackendType: "client backend", MaySignal: true,
 		SessionStart: &SessionStart, TransactionStart: &TransactionStart, QueryStart: &QueryStart, StateChange: &QueryStart, User: "ana", Application: "psql", ClientAddress: "10.0.0.5",
 		State: "idle in transaction", Query: "UPDATE orders SET total = ? WHERE id = ?",
@@ -56,7 +57,7 @@ func blockingBackend() postgres.Backend {
 }
 
 // slowBackend is a session with a long query.
-func slowBackend() postgres.Backend {
+func slowBackend() backends.Backend {
 	b := blockingBackend()
 	b.State, b.Query, b.Blocked = "active", "SELECT count(*) FROM orders", nil
 	return b
@@ -142,22 +143,22 @@ func TestTerminatePlanIdentifiesSessionAndIgnoresVolatileValues(t *testing.T) {
 
 // If the session or its work has changed, the plan is different, so the approval is no longer valid.
 func TestTerminatePlanChangesWithSessionOrTransaction(t *testing.T) {
-	base := func(b postgres.Backend, line string) string {
+	base := func(b backends.Backend, line string) string {
 		planned, err := parseSessionChange(t, &fakeSessions{backend: b}, line).Plan(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
 		return string(planned.Plan)
 	}
-	for name, modify := range map[string]func(*postgres.Backend){
-		"another session":     func(b *postgres.Backend) { b.SessionStart = new(SessionStart.Add(time.Microsecond)) },
-		"another transaction": func(b *postgres.Backend) { b.TransactionStart = new(TransactionStart.Add(time.Microsecond)) },
-		"no transaction":      func(b *postgres.Backend) { b.TransactionStart = nil },
-		"another server":      func(b *postgres.Backend) { b.SystemID = "7292" },
-		"another database":    func(b *postgres.Backend) { b.Database = "shop2" },
-		"another role":        func(b *postgres.Backend) { b.User = "ben" },
-		"another program":     func(b *postgres.Backend) { b.Application = "web" },
-		"another client":      func(b *postgres.Backend) { b.ClientAddress = "10.0.0.6" },
+	for name, modify := range map[string]func(*backends.Backend){
+		"another session":     func(b *backends.Backend) { b.SessionStart = new(SessionStart.Add(time.Microsecond)) },
+		"another transaction": func(b *backends.Backend) { b.TransactionStart = new(TransactionStart.Add(time.Microsecond)) },
+		"no transaction":      func(b *backends.Backend) { b.TransactionStart = nil },
+		"another server":      func(b *backends.Backend) { b.SystemID = "7292" },
+		"another database":    func(b *backends.Backend) { b.Database = "shop2" },
+		"another role":        func(b *backends.Backend) { b.User = "ben" },
+		"another program":     func(b *backends.Backend) { b.Application = "web" },
+		"another client":      func(b *backends.Backend) { b.ClientAddress = "10.0.0.6" },
 	} {
 		b := blockingBackend()
 		modify(&b)
@@ -213,17 +214,17 @@ func TestCancelAndTerminateSignalPlannedSessionAndReportResult(t *testing.T) {
 	unsure := &ops.Error{Message: "dbbot asked session 4242 to end, but it has not done so within 10 s.", Cause: ops.ErrOutcomeUnclear}
 	tests := []struct {
 		line   string
-		b      postgres.Backend
-		state  postgres.TargetState
+		b      backends.Backend
+		state  backends.TargetState
 		fault  error
 		output string
 	}{
-		{"terminate 4242 orders", blockingBackend(), postgres.SessionEnded, nil, "Session 4242 was terminated: OK\n\nThe session has ended. Its uncommitted changes are rolled back."},
-		{"cancel 4242 orders", slowBackend(), postgres.WorkEnded, nil, "The query of session 4242 was cancelled: OK\n\nThe query has stopped. The session is still connected."},
-		{"cancel 4242 orders", slowBackend(), postgres.SessionEnded, nil, "Session 4242 has ended: OK\n\ndbbot cancelled its query, and the whole session has ended."},
-		{"terminate 4242 orders", blockingBackend(), postgres.TargetRunning, unsure, unsure.Message},
-		{"terminate 4242 orders", blockingBackend(), postgres.WorkEnded, nil, "session 4242: over is not a result of terminate"},
-		{"cancel 4242 orders", slowBackend(), postgres.TargetReplaced, nil, "session 4242: elsewhere is not a result of cancel"},
+		{"terminate 4242 orders", blockingBackend(), backends.SessionEnded, nil, "Session 4242 was terminated: OK\n\nThe session has ended. Its uncommitted changes are rolled back."},
+		{"cancel 4242 orders", slowBackend(), backends.WorkEnded, nil, "The query of session 4242 was cancelled: OK\n\nThe query has stopped. The session is still connected."},
+		{"cancel 4242 orders", slowBackend(), backends.SessionEnded, nil, "Session 4242 has ended: OK\n\ndbbot cancelled its query, and the whole session has ended."},
+		{"terminate 4242 orders", blockingBackend(), backends.TargetRunning, unsure, unsure.Message},
+		{"terminate 4242 orders", blockingBackend(), backends.WorkEnded, nil, "session 4242: over is not a result of terminate"},
+		{"cancel 4242 orders", slowBackend(), backends.TargetReplaced, nil, "session 4242: elsewhere is not a result of cancel"},
 	}
 	for _, tt := range tests {
 		sessions := &fakeSessions{backend: tt.b, state: tt.state, signalErr: tt.fault}
@@ -241,9 +242,9 @@ func TestCancelAndTerminateSignalPlannedSessionAndReportResult(t *testing.T) {
 		if output != tt.output || errors.Is(err, ops.ErrOutcomeUnclear) != (tt.fault != nil) || len(phases) != 2 || strings.TrimPrefix(phases[0], "asking it to ")[:3] != strings.TrimPrefix(phases[1], "waiting until it ")[:3] {
 			t.Errorf("%s, then %s: got %q, %v in phases %q, want %q", tt.line, tt.state, output, err, phases, tt.output)
 		}
-		signal := postgres.TerminateSession
+		signal := backends.TerminateSession
 		if strings.HasPrefix(tt.line, "cancel") {
-			signal = postgres.CancelQuery
+			signal = backends.CancelQuery
 		}
 		if want := tt.b.SignalTarget(signal); len(sessions.targets) != 1 || !reflect.DeepEqual(sessions.targets[0], want) {
 			t.Errorf("%s: signal targets = %+v, want %+v", tt.line, sessions.targets, want)
@@ -254,19 +255,19 @@ func TestCancelAndTerminateSignalPlannedSessionAndReportResult(t *testing.T) {
 func TestOrphanedCancelOrTerminateIsJudgedBySessionState(t *testing.T) {
 	tests := []struct {
 		line    string
-		b       postgres.Backend
-		state   postgres.TargetState
+		b       backends.Backend
+		state   backends.TargetState
 		fault   error
 		outcome command.ChangeOutcome
 		title   string
 	}{
-		{"terminate 4242 orders", blockingBackend(), postgres.SessionEnded, nil, command.ChangeDone, "Session 4242 has ended"},
-		{"terminate 4242 orders", blockingBackend(), postgres.WorkEnded, nil, command.ChangeNotDone, "Session 4242 was not ended"},
-		{"terminate 4242 orders", blockingBackend(), postgres.TargetRunning, nil, command.ChangeNotDone, "Session 4242 is still running"},
-		{"terminate 4242 orders", blockingBackend(), postgres.TargetReplaced, nil, command.ChangeUnclear, "It is not known whether session 4242 has ended"},
-		{"cancel 4242 orders", slowBackend(), postgres.WorkEnded, nil, command.ChangeDone, "The query of session 4242 has ended"},
-		{"cancel 4242 orders", slowBackend(), postgres.SessionEnded, nil, command.ChangeDone, "The query of session 4242 has ended"},
-		{"cancel 4242 orders", slowBackend(), postgres.TargetRunning, nil, command.ChangeNotDone, "The query of session 4242 is still running"},
+		{"terminate 4242 orders", blockingBackend(), backends.SessionEnded, nil, command.ChangeDone, "Session 4242 has ended"},
+		{"terminate 4242 orders", blockingBackend(), backends.WorkEnded, nil, command.ChangeNotDone, "Session 4242 was not ended"},
+		{"terminate 4242 orders", blockingBackend(), backends.TargetRunning, nil, command.ChangeNotDone, "Session 4242 is still running"},
+		{"terminate 4242 orders", blockingBackend(), backends.TargetReplaced, nil, command.ChangeUnclear, "It is not known whether session 4242 has ended"},
+		{"cancel 4242 orders", slowBackend(), backends.WorkEnded, nil, command.ChangeDone, "The query of session 4242 has ended"},
+		{"cancel 4242 orders", slowBackend(), backends.SessionEnded, nil, command.ChangeDone, "The query of session 4242 has ended"},
+		{"cancel 4242 orders", slowBackend(), backends.TargetRunning, nil, command.ChangeNotDone, "The query of session 4242 is still running"},
 		{"cancel 4242 orders", slowBackend(), "", &ops.Error{Message: "orders does not answer.", Cause: ops.ErrUnavailable}, command.ChangeUnclear, "It is not known whether the query of session 4242 has ended"},
 	}
 	for _, tt := range tests {

@@ -10,10 +10,11 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/explain"
 )
 
 // ExplainFunc plans a statement without running it.
-type ExplainFunc func(ctx context.Context, database, statement string) postgres.ExplainReport
+type ExplainFunc func(ctx context.Context, database, statement string) explain.Report
 
 func ExplainCommand(explain ExplainFunc) command.Command {
 	return command.QuestionCommand(command.Question[string]{
@@ -32,7 +33,7 @@ const (
 )
 
 // explainView shows the remarkable steps first, and then the whole plan.
-func explainView(statement string, e postgres.ExplainReport) answer.View {
+func explainView(statement string, e explain.Report) answer.View {
 	view := answer.View{Title: "Explain " + answer.ShortName(statement) + " of " + e.Target.Database, Buttons: answer.RefreshAndShareButtons()}
 	if e.GivenAsSQL {
 		view.Title, view.Lead = "Explain a statement on "+e.Target.Database, answer.Text{literalQuery(postgres.NormalizedSQL(statement))}
@@ -89,10 +90,10 @@ func explainView(statement string, e postgres.ExplainReport) answer.View {
 }
 
 // formatQueryPlan has a line for each step. Inner steps are indented.
-func formatQueryPlan(plan *postgres.PlanNode) []string {
+func formatQueryPlan(plan *explain.PlanNode) []string {
 	var lines []string
-	depth := map[*postgres.PlanNode]int{}
-	plan.VisitNodes(func(step, parent *postgres.PlanNode) {
+	depth := map[*explain.PlanNode]int{}
+	plan.VisitNodes(func(step, parent *explain.PlanNode) {
 		if parent != nil {
 			depth[step] = depth[parent] + 1
 		}
@@ -109,7 +110,7 @@ func formatQueryPlan(plan *postgres.PlanNode) []string {
 }
 
 // formatPlanNode returns text like "Seq Scan on orders: 40 rows, cost 12 thousand".
-func formatPlanNode(p *postgres.PlanNode) string {
+func formatPlanNode(p *explain.PlanNode) string {
 	operation := cmp.Or(p.Operation, answer.ValueIf(p.Parallel, "Parallel ")+p.NodeType)
 	isSpecialJoin := p.JoinType != "" && p.JoinType != "Inner"
 	text := answer.ValueIf(p.SubplanName != "", p.SubplanName+": ") + operation +

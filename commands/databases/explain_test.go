@@ -8,7 +8,7 @@ import (
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/explain"
 )
 
 func explainTools(explainer *FakeExplainer) Tools {
@@ -43,7 +43,7 @@ func TestExplainReportsDeniedUnknownAndAmbiguousStatements(t *testing.T) {
 
 	private := SearchPlan()
 	private.Matches, private.GivenAsSQL, private.AsOwner, private.GrantSQL = nil, true, true, refused.Fault.Hint
-	private.Plan = &postgres.PlanNode{NodeType: "Seq Scan", Table: "orders", Alias: "orders", Filter: "(total > $1)"}
+	private.Plan = &explain.PlanNode{NodeType: "Seq Scan", Table: "orders", Alias: "orders", Filter: "(total > $1)"}
 	view := Ask(t, explainTools(&FakeExplainer{Report: private}), Ana, "explain orders SELECT * FROM orders WHERE total > 5")
 	ExpectGolden(t, "explain_private.golden", view.FormatText()+"\n")
 
@@ -53,7 +53,7 @@ func TestExplainReportsDeniedUnknownAndAmbiguousStatements(t *testing.T) {
 	}
 	other := SearchStatement
 	other.ID++
-	several := Ask(t, explainTools(&FakeExplainer{Report: postgres.ExplainReport{Matches: []postgres.StatementMatch{SearchStatement, other}}}), Ana, "explain 4f3a orders")
+	several := Ask(t, explainTools(&FakeExplainer{Report: explain.Report{Matches: []explain.StatementMatch{SearchStatement, other}}}), Ana, "explain 4f3a orders")
 	want := []string{"Explain 5709047001459458049: explain 5709047001459458049 orders", "Explain 5709047001459458050: explain 5709047001459458050 orders"}
 	if got := ListButtons(several); !slices.Equal(got, want) {
 		t.Errorf("ambiguous id: buttons = %q, want %q", got, want)

@@ -15,6 +15,7 @@ import (
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/explain"
 	"github.com/dbbot/dbbot/ops/trend"
 )
 
@@ -108,8 +109,8 @@ func (t Tools) FindSlowerStatements(
 
 // explainStatements reads the texts and plans of the first statements. It removes dbbot's own statements, and those that the server no longer
 // has.
-func (t Tools) explainStatements(ctx context.Context, database string, statements []trend.StatementChange) ([]trend.StatementChange, []postgres.ExplainReport) {
-	var explained []postgres.ExplainReport
+func (t Tools) explainStatements(ctx context.Context, database string, statements []trend.StatementChange) ([]trend.StatementChange, []explain.Report) {
+	var explained []explain.Report
 	for len(explained) < min(len(statements), maxExplainedStatements) {
 		i := len(explained)
 		e := t.Explain(ctx, database, strconv.FormatInt(statements[i].ID, 10))
@@ -123,7 +124,7 @@ func (t Tools) explainStatements(ctx context.Context, database string, statement
 }
 
 // statementChangeText returns text like "SELECT … FROM orders 4 ms → 310 ms".
-func statementChangeText(s trend.StatementChange, e postgres.ExplainReport) answer.Text {
+func statementChangeText(s trend.StatementChange, e explain.Report) answer.Text {
 	summary := answer.LiteralSpan(ops.Printable(e.Matches[0].Query.Summarize(), answer.MaxNameRunes))
 	return answer.Textf("%v %s → %s", summary, ops.Duration(s.Before), ops.Duration(s.Since))
 }
@@ -169,10 +170,10 @@ type missingIndex struct {
 const createIndexSQL = "CREATE INDEX CONCURRENTLY ON "
 
 // findMissingIndex prefers an index that existed before the change to one that PostgreSQL's plan suggests.
-func findMissingIndex(e postgres.ExplainReport, usedIndexes []trend.UsedIndex) missingIndex {
+func findMissingIndex(e explain.Report, usedIndexes []trend.UsedIndex) missingIndex {
 	for _, table := range e.PlanContext.Tables {
 		for _, index := range usedIndexes {
-			exists := slices.ContainsFunc(table.Indexes, func(i postgres.PlanIndex) bool { return i.Name == index.Name })
+			exists := slices.ContainsFunc(table.Indexes, func(i explain.PlanIndex) bool { return i.Name == index.Name })
 			isUseful := strings.Contains(string(e.Matches[0].Query), index.FirstColumn)
 			if index.Table == table.SQL && !exists && isUseful {
 				return missingIndex{sql: strings.Replace(index.Definition, " INDEX ", " INDEX CONCURRENTLY ", 1), droppedName: index.Name}

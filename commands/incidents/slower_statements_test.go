@@ -11,7 +11,7 @@ import (
 	"github.com/dbbot/dbbot/commands/incidents"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/policy"
-	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/explain"
 	"github.com/dbbot/dbbot/ops/trend"
 )
 
@@ -44,7 +44,7 @@ func TestStatementSlowerAfterChangeIsReportedWithIndexFix(t *testing.T) {
 	for name, tt := range map[string]struct {
 		request  approval.Request
 		indexes  []trend.UsedIndex
-		edit     func(*postgres.ExplainReport)
+		edit     func(*explain.Report)
 		run      policy.StatementKinds
 		want     string
 		wantCall string
@@ -53,16 +53,16 @@ func TestStatementSlowerAfterChangeIsReportedWithIndexFix(t *testing.T) {
 		"a dropped index": {request: promotion, indexes: []trend.UsedIndex{onTotal, dropped}, want: slower + " 9115cc1 dropped the index orders_note.", wantCall: "Restore index: run \"CREATE UNIQUE INDEX CONCURRENTLY orders_note ON public.orders USING btree (note)\" orders"},
 		"an index that is still there": {
 			request: promotion, indexes: []trend.UsedIndex{dropped}, want: slower,
-			edit: func(e *postgres.ExplainReport) {
-				e.PlanContext.Tables[0].Indexes = []postgres.PlanIndex{{Name: "orders_note", Columns: []string{"note"}}}
+			edit: func(e *explain.Report) {
+				e.PlanContext.Tables[0].Indexes = []explain.PlanIndex{{Name: "orders_note", Columns: []string{"note"}}}
 			},
 		},
 		"without the right to run statements": {request: promotion, run: policy.StatementKinds{"rows"}, want: slower + " An index on orders (note) is missing.\nCREATE INDEX CONCURRENTLY ON public.orders (note);"},
-		"without a plan":                      {request: promotion, edit: func(e *postgres.ExplainReport) { e.Plan = nil }, want: slower},
-		"a statement of dbbot":                {request: promotion, edit: func(e *postgres.ExplainReport) { e.Matches[0].IsDbbots = true }},
-		"a statement that is gone":            {request: promotion, edit: func(e *postgres.ExplainReport) { e.Matches = nil }},
-		"a migration from a commit":           {request: approval.Request{ID: 12, Command: "migrate up", PlanView: planView}, edit: func(e *postgres.ExplainReport) { e.Plan = nil }, want: slower},
-		"a migration from a folder":           {request: approval.Request{ID: 12, Command: "migrate up"}, edit: func(e *postgres.ExplainReport) { e.Plan = nil }, want: strings.Replace(slower, "9115cc1", "#12", 1)},
+		"without a plan":                      {request: promotion, edit: func(e *explain.Report) { e.Plan = nil }, want: slower},
+		"a statement of dbbot":                {request: promotion, edit: func(e *explain.Report) { e.Matches[0].IsDbbots = true }},
+		"a statement that is gone":            {request: promotion, edit: func(e *explain.Report) { e.Matches = nil }},
+		"a migration from a commit":           {request: approval.Request{ID: 12, Command: "migrate up", PlanView: planView}, edit: func(e *explain.Report) { e.Plan = nil }, want: slower},
+		"a migration from a folder":           {request: approval.Request{ID: 12, Command: "migrate up"}, edit: func(e *explain.Report) { e.Plan = nil }, want: strings.Replace(slower, "9115cc1", "#12", 1)},
 	} {
 		e := SearchPlan()
 		e.PlanContext.Tables[0].Indexes = nil

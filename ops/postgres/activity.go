@@ -65,9 +65,9 @@ func (p Progress) Percent() float64 { return min(percent(p.Done, p.Total), 100) 
 
 // Activity reads what runs in a database, in one round trip. Like Status, it never fails.
 func (r *Reader) Activity(ctx context.Context, name string) (a ActivityReport) {
-	a.ReportHeader = r.runQueries(ctx, name,
-		queryInto("activity", &a.Activity), queryInto("locks", &a.Locks),
-		queryInto("sessions", &a.Sessions), queryInto("progress", &a.Progress))
+	a.ReportHeader = r.RunQueries(ctx, name,
+		QueryInto("activity", &a.Activity), QueryInto("locks", &a.Locks),
+		QueryInto("sessions", &a.Sessions), QueryInto("progress", &a.Progress))
 	return a
 }
 
@@ -254,8 +254,8 @@ type ClientGroup struct {
 // Connections reads who is connected to the server of a database, in one round trip. Like Status, it never fails.
 func (r *Reader) Connections(ctx context.Context, name string) (c ConnectionReport) {
 	longIdleSeconds := strconv.FormatFloat(LongIdleTime.Seconds(), 'f', 0, 64)
-	c.ReportHeader = r.runQueries(ctx, name,
-		queryInto("connections", &c.Connections), queryInto("clients", &c.Clients).withArgs(longIdleSeconds))
+	c.ReportHeader = r.RunQueries(ctx, name,
+		QueryInto("connections", &c.Connections), QueryInto("clients", &c.Clients).WithArgs(longIdleSeconds))
 	return c
 }
 
@@ -276,4 +276,21 @@ func (c Clients) PoolerNames() (names []string) {
 		}
 	}
 	return names
+}
+
+// AllWaitersOf lists the sessions that wait for a session, directly or indirectly, the longest wait first.
+func (l Locks) AllWaitersOf(pid int) (waits []LockWait) {
+	blocked := map[int]bool{pid: true}
+	for hasGrown := true; hasGrown; {
+		hasGrown = false
+		for _, w := range l.Waits {
+			waitsForBlocked := slices.ContainsFunc(w.BlockerPIDs, func(blocker int) bool { return blocked[blocker] })
+			if waitsForBlocked && !blocked[w.PID] {
+				blocked[w.PID], hasGrown = true, true
+				waits = append(waits, w)
+			}
+		}
+	}
+	slices.SortStableFunc(waits, func(a, b LockWait) int { return cmp.Compare(b.Waited, a.Waited) })
+	return waits
 }

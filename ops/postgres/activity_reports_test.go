@@ -8,6 +8,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
 
 // readActivityFaults runs all reports on the current activity, and returns the sections that could not be read.
@@ -34,11 +35,11 @@ func readActivityFaults(t *testing.T, r *Reader) map[string]string {
 // While tables are locked even for readers, a role with pg_monitor can read everything except the configuration files. A role
 // without rights can read what the system catalogue shows to everybody.
 func TestActivityReportsAreReadableDuringExclusiveLock(t *testing.T) {
-	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := createShop(t, c)
-		monitor, plain := createRole(t, url, "monitor"), createRole(t, url, "plain_one")
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := pgtest.CreateShop(t, c)
+		monitor, plain := pgtest.CreateRole(t, url, "monitor"), pgtest.CreateRole(t, url, "plain_one")
 		migration := clustertest.Connect(t, url)
-		execSQL(t, migration, "GRANT pg_monitor TO monitor", "BEGIN", "LOCK TABLE orders IN ACCESS EXCLUSIVE MODE",
+		pgtest.ExecSQL(t, migration, "GRANT pg_monitor TO monitor", "BEGIN", "LOCK TABLE orders IN ACCESS EXCLUSIVE MODE",
 			"LOCK TABLE schema_migrations IN ACCESS EXCLUSIVE MODE")
 		const hidden = "no permission to read"
 		if got := readActivityFaults(t, newTestReader(t, Database{URL: ops.Secret(monitor)})); len(got) != 1 ||
@@ -69,7 +70,7 @@ func BenchmarkReadingManySessions(b *testing.B) {
 	b.SetBytes(int64(len(answer)))
 	for b.Loop() {
 		var a ActivityReport
-		queryInto("sessions", &a.Sessions).storeAnswer(nil, answer, nil)
+		QueryInto("sessions", &a.Sessions).storeAnswer(nil, answer, nil)
 		if a.Findings(); len(a.Sessions.Value.Longest) != len(all) || a.Sessions.Fault != nil {
 			b.Fatal(a.Sessions.Fault)
 		}

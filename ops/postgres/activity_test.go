@@ -12,19 +12,8 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
-
-// pollUntil repeats a query until a condition holds.
-func pollUntil[T any](tb testing.TB, ask func() T, seen func(T) bool) (answer T) {
-	tb.Helper()
-	tb.Cleanup(func() {
-		if tb.Failed() {
-			tb.Logf("the last answer was %+v", answer)
-		}
-	})
-	clustertest.WaitUntil(tb, "the answer meets the condition", func() bool { answer = ask(); return seen(answer) })
-	return answer
-}
 
 // minimalThresholds returns thresholds at which everything that lasts for a moment is a finding.
 func minimalThresholds() Thresholds {
@@ -43,7 +32,7 @@ func severitiesByTopic(findings []ops.Finding) map[string]ops.Severity {
 }
 
 func (s SessionSummary) findSession(conn *pgx.Conn) BusySession {
-	i := slices.IndexFunc(s.Longest, func(b BusySession) bool { return b.PID == backendPID(conn) })
+	i := slices.IndexFunc(s.Longest, func(b BusySession) bool { return b.PID == pgtest.BackendPID(conn) })
 	if i < 0 {
 		return BusySession{}
 	}
@@ -51,8 +40,8 @@ func (s SessionSummary) findSession(conn *pgx.Conn) BusySession {
 }
 
 func TestActivityListsBusyWaitingAndIdleSessions(t *testing.T) {
-	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := createShop(t, c)
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := pgtest.CreateShop(t, c)
 		r := newTestReader(t, Database{URL: ops.Secret(url), Thresholds: minimalThresholds()})
 		ask := func() ActivityReport { return r.Activity(t.Context(), "orders") }
 		a := ask()
@@ -67,11 +56,11 @@ func TestActivityListsBusyWaitingAndIdleSessions(t *testing.T) {
 
 		idleInTx, ddl, keeper, idle := clustertest.Connect(t, url), clustertest.Connect(t,
 			url+"&application_name=deploy"), clustertest.Connect(t, url), clustertest.Connect(t, url)
-		execSQL(t, idleInTx, "BEGIN", "UPDATE orders SET note = 'the customer''s secret' WHERE id = 1")
-		execSQL(t, keeper, "SELECT pg_advisory_lock(42)")
-		execSQL(t, idle, "SELECT 1")
-		execInBackground(t, ddl, "ALTER TABLE orders ADD COLUMN total int")
-		a = pollUntil(t, ask, func(a ActivityReport) bool {
+		pgtest.ExecSQL(t, idleInTx, "BEGIN", "UPDATE orders SET note = 'the customer''s secret' WHERE id = 1")
+		pgtest.ExecSQL(t, keeper, "SELECT pg_advisory_lock(42)")
+		pgtest.ExecSQL(t, idle, "SELECT 1")
+		pgtest.ExecInBackground(t, ddl, "ALTER TABLE orders ADD COLUMN total int")
+		a = pgtest.PollUntil(t, ask, func(a ActivityReport) bool {
 			return a.Locks.Value.WaitingSessions == 1 && a.Sessions.Value.findSession(ddl).WaitEventType == "Lock"
 		})
 		all := a.Sessions.Value
@@ -98,28 +87,29 @@ func TestActivityListsBusyWaitingAndIdleSessions(t *testing.T) {
 }
 
 func TestProgressShowsVacuumIndexBuildAndCopy(t *testing.T) {
-	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := createShop(t, c)
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := pgtest.CreateShop(t, c)
 		r := newTestReader(t, Database{URL: ops.Secret(url)})
 		of := func(conn *pgx.Conn, phase string) Progress {
 			seen := func(p Progress) bool { // the first reports have no complete row yet
-				return p.PID == backendPID(conn) && p.Command != "" && strings.HasPrefix(p.Phase, phase)
+				return p.PID == pgtest.BackendPID(conn) && p.Command != "" && strings.HasPrefix(p.Phase, phase)
 			}
-			a := pollUntil(t, func() ActivityReport { return r.Activity(t.Context(), "orders") }, func(a ActivityReport) bool {
-				return slices.ContainsFunc(a.Progress.Value, seen)
-			})
+			a := pgtest.PollUntil(t, func() ActivityReport { return r.Activity(t.Context(), "orders") },
+				func(a ActivityReport) bool {
+					return slices.ContainsFunc(a.Progress.Value, seen)
+				})
 			return a.Progress.Value[slices.IndexFunc(a.Progress.Value, seen)]
 		}
 		vacuum := clustertest.Connect(t, url)
-		execSQL(t, vacuum, "SET vacuum_cost_delay = 100", "SET vacuum_cost_limit = 1")
-		execInBackground(t, vacuum, "VACUUM orders")
+		pgtest.ExecSQL(t, vacuum, "SET vacuum_cost_delay = 100", "SET vacuum_cost_limit = 1")
+		pgtest.ExecInBackground(t, vacuum, "VACUUM orders")
 		if p := of(vacuum, "scanning heap"); p.Command != "VACUUM" || p.Relation != "public.orders" || p.Total == 0 || p.Percent() > 100 {
 			t.Errorf("progress = %+v, want VACUUM of public.orders with a total", p)
 		}
 
 		writer, index := clustertest.Connect(t, url), clustertest.Connect(t, url)
-		execSQL(t, writer, "CREATE TABLE parcels (id int)", "BEGIN", "INSERT INTO parcels VALUES (1)")
-		execInBackground(t, index, "CREATE INDEX CONCURRENTLY ON parcels (id)")
+		pgtest.ExecSQL(t, writer, "CREATE TABLE parcels (id int)", "BEGIN", "INSERT INTO parcels VALUES (1)")
+		pgtest.ExecInBackground(t, index, "CREATE INDEX CONCURRENTLY ON parcels (id)")
 		if p := of(index, "waiting for writers"); p.Command != "CREATE INDEX CONCURRENTLY" || p.Total != 1 || p.Percent() != 0 {
 			t.Errorf("progress = %+v, want CREATE INDEX CONCURRENTLY at 0 of 1", p)
 		}
@@ -144,17 +134,17 @@ func TestProgressShowsVacuumIndexBuildAndCopy(t *testing.T) {
 // A role without rights sees how many sessions are hidden, and which GRANT shows them. pg_monitor is enough to see all of
 // them.
 func TestActivityHidesSessionsWithoutPgMonitor(t *testing.T) {
-	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := createShop(t, c)
-		plain := createRole(t, url, "onlooker")
-		execSQL(t, clustertest.Connect(t, url), "BEGIN", "LOCK TABLE orders IN ACCESS EXCLUSIVE MODE")
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := pgtest.CreateShop(t, c)
+		plain := pgtest.CreateRole(t, url, "onlooker")
+		pgtest.ExecSQL(t, clustertest.Connect(t, url), "BEGIN", "LOCK TABLE orders IN ACCESS EXCLUSIVE MODE")
 		a := newTestReader(t, Database{URL: ops.Secret(plain)}).Activity(t.Context(), "orders")
 		if a.Sessions.Value.Hidden == 0 || a.Sessions.Value.BusyCount != 0 ||
 			severitiesByTopic(a.Findings())[LongestRunningTopic] != ops.Unknown ||
 			a.GrantMonitorSQL() != `GRANT pg_monitor TO "onlooker";` {
 			t.Errorf("activity without pg_monitor = %+v, want hidden sessions and the GRANT", a)
 		}
-		execSQL(t, clustertest.Connect(t, url), "GRANT pg_monitor TO onlooker")
+		pgtest.ExecSQL(t, clustertest.Connect(t, url), "GRANT pg_monitor TO onlooker")
 		a = newTestReader(t, Database{URL: ops.Secret(plain)}).Activity(t.Context(), "orders")
 		if a.Sessions.Fault != nil || a.Progress.Fault != nil || a.Sessions.Value.Hidden != 0 || a.Sessions.Value.BusyCount != 1 {
 			t.Errorf("activity with pg_monitor = %+v, want 1 busy session and none hidden", a)

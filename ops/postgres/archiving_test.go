@@ -7,6 +7,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
 
 // hangingArchiveCommand is an archive_command that hangs until a file named "open" exists. releaseArchiveSQL creates that file, and removes it at the
@@ -21,9 +22,9 @@ const (
 func TestAllReportsAgreeOnBrokenWALArchiving(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
-	for _, b := range requireBinaries(t) {
+	for _, b := range pgtest.RequireBinaries(t) {
 		t.Run(fmt.Sprintf("PostgreSQL %d", b.Major), func(t *testing.T) {
-			url := startOwnServer(t, b, map[string]string{"archive_mode": "on"}).URL("postgres")
+			url := pgtest.StartOwnServer(t, b, map[string]string{"archive_mode": "on"}).URL("postgres")
 			super := clustertest.Connect(t, url)
 			limits := DefaultThresholds()
 			r, strict := newTestReader(t, Database{URL: ops.Secret(url)}), newTestReader(t,
@@ -37,7 +38,7 @@ func TestAllReportsAgreeOnBrokenWALArchiving(t *testing.T) {
 			}
 			until := func(r *Reader, severity ops.Severity, wantText string) {
 				t.Helper()
-				pollUntil(t, func() [3]ops.Finding { return all(r) }, func(found [3]ops.Finding) bool {
+				pgtest.PollUntil(t, func() [3]ops.Finding { return all(r) }, func(found [3]ops.Finding) bool {
 					for _, f := range found {
 						if f.Severity != severity || !strings.Contains(f.Summary, wantText) {
 							return false
@@ -46,21 +47,21 @@ func TestAllReportsAgreeOnBrokenWALArchiving(t *testing.T) {
 					return true
 				})
 			}
-			execSQL(t, super, "CREATE TABLE parcels (id int)", "SELECT pg_switch_wal()")
+			pgtest.ExecSQL(t, super, "CREATE TABLE parcels (id int)", "SELECT pg_switch_wal()")
 			until(r, ops.Critical, "has no destination")
 
-			execSQL(t, super, "ALTER SYSTEM SET archive_command = '"+hangingArchiveCommand+"'", "SELECT pg_reload_conf()")
+			pgtest.ExecSQL(t, super, "ALTER SYSTEM SET archive_command = '"+hangingArchiveCommand+"'", "SELECT pg_reload_conf()")
 			until(r, ops.OK, "")
 			until(strict, ops.Critical, "16 MB of WAL wait for the archive")
-			execSQL(t, super, `COPY (SELECT WHERE false) TO PROGRAM 'touch -d "2 hours ago" pg_wal/archive_status/*.ready'`)
+			pgtest.ExecSQL(t, super, `COPY (SELECT WHERE false) TO PROGRAM 'touch -d "2 hours ago" pg_wal/archive_status/*.ready'`)
 			until(r, ops.Critical, "WAL has waited for the archive for 2 h")
-			pollUntil(t, func() (began bool) {
+			pgtest.PollUntil(t, func() (began bool) {
 				if err := super.QueryRow(t.Context(), "SELECT coalesce((pg_stat_file('archive.pid', true)).size > 0, false)").Scan(&began); err != nil {
 					t.Fatal(err)
 				}
 				return began
 			}, func(began bool) bool { return began })
-			execSQL(t, super, releaseArchiveSQL)
+			pgtest.ExecSQL(t, super, releaseArchiveSQL)
 			until(r, ops.OK, "")
 			until(strict, ops.OK, "")
 		})

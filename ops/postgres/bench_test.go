@@ -15,6 +15,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
 
 // BenchmarkStatus alternates between three ways to read a status, so that all meet the server in the same state: the whole
@@ -32,7 +33,7 @@ func BenchmarkStatus(b *testing.B) {
 // BenchmarkStatusWithLatency does the same over a network with a round trip of 20 ms.
 func BenchmarkStatusWithLatency(b *testing.B) {
 	databaseURL := createBusyShop(b)
-	p := clustertest.NewProxy(b, takeServer(b).URL("postgres"))
+	p := clustertest.NewProxy(b, pgtest.TakeServer(b).URL("postgres"))
 	p.AddLatency(20 * time.Millisecond)
 	r := newTestReader(b, Database{URL: ops.Secret(p.URLThrough(databaseURL)), MigrationTool: migrate.GolangMigrate})
 	readStatus(b, r)
@@ -87,15 +88,15 @@ func compareStatusReads(b *testing.B, r *Reader, databaseURL string) {
 
 // createBusyShop creates as many tables as a large application, and sessions to read.
 func createBusyShop(b *testing.B) string {
-	databaseURL := createShop(b, takeServer(b))
+	databaseURL := pgtest.CreateShop(b, pgtest.TakeServer(b))
 	conn := clustertest.Connect(b, databaseURL)
-	execSQL(b, conn, `DO $$ BEGIN FOR n IN 1..200 LOOP
+	pgtest.ExecSQL(b, conn, `DO $$ BEGIN FOR n IN 1..200 LOOP
 		EXECUTE format('CREATE TABLE t%s (id int PRIMARY KEY, note text, other text UNIQUE)', n); END LOOP; END $$`, "ANALYZE")
 	for range 10 {
-		execSQL(b, clustertest.Connect(b, databaseURL), "SELECT count(*) FROM orders")
+		pgtest.ExecSQL(b, clustertest.Connect(b, databaseURL), "SELECT count(*) FROM orders")
 	}
-	execSQL(b, clustertest.Connect(b, databaseURL), "BEGIN", "LOCK TABLE t1")
-	execInBackground(b, clustertest.Connect(b, databaseURL), "SELECT * FROM t1")
+	pgtest.ExecSQL(b, clustertest.Connect(b, databaseURL), "BEGIN", "LOCK TABLE t1")
+	pgtest.ExecInBackground(b, clustertest.Connect(b, databaseURL), "SELECT * FROM t1")
 	return databaseURL
 }
 
@@ -156,40 +157,6 @@ func timeProgram(b *testing.B, program string, args ...string) time.Duration {
 		b.Fatal(fmt.Sprint(err), string(out))
 	}
 	return time.Since(startedAt)
-}
-
-// BenchmarkReadBackend reads everything for a plan to end a session while forty others wait for it.
-func BenchmarkReadBackend(b *testing.B) {
-	c := clustertest.Start(b, map[string]string{"max_connections": "70"})
-	url := c.URL("postgres")
-	clustertest.Exec(b, url, "CREATE TABLE orders (id int PRIMARY KEY, note text)", "INSERT INTO orders VALUES (1, '')")
-	r := newTestReader(b, Database{URL: ops.Secret(url)})
-	root := clustertest.Connect(b, url)
-	execSQL(b, root, "BEGIN", "UPDATE orders SET note = 'x' WHERE id = 1")
-	for range 40 {
-		execInBackground(b, clustertest.Connect(b, url), "UPDATE orders SET note = 'y' WHERE id = 1")
-	}
-	waitForBackend(b, r, backendPID(root), func(s Backend) bool { return len(s.Blocked) == 40 })
-	for b.Loop() {
-		mustReadBackend(b, r, backendPID(root))
-	}
-}
-
-// BenchmarkTerminate measures the time from reading the session until it has certainly ended.
-func BenchmarkTerminate(b *testing.B) {
-	url := createShop(b, takeServer(b))
-	r := newTestReader(b, Database{URL: ops.Secret(url)})
-	for b.Loop() {
-		b.StopTimer()
-		conn := clustertest.Connect(b, url)
-		execSQL(b, conn, "BEGIN")
-		target := waitForBackend(b, r, backendPID(conn),
-			func(s Backend) bool { return s.State == "idle in transaction" }).SignalTarget(TerminateSession)
-		b.StartTimer()
-		if state, err := r.SignalSession(b.Context(), "orders", target, func() {}); state != SessionEnded || err != nil {
-			b.Fatal(state, err)
-		}
-	}
 }
 
 // BenchmarkStatusServerCPU measures what one status read costs the server: the processor time of its session, as counted by Linux in

@@ -12,6 +12,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
 
 // allReports are all reads of a database, each a method of Reader.
@@ -49,7 +50,7 @@ func BenchmarkCatalogue(b *testing.B) {
 	})
 	url := c.URL("postgres")
 	conn := clustertest.Connect(b, url)
-	execSQL(b, conn, "CREATE EXTENSION pg_stat_statements", "CREATE TABLE customers (id int PRIMARY KEY)",
+	pgtest.ExecSQL(b, conn, "CREATE EXTENSION pg_stat_statements", "CREATE TABLE customers (id int PRIMARY KEY)",
 		`CREATE PROCEDURE grow(already int, wanted int) LANGUAGE plpgsql AS $$ BEGIN
 			FOR n IN 10001 - wanted..10000 - already LOOP
 				EXECUTE format('CREATE TABLE t%s (id int PRIMARY KEY, customer int REFERENCES customers, note text)', n);
@@ -59,7 +60,7 @@ func BenchmarkCatalogue(b *testing.B) {
 	r := newTestReader(b, Database{URL: ops.Secret(url)})
 	before := 0
 	for _, tables := range []int{100, clustertest.BenchmarkSize(1_000, 150), clustertest.BenchmarkSize(10_000, 200)} {
-		execSQL(b, conn, fmt.Sprintf("CALL grow(%d, %d)", before, tables), "VACUUM ANALYZE")
+		pgtest.ExecSQL(b, conn, fmt.Sprintf("CALL grow(%d, %d)", before, tables), "VACUUM ANALYZE")
 		before = tables
 		timeReports(b, r, conn, tables)
 	}
@@ -69,7 +70,7 @@ func timeReports(b *testing.B, r *Reader, conn *pgx.Conn, tables int) {
 	for _, q := range allReports {
 		b.Run(fmt.Sprintf("%s of %d tables", q.name, tables), func(b *testing.B) {
 			q.ask(b.Context(), r) // connects, and fills the server's caches
-			execSQL(b, conn, "SELECT pg_stat_statements_reset()")
+			pgtest.ExecSQL(b, conn, "SELECT pg_stat_statements_reset()")
 			var answers []time.Duration
 			for b.Loop() {
 				startedAt := time.Now()

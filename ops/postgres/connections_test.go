@@ -7,12 +7,13 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
 
 func TestConnectionsReportGroupsClientsAndFlagsRoleLimit(t *testing.T) {
-	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := createShop(t, c)
-		web := createRole(t, url, "web")
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := pgtest.CreateShop(t, c)
+		web := pgtest.CreateRole(t, url, "web")
 		r := newTestReader(t, Database{URL: ops.Secret(url)})
 		ask := func() ConnectionReport { return r.Connections(t.Context(), "orders") }
 		if a := ask(); a.Down != nil || a.Connections.Fault != nil || a.Clients.Fault != nil ||
@@ -24,20 +25,20 @@ func TestConnectionsReportGroupsClientsAndFlagsRoleLimit(t *testing.T) {
 			return "DO $$ BEGIN FOR n IN 1..20 LOOP EXECUTE format('" + sql + "', n); END LOOP; END $$"
 		}
 		// none of these roles is connected
-		execInNewSession(url, "ALTER ROLE web CONNECTION LIMIT 5", tenants("CREATE ROLE tenant%s LOGIN CONNECTION LIMIT 1"))
-		t.Cleanup(func() { execInNewSession(url, tenants("DROP ROLE tenant%s")) })
+		pgtest.ExecInNewSession(url, "ALTER ROLE web CONNECTION LIMIT 5", tenants("CREATE ROLE tenant%s LOGIN CONNECTION LIMIT 1"))
+		t.Cleanup(func() { pgtest.ExecInNewSession(url, tenants("DROP ROLE tenant%s")) })
 		for range 5 {
-			execSQL(t, clustertest.Connect(t, web+"&application_name=shop"), "SELECT 1")
+			pgtest.ExecSQL(t, clustertest.Connect(t, web+"&application_name=shop"), "SELECT 1")
 		}
-		execSQL(t, clustertest.Connect(t, url+"&application_name=PgBouncer"), "SELECT 1")
-		a := pollUntil(t, ask, func(a ConnectionReport) bool {
+		pgtest.ExecSQL(t, clustertest.Connect(t, url+"&application_name=PgBouncer"), "SELECT 1")
+		a := pgtest.PollUntil(t, ask, func(a ConnectionReport) bool {
 			return slices.ContainsFunc(a.Clients.Value.Groups, func(g ClientGroup) bool { return g.User == "web" && g.Idle == 5 })
 		})
 		if g := a.Clients.Value.Groups[0]; g.Application != "shop" || g.Sessions != 5 || g.Client == "" || g.LongestIdle <= 0 {
 			t.Errorf("largest group = %+v, want 5 idle sessions of shop", g)
 		}
 		var now Reading[Clients]
-		r.runQueries(t.Context(), "orders", queryInto("clients", &now).withArgs("0")) // no session has been idle for an hour
+		r.RunQueries(t.Context(), "orders", QueryInto("clients", &now).WithArgs("0")) // no session has been idle for an hour
 		if v := now.Value; a.Clients.Value.LongIdleCount != 0 || v.LongIdleCount < 6 || len(v.LongestIdle) != 3 || v.LongestIdle[0].State != "idle" || v.LongestIdle[0].SessionStart == nil {
 			t.Errorf("clients = %+v, want at least 6 long idle sessions, 3 of them listed", v)
 		}

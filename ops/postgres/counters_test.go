@@ -8,6 +8,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
 
 // Counters lead to a finding only if their recent values are too high.
@@ -24,16 +25,16 @@ func TestHighRecentCountersCauseWarnings(t *testing.T) {
 		topic, wantText string
 		make            func()
 	}{
-		{ThroughputTopic, "% of the transactions are rolled back", func() { execInNewSession(url, "DO $$ BEGIN FOR n IN 1..2000 LOOP ROLLBACK; END LOOP; END $$") }},
-		{CacheTopic, "cache hit ratio is only ", func() { execInNewSession(url, slices.Repeat([]string{"SELECT count(*) FROM parcels"}, 4)...) }},
+		{ThroughputTopic, "% of the transactions are rolled back", func() { pgtest.ExecInNewSession(url, "DO $$ BEGIN FOR n IN 1..2000 LOOP ROLLBACK; END LOOP; END $$") }},
+		{CacheTopic, "cache hit ratio is only ", func() { pgtest.ExecInNewSession(url, slices.Repeat([]string{"SELECT count(*) FROM parcels"}, 4)...) }},
 		{CheckpointsTopic, "% of the checkpoints came early", func() {
 			// the WAL requests a checkpoint after each segment, and the command waits until that is done
-			execInNewSession(url, "ALTER SYSTEM SET max_wal_size = '32MB'", "SELECT pg_reload_conf()")
-			execInNewSession(url,
+			pgtest.ExecInNewSession(url, "ALTER SYSTEM SET max_wal_size = '32MB'", "SELECT pg_reload_conf()")
+			pgtest.ExecInNewSession(url,
 				slices.Repeat([]string{"SELECT pg_logical_emit_message(false, 'filler', repeat('x', 1 << 20)) FROM generate_series(1, 17)", "CHECKPOINT"}, 12)...)
 		}},
 		{DeadlocksAndTempFilesTopic, " an hour go to temporary files", func() {
-			execInNewSession(url, "SET work_mem = '64kB'",
+			pgtest.ExecInNewSession(url, "SET work_mem = '64kB'",
 				"SELECT count(*) FROM (SELECT n FROM generate_series(1, 1000000) n ORDER BY n DESC) backwards")
 		}},
 		{DeadlocksAndTempFilesTopic, "1 deadlock in the last 1 h", func() { causeDeadlock(t, url) }},
@@ -47,7 +48,7 @@ func TestHighRecentCountersCauseWarnings(t *testing.T) {
 			t.Errorf("finding before the fault = %+v, want OK", f)
 		}
 		fault.make()
-		pollUntil(t, readFinding, func(f ops.Finding) bool {
+		pgtest.PollUntil(t, readFinding, func(f ops.Finding) bool {
 			return f.Severity == ops.Warning && strings.Contains(f.Summary, fault.wantText)
 		})
 	}
@@ -57,11 +58,11 @@ func TestHighRecentCountersCauseWarnings(t *testing.T) {
 func causeDeadlock(t *testing.T, url string) {
 	t.Helper()
 	one, other := clustertest.Connect(t, url), clustertest.Connect(t, url)
-	execSQL(t, one, "SET deadlock_timeout = '10ms'", "BEGIN", "SELECT pg_advisory_xact_lock(1)")
-	execSQL(t, other, "SET deadlock_timeout = '1h'", "BEGIN", "SELECT pg_advisory_xact_lock(2)")
-	execInBackground(t, other, "SELECT pg_advisory_xact_lock(1)")
+	pgtest.ExecSQL(t, one, "SET deadlock_timeout = '10ms'", "BEGIN", "SELECT pg_advisory_xact_lock(1)")
+	pgtest.ExecSQL(t, other, "SET deadlock_timeout = '1h'", "BEGIN", "SELECT pg_advisory_xact_lock(2)")
+	pgtest.ExecInBackground(t, other, "SELECT pg_advisory_xact_lock(1)")
 	readCount := clustertest.Connect(t, url)
-	pollUntil(t, func() (waits bool) { // the session that waits last detects the deadlock
+	pgtest.PollUntil(t, func() (waits bool) { // the session that waits last detects the deadlock
 		if err := readCount.QueryRow(t.Context(),
 			"SELECT EXISTS (SELECT FROM pg_locks WHERE NOT granted)").Scan(&waits); err != nil {
 			t.Fatal(err)

@@ -13,6 +13,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
 
 // reportSet has all reports of a Reader on one database.
@@ -31,7 +32,6 @@ type reportSet struct {
 	Slow        SlowStatementReport
 	Readiness   ReadinessReport
 	Setup       SetupReport
-	Diagnosis   Diagnosis
 }
 
 func readAllReports(ctx context.Context, r *Reader) (a reportSet) {
@@ -42,7 +42,6 @@ func readAllReports(ctx context.Context, r *Reader) (a reportSet) {
 	a.Sizes, a.Tables, a.Table = r.Sizes(ctx, name), r.TableList(ctx, name), r.Table(ctx, name, "orders")
 	a.Slow, a.Readiness = r.SlowStatements(ctx, name, ByTotalTime), r.Readiness(ctx, name)
 	a.Setup = r.CheckSetup(ctx, name, []Duty{{Name: "read", Role: a.Status.Server.Value.User}, {Name: "migrate"}})
-	a.Diagnosis = r.Diagnose(ctx, name)
 	return a
 }
 
@@ -88,7 +87,6 @@ func (r reportSet) missingFacts(holder, waiter int) (all []string) {
 		"tables":            len(r.Tables.Tables.Value.Tables) == 2 && r.Tables.Tables.Value.Tables[0].Name == "public.orders",
 		"keys":              r.Readiness.Tables.Value.WithoutPrimaryKey.Count == 0,
 		"throughput":        r.Status.Counters.Value.Rollbacks == 0,
-		"diagnosis":         r.Diagnosis.Cause == nil,
 	} {
 		if !is {
 			all = append(all, what)
@@ -103,19 +101,21 @@ var faultsWithMonitor = map[string]string{
 	"Settings.Files": "GRANT SELECT ON pg_file_settings", "Readiness.Passwords": "only superusers", "Status.MigrationHistory": "GRANT SELECT ON ",
 }
 
-// environments are the different setups in which teams run PostgreSQL. Each creates one around a database and returns
-// the URL for dbbot. What dbbot cannot see there is reported with the fix, and everything else must be read correctly.
-var environments = map[string]struct {
+type environment struct {
 	database  string // options of CREATE DATABASE
 	make      func(t *testing.T, c *privateserver.Cluster, super string) string
 	statement string            // a statement that runs there
 	unread    map[string]string // by place, with the reason
 	hidden    []string          // facts that are reported as hidden
-}{
+}
+
+// environments are the different setups in which teams run PostgreSQL. Each creates one around a database and returns
+// the URL for dbbot. What dbbot cannot see there is reported with the fix, and everything else must be read correctly.
+var environments = map[string]environment{
 	"a role with pg_monitor": {make: createMonitorRole, unread: faultsWithMonitor},
 	"a role without rights": {
 		make: func(t *testing.T, _ *privateserver.Cluster, super string) string {
-			return createRole(t, super, "plain")
+			return pgtest.CreateRole(t, super, "plain")
 		},
 		unread: withEntries(faultsWithMonitor, "Replication.Unarchived", `GRANT pg_monitor TO "plain"`,
 			"Settings.Unarchived", "GRANT pg_monitor", "Readiness.Unarchived", "GRANT pg_monitor", "Indexes.Promoted",
@@ -125,14 +125,14 @@ var environments = map[string]struct {
 	},
 	"a managed service, where the owner is no superuser": {
 		make: func(t *testing.T, c *privateserver.Cluster, super string) string {
-			url := createRole(t, super, "owner")
-			execSQL(t, clustertest.Connect(t, super),
+			url := pgtest.CreateRole(t, super, "owner")
+			pgtest.ExecSQL(t, clustertest.Connect(t, super),
 				"CREATE ROLE cloudsuperuser CREATEROLE CREATEDB IN ROLE pg_monitor, pg_signal_backend",
 				"GRANT cloudsuperuser TO owner",
 				"DROP EXTENSION pg_stat_statements", "CREATE SCHEMA extensions", "CREATE EXTENSION pg_stat_statements SCHEMA extensions",
 				"ALTER TABLE orders OWNER TO owner", "ALTER TABLE schema_migrations OWNER TO owner",
 				"REVOKE EXECUTE ON FUNCTION pg_ls_archive_statusdir() FROM pg_monitor", "REVOKE SELECT ON pg_stat_archiver, pg_replication_slots FROM PUBLIC")
-			t.Cleanup(func() { execInNewSession(super, "DROP ROLE cloudsuperuser") })
+			t.Cleanup(func() { pgtest.ExecInNewSession(super, "DROP ROLE cloudsuperuser") })
 			return url
 		},
 		unread: map[string]string{
@@ -148,7 +148,7 @@ var environments = map[string]struct {
 	},
 	"pg_stat_statements loaded but not created": {
 		make: func(t *testing.T, c *privateserver.Cluster, super string) string {
-			execSQL(t, clustertest.Connect(t, super), "DROP EXTENSION pg_stat_statements")
+			pgtest.ExecSQL(t, clustertest.Connect(t, super), "DROP EXTENSION pg_stat_statements")
 			return createMonitorRole(t, c, super)
 		},
 		unread: withEntries(faultsWithMonitor, "Status.Statements", "CREATE EXTENSION", "Slow.Stats", "CREATE EXTENSION"),
@@ -167,7 +167,7 @@ var environments = map[string]struct {
 				settings = append(settings, "standard_conforming_strings = off")
 			}
 			for _, setting := range settings {
-				execSQL(t, clustertest.Connect(t, super), "ALTER ROLE monitor SET "+setting)
+				pgtest.ExecSQL(t, clustertest.Connect(t, super), "ALTER ROLE monitor SET "+setting)
 			}
 			return url
 		}, unread: faultsWithMonitor,
@@ -178,9 +178,10 @@ var environments = map[string]struct {
 	},
 	"a neighbour in another encoding": {
 		make: func(t *testing.T, c *privateserver.Cluster, super string) string {
-			neighbour := createShop(t, c, "TEMPLATE template0 ENCODING 'SQL_ASCII' LC_COLLATE 'C' LC_CTYPE 'C'")
-			t.Cleanup(func() { execInNewSession(super, "SELECT pg_stat_statements_reset()") })
-			execSQL(t, clustertest.Connect(t, neighbour), "SET client_encoding = SQL_ASCII", "SELECT 1 AS \"caf\xe9\" -- \xf0")
+			neighbour := pgtest.CreateShop(t, c, "TEMPLATE template0 ENCODING 'SQL_ASCII' LC_COLLATE 'C' LC_CTYPE 'C'")
+			t.Cleanup(func() { pgtest.ExecInNewSession(super, "SELECT pg_stat_statements_reset()") })
+			pgtest.ExecSQL(t, clustertest.Connect(t, neighbour), "SET client_encoding = SQL_ASCII",
+				"SELECT 1 AS \"caf\xe9\" -- \xf0")
 			return createMonitorRole(t, c, super)
 		},
 		unread: withEntries(faultsWithMonitor, "Status.Statements", "this database's encoding lacks", "Slow.TextFault",
@@ -190,7 +191,7 @@ var environments = map[string]struct {
 		database: "TEMPLATE template0 ENCODING 'LATIN1' LC_COLLATE 'C' LC_CTYPE 'C'",
 		make: func(t *testing.T, c *privateserver.Cluster, super string) string {
 			// the database's encoding cannot represent the texts of other tests
-			execSQL(t, clustertest.Connect(t, super), "SELECT pg_stat_statements_reset()")
+			pgtest.ExecSQL(t, clustertest.Connect(t, super), "SELECT pg_stat_statements_reset()")
 			return createMonitorRole(t, c, super)
 		}, unread: faultsWithMonitor,
 	},
@@ -206,14 +207,14 @@ func withEntries(some map[string]string, more ...string) map[string]string {
 
 // createMonitorRole creates the recommended role for dbbot.
 func createMonitorRole(t *testing.T, _ *privateserver.Cluster, super string) string {
-	url := createRole(t, super, "monitor")
-	execSQL(t, clustertest.Connect(t, super), "GRANT pg_monitor TO monitor")
+	url := pgtest.CreateRole(t, super, "monitor")
+	pgtest.ExecSQL(t, clustertest.Connect(t, super), "GRANT pg_monitor TO monitor")
 	return url
 }
 
 // createShadowObjects creates objects with the names of system objects.
 func createShadowObjects(t *testing.T, super string) {
-	execSQL(t, clustertest.Connect(t, super), "CREATE SCHEMA shadow", "GRANT USAGE ON SCHEMA shadow TO PUBLIC",
+	pgtest.ExecSQL(t, clustertest.Connect(t, super), "CREATE SCHEMA shadow", "GRANT USAGE ON SCHEMA shadow TO PUBLIC",
 		"CREATE VIEW shadow.pg_locks AS SELECT 1 AS pid",
 		"CREATE VIEW shadow.pg_class AS SELECT 'none' AS relname", "CREATE FUNCTION shadow.pg_database_size(name) RETURNS bigint LANGUAGE sql AS 'SELECT 1::bigint'",
 		"CREATE FUNCTION shadow.never(text, text) RETURNS boolean LANGUAGE plpgsql AS 'BEGIN RAISE EXCEPTION ''shadow''; END'",
@@ -221,40 +222,54 @@ func createShadowObjects(t *testing.T, super string) {
 		"CREATE FUNCTION shadow.set_config(text, text, boolean) RETURNS text LANGUAGE plpgsql AS 'BEGIN RAISE EXCEPTION ''shadow''; END'")
 }
 
-func TestReportsAreCorrectWithUnusualRolesSettingsAndEncodings(t *testing.T) {
+// EnvironmentRun is a database in one environment, in which one session has locked the table orders and another one waits.
+type EnvironmentRun struct {
+	environment
+	Reader               *Reader
+	holderPID, waiterPID int
+}
+
+// ForEachEnvironment runs a check in each environment. It is exported for the tests in package postgres_test.
+func ForEachEnvironment(t *testing.T, check func(*testing.T, EnvironmentRun)) {
 	clustertest.SkipIfShort(t)
-	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
 		for _, name := range slices.Sorted(maps.Keys(environments)) {
 			t.Run(name, func(t *testing.T) {
 				environment := environments[name]
-				super := createShop(t, c, environment.database)
+				super := pgtest.CreateShop(t, c, environment.database)
 				holder, waiter := clustertest.Connect(t, super), clustertest.Connect(t, super)
-				execSQL(t, holder, "SET client_encoding = SQL_ASCII", "CREATE INDEX one ON orders (note)",
+				pgtest.ExecSQL(t, holder, "SET client_encoding = SQL_ASCII", "CREATE INDEX one ON orders (note)",
 					"CREATE INDEX two ON orders (note)",
 					"CREATE INDEX three ON orders ((id + 1)) WHERE note IS NOT NULL", "CREATE INDEX four ON orders ((id + 1)) WHERE note IS NOT NULL")
 				url := environment.make(t, c, super)
-				execSQL(t, holder, "BEGIN", "LOCK TABLE orders IN ACCESS EXCLUSIVE MODE", cmp.Or(environment.statement, "SELECT 1"))
+				pgtest.ExecSQL(t, holder, "BEGIN", "LOCK TABLE orders IN ACCESS EXCLUSIVE MODE",
+					cmp.Or(environment.statement, "SELECT 1"))
 				t.Cleanup(func() { _ = holder.Close(context.Background()) }) // before the roles are dropped with everything that belongs to them
-				execInBackground(t, waiter, "SELECT * FROM orders")
+				pgtest.ExecInBackground(t, waiter, "SELECT * FROM orders")
 				r := newTestReader(t, Database{URL: ops.Secret(url), MigrationTool: migrate.GolangMigrate})
 				waitForStatus(t, r, func(s Status) bool { return s.Locks.Value.WaitingSessions == 1 || s.Locks.Fault != nil })
-
-				a := readAllReports(t.Context(), r)
-				if wrong := a.missingFacts(backendPID(holder), backendPID(waiter)); !slices.Equal(wrong, environment.hidden) {
-					t.Errorf("missing facts = %q, want %q", wrong, environment.hidden)
-				}
-				got := faultsByPath(a)
-				for place, why := range got {
-					if want, known := environment.unread[place]; !known || !strings.Contains(why, want) {
-						t.Errorf("%s has the fault %s, want %q", place, why, want)
-					}
-				}
-				for place := range environment.unread {
-					if got[place] == "" {
-						t.Errorf("%s has no fault, want one", place)
-					}
-				}
+				check(t, EnvironmentRun{environment, r, pgtest.BackendPID(holder), pgtest.BackendPID(waiter)})
 			})
+		}
+	})
+}
+
+func TestReportsAreCorrectWithUnusualRolesSettingsAndEncodings(t *testing.T) {
+	ForEachEnvironment(t, func(t *testing.T, run EnvironmentRun) {
+		a := readAllReports(t.Context(), run.Reader)
+		if wrong := a.missingFacts(run.holderPID, run.waiterPID); !slices.Equal(wrong, run.hidden) {
+			t.Errorf("missing facts = %q, want %q", wrong, run.hidden)
+		}
+		got := faultsByPath(a)
+		for place, why := range got {
+			if want, known := run.unread[place]; !known || !strings.Contains(why, want) {
+				t.Errorf("%s has the fault %s, want %q", place, why, want)
+			}
+		}
+		for place := range run.unread {
+			if got[place] == "" {
+				t.Errorf("%s has no fault, want one", place)
+			}
 		}
 	})
 }

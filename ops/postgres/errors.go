@@ -13,7 +13,7 @@ import (
 )
 
 // explainQueryError explains why one query failed. Messages are half sentences, because they follow the name of a section.
-func explainQueryError(q query, server Server, err error) *ops.Error {
+func explainQueryError(q Query, server Server, err error) *ops.Error {
 	if q.usesStatStatements() {
 		if fault := explainStatStatementsError(q, server, err); fault != nil {
 			return fault
@@ -39,7 +39,7 @@ func explainQueryError(q query, server Server, err error) *ops.Error {
 }
 
 // explainStatStatementsError explains the errors that only queries of pg_stat_statements have. It returns nil for all others.
-func explainStatStatementsError(q query, server Server, err error) *ops.Error {
+func explainStatStatementsError(q Query, server Server, err error) *ops.Error {
 	outdated := &ops.Error{Message: "pg_stat_statements is older than the server", Hint: "ALTER EXTENSION pg_stat_statements UPDATE;", Cause: err}
 	if ask.IsUndefined(err) {
 		if strings.Contains(err.Error(), "pg_stat_statements_info") { // versions before 1.9 have no such view
@@ -75,8 +75,8 @@ func explainStatStatementsError(q query, server Server, err error) *ops.Error {
 	return fault
 }
 
-// printableIdent quotes a role name for SQL and makes it safe to show.
-func printableIdent(role string) string { return ops.PrintableName(connect.QuoteIdent(role)) }
+// PrintableIdent quotes a role name for SQL and makes it safe to show.
+func PrintableIdent(role string) string { return ops.PrintableName(connect.QuoteIdent(role)) }
 
 var (
 	// ErrNotQueried is the cause if dbbot had no time to try a database. The state of that database is unknown.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"net"
 	"os"
@@ -18,6 +17,7 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres/ask"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
 
 // Whatever is wrong with a URL, the error contains no part of it, in any form.
@@ -55,26 +55,26 @@ func TestInvalidURLErrorOmitsPassword(t *testing.T) {
 }
 
 func TestConnectionFailuresHaveMessageAndHint(t *testing.T) {
-	c := takeServer(t)
-	databaseURL := createShop(t, c)
-	createRole(t, databaseURL, "shut_out")
-	execSQL(t, clustertest.Connect(t, databaseURL), "ALTER ROLE shut_out NOLOGIN")
-	outsider := createRole(t, databaseURL, "outsider")
-	execSQL(t, clustertest.Connect(t, databaseURL),
+	c := pgtest.TakeServer(t)
+	databaseURL := pgtest.CreateShop(t, c)
+	pgtest.CreateRole(t, databaseURL, "shut_out")
+	pgtest.ExecSQL(t, clustertest.Connect(t, databaseURL), "ALTER ROLE shut_out NOLOGIN")
+	outsider := pgtest.CreateRole(t, databaseURL, "outsider")
+	pgtest.ExecSQL(t, clustertest.Connect(t, databaseURL),
 		`DO $$ BEGIN EXECUTE format('REVOKE CONNECT ON DATABASE %I FROM PUBLIC', current_database()); END $$`)
 
 	for name, test := range map[string]struct{ url, message, hint string }{
-		"wrong password":   {urlForRole(t, databaseURL, "postgres", "swordfish"), "orders refused dbbot's password.", `ALTER ROLE "postgres" PASSWORD`},
-		"no such role":     {urlForRole(t, databaseURL, "no`body", "swordfish"), "orders refused dbbot's password.", "Set the password of role \"no`body\""},
+		"wrong password":   {pgtest.URLForRole(t, databaseURL, "postgres", "swordfish"), "orders refused dbbot's password.", `ALTER ROLE "postgres" PASSWORD`},
+		"no such role":     {pgtest.URLForRole(t, databaseURL, "no`body", "swordfish"), "orders refused dbbot's password.", "Set the password of role \"no`body\""},
 		"no such database": {c.URL("nonesuch"), "orders has no database of the configured name.", "CREATE DATABASE"},
-		"may not log in":   {urlForRole(t, databaseURL, "shut_out", "swordfish"), "orders refuses dbbot's login.", "has LOGIN"},
+		"may not log in":   {pgtest.URLForRole(t, databaseURL, "shut_out", "swordfish"), "orders refuses dbbot's login.", "has LOGIN"},
 		"may not connect":  {outsider, "orders does not let dbbot connect to this database.", `TO "outsider";`},
 		"nobody listens":   {"postgres://bot:swordfish@" + clustertest.UnusedAddress(t) + "/orders", "orders is unreachable: nothing listens at the address in its URL.", "Start PostgreSQL"},
 		"no such host":     {"postgres://bot:swordfish@db.invalid/orders", "orders cannot be found: ", "DNS"},
 		"no socket":        {"postgres:///orders?host=/nonexistent&user=bot&password=swordfish", "orders is unreachable: its socket file does not exist.", "Start PostgreSQL"},
 		"no TLS":           {strings.Replace(databaseURL, "sslmode=disable", "sslmode=require", 1), "orders does not offer TLS.", "Turn on ssl"},
-		"not a PostgreSQL": {"postgres://bot:swordfish@" + startFakeServer(t, "HTTP/1.1 400 Bad Request\r\n\r\n") + "/orders?sslmode=disable", "orders could not be read.", "log"},
-		"hangs up":         {"postgres://bot:swordfish@" + startFakeServer(t, "") + "/orders?sslmode=disable", "orders closed the connection.", "restart"},
+		"not a PostgreSQL": {"postgres://bot:swordfish@" + pgtest.StartFakeServer(t, "HTTP/1.1 400 Bad Request\r\n\r\n") + "/orders?sslmode=disable", "orders could not be read.", "log"},
+		"hangs up":         {"postgres://bot:swordfish@" + pgtest.StartFakeServer(t, "") + "/orders?sslmode=disable", "orders closed the connection.", "restart"},
 		"a bad setting":    {databaseURL + "&work_mem=much", "orders does not accept the value of a setting in its URL.", "after the ?"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -160,36 +160,14 @@ func TestServerAndPoolerRefusalsMapToPlainMessages(t *testing.T) {
 	}
 }
 
-// startFakeServer accepts connections, reads the first bytes, sends an answer and closes the connection.
-func startFakeServer(t *testing.T, wantText string) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { l.Close() })
-	go func() {
-		for {
-			conn, err := l.Accept()
-			if err != nil {
-				return
-			}
-			_, _ = conn.Read(make([]byte, 1024))
-			_, _ = io.WriteString(conn, wantText)
-			conn.Close()
-		}
-	}()
-	return l.Addr().String()
-}
-
 // An attacker can choose names. dbbot shows them on one line, shortened and with visible control characters.
 func TestHostileNamesAreShortenedAndEscaped(t *testing.T) {
-	c := takeServer(t)
-	databaseURL := createShop(t, c)
+	c := pgtest.TakeServer(t)
+	databaseURL := pgtest.CreateShop(t, c)
 	const hostile = "<!channel> <@U1> `x` \u202egnp.exe\n<https://evil|x>"
-	plain := createRole(t, databaseURL, hostile)
+	plain := pgtest.CreateRole(t, databaseURL, hostile)
 	conn := clustertest.Connect(t, plain+"&application_name=%3C%21channel%3E%60%0A%E2%80%AE%3C@U1%3E")
-	execInBackground(t, conn, "SELECT pg_sleep(600) /* "+hostile+" */ AS \""+hostile+"\" -- "+strings.Repeat("x", 10_000))
+	pgtest.ExecInBackground(t, conn, "SELECT pg_sleep(600) /* "+hostile+" */ AS \""+hostile+"\" -- "+strings.Repeat("x", 10_000))
 
 	r := newTestReader(t, Database{URL: ops.Secret(databaseURL)})
 	s := waitForStatus(t, r, func(s Status) bool { return s.Activity.Value.Active == 1 })

@@ -16,42 +16,43 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
 
 // DDL waits for a forgotten transaction, and everybody else waits for the DDL.
 func TestStatusShowsChainOfBlockedSessions(t *testing.T) {
-	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := createShop(t, c)
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := pgtest.CreateShop(t, c)
 		r := newTestReader(t, Database{URL: ops.Secret(url)})
 		idleInTx, ddl, shopper := clustertest.Connect(t, url), clustertest.Connect(t,
 			url+"&application_name=deploy"), clustertest.Connect(t, url)
-		execSQL(t, idleInTx, "BEGIN", "UPDATE orders SET note = 'the customer''s secret' WHERE id = 1")
-		execInBackground(t, ddl, "ALTER TABLE orders ADD COLUMN total int")
+		pgtest.ExecSQL(t, idleInTx, "BEGIN", "UPDATE orders SET note = 'the customer''s secret' WHERE id = 1")
+		pgtest.ExecInBackground(t, ddl, "ALTER TABLE orders ADD COLUMN total int")
 		waitForStatus(t, r, func(s Status) bool { return s.Locks.Value.WaitingSessions == 1 })
-		execInBackground(t, shopper, "SELECT count(*) FROM orders")
+		pgtest.ExecInBackground(t, shopper, "SELECT count(*) FROM orders")
 		s := waitForStatus(t, r, func(s Status) bool { // pg_stat_activity may show an older state than pg_locks
 			l := s.Locks.Value
 			return l.WaitingSessions == 2 && l.Waits[0].Waited > 0 && l.Waits[1].Waited > 0 && s.Connections.Value.Active >= 3
 		})
 
 		tree := s.Locks.Value.Tree()
-		if len(tree) != 1 || tree[0].Session.PID != backendPID(idleInTx) || tree[0].CountWaiters() != 2 {
+		if len(tree) != 1 || tree[0].Session.PID != pgtest.BackendPID(idleInTx) || tree[0].CountWaiters() != 2 {
 			t.Fatalf("tree = %+v, want one root with 2 waiters", tree)
 		}
 		if got := tree[0].Session; got.State != "idle in transaction" || got.Query != "UPDATE orders SET note = ? WHERE id = ?" {
 			t.Errorf("root = %+v, want idle in transaction with its UPDATE", got)
 		}
 		second := tree[0].Waiters[0]
-		if second.Session.PID != backendPID(ddl) || second.Session.Application != "deploy" ||
+		if second.Session.PID != pgtest.BackendPID(ddl) || second.Session.Application != "deploy" ||
 			second.Wait.Relation != "public.orders" || second.Wait.Mode != "AccessExclusiveLock" {
 			t.Errorf("first waiter = %+v, %+v, want deploy, waiting for an exclusive lock on orders",
 				second.Session, second.Wait)
 		}
-		if third := second.Waiters[0]; third.Session.PID != backendPID(shopper) || third.Wait.Waited <= 0 {
+		if third := second.Waiters[0]; third.Session.PID != pgtest.BackendPID(shopper) || third.Wait.Waited <= 0 {
 			t.Errorf("second waiter = %+v, want the SELECT with a waiting time", third)
 		}
 		if v := s.Activity.Value; v.IdleInTransaction != 1 || len(v.LongestIdle) != 1 ||
-			v.LongestIdle[0].PID != backendPID(idleInTx) || v.LongestTransactions[0].PID != backendPID(idleInTx) {
+			v.LongestIdle[0].PID != pgtest.BackendPID(idleInTx) || v.LongestTransactions[0].PID != pgtest.BackendPID(idleInTx) {
 			t.Errorf("activity = %+v, want the root as the only session idle in transaction", v)
 		}
 		if v := s.Connections.Value; v.IdleInTransaction != 1 || v.Active < 3 {
@@ -62,30 +63,31 @@ func TestStatusShowsChainOfBlockedSessions(t *testing.T) {
 
 // A table that is locked even for readers hides nothing else.
 func TestStatusIsReadableDuringExclusiveLock(t *testing.T) {
-	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := createShop(t, c)
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := pgtest.CreateShop(t, c)
 		r := newTestReader(t, Database{URL: ops.Secret(url), MigrationTool: migrate.GolangMigrate, Thresholds: minimalThresholds()})
 		if f := findFinding(StatusFindings(readStatus(t, r), minimalThresholds()), LocksTopic); f.Severity != ops.OK {
 			t.Errorf("finding before the lock = %+v, want OK", f)
 		}
 		migration := clustertest.Connect(t, url)
 		// a temporary table, which nobody else could read anyway
-		execSQL(t, migration, "CREATE TEMP TABLE own (n int)", "BEGIN", "TRUNCATE own")
+		pgtest.ExecSQL(t, migration, "CREATE TEMP TABLE own (n int)", "BEGIN", "TRUNCATE own")
 		if f := findFinding(StatusFindings(readStatus(t, r), minimalThresholds()), LocksTopic); f.Severity != ops.OK {
 			t.Errorf("finding for a temporary table = %+v, want OK", f)
 		}
-		execSQL(t, migration, "LOCK TABLE orders IN ACCESS EXCLUSIVE MODE")
+		pgtest.ExecSQL(t, migration, "LOCK TABLE orders IN ACCESS EXCLUSIVE MODE")
 		s := readStatus(t, r)
 		if all := statusFaults(s); all != nil {
 			t.Errorf("faults during the lock = %v, want none", all)
 		}
-		if v := s.Locks.Value.ExclusiveLocks; len(v) != 1 || v[0].Relation != "public.orders" || v[0].PID != backendPID(migration) {
+		if v := s.Locks.Value.ExclusiveLocks; len(v) != 1 || v[0].Relation != "public.orders" ||
+			v[0].PID != pgtest.BackendPID(migration) {
 			t.Errorf("exclusive locks = %+v, want the one on public.orders", v)
 		}
 		if f := findFinding(StatusFindings(s, s.Thresholds), LocksTopic); f.Severity != ops.Warning {
 			t.Errorf("finding = %+v, want a warning", f)
 		}
-		execSQL(t, migration, "LOCK TABLE schema_migrations IN ACCESS EXCLUSIVE MODE")
+		pgtest.ExecSQL(t, migration, "LOCK TABLE schema_migrations IN ACCESS EXCLUSIVE MODE")
 		s = readStatus(t, r)
 		if all := statusFaults(s); len(all) != 1 ||
 			!strings.HasPrefix(all[0], "migrations: another session locks the migration table") {
@@ -96,50 +98,52 @@ func TestStatusIsReadableDuringExclusiveLock(t *testing.T) {
 
 func TestStatusShowsLongestQueryAndPreparedTransaction(t *testing.T) {
 	t.Parallel()
-	url := createShop(t, clustertest.Start(t, serverSettings))
+	url := pgtest.CreateShop(t, clustertest.Start(t, pgtest.ServerSettings))
 	r := newTestReader(t, Database{URL: ops.Secret(url)})
 	slow := clustertest.Connect(t, url)
-	execSQL(t, clustertest.Connect(t, url), "BEGIN", "INSERT INTO orders VALUES (-1)", "PREPARE TRANSACTION 'left over'")
-	execInBackground(t, slow, "SELECT pg_sleep(600), 'swordfish'")
+	pgtest.ExecSQL(t, clustertest.Connect(t, url), "BEGIN", "INSERT INTO orders VALUES (-1)", "PREPARE TRANSACTION 'left over'")
+	pgtest.ExecInBackground(t, slow, "SELECT pg_sleep(600), 'swordfish'")
 	s := waitForStatus(t, r, func(s Status) bool { return s.Activity.Value.Active == 1 })
-	if q := s.Activity.Value.LongestQueries[0]; q.PID != backendPID(slow) || q.Query != "SELECT pg_sleep(?), ?" || q.QueryAge <= 0 {
+	if q := s.Activity.Value.LongestQueries[0]; q.PID != pgtest.BackendPID(slow) || q.Query != "SELECT pg_sleep(?), ?" ||
+		q.QueryAge <= 0 {
 		t.Errorf("longest query = %+v, want the pg_sleep without values", q)
 	}
 	if p := s.Activity.Value.PreparedTransactions; len(p) != 1 || p[0].Name != "left over" || p[0].Age <= 0 {
 		t.Errorf("prepared transactions = %+v, want one with name and age", p)
 	}
 	blocked := clustertest.Connect(t, url)
-	execInBackground(t, blocked, "INSERT INTO orders VALUES (-1)")
+	pgtest.ExecInBackground(t, blocked, "INSERT INTO orders VALUES (-1)")
 	s = waitForStatus(t, r, func(s Status) bool { return s.Locks.Value.WaitingSessions == 1 })
 	if tree := s.Locks.Value.Tree(); len(tree) != 1 || tree[0].Session.PID != 0 ||
-		tree[0].Waiters[0].Session.PID != backendPID(blocked) {
+		tree[0].Waiters[0].Session.PID != pgtest.BackendPID(blocked) {
 		t.Errorf("tree = %+v, want the INSERT behind a root without a pid", tree)
 	}
 	if h := s.Wraparound.Value.FreezeBlocker; h == nil {
 		t.Error("freeze blocker = nil, want one")
 	}
-	execSQL(t, clustertest.Connect(t, url), "ROLLBACK PREPARED 'left over'")
+	pgtest.ExecSQL(t, clustertest.Connect(t, url), "ROLLBACK PREPARED 'left over'")
 }
 
 // A program that wanted the same advisory lock may have given up. Then nobody waits, but the next program will.
 func TestStatusListsIdleAdvisoryLockHolders(t *testing.T) {
-	url := createShop(t, takeServer(t))
+	url := pgtest.CreateShop(t, pgtest.TakeServer(t))
 	left := clustertest.Connect(t, url+"&application_name=prisma")
-	execSQL(t, left, "SELECT pg_advisory_lock(72707369)")
-	execSQL(t, clustertest.Connect(t, url+"&application_name=dbbot%20migrate"), "SELECT pg_advisory_lock(7)")
+	pgtest.ExecSQL(t, left, "SELECT pg_advisory_lock(72707369)")
+	pgtest.ExecSQL(t, clustertest.Connect(t, url+"&application_name=dbbot%20migrate"), "SELECT pg_advisory_lock(7)")
 	s := waitForStatus(t, newTestReader(t, Database{URL: ops.Secret(url)}), func(s Status) bool {
 		return len(s.Locks.Value.IdleAdvisoryHolders) > 0
 	})
-	if kept := s.Locks.Value.IdleAdvisoryHolders; len(kept) != 1 || kept[0].PID != backendPID(left) || kept[0].SessionStart == nil {
+	if kept := s.Locks.Value.IdleAdvisoryHolders; len(kept) != 1 || kept[0].PID != pgtest.BackendPID(left) ||
+		kept[0].SessionStart == nil {
 		t.Errorf("idle advisory holders = %+v, want only prisma's session", kept)
 	}
 }
 
 // A backup takes long, and its first session only holds the snapshot. That is no forgotten transaction.
 func TestBackupSessionsDoNotCountAsIdleInTransaction(t *testing.T) {
-	url := createShop(t, takeServer(t))
+	url := pgtest.CreateShop(t, pgtest.TakeServer(t))
 	for _, application := range []string{"pg_dump", "dbbot%20backup%20orders-20261222"} {
-		execSQL(t, clustertest.Connect(t, url+"&application_name="+application), "BEGIN", "SELECT 1")
+		pgtest.ExecSQL(t, clustertest.Connect(t, url+"&application_name="+application), "BEGIN", "SELECT 1")
 	}
 	s := waitForStatus(t, newTestReader(t, Database{URL: ops.Secret(url)}), func(s Status) bool {
 		return len(s.Activity.Value.LongestTransactions) == 2
@@ -151,10 +155,10 @@ func TestBackupSessionsDoNotCountAsIdleInTransaction(t *testing.T) {
 
 // The reader keeps one connection, so it can answer when the server has no free slot.
 func TestKeptConnectionReadsServerWithoutFreeSlots(t *testing.T) {
-	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := createShop(t, c)
-		plain := createRole(t, url, "crowd")
-		execSQL(t, clustertest.Connect(t, url), "GRANT pg_monitor TO crowd")
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := pgtest.CreateShop(t, c)
+		plain := pgtest.CreateRole(t, url, "crowd")
+		pgtest.ExecSQL(t, clustertest.Connect(t, url), "GRANT pg_monitor TO crowd")
 		r := newTestReader(t, Database{URL: ops.Secret(plain)})
 		full := func() map[string]ops.Severity { // by every report that shows it
 			return map[string]ops.Severity{
@@ -193,16 +197,12 @@ func TestKeptConnectionReadsServerWithoutFreeSlots(t *testing.T) {
 		if late.Down == nil || late.Down.Message != "orders has no free connections." {
 			t.Errorf("new reader: down = %+v, want no free connections", late.Down)
 		}
-		_ = crowd[0].Close(t.Context())
-		pollUntil(t, func() string { return formatDiagnosis(r.Diagnose(t.Context(), "orders")) }, func(way string) bool {
-			return strings.HasSuffix(way, "Connections warning")
-		})
 	})
 }
 
 // An error or a delay in one section affects no other section, and the connection survives it.
 func TestFailingStatusSectionDoesNotAffectOthers(t *testing.T) {
-	r := newTestReader(t, Database{URL: ops.Secret(createShop(t, takeServer(t)))})
+	r := newTestReader(t, Database{URL: ops.Secret(pgtest.CreateShop(t, pgtest.TakeServer(t)))})
 	injectPreludes(r, map[string]string{"connections": "SELECT 1/0", "locks": "nonsense", "counters": "SELECT pg_sleep(60)"})
 	first := readStatus(t, r)
 	if got := failedSections(first); !slices.Equal(got, []string{"connections", "counters", "locks"}) {
@@ -218,7 +218,7 @@ func TestFailingStatusSectionDoesNotAffectOthers(t *testing.T) {
 
 // Without the transaction there would be no timeouts, so no query runs.
 func TestStatusQueriesDoNotRunOutsideTransaction(t *testing.T) {
-	r := newTestReader(t, Database{URL: ops.Secret(createShop(t, takeServer(t)))})
+	r := newTestReader(t, Database{URL: ops.Secret(pgtest.CreateShop(t, pgtest.TakeServer(t)))})
 	injectPreludes(r, map[string]string{"counters": "COMMIT"})
 	s := readStatus(t, r)
 	if got := failedSections(s); !slices.Equal(got, []string{"checkpoints", "freeze", "size", "statements", "tables"}) {
@@ -234,7 +234,7 @@ func injectPreludes(r *Reader, statements map[string]string) {
 	d := r.databases["orders"]
 	for i, s := range d.statusQueries {
 		if sql, ok := statements[s.fileName]; ok {
-			d.statusQueries[i] = s.withPreludes(sql)
+			d.statusQueries[i] = s.WithPreludes(sql)
 		}
 	}
 }
@@ -250,11 +250,11 @@ func failedSections(s Status) (names []string) {
 }
 
 func TestStatusWithoutPgMonitorSuggestsGrants(t *testing.T) {
-	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := createShop(t, c)
-		plain := createRole(t, url, "plain")
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := pgtest.CreateShop(t, c)
+		plain := pgtest.CreateRole(t, url, "plain")
 		somebody := clustertest.Connect(t, url)
-		execSQL(t, somebody, "BEGIN", "SELECT 'swordfish'")
+		pgtest.ExecSQL(t, somebody, "BEGIN", "SELECT 'swordfish'")
 		s := readStatus(t, newTestReader(t, Database{URL: ops.Secret(plain), MigrationTool: migrate.GolangMigrate}))
 		if s.Server.Value.SeesAllSessions || s.Connections.Value.Hidden == 0 || s.Activity.Value.Hidden == 0 || s.Statements.Value.Hidden == 0 {
 			t.Errorf("got %+v %+v %+v %+v, want hidden sessions and statements",
@@ -269,7 +269,7 @@ func TestStatusWithoutPgMonitorSuggestsGrants(t *testing.T) {
 		if f := s.MigrationHistory.Fault; f == nil || f.Hint != `GRANT SELECT ON schema_migrations TO "plain"; or configure migrate_url.` {
 			t.Errorf("migration fault = %+v, want the GRANT as its hint", f)
 		}
-		execSQL(t, clustertest.Connect(t, url), "GRANT pg_monitor TO plain", "GRANT SELECT ON schema_migrations TO plain")
+		pgtest.ExecSQL(t, clustertest.Connect(t, url), "GRANT pg_monitor TO plain", "GRANT SELECT ON schema_migrations TO plain")
 		s = readStatus(t, newTestReader(t, Database{URL: ops.Secret(plain), MigrationTool: migrate.GolangMigrate}))
 		if all := statusFaults(s); all != nil || s.Activity.Value.Hidden != 0 || len(s.MigrationHistory.Value.Rows) != 1 {
 			t.Errorf("with the grants: faults = %v, activity = %+v, want everything read", all, s.Activity.Value)
@@ -278,8 +278,8 @@ func TestStatusWithoutPgMonitorSuggestsGrants(t *testing.T) {
 }
 
 func TestStatusReadsMigrationHistoryOverMigrateURL(t *testing.T) {
-	url := createShop(t, takeServer(t))
-	plain := createRole(t, url, "reads_little")
+	url := pgtest.CreateShop(t, pgtest.TakeServer(t))
+	plain := pgtest.CreateRole(t, url, "reads_little")
 	r := newTestReader(t, Database{URL: ops.Secret(plain), MigrateURL: ops.Secret(url), MigrationTool: migrate.GolangMigrate})
 	for _, time := range []string{"the first time, after a refusal", "the second time, at once"} {
 		if s := readStatus(t, r); s.MigrationHistory.Fault != nil || len(s.MigrationHistory.Value.Rows) != 1 ||
@@ -287,7 +287,7 @@ func TestStatusReadsMigrationHistoryOverMigrateURL(t *testing.T) {
 			t.Errorf("%s: history = %+v, want 1 row", time, s.MigrationHistory)
 		}
 	}
-	wrong := newTestReader(t, Database{URL: ops.Secret(plain), MigrateURL: ops.Secret(urlForRole(t, url, "nobody_here", "swordfish")), MigrationTool: migrate.GolangMigrate})
+	wrong := newTestReader(t, Database{URL: ops.Secret(plain), MigrateURL: ops.Secret(pgtest.URLForRole(t, url, "nobody_here", "swordfish")), MigrationTool: migrate.GolangMigrate})
 	s := readStatus(t, wrong)
 	if f := s.MigrationHistory.Fault; f == nil || !strings.Contains(f.Message, "refused dbbot's password") || strings.Contains(fmt.Sprint(f), "swordfish") {
 		t.Errorf("wrong migrate_url: fault = %+v, want a refused password, without the password", f)
@@ -297,12 +297,12 @@ func TestStatusReadsMigrationHistoryOverMigrateURL(t *testing.T) {
 // If the reading role may not enter the schema of the migration history, the owner reads the history. Without an owner, the
 // history is unknown, and not missing.
 func TestHistoryInForbiddenSchemaIsUnknownNotMissing(t *testing.T) {
-	url := createShop(t, takeServer(t))
-	execSQL(t, clustertest.Connect(t, url), "CREATE SCHEMA supabase_migrations",
+	url := pgtest.CreateShop(t, pgtest.TakeServer(t))
+	pgtest.ExecSQL(t, clustertest.Connect(t, url), "CREATE SCHEMA supabase_migrations",
 		"CREATE TABLE supabase_migrations.schema_migrations (version text PRIMARY KEY)",
 		"INSERT INTO supabase_migrations.schema_migrations VALUES ('9')",
 		"CREATE SCHEMA closed", "CREATE TABLE closed._prisma_migrations (migration_name text, finished_at timestamptz, rolled_back_at timestamptz, started_at timestamptz)", "INSERT INTO closed._prisma_migrations VALUES ('9')")
-	plain := ops.Secret(createRole(t, url, "stays_outside"))
+	plain := ops.Secret(pgtest.CreateRole(t, url, "stays_outside"))
 	for _, d := range []Database{{MigrationTool: migrate.Supabase, HistorySchema: "supabase_migrations", HistoryTable: "schema_migrations"}, {MigrationTool: migrate.Prisma}} {
 		d.URL = plain
 		if s := readStatus(t, newTestReader(t, d)); s.MigrationHistory.Value.TableMissing ||
@@ -318,8 +318,8 @@ func TestHistoryInForbiddenSchemaIsUnknownNotMissing(t *testing.T) {
 }
 
 func TestStatusExplainsMissingPgStatStatements(t *testing.T) {
-	url := createShop(t, takeServer(t))
-	execSQL(t, clustertest.Connect(t, url), "DROP EXTENSION pg_stat_statements")
+	url := pgtest.CreateShop(t, pgtest.TakeServer(t))
+	pgtest.ExecSQL(t, clustertest.Connect(t, url), "DROP EXTENSION pg_stat_statements")
 	s := readStatus(t, newTestReader(t, Database{URL: ops.Secret(url)}))
 	if f := s.Statements.Fault; f == nil || f.Message != "pg_stat_statements is not installed in this database" || !strings.Contains(f.Hint, "CREATE EXTENSION") {
 		t.Errorf("fault = %+v, want that the extension is not installed", f)
@@ -327,7 +327,8 @@ func TestStatusExplainsMissingPgStatStatements(t *testing.T) {
 	if found := findingsForTopics(s, StatementsTopic); len(found) != 1 || found[0].Severity != ops.NoSeverity {
 		t.Errorf("findings = %+v, want one without a severity", found)
 	}
-	execSQL(t, clustertest.Connect(t, url), "CREATE SCHEMA \"Ext's\"", "CREATE EXTENSION pg_stat_statements SCHEMA \"Ext's\"")
+	pgtest.ExecSQL(t, clustertest.Connect(t, url), "CREATE SCHEMA \"Ext's\"",
+		"CREATE EXTENSION pg_stat_statements SCHEMA \"Ext's\"")
 	if s := readStatus(t, newTestReader(t, Database{URL: ops.Secret(url)})); s.Statements.Fault != nil ||
 		s.Statements.Value.TotalTime <= 0 {
 		t.Errorf("extension in another schema: statements = %+v, want them read", s.Statements)

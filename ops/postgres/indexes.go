@@ -83,13 +83,13 @@ type ForeignKey struct {
 // FindIndexProblems looks for indexes that are invalid, missing or superfluous. It also works while tables are locked.
 func (r *Reader) FindIndexProblems(ctx context.Context, name string) (x IndexReport) {
 	minBytes, minWaste := strconv.Itoa(minIndexBytes), strconv.Itoa(minBloatBytes)
-	x.ReportHeader = r.runQueries(ctx, name,
-		queryInto("index_invalid", &x.Invalid),
-		queryInto("index_missing", &x.Missing).withArgs(minBytes),
-		queryInto("index_unused", &x.Unused).withArgs(minBytes),
-		queryInto("promoted", &x.Promoted),
-		queryInto("index_redundant", &x.Redundant).withArgs(minBytes),
-		queryInto("index_bloated", &x.Bloated).withArgs(minWaste))
+	x.ReportHeader = r.RunQueries(ctx, name,
+		QueryInto("index_invalid", &x.Invalid),
+		QueryInto("index_missing", &x.Missing).WithArgs(minBytes),
+		QueryInto("index_unused", &x.Unused).WithArgs(minBytes),
+		QueryInto("promoted", &x.Promoted),
+		QueryInto("index_redundant", &x.Redundant).WithArgs(minBytes),
+		QueryInto("index_bloated", &x.Bloated).WithArgs(minWaste))
 	return x
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
 
 // readIndexFixes reads the indexes and returns "problem: fix" for each finding.
@@ -51,9 +52,9 @@ var healthyIndexesSQL = []string{
 }
 
 func TestHealthyIndexesGetNoAdvice(t *testing.T) {
-	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := createShop(t, c)
-		execSQL(t, clustertest.Connect(t, url), healthyIndexesSQL...)
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := pgtest.CreateShop(t, c)
+		pgtest.ExecSQL(t, clustertest.Connect(t, url), healthyIndexesSQL...)
 		x, all := readIndexFixes(t, newTestReader(t, Database{URL: ops.Secret(url)}))
 		if len(all) > 0 {
 			t.Errorf("fixes = %q, want none", all)
@@ -66,11 +67,11 @@ func TestHealthyIndexesGetNoAdvice(t *testing.T) {
 
 func TestIndexProblemsAreFoundWithWorkingFixes(t *testing.T) {
 	clustertest.SkipIfShort(t)
-	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := createShop(t, c)
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := pgtest.CreateShop(t, c)
 		conn := clustertest.Connect(t, url)
-		execSQL(t, conn, healthyIndexesSQL...)
-		execSQL(t, conn,
+		pgtest.ExecSQL(t, conn, healthyIndexesSQL...)
+		pgtest.ExecSQL(t, conn,
 			`CREATE TABLE "Old Bills" (id int PRIMARY KEY, "the ""customer""" int REFERENCES customers, note text)`,
 			`INSERT INTO "Old Bills" SELECT n, n % 20 + 1, repeat('x', 90) FROM generate_series(1, 20000) n`,
 			"DELETE FROM customers WHERE id = 0",
@@ -100,9 +101,9 @@ func TestIndexProblemsAreFoundWithWorkingFixes(t *testing.T) {
 			if strings.Contains(sql, "bills_broken") {
 				sql = "DROP INDEX CONCURRENTLY bills_broken"
 			}
-			execSQL(t, conn, sql)
+			pgtest.ExecSQL(t, conn, sql)
 		}
-		execSQL(t, conn, "VACUUM ANALYZE")
+		pgtest.ExecSQL(t, conn, "VACUUM ANALYZE")
 		if _, all = readIndexFixes(t, r); len(all) > 0 {
 			t.Errorf("fixes = %q, want none", all)
 		}
@@ -111,10 +112,11 @@ func TestIndexProblemsAreFoundWithWorkingFixes(t *testing.T) {
 
 // The partitions of an index have one finding together, with a statement that PostgreSQL accepts.
 func TestPartitionedIndexGetsOneFindingWithWorkingFix(t *testing.T) {
-	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := createShop(t, c)
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := pgtest.CreateShop(t, c)
 		conn := clustertest.Connect(t, url)
-		execSQL(t, conn, "CREATE TABLE days (day int, customer int REFERENCES orders, note text, PRIMARY KEY (day)) PARTITION BY RANGE (day)",
+		pgtest.ExecSQL(t, conn,
+			"CREATE TABLE days (day int, customer int REFERENCES orders, note text, PRIMARY KEY (day)) PARTITION BY RANGE (day)",
 			"CREATE TABLE days_1 PARTITION OF days FOR VALUES FROM (0) TO (10000)", "CREATE TABLE days_2 PARTITION OF days FOR VALUES FROM (10000) TO (99999)",
 			"INSERT INTO days SELECT n, n % 5000 + 1, repeat('x', 100) FROM generate_series(1, 20000) n",
 			"CREATE INDEX days_note ON days (note, day)", "CREATE INDEX days_note_again ON days (note, day)", "CREATE INDEX days_half ON ONLY days (lower(note))", "VACUUM ANALYZE")
@@ -131,7 +133,7 @@ func TestPartitionedIndexGetsOneFindingWithWorkingFix(t *testing.T) {
 		if v := x.Unused.Value; v.Count != 2 || !v.Indexes[0].Partitioned || v.Indexes[0].Bytes < minIndexBytes {
 			t.Errorf("unused = %+v, want 2, the first partitioned and large", v)
 		}
-		execSQL(t, conn, "DROP INDEX public.days_note_again", "CREATE INDEX CONCURRENTLY ON days_1 (customer)",
+		pgtest.ExecSQL(t, conn, "DROP INDEX public.days_note_again", "CREATE INDEX CONCURRENTLY ON days_1 (customer)",
 			"CREATE INDEX CONCURRENTLY ON days_2 (customer)",
 			"CREATE INDEX ON public.days (customer)", "CREATE INDEX one ON days_1 (lower(note))", "CREATE INDEX two ON days_2 (lower(note))",
 			"ALTER INDEX public.days_half ATTACH PARTITION one", "ALTER INDEX public.days_half ATTACH PARTITION two")
@@ -143,8 +145,8 @@ func TestPartitionedIndexGetsOneFindingWithWorkingFix(t *testing.T) {
 
 // The counts include everything, even if the list is shortened.
 func TestCountsIncludeItemsBeyondListLimit(t *testing.T) {
-	url := createShop(t, takeServer(t))
-	execSQL(t, clustertest.Connect(t, url), "CREATE TABLE many (n int)",
+	url := pgtest.CreateShop(t, pgtest.TakeServer(t))
+	pgtest.ExecSQL(t, clustertest.Connect(t, url), "CREATE TABLE many (n int)",
 		"DO $$ BEGIN FOR n IN 0..205 LOOP CREATE INDEX ON many (n); END LOOP; END $$",
 		"CREATE TABLE _prisma_migrations (migration_name text, started_at timestamptz, finished_at timestamptz, rolled_back_at timestamptz)",
 		"INSERT INTO _prisma_migrations SELECT n, now(), now() FROM generate_series(1, 3000) n")

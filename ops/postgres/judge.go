@@ -246,7 +246,7 @@ func (c Connections) judge(f *ops.Finding, t Thresholds, grantSQL string) {
 	for _, r := range c.RoleLimits {
 		if r.Sessions > 0 {
 			addProblemIfAbove(f, percent(int64(r.Sessions), int64(max(r.Limit, 1))), t.ConnectionsWarning, t.ConnectionsCritical,
-				"End its idle sessions, or raise its limit: ALTER ROLE "+printableIdent(r.User)+" CONNECTION LIMIT …;",
+				"End its idle sessions, or raise its limit: ALTER ROLE "+PrintableIdent(r.User)+" CONNECTION LIMIT …;",
 				"role %s uses %d of its %d connections", ops.Printable(r.User, maxNameLength), r.Sessions, r.Limit)
 		}
 	}

@@ -16,49 +16,15 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
-
-// roundTripCounter counts how often the connection changes from writing to reading. Each change costs one round trip.
-type roundTripCounter struct {
-	net.Conn
-	roundTrips *atomic.Int64
-	writing    atomic.Bool
-}
-
-func (r *roundTripCounter) Write(b []byte) (int, error) {
-	r.writing.Store(true)
-	return r.Conn.Write(b)
-}
-
-// Read counts only when data has arrived, because the driver may begin to read before it writes.
-func (r *roundTripCounter) Read(b []byte) (int, error) {
-	n, err := r.Conn.Read(b)
-	if n > 0 && r.writing.Swap(false) {
-		r.roundTrips.Add(1)
-	}
-	return n, err
-}
-
-// wrapConnections puts a connection between the reader and the network.
-func wrapConnections(r *Reader, with func(net.Conn) net.Conn) {
-	config := r.databases["orders"].conns.Reader.Driver
-	dial := config.DialFunc
-	config.DialFunc = func(ctx context.Context, network, address string) (net.Conn, error) {
-		conn, err := dial(ctx, network, address)
-		if err != nil {
-			return nil, err
-		}
-		return with(conn), nil
-	}
-}
 
 // On an open connection, every report takes one round trip. Only the report on slow statements needs another one, for the
 // texts that it shows.
 func TestEachReportTakesOneRoundTrip(t *testing.T) {
-	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
-		r := newTestReader(t, Database{URL: ops.Secret(createShop(t, c)), MigrationTool: migrate.GolangMigrate})
-		var roundTrips atomic.Int64
-		wrapConnections(r, func(conn net.Conn) net.Conn { return &roundTripCounter{Conn: conn, roundTrips: &roundTrips} })
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		r := newTestReader(t, Database{URL: ops.Secret(pgtest.CreateShop(t, c)), MigrationTool: migrate.GolangMigrate})
+		roundTrips := pgtest.CountRoundTrips(r.databases["orders"].conns.Reader.Driver)
 		for _, q := range allReports {
 			q.ask(t.Context(), r) // the first read prepares the statements
 			before, want := roundTrips.Load(), int64(1)
@@ -80,9 +46,9 @@ const silenceToxic = `{"name": "silence", "type": "timeout", "stream": "downstre
 
 func TestSilentServerIsDownUntilItAnswersAgain(t *testing.T) {
 	clustertest.SkipIfShort(t)
-	c := takeServer(t)
+	c := pgtest.TakeServer(t)
 	p := clustertest.NewProxy(t, c.URL("postgres"))
-	r := newTestReader(t, Database{URL: ops.Secret(p.URLThrough(createShop(t, c)))})
+	r := newTestReader(t, Database{URL: ops.Secret(p.URLThrough(pgtest.CreateShop(t, c)))})
 	readStatus(t, r)
 	p.AddToxic(silenceToxic)
 	s := r.Status(t.Context(), "orders")
@@ -111,8 +77,8 @@ func TestSilentServerIsDownUntilItAnswersAgain(t *testing.T) {
 // If a server stops answering, dbbot says so, keeps what it has read, and says that the rest is missing.
 func TestStatusKeepsPartialResultsIfServerStopsAnswering(t *testing.T) {
 	clustertest.SkipIfShort(t)
-	c := takeServer(t)
-	databaseURL := createShop(t, c)
+	c := pgtest.TakeServer(t)
+	databaseURL := pgtest.CreateShop(t, c)
 	p := clustertest.NewProxy(t, c.URL("postgres"))
 	r := newTestReader(t, Database{URL: ops.Secret(p.URLThrough(databaseURL))})
 	injectPreludes(r, map[string]string{"tables": "SELECT pg_sleep(0.9)"})
@@ -142,10 +108,10 @@ func TestStatusKeepsPartialResultsIfServerStopsAnswering(t *testing.T) {
 
 // If the network has dropped a kept connection, the same read opens a new one.
 func TestStatusReconnectsAfterNetworkDropsConnection(t *testing.T) {
-	r := newTestReader(t, Database{URL: ops.Secret(createShop(t, takeServer(t)))})
+	r := newTestReader(t, Database{URL: ops.Secret(pgtest.CreateShop(t, pgtest.TakeServer(t)))})
 	var first sync.Once
 	var deaf *silencedConn
-	wrapConnections(r, func(conn net.Conn) net.Conn {
+	pgtest.WrapConnections(r.databases["orders"].conns.Reader.Driver, func(conn net.Conn) net.Conn {
 		first.Do(func() { deaf = &silencedConn{Conn: conn}; conn = deaf })
 		return conn
 	})
@@ -171,7 +137,7 @@ func (s *silencedConn) Write(b []byte) (int, error) {
 
 // If the server has ended the kept session, the same read opens a new one.
 func TestStatusReconnectsAfterSessionIsTerminated(t *testing.T) {
-	databaseURL := createShop(t, takeServer(t))
+	databaseURL := pgtest.CreateShop(t, pgtest.TakeServer(t))
 	r := newTestReader(t, Database{URL: ops.Secret(databaseURL)})
 	before := readStatus(t, r).Server.Value.BackendPID
 	if _, err := clustertest.Connect(t, databaseURL).Exec(t.Context(), "SELECT pg_terminate_backend($1, 10000)", before); err != nil {
@@ -184,11 +150,11 @@ func TestStatusReconnectsAfterSessionIsTerminated(t *testing.T) {
 
 // Everybody who asks during a status read joins it. Nobody is affected if one of them leaves early.
 func TestConcurrentStatusCallsShareOneRead(t *testing.T) {
-	databaseURL := createShop(t, takeServer(t))
+	databaseURL := pgtest.CreateShop(t, pgtest.TakeServer(t))
 	r := newTestReader(t, Database{URL: ops.Secret(databaseURL)})
 	readStatus(t, r)
 	holder := clustertest.Connect(t, databaseURL)
-	execSQL(t, holder, "SELECT pg_advisory_lock(1)")
+	pgtest.ExecSQL(t, holder, "SELECT pg_advisory_lock(1)")
 	// waits until lock_timeout, which is long enough for others to join
 	injectPreludes(r, map[string]string{"size": "SELECT pg_advisory_lock_shared(1)"})
 
@@ -228,7 +194,7 @@ func TestConcurrentStatusCallsShareOneRead(t *testing.T) {
 // The memory for the messages of a server is limited. A server that exceeds the limit loses its connection, and what was read
 // before stays.
 func TestOversizedMessageClosesConnectionButKeepsEarlierSections(t *testing.T) {
-	r := newTestReader(t, Database{URL: ops.Secret(createShop(t, takeServer(t)))})
+	r := newTestReader(t, Database{URL: ops.Secret(pgtest.CreateShop(t, pgtest.TakeServer(t)))})
 	before := readStatus(t, r).Server.Value.BackendPID
 	injectPreludes(r, map[string]string{"tables": fmt.Sprintf("SELECT repeat('x', %d)", 4<<20)})
 	s := readStatus(t, r)
@@ -244,9 +210,9 @@ func TestOversizedMessageClosesConnectionButKeepsEarlierSections(t *testing.T) {
 
 // Closing the reader cancels its reads. That is no error, so it is not logged.
 func TestClosingReaderLogsNoError(t *testing.T) {
-	c := takeServer(t)
+	c := pgtest.TakeServer(t)
 	p := clustertest.NewProxy(t, c.URL("postgres"))
-	r := newTestReader(t, Database{URL: ops.Secret(p.URLThrough(createShop(t, c)))})
+	r := newTestReader(t, Database{URL: ops.Secret(p.URLThrough(pgtest.CreateShop(t, c)))})
 	var log strings.Builder
 	r.databases["orders"].conns.Log = slog.New(slog.NewTextHandler(&log, nil))
 	p.AddToxic(silenceToxic)

@@ -25,14 +25,14 @@ type LatentRisks struct {
 }
 
 // latentRiskQueries returns the queries that fill in LatentRisks. nextIDs is how many tables' next ids are checked.
-func latentRiskQueries(conns *ask.Database, nextIDs string, risks func(*Status) *LatentRisks) []query {
+func latentRiskQueries(conns *ask.Database, nextIDs string, risks func(*Status) *LatentRisks) []Query {
 	urlSetsTimeouts, hasOwner := strconv.FormatBool(setsTimeouts(conns.Reader)), strconv.FormatBool(conns.Owner != nil)
-	return []query{
+	return []Query{
 		statusQuery("ready_sequences", func(s *Status) *Reading[SequenceUsage] { return &risks(s).Sequences }),
-		statusQuery(nextIDsQueryFile, func(s *Status) *Reading[FixableNames] { return &risks(s).NextIDs }).withArgs(nextIDs, hasOwner),
+		statusQuery(nextIDsQueryFile, func(s *Status) *Reading[FixableNames] { return &risks(s).NextIDs }).WithArgs(nextIDs, hasOwner),
 		statusQuery("next_partitions", func(s *Status) *Reading[[]MissingPartition] { return &risks(s).NextPartitions }),
 		statusQuery("hazards", func(s *Status) *Reading[DatabaseDefects] { return &risks(s).Defects }),
-		statusQuery("ready_server", func(s *Status) *Reading[SafetySettings] { return &risks(s).Settings }).withArgs(urlSetsTimeouts),
+		statusQuery("ready_server", func(s *Status) *Reading[SafetySettings] { return &risks(s).Settings }).WithArgs(urlSetsTimeouts),
 		statusQuery("archiver", func(s *Status) *Reading[Archiver] { return &risks(s).Archiver }),
 		statusQuery("unarchived", func(s *Status) *Reading[UnarchivedWAL] { return &risks(s).Unarchived }),
 		statusQuery("autovacuum", func(s *Status) *Reading[Autovacuum] { return &risks(s).Autovacuum }),

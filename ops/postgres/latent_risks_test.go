@@ -9,6 +9,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
 
 // criticalStates are states of a server that a report calls critical, or that would mislead people who look elsewhere. Each has the
@@ -53,8 +54,8 @@ func readOtherFindings(t *testing.T, r *Reader) []ops.Finding {
 
 // A status shows everything that any other report calls critical.
 func TestStatusIncludesCriticalFindingsOfOtherReports(t *testing.T) {
-	forEachVersionOnOwnServer(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := createShop(t, c)
+	pgtest.ForEachVersionOnOwnServer(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := pgtest.CreateShop(t, c)
 		super := clustertest.Connect(t, url)
 		read := func() map[string]ops.Finding {
 			// a setting of the database applies to new connections
@@ -70,7 +71,7 @@ func TestStatusIncludesCriticalFindingsOfOtherReports(t *testing.T) {
 			if f, readFinding := before[state.topic]; readFinding && f.Severity != ops.OK {
 				t.Errorf("finding before the fault = %+v, want OK", f)
 			}
-			execSQL(t, super, state.make)
+			pgtest.ExecSQL(t, super, state.make)
 		}
 		now := read()
 		r := newTestReader(t, Database{URL: ops.Secret(url)})
@@ -86,7 +87,7 @@ func TestStatusIncludesCriticalFindingsOfOtherReports(t *testing.T) {
 			if f := now[state.topic]; f.Severity != state.severity || !strings.Contains(f.Summary, state.wantText) || f.Fix == "" {
 				t.Errorf("%s: finding = %+v, want %s with %q and a fix", state.make, f, state.severity, state.wantText)
 			}
-			execSQL(t, super, state.repairSQL)
+			pgtest.ExecSQL(t, super, state.repairSQL)
 		}
 	})
 }

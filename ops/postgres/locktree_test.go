@@ -84,3 +84,30 @@ func TestLockTreeContainsEachWaiterOnce(t *testing.T) {
 		}
 	})
 }
+
+func TestAllWaitersOfIncludesIndirectWaitersLongestFirst(t *testing.T) {
+	wait := func(pid int, waited ops.Duration, blockers ...int) LockWait {
+		return LockWait{PID: pid, Waited: waited, BlockerPIDs: blockers}
+	}
+	tests := map[string]struct {
+		waits []LockWait
+		want  string
+	}{
+		"nobody":           {nil, "[]"},
+		"others":           {[]LockWait{wait(2, 9, 3)}, "[]"},
+		"directly":         {[]LockWait{wait(2, 9, 1)}, "[2]"},
+		"through others":   {[]LockWait{wait(4, 1, 3), wait(3, 2, 2), wait(2, 3, 1)}, "[2 3 4]"},
+		"several blockers": {[]LockWait{wait(3, 5, 9, 2), wait(2, 7, 9, 1)}, "[2 3]"},
+		"cycle":            {[]LockWait{wait(1, 3, 2), wait(2, 2, 1)}, "[2]"},
+		"longest first":    {[]LockWait{wait(2, 1, 1), wait(3, 5, 1)}, "[3 2]"},
+	}
+	for name, test := range tests {
+		pids := []int{}
+		for _, w := range (Locks{Waits: test.waits}).AllWaitersOf(1) {
+			pids = append(pids, w.PID)
+		}
+		if got := fmt.Sprint(pids); got != test.want {
+			t.Errorf("%s: got %s, want %s", name, got, test.want)
+		}
+	}
+}

@@ -9,12 +9,13 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
 
 // A panic during a read would end the process. Instead, the status of that database shows an error, with the reference under
 // which the log has the stack. The next read works again.
 func TestPanicDuringStatusReadIsLoggedAndRecovered(t *testing.T) {
-	databaseURL := createShop(t, takeServer(t))
+	databaseURL := pgtest.CreateShop(t, pgtest.TakeServer(t))
 	r := newTestReader(t, Database{URL: ops.Secret(databaseURL), MigrationTool: migrate.GolangMigrate})
 	var log strings.Builder
 	d := r.databases["orders"]
@@ -41,9 +42,9 @@ func TestPanicDuringStatusReadIsLoggedAndRecovered(t *testing.T) {
 
 // Only the migration history is read over MigrateURL, so a panic there affects nothing else.
 func TestPanicOverMigrateURLAffectsOnlyMigrationHistory(t *testing.T) {
-	databaseURL := createShop(t, takeServer(t))
-	plain := createRole(t, databaseURL, "plain")
-	execSQL(t, clustertest.Connect(t, databaseURL), "GRANT pg_monitor TO plain")
+	databaseURL := pgtest.CreateShop(t, pgtest.TakeServer(t))
+	plain := pgtest.CreateRole(t, databaseURL, "plain")
+	pgtest.ExecSQL(t, clustertest.Connect(t, databaseURL), "GRANT pg_monitor TO plain")
 	r := newTestReader(t, Database{URL: ops.Secret(plain), MigrateURL: ops.Secret(databaseURL), MigrationTool: migrate.GolangMigrate})
 	panicOnAnswer(r.databases["orders"], "migrations_golang_migrate")
 	for range 2 { // the first read is denied the history, and the second one reads it at the same time as the rest
@@ -57,7 +58,7 @@ func TestPanicOverMigrateURLAffectsOnlyMigrationHistory(t *testing.T) {
 
 // panicOnAnswer makes the answer of a section invalid, so that storing it panics.
 func panicOnAnswer(d *database, file string) {
-	i := slices.IndexFunc(d.statusQueries, func(s query) bool { return s.fileName == file })
+	i := slices.IndexFunc(d.statusQueries, func(s Query) bool { return s.fileName == file })
 	store := d.statusQueries[i].storeAnswer
 	d.statusQueries = slices.Clone(d.statusQueries)
 	d.statusQueries[i].storeAnswer = func(s *Status, answer []byte, fault *ops.Error) {

@@ -41,7 +41,7 @@ type ErrorRole struct {
 
 // ReadErrorFacts looks up the names of an error. Like Status, it never fails.
 func (r *Reader) ReadErrorFacts(ctx context.Context, name string, e errorcause.Error) (v ErrorReport) {
-	facts := queryInto("error_facts", &v.Facts)
+	facts := QueryInto("error_facts", &v.Facts)
 	for _, key := range []string{"table", "constraint", "role", "file", "database"} {
 		var arg []byte
 		if e.Names[key] != "" {
@@ -49,11 +49,11 @@ func (r *Reader) ReadErrorFacts(ctx context.Context, name string, e errorcause.E
 		}
 		facts.args = append(facts.args, arg)
 	}
-	queries := []query{facts}
+	queries := []Query{facts}
 	if e.Names["constraint"] != "" {
-		queries = append(queries, queryInto(nextIDsQueryFile, &v.NextIDs).withArgs(nextIDsInChecklist, "true"))
+		queries = append(queries, QueryInto(nextIDsQueryFile, &v.NextIDs).WithArgs(nextIDsInChecklist, "true"))
 	}
-	v.ReportHeader = r.runQueries(ctx, name, queries...)
+	v.ReportHeader = r.RunQueries(ctx, name, queries...)
 	return v
 }
 
@@ -94,12 +94,12 @@ func (e ErrorFacts) explainLogin(name, cause, fix string) (exactCause, exactFix 
 	case role == nil:
 		return "This server has no role " + shown + ".", "Correct the user in the application's DATABASE_URL, or create the role."
 	case !role.CanLogin:
-		return "The role " + shown + " may not log in.", "ALTER ROLE " + printableIdent(name) + " LOGIN;"
+		return "The role " + shown + " may not log in.", "ALTER ROLE " + PrintableIdent(name) + " LOGIN;"
 	case role.SinceExpiry > 0:
 		return "The password of " + shown + " expired " + role.SinceExpiry.String() + " ago.",
-			"ALTER ROLE " + printableIdent(name) + " VALID UNTIL 'infinity';"
+			"ALTER ROLE " + PrintableIdent(name) + " VALID UNTIL 'infinity';"
 	case !role.MayConnectTo:
-		return "The role " + shown + " has no right to connect to this database.", "GRANT CONNECT ON DATABASE … TO " + printableIdent(name) + ";"
+		return "The role " + shown + " has no right to connect to this database.", "GRANT CONNECT ON DATABASE … TO " + PrintableIdent(name) + ";"
 	}
 	return cause + " The role exists and its password has not expired.", fix
 }

@@ -9,15 +9,16 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres/errorcause"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
 
 // The errors of a real server are explained with the facts of its catalogue.
 func TestPastedErrorsAreExplainedWithCatalogueFacts(t *testing.T) {
-	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := createShop(t, c)
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := pgtest.CreateShop(t, c)
 		clustertest.Exec(t, url, "CREATE TABLE customer (id serial PRIMARY KEY, email text UNIQUE, age int CHECK (age > 0))",
 			"INSERT INTO customer VALUES (1, 'a', 1)", "CREATE SCHEMA archive", "CREATE TABLE archive.visits (id int)")
-		createRole(t, url, "departed")
+		pgtest.CreateRole(t, url, "departed")
 		clustertest.Exec(t, url, "ALTER ROLE departed VALID UNTIL '2020-01-01'")
 		r := newTestReader(t, Database{URL: ops.Secret(url)})
 		var path string
@@ -63,8 +64,9 @@ func (h *haltingConn) Read(b []byte) (int, error) {
 
 // A server that answers only the first queries is down. Its first facts are no status.
 func TestServerThatAnswersOnlyFirstQueriesIsDown(t *testing.T) {
-	r := newTestReader(t, Database{URL: ops.Secret(createShop(t, takeServer(t)))})
-	wrapConnections(r, func(conn net.Conn) net.Conn { return &haltingConn{Conn: conn, remaining: 3000} })
+	r := newTestReader(t, Database{URL: ops.Secret(pgtest.CreateShop(t, pgtest.TakeServer(t)))})
+	pgtest.WrapConnections(r.databases["orders"].conns.Reader.Driver,
+		func(conn net.Conn) net.Conn { return &haltingConn{Conn: conn, remaining: 3000} })
 	if s := r.Status(t.Context(), "orders"); s.Down == nil || !strings.HasPrefix(s.Down.Message, "orders stopped answering") {
 		t.Errorf("down = %+v, server = %+v, want that it stopped answering", s.Down, s.Server)
 	}
@@ -72,8 +74,8 @@ func TestServerThatAnswersOnlyFirstQueriesIsDown(t *testing.T) {
 
 // What the next INSERT needs is missing: a free id, or a partition.
 func TestStatusFindsLaggingSequencesAndMissingPartitions(t *testing.T) {
-	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := createShop(t, c)
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := pgtest.CreateShop(t, c)
 		clustertest.Exec(t, url, `CREATE TABLE "Old Parcels" ("The id" bigserial UNIQUE)`, `INSERT INTO "Old Parcels" VALUES (1)`,
 			"CREATE SEQUENCE shared", "CREATE TABLE by_hand (id int PRIMARY KEY DEFAULT nextval('shared'))", "INSERT INTO by_hand VALUES (1)",
 			"CREATE TABLE fine (id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY, note text)", "INSERT INTO fine (note) VALUES ('a')",

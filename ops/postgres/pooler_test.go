@@ -2,86 +2,26 @@ package postgres
 
 import (
 	"context"
-	"fmt"
-	"net"
 	"net/url"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
-	"syscall"
 	"testing"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/postgres/ask"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
-
-// startPooler starts PgBouncer in transaction mode, with a pool of two connections, for a server of the test's own. It returns two
-// URLs of the database: through PgBouncer for a role with pg_monitor, and directly for a superuser.
-func startPooler(t *testing.T) (through, past string) {
-	t.Helper()
-	program := findPgBouncer(t)
-	past = createShop(t, clustertest.Start(t, map[string]string{"shared_preload_libraries": "pg_stat_statements"}))
-	execSQL(t, clustertest.Connect(t, past), "CREATE ROLE pooled LOGIN PASSWORD 'swordfish' IN ROLE pg_monitor",
-		"GRANT SELECT ON schema_migrations TO pooled")
-	server := must(url.Parse(past))
-	dir, err := os.MkdirTemp("", "dbbot-pgbouncer-") // t.TempDir is in a folder that only its owner may enter
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	port, users, config := clustertest.FreePort(t), filepath.Join(dir, "users.txt"), filepath.Join(dir, "pgbouncer.ini")
-	for file, text := range map[string]string{
-		users: "\"pooled\" \"swordfish\"\n\"stranger\" \"swordfish\"\n",
-		config: fmt.Sprintf(`[databases]
-%[1]s = host=127.0.0.1 port=%[2]s dbname=%[1]s
-gone = host=127.0.0.1 port=%[2]s dbname=gone
-[pgbouncer]
-listen_addr = 127.0.0.1
-listen_port = %[3]d
-unix_socket_dir =
-auth_type = plain
-auth_file = %[4]s
-pool_mode = transaction
-default_pool_size = 2
-`, strings.TrimPrefix(server.Path, "/"), server.Port(), port, users),
-	} {
-		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	bouncer := exec.Command(program, config)
-	bouncer.Dir, bouncer.SysProcAttr = "/", unprivilegedProcessAttrs(t, dir) // PgBouncer refuses to run as root
-	startProcess(t, bouncer, "process up", syscall.SIGTERM)
-	server.User, server.Host = url.UserPassword("pooled", "swordfish"), net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
-	return server.String(), past
-}
-
-func findPgBouncer(t *testing.T) string {
-	t.Helper()
-	for _, name := range []string{"pgbouncer", "/usr/sbin/pgbouncer"} {
-		if program, err := exec.LookPath(name); err == nil {
-			return program
-		}
-	}
-	t.Skip("PgBouncer is not installed (Debian: apt-get install pgbouncer)")
-	return ""
-}
 
 // A transaction pooler can run each transaction in another session. A status is one transaction, and leaves nothing behind in
 // the session.
 func TestStatusWorksThroughPoolerAndLeavesNoSessionState(t *testing.T) {
 	t.Parallel()
-	through, past := startPooler(t)
+	through, past := pgtest.StartPooler(t)
 	r := newTestReader(t, Database{URL: ops.Secret(through), MigrationTool: migrate.GolangMigrate})
-	var roundTrips atomic.Int64
-	wrapConnections(r, func(conn net.Conn) net.Conn { return &roundTripCounter{Conn: conn, roundTrips: &roundTrips} })
+	roundTrips := pgtest.CountRoundTrips(r.databases["orders"].conns.Reader.Driver)
 	readStatus(t, r) // connects
 	before := roundTrips.Load()
 	s := readStatus(t, r)
@@ -142,16 +82,16 @@ func readSessionSettings(t *testing.T, databaseURL string) (all string) {
 func TestPoolerRefusalsAreExplained(t *testing.T) {
 	t.Parallel()
 	clustertest.SkipIfShort(t)
-	through, _ := startPooler(t)
+	through, _ := pgtest.StartPooler(t)
 	named := func(database string) string {
-		u := must(url.Parse(through))
+		u := pgtest.Must(url.Parse(through))
 		u.Path = "/" + database
 		return u.String()
 	}
 	for name, test := range map[string]struct{ url, message string }{
-		"wrong password":             {urlForRole(t, through, "pooled", "catfish"), "orders refused dbbot's password."},
-		"role unknown to the pooler": {urlForRole(t, through, "nobody_here", "swordfish"), "orders refused dbbot's password."},
-		"role unknown to the server": {urlForRole(t, through, "stranger", "swordfish"), "orders refused dbbot's password."},
+		"wrong password":             {pgtest.URLForRole(t, through, "pooled", "catfish"), "orders refused dbbot's password."},
+		"role unknown to the pooler": {pgtest.URLForRole(t, through, "nobody_here", "swordfish"), "orders refused dbbot's password."},
+		"role unknown to the server": {pgtest.URLForRole(t, through, "stranger", "swordfish"), "orders refused dbbot's password."},
 		"no such database":           {named("nonesuch"), "orders has no database of the configured name."},
 		"gone from the server":       {named("gone"), "orders has no database of the configured name."},
 	} {
@@ -165,7 +105,7 @@ func TestPoolerRefusalsAreExplained(t *testing.T) {
 
 	// Both connections of the pool are in use, so PgBouncer does not answer.
 	for range 2 {
-		execSQL(t, clustertest.Connect(t, through+"&default_query_exec_mode=exec"), "BEGIN", "SELECT 1")
+		pgtest.ExecSQL(t, clustertest.Connect(t, through+"&default_query_exec_mode=exec"), "BEGIN", "SELECT 1")
 	}
 	down := newTestReader(t, Database{URL: ops.Secret(through)}).Status(t.Context(), "orders").Down
 	if down == nil || down.Message != "orders does not answer." || !strings.Contains(down.Hint, "pooler") {

@@ -8,6 +8,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
 
 // countPreparedStatements counts the prepared statements of the kept session.
@@ -17,13 +18,13 @@ func countPreparedStatements(t *testing.T, r *Reader) int {
 	if read.Err != nil {
 		t.Fatal(read.Err)
 	}
-	return must(strconv.Atoi(string(read.Rows[0][0])))
+	return pgtest.Must(strconv.Atoi(string(read.Rows[0][0])))
 }
 
 // From the second read on, a session has prepared each statement once, even if some of them always fail.
 func TestStatusStatementsArePreparedOnce(t *testing.T) {
-	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := createShop(t, c)
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := pgtest.CreateShop(t, c)
 		clustertest.Exec(t, url, "DROP EXTENSION pg_stat_statements", "DROP TABLE schema_migrations")
 		r := newTestReader(t, Database{URL: ops.Secret(url), MigrationTool: migrate.GolangMigrate})
 		readStatus(t, r)
@@ -47,7 +48,7 @@ func TestStatusStatementsArePreparedOnce(t *testing.T) {
 
 // If a session has lost its prepared statements, as behind a hidden pooler, only one read fails.
 func TestStatusRecoversFromLostPreparedStatements(t *testing.T) {
-	r := newTestReader(t, Database{URL: ops.Secret(createShop(t, takeServer(t)))})
+	r := newTestReader(t, Database{URL: ops.Secret(pgtest.CreateShop(t, pgtest.TakeServer(t)))})
 	for range 3 {
 		readStatus(t, r)
 	}

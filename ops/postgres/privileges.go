@@ -87,7 +87,7 @@ func missingPrivilegesQuery() string {
 
 // grantSQL returns the statement that grants the privilege to a role. object must be quoted for SQL.
 func (p privilege) grantSQL(role, object string) string {
-	return strings.NewReplacer("%1$s", printableIdent(role), "%2$s", object).Replace(p.grantTemplate) + ";"
+	return strings.NewReplacer("%1$s", PrintableIdent(role), "%2$s", object).Replace(p.grantTemplate) + ";"
 }
 
 // GrantMonitorSQL returns the statement that lets a role see what other roles do.
@@ -100,10 +100,13 @@ func GrantSignalSQL(role string) string { return pgSignalBackend.grantSQL(role, 
 // separated by commas.
 func GrantSelectSQL(tables, role string) string { return selectOnTables.grantSQL(role, tables) }
 
+// GrantUsageSQL returns the statement that lets a role use schemas, which are quoted already.
+func GrantUsageSQL(schemas, role string) string { return usageOnSchema.grantSQL(role, schemas) }
+
 // systemObjectName finds the name of a system object in an error message, whatever language the message is in.
 var systemObjectName = lazyregexp.New(`\bpg_\w+`)
 
-func explainDeniedRead(q query, server Server, err error) (message, hint string) {
+func explainDeniedRead(q Query, server Server, err error) (message, hint string) {
 	refusal, _ := errors.AsType[*pgconn.PgError](err)
 	object := systemObjectName.FindString(refusal.Message)
 	isFileSettings := object == "pg_file_settings" || object == "pg_show_all_file_settings"
@@ -124,14 +127,14 @@ func explainDeniedRead(q query, server Server, err error) (message, hint string)
 	case object == "":
 		return "no permission to read", "Check dbbot's log for what the server refused."
 	case q.callsFunction(object):
-		return "no permission to call " + object, "GRANT EXECUTE ON FUNCTION " + object + " TO " + printableIdent(server.User) + ";"
+		return "no permission to call " + object, "GRANT EXECUTE ON FUNCTION " + object + " TO " + PrintableIdent(server.User) + ";"
 	default:
 		return "no permission to read " + object, GrantSelectSQL(object, server.User)
 	}
 }
 
 // callsFunction reports whether the query uses this name as a function, and not as a table or view.
-func (q query) callsFunction(name string) bool {
+func (q Query) callsFunction(name string) bool {
 	return strings.Contains(strings.Join(q.statements(q.sentFor), " "), name+"(")
 }
 
@@ -185,7 +188,7 @@ type DutyAccount struct {
 // CheckSetup finds out what is missing for the duties, in one round trip. It changes nothing.
 func (r *Reader) CheckSetup(ctx context.Context, name string, duties []Duty) (s SetupReport) {
 	dutiesJSON, _ := json.Marshal(duties) // strings cannot fail
-	s.ReportHeader = r.runQueries(ctx, name, queryInto("setup", &s.Missing).withArgs(string(dutiesJSON)))
+	s.ReportHeader = r.RunQueries(ctx, name, QueryInto("setup", &s.Missing).WithArgs(string(dutiesJSON)))
 	return s
 }
 

@@ -134,13 +134,13 @@ func isPooled(conn *ask.Conn, server Server) bool {
 	return server.BackendPID != conn.Session().PID() && server.Provider != "Neon" && server.Provider != "Supabase"
 }
 
-// testAndDescribePooler says whether there is a pooler, and opens another connection to test whether a client keeps its session.
-func (d *diagnosisRun) testAndDescribePooler(ctx context.Context, server Server) (description string) {
-	pooler := poolerByAddress(d.Driver.Host, d.Driver.Port)
-	if pooler == "" && server.BackendPID == d.Session().PID() {
+// DescribePooler says whether there is a pooler, and opens another connection to test whether a client keeps its session.
+func DescribePooler(ctx context.Context, through *ask.Conn, server Server) (description string) {
+	pooler := poolerByAddress(through.Driver.Host, through.Driver.Port)
+	if pooler == "" && server.BackendPID == through.Session().PID() {
 		return "none: dbbot is connected directly"
 	}
-	conn, err := connect.Open(ctx, d.Config.Options)
+	conn, err := connect.Open(ctx, through.Config.Options)
 	if err == nil {
 		defer connect.Close(conn)
 		isDedicated, err := connect.IsDedicatedSession(ctx, conn)
@@ -164,15 +164,15 @@ const (
 )
 
 func encryptionOf(c *pgconn.Config) Encryption {
-	if isLocalHost(c.Host) {
+	if IsLocalHost(c.Host) {
 		return SameMachine
 	}
-	return encryptionByTLS(c)
+	return EncryptionByTLS(c)
 }
 
-// encryptionByTLS does the same as encryptionOf for a server on another machine. pgconn turns sslmode into one TLS configuration
+// EncryptionByTLS returns the encryption of a connection to another machine. pgconn turns sslmode into one TLS configuration
 // for each attempt to connect.
-func encryptionByTLS(c *pgconn.Config) Encryption {
+func EncryptionByTLS(c *pgconn.Config) Encryption {
 	attempts := append([]*pgconn.FallbackConfig{{TLSConfig: c.TLSConfig}}, c.Fallbacks...)
 	encrypted := ops.Filter(attempts, func(a *pgconn.FallbackConfig) bool { return a.TLSConfig != nil })
 	switch {
@@ -188,7 +188,7 @@ func encryptionByTLS(c *pgconn.Config) Encryption {
 	return NotVerified
 }
 
-// isLocalHost reports whether a host is on this machine: the directory of a socket, or a loopback address.
-func isLocalHost(host string) bool {
+// IsLocalHost reports whether a host is on this machine: the directory of a socket, or a loopback address.
+func IsLocalHost(host string) bool {
 	return host == "" || host[0] == '/' || ops.IsLoopback(host)
 }

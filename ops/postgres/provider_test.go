@@ -7,6 +7,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
 
 func TestAdaptFixReplacesAlterSystemForProviders(t *testing.T) {
@@ -37,12 +38,12 @@ func TestProviderIsDetectedByItsAdminRole(t *testing.T) {
 		"rds_superuser": "Amazon RDS", "azure_pg_admin": "Azure", "cloudsqlsuperuser": "Cloud SQL", "alloydbsuperuser": "AlloyDB",
 		"supabase_admin": "Supabase",
 	}
-	forEachVersionOnOwnServer(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := createShop(t, c)
+	pgtest.ForEachVersionOnOwnServer(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := pgtest.CreateShop(t, c)
 		r := newTestReader(t, Database{URL: ops.Secret(url)})
 		// on by default since PostgreSQL 19
-		execInNewSession(url, "ALTER SYSTEM SET log_lock_waits = off", "SELECT pg_reload_conf()")
-		s := pollUntil(t, func() SettingsReport { return r.Settings(t.Context(), "orders") }, func(s SettingsReport) bool {
+		pgtest.ExecInNewSession(url, "ALTER SYSTEM SET log_lock_waits = off", "SELECT pg_reload_conf()")
+		s := pgtest.PollUntil(t, func() SettingsReport { return r.Settings(t.Context(), "orders") }, func(s SettingsReport) bool {
 			return findSettingsFinding(s, "Log").Fix != ""
 		})
 		if s.Server.Value.Provider != "" ||
@@ -50,11 +51,11 @@ func TestProviderIsDetectedByItsAdminRole(t *testing.T) {
 			t.Errorf("server = %+v, finding = %+v, want no provider and ALTER SYSTEM",
 				s.Server, findSettingsFinding(s, "Log"))
 		}
-		plain := newTestReader(t, Database{URL: ops.Secret(createRole(t, url, "customer"))})
+		plain := newTestReader(t, Database{URL: ops.Secret(pgtest.CreateRole(t, url, "customer"))})
 		for role, host := range hosts {
-			execInNewSession(url, "CREATE ROLE "+role)
+			pgtest.ExecInNewSession(url, "CREATE ROLE "+role)
 			s, hidden := r.Settings(t.Context(), "orders"), plain.Settings(t.Context(), "orders").Files.Fault
-			execInNewSession(url, "DROP ROLE "+role)
+			pgtest.ExecInNewSession(url, "DROP ROLE "+role)
 			if hidden.Message != "only "+string(host)+" can read it" || hidden.Hint != "" { // no customer could grant that right
 				t.Errorf("%s: fault of the files = %+v, want that only the provider can read them", role, hidden)
 			}
@@ -71,10 +72,10 @@ func TestProviderIsDetectedByItsAdminRole(t *testing.T) {
 // these parts.
 func TestChecklistAcceptsSettingsThatNeonManages(t *testing.T) {
 	ways := []string{"Write durability", "Checksums", "Server TLS", ArchivingTopic}
-	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := createShop(t, c)
-		execInNewSession(url, "CREATE ROLE neon_superuser")
-		t.Cleanup(func() { execInNewSession(url, "DROP ROLE neon_superuser") })
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := pgtest.CreateShop(t, c)
+		pgtest.ExecInNewSession(url, "CREATE ROLE neon_superuser")
+		t.Cleanup(func() { pgtest.ExecInNewSession(url, "DROP ROLE neon_superuser") })
 		read := func() map[string]ops.Finding {
 			read := newTestReader(t, Database{URL: ops.Secret(url)}).Readiness(t.Context(), "orders")
 			read.Settings.Value.ListenAddresses, read.Settings.Value.Checksums = "*", false // as at Neon
@@ -89,7 +90,8 @@ func TestChecklistAcceptsSettingsThatNeonManages(t *testing.T) {
 				t.Errorf("finding without Neon = %+v, want a problem", f)
 			}
 		}
-		execInNewSession(url, "DO $$ BEGIN EXECUTE format('ALTER DATABASE %I SET neon.timeline_id = %L', current_database(), 'a454c1a8ec74'); END $$")
+		pgtest.ExecInNewSession(url,
+			"DO $$ BEGIN EXECUTE format('ALTER DATABASE %I SET neon.timeline_id = %L', current_database(), 'a454c1a8ec74'); END $$")
 		for _, title := range ways {
 			if f := read()[title]; f.Severity != ops.OK || !strings.Contains(f.Summary, "Neon") || f.Fix != "" {
 				t.Errorf("finding at Neon = %+v, want OK, naming Neon", f)
@@ -121,11 +123,11 @@ func TestFindingsLeaveMachineFixesToProvider(t *testing.T) {
 // In containers, the configuration often comes from outside, and ALTER SYSTEM may be switched off.
 func TestFixAvoidsAlterSystemIfServerDisablesIt(t *testing.T) {
 	t.Parallel()
-	for _, b := range requireBinaries(t) {
+	for _, b := range pgtest.RequireBinaries(t) {
 		if b.Major < 17 {
 			continue // these versions cannot switch it off
 		}
-		c := startOwnServer(t, b, map[string]string{"allow_alter_system": "off"})
+		c := pgtest.StartOwnServer(t, b, map[string]string{"allow_alter_system": "off"})
 		if _, err := clustertest.Connect(t, c.URL("postgres")).Exec(t.Context(), "ALTER SYSTEM SET log_lock_waits = on"); err == nil {
 			t.Error("ALTER SYSTEM succeeded, want an error")
 		}

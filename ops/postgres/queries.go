@@ -21,17 +21,6 @@ import (
 //go:embed sql/*.sql
 var queryFiles embed.FS
 
-// query is one query file with its arguments, and a function that stores its answer.
-type query struct {
-	fileName           string                     // file name in sql/, without the extension
-	preludes           []string                   // statements to run before it
-	args               [][]byte                   // $1, $2 … of the statement, as text; nil is NULL
-	generateStatements func(version int) []string // returns the statements if they are not in a file
-	sentFor            ask.Server                 // the server that has answered it
-	historyTable       string                     // set if the migration history is not in the tool's usual table
-	storeAnswer        func(*Status, []byte, *ops.Error)
-}
-
 // defaultSearchPathSQL restores the search path of role, database and URL, which leads to the application's own tables.
 // Whoever may create objects there decides what an unqualified name means, functions and operators included, and could make
 // dbbot run their code. So the queries that run on this path qualify all names of PostgreSQL, and no row security policy runs.
@@ -54,8 +43,8 @@ func migrationSearchPathSQL(d Database) string {
 	return connect.TransactionSettingsSQL(map[string]string{"search_path": path})
 }
 
-// serverQueryFile reads which server answers. Every read begins with it.
-const serverQueryFile = "server"
+// ServerQueryFile reads which server answers. Every read begins with it.
+const ServerQueryFile = "server"
 
 // unfinishedQueryFile reads dbbot's own record of migrations. The record exists once dbbot has migrated the database.
 const unfinishedQueryFile = "unfinished_supabase"
@@ -65,10 +54,10 @@ const nextIDsQueryFile = "next_ids"
 
 // buildStatusQueries returns the queries of a status in the order in which the server runs them: what matters in an incident
 // comes first, and what may be slow comes last.
-func buildStatusQueries(tool migrate.Tool, searchPathSQL string) []query {
+func buildStatusQueries(tool migrate.Tool, searchPathSQL string) []Query {
 	const withoutPoliciesSQL = "SET LOCAL row_security TO off" // an error instead of a policy that runs or hides rows
-	queries := []query{
-		statusQuery(serverQueryFile, func(s *Status) *Reading[Server] { return &s.Server }),
+	queries := []Query{
+		statusQuery(ServerQueryFile, func(s *Status) *Reading[Server] { return &s.Server }),
 		statusQuery("connections", func(s *Status) *Reading[Connections] { return &s.Connections }),
 		statusQuery("activity", func(s *Status) *Reading[Activity] { return &s.Activity }),
 		statusQuery("locks", func(s *Status) *Reading[Locks] { return &s.Locks }),
@@ -80,11 +69,11 @@ func buildStatusQueries(tool migrate.Tool, searchPathSQL string) []query {
 	if tool.IsSupported() {
 		file := historyFilePrefix + strings.ReplaceAll(string(tool), "-", "_")
 		history := statusQuery(file, func(s *Status) *Reading[MigrationHistory] { return &s.MigrationHistory })
-		queries = append(queries, history.withPreludes(withoutPoliciesSQL, searchPathSQL))
+		queries = append(queries, history.WithPreludes(withoutPoliciesSQL, searchPathSQL))
 	}
 	if tool.Definition().OmitsFailures {
 		unfinished := statusQuery(unfinishedQueryFile, func(s *Status) *Reading[[]MigrationRow] { return &s.UnfinishedMigrations })
-		queries = append(queries, unfinished.withPreludes(withoutPoliciesSQL))
+		queries = append(queries, unfinished.WithPreludes(withoutPoliciesSQL))
 	}
 	return append(queries,
 		statusQuery("statements", func(s *Status) *Reading[Statements] { return &s.Statements }),
@@ -93,19 +82,15 @@ func buildStatusQueries(tool migrate.Tool, searchPathSQL string) []query {
 }
 
 // statusQuery returns a query that stores its answer in a field of the status. It panics if there is no such query file.
-func statusQuery[T any](file string, field func(*Status) *Reading[T]) query {
+func statusQuery[T any](file string, field func(*Status) *Reading[T]) Query {
 	if _, err := queryFiles.Open("sql/" + file + ".sql"); err != nil {
 		panic(err)
 	}
-	return query{fileName: file, storeAnswer: func(s *Status, answer []byte, fault *ops.Error) { field(s).setAnswer(file, answer, fault) }}
-}
-
-func queryInto[T any](file string, r *Reading[T]) query {
-	return statusQuery(file, func(*Status) *Reading[T] { return r })
+	return Query{fileName: file, storeAnswer: func(s *Status, answer []byte, fault *ops.Error) { field(s).setAnswer(file, answer, fault) }}
 }
 
 // toAsk converts queries for package ask. store gets the answer of each query, or the reason why there is none.
-func toAsk(queries []query, store func(q query, conn *ask.Conn, answer []byte, err error)) []ask.Query {
+func toAsk(queries []Query, store func(q Query, conn *ask.Conn, answer []byte, err error)) []ask.Query {
 	converted := make([]ask.Query, len(queries))
 	for i, q := range queries {
 		converted[i] = ask.Query{
@@ -116,35 +101,12 @@ func toAsk(queries []query, store func(q query, conn *ask.Conn, answer []byte, e
 				}
 				store(q, conn, answer, err)
 			},
-			HasForeignSQL: q.generateStatements != nil, ReadsBackendPID: q.fileName == serverQueryFile,
+			HasForeignSQL: q.generateStatements != nil, ReadsBackendPID: q.fileName == ServerQueryFile,
 			MayNeedOwner:        q.readsHistory() || q.fileName == nextIDsQueryFile,
 			ReadsStatStatements: q.usesStatStatements(), ReadsWALPosition: q.usesWALPosition(),
 		}
 	}
 	return converted
-}
-
-// toAskDirectly converts queries that run over one connection. server names the role that a refusal is about.
-func toAskDirectly(server *Server, queries ...query) []ask.Query {
-	return toAsk(queries, func(q query, _ *ask.Conn, answer []byte, err error) {
-		if err != nil {
-			q.storeAnswer(nil, nil, explainQueryError(q, *server, err))
-			return
-		}
-		q.storeAnswer(nil, answer, nil)
-	})
-}
-
-func generatedQuery[T any](name string, r *Reading[T], statements func(version int) []string) query {
-	store := func(_ *Status, answer []byte, fault *ops.Error) { r.setAnswer(name, answer, fault) }
-	return query{fileName: name, generateStatements: statements, storeAnswer: store}
-}
-
-func (q query) withArgs(args ...string) query {
-	for _, arg := range args {
-		q.args = append(q.args, []byte(arg))
-	}
-	return q
 }
 
 func (r *Reading[T]) setAnswer(section string, answer []byte, fault *ops.Error) {
@@ -157,15 +119,10 @@ func (r *Reading[T]) setAnswer(section string, answer []byte, fault *ops.Error) 
 	}
 }
 
-func (q query) withPreludes(preludes ...string) query {
-	q.preludes = preludes
-	return q
-}
-
 var sqlComment = lazyregexp.New(`(?m)^--.*\n`)
 
 // statements returns the SQL for a server. Only the last statement gives the answer.
-func (q query) statements(server ask.Server) []string {
+func (q Query) statements(server ask.Server) []string {
 	version := majorVersion(server.Version)
 	if q.generateStatements != nil {
 		return q.generateStatements(version)
@@ -182,7 +139,7 @@ func (q query) statements(server ask.Server) []string {
 }
 
 // fileText returns the text of the query's file, or an empty string if the query has no file.
-func (q query) fileText() string {
+func (q Query) fileText() string {
 	sql, _ := queryFiles.ReadFile("sql/" + q.fileName + ".sql") // statusQuery has checked that the file exists
 	return string(sql)
 }
@@ -192,11 +149,11 @@ func (q query) fileText() string {
 // defaultSearchPathSQL).
 const statStatementsPlaceholder = "{{schema of pg_stat_statements}}"
 
-func (q query) usesStatStatements() bool {
+func (q Query) usesStatStatements() bool {
 	return strings.Contains(q.fileText(), statStatementsPlaceholder)
 }
 
-func (q query) usesWALPosition() bool {
+func (q Query) usesWALPosition() bool {
 	return walPositionRemover.Replace(q.fileText()) != q.fileText()
 }
 
@@ -206,7 +163,7 @@ var historyTableClause = lazyregexp.New(`FROM \w+ TABLESAMPLE`)
 // historyFilePrefix begins the names of the queries that read the migration history. The name of the tool follows.
 const historyFilePrefix = "migrations_"
 
-func (q query) readsHistory() bool { return strings.HasPrefix(q.fileName, historyFilePrefix) }
+func (q Query) readsHistory() bool { return strings.HasPrefix(q.fileName, historyFilePrefix) }
 
 func unreadableAnswerError(file string, err error) *ops.Error {
 	return &ops.Error{
@@ -219,7 +176,7 @@ func unreadableAnswerError(file string, err error) *ops.Error {
 // else in the only other schema that has such a table. The migration commands find the table in the same way. The statement
 // also calls to_regclass, which fails if the role may not enter the schema. Without that call, the table would only seem not
 // to exist.
-func addHistoryTableLookup(queries []query, d Database) []query {
+func addHistoryTableLookup(queries []Query, d Database) []Query {
 	tableName := cmp.Or(d.HistoryTable, d.MigrationTool.Definition().HistoryTable.Name)
 	for i := range queries {
 		q := &queries[i]
@@ -259,7 +216,7 @@ type JSONQuerier interface {
 
 // QueryJSON runs one file of sql/ on a database. Like Status, it never fails, and never takes longer than two seconds or ctx.
 func (r *Reader) QueryJSON(ctx context.Context, database, file string) (header ReportHeader, answer Reading[json.RawMessage]) {
-	header = r.runQueries(ctx, database, queryInto(file, &answer))
+	header = r.RunQueries(ctx, database, QueryInto(file, &answer))
 	return header, answer
 }
 

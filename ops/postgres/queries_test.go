@@ -6,17 +6,18 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
 
 // readSizes runs two queries, like the reports of this package.
 func readSizes(t *testing.T, r *Reader) (size Reading[Size], tables Reading[TableEstimates], header ReportHeader) {
 	t.Helper()
-	header = r.runQueries(t.Context(), "orders", queryInto("size", &size), queryInto("tables", &tables))
+	header = r.RunQueries(t.Context(), "orders", QueryInto("size", &size), QueryInto("tables", &tables))
 	return size, tables, header
 }
 
 func TestRunQueriesStoresAnswersAndHeader(t *testing.T) {
-	r := newTestReader(t, Database{URL: ops.Secret(createShop(t, takeServer(t)))})
+	r := newTestReader(t, Database{URL: ops.Secret(pgtest.CreateShop(t, pgtest.TakeServer(t)))})
 	size, tables, header := readSizes(t, r)
 	if header.Down != nil || header.Server.Value.User != "postgres" || header.Took == 0 ||
 		header.Target.Environment != "production" {
@@ -33,7 +34,7 @@ func TestRunQueriesReportsUnreachableOrUnknownDatabase(t *testing.T) {
 	if header.Down == nil || !strings.Contains(header.Down.Message, "nothing listens") || size.Fault == nil {
 		t.Errorf("header = %+v, size = %+v, want down and a fault", header, size)
 	}
-	if header := r.runQueries(t.Context(), "nowhere"); header.Down == nil || !strings.Contains(header.Down.Message, `"nowhere"`) {
+	if header := r.RunQueries(t.Context(), "nowhere"); header.Down == nil || !strings.Contains(header.Down.Message, `"nowhere"`) {
 		t.Errorf("header = %+v, want down with the unknown name", header)
 	}
 }

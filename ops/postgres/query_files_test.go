@@ -7,6 +7,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
 
 // privilegedQueries are the queries for which pg_monitor is not enough, because they need a certain table, server or right.
@@ -20,8 +21,8 @@ func TestEveryQueryFileRunsWithoutError(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
-		r := newTestReader(t, Database{URL: ops.Secret(createRole(t, createShop(t, c), "monitor"))})
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		r := newTestReader(t, Database{URL: ops.Secret(pgtest.CreateRole(t, pgtest.CreateShop(t, c), "monitor"))})
 		for _, file := range files {
 			sql, err := queryFiles.ReadFile("sql/" + file.Name())
 			if err != nil {

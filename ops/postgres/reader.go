@@ -1,6 +1,6 @@
 // Package postgres reads everything that dbbot shows about a PostgreSQL server, such as the status of a database in one round
-// trip, and judges it against thresholds. It changes no data; its only effect on a server is to cancel a query or end a
-// session (signal.go). Read reader.go first, then status.go. The package ask runs the queries.
+// trip, and judges it against thresholds. It changes nothing. Read reader.go first, then status.go. The package ask runs
+// the queries. The packages explain, diagnose and backends run their own queries through query_interface.go.
 package postgres
 
 import (
@@ -46,7 +46,7 @@ type Reader struct {
 type database struct {
 	Database
 	conns            *ask.Database
-	statusQueries    []query
+	statusQueries    []Query
 	statusHistory    statusHistory
 	sizeHistory      sizeHistory
 	statementHistory statementHistory
@@ -101,7 +101,7 @@ func (r *Reader) Status(ctx context.Context, name string) Status {
 
 // Locks reads who waits for whom, and how many deadlocks there were, in one round trip. Like Status, it never fails.
 func (r *Reader) Locks(ctx context.Context, name string) (s Status) {
-	s.ReportHeader = r.runQueries(ctx, name, queryInto("locks", &s.Locks), queryInto("counters", &s.Counters))
+	s.ReportHeader = r.RunQueries(ctx, name, QueryInto("locks", &s.Locks), QueryInto("counters", &s.Counters))
 	return s
 }
 
@@ -118,7 +118,7 @@ func (r *Reader) Ping(ctx context.Context, name string) (PingResult, error) {
 	if !found {
 		return PingResult{}, unknownDatabaseError(name)
 	}
-	s := r.runQueries(ctx, name)
+	s := r.RunQueries(ctx, name)
 	if s.Down != nil {
 		return PingResult{}, s.Down
 	}

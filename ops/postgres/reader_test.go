@@ -13,12 +13,14 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
 
 func TestWholeStatusFillsEverySection(t *testing.T) {
-	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := createShop(t, c)
-		execSQL(t, clustertest.Connect(t, url), "INSERT INTO orders SELECT n, repeat('x', 200) FROM generate_series(5001, 9000) n")
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := pgtest.CreateShop(t, c)
+		pgtest.ExecSQL(t, clustertest.Connect(t, url),
+			"INSERT INTO orders SELECT n, repeat('x', 200) FROM generate_series(5001, 9000) n")
 		r := newTestReader(t, Database{URL: ops.Secret(url), MigrationTool: migrate.GolangMigrate})
 		s := readStatus(t, r)
 		if all := statusFaults(s); all != nil {
@@ -54,13 +56,13 @@ func TestWholeStatusFillsEverySection(t *testing.T) {
 }
 
 func TestStatusReadsPrismaHistory(t *testing.T) {
-	url := createShop(t, takeServer(t))
+	url := pgtest.CreateShop(t, pgtest.TakeServer(t))
 	r := newTestReader(t, Database{URL: ops.Secret(url), MigrationTool: migrate.Prisma})
 	if s := readStatus(t, r); !s.MigrationHistory.Value.TableMissing || s.MigrationHistory.Fault != nil {
 		t.Fatalf("history before the first migration = %+v, want a missing table and no fault", s.MigrationHistory)
 	}
 	// the table as Prisma's engine creates it
-	execSQL(t, clustertest.Connect(t, url), `CREATE TABLE _prisma_migrations (
+	pgtest.ExecSQL(t, clustertest.Connect(t, url), `CREATE TABLE _prisma_migrations (
 		id VARCHAR(36) PRIMARY KEY NOT NULL, checksum VARCHAR(64) NOT NULL, finished_at TIMESTAMPTZ,
 		migration_name VARCHAR(255) NOT NULL, logs TEXT, rolled_back_at TIMESTAMPTZ,
 		started_at TIMESTAMPTZ NOT NULL DEFAULT now(), applied_steps_count INTEGER NOT NULL DEFAULT 0)`,
@@ -74,12 +76,12 @@ func TestStatusReadsPrismaHistory(t *testing.T) {
 }
 
 func TestStatusReadsSupabaseHistoryAndUnfinishedSteps(t *testing.T) {
-	url := createShop(t, takeServer(t)) // the shop has a table of golang-migrate
+	url := pgtest.CreateShop(t, pgtest.TakeServer(t)) // the shop has a table of golang-migrate
 	r := newTestReader(t, Database{URL: ops.Secret(url), MigrationTool: migrate.Supabase, HistorySchema: "supabase_migrations", HistoryTable: "schema_migrations"})
 	if s := readStatus(t, r); !s.MigrationHistory.Value.TableMissing || s.MigrationHistory.Fault != nil {
 		t.Fatalf("history before the first migration = %+v, want a missing table and no fault", s.MigrationHistory)
 	}
-	execSQL(t, clustertest.Connect(t, url), "CREATE SCHEMA supabase_migrations",
+	pgtest.ExecSQL(t, clustertest.Connect(t, url), "CREATE SCHEMA supabase_migrations",
 		"CREATE TABLE supabase_migrations.schema_migrations (version text NOT NULL PRIMARY KEY, statements text[], name text)",
 		"INSERT INTO supabase_migrations.schema_migrations VALUES ('20240102000000', '{SELECT 2}', 'b'), ('20240101000000', NULL, NULL)")
 	if s := readStatus(t, r); !slices.Equal(s.MigrationHistory.Value.Rows,
@@ -87,7 +89,7 @@ func TestStatusReadsSupabaseHistoryAndUnfinishedSteps(t *testing.T) {
 		t.Errorf("history = %+v, unfinished = %+v, want both versions in order",
 			s.MigrationHistory, s.UnfinishedMigrations)
 	}
-	execSQL(t, clustertest.Connect(t, url), "CREATE SCHEMA dbbot_migrations",
+	pgtest.ExecSQL(t, clustertest.Connect(t, url), "CREATE SCHEMA dbbot_migrations",
 		"CREATE TABLE dbbot_migrations.steps (name text, to_version text, down boolean, mark bigint, finished timestamptz)",
 		`INSERT INTO dbbot_migrations.steps VALUES ('20240103000000_c', '20240103000000', false, 7, NULL), ('20240103000000_c', '20240103000000', false, 8, NULL),
 		('20240104000000_done', '20240104000000', false, 9, now()), ('20240105000000_mended', '20240105000000', false, NULL, NULL)`)
@@ -99,8 +101,8 @@ func TestStatusReadsSupabaseHistoryAndUnfinishedSteps(t *testing.T) {
 
 // The role's own search path leads to the migration table. dbbot's search path finds none of the application's objects.
 func TestSearchPathFindsHistoryButNoApplicationFunctions(t *testing.T) {
-	url := createShop(t, takeServer(t))
-	execSQL(t, clustertest.Connect(t, url), "CREATE SCHEMA app",
+	url := pgtest.CreateShop(t, pgtest.TakeServer(t))
+	pgtest.ExecSQL(t, clustertest.Connect(t, url), "CREATE SCHEMA app",
 		"CREATE TABLE app.schema_migrations (version bigint, dirty boolean)",
 		"INSERT INTO app.schema_migrations VALUES (7, true)",
 		"CREATE FUNCTION app.current_database() RETURNS name LANGUAGE sql AS $$ SELECT 'somebody else'::name $$")
@@ -116,7 +118,7 @@ func TestSearchPathFindsHistoryButNoApplicationFunctions(t *testing.T) {
 
 // The connection never writes, whatever rights the role has.
 func TestReaderCannotWriteEvenAsSuperuser(t *testing.T) {
-	url := createShop(t, takeServer(t))
+	url := pgtest.CreateShop(t, pgtest.TakeServer(t))
 	r := newTestReader(t, Database{URL: ops.Secret(url)})
 	injectPreludes(r, map[string]string{"size": "DELETE FROM public.orders"})
 	if s := readStatus(t, r); s.Size.Fault == nil || connect.SQLState(s.Size.Fault.Cause) != pgerrcode.ReadOnlySQLTransaction {
@@ -125,7 +127,7 @@ func TestReaderCannotWriteEvenAsSuperuser(t *testing.T) {
 }
 
 func TestPingReturnsVersionAndKeepsConnection(t *testing.T) {
-	r := newTestReader(t, Database{URL: ops.Secret(createShop(t, takeServer(t)))})
+	r := newTestReader(t, Database{URL: ops.Secret(pgtest.CreateShop(t, pgtest.TakeServer(t)))})
 	pong, err := r.Ping(t.Context(), "orders")
 	if err != nil || majorVersion(pong.Version) < oldestVersion || pong.Replica || pong.Took <= 0 {
 		t.Errorf("Ping = %+v, %v, want a primary with version and duration", pong, err)
@@ -144,7 +146,7 @@ func TestPingReturnsVersionAndKeepsConnection(t *testing.T) {
 
 // A server on which every query times out is as bad as one that is down, because dbbot cannot see any other problem.
 func TestPingFailsIfSimplestQueryTimesOut(t *testing.T) {
-	r := newTestReader(t, Database{URL: ops.Secret(createShop(t, takeServer(t)))})
+	r := newTestReader(t, Database{URL: ops.Secret(pgtest.CreateShop(t, pgtest.TakeServer(t)))})
 	injectPreludes(r, map[string]string{"server": "SELECT pg_sleep(2)"})
 	if pong, err := r.Ping(t.Context(), "orders"); err == nil || !strings.HasPrefix(err.Error(), "orders accepts connections") {
 		t.Errorf("Ping = %+v, %v, want an error that the server only accepts connections", pong, err)
@@ -152,7 +154,7 @@ func TestPingFailsIfSimplestQueryTimesOut(t *testing.T) {
 }
 
 func TestStatusReportsChangesSincePreviousRead(t *testing.T) {
-	url := createShop(t, takeServer(t))
+	url := pgtest.CreateShop(t, pgtest.TakeServer(t))
 	r := newTestReader(t, Database{URL: ops.Secret(url)})
 	if s := readStatus(t, r); s.Counters.Value.Recent != nil || s.Size.Value.Growth != nil {
 		t.Fatalf("changes in the first read = %+v, %+v, want nil", s.Counters.Value.Recent, s.Size.Value.Growth)
@@ -162,7 +164,8 @@ func TestStatusReportsChangesSincePreviousRead(t *testing.T) {
 	d.statusHistory.counters.newer.readAt = d.statusHistory.counters.newer.readAt.Add(-2 * minRatePeriod)
 	d.statusHistory.sizes.database.newer.readAt = d.statusHistory.sizes.database.newer.readAt.Add(-2 * minGrowthPeriod)
 	conn := clustertest.Connect(t, url)
-	execSQL(t, conn, "INSERT INTO orders SELECT n, repeat('x', 1000) FROM generate_series(10000, 12000) n", "BEGIN", "ROLLBACK")
+	pgtest.ExecSQL(t, conn, "INSERT INTO orders SELECT n, repeat('x', 1000) FROM generate_series(10000, 12000) n", "BEGIN",
+		"ROLLBACK")
 	_ = conn.Close(context.Background()) // the session reports its counters when it ends
 	s := waitForStatus(t, r, func(s Status) bool { return s.Counters.Value.Recent != nil && s.Counters.Value.Recent.Commits > 0 })
 	if s.Size.Value.Growth == nil || s.Size.Value.Growth.Bytes < 1<<20 {
@@ -175,11 +178,11 @@ func TestStatusReportsChangesSincePreviousRead(t *testing.T) {
 
 // The list of expensive statements contains none of dbbot's own, whatever role dbbot has.
 func TestAllStatusStatementsCarryDbbotMarker(t *testing.T) {
-	url := createShop(t, takeServer(t))
+	url := pgtest.CreateShop(t, pgtest.TakeServer(t))
 	for _, name := range []string{"dbbot_plain", "dbbot_sees_all"} {
-		plain := createRole(t, url, name)
+		plain := pgtest.CreateRole(t, url, name)
 		if name == "dbbot_sees_all" {
-			execSQL(t, clustertest.Connect(t, url), "GRANT pg_monitor TO dbbot_sees_all")
+			pgtest.ExecSQL(t, clustertest.Connect(t, url), "GRANT pg_monitor TO dbbot_sees_all")
 		}
 		r := newTestReader(t, Database{URL: ops.Secret(plain), MigrationTool: migrate.GolangMigrate})
 		for range 3 {

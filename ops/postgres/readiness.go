@@ -125,9 +125,9 @@ func (r *Reader) Readiness(ctx context.Context, name string) (v ReadinessReport)
 	v.Encryption = encryptionOf(d.conns.Reader.Driver)
 	queries := latentRiskQueries(d.conns, nextIDsInChecklist, func(*Status) *LatentRisks { return &v.LatentRisks })
 	queries = append(queries,
-		queryInto("ready_roles", &v.Roles), queryInto("ready_passwords", &v.Passwords), queryInto("connections", &v.Connections),
-		queryInto("freeze", &v.Wraparound), queryInto("ready_tables", &v.Tables))
-	v.ReportHeader = r.runQueries(ctx, name, queries...)
+		QueryInto("ready_roles", &v.Roles), QueryInto("ready_passwords", &v.Passwords), QueryInto("connections", &v.Connections),
+		QueryInto("freeze", &v.Wraparound), QueryInto("ready_tables", &v.Tables))
+	v.ReportHeader = r.RunQueries(ctx, name, queries...)
 	return v
 }
 

@@ -61,12 +61,12 @@ func BenchmarkReadiness(b *testing.B) {
 	for _, file := range []string{"ready_server", "ready_roles", "ready_rows", "ready_tables", "ready_sequences", "freeze", "connections"} {
 		b.Run(file, func(b *testing.B) {
 			var answer Reading[map[string]any]
-			one := queryInto(file, &answer)
+			one := QueryInto(file, &answer)
 			if file == "ready_server" {
-				one = one.withArgs("false")
+				one = one.WithArgs("false")
 			}
 			for b.Loop() {
-				if r.runQueries(b.Context(), "orders", one); answer.Fault != nil {
+				if r.RunQueries(b.Context(), "orders", one); answer.Fault != nil {
 					b.Fatal(answer.Fault, answer.Fault.Cause)
 				}
 			}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
 // checkDbbotEncryption judges dbbot's own connection. SessionEncrypted describes only the last part of the way if there is a
@@ -88,7 +89,7 @@ func (s SafetySettings) checkTLS() ops.Finding {
 }
 
 func (s SafetySettings) listensLocally() bool {
-	isRemote := func(address string) bool { return !isLocalHost(strings.TrimSpace(address)) }
+	isRemote := func(address string) bool { return !IsLocalHost(strings.TrimSpace(address)) }
 	return !slices.ContainsFunc(strings.Split(s.ListenAddresses, ","), isRemote)
 }
 
@@ -363,4 +364,14 @@ func checkVersion(version string, now time.Time) ops.Finding {
 		f.Summary += ", the newest of " + releasesKnownAsOf
 	}
 	return f
+}
+
+// CheckNewLogins says in f how many slots are used, and warns if few are left or if some roles cannot log in.
+func (c Connections) CheckNewLogins(f *ops.Finding, t Thresholds) {
+	f.Summary = fmt.Sprintf("%d of %d used", c.Used, c.UsableSlots())
+	if share := percent(int64(c.Used), int64(c.UsableSlots())); share >= t.ConnectionsWarning {
+		f.Severity, f.Why, f.Fix = ops.Warning, "When none is free, nobody else can connect.", connect.NoSlotLeftHint
+	}
+	c.judgeExpiredLogins(f)
+	c.judgeShutOutLogins(f)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
 
 // expectFinding checks the severity of one finding, and that its summary or fix contains some words.
@@ -33,7 +34,7 @@ func TestChecklistJudgesDurabilityArchivingAndTLS(t *testing.T) {
 		c := clustertest.Start(t, settings)
 		url := c.URL("postgres")
 		super := clustertest.Connect(t, url)
-		execSQL(t, super, "CREATE TABLE t (id int PRIMARY KEY)", "SELECT pg_switch_wal()")
+		pgtest.ExecSQL(t, super, "CREATE TABLE t (id int PRIMARY KEY)", "SELECT pg_switch_wal()")
 		r := newTestReader(t, Database{URL: ops.Secret(url)})
 		for tried := false; !tried; { // archiving starts by itself
 			if err := super.QueryRow(t.Context(), "SELECT archived_count + failed_count > 0 FROM pg_stat_archiver").Scan(&tried); err != nil {
@@ -70,24 +71,24 @@ func checkEnablingTLS(t *testing.T, super *pgx.Conn, r *Reader) {
 	if _, err := exec.LookPath("openssl"); err != nil {
 		t.Skip("no openssl: TLS is not turned on")
 	}
-	execSQL(t, super, `COPY (SELECT 1) TO PROGRAM 'openssl req -new -x509 -days 2 -nodes -subj /CN=localhost -out server.crt -keyout server.key 2> /dev/null && chmod 600 server.key'`)
-	execSQL(t, super, sqlLinesOf(open.Fix)...)
+	pgtest.ExecSQL(t, super, `COPY (SELECT 1) TO PROGRAM 'openssl req -new -x509 -days 2 -nodes -subj /CN=localhost -out server.crt -keyout server.key 2> /dev/null && chmod 600 server.key'`)
+	pgtest.ExecSQL(t, super, sqlLinesOf(open.Fix)...)
 	for on := false; !on; { // the server needs a moment to reload its configuration
 		on = strings.HasPrefix(readChecklist(t, r)["Server TLS"].Summary, "on")
 	}
 }
 
 func TestChecklistFlagsExcessRightsAndWeakPasswordHashes(t *testing.T) {
-	forEachVersionOnOwnServer(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := createShop(t, c)
+	pgtest.ForEachVersionOnOwnServer(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := pgtest.CreateShop(t, c)
 		super := clustertest.Connect(t, url)
-		execSQL(t, super, "CREATE TABLE items (id serial PRIMARY KEY)")
-		own := createRole(t, url, "peeper")
+		pgtest.ExecSQL(t, super, "CREATE TABLE items (id serial PRIMARY KEY)")
+		own := pgtest.CreateRole(t, url, "peeper")
 		r := newTestReader(t, Database{URL: ops.Secret(own)})
 
 		// A role without rights sees everything except the sequences, and the suggested GRANT shows them.
 		unseen := expectFinding(t, readChecklist(t, r), "Sequences", ops.Unknown, "GRANT SELECT ON ALL SEQUENCES IN SCHEMA public")
-		execSQL(t, super, unseen.Fix)
+		pgtest.ExecSQL(t, super, unseen.Fix)
 		for title, c := range readChecklist(t, r) {
 			if c.Severity == ops.Unknown {
 				t.Errorf("%s = %+v, want a known severity", title, c)
@@ -101,9 +102,9 @@ func TestChecklistFlagsExcessRightsAndWeakPasswordHashes(t *testing.T) {
 			{"ALTER TABLE items OWNER TO peeper", "ALTER TABLE items OWNER TO postgres", "owns"},
 			{"ALTER ROLE peeper SUPERUSER", "ALTER ROLE peeper NOSUPERUSER", "is a superuser"},
 		} {
-			execSQL(t, super, more.give)
+			pgtest.ExecSQL(t, super, more.give)
 			expectFinding(t, readChecklist(t, r), "dbbot's own rights", ops.Warning, more.wantText)
-			execSQL(t, super, more.take)
+			pgtest.ExecSQL(t, super, more.take)
 		}
 
 		expectFinding(t, readChecklist(t, r), "Archiving", ops.Warning, "not archived")
@@ -114,10 +115,10 @@ func TestChecklistFlagsExcessRightsAndWeakPasswordHashes(t *testing.T) {
 		}
 
 		expectFinding(t, readChecklist(t, r), "Password hashing", ops.OK, "scram")
-		execSQL(t, super, "SET password_encryption = 'md5'", "CREATE ROLE elder LOGIN PASSWORD 'x'")
+		pgtest.ExecSQL(t, super, "SET password_encryption = 'md5'", "CREATE ROLE elder LOGIN PASSWORD 'x'")
 		expectFinding(t, readChecklist(t, newTestReader(t, Database{URL: ops.Secret(url)})), "Password hashes", ops.Warning,
 			"MD5 for elder")
-		execSQL(t, super, "DROP ROLE elder")
+		pgtest.ExecSQL(t, super, "DROP ROLE elder")
 		expectFinding(t, readChecklist(t, newTestReader(t, Database{URL: ops.Secret(url)})), "Password hashing", ops.OK, "scram")
 
 		// since PostgreSQL 18, initdb turns checksums on
@@ -130,31 +131,32 @@ func TestChecklistFlagsExcessRightsAndWeakPasswordHashes(t *testing.T) {
 // If the first superuser may not log in, the next one is the only way in, so dbbot does not advise to remove it.
 func TestChecklistAcceptsOnlyRemainingSuperuser(t *testing.T) {
 	t.Parallel()
-	for _, b := range requireBinaries(t) {
-		url := startOwnServer(t, b, nil).URL("postgres")
-		execInNewSession(url, "CREATE ROLE second SUPERUSER LOGIN PASSWORD 'swordfish'")
+	for _, b := range pgtest.RequireBinaries(t) {
+		url := pgtest.StartOwnServer(t, b, nil).URL("postgres")
+		pgtest.ExecInNewSession(url, "CREATE ROLE second SUPERUSER LOGIN PASSWORD 'swordfish'")
 		expectFinding(t, readChecklist(t, newTestReader(t, Database{URL: ops.Secret(url)})), "Superusers", ops.Warning,
 			"ALTER ROLE second NOSUPERUSER;")
-		execInNewSession(url, "ALTER ROLE postgres NOLOGIN")
-		expectFinding(t, readChecklist(t, newTestReader(t, Database{URL: ops.Secret(urlForRole(t, url, "second", "swordfish"))})), "Superusers", ops.OK, "")
+		pgtest.ExecInNewSession(url, "ALTER ROLE postgres NOLOGIN")
+		expectFinding(t, readChecklist(t, newTestReader(t, Database{URL: ops.Secret(pgtest.URLForRole(t, url, "second", "swordfish"))})), "Superusers", ops.OK, "")
 	}
 }
 
 func TestChecklistWarnsAboutRolesWithoutTimeouts(t *testing.T) {
-	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := createShop(t, c)
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := pgtest.CreateShop(t, c)
 		super := clustertest.Connect(t, url)
-		worker := clustertest.Connect(t, createRole(t, url, "Web Worker"))
-		own := createRole(t, url, "looker")
+		worker := clustertest.Connect(t, pgtest.CreateRole(t, url, "Web Worker"))
+		own := pgtest.CreateRole(t, url, "looker")
 		r := newTestReader(t, Database{URL: ops.Secret(own)})
 		found := expectFinding(t, readChecklist(t, r), "Timeouts", ops.Warning,
 			`no statement_timeout and no idle_in_transaction_session_timeout for "Web Worker"`)
-		execSQL(t, super, "ALTER ROLE looker SET statement_timeout = '5s'")
+		pgtest.ExecSQL(t, super, "ALTER ROLE looker SET statement_timeout = '5s'")
 		expectFinding(t, readChecklist(t, r), "Timeouts", ops.Warning, "no idle_in_transaction_session_timeout")
-		execSQL(t, super, "DO $$ BEGIN EXECUTE format('ALTER DATABASE %I SET idle_in_transaction_session_timeout = %L', current_database(), '1min'); END $$")
+		pgtest.ExecSQL(t, super,
+			"DO $$ BEGIN EXECUTE format('ALTER DATABASE %I SET idle_in_transaction_session_timeout = %L', current_database(), '1min'); END $$")
 		expectFinding(t, readChecklist(t, newTestReader(t, Database{URL: ops.Secret(own)})), "Timeouts", ops.Unknown,
 			"dbbot has a statement_timeout of its own")
-		execSQL(t, super, strings.Split(found.Fix, "\n")...)
+		pgtest.ExecSQL(t, super, strings.Split(found.Fix, "\n")...)
 		expectFinding(t, readChecklist(t, r), "Timeouts", ops.OK, "")
 		if err := worker.Ping(t.Context()); err != nil {
 			t.Error(err)
@@ -164,14 +166,14 @@ func TestChecklistWarnsAboutRolesWithoutTimeouts(t *testing.T) {
 
 // A superuser who owns the database does maintenance, which a timeout would end.
 func TestTimeoutFixDoesNotAffectSuperuser(t *testing.T) {
-	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := createShop(t, c)
-		r := newTestReader(t, Database{URL: ops.Secret(createRole(t, url, "looker"))})
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := pgtest.CreateShop(t, c)
+		r := newTestReader(t, Database{URL: ops.Secret(pgtest.CreateRole(t, url, "looker"))})
 		expectFinding(t, readChecklist(t, r), "Timeouts", ops.OK, "")
-		clustertest.Connect(t, createRole(t, url, "web"))
+		clustertest.Connect(t, pgtest.CreateRole(t, url, "web"))
 		found := expectFinding(t, readChecklist(t, r), "Timeouts", ops.Warning, "for web")
 		super := clustertest.Connect(t, url)
-		execSQL(t, super, sqlLinesOf(found.Fix)...)
+		pgtest.ExecSQL(t, super, sqlLinesOf(found.Fix)...)
 		expectFinding(t, readChecklist(t, r), "Timeouts", ops.OK, "")
 		var limit string
 		if err := clustertest.Connect(t, url).QueryRow(t.Context(), "SHOW statement_timeout").Scan(&limit); err != nil || limit != "0" {
@@ -182,24 +184,24 @@ func TestTimeoutFixDoesNotAffectSuperuser(t *testing.T) {
 
 // The reading role owns the database, and may well be the application's role.
 func TestChecklistWarnsAboutTimeoutsOfOwningReader(t *testing.T) {
-	r := newTestReader(t, Database{URL: ops.Secret(createShop(t, takeServer(t)))})
+	r := newTestReader(t, Database{URL: ops.Secret(pgtest.CreateShop(t, pgtest.TakeServer(t)))})
 	expectFinding(t, readChecklist(t, r), "Timeouts", ops.Warning, "for postgres")
 }
 
 // By its name, the server could be on another machine.
 func TestChecklistJudgesConnectionBySSLMode(t *testing.T) {
-	secure, authority := startTLSServer(t, 365*24*time.Hour, "db.example.com")
-	plain := createShop(t, takeServer(t))
+	secure, authority := pgtest.StartTLSServer(t, 365*24*time.Hour, "db.example.com")
+	plain := pgtest.CreateShop(t, pgtest.TakeServer(t))
 	for name, test := range map[string]struct {
 		url      string
 		want     ops.Severity
 		wantText string
 	}{
-		"verified":            {withSSLMode(secure, "verify-full", authority), ops.OK, "encrypted and verified"},
-		"any name":            {withSSLMode(secure, "verify-ca", authority), ops.Warning, "name is not verified"},
-		"any certificate":     {withSSLMode(secure, "require", ""), ops.Warning, "the server is not verified"},
-		"prefer, with TLS":    {withSSLMode(secure, "prefer", ""), ops.Warning, "only if the server requires it"},
-		"prefer, without TLS": {withSSLMode(plain, "prefer", ""), ops.Critical, "not encrypted"},
+		"verified":            {pgtest.WithSSLMode(secure, "verify-full", authority), ops.OK, "encrypted and verified"},
+		"any name":            {pgtest.WithSSLMode(secure, "verify-ca", authority), ops.Warning, "name is not verified"},
+		"any certificate":     {pgtest.WithSSLMode(secure, "require", ""), ops.Warning, "the server is not verified"},
+		"prefer, with TLS":    {pgtest.WithSSLMode(secure, "prefer", ""), ops.Warning, "only if the server requires it"},
+		"prefer, without TLS": {pgtest.WithSSLMode(plain, "prefer", ""), ops.Critical, "not encrypted"},
 		"disabled":            {plain, ops.Critical, "not encrypted"},
 	} {
 		r := newTestReader(t, Database{URL: ops.Secret(strings.Replace(test.url, "127.0.0.1", "db.example.com", 1))})
@@ -213,12 +215,12 @@ func TestChecklistJudgesConnectionBySSLMode(t *testing.T) {
 
 // The checklist is the same while all tables are locked.
 func TestChecklistIsUnchangedDuringExclusiveLock(t *testing.T) {
-	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := createShop(t, c)
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := pgtest.CreateShop(t, c)
 		r := newTestReader(t, Database{URL: ops.Secret(url)})
 		before := readChecklist(t, r)
 		locker := clustertest.Connect(t, url)
-		execSQL(t, locker, "BEGIN", "LOCK TABLE orders, schema_migrations IN ACCESS EXCLUSIVE MODE")
+		pgtest.ExecSQL(t, locker, "BEGIN", "LOCK TABLE orders, schema_migrations IN ACCESS EXCLUSIVE MODE")
 		for title, c := range readChecklist(t, r) {
 			if c.Severity != before[title].Severity {
 				t.Errorf("%s during the lock = %+v, want %+v", title, c, before[title])

@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
 
 var checklistDay = utcDate(2026, time.December, 18)
@@ -96,11 +97,11 @@ func sqlLinesOf(fix string) []string {
 
 func TestChecklistFindsSchemaFaultsWithWorkingFixes(t *testing.T) {
 	clustertest.SkipIfShort(t)
-	forEachVersionOnOwnServer(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := createShop(t, c)
-		execSQL(t, clustertest.Connect(t, url), "REVOKE CREATE ON SCHEMA public FROM PUBLIC")
-		reading := createRole(t, url, "watcher")
-		execSQL(t, clustertest.Connect(t, url), "GRANT pg_monitor TO watcher",
+	pgtest.ForEachVersionOnOwnServer(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := pgtest.CreateShop(t, c)
+		pgtest.ExecSQL(t, clustertest.Connect(t, url), "REVOKE CREATE ON SCHEMA public FROM PUBLIC")
+		reading := pgtest.CreateRole(t, url, "watcher")
+		pgtest.ExecSQL(t, clustertest.Connect(t, url), "GRANT pg_monitor TO watcher",
 			"ALTER DEFAULT PRIVILEGES GRANT SELECT ON SEQUENCES TO watcher")
 		r := newTestReader(t, Database{URL: ops.Secret(reading)})
 		for _, f := range schemaFaults {
@@ -109,16 +110,16 @@ func TestChecklistFindsSchemaFaultsWithWorkingFixes(t *testing.T) {
 				if c := readChecklist(t, r)[f.title]; c.Severity != ops.OK {
 					t.Errorf("finding before the fault = %+v, want OK", c)
 				}
-				execSQL(t, super, f.make)
+				pgtest.ExecSQL(t, super, f.make)
 				found := readChecklist(t, r)[f.title]
 				if found.Severity != f.result || !strings.Contains(found.Summary+found.Fix, f.wantText) {
 					t.Errorf("finding = %+v, want %s with %q", found, f.result, f.wantText)
 				}
 				if f.own {
-					execSQL(t, super, sqlLinesOf(found.Fix)...)
+					pgtest.ExecSQL(t, super, sqlLinesOf(found.Fix)...)
 				}
 				if f.repairSQL != "" {
-					execSQL(t, super, f.repairSQL)
+					pgtest.ExecSQL(t, super, f.repairSQL)
 				}
 				if c := readChecklist(t, r)[f.title]; c.Severity != ops.OK {
 					t.Errorf("finding after the fix = %+v, want OK", c)

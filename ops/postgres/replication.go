@@ -106,8 +106,8 @@ type Subscription struct {
 
 // Replication reads everything about replication, in one round trip. Like Status, it never fails.
 func (r *Reader) Replication(ctx context.Context, name string) (v ReplicationReport) {
-	v.ReportHeader = r.runQueries(ctx, name, queryInto("replication", &v.Replication), queryInto("subscriptions", &v.Subscriptions),
-		queryInto("archiver", &v.Archiver), queryInto("unarchived", &v.Unarchived))
+	v.ReportHeader = r.RunQueries(ctx, name, QueryInto("replication", &v.Replication), QueryInto("subscriptions", &v.Subscriptions),
+		QueryInto("archiver", &v.Archiver), QueryInto("unarchived", &v.Unarchived))
 	return v
 }
 
@@ -138,7 +138,7 @@ func judgeSubscriptions(f *ops.Finding, subscriptions []Subscription) {
 		name := ops.Printable(s.Name, maxNameLength)
 		switch {
 		case !s.Enabled:
-			addProblem(f, ops.Warning, "ALTER SUBSCRIPTION "+printableIdent(s.Name)+" ENABLE;", "subscription %s is disabled", name)
+			addProblem(f, ops.Warning, "ALTER SUBSCRIPTION "+PrintableIdent(s.Name)+" ENABLE;", "subscription %s is disabled", name)
 		case !s.Running:
 			addProblem(f, ops.Critical, "Check this server's log. Meanwhile, the publisher keeps WAL for it.", "subscription %s is not running", name)
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
 
 func findFinding(findings []ops.Finding, topic string) ops.Finding {
@@ -20,8 +21,8 @@ func findFinding(findings []ops.Finding, topic string) ops.Finding {
 }
 
 func TestReplicationIsOKWithoutReplicas(t *testing.T) {
-	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
-		v := newTestReader(t, Database{URL: ops.Secret(createShop(t, c))}).Replication(t.Context(), "orders")
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		v := newTestReader(t, Database{URL: ops.Secret(pgtest.CreateShop(t, c))}).Replication(t.Context(), "orders")
 		for _, f := range v.Findings() {
 			if f.Severity != ops.OK {
 				t.Errorf("finding = %+v, want OK", f)
@@ -35,12 +36,12 @@ func TestReplicationIsOKWithoutReplicas(t *testing.T) {
 
 // A slot without a reader keeps WAL, until its limit is reached and the reader can no longer continue.
 func TestInactiveSlotWarnsAndLostSlotIsCritical(t *testing.T) {
-	forEachVersionOnOwnServer(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := createShop(t, c)
+	pgtest.ForEachVersionOnOwnServer(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := pgtest.CreateShop(t, c)
 		r := newTestReader(t, Database{URL: ops.Secret(url)})
 		ask := func() ReplicationReport { return r.Replication(t.Context(), "orders") }
 		conn := clustertest.Connect(t, url)
-		execSQL(t, conn, "SELECT pg_create_physical_replication_slot('old_warehouse', true)")
+		pgtest.ExecSQL(t, conn, "SELECT pg_create_physical_replication_slot('old_warehouse', true)")
 		v := ask()
 		if f := findFinding(v.Findings(), SlotsTopic); f.Severity != ops.Warning ||
 			!strings.Contains(f.Summary, "slot old_warehouse is inactive and keeps") {
@@ -49,9 +50,9 @@ func TestInactiveSlotWarnsAndLostSlotIsCritical(t *testing.T) {
 		if s := v.Replication.Value.Slots[0]; s.DropSQL() != "SELECT pg_drop_replication_slot('old_warehouse');" || s.RemainingWAL != nil || c.Binaries.Major >= 17 && s.InactiveFor == 0 {
 			t.Errorf("slot = %+v, want its DROP statement, no WAL limit, and from 17 on an inactive time", s)
 		}
-		execSQL(t, conn, "ALTER SYSTEM SET max_slot_wal_keep_size = '1MB'", "SELECT pg_reload_conf()")
-		v = pollUntil(t, ask, func(v ReplicationReport) bool {
-			execSQL(t, conn, "CREATE TABLE IF NOT EXISTS noise (n int)", "INSERT INTO noise VALUES (1)",
+		pgtest.ExecSQL(t, conn, "ALTER SYSTEM SET max_slot_wal_keep_size = '1MB'", "SELECT pg_reload_conf()")
+		v = pgtest.PollUntil(t, ask, func(v ReplicationReport) bool {
+			pgtest.ExecSQL(t, conn, "CREATE TABLE IF NOT EXISTS noise (n int)", "INSERT INTO noise VALUES (1)",
 				"SELECT pg_switch_wal()", "CHECKPOINT")
 			return v.Replication.Value.Slots[0].WALStatus == "lost"
 		})
@@ -64,8 +65,8 @@ func TestInactiveSlotWarnsAndLostSlotIsCritical(t *testing.T) {
 // PostgreSQL waits for as many synchronous replicas as its setting demands. /db status and the alarms count all of them.
 func TestMissingSynchronousReplicasAreCritical(t *testing.T) {
 	clustertest.SkipIfShort(t)
-	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
-		url, _ := startPrimaryAndReplica(t, c)
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url, _ := pgtest.StartPrimaryAndReplica(t, c)
 		r := newTestReader(t, Database{URL: ops.Secret(url)})
 		conn, client := clustertest.Connect(t, url), clustertest.Connect(t, url)
 		hangs := func() (hangs bool) {
@@ -78,11 +79,11 @@ func TestMissingSynchronousReplicasAreCritical(t *testing.T) {
 			names   string
 			missing int
 		}{{"gone", 1}, {"*", 0}, {"FIRST 2 (*)", 1}, {"gone, walreceiver", 0}, {"2(walreceiver, gone)", 1}, {"ANY 1 (gone, walreceiver)", 0}, {"any 3 (walreceiver, gone, away)", 2}} {
-			execSQL(t, conn, "ALTER SYSTEM SET synchronous_standby_names = '"+test.names+"'", "SELECT pg_reload_conf()")
+			pgtest.ExecSQL(t, conn, "ALTER SYSTEM SET synchronous_standby_names = '"+test.names+"'", "SELECT pg_reload_conf()")
 			s := waitForStatus(t, r, func(s Status) bool {
 				return s.Replication.Value.MissingSyncReplicas == test.missing && len(s.Replication.Value.Replicas) == 1
 			})
-			v := pollUntil(t, func() ReplicationReport { return r.Replication(t.Context(), "orders") },
+			v := pgtest.PollUntil(t, func() ReplicationReport { return r.Replication(t.Context(), "orders") },
 				func(v ReplicationReport) bool {
 					return v.Replication.Value.MissingSyncReplicas == test.missing
 				})
@@ -93,27 +94,27 @@ func TestMissingSynchronousReplicasAreCritical(t *testing.T) {
 				}
 			}
 		}
-		execInBackground(t, client, "INSERT INTO orders VALUES (-1)")
-		pollUntil(t, hangs, func(hangs bool) bool { return hangs })
-		execSQL(t, conn, "ALTER SYSTEM SET synchronous_standby_names = ''", "SELECT pg_reload_conf()")
-		pollUntil(t, hangs, func(hangs bool) bool { return !hangs })
+		pgtest.ExecInBackground(t, client, "INSERT INTO orders VALUES (-1)")
+		pgtest.PollUntil(t, hangs, func(hangs bool) bool { return hangs })
+		pgtest.ExecSQL(t, conn, "ALTER SYSTEM SET synchronous_standby_names = ''", "SELECT pg_reload_conf()")
+		pgtest.PollUntil(t, hangs, func(hangs bool) bool { return !hangs })
 		waitForStatus(t, r, func(s Status) bool { return s.Replication.Value.MissingSyncReplicas == 0 })
 	})
 }
 
 func TestDisabledOrBrokenSubscriptionsAreReported(t *testing.T) {
-	forEachVersionOnOwnServer(t, func(t *testing.T, c *privateserver.Cluster) {
-		from, to := createShop(t, c), createShop(t, c)
+	pgtest.ForEachVersionOnOwnServer(t, func(t *testing.T, c *privateserver.Cluster) {
+		from, to := pgtest.CreateShop(t, c), pgtest.CreateShop(t, c)
 		r := newTestReader(t, Database{URL: ops.Secret(to)})
 		ask := func() ReplicationReport { return r.Replication(t.Context(), "orders") }
-		slot := fmt.Sprintf("orders_%d", databaseCount.Add(1))
+		const slot = "orders"
 		clustertest.Exec(t, from, "CREATE PUBLICATION everything FOR TABLE orders", "SELECT pg_create_logical_replication_slot('"+slot+"', 'pgoutput')")
 		clustertest.Exec(t, to, "TRUNCATE orders", fmt.Sprintf("CREATE SUBSCRIPTION mirror CONNECTION '%s' PUBLICATION everything WITH (create_slot = false, slot_name = '%s')", from, slot))
 		t.Cleanup(func() {
-			execInNewSession(to, "ALTER SUBSCRIPTION mirror DISABLE", "ALTER SUBSCRIPTION mirror SET (slot_name = NONE)",
+			pgtest.ExecInNewSession(to, "ALTER SUBSCRIPTION mirror DISABLE", "ALTER SUBSCRIPTION mirror SET (slot_name = NONE)",
 				"DROP SUBSCRIPTION mirror")
 		})
-		v := pollUntil(t, ask, func(v ReplicationReport) bool {
+		v := pgtest.PollUntil(t, ask, func(v ReplicationReport) bool {
 			all := v.Subscriptions.Value
 			return len(all) == 1 && all[0].Running && all[0].UncopiedTables == 0 && all[0].SinceLastMessage > 0
 		})
@@ -125,10 +126,10 @@ func TestDisabledOrBrokenSubscriptionsAreReported(t *testing.T) {
 			f.Fix != `ALTER SUBSCRIPTION "mirror" ENABLE;` {
 			t.Errorf("disabled subscription: finding = %+v, want a warning with ENABLE", f)
 		}
-		pollUntil(t, ask, func(v ReplicationReport) bool { return !v.Subscriptions.Value[0].Running })
+		pgtest.PollUntil(t, ask, func(v ReplicationReport) bool { return !v.Subscriptions.Value[0].Running })
 		clustertest.Exec(t, from, "SELECT pg_terminate_backend(active_pid, 10000) FROM pg_replication_slots WHERE slot_name = '"+slot+"' AND active_pid IS NOT NULL", "SELECT pg_drop_replication_slot('"+slot+"')")
 		clustertest.Exec(t, to, "ALTER SUBSCRIPTION mirror ENABLE")
-		pollUntil(t, ask, func(v ReplicationReport) bool {
+		pgtest.PollUntil(t, ask, func(v ReplicationReport) bool {
 			return findFinding(v.Findings(), SubscriptionsTopic).Severity == ops.Critical
 		})
 	})
@@ -148,9 +149,9 @@ func TestArchivingIsCriticalUntilCommandWorks(t *testing.T) {
 		t.Errorf("finding = %+v, want critical for a missing destination", f)
 	}
 	clustertest.Exec(t, url, "ALTER SYSTEM SET archive_command = 'false'", "SELECT pg_reload_conf()")
-	pollUntil(t, readFinding, func(f ops.Finding) bool {
+	pgtest.PollUntil(t, readFinding, func(f ops.Finding) bool {
 		return f.Summary == "no WAL has ever reached the archive, and 16 MB of WAL wait on this disk"
 	})
 	clustertest.Exec(t, url, "ALTER SYSTEM SET archive_command = 'true'", "SELECT pg_reload_conf()", "INSERT INTO parcels VALUES (1)", "SELECT pg_switch_wal()")
-	pollUntil(t, readFinding, func(f ops.Finding) bool { return f.Severity == ops.OK })
+	pgtest.PollUntil(t, readFinding, func(f ops.Finding) bool { return f.Severity == ops.OK })
 }

@@ -12,28 +12,29 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
 
 // While an index is being built, it is not reported as invalid. After the build was cancelled, it is.
 func TestIndexIsInvalidOnlyAfterBuildIsCancelled(t *testing.T) {
-	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := createShop(t, c)
-		plain := createRole(t, url, "plain")
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := pgtest.CreateShop(t, c)
+		plain := pgtest.CreateRole(t, url, "plain")
 		reads := newTestReader(t, Database{URL: ops.Secret(plain)})
 		idleInTx, builder := clustertest.Connect(t, url), clustertest.Connect(t, url)
-		execSQL(t, idleInTx, "BEGIN", "UPDATE orders SET note = 'x' WHERE id = 1")
-		execInBackground(t, builder, "CREATE INDEX CONCURRENTLY orders_note ON orders (note)")
+		pgtest.ExecSQL(t, idleInTx, "BEGIN", "UPDATE orders SET note = 'x' WHERE id = 1")
+		pgtest.ExecInBackground(t, builder, "CREATE INDEX CONCURRENTLY orders_note ON orders (note)")
 		waitForStatus(t, newTestReader(t, Database{URL: ops.Secret(url)}), func(s Status) bool {
 			return s.Locks.Value.WaitingSessions == 1
 		})
 		if x := reads.FindIndexProblems(t.Context(), "orders"); x.Invalid.Fault != nil || x.Invalid.Value.Count != 0 {
 			t.Errorf("invalid indexes during the build = %+v, want none", x.Invalid)
 		}
-		execSQL(t, clustertest.Connect(t, url), "SELECT pg_cancel_backend("+strconv.Itoa(backendPID(builder))+")")
+		pgtest.ExecSQL(t, clustertest.Connect(t, url), "SELECT pg_cancel_backend("+strconv.Itoa(pgtest.BackendPID(builder))+")")
 		waitForStatus(t, newTestReader(t, Database{URL: ops.Secret(url)}), func(s Status) bool {
 			return s.Locks.Value.WaitingSessions == 0
 		})
-		execSQL(t, idleInTx, "COMMIT")
+		pgtest.ExecSQL(t, idleInTx, "COMMIT")
 		if x := reads.FindIndexProblems(t.Context(), "orders"); x.Invalid.Value.Count != 1 || x.Invalid.Value.Indexes[0].Name != "public.orders_note" {
 			t.Errorf("invalid indexes after the cancel = %+v, want public.orders_note", x.Invalid)
 		}
@@ -42,11 +43,11 @@ func TestIndexIsInvalidOnlyAfterBuildIsCancelled(t *testing.T) {
 
 // Only roles that may read a table see the width of its texts. If dbbot's role cannot, the finding says so, with the GRANT.
 func TestIndexBloatIsUnknownWithoutSelectRight(t *testing.T) {
-	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := createShop(t, c)
-		execSQL(t, clustertest.Connect(t, url), "CREATE INDEX orders_note ON orders (note, id)",
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := pgtest.CreateShop(t, c)
+		pgtest.ExecSQL(t, clustertest.Connect(t, url), "CREATE INDEX orders_note ON orders (note, id)",
 			"INSERT INTO orders SELECT n, repeat('x', 200) || n FROM generate_series(5001, 70000) n", "DELETE FROM orders WHERE id % 50 <> 0", "VACUUM ANALYZE")
-		plain := createRole(t, url, "plain")
+		plain := pgtest.CreateRole(t, url, "plain")
 		read := func() IndexProblemGroup {
 			x := newTestReader(t, Database{URL: ops.Secret(plain)}).FindIndexProblems(t.Context(), "orders")
 			return x.FindingsByProblem()[5]
@@ -55,7 +56,7 @@ func TestIndexBloatIsUnknownWithoutSelectRight(t *testing.T) {
 		if g := read(); g.Severity != ops.Unknown || g.Note != grant {
 			t.Errorf("bloat without the right = %+v, want unknown with the GRANT", g)
 		}
-		execSQL(t, clustertest.Connect(t, url), grant)
+		pgtest.ExecSQL(t, clustertest.Connect(t, url), grant)
 		if g := read(); g.Severity != ops.Warning || g.Findings[0].Index != "public.orders_note" ||
 			g.Findings[0].SavedBytes < minBloatBytes {
 			t.Errorf("bloat after the GRANT = %+v, want a warning for public.orders_note", g)
@@ -70,13 +71,13 @@ func waitForStatistics(t *testing.T, seen func() bool) {
 }
 
 func TestUnusedIndexIsReportedAfterOneWeek(t *testing.T) {
-	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := createShop(t, c)
-		execSQL(t, clustertest.Connect(t, url), "CREATE INDEX read_often ON orders (note)",
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := pgtest.CreateShop(t, c)
+		pgtest.ExecSQL(t, clustertest.Connect(t, url), "CREATE INDEX read_often ON orders (note)",
 			"CREATE INDEX never_read ON orders (lower(note))",
 			"INSERT INTO orders SELECT n, repeat('x', 200) || n FROM generate_series(5001, 20000) n", "VACUUM ANALYZE")
 		client := clustertest.Connect(t, url)
-		execSQL(t, client, "SET enable_seqscan = off", "SELECT id FROM orders WHERE note = 'x'")
+		pgtest.ExecSQL(t, client, "SET enable_seqscan = off", "SELECT id FROM orders WHERE note = 'x'")
 		if err := client.Close(t.Context()); err != nil { // the session reports its counters when it ends
 			t.Fatal(err)
 		}
@@ -96,12 +97,13 @@ func TestUnusedIndexIsReportedAfterOneWeek(t *testing.T) {
 // What a server counted as a replica says nothing about a primary's work, so after a failover the week begins again.
 func TestUnusedIndexPeriodRestartsAfterFailover(t *testing.T) {
 	clustertest.SkipIfShort(t)
-	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
-		s := newRestartableServer(t, c)
-		stop := s.start(t)
-		clustertest.Exec(t, s.url(), append(shopSQL[:len(shopSQL):len(shopSQL)], "CREATE INDEX never_read ON orders (lower(note))",
-			"INSERT INTO orders SELECT n, repeat('x', 200) || n FROM generate_series(5001, 20000) n", "VACUUM ANALYZE")...)
-		r := newTestReader(t, Database{URL: ops.Secret(s.url())})
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		s := pgtest.NewRestartableServer(t, c)
+		stop := s.Start(t)
+		clustertest.Exec(t, s.URL(),
+			append(pgtest.ShopSQL[:len(pgtest.ShopSQL):len(pgtest.ShopSQL)], "CREATE INDEX never_read ON orders (lower(note))",
+				"INSERT INTO orders SELECT n, repeat('x', 200) || n FROM generate_series(5001, 20000) n", "VACUUM ANALYZE")...)
+		r := newTestReader(t, Database{URL: ops.Secret(s.URL())})
 		unused := func() IndexProblemGroup {
 			x := r.FindIndexProblems(t.Context(), "orders")
 			if x.Unused.Value.SinceReset == 0 || x.Promoted.Fault != nil {
@@ -115,25 +117,25 @@ func TestUnusedIndexPeriodRestartsAfterFailover(t *testing.T) {
 			t.Errorf("on a primary: got %+v, want 1 finding and a note about replicas", g)
 		}
 		stop()
-		if err := os.WriteFile(filepath.Join(s.dataDir(), "standby.signal"), nil, 0o644); err != nil {
+		if err := os.WriteFile(filepath.Join(s.DataDir(), "standby.signal"), nil, 0o644); err != nil {
 			t.Fatal(err)
 		}
-		s.start(t)
+		s.Start(t)
 		if g := unused(); len(g.Findings) != 1 || !strings.HasPrefix(g.Note, "This is a replica") {
 			t.Errorf("on a replica: got %+v, want 1 finding and a note that this is a replica", g)
 		}
-		execInNewSession(s.url(), "SELECT pg_promote()")
+		pgtest.ExecInNewSession(s.URL(), "SELECT pg_promote()")
 		if g := unused(); g.Severity != ops.OK || len(g.Findings) > 0 || !strings.Contains(g.Note, " as the primary are counted") {
 			t.Errorf("just after the promotion: got %+v, want OK with a note", g)
 		}
 		longAgo := time.Now().Add(-8 * 24 * time.Hour)
-		if err := os.Chtimes(filepath.Join(s.dataDir(), "pg_wal", "00000002.history"), longAgo, longAgo); err != nil {
+		if err := os.Chtimes(filepath.Join(s.DataDir(), "pg_wal", "00000002.history"), longAgo, longAgo); err != nil {
 			t.Fatal(err)
 		}
 		if g := unused(); len(g.Findings) != 1 || !strings.HasPrefix(g.Why, "no query read it in 8 days") {
 			t.Errorf("a week after the promotion: got %+v, want 1 finding for 8 days", g)
 		}
-		x := newTestReader(t, Database{URL: ops.Secret(createRole(t, s.url(), "plain"))}).FindIndexProblems(t.Context(), "orders")
+		x := newTestReader(t, Database{URL: ops.Secret(pgtest.CreateRole(t, s.URL(), "plain"))}).FindIndexProblems(t.Context(), "orders")
 		x.Unused.Value.SinceReset = 60 * ops.Duration(24*time.Hour)
 		if g := x.FindingsByProblem()[3]; !strings.HasSuffix(g.Note, `dbbot could not check whether there was a failover since. GRANT pg_monitor TO "plain";`) {
 			t.Errorf("without pg_monitor: got %+v, want a note with the GRANT", g)
@@ -144,12 +146,12 @@ func TestUnusedIndexPeriodRestartsAfterFailover(t *testing.T) {
 // A crash resets the counters, although the uptime of the server does not change.
 func TestUnusedIndexPeriodRestartsAfterCrash(t *testing.T) {
 	clustertest.SkipIfShort(t)
-	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
-		s := newRestartableServer(t, c)
-		s.start(t)
-		r := newTestReader(t, Database{URL: ops.Secret(s.url())})
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		s := pgtest.NewRestartableServer(t, c)
+		s.Start(t)
+		r := newTestReader(t, Database{URL: ops.Secret(s.URL())})
 		before := time.Now()
-		crashServer(t, s.url())
+		pgtest.CrashServer(t, s.URL())
 		if since := r.FindIndexProblems(t.Context(), "orders").Unused.Value.SinceReset; since == 0 || since > ops.Duration(time.Since(before)) {
 			t.Errorf("since reset = %s, want above 0 and at most %s", since, time.Since(before))
 		}
@@ -158,14 +160,15 @@ func TestUnusedIndexPeriodRestartsAfterCrash(t *testing.T) {
 
 // Every report on tables works while all tables are locked, and shows what can be read.
 func TestTableReportsAreReadableDuringExclusiveLock(t *testing.T) {
-	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := createShop(t, c)
-		execSQL(t, clustertest.Connect(t, url), "CREATE INDEX orders_note ON orders (lower(note)) WHERE id > 5",
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := pgtest.CreateShop(t, c)
+		pgtest.ExecSQL(t, clustertest.Connect(t, url), "CREATE INDEX orders_note ON orders (lower(note)) WHERE id > 5",
 			"ALTER TABLE orders ADD CHECK (id <> -7)",
 			"ALTER TABLE orders ADD twice int GENERATED ALWAYS AS (id * 2) STORED", "VACUUM ANALYZE")
-		plain := createRole(t, url, "plain")
+		plain := pgtest.CreateRole(t, url, "plain")
 		migration := clustertest.Connect(t, url)
-		execSQL(t, migration, "BEGIN", "LOCK TABLE orders, schema_migrations IN ACCESS EXCLUSIVE MODE", "REINDEX TABLE orders")
+		pgtest.ExecSQL(t, migration, "BEGIN", "LOCK TABLE orders, schema_migrations IN ACCESS EXCLUSIVE MODE",
+			"REINDEX TABLE orders")
 		for _, url := range []string{url, plain} {
 			r := newTestReader(t, Database{URL: ops.Secret(url)})
 			if s := r.Sizes(t.Context(), "orders"); s.Size.Fault != nil || s.Tables.Fault != nil || !s.Tables.Value.Largest[0].IsEstimate || s.Tables.Value.Largest[0].RowBytes < 1<<20 {
@@ -191,10 +194,10 @@ func TestTableReportsAreReadableDuringExclusiveLock(t *testing.T) {
 }
 
 func TestSizesSumPartitionsAndReportGrowth(t *testing.T) {
-	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := createShop(t, c)
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := pgtest.CreateShop(t, c)
 		conn := clustertest.Connect(t, url)
-		execSQL(t, conn, "CREATE TABLE days (day int, note text) PARTITION BY RANGE (day)", "CREATE INDEX ON days (day)",
+		pgtest.ExecSQL(t, conn, "CREATE TABLE days (day int, note text) PARTITION BY RANGE (day)", "CREATE INDEX ON days (day)",
 			"CREATE TABLE days_1 PARTITION OF days FOR VALUES FROM (0) TO (10000)", "CREATE TABLE days_2 PARTITION OF days FOR VALUES FROM (10000) TO (99999)",
 			"INSERT INTO days SELECT n, repeat('x', 300) FROM generate_series(1, 20000) n")
 		r := newTestReader(t, Database{URL: ops.Secret(url)})
@@ -208,7 +211,7 @@ func TestSizesSumPartitionsAndReportGrowth(t *testing.T) {
 		}
 		d := r.databases["orders"]
 		d.sizeHistory.tables.newer.readAt, d.sizeHistory.database.newer.readAt = time.Now().Add(-2*minGrowthPeriod), time.Now().Add(-2*minGrowthPeriod)
-		execSQL(t, conn, "INSERT INTO days SELECT n, repeat('x', 300) FROM generate_series(1, 20000) n")
+		pgtest.ExecSQL(t, conn, "INSERT INTO days SELECT n, repeat('x', 300) FROM generate_series(1, 20000) n")
 		s = r.Sizes(t.Context(), "orders")
 		if top := s.Tables.Value.Largest[0]; top.Growth == nil || top.Growth.Bytes < 5<<20 || top.Growth.Period < ops.Duration(minGrowthPeriod) || s.Size.Value.Growth.Bytes < 5<<20 {
 			t.Errorf("growth = %+v, want at least 5 MB", top.Growth)
@@ -217,8 +220,8 @@ func TestSizesSumPartitionsAndReportGrowth(t *testing.T) {
 }
 
 func TestDatabaseSizesListOnlyAccessibleOtherDatabases(t *testing.T) {
-	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
-		url, other := createShop(t, c), createShop(t, c)
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url, other := pgtest.CreateShop(t, c), pgtest.CreateShop(t, c)
 		otherName := other[strings.LastIndex(other, "/")+1:]
 		otherName, _, _ = strings.Cut(otherName, "?")
 		names := func(o OtherDatabases) (names []string) {
@@ -231,8 +234,8 @@ func TestDatabaseSizesListOnlyAccessibleOtherDatabases(t *testing.T) {
 		if s := r.DatabaseSizes(t.Context(), []string{"orders", "nowhere"}); !slices.Contains(names(s[0].OtherDatabases.Value), otherName) || s[1].Down == nil {
 			t.Errorf("other databases = %+v, want %s, and the unknown one down", s[0].OtherDatabases, otherName)
 		}
-		plain := createRole(t, url, "plain")
-		execSQL(t, clustertest.Connect(t, other), "REVOKE CONNECT ON DATABASE "+otherName+" FROM public")
+		plain := pgtest.CreateRole(t, url, "plain")
+		pgtest.ExecSQL(t, clustertest.Connect(t, other), "REVOKE CONNECT ON DATABASE "+otherName+" FROM public")
 		s := newTestReader(t, Database{URL: ops.Secret(plain)}).DatabaseSizes(t.Context(), []string{"orders"})
 		if v := s[0].OtherDatabases.Value; v.Hidden != 1 || slices.Contains(names(v), otherName) || s[0].OtherDatabases.Fault != nil {
 			t.Errorf("other databases without CONNECT = %+v, want 1 hidden", s[0].OtherDatabases)
@@ -241,9 +244,9 @@ func TestDatabaseSizesListOnlyAccessibleOtherDatabases(t *testing.T) {
 }
 
 func TestTableLookupResolvesNameAndReturnsDetails(t *testing.T) {
-	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := createShop(t, c)
-		execSQL(t, clustertest.Connect(t, url),
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := pgtest.CreateShop(t, c)
+		pgtest.ExecSQL(t, clustertest.Connect(t, url),
 			"CREATE SCHEMA archive", "CREATE TABLE archive.orders (id int)", "CREATE TABLE archive.bills (id int)", "CREATE SCHEMA other", "CREATE TABLE other.bills (id int)",
 			`CREATE TABLE "Order ""Items""" (id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY, "order" int NOT NULL REFERENCES orders ON DELETE CASCADE, state text DEFAULT 'new', at timestamptz DEFAULT now(), twice int GENERATED ALWAYS AS (id * 2) STORED) WITH (autovacuum_enabled = false)`,
 			`ALTER TABLE "Order ""Items""" ENABLE ROW LEVEL SECURITY`, `ALTER TABLE "Order ""Items""" ADD CONSTRAINT positive CHECK (id > 0) NOT VALID`,

@@ -33,10 +33,10 @@ type WALFiles struct {
 	UsualBytes ops.Bytes `json:"usual"` // the server keeps so much without a special reason
 }
 
-func (s *ServerFiles) queries() []query {
-	return []query{
-		queryInto("temporary", &s.TemporaryFiles), queryInto("wal", &s.WAL), queryInto("replication", &s.Replication),
-		queryInto("archiver", &s.Archiver), queryInto("unarchived", &s.Unarchived),
+func (s *ServerFiles) queries() []Query {
+	return []Query{
+		QueryInto("temporary", &s.TemporaryFiles), QueryInto("wal", &s.WAL), QueryInto("replication", &s.Replication),
+		QueryInto("archiver", &s.Archiver), QueryInto("unarchived", &s.Unarchived),
 	}
 }
 

@@ -74,10 +74,10 @@ type SettingLine struct {
 // Settings reads the settings of a server, in one round trip. Like Status, it never fails.
 func (r *Reader) Settings(ctx context.Context, name string) (s SettingsReport) {
 	urlSetsTimeouts := r.urlSetsTimeouts(name)
-	s.ReportHeader = r.runQueries(ctx, name,
-		queryInto("settings", &s.Settings).withArgs(urlSetsTimeouts), queryInto("ready_server", &s.Safety).withArgs(urlSetsTimeouts),
-		queryInto("archiver", &s.Archiver), queryInto("unarchived", &s.Unarchived), queryInto("autovacuum", &s.Autovacuum),
-		queryInto("setting_files", &s.Files), queryInto("size", &s.Size))
+	s.ReportHeader = r.RunQueries(ctx, name,
+		QueryInto("settings", &s.Settings).WithArgs(urlSetsTimeouts), QueryInto("ready_server", &s.Safety).WithArgs(urlSetsTimeouts),
+		QueryInto("archiver", &s.Archiver), QueryInto("unarchived", &s.Unarchived), QueryInto("autovacuum", &s.Autovacuum),
+		QueryInto("setting_files", &s.Files), QueryInto("size", &s.Size))
 	return s
 }
 

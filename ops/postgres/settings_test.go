@@ -7,6 +7,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
 
 func TestSettingValuesAreFormattedAndComparedWithUnits(t *testing.T) {
@@ -63,21 +64,23 @@ func findSettingsFinding(s SettingsReport, title string) ops.Finding {
 
 // Each problem is created and found, and the suggested fix removes it.
 func TestUnsafeSettingsAreFoundWithWorkingFixes(t *testing.T) {
-	forEachVersionOnOwnServer(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := createShop(t, c)
+	pgtest.ForEachVersionOnOwnServer(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := pgtest.CreateShop(t, c)
 		r := newTestReader(t, Database{URL: ops.Secret(url)})
 		ask := func() SettingsReport { return r.Settings(t.Context(), "orders") }
 		// the tests' servers run with synchronous_commit off
 		if got := findSettingsFinding(ask(), "Commits"); got.Severity != ops.Warning {
 			t.Errorf("finding = %+v, want a warning", got)
 		}
-		execInNewSession(url, "DO $$ BEGIN EXECUTE format('ALTER DATABASE %I SET synchronous_commit = on', current_database()); END $$")
+		pgtest.ExecInNewSession(url,
+			"DO $$ BEGIN EXECUTE format('ALTER DATABASE %I SET synchronous_commit = on', current_database()); END $$")
 		if got := findSettingsFinding(newTestReader(t, Database{URL: ops.Secret(url)}).Settings(t.Context(), "orders"),
 			"Commits"); got.Severity != ops.OK {
 			t.Errorf("finding with the database's own setting = %+v, want OK", got)
 		}
 		conn := clustertest.Connect(t, url)
-		execInNewSession(url, "DO $$ BEGIN EXECUTE format('ALTER DATABASE %I SET track_activities = off', current_database()); END $$")
+		pgtest.ExecInNewSession(url,
+			"DO $$ BEGIN EXECUTE format('ALTER DATABASE %I SET track_activities = off', current_database()); END $$")
 		clustertest.Connect(t, url)
 		anew := newTestReader(t, Database{URL: ops.Secret(url)})
 		got := severitiesByTopic(anew.Activity(t.Context(), "orders").Findings())
@@ -88,7 +91,7 @@ func TestUnsafeSettingsAreFoundWithWorkingFixes(t *testing.T) {
 		if blind.Severity != ops.Warning {
 			t.Errorf("finding for the database's setting = %+v, want a warning", blind)
 		}
-		execSQL(t, conn, blind.Fix)
+		pgtest.ExecSQL(t, conn, blind.Fix)
 		if got := findSettingsFinding(newTestReader(t, Database{URL: ops.Secret(url)}).Settings(t.Context(), "orders"),
 			"Activity"); got.Severity != ops.OK {
 			t.Errorf("after %s: finding = %+v, want OK", blind.Fix, got)
@@ -96,18 +99,18 @@ func TestUnsafeSettingsAreFoundWithWorkingFixes(t *testing.T) {
 		for title, setting := range map[string]string{
 			"Activity": "track_activities = off", "Log": "log_lock_waits = off", "Password hashing": "password_encryption = md5",
 		} {
-			execSQL(t, conn, "ALTER SYSTEM SET "+setting, "SELECT pg_reload_conf()")
-			found := findSettingsFinding(pollUntil(t, ask, func(s SettingsReport) bool { return findSettingsFinding(s, title).Severity == ops.Warning }), title)
-			execSQL(t, conn, strings.Split(found.Fix, "\n")...)
-			pollUntil(t, ask, func(s SettingsReport) bool { return findSettingsFinding(s, title).Severity == ops.OK })
+			pgtest.ExecSQL(t, conn, "ALTER SYSTEM SET "+setting, "SELECT pg_reload_conf()")
+			found := findSettingsFinding(pgtest.PollUntil(t, ask, func(s SettingsReport) bool { return findSettingsFinding(s, title).Severity == ops.Warning }), title)
+			pgtest.ExecSQL(t, conn, strings.Split(found.Fix, "\n")...)
+			pgtest.PollUntil(t, ask, func(s SettingsReport) bool { return findSettingsFinding(s, title).Severity == ops.OK })
 		}
 	})
 }
 
 // Changed settings that have not taken effect yet.
 func TestSettingsPendingReloadOrRestartAreReported(t *testing.T) {
-	forEachVersionOnOwnServer(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := createShop(t, c)
+	pgtest.ForEachVersionOnOwnServer(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := pgtest.CreateShop(t, c)
 		r := newTestReader(t, Database{URL: ops.Secret(url)})
 		ask := func() SettingsReport { return r.Settings(t.Context(), "orders") }
 		for _, title := range []string{"Configuration files", "Restart", "Reload", "WAL"} {
@@ -116,32 +119,34 @@ func TestSettingsPendingReloadOrRestartAreReported(t *testing.T) {
 			}
 		}
 		conn := clustertest.Connect(t, url)
-		execSQL(t, conn, "ALTER SYSTEM SET work_mem = '8MB'")
+		pgtest.ExecSQL(t, conn, "ALTER SYSTEM SET work_mem = '8MB'")
 		if got := findSettingsFinding(ask(), "Reload"); got.Summary != "work_mem differs from its file" {
 			t.Errorf("finding = %+v, want that work_mem differs", got)
 		}
-		execSQL(t, conn, "ALTER SYSTEM SET random_page_cost = 1.1", "SELECT pg_reload_conf()")
-		pollUntil(t, ask, func(s SettingsReport) bool { return s.Settings.Value.findSetting("random_page_cost").Value == "1.1" })
-		execSQL(t, conn, "ALTER SYSTEM SET random_page_cost = 2")
+		pgtest.ExecSQL(t, conn, "ALTER SYSTEM SET random_page_cost = 1.1", "SELECT pg_reload_conf()")
+		pgtest.PollUntil(t, ask, func(s SettingsReport) bool {
+			return s.Settings.Value.findSetting("random_page_cost").Value == "1.1"
+		})
+		pgtest.ExecSQL(t, conn, "ALTER SYSTEM SET random_page_cost = 2")
 		if got := findSettingsFinding(ask(), "Reload"); got.Severity != ops.Warning ||
 			got.Summary != "random_page_cost differs from its file" {
 			t.Errorf("finding = %+v, want a warning that random_page_cost differs", got)
 		}
 		// the running value is "pglz" since PostgreSQL 15
-		execSQL(t, conn, "ALTER SYSTEM SET wal_compression = on", "SELECT pg_reload_conf()")
-		pollUntil(t, ask, func(s SettingsReport) bool {
+		pgtest.ExecSQL(t, conn, "ALTER SYSTEM SET wal_compression = on", "SELECT pg_reload_conf()")
+		pgtest.PollUntil(t, ask, func(s SettingsReport) bool {
 			return s.Settings.Value.findSetting("wal_compression").DiffersFromDefault &&
 				findSettingsFinding(s, "Reload").Severity == ops.OK
 		})
-		execSQL(t, conn, "ALTER SYSTEM SET wal_compression = off")
+		pgtest.ExecSQL(t, conn, "ALTER SYSTEM SET wal_compression = off")
 		waits := findSettingsFinding(ask(), "Reload")
 		if waits.Summary != "wal_compression differs from its file" {
 			t.Errorf("finding = %+v, want that wal_compression differs", waits)
 		}
-		execSQL(t, conn, waits.Fix)
-		pollUntil(t, ask, func(s SettingsReport) bool { return findSettingsFinding(s, "Reload").Severity == ops.OK })
-		execSQL(t, conn, "ALTER SYSTEM SET max_locks_per_transaction = 200", "SELECT pg_reload_conf()")
-		s := pollUntil(t, ask, func(s SettingsReport) bool {
+		pgtest.ExecSQL(t, conn, waits.Fix)
+		pgtest.PollUntil(t, ask, func(s SettingsReport) bool { return findSettingsFinding(s, "Reload").Severity == ops.OK })
+		pgtest.ExecSQL(t, conn, "ALTER SYSTEM SET max_locks_per_transaction = 200", "SELECT pg_reload_conf()")
+		s := pgtest.PollUntil(t, ask, func(s SettingsReport) bool {
 			return findSettingsFinding(s, "Restart").Severity == ops.Warning &&
 				s.Settings.Value.findSetting("random_page_cost").Value == "2"
 		})
@@ -168,20 +173,20 @@ func TestSettingsReportFlagsSmallCacheAndInvalidConfigFile(t *testing.T) {
 		t.Errorf("wal_level minimal: finding = %+v, want a warning", got)
 	}
 	clustertest.Exec(t, url, "ALTER SYSTEM SET log_lock_waits = on", "SELECT pg_reload_conf()")
-	unlogged := pollUntil(t, ask, func(s SettingsReport) bool {
+	unlogged := pgtest.PollUntil(t, ask, func(s SettingsReport) bool {
 		return strings.HasPrefix(findSettingsFinding(s, "Log").Summary, "slow statements are neither")
 	})
 	clustertest.Exec(t, url, strings.Split(findSettingsFinding(unlogged, "Log").Fix, "\n")...)
-	pollUntil(t, ask, func(s SettingsReport) bool { return findSettingsFinding(s, "Log").Severity == ops.OK })
+	pgtest.PollUntil(t, ask, func(s SettingsReport) bool { return findSettingsFinding(s, "Log").Severity == ops.OK })
 	clustertest.Exec(t, url, "ALTER SYSTEM SET track_counts = off", "SELECT pg_reload_conf()")
-	pollUntil(t, ask, func(s SettingsReport) bool { return findSettingsFinding(s, "Autovacuum").Severity == ops.Critical })
+	pgtest.PollUntil(t, ask, func(s SettingsReport) bool { return findSettingsFinding(s, "Autovacuum").Severity == ops.Critical })
 	clustertest.Exec(t, url, "CREATE TABLE parcels AS SELECT n, repeat('x', 500) AS note FROM generate_series(1, 20000) n")
 	if got := findSettingsFinding(ask(), "Memory"); got.Severity != ops.Warning ||
 		!strings.HasPrefix(got.Summary, "shared_buffers is 2MB for a database of") {
 		t.Errorf("memory of a large database = %+v, want a warning about shared_buffers", got)
 	}
 	clustertest.Exec(t, url, "CREATE ROLE onlooker LOGIN PASSWORD 'swordfish'", "GRANT pg_monitor TO onlooker", "ALTER ROLE onlooker SET app.api_key = 'swordfish'")
-	seen := newTestReader(t, Database{URL: ops.Secret(urlForRole(t, url, "onlooker", "swordfish"))}).Settings(t.Context(), "orders")
+	seen := newTestReader(t, Database{URL: ops.Secret(pgtest.URLForRole(t, url, "onlooker", "swordfish"))}).Settings(t.Context(), "orders")
 	if got := findSettingsFinding(seen, "Configuration files"); got.Severity != ops.Unknown ||
 		!strings.HasPrefix(got.Fix, `GRANT SELECT ON pg_file_settings TO "onlooker";`) {
 		t.Errorf("finding with only pg_monitor = %+v, want unknown with the GRANT", got)
@@ -191,7 +196,7 @@ func TestSettingsReportFlagsSmallCacheAndInvalidConfigFile(t *testing.T) {
 	}
 	lines := strings.Split(seen.Files.Fault.Hint, "\n")
 	clustertest.Exec(t, url, lines...)
-	if got := findSettingsFinding(newTestReader(t, Database{URL: ops.Secret(urlForRole(t, url, "onlooker", "swordfish"))}).Settings(t.Context(), "orders"), "Configuration files"); got.Severity != ops.OK {
+	if got := findSettingsFinding(newTestReader(t, Database{URL: ops.Secret(pgtest.URLForRole(t, url, "onlooker", "swordfish"))}).Settings(t.Context(), "orders"), "Configuration files"); got.Severity != ops.OK {
 		t.Errorf("finding after the grants = %+v, want OK", got)
 	}
 	clustertest.Exec(t, url, `COPY (SELECT 'fsnc = on') TO PROGRAM 'cat >> postgresql.conf'`)

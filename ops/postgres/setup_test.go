@@ -16,6 +16,7 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
 
 // runInPsql gives a script to psql, as a superuser would. Every statement must work.
@@ -44,17 +45,17 @@ func readMissingSetup(t *testing.T, r *Reader, duties []Duty) MissingSetup {
 // After the printed statements have run, nothing is missing, whoever owned the tables.
 func TestSetupPrintsScriptThatLeavesNothingMissing(t *testing.T) {
 	clustertest.SkipIfShort(t)
-	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
 		for _, owner := range []string{"postgres", `Shop's "owner"`} {
 			t.Run(owner, func(t *testing.T) {
-				url := createShop(t, c)
+				url := pgtest.CreateShop(t, c)
 				super := clustertest.Connect(t, url)
-				execSQL(t, super, `CREATE SCHEMA "Old Things"`, `CREATE TABLE "Old Things"."a b" (id serial PRIMARY KEY)`,
+				pgtest.ExecSQL(t, super, `CREATE SCHEMA "Old Things"`, `CREATE TABLE "Old Things"."a b" (id serial PRIMARY KEY)`,
 					"CREATE VIEW v AS SELECT * FROM orders",
 					"ALTER TABLE orders ENABLE ROW LEVEL SECURITY", "DROP EXTENSION pg_stat_statements")
 				if owner != "postgres" {
 					name := connect.QuoteIdent(owner)
-					execSQL(t, super, "CREATE ROLE "+name,
+					pgtest.ExecSQL(t, super, "CREATE ROLE "+name,
 						fmt.Sprintf("DO $$ BEGIN EXECUTE format('ALTER DATABASE %%I OWNER TO %%I', current_database(), %s); END $$", ops.QuoteLiteral(owner)),
 						"ALTER TABLE orders OWNER TO "+name, "ALTER SCHEMA public OWNER TO "+name)
 				}
@@ -75,7 +76,7 @@ func TestSetupPrintsScriptThatLeavesNothingMissing(t *testing.T) {
 				if open := first.OpenSchemas; (open.Count == 1) != (r.CheckSetup(t.Context(), "orders", nil).Server.Value.Version < "15") {
 					t.Errorf("open schemas = %+v, want 1 exactly before PostgreSQL 15", open)
 				} else if open.Count == 1 { // the separate advice on open schemas takes nothing from dbbot that it needs
-					execSQL(t, super, "REVOKE CREATE ON SCHEMA "+open.First[0]+" FROM PUBLIC")
+					pgtest.ExecSQL(t, super, "REVOKE CREATE ON SCHEMA "+open.First[0]+" FROM PUBLIC")
 				}
 				if again := readMissingSetup(t, r, duties); again.Script() != "" {
 					t.Errorf("after\n%s\ngot the script\n%s\nwant none", first.Script(), again.Script())
@@ -88,9 +89,9 @@ func TestSetupPrintsScriptThatLeavesNothingMissing(t *testing.T) {
 
 // Objects that no role except a superuser could restore are reported before a restore is needed.
 func TestSetupListsSuperuserOnlyObjects(t *testing.T) {
-	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := createShop(t, c)
-		execSQL(t, clustertest.Connect(t, url),
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := pgtest.CreateShop(t, c)
+		pgtest.ExecSQL(t, clustertest.Connect(t, url),
 			"CREATE FUNCTION heard() RETURNS event_trigger LANGUAGE plpgsql AS 'BEGIN END'",
 			"CREATE EVENT TRIGGER hear ON sql_drop EXECUTE FUNCTION heard()",
 			"CREATE FUNCTION long(text) RETURNS int LANGUAGE internal AS 'textlen'")
@@ -103,15 +104,15 @@ func TestSetupListsSuperuserOnlyObjects(t *testing.T) {
 
 // If PUBLIC has no rights on the database, the migrating role gets back what it needs, and the other roles only CONNECT.
 func TestSetupGrantsDatabaseRightsRevokedFromPublic(t *testing.T) {
-	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := createShop(t, c)
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := pgtest.CreateShop(t, c)
 		duties := []Duty{{Name: "read", Role: "looker"}, {Name: "migrate", Role: "mover"}}
 		t.Cleanup(func() { dropDutyRoles(url, duties) })
 		r := newTestReader(t, Database{URL: ops.Secret(url)})
 		if script := readMissingSetup(t, r, duties).Script(); strings.Contains(script, "ON DATABASE") {
 			t.Errorf("script = %s, want no grant on the database", script)
 		}
-		execSQL(t, clustertest.Connect(t, url),
+		pgtest.ExecSQL(t, clustertest.Connect(t, url),
 			"DO $$ BEGIN EXECUTE format('REVOKE ALL ON DATABASE %I FROM PUBLIC', current_database()); END $$")
 		runInPsql(t, c.URL("postgres"), readMissingSetup(t, r, duties).Script())
 		if again := readMissingSetup(t, r, duties).Script(); again != "" {
@@ -119,8 +120,8 @@ func TestSetupGrantsDatabaseRightsRevokedFromPublic(t *testing.T) {
 		}
 		super := clustertest.Connect(t, url)
 		for role, may := range map[string]bool{"looker": false, "mover": true} {
-			execSQL(t, super, "ALTER ROLE "+role+" PASSWORD 'swordfish'")
-			if _, err := clustertest.Connect(t, urlForRole(t, url, role, "swordfish")).Exec(t.Context(),
+			pgtest.ExecSQL(t, super, "ALTER ROLE "+role+" PASSWORD 'swordfish'")
+			if _, err := clustertest.Connect(t, pgtest.URLForRole(t, url, role, "swordfish")).Exec(t.Context(),
 				"CREATE TEMPORARY TABLE twin ()"); (err == nil) != may {
 				t.Errorf("%s: error = %v, want allowed = %t", role, err, may)
 			}
@@ -130,8 +131,8 @@ func TestSetupGrantsDatabaseRightsRevokedFromPublic(t *testing.T) {
 
 // Supabase's command line creates a schema for its history. The migrating role may do that until the schema exists.
 func TestSetupGrantsCreateUntilHistorySchemaExists(t *testing.T) {
-	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := createShop(t, c)
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := pgtest.CreateShop(t, c)
 		duties := []Duty{{Name: "migrate", Role: "shifter", CreatesSchema: "supabase_migrations"}}
 		t.Cleanup(func() { dropDutyRoles(url, duties) })
 		r := newTestReader(t, Database{URL: ops.Secret(url)})
@@ -142,7 +143,7 @@ func TestSetupGrantsCreateUntilHistorySchemaExists(t *testing.T) {
 		if again := readMissingSetup(t, r, duties).Script(); again != "" {
 			t.Errorf("script after the setup = %s, want none", again)
 		}
-		execSQL(t, clustertest.Connect(t, url),
+		pgtest.ExecSQL(t, clustertest.Connect(t, url),
 			"DO $$ BEGIN EXECUTE format('REVOKE CREATE ON DATABASE %I FROM shifter', current_database()); END $$",
 			"CREATE SCHEMA supabase_migrations")
 		if script := readMissingSetup(t, r, duties).Script(); strings.Contains(script, "ON DATABASE") {
@@ -154,18 +155,18 @@ func TestSetupGrantsCreateUntilHistorySchemaExists(t *testing.T) {
 // The owner of a table cannot change while somebody reads the table. The statement gives up before all others wait behind it.
 func TestOwnershipTransferTimesOutOnLockedTable(t *testing.T) {
 	clustertest.SkipIfShort(t)
-	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := createShop(t, c)
-		createRole(t, url, "heir")
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := pgtest.CreateShop(t, c)
+		pgtest.CreateRole(t, url, "heir")
 		script := MissingSetup{NewOwner: "heir", Schemas: []string{"public"}}.transferOwnershipSQL()
 		reading, super := clustertest.Connect(t, url), clustertest.Connect(t, url)
-		execSQL(t, reading, "BEGIN", "SELECT FROM orders")
+		pgtest.ExecSQL(t, reading, "BEGIN", "SELECT FROM orders")
 		_, err := super.Exec(t.Context(), script)
 		if refused, is := errors.AsType[*pgconn.PgError](err); !is || refused.Code != pgerrcode.LockNotAvailable {
 			t.Errorf("error = %v, want a lock timeout", err)
 		}
-		execSQL(t, reading, "COMMIT")
-		execSQL(t, super, script, "SET ROLE heir", "ALTER TABLE orders ADD COLUMN paid boolean")
+		pgtest.ExecSQL(t, reading, "COMMIT")
+		pgtest.ExecSQL(t, super, script, "SET ROLE heir", "ALTER TABLE orders ADD COLUMN paid boolean")
 	})
 }
 
@@ -195,8 +196,8 @@ func checkRightsAfterSetup(t *testing.T, super *pgx.Conn, url string) {
 		{"mason", "SHOW data_directory", true},
 		{"keeper", "SHOW data_directory", false},
 	} {
-		execSQL(t, super, "ALTER ROLE "+connect.QuoteIdent(tt.role)+" PASSWORD 'swordfish'")
-		_, err := clustertest.Connect(t, urlForRole(t, url, tt.role, "swordfish")).Exec(t.Context(), tt.sql)
+		pgtest.ExecSQL(t, super, "ALTER ROLE "+connect.QuoteIdent(tt.role)+" PASSWORD 'swordfish'")
+		_, err := clustertest.Connect(t, pgtest.URLForRole(t, url, tt.role, "swordfish")).Exec(t.Context(), tt.sql)
 		refused, ok := errors.AsType[*pgconn.PgError](err)
 		if tt.may && err != nil || !tt.may && (!ok || refused.Code != pgerrcode.InsufficientPrivilege) {
 			t.Errorf("%s: %s: error = %v, want allowed = %t", tt.role, tt.sql, err, tt.may)
@@ -207,12 +208,12 @@ func checkRightsAfterSetup(t *testing.T, super *pgx.Conn, url string) {
 // dropDutyRoles drops the roles of a test, with everything that they own.
 func dropDutyRoles(url string, duties []Duty) {
 	ctx := context.Background()
-	conn := must(pgx.Connect(ctx, url))
-	must(conn.Exec(ctx, "DO $$ BEGIN EXECUTE format('ALTER DATABASE %I OWNER TO postgres', current_database()); END $$"))
+	conn := pgtest.Must(pgx.Connect(ctx, url))
+	pgtest.Must(conn.Exec(ctx, "DO $$ BEGIN EXECUTE format('ALTER DATABASE %I OWNER TO postgres', current_database()); END $$"))
 	for _, d := range duties {
 		if name := (pgx.Identifier{d.Role}).Sanitize(); d.Role != "postgres" && d.Name != "cancel" {
-			must(conn.Exec(ctx, "DROP OWNED BY "+name+" CASCADE"))
-			must(conn.Exec(ctx, "DROP ROLE "+name))
+			pgtest.Must(conn.Exec(ctx, "DROP OWNED BY "+name+" CASCADE"))
+			pgtest.Must(conn.Exec(ctx, "DROP ROLE "+name))
 		}
 	}
 	_ = conn.Close(ctx)

@@ -69,9 +69,9 @@ type IndexSize struct {
 // Sizes measures a database and its largest tables. It also works while some tables are locked. Growth is the change since an
 // earlier call.
 func (r *Reader) Sizes(ctx context.Context, name string) (s SizeReport) {
-	otherDatabases := queryInto("databases", &s.OtherDatabases).withArgs(r.configuredDatabasesJSON(r.serverAddress(name)))
-	queries := append(s.ServerFiles.queries(), queryInto("size", &s.Size), queryInto("relation_sizes", &s.Tables), otherDatabases)
-	read := func() { s.ReportHeader = r.runQueries(ctx, name, queries...) }
+	otherDatabases := QueryInto("databases", &s.OtherDatabases).WithArgs(r.configuredDatabasesJSON(r.serverAddress(name)))
+	queries := append(s.ServerFiles.queries(), QueryInto("size", &s.Size), QueryInto("relation_sizes", &s.Tables), otherDatabases)
+	read := func() { s.ReportHeader = r.RunQueries(ctx, name, queries...) }
 	read()
 	if isLockTimeout(s.Tables.Fault) {
 		read()
@@ -117,15 +117,15 @@ func (r *Reader) DatabaseSizes(ctx context.Context, names []string) []DatabaseSi
 	var reads sync.WaitGroup
 	for i, name := range names {
 		s := &reports[i]
-		queries := []query{queryInto("size", &s.Size), queryInto("tables", &s.Tables)}
+		queries := []Query{QueryInto("size", &s.Size), QueryInto("tables", &s.Tables)}
 		server := r.serverAddress(name)
 		if !hasServer[server] {
 			hasServer[server] = true
-			otherDatabases := queryInto("databases", &s.OtherDatabases).withArgs(r.configuredDatabasesJSON(server))
+			otherDatabases := QueryInto("databases", &s.OtherDatabases).WithArgs(r.configuredDatabasesJSON(server))
 			queries = append(append(queries, otherDatabases), s.ServerFiles.queries()...)
 		}
 		reads.Go(func() {
-			s.ReportHeader = r.runQueries(ctx, name, queries...)
+			s.ReportHeader = r.RunQueries(ctx, name, queries...)
 			if d, known := r.databases[name]; known {
 				d.sizeHistory.fillDatabaseGrowth(&s.Size, time.Now())
 			}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
 
 // BenchmarkSlowStatements reads a server that counts 5,000 statements of 8,000 characters. It reports medians: the first read of a
@@ -16,7 +17,7 @@ import (
 func BenchmarkSlowStatements(b *testing.B) {
 	url := clustertest.Start(b, map[string]string{"shared_preload_libraries": "pg_stat_statements"}).URL("postgres")
 	conn := clustertest.Connect(b, url)
-	execSQL(b, conn, "CREATE EXTENSION pg_stat_statements", "CREATE TABLE t (a int, b int)")
+	pgtest.ExecSQL(b, conn, "CREATE EXTENSION pg_stat_statements", "CREATE TABLE t (a int, b int)")
 	long := strings.Repeat(", a AS a_rather_long_name_of_a_column", 210)
 	for n := range clustertest.BenchmarkSize(4950, 100) {
 		sum := strings.NewReplacer("0", "+a", "1", "+b").Replace(fmt.Sprintf("%013b", n))
@@ -39,7 +40,8 @@ func BenchmarkSlowStatements(b *testing.B) {
 		readSlowStatements(b, r, ByTotalTime) // removes the statements of the first read from the recent ones
 		clock(&later, func() { readSlowStatements(b, r, ByTotalTime) })
 		clock(&typed, func() {
-			execSQL(b, conn, "SELECT query, calls, total_exec_time FROM pg_stat_statements ORDER BY total_exec_time DESC LIMIT 10")
+			pgtest.ExecSQL(b, conn,
+				"SELECT query, calls, total_exec_time FROM pg_stat_statements ORDER BY total_exec_time DESC LIMIT 10")
 		})
 		r.Close()
 	}

@@ -82,7 +82,7 @@ func (r *Reader) SlowStatements(ctx context.Context, name string, order Statemen
 	// take their places.
 	const maxTextReads = 3
 	s := SlowStatementReport{Order: order}
-	s.ReportHeader = r.runQueries(ctx, name, queryInto("slow", &s.Stats))
+	s.ReportHeader = r.RunQueries(ctx, name, QueryInto("slow", &s.Stats))
 	if s.Down != nil || s.Stats.Fault != nil {
 		return s
 	}
@@ -94,7 +94,7 @@ func (r *Reader) SlowStatements(ctx context.Context, name string, order Statemen
 			break
 		}
 		var texts Reading[statementTexts]
-		header := r.runQueries(ctx, name, queryInto("slow_texts", &texts).withArgs(formatArray(unknownIDs)))
+		header := r.RunQueries(ctx, name, QueryInto("slow_texts", &texts).WithArgs(formatArray(unknownIDs)))
 		s.Took += header.Took
 		s.TextFault = cmp.Or(header.Down, texts.Fault)
 		if s.TextFault != nil {
@@ -141,7 +141,7 @@ type statementHistory struct {
 // rememberedStats has the columns of earlier statistics that are compared with later ones.
 type rememberedStats struct {
 	id, calls  []int64
-	totalTimes []millisecondDuration
+	totalTimes []MillisecondDuration
 }
 
 // rememberAndGetEarlierStats remembers the current counters, and returns earlier ones to compare them with. period is 0 if there are none.
@@ -266,8 +266,8 @@ type StatementStats struct {
 	EvictionCount int64               `json:"forgotten"` // how often the server has dropped the least used statements to make room
 	MaxStatements int                 `json:"kept"`      // how many statements the server can count
 	TracksIOTime  bool                `json:"times_io"`  // track_io_timing is on
-	HiddenTime    millisecondDuration `json:"hidden"`    // of other roles' statements, which dbbot's role may not see
-	TotalTime     millisecondDuration `json:"spent"`     // of all statements
+	HiddenTime    MillisecondDuration `json:"hidden"`    // of other roles' statements, which dbbot's role may not see
+	TotalTime     MillisecondDuration `json:"spent"`     // of all statements
 
 	statementColumns
 	BlockSize ops.Bytes `json:"block"`
@@ -277,24 +277,24 @@ type StatementStats struct {
 type statementColumns struct {
 	ID         []int64               `json:"id"`
 	Calls      []int64               `json:"calls"`
-	TotalTimes []millisecondDuration `json:"ms"`
-	MaxTimes   []millisecondDuration `json:"longest"`
-	Deviation  []millisecondDuration `json:"deviation"`
+	TotalTimes []MillisecondDuration `json:"ms"`
+	MaxTimes   []MillisecondDuration `json:"longest"`
+	Deviation  []MillisecondDuration `json:"deviation"`
 	Rows       []int64               `json:"rows"`
 	BlocksHit  []int64               `json:"hit"`
 	BlocksRead []int64               `json:"read"`
 	TempBlocks []int64               `json:"temp"`
-	IOTimes    []millisecondDuration `json:"io"`
-	JITTimes   []millisecondDuration `json:"jit"`
+	IOTimes    []MillisecondDuration `json:"io"`
+	JITTimes   []MillisecondDuration `json:"jit"`
 }
 
-// millisecondDuration is a duration that JSON has in milliseconds, as in pg_stat_statements.
-type millisecondDuration ops.Duration
+// MillisecondDuration is a duration that JSON has in milliseconds, as in pg_stat_statements.
+type MillisecondDuration ops.Duration
 
-func (m *millisecondDuration) UnmarshalJSON(b []byte) error {
+func (m *MillisecondDuration) UnmarshalJSON(b []byte) error {
 	var ms float64
 	err := json.Unmarshal(b, &ms)
-	*m = millisecondDuration(ms * float64(time.Millisecond))
+	*m = MillisecondDuration(ms * float64(time.Millisecond))
 	return err
 }
 
@@ -326,8 +326,8 @@ func formatArray(ids []int64) string {
 }
 
 // skipKnownStatementTexts changes the statements query of a status so that it does not read texts which dbbot remembers.
-func (s *statementHistory) skipKnownStatementTexts(queries []query) []query {
-	i := slices.IndexFunc(queries, func(q query) bool { return q.fileName == "statements" })
+func (s *statementHistory) skipKnownStatementTexts(queries []Query) []Query {
+	i := slices.IndexFunc(queries, func(q Query) bool { return q.fileName == "statements" })
 	if i < 0 {
 		return queries
 	}
@@ -340,7 +340,7 @@ func (s *statementHistory) skipKnownStatementTexts(queries []query) []query {
 			knownIDs = append(knownIDs, id)
 		}
 	}
-	q := queries[i].withArgs(formatArray(dbbotIDs), formatArray(knownIDs))
+	q := queries[i].WithArgs(formatArray(dbbotIDs), formatArray(knownIDs))
 	store := q.storeAnswer
 	q.storeAnswer = func(status *Status, answer []byte, fault *ops.Error) {
 		store(status, answer, fault)
@@ -348,7 +348,7 @@ func (s *statementHistory) skipKnownStatementTexts(queries []query) []query {
 			s.fillAndRememberTexts(status.Statements.Value.Top, answer, texts)
 		}
 	}
-	return slices.Concat(queries[:i], []query{q}, queries[i+1:])
+	return slices.Concat(queries[:i], []Query{q}, queries[i+1:])
 }
 
 // fillAndRememberTexts adds the texts to the statements: those in the answer, and those that were known before.

@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
 
 // readSlowStatements reads the slow statements of a database that must answer.
@@ -33,13 +34,13 @@ func findStatementCost(all []StatementCost, begins string) StatementCost {
 }
 
 func TestSlowStatementsAreRankedByTimeCallsAndRecentCost(t *testing.T) {
-	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := createShop(t, c)
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := pgtest.CreateShop(t, c)
 		app, r := clustertest.Connect(t, url), newTestReader(t, Database{URL: ops.Secret(url)})
 		// the statements that have created the database may have taken longer than those that the test looks for
-		execSQL(t, app, "SELECT pg_stat_statements_reset(0, oid, 0) FROM pg_database WHERE datname = current_database()")
+		pgtest.ExecSQL(t, app, "SELECT pg_stat_statements_reset(0, oid, 0) FROM pg_database WHERE datname = current_database()")
 		readStatus(t, r) // leaves many statements of dbbot's own
-		execSQL(t, app, "SELECT count(*), pg_sleep(0.3) FROM orders WHERE note = 'swordfish'",
+		pgtest.ExecSQL(t, app, "SELECT count(*), pg_sleep(0.3) FROM orders WHERE note = 'swordfish'",
 			"SELECT note FROM orders WHERE id < 4", "SELECT note FROM orders WHERE id < 5")
 
 		s := readSlowStatements(t, r, ByTotalTime)
@@ -64,7 +65,7 @@ func TestSlowStatementsAreRankedByTimeCallsAndRecentCost(t *testing.T) {
 		}
 
 		ageStatementHistory(r)
-		execSQL(t, app, "SELECT note, pg_sleep(0.01) FROM orders WHERE id < 3", "SELECT note FROM orders WHERE id < 9")
+		pgtest.ExecSQL(t, app, "SELECT note, pg_sleep(0.01) FROM orders WHERE id < 3", "SELECT note FROM orders WHERE id < 9")
 		s = readSlowStatements(t, r, ByTotalTime)
 		if s.Recent == nil || s.Recent.Period < ops.Duration(time.Minute) || len(s.Recent.Worst) != 2 {
 			t.Fatalf("recent = %+v, want 2 statements in at least a minute", s.Recent)
@@ -82,11 +83,11 @@ func TestSlowStatementsAreRankedByTimeCallsAndRecentCost(t *testing.T) {
 
 // A status reads the texts of statements only if one of the worst statements is new.
 func TestStatusCachesStatementTexts(t *testing.T) {
-	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := createShop(t, c)
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := pgtest.CreateShop(t, c)
 		app, r := clustertest.Connect(t, url), newTestReader(t, Database{URL: ops.Secret(url)})
 		readStatus(t, r) // dbbot's own statements take longest the first time
-		execSQL(t, app, "SELECT pg_sleep(0.3)", "SELECT pg_sleep(0.3), 'b'", "SELECT pg_sleep(0.3), 'b', 'c'")
+		pgtest.ExecSQL(t, app, "SELECT pg_sleep(0.3)", "SELECT pg_sleep(0.3), 'b'", "SELECT pg_sleep(0.3), 'b', 'c'")
 		top := func() map[int64]NormalizedSQL {
 			s := readStatus(t, r).Statements
 			if s.Fault != nil || len(s.Value.Top) != 3 || s.Value.TotalTime < ops.Duration(700*time.Millisecond) {
@@ -109,7 +110,7 @@ func TestStatusCachesStatementTexts(t *testing.T) {
 				t.Errorf("text of %d = %s, want the cached one", id, text)
 			}
 		}
-		execSQL(t, app, "SELECT pg_sleep(0.5), 1, 2, 3")
+		pgtest.ExecSQL(t, app, "SELECT pg_sleep(0.5), 1, 2, 3")
 		if now := slices.Collect(maps.Values(top())); !slices.Contains(now, "SELECT pg_sleep($1), $2, $3, $4") {
 			t.Errorf("texts = %q, want the new statement among them", now)
 		}
@@ -126,7 +127,7 @@ func ageStatementHistory(r *Reader) {
 
 // If nothing counts statements, the answer says what is missing, and how to fix that.
 func TestSlowStatementsExplainMissingOrOutdatedExtension(t *testing.T) {
-	url := createShop(t, takeServer(t))
+	url := pgtest.CreateShop(t, pgtest.TakeServer(t))
 	conn, r := clustertest.Connect(t, url), newTestReader(t, Database{URL: ops.Secret(url)})
 	fault := func(r *Reader) ops.Error {
 		s := r.SlowStatements(t.Context(), "orders", ByTotalTime)
@@ -135,35 +136,35 @@ func TestSlowStatementsExplainMissingOrOutdatedExtension(t *testing.T) {
 		}
 		return ops.Error{Message: s.Stats.Fault.Message, Hint: s.Stats.Fault.Hint}
 	}
-	execSQL(t, conn, "DROP EXTENSION pg_stat_statements")
+	pgtest.ExecSQL(t, conn, "DROP EXTENSION pg_stat_statements")
 	if f := fault(r); f.Message != "pg_stat_statements is not installed in this database" || !strings.Contains(f.Hint, "CREATE EXTENSION") {
 		t.Errorf("fault = %+v, want that the extension is not installed", f)
 	}
-	execSQL(t, conn, "CREATE EXTENSION pg_stat_statements VERSION '1.8'")
+	pgtest.ExecSQL(t, conn, "CREATE EXTENSION pg_stat_statements VERSION '1.8'")
 	if f := fault(r); f.Message != "pg_stat_statements is older than the server" || f.Hint != "ALTER EXTENSION pg_stat_statements UPDATE;" {
 		t.Errorf("fault = %+v, want that the extension is outdated", f)
 	}
-	execSQL(t, conn, "ALTER EXTENSION pg_stat_statements UPDATE")
+	pgtest.ExecSQL(t, conn, "ALTER EXTENSION pg_stat_statements UPDATE")
 	readSlowStatements(t, r, ByTotalTime)
 
 	unloaded := clustertest.Start(t, nil).URL("postgres")
-	execSQL(t, clustertest.Connect(t, unloaded), "CREATE EXTENSION pg_stat_statements")
+	pgtest.ExecSQL(t, clustertest.Connect(t, unloaded), "CREATE EXTENSION pg_stat_statements")
 	if f := fault(newTestReader(t, Database{URL: ops.Secret(unloaded)})); f.Message != "pg_stat_statements is installed, but the server has not loaded it" || !strings.Contains(f.Hint, "shared_preload_libraries") {
 		t.Errorf("fault = %+v, want that the extension is not loaded", f)
 	}
 }
 
 func TestStatementsOfOtherRolesAreHiddenWithoutPgMonitor(t *testing.T) {
-	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := createShop(t, c)
-		execSQL(t, clustertest.Connect(t, url), "SELECT pg_sleep(0.05)")
-		r := newTestReader(t, Database{URL: ops.Secret(createRole(t, url, "blinkered"))})
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := pgtest.CreateShop(t, c)
+		pgtest.ExecSQL(t, clustertest.Connect(t, url), "SELECT pg_sleep(0.05)")
+		r := newTestReader(t, Database{URL: ops.Secret(pgtest.CreateRole(t, url, "blinkered"))})
 		s := readSlowStatements(t, r, ByTotalTime)
 		if s.Stats.Value.HiddenPercent() < 50 || s.GrantMonitorSQL() != `GRANT pg_monitor TO "blinkered";` || len(s.Total.Worst) > 1 {
 			t.Errorf("got %.0f%% hidden, %s, %+v, want at least half hidden and the GRANT",
 				s.Stats.Value.HiddenPercent(), s.GrantMonitorSQL(), s.Total.Worst)
 		}
-		execSQL(t, clustertest.Connect(t, url), s.GrantMonitorSQL())
+		pgtest.ExecSQL(t, clustertest.Connect(t, url), s.GrantMonitorSQL())
 		if s := readSlowStatements(t, r, ByTotalTime); s.Stats.Value.HiddenTime != 0 ||
 			findStatementCost(s.Total.Worst, "SELECT pg_sleep").Calls != 1 {
 			t.Errorf("total after the grant = %+v, want the pg_sleep and nothing hidden", s.Total)
@@ -179,13 +180,13 @@ func TestSlowStatementsReportEvictions(t *testing.T) {
 		"shared_preload_libraries": "pg_stat_statements", "pg_stat_statements.max": "100", "track_io_timing": "on",
 	}).URL("postgres")
 	conn, r := clustertest.Connect(t, url), newTestReader(t, Database{URL: ops.Secret(url)})
-	execSQL(t, conn, "CREATE EXTENSION pg_stat_statements")
+	pgtest.ExecSQL(t, conn, "CREATE EXTENSION pg_stat_statements")
 	if c := readSlowStatements(t, r, ByTotalTime).Stats.Value; c.EvictionCount != 0 || c.MaxStatements != 100 || !c.TracksIOTime {
 		t.Errorf("evictions = %d, maximum = %d, I/O timed = %v, want 0, 100, true",
 			c.EvictionCount, c.MaxStatements, c.TracksIOTime)
 	}
 	for n := range 150 {
-		execSQL(t, conn, "SELECT 1"+strings.Repeat(", 1", n))
+		pgtest.ExecSQL(t, conn, "SELECT 1"+strings.Repeat(", 1", n))
 	}
 	if c := readSlowStatements(t, r, ByTotalTime).Stats.Value; c.EvictionCount == 0 {
 		t.Error("evictions = 0, want some")
@@ -193,7 +194,7 @@ func TestSlowStatementsReportEvictions(t *testing.T) {
 }
 
 func TestCostSinceSubtractsEarlierCounters(t *testing.T) {
-	before := rememberedStats{id: []int64{-5, 2, 9}, calls: []int64{10, 10, 10}, totalTimes: []millisecondDuration{100, 100, 100}}
+	before := rememberedStats{id: []int64{-5, 2, 9}, calls: []int64{10, 10, 10}, totalTimes: []MillisecondDuration{100, 100, 100}}
 	for name, tt := range map[string]struct {
 		now   StatementCost
 		calls int64

@@ -38,3 +38,13 @@ func (n NormalizedSQL) Summarize() string {
 	}
 	return command + " " + strings.TrimPrefix(strings.ReplaceAll(match[2], `"`, ""), "public.")
 }
+
+// IsPlannable reports whether the statement begins with a keyword for which PostgreSQL makes a plan.
+func (n NormalizedSQL) IsPlannable() bool {
+	first, _, _ := strings.Cut(strings.TrimLeft(string(n), "( "), " ")
+	switch strings.ToUpper(first) {
+	case "SELECT", "INSERT", "UPDATE", "DELETE", "MERGE", "VALUES", "WITH", "TABLE":
+		return true
+	}
+	return false
+}

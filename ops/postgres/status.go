@@ -95,7 +95,7 @@ type ExpiredLogin struct {
 
 func (c Connections) judgeExpiredLogins(f *ops.Finding) {
 	for _, e := range c.ExpiredLogins {
-		addProblem(f, ops.Warning, "If an application uses the role: ALTER ROLE "+printableIdent(e.User)+" VALID UNTIL 'infinity';",
+		addProblem(f, ops.Warning, "If an application uses the role: ALTER ROLE "+PrintableIdent(e.User)+" VALID UNTIL 'infinity';",
 			"the password of %s expired %s ago, so its logins fail", ops.Printable(e.User, maxNameLength), e.ExpiredFor)
 	}
 }
@@ -108,9 +108,9 @@ type ShutOutLogin struct {
 
 func (c Connections) judgeShutOutLogins(f *ops.Finding) {
 	for _, login := range c.ShutOutLogins {
-		reason, fix := "lacks the privilege CONNECT", "GRANT CONNECT ON DATABASE … TO "+printableIdent(login.User)+";"
+		reason, fix := "lacks the privilege CONNECT", "GRANT CONNECT ON DATABASE … TO "+PrintableIdent(login.User)+";"
 		if login.HasNoSlots {
-			reason, fix = "has the connection limit 0", "ALTER ROLE "+printableIdent(login.User)+" CONNECTION LIMIT -1;"
+			reason, fix = "has the connection limit 0", "ALTER ROLE "+PrintableIdent(login.User)+" CONNECTION LIMIT -1;"
 		}
 		addProblem(f, ops.Warning, "If an application uses the role: "+fix, "%s %s, so its logins fail", ops.Printable(login.User, maxNameLength), reason)
 	}
@@ -301,11 +301,12 @@ func (n *NormalizedSQL) UnmarshalJSON(b []byte) error {
 	if err := json.Unmarshal(b, &text); err != nil {
 		return err
 	}
-	*n = normalizeSQL(text)
+	*n = NormalizeSQL(text)
 	return nil
 }
 
-func normalizeSQL(text string) NormalizedSQL {
+// NormalizeSQL removes the values from a statement that the server has sent.
+func NormalizeSQL(text string) NormalizedSQL {
 	if text == hiddenQueryText {
 		return ""
 	}

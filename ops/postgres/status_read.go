@@ -52,23 +52,6 @@ func (s *statusRead) await(ctx context.Context) (status Status) {
 	return status
 }
 
-// runQueries runs queries on a database in one round trip. Each query stores its own answer. Like Status, it never fails, and
-// never takes longer than two seconds or ctx: a query without an answer stores a fault.
-func (r *Reader) runQueries(ctx context.Context, name string, queries ...query) ReportHeader {
-	return r.runQueriesAs(ctx, name, ask.AsReader, queries...)
-}
-
-func (r *Reader) runQueriesAs(ctx context.Context, name string, role ask.Role, queries ...query) ReportHeader {
-	d, known := r.databases[name]
-	if !known {
-		return unknownDatabaseHeader(name)
-	}
-	var s Status
-	serverQuery := d.statusQueries[0]
-	outcome := d.conns.Run(ctx, role, d.toAsk(&s, append([]query{serverQuery}, queries...)))
-	return d.header(outcome, s.Server)
-}
-
 func (d *database) header(outcome ask.Outcome, server Reading[Server]) ReportHeader {
 	return ReportHeader{
 		Target: d.Target, At: outcome.Start, Took: outcome.Took, Incomplete: outcome.Incomplete, Down: outcome.Down, Server: server,
@@ -76,10 +59,10 @@ func (d *database) header(outcome ask.Outcome, server Reading[Server]) ReportHea
 	}
 }
 
-func (d *database) toAsk(s *Status, queries []query) []ask.Query {
-	return toAsk(queries, func(q query, conn *ask.Conn, answer []byte, err error) {
+func (d *database) toAsk(s *Status, queries []Query) []ask.Query {
+	return toAsk(queries, func(q Query, conn *ask.Conn, answer []byte, err error) {
 		d.storeAnswer(s, q, answer, err)
-		if q.fileName == serverQueryFile && conn != nil {
+		if q.fileName == ServerQueryFile && conn != nil {
 			s.Server.Value.Pooled = isPooled(conn, s.Server.Value)
 		}
 	})
@@ -87,7 +70,7 @@ func (d *database) toAsk(s *Status, queries []query) []ask.Query {
 
 // storeAnswer stores the answer of one query in the status, or the explanation of its error. A missing migration table is no
 // error: the tool has not run yet.
-func (d *database) storeAnswer(s *Status, q query, answer []byte, err error) {
+func (d *database) storeAnswer(s *Status, q Query, answer []byte, err error) {
 	code := connect.SQLState(err)
 	switch {
 	case q.readsHistory() && code == pgerrcode.UndefinedTable:

@@ -32,7 +32,7 @@ type ListedTable struct {
 
 // TableList lists the tables of a database. It also works while some are locked.
 func (r *Reader) TableList(ctx context.Context, name string) (l TableListReport) {
-	l.ReportHeader = r.runQueries(ctx, name, queryInto("table_list", &l.Tables))
+	l.ReportHeader = r.RunQueries(ctx, name, QueryInto("table_list", &l.Tables))
 	return l
 }
 
@@ -158,7 +158,7 @@ type TableWriter struct {
 
 // Table describes the table with a typed name, which may have a schema and quotes.
 func (r *Reader) Table(ctx context.Context, database, table string) (t TableReport) {
-	read := func() { t.ReportHeader = r.runQueries(ctx, database, queryInto("table", &t.Lookup).withArgs(table)) }
+	read := func() { t.ReportHeader = r.RunQueries(ctx, database, QueryInto("table", &t.Lookup).WithArgs(table)) }
 	read()
 	if isLockTimeout(t.Lookup.Fault) {
 		read()

@@ -7,16 +7,17 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
 
 // An index that is being built is not invalid. A person who followed that advice would build it twice.
 func TestTableDoesNotReportIndexBeingBuiltAsInvalid(t *testing.T) {
-	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := createShop(t, c)
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := pgtest.CreateShop(t, c)
 		r := newTestReader(t, Database{URL: ops.Secret(url)})
 		writer, builder := clustertest.Connect(t, url), clustertest.Connect(t, url)
-		execSQL(t, writer, "BEGIN", "INSERT INTO orders VALUES (-1)")
-		execInBackground(t, builder, "CREATE INDEX CONCURRENTLY orders_note ON orders (note)")
+		pgtest.ExecSQL(t, writer, "BEGIN", "INSERT INTO orders VALUES (-1)")
+		pgtest.ExecInBackground(t, builder, "CREATE INDEX CONCURRENTLY orders_note ON orders (note)")
 		waitForStatus(t, r, func(s Status) bool { return s.Locks.Value.WaitingSessions == 1 })
 		found := r.Table(t.Context(), "orders", "orders").Lookup.Value
 		at := slices.IndexFunc(found.Indexes, func(i TableIndex) bool { return i.Name == "public.orders_note" })
@@ -26,6 +27,6 @@ func TestTableDoesNotReportIndexBeingBuiltAsInvalid(t *testing.T) {
 		if slices.ContainsFunc(found.Findings(), func(f ops.Finding) bool { return f.Title == "Invalid index" }) {
 			t.Errorf("findings = %+v, want no invalid index", found.Findings())
 		}
-		execSQL(t, writer, "ROLLBACK")
+		pgtest.ExecSQL(t, writer, "ROLLBACK")
 	})
 }

@@ -98,9 +98,9 @@ func (t TableBloat) EmptyPercent() float64 { return percent(int64(t.EmptyBytes),
 
 // VacuumState reads the dead rows and the state of autovacuum, in one round trip. Like Status, it never fails.
 func (r *Reader) VacuumState(ctx context.Context, name string) (v VacuumReport) {
-	v.ReportHeader = r.runQueries(ctx, name,
-		queryInto("vacuum_tables", &v.Tables), queryInto("autovacuum", &v.Autovacuum), queryInto("freeze", &v.Wraparound),
-		queryInto("progress", &v.Progress), queryInto("bloat", &v.Bloat))
+	v.ReportHeader = r.RunQueries(ctx, name,
+		QueryInto("vacuum_tables", &v.Tables), QueryInto("autovacuum", &v.Autovacuum), QueryInto("freeze", &v.Wraparound),
+		QueryInto("progress", &v.Progress), QueryInto("bloat", &v.Bloat))
 	return v
 }
 

@@ -9,13 +9,14 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 
+	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 	"github.com/jackc/pgx/v5"
 )
 
 // The shared test servers run without autovacuum, so dead rows stay until a test removes them.
 func TestVacuumReportFindsDeadRowsAndMissingStatistics(t *testing.T) {
-	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := createShop(t, c)
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := pgtest.CreateShop(t, c)
 		r := newTestReader(t, Database{URL: ops.Secret(url)})
 		ask := func() VacuumReport { return r.VacuumState(t.Context(), "orders") }
 		v := ask()
@@ -29,10 +30,10 @@ func TestVacuumReportFindsDeadRowsAndMissingStatistics(t *testing.T) {
 			t.Errorf("finding = %+v, want critical because autovacuum is off", f)
 		}
 
-		execInNewSession(url, "CREATE TABLE parcels (id int)",
+		pgtest.ExecInNewSession(url, "CREATE TABLE parcels (id int)",
 			"INSERT INTO parcels SELECT generate_series(1, 20000)",
 			"INSERT INTO orders SELECT n, 'x' FROM generate_series(10001, 50000) n", "ANALYZE orders", "DELETE FROM orders WHERE id > 10000")
-		v = pollUntil(t, ask, func(v VacuumReport) bool {
+		v = pgtest.PollUntil(t, ask, func(v VacuumReport) bool {
 			return v.Tables.Value.DueCount == 1 && findFinding(v.Findings(), PlannerStatisticsTopic).Severity == ops.Warning
 		})
 		if f := findFinding(v.Findings(), DeadRowsTopic); f.Severity != ops.Warning ||
@@ -44,13 +45,14 @@ func TestVacuumReportFindsDeadRowsAndMissingStatistics(t *testing.T) {
 			t.Errorf("finding = %+v, want ANALYZE public.parcels as its fix", f)
 		}
 
-		execInNewSession(url, "ALTER TABLE orders SET (autovacuum_vacuum_threshold = 90000)") // the table's own parameter counts
+		// the table's own parameter counts
+		pgtest.ExecInNewSession(url, "ALTER TABLE orders SET (autovacuum_vacuum_threshold = 90000)")
 		if v := ask(); v.Tables.Value.DueCount != 0 || findFinding(v.Findings(), DeadRowsTopic).Severity != ops.OK {
 			t.Errorf("tables with a higher threshold = %+v, want none due", v.Tables)
 		}
-		execInNewSession(url, "ALTER TABLE orders RESET (autovacuum_vacuum_threshold)", "VACUUM (ANALYZE) orders",
+		pgtest.ExecInNewSession(url, "ALTER TABLE orders RESET (autovacuum_vacuum_threshold)", "VACUUM (ANALYZE) orders",
 			"ANALYZE parcels")
-		pollUntil(t, ask, func(v VacuumReport) bool {
+		pgtest.PollUntil(t, ask, func(v VacuumReport) bool {
 			return findFinding(v.Findings(), DeadRowsTopic).Severity == ops.OK &&
 				findFinding(v.Findings(), PlannerStatisticsTopic).Severity == ops.OK
 		})
@@ -60,54 +62,57 @@ func TestVacuumReportFindsDeadRowsAndMissingStatistics(t *testing.T) {
 // What keeps dead rows is named, and its end as described frees them. An idle session that has written holds no snapshot, and
 // nevertheless keeps dead rows. Sessions that began while it was running are not the cause.
 func TestVacuumReportNamesTransactionThatKeepsDeadRows(t *testing.T) {
-	forEachVersionOnOwnServer(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := createShop(t, c)
+	pgtest.ForEachVersionOnOwnServer(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := pgtest.CreateShop(t, c)
 		r := newTestReader(t, Database{URL: ops.Secret(url)})
 		dead := func() ops.Finding { return findFinding(r.VacuumState(t.Context(), "orders").Findings(), DeadRowsTopic) }
 		before, writer, after := clustertest.Connect(t, url), clustertest.Connect(t, url), clustertest.Connect(t, url)
-		execSQL(t, writer, "BEGIN", "INSERT INTO schema_migrations VALUES (3, false)")
+		pgtest.ExecSQL(t, writer, "BEGIN", "INSERT INTO schema_migrations VALUES (3, false)")
 		for _, bystander := range []*pgx.Conn{before, after} { // they began later, while the writer's transaction was open
-			execSQL(t, bystander, "BEGIN ISOLATION LEVEL REPEATABLE READ", "SELECT 1 FROM orders LIMIT 1")
+			pgtest.ExecSQL(t, bystander, "BEGIN ISOLATION LEVEL REPEATABLE READ", "SELECT 1 FROM orders LIMIT 1")
 		}
-		execInNewSession(url, "INSERT INTO orders SELECT n, 'x' FROM generate_series(10001, 50000) n", "ANALYZE orders",
+		pgtest.ExecInNewSession(url, "INSERT INTO orders SELECT n, 'x' FROM generate_series(10001, 50000) n", "ANALYZE orders",
 			"DELETE FROM orders WHERE id > 10000", "VACUUM orders")
-		f := pollUntil(t, dead, func(f ops.Finding) bool { // before PostgreSQL 15, the rows are counted before VACUUM reports
+		// before PostgreSQL 15, the rows are counted before VACUUM reports
+		f := pgtest.PollUntil(t, dead, func(f ops.Finding) bool {
 			return strings.HasPrefix(f.Summary,
-				"session "+strconv.Itoa(backendPID(writer))+" prevents the removal of dead rows; public.orders has ")
+				"session "+strconv.Itoa(pgtest.BackendPID(writer))+" prevents the removal of dead rows; public.orders has ")
 		})
 		if f.Severity != ops.Warning {
 			t.Errorf("finding = %+v, want a warning", f)
 		}
-		if h := r.VacuumState(t.Context(), "orders").Wraparound.Value.VacuumBlocker; h.Session.PID != backendPID(writer) ||
+		if h := r.VacuumState(t.Context(), "orders").Wraparound.Value.VacuumBlocker; h.Session.PID != pgtest.BackendPID(writer) ||
 			h.Session.SessionStart == nil || h.Session.State != "idle in transaction" {
 			t.Errorf("blocker = %+v, want the writer, idle in transaction", h)
 		}
 
-		execSQL(t, before, "ROLLBACK")
-		execSQL(t, after, "ROLLBACK")
-		execSQL(t, writer, "PREPARE TRANSACTION 'ana''s'")
-		execInNewSession(url, "VACUUM orders")
-		f = pollUntil(t, dead, func(f ops.Finding) bool {
+		pgtest.ExecSQL(t, before, "ROLLBACK")
+		pgtest.ExecSQL(t, after, "ROLLBACK")
+		pgtest.ExecSQL(t, writer, "PREPARE TRANSACTION 'ana''s'")
+		pgtest.ExecInNewSession(url, "VACUUM orders")
+		f = pgtest.PollUntil(t, dead, func(f ops.Finding) bool {
 			return strings.HasPrefix(f.Summary, "the prepared transaction ana's prevents")
 		})
-		execInNewSession(url, strings.Split(f.Fix, "`")[1], "VACUUM orders")
-		pollUntil(t, dead, func(f ops.Finding) bool { return f.Severity == ops.OK })
+		pgtest.ExecInNewSession(url, strings.Split(f.Fix, "`")[1], "VACUUM orders")
+		pgtest.PollUntil(t, dead, func(f ops.Finding) bool { return f.Severity == ops.OK })
 	})
 }
 
 func TestWraparoundIsCriticalAndNamesBlocker(t *testing.T) {
-	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := createShop(t, c)
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := pgtest.CreateShop(t, c)
 		r := newTestReader(t, Database{URL: ops.Secret(url)})
 		if f := findFinding(r.VacuumState(t.Context(), "orders").Findings(), WraparoundTopic); f.Severity != ops.OK {
 			t.Errorf("finding for a new database = %+v, want OK", f)
 		}
 		conn, holder := clustertest.Connect(t, url), clustertest.Connect(t, url)
-		execSQL(t, holder, "BEGIN ISOLATION LEVEL REPEATABLE READ", "SELECT 1")
-		execSQL(t, conn, ageDatabaseSQL, "DO $$ BEGIN FOR n IN 1..4000 LOOP PERFORM pg_current_xact_id(); COMMIT; END LOOP; END $$")
+		pgtest.ExecSQL(t, holder, "BEGIN ISOLATION LEVEL REPEATABLE READ", "SELECT 1")
+		pgtest.ExecSQL(t, conn, ageDatabaseSQL,
+			"DO $$ BEGIN FOR n IN 1..4000 LOOP PERFORM pg_current_xact_id(); COMMIT; END LOOP; END $$")
 		v := r.VacuumState(t.Context(), "orders")
 		if f := findFinding(v.Findings(), WraparoundTopic); f.Severity != ops.Critical ||
-			v.Wraparound.Value.FreezeBlocker.Name != strconv.Itoa(backendPID(holder)) || v.Tables.Value.Oldest[0].XIDAge < 4000 {
+			v.Wraparound.Value.FreezeBlocker.Name != strconv.Itoa(pgtest.BackendPID(holder)) ||
+			v.Tables.Value.Oldest[0].XIDAge < 4000 {
 			t.Errorf("got %+v, blocker %+v, %+v, want critical with the open transaction as blocker",
 				f, v.Wraparound.Value.FreezeBlocker, v.Tables.Value.Oldest)
 		}
@@ -117,7 +122,7 @@ func TestWraparoundIsCriticalAndNamesBlocker(t *testing.T) {
 		}
 		v.Thresholds = minimalThresholds()
 		if f := findFinding(v.Findings(), WraparoundTopic); !strings.HasPrefix(f.Fix,
-			"First, session "+strconv.Itoa(backendPID(holder))+" must release") {
+			"First, session "+strconv.Itoa(pgtest.BackendPID(holder))+" must release") {
 			t.Errorf("finding = %+v, want the blocking session first in its fix", f)
 		}
 	})
@@ -125,8 +130,8 @@ func TestWraparoundIsCriticalAndNamesBlocker(t *testing.T) {
 
 // The server stops accepting writes because of its oldest database, whichever database is read.
 func TestWraparoundInAnotherDatabaseIsCritical(t *testing.T) {
-	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
-		url, neighbour := createShop(t, c), clustertest.Connect(t, createShop(t, c))
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url, neighbour := pgtest.CreateShop(t, c), clustertest.Connect(t, pgtest.CreateShop(t, c))
 		r := newTestReader(t, Database{URL: ops.Secret(url), Thresholds: minimalThresholds()})
 		readFinding := func() map[string]ops.Finding {
 			s := readStatus(t, r)
@@ -138,22 +143,22 @@ func TestWraparoundInAnotherDatabaseIsCritical(t *testing.T) {
 			}
 		}
 		holder := clustertest.Connect(t, neighbour.Config().ConnString())
-		execSQL(t, holder, "BEGIN ISOLATION LEVEL REPEATABLE READ", "SELECT 1")
-		execSQL(t, neighbour, ageDatabaseSQL)
+		pgtest.ExecSQL(t, holder, "BEGIN ISOLATION LEVEL REPEATABLE READ", "SELECT 1")
+		pgtest.ExecSQL(t, neighbour, ageDatabaseSQL)
 		in := " in the database " + neighbour.Config().Database
 		for header, f := range readFinding() {
 			if f.Severity != ops.Critical || !strings.Contains(f.Summary, "used"+in) ||
 				!strings.Contains(f.Fix, "`VACUUM`"+in) ||
-				!strings.Contains(f.Fix, "session "+strconv.Itoa(backendPID(holder))+in) {
+				!strings.Contains(f.Fix, "session "+strconv.Itoa(pgtest.BackendPID(holder))+in) {
 				t.Errorf("%s = %+v, want critical, naming the other database and its session", header, f)
 			}
 		}
 		if h := r.VacuumState(t.Context(), "orders").Wraparound.Value.VacuumBlocker; h != nil &&
-			h.Name == strconv.Itoa(backendPID(holder)) {
+			h.Name == strconv.Itoa(pgtest.BackendPID(holder)) {
 			t.Errorf("vacuum blocker = %+v, want no session of another database", h)
 		}
-		execSQL(t, holder, "ROLLBACK")
-		execSQL(t, neighbour, "VACUUM")
+		pgtest.ExecSQL(t, holder, "ROLLBACK")
+		pgtest.ExecSQL(t, neighbour, "VACUUM")
 		for header, f := range readFinding() {
 			if f.Severity != ops.OK {
 				t.Errorf("%s after the fix = %+v, want OK", header, f)
@@ -164,8 +169,8 @@ func TestWraparoundInAnotherDatabaseIsCritical(t *testing.T) {
 
 // Temporary tables and system tables count for the age of the database like all others.
 func TestOldestTablesIncludeSystemAndTemporaryTables(t *testing.T) {
-	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := createShop(t, c)
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := pgtest.CreateShop(t, c)
 		r := newTestReader(t, Database{URL: ops.Secret(url)})
 		oldest := func() TableAge { return r.VacuumState(t.Context(), "orders").Tables.Value.Oldest[0] }
 		before, pooled, conn := clustertest.Connect(t, url), clustertest.Connect(t, url), clustertest.Connect(t, url)
@@ -173,17 +178,17 @@ func TestOldestTablesIncludeSystemAndTemporaryTables(t *testing.T) {
 			t.Fatal(err)
 		}
 		const old = "UPDATE pg_class SET relfrozenxid = (txid_current() + 2594967296)::text::xid WHERE relname = "
-		execSQL(t, conn, old+"'pg_statistic'")
+		pgtest.ExecSQL(t, conn, old+"'pg_statistic'")
 		if got := oldest(); got.Name != "pg_statistic" || got.Temporary || got.SessionPID != 0 {
 			t.Errorf("oldest table = %+v, want pg_statistic", got)
 		}
-		execSQL(t, conn, "VACUUM pg_statistic")
+		pgtest.ExecSQL(t, conn, "VACUUM pg_statistic")
 		if got := oldest(); got.XIDAge > 100_000_000 { // VACUUM freezes rows that are older than 50 million transactions
 			t.Errorf("oldest table after VACUUM = %+v, want an age of at most 100 million", got)
 		}
-		execSQL(t, pooled, "CREATE TEMPORARY TABLE cart (id int)")
-		execSQL(t, conn, old+"'cart'", "VACUUM")
-		session := backendPID(pooled)
+		pgtest.ExecSQL(t, pooled, "CREATE TEMPORARY TABLE cart (id int)")
+		pgtest.ExecSQL(t, conn, old+"'cart'", "VACUUM")
+		session := pgtest.BackendPID(pooled)
 		if c.Binaries.Major < 16 {
 			session = 0
 		}
@@ -193,29 +198,29 @@ func TestOldestTablesIncludeSystemAndTemporaryTables(t *testing.T) {
 		if err := pooled.Close(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		pollUntil(t, oldest, func(oldest TableAge) bool { return !oldest.Temporary })
+		pgtest.PollUntil(t, oldest, func(oldest TableAge) bool { return !oldest.Temporary })
 	})
 }
 
 func TestVacuumReportEstimatesTableBloat(t *testing.T) {
-	url := createShop(t, takeServer(t))
+	url := pgtest.CreateShop(t, pgtest.TakeServer(t))
 	conn := clustertest.Connect(t, url)
 	r := newTestReader(t, Database{URL: ops.Secret(url)})
-	execSQL(t, conn, "CREATE TABLE parcels (id int, note text)",
+	pgtest.ExecSQL(t, conn, "CREATE TABLE parcels (id int, note text)",
 		"INSERT INTO parcels SELECT n, repeat('x', 1000) FROM generate_series(1, 150000) n", "VACUUM ANALYZE parcels")
 	v := r.VacuumState(t.Context(), "orders")
 	if f := findFinding(v.Findings(), BloatTopic); f.Severity != ops.OK || v.Bloat.Value.ExaminedCount != 1 ||
 		len(v.Bloat.Value.Tables) > 0 && v.Bloat.Value.Tables[0].EmptyPercent() > 5 {
 		t.Errorf("full table: got %+v, %+v, want OK", f, v.Bloat)
 	}
-	execSQL(t, conn, "DELETE FROM parcels WHERE id % 10 > 0", "VACUUM ANALYZE parcels")
+	pgtest.ExecSQL(t, conn, "DELETE FROM parcels WHERE id % 10 > 0", "VACUUM ANALYZE parcels")
 	v = r.VacuumState(t.Context(), "orders")
 	if f := findFinding(v.Findings(), BloatTopic); f.Severity != ops.Warning ||
 		v.Bloat.Value.Tables[0].EmptyPercent() < 85 || v.Bloat.Value.Tables[0].EmptyPercent() > 95 {
 		t.Errorf("got %+v, %+v, want a warning about 90%% empty space", f, v.Bloat)
 	}
-	plain := createRole(t, url, "sweeper")
-	execSQL(t, conn, "GRANT pg_monitor TO sweeper")
+	plain := pgtest.CreateRole(t, url, "sweeper")
+	pgtest.ExecSQL(t, conn, "GRANT pg_monitor TO sweeper")
 	v = newTestReader(t, Database{URL: ops.Secret(plain)}).VacuumState(t.Context(), "orders")
 	if b := v.Bloat.Value; v.Bloat.Fault != nil || len(b.UnreadableTables) != 1 || b.UnreadableTables[0] != "public.parcels" || b.ExaminedCount != 0 {
 		t.Errorf("bloat with only pg_monitor = %+v, want public.parcels as unreadable", v.Bloat)
@@ -234,7 +239,7 @@ func TestVacuumReportShowsBusyAutovacuumWorkers(t *testing.T) {
 	}
 	clustertest.Exec(t, url, "CREATE TABLE parcels (id int) WITH (autovacuum_vacuum_cost_delay = 100, autovacuum_vacuum_cost_limit = 1)",
 		"INSERT INTO parcels SELECT generate_series(1, 100000)", "DELETE FROM parcels WHERE id > 10000")
-	v := pollUntil(t, ask, func(v VacuumReport) bool {
+	v := pgtest.PollUntil(t, ask, func(v VacuumReport) bool {
 		return len(v.Autovacuum.Value.WorkersHere) == 1 && len(v.Progress.Value) == 1 && v.Tables.Value.DueCount == 1
 	})
 	if f := findFinding(v.Findings(), AutovacuumTopic); f.Severity != ops.Warning ||

@@ -68,7 +68,7 @@ func TestEveryQueryExpandsToOneStatementInEveryVersion(t *testing.T) {
 	}
 	used := map[string]bool{}
 	for _, file := range files {
-		s := query{fileName: strings.TrimSuffix(file.Name(), ".sql")}
+		s := Query{fileName: strings.TrimSuffix(file.Name(), ".sql")}
 		sql, err := queryFiles.ReadFile("sql/" + file.Name())
 		if err != nil {
 			t.Fatal(err)

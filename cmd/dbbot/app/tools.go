@@ -18,6 +18,7 @@ import (
 	"github.com/dbbot/dbbot/ops/platform/sentry"
 	"github.com/dbbot/dbbot/ops/platform/statuspage"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
+	"github.com/dbbot/dbbot/ops/postgres/explain"
 )
 
 // NewTools returns everything that commands work with. Tools stay nil if they are not configured, or if a terminal does not
@@ -54,7 +55,7 @@ func (a *App) NewTools(cfg config.Config) commands.Tools {
 		Migrations: t.Migrations,
 	}
 	t.Incidents = incidents.Tools{
-		Targets: t.Targets, Databases: t.Databases, Apps: t.Apps, Reader: a.reader, Explain: a.reader.Explain,
+		Targets: t.Targets, Databases: t.Databases, Apps: t.Apps, Reader: a.reader, Explain: explain.New(a.reader).Explain,
 		Endpoints: endpoints, StatusPages: optional.statusPages,
 		Alarms: optional.state, Trends: optional.state, Requests: optional.state,
 		Releases: t.Releases,

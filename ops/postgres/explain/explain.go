@@ -1,9 +1,10 @@
-package postgres
+// Package explain shows the plan of a statement without running the statement, or any code of the database's users, and
+// remarks on what makes it slow. Read explain.go first.
+package explain
 
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -14,12 +15,21 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
+	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/ask"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
-type ExplainReport struct {
-	ReportHeader
+// Explainer plans statements over the connections of a Reader.
+type Explainer struct {
+	reader *postgres.Reader
+}
+
+func New(reader *postgres.Reader) *Explainer { return &Explainer{reader: reader} }
+
+// Report is the plan of a statement, or the reason why there is none.
+type Report struct {
+	postgres.ReportHeader
 	GivenAsSQL  bool             // the statement was typed as SQL, and not named by its id
 	Matches     []StatementMatch // statements with this id; several if a shortened id is ambiguous
 	Fault       *ops.Error       // why there is no plan
@@ -31,13 +41,13 @@ type ExplainReport struct {
 
 // StatementMatch is a statement that pg_stat_statements has counted.
 type StatementMatch struct {
-	ID        int64               `json:"id"`
-	Calls     int64               `json:"calls"`
-	TotalTime millisecondDuration `json:"ms"`
-	Rows      int64               `json:"rows"`
-	JITTime   millisecondDuration `json:"jit"` // part of TotalTime that JIT compilation took; 0 before PostgreSQL 15
-	IsDbbots  bool                `json:"own"` // a statement of dbbot itself
-	Query     NormalizedSQL       `json:"-"`
+	ID        int64                        `json:"id"`
+	Calls     int64                        `json:"calls"`
+	TotalTime postgres.MillisecondDuration `json:"ms"`
+	Rows      int64                        `json:"rows"`
+	JITTime   postgres.MillisecondDuration `json:"jit"` // part of TotalTime that JIT compilation took; 0 before PostgreSQL 15
+	IsDbbots  bool                         `json:"own"` // a statement of dbbot itself
+	Query     postgres.NormalizedSQL       `json:"-"`
 }
 
 func (s StatementMatch) MeanTime() ops.Duration {
@@ -83,49 +93,49 @@ var statementIDPattern = lazyregexp.New(`^(-?[0-9]{1,20}|[0-9a-f]{4,16})$`)
 // Explain plans a statement. sqlOrStatementID is SQL that somebody typed, or the id of a statement from pg_stat_statements or
 // pg_stat_activity, which ShortStatementID may have shortened. Explain never runs the statement, for three reasons: parsePlannable
 // writes the SQL anew from the parse tree, the plan is only made if PlanContext.UserCode is empty, and the transaction cannot
-// write. Like Status, Explain never fails, and never takes longer than ctx.
-func (r *Reader) Explain(ctx context.Context, databaseName, sqlOrStatementID string) (e ExplainReport) {
-	if NormalizedSQL(sqlOrStatementID).IsPlannable() {
-		return r.explainGivenSQL(ctx, databaseName, sqlOrStatementID)
+// write. Explain never fails, and never takes longer than ctx.
+func (e *Explainer) Explain(ctx context.Context, databaseName, sqlOrStatementID string) (report Report) {
+	if postgres.NormalizedSQL(sqlOrStatementID).IsPlannable() {
+		return e.explainGivenSQL(ctx, databaseName, sqlOrStatementID)
 	}
 	sqlOrStatementID = strings.ToLower(sqlOrStatementID)
 	if !statementIDPattern.MatchString(sqlOrStatementID) {
-		e.Target = ops.Target{Database: databaseName}
-		e.Fault = &ops.Error{
+		report.Target = ops.Target{Database: databaseName}
+		report.Fault = &ops.Error{
 			Message: "“" + ops.PrintableName(sqlOrStatementID) + "” is not a statement id.",
 			Hint:    "/db slow lists statements with their ids.",
 		}
-		return e
+		return report
 	}
-	var matches Reading[[]statementMatchText]
-	e.ReportHeader = r.runQueries(ctx, databaseName, queryInto("statement", &matches).withArgs(sqlOrStatementID))
-	e.Fault = cmp.Or(e.Down, matches.Fault)
-	if e.Fault != nil {
-		return e
+	var matches postgres.Reading[[]statementMatchText]
+	report.ReportHeader = e.reader.RunQueries(ctx, databaseName, postgres.QueryInto("statement", &matches).WithArgs(sqlOrStatementID))
+	report.Fault = cmp.Or(report.Down, matches.Fault)
+	if report.Fault != nil {
+		return report
 	}
 	for _, m := range matches.Value {
-		m.Query = normalizeSQL(m.Text)
-		e.Matches = append(e.Matches, m.StatementMatch)
+		m.Query = postgres.NormalizeSQL(m.Text)
+		report.Matches = append(report.Matches, m.StatementMatch)
 	}
-	if len(e.Matches) != 1 {
-		return e
+	if len(report.Matches) != 1 {
+		return report
 	}
 	p, fault := parsePlannable(matches.Value[0].Text)
 	if fault != nil {
-		e.Fault = fault
-		return e
+		report.Fault = fault
+		return report
 	}
 	p.searchPathSQL = matches.Value[0].SearchPathSQL
-	e.planAsReaderOrOwner(ctx, r, p)
-	return e
+	report.planAsReaderOrOwner(ctx, e.reader, p)
+	return report
 }
 
-func (r *Reader) explainGivenSQL(ctx context.Context, name, sql string) (e ExplainReport) {
-	e.GivenAsSQL = true
-	e.ReportHeader = r.runQueries(ctx, name)
-	if e.Down != nil {
-		e.Fault = e.Down
-		return e
+func (e *Explainer) explainGivenSQL(ctx context.Context, name, sql string) (report Report) {
+	report.GivenAsSQL = true
+	report.ReportHeader = e.reader.RunQueries(ctx, name)
+	if report.Down != nil {
+		report.Fault = report.Down
+		return report
 	}
 	p, fault := parsePlannable(sql)
 	if fault != nil {
@@ -133,34 +143,38 @@ func (r *Reader) explainGivenSQL(ctx context.Context, name, sql string) (e Expla
 			fault.Message = "PostgreSQL's parser rejects it: " + ops.RedactedExcerpt(fault.Cause.Error())
 			fault.Hint = "Type one statement, as in psql."
 		}
-		e.Fault = fault
-		return e
+		report.Fault = fault
+		return report
 	}
-	e.planAsReaderOrOwner(ctx, r, p)
-	return e
+	report.planAsReaderOrOwner(ctx, e.reader, p)
+	return report
 }
 
 // planAsReaderOrOwner plans a statement as the role of url. If that role may not read the tables, it tries the role of
 // migrate_url.
-func (e *ExplainReport) planAsReaderOrOwner(ctx context.Context, r *Reader, p plannableStatement) {
-	e.planStatement(ctx, r, ask.AsReader, p)
-	isDenied := e.Fault != nil && connect.SQLState(e.Fault) == pgerrcode.InsufficientPrivilege
-	if !isDenied || r.databases[e.Target.Database].conns.Owner == nil {
+func (r *Report) planAsReaderOrOwner(ctx context.Context, reader *postgres.Reader, p plannableStatement) {
+	r.planStatement(ctx, reader, ask.AsReader, p)
+	isDenied := r.Fault != nil && connect.SQLState(r.Fault) == pgerrcode.InsufficientPrivilege
+	if !isDenied {
 		return
 	}
-	e.AsOwner, e.GrantSQL = true, e.Fault.Hint
-	p, e.Fault = p.replaceConstants()
-	if e.Fault == nil {
-		e.planStatement(ctx, r, ask.AsOwner, p)
+	if _, conns, fault := reader.FindDatabase(r.Target.Database); fault != nil || conns.Owner == nil {
+		return
 	}
-	if e.HidesRowCounts() && e.Plan != nil {
-		e.Plan.VisitNodes(func(node, _ *PlanNode) { node.Rows, node.TotalCost, node.Width = 0, 0, 0 })
+
+	r.AsOwner, r.GrantSQL = true, r.Fault.Hint
+	p, r.Fault = p.replaceConstants()
+	if r.Fault == nil {
+		r.planStatement(ctx, reader, ask.AsOwner, p)
+	}
+	if r.HidesRowCounts() && r.Plan != nil {
+		r.Plan.VisitNodes(func(node, _ *PlanNode) { node.Rows, node.TotalCost, node.Width = 0, 0, 0 })
 	}
 }
 
 // HidesRowCounts reports whether the plan is shown without numbers of rows. These numbers could tell the person who typed the
 // statement about tables that dbbot's reading role may not read, for example how many rows have no value in a column.
-func (e *ExplainReport) HidesRowCounts() bool { return e.AsOwner && e.GivenAsSQL }
+func (r *Report) HidesRowCounts() bool { return r.AsOwner && r.GivenAsSQL }
 
 // saveSearchPathSQL stores the schemas of the statement's search path for reach.sql, which runs with the safe search path
 // again.
@@ -174,54 +188,54 @@ const maxTypeGuesses = 8
 
 // planStatement makes the plan. A client may use another search path than its role's default one. If a table is not found,
 // planStatement tries again with the schema that has it.
-func (e *ExplainReport) planStatement(ctx context.Context, r *Reader, role ask.Role, p plannableStatement) {
-	e.planOnSearchPath(ctx, r, role, p)
-	isTableMissing := e.Fault != nil && connect.SQLState(e.Fault) == pgerrcode.UndefinedTable
-	if isTableMissing && e.PlanContext.SearchPathSQL != "" {
-		p.searchPathSQL = e.PlanContext.SearchPathSQL
-		e.planOnSearchPath(ctx, r, role, p)
+func (r *Report) planStatement(ctx context.Context, reader *postgres.Reader, role ask.Role, p plannableStatement) {
+	r.planOnSearchPath(ctx, reader, role, p)
+	isTableMissing := r.Fault != nil && connect.SQLState(r.Fault) == pgerrcode.UndefinedTable
+	if isTableMissing && r.PlanContext.SearchPathSQL != "" {
+		p.searchPathSQL = r.PlanContext.SearchPathSQL
+		r.planOnSearchPath(ctx, reader, role, p)
 	}
 }
 
-func (e *ExplainReport) planOnSearchPath(ctx context.Context, r *Reader, role ask.Role, p plannableStatement) {
-	var planContext Reading[PlanContext]
-	contextQuery := queryInto("reach", &planContext).
-		withArgs(formatJSONArray(p.names), formatJSONArray(p.calledNames), formatJSONArray(p.qualifiedNames), fmt.Sprint(p.writes)).
-		withPreludes(p.searchPathSQL, saveSearchPathSQL, safeSearchPathSQL)
-	header := r.runQueriesAs(ctx, e.Target.Database, role, contextQuery)
-	e.Took += header.Took
-	e.Fault = cmp.Or(header.Down, planContext.Fault)
-	if e.Fault != nil {
+func (r *Report) planOnSearchPath(ctx context.Context, reader *postgres.Reader, role ask.Role, p plannableStatement) {
+	var planContext postgres.Reading[PlanContext]
+	contextQuery := postgres.QueryInto("reach", &planContext).
+		WithListArgs(p.names, p.calledNames, p.qualifiedNames).WithArgs(fmt.Sprint(p.writes)).
+		WithPreludes(p.searchPathSQL, saveSearchPathSQL, safeSearchPathSQL)
+	header := reader.RunQueriesAs(ctx, r.Target.Database, role, contextQuery)
+	r.Took += header.Took
+	r.Fault = cmp.Or(header.Down, planContext.Fault)
+	if r.Fault != nil {
 		return
 	}
-	e.PlanContext = planContext.Value
-	if len(e.PlanContext.UserCode) > 0 {
-		code := joinFormatted(e.PlanContext.UserCode, ", ", ops.PrintableName)
-		e.Fault = &ops.Error{
+	r.PlanContext = planContext.Value
+	if len(r.PlanContext.UserCode) > 0 {
+		code := strings.Join(ops.Map(r.PlanContext.UserCode, ops.PrintableName), ", ")
+		r.Fault = &ops.Error{
 			Message: "To plan this statement, PostgreSQL might run code of this database: " + code +
 				". dbbot runs no such code, so there is no plan.",
 		}
 		return
 	}
 	for range maxTypeGuesses {
-		var plan Reading[explainOutput]
+		var plan postgres.Reading[explainOutput]
 		p.preparedName = "dbbot_plan_" + ops.NewReference()
-		header = r.runQueriesAs(ctx, e.Target.Database, role,
-			generatedQuery("plan", &plan, p.buildExplainStatements),
-			generatedQuery("plan left", new(Reading[any]), p.deallocateStatements))
-		e.Took += header.Took
-		e.Fault = cmp.Or(header.Down, plan.Fault)
-		if e.Fault == nil && len(plan.Value) == 1 {
-			e.Plan = plan.Value[0].Plan
+		header = reader.RunQueriesAs(ctx, r.Target.Database, role,
+			postgres.GeneratedQuery("plan", &plan, p.buildExplainStatements),
+			postgres.GeneratedQuery("plan left", new(postgres.Reading[any]), p.deallocateStatements))
+		r.Took += header.Took
+		r.Fault = cmp.Or(header.Down, plan.Fault)
+		if r.Fault == nil && len(plan.Value) == 1 {
+			r.Plan = plan.Value[0].Plan
 			return
 		}
-		parameter := findUntypedParameter(e.Fault)
+		parameter := findUntypedParameter(r.Fault)
 		if parameter == "" {
 			break
 		}
 		p = p.castParameterToText(parameter)
 	}
-	e.Fault = e.explainPlanError(e.Fault, header.Server.Value.User)
+	r.Fault = r.explainPlanError(r.Fault, header.Server.Value.User)
 }
 
 // findUntypedParameter returns the parameter, such as $1, whose type PostgreSQL could not determine. It returns an empty string
@@ -234,7 +248,7 @@ func findUntypedParameter(err error) string {
 	return ""
 }
 
-func (e *ExplainReport) explainPlanError(fault *ops.Error, role string) *ops.Error {
+func (r *Report) explainPlanError(fault *ops.Error, role string) *ops.Error {
 	refusal, isRefusal := errors.AsType[*pgconn.PgError](fault)
 	if !isRefusal {
 		return fault
@@ -242,7 +256,7 @@ func (e *ExplainReport) explainPlanError(fault *ops.Error, role string) *ops.Err
 	isSyntaxOrNameError := strings.HasPrefix(refusal.Code, "42") || strings.HasPrefix(refusal.Code, "3F")
 	switch {
 	case refusal.Code == pgerrcode.InsufficientPrivilege:
-		fault.Message, fault.Hint = "no permission to read the tables of this statement", e.grantReadSQL(role)
+		fault.Message, fault.Hint = "no permission to read the tables of this statement", r.grantReadSQL(role)
 	case refusal.Code == pgerrcode.LockNotAvailable:
 		fault.Message = "another session locks a table of this statement. dbbot stopped waiting after " + ops.Duration(ask.LockTimeout).String()
 		fault.Hint = "To see who: /db locks"
@@ -253,10 +267,10 @@ func (e *ExplainReport) explainPlanError(fault *ops.Error, role string) *ops.Err
 	return fault
 }
 
-func (e *ExplainReport) grantReadSQL(role string) string {
+func (r *Report) grantReadSQL(role string) string {
 	var schemas, tables []string
-	for _, t := range e.PlanContext.Tables {
-		schema := printableIdent(t.Schema)
+	for _, t := range r.PlanContext.Tables {
+		schema := postgres.PrintableIdent(t.Schema)
 		if t.IsNamed && !t.MayUseSchema && !slices.Contains(schemas, schema) {
 			schemas = append(schemas, schema)
 		}
@@ -266,15 +280,10 @@ func (e *ExplainReport) grantReadSQL(role string) string {
 	}
 	var grants []string
 	if len(schemas) > 0 {
-		grants = append(grants, usageOnSchema.grantSQL(role, strings.Join(schemas, ", ")))
+		grants = append(grants, postgres.GrantUsageSQL(strings.Join(schemas, ", "), role))
 	}
 	if len(tables) > 0 {
-		grants = append(grants, GrantSelectSQL(strings.Join(tables, ", "), role))
+		grants = append(grants, postgres.GrantSelectSQL(strings.Join(tables, ", "), role))
 	}
 	return strings.Join(grants, " ")
-}
-
-func formatJSONArray(names []string) string {
-	b, _ := json.Marshal(append([]string{}, names...)) // strings cannot fail; the copy makes nil an empty array and not null
-	return string(b)
 }

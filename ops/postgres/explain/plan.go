@@ -1,4 +1,4 @@
-package postgres
+package explain
 
 import (
 	"fmt"
@@ -7,6 +7,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
+	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
@@ -27,13 +28,13 @@ type PlanNode struct {
 	Rows        float64 `json:"Plan Rows"`
 	Width       float64 `json:"Plan Width"` // bytes of a row
 
-	Filter         NormalizedSQL   `json:"Filter"`
-	IndexCondition NormalizedSQL   `json:"Index Cond"`
-	HashCondition  NormalizedSQL   `json:"Hash Cond"`
-	MergeCondition NormalizedSQL   `json:"Merge Cond"`
-	JoinFilter     NormalizedSQL   `json:"Join Filter"`
-	SortKey        []NormalizedSQL `json:"Sort Key"`
-	GroupKey       []NormalizedSQL `json:"Group Key"`
+	Filter         postgres.NormalizedSQL   `json:"Filter"`
+	IndexCondition postgres.NormalizedSQL   `json:"Index Cond"`
+	HashCondition  postgres.NormalizedSQL   `json:"Hash Cond"`
+	MergeCondition postgres.NormalizedSQL   `json:"Merge Cond"`
+	JoinFilter     postgres.NormalizedSQL   `json:"Join Filter"`
+	SortKey        []postgres.NormalizedSQL `json:"Sort Key"`
+	GroupKey       []postgres.NormalizedSQL `json:"Group Key"`
 
 	Workers  float64     `json:"Workers Planned"` // worker processes, besides the process that collects their rows
 	Children []*PlanNode `json:"Plans"`
@@ -74,7 +75,7 @@ type explainOutput []struct{ Plan *PlanNode }
 // Conditions lists the conditions by which the node selects, matches or sorts rows: "filter: total > $1". Columns of its own
 // table have no prefix.
 func (p *PlanNode) Conditions() (conditions []string) {
-	add := func(prefix string, expressions ...NormalizedSQL) {
+	add := func(prefix string, expressions ...postgres.NormalizedSQL) {
 		var simplified []string
 		for _, sql := range expressions {
 			if sql != "" {
@@ -140,22 +141,22 @@ const (
 )
 
 // Remarks lists what could be better about the plan, the most important first. It does no I/O.
-func (e ExplainReport) Remarks() []PlanRemark {
-	if e.Plan == nil || e.HidesRowCounts() {
+func (r Report) Remarks() []PlanRemark {
+	if r.Plan == nil || r.HidesRowCounts() {
 		return nil
 	}
-	e.Plan.propagateWorkersAndLimit()
+	r.Plan.propagateWorkersAndLimit()
 	var unanalysed, scans, loops, memory []PlanRemark
-	e.Plan.VisitNodes(func(node, parent *PlanNode) {
-		table := e.PlanContext.tableOf(node)
-		isExpensive := node.TotalCost*minCostDivisor >= e.Plan.TotalCost
+	r.Plan.VisitNodes(func(node, parent *PlanNode) {
+		table := r.PlanContext.tableOf(node)
+		isExpensive := node.TotalCost*minCostDivisor >= r.Plan.TotalCost
 		switch {
 		case node.NodeType == "Seq Scan" && table.Rows >= minLargeTableRows && isExpensive:
 			scans = append(scans, table.remarkOnFullRead(node, parent)...)
 		case node.NodeType == "Nested Loop" && len(node.Children) == 2:
-			loops = append(loops, e.PlanContext.remarkOnNestedLoop(node)...)
+			loops = append(loops, r.PlanContext.remarkOnNestedLoop(node)...)
 		}
-		memory = append(memory, e.PlanContext.remarkOnMemory(node)...)
+		memory = append(memory, r.PlanContext.remarkOnMemory(node)...)
 		if table.Name != "" && table.Rows < 0 {
 			unanalysed = append(unanalysed, PlanRemark{
 				Problem: fmt.Sprintf("%s was never analysed, so the row counts are guesses.", ops.PrintableName(table.Name)),
@@ -163,14 +164,15 @@ func (e ExplainReport) Remarks() []PlanRemark {
 			})
 		}
 	})
-	if e.GivenAsSQL { // there are no statistics about earlier calls
+	if r.GivenAsSQL { // there are no statistics about earlier calls
 		return slices.Concat(unanalysed, scans, loops, memory)
 	}
-	remarks := slices.Concat(unanalysed, e.misestimateRemarks(), scans, loops, memory)
-	match := e.Matches[0]
+	remarks := slices.Concat(unanalysed, r.misestimateRemarks(), scans, loops, memory)
+	match := r.Matches[0]
 	if match.TotalTime > 0 && match.JITTime*100 >= match.TotalTime*minJITPercent {
+		jitPercent := 100 * float64(match.JITTime) / float64(match.TotalTime)
 		remarks = append(remarks, PlanRemark{
-			Problem: fmt.Sprintf("%.0f%% of its time was spent on compiling it (JIT).", percent(int64(match.JITTime), int64(match.TotalTime))),
+			Problem: fmt.Sprintf("%.0f%% of its time was spent on compiling it (JIT).", jitPercent),
 			Fix:     "Raise jit_above_cost, or SET jit = off in the session that runs it.",
 		})
 	}
@@ -178,8 +180,8 @@ func (e ExplainReport) Remarks() []PlanRemark {
 }
 
 // misestimateRemarks compares the number of rows that the planner expects with the average of earlier calls.
-func (e ExplainReport) misestimateRemarks() []PlanRemark {
-	node, match := e.Plan, e.Matches[0]
+func (r Report) misestimateRemarks() []PlanRemark {
+	node, match := r.Plan, r.Matches[0]
 	if node.NodeType == "ModifyTable" && len(node.Children) == 1 {
 		node = node.Children[0]
 	}

@@ -1,4 +1,4 @@
-package postgres
+package explain
 
 import (
 	"slices"
@@ -6,16 +6,18 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
 
 // Each problem is created on a real server, where the plan shows it. Without the problem, there is no remark.
 func TestRemarksNameProblemsOfRealPlans(t *testing.T) {
-	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := createShop(t, c)
-		app, r := clustertest.Connect(t, url), newTestReader(t, Database{URL: ops.Secret(url)})
-		execSQL(t, app, "CREATE TABLE customers (id int PRIMARY KEY, email text, region int, since date)",
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := pgtest.CreateShop(t, c)
+		app, r := clustertest.Connect(t, url), newTestExplainer(t, postgres.Database{URL: ops.Secret(url)})
+		pgtest.ExecSQL(t, app, "CREATE TABLE customers (id int PRIMARY KEY, email text, region int, since date)",
 			"INSERT INTO customers SELECT n, 'c' || n, n % 500, date '2026-01-01' + n % 300 FROM generate_series(1, 40000) n",
 			"CREATE TABLE bills (id int PRIMARY KEY, customer int, note text)",
 			"INSERT INTO bills SELECT n, n % 40000, repeat('x', 150) FROM generate_series(1, 60000) n",
@@ -38,7 +40,10 @@ func TestRemarksNameProblemsOfRealPlans(t *testing.T) {
 				continue
 			}
 			got := e.Remarks()
-			if want.Problem == "" && len(got) > 0 || want.Problem != "" && !slices.ContainsFunc(got, func(r PlanRemark) bool { return strings.HasPrefix(r.Problem, want.Problem) && r.Fix == want.Fix }) {
+			if want.Problem == "" && len(got) > 0 ||
+				want.Problem != "" &&
+					!slices.ContainsFunc(got,
+						func(r PlanRemark) bool { return strings.HasPrefix(r.Problem, want.Problem) && r.Fix == want.Fix }) {
 				t.Errorf("%s: %+v, want %+v", sql, got, want)
 			}
 		}
@@ -84,7 +89,7 @@ func TestRemarksNameProblemsOfLargeSyntheticPlans(t *testing.T) {
 		"parallel scan keeps a tenth":     {gathered(83_000), StatementMatch{Calls: 10, TotalTime: 1000, Rows: 10 * 2e5}, ""},
 		"parallel scan keeps a hundredth": {gathered(8_300), StatementMatch{Calls: 10, TotalTime: 1000, Rows: 10 * 2e4}, "It reads all 2 million rows of items to keep about 19.9 thousand."},
 	} {
-		got := ExplainReport{Plan: tt.plan, PlanContext: planContext, Matches: []StatementMatch{tt.found}}.Remarks()
+		got := Report{Plan: tt.plan, PlanContext: planContext, Matches: []StatementMatch{tt.found}}.Remarks()
 		if (tt.want == "") != (len(got) == 0) || tt.want != "" && (len(got) != 1 || got[0].Problem != tt.want) {
 			t.Errorf("%s: remarks = %+v, want %q", name, got, tt.want)
 		}

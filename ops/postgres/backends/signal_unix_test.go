@@ -1,6 +1,6 @@
 //go:build unix
 
-package postgres
+package backends
 
 import (
 	"context"
@@ -11,14 +11,16 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
 
 // The process is stopped by the system, so that it does not react, like one that hangs on a disk.
 func TestSignalToFrozenProcessHasUnclearOutcome(t *testing.T) {
-	url := createShop(t, takeServer(t))
-	r := newTestReader(t, Database{URL: ops.Secret(url)})
+	url := pgtest.CreateShop(t, pgtest.TakeServer(t))
+	r := newTestSignaller(t, postgres.Database{URL: ops.Secret(url)})
 	conn, b, queryErr := startSleepingQuery(t, r, url)
-	process, err := os.FindProcess(backendPID(conn))
+	process, err := os.FindProcess(pgtest.BackendPID(conn))
 	if err != nil {
 		t.Fatal(err)
 	}

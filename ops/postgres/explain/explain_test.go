@@ -1,4 +1,4 @@
-package postgres
+package explain
 
 import (
 	"fmt"
@@ -8,15 +8,17 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
 
 // runAndExplain runs a statement as its application does, and then explains it by its id.
-func runAndExplain(t *testing.T, app *pgx.Conn, r *Reader, sql string) ExplainReport {
+func runAndExplain(t *testing.T, app *pgx.Conn, r *Explainer, sql string) Report {
 	t.Helper()
-	execSQL(t, app, sql)
-	return r.Explain(t.Context(), "orders", ShortStatementID(readStatementID(t, app, sql)))
+	pgtest.ExecSQL(t, app, sql)
+	return r.Explain(t.Context(), "orders", postgres.ShortStatementID(readStatementID(t, app, sql)))
 }
 
 // readStatementID returns the id under which the server counts a statement.
@@ -41,9 +43,9 @@ func readStatementID(t *testing.T, app *pgx.Conn, sql string) (id int64) {
 }
 
 func TestExplainPlansStatementsByID(t *testing.T) {
-	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := createShop(t, c)
-		app, r := clustertest.Connect(t, url), newTestReader(t, Database{URL: ops.Secret(url)})
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := pgtest.CreateShop(t, c)
+		app, r := clustertest.Connect(t, url), newTestExplainer(t, postgres.Database{URL: ops.Secret(url)})
 		for sql, want := range map[string]string{
 			"SELECT note FROM orders WHERE id = 7":                                                    "Index Scan",
 			"SELECT count(*) FROM orders WHERE note = 'swordfish' AND id IN (1, 2, 3)":                "Aggregate",
@@ -90,10 +92,10 @@ func countOrders(t *testing.T, app *pgx.Conn) (n int) {
 	return n
 }
 
-func countPreparedPlans(t *testing.T, r *Reader) int {
+func countPreparedPlans(t *testing.T, r *Explainer) int {
 	t.Helper()
-	var n Reading[int]
-	if header := r.runQueries(t.Context(), "orders", generatedQuery("left", &n, func(int) []string {
+	var n postgres.Reading[int]
+	if header := r.reader.RunQueries(t.Context(), "orders", postgres.GeneratedQuery("left", &n, func(int) []string {
 		return []string{"SELECT count(*) FROM pg_prepared_statements WHERE name LIKE 'dbbot\\_plan\\_%'"}
 	})); header.Down != nil || n.Fault != nil {
 		t.Fatal(header.Down, n.Fault)
@@ -103,23 +105,24 @@ func countPreparedPlans(t *testing.T, r *Reader) int {
 
 // dbbot finds the application's tables on the search path of its role, and on one that the application has set itself.
 func TestExplainFindsTablesOnApplicationSearchPath(t *testing.T) {
-	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := createShop(t, c)
-		super, r := clustertest.Connect(t, url), newTestReader(t, Database{URL: ops.Secret(url)})
-		web := clustertest.Connect(t, createRole(t, url, "web shop"))
-		execSQL(t, super, `CREATE SCHEMA "web shop" AUTHORIZATION "web shop"`, `CREATE SCHEMA side`, `CREATE SCHEMA "it's"`,
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := pgtest.CreateShop(t, c)
+		super, r := clustertest.Connect(t, url), newTestExplainer(t, postgres.Database{URL: ops.Secret(url)})
+		web := clustertest.Connect(t, pgtest.CreateRole(t, url, "web shop"))
+		pgtest.ExecSQL(t, super, `CREATE SCHEMA "web shop" AUTHORIZATION "web shop"`, `CREATE SCHEMA side`, `CREATE SCHEMA "it's"`,
 			"CREATE TABLE side.carts (id int)",
 			`CREATE TABLE "it's".bills (id int)`, `GRANT USAGE ON SCHEMA side, "it's" TO "web shop"`, `GRANT SELECT ON side.carts, "it's".bills TO "web shop"`)
-		execSQL(t, web, "CREATE TABLE baskets (id int)") // in the schema "$user"
+		pgtest.ExecSQL(t, web, "CREATE TABLE baskets (id int)") // in the schema "$user"
 		if e := runAndExplain(t, web, r, "SELECT * FROM baskets WHERE id = 3"); e.Plan == nil || e.Plan.Schema != "web shop" {
 			t.Errorf("default search path: fault = %+v, want a plan in the role's schema", e.Fault)
 		}
-		execSQL(t, super, fmt.Sprintf(`ALTER ROLE "web shop" IN DATABASE %s SET search_path = 'it''s'`, super.Config().Database))
-		web = clustertest.Connect(t, urlForRole(t, url, "web shop", "swordfish"))
+		pgtest.ExecSQL(t, super,
+			fmt.Sprintf(`ALTER ROLE "web shop" IN DATABASE %s SET search_path = 'it''s'`, super.Config().Database))
+		web = clustertest.Connect(t, pgtest.URLForRole(t, url, "web shop", "swordfish"))
 		if e := runAndExplain(t, web, r, "SELECT * FROM bills WHERE id = 4"); e.Plan == nil || e.Plan.Schema != "it's" {
 			t.Errorf("role's search path: fault = %+v, want a plan in that schema", e.Fault)
 		}
-		execSQL(t, web, "SET search_path = side")
+		pgtest.ExecSQL(t, web, "SET search_path = side")
 		if e := runAndExplain(t, web, r, "SELECT * FROM carts WHERE id = 5"); e.Plan == nil || e.Plan.Schema != "side" {
 			t.Errorf("session's search path: fault = %+v, want a plan in the schema side", e.Fault)
 		}
@@ -127,21 +130,21 @@ func TestExplainFindsTablesOnApplicationSearchPath(t *testing.T) {
 }
 
 func TestExplainWithoutRightsSuggestsGrantsOrUsesOwner(t *testing.T) {
-	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := createShop(t, c)
-		super, plain := clustertest.Connect(t, url), createRole(t, url, "monitor")
-		execSQL(t, super, "GRANT pg_monitor TO monitor", "CREATE SCHEMA till", "CREATE TABLE till.sales (id int)")
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := pgtest.CreateShop(t, c)
+		super, plain := clustertest.Connect(t, url), pgtest.CreateRole(t, url, "monitor")
+		pgtest.ExecSQL(t, super, "GRANT pg_monitor TO monitor", "CREATE SCHEMA till", "CREATE TABLE till.sales (id int)")
 		const sql = "SELECT * FROM till.sales, orders WHERE orders.id = 5"
-		r := newTestReader(t, Database{URL: ops.Secret(plain)})
+		r := newTestExplainer(t, postgres.Database{URL: ops.Secret(plain)})
 		e := runAndExplain(t, super, r, sql)
 		if e.Fault == nil || e.Fault.Hint != `GRANT USAGE ON SCHEMA "till" TO "monitor"; GRANT SELECT ON public.orders, till.sales TO "monitor";` {
 			t.Fatalf("fault = %+v, want both GRANTs as its hint", e.Fault)
 		}
-		owner := newTestReader(t, Database{URL: ops.Secret(plain), MigrateURL: ops.Secret(url)})
+		owner := newTestExplainer(t, postgres.Database{URL: ops.Secret(plain), MigrateURL: ops.Secret(url)})
 		if e := runAndExplain(t, super, owner, sql); e.Plan == nil || !e.AsOwner {
 			t.Errorf("with migrate_url: fault = %+v, want a plan as owner", e.Fault)
 		}
-		execSQL(t, super, e.Fault.Hint)
+		pgtest.ExecSQL(t, super, e.Fault.Hint)
 		if e := runAndExplain(t, super, r, sql); e.Plan == nil || e.AsOwner {
 			t.Errorf("after the grants: fault = %+v, want a plan as reader", e.Fault)
 		}
@@ -149,24 +152,27 @@ func TestExplainWithoutRightsSuggestsGrantsOrUsesOwner(t *testing.T) {
 }
 
 func TestExplainReportsLockedTable(t *testing.T) {
-	url := createShop(t, takeServer(t))
-	app, migration, r := clustertest.Connect(t, url), clustertest.Connect(t, url), newTestReader(t, Database{URL: ops.Secret(url)})
-	id := ShortStatementID(readStatementID(t, app, "SELECT note FROM orders WHERE id = 7"))
-	execSQL(t, app, "SELECT note FROM orders WHERE id = 7")
-	execSQL(t, migration, "BEGIN", "LOCK TABLE orders IN ACCESS EXCLUSIVE MODE")
-	if e := r.Explain(t.Context(), "orders", id); e.Fault == nil || !strings.HasPrefix(e.Fault.Message, "another session locks a table of this statement") {
+	url := pgtest.CreateShop(t, pgtest.TakeServer(t))
+	app, migration, r := clustertest.Connect(t, url), clustertest.Connect(t, url), newTestExplainer(t,
+		postgres.Database{URL: ops.Secret(url)})
+	id := postgres.ShortStatementID(readStatementID(t, app, "SELECT note FROM orders WHERE id = 7"))
+	pgtest.ExecSQL(t, app, "SELECT note FROM orders WHERE id = 7")
+	pgtest.ExecSQL(t, migration, "BEGIN", "LOCK TABLE orders IN ACCESS EXCLUSIVE MODE")
+	if e := r.Explain(t.Context(), "orders", id); e.Fault == nil ||
+		!strings.HasPrefix(e.Fault.Message, "another session locks a table of this statement") {
 		t.Errorf("fault = %+v, want one about the lock", e.Fault)
 	}
 }
 
 func TestExplainReportsUnknownOrInvalidID(t *testing.T) {
-	url := createShop(t, takeServer(t))
-	r := newTestReader(t, Database{URL: ops.Secret(url)})
+	url := pgtest.CreateShop(t, pgtest.TakeServer(t))
+	r := newTestExplainer(t, postgres.Database{URL: ops.Secret(url)})
 	if e := r.Explain(t.Context(), "orders", "ABCDEF0123"); e.Fault != nil || len(e.Matches) != 0 || e.Down != nil {
 		t.Errorf("unknown id: report = %+v, want no match and no fault", e)
 	}
 	for _, id := range []string{"", "abc", "x' OR true --", "%", "12345678901234567890123", "note"} {
-		if e := r.Explain(t.Context(), "orders", id); e.Fault == nil || !strings.Contains(e.Fault.Message, "is not a statement id") {
+		if e := r.Explain(t.Context(), "orders", id); e.Fault == nil ||
+			!strings.Contains(e.Fault.Message, "is not a statement id") {
 			t.Errorf("%q: report = %+v, want a fault that it is no statement id", id, e)
 		}
 	}
@@ -178,15 +184,15 @@ func TestExplainReportsUnknownOrInvalidID(t *testing.T) {
 // dbbot accepts ids in the form of pg_stat_activity, and beginnings of ids, which can be ambiguous.
 func TestExplainAcceptsFullIDAndListsAmbiguousPrefix(t *testing.T) {
 	clustertest.SkipIfShort(t)
-	url := createShop(t, takeServer(t))
-	app, r := clustertest.Connect(t, url), newTestReader(t, Database{URL: ops.Secret(url)})
+	url := pgtest.CreateShop(t, pgtest.TakeServer(t))
+	app, r := clustertest.Connect(t, url), newTestExplainer(t, postgres.Database{URL: ops.Secret(url)})
 	known := map[string]string{}
 	for n := range 1600 { // two ids with the same first four digits appear after about three hundred statements
 		sql := "SELECT id" + strings.Repeat(", id", n) + " FROM orders WHERE id = 1"
 		id := readStatementID(t, app, sql)
-		digits := ShortStatementID(id)[:4]
+		digits := postgres.ShortStatementID(id)[:4]
 		if other := known[digits]; other != "" {
-			execSQL(t, app, other, sql)
+			pgtest.ExecSQL(t, app, other, sql)
 			if e := r.Explain(t.Context(), "orders", digits); e.Fault != nil || e.Plan != nil || len(e.Matches) != 2 {
 				t.Errorf("ambiguous id %s: report = %+v, want 2 matches and no plan", digits, e)
 			}
@@ -202,8 +208,8 @@ func TestExplainAcceptsFullIDAndListsAmbiguousPrefix(t *testing.T) {
 
 // dbbot plans typed SQL as it is, and never runs it. If psql would not accept the SQL either, dbbot shows the parser's reason.
 func TestExplainPlansTypedSQLWithoutRunningIt(t *testing.T) {
-	url := createShop(t, takeServer(t))
-	app, r := clustertest.Connect(t, url), newTestReader(t, Database{URL: ops.Secret(url)})
+	url := pgtest.CreateShop(t, pgtest.TakeServer(t))
+	app, r := clustertest.Connect(t, url), newTestExplainer(t, postgres.Database{URL: ops.Secret(url)})
 	before := countOrders(t, app)
 	for sql, want := range map[string]string{
 		"SELECT note FROM orders WHERE id = 7":       "Index Scan",

@@ -1,4 +1,4 @@
-package postgres
+package diagnose
 
 import (
 	"cmp"
@@ -20,6 +20,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 
+	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
 )
@@ -31,7 +32,7 @@ func (d *diagnosisRun) checkNetwork(ctx context.Context) (succeeded bool) {
 	if unknown := connect.DescribeUnknownParameters(d.UnknownParameters); unknown != "" {
 		address.Severity, address.Why, address.Fix = ops.Warning, unknown, "Correct their names, or remove them."
 	}
-	d.steps = append(d.steps, DiagnosisStep{Finding: address})
+	d.steps = append(d.steps, Step{Finding: address})
 	var addresses []hostAddress
 	isResolved := d.runStep("DNS", func(f *ops.Finding) (err error) {
 		addresses, f.Summary, err = d.lookUpHosts(ctx)
@@ -154,7 +155,7 @@ const sslRequest = 80877103
 // checkTLS asks the server for TLS as a client does, and verifies the certificate as far as the URL demands. If the URL
 // demands less than full verification, the finding also says what full verification would find.
 func (d *diagnosisRun) checkTLS(ctx context.Context, conn net.Conn, dialled hostAddress, f *ops.Finding) error {
-	encryption, isLocal := encryptionByTLS(d.Driver), isLocalHost(d.Driver.Host)
+	encryption, isLocal := postgres.EncryptionByTLS(d.Driver), postgres.IsLocalHost(d.Driver.Host)
 	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) }) // interrupts a blocked read
 	defer stop()
 	isOffered, err := d.requestTLS(conn)
@@ -164,7 +165,7 @@ func (d *diagnosisRun) checkTLS(ctx context.Context, conn net.Conn, dialled host
 	if !isOffered {
 		f.Summary = "not offered"
 		switch {
-		case encryption != NotEncrypted && encryption != MaybeEncrypted:
+		case encryption != postgres.NotEncrypted && encryption != postgres.MaybeEncrypted:
 			return errors.New("server refused TLS connection") // the text of pgconn's own error
 		case !isLocal:
 			f.Severity, f.Why, f.Fix = ops.Warning, "Anyone on the network path can read the password's hash and all data.", "Turn on ssl at the server."
@@ -183,7 +184,7 @@ func (d *diagnosisRun) checkTLS(ctx context.Context, conn net.Conn, dialled host
 		return err
 	}
 	chain, name := tlsConn.ConnectionState().PeerCertificates, dialled.host
-	if encryption == NameNotVerified {
+	if encryption == postgres.NameNotVerified {
 		name = ""
 	}
 	return judgeEncryption(f, encryption, isLocal, chain, verifyCertificate(chain, roots, name))
@@ -191,15 +192,15 @@ func (d *diagnosisRun) checkTLS(ctx context.Context, conn net.Conn, dialled host
 
 // judgeEncryption describes the certificate of an encrypted connection. verifyErr is the result of its full verification.
 // judgeEncryption returns verifyErr if a client with this URL would refuse the connection because of it.
-func judgeEncryption(f *ops.Finding, encryption Encryption, isLocal bool, chain []*x509.Certificate, verifyErr error) (clientRefusal error) {
+func judgeEncryption(f *ops.Finding, encryption postgres.Encryption, isLocal bool, chain []*x509.Certificate, verifyErr error) (clientRefusal error) {
 	*f = ops.SummarizeCertificate(chain, verifyErr).Finding(f.Title, time.Now())
 	f.Summary = string(encryption) + "; " + f.Summary
 	switch {
-	case encryption == FullyVerified, encryption == NameNotVerified:
+	case encryption == postgres.FullyVerified, encryption == postgres.NameNotVerified:
 		return verifyErr
 	case isLocal:
 		f.Severity, f.Why, f.Fix = ops.OK, "", ""
-	case encryption == NotEncrypted:
+	case encryption == postgres.NotEncrypted:
 		f.Severity = ops.Warning
 		f.Why = "The server offers TLS, but the URL does not require it. Anyone on the network path can read everything."
 		f.Fix = "Add sslmode=verify-full to the URL."

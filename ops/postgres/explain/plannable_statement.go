@@ -1,4 +1,4 @@
-package postgres
+package explain
 
 import (
 	"fmt"
@@ -12,16 +12,6 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 )
-
-// IsPlannable reports whether the statement begins with a keyword for which PostgreSQL makes a plan.
-func (n NormalizedSQL) IsPlannable() bool {
-	first, _, _ := strings.Cut(strings.TrimLeft(string(n), "( "), " ")
-	switch strings.ToUpper(first) {
-	case "SELECT", "INSERT", "UPDATE", "DELETE", "MERGE", "VALUES", "WITH", "TABLE":
-		return true
-	}
-	return false
-}
 
 // plannableStatement is a statement that dbbot may let PostgreSQL plan: one SELECT, VALUES, INSERT, UPDATE, DELETE or MERGE.
 // Its SQL is written anew from the parse tree, so nothing else from the original text remains.

@@ -1,25 +1,25 @@
-package postgres
+package backends
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
 
 // mustReadBackend reads a session that must exist.
-func mustReadBackend(tb testing.TB, r *Reader, pid int) Backend {
+func mustReadBackend(tb testing.TB, r *Signaller, pid int) Backend {
 	tb.Helper()
 	b, found, err := r.ReadBackend(tb.Context(), "orders", pid)
 	if err != nil || !found {
@@ -29,23 +29,24 @@ func mustReadBackend(tb testing.TB, r *Reader, pid int) Backend {
 }
 
 // waitForBackend reads a session until a condition holds.
-func waitForBackend(tb testing.TB, r *Reader, pid int, seen func(Backend) bool) Backend {
+func waitForBackend(tb testing.TB, r *Signaller, pid int, seen func(Backend) bool) Backend {
 	tb.Helper()
-	return pollUntil(tb, func() Backend { return mustReadBackend(tb, r, pid) }, seen)
+	return pgtest.PollUntil(tb, func() Backend { return mustReadBackend(tb, r, pid) }, seen)
 }
 
 func TestReadBackendReturnsSessionDetailsAndWaiters(t *testing.T) {
-	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := createShop(t, c)
-		app := createRole(t, url, "shop_app")
-		execSQL(t, clustertest.Connect(t, url), "GRANT SELECT, UPDATE ON orders TO shop_app")
-		r := newTestReader(t, Database{URL: ops.Secret(url)})
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := pgtest.CreateShop(t, c)
+		app := pgtest.CreateRole(t, url, "shop_app")
+		pgtest.ExecSQL(t, clustertest.Connect(t, url), "GRANT SELECT, UPDATE ON orders TO shop_app")
+		r := newTestSignaller(t, postgres.Database{URL: ops.Secret(url)})
 		idleInTx, behind := clustertest.Connect(t, app+"&application_name=web"), clustertest.Connect(t, url)
-		execSQL(t, idleInTx, "SET TimeZone = 'Asia/Kolkata'", "BEGIN",
+		pgtest.ExecSQL(t, idleInTx, "SET TimeZone = 'Asia/Kolkata'", "BEGIN",
 			"UPDATE orders SET note = 'the customer''s secret' WHERE id = 1")
-		execInBackground(t, behind, "UPDATE orders SET note = '' WHERE id = 1")
-		b := waitForBackend(t, r, backendPID(idleInTx), func(b Backend) bool { return len(b.Blocked) == 1 })
-		if !b.InThisDatabase || b.IsDbbot || b.Superuser || !b.MaySignal || b.PreventsWraparound || b.BackendType != "client backend" {
+		pgtest.ExecInBackground(t, behind, "UPDATE orders SET note = '' WHERE id = 1")
+		b := waitForBackend(t, r, pgtest.BackendPID(idleInTx), func(b Backend) bool { return len(b.Blocked) == 1 })
+		if !b.InThisDatabase || b.IsDbbot || b.Superuser || !b.MaySignal || b.PreventsWraparound ||
+			b.BackendType != "client backend" {
 			t.Errorf("backend = %+v, want an ordinary client of this database that may be signalled", b)
 		}
 		if b.User != "shop_app" || b.Application != "web" || b.ClientAddress == "" || b.State != "idle in transaction" {
@@ -54,23 +55,24 @@ func TestReadBackendReturnsSessionDetailsAndWaiters(t *testing.T) {
 		if b.Query != "UPDATE orders SET note = ? WHERE id = ?" {
 			t.Errorf("query = %s, want the UPDATE without values", b.Query)
 		}
-		if b.SessionStart == nil || b.TransactionStart == nil || b.QueryStart == nil || b.StateChange == nil || b.TransactionStart.Before(*b.SessionStart) || b.SessionStart.Location() != time.UTC {
+		if b.SessionStart == nil || b.TransactionStart == nil || b.QueryStart == nil || b.StateChange == nil ||
+			b.TransactionStart.Before(*b.SessionStart) || b.SessionStart.Location() != time.UTC {
 			t.Errorf("times = %v, %v, %v, %v, want all set, in order and in UTC",
 				b.SessionStart, b.TransactionStart, b.QueryStart, b.StateChange)
 		}
-		if b.Blocked[0].PID != backendPID(behind) || b.BlockedFault != nil {
-			t.Errorf("blocked = %+v, %v, want session %d", b.Blocked, b.BlockedFault, backendPID(behind))
+		if b.Blocked[0].PID != pgtest.BackendPID(behind) || b.BlockedFault != nil {
+			t.Errorf("blocked = %+v, %v, want session %d", b.Blocked, b.BlockedFault, pgtest.BackendPID(behind))
 		}
 		if b.SystemID == "" || !strings.HasPrefix(b.Database, "shop_") || b.Role == "" {
 			t.Errorf("system, database, role = %q, %q, %q, want all set", b.SystemID, b.Database, b.Role)
 		}
-		execSQL(t, idleInTx, "SELECT 1 -- (to prevent wraparound)") // the text alone does not make the session an autovacuum
-		if liar := mustReadBackend(t, r, backendPID(idleInTx)); liar.PreventsWraparound ||
+		pgtest.ExecSQL(t, idleInTx, "SELECT 1 -- (to prevent wraparound)") // the text alone does not make the session an autovacuum
+		if liar := mustReadBackend(t, r, pgtest.BackendPID(idleInTx)); liar.PreventsWraparound ||
 			liar.SignalRefusal(TerminateSession) != nil {
 			t.Errorf("client with an autovacuum's text = %+v, %v, want no wraparound flag and no refusal",
 				liar, liar.SignalRefusal(TerminateSession))
 		}
-		if again := mustReadBackend(t, r, backendPID(idleInTx)); !again.SessionStart.Equal(*b.SessionStart) ||
+		if again := mustReadBackend(t, r, pgtest.BackendPID(idleInTx)); !again.SessionStart.Equal(*b.SessionStart) ||
 			again.SystemID != b.SystemID {
 			t.Errorf("first read = %v on %s, second read = %v on %s, want the same",
 				b.SessionStart, b.SystemID, again.SessionStart, again.SystemID)
@@ -79,20 +81,22 @@ func TestReadBackendReturnsSessionDetailsAndWaiters(t *testing.T) {
 }
 
 func TestReadBackendReportsUnknownPIDOrDatabase(t *testing.T) {
-	r := newTestReader(t, Database{URL: ops.Secret(createShop(t, takeServer(t)))})
+	r := newTestSignaller(t, postgres.Database{URL: ops.Secret(pgtest.CreateShop(t, pgtest.TakeServer(t)))})
 	if b, found, err := r.ReadBackend(t.Context(), "orders", 1); found || err != nil {
 		t.Errorf("session 1 = %+v, %v, want not found and no error", b, err)
 	}
-	if _, _, err := r.ReadBackend(t.Context(), "payments", 1); err == nil || err.Error() != `No database called "payments" is configured.` {
+	if _, _, err := r.ReadBackend(t.Context(), "payments", 1); err == nil ||
+		err.Error() != `No database called "payments" is configured.` {
 		t.Errorf("error = %v, want one for an unknown database", err)
 	}
 }
 
 func TestReadAndSignalReturnUnavailableIfDatabaseIsDown(t *testing.T) {
-	r := newTestReader(t, Database{URL: ops.Secret("postgres://nobody@" + clustertest.UnusedAddress(t) + "/nowhere")})
+	r := newTestSignaller(t, postgres.Database{URL: ops.Secret("postgres://nobody@" + clustertest.UnusedAddress(t) + "/nowhere")})
 	_, _, err := r.ReadBackend(t.Context(), "orders", 1)
 	marked, ok := errors.AsType[*ops.Error](err)
-	if !ok || !errors.Is(err, ops.ErrUnavailable) || marked.Message != "orders is unreachable: nothing listens at the address in its URL." {
+	if !ok || !errors.Is(err, ops.ErrUnavailable) ||
+		marked.Message != "orders is unreachable: nothing listens at the address in its URL." {
 		t.Errorf("ReadBackend error = %v, want ErrUnavailable because nothing listens", err)
 	}
 	state, err := r.SignalSession(t.Context(), "orders", SignalTarget{PID: 1},
@@ -104,14 +108,13 @@ func TestReadAndSignalReturnUnavailableIfDatabaseIsDown(t *testing.T) {
 
 // One round trip reads everything for the plan.
 func TestReadBackendTakesOneRoundTrip(t *testing.T) {
-	url := createShop(t, takeServer(t))
-	r := newTestReader(t, Database{URL: ops.Secret(url)})
-	var roundTrips atomic.Int64
-	wrapConnections(r, func(conn net.Conn) net.Conn { return &roundTripCounter{Conn: conn, roundTrips: &roundTrips} })
+	url := pgtest.CreateShop(t, pgtest.TakeServer(t))
+	r := newTestSignaller(t, postgres.Database{URL: ops.Secret(url)})
+	roundTrips := pgtest.CountRoundTrips(connsOf(r).Reader.Driver)
 	other := clustertest.Connect(t, url)
-	mustReadBackend(t, r, backendPID(other)) // connects
+	mustReadBackend(t, r, pgtest.BackendPID(other)) // connects
 	before := roundTrips.Load()
-	mustReadBackend(t, r, backendPID(other))
+	mustReadBackend(t, r, pgtest.BackendPID(other))
 	if n := roundTrips.Load() - before; n != 1 {
 		t.Errorf("round trips = %d, want 1", n)
 	}
@@ -124,52 +127,25 @@ func TestTerminatingBlockerFreesFortyWaiters(t *testing.T) {
 	c := clustertest.Start(t, map[string]string{"max_connections": "70"})
 	url := c.URL("postgres")
 	clustertest.Exec(t, url, "CREATE TABLE orders (id int PRIMARY KEY, note text)", "INSERT INTO orders VALUES (1, '')")
-	r := newTestReader(t, Database{URL: ops.Secret(url)})
+	r := newTestSignaller(t, postgres.Database{URL: ops.Secret(url)})
 	root := clustertest.Connect(t, url)
-	execSQL(t, root, "BEGIN", "UPDATE orders SET note = 'x' WHERE id = 1")
+	pgtest.ExecSQL(t, root, "BEGIN", "UPDATE orders SET note = 'x' WHERE id = 1")
 	for range 40 {
-		execInBackground(t, clustertest.Connect(t, url), "UPDATE orders SET note = 'y' WHERE id = 1")
+		pgtest.ExecInBackground(t, clustertest.Connect(t, url), "UPDATE orders SET note = 'y' WHERE id = 1")
 	}
-	b := waitForBackend(t, r, backendPID(root), func(b Backend) bool { return len(b.Blocked) == 40 })
+	b := waitForBackend(t, r, pgtest.BackendPID(root), func(b Backend) bool { return len(b.Blocked) == 40 })
 	seen := map[int]bool{}
 	for _, w := range b.Blocked {
 		seen[w.PID] = true
 	}
-	if len(seen) != 40 || seen[backendPID(root)] {
+	if len(seen) != 40 || seen[pgtest.BackendPID(root)] {
 		t.Errorf("blocked sessions = %v, want 40 different ones without the blocker", seen)
 	}
 	if state, err := r.SignalSession(t.Context(), "orders", b.SignalTarget(TerminateSession),
 		func() {}); state != SessionEnded || err != nil {
 		t.Errorf("SignalSession = %s, %v, want SessionEnded", state, err)
 	}
-	waitForStatus(t, r, func(s Status) bool { return s.Locks.Value.WaitingSessions == 0 })
-}
-
-func TestAllWaitersOfIncludesIndirectWaitersLongestFirst(t *testing.T) {
-	wait := func(pid int, waited ops.Duration, blockers ...int) LockWait {
-		return LockWait{PID: pid, Waited: waited, BlockerPIDs: blockers}
-	}
-	tests := map[string]struct {
-		waits []LockWait
-		want  string
-	}{
-		"nobody":           {nil, "[]"},
-		"others":           {[]LockWait{wait(2, 9, 3)}, "[]"},
-		"directly":         {[]LockWait{wait(2, 9, 1)}, "[2]"},
-		"through others":   {[]LockWait{wait(4, 1, 3), wait(3, 2, 2), wait(2, 3, 1)}, "[2 3 4]"},
-		"several blockers": {[]LockWait{wait(3, 5, 9, 2), wait(2, 7, 9, 1)}, "[2 3]"},
-		"cycle":            {[]LockWait{wait(1, 3, 2), wait(2, 2, 1)}, "[2]"},
-		"longest first":    {[]LockWait{wait(2, 1, 1), wait(3, 5, 1)}, "[3 2]"},
-	}
-	for name, test := range tests {
-		pids := []int{}
-		for _, w := range (Locks{Waits: test.waits}).AllWaitersOf(1) {
-			pids = append(pids, w.PID)
-		}
-		if got := fmt.Sprint(pids); got != test.want {
-			t.Errorf("%s: got %s, want %s", name, got, test.want)
-		}
-	}
+	waitForStatus(t, r, func(s postgres.Status) bool { return s.Locks.Value.WaitingSessions == 0 })
 }
 
 func TestSignalRefusalExplainsEachUnsuitableSession(t *testing.T) {
@@ -205,39 +181,40 @@ func TestSignalRefusalExplainsEachUnsuitableSession(t *testing.T) {
 	idle.State = "idle"
 	vacuum := fine
 	vacuum.BackendType = "autovacuum worker"
-	if fine.SignalRefusal(CancelQuery) != nil || idle.SignalRefusal(TerminateSession) != nil || vacuum.SignalRefusal(CancelQuery) != nil {
+	if fine.SignalRefusal(CancelQuery) != nil || idle.SignalRefusal(TerminateSession) != nil ||
+		vacuum.SignalRefusal(CancelQuery) != nil {
 		t.Error("an active client, idle client or autovacuum is refused, want all accepted")
 	}
 }
 
 // dbbot and PostgreSQL agree on which role may signal which session.
 func TestSignalPermissionsMatchPostgreSQL(t *testing.T) {
-	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := createShop(t, c)
-		monitor, app := createRole(t, url, "may_monitor"), createRole(t, url, "may_app")
-		execSQL(t, clustertest.Connect(t, url), "GRANT pg_monitor TO may_monitor")
-		r := newTestReader(t, Database{URL: ops.Secret(monitor)})
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := pgtest.CreateShop(t, c)
+		monitor, app := pgtest.CreateRole(t, url, "may_monitor"), pgtest.CreateRole(t, url, "may_app")
+		pgtest.ExecSQL(t, clustertest.Connect(t, url), "GRANT pg_monitor TO may_monitor")
+		r := newTestSignaller(t, postgres.Database{URL: ops.Secret(monitor)})
 		theirs, supers, ours := clustertest.Connect(t, app), clustertest.Connect(t, url), clustertest.Connect(t, monitor)
 
 		refused := func(conn *pgx.Conn, want string) {
 			t.Helper()
-			b := mustReadBackend(t, r, backendPID(conn))
+			b := mustReadBackend(t, r, pgtest.BackendPID(conn))
 			got := b.SignalRefusal(TerminateSession)
 			if got == nil || got.Message != want {
 				t.Errorf("got %+v, want %s", got, want)
 			}
-			if message := fmt.Sprint(clustertest.Connect(t, monitor).QueryRow(context.Background(), "SELECT pg_terminate_backend($1)", backendPID(conn)).Scan(new(bool))); !strings.Contains(message, "42501") {
+			if message := fmt.Sprint(clustertest.Connect(t, monitor).QueryRow(context.Background(), "SELECT pg_terminate_backend($1)", pgtest.BackendPID(conn)).Scan(new(bool))); !strings.Contains(message, "42501") {
 				t.Errorf("pg_terminate_backend error = %s, want SQLSTATE 42501", message)
 			}
 		}
 		refused(theirs, `dbbot's role "may_monitor" has no permission to end sessions of other roles.`)
-		refused(supers, `Session `+strconv.Itoa(backendPID(supers))+` belongs to a superuser, and dbbot's role "may_monitor" is not one.`)
-		if got := mustReadBackend(t, r, backendPID(ours)).SignalRefusal(TerminateSession); got != nil {
+		refused(supers, `Session `+strconv.Itoa(pgtest.BackendPID(supers))+` belongs to a superuser, and dbbot's role "may_monitor" is not one.`)
+		if got := mustReadBackend(t, r, pgtest.BackendPID(ours)).SignalRefusal(TerminateSession); got != nil {
 			t.Errorf("refusal for a session of the same role = %+v, want nil", got)
 		}
-		execSQL(t, clustertest.Connect(t, url), "GRANT pg_signal_backend TO may_monitor")
-		refused(supers, `Session `+strconv.Itoa(backendPID(supers))+` belongs to a superuser, and dbbot's role "may_monitor" is not one.`)
-		b := mustReadBackend(t, r, backendPID(theirs))
+		pgtest.ExecSQL(t, clustertest.Connect(t, url), "GRANT pg_signal_backend TO may_monitor")
+		refused(supers, `Session `+strconv.Itoa(pgtest.BackendPID(supers))+` belongs to a superuser, and dbbot's role "may_monitor" is not one.`)
+		b := mustReadBackend(t, r, pgtest.BackendPID(theirs))
 		if got := b.SignalRefusal(TerminateSession); got != nil {
 			t.Fatalf("refusal with pg_signal_backend = %+v, want nil", got)
 		}
@@ -250,11 +227,11 @@ func TestSignalPermissionsMatchPostgreSQL(t *testing.T) {
 
 // Without pg_monitor, dbbot cannot see other roles' sessions, so it cannot be sure which session a pid belongs to.
 func TestSignalIsRefusedWithoutPgMonitor(t *testing.T) {
-	url := createShop(t, takeServer(t))
-	blind, app := createRole(t, url, "blind"), createRole(t, url, "seen_app")
-	execSQL(t, clustertest.Connect(t, url), "GRANT pg_signal_backend TO blind")
-	r := newTestReader(t, Database{URL: ops.Secret(blind)})
-	b := mustReadBackend(t, r, backendPID(clustertest.Connect(t, app)))
+	url := pgtest.CreateShop(t, pgtest.TakeServer(t))
+	blind, app := pgtest.CreateRole(t, url, "blind"), pgtest.CreateRole(t, url, "seen_app")
+	pgtest.ExecSQL(t, clustertest.Connect(t, url), "GRANT pg_signal_backend TO blind")
+	r := newTestSignaller(t, postgres.Database{URL: ops.Secret(blind)})
+	b := mustReadBackend(t, r, pgtest.BackendPID(clustertest.Connect(t, app)))
 	if got := b.SignalRefusal(TerminateSession); got == nil || got.Hint != `GRANT pg_monitor TO "blind";` {
 		t.Errorf("refusal = %+v for %+v, want the GRANT of pg_monitor", got, b)
 	}
@@ -262,16 +239,16 @@ func TestSignalIsRefusedWithoutPgMonitor(t *testing.T) {
 
 // If the role of url may not signal a session, dbbot uses migrate_url. Both read the same plan.
 func TestSignalFallsBackToMigrateURL(t *testing.T) {
-	url := createShop(t, takeServer(t))
-	monitor, app := createRole(t, url, "watcher"), createRole(t, url, "shop_owner")
-	execSQL(t, clustertest.Connect(t, url), "GRANT pg_monitor TO watcher")
+	url := pgtest.CreateShop(t, pgtest.TakeServer(t))
+	monitor, app := pgtest.CreateRole(t, url, "watcher"), pgtest.CreateRole(t, url, "shop_owner")
+	pgtest.ExecSQL(t, clustertest.Connect(t, url), "GRANT pg_monitor TO watcher")
 	theirs, supers := clustertest.Connect(t, app), clustertest.Connect(t, url)
-	r := newTestReader(t, Database{URL: ops.Secret(monitor), MigrateURL: ops.Secret(app)})
-	b := mustReadBackend(t, r, backendPID(theirs))
+	r := newTestSignaller(t, postgres.Database{URL: ops.Secret(monitor), MigrateURL: ops.Secret(app)})
+	b := mustReadBackend(t, r, pgtest.BackendPID(theirs))
 	if got := b.SignalRefusal(TerminateSession); got != nil || b.Role != "shop_owner" {
 		t.Fatalf("refusal = %+v as %s, want nil as shop_owner", got, b.Role)
 	}
-	if got := mustReadBackend(t, r, backendPID(supers)).SignalRefusal(TerminateSession); got == nil ||
+	if got := mustReadBackend(t, r, pgtest.BackendPID(supers)).SignalRefusal(TerminateSession); got == nil ||
 		!strings.Contains(got.Message, `role "watcher" is not one`) {
 		t.Errorf("refusal for a superuser's session = %+v, want one that names watcher", got)
 	}
@@ -279,9 +256,9 @@ func TestSignalFallsBackToMigrateURL(t *testing.T) {
 		func() {}); state != SessionEnded || err != nil {
 		t.Errorf("SignalSession = %s, %v, want SessionEnded", state, err)
 	}
-	able := newTestReader(t, Database{URL: ops.Secret(url), MigrateURL: ops.Secret(app)})
-	if got := mustReadBackend(t, able, backendPID(supers)).SignalRefusal(TerminateSession); got != nil ||
-		able.databases["orders"].conns.Owner.Session() != nil {
+	able := newTestSignaller(t, postgres.Database{URL: ops.Secret(url), MigrateURL: ops.Secret(app)})
+	if got := mustReadBackend(t, able, pgtest.BackendPID(supers)).SignalRefusal(TerminateSession); got != nil ||
+		connsOf(able).Owner.Session() != nil {
 		t.Errorf("refusal = %+v, want nil and no connection to migrate_url", got)
 	}
 }

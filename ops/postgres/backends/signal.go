@@ -1,4 +1,4 @@
-package postgres
+package backends
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgerrcode"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/ask"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
@@ -105,8 +106,8 @@ func isSameTime(a, b *time.Time) bool {
 
 // AwaitTargetState finds out what has become of a target. It waits a moment for the effect of an earlier signal, because a dbbot process
 // that has ended since may have sent one.
-func (r *Reader) AwaitTargetState(ctx context.Context, name string, target SignalTarget) (TargetState, error) {
-	ctx, d, end, err := r.beginOperation(ctx, name)
+func (s *Signaller) AwaitTargetState(ctx context.Context, name string, target SignalTarget) (TargetState, error) {
+	ctx, d, end, err := s.beginOperation(ctx, name)
 	if err != nil {
 		return "", err
 	}
@@ -117,8 +118,8 @@ func (r *Reader) AwaitTargetState(ctx context.Context, name string, target Signa
 // SignalSession sends the signal and waits for its effect. It calls onSent once the signal may have been sent. Errors are *ops.Error.
 // ops.ErrOutcomeUnclear means that the signal may have been sent, and the target still runs or cannot be seen. With any other error
 // nothing has happened. SignalSession continues for a moment after ctx has ended, to report the true result.
-func (r *Reader) SignalSession(ctx context.Context, name string, target SignalTarget, onSent func()) (TargetState, error) {
-	ctx, d, end, err := r.beginOperation(ctx, name)
+func (s *Signaller) SignalSession(ctx context.Context, name string, target SignalTarget, onSent func()) (TargetState, error) {
+	ctx, d, end, err := s.beginOperation(ctx, name)
 	if err != nil {
 		return "", err
 	}
@@ -155,20 +156,20 @@ func (d *database) sendSignal(ctx context.Context, l *ask.Conn, a SignalTarget) 
 	if a.WorkStart != nil {
 		workStart = []byte(a.WorkStart.Format(time.RFC3339Nano))
 	}
-	var answer Reading[struct {
+	var answer postgres.Reading[struct {
 		Found int
 		Sent  bool
 	}]
-	q := queryInto("signal", &answer).withArgs(strconv.Itoa(a.PID), a.SessionStart.Format(time.RFC3339Nano))
-	q.args = append(q.args, workStart, []byte(a.Database), []byte(a.SystemID), []byte(a.Signal))
+	q := postgres.QueryInto("signal", &answer).WithArgs(strconv.Itoa(a.PID), a.SessionStart.Format(time.RFC3339Nano))
+	q = q.WithRawArgs(workStart, []byte(a.Database), []byte(a.SystemID), []byte(a.Signal))
 	err = runQueriesOn(ctx, l, q)
 	switch {
 	case err != nil:
 		return false, err
 	case answer.Fault != nil && connect.SQLState(answer.Fault) == pgerrcode.InsufficientPrivilege:
 		return true, &ops.Error{
-			Message: fmt.Sprintf("Role %s has no permission to end session %d.", printableIdent(l.Driver.User), a.PID),
-			Hint:    GrantSignalSQL(l.Driver.User), Cause: answer.Fault.Cause,
+			Message: fmt.Sprintf("Role %s has no permission to end session %d.", postgres.PrintableIdent(l.Driver.User), a.PID),
+			Hint:    postgres.GrantSignalSQL(l.Driver.User), Cause: answer.Fault.Cause,
 		}
 	case answer.Fault != nil:
 		return true, answer.Fault
@@ -244,4 +245,59 @@ func missedTargetError(a SignalTarget, state TargetState) *ops.Error {
 		Message: session + " is now in a different transaction.",
 		Hint:    "Check whether it still blocks others, then request this again.",
 	}
+}
+
+// SignalRefusal explains why the session cannot be ended, or its query cannot be cancelled. It returns nil if that is
+// possible.
+func (b Backend) SignalRefusal(s Signal) *ops.Error {
+	session := fmt.Sprintf("Session %d", b.PID)
+	switch {
+	case !b.InThisDatabase:
+		return &ops.Error{
+			Message: session + " is not connected to this database.",
+			Hint:    "Name the database of that session. /db locks shows who blocks whom in each database.",
+		}
+	case b.IsDbbot:
+		return &ops.Error{Message: session + " is dbbot's own.", Hint: "To cancel its work, use the card's Cancel button: /db requests"}
+	case b.BackendType == "parallel worker" && b.LeaderPID != 0:
+		return &ops.Error{
+			Message: fmt.Sprintf("%s is a worker of session %d.", session, b.LeaderPID),
+			Hint:    fmt.Sprintf("Name session %d instead. Its workers end with it.", b.LeaderPID),
+		}
+	case b.BackendType == "walsender":
+		return &ops.Error{Message: session + " sends WAL to a replica.", Hint: "Stop the replica or the subscription at the other end."}
+	case b.PreventsWraparound:
+		return &ops.Error{
+			Message: session + " is an autovacuum that prevents transaction id wraparound.",
+			Hint:    "PostgreSQL would start it again at once. Let it finish.",
+		}
+	case b.BackendType != "client backend" && b.BackendType != "autovacuum worker" && b.BackendType != "":
+		return &ops.Error{
+			Message: fmt.Sprintf("%s is part of the server: %s.", session, ops.PrintableName(b.BackendType)),
+			Hint:    "dbbot can only end client sessions.",
+		}
+	case !b.MaySignal && b.BackendType == "autovacuum worker":
+		return &ops.Error{
+			Message: fmt.Sprintf("%s is an autovacuum, and dbbot's role %s is not a superuser.", session, postgres.PrintableIdent(b.Role)),
+			Hint:    "Autovacuum stops by itself when another session needs the table.",
+		}
+	case !b.MaySignal && b.Superuser:
+		return &ops.Error{
+			Message: fmt.Sprintf("%s belongs to a superuser, and dbbot's role %s is not one.", session, postgres.PrintableIdent(b.Role)),
+			Hint:    fmt.Sprintf("A superuser can end it: SELECT pg_%s_backend(%d);", s, b.PID),
+		}
+	case !b.MaySignal:
+		return &ops.Error{
+			Message: fmt.Sprintf("dbbot's role %s has no permission to end sessions of other roles.", postgres.PrintableIdent(b.Role)),
+			Hint:    postgres.GrantSignalSQL(b.Role),
+		}
+	case b.SessionStart == nil:
+		return &ops.Error{
+			Message: fmt.Sprintf("dbbot's role %s cannot see enough of %s to identify it safely.", postgres.PrintableIdent(b.Role), session),
+			Hint:    postgres.GrantMonitorSQL(b.Role),
+		}
+	case s == CancelQuery && b.State != "active":
+		return &ops.Error{Message: session + " is not running a query now.", Hint: fmt.Sprintf("To end the session: /db terminate %d", b.PID)}
+	}
+	return nil
 }

@@ -1,4 +1,4 @@
-package postgres
+package explain
 
 import (
 	"context"
@@ -6,34 +6,21 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/jackc/pgx/v5"
-
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
-
-// A trap is a function that claims to be immutable, so that PostgreSQL runs it while it plans. It takes an advisory lock of
-// its session, which outlives the transaction.
-const trapFunctionSQL = `CREATE FUNCTION %s RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN PERFORM pg_advisory_lock_shared(4242); RETURN 1; END'`
-
-// countTrappedSessions counts the sessions that have run the trap, without the application's own.
-func countTrappedSessions(t *testing.T, app *pgx.Conn) (n int) {
-	t.Helper()
-	if err := app.QueryRow(t.Context(), "SELECT count(DISTINCT pid) FROM pg_locks WHERE locktype = 'advisory' AND objid = 4242 AND pid <> pg_backend_pid()").Scan(&n); err != nil {
-		t.Fatal(err)
-	}
-	return n
-}
 
 // dbbot does not plan a statement if planning could run code of the database's users, whatever leads to that code.
 func TestExplainRefusesStatementsThatCouldRunUserCode(t *testing.T) {
-	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := createShop(t, c)
-		app, r := clustertest.Connect(t, url), newTestReader(t, Database{URL: ops.Secret(url)})
-		execSQL(t, app, fmt.Sprintf(trapFunctionSQL, "trap()"), "CREATE SCHEMA deep",
-			fmt.Sprintf(trapFunctionSQL, "deep.trap2(int DEFAULT 1)"), fmt.Sprintf(trapFunctionSQL, `"Odd ""name"()`),
-			"CREATE FUNCTION wrapped() RETURNS int LANGUAGE sql AS 'SELECT trap()'", fmt.Sprintf(trapFunctionSQL, "trap3(orders)"),
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := pgtest.CreateShop(t, c)
+		app, r := clustertest.Connect(t, url), newTestExplainer(t, postgres.Database{URL: ops.Secret(url)})
+		pgtest.ExecSQL(t, app, fmt.Sprintf(pgtest.TrapFunctionSQL, "trap()"), "CREATE SCHEMA deep",
+			fmt.Sprintf(pgtest.TrapFunctionSQL, "deep.trap2(int DEFAULT 1)"), fmt.Sprintf(pgtest.TrapFunctionSQL, `"Odd ""name"()`),
+			"CREATE FUNCTION wrapped() RETURNS int LANGUAGE sql AS 'SELECT trap()'", fmt.Sprintf(pgtest.TrapFunctionSQL, "trap3(orders)"),
 			"CREATE VIEW innocent AS SELECT * FROM orders WHERE id = trap()", "CREATE VIEW behind AS SELECT * FROM innocent",
 			"CREATE TABLE filled (id int, n int DEFAULT trap())", "CREATE TABLE indexed (id int)", "CREATE INDEX ON indexed ((id + trap()))",
 			"CREATE TABLE ruled (id int)", "CREATE RULE r AS ON INSERT TO ruled DO ALSO UPDATE orders SET note = 'x' WHERE id = trap()",
@@ -41,11 +28,11 @@ func TestExplainRefusesStatementsThatCouldRunUserCode(t *testing.T) {
 			"CREATE DOMAIN picky AS int CHECK (trap() = 1)", "CREATE TABLE chosen (id picky)", "CREATE DOMAIN pickier AS picky",
 			"CREATE DOMAIN stocked AS int DEFAULT trap()", "CREATE TABLE store (id int, n stocked)")
 		other := clustertest.Connect(t, url)
-		execSQL(t, other, "EXPLAIN SELECT * FROM orders WHERE id = trap()")
-		if countTrappedSessions(t, app) != 1 {
+		pgtest.ExecSQL(t, other, "EXPLAIN SELECT * FROM orders WHERE id = trap()")
+		if pgtest.CountTrappedSessions(t, app) != 1 {
 			t.Fatal("a plain EXPLAIN did not run the trap, want it to")
 		}
-		execSQL(t, other, "SELECT pg_advisory_unlock_all()")
+		pgtest.ExecSQL(t, other, "SELECT pg_advisory_unlock_all()")
 
 		for sql, want := range map[string]string{
 			"SELECT * FROM orders WHERE id = trap()":         "trap()",
@@ -69,14 +56,14 @@ func TestExplainRefusesStatementsThatCouldRunUserCode(t *testing.T) {
 			if e.Plan != nil || e.Fault == nil || !strings.Contains(e.Fault.Message, want) {
 				t.Errorf("%s: fault = %+v, want no plan and a fault that names %s", sql, e.Fault, want)
 			}
-			if n := countTrappedSessions(t, app); n != 0 {
+			if n := pgtest.CountTrappedSessions(t, app); n != 0 {
 				t.Fatalf("%s: the trap ran, want no user code run", sql)
 			}
 		}
 		if e := runAndExplain(t, app, r, "SELECT id FROM filled WHERE id = 1"); e.Plan == nil {
 			t.Errorf("SELECT from a table with a default: fault = %+v, want a plan", e.Fault)
 		}
-		execSQL(t, app, "CREATE FUNCTION same(int, text) RETURNS boolean LANGUAGE sql AS 'SELECT trap() = 1'",
+		pgtest.ExecSQL(t, app, "CREATE FUNCTION same(int, text) RETURNS boolean LANGUAGE sql AS 'SELECT trap() = 1'",
 			"CREATE OPERATOR === (FUNCTION = same, LEFTARG = int, RIGHTARG = text, RESTRICT = eqsel)")
 		if e := runAndExplain(t, app, r, "SELECT note FROM orders WHERE id = 9"); e.Fault == nil ||
 			!strings.Contains(e.Fault.Message, "operator ===") {
@@ -87,40 +74,41 @@ func TestExplainRefusesStatementsThatCouldRunUserCode(t *testing.T) {
 
 // The planner computes distances in the statistics of a range type with the type's own function.
 func TestExplainRefusesRangeTypeWithUserFunction(t *testing.T) {
-	url := createShop(t, takeServer(t))
-	app, r := clustertest.Connect(t, url), newTestReader(t, Database{URL: ops.Secret(url)})
-	execSQL(t, app, "CREATE FUNCTION far(int, int) RETURNS float8 IMMUTABLE LANGUAGE plpgsql AS 'BEGIN PERFORM pg_advisory_lock_shared(4242); RETURN $1 - $2; END'",
+	url := pgtest.CreateShop(t, pgtest.TakeServer(t))
+	app, r := clustertest.Connect(t, url), newTestExplainer(t, postgres.Database{URL: ops.Secret(url)})
+	pgtest.ExecSQL(t, app, "CREATE FUNCTION far(int, int) RETURNS float8 IMMUTABLE LANGUAGE plpgsql AS 'BEGIN PERFORM pg_advisory_lock_shared(4242); RETURN $1 - $2; END'",
 		"CREATE TYPE span AS RANGE (subtype = int, subtype_diff = far)", "CREATE TABLE spans AS SELECT span(n, n + 9) AS s FROM generate_series(1, 500) n", "ANALYZE spans")
 	const sql = "SELECT * FROM spans WHERE s && span(length(current_user), length(current_user) + length(current_user))"
 	other := clustertest.Connect(t, url)
-	execSQL(t, other, "EXPLAIN "+sql)
-	if countTrappedSessions(t, app) != 1 {
+	pgtest.ExecSQL(t, other, "EXPLAIN "+sql)
+	if pgtest.CountTrappedSessions(t, app) != 1 {
 		t.Fatal("a plain EXPLAIN did not run the trap, want it to")
 	}
-	execSQL(t, other, "SELECT pg_advisory_unlock_all()")
+	pgtest.ExecSQL(t, other, "SELECT pg_advisory_unlock_all()")
 	if e := runAndExplain(t, app, r, sql); e.Fault == nil || !strings.Contains(e.Fault.Message, "far()") {
 		t.Errorf("fault = %+v, want one that names far()", e.Fault)
 	}
-	if countTrappedSessions(t, app) != 0 {
+	if pgtest.CountTrappedSessions(t, app) != 0 {
 		t.Error("the trap ran, want no user code run")
 	}
 }
 
 // A policy counts only if it applies to the role that plans the statement.
 func TestExplainRefusesPolicyCodeOnlyIfPolicyApplies(t *testing.T) {
-	url := createShop(t, takeServer(t))
-	super, plain := clustertest.Connect(t, url), createRole(t, url, "tenant")
-	execSQL(t, super, "GRANT pg_monitor TO tenant", "GRANT SELECT ON orders TO tenant", fmt.Sprintf(trapFunctionSQL, "mine()"),
+	url := pgtest.CreateShop(t, pgtest.TakeServer(t))
+	super, plain := clustertest.Connect(t, url), pgtest.CreateRole(t, url, "tenant")
+	pgtest.ExecSQL(t, super, "GRANT pg_monitor TO tenant", "GRANT SELECT ON orders TO tenant",
+		fmt.Sprintf(pgtest.TrapFunctionSQL, "mine()"),
 		"ALTER TABLE orders ENABLE ROW LEVEL SECURITY", "CREATE POLICY own ON orders USING (id = mine())")
 	const sql = "SELECT note FROM orders WHERE id = 5"
-	if e := runAndExplain(t, super, newTestReader(t, Database{URL: ops.Secret(url)}), sql); e.Plan == nil {
+	if e := runAndExplain(t, super, newTestExplainer(t, postgres.Database{URL: ops.Secret(url)}), sql); e.Plan == nil {
 		t.Errorf("role without a policy: fault = %+v, want a plan", e.Fault)
 	}
-	if e := runAndExplain(t, super, newTestReader(t, Database{URL: ops.Secret(plain)}), sql); e.Fault == nil ||
+	if e := runAndExplain(t, super, newTestExplainer(t, postgres.Database{URL: ops.Secret(plain)}), sql); e.Fault == nil ||
 		!strings.Contains(e.Fault.Message, "mine()") {
 		t.Errorf("role with a policy: fault = %+v, want one that names mine()", e.Fault)
 	}
-	if countTrappedSessions(t, super) != 0 {
+	if pgtest.CountTrappedSessions(t, super) != 0 {
 		t.Error("the policy ran, want no user code run")
 	}
 }
@@ -157,18 +145,20 @@ func TestParsePlannableAcceptsOnlySingleQueries(t *testing.T) {
 // Even a text that passes all these checks runs nothing: the server accepts one statement at a time, in a transaction that
 // cannot write.
 func TestExplainCannotWriteEvenWithoutParserChecks(t *testing.T) {
-	forEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := createShop(t, c)
-		app, r := clustertest.Connect(t, url), newTestReader(t, Database{URL: ops.Secret(url)})
-		execSQL(t, app, "CREATE FUNCTION written() RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN hidden(); END'",
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		url := pgtest.CreateShop(t, c)
+		app, r := clustertest.Connect(t, url), newTestExplainer(t, postgres.Database{URL: ops.Secret(url)})
+		pgtest.ExecSQL(t, app, "CREATE FUNCTION written() RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN hidden(); END'",
 			"CREATE FUNCTION hidden() RETURNS int LANGUAGE plpgsql AS 'BEGIN DELETE FROM orders; RETURN 1; END'")
 		for _, sql := range []string{
 			"SELECT 1; COMMIT; DROP TABLE orders", "SELECT 1); DROP TABLE orders; --", "DELETE FROM orders", "DROP TABLE orders", "TRUNCATE orders",
 			"SELECT * FROM orders WHERE id = written()", "COMMIT", "WITH gone AS (DELETE FROM orders RETURNING 1) SELECT * FROM gone",
 		} {
 			p := plannableStatement{sql: sql, searchPathSQL: "SELECT 1", preparedName: "dbbot_plan_test"}
-			var plan Reading[explainOutput]
-			r.runQueries(context.Background(), "orders", generatedQuery("plan", &plan, p.buildExplainStatements), generatedQuery("left", new(Reading[any]), p.deallocateStatements))
+			var plan postgres.Reading[explainOutput]
+			r.reader.RunQueries(context.Background(), "orders",
+				postgres.GeneratedQuery("plan", &plan, p.buildExplainStatements),
+				postgres.GeneratedQuery("left", new(postgres.Reading[any]), p.deallocateStatements))
 			if n := countOrders(t, app); n != 5000 {
 				t.Fatalf("%s: rows = %d, want 5000", sql, n)
 			}
@@ -181,11 +171,12 @@ func TestExplainCannotWriteEvenWithoutParserChecks(t *testing.T) {
 
 // People who may type SQL learn nothing about the values in tables that the reading role may not read.
 func TestExplainAsOwnerRevealsNoTableValues(t *testing.T) {
-	url := createShop(t, takeServer(t))
-	super, plain := clustertest.Connect(t, url), createRole(t, url, "monitor")
-	execSQL(t, super, "GRANT pg_monitor TO monitor", "CREATE TABLE salaries (id int PRIMARY KEY, pay int, since date, chief bool)",
+	url := pgtest.CreateShop(t, pgtest.TakeServer(t))
+	super, plain := clustertest.Connect(t, url), pgtest.CreateRole(t, url, "monitor")
+	pgtest.ExecSQL(t, super, "GRANT pg_monitor TO monitor",
+		"CREATE TABLE salaries (id int PRIMARY KEY, pay int, since date, chief bool)",
 		"INSERT INTO salaries SELECT g, 30000 + g % 7000, '2020-01-01', g < 10 FROM generate_series(1, 20000) g", "CREATE INDEX ON salaries (pay)", "ANALYZE salaries")
-	r := newTestReader(t, Database{URL: ops.Secret(plain), MigrateURL: ops.Secret(url)})
+	r := newTestExplainer(t, postgres.Database{URL: ops.Secret(plain), MigrateURL: ops.Secret(url)})
 	for _, pair := range [][2]string{
 		{"pay > 20000", "pay > 200000"},
 		{"pay = 1", "pay = 31000"},

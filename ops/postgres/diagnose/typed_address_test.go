@@ -1,4 +1,4 @@
-package postgres
+package diagnose
 
 import (
 	"bytes"
@@ -12,7 +12,9 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
 
 func TestParseTypedAddressAcceptsAddressesAndRefusesPasswords(t *testing.T) {
@@ -73,17 +75,18 @@ func TestParseTypedAddressNeverKeepsPassword(t *testing.T) {
 }
 
 func TestDiagnoseTypedAddressRefusesForbiddenPortsAndHosts(t *testing.T) {
-	c := takeServer(t)
-	databaseURL := createShop(t, c)
+	c := pgtest.TakeServer(t)
+	databaseURL := pgtest.CreateShop(t, c)
 	var log bytes.Buffer
-	r, err := NewReader([]Database{{Target: ops.Target{Database: "orders"}, URL: ops.Secret(databaseURL)}}, slog.New(slog.NewTextHandler(&log, nil)))
+	r, err := postgres.NewReader([]postgres.Database{{Target: ops.Target{Database: "orders"}, URL: ops.Secret(databaseURL)}}, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer r.Close()
+	diagnoser := New(r, slog.New(slog.NewTextHandler(&log, nil)))
 	ana := ops.PersonID{Team: "T1", User: "U0ANA"}
 	read := func(host string, port uint16, here bool) string {
-		return formatDiagnosis(r.DiagnoseAddressNetwork(t.Context(), ana, TypedAddress{Host: host, Port: port}, here))
+		return formatDiagnosis(diagnoser.DiagnoseAddressNetwork(t.Context(), ana, TypedAddress{Host: host, Port: port}, here))
 	}
 	port := uint16(c.Port) // the port of a configured database
 	if got := read("127.0.0.1", port, false); got != "Address OK, DNS OK, TCP OK, TLS OK" {

@@ -1,0 +1,91 @@
+package diagnose
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit/pgtest"
+)
+
+func findStep(t *testing.T, d Diagnosis, title string) Step {
+	t.Helper()
+	for _, s := range d.Steps {
+		if s.Title == title {
+			return s
+		}
+	}
+	t.Fatalf("want a step %s, got %+v", title, d)
+	return Step{}
+}
+
+// /db diagnose and /db setup show the same statements, and these are enough.
+func TestDiagnoseSuggestsSameGrantsAsSetup(t *testing.T) {
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		super := pgtest.CreateShop(t, c)
+		conn := clustertest.Connect(t, super)
+		pgtest.ExecSQL(t, conn, "CREATE TABLE bills (id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY)",
+			"DROP EXTENSION pg_stat_statements",
+			`CREATE SCHEMA "Ex tensions"`, `CREATE EXTENSION pg_stat_statements SCHEMA "Ex tensions"`)
+		r := newTestDiagnoser(t,
+			postgres.Database{URL: ops.Secret(pgtest.CreateRole(t, super, "new one")), MigrationTool: migrate.GolangMigrate})
+		duties := []postgres.Duty{{Name: "read", Role: "new one"}, {Name: "migrate"}}
+		setup := r.reader.CheckSetup(t.Context(), "orders", duties).Missing.Value
+
+		rights := findStep(t, r.Diagnose(t.Context(), "orders"), "Rights")
+		for statement := range strings.SplitSeq(rights.Fix, "\n") {
+			if !strings.Contains(setup.Script(), statement) {
+				t.Errorf("the diagnosis has %s, want it in the setup script too", statement)
+			}
+		}
+		if n := strings.Count(rights.Fix, ";"); n != 4 {
+			t.Errorf("fix = %s, want 4 statements: monitor, sequences, history, schema", rights.Fix)
+		}
+
+		// a step of the setup creates this role
+		t.Cleanup(func() { pgtest.ExecInNewSession(super, "DROP OWNED BY dbbot_migrate", "DROP ROLE dbbot_migrate") })
+		for _, step := range append(setup.Steps, setup.OptionalSteps...) {
+			pgtest.ExecSQL(t, conn, step.SQL)
+		}
+		diagnosis := r.Diagnose(t.Context(), "orders")
+		rights = findStep(t, diagnosis, "Rights")
+		if diagnosis.Cause != nil || rights.Severity != ops.OK || rights.Summary != "sufficient to read everything" ||
+			rights.Fix != "" {
+			t.Errorf("cause = %v, step = %+v, want OK without a fix", diagnosis.Cause, rights)
+		}
+	})
+}
+
+func TestDiagnoseWarnsThatReplicaIsReadOnly(t *testing.T) {
+	clustertest.SkipIfShort(t)
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		// A replica refuses settings that many databases have as their default.
+		_, url := pgtest.StartPrimaryAndReplica(t, c, "ALTER DATABASE postgres SET default_transaction_isolation = serializable")
+		r := newTestDiagnoser(t, postgres.Database{URL: ops.Secret(url), MigrationTool: migrate.GolangMigrate})
+
+		diagnosis := r.Diagnose(t.Context(), "orders")
+		step := findStep(t, diagnosis, "Writing")
+		if diagnosis.Cause != nil || step.Severity != ops.Warning || !strings.Contains(step.Summary, "a replica") {
+			t.Errorf("cause = %v, step = %+v, want only a warning about a replica", diagnosis.Cause, step)
+		}
+	})
+}
+
+func TestDiagnoseWarnsIfFewConnectionsAreFree(t *testing.T) {
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		super := pgtest.CreateShop(t, c)
+		url := pgtest.CreateRole(t, super, "crowd")
+		pgtest.ExecInNewSession(super, "GRANT pg_monitor TO crowd")
+		r := newTestDiagnoser(t, postgres.Database{URL: ops.Secret(url)})
+		for range 23 { // of 27 usable slots
+			clustertest.Connect(t, url)
+		}
+
+		read := func() string { return formatDiagnosis(r.Diagnose(t.Context(), "orders")) }
+		pgtest.PollUntil(t, read, func(steps string) bool { return strings.HasSuffix(steps, "Connections warning") })
+	})
+}
