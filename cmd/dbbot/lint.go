@@ -62,9 +62,9 @@ func (l lintNewMigrationsCommand) Run(ctx context.Context, p *terminal.Process) 
 			return err
 		}
 	}
-	slices.SortStableFunc(r.Findings, func(a, b report.Finding) int { return severityRank(a.Severity) - severityRank(b.Severity) })
-	failRank := severityRank(lint.Severity(l.FailOn)) // -1 for never
-	isGood := len(r.Findings) == 0 || severityRank(r.Findings[0].Severity) > failRank
+	slices.SortStableFunc(r.Findings, func(a, b report.Finding) int { return levelRank(a.Level) - levelRank(b.Level) })
+	failRank := levelRank(lint.Level(l.FailOn)) // -1 for never
+	isGood := len(r.Findings) == 0 || levelRank(r.Findings[0].Level) > failRank
 	return terminal.ExitFailureUnless(r.Print(p.Stdout, p.Stderr, l.Format), isGood)
 }
 
@@ -119,7 +119,7 @@ func (l lintNewMigrationsCommand) lintFolder(ctx context.Context, p *terminal.Pr
 			continue
 		}
 		r.Findings = append(r.Findings, report.Finding{
-			Rule: f.Rule, Severity: f.Severity, File: branch.FolderPrefix + steps[f.Step].Step.File().Path, Line: f.Line,
+			Rule: f.Rule, Level: f.Level, File: branch.FolderPrefix + steps[f.Step].Step.File().Path, Line: f.Line,
 			Table: f.Table, What: f.Message, Why: f.Why, Safe: f.SaferSQL,
 		})
 	}
@@ -146,9 +146,9 @@ func newLintError(err error) error {
 	return terminal.NewUsageError(ops.ErrorMessage(err, "The migrations could not be checked."), hint)
 }
 
-// severityRank returns 0 for the worst severity, higher numbers for less severe ones, and -1 for an unknown one.
-func severityRank(s lint.Severity) int {
-	return slices.Index([]lint.Severity{lint.Severe, lint.Warning, lint.Note}, s)
+// levelRank returns 0 for the worst severity, higher numbers for less severe ones, and -1 for an unknown one.
+func levelRank(s lint.Level) int {
+	return slices.Index([]lint.Level{lint.Severe, lint.Warning, lint.Note}, s)
 }
 
 // baseCommitCandidates returns the branches and commits that the current branch may have begun from, the most likely first.
@@ -180,7 +180,7 @@ func (l lintNewMigrationsCommand) readTableFacts(ctx context.Context, p *termina
 	if err != nil || server == "" {
 		return schema.Facts{}, err
 	}
-	options := apply.Options{Name: "the database", URL: server, Setting: "--server", Tool: tool}
+	options := apply.Options{Alias: "the database", URL: server, Setting: "--server", Tool: tool}
 	conn, err := apply.Open(ctx, options)
 	if err != nil {
 		return schema.Facts{}, err

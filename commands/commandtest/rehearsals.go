@@ -7,6 +7,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/lint"
+	"github.com/dbbot/dbbot/ops/migrate/lint/locking"
 	"github.com/dbbot/dbbot/ops/migrate/rehearse"
 )
 
@@ -35,13 +36,13 @@ func (f FakeRehearser) FindAndDropOrphaned(context.Context, string) ([]rehearse.
 	return f.Orphaned, f.OrphanedErr
 }
 
-func TracedStatement(took time.Duration, locks ...lint.Lock) rehearse.Statement {
+func TracedStatement(took time.Duration, locks ...locking.Lock) rehearse.Statement {
 	return rehearse.Statement{Traced: true, Took: took, Trace: lint.StatementTrace{Locks: locks, HadRows: true}}
 }
 
 // SampleRehearsal is what a rehearsal of sqlFiles observes on a branch with rows.
 func SampleRehearsal() rehearse.Trace {
-	closed := lint.Lock{Relation: "public.orders", Mode: lint.AccessExclusive}
+	closed := locking.Lock{Relation: "public.orders", Mode: locking.AccessExclusive}
 	return rehearse.Trace{
 		Server: "the server of rehearsal_url", HasRows: true, Version: 160003, Took: 1240 * time.Millisecond,
 		Missing: []string{"the extension pg_cron"},
@@ -57,7 +58,7 @@ func SampleRehearsal() rehearse.Trace {
 				Statements: []rehearse.Statement{
 					TracedStatement(
 						312*time.Millisecond,
-						lint.Lock{Relation: "public.orders", Mode: lint.AccessExclusive, Rewrite: true},
+						locking.Lock{Relation: "public.orders", Mode: locking.AccessExclusive, Rewrite: true},
 					),
 				},
 			},

@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/lint"
+	"github.com/dbbot/dbbot/ops/migrate/lint/locking"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/migrate/script"
 	"github.com/dbbot/dbbot/ops/postgres"
@@ -58,7 +59,7 @@ func statementsKeepVerbText(n int) string {
 }
 
 // describeLockEffect says who waits for a lock. It returns an empty string if nobody notices the lock.
-func describeLockEffect(l lint.Lock) string {
+func describeLockEffect(l locking.Lock) string {
 	reason := ""
 	switch {
 	case l.New:

@@ -11,7 +11,7 @@ import (
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/lint"
+	"github.com/dbbot/dbbot/ops/migrate/lint/locking"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 )
 
@@ -20,7 +20,7 @@ func TestMigrationCardNamesBlockingSession(t *testing.T) {
 	s := NewMigrationFixture(t, migrate.GolangMigrate, MigrationFiles)
 	held := s.Facts.Tables["public.orders"]
 	held.Holders = []schema.Holder{{
-		PID: 4242, User: "shop", Application: "support", State: "idle in transaction", Modes: []string{lint.RowExclusive},
+		PID: 4242, User: "shop", Application: "support", State: "idle in transaction", Modes: []string{locking.RowExclusive},
 		TransactionAge: 3 * time.Minute, SessionStart: Noon, TransactionStart: Noon, QueryStart: Noon,
 	}}
 	s.Facts.Tables["public.orders"] = held

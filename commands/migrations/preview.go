@@ -117,13 +117,13 @@ func describeVersionAfter(tool migrate.Tool, migration, version string, isDown b
 	return answer.VersionText(version)
 }
 
-// findingsOfSeverity excludes findings that a comment in the file allows.
-func (m migrationPreview) findingsOfSeverity(severity lint.Severity) []lint.Finding {
-	return ops.Filter(m.findings, func(f lint.Finding) bool { return f.Severity == severity && f.AllowReason == "" })
+// findingsOfLevel excludes findings that a comment in the file allows.
+func (m migrationPreview) findingsOfLevel(level lint.Level) []lint.Finding {
+	return ops.Filter(m.findings, func(f lint.Finding) bool { return f.Level == level && f.AllowReason == "" })
 }
 
-func (m migrationPreview) countFindings(severity lint.Severity) int {
-	return len(m.findingsOfSeverity(severity))
+func (m migrationPreview) countFindings(level lint.Level) int {
+	return len(m.findingsOfLevel(level))
 }
 
 func (m migrationPreview) isSevere() bool {
@@ -143,7 +143,7 @@ func (m migrationPreview) severity() ops.Severity {
 
 // stepSeverity is the severity of the step's worst finding. A file that could not be parsed is at least a warning.
 func (m migrationPreview) stepSeverity(step int) ops.Severity {
-	severity := severityOfFinding(lint.Finding{Severity: lint.WorstUnallowedSeverity(m.stepFindings(step))})
+	severity := severityOfFinding(lint.Finding{Level: lint.WorstUnallowedLevel(m.stepFindings(step))})
 	if failed := m.rehearsal.Failure; failed != nil && failed.Step == step {
 		severity = ops.Critical
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/lint"
+	"github.com/dbbot/dbbot/ops/migrate/lint/locking"
 	"github.com/dbbot/dbbot/ops/migrate/rehearse"
 )
 
@@ -21,7 +21,7 @@ func migrateUpRequest(t *testing.T, s *MigrationFixture) approval.Request {
 }
 
 func TestRehearsalOnRowsResultsMatchGoldenFile(t *testing.T) {
-	rewrite := TracedStatement(3200*time.Millisecond, lint.Lock{Relation: "public.orders", Mode: lint.ShareRowExclusive, Scan: true})
+	rewrite := TracedStatement(3200*time.Millisecond, locking.Lock{Relation: "public.orders", Mode: locking.ShareRowExclusive, Scan: true})
 	rewrite.Trace.HeldModes = map[string]string{}
 	whole := rehearse.Trace{HasRows: true, RowsAt: time.Date(2026, 12, 23, 3, 0, 0, 0, time.UTC), Steps: []rehearse.Step{
 		{Statements: []rehearse.Statement{rewrite}}, {Statements: []rehearse.Statement{{Took: 37800 * time.Millisecond}}}, {},

@@ -10,7 +10,7 @@ import (
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/lint"
+	"github.com/dbbot/dbbot/ops/migrate/lint/locking"
 	"github.com/dbbot/dbbot/ops/migrate/rehearse"
 )
 
@@ -112,7 +112,7 @@ func TestPlanExplainsWhyRehearsalIsIncomplete(t *testing.T) {
 // The rehearsal also locks tables that no file names. The plan needs their sizes, too.
 func TestPlanReadsSizesOfTablesLockedInRehearsal(t *testing.T) {
 	trace := SampleRehearsal()
-	trace.Steps[0].Statements[0].Trace.Locks = append(trace.Steps[0].Statements[0].Trace.Locks, lint.Lock{Relation: "public.unnamed", Mode: lint.AccessExclusive})
+	trace.Steps[0].Statements[0].Trace.Locks = append(trace.Steps[0].Statements[0].Trace.Locks, locking.Lock{Relation: "public.unnamed", Mode: locking.AccessExclusive})
 	s := NewRehearsedFixture(t, trace)
 	s.Plan(t, "migrate up orders")
 	if want := "orders unnamed"; strings.Join(s.FactNames, " ") != want {

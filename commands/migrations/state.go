@@ -334,7 +334,7 @@ func (t Tools) PendingAccessFindings(ctx context.Context, s DatabaseMigrations) 
 }
 
 func severityOfFinding(f lint.Finding) ops.Severity {
-	return map[lint.Severity]ops.Severity{lint.Severe: ops.Critical, lint.Warning: ops.Warning}[f.Severity]
+	return map[lint.Level]ops.Severity{lint.Severe: ops.Critical, lint.Warning: ops.Warning}[f.Level]
 }
 
 // unrunnableSection lists the pending files that cannot be run, each with the reason that migrate plan gives. It is nil if all

@@ -12,6 +12,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/migrate/lint"
+	"github.com/dbbot/dbbot/ops/migrate/lint/locking"
 	"github.com/dbbot/dbbot/ops/migrate/script"
 	"github.com/dbbot/dbbot/ops/policy"
 )
@@ -137,7 +138,7 @@ func (m migrationPreview) riskSection() *answer.Section {
 		section.Severity = ops.Critical
 	}
 	var messages []string
-	for _, f := range slices.Concat(m.findingsOfSeverity(lint.Severe), m.findingsOfSeverity(lint.Warning)) {
+	for _, f := range slices.Concat(m.findingsOfLevel(lint.Severe), m.findingsOfLevel(lint.Warning)) {
 		if f.LosesData || slices.Contains(messages, f.Message) {
 			continue
 		}
@@ -221,7 +222,7 @@ func (m migrationPreview) linesOfFinding(f lint.Finding) []answer.Text {
 		return []answer.Text{answer.PlainText("allowed by the file, " + f.Rule + ": " + message + " The file says: " + reason)}
 	}
 	lines := []answer.Text{{
-		{Kind: answer.Strong, Text: string(f.Severity)}, {Text: lineNumberSuffix(f.Line) + ", "}, answer.LiteralSpan(f.Rule), {Text: ": " + message},
+		{Kind: answer.Strong, Text: string(f.Level)}, {Text: lineNumberSuffix(f.Line) + ", "}, answer.LiteralSpan(f.Rule), {Text: ": " + message},
 	}}
 	if f.OffendingRowsSQL != "" {
 		lines = append(lines, answer.Text{{Text: "Query for these rows: "}, answer.LiteralSpan(ops.Printable(f.OffendingRowsSQL, maxSQLRunes))})
@@ -236,7 +237,7 @@ func (m migrationPreview) linesOfFinding(f lint.Finding) []answer.Text {
 
 // isBlockingDescribed reports whether the lines about the statement already say who waits for it.
 func (m migrationPreview) isBlockingDescribed(f lint.Finding) bool {
-	return f.Statement >= 0 && slices.ContainsFunc(m.workByStep[f.Step][f.Statement].Locks, func(l lint.Lock) bool {
+	return f.Statement >= 0 && slices.ContainsFunc(m.workByStep[f.Step][f.Statement].Locks, func(l locking.Lock) bool {
 		return l.Relation == f.Table && describeLockEffect(l) != ""
 	})
 }

@@ -249,7 +249,7 @@ func (d *demoShop) readMigrationStatus(ctx context.Context, dir string, request 
 		return nil, status, err
 	}
 	c, err = apply.Open(ctx, apply.Options{
-		Name: "orders", URL: d.databaseURL(d.ownerRole, "orders"), Tool: d.tool, Request: request, RequestedAt: time.Now().Add(-lastMigrationAge),
+		Alias: "orders", URL: d.databaseURL(d.ownerRole, "orders"), Tool: d.tool, Request: request, RequestedAt: time.Now().Add(-lastMigrationAge),
 	})
 	if err != nil {
 		return nil, status, err

@@ -110,7 +110,7 @@ func NewMigrations(
 			database.Tool, database.Table = m.Tool, m.Table
 			if m.Rehearse != config.RehearseNever || m.RehearsalURL != "" {
 				database.Rehearsal = &rehearse.Options{
-					Name: d.Name, URL: database.URL, Setting: database.URLSetting, ScratchServerURL: m.RehearsalURL, SameServerURL: d.RestoreURL,
+					Alias: d.Name, URL: database.URL, Setting: database.URLSetting, ScratchServerURL: m.RehearsalURL, SameServerURL: d.RestoreURL,
 					Tool: m.Tool, Table: m.Table,
 				}
 			}

@@ -19,8 +19,8 @@ import (
 )
 
 type Options struct {
-	Name string     // as people call the database
-	URL  ops.Secret // must lead to a dedicated session, with the role that owns the schema
+	Alias string     // the database's name in the configuration
+	URL   ops.Secret // must lead to a dedicated session, with the role that owns the schema
 	// Setting is the configuration setting with the URL; empty for migrate_url.
 	Setting string
 	Tool    migrate.Tool

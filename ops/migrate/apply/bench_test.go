@@ -128,7 +128,7 @@ func BenchmarkPlanQueriesWithNetworkLatency(b *testing.B) {
 		b.Run(name, func(b *testing.B) {
 			p := clustertest.NewProxy(b, there)
 			p.AddLatency(20 * time.Millisecond)
-			o := Options{Name: "orders", URL: ops.Secret(p.URL), Tool: migrate.GolangMigrate}
+			o := Options{Alias: "orders", URL: ops.Secret(p.URL), Tool: migrate.GolangMigrate}
 			for b.Loop() {
 				for _, ask := range []func(*Conn) error{
 					func(c *Conn) error { _, err := c.ReadHistory(b.Context()); return err },

@@ -44,7 +44,7 @@ const applicationNameFormat = "dbbot migration %d/%x"
 func Open(ctx context.Context, o Options) (*Conn, error) {
 	c := &Conn{options: o, migrationLockTimeout: migrationLockTimeout, lockTimeout: lockTimeout, lockRetryTimeout: lockRetryTimeout}
 	c.sessionOptions = connect.Options{
-		URL: o.URL, DisplayName: o.Name, URLSetting: cmp.Or(o.Setting, migrateURLSetting), Application: o.applicationName(),
+		URL: o.URL, DisplayName: o.Alias, URLSetting: cmp.Or(o.Setting, migrateURLSetting), Application: o.applicationName(),
 		Settings: map[string]string{}, DedicatedSession: true, CancelTimeout: cancelTimeout,
 	}
 	address, parseErr := connect.ParseAddress(o.URL)
@@ -62,7 +62,7 @@ const (
 	searchPathSetting = "search_path"
 )
 
-func (o Options) printableName() string { return ops.PrintableName(o.Name) }
+func (o Options) printableName() string { return ops.PrintableName(o.Alias) }
 
 // connect opens the session in which the migrations run.
 func (c *Conn) connect(ctx context.Context) error {

@@ -68,7 +68,7 @@ func (r *run) reportFailure(ctx context.Context, p PreparedStep, f Failure, err 
 	if f.Code == pgerrcode.LockNotAvailable && r.blocker != nil && !f.InRecord {
 		f.Blocker = r.blocker
 		f.Message = describeTransaction(r.blocker.LockHolder) + ", is blocking the table"
-		f.Hint = fmt.Sprintf("Terminate that session, then retry: /db terminate %d %s.", *r.blocker.PID, r.options.Name)
+		f.Hint = fmt.Sprintf("Terminate that session, then retry: /db terminate %d %s.", *r.blocker.PID, r.options.Alias)
 	}
 	if pgErr != nil && f.Text != "" && ctx.Err() == nil {
 		f.OffendingRowsSQL = r.findOffendingRowsSQL(ctx, f.Code, p.Script.Statements[f.Statement])

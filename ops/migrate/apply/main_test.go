@@ -52,7 +52,7 @@ func openConn(tb testing.TB, url string, tool migrate.Tool, request int64) *Conn
 }
 
 func testOptions(url string, tool migrate.Tool, request int64) Options {
-	return Options{Name: "orders", URL: ops.Secret(url), Tool: tool, Request: request, RequestedAt: time.Unix(1_700_000_000, 0).UTC()}
+	return Options{Alias: "orders", URL: ops.Secret(url), Tool: tool, Request: request, RequestedAt: time.Unix(1_700_000_000, 0).UTC()}
 }
 
 // onEveryCrashPoint returns a context for a run that calls a function each time it reaches a crash point.

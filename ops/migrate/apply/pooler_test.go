@@ -18,7 +18,7 @@ func TestOpenRefusesTransactionAndStatementPoolers(t *testing.T) {
 		directURL := clustertest.NewDatabase(t)
 		proxyURL := ops.Secret(clustertest.StartPgBouncer(t, directURL, mode))
 		for _, tool := range []migrate.Tool{migrate.GolangMigrate, migrate.Prisma} { // the pooler does not accept Prisma's search path
-			_, err := Open(t.Context(), Options{Name: "orders", URL: proxyURL, Tool: tool, Request: 1})
+			_, err := Open(t.Context(), Options{Alias: "orders", URL: proxyURL, Tool: tool, Request: 1})
 			if refusal, ok := errors.AsType[*ops.Error](err); !ok || !strings.Contains(refusal.Message, "uses a pooler that gives each transaction another session") || !strings.Contains(refusal.Hint, "migrate_url") {
 				t.Errorf("%s, %s: %v, want an error about the pooler with a hint about migrate_url", mode, tool, err)
 			}
@@ -58,7 +58,7 @@ func TestSearchPathAppliesThroughSessionPoolerAndProxy(t *testing.T) {
 	clustertest.Exec(t, directURL, "CREATE SCHEMA app")
 	for name, proxyURL := range map[string]string{"a front door": clustertest.StartManagedProxy(t, directURL), "a session pooler": clustertest.StartPgBouncer(t, directURL, "session")} {
 		t.Run(name, func(t *testing.T) {
-			conn, err := Open(t.Context(), Options{Name: "orders", URL: ops.Secret(proxyURL + "&search_path=app"), Tool: migrate.GolangMigrate, Request: 1})
+			conn, err := Open(t.Context(), Options{Alias: "orders", URL: ops.Secret(proxyURL + "&search_path=app"), Tool: migrate.GolangMigrate, Request: 1})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -20,7 +20,7 @@ func (c *Conn) queueStepRecord(b *pgx.Batch, stepIndex int, p PreparedStep) {
 	aliasColumns, aliasValues := "", ""
 	if c.recordHasAlias {
 		aliasColumns = ", alias, history"
-		aliasValues = ", " + ops.QuoteLiteral(c.options.Name) + ", " + ops.QuoteLiteral(c.toolTable.sql())
+		aliasValues = ", " + ops.QuoteLiteral(c.options.Alias) + ", " + ops.QuoteLiteral(c.toolTable.sql())
 	}
 	b.Queue("INSERT INTO "+c.recordTable.sql()+` (request, asked, step, name, sum, down, from_version, to_version,
 			statements, whole, done, mark, started`+aliasColumns+`)

@@ -120,7 +120,7 @@ func TestOpenExplainsConnectionErrorsWithoutPassword(t *testing.T) {
 		"no URL":     {"postgres://a:sword fish@%zz/", "The migrate_url of orders "},
 	} {
 		t.Run(name, func(t *testing.T) {
-			_, err := Open(t.Context(), Options{Name: "orders", URL: ops.Secret(test.url), Tool: migrate.Prisma})
+			_, err := Open(t.Context(), Options{Alias: "orders", URL: ops.Secret(test.url), Tool: migrate.Prisma})
 			if err == nil || !strings.Contains(err.Error(), test.wantText) || strings.Contains(err.Error(), "swordfish") {
 				t.Errorf("got %v, want %q without the password", err, test.wantText)
 			}

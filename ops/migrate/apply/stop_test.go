@@ -188,7 +188,7 @@ func TestPermanentlyLockedTableFailsAndNamesBlockingSession(t *testing.T) {
 	if message := fmt.Sprintf("0002_next.up.sql, line 1: session %d (shop) of ", pid); !strings.HasPrefix(err.Error(), message) || !strings.Contains(err.Error(), " UTC, is blocking the table. No changes of 0002_next remain.") {
 		t.Errorf("got %s, want an error that names the blocking session", err)
 	}
-	if want := fmt.Sprintf("Terminate that session, then retry: /db terminate %d %s.", pid, c.options.Name); report.Failure.Hint != want {
+	if want := fmt.Sprintf("Terminate that session, then retry: /db terminate %d %s.", pid, c.options.Alias); report.Failure.Hint != want {
 		t.Errorf("got %s, want %s", report.Failure.Hint, want)
 	}
 }

@@ -74,7 +74,7 @@ func (c *Conn) findToolTableInOtherSchemas(ctx context.Context) error {
 	lastUsed := ""
 	if canReadRecord {
 		err = c.conn.QueryRow(ctx, "SELECT history FROM "+recordedStepsTable.sql()+` WHERE alias = $1 AND history NOT LIKE '"dbbot_migrations"%'
-			ORDER BY started DESC, step DESC LIMIT 1`, c.options.Name).Scan(&lastUsed)
+			ORDER BY started DESC, step DESC LIMIT 1`, c.options.Alias).Scan(&lastUsed)
 		if err != nil && !errors.Is(err, pgx.ErrNoRows) {
 			return c.explainReadError(err)
 		}

@@ -109,7 +109,7 @@ func TestTwoAliasesOfOneDatabaseShareMigrationLock(t *testing.T) {
 	t.Parallel()
 	url, f := clustertest.NewDatabase(t), writeFolder(t, migrate.GolangMigrate, threeMigrations)
 	c := openConn(t, url, f.Tool, 9)
-	other, err := Open(t.Context(), Options{Name: "the same", URL: testOptions(strings.Replace(url, "127.0.0.1", "localhost", 1), f.Tool, 0).URL, Tool: f.Tool, Request: 2, RequestedAt: time.Unix(1, 0)})
+	other, err := Open(t.Context(), Options{Alias: "the same", URL: testOptions(strings.Replace(url, "127.0.0.1", "localhost", 1), f.Tool, 0).URL, Tool: f.Tool, Request: 2, RequestedAt: time.Unix(1, 0)})
 	if err != nil {
 		t.Fatal(formatErrorChain(err))
 	}

@@ -38,14 +38,14 @@ func TestSaferTypeChangeAvoidsScanWithSeveralCheckConstraints(t *testing.T) {
 	}
 }
 
-// TestForeignKeyRecheckSeverityDependsOnReferencedTableSize expects a severity that depends on the size of the table that PostgreSQL reads.
+// TestForeignKeyRecheckSeverityDependsOnReferencedTableSize expects a level that depends on the size of the table that PostgreSQL reads.
 func TestForeignKeyRecheckSeverityDependsOnReferencedTableSize(t *testing.T) {
-	for rows, want := range map[int64]Severity{2_000_000: Severe, 50_000: Warning, 900: Note, 0: ""} {
+	for rows, want := range map[int64]Level{2_000_000: Severe, 50_000: Warning, 900: Note, 0: ""} {
 		f := sampleFacts()
 		customers := f.Tables["public.customers"]
 		customers.Rows, customers.Bytes = rows, rows*100
 		f.Tables["public.customers"] = customers
-		if found := findingsOfRule("drop-locks-referenced", checkFiles(f, "ALTER TABLE big ALTER customer TYPE int")); WorstUnallowedSeverity(found) != want {
+		if found := findingsOfRule("drop-locks-referenced", checkFiles(f, "ALTER TABLE big ALTER customer TYPE int")); WorstUnallowedLevel(found) != want {
 			t.Errorf("%d rows: %s, want severity %q", rows, formatFindings(found), want)
 		}
 	}

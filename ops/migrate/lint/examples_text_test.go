@@ -53,7 +53,7 @@ func TestTableHeldFindingNamesSessionOrPreparedTransaction(t *testing.T) {
 
 func TestTernUpDownSeparatorIsSevereFinding(t *testing.T) {
 	found := findingsOfRule("other-tool", checkFiles(sampleFacts(), "CREATE TABLE t (a int);\n---- create above / drop below ----\nDROP TABLE t;"))
-	if len(found) != 1 || found[0].Severity != Severe || !found[0].LosesData || found[0].Line != 2 {
+	if len(found) != 1 || found[0].Level != Severe || !found[0].LosesData || found[0].Line != 2 {
 		t.Errorf("got %v, want one severe loss of data in line 2", formatFindings(found))
 	}
 }

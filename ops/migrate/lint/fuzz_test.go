@@ -23,7 +23,7 @@ func FuzzFindingsAreCompleteAndPointIntoFile(f *testing.F) {
 		MentionedNames([]ParsedStep{p})
 		for _, facts := range []schema.Facts{sampleFacts(), {}} {
 			for _, found := range Check([]ParsedStep{p}, facts) {
-				if found.Statement >= len(p.Script.Statements) || found.Statement < wholeFile || found.Message == "" || found.Why == "" || found.Severity == "" {
+				if found.Statement >= len(p.Script.Statements) || found.Statement < wholeFile || found.Message == "" || found.Why == "" || found.Level == "" {
 					t.Errorf("%s: got %+v, want a complete finding with a place in the file", sql, found)
 				}
 				if strings.ContainsAny(found.Message, "\n\x00") {

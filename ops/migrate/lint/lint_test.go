@@ -133,7 +133,7 @@ func findingsOfRule(name string, all []Finding) []Finding {
 func formatFindings(all []Finding) string {
 	var b strings.Builder
 	for _, f := range all {
-		fmt.Fprintf(&b, "%d.%d line %d %s %s [%s] loses=%v allowed=%q\n  %s %s\n", f.Step, f.Statement, f.Line, f.Severity, f.Rule, f.Table, f.LosesData, f.AllowReason, f.Message, f.Why)
+		fmt.Fprintf(&b, "%d.%d line %d %s %s [%s] loses=%v allowed=%q\n  %s %s\n", f.Step, f.Statement, f.Line, f.Level, f.Rule, f.Table, f.LosesData, f.AllowReason, f.Message, f.Why)
 		for line := range strings.Lines(f.SaferSQL) {
 			b.WriteString("    " + strings.TrimSpace(line) + "\n")
 		}
@@ -153,7 +153,7 @@ func TestSeverityGrowsWithTableSizeAndActivity(t *testing.T) {
 	for _, c := range []struct {
 		facts schema.Facts
 		table string
-		want  Severity
+		want  Level
 	}{
 		{sampleFacts(), "big", Severe},
 		{sampleFacts(), "middling", Warning},
@@ -167,7 +167,7 @@ func TestSeverityGrowsWithTableSizeAndActivity(t *testing.T) {
 		{schema.Facts{}, "big", Warning},
 	} {
 		found := findingsOfRule("index-blocks-writes", checkFiles(c.facts, "CREATE INDEX i ON "+c.table+" (note)"))
-		if got := WorstUnallowedSeverity(found); got != c.want {
+		if got := WorstUnallowedLevel(found); got != c.want {
 			t.Errorf("%s: %q, want %q", c.table, got, c.want)
 		}
 	}
@@ -184,7 +184,7 @@ func TestPartitionedTableSizeIsSumOfPartitions(t *testing.T) {
 	if found := findingsOfRule("drop-table", checkFiles(f, "DROP TABLE events")); len(found) != 1 || found[0].Message != "events is dropped (about 3.0 million rows, 288 MB)." {
 		t.Errorf("got %v, want one finding with the size of the partitions", formatFindings(found))
 	}
-	if found := findingsOfRule("set-not-null-scans", checkFiles(f, "ALTER TABLE events ALTER id SET NOT NULL")); WorstUnallowedSeverity(found) != Severe {
+	if found := findingsOfRule("set-not-null-scans", checkFiles(f, "ALTER TABLE events ALTER id SET NOT NULL")); WorstUnallowedLevel(found) != Severe {
 		t.Errorf("got %v, want a severe finding", formatFindings(found))
 	}
 }
@@ -198,8 +198,8 @@ func TestTableFindingAppearsOncePerFile(t *testing.T) {
 }
 
 func TestWorstSeverityIgnoresAllowedFindings(t *testing.T) {
-	all := []Finding{{Severity: Severe, AllowReason: "we close the shop"}, {Severity: Note}}
-	if got := WorstUnallowedSeverity(all); got != Note {
+	all := []Finding{{Level: Severe, AllowReason: "we close the shop"}, {Level: Note}}
+	if got := WorstUnallowedLevel(all); got != Note {
 		t.Errorf("got %v, want note", got)
 	}
 }
@@ -257,7 +257,7 @@ func TestDroppingEmptyTableIsNoDataLoss(t *testing.T) {
 		"TRUNCATE empty": false, "TRUNCATE small": true, "DROP TABLE unknown": true, "DROP MATERIALIZED VIEW totals": false,
 	} {
 		all := checkFiles(sampleFacts(), sql)
-		if slices.ContainsFunc(all, func(f Finding) bool { return f.LosesData }) != loses || (WorstUnallowedSeverity(all) == Severe) != loses {
+		if slices.ContainsFunc(all, func(f Finding) bool { return f.LosesData }) != loses || (WorstUnallowedLevel(all) == Severe) != loses {
 			t.Errorf("%s: got\n%swant severe loss of data = %t", sql, formatFindings(all), loses)
 		}
 	}

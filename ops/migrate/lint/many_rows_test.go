@@ -43,7 +43,7 @@ func TestManyRowsSeverityFollowsPlannerEstimate(t *testing.T) {
 		}
 		got := ""
 		for _, found := range findingsOfRule("many-rows", Check([]ParsedStep{p}, f)) {
-			got = string(found.Severity) + " " + found.Message
+			got = string(found.Level) + " " + found.Message
 		}
 		if got != test.want {
 			t.Errorf("%s: got %s, want %v", sql, got, test.want)

@@ -291,11 +291,11 @@ func (j *judgedStatement) reportOffendingRowsOrQueueCount(r RowRequirement) {
 	isUncounted := !isCounted && j.schema.CountedRows != nil && !r.isOptional
 	switch {
 	case isUncounted && existed && existing.RowCount() > 0 && !j.areRowsKnown(r.Table):
-		f.Severity = Warning
+		f.Level = Warning
 		f.Why = "PostgreSQL refuses the statement if there are any."
 		j.addRelevantFinding(f.withMessage("Earlier statements change %s, so dbbot could not count the conflicting rows: %s.", displayName(f.Table), r.problem))
 	case rows == CountTimedOut:
-		f.Severity = Warning
+		f.Level = Warning
 		f.Why = "PostgreSQL refuses the statement if there are any."
 		j.addRelevantFinding(f.withMessage("It took too long to count the conflicting rows of %s: %s.", displayName(f.Table), r.problem))
 	case rows > 0:

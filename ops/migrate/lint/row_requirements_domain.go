@@ -48,7 +48,7 @@ pg_catalog.replace(%s, '%s', pg_catalog.quote_ident(a.attname)), false, false, '
 	case hasConflict:
 		j.addRelevantFinding(Finding{}.withMessage("A column of the domain %s has values that the new constraint refuses.", displayName(name)))
 	case !isKnown && j.schema.CountedRows != nil && !j.schema.IsCreated(key):
-		f := Finding{Severity: Warning, Why: "PostgreSQL refuses the statement if there are any."}
+		f := Finding{Level: Warning, Why: "PostgreSQL refuses the statement if there are any."}
 		j.addRelevantFinding(f.withMessage("dbbot could not look for values of the domain %s that the new constraint refuses.", displayName(name)))
 	}
 }

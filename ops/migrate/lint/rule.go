@@ -24,19 +24,20 @@ type ParsedStep struct {
 	Traces []*StatementTrace // from a rehearsal, by statement; nil if there was no rehearsal
 }
 
-type Severity string
+// Level says how serious a finding is. Commands map it to ops.Severity, which is another scale.
+type Level string
 
-// The severities, in ascending order.
+// The levels, in ascending order.
 const (
-	Note    Severity = "note"
-	Warning Severity = "warning"
-	Severe  Severity = "severe"
+	Note    Level = "note"
+	Warning Level = "warning"
+	Severe  Level = "severe"
 )
 
 // Finding is a problem in one statement or in a whole file.
 type Finding struct {
 	Rule             string // the rule's name, as in `-- dbbot:allow`
-	Severity         Severity
+	Level            Level
 	Step             int            // index into the steps
 	Statement        int            // index into the file's statements; -1 for the whole file
 	Line             int            // line in the file, from 1; 0 for the whole file
@@ -60,7 +61,7 @@ var refusalRules = []string{"lacks-right", "does-not-fit", "rows-in-the-way", "e
 // PredictsRefusal reports whether PostgreSQL will refuse the statement on the real database. A rehearsal may have succeeded
 // nevertheless, since it has neither the rows nor the rights of the real database.
 func (f Finding) PredictsRefusal() bool {
-	return f.AllowReason == "" && f.Severity == Severe && slices.Contains(refusalRules, f.Rule)
+	return f.AllowReason == "" && f.Level == Severe && slices.Contains(refusalRules, f.Rule)
 }
 
 // accessRules are the rules about who can read and write which rows.
@@ -68,7 +69,7 @@ var accessRules = []string{"changed-access", "no-row-security", "grants", "grant
 
 // ChangesAccess reports whether the finding warns that roles can access more or fewer rows after the statement.
 func (f Finding) ChangesAccess() bool {
-	return f.AllowReason == "" && f.Severity != Note && slices.Contains(accessRules, f.Rule)
+	return f.AllowReason == "" && f.Level != Note && slices.Contains(accessRules, f.Rule)
 }
 
 // Check checks the steps of a plan. The findings are in the order of the files, and include allowed ones.
@@ -129,18 +130,18 @@ func CheckHistory(earlier []ParsedStep, plans [][]ParsedStep, f schema.Facts) (f
 	return findings
 }
 
-// WorstUnallowedSeverity returns the highest severity of the findings that the files do not allow, or "" if there are none.
-func WorstUnallowedSeverity(findings []Finding) Severity {
-	worst := Severity("")
+// WorstUnallowedLevel returns the highest level of the findings that the files do not allow, or "" if there are none.
+func WorstUnallowedLevel(findings []Finding) Level {
+	worst := Level("")
 	for _, f := range findings {
-		if f.AllowReason == "" && severityRank[f.Severity] > severityRank[worst] {
-			worst = f.Severity
+		if f.AllowReason == "" && levelRank[f.Level] > levelRank[worst] {
+			worst = f.Level
 		}
 	}
 	return worst
 }
 
-var severityRank = map[Severity]int{Note: 1, Warning: 2, Severe: 3}
+var levelRank = map[Level]int{Note: 1, Warning: 2, Severe: 3}
 
 // applyAllowComments marks the findings that the file allows. It adds a finding for each comment that allows nothing.
 func applyAllowComments(findings []Finding, s script.Script, step int) []Finding {
@@ -155,7 +156,7 @@ func applyAllowComments(findings []Finding, s script.Script, step int) []Finding
 		}
 		if problem := allowCommentProblem(a, isUsed); problem != "" {
 			findings = append(findings, Finding{
-				Rule: "allow", Severity: Warning, Step: step, Statement: a.Statement, Line: a.Line, Message: problem,
+				Rule: "allow", Level: Warning, Step: step, Statement: a.Statement, Line: a.Line, Message: problem,
 				Why: "The comment has no effect.", SaferSQL: "-- dbbot:allow <rule> <reason>",
 			})
 		}
@@ -192,26 +193,26 @@ func allowCommentProblem(a script.AllowComment, isUsed bool) string {
 type rule struct {
 	name          string
 	dependsOnSize bool
-	severity      Severity // used if the severity does not depend on the size of a table, or if the size is unknown
+	level         Level // used if the level does not depend on the size of a table, or if the size is unknown
 	why           string
 	expectsLock   func(locking.Lock) bool // see withExpectedLock; nil if the rule expects none
 	judge         func(*judgedStatement)
 	judgesFile    bool // judge runs once for each file, not for each statement
 }
 
-func newStatementRule(name string, severity Severity, judge func(*judgedStatement), why string) rule {
-	return rule{name: name, severity: severity, judge: judge, why: why}
+func newStatementRule(name string, level Level, judge func(*judgedStatement), why string) rule {
+	return rule{name: name, level: level, judge: judge, why: why}
 }
 
-// newTableRule creates a rule that checks each statement, and whose severity depends on how large and busy the table is. Its
+// newTableRule creates a rule that checks each statement, and whose level depends on how large and busy the table is. Its
 // findings do not apply to tables that are empty or that the plan itself creates.
-func newTableRule(name string, severity Severity, judge func(*judgedStatement), why string) rule {
-	return rule{name: name, severity: severity, judge: judge, why: why, dependsOnSize: true}
+func newTableRule(name string, level Level, judge func(*judgedStatement), why string) rule {
+	return rule{name: name, level: level, judge: judge, why: why, dependsOnSize: true}
 }
 
 // newFileRule creates a rule that runs once after the last statement. Its findings name their statement themselves.
-func newFileRule(name string, severity Severity, judge func(*judgedStatement), why string) rule {
-	return rule{name: name, severity: severity, judge: judge, why: why, judgesFile: true}
+func newFileRule(name string, level Level, judge func(*judgedStatement), why string) rule {
+	return rule{name: name, level: level, judge: judge, why: why, judgesFile: true}
 }
 
 // withExpectedLock makes the rule depend on a lock. If a rehearsal did not show such a lock, the rule's findings are dropped.
@@ -233,15 +234,15 @@ func (j *judgedStatement) applyRules() {
 	}
 }
 
-// addRelevantFinding completes a finding with the severity and the reason of its rule, and adds it. It drops a finding without a
+// addRelevantFinding completes a finding with the level and the reason of its rule, and adds it. It drops a finding without a
 // message, for a table that does not matter, or that a rehearsal disproved.
 func (j *judgedStatement) addRelevantFinding(f Finding) {
-	severity, matters := j.rule.severityFor(j.schema, f)
+	level, matters := j.rule.levelFor(j.schema, f)
 	if f.Message == "" || !matters || j.isDisprovedByTrace(f.Table) {
 		return
 	}
 	f.Rule = j.rule.name
-	f.Severity = severity
+	f.Level = level
 	f.Why = cmp.Or(f.Why, j.rule.why)
 	f.command = j.command
 	if !j.rule.judgesFile {
@@ -251,25 +252,25 @@ func (j *judgedStatement) addRelevantFinding(f Finding) {
 		f.Line = j.file.Script.Statements[f.Statement].Line
 	}
 	if j.blockIgnoresErrors() && f.PredictsRefusal() {
-		f.Severity = Warning
+		f.Level = Warning
 		f.Why = "PostgreSQL refuses the statement, and the block continues without it."
 	}
 	j.findings = append(j.findings, f)
 }
 
-func (r rule) severityFor(schema *schema.State, f Finding) (severity Severity, matters bool) {
+func (r rule) levelFor(schema *schema.State, f Finding) (level Level, matters bool) {
 	switch {
-	case f.Severity != "":
-		return f.Severity, true
+	case f.Level != "":
+		return f.Level, true
 	case !r.dependsOnSize:
-		return r.severity, true
+		return r.level, true
 	case !schema.ExistedBeforePlan(f.Table):
 		return "", false
 	}
 	if _, known := schema.Tables[f.Table]; !known {
-		return r.severity, true
+		return r.level, true
 	}
-	return severityBySize(schema.TableWithPartitions(f.Table))
+	return levelBySize(schema.TableWithPartitions(f.Table))
 }
 
 // Limits in rows: tables below smallTableRows are small, tables from largeTableRows on are large.
@@ -278,9 +279,9 @@ const (
 	largeTableRows = 1_000_000
 )
 
-// severityBySize returns how much a lock or work on the table matters: more for large tables and for busy ones. It returns false for
+// levelBySize returns how much a lock or work on the table matters: more for large tables and for busy ones. It returns false for
 // an empty table without traffic.
-func severityBySize(t schema.Table) (severity Severity, matters bool) {
+func levelBySize(t schema.Table) (level Level, matters bool) {
 	rows := t.RowCount()
 	switch {
 	case rows == 0 && !t.IsBusy():

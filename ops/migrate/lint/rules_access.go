@@ -127,7 +127,7 @@ func (j *judgedStatement) isJudgedAsNewRelation(a roleAccess, after schema.RowAc
 
 func (j *judgedStatement) addAccessFinding(c accessChange, roles, tables []string) {
 	tag, table := j.file.Script.Statements[c.statement].Tag, displayName(tables[0])
-	f := Finding{Table: tables[0], Statement: c.statement, Severity: Note, Why: cmp.Or(publicKeyWarning(roles), "Check that this is intended.")}
+	f := Finding{Table: tables[0], Statement: c.statement, Level: Note, Why: cmp.Or(publicKeyWarning(roles), "Check that this is intended.")}
 	if len(tables) > 1 {
 		f.Table = ""
 		table = fmt.Sprintf("%d tables (%s)", len(tables), truncateText(strings.Join(ops.Map(tables, displayName), ", ")))
@@ -138,9 +138,9 @@ func (j *judgedStatement) addAccessFinding(c accessChange, roles, tables []strin
 	case c.isLoss && c.level == schema.NoRows:
 		f = f.withMessage("%s can no longer %s any rows of %s.", c.roles, c.verbs, table)
 		isCertain := isSideEffect && !arePublic && c.roles != schema.OtherRoles
-		f.Severity = Warning
+		f.Level = Warning
 		if isCertain {
-			f.Severity = Severe
+			f.Level = Severe
 		}
 		f.Why = "Code that connects with these roles fails."
 		if j.schema.AccessTo(tables[0]).HasRowSecurity && tag != "REVOKE" {
@@ -149,17 +149,17 @@ func (j *judgedStatement) addAccessFinding(c accessChange, roles, tables []strin
 		}
 	case c.isLoss:
 		f = f.withMessage("%s can only %s the rows of %s that a policy allows.", c.roles, strings.ReplaceAll(c.verbs, " or ", " and "), table)
-		f.Severity = Warning
+		f.Level = Warning
 		if arePublic && tag != "DROP POLICY" {
-			f.Severity = Note
+			f.Level = Note
 		}
 		f.Why = "Queries do not find the other rows, and report no error."
 	case c.level == schema.AllRows:
 		f = f.withMessage("%s can now %s all rows of %s.", c.roles, c.verbs, table)
 		if isSideEffect {
-			f.Severity = Severe
+			f.Level = Severe
 		} else if slices.ContainsFunc(roles, isPublicRole) {
-			f.Severity = Warning
+			f.Level = Warning
 		}
 	default:
 		f = f.withMessage("%s can now %s the rows of %s that a policy allows.", c.roles, c.verbs, table)
@@ -256,7 +256,7 @@ func (j *judgedStatement) findExposedRelation(key string, n *pg.Node) Finding {
 
 // findOwnerRights finds an existing view or function that works with the rights of its owner after the statement.
 func (j *judgedStatement) findOwnerRights(n *pg.Node) Finding {
-	f := Finding{Severity: Warning, Why: "Row security of its tables then does not apply to its users."}
+	f := Finding{Level: Warning, Why: "Row security of its tables then does not apply to its users."}
 	for _, c := range sqltree.AlterCommands(n) {
 		key := j.schema.KeyOfRelation(n.GetAlterTableStmt().GetRelation())
 		changesOption := script.HasOption(c.GetDef().GetList().GetItems(), "security_invoker")
@@ -275,7 +275,7 @@ func (j *judgedStatement) findOwnerRights(n *pg.Node) Finding {
 // findExposedCopy finds a table that gets the rows of a protected one.
 func (j *judgedStatement) findExposedCopy(key string, n *pg.Node) Finding {
 	f := j.findExposedSource(key, n, "%s can read the copied rows of %s in %s.")
-	f.Severity = Severe
+	f.Level = Severe
 	f.SaferSQL = safersql.AlterTable(key, "ENABLE ROW LEVEL SECURITY") + " -- in the same file"
 	if j.schema.Tables[key].Kind == schema.MaterialisedView || n.GetCreateTableAsStmt().GetObjtype() == pg.ObjectType_OBJECT_MATVIEW {
 		f.SaferSQL = "REVOKE ALL ON " + safersql.Relation(key) + " FROM PUBLIC, anon, authenticated;"
@@ -332,12 +332,12 @@ func (j *judgedStatement) findExposedFunction(n *pg.Node) Finding {
 		return Finding{}
 	}
 
-	severity, grantees := Note, "PUBLIC"
+	level, grantees := Note, "PUBLIC"
 	if j.schema.ExposesNewTables {
-		severity, grantees = Warning, "PUBLIC, anon, authenticated"
+		level, grantees = Warning, "PUBLIC, anon, authenticated"
 	}
 	f := Finding{
-		Severity: severity,
+		Level:    level,
 		Why:      "It runs with its owner's rights, so row security does not apply.",
 		SaferSQL: "REVOKE EXECUTE ON " + objectSQL(key) + " FROM " + grantees + ";",
 	}

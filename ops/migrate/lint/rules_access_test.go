@@ -60,7 +60,7 @@ func TestOnlyEffectiveAccessChangesAreReported(t *testing.T) {
 			var lines []string
 			for _, rule := range accessRules {
 				for _, f := range findingsOfRule(rule, findings) {
-					lines = append(lines, fmt.Sprintf("%s %s", f.Severity, f.Message))
+					lines = append(lines, fmt.Sprintf("%s %s", f.Level, f.Message))
 				}
 			}
 			if got := strings.Join(lines, "\n"); got != test.want {

@@ -227,7 +227,7 @@ func checkNewEnumValue(s *judgedStatement) {
 		sqltree.Walk(s.Node, func(n *pg.Node) {
 			text := sqltree.StringConstant(n)
 			if typeName := s.transaction.newEnumValues[text]; typeName != "" && s.markReportedIfNew("enum-value-used", text) {
-				f := Finding{Severity: Warning, SaferSQL: saferSQL}
+				f := Finding{Level: Warning, SaferSQL: saferSQL}
 				s.addRelevantFinding(f.withMessage("The file that adds the value %s to the enum %s may also use it.",
 					truncateName(text), truncateName(typeName)))
 			}
@@ -239,7 +239,7 @@ func checkNewEnumValue(s *judgedStatement) {
 			f := Finding{SaferSQL: saferSQL}.withMessage("The file that adds the value %s to the enum %s also uses it.",
 				truncateName(use.value), truncateName(typeName))
 			if !s.transaction.isOpen {
-				f.Severity = Warning
+				f.Level = Warning
 				f.Why = "dbbot commits the value first. The migration tool itself fails there (55P04), for example in a new database."
 			}
 			s.addRelevantFinding(f)

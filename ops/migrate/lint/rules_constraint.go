@@ -111,9 +111,9 @@ func checkReferencedTableLocks(s *judgedStatement) {
 
 // addBriefLockFinding adds a finding about a short lock on an existing table. It is only a note unless the table is busy.
 func (j *judgedStatement) addBriefLockFinding(f Finding) {
-	f.Severity = Note
+	f.Level = Note
 	if j.schema.TableWithPartitions(f.Table).IsBusy() {
-		f.Severity = Warning
+		f.Level = Warning
 	}
 	if j.schema.ExistedBeforePlan(f.Table) {
 		j.addRelevantFinding(f)
@@ -225,7 +225,7 @@ func checkNotNullWithoutDefault(s *judgedStatement, table string, c *pg.AlterTab
 	}
 	f := Finding{Table: table, SaferSQL: safersql.AddColumn(s.schema.Facts, table, c)}
 	if s.schema.TableWithPartitions(table).RowCount() > 0 && s.schema.ExistedBeforePlan(table) {
-		f.Severity = Severe
+		f.Level = Severe
 	}
 	s.addRelevantFinding(f.withMessage("The new column %s of %s is NOT NULL and has no default.", truncateName(d.GetColname()), displayName(table)))
 }
@@ -301,7 +301,7 @@ func checkSequenceStart(s *judgedStatement) {
 	lastValue := "(SELECT max(" + sqltree.QuoteIdentifier(column) + ") FROM " + safersql.Relation(table) + ")"
 	f := Finding{Table: table, SaferSQL: "SELECT setval(" + sequence + ", " + lastValue + "); -- after it, in the same file"}
 	if s.Node.GetInsertStmt() != nil { // nobody uses the new table yet, and it has few rows
-		f.Severity = Warning
+		f.Level = Warning
 	}
 	s.addRelevantFinding(f.withMessage("The sequence of %s in %s starts at 1, but rows already use these numbers.",
 		truncateName(column), displayName(table)))

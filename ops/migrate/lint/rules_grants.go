@@ -21,7 +21,7 @@ func checkGrants(s *judgedStatement) {
 	case *pg.Node_AlterDefaultPrivilegesStmt:
 		g := n.AlterDefaultPrivilegesStmt.GetAction()
 		if roles := s.schema.RoleNames(g.GetGrantees()); g.GetIsGrant() && slices.ContainsFunc(roles, isPublicRole) {
-			f := Finding{Severity: Warning, Why: publicKeyWarning(roles)}
+			f := Finding{Level: Warning, Why: publicKeyWarning(roles)}
 			s.addRelevantFinding(f.withMessage("%s can use all future %s.", formatRoleList(roles), objectTypeWord(g.GetObjtype())+"s"))
 		}
 	case *pg.Node_GrantRoleStmt:
@@ -40,15 +40,15 @@ func (j *judgedStatement) checkMembership(g *pg.GrantRoleStmt) {
 		if len(changed) == 0 {
 			continue
 		}
-		f := Finding{Severity: Note}
+		f := Finding{Level: Note}
 		if !g.GetIsGrant() {
-			f.Severity = Warning
+			f.Level = Warning
 			j.addRelevantFinding(f.withMessage("%s can no longer use the privileges of %s.", formatRoleList(changed), truncateName(role)))
 			continue
 		}
 		isPowerful := slices.Contains(j.schema.Superusers, role) || slices.Contains(j.schema.BypassRLSRoles, role)
 		if isPowerful || slices.ContainsFunc(changed, isPublicRole) {
-			f.Severity = Warning
+			f.Level = Warning
 		}
 		j.addRelevantFinding(f.withMessage("%s can now use the privileges of %s.", formatRoleList(changed), truncateName(role)))
 	}
@@ -77,13 +77,13 @@ func (j *judgedStatement) checkObjectGrant(g *pg.GrantStmt) {
 		switch {
 		case len(changed) == 0:
 		case g.GetIsGrant():
-			severity := Note
+			level := Note
 			if slices.ContainsFunc(changed, isPublicRole) {
-				severity = Warning
+				level = Warning
 			}
-			j.addRelevantFinding(Finding{Severity: severity, Why: publicKeyWarning(changed)}.withMessage("%s can now use %s.", formatRoleList(changed), name))
+			j.addRelevantFinding(Finding{Level: level, Why: publicKeyWarning(changed)}.withMessage("%s can now use %s.", formatRoleList(changed), name))
 		case slices.ContainsFunc(changed, func(role string) bool { return role != "" }): // a migration often revokes from PUBLIC before it grants to some roles
-			j.addRelevantFinding(Finding{Severity: Warning}.withMessage("%s can no longer use %s.", formatRoleList(changed), name))
+			j.addRelevantFinding(Finding{Level: Warning}.withMessage("%s can no longer use %s.", formatRoleList(changed), name))
 		}
 	}
 }

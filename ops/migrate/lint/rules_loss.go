@@ -18,9 +18,9 @@ const usersFailText = "Code that still uses it fails."
 // markDataLoss marks a finding about lost rows or values. An empty table loses nothing, so its finding is only a warning.
 func (j *judgedStatement) markDataLoss(f Finding) Finding {
 	_, known := j.schema.Tables[f.Table]
-	_, hasContent := severityBySize(j.schema.TableWithPartitions(f.Table))
+	_, hasContent := levelBySize(j.schema.TableWithPartitions(f.Table))
 	if known && !hasContent {
-		f.Severity = Warning
+		f.Level = Warning
 		f.Why = "It is empty now. " + usersFailText
 		return f
 	}
@@ -48,7 +48,7 @@ func checkDropTable(s *judgedStatement) {
 		switch n.GetRemoveType() {
 		case pg.ObjectType_OBJECT_TABLE:
 		case pg.ObjectType_OBJECT_MATVIEW, pg.ObjectType_OBJECT_FOREIGN_TABLE: // the rows come from elsewhere
-			f.Severity, f.LosesData, f.Why = Warning, false, usersFailText
+			f.Level, f.LosesData, f.Why = Warning, false, usersFailText
 		default:
 			return
 		}
@@ -71,7 +71,7 @@ func checkDropSchemaOrDatabase(s *judgedStatement) {
 				Message:   "The schema " + truncateName(strings.Join(sqltree.NameParts(o), ".")) + " is dropped.",
 			}
 			if n.DropStmt.GetBehavior() != pg.DropBehavior_DROP_CASCADE {
-				f.Severity, f.LosesData, f.Why = Note, false, "PostgreSQL refuses it unless the schema is empty."
+				f.Level, f.LosesData, f.Why = Note, false, "PostgreSQL refuses it unless the schema is empty."
 			}
 			s.addRelevantFinding(f)
 		}
@@ -88,20 +88,20 @@ func checkDropSchemaOrDatabase(s *judgedStatement) {
 func checkCascade(s *judgedStatement) {
 	const cascade = pg.DropBehavior_DROP_CASCADE
 	if d := s.Node.GetDropStmt(); d.GetBehavior() == cascade && d.GetRemoveType() != pg.ObjectType_OBJECT_SCHEMA {
-		f := Finding{Severity: Warning, Message: s.Tag + " … CASCADE also drops dependent objects."}
+		f := Finding{Level: Warning, Message: s.Tag + " … CASCADE also drops dependent objects."}
 		switch d.GetRemoveType() {
 		case pg.ObjectType_OBJECT_TYPE, pg.ObjectType_OBJECT_DOMAIN, pg.ObjectType_OBJECT_EXTENSION: // columns may depend on these
 			f.LosesData = true
-			f.Severity = ""
+			f.Level = ""
 		}
 		s.addRelevantFinding(f)
 	}
 	checkAlterCommands(func(s *judgedStatement, table string, c *pg.AlterTableCmd) {
 		if c.GetBehavior() == cascade {
 			s.addRelevantFinding(Finding{
-				Table:    table,
-				Severity: Warning,
-				Message:  "CASCADE drops what depends on " + truncateName(c.GetName()) + " of " + displayName(table) + ", too.",
+				Table:   table,
+				Level:   Warning,
+				Message: "CASCADE drops what depends on " + truncateName(c.GetName()) + " of " + displayName(table) + ", too.",
 			})
 		}
 	}, pg.AlterTableType_AT_DropColumn, pg.AlterTableType_AT_DropConstraint)(s)
@@ -146,7 +146,7 @@ func checkMissingWhere(s *judgedStatement) {
 		s.addRelevantFinding(Finding{
 			Table:     key,
 			LosesData: true,
-			Severity:  Severe,
+			Level:     Severe,
 			Message:   "DELETE deletes every row of " + displayName(key) + ".",
 			Why:       "Only a backup has them afterwards.",
 		})
@@ -302,7 +302,7 @@ func checkRenameObject(s *judgedStatement, r *pg.RenameStmt) {
 	}
 	switch r.GetRenameType() {
 	case pg.ObjectType_OBJECT_TYPE:
-		f.Severity = Warning
+		f.Level = Warning
 		f.Why = "Code that names the type, for example in a cast, fails."
 	case pg.ObjectType_OBJECT_TABLE:
 		schemaName, _ := schema.SplitKey(key)

@@ -143,7 +143,7 @@ func checkRowsHiddenByRowSecurity(s *judgedStatement) {
 		reported[key] = true
 		f := Finding{Table: key, SaferSQL: "-- let a role with BYPASSRLS run it"}
 		if privileges[0] == "INSERT" {
-			f.Severity = Warning
+			f.Level = Warning
 			f.Why = "PostgreSQL refuses new rows that no policy allows."
 		}
 		if s.schema.HasRole(s.schema.SessionRole(), s.schema.AccessTo(key).Owner) {
@@ -175,7 +175,7 @@ func checkMissingGrants(s *judgedStatement) {
 		if roles != "" && before.Owner != "" {
 			s.addRelevantFinding(f.withMessage("%s lose their rights on %s: it is recreated.", roles, displayObject(key)))
 		} else if roles != "" {
-			f.Severity = Warning
+			f.Level = Warning
 			f.Why = "Code that connects with this role cannot use it."
 			s.addRelevantFinding(f.withMessage("%s has no rights on %s, but on all %s.", roles, displayObject(key), comparedObjects[kind]))
 		}
@@ -279,9 +279,9 @@ func checkTriggersOff(s *judgedStatement) {
 			if c.GetName() == "" {
 				name = "The triggers of " + table + " are"
 			}
-			f := Finding{Table: s.alteredTable(), Severity: Warning, Why: "Rows that are written meanwhile lack its effects. Foreign keys still apply."}
+			f := Finding{Table: s.alteredTable(), Level: Warning, Why: "Rows that are written meanwhile lack its effects. Foreign keys still apply."}
 			if s.enablesTriggerLater(c.GetName()) {
-				f.Severity = Note
+				f.Level = Note
 			}
 			s.addRelevantFinding(f.withMessage("%s disabled.", name))
 		}

@@ -101,7 +101,7 @@ func checkClusterAndVacuum(s *judgedStatement) {
 			SaferSQL: "-- outside of migrations, with the extension pg_repack, which blocks the table only briefly",
 		}
 		if key == "" {
-			f = Finding{Severity: Severe, Message: "CLUSTER without a table rewrites every clustered table."}
+			f = Finding{Level: Severe, Message: "CLUSTER without a table rewrites every clustered table."}
 		}
 		s.addRelevantFinding(f)
 	}
@@ -118,7 +118,7 @@ func checkClusterAndVacuum(s *judgedStatement) {
 		})
 	}
 	if len(v.GetRels()) == 0 {
-		s.addRelevantFinding(Finding{Severity: Severe, Message: "VACUUM FULL without a table rewrites every table."})
+		s.addRelevantFinding(Finding{Level: Severe, Message: "VACUUM FULL without a table rewrites every table."})
 	}
 }
 
@@ -164,7 +164,7 @@ func checkManyChangedRows(s *judgedStatement) {
 		f.Why = "Only a backup has the old values. The rows stay locked until the transaction ends."
 	}
 	if rows >= largeTableRows {
-		f.Severity = Severe
+		f.Level = Severe
 	}
 	s.addRelevantFinding(f.withMessage("%s %s about %s of %s, as PostgreSQL estimates.", s.Tag, verb, schema.FormatRows(rows), displayName(key)))
 }
@@ -266,7 +266,7 @@ func checkBlockingReindex(s *judgedStatement) {
 	if n.GetRelation() == nil {
 		s.addRelevantFinding(Finding{
 			Message:  "REINDEX rebuilds every index of a schema or a database.",
-			Severity: Severe,
+			Level:    Severe,
 			SaferSQL: "-- each index alone, with REINDEX (CONCURRENTLY)",
 		})
 		return
@@ -299,7 +299,7 @@ func checkIndexSkippedByIfNotExists(s *judgedStatement) {
 	case !exists:
 		f.Message = "IF NOT EXISTS also accepts an invalid index that a failed CONCURRENTLY left."
 	case !index.Valid:
-		f.Severity = Severe
+		f.Level = Severe
 		f.Message = "The index " + truncateName(index.Name) + " exists and is invalid. IF NOT EXISTS does not repair it."
 	default:
 		f.Message = "The index " + truncateName(index.Name) + " already exists, so nothing happens."
@@ -322,11 +322,11 @@ func checkMixedNontransactionalStatements(s *judgedStatement) {
 	}
 	f := Finding{
 		Statement: last,
-		Severity:  Note,
+		Level:     Note,
 		Message:   "The file has a statement that cannot run in a transaction, and other statements.",
 	}
 	if count > 1 {
-		f.Severity = Warning
+		f.Level = Warning
 		f.Message = fmt.Sprintf("%d statements of the file cannot run in a transaction.", count)
 	}
 	if s.file.Step.Migration.Version > 0 { // only golang-migrate has these versions

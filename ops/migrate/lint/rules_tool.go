@@ -52,9 +52,9 @@ func checkServerWideChange(s *judgedStatement) {
 		s.addRelevantFinding(Finding{Message: s.Tag + " changes the server."})
 	case *pg.Node_AlterDatabaseStmt, *pg.Node_AlterDatabaseSetStmt:
 		s.addRelevantFinding(Finding{
-			Severity: Warning,
-			Message:  s.Tag + " changes the database for all its sessions.",
-			Why:      "Open sessions keep the old setting.",
+			Level:   Warning,
+			Message: s.Tag + " changes the database for all its sessions.",
+			Why:     "Open sessions keep the old setting.",
 		})
 	}
 }
@@ -70,7 +70,7 @@ func checkUnknownCode(s *judgedStatement) {
 		f := Finding{Message: "A DO block runs code."}
 		body := script.FindOption(do.GetArgs(), "as").GetArg().GetString_().GetSval()
 		if strings.Contains(strings.ToLower(body), "execute") {
-			f = Finding{Severity: Severe, Message: "A DO block builds its SQL when it runs (EXECUTE)."}
+			f = Finding{Level: Severe, Message: "A DO block builds its SQL when it runs (EXECUTE)."}
 		}
 		s.addRelevantFinding(f)
 	}

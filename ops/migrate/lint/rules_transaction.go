@@ -115,9 +115,9 @@ func checkTransactionInFile(s *judgedStatement) {
 		})
 	case pg.TransactionStmtKind_TRANS_STMT_ROLLBACK:
 		s.addRelevantFinding(Finding{
-			Severity: Severe,
-			Message:  "ROLLBACK undoes the file's changes.",
-			Why:      "The migration counts as applied, but has no effect.",
+			Level:   Severe,
+			Message: "ROLLBACK undoes the file's changes.",
+			Why:     "The migration counts as applied, but has no effect.",
 		})
 	}
 }
@@ -146,7 +146,7 @@ func checkBlockingSessions(s *judgedStatement) {
 				f.Why = "It may end before the run begins. Otherwise the run waits for it."
 			}
 			if holder.TransactionAge < minNoticedAge {
-				f.Severity = Note
+				f.Level = Note
 			}
 			s.addRelevantFinding(f)
 		}

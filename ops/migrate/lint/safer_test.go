@@ -96,7 +96,7 @@ func assertSaferSQLRuns(t *testing.T, statements []string) {
 	if err := exec("RESET search_path"); err != nil {
 		t.Fatal(err)
 	}
-	c, err := apply.Open(t.Context(), apply.Options{Name: "orders", URL: ops.Secret(url), Tool: migrate.GolangMigrate})
+	c, err := apply.Open(t.Context(), apply.Options{Alias: "orders", URL: ops.Secret(url), Tool: migrate.GolangMigrate})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -169,7 +169,7 @@ func TestSaferSQLRunsAtItsPlaceInMigrationCorpus(t *testing.T) {
 		if err := exec("SET application_name = 'dbbot'"); err != nil { // else each question watches for a second what others do
 			t.Fatal(err)
 		}
-		c, err := apply.Open(t.Context(), apply.Options{Name: "orders", URL: ops.Secret(url), Tool: tool})
+		c, err := apply.Open(t.Context(), apply.Options{Alias: "orders", URL: ops.Secret(url), Tool: tool})
 		if err != nil {
 			t.Fatal(err)
 		}

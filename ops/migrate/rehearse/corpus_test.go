@@ -73,7 +73,7 @@ func sortExistingLocks(all []locking.Lock) []locking.Lock {
 
 func readAllFacts(tb testing.TB, url string) schema.Facts {
 	tb.Helper()
-	c, err := apply.Open(tb.Context(), apply.Options{Name: "orders", URL: ops.Secret(url), Tool: migrate.GolangMigrate})
+	c, err := apply.Open(tb.Context(), apply.Options{Alias: "orders", URL: ops.Secret(url), Tool: migrate.GolangMigrate})
 	if err != nil {
 		tb.Fatal(err)
 	}

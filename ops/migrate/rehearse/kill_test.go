@@ -20,7 +20,7 @@ const childURLsVariable = "DBBOT_REHEARSAL_CHILD"
 // rehearseUntilKilled rehearses a file that never ends, until the process is killed.
 func rehearseUntilKilled(urls string) {
 	url, keeper, _ := strings.Cut(urls, " ")
-	New(discardLogger()).Rehearse(context.Background(), Options{Name: "orders", URL: ops.Secret(url), SameServerURL: ops.Secret(keeper)}, parseSteps("SELECT pg_sleep(600)"))
+	New(discardLogger()).Rehearse(context.Background(), Options{Alias: "orders", URL: ops.Secret(url), SameServerURL: ops.Secret(keeper)}, parseSteps("SELECT pg_sleep(600)"))
 }
 
 func TestScratchDatabaseOfKilledRehearsalIsDropped(t *testing.T) {

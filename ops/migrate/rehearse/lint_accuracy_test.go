@@ -241,7 +241,7 @@ func queryMap(t *testing.T, c *pgx.Conn, sql string) map[string]string {
 
 func readPlanFacts(t *testing.T, url string, step []lint.ParsedStep) schema.Facts {
 	t.Helper()
-	c, err := apply.Open(t.Context(), apply.Options{Name: "orders", URL: ops.Secret(url), Tool: migrate.GolangMigrate})
+	c, err := apply.Open(t.Context(), apply.Options{Alias: "orders", URL: ops.Secret(url), Tool: migrate.GolangMigrate})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -288,7 +288,7 @@ func isSchemaFailure(f *Failure) bool {
 func compareWithTrace(facts schema.Facts, step lint.ParsedStep, found []lint.Finding, work []lint.StatementWork, actual Trace) (alarms, misses []string) {
 	findRule := func(rules []string, statement int) string {
 		for _, f := range found {
-			if f.Statement == statement && f.Severity != lint.Note && slices.Contains(rules, f.Rule) {
+			if f.Statement == statement && f.Level != lint.Note && slices.Contains(rules, f.Rule) {
 				return f.Rule
 			}
 		}

@@ -74,7 +74,7 @@ func rehearseFiles(tb testing.TB, o Options, files ...string) Trace {
 func sameServerOptions(tb testing.TB, url string) Options {
 	tb.Helper()
 	clustertest.Exec(tb, url, "DO $$ BEGIN CREATE ROLE keeper LOGIN CREATEDB PASSWORD 'k'; EXCEPTION WHEN duplicate_object OR unique_violation THEN END $$")
-	return Options{Name: "orders", URL: ops.Secret(url), SameServerURL: ops.Secret(clustertest.URLForRole(tb, url, "keeper", "k"))}
+	return Options{Alias: "orders", URL: ops.Secret(url), SameServerURL: ops.Secret(clustertest.URLForRole(tb, url, "keeper", "k"))}
 }
 
 // listScratchDatabases returns the scratch databases of a server.

@@ -30,7 +30,7 @@ func TestLintPredictsExactlyTheFilesThatServerRefuses(t *testing.T) {
 				plan := parseSteps(sql)
 				predicted := ""
 				for _, f := range lint.Check(plan, readPlanFacts(t, withApplicationName(url), plan)) {
-					if f.PredictsRefusal() || f.Severity != lint.Note && slices.Contains(failureRules, f.Rule) {
+					if f.PredictsRefusal() || f.Level != lint.Note && slices.Contains(failureRules, f.Rule) {
 						predicted = f.Message
 					}
 				}

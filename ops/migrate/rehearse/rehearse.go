@@ -34,7 +34,7 @@ const (
 )
 
 type Options struct {
-	Name             string     // of the database, as people call it
+	Alias            string     // the database's name in the configuration
 	URL              ops.Secret // of the real database, from which the schema is read
 	Setting          string     // the configuration setting with URL; empty for migrate_url
 	ScratchServerURL ops.Secret // rehearsal_url: another server or a branch; if empty, the scratch database is on the real server
@@ -147,7 +147,7 @@ func (r *Rehearser) Rehearse(ctx context.Context, o Options, steps []lint.Parsed
 }
 
 func (r *Rehearser) joinOrStartRehearsal(o Options, steps []lint.ParsedStep) (*rehearsal, error) {
-	key := o.Name + " " + hashSteps(steps)
+	key := o.Alias + " " + hashSteps(steps)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if f := r.rehearsals[key]; f != nil {
@@ -186,7 +186,7 @@ func (r *Rehearser) runRehearsal(key string, f *rehearsal, o Options, steps []li
 	defer releaseWaiting()
 	defer func() { // A panic must not end the program. A later rehearsal removes the database.
 		if p := recover(); p != nil {
-			r.log.Error("rehearsal: panic", "database", o.Name, "cause", ops.Redact(fmt.Sprint(p)))
+			r.log.Error("rehearsal: panic", "database", o.Alias, "cause", ops.Redact(fmt.Sprint(p)))
 			f.updateTrace(func(t *Trace) { t.StopReason = "dbbot had an internal error. See its log." })
 		}
 	}()
@@ -202,7 +202,7 @@ func (r *Rehearser) runRehearsal(key string, f *rehearsal, o Options, steps []li
 		releaseWaiting: releaseWaiting, startedAt: time.Now(),
 	}
 	if err := s.run(ctx); err != nil {
-		r.log.Warn("rehearsal", "database", o.Name, "cause", ops.Redact(errorWithCause(err)))
+		r.log.Warn("rehearsal", "database", o.Alias, "cause", ops.Redact(errorWithCause(err)))
 	}
 }
 

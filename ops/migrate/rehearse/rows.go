@@ -65,7 +65,7 @@ func (r *Rehearser) RehearseOnRows(ctx context.Context, o Options, current migra
 func (r *rehearsalRun) runOnRows(ctx context.Context, current migrate.Status) {
 	defer func() { // A panic must not end the program. The next rehearsal removes the copy.
 		if p := recover(); p != nil {
-			r.rehearser.log.Error("rehearsal on rows: panic", "database", r.options.Name, "cause", ops.Redact(fmt.Sprint(p)))
+			r.rehearser.log.Error("rehearsal on rows: panic", "database", r.options.Alias, "cause", ops.Redact(fmt.Sprint(p)))
 			r.rehearsal.updateTrace(func(t *Trace) { t.StopReason = "dbbot had an internal error. See its log." })
 		}
 	}()
@@ -73,7 +73,7 @@ func (r *rehearsalRun) runOnRows(ctx context.Context, current migrate.Status) {
 	if err == nil {
 		return
 	}
-	r.rehearser.log.Log(ctx, slog.LevelWarn, "rehearsal on rows", "database", r.options.Name, "cause", ops.Redact(errorWithCause(err)))
+	r.rehearser.log.Log(ctx, slog.LevelWarn, "rehearsal on rows", "database", r.options.Alias, "cause", ops.Redact(errorWithCause(err)))
 	if ctx.Err() != nil {
 		r.rehearsal.updateTrace(func(t *Trace) {
 			t.RefusalReason, t.StopReason, t.IsRunning = "", r.stopReason(ctx), errors.Is(context.Cause(ctx), errClosing)
@@ -89,7 +89,7 @@ func (r *rehearsalRun) copyRowsAndRun(ctx context.Context, current migrate.Statu
 	}
 	defer connect.Close(r.real.Conn)
 	var earlierSteps []lint.ParsedStep
-	copied, err := r.options.Rows.CopyTables(ctx, r.options.Name, r.findServerForRows, func(origin scratchdb.RowOrigin) (scratchdb.TableSelection, error) {
+	copied, err := r.options.Rows.CopyTables(ctx, r.options.Alias, r.findServerForRows, func(origin scratchdb.RowOrigin) (scratchdb.TableSelection, error) {
 		if origin.IsPresent {
 			return selectUsedTables(r.steps), nil
 		}
@@ -102,7 +102,7 @@ func (r *rehearsalRun) copyRowsAndRun(ctx context.Context, current migrate.Statu
 	}
 	defer func() {
 		if err := copied.Drop(ctx); err != nil {
-			r.rehearser.log.Warn("rehearsal on rows: the copy stays behind", "database", r.options.Name, "cause", ops.Redact(errorWithCause(err)))
+			r.rehearser.log.Warn("rehearsal on rows: the copy stays behind", "database", r.options.Alias, "cause", ops.Redact(errorWithCause(err)))
 		}
 	}()
 	scratch, err := r.connectToCopy(ctx, copied)
@@ -143,7 +143,7 @@ func (r *rehearsalRun) findServerForRows(ctx context.Context) (ops.Secret, error
 	}
 	if server.isRealServer {
 		return "", &ops.Error{
-			Message: options.URLSetting + " is on the server of " + ops.PrintableName(r.options.Name) + ", and dbbot does not rehearse with rows there.",
+			Message: options.URLSetting + " is on the server of " + ops.PrintableName(r.options.Alias) + ", and dbbot does not rehearse with rows there.",
 			Hint:    "Set migrations.rehearsal_url to another server.",
 		}
 	}

@@ -54,7 +54,7 @@ func TestRehearsalOnRowsCopiesOnlyUsedTablesAndDropsCopy(t *testing.T) {
 	t.Parallel()
 	url, other := newShopDatabase(t), clustertest.Start(t, nil)
 	rows := &fakeRowSource{tb: t, sql: shopSQL}
-	o := Options{Name: "orders", URL: ops.Secret(url), ScratchServerURL: ops.Secret(other.URL("postgres")), Rows: rows, Tool: migrate.GolangMigrate}
+	o := Options{Alias: "orders", URL: ops.Secret(url), ScratchServerURL: ops.Secret(other.URL("postgres")), Rows: rows, Tool: migrate.GolangMigrate}
 	r := newTestRehearser(t)
 	rehearse := func(files ...string) Trace {
 		return r.RehearseOnRows(t.Context(), o, migrate.Status{Tool: migrate.GolangMigrate}, parseSteps(files...))
@@ -144,7 +144,7 @@ func TestRehearsalOnRowsListsOffendingRowsAndRepairSQL(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	url, other := newShopDatabase(t), clustertest.Start(t, nil)
-	o := Options{Name: "orders", URL: ops.Secret(url), ScratchServerURL: ops.Secret(other.URL("postgres")), Rows: &fakeRowSource{tb: t, sql: shopSQL}, Tool: migrate.GolangMigrate}
+	o := Options{Alias: "orders", URL: ops.Secret(url), ScratchServerURL: ops.Secret(other.URL("postgres")), Rows: &fakeRowSource{tb: t, sql: shopSQL}, Tool: migrate.GolangMigrate}
 	for _, tt := range brokenMigrations {
 		got := newTestRehearser(t).RehearseOnRows(t.Context(), o, migrate.Status{Tool: migrate.GolangMigrate}, parseSteps(tt.first, tt.sql))
 		if got.Failure == nil || got.Failure.Code != tt.code || got.Failure.Certain {
@@ -197,7 +197,7 @@ func TestRehearsalMeasuresLockWaitsOfApplicationQueries(t *testing.T) {
 		}
 	}
 	o := Options{
-		Name: "orders", URL: ops.Secret(url), ScratchServerURL: ops.Secret(other.URL("postgres")), Rows: &fakeRowSource{tb: t, sql: shop}, Tool: migrate.GolangMigrate,
+		Alias: "orders", URL: ops.Secret(url), ScratchServerURL: ops.Secret(other.URL("postgres")), Rows: &fakeRowSource{tb: t, sql: shop}, Tool: migrate.GolangMigrate,
 	}
 	rehearse := func(sql string) Trace {
 		return newTestRehearser(t).RehearseOnRows(t.Context(), o, migrate.Status{Tool: migrate.GolangMigrate}, parseSteps(sql))

@@ -37,7 +37,7 @@ func newID() string { return strings.ToLower(rand.Text()[:12]) }
 // databaseComment explains the database to people who find it.
 func databaseComment(o Options, now time.Time) string {
 	return fmt.Sprintf("dbbot rehearsal of migrations of %s, begun %s. It may be dropped when nobody is connected to it.",
-		ops.PrintableName(o.Name), now.UTC().Format("2006-01-02 15:04 UTC"))
+		ops.PrintableName(o.Alias), now.UTC().Format("2006-01-02 15:04 UTC"))
 }
 
 // lockAndCreate creates the database as a copy of template, or, without template, as an empty one with the encoding and locale
@@ -110,7 +110,7 @@ const (
 // realServerOptions returns the options for a read-only session in the real database.
 func (o Options) realServerOptions(application string) connect.Options {
 	return connect.Options{
-		URL: o.URL, DisplayName: o.Name, URLSetting: cmp.Or(o.Setting, "migrate_url"), Application: application,
+		URL: o.URL, DisplayName: o.Alias, URLSetting: cmp.Or(o.Setting, "migrate_url"), Application: application,
 		DedicatedSession: true, CancelTimeout: cancelTimeout,
 		Settings: map[string]string{
 			"default_transaction_read_only": "on", "lock_timeout": milliseconds(lockTimeout), "statement_timeout": milliseconds(readTimeout),
@@ -278,6 +278,6 @@ func (r *Rehearser) FindAndDropOrphanedDatabases(ctx context.Context, o Options)
 // removeOrphanedDatabases drops orphaned databases, and logs an error.
 func (r *Rehearser) removeOrphanedDatabases(ctx context.Context, o Options, c *pgx.Conn) {
 	if err := dropUnusedOrphanedDatabases(ctx, c); err != nil {
-		r.log.Warn("rehearsal: a scratch database of an earlier one stays", "database", o.Name, "cause", ops.Redact(err.Error()))
+		r.log.Warn("rehearsal: a scratch database of an earlier one stays", "database", o.Alias, "cause", ops.Redact(err.Error()))
 	}
 }

@@ -137,7 +137,7 @@ func (s *scratchServer) checkSafetyAndChooseTemplate(ctx context.Context, o Opti
 
 // checkCanRehearseSafely refuses a server on which a rehearsal could harm the real database, or cannot run.
 func (s *scratchServer) checkCanRehearseSafely(o Options, r *realDatabase, info serverInfo) error {
-	name, role := ops.PrintableName(o.Name), connect.QuoteIdent(s.adminConn.Config().User)
+	name, role := ops.PrintableName(o.Alias), connect.QuoteIdent(s.adminConn.Config().User)
 	const otherServerHint = "Set rehearsal_url to another server or a branch."
 	switch {
 	case s.isRealServer && o.ScratchServerURL != "" && info.database == r.database:

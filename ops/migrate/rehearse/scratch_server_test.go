@@ -25,7 +25,7 @@ func checkRehearsalOnBranch(t *testing.T, branch *privateserver.Cluster) {
 	url := newShopDatabase(t)
 	clustertest.Exec(t, branch.URL("postgres"), "CREATE DATABASE shop")
 	clustertest.Exec(t, branch.URL("shop"), shopSQL)
-	o := Options{Name: "orders", URL: ops.Secret(url), ScratchServerURL: ops.Secret(branch.URL("shop"))}
+	o := Options{Alias: "orders", URL: ops.Secret(url), ScratchServerURL: ops.Secret(branch.URL("shop"))}
 	const backfill = "UPDATE orders SET note = 'y' WHERE id > 0; DO $$ BEGIN IF (SELECT count(*) FROM orders) <> 500 THEN RAISE 'rows'; END IF; END $$"
 	got := rehearseFiles(t, o, backfill)
 	if !got.HasRows || got.Failure != nil || got.Server != "the server 127.0.0.1" || len(got.Missing) > 0 || formatTracedLocks(got)[0] != "public.orders RowExclusive scan" {
@@ -59,7 +59,7 @@ func checkRehearsalWithOtherRoles(t *testing.T, other *privateserver.Cluster) {
 	t.Helper()
 	url, _ := startShopServer(t)
 	clustertest.Exec(t, url, "CREATE ROLE app; GRANT SELECT ON orders TO app; CREATE EXTENSION pg_trgm; CREATE INDEX ON customers USING gin (name gin_trgm_ops)")
-	away := Options{Name: "orders", URL: ops.Secret(url), ScratchServerURL: ops.Secret(other.URL("postgres"))}
+	away := Options{Alias: "orders", URL: ops.Secret(url), ScratchServerURL: ops.Secret(other.URL("postgres"))}
 	got := rehearseFiles(t, away, "GRANT SELECT ON customers TO app")
 	if got.Failure == nil || got.Failure.Certain || got.Failure.Code != pgerrcode.UndefinedObject || got.Failure.Doubt != "The rehearsal server has other roles than the real one." {
 		t.Errorf("missing role: got %+v %s, want an uncertain failure", got.Failure, got.RefusalReason)
@@ -98,7 +98,7 @@ func TestRehearsalWorksThroughSessionPoolerButRefusesTransactionPooler(t *testin
 		"a front door":     func(u string) string { return clustertest.StartManagedProxy(t, u) },
 		"a session pooler": func(u string) string { return clustertest.StartPgBouncer(t, u, "session") },
 	} {
-		o := Options{Name: "orders", URL: ops.Secret(through(o.URL.Reveal())), SameServerURL: ops.Secret(through(o.SameServerURL.Reveal()))}
+		o := Options{Alias: "orders", URL: ops.Secret(through(o.URL.Reveal())), SameServerURL: ops.Secret(through(o.SameServerURL.Reveal()))}
 		got := rehearseFiles(t, o, "ALTER TABLE orders ADD COLUMN paid boolean", "SHOW lock_timeout; DO $$ BEGIN IF current_setting('lock_timeout') <> '1s' THEN RAISE 'no bound'; END IF; END $$")
 		if got.RefusalReason+got.StopReason != "" || got.Failure != nil || formatTracedLocks(got)[0] != "public.orders AccessExclusive" || len(got.Missing) > 0 {
 			t.Errorf("%s: got %+v %+v, want a complete trace", name, got, got.Failure)

@@ -41,7 +41,7 @@ func TestLintCountsRowsThatWritesWouldMakeInvalid(t *testing.T) {
 		step, reported := parseSteps(sql), ""
 		for _, f := range lint.Check(step, readPlanFacts(t, url, step)) {
 			if f.Rule == "rows-in-the-way" || f.Rule == "numbers-begin-anew" {
-				reported += string(f.Severity) + " " + f.Message
+				reported += string(f.Level) + " " + f.Message
 			}
 			if strings.Contains(f.OffendingRowsSQL, "password") {
 				t.Errorf("%s: query = %s, want no password column", sql, f.OffendingRowsSQL)

@@ -56,7 +56,7 @@ func (s Service) ForStatements() Service {
 func (s Service) ConnectionOptions(database string, r approval.Request) apply.Options {
 	d := s.databases[database]
 	o := apply.Options{
-		Name: database, URL: d.URL, Setting: d.URLSetting, Tool: d.Tool, Table: d.Table, Request: int64(r.ID), RequestedAt: r.RequestedAt,
+		Alias: database, URL: d.URL, Setting: d.URLSetting, Tool: d.Tool, Table: d.Table, Request: int64(r.ID), RequestedAt: r.RequestedAt,
 	}
 	if s.runsOnlySQL {
 		o.Tool, o.Table = migrate.NoTool, ""

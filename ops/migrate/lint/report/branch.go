@@ -143,7 +143,7 @@ func (b BranchChanges) targetConflictFindings(set migrate.MigrationSet) (finding
 			if !hasVersion || file == b.FolderPrefix+m.Up.Path {
 				continue
 			}
-			f := Finding{Severity: lint.Severe, File: b.FolderPrefix + m.Up.Path}
+			f := Finding{Level: lint.Severe, File: b.FolderPrefix + m.Up.Path}
 			otherName := ops.PrintableName(path.Base(file)) + ", which " + ops.PrintableName(b.TargetBranch) + " has now"
 			switch {
 			case other == version:
@@ -154,7 +154,7 @@ func (b BranchChanges) targetConflictFindings(set migrate.MigrationSet) (finding
 				f.Why = "golang-migrate never runs it where the newer one ran: give it a higher number."
 			case other > version && set.Tool == migrate.Supabase:
 				f.Rule, f.What = "out-of-order", ops.PrintableName(m.Name)+" is older than "+otherName+"."
-				f.Severity, f.Why = lint.Warning, "supabase db push then fails without --include-all. Give the file a newer time. dbbot runs it."
+				f.Level, f.Why = lint.Warning, "supabase db push then fails without --include-all. Give the file a newer time. dbbot runs it."
 			default:
 				continue
 			}
@@ -200,8 +200,8 @@ func (b BranchChanges) SplitSteps(set migrate.MigrationSet) (steps, earlier []li
 // FileChangeFindings finds changes to migrations that may have run already, since the base of the branch may be deployed. It
 // also finds files that the migration tool refuses or ignores.
 func (b BranchChanges) FileChangeFindings(set migrate.MigrationSet) (findings []Finding) {
-	add := func(rule string, severity lint.Severity, file, what, why string) {
-		findings = append(findings, Finding{Rule: rule, Severity: severity, File: file, What: what, Why: why})
+	add := func(rule string, level lint.Level, file, what, why string) {
+		findings = append(findings, Finding{Rule: rule, Level: level, File: file, What: what, Why: why})
 	}
 	for _, fault := range set.Faults {
 		add("folder", lint.Severe, "", fault, "Nothing runs until that is mended.")
@@ -229,7 +229,7 @@ func (b BranchChanges) FileChangeFindings(set migrate.MigrationSet) (findings []
 				"golang-migrate never runs it where the newer one ran: give it a higher number.")
 		case change.status == gitModified && !isRuleAllowed(m, "edited-migration"):
 			if f := describeEdit(set.Tool, change.oldSQL, string(m.Up.SQL)); f.What != "" {
-				add("edited-migration", f.Severity, file, name+f.What, f.Why)
+				add("edited-migration", f.Level, file, name+f.What, f.Why)
 			}
 		case set.Tool == migrate.Drizzle: // which recognizes renamed migrations by their times
 		case change.status == gitRenamed && b.migrationName(set.Tool, change.oldPath) != b.migrationName(set.Tool, file):
@@ -258,17 +258,17 @@ func describeEdit(tool migrate.Tool, oldSQL, newSQL string) Finding {
 		return Finding{}
 	case !ops.HasSameSQLTokens(oldSQL, newSQL):
 		return Finding{
-			Severity: lint.Severe, What: " was edited after it had been merged.",
+			Level: lint.Severe, What: " was edited after it had been merged.",
 			Why: "Databases that have it do not run it again, and differ from new ones. Write a new migration instead.",
 		}
 	case tool == migrate.Prisma:
 		return Finding{
-			Severity: lint.Warning, What: " has other comments or spaces than when it was merged.",
+			Level: lint.Warning, What: " has other comments or spaces than when it was merged.",
 			Why: "prisma migrate dev then asks every developer to reset the local database. prisma migrate deploy does not notice it. Undo the edit.",
 		}
 	}
 	return Finding{
-		Severity: lint.Note, What: " has other comments or spaces than when it was merged.",
+		Level: lint.Note, What: " has other comments or spaces than when it was merged.",
 		Why: tool.Definition().DisplayName + " does not notice that, and no database differs. dbbot shows the file as edited.",
 	}
 }
@@ -278,9 +278,9 @@ func (b BranchChanges) conflictFindings(set migrate.MigrationSet) (findings []Fi
 	file := func(name string) string { return b.FolderPrefix + name + "/migration.sql" }
 	isNew := func(name string) bool { return b.Files[file(name)].status == gitAdded }
 	for _, c := range set.BranchConflicts {
-		f := Finding{Rule: "contradicting-branches", Severity: lint.Warning, File: file(c.Migrations[1]), What: c.String(), Why: c.Advice(isNew)}
+		f := Finding{Rule: "contradicting-branches", Level: lint.Warning, File: file(c.Migrations[1]), What: c.String(), Why: c.Advice(isNew)}
 		if slices.ContainsFunc(c.Migrations[:], isNew) {
-			f.Severity = lint.Severe
+			f.Level = lint.Severe
 		}
 		findings = append(findings, f)
 	}
@@ -302,7 +302,7 @@ func (b BranchChanges) drizzleSkipFindings(set migrate.MigrationSet) (findings [
 		file := b.FolderPrefix + m.Up.Path
 		if b.Files[file].status == gitAdded && m.Version <= newest.Version && !m.HasOwnDirectory() {
 			findings = append(findings, Finding{
-				Rule: "out-of-order", Severity: lint.Severe, File: file,
+				Rule: "out-of-order", Level: lint.Severe, File: file,
 				What: ops.PrintableName(m.Name) + " was generated before " + ops.PrintableName(newest.Name) + ".",
 				Why:  "drizzle-kit silently skips it in databases that have the newer one. Generate it again, or raise its time in meta/_journal.json.",
 			})

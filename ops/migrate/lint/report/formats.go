@@ -26,14 +26,14 @@ type Report struct {
 }
 
 type Finding struct {
-	Rule     string        `json:"rule"`
-	Severity lint.Severity `json:"severity"`
-	File     string        `json:"file,omitempty"` // relative to the root of the repository
-	Line     int           `json:"line,omitempty"`
-	Table    string        `json:"table,omitempty"`
-	What     string        `json:"what"`
-	Why      string        `json:"why"`
-	Safe     string        `json:"safe,omitempty"` // SQL to write instead
+	Rule  string     `json:"rule"`
+	Level lint.Level `json:"severity"`
+	File  string     `json:"file,omitempty"` // relative to the root of the repository
+	Line  int        `json:"line,omitempty"`
+	Table string     `json:"table,omitempty"`
+	What  string     `json:"what"`
+	Why   string     `json:"why"`
+	Safe  string     `json:"safe,omitempty"` // SQL to write instead
 }
 
 func (f Finding) formatMessage() string {
@@ -85,9 +85,9 @@ func (r Report) Print(output, errorOutput io.Writer, format string) error {
 
 // formatSummary counts the findings, for readers who see only the first ones.
 func (r Report) formatSummary() string {
-	counts := map[lint.Severity]int{}
+	counts := map[lint.Level]int{}
 	for _, f := range r.Findings {
-		counts[f.Severity]++
+		counts[f.Level]++
 	}
 	warnings := ops.FormatCount(counts[lint.Warning], "warning")
 	notes := ops.FormatCount(counts[lint.Note], "note")
@@ -106,20 +106,20 @@ func (r Report) formatText() string {
 		if f.Line > 0 {
 			location += fmt.Sprintf(":%d", f.Line)
 		}
-		fmt.Fprintf(&b, "%s\n", strings.TrimSpace(fmt.Sprintf("%s %s (%s)", location, f.Severity, f.Rule)))
+		fmt.Fprintf(&b, "%s\n", strings.TrimSpace(fmt.Sprintf("%s %s (%s)", location, f.Level, f.Rule)))
 		fmt.Fprintf(&b, "    %s\n\n", strings.ReplaceAll(escapeControlCharacters(f.formatMessage()), "\n", "\n    "))
 	}
 	return b.String()
 }
 
 // formatGitHub formats the findings as workflow commands, which GitHub shows at the lines of a pull request: at most ten of each
-// severity.
+// level.
 func (r Report) formatGitHub() string {
 	text := strings.NewReplacer("%", "%25", "\r", "%0D", "\n", "%0A")
 	property := strings.NewReplacer("%", "%25", "\r", "%0D", "\n", "%0A", ":", "%3A", ",", "%2C")
 	var b strings.Builder
 	for _, f := range r.Findings {
-		command := map[lint.Severity]string{lint.Severe: "error", lint.Warning: "warning", lint.Note: "notice"}[f.Severity]
+		command := map[lint.Level]string{lint.Severe: "error", lint.Warning: "warning", lint.Note: "notice"}[f.Level]
 		location := ""
 		if f.File != "" {
 			location = fmt.Sprintf("file=%s,line=%d,", property.Replace(f.File), max(1, f.Line))
@@ -144,7 +144,7 @@ func (r Report) formatGitLab() []jsonObject {
 
 		issues = append(issues, jsonObject{
 			"description": f.formatMessage(), "check_name": f.Rule, "fingerprint": fmt.Sprintf("%x", sum[:16]),
-			"severity": map[lint.Severity]string{lint.Severe: "critical", lint.Warning: "major", lint.Note: "info"}[f.Severity],
+			"severity": map[lint.Level]string{lint.Severe: "critical", lint.Warning: "major", lint.Note: "info"}[f.Level],
 			"location": jsonObject{"path": cmp.Or(f.File, r.MigrationFolder), "lines": jsonObject{"begin": max(1, f.Line)}},
 		})
 	}
@@ -163,7 +163,7 @@ func (r Report) formatSARIF() jsonObject {
 		}
 		results = append(results, jsonObject{
 			"ruleId": f.Rule, "message": jsonObject{"text": f.formatMessage()},
-			"level": map[lint.Severity]string{lint.Severe: "error", lint.Warning: "warning", lint.Note: "note"}[f.Severity],
+			"level": map[lint.Level]string{lint.Severe: "error", lint.Warning: "warning", lint.Note: "note"}[f.Level],
 			"locations": []jsonObject{{"physicalLocation": jsonObject{
 				"artifactLocation": jsonObject{"uri": (&url.URL{Path: cmp.Or(f.File, r.MigrationFolder)}).String()},
 				"region":           jsonObject{"startLine": max(1, f.Line)},

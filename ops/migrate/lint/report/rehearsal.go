@@ -18,7 +18,7 @@ const minReportedWait = time.Second
 func RehearsalFindings(trace rehearse.Trace, steps []lint.ParsedStep) (findings []Finding) {
 	if f := trace.Failure; f != nil {
 		finding := Finding{
-			Rule: "fails-on-rows", Severity: lint.Severe, File: steps[f.Step].Step.File().Path, Line: f.Line,
+			Rule: "fails-on-rows", Level: lint.Severe, File: steps[f.Step].Step.File().Path, Line: f.Line,
 			What: f.Message + ".", Why: "It failed on a copy of the rows.",
 		}
 		if f.Rows != nil {
@@ -35,7 +35,7 @@ func RehearsalFindings(trace rehearse.Trace, steps []lint.ParsedStep) (findings 
 		if wait.Duration >= minReportedWait {
 			table := strings.TrimPrefix(wait.Relation, "public.")
 			findings = append(findings, Finding{
-				Rule: "blocks-on-rows", Severity: lint.Warning, File: steps[0].Step.File().Path, Table: wait.Relation,
+				Rule: "blocks-on-rows", Level: lint.Warning, File: steps[0].Step.File().Path, Table: wait.Relation,
 				What: fmt.Sprintf("The migrations block %s of %s for %s.", wait.Access, ops.PrintableName(table), ops.Duration(wait.Duration)),
 				Why:  "This was measured on a copy of the rows.",
 			})

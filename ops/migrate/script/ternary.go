@@ -1,8 +1,0 @@
-package script
-
-func Ternary[T any](condition bool, yes, no T) T {
-	if condition {
-		return yes
-	}
-	return no
-}
