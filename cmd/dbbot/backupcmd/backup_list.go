@@ -23,7 +23,8 @@ type backupListCommand struct {
 }
 
 func (backupListCommand) Help() string {
-	return "For example: dbbot backup list --store file:///var/backups\n\nExit codes: 0 all backups are complete, 1 there is no backup or one is damaged, 2 unknown."
+	return "For example: dbbot backup list --store file:///var/backups\n\n" +
+		"Exit codes: 0 all backups are complete, 1 there is no backup or one is damaged, 2 unknown."
 }
 
 // backupJSONLine is the JSON of a backup for scripts. Fields may be added, but never renamed or removed.
@@ -108,7 +109,7 @@ func (bsc backupShowCommand) Run(ctx context.Context, p *terminal.Process) error
 	if bsc.JSON {
 		out := json.NewEncoder(p.Stdout)
 		out.SetIndent("", "  ")
-		err = out.Encode(b)
+		err = out.Encode(newBackupJSON(b))
 	} else {
 		var all []backup.Backup
 		all, _, err = d.List(ctx, d.database.Name) // the retention of one backup depends on the others

@@ -25,9 +25,16 @@ type backupNowCommand struct {
 	backupStoreFlags
 	identityFlag
 	backupServerFlag
-	EncryptTo []string `placeholder:"age1…" help:"Public age keys to encrypt the backup with. Name two, and keep one private key elsewhere. Default: the configured keys. Without a key, the backup is not encrypted."`
+	EncryptTo []string `placeholder:"age1…"`
 	Parallel  int      `placeholder:"N" help:"Number of parallel dump sessions. The whole backup must fit on this machine's disk."`
 	Why       string   `placeholder:"TEXT" help:"The reason for the backup, which is stored in its manifest."`
+}
+
+func (backupNowCommand) FieldHelp() map[string]string {
+	return map[string]string{
+		"EncryptTo": "Public age keys to encrypt the backup with. Name two, and keep one private key elsewhere. " +
+			"Default: the configured keys. Without a key, the backup is not encrypted.",
+	}
 }
 
 func (backupNowCommand) Help() string {
@@ -36,7 +43,9 @@ func (backupNowCommand) Help() string {
     dbbot backup now --store file:///mnt/disk --database orders \
         --server postgres://postgres@db.example/orders
 
-The server's URL names the database to back up. --database is the name for its backups. If a migration runs on the same database, dbbot waits a moment. If the migration continues, dbbot takes no backup and says who runs the migration.
+The server's URL names the database to back up. --database is the name for its backups. ` +
+		`If a migration runs on the same database, dbbot waits a moment. ` +
+		`If the migration continues, dbbot takes no backup and says who runs the migration.
 
 Exit codes: 0 taken and read completely, 1 failed, 2 wrong usage.`
 }
@@ -48,7 +57,8 @@ func (bnc backupNowCommand) Run(ctx context.Context, p *terminal.Process) error 
 	}
 	isValidName := bnc.Database != "" && backup.NewID(bnc.Database, time.Now()).Database() == bnc.Database
 	if bnc.Store != "" && !isValidName {
-		return terminal.NewUsageError("--database must be a short name in lower case.", "Add, for example, --database orders. dbbot stores the backups under this name.")
+		return terminal.NewUsageError("--database must be a short name in lower case.",
+			"Add, for example, --database orders. dbbot stores the backups under this name.")
 	}
 	d, err := bnc.openStore(ctx, p, "", bnc.applyAgeKey, bnc.applyBackupURL, bnc.applyFlags)
 	if err != nil {
@@ -122,7 +132,7 @@ func (bnc backupNowCommand) verifyAndReport(ctx context.Context, p *terminal.Pro
 	}
 	b := backup.Backup{Manifest: m, LastVerification: &v}
 	if bnc.JSON {
-		err = json.NewEncoder(p.Stdout).Encode(b)
+		err = json.NewEncoder(p.Stdout).Encode(newBackupJSON(b))
 	} else {
 		fmt.Fprintf(p.Stdout, "%s was taken: %s, %s, in %s. It is in %s.\n", m.ID, ops.FormatCount(len(m.Contents.Tables), "table"),
 			ops.Bytes(storedBytes(b)), m.Finished.Sub(m.Started).Round(100*time.Millisecond), d.store.Location())
