@@ -58,7 +58,8 @@ var (
 		`(?:AKIA|ASIA)[A-Z0-9]{12,}`, `AIza[\w-]{20,}`, `ya29\.[\w-]+`, `GOCSPX-[\w-]+`, // Amazon, Google
 		`do[opr]_v1_\w{16,}`, `dapi[0-9a-f]{32}`, `hf_\w{16,}`, `hvs\.[\w-]{16,}`, // DigitalOcean, Databricks, Hugging Face, Vault
 		`npg_\w{8,}`, `napi_\w{16,}`, `vc[a-z]_\w{16,}`, `sbp_\w{16,}`, `sb_secret_\w{8,}`, `pscale_\w+_[\w.-]{16,}`, // Neon, Vercel, Supabase, PlanetScale
-		`dbbot_agent_\w{16,}`, `npm_\w{16,}`, `pypi-[\w-]{16,}`, `SG\.[\w-]{8,}\.[\w-]{8,}`, `sntry[a-z]_[\w+/=]{16,}`, `shp[a-z]{2}_\w{16,}`, // npm, PyPI, SendGrid, Sentry, Shopify
+		`dbbot_agent_\w{16,}`, `npm_\w{16,}`, `pypi-[\w-]{16,}`, // dbbot, npm, PyPI
+		`SG\.[\w-]{8,}\.[\w-]{8,}`, `sntry[a-z]_[\w+/=]{16,}`, `shp[a-z]{2}_\w{16,}`, // SendGrid, Sentry, Shopify
 	}
 	apiKeyPrefixes = strings.Fields(`k_live_ k_test_ whsec_ sk- gh github_pat_ gl atbb atatt eyj akia asia aiza ya29. gocspx- _v1_ dapi hf_ hvs.
 		npg_ napi_ vc sbp_ sb_secret_ pscale_ dbbot_agent_ npm_ pypi- sg. sntry shp`)

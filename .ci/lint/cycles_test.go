@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestFindCycle(t *testing.T) {
+func TestFindCycleReturnsClosedPath(t *testing.T) {
 	for want, usedFiles := range map[string]map[string][]string{
 		"":        {"a": {"b", "c"}, "b": {"d"}, "c": {"d"}},
 		"a b a":   {"a": {"b"}, "b": {"a"}},

@@ -27,7 +27,8 @@ func main() {
 	cmd.AddAnalyzers(simple.Analyzers...)
 	cmd.AddAnalyzers(stylecheck.Analyzers...)
 	cmd.AddAnalyzers(unused.Analyzer)
-	cmd.AddBareAnalyzers(bodyclose.Analyzer, errorlint.NewAnalyzer(), ineffassign.Analyzer, vagueNames, fileCycles, funlen.NewAnalyzer(maxLines, -1, true), rowserr.NewAnalyzer())
+	cmd.AddBareAnalyzers(bodyclose.Analyzer, errorlint.NewAnalyzer(), ineffassign.Analyzer, rowserr.NewAnalyzer())
+	cmd.AddBareAnalyzers(vagueNames, testNames, receiverNames, fileCycles, funlen.NewAnalyzer(maxLines, -1, true))
 	cmd.AddBareAnalyzers(vet.Suite...)
 	cmd.Run()
 }

@@ -37,7 +37,7 @@ var vagueNames = &analysis.Analyzer{
 
 func reportVagueNames(pass *analysis.Pass) (any, error) {
 	for _, file := range pass.Files {
-		if ast.IsGenerated(file) || strings.HasSuffix(pass.Fset.Position(file.Package).Filename, "_test.go") {
+		if ast.IsGenerated(file) {
 			continue
 		}
 		ast.Inspect(file, func(node ast.Node) bool {
@@ -49,7 +49,8 @@ func reportVagueNames(pass *analysis.Pass) (any, error) {
 				name = node.Name
 			}
 			if name != nil && isVague(name.Name) {
-				pass.Reportf(name.Pos(), "%s has neither a verb nor a noun: name a function after what it does, and a type after what it is", name.Name)
+				const advice = "name a function after what it does, and a type after what it is"
+				pass.Reportf(name.Pos(), "%s has neither a verb nor a noun: %s", name.Name, advice)
 			}
 			return true
 		})

@@ -276,7 +276,8 @@ type auditExportCommand struct {
 
 func (auditExportCommand) Help() string {
 	return "This prints one entry per line, the oldest first. The last line is a signature for all entries. The audit log also records the export. " +
-		"To verify the file on any machine: dbbot audit verify --file export.jsonl. Exit codes: 0 exported and signed, 1 an entry was tampered with, so no signature, 2 failed."
+		"To verify the file on any machine: dbbot audit verify --file export.jsonl. " +
+		"Exit codes: 0 exported and signed, 1 an entry was tampered with, so no signature, 2 failed."
 }
 
 // Run writes the entries to standard output. If an entry was tampered with, the export ends before it and has no signature.

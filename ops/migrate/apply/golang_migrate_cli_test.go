@@ -73,7 +73,7 @@ var cliActionFiles = fileContents{
 	"4_d.up.sql": "CREATE TABLE half (); COMMIT; SELECT 1 / 0;",
 }
 
-// runWithCLI and byDbbot run the same action, as far as each of them can.
+// runWithCLI and runWithDbbot run the same action, as far as each of them can.
 func runWithCLI(tb testing.TB, database string, f migrate.Folder, words []string, _ int64) error {
 	tb.Helper()
 	if words[0] == "force" {

@@ -185,7 +185,6 @@ func (c *Conn) recordedStepsSQL(t recordTables) string {
 	return "(" + strings.Join(queries, " UNION ALL ") + ")"
 }
 
-// ops.QuoteLiteral quotes a string for SQL. It relies on standard_conforming_strings = on.
 // createRecordTableSQL creates what is missing of dbbot's record. Everybody may read the record: it contains only
 // names, and a backup must not fail because of it.
 func (c *Conn) createRecordTableSQL(t recordTables) string {

@@ -71,8 +71,7 @@ func newKey(t *testing.T) (ops.Secret, ssh.PublicKey) {
 	return ops.Secret(strings.TrimSpace(string(pem.EncodeToMemory(block)))), shown
 }
 
-// sshServer runs the commands of a client that has the key. The only client is git.
-
+// startSSHServer runs the commands of a client that has the key. The only client is git.
 func startSSHServer(t *testing.T, allowed ssh.PublicKey) (address string, host ssh.PublicKey) {
 	t.Helper()
 	key, host := newKey(t)

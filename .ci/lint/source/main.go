@@ -1,0 +1,67 @@
+// Command source checks rules that concern the whole source tree, and need no type information: the size of lines, files
+// and packages, and that comments name only things that exist. Run it in the root of the project.
+package main
+
+import (
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"io/fs"
+	"os"
+	"path"
+	"slices"
+	"strings"
+)
+
+type sourceFile struct {
+	path   string
+	text   string
+	syntax *ast.File
+	lines  *token.File
+}
+
+func (s sourceFile) isTest() bool { return strings.HasSuffix(s.path, "_test.go") }
+
+func main() {
+	files, err := parseTree(os.DirFS("."))
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(2)
+	}
+
+	problems := slices.Concat(checkSizes(files), findStaleReferences(files))
+	if len(problems) > 0 {
+		fmt.Println(strings.Join(problems, "\n"))
+		os.Exit(1)
+	}
+}
+
+// parseTree reads all Go files outside hidden folders and test data.
+func parseTree(tree fs.FS) (files []sourceFile, err error) {
+	positions := token.NewFileSet()
+	err = fs.WalkDir(tree, ".", func(name string, entry fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		isHidden := name != "." && strings.HasPrefix(name, ".")
+		if entry.IsDir() && (isHidden || entry.Name() == "testdata") {
+			return fs.SkipDir
+		}
+		if path.Ext(name) != ".go" {
+			return nil
+		}
+
+		text, err := fs.ReadFile(tree, name)
+		if err != nil {
+			return err
+		}
+		syntax, err := parser.ParseFile(positions, name, text, parser.ParseComments|parser.SkipObjectResolution)
+		if err != nil {
+			return err
+		}
+		files = append(files, sourceFile{name, string(text), syntax, positions.File(syntax.Package)})
+		return nil
+	})
+	return files, err
+}

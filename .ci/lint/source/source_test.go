@@ -1,0 +1,61 @@
+package main
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"testing/fstest"
+)
+
+func parseSources(t *testing.T, sources map[string]string) []sourceFile {
+	t.Helper()
+	tree := fstest.MapFS{}
+	for name, text := range sources {
+		tree[name] = &fstest.MapFile{Data: []byte(text)}
+	}
+
+	files, err := parseTree(tree)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return files
+}
+
+func TestCommentsMayNameOnlyExistingDeclarations(t *testing.T) {
+	files := parseSources(t, map[string]string{
+		"ops/error.go": "package ops\nvar ErrUnavailable error",
+		"job/lease.go": `package job
+// renewLease returns ops.ErrUnavailable or io.EOF, and sets ` + "`leaseSeconds`" + `.
+func renewLease() {}
+// tend calls renewLease and keepAlive, and returns ops.ErrUnread.
+func maintain() {}`,
+	})
+
+	want := []string{
+		"job/lease.go:4 names ops.ErrUnread, which does not exist",
+		"job/lease.go:4 names keepAlive, which does not exist",
+		"job/lease.go:4 begins with tend, not with maintain",
+	}
+	if got := findStaleReferences(files); !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestOversizedLinesFilesAndPackagesAreReported(t *testing.T) {
+	files := parseSources(t, map[string]string{
+		"a/fits.go":      "package a\n//" + strings.Repeat("ä", maxColumns-2),
+		"a/wide.go":      "package a\n\t//" + strings.Repeat("x", maxColumns-5),
+		"b/long.go":      "package b" + strings.Repeat("\n", maxPackageLines+1),
+		"c/long_test.go": "package c" + strings.Repeat("\n", maxPackageLines+1),
+	})
+
+	want := []string{
+		"a/wide.go:2 has 161 columns, more than 160",
+		"b/long.go has 6501 lines, more than 400",
+		"c/long_test.go has 6501 lines, more than 400",
+		"b has 6501 lines without tests, more than 6500",
+	}
+	if got := checkSizes(files); !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
