@@ -210,9 +210,9 @@ func entrySection(e audit.Entry, asker command.Asker) answer.Section {
 		database = answer.Textf("on %v", answer.StrongSpan(e.Database))
 	}
 
-	// The title shows the new state already.
+	// The title already shows the new state, and whether an approval was needed.
 	outcome := ""
-	if e.Outcome != e.ToState {
+	if e.Outcome != e.ToState && e.Event != string(approval.EventApproved) {
 		outcome = e.Outcome
 	}
 
