@@ -16,3 +16,11 @@ jobs:
       - uses: actions/checkout@v5
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: bash .ci/run
+  vulnerabilities: # not in .ci/run, because it needs Go's vulnerability database, and its result changes without a commit
+    runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    container: golang:1.26-bookworm
+    steps:
+      - uses: actions/checkout@v5
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: go run golang.org/x/vuln/cmd/govulncheck@v1.11.0 ./...
