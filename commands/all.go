@@ -95,10 +95,10 @@ func listDatabaseCommands(t Tools) []command.Command {
 	return []command.Command{
 		databases.ActivityCommand(reader.Activity),
 		databases.BloatCommand(reader),
-		databases.CancelQueryCommand(reader),
+		databases.CancelQueryCommand(t.Signaller),
 		databases.ConnectionsCommand(reader.Connections),
-		databases.DiagnoseCommand(reader.Diagnose, reader.DiagnoseAddressNetwork, t.Servers.StatusPages, t.Targets),
-		databases.ExplainCommand(reader.Explain),
+		databases.DiagnoseCommand(t.Diagnoser.Diagnose, t.Diagnoser.DiagnoseAddressNetwork, t.Servers.StatusPages, t.Targets),
+		databases.ExplainCommand(t.Explainer.Explain),
 		databases.ExtensionsCommand(reader),
 		databases.IndexesCommand(reader.FindIndexProblems),
 		databases.LocksCommand(reader.Locks),
@@ -110,7 +110,7 @@ func listDatabaseCommands(t Tools) []command.Command {
 		databases.SizesCommand(reader.Sizes, reader.DatabaseSizes),
 		databases.SlowStatementsCommand(reader.SlowStatements, reader.Activity, t.Targets),
 		databases.TablesCommand(reader.TableList, reader.Table),
-		databases.TerminateSessionCommand(reader),
+		databases.TerminateSessionCommand(t.Signaller),
 		databases.TrendsCommand(t.Servers.Trends),
 		databases.VacuumCommand(reader.VacuumState),
 	}

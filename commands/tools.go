@@ -25,6 +25,9 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/backends"
+	"github.com/dbbot/dbbot/ops/postgres/diagnose"
+	"github.com/dbbot/dbbot/ops/postgres/explain"
 )
 
 // Tools has everything that commands need from outside. cmd/dbbot/app fills it in one place. Commands get only the tools
@@ -34,7 +37,12 @@ type Tools struct {
 	Databases map[string]command.Database // by name
 	Apps      []command.App               // empty if no platform is configured
 	Policy    policy.Policy
-	Reader    *postgres.Reader // List gives each command about a database the methods that it needs
+
+	// List gives each command about a database the methods that it needs.
+	Reader    *postgres.Reader
+	Explainer *explain.Explainer
+	Diagnoser *diagnose.Diagnoser
+	Signaller *backends.Signaller
 
 	Servers    databases.Tools
 	Requests   requests.Tools

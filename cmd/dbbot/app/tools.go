@@ -18,6 +18,8 @@ import (
 	"github.com/dbbot/dbbot/ops/platform/sentry"
 	"github.com/dbbot/dbbot/ops/platform/statuspage"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
+	"github.com/dbbot/dbbot/ops/postgres/backends"
+	"github.com/dbbot/dbbot/ops/postgres/diagnose"
 	"github.com/dbbot/dbbot/ops/postgres/explain"
 )
 
@@ -25,7 +27,9 @@ import (
 // have them.
 func (a *App) NewTools(cfg config.Config) commands.Tools {
 	t := commands.Tools{
-		Targets: cfg.Targets(), Databases: a.databases, Apps: newApps(cfg), Policy: cfg.EffectivePolicy(), Reader: a.reader,
+		Targets: cfg.Targets(), Databases: a.databases, Apps: newApps(cfg), Policy: cfg.EffectivePolicy(),
+		Reader: a.reader, Explainer: explain.New(a.reader), Diagnoser: diagnose.New(a.reader, a.log),
+		Signaller: backends.New(a.reader),
 	}
 	migrator := services.NewMigrations(cfg, a.rehearser, a.Backups, a.State.ShowOnCard)
 	endpoints := endpoint.NewChecker()
@@ -55,7 +59,7 @@ func (a *App) NewTools(cfg config.Config) commands.Tools {
 		Migrations: t.Migrations,
 	}
 	t.Incidents = incidents.Tools{
-		Targets: t.Targets, Databases: t.Databases, Apps: t.Apps, Reader: a.reader, Explain: explain.New(a.reader).Explain,
+		Targets: t.Targets, Databases: t.Databases, Apps: t.Apps, Reader: a.reader, Explain: t.Explainer.Explain,
 		Endpoints: endpoints, StatusPages: optional.statusPages,
 		Alarms: optional.state, Trends: optional.state, Requests: optional.state,
 		Releases: t.Releases,

@@ -86,7 +86,7 @@ func TestProductionAndDeploymentsAreReadWithoutSecrets(t *testing.T) {
 }
 
 // If a team's own CI deploys with Vercel's command line, the commit is in other fields (github.com/programmablehq/PROGRAMMABLE/pull/167).
-func TestADeploymentFromCIHasItsCommit(t *testing.T) {
+func TestDeploymentFromCIHasItsCommit(t *testing.T) {
 	t.Parallel()
 	var d deployment
 	body := `{"meta": {"gitCommitSha": "1f0c3ab", "gitCommitMessage": "Gifts\n\nfor all", "gitDirty": "1"}}`
@@ -147,7 +147,7 @@ func TestPromotionKeepsAutomaticDeploysOff(t *testing.T) {
 }
 
 // A release reports what visitors get, and not only that dbbot has answered its own check.
-func TestAReleaseWaitsForTheOtherChecks(t *testing.T) {
+func TestReleaseWaitsForOtherChecks(t *testing.T) {
 	t.Parallel()
 	for conclusion, want := range map[string]BuildRelease{
 		"":          {OpenChecks: []string{"e2e"}},

@@ -90,7 +90,7 @@ func TestTemplateCopiesHaveDifferentSystemIdentifiers(t *testing.T) {
 	}
 }
 
-func TestACopyOfARunningServerHasItsData(t *testing.T) {
+func TestCopyOfRunningServerHasItsData(t *testing.T) {
 	t.Parallel()
 	original := startTestCluster(t, Options{})
 	conn, err := pgx.Connect(t.Context(), original.URL("postgres"))
