@@ -207,14 +207,15 @@ func (c CommandInfo) FormatCall(call ops.CommandCall) string {
 // unquotedWord matches words that need no quotes, unless they are small talk or part of a command's path.
 var unquotedWord = lazyregexp.New(`^[\pL\pN_][\pL\pN_=:+./-]*[\pL\pN_]$|^[\pL\pN_]$`)
 
-// QuoteArg quotes an argument if dbbot would otherwise not read it as this argument.
+// QuoteArg quotes an argument if dbbot would otherwise not read it as this argument. The result is what people
+// type, so it needs answer.EscapeForSlack before it is parsed.
 func QuoteArg(text string) string {
 	lower := strings.ToLower(text)
 	hasMeaning := slices.Contains(SmallTalkWords, lower) || slices.Contains(ChatterWords, lower) || IsPathWord(lower)
 	if unquotedWord.MatchString(text) && !hasMeaning {
 		return text
 	}
-	return QuoteText(text)
+	return addQuotes(text)
 }
 
 // IsPathWord returns true if a word is part of any command's path.
@@ -227,11 +228,16 @@ func IsPathWord(word string) bool {
 	return false
 }
 
-// quoteEscaper doubles quotes of any shape, and escapes what Slack would read as an entity or a link.
-var quoteEscaper = strings.NewReplacer(`"`, `""`, "“", `"“`, "”", `"”`, "„", `"„`, "‟", `"‟`, "«", `"«`, "»", `"»`, "&", "&amp;",
-	"<http", "&lt;http", "<mailto:", "&lt;mailto:", "<tel:", "&lt;tel:")
+// quoteDoubler doubles quotes of any shape.
+var quoteDoubler = strings.NewReplacer(`"`, `""`, "“", `"“`, "”", `"”`, "„", `"„`, "‟", `"‟`, "«", `"«`, "»", `"»`)
 
-func QuoteText(text string) string { return `"` + quoteEscaper.Replace(text) + `"` }
+// markupEscaper escapes what the parser would read as one of Slack's entities or links.
+var markupEscaper = strings.NewReplacer("&", "&amp;", "<http", "&lt;http", "<mailto:", "&lt;mailto:", "<tel:", "&lt;tel:")
+
+// QuoteText quotes a text for a line that goes directly to the parser. For text that people read, use QuoteArg.
+func QuoteText(text string) string { return addQuotes(markupEscaper.Replace(text)) }
+
+func addQuotes(text string) string { return `"` + quoteDoubler.Replace(text) + `"` }
 
 // ShellArgsToTypedLine joins the arguments of a shell command to the line that people would type in Slack. It quotes arguments with spaces,
 // because the shell removed their quotes. The first argument may be a whole line.

@@ -7,6 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/dbbot/dbbot/commands/answer"
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/ops"
@@ -117,7 +118,7 @@ func TestFormattedChangeParsesToSameCall(t *testing.T) {
 			args["from"] = rapid.StringN(0, 30, -1).Draw(t, "from")
 		}
 		words := FakeChange.FormatCall(ops.CommandCall{Path: FakeChange.Path, Args: args})
-		call, err := c.ParseLine(words + " -- " + rapid.StringN(0, 20, -1).Draw(t, "reason"))
+		call, err := c.ParseLine(answer.EscapeForSlack(words) + " -- " + rapid.StringN(0, 20, -1).Draw(t, "reason"))
 		if err != nil || call.Change == nil || FormatBoundCall(call) != words {
 			t.Fatalf("%q: got %+v, %v, want the same call", words, call, err)
 		}

@@ -114,7 +114,7 @@ func TestQuotedTextSplitsToOriginalText(t *testing.T) {
 	})
 }
 
-// A shell removes quotes. QuoteArg makes the text one word again.
+// A shell removes quotes. ShellArgsToTypedLine makes the text one word again.
 func TestShellArgumentsWithSpacesStayOneWord(t *testing.T) {
 	for _, tt := range []struct{ given, want []string }{
 		{[]string{"status", "orders"}, []string{"status", "orders"}},
