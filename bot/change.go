@@ -323,7 +323,8 @@ func (c *changeRequest) describeLastFailure(planDigest string) []answer.Part {
 			return nil
 		}
 		summary := answer.Text{{Text: q.ID.String() + " failed "}, {Kind: answer.Moment, When: q.EndedAt}, {Text: ". " + q.StateReason}}
-		return []answer.Part{{Section: &answer.Section{Title: "Failed last time", Severity: ops.Warning, Summary: summary}}}
+		section := answer.Section{ID: "failed_last_time", Title: "Failed last time", Severity: ops.Warning, Summary: summary}
+		return []answer.Part{{Section: &section}}
 	}
 	return nil
 }

@@ -181,7 +181,7 @@ func (bc *backupCheck) addScheduleDetails(q *approval.Request, slot statedb.Sche
 	}
 }
 
-// formatUTC writes a time in the format that commands.TimesToMoments recognises, so that Slack shows it in the reader's own time zone.
+// formatUTC writes a time in the format that dbbot recognises in texts, so that Slack shows it in the reader's time zone.
 func formatUTC(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") }
 
 // readStoreTimeout is for listing the contents of a backup store.
@@ -328,35 +328,35 @@ func (bc *backupCheck) weeklySummaryView(failed []approval.Request, alarms []ala
 		Lead: answer.PlainText(fmt.Sprintf("%s taken, %d of them verified. %s failed.",
 			ops.FormatCount(backupCount, "backup"), verifiedCount, ops.FormatCount(len(failed), "request"))),
 	}
-	addSection := func(title string, severity ops.Severity, summary answer.Text, lines ...answer.Text) {
+	addSection := func(id, title string, severity ops.Severity, summary answer.Text, lines ...answer.Text) {
 		view.Severity = max(view.Severity, severity)
-		section := answer.Section{Title: title, Severity: severity, Summary: summary, Lines: lines}
+		section := answer.Section{ID: id, Title: title, Severity: severity, Summary: summary, Lines: lines}
 		view.Parts = append(view.Parts, answer.Part{Section: &section})
 	}
 	for _, a := range alarms {
 		if strings.HasPrefix(string(a.Condition), "backup") {
 			since := answer.Text{{Text: "since "}, {Kind: answer.Moment, When: a.FirstSeenAt}}
-			addSection("Problem", ops.Critical, since, answer.PlainText(a.Problem))
+			addSection("problem", "Problem", ops.Critical, since, answer.PlainText(a.Problem))
 		}
 	}
 	if newest := slices.IndexFunc(bc.backups, backup.Backup.PassedVerification); newest >= 0 {
 		b := bc.backups[newest]
-		addSection("Latest verified", ops.OK,
+		addSection("latest_verified", "Latest verified", ops.OK,
 			answer.Text{{Kind: answer.Literal, Text: string(b.ID)}, {Text: ", "}, {Kind: answer.Moment, When: b.Started}})
 	} else {
-		addSection("Latest verified", ops.Critical, answer.PlainText("none"))
+		addSection("latest_verified", "Latest verified", ops.Critical, answer.PlainText("none"))
 	}
 	stored := fmt.Sprintf("%s, %s", ops.FormatCount(len(bc.backups), "backup"), ops.Bytes(totalSize))
-	addSection("Stored", ops.NoSeverity, answer.PlainText(stored))
+	addSection("stored", "Stored", ops.NoSeverity, answer.PlainText(stored))
 	if len(failed) > 0 {
 		var lines []answer.Text
 		for _, r := range failed[:min(len(failed), maxListedFailures)] {
 			lines = append(lines, requests.RequestUpdateView(r).Lead)
 		}
-		addSection("Failed", ops.Warning, answer.PlainText(ops.FormatCount(len(failed), "request")), lines...)
+		addSection("failed", "Failed", ops.Warning, answer.PlainText(ops.FormatCount(len(failed), "request")), lines...)
 	}
 	if bc.Schedule != nil {
-		addSection("Next", ops.NoSeverity, answer.Text{{Kind: answer.Moment, When: bc.Schedule.Next(bc.now)}})
+		addSection("next_backup", "Next", ops.NoSeverity, answer.Text{{Kind: answer.Moment, When: bc.Schedule.Next(bc.now)}})
 	}
 	return view
 }

@@ -55,7 +55,7 @@ func (c *CheckpointPublisher) postAndRecordTampering(ctx context.Context, fault 
 	err := c.PostView(ctx, answer.View{
 		Title: "The audit was tampered with", Severity: ops.Critical, Lead: answer.PlainText(fault.Message + "."),
 		Parts: []answer.Part{{Section: &answer.Section{
-			Title: "What to do",
+			ID: "what_to_do", Title: "What to do",
 			Summary: answer.PlainText("keep dbbot's database and its file of checkpoints as they are, " +
 				"and find out who could write to the table"),
 			Lines: []answer.Text{answer.PlainText("“dbbot audit verify” says the same. No checkpoint is made until this is settled.")},

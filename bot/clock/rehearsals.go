@@ -90,7 +90,7 @@ func (s *Scheduler) rehearseAndUpdateCard(ctx context.Context, id approval.Reque
 	if err != nil || r.State != approval.Pending {
 		return err
 	}
-	section := answer.Section{Title: "On real rows", Summary: answer.PlainText("dbbot is trying it.")}
+	section := answer.Section{ID: "row_rehearsal", Title: "On real rows", Summary: answer.PlainText("dbbot is trying it.")}
 	lease, err := s.leaseRehearsal(ctx, state, id, time.Time{}, section)
 	if err != nil || lease.IsZero() {
 		return err

@@ -113,7 +113,9 @@ func (s *Scheduler) addSlowerStatements(
 		result.ThreadView = &view
 		return true, nil
 	}
-	result.ThreadView.AddSection(answer.Section{Title: "Slower statements", Severity: ops.Warning, Lines: []answer.Text{view.Lead}})
+	result.ThreadView.AddSection(answer.Section{
+		ID: "slower_statements", Title: "Slower statements", Severity: ops.Warning, Lines: []answer.Text{view.Lead},
+	})
 	result.ThreadView.Parts = append(result.ThreadView.Parts, view.Parts...)
 	result.ThreadView.Buttons = append(result.ThreadView.Buttons, view.Buttons...)
 	return true, nil
@@ -165,7 +167,8 @@ func (s *Scheduler) checkBuiltIndexAndUpdateCard(ctx context.Context, state Stat
 	if effect == nil {
 		return nil
 	}
-	supplement := bot.CardSupplement{Section: answer.Section{Title: incidents.FollowUpTitle, Summary: effect}, CheckCount: 1}
+	section := answer.Section{ID: "follow_up", Title: incidents.FollowUpTitle, Summary: effect}
+	supplement := bot.CardSupplement{Section: section, CheckCount: 1}
 	return state.SupplementCard(ctx, card, supplement.Encode(), replyAfterChange(r, answer.View{Lead: effect}))
 }
 
