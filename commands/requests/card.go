@@ -16,11 +16,20 @@ import (
 // approvers are the ids of people who may approve, if dbbot knows them. The text does not depend on the current time, because Slack
 // formats each Moment for its reader. The view has no buttons, because they depend on the place where it is shown.
 func RequestView(r approval.Request, approvers []string) answer.View {
+	plan, hasPlan := answer.ParseView(r.PlanView)
+	return requestViewWithPlan(r, approvers, plan, hasPlan)
+}
+
+func requestViewWithPlan(r approval.Request, approvers []string, plan answer.View, hasPlan bool) answer.View {
 	view := RequestUpdateView(r)
 	if r.State == approval.Pending {
 		view.Lead = describeMissingApprovals(r, approvers)
 	}
-	view.Parts = append(requestSummaryParts(r), planParts(r)...)
+
+	view.Parts = requestSummaryParts(r)
+	if hasPlan {
+		view.Parts = append(view.Parts, planParts(r, plan)...)
+	}
 	view.Notes = requestOriginNotes(r)
 	return view
 }
@@ -32,11 +41,12 @@ const MaxCardLines = 9
 // why, the risk, who may approve, and the first lines of the SQL. While the request runs, its progress replaces the plan.
 // isTruncated is true if the plan has more than the card shows.
 func CardView(r approval.Request, approvers []string) (card answer.View, isTruncated bool) {
-	card = RequestView(r, approvers)
-	plan, ok := answer.ParseView(r.PlanView)
-	if !ok || !r.State.IsOpen() {
+	plan, hasPlan := answer.ParseView(r.PlanView)
+	card = requestViewWithPlan(r, approvers, plan, hasPlan)
+	if !hasPlan || !r.State.IsOpen() {
 		return card, false
 	}
+
 	excerpt := fitPlanOnCard(r, plan)
 	_, fullText := OutcomeForThread(plan)
 	isTruncated = excerpt.IsTruncated() || fullText != ""
@@ -60,8 +70,12 @@ func CardView(r approval.Request, approvers []string) (card answer.View, isTrunc
 // PlanIfTruncatedOnCard returns the plan of a request if the request's card leaves out SQL or a risk, because nobody should approve those
 // unread. Evidence and small print do not count.
 func PlanIfTruncatedOnCard(r approval.Request) (plan answer.View, isTruncated bool) {
+	if r.State != approval.Pending {
+		return answer.View{}, false
+	}
+
 	plan, ok := answer.ParseView(r.PlanView)
-	if !ok || r.State != approval.Pending || !fitPlanOnCard(r, plan).HidesDetails {
+	if !ok || !fitPlanOnCard(r, plan).HidesDetails {
 		return answer.View{}, false
 	}
 	short, _ := answer.TruncateForMessage(command.WithoutButtons(plan))
@@ -71,8 +85,12 @@ func PlanIfTruncatedOnCard(r approval.Request) (plan answer.View, isTruncated bo
 // NeedsPlanFile reports whether approvers can read the complete plan of a pending request only in a file, because neither the card nor a
 // form has room for it.
 func NeedsPlanFile(r approval.Request) bool {
+	if r.State != approval.Pending {
+		return false
+	}
+
 	plan, ok := answer.ParseView(r.PlanView)
-	if !ok || r.State != approval.Pending {
+	if !ok {
 		return false
 	}
 	_, fullText := OutcomeForThread(plan)
@@ -81,17 +99,17 @@ func NeedsPlanFile(r approval.Request) bool {
 
 // fitPlanOnCard selects the parts of a plan that fit on a card. Sessions that block the request have their own section with buttons,
 // which takes space from the SQL.
-func fitPlanOnCard(r approval.Request, plan answer.View) command.ScreenBuilder {
-	plan = withoutDeferParts(plan).WithoutLines(func(line answer.Text) bool {
+func fitPlanOnCard(r approval.Request, fullPlan answer.View) command.ScreenBuilder {
+	plan := withoutDeferParts(fullPlan).WithoutLines(func(line answer.Text) bool {
 		reason := strings.TrimSuffix(line.String(), ".")
-		return reason != "" && slices.ContainsFunc(plan.Buttons, func(b answer.Button) bool { return b.Reason == reason })
+		return reason != "" && slices.ContainsFunc(fullPlan.Buttons, func(b answer.Button) bool { return b.Reason == reason })
 	})
 	height, _ := plan.Height()
 	if height <= MaxCardLines+command.MaxSQLLines && !slices.ContainsFunc(plan.Parts, answer.IsOnlyInFull) {
 		return command.ScreenBuilder{View: plan, FullView: plan}
 	}
 	sqlLimit, sqlHeight := command.MaxSQLLines, 0
-	for _, part := range PartsWithButtons(r) {
+	for _, part := range openPartsWithButtons(r, fullPlan) {
 		sqlLimit -= part.Height()
 	}
 	for _, part := range plan.Parts {
@@ -181,11 +199,7 @@ func DescribeApprovals(r approval.Request) answer.Text {
 }
 
 // planParts shows the plan of an open request. After the end, only the plan's title and lead remain.
-func planParts(r approval.Request) []answer.Part {
-	plan, ok := answer.ParseView(r.PlanView)
-	if !ok {
-		return nil
-	}
+func planParts(r approval.Request, plan answer.View) []answer.Part {
 	if !r.State.IsOpen() {
 		plan.Parts, plan.Notes = nil, nil
 	}

@@ -19,22 +19,28 @@ var retryButtonNames = map[approval.State]string{
 
 // PartsWithButtons returns the sections with buttons that a request's card needs: after a run, the next steps that people can choose
 // from; before, the sessions that block the request, and the button that defers a migration until after a release.
-func PartsWithButtons(r approval.Request) (parts []answer.Part) {
-	view, _ := answer.ParseView(r.OutcomeView)
-	isChoice := func(p answer.Part) bool { return p.Section != nil && len(p.Section.Buttons) > 0 }
+func PartsWithButtons(r approval.Request) []answer.Part {
 	if r.State.IsOpen() {
-		parts, isChoice = blockerParts(r), hasDeferButton
-		view, _ = answer.ParseView(r.PlanView)
+		plan, _ := answer.ParseView(r.PlanView)
+		return openPartsWithButtons(r, plan)
 	}
+
+	outcome, _ := answer.ParseView(r.OutcomeView)
+	isChoice := func(p answer.Part) bool { return p.Section != nil && len(p.Section.Buttons) > 0 }
+	return ops.Filter(outcome.Parts, isChoice)
+}
+
+// openPartsWithButtons is PartsWithButtons for an open request whose plan is parsed already.
+func openPartsWithButtons(r approval.Request, plan answer.View) []answer.Part {
+	parts := blockerParts(r, plan)
 	if r.State == approval.Running {
 		return parts
 	}
-	return append(parts, ops.Filter(view.Parts, isChoice)...)
+	return append(parts, ops.Filter(plan.Parts, hasDeferButton)...)
 }
 
 // blockerParts lists the sessions that block an open request: those that the plan found, or those that the run waits for now.
-func blockerParts(r approval.Request) []answer.Part {
-	plan, _ := answer.ParseView(r.PlanView)
+func blockerParts(r approval.Request, plan answer.View) []answer.Part {
 	section := answer.Section{ID: "blocked_by", Title: "Blocked by", Severity: ops.Warning, Buttons: plan.Buttons}
 	if r.State == approval.Running {
 		outcome, _ := answer.ParseView(r.OutcomeView)
