@@ -16,6 +16,7 @@ import (
 // findingPackages are the packages whose findings can be critical.
 var findingPackages = []string{
 	"..", "../../ops/postgres", "../../ops/redis", "../../ops/endpoint", "../../ops/secrets", "../../ops/platform/restorepoint",
+	"../../ops/postgres/explain", "../../ops/postgres/diagnose", "../../ops/postgres/backends",
 }
 
 // severityFunctions are the functions that make a finding worse, with the index of the argument that describes the problem.
