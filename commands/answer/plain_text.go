@@ -104,12 +104,12 @@ func (c Code) formatLines() []string {
 	return lines
 }
 
-// FormatLines writes the chart's title and figures, and a small drawing.
+// formatLines writes the chart's title and figures, and a small drawing.
 func (c Chart) formatLines() []string {
 	return []string{ops.Printable(c.Title, MaxSpanRunes) + ": " + ops.Printable(c.DescribeFirstLine(), MaxSpanRunes), indent + c.firstLineSparkline()}
 }
 
-// FormatLines aligns the columns. If the table is wider than a terminal, each row becomes a paragraph with a line "name: value"
+// formatLines aligns the columns. If the table is wider than a terminal, each row becomes a paragraph with a line "name: value"
 // for each cell.
 func (t Table) formatLines() []string {
 	header := ops.Map(t.Columns, func(c Column) string { return ops.Printable(c.Name, MaxSpanRunes) })

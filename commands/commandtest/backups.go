@@ -46,7 +46,7 @@ func OrdersBackupRules() *command.BackupRules {
 	}
 }
 
-// BackupDaysAgo returns a backup of orders from three in the morning, this many days before lookedAt.
+// BackupDaysAgo returns a backup of orders from three in the morning, this many days before BackupsReadAt.
 func BackupDaysAgo(days int, verified *backup.Verification) backup.Backup {
 	at := time.Date(2026, 11, 23-days, 3, 0, 0, 0, time.UTC)
 	b := backup.Backup{LastVerification: verified, Manifest: backup.Manifest{

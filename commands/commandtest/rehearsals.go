@@ -40,7 +40,7 @@ func TracedStatement(took time.Duration, locks ...locking.Lock) rehearse.Stateme
 	return rehearse.Statement{Traced: true, Took: took, Trace: lint.StatementTrace{Locks: locks, HadRows: true}}
 }
 
-// SampleRehearsal is what a rehearsal of sqlFiles observes on a branch with rows.
+// SampleRehearsal is what a rehearsal of MigrationFiles observes on a branch with rows.
 func SampleRehearsal() rehearse.Trace {
 	closed := locking.Lock{Relation: "public.orders", Mode: locking.AccessExclusive}
 	return rehearse.Trace{

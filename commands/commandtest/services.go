@@ -14,7 +14,7 @@ import (
 
 type FakeEndpoints map[string][]endpoint.CheckResult
 
-// CheckAll gets the name of a database instead of addresses; withEndpoints configures that.
+// CheckAll gets the name of a database instead of addresses; WithEndpoints configures that.
 func (f FakeEndpoints) CheckAll(_ context.Context, addresses []string) []endpoint.CheckResult {
 	return f[strings.Join(addresses, "")]
 }

@@ -41,7 +41,7 @@ type MigrationPlan struct {
 	Tool          migrate.Tool         `json:"tool"`
 	From          string               `json:"from"`
 	To            string               `json:"to"`
-	Backup        string               `json:"backup"` // policy.Before: the backup that the policy requires before the run
+	Backup        string               `json:"backup"` // policy.BeforeMigration: the backup that the policy requires before the run
 	Steps         []plannedStep        `json:"steps"`
 	RestorePoint  *plannedRestorePoint `json:"point,omitempty"` // the provider creates it before the run; nil if none is required
 }

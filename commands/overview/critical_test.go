@@ -135,7 +135,8 @@ var serverStates = map[string]serverState{
 	},
 }
 
-// blockingArchiveCommand is an archive command that waits for toldThenArchives, so that the test does not depend on the speed of the machine.
+// blockingArchiveCommand is an archive command that waits for unblockArchivingSQL, so that the test does not
+// depend on the speed of the machine.
 const blockingArchiveCommand = "'until [ -e told ]; do sleep 0.1; done'"
 
 var unblockArchivingSQL = slices.Concat([]string{shellCommandSQL + "touch told'"}, repairArchivingSQL, []string{shellCommandSQL + "rm told'"})

@@ -12,7 +12,7 @@ import (
 )
 
 // troubleReports has messages that people wrote in public, shortened if they were long: in reports to Supabase, Prisma, Neon, Umami,
-// Sidekiq, Medusa, pgAdmin, PgBouncer and Concourse, and in stories of outages. Each must lead to a command that shows the cause,
+// Sidekiq, Medusa, `pgAdmin`, PgBouncer and Concourse, and in stories of outages. Each must lead to a command that shows the cause,
 // or to the question which database is meant. For some messages, several commands are right.
 var troubleReports = map[string][]string{
 	"status": {
