@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v4"
+
+	"github.com/dbbot/dbbot/bot/workspace/validator"
 )
 
 // Coverage describes which parts of Slack the workspace implements: methods, events, blocks, behaviour and gaps. Most
@@ -31,13 +33,13 @@ func Coverage() string {
 		writeLine(&b, name, eventScopes[name])
 	}
 	writeHeading(&b, "Blocks", "checked for structure and limits; where")
-	for _, name := range slices.Sorted(maps.Keys(blockKitRules()["blocks"])) {
-		writeLine(&b, name, blockKitRules()["blocks"][name].describeSurface())
+	for _, name := range validator.BlockTypes() {
+		writeLine(&b, name, describeSurface(validator.OnlySurface(name)))
 	}
 	writeHeading(&b, "Elements", "")
-	b.WriteString("  " + wrapWords(slices.Sorted(maps.Keys(blockKitRules()["elements"]))) + "\n")
+	b.WriteString("  " + wrapWords(validator.ElementTypes()) + "\n")
 	writeHeading(&b, "Rich text", "")
-	b.WriteString("  " + wrapWords(slices.Sorted(maps.Keys(blockKitRules()["inline"]))) + "\n")
+	b.WriteString("  " + wrapWords(validator.InlineTypes()) + "\n")
 	c := readCoverageFile()
 	for _, area := range c.Features {
 		writeHeading(&b, area.Name, "")
@@ -74,11 +76,11 @@ func writeLine(b *strings.Builder, name, description string) {
 	b.WriteString(strings.TrimRight(fmt.Sprintf("  %-38s %s", name, description), " ") + "\n")
 }
 
-func (o objectRule) describeSurface() string {
-	if o.onlySurface == "" {
+func describeSurface(onlySurface Surface) string {
+	if onlySurface == "" {
 		return "everywhere"
 	}
-	return string(o.onlySurface) + " only"
+	return string(onlySurface) + " only"
 }
 
 // wrapWords joins words to lines of at most 110 characters.

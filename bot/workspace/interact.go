@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
+
+	"github.com/dbbot/dbbot/bot/workspace/validator"
 )
 
 // interactionTarget is the message or view that contains an interactive element, and the person who uses the element.
@@ -31,20 +33,20 @@ func (s *Server) requireInteractionTargetFor(p *Person, viewID, channelID, ts st
 	return interactionTarget{app: a, person: p, channel: c, message: m}
 }
 
-// validatorWithBlocks returns a validator that has recorded the target's blocks and elements, including those in attachments.
-func (i interactionTarget) validatorWithBlocks() *blockKitValidator {
-	j := newBlockKitValidator(anySurface)
+// collectContents returns the target's blocks and elements, including those in attachments.
+func (i interactionTarget) collectContents() validator.Contents {
+	var contents validator.Contents
 	if i.view != nil {
-		j.recordValidBlocks(i.view.body["blocks"])
-		return j
+		contents.Add(i.view.body["blocks"])
+		return contents
 	}
-	j.recordValidBlocks(i.message.Blocks)
+	contents.Add(i.message.Blocks)
 	var attachments []struct{ Blocks json.RawMessage }
 	_ = json.Unmarshal(i.message.Attachments, &attachments) // postMessage has checked them
 	for _, attachment := range attachments {
-		j.recordValidBlocks(attachment.Blocks)
+		contents.Add(attachment.Blocks)
 	}
-	return j
+	return contents
 }
 
 // findElement finds the element that an action names, and its block. For an element in a nested block, blockID can be
@@ -53,10 +55,10 @@ func (i interactionTarget) findElement(blockID, actionID string) (block, element
 	if actionID == "" {
 		return nil, nil
 	}
-	for _, found := range i.validatorWithBlocks().foundElements {
-		isInBlock := blockID == "" || found.block["block_id"] == blockID || found.outerBlock["block_id"] == blockID
-		if isInBlock && found.element["action_id"] == actionID {
-			return found.block, found.element
+	for _, found := range i.collectContents().Elements {
+		isInBlock := blockID == "" || found.Block["block_id"] == blockID || found.OuterBlock["block_id"] == blockID
+		if isInBlock && found.Fields["action_id"] == actionID {
+			return found.Block, found.Fields
 		}
 	}
 	return nil, nil
@@ -112,7 +114,7 @@ func copyButtonFields(button, action map[string]any) {
 // values, so that the page cannot change their texts. It returns false if the element does not offer an option.
 // Elements without own options accept everything.
 func resolveSelectedOptions(element, action map[string]any) bool {
-	options := offeredOptions(element)
+	options := validator.OfferedOptions(element)
 	if len(options) == 0 {
 		return true
 	}

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/dbbot/dbbot/bot/workspace/validator"
 )
 
 func TestServerKeepsRespondingAfterHandlerPanic(t *testing.T) {
@@ -53,7 +55,8 @@ func malformedJSONGenerator() *rapid.Generator[any] {
 		rapid.Map(rapid.String(), func(s string) any { return s }),
 	)
 	names := rapid.SampledFrom([]string{"type", "text", "blocks", "elements", "element", "options", "option_groups", "rows", "items", "block_id", "action_id", "id", "title", "x"})
-	types := rapid.Map(rapid.SampledFrom(append(sortedNames(blockKitRules()["blocks"]), sortedNames(blockKitRules()["elements"])...)), func(s string) any { return s })
+	typeNames := append(validator.BlockTypes(), validator.ElementTypes()...)
+	types := rapid.Map(rapid.SampledFrom(typeNames), func(s string) any { return s })
 	return rapid.Deferred(func() *rapid.Generator[any] {
 		return rapid.OneOf(leaf, types,
 			rapid.Map(rapid.SliceOfN(malformedJSONGenerator(), 0, 3), func(list []any) any { return list }),

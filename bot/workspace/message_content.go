@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/dbbot/dbbot/bot/workspace/validator"
 )
 
 // Slack's limits for a message's text, in code points. Slack truncates longer text of new messages, and refuses it in
@@ -80,7 +82,7 @@ func requireValidBlocks(blocks json.RawMessage) {
 	if reasons := ValidateMessage(blocks); len(reasons) > 0 {
 		panic(newRefusalWithReasons("invalid_blocks", reasons))
 	}
-	refuseIf(blocksTextLength(blocks) > maxBlocksTextLength, "msg_blocks_too_long")
+	refuseIf(validator.TextLength(blocks) > validator.MaxTextLength, "msg_blocks_too_long")
 }
 
 func (m *messageContent) hasVisibleContent() bool {

@@ -60,7 +60,7 @@ func (s *Server) applySubmissionResponse(v *view, e *envelope) (out fields, err 
 // checkFieldErrors refuses an app's errors if there are none or if one names no input of the view.
 func (s *Server) checkFieldErrors(v *view, errors map[string]string) fields {
 	inputs := map[string]bool{}
-	for _, block := range (interactionTarget{view: v}).validatorWithBlocks().foundBlocks {
+	for _, block := range (interactionTarget{view: v}).collectContents().Blocks {
 		id, _ := block["block_id"].(string)
 		inputs[id] = block["type"] == "input"
 	}
@@ -121,12 +121,12 @@ func (s *Server) newSubmissionResponseURLs(target interactionTarget) []fields {
 	if json.Unmarshal(target.view.state, &state) != nil {
 		return out
 	}
-	for _, found := range target.validatorWithBlocks().foundElements {
-		if found.element["response_url_enabled"] != true {
+	for _, found := range target.collectContents().Elements {
+		if found.Fields["response_url_enabled"] != true {
 			continue
 		}
-		blockID, _ := found.block["block_id"].(string)
-		actionID, _ := found.element["action_id"].(string)
+		blockID, _ := found.Block["block_id"].(string)
+		actionID, _ := found.Fields["action_id"].(string)
 		selected := state.Values[blockID][actionID]
 		c := s.channels.byID[selected.Channel+selected.Conversation]
 		if c == nil || !c.isVisibleTo(target.person) {

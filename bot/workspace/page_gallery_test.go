@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/chromedp/chromedp"
+
+	"github.com/dbbot/dbbot/bot/workspace/validator"
 )
 
 // postGallery adds the gallery to a channel, including invalid messages that no app could post.
@@ -61,7 +63,7 @@ func TestPageRendersEveryBlockTypeLegibly(t *testing.T) {
 // checkBlockTypes checks that the page has a function for each block of the gallery, and shows unknown blocks as JSON.
 func checkBlockTypes(p *browserTab) {
 	p.Helper()
-	for name := range blockKitRules()["blocks"] {
+	for _, name := range validator.BlockTypes() {
 		drawn := evaluate[int](p, fmt.Sprintf(`document.querySelectorAll(".kind-%s").length`, name))
 		if drawn == 0 && name != "alert" { // only modals can contain an alert
 			p.Errorf("no block %s was drawn", name)

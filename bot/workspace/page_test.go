@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/dbbot/dbbot/bot/workspace/validator"
 )
 
 func TestPageInlinesAssetsUnderStrictCSP(t *testing.T) {
@@ -95,7 +97,7 @@ func TestGalleryBlocksAreValidUnlessMarkedWrong(t *testing.T) {
 		if m.Blocks == nil {
 			continue
 		}
-		if faults := validateBlocks(SurfaceMessage, m.Blocks); (len(faults) > 0) != (m.Judged == "wrong") {
+		if faults := ValidateMessage(m.Blocks); (len(faults) > 0) != (m.Judged == "wrong") {
 			t.Errorf("message %d: %q, want faults only if it is marked wrong", i, faults)
 		}
 	}
@@ -122,12 +124,12 @@ func TestGalleryContainsEveryBlockAndElementType(t *testing.T) {
 			seen[string(match[1])] = true
 		}
 	}
-	for name := range blockKitRules()["blocks"] {
+	for _, name := range validator.BlockTypes() {
 		if !seen[name] {
 			t.Errorf("no block %s in the gallery", name)
 		}
 	}
-	for name := range blockKitRules()["elements"] {
+	for _, name := range validator.ElementTypes() {
 		if !seen[name] {
 			t.Errorf("no element %s in the gallery", name)
 		}

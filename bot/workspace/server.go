@@ -6,7 +6,8 @@
 // at /. Tests inject faults and read the state over HTTP at /control/ (GET /control/ explains the paths), or with the
 // methods of Server in the same process.
 //
-// The package imports none of our packages and no Slack library, because shared code would hide shared mistakes.
+// The package and its Block Kit validator share no code with the rest of dbbot or with a Slack library, because shared
+// code would hide shared mistakes.
 //
 // Read this file first, then api.go and methods.go.
 package workspace

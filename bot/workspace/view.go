@@ -3,6 +3,8 @@ package workspace
 import (
 	"encoding/json"
 	"slices"
+
+	"github.com/dbbot/dbbot/bot/workspace/validator"
 )
 
 // viewOwner identifies a person's modals, or their home tab, in an app.
@@ -52,7 +54,7 @@ func parseView(raw json.RawMessage, kind string) map[string]json.RawMessage {
 	if raw == nil {
 		panic(newRefusalWithReasons("invalid_arguments", []string{"[ERROR] missing required field: view"}))
 	}
-	refuseIf(len(raw) > maxViewBytes, "view_too_large")
+	refuseIf(len(raw) > validator.MaxViewBytes, "view_too_large")
 	if reasons := ValidateView(raw); len(reasons) > 0 {
 		panic(newRefusalWithReasons("invalid_arguments", reasons))
 	}

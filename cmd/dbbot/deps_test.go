@@ -13,98 +13,127 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 )
 
-// The direction of imports is cmd → bot → commands → ops. These tests parse the sources: Go would answer a test that runs
-// `go list` from its test cache, and miss a new import.
+// The direction of imports is cmd → bot → commands → ops. These tests parse the sources: Go would answer a test that
+// runs `go list` from its test cache, and miss a new import.
 
 // layers are our packages from the bottom up. A package may only import packages of its own layer and of lower ones.
 var layers = map[string]int{"ops": 1, "commands": 2, "bot": 3, "cmd": 4}
 
-func TestImportsGoDownwards(t *testing.T) {
+func TestAllImportsFollowLayerRules(t *testing.T) {
 	t.Parallel()
 	for file, imports := range importsOfAll(t) {
 		from := filepath.ToSlash(filepath.Dir(file))
 		for _, path := range imports {
-			if ours, own := strings.CutPrefix(path, "github.com/dbbot/dbbot/"); own {
-				if fault := inside(from, ours, strings.HasSuffix(file, "_test.go")); fault != "" {
-					t.Errorf("%s imports %s: %s", file, path, fault)
-				}
-			} else if fault := outside(from, path); fault != "" {
-				t.Errorf("%s imports %s: %s", file, path, fault)
+			violation := checkExternalImport(from, path)
+			if to, isInternal := strings.CutPrefix(path, "github.com/dbbot/dbbot/"); isInternal {
+				violation = checkInternalImport(from, to, strings.HasSuffix(file, "_test.go"))
+			}
+			if violation != "" {
+				t.Errorf("%s imports %s: %s", file, path, violation)
 			}
 		}
 	}
 }
 
-// subjects are the packages of commands from the bottom up. Each may import those before it. Package commands itself lists all commands.
-var subjects = []string{
-	"commands/answer", "commands/command", "commands/parse", "commands/databases", "commands/requests", "commands/backups", "commands/migrations",
-	"commands/releases", "commands/incidents", "commands/overview", "commands",
+// commandPackages are the packages of commands from the bottom up. Each may import those before it. Package commands
+// itself lists all commands.
+var commandPackages = []string{
+	"commands/answer", "commands/command", "commands/parse", "commands/databases", "commands/requests",
+	"commands/backups", "commands/migrations", "commands/releases", "commands/incidents", "commands/overview",
+	"commands",
 }
 
-// engines are pure. All packages under ops may import them.
-var engines = []string{"ops/policy", "ops/approval", "ops/audit", "ops/trend", "ops/alarm", "ops/sqltree"}
+// purePackages contact no other system. All packages under ops may import them.
+var purePackages = []string{"ops/policy", "ops/approval", "ops/audit", "ops/trend", "ops/alarm", "ops/sqltree"}
 
-// ways are the connections of adapters, which all adapters may import: connect opens connections to PostgreSQL, scratchdb creates
-// temporary databases there, pgtools runs PostgreSQL's own programs, redis parses addresses and limits connections, amazon signs
-// requests with dbbot's login, and rest calls web APIs. tablerows uses the connections of migrations. migrate opens no connection: it knows the history tables and locks of the
-// migration tools, which backups and the status of a database need, too.
-var ways = []string{"ops/postgres/connect", "ops/postgres/scratchdb", "ops/pgtools", "ops/redis", "ops/amazon", "ops/platform/rest", "ops/migrate", "ops/tablerows"}
+// sharedAdapters are the adapters that all other adapters may import.
+var sharedAdapters = []string{
+	"ops/postgres/connect",   // opens connections to PostgreSQL
+	"ops/postgres/scratchdb", // creates temporary databases
+	"ops/pgtools",            // runs PostgreSQL's own programs
+	"ops/redis",              // parses addresses and limits connections
+	"ops/amazon",             // signs requests with dbbot's login
+	"ops/platform/rest",      // calls web APIs
+	"ops/migrate",            // knows the history tables and locks of migration tools, and opens no connection
+	"ops/tablerows",          // uses the connections of migrations
+}
 
-// leaf has no dependency on dbbot. Every package may import it.
-const leaf = "ops/lazyregexp"
+const (
+	leafPackage      = "ops/lazyregexp" // has no dependency on dbbot, so that other packages may import it
+	testkitPackage   = "ops/testkit"    // the test doubles of ops; except for the demo, no released program uses them
+	workspacePackage = "bot/workspace"  // the local Slack workspace
+)
 
-// testkit has the test doubles of ops. Except for the demo, no released program uses it.
-const testkit = "ops/testkit"
-
-// inside checks an import of one of our own packages.
-func inside(from, to string, test bool) string {
-	test = test || strings.HasPrefix(from, "cmd/") && strings.HasSuffix(from, "test")
+// checkInternalImport returns the rule that an import of one of our own packages violates, or "".
+func checkInternalImport(from, to string, isTest bool) string {
+	isTest = isTest || strings.HasPrefix(from, "cmd/") && strings.HasSuffix(from, "test")
+	fromLayer, toLayer := layerOf(from), layerOf(to)
+	fromGroup, toGroup := groupOf(from), groupOf(to)
 	switch {
-	case from == "bot/workspace":
-		return "the local workspace imports nothing of ours, so that it cannot share our mistakes"
-	case to == leaf:
+	case fromGroup == workspacePackage && toGroup == workspacePackage:
+		return ""
+	case fromGroup == workspacePackage:
+		return "the local workspace imports nothing else of ours, so that it cannot share our mistakes"
+	case to == leafPackage:
 		return ""
 	case from == "ops":
 		return "ops imports nothing of ours"
-	case to == "bot/workspace" && !test && !strings.HasPrefix(from, "cmd/"):
-		return "only commands of cmd and tests may stand on the local workspace"
-	case family(from) == testkit && top(to) == "ops":
+	case toGroup == workspacePackage && !isTest && fromLayer != "cmd":
+		return "only cmd and tests may import the local workspace"
+	case fromGroup == testkitPackage && toLayer == "ops":
 		return ""
-	case family(to) == testkit && !test && (top(from) != "cmd" || strings.HasSuffix(to, "test")):
+	case toGroup == testkitPackage && !isTest && (fromLayer != "cmd" || strings.HasSuffix(to, "test")):
 		return "test doubles stay in tests, and the emulated services in the demo"
-	case strings.HasSuffix(to, "test") && !test:
+	case strings.HasSuffix(to, "test") && !isTest:
 		return "test code stays in tests"
-	case layers[top(to)] > layers[top(from)]:
+	case layers[toLayer] > layers[fromLayer]:
 		return "imports go down: cmd, bot, commands, ops"
-	case top(from) == "commands" && top(to) == "commands" && slices.Index(subjects, to) >= slices.Index(subjects, from) && !test:
-		return "the packages of commands import only those that stand before them in subjects"
-	case slices.Contains(engines, family(from)) && to != "ops" && family(from) != family(to) && !test:
-		return "an engine is pure: it imports ops alone"
-	case top(from) == "ops" && to != "ops" && family(from) != family(to) && !slices.Contains(engines, to) && !slices.Contains(ways, to) && !test:
+	case isTest:
+		return ""
+	}
+	return checkImportWithinLayer(from, to)
+}
+
+// checkImportWithinLayer returns the rule within commands or ops that an import violates, or "". Tests are exempt.
+func checkImportWithinLayer(from, to string) string {
+	isWithinCommands := layerOf(from) == "commands" && layerOf(to) == "commands"
+	isOtherGroup := to != "ops" && groupOf(from) != groupOf(to)
+	isShared := slices.Contains(purePackages, to) || slices.Contains(sharedAdapters, to)
+	switch {
+	case isWithinCommands && slices.Index(commandPackages, to) >= slices.Index(commandPackages, from):
+		return "the packages of commands import only those before them in commandPackages"
+	case slices.Contains(purePackages, groupOf(from)) && isOtherGroup:
+		return "a pure package imports only ops"
+	case layerOf(from) == "ops" && isOtherGroup && !isShared:
 		return "adapters under ops do not import one another"
 	}
 	return ""
 }
 
-// outside checks an import of another module's package.
-func outside(from, path string) string {
+// checkExternalImport returns the rule that an import of another module's package violates, or "".
+func checkExternalImport(from, path string) string {
 	switch {
 	case strings.HasPrefix(path, "github.com/slack-go/") && from != "bot/slack" && from != "bot/blockkit":
 		return "only bot/slack and bot/blockkit know slack-go"
-	case strings.HasPrefix(path, "github.com/jackc/") && top(from) != "ops" && top(from) != "cmd":
+	case strings.HasPrefix(path, "github.com/jackc/") && layerOf(from) != "ops" && layerOf(from) != "cmd":
 		return "only ops knows the database driver"
 	}
 	return ""
 }
 
-func top(path string) string { first, _, _ := strings.Cut(path, "/"); return first }
+// layerOf returns the top-level folder of a package.
+func layerOf(path string) string {
+	layer, _, _ := strings.Cut(path, "/")
+	return layer
+}
 
-// family returns the adapter to which a package belongs: ops/postgres/privateserver belongs to ops/postgres.
-func family(path string) string {
+// groupOf returns the first two folders of a package: ops/postgres/privateserver belongs to ops/postgres.
+func groupOf(path string) string {
 	parts := strings.Split(path, "/")
 	return strings.Join(parts[:min(2, len(parts))], "/")
 }
 
+// importsOfAll returns the import paths of each Go file in the repository.
 func importsOfAll(t *testing.T) map[string][]string {
 	t.Helper()
 	found := map[string][]string{}
@@ -113,8 +142,9 @@ func importsOfAll(t *testing.T) map[string][]string {
 			return err
 		}
 		name, _ := filepath.Rel(programtest.Root, path)
+		isHidden := strings.HasPrefix(name, ".") && name != "."
 		switch {
-		case entry.IsDir() && (entry.Name() == "testdata" || entry.Name() == "node_modules" || strings.HasPrefix(name, ".") && name != "."):
+		case entry.IsDir() && (entry.Name() == "testdata" || entry.Name() == "node_modules" || isHidden):
 			return filepath.SkipDir
 		case !strings.HasSuffix(path, ".go"):
 			return nil
@@ -134,17 +164,17 @@ func importsOfAll(t *testing.T) map[string][]string {
 		return nil
 	})
 	if err != nil || len(found) < 20 {
-		t.Fatalf("read %d files, %v", len(found), err)
+		t.Fatalf("read %d files, error = %v; want at least 20 files", len(found), err)
 	}
 	return found
 }
 
-func TestTheRulesOfDirectionCatchWhatTheyShould(t *testing.T) {
+func TestImportRulesRefuseOnlyForbiddenImports(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
-		from, to string
-		test     bool
-		refused  bool
+		from, to    string
+		isTest      bool
+		wantRefused bool
 	}{
 		{"commands", "ops/postgres", false, false},
 		{"commands", "bot", false, true},
@@ -169,26 +199,34 @@ func TestTheRulesOfDirectionCatchWhatTheyShould(t *testing.T) {
 		{"ops/migrate", "ops/testkit/clustertest", true, false},
 		{"ops", "ops/policy", false, true},
 		{"bot/workspace", "ops", true, true},
+		{"bot/workspace", "ops/lazyregexp", false, true},
+		{"bot/workspace", "bot/workspace/validator", false, false},
+		{"bot/workspace/validator", "ops", true, true},
+		{"bot/workspace/validator", "ops/lazyregexp", false, true},
+		{"bot/workspace/validator", "bot/blockkit", false, true},
+		{"bot/blockkit", "bot/workspace/validator", false, true},
 		{"bot/slack", "bot/workspace", false, true},
 		{"bot/slack", "bot/workspace", true, false},
 		{"cmd/dbbot", "bot/workspace", false, false},
 	} {
-		if fault := inside(tt.from, tt.to, tt.test); (fault != "") != tt.refused {
-			t.Errorf("%s → %s (test: %v): got %q, want refused %v", tt.from, tt.to, tt.test, fault, tt.refused)
+		violation := checkInternalImport(tt.from, tt.to, tt.isTest)
+		if (violation != "") != tt.wantRefused {
+			t.Errorf("%s → %s (test: %v): got %q, want refused %v", tt.from, tt.to, tt.isTest, violation, tt.wantRefused)
 		}
 	}
 }
 
-func TestVisibleTopLevelStaysAsDesigned(t *testing.T) {
+func TestRepositoryRootHasOnlyKnownEntries(t *testing.T) {
 	t.Parallel()
-	want := []string{"README.md", "bot", "cmd", "commands", "go.mod", "go.sum", "manifest.yml", "ops", "dist"} // .package/build creates dist, and git ignores it
+	// .package/build creates dist, and git ignores it.
+	want := []string{"README.md", "bot", "cmd", "commands", "go.mod", "go.sum", "manifest.yml", "ops", "dist"}
 	found, err := filepath.Glob(filepath.Join(programtest.Root, "[^.]*"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, path := range found {
 		if !slices.Contains(want, filepath.Base(path)) {
-			t.Errorf("%s is new at the top level; the design's map has no place for it", filepath.Base(path))
+			t.Errorf("the top level has %s, want only %q", filepath.Base(path), want)
 		}
 	}
 }

@@ -1,4 +1,4 @@
-package workspace
+package validator
 
 import (
 	"encoding/json"
@@ -107,12 +107,12 @@ func TestValidBlockKitExamplesHaveNoFaults(t *testing.T) {
 		}
 	}
 	for name, block := range all.Newer {
-		if faults := ValidateMessage(mustEncodeJSON(t, []any{block})); len(faults) > 0 {
+		if faults := CheckMessage(mustEncodeJSON(t, []any{block})); len(faults) > 0 {
 			t.Errorf("%s: want no faults, got %s", name, strings.Join(faults, "\n\t"))
 		}
 	}
 	for name, view := range all.Views {
-		if faults := ValidateView(mustEncodeJSON(t, view)); len(faults) > 0 {
+		if faults := CheckView(mustEncodeJSON(t, view)); len(faults) > 0 {
 			t.Errorf("view %s: want no faults, got %s", name, strings.Join(faults, "\n\t"))
 		}
 	}
@@ -155,13 +155,10 @@ func TestBlockKitExamplesCoverEveryRule(t *testing.T) {
 			t.Errorf("no example of %s", name)
 		}
 	}
-	for _, shapes := range []map[string]objectRule{blockKitRules()["elements"], blockKitRules()["inline"], blockKitRules()["rich"], blockKitRules()["cells"], blockKitRules()["charts"], blockKitRules()["views"]} {
-		for name, s := range shapes {
+	for _, group := range []string{"elements", "inline", "rich", "cells", "charts", "views", "blocks"} {
+		for name, s := range blockKitRules()[group] {
 			check(name, s)
 		}
-	}
-	for name, b := range blockKitRules()["blocks"] {
-		check(name, b)
 	}
 }
 

@@ -1,4 +1,8 @@
-package workspace
+// Package validator validates Block Kit as Slack does, with Slack's error messages. It also finds the blocks and
+// interactive elements of valid documents. The rules are in blockkit.yml.
+//
+// Read validator.go first, then blockkit.yml and rules.go.
+package validator
 
 import (
 	"bytes"
@@ -26,9 +30,9 @@ const (
 	maxMessageBlocks  = 50
 	maxViewBlocks     = 100
 	maxMarkdownLength = 12000 // of all markdown blocks of a payload together
-	// maxBlocksTextLength applies to all text together. Slack does not document it: the error msg_blocks_too_long appears at
+	// MaxTextLength applies to all text together. Slack does not document it: the error msg_blocks_too_long appears at
 	// about this length (slackapi/bolt-js#2509).
-	maxBlocksTextLength = 13200
+	MaxTextLength = 13200
 )
 
 // validateBlocks validates the blocks of a message or view by Slack's rules. It returns one sentence for each error, at
@@ -43,9 +47,8 @@ func validateBlocks(surface Surface, raw json.RawMessage) []string {
 	return j.faults
 }
 
-// ValidateMessage returns the errors in the blocks of a message, in the form of Slack's response_metadata.messages.
-// Programs can call it before they send a message.
-func ValidateMessage(blocks []byte) []string { return validateBlocks(SurfaceMessage, blocks) }
+// CheckMessage returns the errors in the blocks of a message, in the form of Slack's response_metadata.messages.
+func CheckMessage(blocks []byte) []string { return validateBlocks(SurfaceMessage, blocks) }
 
 func (b *blockKitValidator) validateBlockList(pointer string, value any) {
 	limit := maxMessageBlocks
@@ -67,9 +70,9 @@ func decodeJSON(raw json.RawMessage) (value any, ok bool) {
 	return value, errors.Is(err, io.EOF)
 }
 
-// blocksTextLength counts the code points of all text in blocks, for which Slack's limit is maxBlocksTextLength. It
+// TextLength counts the code points of all text in blocks, for which Slack's limit is MaxTextLength. It
 // does not count the cells of a data_table, because they have their own limit.
-func blocksTextLength(raw json.RawMessage) int {
+func TextLength(raw json.RawMessage) int {
 	value, _ := decodeJSON(raw)
 	return countJSONText(value)
 }
@@ -98,12 +101,11 @@ func countJSONText(value any) (n int) {
 
 func itemPointer(pointer string, i int) string { return pointer + "/" + strconv.Itoa(i) }
 
-// maxViewBytes is Slack's limit for a whole view (view_too_large).
-const maxViewBytes = 250_000
+// MaxViewBytes is Slack's limit for a whole view (view_too_large).
+const MaxViewBytes = 250_000
 
-// ValidateView returns the errors in a view of views.open, push, update or publish, or of a response_action. The errors
-// have the form of Slack's response_metadata.messages. Slack's error code for them is invalid_arguments.
-func ValidateView(view []byte) []string {
+// CheckView returns the errors in a modal or a Home tab, in the form of Slack's response_metadata.messages.
+func CheckView(view []byte) []string {
 	value, ok := decodeJSON(view)
 	if !ok {
 		return []string{"[ERROR] invalid JSON [json-pointer:/view]"}

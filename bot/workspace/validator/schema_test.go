@@ -1,4 +1,4 @@
-package workspace
+package validator
 
 import (
 	"encoding/json"
@@ -15,7 +15,7 @@ import (
 // does not exist.
 func readSharedSchema(t *testing.T, file, definition string) *jsonschema.Schema {
 	t.Helper()
-	f, err := os.Open(filepath.Join("..", "..", "..", "shared", "schemas", file))
+	f, err := os.Open(filepath.Join("..", "..", "..", "..", "shared", "schemas", file))
 	if err != nil {
 		t.Skip("the shared schemas are not beside this checkout")
 	}
@@ -87,7 +87,7 @@ func TestValidatorRejectsEveryViewThatSlacksSchemaRejects(t *testing.T) {
 			t.Errorf("the schema rejects the example %s: %v, want it valid", name, err)
 		}
 		check := func(change string) {
-			if schema.Validate(withoutNewerFields(t, view)) != nil && len(ValidateView(mustEncodeJSON(t, view))) == 0 {
+			if schema.Validate(withoutNewerFields(t, view)) != nil && len(CheckView(mustEncodeJSON(t, view))) == 0 {
 				t.Errorf("%s with %s: no faults, want one as from the schema", name, change)
 			}
 		}

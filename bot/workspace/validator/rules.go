@@ -1,4 +1,4 @@
-package workspace
+package validator
 
 import (
 	"encoding/json"
@@ -36,7 +36,7 @@ type blockKitValidator struct {
 
 	currentBlock
 	foundBlocks   []map[string]any
-	foundElements []interactiveElement
+	foundElements []Element
 }
 
 type currentBlock struct {
@@ -223,7 +223,7 @@ func (t typedObjectRule) validate(j *blockKitValidator, pointer string, value an
 		}
 		j.foundBlocks = append(j.foundBlocks, object)
 	} else if s.fieldRules["action_id"] != nil {
-		j.foundElements = append(j.foundElements, interactiveElement{j.outerBlock, j.block, object})
+		j.foundElements = append(j.foundElements, Element{j.outerBlock, j.block, object})
 	}
 	s.validate(j, pointer, object)
 }

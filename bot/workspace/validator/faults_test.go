@@ -1,4 +1,4 @@
-package workspace
+package validator
 
 import (
 	"encoding/json"
@@ -96,7 +96,7 @@ func TestInvalidViewsGetSlacksErrorMessages(t *testing.T) {
 		{"a table", `{"type":"modal",` + title + `,"blocks":[{"type":"table","rows":[[` + cellJSON + `]]}]}`, "[ERROR] unsupported type: table [json-pointer:/view/blocks/0/type]"},
 		{"no JSON", `{`, "[ERROR] invalid JSON [json-pointer:/view]"},
 	} {
-		if got := ValidateView(json.RawMessage(test.view)); !slices.Equal(got, []string{test.want}) {
+		if got := CheckView(json.RawMessage(test.view)); !slices.Equal(got, []string{test.want}) {
 			t.Errorf("%s:\n got %q\nwant %q", test.name, got, test.want)
 		}
 	}
@@ -105,7 +105,7 @@ func TestInvalidViewsGetSlacksErrorMessages(t *testing.T) {
 func TestSameActionIDInTwoBlocksIsValid(t *testing.T) {
 	t.Parallel()
 	one := `{"type":"actions","elements":[{"type":"button","action_id":"go","text":{"type":"plain_text","text":"a"}}]}`
-	if faults := ValidateMessage([]byte("[" + one + "," + one + "]")); len(faults) > 0 {
+	if faults := CheckMessage([]byte("[" + one + "," + one + "]")); len(faults) > 0 {
 		t.Errorf("faults = %q, want none", faults)
 	}
 }
@@ -113,7 +113,7 @@ func TestSameActionIDInTwoBlocksIsValid(t *testing.T) {
 func TestValidationFaultsAreLimitedInCountAndLength(t *testing.T) {
 	t.Parallel()
 	rows := strings.Repeat(`[{"type":"`+strings.Repeat("x", 9000)+`"}],`, 99)
-	faults := ValidateMessage([]byte(`[{"type":"table","rows":[` + rows[:len(rows)-1] + `]}]`))
+	faults := CheckMessage([]byte(`[{"type":"table","rows":[` + rows[:len(rows)-1] + `]}]`))
 	if len(faults) != maxFaults {
 		t.Errorf("%d faults, want the bound %d", len(faults), maxFaults)
 	}
@@ -129,7 +129,7 @@ func TestBlocksTextLengthCountsCharactersOutsideDataTables(t *testing.T) {
 		`[{"type":"data_table","rows":[[{"type":"raw_text","text":"abc"}]]}]`:                                                     0,
 		`[`: 0,
 	} {
-		if got := blocksTextLength(json.RawMessage(doc)); got != want {
+		if got := TextLength(json.RawMessage(doc)); got != want {
 			t.Errorf("%s: %d, want %d", doc, got, want)
 		}
 	}
@@ -167,7 +167,7 @@ func TestValidatorIsBoundedAndDeterministicForAnyJSON(t *testing.T) {
 				rt.Fatalf("faults = %q, want at most maxFaults, the same on each run", first)
 			}
 		}
-		ValidateView(mustEncodeJSON(t, rapid.OneOf(anyJSONGenerator(4)).Draw(rt, "view")))
+		CheckView(mustEncodeJSON(t, rapid.OneOf(anyJSONGenerator(4)).Draw(rt, "view")))
 	})
 }
 
@@ -175,6 +175,6 @@ func FuzzValidatorNeverPanics(f *testing.F) {
 	f.Add([]byte(`[{"type":"section"}]`))
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		validateBlocks(SurfaceMessage, raw)
-		ValidateView(raw)
+		CheckView(raw)
 	})
 }

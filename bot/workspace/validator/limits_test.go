@@ -1,4 +1,4 @@
-package workspace
+package validator
 
 import (
 	"encoding/json"
@@ -146,20 +146,20 @@ func TestValidatorEnforcesEachSizeLimitExactly(t *testing.T) {
 	for _, l := range messageLimits {
 		l.pointer = "/blocks/0" + l.pointer
 		l.doc = "[" + l.doc + "]"
-		l.check(t, ValidateMessage)
+		l.check(t, CheckMessage)
 	}
 	for _, l := range modalLimits {
 		l.pointer = "/view" + l.pointer
-		l.check(t, ValidateView)
+		l.check(t, CheckView)
 	}
-	sizeLimit{"", "/blocks", 0, 50, `{"type":"divider"}`, `[%s]`}.check(t, ValidateMessage)
+	sizeLimit{"", "/blocks", 0, 50, `{"type":"divider"}`, `[%s]`}.check(t, CheckMessage)
 }
 
 // readSlackLimits reads a list of Slack's limits that is a file outside of this repository. It skips the test if the file
 // does not exist.
 func readSlackLimits(t *testing.T) map[string]any {
 	t.Helper()
-	raw, err := os.ReadFile(filepath.Join("..", "..", "..", "shared", "schemas", "slackblocks-limits.json"))
+	raw, err := os.ReadFile(filepath.Join("..", "..", "..", "..", "shared", "schemas", "slackblocks-limits.json"))
 	if err != nil {
 		t.Skip("the shared schemas are not beside this checkout")
 	}

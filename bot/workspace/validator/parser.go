@@ -1,4 +1,4 @@
-package workspace
+package validator
 
 import (
 	_ "embed"

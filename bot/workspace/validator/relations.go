@@ -1,4 +1,4 @@
-package workspace
+package validator
 
 import (
 	"encoding/json"
@@ -67,7 +67,7 @@ func fieldCountRelation(quantity string, names []string) fieldRelation {
 
 // validateInitialOptions requires that each initial option is identical to one of the offered options.
 func validateInitialOptions(j *blockKitValidator, pointer string, element map[string]any) {
-	offered := offeredOptions(element)
+	offered := OfferedOptions(element)
 	isOffered := func(option any) bool {
 		return slices.ContainsFunc(offered, func(o any) bool { return reflect.DeepEqual(o, option) })
 	}
@@ -82,8 +82,8 @@ func validateInitialOptions(j *blockKitValidator, pointer string, element map[st
 	}
 }
 
-// offeredOptions returns the options of an element and of its option groups.
-func offeredOptions(element map[string]any) []any {
+// OfferedOptions returns the options of an element and of its option groups.
+func OfferedOptions(element map[string]any) []any {
 	offered, _ := element["options"].([]any)
 	offered = offered[:min(len(offered), maxOptions)]
 	groups, _ := element["option_groups"].([]any)
