@@ -90,7 +90,7 @@ type Message struct {
 	Kind          MessageKind
 	Recipient     string // id of a channel, or of a person for a DirectMessage; for a card, the channel of the request
 	Thread        string // of a card: the thread of the request; of a reply about no request: the key of the parent message
-	Body          []byte // JSON of the content (bot.Said); empty for a card, which is drawn from the request
+	Body          []byte // JSON of the content (bot.MessageBody); empty for a card, which is drawn from the request
 	WantedVersion int64  // increases with every change that the message must show
 	SentVersion   int64  // the last version that the posted message is known to show
 	ButtonToken   string // carried by the buttons: random, 130 bits; empty without buttons

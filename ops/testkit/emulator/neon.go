@@ -144,20 +144,20 @@ func (n *Neon) startOperation(action string) {
 // ServeHTTP answers the emulated part of Neon's API. The comments name the operations in https://neon.com/docs/reference/api.
 func (n *Neon) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	n.serveRoutes(w, r, neonFault, n.checkRequest, map[string]operation{
-		"GET /projects/{project}":                                     n.getProject,      // getProject
-		"GET /projects/{project}/branches":                            n.listBranches,    // listProjectBranches
-		"GET /projects/{project}/branches/{branch}/databases":         n.listDatabases,   // listProjectBranchDatabases
-		"GET /projects/{project}/branches/{branch}/compare_schema":    n.compareSchema,   // getProjectBranchSchemaComparison
-		"GET /projects/{project}/endpoints":                           n.listEndpoints,   // listProjectEndpoints
-		"GET /projects/{project}/connection_uri":                      n.getConnection,   // getConnectionURI
-		"GET /projects/{project}/snapshots":                           n.listSnapshots,   // listSnapshots
-		"GET /projects/{project}/operations":                          n.listOperations,  // listProjectOperations
-		"POST /projects/{project}/branches":                           n.makeBranch,      // createProjectBranch
-		"DELETE /projects/{project}/branches/{branch}":                n.deleteBranch,    // deleteProjectBranch
-		"POST /projects/{project}/branches/{branch}/snapshot":         n.makeSnapshot,    // createSnapshot
-		"POST /projects/{project}/branches/{branch}/restore":          n.restoreBranch,   // restoreProjectBranch
-		"POST /projects/{project}/snapshots/{snapshot}/restore":       n.restoreSnapshot, // restoreSnapshot
-		"POST /projects/{project}/branches/{branch}/finalize_restore": n.finalizeRestore, // finalizeRestoreBranch
+		"GET /projects/{project}":                                     n.getProject,      // `getProject`
+		"GET /projects/{project}/branches":                            n.listBranches,    // `listProjectBranches`
+		"GET /projects/{project}/branches/{branch}/databases":         n.listDatabases,   // `listProjectBranchDatabases`
+		"GET /projects/{project}/branches/{branch}/compare_schema":    n.compareSchema,   // `getProjectBranchSchemaComparison`
+		"GET /projects/{project}/endpoints":                           n.listEndpoints,   // `listProjectEndpoints`
+		"GET /projects/{project}/connection_uri":                      n.getConnection,   // `getConnectionURI`
+		"GET /projects/{project}/snapshots":                           n.listSnapshots,   // `listSnapshots`
+		"GET /projects/{project}/operations":                          n.listOperations,  // `listProjectOperations`
+		"POST /projects/{project}/branches":                           n.makeBranch,      // `createProjectBranch`
+		"DELETE /projects/{project}/branches/{branch}":                n.deleteBranch,    // `deleteProjectBranch`
+		"POST /projects/{project}/branches/{branch}/snapshot":         n.makeSnapshot,    // `createSnapshot`
+		"POST /projects/{project}/branches/{branch}/restore":          n.restoreBranch,   // `restoreProjectBranch`
+		"POST /projects/{project}/snapshots/{snapshot}/restore":       n.restoreSnapshot, // `restoreSnapshot`
+		"POST /projects/{project}/branches/{branch}/finalize_restore": n.finalizeRestore, // `finalizeRestoreBranch`
 	})
 }
 

@@ -114,17 +114,17 @@ func (v *Vercel) DeploysAutomatically() bool {
 // ServeHTTP answers the emulated part of Vercel's API. The comments name the operations in github.com/vercel/sdk.
 func (v *Vercel) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	v.serveRoutes(w, r, vercelFault, v.checkRequest, map[string]operation{
-		"GET /v9/projects/{project}":                          v.getProject,         // getProject, as /v10/projects lists one
-		"PATCH /v9/projects/{project}":                        v.patchProject,       // updateProject
-		"GET /v10/projects/{project}/env":                     v.getVariables,       // filterProjectEnvs
-		"GET /v1/env":                                         v.getSharedVariables, // listSharedEnvVariable
-		"GET /v7/deployments":                                 v.listBuilds,         // getDeployments
-		"GET /v13/deployments/{deployment}":                   v.getBuild,           // getDeployment
-		"GET /v3/deployments/{deployment}/events":             v.getLog,             // getDeploymentEvents
-		"POST /v1/projects/{project}/rollback/{deployment}":   v.rollBack,           // requestRollback
-		"POST /v10/projects/{project}/promote/{deployment}":   v.promote,            // requestPromote
+		"GET /v9/projects/{project}":                          v.getProject,         // `getProject`, as /v10/projects lists one
+		"PATCH /v9/projects/{project}":                        v.patchProject,       // `updateProject`
+		"GET /v10/projects/{project}/env":                     v.getVariables,       // `filterProjectEnvs`
+		"GET /v1/env":                                         v.getSharedVariables, // `listSharedEnvVariable`
+		"GET /v7/deployments":                                 v.listBuilds,         // `getDeployments`
+		"GET /v13/deployments/{deployment}":                   v.getBuild,           // `getDeployment`
+		"GET /v3/deployments/{deployment}/events":             v.getLog,             // `getDeploymentEvents`
+		"POST /v1/projects/{project}/rollback/{deployment}":   v.rollBack,           // `requestRollback`
+		"POST /v10/projects/{project}/promote/{deployment}":   v.promote,            // `requestPromote`
 		"POST /v1/observability/events":                       v.searchLog,          // vercel/vercel, packages/cli/src/util/observability/events.ts
-		"GET /v1/projects/{project}/promote/aliases":          v.listFailedAliases,  // listPromoteAliases
+		"GET /v1/projects/{project}/promote/aliases":          v.listFailedAliases,  // `listPromoteAliases`
 		"GET /v9/projects/{project}/rollback/aliases":         v.listFailedRollback, // vercel/vercel, packages/cli/src/commands/rollback/status.ts
 		"GET /v2/projects/{project}/checks":                   v.listChecks,
 		"POST /v2/projects/{project}/checks":                  v.createCheck,

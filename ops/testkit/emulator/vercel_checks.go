@@ -24,12 +24,12 @@ type checkRun struct {
 	Conclusion string `json:"conclusion,omitempty"`
 }
 
-// listChecks emulates GET /v2/projects/{projectIdOrName}/checks.
+// listChecks emulates `GET /v2/projects/{projectIdOrName}/checks`.
 func (v *Vercel) listChecks(*http.Request) (int, any) {
 	return http.StatusOK, map[string]any{"checks": append([]check{}, v.checks...)}
 }
 
-// createCheck emulates POST /v2/projects/{projectIdOrName}/checks.
+// createCheck emulates `POST /v2/projects/{projectIdOrName}/checks`.
 func (v *Vercel) createCheck(r *http.Request) (int, any) {
 	var request struct {
 		Name, Requires, Blocks string
@@ -50,18 +50,18 @@ func (v *Vercel) createCheck(r *http.Request) (int, any) {
 	return http.StatusOK, v.checks[len(v.checks)-1]
 }
 
-// deleteCheck emulates DELETE /v2/projects/{projectIdOrName}/checks/{checkId}.
+// deleteCheck emulates `DELETE /v2/projects/{projectIdOrName}/checks/{checkId}`.
 func (v *Vercel) deleteCheck(r *http.Request) (int, any) {
 	v.checks = slices.DeleteFunc(v.checks, func(c check) bool { return c.ID == r.PathValue("check") })
 	return http.StatusOK, map[string]any{"success": true}
 }
 
-// listRuns emulates GET /v2/deployments/{deploymentId}/check-runs.
+// listRuns emulates `GET /v2/deployments/{deploymentId}/check-runs`.
 func (v *Vercel) listRuns(r *http.Request) (int, any) {
 	return http.StatusOK, map[string]any{"runs": append([]*checkRun{}, v.checkRuns[r.PathValue("deployment")]...)}
 }
 
-// updateRun emulates PATCH /v2/deployments/{deploymentId}/check-runs/{checkRunId}. A completed run cannot change. After the last successful
+// updateRun emulates `PATCH /v2/deployments/{deploymentId}/check-runs/{checkRunId}`. A completed run cannot change. After the last successful
 // run, the build goes live if new builds do so (see Vercel's guide "Deployment Checks").
 func (v *Vercel) updateRun(r *http.Request) (int, any) {
 	var request struct{ Status, Conclusion, ConclusionText string }
@@ -82,7 +82,7 @@ func (v *Vercel) updateRun(r *http.Request) (int, any) {
 }
 
 // checksState returns the state of all runs for a build, which Vercel sends as checks["deployment-alias"].state of the deployment
-// (getDeployments in github.com/vercel/sdk). It is empty if the build has no checks.
+// (`getDeployments` in github.com/vercel/sdk). It is empty if the build has no checks.
 func checksState(runs []*checkRun) string {
 	switch {
 	case len(runs) == 0:

@@ -8,7 +8,7 @@ import (
 
 const maxNoteLength = 250 // of the description, in characters
 
-// rollBack refuses with the status codes of requestRollback in github.com/vercel/sdk. https://vercel.com/docs/instant-rollback says which
+// rollBack refuses with the status codes of `requestRollback` in github.com/vercel/sdk. https://vercel.com/docs/instant-rollback says which
 // deployments a plan can choose.
 func (v *Vercel) rollBack(r *http.Request) (int, any) {
 	b, ok := v.findBuild(r.PathValue("deployment"))
@@ -30,7 +30,7 @@ func (v *Vercel) rollBack(r *http.Request) (int, any) {
 	return http.StatusCreated, nil
 }
 
-// promote refuses with the status codes of requestPromote in github.com/vercel/sdk.
+// promote refuses with the status codes of `requestPromote` in github.com/vercel/sdk.
 func (v *Vercel) promote(r *http.Request) (int, any) {
 	b, ok := v.findBuild(r.PathValue("deployment"))
 	switch {

@@ -190,7 +190,7 @@ func (v *Vercel) getVariables(*http.Request) (int, any) {
 }
 
 // getSharedVariables returns the variables that several projects share. It accepts only the project's id, not its name
-// (listSharedEnvVariable in github.com/vercel/sdk).
+// (`listSharedEnvVariable` in github.com/vercel/sdk).
 func (v *Vercel) getSharedVariables(r *http.Request) (int, any) {
 	if r.URL.Query().Get("projectId") != v.projectID() {
 		return http.StatusOK, map[string]any{"data": []any{}, "pagination": map[string]any{"count": 0, "next": nil, "prev": nil}}
