@@ -37,8 +37,8 @@ type Entry struct {
 	PolicyDigest string `json:"policy,omitempty"`  // shortened digest of the current policy
 	Version      string `json:"version,omitempty"` // version of dbbot
 	WorkerID     int64  `json:"worker,omitempty"`  // the process that wrote the entry
-	Outcome      string `json:"outcome,omitempty"`
-	Detail       string `json:"detail,omitempty"` // at most a sentence, redacted and printable
+	Outcome      string `json:"outcome,omitempty"` // how something ended, or why a request counts as approved
+	Detail       string `json:"detail,omitempty"`  // at most a sentence, redacted and printable
 
 	PrevHash []byte `json:"-"` // hash of the previous entry; 32 zero bytes in the first one
 	Hash     []byte `json:"-"` // HMAC-SHA256 over all other fields
@@ -72,6 +72,14 @@ const (
 	AgentTokenRevoked    = "agent token revoked"
 	Checkpointed         = "audit checkpoint"
 	CheckpointMismatch   = "audit fault" // the chain does not contain what a checkpoint says
+)
+
+// Outcomes of the event approval.EventApproved. They say why the request may run. Entries of older versions have none.
+const (
+	OutcomeApproved            = "approved"                                     // by the votes of other people
+	OutcomeApprovedWithSeries  = "approved with the series"                     // the approvals of its series count
+	OutcomeNoApprovalNeeded    = "no approval needed"                           // the policy requires none
+	OutcomeRequesterIsApprover = "no approval needed: requester is an approver" // the policy has `alone`; nobody votes
 )
 
 // Filter selects entries. Zero values select all.

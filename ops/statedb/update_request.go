@@ -303,7 +303,24 @@ func newTransitionEntry(m approval.Transition, press approval.ButtonPress) audit
 	if m.After.State != m.Before.State && !m.After.State.IsOpen() {
 		e.Outcome = m.After.StateReason
 	}
+	if m.Event == approval.EventApproved {
+		e.Outcome = approvalOutcome(m.After)
+	}
 	return e
+}
+
+// approvalOutcome says why an approved request may run. The audit has it in the outcome, and not in a field of its own,
+// because older versions report an export with an unknown key as tampered with.
+func approvalOutcome(r approval.Request) string {
+	switch {
+	case r.RequiredApprovals.RequesterSuffices:
+		return audit.OutcomeRequesterIsApprover
+	case r.RequiredApprovals.Count > 0:
+		return audit.OutcomeApproved
+	case r.SeriesID() != 0:
+		return audit.OutcomeApprovedWithSeries
+	}
+	return audit.OutcomeNoApprovalNeeded
 }
 
 // newRequestEntry returns an audit entry about a request, and about the pressed button if there is one.
