@@ -66,9 +66,11 @@ const (
 
 // checkInternalImport returns the rule that an import of one of our own packages violates, or "".
 func checkInternalImport(from, to string, isTest bool) string {
-	isTest = isTest || strings.HasPrefix(from, "cmd/") && strings.HasSuffix(from, "test")
 	fromLayer, toLayer := layerOf(from), layerOf(to)
 	fromGroup, toGroup := groupOf(from), groupOf(to)
+	isTestHelper := (fromLayer == "cmd" || fromLayer == "commands") && strings.HasSuffix(from, "test")
+	isTest = isTest || isTestHelper
+
 	switch {
 	case fromGroup == workspacePackage && toGroup == workspacePackage:
 		return ""
@@ -182,6 +184,9 @@ func TestImportRulesRefuseOnlyForbiddenImports(t *testing.T) {
 		{"commands/migrations", "commands/backups", false, false},
 		{"commands/backups", "commands/migrations", false, true},
 		{"commands/unlisted", "commands/answer", false, true},
+		{"commands/commandtest", "commands", false, false},
+		{"commands/commandtest", "bot", false, true},
+		{"commands/backups", "commands/commandtest", false, true},
 		{"ops/policy", "ops", false, false},
 		{"ops/policy", "commands", false, true},
 		{"ops/postgres", "ops/coordination", false, true},
