@@ -25,7 +25,7 @@ import (
 const binariesVariable = "DBBOT_POSTGRES_BINARIES"
 
 // Tests run in parallel. Each uses a server alone, because it reads the state of the whole server. Later tests reuse the
-// server, so a test that changes the server itself calls forEachVersionOnOwnServer.
+// server, so a test that changes the server itself calls ForEachVersionOnOwnServer.
 var (
 	poolsByBinaries sync.Map // by folder of the server programs
 	serversByTest   sync.Map // by test
@@ -56,7 +56,7 @@ func ForEachVersion(t *testing.T, test func(*testing.T, *privateserver.Cluster))
 	}
 }
 
-// ForEachVersionOnOwnServer is forEachVersion for a test that changes settings, slots, prepared transactions or superusers
+// ForEachVersionOnOwnServer is ForEachVersion for a test that changes settings, slots, prepared transactions or superusers
 // of the server. No later test gets that server.
 func ForEachVersionOnOwnServer(t *testing.T, test func(*testing.T, *privateserver.Cluster)) {
 	t.Parallel()
