@@ -74,13 +74,13 @@ func scanIDs(t *testing.T) *idScanner {
 }
 
 // parseFolders skips tests, their helper packages and this package.
-func (s *idScanner) parseFolders(t *testing.T, folders ...string) (files []*ast.File) {
+func (scanner *idScanner) parseFolders(t *testing.T, folders ...string) (files []*ast.File) {
 	for _, folder := range folders {
 		err := filepath.WalkDir(folder, func(path string, _ fs.DirEntry, err error) error {
 			if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 				return err
 			}
-			file, err := parser.ParseFile(s.positions, path, nil, parser.SkipObjectResolution)
+			file, err := parser.ParseFile(scanner.positions, path, nil, parser.SkipObjectResolution)
 			if err == nil && file.Name.Name != "answer" && !strings.HasSuffix(file.Name.Name, "test") {
 				files = append(files, file)
 			}
@@ -99,25 +99,25 @@ func inspectFiles(files []*ast.File, visit func(ast.Node) (descend bool)) {
 	}
 }
 
-func (s *idScanner) collectDeclaration(node ast.Node) bool {
+func (scanner *idScanner) collectDeclaration(node ast.Node) bool {
 	switch n := node.(type) {
 	case *ast.File:
 		for _, declaration := range n.Decls {
 			if group, ok := declaration.(*ast.GenDecl); ok && group.Tok == token.CONST {
-				s.collectConstants(group)
+				scanner.collectConstants(group)
 			}
 		}
 	case *ast.FuncDecl:
-		s.collectIDFunction(n.Name.Name, n.Type)
+		scanner.collectIDFunction(n.Name.Name, n.Type)
 	case *ast.AssignStmt:
 		if function, ok := n.Rhs[0].(*ast.FuncLit); ok {
-			s.collectIDFunction(lastName(n.Lhs[0]), function.Type)
+			scanner.collectIDFunction(lastName(n.Lhs[0]), function.Type)
 		}
 	}
 	return true
 }
 
-func (s *idScanner) collectConstants(group *ast.GenDecl) {
+func (scanner *idScanner) collectConstants(group *ast.GenDecl) {
 	for _, spec := range group.Specs {
 		constant := spec.(*ast.ValueSpec)
 		for i, value := range constant.Values {
@@ -125,9 +125,9 @@ func (s *idScanner) collectConstants(group *ast.GenDecl) {
 			if !ok {
 				continue
 			}
-			s.constants[constant.Names[i].Name] = text
+			scanner.constants[constant.Names[i].Name] = text
 			if strings.HasSuffix(constant.Names[i].Name, "Topic") && !slices.Contains(topicsWithOwnID, text) {
-				s.findingTitles[text] = value.Pos()
+				scanner.findingTitles[text] = value.Pos()
 			}
 		}
 	}
@@ -136,21 +136,21 @@ func (s *idScanner) collectConstants(group *ast.GenDecl) {
 // topicsWithOwnID are the topics whose findings set ops.Finding.ID.
 var topicsWithOwnID = []string{"Access after migrations", "Backups", "Migrations"}
 
-func (s *idScanner) collectIDFunction(name string, function *ast.FuncType) {
+func (scanner *idScanner) collectIDFunction(name string, function *ast.FuncType) {
 	parameters := function.Params.List
 	if len(parameters) == 0 || len(parameters[0].Names) < 2 {
 		return
 	}
 	names := parameters[0].Names
 	if names[0].Name == "id" && (names[1].Name == "title" || names[1].Name == "name") {
-		s.idFunctions[name] = true
+		scanner.idFunctions[name] = true
 	}
 }
 
 // findingFunctions take the title of a finding as their first argument.
 var findingFunctions = strings.Fields("CheckReading UnreadSection checkCondition checkUnlessReadFailed judgeReading runStep warn")
 
-func (s *idScanner) collectFindingTitle(node ast.Node) bool {
+func (scanner *idScanner) collectFindingTitle(node ast.Node) bool {
 	var titles []ast.Expr
 	switch n := node.(type) {
 	case *ast.CallExpr:
@@ -171,50 +171,50 @@ func (s *idScanner) collectFindingTitle(node ast.Node) bool {
 
 	for _, title := range titles {
 		if text, ok := stringLiteral(title); ok {
-			s.findingTitles[text] = title.Pos()
+			scanner.findingTitles[text] = title.Pos()
 		}
 	}
 	return true
 }
 
 // checkFindingTitles compares the titles of findings with the table of their ids.
-func (s *idScanner) checkFindingTitles() {
-	for _, title := range slices.Sorted(maps.Keys(s.findingTitles)) {
-		if s.findingIDs[title] == "" {
-			s.report(s.findingTitles[title], "the finding "+strconv.Quote(title)+" has no id, want one in findingIDs")
+func (scanner *idScanner) checkFindingTitles() {
+	for _, title := range slices.Sorted(maps.Keys(scanner.findingTitles)) {
+		if scanner.findingIDs[title] == "" {
+			scanner.report(scanner.findingTitles[title], "the finding "+strconv.Quote(title)+" has no id, want one in findingIDs")
 		}
 	}
-	for title := range s.findingIDs {
+	for title := range scanner.findingIDs {
 		topic := title
 		if lowerTopic, ok := strings.CutPrefix(title, "Redis "); ok { // as in a checklist
 			topic = Capitalize(lowerTopic)
 		}
-		if _, ok := s.findingTitles[topic]; !ok {
-			s.problems = append(s.problems, "findingIDs has the title "+strconv.Quote(title)+", but no finding has")
+		if _, ok := scanner.findingTitles[topic]; !ok {
+			scanner.problems = append(scanner.problems, "findingIDs has the title "+strconv.Quote(title)+", but no finding has")
 		}
 	}
 }
 
-func (s *idScanner) checkNode(node ast.Node) bool {
+func (scanner *idScanner) checkNode(node ast.Node) bool {
 	switch n := node.(type) {
 	case *ast.CompositeLit:
-		s.checkLiteral(n)
+		scanner.checkLiteral(n)
 	case *ast.CallExpr:
-		return s.checkCall(n)
+		return scanner.checkCall(n)
 	case *ast.AssignStmt:
 		if len(n.Rhs) == 2 && lastName(n.Lhs[0]) == "ID" && lastName(n.Lhs[1]) == "Title" {
-			s.checkID(n, "section", n.Rhs[0], n.Rhs[1])
+			scanner.checkID(n, "section", n.Rhs[0], n.Rhs[1])
 		}
 		if _, isLiteral := stringLiteral(n.Rhs[0]); isLiteral && len(n.Lhs) == 1 && lastName(n.Lhs[0]) == "ID" {
-			s.checkID(n, "section", n.Rhs[0], nil)
+			scanner.checkID(n, "section", n.Rhs[0], nil)
 		}
 	case *ast.ValueSpec:
 		if name := n.Names[0].Name; name == "findingIDs" || name == "indexProblemIDs" {
 			for _, element := range n.Values[0].(*ast.CompositeLit).Elts {
 				pair := element.(*ast.KeyValueExpr)
-				s.checkID(pair, "section", pair.Value, pair.Key)
+				scanner.checkID(pair, "section", pair.Value, pair.Key)
 				if title, ok := stringLiteral(pair.Key); ok {
-					s.findingIDs[title], _ = stringLiteral(pair.Value)
+					scanner.findingIDs[title], _ = stringLiteral(pair.Value)
 				}
 			}
 		}
@@ -227,11 +227,11 @@ var kindsByType = map[string]string{
 	"answer.Chart": "chart", "answer.ChartLine": "line", "chartSeries": "line",
 }
 
-func (s *idScanner) checkLiteral(literal *ast.CompositeLit) {
+func (scanner *idScanner) checkLiteral(literal *ast.CompositeLit) {
 	for typeName, kind := range kindsByType {
 		for _, part := range literalsOfType(literal, typeName) {
 			fields := keyedFields(part)
-			s.checkID(part, kind, fields["id"], fields["title"])
+			scanner.checkID(part, kind, fields["id"], fields["title"])
 		}
 	}
 
@@ -242,7 +242,7 @@ func (s *idScanner) checkLiteral(literal *ast.CompositeLit) {
 			_, isFixed := stringLiteral(fields["title"])
 			needsID := fields["title"] != nil && (typeName == "command.Report" || !isFixed)
 			if fields["id"] != nil || needsID && types.ExprString(fields["title"]) != "title" {
-				s.checkID(part, "section", fields["id"], fields["title"])
+				scanner.checkID(part, "section", fields["id"], fields["title"])
 			}
 		}
 	}
@@ -254,27 +254,27 @@ func (s *idScanner) checkLiteral(literal *ast.CompositeLit) {
 			return ok && lastName(pair.Key) == "id"
 		})
 		if fields := keyedFields(literal); hasID && fields["title"] != nil {
-			s.checkID(literal, "section", fields["id"], fields["title"])
+			scanner.checkID(literal, "section", fields["id"], fields["title"])
 		}
 	}
 }
 
-func (s *idScanner) checkCall(call *ast.CallExpr) (descend bool) {
+func (scanner *idScanner) checkCall(call *ast.CallExpr) (descend bool) {
 	switch name := lastName(call.Fun); {
 	case name == "WithID":
 		if part, ok := call.Fun.(*ast.SelectorExpr).X.(*ast.CallExpr); ok && lastName(part.Fun) == "SectionPart" {
-			s.checkID(call, "section", call.Args[0], part.Args[0])
+			scanner.checkID(call, "section", call.Args[0], part.Args[0])
 			return false
 		}
 	case name == "SectionPart":
-		s.report(call.Pos(), "the section has no id, want a call of WithID")
-	case s.idFunctions[name] && len(call.Args) > 2:
+		scanner.report(call.Pos(), "the section has no id, want a call of WithID")
+	case scanner.idFunctions[name] && len(call.Args) > 2:
 		kind := "section"
 		if strings.HasSuffix(name, "Series") {
 			kind = "line"
 		}
 		if _, hasTitle := stringLiteral(call.Args[1]); hasTitle {
-			s.checkID(call, kind, call.Args[0], call.Args[1])
+			scanner.checkID(call, kind, call.Args[0], call.Args[1])
 		}
 	}
 	return true
@@ -286,20 +286,20 @@ var (
 	forwardedID = regexp.MustCompile(`^((\w+\.)?(id|ID)|findingID\(\w+\)|indexProblemIDs\[.+\]|cmp\.Or\(\w+\.ID, "\w+"\))$`)
 )
 
-func (s *idScanner) checkID(node ast.Node, kind string, id, title ast.Expr) {
+func (scanner *idScanner) checkID(node ast.Node, kind string, id, title ast.Expr) {
 	text, isLiteral := stringLiteral(id)
 	switch {
 	case id == nil:
-		s.report(node.Pos(), "the "+kind+" has no id, want one")
+		scanner.report(node.Pos(), "the "+kind+" has no id, want one")
 	case isLiteral && snakeCase.MatchString(text):
-		s.entries = append(s.entries, kind+" "+text+" "+strconv.Quote(s.formatTitle(title)))
+		scanner.entries = append(scanner.entries, kind+" "+text+" "+strconv.Quote(scanner.formatTitle(title)))
 	case !forwardedID.MatchString(types.ExprString(id)):
-		s.report(node.Pos(), "id = "+types.ExprString(id)+", want a constant text in snake_case")
+		scanner.report(node.Pos(), "id = "+types.ExprString(id)+", want a constant text in snake_case")
 	}
 }
 
 // formatTitle returns the constant parts of a title, with "…" for the others.
-func (s *idScanner) formatTitle(title ast.Expr) string {
+func (scanner *idScanner) formatTitle(title ast.Expr) string {
 	if title == nil {
 		return ""
 	}
@@ -309,14 +309,14 @@ func (s *idScanner) formatTitle(title ast.Expr) string {
 
 	switch e := title.(type) {
 	case *ast.BinaryExpr:
-		return strings.ReplaceAll(s.formatTitle(e.X)+s.formatTitle(e.Y), "……", "…")
+		return strings.ReplaceAll(scanner.formatTitle(e.X)+scanner.formatTitle(e.Y), "……", "…")
 	case *ast.CallExpr:
 		if lastName(e.Fun) == "JoinNonEmpty" {
-			return s.formatTitle(e.Args[1]) + "…"
+			return scanner.formatTitle(e.Args[1]) + "…"
 		}
 	case *ast.Ident, *ast.SelectorExpr:
 		if name := lastName(e); strings.HasSuffix(name, "Topic") || strings.HasSuffix(name, "Title") || strings.HasSuffix(name, "Index") {
-			if text, ok := s.constants[name]; ok {
+			if text, ok := scanner.constants[name]; ok {
 				return text
 			}
 		}
@@ -324,8 +324,8 @@ func (s *idScanner) formatTitle(title ast.Expr) string {
 	return "…"
 }
 
-func (s *idScanner) report(at token.Pos, problem string) {
-	s.problems = append(s.problems, s.positions.Position(at).String()+": "+problem)
+func (scanner *idScanner) report(at token.Pos, problem string) {
+	scanner.problems = append(scanner.problems, scanner.positions.Position(at).String()+": "+problem)
 }
 
 // literalsOfType returns the literal if it has this type, or the elements without a type if it is a slice of this

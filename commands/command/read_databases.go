@@ -50,21 +50,21 @@ func NewReadProgress() *ReadProgress {
 }
 
 // AnswerInTime returns a context with which ReadDatabases returns what has arrived when its time is over.
-func (p *ReadProgress) AnswerInTime(ctx context.Context) context.Context {
-	return context.WithValue(ctx, readOptionsKey{}, readOptions{progress: p})
+func (rp *ReadProgress) AnswerInTime(ctx context.Context) context.Context {
+	return context.WithValue(ctx, readOptionsKey{}, readOptions{progress: rp})
 }
 
 // WaitForAll returns a context with which ReadDatabases waits for all databases, until waitCtx ends. The timeout of
 // ctx limits only what a command reads besides.
-func (p *ReadProgress) WaitForAll(ctx, waitCtx context.Context) context.Context {
-	return context.WithValue(ctx, readOptionsKey{}, readOptions{progress: p, waitCtx: waitCtx})
+func (rp *ReadProgress) WaitForAll(ctx, waitCtx context.Context) context.Context {
+	return context.WithValue(ctx, readOptionsKey{}, readOptions{progress: rp, waitCtx: waitCtx})
 }
 
 // WasPartial reports whether ReadDatabases had too little time for a database, or is still reading one.
-func (p *ReadProgress) WasPartial() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.hasReturnedPartial || len(p.unread) > 0
+func (rp *ReadProgress) WasPartial() bool {
+	rp.mu.Lock()
+	defer rp.mu.Unlock()
+	return rp.hasReturnedPartial || len(rp.unread) > 0
 }
 
 // RenewTimeout returns the context for what a command reads after ReadDatabases. If the caller waits for all databases,

@@ -29,20 +29,20 @@ func newCrowdedServer(t *testing.T) *crowdedServer {
 	return s
 }
 
-func (s *crowdedServer) read(ctx context.Context, target ops.Target) Report {
+func (c *crowdedServer) read(ctx context.Context, target ops.Target) Report {
 	done := make(chan struct{})
-	s.reads.Go(func() {
-		s.slots <- struct{}{}
+	c.reads.Go(func() {
+		c.slots <- struct{}{}
 		time.Sleep(900 * time.Millisecond)
-		<-s.slots
+		<-c.slots
 		close(done)
 	})
 
 	select {
 	case <-done:
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.delivered[target.Database]++
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.delivered[target.Database]++
 		return newOKReport(target)
 	case <-ctx.Done():
 		return newUnreadReport(target)

@@ -132,8 +132,6 @@ func ParseRecentClockTime(word string, now time.Time) (at time.Time, ok bool) {
 	return at, false
 }
 
-const maxLookBack = 10 * 365 * 24 * time.Hour
-
 // parseDurationIn parses a duration and returns it as a whole number of units. A number without a unit counts in these units.
 func parseDurationIn(word string, unit time.Duration) (n int, ok bool) {
 	length, ok := ops.ParseDuration(word)

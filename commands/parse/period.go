@@ -81,3 +81,5 @@ func joinTwoPeriodWords(first, second string) string {
 	}
 	return ""
 }
+
+const maxLookBack = 10 * 365 * 24 * time.Hour

@@ -199,6 +199,9 @@ func entrySection(e audit.Entry, asker command.Asker) answer.Section {
 	if e.Event == string(approval.EventApproved) && e.FromState == "" { // approved when it was made
 		title = "requested, no approval needed"
 	}
+	if e.Outcome == audit.OutcomeApprovedWithSeries {
+		title = "requested, approved with the series"
+	}
 
 	var command answer.Text
 	if e.Command != "" {

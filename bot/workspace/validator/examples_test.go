@@ -42,9 +42,9 @@ func (b blockKitExamples) documents() (out []blockDocument) {
 	}
 	for name, el := range b.Elements {
 		switch {
-		case slices.Contains(allowedIn("input", "element"), name):
+		case slices.Contains(listAllowedTypes("input", "element"), name):
 			one("input of "+name, SurfaceModal, newObject("type", "input", "label", plainText("Label"), "element", el))
-		case slices.Contains(allowedIn("section", "accessory"), name):
+		case slices.Contains(listAllowedTypes("section", "accessory"), name):
 			one("section with "+name, SurfaceMessage, newObject("type", "section", "text", plainText("Text"), "accessory", el))
 		default:
 			one("context_actions of "+name, SurfaceMessage, newObject("type", "context_actions", "elements", []any{el}))
@@ -65,8 +65,8 @@ func (b blockKitExamples) documents() (out []blockDocument) {
 	return out
 }
 
-// allowedIn returns the types that a field of a block allows.
-func allowedIn(block, field string) []string {
+// listAllowedTypes returns the types that a field of a block allows.
+func listAllowedTypes(block, field string) []string {
 	return blockKitRules()["blocks"][block].fieldRules[field].(typedObjectRule).allowedTypes
 }
 

@@ -84,9 +84,9 @@ const maxParallelLookups = 4
 // slackIDs maps ids in Slack to the settings that contain them.
 type slackIDs map[string]string
 
-func (ids slackIDs) add(id, setting string) {
+func (s slackIDs) add(id, setting string) {
 	if id != "" {
-		ids[id] = strings.TrimPrefix(ids[id]+", "+setting, ", ")
+		s[id] = strings.TrimPrefix(s[id]+", "+setting, ", ")
 	}
 }
 

@@ -56,8 +56,8 @@ type Demo struct {
 }
 
 // Run starts everything on this machine, only on loopback, and stops everything when ctx ends.
-func (dc Command) Run(ctx context.Context, p *terminal.Process) error {
-	d, err := dc.Start(ctx, p)
+func (c Command) Run(ctx context.Context, p *terminal.Process) error {
+	d, err := c.Start(ctx, p)
 	if err == nil {
 		<-d.ended
 	}
@@ -75,11 +75,11 @@ func (dc Command) Run(ctx context.Context, p *terminal.Process) error {
 }
 
 // Start returns when everything runs. The caller must stop the demo, also after an error.
-func (dc Command) Start(ctx context.Context, p *terminal.Process) (*Demo, error) {
+func (c Command) Start(ctx context.Context, p *terminal.Process) (*Demo, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	group, running := errgroup.WithContext(ctx)
 	d := &Demo{process: p, startedAt: time.Now(), group: group, cancel: cancel, ended: running.Done()}
-	return d, dc.startParts(running, d)
+	return d, c.startParts(running, d)
 }
 
 // Stop ends all parts and removes their files. runError is the first error of a running part.
@@ -116,20 +116,20 @@ func (d *Demo) Addresses() Addresses {
 // NeonBranchNames returns the branches that exist at the emulated Neon.
 func (d *Demo) NeonBranchNames() []string { return d.shop.Neon.BranchNames() }
 
-func (dc Command) startParts(ctx context.Context, d *Demo) error {
+func (c Command) startParts(ctx context.Context, d *Demo) error {
 	if err := checkTempDir(); err != nil {
 		return err
 	}
-	page, err := listenForPage(dc.Port)
+	page, err := listenForPage(c.Port)
 	if err != nil {
 		return err
 	}
 	d.addCleanupFunc(func() error { _ = page.Close(); return nil }) // it is already closed if the page was served
 	d.removeOrphanedServers()
-	if err := dc.ensurePostgresInstalled(ctx, d); err != nil {
+	if err := c.ensurePostgresInstalled(ctx, d); err != nil {
 		return err
 	}
-	if err := d.startShop(ctx, dc.Provider, migrate.Tool(dc.Tool)); err != nil {
+	if err := d.startShop(ctx, c.Provider, migrate.Tool(c.Tool)); err != nil {
 		return err
 	}
 	if err := d.startLocalSlack(page); err != nil {
@@ -153,7 +153,7 @@ func (dc Command) startParts(ctx context.Context, d *Demo) error {
 	d.printProgress("dbbot, with %d connections to the practice Slack, and with http://%s/readyz and /metrics",
 		a.Slack.ConnectionState().OpenSockets, listener.Addr())
 	fmt.Fprintf(d.process.Stdout, "\nOpen %s and type /db status. Ctrl-C stops the demo.\n\n", d.slack.pageURL)
-	if !dc.NoOpen {
+	if !c.NoOpen {
 		_ = workspace.Browse(d.slack.pageURL) // a machine without a screen is no fault, and the address was printed
 	}
 	return nil

@@ -11,9 +11,9 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 )
 
-func (dc Command) ensurePostgresInstalled(ctx context.Context, d *Demo) error {
+func (c Command) ensurePostgresInstalled(ctx context.Context, d *Demo) error {
 	_, err := privateserver.FindNewestBinaries(ctx)
-	if errors.Is(err, exec.ErrNotFound) && dc.Install {
+	if errors.Is(err, exec.ErrNotFound) && c.Install {
 		d.printProgress("installing PostgreSQL: %s", privateserver.InstallCommand())
 		if err := installPostgres(ctx, privateserver.SystemInstaller(), d.process.Stderr); err != nil {
 			return err

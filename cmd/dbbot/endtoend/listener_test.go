@@ -219,7 +219,7 @@ func (l *listener) waitForText(t testing.TB, where lane, line, want string) {
 		l.mu.Unlock()
 		for i, h := range waiting {
 			if last = h.text(); matchesPattern(last, want) {
-				l.putBack(where, waiting[i+1:])
+				l.requeueEvents(where, waiting[i+1:])
 				return
 			}
 		}
@@ -231,7 +231,7 @@ func (l *listener) waitForText(t testing.TB, where lane, line, want string) {
 	}
 }
 
-func (l *listener) putBack(where lane, rest []pageEvent) {
+func (l *listener) requeueEvents(where lane, rest []pageEvent) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.queued[where] = append(rest, l.queued[where]...)

@@ -63,19 +63,19 @@ type setupRun struct {
 }
 
 // Run asks for everything that is not known yet, in the order in which people can answer, and does the work itself.
-func (i Command) Run(ctx context.Context, p *terminal.Process) error {
-	if i.Dir == "" {
-		i.Dir = filepath.Dir(config.SystemFile)
-		if terminal.ExplainUnreadableFolder(i.Dir) != "" {
-			i.Dir = "."
+func (c Command) Run(ctx context.Context, p *terminal.Process) error {
+	if c.Dir == "" {
+		c.Dir = filepath.Dir(config.SystemFile)
+		if terminal.ExplainUnreadableFolder(c.Dir) != "" {
+			c.Dir = "."
 		}
 	}
-	unlock, isLocked := terminal.LockConfigFolder(i.Dir)
+	unlock, isLocked := terminal.LockConfigFolder(c.Dir)
 	if !isLocked {
-		return terminal.NewUsageError("Another `dbbot init` is running in "+i.Dir+".", "Wait until it has finished, or stop it.")
+		return terminal.NewUsageError("Another `dbbot init` is running in "+c.Dir+".", "Wait until it has finished, or stop it.")
 	}
 	defer unlock()
-	s := &setupRun{Command: i, process: p, prompt: prompter{p, bufio.NewReader(p.Stdin)}, unlockFolder: unlock}
+	s := &setupRun{Command: c, process: p, prompt: prompter{p, bufio.NewReader(p.Stdin)}, unlockFolder: unlock}
 	steps := []func(context.Context) error{
 		s.readConfig,
 		s.configureDatabaseAndCreateRoles,

@@ -77,29 +77,29 @@ func CreateDatabases(t testing.TB, server *privateserver.Cluster) Databases {
 // emptyState is the template of all state databases.
 const emptyState = "empty_state"
 
-func (s Databases) ReaderURL(database string) string {
-	return s.Server.URLWithLogin("reader", Password, database)
+func (d Databases) ReaderURL(database string) string {
+	return d.Server.URLWithLogin("reader", Password, database)
 }
 
-func (s Databases) OwnerURL(database string) string {
-	return s.Server.URLWithLogin("application", Password, database)
+func (d Databases) OwnerURL(database string) string {
+	return d.Server.URLWithLogin("application", Password, database)
 }
 
 // BackupURL returns the URL of the role that takes and restores backups.
-func (s Databases) BackupURL(database string) string {
-	return s.Server.URLWithLogin("keeper", Password, database)
+func (d Databases) BackupURL(database string) string {
+	return d.Server.URLWithLogin("keeper", Password, database)
 }
 
 // CreateStateDatabase creates a state database.
-func (s Databases) CreateStateDatabase(t testing.TB) string {
+func (d Databases) CreateStateDatabase(t testing.TB) string {
 	t.Helper()
 	name := "state_" + strings.ToLower(rand.Text())
-	s.createDatabase(t, emptyState, name)
-	return s.OwnerURL(name)
+	d.createDatabase(t, emptyState, name)
+	return d.OwnerURL(name)
 }
 
 // createDatabase creates a database from a template, with the application as its owner.
-func (s Databases) createDatabase(t testing.TB, template, name string) {
+func (d Databases) createDatabase(t testing.TB, template, name string) {
 	t.Helper()
-	clustertest.Exec(t, s.Server.URL("postgres"), clustertest.CopyDatabaseSQL(s.Server, template, name)+" OWNER application")
+	clustertest.Exec(t, d.Server.URL("postgres"), clustertest.CopyDatabaseSQL(d.Server, template, name)+" OWNER application")
 }

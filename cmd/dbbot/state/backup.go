@@ -39,21 +39,21 @@ func BackupSettings(cfg config.Config) (d service.Database, isConfigured bool) {
 
 // BackUpIfDue takes an hourly backup of dbbot's own tables if they are on its private server, and if something was recorded
 // since the last backup.
-func (ss *Service) BackUpIfDue(ctx context.Context) error {
-	d, isConfigured := BackupSettings(ss.config)
-	isDue := time.Since(ss.lastBackup.at) >= stateBackupInterval
-	if !isConfigured || !isDue || !privateserver.HasServerData(ss.config.PrivateServerDir()) {
+func (s *Service) BackUpIfDue(ctx context.Context) error {
+	d, isConfigured := BackupSettings(s.config)
+	isDue := time.Since(s.lastBackup.at) >= stateBackupInterval
+	if !isConfigured || !isDue || !privateserver.HasServerData(s.config.PrivateServerDir()) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, stateBackupTimeout)
 	defer cancel()
-	state, err := ss.CurrentStore()
+	state, err := s.CurrentStore()
 	if err != nil {
 		return err
 	}
 	var lastSeq int64
 	err = state.BackgroundPool().QueryRow(ctx, "SELECT seq FROM dbbot.audit_head").Scan(&lastSeq)
-	if err != nil || lastSeq == ss.lastBackup.seq {
+	if err != nil || lastSeq == s.lastBackup.seq {
 		return err
 	}
 	store := service.New(nil, d)
@@ -62,7 +62,7 @@ func (ss *Service) BackUpIfDue(ctx context.Context) error {
 	if _, err = store.TakeBackup(ctx, d.Name, origin, func(string, int64, int64) {}); err != nil {
 		return err
 	}
-	ss.lastBackup.at, ss.lastBackup.seq = time.Now(), lastSeq
+	s.lastBackup.at, s.lastBackup.seq = time.Now(), lastSeq
 	_, _, err = store.Prune(ctx, d.Name, nil)
 	return err
 }

@@ -55,52 +55,52 @@ func NewService(cfg config.Config, log *slog.Logger, metrics prometheus.Register
 	return c
 }
 
-func (ss *Service) CurrentStore() (*statedb.Store, error) {
-	if o := ss.active.Load(); o != nil {
+func (s *Service) CurrentStore() (*statedb.Store, error) {
+	if o := s.active.Load(); o != nil {
 		return o.Store, nil
 	}
-	return nil, ss.unavailableReason.Load()
+	return nil, s.unavailableReason.Load()
 }
 
 // cardUpdateTimeout is short, because a run waits for the update of its card.
 const cardUpdateTimeout = time.Second
 
 // ShowOnCard shows on the card of a running request what people can do about it. The zero View removes that part of the card.
-func (ss *Service) ShowOnCard(r approval.Request, view answer.View) {
+func (s *Service) ShowOnCard(r approval.Request, view answer.View) {
 	ctx, cancel := context.WithTimeout(context.Background(), cardUpdateTimeout)
 	defer cancel()
-	state, err := ss.CurrentStore()
+	state, err := s.CurrentStore()
 	if err == nil {
 		err = state.SetRunningView(ctx, r.ID, r.Fence, bot.EncodeView(view))
 	}
 	if err != nil {
-		ss.log.Warn("could not show on the card what the run waits for", "request", int64(r.ID), "error", err)
+		s.log.Warn("could not show on the card what the run waits for", "request", int64(r.ID), "error", err)
 	}
 }
 
 // OpenAndRunQueue opens the state database, with as many attempts as necessary, and then runs the queue until ctx ends.
-func (ss *Service) OpenAndRunQueue(ctx context.Context) error {
-	if ss.config.ChangesDisabledError() != nil {
-		close(ss.firstAttemptDone)
+func (s *Service) OpenAndRunQueue(ctx context.Context) error {
+	if s.config.ChangesDisabledError() != nil {
+		close(s.firstAttemptDone)
 		return nil
 	}
-	finishFirstAttempt := sync.OnceFunc(func() { close(ss.firstAttemptDone) })
+	finishFirstAttempt := sync.OnceFunc(func() { close(s.firstAttemptDone) })
 	for {
-		o, err := ss.OpenStoreAndQueue(ctx)
+		o, err := s.OpenStoreAndQueue(ctx)
 		if err == nil {
-			ss.active.Store(o)
-			ss.log.Info("the state database is open")
+			s.active.Store(o)
+			s.log.Info("the state database is open")
 			finishFirstAttempt()
 			err = o.queue.Run(ctx) // returns after ctx has ended and the results of all runs are recorded
 			if err := o.recordProcessStop(ctx); err != nil {
-				ss.log.Warn("could not record the stop in the audit log", "error", err)
+				s.log.Warn("could not record the stop in the audit log", "error", err)
 			}
 			return err
 		}
 		if ctx.Err() != nil {
 			return nil
 		}
-		ss.setUnavailable(err)
+		s.setUnavailable(err)
 		finishFirstAttempt()
 		ops.Sleep(ctx, retryDelay)
 	}
@@ -108,28 +108,28 @@ func (ss *Service) OpenAndRunQueue(ctx context.Context) error {
 
 // WaitForFirstOpenAttempt gives the state database a moment to open, so that dbbot does not refuse a change that somebody types
 // right after a deployment. The timeout is short, because questions do not need that database.
-func (ss *Service) WaitForFirstOpenAttempt(ctx context.Context) {
+func (s *Service) WaitForFirstOpenAttempt(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, firstStateOpenTimeout)
 	defer cancel()
 	select {
-	case <-ss.firstAttemptDone:
+	case <-s.firstAttemptDone:
 	case <-ctx.Done():
 	}
 }
 
 // setUnavailable stores the reason for people, and logs it if it is new.
-func (ss *Service) setUnavailable(err error) {
+func (s *Service) setUnavailable(err error) {
 	explanation := ops.ExplainError(err, "state")
 	reason := &ops.Error{Message: "dbbot cannot change anything at the moment. " + explanation.Message, Hint: explanation.Hint, Cause: err}
-	last := ss.unavailableReason.Swap(reason)
+	last := s.unavailableReason.Swap(reason)
 	if last == nil || last.Message != reason.Message {
-		ss.log.Warn("the state database cannot be used", "error", err)
+		s.log.Warn("the state database cannot be used", "error", err)
 	}
 }
 
-func (ss *Service) OpenStoreAndQueue(ctx context.Context) (*storeWithQueue, error) {
+func (s *Service) OpenStoreAndQueue(ctx context.Context) (*storeWithQueue, error) {
 	o := &storeWithQueue{}
-	cfg := UseTablesOfEarlierVersion(ctx, ss.config)
+	cfg := UseTablesOfEarlierVersion(ctx, s.config)
 	key, err := audit.NewKey(cfg.Audit.Key)
 	if err != nil {
 		return nil, err
@@ -140,74 +140,74 @@ func (ss *Service) OpenStoreAndQueue(ctx context.Context) (*storeWithQueue, erro
 		}
 		return o.queue.WorkerID()
 	}
-	o.Store, err = open(ctx, cfg, statedb.Options{AuditKey: key, MessagesFor: ss.MessagesFor, WorkerID: workerID})
+	o.Store, err = open(ctx, cfg, statedb.Options{AuditKey: key, MessagesFor: s.MessagesFor, WorkerID: workerID})
 	if err != nil {
 		return nil, err
 	}
 	// recordProcessStart can fail, so it must come before job.New, which registers metrics and can do so only once.
-	if err := o.recordProcessStart(ctx, ss.config); err != nil {
+	if err := o.recordProcessStart(ctx, s.config); err != nil {
 		o.Store.Close()
 		return nil, err
 	}
 	checkpoints := &clock.CheckpointPublisher{
-		Checkpointer:     audit.Checkpointer{Key: key, File: ss.config.CheckpointFile(), ReadChain: o.Store.ReadAuditChain},
+		Checkpointer:     audit.Checkpointer{Key: key, File: s.config.CheckpointFile(), ReadChain: o.Store.ReadAuditChain},
 		RecordAuditEntry: o.Store.RecordAuditEntry,
-		PostView:         ss.postInAuditChannel,
+		PostView:         s.postInAuditChannel,
 	}
 	o.queue = job.New(ctx, job.Options{
-		Pool: o.Store.BackgroundPool(), DirectURL: cfg.StateURL(), Store: o.Store, Handler: ss.Handler,
+		Pool: o.Store.BackgroundPool(), DirectURL: cfg.StateURL(), Store: o.Store, Handler: s.Handler,
 		Host: hostname(), Version: version.String(), GracePeriod: shutdownGracePeriod,
-		MakeCheckpoint: checkpoints.VerifyAuditAndPublishCheckpoint, CheckpointInterval: ss.config.Audit.CheckpointInterval,
-		RunEveryMinute: ss.RunEveryMinute, Log: ss.log, Registry: ss.metrics,
+		MakeCheckpoint: checkpoints.VerifyAuditAndPublishCheckpoint, CheckpointInterval: s.config.Audit.CheckpointInterval,
+		RunEveryMinute: s.RunEveryMinute, Log: s.log, Registry: s.metrics,
 	})
 	return o, nil
 }
 
-func (ss *Service) Close() {
-	if o := ss.active.Load(); o != nil {
+func (s *Service) Close() {
+	if o := s.active.Load(); o != nil {
 		o.Store.Close()
 	}
 }
 
 // postInAuditChannel posts a checkpoint in the configured channel, if there is one.
-func (ss *Service) postInAuditChannel(ctx context.Context, view answer.View) error {
-	channel := cmp.Or(ss.config.Audit.Channel, ss.config.Slack.Channel)
+func (s *Service) postInAuditChannel(ctx context.Context, view answer.View) error {
+	channel := cmp.Or(s.config.Audit.Channel, s.config.Slack.Channel)
 	if channel == "" {
 		return nil
 	}
-	_, err := ss.Messenger.PostMessage(ctx, bot.Destination{Channel: channel}, ops.NewReference(), bot.Post{View: view})
+	_, err := s.Messenger.PostMessage(ctx, bot.Destination{Channel: channel}, ops.NewReference(), bot.Post{View: view})
 	return err
 }
 
 // CountLiveReplicas returns the number of replicas that use the same state database, and 1 if there is no state database.
-func (ss *Service) CountLiveReplicas(context.Context) (int, error) {
-	if ss.config.ChangesDisabledError() != nil {
+func (s *Service) CountLiveReplicas(context.Context) (int, error) {
+	if s.config.ChangesDisabledError() != nil {
 		return 1, nil
 	}
-	o := ss.active.Load()
+	o := s.active.Load()
 	if o == nil {
-		return 0, ss.unavailableReason.Load()
+		return 0, s.unavailableReason.Load()
 	}
 	return o.queue.CountReplicas()
 }
 
 // LastReplicaCount returns the last known number of replicas, or 0.
-func (ss *Service) LastReplicaCount() int {
-	n, _ := ss.CountLiveReplicas(context.Background()) // it needs no connection
+func (s *Service) LastReplicaCount() int {
+	n, _ := s.CountLiveReplicas(context.Background()) // it needs no connection
 	return n
 }
 
 // PostOnce posts a message in dbbot's default channel, once for all replicas and restarts.
-func (ss *Service) PostOnce(ctx context.Context, key string, view answer.View) error {
-	channel := ss.config.Slack.Channel
+func (s *Service) PostOnce(ctx context.Context, key string, view answer.View) error {
+	channel := s.config.Slack.Channel
 	if channel == "" {
 		return nil // the connections are also shown by /db ping
 	}
-	if ss.config.ChangesDisabledError() != nil {
-		_, err := ss.Messenger.PostMessage(ctx, bot.Destination{Channel: channel}, key, bot.Post{View: view})
+	if s.config.ChangesDisabledError() != nil {
+		_, err := s.Messenger.PostMessage(ctx, bot.Destination{Channel: channel}, key, bot.Post{View: view})
 		return err
 	}
-	state, err := ss.CurrentStore()
+	state, err := s.CurrentStore()
 	if err != nil {
 		return err
 	}
@@ -220,26 +220,26 @@ func (ss *Service) PostOnce(ctx context.Context, key string, view answer.View) e
 // The methods below answer questions about requests and the audit, or return the reason why the database is not open.
 
 // CurrentStoreOrOpenAtTerminal returns the open database. At a terminal, the first call opens it.
-func (ss *Service) CurrentStoreOrOpenAtTerminal(ctx context.Context) (*statedb.Store, error) {
-	if s, err := ss.CurrentStore(); err == nil || !ss.IsAtTerminal {
-		return s, err
+func (s *Service) CurrentStoreOrOpenAtTerminal(ctx context.Context) (*statedb.Store, error) {
+	if store, err := s.CurrentStore(); err == nil || !s.IsAtTerminal {
+		return store, err
 	}
-	store, err := OpenIfEnabled(ctx, ss.config)
+	store, err := OpenIfEnabled(ctx, s.config)
 	if err != nil {
 		return nil, err
 	}
-	if !ss.active.CompareAndSwap(nil, &storeWithQueue{Store: store}) { // a concurrent call was faster
+	if !s.active.CompareAndSwap(nil, &storeWithQueue{Store: store}) { // a concurrent call was faster
 		store.Close()
 	}
-	return ss.active.Load().Store, nil
+	return s.active.Load().Store, nil
 }
 
-func (ss *Service) Ping(ctx context.Context) error {
-	s, err := ss.CurrentStoreOrOpenAtTerminal(ctx)
+func (s *Service) Ping(ctx context.Context) error {
+	store, err := s.CurrentStoreOrOpenAtTerminal(ctx)
 	if err != nil {
 		return err
 	}
-	if err := s.Pool().Ping(ctx); err != nil {
+	if err := store.Pool().Ping(ctx); err != nil {
 		return &ops.Error{
 			Message: "dbbot's own database does not respond: " + terminal.InnermostErrorMessage(err) + ".",
 			Hint:    "Details: dbbot check", Cause: err,
@@ -256,47 +256,67 @@ func queryState[T any](ctx context.Context, c *Service, read func(*statedb.Store
 	return read(s)
 }
 
-func (ss *Service) FindRequest(ctx context.Context, id approval.RequestID) (approval.Request, error) {
-	return queryState(ctx, ss, func(s *statedb.Store) (approval.Request, error) { return s.FindRequest(ctx, id) })
+func (s *Service) FindRequest(ctx context.Context, id approval.RequestID) (approval.Request, error) {
+	return queryState(ctx, s, func(store *statedb.Store) (approval.Request, error) {
+		return store.FindRequest(ctx, id)
+	})
 }
 
 // ListRequests returns the newest requests first.
-func (ss *Service) ListRequests(ctx context.Context, f approval.Filter) ([]approval.Request, error) {
-	return queryState(ctx, ss, func(s *statedb.Store) ([]approval.Request, error) { return s.ListRequests(ctx, f) })
+func (s *Service) ListRequests(ctx context.Context, f approval.Filter) ([]approval.Request, error) {
+	return queryState(ctx, s, func(store *statedb.Store) ([]approval.Request, error) {
+		return store.ListRequests(ctx, f)
+	})
 }
 
 // ReadCardLinks returns the addresses of the messages that show the requests.
-func (ss *Service) ReadCardLinks(ctx context.Context, ids []approval.RequestID) (map[approval.RequestID]string, error) {
-	return queryState(ctx, ss, func(s *statedb.Store) (map[approval.RequestID]string, error) { return s.ReadCardLinks(ctx, ids) })
+func (s *Service) ReadCardLinks(ctx context.Context, ids []approval.RequestID) (map[approval.RequestID]string, error) {
+	return queryState(ctx, s, func(store *statedb.Store) (map[approval.RequestID]string, error) {
+		return store.ReadCardLinks(ctx, ids)
+	})
 }
 
 // ListAuditEntries returns the newest entries first.
-func (ss *Service) ListAuditEntries(ctx context.Context, f audit.Filter) ([]audit.Entry, error) {
-	return queryState(ctx, ss, func(s *statedb.Store) ([]audit.Entry, error) { return s.ListAuditEntries(ctx, f) })
+func (s *Service) ListAuditEntries(ctx context.Context, f audit.Filter) ([]audit.Entry, error) {
+	return queryState(ctx, s, func(store *statedb.Store) ([]audit.Entry, error) {
+		return store.ListAuditEntries(ctx, f)
+	})
 }
 
-func (ss *Service) ReadAlarmState(ctx context.Context) (alarm.State, error) {
-	return queryState(ctx, ss, func(s *statedb.Store) (alarm.State, error) { return s.ReadAlarmState(ctx) })
+func (s *Service) ReadAlarmState(ctx context.Context) (alarm.State, error) {
+	return queryState(ctx, s, func(store *statedb.Store) (alarm.State, error) {
+		return store.ReadAlarmState(ctx)
+	})
 }
 
-func (ss *Service) ReadHistory(ctx context.Context, database string, maxAge time.Duration) (trend.History, error) {
-	return queryState(ctx, ss, func(s *statedb.Store) (trend.History, error) { return s.ReadHistory(ctx, database, maxAge) })
+func (s *Service) ReadHistory(ctx context.Context, database string, maxAge time.Duration) (trend.History, error) {
+	return queryState(ctx, s, func(store *statedb.Store) (trend.History, error) {
+		return store.ReadHistory(ctx, database, maxAge)
+	})
 }
 
-func (ss *Service) CreateAgentToken(ctx context.Context, owner ops.Person) (ops.AgentToken, error) {
-	return queryState(ctx, ss, func(s *statedb.Store) (ops.AgentToken, error) { return s.CreateAgentToken(ctx, owner) })
+func (s *Service) CreateAgentToken(ctx context.Context, owner ops.Person) (ops.AgentToken, error) {
+	return queryState(ctx, s, func(store *statedb.Store) (ops.AgentToken, error) {
+		return store.CreateAgentToken(ctx, owner)
+	})
 }
 
-func (ss *Service) ListAgentTokens(ctx context.Context, owner ops.PersonID) ([]ops.AgentToken, error) {
-	return queryState(ctx, ss, func(s *statedb.Store) ([]ops.AgentToken, error) { return s.ListAgentTokens(ctx, owner) })
+func (s *Service) ListAgentTokens(ctx context.Context, owner ops.PersonID) ([]ops.AgentToken, error) {
+	return queryState(ctx, s, func(store *statedb.Store) ([]ops.AgentToken, error) {
+		return store.ListAgentTokens(ctx, owner)
+	})
 }
 
-func (ss *Service) RevokeAgentToken(ctx context.Context, owner ops.Person, id string) error {
-	_, err := queryState(ctx, ss, func(s *statedb.Store) (struct{}, error) { return struct{}{}, s.RevokeAgentToken(ctx, owner, id) })
+func (s *Service) RevokeAgentToken(ctx context.Context, owner ops.Person, id string) error {
+	_, err := queryState(ctx, s, func(store *statedb.Store) (struct{}, error) {
+		return struct{}{}, store.RevokeAgentToken(ctx, owner, id)
+	})
 	return err
 }
 
 // FindAgentToken returns approval.ErrNotFound if no valid token has this secret.
-func (ss *Service) FindAgentToken(ctx context.Context, secret ops.Secret) (ops.AgentToken, error) {
-	return queryState(ctx, ss, func(s *statedb.Store) (ops.AgentToken, error) { return s.FindAgentToken(ctx, secret) })
+func (s *Service) FindAgentToken(ctx context.Context, secret ops.Secret) (ops.AgentToken, error) {
+	return queryState(ctx, s, func(store *statedb.Store) (ops.AgentToken, error) {
+		return store.FindAgentToken(ctx, secret)
+	})
 }

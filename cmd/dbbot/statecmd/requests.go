@@ -50,8 +50,8 @@ type requestJSONLine struct {
 	GlassBroken bool               `json:"glass_broken,omitempty"`
 }
 
-func (l RequestsCommand) Run(ctx context.Context, p *terminal.Process) error {
-	cfg, err := config.Load(l.Config, p.Env, config.Need{})
+func (rc RequestsCommand) Run(ctx context.Context, p *terminal.Process) error {
+	cfg, err := config.Load(rc.Config, p.Env, config.Need{})
 	if err != nil {
 		return err
 	}
@@ -60,22 +60,22 @@ func (l RequestsCommand) Run(ctx context.Context, p *terminal.Process) error {
 		return err
 	}
 	defer store.Close()
-	filter := approval.Filter{Limit: l.Limit}
-	if l.Which == "open" {
+	filter := approval.Filter{Limit: rc.Limit}
+	if rc.Which == "open" {
 		filter.States = approval.OpenStates()
 	}
-	if l.By != "" {
-		filter.Requester = ops.PersonID{Team: cfg.Slack.Team, User: l.By}
+	if rc.By != "" {
+		filter.Requester = ops.PersonID{Team: cfg.Slack.Team, User: rc.By}
 	}
-	if l.Database != "" {
-		filter.Databases = []string{l.Database}
+	if rc.Database != "" {
+		filter.Databases = []string{rc.Database}
 	}
 	found, err := store.ListRequests(ctx, filter)
 	if err != nil {
 		return err
 	}
-	if !l.JSON {
-		_, err := fmt.Fprintln(p.Stdout, requests.RequestsForTerminal(l.Which, found).FormatText())
+	if !rc.JSON {
+		_, err := fmt.Fprintln(p.Stdout, requests.RequestsForTerminal(rc.Which, found).FormatText())
 		return err
 	}
 	return terminal.WriteJSONLines(p, found, newRequestJSONLine)

@@ -28,7 +28,7 @@ func TestDurationEstimateDependsOnTableSizeAndKindOfWork(t *testing.T) {
 		"ALTER TABLE big ADD CONSTRAINT c CHECK (id > 0) NOT VALID": "",
 	} {
 		s := script.Parse([]byte(sql)).Statements[0]
-		e, hasEstimate := estimateDuration(s, locking.Expected(s, f), f)
+		e, hasEstimate := estimateDuration(s, locking.Predict(s, f), f)
 		if got := e.String(); hasEstimate != (want != "") || hasEstimate && got != want {
 			t.Errorf("%s: %v %s, want %s", sql, hasEstimate, got, want)
 		}

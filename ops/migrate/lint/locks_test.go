@@ -62,7 +62,7 @@ var measuredStatementsSQL string
 var measuredStatements = strings.Split(strings.TrimSpace(measuredStatementsSQL), "\n")
 
 // TestPredictedLocksMatchServer runs every statement in a transaction, on empty tables and on tables with rows. It compares the
-// server's locks, rewrites and scans with Expected, and rolls back.
+// server's locks, rewrites and scans with Predict, and rolls back.
 func TestPredictedLocksMatchServer(t *testing.T) {
 	for _, filled := range []bool{false, true} {
 		url := clustertest.NewDatabase(t)
@@ -74,7 +74,7 @@ func TestPredictedLocksMatchServer(t *testing.T) {
 		for _, sql := range measuredStatements {
 			t.Run(fmt.Sprintf("filled=%v/%s", filled, sql), func(t *testing.T) {
 				s := script.Parse([]byte(sql)).Statements[0]
-				predicted := locking.Expected(s, fixtureFacts())
+				predicted := locking.Predict(s, fixtureFacts())
 				if slices.ContainsFunc(predicted, func(l locking.Lock) bool { return l.New }) {
 					t.Errorf("got %+v, want no lock on a new relation", predicted)
 				}
@@ -94,10 +94,10 @@ func TestPredictedLocksMatchServer(t *testing.T) {
 func TestLocksOnMissingTableAreMarkedNew(t *testing.T) {
 	s := script.Parse([]byte("ALTER TABLE fresh ADD FOREIGN KEY (pid) REFERENCES p")).Statements[0]
 	want := []locking.Lock{{Mode: locking.ShareRowExclusive, Relation: "public.fresh", Scan: true, New: true}, {Mode: locking.ShareRowExclusive, Relation: "public.p", Scan: true}}
-	if got := locking.Expected(s, fixtureFacts()); !slices.Equal(got, want) {
+	if got := locking.Predict(s, fixtureFacts()); !slices.Equal(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
-	if got := locking.Expected(s, schema.Facts{}); got[0].New {
+	if got := locking.Predict(s, schema.Facts{}); got[0].New {
 		t.Errorf("without facts: %+v, want no new relation", got)
 	}
 }
@@ -126,7 +126,7 @@ func TestLocksArePredictedForConcurrentAndVacuumStatements(t *testing.T) {
 		"VACUUM t": "  public.t ShareUpdateExclusive\n", "VACUUM FULL t": "  public.t AccessExclusive rewrite scan\n",
 		"DO $$ BEGIN END $$": "", "SELECT 1": "", "CREATE TYPE m AS ENUM ('a')": "",
 	} {
-		if got := formatLocks(locking.Expected(script.Parse([]byte(sql)).Statements[0], fixtureFacts())); got != want {
+		if got := formatLocks(locking.Predict(script.Parse([]byte(sql)).Statements[0], fixtureFacts())); got != want {
 			t.Errorf("%s:\n%s, want %v", sql, got, want)
 		}
 	}

@@ -92,7 +92,7 @@ func checkMissingRight(s *judgedStatement) {
 		return
 	}
 	rights := s.requiredObjectRights()
-	for _, l := range locking.Expected(s.Statement, s.schema.Facts) {
+	for _, l := range locking.Predict(s.Statement, s.schema.Facts) {
 		if right, isNeeded := s.requiredRight(l); isNeeded {
 			rights = append(rights, objectRight{l.Relation, right})
 		}
@@ -124,7 +124,7 @@ func checkRowsHiddenByRowSecurity(s *judgedStatement) {
 		return
 	}
 	writtenTable, reported := "", map[string]bool{}
-	if locks := locking.Expected(s.Statement, s.schema.Facts); isWrite && len(locks) > 0 {
+	if locks := locking.Predict(s.Statement, s.schema.Facts); isWrite && len(locks) > 0 {
 		writtenTable = locks[0].Relation
 	}
 	sqltree.WalkMessages(s.Node.ProtoReflect(), func(m protoreflect.Message) {

@@ -41,7 +41,7 @@ func checkUnforeseenLocks(s *judgedStatement) {
 	if s.rehearsalTrace() == nil {
 		return
 	}
-	expectedLocks := locking.Expected(s.Statement, s.schema.Facts)
+	expectedLocks := locking.Predict(s.Statement, s.schema.Facts)
 	for _, l := range s.locks {
 		if l.BlockedAccess() == "" || l.New {
 			continue
@@ -80,13 +80,13 @@ type StatementTrace struct {
 // TracedOrExpectedLocks returns the locks of a statement from the rehearsal or, without a rehearsal, those that the rules
 // expect. s is the statement with this index, or a part of its DO block.
 func (p ParsedStep) TracedOrExpectedLocks(index int, s script.Statement, f schema.Facts) []locking.Lock {
-	expected := locking.Expected(s, f)
+	expected := locking.Predict(s, f)
 	if index >= len(p.Traces) || p.Traces[index] == nil {
 		return expected
 	}
 	var blockLocks []locking.Lock
 	for _, other := range p.Script.Statements[index].ExecutedStatements() {
-		blockLocks = append(blockLocks, locking.Expected(other, f)...)
+		blockLocks = append(blockLocks, locking.Predict(other, f)...)
 	}
 	return slices.DeleteFunc(p.Traces[index].correctExpectedLocks(s, expected), func(l locking.Lock) bool {
 		_, isExpected := findLock(expected, l.Relation)

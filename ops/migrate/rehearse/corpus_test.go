@@ -52,7 +52,7 @@ func TestTracedLocksMatchPredictedLocks(t *testing.T) {
 				t.Fatal(err)
 			}
 			seen := trace.Steps[0].Statements[0].Trace
-			predicted := locking.Expected(s, facts)
+			predicted := locking.Predict(s, facts)
 			if s.Tag == "DROP INDEX" { // a session that waits for the table waits for its index, too, so a rehearsal lists only the table
 				predicted = predicted[:1]
 			}

@@ -1,5 +1,5 @@
 // Package locking predicts which locks a statement takes, and whether it rewrites or reads all rows. Read lock.go first,
-// then expected.go.
+// then predict.go.
 package locking
 
 import "slices"

@@ -8,10 +8,10 @@ import (
 	"github.com/dbbot/dbbot/ops/sqltree"
 )
 
-// Expected returns the locks that a statement takes on existing relations, and whether it rewrites or reads all their
+// Predict returns the locks that a statement takes on existing relations, and whether it rewrites or reads all their
 // rows. The rules come from measurements with PostgreSQL 15, which the test repeats. The result has an index only if the
 // statement names it. Locks of triggers, functions and DO blocks are unknown.
-func Expected(s script.Statement, f schema.Facts) []Lock {
+func Predict(s script.Statement, f schema.Facts) []Lock {
 	l := &lockCollector{facts: f}
 	switch n := s.Node.GetNode().(type) {
 	case *pg.Node_AlterTableStmt:
