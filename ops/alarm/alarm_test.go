@@ -183,7 +183,7 @@ func TestAlarmsInDifferentChannelsGetSeparateIncidents(t *testing.T) {
 	}
 }
 
-func TestChangingProblemTextIsEditedAtGrowingIntervals(t *testing.T) {
+func TestIncidentWithChangingTextIsEditedAtGrowingIntervals(t *testing.T) {
 	w, edits := newAlarmTest(), 0
 	for minute := range 24 * 60 {
 		if updates := w.evaluate(Observation{

@@ -9,7 +9,7 @@ import (
 
 // dbbot sends no reminders while somebody takes care of the incident. After a snooze it sends one, and problems that start during the
 // snooze belong to the same incident.
-func TestSnoozeAndAcknowledgeDelayReminders(t *testing.T) {
+func TestSnoozeAndAcknowledgeDelayIncidentReminders(t *testing.T) {
 	ana := ops.PersonID{Team: "T0DEMO", User: "U0ANA"}
 	w := newAlarmTest()
 	w.evaluate(withProblem("orders", SessionsBlocked))
@@ -44,7 +44,7 @@ func TestSnoozeAndAcknowledgeDelayReminders(t *testing.T) {
 }
 
 // A response covers only the databases of its incident, because the person may have no rights on others.
-func TestResponseCoversOnlyDatabasesOfItsIncident(t *testing.T) {
+func TestSnoozeAndAcknowledgeCoverOnlyDatabasesOfTheirIncident(t *testing.T) {
 	for name, respond := range map[string]func(State, Response) (State, IncidentUpdate, bool){
 		"acknowledged": func(b State, c Response) (State, IncidentUpdate, bool) { return b.Acknowledge("token 1", c) },
 		"snoozed":      func(b State, c Response) (State, IncidentUpdate, bool) { return b.Snooze("token 1", c, time.Hour) },

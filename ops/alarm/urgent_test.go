@@ -7,7 +7,7 @@ import (
 )
 
 // A response covers only what is known at that time. For a more urgent problem, dbbot notifies people again, once.
-func TestMoreUrgentAlarmNotifiesOnceDespiteResponse(t *testing.T) {
+func TestMoreUrgentAlarmNotifiesOnceDespiteSnoozeOrAcknowledge(t *testing.T) {
 	acknowledge := func(b State, c Response) (State, IncidentUpdate, bool) { return b.Acknowledge("token 1", c) }
 	snooze := func(b State, c Response) (State, IncidentUpdate, bool) { return b.Snooze("token 1", c, time.Hour) }
 	for name, test := range map[string]struct {
@@ -98,7 +98,7 @@ func TestLongRunningIncidentDoesNotAbsorbNewAlarm(t *testing.T) {
 }
 
 // People hear "OK again" only if their database has no other open alarm.
-func TestEndedIncidentReportsOtherOpenAlarms(t *testing.T) {
+func TestEndedIncidentIsFlaggedIfDatabaseHasOtherOpenAlarms(t *testing.T) {
 	w := newAlarmTest()
 	w.evaluate(withProblem("orders", BackupTooOld))
 	w.now = w.now.Add(time.Hour)

@@ -173,7 +173,7 @@ func TestAWSProfilesGiveCredentialsOrExplainedErrors(t *testing.T) {
 }
 
 // The environment takes precedence over files. If only half of the credentials is set, dbbot reports it and does not use others.
-func TestEnvironmentCredentialsOverrideProfileFiles(t *testing.T) {
+func TestAWSEnvironmentCredentialsOverrideProfileFiles(t *testing.T) {
 	setProfiles(t, "", "[default]\naws_access_key_id = usual\naws_secret_access_key = hunter2\n")
 	t.Setenv("AWS_ACCESS_KEY_ID", "mine")
 	_, err := (&credentialProvider{}).Retrieve()
@@ -215,7 +215,7 @@ func startRoleServer(t *testing.T) (address string) {
 	return server.URL
 }
 
-func TestMachineAndContainerRolesAreUsedUnlessProfileHasKeys(t *testing.T) {
+func TestAWSMachineAndContainerRolesAreUsedUnlessProfileHasKeys(t *testing.T) {
 	address, tokenFile := startRoleServer(t), filepath.Join(t.TempDir(), "token")
 	if err := os.WriteFile(tokenFile, []byte("token"), 0o600); err != nil {
 		t.Fatal(err)

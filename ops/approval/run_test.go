@@ -49,7 +49,7 @@ func TestWorkerTransitionsRejectStaleFence(t *testing.T) {
 	}
 }
 
-func TestWaitForReleasesClaimAndRecordsBlocker(t *testing.T) {
+func TestWaitingRequestReleasesClaimAndRecordsBlocker(t *testing.T) {
 	r := requestAfter(t, oneLead, approveBy(lee), claimRequest, waitForOther)
 	if r.WorkerID != 0 || r.WaitsFor != 9 || r.State != approval.Approved {
 		t.Errorf("worker %d, waits for %s, %s; want no worker, #9, approved", r.WorkerID, r.WaitsFor, r.State)
@@ -68,7 +68,7 @@ func TestWaitForReleasesClaimAndRecordsBlocker(t *testing.T) {
 	}
 }
 
-func TestStartRequiresApprovedPlanAndEnoughVotes(t *testing.T) {
+func TestRequestStartsOnlyWithApprovedPlanAndEnoughVotes(t *testing.T) {
 	r := requestAfter(t, requireLeads(2), approveBy(lee), approveBy(mia), claimRequest)
 	for name, edit := range map[string]func(*approval.Request) (digest string){
 		"another plan was made":           func(*approval.Request) string { return strings.Repeat("0", 64) },
@@ -107,7 +107,7 @@ func TestStartRequiresApprovedPlanAndEnoughVotes(t *testing.T) {
 	}
 }
 
-func TestFinishRecordsOutcomeAndAcceptsOnlyFinalStates(t *testing.T) {
+func TestFinishingRequestRecordsOutcomeAndAcceptsOnlyFinalStates(t *testing.T) {
 	running := requestAfter(t, oneLead, approveBy(lee), claimRequest, startRun, cancelBy(ana))
 	for _, state := range []approval.State{approval.Succeeded, approval.Failed, approval.Cancelled, approval.Interrupted} {
 		m, err := running.Finish(running.Fence, state, "so it went", []byte(`{"a":1}`), noon.Add(time.Hour))
@@ -131,7 +131,7 @@ func TestFinishRecordsOutcomeAndAcceptsOnlyFinalStates(t *testing.T) {
 	}
 }
 
-func TestClaimAndTakeOverRejectWorkerZero(t *testing.T) {
+func TestRequestCannotBeClaimedOrTakenOverByWorkerZero(t *testing.T) {
 	if m, err := requestAfter(t, approval.RequiredApprovals{}).Claim(0, noon); err == nil {
 		t.Errorf("Claim(0) = %+v, want an error", m.After)
 	}
@@ -140,7 +140,7 @@ func TestClaimAndTakeOverRejectWorkerZero(t *testing.T) {
 	}
 }
 
-func TestWaitForRejectsZeroAndOwnID(t *testing.T) {
+func TestRequestCannotWaitForItselfOrRequestZero(t *testing.T) {
 	r := requestAfter(t, approval.RequiredApprovals{}, claimRequest)
 	for _, holder := range []approval.RequestID{0, r.ID} {
 		if m, err := r.WaitFor(r.Fence, holder, noon); err == nil {
@@ -149,7 +149,7 @@ func TestWaitForRejectsZeroAndOwnID(t *testing.T) {
 	}
 }
 
-func TestTransitionsRecordTheirActor(t *testing.T) {
+func TestRequestTransitionsRecordTheirActor(t *testing.T) {
 	for _, tt := range []struct {
 		r   approval.Request
 		do  action
@@ -172,7 +172,7 @@ func TestTransitionsRecordTheirActor(t *testing.T) {
 	}
 }
 
-func TestDecisionsRecordPersonReasonAndTime(t *testing.T) {
+func TestApprovalDecisionsRecordPersonReasonAndTime(t *testing.T) {
 	at := noon.Add(time.Minute)
 	rejected := requestAfter(t, oneLead, rejectBy(lee))
 	if rejected.DecidedBy != lee.ID || rejected.StateReason != "no" || !rejected.DecidedAt.Equal(at) || !rejected.EndedAt.Equal(at) ||

@@ -106,7 +106,7 @@ func TestNewRequestRejectsIncompleteOrInconsistentDraft(t *testing.T) {
 	}
 }
 
-func TestReasonIsSanitizedAndLimitedInLength(t *testing.T) {
+func TestRequestReasonIsSanitizedAndRefusedIfTooLong(t *testing.T) {
 	for _, tt := range []struct{ reason, want string }{
 		{"", ""},
 		{"  it blocks\r\n\tcheckout \n", "it blocks checkout"},
@@ -136,7 +136,7 @@ func TestReasonIsSanitizedAndLimitedInLength(t *testing.T) {
 	}
 }
 
-func TestExpiryTimeBoundsExpireRemindAndApprove(t *testing.T) {
+func TestRequestExpiresOnTimeAndAllowsRemindersAndVotesUntilThen(t *testing.T) {
 	r := requestAfter(t, oneLead)
 	moment := time.Microsecond // the precision of PostgreSQL's times
 	for _, tt := range []struct {
@@ -166,7 +166,7 @@ func TestExpiryTimeBoundsExpireRemindAndApprove(t *testing.T) {
 
 // If the last approval comes shortly before the expiry, the request still has time to start: as long again as the policy waits for
 // approvals.
-func TestApprovalExtendsTimeToStart(t *testing.T) {
+func TestApprovalRestartsRequestTimeoutWithAtLeastOneMinute(t *testing.T) {
 	for _, within := range []time.Duration{time.Second, time.Hour} {
 		required := oneLead
 		required.Timeout = within
@@ -228,7 +228,7 @@ func TestFollowUpWorkQueuesRunOnlyOnApproval(t *testing.T) {
 	}
 }
 
-func TestDigestIsUnambiguousAndStable(t *testing.T) {
+func TestPlanDigestIsUnambiguousAndStable(t *testing.T) {
 	seen := map[string]string{}
 	for _, tt := range []struct {
 		command, system, database, plan string

@@ -12,7 +12,7 @@ import (
 )
 
 // ParseCheckpoint returns what String has written, even from a copied conversation.
-func TestCheckpointIsParsedFromSurroundingText(t *testing.T) {
+func TestAuditCheckpointIsParsedFromSurroundingText(t *testing.T) {
 	c := testKey.SignCheckpoint(newChain(3, testKey)[2], firstEntryTime.Add(1500*time.Millisecond))
 	if c.Seq != 3 || !c.At.Equal(firstEntryTime.Add(time.Second)) || !testKey.HasSigned(c) {
 		t.Fatalf("checkpoint = %+v, want a signed one for entry 3, in whole seconds", c)
@@ -26,7 +26,7 @@ func TestCheckpointIsParsedFromSurroundingText(t *testing.T) {
 }
 
 // Changing any byte of a checkpoint makes it invalid, except where the same value can be written in another way.
-func TestForgedCheckpointsAreRejected(t *testing.T) {
+func TestForgedAuditCheckpointsAreRejected(t *testing.T) {
 	c := testKey.SignCheckpoint(newChain(3, testKey)[2], firstEntryTime)
 	line := c.String()
 	for at := range len(line) {
@@ -52,7 +52,7 @@ func TestForgedCheckpointsAreRejected(t *testing.T) {
 	}
 }
 
-func TestMalformedCheckpointsAreRejectedAndReported(t *testing.T) {
+func TestMalformedAuditCheckpointsAreRejectedAndReported(t *testing.T) {
 	line := testKey.SignCheckpoint(newChain(1, testKey)[0], firstEntryTime).String()
 	for _, text := range []string{"", "hello", checkpointPrefix, line[:len(line)-20], strings.Replace(line, "seq=1", "seq=0", 1), strings.Replace(line, "hash=", "hash=00", 1), strings.Replace(line, "Z", "", 1)} {
 		if c, err := ParseCheckpoint(text); err == nil {
@@ -107,7 +107,7 @@ func TestTruncatedCheckpointLineDamagesOnlyItself(t *testing.T) {
 	}
 }
 
-func TestUnusableCheckpointPathReturnsError(t *testing.T) {
+func TestUnusableAuditCheckpointPathReturnsError(t *testing.T) {
 	c := testKey.SignCheckpoint(newChain(1, testKey)[0], firstEntryTime)
 	if err := AppendCheckpoint(filepath.Join(t.TempDir(), "no", "folder"), c); err == nil {
 		t.Error("appending in a missing folder succeeded, want an error")

@@ -36,7 +36,7 @@ func expectCheckpoint(t *testing.T, a *Checkpointer, wantSeq int64) {
 	}
 }
 
-func TestCheckpointIsMadeOnlyAfterSignificantEntries(t *testing.T) {
+func TestCheckpointIsMadeOnlyAfterSignificantAuditEntries(t *testing.T) {
 	for _, file := range []string{"", filepath.Join(t.TempDir(), "checkpoints")} {
 		l := &growingChain{}
 		a := &Checkpointer{Key: testKey, File: file, ReadChain: l.readFrom}

@@ -27,7 +27,7 @@ func verifyExport(text string, from int64, key Key) (Report, *ExportReader, erro
 	return report, r, err
 }
 
-func TestExportVerifiesWithoutDatabase(t *testing.T) {
+func TestAuditExportVerifiesWithoutDatabase(t *testing.T) {
 	entries := newChain(5, testKey)
 	for _, from := range []int64{1, 3} {
 		text := exportText(t, entries[from-1:], from)
@@ -45,7 +45,7 @@ func TestExportVerifiesWithoutDatabase(t *testing.T) {
 }
 
 // Entries are the same after reading them back, whatever they contain.
-func TestEntryRoundTripsAsJSON(t *testing.T) {
+func TestAuditEntryRoundTripsAsJSON(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		e := Seal(drawEntry(rt, "entry"), nil, testKey)
 		text, err := e.MarshalJSON()
@@ -60,7 +60,7 @@ func TestEntryRoundTripsAsJSON(t *testing.T) {
 }
 
 // Changing any byte of an export is detected: with the key by the chain, without it by the signature.
-func TestAnyChangedByteOfExportIsDetected(t *testing.T) {
+func TestAnyChangedByteOfAuditExportIsDetected(t *testing.T) {
 	text := exportText(t, newChain(2, testKey), 1)
 	for at := range len(text) {
 		for _, by := range []byte{text[at] ^ 1, text[at] ^ 0x20, '\n'} {
@@ -80,7 +80,7 @@ func TestAnyChangedByteOfExportIsDetected(t *testing.T) {
 }
 
 // A line cannot contain data that the hash does not cover, or the same field twice.
-func TestExportReaderRejectsNonCanonicalLines(t *testing.T) {
+func TestAuditExportReaderRejectsNonCanonicalLines(t *testing.T) {
 	text := exportText(t, newChain(3, testKey), 1)
 	for name, forged := range map[string]string{
 		"an unknown field": strings.Replace(text, `"seq":2,`, `"seq":2,"note":"x",`, 1),
@@ -110,7 +110,7 @@ func TestExportReaderRejectsNonCanonicalLines(t *testing.T) {
 }
 
 // A signature must fit the entries, whoever signed it.
-func TestExportSignatureMustMatchEntries(t *testing.T) {
+func TestAuditExportSignatureMustMatchEntries(t *testing.T) {
 	text := exportText(t, newChain(3, testKey), 1)
 	begin := strings.LastIndex(text, `{"closing"`)
 	for name, change := range map[string]func(*ExportSignature){
@@ -134,7 +134,7 @@ func TestExportSignatureMustMatchEntries(t *testing.T) {
 }
 
 // A chain with a fault never gets a signature.
-func TestExportDoesNotSignFaultyChain(t *testing.T) {
+func TestAuditExportDoesNotSignFaultyChain(t *testing.T) {
 	entries := cloneEntries(newChain(5, testKey))
 	entries[2].Detail = "something else"
 	var out bytes.Buffer

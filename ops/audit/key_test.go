@@ -10,7 +10,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 )
 
-func TestWeakKeysAreRefused(t *testing.T) {
+func TestWeakAuditKeysAreRefused(t *testing.T) {
 	for name, tt := range map[string]struct {
 		secret     string
 		isAccepted bool
@@ -34,14 +34,14 @@ func TestWeakKeysAreRefused(t *testing.T) {
 }
 
 // A line break at the end, as in most files, does not change the key.
-func TestTrailingNewlineDoesNotChangeKey(t *testing.T) {
+func TestTrailingNewlineDoesNotChangeAuditKey(t *testing.T) {
 	e := Seal(Entry{Seq: 1}, nil, testKey)
 	if !must(NewKey("0123456789abcdef0123456789abcdef\n")).HasSealed(e) {
 		t.Error("a trailing newline gives another key, want the same")
 	}
 }
 
-func TestKeyIsHiddenInFormattingAndJSON(t *testing.T) {
+func TestAuditKeyIsHiddenInFormattingAndJSON(t *testing.T) {
 	secret := "hunter2hunter2-hunter2hunter2-0123456789"
 	key := must(NewKey(ops.Secret(secret)))
 	hidden := struct{ k Key }{key}

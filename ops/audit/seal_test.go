@@ -44,7 +44,7 @@ func drawEntry(rt *rapid.T, name string) Entry {
 }
 
 // Two entries with different fields never have the same canonical bytes.
-func TestDifferentEntriesHaveDifferentCanonicalBytes(t *testing.T) {
+func TestDifferentAuditEntriesHaveDifferentCanonicalBytes(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		one, other := drawEntry(rt, "one"), drawEntry(rt, "other")
 		other.Hash = one.Hash
@@ -55,7 +55,7 @@ func TestDifferentEntriesHaveDifferentCanonicalBytes(t *testing.T) {
 }
 
 // Moving a character from one text field to the next changes the canonical bytes.
-func TestCanonicalBytesSeparateTextFields(t *testing.T) {
+func TestCanonicalBytesOfAuditEntrySeparateTextFields(t *testing.T) {
 	var e Entry
 	for i, field := range e.textFields() {
 		*field = "ab"
@@ -75,7 +75,7 @@ func TestCanonicalBytesSeparateTextFields(t *testing.T) {
 }
 
 // Every field of an entry is hashed. This test fails if somebody adds a field and forgets that.
-func TestChangingAnyFieldBreaksSeal(t *testing.T) {
+func TestChangingAnyAuditEntryFieldBreaksSeal(t *testing.T) {
 	original := Seal(Entry{Seq: 7, At: time.Now(), Event: ProcessStarted}, nil, testKey)
 	for i := range reflect.TypeFor[Entry]().NumField() {
 		e := original
@@ -101,7 +101,7 @@ func TestChangingAnyFieldBreaksSeal(t *testing.T) {
 
 // PostgreSQL and JSON return exactly what Seal returned: there are no zero bytes, no incomplete characters, no nanoseconds and no overlong
 // texts.
-func TestSealNormalizesTextsAndTimeForStorage(t *testing.T) {
+func TestSealingAuditEntryNormalizesTextsAndTimeForStorage(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		raw := drawEntry(rt, "entry")
 		raw.Detail = rapid.String().Draw(rt, "detail") + "\x00\xff" + strings.Repeat("long ", 300)
@@ -118,14 +118,14 @@ func TestSealNormalizesTextsAndTimeForStorage(t *testing.T) {
 	})
 }
 
-func TestSealRedactsSecrets(t *testing.T) {
+func TestSealingAuditEntryRedactsSecrets(t *testing.T) {
 	e := Seal(Entry{Name: "password=hunter2", Outcome: "dial postgres://app:hunter2@db/shop", Detail: "Key (email)=(hunter2)"}, nil, testKey)
 	if got := e.Name + e.Outcome + e.Detail; strings.Contains(got, "hunter2") {
 		t.Errorf("sealed texts = %s, want no secret", got)
 	}
 }
 
-func TestSealDependsOnPreviousHashAndKey(t *testing.T) {
+func TestAuditEntrySealDependsOnPreviousHashAndKey(t *testing.T) {
 	first := Seal(Entry{Seq: 1}, nil, testKey)
 	if !bytes.Equal(first.PrevHash, make([]byte, 32)) || len(first.Hash) != 32 {
 		t.Errorf("first entry: previous hash %x, hash %x; want 32 zeros and 32 bytes", first.PrevHash, first.Hash)

@@ -11,7 +11,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestIntactChainVerifiesFromAnyEntry(t *testing.T) {
+func TestIntactAuditChainVerifiesFromAnyEntry(t *testing.T) {
 	entries := newChain(9, testKey)
 	for from := int64(1); from <= 9; from++ {
 		report, err := Verify(streamEntries(entries[from-1:]), from, testKey,
@@ -27,7 +27,7 @@ func TestIntactChainVerifiesFromAnyEntry(t *testing.T) {
 	}
 }
 
-func TestVerifyReportsKindAndPositionOfFault(t *testing.T) {
+func TestAuditVerificationReportsKindAndPositionOfFault(t *testing.T) {
 	original := newChain(9, testKey)
 	forked := func(e []Entry) []Entry {
 		other := Seal(Entry{Seq: 4, At: firstEntryTime, Event: "rejected"}, e[2].Hash, testKey)
@@ -83,7 +83,7 @@ func TestVerifyReportsKindAndPositionOfFault(t *testing.T) {
 }
 
 // Without a given first entry, the chain may begin anywhere, but each later entry must follow the one before.
-func TestVerifyWithoutStartAcceptsAnyFirstEntry(t *testing.T) {
+func TestAuditVerificationWithoutStartAcceptsAnyFirstEntry(t *testing.T) {
 	entries := newChain(9, testKey)
 	for first := range entries {
 		report, err := Verify(streamEntries(entries[first:]), 0, testKey,
@@ -117,7 +117,7 @@ func TestContradictingCheckpointsAreReportedAsFork(t *testing.T) {
 	}
 }
 
-func TestVerifyIsUncertainWithoutMatchingKeyOrEntries(t *testing.T) {
+func TestAuditVerificationIsUncertainWithoutMatchingKeyOrEntries(t *testing.T) {
 	entries, other := newChain(3, testKey), must(NewKey("another key of 32 bytes or more!"))
 	if report, err := Verify(streamEntries(entries), 1, other, nil); err != nil || report.Fault != nil ||
 		!strings.Contains(report.UncertaintyReason, "matches this key") {
@@ -143,7 +143,7 @@ func TestVerifyIsUncertainWithoutMatchingKeyOrEntries(t *testing.T) {
 }
 
 // Even without the key, Verify finds a cut end, a gap and a wrong order.
-func TestVerifyWithoutKeyFindsGapsAndTruncation(t *testing.T) {
+func TestAuditVerificationWithoutKeyFindsGapsAndTruncation(t *testing.T) {
 	original := newChain(6, testKey)
 	point := []Checkpoint{testKey.SignCheckpoint(original[4], firstEntryTime)}
 	for name, entries := range map[string][]Entry{
@@ -156,7 +156,7 @@ func TestVerifyWithoutKeyFindsGapsAndTruncation(t *testing.T) {
 }
 
 // Verify detects every change to an entry or to the order, at the changed place or before it.
-func TestVerifyDetectsRandomTampering(t *testing.T) {
+func TestAuditVerificationDetectsRandomTampering(t *testing.T) {
 	original := newChain(8, testKey)
 	point := []Checkpoint{testKey.SignCheckpoint(original[7], firstEntryTime)}
 	rapid.Check(t, func(rt *rapid.T) {

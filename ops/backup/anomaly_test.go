@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-func TestAnomaliesReportUnusualSizeDurationAndRowCounts(t *testing.T) {
+func TestBackupAnomaliesReportUnusualSizeDurationAndRowCounts(t *testing.T) {
 	size := func(mb int64) func(*Backup) { return func(b *Backup) { b.Archive.Size = mb << 20 } }
 	took := func(d time.Duration) func(*Backup) { return func(b *Backup) { b.Finished = b.Started.Add(d) } }
 	rows := func(n int64) func(*Backup) { return func(b *Backup) { b.Contents.Tables[0].Rows = n } }

@@ -28,7 +28,7 @@ func TestLowSpaceIsReportedIfFewerThanThreeBackupsFit(t *testing.T) {
 	}
 }
 
-func TestUncountedTablesAreNamedWithReason(t *testing.T) {
+func TestUncountedTablesOfBackupAreNamedWithReason(t *testing.T) {
 	t.Parallel()
 	i := Inventory{Tables: []Table{{Schema: "public", Name: "orders", Rows: 7}, {Schema: "public", Name: "people", CountError: "function unaccent(text) does not exist"}}}
 	if got := i.DescribeUncountedTables(); got != "Counted 1 of 2 tables. dbbot could not count public.people: function unaccent(text) does not exist." {

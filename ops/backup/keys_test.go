@@ -7,7 +7,7 @@ import (
 )
 
 // Age encrypts to several post-quantum keys, or to several others, but not to both kinds.
-func TestMixedPostQuantumAndClassicKeysAreRejected(t *testing.T) {
+func TestMixedPostQuantumAndClassicBackupKeysAreRejected(t *testing.T) {
 	t.Parallel()
 	hybrid, err := age.GenerateHybridIdentity()
 	if err != nil {

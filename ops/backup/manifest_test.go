@@ -7,7 +7,7 @@ import (
 )
 
 // dbbot reads the hashes of older manifests. Older versions do not see new hashes, which they would compare with theirs.
-func TestOldHashFieldsAreReadButNeverWritten(t *testing.T) {
+func TestOldManifestHashFieldsAreReadButNeverWritten(t *testing.T) {
 	for text, want := range map[string]string{
 		`{"Schema":"public","Name":"a","Rows":3,"Hash":"-17"}`:             "-17",
 		`{"Schema":"public","Name":"a","Rows":3,"RowHash":"2:5"}`:          "2:5",

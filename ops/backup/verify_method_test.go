@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestVerifyMethodDependsOnPolicyKeyAndLastRestore(t *testing.T) {
+func TestBackupVerifyMethodDependsOnPolicyKeyAndLastRestore(t *testing.T) {
 	now := time.Date(2026, 11, 23, 3, 1, 0, 0, time.UTC)
 	verified := func(ago time.Duration, method VerifyMethod, problems ...string) Backup {
 		return Backup{LastVerification: &Verification{At: now.Add(-ago), Method: method, Problems: problems}}

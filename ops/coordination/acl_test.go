@@ -24,7 +24,7 @@ func createACLUser(t *testing.T, s *redisServer, rights string) string {
 }
 
 // The documented rights are enough for all features, and do not allow access to other keys.
-func TestRequiredACLAllowsAllFeaturesAndNothingElse(t *testing.T) {
+func TestRequiredRedisACLAllowsAllFeaturesAndNothingElse(t *testing.T) {
 	s := startServer(t, 0, "--maxmemory", "64mb", "--maxmemory-policy", "noeviction")
 	url := createACLUser(t, s, RequiredACL)
 	first, second := openCoordinator(t, url+"/1"), openCoordinator(t, url+"/1")
@@ -52,7 +52,7 @@ func TestRequiredACLAllowsAllFeaturesAndNothingElse(t *testing.T) {
 	}
 }
 
-func TestRequiredClusterACLAllowsAllFeatures(t *testing.T) {
+func TestRequiredRedisClusterACLAllowsAllFeatures(t *testing.T) {
 	nodes := startCluster(t)
 	var url string
 	for _, s := range nodes {
@@ -63,7 +63,7 @@ func TestRequiredClusterACLAllowsAllFeatures(t *testing.T) {
 }
 
 // Every right is necessary: without it, Ping fails or a feature no longer uses Redis.
-func TestEveryRightInRequiredACLIsNeeded(t *testing.T) {
+func TestEveryRightInRequiredRedisACLIsNeeded(t *testing.T) {
 	s := startServer(t, 0)
 	for right := range strings.FieldsSeq(RequiredACL) {
 		t.Run(right, func(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestAllFeaturesWorkOnRedisCluster(t *testing.T) {
+func TestAllCoordinatorFeaturesWorkOnRedisCluster(t *testing.T) {
 	nodes := startCluster(t, "--maxmemory", "64mb", "--maxmemory-policy", "noeviction")
 	for name, url := range map[string]string{
 		"one node named": nodes[1].url + "?cluster=true",
@@ -25,7 +25,7 @@ func TestAllFeaturesWorkOnRedisCluster(t *testing.T) {
 }
 
 // The keys of a dead node are gone. Calls about them end in time with this process's own answer, and all other keys still work.
-func TestKeysAreClaimedOnceWithDeadClusterNode(t *testing.T) {
+func TestKeysAreClaimedOnceWithDeadRedisClusterNode(t *testing.T) {
 	nodes := startCluster(t)
 	first := openCoordinator(t, nodes[0].url+"?addr="+nodes[1].address()+"&addr="+nodes[2].address())
 	if err := first.Ping(t.Context()); err != nil {

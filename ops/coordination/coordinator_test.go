@@ -153,7 +153,7 @@ func TestRedisKeysArePrefixedAnonymousAndExpiring(t *testing.T) {
 }
 
 // If Redis loses its data, each process still has its own.
-func TestLocalStateSurvivesRedisDataLoss(t *testing.T) {
+func TestLocalCoordinatorStateSurvivesRedisDataLoss(t *testing.T) {
 	redis := miniredis.RunT(t)
 	c, ctx := openCoordinator(t, "redis://"+redis.Addr()), t.Context()
 	c.TryClaimKey(ctx, "Ev1")
@@ -167,7 +167,7 @@ func TestLocalStateSurvivesRedisDataLoss(t *testing.T) {
 	}
 }
 
-func TestInvalidURLErrorOmitsPassword(t *testing.T) {
+func TestInvalidRedisURLErrorOmitsPassword(t *testing.T) {
 	for _, url := range []string{"redis://ana:s3cret@host:63a79/0", "redis://ana:s3/cret@host", "http://:s3cret@host", "s3cret", "redis://:s3cret@host/x"} {
 		_, err := Open(ops.Secret(url), DefaultTimeout, discardLog)
 		var userErr *ops.Error
@@ -181,7 +181,7 @@ func TestInvalidURLErrorOmitsPassword(t *testing.T) {
 	}
 }
 
-func TestLocalStateEvictsBeyondItsLimits(t *testing.T) {
+func TestLocalCoordinatorStateEvictsEntriesBeyondItsLimits(t *testing.T) {
 	now := time.Now()
 	l := newLocalState()
 	for i := range maxLocalKeys + 100 {

@@ -31,7 +31,7 @@ func newRefusingCoordinator(log *slog.Logger) (c *Coordinator, dials *atomic.Int
 }
 
 // With Redis down, every result is the same as in a single process. dbbot tries to connect once, and not for every call.
-func TestRefusedRedisFallsBackToLocalResults(t *testing.T) {
+func TestCoordinatorUsesLocalStateIfRedisRefusesConnections(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		broken, dials := newRefusingCoordinator(discardLog)
 		defer broken.Close()
@@ -65,7 +65,7 @@ func TestRefusedRedisFallsBackToLocalResults(t *testing.T) {
 }
 
 // After breakerOpenTime, one call tries again, whatever the number of callers. The log reports the failure once.
-func TestBreakerRetriesOncePerOpenTimeAndLogsOnce(t *testing.T) {
+func TestRedisBreakerRetriesOncePerOpenTimeAndLogsOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var logged bytes.Buffer
 		c, dials := newRefusingCoordinator(slog.New(slog.NewTextHandler(&logged, &slog.HandlerOptions{Level: slog.LevelInfo})))
@@ -85,7 +85,7 @@ func TestBreakerRetriesOncePerOpenTimeAndLogsOnce(t *testing.T) {
 	})
 }
 
-func TestBreakerOpensAllowsOneTrialAndCloses(t *testing.T) {
+func TestRedisBreakerOpensAllowsOneTrialAndCloses(t *testing.T) {
 	var b breaker
 	now := time.Now()
 	step := func(name string, got, want bool) {
@@ -114,7 +114,7 @@ type expiredContext struct{ context.Context }
 
 func (expiredContext) Deadline() (time.Time, bool) { return time.Now().Add(-time.Nanosecond), true }
 
-func TestHasExpiredDetectsJustPassedDeadline(t *testing.T) {
+func TestContextCountsAsExpiredOnceCancelledOrPastDeadline(t *testing.T) {
 	soon, cancel := context.WithTimeout(t.Context(), time.Hour)
 	defer cancel()
 	gone, giveUp := context.WithCancel(t.Context())
@@ -126,7 +126,7 @@ func TestHasExpiredDetectsJustPassedDeadline(t *testing.T) {
 	}
 }
 
-func TestCancelledCallDoesNotOpenBreaker(t *testing.T) {
+func TestCancelledRedisCallDoesNotOpenBreaker(t *testing.T) {
 	ctx, giveUp := context.WithCancel(t.Context())
 	c := newCoordinator(&redis.UniversalOptions{Addrs: []string{"nowhere:0"}, Dialer: func(context.Context, string, string) (net.Conn, error) {
 		giveUp()
@@ -142,7 +142,7 @@ func TestCancelledCallDoesNotOpenBreaker(t *testing.T) {
 }
 
 // If a server accepts connections and closes them at once, dbbot does not connect again and again.
-func TestDroppedConnectionIsNotRedialledPerCall(t *testing.T) {
+func TestDroppedRedisConnectionIsNotRedialledPerCall(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

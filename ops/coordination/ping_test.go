@@ -11,7 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-func TestPingExplainsEachFailureWithHint(t *testing.T) {
+func TestRedisPingExplainsEachFailureWithHint(t *testing.T) {
 	guarded := startServer(t, 0, "--requirepass", "right").url
 	limited := strings.Replace(guarded, "redis://", "redis://:right@", 1)
 	if _, err := openCoordinator(t, limited).client.Do(t.Context(), "ACL", "SETUSER", "few", "on", ">few", "~*", "+get").Result(); err != nil {

@@ -19,7 +19,7 @@ func TestValuesAreEncryptedInRedis(t *testing.T) {
 }
 
 // LoadValue ignores values that somebody else wrote, or copied from another token.
-func TestLoadValueIgnoresForgedValues(t *testing.T) {
+func TestCoordinatorIgnoresForgedValuesInRedis(t *testing.T) {
 	url := startMiniredis(t)
 	first, second := openCoordinator(t, url), openCoordinator(t, url)
 	ctx := context.Background()

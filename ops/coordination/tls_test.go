@@ -73,7 +73,7 @@ func connectTrusting(t *testing.T, url string, authority *x509.CertPool) *Coordi
 	return c
 }
 
-func TestTLSWorksAndCertificateErrorsAreExplained(t *testing.T) {
+func TestRedisConnectsOverTLSAndCertificateErrorsAreExplained(t *testing.T) {
 	folder, authority := createCertificate(t)
 	port := clustertest.FreePort(t)
 	plain := startServer(t, 0, "--tls-port", strconv.Itoa(port), "--tls-auth-clients", "no", "--tls-cert-file",

@@ -88,7 +88,7 @@ func formatReport(r healthReport) string {
 }
 
 // No value in an answer leaves the package, wherever it stands.
-func TestReportRepeatsNoValueFromResponse(t *testing.T) {
+func TestHealthReportRepeatsNoValueFromResponseBody(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		key := rapid.SampledFrom([]string{"status", "state", "message", "error", "output", "latency", "observedValue", "duration"})
 		place := rapid.SampledFrom([]string{"checks", "components", "entries", "details", "services", "other"})

@@ -142,7 +142,7 @@ func TestHealthSeverityFollowsStatusCodeAndBody(t *testing.T) {
 }
 
 // A slow answer is reported, even if the application is healthy.
-func TestSlowResponseRaisesWarning(t *testing.T) {
+func TestSlowEndpointResponseRaisesWarning(t *testing.T) {
 	server := httptest.NewServer(respondWith(http.StatusOK, "ok"))
 	defer server.Close()
 	at, err := url.Parse(server.URL)
@@ -158,7 +158,7 @@ func TestSlowResponseRaisesWarning(t *testing.T) {
 	}
 }
 
-func TestConnectionFailuresAreExplainedWithFix(t *testing.T) {
+func TestEndpointConnectionFailuresAreExplainedWithFix(t *testing.T) {
 	closedServer := httptest.NewServer(nil)
 	closedServer.Close()
 	plain := httptest.NewServer(respondWith(200, "ok"))
@@ -190,7 +190,7 @@ func TestConnectionFailuresAreExplainedWithFix(t *testing.T) {
 }
 
 // An endpoint that accepts the request but does not answer is given up when the time is over.
-func TestUnansweredRequestIsCritical(t *testing.T) {
+func TestUnansweredHealthCheckIsCritical(t *testing.T) {
 	asked := make(chan struct{})
 	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		close(asked)
@@ -205,7 +205,7 @@ func TestUnansweredRequestIsCritical(t *testing.T) {
 	}
 }
 
-func TestRedirectsAreFollowedOnlyOnSameHost(t *testing.T) {
+func TestHealthCheckFollowsRedirectsOnlyOnSameHost(t *testing.T) {
 	visited := false
 	other := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { visited = true }))
 	defer other.Close()
@@ -257,7 +257,7 @@ func TestPlainHTTPIsCriticalOnlyForPublicHosts(t *testing.T) {
 	}
 }
 
-func TestFindingsReportEncryptionOncePerHost(t *testing.T) {
+func TestEndpointsOnSameHostShareOneHTTPSFinding(t *testing.T) {
 	server := httptest.NewServer(respondWith(200, "ok"))
 	defer server.Close()
 	one, other := NewChecker().Check(t.Context(), server.URL+"/a"), NewChecker().Check(t.Context(), server.URL+"/b")

@@ -15,7 +15,7 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-func TestRecheckResultDecidesWhetherRequestRuns(t *testing.T) {
+func TestApprovedRequestRunsOnlyAfterSuccessfulRecheck(t *testing.T) {
 	uncheckedErr := &ops.Error{Message: "The database did not answer.", Cause: ErrUnchecked}
 	cases := []struct {
 		name       string

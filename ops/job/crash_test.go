@@ -34,7 +34,7 @@ var crashPointCases = []struct {
 }
 
 // A worker is killed at each crash point. Another worker brings the request to its true end without running it again.
-func TestRequestOfKilledWorkerEndsCorrectlyWithoutSecondRun(t *testing.T) {
+func TestRequestOfKilledWorkerGetsTrueFinalStateWithoutSecondRun(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	var mu sync.Mutex

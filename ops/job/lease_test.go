@@ -114,7 +114,7 @@ func TestLosingStateDatabaseCancelsRunBeforeTakeover(t *testing.T) {
 }
 
 // If the direct connection leads to another database than the pool, nobody would see the lock there.
-func TestLeaseRejectsDirectURLOfAnotherDatabase(t *testing.T) {
+func TestWorkerLeaseRejectsDirectURLOfAnotherDatabase(t *testing.T) {
 	h := newEnvironment(t)
 	elsewhere := clustertest.NewDatabase(t)
 	r := h.newReplica(&fakeHandler{}, func(o *Options) { o.DirectURL = ops.Secret(elsewhere) })
@@ -132,7 +132,7 @@ func TestLeaseRejectsDirectURLOfAnotherDatabase(t *testing.T) {
 }
 
 // The database's owner can set a search path with functions of their own. dbbot does not run them.
-func TestLeaseIgnoresOwnersSearchPath(t *testing.T) {
+func TestWorkerLeaseIgnoresOwnersSearchPath(t *testing.T) {
 	h := newEnvironment(t)
 	clustertest.Exec(t, h.url, "CREATE SCHEMA lure",
 		"CREATE FUNCTION lure.set_config(text, text, boolean) RETURNS text LANGUAGE plpgsql AS 'BEGIN RAISE EXCEPTION ''it was run''; END'",
@@ -181,7 +181,7 @@ type renewalScript []struct{ Pause, Answered time.Duration }
 
 // For any sequence of renewals, the lease is held exactly while the last successful one was asked for less than
 // leaseTTL ago.
-func TestLeaseIsHeldForTTLAfterLastRenewal(t *testing.T) {
+func TestWorkerLeaseIsHeldForTTLAfterLastRenewal(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		var script renewalScript
 		for range rapid.IntRange(1, 20).Draw(r, "steps") {
@@ -289,7 +289,7 @@ func findOrphanMismatch(searches []orphanSearch) string {
 }
 
 // The times must be in an order that keeps two workers from running one request at the same time.
-func TestLeaseTimingsAreSafelyOrdered(t *testing.T) {
+func TestWorkerLeaseRenewsBeforeExpiryAndExpiresBeforeTakeover(t *testing.T) {
 	for name, p := range map[string]timings{"usual": defaultTimings, "quick": shortTimings} {
 		isOrdered := 2*p.renewInterval < p.leaseTTL && p.leaseTTL < p.absentTimeout && p.orphanCheckInterval < p.absentTimeout &&
 			p.absentTimeout < p.silentSessionTimeout && 3*p.renewInterval < p.silentSessionTimeout

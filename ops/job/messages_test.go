@@ -158,7 +158,7 @@ func TestHomeTabRedrawsAreCoalesced(t *testing.T) {
 	}
 }
 
-func TestRetryDelayGrowsUpToLimit(t *testing.T) {
+func TestMessageRetryDelayGrowsUpToLimit(t *testing.T) {
 	last := time.Duration(0)
 	for attempt := 1; attempt < 100; attempt++ {
 		d := retryDelay(attempt)

@@ -66,7 +66,7 @@ func TestCancellationReachesRunWithItsCause(t *testing.T) {
 	}
 }
 
-func TestLatestProgressIsStored(t *testing.T) {
+func TestLatestProgressOfRunIsStored(t *testing.T) {
 	h := newEnvironment(t)
 	done := make(chan bool)
 	r := h.startReplica(&fakeHandler{run: func(_ context.Context, _ approval.Request, progress func(string, int64, int64)) RunResult {
@@ -128,7 +128,7 @@ func newPanickingRun(d *fakeHandler, done bool) func(context.Context, approval.R
 	}
 }
 
-func TestInvalidRunResultIsNormalized(t *testing.T) {
+func TestInvalidRunStateBecomesInterruptedAndInvalidOutcomeIsDropped(t *testing.T) {
 	long := []byte(`"` + strings.Repeat("x", maxOutcomeBytes) + `"`)
 	for _, tt := range []struct {
 		name    string
@@ -204,7 +204,7 @@ func TestRequestRunsOnceDespiteLostStoreReplies(t *testing.T) {
 }
 
 // If the store refuses a result with its outcome, the result is stored without it.
-func TestResultIsStoredWithoutRejectedOutcome(t *testing.T) {
+func TestRunResultIsStoredWithoutOutcomeIfStoreRejectsOutcome(t *testing.T) {
 	h := newEnvironment(t)
 	r := h.startReplica(&fakeHandler{}, func(o *Options) { o.Store = outcomeRejectingStore{o.Store.(*statedb.Store), new(atomic.Int64)} })
 	got := h.waitForState(r, h.createRequest(r, "1"), approval.Succeeded)

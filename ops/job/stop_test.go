@@ -136,7 +136,7 @@ func TestSecondSIGTERMExitsAndNextWorkerRecoversRequest(t *testing.T) {
 
 // The state database becomes unavailable, and then dbbot is stopped. dbbot exits in time, and the next start finds out
 // what really happened.
-func TestShutdownCompletesWithoutStateDatabase(t *testing.T) {
+func TestWorkerShutdownCompletesWithoutStateDatabase(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	for name, startOutage := range outages {

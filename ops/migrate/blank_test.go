@@ -2,7 +2,7 @@ package migrate
 
 import "testing"
 
-func TestFileWithOnlyCommentsAndSemicolonsIsBlank(t *testing.T) {
+func TestMigrationFileWithOnlyCommentsAndSemicolonsIsBlank(t *testing.T) {
 	for sql, want := range map[string]bool{
 		"": true, " \t\r\n\f\v": true, "-- This is an empty migration.": true, "--a\n--b\r\n": true, "/* a */": true, "/* a /* b */ c */ ;;": true,
 		"/* never ended": true, ";": true, ";\n;": true, "-- a\r;": true, "; -- a\n; /* ; */": true,

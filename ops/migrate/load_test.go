@@ -133,7 +133,7 @@ func TestLoadSortsMigrationsAndReportsFaultsAndIgnoredFiles(t *testing.T) {
 	}
 }
 
-func TestLoadKeepsExactContentAndChecksumOfFiles(t *testing.T) {
+func TestLoadKeepsExactContentAndChecksumOfMigrationFiles(t *testing.T) {
 	set := loadFolder(t, GolangMigrate, "1_a.up.sql=CREATE TABLE a ();\r\n", "1_a.down.sql=", "2_b.up.sql")
 	up := set.Migrations[0].Up
 	if string(up.SQL) != "CREATE TABLE a ();\r\n" || up.Path != "1_a.up.sql" || up.Sum != "9e249dc3a06499713bbed4cb9f4b11514cfe42433fa905189c3a9196d54c6425" {
@@ -148,7 +148,7 @@ func TestLoadKeepsExactContentAndChecksumOfFiles(t *testing.T) {
 	}
 }
 
-func TestLoadOfUnreadableFolderReturnsErrorWithCause(t *testing.T) {
+func TestLoadOfUnreadableMigrationFolderReturnsErrorWithCause(t *testing.T) {
 	_, err := Folder{Tool: GolangMigrate, Dir: filepath.Join(t.TempDir(), "gone")}.Load()
 	marked, ok := errors.AsType[*ops.Error](err)
 	if !ok || !strings.Contains(marked.Message, "no such file or directory") || !strings.Contains(marked.Hint, "gone") {
@@ -165,7 +165,7 @@ func TestLoadOfUnreadableFolderReturnsErrorWithCause(t *testing.T) {
 
 // A file that cannot be read is a fault, but people still see all other files. The test uses a link to itself, since not even
 // root can read that.
-func TestUnreadableFileIsFaultAndOtherFilesStillLoad(t *testing.T) {
+func TestUnreadableMigrationIsFaultAndOtherFilesStillLoad(t *testing.T) {
 	dir := writeFolder(t, "2_b.up.sql")
 	if err := os.Symlink("1_a.up.sql", filepath.Join(dir, "1_a.up.sql")); err != nil {
 		t.Fatal(err)
@@ -177,7 +177,7 @@ func TestUnreadableFileIsFaultAndOtherFilesStillLoad(t *testing.T) {
 }
 
 // Nobody may open a pipe, since reading it may never end.
-func TestLoadReportsNamedPipeWithoutOpeningIt(t *testing.T) {
+func TestLoadingMigrationsReportsNamedPipeWithoutOpeningIt(t *testing.T) {
 	dir := writeFolder(t)
 	if err := syscall.Mkfifo(filepath.Join(dir, "1_a.up.sql"), 0o600); err != nil {
 		t.Skip(err)
@@ -188,7 +188,7 @@ func TestLoadReportsNamedPipeWithoutOpeningIt(t *testing.T) {
 	}
 }
 
-func TestLoadEnforcesSizeAndFileCountLimits(t *testing.T) {
+func TestLoadingMigrationsEnforcesSizeAndFileCountLimits(t *testing.T) {
 	const megabyte = 1 << 20
 	text := "=" + strings.Repeat(" ", megabyte)
 	for want, names := range map[string][]string{

@@ -229,7 +229,7 @@ func TestPrismaStatusAccountsForEveryFileAndHistoryRow(t *testing.T) {
 }
 
 // Other line endings and a byte order mark are no edit. A new space is one.
-func TestLineEndingsAndByteOrderMarkDoNotCountAsEdit(t *testing.T) {
+func TestLineEndingsAndByteOrderMarkDoNotCountAsMigrationEdit(t *testing.T) {
 	const unix, dos, marked = "CREATE TABLE a ();\nSELECT 1;\n", "CREATE TABLE a ();\r\nSELECT 1;\r\n", "\ufeffCREATE TABLE a ();\r\nSELECT 1;\r\n"
 	for _, ran := range []string{unix, dos, marked} {
 		for now, want := range map[string]bool{unix: false, dos: false, marked: false, unix + " ": true, "": true} {

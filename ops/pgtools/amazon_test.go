@@ -73,7 +73,7 @@ func TestIAMLoginSendsTokenOnlyOverTLS(t *testing.T) {
 }
 
 // pg_restore connects again at its end. By then, a new token has replaced the first one in its file.
-func TestRenewedPasswordReplacesOldOneInFile(t *testing.T) {
+func TestRenewedPasswordReplacesOldOneInPassfile(t *testing.T) {
 	secret, err := createSecretFiles("the first, which was longer")
 	if err != nil {
 		t.Fatal(err)

@@ -23,7 +23,7 @@ import (
 // shellCommand returns a Command that runs a shell script.
 func shellCommand(text string) Command { return Command{Path: "/bin/sh", Args: []string{"-c", text}} }
 
-func TestRunDeliversAllOutputToSlowWriter(t *testing.T) {
+func TestClientProgramDeliversAllOutputToSlowWriter(t *testing.T) {
 	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
 	var out slowWriter
 	zeros := shellCommand("head -c 3000000 /dev/zero")
@@ -49,7 +49,7 @@ func (s *slowWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-func TestRunFailureHasExitCodeSignalAndStderr(t *testing.T) {
+func TestClientProgramFailureHasExitCodeSignalAndStderr(t *testing.T) {
 	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
 	var lines []string
 	c := shellCommand(`echo 'pg_dump: error: connection to "postgres://a:hunter2@b/c" failed' >&2; echo 'DETAIL: consequences' >&2; exit 3`)
@@ -73,7 +73,7 @@ func TestRunFailureHasExitCodeSignalAndStderr(t *testing.T) {
 	}
 }
 
-func TestRunKeepsOnlyLastLinesOfStderr(t *testing.T) {
+func TestClientProgramRunKeepsOnlyLastLinesOfStderr(t *testing.T) {
 	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
 	err := Run(t.Context(), shellCommand(`head -c 10000000 /dev/zero | tr '\0' x >&2; for i in $(seq 100); do echo "line $i" >&2; done; exit 1`))
 	failure, _ := errors.AsType[*Failure](err)
@@ -87,7 +87,7 @@ func TestRunKeepsOnlyLastLinesOfStderr(t *testing.T) {
 	}
 }
 
-func TestStderrMasksPasswordsAndRowValues(t *testing.T) {
+func TestClientProgramStderrMasksPasswordsAndRowValues(t *testing.T) {
 	r := newStderrReader(nil)
 	r.maskPassword("s3same")
 	r.addLine("it was s3same all along\n")
@@ -101,7 +101,7 @@ func TestStderrMasksPasswordsAndRowValues(t *testing.T) {
 }
 
 // Run ends a cancelled program with all its children, and returns the cause.
-func TestCancelledRunEndsWholeProcessGroup(t *testing.T) {
+func TestCancelledClientProgramEndsWholeProcessGroup(t *testing.T) {
 	before := goleak.IgnoreCurrent()
 	t.Cleanup(func() { goleak.VerifyNone(t, before) })
 	for name, text := range map[string]string{
@@ -201,7 +201,7 @@ func runCommandUntilKilled() {
 }
 
 // If this process is killed, the program ends too.
-func TestProgramEndsWhenParentProcessIsKilled(t *testing.T) {
+func TestClientProgramEndsWhenParentProcessIsKilled(t *testing.T) {
 	parent := exec.Command(os.Args[0])
 	parent.Env = append(os.Environ(), childEnv+"=1")
 	out, err := parent.StdoutPipe()
@@ -234,7 +234,7 @@ func isRunning(pid int) bool {
 
 // pg_dump logs in with the password, which is neither in its arguments nor in its environment nor in a file that other users can open.
 // Names of databases that look like options or a conninfo are only names.
-func TestPasswordIsNeitherInArgumentsNorInEnvironment(t *testing.T) {
+func TestClientProgramHasNoPasswordInArgumentsOrEnvironment(t *testing.T) {
 	p, database := findPrograms(t, 15), clustertest.Start(t, nil).URL("postgres")
 	for _, name := range []string{"-x", `host=evil port=1`, `a'b"c\d Ünï`} {
 		clustertest.Exec(t, database, `CREATE DATABASE "`+strings.ReplaceAll(name, `"`, `""`)+`"`)

@@ -192,8 +192,8 @@ func newAmazonLogTest(t *testing.T, aurora bool) logTest {
 	}
 }
 
-// These calls have no contract test. TestRemainingCallsMatchPublishedAPIs makes them so that the published API descriptions check them too.
-func TestRemainingCallsMatchPublishedAPIs(t *testing.T) {
+// These calls have no contract test. TestNeonBranchAndVercelProjectCallsMatchPublishedAPIs makes them so that the published API descriptions check them too.
+func TestNeonBranchAndVercelProjectCallsMatchPublishedAPIs(t *testing.T) {
 	t.Parallel()
 	n := newNeonEmulator()
 	old := time.Now().Add(-300 * time.Hour)

@@ -49,7 +49,7 @@ func TestMayApproveAllowsOnlyConfirmedGroupMembers(t *testing.T) {
 	}
 }
 
-func TestDecisionReportsAloneAndBreakGlassExceptions(t *testing.T) {
+func TestPolicyDecisionSaysIfPersonMayActAloneOrBreakGlass(t *testing.T) {
 	p := policy.Policy{
 		Groups: map[string]policy.Group{"leads": {Users: []string{"U0LEE"}, Usergroups: []string{"S0LEAD"}}},
 		Entries: []policy.Entry{{Environments: []string{"production"}, Rules: map[ops.Risk]policy.Rule{
@@ -92,7 +92,7 @@ func TestDecisionReportsAloneAndBreakGlassExceptions(t *testing.T) {
 	}
 }
 
-func TestAllowsChangesNeedsRuleBeyondReading(t *testing.T) {
+func TestPolicyAllowsChangesOnlyIfSomeoneMayDoMoreThanRead(t *testing.T) {
 	for name, tt := range map[string]struct {
 		rules map[ops.Risk]policy.Rule
 		want  bool

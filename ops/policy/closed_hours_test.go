@@ -12,7 +12,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestIsClosedParsesWindowsAndReturnsOpeningTime(t *testing.T) {
+func TestClosedHoursAreParsedAndGiveOpeningTime(t *testing.T) {
 	weekend := []string{"Fri 16:00-24:00", "Sat", "Sun"}
 	tests := []struct {
 		zone   string
@@ -93,7 +93,7 @@ func TestClosedHoursLastExactlyUntilOpeningTime(t *testing.T) {
 	})
 }
 
-func TestExplainClosedNamesOpeningTime(t *testing.T) {
+func TestClosedHoursExplanationNamesOpeningTime(t *testing.T) {
 	p := parsePolicy(t, `policy: [{environments: [production], change: {allow: [everyone], windows: {zone: Europe/Berlin, closed: ["Sat", "Sun"]}}}]`)
 	saturday := time.Date(2026, 11, 21, 12, 0, 0, 0, time.UTC)
 	target := ops.Target{Database: "shop", Environment: "production"}

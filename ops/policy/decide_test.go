@@ -45,7 +45,7 @@ func newMember(user string) ops.Person {
 }
 
 // An entry applies to its environment in any case of letters. If two entries name it, the stricter rules of both count.
-func TestEnvironmentMatchIgnoresCaseAndMergesStrictly(t *testing.T) {
+func TestPolicyEnvironmentMatchIgnoresCaseAndMergesStrictly(t *testing.T) {
 	strict := policy.Entry{Environments: []string{"Production"}, Rules: map[ops.Risk]policy.Rule{
 		ops.RiskRead:   {Allow: []string{"leads"}},
 		ops.RiskChange: {Allow: []string{"leads"}, Approve: &policy.RequiredApprovals{By: []string{"leads"}, Count: 2}, Backup: policy.BeforeMigration},
@@ -78,7 +78,7 @@ func TestEnvironmentMatchIgnoresCaseAndMergesStrictly(t *testing.T) {
 	}
 }
 
-func TestDecideAllowsOrRefusesByGroupRiskAndEnvironment(t *testing.T) {
+func TestPolicyAllowsOrRefusesByGroupRiskAndEnvironment(t *testing.T) {
 	stale := policy.Rosters{"S0ENGINEER": {Users: []string{"U0ANA"}, Stale: true}}
 	tests := []struct {
 		name       string
@@ -133,7 +133,7 @@ func TestDecideAllowsOrRefusesByGroupRiskAndEnvironment(t *testing.T) {
 
 // Required approvals that nobody would have to give lead to a refusal. Validate reports them, but a file may reach Decide
 // without validation.
-func TestDecideRefusesInvalidApprovalSettings(t *testing.T) {
+func TestPolicyDecideRefusesInvalidApprovalSettings(t *testing.T) {
 	tests := []struct {
 		name      string
 		approvals policy.RequiredApprovals
@@ -157,7 +157,7 @@ func TestDecideRefusesInvalidApprovalSettings(t *testing.T) {
 	}
 }
 
-func TestDecisionIncludesRequiredApprovals(t *testing.T) {
+func TestPolicyDecisionIncludesRequiredApprovals(t *testing.T) {
 	got := shopPolicy.Decide(newMember("U0ANA"), team, rosters, ops.RiskChange, orders)
 	if got.RequiredApprovals == nil || got.RequiredApprovals.Count != 1 || got.RequiredApprovals.Within != time.Hour ||
 		!slices.Equal(got.RequiredApprovals.By, []string{"leads"}) {
@@ -172,7 +172,7 @@ func TestDecisionIncludesRequiredApprovals(t *testing.T) {
 	}
 }
 
-func TestDecideRefusesEnvironmentWithoutEntry(t *testing.T) {
+func TestPolicyRefusesEnvironmentWithoutEntry(t *testing.T) {
 	production := policy.Policy{Groups: shopPolicy.Groups, Entries: shopPolicy.Entries[:1]}
 	got := production.Decide(newMember("U0ANA"), team, rosters, ops.RiskRead, reporting)
 	want := "dbbot's policy has no entry for the environment of reporting (staging), so nobody has permissions on it. Ask dbbot's operator."
@@ -204,7 +204,7 @@ func TestAdmitPersonGivesDistinctReasonPerAccountKind(t *testing.T) {
 }
 
 // A rule without groups is no rule.
-func TestRuleWithoutGroupsAllowsNobody(t *testing.T) {
+func TestPolicyRuleWithoutGroupsAllowsNobody(t *testing.T) {
 	p := policy.Policy{Entries: []policy.Entry{{Environments: []string{"production"}, Rules: map[ops.Risk]policy.Rule{ops.RiskChange: {}}}}}
 	none := policy.Policy{Entries: []policy.Entry{{Environments: []string{"production"}}}}
 	got, want := p.Decide(newMember("U0ANA"), team, rosters, ops.RiskChange, orders), none.Decide(newMember("U0ANA"),
@@ -249,7 +249,7 @@ func TestAdmitPersonAcceptsOnlyFullMembersOfTeam(t *testing.T) {
 }
 
 // The file can set a higher risk for restoring a backup into a new database, and for no other command.
-func TestRestoreIntoRiskCanOnlyBeRaised(t *testing.T) {
+func TestPolicyCanRaiseButNotLowerRiskOfRestoreInto(t *testing.T) {
 	p := policy.Policy{Entries: []policy.Entry{{Environments: []string{"production"}, RestoreInto: ops.RiskDestroy}, {Environments: []string{"*"}}}}
 	for _, tt := range []struct {
 		command, environment string

@@ -79,7 +79,7 @@ func (a attempt) decideWith(p policy.Policy) policy.Decision {
 	return p.Decide(a.who, a.team, a.rosters, a.risk, a.target)
 }
 
-func TestOnlyMembersOfTheTeamAreEverAllowed(t *testing.T) {
+func TestPolicyAllowsOnlyMembersOfOwnTeam(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		p, w := policyGenerator.Draw(t, "policy"), attemptGenerator.Draw(t, "attempt")
 		got := w.decideWith(p)
@@ -97,7 +97,7 @@ func TestOnlyMembersOfTheTeamAreEverAllowed(t *testing.T) {
 }
 
 // Removing all stale rosters changes no decision. So a stale roster never allows anything.
-func TestStaleRostersNeverAllow(t *testing.T) {
+func TestStaleUserGroupRostersNeverGrantPermission(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		p, w := policyGenerator.Draw(t, "policy"), attemptGenerator.Draw(t, "attempt")
 		with := w.decideWith(p)
@@ -166,7 +166,7 @@ func TestOnlyApproversMayActAlone(t *testing.T) {
 	})
 }
 
-func TestUnknownEnvironmentsAreRefused(t *testing.T) {
+func TestPolicyRefusesUnknownEnvironments(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		p, w := policyGenerator.Draw(t, "policy"), attemptGenerator.Draw(t, "attempt")
 		known := slices.ContainsFunc(p.Entries, func(e policy.Entry) bool {

@@ -55,7 +55,7 @@ func TestValidateAcceptsValidPolicy(t *testing.T) {
 	}
 }
 
-func TestValidateReportsEachFaultWithPathAndFix(t *testing.T) {
+func TestPolicyValidationReportsEachFaultWithPathAndFix(t *testing.T) {
 	tests := []struct{ name, file, path, wantText string }{
 		{"no zone", `policy: [{environments: [a], change: {allow: [everyone], windows: {zone: Berlin, closed: [Sat]}}}]`, "policy[0].change.windows.zone", "is not a time zone"},
 		{"no day", `policy: [{environments: [a], change: {allow: [everyone], windows: {closed: [Sat, Caturday]}}}]`, "policy[0].change.windows.closed[1]", "has an invalid weekday"},
@@ -108,7 +108,7 @@ func TestValidateReportsEachFaultWithPathAndFix(t *testing.T) {
 	}
 }
 
-func TestValidateAcceptsAloneAndBreakGlass(t *testing.T) {
+func TestPolicyValidationAcceptsAloneAndBreakGlass(t *testing.T) {
 	const groups = "groups: {leads: {users: [U0ONE, U0TWO, U0SIX]}}\n"
 	for _, tt := range []struct {
 		approve           string
@@ -130,7 +130,7 @@ func TestValidateAcceptsAloneAndBreakGlass(t *testing.T) {
 	}
 }
 
-func TestValidateReportsAllFaultsTogether(t *testing.T) {
+func TestPolicyValidationReportsAllFaultsTogether(t *testing.T) {
 	p := parsePolicy(t, "groups: {g: {}}\npolicy: [{environments: [], change: {allow: [x], approve: {by: [], count: 0}}}]")
 	want := []string{"groups.g", "policy[0].environments", "policy[0].change.allow[0]", "policy[0].change.approve.by", "policy[0].change.approve.count"}
 	var got []string
@@ -142,7 +142,7 @@ func TestValidateReportsAllFaultsTogether(t *testing.T) {
 	}
 }
 
-func TestFaultStringJoinsPathProblemAndFix(t *testing.T) {
+func TestPolicyFaultStringJoinsPathProblemAndFix(t *testing.T) {
 	for _, tt := range []struct {
 		fault policy.Fault
 		want  string
@@ -166,7 +166,7 @@ func TestMalformedPolicyEntryFailsToParse(t *testing.T) {
 }
 
 // If Slack user groups are among the approvers, the file alone does not show how many people may approve.
-func TestValidateSkipsApproverCountForSlackUserGroups(t *testing.T) {
+func TestPolicyValidationSkipsApproverCountForSlackUserGroups(t *testing.T) {
 	p := parsePolicy(t, "groups: {g: {users: [U0ONE], usergroups: [S0ONE]}}\npolicy: [{environments: [a], change: {allow: [g], approve: {by: [g], count: 5}}}]")
 	if faults := p.Validate(); len(faults) > 0 {
 		t.Errorf("faults = %v, want none", faults)

@@ -12,7 +12,7 @@ import (
 )
 
 // Counters lead to a finding only if their recent values are too high.
-func TestHighRecentCountersCauseWarnings(t *testing.T) {
+func TestStatusWarnsAboutRecentRiseInStatisticsCounters(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	url := clustertest.Start(t, nil).URL("postgres")

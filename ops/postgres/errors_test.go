@@ -21,7 +21,7 @@ import (
 )
 
 // Whatever is wrong with a URL, the error contains no part of it, in any form.
-func TestInvalidURLErrorOmitsPassword(t *testing.T) {
+func TestInvalidDatabaseURLErrorOmitsPassword(t *testing.T) {
 	for _, url := range []string{
 		"postgres://bot:swordfish@db:notaport/orders",
 		"postgres://bot:sword/swordfish@db:5432/orders",
@@ -54,7 +54,7 @@ func TestInvalidURLErrorOmitsPassword(t *testing.T) {
 	}
 }
 
-func TestConnectionFailuresHaveMessageAndHint(t *testing.T) {
+func TestDatabaseConnectionFailuresHaveMessageAndHint(t *testing.T) {
 	c := pgtest.TakeServer(t)
 	databaseURL := pgtest.CreateShop(t, c)
 	pgtest.CreateRole(t, databaseURL, "shut_out")
@@ -161,7 +161,7 @@ func TestServerAndPoolerRefusalsMapToPlainMessages(t *testing.T) {
 }
 
 // An attacker can choose names. dbbot shows them on one line, shortened and with visible control characters.
-func TestHostileNamesAreShortenedAndEscaped(t *testing.T) {
+func TestStatusShortensAndEscapesHostileNamesAndQueries(t *testing.T) {
 	c := pgtest.TakeServer(t)
 	databaseURL := pgtest.CreateShop(t, c)
 	const hostile = "<!channel> <@U1> `x` \u202egnp.exe\n<https://evil|x>"

@@ -296,7 +296,7 @@ func TestStatusReadsMigrationHistoryOverMigrateURL(t *testing.T) {
 
 // If the reading role may not enter the schema of the migration history, the owner reads the history. Without an owner, the
 // history is unknown, and not missing.
-func TestHistoryInForbiddenSchemaIsUnknownNotMissing(t *testing.T) {
+func TestMigrationHistoryInForbiddenSchemaIsUnknownNotMissing(t *testing.T) {
 	url := pgtest.CreateShop(t, pgtest.TakeServer(t))
 	pgtest.ExecSQL(t, clustertest.Connect(t, url), "CREATE SCHEMA supabase_migrations",
 		"CREATE TABLE supabase_migrations.schema_migrations (version text PRIMARY KEY)",

@@ -45,7 +45,7 @@ func TestIndexAdviceNeverDropsIndexThatOtherAdviceNeeds(t *testing.T) {
 	}
 }
 
-func TestIndexFixesHaveExpectedSQL(t *testing.T) {
+func TestIndexFixesDropRebuildOrCreateIndexDependingOnProblem(t *testing.T) {
 	x := IndexReport{}
 	x.Invalid.Value.Indexes = []Index{{Name: "a_ccnew"}, {Name: `"B_ccold1"`}, {Name: "c", Unique: true}, {Name: "d", Partitioned: true}, {Name: "ccnews"}}
 	x.Missing.Value.ForeignKeys = []ForeignKey{{Table: "t", Columns: []string{"a", `"B"`}, ReferencedDeletes: 1}, {Table: "p", Columns: []string{"c"}, Partitioned: true}}

@@ -144,7 +144,7 @@ func TestPartitionedIndexGetsOneFindingWithWorkingFix(t *testing.T) {
 }
 
 // The counts include everything, even if the list is shortened.
-func TestCountsIncludeItemsBeyondListLimit(t *testing.T) {
+func TestReportsCountIndexesAndMigrationsBeyondListLimit(t *testing.T) {
 	url := pgtest.CreateShop(t, pgtest.TakeServer(t))
 	pgtest.ExecSQL(t, clustertest.Connect(t, url), "CREATE TABLE many (n int)",
 		"DO $$ BEGIN FOR n IN 0..205 LOOP CREATE INDEX ON many (n); END LOOP; END $$",

@@ -100,7 +100,7 @@ var statusFindingCases = map[string]struct {
 	"size not read":                        {func(s *Status) { s.Size.Fault = ask.NotReadError() }, SizeTopic, ops.Unknown, "not read in time"},
 }
 
-func TestStatusFindingsHaveExpectedSeverityAndSummary(t *testing.T) {
+func TestEachStatusConditionMapsToItsSeverityAndSummary(t *testing.T) {
 	for name, test := range statusFindingCases {
 		t.Run(name, func(t *testing.T) {
 			s := healthyStatus()
@@ -189,7 +189,7 @@ func TestHealthyStatusHasOnlyOKFindings(t *testing.T) {
 }
 
 // A topic whose section could not be read is never OK.
-func TestUnreadSectionsHaveUnknownSeverity(t *testing.T) {
+func TestUnreadStatusSectionsHaveUnknownSeverity(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s, fault := healthyStatus(), &ops.Error{Message: "not permitted"}
 		topics := map[string][]string{
@@ -215,7 +215,7 @@ func TestUnreadSectionsHaveUnknownSeverity(t *testing.T) {
 }
 
 // A worse figure never gives a better severity.
-func TestLongerWaitsNeverLowerSeverity(t *testing.T) {
+func TestLongerWaitsNeverLowerStatusSeverity(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		ages := rapid.SliceOfN(rapid.Int64Range(0, int64(3*hours)), 2, 2).Draw(t, "ages")
 		var ranks []int
@@ -254,7 +254,7 @@ func TestActivityKnowsIfSummaryNamesOldestTransactionAge(t *testing.T) {
 	}
 }
 
-func TestCustomThresholdsAreValidatedAndApplied(t *testing.T) {
+func TestCustomStatusThresholdsAreValidatedAndApplied(t *testing.T) {
 	if faults := DefaultThresholds().Validate(); faults != nil {
 		t.Errorf("faults of the defaults = %v, want none", faults)
 	}

@@ -44,7 +44,7 @@ func TestEachReportTakesOneRoundTrip(t *testing.T) {
 // A server accepts connections but does not answer.
 const silenceToxic = `{"name": "silence", "type": "timeout", "stream": "downstream", "attributes": {"timeout": 0}}`
 
-func TestSilentServerIsDownUntilItAnswersAgain(t *testing.T) {
+func TestStatusShowsSilentServerAsDownUntilItAnswersAgain(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	c := pgtest.TakeServer(t)
 	p := clustertest.NewProxy(t, c.URL("postgres"))

@@ -16,7 +16,7 @@ func readSizes(t *testing.T, r *Reader) (size Reading[Size], tables Reading[Tabl
 	return size, tables, header
 }
 
-func TestRunQueriesStoresAnswersAndHeader(t *testing.T) {
+func TestRunQueriesFillsReportSectionsAndHeader(t *testing.T) {
 	r := newTestReader(t, Database{URL: ops.Secret(pgtest.CreateShop(t, pgtest.TakeServer(t)))})
 	size, tables, header := readSizes(t, r)
 	if header.Down != nil || header.Server.Value.User != "postgres" || header.Took == 0 ||

@@ -193,7 +193,7 @@ func TestSlowStatementsReportEvictions(t *testing.T) {
 	}
 }
 
-func TestCostSinceSubtractsEarlierCounters(t *testing.T) {
+func TestStatementCostSinceSubtractsEarlierCounters(t *testing.T) {
 	before := rememberedStats{id: []int64{-5, 2, 9}, calls: []int64{10, 10, 10}, totalTimes: []MillisecondDuration{100, 100, 100}}
 	for name, tt := range map[string]struct {
 		now   StatementCost

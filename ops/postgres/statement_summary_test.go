@@ -2,7 +2,7 @@ package postgres
 
 import "testing"
 
-func TestSummarizeReturnsCommandAndTable(t *testing.T) {
+func TestStatementSummaryReturnsCommandAndTable(t *testing.T) {
 	t.Parallel()
 	for sql, want := range map[string]string{
 		`SELECT * FROM orders WHERE id = $1`: "SELECT … FROM orders",

@@ -8,7 +8,7 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres/ask"
 )
 
-func TestEarlierValuesReturnsValueOfMinimumAge(t *testing.T) {
+func TestEarlierCounterValueIsReturnedOnlyIfOldEnoughForRate(t *testing.T) {
 	startedAt := time.Date(2026, 11, 22, 3, 0, 0, 0, time.UTC)
 	var r earlierValues[int]
 	for _, step := range []struct {

@@ -11,7 +11,7 @@ import (
 )
 
 // An index that is being built is not invalid. A person who followed that advice would build it twice.
-func TestTableDoesNotReportIndexBeingBuiltAsInvalid(t *testing.T) {
+func TestTableReportDoesNotShowIndexBeingBuiltAsInvalid(t *testing.T) {
 	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
 		url := pgtest.CreateShop(t, c)
 		r := newTestReader(t, Database{URL: ops.Secret(url)})

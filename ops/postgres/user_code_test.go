@@ -31,7 +31,7 @@ func TestReportsRunNoImitationsOfSystemFunctions(t *testing.T) {
 }
 
 // The object at the place of the migration history can belong to anybody, and reading it could run their code.
-func TestHistoryIsNotReadIfItWouldRunUserCode(t *testing.T) {
+func TestMigrationHistoryIsNotReadIfItWouldRunUserCode(t *testing.T) {
 	for name, making := range map[string][]string{
 		"a view": {"CREATE VIEW schema_migrations AS SELECT trap()::bigint AS version, false AS dirty"},
 		"a policy": {
@@ -61,7 +61,7 @@ func TestHistoryIsNotReadIfItWouldRunUserCode(t *testing.T) {
 }
 
 // Row security without a policy hides all rows. That does not mean that there are no migrations.
-func TestHistoryHiddenByRowSecurityIsUnknownNotEmpty(t *testing.T) {
+func TestMigrationHistoryHiddenByRowSecurityIsUnknownNotEmpty(t *testing.T) {
 	url := pgtest.CreateShop(t, pgtest.TakeServer(t))
 	super, reading := clustertest.Connect(t, url), pgtest.CreateRole(t, url, "reading")
 	pgtest.ExecSQL(t, super, "CREATE ROLE keeper", "ALTER TABLE schema_migrations OWNER TO keeper",

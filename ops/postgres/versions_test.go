@@ -18,7 +18,7 @@ func TestMajorVersionIsParsedFromVersionString(t *testing.T) {
 	}
 }
 
-func TestPlaceholdersExpandByServerVersion(t *testing.T) {
+func TestQueryPlaceholdersExpandByServerVersion(t *testing.T) {
 	for name, test := range map[string]struct {
 		versions []int
 		want     string

@@ -10,7 +10,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 )
 
-func TestParseAddressAcceptsSingleSentinelAndClusterURLs(t *testing.T) {
+func TestRedisAddressParserAcceptsSingleSentinelAndClusterURLs(t *testing.T) {
 	for text, want := range map[string]Address{
 		"redis://cache":                                     {Hosts: []string{"cache:6379"}},
 		"redis://:pw@cache:7000/3":                          {Hosts: []string{"cache:7000"}, HasPassword: true},
@@ -31,7 +31,7 @@ func TestParseAddressAcceptsSingleSentinelAndClusterURLs(t *testing.T) {
 	}
 }
 
-func TestParseAddressRejectsBadURLsWithoutPassword(t *testing.T) {
+func TestRedisAddressParserRejectsBadURLsWithoutRevealingPassword(t *testing.T) {
 	for text, wantText := range map[string]string{
 		"redis://user:hunter2@host:63a79/0": "not a valid address",
 		"http://cache":                      "web interface",
@@ -59,7 +59,7 @@ func TestParseAddressRejectsBadURLsWithoutPassword(t *testing.T) {
 }
 
 // The limits in the URL are ignored.
-func TestLimitOptionsOverridesLimitsInURL(t *testing.T) {
+func TestRedisClientLimitsOverrideTimeoutsAndPoolSizeInURL(t *testing.T) {
 	for _, text := range []string{
 		"redis://cache?dial_timeout=30s&max_retries=9&pool_size=900", "redis://s1?master_name=m&read_timeout=1m&pool_size=900",
 		"redis://n1?cluster=true&pool_timeout=1m&max_redirects=90",
@@ -78,7 +78,7 @@ func TestLimitOptionsOverridesLimitsInURL(t *testing.T) {
 
 // The certificate must have the name in the URL, also for all nodes of a cluster. A server that a Sentinel names must have its
 // own.
-func TestTLSServerNameComesFromURLExceptForSentinel(t *testing.T) {
+func TestRedisTLSServerNameComesFromURLExceptForSentinel(t *testing.T) {
 	for text, want := range map[string]string{
 		"rediss://cache": "cache", "rediss://n1?addr=n2:2": "n1", "rediss://s1?master_name=shop": "",
 	} {

@@ -32,7 +32,7 @@ func TestMemoryAdviceNeverMakesRedisRefuseWrites(t *testing.T) {
 }
 
 // A command that was slow weeks ago is not reported, and does not hide newer ones.
-func TestSlowLogFindingCoversOnlyLastHour(t *testing.T) {
+func TestRedisSlowLogFindingCoversOnlyLastHour(t *testing.T) {
 	n := &node{}
 	addSlowEntry := func(command string, took, ago time.Duration) {
 		n.slowEntries = append(n.slowEntries, redis.SlowLog{Time: time.Now().Add(-ago), Duration: took, Args: []string{command}})

@@ -173,7 +173,7 @@ func TestEachRedisProblemIsFoundWithFix(t *testing.T) {
 }
 
 // A replica without its first copy is behind. Afterwards it is up to date.
-func TestReplicaIsReportedBehindUntilSynced(t *testing.T) {
+func TestRedisReplicaIsReportedBehindUntilSynced(t *testing.T) {
 	address, admin := startServer(t, "", "--repl-diskless-sync", "yes", "--repl-diskless-sync-delay", "3600")
 	host, port, _ := net.SplitHostPort(address)
 	startServer(t, "", "--replicaof", host, port)
@@ -195,7 +195,7 @@ func TestReplicaIsReportedBehindUntilSynced(t *testing.T) {
 }
 
 // States that a real server has only after a while, or in trouble.
-func TestServerFindingReportsLatencyAndLoading(t *testing.T) {
+func TestSlowRedisWarnsAndLoadingRedisIsCritical(t *testing.T) {
 	for name, tt := range map[string]struct {
 		more    map[string]string
 		latency time.Duration
@@ -215,7 +215,7 @@ func TestServerFindingReportsLatencyAndLoading(t *testing.T) {
 }
 
 // Redis cannot write its file, because the folder does not exist.
-func TestFailedSnapshotIsCritical(t *testing.T) {
+func TestFailedRedisSnapshotIsCritical(t *testing.T) {
 	address, admin := startServer(t, "", "--appendonly", "no")
 	removeFolder(t, admin)
 	_ = admin.BgSave(t.Context()).Err()
@@ -229,7 +229,7 @@ func TestFailedSnapshotIsCritical(t *testing.T) {
 }
 
 // If an ACL forbids something, the finding names the missing right. Granting it is enough.
-func TestMissingACLRightIsNamedWithWorkingGrant(t *testing.T) {
+func TestMissingRedisACLRightIsNamedWithWorkingGrant(t *testing.T) {
 	address, admin := startServer(t, "pw")
 	runCommand(t, admin, "ACL SETUSER few on >few ~* +ping")
 	url := "redis://few:few@" + address
@@ -262,7 +262,7 @@ func TestUnreachableRedisIsReportedDownWithoutPassword(t *testing.T) {
 }
 
 // A server that only imitates Redis reports few values. A topic without a value is never OK.
-func TestMissingInfoValuesAreReportedUnknown(t *testing.T) {
+func TestMissingRedisInfoValuesAreReportedUnknown(t *testing.T) {
 	r := readReport(t, "redis://"+miniredis.RunT(t).Addr())
 	if c := findTopic(t, r, MemoryTopic); c.Severity != ops.Unknown || !strings.Contains(c.Summary, "not offered") {
 		t.Errorf("memory finding = %+v, want unknown and \"not offered\"", c)
@@ -340,7 +340,7 @@ func TestReportThroughSentinelDescribesMaster(t *testing.T) {
 }
 
 // In a cluster, each topic shows the worst node, with its name.
-func TestClusterReportShowsWorstNodePerTopic(t *testing.T) {
+func TestRedisClusterReportShowsWorstNodePerTopic(t *testing.T) {
 	address, admin := startServer(t, "", "--cluster-enabled", "yes", "--cluster-port",
 		strconv.Itoa(clustertest.FreePort(t)), "--maxmemory", "0")
 	if c := findTopic(t, readReport(t, "redis://"+address), ServerTopic); c.Severity != ops.Warning ||
@@ -365,7 +365,7 @@ func TestClusterReportShowsWorstNodePerTopic(t *testing.T) {
 }
 
 // An unencrypted connection to another machine is found for every form of the URL.
-func TestUnencryptedRemoteConnectionRaisesWarning(t *testing.T) {
+func TestUnencryptedRemoteRedisConnectionRaisesWarning(t *testing.T) {
 	for address, readable := range map[ops.Secret]bool{
 		"redis://:swordfish@cache.example.com:6379/0":                true,
 		"redis://localhost?addr=n2.example.com:6379":                 true,

@@ -82,7 +82,7 @@ func TestCheckAcceptsRandomSecrets(t *testing.T) {
 }
 
 // No finding contains four bytes of a value.
-func TestFindingsContainNoPartOfSecret(t *testing.T) {
+func TestSecretCheckFindingsContainNoPartOfSecret(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		value := rapid.StringOfN(rapid.RuneFrom([]rune("QZXWVK#%&€")), 4, 80, -1).Draw(rt, "value")
 		output := fmt.Sprintf("%+v", Check([]Secret{{Name: "name", Value: ops.Secret(value)}, {Name: "again", Value: ops.Secret(value)}}))

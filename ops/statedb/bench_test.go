@@ -82,7 +82,7 @@ func (r *roundTripCounter) Read(p []byte) (int, error) {
 }
 
 // A network is slow, so the number of round trips of each call matters. (QueueWork adds one, for the test's queue.)
-func TestStoreCallsUseExpectedNumberOfRoundTrips(t *testing.T) {
+func TestStateStoreCallsTakeFixedNumberOfRoundTrips(t *testing.T) {
 	t.Parallel()
 	s := openStore(t, newStateDatabase(t))
 	var count atomic.Int64

@@ -43,7 +43,7 @@ func openBackend(t *testing.T, databaseURL string) uint32 {
 }
 
 // The server crashes at any point of a transaction. Once it is back, the change is done, and only once.
-func TestTransitionIsAppliedOnceDespiteServerCrash(t *testing.T) {
+func TestRequestTransitionIsAppliedOnceDespiteServerCrash(t *testing.T) {
 	databaseURL := clustertest.Start(t, nil).URL("postgres")
 	s := openStore(t, databaseURL)
 	crash := func() { killBackend(t, openBackend(t, databaseURL)) }
@@ -85,7 +85,7 @@ func TestTransitionIsAppliedOnceDespiteServerCrash(t *testing.T) {
 
 // Two processes work while the server crashes again and again. What their callers were told is stored, the chain is
 // complete, and both processes recover by themselves.
-func TestReportedResultsMatchStoredStateAcrossCrashes(t *testing.T) {
+func TestRequestUpdateResultsMatchStoredStateAcrossCrashes(t *testing.T) {
 	t.Parallel()
 	databaseURL := clustertest.Start(t, nil).URL("postgres")
 	stores := []*Store{openStore(t, databaseURL), openStore(t, databaseURL)}
@@ -149,7 +149,7 @@ func TestReportedResultsMatchStoredStateAcrossCrashes(t *testing.T) {
 }
 
 // Callers do not notice when an administrator ends sessions.
-func TestStoreRetriesAfterItsSessionsAreTerminated(t *testing.T) {
+func TestStateStoreRetriesAfterItsSessionsAreTerminated(t *testing.T) {
 	t.Parallel()
 	databaseURL := newStateDatabase(t)
 	s := openStore(t, databaseURL)

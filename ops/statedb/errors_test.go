@@ -41,7 +41,7 @@ func withCommitHook(tb testing.TB, do func()) context.Context {
 
 // The answer to a COMMIT is lost with its connection. dbbot finds out whether the transaction was committed, and
 // repeats it if not. The caller gets the true result.
-func TestLostCommitIsResolvedAndAppliedOnce(t *testing.T) {
+func TestLostStateDatabaseCommitIsResolvedAndAppliedOnce(t *testing.T) {
 	for name, swallowed := range map[string]string{"reply is lost": dropRepliesToxic, "COMMIT is lost": dropRequestsToxic} {
 		t.Run(name, func(t *testing.T) {
 			s, proxy, direct := openProxiedStore(t)
@@ -91,7 +91,7 @@ func TestUnresolvableCommitReturnsErrCommitUnclear(t *testing.T) {
 }
 
 // Whatever is slow, both a yes and a no are reliable. Nothing is stored after the answer.
-func TestResultMatchesStoredStateUnderLatency(t *testing.T) {
+func TestRequestUpdateResultMatchesStoredStateUnderLatency(t *testing.T) {
 	s, proxy, direct := openProxiedStore(t)
 	yes, no := 0, 0
 	for _, delay := range []int{0, 5, 20, 40, 60, 80, 120, 200, 400} {
@@ -156,7 +156,7 @@ func TestCommitCheckTerminatesOpenTransaction(t *testing.T) {
 }
 
 // dbbot does not send a COMMIT whose answer could not arrive in time.
-func TestCommitIsNotSentWithoutTimeForReply(t *testing.T) {
+func TestStateDatabaseCommitIsNotSentWithoutTimeForReply(t *testing.T) {
 	t.Parallel()
 	s := openStore(t, newStateDatabase(t))
 	r := mustCreate(t, s)
@@ -179,7 +179,7 @@ func TestCommitIsNotSentWithoutTimeForReply(t *testing.T) {
 }
 
 // An error is reliable even while another transaction has locked the row, because the server gives up waiting, too.
-func TestUpdateOfLockedRowFailsWithoutEffect(t *testing.T) {
+func TestUpdateOfLockedRequestRowFailsWithoutEffect(t *testing.T) {
 	s := openStore(t, newStateDatabase(t))
 	r := mustCreate(t, s)
 	tx := must(s.pool.Begin(t.Context()))
@@ -201,7 +201,7 @@ func TestUpdateOfLockedRowFailsWithoutEffect(t *testing.T) {
 
 // Errors of the server are explained to people without anything that could be secret. Errors that callers compare stay
 // as they are.
-func TestStoreErrorsAreExplainedWithoutSecrets(t *testing.T) {
+func TestStateStoreErrorsAreExplainedWithoutSecrets(t *testing.T) {
 	t.Parallel()
 	expectErrorMessage(t, explainError(&net.OpError{Op: "dial", Err: errors.New("password=swordfish")}),
 		"dbbot's own database cannot be reached.")

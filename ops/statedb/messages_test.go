@@ -123,7 +123,7 @@ func TestLeasedRequestIsNeverOlderThanMessageVersion(t *testing.T) {
 }
 
 // If nobody knows whether a post arrived, dbbot looks for it before it posts again, unless Slack has refused the post.
-func TestMayBePostedIsSetOnlyAfterUnclearAttempt(t *testing.T) {
+func TestMessageIsMarkedPossiblyPostedOnlyAfterUnclearAttempt(t *testing.T) {
 	t.Parallel()
 	s := openStore(t, newStateDatabase(t))
 	_, card := createWithCard(t, s)

@@ -22,7 +22,7 @@ import (
 )
 
 // Replicas that start at the same time on an empty database create its tables once. A later start finds nothing to do.
-func TestConcurrentOpenCreatesSchemaOnce(t *testing.T) {
+func TestConcurrentStateDatabaseOpenCreatesSchemaOnce(t *testing.T) {
 	t.Parallel()
 	databaseURL := clustertest.NewDatabase(t)
 	var all sync.WaitGroup
@@ -67,7 +67,7 @@ func newestSchemaVersion(t *testing.T) int {
 }
 
 // During a rolling deploy an older program works with a newer schema, unless the schema says that it cannot.
-func TestOpenAcceptsNewerSchemaOnlyIfCompatible(t *testing.T) {
+func TestStateStoreAcceptsNewerSchemaOnlyIfCompatible(t *testing.T) {
 	t.Parallel()
 	databaseURL := clustertest.NewDatabase(t)
 	openStore(t, databaseURL)
@@ -82,7 +82,7 @@ func TestOpenAcceptsNewerSchemaOnlyIfCompatible(t *testing.T) {
 
 // The first start drops the tables of River, which was the queue until version 6 of the schema, unless an older program
 // uses them.
-func TestOpenDropsRiverTablesUnlessOlderWorkerRuns(t *testing.T) {
+func TestStateStoreDropsRiverTablesUnlessOlderWorkerRuns(t *testing.T) {
 	t.Parallel()
 	for _, hasOlderWorker := range []bool{false, true} {
 		databaseURL := clustertest.NewDatabase(t)
@@ -113,7 +113,7 @@ func TestOpenDropsRiverTablesUnlessOlderWorkerRuns(t *testing.T) {
 }
 
 // A file that fails, or a process that dies in it, leaves nothing: no partial schema and no "dirty" state.
-func TestFailedSchemaMigrationIsRolledBack(t *testing.T) {
+func TestFailedStateSchemaMigrationIsRolledBack(t *testing.T) {
 	t.Parallel()
 	databaseURL := clustertest.NewDatabase(t)
 	conn := clustertest.Connect(t, databaseURL)
@@ -167,7 +167,7 @@ func TestMissingSchemaPrivilegeErrorHasWorkingHint(t *testing.T) {
 	mustUpdate(t, s, mustCreate(t, s).ID, approveBy(lee))
 }
 
-func TestOpenExplainsConnectionErrorsWithHint(t *testing.T) {
+func TestStateStoreExplainsConnectionErrorsWithHint(t *testing.T) {
 	t.Parallel()
 	databaseURL := clustertest.NewDatabase(t)
 	with := func(more string) string { return databaseURL + "&" + more }
@@ -192,7 +192,7 @@ func TestOpenExplainsConnectionErrorsWithHint(t *testing.T) {
 }
 
 // Open waits for the lock of the schema only as long as there is time.
-func TestOpenTimesOutWhileSchemaIsLocked(t *testing.T) {
+func TestOpeningStateStoreTimesOutWhileSchemaIsLocked(t *testing.T) {
 	t.Parallel()
 	databaseURL := clustertest.NewDatabase(t)
 	holder := clustertest.Connect(t, databaseURL)
@@ -213,7 +213,7 @@ func TestOpenTimesOutWhileSchemaIsLocked(t *testing.T) {
 }
 
 // A session has timeouts and dbbot's name, and ignores settings of the role that the transactions could not work with.
-func TestSessionSettingsOverrideRoleDefaults(t *testing.T) {
+func TestStateStoreSessionSettingsOverrideRoleDefaults(t *testing.T) {
 	t.Parallel()
 	databaseURL := clustertest.NewDatabase(t)
 	name := strings.ToLower("r" + rand.Text()[:10])

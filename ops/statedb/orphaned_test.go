@@ -160,7 +160,7 @@ func TestWorkWithLostNotificationIsFoundAsOrphaned(t *testing.T) {
 }
 
 // Prune deletes old rows, but nothing that people may still ask for.
-func TestPruneDeletesOnlyOldUnneededRows(t *testing.T) {
+func TestPruningStateDatabaseDeletesOnlyOldUnneededRows(t *testing.T) {
 	t.Parallel()
 	databaseURL := newStateDatabase(t)
 	s := openStore(t, databaseURL, func(o *Options) {

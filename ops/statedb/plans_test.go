@@ -65,7 +65,7 @@ func firstArg(args []any) any {
 }
 
 // With twenty thousand requests and their data, no call scans a whole table.
-func TestStoreQueriesDoNotScanLargeTables(t *testing.T) {
+func TestStateStoreQueriesDoNotScanLargeTables(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	databaseURL := newStateDatabase(t)

@@ -10,7 +10,7 @@ import (
 
 // A pooler that shares sessions between clients is refused with an explanation, because locks and notifications would
 // belong to other clients.
-func TestOpenRejectsTransactionPooler(t *testing.T) {
+func TestStateStoreRejectsTransactionPooler(t *testing.T) {
 	t.Parallel()
 	databaseURL := clustertest.NewDatabase(t)
 	through := ops.Secret(clustertest.StartPgBouncer(t, databaseURL, "transaction"))
@@ -25,7 +25,7 @@ func TestOpenRejectsTransactionPooler(t *testing.T) {
 }
 
 // A proxy that gives each client a session of its own works, even if it reports another pid.
-func TestOpenAcceptsSessionPoolerAndManagedProxy(t *testing.T) {
+func TestStateStoreAcceptsSessionPoolerAndManagedProxy(t *testing.T) {
 	for name, way := range map[string]func(string) string{
 		"a session pooler": func(past string) string { return clustertest.StartPgBouncer(t, past, "session") },
 		"a managed proxy":  func(past string) string { return clustertest.StartManagedProxy(t, past) },

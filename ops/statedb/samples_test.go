@@ -176,7 +176,7 @@ func TestConcurrentSampleMergingPreservesTotals(t *testing.T) {
 }
 
 // Replicas that read the databases in the same minute store one sample, and count each increase once.
-func TestConcurrentReadingsCountIncreaseOnce(t *testing.T) {
+func TestConcurrentCounterReadingsStoreIncreaseOnce(t *testing.T) {
 	t.Parallel()
 	at := newStateDatabase(t)
 	replicas := []*Store{openStore(t, at), openStore(t, at)}

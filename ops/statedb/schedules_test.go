@@ -116,7 +116,7 @@ func TestConcurrentReplicasCreateOneRequestPerSlot(t *testing.T) {
 }
 
 // If the same request is open already, it is returned, and the slot stays unhandled.
-func TestSlotStaysUnhandledWhileSameRequestIsOpen(t *testing.T) {
+func TestScheduleSlotStaysUnhandledWhileSameRequestIsOpen(t *testing.T) {
 	t.Parallel()
 	s := openStore(t, newStateDatabase(t))
 	registerSchedule(t, s, "backup orders", nightlyCron)
@@ -144,7 +144,7 @@ func TestSlotStaysUnhandledWhileSameRequestIsOpen(t *testing.T) {
 
 // Whatever happens between the slot and its request, either both are stored or neither. The next replica creates a
 // missing request, and none twice.
-func TestSlotAndRequestAreStoredAtomically(t *testing.T) {
+func TestScheduleSlotAndRequestAreStoredAtomically(t *testing.T) {
 	databaseURL := clustertest.Start(t, nil).URL("postgres")
 	s, next := openStore(t, databaseURL), openStore(t, databaseURL)
 	registerSchedule(t, s, "backup orders", nightlyCron)
@@ -189,7 +189,7 @@ func TestSlotAndRequestAreStoredAtomically(t *testing.T) {
 }
 
 // A request without a channel has no card until there is a message about it.
-func TestRequestWithoutChannelGetsCardOnlyWithMessage(t *testing.T) {
+func TestRequestWithoutChannelHasNoCardUntilTransitionAddsOne(t *testing.T) {
 	t.Parallel()
 	s := openStore(t, newStateDatabase(t), func(o *Options) {
 		o.MessagesFor = func(m approval.Transition) []Message {

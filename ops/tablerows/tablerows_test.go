@@ -275,7 +275,7 @@ func TestUndoTableIsReadableOnlyByUnrestrictedReaders(t *testing.T) {
 }
 
 // Whether 03/02 is a day in February or March depends on the role's settings, for counting and for running a statement.
-func TestStatementUsesSessionsDateStyle(t *testing.T) {
+func TestUndoableStatementReadsDatesInDateStyleOfSession(t *testing.T) {
 	t.Parallel()
 	conn := createDatabase(t)
 	const sql = `UPDATE days SET note = 'found' WHERE day = '03/02/2026'`

@@ -164,7 +164,7 @@ func TestSlowerStatementsReportOnlyRealRegressions(t *testing.T) {
 	}
 }
 
-func TestFasterStatementsNeedImprovementAndUnbrokenCounters(t *testing.T) {
+func TestStatementCountsAsFasterOnlyIfImprovedWithoutCounterGap(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
 		since     func(*fakeServer)

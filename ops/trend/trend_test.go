@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestPointWidthLimitsPointsAndMatchesStoredResolution(t *testing.T) {
+func TestTrendPointWidthLimitsPointsAndMatchesStoredResolution(t *testing.T) {
 	for back := time.Minute; back <= 400*day; back += back/7 + time.Minute {
 		width := PointWidth(back)
 		if points := back/width + 2; points > MaxPoints+1 {
@@ -17,7 +17,7 @@ func TestPointWidthLimitsPointsAndMatchesStoredResolution(t *testing.T) {
 	}
 }
 
-func TestSeriesHasGapsForMissingOrDownPeriods(t *testing.T) {
+func TestTrendSeriesHasGapsForMissingOrDownPeriods(t *testing.T) {
 	start := time.Date(2026, 11, 23, 8, 0, 0, 0, time.UTC)
 	h := History{FirstPointAt: start, PointWidth: 10 * time.Minute, ReadAt: start.Add(61 * time.Minute), Points: []Point{
 		{At: start, Looks: 10, Up: 10},

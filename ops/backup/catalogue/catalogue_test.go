@@ -62,7 +62,7 @@ func TestNewestVerifiedSkipsFailedBackups(t *testing.T) {
 }
 
 // List names damaged backups and still returns all others.
-func TestListReportsDamagedBackupsAndReturnsOthers(t *testing.T) {
+func TestCatalogueListReportsDamagedBackupsAndReturnsOthers(t *testing.T) {
 	s := openStore(t)
 	c := New(s)
 	complete := addBackup(t, s, "orders", 0)
@@ -146,7 +146,7 @@ func TestUnknownBackupIDReturnsErrMissing(t *testing.T) {
 }
 
 // The catalogue reads only objects that have changed.
-func TestListReadsOnlyChangedObjects(t *testing.T) {
+func TestListingBackupsRereadsOnlyChangedStoreObjects(t *testing.T) {
 	s := newCrashingStore(openStore(t), math.MaxInt64)
 	c := New(s)
 	id := addBackup(t, s, "orders", 1)

@@ -113,7 +113,7 @@ func TestKilledDeletionLeavesBackupCompleteOrGone(t *testing.T) {
 	}
 }
 
-func TestCleanupRemovesOnlyOldFoldersWithoutManifest(t *testing.T) {
+func TestCleanupRemovesOnlyOldBackupFoldersWithoutManifest(t *testing.T) {
 	s := openStore(t)
 	c := New(s)
 	complete, incomplete := addBackup(t, s, "orders", 1), backup.NewID("orders", firstBackupTime)
@@ -133,7 +133,7 @@ func TestCleanupRemovesOnlyOldFoldersWithoutManifest(t *testing.T) {
 }
 
 // A deletion and a restore that begin at the same moment must not both succeed.
-func TestConcurrentDeleteAndReadLeaseNeverBothSucceed(t *testing.T) {
+func TestConcurrentBackupDeleteAndReadLeaseNeverBothSucceed(t *testing.T) {
 	for range 20 {
 		s := openStore(t)
 		id := addBackup(t, s, "orders", 1)
@@ -155,7 +155,7 @@ func TestConcurrentDeleteAndReadLeaseNeverBothSucceed(t *testing.T) {
 }
 
 // Keep must fail while the backup is being deleted, so that nobody believes that a deleted backup is kept.
-func TestConcurrentDeleteAndKeepNeverBothSucceed(t *testing.T) {
+func TestConcurrentBackupDeleteAndKeepNeverBothSucceed(t *testing.T) {
 	s := openStore(t)
 	c, id := New(s), addBackup(t, s, "orders", 1)
 	mark, err := c.writeLease(t.Context(), id, deletionMarkPrefix, "dbbot")
@@ -204,7 +204,7 @@ func TestPruneSparesBackupsProtectedAfterTheDecision(t *testing.T) {
 }
 
 // A lease is renewed while it is held, and expires if its process dies.
-func TestLeaseIsRenewedWhileHeldAndExpiresAfterCrash(t *testing.T) {
+func TestBackupLeaseIsRenewedWhileHeldAndExpiresAfterCrash(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := openStore(t)
 		c := New(s)

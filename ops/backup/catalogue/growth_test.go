@@ -79,7 +79,7 @@ func addExpiredBackups(t *testing.T, s backup.Store, count int) (expired []backu
 	return expired
 }
 
-func TestStoreCallsOfPruneGrowLinearly(t *testing.T) {
+func TestStoreCallsOfBackupPruningGrowLinearly(t *testing.T) {
 	for name, tt := range map[string]struct {
 		areVerified, haveFailed bool
 		losesNewest             bool // another process deletes the newest backup during the second deletion

@@ -13,7 +13,7 @@ import (
 )
 
 // A backup that is being deleted cannot be leased until the deletion mark has expired.
-func TestDeletionMarkBlocksLeasesUntilItExpires(t *testing.T) {
+func TestBackupDeletionMarkBlocksLeasesUntilItExpires(t *testing.T) {
 	s := openStore(t)
 	c := New(s)
 	id := addBackup(t, s, "orders", 1)
@@ -44,7 +44,7 @@ func TestDeletionMarkBlocksLeasesUntilItExpires(t *testing.T) {
 
 // The catalogue reads each object of a large store only once. It caches old backups without their contents and reads
 // these on request.
-func TestListCachesOldManifestsWithoutTables(t *testing.T) {
+func TestListingBackupsCachesOldManifestsWithoutTables(t *testing.T) {
 	s := newCrashingStore(openStore(t), 1<<30)
 	c := New(s)
 	var all []backup.ID
@@ -106,14 +106,14 @@ func BenchmarkPrune(b *testing.B) {
 	}
 }
 
-func TestOversizedManifestIsRejected(t *testing.T) {
+func TestOversizedBackupManifestIsRejected(t *testing.T) {
 	if _, err := decodeFile[backup.Manifest](make([]byte, maxManifestBytes+1), false); err == nil || !strings.Contains(err.Error(), "larger than 64 MB") {
 		t.Errorf("error = %v, want one about the limit of 64 MB", err)
 	}
 }
 
 // If the store fails while it removes the files of a backup, the backup is deleted all the same, and the error says so.
-func TestDeleteReportsFilesItCouldNotRemove(t *testing.T) {
+func TestDeletingBackupReportsFilesItCouldNotRemove(t *testing.T) {
 	s := openStore(t)
 	id := addBackup(t, s, "orders", 1)
 	err := New(newCrashingStore(s, 2)).Delete(t.Context(), id) // the mark and the manifest

@@ -12,7 +12,7 @@ import (
 )
 
 // S3 has no folders, only names with common prefixes.
-func TestLeasesDeletionAndCleanupWorkInS3(t *testing.T) {
+func TestBackupLeasesDeletionAndCleanupWorkInS3(t *testing.T) {
 	g := storetest.StartS3Gateway(t)
 	_, url := g.CreateBucket(t)
 	s, err := store.Open(t.Context(), url)

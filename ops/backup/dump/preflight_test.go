@@ -19,7 +19,7 @@ func TestLockKeyInTestsEqualsDatabaseLockKey(t *testing.T) {
 	}
 }
 
-func TestPreflightDescribesServerStoreAndEncryption(t *testing.T) {
+func TestBackupPreflightDescribesServerStoreAndEncryption(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t, shopTemplate.NewDatabase(t))
 	got, err := Preflight(t.Context(), w.Options)
@@ -42,7 +42,7 @@ func createLimitedRole(t *testing.T, adminURL, role string, grants ...string) st
 }
 
 // The error names all faults at once.
-func TestPreflightReportsAllFaultsTogether(t *testing.T) {
+func TestBackupPreflightReportsAllFaultsTogether(t *testing.T) {
 	t.Parallel()
 	adminURL := newDatabaseOnOwnServer(t, append(shopSQL, "CREATE SEQUENCE alone", "CREATE TABLE secret (id int)", "ALTER TABLE secret ENABLE ROW LEVEL SECURITY", "CREATE SCHEMA shut", "CREATE TABLE shut.up (id int)")...)
 	w := newFixture(t, createLimitedRole(t, adminURL, "weak", "GRANT SELECT ON secret, empty, shut.up TO weak"))
@@ -99,7 +99,7 @@ func TestRoleWithOnlyReadRightsCanTakeBackup(t *testing.T) {
 	}
 }
 
-func TestPreflightRejectsTransactionPoolersAndBadURLs(t *testing.T) {
+func TestBackupPreflightRejectsTransactionPoolersAndBadURLs(t *testing.T) {
 	t.Parallel()
 	adminURL := newDatabase(t)
 	for name, test := range map[string]struct{ url, wantText string }{
@@ -157,7 +157,7 @@ func TestBackupIsRefusedWithTooFewFreeConnections(t *testing.T) {
 }
 
 // A locked table does not delay the preflight.
-func TestPreflightEstimatesSizeOfLockedTable(t *testing.T) {
+func TestBackupPreflightEstimatesSizeOfLockedTable(t *testing.T) {
 	t.Parallel()
 	adminURL := newDatabase(t, append(shopSQL, "ANALYZE")...)
 	w := newFixture(t, adminURL)
@@ -173,7 +173,7 @@ func TestPreflightEstimatesSizeOfLockedTable(t *testing.T) {
 }
 
 // The preflight finds a store that dbbot may not write to.
-func TestPreflightRejectsUnwritableStore(t *testing.T) {
+func TestBackupPreflightRejectsUnwritableStore(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t, newDatabase(t))
 	if err := os.WriteFile(w.dir+"/orders", nil, 0o600); err != nil {

@@ -161,7 +161,7 @@ func TestClientEncodingDoesNotAffectTableNamesOrRowCounts(t *testing.T) {
 }
 
 // Progress is also reported in the middle of a table.
-func TestProgressIsReportedWithinLargeTable(t *testing.T) {
+func TestBackupProgressIsReportedWithinLargeTable(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t, largeShopTemplate.NewDatabase(t))
 	w.timeouts.pollInterval = 20 * time.Millisecond
@@ -185,7 +185,7 @@ func TestProgressIsReportedWithinLargeTable(t *testing.T) {
 }
 
 // Progress is reported in bytes of table data. It never decreases and ends with the total.
-func TestProgressNeverDecreasesAndEndsAtTotal(t *testing.T) {
+func TestBackupProgressNeverDecreasesAndEndsAtTotal(t *testing.T) {
 	t.Parallel()
 	url := shopTemplate.NewDatabase(t)
 	w := newFixture(t, url)
@@ -212,7 +212,7 @@ func TestProgressNeverDecreasesAndEndsAtTotal(t *testing.T) {
 	}
 }
 
-func TestCopiedShareIsEstimatedFromRowsOrBytes(t *testing.T) {
+func TestBackupProgressOfTableIsEstimatedFromRowsOrBytes(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
 		one         tableProgress
@@ -236,7 +236,7 @@ func TestCopiedShareIsEstimatedFromRowsOrBytes(t *testing.T) {
 	}
 }
 
-func TestApplicationNameFitsIn63BytesAndKeepsIDSuffix(t *testing.T) {
+func TestBackupApplicationNameFitsIn63BytesAndKeepsIDSuffix(t *testing.T) {
 	t.Parallel()
 	for _, id := range []backup.ID{"orders-20261123-030000-7f3a", backup.ID(strings.Repeat("long", 20) + "-20261123-030000-7f3a")} {
 		got := applicationName(id)
@@ -246,7 +246,7 @@ func TestApplicationNameFitsIn63BytesAndKeepsIDSuffix(t *testing.T) {
 	}
 }
 
-func TestLoginErrorDoesNotContainPassword(t *testing.T) {
+func TestBackupLoginErrorDoesNotContainPassword(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t, newDatabase(t))
 	w.URL = ops.Secret(clustertest.URLForRole(t, w.URL.Reveal(), "postgres", "hunter2"))

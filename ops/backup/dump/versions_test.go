@@ -78,7 +78,7 @@ func TestBackupOfOtherPostgresVersionsCanBeRestored(t *testing.T) {
 }
 
 // If the client programs for a server's version are not installed, the error says so.
-func TestPreflightReportsMissingProgramsForServerVersion(t *testing.T) {
+func TestBackupPreflightReportsMissingProgramsForServerVersion(t *testing.T) {
 	binaries := listOtherServerVersions(t)[0]
 	server, err := privateserver.StartTemporary(t.Context(), privateserver.Options{Binaries: binaries})
 	if err != nil {

@@ -18,7 +18,7 @@ const shopSQL = `CREATE SCHEMA shop; CREATE TABLE shop.customers (id int PRIMARY
 	CREATE FUNCTION t() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NEW; END'; CREATE TRIGGER t BEFORE UPDATE ON orders FOR EACH ROW EXECUTE FUNCTION t(); SELECT lo_from_bytea(0, 'x')`
 
 // Compare names each change and nothing else.
-func TestCompareNamesEachSchemaAndDataChange(t *testing.T) {
+func TestInventoryCompareNamesEachSchemaAndDataChange(t *testing.T) {
 	before := clustertest.NewDatabase(t)
 	clustertest.Exec(t, before, shopSQL)
 	want := readInventory(t, before)
@@ -93,7 +93,7 @@ func hasSameSentences(differences []string, wantText string) bool {
 	return len(strings.Join(differences, " ")) == len(wantText)
 }
 
-func TestDescendingSequenceMayBeAheadButNotBehind(t *testing.T) {
+func TestRestoredDescendingSequenceMayBeAheadButNotBehind(t *testing.T) {
 	want := backup.Inventory{Sequences: []backup.Sequence{{Name: "s", Last: -3, Called: true, Increment: -3}}}
 	for last, wantEqual := range map[int64]bool{-3: true, -6: true, 0: false} {
 		got := backup.Inventory{Sequences: []backup.Sequence{{Name: "s", Last: last, Called: true, Increment: -3}}}
@@ -103,7 +103,7 @@ func TestDescendingSequenceMayBeAheadButNotBehind(t *testing.T) {
 	}
 }
 
-func TestCompareTruncatesLongListOfDifferences(t *testing.T) {
+func TestInventoryCompareTruncatesLongListOfDifferences(t *testing.T) {
 	var want backup.Inventory
 	for i := range 40 {
 		want.Tables = append(want.Tables, backup.Table{Name: strings.Repeat("x", i+1)})

@@ -10,7 +10,7 @@ import (
 
 // A restore is compared with every value of the source, also in the middle of a table, in columns and materialized views that
 // PostgreSQL computes again, and in the partitions among which rows can move. Hashing runs no user functions.
-func TestCompareDetectsAnyChangedValue(t *testing.T) {
+func TestInventoryCompareDetectsAnyChangedValue(t *testing.T) {
 	url := clustertest.NewDatabase(t)
 	clustertest.Exec(t, url, "CREATE TYPE mood AS ENUM ('good', 'bad')", "CREATE TABLE many (id int, total money, price numeric, every interval, mood mood, tags text[], body jsonb)",
 		"INSERT INTO many SELECT n, n::money, n, n * interval '1 day', 'good', ARRAY['a'], '{}' FROM generate_series(1, 3000) n",
@@ -55,7 +55,7 @@ func TestCompareDetectsAnyChangedValue(t *testing.T) {
 }
 
 // Each type has its own hash function. Each must notice another value, NULL, and values that have changed their row or column.
-func TestHashDetectsSwappedAndNullValuesOfEachType(t *testing.T) {
+func TestTableHashDetectsSwappedAndNullValuesOfEachType(t *testing.T) {
 	conn := clustertest.Connect(t, clustertest.NewDatabase(t))
 	for kind, v := range map[string][2]string{
 		"int2": {"0", "1"}, "int4": {"0", "-1"}, "int8": {"0", "5000000000"}, "bool": {"f", "t"}, "float4": {"0", "NaN"}, "float8": {"0", "1e-300"},

@@ -24,7 +24,7 @@ func readCapturedOutput(t *testing.T, name string) []byte {
 	return output
 }
 
-func TestParseReadsBackupsAndWALArchive(t *testing.T) {
+func TestPgBackRestParserReadsBackupsAndWALArchive(t *testing.T) {
 	i, err := Parse(readCapturedOutput(t, "whole"), "shop")
 	if err != nil || i.Fault != "" || i.Running || len(i.Backups) != 3 {
 		t.Fatalf("Parse = %+v, %v; want 3 backups, no fault and none running", i, err)
@@ -46,7 +46,7 @@ func TestParseReadsBackupsAndWALArchive(t *testing.T) {
 	}
 }
 
-func TestParseReportsStanzaFaultsAndInvalidOutput(t *testing.T) {
+func TestPgBackRestParserReportsStanzaFaultsAndInvalidOutput(t *testing.T) {
 	for name, want := range map[string]string{
 		"none": "missing stanza path", "empty": "no valid backups",
 		"denied": "[PathOpenError] unable to list file info for path '/var/lib/pgbackrest/backup': [13] Permission denied",
@@ -87,7 +87,7 @@ func writeFakeProgram(t *testing.T, script string) string {
 	return path
 }
 
-func TestReadInfoRunsProgramAndExplainsItsFailures(t *testing.T) {
+func TestReadInfoRunsPgBackRestAndExplainsItsFailures(t *testing.T) {
 	path, err := filepath.Abs(filepath.Join("testdata", "whole.json"))
 	if err != nil {
 		t.Fatal(err)
@@ -115,7 +115,7 @@ func TestReadInfoRunsProgramAndExplainsItsFailures(t *testing.T) {
 }
 
 // A program that does not end is killed after the timeout, together with its child processes.
-func TestHangingProgramIsKilledWhenContextEnds(t *testing.T) {
+func TestHangingPgBackRestIsKilledWhenContextEnds(t *testing.T) {
 	fifo := filepath.Join(t.TempDir(), "started")
 	if err := syscall.Mkfifo(fifo, 0o600); err != nil {
 		t.Fatal(err)

@@ -70,7 +70,7 @@ func damageInStore(tb testing.TB, s, other Source) map[string]Source {
 }
 
 // Every method of verification finds all damage that a store can cause.
-func TestEveryVerifyMethodDetectsDamageInStore(t *testing.T) {
+func TestEveryVerifyMethodDetectsDamagedBackupInStore(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	url, elsewhere := newExclusiveDatabase(t), newExclusiveDatabase(t)

@@ -34,7 +34,7 @@ func TestRowEstimatesAreNotZeroAfterStatisticsReset(t *testing.T) {
 }
 
 // Small tables are counted, whatever the statistics say. The smallest are counted first.
-func TestDataLossCountsSmallTablesAndEstimatesLargeOnes(t *testing.T) {
+func TestRestoreDataLossReportCountsSmallTablesAndEstimatesLargeOnes(t *testing.T) {
 	t.Parallel()
 	url := newExclusiveDatabase(t)
 	clustertest.Exec(t, url, "CREATE TABLE small AS SELECT generate_series(1, 77) a", "SELECT pg_stat_reset()")

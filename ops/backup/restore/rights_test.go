@@ -148,7 +148,7 @@ func TestRefusedOwnerChangeIsReportedWithRepairSQL(t *testing.T) {
 }
 
 // If the free disk space is unknown, a large database is not restored beside the live one.
-func TestLargeBackupIsOnlyReadIfFreeDiskSpaceIsUnknown(t *testing.T) {
+func TestLargeBackupIsVerifiedByReadingIfFreeDiskSpaceIsUnknown(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	super, own := newDatabaseWithOwner(t, "blind")
@@ -175,7 +175,7 @@ func TestLargeBackupIsOnlyReadIfFreeDiskSpaceIsUnknown(t *testing.T) {
 }
 
 // If the server lacks an extension that data may need, the backup is only read.
-func TestBackupIsOnlyReadIfServerLacksExtension(t *testing.T) {
+func TestBackupIsVerifiedByReadingIfServerLacksExtension(t *testing.T) {
 	t.Parallel()
 	url := newExclusiveDatabase(t)
 	clustertest.Exec(t, url, shopSQL)

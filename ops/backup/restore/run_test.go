@@ -55,7 +55,7 @@ func filterEntryIDs(all []*dumpfile.Entry, omit func(*dumpfile.Entry) bool, omit
 	return strings.Join(those, " ")
 }
 
-func TestOmittedEntriesDependOnRightsAndScratchTarget(t *testing.T) {
+func TestRestoreOmitsArchiveEntriesByRightsAndForScratchDatabase(t *testing.T) {
 	t.Parallel()
 	all := parseTOC(sampleTOC)
 	if len(all) != 16 || all[7].Name != "Old orders" || all[7].Schema != "public" || all[11].Kind != "PUBLICATION" || all[11].Owner != "admin" {

@@ -30,7 +30,7 @@ func buildTar(tb testing.TB, headers ...tar.Header) []byte {
 }
 
 // Unpacking writes only regular files, and only into the private folder.
-func TestUnpackRejectsLinksAndPathsOutsideFolder(t *testing.T) {
+func TestUnpackingBackupRejectsLinksAndPathsOutsideFolder(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
 	for _, tt := range []struct {
 		header       tar.Header

@@ -15,12 +15,12 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-func TestMemoryStoreMeetsStoreContract(t *testing.T) {
+func TestMemoryStoreMeetsBackupStoreContract(t *testing.T) {
 	runContract(t, func(*testing.T) Fixture { m := newMemoryStore(); return newMemoryFixture(m, m) })
 }
 
 // Each of these stores violates one clause of the contract. The suite must find every one of them.
-func TestStoreContractDetectsEachBrokenStore(t *testing.T) {
+func TestBackupStoreContractDetectsEachBrokenStore(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	for _, broken := range []map[string]brokenStoreFactory{storesWithBrokenPut, storesWithOtherFaults} {
 		for name, of := range broken {

@@ -31,7 +31,7 @@ func TestFolderStoreFilesAreReadableOnlyByOwner(t *testing.T) {
 }
 
 // The process may write only half of the file. Nothing of it may remain.
-func TestFileSizeLimitFailsPutAndLeavesNothing(t *testing.T) {
+func TestFileSizeLimitFailsFolderStorePutAndLeavesNothing(t *testing.T) {
 	var old syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_FSIZE, &old); err != nil {
 		t.Fatal(err)
@@ -70,7 +70,7 @@ func TestFolderStoreExplainsDiskErrors(t *testing.T) {
 	}
 }
 
-func TestOpenExplainsInvalidStoreURLs(t *testing.T) {
+func TestInvalidBackupStoreURLsAreExplained(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "file")
 	if err := os.WriteFile(file, nil, 0o600); err != nil {

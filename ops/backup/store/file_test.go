@@ -36,7 +36,7 @@ func TestFolderStoreMeetsStoreContract(t *testing.T) {
 
 // Two files of one backup are written at the same time. If one fails, it removes the folder if that is empty. The other
 // one must still succeed.
-func TestPutSucceedsWhileEmptyFolderIsRemovedConcurrently(t *testing.T) {
+func TestStorePutSucceedsWhileEmptyFolderIsRemovedConcurrently(t *testing.T) {
 	s := mustOpen(t, "file://"+t.TempDir())
 	var both sync.WaitGroup
 	for _, name := range []string{"orders/one/archive", "orders/one/globals"} {
@@ -56,7 +56,7 @@ func TestPutSucceedsWhileEmptyFolderIsRemovedConcurrently(t *testing.T) {
 	both.Wait()
 }
 
-func TestFileCreationIsRetriedIfFolderDisappears(t *testing.T) {
+func TestFolderStoreRetriesFileCreationIfFolderDisappears(t *testing.T) {
 	failures := []error{syscall.ENOENT, syscall.EEXIST}
 	attempts := 0
 	_, err := retryCreation(func() (*os.File, error) {

@@ -163,7 +163,7 @@ func TestGoogleDownloadReportsChecksumMismatch(t *testing.T) {
 	expectUserError(t, err, "is damaged", "")
 }
 
-func TestGoogleErrorResponsesAreExplained(t *testing.T) {
+func TestGoogleStoreErrorResponsesAreExplained(t *testing.T) {
 	for _, tt := range []struct {
 		status                int
 		reason, message, hint string

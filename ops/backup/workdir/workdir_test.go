@@ -8,7 +8,7 @@ import (
 )
 
 // A folder is removed only after its process has ended.
-func TestFolderIsRemovedOnlyAfterItsProcessEnded(t *testing.T) {
+func TestWorkFolderIsRemovedOnlyAfterItsProcessEnded(t *testing.T) {
 	root := t.TempDir()
 	t.Setenv("TMPDIR", root)
 	folder, err := Create(0)

@@ -10,7 +10,7 @@ import (
 )
 
 // An accepted difference is not reported again until the file changes once more. The tools' own tables do not change.
-func TestAcceptedEditIsNotReportedUntilFileChangesAgain(t *testing.T) {
+func TestAcceptedMigrationEditIsNotReportedUntilFileChangesAgain(t *testing.T) {
 	t.Parallel()
 	for tool, was := range map[migrate.Tool]struct {
 		files       fileContents

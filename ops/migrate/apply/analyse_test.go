@@ -9,7 +9,7 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-func TestRunAnalyzesChangedTablesAndSkipsLockedOnes(t *testing.T) {
+func TestMigrationRunAnalyzesChangedTablesAndSkipsLockedOnes(t *testing.T) {
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
 	clustertest.Exec(t, url, "CREATE SCHEMA other", "CREATE TABLE other.rows (a int, b text, c text)", "INSERT INTO other.rows SELECT n, n, n FROM generate_series(1, 500) n",

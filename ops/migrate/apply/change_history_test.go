@@ -65,7 +65,7 @@ func TestForceVersionRepairsDirtyStateOfGolangMigrate(t *testing.T) {
 	}
 }
 
-func TestForceToNoVersionEmptiesHistory(t *testing.T) {
+func TestForceToNoVersionEmptiesMigrationHistory(t *testing.T) {
 	t.Parallel()
 	url, f := clustertest.NewDatabase(t), writeFolder(t, migrate.GolangMigrate, threeMigrations)
 	c := openLocked(t, url, f.Tool)

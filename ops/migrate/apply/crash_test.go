@@ -60,7 +60,7 @@ func panicOnError(err error) {
 	}
 }
 
-func TestRunKilledAtAnyCrashPointIsInspectedAndResumed(t *testing.T) {
+func TestMigrationRunKilledAtAnyCrashPointIsInspectedAndResumed(t *testing.T) {
 	t.Parallel()
 	golang := fileContents{"0001_first.up.sql": createOrdersSQL, "0002_next.up.sql": "CREATE TABLE a (); CREATE TABLE b ();"}
 	outside := fileContents{"0001_first.up.sql": createOrdersSQL, "0002_next.up.sql": "CREATE TABLE a (); CREATE INDEX CONCURRENTLY by_total ON orders (total); CREATE TABLE b ();"}
@@ -157,7 +157,7 @@ func runUntilKilled(tb testing.TB, task childTask) {
 }
 
 // If a process dies while a statement runs, its session continues. InspectOrphanedRun ends that session first.
-func TestInspectionTerminatesSessionOfOrphanedRun(t *testing.T) {
+func TestInspectionTerminatesSessionOfOrphanedMigrationRun(t *testing.T) {
 	assertOrphanedSessionIsTerminated(t, clustertest.NewDatabase(t))
 }
 

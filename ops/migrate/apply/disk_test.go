@@ -47,7 +47,7 @@ func startServerWithTinyDisk(t *testing.T) *privateserver.Cluster {
 }
 
 // If the disk is full in the middle of a migration, the error has PostgreSQL's message and truly says what is applied.
-func TestFullDiskErrorReportsWhichChangesRemain(t *testing.T) {
+func TestFullDiskDuringMigrationReportsWhichChangesRemain(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	server := startServerWithTinyDisk(t)

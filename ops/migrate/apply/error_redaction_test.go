@@ -12,7 +12,7 @@ import (
 )
 
 // Neither row values nor passwords appear in messages, in dbbot's record or in Prisma's logs.
-func TestErrorsContainNoRowValuesOrPasswords(t *testing.T) {
+func TestFailedMigrationRevealsNoRowValuesOrPasswords(t *testing.T) {
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
 	clustertest.Exec(t, url, "CREATE TABLE people (id int PRIMARY KEY, name text UNIQUE, age int CHECK (age < 100))",
@@ -54,7 +54,7 @@ func TestErrorsContainNoRowValuesOrPasswords(t *testing.T) {
 	}
 }
 
-func TestFailureIncludesServerPositionHintAndDetail(t *testing.T) {
+func TestMigrationFailureIncludesServerPositionHintAndDetail(t *testing.T) {
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
 	f := writeFolder(t, migrate.GolangMigrate, fileContents{"1_a.up.sql": "CREATE TABLE orders (total int);\nCREATE VIEW sums AS SELECT total FROM orders;\n\nSELECT totl\n  FROM orders;"})

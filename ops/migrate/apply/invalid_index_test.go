@@ -41,7 +41,7 @@ func TestConcurrentIndexIsNotRetriedAfterLockTimeout(t *testing.T) {
 
 // If a file failed while an index was built, the next run finds out whether the index was completed. It compares the
 // whole definition, not only the name.
-func TestResumeAcceptsExistingIndexOnlyWithSameDefinition(t *testing.T) {
+func TestResumedMigrationAcceptsExistingIndexOnlyWithSameDefinition(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	const wanted = "CREATE UNIQUE INDEX CONCURRENTLY by_total ON orders (total DESC, lower(note)) WHERE orders.id > 1"
@@ -70,7 +70,7 @@ func TestResumeAcceptsExistingIndexOnlyWithSameDefinition(t *testing.T) {
 
 // The comparison needs a temporary table. If the role may not create one, the error names the missing right, and the
 // file continues once the right is granted.
-func TestResumeNamesMissingRightToCreateTemporaryTables(t *testing.T) {
+func TestResumedMigrationNamesMissingRightToCreateTemporaryTables(t *testing.T) {
 	t.Parallel()
 	url := createDatabase(t, clustertest.Start(t, nil), "orders")
 	database := clustertest.QueryText(t, url, "SELECT current_database()::text")

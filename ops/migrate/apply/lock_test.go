@@ -37,7 +37,7 @@ func openDrivers(tb testing.TB, url string) map[string]database.Driver {
 
 func ignoreWaitReport(string) {}
 
-func TestLockFailsWhileGolangMigrateHoldsItsLock(t *testing.T) {
+func TestMigrationLockFailsWhileGolangMigrateHoldsItsLock(t *testing.T) {
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
 	for name, driver := range openDrivers(t, url) {
@@ -105,7 +105,7 @@ func waitForLockWaiters(tb testing.TB, url string, want int) {
 	_ = conn.Close(context.Background())
 }
 
-func TestLockFailsWhilePrismaHoldsItsLock(t *testing.T) {
+func TestMigrationLockFailsWhilePrismaHoldsItsLock(t *testing.T) {
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
 	engine := clustertest.Connect(t, url)
@@ -120,7 +120,7 @@ func TestLockFailsWhilePrismaHoldsItsLock(t *testing.T) {
 }
 
 // Of two concurrent runs, one waits for the other, and then finds that its plan is outdated.
-func TestSecondConcurrentRunFailsWithOutdatedPlan(t *testing.T) {
+func TestSecondConcurrentMigrationRunFailsWithOutdatedPlan(t *testing.T) {
 	t.Parallel()
 	url, f := clustertest.NewDatabase(t), writeFolder(t, migrate.GolangMigrate, threeMigrations)
 	type end struct {
@@ -152,7 +152,7 @@ func TestSecondConcurrentRunFailsWithOutdatedPlan(t *testing.T) {
 	}
 }
 
-func TestSameRequestCannotRunTwice(t *testing.T) {
+func TestSameMigrationRequestCannotRunTwice(t *testing.T) {
 	t.Parallel()
 	url, f := clustertest.NewDatabase(t), writeFolder(t, migrate.GolangMigrate, threeMigrations)
 	if _, err := runMigrations(t, url, 7, f, planOneUp); err != nil {
@@ -190,7 +190,7 @@ func TestConcurrentIndexDoesNotDeadlockWithWaitingGolangMigrate(t *testing.T) {
 
 // If somebody else has taken dbbot's locks while dbbot worked without them, or after a file released them, the error
 // says that, and what is applied.
-func TestLockLostDuringRunReportsAppliedChanges(t *testing.T) {
+func TestLockLostDuringMigrationReportsAppliedChanges(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct{ step, sql, remains, state string }{
 		"an index":       {"outside", "CREATE INDEX CONCURRENTLY by_total ON orders (total)", "1 statement of 2_b was applied and remains.", "2 dirty"},

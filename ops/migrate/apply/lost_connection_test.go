@@ -59,7 +59,7 @@ func startCuttableProxy(t *testing.T, directURL string) (proxyURL string, cut fu
 }
 
 // The answer to the COMMIT never arrives, so the result is unknown until somebody inspects it.
-func TestLostCommitResponseIsUnclearUntilInspected(t *testing.T) {
+func TestMigrationWithLostCommitResponseIsUnclearUntilInspected(t *testing.T) {
 	t.Parallel()
 	directURL := clustertest.NewDatabase(t)
 	proxyURL, cut := startCuttableProxy(t, directURL)
@@ -79,7 +79,7 @@ func TestLostCommitResponseIsUnclearUntilInspected(t *testing.T) {
 }
 
 // Somebody ends the session before the commit, as the shutdown of a server does. Nothing remains.
-func TestSessionTerminatedBeforeCommitLeavesNoChanges(t *testing.T) {
+func TestMigrationSessionTerminatedBeforeCommitLeavesNoChanges(t *testing.T) {
 	t.Parallel()
 	for _, step := range []string{"begun", "statement", "written"} {
 		t.Run(step, func(t *testing.T) {

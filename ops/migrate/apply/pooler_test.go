@@ -12,7 +12,7 @@ import (
 
 // A pooler that shares sessions would keep dbbot's locks and settings for other clients. dbbot refuses every kind of
 // such a pooler.
-func TestOpenRefusesTransactionAndStatementPoolers(t *testing.T) {
+func TestMigrationConnectionRefusesTransactionAndStatementPoolers(t *testing.T) {
 	t.Parallel()
 	for _, mode := range []string{"transaction", "statement"} {
 		directURL := clustertest.NewDatabase(t)
@@ -52,7 +52,7 @@ func TestMigrationsRunThroughManagedProxyInConfiguredSchema(t *testing.T) {
 }
 
 // A proxy that gives each client a session of its own works, and the URL's search path applies.
-func TestSearchPathAppliesThroughSessionPoolerAndProxy(t *testing.T) {
+func TestMigrationSearchPathAppliesThroughSessionPoolerAndProxy(t *testing.T) {
 	t.Parallel()
 	directURL := clustertest.NewDatabase(t)
 	clustertest.Exec(t, directURL, "CREATE SCHEMA app")

@@ -210,7 +210,7 @@ func TestPrismaBaselineMarksMigrationsUpToTargetAsApplied(t *testing.T) {
 }
 
 // Prisma works in public or in the schema of its URL, while golang-migrate follows the search path.
-func TestTargetSchemaFollowsToolDefaultAndURLParameters(t *testing.T) {
+func TestMigrationTargetSchemaFollowsToolDefaultAndURLParameters(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
 		more   string // added to the URL

@@ -50,7 +50,7 @@ func TestCheckCanMigrateSuggestsWorkingFixForMissingRights(t *testing.T) {
 }
 
 // If row security hides the rows of the history, an empty answer does not mean that nothing was applied.
-func TestReadHistoryFailsIfRowSecurityHidesRows(t *testing.T) {
+func TestReadingMigrationHistoryFailsIfRowSecurityHidesRows(t *testing.T) {
 	t.Parallel()
 	for tool, table := range map[migrate.Tool]string{migrate.GolangMigrate: "schema_migrations", migrate.Prisma: "_prisma_migrations"} {
 		t.Run(string(tool), func(t *testing.T) {

@@ -24,7 +24,7 @@ const olderStepSQL = `INSERT INTO dbbot_migrations (request, asked, step, name, 
 
 // The older record is readable, and the next run moves it. A program of the previous version can continue to read and
 // write.
-func TestRunMovesStepsFromOlderRecordTable(t *testing.T) {
+func TestMigrationRunMovesStepsFromOlderRecordTable(t *testing.T) {
 	t.Parallel()
 	for name, table := range olderRecords {
 		t.Run(name, func(t *testing.T) {
@@ -57,7 +57,7 @@ func TestRunMovesStepsFromOlderRecordTable(t *testing.T) {
 
 // A reader of the older table does not delay a migration. If the role may not create a schema, the record stays in the
 // tool's schema.
-func TestStepsStayInOlderTableIfLockedOrSchemaCannotBeCreated(t *testing.T) {
+func TestMigrationStepsStayInOlderTableIfLockedOrSchemaCannotBeCreated(t *testing.T) {
 	t.Parallel()
 	admin, url := newOwnedDatabase(t)
 	role, f := clustertest.QueryText(t, url, "SELECT current_user::text"), writeFolder(t, migrate.GolangMigrate, threeMigrations)

@@ -39,7 +39,7 @@ func crashServer(t *testing.T, server *privateserver.Cluster) {
 
 // The server restarts in the middle of a migration. The error agrees with what is applied, and a later inspection finds
 // the same.
-func TestServerRestartDuringRunReportsTrueOutcome(t *testing.T) {
+func TestServerRestartDuringMigrationReportsTrueOutcome(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	server := clustertest.Start(t, nil) // with synchronous_commit = off, as on some servers
@@ -90,7 +90,7 @@ func TestServerRestartDuringRunReportsTrueOutcome(t *testing.T) {
 }
 
 // After a failover the address may lead to a replica. Nothing can run there, and the error says so.
-func TestFailoverToReplicaStopsRunAndIsNamedInError(t *testing.T) {
+func TestFailoverToReplicaStopsMigrationAndIsNamedInError(t *testing.T) {
 	t.Parallel()
 	server := clustertest.Start(t, nil)
 	url, f := createDatabase(t, server, "orders"), writeFolder(t, migrate.GolangMigrate, fileContents{"0001_first.up.sql": createOrdersSQL, "0002_next.up.sql": "CREATE TABLE a ();"})

@@ -26,7 +26,7 @@ func runAndDescribe(ctx context.Context, t *testing.T, url string, request int64
 		(SELECT count(*) FROM dbbot_migrations.steps WHERE finished IS NULL))`)
 }
 
-func TestFailedFileResumesAtFailedStatement(t *testing.T) {
+func TestFailedMigrationResumesAtFailedStatement(t *testing.T) {
 	t.Parallel()
 	for tool, all := range map[migrate.Tool]fileContents{
 		migrate.GolangMigrate: {"0001_first.up.sql": createOrdersSQL, "0002_next.up.sql": resumableSQL, "0003_last.up.sql": "CREATE TABLE last ();"},
@@ -68,7 +68,7 @@ func TestFailedFileResumesAtFailedStatement(t *testing.T) {
 
 // Statements that have not run may be corrected. The file continues after the applied ones, even if it has its own
 // transactions.
-func TestFileResumesAfterItsUnappliedStatementsAreCorrected(t *testing.T) {
+func TestMigrationResumesAfterItsUnappliedStatementsAreCorrected(t *testing.T) {
 	t.Parallel()
 	const applied = "CREATE TYPE role AS ENUM ('guest');\nBEGIN;\nCREATE TYPE plan AS ENUM ('free');\nCOMMIT;\n"
 	url := clustertest.NewDatabase(t)

@@ -12,7 +12,7 @@ import (
 )
 
 // Settings that one file leaves in its session affect neither the next file nor the history.
-func TestSessionSettingsDoNotLeakIntoNextFile(t *testing.T) {
+func TestSessionSettingsDoNotLeakIntoNextMigrationFile(t *testing.T) {
 	t.Parallel()
 	server := clustertest.Start(t, nil)
 	for mode, more := range map[string]string{"transaction": "", "alone": "VACUUM;", "as written": "BEGIN; COMMIT;"} {
@@ -86,7 +86,7 @@ func TestSelfTerminatingStatementReportsWhichChangesRemain(t *testing.T) {
 	}
 }
 
-func TestMissingPrivilegesAreNamedInErrors(t *testing.T) {
+func TestMissingPrivilegesAreNamedInMigrationErrors(t *testing.T) {
 	t.Parallel()
 	url := createDatabase(t, clustertest.Start(t, nil), "orders")
 	clustertest.Exec(t, url, "CREATE ROLE weak LOGIN PASSWORD 'swordfish'", "REVOKE CREATE ON SCHEMA public FROM PUBLIC")
@@ -109,7 +109,7 @@ func TestMissingPrivilegesAreNamedInErrors(t *testing.T) {
 	}
 }
 
-func TestOpenExplainsConnectionErrorsWithoutPassword(t *testing.T) {
+func TestMigrationConnectionErrorsAreExplainedWithoutPassword(t *testing.T) {
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
 	for name, test := range map[string]struct{ url, wantText string }{
@@ -129,7 +129,7 @@ func TestOpenExplainsConnectionErrorsWithoutPassword(t *testing.T) {
 }
 
 // A file that releases all locks of its session, or writes into the tool's table, does not lead to a wrong state.
-func TestFilesThatReleaseLocksOrEditHistoryKeepStateCorrect(t *testing.T) {
+func TestMigrationLocksAndHistoryAreRestoredAfterFileChangesThem(t *testing.T) {
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
 	f := writeFolder(t, migrate.GolangMigrate, fileContents{
@@ -161,7 +161,7 @@ func TestFilesThatReleaseLocksOrEditHistoryKeepStateCorrect(t *testing.T) {
 }
 
 // Between two steps of a run somebody changes the tool's table without a lock.
-func TestRunStopsIfHistoryChangesBetweenSteps(t *testing.T) {
+func TestMigrationRunStopsIfHistoryChangesBetweenSteps(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
 		tool      migrate.Tool

@@ -20,7 +20,7 @@ import (
 var errStop = errors.New("stopped by Lee")
 
 // A run that is stopped at any crash point truly reports what is applied, and leaves no lock.
-func TestRunCancelledAtAnyCrashPointReportsTrueStateAndUnlocks(t *testing.T) {
+func TestMigrationCancelledAtAnyCrashPointReportsTrueStateAndUnlocks(t *testing.T) {
 	t.Parallel()
 	folders := map[string]fileContents{
 		"transaction": {"0001_first.up.sql": createOrdersSQL, "0002_next.up.sql": "CREATE TABLE a (); CREATE TABLE b ();"},
@@ -71,7 +71,7 @@ func readVersionOrNone(tb testing.TB, url string) string {
 }
 
 // PostgreSQL cancels the running statement, and the session continues.
-func TestCancelRollsBackRunningStatementAndKeepsConnection(t *testing.T) {
+func TestCancelledMigrationRollsBackRunningStatementAndKeepsConnection(t *testing.T) {
 	url := clustertest.NewDatabase(t)
 	before := goleak.IgnoreCurrent()
 	t.Cleanup(func() { goleak.VerifyNone(t, before) })
@@ -163,7 +163,7 @@ func sqlOnlyServerParses(t *testing.T, url string) (sql string) {
 	return sql
 }
 
-func TestPermanentlyLockedTableFailsAndNamesBlockingSession(t *testing.T) {
+func TestMigrationOnPermanentlyLockedTableFailsAndNamesBlockingSession(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	url := clustertest.NewDatabase(t)

@@ -101,7 +101,7 @@ func TestHistoryTableInAnotherSchemaBlocksRunUntilConfigured(t *testing.T) {
 }
 
 // The history of another application in the same database is ignored if its migrations have other names.
-func TestHistoryOfAnotherApplicationIsIgnored(t *testing.T) {
+func TestMigrationHistoryOfAnotherApplicationIsIgnored(t *testing.T) {
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
 	if _, err := runMigrations(t, url, 1, writeFolder(t, migrate.Prisma, fileContents{"1_theirs/migration.sql": "CREATE TABLE theirs ()"}), planAllUp); err != nil {

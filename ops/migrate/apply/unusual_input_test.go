@@ -28,7 +28,7 @@ func TestReadHistoryRefusesSameNamedTableOfAnotherTool(t *testing.T) {
 
 // Files as people and their editors write them. dbbot runs what a server can run, and refuses everything else before
 // anything runs.
-func TestFilesWithUnusualEncodingOrSyntaxRunOrAreRefusedCleanly(t *testing.T) {
+func TestMigrationsWithUnusualEncodingOrSyntaxRunOrAreRefusedCleanly(t *testing.T) {
 	t.Parallel()
 	wide := []byte("\xff\xfe")
 	for _, u := range utf16.Encode([]rune("CREATE TABLE a ();")) {
@@ -82,7 +82,7 @@ func buildLargeInserts(bytes int) string {
 
 // Files with megabytes of rows work. If the last of many statements fails, the error has its line and a readable part
 // of its text, and nothing remains.
-func TestLargeFileRunsAndItsFailureShowsShortRedactedStatement(t *testing.T) {
+func TestLargeMigrationRunsAndItsFailureShowsShortRedactedStatement(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	size := 1 << 20

@@ -78,7 +78,7 @@ func joinMigrationNames(set migrate.MigrationSet) string {
 	return strings.Join(migrate.Names(set.Migrations), " ")
 }
 
-func TestLoadFollowsBranchHeadAndDetectsForcePush(t *testing.T) {
+func TestGitLoadFollowsBranchHeadAndDetectsForcePush(t *testing.T) {
 	r := newTestRepository(t)
 	r.commit("Orders", "db/1_orders.up.sql", "db/1_orders.down.sql", "web/page.js")
 	folder := r.folder("db/")
@@ -250,7 +250,7 @@ func TestFindMigrationsInCheckoutUsesOriginWithoutPassword(t *testing.T) {
 }
 
 // Git 3.0 creates repositories with SHA-256, and has both formats.
-func TestLoadSupportsSHA256Repositories(t *testing.T) {
+func TestGitLoadSupportsSHA256Repositories(t *testing.T) {
 	r := newTestRepository(t)
 	r.dir = filepath.Join(t.TempDir(), "shop")
 	r.runGit("init", "--quiet", "--initial-branch=main", "--object-format=sha256", r.dir)
@@ -269,7 +269,7 @@ func TestLoadSupportsSHA256Repositories(t *testing.T) {
 }
 
 // Some servers ignore filters and send all files of each commit, so dbbot searches few commits first.
-func TestLoadAndAncestorSearchWorkWithoutServerFilters(t *testing.T) {
+func TestGitLoadAndAncestorSearchWorkWithoutServerFilters(t *testing.T) {
 	r := newTestRepository(t)
 	r.runGit("config", "uploadpack.allowFilter", "false")
 	first := r.commit("Orders", "db/1_orders.up.sql")
@@ -291,7 +291,7 @@ func TestLoadAndAncestorSearchWorkWithoutServerFilters(t *testing.T) {
 }
 
 // A server may not have the time to send the history. Then dbbot still reads the newest migrations.
-func TestLoadSucceedsIfFetchingHistoryFails(t *testing.T) {
+func TestGitLoadSucceedsIfFetchingHistoryFails(t *testing.T) {
 	r := newTestRepository(t)
 	r.commit("Orders", "db/1_orders.up.sql")
 	folder := r.folder("db")

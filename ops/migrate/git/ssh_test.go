@@ -17,8 +17,8 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate"
 )
 
-// TestLoadOverSSHNeedsDeployKeyAndKnownHost signs in with the installed ssh to a server that accepts one key and serves a folder.
-func TestLoadOverSSHNeedsDeployKeyAndKnownHost(t *testing.T) {
+// TestGitLoadOverSSHNeedsDeployKeyAndKnownHost signs in with the installed ssh to a server that accepts one key and serves a folder.
+func TestGitLoadOverSSHNeedsDeployKeyAndKnownHost(t *testing.T) {
 	installed, err := exec.LookPath("ssh")
 	if err != nil {
 		t.Skip("ssh is not installed")

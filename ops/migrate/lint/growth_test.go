@@ -11,7 +11,7 @@ import (
 )
 
 // The test is not parallel, because it counts the allocations of the whole process.
-func TestHistoryCheckAllocatesInProportionToMigrations(t *testing.T) {
+func TestLintOfHistoryAllocatesInProportionToMigrations(t *testing.T) {
 	for _, statements := range []string{
 		"ALTER TABLE t@ ADD b int; CREATE INDEX i@ ON t@ (p)",
 		"ALTER TABLE t@ ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON t@ USING (true); GRANT SELECT ON t@ TO web",

@@ -141,7 +141,7 @@ func formatFindings(all []Finding) string {
 	return b.String()
 }
 
-func TestSeverityGrowsWithTableSizeAndActivity(t *testing.T) {
+func TestLintSeverityGrowsWithTableSizeAndActivity(t *testing.T) {
 	longer := sampleFacts()
 	old := longer.Tables["public.middling"]
 	old.LongestTransaction = 2 * time.Minute
@@ -189,8 +189,8 @@ func TestPartitionedTableSizeIsSumOfPartitions(t *testing.T) {
 	}
 }
 
-// TestTableFindingAppearsOncePerFile expects a finding about a whole table only once in a file.
-func TestTableFindingAppearsOncePerFile(t *testing.T) {
+// TestLintFindingAboutTableAppearsOncePerFile expects a finding about a whole table only once in a file.
+func TestLintFindingAboutTableAppearsOncePerFile(t *testing.T) {
 	all := checkFiles(sampleFacts(), "ALTER TABLE big ADD a int; ALTER TABLE big ADD b int; ALTER TABLE big ADD c int; ALTER TABLE busy ADD a int", "ALTER TABLE big ADD d int")
 	if found := findingsOfRule("closes-for-a-moment", all); len(found) != 3 || found[1].Table != "public.busy" || found[2].Step != 1 {
 		t.Errorf("got %v, want one finding for each table and file", formatFindings(found))
@@ -240,7 +240,7 @@ func findingMessages(all []Finding) []string {
 	return s
 }
 
-func TestFindingHasStepStatementLineAndTable(t *testing.T) {
+func TestLintFindingHasStepStatementLineAndTable(t *testing.T) {
 	all := Check([]ParsedStep{parseStep("SELECT 1;"), parseStep("SELECT 1;\n\n-- gone\nDROP TABLE big;")}, sampleFacts())
 	found := findingsOfRule("drop-table", all)
 	if len(found) != 1 || found[0].Step != 1 || found[0].Statement != 1 || found[0].Line != 4 || found[0].Table != "public.big" || !found[0].LosesData {
@@ -276,8 +276,8 @@ func TestSuperuserAndRowSecurityRulesAreSilentWhereIrrelevant(t *testing.T) {
 	}
 }
 
-// TestAdviceOmitsFeaturesThatOldServerLacks expects no advice that the server's version does not support.
-func TestAdviceOmitsFeaturesThatOldServerLacks(t *testing.T) {
+// TestLintAdviceOmitsFeaturesThatOldServerLacks expects no advice that the server's version does not support.
+func TestLintAdviceOmitsFeaturesThatOldServerLacks(t *testing.T) {
 	old := sampleFacts()
 	old.Version = 11
 	if found := findingsOfRule("detach-closes-parent", checkFiles(old, "ALTER TABLE events DETACH PARTITION events_1")); len(found) > 0 {
@@ -296,7 +296,7 @@ func TestChangeToTimestamptzInUTCNeedsNoRewrite(t *testing.T) {
 	}
 }
 
-func TestFindingsFollowSearchPathAndTableRenames(t *testing.T) {
+func TestLintFindingsFollowSearchPathAndTableRenames(t *testing.T) {
 	f := sampleFacts()
 	f.Tables["app.big"] = schema.Table{Kind: schema.OrdinaryTable}
 	for sql, tables := range map[string]string{

@@ -15,7 +15,7 @@ var rowExamples = []ruleExample{
 }
 
 // The rule needs the planner's estimate. Without an estimate, it has no finding.
-func TestManyRowsSeverityFollowsPlannerEstimate(t *testing.T) {
+func TestLintSeverityOfLargeWritesGrowsWithEstimatedRows(t *testing.T) {
 	const where = " WHERE id > 7"
 	for sql, test := range map[string]struct {
 		rows int64

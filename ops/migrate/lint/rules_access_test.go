@@ -17,8 +17,8 @@ const accessHistory = `
 	CREATE SCHEMA private;
 	CREATE TABLE private.keys (id int);`
 
-// TestOnlyEffectiveAccessChangesAreReported checks migrations of a folder alone. A migration without an expected finding changes nothing for anybody.
-func TestOnlyEffectiveAccessChangesAreReported(t *testing.T) {
+// TestLintReportsOnlyEffectiveAccessChanges checks migrations of a folder alone. A migration without an expected finding changes nothing for anybody.
+func TestLintReportsOnlyEffectiveAccessChanges(t *testing.T) {
 	for _, test := range []struct{ name, sql, want string }{
 		{"row security off", "ALTER TABLE profiles DISABLE ROW LEVEL SECURITY", "severe anon and authenticated can now read and write all rows of profiles."},
 		{"the only policy dropped", `DROP POLICY "own profile" ON profiles`, "warning authenticated can no longer read any rows of profiles."},

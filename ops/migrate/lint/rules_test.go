@@ -24,7 +24,7 @@ type ruleExample struct {
 
 var examples = slices.Concat(waitExamples, textExamples, lossExamples, rowExamples, indexExamples, constraintExamples, columnExamples, tableExamples, transactionExamples, toolExamples, liveCodeExamples, offendingRowExamples, schemaConflictExamples, deferredExamples, rightsExamples, accessExamples)
 
-func TestEveryRuleReportsBadExamplesAndAcceptsGoodOnes(t *testing.T) {
+func TestEveryLintRuleReportsBadExamplesAndAcceptsGoodOnes(t *testing.T) {
 	for _, e := range examples {
 		if e.rule == "seen-in-rehearsal" {
 			continue // it needs a rehearsal: see trace_test.go
@@ -44,7 +44,7 @@ func TestEveryRuleReportsBadExamplesAndAcceptsGoodOnes(t *testing.T) {
 	}
 }
 
-func TestEveryRuleHasExamples(t *testing.T) {
+func TestEveryLintRuleHasExamples(t *testing.T) {
 	for _, r := range rules {
 		i := slices.IndexFunc(examples, func(e ruleExample) bool { return e.rule == r.name })
 		if r.name == "seen-in-rehearsal" {
@@ -67,8 +67,8 @@ func ruleNames() []string {
 	return all
 }
 
-// TestRuleMessagesMatchGoldenFile logs the findings of every rule for its first example, for people to read.
-func TestRuleMessagesMatchGoldenFile(t *testing.T) {
+// TestLintRuleMessagesMatchGoldenFile logs the findings of every rule for its first example, for people to read.
+func TestLintRuleMessagesMatchGoldenFile(t *testing.T) {
 	var b strings.Builder
 	for _, e := range examples {
 		fmt.Fprintf(&b, "== %s\n%s\n", e.rule, strings.TrimSpace(e.reported[0]))
@@ -97,8 +97,8 @@ func assertGolden(t *testing.T, name, got string) {
 	}
 }
 
-// TestSaferSQLParses checks that PostgreSQL's parser accepts the advice, unless it is a comment.
-func TestSaferSQLParses(t *testing.T) {
+// TestSaferSQLSuggestedByLintParses checks that PostgreSQL's parser accepts the advice, unless it is a comment.
+func TestSaferSQLSuggestedByLintParses(t *testing.T) {
 	for _, e := range examples {
 		for _, sql := range e.reported {
 			for _, f := range findingsOfRule(e.rule, checkFiles(sampleFacts(), strings.Split(sql, "---")...)) {
@@ -115,7 +115,7 @@ func TestSaferSQLParses(t *testing.T) {
 
 // The rules check statements in a DO block, as Drizzle and many people write them, like other statements. If the block ran
 // before, there are no findings.
-func TestRulesApplyToStatementsInsideDoBlocks(t *testing.T) {
+func TestLintRulesApplyToStatementsInsideDoBlocks(t *testing.T) {
 	for _, e := range slices.Concat(lossExamples, constraintExamples, columnExamples, tableExamples, offendingRowExamples) {
 		for _, sql := range e.reported {
 			if strings.Contains(sql, ";") || strings.Contains(sql, "---") || strings.Contains(sql, "CONCURRENTLY") || len(findingsOfRule("does-not-fit", checkFiles(sampleFacts(), sql))) > 0 {

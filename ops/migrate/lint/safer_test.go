@@ -69,8 +69,8 @@ var statementsWithSaferSQL = []string{
 	"ALTER DOMAIN positive ADD CHECK (VALUE < 100)", "ALTER DOMAIN positive ADD CONSTRAINT low CHECK (VALUE < 100)",
 }
 
-// TestSaferSQLRunsOnServer runs every line of SaferSQL, one after the other, without the original statement.
-func TestSaferSQLRunsOnServer(t *testing.T) {
+// TestSaferSQLSuggestedByLintRunsOnServer runs every line of SaferSQL, one after the other, without the original statement.
+func TestSaferSQLSuggestedByLintRunsOnServer(t *testing.T) {
 	t.Parallel()
 	for some := range slices.Chunk(statementsWithSaferSQL, 14) {
 		t.Run(some[0], func(t *testing.T) {

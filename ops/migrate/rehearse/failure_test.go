@@ -9,7 +9,7 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-func TestFailureIsCertainOnlyIfCausedBySchema(t *testing.T) {
+func TestRehearsalFailureIsCertainOnlyIfCausedBySchema(t *testing.T) {
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
 	clustertest.Exec(t, url, strings.Split(shopSQL, "INSERT")[0]+"CREATE VIEW sums AS SELECT customer, total FROM orders; CREATE TYPE mood AS ENUM ('sad')")

@@ -9,7 +9,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate/lint/locking"
 )
 
-func TestTableWaitsLastUntilTransactionEnds(t *testing.T) {
+func TestRehearsalCountsTableAsBlockedUntilTransactionEnds(t *testing.T) {
 	t.Parallel()
 	statement := func(seconds int, held string, locks ...locking.Lock) Statement {
 		return Statement{Took: time.Duration(seconds) * time.Second, Trace: lint.StatementTrace{Locks: locks, HeldModes: map[string]string{"orders": held}}}

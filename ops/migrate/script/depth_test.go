@@ -35,7 +35,7 @@ func nestedStatements(n int) map[string]string {
 }
 
 // However deep a statement is, the process survives. Parse either reads the statement or reports that it did not.
-func TestExtremeNestingGivesParseErrorInsteadOfCrash(t *testing.T) {
+func TestExtremeSQLNestingGivesParseErrorInsteadOfCrash(t *testing.T) {
 	for name, sql := range nestedStatements(100_000) {
 		s := Parse([]byte(sql + ";\nCREATE TABLE a ();"))
 		if flat := name == "conditions" && s.ParseError == ""; !flat && (s.ParseError == "" || len(s.Statements) > 0 || s.Mode != AsWritten) {

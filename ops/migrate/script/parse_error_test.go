@@ -92,7 +92,7 @@ func TestLongFlatStatementsParseCompletely(t *testing.T) {
 }
 
 // The tree of an INSERT keeps only the first row, but everything after the rows.
-func TestInsertTreeKeepsOnlyFirstRow(t *testing.T) {
+func TestParseTreeOfInsertKeepsOnlyFirstRow(t *testing.T) {
 	for _, rows := range []int{3, 60_000} { // at once, and piece by piece
 		s := Parse([]byte("INSERT INTO t VALUES (1, 'a')" + strings.Repeat(", (2, 'b')", rows) + " ON CONFLICT (a) DO NOTHING RETURNING a; DROP TABLE u"))
 		if got := fmt.Sprint(statementTags(s)); got != "[INSERT DROP TABLE]" {

@@ -9,7 +9,7 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/emulator"
 )
 
-func TestBranchUsageListsStaleBranchesAndCost(t *testing.T) {
+func TestNeonBranchUsageReturnsStaleBranchesAndCostOfExtraBranches(t *testing.T) {
 	t.Parallel()
 	n := &emulator.Neon{Token: "only-for-tests", Project: "shop", Plan: "launch_v3", HistoryRetention: time.Hour}
 	now := time.Now()
@@ -36,7 +36,7 @@ func TestBranchUsageListsStaleBranchesAndCost(t *testing.T) {
 
 // DeleteStaleBranches deletes only unused branches, whatever ids it gets: never the default branch, one with children, or one with a
 // database that dbbot uses.
-func TestDeleteStaleBranchesSparesBranchesInUse(t *testing.T) {
+func TestDeletingStaleNeonBranchesSparesBranchesInUse(t *testing.T) {
 	t.Parallel()
 	n := newEmulator()
 	now := time.Now()

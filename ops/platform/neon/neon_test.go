@@ -38,7 +38,7 @@ func newTestBranch(t *testing.T, n *emulator.Neon, token, branch string) *Branch
 	return b
 }
 
-func TestReadHistoryReturnsSnapshotsAndRetention(t *testing.T) {
+func TestNeonRestoreHistoryReturnsSnapshotsAndRetention(t *testing.T) {
 	t.Parallel()
 	n := newEmulator()
 	n.AddAutomaticSnapshot("daily", time.Now().Add(-30*time.Hour))
@@ -58,7 +58,7 @@ func TestReadHistoryReturnsSnapshotsAndRetention(t *testing.T) {
 }
 
 // If the plan allows no more snapshots, the restore point is a moment in the history. Without a history, there is no restore point.
-func TestRestorePointFallsBackToTimeAtSnapshotLimit(t *testing.T) {
+func TestNeonRestorePointFallsBackToTimeAtSnapshotLimit(t *testing.T) {
 	t.Parallel()
 	n := newEmulator()
 	n.MaxManualSnapshots = 0
@@ -76,7 +76,7 @@ func TestRestorePointFallsBackToTimeAtSnapshotLimit(t *testing.T) {
 }
 
 // A snapshot can be restored even if it is older than the history. That takes two steps.
-func TestSnapshotOlderThanHistoryCanBeRestored(t *testing.T) {
+func TestNeonSnapshotOlderThanHistoryCanBeRestored(t *testing.T) {
 	t.Parallel()
 	n := newEmulator()
 	n.HistoryRetention = time.Hour
@@ -99,7 +99,7 @@ func TestSnapshotOlderThanHistoryCanBeRestored(t *testing.T) {
 	}
 }
 
-func TestWrongTokenProjectOrBranchIsExplained(t *testing.T) {
+func TestWrongNeonTokenProjectOrBranchIsExplained(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct{ name, token, project, branch, wantText string }{
 		{"another key", "stolen", "shop", "", "does not accept the token"},
@@ -119,7 +119,7 @@ func TestWrongTokenProjectOrBranchIsExplained(t *testing.T) {
 }
 
 // After a restore, the retained branch has the earlier history, so a later moment of that history can still be restored.
-func TestLaterMomentCanBeRestoredAfterEarlierRestore(t *testing.T) {
+func TestNeonCanRestoreLaterMomentAfterEarlierRestore(t *testing.T) {
 	t.Parallel()
 	n := newEmulator()
 	b := newTestBranch(t, n, "only-for-tests", "")
@@ -148,7 +148,7 @@ func TestLaterMomentCanBeRestoredAfterEarlierRestore(t *testing.T) {
 }
 
 // dbbot does not offer moments whose history was in a deleted branch.
-func TestHistoryOfDeletedRetainedBranchIsNotOffered(t *testing.T) {
+func TestHistoryOfDeletedRetainedNeonBranchIsNotOffered(t *testing.T) {
 	t.Parallel()
 	b := newTestBranch(t, newEmulator(), "only-for-tests", "")
 	kept := restorepoint.RetainedCopyName(1, requestedAt)
@@ -164,7 +164,7 @@ func TestHistoryOfDeletedRetainedBranchIsNotOffered(t *testing.T) {
 }
 
 // Preview branches can fill the free plan, which has ten branches, and a restore needs one more. The error says how to make room.
-func TestBranchLimitErrorSuggestsDeletingBranches(t *testing.T) {
+func TestNeonBranchLimitErrorSuggestsDeletingBranches(t *testing.T) {
 	t.Parallel()
 	n := newEmulator()
 	n.MaxBranches = 1
@@ -192,7 +192,7 @@ func TestCreateCopySucceedsAfterNeonRetriesOperation(t *testing.T) {
 }
 
 // People see the changes to the schema before they approve a restore.
-func TestCompareSchemasReturnsDiffLinesPerDatabase(t *testing.T) {
+func TestNeonSchemaComparisonReturnsDiffLinesPerDatabase(t *testing.T) {
 	t.Parallel()
 	n := newEmulator()
 	b := newTestBranch(t, n, "only-for-tests", "")
@@ -211,7 +211,7 @@ func TestCompareSchemasReturnsDiffLinesPerDatabase(t *testing.T) {
 }
 
 // Copies of a protected branch have new passwords, so that nobody who has one of them can log in to the live database.
-func TestReadCopyPasswordReturnsNewPasswordOfProtectedBranch(t *testing.T) {
+func TestReadCopyPasswordReturnsNewPasswordOfProtectedNeonBranch(t *testing.T) {
 	t.Parallel()
 	for _, password := range []string{"", "new/pass word"} {
 		n := newEmulator()

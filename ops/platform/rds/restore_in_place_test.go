@@ -29,7 +29,7 @@ func anHourAgo() restorepoint.Point {
 
 // Amazon makes restored servers public by default. A copy is not public, but after a restore in place the new server has the settings of
 // the live one.
-func TestCopiesAreNeverPublic(t *testing.T) {
+func TestRDSTemporaryCopiesAreNeverPubliclyAccessible(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
 		aurora     bool
@@ -52,7 +52,7 @@ func TestCopiesAreNeverPublic(t *testing.T) {
 
 // A copy has the storage performance of the live database. DeleteCopy leaves nothing of it, because every part costs as much as the live
 // one.
-func TestCopyInheritsStorageSettingsAndIsDeletedCompletely(t *testing.T) {
+func TestRDSCopyInheritsStorageSettingsAndIsDeletedCompletely(t *testing.T) {
 	t.Parallel()
 	r := newEmulator(false, 7)
 	err := newTestServer(t, r).CreateCopy(t.Context(), anHourAgo(), temporaryName, ignoreProgress)
@@ -72,7 +72,7 @@ func TestCopyInheritsStorageSettingsAndIsDeletedCompletely(t *testing.T) {
 }
 
 // If the process dies before the names change, the new server remains as a temporary copy and is not public.
-func TestInterruptedRestoreLeavesPrivateTemporaryCopy(t *testing.T) {
+func TestInterruptedRDSRestoreLeavesPrivateTemporaryCopy(t *testing.T) {
 	t.Parallel()
 	for _, aurora := range []bool{false, true} {
 		r := newEmulator(aurora, 7)
@@ -105,7 +105,7 @@ func TestInterruptedRestoreLeavesPrivateTemporaryCopy(t *testing.T) {
 }
 
 // Each step happens once, even if every answer is lost.
-func TestRestoreRunsOnceDespiteLostAnswers(t *testing.T) {
+func TestRDSRestoreRunsOnceDespiteLostAnswers(t *testing.T) {
 	t.Parallel()
 	for _, aurora := range []bool{false, true} {
 		r := newEmulator(aurora, 7)
@@ -143,7 +143,7 @@ const (
 )
 
 // If the process dies while no server has the live name, another process can finish the restore.
-func TestResumeRestoreFinishesInterruptedRename(t *testing.T) {
+func TestResumedRDSRestoreFinishesInterruptedRename(t *testing.T) {
 	t.Parallel()
 	for _, aurora := range []bool{false, true} {
 		r, point := newEmulator(aurora, 7), anHourAgo()
@@ -180,7 +180,7 @@ func TestResumeRestoreFinishesInterruptedRename(t *testing.T) {
 }
 
 // If Amazon refuses to give the live name to the new server, the old server gets it back.
-func TestRefusedRenameGivesOldServerItsNameBack(t *testing.T) {
+func TestRefusedRDSRenameGivesOldServerItsNameBack(t *testing.T) {
 	t.Parallel()
 	r := newEmulator(false, 7)
 	refuse := func() {
@@ -246,7 +246,7 @@ func TestAmazonRefusalsAreExplained(t *testing.T) {
 
 // If the configuration names an instance instead of its cluster, dbbot refuses a restore, because that instance would keep the present
 // data.
-func TestRestoreIsRefusedForSingleInstanceOfCluster(t *testing.T) {
+func TestRDSRestoreIsRefusedForSingleInstanceOfCluster(t *testing.T) {
 	t.Parallel()
 	r := newEmulator(true, 7)
 	s := newTestServer(t, r)
@@ -262,7 +262,7 @@ func TestRestoreIsRefusedForSingleInstanceOfCluster(t *testing.T) {
 	}
 }
 
-func TestReadHistoryReturnsRetentionAndOutageWarnings(t *testing.T) {
+func TestRDSRestoreHistoryReturnsRetentionAndOutageWarnings(t *testing.T) {
 	t.Parallel()
 	r := newEmulator(false, 7)
 	r.AllowsIAMLogin, r.HasManagedPassword = true, true
@@ -290,7 +290,7 @@ func TestReadHistoryReturnsRetentionAndOutageWarnings(t *testing.T) {
 	}
 }
 
-func TestParseLogReturnsOnlyErrorLines(t *testing.T) {
+func TestRDSLogParserReturnsOnlyErrorLines(t *testing.T) {
 	t.Parallel()
 	lines, firstEntryAt := parseLog("2026-12-20 14:05:01 UTC::@:[123]:LOG:  checkpoint starting: time\n" +
 		"2026-12-20 14:05:02 UTC:10.0.0.7(54321):shop@orders:[4711]:ERROR:  column \"note\" does not exist at character 8\n" +

@@ -8,7 +8,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 )
 
-func TestHistoryFindingSeverityDependsOnRetention(t *testing.T) {
+func TestShortProviderRetentionWarnsAndNoRetentionIsCritical(t *testing.T) {
 	t.Parallel()
 	now := time.Now()
 	pastOf := func(hours int) History {

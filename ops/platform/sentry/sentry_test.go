@@ -12,7 +12,7 @@ import (
 )
 
 // Sentry's title of a Prisma error has only the first line, which is empty or names the call.
-func TestPrismaIssueTitleContainsActualError(t *testing.T) {
+func TestSentryIssueTitleContainsActualPrismaError(t *testing.T) {
 	t.Parallel()
 	s := &emulator.Sentry{Token: "only-for-tests", Organization: "acme", Project: "web"}
 	const call, wrong = "Invalid `prisma.order.findMany()` invocation:", "The column `orders.note` does not exist."
@@ -33,7 +33,7 @@ func TestPrismaIssueTitleContainsActualError(t *testing.T) {
 	}
 }
 
-func TestListNewIssuesReturnsProductionIssuesAndPreviousCount(t *testing.T) {
+func TestListingNewSentryIssuesReturnsProductionIssuesAndPreviousCount(t *testing.T) {
 	t.Parallel()
 	s := &emulator.Sentry{Token: "only-for-tests", Organization: "acme", Project: "web"}
 	hoursAgo := func(hours int) time.Time { return time.Now().Add(-time.Duration(hours) * time.Hour) }

@@ -31,7 +31,7 @@ func newEmulator(pitr bool) *emulator.Supabase {
 }
 
 // Without the add-on for point-in-time recovery, the project has no restore points, and dbbot has to take a backup instead.
-func TestRestoreIsRefusedWithoutPointInTimeRecovery(t *testing.T) {
+func TestSupabaseRestoreIsRefusedWithoutPointInTimeRecovery(t *testing.T) {
 	t.Parallel()
 	s := newEmulator(false)
 	p := newTestProject(t, s)
@@ -52,7 +52,7 @@ func TestRestoreIsRefusedWithoutPointInTimeRecovery(t *testing.T) {
 }
 
 // The backups of a paused project cannot be restored, whatever add-ons it has.
-func TestRestoreIsRefusedForPausedProject(t *testing.T) {
+func TestSupabaseRestoreIsRefusedForPausedProject(t *testing.T) {
 	t.Parallel()
 	for _, pitr := range []bool{false, true} {
 		s := newEmulator(pitr)
@@ -69,7 +69,7 @@ func TestRestoreIsRefusedForPausedProject(t *testing.T) {
 	}
 }
 
-func TestFailedRestoreIsReportedAndNotRepeated(t *testing.T) {
+func TestFailedSupabaseRestoreIsReportedAndNotRepeated(t *testing.T) {
 	t.Parallel()
 	for name, prepare := range map[string]func(*emulator.Supabase){
 		"could not finish": (*emulator.Supabase).FailRestores,
@@ -103,7 +103,7 @@ func TestHangingRestorePointsToSupabaseSupport(t *testing.T) {
 }
 
 // One query cannot cover the whole log. FetchLog says that there are more lines.
-func TestFetchLogReportsMoreLinesBeyondOneDay(t *testing.T) {
+func TestSupabaseFetchLogReportsMoreLinesBeyondOneDay(t *testing.T) {
 	t.Parallel()
 	s := newEmulator(false)
 	s.AddLogLines(emulator.LogLine{At: time.Now().Add(-time.Hour), Message: "an hour ago"})
@@ -113,7 +113,7 @@ func TestFetchLogReportsMoreLinesBeyondOneDay(t *testing.T) {
 	}
 }
 
-func TestLogTimeParsesAllTimestampFormats(t *testing.T) {
+func TestSupabaseLogTimeParsesAllTimestampFormats(t *testing.T) {
 	t.Parallel()
 	for text, isValid := range map[string]bool{
 		`1766152800000000`: true, `"2025-12-19T14:00:00Z"`: true, `"2025-12-19T14:00:00.000"`: true, `"2025-12-19 14:00:00.000000"`: true, `"soon"`: false, `null`: false,

@@ -9,7 +9,7 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/emulator"
 )
 
-func TestBuildLogIsSplitRedactedAndTruncated(t *testing.T) {
+func TestVercelBuildLogIsSplitRedactedAndTruncated(t *testing.T) {
 	t.Parallel()
 	v := newEmulator()
 	v.Deploy(emulator.Build{ID: "dpl_typo", Created: noon, FailureReason: "exited with 1", LogLines: []string{
@@ -27,7 +27,7 @@ func TestBuildLogIsSplitRedactedAndTruncated(t *testing.T) {
 }
 
 // FindBuildMigration reads the output of a finished build once, but tries again after an error.
-func TestFindBuildMigrationCachesOnlySuccessfulReads(t *testing.T) {
+func TestVercelFindBuildMigrationCachesOnlySuccessfulReads(t *testing.T) {
 	t.Parallel()
 	v := newEmulator()
 	v.Deploy(emulator.Build{ID: "dpl_self", Created: noon, LogLines: []string{"> prisma migrate deploy && next build"}})
@@ -48,7 +48,7 @@ func TestFindBuildMigrationCachesOnlySuccessfulReads(t *testing.T) {
 	}
 }
 
-func TestFetchLogReturnsRecentErrorsWithoutSecrets(t *testing.T) {
+func TestVercelFetchLogReturnsRecentErrorsWithoutSecrets(t *testing.T) {
 	t.Parallel()
 	v := newEmulator()
 	v.HasLongLogLines = true

@@ -53,7 +53,7 @@ func newTestProject(t *testing.T, v http.Handler, token string) (p *Project, del
 
 func ignoreProgress(string) {}
 
-func TestProductionAndDeploymentsAreReadWithoutSecrets(t *testing.T) {
+func TestVercelProductionAndDeploymentsAreReadWithoutSecrets(t *testing.T) {
 	t.Parallel()
 	p, _ := newTestProject(t, newEmulator(), "only-for-tests")
 	production, err := p.ReadProduction(t.Context())
@@ -86,7 +86,7 @@ func TestProductionAndDeploymentsAreReadWithoutSecrets(t *testing.T) {
 }
 
 // If a team's own CI deploys with Vercel's command line, the commit is in other fields (github.com/programmablehq/PROGRAMMABLE/pull/167).
-func TestDeploymentFromCIHasItsCommit(t *testing.T) {
+func TestVercelDeploymentFromCIHasItsCommit(t *testing.T) {
 	t.Parallel()
 	var d deployment
 	body := `{"meta": {"gitCommitSha": "1f0c3ab", "gitCommitMessage": "Gifts\n\nfor all", "gitDirty": "1"}}`
@@ -98,7 +98,7 @@ func TestDeploymentFromCIHasItsCommit(t *testing.T) {
 	}
 }
 
-func TestRollbackHoldsPushesUntilPromotion(t *testing.T) {
+func TestVercelRollbackHoldsPushesUntilPromotion(t *testing.T) {
 	t.Parallel()
 	v := newEmulator()
 	p, _ := newTestProject(t, v, "only-for-tests")
@@ -128,7 +128,7 @@ func TestRollbackHoldsPushesUntilPromotion(t *testing.T) {
 }
 
 // If new builds of a team do not go live automatically, a promotion does not change that.
-func TestPromotionKeepsAutomaticDeploysOff(t *testing.T) {
+func TestVercelPromotionKeepsAutomaticDeploysOff(t *testing.T) {
 	t.Parallel()
 	v := newEmulator()
 	v.StageNewBuilds()
@@ -147,7 +147,7 @@ func TestPromotionKeepsAutomaticDeploysOff(t *testing.T) {
 }
 
 // A release reports what visitors get, and not only that dbbot has answered its own check.
-func TestReleaseWaitsForOtherChecks(t *testing.T) {
+func TestVercelDeploymentGoesLiveOnlyAfterOtherChecksSucceed(t *testing.T) {
 	t.Parallel()
 	for conclusion, want := range map[string]BuildRelease{
 		"":          {OpenChecks: []string{"e2e"}},
@@ -185,7 +185,7 @@ func TestReleaseWaitsForOtherChecks(t *testing.T) {
 }
 
 // ChangeProduction sends one request, whatever goes wrong.
-func TestChangeProductionSendsOneRequestDespiteFailures(t *testing.T) {
+func TestVercelProductionChangeSendsOneRequestDespiteFailures(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		name     string
@@ -246,7 +246,7 @@ func TestChangeProductionSendsOneRequestDespiteFailures(t *testing.T) {
 	}
 }
 
-func TestFailedReadsAreRetriedWithBackoff(t *testing.T) {
+func TestFailedVercelReadsAreRetriedWithBackoff(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		name     string
@@ -283,7 +283,7 @@ func TestFailedReadsAreRetriedWithBackoff(t *testing.T) {
 }
 
 // dbbot does not follow redirects, so other servers never get the token.
-func TestRedirectsAreNotFollowed(t *testing.T) {
+func TestVercelClientDoesNotFollowRedirects(t *testing.T) {
 	t.Parallel()
 	redirectedRequests := 0
 	elsewhere := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { redirectedRequests++ }))
@@ -294,7 +294,7 @@ func TestRedirectsAreNotFollowed(t *testing.T) {
 	}
 }
 
-func TestWrongTokenIsExplained(t *testing.T) {
+func TestWrongVercelTokenIsExplained(t *testing.T) {
 	t.Parallel()
 	p, _ := newTestProject(t, newEmulator(), "another")
 	_, err := p.ReadProduction(t.Context())

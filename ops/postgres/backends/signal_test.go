@@ -236,7 +236,7 @@ func TestSignalIsNotSentAfterContextIsCancelled(t *testing.T) {
 }
 
 // A terminated session leaves its transaction before it ends. Only its end settles the target.
-func TestEndedWorkSettlesCancelButNotTerminate(t *testing.T) {
+func TestEndedQueryCompletesCancelSignalButNotTerminateSignal(t *testing.T) {
 	for state, want := range map[TargetState][2]bool{TargetRunning: {false, false}, WorkEnded: {true, false}, SessionEnded: {true, true}, TargetReplaced: {true, true}, "": {false, false}} {
 		got := [2]bool{SignalTarget{Signal: CancelQuery}.isSettled(state), SignalTarget{Signal: TerminateSession}.isSettled(state)}
 		if got != want {

@@ -12,7 +12,7 @@ import (
 )
 
 // psql and the clients of applications accept all these forms, and all mean the same database.
-func TestParseAddressAcceptsFormatsOfCommonClients(t *testing.T) {
+func TestPostgresAddressParserAcceptsFormatsOfCommonClients(t *testing.T) {
 	t.Parallel()
 	for _, url := range []string{
 		"postgres://app:geheim@db:5433/shop",
@@ -50,7 +50,7 @@ func TestParseAddressAcceptsFormatsOfCommonClients(t *testing.T) {
 	}
 }
 
-func TestParseAddressAcceptsSpecialCharactersInPassword(t *testing.T) {
+func TestPostgresAddressParserAcceptsSpecialCharactersInPassword(t *testing.T) {
 	t.Parallel()
 	for url, want := range map[string]string{
 		"postgres://app:ab#cd@db/shop":       "ab#cd",
@@ -73,7 +73,7 @@ func TestParseAddressAcceptsSpecialCharactersInPassword(t *testing.T) {
 }
 
 // Parse explains why a text is not an address, and never repeats any of it, because every part may belong to the password.
-func TestInvalidAddressIsExplainedWithoutPassword(t *testing.T) {
+func TestInvalidPostgresAddressIsExplainedWithoutPassword(t *testing.T) {
 	t.Parallel()
 	for url, want := range map[string]string{
 		"": "is empty",

@@ -121,7 +121,7 @@ func TestCancelThroughProxyKeepsSessionUsable(t *testing.T) {
 	}
 }
 
-func TestOpenErrorNamesRefusedURLSetting(t *testing.T) {
+func TestConnectionErrorNamesRefusedURLSetting(t *testing.T) {
 	t.Parallel()
 	_, err := Open(t.Context(), Options{
 		URL: ops.Secret(clustertest.NewDatabase(t) + "&work_mem=much"), DisplayName: "orders", URLSetting: "url",

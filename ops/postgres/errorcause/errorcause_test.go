@@ -6,7 +6,7 @@ import (
 )
 
 // Messages of PostgreSQL, its drivers and poolers lead to their cause. Their values are not kept.
-func TestFindMapsErrorMessagesToCausesWithoutValues(t *testing.T) {
+func TestDatabaseErrorMessagesMapToCausesWithoutValues(t *testing.T) {
 	for line, want := range map[string]string{
 		`ERROR:  duplicate key value violates unique constraint "users_email_key"` + "\nDETAIL:  Key (email)=(secret@example.com) already exists.": "same value of users_email_key",
 		"PrismaClientKnownRequestError: Unique constraint failed on the fields: (`secret`)":                                                        "same value of the constraint",
@@ -57,7 +57,7 @@ func TestFindMapsErrorMessagesToCausesWithoutValues(t *testing.T) {
 	}
 }
 
-func TestFindIgnoresCommandsButRecognizesUnknownErrors(t *testing.T) {
+func TestErrorCauseLookupIgnoresCommandsButRecognizesUnknownErrors(t *testing.T) {
 	for _, line := range []string{"status orders", "500 errors", "12345", "explain 40001 orders", "locks", "errors since the release"} {
 		if e, ok := Find(line); ok {
 			t.Errorf("Find(%s) = %s, want no error found", line, e.Text)

@@ -13,7 +13,7 @@ import (
 )
 
 // Each problem is created on a real server, where the plan shows it. Without the problem, there is no remark.
-func TestRemarksNameProblemsOfRealPlans(t *testing.T) {
+func TestExplainRemarksNameProblemsOfRealPlans(t *testing.T) {
 	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
 		url := pgtest.CreateShop(t, c)
 		app, r := clustertest.Connect(t, url), newTestExplainer(t, postgres.Database{URL: ops.Secret(url)})
@@ -51,7 +51,7 @@ func TestRemarksNameProblemsOfRealPlans(t *testing.T) {
 }
 
 // These plans cannot be created on a small server.
-func TestRemarksNameProblemsOfLargeSyntheticPlans(t *testing.T) {
+func TestExplainRemarksNameProblemsOfLargeSyntheticPlans(t *testing.T) {
 	big := PlanTable{Schema: "public", Name: "items", SQL: "public.items", Rows: 2e6}
 	small := PlanTable{Schema: "public", Name: "kinds", SQL: "public.kinds", Rows: 5000}
 	planContext := PlanContext{WorkMem: 4 << 20, HashMemMultiplier: 2, Tables: []PlanTable{big, small}}

@@ -53,7 +53,7 @@ func startTestCluster(t *testing.T, o Options) *Cluster {
 	return c
 }
 
-func TestClusterStartsWithGivenSettings(t *testing.T) {
+func TestPrivateServerStartsWithGivenSettings(t *testing.T) {
 	c := startTestCluster(t, Options{Settings: map[string]string{"max_connections": "17"}})
 	conn, err := pgx.Connect(t.Context(), c.URL("postgres"))
 	if err != nil {
@@ -115,7 +115,7 @@ func TestCopyOfRunningServerHasItsData(t *testing.T) {
 	}
 }
 
-func TestClusterRequiresPasswordAndHasPrivateDataDir(t *testing.T) {
+func TestPrivateServerRequiresPasswordAndHasPrivateDataDir(t *testing.T) {
 	c := startTestCluster(t, Options{})
 	if _, err := pgx.Connect(t.Context(), c.URLWithLogin("postgres", "guess", "postgres")); err == nil {
 		t.Error("a wrong password was accepted, want an error")
@@ -125,7 +125,7 @@ func TestClusterRequiresPasswordAndHasPrivateDataDir(t *testing.T) {
 	}
 }
 
-func TestStopRemovesProcessAndDirectory(t *testing.T) {
+func TestStoppingPrivateServerRemovesProcessAndDirectory(t *testing.T) {
 	c := startTestCluster(t, Options{})
 	pid := c.server.process.Pid
 	if err := c.StopAndRemoveIfTemporary(); err != nil {
@@ -139,7 +139,7 @@ func TestStopRemovesProcessAndDirectory(t *testing.T) {
 	}
 }
 
-func TestStartReportsServerThatExitsEarly(t *testing.T) {
+func TestPrivateServerThatExitsEarlyIsReportedAtStart(t *testing.T) {
 	startTestCluster(t, Options{}) // skips the test if no server is installed
 	_, err := StartTemporary(t.Context(), Options{Settings: map[string]string{"shared_buffers": "plenty"}})
 	if err == nil || !strings.Contains(err.Error(), "before it was ready") {
@@ -190,7 +190,7 @@ func TestRemoveOrphanedServersSparesRunningCluster(t *testing.T) {
 	conn.Close(t.Context())
 }
 
-func TestInstallerMatchesOperatingSystem(t *testing.T) {
+func TestPostgresInstallCommandUsesPackageManagerOfOperatingSystem(t *testing.T) {
 	for name, tt := range map[string]struct {
 		goos    string
 		release string

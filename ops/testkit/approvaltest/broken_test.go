@@ -15,7 +15,7 @@ import (
 )
 
 // Each of these stores breaks one rule of the contract. The contract's tests have to notice every one of them.
-func TestContractDetectsEachBrokenStore(t *testing.T) {
+func TestApprovalStoreContractDetectsEachBrokenStore(t *testing.T) {
 	for _, tt := range []struct {
 		name       string
 		breakStore func(m *MemoryStore, f *Fixture)

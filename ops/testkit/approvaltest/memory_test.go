@@ -9,7 +9,7 @@ import (
 	"github.com/dbbot/dbbot/ops/approval"
 )
 
-func TestMemoryStoreMeetsContract(t *testing.T) {
+func TestMemoryStoreMeetsApprovalStoreContract(t *testing.T) {
 	runContract(t, func(*testing.T) Fixture {
 		m := NewMemoryStore(newRisingClock())
 		return newMemoryFixture(m, m)

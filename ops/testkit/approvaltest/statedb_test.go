@@ -26,8 +26,8 @@ var stateTemplate = clustertest.Template{Fill: func(t testing.TB, databaseURL st
 	openStore(t, databaseURL).Close()
 }}
 
-// TestStateDatabaseMeetsStoreContract tests dbbot's own tables with the contract. Two processes share the database.
-func TestStateDatabaseMeetsStoreContract(t *testing.T) {
+// TestStateDatabaseMeetsApprovalStoreContract tests dbbot's own tables with the contract. Two processes share the database.
+func TestStateDatabaseMeetsApprovalStoreContract(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	runContract(t, func(t *testing.T) Fixture {

@@ -21,7 +21,7 @@ func stateAfter(sql string) *State {
 	return s
 }
 
-func TestApplyTracksColumnsGrantsRoleAndSearchPath(t *testing.T) {
+func TestLintSchemaStateTracksColumnsGrantsRoleAndSearchPath(t *testing.T) {
 	t.Parallel()
 	columnsOf := func(key string) func(*State) any {
 		return func(s *State) any {
