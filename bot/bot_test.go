@@ -113,7 +113,7 @@ func TestShareIsRefusedInExternallySharedChannel(t *testing.T) {
 	}
 }
 
-func TestUnknownTokenOrButtonAsksToRunTheCommandAgain(t *testing.T) {
+func TestUnknownAnswerTokenOrButtonAsksToRunTheCommandAgain(t *testing.T) {
 	w := newBotFixture(t)
 	expectEqual(t, "no such token", w.pressAnswerButton("U0ANA", "refresh", "FORGED"), "only U0ANA: dbbot no longer has this answer. Run the command again.")
 	w.askQuestion("U0ANA", "status")

@@ -155,7 +155,7 @@ func TestCardIsPostedWhereTypedOrElseInDatabaseChannel(t *testing.T) {
 }
 
 // If the state database is missing, slow or not configured, the person is told in time that nothing was accepted, and nothing happens.
-func TestActionsAreRefusedWhileStateDatabaseIsUnavailable(t *testing.T) {
+func TestChangeActionsAreRefusedWhileStateDatabaseIsUnavailable(t *testing.T) {
 	const wantReply = "fault: dbbot's own database did not answer in time. Nothing was done, and nothing will run later. Try again in a moment. To see what does not answer: /db ping"
 	tests := []struct {
 		name   string

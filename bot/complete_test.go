@@ -102,7 +102,7 @@ func TestDatabaseThatIsNeverReadStillGetsAFinalAnswer(t *testing.T) {
 	})
 }
 
-func TestPartialAnswerPromisesNothingIfTooManyAreBeingCompleted(t *testing.T) {
+func TestPartialAnswerSuggestsRefreshIfAllCompletionSlotsAreBusy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newBotFixture(t)
 		for range maxConcurrentCompletions {
@@ -113,7 +113,7 @@ func TestPartialAnswerPromisesNothingIfTooManyAreBeingCompleted(t *testing.T) {
 	})
 }
 
-func TestTimeoutWhileDatabasesAreReadIsFollowedByTheCompleteAnswer(t *testing.T) {
+func TestQuestionThatTimesOutReadingDatabasesGetsCompleteAnswerLater(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newBotFixture(t)
 		w.delayReporting(5 * time.Second)

@@ -125,7 +125,7 @@ func TestRequestThatNeedsNoOtherApproverIsApprovedImmediately(t *testing.T) {
 	expectEqual(t, "an engineer does not", w.describeState(3), "pending")
 }
 
-func TestWithdrawWorksBeforeRunAndCancelDuringRun(t *testing.T) {
+func TestRequestCanBeWithdrawnBeforeRunAndCancelledDuringRun(t *testing.T) {
 	w := newChangeFixture(t)
 	w.requestChangeAs("U0ANA", "up orders")
 	expectEqual(t, "nothing to cancel", w.pressCardButton("U0ANA", "cancel", 1), "fault: This is not running yet. To stop it, press Withdraw or Reject.")
@@ -386,7 +386,7 @@ func TestFormTitleOmitsRequestIDThatIsTooLong(t *testing.T) {
 }
 
 // dbbot ignores an answer of Slack's directory about another person.
-func TestClickIsRefusedIfDirectoryReturnsAnotherPerson(t *testing.T) {
+func TestDecisionClickIsRefusedIfDirectoryReturnsAnotherPerson(t *testing.T) {
 	w := newChangeFixture(t)
 	w.requestChangeAs("U0ANA", "up orders")
 	w.people.personCache.fetch = func(context.Context, ops.PersonID) (ops.Person, error) {

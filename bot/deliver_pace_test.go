@@ -54,7 +54,7 @@ func TestProgressEditsOfCardAreThrottled(t *testing.T) {
 }
 
 // What a person does is shown at once, even between two updates of the progress.
-func TestStateChangesUpdateCardWithoutThrottling(t *testing.T) {
+func TestRequestStateChangesUpdateCardWithoutThrottling(t *testing.T) {
 	running := func(t *testing.T, p *deliveryFixture) approval.RequestID {
 		id := p.newRequest(t)
 		p.applyTransition(id, voteTransition(lee, true, ""))
@@ -112,7 +112,7 @@ func TestSlackRateLimitDelaysAllMessages(t *testing.T) {
 }
 
 // If only one message lacks a permission, the others do not wait.
-func TestMissingPermissionDelaysOnlyTheAffectedMessage(t *testing.T) {
+func TestMissingSlackPermissionDelaysOnlyTheAffectedMessage(t *testing.T) {
 	runDeliveryTest(t, "two cards", func(t *testing.T, p *deliveryFixture) {
 		p.newRequest(t)
 		p.newRequest(t, func(r *approval.Request) { r.Plan = []byte("8") })

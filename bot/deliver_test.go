@@ -61,7 +61,7 @@ func TestOneCardIsUpdatedFromRequestToOutcome(t *testing.T) {
 	})
 }
 
-func TestTransitionsNotifyRequesterOrRemindApprovers(t *testing.T) {
+func TestRequestTransitionsNotifyRequesterOrRemindApprovers(t *testing.T) {
 	tests := []struct {
 		name      string
 		requested func(*approval.Request)
@@ -263,7 +263,7 @@ func TestMessageIsRedirectedIfItsChannelIsUnusable(t *testing.T) {
 	})
 }
 
-func TestDeliveryIsAbandonedOnlyAfterRepeatedRefusalsOrOneDay(t *testing.T) {
+func TestOutboxMessageIsAbandonedOnlyAfterRepeatedRefusalsOrOneDay(t *testing.T) {
 	runDeliveryTest(t, "Slack accepts the last attempt", func(t *testing.T, p *deliveryFixture) {
 		refused := 0
 		p.workspace.errorFor = func(call, channel string) error {
@@ -352,7 +352,7 @@ func TestUpdateOfOldCardIsRetriedForOneDay(t *testing.T) {
 
 type Group = policy.Group
 
-func TestDeliveryAbandonsInvalidBodyAndReturnsStateErrors(t *testing.T) {
+func TestOutboxDeliveryAbandonsInvalidBodyAndReturnsStateDatabaseErrors(t *testing.T) {
 	runDeliveryTest(t, "an invalid body", func(t *testing.T, p *deliveryFixture) {
 		p.newRequest(t)
 		p.outbox.queueNewMessages()

@@ -199,7 +199,7 @@ func TestHomeTabIsRedrawnForStateChangesButNotProgress(t *testing.T) {
 	}
 }
 
-func TestHomeTabShowsWhatItCanIfADependencyFails(t *testing.T) {
+func TestHomeTabShowsRemainingPartsOrRetriesIfDependencyFails(t *testing.T) {
 	t.Run("the state database is away", func(t *testing.T) {
 		l := newHomeFixture(t)
 		l.outbox.openErr = &ops.Error{Message: "The state database does not answer."}

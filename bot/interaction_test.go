@@ -82,7 +82,7 @@ func TestTimeInQueueCountsTowardsAnswerTimeout(t *testing.T) {
 }
 
 // If reading took all of the time, the answer is still stored, so that its buttons work.
-func TestButtonsWorkAfterQuestionUsedAllItsTime(t *testing.T) {
+func TestAnswerButtonsWorkAfterQuestionReachedItsTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newBotFixture(t)
 		w.answer = func(ctx context.Context, _ command.Asker, _ []ops.Target) (answer.View, error) {
@@ -185,7 +185,7 @@ func TestAnswerThatSlackRefusesFallsBackToErrorReplyThenLog(t *testing.T) {
 	expectEqual(t, "the responder panics", w.askQuestion("U0ANA", "status"), "")
 }
 
-func TestDirectoryPanicBecomesRefusal(t *testing.T) {
+func TestPanicInUserDirectoryLookupBecomesRefusal(t *testing.T) {
 	w := newBotFixture(t)
 	w.directory.panics = true
 	if got := w.askQuestion("U0ANA", "whoami"); !strings.Contains(got, "could not read your account") {

@@ -53,7 +53,7 @@ func TestPersonLookupIsCachedForAMinuteAndLongerIfSlackIsDown(t *testing.T) {
 }
 
 // Data that is older than ten minutes can only be a reason to refuse.
-func TestStaleCachedPersonCanRefuseButNotAdmit(t *testing.T) {
+func TestStalePersonCacheStillRefusesGuestsAndAdmitsNoMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newBotFixture(t)
 		guest := describeRights(w, "U0GUS")

@@ -116,7 +116,7 @@ func TestConcurrentRosterLookupsShareOneFetch(t *testing.T) {
 }
 
 // A click counts as much for the rate limit as a command.
-func TestRateLimitAppliesToClicksAndForms(t *testing.T) {
+func TestUserRateLimitAppliesToClicksAndForms(t *testing.T) {
 	w := newChangeFixture(t)
 	w.requestChangeAs("U0ANA", "up orders")
 	w.pressCardButton("U0LEE", "reject", 1)

@@ -30,7 +30,7 @@ func formatRunResult(r job.RunResult) string {
 func noProgress(string, int64, int64) {}
 
 // The result is correct, however a run ends.
-func TestRunResultReflectsErrorPanicAndInspection(t *testing.T) {
+func TestChangeRunResultIsDerivedFromErrorPanicOrInspection(t *testing.T) {
 	half := answer.View{Lead: answer.PlainText("half of it")}
 	failing := func(err error) func(*changeFixture) {
 		return func(w *changeFixture) {
@@ -77,7 +77,7 @@ func TestRunResultReflectsErrorPanicAndInspection(t *testing.T) {
 }
 
 // The state is cancelled only if the run stopped because of a cancellation. A run that had finished or failed already keeps that result.
-func TestRunIsCancelledOnlyIfCancellationStoppedIt(t *testing.T) {
+func TestChangeRunEndsAsCancelledOnlyIfCancellationStoppedIt(t *testing.T) {
 	tests := []struct {
 		name  string
 		err   func(context.Context) error
@@ -110,7 +110,7 @@ func TestRunIsCancelledOnlyIfCancellationStoppedIt(t *testing.T) {
 	}
 }
 
-func TestRunReceivesApprovedPlanWithoutPlanningAgain(t *testing.T) {
+func TestChangeRunReceivesApprovedPlanWithoutPlanningAgain(t *testing.T) {
 	w, q := newApprovedFixture(t)
 	w.plan = func(context.Context) (command.PlannedChange[json.RawMessage], error) {
 		t.Error("Plan was called, want only Run")

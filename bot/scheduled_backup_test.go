@@ -85,7 +85,7 @@ func (b *backupFixture) createScheduledBackup(t testing.TB) approval.Request {
 }
 
 // A request of dbbot itself may only be a backup, and nobody's vote can change that.
-func TestRecheckAllowsDbbotToRunOnlyItsOwnBackups(t *testing.T) {
+func TestRecheckRefusesDbbotsOwnRequestsExceptBackups(t *testing.T) {
 	good := approval.Request{
 		Command: "backup now", EncodedCall: "backup now orders", Risk: ops.RiskOperate, Target: orders, Requester: ops.PersonID{Team: testTeam, User: ops.DbbotUser},
 		DatabaseIdentity: newPlan("").DatabaseIdentity, Plan: newPlan("a backup of orders").Plan,

@@ -20,7 +20,7 @@ func TestCommandCatalogMatchesGoldenFile(t *testing.T) {
 	ExpectGolden(t, "catalog.golden", page.String())
 }
 
-func TestEveryExampleParsesToItsCommand(t *testing.T) {
+func TestEveryCommandExampleParsesToItsCommand(t *testing.T) {
 	catalogue := AllCommands(Tools{Targets: ShopTargets, Apps: []command.App{{Name: "web", Target: Orders}}})
 	for _, about := range catalogue.Commands() {
 		call, err := catalogue.ParseLine(about.Example)

@@ -151,7 +151,7 @@ func TestReadToolReturnsMarkedTextAndJSONInEveryProtocolVersion(t *testing.T) {
 	}
 }
 
-func TestToolErrorsShowMessageHintOrUnknownArgument(t *testing.T) {
+func TestMCPToolErrorsShowMessageHintOrUnknownArgument(t *testing.T) {
 	t.Parallel()
 	desk := &fakeDesk{err: &ops.Error{Message: "Unknown command: “x”.", Hint: "See /db help."}}
 	session := connectClient(t, desk, "")
@@ -185,8 +185,8 @@ func TestReadToolTruncatesAnswersOverTheSizeLimit(t *testing.T) {
 	}
 }
 
-// TestToolListIsFarSmallerThanOneToolPerCommand prints the figures of cmd/dbbot/docs/figures.md with -v.
-func TestToolListIsFarSmallerThanOneToolPerCommand(t *testing.T) {
+// TestMCPToolListIsFarSmallerThanOneToolPerCommand prints the figures of cmd/dbbot/docs/figures.md with -v.
+func TestMCPToolListIsFarSmallerThanOneToolPerCommand(t *testing.T) {
 	t.Parallel()
 	list, err := connectClient(t, &fakeChangeDesk{}, "").ListTools(t.Context(), nil)
 	if err != nil {

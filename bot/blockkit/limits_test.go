@@ -158,7 +158,7 @@ func TestSectionButtonsFollowTheirSectionWithOwnTokensAndIDs(t *testing.T) {
 }
 
 // A Home tab shows tables as text. A table that contains only blanks must not create an empty text there.
-func TestTableOfBlankCellsProducesValidBlocks(t *testing.T) {
+func TestTableOfBlankCellsRendersToValidSlackBlocks(t *testing.T) {
 	table := answer.Part{Table: &answer.Table{Columns: []answer.Column{{Name: " "}}, Rows: [][]answer.Text{{answer.PlainText("  ")}}}}
 	if violations := findViolations(t, bot.Post{View: answer.View{Parts: []answer.Part{table}}}); len(violations) > 0 {
 		t.Errorf("violations = %q, want none", violations)

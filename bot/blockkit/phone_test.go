@@ -109,7 +109,7 @@ func findLayoutDifference(want, got string) string {
 
 // These changes of a message must be found: another text or colour, an additional button, and a line at another
 // position.
-func TestLayoutComparisonFindsChangesButIgnoresSmallShifts(t *testing.T) {
+func TestPhoneLayoutComparisonFindsChangesButIgnoresSmallShifts(t *testing.T) {
 	t.Parallel()
 	const was = "/db status\n12 60 #111111 bold | #eeeeee bold: Status\n40 60 #ffffff on #b3261e | #ffffff on #c8372e: Terminate 4242\n"
 	if changed := findLayoutDifference(was, strings.ReplaceAll(was, "40 60", "44 57")); changed != "" {

@@ -68,7 +68,7 @@ func TestSectionHeadlineShowsSeverityTitleAndSummary(t *testing.T) {
 }
 
 // A title of any length keeps its severity, both as a circle and as a word.
-func TestLongTitleIsTruncatedButKeepsItsSeverity(t *testing.T) {
+func TestLongSectionTitleIsTruncatedButKeepsItsSeverity(t *testing.T) {
 	blocks, _ := blockkit.Message(bot.Post{View: answer.View{Title: strings.Repeat("\u202e", 500), Severity: ops.Critical}})
 	title := blocks[0].(*slack.HeaderBlock).Text.Text
 	if !strings.HasPrefix(title, `🔴 \u202e`) || !strings.HasSuffix(title, "… — critical") {

@@ -106,7 +106,7 @@ func TestMissedScheduledBackupsRunOnceMarkedAsLate(t *testing.T) {
 }
 
 // With OnlyFailures, the request for a backup that runs in time has no channel.
-func TestOnlyFailuresSettingLeavesPunctualBackupWithoutChannel(t *testing.T) {
+func TestOnTimeBackupRequestHasNoChannelIfOnlyFailuresArePosted(t *testing.T) {
 	n := newSchedulerFixture(t, func(d *BackupSettings) { d.OnlyFailures = true })
 	n.advanceAndTick(t, 0)
 	n.advanceAndTick(t, 91*minute)

@@ -158,7 +158,7 @@ func TestLiveReleaseWithPendingMigrationsRaisesAlarm(t *testing.T) {
 }
 
 // With notices turned off, merges are announced only if a build waits for the migrations.
-func TestMutedMergeIsAnnouncedOnlyIfReleaseWaitsForIt(t *testing.T) {
+func TestMergedMigrationWithNoticesOffIsAnnouncedOnlyIfReleaseWaits(t *testing.T) {
 	for name, waits := range map[string]bool{"nothing waits": false, "a release waits": true} {
 		t.Run(name, func(t *testing.T) {
 			n := newSchedulerFixture(t, func(d *BackupSettings) { d.Schedule = nil })

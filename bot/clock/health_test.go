@@ -116,7 +116,7 @@ func fetchReadyz(t *testing.T, h http.Handler, ready bool, accept string) string
 	return w.Body.String()
 }
 
-func TestPingLogsOnlyChangesBetweenUpAndDown(t *testing.T) {
+func TestHealthPingLogsOnlyChangesBetweenUpAndDown(t *testing.T) {
 	t.Parallel()
 	var log lockedBuffer
 	var failing error

@@ -80,7 +80,7 @@ func TestStatementsSlowerAfterMigrationAreReportedOnCardAndInThread(t *testing.T
 }
 
 // A database without the extension is read again only for a few minutes after a change, so that dbbot does not keep it awake.
-func TestFailedStatementReadingIsRetriedOnlyBriefly(t *testing.T) {
+func TestFailedReadOfStatementStatisticsIsRetriedOnlyBriefly(t *testing.T) {
 	n := newSchedulerFixture(t, func(d *BackupSettings) { d.Schedule = nil })
 	n.FollowUp = func(context.Context, approval.Request, alarm.State) (f incidents.FollowUp, ok bool) { return f, false }
 	readCount := 0
@@ -159,7 +159,7 @@ func TestStatementsSlowerAfterReleaseAreReportedAsNoticeOrOnMigrationCard(t *tes
 }
 
 // If the next change follows soon, dbbot compares only the time until then, so that each change has its own report.
-func TestStatementComparisonEndsAtTheNextChange(t *testing.T) {
+func TestComparisonOfStatementTimesEndsAtTheNextChange(t *testing.T) {
 	n := newSchedulerFixture(t, func(d *BackupSettings) { d.Schedule = nil })
 	n.FollowUp = func(context.Context, approval.Request, alarm.State) (f incidents.FollowUp, ok bool) { return f, false }
 	var compared []string

@@ -67,8 +67,8 @@ func newExampleCharts() map[string]answer.Chart {
 	return map[string]answer.Chart{"connections": connections, "size": size, "cached": cached, "spent": spent, "flat": flat, "empty": empty}
 }
 
-// TestDrawReturnsSmallOpaquePNGOfFixedSize writes the pictures to the directory in PICTURES, if set, so that people can look at them.
-func TestDrawReturnsSmallOpaquePNGOfFixedSize(t *testing.T) {
+// TestChartIsDrawnAsSmallOpaquePNGOfFixedSize writes the pictures to the directory in PICTURES, if set, so that people can look at them.
+func TestChartIsDrawnAsSmallOpaquePNGOfFixedSize(t *testing.T) {
 	for name, chart := range newExampleCharts() {
 		data, err := Draw(chart)
 		if err != nil {

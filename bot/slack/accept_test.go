@@ -28,7 +28,7 @@ func (s *socketPeer) sendForm(id string) {
 	s.sendFrame(fmt.Sprintf(`{"envelope_id":%q,"type":"interactive","accepts_response_payload":true,"payload":%s}`, id, goodForm))
 }
 
-func TestAckWaitsUntilHandlerAcceptsAction(t *testing.T) {
+func TestSlackAckWaitsUntilHandlerAcceptsAction(t *testing.T) {
 	t.Parallel()
 	release := make(chan struct{})
 	then := make(chan struct{})
@@ -141,7 +141,7 @@ func TestFullAcceptQueueRefusesActionsAsBusy(t *testing.T) {
 	})
 }
 
-func TestPanicInOrAfterAcceptIsReportedToUser(t *testing.T) {
+func TestHandlerPanicInOrAfterAcceptIsReportedToSlackUser(t *testing.T) {
 	t.Parallel()
 	r, p := startAcceptingClient(t, func(context.Context, bot.UserAction) bot.Acceptance { panic("password=hunter2") })
 	p.sendForm("e1")
@@ -172,7 +172,7 @@ func newPendingForm(t *testing.T, accept func(context.Context, bot.UserAction) b
 }
 
 // A handler that respects its context returns before Slack's three seconds are over.
-func TestAcceptIsCancelledAtAcceptTimeout(t *testing.T) {
+func TestSlackHandlersAcceptIsCancelledAtAcceptTimeout(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
@@ -190,7 +190,7 @@ func TestAcceptIsCancelledAtAcceptTimeout(t *testing.T) {
 }
 
 // If a handler ignores its context, the ack is sent in time without the result, which follows in a message.
-func TestSlowAcceptIsAckedInTimeAndResultPostedLater(t *testing.T) {
+func TestSlowlyAcceptedSlackActionIsAckedInTimeAndAnsweredLater(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct{ fault, text string }{
 		"accepted after all": {"", "This was accepted."},
@@ -223,7 +223,7 @@ func TestSlowAcceptIsAckedInTimeAndResultPostedLater(t *testing.T) {
 }
 
 // While the program stops, dbbot still handles the decisions that it has accepted, and asks people with new ones to try again.
-func TestStopFinishesPendingAcceptsAndRefusesNewOnes(t *testing.T) {
+func TestStoppingSlackClientFinishesPendingAcceptsAndRefusesNewOnes(t *testing.T) {
 	t.Parallel()
 	release := make(chan struct{})
 	done := make(chan struct{})

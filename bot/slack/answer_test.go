@@ -94,7 +94,7 @@ func TestMentionInThreadIsAnsweredInThatThread(t *testing.T) {
 
 // A slash command works in channels where the bot is no member. When its response URL has expired, the answer goes to the person's direct
 // messages.
-func TestReplyFallsBackAfterResponseURLExpires(t *testing.T) {
+func TestReplyIsEphemeralOrDirectMessageAfterResponseURLExpires(t *testing.T) {
 	t.Parallel()
 	w := newFakeSlack(t, func(slack *workspace.Config, _ *Config, _ *limits) {
 		slack.Channels = append(slack.Channels, workspace.Channel{ID: "C0ELSE", Name: "else", Members: []string{"U0ANA"}})

@@ -37,7 +37,7 @@ func TestAttachFilesUploadsIntoCardsThread(t *testing.T) {
 }
 
 // Nobody sees anything before the last step, so the earlier steps can be repeated. After an error of the last step, the outcome is unknown.
-func TestInterruptedUploadIsRetryableUntilLastStep(t *testing.T) {
+func TestInterruptedSlackUploadIsRetryableUntilLastStep(t *testing.T) {
 	t.Parallel()
 	w := newFakeSlack(t, nil)
 	at := w.postCard(ordersChannel, "1:card")

@@ -12,7 +12,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 )
 
-func TestWarnedSocketStaysInUseBesideItsSuccessor(t *testing.T) {
+func TestSlackSocketStaysInUseBesideSuccessorAfterDisconnectWarning(t *testing.T) {
 	t.Parallel()
 	r := newScriptedClient(t, nil).startClient()
 	old := r.waitForSocket()
@@ -37,7 +37,7 @@ func TestWarnedSocketStaysInUseBesideItsSuccessor(t *testing.T) {
 	}
 }
 
-func TestWarnedSocketIsClosedAfterTimeout(t *testing.T) {
+func TestSlackSocketWithDisconnectWarningIsClosedAfterTimeout(t *testing.T) {
 	t.Parallel()
 	r := newScriptedClient(t, func(_ *Config, b *limits) { b.closeTimeout = time.Millisecond }).startClient()
 	old := r.waitForSocket()
@@ -48,7 +48,7 @@ func TestWarnedSocketIsClosedAfterTimeout(t *testing.T) {
 	}
 }
 
-func TestLostSocketIsReplaced(t *testing.T) {
+func TestSlackClientReplacesLostSocket(t *testing.T) {
 	t.Parallel()
 	for name, lose := range map[string]func(*socketPeer){
 		"without a close frame": func(p *socketPeer) { p.conn.CloseNow() },
@@ -68,7 +68,7 @@ func TestLostSocketIsReplaced(t *testing.T) {
 	}
 }
 
-func TestSilentSocketIsDroppedAndReplaced(t *testing.T) {
+func TestSlackClientDropsAndReplacesSilentSocket(t *testing.T) {
 	t.Parallel()
 	r := newScriptedClient(t, func(_ *Config, b *limits) { b.silenceTimeout = 30 * time.Millisecond }).startClient()
 	first := r.waitForSocket()
@@ -82,7 +82,7 @@ func TestSilentSocketIsDroppedAndReplaced(t *testing.T) {
 	}
 }
 
-func TestPingsKeepSocketOpen(t *testing.T) {
+func TestPingsKeepSlackSocketOpen(t *testing.T) {
 	t.Parallel()
 	const silence = 1500 * time.Millisecond
 	r := newScriptedClient(t, func(_ *Config, b *limits) { b.silenceTimeout = silence }).startClient()
@@ -94,7 +94,7 @@ func TestPingsKeepSocketOpen(t *testing.T) {
 	}
 }
 
-func TestSocketWithoutHelloIsReplaced(t *testing.T) {
+func TestSlackClientReplacesSocketWithoutHello(t *testing.T) {
 	t.Parallel()
 	r := newScriptedClient(t, func(_ *Config, b *limits) { b.connectTimeout = 30 * time.Millisecond })
 	r.sendsHello = false
@@ -159,7 +159,7 @@ func TestReconnectsToFlappingServerAreRateLimited(t *testing.T) {
 	}
 }
 
-func TestReconnectWaitsForRetryAfter(t *testing.T) {
+func TestSlackReconnectWaitsForRetryAfter(t *testing.T) {
 	t.Parallel()
 	r := newScriptedClient(t, nil)
 	r.setResponses("apps.connections.open", respondWith(http.StatusTooManyRequests, "", "Retry-After", "1"), func(w http.ResponseWriter, q *http.Request) {
@@ -175,7 +175,7 @@ func TestReconnectWaitsForRetryAfter(t *testing.T) {
 	}
 }
 
-func TestFatalSlackErrorEndsRunWithoutRetry(t *testing.T) {
+func TestFatalSlackErrorStopsClientWithoutRetry(t *testing.T) {
 	t.Parallel()
 	for word, r := range explanationsByCode {
 		if !r.isFatal {
@@ -197,7 +197,7 @@ func TestFatalSlackErrorEndsRunWithoutRetry(t *testing.T) {
 	}
 }
 
-func TestWrongAPIURLEndsRunWithHint(t *testing.T) {
+func TestWrongAPIURLStopsSlackClientWithHint(t *testing.T) {
 	t.Parallel()
 	r := newScriptedClient(t, nil)
 	r.setResponse("auth.test", respondWith(http.StatusNotFound, "nothing here"))
@@ -206,7 +206,7 @@ func TestWrongAPIURLEndsRunWithHint(t *testing.T) {
 	}
 }
 
-func TestTokenOfAnotherWorkspaceEndsRun(t *testing.T) {
+func TestTokenOfAnotherWorkspaceStopsSlackClient(t *testing.T) {
 	t.Parallel()
 	r := newScriptedClient(t, func(c *Config, _ *limits) { c.Team = "T0OTHER" })
 	if e := asUserError(t, r.Run(t.Context(), r.handler)); !strings.Contains(e.Message, "T0DEMO") ||
@@ -215,7 +215,7 @@ func TestTokenOfAnotherWorkspaceEndsRun(t *testing.T) {
 	}
 }
 
-func TestRunRetriesFailedAuthTest(t *testing.T) {
+func TestSlackClientRetriesFailedAuthTest(t *testing.T) {
 	t.Parallel()
 	r := newScriptedClient(t, nil)
 	r.setResponses("auth.test", respondWith(http.StatusInternalServerError, ""),

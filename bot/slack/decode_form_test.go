@@ -10,7 +10,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 )
 
-func TestDecodeReadsFormSubmissions(t *testing.T) {
+func TestSlackDecoderReadsFormSubmissions(t *testing.T) {
 	t.Parallel()
 	want := bot.FormSubmission{IdempotencyKey: "form:V7:9.9:U0ANA", Who: ana, Form: "reject", Metadata: `{"token":"t"}`, Text: "too late in the day", ReceivedAt: testTime}
 	if a := mustDecode(t, typeInteraction, goodForm); *a.Submission != want {
@@ -28,7 +28,7 @@ func TestDecodeReadsFormSubmissions(t *testing.T) {
 }
 
 // dbbot shows each error of a form below the field, because a form that closes looks accepted.
-func TestDecodeRefusesMalformedAndForeignForms(t *testing.T) {
+func TestSlackDecoderRefusesMalformedAndForeignForms(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string][2]string{
 		"no view":                {`"view":{`, `"sight":{`},
@@ -66,7 +66,7 @@ func TestDecodeRefusesMalformedAndForeignForms(t *testing.T) {
 }
 
 // A form that is delivered twice has the same key. If the person sends it again after an error, it has another key.
-func TestFormKeyIsSameOnRedeliveryButNotOnResubmission(t *testing.T) {
+func TestFormIdempotencyKeyIsSameOnRedeliveryButNotOnResubmission(t *testing.T) {
 	t.Parallel()
 	keyWith := func(old, new string) string {
 		return keyOf(mustDecode(t, typeInteraction, strings.Replace(goodForm, old, new, 1)))

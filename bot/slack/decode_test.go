@@ -31,7 +31,7 @@ var gridIdentity = ownIdentity{team: "T0DEMO", appID: "A0DBBOT", botUser: "U0DBB
 
 func isAna(a bot.UserAction) bool { return a.Click.Who == ana }
 
-func TestDecodeReadsCommandsClicksMentionsAndHomeVisits(t *testing.T) {
+func TestSlackDecoderReadsCommandsClicksMentionsAndHomeVisits(t *testing.T) {
 	t.Parallel()
 	want := bot.Invocation{IdempotencyKey: "command:13345.67", Who: ana, Text: "status “orders”", ReceivedAt: testTime, Location: bot.Location{
 		Team: "T0DEMO", Channel: "C0ORDERS", ResponseURL: "https://hooks.slack.com/commands/1/2", TriggerID: "13345.67",
@@ -96,7 +96,7 @@ func runDecodeCases(t *testing.T, kind string, all map[string]decodeCase) {
 	}
 }
 
-func TestDecodeRefusesForeignAndMalformedCommands(t *testing.T) {
+func TestSlackDecoderRefusesForeignAndMalformedCommands(t *testing.T) {
 	t.Parallel()
 	grid := testIdentity
 	grid.enterprise = "E0SHOP"
@@ -117,7 +117,7 @@ func TestDecodeRefusesForeignAndMalformedCommands(t *testing.T) {
 	})
 }
 
-func TestDecodeRefusesForeignAndMalformedClicks(t *testing.T) {
+func TestSlackDecoderRefusesForeignAndMalformedClicks(t *testing.T) {
 	t.Parallel()
 	runDecodeCases(t, typeInteraction, map[string]decodeCase{
 		"click without block_id":       {payload: goodClick, old: `"block_id":"b1",`, new: ``, check: func(a bot.UserAction) bool { return a.Click.Button == "refresh" && a.Click.Token == "token" }},
@@ -152,7 +152,7 @@ func TestDecodeRefusesForeignAndMalformedClicks(t *testing.T) {
 	})
 }
 
-func TestDecodeAcceptsOnlyMentionsAndHomeEventsForOurApp(t *testing.T) {
+func TestSlackDecoderAcceptsOnlyMentionsAndHomeEventsForOwnApp(t *testing.T) {
 	t.Parallel()
 	runDecodeCases(t, typeEvent, map[string]decodeCase{
 		"mention in a shared channel": {payload: goodMention, old: `{"type":"event_callback","team_id":"T0DEMO"`, new: `{"type":"event_callback","team_id":"T0OTHER"`, check: func(a bot.UserAction) bool { return a.Invocation.Who == ana }},
@@ -184,7 +184,7 @@ func TestDecodeAcceptsOnlyMentionsAndHomeEventsForOurApp(t *testing.T) {
 }
 
 // An action has the same key in every delivery, and no two actions have the same key.
-func TestIdempotencyKeysAreStableAndUnique(t *testing.T) {
+func TestIdempotencyKeysOfSlackPayloadsAreStableAndUnique(t *testing.T) {
 	t.Parallel()
 	keys := map[string]string{}
 	for name, payload := range map[string][2]string{

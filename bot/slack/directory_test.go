@@ -158,7 +158,7 @@ func TestIdentityAndConnectionChecksReportScopesAndBadToken(t *testing.T) {
 	}
 }
 
-func TestNewRejectsInvalidConfigWithoutPrintingTokens(t *testing.T) {
+func TestNewSlackClientRejectsInvalidConfigWithoutPrintingTokens(t *testing.T) {
 	t.Parallel()
 	good := Config{BotToken: testBotToken, AppToken: testAppToken}
 	if _, err := New(good); err != nil {

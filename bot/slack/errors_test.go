@@ -15,7 +15,7 @@ import (
 	"github.com/dbbot/dbbot/bot/workspace"
 )
 
-func TestClientSurvivesKilledSockets(t *testing.T) {
+func TestSlackClientServesCommandsAndReconnectsAfterSocketIsKilled(t *testing.T) {
 	t.Parallel()
 	w := newFakeSlack(t, nil)
 	for range 5 {
@@ -94,7 +94,7 @@ func TestInvalidEnvelopesAreAckedAndCountedAsRefused(t *testing.T) {
 	}
 }
 
-func TestBusyClientTellsUserItIsBusy(t *testing.T) {
+func TestBusySlackClientTellsUserItIsBusy(t *testing.T) {
 	t.Parallel()
 	w := newFakeSlack(t, func(_ *workspace.Config, c *Config, _ *limits) { c.Workers, c.QueueLength = 1, 1 })
 	release := make(chan struct{})
@@ -118,7 +118,7 @@ func TestBusyClientTellsUserItIsBusy(t *testing.T) {
 	})
 }
 
-func TestHandlerPanicIsAnsweredWithoutItsText(t *testing.T) {
+func TestReplyAfterHandlerPanicOmitsPanicMessage(t *testing.T) {
 	t.Parallel()
 	w := newFakeSlack(t, nil)
 	w.handler.onHandle = func(context.Context) { panic("boom") }
@@ -163,7 +163,7 @@ func TestRedeliveredCommandKeepsIdempotencyKey(t *testing.T) {
 	}
 }
 
-func TestStopHandlesAckedCommandsAndClosesSockets(t *testing.T) {
+func TestStoppingSlackClientFinishesAckedCommandsAndClosesSockets(t *testing.T) {
 	t.Parallel()
 	w := newFakeSlack(t, nil)
 	const commands = 20

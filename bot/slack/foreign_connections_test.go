@@ -9,7 +9,7 @@ import (
 )
 
 // Slack does not announce a second program. It only counts the connections again when a new one replaces an old one.
-func TestForeignConnectionCountFollowsSecondClient(t *testing.T) {
+func TestSecondSlackClientIsCountedAsForeignConnectionsWhileItRuns(t *testing.T) {
 	t.Parallel()
 	w := newFakeSlack(t, func(slack *workspace.Config, _ *Config, _ *limits) {
 		slack.Periods.Refresh, slack.Periods.Warning = 400*time.Millisecond, 300*time.Millisecond // instead of hours

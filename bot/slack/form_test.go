@@ -163,7 +163,7 @@ func TestHomeTabButtonsCarryTheirSectionsToken(t *testing.T) {
 }
 
 // A click that is delivered again has the same key, even in another envelope. A second click has another key.
-func TestRedeliveredClickKeepsKeyButNewClickDoesNot(t *testing.T) {
+func TestRedeliveredClickKeepsIdempotencyKeyButNewClickDoesNot(t *testing.T) {
 	t.Parallel()
 	w := newFakeSlack(t, nil)
 	w.acceptWith(func(context.Context, bot.UserAction) bot.Acceptance { return bot.Acceptance{} })

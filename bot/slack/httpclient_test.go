@@ -60,7 +60,7 @@ func TestPostsAreRetriedOnlyAfter429AndReadsAlsoAfterDisconnect(t *testing.T) {
 	}
 }
 
-func TestRetryAfterBeyondDeadlineFailsImmediately(t *testing.T) {
+func TestSlackCallFailsImmediatelyIfRetryAfterExceedsDeadline(t *testing.T) {
 	t.Parallel()
 	r := newScriptedClient(t, nil)
 	r.setResponse("chat.postMessage", respondWith(http.StatusTooManyRequests, "", "Retry-After", "25"))
@@ -73,7 +73,7 @@ func TestRetryAfterBeyondDeadlineFailsImmediately(t *testing.T) {
 }
 
 // slack-go treats a 429 without Retry-After as a server error, and fails if the header is no number.
-func Test429WithoutValidRetryAfterUsesDefaultDelay(t *testing.T) {
+func TestSlackCallUsesDefaultDelayAfter429WithoutValidRetryAfter(t *testing.T) {
 	t.Parallel()
 	for _, header := range []string{"", "soon", "-5", "Wed, 21 Oct 2026 07:28:00 GMT"} {
 		r := newScriptedClient(t, nil)
@@ -163,7 +163,7 @@ func TestResponseURLAnswerIsParsedIntoErrorCode(t *testing.T) {
 	}
 }
 
-func TestErrorsOmitResponseURL(t *testing.T) {
+func TestSlackHTTPErrorsOmitResponseURL(t *testing.T) {
 	t.Parallel()
 	r := newScriptedClient(t, nil)
 	for _, address := range []string{"http://" + clustertest.UnusedAddress(t) + "/commands/secret", "http://bad host/commands/secret", "gopher://x/commands/secret"} {

@@ -262,7 +262,7 @@ func TestUnreachableDestinationReturnsErrDestinationGone(t *testing.T) {
 }
 
 // A revoked token does not end the retries, because somebody will replace it.
-func TestRevokedTokenAndOutageAreRetriedLater(t *testing.T) {
+func TestPostIsRetriedLaterAfterRevokedTokenOrSlackOutage(t *testing.T) {
 	t.Parallel()
 	w := newFakeSlack(t, nil)
 	expectRetry := func(what string, after time.Duration, err error) {
@@ -285,7 +285,7 @@ func TestRevokedTokenAndOutageAreRetriedLater(t *testing.T) {
 }
 
 // Without the scope to search, a retry would not help, so the outcome counts as unknown.
-func TestMissingScopeMakesSearchUnknownAndUploadRetryable(t *testing.T) {
+func TestMissingScopeMakesMessageSearchOutcomeUnknownAndUploadRetryable(t *testing.T) {
 	t.Parallel()
 	w := newFakeSlack(t, nil)
 	for scope, to := range map[string]bot.Destination{"channels:history": ordersChannel, "im:history": {Channel: "U0ANA"}, "im:write": {Channel: "U0ANA"}} {

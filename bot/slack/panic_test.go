@@ -60,7 +60,7 @@ func TestPanicInFrameReaderKeepsSocketOpen(t *testing.T) {
 	r.expectPanics(t, frames, "the reader")
 }
 
-func TestNotifiersKeepWorkingAfterPanic(t *testing.T) {
+func TestSlackNotifiersKeepWorkingAfterPanic(t *testing.T) {
 	t.Parallel()
 	r := newPanickingClient(t, "slack: an error message")
 	release := make(chan struct{})

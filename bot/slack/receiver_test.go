@@ -75,7 +75,7 @@ func TestMalformedFramesAreRefusedWithoutLosingSocket(t *testing.T) {
 	}
 }
 
-func TestBusyClientRefusesCommandInAck(t *testing.T) {
+func TestBusySlackClientRefusesCommandInAck(t *testing.T) {
 	t.Parallel()
 	r, p, release := startBusyClient(t)
 	p.sendCommand("e9", "status")
@@ -122,7 +122,7 @@ func TestDefaultLimitsAccept80CommandsAndRefuseTheNext(t *testing.T) {
 	}
 }
 
-func TestBusyClientRefusesClickByMessage(t *testing.T) {
+func TestBusySlackClientRefusesClickByMessage(t *testing.T) {
 	t.Parallel()
 	r, p, release := startBusyClient(t)
 	defer close(release)
@@ -213,7 +213,7 @@ func TestAckUsesAnotherSocketIfOriginalIsDead(t *testing.T) {
 	}
 }
 
-func TestStopRefusesNewCommandsAndClosesSocketCleanly(t *testing.T) {
+func TestStoppingSlackClientRefusesNewCommandsAndClosesSocketCleanly(t *testing.T) {
 	t.Parallel()
 	r := newScriptedClient(t, nil)
 	release := make(chan struct{})
@@ -240,7 +240,7 @@ func TestStopRefusesNewCommandsAndClosesSocketCleanly(t *testing.T) {
 	}
 }
 
-func TestStopCancelsHangingHandlerAfterDrainTimeout(t *testing.T) {
+func TestStoppingSlackClientCancelsHangingHandlerAfterDrainTimeout(t *testing.T) {
 	t.Parallel()
 	r := newScriptedClient(t, func(_ *Config, b *limits) { b.drainTimeout = 0 })
 	ended := make(chan error, 1)

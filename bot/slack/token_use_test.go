@@ -12,7 +12,7 @@ import (
 )
 
 // dbbot reports a second program once. It does not report replicas, nor the connections of a replica that has just stopped.
-func TestForeignProgramIsReportedOnceButReplicasAreNot(t *testing.T) {
+func TestForeignUseOfSlackTokenIsReportedOnceButReplicasAreNot(t *testing.T) {
 	t.Parallel()
 	type minute struct{ replicas, strangers int } // state during one minute; 0 replicas means that the state database is down
 	const uncounted = -1

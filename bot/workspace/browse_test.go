@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// TestBrowseStartsSystemOpenerWithAddress checks that the system's opener is started with the address, and that nothing is started without a screen.
-func TestBrowseStartsSystemOpenerWithAddress(t *testing.T) {
+// TestOpeningBrowserStartsSystemOpenerWithURL checks that the system's opener is started with the address, and that nothing is started without a screen.
+func TestOpeningBrowserStartsSystemOpenerWithURL(t *testing.T) {
 	dir := t.TempDir()
 	outputFile := filepath.Join(dir, "said")
 	for _, name := range []string{"open", "xdg-open"} {
@@ -42,7 +42,7 @@ func TestBrowseStartsSystemOpenerWithAddress(t *testing.T) {
 	}
 }
 
-func TestBrowseFailsWithoutDisplay(t *testing.T) {
+func TestOpeningBrowserFailsWithoutDisplay(t *testing.T) {
 	if runtime.GOOS == "darwin" {
 		t.Skip("macOS always has a screen")
 	}

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-func TestInjectedFaultFailsOnlyNextCall(t *testing.T) {
+func TestInjectedFaultFailsOnlyNextSlackAPICall(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		fault  CallFault
@@ -47,7 +47,7 @@ func TestInjectedFaultFailsOnlyNextCall(t *testing.T) {
 	}
 }
 
-func TestInjectedFaultsAreConsumedInOrder(t *testing.T) {
+func TestInjectedSlackAPIFaultsAreConsumedInOrder(t *testing.T) {
 	t.Parallel()
 	w := startWorkspace(t, withoutRateLimits)
 	w.FailCalls(CallFault{Method: "auth.test", Error: "one", Times: 2})
@@ -65,7 +65,7 @@ func TestInjectedFaultsAreConsumedInOrder(t *testing.T) {
 	}
 }
 
-func TestHangFaultLeavesCallUnanswered(t *testing.T) {
+func TestInjectedHangLeavesSlackAPICallUnanswered(t *testing.T) {
 	t.Parallel()
 	w := startWorkspace(t, nil)
 	w.FailCalls(CallFault{Method: "apps.connections.open", Hang: true})
@@ -201,7 +201,7 @@ func TestControlEndpointsRejectInvalidFields(t *testing.T) {
 	}
 }
 
-func TestDelayedCallIsLoggedWithItsDuration(t *testing.T) {
+func TestDelayedSlackAPICallIsLoggedWithItsDuration(t *testing.T) {
 	t.Parallel()
 	w := startWorkspace(t, nil)
 	const delay = 20
@@ -212,7 +212,7 @@ func TestDelayedCallIsLoggedWithItsDuration(t *testing.T) {
 	}
 }
 
-func TestControlEndpointsChangeWorkspaceState(t *testing.T) {
+func TestControlEndpointsSendEnvelopesAndChangeUsersAndChannels(t *testing.T) {
 	t.Parallel()
 	w := startWorkspace(t, withoutRateLimits)
 	b := w.connect()

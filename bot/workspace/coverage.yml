@@ -3,57 +3,57 @@
 features:
   - name: Socket Mode
     does:
-      - {what: "a ticket opens one socket, once; hello counts the sockets", proofs: [TestUsedExpiredAndForeignSocketTicketsAreRejected, TestHelloReportsConnectionCountAndLifetime]}
-      - {what: "up to ten sockets, then too_many_websockets; payloads go to any one of them", proofs: [TestEleventhSocketIsDisconnected, TestEnvelopesAreSpreadOverAllSockets]}
-      - {what: "warning, then refresh_requested and the end; the warned socket works until then", proofs: [TestWarnedSocketAcceptsAcksUntilClosed, TestSocketIsWarnedAndRefreshedAutomatically, "a socket is refreshed with a warning, and commands go on"]}
-      - {what: "link_disabled; sockets that end without a message; pings that stop", proofs: [TestDisablingLinkDisconnectsAllSockets, TestKilledSocketEndsWithoutCloseFrame, TestStopPingsSilencesOnlyOneSocket]}
+      - {what: "a ticket opens one socket, once; hello counts the sockets", proofs: [TestUsedExpiredAndForeignSocketTicketsAreRejected, TestSocketModeHelloReportsConnectionCountAndLifetime]}
+      - {what: "up to ten sockets, then too_many_websockets; payloads go to any one of them", proofs: [TestWorkspaceDisconnectsEleventhSocket, TestEnvelopesAreSpreadOverAllSockets]}
+      - {what: "warning, then refresh_requested and the end; the warned socket works until then", proofs: [TestSocketAcceptsAcksBetweenDisconnectWarningAndClose, TestWorkspaceWarnsAndRefreshesSocketAutomatically, "a socket is refreshed with a warning, and commands go on"]}
+      - {what: "link_disabled; sockets that end without a message; pings that stop", proofs: [TestDisablingSocketModeDisconnectsAllSockets, TestKilledSocketEndsWithoutCloseFrame, TestStopPingsSilencesOnlyOneSocket]}
       - {what: "acks: matched, once, within 3 seconds, below 20 KiB; raw envelopes and redelivery", proofs: [TestDuplicateUnknownAndMalformedAcksAreCounted, TestOversizedAndLateAcksAreCountedAndIgnored, TestRawEnvelopesAreSentAndRedeliveredUnchanged]}
       - {what: "sockets that come and go lose nothing on a client that reads each to its end", proofs: [TestSocketRecyclingLosesNoCommand]}
   - name: Slash commands
     does:
       - {what: "who can use a command, and where; text escaped as in the manifest", proofs: [TestSlashCommandIsRefusedForWrongUserOrChannel, TestSlashPayloadNamesChannelByItsKind, TestSlashTextIsUnescapedUnlessCommandAsksForEscaping]}
       - {what: "acks with an answer; operation_timeout without an ack", proofs: [TestAckPayloadIsShownAsCommandReply, TestUnackedCommandShowsFailureNotice, "a command that nobody acks ends in operation_timeout"]}
-      - {what: "if two apps have a command, the one installed last gets it", proofs: [TestLastInstalledAppReceivesSharedCommand]}
+      - {what: "if two apps have a command, the one installed last gets it", proofs: [TestLastInstalledAppReceivesSlashCommandOfTwoApps]}
   - name: Interactivity
     does:
-      - {what: "buttons, selects and inputs of messages, modals and the Home tab; only what is offered can be chosen", proofs: [TestClickPayloadNamesUserMessageAndStoredButton, TestInvalidClicksAreRejected, TestSelectAcceptsOnlyOfferedOption, TestResolveSelectedOptionsMatchesOfferedOptions, TestAttachmentButtonsGetIDsAndAreClickable]}
+      - {what: "buttons, selects and inputs of messages, modals and the Home tab; only what is offered can be chosen", proofs: [TestClickPayloadNamesUserMessageAndStoredButton, TestWorkspaceRejectsInvalidButtonClicks, TestSelectMenuAcceptsOnlyOfferedOption, TestResolveSelectedOptionsMatchesOfferedOptions, TestAttachmentButtonsGetIDsAndAreClickable]}
       - {what: "external selects get their options from the app", proofs: [TestExternalSelectFetchesOptionsFromApp]}
       - {what: "response_url: five times in thirty minutes, replace and delete, in threads and in private", proofs: [TestResponseURLAllowsFiveUsesInThirtyMinutes, TestResponseURLValidatesBodyAndSetsVisibility, TestResponseURLReplacesAndDeletesEphemeralMessage]}
-      - {what: "trigger_id: three seconds, once", proofs: [TestTriggerOpensOneModalWithinThreeSeconds]}
-      - {what: "modals: open, update with hash, push up to three, errors at fields, clear, close; 250 kB", proofs: [TestViewMethodsReturnSlacksErrorCodes, TestSubmissionAckAppliesResponseAction, TestForeignOrUnackedSubmissionKeepsModalOpen, TestModalStackIsLimitedToThree, TestViewClosedIsSentOnlyWithNotifyOnClose, TestClearClosesAllStackedModals, TestSubmissionHasResponseURLForSelectedChannel, "a modal opens, refuses a bad answer with an error at its field, then takes a good one", "a second modal is pushed onto the first"]}
+      - {what: "trigger_id: three seconds, once", proofs: [TestTriggerIDOpensOneModalAndExpiresAfterThreeSeconds]}
+      - {what: "modals: open, update with hash, push up to three, errors at fields, clear, close; 250 kB", proofs: [TestViewMethodsReturnSlacksErrorCodes, TestModalSubmissionAckAppliesResponseAction, TestForeignOrUnackedSubmissionKeepsModalOpen, TestModalStackIsLimitedToThree, TestViewClosedIsSentOnlyWithNotifyOnClose, TestViewCloseWithClearClosesAllStackedModals, TestModalSubmissionHasResponseURLForSelectedChannel, "a modal opens, refuses a bad answer with an error at its field, then takes a good one", "a second modal is pushed onto the first"]}
       - {what: "the Home tab", proofs: [TestHomeTabIsPublishedPerUserWithHashCheck, "the Home tab is published when it is opened"]}
   - name: Events
     does:
-      - {what: "mentions, direct messages, reactions, people, groups, members: to those who subscribed and may read there", proofs: [TestMentionIsDeliveredWithSlacksEventFields, TestReactValidatesUserMessageAndEmoji, TestEventsFollowSubscriptionsScopesAndMembership]}
-      - {what: "sent again at once, after one minute and after five, with attempt and reason", proofs: [TestUnackedEventIsRetriedUpToLimit, TestEventIsRetriedUntilSocketConnects]}
+      - {what: "mentions, direct messages, reactions, people, groups, members: to those who subscribed and may read there", proofs: [TestMentionIsDeliveredWithSlacksEventFields, TestReactionWithInvalidUserMessageOrEmojiIsRejected, TestSlackEventsAreSentOnlyWithSubscriptionScopeAndMembership]}
+      - {what: "sent again at once, after one minute and after five, with attempt and reason", proofs: [TestWorkspaceRetriesUnackedEventUpToLimit, TestWorkspaceRetriesEventUntilSocketConnects]}
   - name: Faults on demand
     does:
-      - {what: "GET /control/ explains each fault: calls that fail, hang, or lose the connection", proofs: [TestEveryControlEndpointIsDocumentedAndResponds, TestControlEndpointsRejectInvalidFields, TestControlEndpointsChangeWorkspaceState, TestInjectedFaultFailsOnlyNextCall, TestHangFaultLeavesCallUnanswered, TestInjectedFaultFailsResponseURLOnce]}
+      - {what: "GET /control/ explains each fault: calls that fail, hang, or lose the connection", proofs: [TestEveryControlEndpointIsDocumentedAndResponds, TestControlEndpointsRejectInvalidFields, TestControlEndpointsSendEnvelopesAndChangeUsersAndChannels, TestInjectedFaultFailsOnlyNextSlackAPICall, TestInjectedHangLeavesSlackAPICallUnanswered, TestInjectedFaultFailsResponseURLOnce]}
   - name: Messages and files
     does:
       - {what: "post, update, delete, threads with their counts, mentions", proofs: [TestChatUpdateReplacesContentAndKeepsMetadata, TestThreadRepliesAreCountedAndListed, TestThreadListsFiveRepliersAndCountsAll, TestMissingBlockAndActionIDsAreGenerated, "a button is pressed and the same message changes", "a mention in a thread is answered in that thread"]}
-      - {what: "one message a second and channel, tiers for methods: 429 with Retry-After", proofs: [TestPostsAreLimitedToOnePerSecondPerChannel, TestMethodsAreRateLimitedByTier, TestRateLimiterNeverExceedsBurstPlusRate, "too many messages a second are refused with 429, and the client waits and goes on"]}
-      - {what: "upload in three steps", proofs: [TestFileCanBeUploadedSharedDownloadedAndDeleted, TestInvalidUploadsAreRejected, "a file goes up in three steps and stands in the channel"]}
-      - {what: "arguments as form, multipart or JSON; each method with Slack's own error codes", proofs: [TestAPIParsesFormMultipartAndJSONArguments, TestChatAndReactionMethodsReturnSlacksErrorCodes, TestEveryMethodHandlesEmptyArguments]}
-      - {what: "tokens and scopes: not_allowed_token_type, missing_scope with needed and provided", proofs: [TestAPIRejectsMissingWrongAndRevokedTokens, TestAPIReportsAndEnforcesScopes, "refusals carry what Slack says"]}
+      - {what: "one message a second and channel, tiers for methods: 429 with Retry-After", proofs: [TestPostsAreLimitedToOnePerSecondPerChannel, TestWorkspaceAPIMethodsAreRateLimitedByTier, TestRateLimiterNeverExceedsBurstPlusRate, "too many messages a second are refused with 429, and the client waits and goes on"]}
+      - {what: "upload in three steps", proofs: [TestFileCanBeUploadedSharedDownloadedAndDeleted, TestWorkspaceRejectsInvalidFileUploads, "a file goes up in three steps and stands in the channel"]}
+      - {what: "arguments as form, multipart or JSON; each method with Slack's own error codes", proofs: [TestWorkspaceAPIParsesFormMultipartAndJSONArguments, TestChatAndReactionMethodsReturnSlacksErrorCodes, TestEveryWorkspaceAPIMethodAnswersCallWithoutArguments]}
+      - {what: "tokens and scopes: not_allowed_token_type, missing_scope with needed and provided", proofs: [TestWorkspaceAPIRejectsMissingWrongAndRevokedTokens, TestWorkspaceAPIReportsAndEnforcesScopes, "refusals carry what Slack says"]}
   - name: People and channels
     does:
       - {what: "full members, guests of both kinds, bots, deactivated and external people", proofs: [TestUsersInfoReportsAccountKindsAndScopedEmail]}
       - {what: "user groups, and a plan without them (plan_upgrade_required)", proofs: [TestFreePlanRefusesUserGroupMethods]}
-      - {what: "public, private and shared channels, membership, lists in pages", proofs: [TestConversationsInfoMarksSharedChannels, TestListMethodsFilterAndPaginate]}
+      - {what: "public, private and shared channels, membership, lists in pages", proofs: [TestConversationsInfoMarksSharedChannels, TestWorkspaceAPIListMethodsFilterAndPaginate]}
   - name: Block Kit
     does:
-      - {what: "structure, limits in code points, unique ids: invalid_blocks with JSON pointers", proofs: [TestInvalidBlocksErrorNamesJSONPointer, TestInvalidBlocksGetSlacksErrorMessages, TestValidatorEnforcesEachSizeLimitExactly, TestValidatorRejectsEveryMutatedField]}
+      - {what: "structure, limits in code points, unique ids: invalid_blocks with JSON pointers", proofs: [TestInvalidBlocksErrorNamesJSONPointer, TestInvalidBlocksGetSlacksErrorMessages, TestBlockKitValidatorEnforcesEachSizeLimitExactly, TestBlockKitValidatorRejectsEveryMutatedField]}
       - {what: "nothing is accepted that the structure of Slack's own types refuses", proofs: [TestValidatorRejectsEveryBlockThatSlacksSchemaRejects, TestValidatorRejectsEveryViewThatSlacksSchemaRejects]}
   - name: The page
     does:
       - {what: "one document without requests to other hosts; all blocks; hostile text stays text", proofs: [TestPageInlinesAssetsUnderStrictCSP, TestPageRendersEveryBlockTypeLegibly, TestPageRendersMarkupInNamesAndTextsAsPlainText]}
-      - {what: "commands, clicks, modals and the Home tab by hand or keyboard, wide or on a phone", proofs: [TestCommandAndConfirmedClickWorkByKeyboard, TestModalShowsErrorsAndUpdatesAfterResubmission, TestSidebarBecomesDrawerOnNarrowScreen]}
+      - {what: "commands, clicks, modals and the Home tab by hand or keyboard, wide or on a phone", proofs: [TestWorkspacePageSendsCommandAndConfirmedClickByKeyboard, TestModalShowsErrorsAndUpdatesAfterResubmission, TestSidebarBecomesDrawerOnNarrowScreen]}
       - {what: "permalinks", proofs: [TestPermalinkRedirectsToMessageOnPage, TestPermalinkOpensWithoutReloadIfChannelIsVisible]}
       - {what: "the last envelopes and calls with their latency", proofs: [TestDeveloperPanelListsCallsAndEnvelopes]}
   - name: Manifest and seed
     does:
-      - {what: "an app from its Slack manifest, people and channels from YAML; all errors, with line and fix", proofs: [TestDefaultSeedHasDemoPeopleAndChannels, TestLoadReportsAllFaultsWithoutTokens]}
+      - {what: "an app from its Slack manifest, people and channels from YAML; all errors, with line and fix", proofs: [TestDefaultSeedHasDemoPeopleAndChannels, TestLoadingWorkspaceReportsAllFaultsWithoutPrintingTokens]}
 # Common methods that are missing. They answer unknown_method.
 absent: >-
   apps.manifest.create assistant.threads.setStatus bookmarks.add calls.add canvases.create chat.scheduleMessage chat.startStream

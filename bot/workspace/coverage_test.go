@@ -17,8 +17,8 @@ import (
 
 var update = flag.Bool("update", false, "write the golden files anew")
 
-// TestCoverageTableMatchesGoldenFile compares the printed table with a golden file, so that each change of the features is visible.
-func TestCoverageTableMatchesGoldenFile(t *testing.T) {
+// TestSlackAPICoverageTableMatchesGoldenFile compares the printed table with a golden file, so that each change of the features is visible.
+func TestSlackAPICoverageTableMatchesGoldenFile(t *testing.T) {
 	t.Parallel()
 	const golden = "testdata/coverage.golden"
 	if *update {
@@ -59,9 +59,9 @@ func TestListedAPIMethodsExistAndAbsentOnesDoNot(t *testing.T) {
 	}
 }
 
-// TestEveryListedEventCanBeTriggered lets people do everything that causes an event. The app receives exactly the listed
+// TestEveryEventInCoverageTableCanBeTriggered lets people do everything that causes an event. The app receives exactly the listed
 // events.
-func TestEveryListedEventCanBeTriggered(t *testing.T) {
+func TestEveryEventInCoverageTableCanBeTriggered(t *testing.T) {
 	t.Parallel()
 	w := startWorkspace(t, func(cfg *Config) {
 		withoutRateLimits(cfg)
@@ -108,8 +108,8 @@ func TestEveryListedEventCanBeTriggered(t *testing.T) {
 	}
 }
 
-// TestEveryListedFeatureNamesExistingTest checks that each named test exists in the sources.
-func TestEveryListedFeatureNamesExistingTest(t *testing.T) {
+// TestEveryFeatureInCoverageTableNamesExistingTest checks that each named test exists in the sources.
+func TestEveryFeatureInCoverageTableNamesExistingTest(t *testing.T) {
 	t.Parallel()
 	known := listTestNames(t)
 	for _, area := range readCoverageFile().Features {

@@ -116,7 +116,7 @@ var eventCases = map[string]struct {
 	},
 }
 
-func TestEventsFollowSubscriptionsScopesAndMembership(t *testing.T) {
+func TestSlackEventsAreSentOnlyWithSubscriptionScopeAndMembership(t *testing.T) {
 	t.Parallel()
 	for name, c := range eventCases {
 		t.Run(name, func(t *testing.T) {
@@ -152,7 +152,7 @@ func TestEventsFollowSubscriptionsScopesAndMembership(t *testing.T) {
 	}
 }
 
-func TestUnackedEventIsRetriedUpToLimit(t *testing.T) {
+func TestWorkspaceRetriesUnackedEventUpToLimit(t *testing.T) {
 	t.Parallel()
 	w := startWorkspace(t, func(cfg *Config) {
 		cfg.Periods.Ack, cfg.Periods.Retries = 200*time.Millisecond, []time.Duration{0, time.Millisecond, time.Millisecond}
@@ -193,7 +193,7 @@ func TestUnackedEventIsRetriedUpToLimit(t *testing.T) {
 	})
 }
 
-func TestEventIsRetriedUntilSocketConnects(t *testing.T) {
+func TestWorkspaceRetriesEventUntilSocketConnects(t *testing.T) {
 	t.Parallel()
 	w := startWorkspace(t, func(cfg *Config) {
 		cfg.Periods.Retries = slices.Repeat([]time.Duration{20 * time.Millisecond}, 500) // long enough until a socket is open
@@ -207,7 +207,7 @@ func TestEventIsRetriedUntilSocketConnects(t *testing.T) {
 	}
 }
 
-func TestReactValidatesUserMessageAndEmoji(t *testing.T) {
+func TestReactionWithInvalidUserMessageOrEmojiIsRejected(t *testing.T) {
 	t.Parallel()
 	w := startWorkspace(t, withoutRateLimits)
 	b := w.postAsBot("C0GENERAL", "text", "hi")

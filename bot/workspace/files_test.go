@@ -56,7 +56,7 @@ func TestFileCanBeUploadedSharedDownloadedAndDeleted(t *testing.T) {
 	}
 }
 
-func TestUploadAcceptsMultipartForm(t *testing.T) {
+func TestWorkspaceAcceptsFileUploadAsMultipartForm(t *testing.T) {
 	t.Parallel()
 	w := startWorkspace(t, withoutRateLimits)
 	got := w.callAPI("files.getUploadURLExternal", "filename", "a.png", "length", "3")
@@ -77,7 +77,7 @@ func TestUploadAcceptsMultipartForm(t *testing.T) {
 	}
 }
 
-func TestInvalidUploadsAreRejected(t *testing.T) {
+func TestWorkspaceRejectsInvalidFileUploads(t *testing.T) {
 	t.Parallel()
 	c := newFakeClock()
 	w := startWorkspace(t, func(cfg *Config) { withoutRateLimits(cfg); cfg.Now = c.Now; cfg.Limits.FileBytes = 100 })

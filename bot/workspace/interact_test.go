@@ -85,7 +85,7 @@ func TestClickPayloadNamesUserMessageAndStoredButton(t *testing.T) {
 	}
 }
 
-func TestInvalidClicksAreRejected(t *testing.T) {
+func TestWorkspaceRejectsInvalidButtonClicks(t *testing.T) {
 	t.Parallel()
 	w := startWorkspace(t, withoutRateLimits)
 	w.connect()
@@ -113,7 +113,7 @@ func TestInvalidClicksAreRejected(t *testing.T) {
 	}
 }
 
-func TestSelectAcceptsOnlyOfferedOption(t *testing.T) {
+func TestSelectMenuAcceptsOnlyOfferedOption(t *testing.T) {
 	t.Parallel()
 	option := func(value string) fields {
 		return fields{"text": fields{"type": "plain_text", "text": value}, "value": value}
@@ -183,7 +183,7 @@ func TestAttachmentButtonsGetIDsAndAreClickable(t *testing.T) {
 	}
 }
 
-func TestClickOnEphemeralMessageOmitsMessage(t *testing.T) {
+func TestPayloadOfClickOnEphemeralMessageOmitsMessage(t *testing.T) {
 	t.Parallel()
 	w := startWorkspace(t, withoutRateLimits)
 	b := w.connect()

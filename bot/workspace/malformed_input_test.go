@@ -17,7 +17,7 @@ import (
 	"github.com/dbbot/dbbot/bot/workspace/validator"
 )
 
-func TestServerKeepsRespondingAfterHandlerPanic(t *testing.T) {
+func TestWorkspaceServerKeepsRespondingAfterHandlerPanic(t *testing.T) {
 	t.Parallel()
 	var broken atomic.Bool
 	w := startWorkspace(t, func(cfg *Config) {
@@ -73,8 +73,8 @@ func sortedNames[T any](shapes map[string]T) []string {
 	return out
 }
 
-// TestMalformedRequestsNeverCauseServerError checks that the workspace answers every request with JSON and keeps running.
-func TestMalformedRequestsNeverCauseServerError(t *testing.T) {
+// TestMalformedRequestsToWorkspaceNeverCauseServerError checks that the workspace answers every request with JSON and keeps running.
+func TestMalformedRequestsToWorkspaceNeverCauseServerError(t *testing.T) {
 	t.Parallel()
 	w := startWorkspace(t, func(cfg *Config) {
 		withoutRateLimits(cfg)
@@ -137,7 +137,7 @@ func (f forbiddenBody) Read([]byte) (int, error) {
 	return 0, io.EOF
 }
 
-func TestUnknownUploadIsNotReadAndFinishedOneIsReleased(t *testing.T) {
+func TestUnknownUploadGets404UnreadAndFinishedUploadIsNoLongerPending(t *testing.T) {
 	t.Parallel()
 	w := startWorkspace(t, withoutRateLimits)
 	answer := httptest.NewRecorder()

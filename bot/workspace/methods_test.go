@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestAPIRejectsMissingWrongAndRevokedTokens(t *testing.T) {
+func TestWorkspaceAPIRejectsMissingWrongAndRevokedTokens(t *testing.T) {
 	t.Parallel()
 	w := startWorkspace(t, nil)
 	for _, c := range []struct{ method, token, want string }{
@@ -34,7 +34,7 @@ func TestAPIRejectsMissingWrongAndRevokedTokens(t *testing.T) {
 	}
 }
 
-func TestAPIParsesFormMultipartAndJSONArguments(t *testing.T) {
+func TestWorkspaceAPIParsesFormMultipartAndJSONArguments(t *testing.T) {
 	t.Parallel()
 	w := startWorkspace(t, withoutRateLimits)
 	const bearer = "Bearer " + testBotToken
@@ -72,7 +72,7 @@ func TestAPIParsesFormMultipartAndJSONArguments(t *testing.T) {
 	}
 }
 
-func TestAPIReportsAndEnforcesScopes(t *testing.T) {
+func TestWorkspaceAPIReportsAndEnforcesScopes(t *testing.T) {
 	t.Parallel()
 	w := startWorkspace(t, withoutRateLimits)
 	_, header, _ := w.sendHTTP("POST", "/api/users.info?user=U0ANA", "", "Authorization", "Bearer "+testBotToken)
@@ -238,7 +238,7 @@ func sectionsJSON(t testing.TB, n, length int) string {
 	return asJSON(t, out)
 }
 
-func TestEveryMethodHandlesEmptyArguments(t *testing.T) {
+func TestEveryWorkspaceAPIMethodAnswersCallWithoutArguments(t *testing.T) {
 	t.Parallel()
 	w := startWorkspace(t, withoutRateLimits)
 	for name := range apiMethods {

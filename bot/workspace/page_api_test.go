@@ -43,7 +43,7 @@ func TestPageShowsOnlyChannelsVisibleToUser(t *testing.T) {
 	}
 }
 
-func TestSayRejectsEmptyTextAndClosedChannels(t *testing.T) {
+func TestWorkspaceRejectsUserMessageThatIsEmptyOrInClosedChannel(t *testing.T) {
 	t.Parallel()
 	w := startWorkspace(t, func(cfg *Config) { cfg.Apps[0].MessagesTabReadOnly = true })
 	for _, c := range []struct{ user, channel, text, want string }{
@@ -127,7 +127,7 @@ func TestEventStreamReportsMessageChannelAndAppChanges(t *testing.T) {
 	}
 }
 
-func TestCrossOriginPostsAreRejected(t *testing.T) {
+func TestWorkspacePageRejectsCrossOriginPosts(t *testing.T) {
 	t.Parallel()
 	w := startWorkspace(t, nil)
 	for path, who := range map[string]string{"/page/say": "as", "/control/say": "user"} {

@@ -39,7 +39,7 @@ var deployQuestion = []fields{
 	}}},
 }
 
-func TestCommandAndConfirmedClickWorkByKeyboard(t *testing.T) {
+func TestWorkspacePageSendsCommandAndConfirmedClickByKeyboard(t *testing.T) {
 	t.Parallel()
 	chrome := sharedBrowser(t)
 	w := startPageWorkspace(t, nil)
@@ -205,7 +205,7 @@ func TestPageShowsEditsAndDeletionsLive(t *testing.T) {
 	p.waitGone(`#log .message`)
 }
 
-func TestThemeFollowsSystemAndToggle(t *testing.T) {
+func TestWorkspacePageUsesSystemThemeUntilToggled(t *testing.T) {
 	t.Parallel()
 	chrome := sharedBrowser(t)
 	w := startPageWorkspace(t, nil)

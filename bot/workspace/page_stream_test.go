@@ -15,7 +15,7 @@ import (
 	"github.com/chromedp/chromedp/kb"
 )
 
-func TestPageCatchesUpAfterLostConnection(t *testing.T) {
+func TestWorkspacePageShowsMissedMessagesAfterReconnecting(t *testing.T) {
 	t.Parallel()
 	chrome := sharedBrowser(t)
 	w := startPageWorkspace(t, nil)
@@ -94,7 +94,7 @@ func TestPageShowsImagesAndSubmitsFileInput(t *testing.T) {
 	p.waitGone(`[data-testid="modal"]`)
 }
 
-func TestSidebarFollowsMembershipAndArchiving(t *testing.T) {
+func TestMembershipUpdatesSidebarAndArchivingDisablesComposer(t *testing.T) {
 	t.Parallel()
 	chrome := sharedBrowser(t)
 	w := startPageWorkspace(t, nil)

@@ -231,7 +231,7 @@ func TestDeveloperPanelListsCallsAndEnvelopes(t *testing.T) {
 	}
 }
 
-func TestStaleLogResponseDoesNotOverwriteNewerOutcome(t *testing.T) {
+func TestStaleLogResponseDoesNotOverwriteNewerOutcomeInDeveloperPanel(t *testing.T) {
 	t.Parallel()
 	chrome := sharedBrowser(t)
 	w := startPageWorkspace(t, nil)

@@ -49,7 +49,7 @@ func TestPostsAreLimitedToOnePerSecondPerChannel(t *testing.T) {
 	}
 }
 
-func TestPostsAreLimitedPerWorkspace(t *testing.T) {
+func TestMessagePostsAreRateLimitedPerWorkspace(t *testing.T) {
 	t.Parallel()
 	c := newFakeClock()
 	w := startWorkspace(t, func(cfg *Config) { cfg.Now = c.Now; cfg.Limits.MessagesPerSecond = -1 })
@@ -58,7 +58,7 @@ func TestPostsAreLimitedPerWorkspace(t *testing.T) {
 	}
 }
 
-func TestMethodsAreRateLimitedByTier(t *testing.T) {
+func TestWorkspaceAPIMethodsAreRateLimitedByTier(t *testing.T) {
 	t.Parallel()
 	for method, want := range map[string]int{"conversations.list": 20, "conversations.info": 50, "users.info": 100} {
 		c := newFakeClock()

@@ -52,7 +52,7 @@ func idsIn(list any) (out []string) {
 	return out
 }
 
-func TestListMethodsFilterAndPaginate(t *testing.T) {
+func TestWorkspaceAPIListMethodsFilterAndPaginate(t *testing.T) {
 	t.Parallel()
 	w := startWorkspace(t, withoutRateLimits)
 	for name, c := range map[string]struct {
@@ -233,7 +233,7 @@ func TestInvalidBlocksErrorNamesJSONPointer(t *testing.T) {
 	}
 }
 
-func TestOldestMessagesAreDroppedBeyondLimit(t *testing.T) {
+func TestWorkspaceDropsOldestMessagesBeyondLimit(t *testing.T) {
 	t.Parallel()
 	w := startWorkspace(t, func(cfg *Config) { withoutRateLimits(cfg); cfg.Limits.Messages = 10 })
 	for i := range 25 {

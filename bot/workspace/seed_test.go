@@ -71,7 +71,7 @@ channels:
   - {id: C1, name: general, members: [U1, U9]}
 `
 
-func TestInvalidSeedIsReportedWithLineAndFix(t *testing.T) {
+func TestInvalidWorkspaceSeedIsReportedWithLineAndFix(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct{ name, old, new, want string }{
 		{"no id", "{id: T1,", "{id: t1,", "seed.yml:1: team.id \"t1\" is not an id"},
@@ -99,7 +99,7 @@ func TestInvalidSeedIsReportedWithLineAndFix(t *testing.T) {
 	}
 }
 
-func TestSeedRejectsDuplicateNamesAndMisplacedGuests(t *testing.T) {
+func TestWorkspaceSeedRejectsDuplicateNamesAndMisplacedGuests(t *testing.T) {
 	t.Parallel()
 	const guests = `team: {id: T1, name: Shop}
 teams: [{id: T2, name: Other}]
@@ -123,7 +123,7 @@ channels:
 	}
 }
 
-func TestInvalidManifestIsReportedWithLineAndFix(t *testing.T) {
+func TestInvalidAppManifestIsReportedWithLineAndFix(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct{ name, old, new, want string }{
 		{"a long name", "name: shop}", "name: " + strings.Repeat("x", 36) + "}", "manifest.yml:1: display_information.name has 36 characters"},
@@ -160,9 +160,9 @@ func expectFault(t *testing.T, manifest, seed, want string) {
 	t.Errorf("want %q among\n%v", want, err)
 }
 
-// TestLoadReportsAllFaultsWithoutTokens checks that five errors in two files result in five messages, and that no message contains a
+// TestLoadingWorkspaceReportsAllFaultsWithoutPrintingTokens checks that five errors in two files result in five messages, and that no message contains a
 // token.
-func TestLoadReportsAllFaultsWithoutTokens(t *testing.T) {
+func TestLoadingWorkspaceReportsAllFaultsWithoutPrintingTokens(t *testing.T) {
 	t.Parallel()
 	seed := strings.NewReplacer("{id: T1,", "{id: 1,", "xoxb-1", "hunter2", "name: ana}", "name: ana, kind: boss}").Replace(goodSeed)
 	manifest := strings.NewReplacer("socket_mode_enabled: true", "socket_mode_enabled: false", "/shop", "shop").Replace(goodManifest)
@@ -176,9 +176,9 @@ func TestLoadReportsAllFaultsWithoutTokens(t *testing.T) {
 	}
 }
 
-// TestYAMLErrorsAreExplainedWithoutTokens checks that the YAML library's messages about types and the file's text become plain sentences
+// TestWorkspaceYAMLErrorsAreExplainedWithoutPrintingTokens checks that the YAML library's messages about types and the file's text become plain sentences
 // without tokens.
-func TestYAMLErrorsAreExplainedWithoutTokens(t *testing.T) {
+func TestWorkspaceYAMLErrorsAreExplainedWithoutPrintingTokens(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
 		"free_plan: xoxb-hunter2":            "seed.yml:1: a text stands where true or false is wanted",
@@ -198,15 +198,15 @@ func TestYAMLErrorsAreExplainedWithoutTokens(t *testing.T) {
 	}
 }
 
-func TestEmptyManifestIsRejected(t *testing.T) {
+func TestWorkspaceRejectsEmptyAppManifest(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{"", "  \n", "# nothing\n"} {
 		expectFault(t, text, goodSeed, "manifest.yml:1: the file is empty")
 	}
 }
 
-// TestLoadRejectsRandomYAMLWithoutPanic checks that no file content causes a panic.
-func TestLoadRejectsRandomYAMLWithoutPanic(t *testing.T) {
+// TestLoadingWorkspaceRejectsRandomYAMLWithoutPanic checks that no file content causes a panic.
+func TestLoadingWorkspaceRejectsRandomYAMLWithoutPanic(t *testing.T) {
 	t.Parallel()
 	pieces := []string{"team:", "people:", "channels:", "- ", "{", "}", "[", "]", "id: T1", "name: x", ", ", "\n", "\n  ", "&a ", "*a", "features:", "slash_commands:", "null", "\x00", "---\n"}
 	rapid.Check(t, func(rt *rapid.T) {

@@ -144,7 +144,7 @@ func TestUnackedCommandShowsFailureNotice(t *testing.T) {
 	}
 }
 
-func TestLastInstalledAppReceivesSharedCommand(t *testing.T) {
+func TestLastInstalledAppReceivesSlashCommandOfTwoApps(t *testing.T) {
 	t.Parallel()
 	w := startWorkspace(t, func(cfg *Config) {
 		cfg.Apps = append(cfg.Apps, App{
@@ -161,7 +161,7 @@ func TestLastInstalledAppReceivesSharedCommand(t *testing.T) {
 	}
 }
 
-func TestCommandIsUnknownWithoutCommandsScope(t *testing.T) {
+func TestSlashCommandIsUnknownWithoutCommandsScope(t *testing.T) {
 	t.Parallel()
 	w := startWorkspace(t, nil)
 	w.connect()

@@ -40,7 +40,7 @@ func TestUsedExpiredAndForeignSocketTicketsAreRejected(t *testing.T) {
 	}
 }
 
-func TestHelloReportsConnectionCountAndLifetime(t *testing.T) {
+func TestSocketModeHelloReportsConnectionCountAndLifetime(t *testing.T) {
 	t.Parallel()
 	w := startWorkspace(t, nil)
 	for n := 1; n <= 2; n++ {
@@ -56,7 +56,7 @@ func TestHelloReportsConnectionCountAndLifetime(t *testing.T) {
 	}
 }
 
-func TestEleventhSocketIsDisconnected(t *testing.T) {
+func TestWorkspaceDisconnectsEleventhSocket(t *testing.T) {
 	t.Parallel()
 	w := startWorkspace(t, nil)
 	for range 10 {
@@ -100,7 +100,7 @@ func TestEnvelopesAreSpreadOverAllSockets(t *testing.T) {
 	}
 }
 
-func TestWarnedSocketAcceptsAcksUntilClosed(t *testing.T) {
+func TestSocketAcceptsAcksBetweenDisconnectWarningAndClose(t *testing.T) {
 	t.Parallel()
 	w := startWorkspace(t, func(cfg *Config) { cfg.Periods.Warning = time.Second }) // the command must arrive within this time
 	b := w.connect()
@@ -131,7 +131,7 @@ func TestWarnedSocketAcceptsAcksUntilClosed(t *testing.T) {
 	}
 }
 
-func TestSocketIsWarnedAndRefreshedAutomatically(t *testing.T) {
+func TestWorkspaceWarnsAndRefreshesSocketAutomatically(t *testing.T) {
 	t.Parallel()
 	w := startWorkspace(t, func(cfg *Config) {
 		cfg.Periods.Refresh, cfg.Periods.Warning = 60*time.Millisecond, 20*time.Millisecond
@@ -144,7 +144,7 @@ func TestSocketIsWarnedAndRefreshedAutomatically(t *testing.T) {
 	}
 }
 
-func TestDisablingLinkDisconnectsAllSockets(t *testing.T) {
+func TestDisablingSocketModeDisconnectsAllSockets(t *testing.T) {
 	t.Parallel()
 	w := startWorkspace(t, nil)
 	bots := []*appSocket{w.connect(), w.connect()}
@@ -220,7 +220,7 @@ func TestStopPingsSilencesOnlyOneSocket(t *testing.T) {
 	}
 }
 
-func TestServerAnswersClientPing(t *testing.T) {
+func TestWorkspaceAnswersWebSocketPing(t *testing.T) {
 	t.Parallel()
 	w := startWorkspace(t, nil)
 	b := w.connect()

@@ -43,7 +43,7 @@ func (as *appSocket) openModalForAna(view fields) string {
 	return id
 }
 
-func TestTriggerOpensOneModalWithinThreeSeconds(t *testing.T) {
+func TestTriggerIDOpensOneModalAndExpiresAfterThreeSeconds(t *testing.T) {
 	t.Parallel()
 	c := newFakeClock()
 	w := startWorkspace(t, func(cfg *Config) { withoutRateLimits(cfg); cfg.Now = c.Now })
@@ -138,7 +138,7 @@ func (as *appSocket) startSubmission(user, id, state string) (map[string]any, <-
 	return as.readFrame(), answer
 }
 
-func TestSubmissionAckAppliesResponseAction(t *testing.T) {
+func TestModalSubmissionAckAppliesResponseAction(t *testing.T) {
 	t.Parallel()
 	filled := `{"values":{"name":{"text":{"type":"plain_text_input","value":"orders"}}}}`
 	for name, c := range map[string]struct {
@@ -271,7 +271,7 @@ func TestViewClosedIsSentOnlyWithNotifyOnClose(t *testing.T) {
 	}
 }
 
-func TestClearClosesAllStackedModals(t *testing.T) {
+func TestViewCloseWithClearClosesAllStackedModals(t *testing.T) {
 	t.Parallel()
 	w := startWorkspace(t, withoutRateLimits)
 	b := w.connect()
@@ -330,7 +330,7 @@ func TestHomeTabIsPublishedPerUserWithHashCheck(t *testing.T) {
 	}
 }
 
-func TestSubmissionHasResponseURLForSelectedChannel(t *testing.T) {
+func TestModalSubmissionHasResponseURLForSelectedChannel(t *testing.T) {
 	t.Parallel()
 	w := startWorkspace(t, withoutRateLimits)
 	b := w.connect()

@@ -12,7 +12,7 @@ import (
 
 func TestMain(m *testing.M) { programtest.Main(m, runCommand) }
 
-func TestWrongUsageExplainsWhatToType(t *testing.T) {
+func TestWrongCommandLineUsageExplainsWhatToType(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
 		args     []string
@@ -55,7 +55,7 @@ func TestWrongUsageExplainsWhatToType(t *testing.T) {
 	}
 }
 
-func TestExampleAndVersionPrintTheirTextAndSucceed(t *testing.T) {
+func TestExampleAndVersionCommandsPrintTheirTextAndSucceed(t *testing.T) {
 	t.Parallel()
 	if code, out, _ := programtest.Run(t, nil, "example"); code != 0 || out != config.Example {
 		t.Errorf("example: exit %d, %q, want 0 and the example file", code, out)

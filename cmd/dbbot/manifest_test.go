@@ -10,9 +10,9 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 )
 
-// TestEmbeddedManifestEqualsRootManifest keeps the demo's copy equal to the manifest that people paste into Slack. go:embed
+// TestEmbeddedSlackManifestEqualsRootManifest keeps the demo's copy equal to the manifest that people paste into Slack. go:embed
 // cannot reach that file.
-func TestEmbeddedManifestEqualsRootManifest(t *testing.T) {
+func TestEmbeddedSlackManifestEqualsRootManifest(t *testing.T) {
 	t.Parallel()
 	top, err := os.ReadFile(filepath.Join(programtest.Root, "manifest.yml"))
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 var goFilePattern = regexp.MustCompile(`[\w/]*[a-z0-9]\.go\b`)
 
 // The documentation of each package says what it is for and, if it has several files, which one to read first. Comments name only files that exist.
-func TestCommentsLeadToFiles(t *testing.T) {
+func TestPackageDocsStatePurposeAndCommentsNameOnlyExistingFiles(t *testing.T) {
 	t.Parallel()
 	fileCounts, docs := map[string]int{}, map[string]string{}
 	for file := range importsOfAll(t) {

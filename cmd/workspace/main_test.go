@@ -18,14 +18,14 @@ import (
 
 const manifestFile = "../../manifest.yml"
 
-func TestCoverageFlagPrintsAPICoverage(t *testing.T) {
+func TestWorkspaceCoverageFlagPrintsSlackAPICoverage(t *testing.T) {
 	var out, errs bytes.Buffer
 	if code := run(t.Context(), []string{"--coverage"}, &out, &errs); code != 0 || out.String() != workspace.Coverage() {
 		t.Errorf("exit %d, %q, want 0 and the coverage", code, errs.String())
 	}
 }
 
-func TestInvalidFlagsFailWithMessage(t *testing.T) {
+func TestWorkspaceCommandFailsWithMessageOnInvalidFlags(t *testing.T) {
 	for args, want := range map[string]string{
 		"--prot=1":                       "unknown flag --prot",
 		"--port=x":                       "--port",
@@ -39,7 +39,7 @@ func TestInvalidFlagsFailWithMessage(t *testing.T) {
 	}
 }
 
-func TestHelpFlagExitsWithZero(t *testing.T) {
+func TestWorkspaceHelpFlagExitsWithZero(t *testing.T) {
 	var out, errs bytes.Buffer
 	if code := run(t.Context(), []string{"--help"}, &out, &errs); code != 0 || !strings.Contains(out.String(), "--manifest") {
 		t.Errorf("exit %d, %q %q, want 0 and the flags", code, out.String(), errs.String())

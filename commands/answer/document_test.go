@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-func TestJSONKeysMatchGoldenList(t *testing.T) {
+func TestAnswerJSONKeysMatchGoldenList(t *testing.T) {
 	expectGoldenLines(t, "testdata/json_keys.golden", listJSONKeys("", reflect.TypeFor[Document]()))
 }
 
@@ -40,7 +40,7 @@ func exportView(t *testing.T, view View) (document Document) {
 	return document
 }
 
-func TestStoredViewKeepsItsIDs(t *testing.T) {
+func TestAnswerKeepsSectionAndTableIDsAfterJSONRoundTrip(t *testing.T) {
 	var view View
 	view.AddSection(Section{ID: "server_tls", MergedIDs: []string{"timeouts"}, Title: "Server TLS, timeouts"})
 	view.AddTable(Table{ID: "sessions", Columns: []Column{{ID: "duration", Name: "for"}}, Rows: [][]Text{{PlainText("3 s")}}})
@@ -61,7 +61,7 @@ func TestStoredViewKeepsItsIDs(t *testing.T) {
 	}
 }
 
-func TestViewStoredWithoutIDsLoadsWithUnknownIDs(t *testing.T) {
+func TestAnswerStoredWithoutSectionIDsLoadsWithUnknownIDs(t *testing.T) {
 	view, ok := ParseView([]byte(`{"Title": "Plan", "Parts": [{"Section": {"Title": "Risks", "Verdict": "watch"}}]}`))
 	if !ok {
 		t.Fatal("ParseView refused the view, want it loaded")
@@ -72,7 +72,7 @@ func TestViewStoredWithoutIDsLoadsWithUnknownIDs(t *testing.T) {
 	}
 }
 
-func TestRenamedChartLinesKeepTheirFormerKeys(t *testing.T) {
+func TestRenamedChartLinesKeepTheirFormerJSONKeys(t *testing.T) {
 	for _, tt := range []struct{ id, key, formerKey string }{
 		{"running", "running", "at work"},
 		{"cache_hits", "cache hits", "found in the cache"},

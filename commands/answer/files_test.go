@@ -21,7 +21,7 @@ func tableOf(rows ...[]Text) View {
 	}}
 }
 
-func TestJSONDocumentHasExactValues(t *testing.T) {
+func TestAnswerJSONHasExactSizesAndTimesWhileTextIsRounded(t *testing.T) {
 	view := tableOf([]Text{PlainText("orders"), SizeText(2 << 30), {{Kind: Moment, When: vacuumTime}}}, []Text{PlainText("notes")})
 	body, err := MarshalDocument(view)
 	if err != nil {

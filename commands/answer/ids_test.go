@@ -22,7 +22,7 @@ func TestEveryPartOfAnAnswerHasAConstantID(t *testing.T) {
 	}
 }
 
-func TestIDsAndTitlesMatchGoldenList(t *testing.T) {
+func TestAnswerPartIDsAndTitlesMatchGoldenList(t *testing.T) {
 	expectGoldenLines(t, "testdata/ids.golden", scanIDs(t).entries)
 }
 

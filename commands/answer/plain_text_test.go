@@ -12,7 +12,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 )
 
-func TestViewWithAllPartKindsMatchesGoldenText(t *testing.T) {
+func TestAnswerWithAllPartKindsMatchesGoldenText(t *testing.T) {
 	view := answer.View{
 		Title: "orders", Severity: ops.Warning, Lead: answer.PlainText("Two sessions wait."),
 		Parts: []answer.Part{

@@ -54,7 +54,7 @@ func TestEditDistanceIsSymmetricAndBounded(t *testing.T) {
 }
 
 // Every kind of single typo has the distance 1, and always gets a suggestion.
-func TestSingleTypoAlwaysGetsSuggestion(t *testing.T) {
+func TestNameWithSingleTypoAlwaysGetsSuggestion(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		name := rapid.SampledFrom([]string{"status", "orders", "reporting", "slow", "migrate up"}).Draw(t, "name")
 		typed := []rune(name)

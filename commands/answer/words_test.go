@@ -20,7 +20,7 @@ func TestLongListOfMentionsIsTruncated(t *testing.T) {
 }
 
 // If only one line would be hidden, it is shown instead of a count.
-func TestLongFixIsTruncatedToFourLines(t *testing.T) {
+func TestLongRecommendedFixIsTruncatedToFourLines(t *testing.T) {
 	for lines, want := range map[int]string{3: "VACUUM c;", 4: "VACUUM d;", 5: "and 2 more lines"} {
 		fixes := []string{"VACUUM a;", "VACUUM b;", "VACUUM c;", "VACUUM d;", "VACUUM e;"}[:lines]
 		shown := answer.FormatFixLines(strings.Join(fixes, "\n"))

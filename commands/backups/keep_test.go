@@ -15,7 +15,7 @@ import (
 	"github.com/dbbot/dbbot/ops/backup"
 )
 
-func TestBackupKeepReleaseAndDeleteChangeTheStore(t *testing.T) {
+func TestBackupKeepReleaseAndDeleteCallStoreAndReturnItsErrors(t *testing.T) {
 	for line, want := range map[string]string{
 		"backup keep latest orders -- before the move": "keep orders-20261123-030000-7f3a for U0ANA: before the move",
 		"backup release orders-20261114":               "release orders-20261114-030000-7f3a",
@@ -74,7 +74,7 @@ func TestBackupOfOpenRestoreRequestCannotBeDeleted(t *testing.T) {
 }
 
 // An orphaned run counts as done if the backup is in the wanted state, whoever brought it there.
-func TestOrphanedKeepOrDeleteIsDoneIfBackupHasWantedState(t *testing.T) {
+func TestOrphanedBackupKeepOrDeleteIsDoneIfBackupHasWantedState(t *testing.T) {
 	for _, tt := range []struct {
 		line  string
 		apply func(*backup.Backup) bool // returns false if the backup is deleted
@@ -111,7 +111,7 @@ func TestOrphanedKeepOrDeleteIsDoneIfBackupHasWantedState(t *testing.T) {
 	}
 }
 
-func TestPlanChangesWhenLatestMeansAnotherBackup(t *testing.T) {
+func TestBackupPlanDiffersWhenLatestResolvesToAnotherBackup(t *testing.T) {
 	f, tools := backupTakerTools(NightlyBackups())
 	change := ParseChange(t, tools, "backup keep latest orders")
 	before, err := change.Plan(t.Context())

@@ -64,7 +64,7 @@ func TestBackupShowMatchesGoldenFiles(t *testing.T) {
 }
 
 // A manifest may be forged, so dbbot mentions its requester only if the request names the same person.
-func TestManifestRequesterIsNotMentionedWithoutMatchingRequest(t *testing.T) {
+func TestRequesterInBackupManifestIsNotMentionedWithoutMatchingRequest(t *testing.T) {
 	when := BackupsReadAt.Add(-time.Hour)
 	b := BackupDaysAgo(0, nil)
 	b.By, b.Request, b.RequestedAt = "U0LEE", 42, when

@@ -101,7 +101,7 @@ func restoreTools(s service.StoreContents) (*fakeRestores, *fakeBackupTaker, Too
 }
 
 // An approved plan still runs after an upgrade. Older plans named the program that restores.
-func TestRestoreApprovalOfOlderVersionCoversNewPlan(t *testing.T) {
+func TestRestorePlanApprovedBeforeDbbotUpgradeStaysApproved(t *testing.T) {
 	_, _, tools := restoreTools(NightlyBackups())
 	change := ParseChange(t, tools, "restore latest over orders")
 	planned, err := change.Plan(t.Context())
@@ -142,7 +142,7 @@ func TestRestorePlansMatchGoldenFiles(t *testing.T) {
 	ExpectGolden(t, "restore_release_plan.golden", planAsText(t, tools, "restore release orders shop_old_20261101_090000"))
 }
 
-func TestRestoreArgumentsParseInNaturalWordOrder(t *testing.T) {
+func TestRestorePhrasingsNormalizeToCanonicalCommand(t *testing.T) {
 	for line, want := range map[string]string{
 		"restore orders-20261122 into shop_before":                      "restore orders-20261122 into shop_before",
 		"please restore latest of orders into shop_before":              "restore latest into shop_before orders",
@@ -356,7 +356,7 @@ func TestRestorePlanListsIncompleteObjects(t *testing.T) {
 	}
 }
 
-func TestDataLossDescriptionComparesRowCounts(t *testing.T) {
+func TestRestoreDataLossIsDescribedByDifferenceInRowCounts(t *testing.T) {
 	lost := restore.DataLoss{
 		ChangedTables: []restore.TableChange{{Name: "public.orders", LiveRows: 2_401_220, BackupRows: 2_400_000, IsEstimate: true}, {Name: "public.lines", LiveRows: -1, BackupRows: 1}, {Name: "public.items", LiveRows: 7, BackupRows: 8}},
 		MissingTables: []string{"public.gifts"},

@@ -95,7 +95,7 @@ func TestRewindLookOffersButtonForEachTableWithMissingRows(t *testing.T) {
 	}
 }
 
-func TestRewindLiveRestoresInPlaceAndKeepsPresentState(t *testing.T) {
+func TestRewindLiveRestoresInPlaceAndRetainsCurrentDataForUndo(t *testing.T) {
 	neon := NewFakeNeon()
 	_, _, tools := restoreTools(NightlyBackups())
 	requiredBackups := &FakeRequiredBackups{}
@@ -123,7 +123,7 @@ func TestRewindLiveRestoresInPlaceAndKeepsPresentState(t *testing.T) {
 	}
 }
 
-func TestRewindRefusesUnavailablePoints(t *testing.T) {
+func TestRewindRefusesUnavailablePointsInTime(t *testing.T) {
 	_, _, tools := restoreTools(NightlyBackups())
 	neon := NewFakeNeon()
 	tools.Configure("orders", func(d *command.Database) { d.Provider = neon })
@@ -146,7 +146,7 @@ func TestRewindRefusesUnavailablePoints(t *testing.T) {
 }
 
 // For lost rows, dbbot prefers a backup from before the loss, because rows can be copied back from a backup.
-func TestBackupBeforeFindsDataFromBeforeLoss(t *testing.T) {
+func TestBackupBeforeShowsBackupOrProviderDataFromBeforeGivenTime(t *testing.T) {
 	t.Parallel()
 	_, _, tools := restoreTools(NightlyBackups())
 	lost := func(at string) string {

@@ -38,7 +38,7 @@ func TestBackupVerifyReportsGoodDamagedAndUnverifiedBackups(t *testing.T) {
 	}
 }
 
-func TestOrphanedVerificationIsDoneIfResultIsNewerThanStart(t *testing.T) {
+func TestOrphanedBackupVerificationIsDoneIfResultIsNewerThanStart(t *testing.T) {
 	at := VerificationDaysAgo(0).At
 	for what, tt := range map[string]struct {
 		started approval.Request

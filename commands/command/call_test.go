@@ -51,7 +51,7 @@ func TestFailedPlanningReturnsErrorAndNoPlan(t *testing.T) {
 }
 
 // A plan of another version may mean something else, so dbbot neither runs it nor looks for its outcome.
-func TestPlansOfOtherVersionsAreRefused(t *testing.T) {
+func TestChangePlanOfOtherVersionIsNeitherRunNorInspected(t *testing.T) {
 	change := parseFakeChange(t, "migrate up orders 3")
 	for _, body := range []string{
 		``, `null`, `[]`, `{}`, `{"Database":"orders","From":"","Count":3,"Force":true}`,

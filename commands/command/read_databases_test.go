@@ -68,7 +68,7 @@ func newShopTargets(count int) (targets []ops.Target) {
 
 func countUnread(reports []Report) int { return len(ops.Filter(reports, Report.isUnread)) }
 
-func TestSecondReadDeliversOnlyTheMissingDatabases(t *testing.T) {
+func TestSecondStatusReadFetchesOnlyDatabasesThatWereStillUnread(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server, targets, progress := newCrowdedServer(t), newShopTargets(60), NewReadProgress()
 		partial := ReadReports(progress.AnswerInTime(t.Context()), targets, server.read)
@@ -85,7 +85,7 @@ func TestSecondReadDeliversOnlyTheMissingDatabases(t *testing.T) {
 	})
 }
 
-func TestWaitForAllOutlastsTheTimeoutOfTheCommand(t *testing.T) {
+func TestWaitingForAllDatabasesOutlastsCommandTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(NewReadProgress().WaitForAll(t.Context(), t.Context()), StatusTimeout)
 		defer cancel()
@@ -101,7 +101,7 @@ func TestWaitForAllOutlastsTheTimeoutOfTheCommand(t *testing.T) {
 	})
 }
 
-func TestWaitForAllEndsWithItsContext(t *testing.T) {
+func TestWaitingForAllDatabasesEndsWithItsContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		waitCtx, cancel := context.WithTimeout(t.Context(), 2*StatusTimeout)
 		defer cancel()
@@ -112,7 +112,7 @@ func TestWaitForAllEndsWithItsContext(t *testing.T) {
 	})
 }
 
-func TestReadThatIgnoresItsContextDoesNotHoldBackTheOthers(t *testing.T) {
+func TestDatabaseReadThatIgnoresItsContextDoesNotBlockOtherReads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		targets, progress, release := newShopTargets(3), NewReadProgress(), make(chan struct{})
 		reports := ReadReports(progress.AnswerInTime(t.Context()), targets, func(_ context.Context, target ops.Target) Report {

@@ -37,7 +37,7 @@ func TestProgressShowsRemainingTimeOnceEstimable(t *testing.T) {
 	}
 }
 
-func TestRemainingTimeIsRounded(t *testing.T) {
+func TestRemainingTimeInProgressTextIsRounded(t *testing.T) {
 	for d, want := range map[time.Duration]string{
 		2 * time.Second: "a few seconds left", 47 * time.Second: "about 50 seconds left", 62 * time.Second: "about a minute left",
 		100 * time.Second: "about 2 minutes left", 89 * time.Minute: "about 89 minutes left", 200 * time.Minute: "about 3 hours left", 90 * time.Hour: "days left",

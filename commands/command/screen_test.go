@@ -11,7 +11,7 @@ import (
 )
 
 // The first screen shows or counts every problem. It does not repeat the command of a button.
-func TestFirstScreenShowsOrCountsEveryProblem(t *testing.T) {
+func TestAnswerTruncatedToOneScreenShowsOrCountsEveryProblem(t *testing.T) {
 	view := answer.View{Severity: ops.Critical, Lead: answer.PlainText("Much is wrong.")}
 	for range 9 {
 		view.AddSection(answer.Section{

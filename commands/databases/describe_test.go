@@ -29,7 +29,7 @@ func TestWaitEventsAreDescribedInPlainWords(t *testing.T) {
 	}
 }
 
-func TestOnlyIdentifiableBlockersGetButtonsUpToLimit(t *testing.T) {
+func TestOnlyIdentifiableBlockingSessionsGetButtonsUpToLimit(t *testing.T) {
 	lead := command.Asker{CheckPermission: func(ops.Risk, ops.Target) (bool, string) { return true, "" }}
 	orders := ops.Target{Database: "orders", Environment: "production"}
 	start := time.Date(2026, 11, 22, 8, 0, 0, 0, time.UTC)

@@ -252,7 +252,7 @@ func TestCancelAndTerminateSignalPlannedSessionAndReportResult(t *testing.T) {
 	}
 }
 
-func TestOrphanedCancelOrTerminateIsJudgedBySessionState(t *testing.T) {
+func TestOrphanedCancelOrTerminateTakesOutcomeFromSessionState(t *testing.T) {
 	tests := []struct {
 		line    string
 		b       backends.Backend

@@ -49,7 +49,7 @@ func TestPingShowsHealthyAndFailingServices(t *testing.T) {
 	ExpectGolden(t, "ping_alone.golden", WithoutMachineDetails(AskAsText(t, AllCommands(Tools{Version: "1.2.3"}), "ping")))
 }
 
-func TestPingRatesSlackSocketsAndScopes(t *testing.T) {
+func TestPingSeverityRisesWithMissingScopesAndMissingOrForeignSockets(t *testing.T) {
 	tests := []struct {
 		name  string
 		state func(*FakeChat)

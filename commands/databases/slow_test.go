@@ -14,7 +14,7 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
-func TestSlowListsStatementsWithExplainButtons(t *testing.T) {
+func TestSlowCommandListsStatementsWithExplainButtons(t *testing.T) {
 	tools := SlowTools(t)
 	ExpectGolden(t, "slow.golden", Ask(t, tools, Ana, "slow").FormatText()+"\n")
 	view := Ask(t, tools, Ana, "slow orders")
@@ -26,7 +26,7 @@ func TestSlowListsStatementsWithExplainButtons(t *testing.T) {
 }
 
 // The answer says what dbbot could not read, and how to change that.
-func TestSlowExplainsUnreadableStatistics(t *testing.T) {
+func TestSlowCommandExplainsUnreadableStatistics(t *testing.T) {
 	tools := SlowTools(t)
 	s := SlowSearchReport(Orders)
 	s.Recent, s.Server.Value.User = nil, "dbbot"
@@ -41,7 +41,7 @@ func TestSlowExplainsUnreadableStatistics(t *testing.T) {
 	}
 }
 
-func TestSlowParsesSortOrder(t *testing.T) {
+func TestSlowCommandParsesSortOrder(t *testing.T) {
 	for line, want := range map[string]postgres.StatementOrder{
 		"slow": postgres.ByTotalTime, "slow orders Calls": postgres.ByCalls, "mean slow of orders": postgres.ByMeanTime, "slow total": postgres.ByTotalTime,
 	} {
@@ -72,7 +72,7 @@ func (o *orderRecorder) SlowStatements(_ context.Context, _ string, by postgres.
 }
 
 // Problems of running statements come before the statistics, which only count statements that have ended.
-func TestSlowShowsBlockedSessionsBeforeStatistics(t *testing.T) {
+func TestSlowCommandShowsBlockedSessionsBeforeStatistics(t *testing.T) {
 	tools := SlowTools(t)
 	statements := FakeSlow{"orders": SlowSearchReport(Orders)}
 	reports := fakeReports{activity: map[string]postgres.ActivityReport{"orders": activityOf(BlockedStatus(Orders))}}

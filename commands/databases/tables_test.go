@@ -144,7 +144,7 @@ func schemaTools(t *testing.T) Tools {
 	return tools
 }
 
-func TestSizesIndexesAndTablesMatchGoldenFiles(t *testing.T) {
+func TestSizesIndexesAndTablesAnswersMatchGoldenFiles(t *testing.T) {
 	tools := schemaTools(t)
 	for file, line := range map[string]string{
 		"sizes_all": "sizes", "sizes_orders": "sizes orders", "sizes_down": "sizes archive", "indexes_all": "indexes", "indexes_orders": "indexes orders", "indexes_well": "indexes reporting",
@@ -164,7 +164,7 @@ func TestSizesIndexesAndTablesMatchGoldenFiles(t *testing.T) {
 	}
 }
 
-func TestUnknownTableIsRefused(t *testing.T) {
+func TestQuestionAboutUnknownTableFailsWithNoSuchTable(t *testing.T) {
 	call, err := AllCommands(schemaTools(t)).ParseLine("tables zzz orders")
 	if err != nil {
 		t.Fatal(err)

@@ -78,7 +78,7 @@ func TestFollowUpReportsErrorsAndAlarmsSinceChange(t *testing.T) {
 }
 
 // A deployment only affects its own application. Without any reading, there is no result.
-func TestFollowUpIgnoresOtherAppsAndQuestions(t *testing.T) {
+func TestFollowUpCheckSkipsOtherAppsAndReadOnlyCommands(t *testing.T) {
 	t.Parallel()
 	s, _ := NewAppFixture(t)
 	r := approval.Request{Command: "deploy rollback", State: approval.Succeeded, Target: Orders, EndedAt: Noon, Plan: []byte(`{"app":"admin"}`)}

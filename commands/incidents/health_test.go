@@ -10,7 +10,7 @@ import (
 	"github.com/dbbot/dbbot/ops/endpoint"
 )
 
-func TestHealthShowsHealthyFailingAndMissingEndpoints(t *testing.T) {
+func TestHealthCommandShowsHealthyFailingAndMissingEndpoints(t *testing.T) {
 	sick := HealthyEndpoint()
 	sick.Address, sick.StatusCode = "https://reports.example.com/health", 503
 	sick.Health = ops.Finding{Severity: ops.Critical, Summary: "503 in 12 ms, redis is down", Why: "The application reports that it is unhealthy.", Fix: "Check the application's log."}

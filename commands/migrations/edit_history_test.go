@@ -11,7 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate"
 )
 
-func TestForceBaselineAndResolveWriteHistory(t *testing.T) {
+func TestMigrateForceBaselineAndResolveWriteMigrationHistory(t *testing.T) {
 	later := time.Date(2026, 11, 22, 12, 0, 0, 0, time.UTC)
 	prisma := map[string]string{"1_init/migration.sql": "CREATE TABLE a ();", "2_note/migration.sql": "ALTER TABLE a ADD b text;", "3_more/migration.sql": "SELECT 3;"}
 	failed := func(s *MigrationFixture) {
@@ -60,7 +60,7 @@ func TestForceBaselineAndResolveWriteHistory(t *testing.T) {
 	}
 }
 
-func TestForceRechecksHistoryAndFiles(t *testing.T) {
+func TestMigrateForceInspectsHistoryAndRefusesChangedFiles(t *testing.T) {
 	s := NewMigrationFixture(t, migrate.GolangMigrate, MigrationFiles)
 	s.History.Rows[0] = migrate.HistoryRow{Version: "4", Dirty: true}
 	change, planned := s.ParseChange(t, "migrate force 3 orders"), s.Plan(t, "migrate force 3 orders")

@@ -20,7 +20,7 @@ import (
 	"github.com/dbbot/dbbot/ops/policy"
 )
 
-func TestPlanNamesSizeOfDroppedTableOnce(t *testing.T) {
+func TestMigrationPlanNamesSizeOfDroppedTableOnce(t *testing.T) {
 	t.Parallel()
 	s := NewMigrationFixture(t, migrate.GolangMigrate, map[string]string{"0003_a.up.sql": "SELECT 1;", "0004_b.up.sql": "DROP TABLE customers;"})
 	s.Facts.Tables["public.customers"] = schema.Table{Kind: schema.OrdinaryTable, Rows: 2_000_000, Bytes: 200_000_000}
@@ -102,7 +102,7 @@ func TestMigrateUpPlanIsStableAndHidesPasswords(t *testing.T) {
 }
 
 // A message shows a few screens of a long plan; the file in the thread has everything.
-func TestPlanOfManyFilesIsTruncatedOnCardAndCompleteInFile(t *testing.T) {
+func TestPlanOfManyMigrationsIsTruncatedOnCardAndCompleteInFile(t *testing.T) {
 	files := map[string]string{}
 	for i := range 300 {
 		files[string(rune('a'+i/26))+strings.Repeat("x", i%26)] = ""
@@ -133,7 +133,7 @@ func TestPlanOfManyFilesIsTruncatedOnCardAndCompleteInFile(t *testing.T) {
 }
 
 // Approvers read all SQL of a plan, whatever its length. dbbot refuses a plan that is too long for that.
-func TestPlanShowsAllSQLToApproversOrIsRefused(t *testing.T) {
+func TestMigrationPlanShowsAllSQLToApproversOrIsRefused(t *testing.T) {
 	file := func(size int) string {
 		const start, end = "INSERT INTO orders VALUES (1, '", "'); -- the end"
 		return start + strings.Repeat("x", size-len(start)-len(end)) + end
@@ -176,7 +176,7 @@ func TestPlanShowsAllSQLToApproversOrIsRefused(t *testing.T) {
 }
 
 // Without approvers, dbbot runs larger files, too. The plan is still small enough to be stored, and says what it leaves out.
-func TestPlanOfHugeFileIsTruncatedWithNote(t *testing.T) {
+func TestPlanOfHugeMigrationFileIsTruncatedWithNote(t *testing.T) {
 	s := NewMigrationFixture(t, migrate.GolangMigrate, map[string]string{"0001_rows.up.sql": strings.Repeat("UPDATE orders SET total = 1;\n", 5_000) + "-- " + strings.Repeat("x", migrations.MaxShownSQLBytes)})
 	s.History.Rows = nil
 	planned := s.Plan(t, "migrate up orders")

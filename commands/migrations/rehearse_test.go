@@ -26,7 +26,7 @@ func TestRehearsalAppearsInViewButNotInApprovedPlan(t *testing.T) {
 	ExpectGolden(t, "migrate_plan_rehearsed.golden", AskAsText(t, AllCommands(s.Tools), "migrate plan orders"))
 }
 
-func TestPlanSaysThatRehearsalSucceeded(t *testing.T) {
+func TestMigrationPlanSaysThatRehearsalSucceeded(t *testing.T) {
 	trace := SampleRehearsal()
 	trace.Steps[1] = rehearse.Step{Statements: make([]rehearse.Statement, 2)}
 	for rows, want := range map[bool]string{true: "It succeeded in a rehearsal. No down", false: "It succeeded in a rehearsal without rows. No down"} {
@@ -78,7 +78,7 @@ func TestFailedRehearsalMakesPlanSevereOrRefusesIt(t *testing.T) {
 	}
 }
 
-func TestPlanExplainsWhyRehearsalIsIncomplete(t *testing.T) {
+func TestMigrationPlanExplainsWhyRehearsalIsIncomplete(t *testing.T) {
 	first := SampleRehearsal()
 	first.Steps, first.Took = first.Steps[:1], 0
 	for _, tt := range []struct {
@@ -110,7 +110,7 @@ func TestPlanExplainsWhyRehearsalIsIncomplete(t *testing.T) {
 }
 
 // The rehearsal also locks tables that no file names. The plan needs their sizes, too.
-func TestPlanReadsSizesOfTablesLockedInRehearsal(t *testing.T) {
+func TestMigrationPlanReadsSizesOfTablesLockedInRehearsal(t *testing.T) {
 	trace := SampleRehearsal()
 	trace.Steps[0].Statements[0].Trace.Locks = append(trace.Steps[0].Statements[0].Trace.Locks, locking.Lock{Relation: "public.unnamed", Mode: locking.AccessExclusive})
 	s := NewRehearsedFixture(t, trace)

@@ -61,7 +61,7 @@ func TestFailedMigrationResumesAtFirstUnappliedStatement(t *testing.T) {
 }
 
 // A run that broke off may leave a valid index. The rest can still run.
-func TestResumeIsPlannedDespiteExistingValidIndex(t *testing.T) {
+func TestMigrationResumeIsPlannedDespiteExistingValidIndex(t *testing.T) {
 	s := newDirtyFixture(t, 1)
 	table := s.Facts.Tables["public.orders"]
 	table.Indexes = []schema.Index{{Name: "orders_note", Valid: true}}
@@ -70,7 +70,7 @@ func TestResumeIsPlannedDespiteExistingValidIndex(t *testing.T) {
 }
 
 // People approve the removal of a half-built index.
-func TestResumeDropsUnfinishedIndexFirst(t *testing.T) {
+func TestMigrationResumeDropsUnfinishedIndexFirst(t *testing.T) {
 	s := newDirtyFixture(t, 1)
 	was := s.Plan(t, "migrate up 1 orders")
 	table := s.Facts.Tables["public.orders"]

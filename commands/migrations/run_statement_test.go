@@ -9,8 +9,8 @@ import (
 	"github.com/dbbot/dbbot/ops/policy"
 )
 
-// TestRunParsesTypedSQLOrRefusesIt checks which call dbbot makes of typed SQL, or which answer it gives at once.
-func TestRunParsesTypedSQLOrRefusesIt(t *testing.T) {
+// TestRunCommandParsesTypedSQLOrRefusesIt checks which call dbbot makes of typed SQL, or which answer it gives at once.
+func TestRunCommandParsesTypedSQLOrRefusesIt(t *testing.T) {
 	rules := policy.Policy{Entries: []policy.Entry{{Environments: []string{"*"}, Run: policy.StatementKinds{"upkeep", "rows", "rights", "schema"}}}}
 	c := AllCommands(Tools{Targets: ShopTargets, Statements: StubStatementRunner{}, Policy: rules})
 	for line, want := range map[string]string{

@@ -137,7 +137,7 @@ func TestFailedMigrateUpReportsStatementAndError(t *testing.T) {
 	}
 }
 
-func TestOrphanedMigrationIsJudgedByAppliedSteps(t *testing.T) {
+func TestOrphanedMigrationTakesOutcomeFromAppliedSteps(t *testing.T) {
 	tests := []struct {
 		found   apply.OrphanedRun
 		other   bool

@@ -8,7 +8,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 )
 
-func TestSeriesArgumentsAreParsedOrRefused(t *testing.T) {
+func TestStatementSeriesArgumentsAreParsedOrRefused(t *testing.T) {
 	c := AllCommands(Tools{Targets: ShopTargets, Statements: StubStatementRunner{}})
 	for line, want := range map[string]string{
 		"series 200 30m carts,users orders -- remove duplicates": "series 200 30m carts users orders",

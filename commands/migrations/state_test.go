@@ -52,7 +52,7 @@ func TestHangingMigrationsFolderTimesOutAndBlocksOneThread(t *testing.T) {
 	})
 }
 
-func TestMigrationFindingRatesHistoryAgainstFolder(t *testing.T) {
+func TestMismatchOfMigrationHistoryAndFolderSetsFindingSeverity(t *testing.T) {
 	rows := func(rows ...postgres.MigrationRow) postgres.Status {
 		s := HealthyStatus(Orders)
 		s.MigrationHistory.Value.Rows = rows

@@ -12,7 +12,7 @@ import (
 )
 
 // Every recommended statement has a button, or a note says why not.
-func TestRecommendedStatementsGetButtonOrReason(t *testing.T) {
+func TestRecommendedSQLGetsRunButtonOrNoteWhyNot(t *testing.T) {
 	t.Parallel()
 	rules := policy.Policy{Entries: []policy.Entry{{Environments: []string{"production"}, Run: policy.StatementKinds{"upkeep"}}}}
 	tools := Tools{Targets: ShopTargets, Statements: StubStatementRunner{}, Policy: rules, Databases: map[string]command.Database{"orders": {Migrations: migrate.Folder{Tool: migrate.Prisma, Dir: "prisma/migrations"}}}}

@@ -9,7 +9,7 @@ import (
 )
 
 // A failed migration of Supabase or Drizzle is only in dbbot's own record. If that was not read, the migration may not seem pending.
-func TestUnreadableRecordMakesMigrationStateUnknown(t *testing.T) {
+func TestUnreadableFailureRecordMakesMigrationStateUnknown(t *testing.T) {
 	files := FolderReading{Set: migrate.MigrationSet{Tool: migrate.Supabase}}
 	status := postgres.Status{}
 	if got := CompareMigrationsWithFolder(status, files).Finding().Severity; got != ops.OK {

@@ -43,7 +43,7 @@ func TestCheckButtonsRunTheCommandsOfTheFixes(t *testing.T) {
 }
 
 // A check that could not run does not count as passed.
-func TestUnknownFindingDoesNotPassCheck(t *testing.T) {
+func TestCheckIsUnknownInsteadOfOKIfOneFindingIsUnknown(t *testing.T) {
 	tools := CheckTools(t)
 	tools.Databases["reporting"].SecretFindings[0].Severity = ops.Unknown
 	if text := AskAsText(t, AllCommands(tools), "check reporting"); !strings.Contains(text, "reporting, staging: unknown") || !strings.Contains(text, "Nothing critical found.") {
@@ -119,7 +119,7 @@ func TestCheckWarnsOfPendingMigrationThatWidensAccess(t *testing.T) {
 	}
 }
 
-func TestCheckRatesPendingAndUnknownMigrations(t *testing.T) {
+func TestCheckWarnsOfPendingAndUnknownMigrationsAndFailsUnrunnableOnes(t *testing.T) {
 	for want, files := range map[string]map[string]string{
 		"OK: matches the files":                                  {"3_at.up.sql": ""},
 		"warning: 2 migrations pending":                          {"3_at.up.sql": "", "4_a.up.sql": "SELECT 4;", "5_b.up.sql": "SELECT 5;"},

@@ -31,7 +31,7 @@ func TestStatusMentionsSlackConnectionOnlyIfFaulty(t *testing.T) {
 }
 
 // If dbbot's state database is down, the answer is still about the databases.
-func TestStatusSuggestsDatabaseWhileStateDatabaseIsDown(t *testing.T) {
+func TestStatusSuggestsPerDatabaseStatusWhileStateDatabaseIsDown(t *testing.T) {
 	tools := Tools{Targets: []ops.Target{Orders}, Version: "1", Reader: readerWithStatus(HealthyStatus(Orders))}
 	tools.StateDatabase = FakePinger{Err: &ops.Error{Message: "It is broken."}}
 	view := Ask(t, tools, Ana, "status")
@@ -56,7 +56,7 @@ func readerWithStatus(s postgres.Status) fakeDatabase {
 }
 
 // The status shows everything that any other question calls critical. The test asks each question about each possible problem.
-func TestStatusIsCriticalIfAnyQuestionIsCritical(t *testing.T) {
+func TestStatusIsCriticalIfAnyOtherCommandReportsCriticalProblem(t *testing.T) {
 	bad := ops.Finding{Title: "Thing", Severity: ops.Critical, Summary: "it is broken", Fix: "Mend it."}
 	sick := HealthyEndpoint()
 	sick.Health = bad

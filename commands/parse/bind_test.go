@@ -12,7 +12,7 @@ import (
 )
 
 // Requests, outcomes and buttons from commits af5ca2d and f094a0b9 contain a line instead of a call. They must work until they end.
-func TestCallsStoredByEarlierVersionsStillBind(t *testing.T) {
+func TestCallsStoredByEarlierVersionsStillBindToCommands(t *testing.T) {
 	c := AllCommands(Tools{Targets: ShopTargets})
 	var button answer.Button
 	err := json.Unmarshal([]byte(`{"Name":"Undo","Style":"","Confirm":null,"Words":"restore undo orders shop_old_20261101_090000"}`), &button)

@@ -11,7 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 )
 
-func TestIncompleteDeclarationsPanic(t *testing.T) {
+func TestIncompleteCommandDeclarationsPanic(t *testing.T) {
 	whole := command.CommandInfo{Path: "locks", Chapter: "Slow or stuck", Risk: ops.RiskRead, Summary: "who waits", Example: "locks"}
 	tests := []struct {
 		name   string

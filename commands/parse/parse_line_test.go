@@ -202,7 +202,7 @@ func TestParseLineParsesOrExplainsAnyInput(t *testing.T) {
 }
 
 // The reason after "--" may contain anything: in an incident, people paste log lines, SQL and command lines of other tools.
-func TestReasonNeverChangesParsedCommand(t *testing.T) {
+func TestAppendedReasonNeverChangesParsedCommand(t *testing.T) {
 	c := NewSmallSet(ShopTargets...)
 	wanted, err := c.ParseLine("migrate up orders 2")
 	if err != nil {

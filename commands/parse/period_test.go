@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestPeriodStartFollowsTheCalendarInUTC(t *testing.T) {
+func TestPeriodNamesResolveToTheirStartTimeInUTC(t *testing.T) {
 	sunday := time.Date(2026, 11, 16, 0, 30, 0, 0, time.FixedZone("CET", 3600)) // still 15 November in UTC
 	for period, want := range map[string]string{
 		"today":      "2026-11-15 00:00:00",

@@ -13,7 +13,7 @@ import (
 )
 
 // People use their own words. dbbot answers a question, but it only suggests a change.
-func TestAliasesAnswerQuestionsButOnlySuggestChanges(t *testing.T) {
+func TestCommandAliasesRunQuestionsButOnlySuggestChanges(t *testing.T) {
 	c := AllCommands(Tools{Targets: ShopTargets})
 	for line, want := range map[string]string{
 		"slow queries orders":         "slow",
@@ -191,7 +191,7 @@ func TestEverydaySentencesLeadToExpectedCommands(t *testing.T) {
 }
 
 // The words before the reason select the suggested change. The reason has no influence.
-func TestReasonDoesNotAffectSuggestions(t *testing.T) {
+func TestAppendedReasonDoesNotAffectSuggestedChange(t *testing.T) {
 	_, err := AllCommands(Tools{Targets: ShopTargets}).ParseLine("kill 42 orders -- FATAL: sorry, too many clients already")
 	asked, ok := errors.AsType[*ops.Error](err)
 	if !ok || len(asked.Suggestions) != 1 || command.FormatCall(asked.Suggestions[0].Call) != "terminate 42 orders" {

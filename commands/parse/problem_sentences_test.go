@@ -62,7 +62,7 @@ var problemSentences = map[string][]string{
 	"diagnose":                {"the app cannot connect to the database", "cant connect to db"},
 }
 
-func TestProblemDescriptionsLeadToHelpfulCommands(t *testing.T) {
+func TestTypedProblemDescriptionsParseToExpectedCommands(t *testing.T) {
 	t.Parallel()
 	expectHelpfulCommands(t, problemSentences)
 }

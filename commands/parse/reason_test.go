@@ -85,7 +85,7 @@ func TestReasonOfMaximumLengthIsAccepted(t *testing.T) {
 }
 
 // Questions ignore two dashes.
-func TestQuestionsIgnoreDoubleDashes(t *testing.T) {
+func TestDoubleDashesInReadOnlyCommandsAreIgnored(t *testing.T) {
 	for line, want := range map[string]string{
 		"status -- orders":    "status: [{orders production}] map[database:orders]",
 		"status — orders":     "status: [{orders production}] map[database:orders]",

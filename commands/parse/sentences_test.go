@@ -97,8 +97,8 @@ func TestSentencesLeadToCommandAndDatabases(t *testing.T) {
 	})
 }
 
-// TestPastedErrorsAndSQLLeadToCauseOrExplain checks pasted messages of PostgreSQL, log lines, SQL and psql commands.
-func TestPastedErrorsAndSQLLeadToCauseOrExplain(t *testing.T) {
+// TestPastedErrorsAndSQLParseToCauseOrExplainCommand checks pasted messages of PostgreSQL, log lines, SQL and psql commands.
+func TestPastedErrorsAndSQLParseToCauseOrExplainCommand(t *testing.T) {
 	t.Parallel()
 	expectCommands(t, map[string]string{
 		"FATAL: sorry, too many clients already":                  "cause orders reporting",
@@ -120,8 +120,8 @@ func TestPastedErrorsAndSQLLeadToCauseOrExplain(t *testing.T) {
 	})
 }
 
-// TestErrorPastedAfterQuestionLeadsToCause checks errors without quotes after a question, whose own answer could be OK.
-func TestErrorPastedAfterQuestionLeadsToCause(t *testing.T) {
+// TestErrorPastedAfterQuestionParsesToCauseCommand checks errors without quotes after a question, whose own answer could be OK.
+func TestErrorPastedAfterQuestionParsesToCauseCommand(t *testing.T) {
 	t.Parallel()
 	expectCommands(t, map[string]string{
 		"cause orders No space left on device":                        "cause orders",
@@ -327,7 +327,7 @@ func BenchmarkParseLongLines(b *testing.B) {
 }
 
 // A line leads to a change only if it contains the names of the change and of its database.
-func TestChangeNeedsItsNameAndDatabaseTyped(t *testing.T) {
+func TestChangeParsesOnlyIfCommandNameAndDatabaseAreTyped(t *testing.T) {
 	c := AllCommands(Tools{Targets: ShopTargets, Apps: []command.App{{Name: "web", Target: Orders}}})
 	vocabulary := strings.Fields("orders reporting ordres web production prod site is down the slow 3am last night now one 42 31,539 latest migrate migrat migration up run " +
 		"apply backup back take terminate kill cancel stop rollback roll deploy restore into over rewind live look help ERROR: LOG: FATAL: explain selct from — -- orders—now")

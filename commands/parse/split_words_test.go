@@ -102,7 +102,7 @@ func TestSplitWordsReturnsWordsOrErrorForAnyInput(t *testing.T) {
 }
 
 // Quoted text with doubled quotes comes out unchanged.
-func TestQuotedTextSplitsToOriginalText(t *testing.T) {
+func TestSplitWordsRestoresQuotedTextAsOneWord(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		letters := rapid.SampledFrom([]rune("ab \"'.?<>|&;\t\n—–é日\u202e"))
 		want := string(rapid.SliceOfN(letters, 0, 30).Draw(t, "text"))

@@ -97,7 +97,7 @@ var troubleReports = map[string][]string{
 	"vacuum|bloat":   {"autovacuum cannot keep up", "the table is 300 GB and has 10 GB of data, bloat"},
 }
 
-func TestPublicTroubleReportsLeadToHelpfulCommands(t *testing.T) {
+func TestPublicTroubleReportsParseToExpectedCommands(t *testing.T) {
 	t.Parallel()
 	c := AllCommands(Tools{Targets: ShopTargets, Apps: []command.App{{Name: "web", Target: Orders}}})
 	for answers, sentences := range troubleReports {

@@ -119,7 +119,7 @@ func TestRollbackAndPromoteRefuseUnsuitableDeployments(t *testing.T) {
 	}
 }
 
-func TestRollbackChangesProductionUnlessStateChangedSincePlan(t *testing.T) {
+func TestRollbackSwitchesLiveDeploymentUnlessStateChangedSincePlan(t *testing.T) {
 	t.Parallel()
 	s, f := NewAppFixture(t)
 	change := s.ParseChange(t, "deploy rollback -- the checkout fails")

@@ -15,7 +15,7 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/emulator"
 )
 
-func TestEnvReportsMissingAndHiddenVariables(t *testing.T) {
+func TestEnvCommandReportsMissingAndHiddenVariables(t *testing.T) {
 	t.Parallel()
 	s, f := NewAppFixture(t)
 	hours := func(n int) time.Time { return Noon.Add(time.Duration(n) * time.Hour) }
@@ -48,7 +48,7 @@ func TestEnvReportsMissingAndHiddenVariables(t *testing.T) {
 }
 
 // Vercel returns values without being asked. None of them may appear in an answer, in whatever field it came.
-func TestEnvNeverShowsValuesOfVariables(t *testing.T) {
+func TestEnvCommandNeverShowsValuesOfVariables(t *testing.T) {
 	t.Parallel()
 	v := &emulator.Vercel{Token: "only-for-tests", Project: "web", Domain: "shop.example.com"}
 	v.Deploy(emulator.Build{ID: "dpl_1", Created: Noon, ReadyAt: Noon})

@@ -104,7 +104,7 @@ func TestRequestListIsLimitedAndFilteredByDatabase(t *testing.T) {
 	}
 }
 
-func TestEmptyRequestListSaysSo(t *testing.T) {
+func TestEmptyRequestListSaysThatThereAreNoRequests(t *testing.T) {
 	for words, want := range map[string]string{
 		"requests": "No open requests.", "requests mine": "You have made no requests yet.", "requests all": "No requests yet.",
 	} {

@@ -13,7 +13,7 @@ import (
 )
 
 // dbbot is never mentioned as a person, because it has no user in Slack.
-func TestScheduleIsNeverMentionedAsSlackUser(t *testing.T) {
+func TestScheduleAsRequesterIsNeverMentionedAsSlackUser(t *testing.T) {
 	itself := ops.PersonID{Team: "T0DEMO", User: ops.DbbotUser}
 	r := approval.Request{
 		ID: 7, State: approval.Succeeded, Command: "backup now", EncodedCall: "backup now orders", Risk: ops.RiskOperate,

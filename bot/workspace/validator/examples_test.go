@@ -162,8 +162,8 @@ func TestBlockKitExamplesCoverEveryRule(t *testing.T) {
 	}
 }
 
-// TestValidatorRejectsEveryMutatedField makes each example invalid in every place: with a wrong type, an unknown field, or no type.
-func TestValidatorRejectsEveryMutatedField(t *testing.T) {
+// TestBlockKitValidatorRejectsEveryMutatedField makes each example invalid in every place: with a wrong type, an unknown field, or no type.
+func TestBlockKitValidatorRejectsEveryMutatedField(t *testing.T) {
 	t.Parallel()
 	for _, d := range readExamples(t).documents() {
 		forEachMutation(t, d.blocks, func(change string) {

@@ -110,7 +110,7 @@ func TestSameActionIDInTwoBlocksIsValid(t *testing.T) {
 	}
 }
 
-func TestValidationFaultsAreLimitedInCountAndLength(t *testing.T) {
+func TestBlockKitValidationFaultsAreLimitedInCountAndLength(t *testing.T) {
 	t.Parallel()
 	rows := strings.Repeat(`[{"type":"`+strings.Repeat("x", 9000)+`"}],`, 99)
 	faults := CheckMessage([]byte(`[{"type":"table","rows":[` + rows[:len(rows)-1] + `]}]`))
@@ -155,8 +155,8 @@ func anyJSONGenerator(depth int) *rapid.Generator[any] {
 	)
 }
 
-// TestValidatorIsBoundedAndDeterministicForAnyJSON checks that no JSON causes a panic, and that the result is limited and always the same.
-func TestValidatorIsBoundedAndDeterministicForAnyJSON(t *testing.T) {
+// TestBlockKitValidatorIsBoundedAndDeterministicForAnyJSON checks that no JSON causes a panic, and that the result is limited and always the same.
+func TestBlockKitValidatorIsBoundedAndDeterministicForAnyJSON(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(rt *rapid.T) {
 		blocks := rapid.SliceOfN(anyJSONGenerator(5), 0, 3).Draw(rt, "blocks")

@@ -141,7 +141,7 @@ func hasFaultAt(faults []string, pointer string) bool {
 	return false
 }
 
-func TestValidatorEnforcesEachSizeLimitExactly(t *testing.T) {
+func TestBlockKitValidatorEnforcesEachSizeLimitExactly(t *testing.T) {
 	t.Parallel()
 	for _, l := range messageLimits {
 		l.pointer = "/blocks/0" + l.pointer
@@ -170,8 +170,8 @@ func readSlackLimits(t *testing.T) map[string]any {
 	return all
 }
 
-// TestSizeLimitsMatchSlacksPublishedList compares the tested limits with Slack's list.
-func TestSizeLimitsMatchSlacksPublishedList(t *testing.T) {
+// TestBlockKitSizeLimitsMatchSlacksPublishedList compares the tested limits with Slack's list.
+func TestBlockKitSizeLimitsMatchSlacksPublishedList(t *testing.T) {
 	t.Parallel()
 	all := readSlackLimits(t)
 	for _, l := range append(messageLimits, modalLimits...) {

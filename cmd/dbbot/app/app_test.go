@@ -69,7 +69,7 @@ func TestNewToolsFillsEveryConfiguredTool(t *testing.T) {
 	}
 }
 
-func TestAppPartsStartWithConfiguredValues(t *testing.T) {
+func TestDatabasesReadinessAndChatStateStartWithConfiguredValues(t *testing.T) {
 	t.Parallel()
 	a, cfg := newTestApp(t, config.Example, true)
 	if got := cfg.PostgresDatabases()[0]; got.MigrateURL.Reveal() != configtest.ExampleVariables["ORDERS_MIGRATE_URL"] || got.MigrationTool != "golang-migrate" || got.Thresholds.ConnectionsCritical != 90 {

@@ -107,7 +107,7 @@ func TestHTTPHandlerServesMetricsAndHealthz(t *testing.T) {
 	}
 }
 
-func TestListenExplainsAddressInUse(t *testing.T) {
+func TestHTTPListenerExplainsAddressInUse(t *testing.T) {
 	t.Parallel()
 	l, err := Listen("127.0.0.1:0")
 	if err != nil {

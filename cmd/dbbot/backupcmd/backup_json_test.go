@@ -8,7 +8,7 @@ import (
 	"github.com/dbbot/dbbot/ops/backup"
 )
 
-func TestBackupJSONHasHashBesideValueHashButManifestDoesNot(t *testing.T) {
+func TestPrintedBackupJSONHasLegacyHashKeyButStoredManifestDoesNot(t *testing.T) {
 	t.Parallel()
 	tables := []backup.Table{{Name: "carts", Hash: "3:ab"}}
 	var b backup.Backup

@@ -13,7 +13,7 @@ import (
 )
 
 // A database can be named by an argument, by a backup's id and by --database. dbbot refuses two different names, and shows both.
-func TestConflictingDatabaseNamesAreRefused(t *testing.T) {
+func TestBackupCommandRefusesConflictingDatabaseNames(t *testing.T) {
 	t.Parallel()
 	const (
 		id     = "orders-20261101-030000-7f3a"

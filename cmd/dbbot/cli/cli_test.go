@@ -37,7 +37,7 @@ type commandLine struct {
 	} `cmd:"" help:"Talk."`
 }
 
-func TestParseFillsFlagsArgumentsAndDefaults(t *testing.T) {
+func TestCommandLineParserFillsFlagsArgumentsAndDefaults(t *testing.T) {
 	var line commandLine
 	chosen, _, err := Parse(&line, "program", "", strings.Fields("copy -c x.yml new --times=3 --to a,b --to c --no-log --port 80 --way fast"))
 	c, ok := chosen.(*copyCommand)
@@ -56,7 +56,7 @@ func TestParseFillsFlagsArgumentsAndDefaults(t *testing.T) {
 	}
 }
 
-func TestParseExplainsWrongUsage(t *testing.T) {
+func TestCommandLineParserExplainsWrongUsage(t *testing.T) {
 	for typed, want := range map[string]string{
 		"cpy":                              `unexpected argument cpy, did you mean "copy"?`,
 		"--json":                           "unexpected flag --json: put flags after the command",

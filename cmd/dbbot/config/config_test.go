@@ -39,7 +39,7 @@ func checkGolden(t *testing.T, name, got string) {
 	}
 }
 
-func TestExampleFileLoadsWithReferencesResolved(t *testing.T) {
+func TestExampleConfigLoadsWithReferencesResolved(t *testing.T) {
 	c, err := Load(configtest.WriteFile(t, Example), configtest.NewEnvironment(configtest.ExampleVariables), Need{Slack: true})
 	if err != nil {
 		t.Fatal(err)
@@ -68,14 +68,14 @@ func TestDatabaseThresholdsOverrideGlobalOnes(t *testing.T) {
 	}
 }
 
-func TestExampleShowsTheDefaultThresholds(t *testing.T) {
+func TestExampleConfigShowsTheDefaultThresholds(t *testing.T) {
 	c, err := Load(configtest.WriteFile(t, Example), configtest.NewEnvironment(configtest.ExampleVariables), Need{})
 	if err != nil || c.Databases[0].Thresholds != postgres.DefaultThresholds() {
 		t.Errorf("error = %v, want none, and the default thresholds in the example", err)
 	}
 }
 
-func TestLoadReportsAllFaultsAtOnce(t *testing.T) {
+func TestConfigLoadReportsAllFaultsAtOnce(t *testing.T) {
 	_, err := Load("testdata/five_mistakes.yml", configtest.NewEnvironment(configtest.WithVariables(configtest.ExampleVariables, "SLACK_BOT_TOKEN", "xoxp-1-of-a-person")), Need{Slack: true})
 	if err == nil {
 		t.Fatal("Load succeeded, want faults")
@@ -206,7 +206,7 @@ func expectOneFault(t *testing.T, err error, field, wantText string) Fault {
 	return f
 }
 
-func TestLoadWithoutFileUsesEnvironmentAndAllowsOnlyReading(t *testing.T) {
+func TestConfigWithoutFileUsesEnvironmentAndAllowsOnlyReading(t *testing.T) {
 	t.Chdir(t.TempDir())
 	c, err := Load("", configtest.NewEnvironment(configtest.ExampleVariables), Need{Slack: true})
 	if err != nil {
@@ -280,8 +280,8 @@ func TestYAMLSyntaxErrorHasLineButNoSourceText(t *testing.T) {
 	}
 }
 
-// TestCorruptedFileNeverLeaksSecretInError puts passwords into the example, damages it in random places, and loads it.
-func TestCorruptedFileNeverLeaksSecretInError(t *testing.T) {
+// TestCorruptedConfigFileNeverLeaksSecretInError puts passwords into the example, damages it in random places, and loads it.
+func TestCorruptedConfigFileNeverLeaksSecretInError(t *testing.T) {
 	whole := strings.NewReplacer("${DATABASE_URL}", "postgres://reader:swordfish@db.example.com/orders",
 		"${DBBOT_STATE_URL}", `'host=db user=x password=swordfish'`, "${JWT_SECRET}", "swordfish-a-secret").Replace(Example)
 	path := configtest.WriteFile(t, whole)

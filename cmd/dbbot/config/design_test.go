@@ -47,7 +47,7 @@ redis: {url: ${REDIS_URL}}               # default: in this process
 http:  {listen: 127.0.0.1:9180}          # /healthz /readyz /metrics
 `
 
-func TestDesignDocumentFileLoads(t *testing.T) {
+func TestConfigFromDesignDocumentLoadsWithItsValues(t *testing.T) {
 	vars := configtest.WithVariables(configtest.ExampleVariables, "ORDERS_BACKUP_URL", configtest.ExampleVariables["ORDERS_MIGRATE_URL"], "DBBOT_STATE_URL", configtest.ExampleVariables["ORDERS_MIGRATE_URL"])
 	c, err := Load(configtest.WriteFile(t, designDocumentFile), configtest.NewEnvironment(vars), Need{Slack: true})
 	if err != nil {

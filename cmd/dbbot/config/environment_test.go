@@ -33,7 +33,7 @@ func TestEndlessSecretFileIsRefusedAtSizeLimit(t *testing.T) {
 	to.Close()
 }
 
-func TestVariableValuesAreTrimmed(t *testing.T) {
+func TestEnvironmentVariableValuesAreTrimmed(t *testing.T) {
 	t.Chdir(t.TempDir())
 	vars := configtest.WithVariables(configtest.ExampleVariables, "SLACK_BOT_TOKEN", " xoxb-1-demo\n", "SLACK_APP_TOKEN", "\txapp-1-demo\r\n", "DATABASE_URL", configtest.ExampleVariables["DATABASE_URL"]+"\n")
 	c, err := Load("", configtest.NewEnvironment(vars), Need{Slack: true})

@@ -68,7 +68,7 @@ func TestPasswordVariableInURLMayBePlainOrEscaped(t *testing.T) {
 }
 
 // A default value in the file may be a secret, so dbbot never shows it.
-func TestFaultsOmitDefaultValuesOfReferences(t *testing.T) {
+func TestConfigFaultsOmitDefaultValuesOfVariableReferences(t *testing.T) {
 	t.Parallel()
 	expectFileFault(t, configtest.SmallFile+"    secrets: [{name: JWT_SECRET, value: '${GONE:-swordfish}'}]\n",
 		"databases[0].secrets[0].value", "must not be in the file itself")

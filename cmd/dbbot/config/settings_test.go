@@ -13,8 +13,8 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// TestExampleFileShowsEverySetting checks that `dbbot example` explains every setting.
-func TestExampleFileShowsEverySetting(t *testing.T) {
+// TestExampleConfigShowsEverySetting checks that `dbbot example` explains every setting.
+func TestExampleConfigShowsEverySetting(t *testing.T) {
 	t.Parallel()
 	all := listSettingPaths("", reflect.TypeFor[Config]())
 	if len(all) < 100 {

@@ -15,8 +15,8 @@ import (
 	"github.com/dbbot/dbbot/ops"
 )
 
-// TestAlternativeValueFormatsLoadEqually compares a value in its standard form with the forms that people write.
-func TestAlternativeValueFormatsLoadEqually(t *testing.T) {
+// TestAlternativeFormatsOfConfigValuesLoadToSameSettings compares a value in its standard form with the forms that people write.
+func TestAlternativeFormatsOfConfigValuesLoadToSameSettings(t *testing.T) {
 	t.Parallel()
 	load := func(text string) Config {
 		t.Helper()
@@ -53,7 +53,7 @@ func TestAlternativeValueFormatsLoadEqually(t *testing.T) {
 }
 
 // A section can merge other sections. A section that merges itself does not hang the parser.
-func TestYAMLMergeKeysAreApplied(t *testing.T) {
+func TestYAMLMergeKeysInConfigAreApplied(t *testing.T) {
 	t.Parallel()
 	c, err := Load(configtest.WriteFile(t, `databases:
   - &a {name: a, environment: x, url: "${DATABASE_URL}", channel: C0A}
@@ -96,7 +96,7 @@ func encodeUTF16(text string, order binary.AppendByteOrder, mark bool) (out []by
 	return out
 }
 
-func TestEditorEncodingsAreAcceptedOrExplained(t *testing.T) {
+func TestConfigFileEncodingsAreAcceptedOrRefusedWithExplanation(t *testing.T) {
 	t.Parallel()
 	const body = "# Grüße 🐘\r\n" + "databases:\r\n  - name: orders\r\n    environment: production\r\n    url: ${DATABASE_URL}\r\n"
 	for name, content := range map[string][]byte{
@@ -124,7 +124,7 @@ func TestEditorEncodingsAreAcceptedOrExplained(t *testing.T) {
 }
 
 // Other programs write files with secrets in different encodings, and container runtimes keep the quotation marks of a line.
-func TestSecretsAreDecodedAndUnquoted(t *testing.T) {
+func TestSecretFilesAreDecodedAndSecretValuesUnquoted(t *testing.T) {
 	t.Parallel()
 	const want = "xoxb-1-demo"
 	for name, content := range map[string]string{

@@ -154,7 +154,7 @@ func TestDemoExitsAndCleansUpIfStartFails(t *testing.T) {
 	expectEmptyDir(t, dir)
 }
 
-func TestInstallRunsOnlyOnSupportedSystemsAndStopsAtFirstError(t *testing.T) {
+func TestDemoInstallRunsOnlyOnSupportedSystemsAndStopsAtFirstError(t *testing.T) {
 	t.Parallel()
 	err := installPostgres(t.Context(), privateserver.Installer{Commands: [][]string{{"false"}}}, &programtest.LockedBuffer{})
 	if err == nil || !strings.Contains(err.Error(), "only on Debian and Ubuntu") {
@@ -173,7 +173,7 @@ func TestInstallRunsOnlyOnSupportedSystemsAndStopsAtFirstError(t *testing.T) {
 	}
 }
 
-func TestInstallHintAppearsOnlyOnSupportedSystems(t *testing.T) {
+func TestDemoInstallHintAppearsOnlyOnSupportedSystems(t *testing.T) {
 	t.Parallel()
 	missing := &ops.Error{Message: "not installed", Hint: "Install them with: x", Cause: exec.ErrNotFound}
 	for name, tt := range map[string]struct {
@@ -195,7 +195,7 @@ func TestInstallHintAppearsOnlyOnSupportedSystems(t *testing.T) {
 	}
 }
 
-func TestPageFallsBackToFreePortUnlessPortWasGiven(t *testing.T) {
+func TestDemoPageFallsBackToFreePortUnlessPortWasGiven(t *testing.T) {
 	t.Parallel()
 	first, err := listenForPage(0)
 	if err != nil {

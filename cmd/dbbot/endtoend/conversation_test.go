@@ -332,7 +332,7 @@ func readSteps(t *testing.T, file string) (steps []step) {
 	return steps
 }
 
-func TestEllipsisInPatternMatchesAnyText(t *testing.T) {
+func TestEllipsisInExpectedReplyPatternMatchesAnyText(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		got, want string

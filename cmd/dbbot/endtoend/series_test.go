@@ -80,7 +80,7 @@ func (s seriesAgent) startSeries(series int, command string) {
 }
 
 // One approval covers a series of statements. It stops at its limit of rows, and one button restores all of them.
-func TestSeriesStopsAtRowLimitAndCanBeUndone(t *testing.T) {
+func TestStatementSeriesStopsAtRowLimitAndCanBeUndone(t *testing.T) {
 	t.Parallel()
 	a := newSeriesAgent(t)
 	a.startSeries(1, "series 5 30m parcels,labels shop")
@@ -112,7 +112,7 @@ func TestSeriesStopsAtRowLimitAndCanBeUndone(t *testing.T) {
 }
 
 // A series also ends when its time is over, and when a person ends it.
-func TestSeriesEndsOnTimeoutOrButtonAndRefusesOtherPeople(t *testing.T) {
+func TestStatementSeriesEndsOnTimeoutOrButtonAndRefusesOtherPeople(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	a := newSeriesAgent(t)

@@ -112,7 +112,7 @@ func (c *conversation) expandPlaceholders(text string) string {
 	})
 }
 
-func TestBlockTextsAreExtractedInOrder(t *testing.T) {
+func TestTextsOfSlackBlocksAreExtractedInOrder(t *testing.T) {
 	t.Parallel()
 	raw := `[{"type":"header","text":{"type":"plain_text","text":"One"}},{"type":"rich_text","elements":[{"type":"text","text":"two"},{"type":"user","user_id":"U1"},{"type":"date","timestamp":7}]}]`
 	if got := extractTexts([]byte(raw)); got != "One\ntwo\nU1\n7" {

@@ -271,7 +271,7 @@ func TestInitFindsDatabaseURLInMonorepo(t *testing.T) {
 }
 
 // A word must match one person exactly, because dbbot must not guess who may approve changes.
-func TestNamesAreFoundByNumberExactNameOrSubstring(t *testing.T) {
+func TestInitFindsPeopleByListNumberExactNameOrSubstring(t *testing.T) {
 	t.Parallel()
 	names := []string{"Ashlee", "Lee", "Lee Ann", "Dan 1"}
 	for word, want := range map[string][]int{"lee": {1}, "le": {0, 1, 2}, "ash": {0}, "1": {0}, "5": nil, "0": nil, "mia": nil} {

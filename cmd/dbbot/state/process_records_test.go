@@ -15,7 +15,7 @@ import (
 
 // The audit records if the policy, or the environment of a database, has changed since the last start. Another password or a
 // restart is no change.
-func TestStartRecordsPolicyChangeInAuditLog(t *testing.T) {
+func TestProcessStartRecordsPolicyChangeInAuditLog(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	url := clustertest.NewDatabase(t)

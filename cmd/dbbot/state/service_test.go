@@ -14,7 +14,7 @@ import (
 )
 
 // dbbot tries to open the state database again after a failure in any step, also after a connection was possible.
-func TestOpenSucceedsAfterEarlierAttemptFailed(t *testing.T) {
+func TestStateDatabaseOpensAfterEarlierAttemptFailed(t *testing.T) {
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
 	cfg := config.Config{

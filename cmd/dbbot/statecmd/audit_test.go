@@ -155,7 +155,7 @@ func TestCheckpointRevealsDeletedLastAuditEntries(t *testing.T) {
 }
 
 // Two overlapping rounds make one checkpoint.
-func TestOverlappingCheckpointRunsPostOnce(t *testing.T) {
+func TestOverlappingAuditCheckpointRunsPostOnce(t *testing.T) {
 	t.Parallel()
 	a := newInstallation(t)
 	a.recordEvents(t, "one")
@@ -255,7 +255,7 @@ func TestAuditExportIsVerifiableWithoutDatabase(t *testing.T) {
 }
 
 // A command with another installation's key leaves nothing behind that looks like tampering.
-func TestExportWithWrongKeyLeavesAuditLogIntact(t *testing.T) {
+func TestAuditExportWithWrongKeyLeavesLogIntact(t *testing.T) {
 	t.Parallel()
 	a := newInstallation(t)
 	a.recordEvents(t, "one", "two")

@@ -52,7 +52,7 @@ func (in *installation) runUntilKilled(t *testing.T, step, command string) {
 	}
 }
 
-func TestRestoreWithoutBackupKeepsAuditLogVisible(t *testing.T) {
+func TestStateRestoreWithoutBackupFailsAndKeepsAuditLog(t *testing.T) {
 	t.Parallel()
 	a := newInFirstDatabase(t)
 	a.expectRun(t, 2, "There is no backup of dbbot's own tables", "state", "restore")
@@ -60,7 +60,7 @@ func TestRestoreWithoutBackupKeepsAuditLogVisible(t *testing.T) {
 	a.expectRun(t, 0, "OK: entries 1 to 2", "audit", "verify")
 }
 
-func TestFailedOrKilledRestoreLeavesNoServerAndCanBeRepeated(t *testing.T) {
+func TestFailedOrKilledStateRestoreLeavesNoServerAndCanBeRepeated(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	a := newAfterLostMachine(t)
@@ -80,7 +80,7 @@ func TestFailedOrKilledRestoreLeavesNoServerAndCanBeRepeated(t *testing.T) {
 	a.expectRun(t, 0, "OK: entries 1 to 2", "audit", "verify")
 }
 
-func TestFailedMoveLeavesNoServerAndKeepsOldTables(t *testing.T) {
+func TestFailedStateMoveLeavesNoServerAndKeepsOldTables(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	for name, tt := range map[string]struct {
@@ -109,7 +109,7 @@ func TestFailedMoveLeavesNoServerAndKeepsOldTables(t *testing.T) {
 	}
 }
 
-func TestKilledMoveKeepsOldTablesAndCanBeRepeated(t *testing.T) {
+func TestKilledStateMoveKeepsOldTablesAndCanBeRepeated(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	a := newInFirstDatabase(t)
@@ -123,7 +123,7 @@ func TestKilledMoveKeepsOldTablesAndCanBeRepeated(t *testing.T) {
 }
 
 // The folder may be a mounted volume.
-func TestMoveFillsExistingEmptyServerFolder(t *testing.T) {
+func TestStateMoveFillsExistingEmptyServerFolder(t *testing.T) {
 	t.Parallel()
 	a := newInFirstDatabase(t)
 	if err := os.Mkdir(filepath.Join(a.dir, "postgres"), 0o755); err != nil {
@@ -133,7 +133,7 @@ func TestMoveFillsExistingEmptyServerFolder(t *testing.T) {
 	a.expectRun(t, 0, "OK: entries 1 to 2", "audit", "verify")
 }
 
-func TestMoveWithoutTablesCreatesNoServer(t *testing.T) {
+func TestStateMoveWithoutTablesCreatesNoServer(t *testing.T) {
 	t.Parallel()
 	a := newWithPrivateServer(t)
 	a.expectRun(t, 2, "dbbot has no tables on this machine yet", "state", "move")

@@ -9,7 +9,7 @@ import (
 )
 
 // Ctrl-C ends the program while it waits for the name of a live database.
-func TestConfirmStopsWaitingWhenCancelled(t *testing.T) {
+func TestTerminalConfirmationStopsWaitingWhenCancelled(t *testing.T) {
 	read, write, err := os.Pipe() // nobody ever writes to this pipe
 	if err != nil {
 		t.Fatal(err)
