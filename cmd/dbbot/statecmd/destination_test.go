@@ -60,7 +60,7 @@ func TestStateRestoreWithoutBackupFailsAndKeepsAuditLog(t *testing.T) {
 	a.expectRun(t, 0, "OK: entries 1 to 2", "audit", "verify")
 }
 
-func TestFailedOrKilledStateRestoreLeavesNoServerAndCanBeRepeated(t *testing.T) {
+func TestAbortedStateRestoreLeavesNoServerAndCanBeRepeated(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	a := newAfterLostMachine(t)
@@ -80,7 +80,7 @@ func TestFailedOrKilledStateRestoreLeavesNoServerAndCanBeRepeated(t *testing.T) 
 	a.expectRun(t, 0, "OK: entries 1 to 2", "audit", "verify")
 }
 
-func TestFailedStateMoveLeavesNoServerAndKeepsOldTables(t *testing.T) {
+func TestFailedStateMoveKeepsTablesAndAddsNoServer(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	for name, tt := range map[string]struct {
