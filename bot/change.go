@@ -50,7 +50,11 @@ type changeRequest struct {
 
 // requesterName is for the audit record.
 func (c *changeRequest) requesterName() string {
-	return c.people.persons[c.who].Name + answer.ValueIf(c.isFromAgent, approval.AgentNameSuffix)
+	name := c.people.persons[c.who].Name
+	if c.isFromAgent {
+		name += approval.AgentNameSuffix
+	}
+	return name
 }
 
 // createRequest runs all steps from the command to a stored request: rate limit, permissions, channel, plan, transaction. It returns what

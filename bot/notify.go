@@ -73,24 +73,34 @@ func (d *delivery) notifyAbsentPeople(ctx context.Context, view answer.View) {
 			mentioned = append(mentioned, span.Text)
 		}
 	}
+
 	needsApproval := d.message.Kind == statedb.CardMessage && d.request.State == approval.Pending
 	isAlarm := d.message.RequestID == 0 && d.message.Kind != statedb.DirectMessage
 	if len(mentioned) == 0 || !needsApproval && !isAlarm || isPersonID(d.message.Recipient) {
 		return
 	}
+
 	members, err := d.bot.Directory.ListChannelMembers(ctx, d.message.Channel)
 	if err != nil {
 		d.logFailure("the members of a channel could not be read", err)
 		return
 	}
+
 	absent := slices.DeleteFunc(slices.Clone(mentioned), func(user string) bool { return slices.Contains(members, user) })
 	hasEnoughApprovers := needsApproval && len(mentioned)-len(absent) >= d.request.RequiredApprovals.Count
 	if hasEnoughApprovers {
 		return
 	}
-	notice := answer.View{Title: view.Title, Severity: view.Severity, Lead: view.Lead}
-	notice.Notes = []answer.Text{append(answer.Textf("Posted in %v, which you have not joined.", answer.Span{Kind: answer.Channel, Text: d.message.Channel}),
-		answer.PlainText(answer.ValueIf(needsApproval, " Approve or reject it in dbbot's home tab."))...)}
+
+	advice := ""
+	if needsApproval {
+		advice = " Approve or reject it in dbbot's home tab."
+	}
+
+	channel := answer.Span{Kind: answer.Channel, Text: d.message.Channel}
+	note := append(answer.Textf("Posted in %v, which you have not joined.", channel), answer.PlainText(advice)...)
+	notice := answer.View{Title: view.Title, Severity: view.Severity, Lead: view.Lead, Notes: []answer.Text{note}}
+
 	for _, user := range absent {
 		if d.checkRecipient(ctx, user) != nil {
 			continue

@@ -103,8 +103,13 @@ func shortCommandNames(commands []command.CommandInfo) (names []string) {
 			names = append(names, rest)
 			continue
 		}
-		names, lastFirstWord = append(names, c.Path), answer.ValueIf(hasSeveralWords, firstWord)
+
+		names, lastFirstWord = append(names, c.Path), ""
+		if hasSeveralWords {
+			lastFirstWord = firstWord
+		}
 	}
+
 	return names
 }
 
@@ -218,5 +223,10 @@ func permissionLine(asker command.Asker, risk ops.Risk, target ops.Target, label
 	if !allowed {
 		return answer.Textf("%v: no. %s", answer.LiteralSpan(label), explanation)
 	}
-	return answer.Textf("%v: yes%s", answer.LiteralSpan(label), answer.ValueIf(explanation != "", ", "+explanation))
+
+	if explanation == "" {
+		return answer.Textf("%v: yes", answer.LiteralSpan(label))
+	}
+
+	return answer.Textf("%v: yes, %s", answer.LiteralSpan(label), explanation)
 }

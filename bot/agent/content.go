@@ -45,9 +45,14 @@ func newAnswerResult(view answer.View) *mcp.CallToolResult {
 	if len(next) > 0 {
 		text += "\n\nNext commands:"
 	}
+
 	for _, n := range next {
-		text += fmt.Sprintf("\n%s: %s%s", n.Title, n.Command, answer.ValueIf(n.Changes, " (needs approval)"))
+		text += fmt.Sprintf("\n%s: %s", n.Title, n.Command)
+		if n.Changes {
+			text += " (needs approval)"
+		}
 	}
+
 	return &mcp.CallToolResult{
 		Content:           []mcp.Content{&mcp.TextContent{Text: markAsData(text)}},
 		StructuredContent: structuredAnswer{Notice: dataNotice, Answer: document, Next: next},

@@ -128,7 +128,10 @@ func (c Chart) DescribeFirstLine() string {
 // timeLayout returns the layout for times next to this chart. It contains the day if the chart covers more than one.
 func (c Chart) timeLayout() string {
 	hasSeveralDays := len(c.Lines) > 0 && time.Duration(len(c.Lines[0].Points))*c.Step > 24*time.Hour
-	return ValueIf(hasSeveralDays, "2 Jan ") + "15:04"
+	if hasSeveralDays {
+		return "2 Jan 15:04"
+	}
+	return "15:04"
 }
 
 // DescribePoint says what a point means: "highest in 15 min".

@@ -26,7 +26,12 @@ func DurationText(age ops.Duration) Text {
 func NumberText(n int64) Text { return Text{{Text: GroupThousands(n), ExactValue: fmt.Sprint(n)}} }
 
 // NonZeroText returns no text for zero, because a table full of zeros hides the other numbers.
-func NonZeroText(n int) Text { return ValueIf(n != 0, PlainText(fmt.Sprint(n))) }
+func NonZeroText(n int) Text {
+	if n == 0 {
+		return nil
+	}
+	return PlainText(fmt.Sprint(n))
+}
 
 // FormatLargeCount rounds from a million on: "2.4 million rows".
 func FormatLargeCount(n int64, one string) string {
@@ -68,4 +73,9 @@ func (t Text) exactValues() string {
 }
 
 // CountIfAny returns "" for zero.
-func CountIfAny(n int, what string) string { return ValueIf(n > 0, fmt.Sprintf("%d %s", n, what)) }
+func CountIfAny(n int, what string) string {
+	if n <= 0 {
+		return ""
+	}
+	return fmt.Sprintf("%d %s", n, what)
+}

@@ -96,11 +96,16 @@ func (s Section) FormatLines() []string {
 }
 
 func (c Code) formatLines() []string {
-	lines := ValueIf(c.Title != "", []string{ops.Printable(c.Title, MaxSpanRunes)})
+	var lines []string
+	if c.Title != "" {
+		lines = append(lines, ops.Printable(c.Title, MaxSpanRunes))
+	}
+
 	for line := range strings.Lines(c.Text) {
 		line = strings.ReplaceAll(strings.TrimRight(line, "\r\n"), "\t", "    ")
 		lines = append(lines, indent+ops.Printable(line, len(line))) // never truncated: approvers read here what will run
 	}
+
 	return lines
 }
 
@@ -114,11 +119,17 @@ func (c Chart) formatLines() []string {
 func (t Table) formatLines() []string {
 	header := ops.Map(t.Columns, func(c Column) string { return ops.Printable(c.Name, MaxSpanRunes) })
 	cells := append([][]string{header}, t.formatCells(Text.String)...)
-	lines := ValueIf(t.Title != "", []string{ops.Printable(t.Title, MaxSpanRunes)})
+
+	var lines []string
+	if t.Title != "" {
+		lines = append(lines, ops.Printable(t.Title, MaxSpanRunes))
+	}
+
 	widths, total := measureColumns(cells)
 	if total > maxTableWidth {
 		return append(lines, formatAsParagraphs(cells)...)
 	}
+
 	return append(lines, ops.Map(cells, func(row []string) string { return alignRow(row, widths, t.Columns) })...)
 }
 

@@ -25,7 +25,10 @@ func ToOpsError(err error, fallback string) *ops.Error {
 // Headline is the summary as it appears without the section's title. The summary of a check does not say what was checked, so it
 // gets the title.
 func (s Section) Headline() string {
-	return ValueIf(s.NeedsTitle, TitleInSentence(s.Title)+": ") + s.Summary.String()
+	if s.NeedsTitle {
+		return TitleInSentence(s.Title) + ": " + s.Summary.String()
+	}
+	return s.Summary.String()
 }
 
 func ReasonAndFixLines(finding ops.Finding) []Text {
@@ -126,12 +129,18 @@ func Textf(format string, args ...any) (text Text) {
 
 // AgeIfKnown returns an empty string for an unknown age.
 func AgeIfKnown(age ops.Duration, prefix string) string {
-	return ValueIf(age != 0, prefix+age.String())
+	if age == 0 {
+		return ""
+	}
+	return prefix + age.String()
 }
 
 // AgoIfKnown is AgeIfKnown with the word "ago".
 func AgoIfKnown(age ops.Duration, prefix string) string {
-	return ValueIf(age != 0, prefix+age.String()+" ago")
+	if age == 0 {
+		return ""
+	}
+	return prefix + age.String() + " ago"
 }
 
 func StrongSpan(s string) Span { return Span{Kind: Strong, Text: s} }
@@ -167,9 +176,18 @@ func NonEmptyTexts(texts ...Text) []Text {
 
 // WithFailure explains why there was no answer. Details that are not for people stay in the log.
 func (s Section) WithFailure(err error, severity ops.Severity, consequence string) Section {
-	problem := ToOpsError(err, "did not answer"+ValueIf(errors.Is(err, context.DeadlineExceeded), " in time"))
+	fallback := "did not answer"
+	if errors.Is(err, context.DeadlineExceeded) {
+		fallback += " in time"
+	}
+
+	problem := ToOpsError(err, fallback)
 	s.Severity, s.Summary = severity, PlainText(problem.Message)
-	s.Lines = append(NonEmptyLines(problem.Hint), NonEmptyLines(ValueIf(consequence != "", Capitalize(consequence)+"."))...)
+	s.Lines = NonEmptyLines(problem.Hint)
+	if consequence != "" {
+		s.Lines = append(s.Lines, PlainText(Capitalize(consequence)+"."))
+	}
+
 	return s
 }
 

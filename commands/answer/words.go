@@ -38,7 +38,11 @@ func SectionPart(title string, summary Text) Part {
 
 // Mentions mentions people by their ids. It only counts those after the first eight.
 func Mentions(ids []string) Text {
-	others := ValueIf(len(ids) > MaxNamedApprovers, fmt.Sprintf(" and %d more", len(ids)-MaxNamedApprovers))
+	others := ""
+	if len(ids) > MaxNamedApprovers {
+		others = fmt.Sprintf(" and %d more", len(ids)-MaxNamedApprovers)
+	}
+
 	return Textf("%v%s", JoinMentions(ids[:min(len(ids), MaxNamedApprovers)], ", "), others)
 }
 
@@ -71,7 +75,10 @@ func JoinMentions(ids []string, lastSeparator string) Text {
 
 // ReasonSuffix ends a sentence, with a person's reason if there is one.
 func ReasonSuffix(reason string) string {
-	return ValueIf(strings.TrimSpace(reason) != "", ": "+InCurlyQuotes(reason)) + "."
+	if strings.TrimSpace(reason) == "" {
+		return "."
+	}
+	return ": " + InCurlyQuotes(reason) + "."
 }
 
 // EndSentenceWithSpace adds a full stop if there is none, and a space. It returns "" for an empty sentence.
@@ -110,7 +117,12 @@ func JoinNames(names []string) string {
 	return strings.Join(truncateNames(ops.Map(names, ShortName), 5), ", ")
 }
 
-func SQLStateInBrackets(code string) string { return ValueIf(code != "", " ("+code+")") }
+func SQLStateInBrackets(code string) string {
+	if code == "" {
+		return ""
+	}
+	return " (" + code + ")"
+}
 
 func ErrorText(err error) string { return ops.ErrorMessage(err, "See dbbot's log.") }
 
@@ -120,9 +132,13 @@ func LiteralNames(names []string) Text {
 
 // TruncatedLiteralNames lists the first names, and counts the others.
 func TruncatedLiteralNames(names []string, maxNames int) Text {
-	hidden := len(names) - maxNames
-	text := JoinTexts(", ", ops.Map(names[:min(len(names), maxNames)], func(n string) Text { return Text{LiteralSpan(n)} })...)
-	return append(text, Textf("%s", ValueIf(hidden > 0, fmt.Sprintf(" and %d more", hidden)))...)
+	shown := names[:min(len(names), maxNames)]
+	text := JoinTexts(", ", ops.Map(shown, func(n string) Text { return Text{LiteralSpan(n)} })...)
+	if hidden := len(names) - maxNames; hidden > 0 {
+		text = append(text, Textf(" and %d more", hidden)...)
+	}
+
+	return text
 }
 
 func VersionText(version string) string { return cmp.Or(ShortName(version), "the beginning") }

@@ -166,6 +166,7 @@ func (d databaseBackups) restorePlanView(b backup.Backup, preview restore.Previe
 		Lead: answer.Textf("dbbot will restore the backup into a new database, compare it with the data at backup time, and then name it %s. "+
 			"Nothing else will change. %s", name, d.describeLastVerification(backup.VerifyByRestoring)),
 	}
+
 	view.AddSections(incompleteBackupSections(b)...)
 	if preview.ReplacedDatabase != nil {
 		live := answer.ShortName(d.Target.Database)
@@ -173,13 +174,18 @@ func (d databaseBackups) restorePlanView(b backup.Backup, preview restore.Previe
 		view.Lead = answer.Textf("dbbot will restore the backup into a new database, compare it, and then replace %s with it. "+
 			"The current database will be kept as %s until someone deletes it. %s",
 			live, answer.ShortName(preview.ReplacedDatabase.RetainedName), d.describeLastVerification(backup.VerifyByRestoring))
-		sessions := preview.Current.DataLoss.Sessions
+
 		lines := answer.PrintableLines(DescribeDataLoss(*preview.Current.DataLoss))
+		if sessions := preview.Current.DataLoss.Sessions; len(sessions) > 0 {
+			lines = append(lines, answer.PlainText("The restore will end "+answer.JoinNames(sessions)+"."))
+		}
+
 		view.AddSection(answer.Section{
 			ID: "data_loss", Title: "Data loss", Severity: ops.Critical, Summary: describeLossPeriod(b.Started, d.ReadAt),
-			Lines: append(lines, answer.NonEmptyLines(answer.ValueIf(len(sessions) > 0, "The restore will end "+answer.JoinNames(sessions)+"."))...),
+			Lines: lines,
 		})
 	}
+
 	view.Parts = append(view.Parts, d.summaryParts(b)...)
 
 	space := ""
@@ -195,6 +201,7 @@ func (d databaseBackups) restorePlanView(b backup.Backup, preview restore.Previe
 			Lines: answer.NonEmptyLines("The restore will create them. They cannot log in until someone allows it: ALTER ROLE … LOGIN"),
 		})
 	}
+
 	view.Notes = slices.Concat(ops.Map(preview.Notes, answer.PlainText), ops.Map(exactPoint, func(n ops.Suggestion) answer.Text {
 		return answer.Text{{Text: "The provider can restore exactly that time: "}, answer.LiteralSpan("/db " + command.FormatCall(n.Call))}
 	}))

@@ -33,7 +33,11 @@ func (r RestorePlan) approvalCovers(newPlan RestorePlan) bool {
 }
 
 func describeRestoreDifference(was, is RestorePlan) string {
-	roles := answer.ValueIf(!slices.Equal(was.NewRoles, is.NewRoles), "The missing roles have changed since the approval.")
+	roles := ""
+	if !slices.Equal(was.NewRoles, is.NewRoles) {
+		roles = "The missing roles have changed since the approval."
+	}
+
 	return cmp.Or(describeOtherBackup(was.ID, is.ID), roles)
 }
 

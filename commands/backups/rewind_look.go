@@ -204,6 +204,7 @@ func (t Tools) cleanUpOrphanedCopyCreation(ctx context.Context, request approval
 		}
 		return outcome, view, err
 	}
+
 	copyName := restorepoint.TemporaryCopyName(int64(request.ID), request.RequestedAt)
 	past, exists, err := t.waitUntilCopyExists(ctx, plan.Alias, copyName)
 	switch {
@@ -211,9 +212,12 @@ func (t Tools) cleanUpOrphanedCopyCreation(ctx context.Context, request approval
 		return command.ChangeUnclear, answer.View{}, err
 	case exists:
 		view := t.temporaryCopyView(answer.View{}, plan, copyName, restore.DataLoss{})
-		view.Notes = answer.NonEmptyLines(answer.ValueIf(past.IsCopyBeingCreated(copyName), plan.Service+" is still creating it. "+past.CopyCost))
+		if past.IsCopyBeingCreated(copyName) {
+			view.Notes = answer.NonEmptyLines(plan.Service + " is still creating it. " + past.CopyCost)
+		}
 		return command.ChangeDone, view, nil
 	}
+
 	return command.ChangeNotDone, answer.View{Title: "Nothing changed", Lead: answer.PlainText(plan.Service + " did not create the copy.")}, nil
 }
 

@@ -94,7 +94,10 @@ func (t Tools) findProviderPoint(ctx context.Context, wanted wantedPoint) (past 
 }
 
 func DescribePoint(p restorepoint.Point) answer.Text {
-	return answer.Textf("%v%v", answer.ValueIf(p.Name != "", answer.Textf("%v, ", answer.LiteralName(p.Name))), answer.MomentSpan(p.At))
+	if p.Name == "" {
+		return answer.Text{answer.MomentSpan(p.At)}
+	}
+	return answer.Textf("%v, %v", answer.LiteralName(p.Name), answer.MomentSpan(p.At))
 }
 
 // providerIdentity identifies the provider's project, so that an approval is valid only there.

@@ -111,11 +111,18 @@ func (d databaseBackups) addVerificationSection(view *answer.View, b backup.Back
 	section := answer.Section{
 		ID: "verification", Title: "Verification", Severity: verificationSeverity(b), Summary: verificationText(b),
 	}
+
 	if v := b.LastVerification; v != nil {
-		section.Summary = answer.Textf("level “%s” %v, in %s%s", string(v.Method), answer.MomentSpan(v.At), ops.Duration(v.Took),
-			answer.ValueIf(v.Server != "", ", on "+answer.ShortName(v.Server)))
+		server := ""
+		if v.Server != "" {
+			server = ", on " + answer.ShortName(v.Server)
+		}
+
+		section.Summary = answer.Textf("level “%s” %v, in %s%s",
+			string(v.Method), answer.MomentSpan(v.At), ops.Duration(v.Took), server)
 		section.Lines = answer.PrintableLines(slices.Concat(v.Problems, v.Notes, []string{"The levels are checksum, read and restored."}))
 	}
+
 	view.AddSection(section)
 }
 
@@ -124,9 +131,16 @@ func describeInventory(i backup.Inventory) string {
 	for _, t := range i.Tables {
 		rows += t.Rows
 	}
-	return answer.JoinNonEmpty(", ", ops.FormatCount(len(i.Tables), "table"), answer.FormatLargeCount(rows, "row"),
-		answer.ValueIf(len(i.Sequences) > 0, ops.FormatCount(len(i.Sequences), "sequence")),
-		answer.ValueIf(i.LargeObjects > 0, answer.FormatLargeCount(i.LargeObjects, "large object")))
+
+	counts := []string{ops.FormatCount(len(i.Tables), "table"), answer.FormatLargeCount(rows, "row")}
+	if len(i.Sequences) > 0 {
+		counts = append(counts, ops.FormatCount(len(i.Sequences), "sequence"))
+	}
+	if i.LargeObjects > 0 {
+		counts = append(counts, answer.FormatLargeCount(i.LargeObjects, "large object"))
+	}
+
+	return answer.JoinNonEmpty(", ", counts...)
 }
 
 func missingDataAndRequirementLines(b backup.Backup) []answer.Text {

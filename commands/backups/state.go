@@ -152,7 +152,10 @@ func verificationText(b backup.Backup) answer.Text {
 		return answer.Text{{Text: "failed verification "}, answer.MomentSpan(v.At)}
 	default:
 		incomplete := backup.SummarizeIncompleteObjects(v.IncompleteObjects)
-		return answer.Textf("%s %v%s", verifyLevelText[v.Method], answer.MomentSpan(v.At), answer.ValueIf(incomplete != "", ", "+incomplete))
+		if incomplete != "" {
+			incomplete = ", " + incomplete
+		}
+		return answer.Textf("%s %v%s", verifyLevelText[v.Method], answer.MomentSpan(v.At), incomplete)
 	}
 }
 
@@ -221,14 +224,19 @@ func describeEncryption(recipients []string) string {
 // manualRestoreCommand returns the shell command that restores a backup without dbbot. It uses --create, because that applies the
 // database's settings before the rows, which may depend on them.
 func manualRestoreCommand(m backup.Manifest) string {
+	restore := "pg_restore --create --exit-on-error --dbname=…"
+	if m.MonetaryLocale != "" {
+		restore = "PGOPTIONS='-c lc_monetary=C' " + restore
+	}
+
 	var steps []string
-	restore := answer.ValueIf(m.MonetaryLocale != "", "PGOPTIONS='-c lc_monetary=C' ") + "pg_restore --create --exit-on-error --dbname=…"
 	addStep := func(command string) {
 		if len(steps) == 0 { // the first step reads the file, the others read its output
 			command += " " + m.Archive.Name
 		}
 		steps = append(steps, command)
 	}
+
 	if m.Archive.IsEncrypted {
 		addStep("age -d -i key.txt")
 	}
@@ -239,11 +247,13 @@ func manualRestoreCommand(m backup.Manifest) string {
 		addStep(restore)
 		return strings.Join(steps, " | ")
 	}
+
 	if len(steps) == 0 {
 		addStep("tar -x -f")
 	} else {
 		addStep("tar -x")
 	}
+
 	return strings.Join(steps, " | ") + "; " + restore + " --jobs=2 archive"
 }
 
@@ -325,7 +335,10 @@ func (b BackupState) Facts() (f command.FindingFacts) {
 
 // summarizeFaults returns the first fault, and how many more there are.
 func summarizeFaults(faults []string) string {
-	return faults[0] + answer.ValueIf(len(faults) > 1, fmt.Sprintf(" (and %s)", ops.FormatCount(len(faults)-1, "more problem")))
+	if len(faults) == 1 {
+		return faults[0]
+	}
+	return fmt.Sprintf("%s (and %s)", faults[0], ops.FormatCount(len(faults)-1, "more problem"))
 }
 
 func (d databaseBackups) totalBytes() (bytes int64) {

@@ -269,7 +269,12 @@ func FormatRequestCall(r approval.Request) string {
 
 // RequesterText names who made a request: a person, a person's coding agent, or dbbot's schedule.
 func RequesterText(r approval.Request) answer.Text {
-	return answer.Textf("%v%s", answer.PersonOrSchedule(r.Requester), answer.ValueIf(approval.IsAgentKey(r.IdempotencyKey), approval.AgentNameSuffix))
+	suffix := ""
+	if approval.IsAgentKey(r.IdempotencyKey) {
+		suffix = approval.AgentNameSuffix
+	}
+
+	return answer.Textf("%v%s", answer.PersonOrSchedule(r.Requester), suffix)
 }
 
 // DatabasesQuestion builds a question whose only arguments are databases.

@@ -105,21 +105,30 @@ const AllIsWellText = "All checks OK"
 // SummarizeProblems summarizes the problems and what is unknown.
 func (r Report) SummarizeProblems() answer.Text {
 	problems, unknown := r.ProblemSections(), r.SectionsWithSeverity(ops.Unknown)
-	sentences := ops.Map(problems[:min(len(problems), MaxLeadProblems)], func(s answer.Section) string { return answer.Capitalize(s.Headline()) + "." })
+	sentences := ops.Map(problems[:min(len(problems), MaxLeadProblems)], func(s answer.Section) string {
+		return answer.Capitalize(s.Headline()) + "."
+	})
+
 	switch {
 	case len(problems) > MaxLeadProblems:
 		sentences = append(sentences, "Other problems: "+JoinTitles(problems[MaxLeadProblems:])+".")
 	case len(problems) > 0 || r.Figures != nil:
 	case len(unknown) == 1 && len(r.Sections) == 1:
 		return answer.PlainText(answer.Capitalize(unknown[0].Headline()) + ".")
+	case len(unknown) > 0 && r.OKSummary != "":
+		sentences = append(sentences, answer.Capitalize(r.OKSummary)+".")
 	case len(unknown) > 0:
-		sentences = append(sentences, cmp.Or(answer.ValueIf(r.OKSummary != "", answer.Capitalize(r.OKSummary)+"."), "Nothing critical found."))
+		sentences = append(sentences, "Nothing critical found.")
+	case r.OKSummary != "":
+		sentences = append(sentences, AllIsWellText+": "+r.OKSummary+".")
 	default:
-		sentences = append(sentences, AllIsWellText+answer.ValueIf(r.OKSummary != "", ": "+r.OKSummary)+".")
+		sentences = append(sentences, AllIsWellText+".")
 	}
+
 	if len(unknown) > 0 {
 		sentences = append(sentences, "Unknown: "+JoinTitles(unknown)+".")
 	}
+
 	return answer.JoinTexts(" ", answer.Textf("%s", strings.Join(sentences, " ")), r.Figures)
 }
 
@@ -158,14 +167,21 @@ func (r Report) OverviewSection(path string) answer.Section {
 		ID: cmp.Or(r.ID, "database"), Title: r.DisplayName(), Severity: r.Severity(), Summary: answer.PlainText(r.OKSummary),
 		Lines: r.OverviewLines,
 	}
+
 	if r.Down != nil {
-		section.Summary = answer.PlainText(answer.ValueIf(postgres.DownSeverity(r.Down) != ops.Unknown, "down. ") + r.Down.Message)
+		summary := r.Down.Message
+		if postgres.DownSeverity(r.Down) != ops.Unknown {
+			summary = "down. " + summary
+		}
+
+		section.Summary = answer.PlainText(summary)
 		section.Lines = answer.NonEmptyLines(r.Down.Hint)
 		if r.Target.Database != "" {
 			section.Buttons = []answer.Button{DatabaseCallButton("diagnose", r.Target)}
 		}
 		return section
 	}
+
 	reasons := r.ProblemSections()
 	if len(reasons) == 0 && r.OverviewLines == nil {
 		reasons = r.SectionsWithSeverity(ops.Unknown)
@@ -181,6 +197,7 @@ func (r Report) OverviewSection(path string) answer.Section {
 		}
 		return section
 	}
+
 	worst, shown := reasons[0], reasons[:min(len(reasons), MaxLeadProblems)]
 	section.Summary = answer.PlainText(strings.Join(ops.Map(shown, answer.Section.Headline), "; "))
 	if r.OverviewLines == nil {
@@ -189,10 +206,12 @@ func (r Report) OverviewSection(path string) answer.Section {
 	if len(reasons) > MaxLeadProblems {
 		section.Lines = append(slices.Clone(section.Lines), answer.PlainText("Other problems: "+JoinTitles(reasons[MaxLeadProblems:])))
 	}
+
 	section.Buttons = slices.Clone(worst.Buttons[:min(len(worst.Buttons), maxOverviewButtons)])
 	if path != "" {
 		section.Buttons = append(section.Buttons, DatabaseCallButton(path, r.Target))
 	}
+
 	return section
 }
 
@@ -213,11 +232,20 @@ func NewDatabaseView(topic string, header postgres.ReportHeader) answer.View {
 
 // AnsweringServerNotes warns that a pooler or a replica answered.
 func AnsweringServerNotes(server postgres.Reading[postgres.Server]) []answer.Text {
-	isKnown := server.Fault == nil
-	return answer.NonEmptyTexts(
-		answer.ValueIf(isKnown && server.Value.Pooled, answer.PlainText("dbbot reaches this server through a connection pooler or the provider's proxy.")),
-		answer.ValueIf(isKnown && server.Value.Replica, answer.PlainText("A replica answered. It does not count what its primary reads, writes and vacuums. "+
-			"Run the suggested statements on the primary.")))
+	if server.Fault != nil {
+		return nil
+	}
+
+	var notes []string
+	if server.Value.Pooled {
+		notes = append(notes, "dbbot reaches this server through a connection pooler or the provider's proxy.")
+	}
+	if server.Value.Replica {
+		notes = append(notes, "A replica answered. It does not count what its primary reads, writes and vacuums. "+
+			"Run the suggested statements on the primary.")
+	}
+
+	return answer.NonEmptyLines(notes...)
 }
 
 // DatabaseCallLiteral is a question about a database as people type it.
@@ -245,8 +273,14 @@ func (r Report) WithFindingSections(findings []ops.Finding) Report {
 
 // countBySeverity returns text like "1 critical, 4 warnings, 2 unknown, 20 OK".
 func (r Report) countBySeverity() string {
-	return answer.JoinNonEmpty(", ", ops.Map([]ops.Severity{ops.Critical, ops.Warning, ops.Unknown, ops.OK}, func(severity ops.Severity) string {
-		n := len(r.SectionsWithSeverity(severity))
-		return answer.CountIfAny(n, severity.String()+answer.ValueIf(severity == ops.Warning && n > 1, "s"))
-	})...)
+	var counts []string
+	for _, severity := range []ops.Severity{ops.Critical, ops.Warning, ops.Unknown, ops.OK} {
+		n, label := len(r.SectionsWithSeverity(severity)), severity.String()
+		if severity == ops.Warning && n > 1 {
+			label += "s"
+		}
+		counts = append(counts, answer.CountIfAny(n, label))
+	}
+
+	return answer.JoinNonEmpty(", ", counts...)
 }

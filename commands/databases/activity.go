@@ -114,7 +114,10 @@ func progressSections(r postgres.Reading[[]postgres.Progress]) []answer.Section 
 func progressLine(p postgres.Progress) answer.Text {
 	progress := ": progress not visible"
 	if p.Phase != "" {
-		progress = ": " + answer.ShortName(p.Phase) + answer.ValueIf(p.Total > 0, fmt.Sprintf(", %.0f%%", p.Percent()))
+		progress = ": " + answer.ShortName(p.Phase)
+		if p.Total > 0 {
+			progress += fmt.Sprintf(", %.0f%%", p.Percent())
+		}
 	}
 
 	var relation answer.Text
@@ -139,19 +142,27 @@ func busySessionsTable(a postgres.ActivityReport) answer.Table {
 			{ID: "statement", Name: "statement"},
 		},
 	}
+
 	waits := map[int]postgres.LockWait{}
 	for _, w := range a.Locks.Value.Waits {
 		waits[w.PID] = w
 	}
+
 	for _, s := range sessions.Longest {
+		var statement answer.Text
+		if s.Query != "" {
+			statement = answer.Text{literalQuery(s.Query)}
+		}
+
 		table.Rows = append(table.Rows, []answer.Text{
 			answer.PlainText(fmt.Sprint(s.PID)),
 			answer.DurationText(s.BusyFor()),
 			describeCurrentWork(s, waits),
 			{busySessionName(s)},
-			answer.ValueIf(s.Query != "", answer.Text{literalQuery(s.Query)}),
+			statement,
 		})
 	}
+
 	return table
 }
 

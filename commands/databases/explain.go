@@ -45,6 +45,7 @@ func explainView(statement string, e explain.Report) answer.View {
 		match := e.Matches[0]
 		view.Lead = answer.Textf("%s of %s: %v", ops.FormatCount(int(match.Calls), "call"), match.MeanTime(), literalQuery(match.Query))
 	}
+
 	switch {
 	case e.Fault != nil:
 		view.Severity = ops.Unknown
@@ -83,9 +84,14 @@ func explainView(statement string, e explain.Report) answer.View {
 			}
 		}
 		view.AddCode("Plan", strings.Join(formatQueryPlan(e.Plan), "\n"))
-		view.Notes = append(view.Notes, answer.PlainText("Nothing was run."+answer.ValueIf(!e.GivenAsSQL || e.AsOwner,
-			" This plan is for any values. For specific values, PostgreSQL may choose another plan.")))
+
+		note := "Nothing was run."
+		if !e.GivenAsSQL || e.AsOwner {
+			note += " This plan is for any values. For specific values, PostgreSQL may choose another plan."
+		}
+		view.Notes = append(view.Notes, answer.PlainText(note))
 	}
+
 	return view
 }
 
@@ -111,11 +117,24 @@ func formatQueryPlan(plan *explain.PlanNode) []string {
 
 // formatPlanNode returns text like "Seq Scan on orders: 40 rows, cost 12 thousand".
 func formatPlanNode(p *explain.PlanNode) string {
-	operation := cmp.Or(p.Operation, answer.ValueIf(p.Parallel, "Parallel ")+p.NodeType)
-	isSpecialJoin := p.JoinType != "" && p.JoinType != "Inner"
-	text := answer.ValueIf(p.SubplanName != "", p.SubplanName+": ") + operation +
-		answer.ValueIf(isSpecialJoin, " ("+strings.ToLower(p.JoinType)+")") +
-		answer.ValueIf(p.Index != "", " by "+p.Index) + answer.ValueIf(p.Table != "", " on "+p.Table)
+	nodeType := p.NodeType
+	if p.Parallel {
+		nodeType = "Parallel " + nodeType
+	}
+
+	text := cmp.Or(p.Operation, nodeType)
+	if p.SubplanName != "" {
+		text = p.SubplanName + ": " + text
+	}
+	if p.JoinType != "" && p.JoinType != "Inner" {
+		text += " (" + strings.ToLower(p.JoinType) + ")"
+	}
+	if p.Index != "" {
+		text += " by " + p.Index
+	}
+	if p.Table != "" {
+		text += " on " + p.Table
+	}
 	if p.Rows == 0 && p.TotalCost == 0 {
 		return text
 	}

@@ -83,7 +83,12 @@ func indexSection(g postgres.IndexProblemGroup) answer.Section {
 }
 
 func indexLine(problem postgres.IndexProblem, i postgres.IndexFinding) answer.Text {
-	line := answer.Textf("%v on %v%s", answer.RelationName(i.Index), answer.RelationName(i.Table), answer.ValueIf(i.Bytes > 0, ", "+i.Bytes.String()))
+	size := ""
+	if i.Bytes > 0 {
+		size = ", " + i.Bytes.String()
+	}
+
+	line := answer.Textf("%v on %v%s", answer.RelationName(i.Index), answer.RelationName(i.Table), size)
 	switch problem {
 	case postgres.MissingIndex:
 		table, related := answer.RelationName(i.Table), answer.RelationName(i.RelatedTo)
@@ -91,7 +96,12 @@ func indexLine(problem postgres.IndexProblem, i postgres.IndexFinding) answer.Te
 	case postgres.DuplicateIndex, postgres.OverlappingIndex:
 		line = answer.Textf("%v: %v does the same", line, answer.RelationName(i.RelatedTo))
 	}
-	return answer.Textf("%v%s", line, answer.ValueIf(i.Why != "", "; "+i.Why))
+
+	if i.Why == "" {
+		return line
+	}
+
+	return answer.Textf("%v; %s", line, i.Why)
 }
 
 var indexProblemIDs = map[postgres.IndexProblem]string{

@@ -46,7 +46,12 @@ func reportReplication(_ command.Asker, v postgres.ReplicationReport) command.Re
 const maxDescribedItems = 5
 
 func replicaFacts(r postgres.Replication) command.FindingFacts {
-	f := command.FindingFacts{OkSummary: answer.PlainText(cmp.Or(answer.ValueIf(r.ReplicaCount > 0, ops.FormatCount(r.ReplicaCount, "replica")), "none"))}
+	count := "none"
+	if r.ReplicaCount > 0 {
+		count = ops.FormatCount(r.ReplicaCount, "replica")
+	}
+
+	f := command.FindingFacts{OkSummary: answer.PlainText(count)}
 	for _, replica := range r.Replicas[:min(len(r.Replicas), maxDescribedItems)] {
 		address := ""
 		if replica.ClientAddress != "" {
@@ -56,6 +61,7 @@ func replicaFacts(r postgres.Replication) command.FindingFacts {
 		f.AlwaysLines = append(f.AlwaysLines, answer.Textf("%v%s: %s, %s, %s",
 			answer.LiteralName(replica.Name), address, answer.ShortName(replica.State), answer.ShortName(replica.Sync), describeReplicaLag(replica)))
 	}
+
 	return f
 }
 
@@ -65,8 +71,17 @@ func describeReplicaLag(x postgres.Replica) string {
 	if x.UnreplayedBytes == 0 && x.ReplayLag == 0 {
 		return "up to date"
 	}
-	return x.UnreplayedBytes.String() + " behind" + answer.ValueIf(x.UnsentBytes > 0, ", "+x.UnsentBytes.String()+" of it not sent yet") +
-		answer.ValueIf(x.ReplayLag > 0, fmt.Sprintf(", written after %s, flushed after %s, replayed after %s", x.WriteLag, x.FlushLag, x.ReplayLag))
+
+	lag := x.UnreplayedBytes.String() + " behind"
+	if x.UnsentBytes > 0 {
+		lag += ", " + x.UnsentBytes.String() + " of it not sent yet"
+	}
+	if x.ReplayLag > 0 {
+		lag += fmt.Sprintf(", written after %s, flushed after %s, replayed after %s",
+			x.WriteLag, x.FlushLag, x.ReplayLag)
+	}
+
+	return lag
 }
 
 func slotFacts(s postgres.Replication, server postgres.Server) command.FindingFacts {
@@ -124,12 +139,21 @@ func subscriptionFacts(subscriptions []postgres.Subscription) command.FindingFac
 
 	f := command.FindingFacts{OkSummary: answer.PlainText(cmp.Or(count, "none"))}
 	for _, s := range subscriptions[:min(len(subscriptions), maxDescribedItems)] {
-		state := answer.JoinNonEmpty(", ", cmp.Or(answer.ValueIf(s.Running, "running"), "not running"),
-			answer.ValueIf(s.UncopiedTables > 0, ops.FormatCount(s.UncopiedTables, "table")+" not completely copied yet"),
-			answer.ValueIf(s.ErrorCount > 0, ops.FormatCount(s.ErrorCount, "error")+" so far"))
+		state := "not running"
+		if s.Running {
+			state = "running"
+		}
+		if s.UncopiedTables > 0 {
+			state += ", " + ops.FormatCount(s.UncopiedTables, "table") + " not completely copied yet"
+		}
+		if s.ErrorCount > 0 {
+			state += ", " + ops.FormatCount(s.ErrorCount, "error") + " so far"
+		}
+
 		lastMessage := answer.AgoIfKnown(s.SinceLastMessage, ", last message ")
 		f.AlwaysLines = append(f.AlwaysLines, answer.Textf("%v: %s%s", answer.LiteralName(s.Name), state, lastMessage))
 	}
+
 	return f
 }
 
@@ -188,12 +212,19 @@ func slotTableIfMany(slots []postgres.Slot) answer.Table {
 	if len(slots) <= maxDescribedItems {
 		return table
 	}
+
 	for _, slot := range slots {
+		read := "no"
+		if slot.Active {
+			read = "yes"
+		}
+
 		table.Rows = append(table.Rows, []answer.Text{
 			{answer.LiteralName(slot.Name)},
 			answer.PlainText(slot.Kind), answer.PlainText(answer.ShortName(slot.Database)),
-			answer.PlainText(cmp.Or(answer.ValueIf(slot.Active, "yes"), "no")), answer.PlainText(slot.WALStatus), answer.SizeText(slot.KeptWAL),
+			answer.PlainText(read), answer.PlainText(slot.WALStatus), answer.SizeText(slot.KeptWAL),
 		})
 	}
+
 	return table
 }

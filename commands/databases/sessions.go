@@ -70,8 +70,16 @@ func describeCurrentWork(s postgres.BusySession, waits map[int]postgres.LockWait
 	} else if s.State == "active" {
 		work = answer.PlainText(describeWaitEvent(s.WaitEventType, s.WaitEvent))
 	}
-	return answer.Textf("%v%s%s", work, answer.ValueIf(s.ParallelWorkers > 0, ", with "+ops.FormatCount(s.ParallelWorkers, "worker")),
-		answer.ValueIf(s.HoldsAdvisoryLock, ", holds an advisory lock"))
+
+	details := ""
+	if s.ParallelWorkers > 0 {
+		details += ", with " + ops.FormatCount(s.ParallelWorkers, "worker")
+	}
+	if s.HoldsAdvisoryLock {
+		details += ", holds an advisory lock"
+	}
+
+	return answer.Textf("%v%s", work, details)
 }
 
 // describeInactiveState translates the states other than "active" (PostgreSQL manual, pg_stat_activity).
@@ -121,11 +129,18 @@ func describeStateDuration(s postgres.Session) string {
 }
 
 func lastStatementText(s postgres.Session) answer.Text {
-	return answer.ValueIf(s.Query != "", answer.Textf(": %v", literalQuery(s.Query)))
+	if s.Query == "" {
+		return nil
+	}
+	return answer.Textf(": %v", literalQuery(s.Query))
 }
 
 func clientName(user, application string) answer.Span {
-	return answer.LiteralSpan(answer.ShortName(user) + answer.ValueIf(application != "" && application != user, " via "+answer.ShortName(application)))
+	name := answer.ShortName(user)
+	if application != "" && application != user {
+		name += " via " + answer.ShortName(application)
+	}
+	return answer.LiteralSpan(name)
 }
 
 func literalQuery(q postgres.NormalizedSQL) answer.Span {

@@ -86,10 +86,13 @@ func settingOrigin(s postgres.Setting) string {
 
 func roleSettingScope(s postgres.RoleSetting) string {
 	switch {
+	case s.Role != "" && s.InThisDatabase:
+		return "role " + answer.ShortName(s.Role) + " in this database"
 	case s.Role != "":
-		return "role " + answer.ShortName(s.Role) + answer.ValueIf(s.InThisDatabase, " in this database")
+		return "role " + answer.ShortName(s.Role)
 	case s.InThisDatabase:
 		return "this database"
 	}
+
 	return "every role"
 }

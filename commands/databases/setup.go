@@ -168,19 +168,29 @@ func optionalPrivilegesSection(steps []postgres.SetupStep) answer.Section {
 
 // superuserObjectSections warns about objects that only a superuser can restore, so that people know it before they need a restore.
 func superuserObjectSections(m postgres.MissingSetup) []answer.Section {
-	lines := answer.NonEmptyLines(
-		answer.ValueIf(m.UntrustedExtensions.Count > 0, "Only superusers can create the extensions "+m.UntrustedExtensions.String()+
-			". They are skipped, with everything that needs them."),
-		answer.ValueIf(m.SuperuserOnlyObjects.Count > 0,
-			"Only superusers can create these, so they are skipped: "+m.SuperuserOnlyObjects.String()+"."),
-		answer.ValueIf(m.SuperuserObjects.Count > 0,
-			"These belong to a superuser, and after a restore to the restoring role: "+m.SuperuserObjects.String()+"."))
+	var lines []answer.Text
+	if m.UntrustedExtensions.Count > 0 {
+		lines = append(lines, answer.Textf("Only superusers can create the extensions %s. "+
+			"They are skipped, with everything that needs them.", m.UntrustedExtensions.String()))
+	}
+
+	if m.SuperuserOnlyObjects.Count > 0 {
+		lines = append(lines, answer.Textf("Only superusers can create these, so they are skipped: %s.",
+			m.SuperuserOnlyObjects.String()))
+	}
+
+	if m.SuperuserObjects.Count > 0 {
+		lines = append(lines, answer.Textf("These belong to a superuser, and after a restore to the restoring role: %s.",
+			m.SuperuserObjects.String()))
+	}
+
 	if len(lines) > 0 {
 		return []answer.Section{{
 			ID: "restore_changes", Title: "What a restore changes",
 			Summary: answer.PlainText("if restore_url is not a superuser's"), Lines: lines,
 		}}
 	}
+
 	return nil
 }
 

@@ -30,6 +30,7 @@ func reportSizes(s postgres.SizeReport) command.Report {
 	if s.Down != nil {
 		return r
 	}
+
 	r.Figures = command.MapReading(s.Size, nil, func(size postgres.Size) answer.Text {
 		return answer.PlainText(size.Bytes.String() + describeGrowthAndLimit(size) + ".")
 	})
@@ -41,17 +42,24 @@ func reportSizes(s postgres.SizeReport) command.Report {
 		r.Sections = append(r.Sections, command.UnreadSection("Tables", s.Tables.Fault))
 		return r
 	}
+
 	tables := s.Tables.Value
 	if len(tables.Largest) == 0 {
 		r.Figures = append(r.Figures, answer.Span{Text: " It has no tables."})
 		return r
 	}
+
 	largest := tables.Largest[0]
-	r.Figures = answer.Textf("%v The largest table is %v with %s%s.",
-		r.Figures, answer.RelationName(largest.Name), answer.ValueIf(largest.IsEstimate, "about "), largest.TotalBytes())
+	size := largest.TotalBytes().String()
+	if largest.IsEstimate {
+		size = "about " + size
+	}
+
+	r.Figures = answer.Textf("%v The largest table is %v with %s.", r.Figures, answer.RelationName(largest.Name), size)
 	if s.Size.Fault == nil {
 		r.Sections = append(r.Sections, outsideTablesSections(tables, s.Size.Value.Bytes)...)
 	}
+
 	r.Sections = append(r.Sections, answer.Section{
 		ID: "table_count", Summary: answer.PlainText(answer.FormatGroupedCount(int64(tables.Count), "table") + " in all."),
 		Buttons: []answer.Button{command.TableButton(largest.Name, s.Target), command.DatabaseCallButton("indexes", s.Target)},
@@ -62,6 +70,7 @@ func reportSizes(s postgres.SizeReport) command.Report {
 		r.Notes = append(r.Notes, answer.PlainText("“about”: the table was locked, or there was no time to measure it, "+
 			"so this is its size at the last VACUUM or ANALYZE."))
 	}
+
 	return r
 }
 
@@ -179,7 +188,9 @@ func indexSizesTable(indexes []postgres.IndexSize) answer.Table {
 
 func estimatedSizeText(b ops.Bytes, isEstimate bool) answer.Text {
 	text := answer.SizeText(b)
-	text[0].Text = answer.ValueIf(isEstimate, "about ") + text[0].Text
+	if isEstimate {
+		text[0].Text = "about " + text[0].Text
+	}
 	return text
 }
 
@@ -251,12 +262,22 @@ func otherDatabasesTable(o postgres.OtherDatabases, grant string) (t answer.Tabl
 		ID: "other_databases", Title: "Other databases on this server",
 		Columns: []answer.Column{{ID: "database", Name: "database"}, {ID: "size", Name: "size", AlignRight: true}},
 	}
+
 	t.Rows = ops.Map(o.Databases, func(d postgres.OtherDatabase) []answer.Text {
 		return []answer.Text{answer.PlainText(answer.ShortName(d.Name)), answer.SizeText(d.Bytes)}
 	})
-	return t, answer.NonEmptyTexts(
-		answer.ValueIf(o.Hidden > 0, answer.Textf("no permission to measure %s: %v", ops.FormatCount(o.Hidden, "more database"), answer.FormatFix(grant))),
-		answer.ValueIf(o.UnmeasuredCount > 0, answer.PlainText("There was no time to measure "+ops.FormatCount(o.UnmeasuredCount, "more database")+".")))
+
+	if o.Hidden > 0 {
+		hidden := ops.FormatCount(o.Hidden, "more database")
+		notes = append(notes, answer.Textf("no permission to measure %s: %v", hidden, answer.FormatFix(grant)))
+	}
+
+	if o.UnmeasuredCount > 0 {
+		unmeasured := ops.FormatCount(o.UnmeasuredCount, "more database")
+		notes = append(notes, answer.Textf("There was no time to measure %s.", unmeasured))
+	}
+
+	return t, notes
 }
 
 // sizeAndGrowthCells are the cells of one database: its size, its largest table and its growth.

@@ -171,14 +171,24 @@ func describeExecution(s postgres.StatementCost) string {
 	text := "no rows"
 	if s.Rows > 0 {
 		rowsPerCall := ops.FormatRounded(float64(s.Rows)/float64(calls)) + " rows"
-		text = strings.TrimSuffix(rowsPerCall, answer.ValueIf(s.Rows == calls, "s")) + " a call"
+		if s.Rows == calls {
+			rowsPerCall = strings.TrimSuffix(rowsPerCall, "s")
+		}
+		text = rowsPerCall + " a call"
 	}
+
 	if blocks := s.BlocksHit + s.BlocksRead; blocks > 0 {
 		text += fmt.Sprintf(", %.0f%% cached", 100*float64(s.BlocksHit)/float64(blocks))
 	}
-	return text + answer.ValueIf(s.TempBytes > 0, fmt.Sprintf(", %s of temporary files per call", s.TempBytes/ops.Bytes(calls))) +
-		answer.ValueIf(s.Calls >= 2 && s.MaxTime >= 2*s.MeanTime(), fmt.Sprintf(", ± %s, longest %s", s.Deviation, s.MaxTime)) +
-		timePartText(s.IOTime, s.TotalTime, "waiting for the disk") + timePartText(s.JITTime, s.TotalTime, "compiling (JIT)")
+	if s.TempBytes > 0 {
+		text += fmt.Sprintf(", %s of temporary files per call", s.TempBytes/ops.Bytes(calls))
+	}
+	if s.Calls >= 2 && s.MaxTime >= 2*s.MeanTime() {
+		text += fmt.Sprintf(", ± %s, longest %s", s.Deviation, s.MaxTime)
+	}
+
+	text += timePartText(s.IOTime, s.TotalTime, "waiting for the disk")
+	return text + timePartText(s.JITTime, s.TotalTime, "compiling (JIT)")
 }
 
 // timePartText says how much of a statement's time went to one thing. It returns an empty string if that is little.
@@ -206,16 +216,29 @@ func (e *explainButtons) buttonOnceFor(s postgres.StatementCost) []answer.Button
 
 // slowNotes say what is missing in the statistics, and how to change that.
 func slowNotes(s postgres.SlowStatementReport) []answer.Text {
-	c := s.Stats.Value
-	notes := []answer.Text{answer.ValueIf(s.Recent == nil, answer.PlainText("Refresh in a moment to see what is slow right now."))}
+	var notes []answer.Text
+	if s.Recent == nil {
+		notes = append(notes, answer.PlainText("Refresh in a moment to see what is slow right now."))
+	}
 	if s.TextFault != nil {
 		notes = append(notes, answer.PlainText("Some statement texts could not be read: "+s.TextFault.Message+"."))
 	}
-	fix := answer.FormatFix(s.Server.Value.AdaptFix("ALTER SYSTEM SET track_io_timing = on; SELECT pg_reload_conf();"))
-	return answer.NonEmptyTexts(append(notes,
-		answer.ValueIf(c.HiddenTime > 0, answer.Textf("Statements of other roles took %.0f%% of the time. dbbot has no permission to see them: %v",
-			c.HiddenPercent(), answer.FormatFix(s.GrantMonitorSQL()))),
-		answer.ValueIf(!c.TracksIOTime, answer.Textf("PostgreSQL does not measure the time spent on disk: %v", fix)),
-		answer.ValueIf(c.EvictionCount > 0, answer.Textf("PostgreSQL keeps %d statements and has dropped the least used ones %s: "+
-			"raise pg_stat_statements.max.", c.MaxStatements, ops.FormatCount(int(c.EvictionCount), "time"))))...)
+
+	c := s.Stats.Value
+	if c.HiddenTime > 0 {
+		notes = append(notes, answer.Textf("Statements of other roles took %.0f%% of the time. "+
+			"dbbot has no permission to see them: %v", c.HiddenPercent(), answer.FormatFix(s.GrantMonitorSQL())))
+	}
+
+	if !c.TracksIOTime {
+		fix := s.Server.Value.AdaptFix("ALTER SYSTEM SET track_io_timing = on; SELECT pg_reload_conf();")
+		notes = append(notes, answer.Textf("PostgreSQL does not measure the time spent on disk: %v", answer.FormatFix(fix)))
+	}
+
+	if c.EvictionCount > 0 {
+		notes = append(notes, answer.Textf("PostgreSQL keeps %d statements and has dropped the least used ones %s: "+
+			"raise pg_stat_statements.max.", c.MaxStatements, ops.FormatCount(int(c.EvictionCount), "time")))
+	}
+
+	return notes
 }

@@ -131,7 +131,11 @@ func serverFacts(v postgres.Server) command.FindingFacts {
 }
 
 func primaryOrReplicaFacts(v postgres.Server) command.FindingFacts {
-	return command.FindingFacts{OkSummary: answer.PlainText(cmp.Or(answer.ValueIf(v.Replica, "replica: read-only"), "primary"))}
+	role := "primary"
+	if v.Replica {
+		role = "replica: read-only"
+	}
+	return command.FindingFacts{OkSummary: answer.PlainText(role)}
 }
 
 // countersSinceLastSample returns the counters since the previous sample, or since the statistics were reset if there is no previous
@@ -208,7 +212,11 @@ func describeReplication(v postgres.Replication) string {
 	if v.Receiver != nil {
 		text = v.Receiver.String()
 	}
-	return text + answer.ValueIf(v.SlotCount > 0, ", "+ops.FormatCount(v.SlotCount, "slot"))
+	if v.SlotCount > 0 {
+		text += ", " + ops.FormatCount(v.SlotCount, "slot")
+	}
+
+	return text
 }
 
 func slotLine(s postgres.Slot) answer.Text {
@@ -216,14 +224,16 @@ func slotLine(s postgres.Slot) answer.Text {
 	if s.Active {
 		state = "active"
 	}
+	if s.InvalidationReason != "" {
+		state += ", invalid: " + answer.ShortName(s.InvalidationReason)
+	}
 
 	kept := fmt.Sprintf("keeps %s of WAL (%s)", s.KeptWAL, s.WALStatus)
 	if s.IsUnused() {
 		kept = "keeps no WAL"
 	}
 
-	return answer.Textf("slot %v (%s): %s%s, %s", answer.LiteralName(s.Name), s.Kind, state,
-		answer.ValueIf(s.InvalidationReason != "", ", invalid: "+answer.ShortName(s.InvalidationReason)), kept)
+	return answer.Textf("slot %v (%s): %s, %s", answer.LiteralName(s.Name), s.Kind, state, kept)
 }
 
 func sizeFacts(size postgres.Reading[postgres.Size], tables postgres.Reading[postgres.TableEstimates]) (f command.FindingFacts) {
@@ -249,8 +259,14 @@ func describeGrowthAndLimit(v postgres.Size) string {
 	}
 
 	if g := v.Growth; g != nil && g.Bytes != 0 {
-		return fmt.Sprintf(" (%s%s in the last %s)%s", answer.ValueIf(g.Bytes > 0, "+"), g.Bytes, g.Period, text)
+		sign := ""
+		if g.Bytes > 0 {
+			sign = "+"
+		}
+
+		return fmt.Sprintf(" (%s%s in the last %s)%s", sign, g.Bytes, g.Period, text)
 	}
+
 	return text
 }
 
@@ -285,16 +301,21 @@ func statementFacts(s postgres.Statements) command.FindingFacts {
 }
 
 func connectionFacts(c postgres.Connections) command.FindingFacts {
-	doing := fmt.Sprintf("%d running, %d idle, %d idle in transaction", c.Active, c.Idle, c.IdleInTransaction) +
-		answer.ValueIf(c.InThisDatabase != c.Used, fmt.Sprintf(", and %d connections use this database", c.InThisDatabase))
+	doing := fmt.Sprintf("%d running, %d idle, %d idle in transaction", c.Active, c.Idle, c.IdleInTransaction)
+	if c.InThisDatabase != c.Used {
+		doing += fmt.Sprintf(", and %d connections use this database", c.InThisDatabase)
+	}
+
 	summary := answer.Textf("%d of %d used (%s)", c.Used, c.UsableSlots(), doing)
 	f := command.FindingFacts{OkSummary: summary, ProblemLines: []answer.Text{answer.PlainText(doing)}}
 	for _, t := range c.TopClients {
 		f.ProblemLines = append(f.ProblemLines, answer.Textf("%s: %v", ops.FormatCount(t.Sessions, "connection"), clientName(t.User, t.Application)))
 	}
+
 	for _, r := range c.RoleLimits[:min(len(c.RoleLimits), 1)] {
 		f.ProblemLines = append(f.ProblemLines, answer.Textf("role %v is closest to its limit: %d of %d", answer.LiteralName(r.User), r.Sessions, r.Limit))
 	}
+
 	f.ProblemLines = append(f.ProblemLines, answer.Textf("%d connections in total, %d of them reserved for administrators", c.Max, c.Reserved))
 	return f
 }

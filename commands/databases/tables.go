@@ -143,14 +143,21 @@ func tableDetailView(t postgres.TableReport) answer.View {
 		}
 		r.Sections = append(r.Sections, section)
 	}
+
 	if len(r.Sections) > 0 { // otherwise the lead has the size
 		r.Sections = append(r.Sections, answer.Section{ID: "size", Title: "Size", Summary: answer.PlainText(r.OKSummary)})
 	}
+
+	var usage, upkeep []answer.Text
+	if !hasNoOwnRows(f) {
+		usage, upkeep = activityLines(f), vacuumAndAnalyzeLines(f)
+	}
+
 	for _, s := range []answer.Section{
 		{ID: "indexes", Title: "Indexes", Lines: indexLines(f.Indexes)},
 		{ID: "foreign_keys", Title: "Foreign keys", Lines: foreignKeyLines(f)},
-		{ID: "usage", Title: "Use", Lines: answer.ValueIf(!hasNoOwnRows(f), activityLines(f))},
-		{ID: "upkeep", Title: "Upkeep", Lines: answer.ValueIf(!hasNoOwnRows(f), vacuumAndAnalyzeLines(f))},
+		{ID: "usage", Title: "Use", Lines: usage},
+		{ID: "upkeep", Title: "Upkeep", Lines: upkeep},
 		{ID: "rights", Title: "Rights", Lines: privilegeLines(f)},
 		{ID: "triggers", Title: "Triggers", Lines: triggerLines(f.Triggers)},
 	} {
@@ -159,15 +166,18 @@ func tableDetailView(t postgres.TableReport) answer.View {
 			r.Sections = append(r.Sections, s)
 		}
 	}
+
 	if others := f.MatchingNames[1:]; len(others) > 0 {
 		r.Sections = append(r.Sections, answer.Section{
 			ID: "same_name", Title: "Also with this name", Summary: joinRelationNames(others),
 			Buttons: tableButtons(others, t.Target),
 		})
 	}
+
 	if f.Table.Size.IsEstimate {
 		r.Notes = []answer.Text{answer.PlainText("Its size is from its last VACUUM or ANALYZE, because the table is locked.")}
 	}
+
 	return r.FullView(tableKindTitle(f.Table.Kind) + " " + answer.ShortName(answer.WithoutPublicSchema(f.Table.Name)))
 }
 
@@ -186,13 +196,31 @@ func describeTableSize(f postgres.TableLookup) string {
 	if hasNoOwnRows(f) {
 		return ops.FormatCount(len(f.Columns), "column") + ", with rows on another server"
 	}
+
 	size := t.Size
-	return fmt.Sprintf("about %s in %s%s", answer.FormatLargeCount(t.Rows, "row"), answer.ValueIf(size.IsEstimate, "about "), size.TotalBytes()) +
-		answer.ValueIf(size.IndexBytes+size.TOASTBytes > 0, fmt.Sprintf(": %s of data, %s of indexes", size.RowBytes, size.IndexBytes)) +
-		answer.ValueIf(size.TOASTBytes > size.RowBytes/10, fmt.Sprintf(", %s of long values (TOAST)", size.TOASTBytes)) +
-		answer.ValueIf(t.Partitions > 0, ", in "+ops.FormatCount(t.Partitions, "partition")) +
-		answer.ValueIf(t.Partitions == 0 && t.PartitionOf != "", ", a partition of "+answer.ShortName(answer.WithoutPublicSchema(t.PartitionOf))) +
-		answer.ValueIf(t.Unlogged, ", unlogged, so a crash empties it")
+	total := size.TotalBytes().String()
+	if size.IsEstimate {
+		total = "about " + total
+	}
+
+	text := fmt.Sprintf("about %s in %s", answer.FormatLargeCount(t.Rows, "row"), total)
+	if size.IndexBytes+size.TOASTBytes > 0 {
+		text += fmt.Sprintf(": %s of data, %s of indexes", size.RowBytes, size.IndexBytes)
+	}
+	if size.TOASTBytes > size.RowBytes/10 {
+		text += fmt.Sprintf(", %s of long values (TOAST)", size.TOASTBytes)
+	}
+	if t.Partitions > 0 {
+		text += ", in " + ops.FormatCount(t.Partitions, "partition")
+	}
+	if t.Partitions == 0 && t.PartitionOf != "" {
+		text += ", a partition of " + answer.ShortName(answer.WithoutPublicSchema(t.PartitionOf))
+	}
+	if t.Unlogged {
+		text += ", unlogged, so a crash empties it"
+	}
+
+	return text
 }
 
 func columnTable(columns []postgres.Column) answer.Table {
@@ -204,14 +232,28 @@ func columnTable(columns []postgres.Column) answer.Table {
 			{ID: "default", Name: "default"},
 		},
 	}
+
 	for _, c := range columns {
-		value := cmp.Or(answer.ValueIf(c.Identity, "counted up"), answer.ValueIf(c.Generated, "computed"), answer.ShortName(string(c.Default)))
+		columnType := answer.ShortName(c.Type)
+		if c.NotNull {
+			columnType += " not null"
+		}
+
+		value := answer.ShortName(string(c.Default))
+		switch {
+		case c.Identity:
+			value = "counted up"
+		case c.Generated:
+			value = "computed"
+		}
+
 		t.Rows = append(t.Rows, []answer.Text{
 			answer.PlainText(answer.ShortName(c.Name)),
-			answer.PlainText(answer.ShortName(c.Type) + answer.ValueIf(c.NotNull, " not null")),
+			answer.PlainText(columnType),
 			answer.PlainText(value),
 		})
 	}
+
 	return t
 }
 
@@ -226,10 +268,23 @@ func indexLines(indexes []postgres.TableIndex) []answer.Text {
 			kind = "unique"
 		}
 
-		properties := answer.JoinNonEmpty(", ", answer.ShortName(i.Columns), kind,
-			answer.ValueIf(i.Partial, "for some rows"), answer.ValueIf(i.Method != "btree", i.Method),
-			answer.ValueIf(!i.Valid && !i.Building, "invalid"), answer.ValueIf(i.Building, "being built"))
-		return answer.Textf("%v on %s: %s, used %s", answer.RelationName(i.Name), properties, i.Bytes, formatTimes(i.Scans))
+		properties := []string{answer.ShortName(i.Columns), kind}
+		if i.Partial {
+			properties = append(properties, "for some rows")
+		}
+		if i.Method != "btree" {
+			properties = append(properties, i.Method)
+		}
+
+		switch {
+		case i.Building:
+			properties = append(properties, "being built")
+		case !i.Valid:
+			properties = append(properties, "invalid")
+		}
+
+		return answer.Textf("%v on %s: %s, used %s",
+			answer.RelationName(i.Name), answer.JoinNonEmpty(", ", properties...), i.Bytes, formatTimes(i.Scans))
 	})
 }
 
@@ -309,14 +364,23 @@ func privilegeLines(f postgres.TableLookup) []answer.Text {
 	for _, w := range f.Writers {
 		lines = append(lines, answer.Textf("%v may %s", answer.LiteralName(w.Role), w.Privileges))
 	}
-	policies := ops.Plural(f.Table.Policies, "policy", "policies")
-	rowSecurity := answer.Textf("row level security is on, with %d %s", f.Table.Policies, policies)
-	return answer.NonEmptyTexts(append(lines, answer.ValueIf(f.Table.RowSecurity, rowSecurity))...)
+
+	if f.Table.RowSecurity {
+		policies := ops.Plural(f.Table.Policies, "policy", "policies")
+		lines = append(lines, answer.Textf("row level security is on, with %d %s", f.Table.Policies, policies))
+	}
+
+	return lines
 }
 
 func triggerLines(triggers []postgres.Trigger) []answer.Text {
 	return ops.Map(triggers, func(t postgres.Trigger) answer.Text {
-		return answer.Textf("%v calls %v%s",
-			answer.LiteralName(t.Name), answer.LiteralName(answer.WithoutPublicSchema(t.Function)), answer.ValueIf(t.Disabled, ", disabled"))
+		state := ""
+		if t.Disabled {
+			state = ", disabled"
+		}
+
+		function := answer.LiteralName(answer.WithoutPublicSchema(t.Function))
+		return answer.Textf("%v calls %v%s", answer.LiteralName(t.Name), function, state)
 	})
 }

@@ -96,10 +96,16 @@ func (d databaseTrend) summarizeTrend() string {
 			deadlocks += *p.Deadlocks
 		}
 	}
-	outage := "It did not answer for " + ops.FormatCount(int(down), "minute") + "."
-	deadlockCount := "There " + ops.Plural(int(deadlocks), "was", "were") + " " + ops.FormatCount(int(deadlocks), "deadlock") + "."
-	return answer.JoinNonEmpty(" ", d.describeConnections(), d.describeNotableGrowth(), d.describeUnusualThroughput(),
-		answer.ValueIf(down > 0, outage), answer.ValueIf(deadlocks > 0, deadlockCount))
+
+	sentences := []string{d.describeConnections(), d.describeNotableGrowth(), d.describeUnusualThroughput()}
+	if down > 0 {
+		sentences = append(sentences, "It did not answer for "+ops.FormatCount(int(down), "minute")+".")
+	}
+	if n := int(deadlocks); n > 0 {
+		sentences = append(sentences, "There "+ops.Plural(n, "was", "were")+" "+ops.FormatCount(n, "deadlock")+".")
+	}
+
+	return answer.JoinNonEmpty(" ", sentences...)
 }
 
 func (d databaseTrend) describeConnections() string {
@@ -134,12 +140,18 @@ func (d databaseTrend) describeNotableGrowth() string {
 			first, last = cmp.Or(first, *p.Size), *p.Size
 		}
 	}
+
 	growth := last - first
 	if first == 0 || math.Abs(float64(growth)) < minNotableGrowth*float64(first) {
 		return ""
 	}
-	return fmt.Sprintf("The database %s by %s to %s.",
-		cmp.Or(answer.ValueIf(growth < 0, "shrank"), "grew"), ops.Bytes(max(growth, -growth)), ops.Bytes(last))
+
+	verb := "grew"
+	if growth < 0 {
+		verb = "shrank"
+	}
+
+	return fmt.Sprintf("The database %s by %s to %s.", verb, ops.Bytes(max(growth, -growth)), ops.Bytes(last))
 }
 
 // minNotableFactor is by which factor the current throughput must differ from the mean before the lead mentions it.

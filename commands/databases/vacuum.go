@@ -137,12 +137,18 @@ func deadRowsTable(v postgres.VacuumTables) answer.Table {
 		{ID: "autovacuum", Name: "autovacuum"},
 	}}
 	for _, t := range v.Tables {
+		autovacuum := ""
+		if t.AutovacuumOff {
+			autovacuum = "off"
+		}
+
 		table.Rows = append(table.Rows, []answer.Text{
 			{{Kind: answer.Literal, Text: answer.ShortName(t.Name), ExactValue: t.Name}},
 			answer.NonZeroText(int(t.DeadRows)), answer.NonZeroText(int(t.VacuumThreshold)), answer.NonZeroText(int(t.LiveRows)),
-			agoText(t.SinceVacuum), agoText(t.SinceAnalyze), answer.PlainText(answer.ValueIf(t.AutovacuumOff, "off")),
+			agoText(t.SinceVacuum), agoText(t.SinceAnalyze), answer.PlainText(autovacuum),
 		})
 	}
+
 	return table
 }
 

@@ -53,6 +53,7 @@ func endpointReport(target ops.Target, a endpoint.CheckResult) command.Report {
 		encryption, _, _ := strings.Cut(a.Encryption.Summary, "; ")
 		r.Sections[0].Summary = answer.PlainText(encryption + ", it answers " + a.Health.Summary)
 	}
+
 	r.OverviewLines = append(answer.ReasonAndFixLines(a.Health), answer.ReasonAndFixLines(a.Encryption)...)
 	var healthy []string
 	for _, component := range a.Components {
@@ -68,9 +69,13 @@ func endpointReport(target ops.Target, a endpoint.CheckResult) command.Report {
 		status := cmp.Or(component.StatusWord, "an unknown status")
 		r.OverviewLines = append(r.OverviewLines, answer.Textf("%v: %s%s", answer.StrongSpan(answer.ShortName(component.Name)), status, duration))
 	}
-	showsEncryption := a.Encryption.Summary != "" && !isEncryptionWorse
-	r.OverviewLines = append(r.OverviewLines, answer.NonEmptyTexts(
-		answer.ValueIf(len(healthy) > 0, answer.PlainText("OK: "+strings.Join(healthy, ", "))),
-		answer.ValueIf(showsEncryption, answer.PlainText(a.Encryption.Title+": "+a.Encryption.Summary)))...)
+
+	if len(healthy) > 0 {
+		r.OverviewLines = append(r.OverviewLines, answer.PlainText("OK: "+strings.Join(healthy, ", ")))
+	}
+	if a.Encryption.Summary != "" && !isEncryptionWorse {
+		r.OverviewLines = append(r.OverviewLines, answer.PlainText(a.Encryption.Title+": "+a.Encryption.Summary))
+	}
+
 	return r
 }

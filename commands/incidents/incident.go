@@ -89,8 +89,12 @@ func (ag alarmGroup) describe(incident alarm.Incident) string {
 	first, database := alarmSentence(ag.alarms[0]), ag.alarms[0].Database
 	if len(ag.alarms) == 1 {
 		needsName := len(incident.Databases()) > 1 && !strings.Contains(first, database)
-		return answer.ValueIf(needsName, answer.ShortName(database)+": ") + first
+		if needsName {
+			return answer.ShortName(database) + ": " + first
+		}
+		return first
 	}
+
 	names := ops.Map(ag.alarms, func(a alarm.Alarm) string { return answer.ShortName(a.Database) })
 	return fmt.Sprintf("%s %s: %s. Of %s: %s", ops.FormatCount(len(names), "database"), ag.pluralText, answer.JoinFewNames(names), names[0], first)
 }
@@ -120,15 +124,20 @@ func IncidentView(i alarm.Incident) answer.View {
 	if len(groups) == 0 {
 		return recoveredView(i)
 	}
+
 	noticed := func(t alarmGroup) answer.Text {
 		return answer.Textf("%s Detected %v.", t.describe(i), answer.MomentSpan(t.firstSeenAt()))
 	}
-	fix := strings.TrimSuffix(groups[0].alarms[0].Fix, ".")
-	view := answer.View{Title: incidentTitle(i), Severity: groups[0].severity()}
-	view.Lead = answer.Textf("%v%s", noticed(groups[0]), answer.ValueIf(fix != "", " "+fix+"."))
+
+	view := answer.View{Title: incidentTitle(i), Severity: groups[0].severity(), Lead: noticed(groups[0])}
+	if fix := strings.TrimSuffix(groups[0].alarms[0].Fix, "."); fix != "" {
+		view.Lead = answer.Textf("%v %s.", view.Lead, fix)
+	}
+
 	for _, t := range groups[1:] {
 		view.AddSection(answer.Section{ID: "alarm", Title: t.title, Severity: t.severity(), Summary: noticed(t)})
 	}
+
 	// Nothing is known about databases that do not answer, so their other alarms may not have recovered.
 	isUnreachable := func(a alarm.Alarm) bool { return a.Condition == alarm.Unreachable }
 	unreachable := alarm.Incident{Alarms: ops.Filter(i.ActiveAlarms(), isUnreachable)}.Databases()
@@ -136,9 +145,14 @@ func IncidentView(i alarm.Incident) answer.View {
 	for _, t := range groupAlarms(recovered) {
 		names := answer.JoinFewNames(ops.Map(alarm.Incident{Alarms: t.alarms}.Databases(), answer.ShortName))
 		severity, state, remark := describeRecovery(t.alarms)
-		summary := answer.Textf("%s%s since %v%s", answer.ValueIf(len(i.Databases()) > 1, names+": "), state, answer.MomentSpan(t.recoveredAt()), remark)
+		if len(i.Databases()) > 1 {
+			state = names + ": " + state
+		}
+
+		summary := answer.Textf("%s since %v%s", state, answer.MomentSpan(t.recoveredAt()), remark)
 		view.AddSection(answer.Section{ID: "alarm", Title: t.title, Severity: severity, Summary: summary})
 	}
+
 	view.Notes, view.Buttons = acknowledgementNotes(i), incidentButtons(i, groups[0])
 	return view
 }
@@ -175,14 +189,18 @@ func recoveredView(i alarm.Incident) answer.View {
 	case slices.ContainsFunc(i.Alarms, func(a alarm.Alarm) bool { return a.IsUnwatched }):
 		view.Lead = answer.PlainText("dbbot no longer checks this.")
 	default:
-		view.Severity = answer.ValueIf(!i.HasOtherAlarms, severity)
+		if !i.HasOtherAlarms {
+			view.Severity = severity
+		}
 		view.Lead = answer.Textf("Resolved %v%s%s. What happened:", answer.MomentSpan(endedAt), describeIncidentDuration(i, endedAt), remark)
 	}
+
 	for _, t := range groups {
 		view.AddSection(answer.Section{
 			ID: "alarm", Title: t.title, Summary: answer.PlainText(pastTense.Replace(t.describe(i))),
 		})
 	}
+
 	view.Notes = acknowledgementNotes(i)
 	return view
 }
@@ -265,14 +283,20 @@ func describeRecovery(alarms []alarm.Alarm) (severity ops.Severity, state, remar
 // describeIncidentDuration says how long an incident lasted, and how often it returned, because the problem did not exist all the
 // time.
 func describeIncidentDuration(i alarm.Incident, until time.Time) string {
-	recurrences := fmt.Sprintf(", with %d occurrences", i.RecurrenceCount+1)
-	customers := ". Customers could not use the application for " + ops.Duration(i.CustomersAffectedFor()).String()
 	beganAt := alarmGroup{alarms: i.Alarms}.firstSeenAt()
 	if i.BeganAt.Before(beganAt) { // an alarm that came back begins anew
 		beganAt = i.BeganAt
 	}
-	return ", after " + answer.FormatElapsed(until, beganAt) + answer.ValueIf(i.RecurrenceCount > 0, recurrences) +
-		answer.ValueIf(i.CustomersAffectedFor() > 0, customers)
+
+	text := ", after " + answer.FormatElapsed(until, beganAt)
+	if i.RecurrenceCount > 0 {
+		text += fmt.Sprintf(", with %d occurrences", i.RecurrenceCount+1)
+	}
+	if affected := i.CustomersAffectedFor(); affected > 0 {
+		text += ". Customers could not use the application for " + ops.Duration(affected).String()
+	}
+
+	return text
 }
 
 // StateDatabaseDownView is the message while dbbot's own database is unusable, so that no alarm can be stored. It names the databases
@@ -283,12 +307,17 @@ func StateDatabaseDownView(down []alarm.Observation, began time.Time, reason *op
 	if len(down) == 0 {
 		return answer.View{Title: "dbbot", Severity: ops.Critical, Lead: answer.Textf("%s Since %v.", consequences, answer.MomentSpan(began))}
 	}
+
 	alarms := newAlarms(down, began)
 	incident := alarm.Incident{Alarms: alarms}
 	worst, fix := groupAlarms(alarms)[0], down[0].Fix
+	if fix != "" {
+		fix = " " + fix
+	}
+
 	return answer.View{
 		Title: incidentTitle(incident), Severity: ops.Critical, Buttons: worst.questionButtons(),
-		Lead: answer.Textf("%s Since %v.%s", worst.describe(incident), answer.MomentSpan(began), answer.ValueIf(fix != "", " "+fix)),
+		Lead: answer.Textf("%s Since %v.%s", worst.describe(incident), answer.MomentSpan(began), fix),
 		Parts: []answer.Part{{Section: &answer.Section{
 			ID: "dbbot", Title: "dbbot", Severity: ops.Critical, Summary: answer.PlainText(consequences),
 		}}},

@@ -199,10 +199,14 @@ func groupLogLines(lines []logsource.Line, groupKey func(message string) string)
 const maxLogMessageRunes = 160 // characters
 
 func (l logGroup) section() answer.Section {
-	paths := answer.JoinFewNames(ops.Map(l.requestPaths, answer.ShortName))
+	summary := ops.FormatCount(l.count, "time")
+	if paths := answer.JoinFewNames(ops.Map(l.requestPaths, answer.ShortName)); paths != "" {
+		summary += ", at " + paths
+	}
+
 	return answer.Section{
 		ID: "log_message", Title: ops.Printable(l.Message, maxLogMessageRunes), Severity: logSeverities[l.Severity],
-		Summary: answer.PlainText(ops.FormatCount(l.count, "time") + answer.ValueIf(paths != "", ", at "+paths)),
+		Summary: answer.PlainText(summary),
 	}
 }
 

@@ -146,17 +146,22 @@ func (t Tools) DescribeIndexEffect(ctx context.Context, r approval.Request, hist
 	if err != nil {
 		return nil
 	}
+
 	latest.At = now
 	faster, isKnown := trend.FindFasterStatements(history, r.EndedAt, latest)
 	faster, explained := t.explainStatements(ctx, r.Target.Database, faster)
 	switch {
 	case len(faster) > 0:
-		usesMigrations := t.Databases[r.Target.Database].Migrations.Tool != ""
-		return answer.Textf("The index helped: %v.%s", statementChangeText(faster[0], explained[0]),
-			answer.ValueIf(usesMigrations, " Add it to a migration, so that new databases have it."))
+		advice := ""
+		if t.Databases[r.Target.Database].Migrations.Tool != "" {
+			advice = " Add it to a migration, so that new databases have it."
+		}
+
+		return answer.Textf("The index helped: %v.%s", statementChangeText(faster[0], explained[0]), advice)
 	case isKnown:
 		return answer.PlainText("The index has not made any frequent statement faster.")
 	}
+
 	return nil
 }
 

@@ -61,6 +61,7 @@ func (t Tools) readTimeline(ctx context.Context, wanted WantedTimeline) timeline
 	addRead := func(source string, read func() error) {
 		sources, reads = append(sources, source), append(reads, read)
 	}
+
 	deploys := wanted.App.Deployments
 	if deploys != nil {
 		addRead("Deployments", func() (err error) {
@@ -69,26 +70,33 @@ func (t Tools) readTimeline(ctx context.Context, wanted WantedTimeline) timeline
 		})
 		addRead("Variables", newReadFunc(ctx, &p.Variables, deploys.ListVariables))
 	}
+
 	if wanted.App.Issues != nil {
 		addRead("Errors", func() (err error) {
 			p.NewIssues, p.UsualIssueCount, err = wanted.App.Issues.ListNewIssues(ctx, period)
 			return err
 		})
 	}
+
 	if t.Requests != nil {
 		filter := approval.Filter{Databases: []string{wanted.Target.Database}, Since: p.Since, Limit: maxTimelineRequests}
 		list := func(ctx context.Context) ([]approval.Request, error) { return t.Requests.ListRequests(ctx, filter) }
 		addRead("Requests", newReadFunc(ctx, &p.Requests, list))
 	}
+
 	if t.Alarms != nil {
 		addRead("Alarms", newReadFunc(ctx, &p.Alarms, t.Alarms.ReadAlarmState))
 	}
 	if deploys != nil {
 		addRead("The application's log", func() (err error) {
 			p.AppErrors, _, err = deploys.FetchLog(ctx, p.Since)
-			return answer.ValueIf(wanted.App.Issues == nil, err) // Sentry already has most errors, so a token without this right is no problem
+			if wanted.App.Issues != nil {
+				return nil // Sentry already has most errors, so a token without this right is no problem
+			}
+			return err
 		})
 	}
+
 	var faults []error
 	ops.RunParallel(
 		func() { faults = ops.MapParallel(reads, func(read func() error) error { return read() }) },
@@ -108,9 +116,11 @@ func (t Tools) readTimeline(ctx context.Context, wanted WantedTimeline) timeline
 			p.unreadNotes = append(p.unreadNotes, sources[i]+" could not be read: "+answer.ErrorText(fault))
 		}
 	}
+
 	if t.Databases[wanted.Target.Database].HasMigrations() && p.Releases.Schema.Fault != nil {
 		p.unreadNotes = append(p.unreadNotes, "Migrations could not be read: "+answer.ErrorText(p.Releases.Schema.Fault))
 	}
+
 	return p
 }
 

@@ -190,10 +190,12 @@ func describeRule(d command.Database, rule alarm.Condition) (condition, inactive
 	if slices.Contains(d.DisabledAlarms, rule) {
 		return "", "turned off in dbbot.yml"
 	}
+
 	if d.SuspendsWhenIdle && slices.Contains(databaseQueryRules, rule) {
 		return "", "the database suspends when idle, and checks would keep it awake. " +
 			"To check it anyway: sleeps: false in dbbot.yml"
 	}
+
 	switch rule {
 	case alarm.Unreachable:
 		condition = "it does not answer twice in a row, 15 s apart"
@@ -205,23 +207,30 @@ func describeRule(d command.Database, rule alarm.Condition) (condition, inactive
 		condition = "a session is idle in a transaction for " + ops.Duration(t.IdleCritical).String()
 	case alarm.EndpointFailing:
 		condition = "a health endpoint fails for a minute"
-		inactiveReason = answer.ValueIf(len(d.Endpoints) == 0, "no health endpoint is configured")
+		if len(d.Endpoints) == 0 {
+			inactiveReason = "no health endpoint is configured"
+		}
 	case alarm.ReplicationBehind:
 		condition = fmt.Sprintf("commits wait for a missing replica, a replica is %s or %s behind for a minute, "+
 			"or a slot keeps %s of WAL",
 			ops.Duration(t.LagCritical), ops.Bytes(t.LagBytesCritical), ops.Bytes(t.SlotCritical))
 	case alarm.DatabaseTooLarge:
 		condition = "it reaches " + ops.Bytes(t.SizeCritical).String()
-		inactiveReason = answer.ValueIf(t.SizeCritical <= 0,
-			"PostgreSQL does not know its free disk space. Set a limit in bytes in dbbot.yml: status: {size_bad: …}")
+		if t.SizeCritical <= 0 {
+			inactiveReason = "PostgreSQL does not know its free disk space. " +
+				"Set a limit in bytes in dbbot.yml: status: {size_bad: …}"
+		}
 	case alarm.TransactionIDsLow:
 		condition = fmt.Sprintf("%.0f%% of the transaction ids are used", t.WraparoundCritical)
 	case alarm.MigrationUnfinished:
 		condition = "a migration has been unfinished, or the live release has lacked one, for 10 min"
-		inactiveReason = answer.ValueIf(!d.HasMigrations(), "no migrations folder is configured")
+		if !d.HasMigrations() {
+			inactiveReason = "no migrations folder is configured"
+		}
 	default:
 		return describeBackupRule(d.Backups, rule)
 	}
+
 	return condition, inactiveReason
 }
 
@@ -229,19 +238,30 @@ func describeBackupRule(rules *command.BackupRules, rule alarm.Condition) (condi
 	if rules == nil {
 		return "", "no backup store is configured"
 	}
+
 	switch rule {
 	case alarm.BackupNotStarted:
-		return "a backup has not started 10 min after its due time", answer.ValueIf(rules.Schedule == "", "no schedule is configured")
+		condition = "a backup has not started 10 min after its due time"
+		if rules.Schedule == "" {
+			inactiveReason = "no schedule is configured"
+		}
 	case alarm.BackupTooOld:
-		return "the latest verified backup is older than " + ops.Duration(rules.MaxAge).String(),
-			answer.ValueIf(rules.MaxAge <= 0, "neither a schedule nor a limit is configured")
+		condition = "the latest verified backup is older than " + ops.Duration(rules.MaxAge).String()
+		if rules.MaxAge <= 0 {
+			inactiveReason = "neither a schedule nor a limit is configured"
+		}
 	case alarm.BackupUnusual:
-		return "the latest backup differs from those before it", ""
+		condition = "the latest backup differs from those before it"
 	case alarm.BackupSpaceLow:
-		return "there is disk space for fewer than three more",
-			answer.ValueIf(!strings.HasPrefix(rules.StoreLocation, "file:"), "only for a disk")
+		condition = "there is disk space for fewer than three more"
+		if !strings.HasPrefix(rules.StoreLocation, "file:") {
+			inactiveReason = "only for a disk"
+		}
+	default:
+		condition = "the store is unreadable for 10 min"
 	}
-	return "the store is unreadable for 10 min", ""
+
+	return condition, inactiveReason
 }
 
 // alarmOfTopic maps the topics of a status to alarm rules. A critical finding raises the alarm, so that the alarm has the same

@@ -165,15 +165,21 @@ func restorePointSection(p backups.ProviderBackups, irreversible []string) *answ
 	if p.Past.NewPointKind == restorepoint.NoPoint {
 		return nil
 	}
+
 	kind := "a snapshot of "
 	if p.Past.NewPointKind == restorepoint.TimePoint {
 		kind = "a point in time of "
 	}
+
+	lines := answer.NonEmptyLines("If that fails, nothing is migrated. Afterwards you can view or restore the earlier data.")
+	if len(irreversible) > 0 {
+		lines = append(lines, answer.PlainText("Only this can undo "+answer.JoinNames(irreversible)+"."))
+	}
+
 	return &answer.Section{
 		ID: "restore_point", Title: "Restore point", Severity: ops.OK,
 		Summary: answer.PlainText(kind + p.Past.Scope + " at " + p.Past.Service + ", created first"),
-		Lines: answer.NonEmptyLines("If that fails, nothing is migrated. Afterwards you can view or restore the earlier data.",
-			answer.ValueIf(len(irreversible) > 0, "Only this can undo "+answer.JoinNames(irreversible)+".")),
+		Lines:   lines,
 	}
 }
 

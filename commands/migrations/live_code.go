@@ -37,30 +37,42 @@ func (t Tools) liveCodeWarningSection(ctx context.Context, s DatabaseMigrations,
 		}
 		migrations = append(migrations, b.Migration)
 	}
+
 	if len(migrations) == 0 {
 		return nil
 	}
+
 	apps := t.appsWhoseReleaseLacksMigrations(ctx, s.Target, migrations)
 	if len(apps) == 0 {
 		return nil
 	}
-	problem := answer.JoinNames(apps) + " " + answer.JoinNonEmpty(" and ",
-		answer.ValueIf(len(usedObjects) > 0, "may use "+answer.JoinNames(usedObjects)),
-		answer.ValueIf(len(omittedColumns) > 0, "may leave out "+answer.JoinNames(omittedColumns)))
+
+	var risks []string
+	if len(usedObjects) > 0 {
+		risks = append(risks, "may use "+answer.JoinNames(usedObjects))
+	}
+	if len(omittedColumns) > 0 {
+		risks = append(risks, "may leave out "+answer.JoinNames(omittedColumns))
+	}
+
+	problem := answer.JoinNames(apps) + " " + answer.JoinNonEmpty(" and ", risks...)
 	section := &answer.Section{
 		ID: "live_code", Title: "Live code", Severity: ops.Warning, Summary: answer.PlainText(problem),
 	}
+
 	if slices.ContainsFunc(breaks, func(b lint.BreakingChange) bool { return b.Kind == lint.Renamed }) {
-		section.Lines = answer.NonEmptyLines(
-			"A new name breaks the live code once the migration has run. Until then, it breaks the new code. Keep both names until the release is live.")
+		section.Lines = answer.NonEmptyLines("A new name breaks the live code once the migration has run. " +
+			"Until then, it breaks the new code. Keep both names until the release is live.")
 		return section
 	}
+
 	section.Summary = answer.PlainText(problem + ": run it after the release")
 	if _, err := s.planDefer(); err != nil {
 		section.Lines = answer.NonEmptyLines(ops.ErrorMessageWithHint(err, ""))
 	} else {
 		section.Buttons = []answer.Button{{Name: "Run after release", Call: command.DatabaseCall("migrate defer", s.Target.Database)}}
 	}
+
 	return section
 }
 

@@ -69,13 +69,17 @@ func describeLockEffect(l locking.Lock) string {
 	case l.Scan:
 		reason = " while it reads every row"
 	}
+
 	table := answer.ShortName(strings.TrimPrefix(l.Relation, "public."))
 	switch blocked := l.BlockedAccess(); {
+	case blocked != "" && reason == "":
+		return "briefly blocks " + blocked + " of " + table
 	case blocked != "":
-		return answer.ValueIf(reason == "", "briefly ") + "blocks " + blocked + " of " + table + reason
+		return "blocks " + blocked + " of " + table + reason
 	case reason != "":
 		return "does not block " + table + reason
 	}
+
 	return ""
 }
 
@@ -88,9 +92,15 @@ func (m migrationPreview) tableSizeAndUseInBrackets(key string) string {
 }
 
 func describeTableUse(t schema.Table) string {
-	rate := t.ScansPerSecond + t.WritesPerSecond
-	return answer.ValueIf(rate >= 1, fmt.Sprintf(", used %.0f times a second", rate)) +
-		answer.ValueIf(t.LongestTransaction > 0, ", a transaction has used it for "+ops.Duration(t.LongestTransaction).String())
+	use := ""
+	if rate := t.ScansPerSecond + t.WritesPerSecond; rate >= 1 {
+		use += fmt.Sprintf(", used %.0f times a second", rate)
+	}
+	if t.LongestTransaction > 0 {
+		use += ", a transaction has used it for " + ops.Duration(t.LongestTransaction).String()
+	}
+
+	return use
 }
 
 // lockHolderWarning names the session for which the run will have to wait, and the command that ends this session.
@@ -99,9 +109,14 @@ func (m migrationPreview) lockHolderWarning() string {
 	if i < 0 {
 		return ""
 	}
+
 	f := m.findings[i]
-	return strings.TrimSuffix(f.Message, ".") + ". The run will wait for it and may fail." +
-		answer.ValueIf(f.Holder.PID != 0, fmt.Sprintf(" To end it: /db terminate %d %s.", f.Holder.PID, command.QuoteArg(m.Target.Database)))
+	warning := strings.TrimSuffix(f.Message, ".") + ". The run will wait for it and may fail."
+	if f.Holder.PID != 0 {
+		warning += fmt.Sprintf(" To end it: /db terminate %d %s.", f.Holder.PID, command.QuoteArg(m.Target.Database))
+	}
+
+	return warning
 }
 
 // endLockHolderButtons are buttons that end the sessions for which the run would wait. They include only the buttons that the
@@ -130,15 +145,21 @@ func (m migrationPreview) wholeFileTraceLines(step int) []answer.Text {
 	if step >= len(m.rehearsal.Steps) {
 		return nil
 	}
+
 	trace := m.rehearsal.Steps[step]
-	lines := answer.NonEmptyLines(answer.ValueIf(trace.RefusalReason != "", "Not rehearsed: "+trace.RefusalReason))
+	var lines []answer.Text
+	if trace.RefusalReason != "" {
+		lines = append(lines, answer.PlainText("Not rehearsed: "+trace.RefusalReason))
+	}
 	if m.steps[step].Script.Mode != script.AsWritten || trace.WholeFile == nil {
 		return lines
 	}
+
 	for _, lock := range trace.WholeFile.Trace.Locks {
 		if effect := describeLockEffect(lock); effect != "" {
 			lines = append(lines, answer.PlainText("In the rehearsal: "+effect+m.tableSizeAndUseInBrackets(lock.Relation)))
 		}
 	}
+
 	return lines
 }

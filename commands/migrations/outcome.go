@@ -79,24 +79,35 @@ func addMigrationFailure(v *answer.View, database string, f apply.Failure) {
 		hintPrefix = "Hint: "
 	}
 
-	appliedPart := fmt.Sprintf("Applied: the first %s.", ops.FormatCount(f.AppliedStatements, "statement"))
+	var lines []string
+	if f.Message != "" {
+		lines = append(lines, messagePrefix+f.Message+answer.SQLStateInBrackets(f.Code))
+	}
+	if f.Hint != "" {
+		lines = append(lines, hintPrefix+f.Hint)
+	}
+
+	switch {
+	case f.NothingRemains:
+		lines = append(lines, "This migration left no changes.")
+	case f.AppliedStatements > 0:
+		lines = append(lines, fmt.Sprintf("Applied: the first %s.", ops.FormatCount(f.AppliedStatements, "statement")))
+	}
+
 	section := answer.Section{
 		ID: "failed_migration", Title: f.Name,
 		Severity: ops.Critical,
 		Summary:  answer.PlainText(describeFailurePosition(f)),
-		Lines: answer.NonEmptyLines(
-			answer.ValueIf(f.Message != "", messagePrefix+f.Message+answer.SQLStateInBrackets(f.Code)),
-			answer.ValueIf(f.Hint != "", hintPrefix+f.Hint),
-			answer.ValueIf(f.NothingRemains, "This migration left no changes."),
-			answer.ValueIf(!f.NothingRemains && f.AppliedStatements > 0, appliedPart),
-		),
-		Buttons: databases.MigrationBlockerView(ops.Target{Database: database}, f.Blocker).Buttons,
+		Lines:    answer.NonEmptyLines(lines...),
+		Buttons:  databases.MigrationBlockerView(ops.Target{Database: database}, f.Blocker).Buttons,
 	}
+
 	for _, index := range f.InvalidIndexes {
 		section.Lines = append(section.Lines, answer.Text{
 			{Text: "Unfinished index, unused by queries: "}, answer.LiteralSpan(index), {Text: ". The next attempt removes it first."},
 		})
 	}
+
 	v.AddSection(section)
 	v.AddCode(requests.OffendingRowsTitle, f.OffendingRowsSQL)
 	v.AddCode("The statement", f.Text)

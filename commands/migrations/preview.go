@@ -183,7 +183,10 @@ func (m migrationPreview) dataLossFindings() []lint.Finding {
 }
 
 func lineNumberSuffix(line int) string {
-	return answer.ValueIf(line != 0, fmt.Sprintf(", line %d", line))
+	if line == 0 {
+		return ""
+	}
+	return fmt.Sprintf(", line %d", line)
 }
 
 const (

@@ -127,8 +127,11 @@ func (m migrationPreview) rehearsalErrorText() string {
 }
 
 func (m migrationPreview) describeScratchDatabase() string {
-	return "a scratch database on " + m.rehearsal.Server +
-		cmp.Or(answer.ValueIf(m.rehearsal.HasRows, ", a copy with its rows"), ", made from the schema, without rows")
+	content := "made from the schema, without rows"
+	if m.rehearsal.HasRows {
+		content = "a copy with its rows"
+	}
+	return "a scratch database on " + m.rehearsal.Server + ", " + content
 }
 
 // rehearsalFailureSection says which statement failed in the rehearsal, and whether the real run would fail too.
@@ -137,21 +140,31 @@ func (m migrationPreview) rehearsalFailureSection() *answer.Section {
 	if f == nil {
 		return nil
 	}
+
 	step := m.steps[f.Step]
 	section := answer.Section{ID: "rehearsal_failed", Title: "The rehearsal failed", Severity: ops.Critical}
 	name := answer.StrongSpan(answer.ShortName(step.Step.Migration.Name))
 	section.Summary = answer.Text{name, {Text: lineNumberSuffix(f.Line) + ": " + m.rehearsalErrorText()}}
 	if f.Statement >= 0 && f.Statement < len(step.Script.Statements) {
-		section.Lines = append(section.Lines, answer.Text{answer.LiteralSpan(ops.Printable(step.Script.Statements[f.Statement].DisplayText(), maxSQLRunes))})
+		sql := ops.Printable(step.Script.Statements[f.Statement].DisplayText(), maxSQLRunes)
+		section.Lines = append(section.Lines, answer.Text{answer.LiteralSpan(sql)})
 	}
+
+	if f.Hint != "" {
+		section.Lines = append(section.Lines, answer.PlainText("PostgreSQL's hint: "+f.Hint))
+	}
+
 	doubt := f.Doubt + " It may still succeed, so check it before you approve."
 	if f.Certain {
 		doubt = "The real database would also refuse it."
 	}
-	behind := len(m.steps) - f.Step - 1
-	after := fmt.Sprintf("%s after it %s not rehearsed.", ops.FormatCount(behind, "file"), ops.Plural(behind, "was", "were"))
-	section.Lines = append(section.Lines,
-		answer.NonEmptyLines(answer.ValueIf(f.Hint != "", "PostgreSQL's hint: "+f.Hint), doubt, answer.ValueIf(behind > 0, after))...)
+
+	section.Lines = append(section.Lines, answer.PlainText(doubt))
+	if behind := len(m.steps) - f.Step - 1; behind > 0 {
+		files, verb := ops.FormatCount(behind, "file"), ops.Plural(behind, "was", "were")
+		section.Lines = append(section.Lines, answer.Textf("%s after it %s not rehearsed.", files, verb))
+	}
+
 	return &section
 }
 
@@ -161,14 +174,22 @@ func (m migrationPreview) rehearsalLead() string {
 	if trace.Failure != nil {
 		return "It failed in a rehearsal."
 	}
+
 	wasFileSkipped := slices.ContainsFunc(trace.Steps, func(s rehearse.Step) bool { return s.RefusalReason != "" })
 	isIncomplete := trace.IsRunning || trace.StopReason != "" || len(trace.Steps) < len(m.steps)
 	if isIncomplete || wasFileSkipped {
 		return ""
 	}
-	refused := slices.ContainsFunc(m.findings, lint.Finding.PredictsRefusal)
-	return "It succeeded in a rehearsal" + answer.ValueIf(!m.rehearsal.HasRows, " without rows") +
-		answer.ValueIf(refused, ", but the real database refuses it") + "."
+
+	lead := "It succeeded in a rehearsal"
+	if !trace.HasRows {
+		lead += " without rows"
+	}
+	if slices.ContainsFunc(m.findings, lint.Finding.PredictsRefusal) {
+		lead += ", but the real database refuses it"
+	}
+
+	return lead + "."
 }
 
 // maxShownSchemaChanges is how many changes of one kind are named. The others are counted.
@@ -201,8 +222,10 @@ const minNotableDuration = 100 * time.Millisecond
 // rehearsedDurationLines says how long a statement took in the rehearsal. It says nothing if the scratch database had no rows.
 func (m migrationPreview) rehearsedDurationLines(step, statement int) []answer.Text {
 	s, _ := m.rehearsal.StatementAt(step, statement)
-	return answer.NonEmptyLines(answer.ValueIf(m.rehearsal.HasRows && s.Took >= minNotableDuration,
-		fmt.Sprintf("It took %s on a copy of the rows.", ops.Duration(s.Took))))
+	if !m.rehearsal.HasRows || s.Took < minNotableDuration {
+		return nil
+	}
+	return []answer.Text{answer.Textf("It took %s on a copy of the rows.", ops.Duration(s.Took))}
 }
 
 // rehearsalNotes say where the rehearsal ran, how long it took, what the scratch database lacked, and why results are missing.
@@ -216,11 +239,24 @@ func (m migrationPreview) rehearsalNotes() []answer.Text {
 	case trace.Server == "":
 		return []answer.Text{answer.PlainText("The rehearsal is starting. Until then, blocking is estimated by the linter's rules. Ask again in a moment.")}
 	}
-	return answer.NonEmptyLines(
-		fmt.Sprintf("Rehearsed in %s (PostgreSQL %d)%s.", m.describeScratchDatabase(), trace.Version/10000,
-			answer.ValueIf(trace.Took > 0, fmt.Sprintf(", in %.1f s", trace.Took.Seconds()))),
-		answer.ValueIf(trace.IsRunning, "The rehearsal is still running. The rest is estimated by the linter's rules. Ask again in a moment."),
-		answer.ValueIf(!trace.IsRunning && trace.StopReason != "", "The rehearsal stopped. The rest is estimated by the linter's rules. "+
-			trace.StopReason),
-		answer.ValueIf(len(trace.Missing) > 0, "The scratch database lacked "+strings.Join(trace.Missing, "; ")+"."))
+
+	summary := fmt.Sprintf("Rehearsed in %s (PostgreSQL %d)", m.describeScratchDatabase(), trace.Version/10000)
+	if trace.Took > 0 {
+		summary += fmt.Sprintf(", in %.1f s", trace.Took.Seconds())
+	}
+
+	notes := []string{summary + "."}
+	switch {
+	case trace.IsRunning:
+		notes = append(notes, "The rehearsal is still running. The rest is estimated by the linter's rules. "+
+			"Ask again in a moment.")
+	case trace.StopReason != "":
+		notes = append(notes, "The rehearsal stopped. The rest is estimated by the linter's rules. "+trace.StopReason)
+	}
+
+	if len(trace.Missing) > 0 {
+		notes = append(notes, "The scratch database lacked "+strings.Join(trace.Missing, "; ")+".")
+	}
+
+	return answer.NonEmptyLines(notes...)
 }

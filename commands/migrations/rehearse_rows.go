@@ -1,7 +1,6 @@
 package migrations
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -81,14 +80,21 @@ func rowRehearsalSection(trace rehearse.Trace, steps []apply.PreparedStep, shows
 	if reason := trace.RefusalReason + trace.StopReason; reason != "" {
 		return notMeasuredSection(reason)
 	}
+
 	if trace.Failure != nil {
 		return rowFailureSection(trace, steps[trace.Failure.Step], showsAllKeys)
 	}
+
 	section := answer.Section{ID: "row_rehearsal", Title: rowRehearsalTitle, Severity: ops.OK}
 	section.Summary = answer.Textf("%s on the rows from %v.", ops.Duration(trace.StatementTime()), answer.MomentSpan(trace.RowsAt))
 	waits := ops.Filter(trace.TableWaits(), func(w rehearse.TableWait) bool { return w.Duration >= minNotableWait })
 	for i, wait := range waits {
-		text := fmt.Sprintf("%s %s %s would wait %s.", answer.Capitalize(wait.Access), cmp.Or(answer.ValueIf(wait.Access == "writes", "to"), "of"),
+		preposition := "of"
+		if wait.Access == "writes" {
+			preposition = "to"
+		}
+
+		text := fmt.Sprintf("%s %s %s would wait %s.", answer.Capitalize(wait.Access), preposition,
 			answer.ShortName(strings.TrimPrefix(wait.Relation, "public.")), ops.Duration(wait.Duration))
 		if i == 0 {
 			section.Summary = append(section.Summary, answer.Span{Text: " " + text})
@@ -96,6 +102,7 @@ func rowRehearsalSection(trace rehearse.Trace, steps []apply.PreparedStep, shows
 			section.Lines = append(section.Lines, answer.PlainText(text))
 		}
 	}
+
 	if len(waits) > 0 && waits[0].Duration >= minWarningWait {
 		section.Severity = ops.Warning
 	}
@@ -103,12 +110,14 @@ func rowRehearsalSection(trace rehearse.Trace, steps []apply.PreparedStep, shows
 		const note = "This is how long the locks last. Statements of the application were not measured: "
 		section.Lines = append(section.Lines, answer.PlainText(note+trace.UnmeasuredReason))
 	}
+
 	for i, step := range trace.Steps {
 		if step.RefusalReason != "" {
 			section.Severity = ops.Unknown
 			section.Lines = append(section.Lines, answer.PlainText("Not tried: "+answer.ShortName(steps[i].Step.Migration.Name)+". "+step.RefusalReason))
 		}
 	}
+
 	return section
 }
 
@@ -122,17 +131,30 @@ func rowFailureSection(trace rehearse.Trace, step apply.PreparedStep, showsAllKe
 	} else {
 		keys := ""
 		if len(f.Rows.Keys) > 0 && (f.Rows.AreKeysOpaque || showsAllKeys) {
-			keys = " (" + strings.Join(f.Rows.Keys, ", ") + answer.ValueIf(int64(len(f.Rows.Keys)) < f.Rows.Count, " and others") + ")"
+			keys = strings.Join(f.Rows.Keys, ", ")
+			if int64(len(f.Rows.Keys)) < f.Rows.Count {
+				keys += " and others"
+			}
+			keys = " (" + keys + ")"
 		}
-		count := answer.ValueIf(f.Rows.MayBeMore, "at least ") + answer.FormatGroupedCount(f.Rows.Count, "row")
+
+		count := answer.FormatGroupedCount(f.Rows.Count, "row")
+		if f.Rows.MayBeMore {
+			count = "at least " + count
+		}
+
 		section.Summary = answer.PlainText(fmt.Sprintf("%s of %s%s %s %s",
 			count, f.Rows.Table, ops.Printable(keys, maxSQLRunes), ops.Plural(int(f.Rows.Count), "breaks", "break"), where))
 		section.Lines = answer.NonEmptyLines(message)
 		if f.Rows.RepairSQL != "" {
-			advice := "To correct them" + answer.ValueIf(f.Rows.IsRepairInFile, ", add before this statement") + ": "
+			advice := "To correct them: "
+			if f.Rows.IsRepairInFile {
+				advice = "To correct them, add before this statement: "
+			}
 			section.Lines = append(section.Lines, answer.Text{{Text: advice}, answer.LiteralSpan(ops.Printable(f.Rows.RepairSQL, maxSQLRunes))})
 		}
 	}
+
 	section.Lines = append(section.Lines, answer.Textf("Tried on the rows from %v.", answer.MomentSpan(trace.RowsAt)))
 	return section
 }

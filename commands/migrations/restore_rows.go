@@ -93,15 +93,22 @@ func describeDifference(d tablerows.TableDifference) []answer.Text {
 	if d.SkipReason != "" {
 		return []answer.Text{{name, {Text: " was not compared: " + d.SkipReason}}}
 	}
+
 	if d.MissingRows+d.ChangedRows == 0 {
 		return nil
 	}
+
 	counts := fmt.Sprintf(": %s missing, %d changed", answer.FormatGroupedCount(d.MissingRows, "row"), d.ChangedRows)
 	if d.ClearedRows > 0 {
 		counts += fmt.Sprintf(", %s to missing rows restored", ops.FormatCount(int(d.ClearedRows), "reference"))
 	}
 	if len(d.SampleKeys) > 0 {
-		counts += " (" + strings.Join(d.SampleKeys, ", ") + answer.ValueIf(d.ChangedRows > int64(len(d.SampleKeys)), " …") + ")"
+		keys := strings.Join(d.SampleKeys, ", ")
+		if d.ChangedRows > int64(len(d.SampleKeys)) {
+			keys += " …"
+		}
+		counts += " (" + keys + ")"
 	}
+
 	return []answer.Text{{name, {Text: counts}}}
 }

@@ -139,15 +139,21 @@ func (r rowChangePlan) resultView(request approval.Request, result tablerows.Cha
 		view.Lead = answer.PlainText(answer.FormatGroupedCount(result.Rows, "row") + " changed.")
 	}
 	if r.SQL == "" {
+		rows := "The rows"
+		if result.Rows > 0 {
+			rows = answer.FormatGroupedCount(result.Rows, "row")
+		}
+
 		view.Title, button.Name = "Rows restored", "Undo"
-		view.Lead = answer.PlainText(cmp.Or(answer.ValueIf(result.Rows > 0, answer.FormatGroupedCount(result.Rows, "row")), "The rows") +
-			ops.Plural(int(result.Rows), " is", " are") + " restored.")
+		view.Lead = answer.PlainText(rows + ops.Plural(int(result.Rows), " is", " are") + " restored.")
 	}
+
 	if result.AlteredByTriggers > 0 {
 		view.Severity = ops.Warning
 		view.Lead = append(view.Lead, answer.Textf(" A trigger changed %s of them, for example the time of the last change.",
 			answer.FormatGroupedCount(result.AlteredByTriggers, "row"))...)
 	}
+
 	if len(result.Conflicts) > 0 {
 		view.Severity = ops.Warning
 		view.Lead = answer.PlainText(fmt.Sprintf("%s %s restored. Not restored: %s.",
@@ -157,6 +163,7 @@ func (r rowChangePlan) resultView(request approval.Request, result tablerows.Cha
 			Summary: answer.PlainText("other rows have their unique values now, or the rows to which they refer are missing"),
 		})
 	}
+
 	switch {
 	case statement.Kind() == script.KindRows:
 		section := keptRowsSection(request)
@@ -174,6 +181,7 @@ func (r rowChangePlan) resultView(request approval.Request, result tablerows.Cha
 			Buttons: []answer.Button{{Name: "Undo", Call: command.NewCall("run", r.UndoSQL, r.Alias), Confirm: confirm}},
 		})
 	}
+
 	return view
 }
 

@@ -3,7 +3,6 @@ package migrations
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -218,6 +217,7 @@ func describeAffectedRows(tag string, effect tablerows.StatementEffect) answer.T
 	if tag == "INSERT" {
 		preposition = " to "
 	}
+
 	tableName := func(quoted string) answer.Span { return answer.RelationName(strings.ReplaceAll(quoted, `"`, "")) }
 	text := answer.Text{{Text: "It " + verb + answer.FormatGroupedCount(effect.Rows, "row") + preposition}, tableName(effect.Table)}
 	if len(effect.SampleKeys) > 0 {
@@ -227,10 +227,16 @@ func describeAffectedRows(tag string, effect tablerows.StatementEffect) answer.T
 		}
 		text = append(text, answer.Span{Text: " (" + ops.Printable(keys, maxSQLRunes) + ")"})
 	}
+
 	text = append(text, answer.Span{Text: ". "})
 	for _, table := range effect.ReferencingTables {
-		consequence := " refer to them and " + cmp.Or(answer.ValueIf(table.Deleted, "are also deleted"), "also change") + ". "
-		text = append(text, answer.Span{Text: answer.FormatGroupedCount(table.Rows, "row") + " of "}, tableName(table.Table), answer.Span{Text: consequence})
+		consequence := " refer to them and also change. "
+		if table.Deleted {
+			consequence = " refer to them and are also deleted. "
+		}
+
+		rows := answer.FormatGroupedCount(table.Rows, "row")
+		text = append(text, answer.Span{Text: rows + " of "}, tableName(table.Table), answer.Span{Text: consequence})
 	}
 
 	kept := "The current rows are kept in the database for a week."
@@ -240,8 +246,11 @@ func describeAffectedRows(tag string, effect tablerows.StatementEffect) answer.T
 
 	text = append(text, answer.Textf(kept+" If more than %s would change, everything is undone.",
 		ops.FormatCount(int(maxApprovedRows(effect.TotalRows())), "row"))...)
-	triggers := fmt.Sprintf(" dbbot does not keep what the triggers (%s) change elsewhere.", answer.ShortName(strings.Join(effect.Triggers, ", ")))
-	text = append(text, answer.Textf("%s", answer.ValueIf(len(effect.Triggers) > 0, triggers))...)
+	if len(effect.Triggers) > 0 {
+		triggers := answer.ShortName(strings.Join(effect.Triggers, ", "))
+		text = append(text, answer.Textf(" dbbot does not keep what the triggers (%s) change elsewhere.", triggers)...)
+	}
+
 	return text
 }
 

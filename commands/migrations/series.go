@@ -113,10 +113,15 @@ func (t Tools) runSeries(ctx context.Context, request approval.Request, plan ser
 		}
 		isFull = tablerows.SumChangedRows(changed) >= plan.Rows
 	}
-	reason := answer.ValueIf(ctx.Err() == nil, "The time is over.") // otherwise the request tells the reason
-	if isFull {
+
+	reason := ""
+	switch {
+	case isFull:
 		reason = "The limit is reached."
+	case ctx.Err() == nil: // otherwise the request tells the reason
+		reason = "The time is over."
 	}
+
 	return t.summarizeSeries(ctx, request, plan, reason), ctx.Err()
 }
 
@@ -148,7 +153,11 @@ func (s seriesPlan) describeChanges(changed []tablerows.ChangedTable) string {
 	names := ops.Map(changed, func(t tablerows.ChangedTable) string {
 		return fmt.Sprintf("%s: %d", formatTableName(t.Table), t.Rows)
 	})
-	return text + answer.ValueIf(len(names) > 0, " ("+answer.JoinNames(names)+")")
+	if len(names) > 0 {
+		text += " (" + answer.JoinNames(names) + ")"
+	}
+
+	return text
 }
 
 // summarizeSeries describes an ended series. It offers to restore the rows even if the database does not answer now. It does not use the

@@ -1,7 +1,6 @@
 package migrations
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -29,9 +28,11 @@ func (d DatabaseMigrations) statusView(asker command.Asker, running *answer.Sect
 		Title: "Migrations of " + command.DatabaseTitle(d.Target), Lead: append(answer.PlainText(d.progressSummary()), describeCommit(d.Set.Commit)...),
 		Buttons: answer.RefreshAndShareButtons(), Severity: ops.OK,
 	}
+
 	if d.Set.UnreachableReason() != "" {
 		view.Severity = ops.Unknown
 	}
+
 	addList := func(id, title string, severity ops.Severity, names []string, meaning string) {
 		if len(names) > 0 {
 			view.AddWithSeverity(&answer.Section{
@@ -40,34 +41,45 @@ func (d DatabaseMigrations) statusView(asker command.Asker, running *answer.Sect
 			})
 		}
 	}
+
 	view.AddWithSeverity(running)
 	if len(v.Failed) > 0 {
 		view.AddWithSeverity(d.failedSection(asker))
 	}
+
 	for _, fault := range v.Faults {
 		view.AddWithSeverity(&answer.Section{
 			ID: "problem", Title: "Problem", Severity: ops.Critical, Summary: answer.PlainText(fault),
 		})
 	}
+
 	view.AddWithSeverity(d.branchConflictSection())
 	for _, renamed := range v.Renamed {
 		view.AddWithSeverity(d.alreadyRanSection(asker, renamed))
 	}
+
 	view.AddWithSeverity(d.unrunnableSection())
 	addList("not_in_the_folder", "Not in the folder", ops.Warning, v.MissingFromFolder, d.explainMissingFiles())
-	addList("edited", "Edited", ops.Warning, v.Edited, "The file has changed since it was applied."+
-		answer.ValueIf(d.Set.Tool == migrate.Drizzle, " drizzle-kit does not notice that."))
+
+	edited := "The file has changed since it was applied."
+	if d.Set.Tool == migrate.Drizzle {
+		edited += " drizzle-kit does not notice that."
+	}
+
+	addList("edited", "Edited", ops.Warning, v.Edited, edited)
 	if meaning := d.explainOutOfOrder(); meaning != "" {
 		addList("out_of_order", "Out of order", ops.Warning, v.OutOfOrder, meaning)
 	} else {
 		addList("never_run", "Never run", ops.Warning, v.OutOfOrder,
 			"Older than the current version, so the tool ignores them. Give them a higher number.")
 	}
+
 	addList("ignored_files", "Ignored files", ops.Warning, v.IgnoredFiles,
 		string(d.Set.Tool)+" ignores files with such names.")
 	if len(v.Pending) > 0 {
 		view.Buttons = append([]answer.Button{command.DatabaseCallButton("migrate plan", d.Target)}, view.Buttons...)
 	}
+
 	addList("pending", "Pending", ops.Warning, migrate.Names(v.Pending),
 		"Preview them with /db migrate plan "+command.QuoteArg(d.Target.Database)+".")
 	addList("after_the_release", "After the release", ops.NoSeverity, migrate.Names(v.DeferredMigrations()),
@@ -82,6 +94,7 @@ func (d DatabaseMigrations) statusView(asker command.Asker, running *answer.Sect
 			{Text: "."},
 		})
 	}
+
 	view.Notes = append(view.Notes, ops.Map(v.Notes, answer.PlainText)...)
 	return view
 }
@@ -118,7 +131,10 @@ func (d DatabaseMigrations) alreadyRanSection(asker command.Asker, renamed migra
 // as one is missing.
 func (d DatabaseMigrations) explainMissingFiles() string {
 	question := "The database has this migration, but the folder does not. Check that the folder is right and up to date."
-	return question + answer.ValueIf(d.Set.Tool == migrate.Supabase, " Nothing runs until this is fixed.")
+	if d.Set.Tool == migrate.Supabase {
+		question += " Nothing runs until this is fixed."
+	}
+	return question
 }
 
 // explainOutOfOrder explains pending migrations that are older than the last applied one. It returns "" for a tool
@@ -183,9 +199,13 @@ func HistoryCommand(t Tools) command.Command {
 func (t Tools) migrationHistoryView(ctx context.Context, s DatabaseMigrations) answer.View {
 	view := answer.View{Title: "History of migrations: " + s.Target.Database + ", " + s.Target.Environment, Buttons: answer.RefreshAndShareButtons()}
 	found, links, fault := t.listMigrationRequests(ctx, s.Target)
-	view.Notes = answer.NonEmptyLines(
-		answer.ValueIf(fault != nil, "The requesters and approvers could not be read: "+answer.ErrorText(fault)),
-		answer.ValueIf(len(found) > maxShownMigrationRequests, fmt.Sprintf("These are the newest %d requests.", maxShownMigrationRequests)))
+	if fault != nil {
+		view.Notes = answer.NonEmptyLines("The requesters and approvers could not be read: " + answer.ErrorText(fault))
+	}
+	if len(found) > maxShownMigrationRequests {
+		view.Notes = append(view.Notes, answer.Textf("These are the newest %d requests.", maxShownMigrationRequests))
+	}
+
 	for _, r := range found[:min(len(found), maxShownMigrationRequests)] {
 		section := requests.RequestSection(r, links[r.ID])
 		if text := requests.DescribeApprovals(r); text != nil && r.State != approval.Pending {
@@ -194,6 +214,7 @@ func (t Tools) migrationHistoryView(ctx context.Context, s DatabaseMigrations) a
 		section.Lines = append(section.Lines, s.stepLinesOfRequest(r)...)
 		view.AddSection(section)
 	}
+
 	view.AddSections(s.appliedWithoutRequestSection(found))
 	view.Lead = answer.PlainText(s.progressSummary())
 	return view
@@ -217,7 +238,12 @@ func (t Tools) listMigrationRequests(ctx context.Context, target ops.Target) (_ 
 func (d DatabaseMigrations) stepLinesOfRequest(r approval.Request) []answer.Text {
 	steps := ops.Filter(d.RecordedSteps, func(step migrate.RecordedStep) bool { return isStepOfRequest(step, r) })
 	return ops.Map(steps, func(step migrate.RecordedStep) answer.Text {
-		return answer.Textf("%v %s in %s", answer.LiteralName(step.Name), cmp.Or(answer.ValueIf(step.Down, "down"), "up"), ops.Duration(step.Took))
+		direction := "up"
+		if step.Down {
+			direction = "down"
+		}
+
+		return answer.Textf("%v %s in %s", answer.LiteralName(step.Name), direction, ops.Duration(step.Took))
 	})
 }
 

@@ -88,18 +88,33 @@ func (m migrationPreview) title() string {
 }
 
 func (m migrationPreview) summarizeRisks() string {
-	severe, warnings, irreversible := m.countFindings(lint.Severe), m.countFindings(lint.Warning), m.irreversibleSteps()
-	linterWarnings := answer.JoinNonEmpty(", ",
-		answer.ValueIf(severe > 0, fmt.Sprintf("%d severe", severe)),
-		answer.ValueIf(warnings > 0, ops.FormatCount(warnings, "warning")))
-	return answer.JoinNonEmpty(" ",
-		m.lockHolderWarning(),
-		ops.FormatCount(len(m.steps), "migration")+".",
-		answer.ValueIf(len(m.dataLossFindings()) > 0, "Data will be lost."),
-		cmp.Or(answer.ValueIf(linterWarnings != "", "The linter warns: "+linterWarnings+"."),
-			answer.ValueIf(m.factsError != "", "The linter could not check the tables."), "No linter warnings."),
-		m.rehearsalLead(),
-		answer.ValueIf(len(irreversible) > 0, "No down migration: "+answer.JoinNames(irreversible)+"."))
+	sentences := []string{m.lockHolderWarning(), ops.FormatCount(len(m.steps), "migration") + "."}
+	if len(m.dataLossFindings()) > 0 {
+		sentences = append(sentences, "Data will be lost.")
+	}
+
+	sentences = append(sentences, m.summarizeLinterWarnings(), m.rehearsalLead())
+	if irreversible := m.irreversibleSteps(); len(irreversible) > 0 {
+		sentences = append(sentences, "No down migration: "+answer.JoinNames(irreversible)+".")
+	}
+
+	return answer.JoinNonEmpty(" ", sentences...)
+}
+
+func (m migrationPreview) summarizeLinterWarnings() string {
+	counts := answer.CountIfAny(m.countFindings(lint.Severe), "severe")
+	if warnings := m.countFindings(lint.Warning); warnings > 0 {
+		counts = answer.JoinNonEmpty(", ", counts, ops.FormatCount(warnings, "warning"))
+	}
+
+	switch {
+	case counts != "":
+		return "The linter warns: " + counts + "."
+	case m.factsError != "":
+		return "The linter could not check the tables."
+	}
+
+	return "No linter warnings."
 }
 
 // dataLossSection lists the statements that lose data. It is nil if there are none.
@@ -108,15 +123,19 @@ func (m migrationPreview) dataLossSection() *answer.Section {
 	if len(losses) == 0 {
 		return nil
 	}
+
 	section := &answer.Section{
 		ID: "data_loss", Title: "Data loss", Severity: ops.Critical,
 		Summary: answer.PlainText(ops.FormatCount(len(losses), "statement")),
 	}
+
 	for _, f := range losses {
 		step, size := m.steps[f.Step], m.tableSizeAndUseInBrackets(f.Table)
 		if f.HasTableSize { // the message already has the size
-			use := strings.TrimPrefix(describeTableUse(m.facts.Tables[f.Table]), ", ")
-			size = answer.ValueIf(use != "", " ("+use+")")
+			size = ""
+			if use := strings.TrimPrefix(describeTableUse(m.facts.Tables[f.Table]), ", "); use != "" {
+				size = " (" + use + ")"
+			}
 		}
 		section.Lines = append(section.Lines, answer.Text{
 			{Kind: answer.Strong, Text: answer.ShortName(step.Step.Migration.Name)},
@@ -124,6 +143,7 @@ func (m migrationPreview) dataLossSection() *answer.Section {
 			{Text: strings.TrimSuffix(f.Message, ".") + size + "."},
 		})
 	}
+
 	section.Lines = answer.TruncateLines(maxShownLosses, section.Lines, "… %d more")
 	return section
 }
@@ -173,13 +193,18 @@ func (m migrationPreview) describeDuration(f lint.Finding) string {
 
 // stepSection shows how a step runs, who waits for it, and what the linter found.
 func (m migrationPreview) stepSection(i int, s apply.PreparedStep) answer.Section {
-	isOutOfOrder := !s.Step.Down && slices.Contains(m.Status.OutOfOrder, s.Step.Migration.Name)
 	section := answer.Section{
 		ID: "migration", Title: s.Step.Migration.Name, Severity: m.stepSeverity(i),
 		Summary: answer.PlainText(m.describeRunMode(i, s)), OnlyInFull: true,
-		Lines: answer.NonEmptyLines(answer.ValueIf(s.Script.ParseError != "", "Not analysed, so treat it as risky: "+s.Script.ParseError),
-			answer.ValueIf(isOutOfOrder, "It is older than the last applied migration.")),
 	}
+
+	if s.Script.ParseError != "" {
+		section.Lines = answer.NonEmptyLines("Not analysed, so treat it as risky: " + s.Script.ParseError)
+	}
+	if !s.Step.Down && slices.Contains(m.Status.OutOfOrder, s.Step.Migration.Name) {
+		section.Lines = append(section.Lines, answer.PlainText("It is older than the last applied migration."))
+	}
+
 	section.Lines = slices.Concat(section.Lines,
 		ops.Map(m.halfBuiltIndexes(s), func(index string) answer.Text {
 			return answer.Textf("dbbot first drops the unfinished index %v of an earlier attempt.", answer.LiteralName(index))
@@ -207,8 +232,13 @@ func (m migrationPreview) describeRunMode(step int, s apply.PreparedStep) string
 	default:
 		description += ", in the file's own transactions"
 	}
+
 	canBeUndone := !s.Step.Down && s.Step.Migration.IsReversible() && !m.losesData(step)
-	return description + answer.ValueIf(canBeUndone, "; can be undone")
+	if canBeUndone {
+		description += "; can be undone"
+	}
+
+	return description
 }
 
 func (m migrationPreview) findingLines(findings []lint.Finding) []answer.Text {
@@ -216,22 +246,30 @@ func (m migrationPreview) findingLines(findings []lint.Finding) []answer.Text {
 }
 
 func (m migrationPreview) linesOfFinding(f lint.Finding) []answer.Text {
-	message := strings.TrimSpace(f.Message + answer.ValueIf(!m.isBlockingDescribed(f), " "+f.Why))
+	message := f.Message
+	if !m.isBlockingDescribed(f) {
+		message += " " + f.Why
+	}
+
+	message = strings.TrimSpace(message)
 	if f.AllowReason != "" {
 		reason := answer.InCurlyQuotes(ops.Printable(f.AllowReason, maxSQLRunes))
 		return []answer.Text{answer.PlainText("allowed by the file, " + f.Rule + ": " + message + " The file says: " + reason)}
 	}
+
 	lines := []answer.Text{{
 		{Kind: answer.Strong, Text: string(f.Level)}, {Text: lineNumberSuffix(f.Line) + ", "}, answer.LiteralSpan(f.Rule), {Text: ": " + message},
 	}}
 	if f.OffendingRowsSQL != "" {
 		lines = append(lines, answer.Text{{Text: "Query for these rows: "}, answer.LiteralSpan(ops.Printable(f.OffendingRowsSQL, maxSQLRunes))})
 	}
+
 	label := "Safer: "
 	for sql := range strings.Lines(f.SaferSQL) {
 		lines = append(lines, answer.Text{{Text: label}, answer.LiteralSpan(ops.Printable(strings.TrimSpace(sql), maxSQLRunes))})
 		label = ""
 	}
+
 	return lines
 }
 
@@ -260,10 +298,12 @@ func redactedFileSQL(file *migrate.File, bytesLeft *int) answer.Code {
 
 // executionNotesSection explains how the steps run and where the facts come from.
 func (m migrationPreview) executionNotesSection() *answer.Section {
-	lines := slices.Concat(
-		answer.NonEmptyLines("Each statement waits at most 2 s for a lock, then retries later.",
-			answer.ValueIf(m.factsError != "", "The table sizes could not be read: "+m.factsError)),
-		m.rehearsalNotes(), ops.Map(m.Status.Notes, answer.PlainText))
+	lines := answer.NonEmptyLines("Each statement waits at most 2 s for a lock, then retries later.")
+	if m.factsError != "" {
+		lines = append(lines, answer.PlainText("The table sizes could not be read: "+m.factsError))
+	}
+
+	lines = slices.Concat(lines, m.rehearsalNotes(), ops.Map(m.Status.Notes, answer.PlainText))
 	return &answer.Section{
 		ID: "how_it_runs", Title: "How it runs",
 		Summary: answer.Textf("%s, PostgreSQL %d", m.Set.Tool, m.server.Version/10000),

@@ -224,14 +224,19 @@ func (d DatabaseStatus) findingSection(f ops.Finding, described databases.Descri
 	switch f.Title {
 	case migrations.MigrationsTopic:
 		facts := d.Migrations.Facts()
-		facts.Buttons = answer.ValueIf(len(d.Migrations.Status.Pending) > 0, []answer.Button{command.DatabaseCallButton("migrate plan", d.Target)})
+		if len(d.Migrations.Status.Pending) > 0 {
+			facts.Buttons = []answer.Button{command.DatabaseCallButton("migrate plan", d.Target)}
+		}
 		return facts.BuildSection(f)
 	case backups.BackupsTopic:
 		facts := d.backups.Facts()
 		_, newest := backups.DescribeNewestVerified(d.backups.NewestVerified(), d.backups.Rules.MaxAge, d.backups.ReadAt)
-		facts.Buttons = answer.ValueIf(newest != ops.OK && d.backups.Fault == nil, []answer.Button{command.DatabaseCallButton("backup now", d.Target)})
+		if newest != ops.OK && d.backups.Fault == nil {
+			facts.Buttons = []answer.Button{command.DatabaseCallButton("backup now", d.Target)}
+		}
 		return facts.BuildSection(f)
 	}
+
 	return d.ServerStatus.FindingSection(f, described)
 }
 
@@ -243,17 +248,28 @@ func (d DatabaseStatus) keyFigures(alreadyShownSections []answer.Section) []stri
 		}
 		return ""
 	}
+
 	v := d.Status
 	role := func(v postgres.Server) string {
-		return "up, " + cmp.Or(answer.ValueIf(v.Replica, "replica"), "primary")
+		if v.Replica {
+			return "up, replica"
+		}
+		return "up, primary"
 	}
+
 	catalogueSize := func(v postgres.TableEstimates) string { return "about " + v.TotalBytes.String() }
+
+	oldestTransaction := ""
+	if !slices.ContainsFunc(alreadyShownSections, d.IsAboutOldestTransaction) {
+		oldestTransaction = d.OldestTransactionFigure()
+	}
+
 	return slices.DeleteFunc([]string{
 		command.MapReading(v.Server, "role unknown", role),
 		unlessReason(postgres.ConnectionsTopic, d.ConnectionsFigure()),
 		// The catalogue has an estimate if the files cannot be measured.
 		command.MapReading(v.Size, command.MapReading(v.Tables, "size unknown", catalogueSize), func(v postgres.Size) string { return v.Bytes.String() }),
-		answer.ValueIf(!slices.ContainsFunc(alreadyShownSections, d.IsAboutOldestTransaction), d.OldestTransactionFigure()),
+		oldestTransaction,
 		unlessReason(postgres.LongestRunningTopic, d.SlowQueryFigure()),
 		unlessReason(postgres.BlockedTopic, command.MapReading(v.Locks, "locks unknown", func(v postgres.Locks) string {
 			return cmp.Or(answer.CountIfAny(v.WaitingSessions, "blocked"), "none blocked")

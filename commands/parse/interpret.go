@@ -190,10 +190,12 @@ func (c CommandSet) bindGuessedQuestion(m phraseMatch) (command.BoundCall, error
 	if c.asksAboutPast(m) {
 		question = c.commands[c.indexOf("timeline")].CommandInfo
 	}
+
 	bound, refusal := c.bindWords(question, m.RemainingWords)
 	if refusal == nil && m.typoCount == 0 && question.Path == m.Path {
 		return bound, nil
 	}
+
 	if refusal != nil {
 		unplaced, unknown := c.countUnplacedWords(question, m.RemainingWords)
 		guess, err := c.bindWords(question, c.recognizableArgs(question, m.RemainingWords))
@@ -208,10 +210,15 @@ func (c CommandSet) bindGuessedQuestion(m phraseMatch) (command.BoundCall, error
 		mayNameApp := m.startIndex == 0 && question.HasArg(command.AppArg)
 		isMistyped := m.isExact && unplaced > 0 && unplaced <= maxUnplacedWords && (unplaced == unknown || mayNameApp)
 		if isMistyped {
-			return command.BoundCall{}, command.WithSuggestions(refusal, answer.ValueIf(!hasSuggestions(refusal), command.CallSuggestions(guess.Call)))
+			var suggestions []ops.Suggestion
+			if !hasSuggestions(refusal) {
+				suggestions = command.CallSuggestions(guess.Call)
+			}
+			return command.BoundCall{}, command.WithSuggestions(refusal, suggestions)
 		}
 		bound = guess
 	}
+
 	return withInterpretation(bound), nil
 }
 
@@ -308,7 +315,13 @@ func isCallForHelp(rest []Word) bool {
 // isComplaint reports whether a sentence without a known phrase is about something that people use, or asks for help. The status
 // then shows what is wrong.
 func isComplaint(words []Word) bool {
-	texts := ops.Map(words, func(w Word) string { return answer.ValueIf(!w.Quoted, strings.ToLower(w.Text)) })
+	texts := ops.Map(words, func(w Word) string {
+		if w.Quoted {
+			return ""
+		}
+		return strings.ToLower(w.Text)
+	})
+
 	isSubject := func(text string) bool { return text == "help" || slices.Contains(command.ComplaintSubjects, text) }
 	return len(texts) > 1 && !slices.Contains(texts, "table") && slices.ContainsFunc(texts, isSubject)
 }

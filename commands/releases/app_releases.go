@@ -117,5 +117,10 @@ func (a AppReleases) deploymentCall(path string, d vercel.Deployment) ops.Comman
 
 // DeploymentName returns text like "1f0c3ab “Checkout: new total”".
 func DeploymentName(d vercel.Deployment) answer.Text {
-	return answer.Textf("%v%s", answer.LiteralSpan(d.ShortName()), answer.ValueIf(d.Commit.Subject != "", " "+answer.InCurlyQuotes(d.Commit.Subject)))
+	subject := ""
+	if d.Commit.Subject != "" {
+		subject = " " + answer.InCurlyQuotes(d.Commit.Subject)
+	}
+
+	return answer.Textf("%v%s", answer.LiteralSpan(d.ShortName()), subject)
 }

@@ -151,7 +151,11 @@ func (e ErrorCause) DescribeCause() answer.Text {
 }
 
 func (e ErrorCause) DescribeOccurrences() answer.Text {
-	people := answer.ValueIf(e.users > 0, fmt.Sprintf(", %d %s affected", e.users, ops.Plural(e.users, "person", "people")))
+	people := ""
+	if e.users > 0 {
+		people = fmt.Sprintf(", %d %s affected", e.users, ops.Plural(e.users, "person", "people"))
+	}
+
 	return answer.Textf("First error %v. %s%s", answer.MomentSpan(e.FirstAt), ops.FormatCount(e.Count, "time"), people)
 }
 
@@ -211,8 +215,16 @@ func IssueSeverity(i sentry.Issue) ops.Severity {
 
 // DescribeIssueFrequencyAndCause describes an error with its frequency, and with the migration that explains it.
 func (s SchemaHistory) DescribeIssueFrequencyAndCause(i sentry.Issue) answer.Text {
-	cause := s.DescribeMigrationBehindError(i.Title + " " + i.Culprit)
-	place, explanation := answer.ValueIf(i.Culprit != "", " in "+i.Culprit), answer.ValueIf(cause != nil, answer.Textf(": %v", cause))
+	place := ""
+	if i.Culprit != "" {
+		place = " in " + i.Culprit
+	}
+
+	var explanation answer.Text
+	if cause := s.DescribeMigrationBehindError(i.Title + " " + i.Culprit); cause != nil {
+		explanation = answer.Textf(": %v", cause)
+	}
+
 	return answer.Textf("new error %s%s, %s, %d %s%v", answer.InCurlyQuotes(i.Title), place, ops.FormatCount(i.EventCount, "time"),
 		i.UserCount, ops.Plural(i.UserCount, "person", "people"), explanation)
 }
@@ -220,7 +232,10 @@ func (s SchemaHistory) DescribeIssueFrequencyAndCause(i sentry.Issue) answer.Tex
 // DescribeMigrationBehindError names the migration that explains an error, and what it did. It returns nil if no migration explains the error.
 func (s SchemaHistory) DescribeMigrationBehindError(message string) answer.Text {
 	migration, effect, isKnown := s.findMigrationBehindError(message)
-	return answer.ValueIf(isKnown, answer.Textf("%v %s", answer.LiteralName(migration), effect))
+	if !isKnown {
+		return nil
+	}
+	return answer.Textf("%v %s", answer.LiteralName(migration), effect)
 }
 
 // missingObjectPattern matches the missing object in an error message, with its table or the table's alias in the query: "column
@@ -229,10 +244,14 @@ var missingObjectPattern = lazyregexp.New("(column|relation|table|type|function)
 	".{0,100}? does not exist")
 
 func compileCreatePattern(kind, name string) *regexp.Regexp {
-	keywords := cmp.Or(answer.ValueIf(kind == "column", "add|column"), "function|table|type|view")
+	keywords := "function|table|type|view"
+	if kind == "column" {
+		keywords = "add|column"
+	}
 	if name[0] == '(' {
 		keywords, name = "add|create", ""
 	}
+
 	return regexp.MustCompile(`(?i)\b(?:exists|to|` + keywords + `)\s+(?:"?\w+"?\.)?"?` + name + `\b`)
 }
 

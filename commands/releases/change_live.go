@@ -312,8 +312,13 @@ func (t Tools) describeLastRollback(ctx context.Context, production vercel.Produ
 			return append(text, answer.Span{Text: answer.ReasonSuffix(request.Reason)})
 		}
 	}
-	return answer.Textf("This was rolled back %v.%s", answer.MomentSpan(production.LastChange.At),
-		answer.ValueIf(production.RollbackNote != "", " Reason: "+answer.InCurlyQuotes(production.RollbackNote)))
+
+	reason := ""
+	if production.RollbackNote != "" {
+		reason = " Reason: " + answer.InCurlyQuotes(production.RollbackNote)
+	}
+
+	return answer.Textf("This was rolled back %v.%s", answer.MomentSpan(production.LastChange.At), reason)
 }
 
 // vercelNoteFormat is the beginning of the notes that dbbot writes at Vercel.

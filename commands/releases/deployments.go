@@ -2,7 +2,6 @@ package releases
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
@@ -188,9 +187,11 @@ func (a AppReleases) view(asker command.Asker) answer.View {
 	default:
 		view.Lead = answer.Textf("Live now: %v.", DeploymentName(live))
 	}
+
 	if held := a.describeHeldPushes(); held != nil {
 		view.Severity, view.Lead = ops.Warning, append(append(view.Lead, answer.Span{Text: " "}), held...)
 	}
+
 	canChange := asker.IsAllowed(ops.RiskChange, a.App.Target)
 	buttonCount := 0
 	newest := a.Builds[:min(len(a.Builds), maxShownDeployments)]
@@ -209,10 +210,17 @@ func (a AppReleases) view(asker command.Asker) answer.View {
 		}
 		view.AddSection(section)
 	}
-	olderCount := len(a.Builds) - maxShownDeployments
-	view.Notes = answer.NonEmptyLines(
-		answer.ValueIf(a.Schema.Fault != nil, "Could not check if older code still fits the database: "+answer.ErrorText(a.Schema.Fault)),
-		answer.ValueIf(olderCount > 0, fmt.Sprintf("%d older deployments are not shown. To roll back to one, enter its commit.", olderCount)))
+
+	if a.Schema.Fault != nil {
+		reason := answer.ErrorText(a.Schema.Fault)
+		view.Notes = append(view.Notes, answer.PlainText("Could not check if older code still fits the database: "+reason))
+	}
+
+	if olderCount := len(a.Builds) - maxShownDeployments; olderCount > 0 {
+		view.Notes = append(view.Notes,
+			answer.Textf("%d older deployments are not shown. To roll back to one, enter its commit.", olderCount))
+	}
+
 	return view
 }
 

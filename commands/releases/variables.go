@@ -60,6 +60,7 @@ func (a AppReleases) variablesView(variables vercel.Variables) answer.View {
 		view.Lead = answer.PlainText("No variable is set.")
 		return view
 	}
+
 	table := answer.Table{
 		ID: "variables",
 		Columns: []answer.Column{
@@ -69,6 +70,7 @@ func (a AppReleases) variablesView(variables vercel.Variables) answer.View {
 			{ID: "development", Name: "development"},
 		},
 	}
+
 	missing, stale := 0, 0
 	for _, v := range appVariables {
 		row := []answer.Text{{answer.LiteralSpan(v.name)}}
@@ -95,16 +97,29 @@ func (a AppReleases) variablesView(variables vercel.Variables) answer.View {
 			view.AddWithSeverity(&answer.Section{ID: "variable", Title: v.name, Severity: state.severity, Summary: since})
 		}
 	}
+
 	slices.SortStableFunc(view.Parts, func(part, b answer.Part) int { return cmp.Compare(b.Section.Severity, part.Section.Severity) })
 	view.AddTable(table)
 	view.Lead = answer.PlainText(variablesLead(missing, stale, len(appVariables)))
-	view.Notes = answer.NonEmptyLines(
-		answer.ValueIf(len(a.App.RequiredVariables) == 0, "dbbot does not know which variables the application needs. "+
-			"dbbot's operator can list them in the application's env setting."),
-		answer.ValueIf(variables.HiddenCount > 0, fmt.Sprintf("The token cannot see %s of production.", ops.FormatCount(variables.HiddenCount, "variable"))),
-		answer.ValueIf(variables.LacksShared, "Variables that the team shares could not be read. "+
-			"A missing variable may be one of them."))
+	view.Notes = a.variablesNotes(variables)
 	return view
+}
+
+func (a AppReleases) variablesNotes(variables vercel.Variables) []answer.Text {
+	var notes []string
+	if len(a.App.RequiredVariables) == 0 {
+		notes = append(notes, "dbbot does not know which variables the application needs. "+
+			"dbbot's operator can list them in the application's env setting.")
+	}
+
+	if variables.HiddenCount > 0 {
+		notes = append(notes, "The token cannot see "+ops.FormatCount(variables.HiddenCount, "variable")+" of production.")
+	}
+	if variables.LacksShared {
+		notes = append(notes, "Variables that the team shares could not be read. A missing variable may be one of them.")
+	}
+
+	return answer.NonEmptyLines(notes...)
 }
 
 // missingVariableFindings reports the required variables that are missing in production.
@@ -137,10 +152,19 @@ func variablesLead(missing, stale, total int) string {
 	if missing+stale == 0 {
 		return fmt.Sprintf("%s, none missing.", ops.FormatCount(total, "variable"))
 	}
-	return answer.JoinNonEmpty(" ",
-		answer.ValueIf(missing > 0, fmt.Sprintf("%s%s missing.", ops.FormatCount(missing, "variable"), ops.Plural(missing, " is", " are"))),
-		answer.ValueIf(stale > 0, fmt.Sprintf("%s%s set after the live build, so not in effect yet.", ops.FormatCount(stale, "variable"),
-			ops.Plural(stale, " was", " were"))))
+
+	var sentences []string
+	if missing > 0 {
+		subject := ops.FormatCount(missing, "variable") + ops.Plural(missing, " is", " are")
+		sentences = append(sentences, subject+" missing.")
+	}
+
+	if stale > 0 {
+		subject := ops.FormatCount(stale, "variable") + ops.Plural(stale, " was", " were")
+		sentences = append(sentences, subject+" set after the live build, so not in effect yet.")
+	}
+
+	return strings.Join(sentences, " ")
 }
 
 const notInEffect = "not in effect"

@@ -224,13 +224,21 @@ func entrySection(e audit.Entry, asker command.Asker) answer.Section {
 		detail = e.Detail
 	}
 
+	var actor, request answer.Text
+	if e.User != "" {
+		actor = entryActor(e, asker)
+	}
+	if e.RequestID != 0 {
+		request = answer.PlainText(approval.RequestID(e.RequestID).String())
+	}
+
 	return answer.Section{
 		ID: "audit_entry", Title: answer.Capitalize(title),
 		Severity: entrySeverity(e),
 		Summary: answer.JoinTexts(" · ",
-			answer.ValueIf(e.User != "", entryActor(e, asker)),
+			actor,
 			answer.JoinTexts(" ", command, database),
-			answer.ValueIf(e.RequestID != 0, answer.PlainText(approval.RequestID(e.RequestID).String())),
+			request,
 			answer.Text{answer.MomentSpan(e.At)}),
 		Lines: answer.NonEmptyLines(answer.JoinNonEmpty(": ", outcome, detail)),
 	}
@@ -275,18 +283,31 @@ func describeDetailsUnlikePrevious(e, previous audit.Entry) answer.Text {
 		}
 		return ""
 	}
+
+	transition := ""
+	if e.FromState != "" && e.ToState != "" && e.FromState != e.ToState {
+		transition = e.FromState + " → " + e.ToState
+	}
+
+	process := ""
+	if e.WorkerID != 0 && e.WorkerID != previous.WorkerID {
+		process = fmt.Sprint("process ", e.WorkerID)
+	}
+
 	text := answer.PlainText(answer.JoinNonEmpty(" · ",
 		fmt.Sprintf("entry %d", e.Seq),
-		answer.ValueIf(e.FromState != "" && e.ToState != "" && e.FromState != e.ToState, e.FromState+" → "+e.ToState),
+		transition,
 		ifChanged("server ", e.System, previous.System),
 		ifChanged("database ", e.Catalog, previous.Catalog),
 		ifChanged("plan ", answer.ShortDigest(e.Digest), answer.ShortDigest(previous.Digest)),
 		ifChanged("policy ", e.PolicyDigest, previous.PolicyDigest),
 		ifChanged("dbbot ", e.Version, previous.Version),
-		answer.ValueIf(e.WorkerID != 0 && e.WorkerID != previous.WorkerID, fmt.Sprint("process ", e.WorkerID))))
+		process))
+
 	isChannel := strings.HasPrefix(e.Channel, "C") || strings.HasPrefix(e.Channel, "G")
 	if isChannel && e.Channel != previous.Channel {
 		text = answer.Textf("%v · in %v", text, answer.Span{Kind: answer.Channel, Text: e.Channel})
 	}
+
 	return text
 }

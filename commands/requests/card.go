@@ -164,7 +164,12 @@ func describeRequester(r approval.Request) answer.Text {
 }
 
 func describeTarget(r approval.Request, risk string) answer.Text {
-	return answer.Textf("%v%s · %s", answer.StrongSpan(r.Target.Database), answer.ValueIf(r.Target.Environment != "", ", "+r.Target.Environment), risk)
+	environment := ""
+	if r.Target.Environment != "" {
+		environment = ", " + r.Target.Environment
+	}
+
+	return answer.Textf("%v%s · %s", answer.StrongSpan(r.Target.Database), environment, risk)
 }
 
 // DescribeApprovals says who has approved, and how many approvals are required. It returns nil if the card says this elsewhere.
@@ -174,11 +179,19 @@ func DescribeApprovals(r approval.Request) answer.Text {
 		if !vote.Approves {
 			continue
 		}
-		brokeGlass := r.BrokeGlass && vote.Why != "" // remains visible after the run
-		text = answer.JoinTexts(", ", text, answer.Textf("%v%s (%v)%s",
-			answer.MentionSpan(vote.By), answer.ValueIf(brokeGlass, " alone (break glass)"),
-			answer.MomentSpan(vote.At), answer.ValueIf(vote.Why != "", " because "+answer.InCurlyQuotes(vote.Why))))
+
+		alone, reason := "", ""
+		if vote.Why != "" {
+			reason = " because " + answer.InCurlyQuotes(vote.Why)
+			if r.BrokeGlass {
+				alone = " alone (break glass)" // remains visible after the run
+			}
+		}
+
+		voter := answer.Textf("%v%s (%v)%s", answer.MentionSpan(vote.By), alone, answer.MomentSpan(vote.At), reason)
+		text = answer.JoinTexts(", ", text, voter)
 	}
+
 	switch {
 	case r.State == approval.Pending && len(text) == 0:
 		return nil // the lead names the approvers
@@ -195,6 +208,7 @@ func DescribeApprovals(r approval.Request) answer.Text {
 	case r.RequiredApprovals.Count == 0:
 		return answer.PlainText("not needed under the policy")
 	}
+
 	return nil
 }
 
@@ -225,11 +239,18 @@ func embedView(id, title string, v answer.View) []answer.Part {
 
 // requestOriginNotes connects the card with the audit record.
 func requestOriginNotes(r approval.Request) []answer.Text {
+	note := answer.Textf("Requested %v", answer.MomentSpan(r.RequestedAt))
+
 	channel := r.Conversation.Channel
 	isChannel := channel != "" && !strings.HasPrefix(channel, "D") // not a direct message
-	return []answer.Text{answer.Textf("Requested %v%v%v", answer.MomentSpan(r.RequestedAt),
-		answer.ValueIf(isChannel, answer.Textf(" in %v", answer.Span{Kind: answer.Channel, Text: channel})),
-		answer.ValueIf(r.Digest != "", answer.Textf(", plan %v", answer.LiteralSpan(answer.ShortDigest(r.Digest)))))}
+	if isChannel {
+		note = answer.Textf("%v in %v", note, answer.Span{Kind: answer.Channel, Text: channel})
+	}
+	if r.Digest != "" {
+		note = answer.Textf("%v, plan %v", note, answer.LiteralSpan(answer.ShortDigest(r.Digest)))
+	}
+
+	return []answer.Text{note}
 }
 
 func requestStatus(r approval.Request) answer.Text {

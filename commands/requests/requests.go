@@ -77,15 +77,26 @@ func RequestsForTerminal(scope string, list []approval.Request) answer.View {
 }
 
 func requestListView(scope string, list []approval.Request, limit int, links map[approval.RequestID]string) answer.View {
-	view := answer.View{Title: "Requests: " + scope, Lead: answer.PlainText(describeRequestCounts(scope, list)), Buttons: answer.RefreshAndShareButtons()}
+	view := answer.View{
+		Title: "Requests: " + scope, Lead: answer.PlainText(describeRequestCounts(scope, list)),
+		Buttons: answer.RefreshAndShareButtons(),
+	}
+
 	for _, r := range list[:min(len(list), limit)] {
 		section := RequestSection(r, links[r.ID])
 		section.Buttons = undoButtons(r, list)
 		view.AddSection(section)
 	}
-	view.Notes = answer.NonEmptyTexts(
-		answer.ValueIf(len(list) > limit, answer.Textf("Only the newest %d are shown. dbbot counts at most %d.", limit, command.MaxSearchedRequests)),
-		answer.ValueIf(len(list) > 0, answer.Textf("Details: %v", answer.LiteralSpan("/db request <id>"))))
+
+	if len(list) > limit {
+		view.Notes = append(view.Notes,
+			answer.Textf("Only the newest %d are shown. dbbot counts at most %d.", limit, command.MaxSearchedRequests))
+	}
+
+	if len(list) > 0 {
+		view.Notes = append(view.Notes, answer.Textf("Details: %v", answer.LiteralSpan("/db request <id>")))
+	}
+
 	return view
 }
 
@@ -199,10 +210,15 @@ func requestDetailView(r approval.Request, link string, atTerminal bool) answer.
 			view.Parts = append(view.Parts, embedView(stored.id, stored.title, storedView)...)
 		}
 	}
+
 	if link != "" {
-		card := answer.Span{Kind: answer.Link, Text: "Open card", URL: link}
-		view.Notes = append(view.Notes, answer.Textf("%v%s", card, answer.ValueIf(r.State.IsOpen(), " for its buttons and thread.")))
+		note := answer.Text{{Kind: answer.Link, Text: "Open card", URL: link}}
+		if r.State.IsOpen() {
+			note = append(note, answer.Span{Text: " for its buttons and thread."})
+		}
+		view.Notes = append(view.Notes, note)
 	}
+
 	return view
 }
 
