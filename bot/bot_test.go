@@ -61,7 +61,7 @@ func TestQuestionLeavesOutDatabasesWithoutReadPermission(t *testing.T) {
 }
 
 // People who may not use dbbot get the reason. dbbot does not even parse what they typed, so they learn nothing from it.
-func TestNonMembersGetTheSameRefusalForAnyCommand(t *testing.T) {
+func TestEachKindOfNonMemberGetsOwnRefusalRegardlessOfCommand(t *testing.T) {
 	w := newBotFixture(t)
 	replies := map[string]string{}
 	for _, user := range []string{"U0GUS", "U0SIA", "U0DAN", "U0EVE", "U0BOT", "U0NOBODY"} {

@@ -47,7 +47,7 @@ features:
       - {what: "nothing is accepted that the structure of Slack's own types refuses", proofs: [TestValidatorRejectsEveryBlockThatSlacksSchemaRejects, TestValidatorRejectsEveryViewThatSlacksSchemaRejects]}
   - name: The page
     does:
-      - {what: "one document without requests to other hosts; all blocks; hostile text stays text", proofs: [TestPageInlinesAssetsUnderStrictCSP, TestPageRendersEveryBlockTypeLegibly, TestPageRendersMarkupInNamesAndTextsAsPlainText]}
+      - {what: "one document without requests to other hosts; all blocks; hostile text stays text", proofs: [TestPageInlinesAssetsUnderStrictCSP, TestPageDrawsEveryBlockTypeAccessiblyWithoutOverflow, TestPageRendersMarkupInNamesAndTextsAsPlainText]}
       - {what: "commands, clicks, modals and the Home tab by hand or keyboard, wide or on a phone", proofs: [TestWorkspacePageSendsCommandAndConfirmedClickByKeyboard, TestModalShowsErrorsAndUpdatesAfterResubmission, TestSidebarBecomesDrawerOnNarrowScreen]}
       - {what: "permalinks", proofs: [TestPermalinkRedirectsToMessageOnPage, TestPermalinkOpensWithoutReloadIfChannelIsVisible]}
       - {what: "the last envelopes and calls with their latency", proofs: [TestDeveloperPanelListsCallsAndEnvelopes]}

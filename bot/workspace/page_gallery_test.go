@@ -35,7 +35,7 @@ var contrastScript string
 //go:embed page/testdata/named.js
 var namedScript string
 
-func TestPageRendersEveryBlockTypeLegibly(t *testing.T) {
+func TestPageDrawsEveryBlockTypeAccessiblyWithoutOverflow(t *testing.T) {
 	t.Parallel()
 	chrome := sharedBrowser(t)
 	w := startPageWorkspace(t, nil)

@@ -23,7 +23,7 @@ func TakeBackupCommand(t Tools) command.Command {
 			target := v.Databases()[0]
 			return target, target, nil
 		},
-		Plan: t.planBackup, Run: t.takeAndVerifyBackupThenPrune, InspectOrphaned: t.cleanUpAndInspectOrphanedBackup,
+		Plan: t.planBackup, Run: t.runBackup, InspectOrphaned: t.cleanUpAndInspectOrphanedBackup,
 	})
 }
 
@@ -126,8 +126,8 @@ func (d databaseBackups) deletedByNextBackup(method backup.VerifyMethod, request
 	return deleted
 }
 
-// takeAndVerifyBackupThenPrune deletes old backups only after it has verified the new one.
-func (t Tools) takeAndVerifyBackupThenPrune(ctx context.Context, r approval.Request, p BackupPlan, progress ops.Progress) (answer.View, error) {
+// runBackup deletes old backups only after it has verified the new one.
+func (t Tools) runBackup(ctx context.Context, r approval.Request, p BackupPlan, progress ops.Progress) (answer.View, error) {
 	progress = command.WithRemainingTime(progress)
 	m, err := t.BackupTaker.TakeBackup(ctx, p.Alias, service.OriginOf(r), progress)
 	if err != nil {

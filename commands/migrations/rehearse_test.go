@@ -110,7 +110,7 @@ func TestMigrationPlanExplainsWhyRehearsalIsIncomplete(t *testing.T) {
 }
 
 // The rehearsal also locks tables that no file names. The plan needs their sizes, too.
-func TestMigrationPlanReadsSizesOfTablesLockedInRehearsal(t *testing.T) {
+func TestMigrationPlanRequestsFactsOfTablesLockedInRehearsal(t *testing.T) {
 	trace := SampleRehearsal()
 	trace.Steps[0].Statements[0].Trace.Locks = append(trace.Steps[0].Statements[0].Trace.Locks, locking.Lock{Relation: "public.unnamed", Mode: locking.AccessExclusive})
 	s := NewRehearsedFixture(t, trace)

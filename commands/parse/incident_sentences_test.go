@@ -44,7 +44,7 @@ var incidentSentences = map[string][]string{
 	"migrate status":  {"migration failed halfway in prod", "half applied migration", "deploy stuck on prisma migrate"},
 }
 
-func TestTypedOutageSentencesParseToExpectedCommands(t *testing.T) {
+func TestOutageSentencesParseToOrSuggestHelpfulCommands(t *testing.T) {
 	t.Parallel()
 	expectHelpfulCommands(t, incidentSentences)
 }

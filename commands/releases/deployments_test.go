@@ -119,7 +119,7 @@ func TestRollbackAndPromoteRefuseUnsuitableDeployments(t *testing.T) {
 	}
 }
 
-func TestRollbackSwitchesLiveDeploymentUnlessStateChangedSincePlan(t *testing.T) {
+func TestRollbackSwitchesDeploymentUnlessMigrationRanSincePlan(t *testing.T) {
 	t.Parallel()
 	s, f := NewAppFixture(t)
 	change := s.ParseChange(t, "deploy rollback -- the checkout fails")
