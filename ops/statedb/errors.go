@@ -109,7 +109,8 @@ func isUnavailable(err error) bool {
 		return false
 	}
 	_, isNetwork := errors.AsType[net.Error](err) // includes refused and reset connections
-	return isNetwork || pgconn.SafeToRetry(err) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
+	isClosed := errors.Is(err, pgconn.ErrConnClosed) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
+	return isNetwork || isClosed || pgconn.SafeToRetry(err)
 }
 
 // canRetry reports whether the same transaction may succeed if it is repeated. It implies that nothing was committed.
