@@ -127,10 +127,10 @@ type parallelRead[A any] struct {
 }
 
 // addUnreadIfNew stores the result "not read yet" for a target that has no result, and then returns true.
-func (r parallelRead[A]) addUnreadIfNew(target ops.Target) bool {
-	r.progress.mu.Lock()
-	_, exists := r.progress.results[resultKey[A]{target}]
-	r.progress.mu.Unlock()
+func (p parallelRead[A]) addUnreadIfNew(target ops.Target) bool {
+	p.progress.mu.Lock()
+	_, exists := p.progress.results[resultKey[A]{target}]
+	p.progress.mu.Unlock()
 	if exists {
 		return false
 	}
@@ -141,46 +141,46 @@ func (r parallelRead[A]) addUnreadIfNew(target ops.Target) bool {
 		Hint:    "Refresh to try again.",
 		Cause:   postgres.ErrNotQueried,
 	}
-	*r.Header(&result) = postgres.ReportHeader{Target: target, At: time.Now(), Down: fault}
-	r.storeResult(target, result)
+	*p.Header(&result) = postgres.ReportHeader{Target: target, At: time.Now(), Down: fault}
+	p.storeResult(target, result)
 	return true
 }
 
 // storeResult never replaces a result by one that says "not read".
-func (r parallelRead[A]) storeResult(target ops.Target, result A) {
-	r.progress.mu.Lock()
-	defer r.progress.mu.Unlock()
+func (p parallelRead[A]) storeResult(target ops.Target, result A) {
+	p.progress.mu.Lock()
+	defer p.progress.mu.Unlock()
 	key := resultKey[A]{target}
-	_, exists := r.progress.results[key]
+	_, exists := p.progress.results[key]
 	switch {
-	case !isUnread(*r.Header(&result)):
-		r.progress.results[key] = result
-		delete(r.progress.unread, key)
-	case !exists || r.progress.unread[key]:
-		r.progress.results[key] = result
-		r.progress.unread[key] = true
+	case !isUnread(*p.Header(&result)):
+		p.progress.results[key] = result
+		delete(p.progress.unread, key)
+	case !exists || p.progress.unread[key]:
+		p.progress.results[key] = result
+		p.progress.unread[key] = true
 	}
 }
 
-func (r parallelRead[A]) loadResult(target ops.Target) A {
-	r.progress.mu.Lock()
-	defer r.progress.mu.Unlock()
-	result, _ := r.progress.results[resultKey[A]{target}].(A)
+func (p parallelRead[A]) loadResult(target ops.Target) A {
+	p.progress.mu.Lock()
+	defer p.progress.mu.Unlock()
+	result, _ := p.progress.results[resultKey[A]{target}].(A)
 	return result
 }
 
-func (r parallelRead[A]) loadHeader(target ops.Target) postgres.ReportHeader {
-	return *r.Header(new(r.loadResult(target)))
+func (p parallelRead[A]) loadHeader(target ops.Target) postgres.ReportHeader {
+	return *p.Header(new(p.loadResult(target)))
 }
 
 // readOnce reads all targets at the same time. With leavesLateReads, one read that ignores its context cannot delay the
 // results of the others.
-func (r parallelRead[A]) readOnce(ctx context.Context, targets []ops.Target, leavesLateReads bool) {
+func (p parallelRead[A]) readOnce(ctx context.Context, targets []ops.Target, leavesLateReads bool) {
 	ctx, cancel := RenewTimeout(ctx)
 	defer cancel()
 	panics := make(chan any, len(targets))
 	for _, target := range targets {
-		go func() { panics <- ops.CapturePanic(func() { r.storeResult(target, r.Read(ctx, target)) }) }()
+		go func() { panics <- ops.CapturePanic(func() { p.storeResult(target, p.Read(ctx, target)) }) }()
 	}
 
 	tooLate := make(chan struct{})
@@ -201,10 +201,10 @@ func (r parallelRead[A]) readOnce(ctx context.Context, targets []ops.Target, lea
 }
 
 // readMissing reads again what is missing: all servers at the same time, and a few databases of each.
-func (r parallelRead[A]) readMissing(ctx context.Context, targets []ops.Target) {
+func (p parallelRead[A]) readMissing(ctx context.Context, targets []ops.Target) {
 	targetsByServer := map[string][]ops.Target{}
 	for _, target := range targets {
-		server := r.loadHeader(target).ServerAddress
+		server := p.loadHeader(target).ServerAddress
 		targetsByServer[server] = append(targetsByServer[server], target)
 	}
 
@@ -218,7 +218,7 @@ func (r parallelRead[A]) readMissing(ctx context.Context, targets []ops.Target) 
 
 		work := func() {
 			for target := range queue {
-				r.retryUntilComplete(ctx, target, neighbours)
+				p.retryUntilComplete(ctx, target, neighbours)
 			}
 		}
 		workers = append(workers, slices.Repeat([]func(){work}, maxRetriesPerServer)...)
@@ -227,20 +227,20 @@ func (r parallelRead[A]) readMissing(ctx context.Context, targets []ops.Target) 
 }
 
 // retryUntilComplete reads one database again. neighbours are all targets on its server, including itself.
-func (r parallelRead[A]) retryUntilComplete(ctx context.Context, target ops.Target, neighbours []ops.Target) {
+func (p parallelRead[A]) retryUntilComplete(ctx context.Context, target ops.Target, neighbours []ops.Target) {
 	unreadRetries, slowRetries := 0, 0
 	for ctx.Err() == nil && unreadRetries < maxUnreadRetries {
-		header := r.loadHeader(target)
-		needsSlowRetry := slowRetries < maxSlowRetries && r.mayBeSlowedByNeighbours(header, neighbours)
+		header := p.loadHeader(target)
+		needsSlowRetry := slowRetries < maxSlowRetries && p.mayBeSlowedByNeighbours(header, neighbours)
 		if !isUnread(header) && !needsSlowRetry {
 			return
 		}
 
 		readCtx, cancel := context.WithTimeout(ctx, StatusTimeout)
-		result := r.Read(readCtx, target)
+		result := p.Read(readCtx, target)
 		cancel()
-		r.storeResult(target, result)
-		if isUnread(*r.Header(&result)) {
+		p.storeResult(target, result)
+		if isUnread(*p.Header(&result)) {
 			unreadRetries++
 		} else {
 			slowRetries++
@@ -250,11 +250,11 @@ func (r parallelRead[A]) retryUntilComplete(ctx context.Context, target ops.Targ
 
 // mayBeSlowedByNeighbours reports whether the reads of other databases may be why a database answered only in part, or
 // not at all although its server works.
-func (r parallelRead[A]) mayBeSlowedByNeighbours(header postgres.ReportHeader, neighbours []ops.Target) bool {
+func (p parallelRead[A]) mayBeSlowedByNeighbours(header postgres.ReportHeader, neighbours []ops.Target) bool {
 	if header.Down == nil {
 		return header.Incomplete && len(neighbours) > 1
 	}
-	hasAnswered := func(target ops.Target) bool { return r.loadHeader(target).Down == nil }
+	hasAnswered := func(target ops.Target) bool { return p.loadHeader(target).Down == nil }
 	return len(neighbours) > maxReadsWithoutQueue && slices.ContainsFunc(neighbours, hasAnswered)
 }
 

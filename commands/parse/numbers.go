@@ -92,6 +92,39 @@ func joinTwoTimeWords(firstWord, secondWord string) (joinedWord string) {
 	return ""
 }
 
+// joinPeriodWords makes one word of each period: "this month" becomes this-month, and "last 30 days" 30d.
+func (c CommandSet) joinPeriodWords(words []Word) (joined []Word) {
+	isPlain := func(w Word) bool {
+		_, isDatabase := c.findDatabase(w)
+		return !w.Quoted && !isDatabase
+	}
+
+	for _, w := range words {
+		for len(joined) > 0 && isPlain(w) && isPlain(joined[len(joined)-1]) {
+			period := joinTwoPeriodWords(joined[len(joined)-1].Text, w.Text)
+			if period == "" {
+				break
+			}
+			joined, w = joined[:len(joined)-1], Word{Text: period}
+		}
+		joined = append(joined, w)
+	}
+	return joined
+}
+
+// joinTwoPeriodWords returns the period that two words name together, or "" if they name none.
+func joinTwoPeriodWords(first, second string) string {
+	if slices.Contains(command.WordsBeforeTime, strings.ToLower(first)) && isPeriod(second) {
+		return second
+	}
+	for _, candidate := range []string{first + "-" + second, joinTwoTimeWords(first, second)} {
+		if isPeriod(candidate) {
+			return candidate
+		}
+	}
+	return ""
+}
+
 // dayOrClockTimeToLookBack replaces the name of a day or a clock time by the number of days to look back: "yesterday" becomes 2d. It returns
 // other words unchanged.
 func dayOrClockTimeToLookBack(word string) string {

@@ -1,12 +1,10 @@
 package parse
 
 import (
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
-	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 )
 
@@ -47,39 +45,6 @@ func PeriodStart(period string, now time.Time) (start time.Time, ok bool) {
 func isPeriod(word string) bool {
 	_, ok := PeriodStart(word, time.Now())
 	return ok
-}
-
-// joinPeriodWords makes one word of each period: "this month" becomes this-month, and "last 30 days" 30d.
-func (c CommandSet) joinPeriodWords(words []Word) (joined []Word) {
-	isPlain := func(w Word) bool {
-		_, isDatabase := c.findDatabase(w)
-		return !w.Quoted && !isDatabase
-	}
-
-	for _, w := range words {
-		for len(joined) > 0 && isPlain(w) && isPlain(joined[len(joined)-1]) {
-			period := joinTwoPeriodWords(joined[len(joined)-1].Text, w.Text)
-			if period == "" {
-				break
-			}
-			joined, w = joined[:len(joined)-1], Word{Text: period}
-		}
-		joined = append(joined, w)
-	}
-	return joined
-}
-
-// joinTwoPeriodWords returns the period that two words name together, or "" if they name none.
-func joinTwoPeriodWords(first, second string) string {
-	if slices.Contains(command.WordsBeforeTime, strings.ToLower(first)) && isPeriod(second) {
-		return second
-	}
-	for _, candidate := range []string{first + "-" + second, joinTwoTimeWords(first, second)} {
-		if isPeriod(candidate) {
-			return candidate
-		}
-	}
-	return ""
 }
 
 const maxLookBack = 10 * 365 * 24 * time.Hour
