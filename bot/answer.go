@@ -25,7 +25,7 @@ type storedAnswer struct {
 	Targets       []ops.Target    `json:"Read"`  // the databases in the answer
 	SharedBy      string          `json:"By"`    // id of the person who shared it in a channel; empty while it is private
 	IsCommandCall bool            `json:"Types"` // there is no answer: the button runs Call for whoever presses it
-	IsExpanded    bool            `json:"Open"`  // the message shows the complete answer, not only its first screen
+	IsExpanded    bool            `json:"Open"`  // the message shows the complete answer, not the short one
 }
 
 // newToken returns a random token of 130 bits, so that nobody can guess one.
@@ -55,7 +55,10 @@ func (i *interaction) findPrivateDatabase(targets []ops.Target) string {
 // first.
 func insertButton(buttons []answer.Button, name string) []answer.Button {
 	index := slices.IndexFunc(buttons, func(b answer.Button) bool { return b.Name == answer.Refresh })
-	return slices.Insert(slices.Clone(buttons), max(0, index), answer.Button{Name: name})
+	if index < 0 {
+		index = len(buttons)
+	}
+	return slices.Insert(slices.Clone(buttons), index, answer.Button{Name: name})
 }
 
 func removeButton(buttons []answer.Button, name string) []answer.Button {
@@ -68,16 +71,15 @@ func (i *interaction) storeAnswer(token string, response storedAnswer) Post {
 	defer cancel()
 	post := Post{SharedBy: response.SharedBy}
 	view, hasLongTables := answer.TruncateTables(response.View)
-	firstScreen, hasMore := command.TruncateToScreen(response.View)
+	view.Short = nil
 	switch {
-	case response.IsExpanded && hasMore:
+	case response.View.Short == nil:
+	case response.IsExpanded:
 		view.Buttons = insertButton(view.Buttons, answer.FewerDetails)
-	case !response.IsExpanded:
+	default:
 		post.FullView = new(view)
-		view, _ = answer.TruncateTables(firstScreen)
-		if hasMore {
-			view.Buttons = insertButton(view.Buttons, answer.Details)
-		}
+		view, _ = answer.TruncateTables(response.View.FirstAnswer())
+		view.Buttons = insertButton(view.Buttons, answer.Details)
 	}
 	if hasLongTables && i.bot.Messenger != nil {
 		view.Buttons = append(slices.Clone(view.Buttons), answer.Button{Name: answer.CSV})
@@ -157,7 +159,7 @@ func (i *interaction) refreshSharedAnswer(token string, response storedAnswer) (
 	response.View, response.Targets = result.view, result.targets
 	response.View.Buttons = removeButton(response.View.Buttons, answer.Share)
 	if response.SharedBy != i.who.User {
-		response.View.Notes = append(response.View.Notes, answer.Text{{Text: "Refreshed by "}, {Kind: answer.Mention, Text: i.who.User}})
+		response.View = response.View.WithNotes(answer.Textf("Refreshed by %v", answer.MentionSpan(i.who)))
 	}
 	return i.storeAnswer(token, response), nil
 }

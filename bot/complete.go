@@ -2,7 +2,6 @@ package bot
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
@@ -50,10 +49,10 @@ func (i *interaction) markPartial(view answer.View, err error) (answer.View, err
 	case isPromised && isTimeout:
 		return answer.View{Lead: answer.PlainText(stillReadingText)}, nil
 	case isPromised:
-		view.Notes = slices.Insert(slices.Clone(view.Notes), 0, answer.PlainText(stillReadingText))
+		view = view.WithNotes(answer.PlainText(stillReadingText))
 		view.Buttons = removeButton(view.Buttons, answer.Share) // nothing would complete the shared copy
 	case !isTimeout:
-		view.Notes = slices.Insert(slices.Clone(view.Notes), 0, answer.PlainText(refreshForRestText))
+		view = view.WithNotes(answer.PlainText(refreshForRestText))
 	}
 	return view, err
 }

@@ -37,7 +37,7 @@ func (i *interaction) answerAuthorisedQuestion(authorised authorisedCall) (quest
 	if err != nil {
 		return questionAnswer{}, err
 	}
-	view.Notes = append(view.Notes, authorised.leftOutNotes...)
+	view = view.WithNotes(authorised.leftOutNotes...)
 	targets := slices.Clone(authorised.targets)
 	for _, target := range view.OtherTargets {
 		if !slices.Contains(targets, target) {

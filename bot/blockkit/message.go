@@ -16,7 +16,6 @@ import (
 
 	"github.com/dbbot/dbbot/bot"
 	"github.com/dbbot/dbbot/commands/answer"
-	"github.com/dbbot/dbbot/ops"
 
 	"github.com/slack-go/slack"
 )
@@ -36,18 +35,19 @@ func HomeView(p bot.Post) slack.HomeTabViewRequest {
 // drawPost draws a post from top to bottom. It prepares the buttons and notes first, although they are at the end, so
 // that the other parts get the remaining room.
 func drawPost(p bot.Post, page *page) []slack.Block {
+	p.View = p.View.FirstAnswer()
 	page.id, page.token, page.omitted, page.usedActionIDs = shortDigest(p), p.ButtonToken, omissions{}, map[string]bool{}
 	buttons := page.buttonsBlock(p.View.Title, p.View.Buttons)
 	notes := page.notesBlock(p.View.Notes, p.SharedBy)
 	page.charactersLeft -= omissionsNoteSize
-	page.drawHeader(p.View.Title, p.View.Severity)
+	page.drawHeader(p.View)
 	page.drawLead(p.View.Lead)
 	page.drawParts(p.View.Parts)
 	page.addBlock(notes)
 	page.addBlock(page.omitted.noteBlock(page.newBlockID("missing")))
 	page.addBlock(buttons)
 	if len(page.blocks) == 0 { // Slack refuses messages and views without blocks
-		page.drawHeader(emptyMessageText, ops.NoSeverity)
+		page.drawHeader(answer.View{Title: emptyMessageText})
 	}
 	return page.blocks
 }

@@ -40,20 +40,24 @@ func (p *page) lacksRoomForBlocks(blocks int) bool {
 	return len(p.blocks)+blocks > maxBlocks-reservedEndBlocks
 }
 
-// severityEmoji make the severity visible at once. The word always follows, because not everybody can distinguish the
-// colours.
+// severityEmoji make the severity visible at once. The word or a sentence always follows, because not everybody can
+// distinguish the colours.
 var severityEmoji = map[ops.Severity]string{
 	ops.OK: "🟢", ops.Unknown: "⚪", ops.Warning: "🟠", ops.Critical: "🔴",
 }
 
-func (p *page) drawHeader(title string, severity ops.Severity) {
-	title = oneLine(title, maxTitleLength)
-	if title == "" && severity == ops.NoSeverity {
+func (p *page) drawHeader(view answer.View) {
+	title := oneLine(view.Title, maxTitleLength)
+	switch {
+	case title == "" && view.Severity == ops.NoSeverity:
 		return
+	case view.Severity == ops.NoSeverity:
+	case view.TitleIsSentence:
+		title = severityEmoji[view.Severity] + " " + title
+	default:
+		title = fmt.Sprintf("%s %s — %s", severityEmoji[view.Severity], title, view.Severity)
 	}
-	if severity != ops.NoSeverity {
-		title = fmt.Sprintf("%s %s — %s", severityEmoji[severity], title, severity)
-	}
+
 	p.charactersLeft -= runeCount(title)
 	header := plainText(oneLine(title, maxHeaderLength))
 	p.addBlock(slack.NewHeaderBlock(header, slack.HeaderBlockOptionBlockID(p.newBlockID("title"))))
@@ -80,6 +84,8 @@ func (p *page) drawParts(parts []answer.Part) {
 		reserve := headlinesAfter[i+1]
 		needsLines := part.Table != nil && (p.isSlackView || p.hasTable || isTooWideForPhone(part.Table))
 		switch {
+		case part.Section != nil && part.Section.IsParagraph:
+			p.drawParagraph(part.Section, reserve)
 		case part.Section != nil:
 			p.drawSection(part.Section, reserve)
 		case needsLines:

@@ -72,6 +72,11 @@ func sectionHeadline(s *answer.Section) richTextLine {
 	if circle := severityEmoji[s.Severity]; circle != "" {
 		headline.addText(circle+" ", nil)
 	}
+	if s.IsParagraph {
+		headline.addSpans(s.Summary, maxLineLength)
+		return headline
+	}
+
 	style := boldStyle
 	if s.Severity == ops.OK {
 		style = nil
@@ -111,15 +116,47 @@ func (p *page) drawSection(s *answer.Section, reservedCharacters int) {
 		p.richText.addHeadline(head)
 		p.charactersLeft -= head.size + lineBreakSize
 	}
-	sizeOfButtons := maxButtonsSize(s.Buttons)
 	if len(s.Lines) > 0 {
-		p.drawBullets(s.Lines, reservedCharacters+sizeOfButtons)
+		p.drawBullets(s.Lines, reservedCharacters+maxButtonsSize(s.Buttons))
 	}
+	p.drawSectionButtons(s)
+}
+
+// drawParagraph draws the lines of a paragraph in a block of their own, which Slack sets apart from its neighbours.
+func (p *page) drawParagraph(s *answer.Section, reservedCharacters int) {
+	p.flushRichText()
+	head := sectionHeadline(s)
+	if head.size+lineBreakSize > p.charactersLeft || p.lacksRoomForBlocks(1) {
+		p.omitted["button"] += len(s.Buttons)
+		p.omitted["section"]++
+		return
+	}
+	p.richText.addHeadline(head)
+	p.charactersLeft -= head.size + lineBreakSize
+
+	reservedCharacters += maxButtonsSize(s.Buttons)
+	for i, text := range s.Lines {
+		var line richTextLine
+		line.addSpans(text, maxLineLength)
+		if i == maxLines || line.size+lineBreakSize > p.charactersLeft-reservedCharacters {
+			p.omitted["line"] += len(s.Lines) - i
+			break
+		}
+		p.richText.addHeadline(line)
+		p.charactersLeft -= line.size + lineBreakSize
+	}
+
+	p.flushRichText()
+	p.drawSectionButtons(s)
+}
+
+func (p *page) drawSectionButtons(s *answer.Section) {
 	if len(s.Buttons) == 0 {
 		return
 	}
+
 	p.flushRichText() // the buttons must be directly below their section
-	if sizeOfButtons > p.charactersLeft || p.lacksRoomForBlocks(1) {
+	if maxButtonsSize(s.Buttons) > p.charactersLeft || p.lacksRoomForBlocks(1) {
 		p.omitted["button"] += len(s.Buttons)
 		return
 	}

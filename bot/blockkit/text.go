@@ -80,8 +80,8 @@ var spanStyles = map[answer.SpanKind]*slack.RichTextSectionTextStyle{
 	answer.Strong: boldStyle, answer.Literal: codeStyle,
 }
 
-// dateFormat shows a time as "today at 21:28:03" in the reader's time zone.
-const dateFormat = "{date_short_pretty} at {time_secs}"
+// dateFormat shows a time as "today at 21:28" in the reader's time zone.
+const dateFormat = "{date_short_pretty} at {time}"
 
 // isValidSlackDate reports whether Slack can show a time. Slack's dates are seconds since 1970.
 func isValidSlackDate(t time.Time) bool { return t.Unix() > 0 && t.Year() <= 9999 }

@@ -96,5 +96,8 @@ func (v View) MapSections(change func(*Section)) View {
 			v.Parts[i].Section = &section
 		}
 	}
+	if v.Short != nil {
+		v.Short = new(v.Short.MapSections(change))
+	}
 	return v
 }

@@ -15,7 +15,7 @@ func (v View) FormatText() string {
 	s.writeParagraph(v.Lead.String())
 	for _, part := range v.Parts {
 		lines := part.FormatLines()
-		if part.Section != nil && len(lines) == 1 {
+		if part.Section != nil && len(lines) == 1 && !part.Section.IsParagraph {
 			s.writeGroupedLine(lines[0])
 		} else {
 			s.writeParagraph(lines...)
@@ -91,6 +91,10 @@ func formatHeadline(title string, severity ops.Severity, summary string) string 
 }
 
 func (s Section) FormatLines() []string {
+	if s.IsParagraph {
+		return append([]string{formatHeadline("", s.Severity, s.Summary.String())}, FormatTexts(s.Lines)...)
+	}
+
 	lines := ops.Map(s.Lines, func(line Text) string { return indent + line.String() })
 	return append([]string{formatHeadline(s.Title, s.Severity, s.Summary.String())}, lines...)
 }

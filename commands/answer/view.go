@@ -19,6 +19,11 @@ type View struct {
 	Buttons      []Button
 	HasSecret    bool         `json:"-"` // only the asker may ever see this view, so dbbot does not store it
 	OtherTargets []ops.Target `json:"-"` // databases in the view that the question did not name; the reader needs permission for them too
+
+	// Short is the answer that people see first, written by the command (short.go). The view itself then has the
+	// details, which the button Details shows and which scripts read. If Short is nil, people see the view itself.
+	Short           *View `json:",omitempty"`
+	TitleIsSentence bool  `json:",omitempty"` // the title says what is wrong, so Slack shows the severity only as a colour
 }
 
 func (v *View) AddSection(s Section) { v.Parts = append(v.Parts, Part{Section: &s}) }
@@ -77,6 +82,9 @@ type Section struct {
 	Lines      []Text
 	Buttons    []Button // drawn below the section
 	OnlyInFull bool     `json:"Proof,omitempty"` // shown only with all details
+
+	IsParagraph bool   `json:",omitempty"` // see Paragraph
+	Database    string `json:"-"`          // in an answer about several databases, the one that this section is about
 
 	NeedsTitle bool `json:"-"` // the summary cannot be understood without the title
 
@@ -181,7 +189,7 @@ const (
 	Refresh      = "Refresh" // reads again, and replaces the answer
 	Share        = "Share"   // posts this answer to the channel
 	CSV          = "CSV"     // sends the complete tables as files; the bot adds this button if a table is long
-	Details      = "Details" // shows the complete answer; see command.ScreenBuilder
+	Details      = "Details" // shows the complete answer; see View.Short
 	FewerDetails = "Less"    // shows the short answer again
 )
 

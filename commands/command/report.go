@@ -165,7 +165,7 @@ const (
 func (r Report) OverviewSection(path string) answer.Section {
 	section := answer.Section{
 		ID: cmp.Or(r.ID, "database"), Title: r.DisplayName(), Severity: r.Severity(), Summary: answer.PlainText(r.OKSummary),
-		Lines: r.OverviewLines,
+		Lines: r.OverviewLines, Database: r.Target.Database,
 	}
 
 	if r.Down != nil {

@@ -24,7 +24,7 @@ func AskAsText(t *testing.T, c parse.CommandSet, line string) string {
 		t.Fatal(err)
 	}
 	expectAdviceMarked(t, line, view)
-	return view.FormatText() + "\n"
+	return view.FormatShortAndDetails() + "\n"
 }
 
 // Ask returns the view of an answer.

@@ -260,7 +260,7 @@ func (t Tools) serverLogView(ctx context.Context, w wantedLogs) answer.View {
 	case hasProvider && providerErr == nil: // even if the database does not answer
 		if header.Down != nil {
 			view.AddSection(answer.Section{
-				ID: "database", Title: command.DatabaseTitle(w.target), Severity: ops.Critical,
+				ID: "database", Title: command.DatabaseTitle(w.target), Database: w.target.Database, Severity: ops.Critical,
 				Summary: answer.PlainText("does not answer. " + header.Down.Message),
 			})
 		}

@@ -25,6 +25,7 @@ func (t Tools) WithStatementButtons(c command.Command) command.Command {
 				view, err := response(ctx, asker, targets)
 				if !asker.AtTerminal {
 					view = t.addStatementButtons(view, asker, targets)
+					view.Short = t.addStatementButtonsToShortAnswer(view.Short, asker, targets)
 				}
 				return view, err
 			}
@@ -34,23 +35,53 @@ func (t Tools) WithStatementButtons(c command.Command) command.Command {
 	return c
 }
 
-// addStatementButtons adds a button for each statement that a view recommends, or a note that says why there is none. In a view
-// of several databases, the title of a section tells the database. Buttons that do not fit their section, and those of tables and
-// notes, go into a section at the end.
+// addStatementButtonsToShortAnswer adds the buttons for the statements that the sections of a short answer recommend.
+// The details say why a statement has no button.
+func (t Tools) addStatementButtonsToShortAnswer(short *answer.View, asker command.Asker, targets []ops.Target) *answer.View {
+	if short == nil {
+		return nil
+	}
+
+	return new(short.MapSections(func(section *answer.Section) {
+		target, found := findSectionTarget(section, targets)
+		if !found {
+			return
+		}
+
+		var buttons []answer.Button
+		for _, sql := range (answer.Part{Section: section}).RecommendedStatements() {
+			if button, err := t.BuildStatementRequestButton(sql, asker, target); err == nil {
+				buttons = append(buttons, button)
+			}
+		}
+		addFittingButtons(section, buttons)
+	}))
+}
+
+// findSectionTarget returns the database that a section is about. section is nil for tables.
+func findSectionTarget(section *answer.Section, targets []ops.Target) (_ ops.Target, found bool) {
+	for _, target := range targets {
+		if len(targets) == 1 || section != nil && section.Database == target.Database {
+			return target, true
+		}
+	}
+	return ops.Target{}, false
+}
+
+// addStatementButtons adds a button for each statement that a view recommends, or a note that says why there is none. Buttons
+// that do not fit their section, and those of tables and notes, go into a section at the end.
 func (t Tools) addStatementButtons(view answer.View, asker command.Asker, targets []ops.Target) answer.View {
 	var remaining []answer.Button
 	refusedStatements := map[string][]string{}
 	parts := append(slices.Clone(view.Parts), answer.Part{Section: &answer.Section{ID: "notes", Lines: view.Notes}})
 	for i, part := range parts {
-		targetIndex := slices.IndexFunc(targets, func(target ops.Target) bool {
-			return len(targets) == 1 || part.Section != nil && part.Section.Title == command.DatabaseTitle(target)
-		})
-		if targetIndex < 0 {
+		target, found := findSectionTarget(part.Section, targets)
+		if !found {
 			continue
 		}
 		var buttons []answer.Button
 		for _, sql := range part.RecommendedStatements() {
-			if button, err := t.BuildStatementRequestButton(sql, asker, targets[targetIndex]); err != nil {
+			if button, err := t.BuildStatementRequestButton(sql, asker, target); err != nil {
 				refusedStatements[ops.ErrorMessageWithHint(err, "")] = append(refusedStatements[ops.ErrorMessageWithHint(err, "")], sql)
 			} else {
 				buttons = append(buttons, button)

@@ -76,7 +76,7 @@ func (t Tools) errorCauseView(ctx context.Context, asker command.Asker, pasted e
 	status := databases.ServerStatus{Target: report.Target, Asker: asker, Status: t.ReadStatus(ctx, report.Target.Database)}
 	if down := status.Status.Down; down != nil {
 		view.AddWithSeverity(&answer.Section{
-			ID: "database", Title: command.DatabaseTitle(report.Target),
+			ID: "database", Title: command.DatabaseTitle(report.Target), Database: report.Target.Database,
 			Severity: postgres.DownSeverity(down), Summary: answer.PlainText(down.MessageWithHint()),
 		})
 	}

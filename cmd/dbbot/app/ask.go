@@ -33,7 +33,7 @@ func (a AskCommand) Run(ctx context.Context, p *terminal.Process) error {
 		terminal.PrintError(p.Stderr, terminal.AdaptError(ctx, err))
 		return terminal.ExitUnknown
 	}
-	text := view.FormatText()
+	text := view.FormatShortAndDetails()
 	if a.JSON {
 		document, err := answer.MarshalDocument(view)
 		if err != nil {

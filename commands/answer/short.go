@@ -1,0 +1,65 @@
+package answer
+
+import (
+	"slices"
+
+	"github.com/dbbot/dbbot/ops"
+)
+
+// NewShort begins a view whose title is the answer, as a short sentence: "Both databases are healthy". A command puts
+// such a view into View.Short. A notice that has no details is such a view itself.
+func NewShort(severity ops.Severity, title string) *View {
+	return &View{Title: title, Severity: severity, TitleIsSentence: true}
+}
+
+// AddParagraph adds lines that have no headline and no bullets, and returns the section for its buttons. A severity is
+// shown as a colour before the first line. Without any text, it adds nothing.
+func (v *View) AddParagraph(severity ops.Severity, lines ...Text) *Section {
+	section := Paragraph(severity, lines...)
+	if len(section.Summary) > 0 {
+		v.Parts = append(v.Parts, Part{Section: section})
+	}
+	return section
+}
+
+// Paragraph returns a section whose lines have no headline and no bullets. It skips empty lines.
+func Paragraph(severity ops.Severity, lines ...Text) *Section {
+	section := &Section{Severity: severity, IsParagraph: true}
+	if lines = NonEmptyTexts(slices.Clone(lines)...); len(lines) > 0 {
+		section.Summary, section.Lines = lines[0], lines[1:]
+	}
+	return section
+}
+
+// Figure is a line with a name and its value: "Connections 14 of 100".
+func Figure(name string, value Text) Text { return Textf("%v %v", StrongSpan(name), value) }
+
+// FirstAnswer returns what people see before they press a button: the short answer if there is one, otherwise the
+// view itself. Buttons that belong to the whole answer, such as Refresh and Share, follow those of the short answer.
+func (v View) FirstAnswer() View {
+	if v.Short == nil {
+		return v
+	}
+
+	short := *v.Short
+	short.HasSecret = v.HasSecret
+	short.Buttons = slices.Concat(short.Buttons, ops.Filter(v.Buttons, func(b Button) bool { return b.Call.IsZero() }))
+	return short
+}
+
+// WithNotes returns a copy of the view with more small print, in the short answer and in the details.
+func (v View) WithNotes(notes ...Text) View {
+	v.Notes = slices.Concat(v.Notes, notes)
+	if v.Short != nil {
+		v.Short = new(v.Short.WithNotes(notes...))
+	}
+	return v
+}
+
+// FormatShortAndDetails writes the short answer and then the details as plain text, for a terminal.
+func (v View) FormatShortAndDetails() string {
+	if v.Short == nil {
+		return v.FormatText()
+	}
+	return v.Short.FormatText() + "\n\n--- Details ---\n\n" + v.FormatText()
+}
