@@ -7,7 +7,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 )
 
-// FormatText writes a view as plain text for terminals, screen readers and notifications. It has the same content as the Slack
+// FormatText writes a view as plain text for terminals and files. It has the same content as the Slack
 // message. External characters that could move the cursor or hide or reverse text are made visible.
 func (v View) FormatText() string {
 	var s paragraphWriter

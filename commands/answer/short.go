@@ -56,6 +56,27 @@ func (v View) WithNotes(notes ...Text) View {
 	return v
 }
 
+// NotificationLines returns what a phone shows of the view before somebody opens it: the title with the severity as a
+// word, and one sentence. Either may be empty.
+func (v View) NotificationLines() (headline string, sentence Text) {
+	v = v.FirstAnswer()
+	headline = formatHeadline(v.Title, v.Severity, "")
+	if v.TitleIsSentence && v.Severity != ops.NoSeverity {
+		headline = Capitalize(v.Severity.String()) + ": " + ops.Printable(v.Title, MaxSpanRunes)
+	}
+
+	candidates := []Text{v.Notification, v.Lead}
+	for _, part := range v.Parts {
+		if s := part.Section; s != nil {
+			candidates = append(candidates, JoinTexts(": ", Textf("%s", s.Title), s.Summary))
+		}
+	}
+	if candidates = NonEmptyTexts(candidates...); len(candidates) > 0 {
+		sentence = candidates[0]
+	}
+	return headline, sentence
+}
+
 // FormatShortAndDetails writes the short answer and then the details as plain text, for a terminal.
 func (v View) FormatShortAndDetails() string {
 	if v.Short == nil {

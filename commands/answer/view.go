@@ -9,7 +9,7 @@ import (
 )
 
 // View is what a command answers, as data without mark-up or escaping. bot/blockkit draws it for Slack, and FormatText writes the
-// same content for terminals, screen readers and notifications.
+// same content for terminals.
 type View struct {
 	Title        string       // one line
 	Severity     ops.Severity `json:"Verdict"`
@@ -24,6 +24,9 @@ type View struct {
 	// details, which the button Details shows and which scripts read. If Short is nil, people see the view itself.
 	Short           *View `json:",omitempty"`
 	TitleIsSentence bool  `json:",omitempty"` // the title says what is wrong, so Slack shows the severity only as a colour
+
+	// Notification is the sentence that follows the title in a notification. The default is the view's first line.
+	Notification Text `json:",omitempty"`
 }
 
 func (v *View) AddSection(s Section) { v.Parts = append(v.Parts, Part{Section: &s}) }
