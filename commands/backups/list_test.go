@@ -26,8 +26,7 @@ func TestBackupListShowsBackupsProblemsAndRestoreButtons(t *testing.T) {
 		"Restore into shop_20261122: restore orders-20261122-030000-7f3a into shop_20261122 orders",
 		"Restore to a copy: rewind look latest orders",
 	}
-	short, _ := command.TruncateToScreen(Ask(t, BackupTools(well), Ana, "backup list orders"))
-	if got := ListButtons(short); !slices.Equal(got, want) {
+	if got := ListButtons(Ask(t, BackupTools(well), Ana, "backup list orders")); !slices.Equal(got, want) {
 		t.Errorf("buttons = %q, want %q", got, want)
 	}
 
