@@ -42,7 +42,7 @@ func TestOneCardIsUpdatedFromRequestToOutcome(t *testing.T) {
 		p.applyTransition(id, finishTransition(approval.Succeeded, "", &answer.View{Lead: answer.PlainText("It is at version 7."), Parts: []answer.Part{{Section: &answer.Section{Title: "Applied", Summary: answer.PlainText("7_add_index")}}}}))
 		p.deliverAll(t)
 		expectEqual(t, "done, with its details in the thread", p.workspace.formatChannel("C0GENERAL"),
-			"✅ #1 up orders: succeeded / Done in 1 min 1 s. It is at version 7. [Status orders]\nin thread 1.0: It is at version 7. / Applied: 7_add_index")
+			"✅ #1 up orders: succeeded / Done in 1 min 1 s. It is at version 7. [Show status]\nin thread 1.0: It is at version 7. / Applied: 7_add_index")
 		expectEqual(t, "direct message to ana", p.workspace.formatChannel("U0ANA"), "✅ #1 up orders: succeeded / Done in 1 min 1 s. It is at version 7.")
 		expectEqual(t, "notice in the database's channel", p.workspace.formatChannel("C0ORDERS"), "✅ #1 up orders: succeeded / Done in 1 min 1 s. It is at version 7.")
 		if dm := p.workspace.messages[1]; !strings.HasSuffix(dm.text, "Open card #1 (https://demo.example/C0GENERAL/1.0)") && !strings.HasSuffix(dm.text, "Open card #1") {

@@ -32,7 +32,7 @@ func (p *page) buttonsBlock(subject string, buttons []answer.Button) slack.Block
 		if strings.TrimSpace(name) == "" {
 			continue
 		}
-		button := slack.NewButtonBlockElement(p.newActionID(name), token, plainText(name))
+		button := slack.NewButtonBlockElement(p.newActionID(cmp.Or(oneLine(b.ID, maxButtonText), name)), token, plainText(name))
 		if symbolFree := trimLeadingSymbols(subject); symbolFree != "" {
 			button.AccessibilityLabel = oneLine(name+": "+symbolFree, maxButtonText)
 		}

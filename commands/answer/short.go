@@ -34,6 +34,22 @@ func Paragraph(severity ops.Severity, lines ...Text) *Section {
 // Figure is a line with a name and its value: "Connections 14 of 100".
 func Figure(name string, value Text) Text { return Textf("%v %v", StrongSpan(name), value) }
 
+// TitleSeverity is the colour of the title, which is never greener than a section below it. A title without a colour
+// judges nothing, and stays as it is.
+func (v View) TitleSeverity() ops.Severity {
+	if v.Severity == ops.NoSeverity {
+		return ops.NoSeverity
+	}
+
+	worst := v.Severity
+	for _, part := range v.Parts {
+		if part.Section != nil {
+			worst = max(worst, part.Section.Severity)
+		}
+	}
+	return worst
+}
+
 // FirstAnswer returns what people see before they press a button: the short answer if there is one, otherwise the
 // view itself. Buttons that belong to the whole answer, such as Refresh and Share, follow those of the short answer.
 func (v View) FirstAnswer() View {
@@ -42,7 +58,7 @@ func (v View) FirstAnswer() View {
 	}
 
 	short := *v.Short
-	short.HasSecret = v.HasSecret
+	short.Severity, short.HasSecret = short.TitleSeverity(), v.HasSecret
 	short.Buttons = slices.Concat(short.Buttons, ops.Filter(v.Buttons, func(b Button) bool { return b.Call.IsZero() }))
 	return short
 }
@@ -60,6 +76,7 @@ func (v View) WithNotes(notes ...Text) View {
 // word, and one sentence. Either may be empty.
 func (v View) NotificationLines() (headline string, sentence Text) {
 	v = v.FirstAnswer()
+	v.Severity = v.TitleSeverity()
 	headline = formatHeadline(v.Title, v.Severity, "")
 	if v.TitleIsSentence && v.Severity != ops.NoSeverity {
 		headline = Capitalize(v.Severity.String()) + ": " + ops.Printable(v.Title, MaxSpanRunes)
@@ -82,5 +99,5 @@ func (v View) FormatShortAndDetails() string {
 	if v.Short == nil {
 		return v.FormatText()
 	}
-	return v.Short.FormatText() + "\n\n--- Details ---\n\n" + v.FormatText()
+	return v.FirstAnswer().FormatText() + "\n\n--- Details ---\n\n" + v.FormatText()
 }

@@ -150,6 +150,7 @@ func PlainText(s string) Text { return Text{{Text: s}} }
 // Button is a button below a view or a section. Its name is the visible text.
 type Button struct {
 	Name    string // one of the names below, possibly with an emoji or the name of an object
+	ID      string `json:",omitempty"` // what a press reports instead of Name, so that a new wording changes no action id
 	Style   ButtonStyle
 	Confirm *Confirm
 	Call    ops.CommandCall `json:",omitzero"`     // the command that the press runs, as if the person had typed it

@@ -162,11 +162,6 @@ func AppCall(path, app string) ops.CommandCall {
 	return ops.CommandCall{Path: path, Args: ops.Args{RequiredAppArg.Name: app}}
 }
 
-// CallButton builds a button whose name is the command itself.
-func CallButton(call ops.CommandCall) answer.Button {
-	return answer.Button{Name: answer.Capitalize(FormatCall(call)), Call: call}
-}
-
 // FormatCall formats a call as people type it. It quotes names that would otherwise mean something else.
 func FormatCall(call ops.CommandCall) string {
 	about, isKnown := infoByPath[call.Path]
@@ -293,14 +288,6 @@ func OtherVersionError(call ops.CommandCall) error {
 	return &ops.Error{
 		Message: fmt.Sprintf("This version of dbbot does not know “%s”.", FormatCall(call)),
 		Hint:    "See /db help.",
-	}
-}
-
-// TableButton shows the details of a table.
-func TableButton(full string, target ops.Target) answer.Button {
-	return answer.Button{
-		Name: "Table " + ops.Printable(answer.WithoutPublicSchema(full), 40),
-		Call: NewCall("tables", strings.ReplaceAll(full, `"`, ""), target.Database),
 	}
 }
 

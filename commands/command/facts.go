@@ -69,5 +69,6 @@ func fixButtons(finding ops.Finding) []answer.Button {
 	if finding.FixCall == nil {
 		return nil
 	}
-	return []answer.Button{{Name: answer.Capitalize(finding.FixCall.Path), Call: *finding.FixCall}}
+	call := *finding.FixCall
+	return []answer.Button{{Name: ButtonName(call.Path), ID: call.Path, Call: call}}
 }

@@ -209,7 +209,7 @@ func (r Report) OverviewSection(path string) answer.Section {
 
 	section.Buttons = slices.Clone(worst.Buttons[:min(len(worst.Buttons), maxOverviewButtons)])
 	if path != "" {
-		section.Buttons = append(section.Buttons, DatabaseCallButton(path, r.Target))
+		section.Buttons = append(section.Buttons, NamedDatabaseCallButton(path, r.Target))
 	}
 
 	return section
@@ -251,10 +251,6 @@ func AnsweringServerNotes(server postgres.Reading[postgres.Server]) []answer.Tex
 // DatabaseCallLiteral is a question about a database as people type it.
 func DatabaseCallLiteral(path, database string) answer.Span {
 	return answer.LiteralSpan("/db " + FormatCall(DatabaseCall(path, answer.ShortName(database))))
-}
-
-func DatabaseCallButton(path string, target ops.Target) answer.Button {
-	return answer.Button{Name: answer.Capitalize(path) + " " + answer.ShortName(target.Database), Call: DatabaseCall(path, target.Database)}
 }
 
 func NoDatabaseView(title string) answer.View {

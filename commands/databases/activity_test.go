@@ -99,14 +99,14 @@ func TestActivityOffersOnlyPermittedButtonsToEndSessions(t *testing.T) {
 		"orders": a, "reporting": activityOf(HealthyStatus(Reporting)), "archive": activityOf(DownStatus(Archive)),
 	}}.Activity))
 	longest := "Cancel query 4243: cancel 4243 orders started=2026-11-22T08:00:00.123456Z since=2026-11-22T11:01:00.123456Z"
-	if got := ListButtons(Ask(t, tools, Ana, "activity orders")); !slices.Equal(got, []string{"Locks orders: locks orders", longest}) {
+	if got := ListButtons(Ask(t, tools, Ana, "activity orders")); !slices.Equal(got, []string{"Show locks: locks orders", longest}) {
 		t.Errorf("Ana's buttons = %q, want locks and %q", got, longest)
 	}
 	got := ListButtons(Ask(t, tools, Lee, "activity orders"))
 	if len(got) != 4 || !strings.HasPrefix(got[0], "Terminate 4242: terminate") || got[2] != longest || !strings.HasPrefix(got[3], "Terminate 4243") {
 		t.Errorf("Lee's buttons = %q, want 4 that terminate 4242, and cancel and terminate 4243", got)
 	}
-	if got := ListButtons(Ask(t, tools, Ana, "activity")); !slices.Equal(got, []string{"Diagnose archive: diagnose archive", "Locks orders: locks orders", "Activity orders: activity orders"}) {
+	if got := ListButtons(Ask(t, tools, Ana, "activity")); !slices.Equal(got, []string{"Diagnose connection: diagnose archive", "Show locks: locks orders", "Show activity of orders: activity orders"}) {
 		t.Errorf("buttons for all databases = %q, want diagnose, locks and activity", got)
 	}
 }

@@ -68,10 +68,10 @@ func TestBlockingSessionGetsOnlyPermittedButtons(t *testing.T) {
 			t.Errorf("%s: Ana's buttons = %q, want none", line, got)
 		}
 	}
-	down := "Diagnose archive: diagnose archive"
+	down := "Diagnose connection: diagnose archive"
 	for line, want := range map[string][]string{
-		"status": {down, "Terminate 4242: terminate" + blockerArgs, "Status orders: status orders"},
-		"locks":  {down, "Terminate 4242: terminate" + blockerArgs, "Locks orders: locks orders"},
+		"status": {down, "Terminate 4242: terminate" + blockerArgs, "Show status of orders: status orders"},
+		"locks":  {down, "Terminate 4242: terminate" + blockerArgs, "Show locks of orders: locks orders"},
 	} {
 		if got := ListButtons(Ask(t, tools, Lee, line)); !slices.Equal(got, want) {
 			t.Errorf("%s of all databases: buttons = %q, want %q", line, got, want)

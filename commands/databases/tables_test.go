@@ -178,7 +178,7 @@ func TestQuestionAboutUnknownTableFailsWithNoSuchTable(t *testing.T) {
 func TestTableWithNameOfItsDatabaseCanBeShown(t *testing.T) {
 	tools := schemaTools(t)
 	got := ListButtons(Ask(t, tools, Lee, "tables orders"))
-	if !slices.Contains(got, "Table orders: tables public.orders orders") {
+	if !slices.Contains(got, "Show table orders: tables public.orders orders") {
 		t.Errorf("buttons = %q, want one for the table orders", got)
 	}
 	if view := Ask(t, tools, Lee, "tables public.orders orders"); !strings.HasPrefix(view.Title, "Table ") {

@@ -183,10 +183,10 @@ func TestOverviewLineDoesNotRepeatItsSummary(t *testing.T) {
 func TestStatusOffersButtonsForNextStep(t *testing.T) {
 	tools := StatusTools(t)
 	tools.Reader = FakeStatus{"orders": IncidentStatus(Orders), "reporting": HealthyStatus(Reporting), "archive": HealthyStatus(Archive)}
-	if got := ListButtons(Ask(t, tools, Lee, "status orders")); !slices.Contains(got, "Migrate plan orders: migrate plan orders") {
+	if got := ListButtons(Ask(t, tools, Lee, "status orders")); !slices.Contains(got, "Show migration plan: migrate plan orders") {
 		t.Errorf("buttons with pending migrations = %q, want migrate plan orders", got)
 	}
-	if got := ListButtons(Ask(t, tools, Lee, "status")); !slices.Contains(got, "Status orders: status orders") {
+	if got := ListButtons(Ask(t, tools, Lee, "status")); !slices.Contains(got, "Show status of orders: status orders") {
 		t.Errorf("buttons for all databases = %q, want status orders", got)
 	}
 }

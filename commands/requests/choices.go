@@ -108,7 +108,7 @@ func FindButtonCall(r approval.Request, button string) ops.CommandCall {
 	}
 	for _, part := range PartsWithButtons(r) {
 		for _, b := range part.Section.Buttons {
-			if strings.EqualFold(b.Name, button) {
+			if strings.EqualFold(cmp.Or(b.ID, b.Name), button) {
 				return b.Call
 			}
 		}
