@@ -211,8 +211,8 @@ type Post struct {
 	ButtonToken string `json:"Token"` // random; empty if the view has no buttons
 	SharedBy    string `json:"By"`    // id of the person who shared or refreshed it; empty otherwise
 
-	// FullView is the complete message if View is only its first screen. It becomes the text beside the blocks, so that users of a screen
-	// reader need no button.
+	// FullView has the details if View is a short answer. dbbot sends it as text if Slack refuses the blocks, because
+	// there is no button for the details then.
 	FullView *answer.View `json:"Whole,omitempty"`
 }
 

@@ -220,11 +220,12 @@ func TestBlockIDsChangeOnlyWithMessageContent(t *testing.T) {
 	}
 }
 
-func TestFallbackTextIsTruncatedWithoutSplittingEntities(t *testing.T) {
+func TestTextWithoutBlocksIsTruncatedWithoutSplittingEntities(t *testing.T) {
 	for _, filler := range []string{"<", "é", "a", "🟠", "\u202e"} {
 		v := answer.View{Parts: generate(50, func(int) answer.Part { return answer.Part{Code: &answer.Code{Text: strings.Repeat(filler, 300)}} })}
-		_, text := blockkit.Message(bot.Post{View: v, SharedBy: "U0LEE"})
-		if len(text) > 4000 || len(text) < 3900 || !strings.HasSuffix(text, "in a terminal.\nShared by <@U0LEE>") {
+		text := blockkit.TextWithoutBlocks(bot.Post{View: v, SharedBy: "U0LEE"})
+		hasHintAndSharer := strings.HasSuffix(text, "in a terminal.") && strings.Contains(text, "Shared by <@U0LEE>")
+		if len(text) > 4000 || len(text) < 3900 || !hasHintAndSharer {
 			t.Errorf("%q: got %d bytes that end in %q, want 3900 to 4000 with the hint and who shared",
 				filler, len(text), text[len(text)-60:])
 		}

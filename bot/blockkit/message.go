@@ -3,11 +3,10 @@
 // If something does not fit, the message says so. Read message.go first.
 //
 // Text with data is drawn as rich_text or plain_text, which have no mark-up. Only notes with times or people, and the
-// fallback text, use mrkdwn. The functions in text.go escape both.
+// notification, use mrkdwn. The functions in text.go escape both.
 package blockkit
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -20,10 +19,9 @@ import (
 	"github.com/slack-go/slack"
 )
 
-// Message draws a post for a channel. text has the same content as the blocks, for notifications and screen readers,
-// and the full view if the blocks show only its first screen. text is never empty and has at most maxFallbackBytes.
+// Message draws a post for a channel. text is for notifications; see notificationText.
 func Message(p bot.Post) (blocks []slack.Block, text string) {
-	return drawPost(p, &page{charactersLeft: maxCharacters}), fallbackText(p)
+	return drawPost(p, &page{charactersLeft: maxCharacters}), notificationText(p)
 }
 
 // HomeView draws a post for a Home tab, where Slack allows no table blocks.
@@ -58,20 +56,6 @@ func shortDigest(content any) string {
 	data, _ := json.Marshal(content) // fails only for a year above 9999; then such posts share one id
 	sum := sha256.Sum256(data)
 	return hex.EncodeToString(sum[:4])
-}
-
-// fallbackText returns the view as escaped text, with the person who shared it.
-func fallbackText(p bot.Post) string {
-	view := p.View
-	if p.FullView != nil {
-		view = *p.FullView
-	}
-	text := cmp.Or(strings.TrimSpace(view.FormatText()), emptyMessageText)
-	signature := ""
-	if isPersonID(p.SharedBy) {
-		signature = "\nShared by <@" + p.SharedBy + ">"
-	}
-	return escapeAndTruncate(text, maxFallbackBytes-len(signature), truncationText) + signature
 }
 
 // notesBlock draws one note per line: first who shared the post, then the view's notes. The text is plain text if

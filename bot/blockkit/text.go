@@ -120,25 +120,27 @@ func renderMrkdwn(t answer.Text, maxLength int) string {
 			b.WriteString("…")
 			break
 		}
-		shown := ""
-		switch {
-		case s.Kind == answer.Mention && isPersonID(s.Text):
-			shown = "<@" + s.Text + ">"
-		case s.Kind == answer.Channel && isChannelID(s.Text):
-			shown = "<#" + s.Text + ">"
-		case s.Kind == answer.Moment && isValidSlackDate(s.When):
-			shown = fmt.Sprintf("<!date^%d^%s|%s>", s.When.Unix(), dateFormat, formatUTC(s.When))
-		case isLink(s):
-			shown = "<" + answer.EscapeForSlack(s.URL) + "|" + escapeForMrkdwn(s.Text, maxLength) + ">"
-		case s.Kind == answer.Literal && s.Text != "":
-			shown = "`" + escapeForMrkdwn(s.Text, maxLength) + "`"
-		default:
-			shown = escapeForMrkdwn(unstyledSpanText(s), maxLength)
-		}
+		shown := renderSpanAsMrkdwn(s, maxLength)
 		b.WriteString(shown)
 		maxLength -= runeCount(shown)
 	}
 	return b.String()
+}
+
+func renderSpanAsMrkdwn(s answer.Span, maxLength int) string {
+	switch {
+	case s.Kind == answer.Mention && isPersonID(s.Text):
+		return "<@" + s.Text + ">"
+	case s.Kind == answer.Channel && isChannelID(s.Text):
+		return "<#" + s.Text + ">"
+	case s.Kind == answer.Moment && isValidSlackDate(s.When):
+		return fmt.Sprintf("<!date^%d^%s|%s>", s.When.Unix(), dateFormat, formatUTC(s.When))
+	case isLink(s):
+		return "<" + answer.EscapeForSlack(s.URL) + "|" + escapeForMrkdwn(s.Text, maxLength) + ">"
+	case s.Kind == answer.Literal && s.Text != "":
+		return "`" + escapeForMrkdwn(s.Text, maxLength) + "`"
+	}
+	return escapeForMrkdwn(unstyledSpanText(s), maxLength)
 }
 
 // escapeForMrkdwn returns external text as one line of mrkdwn that shows the text unchanged.

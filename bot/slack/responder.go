@@ -25,15 +25,16 @@ var (
 	_ bot.Directory = (*Client)(nil)
 )
 
-// message is a post in Slack's format: blocks, and a text with the same content.
+// message is a post in Slack's format: blocks, and a text for notifications.
 type message struct {
 	text   string
 	blocks []slackgo.Block
+	post   bot.Post // for the complete text, if Slack refuses the blocks
 }
 
 func newMessage(post bot.Post) message {
 	blocks, text := blockkit.Message(post)
-	return message{text, blocks}
+	return message{text, blocks, post}
 }
 
 // ReplyPrivately sends a reply that only one person sees. It tries the response URL, then an ephemeral message, then a direct message. If
@@ -208,7 +209,7 @@ func requireTimestamp(method, timestamp string, err error) error {
 // so one workspace may refuse what another accepts.
 var blockErrorCodes = []string{"invalid_blocks", "invalid_blocks_format", "msg_blocks_too_long", "only_one_table_allowed"}
 
-// sendWithTextFallback sends a message. If Slack refuses its blocks, it sends only the text, which says the same. An update needs at least
+// sendWithTextFallback sends a message. If Slack refuses its blocks, it sends the content as text. An update needs at least
 // one rich text block, because Slack does not replace rich text by a plain message (block_mismatch).
 func (c *Client) sendWithTextFallback(method string, m message, send func(message) error) error {
 	err := send(m)
@@ -216,10 +217,12 @@ func (c *Client) sendWithTextFallback(method string, m message, send func(messag
 		return err
 	}
 	c.logRefusedBlocks(method, err)
+
+	text := blockkit.TextWithoutBlocks(m.post)
 	if method == "chat.update" {
-		return send(message{m.text, plainRichText(m.text)})
+		return send(message{text: text, blocks: plainRichText(text)})
 	}
-	return send(message{text: m.text})
+	return send(message{text: text})
 }
 
 // maxRichTextLength is Slack's limit for one element of rich text, in characters.

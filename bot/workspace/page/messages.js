@@ -135,6 +135,15 @@ function openReactionMenu(button, message) {
   );
 }
 
+/**
+ * showNotification shows the text beside the blocks, which is all that a phone's notification has of a message.
+ * @param {Message} message
+ */
+function showNotification(message) {
+  const sender = el("strong", {}, messageSender(message).name);
+  showToast(el("span", { "data-testid": "notification" }, sender, div("prose", mrkdwn(message.text ?? ""))), "info");
+}
+
 /** @param {Message} message */
 function threadBar(message) {
   if (!message.reply_count) return null;
@@ -163,6 +172,11 @@ function messageTools(message, inThread) {
             label: state.rawJSONShownFor.has(message.ts) ? "Hide raw JSON" : "Raw JSON",
             data: { "data-testid": "raw-toggle" },
             pick: () => toggleRawJSON(message.ts),
+          },
+          {
+            label: "Show notification",
+            data: { "data-testid": "show-notification" },
+            pick: () => showNotification(message),
           },
           { label: "Copy text", pick: () => copyText(message.text ?? "") },
           { label: "Copy JSON", pick: () => copyText(formatJSON(message)) },

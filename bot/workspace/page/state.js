@@ -178,9 +178,10 @@ const describeError = (error = "") => errorMessages[error] ?? `This did not work
 /**
  * showToast shows a note that disappears after eight seconds or when its button is pressed.
  * @param {Child} words
+ * @param {"warning" | "info"} [iconName]
  */
-function showToast(words) {
-  const box = div("toast", icon("warning"), el("span", {}, words));
+function showToast(words, iconName = "warning") {
+  const box = div("toast", icon(iconName), el("span", {}, words));
   const close = () => box.remove();
   box.append(iconButton("close", "Dismiss", close));
   $("toasts").append(box);

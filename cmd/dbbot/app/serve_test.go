@@ -74,7 +74,7 @@ func TestServeTakesTeamFromSlackIfNotConfigured(t *testing.T) {
 	}
 	clustertest.WaitUntil(t, "an answer that knows who asks", func() bool {
 		for _, m := range workspace.Messages("C0ORDERS", "U0ANA") {
-			if strings.Contains(m.Text, "team T0DEMO") && strings.Contains(m.Text, "change: no") {
+			if strings.Contains(programtest.MessageText(m), "team T0DEMO") && strings.Contains(programtest.MessageText(m), "change: no") {
 				return true
 			}
 		}
@@ -108,7 +108,7 @@ func TestServeAnswersWithoutConfigurationFile(t *testing.T) {
 	}
 	clustertest.WaitUntil(t, "an answer", func() bool {
 		answers := workspace.Messages("C0ORDERS", "U0ANA")
-		return len(answers) > 0 && strings.Contains(answers[len(answers)-1].Text, "production")
+		return len(answers) > 0 && strings.Contains(programtest.MessageText(answers[len(answers)-1]), "production")
 	})
 	stop()
 	if code := <-ended; code != 0 {

@@ -3,11 +3,9 @@ package endtoend
 import (
 	"bytes"
 	"encoding/json"
-	"fmt"
 	"net/http"
 	"net/url"
 	"regexp"
-	"strings"
 	"testing"
 )
 
@@ -113,42 +111,6 @@ func (l *listener) submit(t *testing.T, line, text string) {
 		t.Fatalf("%s\nno form with a field is open", line)
 	}
 	l.world.callPage(t, "view", map[string]any{"as": l.user, "view_id": form.ID, "event": "submit", "state": map[string]any{"values": map[string]any{}}}, nil)
-}
-
-// extractTexts returns all texts in a block or an element, in their order.
-func extractTexts(raw json.RawMessage) string {
-	var lines []string
-	decoder := json.NewDecoder(strings.NewReader(string(raw)))
-	key := ""
-	for depth := []bool{}; ; {
-		token, err := decoder.Token()
-		if err != nil {
-			return strings.Join(lines, "\n")
-		}
-		switch v := token.(type) {
-		case json.Delim:
-			if v == '{' || v == '[' {
-				depth = append(depth, v == '{')
-			} else {
-				depth = depth[:len(depth)-1]
-			}
-			key = ""
-		case string:
-			switch {
-			case len(depth) > 0 && depth[len(depth)-1] && key == "":
-				key = v
-				continue
-			case key == "text" || key == "user_id":
-				lines = append(lines, v)
-			}
-			key = ""
-		default:
-			if key == "timestamp" {
-				lines = append(lines, fmt.Sprint(v))
-			}
-			key = ""
-		}
-	}
 }
 
 // deleteCard deletes the newest message with buttons in the channel, as a person could.

@@ -106,8 +106,8 @@ func (c *crashEnvironment) findWrongCards(t *testing.T, state *pgx.Conn) (found 
 			found = append(found, fmt.Sprintf("#%d has %d cards", r.ID, len(cards)))
 			continue
 		}
-		if !strings.Contains(cards[0].Text, r.State) || hasDecisionButton(string(cards[0].Blocks)) {
-			found = append(found, fmt.Sprintf("the card of #%d, which is %s, says: %s", r.ID, r.State, cards[0].Text))
+		if !strings.Contains(programtest.MessageText(cards[0]), r.State) || hasDecisionButton(string(cards[0].Blocks)) {
+			found = append(found, fmt.Sprintf("the card of #%d, which is %s, says: %s", r.ID, r.State, programtest.MessageText(cards[0])))
 		}
 	}
 	return found

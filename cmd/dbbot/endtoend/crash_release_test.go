@@ -65,7 +65,7 @@ func TestCrashDuringReleaseNeverPublishesBuildBeforeMigration(t *testing.T) {
 		}
 		h.waitUntil("the channel says what to press", func() bool {
 			for _, m := range space.Messages(ordersChannel, "") {
-				if strings.Contains(m.Text, "A shelf for "+step) && strings.Contains(string(m.Blocks), "Request it") {
+				if strings.Contains(programtest.MessageText(m), "A shelf for "+step) && strings.Contains(string(m.Blocks), "Request it") {
 					return true
 				}
 			}

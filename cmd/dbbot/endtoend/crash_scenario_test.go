@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/bot/workspace"
+	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 
@@ -108,7 +109,7 @@ func (ts *terminateScenario) waitForEnd(t *testing.T) (state string) {
 	ts.h.waitUntil(fmt.Sprintf("request %d is over", ts.id), func() bool { state = ts.readState(t); return finalStatePattern.MatchString(state) })
 	ts.h.waitUntil(fmt.Sprintf("the card of request %d says %s", ts.id, state), func() bool {
 		card, found := ts.h.findCard(ts.id)
-		return found && strings.Contains(card.Text, state) && !hasDecisionButton(string(card.Blocks))
+		return found && strings.Contains(programtest.MessageText(card), state) && !hasDecisionButton(string(card.Blocks))
 	})
 	return state
 }

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dbbot/dbbot/bot/workspace"
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 )
 
@@ -37,7 +38,7 @@ type pageEvent struct {
 // view is a modal or a home tab.
 type view struct {
 	ID     string
-	Title  json.RawMessage
+	Title  struct{ Text string }
 	Blocks json.RawMessage
 }
 
@@ -80,11 +81,11 @@ func (l lane) inChannel(channel string) lane { return l + " of " + lane(channel)
 func (p pageEvent) text() string {
 	switch p.event {
 	case "notice":
-		return unescapeSlackText(p.Text)
+		return programtest.MrkdwnText(p.Text)
 	case "view", "home":
-		return extractTexts(p.View.Title) + "\n" + extractTexts(p.View.Blocks)
+		return p.View.Title.Text + "\n" + programtest.BlocksText(p.View.Blocks)
 	}
-	text := unescapeSlackText(p.Message.Text)
+	text := programtest.MessageText(workspace.Message{Text: p.Message.Text, Blocks: p.Message.Blocks})
 	for _, file := range p.Message.Files {
 		text += "\n[" + file.Name + "]"
 	}
@@ -154,7 +155,7 @@ func (l *listener) handleEvent(event, data string) {
 		l.fence <- h.Message.Text
 	case l.pressed.Load() != nil && retryMessagePattern.MatchString(h.text()):
 		go l.pressAgain()
-	case strings.Contains(h.Message.Text, "dbbot-checkpoint-v1"): // checkpoints appear at their own time, whatever the conversation is about
+	case strings.Contains(h.text(), "dbbot-checkpoint-v1"): // checkpoints appear at their own time, whatever the conversation is about
 	case event == "notice", event == "home", event == "view", (event == "message" || event == "changed") && h.Message.User == l.world.bot:
 		l.storeEvent(h)
 	}

@@ -24,8 +24,8 @@ func TestForeignUseOfSlackTokenIsPostedOnceByTwoReplicas(t *testing.T) {
 	h.startReplica()
 	text := func() (all []string) {
 		for _, m := range space.Thread("C0DBOPS", "", "U0ANA") {
-			if strings.Contains(m.Text, "uses dbbot's Slack token") {
-				all = append(all, m.Text)
+			if strings.Contains(programtest.MessageText(m), "uses dbbot's Slack token") {
+				all = append(all, programtest.MessageText(m))
 			}
 		}
 		return all

@@ -4,7 +4,6 @@ import (
 	"context"
 	"regexp"
 	"strconv"
-	"testing"
 	"time"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
@@ -110,12 +109,4 @@ func (c *conversation) expandPlaceholders(text string) string {
 		}
 		return strconv.Itoa(s.pid)
 	})
-}
-
-func TestTextsOfSlackBlocksAreExtractedInOrder(t *testing.T) {
-	t.Parallel()
-	raw := `[{"type":"header","text":{"type":"plain_text","text":"One"}},{"type":"rich_text","elements":[{"type":"text","text":"two"},{"type":"user","user_id":"U1"},{"type":"date","timestamp":7}]}]`
-	if got := extractTexts([]byte(raw)); got != "One\ntwo\nU1\n7" {
-		t.Errorf("texts = %q, want One, two, U1 and 7", got)
-	}
 }
