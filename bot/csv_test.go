@@ -28,8 +28,8 @@ func TestLongTableIsTruncatedAndAvailableAsCSV(t *testing.T) {
 	w.answer = answerWithLongTable
 	w.askQuestion("U0ANA", "status orders")
 	shown := w.responder.lastPost.View
-	if rows := len(shown.Parts[0].Table.Rows); rows != 9 || shown.Parts[0].Table.Title != "unused (9 of 40 rows)" {
-		t.Errorf("got %d rows under %q, want 9 of 40", rows, shown.Parts[0].Table.Title)
+	if rows := len(shown.Parts[0].Table.Rows); rows != 15 || shown.Parts[0].Table.Title != "unused (15 of 40 rows)" {
+		t.Errorf("got %d rows under %q, want 15 of 40", rows, shown.Parts[0].Table.Title)
 	}
 	privateToken := w.responder.lastToken
 	expectEqual(t, "ana wants all", w.botFixture.pressAnswerButton("U0ANA", "csv", privateToken), "only U0ANA: The file is in your direct messages with dbbot.")

@@ -17,7 +17,7 @@ import (
 func TestNotesUsePlainTextUnlessTheyNeedEscapedMrkdwn(t *testing.T) {
 	now := answer.Span{Kind: answer.Moment, When: time.Unix(1764000000, 0)}
 	lee := answer.Span{Kind: answer.Mention, Text: "U0LEE"}
-	date := "<!date^1764000000^{date_short_pretty} at {time_secs}|2025-11-24 16:00:00 UTC>"
+	date := "<!date^1764000000^{date_short_pretty} at {time}|2025-11-24 16:00:00 UTC>"
 	tests := []struct {
 		name  string
 		by    string

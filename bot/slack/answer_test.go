@@ -110,7 +110,7 @@ func TestReplyIsEphemeralOrDirectMessageAfterResponseURLExpires(t *testing.T) {
 		t.Errorf("in the channel Ana sees %+v, want the ephemeral answer", m)
 	}
 	if m := w.lastMessage("U0ANA", "D0ANA", ""); !strings.Contains(m.Text, "All checks OK.") ||
-		!strings.Contains(m.Text, "/invite @dbbot") {
+		!strings.Contains(string(m.Blocks), "/invite @dbbot") {
 		t.Errorf("direct message = %+v, want the answer with a hint to invite the bot", m)
 	}
 }

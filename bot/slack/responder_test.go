@@ -100,10 +100,10 @@ func TestDirectMessageFallbackSuggestsInvitingBot(t *testing.T) {
 		t.Fatal(err)
 	}
 	form := r.lastForm("chat.postMessage")
-	if form.Get("channel") != "U0ANA" || !strings.Contains(form.Get("text"), "C0ORDERS") ||
-		!strings.Contains(form.Get("text"), "/invite") {
+	if form.Get("channel") != "U0ANA" || !strings.Contains(form.Get("blocks"), "C0ORDERS") ||
+		!strings.Contains(form.Get("blocks"), "/invite") {
 		t.Errorf("sent to %s: %s; want a message to Ana that names the channel and /invite",
-			form.Get("channel"), form.Get("text"))
+			form.Get("channel"), form.Get("blocks"))
 	}
 }
 
