@@ -14,7 +14,7 @@ func whoamiCommand(t Tools) command.Command {
 	return command.DatabasesQuestion(command.WhoamiInfo, func(_ context.Context, asker command.Asker, _ []ops.Target) (answer.View, error) {
 		view := identityView(asker, t.Targets)
 		for _, finding := range t.Policy.FindUnclearEnvironments(t.Targets) {
-			view.Notes = append(view.Notes, answer.PlainText("dbbot's "+finding.Summary+". "+finding.Fix))
+			view.Notes = append(view.Notes, answer.PlainText("dbbot's "+finding.Summary+". "+finding.Fix.String()))
 		}
 		return view, nil
 	})

@@ -57,10 +57,10 @@ func SummarizeCertificate(chain []*x509.Certificate, verifyError error) Certific
 	return c
 }
 
-func (c Certificate) Finding(title string, now time.Time) Finding {
-	finding := Finding{Title: title, Severity: OK, Summary: c.describe(now, "")}
+func (c Certificate) Finding(topic Topic, now time.Time) Finding {
+	finding := Finding{Topic: topic, Severity: OK, Summary: c.describe(now, "")}
 	left, life := c.NotAfter.Sub(now), c.NotAfter.Sub(c.NotBefore)
-	setCritical := func(why, fix string) { finding.Severity, finding.Why, finding.Fix = Critical, why, fix }
+	setCritical := func(why, fix string) { finding.Severity, finding.Why, finding.Fix = Critical, why, Words(fix) }
 	const renew = "Renew it, and find out why that did not happen by itself."
 	failure := ConnectionFailureCode(c.VerifyError)
 	switch {
@@ -79,7 +79,7 @@ func (c Certificate) Finding(title string, now time.Time) Finding {
 	case left < min(criticalBeforeExpiry, life/criticalLifeDivisor):
 		setCritical("Clients refuse it from then on.", renew)
 	case left < min(warningBeforeExpiry, life/warningLifeDivisor):
-		finding.Severity, finding.Fix = Warning, renew
+		finding.Severity, finding.Fix = Warning, Words(renew)
 		finding.Why = "It should already have been renewed. Clients refuse an expired certificate."
 	}
 	return finding

@@ -13,6 +13,27 @@ type Error struct {
 	Hint        string       // what to do now; may be empty
 	Cause       error        // for the log only
 	Suggestions []Suggestion `json:"Next"` // commands that help instead; messages show them as buttons
+
+	typedMessage, typedHint Text // see NewError
+}
+
+// NewError returns an error whose message or hint has SQL or a time. Message and Hint get the plain texts.
+func NewError(message, hint Text, cause error) *Error {
+	return &Error{Message: message.String(), Hint: hint.String(), Cause: cause, typedMessage: message, typedHint: hint}
+}
+
+// MessageText returns the message with the types that NewError got.
+func (e *Error) MessageText() Text { return typedUnlessChanged(e.typedMessage, e.Message) }
+
+// HintText returns the hint with the types that NewError got.
+func (e *Error) HintText() Text { return typedUnlessChanged(e.typedHint, e.Hint) }
+
+// typedUnlessChanged returns the plain text as words if there is no typed text, or if a caller has replaced it.
+func typedUnlessChanged(typed Text, plain string) Text {
+	if typed.String() != plain {
+		return Words(plain)
+	}
+	return typed
 }
 
 // These errors mark a cause, for errors.Is.

@@ -4,17 +4,21 @@ import "slices"
 
 // Finding is the result of one check. It contains no secret.
 type Finding struct {
-	Title    string // a few words: "Password of Redis"
+	Topic
 	Severity Severity
 	Summary  string // half a sentence; may be empty if the severity is OK
 	Why      string // one sentence: the cause, or why the problem matters; may be empty
-	Fix      string // a statement, a command or a sentence; may be empty
+	Fix      Text   // statements, a command or sentences; may be empty
 
-	// ID identifies the kind of check for scripts. A finding needs one if its title contains a name. The ids of fixed
-	// titles are in commands/command/finding_ids.go.
-	ID string `json:"-"`
+	StopsCustomers bool `json:"-"` // statements or logins of the application fail now, so a critical finding raises an alarm
 
 	FixCall *CommandCall `json:"-"` // the command of dbbot that Fix names; nil if it names none
+}
+
+// Topic is what a check is about. Code recognizes a finding by comparing its topic with a declared one.
+type Topic struct {
+	ID    string `json:"-"` // of the section that shows the finding: a constant in snake_case that scripts rely on
+	Title string // a few words: "Password of Redis"
 }
 
 // Severity says how serious a finding is. Worse severities are greater, so that max returns the worst.

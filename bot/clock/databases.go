@@ -134,7 +134,7 @@ func (s *Scheduler) observeStatusesAndReleases(ctx context.Context, statuses []p
 		releases, err := s.MergedMigrations.FindUnmigratedReleases(ctx, target)
 		switch {
 		case len(releases) > 0:
-			observations[i].Problem, observations[i].Fix = "the release "+releases[0].Summary, releases[0].Fix
+			observations[i].Problem, observations[i].Fix = "the release "+releases[0].Summary, releases[0].Fix.String()
 		case err != nil: // without an observation, an open alarm stays open
 			observations = slices.Delete(observations, i, i+1)
 		}

@@ -6,7 +6,6 @@ import (
 	"go/token"
 	"go/types"
 	"io/fs"
-	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -49,27 +48,23 @@ func expectGoldenLines(t *testing.T, file string, got []string) {
 
 // idScanner reads the ids and titles in the sources.
 type idScanner struct {
-	positions     *token.FileSet
-	constants     map[string]string // texts by name
-	idFunctions   map[string]bool   // names of the functions that take an id and a title
-	findingIDs    map[string]string // by title
-	findingTitles map[string]token.Pos
-	entries       []string // kind, id and title
-	problems      []string
+	positions   *token.FileSet
+	constants   map[string]string // texts by name
+	idFunctions map[string]bool   // names of the functions that take an id and a title
+	entries     []string          // kind, id and title
+	problems    []string
 }
 
 func scanIDs(t *testing.T) *idScanner {
 	s := &idScanner{
 		positions: token.NewFileSet(), constants: map[string]string{}, idFunctions: map[string]bool{},
-		findingIDs: map[string]string{}, findingTitles: map[string]token.Pos{},
 	}
 	commands := s.parseFolders(t, "..")
-	checks := s.parseFolders(t, "../../ops/postgres", "../../ops/redis", "../../ops/endpoint")
+	checks := s.parseFolders(t, "../../ops/postgres", "../../ops/redis", "../../ops/endpoint", "../../ops/secrets")
 
 	inspectFiles(slices.Concat(checks, commands), s.collectDeclaration)
-	inspectFiles(slices.Concat(checks, commands), s.collectFindingTitle)
+	inspectFiles(slices.Concat(checks, commands), s.checkTopic)
 	inspectFiles(commands, s.checkNode)
-	s.checkFindingTitles()
 	return s
 }
 
@@ -126,15 +121,9 @@ func (scanner *idScanner) collectConstants(group *ast.GenDecl) {
 				continue
 			}
 			scanner.constants[constant.Names[i].Name] = text
-			if strings.HasSuffix(constant.Names[i].Name, "Topic") && !slices.Contains(topicsWithOwnID, text) {
-				scanner.findingTitles[text] = value.Pos()
-			}
 		}
 	}
 }
-
-// topicsWithOwnID are the topics whose findings set ops.Finding.ID.
-var topicsWithOwnID = []string{"Access after migrations", "Backups", "Migrations"}
 
 func (scanner *idScanner) collectIDFunction(name string, function *ast.FuncType) {
 	parameters := function.Params.List
@@ -147,52 +136,15 @@ func (scanner *idScanner) collectIDFunction(name string, function *ast.FuncType)
 	}
 }
 
-// findingFunctions take the title of a finding as their first argument.
-var findingFunctions = strings.Fields("CheckReading UnreadSection checkCondition checkUnlessReadFailed judgeReading runStep warn")
-
-func (scanner *idScanner) collectFindingTitle(node ast.Node) bool {
-	var titles []ast.Expr
-	switch n := node.(type) {
-	case *ast.CallExpr:
-		if slices.Contains(findingFunctions, lastName(n.Fun)) && len(n.Args) > 0 {
-			titles = n.Args[:1]
-		}
-	case *ast.CompositeLit:
-		for _, finding := range literalsOfType(n, "ops.Finding") {
-			if fields := keyedFields(finding); fields["id"] == nil {
-				titles = append(titles, fields["title"])
-			}
-		}
-	case *ast.AssignStmt:
-		if len(n.Lhs) == 2 && lastName(n.Lhs[0]) == "Title" && lastName(n.Lhs[1]) == "Title" {
-			titles = n.Rhs
-		}
-	}
-
-	for _, title := range titles {
-		if text, ok := stringLiteral(title); ok {
-			scanner.findingTitles[text] = title.Pos()
+// checkTopic checks the topic of a finding, which becomes the id and the title of a section.
+func (scanner *idScanner) checkTopic(node ast.Node) bool {
+	if literal, ok := node.(*ast.CompositeLit); ok {
+		for _, topic := range literalsOfType(literal, "ops.Topic") {
+			fields := keyedFields(topic)
+			scanner.checkID(topic, "section", fields["id"], fields["title"])
 		}
 	}
 	return true
-}
-
-// checkFindingTitles compares the titles of findings with the table of their ids.
-func (scanner *idScanner) checkFindingTitles() {
-	for _, title := range slices.Sorted(maps.Keys(scanner.findingTitles)) {
-		if scanner.findingIDs[title] == "" {
-			scanner.report(scanner.findingTitles[title], "the finding "+strconv.Quote(title)+" has no id, want one in findingIDs")
-		}
-	}
-	for title := range scanner.findingIDs {
-		topic := title
-		if lowerTopic, ok := strings.CutPrefix(title, "Redis "); ok { // as in a checklist
-			topic = Capitalize(lowerTopic)
-		}
-		if _, ok := scanner.findingTitles[topic]; !ok {
-			scanner.problems = append(scanner.problems, "findingIDs has the title "+strconv.Quote(title)+", but no finding has")
-		}
-	}
 }
 
 func (scanner *idScanner) checkNode(node ast.Node) bool {
@@ -209,13 +161,10 @@ func (scanner *idScanner) checkNode(node ast.Node) bool {
 			scanner.checkID(n, "section", n.Rhs[0], nil)
 		}
 	case *ast.ValueSpec:
-		if name := n.Names[0].Name; name == "findingIDs" || name == "indexProblemIDs" {
+		if n.Names[0].Name == "indexProblemIDs" {
 			for _, element := range n.Values[0].(*ast.CompositeLit).Elts {
 				pair := element.(*ast.KeyValueExpr)
 				scanner.checkID(pair, "section", pair.Value, pair.Key)
-				if title, ok := stringLiteral(pair.Key); ok {
-					scanner.findingIDs[title], _ = stringLiteral(pair.Value)
-				}
 			}
 		}
 	}
@@ -235,15 +184,11 @@ func (scanner *idScanner) checkLiteral(literal *ast.CompositeLit) {
 		}
 	}
 
-	// A report about a database needs no id, and neither does a finding with a fixed title.
-	for _, typeName := range []string{"command.Report", "ops.Finding"} {
-		for _, part := range literalsOfType(literal, typeName) {
-			fields := keyedFields(part)
-			_, isFixed := stringLiteral(fields["title"])
-			needsID := fields["title"] != nil && (typeName == "command.Report" || !isFixed)
-			if fields["id"] != nil || needsID && types.ExprString(fields["title"]) != "title" {
-				scanner.checkID(part, "section", fields["id"], fields["title"])
-			}
+	// A report about a database has no title, and needs no id.
+	for _, report := range literalsOfType(literal, "command.Report") {
+		fields := keyedFields(report)
+		if fields["id"] != nil || fields["title"] != nil && types.ExprString(fields["title"]) != "title" {
+			scanner.checkID(report, "section", fields["id"], fields["title"])
 		}
 	}
 
@@ -283,7 +228,7 @@ func (scanner *idScanner) checkCall(call *ast.CallExpr) (descend bool) {
 var (
 	snakeCase = regexp.MustCompile(`^[a-z][a-z0-9]*(_[a-z0-9]+)*$`)
 	// forwardedID matches an id that is declared, and checked, in another place.
-	forwardedID = regexp.MustCompile(`^((\w+\.)?(id|ID)|findingID\(\w+\)|indexProblemIDs\[.+\]|cmp\.Or\(\w+\.ID, "\w+"\))$`)
+	forwardedID = regexp.MustCompile(`^((\w+\.)*(id|ID)|indexProblemIDs\[.+\]|cmp\.Or\(\w+\.ID, "\w+"\))$`)
 )
 
 func (scanner *idScanner) checkID(node ast.Node, kind string, id, title ast.Expr) {
@@ -328,8 +273,8 @@ func (scanner *idScanner) report(at token.Pos, problem string) {
 	scanner.problems = append(scanner.problems, scanner.positions.Position(at).String()+": "+problem)
 }
 
-// literalsOfType returns the literal if it has this type, or the elements without a type if it is a slice of this
-// type. It skips zero values.
+// literalsOfType returns the literal if it has this type, or the elements without a type if it is a slice or a map
+// of this type. It skips zero values.
 func literalsOfType(literal *ast.CompositeLit, typeName string) (found []*ast.CompositeLit) {
 	if literal.Type == nil || len(literal.Elts) == 0 {
 		return nil
@@ -341,6 +286,12 @@ func literalsOfType(literal *ast.CompositeLit, typeName string) (found []*ast.Co
 	case "[]" + typeName, "[]*" + typeName:
 		for _, element := range literal.Elts {
 			if inner, ok := element.(*ast.CompositeLit); ok && inner.Type == nil {
+				found = append(found, inner)
+			}
+		}
+	case "map[" + typeName + "]" + typeName:
+		for _, element := range literal.Elts {
+			if inner, ok := element.(*ast.KeyValueExpr).Value.(*ast.CompositeLit); ok {
 				found = append(found, inner)
 			}
 		}

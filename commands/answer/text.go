@@ -9,8 +9,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/lazyregexp"
-	"github.com/dbbot/dbbot/ops/migrate/script"
 )
 
 // ToOpsError returns the *ops.Error in err, or a new one with the fallback message. It returns nil for nil.
@@ -35,62 +33,66 @@ func ReasonAndFixLines(finding ops.Finding) []Text {
 	if finding.Severity == ops.OK {
 		return FormatFixLines(finding.Fix) // an optional improvement
 	}
-	if finding.Why == "" || !strings.HasSuffix(finding.Fix, ".") || strings.Contains(finding.Fix, "\n") {
+
+	isSentence := len(finding.Fix.Lines()) == 1 && strings.HasSuffix(finding.Fix.String(), ".")
+	if finding.Why == "" || !isSentence {
 		return append(NonEmptyLines(finding.Why), FormatFixLines(finding.Fix)...)
 	}
-	return []Text{append(PlainText(finding.Why+" "), FormatFix(finding.Fix)...)}
+	return []Text{append(PlainText(finding.Why+" "), TypedText(finding.Fix)...)}
 }
 
 // FormatFixLines shows the first lines of a fix, and counts the others. If only one line is left, it shows that line, because the count
 // needs as much room.
-func FormatFixLines(fixes string) (lines []Text) {
-	if fixes == "" {
-		return nil
-	}
-	fixList := splitOutsideQuotes(fixes, '\n')
+func FormatFixLines(fix ops.Text) (lines []Text) {
+	all := fix.Lines()
 	limit := maxFixLines
-	if len(fixList) == limit+1 {
+	if len(all) == limit+1 {
 		limit++
 	}
-	lines = ops.Map(fixList[:min(len(fixList), limit)], FormatFix)
-	if hidden := len(fixList) - limit; hidden > 0 {
+
+	for _, line := range all[:min(len(all), limit)] {
+		lines = append(lines, TypedText(line))
+	}
+	if hidden := len(all) - limit; hidden > 0 {
 		lines = append(lines, Textf("and %s", ops.FormatCount(hidden, "more line")))
 	}
 	return lines
 }
 
-// verbatimCommand matches a fix that is one command of dbbot or Redis, so that people can copy all of it.
-var verbatimCommand = lazyregexp.New(`(?s)^(?:/db .*[^.]|(?:ACL SETUSER|CONFIG SET) [^.,]*)$`)
-
-// FormatFix marks the parts of a fix that people can copy: the whole line, the SQL statements in it, or the text in back-ticks.
-func FormatFix(line string) (spans Text) {
-	if verbatimCommand.MatchString(line) {
-		return Text{LiteralSpan(line)}
-	}
-	for i, piece := range splitOutsideQuotes(line, '`') {
-		marked := MarkRecommendedStatements(piece)
-		isInBackticks := i%2 == 1
-		if isInBackticks && !slices.ContainsFunc(marked, func(s Span) bool { return s.IsRecommended }) {
-			marked = Text{LiteralSpan(piece)}
-		}
-		spans = append(spans, marked...)
-	}
-	return spans
+// TypedText converts the text of a finding or an error to one line. Its SQL becomes recommended statements, and its
+// times become moments.
+func TypedText(text ops.Text) Text {
+	return JoinTexts(" ", ops.Map(text.Lines(), func(line ops.Text) Text {
+		return slices.Concat(ops.Map(line, convertSpan)...)
+	})...)
 }
 
-// splitOutsideQuotes splits a fix at a separator outside of double quotes. Names stand in double quotes, and a name must not be
-// able to add a statement that dbbot then recommends.
-func splitOutsideQuotes(text string, separator byte) (pieces []string) {
-	start, inQuotes := 0, false
-	for i := range len(text) {
+func convertSpan(span ops.Span) Text {
+	switch span.Kind {
+	case ops.SQLSpan:
+		return Text{RecommendedStatement(span.Text)}
+	case ops.CodeSpan:
+		return Text{LiteralSpan(span.Text)}
+	case ops.TimeSpan:
+		return Text{MomentSpan(span.Time)}
+	default:
+		return convertBackticks(span.Text)
+	}
+}
+
+// convertBackticks shows the words between back-ticks as literals.
+func convertBackticks(words string) (converted Text) {
+	for i, piece := range ops.SplitOutsideQuotes(words, '`') {
+		isInBackticks := i%2 == 1
 		switch {
-		case text[i] == '"':
-			inQuotes = !inQuotes
-		case text[i] == separator && !inQuotes:
-			pieces, start = append(pieces, text[start:i]), i+1
+		case piece == "":
+		case isInBackticks:
+			converted = append(converted, LiteralSpan(piece))
+		default:
+			converted = append(converted, Span{Text: piece})
 		}
 	}
-	return append(pieces, text[start:])
+	return converted
 }
 
 // Limits for external text in one line.
@@ -105,7 +107,7 @@ func ShortName(s string) string { return ops.Printable(s, MaxNameRunes) }
 
 func LiteralSpan(s string) Span { return Span{Kind: Literal, Text: s} }
 
-// Textf formats a line like fmt.Sprintf. An argument for %v that is a Span or a Text keeps its kind.
+// Textf formats a line like fmt.Sprintf. An argument for %v that is a Span, a Text or an ops.Text keeps its kind.
 func Textf(format string, args ...any) (text Text) {
 	firstArg := 0
 	addPlain := func(format string, args []any) {
@@ -114,8 +116,11 @@ func Textf(format string, args ...any) (text Text) {
 		}
 	}
 	for i, arg := range args {
-		if span, isSpan := arg.(Span); isSpan {
-			arg = Text{span}
+		switch typed := arg.(type) {
+		case Span:
+			arg = Text{typed}
+		case ops.Text:
+			arg = TypedText(typed)
 		}
 		if inner, isText := arg.(Text); isText {
 			before, after, _ := strings.Cut(format, "%v")
@@ -182,8 +187,8 @@ func (s Section) WithFailure(err error, severity ops.Severity, consequence strin
 	}
 
 	problem := ToOpsError(err, fallback)
-	s.Severity, s.Summary = severity, PlainText(problem.Message)
-	s.Lines = NonEmptyLines(problem.Hint)
+	s.Severity, s.Summary = severity, TypedText(problem.MessageText())
+	s.Lines = NonEmptyTexts(TypedText(problem.HintText()))
 	if consequence != "" {
 		s.Lines = append(s.Lines, PlainText(Capitalize(consequence)+"."))
 	}
@@ -219,23 +224,6 @@ func Capitalize(s string) string {
 // there is none.
 func RecommendedStatement(sql string) Span {
 	return Span{Kind: Literal, Text: sql, IsRecommended: true}
-}
-
-// statementPattern matches a statement after other words of a sentence.
-var statementPattern = lazyregexp.New(`(?s)\b(?:ALTER|ANALYZE|CREATE|DELETE|DROP|GRANT|REFRESH|REINDEX|REVOKE|SELECT|UPDATE|VACUUM) .*`)
-
-// MarkRecommendedStatements finds the SQL statements in a text of dbbot. A statement ends with a semicolon, and PostgreSQL's parser accepts it.
-func MarkRecommendedStatements(text string) (marked Text) {
-	pieces, pending := splitOutsideQuotes(text, ';'), ""
-	for _, piece := range pieces[:len(pieces)-1] {
-		sql := statementPattern.FindString(piece)
-		if sql == "" || len(script.Parse([]byte(sql)).Statements) != 1 {
-			pending += piece + ";"
-			continue
-		}
-		marked, pending = Textf("%v%s%v", marked, pending+strings.TrimSuffix(piece, sql), RecommendedStatement(sql+";")), ""
-	}
-	return Textf("%v%s", marked, pending+pieces[len(pieces)-1])
 }
 
 // RecommendedStatements returns each recommended statement of a part once.

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/ops"
 )
 
 func TestLongListOfMentionsIsTruncated(t *testing.T) {
@@ -23,7 +24,7 @@ func TestLongListOfMentionsIsTruncated(t *testing.T) {
 func TestLongRecommendedFixIsTruncatedToFourLines(t *testing.T) {
 	for lines, want := range map[int]string{3: "VACUUM c;", 4: "VACUUM d;", 5: "and 2 more lines"} {
 		fixes := []string{"VACUUM a;", "VACUUM b;", "VACUUM c;", "VACUUM d;", "VACUUM e;"}[:lines]
-		shown := answer.FormatFixLines(strings.Join(fixes, "\n"))
+		shown := answer.FormatFixLines(ops.SQL(fixes...))
 		if last := shown[len(shown)-1]; len(shown) > 4 || last[0].Text != want {
 			t.Errorf("fix of %d lines: last line = %v, want %q", lines, last, want)
 		}
@@ -33,9 +34,9 @@ func TestLongRecommendedFixIsTruncatedToFourLines(t *testing.T) {
 // The name of a table must not get into a recommended statement.
 func TestSQLInsideTableNameIsNotRecommended(t *testing.T) {
 	const name = "\"a\nALTER ROLE eve SUPERUSER; -- `DROP TABLE b;`\""
-	for fixes, want := range map[string]int{
-		"ALTER TABLE " + name + " ADD PRIMARY KEY (…);\nANALYZE " + name + ";": 2,
-		"VACUUM FULL " + name + " gives it back, as `VACUUM;` does not.":       1,
+	for want, fixes := range map[int]ops.Text{
+		2: ops.SQL("ALTER TABLE "+name+" ADD PRIMARY KEY (…)", "ANALYZE "+name),
+		1: ops.Words("VACUUM FULL " + name + " gives it back, as `VACUUM;` does not."),
 	} {
 		shown := answer.FormatFixLines(fixes)
 		if len(shown) != want {

@@ -35,7 +35,8 @@ func (p *ProviderBackups) Findings() []ops.Finding {
 		return nil
 	case p.Fault != nil:
 		return []ops.Finding{{
-			ID: "provider_backups", Title: "Provider backups", Severity: ops.Unknown, Summary: answer.ErrorText(p.Fault),
+			Topic: ops.Topic{ID: "provider_backups", Title: "Provider backups"}, Severity: ops.Unknown,
+			Summary: answer.ErrorText(p.Fault),
 		}}
 	}
 
@@ -56,7 +57,7 @@ func (p *ProviderBackups) section(isOnlyDatabase bool) *answer.Section {
 	s := &answer.Section{
 		ID: "provider_backups", Title: answer.ShortName(p.target.Database) + ", at its provider",
 		Severity: finding.Severity, Summary: answer.PlainText(finding.Summary),
-		Lines: answer.NonEmptyLines(finding.Fix),
+		Lines: answer.NonEmptyLines(finding.Fix.String()),
 	}
 	if p.Fault != nil || !isOnlyDatabase {
 		return s

@@ -258,7 +258,7 @@ func manualRestoreCommand(m backup.Manifest) string {
 }
 
 // BackupsTopic is a topic like those of package postgres. It is here because it needs the backup store, not the database.
-const BackupsTopic = "Backups"
+var BackupsTopic = ops.Topic{ID: "backups", Title: "Backups"}
 
 type BackupState struct {
 	Configured        bool
@@ -296,9 +296,9 @@ func (b BackupState) ShortStatus() string {
 }
 
 func (b BackupState) Finding() ops.Finding {
-	f := ops.Finding{ID: "backups", Title: BackupsTopic, Severity: ops.OK}
+	f := ops.Finding{Topic: BackupsTopic, Severity: ops.OK}
 	if b.Fault != nil {
-		f.Severity, f.Summary, f.Fix = ops.Unknown, strings.TrimSuffix(b.Fault.Message, "."), b.Fault.Hint
+		f.Severity, f.Summary, f.Fix = ops.Unknown, strings.TrimSuffix(b.Fault.Message, "."), b.Fault.HintText()
 		return f
 	}
 	summary, severity := b.describeNewestVerifiedBackup(b.Rules.MaxAge)

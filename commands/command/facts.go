@@ -36,7 +36,7 @@ type FindingFacts struct {
 // BuildSection combines a finding with its facts. It shows the reason of a problem first, then what to do, then the facts.
 func (f FindingFacts) BuildSection(finding ops.Finding) answer.Section {
 	section := answer.Section{
-		ID: findingID(finding), Title: finding.Title, Severity: finding.Severity,
+		ID: finding.ID, Title: finding.Title, Severity: finding.Severity,
 		Summary: answer.PlainText(finding.Summary), NeedsTitle: finding.Why != "",
 	}
 	if finding.Severity == ops.OK {
@@ -51,8 +51,8 @@ func (f FindingFacts) BuildSection(finding ops.Finding) answer.Section {
 	return section
 }
 
-func UnreadSection(title string, fault *ops.Error) answer.Section {
-	return FindingFacts{}.BuildSection(ops.Finding{Title: title, Severity: ops.Unknown, Summary: fault.Message, Fix: fault.Hint})
+func UnreadSection(topic ops.Topic, fault *ops.Error) answer.Section {
+	return FindingFacts{}.BuildSection(ops.Finding{Topic: topic, Severity: ops.Unknown, Summary: fault.Message, Fix: fault.HintText()})
 }
 
 // ReadingFacts converts a reading to facts. There are none if the reading failed.
@@ -61,7 +61,7 @@ func ReadingFacts[T any](r postgres.Reading[T], convert func(T) FindingFacts) Fi
 }
 
 func SetFixCall(f *ops.Finding, call ops.CommandCall) {
-	f.Fix, f.FixCall = "/db "+FormatCall(call), &call
+	f.Fix, f.FixCall = ops.Code("/db "+FormatCall(call)), &call
 }
 
 // fixButtons returns a button if the fix of a finding is a command of dbbot.

@@ -21,7 +21,7 @@ type Report struct {
 	Sections        []answer.Section
 	KeepsOrder      bool           // the sections are not sorted by severity
 	Tables          []answer.Table // shown only in the full report
-	SectionInTable  string         // the title of the section whose lines are also in a table
+	SectionInTable  string         // the id of the section whose lines are also in a table
 	OverviewLines   []answer.Text  // replace the lines of the worst section in an overview
 	OverviewCells   []answer.Text  // additional cells in the table of an overview
 	Notes           []answer.Text
@@ -76,7 +76,7 @@ func (r Report) FullView(name string) answer.View {
 		answer.SortWorstFirst(sections, func(s answer.Section) ops.Severity { return s.Severity })
 	}
 	for _, section := range sections {
-		if section.Title == r.SectionInTable {
+		if r.SectionInTable != "" && section.ID == r.SectionInTable {
 			section.Lines = nil
 		}
 		view.AddSection(section)

@@ -239,24 +239,24 @@ func moveSharedProblemsToServerReport(databases []*Report) (server Report) {
 			down++
 		}
 		for _, s := range r.ProblemSections() {
-			sectionCount[s.Title+s.Summary.String()]++
+			sectionCount[s.ID+s.Summary.String()]++
 		}
 	}
 	server.ID, server.Title = "server", "Server of "+answer.JoinFewNames(names)
 	if down == len(databases) {
 		server.Sections = []answer.Section{{
 			ID: "connection", Title: "Connection", Severity: ops.Critical,
-			Summary: answer.PlainText("it does not answer"), Lines: answer.FormatFixLines(databases[0].Down.Hint),
+			Summary: answer.PlainText("it does not answer"), Lines: answer.FormatFixLines(databases[0].Down.HintText()),
 		}}
 	}
 	for _, r := range databases {
 		r.isServerProblem = down == len(databases)
 		r.Sections = slices.DeleteFunc(slices.Clone(r.Sections), func(s answer.Section) bool {
-			isShared := sectionCount[s.Title+s.Summary.String()] == len(databases)-down
-			if s.Severity < ops.Warning || !postgres.ConcernsServer(s.Title, isShared) {
+			isShared := sectionCount[s.ID+s.Summary.String()] == len(databases)-down
+			if s.Severity < ops.Warning || !postgres.ConcernsServer(s.ID, isShared) {
 				return false
 			}
-			if !slices.ContainsFunc(server.Sections, func(known answer.Section) bool { return known.Title == s.Title }) {
+			if !slices.ContainsFunc(server.Sections, func(known answer.Section) bool { return known.ID == s.ID }) {
 				server.Sections = append(server.Sections, s)
 			}
 			return true

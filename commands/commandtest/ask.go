@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/parse"
+	"github.com/dbbot/dbbot/ops/lazyregexp"
 )
 
 // AskAsText returns the answer to Ana's question as text.
@@ -59,6 +60,10 @@ func ListButtons(view answer.View) (all []string) {
 	return all
 }
 
+// completeStatement matches a statement in which nobody must fill something in. It has no end of a sentence.
+var completeStatement = lazyregexp.New(
+	`\b(?:ALTER|ANALYZE|CREATE|DELETE FROM|DROP|GRANT|REFRESH|REINDEX|REVOKE|SELECT|UPDATE|VACUUM) (?:[^;….:]|[.:]\S)*;`)
+
 // expectAdviceMarked fails if an answer shows a statement that is not marked as recommended, because the statement would have neither a
 // button nor a reason. Code blocks are exempt: people copy them as a whole, and their title says who runs them.
 func expectAdviceMarked(t *testing.T, line string, view answer.View) {
@@ -72,9 +77,10 @@ func expectAdviceMarked(t *testing.T, line string, view answer.View) {
 			continue // a migration shows what it will run, and the title says why there is no button
 		}
 		for _, shown := range part.FormatLines() {
-			for _, span := range answer.MarkRecommendedStatements(shown) {
-				if span.IsRecommended && !slices.Contains(part.RecommendedStatements(), span.Text) {
-					t.Errorf("/db %s shows %q as plain text, want it marked as recommended", line, span.Text)
+			for _, sql := range completeStatement.FindAllString(shown, -1) {
+				isMarked := func(marked string) bool { return strings.Contains(marked, sql) }
+				if !slices.ContainsFunc(part.RecommendedStatements(), isMarked) {
+					t.Errorf("/db %s shows %q as plain text, want it marked as recommended", line, sql)
 				}
 			}
 		}

@@ -24,17 +24,21 @@ func CheckTools(t *testing.T) Tools {
 		Requests:     SingleRequestStore{},
 		Endpoints:    noEndpoints{},
 		RedisReader: FakeRedisReport{
-			Findings: []ops.Finding{{Title: redis.EvictionTopic, Severity: ops.OK, Summary: "noeviction"}},
+			Findings: []ops.Finding{{Topic: redis.EvictionTopic, Severity: ops.OK, Summary: "noeviction"}},
 		},
 		Databases: map[string]command.Database{
 			"orders": {Backups: OrdersBackupRules(), SecretFindings: []ops.Finding{
 				{
-					Title: "JWT_SECRET", Severity: ops.Critical, Summary: "a default that everybody knows",
-					Why: "Anybody can sign in as anybody.", Fix: "openssl rand -hex 32",
+					Topic: ops.Topic{ID: "secret", Title: "JWT_SECRET"}, Severity: ops.Critical,
+					Summary: "a default that everybody knows",
+					Why:     "Anybody can sign in as anybody.", Fix: ops.Words("openssl rand -hex 32"),
 				},
 			}},
 			"reporting": {Backups: OrdersBackupRules(), SecretFindings: []ops.Finding{
-				{Title: "JWT_SECRET", Severity: ops.OK, Summary: "set, 32 characters or more, and no known default"},
+				{
+					Topic: ops.Topic{ID: "secret", Title: "JWT_SECRET"}, Severity: ops.OK,
+					Summary: "set, 32 characters or more, and no known default",
+				},
 			}},
 		},
 	}

@@ -35,7 +35,7 @@ func (f FakeRedisReport) ReadReport(context.Context) redis.Report { return redis
 // healthyRedis is a Redis without any problem.
 var healthyRedis = FakeRedisReport{
 	ReadAt: Noon, Took: time.Millisecond, NodeCount: 1,
-	Findings: []ops.Finding{{Title: redis.ServerTopic, Severity: ops.OK, Summary: "Redis 7.0.15, primary, up 2 days"}},
+	Findings: []ops.Finding{{Topic: redis.ServerTopic, Severity: ops.OK, Summary: "Redis 7.0.15, primary, up 2 days"}},
 }
 
 // HealthyEndpoint is an endpoint without any problem.
@@ -45,7 +45,7 @@ func HealthyEndpoint() endpoint.CheckResult {
 		Took: 43 * time.Millisecond, StatusCode: 200,
 		Health: ops.Finding{Severity: ops.OK, Summary: "200 in 43 ms"},
 		Encryption: ops.Finding{
-			Title: "HTTPS", Severity: ops.OK,
+			Topic: ops.Topic{ID: "https", Title: "HTTPS"}, Severity: ops.OK,
 			Summary: "certificate ends in 64 days, on 2026-05-14; for shop.example.com; by Let's Encrypt",
 		},
 		Components: []endpoint.Component{

@@ -134,10 +134,9 @@ func IncidentStatus(target ops.Target) postgres.Status {
 		Slots: []postgres.Slot{{Name: "old_warehouse", Kind: "logical", WALStatus: "extended", KeptWAL: 40 << 30}},
 	}
 	s.Size = postgres.Reading[postgres.Size]{Fault: &ops.Error{Message: "took longer than 1.0 s"}}
-	s.Statements = postgres.Reading[postgres.Statements]{Fault: &ops.Error{
-		Message: "pg_stat_statements is not installed in this database", Hint: "CREATE EXTENSION pg_stat_statements;",
-		Cause: postgres.ErrNoStatStatements,
-	}}
+	s.Statements = postgres.Reading[postgres.Statements]{Fault: ops.NewError(
+		ops.Words("pg_stat_statements is not installed in this database"),
+		ops.SQL("CREATE EXTENSION pg_stat_statements;"), postgres.ErrNoStatStatements)}
 	return s
 }
 

@@ -23,17 +23,17 @@ func reportActivity(asker command.Asker, a postgres.ActivityReport) command.Repo
 	offeredButtons := map[string]bool{}
 	for _, finding := range a.Findings() {
 		var section answer.Section
-		if finding.Title == postgres.BlockedTopic && a.Locks.Value.WaitingSessions > 0 {
+		if finding.Topic == postgres.BlockedTopic && a.Locks.Value.WaitingSessions > 0 {
 			section = s.blockedSessionsSection(finding, described)
 		} else {
 			section = s.FindingSection(finding, described)
 			if finding.Severity >= ops.Warning {
-				section.Buttons = s.endLongestSessionButtons(finding.Title, a.Sessions.Value)
+				section.Buttons = s.endLongestSessionButtons(finding.Topic, a.Sessions.Value)
 			}
 		}
 		preparedTransactions := a.Activity.Value.PreparedTransactions // the table does not contain them
-		if finding.Title == postgres.LongestRunningTopic && finding.Fix == "" && len(preparedTransactions) == 0 {
-			f.SectionInTable = section.Title
+		if finding.Topic == postgres.LongestRunningTopic && finding.Fix == nil && len(preparedTransactions) == 0 {
+			f.SectionInTable = section.ID
 		}
 		section.Buttons = slices.DeleteFunc(section.Buttons, func(b answer.Button) bool {
 			isDuplicate := offeredButtons[b.Name]
@@ -64,7 +64,7 @@ func (s ServerStatus) blockedSessionsSection(f ops.Finding, described DescribedP
 
 // endLongestSessionButtons returns buttons that end the session which a finding reports as the longest. It returns none if that session
 // waits for a lock, because the session that blocks it has its own buttons above.
-func (s ServerStatus) endLongestSessionButtons(topic string, sessions postgres.SessionSummary) []answer.Button {
+func (s ServerStatus) endLongestSessionButtons(topic ops.Topic, sessions postgres.SessionSummary) []answer.Button {
 	activity := s.Status.Activity.Value
 	reported := activity.LongestIdle
 	if topic == postgres.LongestRunningTopic {

@@ -76,7 +76,7 @@ func diagnosisReport(d diagnose.Diagnosis) command.Report {
 			s.Summary += " (" + ops.FormatMilliseconds(s.Took) + ")"
 		}
 		if s.Severity == ops.Critical { // the cause above shows the reason and the fix
-			s.Why, s.Fix = "", ""
+			s.Why, s.Fix = "", nil
 		}
 		section := command.FindingFacts{}.BuildSection(s.Finding)
 		section.NeedsTitle = true

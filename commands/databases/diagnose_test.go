@@ -24,7 +24,7 @@ func (f fakeDiagnoser) Diagnose(_ context.Context, database string) diagnose.Dia
 func (f fakeDiagnoser) DiagnoseAddressNetwork(_ context.Context, _ ops.PersonID, typed diagnose.TypedAddress, _ bool) diagnose.Diagnosis {
 	return diagnose.Diagnosis{
 		Target: ops.Target{Database: typed.Host}, At: Noon, Took: time.Millisecond,
-		Steps: []diagnose.Step{{Finding: ops.Finding{Title: "Address", Severity: ops.OK, Summary: typed.Host + " " + typed.SSLMode}}},
+		Steps: []diagnose.Step{{Finding: ops.Finding{Topic: ops.Topic{Title: "Address"}, Severity: ops.OK, Summary: typed.Host + " " + typed.SSLMode}}},
 	}
 }
 
@@ -37,9 +37,9 @@ func (f fakeDiagnoser) tools(pages databases.StatusPageReader) Tools {
 func newDiagnosis(target ops.Target, cause *ops.Error, results ...ops.Severity) diagnose.Diagnosis {
 	d := diagnose.Diagnosis{Target: target, At: Noon, Took: 12 * time.Millisecond, Cause: cause}
 	for i, result := range results {
-		check := ops.Finding{Title: []string{"Address", "DNS", "TCP", "TLS"}[i], Severity: result, Summary: "seen"}
+		check := ops.Finding{Topic: ops.Topic{Title: []string{"Address", "DNS", "TCP", "TLS"}[i]}, Severity: result, Summary: "seen"}
 		if result == ops.Warning {
-			check.Why, check.Fix = "The URL does not ask to verify it.", "Write sslmode=verify-full."
+			check.Why, check.Fix = "The URL does not ask to verify it.", ops.Words("Write sslmode=verify-full.")
 		}
 		d.Steps = append(d.Steps, diagnose.Step{Finding: check, Took: time.Duration(i) * time.Millisecond})
 	}
@@ -111,7 +111,7 @@ func TestDiagnoseOfTypedAddressNeedsPermissionAndHidesPassword(t *testing.T) {
 func TestDiagnoseListsEachMissingGrant(t *testing.T) {
 	for _, severity := range []ops.Severity{ops.OK, ops.Warning} {
 		d := newDiagnosis(Orders, nil, severity)
-		d.Steps[0].Why, d.Steps[0].Fix = "Some stays hidden.", "GRANT a TO b;\nGRANT c TO b;"
+		d.Steps[0].Why, d.Steps[0].Fix = "Some stays hidden.", ops.SQL("GRANT a TO b;", "GRANT c TO b;")
 		if text := databases.ConnectionView(databases.DiagnosisReport(d)).FormatText(); !strings.Contains(text, "  GRANT a TO b;\n  GRANT c TO b;\n") {
 			t.Errorf("%s: got %s\nwant a line for each GRANT", severity, text)
 		}

@@ -51,7 +51,7 @@ func explainView(statement string, e explain.Report) answer.View {
 		view.Severity = ops.Unknown
 		view.AddSection(answer.Section{
 			ID: "no_plan", Title: "No plan", Summary: answer.PlainText(e.Fault.Message),
-			Lines: answer.FormatFixLines(e.Fault.Hint),
+			Lines: answer.FormatFixLines(e.Fault.HintText()),
 		})
 	case len(e.Matches) == 0 && !e.GivenAsSQL:
 		view.Lead = answer.PlainText("No statement has this id. PostgreSQL forgets rare ones. /db slow shows the important ones.")
@@ -72,7 +72,7 @@ func explainView(statement string, e explain.Report) answer.View {
 			view.AddSection(answer.Section{
 				ID:      "hidden_row_counts",
 				Summary: answer.PlainText("Row counts are hidden, because dbbot's role has no permission to read these tables."),
-				Lines:   []answer.Text{answer.FormatFix(e.GrantSQL)},
+				Lines:   []answer.Text{answer.TypedText(e.GrantSQL)},
 			})
 		case len(remarks) == 0:
 			view.AddSection(answer.Section{ID: "no_problems", Summary: answer.PlainText("No problems found.")})

@@ -38,11 +38,11 @@ func TestExplainAcceptsStatementIDOrTypedSQL(t *testing.T) {
 
 func TestExplainReportsDeniedUnknownAndAmbiguousStatements(t *testing.T) {
 	refused := SearchPlan()
-	refused.Plan, refused.Fault = nil, &ops.Error{Message: "no permission to read the tables of this statement", Hint: `GRANT SELECT ON public.orders TO "dbbot";`}
+	refused.Plan, refused.Fault = nil, ops.NewError(ops.Words("no permission to read the tables of this statement"), ops.SQL(`GRANT SELECT ON public.orders TO "dbbot";`), nil)
 	ExpectGolden(t, "explain_refused.golden", Ask(t, explainTools(&FakeExplainer{Report: refused}), Ana, "explain 4f3a9c orders").FormatText()+"\n")
 
 	private := SearchPlan()
-	private.Matches, private.GivenAsSQL, private.AsOwner, private.GrantSQL = nil, true, true, refused.Fault.Hint
+	private.Matches, private.GivenAsSQL, private.AsOwner, private.GrantSQL = nil, true, true, refused.Fault.HintText()
 	private.Plan = &explain.PlanNode{NodeType: "Seq Scan", Table: "orders", Alias: "orders", Filter: "(total > $1)"}
 	view := Ask(t, explainTools(&FakeExplainer{Report: private}), Ana, "explain orders SELECT * FROM orders WHERE total > 5")
 	ExpectGolden(t, "explain_private.golden", view.FormatText()+"\n")

@@ -14,7 +14,7 @@ func ExtensionsCommand(reader postgres.JSONQuerier) command.Command {
 	return command.ReportQuestion("Extensions", command.ExtensionsInfo,
 		func(ctx context.Context, _ command.Asker, target ops.Target) command.Report {
 			asked, installed := postgres.QueryFile[[]extension](ctx, reader, target.Database, "extensions")
-			finding := postgres.CheckReading("Extensions", installed, judgeExtensions)
+			finding := postgres.CheckReading(extensionsTopic, installed, judgeExtensions)
 			return command.Report{
 				ReportHeader: asked, OKSummary: finding.Summary,
 				Sections: []answer.Section{command.FindingFacts{}.BuildSection(finding)}, Tables: []answer.Table{extensionTable(installed.Value)},
@@ -47,13 +47,13 @@ func judgeExtensions(extensions []extension) ops.Finding {
 		return ops.Finding{
 			Severity: ops.Warning,
 			Summary:  fmt.Sprintf("the files of %s are not on this server, so its functions fail", answer.ShortName(missing[0].Name)),
-			Fix:      "Install its package for this version of PostgreSQL, or drop the extension.",
+			Fix:      ops.Words("Install its package for this version of PostgreSQL, or drop the extension."),
 		}
 	case len(outdated) > 0:
 		first := outdated[0]
 		count := ops.FormatCount(len(outdated), "extension") + ops.Plural(len(outdated), " has", " have")
 		return ops.Finding{
-			Severity: ops.Warning, Fix: "ALTER EXTENSION " + first.Name + " UPDATE;",
+			Severity: ops.Warning, Fix: ops.SQL("ALTER EXTENSION " + first.Name + " UPDATE;"),
 			Summary: fmt.Sprintf("%s an update: %s %s can be updated to %s",
 				count, answer.ShortName(first.Name), answer.ShortName(first.Version), answer.ShortName(first.NewerVersion)),
 		}

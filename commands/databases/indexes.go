@@ -29,14 +29,14 @@ func reportIndexes(_ command.Asker, x postgres.IndexReport) command.Report {
 		},
 	}
 	for _, g := range x.FindingsByProblem() {
-		if g.Severity == ops.OK && len(g.Findings) == 0 && g.Note == "" {
+		if g.Severity == ops.OK && len(g.Findings) == 0 && g.Note == nil {
 			continue
 		}
 		f.Sections = append(f.Sections, indexSection(g))
 		for _, finding := range g.Findings[min(len(g.Findings), maxDetailedIndexes):] {
 			others.Rows = append(others.Rows, []answer.Text{
 				answer.NameCell(finding.Index), answer.NameCell(finding.Table), answer.SizeText(finding.Bytes),
-				answer.PlainText(string(g.Problem)), answer.FormatFix(finding.Fix),
+				answer.PlainText(string(g.Problem)), answer.TypedText(finding.Fix),
 			})
 		}
 	}
@@ -56,8 +56,8 @@ func indexSection(g postgres.IndexProblemGroup) answer.Section {
 			continue
 		}
 		s.Lines = append(s.Lines, indexLine(g.Problem, finding))
-		if finding.Fix != "" {
-			s.Lines = append(s.Lines, answer.FormatFix(finding.Fix))
+		if finding.Fix != nil {
+			s.Lines = append(s.Lines, answer.TypedText(finding.Fix))
 		}
 	}
 	if n := len(g.Findings); n+g.MoreCount > 0 {
@@ -73,11 +73,11 @@ func indexSection(g postgres.IndexProblemGroup) answer.Section {
 		}
 	}
 	switch {
-	case g.Note == "":
+	case g.Note == nil:
 	case len(s.Summary.String()) == 0:
-		s.Summary = answer.PlainText(g.Note)
+		s.Summary = answer.TypedText(g.Note)
 	default:
-		s.Lines = append(s.Lines, answer.FormatFix(g.Note))
+		s.Lines = append(s.Lines, answer.TypedText(g.Note))
 	}
 	return s
 }

@@ -25,7 +25,7 @@ func reportLocks(asker command.Asker, status postgres.Status) command.Report {
 		}
 	}
 	for _, f := range postgres.StatusFindings(status, status.Thresholds) {
-		switch f.Title {
+		switch f.Topic {
 		case postgres.BlockedTopic:
 			tree := locks.Tree()
 			// The tree comes last. If there is not enough space, only the end of the tree is missing.

@@ -44,7 +44,7 @@ func (t Tools) ReportRedis(ctx context.Context) command.Report {
 		section := command.FindingFacts{}.BuildSection(topic)
 		section.NeedsTitle = true
 		r.Sections = append(r.Sections, section)
-		if topic.Title == redis.ServerTopic {
+		if topic.Topic == redis.ServerTopic {
 			r.OKSummary = topic.Summary
 		}
 	}

@@ -22,7 +22,7 @@ func reportReplication(_ command.Asker, v postgres.ReplicationReport) command.Re
 	if n := len(v.Subscriptions.Value); n > 0 {
 		f.OKSummary += ", " + ops.FormatCount(n, "subscription")
 	}
-	factsByTopic := map[string]command.FindingFacts{
+	factsByTopic := map[ops.Topic]command.FindingFacts{
 		postgres.ReplicasTopic: command.ReadingFacts(v.Replication, replicaFacts),
 		postgres.SlotsTopic: command.ReadingFacts(v.Replication, func(r postgres.Replication) command.FindingFacts {
 			return slotFacts(r, v.Server.Value)
@@ -32,10 +32,10 @@ func reportReplication(_ command.Asker, v postgres.ReplicationReport) command.Re
 		postgres.ArchivingTopic:     command.ReadingFacts(v.Archiver, archiverFacts),
 	}
 	for _, finding := range v.Findings() {
-		if finding.Title == postgres.ThisReplicaTopic && v.Replication.Fault == nil && v.Replication.Value.Receiver == nil {
+		if finding.Topic == postgres.ThisReplicaTopic && v.Replication.Fault == nil && v.Replication.Value.Receiver == nil {
 			continue // a primary receives nothing
 		}
-		f.Sections = append(f.Sections, factsByTopic[finding.Title].BuildSection(finding))
+		f.Sections = append(f.Sections, factsByTopic[finding.Topic].BuildSection(finding))
 	}
 	f.Tables = []answer.Table{replicaTableIfMany(v.Replication.Value.Replicas), slotTableIfMany(v.Replication.Value.Slots)}
 	return f
@@ -106,8 +106,8 @@ func slotFacts(s postgres.Replication, server postgres.Server) command.FindingFa
 		}
 	}
 	if s.MaxSlotWAL == 0 && len(f.ProblemLines) > 0 {
-		fix := server.AdaptFix("ALTER SYSTEM SET max_slot_wal_keep_size = '50GB'; SELECT pg_reload_conf();")
-		f.ProblemLines = append(f.ProblemLines, answer.Textf("to limit the WAL that slots keep: %v", answer.FormatFix(fix)))
+		fix := server.AdaptFix(postgres.AlterSystem("max_slot_wal_keep_size = '50GB'"))
+		f.ProblemLines = append(f.ProblemLines, answer.Textf("to limit the WAL that slots keep: %v", fix))
 	}
 	return f
 }

@@ -29,7 +29,7 @@ func reportSettings(_ command.Asker, s postgres.SettingsReport) command.Report {
 		}
 	}
 	if s.Settings.Value.Hidden {
-		r.Notes = append(r.Notes, append(answer.PlainText("Some settings are hidden from dbbot: "), answer.FormatFix(s.GrantMonitorSQL())...))
+		r.Notes = append(r.Notes, answer.Textf("Some settings are hidden from dbbot: %v", ops.SQL(s.GrantMonitorSQL())))
 	}
 	return r
 }

@@ -31,7 +31,7 @@ func TestSettingsAnswersMatchGoldenFiles(t *testing.T) {
 			{Name: "app.jwt_secret", Secret: true, InThisDatabase: true}, {Name: "statement_timeout", Value: "30s", Role: "shop"}, {Name: "work_mem", Value: "1GB", Role: "report", InThisDatabase: true},
 		},
 	}
-	s.Files.Fault = &ops.Error{Message: "no permission to read", Hint: `GRANT SELECT ON pg_file_settings TO "dbbot";`}
+	s.Files.Fault = ops.NewError(ops.Words("no permission to read"), ops.SQL(`GRANT SELECT ON pg_file_settings TO "dbbot";`), nil)
 	other := s
 	other.ReportHeader = HeaderOf(HealthyStatus(Reporting))
 	tools := StatusTools(t)

@@ -36,10 +36,10 @@ func reportSizes(s postgres.SizeReport) command.Report {
 	})
 	r.Sections = ServerFilesSections(s.ServerFiles, s.Thresholds)
 	if s.Size.Fault != nil {
-		r.Sections = append(r.Sections, command.UnreadSection("Whole size", s.Size.Fault))
+		r.Sections = append(r.Sections, command.UnreadSection(wholeSizeTopic, s.Size.Fault))
 	}
 	if s.Tables.Fault != nil {
-		r.Sections = append(r.Sections, command.UnreadSection("Tables", s.Tables.Fault))
+		r.Sections = append(r.Sections, command.UnreadSection(tablesTopic, s.Tables.Fault))
 		return r
 	}
 
@@ -95,7 +95,7 @@ func outsideTablesSections(tables postgres.TableSizes, databaseSize ops.Bytes) (
 		if unaccounted.bytes >= minNotableBytes {
 			sections = append(sections, answer.Section{
 				ID: unaccounted.id, Title: unaccounted.title, Summary: answer.SizeText(unaccounted.bytes),
-				Lines: []answer.Text{answer.FormatFix(unaccounted.more)},
+				Lines: []answer.Text{answer.TypedText(ops.Words(unaccounted.more))},
 			})
 		}
 	}
@@ -106,7 +106,7 @@ func outsideTablesSections(tables postgres.TableSizes, databaseSize ops.Bytes) (
 func ServerFilesSections(files postgres.ServerFiles, t postgres.Thresholds) []answer.Section {
 	sections := temporaryFilesSections(files.TemporaryFiles.Value)
 	if files.TemporaryFiles.Fault != nil {
-		sections = append(sections, command.UnreadSection("Temporary files now", files.TemporaryFiles.Fault))
+		sections = append(sections, command.UnreadSection(temporaryFilesTopic, files.TemporaryFiles.Fault))
 	}
 	if wal := files.CheckWAL(t); wal.Severity != ops.OK || files.WAL.Value.Bytes >= minNotableBytes {
 		if wal.Severity == ops.OK {
@@ -269,7 +269,7 @@ func otherDatabasesTable(o postgres.OtherDatabases, grant string) (t answer.Tabl
 
 	if o.Hidden > 0 {
 		hidden := ops.FormatCount(o.Hidden, "more database")
-		notes = append(notes, answer.Textf("no permission to measure %s: %v", hidden, answer.FormatFix(grant)))
+		notes = append(notes, answer.Textf("no permission to measure %s: %v", hidden, ops.SQL(grant)))
 	}
 
 	if o.UnmeasuredCount > 0 {

@@ -75,10 +75,11 @@ func reportSlowStatements(s postgres.SlowStatementReport) command.Report {
 	r := command.Report{ReportHeader: s.ReportHeader}
 	fault := s.Stats.Fault
 	if fault == nil && len(s.Total.Worst) == 0 && s.Stats.Value.HiddenTime > 0 {
-		fault = &ops.Error{Message: "all statements ran as other roles, and dbbot has no permission to see them", Hint: s.GrantMonitorSQL()}
+		fault = ops.NewError(ops.Words("all statements ran as other roles, and dbbot has no permission to see them"),
+			ops.SQL(s.GrantMonitorSQL()), nil)
 	}
 	if fault != nil {
-		r.Sections = []answer.Section{command.UnreadSection("Statements", fault)}
+		r.Sections = []answer.Section{command.UnreadSection(statementsTopic, fault)}
 		return r
 	}
 	r.Figures, r.Notes = slowLead(s), slowNotes(s)
@@ -227,12 +228,12 @@ func slowNotes(s postgres.SlowStatementReport) []answer.Text {
 	c := s.Stats.Value
 	if c.HiddenTime > 0 {
 		notes = append(notes, answer.Textf("Statements of other roles took %.0f%% of the time. "+
-			"dbbot has no permission to see them: %v", c.HiddenPercent(), answer.FormatFix(s.GrantMonitorSQL())))
+			"dbbot has no permission to see them: %v", c.HiddenPercent(), ops.SQL(s.GrantMonitorSQL())))
 	}
 
 	if !c.TracksIOTime {
-		fix := s.Server.Value.AdaptFix("ALTER SYSTEM SET track_io_timing = on; SELECT pg_reload_conf();")
-		notes = append(notes, answer.Textf("PostgreSQL does not measure the time spent on disk: %v", answer.FormatFix(fix)))
+		fix := s.Server.Value.AdaptFix(postgres.AlterSystem("track_io_timing = on"))
+		notes = append(notes, answer.Textf("PostgreSQL does not measure the time spent on disk: %v", fix))
 	}
 
 	if c.EvictionCount > 0 {

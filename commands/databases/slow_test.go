@@ -34,7 +34,7 @@ func TestSlowCommandExplainsUnreadableStatistics(t *testing.T) {
 	s.TextFault = &ops.Error{Message: "took longer than 1 s"}
 	tools.Use(databases.SlowStatementsCommand(FakeSlow{"orders": s}.SlowStatements, nil, tools.Targets))
 	ExpectGolden(t, "slow_unseen.golden", Ask(t, tools, Ana, "slow orders").FormatText()+"\n")
-	s.Stats.Fault = &ops.Error{Message: "pg_stat_statements is not installed in this database", Hint: "CREATE EXTENSION pg_stat_statements;"}
+	s.Stats.Fault = ops.NewError(ops.Words("pg_stat_statements is not installed in this database"), ops.SQL("CREATE EXTENSION pg_stat_statements;"), nil)
 	tools.Use(databases.SlowStatementsCommand(FakeSlow{"orders": s}.SlowStatements, nil, tools.Targets))
 	if view := Ask(t, tools, Ana, "slow orders"); view.Severity != ops.Unknown || !strings.Contains(view.FormatText(), "this database.\n\nStatements: unknown\n  CREATE EXTENSION pg_stat_statements;") {
 		t.Errorf("got %s\nwant severity unknown and CREATE EXTENSION", view.FormatText())

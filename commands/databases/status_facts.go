@@ -24,22 +24,22 @@ func (s ServerStatus) FindingSection(f ops.Finding, described DescribedPIDs) ans
 	if f.Severity == ops.OK {
 		described = DescribedPIDs{}
 	}
-	facts := s.factsOfTopic(f.Title, described)
+	facts := s.factsOfTopic(f.Topic, described)
 	section := facts.BuildSection(f)
-	if f.Title == postgres.LongestRunningTopic && f.Severity == ops.OK && s.Status.Activity.Value.RunsSlowQuery() {
+	if f.Topic == postgres.LongestRunningTopic && f.Severity == ops.OK && s.Status.Activity.Value.RunsSlowQuery() {
 		section.Lines = facts.ProblemLines
 	}
 	return section
 }
 
-func (s ServerStatus) factsOfTopic(topic string, described DescribedPIDs) command.FindingFacts {
+func (s ServerStatus) factsOfTopic(topic ops.Topic, described DescribedPIDs) command.FindingFacts {
 	v := s.Status
 	if topic == postgres.BlockedTopic {
 		f := command.ReadingFacts(v.Locks, described.blockedSessionsFacts)
 		f.Buttons = endBlockerButtons(s.Asker, s.Target, v.Locks.Value.Tree())
 		return f
 	}
-	readFacts, known := map[string]func() command.FindingFacts{
+	readFacts, known := map[ops.Topic]func() command.FindingFacts{
 		postgres.ServerTopic:                func() command.FindingFacts { return command.ReadingFacts(v.Server, serverFacts) },
 		postgres.RoleTopic:                  func() command.FindingFacts { return command.ReadingFacts(v.Server, primaryOrReplicaFacts) },
 		postgres.LocksTopic:                 func() command.FindingFacts { return command.ReadingFacts(v.Locks, exclusiveLockFacts) },
@@ -81,7 +81,7 @@ func (s ServerStatus) OldestTransactionFigure() string {
 
 // IsAboutOldestTransaction reports whether the longest running statement of a reason is the oldest transaction.
 func (s ServerStatus) IsAboutOldestTransaction(reason answer.Section) bool {
-	return reason.Title == postgres.LongestRunningTopic &&
+	return reason.ID == postgres.LongestRunningTopic.ID &&
 		s.Status.Activity.Value.NamesOldestTransactionAge(reason.Severity, s.Status.Thresholds)
 }
 

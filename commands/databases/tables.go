@@ -40,7 +40,7 @@ func reportTableList(l postgres.TableListReport) command.Report {
 		return r
 	}
 	if l.Tables.Fault != nil {
-		r.Sections = []answer.Section{command.UnreadSection("Tables", l.Tables.Fault)}
+		r.Sections = []answer.Section{command.UnreadSection(tablesTopic, l.Tables.Fault)}
 		return r
 	}
 	list := l.Tables.Value
@@ -100,7 +100,10 @@ func tableOrSuggestionsView(typed string, r postgres.TableReport) (answer.View, 
 	case r.Down != nil:
 		return command.Report{ReportHeader: r.ReportHeader}.FullView("Table " + answer.ShortName(typed)), nil
 	case r.Lookup.Fault != nil:
-		unread := command.Report{ReportHeader: r.ReportHeader, Sections: []answer.Section{command.UnreadSection("Table", r.Lookup.Fault)}}
+		unread := command.Report{
+			ReportHeader: r.ReportHeader,
+			Sections:     []answer.Section{command.UnreadSection(tableTopic, r.Lookup.Fault)},
+		}
 		return unread.FullView("Table " + answer.ShortName(typed)), nil
 	case lookup.Table != nil:
 		return tableDetailView(r), nil
@@ -138,7 +141,7 @@ func tableDetailView(t postgres.TableReport) answer.View {
 	r := command.Report{ReportHeader: t.ReportHeader, OKSummary: describeTableSize(f), Tables: []answer.Table{columnTable(f.Columns)}}
 	for _, c := range f.Findings() {
 		section := command.FindingFacts{}.BuildSection(c)
-		if c.Title == postgres.LockedTopic {
+		if c.Topic == postgres.LockedTopic {
 			section.Buttons = []answer.Button{command.DatabaseCallButton("locks", t.Target)}
 		}
 		r.Sections = append(r.Sections, section)

@@ -23,7 +23,7 @@ func reportVacuum(asker command.Asker, v postgres.VacuumReport) command.Report {
 	f := command.Report{ReportHeader: v.ReportHeader, OKSummary: command.MapReading(v.Tables, "the tables could not be read", describeTables)}
 	wraparound := func(x postgres.Wraparound) command.FindingFacts { return oldestTableFacts(x, v.Tables.Value) }
 	autovacuum := func(x postgres.Autovacuum) command.FindingFacts { return autovacuumFacts(x, v.Progress.Value) }
-	factsByTopic := map[string]command.FindingFacts{
+	factsByTopic := map[ops.Topic]command.FindingFacts{
 		postgres.WraparoundTopic: command.ReadingFacts(v.Wraparound, wraparound),
 		postgres.AutovacuumTopic: command.ReadingFacts(v.Autovacuum, autovacuum),
 		postgres.DeadRowsTopic: command.ReadingFacts(v.Tables, func(x postgres.VacuumTables) command.FindingFacts {
@@ -35,10 +35,10 @@ func reportVacuum(asker command.Asker, v postgres.VacuumReport) command.Report {
 		}),
 	}
 	for _, finding := range v.Findings() {
-		section := factsByTopic[finding.Title].BuildSection(finding)
+		section := factsByTopic[finding.Topic].BuildSection(finding)
 		b := v.Bloat.Value
 		isUnreadable := len(b.UnreadableTables) > 0 && b.ExaminedCount == 0
-		if finding.Title == postgres.BloatTopic && finding.Severity == ops.OK && isUnreadable {
+		if finding.Topic == postgres.BloatTopic && finding.Severity == ops.OK && isUnreadable {
 			section.Severity = ops.NoSeverity // pg_monitor cannot read the tables; the estimate is optional, so that is no problem
 		}
 		f.Sections = append(f.Sections, section)
@@ -119,7 +119,7 @@ func bloatFacts(b postgres.Bloat, user string) command.FindingFacts {
 			f.OkSummary = answer.PlainText("cannot be estimated: " + ops.FormatCount(n, "large table") +
 				" cannot be estimated without permission to read them")
 		}
-		grant := answer.FormatFix(postgres.GrantSelectSQL(b.UnreadableTables[0], user))
+		grant := answer.TypedText(ops.SQL(postgres.GrantSelectSQL(b.UnreadableTables[0], user)))
 		f.AlwaysLines = append(f.AlwaysLines, append(answer.PlainText("to let dbbot estimate the largest, and read its rows: "), grant...))
 	}
 	return f

@@ -186,8 +186,11 @@ func findMissingIndex(e explain.Report, usedIndexes []trend.UsedIndex) missingIn
 		}
 	}
 	for _, remark := range e.Remarks() {
-		if columns, isIndex := strings.CutPrefix(remark.Fix, createIndexSQL); isIndex {
-			return missingIndex{sql: strings.TrimSuffix(remark.Fix, ";"), columns: answer.WithoutPublicSchema(strings.TrimSuffix(columns, ";"))}
+		for _, sql := range remark.Fix.Statements() {
+			sql = strings.TrimSuffix(sql, ";")
+			if columns, isIndex := strings.CutPrefix(sql, createIndexSQL); isIndex {
+				return missingIndex{sql: sql, columns: answer.WithoutPublicSchema(columns)}
+			}
 		}
 	}
 	return missingIndex{}

@@ -266,7 +266,7 @@ func describeBackupRule(rules *command.BackupRules, rule alarm.Condition) (condi
 
 // alarmOfTopic maps the topics of a status to alarm rules. A critical finding raises the alarm, so that the alarm has the same
 // thresholds as the status.
-var alarmOfTopic = map[string]alarm.Condition{
+var alarmOfTopic = map[ops.Topic]alarm.Condition{
 	postgres.ConnectionsTopic:       alarm.ConnectionsFull,
 	postgres.BlockedTopic:           alarm.SessionsBlocked,
 	postgres.IdleInTransactionTopic: alarm.IdleInTransaction,
@@ -289,14 +289,14 @@ func AlarmObservations(s postgres.Status) []alarm.Observation {
 	s.Activity.Value.Hidden, s.Activity.Value.UntrackedCount = 0, 0
 	s.Connections.Value.Hidden, s.Replication.Value.Hidden = 0, 0
 	for _, f := range postgres.StatusFindings(s, s.Thresholds) {
-		rule, isRule := alarmOfTopic[f.Title]
+		rule, isRule := alarmOfTopic[f.Topic]
 		if !isRule || f.Severity == ops.Unknown {
 			continue
 		}
 		observation := newObservation(rule)
 		switch f.Severity {
 		case ops.Critical:
-			observation.Problem, observation.Fix = f.Summary, f.Fix
+			observation.Problem, observation.Fix = f.Summary, f.Fix.String()
 		case ops.Warning:
 			observation.Remark = f.Summary
 		}

@@ -132,7 +132,7 @@ func (d DatabaseMigrations) databaseIdentity() approval.DatabaseIdentity {
 }
 
 // MigrationsTopic is a topic like those of package postgres. It is here because it needs the folder, too.
-const MigrationsTopic = "Migrations"
+var MigrationsTopic = ops.Topic{ID: "migrations", Title: "Migrations"}
 
 type MigrationState struct {
 	Configured bool
@@ -240,10 +240,10 @@ func (m MigrationState) ShortStatus() string {
 }
 
 func (m MigrationState) Finding() ops.Finding {
-	f, s := ops.Finding{ID: "migrations", Title: MigrationsTopic, Severity: ops.OK}, m.Status
+	f, s := ops.Finding{Topic: MigrationsTopic, Severity: ops.OK}, m.Status
 	switch {
 	case m.fault != nil:
-		f.Severity, f.Summary, f.Fix = ops.Unknown, strings.TrimSuffix(m.fault.Message, "."), m.fault.Hint
+		f.Severity, f.Summary, f.Fix = ops.Unknown, strings.TrimSuffix(m.fault.Message, "."), m.fault.HintText()
 	case s.Running != nil:
 		f.Summary = "a migration is running"
 	case len(s.Failed) > 0:
@@ -299,8 +299,8 @@ func (m MigrationState) describeLastMigrationInFolder() answer.Text {
 	return answer.Text{{Text: ", latest in the folder: "}, answer.LiteralSpan(answer.ShortName(last))}
 }
 
-// accessTopic is the title of PendingAccessFindings.
-const accessTopic = "Access after migrations"
+// accessTopic is the topic of PendingAccessFindings.
+var accessTopic = ops.Topic{ID: "access_after_migrations", Title: "Access after migrations"}
 
 // PendingAccessFindings says which roles can read or write other rows once the pending migrations have run. It returns nil if that does not
 // change, or if they cannot run.
@@ -313,7 +313,7 @@ func (t Tools) PendingAccessFindings(ctx context.Context, s DatabaseMigrations) 
 	facts, err := t.Migrator.ReadFacts(ctx, s.Target.Database, mentionedRelations(steps), apply.ToParsedSteps(steps))
 	if err != nil {
 		return []ops.Finding{{
-			ID: "access_after_migrations", Title: accessTopic, Severity: ops.Unknown,
+			Topic: accessTopic, Severity: ops.Unknown,
 			Summary: strings.TrimSuffix(answer.ErrorText(err), "."),
 		}}
 	}
@@ -323,7 +323,7 @@ func (t Tools) PendingAccessFindings(ctx context.Context, s DatabaseMigrations) 
 	}
 	worst := slices.MaxFunc(changes, func(a, b lint.Finding) int { return int(severityOfFinding(a) - severityOfFinding(b)) })
 	f := ops.Finding{
-		ID: "access_after_migrations", Title: accessTopic, Severity: severityOfFinding(worst),
+		Topic: accessTopic, Severity: severityOfFinding(worst),
 		Summary: strings.TrimSuffix(worst.Message, "."), Why: worst.Why,
 	}
 	if len(changes) > 1 {

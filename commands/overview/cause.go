@@ -60,19 +60,20 @@ func (t Tools) errorCauseView(ctx context.Context, asker command.Asker, pasted e
 		reports = matching
 	}
 	if len(reports) == 0 { // no database is configured
-		return answer.View{Title: "Error", Severity: ops.Warning, Lead: answer.Textf("%s %s", pasted.Explain(pasted.Cause), pasted.Explain(pasted.Fix))}
+		cause, fix := postgres.ErrorReport{}.Explain(pasted)
+		return answer.View{Title: "Error", Severity: ops.Warning, Lead: answer.Textf("%s %v", cause, fix)}
 	}
 	report := reports[0]
 	cause, fix := report.Explain(pasted)
 	if len(reports) > 1 {
 		view := t.statusView(ctx, asker, targets)
-		view.Lead = answer.Textf("%s %v The current status: %v", cause, answer.FormatFix(fix), view.Lead)
+		view.Lead = answer.Textf("%s %v The current status: %v", cause, answer.TypedText(fix), view.Lead)
 		view.Severity = max(view.Severity, ops.Warning)
 		return view
 	}
 	view := command.NewDatabaseView("Error", report.ReportHeader)
 	view.Lead, view.Severity = answer.PlainText(cause), ops.Warning
-	view.AddSection(answer.Section{ID: "what_to_do", Title: "What to do", Lines: []answer.Text{answer.FormatFix(fix)}})
+	view.AddSection(answer.Section{ID: "what_to_do", Title: "What to do", Lines: []answer.Text{answer.TypedText(fix)}})
 	status := databases.ServerStatus{Target: report.Target, Asker: asker, Status: t.ReadStatus(ctx, report.Target.Database)}
 	if down := status.Status.Down; down != nil {
 		view.AddWithSeverity(&answer.Section{
@@ -82,7 +83,7 @@ func (t Tools) errorCauseView(ctx context.Context, asker command.Asker, pasted e
 	}
 	described := databases.DescribedPIDs{}
 	for _, f := range postgres.StatusFindings(status.Status, status.Status.Thresholds) {
-		if f.Severity >= ops.Warning && slices.Contains(pasted.Topics, f.Title) {
+		if f.Severity >= ops.Warning && slices.Contains(pasted.Topics, f.ID) {
 			section := status.FindingSection(f, described)
 			view.AddWithSeverity(&section)
 		}

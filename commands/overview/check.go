@@ -59,11 +59,7 @@ func (t Tools) endpointFindings(ctx context.Context, target ops.Target) []ops.Fi
 // providerAndSecretFindings checks the provider's backups, and the application's secrets that the configuration names.
 func (t Tools) providerAndSecretFindings(ctx context.Context, target ops.Target) []ops.Finding {
 	findings := t.Backups.ReadProviderBackups(ctx, target).Findings()
-	for _, secret := range t.Databases[target.Database].SecretFindings {
-		secret.ID = "secret"
-		findings = append(findings, secret)
-	}
-	return findings
+	return append(findings, t.Databases[target.Database].SecretFindings...)
 }
 
 // redisFindings checks the Redis that all databases share: password, exposure, memory, eviction and persistence.
@@ -78,9 +74,9 @@ func (t Tools) redisFindings(ctx context.Context) []ops.Finding {
 func backupChecklistFindings(b backups.BackupState) []ops.Finding {
 	if !b.Configured {
 		return []ops.Finding{{
-			ID: "backups", Title: backups.BackupsTopic, Severity: ops.Unknown,
+			Topic: backups.BackupsTopic, Severity: ops.Unknown,
 			Summary: "not configured in dbbot, which cannot see other tools' backups",
-			Fix:     "Add backup: {store: …} to the database in dbbot.yml.",
+			Fix:     ops.Words("Add backup: {store: …} to the database in dbbot.yml."),
 		}}
 	}
 	finding := b.Finding()
@@ -101,15 +97,16 @@ const maxBackupDelay = 3 * time.Hour
 
 func backupScheduleFinding(b backups.BackupState) ops.Finding {
 	f := ops.Finding{
-		ID: "backup_schedule", Title: "Backup schedule", Severity: ops.Warning,
+		Topic: ops.Topic{ID: "backup_schedule", Title: "Backup schedule"}, Severity: ops.Warning,
 		Why: "People forget to take backups by hand.",
 	}
 	if b.Rules.Schedule == "" {
-		f.Summary, f.Fix = "none: dbbot takes backups only on request", `Add schedule: "0 3 * * *" under backup in dbbot.yml.`
+		f.Summary, f.Fix = "none: dbbot takes backups only on request", ops.Words(`Add schedule: "0 3 * * *" under backup in dbbot.yml.`)
 		return f
 	}
 	if b.SchedulesDisabled {
-		f.Severity, f.Summary, f.Fix = ops.Critical, b.Rules.Schedule+backups.NoSchedulerText, "Run dbbot check to see what is missing."
+		f.Severity, f.Summary, f.Fix = ops.Critical, b.Rules.Schedule+backups.NoSchedulerText,
+			ops.Words("Run dbbot check to see what is missing.")
 		return f
 	}
 	schedule, err := backup.ParseSchedule(b.Rules.Schedule, b.Rules.TimeZone)
@@ -126,7 +123,7 @@ func backupScheduleFinding(b backups.BackupState) ops.Finding {
 		}
 	}
 	untilNext := ops.Duration(schedule.Next(b.ReadAt).Sub(b.ReadAt))
-	return ops.Finding{ID: f.ID, Title: f.Title, Severity: ops.OK, Summary: "the next one is due in " + untilNext.String()}
+	return ops.Finding{Topic: f.Topic, Severity: ops.OK, Summary: "the next one is due in " + untilNext.String()}
 }
 
 // MigrationFindings compares the applied migrations with the files, because the next deployment expects them to match. It returns

@@ -86,7 +86,7 @@ func TestCheckCountsSharedRedisAsSeparateItem(t *testing.T) {
 	tools.Targets, tools.Databases = []ops.Target{Reporting, Orders}, DatabasesWithBackups("orders", "reporting")
 	tools.Reader = FakeReadiness{"orders": GoodReadiness(Orders), "reporting": GoodReadiness(Reporting)}
 	for severity, want := range map[ops.Severity]string{ops.OK: "All checks OK.", ops.Critical: "1 of 3 is critical: Redis, none is required."} {
-		tools.RedisReader = FakeRedisReport{Findings: []ops.Finding{{Title: redis.PasswordTopic, Severity: severity, Summary: "none is required"}}}
+		tools.RedisReader = FakeRedisReport{Findings: []ops.Finding{{Topic: redis.PasswordTopic, Severity: severity, Summary: "none is required"}}}
 		if text := AskAsText(t, AllCommands(tools), "check"); !strings.Contains(text, want) || !strings.Contains(text, "\nRedis: "+severity.String()) {
 			t.Errorf("%s: got %s\nwant %q and a line for Redis", severity, text, want)
 		}

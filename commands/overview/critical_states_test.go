@@ -75,7 +75,7 @@ func simulatedStates(t *testing.T) map[string]Tools {
 		all["an endpoint: "+address] = WithEndpoints(Tools{}, FakeEndpoints{"orders": endpoint.NewChecker().CheckAll(t.Context(), []string{address})})
 	}
 	public := HealthyEndpoint() // no test calls a public host
-	public.Encryption = ops.Finding{Title: "HTTPS", Severity: ops.Critical, Summary: "plain http on a public host", Why: "Anyone can read it."}
+	public.Encryption = ops.Finding{Topic: ops.Topic{Title: "HTTPS"}, Severity: ops.Critical, Summary: "plain http on a public host", Why: "Anyone can read it."}
 	all["an endpoint without TLS"] = WithEndpoints(Tools{}, FakeEndpoints{"orders": {public}})
 
 	all["a secret that everybody knows"] = Tools{Databases: map[string]command.Database{"orders": {SecretFindings: secrets.Check([]secrets.Secret{{Name: "JWT_SECRET", Value: "changeme"}})}}}

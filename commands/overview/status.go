@@ -156,7 +156,7 @@ func (d DatabaseStatus) BuildReport() command.Report {
 // other problem is more important.
 func (d DatabaseStatus) findingsWorstFirst() []ops.Finding {
 	isServer := func(f ops.Finding) bool {
-		return f.Title == postgres.ServerTopic && f.Severity != ops.OK && !d.Status.Server.Value.HasCrashed()
+		return f.Topic == postgres.ServerTopic && f.Severity != ops.OK && !d.Status.Server.Value.HasCrashed()
 	}
 	findings := slices.DeleteFunc(slices.Clone(d.Findings), isServer)
 	if i := slices.IndexFunc(d.Findings, isServer); i >= 0 {
@@ -201,19 +201,21 @@ func addAppFailures(v *answer.View, asker command.Asker, statuses ...DatabaseSta
 func (d DatabaseStatus) sections() (sections []answer.Section) {
 	described := databases.DescribedPIDs{}
 	for _, f := range d.findingsWorstFirst() {
-		if f.Title == postgres.LocksTopic && f.Severity == ops.OK && d.Status.Locks.Value.WaitingSessions > 0 {
+		if f.Topic == postgres.LocksTopic && f.Severity == ops.OK && d.Status.Locks.Value.WaitingSessions > 0 {
 			continue // the section about blocked sessions already says it
 		}
 		sections = append(sections, d.findingSection(f, described))
 	}
 	if d.Status.Down == nil && !d.Migrations.Configured {
 		sections = append(sections, answer.Section{
-			ID: "migrations", Title: migrations.MigrationsTopic, Summary: answer.PlainText("no folder is configured"),
+			ID: migrations.MigrationsTopic.ID, Title: migrations.MigrationsTopic.Title,
+			Summary: answer.PlainText("no folder is configured"),
 		})
 	}
 	if !d.backups.Configured {
 		sections = append(sections, answer.Section{
-			ID: "backups", Title: backups.BackupsTopic, Summary: answer.PlainText("not configured in dbbot"),
+			ID: backups.BackupsTopic.ID, Title: backups.BackupsTopic.Title,
+			Summary: answer.PlainText("not configured in dbbot"),
 		})
 	}
 	return sections
@@ -221,7 +223,7 @@ func (d DatabaseStatus) sections() (sections []answer.Section) {
 
 // findingSection adds facts to a finding, also to those about migrations and backups.
 func (d DatabaseStatus) findingSection(f ops.Finding, described databases.DescribedPIDs) answer.Section {
-	switch f.Title {
+	switch f.Topic {
 	case migrations.MigrationsTopic:
 		facts := d.Migrations.Facts()
 		if len(d.Migrations.Status.Pending) > 0 {
@@ -242,8 +244,8 @@ func (d DatabaseStatus) findingSection(f ops.Finding, described databases.Descri
 
 // keyFigures are the most important numbers of a database, without those that the given reasons already mention.
 func (d DatabaseStatus) keyFigures(alreadyShownSections []answer.Section) []string {
-	unlessReason := func(topic, figure string) string {
-		if !slices.ContainsFunc(alreadyShownSections, func(s answer.Section) bool { return s.Title == topic }) {
+	unlessReason := func(topic ops.Topic, figure string) string {
+		if !slices.ContainsFunc(alreadyShownSections, func(s answer.Section) bool { return s.ID == topic.ID }) {
 			return figure
 		}
 		return ""

@@ -57,7 +57,7 @@ func readerWithStatus(s postgres.Status) fakeDatabase {
 
 // The status shows everything that any other question calls critical. The test asks each question about each possible problem.
 func TestStatusIsCriticalIfAnyOtherCommandReportsCriticalProblem(t *testing.T) {
-	bad := ops.Finding{Title: "Thing", Severity: ops.Critical, Summary: "it is broken", Fix: "Mend it."}
+	bad := ops.Finding{Topic: ops.Topic{Title: "Thing"}, Severity: ops.Critical, Summary: "it is broken", Fix: ops.Words("Mend it.")}
 	sick := HealthyEndpoint()
 	sick.Health = bad
 	for what, modify := range map[string]func(*Tools){

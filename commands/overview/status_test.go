@@ -93,7 +93,7 @@ func TestStatusShowsOnlyReadableDatabases(t *testing.T) {
 func TestUnreadableLocksMakeStatusUnknown(t *testing.T) {
 	s := HealthyStatus(Orders)
 	s.Server.Value.Provider = "Amazon RDS"
-	s.Locks = postgres.Reading[postgres.Locks]{Fault: &ops.Error{Message: "no permission to read", Hint: `GRANT pg_monitor TO "dbbot";`}}
+	s.Locks = postgres.Reading[postgres.Locks]{Fault: ops.NewError(ops.Words("no permission to read"), ops.SQL(`GRANT pg_monitor TO "dbbot";`), nil)}
 	tools := StatusTools(t)
 	tools.Targets, tools.Reader, tools.Databases = []ops.Target{Orders}, FakeStatus{"orders": s}, nil
 	ExpectGolden(t, "status_unseen.golden", WithoutVolatileValues(AskAsText(t, AllCommands(tools), "status orders")))
@@ -166,7 +166,7 @@ func TestOverviewLineDoesNotRepeatItsSummary(t *testing.T) {
 		seen        overview.DatabaseStatus
 		once, still string
 	}{
-		"migrations":  {overview.DatabaseStatus{ServerStatus: databases.ServerStatus{Status: HealthyStatus(Orders)}, Findings: []ops.Finding{{Title: migrations.MigrationsTopic, Severity: ops.Warning, Summary: "2 migrations pending"}}, Migrations: migrations.MigrationState{Configured: true, Status: migrate.Status{Pending: make([]migrate.Migration, 2)}}}, "2 migrations pending", "none blocked"},
+		"migrations":  {overview.DatabaseStatus{ServerStatus: databases.ServerStatus{Status: HealthyStatus(Orders)}, Findings: []ops.Finding{{Topic: migrations.MigrationsTopic, Severity: ops.Warning, Summary: "2 migrations pending"}}, Migrations: migrations.MigrationState{Configured: true, Status: migrate.Status{Pending: make([]migrate.Migration, 2)}}}, "2 migrations pending", "none blocked"},
 		"connections": {overview.DatabaseStatus{ServerStatus: databases.ServerStatus{Status: crowded}, Findings: postgres.StatusFindings(crowded, crowded.Thresholds)}, "96 of 97", "13 GB"},
 		"transaction": {overview.DatabaseStatus{ServerStatus: databases.ServerStatus{Status: old}, Findings: postgres.StatusFindings(old, old.Thresholds)}, "1 h 30 min", "23 of 97 connections"},
 		"query":       {overview.DatabaseStatus{ServerStatus: databases.ServerStatus{Status: slow}, Findings: postgres.StatusFindings(slow, slow.Thresholds)}, "40 min", "no open transaction"},

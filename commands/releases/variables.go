@@ -128,7 +128,7 @@ func (a AppReleases) missingVariableFindings(ctx context.Context) []ops.Finding 
 		return nil
 	}
 	f := ops.Finding{
-		ID: "app_variables", Title: "Variables of " + a.App.Name, Severity: ops.OK,
+		Topic: ops.Topic{ID: "app_variables", Title: "Variables of " + a.App.Name}, Severity: ops.OK,
 		Summary: "all required variables are set",
 	}
 	variables, err := a.App.Deployments.ListVariables(ctx)

@@ -220,9 +220,9 @@ func (t Tools) ReleaseFindings(ctx context.Context, target ops.Target) []ops.Fin
 				command, err := app.Deployments.FindBuildMigration(ctx, releases.Production.LiveDeployment)
 				if err == nil && command != "" {
 					findings = append(findings, ops.Finding{
-						ID: "app_build", Title: "Build of " + app.Name, Severity: ops.Critical,
+						Topic: ops.Topic{ID: "app_build", Title: "Build of " + app.Name}, Severity: ops.Critical,
 						Summary: "it runs " + command + " itself",
-						Why:     SelfMigratingBuildRisk, Fix: SelfMigratingBuildFix,
+						Why:     SelfMigratingBuildRisk, Fix: ops.Words(SelfMigratingBuildFix),
 					})
 				}
 				migrationFindings, _ := t.unmigratedReleaseFindings(ctx, releases)
@@ -258,7 +258,7 @@ func (t Tools) unmigratedReleaseFindings(ctx context.Context, releases command.A
 		return nil, err
 	}
 	f := ops.Finding{
-		ID: "app_release", Title: "Release of " + releases.App.Name, Severity: ops.Critical,
+		Topic: ops.Topic{ID: "app_release", Title: "Release of " + releases.App.Name}, Severity: ops.Critical,
 		Summary: live.ShortName() + " is live since " + releases.LiveSince().UTC().Format("2006-01-02 15:04 UTC") +
 			", and not all of its migrations have run",
 		Why: "Its code may need columns that do not exist yet.",

@@ -67,7 +67,7 @@ func (c *Checker) Check(ctx context.Context, address string) CheckResult {
 	u, err := url.Parse(address)
 	if err != nil || u.Host == "" {
 		result.Health = ops.Finding{
-			Severity: ops.Unknown, Summary: "not an address", Why: "dbbot cannot check it.", Fix: "Write https://host/path under health.",
+			Severity: ops.Unknown, Summary: "not an address", Why: "dbbot cannot check it.", Fix: ops.Words("Write https://host/path under health."),
 		}
 		return result
 	}
@@ -93,13 +93,18 @@ func (c *Checker) CheckAll(ctx context.Context, addresses []string) []CheckResul
 	return results
 }
 
+var (
+	healthTopic = ops.Topic{ID: "health_endpoint", Title: "Health endpoint"}
+	httpsTopic  = ops.Topic{ID: "https", Title: "HTTPS"}
+)
+
 // Findings returns the findings of the readiness checklist for the endpoints of one application. It judges the encryption only once
 // for each host.
 func Findings(results []CheckResult) (findings []ops.Finding) {
 	judgedHosts := map[string]bool{}
 	for _, r := range results {
 		health, encryption := r.Health, r.Encryption
-		health.Title, encryption.Title = "Health endpoint", "HTTPS"
+		health.Topic, encryption.Topic = healthTopic, httpsTopic
 		health.Summary, encryption.Summary = r.Address+": "+health.Summary, r.Host+": "+encryption.Summary
 		findings = append(findings, health)
 		if !judgedHosts[r.Host] && encryption.Severity != ops.NoSeverity {

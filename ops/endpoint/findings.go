@@ -23,7 +23,7 @@ func (p *probe) healthFinding(took time.Duration) (ops.Finding, []Component) {
 	report := parseReport(p.body)
 	f := ops.Finding{Severity: ops.OK, Summary: fmt.Sprintf("%d in %s", status, ops.FormatMilliseconds(took))}
 	setFinding := func(severity ops.Severity, detail, why, fix string) {
-		f.Severity, f.Why, f.Fix = severity, why, fix
+		f.Severity, f.Why, f.Fix = severity, why, ops.Words(fix)
 		if detail != "" {
 			f.Summary += ", " + detail
 		}
@@ -90,7 +90,10 @@ var unreachableTexts = ops.ErrorTexts[string]{
 // address.
 func (p *probe) unreachableFinding() ops.Finding {
 	fault := unreachableTexts.Explain(p.failureCode(), p.err)
-	return ops.Finding{Severity: ops.Critical, Summary: fault.Message, Why: "The application is down, or dbbot cannot reach it.", Fix: fault.Hint}
+	return ops.Finding{
+		Severity: ops.Critical, Summary: fault.Message,
+		Why: "The application is down, or dbbot cannot reach it.", Fix: fault.HintText(),
+	}
 }
 
 func (p *probe) failureCode() string {
@@ -110,26 +113,26 @@ func (p *probe) failureCode() string {
 
 // encryptionFinding judges whether the connection is encrypted, and its certificate.
 func (p *probe) encryptionFinding() ops.Finding {
-	const title = "HTTPS"
 	switch {
 	case len(p.certificates) > 0:
-		check := ops.SummarizeCertificate(p.certificates, p.certificateError).Finding(title, p.startedAt)
+		check := ops.SummarizeCertificate(p.certificates, p.certificateError).Finding(httpsTopic, p.startedAt)
 		if check.Severity == ops.OK && p.firstURL.Scheme == "http" {
 			check.Summary += ", and http redirects there"
 		}
 		return check
 	case p.finalURL.Scheme == "https":
 		return ops.Finding{
-			Title: title, Severity: ops.Unknown, Summary: "no certificate received", Why: "TLS did not start.",
-			Fix: "First fix why the endpoint does not answer.",
+			Topic: httpsTopic, Severity: ops.Unknown, Summary: "no certificate received", Why: "TLS did not start.",
+			Fix: ops.Words("First fix why the endpoint does not answer."),
 		}
 	case p.isPublic():
 		return ops.Finding{
-			Title: title, Severity: ops.Critical, Summary: "plain http on a public host",
-			Why: "Anyone on the network path can read and change all data, including passwords.", Fix: "Serve it over HTTPS, and redirect http there.",
+			Topic: httpsTopic, Severity: ops.Critical, Summary: "plain http on a public host",
+			Why: "Anyone on the network path can read and change all data, including passwords.",
+			Fix: ops.Words("Serve it over HTTPS, and redirect http there."),
 		}
 	}
-	return ops.Finding{Title: title, Severity: ops.OK, Summary: "plain http, within a private network"}
+	return ops.Finding{Topic: httpsTopic, Severity: ops.OK, Summary: "plain http, within a private network"}
 }
 
 // privateHostPattern matches host names that no public DNS server knows (RFC 2606, 6761, 6762 and 8375, and ICANN's

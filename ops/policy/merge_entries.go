@@ -23,14 +23,14 @@ func (p Policy) FindUnclearEnvironments(databases []ops.Target) (findings []ops.
 				continue
 			}
 			f := ops.Finding{
-				Title: "policy", Severity: ops.Warning,
+				Topic: ops.Topic{Title: "policy"}, Severity: ops.Warning,
 				Summary: fmt.Sprintf("policy[%d] is for %s, but no database has this environment", i, ops.PrintableName(name)),
-				Fix:     "Correct or remove the name. The databases are in " + knownEnvironments + ".",
+				Fix:     ops.Words("Correct or remove the name. The databases are in " + knownEnvironments + "."),
 			}
 			hasOtherSpelling := slices.ContainsFunc(databases, func(d ops.Target) bool { return strings.EqualFold(d.Environment, name) })
 			if hasOtherSpelling {
 				f.Summary = fmt.Sprintf("policy[%d] spells %s as %s and still applies to it", i, strings.ToLower(name), ops.PrintableName(name))
-				f.Fix = "Use the spelling of the databases. If two entries name it, the stricter rules apply."
+				f.Fix = ops.Words("Use the spelling of the databases. If two entries name it, the stricter rules apply.")
 			}
 			findings = append(findings, f)
 		}

@@ -79,8 +79,8 @@ func TestActivityListsBusyWaitingAndIdleSessions(t *testing.T) {
 		if s := all.findSession(keeper); !s.HoldsAdvisoryLock || s.State != "idle" {
 			t.Errorf("session = %+v, want idle with an advisory lock", s)
 		}
-		if got := severitiesByTopic(a.Findings()); got[BlockedTopic] != ops.Warning ||
-			got[IdleInTransactionTopic] != ops.Critical || got[LongestRunningTopic] != ops.Warning {
+		if got := severitiesByTopic(a.Findings()); got[BlockedTopic.Title] != ops.Warning ||
+			got[IdleInTransactionTopic.Title] != ops.Critical || got[LongestRunningTopic.Title] != ops.Warning {
 			t.Errorf("severities = %v, want blocked and longest warning, idle in transaction critical", got)
 		}
 	})
@@ -140,7 +140,7 @@ func TestActivityHidesSessionsWithoutPgMonitor(t *testing.T) {
 		pgtest.ExecSQL(t, clustertest.Connect(t, url), "BEGIN", "LOCK TABLE orders IN ACCESS EXCLUSIVE MODE")
 		a := newTestReader(t, Database{URL: ops.Secret(plain)}).Activity(t.Context(), "orders")
 		if a.Sessions.Value.Hidden == 0 || a.Sessions.Value.BusyCount != 0 ||
-			severitiesByTopic(a.Findings())[LongestRunningTopic] != ops.Unknown ||
+			severitiesByTopic(a.Findings())[LongestRunningTopic.Title] != ops.Unknown ||
 			a.GrantMonitorSQL() != `GRANT pg_monitor TO "onlooker";` {
 			t.Errorf("activity without pg_monitor = %+v, want hidden sessions and the GRANT", a)
 		}

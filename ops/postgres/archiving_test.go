@@ -32,7 +32,7 @@ func TestAllReportsAgreeOnBrokenWALArchiving(t *testing.T) {
 			strict.databases["orders"].Thresholds.SlotCritical = 1
 			all := func(r *Reader) [3]ops.Finding {
 				return [3]ops.Finding{
-					readChecklist(t, r)[ArchivingTopic], findSettingsFinding(r.Settings(t.Context(), "orders"), ArchivingTopic),
+					readChecklist(t, r)[ArchivingTopic.Title], findSettingsFinding(r.Settings(t.Context(), "orders"), ArchivingTopic.Title),
 					findFinding(r.Replication(t.Context(), "orders").Findings(), ArchivingTopic),
 				}
 			}

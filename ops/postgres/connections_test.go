@@ -17,7 +17,7 @@ func TestConnectionsReportGroupsClientsAndFlagsRoleLimit(t *testing.T) {
 		r := newTestReader(t, Database{URL: ops.Secret(url)})
 		ask := func() ConnectionReport { return r.Connections(t.Context(), "orders") }
 		if a := ask(); a.Down != nil || a.Connections.Fault != nil || a.Clients.Fault != nil ||
-			severitiesByTopic(a.Findings())[ConnectionsTopic] != ops.OK {
+			severitiesByTopic(a.Findings())[ConnectionsTopic.Title] != ops.OK {
 			t.Errorf("connections of an idle server = %+v, want OK without faults", a)
 		}
 
@@ -42,7 +42,7 @@ func TestConnectionsReportGroupsClientsAndFlagsRoleLimit(t *testing.T) {
 		if v := now.Value; a.Clients.Value.LongIdleCount != 0 || v.LongIdleCount < 6 || len(v.LongestIdle) != 3 || v.LongestIdle[0].State != "idle" || v.LongestIdle[0].SessionStart == nil {
 			t.Errorf("clients = %+v, want at least 6 long idle sessions, 3 of them listed", v)
 		}
-		if got := severitiesByTopic(a.Findings())[ConnectionsTopic]; got != ops.Critical {
+		if got := severitiesByTopic(a.Findings())[ConnectionsTopic.Title]; got != ops.Critical {
 			t.Errorf("severity for a role at its limit = %s, want critical", got)
 		}
 		if got := a.Clients.Value.PoolerNames(); !slices.Equal(got, []string{"PgBouncer"}) {

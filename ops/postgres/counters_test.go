@@ -22,8 +22,9 @@ func TestStatusWarnsAboutRecentRiseInStatisticsCounters(t *testing.T) {
 	clustertest.Exec(t, url, "CREATE TABLE parcels AS SELECT n, repeat('x', 1000) AS note FROM generate_series(1, 30000) n")
 	readStatus(t, r)
 	for _, fault := range []struct {
-		topic, wantText string
-		make            func()
+		topic    ops.Topic
+		wantText string
+		make     func()
 	}{
 		{ThroughputTopic, "% of the transactions are rolled back", func() { pgtest.ExecInNewSession(url, "DO $$ BEGIN FOR n IN 1..2000 LOOP ROLLBACK; END LOOP; END $$") }},
 		{CacheTopic, "cache hit ratio is only ", func() { pgtest.ExecInNewSession(url, slices.Repeat([]string{"SELECT count(*) FROM parcels"}, 4)...) }},

@@ -22,7 +22,8 @@ func explainQueryError(q Query, server Server, err error) *ops.Error {
 	fault := &ops.Error{Cause: err}
 	switch code := connect.SQLState(err); {
 	case code == pgerrcode.InsufficientPrivilege:
-		fault.Message, fault.Hint = explainDeniedRead(q, server, err)
+		message, hint := explainDeniedRead(q, server, err)
+		return ops.NewError(ops.Words(message), hint, err)
 	case code == pgerrcode.LockNotAvailable && q.readsHistory():
 		fault.Message = fmt.Sprintf("another session locks the migration table. dbbot stopped waiting after %s", ops.Duration(ask.LockTimeout))
 	case code == pgerrcode.LockNotAvailable:
@@ -40,7 +41,8 @@ func explainQueryError(q Query, server Server, err error) *ops.Error {
 
 // explainStatStatementsError explains the errors that only queries of pg_stat_statements have. It returns nil for all others.
 func explainStatStatementsError(q Query, server Server, err error) *ops.Error {
-	outdated := &ops.Error{Message: "pg_stat_statements is older than the server", Hint: "ALTER EXTENSION pg_stat_statements UPDATE;", Cause: err}
+	outdated := ops.NewError(ops.Words("pg_stat_statements is older than the server"),
+		ops.SQL("ALTER EXTENSION pg_stat_statements UPDATE"), err)
 	if ask.IsUndefined(err) {
 		if strings.Contains(err.Error(), "pg_stat_statements_info") { // versions before 1.9 have no such view
 			return outdated
@@ -48,10 +50,9 @@ func explainStatStatementsError(q Query, server Server, err error) *ops.Error {
 		err = fmt.Errorf("%w: %w", ErrNoStatStatements, err)
 	}
 	if errors.Is(err, ErrNoStatStatements) {
-		return &ops.Error{
-			Message: "pg_stat_statements is not installed in this database",
-			Hint:    "Add pg_stat_statements to shared_preload_libraries, restart, then CREATE EXTENSION pg_stat_statements;", Cause: err,
-		}
+		create := ops.SQL("CREATE EXTENSION pg_stat_statements")
+		return ops.NewError(ops.Words("pg_stat_statements is not installed in this database"),
+			ops.Textf("Add pg_stat_statements to shared_preload_libraries, restart, then %v", create), err)
 	}
 	fault := &ops.Error{Cause: err}
 	switch connect.SQLState(err) {
@@ -62,17 +63,26 @@ func explainStatStatementsError(q Query, server Server, err error) *ops.Error {
 		if systemObjectName.MatchString(err.Error()) { // the denied object is not the schema of pg_stat_statements
 			return nil
 		}
-		fault.Message = "pg_stat_statements is in a schema that dbbot has no permission to use"
-		fault.Hint = usageOnStatStatements.grantSQL(server.User, ops.PrintableName(q.sentFor.StatStatementsSchema))
+		grant := usageOnStatStatements.grantSQL(server.User, ops.PrintableName(q.sentFor.StatStatementsSchema))
+		return ops.NewError(ops.Words("pg_stat_statements is in a schema that dbbot has no permission to use"),
+			ops.SQL(grant), err)
 	case pgerrcode.UndefinedColumn:
 		return outdated
 	case pgerrcode.CharacterNotInRepertoire, pgerrcode.UntranslatableCharacter:
-		fault.Message = "another database has a statement with characters that this database's encoding lacks, so pg_stat_statements returns no texts"
-		fault.Hint = "SELECT pg_stat_statements_reset(); deletes all statistics. It helps until such a statement runs again."
+		const message = "another database has a statement with characters that this database's encoding lacks, " +
+			"so pg_stat_statements returns no texts"
+		hint := ops.Textf("%v deletes all statistics. It helps until such a statement runs again.",
+			ops.SQL("SELECT pg_stat_statements_reset()"))
+		return ops.NewError(ops.Words(message), hint, err)
 	default:
 		return nil
 	}
 	return fault
+}
+
+// alterRole recommends a change of a role.
+func alterRole(role, change string) ops.Text {
+	return ops.SQL("ALTER ROLE " + PrintableIdent(role) + " " + change)
 }
 
 // PrintableIdent quotes a role name for SQL and makes it safe to show.

@@ -112,9 +112,9 @@ const (
 type IndexProblemGroup struct {
 	Problem   IndexProblem
 	Severity  ops.Severity
-	Why       string // half a sentence: what such indexes cost, or why they could not be read
-	Note      string // what to know before following the advice; may be empty
-	MoreCount int    // number of such indexes that are not among Findings
+	Why       string   // half a sentence: what such indexes cost, or why they could not be read
+	Note      ops.Text // what to know before following the advice; may be empty
+	MoreCount int      // number of such indexes that are not among Findings
 	Findings  []IndexFinding
 }
 
@@ -125,7 +125,7 @@ type IndexFinding struct {
 	Bytes      ops.Bytes // size of the index; for a missing index the size of the table, which is read instead
 	RelatedTo  string    // the index that makes this one superfluous, or the table that a foreign key refers to
 	Why        string    // half a sentence; may be empty
-	Fix        string    // a statement or a sentence
+	Fix        ops.Text  // a statement or a sentence
 	SavedBytes ops.Bytes // disk space that the fix frees
 }
 
@@ -153,7 +153,7 @@ func (i IndexReport) FindingsByProblem() []IndexProblemGroup {
 func judgeIndexes[T any](problem IndexProblem, r Reading[T], advise func(*IndexProblemGroup, T)) IndexProblemGroup {
 	g := IndexProblemGroup{Problem: problem, Severity: ops.Warning}
 	if r.Fault != nil {
-		g.Severity, g.Why, g.Note = ops.Unknown, r.Fault.Message, r.Fault.Hint
+		g.Severity, g.Why, g.Note = ops.Unknown, r.Fault.Message, r.Fault.HintText()
 		return g
 	}
 	advise(&g, r.Value)
@@ -171,11 +171,11 @@ type dropAdvice struct{ dropped, needed map[string]bool }
 func (d dropAdvice) adviseInvalid(g *IndexProblemGroup, l IndexList) {
 	g.Why, g.MoreCount = "no query uses it, and it slows down every write", l.Count-len(l.Indexes)
 	for _, i := range l.Indexes {
-		f := IndexFinding{Index: i.Name, Table: i.Table, Bytes: i.Bytes, Fix: repairIndexSQL(i.Name)}
+		f := IndexFinding{Index: i.Name, Table: i.Table, Bytes: i.Bytes, Fix: ops.SQL(repairIndexSQL(i.Name))}
 		switch {
 		case i.Partitioned:
 			f.Why = "some partitions have no such index"
-			f.Fix = "Create it on each of them, then ALTER INDEX " + i.Name + " ATTACH PARTITION with each."
+			f.Fix = ops.Textf("Create it on each of them, then ALTER INDEX %s ATTACH PARTITION with each.", i.Name)
 		case isReindexLeftover(i.Name):
 			f.Why, f.SavedBytes = "left over from a REINDEX that failed", i.Bytes
 		case i.Unique:
@@ -192,13 +192,14 @@ func adviseMissing(g *IndexProblemGroup, m MissingIndexes) {
 		columns := strings.Join(k.Columns, ", ")
 		f := IndexFinding{
 			Index: columns, Table: k.Table, Bytes: k.Bytes, RelatedTo: k.RefersTo,
-			Fix: fmt.Sprintf("CREATE INDEX CONCURRENTLY ON %s (%s);", k.Table, columns),
+			Fix: ops.SQL(fmt.Sprintf("CREATE INDEX CONCURRENTLY ON %s (%s);", k.Table, columns)),
 		}
 		if k.ReferencedDeletes > 0 {
 			f.Why = ops.FormatCount(int(k.ReferencedDeletes), "row") + ops.Plural(int(k.ReferencedDeletes), " was", " were") + " deleted there"
 		}
 		if k.Partitioned { // PostgreSQL cannot create an index on all partitions without blocking their writes
-			f.Fix = fmt.Sprintf("First CREATE INDEX CONCURRENTLY on each partition. Then attach them: CREATE INDEX ON %s (%s);", k.Table, columns)
+			f.Fix = ops.Textf("First CREATE INDEX CONCURRENTLY on each partition. Then attach them: %v",
+				ops.SQL(fmt.Sprintf("CREATE INDEX ON %s (%s);", k.Table, columns)))
 		}
 		g.Findings = append(g.Findings, f)
 	}
@@ -226,7 +227,8 @@ func (d dropAdvice) adviseRedundant(g *IndexProblemGroup, redundant []Index) {
 		}
 		d.dropped[i.Name], d.needed[i.CoveredBy] = true, true
 		g.Findings = append(g.Findings, IndexFinding{
-			Index: i.Name, Table: i.Table, Bytes: i.Bytes, RelatedTo: i.CoveredBy, Fix: dropIndexSQL(i), SavedBytes: i.Bytes,
+			Index: i.Name, Table: i.Table, Bytes: i.Bytes, RelatedTo: i.CoveredBy, Fix: ops.SQL(dropIndexSQL(i)),
+			SavedBytes: i.Bytes,
 		})
 	}
 }
@@ -242,7 +244,8 @@ func (d dropAdvice) adviseUnused(g *IndexProblemGroup, u UnusedIndexes, promoted
 	if period < minUnusedPeriod {
 		if u.Count > 0 {
 			g.Severity = ops.OK
-			g.Note = fmt.Sprintf("%s so far, but only %s%s are counted. Check again after a week", UnusedIndex.FormatCount(u.Count), period, suffix)
+			g.Note = ops.Textf("%s so far, but only %s%s are counted. Check again after a week",
+				UnusedIndex.FormatCount(u.Count), period, suffix)
 		}
 		return
 	}
@@ -250,18 +253,21 @@ func (d dropAdvice) adviseUnused(g *IndexProblemGroup, u UnusedIndexes, promoted
 	for _, i := range u.Indexes {
 		if !d.dropped[i.Name] && !d.needed[i.Name] {
 			d.dropped[i.Name] = true
-			g.Findings = append(g.Findings, IndexFinding{Index: i.Name, Table: i.Table, Bytes: i.Bytes, Fix: dropIndexSQL(i), SavedBytes: i.Bytes})
+			g.Findings = append(g.Findings, IndexFinding{
+				Index: i.Name, Table: i.Table, Bytes: i.Bytes,
+				Fix: ops.SQL(dropIndexSQL(i)), SavedBytes: i.Bytes,
+			})
 		}
 	}
 	if len(g.Findings) == 0 {
 		return
 	}
-	g.Note = "Replicas have their own counters. Check them before you drop an index."
+	g.Note = ops.Words("Replicas have their own counters. Check them before you drop an index.")
 	if isReplica {
-		g.Note = "This is a replica, which counts only its own queries. Check its primary, too."
+		g.Note = ops.Words("This is a replica, which counts only its own queries. Check its primary, too.")
 	}
 	if promoted.Fault != nil {
-		g.Note += " dbbot could not check whether there was a failover since. " + promoted.Fault.Hint
+		g.Note = ops.Textf("%v dbbot could not check whether there was a failover since. %v", g.Note, promoted.Fault.HintText())
 	}
 }
 
@@ -273,13 +279,14 @@ func (d dropAdvice) adviseBloated(g *IndexProblemGroup, b BloatedIndexes, role s
 		}
 		g.Findings = append(g.Findings, IndexFinding{
 			Index: i.Name, Table: i.Table, Bytes: i.Bytes, SavedBytes: i.Bytes - i.RebuiltBytes,
-			Why: fmt.Sprintf("about %s after a rebuild", i.RebuiltBytes), Fix: "REINDEX INDEX CONCURRENTLY " + i.Name + ";",
+			Why: fmt.Sprintf("about %s after a rebuild", i.RebuiltBytes),
+			Fix: ops.SQL("REINDEX INDEX CONCURRENTLY " + i.Name + ";"),
 		})
 	}
 	if b.UnknownCount == 0 {
 		return
 	}
-	g.Note = GrantSelectSQL(strings.Join(b.UnreadableTables, ", "), role)
+	g.Note = ops.SQL(GrantSelectSQL(strings.Join(b.UnreadableTables, ", "), role))
 	if len(g.Findings) == 0 {
 		g.Severity = ops.Unknown
 		g.Why = "how wide the columns of " + ops.FormatCount(b.UnknownCount, "large one") + " are is visible only with permission to read the table"

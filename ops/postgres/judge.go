@@ -10,26 +10,6 @@ import (
 	"github.com/dbbot/dbbot/ops"
 )
 
-// The titles of the findings, in the order of the report. The server and the role come first, then what matters in an
-// incident.
-const (
-	ServerTopic                = "Server"
-	RoleTopic                  = "Role"
-	BlockedTopic               = "Blocked sessions"
-	LocksTopic                 = "Locks"
-	IdleInTransactionTopic     = "Idle in transaction"
-	LongestRunningTopic        = "Longest query and transaction"
-	ConnectionsTopic           = "Connections"
-	ReplicationTopic           = "Replication"
-	ThroughputTopic            = "Throughput"
-	CacheTopic                 = "Cache"
-	SizeTopic                  = "Size"
-	WraparoundTopic            = "Transaction ids"
-	CheckpointsTopic           = "Checkpoints"
-	DeadlocksAndTempFilesTopic = "Deadlocks and temporary files"
-	StatementsTopic            = "Top statements"
-)
-
 // StatusFindings judges each topic of a status, in the order of the report. It does no I/O. It returns nil if the database is
 // down, because Status.Down has the reason.
 func StatusFindings(s Status, t Thresholds) []ops.Finding {
@@ -56,16 +36,16 @@ func StatusFindings(s Status, t Thresholds) []ops.Finding {
 }
 
 // findingsForTopics returns only the findings on these topics, with the thresholds of the database.
-func findingsForTopics(s Status, topics ...string) []ops.Finding {
-	return slices.DeleteFunc(StatusFindings(s, s.Thresholds), func(f ops.Finding) bool { return !slices.Contains(topics, f.Title) })
+func findingsForTopics(s Status, topics ...ops.Topic) []ops.Finding {
+	return slices.DeleteFunc(StatusFindings(s, s.Thresholds), func(f ops.Finding) bool { return !slices.Contains(topics, f.Topic) })
 }
 
 // judgeReading returns a finding that begins as OK and that judge can make worse. If the reading has a fault, the severity is
 // Unknown.
-func judgeReading[T any](topic string, r Reading[T], judge func(*ops.Finding, T)) ops.Finding {
+func judgeReading[T any](topic ops.Topic, r Reading[T], judge func(*ops.Finding, T)) ops.Finding {
 	isNotInstalled := r.Fault != nil && errors.Is(r.Fault, ErrNoStatStatements)
 	if isNotInstalled { // the people who run the server decided so, and nothing has failed
-		return ops.Finding{Title: topic, Summary: r.Fault.Message, Fix: r.Fault.Hint}
+		return ops.Finding{Topic: topic, Summary: r.Fault.Message, Fix: r.Fault.HintText()}
 	}
 	return CheckReading(topic, r, func(v T) ops.Finding {
 		f := ops.Finding{Severity: ops.OK}
@@ -76,21 +56,21 @@ func judgeReading[T any](topic string, r Reading[T], judge func(*ops.Finding, T)
 
 // addProblem adds a problem to a finding. The most severe problem counts: a less severe one is dropped, and the summaries of
 // equally severe ones are joined.
-func addProblem(f *ops.Finding, severity ops.Severity, fix, summary string, args ...any) {
+func addProblem(f *ops.Finding, severity ops.Severity, fix ops.Text, summary string, args ...any) {
 	summary = fmt.Sprintf(summary, args...)
 	switch {
 	case severity > f.Severity:
 		f.Severity, f.Summary, f.Fix = severity, summary, fix
 	case severity == f.Severity && severity != ops.OK:
 		f.Summary += "; " + summary
-		if f.Fix == "" {
+		if f.Fix == nil {
 			f.Fix = fix
 		}
 	}
 }
 
 // addProblemIfAbove adds a problem if a value has reached the threshold for a warning or for a critical finding.
-func addProblemIfAbove(f *ops.Finding, value, warning, critical float64, fix, summary string, args ...any) {
+func addProblemIfAbove(f *ops.Finding, value, warning, critical float64, fix ops.Text, summary string, args ...any) {
 	switch {
 	case value >= critical:
 		addProblem(f, ops.Critical, fix, summary, args...)
@@ -99,7 +79,7 @@ func addProblemIfAbove(f *ops.Finding, value, warning, critical float64, fix, su
 	}
 }
 
-func addProblemIfOlder(f *ops.Finding, age ops.Duration, warning, critical time.Duration, fix, summary string, args ...any) {
+func addProblemIfOlder(f *ops.Finding, age ops.Duration, warning, critical time.Duration, fix ops.Text, summary string, args ...any) {
 	addProblemIfAbove(f, time.Duration(age).Seconds(), warning.Seconds(), critical.Seconds(), fix, summary, args...)
 }
 
@@ -116,12 +96,14 @@ func (s Server) judge(f *ops.Finding, t Thresholds) {
 		if s.EmptiedTables.Count > 0 {
 			fix += " The crash emptied the unlogged " + ops.Plural(s.EmptiedTables.Count, "table ", "tables ") + s.EmptiedTables.String() + "."
 		}
-		addProblem(f, ops.Warning, fix, "PostgreSQL crashed and recovered %s ago, which ended all sessions", s.SinceCrash)
+		addProblem(f, ops.Warning, ops.Words(fix), "PostgreSQL crashed and recovered %s ago, which ended all sessions",
+			s.SinceCrash)
 	case time.Duration(s.Uptime) < t.RestartWarning:
-		addProblem(f, ops.Warning, "If nobody restarted the server, check its log.", "started %s ago", s.Uptime)
+		addProblem(f, ops.Warning, ops.Words("If nobody restarted the server, check its log."), "started %s ago", s.Uptime)
 	}
 	if n := majorVersion(s.Version); n < oldestVersion {
-		addProblem(f, ops.Warning, "", "dbbot is not tested with PostgreSQL %d, only with %d to %d", n, oldestVersion, newestVersion)
+		addProblem(f, ops.Warning, nil, "dbbot is not tested with PostgreSQL %d, only with %d to %d", n, oldestVersion,
+			newestVersion)
 	}
 }
 
@@ -136,14 +118,14 @@ func (c Counters) recentOrSinceReset(isEnough func(CounterValues) bool) CounterV
 func (c Counters) judgeRollbacks(f *ops.Finding, t Thresholds) {
 	w := c.recentOrSinceReset(func(w CounterValues) bool { return w.Transactions() >= t.RollbacksMinTransactions })
 	if w.Transactions() >= t.RollbacksMinTransactions && w.RollbackPercent() >= t.RollbacksWarning {
-		addProblem(f, ops.Warning, "", "%.0f%% of the transactions are rolled back", w.RollbackPercent())
+		addProblem(f, ops.Warning, nil, "%.0f%% of the transactions are rolled back", w.RollbackPercent())
 	}
 }
 
 func (c Counters) judgeCache(f *ops.Finding, t Thresholds) {
 	w := c.recentOrSinceReset(func(w CounterValues) bool { return w.BlocksRead >= t.CacheMinReads })
 	if w.BlocksRead >= t.CacheMinReads && w.CacheHitPercent() < t.CacheHitsWarning {
-		addProblem(f, ops.Warning, "Either shared_buffers is too small, or a query reads whole tables.",
+		addProblem(f, ops.Warning, ops.Words("Either shared_buffers is too small, or a query reads whole tables."),
 			"cache hit ratio is only %.1f%%", w.CacheHitPercent())
 	}
 }
@@ -153,7 +135,7 @@ const minTempFilesPeriod = ops.Duration(10 * time.Minute)
 
 func (c Counters) judgeDeadlocksAndTempFiles(f *ops.Finding, t Thresholds) {
 	if c.Recent != nil && c.Recent.Deadlocks > 0 {
-		addProblem(f, ops.Warning, "The server's log shows both statements of each deadlock.", "%s in the last %s",
+		addProblem(f, ops.Warning, ops.Words("The server's log shows both statements of each deadlock."), "%s in the last %s",
 			ops.FormatCount(int(c.Recent.Deadlocks), "deadlock"), c.RecentPeriod)
 	}
 	bytes, period := c.TempBytes, c.SinceReset
@@ -165,7 +147,8 @@ func (c Counters) judgeDeadlocksAndTempFiles(f *ops.Finding, t Thresholds) {
 	}
 	hourly := float64(bytes) / time.Duration(period).Hours()
 	if hourly >= float64(t.TempBytesWarning) {
-		addProblem(f, ops.Warning, "Sorts and hashes need more than work_mem.", "%s an hour go to temporary files", ops.Bytes(hourly))
+		addProblem(f, ops.Warning, ops.Words("Sorts and hashes need more than work_mem."),
+			"%s an hour go to temporary files", ops.Bytes(hourly))
 	}
 }
 
@@ -177,12 +160,13 @@ const usableXIDs = math.MaxInt32 - 3_000_000
 func (w Wraparound) UsedPercent() float64 { return percent(max(w.XIDAge, w.MultixactAge), usableXIDs) }
 
 func (w Wraparound) judge(f *ops.Finding, t Thresholds) {
-	fix := "Find out what prevents the freezing of rows."
+	first := ops.Words("Find out what prevents the freezing of rows.")
 	if w.FreezeBlocker != nil && w.FreezeBlocker.isOverdue(t, nil) {
 		blocker := w.FreezeBlocker.describe() + w.BlockerDatabaseSuffix()
-		fix = fmt.Sprintf("First, %s must release old rows. %s", blocker, w.FreezeBlocker.releaseHint())
+		first = ops.Textf("First, %s must release old rows. %v", blocker, w.FreezeBlocker.releaseHint())
 	}
-	fix += " Then run `VACUUM`" + w.databaseSuffix() + ". Leave out FREEZE, because it takes longer."
+	fix := ops.Textf("%v Then run %v%s. Leave out FREEZE, because it takes longer.",
+		first, ops.Code("VACUUM"), w.databaseSuffix())
 	addProblemIfAbove(f, w.UsedPercent(), t.WraparoundWarning, t.WraparoundCritical, fix,
 		"%.0f%% of the transaction ids are used%s. At 100%%, PostgreSQL refuses writes", w.UsedPercent(), w.databaseSuffix())
 }
@@ -214,29 +198,30 @@ func wrapName(before, name, after string) string {
 // judge compares the size with size_bad and with Neon's limit. PostgreSQL cannot tell how much space is left on a disk.
 func (s Size) judge(f *ops.Finding, t Thresholds) {
 	if t.SizeCritical > 0 && int64(s.Bytes) >= t.SizeCritical {
-		addProblem(f, ops.Critical, "Delete data, or raise size_bad.", "the database has %s, and its limit is %s", s.Bytes, ops.Bytes(t.SizeCritical))
+		addProblem(f, ops.Critical, ops.Words("Delete data, or raise size_bad."),
+			"the database has %s, and its limit is %s", s.Bytes, ops.Bytes(t.SizeCritical))
 	}
 	addProblemIfAbove(f, percent(int64(s.BranchBytes), int64(s.BranchLimit)), usageWarningPercent, usageCriticalPercent,
-		"Drop or truncate unused tables, or choose a larger plan in Neon's console.",
+		ops.Words("Drop or truncate unused tables, or choose a larger plan in Neon's console."),
 		"%s of Neon's limit of %s are used. At the limit, every INSERT fails", s.BranchBytes, s.BranchLimit)
 }
 
 func (c Checkpoints) judge(f *ops.Finding, t Thresholds) {
 	countedCheckpoints := c.Timed + c.Requested - c.RequestedByCommand
 	if countedCheckpoints >= t.CheckpointsMin && c.RequestedPercent() >= t.CheckpointsWarning {
-		addProblem(f, ops.Warning, "Raise max_wal_size.",
+		addProblem(f, ops.Warning, ops.Words("Raise max_wal_size."),
 			"%.0f%% of the checkpoints came early, because of much WAL", c.RequestedPercent())
 	}
 }
 
 func (s Statements) judge(f *ops.Finding, grant string) {
 	if s.Hidden > 0 {
-		addProblem(f, ops.Unknown, grant, "other roles' statements are hidden")
+		addProblem(f, ops.Unknown, ops.SQL(grant), "other roles' statements are hidden")
 	}
 }
 
 func (c Connections) judge(f *ops.Finding, t Thresholds, grantSQL string) {
-	const fix = "End idle sessions, or put a connection pooler in front of the applications."
+	fix := ops.Words("End idle sessions, or put a connection pooler in front of the applications.")
 	addProblemIfAbove(f, percent(int64(c.Used), int64(c.UsableSlots())), t.ConnectionsWarning, t.ConnectionsCritical, fix,
 		"%d of %d usable connections are in use", c.Used, c.UsableSlots())
 	if c.DatabaseLimit > 0 {
@@ -246,7 +231,7 @@ func (c Connections) judge(f *ops.Finding, t Thresholds, grantSQL string) {
 	for _, r := range c.RoleLimits {
 		if r.Sessions > 0 {
 			addProblemIfAbove(f, percent(int64(r.Sessions), int64(max(r.Limit, 1))), t.ConnectionsWarning, t.ConnectionsCritical,
-				"End its idle sessions, or raise its limit: ALTER ROLE "+PrintableIdent(r.User)+" CONNECTION LIMIT …;",
+				ops.Textf("End its idle sessions, or raise its limit: %v", alterRole(r.User, "CONNECTION LIMIT …")),
 				"role %s uses %d of its %d connections", ops.Printable(r.User, maxNameLength), r.Sessions, r.Limit)
 		}
 	}
@@ -258,7 +243,8 @@ func (c Connections) judge(f *ops.Finding, t Thresholds, grantSQL string) {
 type longRunning struct {
 	age               ops.Duration
 	warning, critical time.Duration
-	fix, summary      string
+	fix               ops.Text
+	summary           string
 }
 
 func (l longRunning) judge(f *ops.Finding) {
@@ -269,7 +255,8 @@ func (l longRunning) judge(f *ops.Finding) {
 func (a Activity) listLongestRunning(t Thresholds) (longest []longRunning) {
 	if len(a.LongestQueries) > 0 && !a.LongestQueries[0].IsBackup {
 		age := a.LongestQueries[0].QueryAge
-		longest = append(longest, longRunning{age, t.QueryWarning, t.QueryCritical, "", "a query has been running for " + age.String()})
+		longest = append(longest,
+			longRunning{age, t.QueryWarning, t.QueryCritical, nil, "a query has been running for " + age.String()})
 	}
 	if len(a.LongestTransactions) > 0 {
 		x := a.LongestTransactions[0]
@@ -277,12 +264,16 @@ func (a Activity) listLongestRunning(t Thresholds) (longest []longRunning) {
 		if x.IsBackup { // a backup may take hours, so it is never critical
 			warning, critical = t.TransactionCritical, math.MaxInt64
 		}
-		longest = append(longest, longRunning{x.TransactionAge, warning, critical, "", "a transaction has been open for " + x.TransactionAge.String()})
+		longest = append(longest, longRunning{
+			x.TransactionAge, warning, critical, nil,
+			"a transaction has been open for " + x.TransactionAge.String(),
+		})
 	}
 	if len(a.PreparedTransactions) > 0 {
 		p := a.PreparedTransactions[0]
 		longest = append(longest, longRunning{
-			p.Age, t.TransactionWarning, t.TransactionCritical, p.RollbackSQL() + " COMMIT PREPARED would complete it.",
+			p.Age, t.TransactionWarning, t.TransactionCritical,
+			ops.Textf("%v COMMIT PREPARED would complete it.", ops.SQL(p.RollbackSQL())),
 			"a prepared transaction has been open for " + p.Age.String() + wrapName(" (", p.Name, ")"),
 		})
 	}
@@ -309,7 +300,8 @@ func (a Activity) NamesOldestTransactionAge(problem ops.Severity, t Thresholds) 
 func (a Activity) judgeIdle(f *ops.Finding, t Thresholds, grant string) {
 	if len(a.LongestIdle) > 0 {
 		i := a.LongestIdle[0]
-		addProblemIfOlder(f, i.StateAge, t.IdleWarning, t.IdleCritical, "The session keeps its locks and dead rows until it ends.",
+		addProblemIfOlder(f, i.StateAge, t.IdleWarning, t.IdleCritical,
+			ops.Words("The session keeps its locks and dead rows until it ends."),
 			"a session has been idle in a transaction for %s", i.StateAge)
 	}
 	a.judgeVisibility(f, grant)
@@ -318,14 +310,14 @@ func (a Activity) judgeIdle(f *ops.Finding, t Thresholds, grant string) {
 func (a Activity) judgeVisibility(f *ops.Finding, grant string) {
 	judgeHiddenSessions(f, a.Hidden, grant)
 	if a.UntrackedCount > 0 {
-		addProblem(f, ops.Unknown, "ALTER SYSTEM SET track_activities = on;\nSELECT pg_reload_conf();",
+		addProblem(f, ops.Unknown, AlterSystem("track_activities = on"),
 			"activity of %s is unknown, because track_activities is off", ops.FormatCount(a.UntrackedCount, "session"))
 	}
 }
 
 func judgeHiddenSessions(f *ops.Finding, sessions int, grant string) {
 	if sessions > 0 {
-		addProblem(f, ops.Unknown, grant, "dbbot cannot see the activity of %s", ops.FormatCount(sessions, "session"))
+		addProblem(f, ops.Unknown, ops.SQL(grant), "dbbot cannot see the activity of %s", ops.FormatCount(sessions, "session"))
 	}
 }
 
@@ -354,13 +346,15 @@ func (l Locks) judgeBlockedSessions(f *ops.Finding, t Thresholds) {
 				severity = ops.Critical
 			}
 			table := wrapName(" of ", longestQueue.Relation, "")
-			addProblem(f, severity, queue.fix, queue.summary+", the longest for %s", longestQueue.QueueLength, table, longest)
+			addProblem(f, severity, ops.Words(queue.fix), queue.summary+", the longest for %s", longestQueue.QueueLength,
+				table, longest)
 			return
 		}
-		addProblem(f, ops.Warning, queue.fix, queue.summary, longestQueue.QueueLength, wrapName(" of ", longestQueue.Relation, ""))
+		addProblem(f, ops.Warning, ops.Words(queue.fix), queue.summary, longestQueue.QueueLength,
+			wrapName(" of ", longestQueue.Relation, ""))
 	}
 	waitFor := ops.Plural(l.WaitingSessions, "is blocked", "are blocked, the longest")
-	addProblemIfOlder(f, longest, t.BlockedWarning, t.BlockedCritical, "", "%s %s for %s%s",
+	addProblemIfOlder(f, longest, t.BlockedWarning, t.BlockedCritical, nil, "%s %s for %s%s",
 		ops.FormatCount(l.WaitingSessions, "session"), waitFor, longest, l.blockerHint())
 }
 
@@ -382,13 +376,13 @@ const minLockQueue = 5
 func (l Locks) judgeHeldLocks(f *ops.Finding, t Thresholds) {
 	if len(l.ExclusiveLocks) > 0 {
 		e := l.ExclusiveLocks[0]
-		addProblemIfOlder(f, e.TransactionAge, t.BlockedWarning, t.TransactionCritical, "",
+		addProblemIfOlder(f, e.TransactionAge, t.BlockedWarning, t.TransactionCritical, nil,
 			"%s locked against all reads and writes, by a transaction open for %s",
 			ops.Plural(len(l.ExclusiveLocks), "a table is", "tables are"), e.TransactionAge)
 	}
 	usedPercent := percent(int64(l.LockTableUsed), int64(max(l.LockTableSize, 1)))
 	top := l.TopLockHolder
-	fix := fmt.Sprintf("End session %d, %s, which holds %d locks. Then raise max_locks_per_transaction and restart the server.",
+	fix := ops.Textf("End session %d, %s, which holds %d locks. Then raise max_locks_per_transaction and restart the server.",
 		top.PID, ops.Printable(top.Application, maxNameLength), top.Locks)
 	addProblemIfAbove(f, usedPercent, usageWarningPercent, usageCriticalPercent, fix,
 		"the server's lock table is %.0f%% full. When it is full, statements fail (max_locks_per_transaction)", usedPercent)

@@ -29,7 +29,7 @@ func healthyStatus() (s Status) {
 
 var statusFindingCases = map[string]struct {
 	change   func(*Status)
-	topic    string
+	topic    ops.Topic
 	severity ops.Severity
 	summary  string // how the summary of the finding begins
 }{
@@ -174,7 +174,7 @@ func TestWALReceiverStringDescribesLag(t *testing.T) {
 func TestHealthyStatusHasOnlyOKFindings(t *testing.T) {
 	findings := StatusFindings(healthyStatus(), DefaultThresholds())
 	for _, f := range findings {
-		if f.Severity != ops.OK || f.Summary != "" || f.Fix != "" {
+		if f.Severity != ops.OK || f.Summary != "" || f.Fix.String() != "" {
 			t.Errorf("finding = %+v, want OK without summary or fix", f)
 		}
 	}
@@ -193,9 +193,9 @@ func TestUnreadStatusSectionsHaveUnknownSeverity(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s, fault := healthyStatus(), &ops.Error{Message: "not permitted"}
 		topics := map[string][]string{
-			"server": {ServerTopic, RoleTopic}, "connections": {ConnectionsTopic}, "activity": {LongestRunningTopic, IdleInTransactionTopic},
-			"locks": {BlockedTopic, LocksTopic}, "replication": {ReplicationTopic}, "freeze": {WraparoundTopic}, "size": {SizeTopic},
-			"counters": {ThroughputTopic, CacheTopic, DeadlocksAndTempFilesTopic}, "checkpoints": {CheckpointsTopic}, "statements": {StatementsTopic},
+			"server": {ServerTopic.Title, RoleTopic.Title}, "connections": {ConnectionsTopic.Title}, "activity": {LongestRunningTopic.Title, IdleInTransactionTopic.Title},
+			"locks": {BlockedTopic.Title, LocksTopic.Title}, "replication": {ReplicationTopic.Title}, "freeze": {WraparoundTopic.Title}, "size": {SizeTopic.Title},
+			"counters": {ThroughputTopic.Title, CacheTopic.Title, DeadlocksAndTempFilesTopic.Title}, "checkpoints": {CheckpointsTopic.Title}, "statements": {StatementsTopic.Title},
 		}
 		unread := map[string]bool{}
 		for _, section := range buildStatusQueries("", defaultSearchPathSQL) {

@@ -1,7 +1,6 @@
 package postgres
 
 import (
-	"fmt"
 	"slices"
 	"strconv"
 
@@ -53,47 +52,30 @@ type DatabaseDefects struct {
 	InvalidSettingLines []SettingLine `json:"files"` // errors in the configuration files; nil if dbbot's role may not read them
 }
 
-// The topics that a status shows from severity Warning on. It shows the other topics of the checklist only if they are
-// critical.
-const (
-	SequencesTopic         = "Sequences"
-	CollationTopic         = "Collation"
-	WritesTopic            = "Writes"
-	PublishedTablesTopic   = "Published tables"
-	PartitionsTopic        = "Partitions"
-	ExtensionVersionsTopic = "Extension versions"
-)
-
-// Topics of the checklist and of settings by which other code recognizes a finding.
-const (
-	durabilityTopic     = "Write durability"
-	versionTopic        = "Version"
-	tlsTopic            = "Server TLS"
-	checksumsTopic      = "Checksums"
-	memoryTopic         = "Memory"
-	superusersTopic     = "Superusers"
-	passwordExpiryTopic = "Password expiry"
-	passwordHashesTopic = "Password hashing"
-)
-
-var warningTopics = []string{
+// warningTopics are the topics of the checklist that a status shows from severity Warning on. It shows the others only if
+// they are critical.
+var warningTopics = []ops.Topic{
 	SequencesTopic, NextPartitionsTopic, CollationTopic, WritesTopic, PublishedTablesTopic, PartitionsTopic, ExtensionVersionsTopic,
 	AutovacuumTopic, SubscriptionsTopic,
 }
 
 // serverTopics always concern the whole server. partlyServerTopics concern the server or one database.
 var (
-	serverTopics = []string{
+	serverTopics = []ops.Topic{
 		ServerTopic, WraparoundTopic, CheckpointsTopic, AutovacuumTopic, ArchivingTopic, ReplicationTopic, ReplicasTopic, SlotsTopic, ThisReplicaTopic,
 		durabilityTopic, versionTopic, tlsTopic, checksumsTopic,
 	}
-	partlyServerTopics = []string{ConnectionsTopic, LocksTopic, WritesTopic, superusersTopic, passwordExpiryTopic, passwordHashesTopic}
+	partlyServerTopics = []ops.Topic{
+		ConnectionsTopic, LocksTopic, WritesTopic, superusersTopic, passwordExpiryTopic,
+		passwordHashesTopic,
+	}
 )
 
 // ConcernsServer reports whether a problem on this topic concerns the whole server. isSameEverywhere means that all databases of
 // the server have the same finding.
-func ConcernsServer(topic string, isSameEverywhere bool) bool {
-	return slices.Contains(serverTopics, topic) || isSameEverywhere && slices.Contains(partlyServerTopics, topic)
+func ConcernsServer(topicID string, isSameEverywhere bool) bool {
+	hasID := func(topic ops.Topic) bool { return topic.ID == topicID }
+	return slices.ContainsFunc(serverTopics, hasID) || isSameEverywhere && slices.ContainsFunc(partlyServerTopics, hasID)
 }
 
 // latentRiskFindings returns the findings of the readiness checklist that a status shows.
@@ -101,7 +83,7 @@ func (s Status) latentRiskFindings(t Thresholds) []ops.Finding {
 	s.Thresholds = t
 	checklist := ReadinessReport{ReportHeader: s.ReportHeader, LatentRisks: s.LatentRisks}
 	return ops.Filter(checklist.Findings(s.At), func(f ops.Finding) bool {
-		return f.Severity == ops.Critical || f.Severity != ops.OK && slices.Contains(warningTopics, f.Title)
+		return f.Severity == ops.Critical || f.Severity != ops.OK && slices.Contains(warningTopics, f.Topic)
 	})
 }
 
@@ -110,7 +92,7 @@ func (l LatentRisks) defectFindings() (findings []ops.Finding) {
 	d := l.Defects.Value
 	if d.InvalidSettingLines != nil {
 		checkFiles := func(DatabaseDefects) ops.Finding { return checkSettingFiles(d.InvalidSettingLines) }
-		findings = append(findings, CheckReading("Configuration files", l.Defects, checkFiles))
+		findings = append(findings, CheckReading(settingFilesTopic, l.Defects, checkFiles))
 	}
 	return append(findings,
 		CheckReading(WritesTopic, l.Defects, DatabaseDefects.checkWritable),
@@ -120,12 +102,13 @@ func (l LatentRisks) defectFindings() (findings []ops.Finding) {
 			Severity: ops.Critical,
 			Summary:  "UPDATE and DELETE fail for " + d.PublishedWithoutKey.String(),
 			Why:      "The table is published, but has no key that identifies its rows for subscribers.",
-			Fix:      d.PublishedWithoutKey.formatEach("ALTER TABLE %s REPLICA IDENTITY FULL;") + "\nOr add a primary key.",
+			Fix: ops.Textf("%v\nOr add a primary key.",
+				d.PublishedWithoutKey.formatEach("ALTER TABLE %s REPLICA IDENTITY FULL;")),
 		}),
 		checkCondition(CollationTopic, l.Defects.Fault, d.ChangedCollation == "", "unchanged since the indexes were built", ops.Finding{
 			Summary: "the server's text order has changed since the indexes were built (collation " + ops.Printable(d.ChangedCollation, maxNameLength) + ")",
 			Why:     "Queries may miss rows, and unique indexes may allow duplicates.",
-			Fix:     "REINDEX DATABASE " + d.Database + ";\nALTER DATABASE " + d.Database + " REFRESH COLLATION VERSION;",
+			Fix:     ops.SQL("REINDEX DATABASE "+d.Database, "ALTER DATABASE "+d.Database+" REFRESH COLLATION VERSION"),
 		}),
 		checkCondition(PartitionsTopic, l.Defects.Fault, d.DetachingPartitions.Count == 0, "no unfinished DETACH", ops.Finding{
 			Summary: d.DetachingPartitions.String() + " is only partly detached",
@@ -160,12 +143,13 @@ func findingFromJudge(okSummary, why string, judge func(*ops.Finding)) ops.Findi
 }
 
 func (d DatabaseDefects) checkWritable() ops.Finding {
-	fix := fmt.Sprintf("ALTER DATABASE %s RESET default_transaction_read_only;", d.Database)
+	fix := ops.SQL("ALTER DATABASE " + d.Database + " RESET default_transaction_read_only")
 	switch d.ReadOnly {
 	case "":
 		return okFinding("allowed")
 	case "server":
-		fix = "First check whether the disk is full: some providers set this then.\nALTER SYSTEM SET default_transaction_read_only = off;" + reloadSQL
+		fix = ops.Textf("First check whether the disk is full: some providers set this then.\n%v",
+			AlterSystem("default_transaction_read_only = off"))
 	}
 	return ops.Finding{Severity: ops.Critical, Summary: "the " + d.ReadOnly + " is set to read-only", Why: "Every INSERT, UPDATE and DELETE fails.", Fix: fix}
 }

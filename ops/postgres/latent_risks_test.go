@@ -20,24 +20,24 @@ var criticalStates = []struct {
 	severity        ops.Severity
 	wantText        string
 }{
-	{"CREATE TABLE places (id serial PRIMARY KEY); SELECT setval('places_id_seq', 2147483647)", "DROP TABLE places", SequencesTopic, ops.Critical, "places_id_seq has used 100%"},
+	{"CREATE TABLE places (id serial PRIMARY KEY); SELECT setval('places_id_seq', 2147483647)", "DROP TABLE places", SequencesTopic.Title, ops.Critical, "places_id_seq has used 100%"},
 	{
 		"CREATE TABLE up (id bigserial PRIMARY KEY); CREATE TABLE cover (up int REFERENCES up); SELECT setval('up_id_seq', 2147483000)", "DROP TABLE up, cover",
-		SequencesTopic, ops.Critical, "the values that public.cover.up can hold",
+		SequencesTopic.Title, ops.Critical, "the values that public.cover.up can hold",
 	},
 	{"CREATE TABLE notes (id int PRIMARY KEY); CREATE POLICY p ON notes USING (true)", "DROP TABLE notes", "Row security", ops.Critical, "off for tables that have policies (public.notes)"},
-	{"CREATE TABLE loose (n int); CREATE PUBLICATION news FOR TABLE loose", "DROP TABLE loose; DROP PUBLICATION news", PublishedTablesTopic, ops.Critical, "UPDATE and DELETE fail for public.loose"},
+	{"CREATE TABLE loose (n int); CREATE PUBLICATION news FOR TABLE loose", "DROP TABLE loose; DROP PUBLICATION news", PublishedTablesTopic.Title, ops.Critical, "UPDATE and DELETE fail for public.loose"},
 	{
 		"DO $$ BEGIN EXECUTE format('ALTER DATABASE %I SET default_transaction_read_only = on', current_database()); END $$",
 		"SET default_transaction_read_only = off; DO $$ BEGIN EXECUTE format('ALTER DATABASE %I RESET default_transaction_read_only', current_database()); END $$",
-		WritesTopic, ops.Critical, "the database is set to read-only",
+		WritesTopic.Title, ops.Critical, "the database is set to read-only",
 	},
 	{
 		"UPDATE pg_extension SET extversion = '1.0' WHERE extname = 'pg_stat_statements'", "UPDATE pg_extension SET extversion = (SELECT default_version FROM pg_available_extensions WHERE name = extname) WHERE extname = 'pg_stat_statements'",
-		ExtensionVersionsTopic, ops.Warning, "pg_stat_statements: older than the files",
+		ExtensionVersionsTopic.Title, ops.Warning, "pg_stat_statements: older than the files",
 	},
-	{"CREATE SUBSCRIPTION far CONNECTION 'host=127.0.0.1 port=1 dbname=x' PUBLICATION x WITH (connect = false, slot_name = NONE)", "DROP SUBSCRIPTION far", SubscriptionsTopic, ops.Warning, "subscription far is disabled"},
-	{ageDatabaseSQL, "VACUUM", WraparoundTopic, ops.Critical, "of the transaction ids are used"},
+	{"CREATE SUBSCRIPTION far CONNECTION 'host=127.0.0.1 port=1 dbname=x' PUBLICATION x WITH (connect = false, slot_name = NONE)", "DROP SUBSCRIPTION far", SubscriptionsTopic.Title, ops.Warning, "subscription far is disabled"},
+	{ageDatabaseSQL, "VACUUM", WraparoundTopic.Title, ops.Critical, "of the transaction ids are used"},
 }
 
 // readOtherFindings returns the findings of all reports except the status.
@@ -47,7 +47,7 @@ func readOtherFindings(t *testing.T, r *Reader) []ops.Finding {
 	all := slices.Concat(ready.Findings(ready.At), r.Connections(ctx, "orders").Findings(), r.Activity(ctx, "orders").Findings(),
 		r.Replication(ctx, "orders").Findings(), r.VacuumState(ctx, "orders").Findings(), r.Settings(ctx, "orders").Findings())
 	for _, g := range r.FindIndexProblems(ctx, "orders").FindingsByProblem() {
-		all = append(all, ops.Finding{Title: string(g.Problem), Severity: g.Severity, Summary: g.Why})
+		all = append(all, ops.Finding{Topic: ops.Topic{Title: string(g.Problem)}, Severity: g.Severity, Summary: g.Why})
 	}
 	return all
 }
@@ -84,7 +84,7 @@ func TestStatusIncludesCriticalFindingsOfOtherReports(t *testing.T) {
 			}
 		}
 		for _, state := range slices.Backward(criticalStates) {
-			if f := now[state.topic]; f.Severity != state.severity || !strings.Contains(f.Summary, state.wantText) || f.Fix == "" {
+			if f := now[state.topic]; f.Severity != state.severity || !strings.Contains(f.Summary, state.wantText) || f.Fix.String() == "" {
 				t.Errorf("%s: finding = %+v, want %s with %q and a fix", state.make, f, state.severity, state.wantText)
 			}
 			pgtest.ExecSQL(t, super, state.repairSQL)

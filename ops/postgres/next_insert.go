@@ -1,15 +1,7 @@
 package postgres
 
 import (
-	"strings"
-
 	"github.com/dbbot/dbbot/ops"
-)
-
-// The topics of what the next INSERT needs.
-const (
-	NextIDsTopic        = "Next ids"
-	NextPartitionsTopic = "Next partitions"
 )
 
 // The numbers of tables whose next id is checked, as query arguments. A status must stay fast.
@@ -48,16 +40,18 @@ func checkNextPartitions(tables []MissingPartition) ops.Finding {
 		name := ops.PrintableName(t.Name)
 		switch {
 		case t.SinceEnd < 0:
-			addProblem(&f, ops.Warning, "", "the newest partition of %s ends in %s", name, -t.SinceEnd)
+			addProblem(&f, ops.Warning, nil, "the newest partition of %s ends in %s", name, -t.SinceEnd)
 		case t.IsCritical:
-			addProblem(&f, ops.Critical, "", "%s has no partition for new rows%s", name, formatAgo(t.SinceEnd, ": the newest ended "))
+			addProblem(&f, ops.Critical, nil, "%s has no partition for new rows%s", name,
+				formatAgo(t.SinceEnd, ": the newest ended "))
 		default:
-			addProblem(&f, ops.Warning, "", "%s has no partition for new rows%s", name, formatAgo(t.SinceEnd, ": the newest ended "))
+			addProblem(&f, ops.Warning, nil, "%s has no partition for new rows%s", name,
+				formatAgo(t.SinceEnd, ": the newest ended "))
 		}
 		if t.Fix != "" {
-			fixes = append(fixes, t.Fix+";")
+			fixes = append(fixes, t.Fix)
 		}
 	}
-	f.Fix = strings.Join(fixes, "\n")
+	f.Fix = ops.SQL(fixes...)
 	return f
 }

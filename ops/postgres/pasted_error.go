@@ -64,9 +64,12 @@ func (er ErrorReport) KnowsNames() bool {
 }
 
 // Explain returns the cause of an error and its fix, as exactly as the facts allow.
-func (er ErrorReport) Explain(e errorcause.Error) (cause, fix string) {
-	cause, fix = e.Explain(e.Cause), e.Explain(e.Fix)
-	if er.Down != nil || er.Facts.Fault != nil {
+func (er ErrorReport) Explain(e errorcause.Error) (cause string, fix ops.Text) {
+	cause, fix = e.Explain(e.Cause), ops.Words(e.Explain(e.Fix))
+	if e.SQL != "" {
+		fix = ops.Textf("%v %v", fix, ops.SQL(e.Explain(e.SQL)))
+	}
+	if er.At.IsZero() || er.Down != nil || er.Facts.Fault != nil {
 		return cause, fix
 	}
 	f := er.Facts.Value
@@ -80,40 +83,42 @@ func (er ErrorReport) Explain(e errorcause.Error) (cause, fix string) {
 	case f.DamagedDatabase != "":
 		return "A table of the database " + ops.PrintableName(f.DamagedDatabase) + " is damaged on the server's disk.", fix
 	case e.Names["database"] != "" && len(f.Databases) > 0:
-		return cause, "This server has " + strings.Join(f.Databases, ", ") + ". " + fix
+		return cause, ops.Textf("This server has %s. %v", strings.Join(f.Databases, ", "), fix)
 	case strings.Contains(e.Text, "does not exist") && len(f.Tables) > 0:
 		return ops.PrintableName(f.Tables[0]) + " exists here, but not in the search path of the application.",
-			"Check the schema in the application's DATABASE_URL, and whether the application uses this database."
+			ops.Words("Check the schema in the application's DATABASE_URL, and whether the application uses this database.")
 	}
 	return cause, fix
 }
 
-func (e ErrorFacts) explainLogin(name, cause, fix string) (exactCause, exactFix string) {
+func (e ErrorFacts) explainLogin(name, cause string, fix ops.Text) (exactCause string, exactFix ops.Text) {
 	shown := ops.PrintableName(name)
 	switch role := e.Role; {
 	case role == nil:
-		return "This server has no role " + shown + ".", "Correct the user in the application's DATABASE_URL, or create the role."
+		return "This server has no role " + shown + ".",
+			ops.Words("Correct the user in the application's DATABASE_URL, or create the role.")
 	case !role.CanLogin:
-		return "The role " + shown + " may not log in.", "ALTER ROLE " + PrintableIdent(name) + " LOGIN;"
+		return "The role " + shown + " may not log in.", ops.SQL("ALTER ROLE " + PrintableIdent(name) + " LOGIN;")
 	case role.SinceExpiry > 0:
 		return "The password of " + shown + " expired " + role.SinceExpiry.String() + " ago.",
-			"ALTER ROLE " + PrintableIdent(name) + " VALID UNTIL 'infinity';"
+			ops.SQL("ALTER ROLE " + PrintableIdent(name) + " VALID UNTIL 'infinity';")
 	case !role.MayConnectTo:
-		return "The role " + shown + " has no right to connect to this database.", "GRANT CONNECT ON DATABASE … TO " + PrintableIdent(name) + ";"
+		return "The role " + shown + " has no right to connect to this database.",
+			ops.SQL("GRANT CONNECT ON DATABASE … TO " + PrintableIdent(name) + ";")
 	}
 	return cause + " The role exists and its password has not expired.", fix
 }
 
-func (er ErrorReport) explainConstraint(c ErrorConstraint, cause, fix string) (exactCause, exactFix string) {
+func (er ErrorReport) explainConstraint(c ErrorConstraint, cause string, fix ops.Text) (exactCause string, exactFix ops.Text) {
 	table, sequence := ops.PrintableName(c.Table), ops.PrintableName(c.Sequence)
 	isBehind := c.Sequence != "" && slices.Contains(er.NextIDs.Value.First, c.Sequence)
 	switch {
 	case isBehind:
 		cause = "The sequence " + sequence + " is behind its table " + table + ", so new rows get ids that already exist."
-		return cause, c.RepairSQL + ";"
+		return cause, ops.SQL(c.RepairSQL)
 	case c.Sequence != "" && er.NextIDs.Fault != nil:
 		cause += " dbbot cannot check whether the sequence " + sequence + " is behind " + table + "."
-		return cause, "If it is: " + c.RepairSQL + ";"
+		return cause, ops.Textf("If it is: %v", ops.SQL(c.RepairSQL))
 	}
 	return cause + " It belongs to " + table + ": " + ops.Printable(c.Definition, maxDefinitionLength) + ".", fix
 }

@@ -37,7 +37,7 @@ func TestPastedErrorsAreExplainedWithCatalogueFacts(t *testing.T) {
 		} {
 			e, _ := errorcause.Find(message)
 			report := r.ReadErrorFacts(t.Context(), "orders", e)
-			if cause, fix := report.Explain(e); !strings.Contains(cause, want) || fix == "" {
+			if cause, fix := report.Explain(e); !strings.Contains(cause, want) || fix == nil {
 				t.Errorf("%s: cause = %q, fix = %q, facts = %+v, want %q and a fix",
 					message, cause, fix, report.Facts, want)
 			}
@@ -101,6 +101,6 @@ func TestStatusFindsLaggingSequencesAndMissingPartitions(t *testing.T) {
 		if strings.Contains(partitions.Summary, "archived") || strings.Contains(partitions.Summary, "numbered") || strings.Contains(partitions.Summary, "complete") {
 			t.Errorf("summary = %s, want it without archived, numbered and complete", partitions.Summary)
 		}
-		clustertest.Exec(t, url, ids.Fix, partitions.Fix, `INSERT INTO "Old Parcels" DEFAULT VALUES`, "INSERT INTO visits DEFAULT VALUES", "INSERT INTO clicks DEFAULT VALUES")
+		clustertest.Exec(t, url, ids.Fix.String(), partitions.Fix.String(), `INSERT INTO "Old Parcels" DEFAULT VALUES`, "INSERT INTO visits DEFAULT VALUES", "INSERT INTO clicks DEFAULT VALUES")
 	})
 }

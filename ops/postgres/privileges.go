@@ -106,30 +106,33 @@ func GrantUsageSQL(schemas, role string) string { return usageOnSchema.grantSQL(
 // systemObjectName finds the name of a system object in an error message, whatever language the message is in.
 var systemObjectName = lazyregexp.New(`\bpg_\w+`)
 
-func explainDeniedRead(q Query, server Server, err error) (message, hint string) {
+func explainDeniedRead(q Query, server Server, err error) (message string, hint ops.Text) {
 	refusal, _ := errors.AsType[*pgconn.PgError](err)
 	object := systemObjectName.FindString(refusal.Message)
 	isFileSettings := object == "pg_file_settings" || object == "pg_show_all_file_settings"
 	needsMonitor := object == "" || strings.HasPrefix(object, "pg_ls_") // everybody may read all other objects, unless somebody has revoked that
 	switch {
 	case q.readsHistory() && refusal.Routine == "check_enable_rls":
-		return "row security hides the migration table", "Configure migrate_url, of the role that owns it."
+		return "row security hides the migration table", ops.Words("Configure migrate_url, of the role that owns it.")
 	case q.readsHistory():
-		return "no permission to read the migration table", selectOnTables.grantSQL(server.User, q.historyTable) + " or configure migrate_url."
+		grant := ops.SQL(selectOnTables.grantSQL(server.User, q.historyTable))
+		return "no permission to read the migration table", ops.Textf("%v or configure migrate_url.", grant)
 	case isFileSettings && server.Provider != "":
-		return "only " + string(server.Provider) + " can read it", ""
+		return "only " + string(server.Provider) + " can read it", nil
 	case isFileSettings:
-		return "no permission to read", selectFileSettings.grantSQL(server.User, "") + "\n" + executeFileSettings.grantSQL(server.User, "")
+		return "no permission to read",
+			ops.SQL(selectFileSettings.grantSQL(server.User, ""), executeFileSettings.grantSQL(server.User, ""))
 	case object == "pg_authid":
-		return "only superusers can read it", ""
+		return "only superusers can read it", nil
 	case needsMonitor && !server.SeesAllSessions:
-		return "no permission to read", GrantMonitorSQL(server.User)
+		return "no permission to read", ops.SQL(GrantMonitorSQL(server.User))
 	case object == "":
-		return "no permission to read", "Check dbbot's log for what the server refused."
+		return "no permission to read", ops.Words("Check dbbot's log for what the server refused.")
 	case q.callsFunction(object):
-		return "no permission to call " + object, "GRANT EXECUTE ON FUNCTION " + object + " TO " + PrintableIdent(server.User) + ";"
+		return "no permission to call " + object,
+			ops.SQL("GRANT EXECUTE ON FUNCTION " + object + " TO " + PrintableIdent(server.User) + ";")
 	default:
-		return "no permission to read " + object, GrantSelectSQL(object, server.User)
+		return "no permission to read " + object, ops.SQL(GrantSelectSQL(object, server.User))
 	}
 }
 

@@ -9,7 +9,6 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/postgres/ask"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
@@ -32,7 +31,7 @@ var providerSettingsPlace = map[Provider]string{
 }
 
 // providerHandledChecks has the checks that a provider passes in its own way, with an explanation.
-var providerHandledChecks = map[Provider]map[string]string{
+var providerHandledChecks = map[Provider]map[ops.Topic]string{
 	"Neon": { // neon.com/docs/reference/compatibility
 		durabilityTopic: "fsync is off: Neon's storage makes writes durable",
 		tlsTopic:        "off behind Neon's proxy, which requires TLS",
@@ -42,44 +41,72 @@ var providerHandledChecks = map[Provider]map[string]string{
 	},
 }
 
-// providerFixes replaces the fix of a check if only the provider can change the machine and its files. %s is the provider.
-var providerFixes = map[string]string{
-	tlsTopic:       "ALTER SYSTEM SET ssl = on;",
-	versionTopic:   "Choose a newer version with %s. Minor releases often install automatically.",
-	ArchivingTopic: "Check the point-in-time recovery of %s. If it fails, ask the provider's support.",
+// replaceFix returns the fix of a check if only the provider can change the machine and its files, otherwise nil.
+func (p Provider) replaceFix(topic ops.Topic) ops.Text {
+	switch topic {
+	case tlsTopic:
+		return ops.SQL(alterSystemPrefix + "ssl = on")
+	case versionTopic:
+		return ops.Textf("Choose a newer version with %s. Minor releases often install automatically.", p)
+	case ArchivingTopic:
+		return ops.Textf("Check the point-in-time recovery of %s. If it fails, ask the provider's support.", p)
+	}
+	return nil
 }
 
-var (
-	alterSystemSQL     = lazyregexp.New(`(?:ALTER SYSTEM SET [^;]+;\s*)+(?:SELECT pg_reload_conf\(\);)?`)
-	alterSystemSetting = lazyregexp.New(`ALTER SYSTEM SET ([^;]+);`)
+const (
+	alterSystemPrefix = "ALTER SYSTEM SET "
+	reloadSQL         = "SELECT pg_reload_conf();"
 )
 
-// AdaptFix rewrites the ALTER SYSTEM statements in a fix if they are refused on this server, or have no effect. The rewritten fix
-// names the settings and the place where they can be changed.
-func (s Server) AdaptFix(fix string) string {
-	return alterSystemSQL.ReplaceAllStringFunc(fix, func(sql string) string {
-		place := providerSettingsPlace[s.Provider]
-		if place == "" && s.RefusesAlterSystem {
-			place = "in the configuration that starts the server"
+// AlterSystem recommends the statements that change settings of the server, such as "fsync = on", and reload them.
+func AlterSystem(settings ...string) ops.Text {
+	statements := ops.Map(settings, func(setting string) string { return alterSystemPrefix + setting })
+	return ops.SQL(append(statements, reloadSQL)...)
+}
+
+// AdaptFix replaces the ALTER SYSTEM statements of a fix if they are refused on this server, or have no effect. The new
+// fix names the settings and the place where they can be changed.
+func (s Server) AdaptFix(fix ops.Text) ops.Text {
+	var settings []string
+	first, last := 0, 0 // the spans to replace
+	for i, span := range fix {
+		setting, isSetting := strings.CutPrefix(span.Text, alterSystemPrefix)
+		switch {
+		case span.Kind != ops.SQLSpan:
+		case isSetting && settings == nil:
+			first = i
+			fallthrough
+		case isSetting:
+			settings, last = append(settings, strings.TrimSuffix(setting, ";")), i
+		case span.Text == reloadSQL:
+			last = i
 		}
-		var settings []string
-		for _, match := range alterSystemSetting.FindAllStringSubmatch(sql, -1) {
-			setting := match[1]
-			settings = append(settings, setting)
-			name, _, _ := strings.Cut(setting, " ")
-			if place == "" && slices.Contains(s.CommandLineSettings, name) {
-				place = "on the server's command line, which overrides ALTER SYSTEM"
-			}
-		}
-		if place == "" {
-			return sql
-		}
-		adapted := "Set " + strings.Join(settings, " and ") + " " + place + "."
-		if strings.HasSuffix(sql, "\n") {
-			adapted += "\n"
-		}
-		return adapted
-	})
+	}
+
+	place := s.placeOfSettings(settings)
+	if settings == nil || place == "" {
+		return fix
+	}
+	return slices.Concat(fix[:first], ops.Textf("Set %s %s.", strings.Join(settings, " and "), place), fix[last+1:])
+}
+
+// placeOfSettings says where these settings can be changed. It is empty if ALTER SYSTEM works.
+func (s Server) placeOfSettings(settings []string) string {
+	isOnCommandLine := func(setting string) bool {
+		name, _, _ := strings.Cut(setting, " ")
+		return slices.Contains(s.CommandLineSettings, name)
+	}
+
+	switch {
+	case providerSettingsPlace[s.Provider] != "":
+		return providerSettingsPlace[s.Provider]
+	case s.RefusesAlterSystem:
+		return "in the configuration that starts the server"
+	case slices.ContainsFunc(settings, isOnCommandLine):
+		return "on the server's command line, which overrides ALTER SYSTEM"
+	}
+	return ""
 }
 
 // adaptFindings changes findings and fixes that are wrong for the provider or the configuration of this server.
@@ -97,15 +124,15 @@ func (s Server) adaptFindings(findings []ops.Finding) []ops.Finding {
 
 // adaptFinding returns OK if the provider takes care of a problem, or else replaces a fix that only the provider could apply.
 func (p Provider) adaptFinding(f ops.Finding) ops.Finding {
-	summary, isHandled := providerHandledChecks[p][f.Title]
-	if f.Title == checksumsTopic {
+	summary, isHandled := providerHandledChecks[p][f.Topic]
+	if f.Topic == checksumsTopic {
 		summary, isHandled = cmp.Or(summary, "off: this is up to "+string(p)+", which has the disks"), f.Severity != ops.Critical
 	}
 	if isHandled {
-		return ops.Finding{Title: f.Title, Severity: ops.OK, Summary: summary}
+		return ops.Finding{Topic: f.Topic, Severity: ops.OK, Summary: summary}
 	}
-	if fix, hasFix := providerFixes[f.Title]; hasFix {
-		f.Fix = strings.ReplaceAll(fix, "%s", string(p))
+	if fix := p.replaceFix(f.Topic); fix != nil {
+		f.Fix = fix
 	}
 	return f
 }

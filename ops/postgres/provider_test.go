@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"reflect"
 	"strings"
 	"testing"
 
@@ -12,21 +13,22 @@ import (
 
 func TestAdaptFixReplacesAlterSystemForProviders(t *testing.T) {
 	for _, test := range []struct {
-		on        Server
-		fix, want string
+		on   Server
+		fix  ops.Text
+		want string
 	}{
-		{Server{}, "ALTER SYSTEM SET ssl = on;\nSELECT pg_reload_conf();", "ALTER SYSTEM SET ssl = on;\nSELECT pg_reload_conf();"},
-		{Server{Provider: "Azure"}, "ALTER SYSTEM SET log_lock_waits = on;\nSELECT pg_reload_conf();", "Set log_lock_waits = on in its server parameters."},
+		{Server{}, AlterSystem("ssl = on"), "ALTER SYSTEM SET ssl = on;\nSELECT pg_reload_conf();"},
+		{Server{Provider: "Azure"}, AlterSystem("log_lock_waits = on"), "Set log_lock_waits = on in its server parameters."},
 		{
 			Server{Provider: "Amazon RDS"},
-			"Bring it back. ALTER SYSTEM SET a = on; ALTER SYSTEM SET b = 'x y'; SELECT pg_reload_conf();",
+			ops.Textf("Bring it back. %v", AlterSystem("a = on", "b = 'x y'")),
 			"Bring it back. Set a = on and b = 'x y' in its parameter group.",
 		},
-		{Server{Provider: "Cloud SQL"}, "ALTER SYSTEM SET wal_level = replica;\nThen restart the server.", "Set wal_level = replica in its database flags.\nThen restart the server."},
-		{Server{Provider: "Cloud SQL"}, "ALTER ROLE app SET statement_timeout = '60s';", "ALTER ROLE app SET statement_timeout = '60s';"},
-		{Server{RefusesAlterSystem: true}, "ALTER SYSTEM SET a = on;", "Set a = on in the configuration that starts the server."},
+		{Server{Provider: "Cloud SQL"}, alterSystemAndRestart("wal_level = replica"), "Set wal_level = replica in its database flags.\nThen restart the server."},
+		{Server{Provider: "Cloud SQL"}, ops.SQL("ALTER ROLE app SET statement_timeout = '60s'"), "ALTER ROLE app SET statement_timeout = '60s';"},
+		{Server{RefusesAlterSystem: true}, ops.SQL("ALTER SYSTEM SET a = on"), "Set a = on in the configuration that starts the server."},
 	} {
-		if got := test.on.AdaptFix(test.fix); got != test.want {
+		if got := test.on.AdaptFix(test.fix).String(); got != test.want {
 			t.Errorf("%+v: got %q, want %q", test.on, got, test.want)
 		}
 	}
@@ -44,10 +46,10 @@ func TestProviderIsDetectedByItsAdminRole(t *testing.T) {
 		// on by default since PostgreSQL 19
 		pgtest.ExecInNewSession(url, "ALTER SYSTEM SET log_lock_waits = off", "SELECT pg_reload_conf()")
 		s := pgtest.PollUntil(t, func() SettingsReport { return r.Settings(t.Context(), "orders") }, func(s SettingsReport) bool {
-			return findSettingsFinding(s, "Log").Fix != ""
+			return findSettingsFinding(s, "Log").Fix.String() != ""
 		})
 		if s.Server.Value.Provider != "" ||
-			!strings.HasPrefix(findSettingsFinding(s, "Log").Fix, "ALTER SYSTEM SET log_lock_waits") {
+			!strings.HasPrefix(findSettingsFinding(s, "Log").Fix.String(), "ALTER SYSTEM SET log_lock_waits") {
 			t.Errorf("server = %+v, finding = %+v, want no provider and ALTER SYSTEM",
 				s.Server, findSettingsFinding(s, "Log"))
 		}
@@ -60,7 +62,7 @@ func TestProviderIsDetectedByItsAdminRole(t *testing.T) {
 				t.Errorf("%s: fault of the files = %+v, want that only the provider can read them", role, hidden)
 			}
 			if s.Server.Value.Provider != host ||
-				findSettingsFinding(s, "Log").Fix != "Set log_lock_waits = on "+providerSettingsPlace[host]+"." {
+				findSettingsFinding(s, "Log").Fix.String() != "Set log_lock_waits = on "+providerSettingsPlace[host]+"." {
 				t.Errorf("%s: server = %+v, finding = %+v, want %s and its fix",
 					role, s.Server, findSettingsFinding(s, "Log"), host)
 			}
@@ -71,7 +73,7 @@ func TestProviderIsDetectedByItsAdminRole(t *testing.T) {
 // Neon's storage replaces some parts of PostgreSQL. A server with a database that came from Neon has the same role, but needs
 // these parts.
 func TestChecklistAcceptsSettingsThatNeonManages(t *testing.T) {
-	ways := []string{"Write durability", "Checksums", "Server TLS", ArchivingTopic}
+	ways := []string{"Write durability", "Checksums", "Server TLS", ArchivingTopic.Title}
 	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
 		url := pgtest.CreateShop(t, c)
 		pgtest.ExecInNewSession(url, "CREATE ROLE neon_superuser")
@@ -93,7 +95,7 @@ func TestChecklistAcceptsSettingsThatNeonManages(t *testing.T) {
 		pgtest.ExecInNewSession(url,
 			"DO $$ BEGIN EXECUTE format('ALTER DATABASE %I SET neon.timeline_id = %L', current_database(), 'a454c1a8ec74'); END $$")
 		for _, title := range ways {
-			if f := read()[title]; f.Severity != ops.OK || !strings.Contains(f.Summary, "Neon") || f.Fix != "" {
+			if f := read()[title]; f.Severity != ops.OK || !strings.Contains(f.Summary, "Neon") || f.Fix.String() != "" {
 				t.Errorf("finding at Neon = %+v, want OK, naming Neon", f)
 			}
 		}
@@ -105,16 +107,16 @@ func TestFindingsLeaveMachineFixesToProvider(t *testing.T) {
 	server := Server{Provider: "Amazon RDS"}
 	for _, test := range []struct{ in, want ops.Finding }{
 		{
-			ops.Finding{Title: "Checksums", Severity: ops.Warning, Summary: "off", Why: "x", Fix: "Stop the server."},
-			ops.Finding{Title: "Checksums", Severity: ops.OK, Summary: "off: this is up to Amazon RDS, which has the disks"},
+			ops.Finding{Topic: checksumsTopic, Severity: ops.Warning, Summary: "off", Why: "x", Fix: ops.Words("Stop the server.")},
+			ops.Finding{Topic: checksumsTopic, Severity: ops.OK, Summary: "off: this is up to Amazon RDS, which has the disks"},
 		},
 		{
-			ops.Finding{Title: "Server TLS", Severity: ops.Warning, Summary: "off", Fix: "First put server.crt into its data directory."},
-			ops.Finding{Title: "Server TLS", Severity: ops.Warning, Summary: "off", Fix: "Set ssl = on in its parameter group."},
+			ops.Finding{Topic: tlsTopic, Severity: ops.Warning, Summary: "off", Fix: ops.Words("First put server.crt into its data directory.")},
+			ops.Finding{Topic: tlsTopic, Severity: ops.Warning, Summary: "off", Fix: ops.Words("Set ssl = on in its parameter group.")},
 		},
-		{ops.Finding{Title: "Server TLS", Severity: ops.OK, Summary: "on"}, ops.Finding{Title: "Server TLS", Severity: ops.OK, Summary: "on"}},
+		{ops.Finding{Topic: tlsTopic, Severity: ops.OK, Summary: "on"}, ops.Finding{Topic: tlsTopic, Severity: ops.OK, Summary: "on"}},
 	} {
-		if got := server.adaptFindings([]ops.Finding{test.in})[0]; got != test.want {
+		if got := server.adaptFindings([]ops.Finding{test.in})[0]; !reflect.DeepEqual(got, test.want) {
 			t.Errorf("got %+v, want %+v", got, test.want)
 		}
 	}
@@ -136,7 +138,7 @@ func TestFixAvoidsAlterSystemIfServerDisablesIt(t *testing.T) {
 		if b.Major >= 19 { // on by default since PostgreSQL 19
 			lacks = "log_min_duration_statement = '1s'"
 		}
-		if got := findSettingsFinding(s, "Log").Fix; got != "Set "+lacks+" in the configuration that starts the server." {
+		if got := findSettingsFinding(s, "Log").Fix.String(); got != "Set "+lacks+" in the configuration that starts the server." {
 			t.Errorf("%s: fix = %q, want %q set in the server's configuration", c, got, lacks)
 		}
 	}

@@ -34,7 +34,7 @@ type FixableNames struct {
 	Fixes []string `json:"mends"` // without semicolons
 }
 
-func (f FixableNames) fixSQL() string { return strings.Join(f.Fixes, ";\n") + ";" }
+func (f FixableNames) fixSQL() ops.Text { return ops.SQL(f.Fixes...) }
 
 // SafetySettings are settings of the server that concern security, durability and time limits.
 type SafetySettings struct {
@@ -160,63 +160,63 @@ func (r ReadinessReport) Findings(now time.Time) []ops.Finding {
 		r.checkDbbotEncryption(),
 		CheckReading(tlsTopic, r.Settings, SafetySettings.checkTLS),
 		CheckReading(superusersTopic, r.Roles, LoginRoles.checkSuperusers),
-		CheckReading("dbbot's own rights", r.Roles, func(v LoginRoles) ops.Finding {
+		CheckReading(ownRightsTopic, r.Roles, func(v LoginRoles) ops.Finding {
 			return v.ReaderRole.checkExcessRights(r.Server.Value.User, r.Target.Database)
 		}),
-		CheckReading("Row security", r.Rows, RowSecurity.checkPolicies),
-		checkCondition("Open tables", r.Rows.Fault, rows.ExposedTables.Count == 0, "none", ops.Finding{
+		CheckReading(RowSecurityTopic, r.Rows, RowSecurity.checkPolicies),
+		checkCondition(OpenTablesTopic, r.Rows.Fault, rows.ExposedTables.Count == 0, "none", ops.Finding{
 			Summary: rows.ExposedTables.String() + ": everyone can read or change all rows",
 			Why:     "Any account can read or change these tables. First GRANT the needed rights to those who need them.",
-			Fix:     rows.ExposedTables.fixSQL() + "\nOr create policies, then ENABLE ROW LEVEL SECURITY.",
+			Fix:     ops.Textf("%v\nOr create policies, then ENABLE ROW LEVEL SECURITY.", rows.ExposedTables.fixSQL()),
 		}),
-		CheckReading("Views and row security", r.Rows, func(v RowSecurity) ops.Finding { return v.checkViews(majorVersion(r.Server.Value.Version)) }),
-		checkCondition("Functions with their owner's rights", r.Rows.Fault, rows.UnsafeFunctions.Count == 0, safeFunctionsText, ops.Finding{
+		CheckReading(viewSecurityTopic, r.Rows, func(v RowSecurity) ops.Finding { return v.checkViews(majorVersion(r.Server.Value.Version)) }),
+		checkCondition(definerFunctionsTopic, r.Rows.Fault, rows.UnsafeFunctions.Count == 0, safeFunctionsText, ops.Finding{
 			Summary: "callers can change the search path of " + rows.UnsafeFunctions.String(), Fix: rows.UnsafeFunctions.fixSQL(),
 			Why: "Callers choose which tables and functions it uses, and so act as its owner. Add the other schemas that its body uses.",
 		}),
-		checkCondition("Schemas open to everybody", r.Roles.Fault, roles.OpenSchemas.Count == 0, "none", ops.Finding{
+		checkCondition(openSchemasTopic, r.Roles.Fault, roles.OpenSchemas.Count == 0, "none", ops.Finding{
 			Summary: "everyone can create objects in " + roles.OpenSchemas.String(),
 			Why:     "Any login can create a function there that others call by mistake. First GRANT CREATE to the migration role.",
 			Fix:     roles.OpenSchemas.formatEach("REVOKE CREATE ON SCHEMA %s FROM PUBLIC;"),
 		}),
 		CheckReading(passwordExpiryTopic, r.Roles, LoginRoles.checkPasswordExpiry),
 		checkPasswordHashes(r.Passwords, r.Settings),
-		checkCondition("Invalid indexes", r.Tables.Fault, tables.InvalidIndexes.Count == 0, "none", ops.Finding{
-			Summary: tables.InvalidIndexes.String(), Fix: joinFormatted(tables.InvalidIndexes.First, "\n", repairIndexSQL),
+		checkCondition(invalidIndexesTopic, r.Tables.Fault, tables.InvalidIndexes.Count == 0, "none", ops.Finding{
+			Summary: tables.InvalidIndexes.String(), Fix: ops.SQL(ops.Map(tables.InvalidIndexes.First, repairIndexSQL)...),
 			Why: "Its build failed. No query uses it, but it slows down every write.",
 		}),
-		checkCondition("Primary keys", r.Tables.Fault, tables.WithoutPrimaryKey.Count == 0, "every table has one", ops.Finding{
+		checkCondition(primaryKeysTopic, r.Tables.Fault, tables.WithoutPrimaryKey.Count == 0, "every table has one", ops.Finding{
 			Summary: "missing for " + tables.WithoutPrimaryKey.String(), Fix: tables.WithoutPrimaryKey.formatEach("ALTER TABLE %s ADD PRIMARY KEY (…);"),
 			Why: "Without a key, rows cannot be identified, and logical replication cannot change them. Adding a key locks the table until it is built.",
 		}),
-		checkCondition("Constraints", r.Tables.Fault, tables.UnvalidatedConstraints.Count == 0, "all are validated", ops.Finding{
+		checkCondition(constraintsTopic, r.Tables.Fault, tables.UnvalidatedConstraints.Count == 0, "all are validated", ops.Finding{
 			Summary: ops.FormatCount(tables.UnvalidatedConstraints.Count, "constraint") + " not validated for old rows", Why: "Old rows may violate them.",
 			Fix: tables.UnvalidatedConstraints.formatEach("%s;"),
 		}),
-		CheckReading("Timeouts", r.Settings, SafetySettings.checkTimeouts),
+		CheckReading(TimeoutsTopic, r.Settings, SafetySettings.checkTimeouts),
 		CheckReading(ArchivingTopic, r.Archiver, func(Archiver) ops.Finding { return r.Archiving.check(r.ReportHeader) }),
-		CheckReading("Connections and pooler", r.Connections, func(v Connections) ops.Finding {
+		CheckReading(poolerNeedTopic, r.Connections, func(v Connections) ops.Finding {
 			return v.checkPoolerNeed(r.Thresholds, r.Server.Value.Pooled)
 		}),
-		CheckReading("Statement statistics", r.Settings, SafetySettings.checkStatStatements),
+		CheckReading(statementStatisticsTopic, r.Settings, SafetySettings.checkStatStatements),
 		CheckReading(checksumsTopic, r.Settings, SafetySettings.checkChecksums),
 	))
 }
 
 // CheckReading judges a reading. The severity is Unknown if the reading has a fault.
-func CheckReading[T any](title string, r Reading[T], judge func(T) ops.Finding) ops.Finding {
+func CheckReading[T any](topic ops.Topic, r Reading[T], judge func(T) ops.Finding) ops.Finding {
 	if r.Fault != nil {
-		return ops.Finding{Title: title, Severity: ops.Unknown, Summary: r.Fault.Message, Fix: r.Fault.Hint}
+		return ops.Finding{Topic: topic, Severity: ops.Unknown, Summary: r.Fault.Message, Fix: r.Fault.HintText()}
 	}
 	f := judge(r.Value)
-	f.Title = title
+	f.Topic = topic
 	return f
 }
 
 // checkCondition returns an OK finding with this summary if a condition holds, otherwise the problem. The problem is a Warning
 // unless it has another severity.
-func checkCondition(title string, fault *ops.Error, holds bool, summary string, problem ops.Finding) ops.Finding {
-	return CheckReading(title, Reading[bool]{holds, fault}, func(bool) ops.Finding {
+func checkCondition(topic ops.Topic, fault *ops.Error, holds bool, summary string, problem ops.Finding) ops.Finding {
+	return CheckReading(topic, Reading[bool]{holds, fault}, func(bool) ops.Finding {
 		if holds {
 			return okFinding("%s", summary)
 		}
@@ -239,8 +239,8 @@ func (n NameList) String() string {
 }
 
 // formatEach returns one line for each name: the statement with the name in place of %s.
-func (n NameList) formatEach(statement string) string {
-	return joinFormatted(n.First, "\n", func(name string) string { return fmt.Sprintf(statement, name) })
+func (n NameList) formatEach(statement string) ops.Text {
+	return ops.SQL(ops.Map(n.First, func(name string) string { return fmt.Sprintf(statement, name) })...)
 }
 
 func joinFormatted[T any](values []T, separator string, format func(T) string) string {
@@ -277,8 +277,11 @@ func (s SequenceUsage) check(user string) ops.Finding {
 		return joinAlmostFullFindings(almostFull)
 	}
 	if s.Hidden > 0 {
-		grants := joinFormatted(s.Schemas, "\n", func(schema string) string { return selectOnSequences.grantSQL(user, schema) })
-		return ops.Finding{Severity: ops.Unknown, Summary: ops.FormatCount(s.Hidden, "sequence") + " cannot be read", Fix: grants}
+		grants := ops.Map(s.Schemas, func(schema string) string { return selectOnSequences.grantSQL(user, schema) })
+		return ops.Finding{
+			Severity: ops.Unknown, Summary: ops.FormatCount(s.Hidden, "sequence") + " cannot be read",
+			Fix: ops.SQL(grants...),
+		}
 	}
 	if len(s.Fullest) == 0 {
 		return okFinding("all have values left")
@@ -296,7 +299,7 @@ func joinAlmostFullFindings(sequences []Sequence) ops.Finding {
 	for _, s := range sequences[1:] {
 		f := s.almostFullFinding()
 		joined.Summary += "; " + f.Summary
-		joined.Fix += "\n" + f.Fix
+		joined.Fix = ops.JoinLines(joined.Fix, f.Fix)
 	}
 	return joined
 }
@@ -307,14 +310,14 @@ func (s Sequence) almostFullFinding() ops.Finding {
 		Severity: ops.Warning,
 		Summary:  fmt.Sprintf("%s has used %.0f%% of its values", name, s.UsedPercent),
 		Why:      "At the end every INSERT fails.",
-		Fix:      "ALTER SEQUENCE " + s.Name + " AS bigint;",
+		Fix:      ops.SQL("ALTER SEQUENCE " + s.Name + " AS bigint;"),
 	}
 	if s.ReferringColumn != "" {
 		f.Summary = fmt.Sprintf("%s has used %.0f%% of the values that %s can hold", name, s.UsedPercent, ops.PrintableName(s.ReferringColumn))
 	}
 	if s.WidenColumnSQL != "" {
 		f.Why += " Its column is an integer. Changing the type rewrites and locks the table."
-		f.Fix = s.WidenColumnSQL + ";\n" + f.Fix
+		f.Fix = ops.JoinLines(ops.SQL(s.WidenColumnSQL), f.Fix)
 	}
 	if s.UsedPercent >= sequenceCriticalPercent {
 		f.Severity = ops.Critical

@@ -17,13 +17,13 @@ import (
 // pooler.
 func (r ReadinessReport) checkDbbotEncryption() ops.Finding {
 	f := ops.Finding{
-		Title: "TLS of dbbot's connection", Severity: ops.Warning, Summary: string(r.Encryption),
+		Topic: connectionTLSTopic, Severity: ops.Warning, Summary: string(r.Encryption),
 		Why: "Anyone on the network path can pretend to be the server, and read its answers.",
-		Fix: "Add sslmode=verify-full to its url, and sslrootcert=… if you have your own certificate authority.",
+		Fix: ops.Words("Add sslmode=verify-full to its url, and sslrootcert=… if you have your own certificate authority."),
 	}
 	switch r.Encryption {
 	case SameMachine, FullyVerified:
-		return ops.Finding{Title: f.Title, Severity: ops.OK, Summary: f.Summary}
+		return ops.Finding{Topic: f.Topic, Severity: ops.OK, Summary: f.Summary}
 	case NotEncrypted:
 		f.Severity, f.Why = ops.Critical, "Anyone on the network path can read and change its answers."
 	case MaybeEncrypted:
@@ -41,8 +41,8 @@ func checkDurability(s Reading[SafetySettings]) ops.Finding {
 		Severity: ops.Critical,
 		Summary:  "fsync or full_page_writes is off",
 		Why:      "After a power failure, the database may be unreadable.",
-		Fix: "ALTER SYSTEM SET fsync = on;\nALTER SYSTEM SET full_page_writes = on;\nSELECT pg_reload_conf();\n" +
-			"Then run sync on its machine, to save what was written before.",
+		Fix: ops.Textf("%v\nThen run sync on its machine, to save what was written before.",
+			AlterSystem("fsync = on", "full_page_writes = on")),
 	})
 }
 
@@ -56,19 +56,19 @@ func (s SafetySettings) checkChecksums() ops.Finding {
 			Severity: ops.Critical,
 			Summary: fmt.Sprintf("%s in %s%s", ops.FormatCount(failures.Count, "damaged page"), databases,
 				formatAgo(failures.SinceLast, ", the last ")),
-			Why: "A disk or memory fault has damaged data. Queries that read it fail.", Fix: findDamageFix,
+			Why: "A disk or memory fault has damaged data. Queries that read it fail.", Fix: ops.Words(findDamageFix),
 		}
 	case s.ZeroesDamagedPages:
 		return ops.Finding{
 			Severity: ops.Critical, Summary: "zero_damaged_pages is on",
-			Why: "PostgreSQL deletes the rows of damaged pages without an error.", Fix: "ALTER SYSTEM SET zero_damaged_pages = off;" + reloadSQL,
+			Why: "PostgreSQL deletes the rows of damaged pages without an error.", Fix: AlterSystem("zero_damaged_pages = off"),
 		}
 	case s.Checksums:
 		return okFinding("on, no failures counted")
 	}
 	return ops.Finding{
 		Severity: ops.Warning, Summary: "off", Why: "Without checksums, disk damage is found too late or never.",
-		Fix: "Stop the server, run pg_checksums --enable, which reads every file, and start the server.",
+		Fix: ops.Words("Stop the server, run pg_checksums --enable, which reads every file, and start the server."),
 	}
 }
 
@@ -83,8 +83,10 @@ func (s SafetySettings) checkTLS() ops.Finding {
 		Severity: ops.Warning,
 		Summary:  "off, although it listens on " + ops.PrintableName(s.ListenAddresses),
 		Why:      "Passwords and rows cross the network unencrypted.",
-		Fix: "First put server.crt and server.key into its data directory. Without them, it does not start again.\n" +
-			"ALTER SYSTEM SET ssl = on;\nSELECT pg_reload_conf();\nThen replace host with hostssl in pg_hba.conf.",
+		Fix: ops.JoinLines(
+			ops.Words("First put server.crt and server.key into its data directory. Without them, it does not start again."),
+			AlterSystem("ssl = on"),
+			ops.Words("Then replace host with hostssl in pg_hba.conf.")),
 	}
 }
 
@@ -96,7 +98,7 @@ func (s SafetySettings) listensLocally() bool {
 func (s SafetySettings) checkStatStatements() ops.Finding {
 	f := ops.Finding{
 		Severity: ops.Warning, Why: "Without it, nobody can see which statements take the most time.",
-		Fix: "CREATE EXTENSION pg_stat_statements;",
+		Fix: ops.SQL("CREATE EXTENSION pg_stat_statements;"),
 	}
 	switch {
 	case s.HasStatStatements && s.LoadsStatStatements:
@@ -105,7 +107,7 @@ func (s SafetySettings) checkStatStatements() ops.Finding {
 		f.Summary = "pg_stat_statements is loaded, but not created in this database"
 	default:
 		f.Summary = "pg_stat_statements is not loaded"
-		f.Fix = "Add pg_stat_statements to shared_preload_libraries, and restart the server.\n" + f.Fix
+		f.Fix = ops.Textf("Add pg_stat_statements to shared_preload_libraries, and restart the server.\n%v", f.Fix)
 	}
 	return f
 }
@@ -136,13 +138,13 @@ func (s SafetySettings) checkTimeouts() ops.Finding {
 	switch {
 	case len(missing) > 0:
 		return ops.Finding{
-			Severity: ops.Warning, Summary: strings.Join(missing, ", "), Fix: strings.Join(fixes, "\n"),
+			Severity: ops.Warning, Summary: strings.Join(missing, ", "), Fix: ops.SQL(fixes...),
 			Why: "One forgotten transaction or endless query can block everyone. Start longer jobs with SET statement_timeout = 0.",
 		}
 	case hiddenTimeout != "":
 		return ops.Finding{
 			Severity: ops.Unknown, Summary: "dbbot has a " + hiddenTimeout + " of its own, which hides the server's",
-			Fix: "Remove it from dbbot's url and role. dbbot limits its own queries anyway.",
+			Fix: ops.Words("Remove it from dbbot's url and role. dbbot limits its own queries anyway."),
 		}
 	}
 	return okFinding("set for all roles here")
@@ -167,7 +169,7 @@ func (c Connections) checkPoolerNeed(t Thresholds, isPooled bool) ops.Finding {
 	return ops.Finding{
 		Severity: ops.Warning, Summary: summary,
 		Why: "When none is free, nobody else can connect. Idle connections use memory, too.",
-		Fix: "Put a connection pooler, such as PgBouncer, in front of the applications.",
+		Fix: ops.Words("Put a connection pooler, such as PgBouncer, in front of the applications."),
 	}
 }
 
@@ -195,13 +197,15 @@ func (l LoginRoles) checkPasswordExpiry() ops.Finding {
 		return ops.Finding{
 			Severity: ops.Warning, Summary: "within two weeks that of " + l.ExpiringPasswords.String() + " ends",
 			Why: "After that, the role cannot log in.",
-			Fix: l.ExpiringPasswords.formatEach("ALTER ROLE %s VALID UNTIL 'infinity';") + "\nOr set a new password with a later expiry.",
+			Fix: ops.JoinLines(l.ExpiringPasswords.formatEach("ALTER ROLE %s VALID UNTIL 'infinity';"),
+				ops.Words("Or set a new password with a later expiry.")),
 		}
 	case l.ExpiredPasswords.Count > 0:
 		return ops.Finding{
 			Severity: ops.Warning, Summary: "that of " + l.ExpiredPasswords.String() + " has ended",
 			Why: "Either the role is unused, or someone cannot log in and needs a later expiry.",
-			Fix: l.ExpiredPasswords.formatEach("ALTER ROLE %s NOLOGIN;") + "\nOr VALID UNTIL 'infinity', if someone needs the role.",
+			Fix: ops.JoinLines(l.ExpiredPasswords.formatEach("ALTER ROLE %s NOLOGIN;"),
+				ops.Words("Or VALID UNTIL 'infinity', if someone needs the role.")),
 		}
 	case l.NeverExpiringCount > 0:
 		return okFinding("none has expired, and %s never will", ops.FormatCount(l.NeverExpiringCount, "role"))
@@ -212,12 +216,12 @@ func (l LoginRoles) checkPasswordExpiry() ops.Finding {
 // checkPasswordHashes judges the stored passwords if dbbot's role may see them, otherwise the setting for new passwords. The title
 // says which of them.
 func checkPasswordHashes(passwords Reading[NameList], settings Reading[SafetySettings]) ops.Finding {
-	const fix = "ALTER SYSTEM SET password_encryption = 'scram-sha-256';\nSELECT pg_reload_conf();"
+	fix := AlterSystem("password_encryption = 'scram-sha-256'")
 	const why = "Anyone who gets such a hash can log in with it."
 	if passwords.Fault == nil && passwords.Value.Count > 0 {
 		return ops.Finding{
-			Title: "Password hashes", Severity: ops.Warning, Summary: "MD5 for " + passwords.Value.String(), Why: why,
-			Fix: fix + "\nThen give each a new password: \\password in psql.",
+			Topic: storedPasswordsTopic, Severity: ops.Warning, Summary: "MD5 for " + passwords.Value.String(), Why: why,
+			Fix: ops.Textf("%v\nThen give each a new password: \\password in psql.", fix),
 		}
 	}
 	return CheckReading(passwordHashesTopic, settings, func(v SafetySettings) ops.Finding {
@@ -247,7 +251,7 @@ func (r ReaderRole) checkExcessRights(user, database string) ops.Finding {
 	}
 	return ops.Finding{
 		Severity: ops.Warning, Summary: "the role of its url, " + ops.PrintableName(user) + ", " + strings.Join(rights, ", "),
-		Why: "For reading, pg_monitor is enough.", Fix: "/db setup " + database,
+		Why: "For reading, pg_monitor is enough.", Fix: ops.Code("/db setup " + database),
 		FixCall: &ops.CommandCall{Path: "setup", Args: ops.Args{"database": database}},
 	}
 }
@@ -267,9 +271,9 @@ func (r RowSecurity) checkPolicies() ops.Finding {
 }
 
 func (r RowSecurity) checkViews(version int) ops.Finding {
-	fix := "ALTER VIEW %s SET (security_invoker = true);"
+	fix := r.BypassingViews.formatEach("ALTER VIEW %s SET (security_invoker = true);")
 	if version < 15 { // PostgreSQL 15 introduced security_invoker
-		fix = "ALTER VIEW %s OWNER TO …; -- a role that the policies apply to"
+		fix = ops.Textf("%v -- a role that the policies apply to", r.BypassingViews.formatEach("ALTER VIEW %s OWNER TO …;"))
 	}
 	if r.BypassingViews.Count == 0 {
 		return okFinding("no view bypasses it")
@@ -278,7 +282,7 @@ func (r RowSecurity) checkViews(version int) ops.Finding {
 		Severity: ops.Warning, Summary: "views show rows that policies hide: " + r.BypassingViews.String(),
 		Why: "A view reads with its owner's rights, and the policies do not apply to this owner. " +
 			"With security_invoker, callers also need rights on the tables.",
-		Fix: r.BypassingViews.formatEach(fix),
+		Fix: fix,
 	}
 }
 
@@ -334,14 +338,14 @@ var minorNumber = lazyregexp.New(`^\d+\.(\d+)`)
 // checkVersion compares a version such as "15.18 (Debian …)" with the known releases.
 func checkVersion(version string, now time.Time) ops.Finding {
 	const upgradeFix = "Plan the upgrade to a newer major version: pg_upgrade, or a dump and a restore."
-	f := ops.Finding{Title: versionTopic, Severity: ops.OK}
+	f := ops.Finding{Topic: versionTopic, Severity: ops.OK}
 	major := majorVersion(version)
 	match := minorNumber.FindStringSubmatch(version)
 	release, isKnown := releases[major]
 	if !isKnown || match == nil {
 		f.Severity = ops.Unknown
 		f.Summary = fmt.Sprintf("PostgreSQL %s is newer than dbbot's list of %s", ops.PrintableName(version), releasesKnownAsOf)
-		f.Fix = "Check https://www.postgresql.org/support/versioning/, and update dbbot."
+		f.Fix = ops.Words("Check https://www.postgresql.org/support/versioning/, and update dbbot.")
 		return f
 	}
 	minor, _ := strconv.Atoi(match[1]) // digits cannot fail
@@ -350,15 +354,15 @@ func checkVersion(version string, now time.Time) ops.Finding {
 	switch {
 	case now.After(release.supportEnd):
 		f.Severity, f.Summary = ops.Critical, fmt.Sprintf("PostgreSQL %d.%d has had no support since %s", major, minor, supportEnd)
-		f.Fix = upgradeFix
+		f.Fix = ops.Words(upgradeFix)
 		f.Why = "New bugs and security holes are no longer fixed in this version."
 	case minor < release.newestMinor:
 		f.Severity = ops.Warning
 		f.Summary = fmt.Sprintf("PostgreSQL %d.%d is old: %d.%d is available (%s)", major, minor, major, release.newestMinor, releasesKnownAsOf)
 		f.Why = "Minor releases only fix bugs, such as security holes and data loss."
-		f.Fix = fmt.Sprintf("Install the newest %d.x and restart the server. No dump is needed.", major)
+		f.Fix = ops.Textf("Install the newest %d.x and restart the server. No dump is needed.", major)
 	case now.Add(upgradeNoticePeriod).After(release.supportEnd):
-		f.Severity, f.Fix = ops.Warning, upgradeFix
+		f.Severity, f.Fix = ops.Warning, ops.Words(upgradeFix)
 		f.Why = "After that, security holes are no longer fixed."
 	default:
 		f.Summary += ", the newest of " + releasesKnownAsOf
@@ -370,7 +374,7 @@ func checkVersion(version string, now time.Time) ops.Finding {
 func (c Connections) CheckNewLogins(f *ops.Finding, t Thresholds) {
 	f.Summary = fmt.Sprintf("%d of %d used", c.Used, c.UsableSlots())
 	if share := percent(int64(c.Used), int64(c.UsableSlots())); share >= t.ConnectionsWarning {
-		f.Severity, f.Why, f.Fix = ops.Warning, "When none is free, nobody else can connect.", connect.NoSlotLeftHint
+		f.Severity, f.Why, f.Fix = ops.Warning, "When none is free, nobody else can connect.", ops.Words(connect.NoSlotLeftHint)
 	}
 	c.judgeExpiredLogins(f)
 	c.judgeShutOutLogins(f)

@@ -111,15 +111,6 @@ func (r *Reader) Replication(ctx context.Context, name string) (v ReplicationRep
 	return v
 }
 
-// The topics of replication.
-const (
-	ReplicasTopic      = "Replicas"
-	SlotsTopic         = "Slots"
-	ThisReplicaTopic   = "This replica"
-	SubscriptionsTopic = "Subscriptions"
-	ArchivingTopic     = "Archiving"
-)
-
 // Findings judges whether the copies keep up and whether WAL piles up for them, by the same rules as a status.
 func (r ReplicationReport) Findings() []ops.Finding {
 	return r.Server.Value.adaptFindings([]ops.Finding{
@@ -138,9 +129,11 @@ func judgeSubscriptions(f *ops.Finding, subscriptions []Subscription) {
 		name := ops.Printable(s.Name, maxNameLength)
 		switch {
 		case !s.Enabled:
-			addProblem(f, ops.Warning, "ALTER SUBSCRIPTION "+PrintableIdent(s.Name)+" ENABLE;", "subscription %s is disabled", name)
+			addProblem(f, ops.Warning, ops.SQL("ALTER SUBSCRIPTION "+PrintableIdent(s.Name)+" ENABLE;"),
+				"subscription %s is disabled", name)
 		case !s.Running:
-			addProblem(f, ops.Critical, "Check this server's log. Meanwhile, the publisher keeps WAL for it.", "subscription %s is not running", name)
+			addProblem(f, ops.Critical, ops.Words("Check this server's log. Meanwhile, the publisher keeps WAL for it."),
+				"subscription %s is not running", name)
 		}
 	}
 }
@@ -153,17 +146,19 @@ func (r Replication) judge(f *ops.Finding, t Thresholds, grantSQL string) {
 
 func (r Replication) judgeReplicas(f *ops.Finding, t Thresholds, grantSQL string) {
 	if r.MissingSyncReplicas > 0 {
-		addProblem(f, ops.Critical, "Restart the missing replicas, or do not wait: ALTER SYSTEM SET synchronous_standby_names = ''; SELECT pg_reload_conf();",
+		addProblem(f, ops.Critical, ops.Textf("Restart the missing replicas, or do not wait: %v",
+			AlterSystem("synchronous_standby_names = ''")),
 			"every commit waits for %d more synchronous %s", r.MissingSyncReplicas, ops.Plural(r.MissingSyncReplicas, "replica", "replicas"))
 	}
 	for _, x := range r.Replicas {
 		name := ops.Printable(x.Name, maxNameLength)
-		addProblemIfAbove(f, float64(x.UnreplayedBytes), float64(t.LagBytesWarning), float64(t.LagBytesCritical), "",
+		addProblemIfAbove(f, float64(x.UnreplayedBytes), float64(t.LagBytesWarning), float64(t.LagBytesCritical), nil,
 			"replica %s is %s behind", name, x.UnreplayedBytes)
-		addProblemIfOlder(f, x.ReplayLag, t.LagWarning, t.LagCritical, "", "replica %s is %s behind", name, x.ReplayLag)
+		addProblemIfOlder(f, x.ReplayLag, t.LagWarning, t.LagCritical, nil, "replica %s is %s behind", name, x.ReplayLag)
 	}
 	if r.Hidden > 0 {
-		addProblem(f, ops.Unknown, grantSQL, "dbbot cannot see how far %s behind", ops.Plural(r.Hidden, "the replica is", "the replicas are"))
+		addProblem(f, ops.Unknown, ops.SQL(grantSQL), "dbbot cannot see how far %s behind",
+			ops.Plural(r.Hidden, "the replica is", "the replicas are"))
 	}
 }
 
@@ -187,11 +182,12 @@ func (s Slot) judgeFailoverCopy(f *ops.Finding, t Thresholds) {
 	name := ops.Printable(s.Name, maxNameLength)
 	switch {
 	case s.WALStatus == "lost":
-		addProblem(f, ops.Critical, "After a failover, its consumer must be set up again.", "slot %s has lost WAL that its consumer needs", name)
+		addProblem(f, ops.Critical, ops.Words("After a failover, its consumer must be set up again."),
+			"slot %s has lost WAL that its consumer needs", name)
 	case s.keepsTooMuchWAL(t):
 		const fix = "The WAL grows until the disk is full. " +
 			"If the slot is a copy for failover, check the same slot on the primary. Otherwise, let its consumer catch up."
-		addProblem(f, ops.Critical, fix, "slot %s keeps %s of WAL", name, s.KeptWAL)
+		addProblem(f, ops.Critical, ops.Words(fix), "slot %s keeps %s of WAL", name, s.KeptWAL)
 	case s.WALStatus == "unreserved":
 		s.judge(f, t)
 	}
@@ -201,15 +197,17 @@ func (s Slot) judge(f *ops.Finding, t Thresholds) {
 	name := ops.Printable(s.Name, maxNameLength)
 	switch {
 	case s.WALStatus == "lost":
-		addProblem(f, ops.Critical, "Set up its consumer again, then drop the slot.", "slot %s has lost WAL that its consumer needs", name)
+		addProblem(f, ops.Critical, ops.Words("Set up its consumer again, then drop the slot."),
+			"slot %s has lost WAL that its consumer needs", name)
 	case s.WALStatus == "unreserved":
-		addProblem(f, ops.Critical, "Let its consumer catch up now, or raise max_slot_wal_keep_size.",
+		addProblem(f, ops.Critical, ops.Words("Let its consumer catch up now, or raise max_slot_wal_keep_size."),
 			"slot %s is about to lose WAL that its consumer needs", name)
 	case s.keepsTooMuchWAL(t):
 		const fix = "The WAL grows until the disk is full. Let the slot's consumer catch up, or drop the slot if the consumer is gone."
-		addProblem(f, ops.Critical, fix, "slot %s keeps %s of WAL", name, s.KeptWAL)
+		addProblem(f, ops.Critical, ops.Words(fix), "slot %s keeps %s of WAL", name, s.KeptWAL)
 	case !s.Active && !s.IsUnused():
-		addProblem(f, ops.Warning, "The WAL grows until the disk is full. If the slot's consumer is gone, drop the slot.",
+		addProblem(f, ops.Warning,
+			ops.Words("The WAL grows until the disk is full. If the slot's consumer is gone, drop the slot."),
 			"slot %s is inactive and keeps %s of WAL", name, s.KeptWAL)
 	}
 }
@@ -224,13 +222,14 @@ func (w *WALReceiver) judge(f *ops.Finding, t Thresholds) {
 	case w == nil:
 		return
 	case w.Paused:
-		addProblem(f, ops.Warning, "SELECT pg_wal_replay_resume();", "replay is paused on this replica")
+		addProblem(f, ops.Warning, ops.SQL("SELECT pg_wal_replay_resume();"), "replay is paused on this replica")
 	case !w.Streaming:
-		addProblem(f, ops.Warning, "Is the primary up, and is primary_conninfo still correct?", "this replica receives nothing from its primary")
+		addProblem(f, ops.Warning, ops.Words("Is the primary up, and is primary_conninfo still correct?"),
+			"this replica receives nothing from its primary")
 	}
-	addProblemIfAbove(f, float64(w.UnreplayedBytes), float64(t.LagBytesWarning), float64(t.LagBytesCritical), "",
+	addProblemIfAbove(f, float64(w.UnreplayedBytes), float64(t.LagBytesWarning), float64(t.LagBytesCritical), nil,
 		"this replica has %s of WAL to replay", w.UnreplayedBytes)
-	addProblemIfOlder(f, w.Lag(), t.LagWarning, t.LagCritical, "", "this replica is %s behind", w.Lag())
+	addProblemIfOlder(f, w.Lag(), t.LagWarning, t.LagCritical, nil, "this replica is %s behind", w.Lag())
 }
 
 type Archiving struct {
@@ -275,19 +274,21 @@ func (a Archiving) judge(f *ops.Finding, t Thresholds) {
 	switch {
 	case !archiver.On:
 	case archiver.HasNoDestination:
-		addProblem(f, ops.Critical, "Set archive_command, or archive_mode = off and restart.", "archiving is on, but has no destination%s", waitingText)
+		addProblem(f, ops.Critical, ops.Words("Set archive_command, or archive_mode = off and restart."),
+			"archiving is on, but has no destination%s", waitingText)
 	case archiver.Failing && archiver.SinceLastSuccess == 0:
-		addProblem(f, ops.Critical, archiveFailureFix, "no WAL has ever reached the archive%s", waitingText)
+		addProblem(f, ops.Critical, ops.Words(archiveFailureFix), "no WAL has ever reached the archive%s", waitingText)
 	case archiver.Failing:
-		addProblem(f, ops.Critical, archiveFailureFix,
+		addProblem(f, ops.Critical, ops.Words(archiveFailureFix),
 			"archiving has failed since the last success %s ago%s", archiver.SinceLastSuccess, waitingText)
 	case t.SlotCritical > 0 && int64(waiting.Bytes) >= t.SlotCritical:
-		addProblem(f, ops.Critical, archiveDelayFix, "%s of WAL wait for the archive, the oldest for %s", waiting.Bytes, waiting.OldestWait)
+		addProblem(f, ops.Critical, ops.Words(archiveDelayFix), "%s of WAL wait for the archive, the oldest for %s",
+			waiting.Bytes, waiting.OldestWait)
 	case a.Unarchived.Fault != nil && !hasRecentSuccess:
-		addProblem(f, ops.Unknown, a.Unarchived.Fault.Hint,
+		addProblem(f, ops.Unknown, a.Unarchived.Fault.HintText(),
 			"no permission to see whether WAL waits for the archive%s", formatAgo(archiver.SinceLastSuccess, ", and the last was archived "))
 	default:
-		addProblemIfOlder(f, waiting.OldestWait, archiveWarningDelay, archiveCriticalDelay, archiveDelayFix,
+		addProblemIfOlder(f, waiting.OldestWait, archiveWarningDelay, archiveCriticalDelay, ops.Words(archiveDelayFix),
 			"WAL has waited for the archive for %s%s", waiting.OldestWait, waitingText)
 	}
 }
@@ -300,7 +301,7 @@ func (a Archiving) check(header ReportHeader) ops.Finding {
 	case !a.Archiver.Value.On:
 		return ops.Finding{
 			Severity: ops.Warning, Summary: "WAL is not archived", Why: "You can restore a backup, but no later point in time.",
-			Fix: "Set up pgBackRest or WAL-G, or your provider's point-in-time recovery.",
+			Fix: ops.Words("Set up pgBackRest or WAL-G, or your provider's point-in-time recovery."),
 		}
 	}
 	summary := "WAL is archived" + formatAgo(a.Archiver.Value.SinceLastSuccess, ", the last ")

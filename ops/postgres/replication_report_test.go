@@ -11,9 +11,9 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
 
-func findFinding(findings []ops.Finding, topic string) ops.Finding {
+func findFinding(findings []ops.Finding, topic ops.Topic) ops.Finding {
 	for _, f := range findings {
-		if f.Title == topic {
+		if f.Topic == topic {
 			return f
 		}
 	}
@@ -123,7 +123,7 @@ func TestDisabledOrBrokenSubscriptionsAreReported(t *testing.T) {
 		}
 		clustertest.Exec(t, to, "ALTER SUBSCRIPTION mirror DISABLE")
 		if f := findFinding(ask().Findings(), SubscriptionsTopic); f.Severity != ops.Warning ||
-			f.Fix != `ALTER SUBSCRIPTION "mirror" ENABLE;` {
+			f.Fix.String() != `ALTER SUBSCRIPTION "mirror" ENABLE;` {
 			t.Errorf("disabled subscription: finding = %+v, want a warning with ENABLE", f)
 		}
 		pgtest.PollUntil(t, ask, func(v ReplicationReport) bool { return !v.Subscriptions.Value[0].Running })

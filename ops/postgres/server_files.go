@@ -40,9 +40,6 @@ func (s *ServerFiles) queries() []Query {
 	}
 }
 
-// WALTopic is the size of the WAL on the server's disk.
-const WALTopic = "WAL"
-
 // CheckWAL says how much disk space the WAL uses, and why the server keeps so much.
 func (s ServerFiles) CheckWAL(t Thresholds) ops.Finding {
 	return CheckReading(WALTopic, s.WAL, func(files WALFiles) ops.Finding {
@@ -54,7 +51,8 @@ func (s ServerFiles) CheckWAL(t Thresholds) ops.Finding {
 			s.Archiving.judge(&f, t)
 		}
 		if f.Severity == ops.OK && files.Bytes > files.UsualBytes*5/4 {
-			addProblem(&f, ops.Warning, "PostgreSQL writes faster than its checkpoints finish, or a checkpoint hangs. Check the disk and the server's log.",
+			addProblem(&f, ops.Warning,
+				ops.Words("PostgreSQL writes faster than its checkpoints finish, or a checkpoint hangs. Check the disk and the server's log."),
 				"more than usual")
 		}
 		f.Summary = strings.TrimSuffix(files.Bytes.String()+": "+f.Summary, ": ")

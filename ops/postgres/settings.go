@@ -98,38 +98,40 @@ func (s SettingsReport) Findings() []ops.Finding {
 	return s.Server.Value.adaptFindings([]ops.Finding{
 		checkDurability(s.Safety),
 		CheckReading(AutovacuumTopic, s.Autovacuum, Autovacuum.check),
-		CheckReading("Configuration files", s.Files, checkSettingFiles),
-		CheckReading("Restart", s.Settings, Settings.checkPendingRestart),
-		CheckReading("Reload", s.Files, checkPendingReload),
+		CheckReading(settingFilesTopic, s.Files, checkSettingFiles),
+		CheckReading(restartTopic, s.Settings, Settings.checkPendingRestart),
+		CheckReading(reloadTopic, s.Files, checkPendingReload),
 		CheckReading(tlsTopic, s.Safety, SafetySettings.checkTLS),
 		checkPasswordHashes(Reading[NameList]{Fault: ask.NotReadError()}, s.Safety),
-		CheckReading("Timeouts", s.Safety, SafetySettings.checkTimeouts),
-		checkCondition("Commits", fault, v.findSetting("synchronous_commit").Value != "off", "a commit waits for the disk", ops.Finding{
+		CheckReading(TimeoutsTopic, s.Safety, SafetySettings.checkTimeouts),
+		checkCondition(commitsTopic, fault, v.findSetting("synchronous_commit").Value != "off", "a commit waits for the disk", ops.Finding{
 			Summary: "synchronous_commit is off", Why: "A crash loses the last commits.",
 			Fix: v.setSQL("synchronous_commit", "on"),
 		}),
-		checkCondition("WAL", fault, v.findSetting("wal_level").Value != "minimal", "enough for replicas and an archive", ops.Finding{
+		checkCondition(WALTopic, fault, v.findSetting("wal_level").Value != "minimal", "enough for replicas and an archive", ops.Finding{
 			Summary: "wal_level is minimal", Why: "Replicas and WAL archiving are impossible.",
-			Fix: "ALTER SYSTEM SET wal_level = replica;\nThen restart the server.",
+			Fix: alterSystemAndRestart("wal_level = replica"),
 		}),
 		CheckReading(ArchivingTopic, s.Archiver, func(Archiver) ops.Finding { return s.Archiving.check(s.ReportHeader) }),
 		CheckReading(memoryTopic, s.Settings, func(v Settings) ops.Finding { return v.checkSharedBuffers(s.Size) }),
-		checkCondition("Activity", fault, v.findSetting("track_activities").Value != "off", "activity is visible", ops.Finding{
+		checkCondition(activityTopic, fault, v.findSetting("track_activities").Value != "off", "activity is visible", ops.Finding{
 			Summary: "track_activities is off", Why: "In an incident, nobody can see the queries.", Fix: v.setSQL("track_activities", "on"),
 		}),
-		CheckReading("Log", s.Settings, func(v Settings) ops.Finding { return v.checkLog(s.Safety.Value.HasStatStatements) }),
+		CheckReading(logTopic, s.Settings, func(v Settings) ops.Finding { return v.checkLog(s.Safety.Value.HasStatStatements) }),
 	})
 }
 
-const reloadSQL = "\nSELECT pg_reload_conf();"
-
 // setSQL returns the statement that changes a setting. If the current value was set for the database, the statement removes it
 // there.
-func (s Settings) setSQL(name, value string) string {
+func (s Settings) setSQL(name, value string) ops.Text {
 	if s.findSetting(name).Source == "database" {
-		return "ALTER DATABASE " + s.Database + " RESET " + name + ";"
+		return ops.SQL("ALTER DATABASE " + s.Database + " RESET " + name + ";")
 	}
-	return "ALTER SYSTEM SET " + name + " = " + value + ";" + reloadSQL
+	return AlterSystem(name + " = " + value)
+}
+
+func alterSystemAndRestart(setting string) ops.Text {
+	return ops.Textf("%v\nThen restart the server.", ops.SQL(alterSystemPrefix+setting))
 }
 
 func (s Settings) checkLog(countsStatements bool) ops.Finding {
@@ -164,7 +166,7 @@ func (s Settings) checkSharedBuffers(size Reading[Size]) ops.Finding {
 	return ops.Finding{
 		Severity: ops.Warning, Summary: fmt.Sprintf("shared_buffers is %s for a database of %s", cacheSize, size.Value.Bytes),
 		Why: "This is the default. A quarter of the machine's memory is usual. work_mem is " + workMem + " for each sort.",
-		Fix: "ALTER SYSTEM SET shared_buffers = '…';\nThen restart the server.",
+		Fix: alterSystemAndRestart("shared_buffers = '…'"),
 	}
 }
 
@@ -178,7 +180,7 @@ func (s Settings) checkPendingRestart() ops.Finding {
 	return ops.Finding{
 		Severity: ops.Warning,
 		Summary:  names + " changed, but PostgreSQL uses the old value until it restarts",
-		Why:      "The new value applies after the next restart.", Fix: "Restart the server when it suits you.",
+		Why:      "The new value applies after the next restart.", Fix: ops.Words("Restart the server when it suits you."),
 	}
 }
 
@@ -191,7 +193,8 @@ func checkSettingFiles(lines []SettingLine) ops.Finding {
 		problem := strings.TrimSpace(ops.Printable(line.Name, maxNameLength) + " " + ops.Redact(*line.Error))
 		return ops.Finding{
 			Severity: ops.Critical, Summary: fmt.Sprintf("%s, line %d: %s", file, line.Line, problem),
-			Why: "With this line, PostgreSQL ignores the whole file, and does not start again.", Fix: "Fix the line, then:" + reloadSQL,
+			Why: "With this line, PostgreSQL ignores the whole file, and does not start again.",
+			Fix: ops.Textf("Fix the line, then:\n%v", ops.SQL(reloadSQL)),
 		}
 	}
 	return okFinding("no errors")
@@ -207,7 +210,7 @@ func checkPendingReload(lines []SettingLine) ops.Finding {
 	return ops.Finding{
 		Severity: ops.Warning,
 		Summary:  joinFormatted(waiting, ", ", func(line SettingLine) string { return line.Name }) + " differs from its file",
-		Why:      "The file has changed, but the server has not read it yet.", Fix: strings.TrimSpace(reloadSQL),
+		Why:      "The file has changed, but the server has not read it yet.", Fix: ops.SQL(reloadSQL),
 	}
 }
 

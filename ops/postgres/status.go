@@ -95,9 +95,13 @@ type ExpiredLogin struct {
 
 func (c Connections) judgeExpiredLogins(f *ops.Finding) {
 	for _, e := range c.ExpiredLogins {
-		addProblem(f, ops.Warning, "If an application uses the role: ALTER ROLE "+PrintableIdent(e.User)+" VALID UNTIL 'infinity';",
+		addProblem(f, ops.Warning, ifRoleIsUsed(alterRole(e.User, "VALID UNTIL 'infinity'")),
 			"the password of %s expired %s ago, so its logins fail", ops.Printable(e.User, maxNameLength), e.ExpiredFor)
 	}
+}
+
+func ifRoleIsUsed(fix ops.Text) ops.Text {
+	return ops.Textf("If an application uses the role: %v", fix)
 }
 
 // ShutOutLogin is a role that has rights or objects in this database, but may not connect. That may be intended.
@@ -108,11 +112,12 @@ type ShutOutLogin struct {
 
 func (c Connections) judgeShutOutLogins(f *ops.Finding) {
 	for _, login := range c.ShutOutLogins {
-		reason, fix := "lacks the privilege CONNECT", "GRANT CONNECT ON DATABASE … TO "+PrintableIdent(login.User)+";"
+		reason, fix := "lacks the privilege CONNECT", ops.SQL("GRANT CONNECT ON DATABASE … TO "+PrintableIdent(login.User))
 		if login.HasNoSlots {
-			reason, fix = "has the connection limit 0", "ALTER ROLE "+PrintableIdent(login.User)+" CONNECTION LIMIT -1;"
+			reason, fix = "has the connection limit 0", alterRole(login.User, "CONNECTION LIMIT -1")
 		}
-		addProblem(f, ops.Warning, "If an application uses the role: "+fix, "%s %s, so its logins fail", ops.Printable(login.User, maxNameLength), reason)
+		addProblem(f, ops.Warning, ifRoleIsUsed(fix), "%s %s, so its logins fail",
+			ops.Printable(login.User, maxNameLength), reason)
 	}
 }
 

@@ -171,51 +171,56 @@ const (
 	minDeadRows            = 10_000 // with fewer dead rows the share is not judged; dbbot's own choice
 )
 
-// LockedTopic is the topic of a table that nobody can read at the moment.
-const LockedTopic = "Locked"
-
 // Findings lists the problems of a table, each with its fix. It does no I/O.
 func (t TableLookup) Findings() (findings []ops.Finding) {
 	properties := t.Table
 	if properties == nil || properties.Kind == PlainView || properties.Kind == ForeignTable {
 		return nil
 	}
-	warn := func(title, fix, why, summary string, args ...any) {
-		findings = append(findings, ops.Finding{Title: title, Severity: ops.Warning, Summary: fmt.Sprintf(summary, args...), Why: why, Fix: fix})
+	warn := func(topic ops.Topic, fix ops.Text, why, summary string, args ...any) {
+		findings = append(findings, ops.Finding{
+			Topic: topic, Severity: ops.Warning,
+			Summary: fmt.Sprintf(summary, args...), Why: why, Fix: fix,
+		})
 	}
 	if properties.Locked {
-		warn(LockedTopic, "", "Reads and writes of this table wait.", "a session holds or waits for a lock that blocks reads and writes")
+		warn(LockedTopic, nil, "Reads and writes of this table wait.",
+			"a session holds or waits for a lock that blocks reads and writes")
 	}
 	for _, i := range t.Indexes {
 		if !i.Valid && !i.Building && properties.Kind != PartitionedTable {
-			warn("Invalid index", repairIndexSQL(i.Name), "No query uses it, but it slows down every write.", "the build of %s failed", i.Name)
+			warn(invalidIndexTopic, ops.SQL(repairIndexSQL(i.Name)), "No query uses it, but it slows down every write.",
+				"the build of %s failed", i.Name)
 		}
 	}
 	hasPrimaryKey := slices.ContainsFunc(t.Indexes, func(i TableIndex) bool { return i.Primary })
 	if !hasPrimaryKey && properties.Kind != MaterializedView {
-		warn("No primary key", "", "Its rows cannot be identified, and logical replication cannot change them.", "no column identifies a row")
+		warn(noPrimaryKeyTopic, nil, "Its rows cannot be identified, and logical replication cannot change them.",
+			"no column identifies a row")
 	}
 	for _, name := range t.UnvalidatedConstraints {
-		warn("Unvalidated constraint", fmt.Sprintf("ALTER TABLE %s VALIDATE CONSTRAINT %s;", properties.Name, name),
+		warn(unvalidatedConstraintTopic, ops.SQL(fmt.Sprintf("ALTER TABLE %s VALIDATE CONSTRAINT %s;", properties.Name, name)),
 			"Old rows may violate it.", "%s applies only to new rows", name)
 	}
 	deadPercent := percent(t.Activity.DeadRows, t.Activity.LiveRows+t.Activity.DeadRows)
 	if t.Activity.DeadRows >= minDeadRows && deadPercent >= deadRowsWarningPercent {
-		warn("Dead rows", "VACUUM (ANALYZE) "+properties.Name+";", "They use disk space and slow down reads.", "%.0f%% of its rows are dead", deadPercent)
+		warn(DeadRowsTopic, ops.SQL("VACUUM (ANALYZE) "+properties.Name+";"), "They use disk space and slow down reads.",
+			"%.0f%% of its rows are dead", deadPercent)
 	}
 	wasAnalyzed := t.Activity.SinceAnalyze > 0 || t.Activity.SinceAutoanalyze > 0
 	if !wasAnalyzed && t.Activity.LiveRows >= minNotableRows {
-		warn("Never analysed", "ANALYZE "+properties.Name+";", "Without statistics the planner guesses.", "it has no statistics")
+		warn(neverAnalysedTopic, ops.SQL("ANALYZE "+properties.Name+";"), "Without statistics the planner guesses.",
+			"it has no statistics")
 	}
 	for _, parameter := range properties.StorageParameters {
 		name, value, _ := strings.Cut(parameter, "=")
 		if name == "autovacuum_enabled" && isFalse(value) {
-			warn("Autovacuum", fmt.Sprintf("ALTER TABLE %s RESET (autovacuum_enabled);", properties.Name),
+			warn(AutovacuumTopic, ops.SQL(fmt.Sprintf("ALTER TABLE %s RESET (autovacuum_enabled);", properties.Name)),
 				"Dead rows stay until the table's transaction ids run out.", "disabled for this table")
 		}
 	}
 	if properties.RowSecurity && properties.Policies == 0 {
-		warn("Row level security", "", "Everyone except its owner sees an empty table.", "enabled without a policy")
+		warn(noPolicyTopic, nil, "Everyone except its owner sees an empty table.", "enabled without a policy")
 	}
 	return findings
 }

@@ -104,14 +104,6 @@ func (r *Reader) VacuumState(ctx context.Context, name string) (v VacuumReport) 
 	return v
 }
 
-// The topics of VacuumReport.Findings.
-const (
-	DeadRowsTopic          = "Dead rows"
-	PlannerStatisticsTopic = "Statistics of the planner"
-	AutovacuumTopic        = "Autovacuum"
-	BloatTopic             = "Empty space"
-)
-
 // Findings judges whether autovacuum is on and keeps up.
 func (v VacuumReport) Findings() []ops.Finding {
 	judgeAutovacuum := func(f *ops.Finding, a Autovacuum) { a.judge(f, v.Tables.Value) }
@@ -133,22 +125,25 @@ func judgePrimaryOnly[T any](v VacuumReport, judge func(*ops.Finding, T)) func(*
 		return judge
 	}
 	return func(f *ops.Finding, _ T) {
-		addProblem(f, ops.Unknown, "Check the primary.", "this is a replica, and only the primary has these counters")
+		addProblem(f, ops.Unknown, ops.Words("Check the primary."),
+			"this is a replica, and only the primary has these counters")
 	}
 }
 
 func (a Autovacuum) judge(f *ops.Finding, tables VacuumTables) {
 	if !a.On {
-		addProblem(f, ops.Critical, "ALTER SYSTEM SET autovacuum = on; ALTER SYSTEM SET track_counts = on; SELECT pg_reload_conf();",
+		addProblem(f, ops.Critical, AlterSystem("autovacuum = on", "track_counts = on"),
 			"autovacuum is off: dead rows accumulate, and transaction ids run out")
 	}
 	off := ops.Filter(tables.Tables, func(t VacuumTable) bool { return t.AutovacuumOff })
 	if len(off) > 0 {
-		addProblem(f, ops.Warning, "ALTER TABLE "+off[0].Name+" RESET (autovacuum_enabled);", "autovacuum is disabled for %s", summarizeTables(off))
+		addProblem(f, ops.Warning, ops.SQL("ALTER TABLE "+off[0].Name+" RESET (autovacuum_enabled);"),
+			"autovacuum is disabled for %s", summarizeTables(off))
 	}
 	overdue := ops.Filter(tables.Tables, VacuumTable.IsOverdue)
 	if a.BusyWorkers >= a.MaxWorkers && len(overdue) > 0 {
-		addProblem(f, ops.Warning, "Raise autovacuum_vacuum_cost_limit, so that each worker is faster, or autovacuum_max_workers.",
+		addProblem(f, ops.Warning,
+			ops.Words("Raise autovacuum_vacuum_cost_limit, so that each worker is faster, or autovacuum_max_workers."),
 			"all %d autovacuum workers are busy, and these must wait: %s", a.MaxWorkers, summarizeTables(overdue))
 	}
 }
@@ -170,7 +165,7 @@ func (v VacuumTables) judgeDeadRows(f *ops.Finding, blocker *VacuumBlocker) {
 	overdue := ops.Filter(v.Tables, VacuumTable.IsOverdue)
 	if len(overdue) > 0 {
 		first := overdue[0]
-		addProblem(f, ops.Warning, "VACUUM (ANALYZE) "+first.Name+";",
+		addProblem(f, ops.Warning, ops.SQL("VACUUM (ANALYZE) "+first.Name+";"),
 			"%s has %d dead rows, but autovacuum should start at %d", summarizeTables(overdue), first.DeadRows, first.VacuumThreshold)
 	}
 }
@@ -184,7 +179,8 @@ func (v VacuumTables) judgePlannerStatistics(f *ops.Finding) {
 		if len(unknown) > 1 {
 			fix = "ANALYZE;"
 		}
-		addProblem(f, ops.Warning, fix, "query plans for %s use guesses: never vacuumed, never analysed", summarizeTables(unknown))
+		addProblem(f, ops.Warning, ops.SQL(fix), "query plans for %s use guesses: never vacuumed, never analysed",
+			summarizeTables(unknown))
 	}
 }
 
@@ -199,7 +195,7 @@ func BloatFinding(r Reading[Bloat]) ops.Finding {
 		worst := bloated[0]
 		fix := "New rows reuse this space. VACUUM FULL " + worst.Name +
 			" frees it, but blocks reads and writes meanwhile. pg_repack does not block."
-		addProblem(f, ops.Warning, fix,
+		addProblem(f, ops.Warning, ops.Words(fix),
 			"about %.0f%% of %s is empty, %s", worst.EmptyPercent(), ops.Printable(worst.Name, maxNameLength), worst.EmptyBytes)
 	})
 }

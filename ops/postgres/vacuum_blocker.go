@@ -1,7 +1,6 @@
 package postgres
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/dbbot/dbbot/ops"
@@ -62,16 +61,17 @@ func (v VacuumBlocker) describe() string {
 	return "session " + name
 }
 
-func (v VacuumBlocker) releaseHint() string {
+func (v VacuumBlocker) releaseHint() ops.Text {
 	switch {
 	case v.Kind == VacuumBlockerPrepared:
-		return fmt.Sprintf("To roll it back: `%s` To commit it, use COMMIT PREPARED.", PreparedTransaction{Name: v.Name}.RollbackSQL())
+		return ops.Textf("To roll it back: %v To commit it, use COMMIT PREPARED.",
+			ops.SQL(PreparedTransaction{Name: v.Name}.RollbackSQL()))
 	case v.Kind == VacuumBlockerSlot && v.IsUnreadSlot:
-		return fmt.Sprintf("Restart its consumer, or drop the slot: `%s`", Slot{Name: v.Name}.DropSQL())
+		return ops.Textf("Restart its consumer, or drop the slot: %v", ops.SQL(Slot{Name: v.Name}.DropSQL()))
 	case v.CatalogOnly:
-		return "Let its consumer catch up."
+		return ops.Words("Let its consumer catch up.")
 	case v.Kind == VacuumBlockerSlot, v.Kind == VacuumBlockerReplica:
-		return "End the longest query there. With hot_standby_feedback = off, the replica cancels such queries itself."
+		return ops.Words("End the longest query there. With hot_standby_feedback = off, the replica cancels such queries itself.")
 	}
-	return "VACUUM can remove them after its transaction ends."
+	return ops.Words("VACUUM can remove them after its transaction ends.")
 }

@@ -20,25 +20,27 @@ func (n *node) passwordFinding() ops.Finding {
 	case n.anonymousAccess == accessUnknown:
 		return n.unknownFinding(PasswordTopic, context.DeadlineExceeded, "")
 	case n.anonymousAccess == accessDenied:
-		return ops.Finding{Title: PasswordTopic, Severity: ops.OK, Summary: "it is required"}
+		return ops.Finding{Topic: PasswordTopic, Severity: ops.OK, Summary: "it is required"}
 	case n.isLocalOnly():
-		return ops.Finding{Title: PasswordTopic, Severity: ops.OK, Summary: "none, but only this machine can reach it"}
+		return ops.Finding{Topic: PasswordTopic, Severity: ops.OK, Summary: "none, but only this machine can reach it"}
 	case n.isExposureUnknown():
 		return ops.Finding{
-			Title: PasswordTopic, Severity: ops.Unknown, Summary: "none is required, and it is unknown whether other machines can reach it",
-			Why: "Anyone who reaches it can read and delete everything.", Fix: "Set one, or make sure that it listens only on 127.0.0.1.",
+			Topic: PasswordTopic, Severity: ops.Unknown,
+			Summary: "none is required, and it is unknown whether other machines can reach it",
+			Why:     "Anyone who reaches it can read and delete everything.",
+			Fix:     ops.Words("Set one, or make sure that it listens only on 127.0.0.1."),
 		}
 	}
 	return ops.Finding{
-		Title: PasswordTopic, Severity: ops.Critical, Summary: "none is required",
+		Topic: PasswordTopic, Severity: ops.Critical, Summary: "none is required",
 		Why: "Anyone who reaches the port can read and delete everything, and may take over the machine.",
-		Fix: "Run `openssl rand -hex 32`, and set the result with CONFIG SET requirepass, in its file, and in redis.url.",
+		Fix: ops.Words("Run `openssl rand -hex 32`, and set the result with CONFIG SET requirepass, in its file, and in redis.url."),
 	}
 }
 
 // exposureFinding judges who can connect to Redis, and whether the connection is encrypted.
 func (n *node) exposureFinding() ops.Finding {
-	check := ops.Finding{Title: ExposureTopic, Severity: ops.OK}
+	check := ops.Finding{Topic: ExposureTopic, Severity: ops.OK}
 	remoteHosts := n.remoteHosts()
 	listens := n.config["bind"]
 	switch {
@@ -52,9 +54,10 @@ func (n *node) exposureFinding() ops.Finding {
 		return n.unknownFinding(ExposureTopic, n.configError, "+config|get")
 	case n.config["protected-mode"] == "no" && n.anonymousAccess == accessAllowed:
 		return ops.Finding{
-			Title: ExposureTopic, Severity: ops.Critical, Summary: "listens on " + describeBind(listens) + ", with its protected mode off",
-			Why: "Only the network protects it from strangers.",
-			Fix: "CONFIG SET protected-mode yes, bind it to the addresses that need it, and set a password.",
+			Topic: ExposureTopic, Severity: ops.Critical,
+			Summary: "listens on " + describeBind(listens) + ", with its protected mode off",
+			Why:     "Only the network protects it from strangers.",
+			Fix:     ops.Words("CONFIG SET protected-mode yes, bind it to the addresses that need it, and set a password."),
 		}
 	case n.anonymousAccess == accessAllowed:
 		check.Summary = "listens on " + describeBind(listens) + ", without a password"

@@ -3,7 +3,6 @@ package redis
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -29,31 +28,40 @@ const (
 )
 
 // The topics, in the order of the report.
-const (
-	ServerTopic      = "Server"
-	PasswordTopic    = "Password"
-	ExposureTopic    = "Exposure"
-	MemoryTopic      = "Memory"
-	EvictionTopic    = "Eviction"
-	PersistenceTopic = "Persistence"
-	ReplicationTopic = "Replication"
-	ClientsTopic     = "Clients"
-	KeysTopic        = "Keys"
-	SlowLogTopic     = "Slow log"
+var (
+	ServerTopic      = ops.Topic{ID: "server", Title: "Server"}
+	PasswordTopic    = ops.Topic{ID: "password", Title: "Password"}
+	ExposureTopic    = ops.Topic{ID: "exposure", Title: "Exposure"}
+	MemoryTopic      = ops.Topic{ID: "memory", Title: "Memory"}
+	EvictionTopic    = ops.Topic{ID: "eviction", Title: "Eviction"}
+	PersistenceTopic = ops.Topic{ID: "persistence", Title: "Persistence"}
+	ReplicationTopic = ops.Topic{ID: "replication", Title: "Replication"}
+	ClientsTopic     = ops.Topic{ID: "clients", Title: "Clients"}
+	KeysTopic        = ops.Topic{ID: "keys", Title: "Keys"}
+	SlowLogTopic     = ops.Topic{ID: "slow_log", Title: "Slow log"}
 )
+
+// checklistTopics has the topics of the checklist before production, where they stand among those of PostgreSQL.
+var checklistTopics = map[ops.Topic]ops.Topic{
+	PasswordTopic:    {ID: "redis_password", Title: "Redis password"},
+	ExposureTopic:    {ID: "redis_exposure", Title: "Redis exposure"},
+	MemoryTopic:      {ID: "redis_memory", Title: "Redis memory"},
+	EvictionTopic:    {ID: "redis_eviction", Title: "Redis eviction"},
+	PersistenceTopic: {ID: "redis_persistence", Title: "Redis persistence"},
+}
 
 // ChecklistFindings returns the findings that decide whether Redis is ready for production.
 func (r Report) ChecklistFindings() (findings []ops.Finding) {
 	if r.Down != nil {
 		return []ops.Finding{{
-			Title: "Redis", Severity: ops.Critical, Summary: strings.TrimSuffix(r.Down.Message, "."),
-			Why: "Meanwhile, each process has its own limits and duplicate checks.", Fix: r.Down.Hint,
+			Topic:    ops.Topic{ID: "redis", Title: "Redis"},
+			Severity: ops.Critical, Summary: strings.TrimSuffix(r.Down.Message, "."),
+			Why: "Meanwhile, each process has its own limits and duplicate checks.", Fix: r.Down.HintText(),
 		}}
 	}
-	checklistTopics := []string{PasswordTopic, ExposureTopic, MemoryTopic, EvictionTopic, PersistenceTopic}
 	for _, f := range r.Findings {
-		if slices.Contains(checklistTopics, f.Title) {
-			f.Title = "Redis " + strings.ToLower(f.Title)
+		if topic, isListed := checklistTopics[f.Topic]; isListed {
+			f.Topic = topic
 			findings = append(findings, f)
 		}
 	}
@@ -96,12 +104,12 @@ func worstPerTopic(nodes []*node, findingsByNode [][]ops.Finding) (worst []ops.F
 
 // infoFinding judges a topic by INFO. The severity is Unknown if INFO could not be read, or if it does not have the named line, which
 // means that the server is not a real Redis.
-func (n *node) infoFinding(topic, requiredLine string, judge func(*ops.Finding)) ops.Finding {
+func (n *node) infoFinding(topic ops.Topic, requiredLine string, judge func(*ops.Finding)) ops.Finding {
 	_, hasLine := n.info[requiredLine]
 	if n.infoError != nil || !hasLine {
 		return n.unknownFinding(topic, cmp.Or(n.infoError, errNotOffered), "+info")
 	}
-	f := ops.Finding{Title: topic, Severity: ops.OK}
+	f := ops.Finding{Topic: topic, Severity: ops.OK}
 	judge(&f)
 	return f
 }
@@ -110,13 +118,16 @@ func (n *node) infoFinding(topic, requiredLine string, judge func(*ops.Finding))
 var errNotOffered error = redis.Nil
 
 // unknownFinding explains why a command failed: the ACL forbids it, the provider does not offer it, or Redis was too slow.
-func (n *node) unknownFinding(topic string, err error, neededACLRule string) ops.Finding {
-	check := ops.Finding{Title: topic, Severity: ops.Unknown, Summary: "not offered by this Redis", Fix: "Check the provider's console."}
+func (n *node) unknownFinding(topic ops.Topic, err error, neededACLRule string) ops.Finding {
+	check := ops.Finding{
+		Topic: topic, Severity: ops.Unknown, Summary: "not offered by this Redis",
+		Fix: ops.Words("Check the provider's console."),
+	}
 	if isPermissionError(err) {
 		check.Summary = "user " + ops.PrintableName(n.user) + " cannot read it"
-		check.Fix = "ACL SETUSER " + ops.PrintableName(n.user) + " " + neededACLRule
+		check.Fix = ops.Code("ACL SETUSER " + ops.PrintableName(n.user) + " " + neededACLRule)
 	} else if !isReply(err) {
-		check.Summary, check.Why, check.Fix = "not read in time", "Redis or the network was too slow.", "Ask again."
+		check.Summary, check.Why, check.Fix = "not read in time", "Redis or the network was too slow.", ops.Words("Ask again.")
 	}
 	return check
 }
@@ -135,7 +146,7 @@ func (n *node) infoDuration(name string) ops.Duration {
 // raiseSeverity changes a finding if the new severity is higher.
 func raiseSeverity(f *ops.Finding, severity ops.Severity, why, fix string) {
 	if severity > f.Severity {
-		f.Severity, f.Why, f.Fix = severity, why, fix
+		f.Severity, f.Why, f.Fix = severity, why, ops.Words(fix)
 	}
 }
 
@@ -243,8 +254,8 @@ func (n *node) judgePersistence(c *ops.Finding) {
 		raiseSeverity(c, ops.Warning, "Redis could not rewrite its append-only file, which grows.", disk)
 	case !hasAppendOnlyFile && !isSaveKnown:
 		c.Summary = fmt.Sprintf("no append-only file, last snapshot %s ago, %s since", sinceSnapshot, changes)
-		unknown := n.unknownFinding(c.Title, cmp.Or(n.configError, errNotOffered), "+config|get")
-		raiseSeverity(c, ops.Unknown, "Check its settings for snapshots.", unknown.Fix)
+		unknown := n.unknownFinding(c.Topic, cmp.Or(n.configError, errNotOffered), "+config|get")
+		c.Severity, c.Why, c.Fix = ops.Unknown, "Check its settings for snapshots.", unknown.Fix
 	case len(files) == 0:
 		c.Summary = "nothing is saved to disk"
 		raiseSeverity(c, ops.Warning, "A restart deletes everything. That is fine for a cache and for dbbot, but not for queues and sessions.",

@@ -281,7 +281,7 @@ func (n *node) slowLogFinding() ops.Finding {
 	if n.slowLogError != nil {
 		return n.unknownFinding(SlowLogTopic, n.slowLogError, "+slowlog|get")
 	}
-	check := ops.Finding{Title: SlowLogTopic, Severity: ops.OK, Summary: "nothing in the last hour"}
+	check := ops.Finding{Topic: SlowLogTopic, Severity: ops.OK, Summary: "nothing in the last hour"}
 	recent := longestCommands(n.slowCommandsSince(time.Now().Add(-slowLogWindow)))
 	if len(recent) == 0 {
 		return check

@@ -82,12 +82,12 @@ func readReport(tb testing.TB, url string) Report {
 	return r.ReadReport(context.Background())
 }
 
-func findTopic(t *testing.T, r Report, topic string) ops.Finding {
+func findTopic(t *testing.T, r Report, topic ops.Topic) ops.Finding {
 	t.Helper()
 	if r.Down != nil {
 		t.Fatalf("Redis is down: %s (%v), want a report", r.Down.Message, r.Down.Cause)
 	}
-	i := slices.IndexFunc(r.Findings, func(c ops.Finding) bool { return c.Title == topic })
+	i := slices.IndexFunc(r.Findings, func(c ops.Finding) bool { return c.Topic == topic })
 	if i < 0 {
 		t.Fatalf("no topic %s in %+v", topic, r.Findings)
 	}
@@ -110,7 +110,7 @@ func TestHealthyRedisWarnsOnlyAboutRecentStart(t *testing.T) {
 	address, _ := startServer(t, "hunter2")
 	r := readReport(t, "redis://:hunter2@"+address)
 	for _, c := range r.Findings {
-		if c.Severity != ops.OK && c.Title != ServerTopic || c.Summary == "" {
+		if c.Severity != ops.OK && c.Topic != ServerTopic || c.Summary == "" {
 			t.Errorf("finding = %+v, want OK with a summary", c)
 		}
 	}
@@ -129,7 +129,7 @@ func TestEachRedisProblemIsFoundWithFix(t *testing.T) {
 		name, password string
 		settings       []string
 		commands       []string // commands
-		topic          string
+		topic          ops.Topic
 		wantSeverity   ops.Severity
 		wantText       string
 	}{
@@ -162,7 +162,7 @@ func TestEachRedisProblemIsFoundWithFix(t *testing.T) {
 			}
 			r := readReport(t, "redis://:"+tt.password+"@"+address)
 			c := findTopic(t, r, tt.topic)
-			if c.Severity != tt.wantSeverity || !strings.Contains(c.Summary, tt.wantText) || (c.Severity == ops.OK) != (c.Fix == "") {
+			if c.Severity != tt.wantSeverity || !strings.Contains(c.Summary, tt.wantText) || (c.Severity == ops.OK) != (c.Fix.String() == "") {
 				t.Errorf("finding = %+v, want %s with %q, and a fix unless OK", c, tt.wantSeverity, tt.wantText)
 			}
 			if text := fmt.Sprintf("%+v", r); strings.Contains(text, "secret-") {
@@ -185,7 +185,7 @@ func TestRedisReplicaIsReportedBehindUntilSynced(t *testing.T) {
 		})
 		return c
 	}
-	if c := waitForSummary("1 of 1 replica behind"); c.Severity != ops.Warning || c.Fix == "" {
+	if c := waitForSummary("1 of 1 replica behind"); c.Severity != ops.Warning || c.Fix.String() == "" {
 		t.Errorf("finding = %+v, want a warning with a fix", c)
 	}
 	runCommand(t, admin, "CONFIG SET repl-diskless-sync-delay 0")
@@ -208,7 +208,7 @@ func TestSlowRedisWarnsAndLoadingRedisIsCritical(t *testing.T) {
 		n := &node{latency: tt.latency, info: map[string]string{"redis_version": "7.0.15", "role": "master", "uptime_in_seconds": "86400"}}
 		maps.Copy(n.info, tt.more)
 		if c := n.infoFinding(ServerTopic, "redis_version", n.judgeServer); c.Severity != tt.want ||
-			(c.Severity == ops.OK) != (c.Fix == "") {
+			(c.Severity == ops.OK) != (c.Fix.String() == "") {
 			t.Errorf("%s: %+v, want %s, and a fix unless OK", name, c, tt.want)
 		}
 	}
@@ -233,10 +233,13 @@ func TestMissingRedisACLRightIsNamedWithWorkingGrant(t *testing.T) {
 	address, admin := startServer(t, "pw")
 	runCommand(t, admin, "ACL SETUSER few on >few ~* +ping")
 	url := "redis://few:few@" + address
-	for _, tt := range []struct{ topic, grant string }{
+	for _, tt := range []struct {
+		topic ops.Topic
+		grant string
+	}{
 		{MemoryTopic, "ACL SETUSER few +info"}, {SlowLogTopic, "ACL SETUSER few +slowlog|get"}, {ExposureTopic, "ACL SETUSER few +config|get"},
 	} {
-		if c := findTopic(t, readReport(t, url), tt.topic); c.Severity != ops.Unknown || c.Fix != tt.grant {
+		if c := findTopic(t, readReport(t, url), tt.topic); c.Severity != ops.Unknown || c.Fix.String() != tt.grant {
 			t.Fatalf("%s: %+v, want unknown with the fix %q", tt.topic, c, tt.grant)
 		}
 		runCommand(t, admin, tt.grant)
@@ -255,7 +258,7 @@ func TestUnreachableRedisIsReportedDownWithoutPassword(t *testing.T) {
 		if r.Down == nil || !strings.Contains(r.Down.Message, wantText) || strings.Contains(fmt.Sprintf("%+v", *r.Down), "swordfish") {
 			t.Errorf("%s: %+v, want %q and no password", url, r.Down, wantText)
 		}
-		if all := r.ChecklistFindings(); len(all) != 1 || all[0].Severity != ops.Critical || all[0].Fix == "" {
+		if all := r.ChecklistFindings(); len(all) != 1 || all[0].Severity != ops.Critical || all[0].Fix.String() == "" {
 			t.Errorf("findings = %+v, want one critical with a fix", all)
 		}
 	}
@@ -344,7 +347,7 @@ func TestRedisClusterReportShowsWorstNodePerTopic(t *testing.T) {
 	address, admin := startServer(t, "", "--cluster-enabled", "yes", "--cluster-port",
 		strconv.Itoa(clustertest.FreePort(t)), "--maxmemory", "0")
 	if c := findTopic(t, readReport(t, "redis://"+address), ServerTopic); c.Severity != ops.Warning ||
-		!strings.Contains(c.Fix, "?cluster=true") {
+		!strings.Contains(c.Fix.String(), "?cluster=true") {
 		t.Errorf("without cluster=true: %+v, want a warning that suggests it", c)
 	}
 	if r := readReport(t, "redis://"+address+"?cluster=true"); r.Down == nil ||
@@ -358,7 +361,7 @@ func TestRedisClusterReportShowsWorstNodePerTopic(t *testing.T) {
 		t.Errorf("%d nodes, %+v; want 1 node and a warning", r.NodeCount, c)
 	}
 	nodes := []*node{{hostPort: "a:1"}, {hostPort: "b:2"}}
-	got := worstPerTopic(nodes, [][]ops.Finding{{{Title: "x", Severity: ops.OK, Summary: "well"}}, {{Title: "x", Severity: ops.Critical, Summary: "full"}}})
+	got := worstPerTopic(nodes, [][]ops.Finding{{{Topic: ops.Topic{Title: "x"}, Severity: ops.OK, Summary: "well"}}, {{Topic: ops.Topic{Title: "x"}, Severity: ops.Critical, Summary: "full"}}})
 	if len(got) != 1 || got[0].Summary != "b:2: full" {
 		t.Errorf("findings = %+v, want only \"b:2: full\"", got)
 	}

@@ -25,9 +25,9 @@ func TestUpstashMemoryIsJudgedByDataSize(t *testing.T) {
 		info := parseInfo(strings.Replace(lines, "SIZE", tt.size, 1) + "maxmemory_policy:" + tt.policy + "\r\n")
 		n := &node{info: info, latency: 20 * time.Millisecond, anonymousAccess: accessDenied, slowLogError: errNotOffered, configError: errNotOffered, address: Address{IsEncrypted: true, HasPassword: true}}
 		for _, f := range n.findings() {
-			want := map[string]ops.Severity{ServerTopic: ops.OK, MemoryTopic: tt.memory, EvictionTopic: tt.eviction}
-			if severity, judged := want[f.Title]; judged && f.Severity != severity || f.Title == MemoryTopic &&
-				!strings.Contains(f.Summary, tt.wantText) || strings.Contains(f.Fix, "CONFIG SET") {
+			want := map[string]ops.Severity{ServerTopic.Title: ops.OK, MemoryTopic.Title: tt.memory, EvictionTopic.Title: tt.eviction}
+			if severity, judged := want[f.Title]; judged && f.Severity != severity || f.Topic == MemoryTopic &&
+				!strings.Contains(f.Summary, tt.wantText) || strings.Contains(f.Fix.String(), "CONFIG SET") {
 				t.Errorf("%s with %s: %+v, want %s without CONFIG SET", tt.policy, tt.size, f, severity)
 			}
 		}

@@ -40,7 +40,7 @@ func Check(secrets []Secret) (findings []ops.Finding) {
 		if isReused && finding.Severity == ops.OK {
 			finding.Severity, finding.Summary = ops.Warning, "same value as "+earlier
 			finding.Why = "Anyone who learns one of them has the other, too."
-			finding.Fix = "Give each its own value: " + s.generateCommand()
+			finding.Fix = ops.Words("Give each its own value: " + s.generateCommand())
 		}
 		findings = append(findings, finding)
 	}
@@ -53,12 +53,13 @@ func (s Secret) minLength() int { return cmp.Or(s.MinLength, DefaultMinLength) }
 
 // generateCommand returns a shell command that generates a long enough secret. Each byte becomes two hexadecimal digits.
 func (s Secret) generateCommand() string {
-	return fmt.Sprintf("`openssl rand -hex %d`", max((s.minLength()+1)/2, DefaultMinLength/2))
+	return fmt.Sprintf("openssl rand -hex %d", max((s.minLength()+1)/2, DefaultMinLength/2))
 }
 
 func (s Secret) finding() ops.Finding {
 	finding := ops.Finding{
-		Title: "Secret " + s.printableName(), Severity: ops.Critical, Fix: "Set it to a new random value: " + s.generateCommand(),
+		Topic: ops.Topic{ID: "secret", Title: "Secret " + s.printableName()}, Severity: ops.Critical,
+		Fix: ops.Textf("Set it to a new random value: %v", ops.Code(s.generateCommand())),
 	}
 	value := s.Value.Reveal()
 	switch {
@@ -73,7 +74,7 @@ func (s Secret) finding() ops.Finding {
 		finding.Why = "Attackers can find a short secret by trying values offline."
 	default:
 		return ops.Finding{
-			Title: finding.Title, Severity: ops.OK,
+			Topic: finding.Topic, Severity: ops.OK,
 			Summary: fmt.Sprintf("set, at least %d characters, and not a known default", s.minLength()),
 		}
 	}

@@ -49,7 +49,7 @@ func TestCheckFlagsMissingShortKnownAndGuessableSecrets(t *testing.T) {
 		if got.Severity != tt.result || !strings.Contains(got.Summary, tt.want) || got.Title != "Secret JWT_SECRET" {
 			t.Errorf("%s: got %+v, want %s with %q", tt.name, got, tt.result, tt.want)
 		}
-		if (got.Severity == ops.OK) != (got.Fix == "") || (got.Why == "") != (got.Fix == "") {
+		if (got.Severity == ops.OK) != (got.Fix.String() == "") || (got.Why == "") != (got.Fix.String() == "") {
 			t.Errorf("%s: got %+v, want a reason and a fix unless OK", tt.name, got)
 		}
 	}
@@ -59,8 +59,8 @@ func TestCheckWarnsAboutSecretsWithSameValue(t *testing.T) {
 	findings := Check([]Secret{{
 		Name: "JWT_SECRET", Value: strongSecret,
 	}, {Name: "SESSION_SECRET", Value: strongSecret}, {Name: "A"}, {Name: "B"}})
-	if !strings.HasSuffix(findings[2].Fix, ": `openssl rand -hex 16`") {
-		t.Errorf("fix = %s, want the command in backticks", findings[2].Fix)
+	if !strings.HasSuffix(findings[2].Fix.String(), ": `openssl rand -hex 16`") {
+		t.Errorf("fix = %s, want the command in backticks", findings[2].Fix.String())
 	}
 	if findings[0].Severity != ops.OK || findings[1].Severity != ops.Warning || findings[1].Summary != "same value as JWT_SECRET" ||
 		findings[3].Summary != "not set" {

@@ -28,7 +28,7 @@ func collectFindings(t *testing.T, all ...func(context.Context, checkReport)) (f
 func formatFindings(findings []ops.Finding) string {
 	var all strings.Builder
 	for _, f := range findings {
-		all.WriteString(severityLabels[f.Severity] + ": " + f.Summary + " → " + f.Fix + "\n")
+		all.WriteString(severityLabels[f.Severity] + ": " + f.Summary + " → " + f.Fix.String() + "\n")
 	}
 	return all.String()
 }

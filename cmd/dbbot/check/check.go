@@ -83,8 +83,8 @@ func printFindings(p *terminal.Process, findings []ops.Finding) (exitCodeIfCriti
 	}
 	for _, f := range findings {
 		fmt.Fprintf(p.Stdout, "%-*s  %-8s  %s\n", width, f.Title, severityLabels[f.Severity], ops.Printable(ops.Redact(f.Summary), terminal.MaxLineLength))
-		if f.Fix != "" {
-			fmt.Fprintf(p.Stdout, "%-*s            → %s\n", width, "", ops.Printable(f.Fix, maxFixLength))
+		if f.Fix != nil {
+			fmt.Fprintf(p.Stdout, "%-*s            → %s\n", width, "", ops.Printable(f.Fix.String(), maxFixLength))
 		}
 		if f.Why != "" {
 			fmt.Fprintf(p.Stdout, "%-*s            (%s)\n", width, "", ops.Printable(ops.Redact(f.Why), terminal.MaxLineLength))
@@ -100,7 +100,8 @@ type checkReport struct {
 }
 
 func (c checkReport) addFinding(severity ops.Severity, summary, fix string) {
-	*c.findings = append(*c.findings, ops.Finding{Title: c.title, Severity: severity, Summary: summary, Fix: fix})
+	*c.findings = append(*c.findings,
+		ops.Finding{Topic: ops.Topic{Title: c.title}, Severity: severity, Summary: summary, Fix: ops.Words(fix)})
 }
 
 func (c checkReport) addOK(summary string)            { c.addFinding(ops.OK, summary, "") }
@@ -114,7 +115,7 @@ func (c checkReport) addError(err error) *ops.Finding {
 	c.addCritical(err.Error(), "")
 	f := &(*c.findings)[len(*c.findings)-1]
 	if marked, ok := errors.AsType[*ops.Error](err); ok {
-		f.Summary, f.Fix = marked.Message, marked.Hint
+		f.Summary, f.Fix = marked.Message, marked.HintText()
 		if marked.Cause != nil {
 			lines := strings.Split(strings.ReplaceAll(terminal.MessageWithCauses(marked.Cause), "\t", ""), "\n")
 			f.Why = strings.Join(slices.Compact(lines), " ") // several attempts often fail in the same way

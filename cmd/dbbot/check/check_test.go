@@ -138,7 +138,7 @@ func TestCheckOutputEscapesControlCharactersAndRedactsPasswords(t *testing.T) {
 	var out bytes.Buffer
 	p := &terminal.Process{Stdout: &out}
 	evil := "role\nSlack  ok\u202e postgres://u:swordfish@h/d"
-	if err := printFindings(p, []ops.Finding{{Title: "orders", Severity: ops.Warning, Summary: evil, Fix: "GRANT " + evil[:14], Why: evil}}); err != nil {
+	if err := printFindings(p, []ops.Finding{{Topic: ops.Topic{Title: "orders"}, Severity: ops.Warning, Summary: evil, Fix: ops.Words("GRANT " + evil[:14]), Why: evil}}); err != nil {
 		t.Error(err)
 	}
 	if got := out.String(); strings.Count(got, "\n") != 3 || strings.Contains(got, "\u202e") || strings.Contains(got, "swordfish") {

@@ -53,7 +53,7 @@ func checkProvider(ctx context.Context, report checkReport, provider restorepoin
 		return
 	}
 	finding := history.Finding()
-	checkReport{report.title + " provider", report.findings}.addFinding(finding.Severity, finding.Summary, finding.Fix)
+	checkReport{report.title + " provider", report.findings}.addFinding(finding.Severity, finding.Summary, finding.Fix.String())
 	if wrapper, ok := provider.(interface{ Unwrap() restorepoint.Service }); ok {
 		provider = wrapper.Unwrap()
 	}
@@ -73,7 +73,10 @@ func (ic installationChecker) checkVercel(ctx context.Context, report checkRepor
 		return
 	}
 	add := func(severity ops.Severity, summary, why, fix string) {
-		report.addAsWarnings(ops.Finding{Title: "Vercel", Severity: severity, Summary: summary, Why: why, Fix: fix})
+		report.addAsWarnings(ops.Finding{
+			Topic: ops.Topic{Title: "Vercel"}, Severity: severity, Summary: summary,
+			Why: why, Fix: ops.Words(fix),
+		})
 	}
 	buildsWait, err := project.WaitsForMigrations(ctx)
 	buildsShouldWait := a.Release == config.ReleaseAfterMigrations
@@ -108,7 +111,7 @@ func (ic installationChecker) checkSentry(ctx context.Context, report checkRepor
 	}
 	summary := "the token can read the issues of " + ops.PrintableName(a.Sentry) + ": " +
 		ops.FormatCount(len(issues), "new issue") + " in the last hour"
-	report.addAsWarnings(ops.Finding{Title: "Sentry", Severity: ops.OK, Summary: summary})
+	report.addAsWarnings(ops.Finding{Topic: ops.Topic{Title: "Sentry"}, Severity: ops.OK, Summary: summary})
 }
 
 // checkStatusPages waits longer for slow status pages than /db status does.

@@ -58,7 +58,7 @@ func (ic installationChecker) checkSlack(ctx context.Context, report checkReport
 func addTokenError(report checkReport, token string, err error) {
 	f := report.addError(err)
 	if reason, fix := slack.ExplainNetworkError(err); reason != "" {
-		f.Summary, f.Fix = "Slack could not be reached: "+reason+".", fix
+		f.Summary, f.Fix = "Slack could not be reached: "+reason+".", ops.Words(fix)
 	}
 	f.Summary += " The token is " + token + "."
 }

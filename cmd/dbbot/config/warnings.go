@@ -19,20 +19,25 @@ func (c Config) Warnings() []ops.Finding {
 	for _, target := range c.Targets() {
 		if len(rules.Rule(ops.RiskRead, target).Allow) == 0 {
 			findings = append(findings, ops.Finding{
-				Title: "policy", Severity: ops.Warning, Summary: "nobody can ask questions about " + target.Database,
-				Fix: "Add read: {allow: [everyone]} to the entry of " + target.Environment + ".",
+				Topic: ops.Topic{Title: "policy"}, Severity: ops.Warning,
+				Summary: "nobody can ask questions about " + target.Database,
+				Fix:     ops.Words("Add read: {allow: [everyone]} to the entry of " + target.Environment + "."),
 			})
 		}
 		if c.Channel(target.Database) == "" && c.Slack.Channel != "" {
 			findings = append(findings, ops.Finding{
-				Title: "policy", Severity: ops.Warning, Summary: target.Database + " is private and has no channel, so nobody can request changes",
-				Fix: "Set channel of " + target.Database + " to a channel for the people who may read it.",
+				Topic: ops.Topic{Title: "policy"}, Severity: ops.Warning,
+				Summary: target.Database + " is private and has no channel, so nobody can request changes",
+				Fix:     ops.Words("Set channel of " + target.Database + " to a channel for the people who may read it."),
 			})
 		}
 	}
 	for _, path := range c.commentedValues {
 		findings = append(findings,
-			ops.Finding{Title: "configuration", Severity: ops.Warning, Summary: path + " has no value", Fix: commentHint})
+			ops.Finding{
+				Topic: ops.Topic{Title: "configuration"}, Severity: ops.Warning, Summary: path + " has no value",
+				Fix: ops.Words(commentHint),
+			})
 	}
 	if len(c.literalSecrets) == 0 {
 		return findings
@@ -42,9 +47,9 @@ func (c Config) Warnings() []ops.Finding {
 		summary += ". Every user of this machine can read it"
 	}
 	return append(findings, ops.Finding{
-		Title: "configuration", Severity: ops.Warning, Summary: summary,
-		Fix: "Write ${NAME} there. Put the value into the variable NAME, or into the file " + CredentialsDir + "/NAME next to " + DefaultFile +
-			", with mode 0600. Change the secret if others could read it.",
+		Topic: ops.Topic{Title: "configuration"}, Severity: ops.Warning, Summary: summary,
+		Fix: ops.Words("Write ${NAME} there. Put the value into the variable NAME, or into the file " + CredentialsDir + "/NAME next to " + DefaultFile +
+			", with mode 0600. Change the secret if others could read it."),
 	})
 }
 

@@ -100,7 +100,7 @@ func (s *server) tryCreateRestrictedExtensions(ctx context.Context, b backup.Bac
 			Severity: ops.Warning,
 			Summary: "the role " + ops.PrintableName(s.Role) + " cannot create the extensions " + strings.Join(refused, ", ") +
 				", so a restore skips them and everything that needs them",
-			Fix: "Use a role in restore_url that can create them.",
+			Fix: ops.Words("Use a role in restore_url that can create them."),
 		})
 	}
 	if len(unneeded) > 0 {

@@ -52,7 +52,7 @@ func (s *Service) CheckRestorability(ctx context.Context, database string, previ
 	if isRefused && err == nil {
 		findings = append(findings, ops.Finding{
 			Summary: "cannot replace the live database: " + replaceError.Message,
-			Fix:     replaceError.Hint,
+			Fix:     replaceError.HintText(),
 		})
 	}
 	return findings, err

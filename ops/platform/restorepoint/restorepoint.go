@@ -148,7 +148,7 @@ const minSafeWindow = 62 * time.Hour
 
 // Finding says whether the service keeps enough of the past.
 func (h History) Finding() ops.Finding {
-	f := ops.Finding{Title: "Backups of " + h.Service, Severity: ops.OK}
+	f := ops.Finding{Topic: ops.Topic{Title: "Backups of " + h.Service}, Severity: ops.OK}
 	plan := ""
 	if h.Plan != "" {
 		plan = " on the plan " + h.Plan
@@ -157,17 +157,18 @@ func (h History) Finding() ops.Finding {
 	switch {
 	case h.EarliestMoment.IsZero() && len(h.Points) == 0:
 		f.Severity, f.Summary = ops.Critical, h.Service+" keeps no backups of "+h.Scope+plan
-		f.Fix = "Turn on backups at " + h.Service + ", or let dbbot take them: set backup: {store: …} for the database."
+		f.Fix = ops.Words("Turn on backups at " + h.Service + ", or let dbbot take them: set backup: {store: …} for the database.")
 		f.Why = "Lost data cannot be recovered."
 	case h.NoCopyReason != "" && h.NoRestoreReason != "":
 		f.Severity, f.Summary = ops.Warning, h.Service+" keeps backups, but dbbot cannot restore them"+plan
-		f.Fix, f.Why = h.NoRestoreReason, "In an emergency, someone must first find out how to restore them."
+		f.Fix, f.Why = ops.Words(h.NoRestoreReason), "In an emergency, someone must first find out how to restore them."
 	case h.EarliestMoment.IsZero():
 		age := ops.Duration(time.Since(h.Points[0].At)).String()
 		f.Summary = h.Service + " keeps " + ops.FormatCount(len(h.Points), "backup") + ", the newest from " + age + " ago. No other moment can be restored"
 	case window < minSafeWindow:
 		f.Severity, f.Summary = ops.Warning, h.Service+" can only restore the last "+ops.Duration(window).String()+", less than a weekend"
-		f.Fix, f.Why = "Set the backup retention at "+h.Service+" to at least 3 days.", "A problem from Friday evening may be found only on Monday."
+		f.Fix, f.Why = ops.Words("Set the backup retention at "+h.Service+" to at least 3 days."),
+			"A problem from Friday evening may be found only on Monday."
 	default:
 		f.Summary = h.Service + " can restore any moment of the last " + ops.Duration(window).String()
 	}

@@ -83,9 +83,9 @@ type diagnosisRun struct {
 
 // runStep runs one check, appends its finding to the steps and reports whether the diagnosis can go on. It explains the
 // check's error in the same words as the rest of dbbot.
-func (d *diagnosisRun) runStep(title string, check func(*ops.Finding) error) (succeeded bool) {
+func (d *diagnosisRun) runStep(topic ops.Topic, check func(*ops.Finding) error) (succeeded bool) {
 	start := time.Now()
-	finding := ops.Finding{Title: title, Severity: ops.OK}
+	finding := ops.Finding{Topic: topic, Severity: ops.OK}
 	err := check(&finding)
 	if err != nil {
 		fault, isExplained := errors.AsType[*ops.Error](err)
@@ -100,24 +100,24 @@ func (d *diagnosisRun) runStep(title string, check func(*ops.Finding) error) (su
 
 func (d *diagnosisRun) failStep(f *ops.Finding, fault *ops.Error) {
 	d.cause = fault
-	f.Severity, f.Summary, f.Fix = ops.Critical, cmp.Or(f.Summary, "failed at this step"), fault.Hint
+	f.Severity, f.Summary, f.Fix = ops.Critical, cmp.Or(f.Summary, "failed at this step"), fault.HintText()
 }
 
 // stepByRefusal names the step that fails for each code with which a server refuses a connection. All other codes belong
 // to the step Login.
-var stepByRefusal = map[string]string{
-	pgerrcode.InvalidCatalogName:    "Database",
-	pgerrcode.InsufficientPrivilege: "Rights",
-	pgerrcode.TooManyConnections:    "Connections",
-	connect.PoolerLimitReached:      "Connections",
-	connect.RoleLimitReached:        "Connections",
-	connect.DatabaseLimitReached:    "Connections",
-	connect.PoolerWithoutServer:     "Pooler",
-	pgerrcode.AdminShutdown:         "Server",
-	pgerrcode.CrashShutdown:         "Server",
-	pgerrcode.CannotConnectNow:      "Server",
-	pgerrcode.DiskFull:              "Server",
-	pgerrcode.OutOfMemory:           "Server",
+var stepByRefusal = map[string]ops.Topic{
+	pgerrcode.InvalidCatalogName:    databaseStep,
+	pgerrcode.InsufficientPrivilege: rightsStep,
+	pgerrcode.TooManyConnections:    connectionsStep,
+	connect.PoolerLimitReached:      connectionsStep,
+	connect.RoleLimitReached:        connectionsStep,
+	connect.DatabaseLimitReached:    connectionsStep,
+	connect.PoolerWithoutServer:     poolerStep,
+	pgerrcode.AdminShutdown:         serverStep,
+	pgerrcode.CrashShutdown:         serverStep,
+	pgerrcode.CannotConnectNow:      serverStep,
+	pgerrcode.DiskFull:              serverStep,
+	pgerrcode.OutOfMemory:           serverStep,
 }
 
 // checkLoginAndSession logs in as dbbot does and then checks the session. The time until the server has accepted the password counts for
@@ -128,19 +128,19 @@ func (d *diagnosisRun) checkLoginAndSession(ctx context.Context, t postgres.Thre
 	_, err := d.Connect(ctx)
 	took := time.Since(start)
 	if at := loggedInAt.Load(); at != nil {
-		login := ops.Finding{Title: "Login", Severity: ops.OK, Summary: "as " + ops.PrintableName(d.Driver.User)}
+		login := ops.Finding{Topic: loginStep, Severity: ops.OK, Summary: "as " + ops.PrintableName(d.Driver.User)}
 		loginTook := at.Sub(start)
 		d.steps = append(d.steps, Step{Finding: login, Took: loginTook})
 		took -= loginTook
 	}
 	if err != nil {
-		failed := ops.Finding{Title: cmp.Or(stepByRefusal[connect.RefusalCode(err)], "Login")}
+		failed := ops.Finding{Topic: cmp.Or(stepByRefusal[connect.RefusalCode(err)], loginStep)}
 		d.failStep(&failed, d.ExplainError(err))
 		d.steps = append(d.steps, Step{Finding: failed, Took: took})
 		return
 	}
 	defer d.Close()
-	database := ops.Finding{Title: "Database", Severity: ops.OK, Summary: ops.PrintableName(d.Driver.Database)}
+	database := ops.Finding{Topic: databaseStep, Severity: ops.OK, Summary: ops.PrintableName(d.Driver.Database)}
 	d.steps = append(d.steps, Step{Finding: database, Took: took})
 	d.checkRightsPoolerAndSlots(ctx, t)
 }
@@ -168,16 +168,16 @@ func (d *diagnosisRun) checkRightsPoolerAndSlots(ctx context.Context, t postgres
 	err := d.Run(ctx, queries)
 	took := time.Since(start)
 	if err != nil {
-		d.runStep("Questions", func(*ops.Finding) error { return err })
+		d.runStep(questionsStep, func(*ops.Finding) error { return err })
 		return
 	}
 	describePooler := func(f *ops.Finding) { f.Summary = postgres.DescribePooler(ctx, d.Conn, readings.Server.Value) }
 	checkSlots := func(f *ops.Finding) { readings.Connections.Value.CheckNewLogins(f, t) }
 	for _, finding := range []ops.Finding{
-		checkUnlessReadFailed("Rights", readings.checkPrivileges, readings.Server.Fault, readings.MissingPrivileges.Fault),
-		checkUnlessReadFailed("Pooler", describePooler, readings.Server.Fault),
-		checkUnlessReadFailed("Writing", readings.checkWriting, readings.Server.Fault, readings.WriteMode.Fault),
-		checkUnlessReadFailed("Connections", checkSlots, readings.Connections.Fault),
+		checkUnlessReadFailed(rightsStep, readings.checkPrivileges, readings.Server.Fault, readings.MissingPrivileges.Fault),
+		checkUnlessReadFailed(poolerStep, describePooler, readings.Server.Fault),
+		checkUnlessReadFailed(writingStep, readings.checkWriting, readings.Server.Fault, readings.WriteMode.Fault),
+		checkUnlessReadFailed(connectionsStep, checkSlots, readings.Connections.Fault),
 	} {
 		d.steps = append(d.steps, Step{Finding: finding, Took: took})
 		took = 0 // one round trip read them all, and the first step shows its time
@@ -195,7 +195,7 @@ func (s sessionReadings) checkPrivileges(f *ops.Finding) {
 	f.Summary = "sufficient to read everything"
 	if len(hidden) > 0 {
 		f.Summary = "sufficient to see all but " + strings.Join(hidden, ", and ")
-		f.Fix = strings.Join(grants, "\n")
+		f.Fix = ops.SQL(grants...)
 	}
 	if !s.Server.Value.SeesAllSessions {
 		f.Severity, f.Summary, f.Why = ops.Warning, "without pg_monitor", "dbbot cannot see what other roles do."
@@ -207,7 +207,7 @@ func (s sessionReadings) checkWriting(f *ops.Finding) {
 	switch {
 	case s.Server.Value.Replica:
 		f.Severity, f.Summary, f.Why = ops.Warning, "a replica: it is read-only", "Applications that write need the primary."
-		f.Fix = "If this should be the primary, a failover has happened, or the URL names the wrong host."
+		f.Fix = ops.Words("If this should be the primary, a failover has happened, or the URL names the wrong host.")
 	case !s.WriteMode.Value.ReadOnly:
 		f.Summary = "possible"
 	case source == "user", source == "database user", source == "client":
@@ -215,17 +215,20 @@ func (s sessionReadings) checkWriting(f *ops.Finding) {
 	default:
 		f.Severity, f.Summary = ops.Warning, "refused: default_transaction_read_only is on"
 		f.Why = "Some providers turn it on when the disk is almost full."
-		f.Fix = "Free disk space first, then ALTER DATABASE … SET default_transaction_read_only = off."
+		f.Fix = ops.Words("Free disk space first, then ALTER DATABASE … SET default_transaction_read_only = off.")
 	}
 }
 
 // checkUnlessReadFailed runs a check of readings, or returns a finding of severity Unknown if one of them has a fault.
-func checkUnlessReadFailed(title string, check func(*ops.Finding), faults ...*ops.Error) ops.Finding {
+func checkUnlessReadFailed(topic ops.Topic, check func(*ops.Finding), faults ...*ops.Error) ops.Finding {
 	fault := cmp.Or(faults...)
 	if fault != nil {
-		return ops.Finding{Title: title, Severity: ops.Unknown, Summary: fault.Message, Why: "It could not be read.", Fix: fault.Hint}
+		return ops.Finding{
+			Topic: topic, Severity: ops.Unknown, Summary: fault.Message, Why: "It could not be read.",
+			Fix: fault.HintText(),
+		}
 	}
-	f := ops.Finding{Title: title, Severity: ops.OK}
+	f := ops.Finding{Topic: topic, Severity: ops.OK}
 	check(&f)
 	return f
 }

@@ -28,13 +28,13 @@ import (
 // checkNetwork runs the steps that need no user name and no password: the address, DNS, TCP and TLS. It reports whether all
 // of them succeeded.
 func (d *diagnosisRun) checkNetwork(ctx context.Context) (succeeded bool) {
-	address := ops.Finding{Title: "Address", Severity: ops.OK, Summary: d.describeAddress()}
+	address := ops.Finding{Topic: addressStep, Severity: ops.OK, Summary: d.describeAddress()}
 	if unknown := connect.DescribeUnknownParameters(d.UnknownParameters); unknown != "" {
-		address.Severity, address.Why, address.Fix = ops.Warning, unknown, "Correct their names, or remove them."
+		address.Severity, address.Why, address.Fix = ops.Warning, unknown, ops.Words("Correct their names, or remove them.")
 	}
 	d.steps = append(d.steps, Step{Finding: address})
 	var addresses []hostAddress
-	isResolved := d.runStep("DNS", func(f *ops.Finding) (err error) {
+	isResolved := d.runStep(dnsStep, func(f *ops.Finding) (err error) {
 		addresses, f.Summary, err = d.lookUpHosts(ctx)
 		return err
 	})
@@ -43,7 +43,7 @@ func (d *diagnosisRun) checkNetwork(ctx context.Context) (succeeded bool) {
 	}
 	var conn net.Conn
 	var dialled hostAddress
-	isConnected := d.runStep("TCP", func(f *ops.Finding) (err error) {
+	isConnected := d.runStep(tcpStep, func(f *ops.Finding) (err error) {
 		conn, dialled, f.Summary, err = d.dialFirstReachable(ctx, addresses)
 		return err
 	})
@@ -54,7 +54,7 @@ func (d *diagnosisRun) checkNetwork(ctx context.Context) (succeeded bool) {
 	if dialled.network == "unix" {
 		return true
 	}
-	return d.runStep("TLS", func(f *ops.Finding) error { return d.checkTLS(ctx, conn, dialled, f) })
+	return d.runStep(tlsStep, func(f *ops.Finding) error { return d.checkTLS(ctx, conn, dialled, f) })
 }
 
 // describeAddress shows the configured hosts, database and role, without secrets.
@@ -168,7 +168,8 @@ func (d *diagnosisRun) checkTLS(ctx context.Context, conn net.Conn, dialled host
 		case encryption != postgres.NotEncrypted && encryption != postgres.MaybeEncrypted:
 			return errors.New("server refused TLS connection") // the text of pgconn's own error
 		case !isLocal:
-			f.Severity, f.Why, f.Fix = ops.Warning, "Anyone on the network path can read the password's hash and all data.", "Turn on ssl at the server."
+			f.Severity, f.Why, f.Fix = ops.Warning,
+				"Anyone on the network path can read the password's hash and all data.", ops.Words("Turn on ssl at the server.")
 		}
 		return nil
 	}
@@ -193,20 +194,20 @@ func (d *diagnosisRun) checkTLS(ctx context.Context, conn net.Conn, dialled host
 // judgeEncryption describes the certificate of an encrypted connection. verifyErr is the result of its full verification.
 // judgeEncryption returns verifyErr if a client with this URL would refuse the connection because of it.
 func judgeEncryption(f *ops.Finding, encryption postgres.Encryption, isLocal bool, chain []*x509.Certificate, verifyErr error) (clientRefusal error) {
-	*f = ops.SummarizeCertificate(chain, verifyErr).Finding(f.Title, time.Now())
+	*f = ops.SummarizeCertificate(chain, verifyErr).Finding(f.Topic, time.Now())
 	f.Summary = string(encryption) + "; " + f.Summary
 	switch {
 	case encryption == postgres.FullyVerified, encryption == postgres.NameNotVerified:
 		return verifyErr
 	case isLocal:
-		f.Severity, f.Why, f.Fix = ops.OK, "", ""
+		f.Severity, f.Why, f.Fix = ops.OK, "", nil
 	case encryption == postgres.NotEncrypted:
 		f.Severity = ops.Warning
 		f.Why = "The server offers TLS, but the URL does not require it. Anyone on the network path can read everything."
-		f.Fix = "Add sslmode=verify-full to the URL."
+		f.Fix = ops.Words("Add sslmode=verify-full to the URL.")
 	case verifyErr != nil:
 		f.Severity, f.Why = ops.Warning, "The URL does not verify the certificate, so anyone on the network path can pretend to be the server."
-		f.Fix = "Add sslmode=verify-full, and sslrootcert if you have your own authority."
+		f.Fix = ops.Words("Add sslmode=verify-full, and sslrootcert if you have your own authority.")
 	}
 	return nil
 }

@@ -37,13 +37,13 @@ func TestDiagnoseSuggestsSameGrantsAsSetup(t *testing.T) {
 		setup := r.reader.CheckSetup(t.Context(), "orders", duties).Missing.Value
 
 		rights := findStep(t, r.Diagnose(t.Context(), "orders"), "Rights")
-		for statement := range strings.SplitSeq(rights.Fix, "\n") {
+		for statement := range strings.SplitSeq(rights.Fix.String(), "\n") {
 			if !strings.Contains(setup.Script(), statement) {
 				t.Errorf("the diagnosis has %s, want it in the setup script too", statement)
 			}
 		}
-		if n := strings.Count(rights.Fix, ";"); n != 4 {
-			t.Errorf("fix = %s, want 4 statements: monitor, sequences, history, schema", rights.Fix)
+		if n := strings.Count(rights.Fix.String(), ";"); n != 4 {
+			t.Errorf("fix = %s, want 4 statements: monitor, sequences, history, schema", rights.Fix.String())
 		}
 
 		// a step of the setup creates this role
@@ -54,7 +54,7 @@ func TestDiagnoseSuggestsSameGrantsAsSetup(t *testing.T) {
 		diagnosis := r.Diagnose(t.Context(), "orders")
 		rights = findStep(t, diagnosis, "Rights")
 		if diagnosis.Cause != nil || rights.Severity != ops.OK || rights.Summary != "sufficient to read everything" ||
-			rights.Fix != "" {
+			rights.Fix.String() != "" {
 			t.Errorf("cause = %v, step = %+v, want OK without a fix", diagnosis.Cause, rights)
 		}
 	})

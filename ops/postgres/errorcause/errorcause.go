@@ -15,8 +15,9 @@ type Kind struct {
 	codes    string             // SQLSTATEs and codes of Prisma, or the first two characters of a class, separated by blanks
 	Cause    string             // a sentence
 	Fix      string
+	SQL      string   // a statement that follows Fix; may be empty
 	Question string   // path of the command that shows the current state
-	Topics   []string // of a status; their problems may be the reason
+	Topics   []string // ids of topics of a status; their problems may be the reason
 }
 
 // Error is an error that somebody has pasted.

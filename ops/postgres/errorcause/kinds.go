@@ -6,11 +6,11 @@ func message(pattern string) *lazyregexp.Regexp { return lazyregexp.New("(?i)" +
 
 // The topics of a status, as ops/postgres names them.
 var (
-	connectionTopics = []string{"Connections", "Idle in transaction", "Longest query and transaction", "Blocked sessions"}
-	lockTopics       = []string{"Blocked sessions", "Locks", "Idle in transaction", "Longest query and transaction"}
-	diskTopics       = []string{"Size", "Replication", "Archiving", "Deadlocks and temporary files", "Writes"}
-	serverTopics     = []string{"Server", "Connections", "Write durability"}
-	schemaTopics     = []string{"Migrations", "Extension versions"}
+	connectionTopics = []string{"connections", "idle_in_transaction", "longest_running", "blocked_sessions"}
+	lockTopics       = []string{"blocked_sessions", "locks", "idle_in_transaction", "longest_running"}
+	diskTopics       = []string{"size", "replication", "archiving", "deadlocks_and_temporary_files", "writes"}
+	serverTopics     = []string{"server", "connections", "write_durability"}
+	schemaTopics     = []string{"migrations", "extension_versions"}
 )
 
 // kinds lists the specific errors before the general ones, because the first match counts.
@@ -20,19 +20,20 @@ var kinds = []Kind{
 		codes:    "23505 P2002",
 		Cause:    "A row with the same value of {constraint} already exists.",
 		Fix:      "The application inserted an existing value. If the database creates this value, its sequence is behind the table.",
-		Question: "timeline", Topics: []string{"Next ids"},
+		Question: "timeline", Topics: []string{"next_ids"},
 	},
 	{
 		pattern:  message(`no partition of relation "(?P<table>[^"]+)" found for row`),
 		Cause:    "{table} has no partition for this row, so the row was not stored.",
 		Fix:      "Create the missing partition, or a default partition.",
-		Question: "tables", Topics: []string{"Next partitions", "Partitions"},
+		Question: "tables", Topics: []string{"next_partitions", "partitions"},
 	},
 	{
 		pattern:  message(`cannot (?:update|delete from) table "(?P<table>[^"]+)"`),
 		Cause:    "{table} is published, but its publication cannot identify the changed rows.",
-		Fix:      "Add a primary key, or run ALTER TABLE {table} REPLICA IDENTITY FULL;",
-		Question: "replication", Topics: []string{"Published tables"},
+		Fix:      "Add a primary key, or run",
+		SQL:      "ALTER TABLE {table} REPLICA IDENTITY FULL;",
+		Question: "replication", Topics: []string{"published_tables"},
 	},
 	{
 		pattern: message(`null value in column "(?P<column>[^"]+)"(?: of relation "(?P<table>[^"]+)")? violates|` +
@@ -86,7 +87,7 @@ var kinds = []Kind{
 		pattern: message(`exceeded the (?:compute time|data transfer|active time|written data) quota|` +
 			`project size limit|endpoint (?:has been|is) disabled`),
 		Cause: "The provider has stopped the database, because a limit of its plan is reached or somebody disabled it.",
-		Fix:   "Check usage and limits in the provider's console.", Question: "diagnose", Topics: []string{"Size"},
+		Fix:   "Check usage and limits in the provider's console.", Question: "diagnose", Topics: []string{"size"},
 	},
 	{
 		pattern: message(`database "(?P<database>[^"]+)" does not exist`), codes: "3D000 P1003",
@@ -160,7 +161,7 @@ var kinds = []Kind{
 		pattern: message(`deadlock detected`), codes: "40P01",
 		Cause:    "Two transactions waited for each other, so PostgreSQL cancelled one of them.",
 		Fix:      "Repeat the transaction. To avoid deadlocks, lock rows in the same order everywhere.",
-		Question: "locks", Topics: append([]string{"Deadlocks and temporary files"}, lockTopics...),
+		Question: "locks", Topics: append([]string{"deadlocks_and_temporary_files"}, lockTopics...),
 	},
 	{
 		pattern:  message(`could not serialize access|write conflict or a deadlock|tuple concurrently (?:updated|deleted)`),
@@ -179,13 +180,13 @@ var kinds = []Kind{
 		pattern:  message(`canceling statement due to conflict with recovery`),
 		Cause:    "The replica had to replay a change of rows that the query was reading.",
 		Fix:      "Repeat the query. For long queries on replicas, set hot_standby_feedback = on.",
-		Question: "replication", Topics: []string{"Replication"},
+		Question: "replication", Topics: []string{"replication"},
 	},
 	{
 		pattern: message(`canceling statement due to (?:statement timeout|user request)`), codes: "57014",
 		Cause:    "The statement took too long, or someone cancelled it.",
 		Fix:      "Find out with /db slow whether it is slow, or with /db locks whether it waits.",
-		Question: "slow", Topics: append([]string{"Top statements"}, lockTopics...),
+		Question: "slow", Topics: append([]string{"top_statements"}, lockTopics...),
 	},
 	{
 		pattern:  message(`could not resize shared memory segment`),
@@ -210,7 +211,7 @@ var kinds = []Kind{
 		Cause:    "The server had too little memory or too few file handles.",
 		Fix:      "Lower work_mem or the number of connections, or use a larger server.",
 		Question: "activity",
-		Topics:   append([]string{"Server"}, connectionTopics...),
+		Topics:   append([]string{"server"}, connectionTopics...),
 	},
 	{
 		pattern: message(`(?:invalid page in block \d+ of relation|could not (?:read|write) blocks? [\d.]+ in file|` +
@@ -224,28 +225,28 @@ var kinds = []Kind{
 		codes:    "XX001 XX002",
 		Cause:    "Data on the server's disk is damaged.",
 		Fix:      "Keep your old backups, and stop deleting them. Find the damaged tables with pg_amcheck, then restore them from a backup.",
-		Question: "backup list", Topics: []string{"Checksums", "Write durability", "Collation"},
+		Question: "backup list", Topics: []string{"checksums", "write_durability", "collation"},
 	},
 	{
 		pattern:  message(`cannot execute [\w ]+ in a read-only transaction|cannot execute [\w ]+ during recovery`),
 		codes:    "25006",
 		Cause:    "The application is connected to a replica, or the database is read-only.",
 		Fix:      "Connect to the primary. If this is the primary, check whether its disk is full.",
-		Question: "status", Topics: []string{"Writes", "Size"},
+		Question: "status", Topics: []string{"writes", "size"},
 	},
 	{
 		pattern: message(`not accepting commands|wraparound data loss|must be vacuumed within|` +
 			`multixact "members" limit exceeded`),
 		Cause:    "The transaction ids are almost used up, so PostgreSQL refuses writes.",
 		Fix:      "End the oldest transaction, then run VACUUM in the named database.",
-		Question: "vacuum", Topics: []string{"Transaction ids", "Autovacuum"},
+		Question: "vacuum", Topics: []string{"transaction_ids", "autovacuum"},
 	},
 	{
 		pattern:  message(`reached maximum value of sequence "(?P<table>[^"]+)"|(?:smallint|integer|bigint) out of range`),
 		codes:    "2200H 22003",
 		Cause:    "A number is too large for its column or sequence.",
 		Fix:      "If this is an id, change its column and sequence to bigint.",
-		Question: "check", Topics: []string{"Sequences"},
+		Question: "check", Topics: []string{"sequences"},
 	},
 	{
 		pattern: message(`value too long for type|invalid input syntax for|invalid input value for enum|` +
@@ -286,7 +287,7 @@ var kinds = []Kind{
 			`could not load library|extension "[^"]+" is not available`),
 		Cause:    "The files of an extension are missing on the server, or do not fit this version of PostgreSQL.",
 		Fix:      "Install the extension's package for this version of PostgreSQL.",
-		Question: "extensions", Topics: []string{"Extension versions"},
+		Question: "extensions", Topics: []string{"extension_versions"},
 	},
 	{
 		pattern:  message(`relation "(?P<table>[^"]+)" does not exist|table \W?[\w.]+\W? does not exist`),
@@ -306,19 +307,19 @@ var kinds = []Kind{
 		pattern: message(`requested WAL segment`), codes: "58P01",
 		Cause:    "The server has deleted WAL that a replica still needs.",
 		Fix:      "Set up the replica again. A replication slot prevents this.",
-		Question: "replication", Topics: []string{"Replication"},
+		Question: "replication", Topics: []string{"replication"},
 	},
 	{
 		pattern:  message(`replication slot "[^"]+" is active`),
 		Cause:    "Another subscriber is using this replication slot.",
 		Fix:      "Stop one of the subscribers, or give each its own slot.",
-		Question: "replication", Topics: []string{"Replication"},
+		Question: "replication", Topics: []string{"replication"},
 	},
 	{
 		pattern:  message(`collation version mismatch|different collation version|created using collation version`),
 		Cause:    "The server's operating system sorts text differently since an upgrade, so indexes of text may be wrong.",
 		Fix:      "REINDEX the indexes of text, then run ALTER DATABASE … REFRESH COLLATION VERSION.",
-		Question: "check", Topics: []string{"Collation"},
+		Question: "check", Topics: []string{"collation"},
 	},
 	{
 		pattern: message(`is being accessed by other users`), codes: "55006",

@@ -34,7 +34,7 @@ type Report struct {
 	Matches     []StatementMatch // statements with this id; several if a shortened id is ambiguous
 	Fault       *ops.Error       // why there is no plan
 	AsOwner     bool             // planned over migrate_url, whose role may read the tables; the plan is for any values
-	GrantSQL    string           // the statements that would allow dbbot's reading role to plan it
+	GrantSQL    ops.Text         // the statements that would allow dbbot's reading role to plan it
 	Plan        *PlanNode        // nil if there is a Fault
 	PlanContext PlanContext
 }
@@ -162,7 +162,7 @@ func (r *Report) planAsReaderOrOwner(ctx context.Context, reader *postgres.Reade
 		return
 	}
 
-	r.AsOwner, r.GrantSQL = true, r.Fault.Hint
+	r.AsOwner, r.GrantSQL = true, r.Fault.HintText()
 	p, r.Fault = p.replaceConstants()
 	if r.Fault == nil {
 		r.planStatement(ctx, reader, ask.AsOwner, p)
@@ -256,7 +256,7 @@ func (r *Report) explainPlanError(fault *ops.Error, role string) *ops.Error {
 	isSyntaxOrNameError := strings.HasPrefix(refusal.Code, "42") || strings.HasPrefix(refusal.Code, "3F")
 	switch {
 	case refusal.Code == pgerrcode.InsufficientPrivilege:
-		fault.Message, fault.Hint = "no permission to read the tables of this statement", r.grantReadSQL(role)
+		return ops.NewError(ops.Words("no permission to read the tables of this statement"), r.grantReadSQL(role), fault.Cause)
 	case refusal.Code == pgerrcode.LockNotAvailable:
 		fault.Message = "another session locks a table of this statement. dbbot stopped waiting after " + ops.Duration(ask.LockTimeout).String()
 		fault.Hint = "To see who: /db locks"
@@ -267,7 +267,7 @@ func (r *Report) explainPlanError(fault *ops.Error, role string) *ops.Error {
 	return fault
 }
 
-func (r *Report) grantReadSQL(role string) string {
+func (r *Report) grantReadSQL(role string) ops.Text {
 	var schemas, tables []string
 	for _, t := range r.PlanContext.Tables {
 		schema := postgres.PrintableIdent(t.Schema)
@@ -285,5 +285,5 @@ func (r *Report) grantReadSQL(role string) string {
 	if len(tables) > 0 {
 		grants = append(grants, postgres.GrantSelectSQL(strings.Join(tables, ", "), role))
 	}
-	return strings.Join(grants, " ")
+	return ops.SQL(grants...)
 }

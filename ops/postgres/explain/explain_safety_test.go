@@ -190,7 +190,7 @@ func TestExplainAsOwnerRevealsNoTableValues(t *testing.T) {
 		var plans [2]string
 		for i, condition := range pair {
 			e := r.Explain(t.Context(), "orders", "SELECT * FROM salaries WHERE "+condition)
-			if e.Fault != nil || !e.HidesRowCounts() || e.GrantSQL != `GRANT SELECT ON public.salaries TO "monitor";` {
+			if e.Fault != nil || !e.HidesRowCounts() || e.GrantSQL.String() != `GRANT SELECT ON public.salaries TO "monitor";` {
 				t.Fatalf("%s: fault = %+v, grant = %q, want a plan without row counts and the GRANT",
 					condition, e.Fault, e.GrantSQL)
 			}

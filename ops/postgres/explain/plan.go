@@ -123,8 +123,8 @@ func closingBracket(text string) int {
 }
 
 type PlanRemark struct {
-	Problem string // a sentence
-	Fix     string // a statement or a sentence; may be empty
+	Problem string   // a sentence
+	Fix     ops.Text // a statement or a sentence; may be empty
 }
 
 // The limits from which a plan gets a remark. PostgreSQL itself prefers an index if it selects less than about five to ten per
@@ -160,7 +160,7 @@ func (r Report) Remarks() []PlanRemark {
 		if table.Name != "" && table.Rows < 0 {
 			unanalysed = append(unanalysed, PlanRemark{
 				Problem: fmt.Sprintf("%s was never analysed, so the row counts are guesses.", ops.PrintableName(table.Name)),
-				Fix:     "ANALYZE " + ops.PrintableName(table.SQL) + ";",
+				Fix:     ops.SQL("ANALYZE " + ops.PrintableName(table.SQL) + ";"),
 			})
 		}
 	})
@@ -173,7 +173,7 @@ func (r Report) Remarks() []PlanRemark {
 		jitPercent := 100 * float64(match.JITTime) / float64(match.TotalTime)
 		remarks = append(remarks, PlanRemark{
 			Problem: fmt.Sprintf("%.0f%% of its time was spent on compiling it (JIT).", jitPercent),
-			Fix:     "Raise jit_above_cost, or SET jit = off in the session that runs it.",
+			Fix:     ops.Words("Raise jit_above_cost, or SET jit = off in the session that runs it."),
 		})
 	}
 	return removeDuplicates(remarks)
@@ -197,14 +197,14 @@ func (r Report) misestimateRemarks() []PlanRemark {
 	}
 	return []PlanRemark{{
 		Problem: fmt.Sprintf("PostgreSQL expects about %s rows, but the calls returned %s.", ops.FormatRounded(expected), ops.FormatRounded(actual)),
-		Fix:     "Update its statistics: ANALYZE the tables, or CREATE STATISTICS for columns that depend on each other.",
+		Fix:     ops.Words("Update its statistics: ANALYZE the tables, or CREATE STATISTICS for columns that depend on each other."),
 	}}
 }
 
 // removeDuplicates removes repeated remarks, which are common for partitioned tables.
 func removeDuplicates(remarks []PlanRemark) (unique []PlanRemark) {
 	for _, r := range remarks {
-		if !slices.Contains(unique, r) {
+		if !slices.ContainsFunc(unique, func(u PlanRemark) bool { return u.Problem == r.Problem && slices.Equal(u.Fix, r.Fix) }) {
 			unique = append(unique, r)
 		}
 	}
@@ -243,13 +243,18 @@ func (p PlanTable) remarkOnFullRead(node, parent *PlanNode) []PlanRemark {
 	columns := indexableColumns(string(condition), node.Alias)
 	switch {
 	case len(columns) == 0 && strings.Contains(string(condition), " ~~"):
-		r.Fix = "For LIKE with a leading %, only an index of the extension pg_trgm helps."
+		r.Fix = ops.Words("For LIKE with a leading %, only an index of the extension pg_trgm helps.")
 	case len(columns) == 0:
 	case p.indexStartingWith(columns[0]) != "":
 		index := ops.PrintableName(p.indexStartingWith(columns[0]))
-		r.Fix = fmt.Sprintf("The index %s begins with %s, but PostgreSQL does not expect it to help.", index, ops.PrintableName(columns[0]))
+		r.Fix = ops.Textf("The index %s begins with %s, but PostgreSQL does not expect it to help.", index,
+			ops.PrintableName(columns[0]))
 	default:
-		r.Fix = ops.Printable(fmt.Sprintf("CREATE INDEX CONCURRENTLY ON %s (%s);", p.SQL, strings.Join(columns, ", ")), maxIndexSQLLength)
+		sql := fmt.Sprintf("CREATE INDEX CONCURRENTLY ON %s (%s);", p.SQL, strings.Join(columns, ", "))
+		r.Fix = ops.SQL(sql)
+		if shown := ops.Printable(sql, maxIndexSQLLength); shown != sql { // a shortened statement must get no button
+			r.Fix = ops.Words(shown)
+		}
 	}
 	return []PlanRemark{r}
 }
@@ -342,6 +347,6 @@ func (p PlanContext) remarkOnMemory(node *PlanNode) []PlanRemark {
 	return []PlanRemark{{
 		Problem: fmt.Sprintf("%s %s rows needs about %s, but the limit is %s. The rest uses temporary files.",
 			operation, ops.FormatRounded(node.Rows), needed, allowed),
-		Fix: "Raise work_mem in the session that runs it, if few run it at a time.",
+		Fix: ops.Words("Raise work_mem in the session that runs it, if few run it at a time."),
 	}}
 }

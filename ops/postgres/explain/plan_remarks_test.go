@@ -23,12 +23,12 @@ func TestExplainRemarksNameProblemsOfRealPlans(t *testing.T) {
 			"INSERT INTO bills SELECT n, n % 40000, repeat('x', 150) FROM generate_series(1, 60000) n",
 			"CREATE TABLE fresh (id int)", "ANALYZE customers", "ANALYZE bills")
 		for sql, want := range map[string]PlanRemark{
-			"SELECT * FROM customers WHERE region = 7 AND since > date '2026-03-01'":                         {"It reads all 40 thousand rows of customers to keep about ", "CREATE INDEX CONCURRENTLY ON public.customers (region, since);"},
-			"SELECT * FROM customers WHERE lower(email) = 'c7'":                                              {"It reads all 40 thousand rows of customers to keep about 200.", ""},
-			"SELECT * FROM customers WHERE email LIKE '%c7%'":                                                {"It reads all 40 thousand rows of customers", "For LIKE with a leading %, only an index of the extension pg_trgm helps."},
-			"SELECT * FROM bills b JOIN customers c ON c.id = b.customer WHERE c.id = 7":                     {"It reads all 60 thousand rows of bills to keep about ", "CREATE INDEX CONCURRENTLY ON public.bills (customer);"},
-			"SELECT * FROM bills ORDER BY note":                                                              {"Sorting 60 thousand rows needs about ", "Raise work_mem in the session that runs it, if few run it at a time."},
-			"SELECT * FROM fresh":                                                                            {"fresh was never analysed, so the row counts are guesses.", "ANALYZE public.fresh;"},
+			"SELECT * FROM customers WHERE region = 7 AND since > date '2026-03-01'":                         {"It reads all 40 thousand rows of customers to keep about ", ops.SQL("CREATE INDEX CONCURRENTLY ON public.customers (region, since);")},
+			"SELECT * FROM customers WHERE lower(email) = 'c7'":                                              {"It reads all 40 thousand rows of customers to keep about 200.", nil},
+			"SELECT * FROM customers WHERE email LIKE '%c7%'":                                                {"It reads all 40 thousand rows of customers", ops.Words("For LIKE with a leading %, only an index of the extension pg_trgm helps.")},
+			"SELECT * FROM bills b JOIN customers c ON c.id = b.customer WHERE c.id = 7":                     {"It reads all 60 thousand rows of bills to keep about ", ops.SQL("CREATE INDEX CONCURRENTLY ON public.bills (customer);")},
+			"SELECT * FROM bills ORDER BY note":                                                              {"Sorting 60 thousand rows needs about ", ops.Words("Raise work_mem in the session that runs it, if few run it at a time.")},
+			"SELECT * FROM fresh":                                                                            {"fresh was never analysed, so the row counts are guesses.", ops.SQL("ANALYZE public.fresh;")},
 			"SELECT * FROM bills a, bills b WHERE a.id < b.id AND a.note < b.note AND a.id = 1 AND b.id = 2": {},
 			"SELECT * FROM customers WHERE id = 7":                                                           {},
 			"SELECT * FROM customers ORDER BY since LIMIT 5":                                                 {},
@@ -43,7 +43,9 @@ func TestExplainRemarksNameProblemsOfRealPlans(t *testing.T) {
 			if want.Problem == "" && len(got) > 0 ||
 				want.Problem != "" &&
 					!slices.ContainsFunc(got,
-						func(r PlanRemark) bool { return strings.HasPrefix(r.Problem, want.Problem) && r.Fix == want.Fix }) {
+						func(r PlanRemark) bool {
+							return strings.HasPrefix(r.Problem, want.Problem) && r.Fix.String() == want.Fix.String()
+						}) {
 				t.Errorf("%s: %+v, want %+v", sql, got, want)
 			}
 		}
