@@ -1,16 +1,12 @@
 package bot
 
 import (
-	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
-	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/requests"
-	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/statedb"
 )
@@ -67,14 +63,13 @@ func (t *transitionMessages) addMessageToRequesterUnlessActor() {
 	if t.transition.Actor == r.Requester || r.Requester.IsDbbot() {
 		return
 	}
-	t.addMessage("requester", statedb.DirectMessage, r.Requester.User, MessageBody{View: requests.RequestUpdateView(r)})
+	t.addMessage("requester", statedb.DirectMessage, r.Requester.User, MessageBody{View: requests.NoticeView(r)})
 }
 
 // addBreakGlassMessagesToApprovers tells everybody who could have approved that one person broke the glass and decided alone.
 func (t *transitionMessages) addBreakGlassMessagesToApprovers() {
 	r := t.transition.After
-	view := requests.RequestUpdateView(r)
-	view.Parts = requests.RequestView(r, nil).Parts
+	view := command.WithoutButtons(requests.CardView(r, requests.CardFacts{}))
 	notified := []string{t.transition.Actor.User, r.Requester.User}
 	for _, name := range r.RequiredApprovals.Groups {
 		group := t.bot.Policy.Groups[name]
@@ -87,26 +82,24 @@ func (t *transitionMessages) addBreakGlassMessagesToApprovers() {
 	}
 }
 
-// addOutcomeDetails posts the details of the outcome in the card's thread. The card has only its first sentence.
+// addOutcomeDetails posts in the card's thread what the card has no room for.
 func (t *transitionMessages) addOutcomeDetails() {
-	outcome, ok := answer.ParseView(t.transition.After.OutcomeView)
-	if ok && len(outcome.Parts) > 0 {
-		t.addThreadReply("details", "Outcome", outcome)
+	if reply, isNeeded := requests.OutcomeForThread(t.transition.After); isNeeded {
+		t.addThreadReply("details", "Outcome", reply)
 	}
 }
 
-// addThreadReply posts a view in the card's thread. If the view is too long for a message, the complete text is attached as a file.
-func (t *transitionMessages) addThreadReply(keySuffix, title string, view answer.View) {
+// addThreadReply posts a reply in the card's thread. title names its file, if it has one.
+func (t *transitionMessages) addThreadReply(keySuffix, title string, reply requests.ThreadReply) {
 	r := t.transition.After
 	hasNoThread := r.Requester.IsDbbot() && r.Conversation.Channel == ""
 	if hasNoThread && !endedBadly(r) { // without a channel, a request gets a card only if it fails
 		return
 	}
-	short, fullText := requests.OutcomeForThread(view)
-	body := MessageBody{View: short}
-	if fullText != "" {
+	body := MessageBody{View: reply.View}
+	if reply.FileText != "" {
 		fileName := fmt.Sprintf("%s-%d.txt", strings.ToLower(title), r.ID)
-		body.File = &TextFile{Name: fileName, Title: title + " of " + r.ID.String(), Text: fullText}
+		body.File = &TextFile{Name: fileName, Title: title + " of " + r.ID.String(), Text: reply.FileText}
 	}
 	t.addMessage(keySuffix, statedb.ReplyMessage, r.Conversation.Channel, body)
 }
@@ -114,7 +107,7 @@ func (t *transitionMessages) addThreadReply(keySuffix, title string, view answer
 // addReminder mentions the approvers shortly before the request expires.
 func (t *transitionMessages) addReminder() {
 	r := t.transition.After
-	view := answer.View{Lead: append(answer.PlainText("Reminder: "), requests.RequestUpdateView(r).Lead...)}
+	view := requests.ReminderView(r)
 	t.addMessage("reminder", statedb.ReplyMessage, r.Conversation.Channel, MessageBody{View: view, MentionedGroups: r.RequiredApprovals.Groups})
 }
 
@@ -125,7 +118,7 @@ func (t *transitionMessages) addOutcomeToDatabaseChannel() {
 	if channel == "" || channel == r.Conversation.Channel || r.Requester.IsDbbot() {
 		return
 	}
-	t.addMessage("notice", statedb.NoticeMessage, channel, MessageBody{View: requests.RequestView(r, nil)})
+	t.addMessage("notice", statedb.NoticeMessage, channel, MessageBody{View: requests.NoticeView(r)})
 }
 
 // addNoticeOfFailedDbbotRequest tells the database's channel that a request of dbbot itself failed, because nobody watches its card. A request without a
@@ -137,14 +130,12 @@ func (t *transitionMessages) addNoticeOfFailedDbbotRequest() {
 	switch {
 	case !r.Requester.IsDbbot() || !endedBadly(r) || defaultChannel == "" && channel == "":
 	case channel == "": // the database is private, and others read the default channel
-		lead := answer.PlainText("Details: /db request " + strings.TrimPrefix(r.ID.String(), "#"))
-		view := answer.View{Title: requests.RequestUpdateView(r).Title, Lead: lead}
-		t.addMessage("failed", statedb.NoticeMessage, defaultChannel, MessageBody{View: view})
+		t.addMessage("failed", statedb.NoticeMessage, defaultChannel, MessageBody{View: requests.PublicNoticeView(r)})
 	case r.Conversation.Channel == "":
 		card := statedb.Message{Key: "card " + r.ID.String(), RequestID: r.ID, Kind: statedb.CardMessage, Recipient: channel}
 		t.messages = append(t.messages, card)
 	default:
-		t.addMessage("failed", statedb.NoticeMessage, channel, MessageBody{View: requests.RequestUpdateView(r)})
+		t.addMessage("failed", statedb.NoticeMessage, channel, MessageBody{View: requests.NoticeView(r)})
 	}
 }
 
@@ -166,146 +157,3 @@ func (b *Bot) configuredChannel(database string) string {
 	}
 	return b.ChannelOf(database)
 }
-
-// buildRequestCard builds the card of a request: its one message, which dbbot updates at every transition.
-func (b *Bot) buildRequestCard(ctx context.Context, m statedb.Message, r approval.Request) Post {
-	var approvers []string
-	if r.State == approval.Pending {
-		approvers = b.people.listMembers(ctx, r.RequiredApprovals.Groups, r.Requester.User)
-	}
-	choices := requests.PartsWithButtons(r)
-	view, _ := requests.CardView(r, approvers)
-	supplement := ParseCardSupplement(m.Body)
-	view.Parts = slices.Concat(view.Parts, supplement.parts(), choices)
-	supplement.addRehearsal(&view, r)
-	view.Buttons = cardButtons(r)
-	b.addApproversToConfirmations(ctx, r.Requester.User, view.Buttons)
-	if m.Recipient != r.Conversation.Channel && r.Conversation.Channel != "" {
-		view.Notes = append(view.Notes, cardInOtherChannelNote(m.Recipient, r.Conversation.Channel))
-	}
-	post := Post{View: view}
-	if r.State.IsOpen() {
-		fullView := requests.RequestView(r, approvers)
-		fullView.Parts = append(fullView.Parts, requests.PartsWithButtons(r)...)
-		supplement.addRehearsal(&fullView, r)
-		post.FullView = &fullView
-	}
-	if len(view.Buttons) > 0 || len(choices) > 0 {
-		post.ButtonToken = m.ButtonToken
-	}
-	return post
-}
-
-// CardSupplement is what has become known since the last transition of a request. Below the card of an ended request, a section shows how the
-// database has been doing since then.
-type CardSupplement struct {
-	Rehearsal  *CardRehearsal `json:",omitempty"` // at the top of the card of a pending request; nil if it was not rehearsed on rows
-	Section    answer.Section `json:"Line"`
-	CheckCount int            `json:"Looks"` // how many of the planned checks have been made
-}
-
-// CardRehearsal is the result of a change on a copy of the rows.
-type CardRehearsal struct {
-	Section     answer.Section
-	LeasedUntil time.Time `json:",omitzero"` // a process is rehearsing it and renews this time; zero when Section is the result
-}
-
-// Encode returns the JSON that the outbox stores with the card.
-func (c CardSupplement) Encode() []byte {
-	body, _ := json.Marshal(c) // fails only for a year above 9999; then the card has no supplement
-	return body
-}
-
-// ParseCardSupplement parses the result of Encode. It returns the zero CardSupplement if there is none.
-func ParseCardSupplement(body []byte) (s CardSupplement) {
-	if json.Unmarshal(body, &s) != nil {
-		return CardSupplement{}
-	}
-	return s
-}
-
-// addRehearsal shows the result of the rehearsal before everything else, because people must see a failure before they approve.
-func (c CardSupplement) addRehearsal(card *answer.View, r approval.Request) {
-	if c.Rehearsal == nil || r.State != approval.Pending {
-		return
-	}
-	card.Parts = slices.Insert(slices.Clone(card.Parts), 0, answer.Part{Section: &c.Rehearsal.Section})
-	if c.Rehearsal.Section.Severity == ops.Critical {
-		card.Severity = ops.Critical
-	}
-}
-
-func (c CardSupplement) parts() []answer.Part {
-	if c.CheckCount == 0 {
-		return nil
-	}
-	return []answer.Part{{Section: &c.Section}}
-}
-
-// cardButtons returns the buttons that fit the state of the request. dbbot checks the permissions of whoever presses one.
-func cardButtons(r approval.Request) []answer.Button {
-	button := func(name string, style answer.ButtonStyle) answer.Button {
-		return answer.Button{Name: name, Style: style}
-	}
-	othersApprove := r.RequiredApprovals.Count > 0 && !r.RequiredApprovals.RequesterSuffices
-	_, isTruncated := requests.CardView(r, nil)
-	switch {
-	case r.State == approval.Pending:
-		buttons := []answer.Button{
-			button(answer.Approve, answer.Primary), button(answer.Reject, ""), button(answer.Withdraw, ""),
-		}
-		if isTruncated {
-			buttons = append(buttons, button(answer.WholePlan, ""))
-		}
-		if r.RequiredApprovals.AllowsBreakGlass {
-			buttons = append(buttons, button(answer.BreakGlass, ""))
-		}
-		return buttons
-	case r.State == approval.Approved && othersApprove:
-		return []answer.Button{button(answer.Reject, ""), button(answer.Withdraw, "")}
-	case r.State == approval.Approved && r.Requester.IsDbbot(): // nobody could withdraw it; whoever may request the same may reject it
-		return []answer.Button{button(answer.Reject, "")}
-	case r.State == approval.Approved:
-		return []answer.Button{button(answer.Withdraw, "")}
-	case r.IsOpenSeries():
-		return []answer.Button{button(answer.EndSeries, answer.Danger)}
-	case r.State == approval.Running && r.Cancellation == nil:
-		return []answer.Button{button(answer.Cancel, answer.Danger)}
-	}
-	buttons := requests.EndedRequestButtons(r)
-	AddCallTokens(buttons)
-	return buttons
-}
-
-func usableButtonNames(r approval.Request, who ops.PersonID, canDecide bool) (names []string) {
-	isRequester := r.Requester == who
-	hasApproved := slices.ContainsFunc(r.Votes, func(v approval.Vote) bool { return v.By == who && v.Approves })
-	for _, button := range cardButtons(r) {
-		isUsable := canDecide && !isRequester
-		switch button.Name {
-		case answer.Approve:
-			isUsable = isUsable && !hasApproved
-		case answer.Withdraw:
-			isUsable = isRequester
-		case answer.Cancel, answer.EndSeries:
-			isUsable = isRequester || canDecide
-		case answer.BreakGlass:
-			isUsable = false // dbbot announces it to everybody, so it is only on the card, where everybody sees it
-		}
-		if isUsable {
-			names = append(names, button.Name)
-		}
-	}
-	return names
-}
-
-func cardInOtherChannelNote(cardChannel, requestChannel string) answer.Text {
-	note := answer.Text{{Text: "Requested in "}, {Kind: answer.Channel, Text: requestChannel}, {Text: ", where dbbot cannot post."}}
-	if isPersonID(cardChannel) {
-		note = append(note, answer.Span{Text: " Others can find it in dbbot's home tab."})
-	}
-	return note
-}
-
-// isPersonID checks the first letter: Slack's ids begin with U or W for people, S for user groups, and C, G or D for conversations.
-func isPersonID(id string) bool { return strings.HasPrefix(id, "U") || strings.HasPrefix(id, "W") }

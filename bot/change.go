@@ -11,6 +11,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/audit"
@@ -290,7 +291,10 @@ func newRequestFromPlan(call command.BoundCall, planned command.PlannedChange[js
 func (c *changeRequest) buildRequest(
 	planned command.PlannedChange[json.RawMessage], required *policy.RequiredApprovals, conversation approval.Conversation,
 ) (approval.Request, error) {
-	planned.View.Parts = append(c.describeLastFailure(approval.Digest(c.call.Path, planned.DatabaseIdentity, planned.Plan)), planned.View.Parts...)
+	if failure := c.describeLastFailure(approval.Digest(c.call.Path, planned.DatabaseIdentity, planned.Plan)); failure != nil {
+		planned.View = requests.WithFirstSection(planned.View, *failure)
+	}
+
 	q, err := newRequestFromPlan(c.call, planned)
 	if err != nil {
 		return q, err
@@ -307,19 +311,19 @@ func (c *changeRequest) buildRequest(
 }
 
 // describeLastFailure returns the reason if the same command with the same plan failed when it last ran, within seven days.
-func (c *changeRequest) describeLastFailure(planDigest string) []answer.Part {
+func (c *changeRequest) describeLastFailure(planDigest string) *answer.Section {
 	state, err := c.bot.StateDB() // w.stateDB is nil in PlanRequestOnBehalfOf
 	if err != nil {
 		return nil
 	}
-	requests, err := state.ListRequests(c.ctx, approval.Filter{
+	recent, err := state.ListRequests(c.ctx, approval.Filter{
 		Databases: []string{c.call.Targets[0].Database}, Since: time.Now().AddDate(0, 0, -7), Limit: 50,
 	})
 	if err != nil {
 		return nil // this information is optional
 	}
 	encodedCall := ops.CommandCall{Path: c.call.Path, Args: c.call.Call.Args}.String()
-	for _, q := range requests { // the newest comes first
+	for _, q := range recent { // the newest comes first
 		if q.EncodedCall != encodedCall || q.StartedAt.IsZero() {
 			continue
 		}
@@ -327,8 +331,7 @@ func (c *changeRequest) describeLastFailure(planDigest string) []answer.Part {
 			return nil
 		}
 		summary := answer.Text{{Text: q.ID.String() + " failed "}, {Kind: answer.Moment, When: q.EndedAt}, {Text: ". " + q.StateReason}}
-		section := answer.Section{ID: "failed_last_time", Title: "Failed last time", Severity: ops.Warning, Summary: summary}
-		return []answer.Part{{Section: &section}}
+		return &answer.Section{ID: "failed_last_time", Title: "Failed last time", Severity: ops.Warning, Summary: summary}
 	}
 	return nil
 }

@@ -152,11 +152,9 @@ func (d *deliveryFixture) expectCurrentCard(t failureReporter, id approval.Reque
 	}
 	last := notes[len(notes)-1]
 	r, _ := d.outbox.FindRequest(context.Background(), id)
-	want := requests.RequestUpdateView(r)
-	if r.State == approval.Pending {
-		want.Lead = nil // only the card names the approvers
-	}
-	if !strings.HasPrefix(last.text, want.FormatText()) {
+	want := requests.NoticeView(r)
+	beginning := answer.View{Title: want.Title, Lead: want.Lead}.FormatText()
+	if !strings.HasPrefix(last.text, beginning) || !strings.Contains(last.text, want.Notes[0].String()) {
 		t.Fatalf("card =\n%s\nwant\n%s", last.text, want.FormatText())
 	}
 	retry := slices.Contains([]approval.State{approval.Failed, approval.Interrupted, approval.Expired, approval.Invalidated}, r.State)

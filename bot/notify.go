@@ -67,9 +67,15 @@ func (d *delivery) notifyMember(ctx context.Context, user string, post Post, was
 
 // notifyAbsentPeople writes to the people whom a new message mentions and who are not in its channel, because Slack does not notify them.
 func (d *delivery) notifyAbsentPeople(ctx context.Context, view answer.View) {
+	view = view.FirstAnswer()
+	sentence := view.Lead
+	if view.Notification != nil {
+		sentence = view.Notification
+	}
+
 	var mentioned []string
-	for _, span := range view.Lead {
-		if span.Kind == answer.Mention {
+	for _, span := range sentence {
+		if span.Kind == answer.Mention && span.Text != d.request.Requester.User {
 			mentioned = append(mentioned, span.Text)
 		}
 	}
@@ -99,9 +105,11 @@ func (d *delivery) notifyAbsentPeople(ctx context.Context, view answer.View) {
 
 	channel := answer.Span{Kind: answer.Channel, Text: d.message.Channel}
 	note := append(answer.Textf("Posted in %v, which you have not joined.", channel), answer.PlainText(advice)...)
-	notice := answer.View{Title: view.Title, Severity: view.Severity, Lead: view.Lead, Notes: []answer.Text{note}}
+	notice := answer.View{
+		Title: view.Title, Severity: view.Severity, TitleIsSentence: view.TitleIsSentence, Lead: sentence, Notes: []answer.Text{note},
+	}
 
-	for _, user := range absent {
+	for _, user := range absent[:min(len(absent), maxNotifiedMembers)] {
 		if d.checkRecipient(ctx, user) != nil {
 			continue
 		}

@@ -89,11 +89,8 @@ func (p *planCheck) check(ctx context.Context, outbox Outbox) {
 
 // addFullPlanIfTruncated posts the complete plan in the card's thread if the card has no room for it.
 func (t *transitionMessages) addFullPlanIfTruncated() {
-	r := t.transition.After
-	plan, ok := answer.ParseView(r.PlanView)
-	_, isTruncated := requests.CardView(r, nil)
-	if ok && isTruncated {
-		t.addThreadReply(planMessageSuffix, "Plan", plan)
+	if reply, isNeeded := requests.PlanForThread(t.transition.After); isNeeded {
+		t.addThreadReply(planMessageSuffix, "Plan", reply)
 	}
 }
 

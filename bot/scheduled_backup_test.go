@@ -199,7 +199,7 @@ func TestScheduledBackupMessagesDependOnOutcomeAndChannel(t *testing.T) {
 			t.Errorf("messages for a new request in %q = %+v, want %d", channel, got, want)
 		}
 	}
-	text := requests.RequestView(q, nil).FormatText()
+	text := requests.CardView(q, requests.CardFacts{}).FormatText()
 	if strings.Contains(text, "@") || !strings.Contains(text, "the schedule, 0 3 * * * Europe/Berlin") {
 		t.Errorf("request = %s, want the schedule as requester and no mention", text)
 	}

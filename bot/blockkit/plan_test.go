@@ -55,7 +55,7 @@ func findUnreadableEnd(b *bot.Bot, sql string, riskCount int) string {
 		Requester: ana, PlanView: planView, Conversation: approval.Conversation{Channel: "C0ORDERS"},
 		RequiredApprovals: approval.RequiredApprovals{Groups: []string{"leads"}, Count: 1, Timeout: 1},
 	}
-	card, _ := requests.CardView(r, nil)
+	card := requests.CardView(r, requests.CardFacts{})
 	shown := drawnText(card)
 	file := ""
 	for _, m := range b.MessagesFor(approval.Transition{After: r, Event: approval.EventRequested}) {

@@ -6,9 +6,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/requests"
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/lint/locking"
@@ -29,11 +31,14 @@ func TestMigrationCardNamesBlockingSession(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	view := requests.PartsWithButtons(approval.Request{ID: 1, Command: "migrate up", Target: Orders, State: approval.Pending, PlanView: shown})
+	request := approval.Request{ID: 1, Command: "migrate up", Target: Orders, State: approval.Pending, PlanView: shown}
+	view := ops.Filter(requests.CardView(request, requests.CardFacts{}).Parts, func(p answer.Part) bool {
+		return p.Section != nil && len(p.Section.Buttons) > 0
+	})
 	if len(view) != 1 {
 		t.Fatalf("got %d parts with buttons, want 1", len(view))
 	}
-	const want = "Session 4242 (support) of shop has locked orders for 3 minutes. The run will wait for it."
+	const want = "Blocked by: Session 4242 (support) of shop has locked orders for 3 minutes. The run will wait for it."
 	if got := view[0].Section; got.Summary.String() != want || !strings.Contains(command.FormatCall(got.Buttons[0].Call), "terminate 4242") {
 		t.Errorf("got %s, %+v, want %q and a button to terminate", got.Summary, got.Buttons, want)
 	}

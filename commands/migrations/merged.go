@@ -8,7 +8,6 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
-	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
@@ -106,7 +105,7 @@ func (t Tools) RehearsedMergedMigrationsView(ctx context.Context, m MergedMigrat
 	}
 	fullView := preview.planView()
 	plan := command.CallButton(command.DatabaseCall("migrate plan", m.target.Database))
-	view := command.WithoutButtons(command.FitViewToLines(fullView, requests.MaxCardLines, command.MaxSQLLines).View)
+	view := command.WithoutButtons(command.FitViewToLines(fullView, 9, command.MaxSQLLines).View)
 	view.Title = title + ": " + strings.ToLower(fullView.Title[:1]) + fullView.Title[1:]
 	view.Buttons = []answer.Button{plan}
 	switch {

@@ -109,7 +109,10 @@ func addMigrationFailure(v *answer.View, database string, f apply.Failure) {
 	}
 
 	v.AddSection(section)
-	v.AddCode(requests.OffendingRowsTitle, f.OffendingRowsSQL)
+	if f.OffendingRowsSQL != "" {
+		v.AddCode("Query to find conflicting rows", f.OffendingRowsSQL)
+		v.Buttons = append(v.Buttons, requests.ConflictingRowsRetryButton)
+	}
 	v.AddCode("The statement", f.Text)
 }
 

@@ -237,7 +237,7 @@ func TestDeferredMigrationRunsAfterRelease(t *testing.T) {
 	}
 	card := approval.Request{ID: 1, Command: "migrate up", Target: Orders, State: approval.Pending, PlanView: asked}
 	const press = "Run after release"
-	if choices := (answer.View{Parts: requests.PartsWithButtons(card)}).FormatText(); !strings.Contains(choices, "web may use orders.total: run it after the release") || requests.FindButtonCall(card, press).Path != "migrate defer" {
+	if choices := requests.CardView(card, requests.CardFacts{}).FormatText(); !strings.Contains(choices, "web may use orders.total: run it after the release") || requests.FindButtonCall(card, press).Path != "migrate defer" {
 		t.Errorf("card offers %s, want migrate defer", choices)
 	}
 	planned := r.Plan(t, "migrate defer orders")

@@ -1,8 +1,6 @@
 package requests
 
 import (
-	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -12,369 +10,202 @@ import (
 	"github.com/dbbot/dbbot/ops/approval"
 )
 
-// RequestView describes a request for everybody: what will happen, where, who asks and why, who approved, and what the outcome was.
-// approvers are the ids of people who may approve, if dbbot knows them. The text does not depend on the current time, because Slack
-// formats each Moment for its reader. The view has no buttons, because they depend on the place where it is shown.
-func RequestView(r approval.Request, approvers []string) answer.View {
-	plan, hasPlan := answer.ParseView(r.PlanView)
-	return requestViewWithPlan(r, approvers, plan, hasPlan)
+// CardFacts is what a card shows besides the request itself.
+type CardFacts struct {
+	Approvers []string        // ids of the people who may approve; empty if dbbot does not know them
+	Rehearsal *answer.Section // the result of the change on a copy of the rows; nil if it was not tried
+	FollowUp  *answer.Section // how the database has been doing since the change; nil if it was not checked
 }
 
-func requestViewWithPlan(r approval.Request, approvers []string, plan answer.View, hasPlan bool) answer.View {
-	view := RequestUpdateView(r)
-	if r.State == approval.Pending {
-		view.Lead = describeMissingApprovals(r, approvers)
+// CardView builds the card of a request from the short forms of its plan and its outcome. The card adds the requester,
+// the database, the approvers, the number and the state. Its buttons are only those that the command offers. The text
+// does not depend on the current time, because Slack formats each Moment for its reader.
+func CardView(r approval.Request, facts CardFacts) answer.View {
+	views := parseStoredViews(r)
+
+	var card answer.View
+	if r.State.IsOpen() {
+		card = views.buildOpenCard(facts)
+	} else {
+		card = views.buildEndedCard(facts)
 	}
 
-	view.Parts = requestSummaryParts(r)
-	if hasPlan {
-		view.Parts = append(view.Parts, planParts(r, plan)...)
-	}
-	view.Notes = requestOriginNotes(r)
-	return view
+	card.Buttons = ops.Filter(views.shortForm().Buttons, func(b answer.Button) bool { return !b.Call.IsZero() })
+	return card
 }
 
-// MaxCardLines is how many lines of a plan a card shows on a phone, without the SQL.
-const MaxCardLines = 9
-
-// CardView describes a request for its card, which must fit the screen of a phone. It shows what will happen, where, who asks and
-// why, the risk, who may approve, and the first lines of the SQL. While the request runs, its progress replaces the plan.
-// isTruncated is true if the plan has more than the card shows.
-func CardView(r approval.Request, approvers []string) (card answer.View, isTruncated bool) {
-	plan, hasPlan := answer.ParseView(r.PlanView)
-	card = requestViewWithPlan(r, approvers, plan, hasPlan)
-	if !hasPlan || !r.State.IsOpen() {
-		return card, false
-	}
-
-	excerpt := fitPlanOnCard(r, plan)
-	_, fullText := OutcomeForThread(plan)
-	isTruncated = excerpt.IsTruncated() || fullText != ""
-	switch {
-	case r.State != approval.Pending:
-		excerpt.Parts = nil
-	case !isTruncated:
-		return card, false
-	}
-	// The card has no room for the explanation of the risk.
-	target := answer.SectionPart(cmp.Or(plan.Title, "Plan"), describeTarget(r, string(r.Risk))).WithID("target")
-	card.Parts = summaryPartsWithTarget(r, target)
-	if excerpt.Lead != nil {
-		card.Parts = append(card.Parts, answer.SectionPart("", excerpt.Lead).WithID("plan"))
-	}
-	card.Parts = append(card.Parts, command.WithoutButtons(excerpt.View).Parts...)
-	card.Notes = nil
-	return card, isTruncated
+// NoticeView tells people outside the card's thread about a decision or an outcome: the card's title and first lines.
+func NoticeView(r approval.Request) answer.View {
+	card := CardView(r, CardFacts{})
+	notice := answer.NewShort(card.Severity, card.Title)
+	notice.Lead, notice.Notes = card.Lead, card.Notes[:1]
+	return *notice
 }
 
-// PlanIfTruncatedOnCard returns the plan of a request if the request's card leaves out SQL or a risk, because nobody should approve those
-// unread. Evidence and small print do not count.
-func PlanIfTruncatedOnCard(r approval.Request) (plan answer.View, isTruncated bool) {
-	if r.State != approval.Pending {
-		return answer.View{}, false
-	}
-
-	plan, ok := answer.ParseView(r.PlanView)
-	if !ok || !fitPlanOnCard(r, plan).HidesDetails {
-		return answer.View{}, false
-	}
-	short, _ := answer.TruncateForMessage(command.WithoutButtons(plan))
-	return short, true
+// PublicNoticeView is NoticeView for people who may not read the database. It has nothing of the plan or the outcome.
+func PublicNoticeView(r approval.Request) answer.View {
+	r.PlanView, r.OutcomeView = nil, nil
+	notice := answer.NewShort(ops.NoSeverity, CardTitle(r))
+	notice.Lead = answer.PlainText("Details: /db request " + strings.TrimPrefix(r.ID.String(), "#"))
+	notice.Notes = []answer.Text{answer.PlainText(formatNumberAndState(r))}
+	return *notice
 }
 
-// NeedsPlanFile reports whether approvers can read the complete plan of a pending request only in a file, because neither the card nor a
-// form has room for it.
-func NeedsPlanFile(r approval.Request) bool {
-	if r.State != approval.Pending {
-		return false
-	}
-
-	plan, ok := answer.ParseView(r.PlanView)
-	if !ok {
-		return false
-	}
-	_, fullText := OutcomeForThread(plan)
-	return fullText != ""
+// ReminderView says that a pending request expires soon. The bot adds the people who can still decide.
+func ReminderView(r approval.Request) answer.View {
+	reminder := answer.NewShort(ops.NoSeverity, "⏰ Reminder: "+parseStoredViews(r).shortPlan().Title)
+	reminder.Lead = answer.Textf("Request %s for %v expires soon. %v", r.ID, describeTarget(r.Target), describeMissingApprovals(r))
+	return *reminder
 }
 
-// fitPlanOnCard selects the parts of a plan that fit on a card. Sessions that block the request have their own section with buttons,
-// which takes space from the SQL.
-func fitPlanOnCard(r approval.Request, fullPlan answer.View) command.ScreenBuilder {
-	plan := withoutDeferParts(fullPlan).WithoutLines(func(line answer.Text) bool {
-		reason := strings.TrimSuffix(line.String(), ".")
-		return reason != "" && slices.ContainsFunc(fullPlan.Buttons, func(b answer.Button) bool { return b.Reason == reason })
-	})
-	height, _ := plan.Height()
-	if height <= MaxCardLines+command.MaxSQLLines && !slices.ContainsFunc(plan.Parts, answer.IsOnlyInFull) {
-		return command.ScreenBuilder{View: plan, FullView: plan}
-	}
-	sqlLimit, sqlHeight := command.MaxSQLLines, 0
-	for _, part := range openPartsWithButtons(r, fullPlan) {
-		sqlLimit -= part.Height()
-	}
-	for _, part := range plan.Parts {
-		if part.Code != nil {
-			sqlHeight += part.Code.Height()
-		}
-	}
-	sqlLimit = max(sqlLimit, command.MinSQLLines)
-	unusedLines := max(0, sqlLimit-sqlHeight)
-	return command.FitViewToLines(plan, MaxCardLines+unusedLines/2, min(sqlLimit, sqlHeight))
+// CardTitle says what a request will change or has changed, with its state.
+func CardTitle(r approval.Request) string {
+	return StateEmoji[r.State] + " " + parseStoredViews(r).formatTitle()
 }
 
-func requestSummaryParts(r approval.Request) []answer.Part {
-	return summaryPartsWithTarget(r, answer.SectionPart("On", describeTarget(r, string(r.Risk)+": "+command.RiskTexts[r.Risk])).WithID("target"))
+// IsDangerous reports whether a request can lose data, or has another critical risk. Its button Approve is red.
+func IsDangerous(r approval.Request, facts CardFacts) bool {
+	views := parseStoredViews(r)
+	worst := max(views.plan.Severity, views.shortPlan().Severity, severityOf(facts.Rehearsal))
+	return r.Risk == ops.RiskDestroy || worst == ops.Critical
 }
 
-func summaryPartsWithTarget(r approval.Request, target answer.Part) (parts []answer.Part) {
-	if r.State == approval.Running {
-		parts = append(parts, answer.SectionPart("Now", describeProgress(r.Progress)).WithID("progress"))
+// WithFirstSection puts a section before the parts of a plan, in the details and on the card.
+func WithFirstSection(plan answer.View, section answer.Section) answer.View {
+	plan.Parts = slices.Concat([]answer.Part{{Section: &section}}, plan.Parts)
+	if plan.Short != nil {
+		plan.Short = new(WithFirstSection(*plan.Short, *AsParagraph(section)))
 	}
-	parts = append(parts, answer.SectionPart("Requester", describeRequester(r)).WithID("requester"), target)
-	if text := DescribeApprovals(r); text != nil {
-		parts = append(parts, answer.SectionPart("Approved", text).WithID("approved"))
-	}
-	return parts
-}
-
-// RequestUpdateView is the notice about a decision or an outcome: a title and one sentence.
-func RequestUpdateView(r approval.Request) answer.View {
-	return answer.View{Title: fmt.Sprintf("%s: %s", RequestTitle(r), r.State), Lead: requestStatus(r)}
-}
-
-func RequestTitle(r approval.Request) string {
-	return fmt.Sprintf("%s %s %s", StateEmoji[r.State], r.ID, ops.Printable(command.FormatRequestCall(r), answer.MaxCommandRunes))
-}
-
-// StateEmoji makes states easy to recognize. The name of the state always follows.
-var StateEmoji = map[approval.State]string{
-	approval.Pending: "✋", approval.Approved: "👍", approval.Running: "⏳",
-	approval.Succeeded: "✅", approval.Failed: "❌", approval.Cancelled: "🛑", approval.Interrupted: "❓",
-	approval.Rejected: "⛔", approval.Expired: "⌛", approval.Withdrawn: "↩️", approval.Invalidated: "🚫",
-}
-
-func describeRequester(r approval.Request) answer.Text {
-	switch {
-	case r.Reason == "":
-		return command.RequesterText(r)
-	case r.Requester.IsDbbot():
-		return answer.Textf("%v, %s", command.RequesterText(r), r.Reason)
-	}
-	return answer.Textf("%v, because %s", command.RequesterText(r), answer.InCurlyQuotes(r.Reason))
-}
-
-func describeTarget(r approval.Request, risk string) answer.Text {
-	environment := ""
-	if r.Target.Environment != "" {
-		environment = ", " + r.Target.Environment
-	}
-
-	return answer.Textf("%v%s · %s", answer.StrongSpan(r.Target.Database), environment, risk)
-}
-
-// DescribeApprovals says who has approved, and how many approvals are required. It returns nil if the card says this elsewhere.
-func DescribeApprovals(r approval.Request) answer.Text {
-	var text answer.Text
-	for _, vote := range r.Votes {
-		if !vote.Approves {
-			continue
-		}
-
-		alone, reason := "", ""
-		if vote.Why != "" {
-			reason = " because " + answer.InCurlyQuotes(vote.Why)
-			if r.BrokeGlass {
-				alone = " alone (break glass)" // remains visible after the run
-			}
-		}
-
-		voter := answer.Textf("%v%s (%v)%s", answer.MentionSpan(vote.By), alone, answer.MomentSpan(vote.At), reason)
-		text = answer.JoinTexts(", ", text, voter)
-	}
-
-	switch {
-	case r.State == approval.Pending && len(text) == 0:
-		return nil // the lead names the approvers
-	case r.State == approval.Pending:
-		return answer.Textf("%d of %d: %v", r.CountApprovals(), r.RequiredApprovals.Count, text)
-	case len(text) > 0:
-		return text
-	case r.SeriesID() != 0:
-		return answer.PlainText("with the series " + r.SeriesID().String())
-	case r.RequiredApprovals.RequesterSuffices:
-		return answer.Text{answer.MentionSpan(r.Requester), {Text: " needs no approval under the policy"}}
-	case r.Requester.IsDbbot():
-		return answer.PlainText("not needed (scheduled by the configuration)")
-	case r.RequiredApprovals.Count == 0:
-		return answer.PlainText("not needed under the policy")
-	}
-
-	return nil
-}
-
-// planParts shows the plan of an open request. After the end, only the plan's title and lead remain.
-func planParts(r approval.Request, plan answer.View) []answer.Part {
-	if !r.State.IsOpen() {
-		plan.Parts, plan.Notes = nil, nil
-	}
-	short, _ := answer.TruncateForMessage(withoutDeferParts(plan))
-	return embedView("plan", "Plan", short)
-}
-
-// withoutDeferParts removes the sections that PartsWithButtons adds to the card.
-func withoutDeferParts(plan answer.View) answer.View {
-	plan.Parts = slices.DeleteFunc(slices.Clone(plan.Parts), hasDeferButton)
 	return plan
 }
 
-// embedView converts a view to parts of another one, without its buttons.
-func embedView(id, title string, v answer.View) []answer.Part {
-	parts := []answer.Part{answer.SectionPart(cmp.Or(v.Title, title), v.Lead).WithID(id)}
-	parts = append(parts, command.WithoutButtons(v).Parts...)
-	for _, note := range v.Notes {
-		parts = append(parts, answer.SectionPart("", note).WithID("note"))
-	}
-	return parts
+// statePrefixes stand before the title of the plan, which by itself would read as if the request were pending.
+var statePrefixes = map[approval.State]string{
+	approval.Approved: "Approved: ", approval.Running: "Running: ", approval.Succeeded: "Done: ",
+	approval.Failed: "Failed: ", approval.Cancelled: "Cancelled: ", approval.Interrupted: "Interrupted: ",
+	approval.Rejected: "Rejected: ", approval.Expired: "Expired: ", approval.Withdrawn: "Withdrawn: ",
+	approval.Invalidated: "No longer valid: ",
 }
 
-// requestOriginNotes connects the card with the audit record.
-func requestOriginNotes(r approval.Request) []answer.Text {
-	note := answer.Textf("Requested %v", answer.MomentSpan(r.RequestedAt))
-
-	channel := r.Conversation.Channel
-	isChannel := channel != "" && !strings.HasPrefix(channel, "D") // not a direct message
-	if isChannel {
-		note = answer.Textf("%v in %v", note, answer.Span{Kind: answer.Channel, Text: channel})
+func (s storedViews) formatTitle() string {
+	r := s.request
+	hasResult := r.State == approval.Succeeded || r.State == approval.Failed
+	switch title := s.shortOutcome().Title; {
+	case hasResult && title != "":
+		return title
+	case r.IsOpenSeries():
+		return "Open: " + s.shortPlan().Title
 	}
-	if r.Digest != "" {
-		note = answer.Textf("%v, plan %v", note, answer.LiteralSpan(answer.ShortDigest(r.Digest)))
-	}
-
-	return []answer.Text{note}
+	return statePrefixes[r.State] + s.shortPlan().Title
 }
 
-func requestStatus(r approval.Request) answer.Text {
-	reason := answer.Textf("%s", strings.TrimSpace(answer.EndSentenceWithSpace(r.StateReason)))
+// newCard begins a card. If there is a problem, its colour replaces the emoji of the state.
+func (s storedViews) newCard(problem ops.Severity) *answer.View {
+	if problem > ops.OK {
+		return answer.NewShort(problem, s.formatTitle())
+	}
+	return answer.NewShort(ops.NoSeverity, StateEmoji[s.request.State]+" "+s.formatTitle())
+}
+
+// buildOpenCard shows the plan until the request runs, and then the progress.
+func (s storedViews) buildOpenCard(facts CardFacts) answer.View {
+	r := s.request
+	plan, _ := answer.TruncateForMessage(s.shortPlan())
+	if r.State != approval.Pending {
+		facts.Rehearsal = nil
+	}
+
+	card := s.newCard(ops.NoSeverity)
+	if severityOf(facts.Rehearsal) == ops.Critical {
+		card = s.newCard(ops.Critical)
+	}
+	card.Lead = describeRequest(r)
+	card.AddParagraph(ops.NoSeverity, describeBrokenGlass(r))
+
+	if r.State != approval.Running || r.IsOpenSeries() {
+		addPlan(card, plan, facts.Rehearsal)
+	}
+	if r.State == approval.Running {
+		card.AddParagraph(ops.NoSeverity, answer.Figure("Now", describeProgress(r.Progress)), requestStatus(r))
+	}
+	card.Parts = append(card.Parts, s.choiceParts()...)
+
 	switch r.State {
 	case approval.Pending:
-		return describeMissingApprovals(r, nil)
+		approvers := listUndecidedApprovers(r, facts.Approvers)
+		card.AddParagraph(ops.NoSeverity, askForDecision(r, approvers)...)
+		card.Notification = describeRequestForApprovers(r, approvers)
 	case approval.Approved:
-		return answer.JoinTexts(" ", describeDecision(r), describeStart(r))
-	case approval.Running:
-		if r.Command == approval.SeriesCommand {
-			return answer.JoinTexts(" ", answer.Textf("Open until %v.", answer.MomentSpan(r.SeriesEnd())), describeCancelRequest(r))
-		}
-		return answer.JoinTexts(" ", answer.Textf("Running since %v.", answer.MomentSpan(r.StartedAt)), describeCancelRequest(r))
-	case approval.Succeeded:
-		return answer.JoinTexts(" ", answer.PlainText("Done"+describeRunDuration(" in ", r)+"."), outcomeLead(r))
-	case approval.Failed:
-		return answer.JoinTexts(" ", answer.PlainText("Failed"+describeRunDuration(" after ", r)+"."), reason, outcomeLead(r))
-	case approval.Cancelled:
-		return answer.JoinTexts(" ", describeCancellation(r), reason, outcomeLead(r))
-	case approval.Interrupted:
-		advice := answer.Textf("Check %s before you request it again.", r.Target.Database)
-		return answer.JoinTexts(" ", answer.PlainText("It is not known whether this ran."), reason, advice, outcomeLead(r))
+		card.AddParagraph(ops.NoSeverity, describeStart(r))
 	}
-	return answer.JoinTexts(" ", describeNotRun(r, reason), answer.PlainText("Nothing ran."))
+
+	card.Notes = joinFirstNotes(describeNumberAndPeople(r), plan.Notes)
+	return *card
 }
 
-func describeNotRun(r approval.Request, reason answer.Text) answer.Text {
-	switch {
-	case r.State == approval.Rejected:
-		return answer.Textf("%v rejected this%s", answer.MentionSpan(r.DecidedBy), answer.ReasonSuffix(r.StateReason))
-	case r.State == approval.Withdrawn && r.DecidedBy.User == "":
-		return reason
-	case r.State == approval.Withdrawn:
-		return answer.Textf("%v withdrew this.", answer.MentionSpan(r.DecidedBy))
-	case r.State == approval.Expired:
-		return answer.Textf("Expired with %d of %d approvals.", r.CountApprovals(), r.RequiredApprovals.Count)
+// addPlan adds the short form of a plan, and the result of its rehearsal on rows. A problem of the rehearsal comes
+// first, and replaces the plan's good news, which was only an estimate.
+func addPlan(card *answer.View, plan answer.View, rehearsal *answer.Section) {
+	hasProblem := severityOf(rehearsal) >= ops.Warning
+	if hasProblem {
+		card.AddSections(AsParagraph(*rehearsal))
+		isGoodNews := func(p answer.Part) bool { return severityOf(p.Section) == ops.OK && !hasButtons(p) }
+		plan.Parts = slices.DeleteFunc(slices.Clone(plan.Parts), isGoodNews)
 	}
-	return answer.JoinTexts(" ", answer.PlainText("No longer valid."), reason)
+
+	card.AddParagraph(ops.NoSeverity, plan.Lead)
+	card.Parts = append(card.Parts, plan.Parts...)
+	if rehearsal != nil && !hasProblem {
+		card.AddSections(AsParagraph(*rehearsal))
+	}
 }
 
-// describeMissingApprovals says who must approve. approvers are the ids of the people who may, if dbbot knows them.
-func describeMissingApprovals(r approval.Request, approvers []string) answer.Text {
-	missing := r.RequiredApprovals.Count - r.CountApprovals()
-	approvers = slices.DeleteFunc(slices.Clone(approvers), func(id string) bool {
-		return slices.ContainsFunc(r.Votes, func(v approval.Vote) bool { return v.Approves && v.By.User == id })
-	})
-	var people answer.Text
-	switch {
-	case len(approvers) == 0:
-		groups := strings.Join(r.RequiredApprovals.Groups, " or ")
-		return answer.Textf("Needs %s from %s by %v.", ops.FormatCount(missing, "approval"), groups, answer.MomentSpan(r.ExpiresAt))
-	case len(approvers) > answer.MaxNamedApprovers:
-		people = answer.Textf("%d of %v", missing, answer.Mentions(approvers))
-	case missing == 1:
-		people = answer.JoinMentions(approvers, " or ")
-	case missing >= len(approvers):
-		people = answer.JoinMentions(approvers, " and ")
-	default:
-		people = answer.Textf("%d of %v", missing, answer.JoinMentions(approvers, " and "))
+// buildEndedCard shows the new state, and the next steps that people can choose from.
+func (s storedViews) buildEndedCard(facts CardFacts) answer.View {
+	r := s.request
+	outcome, _ := answer.TruncateForMessage(s.shortOutcome())
+
+	card := s.newCard(ops.NoSeverity)
+	if r.State == approval.Succeeded {
+		card = s.newCard(max(outcome.Severity, severityOf(facts.FollowUp)))
 	}
-	return answer.Textf("%v must approve by %v.", people, answer.MomentSpan(r.ExpiresAt))
+	card.Lead = describeEnd(r, outcome.Lead)
+	card.AddParagraph(ops.NoSeverity, describeBrokenGlass(r))
+
+	card.Parts = slices.Concat(card.Parts, outcome.Parts, s.choiceParts())
+	if facts.FollowUp != nil {
+		card.AddSections(AsParagraph(*facts.FollowUp))
+	}
+
+	card.Notes = append([]answer.Text{describeNumberAndPeople(r)}, outcome.Notes...)
+	return *card
 }
 
-// describeDecision says why an approved request may run.
-func describeDecision(r approval.Request) answer.Text {
-	switch {
-	case r.BrokeGlass:
-		return answer.Textf("%v approved alone (break glass)%s", answer.MentionSpan(r.DecidedBy), answer.ReasonSuffix(r.StateReason))
-	case r.SeriesID() != 0:
-		return answer.PlainText("Approved with the series " + r.SeriesID().String() + ".")
-	case r.RequiredApprovals.RequesterSuffices || r.RequiredApprovals.Count == 0:
-		return answer.PlainText("No approval needed.")
+// joinFirstNotes puts the card's own small print and the first note of the plan on one line.
+func joinFirstNotes(own answer.Text, notes []answer.Text) []answer.Text {
+	if len(notes) == 0 {
+		return []answer.Text{own}
 	}
-	return answer.PlainText("Fully approved.")
+	return append([]answer.Text{answer.JoinTexts(" · ", own, notes[0])}, notes[1:]...)
 }
 
-func describeStart(r approval.Request) answer.Text {
-	if r.WaitsFor != 0 {
-		return answer.Textf("Waiting for %s, which is running on the same database.", r.WaitsFor)
+func severityOf(sectionOrNil *answer.Section) ops.Severity {
+	if sectionOrNil == nil {
+		return ops.NoSeverity
 	}
-	return answer.PlainText("It starts soon.")
+	return sectionOrNil.Severity
 }
 
-func describeCancelRequest(r approval.Request) answer.Text {
-	switch {
-	case r.Cancellation == nil:
-		return nil
-	case r.Cancellation.By.User == "":
-		return answer.PlainText(strings.TrimSpace("It is stopping. " + answer.EndSentenceWithSpace(r.Cancellation.Why)))
+// describeRequest says who requests the change, for which database, and why.
+func describeRequest(r approval.Request) answer.Text {
+	target := describeTarget(r.Target)
+	if r.Requester.IsDbbot() {
+		return answer.Textf("Scheduled for %v%s", target, strings.TrimSuffix(": "+r.Reason, ": "))
 	}
-	return answer.Textf("%v cancelled this. It is stopping.", answer.MentionSpan(r.Cancellation.By))
-}
 
-func describeCancellation(r approval.Request) answer.Text {
-	if r.Cancellation == nil || r.Cancellation.By.User == "" {
-		return answer.PlainText("Stopped" + describeRunDuration(" after ", r) + ".")
+	verb := "requested"
+	if r.State == approval.Pending {
+		verb = "requests"
 	}
-	person, reason := answer.MentionSpan(r.Cancellation.By), answer.ReasonSuffix(r.Cancellation.Why)
-	return answer.Textf("%v cancelled this%s%s", person, describeRunDuration(" after ", r), reason)
-}
-
-func outcomeLead(r approval.Request) answer.Text {
-	outcome, _ := answer.ParseView(r.OutcomeView)
-	return outcome.Lead
-}
-
-// describeRunDuration returns the duration of a run after the given words, or "" if the request never ran.
-func describeRunDuration(prefix string, r approval.Request) string {
-	if r.StartedAt.IsZero() || r.EndedAt.Before(r.StartedAt) {
-		return ""
-	}
-	return prefix + ops.Duration(r.EndedAt.Sub(r.StartedAt)).String()
-}
-
-// describeProgress shows a percentage if the total is known. A run that has not ended shows at most 99 %.
-func describeProgress(p approval.Progress) answer.Text {
-	phase := cmp.Or(p.Phase, "starting")
-	switch {
-	case p.Total > 0:
-		percent := float64(max(p.Done, 0)) / float64(p.Total) * 100
-		return answer.Textf("%d%% · %s", int(min(percent, 99)), phase)
-	case p.Done > 0:
-		return answer.Textf("%s · %d so far", phase, p.Done)
-	}
-	return answer.PlainText(phase)
+	return answer.Textf("%v %s this for %v%s", command.RequesterText(r), verb, target, answer.ReasonSuffix(r.Reason))
 }

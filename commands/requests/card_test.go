@@ -2,6 +2,7 @@ package requests_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -18,6 +19,24 @@ func cancelledBy(who ops.PersonID, why string) func(*approval.Request) {
 
 func addOutcome(r *approval.Request) {
 	r.OutcomeView = MarshalView(answer.View{Lead: answer.PlainText("Session 4242 is gone; the three behind it go on."), Parts: []answer.Part{{Section: &answer.Section{Title: "It had", Summary: answer.PlainText("2 locks")}}}})
+}
+
+var twoLeads = requests.CardFacts{Approvers: []string{"U0LEE", "U0MIA"}}
+
+var shortPlan = []func(*approval.Request){func(r *approval.Request) {
+	short := answer.NewShort(ops.Critical, "Drop column customers.phone")
+	short.AddParagraph(ops.Critical, answer.PlainText("It deletes 18,204 values."))
+	short.AddCode("", "ALTER TABLE customers DROP COLUMN phone;")
+	short.Notes = answer.NonEmptyLines("000005_no_phone")
+	r.PlanView, r.Reason = MarshalView(answer.View{Title: "Up from 4 to 5", Parts: short.Parts, Short: short}), "unused"
+}}
+
+func addShortOutcome(r *approval.Request) {
+	short := answer.NewShort(ops.OK, "Dropped column customers.phone")
+	short.Lead = answer.Textf("%v is now at %v.", answer.StrongSpan("orders"), answer.LiteralSpan("000005_no_phone"))
+	details := answer.View{Title: "1 migration applied", Short: short}
+	details.AddSection(answer.Section{Title: "000005_no_phone", Summary: answer.PlainText("1 statement in 3 ms")})
+	r.OutcomeView = MarshalView(details)
 }
 
 // cardCases has a request for each state with a different card.
@@ -46,7 +65,7 @@ var cardCases = []struct {
 	{"no end known", []func(*approval.Request){MarkRunning, func(r *approval.Request) { r.Progress = approval.Progress{Phase: "rows", Done: 900} }}},
 	{"being stopped", []func(*approval.Request){MarkRunning, cancelledBy(MiaID, "wrong session")}},
 	{"being stopped with dbbot", []func(*approval.Request){MarkRunning, cancelledBy(ops.PersonID{}, "dbbot is being restarted")}},
-	{"succeeded", []func(*approval.Request){MarkEnded(approval.Succeeded, ""), addOutcome}},
+	{"succeeded", []func(*approval.Request){MarkEnded(approval.Succeeded, ""), addShortOutcome}},
 	{"failed", []func(*approval.Request){MarkEnded(approval.Failed, "The session was not there any more")}},
 	{"cancelled by somebody", []func(*approval.Request){MarkEnded(approval.Cancelled, "Nothing was changed."), cancelledBy(MiaID, "wrong session")}},
 	{"cancelled by the end of dbbot", []func(*approval.Request){MarkEnded(approval.Cancelled, "dbbot was being restarted."), cancelledBy(ops.PersonID{}, "")}},
@@ -65,28 +84,101 @@ var cardCases = []struct {
 func TestRequestCardsOfAllStatesMatchGoldenFile(t *testing.T) {
 	var all strings.Builder
 	for _, c := range cardCases {
-		fmt.Fprintf(&all, "=== %s\n%s\n\n", c.name, requests.RequestView(PendingRequest(c.change...), []string{"U0LEE", "U0MIA"}).FormatText())
+		fmt.Fprintf(&all, "=== %s\n%s\n\n", c.name, requests.CardView(PendingRequest(slices.Concat(shortPlan, c.change)...), twoLeads).FormatText())
 	}
 	ExpectGolden(t, "cards.golden", all.String())
 }
 
-// Every state has a sentence, an emoji and its name. A plan inside a card has no buttons.
-func TestEveryRequestStateHasTitleEmojiAndLead(t *testing.T) {
+func TestCardsOfOlderPlansAndOutcomesMatchGoldenFile(t *testing.T) {
+	pending := requests.CardView(PendingRequest(), twoLeads)
+	succeeded := requests.CardView(PendingRequest(MarkEnded(approval.Succeeded, ""), addOutcome), twoLeads)
+	ExpectGolden(t, "older_cards.golden", pending.FormatText()+"\n\n===\n"+succeeded.FormatText()+"\n")
+}
+
+func TestEveryCardNamesItsNumberStateDatabaseAndEnvironment(t *testing.T) {
 	seen := map[approval.State]bool{}
 	for _, c := range cardCases {
 		r := PendingRequest(c.change...)
 		seen[r.State] = true
-		view := requests.RequestView(r, nil)
-		if !strings.HasSuffix(view.Title, ": "+string(r.State)) || requests.StateEmoji[r.State] == "" || view.Lead.String() == "" {
-			t.Errorf("%s: title %q, lead %q, want the state in the title, an emoji and a lead", c.name, view.Title, view.Lead)
+
+		card := requests.CardView(r, requests.CardFacts{})
+		if !strings.HasPrefix(card.Title, requests.StateEmoji[r.State]+" ") {
+			t.Errorf("%s: title = %q, want the emoji of the state first", c.name, card.Title)
 		}
-		for _, part := range view.Parts {
+		if want := "Request #42 · " + string(r.State); !strings.HasPrefix(card.Notes[0].String(), want) {
+			t.Errorf("%s: small print = %q, want %q first", c.name, card.Notes[0], want)
+		}
+		if lead := card.Lead.String(); !strings.Contains(lead, "orders") || !strings.Contains(lead, r.Target.Environment) {
+			t.Errorf("%s: lead = %q, want the database and its environment", c.name, lead)
+		}
+		for _, part := range card.Parts {
 			if part.Section != nil && len(part.Section.Buttons) > 0 {
-				t.Errorf("%s: buttons = %v, want none inside a plan", c.name, part.Section.Buttons)
+				t.Errorf("%s: buttons = %v, want none from the details of a plan", c.name, part.Section.Buttons)
 			}
 		}
 	}
 	if len(seen) != len(requests.StateEmoji) {
 		t.Errorf("cards show %d states, want %d", len(seen), len(requests.StateEmoji))
+	}
+}
+
+func TestCardAndNotificationMentionEveryApprover(t *testing.T) {
+	for _, count := range []int{1, 2, 9, 16, 100} {
+		var facts requests.CardFacts
+		for i := range count {
+			facts.Approvers = append(facts.Approvers, fmt.Sprintf("U%03d", i))
+		}
+
+		card := requests.CardView(PendingRequest(shortPlan...), facts)
+		for _, text := range []string{card.FormatText(), card.Notification.String()} {
+			for _, id := range facts.Approvers {
+				if !strings.Contains(text, "@"+id) {
+					t.Fatalf("%d approvers: got %s, want a mention of %s", count, text, id)
+				}
+			}
+		}
+	}
+}
+
+func TestApproveOpensPlanIfShortFormLacksSQL(t *testing.T) {
+	const first, second = "ALTER TABLE a ADD x int;", "DROP TABLE b;"
+	for name, tt := range map[string]struct {
+		details, short []string
+		want           bool
+	}{
+		"all SQL":            {[]string{first, second}, []string{first, second}, false},
+		"all SQL in one":     {[]string{first, second}, []string{first + "\n" + second}, false},
+		"no SQL":             {[]string{first}, nil, true},
+		"the first of two":   {[]string{first, second}, []string{first}, true},
+		"once but not twice": {[]string{first, first}, []string{first}, true},
+		"the beginning":      {[]string{first}, []string{first[:12] + "…"}, true},
+	} {
+		plan := answer.View{Title: "Plan", Short: answer.NewShort(ops.OK, "Add column a.x")}
+		for _, sql := range tt.details {
+			plan.AddCode("file", sql)
+		}
+		for _, sql := range tt.short {
+			plan.Short.AddCode("", sql)
+		}
+		r := PendingRequest(func(r *approval.Request) { r.PlanView = MarshalView(plan) })
+
+		form, opensForm := requests.PlanIfTruncatedOnCard(r)
+		_, isInThread := requests.PlanForThread(r)
+		if opensForm != tt.want || isInThread != tt.want || form.Short != nil {
+			t.Errorf("%s: form = %t, thread = %t, want %t and the details", name, opensForm, isInThread, tt.want)
+		}
+	}
+}
+
+func TestProblemAfterSuccessColoursTitle(t *testing.T) {
+	r := PendingRequest(MarkEnded(approval.Succeeded, ""), addShortOutcome)
+	followUp := &answer.Section{Title: "Since then", Severity: ops.Critical, Summary: answer.PlainText("checkout fails")}
+
+	card := requests.CardView(r, requests.CardFacts{FollowUp: followUp})
+	if card.Severity != ops.Critical || card.Title != "Dropped column customers.phone" {
+		t.Errorf("got %s %q, want a critical title without the emoji of success", card.Severity, card.Title)
+	}
+	if _, isInThread := requests.OutcomeForThread(r); isInThread {
+		t.Error("got a reply with the outcome, want none because the card has it")
 	}
 }

@@ -211,12 +211,13 @@ func requestDetailView(r approval.Request, link string, atTerminal bool) answer.
 		}
 	}
 
+	view.Short = new(command.WithoutButtons(CardView(r, CardFacts{})))
 	if link != "" {
 		note := answer.Text{{Kind: answer.Link, Text: "Open card", URL: link}}
 		if r.State.IsOpen() {
 			note = append(note, answer.Span{Text: " for its buttons and thread."})
 		}
-		view.Notes = append(view.Notes, note)
+		view = view.WithNotes(note)
 	}
 
 	return view

@@ -22,16 +22,20 @@ func TestScheduleAsRequesterIsNeverMentionedAsSlackUser(t *testing.T) {
 	section := requests.RequestSection(r, "")
 	asker := command.Asker{Person: ops.Person{ID: ops.PersonID{Team: "T0DEMO", User: "U0ANA"}}}
 	fact := requests.EntrySection(audit.Entry{Team: itself.Team, User: itself.User, Event: string(approval.EventApproved), Command: "backup now", Database: "orders"}, asker)
+	card := func(r approval.Request) answer.View { return requests.CardView(r, requests.CardFacts{}) }
+	running := r
+	running.State = approval.Running
+	byPerson := approval.Request{State: approval.Pending, Target: r.Target, Requester: asker.Person.ID, Reason: "so"}
 	for name, tt := range map[string]struct {
 		view answer.View
 		want string
 	}{
-		"its card":          {requests.RequestView(r, nil), "Requester: the schedule, 0 3 * * * UTC"},
-		"who agreed":        {requests.RequestView(r, nil), "Approved: not needed (scheduled by the configuration)"},
-		"in the list":       {answer.View{Parts: []answer.Part{{Section: &section}}}, "requested by the schedule"},
-		"in the audit":      {answer.View{Parts: []answer.Part{{Section: &fact}}}, "the schedule"},
-		"a person's card":   {requests.RequestView(approval.Request{Requester: asker.Person.ID}, nil), "Requester: @U0ANA"},
-		"a person's reason": {requests.RequestView(approval.Request{Requester: asker.Person.ID, Reason: "so"}, nil), "@U0ANA, because “so”"},
+		"its open card":   {card(running), "Scheduled for orders (production): 0 3 * * * UTC"},
+		"its ended card":  {card(r), "requested by the schedule"},
+		"who agreed":      {answer.View{Lead: requests.DescribeApprovals(r)}, "not needed (scheduled by the configuration)"},
+		"in the list":     {answer.View{Parts: []answer.Part{{Section: &section}}}, "requested by the schedule"},
+		"in the audit":    {answer.View{Parts: []answer.Part{{Section: &fact}}}, "the schedule"},
+		"a person's card": {card(byPerson), "@U0ANA requests this for orders (production): “so”"},
 	} {
 		text := tt.view.FormatText()
 		if !strings.Contains(text, tt.want) || strings.Contains(text, "@dbbot") {

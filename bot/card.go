@@ -1,0 +1,139 @@
+package bot
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/requests"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/statedb"
+)
+
+// buildRequestCard builds the card of a request: its one message, which dbbot updates at every transition.
+func (b *Bot) buildRequestCard(ctx context.Context, m statedb.Message, r approval.Request) Post {
+	facts := ParseCardSupplement(m.Body).cardFacts()
+	if r.State == approval.Pending {
+		facts.Approvers = b.people.listMembers(ctx, r.RequiredApprovals.Groups, r.Requester.User)
+	}
+
+	view := requests.CardView(r, facts)
+	view.Buttons = slices.Concat(cardButtons(r), view.Buttons, []answer.Button{{Name: answer.WholePlan}})
+	if r.State == approval.Pending && requests.IsDangerous(r, facts) {
+		view.Buttons[0].Style = answer.Danger
+	}
+	b.addApproversToConfirmations(ctx, r.Requester.User, view.Buttons)
+	if m.Recipient != r.Conversation.Channel && r.Conversation.Channel != "" {
+		view.Notes = append(view.Notes, cardInOtherChannelNote(m.Recipient, r.Conversation.Channel))
+	}
+	return Post{View: view, ButtonToken: m.ButtonToken}
+}
+
+// CardSupplement is what has become known since the last transition of a request. Below the card of an ended request, a section shows how the
+// database has been doing since then.
+type CardSupplement struct {
+	Rehearsal  *CardRehearsal `json:",omitempty"` // for the card of a pending request; nil if it was not rehearsed on rows
+	Section    answer.Section `json:"Line"`
+	CheckCount int            `json:"Looks"` // how many of the planned checks have been made
+}
+
+// CardRehearsal is the result of a change on a copy of the rows.
+type CardRehearsal struct {
+	Section     answer.Section
+	LeasedUntil time.Time `json:",omitzero"` // a process is rehearsing it and renews this time; zero when Section is the result
+}
+
+// Encode returns the JSON that the outbox stores with the card.
+func (c CardSupplement) Encode() []byte {
+	body, _ := json.Marshal(c) // fails only for a year above 9999; then the card has no supplement
+	return body
+}
+
+// ParseCardSupplement parses the result of Encode. It returns the zero CardSupplement if there is none.
+func ParseCardSupplement(body []byte) (s CardSupplement) {
+	if json.Unmarshal(body, &s) != nil {
+		return CardSupplement{}
+	}
+	return s
+}
+
+func (c CardSupplement) cardFacts() (facts requests.CardFacts) {
+	if c.Rehearsal != nil {
+		facts.Rehearsal = &c.Rehearsal.Section
+	}
+	if c.CheckCount > 0 {
+		facts.FollowUp = &c.Section
+	}
+	return facts
+}
+
+// cardButtons returns the buttons that fit the state of the request. dbbot checks the permissions of whoever presses one.
+func cardButtons(r approval.Request) []answer.Button {
+	button := func(name string, style answer.ButtonStyle) answer.Button {
+		return answer.Button{Name: name, Style: style}
+	}
+	othersApprove := r.RequiredApprovals.Count > 0 && !r.RequiredApprovals.RequesterSuffices
+	switch {
+	case r.State == approval.Pending:
+		buttons := []answer.Button{
+			button(answer.Approve, answer.Primary), button(answer.Reject, ""), button(answer.Withdraw, ""),
+		}
+		if r.RequiredApprovals.AllowsBreakGlass {
+			buttons = append(buttons, button(answer.BreakGlass, ""))
+		}
+		return buttons
+	case r.State == approval.Approved && othersApprove:
+		return []answer.Button{button(answer.Reject, ""), button(answer.Withdraw, "")}
+	case r.State == approval.Approved && r.Requester.IsDbbot(): // nobody could withdraw it; whoever may request the same may reject it
+		return []answer.Button{button(answer.Reject, "")}
+	case r.State == approval.Approved:
+		return []answer.Button{button(answer.Withdraw, "")}
+	case r.IsOpenSeries():
+		return []answer.Button{button(answer.EndSeries, answer.Danger)}
+	case r.State == approval.Running && r.Cancellation == nil:
+		return []answer.Button{button(answer.Cancel, answer.Danger)}
+	}
+	buttons := requests.EndedRequestButtons(r)
+	AddCallTokens(buttons)
+	return buttons
+}
+
+func usableButtonNames(r approval.Request, who ops.PersonID, canDecide bool) (names []string) {
+	isRequester := r.Requester == who
+	hasApproved := slices.ContainsFunc(r.Votes, func(v approval.Vote) bool { return v.By == who && v.Approves })
+	for _, button := range cardButtons(r) {
+		isUsable := canDecide && !isRequester
+		switch button.Name {
+		case answer.Approve:
+			isUsable = isUsable && !hasApproved
+		case answer.Withdraw:
+			isUsable = isRequester
+		case answer.Cancel, answer.EndSeries:
+			isUsable = isRequester || canDecide
+		case answer.BreakGlass:
+			isUsable = false // dbbot announces it to everybody, so it is only on the card, where everybody sees it
+		}
+		if isUsable {
+			names = append(names, button.Name)
+		}
+	}
+	if r.State == approval.Pending && canDecide && !isRequester {
+		names = append(names, answer.WholePlan)
+	}
+	return names
+}
+
+func cardInOtherChannelNote(cardChannel, requestChannel string) answer.Text {
+	note := answer.Text{{Text: "Requested in "}, {Kind: answer.Channel, Text: requestChannel}, {Text: ", where dbbot cannot post."}}
+	if isPersonID(cardChannel) {
+		note = append(note, answer.Span{Text: " Others can find it in dbbot's home tab."})
+	}
+	return note
+}
+
+// isPersonID checks the first letter: Slack's ids begin with U or W for people, S for user groups, and C, G or D for conversations.
+func isPersonID(id string) bool { return strings.HasPrefix(id, "U") || strings.HasPrefix(id, "W") }
