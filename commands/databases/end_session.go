@@ -176,7 +176,11 @@ func (s sessionSignalChange) run(ctx context.Context, _ approval.Request, p Sess
 	if s.doneTitles[state] == "" {
 		return answer.View{}, fmt.Errorf("session %d: %s is not a result of %s", p.PID, state, s.signal)
 	}
-	return answer.View{Title: fmt.Sprintf(s.doneTitles[state], p.PID), Severity: ops.OK, Lead: answer.PlainText(s.doneTexts[state])}, nil
+
+	view := answer.View{Title: fmt.Sprintf(s.doneTitles[state], p.PID), Severity: ops.OK, Lead: answer.PlainText(s.doneTexts[state])}
+	view.Short = answer.NewShort(ops.OK, view.Title)
+	view.Short.Lead = view.Lead
+	return view, nil
 }
 
 // inspectOrphaned checks the session. If the session is gone, the change counts as done, whoever ended the session.
@@ -235,7 +239,26 @@ func (s sessionSignalChange) PlanView(b backends.Backend) answer.View {
 	addSection("transaction", "Transaction", momentText(b.TransactionStart, "open since ", "none open"))
 	addSection("blocks", "Blocks", describeBlockedCount(b), blockedSessionLines(b)...)
 	view.AddCode(s.queryTitle, ops.Printable(string(b.Query), maxPlanQueryRunes))
+	view.Short = s.shortPlanView(b)
 	return view
+}
+
+// shortPlanView says whose session it is, whom it blocks, and what its client loses.
+func (s sessionSignalChange) shortPlanView(b backends.Backend) *answer.View {
+	short := answer.NewShort(ops.NoSeverity, fmt.Sprintf(s.TitleFormat, b.PID))
+	client := clientName(cmp.Or(b.User, b.BackendType), b.Application)
+	short.AddParagraph(ops.NoSeverity,
+		answer.Figure("Client", answer.Textf("%v", client)),
+		answer.Figure("State", describeSessionState(b)),
+		answer.Figure("Blocks", describeBlockedCount(b)))
+
+	severity := ops.NoSeverity
+	if s.signal == backends.TerminateSession && b.TransactionStart != nil {
+		severity = ops.Warning
+	}
+	short.AddParagraph(severity, answer.PlainText(s.effectText))
+	short.AddCode(s.queryTitle, ops.Printable(string(b.Query), maxPlanQueryRunes))
+	return short
 }
 
 func momentText(t *time.Time, before, otherwise string) answer.Text {

@@ -30,12 +30,15 @@ func newForceEdit(s DatabaseMigrations, w wantedHistoryEdit) (e historyEdit, err
 	}
 	e.view = s.historyEditView(e, "Force "+answer.VersionText(e.To),
 		"dbbot cannot verify this. The approvers confirm that the tables match this version.")
+	e.view.Short.Title = "Set the migration history to " + nameVersion(s.Set, e.To)
+
 	pending := ops.Filter(s.Set.Migrations, func(o migrate.Migration) bool { return e.To == "" || o.Version > m.Version })
 	next := answer.PlainText("nothing is pending")
 	if len(pending) > 0 {
 		next = append(answer.PlainText("migrate up runs "), answer.LiteralNames(migrate.Names(pending))...)
 	}
 	e.view.AddSection(answer.Section{ID: "after_this", Title: "After this", Summary: next})
+	e.view.Short.AddParagraph(ops.NoSeverity, answer.Textf("After this, %v.", next))
 	return e, nil
 }
 
@@ -52,7 +55,7 @@ func newBaselineEdit(s DatabaseMigrations, w wantedHistoryEdit) (e historyEdit, 
 	e.To, e.Applied = s.Status.RecordedVersion(e.migrations[len(e.migrations)-1]), true
 	e.view = s.historyEditView(e, fmt.Sprintf("Mark %s as applied", ops.FormatCount(len(e.migrations), "migration")),
 		"dbbot cannot verify this. The approvers confirm that the database has all of them. migrate up skips them.")
-	e.view.Parts = append(e.view.Parts, migrationNamesPart("Migrations", e.migrations))
+	addMigrationNames(&e.view, e.migrations)
 	return e, nil
 }
 
@@ -65,8 +68,9 @@ func AcceptDifferencesCommand(t Tools) command.Command {
 			Title: "Accept " + ops.FormatCount(len(e.migrations), "difference"),
 			Lead: answer.PlainText("migrate status no longer shows them, until a file changes again. " +
 				"Only dbbot's own record changes. No SQL is run."),
-			Parts: []answer.Part{migrationNamesPart("Migrations", e.migrations)},
 		}
+		e.view.Short = new(newNotice(ops.NoSeverity, e.view.Title+" between files and history", e.view.Lead))
+		addMigrationNames(&e.view, e.migrations)
 		return e, err
 	}}.newCommand(command.MigrateAcceptInfo, parseVersion)
 }
@@ -117,7 +121,9 @@ func newResolveEdit(s DatabaseMigrations, w wantedHistoryEdit) (e historyEdit, e
 	e.view = s.historyEditView(e, "Mark "+answer.ShortName(m.Name)+" as "+state, effect)
 	if m.Up != nil {
 		byteLimit := MaxShownSQLBytes
-		e.view.Parts = append(e.view.Parts, answer.Part{Code: new(redactedFileSQL(m.Up, &byteLimit))})
+		code := redactedFileSQL(m.Up, &byteLimit)
+		e.view.Parts = append(e.view.Parts, answer.Part{Code: &code})
+		addReadableSQL(e.view.Short, code.Text)
 	}
 	return e, nil
 }
@@ -241,8 +247,36 @@ func (h historyEditChange) run(ctx context.Context, r approval.Request, p Histor
 	if err != nil {
 		return answer.View{}, err
 	}
-	result := cmp.Or(h.doneText, answer.ShortName(p.Alias)+" is now at "+answer.VersionText(p.To)+".")
-	return answer.View{Title: "History updated", Severity: ops.OK, Lead: answer.PlainText(result + " No SQL was run.")}, nil
+	return h.outcomeView(files.Set, p), nil
+}
+
+func (h historyEditChange) outcomeView(set migrate.MigrationSet, p HistoryEditPlan) answer.View {
+	result := cmp.Or(h.doneText, answer.ShortName(p.Alias)+" is now at "+describeRecordedVersion(set, p.To)+".")
+	view := answer.View{Title: "History updated", Severity: ops.OK, Lead: answer.PlainText(result + " No SQL was run.")}
+
+	newState := answer.Textf("%v is now at %v. No SQL was run.", answer.StrongSpan(p.Alias), versionSpan(set, p.To))
+	if p.AcceptsDifferences {
+		newState = answer.PlainText(answer.JoinNonEmpty(" ", h.doneText, "No SQL was run."))
+	}
+	view.Short = new(newNotice(ops.OK, h.formatOutcomeTitle(set, p), newState))
+	return view
+}
+
+func (h historyEditChange) formatOutcomeTitle(set migrate.MigrationSet, p HistoryEditPlan) string {
+	names := ops.Map(p.Migrations, func(m migrationNameAndSum) string { return m.Name })
+	switch {
+	case h.doneText != "":
+		return formatNameRange(names) + ops.Plural(len(names), " runs", " run") + " after the release"
+	case p.AcceptsDifferences:
+		return "Accepted " + ops.FormatCount(len(names), "difference") + " between files and history"
+	case h.isBaseline:
+		return "Marked " + ops.FormatCount(len(names), "migration") + " as applied"
+	case p.Tool == migrate.GolangMigrate:
+		return "Set the migration history to " + nameVersion(set, p.To)
+	case p.Applied:
+		return "Marked " + formatNameRange(names) + " as applied"
+	}
+	return "Marked " + formatNameRange(names) + " as rolled back"
 }
 
 // findUnchangedMigrations finds the migrations of the plan in the folder. It returns an error if a file has changed since the
@@ -312,10 +346,17 @@ func (d DatabaseMigrations) historyEditView(e historyEdit, title, effect string)
 	}
 	addState("recorded_now", "Recorded now", d.Status.CurrentVersion, d.Status.Failed)
 	addState("after_this", "After this", e.To, e.StillFailed)
+
+	view.Short = answer.NewShort(ops.Warning, title)
+	view.Short.AddParagraph(ops.Warning, answer.PlainText(effect))
+	recorded := describeHistoryState(d.Set.Tool, d.Status.CurrentVersion, d.Status.Failed)
+	view.Short.AddParagraph(ops.NoSeverity, answer.Textf("No SQL is run. Only the history changes, which is now at %s.", recorded))
 	return view
 }
 
-// migrationNamesPart lists one name on each line. It is a Code part, because long code goes into a file in the thread.
-func migrationNamesPart(title string, migrations []migrate.Migration) answer.Part {
-	return answer.Part{Code: &answer.Code{Title: title, Text: strings.Join(migrate.Names(migrations), "\n")}}
+// addMigrationNames lists one name on each line. It uses a Code part, because long code goes into a file in the thread.
+func addMigrationNames(view *answer.View, migrations []migrate.Migration) {
+	names := strings.Join(migrate.Names(migrations), "\n")
+	view.AddCode("Migrations", names)
+	addReadableSQL(view.Short, names)
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
@@ -25,7 +26,8 @@ type MergedMigrations struct {
 	ReleaseIsLive  bool      // the release for which the migrations waited is live
 	UnreadReason   string    // why the repository cannot be read, as sentences; all other fields are then unknown
 
-	target ops.Target
+	target      ops.Target
+	currentName answer.Span // of CurrentVersion
 }
 
 // CheckMergedMigrations compares the repository with the database. Some providers pause a database that nobody uses. dbbot queries
@@ -50,6 +52,7 @@ func (t Tools) CheckMergedMigrations(ctx context.Context, target ops.Target, las
 		return m, err
 	}
 	m.CurrentVersion, m.PendingCount = s.Status.CurrentVersion, len(s.Status.Pending)
+	m.currentName = versionSpan(s.Set, s.Status.CurrentVersion)
 	m.OfferableSince, m.CommitSubject = s.Set.Commit.At, s.Set.Commit.Subject
 	now, waitError := t.excludeMigrationsAwaitingRelease(ctx, s, wantedSteps{target: target})
 	if waitError != nil {
@@ -74,55 +77,61 @@ const maxBranchAge = 2 * time.Minute
 func GitRepositoryAccessView(target ops.Target, unreadableReasonOrEmpty string) answer.View {
 	name := answer.ShortName(target.Database)
 	if unreadableReasonOrEmpty == "" {
-		return answer.View{Title: "dbbot reads the repository of " + name + " again", Severity: ops.OK}
+		return newNotice(ops.OK, "dbbot reads the repository of "+name+" again", nil)
 	}
-	return answer.View{
-		Title: "dbbot cannot read the repository of " + name, Severity: ops.Warning,
-		Lead: answer.PlainText(unreadableReasonOrEmpty + " Until then, merges do not create cards."),
-	}
+
+	lead := answer.PlainText(unreadableReasonOrEmpty + " Until then, merges do not create cards.")
+	return newNotice(ops.Warning, "dbbot cannot read the repository of "+name, lead)
+}
+
+func newNotice(severity ops.Severity, title string, lead answer.Text) answer.View {
+	notice := answer.NewShort(severity, title)
+	notice.Lead = lead
+	return *notice
 }
 
 // RehearsedMergedMigrationsView is the card about merged migrations, with the plan and a button to request it. request is the request that
 // somebody has made, or zero. isStale means that nobody has made one for a day.
 func (t Tools) RehearsedMergedMigrationsView(ctx context.Context, m MergedMigrations, request approval.RequestID, isStale bool) answer.View {
-	title := "Merged for " + answer.ShortName(m.target.Database)
+	name, target := answer.ShortName(m.target.Database), requests.DescribeTarget(m.target)
 	switch {
 	case m.PendingCount == 0 && m.ReleaseIsLive:
-		lead := answer.PlainText("A newer card offers the migrations that waited for it.")
-		return answer.View{Title: title + ": the release is live", Severity: ops.OK, Lead: lead}
+		return newNotice(ops.OK, "The release is live", answer.Textf("A newer card offers the migrations of %v that waited for it.", target))
 	case m.PendingCount == 0:
-		return answer.View{Title: title + ": done", Severity: ops.OK, Lead: answer.Textf("The database is now at %s.", answer.VersionText(m.CurrentVersion))}
+		return newNotice(ops.OK, "The merged migrations have run on "+name, answer.Textf("%v is now at %v.", target, m.currentName))
 	case m.WaitReason != "":
-		return answer.View{Title: title + ": after the release", Severity: ops.OK, Lead: answer.PlainText(m.WaitReason)}
+		return newNotice(ops.OK, "A merged migration waits for the release", answer.Textf("%v: %s", target, m.WaitReason))
 	}
+
 	preview, err := t.previewAndRehearseMigration(ctx, wantedSteps{target: m.target}, ops.RiskChange, t.withReadableSQL(ops.RiskChange, planUpSteps))
 	if err == nil {
 		err = preview.checkCanSucceed()
 	}
 	if err != nil {
-		lead := answer.PlainText("This cannot run. " + ops.ErrorMessageWithHint(err, "See dbbot's log."))
-		return answer.View{Title: title, Severity: ops.Critical, Lead: lead}
+		lead := answer.Textf("%v: %s", target, ops.ErrorMessageWithHint(err, "See dbbot's log."))
+		return newNotice(ops.Critical, "The merged migrations cannot run on "+name, lead)
 	}
-	fullView := preview.planView()
+
+	view := command.WithoutButtons(*preview.shortPlanView(preview.planView(), command.UnrestrictedAsker))
+	view.Title = "Merged: " + view.Title
+	view.Lead = answer.Textf("This has not run on %v yet.", target)
+
 	plan := command.CallButton(command.DatabaseCall("migrate plan", m.target.Database))
-	view := command.WithoutButtons(command.FitViewToLines(fullView, 9, command.MaxSQLLines).View)
-	view.Title = title + ": " + strings.ToLower(fullView.Title[:1]) + fullView.Title[1:]
 	view.Buttons = []answer.Button{plan}
 	switch {
 	case request != 0:
-		view.Parts, view.Notes = nil, []answer.Text{answer.PlainText("Already requested: see " + request.String() + ".")}
+		view.Parts, view.Lead = nil, answer.Textf("Already requested for %v: see %s.", target, request)
 	case isStale:
-		view.Parts = nil
-		request := "/db migrate up " + command.QuoteArg(m.target.Database)
-		view.Notes = []answer.Text{answer.PlainText("Nobody has requested it for a day. To request it: " + request + ".")}
+		up := answer.LiteralSpan("/db migrate up " + command.QuoteArg(m.target.Database))
+		view.Parts, view.Lead = nil, answer.Textf("Nobody has requested this for %v for a day. To request it: %v.", target, up)
 	default:
-		view.Buttons = []answer.Button{{Name: "Request it", Call: command.DatabaseCall("migrate up", m.target.Database), Style: answer.Primary}}
+		view.Buttons = []answer.Button{{Name: answer.AskAgain, Call: command.DatabaseCall("migrate up", m.target.Database), Style: answer.Primary}}
 		if preview.liveCode != nil {
 			view.Buttons = append(view.Buttons, preview.liveCode.Buttons...)
 		}
 		view.Buttons = append(view.Buttons, plan)
-		view.Notes = []answer.Text{answer.PlainText("dbbot does not know who merged this. If you request it, you are the requester, " +
-			"and the policy may require someone else's approval.")}
+		view.Notes = append(view.Notes, answer.PlainText("dbbot does not know who merged this. If you request it, you are the requester, "+
+			"and the policy may require someone else's approval."))
 	}
 	for _, app := range command.FindAppsOfDatabase(t.Apps, m.target) {
 		if app.ReleaseAfterMigrations {
@@ -138,6 +147,9 @@ func DeferUntilReleaseCommand(t Tools) command.Command {
 	return historyEditChange{tools: t, doneText: effect, newEdit: func(s DatabaseMigrations, _ wantedHistoryEdit) (historyEdit, error) {
 		e, err := s.newAcceptEdit(s.planDefer())
 		e.view = answer.View{Title: "After the release: " + answer.JoinNames(migrate.Names(e.migrations)), Lead: answer.PlainText(effect)}
+		if err == nil {
+			e.view.Short = new(newNotice(ops.NoSeverity, "Run "+formatNameRange(migrate.Names(e.migrations))+" after the release", e.view.Lead))
+		}
 		return e, err
 	}}.newCommand(command.MigrateDeferInfo, parseVersion)
 }

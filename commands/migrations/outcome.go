@@ -18,8 +18,8 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 )
 
-// migrationOutcomeView describes what a run did, for the thread below its card. If the run failed, the view says how far it came.
-func migrationOutcomeView(plan MigrationPlan, report apply.Report, err error) answer.View {
+// migrationOutcomeView has the details of what a run did. If the run failed, the view says how far it came.
+func migrationOutcomeView(set migrate.MigrationSet, plan MigrationPlan, report apply.Report, err error) answer.View {
 	view := answer.View{Title: "Migration failed"}
 	switch {
 	case err == nil:
@@ -27,13 +27,13 @@ func migrationOutcomeView(plan MigrationPlan, report apply.Report, err error) an
 		if plan.Steps[0].Down {
 			view.Title = ops.FormatCount(len(plan.Steps), "migration") + " undone"
 		}
-		last := plan.Steps[len(plan.Steps)-1]
-		view.Lead = answer.Textf("%s is now at %s.", answer.ShortName(plan.Alias), describeVersionAfter(plan.Tool, last.Name, last.To, last.Down))
+		view.Lead = answer.Textf("%s is now at %s.", answer.ShortName(plan.Alias), describeRecordedVersion(set, plan.To))
 	case len(report.FinishedSteps) == 0 && report.Failure == nil:
 		return answer.View{}
 	default:
 		view.Severity = ops.Critical
-		view.Lead = answer.PlainText(describeReachedVersion(plan, report))
+		recorded := func(version string) answer.Span { return answer.Span{Text: describeRecordedVersion(set, version)} }
+		view.Lead = answer.Textf("%s is %v.", answer.ShortName(plan.Alias), describeReachedVersion(plan, report, recorded))
 	}
 	for _, d := range report.FinishedSteps {
 		view.AddSection(answer.Section{
@@ -49,17 +49,42 @@ func migrationOutcomeView(plan MigrationPlan, report apply.Report, err error) an
 	return view
 }
 
-// describeReachedVersion says at which version the database is after a run that did not finish.
-func describeReachedVersion(plan MigrationPlan, report apply.Report) string {
-	version := answer.VersionText(plan.From)
-	if finished := len(report.FinishedSteps); finished > 0 {
-		last := report.FinishedSteps[finished-1].Step
-		version = describeVersionAfter(plan.Tool, last.Migration.Name, last.To, last.Down)
+// shortOutcomeView says what a run changed, and where the database is now. The card has the error of a failed run, so
+// this view only adds its statement.
+func shortOutcomeView(set migrate.MigrationSet, plan MigrationPlan, steps []apply.PreparedStep, report apply.Report, err error) *answer.View {
+	database := answer.StrongSpan(plan.Alias)
+	name := func(version string) answer.Span { return versionSpan(set, version) }
+
+	short := answer.NewShort(ops.OK, formatOutcomeTitle(steps))
+	short.Lead = answer.Textf("%v is now at %v.", database, name(plan.To))
+	if err != nil {
+		short = answer.NewShort(ops.Critical, "Failed: "+formatPlanTitle(steps))
+		short.Lead = answer.Textf("%v is %v.", database, describeReachedVersion(plan, report, name))
 	}
-	if report.Failure == nil || report.Failure.NothingRemains || len(report.FinishedSteps) == len(plan.Steps) {
-		return fmt.Sprintf("%s is at %s.", answer.ShortName(plan.Alias), version)
+
+	if f := report.Failure; f != nil {
+		if f.Text != "" {
+			addReadableSQL(short, f.Text)
+		}
+		short.AddCode("This query finds the conflicting rows", f.OffendingRowsSQL)
+		short.Buttons = databases.MigrationBlockerView(ops.Target{Database: plan.Alias}, f.Blocker).Buttons
 	}
-	return fmt.Sprintf("%s is between %s and %s.", answer.ShortName(plan.Alias), version, answer.VersionText(plan.Steps[len(report.FinishedSteps)].To))
+
+	short.Notes = answer.NonEmptyTexts(append(ops.Map(report.Notes, answer.PlainText), commitLink(set.Commit))...)
+	return short
+}
+
+// describeReachedVersion says where a database is after a run that did not finish: "at 3" or "between 3 and 4".
+func describeReachedVersion(plan MigrationPlan, report apply.Report, name func(version string) answer.Span) answer.Text {
+	reached, finished := plan.From, len(report.FinishedSteps)
+	if finished > 0 {
+		reached = report.FinishedSteps[finished-1].Step.To
+	}
+
+	if report.Failure == nil || report.Failure.NothingRemains || finished == len(plan.Steps) {
+		return answer.Textf("at %v", name(reached))
+	}
+	return answer.Textf("between %v and %v", name(reached), name(plan.Steps[finished].To))
 }
 
 // lockNotAvailableCode is the SQLSTATE of a lock timeout. dbbot writes the message and the hint for it, because it knows which

@@ -46,6 +46,7 @@ func PlanCommand(t Tools) command.Command {
 					Yes: "Migrate up", No: "Go back",
 				}
 				view.Buttons = append([]answer.Button{migrateUp}, view.Buttons...)
+				view.Short.Buttons = []answer.Button{migrateUp}
 			}
 			return view, nil
 		},
@@ -70,6 +71,7 @@ func (m migrationPreview) policyRefusals() (reasons []string) {
 // answerView is the plan as an answer. It is complete at a terminal, and truncated to Slack's limits in a chat.
 func (m migrationPreview) answerView(asker command.Asker) answer.View {
 	view := m.planView()
+	view.Short = m.shortAnswerView(view, asker)
 	view.Notes = append(view.Notes, ops.Map(m.policyRefusals(),
 		func(why string) answer.Text { return answer.PlainText("migrate up is refused now. " + why) })...)
 	view.Buttons = append(m.endLockHolderButtons(asker), answer.RefreshAndShareButtons()...)

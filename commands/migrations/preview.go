@@ -109,12 +109,12 @@ func (m MigrationPlan) prepareStepsIfUnchanged(set migrate.MigrationSet) ([]appl
 	return prepared, nil
 }
 
-// describeVersionAfter names the version after a step, or its migration if people know the tool's migrations by their names.
-func describeVersionAfter(tool migrate.Tool, migration, version string, isDown bool) string {
-	if tool.Definition().UsesNames && !isDown {
-		return answer.ShortName(migration)
-	}
-	return answer.VersionText(version)
+// hasPassedRehearsal reports whether all statements of all files succeeded in a rehearsal.
+func (m migrationPreview) hasPassedRehearsal() bool {
+	trace := m.rehearsal
+	wasFileSkipped := slices.ContainsFunc(trace.Steps, func(s rehearse.Step) bool { return s.RefusalReason != "" })
+	isIncomplete := trace.IsRunning || trace.StopReason != "" || len(trace.Steps) < len(m.steps)
+	return trace.Failure == nil && !isIncomplete && !wasFileSkipped
 }
 
 // findingsOfLevel excludes findings that a comment in the file allows.

@@ -112,6 +112,7 @@ func (m migrationChange) planAndRehearseMigration(ctx context.Context, wanted wa
 		return command.PlannedChange[MigrationPlan]{}, err
 	}
 	view := a.planView()
+	view.Short = a.shortPlanView(view, command.UnrestrictedAsker)
 	view.Buttons = a.endLockHolderButtons(command.UnrestrictedAsker)
 	return command.PlannedChange[MigrationPlan]{
 		Plan: a.buildPlan(), View: view, DatabaseIdentity: a.DatabaseMigrations.databaseIdentity(), Severe: a.isSevere(),
@@ -159,9 +160,10 @@ func (m migrationChange) createRecoveryPointAndMigrate(
 	}
 	identity := approval.DatabaseIdentity{System: plan.SystemID, Database: plan.Database}
 	report, err := m.tools.Migrator.RunSteps(ctx, plan.Alias, request, identity, steps, ops.Progress(progress))
-	view := migrationOutcomeView(plan, report, err)
+	view := migrationOutcomeView(files.Set, plan, report, err)
 	if view.Title != "" {
 		view.Lead = append(view.Lead, describeCommit(files.Set.Commit)...)
+		view.Short = shortOutcomeView(files.Set, plan, steps, report, err)
 		if err != nil {
 			view.AddSections(m.tools.migrationRepairSection(ctx, plan.Alias))
 		}

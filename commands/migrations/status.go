@@ -17,7 +17,9 @@ import (
 // StatusCommand shows how far a database's migrations are, and also what the migration tool itself does not report.
 func StatusCommand(t Tools) command.Command {
 	return migrationsQuestion(t, command.MigrateStatusInfo, func(ctx context.Context, asker command.Asker, s DatabaseMigrations) answer.View {
-		return t.dropOrphanedDatabasesAndReport(ctx, s.Target, s.statusView(asker, t.runningMigrationSection(ctx, s)))
+		view := t.dropOrphanedDatabasesAndReport(ctx, s.Target, s.statusView(asker, t.runningMigrationSection(ctx, s)))
+		view.Short = s.shortStatusView(view)
+		return view
 	})
 }
 
@@ -87,15 +89,8 @@ func (d DatabaseMigrations) statusView(asker command.Asker, running *answer.Sect
 	addList("no_down_migration", "No down migration", ops.NoSeverity, d.recentIrreversible(), "")
 	addList("possibly_never_run", "Possibly never run", ops.NoSeverity, v.Unconfirmed,
 		"Older than the version, but not applied by dbbot. Somebody may have run them by hand.")
-	if _, err := v.PlanAcceptDifferences(); err == nil {
-		view.Notes = append(view.Notes, answer.Text{
-			{Text: "If these differences are intended, for example after a squash, accept them: "},
-			answer.LiteralSpan("/db migrate accept " + command.QuoteArg(d.Target.Database)),
-			{Text: "."},
-		})
-	}
 
-	view.Notes = append(view.Notes, ops.Map(v.Notes, answer.PlainText)...)
+	view.Notes = append(answer.NonEmptyTexts(d.describeHowToAccept()), ops.Map(v.Notes, answer.PlainText)...)
 	return view
 }
 
@@ -215,8 +210,14 @@ func (t Tools) migrationHistoryView(ctx context.Context, s DatabaseMigrations) a
 		view.AddSection(section)
 	}
 
-	view.AddSections(s.appliedWithoutRequestSection(found))
+	outside := s.appliedWithoutRequestSection(found)
+	view.AddSections(outside)
 	view.Lead = answer.PlainText(s.progressSummary())
+
+	view.Short = s.shortHistoryView(found, links, outside)
+	if fault != nil {
+		view.Short.Notes = append(view.Short.Notes, view.Notes...)
+	}
 	return view
 }
 

@@ -82,7 +82,7 @@ func (m migrationPreview) title() string {
 	}
 
 	if m.Set.Tool != migrate.GolangMigrate {
-		return fmt.Sprintf("%s to %s", direction, describeVersionAfter(m.Set.Tool, last.Migration.Name, last.To, last.Down))
+		return fmt.Sprintf("%s to %s", direction, describeRecordedVersion(m.Set, last.To))
 	}
 	return fmt.Sprintf("%s from %s to %s", direction, answer.VersionText(first.From), answer.VersionText(last.To))
 }
@@ -130,22 +130,27 @@ func (m migrationPreview) dataLossSection() *answer.Section {
 	}
 
 	for _, f := range losses {
-		step, size := m.steps[f.Step], m.tableSizeAndUseInBrackets(f.Table)
-		if f.HasTableSize { // the message already has the size
-			size = ""
-			if use := strings.TrimPrefix(describeTableUse(m.facts.Tables[f.Table]), ", "); use != "" {
-				size = " (" + use + ")"
-			}
-		}
 		section.Lines = append(section.Lines, answer.Text{
-			{Kind: answer.Strong, Text: answer.ShortName(step.Step.Migration.Name)},
+			{Kind: answer.Strong, Text: answer.ShortName(m.steps[f.Step].Step.Migration.Name)},
 			{Text: lineNumberSuffix(f.Line) + ": "},
-			{Text: strings.TrimSuffix(f.Message, ".") + size + "."},
+			{Text: m.describeLoss(f)},
 		})
 	}
 
 	section.Lines = answer.TruncateLines(maxShownLosses, section.Lines, "… %d more")
 	return section
+}
+
+// describeLoss adds the size and the use of the table to the linter's message.
+func (m migrationPreview) describeLoss(f lint.Finding) string {
+	size := m.tableSizeAndUseInBrackets(f.Table)
+	if f.HasTableSize { // the message already has the size
+		size = ""
+		if use := strings.TrimPrefix(describeTableUse(m.facts.Tables[f.Table]), ", "); use != "" {
+			size = " (" + use + ")"
+		}
+	}
+	return strings.TrimSuffix(f.Message, ".") + size + "."
 }
 
 // maxShownRisks is how many of the linter's warnings are shown before the files.
@@ -206,14 +211,18 @@ func (m migrationPreview) stepSection(i int, s apply.PreparedStep) answer.Sectio
 	}
 
 	section.Lines = slices.Concat(section.Lines,
-		ops.Map(m.halfBuiltIndexes(s), func(index string) answer.Text {
-			return answer.Textf("dbbot first drops the unfinished index %v of an earlier attempt.", answer.LiteralName(index))
-		}),
+		m.describeHalfBuiltIndexes(s),
 		ops.Map(s.Script.PrismaWarnings, func(warning string) answer.Text {
 			return answer.PlainText("Prisma warns: " + ops.Printable(warning, maxSQLRunes))
 		}),
 		m.wholeFileTraceLines(i), m.blockingLines(i), m.findingLines(m.stepFindings(i)))
 	return section
+}
+
+func (m migrationPreview) describeHalfBuiltIndexes(s apply.PreparedStep) []answer.Text {
+	return ops.Map(m.halfBuiltIndexes(s), func(index string) answer.Text {
+		return answer.Textf("dbbot first drops the unfinished index %v of an earlier attempt.", answer.LiteralName(index))
+	})
 }
 
 func (m migrationPreview) describeRunMode(step int, s apply.PreparedStep) string {

@@ -223,6 +223,7 @@ func (t Tools) deploymentChangePlanView(ctx context.Context, kind vercel.ChangeK
 	}
 	view.AddSection(current)
 	view.Notes = []answer.Text{answer.PlainText("Environment variables and cron jobs are from that build. The database does not change.")}
+	view.Short = shortDeploymentPlanView(view, to, live)
 	return view
 }
 
@@ -241,7 +242,7 @@ func (t Tools) runDeploymentChange(ctx context.Context, request approval.Request
 	if err != nil {
 		return answer.View{}, err
 	}
-	return t.liveDeploymentView(ctx, p), nil
+	return withShortOutcome(t.liveDeploymentView(ctx, p)), nil
 }
 
 // liveDeploymentView reads which deployment visitors get after a change, and whether new pushes go live.
@@ -351,7 +352,7 @@ func (t Tools) waitForOrphanedDeploymentChange(ctx context.Context, _ approval.R
 	}
 	switch {
 	case outcome == vercel.ChangeDone:
-		return command.ChangeDone, t.liveDeploymentView(ctx, p), nil
+		return command.ChangeDone, withShortOutcome(t.liveDeploymentView(ctx, p)), nil
 	case outcome == vercel.ChangeNotSeen && err == nil:
 		return command.ChangeNotDone, answer.View{Title: "Nothing was changed", Lead: answer.PlainText("Vercel has not received this change.")}, nil
 	case outcome == vercel.ChangeFailed:

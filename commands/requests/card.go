@@ -1,6 +1,7 @@
 package requests
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -54,13 +55,27 @@ func PublicNoticeView(r approval.Request) answer.View {
 // ReminderView says that a pending request expires soon. The bot adds the people who can still decide.
 func ReminderView(r approval.Request) answer.View {
 	reminder := answer.NewShort(ops.NoSeverity, "⏰ Reminder: "+parseStoredViews(r).shortPlan().Title)
-	reminder.Lead = answer.Textf("Request %s for %v expires soon. %v", r.ID, describeTarget(r.Target), describeMissingApprovals(r))
+	reminder.Lead = answer.Textf("Request %s for %v expires soon. %v", r.ID, DescribeTarget(r.Target), describeMissingApprovals(r))
 	return *reminder
 }
 
 // CardTitle says what a request will change or has changed, with its state.
 func CardTitle(r approval.Request) string {
 	return StateEmoji[r.State] + " " + parseStoredViews(r).formatTitle()
+}
+
+// ListParagraph is a request in a short list: its title, then its people and its time. link leads to its card, or is empty.
+func ListParagraph(r approval.Request, link string) *answer.Section {
+	facts := []answer.Text{describeNumberAndPeople(r)}
+	if r.State.IsOpen() {
+		facts = append(facts, answer.Textf("requested by %v", command.RequesterText(r)))
+	}
+
+	facts = append(facts, answer.Text{answer.MomentSpan(cmp.Or(r.EndedAt, r.RequestedAt))})
+	if link != "" {
+		facts = append(facts, answer.Text{{Kind: answer.Link, Text: "Open card", URL: link}})
+	}
+	return answer.Paragraph(ops.NoSeverity, answer.Text{answer.StrongSpan(CardTitle(r))}, answer.JoinTexts(" · ", facts...))
 }
 
 // IsDangerous reports whether a request can lose data, or has another critical risk. Its button Approve is red.
@@ -198,7 +213,7 @@ func severityOf(sectionOrNil *answer.Section) ops.Severity {
 
 // describeRequest says who requests the change, for which database, and why.
 func describeRequest(r approval.Request) answer.Text {
-	target := describeTarget(r.Target)
+	target := DescribeTarget(r.Target)
 	if r.Requester.IsDbbot() {
 		return answer.Textf("Scheduled for %v%s", target, strings.TrimSuffix(": "+r.Reason, ": "))
 	}

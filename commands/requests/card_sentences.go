@@ -17,8 +17,8 @@ const (
 	maxMentionedApprovers = 120
 )
 
-// describeTarget names a database and its environment: "orders (production)".
-func describeTarget(target ops.Target) answer.Text {
+// DescribeTarget names a database and its environment: "orders (production)".
+func DescribeTarget(target ops.Target) answer.Text {
 	name := answer.Text{answer.StrongSpan(target.Database)}
 	if target.Environment == "" {
 		return name
@@ -113,19 +113,19 @@ func describeRequestForApprovers(r approval.Request, approvers []string) answer.
 	if len(approvers) == 0 {
 		asked = answer.PlainText(strings.Join(r.RequiredApprovals.Groups, " or "))
 	}
-	return answer.Textf("%v asks %v to approve this for %v.", command.RequesterText(r), asked, describeTarget(r.Target))
+	return answer.Textf("%v asks %v to approve this for %v.", command.RequesterText(r), asked, DescribeTarget(r.Target))
 }
 
 // describeEnd says how a request ended, and names the database and its environment once. newState is the outcome's lead.
 func describeEnd(r approval.Request, newState answer.Text) answer.Text {
 	reason := answer.Textf("%s", strings.TrimSpace(answer.EndSentenceWithSpace(r.StateReason)))
-	where := answer.Textf(" on %v", describeTarget(r.Target))
+	where := answer.Textf(" on %v", DescribeTarget(r.Target))
 	if !r.State.IsRunResult() {
 		return answer.JoinTexts(" ", describeNotRun(r, reason), answer.Textf("Nothing ran%v.", where))
 	}
 
 	if i := slices.Index(newState, answer.StrongSpan(r.Target.Database)); i >= 0 {
-		newState, where = slices.Concat(newState[:i], describeTarget(r.Target), newState[i+1:]), nil
+		newState, where = slices.Concat(newState[:i], DescribeTarget(r.Target), newState[i+1:]), nil
 	}
 
 	switch r.State {
@@ -140,7 +140,7 @@ func describeEnd(r approval.Request, newState answer.Text) answer.Text {
 		return answer.JoinTexts(" ", describeCancellation(r), reason, newState)
 	}
 
-	advice := answer.Textf("Check %v before you request it again.", describeTarget(r.Target))
+	advice := answer.Textf("Check %v before you request it again.", DescribeTarget(r.Target))
 	if where == nil {
 		advice = answer.PlainText("Check it before you request this again.")
 	}

@@ -73,7 +73,7 @@ func OutcomeForThread(r approval.Request) (reply ThreadReply, isNeeded bool) {
 
 // buildFileReply puts the details into a file if they or their short form are too long for a message.
 func buildFileReply(lead string, details, short answer.View) (reply ThreadReply, needsFile bool) {
-	if fitsMessage(details) && fitsMessage(short) {
+	if FitsMessage(details) && FitsMessage(short) {
 		return ThreadReply{}, false
 	}
 	return ThreadReply{View: answer.View{Lead: answer.PlainText(lead)}, FileText: details.FormatText()}, true
@@ -82,7 +82,7 @@ func buildFileReply(lead string, details, short answer.View) (reply ThreadReply,
 // cardShowsAllSQL compares the card with the details, so that a short form cannot hide a statement.
 func (s storedViews) cardShowsAllSQL() bool {
 	short := s.shortPlan()
-	if !fitsMessage(short) {
+	if !FitsMessage(short) {
 		return false
 	}
 
@@ -107,7 +107,8 @@ func (s storedViews) cardShowsAllSQL() bool {
 	return true
 }
 
-func fitsMessage(v answer.View) bool {
+// FitsMessage reports whether a message has room for all of a view.
+func FitsMessage(v answer.View) bool {
 	_, fullText := answer.TruncateForMessage(v)
 	return fullText == ""
 }

@@ -1,0 +1,234 @@
+package migrations
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/requests"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate/apply"
+	"github.com/dbbot/dbbot/ops/migrate/lint"
+	"github.com/dbbot/dbbot/ops/policy"
+)
+
+// sectionsWithOwnShortForm are the ids of the details that shortPlanView writes in its own words. Every other section
+// with a severity appears on the card as it is: a problem before the SQL, and evidence after it.
+var sectionsWithOwnShortForm = []string{"data_loss", "risks", "backup", "restore_point", "more_approvals"}
+
+// shortPlanView says what the migrations change, then their harm, their SQL and the evidence. asker decides which
+// buttons end the sessions for which the run would wait.
+func (m migrationPreview) shortPlanView(details answer.View, asker command.Asker) *answer.View {
+	problems, evidence := splitFurtherSections(details)
+	problems = slices.Concat(m.harmParagraphs(asker), problems)
+	answer.SortWorstFirst(problems, func(s *answer.Section) ops.Severity { return s.Severity })
+
+	short := answer.NewShort(details.Severity, formatPlanTitle(m.steps))
+	short.AddWithSeverity(problems...)
+	short.AddParagraph(ops.NoSeverity, m.describeUnusualSteps()...)
+	addReadableSQL(short, m.joinRedactedSQL())
+
+	if short.Severity == ops.OK && !slices.ContainsFunc(m.findings, isAllowed) {
+		short.AddParagraph(ops.OK, answer.PlainText(answer.JoinNonEmpty(" ", "dbbot found no data loss and no long locks.", m.describeRehearsal())))
+	}
+	short.AddSections(evidence...)
+	short.AddWithSeverity(m.recoveryParagraph())
+
+	names := ops.Map(m.steps, func(s apply.PreparedStep) string { return s.Step.Migration.Name })
+	short.Notes = []answer.Text{answer.JoinTexts(" · ", answer.PlainText(formatNameRange(names)), commitLink(m.Set.Commit))}
+	return short
+}
+
+// splitFurtherSections converts the sections of the details that have a severity and no short form of their own.
+func splitFurtherSections(details answer.View) (problems, evidence []*answer.Section) {
+	for _, part := range details.Parts {
+		s := part.Section
+		switch {
+		case s == nil, s.OnlyInFull, s.Severity == ops.NoSeverity, slices.Contains(sectionsWithOwnShortForm, s.ID):
+		case s.Severity == ops.OK:
+			evidence = append(evidence, requests.AsParagraph(*s))
+		default:
+			problems = append(problems, requests.AsParagraph(*s))
+		}
+	}
+	return problems, evidence
+}
+
+// harmParagraphs lists what the linter found, and what it could not check.
+func (m migrationPreview) harmParagraphs(asker command.Asker) []*answer.Section {
+	losses := ops.Map(m.dataLossFindings(), func(f lint.Finding) answer.Text { return answer.PlainText(m.describeLoss(f)) })
+	losses = losses[:min(len(losses), maxShownLosses)]
+	if len(losses) > 0 {
+		losses[0] = answer.Textf("%v %v", answer.StrongSpan("Data will be lost."), losses[0])
+	}
+
+	blockers := answer.Paragraph(ops.Warning, m.describeLockHolders()...)
+	blockers.Buttons = m.endLockHolderButtons(asker)
+
+	paragraphs := []*answer.Section{
+		answer.Paragraph(ops.Critical, losses...),
+		answer.Paragraph(ops.Critical, m.describeRisks(lint.Severe)...),
+		blockers,
+		answer.Paragraph(ops.Warning, m.describeRisks(lint.Warning)...),
+		answer.Paragraph(ops.Warning, m.describeUncheckedParts()...),
+		answer.Paragraph(ops.Warning, describeCommitDoubts(m.Set.Commit)),
+	}
+	return ops.Filter(paragraphs, func(s *answer.Section) bool { return len(s.Summary) > 0 })
+}
+
+// describeRisks has one line for each different finding of a level, except for lost data and blocking sessions.
+func (m migrationPreview) describeRisks(level lint.Level) (lines []answer.Text) {
+	isShown := map[string]bool{}
+	for _, f := range m.findingsOfLevel(level) {
+		if f.LosesData || f.Holder != nil || isShown[f.Message] || len(lines) == maxShownLosses {
+			continue
+		}
+		isShown[f.Message] = true
+		lines = append(lines, answer.PlainText(answer.JoinNonEmpty(" ", f.Message, f.Why)+m.describeDuration(f)))
+	}
+	return lines
+}
+
+func (m migrationPreview) describeLockHolders() []answer.Text {
+	var messages []string
+	for _, f := range m.findings {
+		if f.Holder != nil && !isAllowed(f) && !slices.Contains(messages, f.Message) {
+			messages = append(messages, f.Message)
+		}
+	}
+
+	return ops.Map(messages, func(message string) answer.Text {
+		return answer.PlainText(answer.EndSentenceWithSpace(message) + "The run will wait for it.")
+	})
+}
+
+// describeUncheckedParts says what the linter could not check, and what Prisma warns of if the linter does not.
+func (m migrationPreview) describeUncheckedParts() []answer.Text {
+	var sentences []string
+	if m.factsError != "" {
+		sentences = append(sentences, "dbbot could not check the tables: "+m.factsError)
+	}
+
+	for i, s := range m.steps {
+		if s.Script.ParseError != "" {
+			sentences = append(sentences, "dbbot cannot read "+answer.ShortName(s.Step.Migration.Name)+", so treat it as risky: "+s.Script.ParseError)
+		}
+		if severityOfFinding(lint.Finding{Level: lint.WorstUnallowedLevel(m.stepFindings(i))}) >= ops.Warning {
+			continue
+		}
+		for _, warning := range s.Script.PrismaWarnings {
+			sentences = append(sentences, "Prisma warns: "+ops.Printable(warning, maxSQLRunes))
+		}
+	}
+	return answer.NonEmptyLines(sentences...)
+}
+
+// describeUnusualSteps says what the SQL does not show: where the run begins, and what the files allow themselves.
+func (m migrationPreview) describeUnusualSteps() (lines []answer.Text) {
+	if m.steps[0].Step.Down {
+		last := m.steps[len(m.steps)-1].Step
+		lines = append(lines, answer.Textf("This undoes %s, back to %v.", ops.FormatCount(len(m.steps), "migration"), versionSpan(m.Set, last.To)))
+	}
+
+	for _, s := range m.steps {
+		name := answer.LiteralName(s.Step.Migration.Name)
+		if s.Step.Resume {
+			lines = append(lines, answer.Textf("%v: %s.", name, describeResumption(s)))
+		}
+		if !s.Step.Down && slices.Contains(m.Status.OutOfOrder, s.Step.Migration.Name) {
+			lines = append(lines, answer.Textf("%v is older than the last applied migration.", name))
+		}
+		lines = append(lines, m.describeHalfBuiltIndexes(s)...)
+	}
+
+	for _, f := range ops.Filter(m.findings, isAllowed) {
+		reason := answer.InCurlyQuotes(ops.Printable(f.AllowReason, maxSQLRunes))
+		lines = append(lines, answer.Textf("%s The file allows this: %s", f.Message, reason))
+	}
+	return lines
+}
+
+func isAllowed(f lint.Finding) bool { return f.AllowReason != "" }
+
+// describeRehearsal returns "" unless all statements succeeded in a rehearsal.
+func (m migrationPreview) describeRehearsal() string {
+	switch {
+	case !m.hasPassedRehearsal():
+		return ""
+	case m.rehearsal.HasRows:
+		return "It took " + ops.FormatMilliseconds(m.rehearsal.StatementTime()) + " on a copy of the rows."
+	}
+	return "It ran on a copy of the schema."
+}
+
+// recoveryParagraph says how lost data could come back. Without a loss, it only announces what dbbot does before the run.
+func (m migrationPreview) recoveryParagraph() *answer.Section {
+	paragraph := func(severity ops.Severity, sentence string) *answer.Section {
+		return answer.Paragraph(severity, answer.PlainText(sentence))
+	}
+
+	b := m.backup
+	switch {
+	case plannedPointOf(b.restorePoint) != nil:
+		return paragraph(ops.NoSeverity, "dbbot first creates a restore point at "+b.restorePoint.Past.Service+".")
+	case b.rule.Backup == policy.BeforeMigration:
+		return paragraph(ops.NoSeverity, "dbbot first takes and verifies a backup.")
+	case len(m.dataLossFindings()) == 0:
+		return nil
+	case b.storeError != nil:
+		return paragraph(ops.Unknown, "Only a backup can undo this, and dbbot could not read the backup store.")
+	case !b.hasStore:
+		return paragraph(ops.Warning, "Only a backup can undo this, and dbbot takes none of this database.")
+	case b.newestVerified == nil:
+		return paragraph(ops.Critical, "Only a backup can undo this, and there is no verified backup.")
+	}
+
+	age := answer.FormatElapsed(b.now, b.newestVerified.Started)
+	if !b.newestVerified.IsVerified() {
+		return paragraph(ops.Warning, "Only a backup can undo this. The latest is "+age+" old, and dbbot could only compare its checksum.")
+	}
+	return paragraph(ops.NoSeverity, "Only a backup can undo this. The latest verified one is "+age+" old.")
+}
+
+// joinRedactedSQL returns the SQL of all files. If there are several, a comment with its name precedes each.
+func (m migrationPreview) joinRedactedSQL() string {
+	bytesLeft := MaxShownSQLBytes
+	files := ops.Map(m.steps, func(s apply.PreparedStep) string {
+		sql := redactedFileSQL(s.Step.File(), &bytesLeft).Text
+		if len(m.steps) == 1 {
+			return sql
+		}
+		return "-- " + answer.ShortName(s.Step.Migration.Name) + "\n" + sql
+	})
+	return strings.Join(files, "\n\n")
+}
+
+// These limit the beginning of SQL that is too long for a message.
+const maxExcerptLines, maxExcerptRunes = 10, 600
+
+// addReadableSQL adds all of the SQL if a message has room for it, and otherwise its beginning. In that case approvers
+// get the rest before they can approve: see requests.PlanIfTruncatedOnCard.
+func addReadableSQL(short *answer.View, sql string) {
+	onlySQL := answer.View{Parts: []answer.Part{{Code: &answer.Code{Text: sql}}}}
+	if requests.FitsMessage(onlySQL) {
+		short.AddCode("", sql)
+		return
+	}
+
+	lines := strings.SplitN(sql, "\n", maxExcerptLines+1)
+	excerpt := []rune(strings.Join(lines[:min(len(lines), maxExcerptLines)], "\n"))
+	title := "The beginning of " + ops.FormatCount(strings.Count(sql, "\n")+1, "line")
+	short.AddCode(title, string(excerpt[:min(len(excerpt), maxExcerptRunes)])+"\n…")
+}
+
+// shortAnswerView is the short form of a plan for somebody who only asks about it.
+func (m migrationPreview) shortAnswerView(details answer.View, asker command.Asker) *answer.View {
+	short := m.shortPlanView(details, asker)
+	count := ops.FormatCount(len(m.steps), "migration")
+	short.Lead = answer.Textf("This is what %s would do on %v.", count, requests.DescribeTarget(m.Target))
+
+	refusals := ops.Map(m.policyRefusals(), func(why string) answer.Text { return answer.PlainText("migrate up is refused now. " + why) })
+	short.AddParagraph(ops.Warning, refusals...)
+	return short
+}

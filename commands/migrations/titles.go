@@ -1,0 +1,103 @@
+package migrations
+
+import (
+	"slices"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrate/apply"
+	"github.com/dbbot/dbbot/ops/migrate/script"
+	"github.com/dbbot/dbbot/ops/migrate/summary"
+)
+
+// formatPlanTitle says what the steps will change: "Add column orders.gift_note".
+func formatPlanTitle(steps []apply.PreparedStep) string {
+	verb := "Apply "
+	if steps[0].Step.Down {
+		verb = "Undo "
+	}
+	return summarizeSteps(steps).Title(verb + ops.FormatCount(len(steps), "migration"))
+}
+
+// formatOutcomeTitle says what the steps have changed: "Added column orders.gift_note".
+func formatOutcomeTitle(steps []apply.PreparedStep) string {
+	verb := "Applied "
+	if steps[0].Step.Down {
+		verb = "Undid "
+	}
+	return summarizeSteps(steps).PastTitle(verb + ops.FormatCount(len(steps), "migration"))
+}
+
+// summarizeSteps leaves out the statements that an earlier attempt has applied.
+func summarizeSteps(steps []apply.PreparedStep) summary.Summary {
+	return summary.OfScripts(ops.Map(steps, func(s apply.PreparedStep) script.Script {
+		remaining := s.Script
+		remaining.Statements = remaining.Statements[min(s.Step.AppliedStatements, len(remaining.Statements)):]
+		return remaining
+	})...)
+}
+
+// nameVersion returns the name of the migration that leads to a version, or the version itself if the folder lacks it.
+func nameVersion(set migrate.MigrationSet, version string) string {
+	hasVersion := func(m migrate.Migration) bool { return set.Tool.Definition().RecordedVersion(m) == version }
+	if i := slices.IndexFunc(set.Migrations, hasVersion); i >= 0 {
+		return answer.ShortName(set.Migrations[i].Name)
+	}
+	return answer.VersionText(version)
+}
+
+// describeRecordedVersion is for the details, which have the number of a version if the tool itself shows that.
+func describeRecordedVersion(set migrate.MigrationSet, version string) string {
+	if set.Tool.Definition().UsesNames {
+		return nameVersion(set, version)
+	}
+	return answer.VersionText(version)
+}
+
+// versionSpan is nameVersion inside a sentence.
+func versionSpan(set migrate.MigrationSet, version string) answer.Span {
+	if version == "" {
+		return answer.Span{Text: nameVersion(set, version)}
+	}
+	return answer.LiteralSpan(nameVersion(set, version))
+}
+
+// formatNameRange names one or two migrations, or the first and the last of more.
+func formatNameRange(names []string) string {
+	first, last := answer.ShortName(names[0]), answer.ShortName(names[len(names)-1])
+	switch len(names) {
+	case 1:
+		return first
+	case 2:
+		return first + " and " + last
+	}
+	return first + " to " + last
+}
+
+// commitLink returns the short id of a commit, as a link if the repository has a web page. It returns nil for nil.
+func commitLink(c *migrate.Commit) answer.Text {
+	switch {
+	case c == nil:
+		return nil
+	case c.URL != "":
+		return answer.Text{{Kind: answer.Link, Text: c.ShortID(), URL: c.URL}}
+	}
+	return answer.Text{answer.LiteralSpan(c.ShortID())}
+}
+
+// describeCommitDoubts says why the files may not be those that people expect. It returns nil if there is no reason.
+func describeCommitDoubts(c *migrate.Commit) (doubts answer.Text) {
+	if c == nil {
+		return nil
+	}
+
+	if c.ForcePushed {
+		doubts = answer.PlainText("A force push removed earlier commits from the branch.")
+	}
+	if c.UnreachableReason != "" {
+		outdated := answer.Textf("%s dbbot uses its content from %v.", c.UnreachableReason, answer.MomentSpan(c.ConfirmedAt))
+		doubts = answer.JoinTexts(" ", doubts, outdated)
+	}
+	return doubts
+}
