@@ -63,6 +63,28 @@ func (p *peopleLookup) describeApproverShortage(ctx context.Context, q approval.
 		ops.FormatCount(required.Count, "approval"), groups, ops.JoinNames(names, len(names)))
 }
 
+// maxNamedHelpers limits how many people a refusal names.
+const maxNamedHelpers = 5
+
+// nameHelpers returns a sentence with some members of the groups, for a person who was refused. It returns "" if Slack
+// gives no name.
+func (p *peopleLookup) nameHelpers(ctx context.Context, groups []string, refusedUser string) string {
+	members := p.listMembers(ctx, groups, refusedUser)
+
+	var names []string
+	for _, user := range members[:min(len(members), maxNamedHelpers)] {
+		person, _ := p.personCache.getOrFetch(ctx, ops.PersonID{Team: p.team(), User: user})
+		if person.Name != "" && policy.AdmitPerson(person, p.team()).Allowed {
+			names = append(names, ops.PrintableName(person.Name))
+		}
+	}
+
+	if len(names) == 0 {
+		return ""
+	}
+	return policy.JoinWithOr(names) + " can help."
+}
+
 // findOpenRequest looks for an open request for the same change, and sets w.request.
 func (c *changeRequest) findOpenRequest(draft approval.Request) (isFound bool) {
 	open, err := c.stateDB.ListRequests(c.ctx, approval.Filter{States: approval.OpenStates(), Databases: []string{draft.Target.Database}, Limit: 200})

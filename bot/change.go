@@ -1,6 +1,7 @@
 package bot
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -212,7 +213,8 @@ func (c *changeRequest) authoriseChange() (*policy.RequiredApprovals, error) {
 		return c.people.checkRostersFetched()
 	})
 	if !decision.Allowed {
-		return nil, newOutcomeError(outcomeRefused, decision.Why, "See your permissions with /db whoami.")
+		helpers := c.bot.people.nameHelpers(c.ctx, decision.AllowedGroups, c.who.User)
+		return nil, newOutcomeError(outcomeRefused, decision.Why, cmp.Or(helpers, "See your permissions with /db whoami."))
 	}
 	if reason := c.bot.explainClosedHours(call.Path, call.Risk, call.Targets[0]); reason != "" {
 		return nil, newOutcomeError(outcomeRefused, reason, "")

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
-	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
@@ -193,9 +192,12 @@ func (i *interaction) decideRequest(press approval.ButtonPress, d decisionButton
 		ops.MarkCrashPoint(i.ctx, "decided")
 	}
 	if hasRefusalCode(err, approval.NotEntitled) && len(approverGroups) > 0 {
-		approvers, _ := i.bot.people.nameMembersOrGroups(i.ctx, approverGroups, i.who.User)
+		approvers, areNames := i.bot.people.nameMembersOrGroups(i.ctx, approverGroups, i.who.User)
 		refusal, _ := errors.AsType[*approval.Refusal](err)
 		refusal.UserError.Message = "Only " + approvers + " can decide this." // the original message names only groups
+		if !areNames {
+			refusal.UserError.Hint = i.bot.people.nameHelpers(i.ctx, approverGroups, i.who.User)
+		}
 	}
 	return err
 }
@@ -257,7 +259,7 @@ func approveFormIfNeeded(q approval.Request) *Form {
 		if q.Risk != ops.RiskDestroy {
 			danger = "has critical risks"
 		}
-		form.Lead = fmt.Sprintf("“%s” %s in %s, on %s.", command.FormatRequestCall(q), danger, q.Target.Environment, q.Target.Database)
+		form.Lead = fmt.Sprintf("“%s” %s in %s, on %s.", requests.PlanTitle(q), danger, q.Target.Environment, q.Target.Database)
 		form.FieldLabel, form.FieldHint = "Name of the database", "Type: "+q.Target.Database
 	}
 	if form.Lead == "" {
@@ -281,7 +283,7 @@ func (f *Form) withoutPlan() (formOrNil *Form) {
 func rejectForm(q approval.Request) *Form {
 	return &Form{
 		Title: formTitle("Reject", q), SubmitLabel: answer.Reject, IsMultiline: true, MaxInputLength: approval.MaxReason,
-		Lead:       fmt.Sprintf("“%s” will not run.", command.FormatRequestCall(q)),
+		Lead:       fmt.Sprintf("“%s” will not run.", requests.PlanTitle(q)),
 		FieldLabel: "Why", FieldHint: "The requester will read this.",
 	}
 }
@@ -289,7 +291,7 @@ func rejectForm(q approval.Request) *Form {
 func breakGlassForm(q approval.Request) *Form {
 	return &Form{
 		Title: formTitle("Break glass", q), SubmitLabel: answer.BreakGlass, IsMultiline: true, MaxInputLength: approval.MaxReason,
-		Lead:       fmt.Sprintf("“%s” (%s) will run without another approval.", command.FormatRequestCall(q), q.Target.Environment),
+		Lead:       fmt.Sprintf("“%s” (%s) will run without another approval.", requests.PlanTitle(q), q.Target.Environment),
 		FieldLabel: "Why it cannot wait", FieldHint: "All approvers will read this. The audit log keeps it.",
 	}
 }

@@ -37,14 +37,17 @@ func (c *CheckpointPublisher) VerifyAuditAndPublishCheckpoint(ctx context.Contex
 	if err != nil || !isNew {
 		return err
 	}
-	err = c.PostView(ctx, answer.View{
-		Title: "Checkpoint of the audit",
-		Lead: answer.PlainText("Whoever keeps this line can prove later that nothing up to here was changed or cut off: " +
-			"dbbot audit verify --checkpoint FILE."),
-		Parts: []answer.Part{{Code: &answer.Code{Text: checkpoint.String()}}},
-	})
+	err = c.PostView(ctx, checkpointView(checkpoint))
 	entry := audit.Entry{Event: audit.Checkpointed, Detail: fmt.Sprintf("of entry %d", checkpoint.Seq)}
 	return errors.Join(err, c.RecordAuditEntry(ctx, entry))
+}
+
+// checkpointView is only small print, because nobody has to act on it. The notification has the checkpoint too, for
+// operators who read the channel through Slack's API.
+func checkpointView(checkpoint audit.Checkpoint) answer.View {
+	line := answer.PlainText(checkpoint.String())
+	purpose := answer.PlainText("Checkpoint of the audit log, for dbbot audit verify --checkpoint FILE. There is nothing to do.")
+	return answer.View{Notes: []answer.Text{purpose, line}, Notification: line}
 }
 
 // postAndRecordTampering posts once that somebody has changed the audit record, in the channel where everybody who approves can read it.

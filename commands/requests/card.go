@@ -54,10 +54,13 @@ func PublicNoticeView(r approval.Request) answer.View {
 
 // ReminderView says that a pending request expires soon. The bot adds the people who can still decide.
 func ReminderView(r approval.Request) answer.View {
-	reminder := answer.NewShort(ops.NoSeverity, "⏰ Reminder: "+parseStoredViews(r).shortPlan().Title)
+	reminder := answer.NewShort(ops.NoSeverity, "⏰ Reminder: "+PlanTitle(r))
 	reminder.Lead = answer.Textf("Request %s for %v expires soon. %v", r.ID, DescribeTarget(r.Target), describeMissingApprovals(r))
 	return *reminder
 }
+
+// PlanTitle says what a request changes, whatever its state.
+func PlanTitle(r approval.Request) string { return parseStoredViews(r).shortPlan().Title }
 
 // CardTitle says what a request will change or has changed, with its state.
 func CardTitle(r approval.Request) string {
@@ -97,7 +100,7 @@ func WithFirstSection(plan answer.View, section answer.Section) answer.View {
 // statePrefixes stand before the title of the plan, which by itself would read as if the request were pending.
 var statePrefixes = map[approval.State]string{
 	approval.Approved: "Approved: ", approval.Running: "Running: ", approval.Succeeded: "Done: ",
-	approval.Failed: "Failed: ", approval.Cancelled: "Cancelled: ", approval.Interrupted: "Interrupted: ",
+	approval.Failed: "Failed: ", approval.Cancelled: "Cancelled: ", approval.Interrupted: "Outcome unknown: ",
 	approval.Rejected: "Rejected: ", approval.Expired: "Expired: ", approval.Withdrawn: "Withdrawn: ",
 	approval.Invalidated: "No longer valid: ",
 }

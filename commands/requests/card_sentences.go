@@ -130,37 +130,26 @@ func describeEnd(r approval.Request, newState answer.Text) answer.Text {
 
 	switch r.State {
 	case approval.Succeeded:
-		return answer.JoinTexts(" ", newState, describeRun(r, "It took ", where))
+		return answer.JoinTexts(" ", newState, describeRun(describeRunDuration("It took ", r), where))
 	case approval.Failed:
-		return answer.JoinTexts(" ", reason, newState, describeRun(r, "It failed after ", where))
+		return answer.JoinTexts(" ", reason, newState, describeRun(describeRunDuration("It failed after ", r), where))
 	case approval.Cancelled:
-		if where != nil {
-			newState = answer.JoinTexts(" ", newState, answer.Textf("It ran%v.", where))
-		}
-		return answer.JoinTexts(" ", describeCancellation(r), reason, newState)
+		return answer.JoinTexts(" ", describeCancellation(r), reason, newState, describeRun("", where))
 	}
 
-	advice := answer.Textf("Check %v before you request it again.", DescribeTarget(r.Target))
-	if where == nil {
-		advice = answer.PlainText("Check it before you request this again.")
+	if reason == nil {
+		reason = answer.PlainText("Check the database before you request it again.")
 	}
-	return answer.JoinTexts(" ", describeInterruption(r), newState, advice)
+	return answer.JoinTexts(" ", reason, newState, describeRun("", where))
 }
 
-// describeInterruption says once that the outcome is unknown, with the reason if the request has one.
-func describeInterruption(r approval.Request) answer.Text {
-	reason := strings.TrimSpace(answer.EndSentenceWithSpace(r.StateReason))
-	return answer.PlainText(answer.JoinNonEmpty(" ", "It is not known whether this ran.", reason))
-}
-
-// describeRun says how long a run took, and where. It leaves out what is unknown or nil.
-func describeRun(r approval.Request, beginning string, where answer.Text) answer.Text {
-	duration := describeRunDuration(beginning, r)
+// describeRun joins the words about a run's duration and its database. Either may be empty.
+func describeRun(duration string, where answer.Text) answer.Text {
 	switch {
 	case duration != "":
 		return answer.Textf("%s%v.", duration, where)
 	case where != nil:
-		return answer.Textf("It was requested%v.", where)
+		return answer.Textf("It was started%v.", where)
 	}
 	return nil
 }
