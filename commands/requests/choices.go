@@ -17,59 +17,126 @@ var retryButtonNames = map[approval.State]string{
 	approval.Failed: answer.Retry, approval.Interrupted: answer.Retry, approval.Expired: answer.AskAgain, approval.Invalidated: answer.AskAgain,
 }
 
-// PartsWithButtons returns the sections with buttons that a request's card needs: after a run, the next steps that people can choose
-// from; before, the sessions that block the request, and the button that defers a migration until after a release.
-func PartsWithButtons(r approval.Request) []answer.Part {
-	if r.State.IsOpen() {
-		plan, _ := answer.ParseView(r.PlanView)
-		return openPartsWithButtons(r, plan)
+// choiceParts returns the sections with buttons that a card takes from the details, unless the short form has their
+// buttons. Before the end, these are the sessions that block the request, and the offer to run it after a release.
+// After a run, they are the next steps that people can choose from.
+func (s storedViews) choiceParts() []answer.Part {
+	var parts []answer.Part
+	switch r := s.request; {
+	case r.State == approval.Running:
+		return blockerParts(s.outcome.Lead, s.outcome.Buttons)
+	case r.State.IsOpen():
+		parts = append(blockerParts(nil, s.plan.Buttons), ops.Filter(s.plan.Parts, hasDeferButton)...)
+	default:
+		parts = ops.Filter(s.outcome.Parts, hasButtons)
 	}
 
-	outcome, _ := answer.ParseView(r.OutcomeView)
-	isChoice := func(p answer.Part) bool { return p.Section != nil && len(p.Section.Buttons) > 0 }
-	return ops.Filter(outcome.Parts, isChoice)
+	offered := listButtons(s.shortForm())
+	isMissing := func(b answer.Button) bool { return !containsCall(offered, b.Call) }
+	parts = ops.Filter(parts, func(p answer.Part) bool { return slices.ContainsFunc(p.Section.Buttons, isMissing) })
+	return ops.Map(parts, func(p answer.Part) answer.Part { return answer.Part{Section: AsParagraph(*p.Section)} })
 }
 
-// openPartsWithButtons is PartsWithButtons for an open request whose plan is parsed already.
-func openPartsWithButtons(r approval.Request, plan answer.View) []answer.Part {
-	parts := blockerParts(r, plan)
-	if r.State == approval.Running {
-		return parts
+// shortForm returns the short form whose buttons the card has in the request's present state.
+func (s storedViews) shortForm() answer.View {
+	switch r := s.request; {
+	case r.State == approval.Running:
+		return answer.View{}
+	case r.State.IsOpen():
+		return s.shortPlan()
 	}
-	return append(parts, ops.Filter(plan.Parts, hasDeferButton)...)
+	return s.shortOutcome()
 }
 
-// blockerParts lists the sessions that block an open request: those that the plan found, or those that the run waits for now.
-func blockerParts(r approval.Request, plan answer.View) []answer.Part {
-	section := answer.Section{ID: "blocked_by", Title: "Blocked by", Severity: ops.Warning, Buttons: plan.Buttons}
-	if r.State == approval.Running {
-		outcome, _ := answer.ParseView(r.OutcomeView)
-		section.Summary, section.Buttons = outcome.Lead, outcome.Buttons
-	}
-	if len(section.Buttons) == 0 {
+// blockerParts shows the sessions that block an open request. Without a summary, the first button gives the reason.
+func blockerParts(summary answer.Text, buttons []answer.Button) []answer.Part {
+	if len(buttons) == 0 {
 		return nil
 	}
-	if section.Summary == nil {
-		section.Summary = answer.PlainText(cmp.Or(section.Buttons[0].Reason, "A session holds the lock") + ". The run will wait for it.")
+	if summary == nil {
+		summary = answer.PlainText(cmp.Or(buttons[0].Reason, "A session holds the lock") + ". The run will wait for it.")
 	}
+
+	section := answer.Section{ID: "blocked_by", Title: "Blocked by", Severity: ops.Warning, Summary: summary, Buttons: buttons}
 	return []answer.Part{{Section: &section}}
 }
 
-func EndedRequestButtons(r approval.Request) []answer.Button {
-	name := retryButtonNames[r.State]
-	if name == "" {
-		return nextQuestionButtons(r)
+// AsParagraph converts a section of the details for a card. The title becomes the beginning of the first line.
+func AsParagraph(s answer.Section) *answer.Section {
+	if s.IsParagraph {
+		return &s
 	}
-	confirm := answer.Confirm{Title: "Request it again?", Text: "dbbot makes a new plan.", Yes: name, No: "Go back"}
-	outcome, _ := answer.ParseView(r.OutcomeView)
-	hasOffendingRows := slices.ContainsFunc(outcome.Parts, func(p answer.Part) bool { return p.Code != nil && p.Code.Title == OffendingRowsTitle })
-	switch {
-	case r.State == approval.Interrupted:
-		confirm.Text = "It is not known whether this ran, so check the database first. " + confirm.Text
-	case hasOffendingRows:
-		confirm.Text = "It fails again until the conflicting rows are corrected. The query in the thread finds them. " + confirm.Text
+
+	first := s.Summary
+	if s.Title != "" {
+		title := s.Title
+		if !strings.HasSuffix(title, "?") {
+			title += ":"
+		}
+		first = answer.JoinTexts(" ", answer.Text{answer.StrongSpan(title)}, s.Summary)
 	}
-	return append([]answer.Button{{Name: name, Confirm: &confirm}}, nextQuestionButtons(r)...)
+
+	paragraph := answer.Paragraph(s.Severity, append([]answer.Text{first}, s.Lines...)...)
+	paragraph.Buttons = s.Buttons
+	return paragraph
+}
+
+// listButtons returns the buttons of a view and of its sections.
+func listButtons(v answer.View) []answer.Button {
+	buttons := slices.Clone(v.Buttons)
+	for _, part := range v.Parts {
+		if part.Section != nil {
+			buttons = append(buttons, part.Section.Buttons...)
+		}
+	}
+	return buttons
+}
+
+func containsCall(buttons []answer.Button, call ops.CommandCall) bool {
+	return slices.ContainsFunc(buttons, func(b answer.Button) bool { return b.Call.String() == call.String() })
+}
+
+// EndedRequestButtons returns the button that requests the same again, and the question that people usually ask next,
+// unless the outcome offers its own.
+func EndedRequestButtons(r approval.Request) (buttons []answer.Button) {
+	views := parseStoredViews(r)
+	if name := retryButtonNames[r.State]; name != "" {
+		text := answer.JoinNonEmpty(" ", views.retryWarning(), "dbbot makes a new plan.")
+		confirm := answer.Confirm{Title: "Request it again?", Text: text, Yes: name, No: answer.GoBack}
+		buttons = append(buttons, answer.Button{Name: name, Confirm: &confirm})
+	}
+
+	if len(views.shortOutcome().Buttons) > 0 {
+		return buttons
+	}
+	return append(buttons, nextQuestionButtons(r)...)
+}
+
+// ConflictingRowsRetryButton belongs to the details of an outcome whose statement failed because of existing rows. The
+// card shows its reason before a retry.
+var ConflictingRowsRetryButton = answer.Button{
+	Name: answer.Retry, Reason: "It fails again until the conflicting rows are corrected.",
+}
+
+// storedConflictingRowsTitle marks the same failure in outcomes that older versions stored.
+const storedConflictingRowsTitle = "Query to find conflicting rows"
+
+func (s storedViews) retryWarning() string {
+	if s.request.State == approval.Interrupted {
+		return "It is not known whether this ran, so check the database first."
+	}
+
+	for _, button := range s.outcome.Buttons {
+		if button.Name == answer.Retry {
+			return button.Reason
+		}
+	}
+
+	isRowQuery := func(p answer.Part) bool { return p.Code != nil && p.Code.Title == storedConflictingRowsTitle }
+	if s.outcome.Short == nil && slices.ContainsFunc(s.outcome.Parts, isRowQuery) {
+		return ConflictingRowsRetryButton.Reason
+	}
+	return ""
 }
 
 // nextQuestionButtons returns the question that people usually ask after a run. It returns nil if the request never ran.
@@ -89,7 +156,7 @@ func nextQuestionButtons(r approval.Request) []answer.Button {
 // formerButtonNames maps the names of buttons in messages that earlier versions posted to the present names.
 var formerButtonNames = map[string]string{"ask again": answer.AskAgain, "whole plan": answer.WholePlan}
 
-// IsPlanButton reports whether a button shows the plan that the card leaves out.
+// IsPlanButton reports whether a button shows the details of a request.
 func IsPlanButton(name string) bool {
 	return strings.EqualFold(cmp.Or(formerButtonNames[strings.ToLower(name)], name), answer.WholePlan)
 }
@@ -106,25 +173,13 @@ func FindButtonCall(r approval.Request, button string) ops.CommandCall {
 	case IsPlanButton(button):
 		return command.NewCall("request", r.ID.String())
 	}
-	for _, part := range PartsWithButtons(r) {
-		for _, b := range part.Section.Buttons {
-			if strings.EqualFold(cmp.Or(b.ID, b.Name), button) {
-				return b.Call
-			}
+
+	views := parseStoredViews(r)
+	choices := answer.View{Parts: views.choiceParts()}
+	for _, b := range slices.Concat(listButtons(views.shortForm()), listButtons(choices)) {
+		if strings.EqualFold(cmp.Or(b.ID, b.Name), button) {
+			return b.Call
 		}
 	}
 	return ops.CommandCall{}
 }
-
-// OutcomeForThread shortens an outcome for the request's thread. full is the complete text if the message would be too long, else
-// empty.
-func OutcomeForThread(outcome answer.View) (short answer.View, full string) {
-	return answer.TruncateForMessage(command.WithoutButtons(outcome))
-}
-
-func hasDeferButton(p answer.Part) bool {
-	return p.Section != nil && slices.ContainsFunc(p.Section.Buttons, func(b answer.Button) bool { return b.Call.Path == "migrate defer" })
-}
-
-// OffendingRowsTitle is the title of a query that PostgreSQL has already run, and that finds the rows that violate a constraint.
-const OffendingRowsTitle = "Query to find conflicting rows"
