@@ -55,7 +55,7 @@ func PublicNoticeView(r approval.Request) answer.View {
 // ReminderView says that a pending request expires soon. The bot adds the people who can still decide.
 func ReminderView(r approval.Request) answer.View {
 	reminder := answer.NewShort(ops.NoSeverity, "⏰ Reminder: "+PlanTitle(r))
-	reminder.Lead = answer.Textf("Request %s for %v expires soon. %v", r.ID, DescribeTarget(r.Target), describeMissingApprovals(r))
+	reminder.Lead = answer.Textf("Request %s for %v is still pending. %v", r.ID, DescribeTarget(r.Target), describeMissingApprovals(r))
 	return *reminder
 }
 
@@ -137,14 +137,13 @@ func (s storedViews) buildOpenCard(facts CardFacts) answer.View {
 	if severityOf(facts.Rehearsal) == ops.Critical {
 		card = s.newCard(ops.Critical)
 	}
-	card.Lead = describeRequest(r)
-	card.AddParagraph(ops.NoSeverity, describeBrokenGlass(r))
+	card.Lead = answer.JoinTexts(" ", describeBrokenGlass(r), describeRequest(r))
 
 	if r.State != approval.Running || r.IsOpenSeries() {
 		addPlan(card, plan, facts.Rehearsal)
 	}
 	if r.State == approval.Running {
-		card.AddParagraph(ops.NoSeverity, answer.Figure("Now", describeProgress(r.Progress)), requestStatus(r))
+		card.AddParagraph(ops.NoSeverity, answer.Figure("Progress:", describeProgress(r.Progress)), requestStatus(r))
 	}
 	card.Parts = append(card.Parts, s.choiceParts()...)
 

@@ -38,7 +38,9 @@ func describeNumberAndPeople(r approval.Request) answer.Text {
 	}
 
 	switch voters := listApprovingVoters(r); {
-	case r.State == approval.Pending, r.BrokeGlass:
+	case r.State == approval.Pending, r.State == approval.Rejected, r.State == approval.Expired, r.BrokeGlass:
+	case len(voters) > 0 && r.State == approval.Approved:
+		facts[0] = answer.Textf("%v by %v", facts[0], answer.JoinMentions(voters, " and "))
 	case len(voters) > 0:
 		facts = append(facts, answer.Textf("approved by %v", answer.JoinMentions(voters, " and ")))
 	case r.SeriesID() != 0:
@@ -121,7 +123,7 @@ func describeEnd(r approval.Request, newState answer.Text) answer.Text {
 	reason := answer.Textf("%s", strings.TrimSpace(answer.EndSentenceWithSpace(r.StateReason)))
 	where := answer.Textf(" on %v", DescribeTarget(r.Target))
 	if !r.State.IsRunResult() {
-		return answer.JoinTexts(" ", describeNotRun(r, reason), answer.Textf("Nothing ran%v.", where))
+		return answer.JoinTexts(" ", explainWhyNothingRan(r, reason), answer.Textf("Nothing ran%v.", where))
 	}
 
 	if i := slices.Index(newState, answer.StrongSpan(r.Target.Database)); i >= 0 {
@@ -141,6 +143,17 @@ func describeEnd(r approval.Request, newState answer.Text) answer.Text {
 		reason = answer.PlainText("Check the database before you request it again.")
 	}
 	return answer.JoinTexts(" ", reason, newState, describeRun("", where))
+}
+
+// explainWhyNothingRan does not repeat the state, which the title has.
+func explainWhyNothingRan(r approval.Request, reason answer.Text) answer.Text {
+	switch r.State {
+	case approval.Invalidated:
+		return reason
+	case approval.Expired:
+		return answer.Textf("It got %d of %s in time.", r.CountApprovals(), ops.FormatCount(r.RequiredApprovals.Count, "approval"))
+	}
+	return describeNotRun(r, reason)
 }
 
 // describeRun joins the words about a run's duration and its database. Either may be empty.
