@@ -71,7 +71,7 @@ func TestRefusedChangeIsExplainedPrivatelyAndAudited(t *testing.T) {
 		{"an outsider", nil, "U0EVE", "up orders", "You are from another organisation", "command refused U0EVE up orders: You are from another"},
 		{
 			"a person without permission", func(w *changeFixture) { w.directory.rosters["S0ENGINEER"] = nil }, "U0ANA", "up orders",
-			"Only engineers or leads can change orders (production). Ask one of them. See your permissions with /db whoami.", "command refused U0ANA up orders: Only engineers or leads can",
+			"Only engineers or leads can change orders (production). Ask one of them. U0LEE or U0MIA can help.", "command refused U0ANA up orders: Only engineers or leads can",
 		},
 		{"when slack is down", func(w *changeFixture) { w.directory.err = errSlackDown }, "U0ANA", "up orders", "dbbot could not read your account", "command refused U0ANA up orders: dbbot could not read your account"},
 		{"nothing to do", func(w *changeFixture) { w.failPlanWith(&ops.Error{Message: "Nothing is pending."}) }, "U0ANA", "up orders", "Nothing is pending.", "command refused U0ANA up orders: Nothing is pending."},

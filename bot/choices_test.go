@@ -49,8 +49,8 @@ func TestRetryAndChoiceButtonsOfEndedRequestCreateNewRequests(t *testing.T) {
 		r, _ := w.state.FindRequest(t.Context(), 1)
 		card := w.buildRequestCard(t.Context(), statedb.Message{Recipient: r.Conversation.Channel, ButtonToken: "TOKEN"}, r)
 		retry := state == approval.Failed || state == approval.Interrupted
-		if got := card.View.Buttons; (got[0].Name == answer.Retry) != retry || got[len(got)-1].Name != "Show status" {
-			t.Errorf("%s: buttons = %+v, want Show status last, and Retry first = %t", state, card.View.Buttons, retry)
+		if got := card.View.Buttons; (got[0].Name == answer.Retry) != retry || got[len(got)-2].Name != "Show status" {
+			t.Errorf("%s: buttons = %+v, want Show status before Show plan, and Retry first = %t", state, card.View.Buttons, retry)
 		}
 		if text := card.View.FormatText(); !strings.Contains(text, "Nothing of it is there: force 3.") || card.ButtonToken != "TOKEN" {
 			t.Errorf("%s: token = %q, want TOKEN and a card with the choice force 3:\n%s", state, card.ButtonToken, text)

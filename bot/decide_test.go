@@ -42,7 +42,7 @@ func TestApprovingDestructiveChangeRequiresTypingDatabaseName(t *testing.T) {
 	expectEqual(t, "lee gets one", w.pressCardButton("U0LEE", "approve", 1), "")
 	expectEqual(t, "nothing is counted yet", w.describeState(1)+" "+listVoters(w.requireFirstRequest(t, approval.Pending)), "pending ")
 	form := w.messenger.lastForm()
-	expectEqual(t, "the form", form.Title+" / "+form.Lead+" / "+form.FieldLabel+" / "+form.SubmitLabel, "Approve #1 / “drop orders” can lose data in production, on orders. / Name of the database / Approve")
+	expectEqual(t, "the form", form.Title+" / "+form.Lead+" / "+form.FieldLabel+" / "+form.SubmitLabel, "Approve #1 / “Drop orders” can lose data in production, on orders. / Name of the database / Approve")
 	expectEqual(t, "lee types another name", w.submitForm("U0LEE", "reporting"), wrong)
 	expectEqual(t, "and half of it", w.submitForm("U0LEE", "order"), wrong)
 	expectEqual(t, "and nothing", w.submitForm("U0LEE", "  "), "fault: The field is empty. Write one sentence.")

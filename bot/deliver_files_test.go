@@ -37,8 +37,8 @@ func TestLongPlanIsAttachedAsFileInCardThread(t *testing.T) {
 		p.newRequest(t, long)
 		p.deliverAll(t)
 		expectEqual(t, "file", strings.Join(p.workspace.files, "\n"), "1.0 plan-1.txt (Plan of #1), 5324 bytes")
-		if card := p.workspace.messages[0].text; !strings.Contains(card, "… 95 more lines") {
-			t.Errorf("card = %s, want a note about 95 more lines", card)
+		if card := p.workspace.messages[0].text; !strings.Contains(card, "… 61 more lines") {
+			t.Errorf("card = %s, want a note about 61 more lines", card)
 		}
 	})
 	runDeliveryTest(t, "Slack refuses the file", func(t *testing.T, p *deliveryFixture) {

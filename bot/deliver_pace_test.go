@@ -159,7 +159,7 @@ func TestNoNoticeRepeatsTheCardOrAPersonsOwnAction(t *testing.T) {
 		p.claimAndStart(id)
 		p.applyTransition(id, finishTransition(approval.Succeeded, "", nil))
 		p.deliverAll(t)
-		if got := p.workspace.formatChannel("C0ORDERS"); notices(p) != 1 || strings.Count(got, "succeeded") != 1 {
+		if got := p.workspace.allTextOfChannel("C0ORDERS"); notices(p) != 1 || strings.Count(got, "succeeded") != 1 {
 			t.Errorf("notices = %d, channel = %s, want 1 notice and the result only once", notices(p), got)
 		}
 	})

@@ -197,8 +197,8 @@ func TestCardShowsFinalStateDespiteRefusalsAndDeletedChannels(t *testing.T) {
 		drawScenario(rt, nil, nil, ErrOutcomeUnknown, errDoneUnconfirmed, ErrDestinationGone, errors.New("invalid_blocks")).runAndCheck(t, rt, false, func(t failureReporter, p *deliveryFixture, id approval.RequestID) {
 			p.expectCurrentCard(t, id)
 			r, _ := p.outbox.FindRequest(context.Background(), id)
-			if ended := !r.State.IsOpen() && r.State != approval.Withdrawn; ended && !strings.Contains(p.workspace.formatChannel("U0ANA"), string(r.State)) && len(p.outbox.abandoned) == 0 {
-				t.Fatalf("ana's direct messages = %q, want the state %s", p.workspace.formatChannel("U0ANA"), r.State)
+			if ended := !r.State.IsOpen() && r.State != approval.Withdrawn; ended && !strings.Contains(p.workspace.allTextOfChannel("U0ANA"), string(r.State)) && len(p.outbox.abandoned) == 0 {
+				t.Fatalf("ana's direct messages = %q, want the state %s", p.workspace.allTextOfChannel("U0ANA"), r.State)
 			}
 		})
 	})

@@ -27,24 +27,27 @@ func TestOneCardIsUpdatedFromRequestToOutcome(t *testing.T) {
 		id := p.newRequest(t)
 		p.deliverAll(t)
 		expectEqual(t, "asked", p.workspace.formatChannel("C0GENERAL"),
-			"✋ #1 up orders: pending / @U0LEE or @U0MIA must approve by 2000-01-01 01:00:00 UTC. [Approve] [Reject] [Withdraw]")
+			"✋ Up orders / @U0ANA requests this for orders (production). [Approve] [Reject] [Withdraw] [Show plan]")
 		card := p.workspace.messages[0]
+		if want := "@U0LEE or @U0MIA, please decide by 2000-01-01 01:00"; !strings.Contains(card.text, want) {
+			t.Errorf("card = %s, want %q", card.text, want)
+		}
 		if card.token != p.outbox.findCardMessage(id).ButtonToken {
 			t.Errorf("card = %+v, want the token %q", card, p.outbox.findCardMessage(id).ButtonToken)
 		}
 		p.applyTransition(id, voteTransition(lee, true, ""))
 		p.deliverAll(t)
-		expectEqual(t, "agreed", p.workspace.formatChannel("C0GENERAL"), "👍 #1 up orders: approved / Fully approved. It starts soon. [Reject] [Withdraw]")
+		expectEqual(t, "agreed", p.workspace.formatChannel("C0GENERAL"), "👍 Approved: Up orders / @U0ANA requested this for orders (production). [Reject] [Withdraw] [Show plan]")
 		p.claimAndStart(id)
 		p.deliverAll(t)
-		expectEqual(t, "runs", p.workspace.formatChannel("C0GENERAL"), "⏳ #1 up orders: running / Running since 2000-01-01 00:00:02 UTC. [Cancel]")
+		expectEqual(t, "runs", p.workspace.formatChannel("C0GENERAL"), "⏳ Running: Up orders / @U0ANA requested this for orders (production). [Cancel] [Show plan]")
 		time.Sleep(time.Minute)
 		p.applyTransition(id, finishTransition(approval.Succeeded, "", &answer.View{Lead: answer.PlainText("It is at version 7."), Parts: []answer.Part{{Section: &answer.Section{Title: "Applied", Summary: answer.PlainText("7_add_index")}}}}))
 		p.deliverAll(t)
 		expectEqual(t, "done, with its details in the thread", p.workspace.formatChannel("C0GENERAL"),
-			"✅ #1 up orders: succeeded / Done in 1 min 1 s. It is at version 7. [Show status]\nin thread 1.0: It is at version 7. / Applied: 7_add_index")
-		expectEqual(t, "direct message to ana", p.workspace.formatChannel("U0ANA"), "✅ #1 up orders: succeeded / Done in 1 min 1 s. It is at version 7.")
-		expectEqual(t, "notice in the database's channel", p.workspace.formatChannel("C0ORDERS"), "✅ #1 up orders: succeeded / Done in 1 min 1 s. It is at version 7.")
+			"✅ Done: Up orders / It is at version 7. It took 1 min 1 s on orders (production). [Show status] [Show plan]\nin thread 1.0: Applied: 7_add_index")
+		expectEqual(t, "direct message to ana", p.workspace.formatChannel("U0ANA"), "✅ Done: Up orders / It is at version 7. It took 1 min 1 s on orders (production).")
+		expectEqual(t, "notice in the database's channel", p.workspace.formatChannel("C0ORDERS"), "✅ Done: Up orders / It is at version 7. It took 1 min 1 s on orders (production).")
 		if dm := p.workspace.messages[1]; !strings.HasSuffix(dm.text, "Open card #1 (https://demo.example/C0GENERAL/1.0)") && !strings.HasSuffix(dm.text, "Open card #1") {
 			t.Errorf("direct message = %q, want a link to the card at its end", dm.text)
 		}
@@ -55,7 +58,7 @@ func TestOneCardIsUpdatedFromRequestToOutcome(t *testing.T) {
 		p.claimAndStart(id)
 		p.applyTransition(id, finishTransition(approval.Failed, "no room", &answer.View{Parts: []answer.Part{{Code: &answer.Code{Text: "disk full"}}}}))
 		p.deliverAll(t)
-		if got := p.workspace.formatChannel("C0ORDERS"); !strings.HasPrefix(got, "in thread 0.5: ❌ #1 up orders: failed") || !strings.HasSuffix(got, "in thread 0.5:   disk full") {
+		if got := p.workspace.formatChannel("C0ORDERS"); !strings.HasPrefix(got, "in thread 0.5: ❌ Failed: Up orders") || !strings.HasSuffix(got, "in thread 0.5:   disk full") {
 			t.Errorf("channel = %s, want the failed card and its details in thread 0.5", got)
 		}
 	})
@@ -73,19 +76,19 @@ func TestRequestTransitionsNotifyRequesterOrRemindApprovers(t *testing.T) {
 			"the requester is told who rejected it, and why", nil, func(p *deliveryFixture, id approval.RequestID) {
 				p.applyTransition(id, voteTransition(lee, false, "not now"))
 			},
-			"U0ANA", "⛔ #1 up orders: rejected / @U0LEE rejected this: “not now”. Nothing ran.",
+			"U0ANA", "⛔ Rejected: Up orders / @U0LEE rejected this: “not now”. Nothing ran on orders (production).",
 		},
 		{"the requester is told that it expired", nil, func(p *deliveryFixture, id approval.RequestID) {
 			time.Sleep(time.Hour)
 			p.applyTransition(id, func(r approval.Request, now time.Time) (approval.Transition, error) { return r.Expire(now) })
-		}, "U0ANA", "⌛ #1 up orders: expired / Expired with 0 of 1 approvals. Nothing ran."},
+		}, "U0ANA", "⌛ Expired: Up orders / It got 0 of 1 approval in time. Nothing ran on orders (production)."},
 		{"the requester is told that it is invalid", nil, func(p *deliveryFixture, id approval.RequestID) {
 			p.applyTransition(id, voteTransition(lee, true, ""))
 			p.applyTransition(id, claimTransition)
 			p.applyTransition(id, func(r approval.Request, now time.Time) (approval.Transition, error) {
 				return r.Invalidate(r.Fence, "Lee is no lead any more.", now)
 			})
-		}, "U0ANA", "🚫 #1 up orders: invalidated / No longer valid. Lee is no lead any more. Nothing ran."},
+		}, "U0ANA", "🚫 No longer valid: Up orders / Lee is no lead any more. Nothing ran on orders (production)."},
 		{"a withdrawal causes no message", nil, func(p *deliveryFixture, id approval.RequestID) {
 			p.applyTransition(id, func(r approval.Request, now time.Time) (approval.Transition, error) {
 				return r.Withdraw(approval.Voter{ID: ana}, now)
@@ -94,8 +97,8 @@ func TestRequestTransitionsNotifyRequesterOrRemindApprovers(t *testing.T) {
 		{"an automatic approval causes no message", func(r *approval.Request) { r.RequiredApprovals = approval.RequiredApprovals{} }, func(p *deliveryFixture, _ approval.RequestID) {}, "U0ANA", ""},
 		{"the reminder mentions the approvers", nil, func(p *deliveryFixture, id approval.RequestID) {
 			p.applyTransition(id, func(r approval.Request, now time.Time) (approval.Transition, error) { return r.Remind(now) })
-		}, "C0GENERAL", "✋ #1 up orders: pending / @U0LEE or @U0MIA must approve by 2000-01-01 01:00:00 UTC. [Approve] [Reject] [Withdraw]\n" +
-			"in thread 1.0: Reminder: Needs 1 approval from leads by 2000-01-01 01:00:00 UTC. @U0LEE, @U0MIA"},
+		}, "C0GENERAL", "✋ Up orders / @U0ANA requests this for orders (production). [Approve] [Reject] [Withdraw] [Show plan]\n" +
+			"in thread 1.0: ⏰ Reminder: Up orders / Request #1 for orders (production) is still pending. Needs 1 approval from leads by 2000-01-01 01:00:00 UTC. @U0LEE, @U0MIA"},
 	}
 	for _, tt := range tests {
 		runDeliveryTest(t, tt.name, func(t *testing.T, p *deliveryFixture) {
@@ -127,7 +130,7 @@ func TestBreakGlassNotifiesEveryOtherApproverOnce(t *testing.T) {
 			return r.BreakGlass(approval.Voter{ID: lee, IsEntitled: true}, "the shop is down", now)
 		})
 		p.deliverAll(t)
-		const got = "👍 #1 up orders: approved / @U0LEE approved alone (break glass): “the shop is down”. It starts soon."
+		const got = "👍 Approved: Up orders / @U0LEE approved alone (break glass): “the shop is down”. @U0ANA requested this for orders (production)."
 		expectEqual(t, "ben", p.workspace.formatChannel("U0BEN"), got)
 		expectEqual(t, "mia, once", p.workspace.formatChannel("U0MIA"), got)
 		expectEqual(t, "ana, who asked", p.workspace.formatChannel("U0ANA"), got)
@@ -211,7 +214,7 @@ func TestMessageIsRedirectedIfItsChannelIsUnusable(t *testing.T) {
 		p.applyTransition(id, finishTransition(approval.Failed, "no room", &answer.View{Parts: []answer.Part{{Code: &answer.Code{Text: "disk full"}}}}))
 		p.deliverAll(t)
 		got := p.workspace.formatChannel("U0ANA")
-		for _, want := range []string{"❌ #1 up orders: failed", "disk full"} {
+		for _, want := range []string{"❌ Failed: Up orders", "disk full"} {
 			if !strings.Contains(got, want) {
 				t.Errorf("direct messages = %s, want %q in them", got, want)
 			}
@@ -237,7 +240,7 @@ func TestMessageIsRedirectedIfItsChannelIsUnusable(t *testing.T) {
 		p.workspace.deleteMessage(p.workspace.locationOf(p.workspace.messages[0]))
 		p.applyTransition(id, voteTransition(lee, false, ""))
 		p.deliverAll(t)
-		expectEqual(t, "it is posted anew", p.workspace.formatChannel("C0GENERAL"), "⛔ #1 up orders: rejected / @U0LEE rejected this. Nothing ran.")
+		expectEqual(t, "it is posted anew", p.workspace.formatChannel("C0GENERAL"), "⛔ Rejected: Up orders / @U0LEE rejected this. Nothing ran on orders (production). [Show plan]")
 	})
 	runDeliveryTest(t, "people of another organisation read the channel", func(t *testing.T, p *deliveryFixture) {
 		p.directory.externalChannels = map[string]bool{"C0GENERAL": true}
@@ -331,7 +334,7 @@ func TestUpdateOfOldCardIsRetriedForOneDay(t *testing.T) {
 		p.workspace.errorFor = func(string, string) error { p.workspace.errorFor = nil; return &RetryLaterError{Delay: time.Second} }
 		p.applyTransition(id, finishTransition(approval.Succeeded, "", nil))
 		p.deliverAll(t)
-		if got := p.workspace.formatChannel("C0GENERAL"); !strings.Contains(got, "succeeded") {
+		if got := p.workspace.allTextOfChannel("C0GENERAL"); !strings.Contains(got, "succeeded") {
 			t.Errorf("card = %s, abandoned = %q, want the state succeeded", got, p.outbox.abandoned)
 		}
 	})

@@ -122,6 +122,16 @@ func (f *fakeWorkspace) findByKey(key string) (all []*postedMessage) {
 	return all
 }
 
+// allTextOfChannel returns the messages of a channel with all their lines, including the small print.
+func (f *fakeWorkspace) allTextOfChannel(channel string) (text string) {
+	for _, n := range f.messages {
+		if n.Channel == channel && !n.deleted {
+			text += n.text + "\n"
+		}
+	}
+	return text
+}
+
 // formatChannel returns the content of a channel: the first two lines of each message, and its buttons.
 func (f *fakeWorkspace) formatChannel(channel string) string {
 	var all []string

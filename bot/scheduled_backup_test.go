@@ -200,7 +200,7 @@ func TestScheduledBackupMessagesDependOnOutcomeAndChannel(t *testing.T) {
 		}
 	}
 	text := requests.CardView(q, requests.CardFacts{}).FormatText()
-	if strings.Contains(text, "@") || !strings.Contains(text, "the schedule, 0 3 * * * Europe/Berlin") {
+	if strings.Contains(text, "@") || !strings.Contains(text, "Scheduled for orders (production): 0 3 * * * Europe/Berlin") {
 		t.Errorf("request = %s, want the schedule as requester and no mention", text)
 	}
 	d := &delivery{bot: n.Bot, message: statedb.Message{Kind: statedb.CardMessage, Recipient: "C0ORDERS"}, request: q}
