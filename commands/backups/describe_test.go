@@ -30,7 +30,7 @@ func TestIncompleteRestoreIsReportedWithMissingRowsFirst(t *testing.T) {
 		"Restored, but rows are missing: critical\n": {Name: "shop", IncompleteObjects: []backup.IncompleteObject{left}, IncompleteTables: []string{"Table public.sale is missing."}},
 		"Restored: OK\n": {Name: "shop"},
 	} {
-		output := restoredView(is).FormatText()
+		output := restoredView("orders", is).FormatText()
 		if !strings.HasPrefix(output, title) || strings.Contains(output, left.RepairSQL) != (len(is.IncompleteObjects) > 0) || strings.Contains(output, "(23503)") != (len(is.IncompleteObjects) > 0) {
 			t.Errorf("got %s\nwant title %q, and the repair of incomplete objects", output, title)
 		}

@@ -15,7 +15,7 @@ import (
 // KeepCommand protects a backup from the retention rules.
 func KeepCommand(t Tools) command.Command {
 	return storedBackupChange{
-		tools: t, doneText: " is kept until someone releases it.",
+		tools: t, planVerb: "Keep", doneVerb: "Kept", doneText: " is kept until someone releases it.",
 		checkAllowed: func(_ databaseBackups, b backup.Backup) error {
 			if b.KeepReason != nil {
 				return &ops.Error{
@@ -41,7 +41,8 @@ func KeepCommand(t Tools) command.Command {
 // StopKeepingBackupCommand applies the retention rules to a kept backup again. They may delete it.
 func StopKeepingBackupCommand(t Tools) command.Command {
 	return storedBackupChange{
-		tools: t, doneText: " is released. The retention rules now decide how long it stays.",
+		tools: t, planVerb: "Stop keeping", doneVerb: "Stopped keeping",
+		doneText: " is released. The retention rules now decide how long it stays.",
 		checkAllowed: func(_ databaseBackups, b backup.Backup) error {
 			if b.KeepReason == nil {
 				return &ops.Error{
@@ -84,7 +85,7 @@ func (d databaseBackups) retentionAfterRelease(b backup.Backup) backup.Retention
 // DeleteCommand deletes one backup, but never the newest verified one.
 func DeleteCommand(t Tools) command.Command {
 	return storedBackupChange{
-		tools: t, doneText: " is deleted.", checkAllowed: checkDeletable,
+		tools: t, planVerb: "Delete", doneVerb: "Deleted", doneText: " is deleted.", checkAllowed: checkDeletable,
 		planView: func(k databaseBackups, b backup.Backup) answer.View {
 			return answer.View{
 				Title: "Delete " + answer.ShortName(string(b.ID)), Severity: ops.Warning,
@@ -124,6 +125,8 @@ type storedBackupChange struct {
 	// isDone returns true if the backup is already in the wanted state. It gets nil if the backup does not exist.
 	isDone   func(*backup.Backup) bool
 	doneText string // follows the backup's id
+
+	planVerb, doneVerb string // begin the titles of the card
 }
 
 // StoredBackupPlan is what people approve: the exact bytes, and whether the backup is kept now.
@@ -152,6 +155,10 @@ func (s storedBackupChange) plan(ctx context.Context, w wantedBackup) (command.P
 	}
 	view := s.planView(k, b)
 	view.Parts = append(view.Parts, k.summaryParts(b)...)
+
+	view.Short = answer.NewShort(view.Severity, s.planVerb+" a backup of "+answer.ShortName(w.target.Database))
+	view.Short.AddParagraph(view.Severity, view.Lead)
+	addBackupEvidence(view.Short, b)
 	return command.PlannedChange[StoredBackupPlan]{
 		Plan: StoredBackupPlan{
 			Alias: w.target.Database, Location: k.Rules.StoreLocation,
@@ -182,7 +189,12 @@ func (s storedBackupChange) run(ctx context.Context, r approval.Request, p Store
 	if err := s.apply(ctx, s.tools.BackupEditor, p, r); err != nil {
 		return answer.View{}, err
 	}
-	return answer.View{Title: "Done", Severity: ops.OK, Lead: answer.Text{LiteralBackupID(p.ID), {Text: s.doneText}}}, nil
+	return s.doneView(p), nil
+}
+
+func (s storedBackupChange) doneView(p StoredBackupPlan) answer.View {
+	view := answer.View{Title: "Done", Severity: ops.OK, Lead: answer.Text{LiteralBackupID(p.ID), {Text: s.doneText}}}
+	return withShortTitle(s.doneVerb+" a backup of "+answer.ShortName(p.Alias), view)
 }
 
 // inspectOrphaned only checks the backup's present state, because it does not matter who brought the backup into this state.
@@ -193,7 +205,7 @@ func (s storedBackupChange) inspectOrphaned(ctx context.Context, _ approval.Requ
 		found = &k.Backups[i]
 	}
 	if err == nil && s.isDone(found) {
-		return command.ChangeDone, answer.View{Title: "Done", Lead: answer.Text{LiteralBackupID(p.ID), {Text: s.doneText}}}, nil
+		return command.ChangeDone, s.doneView(p), nil
 	}
-	return command.ChangeNotDone, answer.View{Title: "Nothing changed", Lead: answer.Text{LiteralBackupID(p.ID), {Text: " is unchanged."}}}, err
+	return command.ChangeNotDone, nothingChangedView(answer.Textf("%v is unchanged.", LiteralBackupID(p.ID))), err
 }

@@ -28,7 +28,7 @@ func TestBackupKeepReleaseAndDeleteCallStoreAndReturnItsErrors(t *testing.T) {
 		if err != nil || len(f.calls) != 1 || f.calls[0] != want {
 			t.Errorf("%s: calls = %q, %v, want %q", line, f.calls, err, want)
 		}
-		if !strings.HasPrefix(output, "\n\nDone: OK") {
+		if !strings.Contains(output, "--- Details ---\n\nDone: OK") {
 			t.Errorf("%s: got %s, want Done: OK", line, output)
 		}
 		f.changeErr = &ops.Error{Message: "The store is away."}

@@ -17,25 +17,30 @@ import (
 )
 
 func ListCommand(t Tools) command.Command {
-	return backupsQuestion(t, command.BackupListInfo, backupsView{title: "Backups", hasProviderBackups: true, sections: func(
-		_ context.Context, k databaseBackups, isOnly bool,
-	) []*answer.Section {
-		sections := []*answer.Section{new(k.backupHealthSection())}
-		if isOnly && len(k.Backups) > 0 {
-			newest := k.listSection(maxListedBackups)
-			look := command.NewCall(command.RewindLookPath, command.Latest, k.Target.Database)
-			newest.Buttons = append(newest.Buttons, answer.Button{Name: ViewPastDataButtonName, Call: look})
-			sections = append(sections, newest)
-		}
-		return sections
-	}})
+	return backupsQuestion(t, command.BackupListInfo, backupsView{
+		title: "Backups", okTitle: "have a recent backup", noneTitle: "dbbot has no verified backups",
+		hasProviderBackups: true, describe: describeBackups,
+	})
+}
+
+func describeBackups(_ context.Context, k databaseBackups, isOnly bool) (databaseSummary, []*answer.Section) {
+	sections := []*answer.Section{new(k.backupHealthSection())}
+	if isOnly && len(k.Backups) > 0 {
+		newest := k.listSection(maxListedBackups)
+		look := command.NewCall(command.RewindLookPath, command.Latest, k.Target.Database)
+		newest.Buttons = append(newest.Buttons, answer.Button{Name: ViewPastDataButtonName, Call: look})
+		sections = append(sections, newest)
+	}
+	return k.summarizeBackups(), sections
 }
 
 type backupsView struct {
 	title              string
-	hasProviderBackups bool // also shows the backups that the database's provider takes
-	// sections describes the backups of one database. isOnly is true if the question is about no other database.
-	sections func(ctx context.Context, k databaseBackups, isOnly bool) []*answer.Section
+	okTitle            string // follows "2 databases" if all is well
+	noneTitle          string // if no database has what the question is about
+	hasProviderBackups bool   // also shows the backups that the database's provider takes
+	// describe returns the short answer and the details of one database. isOnly is true if the question is about no other database.
+	describe func(ctx context.Context, k databaseBackups, isOnly bool) (databaseSummary, []*answer.Section)
 }
 
 // backupsQuestion builds a question about the backups of one or all databases. A store that cannot be read does not hide the
@@ -69,17 +74,27 @@ func backupsQuestion(t Tools, about command.CommandInfo, content backupsView) co
 			if isOnly {
 				view.Title += " of " + command.DatabaseTitle(targets[0])
 			}
+
+			var summaries []databaseSummary
 			for _, s := range readings {
+				var summary databaseSummary
+				var sections []*answer.Section
 				switch {
 				case s.fault == nil:
-					view.AddWithSeverity(content.sections(ctx, s.databaseBackups, isOnly)...)
+					summary, sections = content.describe(ctx, s.databaseBackups, isOnly)
 				case (isOnly || isNamed) && s.provider == nil:
 					return answer.View{}, s.fault
 				default:
-					view.AddWithSeverity(unreadableStoreSection(s.databaseBackups, s.fault))
+					summary = summarizeUnreadStore(s.databaseBackups, s.fault)
+					sections = append(sections, unreadableStoreSection(s.databaseBackups, s.fault))
 				}
-				view.AddWithSeverity(s.provider.section(isOnly))
+
+				view.AddWithSeverity(append(sections, s.provider.section(isOnly))...)
+				summary.addProviderBackups(s.provider)
+				summaries = append(summaries, summary)
 			}
+
+			view.Short = combineSummaries(summaries, content.okTitle, content.noneTitle)
 			return view, nil
 		},
 	})

@@ -86,10 +86,14 @@ func (d databaseBackups) backupPlanView(preview dump.Preview) answer.View {
 	}[method]))
 	newest, severity := DescribeNewestVerified(d.NewestVerified(), d.Rules.MaxAge, d.ReadAt)
 	add("newest_verified", "Until now", severity, newest)
+	view.Notes = ops.Map(preview.Notes, answer.PlainText)
+
+	view = withShortTitle(view.Title, view)
+	addPlannedVerification(view.Short, method)
 	if deleted := d.deletedByNextBackup(method, ""); len(deleted) > 0 {
 		add("deleted_afterwards", "Deleted afterwards", ops.NoSeverity, answer.LiteralNames(deleted))
+		view.Short.AddParagraph(ops.NoSeverity, answer.Textf("Then it deletes %s.", ops.FormatCount(len(deleted), "expired backup")))
 	}
-	view.Notes = ops.Map(preview.Notes, answer.PlainText)
 	return view
 }
 
@@ -131,7 +135,7 @@ func (t Tools) runBackup(ctx context.Context, r approval.Request, p BackupPlan, 
 	progress = command.WithRemainingTime(progress)
 	m, err := t.BackupTaker.TakeBackup(ctx, p.Alias, service.OriginOf(r), progress)
 	if err != nil {
-		return answer.View{Title: "No backup was taken", Lead: answer.PlainText("There is no new backup.")}, err
+		return t.tryReadBackups(ctx, p.Alias).notTakenView("There is no new backup."), err
 	}
 	taken := backup.Backup{Manifest: m}
 	if m.Server.SystemID != p.SystemID || m.Server.DatabaseName != p.Database {
@@ -139,7 +143,7 @@ func (t Tools) runBackup(ctx context.Context, r approval.Request, p BackupPlan, 
 			Title: "Backup taken from another database", Severity: ops.Warning,
 			Lead: describeTakenBackup(taken, " is taken and kept"),
 		}
-		return view, &ops.Error{
+		return withShortTitle("The backup is from another database than approved", view), &ops.Error{
 			Message: answer.ShortName(p.Alias) + " was another server or database when this was approved.", Hint: "Request it again.",
 		}
 	}
@@ -155,6 +159,13 @@ func (t Tools) runBackup(ctx context.Context, r approval.Request, p BackupPlan, 
 	return view, nil
 }
 
+// tryReadBackups returns no backups if the store does not answer soon. The failure of a backup must be reported in any case.
+func (t Tools) tryReadBackups(ctx context.Context, database string) databaseBackups {
+	ctx, cancel := context.WithTimeout(ctx, command.StatusTimeout)
+	defer cancel()
+	return t.ReadBackupState(ctx, ops.Target{Database: database}).databaseBackups
+}
+
 // describeTakenBackup puts words between the id and the contents of a backup. They must not call a backup verified that was only
 // taken.
 func describeTakenBackup(b backup.Backup, words string) answer.Text {
@@ -167,6 +178,7 @@ func (t Tools) verifyTakenBackup(ctx context.Context, r approval.Request, taken 
 	progress ops.Progress,
 ) error {
 	k, err := t.ReadDatabaseBackups(ctx, ops.Target{Database: taken.Database})
+	view.Short = k.takenBackupShort(taken)
 	if err != nil {
 		return err
 	}
@@ -178,6 +190,9 @@ func (t Tools) verifyTakenBackup(ctx context.Context, r approval.Request, taken 
 		view.Parts = append(view.Parts, notVerifiedPart(taken.ID))
 		return err
 	}
+	taken.LastVerification = &verification
+	view.Short = k.takenBackupShort(taken)
+
 	section, fault := k.describeVerificationResult(taken.ID, verification)
 	view.Title, view.Severity = "Backup taken and verified", section.Severity
 	if verification.Method == backup.VerifyByChecksum {
@@ -247,6 +262,7 @@ func (t Tools) pruneBackups(ctx context.Context, database string, view *answer.V
 		view.AddSection(answer.Section{
 			ID: "not_deleted", Title: "Not deleted", Severity: ops.Warning, Summary: answer.PlainText(problems),
 		})
+		addProblem(view.Short, ops.Warning, answer.PlainText("Some expired backups were not deleted. "+problems))
 	}
 }
 
@@ -257,11 +273,10 @@ func (t Tools) cleanUpAndInspectOrphanedBackup(ctx context.Context, r approval.R
 	k, err := t.ReadDatabaseBackups(ctx, ops.Target{Database: p.Alias})
 	taken := k.FindByRequest(r)
 	if taken == nil || err != nil {
-		none := answer.View{Title: "No backup was taken", Lead: answer.PlainText("The store has no files of it."), Notes: notes}
-		return command.ChangeNotDone, none, err
+		return command.ChangeNotDone, k.notTakenView("The store has no files of it.").WithNotes(notes...), err
 	}
 	view := answer.View{
-		Title: "The backup exists", Notes: notes, Severity: verificationSeverity(*taken),
+		Title: "The backup exists", Severity: verificationSeverity(*taken), Short: k.takenBackupShort(*taken),
 		Lead: answer.Text{LiteralBackupID(taken.ID), {Text: " was taken"}},
 	}
 	switch {
@@ -273,7 +288,7 @@ func (t Tools) cleanUpAndInspectOrphanedBackup(ctx context.Context, r approval.R
 		view.Lead = append(view.Lead, answer.Span{Text: ", but not verified, because dbbot stopped."})
 		view.Parts = append(view.Parts, notVerifiedPart(taken.ID))
 	}
-	return command.ChangeDone, view, nil
+	return command.ChangeDone, view.WithNotes(notes...), nil
 }
 
 // cleanUpOrphanedBackupJob removes what a dead process left behind, and lists it. If that fails now, the next backup or verification removes

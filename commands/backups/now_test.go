@@ -110,7 +110,7 @@ func planAsText(t *testing.T, tools Tools, line string) string {
 	if err != nil || string(again.Plan) != string(planned.Plan) {
 		t.Errorf("%s: second plan = %s, %v, want %s", line, again.Plan, err, planned.Plan)
 	}
-	return fmt.Sprintf("%s\n\n%s\n%+v\n", planned.View.FormatText(), planned.Plan, planned.DatabaseIdentity)
+	return fmt.Sprintf("%s\n\n%s\n%+v\n", planned.View.FormatShortAndDetails(), planned.Plan, planned.DatabaseIdentity)
 }
 
 // runAsText plans and runs a change. It returns the phases and the result.
@@ -126,7 +126,7 @@ func runAsText(t *testing.T, tools Tools, line string) (output string, fault err
 	view, fault := change.Run(t.Context(), r, planned.Plan, func(phase string, done, total int64) {
 		phases = append(phases, fmt.Sprintf("%s %d/%d", phase, done, total))
 	})
-	output = fmt.Sprintf("%s\n\n%s\n", strings.Join(phases, "; "), view.FormatText())
+	output = fmt.Sprintf("%s\n\n%s\n", strings.Join(phases, "; "), view.FormatShortAndDetails())
 	if marked, ok := errors.AsType[*ops.Error](fault); ok {
 		output += "\nerror: " + marked.Message + " " + marked.Hint + "\n"
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -202,14 +201,15 @@ func (d databaseBackups) restorePlanView(b backup.Backup, preview restore.Previe
 		})
 	}
 
-	view.Notes = slices.Concat(ops.Map(preview.Notes, answer.PlainText), ops.Map(exactPoint, func(n ops.Suggestion) answer.Text {
+	view.Notes = ops.Map(preview.Notes, answer.PlainText)
+	view.Short = d.restorePlanShort(b, preview)
+	return view.WithNotes(ops.Map(exactPoint, func(n ops.Suggestion) answer.Text {
 		return answer.Text{{Text: "The provider can restore exactly that time: "}, answer.LiteralSpan("/db " + command.FormatCall(n.Call))}
-	}))
-	return view
+	})...)
 }
 
 // restoredView shows the result of a restore, missing rows first.
-func restoredView(result restore.Report) answer.View {
+func restoredView(alias string, result restore.Report) answer.View {
 	name := answer.LiteralSpan(answer.ShortName(result.Name))
 	view := answer.View{
 		Title: "Restored", Severity: ops.OK,
@@ -236,6 +236,7 @@ func restoredView(result restore.Report) answer.View {
 		view.AddCode("SQL to repair it", backup.FormatRepairScript(result.IncompleteObjects))
 	}
 	view.Notes = ops.Map(result.Notes, answer.PlainText)
+	view.Short = restoredShort(alias, result)
 	return view
 }
 
@@ -249,9 +250,12 @@ func (t Tools) runRestore(ctx context.Context, request approval.Request, plan Re
 		problems := ops.Map(result.Problems, func(problem string) answer.Part {
 			return answer.SectionPart("Problem", answer.PlainText(ops.Printable(problem, answer.MaxSpanRunes))).WithID("problem")
 		})
-		return answer.View{Title: "Nothing changed", Lead: plan.describeUnsuccessfulRestore(result.Leftovers), Parts: problems}, err
+		view := plan.notRestoredView(result.Leftovers)
+		view.Parts = problems
+		addProblem(view.Short, ops.Critical, firstSentences(result.Problems, "problem")...)
+		return view, err
 	}
-	return addUndoRestoreSection(restoredView(result), plan.Alias, result), nil
+	return addUndoRestoreSection(restoredView(plan.Alias, result), plan.Alias, result), nil
 }
 
 func (t Tools) cleanUpAndInspectOrphanedRestore(ctx context.Context, request approval.Request, plan RestorePlan) (command.ChangeOutcome, answer.View, error) {
@@ -259,23 +263,23 @@ func (t Tools) cleanUpAndInspectOrphanedRestore(ctx context.Context, request app
 	if err != nil {
 		return command.ChangeUnclear, answer.View{}, err
 	}
-	outcome, view := command.ChangeNotDone, answer.View{Title: "Nothing changed", Lead: plan.describeUnsuccessfulRestore(nil)}
+	outcome, view := command.ChangeNotDone, plan.notRestoredView(nil)
 	if run.IsFinished {
 		result := restore.Report{Name: run.Name, RetainedName: run.RetainedName}
 		outcome, view = command.ChangeDone, answer.View{
 			Title: "Restored", Severity: ops.OK,
-			Lead: answer.Text{answer.LiteralSpan(answer.ShortName(plan.DatabaseName)), {Text: " has the data of the backup."}},
+			Lead:  answer.Text{answer.LiteralSpan(answer.ShortName(plan.DatabaseName)), {Text: " has the data of the backup."}},
+			Short: restoredShort(plan.Alias, result),
 		}
 		if run.IncompleteCount > 0 {
 			result.IncompleteObjects = []backup.IncompleteObject{{
 				Object: "dbbot stopped before it could list what differs. Verify the backup to get the list",
 			}}
-			view = restoredView(result)
+			view = restoredView(plan.Alias, result)
 		}
 		view = addUndoRestoreSection(view, plan.Alias, result)
 	}
-	view.Notes = append(view.Notes, leftoverNotes(run.Repairs)...)
-	return outcome, view, nil
+	return outcome, view.WithNotes(leftoverNotes(run.Repairs)...), nil
 }
 
 // addUndoRestoreSection adds buttons that undo the restore or drop the replaced database. They name this database, because later
@@ -285,7 +289,7 @@ func addUndoRestoreSection(view answer.View, alias string, result restore.Report
 		return view
 	}
 	undo, release := command.NewCall("restore undo", alias, result.RetainedName), command.NewCall("restore release", alias, result.RetainedName)
-	view.AddSection(answer.Section{
+	section := answer.Section{
 		ID: "kept", Title: "Kept",
 		Summary: answer.Text{{Text: "the replaced database, as "}, answer.LiteralSpan(answer.ShortName(result.RetainedName))},
 		Lines: []answer.Text{
@@ -301,6 +305,10 @@ func addUndoRestoreSection(view answer.View, alias string, result restore.Report
 				Text: answer.ShortName(result.RetainedName) + " is deleted. After that, the restore cannot be undone.",
 			}},
 		},
-	})
+	}
+	view.AddSection(section)
+
+	kept := answer.Textf("dbbot keeps the replaced database as %v until you delete it.", answer.LiteralName(result.RetainedName))
+	view.Short.AddParagraph(ops.NoSeverity, kept).Buttons = section.Buttons
 	return view
 }

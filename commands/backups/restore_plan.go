@@ -41,8 +41,8 @@ func describeRestoreDifference(was, is RestorePlan) string {
 	return cmp.Or(describeOtherBackup(was.ID, is.ID), roles)
 }
 
-// describeUnsuccessfulRestore says that a restore that failed or was cancelled changed nothing. leftovers describe what could not be removed.
-func (r RestorePlan) describeUnsuccessfulRestore(leftovers []string) answer.Text {
+// notRestoredView says that a restore that failed or was cancelled changed nothing. leftovers describe what could not be removed.
+func (r RestorePlan) notRestoredView(leftovers []string) answer.View {
 	text, ending := answer.Text{{Text: "dbbot did not create "}, answer.LiteralSpan(answer.ShortName(r.DatabaseName))}, ". The partial restore is deleted."
 	if r.ReplacesLive {
 		text, ending = answer.Text{answer.LiteralSpan(answer.ShortName(r.DatabaseName)), {Text: " is unchanged"}}, ". dbbot deleted the partial restore."
@@ -50,5 +50,5 @@ func (r RestorePlan) describeUnsuccessfulRestore(leftovers []string) answer.Text
 	if len(leftovers) > 0 {
 		ending = ". " + ops.Printable(strings.Join(leftovers, " "), answer.MaxSpanRunes)
 	}
-	return append(text, answer.Span{Text: ending})
+	return withShortTitle("Nothing was restored", answer.View{Title: "Nothing changed", Lead: append(text, answer.Span{Text: ending})})
 }

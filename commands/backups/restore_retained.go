@@ -116,6 +116,16 @@ func (u undoRestoreOrDeleteRetained) planView(p RetainedDatabasePlan, database r
 	name, size := answer.LiteralName(database.Name), answer.FormatBytes(database.Bytes)
 	summary := answer.Textf("%v, %s, kept since %v%s", name, size, answer.MomentSpan(database.Since), origin)
 	view.Parts = []answer.Part{answer.SectionPart("Kept", summary).WithID("kept")}
+
+	view.Short = answer.NewShort(view.Severity, view.Title)
+	previous := answer.Textf("%v (%s) has the data from before the restore of %v.", name, size, answer.MomentSpan(database.Since))
+	if u.isUndo {
+		view.Short.AddParagraph(ops.Critical, describeLostChanges(database.Since))
+		view.Short.AddParagraph(ops.NoSeverity, answer.Textf("%v It becomes live again. dbbot keeps the current database.", previous))
+	} else {
+		view.Short.AddParagraph(ops.Warning, answer.Text{answer.StrongSpan("After this, nobody can undo the restore.")})
+		view.Short.AddParagraph(ops.NoSeverity, answer.Textf("%v The live data does not change.", previous))
+	}
 	return view
 }
 
@@ -127,20 +137,27 @@ func (u undoRestoreOrDeleteRetained) runChange(
 		if err := u.tools.deleteCopy(ctx, plan.copyReference()); err != nil {
 			return answer.View{}, err
 		}
-		return answer.View{
+		return withShortTitle(u.doneTitle(plan), answer.View{
 			Title: "Deleted", Severity: ops.OK,
 			Lead: answer.Text{answer.LiteralSpan(answer.ShortName(plan.RetainedName)), {Text: " was deleted."}},
-		}, nil
+		}), nil
 	}
 	result, err := u.tools.Restores.UndoRestore(ctx, plan.Alias, plan.RetainedName, service.OriginOf(request), progress)
 	if err != nil {
-		return answer.View{Title: "Nothing changed", Lead: answer.Text{answer.LiteralSpan(answer.ShortName(plan.Database)), {Text: " is unchanged."}}}, err
+		return nothingChangedView(answer.Textf("%v is unchanged.", answer.LiteralName(plan.Database))), err
 	}
 	view := answer.View{
 		Title: "Restore undone", Severity: ops.OK,
 		Lead: answer.Text{answer.LiteralSpan(answer.ShortName(plan.Database)), {Text: " now has the data from before the restore."}},
 	}
-	return addUndoRestoreSection(view, plan.Alias, result), nil
+	return addUndoRestoreSection(withShortTitle(u.doneTitle(plan), view), plan.Alias, result), nil
+}
+
+func (u undoRestoreOrDeleteRetained) doneTitle(plan RetainedDatabasePlan) string {
+	if u.isUndo {
+		return "Undid the restore of " + answer.ShortName(plan.Alias)
+	}
+	return "Deleted the previous data of " + answer.ShortName(plan.Alias)
 }
 
 // cleanUpAndInspectOrphaned first finishes or reverts what an orphaned undo began, because the live database may still refuse connections.
@@ -156,8 +173,7 @@ func (u undoRestoreOrDeleteRetained) cleanUpAndInspectOrphaned(
 		return command.ChangeUnclear, answer.View{}, err
 	}
 	outcome, view, err := u.checkIfStillRetained(ctx, plan)
-	view.Notes = append(view.Notes, leftoverNotes(run.Repairs)...)
-	return outcome, view, err
+	return outcome, view.WithNotes(leftoverNotes(run.Repairs)...), err
 }
 
 func (u undoRestoreOrDeleteRetained) checkIfStillRetained(ctx context.Context, p RetainedDatabasePlan) (command.ChangeOutcome, answer.View, error) {
@@ -166,19 +182,15 @@ func (u undoRestoreOrDeleteRetained) checkIfStillRetained(ctx context.Context, p
 	case err != nil:
 		return command.ChangeUnclear, answer.View{}, err
 	case identity.System != p.SystemID:
-		return command.ChangeUnclear, answer.View{
-			Title: "The outcome is unknown", Lead: answer.PlainText("Another server now answers under this name."),
-		}, nil
+		return command.ChangeUnclear, unknownOutcomeView("Another server now answers under this name."), nil
 	case slices.ContainsFunc(replaced, func(a restore.RetainedDatabase) bool {
 		return a.Name == p.RetainedName && a.Since.Equal(p.RetainedSince)
 	}):
-		return command.ChangeNotDone, answer.View{
-			Title: "Nothing changed", Lead: answer.Text{answer.LiteralSpan(answer.ShortName(p.RetainedName)), {Text: " is still kept."}},
-		}, nil
+		return command.ChangeNotDone, nothingChangedView(answer.Textf("%v is still kept.", answer.LiteralName(p.RetainedName))), nil
 	}
-	return command.ChangeDone, answer.View{
+	return command.ChangeDone, withShortTitle(u.doneTitle(p), answer.View{
 		Title: "Done", Severity: ops.OK, Lead: answer.Text{answer.LiteralSpan(answer.ShortName(p.RetainedName)), {Text: " is no longer kept."}},
-	}, nil
+	}), nil
 }
 
 // planDeletionOfProviderCopy plans the release of a copy that a provider made before rewind live. It refuses if the provider would refuse.
@@ -212,13 +224,16 @@ func (u undoRestoreOrDeleteRetained) planDeletionOfProviderCopy(
 		}
 	}
 	p.Service, p.Database, p.RetainedName, p.RetainedSince = past.Service, past.Scope, copies[i].Name, copies[i].CreatedAt
-	return command.PlannedChange[RetainedDatabasePlan]{
-		Plan: p, DatabaseIdentity: providerIdentity(past), View: answer.View{
-			Title: "Delete the previous data of " + answer.ShortName(p.Alias), Severity: ops.Warning,
-			Lead:  answer.Textf("%v is deleted at %s for good. Nobody can restore it after that.", answer.LiteralName(p.RetainedName), past.Service),
-			Parts: []answer.Part{answer.SectionPart("Kept since", answer.Text{answer.MomentSpan(p.RetainedSince)}).WithID("kept_since")},
-		},
-	}, nil
+	view := answer.View{
+		Title: "Delete the previous data of " + answer.ShortName(p.Alias), Severity: ops.Warning,
+		Lead:  answer.Textf("%v is deleted at %s for good. Nobody can restore it after that.", answer.LiteralName(p.RetainedName), past.Service),
+		Parts: []answer.Part{answer.SectionPart("Kept since", answer.Text{answer.MomentSpan(p.RetainedSince)}).WithID("kept_since")},
+	}
+	view.Short = answer.NewShort(ops.Warning, view.Title)
+	view.Short.AddParagraph(ops.Warning, view.Lead)
+	view.Short.AddParagraph(ops.NoSeverity,
+		answer.Textf("It has the data from before the restore of %v. The live data does not change.", answer.MomentSpan(p.RetainedSince)))
+	return command.PlannedChange[RetainedDatabasePlan]{Plan: p, DatabaseIdentity: providerIdentity(past), View: view}, nil
 }
 
 // providerCopySection shows the copy of the state before rewind live, with buttons that restore or delete this copy.

@@ -50,7 +50,7 @@ func (t Tools) planRewindLive(ctx context.Context, wanted wantedPoint) (command.
 		}
 	}
 	view := rewindPlanView(wanted.Target, past, point)
-	view.Parts = append(view.Parts, t.schemaDifferenceParts(ctx, wanted.Target.Database, point)...)
+	t.addSchemaDifferences(ctx, &view, wanted.Target.Database, point)
 	return command.PlannedChange[rewindPlan]{
 		Plan: rewindPlan{Alias: wanted.Target.Database, Service: past.Service, Place: past.Scope, Point: point, Databases: past.Databases},
 		View: view, DatabaseIdentity: providerIdentity(past),
@@ -65,27 +65,30 @@ type schemaComparer interface {
 // schemaCompareTimeout limits the comparison, because the card waits for it.
 const schemaCompareTimeout = 15 * time.Second
 
-// schemaDifferenceParts shows what the rewind removes from the schema and what it brings back. The rewind is possible even if the
+// addSchemaDifferences shows what the rewind removes from the schema and what it brings back. The rewind is possible even if the
 // comparison fails.
-func (t Tools) schemaDifferenceParts(ctx context.Context, database string, to restorepoint.Point) (parts []answer.Part) {
+func (t Tools) addSchemaDifferences(ctx context.Context, view *answer.View, database string, to restorepoint.Point) {
 	provider, can := command.FindProviderFeature[schemaComparer](t.Databases[database])
 	if !can {
-		return nil
+		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, schemaCompareTimeout)
 	defer cancel()
 	differences, compared, err := provider.CompareSchemas(ctx, to)
 	switch {
 	case err != nil:
-		return []answer.Part{answer.SectionPart("Schema", answer.PlainText("not compared: "+answer.ErrorText(err))).WithID("schema")}
+		view.AddSection(answer.Section{ID: "schema", Title: "Schema", Summary: answer.PlainText("not compared: " + answer.ErrorText(err))})
+		view.Short.AddParagraph(ops.Unknown, answer.PlainText("dbbot could not compare the schemas. "+answer.ErrorText(err)))
+		return
 	case compared && len(differences) == 0:
-		return []answer.Part{answer.SectionPart("Schema", answer.PlainText("unchanged since then")).WithID("schema")}
+		view.AddSection(answer.Section{ID: "schema", Title: "Schema", Summary: answer.PlainText("unchanged since then")})
+		view.Short.AddParagraph(ops.OK, answer.PlainText("The schema has not changed since then."))
 	}
 	for _, name := range slices.Sorted(maps.Keys(differences)) {
 		title := "Schema of " + ops.PrintableName(name) + ": + returns, - is removed"
-		parts = append(parts, answer.Part{Code: &answer.Code{Title: title, Text: strings.Join(differences[name], "\n")}})
+		view.AddCode(title, strings.Join(differences[name], "\n"))
+		view.Short.AddCode(title, strings.Join(differences[name], "\n"))
 	}
-	return parts
 }
 
 // rewindPlanView shows first what is lost, then which databases the provider returns to the earlier moment.
@@ -117,6 +120,16 @@ func rewindPlanView(target ops.Target, past restorepoint.History, point restorep
 		Summary: answer.PlainText("those applied since then will be pending again"),
 	})
 	view.Notes = answer.NonEmptyLines(cmp.Or(past.OutageWarning, "Connections fail for a few seconds. Addresses and logins do not change."))
+
+	view.Short = answer.NewShort(ops.Critical, "Replace "+answer.ShortName(target.Database)+" with its earlier data")
+	view.Short.AddParagraph(ops.Critical, describeLostChanges(point.At))
+	if len(past.Databases) > 1 || past.IsWholeServer {
+		view.Short.AddParagraph(ops.Critical, answer.Textf("%v %s restores all of %s: %v.",
+			answer.StrongSpan("Other databases go back too."), past.Service, past.Scope, answer.LiteralNames(past.Databases)))
+	}
+	view.Short.AddParagraph(ops.NoSeverity, answer.PlainText(retention+" Migrations applied since then will be pending again."))
+	view.Short.AddParagraph(ops.NoSeverity, view.Notes...)
+	view.Short.Notes = []answer.Text{answer.Textf("%s · %v", past.Service, DescribePoint(point))}
 	return view
 }
 
@@ -140,6 +153,8 @@ func (t Tools) backUpIfNeededAndRewindLive(ctx context.Context, request approval
 				"The previous data replaces the current data.")},
 		}
 		failureView.AddSection(retained)
+		failureView.Short = answer.NewShort(ops.Critical, "The restore of "+answer.ShortName(plan.Alias)+" failed")
+		addRetainedData(failureView.Short, retained)
 	}
 	if err := provider.RestoreInPlace(ctx, plan.Point, copyName, func(phase string) { progress(phase, 0, 0) }); err != nil {
 		return failureView, err
@@ -154,7 +169,18 @@ func (r rewindPlan) rewoundView(retained answer.Section) answer.View {
 		Parts: []answer.Part{answer.SectionPart("Restored", answer.LiteralNames(r.Databases)).WithID("restored")},
 	}
 	view.AddSection(retained)
+
+	view = withShortTitle("Replaced "+answer.ShortName(r.Alias)+" with its earlier data", view)
+	if len(r.Databases) > 1 {
+		view.Short.AddParagraph(ops.NoSeverity, answer.Textf("%s restored %v.", r.Service, answer.LiteralNames(r.Databases)))
+	}
+	addRetainedData(view.Short, retained)
 	return view
+}
+
+// addRetainedData says where the data from before the restore is, with the buttons that restore or delete it.
+func addRetainedData(short *answer.View, retained answer.Section) {
+	short.AddParagraph(ops.NoSeverity, answer.Textf("You can undo this: %v.", retained.Summary)).Buttons = retained.Buttons
 }
 
 // ResumableRewindProviders returns the providers, by database, that do not finish an orphaned rewind by themselves.
@@ -176,15 +202,12 @@ func (t Tools) determineOrphanedRewindOutcome(ctx context.Context, request appro
 		return command.ChangeUnclear, answer.View{}, err
 	case exists:
 		view := plan.rewoundView(providerCopySection(plan.Service, plan.Alias, copyName))
-		view.Notes = answer.NonEmptyLines(past.NoRestoreReason) // the provider has begun, and needs some more minutes
-		return command.ChangeDone, view, nil
+		progress := answer.NonEmptyLines(past.NoRestoreReason) // the provider has begun, and needs some more minutes
+		return command.ChangeDone, view.WithNotes(progress...), nil
 	case !past.RetainsPresentState:
-		return command.ChangeUnclear, answer.View{
-			Title: "The outcome is unknown",
-			Lead:  answer.PlainText(plan.Service + " does not say whether the restore has started. Check its console."),
-		}, nil
+		return command.ChangeUnclear, unknownOutcomeView(plan.Service + " does not say whether the restore has started. Check its console."), nil
 	}
-	return command.ChangeNotDone, answer.View{
+	return command.ChangeNotDone, withShortTitle("Nothing was restored", answer.View{
 		Title: "Nothing was restored", Lead: answer.PlainText(plan.Service + " has no copy of the previous data, so the restore never started."),
-	}, nil
+	}), nil
 }

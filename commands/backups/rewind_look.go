@@ -29,6 +29,10 @@ func CreateTemporaryCopyCommand(t Tools) command.Command {
 	})
 }
 
+func copyPlanTitle(target ops.Target) string {
+	return "Restore earlier data of " + answer.ShortName(target.Database) + " to a copy"
+}
+
 const deletedAfterDayText = "dbbot deletes the copy after a day."
 
 func (t Tools) planTemporaryCopy(ctx context.Context, wanted wantedPoint) (command.PlannedChange[rewindPlan], error) {
@@ -61,7 +65,7 @@ func (t Tools) planTemporaryCopy(ctx context.Context, wanted wantedPoint) (comma
 			Alias: wanted.Target.Database, Service: past.Service, Place: past.Scope, Point: point,
 			CanPutBack: past.NoRestoreReason == "",
 		},
-		View: view, DatabaseIdentity: providerIdentity(past),
+		View: withShortTitle(copyPlanTitle(wanted.Target), view), DatabaseIdentity: providerIdentity(past),
 	}, nil
 }
 
@@ -88,6 +92,8 @@ func (t Tools) planTemporaryCopyOfBackup(ctx context.Context, wanted wantedPoint
 		return command.PlannedChange[rewindPlan]{}, err
 	}
 	planned.View.Title = "Copy earlier data of " + answer.ShortName(wanted.Target.Database)
+	planned.View.Short.Title = copyPlanTitle(wanted.Target)
+	planned.View.Short.AddParagraph(ops.NoSeverity, answer.PlainText(deletedAfterDayText))
 	planned.View.Lead = answer.Text{
 		{Text: "dbbot restores the backup from "},
 		answer.MomentSpan(b.Started),
@@ -108,9 +114,9 @@ func (t Tools) createTemporaryCopy(ctx context.Context, request approval.Request
 		origin, progress := service.OriginOf(request), command.WithRemainingTime(progress)
 		result, err := t.Restores.Restore(ctx, plan.Alias, plan.RestorePlan.ID, destination, origin, progress)
 		if err != nil {
-			return answer.View{Title: "Nothing changed", Lead: plan.RestorePlan.describeUnsuccessfulRestore(result.Leftovers)}, err
+			return plan.RestorePlan.notRestoredView(result.Leftovers), err
 		}
-		return t.temporaryCopyView(restoredView(result), plan, result.Name, t.compareWithBackup(ctx, plan)), nil
+		return t.temporaryCopyView(restoredView(plan.Alias, result), plan, result.Name, t.compareWithBackup(ctx, plan)), nil
 	}
 	copyName := restorepoint.TemporaryCopyName(int64(request.ID), request.RequestedAt)
 	if err := t.Databases[plan.Alias].Provider.CreateCopy(ctx, plan.Point, copyName, func(phase string) { progress(phase, 0, 0) }); err != nil {
@@ -193,6 +199,14 @@ func (t Tools) temporaryCopyView(view answer.View, p rewindPlan, copyName string
 	}
 	section.Buttons = append(section.Buttons, answer.Button{Name: "Delete copy", Call: command.NewCall("rewind forget", copyName, p.Alias)})
 	view.AddSection(section)
+
+	if view.Short == nil { // a copy at the provider has no report of a restore
+		view.Short = answer.NewShort(ops.OK, "")
+	}
+	view.Short.Title, view.Short.Lead = "Restored earlier data of "+answer.ShortName(p.Alias)+" to a copy", view.Lead
+	view.Short.AddParagraph(ops.NoSeverity, describeChangedTables(difference)...)
+	view.Short.Buttons = section.Buttons
+	view.Short.Notes = append(view.Short.Notes, answer.Textf("%s dbbot deletes the copy %v.", access, until))
 	return view
 }
 
@@ -213,12 +227,12 @@ func (t Tools) cleanUpOrphanedCopyCreation(ctx context.Context, request approval
 	case exists:
 		view := t.temporaryCopyView(answer.View{}, plan, copyName, restore.DataLoss{})
 		if past.IsCopyBeingCreated(copyName) {
-			view.Notes = answer.NonEmptyLines(plan.Service + " is still creating it. " + past.CopyCost)
+			view = view.WithNotes(answer.PlainText(plan.Service + " is still creating it. " + past.CopyCost))
 		}
 		return command.ChangeDone, view, nil
 	}
 
-	return command.ChangeNotDone, answer.View{Title: "Nothing changed", Lead: answer.PlainText(plan.Service + " did not create the copy.")}, nil
+	return command.ChangeNotDone, nothingChangedView(answer.PlainText(plan.Service + " did not create the copy.")), nil
 }
 
 // DeleteTemporaryCopyCommand deletes a copy that rewind look has made, before its day is over.
@@ -282,10 +296,10 @@ func (t Tools) planCopyDeletion(ctx context.Context, p copyReference) (planned c
 	planned.Plan = copies[i].copyReference
 	system := strings.ToLower(cmp.Or(planned.Plan.Service, "PostgreSQL"))
 	planned.DatabaseIdentity = approval.DatabaseIdentity{System: system, Database: p.CopyName}
-	planned.View = answer.View{
-		Title: "Delete a copy of " + answer.ShortName(p.Alias),
-		Lead:  answer.Textf("%v is deleted. The live data does not change.", answer.LiteralName(p.CopyName)),
-	}
+	title := "Delete a copy of " + answer.ShortName(p.Alias)
+	planned.View = withShortTitle(title, answer.View{
+		Title: title, Lead: answer.Textf("%v is deleted. The live data does not change.", answer.LiteralName(p.CopyName)),
+	})
 	return planned, nil
 }
 
@@ -313,7 +327,12 @@ func (t Tools) runCopyDeletion(ctx context.Context, _ approval.Request, p copyRe
 	if err := t.deleteCopy(ctx, p); err != nil {
 		return answer.View{}, err
 	}
-	return answer.View{Title: "Deleted", Severity: ops.OK, Lead: answer.Text{answer.LiteralSpan(answer.ShortName(p.CopyName)), {Text: " is deleted."}}}, nil
+	return p.deletedView(), nil
+}
+
+func (c copyReference) deletedView() answer.View {
+	view := answer.View{Title: "Deleted", Severity: ops.OK, Lead: answer.Textf("%v is deleted.", answer.LiteralName(c.CopyName))}
+	return withShortTitle("Deleted a copy of "+answer.ShortName(c.Alias), view)
 }
 
 // deleteCopy deletes a copy on the database's own server or at its provider.
@@ -335,10 +354,9 @@ func (t Tools) inspectOrphanedCopyDeletion(ctx context.Context, _ approval.Reque
 		exists, err = slices.ContainsFunc(copies, func(c TemporaryCopy) bool { return c.copyReference == p }), readError
 	}
 	if exists || err != nil {
-		return command.ChangeNotDone, answer.View{Title: "Nothing changed", Lead: answer.Textf("%v still exists.", answer.LiteralName(p.CopyName))}, err
+		return command.ChangeNotDone, nothingChangedView(answer.Textf("%v still exists.", answer.LiteralName(p.CopyName))), err
 	}
-	lead := answer.Text{answer.LiteralSpan(answer.ShortName(p.CopyName)), {Text: " is deleted."}}
-	return command.ChangeDone, answer.View{Title: "Deleted", Severity: ops.OK, Lead: lead}, nil
+	return command.ChangeDone, p.deletedView(), nil
 }
 
 type ExpiredCopy struct {

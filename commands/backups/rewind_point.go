@@ -148,16 +148,52 @@ func StateBeforeLossCommand(t Tools) command.Command {
 				Lead: answer.PlainText("A backup may still have your data. Restore it to a copy: the live database does not change. " +
 					"Then “" + CopyRowsBackText + "” restores only what is missing."),
 			}
-			if changes := requests.UndoSections(ctx, t.Requests, targets); len(changes) > 0 {
+			changes := requests.UndoSections(ctx, t.Requests, targets)
+			if len(changes) > 0 {
 				view.Lead = append(answer.PlainText("dbbot still has the old rows of the changes below: press Undo. "), view.Lead...)
 				view.AddSections(changes...)
 			}
-			view.AddSections(ops.MapParallel(targets, func(target ops.Target) *answer.Section {
+			states := ops.MapParallel(targets, func(target ops.Target) *answer.Section {
 				return new(t.stateBeforeLossSection(ctx, wantedPoint{target, wanted.TypedPoint}))
-			})...)
+			})
+			view.AddSections(states...)
+			view.Short = stateBeforeLossShort(targets, states, changes)
 			return view, nil
 		},
 	})
+}
+
+// stateBeforeLossShort is the one entry for getting data back, so it also leads to the other ways. states has a section for each target.
+func stateBeforeLossShort(targets []ops.Target, states, changes []*answer.Section) *answer.View {
+	short := answer.NewShort(ops.Unknown, "dbbot found no earlier data")
+	for _, change := range changes {
+		short.AddParagraph(ops.NoSeverity, answer.Textf("dbbot still has the old rows of this change: %v", change.Summary)).Buttons = change.Buttons
+	}
+
+	hasEarlierData := false
+	for i, state := range states {
+		line := answer.Textf("%v: %v", describeTarget(targets[i]), state.Summary)
+		paragraph := short.AddParagraph(ops.NoSeverity, append([]answer.Text{line}, state.Lines...)...)
+		if len(state.Buttons) > 0 {
+			look := state.Buttons[0]
+			if hasEarlierData { // only one button is green
+				look.Style = answer.Ordinary
+			}
+			hasEarlierData = true
+			paragraph.Buttons = []answer.Button{look, listBackupsButton(targets[i].Database)}
+		}
+	}
+
+	if hasEarlierData || len(changes) > 0 {
+		short.Severity, short.Title = ops.NoSeverity, "Your data may still exist"
+	}
+	if hasEarlierData {
+		short.AddParagraph(ops.NoSeverity, answer.Textf("Restore it to a copy first: the live database does not change. "+
+			"Then choose “%s”, or “%s” for the whole database.", CopyRowsBackText, RestoreDataButtonName))
+		short.Notes = []answer.Text{answer.Textf("For another time, type %v. For all ways, type %v.",
+			answer.LiteralSpan("/db backup before 2h"), answer.LiteralSpan("/db help backup before"))}
+	}
+	return short
 }
 
 // maxTimeUncertainty is how much earlier than people say the loss may have happened.

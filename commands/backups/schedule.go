@@ -21,16 +21,82 @@ const (
 
 // ScheduleCommand shows when the next backups are due, how the last ones went, and which backups the rules will delete.
 func ScheduleCommand(t Tools) command.Command {
-	return backupsQuestion(t, command.BackupScheduleInfo, backupsView{title: "Schedule of backups", sections: func(
-		ctx context.Context, k databaseBackups, _ bool,
-	) []*answer.Section {
-		deletedSection := &answer.Section{ID: "deleted_next", Title: "Deleted next", Summary: answer.PlainText("nothing")}
-		how := backup.ChooseVerifyMethod(k.Rules.VerifyPolicy, k.Backups, k.canDecrypt(k.Rules.Recipients), k.ReadAt)
-		if deleted := k.deletedByNextBackup(how, "schedule"); len(deleted) > 0 {
-			deletedSection.Summary = answer.LiteralNames(deleted)
-		}
-		return []*answer.Section{t.scheduleSection(k), t.backupOutcomesSection(ctx, k), deletedSection}
-	}})
+	return backupsQuestion(t, command.BackupScheduleInfo, backupsView{
+		title: "Schedule of backups", okTitle: "have scheduled backups", noneTitle: "No backups are scheduled", describe: t.describeSchedule,
+	})
+}
+
+func (t Tools) describeSchedule(ctx context.Context, k databaseBackups, _ bool) (databaseSummary, []*answer.Section) {
+	runs, err := t.listBackupRuns(ctx, k.Target)
+	summary := t.summarizeSchedule(k)
+	if err != nil {
+		addProblem(summary.short, ops.Unknown, answer.PlainText("The result of the last backup is unknown. "+answer.ErrorText(err)))
+	}
+	if len(runs) > 0 {
+		summary.addLastRun(runs[0])
+	}
+
+	deletedSection := &answer.Section{ID: "deleted_next", Title: "Deleted next", Summary: answer.PlainText("nothing")}
+	how := backup.ChooseVerifyMethod(k.Rules.VerifyPolicy, k.Backups, k.canDecrypt(k.Rules.Recipients), k.ReadAt)
+	if deleted := k.deletedByNextBackup(how, "schedule"); len(deleted) > 0 {
+		deletedSection.Summary = answer.LiteralNames(deleted)
+		note := answer.Textf("After the next backup, dbbot deletes %s.", ops.FormatCount(len(deleted), "expired backup"))
+		summary.short.Notes = append(summary.short.Notes, note)
+	}
+	return summary, []*answer.Section{t.scheduleSection(k), t.backupOutcomesSection(runs, err), deletedSection}
+}
+
+// summarizeSchedule answers when the next backup is due.
+func (t Tools) summarizeSchedule(k databaseBackups) databaseSummary {
+	name, next := answer.ShortName(k.Target.Database), k.nextScheduledRun()
+	short := answer.NewShort(ops.NoSeverity, "No backup of "+name+" is scheduled")
+	short.Notes = answer.NonEmptyLines(command.DatabaseTitle(k.Target))
+	summary := databaseSummary{target: k.Target, short: short, fact: answer.PlainText("No backup is scheduled")}
+	schedule := answer.LiteralSpan(k.Rules.Schedule)
+
+	switch {
+	case k.Rules.Schedule == "":
+		short.Lead = answer.Textf("dbbot takes backups only on request. To change that, set %v in dbbot.yml.", answer.LiteralSpan("backup.schedule"))
+	case t.Requests == nil:
+		addProblem(short, ops.Critical,
+			answer.Textf("The schedule is %v%s. %v shows what is missing.", schedule, NoSchedulerText, answer.LiteralSpan("dbbot check")))
+	case next.IsZero():
+		addProblem(short, ops.Critical, answer.Textf("The schedule %v has no next run. Correct it in dbbot.yml.", schedule))
+	default:
+		short.Severity, short.Title = ops.OK, "The next backup of "+name+" is in "+answer.FormatElapsed(next, k.ReadAt)
+		short.Lead = answer.Textf("The next backup starts %v. The schedule is %v, in %s.", answer.MomentSpan(next), schedule, k.Rules.TimeZone)
+		summary.fact = answer.Textf("Next backup: %v", answer.MomentSpan(next))
+	}
+	return summary
+}
+
+var backupRunSeverity = map[approval.State]ops.Severity{
+	approval.Succeeded: ops.OK, approval.Failed: ops.Critical, approval.Interrupted: ops.Critical,
+}
+
+func (d databaseSummary) addLastRun(r approval.Request) {
+	line := answer.Textf("Last backup: %v, %s", answer.MomentSpan(r.StartedAt), describeRunOutcome(r))
+	if backupRunSeverity[r.State] != ops.Critical {
+		d.short.AddParagraph(ops.NoSeverity, line)
+		return
+	}
+
+	d.short.Title = "The last backup of " + answer.ShortName(d.target.Database) + " did not succeed"
+	addProblem(d.short, ops.Critical, line).Buttons = []answer.Button{backUpNowButton(d.target.Database)}
+}
+
+func describeRunOutcome(r approval.Request) string {
+	return strings.TrimSpace(string(r.State) + ". " + answer.EndSentenceWithSpace(ops.Printable(r.StateReason, parse.MaxReasonRunes)))
+}
+
+// listBackupRuns returns the requests for a backup that have started, the newest first.
+func (t Tools) listBackupRuns(ctx context.Context, target ops.Target) ([]approval.Request, error) {
+	if t.Requests == nil {
+		return nil, nil
+	}
+
+	requests, err := t.Requests.ListRequests(ctx, approval.Filter{Databases: []string{target.Database}, Limit: command.MaxSearchedRequests})
+	return slices.DeleteFunc(requests, func(r approval.Request) bool { return r.Command != "backup now" || r.StartedAt.IsZero() }), err
 }
 
 // verifyPolicyText explains the values of verify in the configuration.
@@ -79,27 +145,22 @@ func (t Tools) scheduleSection(k databaseBackups) *answer.Section {
 }
 
 // backupOutcomesSection shows how the last requested backups ended, both those of people and those of the schedule.
-func (t Tools) backupOutcomesSection(ctx context.Context, k databaseBackups) *answer.Section {
+func (t Tools) backupOutcomesSection(runs []approval.Request, readErr error) *answer.Section {
 	section := &answer.Section{ID: "last_backup", Title: "Last backup", Summary: answer.PlainText("none was requested yet")}
 	if t.Requests == nil {
 		section.Summary = answer.PlainText("unknown, because dbbot stores no requests here")
 		return section
 	}
-	requests, err := t.Requests.ListRequests(ctx, approval.Filter{Databases: []string{k.Target.Database}, Limit: command.MaxSearchedRequests})
-	if err != nil {
-		section.Severity, section.Summary = ops.Unknown, answer.PlainText(answer.ErrorText(err))
+	if readErr != nil {
+		section.Severity, section.Summary = ops.Unknown, answer.PlainText(answer.ErrorText(readErr))
 		return section
 	}
-	requests = slices.DeleteFunc(requests, func(r approval.Request) bool { return r.Command != "backup now" || r.StartedAt.IsZero() })
-	for i, r := range requests[:min(len(requests), maxShownOutcomes)] {
+	for i, r := range runs[:min(len(runs), maxShownOutcomes)] {
 		if i == 0 {
 			section.Summary = answer.PlainText(string(r.State))
-			section.Severity = map[approval.State]ops.Severity{
-				approval.Succeeded: ops.OK, approval.Failed: ops.Critical, approval.Interrupted: ops.Critical,
-			}[r.State]
+			section.Severity = backupRunSeverity[r.State]
 		}
-		outcome := strings.TrimSpace(string(r.State) + ". " + answer.EndSentenceWithSpace(ops.Printable(r.StateReason, parse.MaxReasonRunes)))
-		section.Lines = append(section.Lines, answer.Textf("%v, %s: %s", answer.MomentSpan(r.StartedAt), r.ID.String(), outcome))
+		section.Lines = append(section.Lines, answer.Textf("%v, %s: %s", answer.MomentSpan(r.StartedAt), r.ID.String(), describeRunOutcome(r)))
 	}
 	return section
 }

@@ -91,7 +91,40 @@ func (d databaseBackups) detailView(b backup.Backup, requester answer.Text) answ
 		view.Parts = append(view.Parts, answer.Part{Table: &table})
 	}
 	view.Parts = append(view.Parts, answer.Part{Code: &answer.Code{Title: "Restore without dbbot", Text: manualRestoreCommand(b.Manifest)}})
+	view.Short = d.backupShort(b, requester)
 	return view
+}
+
+// backupShort says whether one backup can be restored, and what it contains.
+func (d databaseBackups) backupShort(b backup.Backup, requester answer.Text) *answer.View {
+	subject := "This backup of " + answer.ShortName(b.Database)
+	short := answer.NewShort(verificationSeverity(b), subject+" is not verified")
+	short.Lead = answer.Textf("It is from %v: %s.", d.describeBackupTime(b), describeSizeAndRows(b.Manifest))
+
+	switch v := b.LastVerification; {
+	case v == nil && b.IsBeingVerified():
+		short.Title = subject + " is being verified"
+	case v == nil:
+		short.AddParagraph(ops.Warning, answer.PlainText("It is not known whether it can be restored."))
+		short.Buttons = []answer.Button{verifyBackupButton(b)}
+	case b.FailedVerification():
+		short.Title = subject + " failed verification"
+		short.AddParagraph(ops.Critical, firstSentences(v.Problems, "problem")...)
+		short.AddParagraph(ops.NoSeverity, d.describeFallback(b.ID))
+	default:
+		if b.IsVerified() {
+			short.Title = subject + " is verified"
+			look := command.NewCall(command.RewindLookPath, string(b.ID), b.Database)
+			short.Buttons = []answer.Button{{Name: ViewPastDataButtonName, Call: look}}
+		}
+		short.AddParagraph(ops.NoSeverity, answer.PlainText(passedVerificationText[v.Method]))
+		addDifferingObjects(short, v.IncompleteObjects)
+	}
+
+	addMissingData(short, b)
+	retention := describeRetention(b, d.retentionDecisions()[b.ID])
+	short.Notes = []answer.Text{answer.Textf("%v · taken by %v · kept: %s", LiteralBackupID(b.ID), requester, retention)}
+	return short
 }
 
 func (d databaseBackups) describeAgeAndVerification(b backup.Backup) answer.Text {

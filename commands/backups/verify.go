@@ -43,6 +43,10 @@ func (t Tools) planVerification(ctx context.Context, w wantedBackup) (command.Pl
 		view.Lead = answer.PlainText("dbbot can only compare its checksum, because it has no key to decrypt it.")
 	}
 	view.Parts = k.summaryParts(b)
+
+	view.Short = answer.NewShort(ops.OK, "Verify a backup of "+answer.ShortName(w.target.Database))
+	addPlannedVerification(view.Short, method)
+	addBackupEvidence(view.Short, b)
 	return command.PlannedChange[VerifyPlan]{
 		Plan: VerifyPlan{
 			Alias: w.target.Database, Location: k.Rules.StoreLocation,
@@ -65,7 +69,7 @@ func (d databaseBackups) describeLastVerification(method backup.VerifyMethod) st
 func (t Tools) runVerification(ctx context.Context, r approval.Request, p VerifyPlan, progress ops.Progress) (answer.View, error) {
 	verification, err := t.BackupTaker.VerifyAndRecord(ctx, p.Alias, p.ID, p.Method, service.OriginOf(r), command.WithRemainingTime(progress))
 	if err != nil {
-		return answer.View{Title: "Not verified", Lead: answer.PlainText("The scratch database is dropped, and " + string(p.ID) + " is unchanged.")}, err
+		return p.notVerifiedView(answer.PlainText("The scratch database is dropped, and " + string(p.ID) + " is unchanged.")), err
 	}
 	k, err := t.ReadDatabaseBackups(ctx, ops.Target{Database: p.Alias})
 	if err != nil {
@@ -74,10 +78,15 @@ func (t Tools) runVerification(ctx context.Context, r approval.Request, p Verify
 	section, fault := k.describeVerificationResult(p.ID, verification)
 	view := answer.View{Title: verifiedTitle(verification), Severity: section.Severity, Parts: []answer.Part{{Section: &section}}}
 	view.Lead = answer.Textf("%v is %s.", LiteralBackupID(p.ID), verifyLevelText[verification.Method])
+	view.Short = k.verifiedBackupShort(p.ID, verification)
 	if fault != nil {
 		view.Title, view.Lead = "Backup failed verification", answer.PlainText(k.describeOtherVerified(p.ID))
 	}
 	return view, fault
+}
+
+func (v VerifyPlan) notVerifiedView(state answer.Text) answer.View {
+	return withShortTitle("The backup of "+answer.ShortName(v.Alias)+" was not verified", answer.View{Title: "Not verified", Lead: state})
 }
 
 // verifiedTitle calls no backup verified that dbbot could not decrypt.
@@ -102,10 +111,10 @@ func (t Tools) cleanUpAndInspectOrphanedVerification(ctx context.Context, r appr
 		last := *b.LastVerification
 		if last.Method == p.Method && !last.At.Before(r.StartedAt) {
 			section, _ := k.describeVerificationResult(b.ID, last)
-			view := answer.View{Title: verifiedTitle(last), Severity: section.Severity, Notes: notes}
+			view := answer.View{Title: verifiedTitle(last), Severity: section.Severity, Short: k.verifiedBackupShort(b.ID, last)}
 			view.AddSection(section)
-			return command.ChangeDone, view, nil
+			return command.ChangeDone, view.WithNotes(notes...), nil
 		}
 	}
-	return command.ChangeNotDone, answer.View{Title: "Not verified", Lead: answer.Text{LiteralBackupID(p.ID), {Text: " is unchanged."}}, Notes: notes}, nil
+	return command.ChangeNotDone, p.notVerifiedView(answer.Textf("%v is unchanged.", LiteralBackupID(p.ID))).WithNotes(notes...), nil
 }

@@ -1,0 +1,103 @@
+package backups
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/ops"
+)
+
+// summarizeBackups answers when the latest verified backup was taken, and then names the problems.
+func (d databaseBackups) summarizeBackups() databaseSummary {
+	summary := d.summarizeLatestVerified()
+	short := summary.short
+	d.addNewestBackupProblems(short)
+	d.addStoreProblems(short)
+
+	if len(d.Backups) > 0 {
+		look := command.NewCall(command.RewindLookPath, command.Latest, d.Target.Database)
+		short.Buttons = []answer.Button{{Name: ViewPastDataButtonName, Call: look}}
+	}
+
+	stored := answer.Textf("%s, %s", ops.FormatCount(len(d.Backups), "backup"), answer.FormatBytes(d.totalBytes()))
+	short.Notes = []answer.Text{answer.JoinTexts(" · ", answer.PlainText(command.DatabaseTitle(d.Target)), stored)}
+	return summary
+}
+
+func (d databaseBackups) summarizeLatestVerified() databaseSummary {
+	name, latest, newest := answer.ShortName(d.Target.Database), d.NewestVerified(), d.Newest()
+	short := answer.NewShort(ops.OK, "")
+	summary := databaseSummary{target: d.Target, short: short, fact: answer.PlainText("No verified backup")}
+	backUp := []answer.Button{backUpNowButton(d.Target.Database)}
+
+	if latest == nil && newest != nil && newest.IsBeingVerified() {
+		short.Severity, short.Title = ops.NoSeverity, "dbbot is verifying the first backup of "+name
+		return summary
+	}
+	if latest == nil {
+		short.Title = name + " has no verified backup"
+		addProblem(short, ops.Critical, answer.PlainText("If data is lost now, dbbot may be unable to restore it.")).Buttons = backUp
+		return summary
+	}
+
+	kind, age := "verified backup", answer.FormatElapsed(d.ReadAt, latest.Started)
+	short.Title = fmt.Sprintf("%s was backed up %s ago", name, age)
+	if !latest.IsVerified() {
+		kind, short.Title = "backup", "The backups of "+name+" are not verified"
+		addProblem(short, ops.Warning, answer.PlainText(passedVerificationText[latest.LastVerification.Method]))
+	}
+
+	summary.fact = answer.Textf("Latest %s: %v", kind, d.describeBackupTime(*latest))
+	short.Lead = answer.Textf("The latest %s is from %v: %s.", kind, answer.MomentSpan(latest.Started), describeSizeAndRows(latest.Manifest))
+	if latest.IsVerified() {
+		short.Lead = answer.Textf("%v %s", short.Lead, passedVerificationText[latest.LastVerification.Method])
+	}
+
+	if d.Rules.MaxAge > 0 && d.ReadAt.Sub(latest.Started) > d.Rules.MaxAge {
+		short.Title = fmt.Sprintf("The latest %s of %s is %s old", kind, name, age)
+		addProblem(short, ops.Warning, answer.Textf("The latest %s should be at most %s old.", kind, ops.Duration(d.Rules.MaxAge))).Buttons = backUp
+	}
+
+	addMissingData(short, *latest)
+	addDifferingObjects(short, latest.LastVerification.IncompleteObjects)
+	return summary
+}
+
+// addNewestBackupProblems describes the newest backup if it is not the latest verified one.
+func (d databaseBackups) addNewestBackupProblems(short *answer.View) {
+	newest := d.Newest()
+	if newest == nil || newest.PassedVerification() {
+		return
+	}
+
+	subject := answer.Textf("The backup from %v", answer.MomentSpan(newest.Started))
+	switch {
+	case newest.FailedVerification():
+		short.Title = "The last backup of " + answer.ShortName(d.Target.Database) + " failed verification"
+		lines := append([]answer.Text{answer.Textf("%v is damaged or incomplete:", subject)},
+			firstSentences(newest.LastVerification.Problems, "problem")...)
+		short.Severity = ops.Critical
+		short.Parts = slices.Insert(short.Parts, 0, answer.Part{Section: answer.Paragraph(ops.Critical, lines...)})
+	case newest.IsBeingVerified():
+		short.AddParagraph(ops.NoSeverity, answer.Textf("%v is being verified now.", subject))
+	default:
+		short.AddParagraph(ops.NoSeverity, answer.Textf("%v is not verified.", subject)).Buttons = []answer.Button{verifyBackupButton(*newest)}
+	}
+}
+
+func (d databaseBackups) addStoreProblems(short *answer.View) {
+	if d.SpaceWarning != "" {
+		addProblem(short, ops.Warning, answer.PlainText(d.SpaceWarning+" Free space there, or keep fewer backups."))
+	}
+	addProblem(short, ops.Warning, firstSentences(d.Faults, "problem")...)
+
+	switch c := d.ClusterBackup; {
+	case c == nil:
+	case c.Fault != "":
+		addProblem(short, ops.Unknown, d.clusterBackupLines()[0])
+	default:
+		short.AddParagraph(ops.NoSeverity, d.clusterBackupLines()[0])
+	}
+}

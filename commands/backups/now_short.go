@@ -1,0 +1,109 @@
+package backups
+
+import (
+	"time"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/backup"
+)
+
+// plannedVerificationText says how dbbot will test a backup.
+var plannedVerificationText = map[backup.VerifyMethod]string{
+	backup.VerifyByRestoring: "dbbot restores the backup into a scratch database and compares the data.",
+	backup.VerifyByReading:   "dbbot reads the whole backup, but does not restore it.",
+	backup.VerifyByChecksum:  "dbbot can only test the checksum, because it has no key to decrypt the backup.",
+}
+
+func addPlannedVerification(short *answer.View, method backup.VerifyMethod) {
+	severity := ops.NoSeverity
+	if method == backup.VerifyByChecksum {
+		severity = ops.Warning
+	}
+	addProblem(short, severity, answer.PlainText(plannedVerificationText[method]))
+}
+
+// takenBackupShort is the notice about a new backup. b has the result of its verification, if there is one.
+func (d databaseBackups) takenBackupShort(b backup.Backup) *answer.View {
+	name := answer.ShortName(b.Database)
+	short := answer.NewShort(verificationSeverity(b), name+" is backed up")
+	short.Notes = []answer.Text{answer.JoinTexts(" · ", answer.Text{LiteralBackupID(b.ID)}, d.describeNextBackup())}
+	short.Buttons = []answer.Button{listBackupsButton(b.Database)}
+
+	switch v := b.LastVerification; {
+	case v == nil:
+		short.Severity, short.Title = ops.Warning, "The new backup of "+name+" is not verified"
+		short.Lead = answer.Textf("%s. dbbot keeps it, but does not know if it can be restored.", describeSizeAndRows(b.Manifest))
+		short.Buttons = []answer.Button{verifyBackupButton(b)}
+	case b.FailedVerification():
+		short.Title = "The new backup of " + name + " failed verification"
+		d.addFailedVerification(short, b.ID, *v)
+	default:
+		short.Lead = answer.Textf("%s. %s", describeSizeAndRows(b.Manifest), passedVerificationText[v.Method])
+		addMissingData(short, b)
+		addDifferingObjects(short, v.IncompleteObjects)
+	}
+	return short
+}
+
+// verifiedBackupShort is the outcome of a verification that somebody requested.
+func (d databaseBackups) verifiedBackupShort(id backup.ID, v backup.Verification) *answer.View {
+	name := answer.ShortName(d.Target.Database)
+	short := answer.NewShort(ops.OK, "Verified the backup of "+name)
+	short.Notes = []answer.Text{{LiteralBackupID(id)}}
+
+	switch {
+	case len(v.Problems) > 0:
+		short.Title = "The backup of " + name + " failed verification"
+		d.addFailedVerification(short, id, v)
+		return short
+	case v.Method == backup.VerifyByChecksum:
+		short.Severity, short.Title = ops.Warning, "The backup of "+name+" has the right checksum"
+	}
+
+	short.Lead = answer.PlainText(passedVerificationText[v.Method])
+	addDifferingObjects(short, v.IncompleteObjects)
+	return short
+}
+
+// addFailedVerification says what is wrong with a backup, and which backup people still have.
+func (d databaseBackups) addFailedVerification(short *answer.View, id backup.ID, v backup.Verification) {
+	short.Lead = d.describeFallback(id)
+	addProblem(short, ops.Critical, firstSentences(v.Problems, "problem")...)
+	short.Buttons = []answer.Button{backUpNowButton(d.Target.Database), listBackupsButton(d.Target.Database)}
+}
+
+// notTakenView is the outcome of a backup that failed. The card adds the error. d may be empty if the store is unreadable.
+func (d databaseBackups) notTakenView(state string) answer.View {
+	view := answer.View{Title: "No backup was taken", Lead: answer.PlainText(state)}
+	view = withShortTitle(answer.ShortName(d.Target.Database)+" was not backed up", view)
+	view.Short.Severity = ops.Critical
+
+	if newest := d.NewestVerified(); newest != nil && newest.IsVerified() {
+		view.Short.Lead = answer.Textf("The latest verified backup is from %v.", d.describeBackupTime(*newest))
+	}
+	view.Short.Notes = answer.NonEmptyTexts(d.describeNextBackup())
+	return view
+}
+
+// describeNextBackup returns nil if no backup is scheduled.
+func (d databaseBackups) describeNextBackup() answer.Text {
+	next := d.nextScheduledRun()
+	if next.IsZero() {
+		return nil
+	}
+	return answer.Textf("next backup %v", answer.MomentSpan(next))
+}
+
+// nextScheduledRun returns the zero time if there is no valid schedule, or if the store was not read.
+func (d databaseBackups) nextScheduledRun() time.Time {
+	if d.Rules.Schedule == "" || d.ReadAt.IsZero() {
+		return time.Time{}
+	}
+
+	schedule, err := backup.ParseSchedule(d.Rules.Schedule, d.Rules.TimeZone)
+	if err != nil {
+		return time.Time{}
+	}
+	return schedule.Next(d.ReadAt)
+}

@@ -1,0 +1,87 @@
+package backups
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/backup/restore"
+)
+
+// restorePlanShort is the card of a restore. What is lost comes first.
+func (d databaseBackups) restorePlanShort(b backup.Backup, preview restore.Preview) *answer.View {
+	live := answer.ShortName(d.Target.Database)
+	short := answer.NewShort(ops.OK, fmt.Sprintf("Restore a backup of %s into %s", live, answer.ShortName(preview.Name)))
+	effect := answer.Textf("dbbot creates the database %v. The live data does not change.", answer.LiteralName(preview.Name))
+
+	if preview.ReplacedDatabase != nil {
+		short.Title = "Replace " + live + " with a backup"
+		effect = answer.Textf("dbbot keeps the current database as %v, so you can undo this.",
+			answer.LiteralName(preview.ReplacedDatabase.RetainedName))
+
+		loss := *preview.Current.DataLoss
+		lines := append([]answer.Text{describeLostChanges(b.Started)}, firstSentences(DescribeDataLoss(loss), "table")...)
+		if len(loss.Sessions) > 0 {
+			lines = append(lines, answer.Textf("Ends %s.", answer.JoinNames(loss.Sessions)))
+		}
+		addProblem(short, ops.Critical, lines...)
+	}
+
+	if v := b.LastVerification; v != nil {
+		addListedProblem(short, ops.Critical, "Rows will be missing.", firstSentences(v.IncompleteTables, "table"))
+		addListedProblem(short, ops.Warning, "The restore will not be exact.", describeObjects(v.IncompleteObjects))
+	}
+	if len(preview.MissingRoles) > 0 {
+		roles := ops.Plural(len(preview.MissingRoles), "role", "roles")
+		addProblem(short, ops.Warning, answer.Textf("Creates the %s %v, without login.", roles, answer.LiteralNames(preview.MissingRoles)))
+	}
+
+	short.AddParagraph(ops.NoSeverity, effect)
+	addBackupEvidence(short, b)
+	short.Notes = append(short.Notes, answer.PrintableLines(preview.Notes)...)
+	return short
+}
+
+func describeLostChanges(since time.Time) answer.Text {
+	return answer.Textf("%v %v.", answer.StrongSpan("Loses all changes since"), answer.MomentSpan(since))
+}
+
+// addListedProblem adds nothing if the list is empty.
+func addListedProblem(short *answer.View, severity ops.Severity, heading string, list []answer.Text) {
+	if len(list) > 0 {
+		addProblem(short, severity, slices.Concat([]answer.Text{{answer.StrongSpan(heading)}}, list)...)
+	}
+}
+
+// restoredShort is the outcome of a restore. alias names the live database in the configuration.
+func restoredShort(alias string, result restore.Report) *answer.View {
+	name := answer.ShortName(result.Name)
+	short := answer.NewShort(ops.OK, "Restored a backup into "+name)
+	if result.RetainedName != "" {
+		name = answer.ShortName(alias)
+		short.Title = "Replaced " + name + " with a backup"
+	}
+
+	short.Lead = answer.Textf("%v has the data of the backup.", answer.LiteralSpan(name))
+	if len(result.IncompleteTables) > 0 {
+		short.Title += ", but rows are missing"
+		short.Lead = answer.Textf("%v does not have all rows of the backup.", answer.LiteralSpan(name))
+	}
+
+	addRestoreGaps(short, result)
+	return short
+}
+
+// addRestoreGaps says what a restored database lacks, missing rows first.
+func addRestoreGaps(short *answer.View, result restore.Report) {
+	addProblem(short, ops.Critical, firstSentences(result.IncompleteTables, "table")...)
+	addListedProblem(short, ops.Warning, "The restore is not exact.", describeObjects(result.IncompleteObjects))
+
+	if slices.ContainsFunc(result.IncompleteObjects, func(o backup.IncompleteObject) bool { return o.RepairSQL != "" }) {
+		short.AddCode("SQL to repair it", backup.FormatRepairScript(result.IncompleteObjects))
+	}
+	short.Notes = append(short.Notes, answer.PrintableLines(result.Notes)...)
+}

@@ -1,0 +1,167 @@
+package backups
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/backup"
+)
+
+// This file has the sentences that the short answers of several commands share.
+
+// withShortTitle is for a view whose lead says everything. People see the lead and the notes below a title that is a sentence.
+func withShortTitle(title string, view answer.View) answer.View {
+	view.Short = answer.NewShort(view.Severity, title)
+	view.Short.Lead, view.Short.Notes = view.Lead, slices.Clone(view.Notes)
+	return view
+}
+
+func nothingChangedView(state answer.Text) answer.View {
+	const title = "Nothing changed"
+	return withShortTitle(title, answer.View{Title: title, Lead: state})
+}
+
+func unknownOutcomeView(reason string) answer.View {
+	const title = "The outcome is unknown"
+	return withShortTitle(title, answer.View{Title: title, Lead: answer.PlainText(reason)})
+}
+
+// addProblem adds a paragraph, and makes the title at least as severe. Without any text, it changes nothing.
+func addProblem(short *answer.View, severity ops.Severity, lines ...answer.Text) *answer.Section {
+	paragraph := answer.Paragraph(severity, lines...)
+	if len(paragraph.Summary) > 0 {
+		short.AddWithSeverity(paragraph)
+	}
+	return paragraph
+}
+
+// maxShortListLines is how many tables, objects or faults a short answer names.
+const maxShortListLines = 3
+
+// firstSentences returns the first sentences, and how many the details have. noun is what one sentence is about.
+func firstSentences(sentences []string, noun string) []answer.Text {
+	if len(sentences) <= maxShortListLines+1 {
+		return answer.PrintableLines(sentences)
+	}
+
+	total := answer.Textf("The details have all %s.", ops.FormatCount(len(sentences), noun))
+	return append(answer.PrintableLines(sentences[:maxShortListLines]), total)
+}
+
+// describeSizeAndRows returns "1.3 MB, 230,267 rows in 7 tables".
+func describeSizeAndRows(m backup.Manifest) string {
+	var rows int64
+	for _, table := range m.Contents.Tables {
+		rows += table.Rows
+	}
+
+	size, tables := answer.FormatBytes(storedBytes(m)), ops.FormatCount(len(m.Contents.Tables), "table")
+	switch {
+	case len(m.Contents.Tables) == 0: // a list of backups has the contents of the newest one only
+		return size
+	case m.Contents.DescribeUncountedTables() != "":
+		return size + ", " + tables
+	}
+	return fmt.Sprintf("%s, %s in %s", size, answer.FormatLargeCount(rows, "row"), tables)
+}
+
+// describeBackupTime returns the time of a backup, and its age.
+func (d databaseBackups) describeBackupTime(b backup.Backup) answer.Text {
+	return answer.Textf("%v, %s ago", answer.MomentSpan(b.Started), answer.FormatElapsed(d.ReadAt, b.Started))
+}
+
+// describeFallback says which backup people have if the excluded one is bad or deleted.
+func (d databaseBackups) describeFallback(excluded backup.ID) answer.Text {
+	others := ops.Filter(d.Backups, func(b backup.Backup) bool { return b.ID != excluded && b.IsVerified() })
+	if len(others) == 0 {
+		return answer.Textf("%s has no other verified backup.", answer.ShortName(d.Target.Database))
+	}
+	return answer.Textf("The latest verified backup is from %v.", d.describeBackupTime(others[0]))
+}
+
+// passedVerificationText says what a verification without problems has shown.
+var passedVerificationText = map[backup.VerifyMethod]string{
+	backup.VerifyByRestoring: "dbbot restored the backup as a test and compared the data.",
+	backup.VerifyByReading:   "dbbot read the whole backup, but did not restore it.",
+	backup.VerifyByChecksum:  "Only the checksum is tested. " + missingKeyText,
+}
+
+// addDifferingObjects says which objects a restore does not recreate exactly, and whether somebody must act. That is
+// only the case if SQL in the live database removes the cause.
+func addDifferingObjects(short *answer.View, objects []backup.IncompleteObject) {
+	if len(objects) == 0 {
+		return
+	}
+
+	var causeFixes []string
+	advice := "You need not act now. After a restore, dbbot gives you the SQL for the repair."
+	for _, object := range objects {
+		if object.CauseFixSQL != "" && !slices.Contains(causeFixes, object.CauseFixSQL) {
+			causeFixes = append(causeFixes, object.CauseFixSQL)
+		}
+		if object.RepairSQL == "" {
+			advice = "You need not act now. Check this after a restore."
+		}
+	}
+
+	severity := ops.NoSeverity
+	if len(causeFixes) > 0 {
+		severity, advice = ops.Warning, "To fix later backups, run this in the live database:"
+	}
+
+	heading := answer.Textf("In a restore, %s:", backup.SummarizeIncompleteObjects(objects))
+	lines := slices.Concat([]answer.Text{heading}, describeObjects(objects), answer.NonEmptyLines(advice))
+	addProblem(short, severity, lines...)
+	short.AddCode("", answer.JoinNonEmpty("\n", causeFixes...))
+}
+
+func describeObjects(objects []backup.IncompleteObject) []answer.Text {
+	sentences := ops.Map(objects, func(object backup.IncompleteObject) string { return answer.Capitalize(object.String()) })
+	return firstSentences(sentences, "object")
+}
+
+// addMissingData warns about rows that a backup lacks or that dbbot could not count.
+func addMissingData(short *answer.View, b backup.Backup) {
+	addProblem(short, ops.Warning, answer.PrintableLines(b.DescribeMissingData())...)
+}
+
+func listBackupsButton(database string) answer.Button {
+	return answer.Button{Name: "List backups", Call: command.DatabaseCall("backup list", database)}
+}
+
+func backUpNowButton(database string) answer.Button {
+	return answer.Button{Name: "Back up " + answer.ShortName(database), Call: command.DatabaseCall("backup now", database)}
+}
+
+func verifyBackupButton(b backup.Backup) answer.Button {
+	return answer.Button{Name: "Verify backup", Call: command.NewCall("backup verify", string(b.ID), b.Database)}
+}
+
+// addBackupEvidence tells approvers which backup a plan means, and whether it is verified.
+func addBackupEvidence(short *answer.View, b backup.Backup) {
+	state := "It was never verified."
+	switch {
+	case b.PassedVerification():
+		state = "It is " + verifyLevelText[b.LastVerification.Method] + "."
+	case b.FailedVerification():
+		state = "It failed verification."
+	case b.IsBeingVerified():
+		state = "It is being verified now."
+	}
+
+	evidence := answer.Textf("The backup is from %v: %s. %s", answer.MomentSpan(b.Started), describeSizeAndRows(b.Manifest), state)
+	addProblem(short, verificationSeverity(b), evidence)
+	short.Notes = append(short.Notes, answer.Text{LiteralBackupID(b.ID)})
+}
+
+// describeTarget returns "orders · production", with the name in bold.
+func describeTarget(target ops.Target) answer.Text {
+	name := answer.Text{answer.StrongSpan(answer.ShortName(target.Database))}
+	if target.Environment == "" {
+		return name
+	}
+	return answer.Textf("%v · %s", name, answer.ShortName(target.Environment))
+}

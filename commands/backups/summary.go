@@ -1,0 +1,104 @@
+package backups
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/ops"
+)
+
+// databaseSummary is the short answer about the backups of one database.
+type databaseSummary struct {
+	target ops.Target
+	short  *answer.View // as if the question were about this database alone
+	fact   answer.Text  // what was asked for, in one line beside other databases
+}
+
+// maxSummaryParagraphs is how many databases get a paragraph each. If there are more, those without a problem share a table.
+const maxSummaryParagraphs = 5
+
+// combineSummaries shows the fact of every database, and the problems of the worst ones first. backupsView explains
+// the titles.
+func combineSummaries(summaries []databaseSummary, okTitle, noneTitle string) *answer.View {
+	switch len(summaries) {
+	case 0:
+		return answer.NewShort(ops.NoSeverity, "No database is configured")
+	case 1:
+		return summaries[0].short
+	}
+
+	summaries = slices.Clone(summaries)
+	answer.SortWorstFirst(summaries, func(s databaseSummary) ops.Severity { return s.short.Severity })
+	short := answer.NewShort(summaries[0].short.Severity, combinedTitle(summaries, okTitle, noneTitle))
+	table := answer.Table{
+		ID: "databases", Columns: []answer.Column{{ID: "database", Name: "database"}, {ID: "backups", Name: "backups"}},
+	}
+
+	for _, s := range summaries {
+		hasProblem := s.short.Severity > ops.OK
+		if !hasProblem && len(summaries) > maxSummaryParagraphs {
+			table.Rows = append(table.Rows, []answer.Text{answer.PlainText(answer.ShortName(s.target.Database)), s.fact})
+			continue
+		}
+
+		short.AddParagraph(ops.NoSeverity, describeTarget(s.target), s.fact)
+		short.Parts = append(short.Parts, s.short.Parts...)
+		if s.short.Severity != ops.NoSeverity && len(summaries) <= maxSummaryParagraphs {
+			show := answer.Button{Name: "List backups of " + answer.ShortName(s.target.Database)}
+			show.Call = command.DatabaseCall("backup list", s.target.Database)
+			short.Buttons = append(short.Buttons, show)
+		}
+	}
+
+	short.AddTable(table)
+	return short
+}
+
+// combinedTitle expects the worst database first.
+func combinedTitle(summaries []databaseSummary, okTitle, noneTitle string) string {
+	withProblem := ops.Filter(summaries, func(s databaseSummary) bool { return s.short.Severity > ops.OK })
+	well := ops.Filter(summaries, func(s databaseSummary) bool { return s.short.Severity == ops.OK })
+
+	switch {
+	case len(withProblem)+len(well) == 0:
+		return noneTitle
+	case len(withProblem) > 1:
+		return "The backups of " + ops.FormatCount(len(withProblem), "database") + " need attention"
+	case len(withProblem) == 0 && len(well) > 1:
+		return ops.FormatCount(len(well), "database") + " " + okTitle
+	}
+	return summaries[0].short.Title
+}
+
+// summarizeUnreadStore is for a database that has no store, or whose store did not answer.
+func summarizeUnreadStore(k databaseBackups, err error) databaseSummary {
+	name := answer.ShortName(k.Target.Database)
+	if k.Rules.StoreLocation == "" {
+		short := answer.NewShort(ops.NoSeverity, "dbbot takes no backups of "+name)
+		return databaseSummary{target: k.Target, short: short, fact: answer.PlainText("No backups are configured in dbbot")}
+	}
+
+	short := answer.NewShort(ops.Unknown, "dbbot cannot read the backups of "+name)
+	problem := answer.ToOpsError(err, "The backup store did not answer.")
+	short.AddParagraph(ops.Unknown, answer.NonEmptyLines(problem.Message, problem.Hint)...)
+	return databaseSummary{target: k.Target, short: short, fact: answer.PlainText("The latest backup is unknown")}
+}
+
+// addProviderBackups says how far back the provider can go. It does nothing if the database has no provider.
+func (d databaseSummary) addProviderBackups(p *ProviderBackups) {
+	if p == nil {
+		return
+	}
+
+	finding := p.Findings()[0]
+	summary := strings.TrimSpace(answer.EndSentenceWithSpace(finding.Summary) + finding.Fix)
+	if p.Fault != nil {
+		summary = "dbbot cannot read the backups at the provider. " + finding.Summary
+	}
+	if d.short.Severity == ops.NoSeverity && finding.Severity == ops.OK {
+		d.short.Title = p.Past.Service + " keeps backups of " + answer.ShortName(d.target.Database)
+	}
+	addProblem(d.short, finding.Severity, answer.PlainText(summary))
+}
