@@ -43,7 +43,7 @@ func (c CommandSet) parseArgs(about command.CommandInfo, rest []Word) (command.V
 		case isDatabase && about.TakesDatabase() && !slices.Contains(v.Targets, target):
 			otherDatabases = append(otherDatabases, w)
 		case !isDatabase && !appendWordToTableName(&v, about, w):
-			return command.Values{}, c.unexpectedWordError(about, v, w)
+			return command.Values{}, unexpectedWord{c.unexpectedWordError(about, v, w), about.Path}
 		}
 	}
 	app, _ := c.findApp(Word{Text: v.Word(command.RequiredAppArg.Name)})
@@ -66,7 +66,7 @@ func (c CommandSet) checkEnvironmentWord(about command.CommandInfo, v command.Va
 	case len(v.Targets) == 1 && slices.Contains(databases, v.Targets[0]), about.HasArg(command.AppArg) && hasApp:
 		return nil
 	case about.HasArg(command.AppArg) || len(v.Targets) > 0 || !about.TakesDatabase():
-		return c.unexpectedWordError(about, v, w)
+		return unexpectedWord{c.unexpectedWordError(about, v, w), about.Path}
 	}
 	names := DatabaseNames(databases)
 	return c.didYouMeanError("Databases in "+databases[0].Environment+": "+joinAvailableNames(names, "and")+".",

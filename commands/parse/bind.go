@@ -126,7 +126,10 @@ func (c CommandSet) replaceCommandArgWithPath(v *command.Values, arg command.Arg
 	}
 	matches := c.findMatches(words)
 	if len(matches) == 0 {
-		return c.unknownCommandError(words)
+		return &ops.Error{
+			Message: fmt.Sprintf("There is no command “%s”.", FormatTypedWords(words)), Hint: "See /db help all.",
+			Suggestions: command.CallSuggestions(command.NewCall("help", command.EveryCommand)),
+		}
 	}
 	v.Args[arg.Name] = matches[0].Path
 	return nil

@@ -1,9 +1,9 @@
 package parse
 
 import (
+	"errors"
 	"fmt"
 	"maps"
-	"slices"
 	"strings"
 
 	"github.com/dbbot/dbbot/commands/answer"
@@ -17,33 +17,21 @@ const (
 	MaxButtonNameRunes = 30 // characters of a button's name that a phone shows
 )
 
-// unknownCommandError answers a line that dbbot did not understand. It suggests where to begin.
-func (c CommandSet) unknownCommandError(words []Word) error {
-	isThanks := func(w Word) bool { return !w.Quoted && slices.Contains(command.ThanksWords, strings.ToLower(w.Text)) }
-	isPolite := func(w Word) bool { return isThanks(w) || isSmallTalk(w) }
-	if slices.ContainsFunc(words, isThanks) && !slices.ContainsFunc(words, func(w Word) bool { return !isPolite(w) }) {
-		return &ops.Error{Message: "You are welcome.", Hint: "See /db help."}
+// unexpectedWord is the refusal of a word that is no argument of a command. People get it only if they typed the command.
+type unexpectedWord struct {
+	error
+	path string // of the command
+}
+
+func (u unexpectedWord) Unwrap() error { return u.error }
+
+// addSuggestions is like command.WithSuggestions, but an unexpectedWord stays one.
+func addSuggestions(err error, suggestions []ops.Suggestion) error {
+	extended := command.WithSuggestions(err, suggestions)
+	if refusal, ok := errors.AsType[unexpectedWord](err); ok {
+		return unexpectedWord{extended, refusal.path}
 	}
-	for _, w := range words {
-		if target, named := c.findDatabase(w); named {
-			status := command.NewCall("status", target.Database)
-			return &ops.Error{
-				Message:     fmt.Sprintf("What about %s?", target.Database),
-				Hint:        fmt.Sprintf("For example /db %s. For other commands, see /db help.", command.FormatCall(status)),
-				Suggestions: command.CallSuggestions(status),
-			}
-		}
-	}
-	err := &ops.Error{
-		Message:     fmt.Sprintf("Unknown command: “%s”.", FormatTypedWords(words)),
-		Hint:        "See /db help.",
-		Suggestions: command.CallSuggestions(command.NewCall("status"), command.NewCall("help")),
-	}
-	if len(words) > maxCommandWords {
-		err.Message = fmt.Sprintf("dbbot did not understand “%s”.", FormatTypedWords(words))
-		err.Hint = "Is something wrong right now? See /db status. For all commands, see /db help."
-	}
-	return err
+	return extended
 }
 
 // FormatTypedWords repeats words to the person who typed them, without passwords.

@@ -12,9 +12,31 @@ import (
 	"github.com/dbbot/dbbot/ops"
 )
 
-// interpretWords first looks for commands that the words name exactly. If none of them accepts the other words as arguments, it
-// chooses the most likely meaning.
+// interpretWords finds the command that the words mean. It reports a wrong argument only if the person typed the command.
 func (c CommandSet) interpretWords(words []Word) (command.BoundCall, error) {
+	bound, err := c.chooseCommand(words)
+	if refusal, isWrongArg := errors.AsType[unexpectedWord](err); isWrongArg && !c.beginsWithCommand(words, refusal.path) {
+		return command.BoundCall{}, c.unclearWordsError(words)
+	}
+	return bound, err
+}
+
+// beginsWithCommand reports whether the words are a command with arguments, and not a sentence. Only names and small talk
+// may stand before the path. A change may have any words after it, because they are often its reason.
+func (c CommandSet) beginsWithCommand(words []Word, path string) bool {
+	isOtherWord := func(w Word) bool { return !isSmallTalk(w) && !c.isName(w) }
+
+	return slices.ContainsFunc(c.findMatches(words), func(m phraseMatch) bool {
+		if m.Path != path || !m.isPath || m.typoCount > 0 || slices.ContainsFunc(words[:m.startIndex], isOtherWord) {
+			return false
+		}
+		return m.IsChange || c.countUnplacedWords(m.CommandInfo, m.RemainingWords).total <= maxUnplacedWords
+	})
+}
+
+// chooseCommand first looks for commands that the words name exactly. If none of them accepts the other words as arguments, it
+// chooses the most likely meaning.
+func (c CommandSet) chooseCommand(words []Word) (command.BoundCall, error) {
 	mayBeStatement := len(words) == 1 || slices.ContainsFunc(words, func(w Word) bool { return w.Quoted })
 	matches := c.findMatches(words)
 	if bound, isProblem, err := c.interpretProblem(words, matches); isProblem {
@@ -22,7 +44,7 @@ func (c CommandSet) interpretWords(words []Word) (command.BoundCall, error) {
 	}
 	matches = slices.DeleteFunc(matches, func(m phraseMatch) bool {
 		if m.Path == "help" {
-			return isCallForHelp(m.RemainingWords)
+			return isCallForHelp(m.RemainingWords) || m.isPath && describesProblem(m.RemainingWords)
 		}
 		return m.Path == "run" && !mayBeStatement // "run the migration"
 	})
@@ -64,14 +86,27 @@ func (c CommandSet) interpretWords(words []Word) (command.BoundCall, error) {
 	if best.explanation != "" {
 		return command.BoundCall{}, &ops.Error{
 			Message:     best.explanation,
-			Hint:        "/db " + best.Path + " may help.",
+			Hint:        "See /db " + best.Path + ".",
 			Suggestions: command.CallSuggestions(c.filterCompleteCalls([]ops.CommandCall{{Path: best.Path}})...),
 		}
 	}
 	if candidates := c.bestMatches(matches); len(candidates) > 1 || best.IsChange {
 		return command.BoundCall{}, c.ambiguousWordsError(words, candidates)
 	}
+	if best.typoCount > 0 && c.isAboutSomethingElse(best.RemainingWords) {
+		return command.BoundCall{}, c.unclearWordsError(words)
+	}
 	return c.bindGuessedQuestion(best)
+}
+
+// isAboutSomethingElse reports whether the words outweigh a weak sign of a command, such as a corrected word or a mere
+// subject. They do if several of them carry a meaning that the guess ignores, and dbbot does not know one of these at all.
+func (c CommandSet) isAboutSomethingElse(words []Word) bool {
+	ignored := ops.Filter(c.correctDatabaseNames(words), func(w Word) bool {
+		isNumber := strings.ContainsAny(w.Text, "0123456789")
+		return !isNumber && !isCommonWord(w) && !c.isName(w) && !strings.EqualFold(w.Text, "help")
+	})
+	return len(ignored) > 1 && slices.ContainsFunc(ignored, func(w Word) bool { return !c.isKnownWord(w) })
 }
 
 // interpretUnmatched handles words that match no phrase: the number of a request, or a complaint, which the status may explain.
@@ -86,10 +121,10 @@ func (c CommandSet) interpretUnmatched(words []Word) (command.BoundCall, error) 
 		return c.interpretWords(unquoted)
 	case len(words) == 1 && strings.HasPrefix(words[0].Text, "#") && c.indexOf("request") >= 0:
 		return c.bindCall(command.NewCall("request", words[0].Text))
-	case status >= 0 && isComplaint(words):
+	case status >= 0 && isComplaint(words) && !c.isAboutSomethingElse(words):
 		return c.bindGuessedQuestion(phraseMatch{Command: c.commands[status], typoCount: 1, RemainingWords: words})
 	}
-	return command.BoundCall{}, c.unknownCommandError(words)
+	return command.BoundCall{}, c.unclearWordsError(words)
 }
 
 // splitQuotedTexts replaces each quoted text by its words.
@@ -135,10 +170,7 @@ func (c CommandSet) ambiguousWordsError(words []Word, candidates []phraseMatch) 
 	}
 	err := &ops.Error{Message: fmt.Sprintf("“%s” may mean several things.", FormatTypedWords(words))}
 	if len(candidates) == 1 {
-		err.Message = fmt.Sprintf("Use /db %s for “%s”.", candidates[0].Path, candidates[0].text)
-		if candidates[0].isPath {
-			err.Message = fmt.Sprintf("Unknown command: “%s”.", FormatTypedWords(words))
-		}
+		err.Message = "dbbot does not request a change on a guess."
 	}
 	var lines []string
 	for _, r := range candidates {
@@ -197,24 +229,24 @@ func (c CommandSet) bindGuessedQuestion(m phraseMatch) (command.BoundCall, error
 	}
 
 	if refusal != nil {
-		unplaced, unknown := c.countUnplacedWords(question, m.RemainingWords)
+		unplaced := c.countUnplacedWords(question, m.RemainingWords)
 		guess, err := c.bindWords(question, c.recognizableArgs(question, m.RemainingWords))
 		beginsWithPath := m.isPath && m.startIndex == 0
-		onlyLacksArgs := unplaced == 0 && (hasSuggestions(refusal) || beginsWithPath)
-		if onlyLacksArgs || unknown < 0 {
+		onlyLacksArgs := unplaced.total == 0 && (hasSuggestions(refusal) || beginsWithPath)
+		if onlyLacksArgs || unplaced.resemblesDatabase {
 			return command.BoundCall{}, refusal
 		}
 		if err != nil {
 			return command.BoundCall{}, err
 		}
 		mayNameApp := m.startIndex == 0 && question.HasArg(command.AppArg)
-		isMistyped := m.isExact && unplaced > 0 && unplaced <= maxUnplacedWords && (unplaced == unknown || mayNameApp)
+		isMistyped := m.isExact && unplaced.total > 0 && unplaced.total <= maxUnplacedWords && (unplaced.total == unplaced.unknown || mayNameApp)
 		if isMistyped {
 			var suggestions []ops.Suggestion
 			if !hasSuggestions(refusal) {
 				suggestions = command.CallSuggestions(guess.Call)
 			}
-			return command.BoundCall{}, command.WithSuggestions(refusal, suggestions)
+			return command.BoundCall{}, addSuggestions(refusal, suggestions)
 		}
 		bound = guess
 	}
@@ -231,24 +263,6 @@ func withInterpretation(bound command.BoundCall) command.BoundCall {
 	return bound.WithAnswerNote(answer.Text{{Text: "Understood as "}, understood, {Text: "."}})
 }
 
-// recognizableArgs are the words that are certainly arguments of a question: known names, times and numbers.
-func (c CommandSet) recognizableArgs(question command.CommandInfo, words []Word) (args []Word) {
-	for _, w := range c.joinTimeWords(question, words) {
-		isNumber := wholeNumber.MatchString(w.Text)
-		_, isTime := parseMinutes(w.Text)
-		_, isDatabase := c.findDatabase(w)
-		_, isApp := c.findApp(w)
-		isName := isDatabase || isApp || w.Text == command.LastReleaseWord
-		isID := isNumber && !question.TakesDatabase() // "why did request 12 fail"
-		isDuration := isTime && !isNumber && question.TakesDuration()
-		namesPeriod := question.HasArg(command.PeriodArg) && isPeriod(w.Text)
-		if (isName || isID || isDuration || namesPeriod) && !isSmallTalk(w) {
-			args = append(args, w)
-		}
-	}
-	return args
-}
-
 func (c CommandSet) bindWords(about command.CommandInfo, rest []Word) (command.BoundCall, error) {
 	values, err := c.parseArgs(about, rest)
 	if err != nil {
@@ -257,9 +271,14 @@ func (c CommandSet) bindWords(about command.CommandInfo, rest []Word) (command.B
 	return c.bindCall(ops.CommandCall{Path: about.Path, Args: values.Args})
 }
 
-// countUnplacedWords counts the words that are no argument of a command, and how many of them the phrase table does not know
-// either. If one of them looks like a mistyped database name, unknown is -1.
-func (c CommandSet) countUnplacedWords(about command.CommandInfo, rest []Word) (unplaced, unknownOrMinusOne int) {
+// unplacedWords counts the words that are no argument of a command.
+type unplacedWords struct {
+	total             int
+	unknown           int  // the phrase table does not know these either
+	resemblesDatabase bool // one of them may be a mistyped name
+}
+
+func (c CommandSet) countUnplacedWords(about command.CommandInfo, rest []Word) (unplaced unplacedWords) {
 	_, remaining := c.assignWords(about, rest)
 	for _, w := range remaining {
 		_, isDatabase := c.findDatabase(w)
@@ -267,14 +286,15 @@ func (c CommandSet) countUnplacedWords(about command.CommandInfo, rest []Word) (
 		switch {
 		case ignoresWord(about, w), isDatabase, slices.Contains(command.WordsBeforeTime, strings.ToLower(w.Text)):
 			continue
-		case !isKnown && about.TakesDatabase() && len(answer.SimilarNames(w.visibleText(), c.databaseNames())) > 0:
-			return 1, -1
 		case !isKnown:
-			unknownOrMinusOne++
+			unplaced.unknown++
+			if about.TakesDatabase() && !unplaced.resemblesDatabase {
+				unplaced.resemblesDatabase = len(answer.SimilarNames(w.visibleText(), c.databaseNames())) > 0
+			}
 		}
-		unplaced++
+		unplaced.total++
 	}
-	return unplaced, unknownOrMinusOne
+	return unplaced
 }
 
 // maxUnplacedWords is how many words without a meaning may be mistyped arguments. A line with more of them is a sentence.
@@ -282,8 +302,7 @@ const maxUnplacedWords = 2
 
 // onlyLacksArgs reports whether the command understood every word and refused only because arguments are missing.
 func (c CommandSet) onlyLacksArgs(r phraseMatch, refused error) bool {
-	unplaced, _ := c.countUnplacedWords(r.CommandInfo, r.RemainingWords)
-	return unplaced == 0 && hasSuggestions(refused)
+	return c.countUnplacedWords(r.CommandInfo, r.RemainingWords).total == 0 && hasSuggestions(refused)
 }
 
 func hasSuggestions(refused error) bool { return len(ops.ExplainError(refused, "").Suggestions) > 0 }
@@ -304,32 +323,9 @@ func (c CommandSet) asksAboutPast(r phraseMatch) bool {
 	return isPast
 }
 
-// isCallForHelp reports whether the words around "help" describe a problem instead of a command to explain: "help, the site is down".
-func isCallForHelp(rest []Word) bool {
-	has := func(texts ...string) bool {
-		return slices.ContainsFunc(rest, func(w Word) bool { return !w.Quoted && slices.Contains(texts, strings.ToLower(w.Text)) })
-	}
-	return has("is", "are", "can't", "isn't", "site's", "it's") && !has("what", "what's", "how")
-}
-
-// isComplaint reports whether a sentence without a known phrase is about something that people use, or asks for help. The status
-// then shows what is wrong.
-func isComplaint(words []Word) bool {
-	texts := ops.Map(words, func(w Word) string {
-		if w.Quoted {
-			return ""
-		}
-		return strings.ToLower(w.Text)
-	})
-
-	isSubject := func(text string) bool { return text == "help" || slices.Contains(command.ComplaintSubjects, text) }
-	return len(texts) > 1 && !slices.Contains(texts, "table") && slices.ContainsFunc(texts, isSubject)
-}
-
 func (c CommandSet) namesOnlyDatabases(words []Word) bool {
 	v, _ := c.assignWords(command.StatusInfo, words)
-	unplaced, _ := c.countUnplacedWords(command.StatusInfo, words)
-	return len(v.Targets) > 0 && unplaced == 0
+	return len(v.Targets) > 0 && c.countUnplacedWords(command.StatusInfo, words).total == 0
 }
 
 // interpretProblem answers a sentence that reports a problem. It returns false if the words report none, or begin with a command.

@@ -134,7 +134,7 @@ func (c CommandSet) correctedStems(words []Word) (stems []string, isTypo []bool)
 	for i, w := range words {
 		stems[i] = stemWord(w.Text)
 		_, isDatabase := c.findDatabase(w)
-		isKnown := isDatabase || w.Quoted || isSmallTalk(w) || isChatter(w) || slices.Contains(command.ComplaintSubjects, stems[i])
+		isKnown := isDatabase || c.isEnvironment(w) || w.Quoted || isSmallTalk(w) || isChatter(w) || slices.Contains(command.ComplaintSubjects, stems[i])
 		if isKnown || c.phraseStems[stems[i]] || len(words) > maxCorrectedWords {
 			continue
 		}

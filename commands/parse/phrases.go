@@ -133,7 +133,7 @@ var commandPhrases = []commandPhrase{
 	}},
 	{
 		Path:        "help",
-		Explanation: "dbbot gives nobody a URL or password. Request the change here instead. The audit log records it.",
+		Explanation: "dbbot does not show or change URLs and passwords. Do that at your provider. You can request changes of data here.",
 		Phrases:     []string{"access", "credentials", "database_url", "password", "url"},
 	},
 	{

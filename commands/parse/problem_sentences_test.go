@@ -87,7 +87,7 @@ func expectHelpfulCommands(t *testing.T, sentences map[string][]string) {
 				case len(refused.Suggestions) > 0:
 					path = refused.Suggestions[0].Call.Path
 				default: // dbbot says that it cannot do this, and what may help
-					path = strings.TrimSuffix(strings.TrimPrefix(refused.Hint, "/db "), " may help.")
+					path = strings.TrimSuffix(strings.TrimPrefix(refused.Hint, "See /db "), ".")
 				}
 				if !slices.Contains(strings.Split(paths, "|"), path) {
 					t.Errorf("%s: %q leads to %q, %v; want %s", name, line, path, err, paths)

@@ -99,3 +99,7 @@ type phrase struct {
 	explanation  string // says that dbbot does no such thing; empty if the command does
 	commandIndex int    // in Set.commands; -1 if this catalogue does not have the command
 }
+
+func (c CommandSet) isEnvironment(w Word) bool {
+	return slices.ContainsFunc(c.databases, func(t ops.Target) bool { return strings.EqualFold(t.Environment, w.Text) })
+}
