@@ -16,50 +16,54 @@ func helpCommand(t Tools, listInfos func() []command.CommandInfo) command.Comman
 		CommandInfo: command.HelpInfo,
 		Parse:       func(v command.Values) (string, []ops.Target, error) { return v.Word("command"), nil, nil },
 		Answer: func(_ context.Context, asker command.Asker, wanted string, _ []ops.Target) (answer.View, error) {
-			commands := listInfos()
-			i := slices.IndexFunc(commands, func(a command.CommandInfo) bool { return a.Path == wanted })
-			if i >= 0 {
-				view := commandHelpView(commands[i], asker, t.Targets)
-				related := ops.Filter(commands, func(a command.CommandInfo) bool { return helpParents[a.Path] == wanted })
-				if len(related) > 0 {
-					view.AddSection(answer.Section{
-						ID: "related_commands", Title: "Related commands",
-						Lines: ops.Map(related, command.CommandInfo.SummaryLine),
-					})
-				}
-				return view, nil
-			}
-			if wanted == "" {
-				return t.helpStartView(asker), nil
-			}
-			matches := slices.DeleteFunc(slices.Clone(commands), func(a command.CommandInfo) bool { // several commands begin with "migrate"
-				return wanted != command.EveryCommand && !strings.HasPrefix(a.Path, wanted+" ")
-			})
-			parents := slices.DeleteFunc(slices.Clone(matches), func(a command.CommandInfo) bool { return helpParents[a.Path] != "" })
-			if len(parents) == 0 {
-				parents = matches
-			}
-			view := commandListView(parents)
-			if wanted == command.EveryCommand && !asker.AtTerminal {
-				view.Parts = slices.Concat(commandNameParts(matches), view.MapSections(func(s *answer.Section) { s.OnlyInFull = true }).Parts)
-			}
-			return view, nil
+			return t.helpView(asker, listInfos(), wanted), nil
 		},
 	})
 }
 
-// helpParents maps a command to a more important one for a similar purpose. The list of commands shows only the more important one,
-// whose own page names the others.
+// helpView explains the wanted command. wanted may also be empty, "all", or the first word of several commands.
+func (t Tools) helpView(asker command.Asker, commands []command.CommandInfo, wanted string) answer.View {
+	switch wanted {
+	case "":
+		return t.helpStartView(asker)
+	case command.EveryCommand:
+		view := commandListView(commands)
+		view.Short = t.mainCommandsShort(commands)
+		return view
+	}
+
+	i := slices.IndexFunc(commands, func(c command.CommandInfo) bool { return c.Path == wanted })
+	if i < 0 {
+		return commandListView(ops.Filter(commands, func(c command.CommandInfo) bool { return strings.HasPrefix(c.Path, wanted+" ") }))
+	}
+
+	view := commandHelpView(commands[i], asker, t.Targets)
+	related := ops.Filter(commands, func(c command.CommandInfo) bool { return helpParents[c.Path] == wanted && t.isConfigured(c) })
+	if len(related) > 0 {
+		view.AddSection(answer.Section{
+			ID: "related_commands", Title: "Related commands", Lines: ops.Map(related, command.CommandInfo.SummaryLine),
+		})
+	}
+	return view
+}
+
+// helpParents maps a command to a more important one for a similar purpose. The short list of commands shows only the more
+// important one, whose own page names the others.
 var helpParents = map[string]string{
-	"migrate goto": "migrate up", "migrate force": "migrate resolve", "migrate baseline": "migrate resolve", "migrate accept": "migrate resolve",
-	"request": "requests", "audit approvals": "audit", "migrate history": "requests", "undo": "requests",
-	"rewind look": "restore into", "rewind forget": "restore into",
-	"rewind live": "restore over", "restore undo": "restore over", "restore release": "restore over",
-	"backup show": "backup list", "backup schedule": "backup list", "backup release": "backup keep",
-	"backup delete": "backup keep", "backup before": "restore rows",
+	"migrate goto": "migrate up", "migrate defer": "migrate up",
+	"migrate force": "migrate resolve", "migrate baseline": "migrate resolve", "migrate accept": "migrate resolve",
+	"request": "requests", "audit approvals": "audit", "migrate history": "requests",
+
+	// There is one entry for getting data back.
+	"rewind look": "backup before", "rewind forget": "backup before", "rewind live": "backup before", "undo": "backup before",
+	"restore rows": "backup before", "restore into": "backup before", "restore over": "backup before",
+	"restore undo": "backup before", "restore release": "backup before",
+
+	"backup show": "backup list", "backup schedule": "backup list", "backup release": "backup keep", "backup delete": "backup keep",
 	"deploy wait": "deploy promote", "branches delete": "branches", "bloat": "vacuum", "tables": "sizes",
-	"cancel": "terminate", "settings": "check", "extensions": "check",
-	"setup": "check", "ping": "status", "cause": "status", "whoami": "help", "agent list": "agent", "agent revoke": "agent", "series": "run",
+	"cancel": "terminate", "settings": "check", "extensions": "check", "setup": "check",
+	"ping": "status", "cause": "status", "replication": "status", // only the server knows whether it has replicas
+	"whoami": "help", "agent list": "agent", "agent revoke": "agent", "series": "run",
 }
 
 // commandsInChapter sorts the commands of a chapter by their first word, and then by risk.
@@ -73,91 +77,23 @@ func commandsInChapter(title string, commands []command.CommandInfo) []command.C
 	return chapter
 }
 
-// joinedChapters are listed with another chapter if there is little space.
-var joinedChapters = map[string]string{
-	"Before production": "How it is", "One statement": "Migrations", "Back in time": "Restoring", "dbbot itself": "Who did what",
-}
+// mainCommandsShort has the names of the commands that work with this configuration, without their related commands.
+func (t Tools) mainCommandsShort(commands []command.CommandInfo) *answer.View {
+	short := answer.NewShort(ops.NoSeverity, "The commands that you can use here")
+	main := ops.Filter(commands, func(c command.CommandInfo) bool { return helpParents[c.Path] == "" && t.isConfigured(c) })
 
-// commandNameParts lists only the names of all commands, which fit on one screen of a phone.
-func commandNameParts(commands []command.CommandInfo) (parts []answer.Part) {
 	for _, title := range command.HelpChapters {
-		var names []string
-		for _, chapter := range command.HelpChapters {
-			if cmp.Or(joinedChapters[chapter], chapter) == title {
-				names = append(names, shortCommandNames(commandsInChapter(chapter, commands))...)
-			}
-		}
+		names := ops.Map(commandsInChapter(title, main), func(c command.CommandInfo) answer.Text {
+			return answer.Text{answer.LiteralSpan(c.Path)}
+		})
 		if len(names) > 0 {
-			parts = append(parts, answer.SectionPart(title, answer.PlainText(strings.Join(names, ", "))).WithID("chapter"))
-		}
-	}
-	return parts
-}
-
-// shortCommandNames omits the first word of a path if the command before has the same: "migrate plan, up, down".
-func shortCommandNames(commands []command.CommandInfo) (names []string) {
-	lastFirstWord := ""
-	for _, c := range commands {
-		firstWord, rest, hasSeveralWords := strings.Cut(c.Path, " ")
-		if hasSeveralWords && firstWord == lastFirstWord {
-			names = append(names, rest)
-			continue
-		}
-
-		names, lastFirstWord = append(names, c.Path), ""
-		if hasSeveralWords {
-			lastFirstWord = firstWord
+			short.AddParagraph(ops.NoSeverity, answer.Text{answer.StrongSpan(title)}, answer.JoinTexts(" · ", names...))
 		}
 	}
 
-	return names
-}
-
-// helpStartView answers the question what to type now. It has one command for each common question, with real names, so that people
-// can copy it.
-func (t Tools) helpStartView(asker command.Asker) answer.View {
-	prompt, ending := "/db ", ". In a thread, where slash commands do not work, mention @dbbot instead."
-	if asker.AtTerminal {
-		prompt, ending = "dbbot ask ", "."
-	}
-	section := answer.Section{ID: "topics", Title: "What do you want to know?"}
-	addLine := func(question string, calls ...ops.CommandCall) {
-		text := answer.PlainText(question)
-		for _, call := range calls {
-			text = append(text, answer.Span{Text: "  "}, answer.LiteralSpan(prompt+command.FormatCall(call)))
-		}
-		section.Lines = append(section.Lines, text)
-	}
-	readable := slices.DeleteFunc(slices.Clone(t.Targets),
-		func(target ops.Target) bool { return !asker.IsAllowed(ops.RiskRead, target) })
-	addLine("Is everything OK?", command.NewCall("status"))
-	withMigrations := slices.IndexFunc(readable, func(d ops.Target) bool { return t.Databases[d.Database].HasMigrations() })
-	if withMigrations >= 0 {
-		database := readable[withMigrations].Database
-		addLine("Run migrations?", command.DatabaseCall("migrate plan", database), command.DatabaseCall("migrate up", database))
-	}
-	if len(readable) > 0 {
-		database := readable[0].Database
-		addLine("Is something slow or stuck?", command.DatabaseCall("locks", database), command.DatabaseCall("slow", database))
-		addLine("Cannot connect?", command.DatabaseCall("diagnose", database))
-		addLine("What changed?", command.DatabaseCall("timeline", database))
-	}
-	withBackups := slices.IndexFunc(readable, func(d ops.Target) bool { return t.Databases[d.Database].Backups != nil })
-	if withBackups >= 0 {
-		addLine("Is there a backup?", command.DatabaseCall("backup list", readable[withBackups].Database))
-	}
-	section.Lines = append(section.Lines, answer.Textf("Or describe the problem, or paste an error:  %v", answer.LiteralSpan(prompt+"the site is slow")))
-	view := answer.View{
-		Title: "What dbbot can do",
-		Notes: []answer.Text{answer.Textf("All commands: %v. Details: %v%s", answer.LiteralSpan(prompt+"help all"),
-			answer.LiteralSpan(prompt+"help locks"), ending)},
-		Buttons: []answer.Button{
-			{Name: "Status", Call: command.NewCall("status")},
-			{Name: "All commands", Call: command.NewCall("help", command.EveryCommand)},
-		},
-	}
-	view.AddSection(section)
-	return view
+	short.Notes = []answer.Text{answer.Textf("%v explains a command and names related ones. "+
+		"The details describe all %d commands, also those that are not configured.", answer.LiteralSpan("/db help status"), len(commands))}
+	return short
 }
 
 func commandListView(commands []command.CommandInfo) answer.View {

@@ -22,14 +22,16 @@ func TestHelpPagesMatchGoldenFiles(t *testing.T) {
 
 // Every command on the first page of the help must work exactly as it is written.
 func TestCommandsOnFirstHelpPageParseAsWritten(t *testing.T) {
-	tools := Tools{Targets: ShopTargets, Databases: map[string]command.Database{
-		Reporting.Database: {Migrations: migrate.Folder{Tool: migrate.Prisma}, Backups: &command.BackupRules{}},
-	}}
+	tools := fullyConfiguredTools()
 	all := AllCommands(tools)
 	view := commands.HelpStartView(tools.Wire(), Ana)
 	ExpectGolden(t, "help_first_page.golden", view.FormatText()+"\n")
 	tried := 0
-	for _, line := range slices.Concat(view.Parts[0].Section.Lines, view.Notes) {
+	lines := append(slices.Clone(view.Notes), view.Lead)
+	for _, part := range view.Parts {
+		lines = append(lines, part.Section.Lines...)
+	}
+	for _, line := range lines {
 		for _, span := range line {
 			typed, is := strings.CutPrefix(span.Text, "/db ")
 			if !is {
@@ -49,8 +51,8 @@ func TestCommandsOnFirstHelpPageParseAsWritten(t *testing.T) {
 			}
 		}
 	}
-	if tried != 11 {
-		t.Errorf("tried %d commands, want 11", tried)
+	if tried != 15 {
+		t.Errorf("tried %d commands, want 15", tried)
 	}
 	operator := Ana
 	operator.AtTerminal = true
@@ -59,21 +61,58 @@ func TestCommandsOnFirstHelpPageParseAsWritten(t *testing.T) {
 	}
 }
 
-func TestHelpListsEveryCommand(t *testing.T) {
-	all := AllCommands(Tools{Targets: ShopTargets})
-	listed, pages := AskAsText(t, all, "help all"), 0
-	for _, about := range all.Commands() {
-		page := listed
-		if main := commands.HelpParents[about.Path]; main != "" {
-			page = AskAsText(t, all, "help "+main)
-		} else {
-			pages++
+func TestHelpListsEveryCommandWithItsSummary(t *testing.T) {
+	tools := fullyConfiguredTools()
+	list := Ask(t, tools, Ana, "help all")
+
+	for _, about := range AllCommands(tools).Commands() {
+		if !strings.Contains(list.FormatText(), about.Summary) {
+			t.Errorf("the details of help all lack the summary of %q, want it listed", about.Path)
 		}
-		if !strings.Contains(page, about.Summary) {
-			t.Errorf("help lacks the summary of %q, want it listed", about.Path)
+		if parent := commands.HelpParents[about.Path]; commands.HelpParents[parent] != "" {
+			t.Errorf("%q belongs to %q, which is not in the short list, want a listed command", about.Path, parent)
 		}
 	}
-	if pages > 42 {
-		t.Errorf("help lists %d commands, want at most 42", pages)
+	if names := strings.Count(list.Short.FormatText(), " · ") + len(list.Short.Parts); names > 42 {
+		t.Errorf("the short list has %d commands, want at most 42", names)
+	}
+}
+
+func TestHelpHidesWhatIsNotConfigured(t *testing.T) {
+	for _, line := range []string{"help", "help all"} {
+		bare := Ask(t, Tools{Targets: ShopTargets}, Ana, line).FirstAnswer().FormatText()
+		full := Ask(t, fullyConfiguredTools(), Ana, line).FirstAnswer().FormatText()
+
+		for _, word := range []string{"redis", "deploy", "backup", "migrate", "replication", "branches", "rewind", "restore"} {
+			if strings.Contains(bare, word) {
+				t.Errorf("%s without configuration: got\n%s\nwant no %q", line, bare, word)
+			}
+		}
+		for _, path := range []string{"deploy rollback", "backup list", "migrate up", "backup before"} {
+			if !strings.Contains(full, path) {
+				t.Errorf("%s: got\n%s\nwant %q", line, full, path)
+			}
+		}
+	}
+}
+
+func TestHelpForLostDataNamesAllWaysToRestore(t *testing.T) {
+	page := Ask(t, fullyConfiguredTools(), Ana, "help backup before").FormatText()
+
+	for _, about := range command.Catalog() {
+		subject, _, _ := strings.Cut(about.Path, " ")
+		if slices.Contains([]string{"restore", "rewind", "undo"}, subject) && !strings.Contains(page, about.Summary) {
+			t.Errorf("got\n%s\nwant %q", page, about.Path)
+		}
+	}
+}
+
+// fullyConfiguredTools has migrations, backups and a provider only for its second database.
+func fullyConfiguredTools() Tools {
+	return Tools{
+		Targets: ShopTargets, Apps: []command.App{{Name: "web", Target: Orders}}, Requests: SingleRequestStore{},
+		Databases: map[string]command.Database{
+			Reporting.Database: {Migrations: migrate.Folder{Tool: migrate.Prisma}, Backups: &command.BackupRules{}, Provider: NewFakeNeon()},
+		},
 	}
 }

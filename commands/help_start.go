@@ -1,0 +1,125 @@
+package commands
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/ops"
+)
+
+// helpEntry is a command on the first page of the help, and what people want when they type it.
+type helpEntry struct{ purpose, path string }
+
+var helpTopics = []struct {
+	heading answer.Section
+	entries []helpEntry
+}{
+	{answer.Section{ID: "topics", Title: "What do you want to know?"}, []helpEntry{
+		{"Is everything OK?", "status"},
+		{"What is slow?", "slow"},
+		{"What is stuck?", "locks"},
+		{"What changed?", "timeline"},
+		{"Are we ready for production?", "check"},
+	}},
+	{answer.Section{ID: "topics", Title: "What do you want to change?"}, []helpEntry{
+		{"Preview migrations", "migrate plan"},
+		{"Run migrations", "migrate up"},
+		{"Roll back a release", "deploy rollback"},
+		{"See open requests", "requests"},
+	}},
+	{answer.Section{ID: "topics", Title: "Is your data safe?"}, []helpEntry{
+		{"See the latest backup", "backup list"},
+		{"Take a backup", "backup now"},
+		{"Get lost data back", "backup before"},
+	}},
+}
+
+// helpStartView answers the question what to type now. Its commands have real names, so that people can copy them.
+func (t Tools) helpStartView(asker command.Asker) answer.View {
+	prompt, ending := "/db ", ". In a thread, where slash commands do not work, mention @dbbot instead."
+	if asker.AtTerminal {
+		prompt, ending = "dbbot ask ", "."
+	}
+
+	view := answer.View{
+		Title: "What dbbot can do",
+		Lead:  answer.Textf("Type a command, paste an error, or describe the problem: %v", answer.LiteralSpan(prompt+"the site is slow")),
+		Notes: []answer.Text{answer.Textf("All commands: %v. One command: %v%s", answer.LiteralSpan(prompt+"help all"),
+			answer.LiteralSpan(prompt+"help locks"), ending)},
+		Buttons: []answer.Button{
+			{Name: "Show status", Call: command.NewCall("status")},
+			{Name: "Show all commands", Call: command.NewCall("help", command.EveryCommand)},
+		},
+	}
+
+	for _, topic := range helpTopics {
+		section := topic.heading
+		for _, entry := range topic.entries {
+			if call, ok := t.buildExampleCall(asker, command.FindInfo(entry.path)); ok {
+				section.Lines = append(section.Lines, answer.Textf("%s  %v", entry.purpose, answer.LiteralSpan(prompt+command.FormatCall(call))))
+			}
+		}
+		if len(section.Lines) > 0 {
+			view.AddSection(section)
+		}
+	}
+	return view
+}
+
+// buildExampleCall names a database or application if the command needs one. ok is false if the asker can read none for
+// which the command is configured.
+func (t Tools) buildExampleCall(asker command.Asker, about command.CommandInfo) (_ ops.CommandCall, ok bool) {
+	i := slices.IndexFunc(t.Targets, func(target ops.Target) bool {
+		return asker.IsAllowed(ops.RiskRead, target) && t.isConfiguredFor(about, target)
+	})
+	if i < 0 {
+		return ops.CommandCall{}, false
+	}
+
+	target := t.Targets[i]
+	switch apps := command.FindAppsOfDatabase(t.Apps, target); {
+	case about.HasArg(command.AppArg) && len(apps) > 0:
+		return command.AppCall(about.Path, apps[0].Name), true
+	case about.HasArg(command.DatabaseArg):
+		return command.DatabaseCall(about.Path, target.Database), true
+	}
+	return command.NewCall(about.Path), true
+}
+
+// isConfigured reports whether a command can do something here. Help hides other commands, but people can still type them.
+func (t Tools) isConfigured(about command.CommandInfo) bool {
+	return len(t.Targets) == 0 || slices.ContainsFunc(t.Targets, func(target ops.Target) bool { return t.isConfiguredFor(about, target) })
+}
+
+func (t Tools) isConfiguredFor(about command.CommandInfo, target ops.Target) bool {
+	database := t.Databases[target.Database]
+	hasBackups, hasProvider := database.Backups != nil, database.Provider != nil
+
+	switch about.Path {
+	case "backup list", "backup before", "restore rows", "restore release", "rewind look", "rewind forget":
+		return hasBackups || hasProvider
+	}
+
+	subject, _, _ := strings.Cut(about.Path, " ")
+	switch subject {
+	case "backup", "restore":
+		return hasBackups
+	case "rewind", "branches":
+		return hasProvider
+	case "migrate":
+		return database.HasMigrations()
+	case "deploy", "env":
+		return len(command.FindAppsOfDatabase(t.Apps, target)) > 0
+	case "health":
+		return len(database.Endpoints) > 0
+	case "redis":
+		return t.Servers.RedisReader != nil
+	case "agent", "series":
+		return t.Requests.AgentURL != ""
+	case "requests", "request":
+		return t.Requests.Requests != nil
+	}
+	return true
+}
