@@ -35,7 +35,7 @@ func TestOldVerifiedBackupRaisesAlarmUntilNewerOneIsVerified(t *testing.T) {
 	if messages := n.advanceAndTick(t, 26*time.Hour); messages != "" {
 		t.Errorf("messages before the limit = %s, want none", messages)
 	}
-	want := "C0ORDERS: orders, production: critical / The latest verified backup of orders, orders-20261123-003000, is 1 day 2 h old. The limit is 1 day 2 h. Detected 2026-11-24 02:31:00 UTC."
+	want := "C0ORDERS: orders, production: critical / The latest verified backup of orders is 1 day 2 h old. The limit is 1 day 2 h. Detected 2026-11-24 02:31:00 UTC."
 	if messages := n.advanceAndTick(t, minute); messages != want {
 		t.Errorf("messages = %s\nwant\n%s", messages, want)
 	}
@@ -44,7 +44,7 @@ func TestOldVerifiedBackupRaisesAlarmUntilNewerOneIsVerified(t *testing.T) {
 		t.Errorf("messages after an unverified backup = %s, want none", messages)
 	}
 	n.storedBackups[0].LastVerification = &backup.Verification{}
-	want = "C0ORDERS, update: orders, production: OK / Resolved 2026-11-24 02:33:00 UTC, after 2 min. What happened: / Backup too old: The latest verified backup of orders, orders-20261123-003000, is 1 day 2 h old. The limit is 1 day 2 h.\n" +
+	want = "C0ORDERS, update: orders, production: OK / Resolved 2026-11-24 02:33:00 UTC, after 2 min. What happened: / Backup too old: The latest verified backup of orders is 1 day 2 h old. The limit is 1 day 2 h.\n" +
 		"C0ORDERS, thread reply: 🟢 orders is OK again, after 2 min."
 	if messages := n.advanceAndTick(t, minute); messages != want {
 		t.Errorf("messages after a verified backup = %s\nwant\n%s", messages, want)
@@ -75,7 +75,7 @@ func TestUnusuallySmallBackupRaisesWarningUntilNextNormalOne(t *testing.T) {
 		t.Errorf("messages = %s, want none", messages)
 	}
 	n.storedBackups[0].Archive.Size = 1 << 20
-	want := "C0ORDERS: orders, production: warning / The latest backup of orders, orders-20261123-003000, is unusual. It is much smaller than usual: 1% of the median of the 3 before it. Until backups are normal again, none is deleted automatically. Detected "
+	want := "C0ORDERS: orders, production: warning / The latest backup of orders is unusual. It is much smaller than usual: 1% of the median of the 3 before it. Until backups are normal again, none is deleted automatically. Detected "
 	if messages := n.advanceAndTick(t, minute); !strings.HasPrefix(messages, want) {
 		t.Errorf("messages = %s\nwant\n%s", messages, want)
 	}
@@ -96,7 +96,8 @@ func TestBackupKeptForLostRowsOrWrongClockRaisesAlarm(t *testing.T) {
 		b.KeepReason = &backup.KeepReason{By: ops.DbbotUser, Why: "newer backups lack public.orders (0, and 1000 before)"}
 	}))
 	id := string(n.storedBackups[9].ID)
-	want := "The backup " + id + " is kept until its data is back, or until you run /db backup release " + id + ". Reason: newer backups lack public.orders (0, and 1000 before)."
+	want := "Data of orders may be lost: newer backups lack public.orders (0, and 1000 before). dbbot keeps the last backup that has it. " +
+		"If the deletion was intended, type /db backup release " + id + "."
 	if messages := n.advanceAndTick(t, 0) + n.advanceAndTick(t, minute); !strings.Contains(messages, want) {
 		t.Errorf("messages = %s\nwant\n%s", messages, want)
 	}
@@ -199,8 +200,8 @@ func TestWeeklyBackupDigestIsPostedOnceOnSchedule(t *testing.T) {
 	n.storedBackups[2].LastVerification = nil
 	messages := n.advanceAndTick(t, 7*time.Hour) // nine o'clock on a Monday
 	for _, want := range []string{
-		"C0ORDERS: Backups of orders: the last 7 days: warning / 7 backups taken, 6 of them verified. 1 request failed.",
-		"Latest verified: OK, orders-20261123-020100", "Stored: 10 backups, 0.98 GB", "Failed", "Next",
+		"C0ORDERS: orders was backed up 7 times last week: warning", "1 request failed:", "Verified 6 of 7",
+		"Latest verified 2026-11-23 02:01", "Stored 10 backups, 0.98 GB", "next backup 2026-11-24 02:00",
 	} {
 		if !strings.Contains(messages, want) {
 			t.Errorf("digest = %s, want %q in it", messages, want)
@@ -209,7 +210,7 @@ func TestWeeklyBackupDigestIsPostedOnceOnSchedule(t *testing.T) {
 	if messages := n.advanceAndTick(t, minute); messages != "" {
 		t.Errorf("messages a minute later = %s, want none", messages)
 	}
-	if messages := n.advanceAndTick(t, 7*24*time.Hour+25*time.Hour); strings.Contains(messages, "last 7 days") {
+	if messages := n.advanceAndTick(t, 7*24*time.Hour+25*time.Hour); strings.Contains(messages, "last week") {
 		t.Errorf("messages a day too late = %s, want no digest", messages)
 	}
 }

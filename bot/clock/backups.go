@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dbbot/dbbot/bot"
-	"github.com/dbbot/dbbot/commands/answer"
-	"github.com/dbbot/dbbot/commands/requests"
+	"github.com/dbbot/dbbot/commands/backups"
+	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/approval"
@@ -96,6 +96,15 @@ type backupCheck struct {
 // observation.
 func (bc *backupCheck) addObservation(condition alarm.Condition, problem string) {
 	bc.observations = append(bc.observations, alarm.Observation{Database: bc.Target.Database, Condition: condition, Problem: problem})
+}
+
+// addProblemWithButton records a problem, and the command that helps with it.
+func (bc *backupCheck) addProblemWithButton(condition alarm.Condition, problem string, button *ops.Suggestion) {
+	observation := alarm.Observation{Database: bc.Target.Database, Condition: condition, Problem: problem}
+	if problem != "" {
+		observation.Suggestion = button
+	}
+	bc.observations = append(bc.observations, observation)
 }
 
 // maxBackupDelay is the delay after which a backup counts as late. A restart or a deploy takes less time.
@@ -200,7 +209,7 @@ func (bc *backupCheck) checkStoredBackupsAndSpace(ctx context.Context) error {
 	bc.backups, bc.isStoreRead = contents.Backups, true
 	bc.clock.gauges.setBackups(bc.Target.Database, bc.backups)
 	bc.addObservation(alarm.BackupStoreUnreadable, "")
-	bc.addObservation(alarm.BackupUnusual, describeUnusualBackups(bc.Target.Database, bc.backups))
+	bc.addProblemWithButton(alarm.BackupUnusual, describeUnusualBackups(bc.Target.Database, bc.backups), bc.suggestCopyOfLostData())
 	spaceProblem := contents.SpaceWarning
 	if spaceProblem != "" {
 		spaceProblem = fmt.Sprintf("The backup store of %s will soon be full. %s", bc.Target.Database, spaceProblem)
@@ -211,27 +220,42 @@ func (bc *backupCheck) checkStoredBackupsAndSpace(ctx context.Context) error {
 
 // describeUnusualBackups says what is unusual about the newest backup, and which older backups dbbot therefore keeps. It returns "" if all is
 // normal.
-func describeUnusualBackups(database string, backups []backup.Backup) string {
-	if len(backups) == 0 {
+func describeUnusualBackups(database string, stored []backup.Backup) string {
+	if len(stored) == 0 {
 		return ""
 	}
 	var sentences []string
-	newest := backups[0]
-	if anomalies := backup.DescribeAnomalies(newest, backups[1:]); len(anomalies) > 0 {
-		sentences = append(sentences, fmt.Sprintf("The latest backup of %s, %s, is unusual.", database, newest.ID))
+	newest := stored[0]
+	if anomalies := backup.DescribeAnomalies(newest, stored[1:]); len(anomalies) > 0 {
+		sentences = append(sentences, fmt.Sprintf("The latest backup of %s is unusual.", database))
 		sentences = append(sentences, anomalies...)
 		sentences = append(sentences, "Until backups are normal again, none is deleted automatically.")
 	}
-	for _, b := range backups {
-		if b.KeepReason != nil && b.KeepReason.By == ops.DbbotUser {
-			sentences = append(sentences, fmt.Sprintf("The backup %s is kept until its data is back, or until you run /db backup release %s."+
-				" Reason: %s.", b.ID, b.ID, ops.RedactedExcerpt(b.KeepReason.Why)))
+	for _, b := range stored {
+		if isKeptForLostData(b) {
+			sentences = append(sentences, fmt.Sprintf("Data of %s may be lost: %s. dbbot keeps the last backup that has it. "+
+				"If the deletion was intended, type /db backup release %s.", database, ops.RedactedExcerpt(b.KeepReason.Why), b.ID))
 		}
 	}
-	if problem := backup.DescribeWrongClock(backups); problem != "" {
+	if problem := backup.DescribeWrongClock(stored); problem != "" {
 		sentences = append(sentences, problem)
 	}
 	return strings.Join(sentences, " ")
+}
+
+func isKeptForLostData(b backup.Backup) bool {
+	return b.KeepReason != nil && b.KeepReason.By == ops.DbbotUser
+}
+
+// suggestCopyOfLostData returns nil unless dbbot keeps a backup because newer ones lack its data.
+func (bc *backupCheck) suggestCopyOfLostData() *ops.Suggestion {
+	i := slices.IndexFunc(bc.backups, isKeptForLostData)
+	if i < 0 {
+		return nil
+	}
+
+	look := command.NewCall(command.RewindLookPath, string(bc.backups[i].ID), bc.Target.Database)
+	return &ops.Suggestion{Name: backups.ViewPastDataButtonName, Call: look}
 }
 
 func (bc *backupCheck) observeVerifiedBackupAge(ctx context.Context) error {
@@ -248,10 +272,11 @@ func (bc *backupCheck) observeVerifiedBackupAge(ctx context.Context) error {
 	case newest < 0 && now.Sub(since) > bc.MaxAge:
 		problem = fmt.Sprintf("There is no verified backup of %s.", bc.Target.Database)
 	case newest >= 0 && now.Sub(bc.backups[newest].Started) > bc.MaxAge:
-		problem = fmt.Sprintf("The latest verified backup of %s, %s, is %s old. The limit is %s.",
-			bc.Target.Database, bc.backups[newest].ID, ops.Duration(now.Sub(bc.backups[newest].Started)), ops.Duration(bc.MaxAge))
+		problem = fmt.Sprintf("The latest verified backup of %s is %s old. The limit is %s.",
+			bc.Target.Database, ops.Duration(now.Sub(bc.backups[newest].Started)), ops.Duration(bc.MaxAge))
 	}
-	bc.addObservation(alarm.BackupTooOld, problem)
+	takeBackup := &ops.Suggestion{Name: "Take backup", Call: command.DatabaseCall("backup now", bc.Target.Database)}
+	bc.addProblemWithButton(alarm.BackupTooOld, problem, takeBackup)
 	return nil
 }
 
@@ -261,8 +286,6 @@ const (
 	maxDigestDelay = 24 * time.Hour
 	// maxFailedRequests limits how many unsuccessful requests a digest counts.
 	maxFailedRequests = 200
-	// maxListedFailures limits how many of them the digest lists.
-	maxListedFailures = 5
 )
 
 // postDueBackupSummary posts a summary of the last week's backups when one is due.
@@ -290,7 +313,7 @@ func (bc *backupCheck) postDueBackupSummary(ctx context.Context) error {
 	m := statedb.Message{
 		Key:  slot.Key + " " + slot.Due.UTC().Format(time.RFC3339),
 		Kind: statedb.NoticeMessage, Recipient: bc.clock.ChannelOf(bc.Target.Database),
-		Body: bot.MessageBody{View: bc.weeklySummaryView(failed, alarms.OpenAlarms(bc.Target.Database))}.Encode(),
+		Body: bot.MessageBody{View: bc.summarizeWeek(failed, alarms.OpenAlarms(bc.Target.Database)).view()}.Encode(),
 	}
 	entry := audit.Entry{Event: audit.BackupSummaryPosted, Database: bc.Target.Database, IdempotencyKey: m.Key}
 	return bc.stateDB.AddMessageUnlessSlotHandled(ctx, slot, m, entry)
@@ -311,52 +334,16 @@ func (bc *backupCheck) listFailuresOfLastWeek(ctx context.Context) ([]approval.R
 // digestCommands are the commands that a digest counts.
 var digestCommands = []string{"backup now", "backup verify"}
 
-func (bc *backupCheck) weeklySummaryView(failed []approval.Request, alarms []alarm.Alarm) answer.View {
-	backupCount, verifiedCount, totalSize := 0, 0, int64(0)
-	for _, b := range bc.backups {
-		totalSize += b.Archive.Size
-		if bc.now.Sub(b.Started) >= digestPeriod {
-			continue
-		}
-		backupCount++
-		if b.PassedVerification() {
-			verifiedCount++
-		}
+func (bc *backupCheck) summarizeWeek(failed []approval.Request, alarms []alarm.Alarm) backupWeek {
+	taken := ops.Filter(bc.backups, func(b backup.Backup) bool { return bc.now.Sub(b.Started) < digestPeriod })
+	week := backupWeek{
+		target: bc.Target, stored: bc.backups, failed: failed,
+		takenCount: len(taken), verifiedCount: len(ops.Filter(taken, backup.Backup.PassedVerification)),
+		alarms: ops.Filter(alarms, func(a alarm.Alarm) bool { return strings.HasPrefix(string(a.Condition), "backup") }),
 	}
-	view := answer.View{
-		Title: "Backups of " + ops.PrintableName(bc.Target.Database) + ": the last 7 days", Severity: ops.OK,
-		Lead: answer.PlainText(fmt.Sprintf("%s taken, %d of them verified. %s failed.",
-			ops.FormatCount(backupCount, "backup"), verifiedCount, ops.FormatCount(len(failed), "request"))),
-	}
-	addSection := func(id, title string, severity ops.Severity, summary answer.Text, lines ...answer.Text) {
-		view.Severity = max(view.Severity, severity)
-		section := answer.Section{ID: id, Title: title, Severity: severity, Summary: summary, Lines: lines}
-		view.Parts = append(view.Parts, answer.Part{Section: &section})
-	}
-	for _, a := range alarms {
-		if strings.HasPrefix(string(a.Condition), "backup") {
-			since := answer.Text{{Text: "since "}, {Kind: answer.Moment, When: a.FirstSeenAt}}
-			addSection("problem", "Problem", ops.Critical, since, answer.PlainText(a.Problem))
-		}
-	}
-	if newest := slices.IndexFunc(bc.backups, backup.Backup.PassedVerification); newest >= 0 {
-		b := bc.backups[newest]
-		addSection("latest_verified", "Latest verified", ops.OK,
-			answer.Text{{Kind: answer.Literal, Text: string(b.ID)}, {Text: ", "}, {Kind: answer.Moment, When: b.Started}})
-	} else {
-		addSection("latest_verified", "Latest verified", ops.Critical, answer.PlainText("none"))
-	}
-	stored := fmt.Sprintf("%s, %s", ops.FormatCount(len(bc.backups), "backup"), ops.Bytes(totalSize))
-	addSection("stored", "Stored", ops.NoSeverity, answer.PlainText(stored))
-	if len(failed) > 0 {
-		var lines []answer.Text
-		for _, r := range failed[:min(len(failed), maxListedFailures)] {
-			lines = append(lines, requests.RequestUpdateView(r).Lead)
-		}
-		addSection("failed", "Failed", ops.Warning, answer.PlainText(ops.FormatCount(len(failed), "request")), lines...)
-	}
+
 	if bc.Schedule != nil {
-		addSection("next_backup", "Next", ops.NoSeverity, answer.Text{{Kind: answer.Moment, When: bc.Schedule.Next(bc.now)}})
+		week.nextBackupAt = bc.Schedule.Next(bc.now)
 	}
-	return view
+	return week
 }
