@@ -62,12 +62,7 @@ func unusedBranchesView(target ops.Target, b neon.BranchUsage) answer.View {
 	}
 	view.AddTable(unusedBranchesTable(stale))
 	if len(stale) > 0 {
-		call := command.NewCall("branches delete", target.Database)
-		deletion := answer.Button{Name: "Delete " + theseBranchesText(len(stale)), Call: call, Confirm: &answer.Confirm{
-			Title: "Delete these branches?", Text: "Deployments that use them stop working. If the policy requires approval, approvers are asked first.",
-			Yes: "Request", No: "Go back",
-		}}
-		view.Buttons = append([]answer.Button{deletion}, view.Buttons...)
+		view.Buttons = append([]answer.Button{deleteBranchesButton(target, len(stale))}, view.Buttons...)
 	}
 	for _, branch := range b.Retained {
 		release := command.NewCall("restore release", target.Database, branch.Name)
@@ -78,7 +73,35 @@ func unusedBranchesView(target ops.Target, b neon.BranchUsage) answer.View {
 		})
 	}
 	view.Notes = append(view.Notes, answer.PlainText("Sizes show all data of a branch. Neon charges only for the difference from its parent."))
+	view.Short = unusedBranchesShort(target, b)
 	return view
+}
+
+// unusedBranchesShort says how many branches are unused, and what they cost.
+func unusedBranchesShort(target ops.Target, b neon.BranchUsage) *answer.View {
+	const maxShownBranches = 5
+	stale := b.StaleBranches()
+	short := answer.NewShort(ops.OK, "No preview branch is unused")
+	short.Lead = answer.Textf("The project has %d %s.", b.BranchCount, ops.Plural(b.BranchCount, "branch", "branches"))
+	short.Notes = answer.NonEmptyLines(command.DatabaseTitle(target))
+
+	if extra := b.ExtraBranchCount(); extra > 0 {
+		cost := answer.Textf("Its plan includes %d. The others cost about $%.2f a month.", b.IncludedCount, b.MonthlyCost())
+		short.AddWithSeverity(answer.Paragraph(ops.Warning, cost))
+	}
+	if len(stale) > 0 {
+		short.Title = fmt.Sprintf("%d preview %s been unused for a week", len(stale), ops.Plural(len(stale), "branch has", "branches have"))
+		short.AddTable(unusedBranchesTable(stale[:min(len(stale), maxShownBranches)]))
+		short.Buttons = []answer.Button{deleteBranchesButton(target, len(stale))}
+	}
+	return short
+}
+
+func deleteBranchesButton(target ops.Target, count int) answer.Button {
+	return answer.Button{Name: "Delete " + theseBranchesText(count), Call: command.NewCall("branches delete", target.Database), Confirm: &answer.Confirm{
+		Title: "Delete these branches?", Text: "Deployments that use them stop working. If the policy requires approval, approvers are asked first.",
+		Yes: "Request", No: "Go back",
+	}}
 }
 
 func theseBranchesText(n int) string {

@@ -83,7 +83,8 @@ func FetchRollbackHold(ctx context.Context, a command.App) (hold rollbackHold, e
 	promote.Style = answer.Primary
 	hold.NewestReadyAt = newest.ReadyAt
 	hold.View = answer.View{
-		Title: "A deployment of " + answer.ShortName(a.Name) + " waits", Severity: ops.Warning,
+		TitleIsSentence: true,
+		Title:           "A deployment of " + answer.ShortName(a.Name) + " waits", Severity: ops.Warning,
 		Buttons: []answer.Button{promote, command.CallButton(command.AppCall("deploy list", a.Name))},
 		Lead: answer.Textf("%v %v, is ready but not live. Since the rollback %v, new pushes do not go live. Promote this deployment to change that.",
 			DeploymentName(newest), describeBuild(newest), answer.MomentSpan(hold.Since)),
@@ -107,7 +108,7 @@ func (a AppReleases) noDeploymentWaitsView(endedAt time.Time) answer.View {
 		pushes = "go live automatically again."
 	}
 	return answer.View{
-		Title: "No deployment of " + answer.ShortName(a.App.Name) + " is waiting", Severity: ops.OK,
+		Title: "No deployment of " + answer.ShortName(a.App.Name) + " is waiting", Severity: ops.OK, TitleIsSentence: true,
 		Lead: answer.Textf("Live now: %v%v. New pushes %s", DeploymentName(live), since, pushes),
 	}
 }
@@ -142,6 +143,7 @@ func DeployListCommand(t Tools) command.Command {
 				}
 				view := r.view(asker)
 				view.Notes = append(view.Notes, command.ReadingNote(start, time.Since(start)))
+				view.Short = r.deploymentsShort(asker)
 				return view, nil
 			}
 			return t.liveDeploymentsView(ctx, apps), nil
@@ -153,7 +155,7 @@ func DeployListCommand(t Tools) command.Command {
 // affected.
 func (t Tools) liveDeploymentsView(ctx context.Context, apps []command.App) answer.View {
 	view := answer.View{Title: "Deployments", Buttons: answer.RefreshAndShareButtons(), Severity: ops.OK}
-	view.AddWithSeverity(ops.MapParallel(apps, func(app command.App) *answer.Section {
+	sections := ops.MapParallel(apps, func(app command.App) *answer.Section {
 		r, err := t.FetchDeploymentsMigrationsAndErrors(ctx, app)
 		section := &answer.Section{
 			ID: "app", Title: app.Title(),
@@ -172,8 +174,32 @@ func (t Tools) liveDeploymentsView(ctx context.Context, apps []command.App) answ
 			section.Severity, section.Lines = max(ops.Warning, section.Severity), append(section.Lines, held)
 		}
 		return section
-	})...)
+	})
+	view.AddWithSeverity(sections...)
+	view.Short = liveDeploymentsShort(apps, sections)
 	return view
+}
+
+// liveDeploymentsShort says what is live. sections has one section for each application.
+func liveDeploymentsShort(apps []command.App, sections []*answer.Section) *answer.View {
+	short := answer.NewShort(ops.OK, ops.FormatCount(len(apps), "application")+" are live")
+	var troubled []string
+
+	for i, section := range sections {
+		severity := ops.NoSeverity
+		if section.Severity > ops.OK {
+			severity, troubled = section.Severity, append(troubled, apps[i].Name)
+		}
+
+		heading := answer.Textf("%v: %v", answer.StrongSpan(apps[i].Title()), section.Summary)
+		short.AddWithSeverity(answer.Paragraph(severity, append([]answer.Text{heading}, section.Lines...)...))
+		short.Buttons = append(short.Buttons, answer.Button{Name: "List deployments of " + answer.ShortName(apps[i].Name), Call: section.Buttons[0].Call})
+	}
+
+	if len(troubled) > 0 {
+		short.Title = answer.JoinNames(troubled) + ops.Plural(len(troubled), " needs", " need") + " attention"
+	}
+	return short
 }
 
 func (a AppReleases) view(asker command.Asker) answer.View {
@@ -292,4 +318,54 @@ func (a AppReleases) goLiveButton(d vercel.Deployment) (b answer.Button, isUsefu
 	}
 	rollback := answer.Button{Name: "Roll back to " + d.ShortName(), Call: a.deploymentCall("deploy rollback", d)}
 	return rollback, d.CanRollBackTo && a.countReasonsAgainstRelease(d) == 0
+}
+
+// deploymentsShort says what is live, what happens to the newest build, and where a rollback would lead.
+func (a AppReleases) deploymentsShort(asker command.Asker) *answer.View {
+	name := answer.ShortName(a.App.Name)
+	live, isListed := a.LiveDeployment()
+	short := answer.NewShort(ops.OK, name+" runs "+live.ShortName())
+	short.Notes = answer.NonEmptyLines(a.App.Title())
+
+	switch {
+	case a.Production.LiveDeployment == "":
+		short.Severity, short.Title = ops.Warning, "No deployment of "+name+" is live"
+	case !isListed:
+		short.Lead = answer.PlainText("This deployment is too old for Vercel's list.")
+	default:
+		short.Lead = answer.Textf("%v is live, built %v.", DeploymentName(live), describeBuild(live))
+		if section := a.deploymentSection(live); len(section.Lines) > 0 {
+			short.AddWithSeverity(answer.Paragraph(max(section.Severity, ops.Warning), section.Lines...))
+		}
+		if len(a.errorsOfRelease(live.ID)) > 0 {
+			short.Title += ", and customers see errors"
+		}
+	}
+
+	if held := a.describeHeldPushes(); held != nil {
+		short.AddWithSeverity(answer.Paragraph(ops.Warning, held))
+	}
+
+	addDeployment := func(label string, d vercel.Deployment) {
+		section := a.deploymentSection(d)
+		heading := answer.Textf("%v %v: %v", answer.StrongSpan(label), DeploymentName(d), section.Summary)
+		paragraph := answer.Paragraph(section.Severity, append([]answer.Text{heading}, section.Lines...)...)
+		if button, isUseful := a.goLiveButton(d); isUseful && asker.IsAllowed(ops.RiskChange, a.App.Target) {
+			paragraph.Buttons = []answer.Button{button}
+		}
+		short.AddWithSeverity(paragraph)
+	}
+
+	if len(a.Builds) > 0 && a.Builds[0].ID != live.ID {
+		addDeployment("Newest", a.Builds[0])
+	}
+	previous := slices.IndexFunc(a.Builds, func(d vercel.Deployment) bool { return d.WasLive && d.ID != live.ID && !a.isNewerThanLive(d) })
+	if previous > 0 {
+		addDeployment("Previous", a.Builds[previous])
+	}
+
+	if a.Schema.Fault != nil {
+		short.Notes = append(short.Notes, answer.PlainText("dbbot could not check if older code still fits the database."))
+	}
+	return short
 }

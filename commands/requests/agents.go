@@ -71,15 +71,23 @@ func ListAgentTokensCommand(t Tools) command.Command {
 	return agentCommand(t, command.AgentListInfo, func(ctx context.Context, asker command.Asker, _ string) (answer.View, error) {
 		tokens, err := t.AgentTokens.ListAgentTokens(ctx, asker.Person.ID)
 		view := answer.View{Title: "Your agent tokens", Lead: answer.PlainText("You have " + ops.FormatCount(len(tokens), "valid token") + ".")}
+		view.Short = answer.NewShort(ops.NoSeverity, "You have "+ops.FormatCount(len(tokens), "agent token"))
+		if len(tokens) == 0 {
+			view.Short.Lead = answer.Textf("%v creates one.", answer.LiteralSpan("/db agent"))
+		}
+
 		for _, token := range tokens {
 			used := answer.PlainText("never used")
 			if !token.UsedAt.IsZero() {
 				used = answer.Textf("last used %v", answer.MomentSpan(token.UsedAt))
 			}
+			revoke := []answer.Button{{Name: "Revoke " + token.ID, Style: answer.Danger, Call: command.NewCall("agent revoke", token.ID)}}
+			line := answer.Textf("%v: %v, valid until %v", answer.LiteralSpan(token.ID), used, answer.MomentSpan(token.ExpiresAt))
+			view.Short.AddParagraph(ops.NoSeverity, line).Buttons = revoke
 			view.AddSection(answer.Section{
 				ID: "agent_token", Title: token.ID,
 				Summary: answer.Textf("%v · created %v · valid until %v", used, answer.MomentSpan(token.CreatedAt), answer.MomentSpan(token.ExpiresAt)),
-				Buttons: []answer.Button{{Name: "Revoke " + token.ID, Style: answer.Danger, Call: command.NewCall("agent revoke", token.ID)}},
+				Buttons: revoke,
 			})
 		}
 		return view, err
