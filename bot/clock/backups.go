@@ -146,8 +146,8 @@ func (bc *backupCheck) requestDueBackup(ctx context.Context) error {
 	if err == nil || bc.now.Sub(slot.Due) < maxBackupDelay {
 		return err // if it succeeded, the next check finds no due slot and ends the alarm
 	}
-	bc.addObservation(alarm.BackupNotStarted, fmt.Sprintf("The backup of %s due %s has not started: %s dbbot retries every minute.",
-		bc.Target.Database, formatUTC(slot.Due), bot.ErrorMessageWithHint(err)))
+	bc.addObservation(alarm.BackupNotStarted, fmt.Sprintf("The scheduled backup of %s has not started: %s dbbot retries every minute.",
+		bc.Target.Database, bot.ErrorMessageWithHint(err)))
 	return err
 }
 
@@ -180,7 +180,7 @@ func (bc *backupCheck) addScheduleDetails(q *approval.Request, slot statedb.Sche
 	q.RequiredApprovals.Timeout = max(bc.Schedule.Next(bc.now).Sub(bc.now), minTurnTimeout)
 	isLate := bc.now.Sub(slot.Due) >= maxBackupDelay
 	if isLate {
-		q.Reason += ", late (due " + formatUTC(slot.Due) + ")"
+		q.Reason += ", " + ops.Duration(bc.now.Sub(slot.Due)).String() + " late"
 	}
 	if missedCount > 0 {
 		q.Reason += fmt.Sprintf(", %s before it did not run", ops.FormatCount(missedCount, "time"))
@@ -189,9 +189,6 @@ func (bc *backupCheck) addScheduleDetails(q *approval.Request, slot statedb.Sche
 		q.Conversation.Channel = bc.clock.ChannelOf(bc.Target.Database)
 	}
 }
-
-// formatUTC writes a time in the format that dbbot recognises in texts, so that Slack shows it in the reader's time zone.
-func formatUTC(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") }
 
 // readStoreTimeout is for listing the contents of a backup store.
 const readStoreTimeout = 20 * time.Second

@@ -161,10 +161,9 @@ func (d databaseBackups) findNewestUsableBefore(at time.Time) (backup.Backup, er
 	if i >= 0 {
 		return d.Backups[i], nil
 	}
-	return backup.Backup{}, &ops.Error{
-		Message: "No backup of " + answer.ShortName(d.Target.Database) + " is from before " + at.Format("2006-01-02 15:04 UTC") + ".",
-		Hint:    "The oldest backup is " + string(d.Backups[len(d.Backups)-1].ID) + ".", Cause: errNoBackupBefore,
-	}
+	return backup.Backup{}, ops.NewError(
+		ops.Textf("No backup of %s is from before %v.", answer.ShortName(d.Target.Database), ops.Time(at)),
+		ops.Textf("The oldest backup is %s.", d.Backups[len(d.Backups)-1].ID), errNoBackupBefore)
 }
 
 func (t Tools) parseTimeOrLastRelease(ctx context.Context, target ops.Target, word string) (at time.Time, isTime bool, _ error) {

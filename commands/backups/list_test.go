@@ -36,7 +36,7 @@ func TestBackupListShowsBackupsProblemsAndRestoreButtons(t *testing.T) {
 	ExpectGolden(t, "backup_list_failed.golden", AskAsText(t, AllCommands(BackupTools(failed)), "backup list orders")+"\n")
 
 	ExpectGolden(t, "backup_list_empty.golden", AskAsText(t, AllCommands(BackupTools(service.StoreContents{ReadAt: BackupsReadAt})), "backup list")+"\n")
-	if got := ListButtons(Ask(t, BackupTools(service.StoreContents{ReadAt: BackupsReadAt}), Ana, "backup list")); !slices.Contains(got, "Backup now orders: backup now orders") {
+	if got := ListButtons(Ask(t, BackupTools(service.StoreContents{ReadAt: BackupsReadAt}), Ana, "backup list")); !slices.Contains(got, "Take backup: backup now orders") {
 		t.Errorf("buttons without backups = %q, want backup now", got)
 	}
 

@@ -82,10 +82,9 @@ func (t Tools) planTemporaryCopyOfBackup(ctx context.Context, wanted wantedPoint
 		return command.PlannedChange[rewindPlan]{}, explainStoreTimeout(err)
 	}
 	if i := slices.IndexFunc(copies, func(l restore.RetainedDatabase) bool { return l.Name == copyName }); i >= 0 {
-		return command.PlannedChange[rewindPlan]{}, &ops.Error{
-			Message: "The data of " + string(b.ID) + " is already in the database " + copyName + ".",
-			Hint:    "dbbot deletes this copy at " + copies[i].DropAt.UTC().Format("2006-01-02 15:04 UTC") + ".",
-		}
+		return command.PlannedChange[rewindPlan]{}, ops.NewError(
+			ops.Textf("The data of %s is already in the database %s.", b.ID, copyName),
+			ops.Textf("dbbot deletes this copy %v.", ops.Time(copies[i].DropAt)), nil)
 	}
 	planned, err := t.planRestore(ctx, wantedBackup{target: wanted.Target, id: string(b.ID), newDatabase: copyName})
 	if err != nil {

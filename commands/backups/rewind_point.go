@@ -88,7 +88,7 @@ func (t Tools) findProviderPoint(ctx context.Context, wanted wantedPoint) (past 
 	case at.After(time.Now()):
 		err = &ops.Error{Message: "That time is in the future.", Hint: "Times without a zone are UTC."}
 	case !past.CanRestoreMoment(at):
-		err = &ops.Error{Message: past.Service + " has no data from " + at.Format("2006-01-02 15:04 UTC") + ".", Hint: hint}
+		err = ops.NewError(ops.Textf("%s has no data from %v.", past.Service, ops.Time(at)), ops.Words(hint), nil)
 	}
 	return past, restorepoint.Point{At: at}, err
 }

@@ -93,12 +93,12 @@ func (d databaseSummary) addProviderBackups(p *ProviderBackups) {
 	}
 
 	finding := p.Findings()[0]
-	summary := strings.TrimSpace(answer.EndSentenceWithSpace(finding.Summary) + finding.Fix)
+	summary := answer.PlainText(strings.TrimSpace(answer.EndSentenceWithSpace(finding.Summary)))
 	if p.Fault != nil {
-		summary = "dbbot cannot read the backups at the provider. " + finding.Summary
+		summary = answer.Textf("dbbot cannot read the backups at the provider. %v", summary)
 	}
 	if d.short.Severity == ops.NoSeverity && finding.Severity == ops.OK {
 		d.short.Title = p.Past.Service + " keeps backups of " + answer.ShortName(d.target.Database)
 	}
-	addProblem(d.short, finding.Severity, answer.PlainText(summary))
+	addProblem(d.short, finding.Severity, summary, answer.TypedText(finding.Fix))
 }
