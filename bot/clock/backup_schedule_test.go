@@ -94,13 +94,13 @@ func TestMissedScheduledBackupsRunOnceMarkedAsLate(t *testing.T) {
 	n.advanceAndTick(t, 0)
 	n.advanceAndTick(t, 2*time.Hour)
 	n.finishNewestRequest(t, approval.Succeeded)
-	if got := n.formatRequests(t); !strings.Contains(got, `by dbbot in "C0ORDERS": 0 3 * * * Europe/Berlin, late (due 2026-11-23 02:00 UTC) (`) {
+	if got := n.formatRequests(t); !strings.Contains(got, `by dbbot in "C0ORDERS": 0 3 * * * Europe/Berlin, 30 min late (`) {
 		t.Errorf("requests = %s, want one that is marked as late", got)
 	}
 	n.advanceAndTick(t, 70*time.Hour+30*minute)
 	n.advanceAndTick(t, minute)
 	got := strings.Split(n.formatRequests(t), "\n")
-	if len(got) != 2 || !strings.Contains(got[0], "late (due 2026-11-26 02:00 UTC), 2 times before it did not run (schedule/orders/2026-11-26T02:00:00Z)") && !strings.Contains(got[0], "2026-11-25") {
+	if len(got) != 2 || !strings.Contains(got[0], " late, 2 times before it did not run (schedule/orders/2026-11-26T02:00:00Z)") && !strings.Contains(got[0], "2026-11-25") {
 		t.Errorf("requests after three nights = %q, want 2, the newer one for the missed nights", got)
 	}
 }
