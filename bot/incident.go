@@ -45,10 +45,10 @@ func (b *Bot) encodeIncidentBody(i alarm.Incident, buildView func(alarm.Incident
 	if len(body.View.Buttons) > 0 {
 		body.ButtonToken = i.ButtonToken
 	}
-	if slices.ContainsFunc(i.Alarms, func(a alarm.Alarm) bool { return b.HidePrivateDetails(a.Observation, "") != a.Observation }) {
+	if slices.ContainsFunc(i.Alarms, func(a alarm.Alarm) bool { return b.mustHideDetails(a.Database, "") }) {
 		body.PublicView = new(buildView(b.hidePrivateAlarms(i, "")))
 	}
-	if _, ended := i.EndedAt(); !ended {
+	if len(i.ActiveAlarms()) > 0 {
 		body.MentionedGroups = b.incidentGroups(i)
 	}
 	return body.Encode()
@@ -59,7 +59,7 @@ func (b *Bot) incidentView(i alarm.Incident) answer.View {
 	AddCallTokens(view.Buttons)
 	if databases := i.Databases(); len(databases) == 1 {
 		if target, _ := b.findTarget(databases[0]); target.Environment != "" {
-			view.Title += ", " + target.Environment
+			view.Notes = append(view.Notes, answer.PlainText(answer.ShortName(target.Database)+" · "+target.Environment))
 		}
 	}
 	return view
@@ -75,12 +75,16 @@ func (b *Bot) hidePrivateAlarms(i alarm.Incident, channel string) alarm.Incident
 
 // HidePrivateDetails leaves only the kind of problem in an observation of a private database if others can read the channel.
 func (b *Bot) HidePrivateDetails(o alarm.Observation, channel string) alarm.Observation {
-	target, _ := b.findTarget(o.Database)
-	isOwnChannel := channel != "" && channel == b.configuredChannel(o.Database)
-	if !b.isPrivate(target) || isOwnChannel {
-		return o
+	if b.mustHideDetails(o.Database, channel) {
+		return incidents.WithoutDetails(o)
 	}
-	return incidents.WithoutDetails(o)
+	return o
+}
+
+func (b *Bot) mustHideDetails(database, channel string) bool {
+	target, _ := b.findTarget(database)
+	isOwnChannel := channel != "" && channel == b.configuredChannel(database)
+	return b.isPrivate(target) && !isOwnChannel
 }
 
 // isPrivate reports whether the policy keeps what dbbot reads from a database out of channels for others.

@@ -108,7 +108,7 @@ func listDatabaseCommands(t Tools) []command.Command {
 		databases.SettingsCommand(reader.Settings),
 		databases.SetupCommand(reader.CheckSetup, t.Databases),
 		databases.SizesCommand(reader.Sizes, reader.DatabaseSizes),
-		databases.SlowStatementsCommand(reader.SlowStatements, reader.Activity, t.Targets),
+		databases.SlowStatementsCommand(reader.SlowStatements, t.LoadMeter.ReadActivity, t.Explainer.Explain, t.Targets),
 		databases.TablesCommand(reader.TableList, reader.Table),
 		databases.TerminateSessionCommand(t.Signaller),
 		databases.TrendsCommand(t.Servers.Trends),

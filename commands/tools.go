@@ -28,6 +28,7 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres/backends"
 	"github.com/dbbot/dbbot/ops/postgres/diagnose"
 	"github.com/dbbot/dbbot/ops/postgres/explain"
+	"github.com/dbbot/dbbot/ops/postgres/load"
 )
 
 // Tools has everything that commands need from outside. cmd/dbbot/app fills it in one place. Commands get only the tools
@@ -41,6 +42,7 @@ type Tools struct {
 	// List gives each command about a database the methods that it needs.
 	Reader    *postgres.Reader
 	Explainer *explain.Explainer
+	LoadMeter *load.Meter
 	Diagnoser *diagnose.Diagnoser
 	Signaller *backends.Signaller
 

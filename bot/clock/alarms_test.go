@@ -84,7 +84,7 @@ func TestFailingEndpointRaisesAlarmUntilItRecovers(t *testing.T) {
 	if messages := n.advanceAndTick(t, 0); messages != "" {
 		t.Errorf("messages after one failed check = %s, want none", messages)
 	}
-	want := "C0ORDERS: orders, production: critical / Customers cannot use checkout. Likely cause: release 1a2b3c."
+	want := "C0ORDERS: The application on orders fails: critical / Customers cannot use checkout. Likely cause: release 1a2b3c."
 	if messages := n.advanceAndTick(t, minute); !strings.HasPrefix(messages, want) {
 		t.Errorf("messages = %s\nwant\n%s", messages, want)
 	}

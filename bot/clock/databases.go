@@ -12,7 +12,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dbbot/dbbot/bot"
-	"github.com/dbbot/dbbot/commands/incidents"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/audit"
@@ -120,7 +119,7 @@ func (s *Scheduler) readStatus(ctx context.Context, d Database) (status postgres
 // migrations.
 func (s *Scheduler) observeStatusesAndReleases(ctx context.Context, statuses []postgres.Status) (observations []alarm.Observation) {
 	for _, status := range statuses {
-		observations = append(observations, incidents.AlarmObservations(status)...)
+		observations = append(observations, s.ObserveStatus(status)...)
 	}
 	ctx, cancel := context.WithTimeout(ctx, recheckTimeout)
 	defer cancel()

@@ -255,6 +255,7 @@ func newSchedulerFixture(t testing.TB, edits ...func(*BackupSettings)) *schedule
 			Policy: policy.Policy{Groups: map[string]policy.Group{"keepers": {Users: []string{"U0ANA"}}, "reporters": {Users: []string{"U0BEN"}}}},
 		}),
 		StateDB: func() (StateDB, error) { return n.fakeStateDB, nil }, Messenger: &fakeMessenger{}, Coordinator: newFakeCoordinator(), ChannelOf: channels,
+		ObserveStatus:      incidents.Tools{}.ObserveStatus,
 		BackUpState:        func(context.Context) error { return nil },
 		ReadStatementCosts: func(context.Context, string) (r trend.StatementReading, err error) { return r, nil },
 		FindSlowerStatements: func(context.Context, incidents.DatabaseChange, []trend.StatementReading, time.Time) (view answer.View, found bool) {

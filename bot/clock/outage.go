@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/bot"
-	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/incidents"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
@@ -286,6 +285,6 @@ func (s *Scheduler) announceOutageEnd(ctx context.Context, channel string, m *st
 	if !m.hasTurn {
 		return nil
 	}
-	_, err := s.postOrUpdateUnconfirmedPost(ctx, m, threadOf(m), outageEndKey(channel), bot.Post{View: answer.View{Lead: view.Lead}})
+	_, err := s.postOrUpdateUnconfirmedPost(ctx, m, threadOf(m), outageEndKey(channel), bot.Post{View: view})
 	return err
 }

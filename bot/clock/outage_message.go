@@ -124,7 +124,7 @@ func (s *Scheduler) addAlertMentions(ctx context.Context, post *bot.Post, databa
 		databases = []string{""}
 	}
 	if mentions := s.Bot.AlertMentions(ctx, databases); mentions != nil {
-		post.View.Lead = slices.Concat(post.View.Lead, answer.PlainText(" "), mentions)
+		post.View.Lead = answer.JoinTexts(" ", post.View.Lead, mentions)
 	}
 }
 

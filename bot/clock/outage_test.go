@@ -146,11 +146,11 @@ func TestStateDatabaseOutageIsPostedOnceAcrossReplicas(t *testing.T) {
 	if messages := runChecks(1, down...); messages != "" {
 		t.Errorf("messages after one failed check = %s, want none", messages)
 	}
-	if messages := runChecks(5, down...); len(messenger.messages) != 1 || !strings.Contains(messages, "orders does not answer.") || !strings.Contains(messages, "approvals, changes and backups do not work") {
+	if messages := runChecks(5, down...); len(messenger.messages) != 1 || !strings.Contains(messages, "orders does not answer: critical") || !strings.Contains(messages, "approvals, changes and backups do not work") {
 		t.Errorf("messages = %s, want one about the outage from all replicas together", messages)
 	}
 	stateErr = nil
-	if messages := runChecks(1, down...); strings.Count(messages, "answers again") != 1 || !strings.HasPrefix(messenger.textsFrom(0), "dbbot: OK / dbbot's own database answers again") {
+	if messages := runChecks(1, down...); strings.Count(messages, "answers again") != 1 || !strings.HasPrefix(messenger.textsFrom(0), "dbbot's own database answers again: OK") {
 		t.Errorf("new messages = %s, all = %s, want the end in the first message and in a new one", messages, messenger.textsFrom(0))
 	}
 	if messages := runChecks(3); messages != "" || len(replicas[0].alarms.Open) != 0 {
@@ -170,7 +170,7 @@ func TestRestartedProcessContinuesExistingOutageMessage(t *testing.T) {
 				}
 				return messenger.textsFrom(0)
 			}
-			if got := runChecks(); !strings.HasPrefix(got, "dbbot: critical / dbbot's own database does not answer") {
+			if got := runChecks(); !strings.HasPrefix(got, "dbbot cannot use its own database: critical / dbbot's own database does not answer") {
 				t.Fatalf("messages = %s, want one about the outage", got)
 			}
 			if !isRecovered {
@@ -179,7 +179,7 @@ func TestRestartedProcessContinuesExistingOutageMessage(t *testing.T) {
 				}
 			}
 			stateErr = nil
-			if got := runChecks(); !strings.HasPrefix(got, "dbbot: OK / dbbot's own database answers again") || len(messenger.messages) != 2 {
+			if got := runChecks(); !strings.HasPrefix(got, "dbbot's own database answers again: OK") || len(messenger.messages) != 2 {
 				t.Errorf("messages = %s, want the updated one and one about the end", got)
 			}
 			if got := runChecks(); len(messenger.messages) != 2 {
@@ -238,9 +238,9 @@ func TestOutageMessageMentionsAlertGroupsOfDownDatabases(t *testing.T) {
 	o := newOutageFixture(t)
 	o.ChannelOf = func(string) string { return "C0OPS" }
 	o.stateErr = errors.New("connection refused")
-	o.expectMessages(o.runChecks(2, "orders"), "orders does not answer.", "@U0ANA")
+	o.expectMessages(o.runChecks(2, "orders"), "orders does not answer: critical", "@U0ANA")
 	o.expectMessages(o.runChecks(1, "orders"))
-	o.expectMessages(o.runChecks(1, "orders", "reporting"), "🔴 reporting does not answer. @U0BEN")
+	o.expectMessages(o.runChecks(1, "orders", "reporting"), "reporting does not answer either: critical / @U0BEN")
 	o.expectMessages(o.runChecks(8, "orders", "reporting"))
 	restarted := newOutageFixture(t)
 	restarted.ChannelOf, restarted.Messenger, restarted.messenger, restarted.stateErr = o.ChannelOf, o.messenger, o.messenger, o.stateErr
@@ -250,7 +250,7 @@ func TestOutageMessageMentionsAlertGroupsOfDownDatabases(t *testing.T) {
 	o.ChannelOf = func(string) string { return "C0OPS" }
 	o.stateErr = errors.New("connection refused")
 	o.expectMessages(o.runChecks(3), "dbbot's own database does not answer.", "@U0ANA")
-	o.expectMessages(o.runChecks(1, "reporting"), "🔴 reporting does not answer. @U0BEN")
+	o.expectMessages(o.runChecks(1, "reporting"), "reporting does not answer either: critical / @U0BEN")
 
 	o = newOutageFixture(t)
 	o.ChannelOf = func(string) string { return "C0OPS" }
@@ -258,28 +258,28 @@ func TestOutageMessageMentionsAlertGroupsOfDownDatabases(t *testing.T) {
 	o.stateErr = errors.New("connection refused")
 	o.runChecks(2, "orders")
 	o.expectMessages(o.runChecks(8, "reporting", "orders"))
-	o.expectMessages(o.messenger.textsFrom(0), "2 databases do not answer", "@U0ANA")
+	o.expectMessages(o.messenger.textsFrom(0), "reporting and orders do not answer", "@U0ANA")
 
 	o = newOutageFixture(t)
 	o.ChannelOf = func(string) string { return "C0OPS" }
 	o.alertGroups["reporting"] = o.alertGroups["orders"]
 	o.stateErr = errors.New("connection refused")
 	o.runChecks(6, "orders")
-	o.expectMessages(o.runChecks(8, "reporting", "orders"), "🔴 reporting does not answer. @U0ANA")
+	o.expectMessages(o.runChecks(8, "reporting", "orders"), "reporting does not answer either: critical / @U0ANA")
 }
 
 // If dbbot is no member of a channel, it posts in the general channel instead, including the end of the outage.
 func TestOutageMessageFallsBackToDefaultChannel(t *testing.T) {
 	o := newOutageFixture(t)
 	o.messenger.foreignChannels, o.stateErr = []string{"C0ORDERS"}, errors.New("connection refused")
-	o.expectMessages(o.runChecks(2, "orders"), "orders does not answer.", "dbbot cannot post this in #C0ORDERS.")
+	o.expectMessages(o.runChecks(2, "orders"), "orders does not answer: critical", "dbbot cannot post this in #C0ORDERS.")
 	if o.messenger.messages[0].Channel != "C0" {
 		t.Errorf("channel = %s, want C0", o.messenger.messages[0].Channel)
 	}
 	o.expectMessages(o.runChecks(5, "orders"))
 	o.stateErr = nil
 	o.expectMessages(o.runChecks(1), "dbbot's own database answers again")
-	o.expectMessages(o.messenger.textsFrom(0), "dbbot: OK / dbbot's own database answers again")
+	o.expectMessages(o.messenger.textsFrom(0), "dbbot's own database answers again: OK")
 }
 
 // If Slack refuses a message, dbbot tries again later, so that no message shows an outage forever. The checks continue.
@@ -292,12 +292,12 @@ func TestEndOfOutageIsPostedLaterIfSlackRefusesAtFirst(t *testing.T) {
 	if len(o.alarms.Open) != 1 {
 		t.Errorf("alarm state = %+v, want 1 open incident", o.alarms)
 	}
-	o.expectMessages(o.messenger.textsFrom(0), "orders does not answer.")
+	o.expectMessages(o.messenger.textsFrom(0), "orders does not answer: critical")
 	o.messenger.err = nil
 	if messages := o.runChecks(3); strings.Count(messages, "answers again") != 2 {
 		t.Errorf("messages = %s, want the end in both channels", messages)
 	}
-	if all := o.messenger.textsFrom(0); strings.Contains(all, "critical") || strings.Count(all, "dbbot: OK") != 2 {
+	if all := o.messenger.textsFrom(0); strings.Contains(all, "critical") || strings.Count(all, "answers again: OK") != 4 {
 		t.Errorf("messages = %s, want both outage messages updated to OK", all)
 	}
 }
@@ -350,7 +350,7 @@ func TestOutageMessageShowsStateDatabaseErrorWithoutItsCause(t *testing.T) {
 		Cause:   &ops.Error{Message: "dbbot's own database refused the password.", Hint: "Correct it in state.url.", Cause: errors.New("for swordfish")},
 	}
 	messages := o.runChecks(4)
-	o.expectMessages(messages, "dbbot: critical / dbbot's own database refused the password. Correct it in state.url. Until it recovers, approvals")
+	o.expectMessages(messages, "dbbot cannot use its own database: critical / dbbot's own database refused the password. Correct it in state.url. Until it recovers, approvals")
 	if strings.Contains(messages, "swordfish") {
 		t.Errorf("messages = %s, want them without the cause", messages)
 	}
@@ -362,7 +362,7 @@ func TestStateDatabaseThatCannotWriteIsReportedAsOutage(t *testing.T) {
 	o.updateAlarmsErr = &ops.Error{Message: "dbbot's own database has no disk space left."}
 	o.expectMessages(o.runChecks(4))
 	o.expectMessages(o.runChecks(1, "orders"))
-	o.expectMessages(o.runChecks(1, "orders"), "orders does not answer.", "@U0ANA", "dbbot's own database has no disk space left.")
+	o.expectMessages(o.runChecks(1, "orders"), "orders does not answer: critical", "@U0ANA", "dbbot's own database has no disk space left.")
 	o.expectMessages(o.runChecks(5, "orders"))
 	o.stateErr = &ops.Error{Message: "dbbot's own database is being restarted."}
 	o.runChecks(1, "orders")

@@ -25,6 +25,7 @@ import (
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/audit"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
+	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/statedb"
 	"github.com/dbbot/dbbot/ops/trend"
 )
@@ -34,6 +35,8 @@ type Options struct {
 	Backups          []BackupSettings
 	Apps             []command.App // applications whose deployments may wait until somebody promotes them
 	MergedMigrations MergedMigrations
+	// ObserveStatus returns what a status says about the alarm rules.
+	ObserveStatus func(postgres.Status) []alarm.Observation
 	// FollowUp checks what a change has broken since it ended. ok is false if that cannot be known. nil if nothing can check it.
 	FollowUp func(context.Context, approval.Request, alarm.State) (result incidents.FollowUp, ok bool)
 	// ReadStatementCosts reads the costs that dbbot stores, and FindSlowerStatements compares them with those since a change.

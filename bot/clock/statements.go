@@ -110,12 +110,9 @@ func (s *Scheduler) addSlowerStatements(
 		card.Lines = append(card.Lines, view.Lead)
 	}
 	if result.ThreadView == nil {
-		result.ThreadView = &view
-		return true, nil
+		result.ThreadView = answer.NewShort(ops.Warning, answer.ShortName(change.Target.Database)+" is slower since this change")
 	}
-	result.ThreadView.AddSection(answer.Section{
-		ID: "slower_statements", Title: "Slower statements", Severity: ops.Warning, Lines: []answer.Text{view.Lead},
-	})
+	result.ThreadView.AddParagraph(ops.NoSeverity, view.Lead)
 	result.ThreadView.Parts = append(result.ThreadView.Parts, view.Parts...)
 	result.ThreadView.Buttons = append(result.ThreadView.Buttons, view.Buttons...)
 	return true, nil
@@ -134,7 +131,8 @@ func (s *Scheduler) reportSlowerStatementsSinceReleases(ctx context.Context, sta
 			if !found {
 				return err
 			}
-			view.Title, view.Severity = "Slower since a release of "+answer.ShortName(release.App), ops.Warning
+			view.Title = answer.ShortName(release.Target.Database) + " is slower since a release of " + answer.ShortName(release.App)
+			view.Severity, view.TitleIsSentence = ops.Warning, true
 			slot := statedb.ScheduleSlot{Key: "slower " + release.App, Due: now}
 			return s.postOrUpdateNotice(ctx, state, release.Target, slot.Key+" "+release.EndedAt.UTC().Format(time.RFC3339), slot, view, audit.SlowerStatements)
 		})

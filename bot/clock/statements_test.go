@@ -29,9 +29,9 @@ func TestStatementsSlowerAfterMigrationAreReportedOnCardAndInThread(t *testing.T
 		card, messages string
 	}{
 		{"nothing", true, false, false, "Since then: no new errors", ""},
-		{"slower", true, true, false, "Since then: warning, 2 statements are slower", "C0ORDERS, thread reply: 2 statements are slower"},
-		{"slower, and nothing else is known", false, true, false, "Since then: warning, 2 statements are slower", "C0ORDERS, thread reply: 2 statements are slower"},
-		{"slower, and errors", true, true, true, "Since then: critical, 7 new errors|  2 statements are slower", "C0ORDERS, update: 7 new errors / Slower statements: warning\n  2 statements are slower"},
+		{"slower", true, true, false, "Since then: warning, 2 statements are slower", "C0ORDERS, thread reply: orders is slower since this change: warning / 2 statements are slower"},
+		{"slower, and nothing else is known", false, true, false, "Since then: warning, 2 statements are slower", "C0ORDERS, thread reply: orders is slower since this change: warning / 2 statements are slower"},
+		{"slower, and errors", true, true, true, "Since then: critical, 7 new errors|  2 statements are slower", "C0ORDERS, update: 7 new errors / 2 statements are slower"},
 	} {
 		n := newSchedulerFixture(t, func(d *BackupSettings) { d.Schedule = nil })
 		n.Databases[1].OnlyOnRequest = true
@@ -148,9 +148,9 @@ func TestStatementsSlowerAfterReleaseAreReportedAsNoticeOrOnMigrationCard(t *tes
 		for range 70 {
 			messages += n.advanceAndTick(t, minute)
 		}
-		want := "C0ORDERS: Slower since a release of web: warning / 1 statement is slower since c0ffee1"
+		want := "C0ORDERS: orders is slower since a release of web: warning / 1 statement is slower since c0ffee1"
 		if isMigrated {
-			want = "C0ORDERS, thread reply: 1 statement is slower since #1"
+			want = "C0ORDERS, thread reply: orders is slower since this change: warning / 1 statement is slower since #1"
 		}
 		if messages != want {
 			t.Errorf("migrated = %t: messages = %q, want %q", isMigrated, messages, want)

@@ -65,7 +65,7 @@ func SlowTools(t *testing.T) Tools {
 		"orders": SlowSearchReport(Orders), "reporting": quiet,
 		"archive": {ReportHeader: postgres.ReportHeader{Target: Archive, At: Noon, Down: DownStatus(Archive).Down}},
 	}
-	tools.Use(databases.SlowStatementsCommand(statements.SlowStatements, nil, tools.Targets))
+	tools.Use(databases.SlowStatementsCommand(statements.SlowStatements, nil, (&FakeExplainer{}).Explain, tools.Targets))
 	return tools
 }
 

@@ -21,7 +21,10 @@ func ExplainCommand(explain ExplainFunc) command.Command {
 		CommandInfo: command.ExplainInfo,
 		Parse:       func(v command.Values) (string, []ops.Target, error) { return v.Word("statement"), v.Databases(), nil },
 		Answer: func(ctx context.Context, _ command.Asker, id string, targets []ops.Target) (answer.View, error) {
-			return explainView(id, explain(ctx, targets[0].Database, id)), nil
+			report := explain(ctx, targets[0].Database, id)
+			view := explainView(id, report)
+			view.Short = buildExplainShortAnswer(id, report)
+			return view, nil
 		},
 	})
 }

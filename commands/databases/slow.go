@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/dbbot/dbbot/commands/answer"
@@ -19,8 +20,9 @@ var statementOrders = []postgres.StatementOrder{postgres.ByTotalTime, postgres.B
 type ReadSlowFunc func(ctx context.Context, database string, by postgres.StatementOrder) postgres.SlowStatementReport
 
 func SlowStatementsCommand(
-	readSlow ReadSlowFunc, readActivity ReadFunc[postgres.ActivityReport], configured []ops.Target,
+	readSlow ReadSlowFunc, readActivity ReadFunc[postgres.ActivityReport], explain ExplainFunc, configured []ops.Target,
 ) command.Command {
+	readers := slowReaders{readSlow: readSlow, readActivity: readActivity, explain: explain}
 	return command.QuestionCommand(command.Question[postgres.StatementOrder]{
 		CommandInfo: command.SlowInfo,
 		Parse: func(v command.Values) (postgres.StatementOrder, []ops.Target, error) {
@@ -35,32 +37,95 @@ func SlowStatementsCommand(
 			return order, v.Databases(), nil
 		},
 		Answer: func(ctx context.Context, asker command.Asker, order postgres.StatementOrder, targets []ops.Target) (answer.View, error) {
-			readReport := func(ctx context.Context, asker command.Asker, target ops.Target) command.Report {
-				return reportSlowAndRunning(ctx, readSlow, readActivity, asker, target, order)
-			}
-			return command.ReportOnDatabases(ctx, asker, "Slow statements", "slow", targets, readReport), nil
+			all := command.ReadDatabases(ctx, targets, command.DatabaseRead[slowStatements]{
+				Read: func(ctx context.Context, target ops.Target) slowStatements {
+					return readers.findSlowStatements(ctx, asker, target, order)
+				},
+				Header: func(s *slowStatements) *postgres.ReportHeader { return &s.ReportHeader },
+			})
+			return buildSlowView(all), nil
 		},
 	})
 }
 
-// reportSlowAndRunning shows problems of running statements before the statistics, because the statistics only count statements
-// that have ended.
-func reportSlowAndRunning(
-	ctx context.Context, readSlow ReadSlowFunc, readActivity ReadFunc[postgres.ActivityReport],
-	asker command.Asker, target ops.Target, order postgres.StatementOrder,
-) command.Report {
-	var statements postgres.SlowStatementReport
-	var activity command.Report
-	ops.RunParallel(
-		func() { statements = readSlow(ctx, target.Database, order) },
-		func() { // if this panics, the statistics are still shown
-			_ = ops.CapturePanic(func() { activity = reportActivity(asker, readActivity(ctx, target.Database)) })
-		})
-	r := reportSlowStatements(statements)
-	if activity.Down == nil {
-		r.Sections = append(activity.ProblemSections(), r.Sections...)
+func buildSlowView(all []slowStatements) (view answer.View) {
+	const title = "Slow statements"
+	switch len(all) {
+	case 0:
+		return command.NoDatabaseView(title)
+	case 1:
+		view = all[0].FullView(title)
+	default:
+		view = command.BuildOverview(title, "slow", ops.Map(all, func(s slowStatements) command.Report { return s.Report }))
 	}
-	return r
+
+	view.Short = buildSlowShortAnswer(all)
+	return view
+}
+
+type slowReaders struct {
+	readSlow     ReadSlowFunc
+	readActivity ReadFunc[postgres.ActivityReport]
+	explain      ExplainFunc
+}
+
+// findSlowStatements shows problems of running statements before the statistics, because the statistics only count statements
+// that have ended.
+func (sr slowReaders) findSlowStatements(
+	ctx context.Context, asker command.Asker, target ops.Target, order postgres.StatementOrder,
+) slowStatements {
+	var stats postgres.SlowStatementReport
+	var activity postgres.ActivityReport
+	ops.RunParallel(
+		func() { stats = sr.readSlow(ctx, target.Database, order) },
+		func() { // if this panics, the statistics are still shown
+			_ = ops.CapturePanic(func() { activity = sr.readActivity(ctx, target.Database) })
+		})
+	if stats.Down != nil {
+		return slowStatements{Report: command.Report{ReportHeader: stats.ReportHeader}}
+	}
+
+	s := slowStatements{Report: reportSlowStatements(stats), order: order, statsFault: findStatsFault(stats)}
+	if activity.Down == nil {
+		s.addCurrentProblems(asker, activity)
+	}
+
+	s.pickWorstStatements(stats)
+	if s.needsPlan() {
+		s.worst[0].MissingIndex = sr.explain(ctx, target.Database, strconv.FormatInt(s.worst[0].ID, 10)).MissingIndex()
+	}
+	return s
+}
+
+func (s *slowStatements) addCurrentProblems(asker command.Asker, activity postgres.ActivityReport) {
+	s.problems, s.load = reportActivity(asker, activity).ProblemSections(), activity.Load
+
+	var loadSections []answer.Section
+	for _, f := range activity.LoadFindings(activity.Thresholds) {
+		if f.Severity >= ops.Warning {
+			s.isLoadProblem = true
+			loadSections = append(loadSections, loadFacts(s.load, s.Target).BuildSection(f))
+		}
+	}
+	s.Sections = slices.Concat(s.problems, loadSections, s.Sections)
+}
+
+// needsPlan reports whether the worst statement is slow enough for an index to matter, and has not been planned yet.
+func (s slowStatements) needsPlan() bool {
+	if len(s.worst) == 0 || s.statsFault != nil {
+		return false
+	}
+	top := s.worst[0]
+	return top.MeanTime >= minIndexableCallTime && top.MissingIndex.SQL == "" && top.Query.IsPlannable()
+}
+
+// findStatsFault returns why there are no statistics, or nil.
+func findStatsFault(s postgres.SlowStatementReport) *ops.Error {
+	if s.Stats.Fault == nil && len(s.Total.Worst) == 0 && s.Stats.Value.HiddenTime > 0 {
+		message := ops.Words("all statements ran as other roles, and dbbot has no permission to see them")
+		return ops.NewError(message, ops.SQL(s.GrantMonitorSQL()), nil)
+	}
+	return s.Stats.Fault
 }
 
 const (
@@ -73,12 +138,7 @@ const (
 // reportSlowStatements lists the slow statements since the previous sample, then those since the statistics were reset.
 func reportSlowStatements(s postgres.SlowStatementReport) command.Report {
 	r := command.Report{ReportHeader: s.ReportHeader}
-	fault := s.Stats.Fault
-	if fault == nil && len(s.Total.Worst) == 0 && s.Stats.Value.HiddenTime > 0 {
-		fault = ops.NewError(ops.Words("all statements ran as other roles, and dbbot has no permission to see them"),
-			ops.SQL(s.GrantMonitorSQL()), nil)
-	}
-	if fault != nil {
+	if fault := findStatsFault(s); fault != nil {
 		r.Sections = []answer.Section{command.UnreadSection(statementsTopic, fault)}
 		return r
 	}

@@ -32,10 +32,10 @@ func TestSlowCommandExplainsUnreadableStatistics(t *testing.T) {
 	s.Recent, s.Server.Value.User = nil, "dbbot"
 	s.Stats.Value = postgres.StatementStats{SinceReset: Days, EvictionCount: 12, MaxStatements: 5000, HiddenTime: 30, TotalTime: 100}
 	s.TextFault = &ops.Error{Message: "took longer than 1 s"}
-	tools.Use(databases.SlowStatementsCommand(FakeSlow{"orders": s}.SlowStatements, nil, tools.Targets))
+	tools.Use(databases.SlowStatementsCommand(FakeSlow{"orders": s}.SlowStatements, nil, (&FakeExplainer{}).Explain, tools.Targets))
 	ExpectGolden(t, "slow_unseen.golden", Ask(t, tools, Ana, "slow orders").FormatText()+"\n")
 	s.Stats.Fault = ops.NewError(ops.Words("pg_stat_statements is not installed in this database"), ops.SQL("CREATE EXTENSION pg_stat_statements;"), nil)
-	tools.Use(databases.SlowStatementsCommand(FakeSlow{"orders": s}.SlowStatements, nil, tools.Targets))
+	tools.Use(databases.SlowStatementsCommand(FakeSlow{"orders": s}.SlowStatements, nil, (&FakeExplainer{}).Explain, tools.Targets))
 	if view := Ask(t, tools, Ana, "slow orders"); view.Severity != ops.Unknown || !strings.Contains(view.FormatText(), "this database.\n\nStatements: unknown\n  CREATE EXTENSION pg_stat_statements;") {
 		t.Errorf("got %s\nwant severity unknown and CREATE EXTENSION", view.FormatText())
 	}
@@ -47,7 +47,7 @@ func TestSlowCommandParsesSortOrder(t *testing.T) {
 	} {
 		asked := &orderRecorder{}
 		tools := Tools{Targets: ShopTargets}
-		tools.Use(databases.SlowStatementsCommand(asked.SlowStatements, nil, tools.Targets))
+		tools.Use(databases.SlowStatementsCommand(asked.SlowStatements, nil, (&FakeExplainer{}).Explain, tools.Targets))
 		if Ask(t, tools, Ana, line); asked.by != want {
 			t.Errorf("%s: order = %q, want %q", line, asked.by, want)
 		}
@@ -76,7 +76,7 @@ func TestSlowCommandShowsBlockedSessionsBeforeStatistics(t *testing.T) {
 	tools := SlowTools(t)
 	statements := FakeSlow{"orders": SlowSearchReport(Orders)}
 	reports := fakeReports{activity: map[string]postgres.ActivityReport{"orders": activityOf(BlockedStatus(Orders))}}
-	tools.Use(databases.SlowStatementsCommand(statements.SlowStatements, reports.Activity, tools.Targets))
+	tools.Use(databases.SlowStatementsCommand(statements.SlowStatements, reports.Activity, (&FakeExplainer{}).Explain, tools.Targets))
 	view := Ask(t, tools, Lee, "slow orders")
 	if text := view.FormatText(); view.Severity != ops.Critical || !strings.HasPrefix(view.Lead.String(), "2 sessions are blocked") || !strings.Contains(text, "Terminate pid 4242") {
 		t.Errorf("got %s\nwant the blocked sessions first, as critical", text)

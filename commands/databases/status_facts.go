@@ -45,6 +45,7 @@ func (s ServerStatus) factsOfTopic(topic ops.Topic, described DescribedPIDs) com
 		postgres.LocksTopic:                 func() command.FindingFacts { return command.ReadingFacts(v.Locks, exclusiveLockFacts) },
 		postgres.IdleInTransactionTopic:     func() command.FindingFacts { return command.ReadingFacts(v.Activity, described.idleInTransactionFacts) },
 		postgres.LongestRunningTopic:        func() command.FindingFacts { return command.ReadingFacts(v.Activity, described.longestRunningFacts) },
+		postgres.LoadTopic:                  func() command.FindingFacts { return loadFacts(v.Load, s.Target) },
 		postgres.ConnectionsTopic:           func() command.FindingFacts { return command.ReadingFacts(v.Connections, connectionFacts) },
 		postgres.ReplicationTopic:           func() command.FindingFacts { return command.ReadingFacts(v.Replication, replicationFacts) },
 		postgres.ThroughputTopic:            func() command.FindingFacts { return command.ReadingFacts(v.Counters, throughputFacts) },

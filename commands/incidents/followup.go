@@ -155,8 +155,7 @@ const (
 )
 
 func (c changeEffects) buildFollowUp() FollowUp {
-	title := fmt.Sprintf("Since %s, %s", c.request.ID, ops.Printable(command.FormatRequestCall(c.request), answer.MaxCommandRunes))
-	thread := answer.View{Title: title, Severity: ops.Critical}
+	thread := answer.NewShort(ops.Critical, answer.ShortName(c.request.Target.Database)+" got worse since request "+c.request.ID.String())
 	card := answer.Section{ID: "follow_up", Title: FollowUpTitle, Severity: ops.OK}
 	var normal, problems []string
 	for _, app := range c.apps {
@@ -171,18 +170,19 @@ func (c changeEffects) buildFollowUp() FollowUp {
 		worst := issues[0]
 		cause := cmp.Or(c.schema.DescribeMigrationBehindError(worst.Title+" "+worst.Culprit).String(), ops.Printable(worst.Title, maxCardErrorRunes))
 		problems = append(problems, app.describeErrorCount()+": "+cause)
-		thread.AddSection(answer.Section{
-			ID: "app", Title: answer.ShortName(app.app.Name), Severity: ops.Critical,
-			Summary: answer.PlainText(app.describeErrorCount()),
-			Lines:   ops.Map(issues[:min(len(issues), maxListedIssues)], c.schema.DescribeIssueFrequencyAndCause),
+		name := answer.ShortName(app.app.Name)
+		thread.Title = name + " has new errors since request " + c.request.ID.String()
+		listed := ops.Map(issues[:min(len(issues), maxListedIssues)], c.schema.DescribeIssueFrequencyAndCause)
+		thread.AddParagraph(ops.NoSeverity, append([]answer.Text{answer.Figure(name, answer.PlainText(app.describeErrorCount()))}, listed...)...)
+		thread.Buttons = append(thread.Buttons, answer.Button{
+			Name: "Show timeline of " + name, ID: "timeline " + name, Call: command.NewCall("timeline", app.app.Name),
 		})
-		timeline := answer.Button{Name: "Timeline " + answer.ShortName(app.app.Name), Call: command.NewCall("timeline", app.app.Name)}
-		thread.Buttons = append(thread.Buttons, timeline)
 	}
-	database, databaseProblems := c.databaseRegressionSection()
+
+	databaseLines, databaseProblems := c.describeDatabaseRegressions()
 	problems = append(problems, databaseProblems...)
 	if len(databaseProblems) > 0 {
-		thread.AddSection(database)
+		thread.AddParagraph(ops.NoSeverity, databaseLines...)
 		thread.Buttons = append(thread.Buttons, command.DatabaseCallButton("status", c.request.Target))
 	} else if c.databaseCompared {
 		normal = append(normal, "the database is unchanged")
@@ -200,26 +200,25 @@ func (c changeEffects) buildFollowUp() FollowUp {
 		thread.Buttons = append([]answer.Button{rollback}, thread.Buttons...)
 	}
 	card.Severity, card.Summary = ops.Critical, answer.PlainText(strings.Join(problems, "; "))
-	thread.Lead = answer.Textf("%s. %v requested that change.", answer.Capitalize(strings.Join(problems, "; ")), command.RequesterText(c.request))
-	return FollowUp{CardSection: card, ThreadView: &thread}
+	thread.Notification = answer.Textf("%s. %v requested that change.",
+		answer.Capitalize(strings.Join(problems, "; ")), command.RequesterText(c.request))
+	call := answer.LiteralSpan(ops.Printable(command.FormatRequestCall(c.request), answer.MaxCommandRunes))
+	thread.AddParagraph(ops.NoSeverity, answer.Textf("%v requested that change: %v", command.RequesterText(c.request), call))
+	return FollowUp{CardSection: card, ThreadView: thread}
 }
 
-// databaseRegressionSection describes how the database is worse than before the change. problems has a half sentence for each line.
-func (c changeEffects) databaseRegressionSection() (section answer.Section, problems []string) {
-	section = answer.Section{
-		ID: "database", Title: answer.ShortName(c.request.Target.Database), Severity: ops.Warning,
-		Summary: answer.PlainText("has changed for the worse"),
-	}
+// describeDatabaseRegressions says how the database is worse than before the change. problems has a half sentence for each
+// line.
+func (c changeEffects) describeDatabaseRegressions() (lines []answer.Text, problems []string) {
 	for _, found := range c.alarms {
 		problems = append(problems, strings.TrimSuffix(found.Problem, "."))
-		section.Severity = max(section.Severity, alarmSeverity([]alarm.Alarm{found}))
-		section.Lines = append(section.Lines, answer.Textf("%s Detected %v", alarmSentence(found), answer.MomentSpan(found.FirstSeenAt)))
+		lines = append(lines, answer.Textf("%s Detected %v.", alarmSentence(found), answer.MomentSpan(found.FirstSeenAt)))
 	}
 	for _, regression := range c.databaseRegressions {
 		problems = append(problems, regression)
-		section.Lines = append(section.Lines, answer.PlainText(answer.Capitalize(regression)+"."))
+		lines = append(lines, answer.PlainText(answer.Capitalize(regression)+"."))
 	}
-	return section, problems
+	return lines, problems
 }
 
 // describeErrorCount returns text like "7 new errors, usually 1".

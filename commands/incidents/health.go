@@ -3,6 +3,7 @@ package incidents
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"strings"
 
 	"github.com/dbbot/dbbot/commands/answer"
@@ -34,8 +35,56 @@ func HealthCommand(t Tools) command.Command {
 		if len(unmonitored) > 0 {
 			view.Notes = append(view.Notes, answer.PlainText("Without an endpoint: "+answer.JoinFewNames(unmonitored)+"."))
 		}
+		view.Short = buildHealthShortAnswer(targets, results)
 		return view, nil
 	})
+}
+
+// buildHealthShortAnswer has a paragraph for each endpoint, the worst first. results has the endpoints of each target.
+func buildHealthShortAnswer(targets []ops.Target, results [][]endpoint.CheckResult) *answer.View {
+	var paragraphs []*answer.Section
+	for i, target := range targets {
+		for _, result := range results[i] {
+			paragraphs = append(paragraphs, endpointParagraph(target, result))
+		}
+	}
+	answer.SortWorstFirst(paragraphs, func(s *answer.Section) ops.Severity { return s.Severity })
+
+	worst := paragraphs[0].Severity
+	count := len(ops.Filter(paragraphs, func(s *answer.Section) bool { return s.Severity == worst }))
+	subject := ops.Plural(count, "The health endpoint", ops.FormatCount(count, "health endpoint"))
+	if count < len(paragraphs) {
+		subject = fmt.Sprintf("%d of %d health endpoints", count, len(paragraphs))
+	}
+	predicate := map[ops.Severity]string{
+		ops.OK:       ops.Plural(count, "is OK", "are OK"),
+		ops.Unknown:  "could not be checked",
+		ops.Warning:  ops.Plural(count, "has a warning", "have a warning"),
+		ops.Critical: ops.Plural(count, "fails", "fail"),
+	}[worst]
+
+	short := answer.NewShort(worst, subject+" "+predicate)
+	short.AddSections(paragraphs...)
+	return short
+}
+
+func endpointParagraph(target ops.Target, result endpoint.CheckResult) *answer.Section {
+	_, address, _ := strings.Cut(result.Address, "://")
+	lines := []answer.Text{
+		answer.Figure(answer.ShortName(target.Database), answer.PlainText(ops.Printable(address, 2*answer.MaxNameRunes))),
+		answer.PlainText("It answers " + result.Health.Summary + "."),
+	}
+	if result.StatusCode == 0 {
+		lines[1] = answer.PlainText(answer.Capitalize(strings.TrimSuffix(result.Health.Summary, ".")) + ".")
+	}
+
+	if result.Health.Severity != ops.OK {
+		lines = append(lines, answer.ReasonAndFixLines(result.Health)...)
+	}
+	if result.Encryption.Severity > ops.OK {
+		lines = append(lines, answer.Textf("HTTPS: %s. %v", result.Encryption.Summary, result.Encryption.Fix))
+	}
+	return answer.Paragraph(max(result.Health.Severity, result.Encryption.Severity), lines...)
 }
 
 // endpointReport shows the problem and its fix first, then each component that has a problem, and the other components on one line.

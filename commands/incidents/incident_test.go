@@ -67,46 +67,46 @@ func TestIncidentMessagesNameOnlyAffectedDatabases(t *testing.T) {
 	}{
 		"problem returns and ends": {
 			observationSeries{{0, "orders"}, {1, "+orders"}, {2, "+orders"}, {20, "orders"}, {1, "+orders"}, {4, "+orders"}},
-			"🟢 orders is OK again, after 24 min, with 2 occurrences.", "all",
+			"It happened 2 times since 2026-11-23 09:00:00 UTC.", "all",
 		},
 		"problem returned an hour ago": {
 			observationSeries{{0, "orders"}, {1, "+orders"}, {2, "+orders"}, {50, "orders"}, {60, "orders"}},
-			"🔴 orders: still critical after 1 h, not", "1 h 53",
+			"Still, after 1 h: orders does not answer", "1 h 53",
 		},
 		"one of two databases recovers": {
 			observationSeries{{0, "orders billing"}, {59, "+orders billing"}, {1, "+orders billing"}},
-			"🔴 billing: still critical", "orders, billing",
+			"Still, after 59 min: billing does not answer", "orders and billing",
 		},
 		"each is named": {
 			observationSeries{{0, "~orders ~billing"}, {2, "~orders +~billing"}},
-			"orders: 3 sessions wait.", "orders, billing",
+			"Sessions are blocked on orders: critical\n\n3 sessions wait.", "orders and billing",
 		},
 		"the recovered database is named": {
 			observationSeries{{0, "~orders ~billing"}, {2, "~orders +~billing"}},
-			"billing: OK again since", "orders: OK",
+			"billing: Sessions were blocked for 2 min", "orders: Sessions were",
 		},
 		"database recovers and then is unreachable": {
 			observationSeries{{0, "~orders"}, {1, "+~orders"}, {1, "orders"}},
-			"orders does not answer", "OK again",
+			"orders does not answer", "were blocked",
 		},
 		"one database is removed from the configuration": {
 			observationSeries{{0, "orders old"}, {1, "orders -old"}, {6, "orders"}},
-			"orders does not answer", "OK again",
+			"orders does not answer", "did not answer",
 		},
 		"the remaining database recovers": {
 			observationSeries{{0, "orders old"}, {1, "orders -old"}, {6, "orders"}, {1, "+orders"}, {2, "+orders"}},
-			"🟢 orders is OK again, after 8 min.", "old",
+			"orders is OK again: OK\n\nThe database did not answer for 8 min", "old",
 		},
 		"problem becomes a warning": {
 			observationSeries{{0, "~orders"}, {1, "+~~orders"}, {2, "+~~orders"}},
-			"🟢 orders is no longer critical, after 1 min. Warning: orders, 1 session waits.", "OK again",
+			"Still a warning on orders: 1 session waits.", "OK again",
 		},
 		"problem becomes a warning and ends": {
-			observationSeries{{0, "~orders"}, {1, "+~~orders"}, {2, "+~orders"}}, "🟢 orders is OK again, after 1 min.", "Still",
+			observationSeries{{0, "~orders"}, {1, "+~~orders"}, {2, "+~orders"}}, "orders is OK again: OK\n\nSessions were blocked for 1 min", "Still",
 		},
 		"the only database is removed": {
 			observationSeries{{0, "old"}, {1, "-old"}, {6, ""}},
-			"dbbot no longer checks this.", "OK",
+			"dbbot no longer checks this on old", "OK",
 		},
 	} {
 		if output := test.series.lastMessages(); !strings.Contains(output, test.wantText) || strings.Contains(output, test.unwantedText) {

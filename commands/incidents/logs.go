@@ -69,6 +69,7 @@ func LogsCommand(t Tools) command.Command {
 					ID: "postgresql", Title: "PostgreSQL", Severity: server.Severity, Summary: server.Lead,
 				})
 				view.Parts = append(view.Parts, server.Parts...)
+				appendLogShortAnswer(view.Short, server.FirstAnswer())
 			}
 			return view, err
 		},
@@ -104,26 +105,41 @@ func (w wantedLogs) appLogView(ctx context.Context) (answer.View, error) {
 		Title: fmt.Sprintf("Log of %s: the last %s", w.app.Title(), ops.Duration(w.lookBack)), Severity: ops.OK,
 		Buttons: answer.RefreshAndShareButtons(),
 	}
-	addLogGroups(&view, groupLogLines(lines, maskNumbers), isTruncated)
+	groups := groupLogLines(lines, maskNumbers)
+	addLogGroups(&view, groups, isTruncated)
+	view.Short = w.newLogShortAnswer(answer.ShortName(w.app.Name), groups, isTruncated)
 	if logErr != nil {
 		view.Severity, view.Lead = ops.Unknown, answer.PlainText(ops.ErrorMessageWithHint(logErr, "Check dbbot's log."))
 		timeline := answer.LiteralSpan("/db " + command.FormatCall(command.NewCall("timeline", w.app.Name)))
 		view.Notes = append(view.Notes, answer.Textf("%v shows new errors from Sentry, if Sentry is set up.", timeline))
+		view.Short = answer.NewShort(ops.Unknown, "dbbot cannot read the log of "+answer.ShortName(w.app.Name))
+		view.Short.Lead, view.Short.Notes = view.Lead, view.Notes
 	}
 	if failed != nil {
-		view.Severity = max(view.Severity, ops.Warning)
-		name := releases.DeploymentName(*failed)
-		view.Lead = answer.Textf("%v The newest build failed: %v.", view.Lead, name)
-		view.AddSection(answer.Section{
-			ID: "build", Title: "Build of " + name.String(), Severity: ops.Warning,
-			Summary: answer.PlainText("failed"), Lines: answer.NonEmptyLines(failed.BuildError),
-		})
-		view.AddCode("The end of its output", strings.Join(output[max(0, len(output)-maxBuildOutputLines):], "\n"))
+		addFailedBuild(&view, *failed, output)
 	}
 	if buildErr != nil {
 		view.Notes = append(view.Notes, answer.PlainText("It is not known whether a build failed: "+answer.ErrorText(buildErr)))
 	}
 	return view, nil
+}
+
+// addFailedBuild adds a build with the end of its output to the details and to the short answer.
+func addFailedBuild(view *answer.View, failed vercel.Deployment, output []string) {
+	lastLines := func(count int) string { return strings.Join(output[max(0, len(output)-count):], "\n") }
+	name := releases.DeploymentName(failed)
+	sentence := answer.Textf("The newest build failed: %v.", name)
+
+	view.Severity = max(view.Severity, ops.Warning)
+	view.Lead = answer.JoinTexts(" ", view.Lead, sentence)
+	view.AddSection(answer.Section{
+		ID: "build", Title: "Build of " + name.String(), Severity: ops.Warning,
+		Summary: answer.PlainText("failed"), Lines: answer.NonEmptyLines(failed.BuildError),
+	})
+	view.AddCode("The end of its output", lastLines(maxBuildOutputLines))
+
+	view.Short.AddParagraph(ops.Warning, sentence, answer.Textf("%s", failed.BuildError))
+	view.Short.AddCode("", lastLines(maxShortOutputLines))
 }
 
 // maxBuildOutputLines is usually enough to see why a build failed.
@@ -273,13 +289,16 @@ func (t Tools) serverLogView(ctx context.Context, w wantedLogs) answer.View {
 	case header.Down != nil:
 		return view
 	default:
-		t.addLogAlternatives(&view, w.target, header.Server.Value, writesNoLog)
-		if providerErr != nil {
-			view.Lead = answer.PlainText(ops.ErrorMessageWithHint(providerErr, "Check dbbot's log.") + " dbbot can show this instead:")
-		}
+		addLogAlternatives(&view, header, writesNoLog, providerErr)
 		return view
 	}
-	addLogGroups(&view, groupLogLines(lines, maskNumbers), isTruncated)
+
+	groups := groupLogLines(lines, maskNumbers)
+	addLogGroups(&view, groups, isTruncated)
+	view.Short = w.newLogShortAnswer("PostgreSQL", groups, isTruncated)
+	if header.Down != nil {
+		view.Short.AddParagraph(ops.Critical, answer.PlainText(header.Down.Message))
+	}
 	if len(lines) == 0 && !w.onlyErrors {
 		view.Lead = answer.PlainText("PostgreSQL wrote nothing about this database.")
 	}
@@ -300,7 +319,8 @@ func mayConcernDatabase(l logsource.Line, header postgres.ReportHeader) bool {
 }
 
 // addLogAlternatives says where people can find the log, and offers the questions that answer most of what people look for in a log.
-func (t Tools) addLogAlternatives(view *answer.View, target ops.Target, server postgres.Server, writesNoLog bool) {
+func addLogAlternatives(view *answer.View, header postgres.ReportHeader, writesNoLog bool, providerErr error) {
+	target, server := header.Target, header.Server.Value
 	location, isKnown := providerLogLocations[server.Provider]
 	switch {
 	case writesNoLog:
@@ -310,15 +330,23 @@ func (t Tools) addLogAlternatives(view *answer.View, target ops.Target, server p
 	case !isKnown:
 		location = "PostgreSQL's log is in files on its server, and dbbot has no permission to read them."
 	}
+	if providerErr != nil {
+		location = ops.ErrorMessageWithHint(providerErr, "Check dbbot's log.")
+	}
+
 	view.Severity, view.Lead = ops.Unknown, answer.PlainText(location+" dbbot can show this instead:")
+	view.Short = answer.NewShort(ops.Unknown, "dbbot cannot read the log of "+answer.ShortName(target.Database))
+	view.Short.Lead = answer.PlainText(location)
 	for _, path := range []string{"activity", "slow", "locks", "trend"} {
 		view.AddSection(answer.Section{
 			ID: "related_command", Title: "/db " + command.FormatCall(command.DatabaseCall(path, target.Database)),
 			Summary: answer.PlainText(command.FindInfo(path).Summary),
 		})
 		view.Buttons = append(view.Buttons, command.DatabaseCallButton(path, target))
+		view.Short.Buttons = append(view.Short.Buttons, command.DatabaseCallButton(path, target))
 	}
 	if !isKnown {
+		view.Short.Lead = answer.PlainText(location + " The details have the SQL that lets dbbot read it.")
 		view.AddCode("To let dbbot read it, set logging_collector = on and log_destination = 'jsonlog', restart PostgreSQL, and run this as a superuser in "+
 			answer.ShortName(target.Database), postgres.ServerLogSetupSQL(server.User))
 	}

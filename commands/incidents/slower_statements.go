@@ -172,8 +172,6 @@ type missingIndex struct {
 	columns     string // for example "orders (customer_id)"
 }
 
-const createIndexSQL = "CREATE INDEX CONCURRENTLY ON "
-
 // findMissingIndex prefers an index that existed before the change to one that PostgreSQL's plan suggests.
 func findMissingIndex(e explain.Report, usedIndexes []trend.UsedIndex) missingIndex {
 	for _, table := range e.PlanContext.Tables {
@@ -185,15 +183,8 @@ func findMissingIndex(e explain.Report, usedIndexes []trend.UsedIndex) missingIn
 			}
 		}
 	}
-	for _, remark := range e.Remarks() {
-		for _, sql := range remark.Fix.Statements() {
-			sql = strings.TrimSuffix(sql, ";")
-			if columns, isIndex := strings.CutPrefix(sql, createIndexSQL); isIndex {
-				return missingIndex{sql: sql, columns: answer.WithoutPublicSchema(columns)}
-			}
-		}
-	}
-	return missingIndex{}
+	index := e.MissingIndex()
+	return missingIndex{sql: strings.TrimSuffix(index.SQL, ";"), columns: index.Table + " (" + index.Columns + ")"}
 }
 
 func (t Tools) addMissingIndex(view *answer.View, change DatabaseChange, index missingIndex) {

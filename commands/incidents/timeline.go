@@ -156,6 +156,8 @@ func (t timelineData) View(asker command.Asker) answer.View {
 		view.Severity = max(view.Severity, ops.Unknown)
 		view.Notes = append(view.Notes, answer.PlainText(fault))
 	}
+
+	view.Short = t.buildShortAnswer(asker, view.Severity)
 	return view
 }
 

@@ -8,11 +8,8 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
-	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/postgres"
 )
 
 func AlarmStatusCommand(t Tools) command.Command {
@@ -48,6 +45,8 @@ func AlarmStatusCommand(t Tools) command.Command {
 		case len(targets) > 1:
 			view.Notes = []answer.Text{answer.Textf("Rules: %v", command.DatabaseCallLiteral("watch", targets[0].Database))}
 		}
+
+		view.Short = t.buildWatchShortAnswer(state, err, asker, targets)
 		return view, nil
 	})
 }
@@ -111,12 +110,17 @@ func (t Tools) alarmStatusSection(target ops.Target, state alarm.State, isKnown 
 		}
 		section.Lines = append(section.Lines, line)
 	}
+	section.Lines = append(section.Lines, describeResponsesFor(state, target)...)
+	return section
+}
+
+func describeResponsesFor(state alarm.State, target ops.Target) (lines []answer.Text) {
 	for _, incident := range state.Open {
 		if slices.Contains(incident.Databases(), target.Database) {
-			section.Lines = append(section.Lines, acknowledgementNotes(incident)...)
+			lines = append(lines, describeResponses(incident)...)
 		}
 	}
-	return section
+	return lines
 }
 
 // acknowledgementButtonsFor returns the buttons of the incidents of a database, if the asker may press them. They are the same as
@@ -146,7 +150,7 @@ func ruleSections(d command.Database) (parts []answer.Part) {
 	var reasons []string
 	titles := map[string][]string{}
 	for _, rule := range alarm.Rules {
-		title := alarmGroupTemplates[rule.Condition].title
+		title := conditionTexts[rule.Condition].name
 		condition, reason := describeRule(d, rule.Condition)
 		if reason == "" {
 			active.Lines = append(active.Lines, answer.Textf("%v: %s", answer.StrongSpan(title), condition))
@@ -174,6 +178,10 @@ var databaseQueryRules = []alarm.Condition{
 	alarm.DatabaseTooLarge, alarm.TransactionIDsLow, alarm.MigrationUnfinished,
 }
 
+// dependentRules also need these queries, but never cause them. So a configuration that turns off all databaseQueryRules
+// keeps dbbot away from the database.
+var dependentRules = []alarm.Condition{alarm.StatementsFailing, alarm.Overloaded}
+
 // QueriesDatabase reports whether dbbot queries the database regularly. It does not if no rule needs that.
 func QueriesDatabase(d command.Database) bool {
 	return slices.ContainsFunc(databaseQueryRules, func(rule alarm.Condition) bool { return HasRule(d, rule) })
@@ -191,12 +199,22 @@ func describeRule(d command.Database, rule alarm.Condition) (condition, inactive
 		return "", "turned off in dbbot.yml"
 	}
 
-	if d.SuspendsWhenIdle && slices.Contains(databaseQueryRules, rule) {
+	isDependent := slices.Contains(dependentRules, rule)
+	if d.SuspendsWhenIdle && (isDependent || slices.Contains(databaseQueryRules, rule)) {
 		return "", "the database suspends when idle, and checks would keep it awake. " +
 			"To check it anyway: sleeps: false in dbbot.yml"
 	}
 
+	if isDependent && !QueriesDatabase(d) {
+		return "", "all other rules that read the database are turned off"
+	}
+
 	switch rule {
+	case alarm.StatementsFailing:
+		condition = "the status has a critical finding that stops customers, such as a read-only database"
+	case alarm.Overloaded:
+		condition = fmt.Sprintf("%g sessions are busy for a minute, or %g if an index is missing or that is far above the usual load",
+			t.LoadCritical, t.LoadWarning)
 	case alarm.Unreachable:
 		condition = "it does not answer twice in a row, 15 s apart"
 	case alarm.ConnectionsFull:
@@ -262,54 +280,4 @@ func describeBackupRule(rules *command.BackupRules, rule alarm.Condition) (condi
 	}
 
 	return condition, inactiveReason
-}
-
-// alarmOfTopic maps the topics of a status to alarm rules. A critical finding raises the alarm, so that the alarm has the same
-// thresholds as the status.
-var alarmOfTopic = map[ops.Topic]alarm.Condition{
-	postgres.ConnectionsTopic:       alarm.ConnectionsFull,
-	postgres.BlockedTopic:           alarm.SessionsBlocked,
-	postgres.IdleInTransactionTopic: alarm.IdleInTransaction,
-	postgres.ReplicationTopic:       alarm.ReplicationBehind,
-	postgres.SizeTopic:              alarm.DatabaseTooLarge,
-	postgres.WraparoundTopic:        alarm.TransactionIDsLow,
-}
-
-// AlarmObservations are what a reading of a database says about the alarm rules. It says nothing about what could not be read. If the
-// database is down, it says nothing at all, not even that, because a single attempt may fail.
-func AlarmObservations(s postgres.Status) []alarm.Observation {
-	if s.Down != nil {
-		return nil
-	}
-	newObservation := func(rule alarm.Condition) alarm.Observation {
-		return alarm.Observation{Database: s.Target.Database, Condition: rule}
-	}
-	observations := []alarm.Observation{newObservation(alarm.Unreachable)}
-	// Hidden and untracked values never raise an alarm, so they must not keep one open either.
-	s.Activity.Value.Hidden, s.Activity.Value.UntrackedCount = 0, 0
-	s.Connections.Value.Hidden, s.Replication.Value.Hidden = 0, 0
-	for _, f := range postgres.StatusFindings(s, s.Thresholds) {
-		rule, isRule := alarmOfTopic[f.Topic]
-		if !isRule || f.Severity == ops.Unknown {
-			continue
-		}
-		observation := newObservation(rule)
-		switch f.Severity {
-		case ops.Critical:
-			observation.Problem, observation.Fix = f.Summary, f.Fix.String()
-		case ops.Warning:
-			observation.Remark = f.Summary
-		}
-		observations = append(observations, observation)
-	}
-	if s.MigrationTool != "" && s.MigrationHistory.Fault == nil {
-		observation := newObservation(alarm.MigrationUnfinished)
-		history := migrations.HistoryFromStatus(s)
-		failed := migrate.MigrationSet{Tool: migrate.Tool(s.MigrationTool)}.CompareWith(history).Failed
-		if len(failed) > 0 {
-			observation.Problem = "migration " + answer.JoinNames(failed) + " is unfinished, and no other migrations run until this is fixed"
-		}
-		observations = append(observations, observation)
-	}
-	return observations
 }

@@ -84,7 +84,7 @@ func TestOnlyCriticalReadingsBecomeAlarmProblems(t *testing.T) {
 		}), "migration: migration 20240103000000_c is unfinished, and no other migrations run until this is fixed"},
 	} {
 		var got []string
-		for _, s := range incidents.AlarmObservations(test.status) {
+		for _, s := range (incidents.Tools{}).ObserveStatus(test.status) {
 			if s.Problem != "" {
 				got = append(got, string(s.Condition)+": "+s.Problem)
 			}
@@ -93,16 +93,16 @@ func TestOnlyCriticalReadingsBecomeAlarmProblems(t *testing.T) {
 			t.Errorf("%s: problems = %q, want %q", name, got, test.want)
 		}
 	}
-	if got := incidents.AlarmObservations(status(func(s *postgres.Status) { s.Wraparound.Fault = &ops.Error{Message: "not read"} })); len(got) != 6 {
-		t.Errorf("with an unread value: observations = %+v, want 6", got)
+	if got := (incidents.Tools{}).ObserveStatus(status(func(s *postgres.Status) { s.Wraparound.Fault = &ops.Error{Message: "not read"} })); len(got) != 7 {
+		t.Errorf("with an unread value: observations = %+v, want 7", got)
 	}
 	hidden := status(func(s *postgres.Status) {
 		s.Activity.Value.Hidden, s.Connections.Value.Hidden, s.Replication.Value.Hidden = 3, 3, 1
 	})
-	if got := incidents.AlarmObservations(hidden); len(got) != 7 {
-		t.Errorf("with hidden sessions: observations = %+v, want 7", got)
+	if got := (incidents.Tools{}).ObserveStatus(hidden); len(got) != 8 {
+		t.Errorf("with hidden sessions: observations = %+v, want 8", got)
 	}
-	if got := incidents.AlarmObservations(postgres.Status{ReportHeader: postgres.ReportHeader{Down: &ops.Error{}}}); got != nil {
+	if got := (incidents.Tools{}).ObserveStatus(postgres.Status{ReportHeader: postgres.ReportHeader{Down: &ops.Error{}}}); got != nil {
 		t.Errorf("database is down: observations = %+v, want none", got)
 	}
 }

@@ -148,6 +148,10 @@ func (t Tools) BuildStatementRequestButton(sql string, asker command.Asker, targ
 		button.Name, button.Confirm = "Show migration", nil
 		return button, nil
 	}
+	if w.Node.GetIndexStmt() != nil {
+		button.Name, button.ID = "Request the index", answer.AskAgain
+	}
+
 	allowed, reason := asker.CheckPermission(w.Risk(), target)
 	if !allowed {
 		return button, &ops.Error{Message: reason}

@@ -18,8 +18,10 @@ type Condition string
 const (
 	Unreachable           Condition = "unreachable"
 	EndpointFailing       Condition = "health"
+	StatementsFailing     Condition = "failing" // a critical finding without a condition of its own stops customers
 	ConnectionsFull       Condition = "connections"
 	SessionsBlocked       Condition = "blocked"
+	Overloaded            Condition = "load"
 	IdleInTransaction     Condition = "idle_in_transaction"
 	ReplicationBehind     Condition = "replication"
 	DatabaseTooLarge      Condition = "size"
@@ -33,7 +35,9 @@ const (
 )
 
 // AffectsCustomers reports whether customers probably cannot use an application while the condition holds.
-func (c Condition) AffectsCustomers() bool { return c == Unreachable || c == EndpointFailing }
+func (c Condition) AffectsCustomers() bool {
+	return c == Unreachable || c == EndpointFailing || c == StatementsFailing
+}
 
 // IsUrgent reports whether somebody must act soon. A problem that can wait until the morning mentions nobody and has no reminders.
 func (c Condition) IsUrgent() bool { return c != BackupUnusual }
@@ -67,8 +71,10 @@ const (
 var Rules = []Rule{
 	{Unreachable, 0, defaultClearDelay}, // the check itself has tried twice
 	{EndpointFailing, minCheckInterval, defaultClearDelay},
+	{StatementsFailing, 0, defaultClearDelay},
 	{ConnectionsFull, minCheckInterval, defaultClearDelay},
 	{SessionsBlocked, 0, defaultClearDelay},
+	{Overloaded, minCheckInterval, defaultClearDelay},
 	{IdleInTransaction, 0, defaultClearDelay},
 	{ReplicationBehind, minCheckInterval, defaultClearDelay},
 	{DatabaseTooLarge, 0, defaultClearDelay},
@@ -101,6 +107,15 @@ type Observation struct {
 	Fix        string          // a sentence; may be empty
 	Suggestion *ops.Suggestion `json:"Next,omitempty"`  // command for a button; may be nil
 	Remark     string          `json:"Still,omitempty"` // a detail worth mentioning although nothing is wrong
+
+	Statement string `json:",omitempty"` // the statement of the application that causes the problem, without its values
+	Cause     string `json:",omitempty"` // sentences: why the problem exists, or why it matters
+	FixSQL    string `json:",omitempty"` // statements that solve the problem
+
+	// A condition may stand for several topics of a status. Topic is the one with the problem. An observation without a
+	// problem does not end an alarm whose topic is among its UnreadTopics.
+	Topic        string   `json:",omitempty"`
+	UnreadTopics []string `json:"-"`
 }
 
 // Alarm is a problem of a database, now or recently.
@@ -247,16 +262,6 @@ func (i Incident) IsUrgent() bool {
 // AffectsCustomers reports whether customers cannot use an application because of an open alarm.
 func (i Incident) AffectsCustomers() bool {
 	return slices.ContainsFunc(i.OpenAlarms(), func(a Alarm) bool { return a.Condition.AffectsCustomers() })
-}
-
-// CustomersAffectedFor returns how long customers could not use the application, until all was well.
-func (i Incident) CustomersAffectedFor() (total time.Duration) {
-	for _, a := range i.RecoveredAlarms() {
-		if a.Condition == EndpointFailing { // of a database that did not answer, dbbot does not know who needed it
-			total = max(total, a.GoodSince.Sub(a.FirstSeenAt))
-		}
-	}
-	return total
 }
 
 func sortByUrgency(alarms []Alarm) {

@@ -167,6 +167,10 @@ func (e *evaluator) updateAlarm(open *openAlarm, observation Observation) {
 		open.Observation, open.LastSeenAt, open.GoodSince = observation, e.now, nil
 		return
 	}
+	if slices.Contains(observation.UnreadTopics, open.Topic) {
+		return
+	}
+
 	clearDelay := open.incident.clearDelay(open.Condition)
 	if open.GoodSince == nil {
 		if clearDelay > 0 && e.now.Sub(open.LastSeenAt) < recoveryDelay {

@@ -66,7 +66,7 @@ func (p Progress) Percent() float64 { return min(percent(p.Done, p.Total), 100) 
 // Activity reads what runs in a database, in one round trip. Like Status, it never fails.
 func (r *Reader) Activity(ctx context.Context, name string) (a ActivityReport) {
 	a.ReportHeader = r.RunQueries(ctx, name,
-		QueryInto("activity", &a.Activity), QueryInto("locks", &a.Locks),
+		QueryInto("activity", &a.Activity), QueryInto("locks", &a.Locks), QueryInto("busy_sessions", &a.BusySessions),
 		QueryInto("sessions", &a.Sessions), QueryInto("progress", &a.Progress))
 	return a
 }

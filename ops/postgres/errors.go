@@ -50,9 +50,11 @@ func explainStatStatementsError(q Query, server Server, err error) *ops.Error {
 		err = fmt.Errorf("%w: %w", ErrNoStatStatements, err)
 	}
 	if errors.Is(err, ErrNoStatStatements) {
-		create := ops.SQL("CREATE EXTENSION pg_stat_statements")
-		return ops.NewError(ops.Words("pg_stat_statements is not installed in this database"),
-			ops.Textf("Add pg_stat_statements to shared_preload_libraries, restart, then %v", create), err)
+		hint := ops.SQL("CREATE EXTENSION pg_stat_statements")
+		if !server.LoadsStatStatements {
+			hint = ops.Textf("Add pg_stat_statements to shared_preload_libraries, restart, then %v", hint)
+		}
+		return ops.NewError(ops.Words("pg_stat_statements is not installed in this database"), hint, err)
 	}
 	fault := &ops.Error{Cause: err}
 	switch connect.SQLState(err) {

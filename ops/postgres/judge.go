@@ -16,7 +16,7 @@ func StatusFindings(s Status, t Thresholds) []ops.Finding {
 	if s.Down != nil {
 		return nil
 	}
-	return s.Server.Value.adaptFindings(append([]ops.Finding{
+	return s.Server.Value.adaptFindings(slices.Concat([]ops.Finding{
 		judgeReading(ServerTopic, s.Server, func(f *ops.Finding, v Server) { v.judge(f, t) }),
 		judgeReading(RoleTopic, s.Server, func(*ops.Finding, Server) {}),
 		judgeReading(BlockedTopic, s.Locks, func(f *ops.Finding, v Locks) { v.judgeBlockedSessions(f, t) }),
@@ -32,7 +32,7 @@ func StatusFindings(s Status, t Thresholds) []ops.Finding {
 		judgeReading(CheckpointsTopic, s.Checkpoints, func(f *ops.Finding, v Checkpoints) { v.judge(f, t) }),
 		judgeReading(DeadlocksAndTempFilesTopic, s.Counters, func(f *ops.Finding, v Counters) { v.judgeDeadlocksAndTempFiles(f, t) }),
 		judgeReading(StatementsTopic, s.Statements, func(f *ops.Finding, v Statements) { v.judge(f, s.GrantMonitorSQL()) }),
-	}, s.latentRiskFindings(t)...))
+	}, s.LoadFindings(t), s.latentRiskFindings(t)))
 }
 
 // findingsForTopics returns only the findings on these topics, with the thresholds of the database.
@@ -374,6 +374,7 @@ const minLockQueue = 5
 // judgeHeldLocks judges tables that are locked even for readers, and the fill level of the lock table. judgeBlockedSessions judges the
 // sessions that wait for a lock.
 func (l Locks) judgeHeldLocks(f *ops.Finding, t Thresholds) {
+	f.StopsCustomers = true
 	if len(l.ExclusiveLocks) > 0 {
 		e := l.ExclusiveLocks[0]
 		addProblemIfOlder(f, e.TransactionAge, t.BlockedWarning, t.TransactionCritical, nil,

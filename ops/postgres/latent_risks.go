@@ -99,9 +99,9 @@ func (l LatentRisks) defectFindings() (findings []ops.Finding) {
 		CheckReading(NextIDsTopic, l.NextIDs, checkNextIDs),
 		CheckReading(NextPartitionsTopic, l.NextPartitions, checkNextPartitions),
 		checkCondition(PublishedTablesTopic, l.Defects.Fault, d.PublishedWithoutKey.Count == 0, "every row has a replica identity", ops.Finding{
-			Severity: ops.Critical,
-			Summary:  "UPDATE and DELETE fail for " + d.PublishedWithoutKey.String(),
-			Why:      "The table is published, but has no key that identifies its rows for subscribers.",
+			Severity: ops.Critical, StopsCustomers: true,
+			Summary: "UPDATE and DELETE fail for " + d.PublishedWithoutKey.String(),
+			Why:     "The table is published, but has no key that identifies its rows for subscribers.",
 			Fix: ops.Textf("%v\nOr add a primary key.",
 				d.PublishedWithoutKey.formatEach("ALTER TABLE %s REPLICA IDENTITY FULL;")),
 		}),
@@ -151,5 +151,8 @@ func (d DatabaseDefects) checkWritable() ops.Finding {
 		fix = ops.Textf("First check whether the disk is full: some providers set this then.\n%v",
 			AlterSystem("default_transaction_read_only = off"))
 	}
-	return ops.Finding{Severity: ops.Critical, Summary: "the " + d.ReadOnly + " is set to read-only", Why: "Every INSERT, UPDATE and DELETE fails.", Fix: fix}
+	return ops.Finding{
+		Severity: ops.Critical, StopsCustomers: true,
+		Summary: "the " + d.ReadOnly + " is set to read-only", Why: "Every INSERT, UPDATE and DELETE fails.", Fix: fix,
+	}
 }

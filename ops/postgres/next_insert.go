@@ -23,10 +23,10 @@ func checkNextIDs(sequences FixableNames) ops.Finding {
 		return okFinding("free in the tables that dbbot can read")
 	}
 	return ops.Finding{
-		Severity: ops.Critical,
-		Summary:  "the next value of " + sequences.String() + " already exists in its table",
-		Why:      "The sequence is behind its table, so INSERT fails with a duplicate key.",
-		Fix:      sequences.fixSQL(),
+		Severity: ops.Critical, StopsCustomers: true,
+		Summary: "the next value of " + sequences.String() + " already exists in its table",
+		Why:     "The sequence is behind its table, so INSERT fails with a duplicate key.",
+		Fix:     sequences.fixSQL(),
 	}
 }
 
@@ -34,7 +34,7 @@ func checkNextPartitions(tables []MissingPartition) ops.Finding {
 	if len(tables) == 0 {
 		return okFinding("no table lacks one")
 	}
-	f := ops.Finding{Severity: ops.OK, Why: "Without a partition for its row, an INSERT fails."}
+	f := ops.Finding{Severity: ops.OK, StopsCustomers: true, Why: "Without a partition for its row, an INSERT fails."}
 	var fixes []string
 	for _, t := range tables {
 		name := ops.PrintableName(t.Name)

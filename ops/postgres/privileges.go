@@ -279,7 +279,8 @@ LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
     FROM file WHERE name IS NOT NULL),
   line AS MATERIALIZED (SELECT string_to_table(convert_from(substr(bytes, position('\x0a'::bytea IN bytes) + 1), 'UTF8'), chr(10)) AS text FROM tail),
   entry AS MATERIALIZED (SELECT CASE WHEN text LIKE '{%}' THEN text::json END AS j FROM line)
-  SELECT (j->>'timestamp')::timestamptz, j->>'error_severity', j->>'message' FROM entry WHERE j->>'dbname' = current_database()
+  SELECT (j->>'timestamp')::timestamptz, j->>'error_severity', j->>'message' FROM entry
+  WHERE j->>'dbname' = current_database() AND coalesce(j->>'statement', '') NOT LIKE '%/* dbbot */%'
 $$;
 REVOKE ALL ON FUNCTION dbbot_log.recent() FROM PUBLIC;
 GRANT USAGE ON SCHEMA dbbot_log TO ROLE;

@@ -61,6 +61,7 @@ func buildStatusQueries(tool migrate.Tool, searchPathSQL string) []Query {
 		statusQuery("connections", func(s *Status) *Reading[Connections] { return &s.Connections }),
 		statusQuery("activity", func(s *Status) *Reading[Activity] { return &s.Activity }),
 		statusQuery("locks", func(s *Status) *Reading[Locks] { return &s.Locks }),
+		statusQuery("busy_sessions", func(s *Status) *Reading[SessionSample] { return &s.BusySessions }),
 		statusQuery("replication", func(s *Status) *Reading[Replication] { return &s.Replication }),
 		statusQuery("counters", func(s *Status) *Reading[Counters] { return &s.Counters }),
 		statusQuery("freeze", func(s *Status) *Reading[Wraparound] { return &s.Wraparound }),

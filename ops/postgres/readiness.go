@@ -320,7 +320,7 @@ func (s Sequence) almostFullFinding() ops.Finding {
 		f.Fix = ops.JoinLines(ops.SQL(s.WidenColumnSQL), f.Fix)
 	}
 	if s.UsedPercent >= sequenceCriticalPercent {
-		f.Severity = ops.Critical
+		f.Severity, f.StopsCustomers = ops.Critical, s.UsedPercent >= 100
 	}
 	return f
 }

@@ -53,7 +53,7 @@ func (s SafetySettings) checkChecksums() ops.Finding {
 	case failures.Count > 0:
 		databases := NameList{Count: len(failures.Databases), First: failures.Databases}
 		return ops.Finding{
-			Severity: ops.Critical,
+			Severity: ops.Critical, StopsCustomers: true,
 			Summary: fmt.Sprintf("%s in %s%s", ops.FormatCount(failures.Count, "damaged page"), databases,
 				formatAgo(failures.SinceLast, ", the last ")),
 			Why: "A disk or memory fault has damaged data. Queries that read it fail.", Fix: ops.Words(findDamageFix),

@@ -1,7 +1,10 @@
 package postgres
 
 import (
+	"slices"
+	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
@@ -47,4 +50,90 @@ func (n NormalizedSQL) IsPlannable() bool {
 		return true
 	}
 	return false
+}
+
+// maxListRunes is the longest list of columns that an abbreviated statement keeps.
+const maxListRunes = 30
+
+// Abbreviate shortens a statement to what people recognize it by: "SELECT … FROM orders WHERE customer_id = $1". ORMs
+// list every column, each with its schema and table, so the condition would not fit into a message. The result is not
+// valid SQL.
+func (n NormalizedSQL) Abbreviate() string {
+	var words []string
+	var table string
+	listStart, depth, tableCount := -1, 0, 0
+	for _, token := range n.splitTokens() {
+		switch keyword := strings.ToUpper(token); {
+		case token == "(":
+			depth++
+		case token == ")":
+			depth--
+		case keyword == "SELECT" && len(words) == 0, keyword == "RETURNING" && depth == 0:
+			listStart = len(words) + 1
+		case keyword == "FROM" && depth == 0 && listStart >= 0:
+			words, listStart = abbreviateList(words, listStart), -1
+			tableCount++
+		case keyword == "FROM", keyword == "JOIN", keyword == "UPDATE" && len(words) == 0:
+			tableCount++
+		}
+		words = append(words, token)
+	}
+	if listStart > 1 { // a SELECT without FROM has nothing but its list
+		words = abbreviateList(words, listStart)
+	}
+
+	if match := commandAndTable.FindStringSubmatch(string(n)); match != nil && tableCount == 1 {
+		table = match[2][strings.LastIndex(match[2], ".")+1:]
+	}
+	return joinWithoutQualifiers(words, "public", strings.Trim(table, `"`))
+}
+
+func (n NormalizedSQL) splitTokens() (tokens []string) {
+	for rest := string(n); rest != ""; {
+		_, size := ops.NextSQLToken(rest)
+		tokens, rest = append(tokens, rest[:size]), rest[size:]
+	}
+	return tokens
+}
+
+// abbreviateList replaces the words from start on if they are too long.
+func abbreviateList(words []string, start int) []string {
+	if utf8.RuneCountInString(joinWithoutQualifiers(words[start:])) <= maxListRunes {
+		return words
+	}
+	return append(words[:start], " … ")
+}
+
+// joinWithoutQualifiers removes the quotes of names, and the given names if a dot follows them.
+func joinWithoutQualifiers(words []string, qualifiers ...string) string {
+	var text strings.Builder
+	for i := 0; i < len(words); i++ {
+		word := strings.Trim(words[i], `"`)
+		if i+1 < len(words) && words[i+1] == "." && slices.Contains(qualifiers, word) {
+			i++
+			continue
+		}
+		text.WriteString(word)
+	}
+	return strings.TrimSpace(text.String())
+}
+
+// WithParameters returns the statement with a numbered parameter for each value that was removed, so that PostgreSQL can
+// plan it.
+func (n NormalizedSQL) WithParameters() string {
+	tokens, lastNumber := n.splitTokens(), 0
+	for _, token := range tokens {
+		if digits, isParameter := strings.CutPrefix(token, "$"); isParameter {
+			number, _ := strconv.Atoi(digits) // the parser refuses what is no number
+			lastNumber = max(lastNumber, number)
+		}
+	}
+
+	for i, token := range tokens {
+		if token == "?" {
+			lastNumber++
+			tokens[i] = "$" + strconv.Itoa(lastNumber)
+		}
+	}
+	return strings.Join(tokens, "")
 }

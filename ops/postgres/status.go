@@ -32,6 +32,7 @@ type Status struct {
 	Connections          Reading[Connections]
 	Activity             Reading[Activity]
 	Locks                Reading[Locks]
+	BusySessions         Reading[SessionSample]
 	Replication          Reading[Replication]
 	Counters             Reading[Counters]
 	Wraparound           Reading[Wraparound]
@@ -42,6 +43,7 @@ type Status struct {
 	Tables               Reading[TableEstimates]
 	Size                 Reading[Size]
 
+	Load        Load        // Reader leaves it empty; see package load
 	LatentRisks LatentRisks // problems that do not affect anybody yet
 }
 
@@ -65,8 +67,9 @@ type Server struct {
 	Pooled          bool         `json:"-"`        // a pooler is between dbbot and the server
 
 	Provider            Provider `json:"host"`
-	RefusesAlterSystem  bool     `json:"configured"` // the server refuses ALTER SYSTEM: its settings come from outside PostgreSQL
-	CommandLineSettings []string `json:"-"`          // settings in its command line, if they were read
+	LoadsStatStatements bool     `json:"loads_statements"` // the library of pg_stat_statements is loaded
+	RefusesAlterSystem  bool     `json:"configured"`       // the server refuses ALTER SYSTEM: its settings come from outside PostgreSQL
+	CommandLineSettings []string `json:"-"`                // settings in its command line, if they were read
 }
 
 // Connections is the use of the connection slots of the whole server.

@@ -16,6 +16,8 @@ const (
 type Thresholds struct {
 	ConnectionsWarning  float64 `yaml:"connections_watch"` // per cent of the usable slots
 	ConnectionsCritical float64 `yaml:"connections_bad"`
+	LoadWarning         float64 `yaml:"load_watch"` // average number of busy sessions
+	LoadCritical        float64 `yaml:"load_bad"`
 
 	QueryWarning        time.Duration `yaml:"query_watch"` // age of a running query
 	QueryCritical       time.Duration `yaml:"query_bad"`
@@ -52,6 +54,8 @@ func DefaultThresholds() Thresholds {
 	return Thresholds{
 		ConnectionsWarning:       75.0,             // per cent of the usable slots; pgMonitor's warning
 		ConnectionsCritical:      90.0,             // pgMonitor's critical
+		LoadWarning:              3,                // busy sessions: more than a small server has processors; ours
+		LoadCritical:             8,                // ours
 		QueryWarning:             time.Minute,      // age of a running query; PgHero
 		QueryCritical:            5 * time.Minute,  // heroku-pg-extras and Supabase call it long-running
 		TransactionWarning:       5 * time.Minute,  // age of an open transaction; heroku-pg-extras
@@ -86,6 +90,7 @@ func (t Thresholds) Validate() (faults []string) {
 		}
 	}
 	checkPair("connections", t.ConnectionsWarning, t.ConnectionsCritical)
+	checkPair("load", t.LoadWarning, t.LoadCritical)
 	checkPair("query", t.QueryWarning.Seconds(), t.QueryCritical.Seconds())
 	checkPair("transaction", t.TransactionWarning.Seconds(), t.TransactionCritical.Seconds())
 	checkPair("idle_in_transaction", t.IdleWarning.Seconds(), t.IdleCritical.Seconds())

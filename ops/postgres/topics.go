@@ -10,6 +10,7 @@ var (
 	LocksTopic                 = ops.Topic{ID: "locks", Title: "Locks"}
 	IdleInTransactionTopic     = ops.Topic{ID: "idle_in_transaction", Title: "Idle in transaction"}
 	LongestRunningTopic        = ops.Topic{ID: "longest_running", Title: "Longest query and transaction"}
+	LoadTopic                  = ops.Topic{ID: "load", Title: "Load"}
 	ConnectionsTopic           = ops.Topic{ID: "connections", Title: "Connections"}
 	ReplicationTopic           = ops.Topic{ID: "replication", Title: "Replication"}
 	ThroughputTopic            = ops.Topic{ID: "throughput", Title: "Throughput"}

@@ -28,6 +28,7 @@ func (a *App) newScheduler(cfg config.Config, tools commands.Tools) *clock.Sched
 			Read: tools.Migrations.CheckMergedMigrations, BuildView: tools.Migrations.RehearsedMergedMigrationsView,
 			ReleaseApp: tools.Releases.ReleaseNewestMigratedBuild, FindUnmigratedReleases: tools.Releases.FindUnmigratedReleases,
 		},
+		ObserveStatus:         tools.Incidents.ObserveStatus,
 		RowRehearsals:         clock.RowRehearsals{CanRehearse: tools.Migrations.CanRehearseOnRows, Rehearse: tools.Migrations.RehearseOnRows},
 		ListExpiredCopies:     tools.Backups.ListExpiredCopies,
 		DropExpiredUndoTables: services.NewMigrations(cfg, nil, nil, nil).ForStatements().DropExpiredUndoTables,
@@ -47,7 +48,7 @@ func (a *App) newScheduler(cfg config.Config, tools commands.Tools) *clock.Sched
 		o.Databases = append(o.Databases, clock.Database{
 			Name: d.Name, Watches: func(rule alarm.Condition) bool { return incidents.HasRule(tools.Databases[d.Name], rule) },
 			OnlyOnRequest: !incidents.QueriesDatabase(tools.Databases[d.Name]),
-			ReadStatus:    func(ctx context.Context) postgres.Status { return a.reader.Status(ctx, d.Name) },
+			ReadStatus:    func(ctx context.Context) postgres.Status { return tools.LoadMeter.ReadStatus(ctx, d.Name) },
 			ObserveApp: func(ctx context.Context) (alarm.Observation, bool) {
 				return tools.Incidents.ObserveAppEndpoints(ctx, d.Target())
 			},

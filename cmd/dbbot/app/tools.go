@@ -21,6 +21,7 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres/backends"
 	"github.com/dbbot/dbbot/ops/postgres/diagnose"
 	"github.com/dbbot/dbbot/ops/postgres/explain"
+	"github.com/dbbot/dbbot/ops/postgres/load"
 )
 
 // NewTools returns everything that commands work with. Tools stay nil if they are not configured, or if a terminal does not
@@ -34,6 +35,7 @@ func (a *App) NewTools(cfg config.Config) commands.Tools {
 	migrator := services.NewMigrations(cfg, a.rehearser, a.Backups, a.State.ShowOnCard)
 	endpoints := endpoint.NewChecker()
 	optional := a.newOptionalTools(cfg)
+	t.LoadMeter = load.NewMeter(a.reader, optional.state)
 
 	t.Servers = databases.Tools{
 		Targets: t.Targets, Version: version.String(), PingDatabase: a.reader.Ping, StatusPages: optional.statusPages,
@@ -67,7 +69,7 @@ func (a *App) NewTools(cfg config.Config) commands.Tools {
 	t.Overview = overview.Tools{
 		Databases: t.Databases, Version: version.String(), Self: optional.process, Endpoints: endpoints,
 		StatusPages: optional.statusPages, RedisReader: optional.redisReader,
-		ReadStatus: a.reader.Status, ReadReadiness: a.reader.Readiness, ReadSizes: a.reader.Sizes,
+		ReadStatus: t.LoadMeter.ReadStatus, ReadReadiness: a.reader.Readiness, ReadSizes: a.reader.Sizes,
 		ReadErrorFacts: a.reader.ReadErrorFacts,
 
 		Servers: t.Servers, Backups: t.Backups, Migrations: t.Migrations, Releases: t.Releases, Incidents: t.Incidents,

@@ -115,6 +115,8 @@ log:   {format: text, level: info}       # format: text or json. level: debug, i
 status:
   connections_watch: 75                  # per cent of the connections in use
   connections_bad: 90
+  load_watch: 3                          # average number of busy sessions. Raise both for a server with many processors
+  load_bad: 8
   query_watch: 1min                      # age of a running query
   query_bad: 5min
   transaction_watch: 5min                # age of an open transaction
@@ -145,5 +147,5 @@ status:
 watch:
   off: []                                # rules to turn off: all, unreachable, connections, blocked, idle_in_transaction, health,
                                          # replication, size, transaction_ids, migration, backup_late, backup_age, backup_odd,
-                                         # backup_store, backup_room
+                                         # backup_store, backup_room, load, failing
   call: [engineers]                      # groups to mention in a new alarm. Default: none

@@ -300,8 +300,8 @@ func (s *sizeLimitedServerLog) Close() error {
 	return s.file.Close()
 }
 
-// logPrefix has the time, the process and the database, which the function of grantLogAccess parses.
-const logPrefix = "%m [%p] %d "
+// logPrefix has the time, the process, the database and the application, which the function of grantLogAccess parses.
+const logPrefix = "%m [%p] %d [%a] "
 
 // grantLogAccess lets dbbot's role read what the server logged about a database. The answer of /db logs tells people to
 // create the same function.
@@ -312,10 +312,10 @@ func (d *demoShop) grantLogAccess(ctx context.Context) error {
 	}
 	createFunctionSQL := strings.ReplaceAll(`CREATE FUNCTION dbbot_log.recent() RETURNS TABLE (at timestamptz, severity text, message text)
 			LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
-			SELECT found[1]::timestamptz, found[3], found[4]
+			SELECT found[1]::timestamptz, found[4], found[5]
 			FROM regexp_split_to_table(pg_read_file('PATH', greatest((pg_stat_file('PATH')).size - 1000000, 0), 1000000), '\n') line,
-				regexp_match(line, '^(\d{4}-\d\d-\d\d [\d:.]+ UTC) \[\d+\] (\S+) (LOG|WARNING|ERROR|FATAL|PANIC):  (.*)$') found
-			WHERE found[2] = current_database() $$`, "PATH", path)
+				regexp_match(line, '^(\d{4}-\d\d-\d\d [\d:.]+ UTC) \[\d+\] (\S+) \[([^]]*)\] (LOG|WARNING|ERROR|FATAL|PANIC):  (.*)$') found
+			WHERE found[2] = current_database() AND found[3] <> 'dbbot' $$`, "PATH", path)
 	for _, database := range []string{"orders", "reporting"} {
 		err := d.exec(ctx, database,
 			"CREATE SCHEMA dbbot_log AUTHORIZATION "+d.ownerRole.name, // a restore could not recreate a superuser's schema

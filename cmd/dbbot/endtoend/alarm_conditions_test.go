@@ -39,7 +39,7 @@ func TestEachAlarmConditionIsDetectedOnRealServer(t *testing.T) {
 	findProblems := func() map[alarm.Condition]string {
 		found := map[alarm.Condition]string{}
 		status := reader.Status(t.Context(), "orders")
-		observations := incidents.AlarmObservations(status)
+		observations := (incidents.Tools{}).ObserveStatus(status)
 		if len(observations) != 8 {
 			t.Fatalf("got %d observations, want 8: %+v; %v", len(observations), observations, status.Down)
 		}
@@ -100,7 +100,7 @@ func TestAlarmBeginsAndEndsWithoutMonitoringRights(t *testing.T) {
 	t.Cleanup(reader.Close)
 	clustertest.Connect(t, url) // the role cannot see what this session does
 	seen := func(what alarm.Condition) (observations []string) {
-		for _, s := range incidents.AlarmObservations(reader.Status(t.Context(), "orders")) {
+		for _, s := range (incidents.Tools{}).ObserveStatus(reader.Status(t.Context(), "orders")) {
 			if s.Condition == what {
 				observations = append(observations, s.Problem)
 			}

@@ -123,8 +123,9 @@ func closingBracket(text string) int {
 }
 
 type PlanRemark struct {
-	Problem string   // a sentence
-	Fix     ops.Text // a statement or a sentence; may be empty
+	Problem string                // a sentence
+	Fix     ops.Text              // a statement or a sentence; may be empty
+	Index   postgres.IndexAdvice // if Fix creates one
 }
 
 // The limits from which a plan gets a remark. PostgreSQL itself prefers an index if it selects less than about five to ten per
@@ -164,7 +165,7 @@ func (r Report) Remarks() []PlanRemark {
 			})
 		}
 	})
-	if r.GivenAsSQL { // there are no statistics about earlier calls
+	if len(r.Matches) == 0 { // there are no statistics about earlier calls
 		return slices.Concat(unanalysed, scans, loops, memory)
 	}
 	remarks := slices.Concat(unanalysed, r.misestimateRemarks(), scans, loops, memory)
@@ -251,10 +252,14 @@ func (p PlanTable) remarkOnFullRead(node, parent *PlanNode) []PlanRemark {
 			ops.PrintableName(columns[0]))
 	default:
 		sql := fmt.Sprintf("CREATE INDEX CONCURRENTLY ON %s (%s);", p.SQL, strings.Join(columns, ", "))
-		r.Fix = ops.SQL(sql)
 		if shown := ops.Printable(sql, maxIndexSQLLength); shown != sql { // a shortened statement must get no button
 			r.Fix = ops.Words(shown)
+			break
 		}
+
+		r.Fix = ops.SQL(sql)
+		names := strings.ReplaceAll(strings.Join(columns, ", "), `"`, "")
+		r.Index = postgres.IndexAdvice{SQL: sql, Table: p.Name, Columns: names, TableRows: p.Rows}
 	}
 	return []PlanRemark{r}
 }

@@ -22,7 +22,10 @@ func TestExplainRemarksNameProblemsOfRealPlans(t *testing.T) {
 			"CREATE TABLE bills (id int PRIMARY KEY, customer int, note text)",
 			"INSERT INTO bills SELECT n, n % 40000, repeat('x', 150) FROM generate_series(1, 60000) n",
 			"CREATE TABLE fresh (id int)", "ANALYZE customers", "ANALYZE bills")
-		for sql, want := range map[string]PlanRemark{
+		for sql, want := range map[string]struct {
+			Problem string
+			Fix     ops.Text
+		}{
 			"SELECT * FROM customers WHERE region = 7 AND since > date '2026-03-01'":                         {"It reads all 40 thousand rows of customers to keep about ", ops.SQL("CREATE INDEX CONCURRENTLY ON public.customers (region, since);")},
 			"SELECT * FROM customers WHERE lower(email) = 'c7'":                                              {"It reads all 40 thousand rows of customers to keep about 200.", nil},
 			"SELECT * FROM customers WHERE email LIKE '%c7%'":                                                {"It reads all 40 thousand rows of customers", ops.Words("For LIKE with a leading %, only an index of the extension pg_trgm helps.")},

@@ -1,0 +1,59 @@
+package endtoend
+
+import (
+	"context"
+	"math/rand/v2"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/dbbot/dbbot/cmd/dbbot/demo"
+	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
+	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+)
+
+func TestDemoLeadsFromOverloadAlarmToRebuiltIndex(t *testing.T) {
+	clustertest.SkipIfShort(t)
+	t.Parallel()
+	if _, err := privateserver.FindNewestBinaries(t.Context()); err != nil {
+		t.Skip(err)
+	}
+
+	log := &programtest.LockedBuffer{}
+	addresses := startDemo(t, demo.Command{Provider: "none", NoOpen: true, Tool: "golang-migrate"}, log).Addresses()
+	shop := programtest.Shop{URL: addresses.OrdersOwner.Reveal()}
+	c := &conversation{t: t, channel: "C0ORDERS", people: map[string]*listener{}, sessions: map[string]*transaction{}, world: &world{
+		base: strings.TrimSuffix(addresses.Page, "/"), bot: "U0DBBOT", log: log, state: addresses.State.Reveal(), shop: shop,
+	}}
+
+	stopVisitors := startVisitors(t, shop.URL)
+	c.playFile("testdata/demo/load_alarm.txt")
+	stopVisitors()
+	c.playFile("testdata/demo/load_repair.txt")
+}
+
+// startVisitors lets ten sessions look up the orders of customers, for two minutes at most.
+func startVisitors(t *testing.T, url string) (stop func()) {
+	t.Helper()
+	const sessions, customers = 10, 20000
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	var running sync.WaitGroup
+	for range sessions {
+		conn := clustertest.Connect(t, url)
+		running.Go(func() {
+			for ctx.Err() == nil {
+				// A failure is no problem here: without load, the conversation gets no alarm.
+				_, _ = conn.Exec(ctx, "SELECT id, status FROM orders WHERE customer_id = $1", 1+rand.IntN(customers))
+			}
+		})
+	}
+
+	stop = func() {
+		cancel()
+		running.Wait()
+	}
+	t.Cleanup(stop)
+	return stop
+}

@@ -1,0 +1,88 @@
+package databases
+
+import (
+	"strings"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/explain"
+)
+
+// buildExplainShortAnswer shows the statement, what is wrong with its plan, and the fix. The plan is in the details. It
+// returns nil if the person must first choose a statement.
+func buildExplainShortAnswer(typed string, e explain.Report) *answer.View {
+	isAmbiguousOrUnknown := e.Fault == nil && !e.GivenAsSQL && len(e.Matches) != 1
+	if isAmbiguousOrUnknown {
+		return nil
+	}
+
+	remarks := e.Remarks()
+	short := newExplainShortAnswer(e, remarks)
+	switch {
+	case e.GivenAsSQL:
+		short.AddCode("", AbbreviateStatement(postgres.NormalizedSQL(typed)))
+	case len(e.Matches) == 1:
+		match := e.Matches[0]
+		short.AddCode("", AbbreviateStatement(match.Query))
+		short.AddParagraph(ops.NoSeverity, answer.Textf("%s a call, %s so far.", match.MeanTime(), answer.FormatGroupedCount(match.Calls, "call")))
+	}
+
+	switch {
+	case e.Fault != nil:
+		short.AddParagraph(ops.NoSeverity, answer.PlainText(answer.Capitalize(strings.TrimSuffix(e.Fault.Message, "."))+"."),
+			answer.TypedText(e.Fault.HintText()))
+	case e.HidesRowCounts():
+		short.AddParagraph(ops.NoSeverity, describeTableReads(e.Plan),
+			answer.PlainText("To judge the plan, dbbot's role needs the permission to read these tables:"), answer.TypedText(e.GrantSQL))
+	case len(remarks) == 0:
+		short.AddParagraph(ops.NoSeverity, describeTableReads(e.Plan))
+	}
+	for _, remark := range remarks[:min(len(remarks), maxPlanRemarks)] {
+		short.AddParagraph(ops.NoSeverity, answer.PlainText(remark.Problem), answer.TypedText(remark.Fix))
+	}
+
+	short.Notes = []answer.Text{answer.PlainText(describeTarget(e.Target) + " · nothing was run")}
+	return short
+}
+
+func newExplainShortAnswer(e explain.Report, remarks []explain.PlanRemark) *answer.View {
+	index := e.MissingIndex()
+	switch {
+	case e.Fault != nil:
+		return answer.NewShort(ops.Unknown, "dbbot has no plan for this statement")
+	case e.HidesRowCounts():
+		return answer.NewShort(ops.NoSeverity, "dbbot can show this plan only without row counts")
+	case index.SQL != "":
+		return answer.NewShort(ops.Warning, "An index on "+answer.ShortName(index.Table)+" ("+answer.ShortName(index.Columns)+") is missing")
+	case len(remarks) > 0:
+		return answer.NewShort(ops.Warning, "The plan has "+ops.FormatCount(len(remarks), "problem"))
+	}
+	return answer.NewShort(ops.OK, "dbbot found no problem in the plan")
+}
+
+// describeTableReads says how the plan reads its first tables: "It reads orders with the index orders_pkey."
+func describeTableReads(plan *explain.PlanNode) answer.Text {
+	const maxReads = 4
+	var reads []answer.Text
+	plan.VisitNodes(func(node, _ *explain.PlanNode) {
+		switch {
+		case node.Table == "" || node.NodeType == "ModifyTable":
+		case node.Index != "":
+			reads = append(reads, answer.Textf("%v with the index %v", answer.LiteralName(node.Table), answer.LiteralName(node.Index)))
+		case node.NodeType == "Seq Scan":
+			reads = append(reads, answer.Textf("all rows of %v", answer.LiteralName(node.Table)))
+		default:
+			reads = append(reads, answer.Textf("a part of %v", answer.LiteralName(node.Table)))
+		}
+	})
+	if len(reads) == 0 {
+		return answer.PlainText("It reads no table.")
+	}
+
+	text := answer.Textf("It reads %v.", answer.JoinTexts(", ", reads[:min(len(reads), maxReads)]...))
+	if len(reads) > maxReads {
+		text = answer.Textf("%v The plan in the details has all %d reads.", text, len(reads))
+	}
+	return text
+}

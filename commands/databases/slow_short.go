@@ -1,0 +1,244 @@
+package databases
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres"
+)
+
+const (
+	// minSlowCallTime is the time of one call from which people notice a statement.
+	minSlowCallTime = ops.Duration(100 * time.Millisecond)
+	// minIndexableCallTime is the time of one call from which dbbot looks for a missing index.
+	minIndexableCallTime = ops.Duration(5 * time.Millisecond)
+	// maxOtherParagraphs is how many other databases get their statement. More are rows of a table.
+	maxOtherParagraphs = 3
+)
+
+// slowStatements is what /db slow has found in one database.
+type slowStatements struct {
+	command.Report // the details
+	order          postgres.StatementOrder
+	worst          []postgres.LoadStatement // at most two
+	period         string                   // that worst is about: "last 5 min"
+	load           postgres.Load
+	isLoadProblem  bool
+	statsFault     *ops.Error       // why there are no statistics
+	problems       []answer.Section // of running statements, such as locks; the worst first
+}
+
+// pickWorstStatements prefers the statements that cause a problem now to those of the statistics, which may be old.
+func (s *slowStatements) pickWorstStatements(stats postgres.SlowStatementReport) {
+	isCurrentLoadBetter := s.isLoadProblem && s.order == postgres.ByTotalTime || s.statsFault != nil
+	if isCurrentLoadBetter {
+		s.worst, s.period = slices.Clone(s.load.Statements), "right now"
+		return
+	}
+
+	costs := stats.Total
+	s.period = cmp.Or(answer.AgeIfKnown(costs.Period, "last "), "since the statistics began")
+	if stats.Recent != nil && len(stats.Recent.Worst) > 0 {
+		costs = *stats.Recent
+		s.period = "last " + costs.Period.String()
+	}
+
+	for _, cost := range costs.Worst[:min(len(costs.Worst), maxStatementsInOverview)] {
+		statement := postgres.LoadStatement{
+			ID: cost.ID, Query: cost.Query, TimePercent: cost.TimePercent(), MeanTime: cost.MeanTime(),
+		}
+		if costs.Period > 0 {
+			statement.CallsPerSecond = float64(cost.Calls) / costs.Period.Seconds()
+		}
+		s.worst = append(s.worst, statement)
+	}
+}
+
+// severity is at least a warning if an index is missing. A statement that only takes long may have to.
+func (s slowStatements) severity() ops.Severity {
+	if s.Down != nil {
+		return s.Severity()
+	}
+	if len(s.worst) > 0 && s.worst[0].MissingIndex.SQL != "" {
+		return max(s.Severity(), ops.Warning)
+	}
+	if s.Severity() == ops.NoSeverity && s.isAllFast() {
+		return ops.OK
+	}
+	return s.Severity()
+}
+
+// isAllFast reports whether the statements that take the most time are fast.
+func (s slowStatements) isAllFast() bool {
+	isSlow := func(statement postgres.LoadStatement) bool { return statement.MeanTime >= minSlowCallTime }
+	return s.order != postgres.ByCalls && !slices.ContainsFunc(s.worst, isSlow)
+}
+
+// buildSlowShortAnswer explains the worst statement of the worst database. Each other database gets its worst statement.
+func buildSlowShortAnswer(all []slowStatements) *answer.View {
+	all = slices.Clone(all)
+	slices.SortStableFunc(all, slowStatements.compareImportance)
+	first, others := all[0], all[1:]
+
+	short := answer.NewShort(first.severity(), first.title())
+	first.addFindings(short)
+	short.Notes = []answer.Text{answer.PlainText(answer.JoinNonEmpty(" · ", describeTarget(first.Target), first.period))}
+	if len(others) == 0 {
+		return short
+	}
+
+	if first.Down == nil && !slices.ContainsFunc(all, func(s slowStatements) bool { return s.severity() != ops.OK }) {
+		short.Title = "The busiest statements are fast in all databases"
+	} else if first.Down == nil {
+		short.Title = answer.ShortName(first.Target.Database) + ": " + answer.TitleInSentence(short.Title)
+	}
+	if len(others) > maxOtherParagraphs {
+		short.AddTable(worstStatementsTable(others))
+		return short
+	}
+	for _, other := range others {
+		other.addSummary(short)
+	}
+	return short
+}
+
+// compareImportance sorts problems first, then databases with statements, the one with the slowest statement first.
+func (s slowStatements) compareImportance(other slowStatements) int {
+	rank := func(s slowStatements) int {
+		switch severity := s.severity(); {
+		case severity >= ops.Warning && s.Down == nil:
+			return 10 + int(severity)
+		case len(s.worst) > 0:
+			return 1
+		}
+		return 0
+	}
+	meanTime := func(s slowStatements) ops.Duration { return postgres.Load{Statements: s.worst}.TopStatement().MeanTime }
+	return cmp.Or(cmp.Compare(rank(other), rank(s)), cmp.Compare(meanTime(other), meanTime(s)))
+}
+
+func (s slowStatements) title() string {
+	switch {
+	case s.Down != nil:
+		return answer.ShortName(s.Target.Database) + " could not be read"
+	case len(s.problems) > 0 && !s.isLoadProblem:
+		return "Running statements have a problem"
+	case s.statsFault != nil && !s.isLoadProblem:
+		return "dbbot has no statistics of statements"
+	case len(s.worst) == 0:
+		return "No statement has run yet"
+	}
+
+	top := s.worst[0]
+	switch {
+	case top.IsLooped:
+		return "One statement is called far too often"
+	case s.order == postgres.ByMeanTime:
+		return "The slowest statement takes " + top.MeanTime.String() + " a call"
+	case s.order == postgres.ByCalls:
+		return "The most frequent statement takes " + formatTimePercent(top.TimePercent) + " of the time"
+	case s.severity() == ops.OK:
+		return "The busiest statements are fast"
+	}
+	return "One statement takes " + formatTimePercent(top.TimePercent) + " of the time"
+}
+
+func (s slowStatements) addFindings(short *answer.View) {
+	if s.Down != nil {
+		short.Lead = answer.PlainText(s.Down.MessageWithHint())
+		short.Buttons = []answer.Button{command.DatabaseCallButton("diagnose", s.Target)}
+		return
+	}
+
+	if s.isLoadProblem && !s.load.TopStatement().IsLooped {
+		short.Lead = answer.PlainText(answer.Capitalize(s.load.Describe()) + ".")
+	}
+	for _, problem := range s.problems {
+		short.AddParagraph(problem.Severity, answer.PlainText(answer.Capitalize(problem.Headline())+".")).Buttons = problem.Buttons
+	}
+	if len(s.worst) > 0 {
+		s.addWorstStatements(short)
+	}
+	if s.statsFault != nil {
+		fault := answer.PlainText(answer.Capitalize(s.statsFault.Message) + ".")
+		short.AddParagraph(ops.NoSeverity, fault, answer.TypedText(s.statsFault.HintText())).Database = s.Target.Database
+	}
+}
+
+func (s slowStatements) addWorstStatements(short *answer.View) {
+	top := s.worst[0]
+	explanation := describeCostAndCause(top)
+	if s.severity() == ops.OK && s.order == postgres.ByTotalTime { // the title does not have the share
+		short.AddParagraph(ops.NoSeverity, answer.Textf("First, with %s of the time:", formatTimePercent(top.TimePercent)))
+	}
+	short.AddCode("", AbbreviateStatement(top.Query))
+	section := short.AddParagraph(ops.NoSeverity, explanation, recommendIndex(top.MissingIndex))
+	section.Database, section.Buttons = s.Target.Database, newExplainButtons(top, s.Target.Database)
+
+	if len(s.worst) > 1 && s.worst[1].Query != "" && (s.worst[1].TimePercent >= 1 || s.order != postgres.ByTotalTime) {
+		next := s.worst[1]
+		cost := answer.JoinNonEmpty(" and ", formatTimePercent(next.TimePercent), describeMeanTime(next))
+		short.AddParagraph(ops.NoSeverity, answer.Textf("Next, with %s:", cost))
+		short.AddCode("", AbbreviateStatement(next.Query))
+	}
+}
+
+func describeMeanTime(s postgres.LoadStatement) string {
+	if s.MeanTime == 0 {
+		return ""
+	}
+	return s.MeanTime.String() + " a call"
+}
+
+// addSummary adds a database that is not the worst one.
+func (s slowStatements) addSummary(short *answer.View) {
+	name := answer.JoinTexts(" · ",
+		answer.Text{answer.StrongSpan(answer.ShortName(s.Target.Database))}, answer.Textf("%s", answer.ShortName(s.Target.Environment)))
+	severity := s.severity()
+	if severity == ops.OK {
+		severity = ops.NoSeverity
+	}
+
+	section := short.AddParagraph(severity, name, s.summarize())
+	if severity >= ops.Unknown || len(s.worst) > 0 {
+		section.Buttons = []answer.Button{command.NamedDatabaseCallButton("slow", s.Target)}
+	}
+}
+
+// summarize returns one line: the problem, or the worst statement.
+func (s slowStatements) summarize() answer.Text {
+	switch {
+	case s.Down != nil:
+		return answer.PlainText(s.Down.Message)
+	case len(s.problems) > 0:
+		return answer.PlainText(answer.Capitalize(s.problems[0].Headline()) + ".")
+	case len(s.worst) == 0 && s.statsFault != nil:
+		return answer.PlainText(answer.Capitalize(s.statsFault.Message) + ".")
+	case len(s.worst) == 0:
+		return answer.PlainText("No statement has run yet.")
+	}
+
+	top := s.worst[0]
+	cost := answer.JoinNonEmpty(", ", formatTimePercent(top.TimePercent)+" of the time", describeMeanTime(top))
+	return answer.Textf("%s: %v", cost, answer.LiteralSpan(ops.Printable(top.Query.Abbreviate(), answer.MaxQueryRunes)))
+}
+
+func worstStatementsTable(others []slowStatements) answer.Table {
+	table := answer.Table{
+		ID: "databases", Title: "Other databases",
+		Columns: []answer.Column{{ID: "database", Name: "database"}, {ID: "summary", Name: "summary"}},
+	}
+	for _, s := range others {
+		table.Rows = append(table.Rows, []answer.Text{answer.PlainText(answer.ShortName(s.Target.Database)), s.summarize()})
+	}
+	return table
+}
+
+// describeTarget returns text like "orders · production".
+func describeTarget(target ops.Target) string {
+	return answer.JoinNonEmpty(" · ", answer.ShortName(target.Database), answer.ShortName(target.Environment))
+}

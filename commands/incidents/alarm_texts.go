@@ -1,0 +1,195 @@
+package incidents
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/alarm"
+)
+
+// conditionText has the words for one condition.
+type conditionText struct {
+	name            string // of the rule
+	headline        string // %s is the database
+	pluralHeadline  string // %s is "3 databases"; empty if headline fits
+	past            string // a sentence without full stop, for an alarm that has ended
+	helpfulQuestion string // path of the question that helps first
+}
+
+var conditionTexts = map[alarm.Condition]conditionText{
+	alarm.Unreachable: {
+		name: "No answer", headline: "%s does not answer", pluralHeadline: "%s do not answer",
+		past: "The database did not answer", helpfulQuestion: "diagnose",
+	},
+	alarm.EndpointFailing: {
+		name: "Application", headline: "The application on %s fails", pluralHeadline: "The applications on %s fail",
+		past: "The application failed", helpfulQuestion: "timeline",
+	},
+	alarm.StatementsFailing: {
+		name: "Failing statements", headline: "Statements fail on %s", past: "Statements failed", helpfulQuestion: "status",
+	},
+	alarm.ConnectionsFull: {
+		name: "Connections", headline: "Connections are running out on %s",
+		past: "Connections were running out", helpfulQuestion: "connections",
+	},
+	alarm.SessionsBlocked: {
+		name: "Blocked sessions", headline: "Sessions are blocked on %s", past: "Sessions were blocked", helpfulQuestion: "locks",
+	},
+	alarm.Overloaded: {
+		name: "Load", headline: "%s is overloaded", pluralHeadline: "%s are overloaded",
+		past: "The database was overloaded", helpfulQuestion: "slow",
+	},
+	alarm.IdleInTransaction: {
+		name: "Idle in transaction", headline: "A transaction was left open on %s",
+		past: "A transaction was left open", helpfulQuestion: "locks",
+	},
+	alarm.ReplicationBehind: {
+		name: "Replication", headline: "Replication has a problem on %s",
+		past: "Replication had a problem", helpfulQuestion: "replication",
+	},
+	alarm.DatabaseTooLarge: {
+		name: "Size", headline: "%s is too large", pluralHeadline: "%s are too large",
+		past: "The database was too large", helpfulQuestion: "sizes",
+	},
+	alarm.TransactionIDsLow: {
+		name: "Transaction ids", headline: "Transaction ids are running out on %s",
+		past: "Transaction ids were running out", helpfulQuestion: "vacuum",
+	},
+	alarm.MigrationUnfinished: {
+		name: "Migrations", headline: "A migration is unfinished on %s",
+		past: "A migration was unfinished", helpfulQuestion: "migrate status",
+	},
+	alarm.BackupNotStarted: {
+		name: "Backup due", headline: "The backup of %s is overdue", pluralHeadline: "The backups of %s are overdue",
+		past: "The backup was overdue", helpfulQuestion: "backup schedule",
+	},
+	alarm.BackupTooOld: {
+		name: "Backup too old", headline: "%s has no recent verified backup", pluralHeadline: "%s have no recent verified backup",
+		past: "There was no recent verified backup", helpfulQuestion: "backup list",
+	},
+	alarm.BackupUnusual: {
+		name: "Unusual backup", headline: "The latest backup of %s is unusual", pluralHeadline: "The latest backups of %s are unusual",
+		past: "The latest backup was unusual", helpfulQuestion: "backup list",
+	},
+	alarm.BackupSpaceLow: {
+		name: "Disk space for backups", headline: "Disk space for backups of %s is running out",
+		past: "Disk space for backups was running out", helpfulQuestion: "backup list",
+	},
+	alarm.BackupStoreUnreadable: {
+		name: "Backup store", headline: "dbbot cannot read the backups of %s",
+		past: "dbbot could not read the backups", helpfulQuestion: "backup list",
+	},
+}
+
+// findConditionText also has words for a condition that a newer replica has stored during an upgrade.
+func findConditionText(condition alarm.Condition) conditionText {
+	return cmp.Or(conditionTexts[condition], conditionText{
+		name: "Problem", headline: "There is a problem on %s", past: "There was a problem", helpfulQuestion: "status",
+	})
+}
+
+// WithoutDetails returns an observation that only says what kind of problem there is, and whom to ask for more.
+func WithoutDetails(o alarm.Observation) alarm.Observation {
+	status := "/db status " + command.QuoteArg(o.Database)
+	short := alarm.Observation{Database: o.Database, Condition: o.Condition}
+	if o.Problem != "" {
+		short.Problem = "Problem with " + o.Database + ": " + strings.ToLower(findConditionText(o.Condition).name)
+		short.Fix = "It is private, so only people who may read it get details: " + status
+	}
+	if o.Remark != "" {
+		short.Remark = "see " + status
+	}
+	return short
+}
+
+// alarmGroup is all alarms of an incident with the same condition, for one or several databases.
+type alarmGroup []alarm.Alarm
+
+// groupAlarms groups alarms by condition, in the order in which the conditions first appear.
+func groupAlarms(alarms []alarm.Alarm) (groups []alarmGroup) {
+	for _, a := range alarms {
+		i := slices.IndexFunc(groups, func(group alarmGroup) bool { return group[0].Condition == a.Condition })
+		if i < 0 {
+			i, groups = len(groups), append(groups, nil)
+		}
+		groups[i] = append(groups[i], a)
+	}
+	return groups
+}
+
+func (ag alarmGroup) texts() conditionText { return findConditionText(ag[0].Condition) }
+
+func (ag alarmGroup) databases() []string {
+	return ops.Map(ag, func(a alarm.Alarm) string { return a.Database })
+}
+
+// headline says what is wrong, and where.
+func (ag alarmGroup) headline() string {
+	if len(ag) == 1 {
+		return fmt.Sprintf(ag.texts().headline, answer.ShortName(ag[0].Database))
+	}
+	return fmt.Sprintf(cmp.Or(ag.texts().pluralHeadline, ag.texts().headline), nameDatabases(ag.databases()))
+}
+
+// describe has the figures of the first alarm. It is empty if the headline says everything.
+func (ag alarmGroup) describe() string {
+	var names, problem string
+	if len(ag) > maxNamedDatabases {
+		names = "They are " + strings.Join(ops.Map(ag.databases(), answer.ShortName), ", ") + "."
+	}
+	if sentence := alarmSentence(ag[0]); sentence != ag[:1].headline()+"." {
+		problem = sentence
+	}
+	if len(ag) > 1 && problem != "" && !strings.HasPrefix(problem, ag[0].Database+" ") {
+		problem = answer.ShortName(ag[0].Database) + ": " + problem
+	}
+	return answer.JoinNonEmpty(" ", names, problem)
+}
+
+// maxNamedDatabases is how many names fit into a title.
+const maxNamedDatabases = 2
+
+// nameDatabases returns "orders", "orders and billing" or "3 databases".
+func nameDatabases(names []string) string {
+	if len(names) > maxNamedDatabases {
+		return ops.FormatCount(len(names), "database")
+	}
+	return strings.Join(ops.Map(names, answer.ShortName), " and ")
+}
+
+// alarmSentence does not capitalize a sentence that begins with the name of the database.
+func alarmSentence(a alarm.Alarm) string {
+	sentence := strings.TrimSuffix(a.Problem, ".") + "."
+	if strings.HasPrefix(a.Problem, a.Database+" ") {
+		return sentence
+	}
+	return answer.Capitalize(sentence)
+}
+
+func (ag alarmGroup) firstSeenAt() time.Time {
+	return slices.MinFunc(ag, func(a, b alarm.Alarm) int { return a.FirstSeenAt.Compare(b.FirstSeenAt) }).FirstSeenAt
+}
+
+// recoveredAt returns the time since when all databases of the group have been fine again.
+func (ag alarmGroup) recoveredAt() time.Time {
+	return *slices.MaxFunc(ag, func(a, b alarm.Alarm) int { return a.GoodSince.Compare(*b.GoodSince) }).GoodSince
+}
+
+func (ag alarmGroup) severity() ops.Severity {
+	if ag[0].Condition.IsUrgent() {
+		return ops.Critical
+	}
+	return ops.Warning
+}
+
+func (ag alarmGroup) questionButtons() []answer.Button {
+	return ops.Map(slices.Compact([]string{ag.texts().helpfulQuestion, "status"}), func(path string) answer.Button {
+		return command.CallButton(command.DatabaseCall(path, ag[0].Database))
+	})
+}

@@ -1,0 +1,50 @@
+package incidents
+
+import (
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/ops"
+)
+
+const (
+	maxShortLogGroups   = 3
+	maxShortOutputLines = 8 // of a failed build
+)
+
+// newLogShortAnswer counts the errors, and shows the worst and most frequent lines. author is who wrote the log.
+func (w wantedLogs) newLogShortAnswer(author string, groups []logGroup, isTruncated bool) *answer.View {
+	countBySeverity := map[ops.Severity]int{}
+	for _, group := range groups {
+		countBySeverity[logSeverities[group.Severity]] += group.count
+	}
+
+	severity, count := ops.OK, "no errors"
+	switch {
+	case countBySeverity[ops.Critical] > 0:
+		severity, count = ops.Critical, ops.FormatCount(countBySeverity[ops.Critical], "error")
+	case countBySeverity[ops.Warning] > 0:
+		severity, count = ops.Warning, ops.FormatCount(countBySeverity[ops.Warning], "warning")
+	}
+	if isTruncated && severity != ops.OK {
+		count = "at least " + count
+	}
+
+	short := answer.NewShort(severity, author+" logged "+count+" in the last "+ops.Duration(w.lookBack).String())
+	for _, group := range groups[:min(len(groups), maxShortLogGroups)] {
+		message := answer.Text{answer.LiteralSpan(ops.Printable(group.Message, maxLogMessageRunes))}
+		short.AddParagraph(ops.NoSeverity, message, group.section().Summary)
+	}
+
+	otherKinds := ""
+	if hidden := len(groups) - maxShortLogGroups; hidden > 0 {
+		otherKinds = ops.FormatCount(hidden, "other message") + " in the details"
+	}
+	note := answer.JoinNonEmpty(" · ", answer.ShortName(w.target.Database), answer.ShortName(w.target.Environment), otherKinds)
+	short.Notes = []answer.Text{answer.PlainText(note)}
+	return short
+}
+
+// appendLogShortAnswer adds the short answer about a second log, with its title as a paragraph.
+func appendLogShortAnswer(short *answer.View, other answer.View) {
+	short.AddParagraph(other.Severity, answer.Text{answer.StrongSpan(other.Title)}, other.Lead)
+	short.Parts = append(short.Parts, other.Parts...)
+}

@@ -1,0 +1,113 @@
+package incidents_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	. "github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/commands/incidents"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/alarm"
+	"github.com/dbbot/dbbot/ops/postgres"
+)
+
+// alarmRecorder checks one database once a minute, and keeps the texts of the messages.
+type alarmRecorder struct {
+	state    alarm.State
+	now      time.Time
+	messages []string
+}
+
+func (ar *alarmRecorder) check(status postgres.Status, minutes int) {
+	for range minutes {
+		ar.now = ar.now.Add(time.Minute)
+		evaluation := ar.state.Evaluate(alarm.CheckResult{
+			Observations: incidents.Tools{}.ObserveStatus(status), IsWatched: func(string, alarm.Condition) bool { return true },
+			ChannelOf: func(string) string { return "C0OPS" }, NewToken: func() string { return "token" },
+		}, ar.now)
+		ar.state = evaluation.State
+		for _, update := range evaluation.Updates {
+			ar.record(update)
+		}
+	}
+}
+
+func (ar *alarmRecorder) record(update alarm.IncidentUpdate) {
+	isSilent := update.Kind == alarm.IncidentBegan || update.Kind == alarm.IncidentChanged
+	if isSilent || update.Kind == alarm.IncidentEnded {
+		ar.messages = append(ar.messages, "=== message\n"+incidents.IncidentView(update.Incident).FormatText()+"\n")
+	}
+	if !isSilent {
+		ar.messages = append(ar.messages, "=== reply\n"+incidents.IncidentUpdateView(update, ar.now).FormatText()+"\n")
+	}
+}
+
+func TestAlarmMessagesOfEveryStateMatchGoldenFile(t *testing.T) {
+	recorder := alarmRecorder{now: Noon}
+	overloaded := OverloadedStatus(Orders)
+	recorder.check(overloaded, 2)
+
+	state, update, _ := recorder.state.Acknowledge("token", alarm.Response{Who: ops.PersonID{User: "U0LEE"}, At: recorder.now})
+	recorder.state = state
+	recorder.record(update)
+
+	overloaded.LatentRisks.Defects.Value = postgres.DatabaseDefects{Database: "orders", ReadOnly: "database"}
+	recorder.check(overloaded, 11)
+
+	healthy := HealthyStatus(Orders)
+	healthy.Load.IsMeasured = true
+	recorder.check(healthy, 3)
+	ExpectGolden(t, "alarm_states.golden", strings.Join(recorder.messages, "\n"))
+}
+
+func TestOnlyFindingsThatStopCustomersRaiseGeneralAlarm(t *testing.T) {
+	orders := postgres.NameList{Count: 1, First: []string{"orders"}}
+	for name, test := range map[string]struct {
+		change func(*postgres.LatentRisks)
+		want   string
+	}{
+		"read-only server":    {func(r *postgres.LatentRisks) { r.Defects.Value.ReadOnly = "server" }, "the server is set to read-only"},
+		"published table":     {func(r *postgres.LatentRisks) { r.Defects.Value.PublishedWithoutKey = orders }, "UPDATE and DELETE fail for orders"},
+		"sequence is behind":  {func(r *postgres.LatentRisks) { r.NextIDs.Value.NameList = orders }, "already exists in its table"},
+		"no partition":        {func(r *postgres.LatentRisks) { r.NextPartitions.Value = missingPartition(true) }, "events has no partition"},
+		"no partition needed": {func(r *postgres.LatentRisks) { r.NextPartitions.Value = missingPartition(false) }, ""},
+		"broken configuration file": {func(r *postgres.LatentRisks) {
+			r.Defects.Value.InvalidSettingLines = []postgres.SettingLine{{Error: new("syntax error")}}
+		}, ""},
+	} {
+		status := HealthyStatus(Orders)
+		test.change(&status.LatentRisks)
+		observations := incidents.Tools{}.ObserveStatus(status)
+
+		i := slices.IndexFunc(observations, func(o alarm.Observation) bool { return o.Condition == alarm.StatementsFailing })
+		if got := observations[i].Problem; !strings.Contains(got, test.want) || (got == "") != (test.want == "") {
+			t.Errorf("%s: problem = %q, want %q", name, got, test.want)
+		}
+	}
+}
+
+func missingPartition(isNeededNow bool) []postgres.MissingPartition {
+	return []postgres.MissingPartition{{Name: "events", IsCritical: isNeededNow}}
+}
+
+func TestAlarmStaysOpenWhileItsTopicIsUnread(t *testing.T) {
+	recorder := alarmRecorder{now: Noon}
+	status := HealthyStatus(Orders)
+	status.LatentRisks.Defects.Value.ReadOnly = "database"
+	recorder.check(status, 1)
+
+	status.LatentRisks.Defects = postgres.Reading[postgres.DatabaseDefects]{Fault: &ops.Error{Message: "not read in time"}}
+	recorder.check(status, 5)
+	if open := recorder.state.OpenAlarms("orders"); len(open) != 1 || open[0].GoodSince != nil {
+		t.Errorf("alarms while the topic is unread = %+v, want an active one", open)
+	}
+
+	status = HealthyStatus(Orders)
+	status.Statements.Fault = &ops.Error{Message: "no permission"}
+	recorder.check(status, 3)
+	if open := recorder.state.OpenAlarms("orders"); len(open) != 0 {
+		t.Errorf("alarms while another topic is unread = %+v, want none", open)
+	}
+}

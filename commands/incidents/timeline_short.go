@@ -1,0 +1,67 @@
+package incidents
+
+import (
+	"slices"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/releases"
+	"github.com/dbbot/dbbot/ops"
+)
+
+// maxShortEvents is how many of the latest events a short timeline has.
+const maxShortEvents = 6
+
+// buildShortAnswer shows the likely cause of errors with its button, and then the latest events in the order of time.
+func (t timelineData) buildShortAnswer(asker command.Asker, severity ops.Severity) *answer.View {
+	events := t.collectEventsAndReleases()
+	short := answer.NewShort(severity, t.shortTitle(len(events)))
+	for _, cause := range t.causeSections(asker) {
+		lines := append([]answer.Text{answer.Textf("Likely cause: %v", cause.Summary)}, cause.Lines...)
+		short.AddParagraph(ops.NoSeverity, lines...).Buttons = cause.Buttons
+	}
+
+	latest := events[max(0, len(events)-maxShortEvents):]
+	short.AddParagraph(ops.NoSeverity, ops.Map(latest, func(event releases.TimelineEvent) answer.Text {
+		return answer.Textf("%v %v", answer.MomentSpan(event.At), event.Text)
+	})...)
+	short.AddParagraph(ops.Unknown, answer.NonEmptyLines(t.unreadNotes...)...)
+
+	earlier := ""
+	if count := len(events) - len(latest); count > 0 {
+		earlier = ops.FormatCount(count, "earlier event") + " in the details"
+	}
+	note := answer.JoinNonEmpty(" · ", answer.ShortName(t.App.Name), answer.ShortName(t.Target.Database),
+		answer.ShortName(t.Target.Environment), earlier)
+	short.Notes = []answer.Text{answer.PlainText(note)}
+	return short
+}
+
+func (t timelineData) shortTitle(eventCount int) string {
+	period := "in the last " + answer.PeriodText(t.Now.Sub(t.Since))
+	causes := t.findErrorCauses()
+	switch {
+	case len(causes) > 0 && causes[0].Release.ID != "":
+		return "Errors began after release " + causes[0].Release.ShortName()
+	case len(causes) > 0 && causes[0].IsKnown():
+		return "Errors began after a migration"
+	case len(causes) > 0:
+		return "Errors began, but no change explains them"
+	case eventCount > 0:
+		return ops.FormatCount(eventCount, "event") + " " + period
+	}
+	return "No known changes or errors " + period
+}
+
+func (t timelineData) collectEventsAndReleases() []releases.TimelineEvent {
+	events := t.collectEvents()
+	for _, period := range t.Releases.LivePeriods() {
+		if period.StartedAt.After(t.Since) {
+			text := answer.Textf("release %v went live", releases.DeploymentName(period.Deployment))
+			events = append(events, releases.TimelineEvent{At: period.StartedAt, Text: text})
+		}
+	}
+
+	slices.SortStableFunc(events, func(a, b releases.TimelineEvent) int { return a.At.Compare(b.At) })
+	return events
+}

@@ -1,0 +1,76 @@
+package incidents
+
+import (
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/alarm"
+)
+
+// buildWatchShortAnswer lists the open alarms, and says where dbbot posts alarms and what it does not check. fault is why the
+// alarms are unknown.
+func (t Tools) buildWatchShortAnswer(state alarm.State, fault error, asker command.Asker, targets []ops.Target) *answer.View {
+	if len(targets) == 0 {
+		return nil
+	}
+	if fault != nil {
+		short := answer.NewShort(ops.Unknown, "The alarms are unknown")
+		short.Lead = answer.PlainText(ops.ExplainError(fault, "state").Message)
+		return short
+	}
+
+	short := answer.NewShort(ops.OK, "No alarms")
+	var affected []string
+	alarmCount, answered := 0, map[int64]bool{}
+	for _, target := range targets {
+		alarms := state.OpenAlarms(target.Database)
+		if len(alarms) == 0 {
+			continue
+		}
+
+		affected, alarmCount = append(affected, target.Database), alarmCount+len(alarms)
+		short.Severity = max(short.Severity, alarmSeverity(alarms))
+		var last *answer.Section
+		for _, a := range alarms {
+			last = addOpenAlarm(short, a)
+		}
+		last.Lines = append(last.Lines, describeResponsesFor(state, target)...)
+		last.Buttons = acknowledgementButtonsFor(state, target, asker, answered)
+	}
+
+	if alarmCount > 0 {
+		short.Title = ops.FormatCount(alarmCount, "alarm") + " on " + nameDatabases(affected)
+	}
+	short.AddParagraph(ops.NoSeverity, ops.Map(targets, t.describeWatching)...)
+	return short
+}
+
+func addOpenAlarm(short *answer.View, a alarm.Alarm) *answer.Section {
+	group := alarmGroup{a}
+	if a.GoodSince != nil {
+		return short.AddParagraph(ops.Warning, answer.Textf("%s: %v dbbot closes the alarm if it stays so.",
+			answer.ShortName(a.Database), describePast(group, alarm.Incident{})))
+	}
+	return short.AddParagraph(group.severity(), answer.Text{answer.StrongSpan(group.headline())}, describeWithTime(group))
+}
+
+// describeWatching says what dbbot checks of a database, and who hears of it.
+func (t Tools) describeWatching(target ops.Target) answer.Text {
+	database := t.Databases[target.Database]
+	name := answer.ShortName(target.Database)
+	active := ops.Filter(alarm.Rules, func(r alarm.Rule) bool { return HasRule(database, r.Condition) })
+
+	checks := ops.FormatCount(len(active), "rule") + " checked every minute"
+	switch {
+	case len(active) == 0:
+		_, reason := describeRule(database, alarm.Unreachable)
+		return answer.Figure(name, answer.PlainText("not checked: "+reason))
+	case !QueriesDatabase(database):
+		checks += ", but not the server itself"
+	}
+
+	if database.Channel == "" {
+		return answer.Figure(name, answer.PlainText(checks+". No channel is configured, so nobody is notified"))
+	}
+	return answer.Figure(name, answer.Textf("%s, alarms in %v", checks, answer.Span{Kind: answer.Channel, Text: database.Channel}))
+}

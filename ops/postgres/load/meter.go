@@ -1,0 +1,138 @@
+// Package load measures how busy a database is at this moment, and which statement causes that. It looks at the sessions
+// a few times in a row, so it needs neither pg_stat_statements nor earlier readings, but it uses both if they exist. Read
+// meter.go first.
+package load
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"time"
+
+	"golang.org/x/sync/singleflight"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/explain"
+	"github.com/dbbot/dbbot/ops/trend"
+)
+
+const (
+	sampleCount    = 5
+	sampleInterval = 80 * time.Millisecond
+	// historyTimeout is short, because questions must also work while the state database hangs.
+	historyTimeout = 300 * time.Millisecond
+)
+
+// HistoryReader reads the stored samples of a database.
+type HistoryReader interface {
+	ReadHistory(ctx context.Context, database string, period time.Duration) (trend.History, error)
+}
+
+// Meter adds the load to the reports of a Reader. Its methods are safe for concurrent use.
+type Meter struct {
+	reader       *postgres.Reader
+	explainer    *explain.Explainer
+	history      HistoryReader
+	measurements singleflight.Group // by database: in an incident, many people ask at once
+}
+
+// NewMeter does no I/O. history is nil if nothing stores samples.
+func NewMeter(reader *postgres.Reader, history HistoryReader) *Meter {
+	return &Meter{reader: reader, explainer: explain.New(reader), history: history}
+}
+
+// ReadStatus is Reader.Status with the load.
+func (m *Meter) ReadStatus(ctx context.Context, database string) postgres.Status {
+	status := m.reader.Status(ctx, database)
+	status.Load = m.measureIfActive(ctx, status)
+	return status
+}
+
+// ReadActivity is Reader.Activity with the load.
+func (m *Meter) ReadActivity(ctx context.Context, database string) postgres.ActivityReport {
+	activity := m.reader.Activity(ctx, database)
+	activity.Load = m.measureIfActive(ctx, activity.Status)
+	return activity
+}
+
+// measureIfActive takes the status as the first sample. An idle database costs neither time nor a query.
+func (m *Meter) measureIfActive(ctx context.Context, status postgres.Status) postgres.Load {
+	if status.Down != nil || status.BusySessions.Fault != nil {
+		return postgres.Load{}
+	}
+	if len(status.BusySessions.Value.RecentSessions) == 0 {
+		return postgres.Load{IsMeasured: true}
+	}
+
+	load, _, _ := m.measurements.Do(status.Target.Database, func() (any, error) { return m.measure(ctx, status), nil })
+	return load.(postgres.Load)
+}
+
+// measure returns what it knows when ctx ends.
+func (m *Meter) measure(ctx context.Context, status postgres.Status) postgres.Load {
+	database := status.Target.Database
+	load := m.sampleSessions(ctx, database, status.BusySessions.Value).summarize()
+	if !load.MayBeProblem(status.Thresholds) {
+		return load
+	}
+
+	ops.RunParallel(
+		func() { load.UsualSessions = m.readUsualSessions(ctx, database) },
+		func() {
+			if len(load.Statements) > 0 {
+				load.Statements[0].MissingIndex = m.findMissingIndex(ctx, database, load.Statements[0])
+			}
+		})
+	return load
+}
+
+// sampleSessions also reads the counters of the statements, with the first and the last sample that it takes.
+func (m *Meter) sampleSessions(ctx context.Context, database string, first postgres.SessionSample) window {
+	w := window{samples: []postgres.SessionSample{first}}
+	for i := 1; i < sampleCount && ops.Sleep(ctx, sampleInterval); i++ {
+		var sample postgres.Reading[postgres.SessionSample]
+		var stats postgres.Reading[postgres.StatementStats]
+		queries := []postgres.Query{postgres.QueryInto("busy_sessions", &sample)}
+		readsCounters := i == 1 || i == sampleCount-1
+		if readsCounters {
+			queries = append(queries, postgres.QueryInto("slow", &stats))
+		}
+
+		header := m.reader.RunQueries(ctx, database, queries...)
+		if header.Down != nil || sample.Fault != nil {
+			break
+		}
+		w.samples = append(w.samples, sample.Value)
+		if readsCounters && stats.Fault == nil {
+			w.counters = append(w.counters, stats.Value)
+		}
+
+		wasOnlyMoment := i == 1 && !slices.ContainsFunc(sample.Value.RecentSessions, isBusyOrJustBegun)
+		if wasOnlyMoment {
+			break
+		}
+	}
+	return w
+}
+
+func (m *Meter) readUsualSessions(ctx context.Context, database string) *int64 {
+	if m.history == nil {
+		return nil
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, historyTimeout)
+	defer cancel()
+	history, err := m.history.ReadHistory(ctx, database, trend.UsualPeriod)
+	if err != nil { // the fixed limits still apply
+		return nil
+	}
+	return history.UsualActiveSessions()
+}
+
+func (m *Meter) findMissingIndex(ctx context.Context, database string, s postgres.LoadStatement) postgres.IndexAdvice {
+	if s.ID != 0 { // pg_stat_statements has the whole text, which pg_stat_activity truncates
+		return m.explainer.Explain(ctx, database, strconv.FormatInt(s.ID, 10)).MissingIndex()
+	}
+	return m.explainer.ExplainObserved(ctx, database, s.Query).MissingIndex()
+}
