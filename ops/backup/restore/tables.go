@@ -15,8 +15,9 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres/scratchdb"
 )
 
-// CopyTables restores a backup into a scratch database, with all objects but only the rows of the selected tables. It reads the archive
-// only up to the last of these tables, and needs no space for it on dbbot's machine. Errors are *ops.Error or the cause of ctx.
+// CopyTables restores a backup into a scratch database, with all objects. It restores the rows of all tables if they
+// fit, because triggers may use any table, and otherwise those of the selected ones. It reads the archive only up to the last
+// of these tables, and needs no space for it on dbbot's machine. Errors are *ops.Error or the cause of ctx.
 func CopyTables(ctx context.Context, s Source, t Target, selection scratchdb.TableSelection) (c scratchdb.Copy, err error) {
 	defer func() { err = withContextCause(ctx, err) }()
 	if s.lacksIdentity() {
@@ -42,8 +43,8 @@ func CopyTables(ctx context.Context, s Source, t Target, selection scratchdb.Tab
 		return c, explainDamage(err)
 	}
 	defer a.close()
-	tables := selectTableData(a.Entries, selection)
-	if err := server.checkRoomForTables(ctx, s.Backup, a.Entries, tables, selection.MaxBytes); err != nil {
+	tables, err := server.chooseTableData(ctx, s.Backup, a.Entries, selection)
+	if err != nil {
 		return c, err
 	}
 	d, err := server.createScratchDatabase(ctx, s.Backup, "", purposeRehearsal)
@@ -56,7 +57,7 @@ func CopyTables(ctx context.Context, s Source, t Target, selection scratchdb.Tab
 	ops.MarkCrashPoint(ctx, "copied")
 	login := connect.Login{User: address.User, Password: address.Password(), Database: d.name}
 	return scratchdb.Copy{
-		URL: address.URLForLogin(login),
+		URL: address.URLForLogin(login), EmptyTables: listOmittedTables(a.Entries, tables),
 		Drop: func(ctx context.Context) error {
 			defer server.close()
 			return d.drop(ctx)
@@ -106,6 +107,34 @@ func (s *scratchDatabase) restoreTables(ctx context.Context, a *archive, tables 
 		return &ops.Error{Message: run.outcome.incompleteTables[0], Hint: "Verify the backup: /db backup verify."}
 	}
 	return explainServerError(err)
+}
+
+// chooseTableData returns the data entries of all tables or, if these do not fit, of the selected ones.
+func (s *server) chooseTableData(
+	ctx context.Context, b backup.Backup, entries []*dumpfile.Entry, selection scratchdb.TableSelection,
+) (map[int]bool, error) {
+	all := map[int]bool{}
+	for _, e := range entries {
+		if e.Kind == dumpfile.KindTableData {
+			all[e.ID] = true
+		}
+	}
+	if s.checkRoomForTables(ctx, b, entries, all, selection.MaxBytes) == nil {
+		return all, nil
+	}
+
+	selected := selectTableData(entries, selection)
+	return selected, s.checkRoomForTables(ctx, b, entries, selected, selection.MaxBytes)
+}
+
+// listOmittedTables returns the tables whose data entries were not chosen, with their schema.
+func listOmittedTables(entries []*dumpfile.Entry, chosen map[int]bool) (tables []string) {
+	for _, e := range entries {
+		if e.Kind == dumpfile.KindTableData && !chosen[e.ID] {
+			tables = append(tables, e.Schema+"."+e.Name)
+		}
+	}
+	return tables
 }
 
 // checkRoomForTables refuses tables that are too large for the server's disk or for the limit of the selection.

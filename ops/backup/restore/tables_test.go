@@ -18,13 +18,14 @@ const relatedTablesSQL = `CREATE TABLE countries (code text PRIMARY KEY); INSERT
 	CREATE TABLE visits (at date, page text) PARTITION BY RANGE (at);
 	CREATE TABLE visits_2026 PARTITION OF visits FOR VALUES FROM ('2026-01-01') TO ('2027-01-01'); INSERT INTO visits VALUES ('2026-05-01', '/');
 	CREATE TABLE log (line text); INSERT INTO log SELECT 'x' FROM generate_series(1, 1000);
+	CREATE TABLE archive AS SELECT repeat('x', 1000) AS text FROM generate_series(1, 2000);
 	CREATE VIEW buyers AS SELECT customer FROM orders; CREATE VIEW loyal AS SELECT * FROM buyers;`
 
 // rowCountsSQL has a line for each table that has rows.
 const rowCountsSQL = `SELECT coalesce(string_agg(relname || ' ' || reltuples::int, ', ' ORDER BY relname), '') FROM pg_class
 	WHERE relkind = 'r' AND relnamespace = 'public'::regnamespace AND reltuples > 0`
 
-func TestCopyTablesFillsOnlySelectedAndRelatedTables(t *testing.T) {
+func TestCopyTablesFillsAllTablesOrElseSelectedAndRelatedOnes(t *testing.T) {
 	t.Parallel()
 	url := newExclusiveDatabase(t)
 	clustertest.Exec(t, url, relatedTablesSQL)
@@ -36,6 +37,7 @@ func TestCopyTablesFillsOnlySelectedAndRelatedTables(t *testing.T) {
 			want      string
 		}{
 			{"", false, ""},
+			{"fits", false, "Order items 10, archive 2000, countries 2, customers 10, log 1000, orders 10, visits_2026 1"},
 			{"log", false, "log 1000"},
 			{"orders", false, "customers 10, orders 10"},
 			{"orders", true, "Order items 10, customers 10, orders 10"},
@@ -44,10 +46,18 @@ func TestCopyTablesFillsOnlySelectedAndRelatedTables(t *testing.T) {
 			{"countries visits_2026", false, "countries 2, visits_2026 1"},
 		} {
 			used := strings.Fields(tt.used)
-			copied, err := CopyTables(t.Context(), s, newTarget(url, ""), scratchdb.TableSelection{
+			selection := scratchdb.TableSelection{
 				IsUsed: func(_, name string) bool { return slices.Contains(used, name) }, WithReferringTables: tt.referring,
-			})
+				MaxBytes: 1 << 20, // less than the table archive has
+			}
+			if tt.used == "fits" {
+				selection.MaxBytes = 1 << 30
+			}
+			copied, err := CopyTables(t.Context(), s, newTarget(url, ""), selection)
 			must(t, err)
+			if got := slices.Contains(copied.EmptyTables, "public.archive"); got != (tt.used != "fits") {
+				t.Errorf("used tables %q: empty tables = %q, want archive only if it does not fit", tt.used, copied.EmptyTables)
+			}
 			if got := queryText(t, copied.URL.Reveal(), rowCountsSQL); got != tt.want {
 				t.Errorf("used tables %q: copied = %s, want %s", tt.used, got, tt.want)
 			}

@@ -28,7 +28,7 @@ func (s *Service) awaitVerifiedBackup(ctx context.Context, database string) (*ba
 	}
 }
 
-// CopyTables restores the newest verified backup into a scratch database, with the rows of only some tables. selectTables gets
+// CopyTables restores the newest verified backup into a scratch database, with the rows of as many tables as fit. selectTables gets
 // the state of the database at the time of the backup.
 func (s *Service) CopyTables(
 	ctx context.Context, database string, findServer func(context.Context) (ops.Secret, error),

@@ -19,11 +19,14 @@ type planCheck struct {
 	queriesToAnalyze []string              // see FactQueries
 	rowChanges       map[string]rowChanges // by table
 	knownObjects     map[string]bool       // by catalogueRequirement.query: whether the object exists after the previous statements
+	knownTableParts  map[string]bool       // like knownObjects, for policies, triggers, sequences and members of publications
+	effects          planEffects
 }
 
 func newPlanCheck(steps []ParsedStep, f schema.Facts) *planCheck {
 	return &planCheck{
-		schema: schema.NewState(f), addedColumns: columnsAddedBy(steps), rowChanges: map[string]rowChanges{}, knownObjects: map[string]bool{},
+		schema: schema.NewState(f), addedColumns: columnsAddedBy(steps), rowChanges: map[string]rowChanges{},
+		knownObjects: map[string]bool{}, knownTableParts: map[string]bool{},
 	}
 }
 
@@ -119,6 +122,7 @@ func (j judgedStatement) checkStatement(index int, statement script.Statement) (
 		judged.trackTransaction()
 		judged.recordRowChanges()
 		judged.applyToSchema()
+		j.plan.recordEffects(executed.Node)
 	}
 	return findings, work
 }

@@ -50,6 +50,7 @@ type Finding struct {
 	Holder           *schema.Holder // the session for which the run would have to wait; nil if there is none
 	OffendingRowsSQL string         // the query that finds the rows that cause the finding; empty if no rows do
 	AllowReason      string         // why the file allows the finding, which then has no effect; empty if not allowed
+	IsCertain        bool           // the catalogue of the real database proves the error that the finding predicts
 
 	command       *pg.AlterTableCmd // the command of ALTER TABLE that the finding is about
 	alreadyExists bool              // the statement creates something that exists
@@ -65,7 +66,7 @@ func (f Finding) PredictsRefusal() bool {
 }
 
 // accessRules are the rules about who can read and write which rows.
-var accessRules = []string{"changed-access", "no-row-security", "grants", "grants-missing"}
+var accessRules = []string{"changed-access", "policy-changed", "no-row-security", "grants", "grants-missing"}
 
 // ChangesAccess reports whether the finding warns that roles can access more or fewer rows after the statement.
 func (f Finding) ChangesAccess() bool {
@@ -122,7 +123,7 @@ func CheckHistory(earlier []ParsedStep, plans [][]ParsedStep, f schema.Facts) (f
 	stepCount := 0
 	for _, steps := range plans {
 		check.schema.BeginPlan()
-		check.addedColumns = columnsAddedBy(steps)
+		check.addedColumns, check.effects = columnsAddedBy(steps), planEffects{}
 		found, _ := check.checkSteps(steps, stepCount)
 		findings = append(findings, found...)
 		stepCount += len(steps)

@@ -155,6 +155,8 @@ var rules = []rule{
 	newStatementRule("grants", Warning, checkGrants,
 		"Check that this is intended."),
 	newFileRule("changed-access", Warning, checkChangedAccess, ""),
+	newFileRule("policy-changed", Warning, checkChangedPolicies,
+		"A wider condition shows rows of other users. A narrower one hides rows without an error."),
 
 	// A rehearsal cannot show these findings: there, the role that migrates owns everything, and no application works.
 	newStatementRule("lacks-right", Severe, checkMissingRight,

@@ -35,7 +35,21 @@ func TestLintReportsOnlyEffectiveAccessChanges(t *testing.T) {
 		{"a policy that becomes true", `ALTER POLICY "own profile" ON profiles USING (auth.uid() = id OR true)`, "warning authenticated can now read all rows of profiles."},
 		{"a materialized view", "CREATE MATERIALIZED VIEW mails AS SELECT email, count(*) FROM profiles GROUP BY email", "severe anon and authenticated can read the copied rows of profiles in mails."},
 		{"grants on all tables of a schema", "GRANT SELECT ON ALL TABLES IN SCHEMA public TO anon", ""},
+		{
+			"a wider condition under the old name", `DROP POLICY "own profile" ON profiles;
+			CREATE POLICY "own profile" ON profiles FOR SELECT TO authenticated USING (auth.uid() = id OR email IS NULL)`,
+			"warning authenticated can use other rows of profiles, because the policy own profile has a new condition.",
+		},
+		{
+			"another column in the condition", `ALTER POLICY "own profile" ON profiles USING (auth.uid()::text = email)`,
+			"warning authenticated can use other rows of profiles, because the policy own profile has a new condition.",
+		},
+		{
+			"a restrictive policy", "CREATE POLICY mfa ON profiles AS RESTRICTIVE USING (auth.jwt() ->> 'aal' = 'aal2')",
+			"warning authenticated can only use the rows of profiles that the new restrictive policy mfa allows.",
+		},
 
+		{"a condition as PostgreSQL writes it", `ALTER POLICY "own profile" ON profiles USING (((auth.uid())::uuid = profiles.id))`, ""},
 		{"a policy for another role", "CREATE POLICY x ON profiles FOR SELECT TO anon USING (auth.role() = 'authenticated'::text)", ""},
 		{"a private table moves", "ALTER TABLE private.keys SET SCHEMA public", ""},
 		{"revoked and granted again", "REVOKE ALL ON cities FROM anon; GRANT ALL ON cities TO anon", ""},
@@ -69,3 +83,12 @@ func TestLintReportsOnlyEffectiveAccessChanges(t *testing.T) {
 		})
 	}
 }
+
+var policyExamples = []ruleExample{{
+	rule:     "policy-changed",
+	reported: []string{`ALTER POLICY "any" ON tenants USING (id = 1) --- ALTER POLICY "any" ON tenants USING (id > 1)`},
+	accepted: []string{
+		`ALTER POLICY "any" ON tenants USING (id = 1) --- ALTER POLICY "any" ON tenants USING ((id = '1'::bigint))`,
+		`ALTER POLICY "any" ON tenants USING (id = ANY (ARRAY[1, 2])) --- ALTER POLICY "any" ON tenants USING (id IN (1, 2))`,
+	},
+}}

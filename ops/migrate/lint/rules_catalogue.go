@@ -30,6 +30,7 @@ type catalogueRequirement struct {
 	name        string // an earlier statement that creates anything of this name may create the object; empty for roles and table parts
 	problem     string // the message; empty for description and whether the object exists
 	saferSQL    string
+	isTablePart bool // a statement that does not name the object may remove it, for example DROP TABLE
 }
 
 // findCatalogueConflict finds a policy, trigger, role, enum value, extension or type that exists already or is missing. The facts do not
@@ -39,8 +40,13 @@ func (j *judgedStatement) findCatalogueConflict() (f Finding) {
 		return f
 	}
 	for _, r := range j.catalogueRequirements() {
-		exists, isKnown := j.plan.knownObjects[r.query]
-		if !isKnown && r.name != "" && j.schema.MayHaveCreated(r.name) {
+		known := j.plan.knownObjects
+		if r.isTablePart {
+			known = j.plan.knownTableParts
+		}
+		exists, isKnown := known[r.query]
+		mayBeChanged := r.name != "" && j.schema.MayHaveCreated(r.name) || r.isTablePart && j.plan.effects.removesParts
+		if !isKnown && mayBeChanged {
 			continue
 		}
 		if !isKnown {
@@ -55,7 +61,7 @@ func (j *judgedStatement) findCatalogueConflict() (f Finding) {
 			message := cmp.Or(r.problem, r.description+state)
 			f = Finding{Message: message, SaferSQL: r.saferSQL, alreadyExists: exists}
 		}
-		j.plan.knownObjects[r.query] = r.use != dropsObject
+		known[r.query] = r.use != dropsObject
 	}
 	return f
 }
@@ -102,6 +108,7 @@ func (j *judgedStatement) catalogueRequirements() (requirements []catalogueRequi
 			requirements = append(requirements, catalogueRequirement{
 				query: "SELECT WHERE pg_catalog.to_regclass(" + ops.QuoteLiteral(sqltree.TableSQL(schema.SplitKey(key))) + ") IS NOT NULL",
 				use:   createsObject, description: "The sequence " + displayName(key), name: n.CreateSeqStmt.GetSequence().GetRelname(),
+				isTablePart: true,
 			})
 		}
 	case *pg.Node_IndexStmt:
@@ -133,7 +140,7 @@ func (j *judgedStatement) tablePartRequirement(use objectUse, table *pg.RangeVar
 	tableName := ops.QuoteLiteral(sqltree.TableSQL(schema.SplitKey(key)))
 	return catalogueRequirement{
 		query: "SELECT FROM pg_catalog." + condition + " = pg_catalog.to_regclass(" + tableName + ")",
-		use:   use, description: "The " + part + " of " + displayName(key),
+		use:   use, description: "The " + part + " of " + displayName(key), isTablePart: true,
 	}
 }
 
@@ -154,7 +161,7 @@ func (j *judgedStatement) droppedTablePartRequirements(d *pg.DropStmt) (requirem
 		n := len(parts)
 		r := newRequirement(dropsObject, &pg.RangeVar{Schemaname: parts[n-3], Relname: parts[n-2]}, parts[n-1])
 		if d.GetMissingOk() {
-			j.plan.knownObjects[r.query] = false
+			j.plan.knownTableParts[r.query] = false
 		} else {
 			requirements = append(requirements, r)
 		}

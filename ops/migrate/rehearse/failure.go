@@ -3,7 +3,6 @@ package rehearse
 import (
 	"errors"
 	"slices"
-	"strings"
 
 	"github.com/jackc/pgerrcode"
 	"github.com/jackc/pgx/v5/pgconn"
@@ -22,7 +21,6 @@ func newFailure(stepIndex, statementIndex int, s lint.ParsedStep, err error) Fai
 	}
 	f.Code, f.columnName, f.insideFunction = pgErr.Code, pgErr.ColumnName, pgErr.Where != ""
 	f.Message, f.Hint = apply.RedactServerError(pgErr, string(s.Step.File().SQL))
-	f.aboutRole = strings.Contains(pgErr.Routine, "role") // The message may be in any language.
 	if statementIndex >= 0 && statementIndex < len(s.Script.Statements) {
 		f.Line, f.Column = s.Script.Statements[statementIndex].LineAndColumn(int(pgErr.Position))
 	}
@@ -31,12 +29,12 @@ func newFailure(stepIndex, statementIndex int, s lint.ParsedStep, err error) Fai
 
 // failureConditions says how similar the scratch database was to the real one when a statement failed.
 type failureConditions struct {
-	sameServer         bool // the scratch database is on the server of the real one
 	sameVersion        bool // the servers have the same major version
 	hasRows            bool
 	sameSchema         bool // the schemas are equal, except for missing extensions
 	earlierFileRefused bool // an earlier file was not rehearsed
 	missing            missingObjects
+	mayFireTrigger     bool // the files name a table with triggers
 	hasRealRights      bool // the files ran as the real role, and all objects have their owners and privileges
 }
 
@@ -50,12 +48,8 @@ func (f *Failure) judgeCertainty(conditions failureConditions) {
 
 // reasonRealDatabaseMayAccept returns a sentence that says why the real database might accept the statement, or "".
 func (f *Failure) reasonRealDatabaseMayAccept(conditions failureConditions) string {
-	dependsOnRights := f.Code == pgerrcode.InsufficientPrivilege && !conditions.hasRealRights
-	dependsOnRoles := f.aboutRole && !conditions.sameServer
 	mayLackExtension := len(conditions.missing.extensions) > 0 && slices.Contains(extensionErrorCodes, f.Code)
 	switch {
-	case dependsOnRights, dependsOnRoles:
-		return "The rehearsal server has other roles than the real one."
 	case !slices.Contains(schemaErrorCodes, f.Code):
 		if conditions.hasRows {
 			return "The scratch database has other rows than the real one."

@@ -39,7 +39,7 @@ func TestRehearsalFailureIsCertainOnlyIfCausedBySchema(t *testing.T) {
 		{"SELECT 1 / count(*) FROM orders", "22012", 1, false, "division by zero"},
 		{"DO $$ BEGIN IF NOT EXISTS (SELECT FROM orders) THEN RAISE 'no orders of %', 'Ana'; END IF; END $$", "P0001", 1, false, "no orders of ***"},
 		{"DO $$ DECLARE t text; BEGIN SELECT name INTO t FROM customers LIMIT 1; EXECUTE 'ALTER TABLE ' || quote_ident(coalesce(t, 'none')) || ' ADD x int'; END $$", "42P01", 1, false, ""},
-		{"SET LOCAL ROLE pg_monitor; ALTER TABLE orders ADD x int", "42501", 1, false, "must be owner of table orders"},
+		{"SET LOCAL ROLE pg_monitor; ALTER TABLE orders ADD x int", "42501", 1, true, "must be owner of table orders"},
 		{"INSERT INTO customers VALUES (1, NULL)", "23502", 1, false, ""},
 	} {
 		trace = Trace{}
@@ -54,7 +54,7 @@ func TestRehearsalFailureIsCertainOnlyIfCausedBySchema(t *testing.T) {
 			t.Errorf("%s: succeeded, want a failure", tt.sql)
 			continue
 		}
-		f.judgeCertainty(failureConditions{sameServer: true, sameVersion: true, sameSchema: true})
+		f.judgeCertainty(failureConditions{sameVersion: true, sameSchema: true})
 		if f.Code != tt.code || f.Line != tt.line || f.Certain != tt.certain || f.Certain != (f.Doubt == "") || f.Step != 1 || !strings.Contains(f.Message, tt.wantText) {
 			t.Errorf("%s: got %+v, want %+v", tt.sql, f, tt)
 		}
@@ -62,8 +62,8 @@ func TestRehearsalFailureIsCertainOnlyIfCausedBySchema(t *testing.T) {
 			t.Errorf("message = %s, want no row value", f.Message)
 		}
 		for name, in := range map[string]failureConditions{
-			"another version": {sameServer: true, sameSchema: true}, "not alike": {sameServer: true, sameVersion: true}, "a file left out": {sameServer: true, sameVersion: true, earlierFileRefused: true},
-			"something lacks": {sameServer: true, sameVersion: true, missing: missingObjects{others: []string{"x"}}},
+			"another version": {sameSchema: true}, "not alike": {sameVersion: true}, "a file left out": {sameVersion: true, earlierFileRefused: true},
+			"something lacks": {sameVersion: true, missing: missingObjects{others: []string{"x"}}},
 		} {
 			if f.judgeCertainty(in); f.Certain {
 				t.Errorf("%s: the failure is certain with %s, want uncertain", tt.sql, name)

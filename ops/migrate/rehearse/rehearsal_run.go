@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate/compare"
 	"github.com/dbbot/dbbot/ops/migrate/lint"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
@@ -29,12 +31,16 @@ type rehearsalRun struct {
 	isOnCopiedRows bool // see RehearseOnRows
 
 	real          *realDatabase
+	workload      compare.Workload
 	scratchServer *scratchServer
 	conn          *pgx.Conn // to the scratch database; the files run here
 	missing       missingObjects
 	usesOtherRole bool // the files run as another role than in the real database
 	hasRealRights bool // all objects have the owners and privileges of the real database
 	hasSameSchema bool // the schema equals the real one, except for missing extensions
+	isBranch      bool // a provider has copied the database as it is now, with its roles and privileges
+
+	tablesWithTriggers []string // only read if some tables lack their rows
 }
 
 func (r *rehearsalRun) applicationName() string { return "dbbot rehearsal " + r.id }
@@ -47,7 +53,8 @@ func (r *rehearsalRun) run(ctx context.Context) error {
 		return r.recordRefusal(ensureMessage(err, "The schema of the database could not be read.", ""))
 	}
 	defer connect.Close(r.real.Conn)
-	r.key += " " + r.real.schema.fingerprint(nil)
+	r.workload = r.readWorkload(ctx)
+	r.key += " " + r.real.schema.fingerprint(nil) + " " + r.hashApplication()
 	if trace, ok := r.rehearser.findCachedTrace(r.key); ok {
 		r.rehearsal.updateTrace(func(t *Trace) { *t = trace })
 		return nil
@@ -88,6 +95,11 @@ func (r *rehearsalRun) recordRefusal(err error) error {
 
 // createAndFillScratchDatabase creates the scratch database, as a copy with rows if possible, otherwise with the real schema.
 func (r *rehearsalRun) createAndFillScratchDatabase(ctx context.Context, scratch *scratchDatabase) error {
+	if !r.scratchServer.isRealServer {
+		if err := r.createMissingRoles(ctx, scratch.adminConn); err != nil {
+			return err
+		}
+	}
 	err := scratch.lockAndCreate(ctx, r.options, r.real.locale, r.scratchServer.templateDatabase)
 	isCopyRefused := connect.SQLState(err) == pgerrcode.ObjectInUse || connect.SQLState(err) == pgerrcode.InsufficientPrivilege
 	if r.scratchServer.templateDatabase != "" && isCopyRefused {
@@ -118,55 +130,42 @@ func (r *rehearsalRun) createAndFillScratchDatabase(ctx context.Context, scratch
 	return r.restoreSchema(ctx, scratch, schema)
 }
 
-// runFiles runs the files in the prepared database, and completes the trace.
+// runFiles runs the files in the filled database, and completes the trace.
 func (r *rehearsalRun) runFiles(ctx context.Context, scratch *scratchDatabase) error {
-	conn := r.conn
-	if err := dropExternalObjects(ctx, conn, &r.missing); err != nil {
-		return r.recordRefusal(fmt.Errorf("what reaches beyond the scratch database: %w", err))
-	}
-	if err := refreshMaterialisedViews(ctx, conn); err != nil {
-		return r.recordRefusal(fmt.Errorf("materialised views: %w", err))
-	}
-	r.rehearsal.updateTrace(func(t *Trace) {
-		t.Missing = r.missing.describe()
-		if r.scratchServer.noRowsReason != "" {
-			t.Missing = append(t.Missing, "the rows of rehearsal_url, because "+r.scratchServer.noRowsReason)
-		}
-	})
-	before, err := readSchemaAndClearSearchPath(ctx, conn)
+	before, err := r.completeCopy(ctx)
 	if err != nil {
 		return r.recordRefusal(err)
 	}
-	r.hasSameSchema = before.fingerprint(r.missing.extensions) == r.real.schema.fingerprint(r.missing.extensions)
-	if r.scratchServer.templateDatabase == "" {
-		r.hasRealRights, err = r.copyOwnersAndPrivileges(ctx, conn)
-		if err != nil {
-			return r.recordRefusal(fmt.Errorf("owners and privileges: %w", err))
-		}
-	}
-	watcher, err := newLockTracer(ctx, conn, r.scratchServer.templateDatabase != "")
+
+	finishComparison := r.beginComparison(ctx, scratch)
+	tracer, err := newLockTracer(ctx, r.conn, r.scratchServer.templateDatabase != "")
 	if err != nil {
 		return r.recordRefusal(err)
 	}
 	runner := &fileRunner{
-		lockTracer: watcher, updateTrace: r.rehearsal.updateTrace, missingExtensions: r.missing.extensions,
+		lockTracer: tracer, updateTrace: r.rehearsal.updateTrace, missingExtensions: r.missing.extensions,
 		settingsSQL: r.settingsSQL(),
 	}
+
 	ctx, cancelRun := context.WithCancelCause(ctx)
 	stopWatching := r.cancelIfTooLarge(ctx, cancelRun, scratch)
 	defer stopWatching()
+
+	stopWorkload := r.startWorkload(ctx, scratch)
 	err = runner.runSteps(ctx, r.steps)
+	stopWorkload()
 	if err == nil && r.rehearsal.allStepsPassed() {
-		err = r.recordSchemaChanges(ctx, conn, before)
+		err = r.recordSchemaChanges(ctx, before)
+		finishComparison()
 	}
+
 	r.rehearsal.updateTrace(func(t *Trace) {
 		t.Took = time.Since(r.startedAt)
 		if err != nil {
 			t.StopReason = r.stopReason(ctx)
+			return
 		}
-		if t.Failure != nil {
-			t.Failure.judgeCertainty(r.collectConditions(t))
-		}
+		r.judgeResult(t, tracer.listUsedRelations())
 	})
 	if err == nil && !r.isOnCopiedRows {
 		r.rehearser.cacheTrace(r.key, r.rehearsal.copyTrace())
@@ -174,8 +173,65 @@ func (r *rehearsalRun) runFiles(ctx context.Context, scratch *scratchDatabase) e
 	return err
 }
 
-func (r *rehearsalRun) recordSchemaChanges(ctx context.Context, c *pgx.Conn, before schemaChecksums) error {
-	after, err := readSchemaAndClearSearchPath(ctx, c)
+// completeCopy makes the scratch database as similar to the real one as is safe, and records the remaining differences.
+// It returns the schema before the files.
+func (r *rehearsalRun) completeCopy(ctx context.Context) (schemaChecksums, error) {
+	if err := dropExternalObjects(ctx, r.conn, &r.missing); err != nil {
+		return nil, fmt.Errorf("what reaches beyond the scratch database: %w", err)
+	}
+	if err := refreshMaterialisedViews(ctx, r.conn); err != nil {
+		return nil, fmt.Errorf("materialised views: %w", err)
+	}
+
+	before, err := readSchemaAndClearSearchPath(ctx, r.conn)
+	if err != nil {
+		return nil, err
+	}
+	r.hasSameSchema = before.fingerprint(r.missing.extensions) == r.real.schema.fingerprint(r.missing.extensions)
+
+	if !r.isBranch {
+		err = r.copyOwnersAndPrivileges(ctx)
+	}
+	if err == nil {
+		err = r.findMissingNames(ctx)
+	}
+	if err == nil && len(r.missing.emptyTables) > 0 {
+		r.tablesWithTriggers, err = readStrings(ctx, r.conn, tablesWithTriggersSQL)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("owners, privileges and missing objects: %w", err)
+	}
+
+	r.rehearsal.updateTrace(func(t *Trace) {
+		t.Missing = r.missing.describe()
+		t.IsExactCopy = r.scratchServer.isRealServer && r.hasSameSchema && len(r.missing.others) == 0
+		t.HadRealRights = r.isBranch || r.scratchServer.isRealServer && r.hasRealRights && !r.usesOtherRole
+		if r.scratchServer.noRowsReason != "" {
+			t.Missing = append(t.Missing, "the rows of rehearsal_url, because "+r.scratchServer.noRowsReason)
+		}
+	})
+	return before, nil
+}
+
+// judgeResult says how certain a failure is. It withdraws a result that depends on something that the copy lacks.
+func (r *rehearsalRun) judgeResult(t *Trace, usedRelations []string) {
+	if t.Failure == nil {
+		t.StopReason = explainUsedEmptyTables(r.missing.emptyTables, usedRelations)
+		t.IsCopyIncomplete = t.StopReason != ""
+		return
+	}
+
+	conditions := r.collectConditions(t)
+	t.Failure.judgeCertainty(conditions)
+	if cause := t.Failure.findCauseInCopy(conditions); cause != "" {
+		file := ops.PrintableName(r.steps[t.Failure.Step].Step.Migration.Name)
+		t.StopReason = fmt.Sprintf("%s PostgreSQL stopped %s there: %s.", cause, file, strings.TrimSuffix(t.Failure.Message, "."))
+		t.Failure, t.IsCopyIncomplete = nil, true
+	}
+}
+
+func (r *rehearsalRun) recordSchemaChanges(ctx context.Context, before schemaChecksums) error {
+	after, err := readSchemaAndClearSearchPath(ctx, r.conn)
 	if err == nil {
 		r.rehearsal.updateTrace(func(t *Trace) { t.Changes = compareSchemas(before, after) })
 	}
@@ -234,11 +290,10 @@ func (r *rehearsalRun) stopReason(ctx context.Context) string {
 }
 
 func (r *rehearsalRun) collectConditions(t *Trace) failureConditions {
-	isOnRealServer := r.scratchServer.isRealServer
 	return failureConditions{
-		sameServer: isOnRealServer, sameVersion: r.scratchServer.version/10000 == r.real.version/10000,
-		hasRows: t.HasRows, sameSchema: r.hasSameSchema, missing: r.missing,
-		hasRealRights:      isOnRealServer && r.hasRealRights && !r.usesOtherRole,
+		sameVersion: r.scratchServer.version/10000 == r.real.version/10000,
+		hasRows:     t.HasRows, sameSchema: r.hasSameSchema, missing: r.missing,
+		hasRealRights: t.HadRealRights, mayFireTrigger: mayFireTrigger(r.steps, r.tablesWithTriggers),
 		earlierFileRefused: slices.ContainsFunc(t.Steps[:t.Failure.Step], func(step Step) bool { return step.RefusalReason != "" }),
 	}
 }

@@ -37,6 +37,7 @@ type Options struct {
 	Alias            string     // the database's name in the configuration
 	URL              ops.Secret // of the real database, from which the schema is read
 	Setting          string     // the configuration setting with URL; empty for migrate_url
+	MonitorURL       ops.Secret // of the real database, with a role that sees the statements of all roles; may be empty
 	ScratchServerURL ops.Secret // rehearsal_url: another server or a branch; if empty, the scratch database is on the real server
 	SameServerURL    ops.Secret // creates scratch databases on the real server, with a role that has few rights; if empty, URL does
 
@@ -61,7 +62,7 @@ type Rehearser struct {
 	cachedTraces []cachedTrace         // oldest first
 }
 
-// cachedTrace is a stored result. Its key identifies database, files and schema.
+// cachedTrace is a stored result. Its key identifies database, files, schema and privileges.
 type cachedTrace struct {
 	key string
 	Trace

@@ -36,7 +36,7 @@ type RowSource interface {
 		selectTables func(scratchdb.RowOrigin) (scratchdb.TableSelection, error)) (scratchdb.Copy, error)
 }
 
-// RehearseOnRows runs the steps in a copy with the rows of the tables that they use. It returns when the copy is removed again. current is
+// RehearseOnRows runs the steps in a copy with the rows of the database. It returns when the copy is removed again. current is
 // the state of the real database: migrations that have run there since the time of the rows also run in the copy, first.
 func (r *Rehearser) RehearseOnRows(ctx context.Context, o Options, current migrate.Status, steps []lint.ParsedStep) Trace {
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -105,6 +105,7 @@ func (r *rehearsalRun) copyRowsAndRun(ctx context.Context, current migrate.Statu
 			r.rehearser.log.Warn("rehearsal on rows: the copy stays behind", "database", r.options.Alias, "cause", ops.Redact(errorWithCause(err)))
 		}
 	}()
+	r.isBranch, r.missing.emptyTables = copied.Origin.IsPresent, copied.EmptyTables
 	scratch, err := r.connectToCopy(ctx, copied)
 	if err != nil {
 		return r.recordRefusal(err)
@@ -114,10 +115,8 @@ func (r *rehearsalRun) copyRowsAndRun(ctx context.Context, current migrate.Statu
 	if err := r.runEarlierSteps(ctx, earlierSteps); err != nil {
 		return r.recordRefusal(err)
 	}
-	stopWorkload, unmeasuredReason := r.startWorkload(ctx, scratch)
+	r.workload = r.readWorkload(ctx)
 	err = r.runFiles(ctx, scratch)
-	waits := stopWorkload()
-	r.rehearsal.updateTrace(func(t *Trace) { t.MeasuredWaits, t.UnmeasuredReason = waits, unmeasuredReason })
 	if failure := r.rehearsal.copyTrace().Failure; err == nil && failure != nil {
 		failure.Rows = r.findOffendingRows(ctx, copied.URL, *failure)
 		r.rehearsal.updateTrace(func(t *Trace) { t.Failure = failure })
@@ -125,7 +124,8 @@ func (r *rehearsalRun) copyRowsAndRun(ctx context.Context, current migrate.Statu
 	return err
 }
 
-// findServerForRows returns the address of a server for the copy. It refuses the real server: a copy there would slow down the application.
+// findServerForRows returns the address of a server for the copy, and creates the roles there. It refuses the real server: a
+// copy there would slow down the application.
 func (r *rehearsalRun) findServerForRows(ctx context.Context) (ops.Secret, error) {
 	options := r.options.scratchServerOptions(r.applicationName())
 	conn, err := connect.Open(ctx, options)
@@ -147,7 +147,7 @@ func (r *rehearsalRun) findServerForRows(ctx context.Context) (ops.Secret, error
 			Hint:    "Set migrations.rehearsal_url to another server.",
 		}
 	}
-	return options.URL, nil
+	return options.URL, r.createMissingRoles(ctx, conn) // a restore omits the policies if a role is missing
 }
 
 // connectToCopy opens the sessions for the files and for checks of the size. It refuses a copy that is the real database after all.
@@ -209,7 +209,8 @@ func (r *rehearsalRun) runEarlierSteps(ctx context.Context, steps []lint.ParsedS
 	return nil
 }
 
-// selectUsedTables selects the tables that the steps name. In text that the parser does not see, such as functions, every word counts.
+// selectUsedTables selects the tables that the steps name, for a database that is too large to copy. In text that the
+// parser does not see, such as functions, every word counts.
 func selectUsedTables(steps []lint.ParsedStep) scratchdb.TableSelection {
 	names := lint.MentionedNames(steps)
 	unparsedText, mayViolateOtherTables := "", false

@@ -16,11 +16,12 @@ import (
 
 // fakeRowSource is a source whose copies have the state after some SQL.
 type fakeRowSource struct {
-	tb        testing.TB
-	sql       string
-	version   string
-	selection scratchdb.TableSelection // the last one
-	onCopied  func()
+	tb          testing.TB
+	sql         string
+	version     string
+	selection   scratchdb.TableSelection // the last one
+	onCopied    func()
+	emptyTables []string
 }
 
 func (f *fakeRowSource) CopyTables(
@@ -35,6 +36,7 @@ func (f *fakeRowSource) CopyTables(
 	if err != nil {
 		return c, err
 	}
+	c.EmptyTables = f.emptyTables
 	name := "dbbot_scratch_" + newID()
 	clustertest.Exec(f.tb, server.Reveal(), "CREATE DATABASE "+name)
 	url := strings.Replace(server.Reveal(), "/postgres?", "/"+name+"?", 1)
@@ -49,7 +51,7 @@ func (f *fakeRowSource) CopyTables(
 	return c, nil
 }
 
-func TestRehearsalOnRowsCopiesOnlyUsedTablesAndDropsCopy(t *testing.T) {
+func TestRehearsalOnRowsSelectsUsedTablesAndDropsCopy(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	url, other := newShopDatabase(t), clustertest.Start(t, nil)

@@ -72,6 +72,10 @@ type missingObjects struct {
 	extensions []string // could not be created here, or reach outside of their database
 	others     []string // everything else, in the server's words
 	unnamed    int      // number of further objects
+
+	names       []string // of objects of any kind
+	roles       []string // those that have privileges or policies
+	emptyTables []string // their rows were not copied; for example "public.orders"
 }
 
 func (m *missingObjects) addObject(description string) {
@@ -85,6 +89,9 @@ func (m *missingObjects) addObject(description string) {
 func (m *missingObjects) describe() (descriptions []string) {
 	for _, e := range m.extensions {
 		descriptions = append(descriptions, "the extension "+ops.PrintableName(e))
+	}
+	for _, role := range m.roles[:min(len(m.roles), maxNamedMissing)] {
+		descriptions = append(descriptions, "the role "+ops.PrintableName(role))
 	}
 	descriptions = append(descriptions, m.others...)
 	if m.unnamed > 0 {

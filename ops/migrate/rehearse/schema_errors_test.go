@@ -28,7 +28,7 @@ func TestRehearsalFindsSchemaErrorsThatLintCannotPredict(t *testing.T) {
 			t.Fatalf("%s: %v", name, err)
 		}
 		if trace.Failure != nil {
-			trace.Failure.judgeCertainty(failureConditions{sameServer: true, sameVersion: true, sameSchema: true})
+			trace.Failure.judgeCertainty(failureConditions{sameVersion: true, sameSchema: true})
 			if err := p.exec(t.Context(), "ROLLBACK"); err != nil {
 				t.Fatal(err)
 			}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	_ "embed"
 	"fmt"
 	"strconv"
 	"strings"
@@ -144,9 +143,6 @@ func withDatabase(o connect.Options, database string) connect.Options {
 
 func milliseconds(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) }
 
-//go:embed rights.sql
-var rightsSQL string
-
 // canActBeyondSQL is true if the session's role can act outside of a database: on files, programs and everything else
 // of the server.
 const canActBeyondSQL = `(rolsuper OR EXISTS (SELECT FROM pg_roles strong WHERE pg_has_role(me.oid, strong.oid, 'MEMBER')
@@ -182,33 +178,17 @@ func (r *rehearsalRun) switchToRealRoleIfPossible(ctx context.Context, scratch *
 	connect.Close(realRoleConn)
 	r.scratchServer.connectOptions = realRoleOptions
 	r.usesOtherRole = false
+	r.tryTransferDatabase(ctx, scratch)
 }
 
-// copyOwnersAndPrivileges gives the objects of the scratch database the owners and privileges of the real one, as far as this role
-// may. isComplete is true if all of them could be given.
-func (r *rehearsalRun) copyOwnersAndPrivileges(ctx context.Context, c *pgx.Conn) (isComplete bool, err error) {
-	rows, _ := r.real.Query(ctx, rightsSQL, r.real.role)
-	commands, err := pgx.CollectRows(rows, pgx.RowTo[string])
-	if err != nil || len(commands) == 0 {
-		return err == nil, err
+// tryTransferDatabase makes the role of the real migrations the owner of the scratch database, which it needs to act for
+// the application's roles. The creator must remain able to drop the database, so it must have that role's privileges.
+func (r *rehearsalRun) tryTransferDatabase(ctx context.Context, scratch *scratchDatabase) {
+	var inheritsRole bool
+	err := scratch.adminConn.QueryRow(ctx, "SELECT pg_catalog.pg_has_role($1, 'USAGE')", r.real.role).Scan(&inheritsRole)
+	if err == nil && inheritsRole { // after an error, the comparison names the roles that it could not try
+		_, _ = scratch.adminConn.Exec(ctx, "ALTER DATABASE "+connect.QuoteIdent(scratch.name)+" OWNER TO "+connect.QuoteIdent(r.real.role))
 	}
-	for i, command := range commands {
-		commands[i] = ops.QuoteLiteral(command)
-	}
-	const failureCountSetting = "dbbot.failed"
-	_, err = c.Exec(ctx, `DO $dbbot$ DECLARE command text; failed int := 0; BEGIN
-		FOREACH command IN ARRAY ARRAY[`+strings.Join(commands, ", ")+`]::text[] LOOP
-			BEGIN EXECUTE command; EXCEPTION WHEN OTHERS THEN failed := failed + 1; END;
-		END LOOP; PERFORM pg_catalog.set_config('`+failureCountSetting+`', failed::text, false); END $dbbot$`, pgx.QueryExecModeSimpleProtocol)
-	if err != nil {
-		return false, err
-	}
-	var failureCount string
-	if err := c.QueryRow(ctx, "SELECT pg_catalog.current_setting('"+failureCountSetting+"')").Scan(&failureCount); err != nil {
-		return false, err
-	}
-	n, err := strconv.Atoi(failureCount)
-	return n == 0, err
 }
 
 // OrphanedDatabase is a scratch database whose process has ended.

@@ -26,6 +26,8 @@ type realDatabase struct {
 	timeZone       string
 	locale         scratchdb.Locale
 	schema         schemaChecksums
+	rightsCommands []string // give a copy of the schema its owners and privileges
+	exemptRoles    []string // row security never applies to them
 }
 
 func openRealDatabase(ctx context.Context, o Options, application string) (*realDatabase, error) {
@@ -50,6 +52,12 @@ func openRealDatabase(ctx context.Context, o Options, application string) (*real
 	}
 	if err == nil {
 		r.schema, err = readSchemaAndClearSearchPath(ctx, c)
+	}
+	if err == nil {
+		r.rightsCommands, err = readStrings(ctx, c, rightsSQL, r.role)
+	}
+	if err == nil {
+		r.exemptRoles, err = readStrings(ctx, c, "SELECT rolname::text FROM pg_roles WHERE rolsuper OR rolbypassrls")
 	}
 	if err != nil {
 		connect.Close(c)

@@ -4,14 +4,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/jackc/pgerrcode"
-
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-func TestRehearsalOnAnotherServerUsesBranchRowsAndDoubtsRoleErrors(t *testing.T) {
+func TestRehearsalOnAnotherServerUsesBranchRowsAndCreatesRoles(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	other := clustertest.Start(t, nil)
@@ -59,13 +57,31 @@ func checkRehearsalWithOtherRoles(t *testing.T, other *privateserver.Cluster) {
 	t.Helper()
 	url, _ := startShopServer(t)
 	clustertest.Exec(t, url, "CREATE ROLE app; GRANT SELECT ON orders TO app; CREATE EXTENSION pg_trgm; CREATE INDEX ON customers USING gin (name gin_trgm_ops)")
-	away := Options{Alias: "orders", URL: ops.Secret(url), ScratchServerURL: ops.Secret(other.URL("postgres"))}
+	away := Options{Alias: "orders", URL: ops.Secret(url), ScratchServerURL: sameServerOptions(t, other.URL("postgres")).SameServerURL}
 	got := rehearseFiles(t, away, "GRANT SELECT ON customers TO app")
-	if got.Failure == nil || got.Failure.Certain || got.Failure.Code != pgerrcode.UndefinedObject || got.Failure.Doubt != "The rehearsal server has other roles than the real one." {
-		t.Errorf("missing role: got %+v %s, want an uncertain failure", got.Failure, got.RefusalReason)
+	if got.Failure != nil || !got.IsCopyIncomplete || !strings.HasPrefix(got.StopReason, "The copy lacks app, which the real database has.") {
+		t.Errorf("role that dbbot may not create: got %+v %+v, want that the file was not tried", got, got.Failure)
 	}
-	if got := rehearseFiles(t, away, "ALTER ROLE app LOGIN", "DROP TABLE nowhere"); got.Failure == nil || got.Failure.Certain || got.Steps[0].RefusalReason == "" || got.Failure.Doubt != "An earlier file was not rehearsed." {
-		t.Errorf("after a skipped file: got %+v, want an uncertain failure", got)
+	if got := rehearseFiles(t, away, "SELECT 1"); got.Comparison == nil || strings.Join(got.Comparison.UntriedRoles, " ") != "app" {
+		t.Errorf("got %+v, want app as an untried role", got.Comparison)
+	}
+	if got := rehearseFiles(t, away, "GRANT SELECT ON customers TO ap"); got.Failure == nil || !got.Failure.Certain {
+		t.Errorf("role that exists nowhere: got %+v, want a certain failure", got)
+	}
+	got = rehearseFiles(t, away, "CREATE ROLE fresh", "GRANT SELECT ON customers TO fresh")
+	if got.Failure != nil || got.Steps[0].RefusalReason == "" || !strings.HasPrefix(got.StopReason, "An earlier file was not rehearsed") {
+		t.Errorf("after a skipped file: got %+v, want that the next file was not tried", got)
+	}
+
+	clustertest.Exec(t, other.URL("postgres"), "ALTER ROLE keeper CREATEROLE")
+	clustertest.Exec(t, url, "CREATE ROLE worker IN ROLE app; CREATE ROLE web; CREATE ROLE unused")
+	if got := rehearseFiles(t, away, "GRANT SELECT ON customers TO app, web"); got.Failure != nil || got.StopReason != "" || len(got.Missing) > 0 {
+		t.Errorf("roles that dbbot may create: got %+v %+v, want success", got, got.Failure)
+	}
+	const createdSQL = `SELECT string_agg(concat_ws(' ', rolname, rolcanlogin, pg_has_role(oid, 'app', 'USAGE')), ', ' ORDER BY rolname)
+		FROM pg_roles WHERE shobj_description(oid, 'pg_authid') IS NOT NULL`
+	if got, want := clustertest.QueryText(t, other.URL("postgres"), createdSQL), "app f t, web f f, worker f t"; got != want {
+		t.Errorf("created roles = %s, want %s", got, want)
 	}
 	if got := rehearseFiles(t, sameServerOptions(t, url), "GRANT SELECT ON customers TO app"); got.Failure != nil || got.RefusalReason != "" {
 		t.Errorf("existing role: got %+v %s, want success", got.Failure, got.RefusalReason)

@@ -14,6 +14,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate/compare"
 	"github.com/dbbot/dbbot/ops/migrate/lint"
 	"github.com/dbbot/dbbot/ops/migrate/lint/locking"
 )
@@ -26,6 +27,7 @@ type watchedRelation struct {
 	fileNode     uint32   // its relfilenode
 	scans        int64    // sequential scans in this transaction
 	lockModes    []string // of the locks that this transaction holds on it
+	wasUsed      bool     // a statement has read or written it
 }
 
 // lockTracer finds out after each statement what the transaction has locked, rewritten and scanned.
@@ -111,6 +113,7 @@ func (l *lockTracer) traceLastStatement(ctx context.Context, isTruncate bool) (l
 		if r == nil {
 			continue // The plan has created this relation, so nobody else uses it.
 		}
+		r.wasUsed = r.wasUsed || slices.ContainsFunc(s.lockModes, isModeOfQuery)
 		if len(r.lockModes) > 0 {
 			trace.HeldModes[r.key] = locking.StrongestMode(r.lockModes)
 		}
@@ -126,6 +129,20 @@ func (l *lockTracer) traceLastStatement(ctx context.Context, isTruncate bool) (l
 	}
 	slices.SortFunc(trace.Locks, func(a, b locking.Lock) int { return strings.Compare(a.Relation, b.Relation) })
 	return trace, nil
+}
+
+func isModeOfQuery(mode string) bool {
+	return mode == locking.AccessShare || mode == locking.RowShare || mode == locking.RowExclusive
+}
+
+// listUsedRelations returns the keys of the relations that the traced statements have read or written.
+func (l *lockTracer) listUsedRelations() (keys []string) {
+	for _, r := range l.relations {
+		if r.wasUsed {
+			keys = append(keys, r.key)
+		}
+	}
+	return keys
 }
 
 func (l *lockTracer) readLockedRelations(ctx context.Context) ([]relationState, error) {
@@ -269,6 +286,8 @@ type Trace struct {
 	RefusalReason string // nothing was rehearsed
 	IsRunning     bool   // ask again in a moment
 	StopReason    string // it was interrupted, but not because of an error in the files
+	// IsCopyIncomplete means that the files need something that the copy lacks. StopReason says what.
+	IsCopyIncomplete bool
 
 	Server           string                   // of the scratch database: "the server of orders", "the server of rehearsal_url"
 	HasRows          bool                     // the scratch database had rows: those of rehearsal_url or, for RehearseOnRows, those of RowsAt
@@ -277,6 +296,12 @@ type Trace struct {
 	Missing          []string                 // what the scratch database lacked, for people
 	MeasuredWaits    map[string]time.Duration // how long the application's own statements waited in RehearseOnRows, by table without its schema
 	UnmeasuredReason string                   // a sentence if none of them could run
+
+	IsExactCopy   bool // the scratch database was on the real server, and had its whole schema
+	HadRealRights bool // the files ran as the real role, and all objects had their owners and privileges
+
+	Comparison       *compare.Report // what the files change for the application; nil unless all of them succeeded
+	UncomparedReason string          // a sentence if they succeeded and Comparison is nil
 
 	Took    time.Duration // includes the creation of the database
 	Changes []Change      // made to the schema by all files together; empty if a file was not applied
@@ -311,7 +336,6 @@ type Failure struct {
 
 	columnName     string // of the column that PostgreSQL names; may be empty
 	insideFunction bool   // it failed in a function or a DO block
-	aboutRole      bool   // a role does not exist
 }
 
 // StatementAt returns the trace of a statement. It returns false if the linter must use its rules instead.

@@ -42,48 +42,43 @@ type workloadStatement struct {
 	longest time.Duration
 }
 
-// startWorkload runs the application's most frequent reads and writes of the same tables until the caller calls stop. stop returns the longest
-// wait for each table. If nothing can run, reason is a sentence.
-func (r *rehearsalRun) startWorkload(ctx context.Context, scratch *scratchDatabase) (stop func() map[string]time.Duration, reason string) {
-	started, err := r.openWorkload(ctx, withDatabase(scratch.connectOptions, scratch.name))
+// startWorkload runs the application's most frequent reads and writes of the same tables until the caller calls stop,
+// which writes the longest wait for each table into the trace. It does nothing in a rehearsal without copied rows.
+func (r *rehearsalRun) startWorkload(ctx context.Context, scratch *scratchDatabase) (stop func()) {
+	if !r.isOnCopiedRows {
+		return func() {}
+	}
+
+	started := r.openWorkload(ctx, withDatabase(scratch.connectOptions, scratch.name))
 	untilStopped, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	for _, w := range started {
 		running.Go(func() { w.repeat(ctx, untilStopped) })
 	}
-	switch {
-	case err != nil:
-		reason = "pg_stat_statements could not be read."
-	case len(started) == 0:
-		reason = "pg_stat_statements has no statement of these tables that dbbot can repeat."
+
+	reason := ""
+	if len(started) == 0 {
+		reason = cmp.Or(r.workload.UnreadReason, "pg_stat_statements has no statement of these tables that dbbot can repeat.")
 	}
-	return func() map[string]time.Duration {
+	return func() {
 		cancel()
 		running.Wait()
 		waits := map[string]time.Duration{}
 		for _, w := range started {
 			waits[w.table] = max(waits[w.table], w.longest-w.usual)
 		}
-		return waits
-	}, reason
+		r.rehearsal.updateTrace(func(t *Trace) { t.MeasuredWaits, t.UnmeasuredReason = waits, reason })
+	}
 }
 
-// frequentStatementsSQL needs the quoted schema of the extension. The role sees only its own statements, unless it may read all.
-const frequentStatementsSQL = `.pg_stat_statements WHERE dbid = (SELECT oid FROM pg_catalog.pg_database WHERE datname = pg_catalog.current_database())
-	AND queryid IS NOT NULL ORDER BY calls DESC LIMIT 300`
-
 // openWorkload opens a session for the most frequent read and the most frequent write that work in the copy, for each table that the files name.
-func (r *rehearsalRun) openWorkload(ctx context.Context, copyOptions connect.Options) (chosen []*workloadStatement, err error) {
-	var extensionSchema string
-	err = r.real.QueryRow(ctx, `SELECT quote_ident(nspname) FROM pg_catalog.pg_extension JOIN pg_catalog.pg_namespace n ON n.oid = extnamespace
-		WHERE extname = 'pg_stat_statements'`).Scan(&extensionSchema)
-	if err != nil {
-		return nil, err
+func (r *rehearsalRun) openWorkload(ctx context.Context, copyOptions connect.Options) (chosen []*workloadStatement) {
+	if _, err := r.conn.Exec(ctx, r.settingsSQL()); err != nil { // the statements need the search path
+		return nil
 	}
-	rows, _ := r.real.Query(ctx, "SELECT query FROM "+extensionSchema+frequentStatementsSQL) // CollectRows has the error
-	queries, err := pgx.CollectRows(rows, pgx.RowTo[string])
 	used, attempts := lint.MentionedNames(r.steps), 0
-	for _, query := range queries {
+	for _, recorded := range r.workload.Statements {
+		query := recorded.Text
 		tree, parseErr := pg.Parse(query)
 		if parseErr != nil || len(tree.GetStmts()) != 1 {
 			continue
@@ -108,7 +103,7 @@ func (r *rehearsalRun) openWorkload(ctx context.Context, copyOptions connect.Opt
 			}
 		}
 	}
-	return chosen, err
+	return chosen
 }
 
 var parameterPattern, offsetPattern = lazyregexp.New(`\$(\d+)`), lazyregexp.New(`(?i)\boffset\s+\$\d+`)

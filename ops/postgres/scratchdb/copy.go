@@ -11,6 +11,8 @@ import (
 type Copy struct {
 	URL    ops.Secret
 	Origin RowOrigin
+	// EmptyTables are the tables whose rows were not copied, for example "public.orders".
+	EmptyTables []string
 	// Drop removes the copy. It works even if ctx has ended.
 	Drop func(ctx context.Context) error
 }
@@ -22,7 +24,8 @@ type RowOrigin struct {
 	MigrationVersion string // the last version or name in the migration tool's table; empty if there was none
 }
 
-// TableSelection says which tables of a copy need their rows. Tables to which a selected one refers get theirs, too.
+// TableSelection says which tables of a copy need their rows if there is no room for all tables. Tables to which a
+// selected one refers get theirs, too.
 type TableSelection struct {
 	IsUsed              func(schema, name string) bool
 	WithReferringTables bool  // also select the tables that refer to a used one

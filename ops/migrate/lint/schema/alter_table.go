@@ -118,6 +118,10 @@ func (f Facts) trackAddedColumn(key string, t *Table, d *pg.ColumnDef) {
 		HasDefault:  sqltree.HasAutomaticValue(d),
 		AddedByPlan: true,
 	}
+	if integer := sqltree.SerialTypes[sqltree.UnqualifiedTypeName(d.GetTypeName())]; integer == "int2" || integer == "int4" {
+		schema, table := SplitKey(key)
+		added.NarrowSequence = RelationKey(schema, GenerateObjectName(table, []string{added.Name}, "seq"))
+	}
 	if f.NewColumnRewriteReason(d) == "" {
 		added.FilledValueSQL = "NULL"
 		if c := sqltree.FindConstraint(d, pg.ConstrType_CONSTR_DEFAULT); c != nil {

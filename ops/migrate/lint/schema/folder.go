@@ -65,7 +65,7 @@ func (s *State) AssumeRelations(n *pg.Node, keys []string) {
 		}
 		if n.GetDropStmt() != nil {
 			names := sqltree.NameParts(n.GetDropStmt().GetObjects()[0])
-			a.Policies = []Policy{{Name: names[len(names)-1], Command: "*", Roles: []string{""}, Using: "unknown()"}}
+			a.Policies = []Policy{{Name: names[len(names)-1], Command: "*", Roles: []string{""}, Using: UnknownCondition}}
 		}
 		s.access.set(key, a)
 	}

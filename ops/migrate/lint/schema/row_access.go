@@ -1,6 +1,7 @@
 package schema
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -17,6 +18,25 @@ type Policy struct {
 	Roles        []string // an empty role means PUBLIC
 	Restrictive  bool
 	Using, Check string // the conditions as SQL; empty if there is none
+}
+
+// UnknownCondition stands for the condition of a policy that exists, although no migration has created it.
+const UnknownCondition = "unknown()"
+
+// CheckOrUsing returns the condition for new rows. PostgreSQL uses USING if there is no WITH CHECK.
+func (p Policy) CheckOrUsing() string { return cmp.Or(p.Check, p.Using) }
+
+func (a Access) Policy(name string) (_ Policy, found bool) {
+	if i := slices.IndexFunc(a.Policies, func(p Policy) bool { return p.Name == name }); i >= 0 {
+		return a.Policies[i], true
+	}
+	return Policy{}, false
+}
+
+// IsBoundBy reports whether a policy applies to a role that uses one of RowPrivileges.
+func (s *State) IsBoundBy(p Policy, role, privilege string) bool {
+	hasRole := slices.ContainsFunc(p.Roles, func(member string) bool { return s.HasRole(role, member) })
+	return hasRole && (p.Command == "*" || p.Command == policyCommands[privilege])
 }
 
 // RowAccess is which rows of a table a role can read or write.
@@ -69,8 +89,7 @@ func (s *State) accessByPolicies(a Access, role, privilege string) RowAccess {
 	}
 	access, isRestricted := RowAccess{}, false
 	for _, p := range a.Policies {
-		appliesToRole := slices.ContainsFunc(p.Roles, func(member string) bool { return s.HasRole(role, member) })
-		if !appliesToRole || p.Command != "*" && p.Command != policyCommands[privilege] {
+		if !s.IsBoundBy(p, role, privilege) {
 			continue
 		}
 		level := p.level(role, privilege)

@@ -1,0 +1,184 @@
+package compare
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/jackc/pgerrcode"
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgtype"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/lazyregexp"
+	"github.com/dbbot/dbbot/ops/migrate/apply"
+)
+
+const (
+	// batchSize limits the statements that are prepared at the same time, and so the server's memory.
+	batchSize = 200
+	// maxTypeGuesses limits the parameters of a statement that get the type text because PostgreSQL finds none.
+	maxTypeGuesses = 6
+)
+
+// attempt is a statement that PostgreSQL plans as a role.
+type attempt struct {
+	role     string
+	sql      string
+	executes bool     // the statement also runs
+	outcome  *outcome // gets the result
+}
+
+type outcome struct {
+	wasTried       bool
+	err            *ServerError // nil if the statement works
+	parameterTypes []uint32
+	resultTypes    []uint32
+}
+
+// ServerError is PostgreSQL's reason for refusing a statement.
+type ServerError struct {
+	Code    string // SQLSTATE
+	Message string // without values
+}
+
+// tryAll needs an open transaction. It prepares each statement, and then plans it: some errors, such as a missing key
+// for ON CONFLICT, only appear in the second step. PostgreSQL refuses to prepare a text with several statements.
+func tryAll(ctx context.Context, conn *pgconn.PgConn, attempts []attempt) error {
+	if err := conn.Exec(ctx, "SAVEPOINT dbbot").Close(); err != nil {
+		return err
+	}
+
+	for batch := range slices.Chunk(attempts, batchSize) {
+		requests := make([]*request, len(batch))
+		for i, a := range batch {
+			*a.outcome = outcome{wasTried: true}
+			requests[i] = &request{attempt: a, name: "dbbot_" + strconv.Itoa(i)}
+		}
+
+		if err := prepareAll(ctx, conn, requests); err != nil {
+			return err
+		}
+
+		prepared := ops.Filter(requests, func(r *request) bool { return r.outcome.err == nil })
+		if err := sendAll(ctx, conn, prepared, (*request).sendPlan); err != nil {
+			return err
+		}
+		if err := conn.Exec(ctx, "DEALLOCATE ALL").Close(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// request is an attempt that is being sent to the server.
+type request struct {
+	attempt
+	name         string   // of the prepared statement
+	guessedTypes []uint32 // by parameter; 0 lets PostgreSQL decide
+}
+
+func prepareAll(ctx context.Context, conn *pgconn.PgConn, requests []*request) error {
+	for guesses := 0; len(requests) > 0 && guesses <= maxTypeGuesses; guesses++ {
+		if err := sendAll(ctx, conn, requests, (*request).sendPrepare); err != nil {
+			return err
+		}
+		requests = ops.Filter(requests, (*request).guessMissingType)
+	}
+	return nil
+}
+
+var parameterPattern = lazyregexp.New(`\$(\d{1,4})\b`)
+
+// guessMissingType gives the type text to a parameter for which PostgreSQL found none, as in concat(name, $1). It
+// returns false if that was not the error.
+func (r *request) guessMissingType() bool {
+	if r.outcome.err == nil || r.outcome.err.Code != pgerrcode.IndeterminateDatatype {
+		return false
+	}
+
+	number, _ := strconv.Atoi(strings.TrimPrefix(parameterPattern.FindString(r.outcome.err.Message), "$"))
+	if number == 0 {
+		return false
+	}
+
+	r.guessedTypes = append(r.guessedTypes, make([]uint32, max(0, number-len(r.guessedTypes)))...)
+	r.guessedTypes[number-1] = pgtype.TextOID
+	return true
+}
+
+func (r *request) sendPrepare(pipeline *pgconn.Pipeline) {
+	pipeline.SendPrepare(r.name, r.sql, r.guessedTypes)
+}
+
+func (r *request) sendPlan(pipeline *pgconn.Pipeline) {
+	sql := "EXECUTE " + r.name
+	if count := len(r.outcome.parameterTypes); count > 0 {
+		sql += " (NULL" + strings.Repeat(", NULL", count-1) + ")"
+	}
+	if !r.executes {
+		sql = "EXPLAIN (COSTS OFF) " + sql
+	}
+	pipeline.SendQueryParams(sql, nil, nil, nil, nil)
+}
+
+// sendAll sends the requests in one round trip. A rollback after each request ends its error and releases its locks.
+func sendAll(ctx context.Context, conn *pgconn.PgConn, requests []*request, send func(*request, *pgconn.Pipeline)) (err error) {
+	pipeline := conn.StartPipeline(ctx)
+	defer func() { err = errors.Join(err, pipeline.Close()) }()
+
+	for _, r := range requests {
+		send(r, pipeline)
+		pipeline.SendPipelineSync()
+		pipeline.SendQueryParams("ROLLBACK TO dbbot", nil, nil, nil, nil)
+		pipeline.SendPipelineSync()
+	}
+	if err := pipeline.Flush(); err != nil {
+		return err
+	}
+
+	for _, r := range requests {
+		if err := r.storeResult(receiveResult(pipeline)); err != nil {
+			return err
+		}
+		if _, err := receiveResult(pipeline); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// receiveResult reads the answer to a request and to the Sync after it. The description is nil for a query.
+func receiveResult(pipeline *pgconn.Pipeline) (*pgconn.StatementDescription, error) {
+	result, err := pipeline.GetResults()
+	if rows, isQuery := result.(*pgconn.ResultReader); isQuery && err == nil {
+		_, err = rows.Close()
+	}
+
+	if _, syncErr := pipeline.GetResults(); syncErr != nil {
+		return nil, syncErr
+	}
+
+	description, _ := result.(*pgconn.StatementDescription)
+	return description, err
+}
+
+// storeResult returns the error if it says nothing about the statement.
+func (r *request) storeResult(description *pgconn.StatementDescription, err error) error {
+	r.outcome.err = nil
+	if description != nil {
+		r.outcome.parameterTypes = description.ParamOIDs
+		r.outcome.resultTypes = ops.Map(description.Fields, func(f pgconn.FieldDescription) uint32 { return f.DataTypeOID })
+	}
+
+	refusal, isRefusal := errors.AsType[*pgconn.PgError](err)
+	if !isRefusal || pgerrcode.IsOperatorIntervention(refusal.Code) || refusal.Code == pgerrcode.LockNotAvailable {
+		return err
+	}
+
+	message, _ := apply.RedactServerError(refusal, "")
+	r.outcome.err = &ServerError{Code: refusal.Code, Message: message}
+	return nil
+}

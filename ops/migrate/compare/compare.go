@@ -1,0 +1,100 @@
+// Package compare asks PostgreSQL what a migration changes for the application. It examines a scratch database before
+// and after the migration, and reports the difference. Never give it the real database: planning a statement can run
+// functions. Read compare.go first.
+package compare
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/dbbot/dbbot/ops"
+)
+
+// Application describes the users of the real database.
+type Application struct {
+	OwnerRole   string   // runs the real migrations; in the scratch database, the session's role has its objects
+	SearchPath  string   // of the roles that have none of their own
+	ExemptRoles []string // superusers and other roles to which row security never applies
+	Workload    Workload
+	ReadsRows   bool // the scratch database has rows, and each role also reads some of them
+}
+
+// Report is what a migration changes for the application.
+type Report struct {
+	AccessFailures []AccessFailure
+	LostPrivileges []LostPrivilege
+	UntriedRoles   []string // the session could not act as these roles
+	Policies       []PolicyChange
+	LostKeys       []LostKey
+	ShortSequences []ShortSequence
+	Statements     StatementReport
+}
+
+// Snapshot is the state of a scratch database at one moment.
+type Snapshot struct {
+	application  Application
+	tables       []table
+	probes       []probe
+	statements   []outcome // in the order of the workload
+	untriedRoles []string
+}
+
+// TakeSnapshot examines the database before the migration. It changes nothing.
+func TakeSnapshot(ctx context.Context, conn *pgx.Conn, application Application) (*Snapshot, error) {
+	return takeSnapshot(ctx, conn, application, nil)
+}
+
+// CompareWithPresent examines the database again, after the migration. It changes nothing.
+func (s *Snapshot) CompareWithPresent(ctx context.Context, conn *pgx.Conn) (Report, error) {
+	after, err := takeSnapshot(ctx, conn, s.application, listRoles(s.probes))
+	if err != nil {
+		return Report{}, err
+	}
+
+	report := Report{
+		AccessFailures: findAccessFailures(s, after),
+		LostPrivileges: findLostPrivileges(s, after),
+		UntriedRoles:   after.untriedRoles,
+		Statements:     compareStatements(s.application.Workload, s.statements, after.statements),
+	}
+	for _, pair := range pairTables(s.tables, after.tables) {
+		report.Policies = append(report.Policies, pair.comparePolicies()...)
+		report.LostKeys = append(report.LostKeys, pair.findLostKeys()...)
+		report.ShortSequences = append(report.ShortSequences, pair.findShortSequences()...)
+	}
+	return report, nil
+}
+
+// takeSnapshot also probes knownRoles, which may have lost their last privilege.
+func takeSnapshot(ctx context.Context, conn *pgx.Conn, application Application, knownRoles []string) (*Snapshot, error) {
+	// PostgreSQL writes the names of this search path without their schema.
+	if _, err := conn.Exec(ctx, "SET search_path = pg_catalog, public"); err != nil {
+		return nil, err
+	}
+
+	tables, err := readTables(ctx, conn)
+	if err != nil {
+		return nil, fmt.Errorf("tables: %w", err)
+	}
+
+	probes, err := listProbes(ctx, conn, application, knownRoles)
+	if err != nil {
+		return nil, fmt.Errorf("privileges: %w", err)
+	}
+
+	s := &Snapshot{application: application, tables: tables, probes: probes}
+	s.statements = make([]outcome, len(application.Workload.Statements))
+	s.untriedRoles, err = tryAsRoles(ctx, conn, application, append(s.probeAttempts(), s.statementAttempts()...))
+	return s, err
+}
+
+// TableKey is the schema and the name of a table, as the linter writes them: "public.orders".
+type TableKey string
+
+// String returns the name for people.
+func (t TableKey) String() string {
+	return ops.PrintableName(strings.TrimPrefix(string(t), "public."))
+}

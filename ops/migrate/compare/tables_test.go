@@ -1,0 +1,86 @@
+package compare
+
+import (
+	"fmt"
+	"testing"
+)
+
+const ratesSQL = `CREATE TABLE "Rate" (id serial PRIMARY KEY, plan text, region text, email text, code int UNIQUE);
+	CREATE UNIQUE INDEX "Rate_key" ON "Rate" (plan, region); CREATE UNIQUE INDEX by_email ON "Rate" (lower(email));
+	CREATE TABLE visits (id int GENERATED ALWAYS AS IDENTITY);
+	CREATE SEQUENCE numbers AS smallint; CREATE TABLE bills (number smallint DEFAULT nextval('numbers'));`
+
+func TestLostKeysAndShortSequencesAreReported(t *testing.T) {
+	t.Parallel()
+	conn := connectAs(t, startServer(t), "app")
+
+	const drop = `DROP INDEX "Rate_key"; `
+	for sql, want := range map[string]string{
+		drop: "Rate_key [plan region] duplicates=true",
+		drop + `CREATE UNIQUE INDEX ON "Rate" (plan, region, email)`:                "Rate_key [plan region] duplicates=true",
+		drop + `CREATE UNIQUE INDEX ON "Rate" (plan)`:                               "Rate_key [plan region] duplicates=false",
+		drop + `CREATE UNIQUE INDEX "Rate_key" ON "Rate" (plan, region) WHERE id>0`: "Rate_key [plan region] duplicates=true",
+		drop + `ALTER TABLE "Rate" ADD UNIQUE (plan, region) DEFERRABLE`:            "Rate_key [plan region] duplicates=false",
+		"DROP INDEX by_email":                         "by_email [lower(email)] duplicates=true",
+		`ALTER TABLE "Rate" DROP code, ADD code text`: "Rate_code_key [code] duplicates=true",
+		`ALTER TABLE "Rate" ALTER id TYPE bigint`:     `"Rate_id_seq" of id ends at 2147483647`,
+		"ALTER TABLE bills ALTER number TYPE integer": "numbers of number ends at 32767",
+
+		drop + `CREATE UNIQUE INDEX other ON "Rate" (region, plan) INCLUDE (id)`:                "",
+		`ALTER TABLE "Rate" DROP region, DROP email`:                                            "",
+		`ALTER TABLE "Rate" RENAME plan TO tier; ALTER TABLE "Rate" ALTER tier TYPE varchar(9)`: "",
+		`ALTER TABLE "Rate" RENAME email TO mail; ALTER TABLE "Rate" RENAME TO rates`:           "",
+		`DROP TABLE "Rate"`: "",
+		`ALTER TABLE "Rate" ALTER id TYPE bigint; ALTER SEQUENCE "Rate_id_seq" AS bigint`: "",
+		"ALTER TABLE visits ALTER id TYPE bigint":                                         "",
+	} {
+		report := compareMigration(t, conn, Application{}, ratesSQL, sql)
+		got := formatAll(report.LostKeys, func(k LostKey) string {
+			return fmt.Sprint(k.Name, " ", k.Parts, " duplicates=", k.AllowsDuplicates)
+		}) + formatAll(report.ShortSequences, func(s ShortSequence) string {
+			return fmt.Sprint(s.Name, " of ", s.Column, " ends at ", s.End)
+		})
+		if got != want {
+			t.Errorf("%s: got %q, want %q", sql, got, want)
+		}
+	}
+}
+
+const lettersSQL = `CREATE TABLE letters (id int, author text, sent bool); ALTER TABLE letters ENABLE ROW LEVEL SECURITY;
+	CREATE FUNCTION me() RETURNS text LANGUAGE sql STABLE AS 'SELECT ''ana''';
+	CREATE POLICY readers ON letters FOR SELECT TO web, anon USING (author = me());`
+
+func TestChangedPoliciesAreReportedWithOldAndNewCondition(t *testing.T) {
+	t.Parallel()
+	conn := connectAs(t, startServer(t), "app")
+
+	const replace = "DROP POLICY readers ON letters; CREATE POLICY "
+	for sql, want := range map[string]string{
+		replace + "readers ON letters FOR SELECT TO web, anon USING (author = me() OR sent)": "author = me() → author = me() OR sent, true",
+		replace + "others ON letters FOR SELECT TO web, anon USING (sent)":                   "author = me() → sent, true",
+		"ALTER POLICY readers ON letters USING (author <> me())":                             "author = me() → author <> me(), true",
+		"ALTER POLICY readers ON letters TO PUBLIC":                                          "author = me() → author = me(), true",
+		"CREATE POLICY hide ON letters AS RESTRICTIVE USING (false)":                         "none → false, true",
+		"ALTER POLICY readers ON letters TO web":                                             "author = me() → author = me(), false",
+		"CREATE POLICY sent ON letters USING (sent)":                                         "none → sent, false",
+		"DROP POLICY readers ON letters":                                                     "author = me() → none, false",
+
+		replace + "renamed ON letters FOR SELECT TO anon, web USING ((letters.author) = me())": "",
+		"ALTER POLICY readers ON letters USING (author = (SELECT me()))":                       "",
+		"ALTER TABLE letters RENAME author TO writer; ALTER TABLE letters RENAME TO mails":     "",
+		"DROP TABLE letters; CREATE TABLE notes (); CREATE POLICY p ON notes USING (true)":     "",
+	} {
+		condition := func(p *Policy) string {
+			if p == nil {
+				return "none"
+			}
+			return p.Using
+		}
+		got := formatAll(compareMigration(t, conn, Application{}, lettersSQL, sql).Policies, func(c PolicyChange) string {
+			return fmt.Sprint(condition(c.Before), " → ", condition(c.After), ", ", c.ChangesExistingRule)
+		})
+		if got != want {
+			t.Errorf("%s: got %q, want %q", sql, got, want)
+		}
+	}
+}

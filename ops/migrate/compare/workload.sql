@@ -1,0 +1,23 @@
+-- The statements of the application in this database, the most frequent first. $1 limits their number, and $2 the length
+-- of a text. The filters omit utility statements, queries of catalogues and of migration tools, and dbbot's own counts.
+WITH /* dbbot */ recorded AS MATERIALIZED (
+  SELECT * FROM {{schema}}.pg_stat_statements
+  WHERE dbid = (SELECT oid FROM pg_database WHERE datname = current_database()) AND toplevel
+), statements AS MATERIALIZED (
+  SELECT r.*, rolname FROM recorded r JOIN pg_roles ON pg_roles.oid = userid
+  WHERE left(query, 2000) ~* '^(\s|\(|--[^\n]*\n|/\*([^*]|\*[^/])*\*/)*(select|insert|update|delete|merge|with)\M'
+    AND left(query, 100) !~* '^\s*select\s+(\$\d+[\s;]*$|pg_|set_config|current_|version\()'
+    AND query !~* '/\* dbbot \*/|\mdbbot(_\w+)?"?\.|_prisma_migrations|schema_migrations|__drizzle_migrations|\minformation_schema\.|\mfrom\s+(only\s|(pg_catalog\.)?pg_)'
+    AND query NOT LIKE 'SELECT count(*) FROM (%) r'
+), listed AS (
+  SELECT s.*, greatest(i.stats_reset, (to_jsonb(s) ->> 'stats_since')::timestamptz) AS since -- the column exists from PostgreSQL 17 on
+  FROM (SELECT * FROM statements WHERE length(query) <= $2 ORDER BY calls DESC, queryid LIMIT $1) s, {{schema}}.pg_stat_statements_info i
+)
+SELECT json_build_object(
+  'Total', (SELECT count(*) FROM statements),
+  'HiddenCount', (SELECT count(*) FROM recorded WHERE queryid IS NULL),
+  'Statements', (SELECT json_agg(json_build_object('ID', queryid, 'Role', rolname, 'Text', query, 'Calls', calls, 'Since', since,
+      'CallsPerMinute', calls / greatest(extract(epoch FROM now() - since) / 60, 1)) ORDER BY calls DESC, queryid) FROM listed),
+  'SearchPaths', (SELECT json_object_agg(rolname, substr(setting, length('search_path=') + 1) ORDER BY setdatabase)
+    FROM pg_db_role_setting JOIN pg_roles ON pg_roles.oid = setrole, unnest(setconfig) setting
+    WHERE starts_with(setting, 'search_path=') AND setdatabase IN (0, (SELECT oid FROM pg_database WHERE datname = current_database()))))

@@ -1,0 +1,85 @@
+package compare
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+)
+
+const usersSQL = `CREATE TABLE users (id int PRIMARY KEY, email text UNIQUE, phone text, code text, at timestamptz);
+	CREATE FUNCTION score(int) RETURNS int LANGUAGE sql AS 'SELECT 1'; GRANT ALL ON users TO web;`
+
+var applicationStatements = []string{
+	`SELECT "public"."users"."phone" FROM "public"."users" WHERE ("public"."users"."id" = 7 AND 1=1) LIMIT 1 OFFSET 0`,
+	"INSERT INTO users (id, email) VALUES (1, 'ana@example.com') ON CONFLICT (email) DO NOTHING",
+	"/* route: search */ SELECT id FROM users WHERE lower(code) = 'x'",
+	"SELECT json_build_object('at', extract(epoch FROM at)) FROM users WHERE at > now() - interval '1 day'",
+	"SELECT score(3)",
+	"SELECT date_trunc('day', at) FROM users GROUP BY date_trunc('day', at)", // its parameters differ, so it cannot be checked
+}
+
+var otherStatements = []string{
+	"SELECT 1", "BEGIN; COMMIT", "SELECT relname FROM pg_class LIMIT 1", "SELECT pg_advisory_unlock_all()",
+	"SELECT count(*) FROM (SELECT * FROM public.users WHERE phone IS NULL LIMIT 1000) r",
+	"SELECT 1 AS n, count(*)::text FROM ONLY public.users t",
+}
+
+func TestLiveStatementsThatFailAfterMigrationAreReported(t *testing.T) {
+	t.Parallel()
+	url := startServer(t)
+	owner, web := connectAs(t, url, "app"), connectAs(t, url, "web")
+	if got := ReadWorkload(t.Context(), owner).UnreadReason; !strings.Contains(got, "not installed") {
+		t.Errorf("without the extension: got %q, want that it is not installed", got)
+	}
+
+	clustertest.Exec(t, url, "CREATE EXTENSION pg_stat_statements")
+	execSQL(t, owner, usersSQL)
+	for _, sql := range append(append(otherStatements, applicationStatements...), applicationStatements[0]) {
+		if err := web.PgConn().Exec(t.Context(), sql).Close(); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	if own := ReadWorkload(t.Context(), owner); own.Total != 0 || own.HiddenCount == 0 {
+		t.Errorf("as the owner: got %+v, want only hidden statements", own)
+	}
+	workload := ReadWorkload(t.Context(), clustertest.Connect(t, url))
+	if workload.Total != len(applicationStatements) || workload.Statements[0].Calls != 2 || workload.Statements[0].CallsPerMinute <= 0 {
+		t.Fatalf("got %+v, want the application's statements, the most frequent first", workload)
+	}
+
+	for sql, want := range map[string]string{
+		"ALTER TABLE users ADD note text":                                            "",
+		"ALTER TABLE users DROP phone":                                               "SELECT … FROM users 42703",
+		"ALTER TABLE users DROP at":                                                  "SELECT … FROM users 42703",
+		"ALTER TABLE users DROP CONSTRAINT users_email_key":                          "INSERT INTO users 42P10",
+		"ALTER TABLE users ALTER code TYPE uuid USING code::uuid":                    "SELECT … FROM users 42883",
+		"REVOKE INSERT ON users FROM web":                                            "INSERT INTO users 42501",
+		"CREATE FUNCTION score(int, int = 0) RETURNS int LANGUAGE sql AS 'SELECT 2'": "SELECT score($1) 42725",
+		"ALTER TABLE users ALTER phone TYPE varchar(20)":                             "SELECT … FROM users retyped",
+	} {
+		report := compareMigration(t, owner, Application{Workload: workload}, usersSQL, sql).Statements
+		got := formatAll(report.Failing, func(s LiveStatement) string { return fmt.Sprint(s.SQL.Summarize(), " ", s.Error.Code) }) +
+			formatAll(report.Retyped, func(s LiveStatement) string { return s.SQL.Summarize() + " retyped" })
+		if got != want || report.Checked != report.Total-1 {
+			t.Errorf("%s: got %q after checking %d of %d, want %q and one unchecked", sql, got, report.Checked, report.Total, want)
+		}
+	}
+}
+
+func TestRecordedTextIsNeverExecuted(t *testing.T) {
+	t.Parallel()
+	url := startServer(t)
+	workload := Workload{Total: 3, Statements: []RecordedStatement{
+		{Role: "app", Text: "SELECT nextval('counter')"},
+		{Role: "app", Text: "SELECT 1; COMMIT; SELECT nextval('counter')"},
+		{Role: "gone", Text: "SELECT 1"},
+	}}
+
+	report := compareMigration(t, connectAs(t, url, "app"), Application{Workload: workload}, "CREATE SEQUENCE counter", "SELECT 1")
+	if wasCalled := clustertest.QueryText(t, url, "SELECT is_called::text FROM counter"); wasCalled != "false" || report.Statements.Checked != 1 {
+		t.Errorf("got %+v and is_called = %s, want one checked statement and false", report.Statements, wasCalled)
+	}
+}

@@ -1,0 +1,113 @@
+package rehearse
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgerrcode"
+	"github.com/jackc/pgx/v5"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate/lint"
+	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
+)
+
+// A result that may come from a difference between the copy and the real database says nothing about the migration. The
+// trace then says that the migration was not tried.
+
+// namesSQL lists the names by which an error can refer to an object.
+const namesSQL = `SELECT rolname::text FROM pg_roles UNION SELECT nspname FROM pg_namespace UNION SELECT relname FROM pg_class
+	UNION SELECT proname FROM pg_proc UNION SELECT typname FROM pg_type UNION SELECT opcname FROM pg_opclass
+	UNION SELECT amname FROM pg_am UNION SELECT collname FROM pg_collation UNION SELECT extname FROM pg_extension
+	UNION SELECT polname FROM pg_policy UNION SELECT tgname FROM pg_trigger WHERE NOT tgisinternal
+	UNION SELECT pubname FROM pg_publication UNION SELECT spcname FROM pg_tablespace UNION SELECT conname FROM pg_constraint
+	UNION SELECT attname FROM pg_attribute WHERE attrelid >= 16384 AND attnum > 0
+		AND attrelid NOT IN (SELECT objid FROM pg_depend WHERE classid = 'pg_class'::regclass AND deptype = 'e')`
+
+// rolesWithPrivilegesSQL lists the roles that have a privilege or a policy in the database.
+const rolesWithPrivilegesSQL = `SELECT rolname::text FROM pg_roles WHERE rolname <> current_user AND NOT rolsuper AND NOT rolbypassrls
+	AND oid IN (SELECT refobjid FROM pg_shdepend WHERE deptype IN ('a', 'r') AND dbid = (SELECT oid FROM pg_database WHERE datname = current_database()))`
+
+// findMissingNames records the names and the roles that the real database has and the copy lacks.
+func (r *rehearsalRun) findMissingNames(ctx context.Context) (err error) {
+	r.missing.names, err = subtractNames(ctx, r.real.Conn, namesSQL, r.conn, namesSQL)
+	if err == nil {
+		r.missing.roles, err = subtractNames(ctx, r.real.Conn, rolesWithPrivilegesSQL, r.conn, "SELECT rolname::text FROM pg_roles")
+	}
+	return err
+}
+
+// subtractNames returns the names of the first query that the second one lacks.
+func subtractNames(ctx context.Context, first *pgx.Conn, firstSQL string, second *pgx.Conn, secondSQL string) ([]string, error) {
+	names, err := readStrings(ctx, first, firstSQL)
+	if err != nil {
+		return nil, err
+	}
+
+	others, err := readStrings(ctx, second, secondSQL)
+	slices.Sort(others)
+	return slices.DeleteFunc(names, func(name string) bool { _, found := slices.BinarySearch(others, name); return found }), err
+}
+
+func readStrings(ctx context.Context, conn *pgx.Conn, sql string, args ...any) ([]string, error) {
+	rows, _ := conn.Query(ctx, sql, args...) // CollectRows has the error
+	return pgx.CollectRows(rows, pgx.RowTo[string])
+}
+
+// undefinedErrorCodes mean that an object does not exist.
+var undefinedErrorCodes = []string{
+	pgerrcode.UndefinedObject, pgerrcode.UndefinedTable, pgerrcode.UndefinedFunction, pgerrcode.UndefinedColumn,
+	pgerrcode.InvalidSchemaName,
+}
+
+// findCauseInCopy returns a sentence if the failure probably comes from something that the copy lacks, otherwise "".
+func (f *Failure) findCauseInCopy(conditions failureConditions) string {
+	isUndefined := slices.Contains(undefinedErrorCodes, f.Code)
+	missingName := slices.IndexFunc(conditions.missing.names, f.mentions)
+
+	switch {
+	case isUndefined && missingName >= 0:
+		return "The copy lacks " + ops.PrintableName(conditions.missing.names[missingName]) + ", which the real database has."
+	case isUndefined && conditions.earlierFileRefused:
+		return "An earlier file was not rehearsed, and may create what this one needs."
+	case f.Code == pgerrcode.InsufficientPrivilege && !conditions.hasRealRights:
+		return "dbbot's role has other rights in the copy than in the real database."
+	case len(conditions.missing.emptyTables) > 0 && canBeCausedByRows(f.Code) && (f.insideFunction || conditions.mayFireTrigger):
+		return "The database is too large to copy all tables, and a trigger or function may need the others."
+	}
+	return ""
+}
+
+// mentions reports whether PostgreSQL's message has the name in quotation marks, after a schema, or as a function.
+func (f *Failure) mentions(name string) bool {
+	for _, before := range []string{`"`, ".", " ", "»", "« "} {
+		for _, after := range []string{`"`, "(", ".", "«", " »"} {
+			if strings.Contains(f.Message, before+name+after) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// tablesWithTriggersSQL lists the names of the tables that have triggers of the application.
+const tablesWithTriggersSQL = `SELECT relname::text FROM pg_class WHERE oid IN (SELECT tgrelid FROM pg_trigger WHERE NOT tgisinternal)`
+
+// mayFireTrigger reports whether the files name one of these tables.
+func mayFireTrigger(steps []lint.ParsedStep, tablesWithTriggers []string) bool {
+	return slices.ContainsFunc(lint.MentionedNames(steps), func(n schema.RelationName) bool {
+		return slices.Contains(tablesWithTriggers, n.Name)
+	})
+}
+
+// explainUsedEmptyTables returns a sentence if the files succeeded with tables whose rows were not copied, otherwise "".
+func explainUsedEmptyTables(emptyTables, usedRelations []string) string {
+	used := ops.Filter(emptyTables, func(key string) bool { return slices.Contains(usedRelations, key) })
+	if len(used) == 0 {
+		return ""
+	}
+
+	names := ops.Map(used, func(key string) string { return strings.TrimPrefix(key, "public.") })
+	return "It also uses " + ops.JoinNames(names, len(names)) + ". The database is too large to copy these rows."
+}

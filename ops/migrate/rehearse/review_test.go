@@ -1,0 +1,44 @@
+package rehearse
+
+import (
+	"testing"
+
+	"github.com/dbbot/dbbot/ops/migrate/compare"
+	"github.com/dbbot/dbbot/ops/migrate/lint"
+)
+
+func TestRehearsalOverrulesOnlyPredictionsThatItCouldTest(t *testing.T) {
+	passed := []Step{{Statements: make([]Statement, 1)}}
+	guess := lint.Finding{Rule: "does-not-fit", Level: lint.Severe}
+	certain := lint.Finding{Rule: "does-not-fit", Level: lint.Severe, IsCertain: true}
+	lacksRight := lint.Finding{Rule: "lacks-right", Level: lint.Severe, Table: "public.orders"}
+	policy := lint.Finding{Rule: "policy-changed", Level: lint.Warning}
+
+	for _, tt := range []struct {
+		name    string
+		trace   Trace
+		finding lint.Finding
+		want    lint.Level // empty if the finding is removed
+	}{
+		{"certain, no rehearsal", Trace{}, certain, lint.Severe},
+		{"guess, no rehearsal", Trace{}, guess, lint.Warning},
+		{"certain, exact copy", Trace{Steps: passed, IsExactCopy: true}, certain, ""},
+		{"certain, other copy", Trace{Steps: passed}, certain, lint.Warning},
+		{"guess, other copy", Trace{Steps: passed}, guess, ""},
+		{"the statement failed", Trace{Steps: []Step{{}}, IsExactCopy: true, Failure: &Failure{}}, certain, lint.Severe},
+		{"the file was skipped", Trace{Steps: []Step{{RefusalReason: "No."}}, IsExactCopy: true}, certain, lint.Severe},
+		{"rows", Trace{Steps: passed, IsExactCopy: true}, lint.Finding{Rule: "rows-in-the-way", Level: lint.Severe}, lint.Severe},
+		{"other rights", Trace{Steps: passed, IsExactCopy: true}, lacksRight, lint.Severe},
+		{"real rights", Trace{Steps: passed, HadRealRights: true}, lacksRight, ""},
+		{"policies not compared", Trace{Steps: passed}, policy, lint.Warning},
+		{"policies compared", Trace{Steps: passed, Comparison: &compare.Report{}}, policy, ""},
+	} {
+		var got lint.Level
+		for _, f := range tt.trace.ReviewFindings([]lint.Finding{tt.finding}) {
+			got = f.Level
+		}
+		if got != tt.want {
+			t.Errorf("%s: level = %q, want %q", tt.name, got, tt.want)
+		}
+	}
+}
