@@ -73,11 +73,11 @@ func (m *migrationPreview) readFactsOfLockedTables(ctx context.Context, t Tools)
 // is preferred.
 var refusalHints = map[string]string{
 	"lacks-right":  "Let the owner run it, or make the role of migrate_url the owner.",
-	"does-not-fit": "Fix the file. If somebody has already done this by hand, mark the migration as applied with /db migrate resolve.",
+	"does-not-fit": "Fix the file, then request it again.",
 }
 
 // checkCanSucceed refuses a request that would certainly fail, either because the catalogue of the real database shows it, or
-// because the rehearsal failed.
+// because the rehearsal failed. The rehearsal has reviewed the findings, so uncertain ones predict no refusal any more.
 func (m migrationPreview) checkCanSucceed() error {
 	for _, finding := range m.findings {
 		if hint, certain := refusalHints[finding.Rule]; certain && finding.PredictsRefusal() {
@@ -256,6 +256,13 @@ func (m migrationPreview) rehearsalNotes() []answer.Text {
 
 	if len(trace.Missing) > 0 {
 		notes = append(notes, "The scratch database lacked "+strings.Join(trace.Missing, "; ")+".")
+	}
+
+	if c := trace.Comparison; c != nil {
+		notes = append(notes, describeUncheckedStatements(c.Statements))
+		if len(c.UntriedRoles) > 0 {
+			notes = append(notes, "dbbot could not try queries as "+formatRoles(c.UntriedRoles)+".")
+		}
 	}
 
 	return answer.NonEmptyLines(notes...)

@@ -9,9 +9,11 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
+	"github.com/dbbot/dbbot/ops/migrate/compare"
 	"github.com/dbbot/dbbot/ops/migrate/rehearse"
 )
 
@@ -47,7 +49,32 @@ func (t Tools) RehearseOnRows(ctx context.Context, r approval.Request) (result a
 		return notMeasuredSection("The run continues in the middle of a file."), true
 	}
 	trace := t.Rehearsals.RehearseOnRows(ctx, r.Target.Database, current.Status, apply.ToParsedSteps(steps))
-	return rowRehearsalSection(trace, steps, t.Policy.ShowsRowKeys(r.Target)), !trace.IsRunning
+	section := rowRehearsalSection(trace, steps, t.Policy.ShowsRowKeys(r.Target))
+	return offerNewBackupIfRowsAreOld(section, trace, r), !trace.IsRunning
+}
+
+const (
+	// maxRowAgeAfterFailure is short, because people correct the rows and then request the change again.
+	maxRowAgeAfterFailure = time.Minute
+	// maxRowAgeAfterSuccess allows for a daily backup.
+	maxRowAgeAfterSuccess = 26 * time.Hour
+)
+
+// offerNewBackupIfRowsAreOld adds a button if newer rows may give another result.
+func offerNewBackupIfRowsAreOld(section answer.Section, trace rehearse.Trace, r approval.Request) answer.Section {
+	maxAge, doubt := maxRowAgeAfterSuccess, "Newer rows may break it."
+	if trace.Failure != nil {
+		maxAge, doubt = maxRowAgeAfterFailure, "The rows may have been corrected since."
+	}
+
+	hasResult := section.Severity != ops.Unknown && !trace.RowsAt.IsZero()
+	if !hasResult || r.RequestedAt.Sub(trace.RowsAt) <= maxAge {
+		return section
+	}
+
+	section.Lines = append(section.Lines, answer.PlainText(doubt+" To try today's rows, take a backup. Then withdraw this request and repeat it."))
+	section.Buttons = append(section.Buttons, command.DatabaseCallButton("backup now", r.Target))
+	return section
 }
 
 // readRequestedStatement returns the single statement of a request, or nil if the request runs migrations or no SQL.
@@ -85,6 +112,10 @@ func rowRehearsalSection(trace rehearse.Trace, steps []apply.PreparedStep, shows
 		return rowFailureSection(trace, steps[trace.Failure.Step], showsAllKeys)
 	}
 
+	if section := rowAccessFailureSection(trace.Comparison); section != nil {
+		return *section
+	}
+
 	section := answer.Section{ID: "row_rehearsal", Title: rowRehearsalTitle, Severity: ops.OK}
 	section.Summary = answer.Textf("%s on the rows from %v.", ops.Duration(trace.StatementTime()), answer.MomentSpan(trace.RowsAt))
 	waits := ops.Filter(trace.TableWaits(), func(w rehearse.TableWait) bool { return w.Duration >= minNotableWait })
@@ -118,6 +149,20 @@ func rowRehearsalSection(trace rehearse.Trace, steps []apply.PreparedStep, shows
 		}
 	}
 
+	return section
+}
+
+// rowAccessFailureSection lists the roles whose queries only fail when they read a row. The card has the other failures
+// already. It is nil if there are none.
+func rowAccessFailureSection(report *compare.Report) *answer.Section {
+	if report == nil {
+		return nil
+	}
+
+	group := groupAccessFailures(ops.Filter(report.AccessFailures, func(f compare.AccessFailure) bool { return f.NeedsRows }))
+	group.section.ID, group.section.Title = "queries_fail_on_real_rows", "Queries fail on real rows"
+	group.effects = group.effects[:min(len(group.effects), maxEffectsOnCard)] // the full plan does not have the others
+	section, _ := group.toSection()
 	return section
 }
 

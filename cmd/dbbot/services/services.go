@@ -111,7 +111,7 @@ func NewMigrations(
 			if m.Rehearse != config.RehearseNever || m.RehearsalURL != "" {
 				database.Rehearsal = &rehearse.Options{
 					Alias: d.Name, URL: database.URL, Setting: database.URLSetting, ScratchServerURL: m.RehearsalURL, SameServerURL: d.RestoreURL,
-					Tool: m.Tool, Table: m.Table,
+					MonitorURL: d.URL, Tool: m.Tool, Table: m.Table,
 				}
 			}
 			if m.Rehearse == config.RehearseRows {

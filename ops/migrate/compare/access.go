@@ -29,6 +29,9 @@ type AccessFailure struct {
 	NeedsRows bool // PostgreSQL plans the statement, and fails when it reads a row
 }
 
+// IsOutage is false for a missing privilege, which may be intended.
+func (a AccessFailure) IsOutage() bool { return a.Error.Code != pgerrcode.InsufficientPrivilege }
+
 // LostPrivilege is what roles may no longer do with a table or view that still exists.
 type LostPrivilege struct{ Access }
 

@@ -60,6 +60,11 @@ type ShortSequence struct {
 	End    int64
 }
 
+// RepairSQL widens the sequence.
+func (s ShortSequence) RepairSQL() string {
+	return "ALTER SEQUENCE " + s.Name + " AS bigint NO MAXVALUE;"
+}
+
 func (t tablePair) findShortSequences() (short []ShortSequence) {
 	for _, sequence := range t.after.Sequences {
 		wasWidened := slices.ContainsFunc(t.before.Sequences, func(old columnSequence) bool {

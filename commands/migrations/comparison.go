@@ -1,0 +1,239 @@
+package migrations
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate/compare"
+	"github.com/dbbot/dbbot/ops/migrate/lint"
+	"github.com/dbbot/dbbot/ops/migrate/script"
+)
+
+const (
+	// maxEffectsOnCard limits the effects of one kind on a card. The others are in the details.
+	maxEffectsOnCard = 3
+	// maxFurtherEffectLines limits the details, because the request must stay small enough to be stored.
+	maxFurtherEffectLines = 300
+	// maxConditionRunes limits the condition of a policy.
+	maxConditionRunes = 1000
+)
+
+// effect is one thing that the migrations change for the application, in a few lines.
+type effect []answer.Text
+
+// effectGroup has the effects of one kind. Without a summary, the section begins with the first effect.
+type effectGroup struct {
+	section answer.Section
+	effects []effect
+	advice  string
+}
+
+// comparisonSections say what the rehearsal has shown to change for the application. They warn and never refuse.
+func (m migrationPreview) comparisonSections() (sections []*answer.Section) {
+	report := m.rehearsal.Comparison
+	if report == nil {
+		return []*answer.Section{m.notTriedSection()}
+	}
+
+	var further []effect
+	for _, group := range []effectGroup{
+		groupAccessFailures(report.AccessFailures),
+		groupLiveStatements(report.Statements),
+		m.groupLostPrivileges(report.LostPrivileges),
+		m.groupChangedPolicies(report.Policies),
+		groupLostKeys(report.LostKeys),
+		m.groupShortSequences(report.ShortSequences),
+	} {
+		section, rest := group.toSection()
+		sections, further = append(sections, section), append(further, rest...)
+	}
+
+	minorPolicies := ops.Filter(report.Policies, func(c compare.PolicyChange) bool { return !m.needsReview(c) })
+	further = slices.Concat(further, ops.Map(minorPolicies, describePolicyChange), ops.Map(report.Statements.Retyped, describeRetypedStatement))
+	return append(sections, m.notTriedSection(), furtherEffectsSection(further))
+}
+
+// comparisonSeverity is the worst severity of comparisonSections.
+func (m migrationPreview) comparisonSeverity() (worst ops.Severity) {
+	for _, section := range m.comparisonSections() {
+		if section != nil {
+			worst = max(worst, section.Severity)
+		}
+	}
+	return worst
+}
+
+// toSection returns the section with the first effects, and the other effects. The section is nil if there is nothing to say.
+func (e effectGroup) toSection() (_ *answer.Section, rest []effect) {
+	shown := min(len(e.effects), maxEffectsOnCard)
+	lines := answer.NonEmptyTexts(append([]answer.Text{e.section.Summary}, slices.Concat(e.effects[:shown]...)...)...)
+	if len(lines) == 0 {
+		return nil, nil
+	}
+
+	if shown < len(e.effects) {
+		lines = append(lines, answer.Textf("These are %d of %d. The full plan has all of them.", shown, len(e.effects)))
+	}
+	e.section.Summary, e.section.Lines = lines[0], append(lines[1:], answer.NonEmptyLines(e.advice)...)
+	return &e.section, e.effects[shown:]
+}
+
+func furtherEffectsSection(effects []effect) *answer.Section {
+	if len(effects) == 0 {
+		return nil
+	}
+	return &answer.Section{
+		ID: "further_effects", Title: "Further effects on the application", Summary: answer.PlainText("seen in the rehearsal"),
+		Lines: answer.TruncateLines(maxFurtherEffectLines, slices.Concat(effects...), "%d further lines are not shown."),
+	}
+}
+
+// notTriedSection says what the rehearsal could not try although the migrations affect it. It is nil if there is nothing.
+func (m migrationPreview) notTriedSection() *answer.Section {
+	trace := m.rehearsal
+	reason := trace.UncomparedReason
+	switch {
+	case trace.IsCopyIncomplete:
+		reason = trace.StopReason
+	case trace.Comparison != nil && len(trace.Comparison.Policies) > 0 && len(trace.Comparison.UntriedRoles) > 0:
+		reason = "dbbot could not try the policies as " + formatRoles(trace.Comparison.UntriedRoles) + "."
+	}
+
+	if reason == "" {
+		return nil
+	}
+	return &answer.Section{ID: "not_tried", Title: "Not tried", Severity: ops.Unknown, Summary: answer.PlainText(reason)}
+}
+
+func groupAccessFailures(failures []compare.AccessFailure) effectGroup {
+	group := effectGroup{section: answer.Section{ID: "queries_fail", Title: "Queries will fail", Severity: ops.Warning}}
+	if slices.ContainsFunc(failures, compare.AccessFailure.IsOutage) {
+		group.section.Severity = ops.Critical
+	}
+
+	group.effects = ops.Map(failures, func(f compare.AccessFailure) effect {
+		return effect{answer.Textf("%s cannot run %s on %v: %s.",
+			formatRoles(f.Roles), formatCommands(f.Commands), tableSpan(f.Table), formatServerError(f.Error))}
+	})
+	return group
+}
+
+// groupLostPrivileges omits the tables about whose privileges the linter says something.
+func (m migrationPreview) groupLostPrivileges(lost []compare.LostPrivilege) effectGroup {
+	group := effectGroup{section: answer.Section{ID: "lost_privileges", Title: "Lost privileges", Severity: ops.Warning}}
+	for _, l := range lost {
+		isKnown := slices.ContainsFunc(m.findings, func(f lint.Finding) bool {
+			f.AllowReason = ""
+			return f.ChangesAccess() && (f.Table == "" || f.Table == string(l.Table))
+		})
+		if !isKnown {
+			group.effects = append(group.effects, effect{answer.Textf("%s may no longer run %s on %v.",
+				formatRoles(l.Roles), formatCommands(l.Commands), tableSpan(l.Table))})
+		}
+	}
+	return group
+}
+
+func (m migrationPreview) groupChangedPolicies(changes []compare.PolicyChange) effectGroup {
+	return effectGroup{
+		section: answer.Section{ID: "changed_policies", Title: "Changed policy", Severity: ops.Warning},
+		effects: ops.Map(ops.Filter(changes, m.needsReview), describePolicyChange),
+		advice:  "A wider condition shows rows of other users. A narrower one hides rows without an error.",
+	}
+}
+
+func (m migrationPreview) needsReview(change compare.PolicyChange) bool {
+	return change.ChangesExistingRule && !m.isAllowedByFile("policy-changed", change.Table)
+}
+
+// isAllowedByFile reports whether a comment allows what the linter's rule finds about the table.
+func (m migrationPreview) isAllowedByFile(rule string, table compare.TableKey) bool {
+	return slices.ContainsFunc(m.findings, func(f lint.Finding) bool {
+		return f.Rule == rule && f.Table == string(table) && f.AllowReason != ""
+	})
+}
+
+// describePolicyChange shows the old rule above the new one.
+func describePolicyChange(change compare.PolicyChange) effect {
+	policy, state := change.After, ""
+	switch {
+	case change.After == nil:
+		policy, state = change.Before, ", is dropped"
+	case change.Before == nil:
+		state = ", is new"
+	}
+
+	lines := effect{answer.Textf("%v on %v, for %s%s.",
+		answer.LiteralName(policy.Name), tableSpan(change.Table), formatRoles(policy.Roles), state)}
+	if change.Before != nil {
+		lines = append(lines, answer.Figure("Before", formatRule(*change.Before, *policy)))
+	}
+	if change.After != nil {
+		lines = append(lines, answer.Figure("After", formatRule(*change.After, *policy)))
+	}
+	return lines
+}
+
+// formatRule writes a policy as in CREATE POLICY. It names the roles only if they differ from those of the headline.
+func formatRule(p, headline compare.Policy) answer.Text {
+	var clauses []string
+	if p.IsRestrictive {
+		clauses = append(clauses, "AS RESTRICTIVE")
+	}
+	clauses = append(clauses, "FOR "+p.Command)
+	if !slices.Equal(p.Roles, headline.Roles) {
+		clauses = append(clauses, "TO "+formatRoles(p.Roles))
+	}
+	if p.Using != "" {
+		clauses = append(clauses, "USING ("+p.Using+")")
+	}
+	if p.Check != "" {
+		clauses = append(clauses, "WITH CHECK ("+p.Check+")")
+	}
+
+	sql := strings.Join(strings.Fields(script.Redact(strings.Join(clauses, " "))), " ")
+	return answer.Text{answer.LiteralSpan(ops.Printable(sql, maxConditionRunes))}
+}
+
+func groupLostKeys(keys []compare.LostKey) effectGroup {
+	return effectGroup{
+		section: answer.Section{ID: "lost_unique_keys", Title: "Unique key is dropped", Severity: ops.Warning},
+		effects: ops.Map(keys, func(key compare.LostKey) effect {
+			harm := "Upserts on this key then fail."
+			if key.AllowsDuplicates {
+				harm = "Upserts on this key then fail, and duplicates are possible."
+			}
+			columns := ops.Printable(strings.Join(key.Parts, ", "), maxSQLRunes)
+			return effect{answer.Textf("%v. %s", answer.LiteralSpan(key.Table.String()+" ("+columns+")"), harm)}
+		}),
+		advice: "If live code uses it, drop it after the release.",
+	}
+}
+
+func (m migrationPreview) groupShortSequences(sequences []compare.ShortSequence) effectGroup {
+	group := effectGroup{section: answer.Section{ID: "short_sequences", Title: "Sequence ends early", Severity: ops.Warning}}
+	for _, s := range sequences {
+		if !m.isAllowedByFile("sequence-ends-early", s.Table) {
+			group.effects = append(group.effects, effect{answer.Textf("%v is widened, but INSERT still fails after %s. Add %v",
+				answer.LiteralName(s.Table.String()+"."+s.Column), answer.GroupThousands(s.End),
+				answer.LiteralSpan(ops.Printable(s.RepairSQL(), maxSQLRunes)))})
+		}
+	}
+	return group
+}
+
+func tableSpan(table compare.TableKey) answer.Span { return answer.LiteralName(table.String()) }
+
+func formatRoles(roles []string) string {
+	if len(roles) == 0 || slices.Contains(roles, compare.EveryRole) {
+		return "every role"
+	}
+	return answer.JoinNames(roles)
+}
+
+func formatCommands(commands []string) string {
+	last := len(commands) - 1
+	return answer.JoinNonEmpty(" or ", strings.Join(commands[:last], ", "), commands[last])
+}
