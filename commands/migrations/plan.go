@@ -133,6 +133,7 @@ func (t Tools) previewAndRehearseMigration(
 	}
 	a.readFactsOfLockedTables(ctx, t)
 	a.findings, a.workByStep = lint.CheckAndEstimate(a.tracedSteps, a.facts)
+	a.findings = a.rehearsal.ReviewFindings(a.findings)
 	return a, nil
 }
 

@@ -127,7 +127,7 @@ func (m migrationPreview) countFindings(level lint.Level) int {
 }
 
 func (m migrationPreview) isSevere() bool {
-	return m.countFindings(lint.Severe) > 0 || m.rehearsal.Failure != nil
+	return m.countFindings(lint.Severe) > 0 || m.rehearsal.Failure != nil || m.comparisonSeverity() == ops.Critical
 }
 
 func (m migrationPreview) severity() ops.Severity {
@@ -138,7 +138,7 @@ func (m migrationPreview) severity() ops.Severity {
 	for i := range m.steps {
 		worst = max(worst, m.stepSeverity(i))
 	}
-	return worst
+	return max(worst, m.comparisonSeverity())
 }
 
 // stepSeverity is the severity of the step's worst finding. A file that could not be parsed is at least a warning.

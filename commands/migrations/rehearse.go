@@ -175,9 +175,7 @@ func (m migrationPreview) rehearsalLead() string {
 		return "It failed in a rehearsal."
 	}
 
-	wasFileSkipped := slices.ContainsFunc(trace.Steps, func(s rehearse.Step) bool { return s.RefusalReason != "" })
-	isIncomplete := trace.IsRunning || trace.StopReason != "" || len(trace.Steps) < len(m.steps)
-	if isIncomplete || wasFileSkipped {
+	if !m.hasPassedRehearsal() {
 		return ""
 	}
 

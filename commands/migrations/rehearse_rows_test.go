@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrate/compare"
 	"github.com/dbbot/dbbot/ops/migrate/lint/locking"
 	"github.com/dbbot/dbbot/ops/migrate/rehearse"
 )
@@ -59,4 +60,44 @@ func TestRehearsalOnRowsResultsMatchGoldenFile(t *testing.T) {
 		text.WriteString(answer.View{Parts: []answer.Part{{Section: &section}}}.FormatText() + "\n")
 	}
 	ExpectGolden(t, "migrate_up_on_rows.golden", text.String())
+}
+
+func TestRehearsalOnOldRowsOffersNewBackup(t *testing.T) {
+	requestedAt := time.Date(2026, 12, 23, 12, 0, 0, 0, time.UTC)
+	failure := &rehearse.Failure{Code: "23502", Message: "column contains null values"}
+	for _, tt := range []struct {
+		age     time.Duration
+		failure *rehearse.Failure
+		want    bool
+	}{
+		{9 * time.Hour, nil, false}, {72 * time.Hour, nil, true}, {9 * time.Hour, failure, true}, {-time.Second, failure, false},
+	} {
+		s := NewMigrationFixture(t, migrate.GolangMigrate, MigrationFiles)
+		s.Tools.Rehearsals = FakeRehearser{OnRows: rehearse.Trace{HasRows: true, RowsAt: requestedAt.Add(-tt.age), Failure: tt.failure}, IsDisabled: true}
+		r := migrateUpRequest(t, s)
+		r.RequestedAt = requestedAt
+
+		section, _ := s.Tools.Wire().Migrations.RehearseOnRows(t.Context(), r)
+		if got := len(section.Buttons) == 1; got != tt.want {
+			t.Errorf("rows of age %s, failure %v: offers a backup = %v, want %v", tt.age, tt.failure, got, tt.want)
+		}
+	}
+}
+
+func TestRehearsalOnRowsReportsQueriesThatOnlyFailOnRows(t *testing.T) {
+	failure := compare.AccessFailure{
+		Access: compare.Access{Table: "public.crew", Roles: []string{"web"}, Commands: []string{"SELECT"}},
+		Error:  compare.ServerError{Code: "54001", Message: "stack depth limit exceeded"},
+	}
+	for needsRows, want := range map[bool]ops.Severity{true: ops.Critical, false: ops.OK} {
+		failure.NeedsRows = needsRows
+		s := NewMigrationFixture(t, migrate.GolangMigrate, MigrationFiles)
+		report := compare.Report{AccessFailures: []compare.AccessFailure{failure}}
+		s.Tools.Rehearsals = FakeRehearser{OnRows: rehearse.Trace{HasRows: true, Comparison: &report}, IsDisabled: true}
+
+		section, _ := s.Tools.Wire().Migrations.RehearseOnRows(t.Context(), migrateUpRequest(t, s))
+		if section.Severity != want {
+			t.Errorf("needs rows = %v: got %+v, want %s", needsRows, section, want)
+		}
+	}
 }

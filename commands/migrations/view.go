@@ -54,6 +54,7 @@ func checkReadableSQL(steps []migrate.Step, rule policy.Rule) error {
 func (m migrationPreview) planView() answer.View {
 	view := answer.View{Title: m.title(), Severity: m.severity(), Lead: append(answer.PlainText(m.summarizeRisks()), describeCommit(m.Set.Commit)...)}
 	view.AddSections(m.rehearsalFailureSection(), m.dataLossSection(), m.branchConflictSection(), m.riskSection(), m.liveCode)
+	view.AddSections(m.comparisonSections()...)
 	view.AddSections(m.requirementSections()...)
 	view.AddSections(m.schemaChangeSection())
 	bytesLeft, linesLeft := MaxShownSQLBytes, maxStatementLines

@@ -1,0 +1,109 @@
+package migrations_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	. "github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrate/compare"
+	"github.com/dbbot/dbbot/ops/migrate/rehearse"
+)
+
+// newComparedFixture has one pending migration, whose single statement succeeded in a rehearsal.
+func newComparedFixture(t *testing.T, sql string, report compare.Report) *MigrationFixture {
+	t.Helper()
+	s := NewMigrationFixture(t, migrate.GolangMigrate, map[string]string{
+		"0003_total.up.sql": MigrationFiles["0003_total.up.sql"], "0004_change.up.sql": sql,
+	})
+	s.Tools.Rehearsals = FakeRehearser{Trace: rehearse.Trace{
+		Server: "the same server", Version: 160003, IsExactCopy: true, Comparison: &report,
+		Steps: []rehearse.Step{{Statements: []rehearse.Statement{TracedStatement(time.Millisecond)}}},
+	}}
+	return s
+}
+
+func TestComparisonAppearsOnCardAndNeverRefuses(t *testing.T) {
+	access := compare.Access{Table: "public.members", Roles: []string{"anon", "web"}, Commands: []string{"SELECT", "UPDATE", "DELETE"}}
+	own := compare.Policy{Name: "readers", Command: "SELECT", Roles: []string{"web"}, Using: "author = auth.uid()"}
+	wide := compare.Policy{Name: "readers", Command: "SELECT", Using: "author = auth.uid()\n OR sent"}
+	frequent := compare.LiveStatement{
+		SQL: "SELECT phone FROM customers WHERE id = $1", Role: "web", Usage: compare.Usage{Calls: 57600, CallsPerMinute: 39.7},
+		Error: compare.ServerError{Code: "42703", Message: `column "phone" does not exist`},
+	}
+	once := frequent
+	once.Usage = compare.Usage{Calls: 1, Since: time.Date(2026, 12, 1, 3, 0, 0, 0, time.UTC)}
+
+	var text strings.Builder
+	for _, tt := range []struct {
+		name   string
+		report compare.Report
+		want   ops.Severity
+	}{
+		{"nothing changes", compare.Report{Statements: compare.StatementReport{Total: 230, Checked: 212}}, ops.OK},
+		{"a live statement fails", compare.Report{
+			Statements: compare.StatementReport{Total: 230, Checked: 212, Failing: []compare.LiveStatement{frequent}},
+		}, ops.Warning},
+		{"many live statements fail", compare.Report{
+			Statements: compare.StatementReport{Total: 9, Checked: 9, Failing: append(slices.Repeat([]compare.LiveStatement{frequent}, 3), once)},
+		}, ops.Warning},
+		{"the backfill of an earlier migration fails", compare.Report{
+			Statements: compare.StatementReport{Total: 9, Checked: 9, Failing: []compare.LiveStatement{once}},
+		}, ops.OK},
+		{"a policy is recursive", compare.Report{AccessFailures: []compare.AccessFailure{{
+			Access: access, Error: compare.ServerError{Code: "42P17", Message: `infinite recursion detected in policy for relation "members"`},
+		}}}, ops.Critical},
+		{"privileges are lost", compare.Report{LostPrivileges: []compare.LostPrivilege{{Access: access}}}, ops.Warning},
+		{"a policy is wider", compare.Report{
+			Policies: []compare.PolicyChange{{Table: "public.letters", Before: &own, After: &wide, ChangesExistingRule: true}},
+		}, ops.Warning},
+		{"a new policy was not tried", compare.Report{
+			Policies: []compare.PolicyChange{{Table: "public.letters", After: &own}}, UntriedRoles: []string{"web"},
+		}, ops.Unknown},
+		{"a key is lost and a sequence is short", compare.Report{
+			LostKeys:       []compare.LostKey{{Table: "public.Rate", Parts: []string{"plan", "region"}, AllowsDuplicates: true}},
+			ShortSequences: []compare.ShortSequence{{Table: "public.visits", Column: "id", Name: "visits_id_seq", End: 2147483647}},
+		}, ops.Warning},
+	} {
+		planned := newComparedFixture(t, "SELECT 1;", tt.report).Plan(t, "migrate up orders")
+		if planned.View.Severity != tt.want || planned.Severe != (tt.want == ops.Critical) {
+			t.Errorf("%s: severity = %s and severe = %v, want %s", tt.name, planned.View.Severity, planned.Severe, tt.want)
+		}
+		text.WriteString("=== " + tt.name + "\n" + planned.View.Short.FormatText() + "\n\n")
+	}
+	ExpectGolden(t, "migrate_up_compared.golden", text.String())
+}
+
+func TestSuccessfulRehearsalOverrulesPredictedError(t *testing.T) {
+	s := newComparedFixture(t, "CREATE TABLE orders (id bigint);", compare.Report{})
+	if planned := s.Plan(t, "migrate up orders"); planned.View.Severity != ops.OK {
+		t.Errorf("plan =\n%s\nwant it OK", planned.View.FormatText())
+	}
+
+	s.Tools.Rehearsals = FakeRehearser{IsDisabled: true}
+	_, err := s.ParseChange(t, "migrate up orders").Plan(t.Context())
+	if got, want := ops.ErrorMessageWithHint(err, ""), "orders already exists. Fix the file, then request it again."; !strings.HasSuffix(got, want) {
+		t.Errorf("without a rehearsal: got %q, want %q", got, want)
+	}
+}
+
+func TestUncertainPredictionOnlyWarns(t *testing.T) {
+	s := newComparedFixture(t, "DROP VIEW IF EXISTS report CASCADE; CREATE TABLE orders (id bigint);", compare.Report{})
+	s.Tools.Rehearsals = FakeRehearser{IsDisabled: true}
+	if text := s.Plan(t, "migrate up orders").View.Short.FormatText(); !strings.Contains(text, "orders already exists. The statement may fail.") {
+		t.Errorf("card =\n%s\nwant a warning that the statement may fail", text)
+	}
+}
+
+func TestIncompleteCopyMakesPlanUnknown(t *testing.T) {
+	s := newComparedFixture(t, "SELECT 1;", compare.Report{})
+	s.Tools.Rehearsals = FakeRehearser{Trace: rehearse.Trace{Server: "the same server", IsCopyIncomplete: true, StopReason: "The copy lacks web."}}
+
+	planned := s.Plan(t, "migrate up orders")
+	if text := planned.View.Short.FormatText(); planned.View.Severity != ops.Unknown || !strings.Contains(text, "Not tried: The copy lacks web.") {
+		t.Errorf("card =\n%s\nwant that it was not tried", text)
+	}
+}
