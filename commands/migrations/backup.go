@@ -238,14 +238,16 @@ func (t Tools) readDatabaseTime(ctx context.Context, database string) (time.Time
 	return clock.Value.Now.UTC(), nil
 }
 
+func (r recoveryPoint) backupNotes() []answer.Text {
+	if r.backupID == "" {
+		return nil
+	}
+	return []answer.Text{{{Text: "Backup taken and verified before: "}, backups.LiteralBackupID(r.backupID)}}
+}
+
 // addRecoverySection adds buttons to the result of a migration, with which people can look at the earlier data or restore it.
 func (r recoveryPoint) addRecoverySection(view answer.View, alias string) answer.View {
-	if r.backupID != "" {
-		view.Notes = append(view.Notes, answer.Text{{Text: "Backup taken and verified before: "}, backups.LiteralBackupID(r.backupID)})
-	}
-	if view.Title == "" { // nothing has run
-		return view
-	}
+	view.Notes = append(view.Notes, r.backupNotes()...)
 	section := answer.Section{
 		ID: "restore_point", Title: "Restore point", Severity: ops.OK,
 		Summary: answer.Textf("the backup %v", backups.LiteralBackupID(r.backupID)),
@@ -271,6 +273,10 @@ func (r recoveryPoint) addRecoverySection(view answer.View, alias string) answer
 		section.Buttons = append(section.Buttons, backups.RestoreDataButton(command.NewCall(path, point, alias), warning))
 	}
 	view.AddSection(section)
+	if view.Short != nil {
+		lines := append([]answer.Text{answer.Figure("Restore point:", section.Summary)}, section.Lines...)
+		view.Short.AddParagraph(ops.NoSeverity, lines...).Buttons = section.Buttons
+	}
 	return view
 }
 

@@ -302,10 +302,14 @@ func (h HistoryEditPlan) findUnchangedMigrations(set migrate.MigrationSet) (migr
 // inspectOrphaned compares the history with its content before the change and with the planned content.
 func (h historyEditChange) inspectOrphaned(ctx context.Context, _ approval.Request, p HistoryEditPlan) (command.ChangeOutcome, answer.View, error) {
 	identity := approval.DatabaseIdentity{System: p.SystemID, Database: p.Database}
-	history, otherServer, err := h.tools.readMigrationHistoryIfSameServer(ctx, p.Alias, identity, "it")
-	if err != nil || otherServer.Title != "" {
-		return command.ChangeUnclear, otherServer, err
+	history, isSameServer, err := h.tools.readMigrationHistoryIfSameServer(ctx, p.Alias, identity)
+	switch {
+	case err != nil:
+		return command.ChangeUnclear, answer.View{}, err
+	case !isSameServer:
+		return command.ChangeUnclear, otherServerView("it"), nil
 	}
+
 	current := migrate.MigrationSet{Tool: p.Tool}.CompareWith(history)
 	state := describeHistoryState(p.Tool, current.CurrentVersion, current.Failed)
 	view := answer.View{Title: "The migration history", Lead: answer.Textf("%s is at %s.", answer.ShortName(p.Alias), state)}
@@ -349,8 +353,11 @@ func (d DatabaseMigrations) historyEditView(e historyEdit, title, effect string)
 
 	view.Short = answer.NewShort(ops.Warning, title)
 	view.Short.AddParagraph(ops.Warning, answer.PlainText(effect))
-	recorded := describeHistoryState(d.Set.Tool, d.Status.CurrentVersion, d.Status.Failed)
-	view.Short.AddParagraph(ops.NoSeverity, answer.Textf("No SQL is run. Only the history changes, which is now at %s.", recorded))
+	present := answer.Textf("It is now at %v.", versionSpan(d.Set, d.Status.CurrentVersion))
+	if failed := d.Status.Failed; len(failed) > 0 {
+		present = answer.Textf("It now says that %v has failed.", versionSpan(d.Set, failed[0]))
+	}
+	view.Short.AddParagraph(ops.NoSeverity, answer.Textf("No SQL is run: only the migration history changes. %v", present))
 	return view
 }
 

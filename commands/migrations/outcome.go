@@ -21,20 +21,18 @@ import (
 // migrationOutcomeView has the details of what a run did. If the run failed, the view says how far it came.
 func migrationOutcomeView(set migrate.MigrationSet, plan MigrationPlan, report apply.Report, err error) answer.View {
 	view := answer.View{Title: "Migration failed"}
-	switch {
-	case err == nil:
+	if err == nil {
 		view.Title, view.Severity = ops.FormatCount(len(plan.Steps), "migration")+" applied", ops.OK
 		if plan.Steps[0].Down {
 			view.Title = ops.FormatCount(len(plan.Steps), "migration") + " undone"
 		}
 		view.Lead = answer.Textf("%s is now at %s.", answer.ShortName(plan.Alias), describeRecordedVersion(set, plan.To))
-	case len(report.FinishedSteps) == 0 && report.Failure == nil:
-		return answer.View{}
-	default:
+	} else {
 		view.Severity = ops.Critical
 		recorded := func(version string) answer.Span { return answer.Span{Text: describeRecordedVersion(set, version)} }
 		view.Lead = answer.Textf("%s is %v.", answer.ShortName(plan.Alias), describeReachedVersion(plan, report, recorded))
 	}
+
 	for _, d := range report.FinishedSteps {
 		view.AddSection(answer.Section{
 			ID: "migration", Title: d.Step.Migration.Name,
@@ -153,22 +151,24 @@ func describeFailurePosition(f apply.Failure) string {
 	return "failed"
 }
 
-// readMigrationHistoryIfSameServer reads the migration history if the database is still on the server for which the plan was made. Otherwise
-// it returns a view that says that the outcome of subject is unknown.
+// readMigrationHistoryIfSameServer reads the migration history if the database is still on the server for which the
+// plan was made.
 func (t Tools) readMigrationHistoryIfSameServer(
-	ctx context.Context, alias string, expected approval.DatabaseIdentity, subject string,
-) (history migrate.History, otherServerView answer.View, err error) {
+	ctx context.Context, alias string, expected approval.DatabaseIdentity,
+) (history migrate.History, isSameServer bool, err error) {
 	current, history, err := t.Migrator.ReadHistory(ctx, alias)
 	if errors.Is(err, ops.ErrUnavailable) {
-		return history, answer.View{}, err
+		return history, false, err
 	}
-	if err != nil || current.System != expected.System || current.Database != expected.Database {
-		return history, answer.View{
-			Title: "The outcome of " + subject + " is unknown",
-			Lead:  answer.PlainText("The database is on another server now, or does not answer."),
-		}, nil
+	return history, err == nil && current.System == expected.System && current.Database == expected.Database, nil
+}
+
+// otherServerView says that the outcome of subject is unknown.
+func otherServerView(subject string) answer.View {
+	return answer.View{
+		Title: "The outcome of " + subject + " is unknown",
+		Lead:  answer.PlainText("The database is on another server now, or does not answer."),
 	}
-	return history, answer.View{}, nil
 }
 
 // sessionTimePrecision is the tolerance for comparing a time with the same time read from a session's name, which has only

@@ -160,14 +160,17 @@ func (m migrationChange) createRecoveryPointAndMigrate(
 	}
 	identity := approval.DatabaseIdentity{System: plan.SystemID, Database: plan.Database}
 	report, err := m.tools.Migrator.RunSteps(ctx, plan.Alias, request, identity, steps, ops.Progress(progress))
-	view := migrationOutcomeView(files.Set, plan, report, err)
-	if view.Title != "" {
-		view.Lead = append(view.Lead, describeCommit(files.Set.Commit)...)
-		view.Short = shortOutcomeView(files.Set, plan, steps, report, err)
-		if err != nil {
-			view.AddSections(m.tools.migrationRepairSection(ctx, plan.Alias))
-		}
+	if err != nil && len(report.FinishedSteps) == 0 && report.Failure == nil { // no step has begun
+		return answer.View{Notes: recoveryPoint.backupNotes()}, err
 	}
+
+	view := migrationOutcomeView(files.Set, plan, report, err)
+	view.Lead = append(view.Lead, describeCommit(files.Set.Commit)...)
+	view.Short = shortOutcomeView(files.Set, plan, steps, report, err)
+	if err != nil {
+		view.AddSections(m.tools.migrationRepairSection(ctx, plan.Alias))
+	}
+
 	changedNothing := len(report.FinishedSteps) == 0 && report.Failure != nil && report.Failure.NothingRemains
 	if changedNothing { // so nobody should replace the live data
 		return view, err
@@ -180,10 +183,14 @@ func (m migrationChange) endAndInspectOrphanedRun(
 	ctx context.Context, request approval.Request, plan MigrationPlan,
 ) (command.ChangeOutcome, answer.View, error) {
 	identity := approval.DatabaseIdentity{System: plan.SystemID, Database: plan.Database}
-	_, otherServerView, err := m.tools.readMigrationHistoryIfSameServer(ctx, plan.Alias, identity, "the migration")
-	if err != nil || otherServerView.Title != "" {
-		return command.ChangeUnclear, otherServerView, err
+	_, isSameServer, err := m.tools.readMigrationHistoryIfSameServer(ctx, plan.Alias, identity)
+	switch {
+	case err != nil:
+		return command.ChangeUnclear, answer.View{}, err
+	case !isSameServer:
+		return command.ChangeUnclear, otherServerView("the migration"), nil
 	}
+
 	result, err := m.tools.Migrator.InspectOrphanedRun(ctx, plan.Alias, request, len(plan.Steps))
 	if err != nil {
 		return command.ChangeUnclear, answer.View{}, err

@@ -161,7 +161,7 @@ func (t Tools) explainWhyBuildWaits(ctx context.Context, target ops.Target, d ve
 // MigratedReleaseView announces a build that went live after its migrations.
 func MigratedReleaseView(app command.App, live vercel.Deployment) answer.View {
 	return answer.View{
-		Title: answer.ShortName(app.Name) + " runs " + live.ShortName(), Severity: ops.OK,
+		Title: answer.ShortName(app.Name) + " runs " + live.ShortName(), Severity: ops.OK, TitleIsSentence: true,
 		Lead: append(DeploymentName(live), answer.Span{Text: " is live. Its migrations ran first."}),
 	}
 }
@@ -169,7 +169,7 @@ func MigratedReleaseView(app command.App, live vercel.Deployment) answer.View {
 // BlockedReleaseView announces a build that needs a person.
 func BlockedReleaseView(app command.App, r ReleaseOutcome) answer.View {
 	return answer.View{
-		Title: "A build of " + answer.ShortName(app.Name) + " is waiting", Severity: ops.Warning,
+		Title: "A build of " + answer.ShortName(app.Name) + " is waiting", Severity: ops.Warning, TitleIsSentence: true,
 		Lead:    append(DeploymentName(r.Blocked), answer.Span{Text: " is not live. " + r.BlockedReason}),
 		Buttons: []answer.Button{command.CallButton(command.AppCall("deploy promote", app.Name)), command.CallButton(command.AppCall("deploy list", app.Name))},
 	}
@@ -278,6 +278,18 @@ type waitForMigrationsPlan struct {
 	WaitsForMigrations bool   `json:"wait"`
 }
 
+// withShortWaitPlan gives the card a title in the imperative, because the title of the details is the new state.
+func withShortWaitPlan(details answer.View, plan waitForMigrationsPlan) answer.View {
+	title, severity := "Make builds of "+answer.ShortName(plan.App)+" wait for their migrations", ops.NoSeverity
+	if !plan.WaitsForMigrations {
+		title, severity = "Let builds of "+answer.ShortName(plan.App)+" go live without waiting", ops.Warning
+	}
+
+	details.Short = answer.NewShort(severity, title)
+	details.Short.AddParagraph(severity, details.Lead)
+	return details
+}
+
 // SetWaitForMigrationsCommand changes the setting at Vercel that `release: after migrations` needs.
 func SetWaitForMigrationsCommand(t Tools) command.Command {
 	off := command.Arg{Name: "off", Kind: command.FlagArg, Hint: "let builds go live without waiting again"}
@@ -313,7 +325,7 @@ func SetWaitForMigrationsCommand(t Tools) command.Command {
 				err = &ops.Error{Message: view(plan).Title + " already."}
 			}
 			identity := approval.DatabaseIdentity{System: "vercel", Database: plan.App}
-			return command.PlannedChange[waitForMigrationsPlan]{Plan: plan, View: view(plan), DatabaseIdentity: identity}, err
+			return command.PlannedChange[waitForMigrationsPlan]{Plan: plan, View: withShortWaitPlan(view(plan), plan), DatabaseIdentity: identity}, err
 		},
 		Run: func(ctx context.Context, _ approval.Request, plan waitForMigrationsPlan, _ ops.Progress) (answer.View, error) {
 			app, _ := command.FindApp(t.Apps, plan.App)
@@ -334,7 +346,7 @@ func SetWaitForMigrationsCommand(t Tools) command.Command {
 				result.Lead = answer.PlainText("But at Vercel, new pushes go live only when someone promotes them. " +
 					"Turn on the automatic assignment of production domains.")
 			}
-			return result, nil
+			return withShortOutcome(result), nil
 		},
 		InspectOrphaned: func(ctx context.Context, _ approval.Request, plan waitForMigrationsPlan) (command.ChangeOutcome, answer.View, error) {
 			app, _ := command.FindApp(t.Apps, plan.App)
@@ -342,7 +354,7 @@ func SetWaitForMigrationsCommand(t Tools) command.Command {
 			if err != nil || isWaiting != plan.WaitsForMigrations {
 				return command.ChangeNotDone, answer.View{Title: "Nothing was changed"}, err
 			}
-			return command.ChangeDone, view(plan), nil
+			return command.ChangeDone, withShortOutcome(view(plan)), nil
 		},
 	})
 }

@@ -1,0 +1,148 @@
+package migrations_test
+
+import (
+	"bytes"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	. "github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/commands/requests"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrate/apply"
+	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
+)
+
+const addGiftNote = "ALTER TABLE orders ADD COLUMN gift_note text;"
+
+// newCardFixture has a small table on a database at version 3, and one pending migration for each text.
+func newCardFixture(t *testing.T, pending ...string) *MigrationFixture {
+	t.Helper()
+	files := map[string]string{
+		"0002_orders.up.sql": "SELECT 1;", "0003_total.up.sql": "SELECT 1;",
+		"0003_total.down.sql": "ALTER TABLE orders DROP COLUMN total;",
+	}
+	for i, sql := range pending {
+		files[fmt.Sprintf("%04d_next.up.sql", 4+i)] = sql
+	}
+
+	s := NewMigrationFixture(t, migrate.GolangMigrate, files)
+	orders := s.Facts.Tables["public.orders"]
+	s.Facts.Tables["public.orders"] = schema.Table{Kind: orders.Kind, Columns: orders.Columns, Rows: 18_204, Bytes: 2_000_000}
+	return s
+}
+
+// planRequest returns the pending request for a line, which needs one approval.
+func planRequest(t *testing.T, s *MigrationFixture, line string) approval.Request {
+	t.Helper()
+	planned := s.Plan(t, line)
+	return PendingRequest(func(r *approval.Request) {
+		r.Risk, r.Reason, r.RequiredApprovals.Count = ops.RiskChange, "for the next release", 1
+		r.Command, r.Plan, r.PlanView = "migrate up", planned.Plan, MarshalView(planned.View)
+	})
+}
+
+// runRequest returns the request for a line after its run.
+func runRequest(t *testing.T, s *MigrationFixture, line string) approval.Request {
+	t.Helper()
+	r := planRequest(t, s, line)
+	outcome, err := s.ParseChange(t, line).Run(t.Context(), r, r.Plan, IgnoreProgress)
+	if err != nil {
+		MarkEnded(approval.Failed, ops.ErrorMessageWithHint(err, ""))(&r)
+	} else {
+		MarkEnded(approval.Succeeded, "")(&r)
+	}
+
+	r.OutcomeView = MarshalView(outcome)
+	return r
+}
+
+type namedRequest struct {
+	name    string
+	request approval.Request
+}
+
+func sampleMigrationRequests(t *testing.T) []namedRequest {
+	t.Helper()
+	const up = "migrate up orders"
+	failing := newCardFixture(t, "ALTER TABLE orders ALTER total SET NOT NULL;")
+	failing.RunErr = &ops.Error{Message: `0004_next.up.sql, line 1: column "total" contains null values. No changes of 0004_next remain.`}
+	failing.Report = apply.Report{Failure: &apply.Failure{
+		Name: "0004_next", Line: 1, Text: "ALTER TABLE orders ALTER total SET NOT NULL", NothingRemains: true,
+		OffendingRowsSQL: "SELECT id FROM orders WHERE total IS NULL;",
+	}}
+	several := newCardFixture(t, "CREATE TABLE carts (id bigint PRIMARY KEY);", "CREATE TABLE gifts (id bigint PRIMARY KEY);", "ALTER TABLE orders DROP total;")
+
+	return []namedRequest{
+		{"harmless", planRequest(t, newCardFixture(t, addGiftNote), up)},
+		{"dangerous", planRequest(t, newCardFixture(t, "ALTER TABLE orders DROP COLUMN total;"), up)},
+		{"several", planRequest(t, several, up)},
+		{"down", planRequest(t, newCardFixture(t), "migrate down orders")},
+		{"force", planRequest(t, newCardFixture(t), "migrate force 2 orders")},
+		{"applied", runRequest(t, newCardFixture(t, addGiftNote), up)},
+		{"failed", runRequest(t, failing, up)},
+	}
+}
+
+func TestMigrationCardsMatchGoldenFile(t *testing.T) {
+	var all strings.Builder
+	for _, sample := range sampleMigrationRequests(t) {
+		card := requests.CardView(sample.request, requests.CardFacts{Approvers: []string{"U0LEE", "U0MIA"}})
+		fmt.Fprintf(&all, "=== %s\n%s\n\n", sample.name, card.FormatText())
+
+		if _, opensForm := requests.PlanIfTruncatedOnCard(sample.request); opensForm {
+			t.Errorf("%s: Approve opens the plan, want all of it on the card", sample.name)
+		}
+	}
+	ExpectGolden(t, "cards.golden", all.String())
+}
+
+func TestApproveIsRedIfMigrationLosesData(t *testing.T) {
+	for sql, want := range map[string]bool{
+		addGiftNote:                      false,
+		"CREATE TABLE carts (id bigint)": false,
+		"ALTER TABLE orders DROP total":  true,
+		addGiftNote + "TRUNCATE orders":  true,
+	} {
+		r := planRequest(t, newCardFixture(t, sql), "migrate up orders")
+		if got := requests.IsDangerous(r, requests.CardFacts{}); got != want {
+			t.Errorf("%s: dangerous = %t, want %t", sql, got, want)
+		}
+	}
+}
+
+func TestSQLThatCardLacksIsInFileBeforeApproval(t *testing.T) {
+	const last = "DROP TABLE orders;"
+	for name, beginning := range map[string]string{
+		"many lines":    strings.Repeat("-- nothing to see\n", 41),
+		"one long line": "/* " + strings.Repeat("x", answer.MaxMessageCodeRunes) + " */ ",
+	} {
+		r := planRequest(t, newCardFixture(t, beginning+last), "migrate up orders")
+		reply, _ := requests.PlanForThread(r)
+		if !requests.NeedsPlanFile(r) || !strings.Contains(reply.FileText, last) {
+			t.Errorf("%s: needs a file = %t, want a file with the last statement", name, requests.NeedsPlanFile(r))
+		}
+		if got, want := requests.PlanTitle(r), "Drop table orders"; got != want {
+			t.Errorf("%s: title = %q, want %q", name, got, want)
+		}
+	}
+}
+
+// The digest of a request covers only its plan. Otherwise a table that grows would invalidate an approval.
+func TestCardDoesNotChangeWhatPeopleApprove(t *testing.T) {
+	s := newCardFixture(t, "ALTER TABLE orders DROP total;")
+	before := planRequest(t, s, "migrate up orders")
+
+	orders := s.Facts.Tables["public.orders"]
+	orders.Rows, orders.LongestTransaction = 5_000_000, time.Minute
+	s.Facts.Tables["public.orders"] = orders
+	after := planRequest(t, s, "migrate up orders")
+
+	if bytes.Equal(before.PlanView, after.PlanView) || !bytes.Equal(before.Plan, after.Plan) {
+		t.Errorf("got the plans %s and %s, want the same plan with different views", before.Plan, after.Plan)
+	}
+}
