@@ -56,7 +56,7 @@ func (s storedViews) shortOutcome() answer.View {
 	if s.outcome.Short != nil {
 		return *s.outcome.Short
 	}
-	return answer.View{Lead: s.outcome.Lead}
+	return answer.View{Severity: s.outcome.Severity, Lead: s.outcome.Lead}
 }
 
 func hasDeferButton(p answer.Part) bool {
