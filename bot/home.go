@@ -77,13 +77,21 @@ func (i *interaction) readHomeView(authorised authorisedCall, readRequests func(
 // layOutHomeView puts the requests first, then the databases, then the most useful commands.
 func layOutHomeView(status answer.View, requests homeRequests) answer.View {
 	const databasesTitle = "Your databases"
+	status = status.FirstAnswer()
 	view := answer.View{Title: databasesTitle, Severity: status.Severity, Lead: status.Lead}
+	summary := &answer.Section{Summary: status.Lead}
+	if status.TitleIsSentence {
+		view.Title, view.TitleIsSentence = status.Title, true
+		summary = answer.Paragraph(status.Severity, answer.Text{answer.StrongSpan(status.Title)}, status.Lead)
+		status.Notes = append(slices.Clip(status.Notes), answer.Textf("Checked %v.", answer.MomentSpan(time.Now())))
+	}
+
 	refreshNote := "To check the databases again, open this tab again."
 	if requests.stateDB != nil {
 		view = answer.View{Title: requests.title(), Parts: append(requests.parts(),
 			// The title has a section of its own, because Slack then shows some space above it.
 			answer.Part{Section: &answer.Section{Title: databasesTitle}},
-			answer.Part{Section: &answer.Section{Summary: status.Lead}},
+			answer.Part{Section: summary},
 		)}
 		refreshNote = "Requests update automatically. To check the databases again, open this tab again."
 	}
@@ -321,9 +329,8 @@ func (h homeRequests) parts() (parts []answer.Part) {
 			parts = append(parts, answer.Part{Section: &section})
 		}
 		if more := len(g.rows) - maxRequestsPerGroup; more > 0 {
-			parts = append(parts, answer.Part{Section: &answer.Section{Summary: answer.Text{
-				{Text: fmt.Sprintf("… and %s: ", ops.FormatCount(more, "older one"))}, {Kind: answer.Literal, Text: "/db requests"},
-			}}})
+			older := answer.Textf("%v lists %s.", answer.LiteralSpan("/db requests"), ops.FormatCount(more, "older request"))
+			parts = append(parts, answer.Part{Section: &answer.Section{Summary: older}})
 		}
 	}
 	return parts

@@ -25,7 +25,8 @@ type Report struct {
 	OverviewLines   []answer.Text  // replace the lines of the worst section in an overview
 	OverviewCells   []answer.Text  // additional cells in the table of an overview
 	Notes           []answer.Text
-	isServerProblem bool // the problem is shown for the server, which all its databases share
+	Short           ShortReport // what the short answer says
+	isServerProblem bool        // the problem is shown for the server, which all its databases share
 }
 
 func (r Report) DisplayName() string { return cmp.Or(r.Title, DatabaseTitle(r.Target)) }

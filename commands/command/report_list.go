@@ -15,14 +15,6 @@ import (
 
 type Reporter func(ctx context.Context, asker Asker, target ops.Target) Report
 
-// ReportQuestion is a question about one or several databases. For one database it shows the full report; for several it shows an
-// overview, worst first.
-func ReportQuestion(title string, about CommandInfo, readReport Reporter) Command {
-	return DatabasesQuestion(about, func(ctx context.Context, asker Asker, targets []ops.Target) (answer.View, error) {
-		return ReportOnDatabases(ctx, asker, title, about.Path, targets, readReport), nil
-	})
-}
-
 // ReportOnDatabases reads all databases in parallel. If a database is down, its report says only that.
 func ReportOnDatabases(ctx context.Context, asker Asker, title, path string, targets []ops.Target, readReport Reporter) answer.View {
 	reports := ReadReports(ctx, targets, func(ctx context.Context, target ops.Target) Report {

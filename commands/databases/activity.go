@@ -13,7 +13,7 @@ import (
 )
 
 func ActivityCommand(read ReadFunc[postgres.ActivityReport]) command.Command {
-	return command.ReportQuestion("Activity", command.ActivityInfo, newReporter(read, reportActivity))
+	return command.ReportQuestion("Activity", command.ActivityInfo, activityQuestion, newReporter(read, reportActivity, shortActivity))
 }
 
 func reportActivity(asker command.Asker, a postgres.ActivityReport) command.Report {

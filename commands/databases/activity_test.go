@@ -78,10 +78,10 @@ func activityTools(t *testing.T) Tools {
 
 func TestActivityAnswersMatchGoldenFiles(t *testing.T) {
 	tools := activityTools(t)
-	ExpectGolden(t, "activity.golden", Ask(t, tools, Lee, "activity").FormatText()+"\n")
-	ExpectGolden(t, "activity_orders.golden", Ask(t, tools, Lee, "activity orders").FormatText()+"\n")
-	ExpectGolden(t, "activity_quiet.golden", Ask(t, tools, Lee, "activity reporting").FormatText()+"\n")
-	ExpectGolden(t, "activity_down.golden", Ask(t, tools, Lee, "activity archive").FormatText()+"\n")
+	ExpectGolden(t, "activity.golden", Ask(t, tools, Lee, "activity").FormatShortAndDetails()+"\n")
+	ExpectGolden(t, "activity_orders.golden", Ask(t, tools, Lee, "activity orders").FormatShortAndDetails()+"\n")
+	ExpectGolden(t, "activity_quiet.golden", Ask(t, tools, Lee, "activity reporting").FormatShortAndDetails()+"\n")
+	ExpectGolden(t, "activity_down.golden", Ask(t, tools, Lee, "activity archive").FormatShortAndDetails()+"\n")
 }
 
 // Below the problems are buttons that end sessions, as far as the asker may use them.

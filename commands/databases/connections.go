@@ -10,7 +10,7 @@ import (
 )
 
 func ConnectionsCommand(read ReadFunc[postgres.ConnectionReport]) command.Command {
-	return command.ReportQuestion("Connections", command.ConnectionsInfo, newReporter(read, reportConnections))
+	return command.ReportQuestion("Connections", command.ConnectionsInfo, connectionsQuestion, newReporter(read, reportConnections, shortConnections))
 }
 
 func reportConnections(asker command.Asker, c postgres.ConnectionReport) command.Report {

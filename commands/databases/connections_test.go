@@ -37,9 +37,9 @@ func connectionTools(t *testing.T, orders postgres.ConnectionReport) Tools {
 
 func TestConnectionsAnswersMatchGoldenFiles(t *testing.T) {
 	tools := connectionTools(t, crowdedConnections())
-	ExpectGolden(t, "connections.golden", Ask(t, tools, Lee, "connections").FormatText()+"\n")
-	ExpectGolden(t, "connections_orders.golden", Ask(t, tools, Lee, "connections orders").FormatText()+"\n")
-	ExpectGolden(t, "connections_well.golden", Ask(t, tools, Lee, "connections reporting").FormatText()+"\n")
+	ExpectGolden(t, "connections.golden", Ask(t, tools, Lee, "connections").FormatShortAndDetails()+"\n")
+	ExpectGolden(t, "connections_orders.golden", Ask(t, tools, Lee, "connections orders").FormatShortAndDetails()+"\n")
+	ExpectGolden(t, "connections_well.golden", Ask(t, tools, Lee, "connections reporting").FormatShortAndDetails()+"\n")
 }
 
 // The buttons that end idle sessions appear only if connection slots are scarce.

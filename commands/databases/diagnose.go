@@ -41,7 +41,7 @@ func DiagnoseCommand(
 				if len(reports) == 1 {
 					return connectionView(reports[0]), nil
 				}
-				return command.BuildOverview("Connections to the databases", "diagnose", reports), nil
+				return diagnoseQuestion.ViewOfSeveral("Connections to the databases", reports), nil
 			})
 		},
 	})
@@ -62,14 +62,14 @@ func diagnoseAddress(
 	d := diagnose(ctx, asker.Person.ID, typed, asker.AtTerminal)
 	view := connectionView(diagnosisReport(d))
 	if len(d.Steps) > 0 {
-		view.Notes = append(view.Notes, answer.PlainText("dbbot sent no user name and no password."))
+		view = view.WithNotes(answer.PlainText("dbbot sent no user name and no password."))
 	}
 	return view, nil
 }
 
 // diagnosisReport lists the cause, and then the steps in the order in which dbbot tried them.
 func diagnosisReport(d diagnose.Diagnosis) command.Report {
-	r := command.Report{KeepsOrder: true, OKSummary: answer.ShortName(d.Target.Database) + " can be reached"}
+	r := command.Report{KeepsOrder: true, OKSummary: answer.ShortName(d.Target.Database) + " can be reached", Short: shortDiagnosis(d)}
 	r.Target, r.At, r.Took, r.Down = d.Target, d.At, d.Took, d.Cause
 	for _, s := range d.Steps {
 		if s.Took >= minShownDuration {
@@ -86,7 +86,7 @@ func diagnosisReport(d diagnose.Diagnosis) command.Report {
 }
 
 func connectionView(r command.Report) answer.View {
-	view := r.FullView("")
+	view := diagnoseQuestion.ViewOfOne("", r)
 	if r.Down == nil && len(r.ProblemSections()) > 0 {
 		view.Lead = answer.PlainText(answer.Capitalize(r.OKSummary) + ". " + view.Lead.String())
 	}

@@ -14,6 +14,6 @@ func TestExtensionsAnswersMatchGoldenFiles(t *testing.T) {
 			{"name": "pg_stat_statements", "schema": "public", "version": "1.9", "about": "track statistics of all SQL statements executed", "missing": false, "newer": "1.10"}]`,
 		"reporting": `[{"name": "\"uuid-ossp\"", "schema": "tools", "version": "1.1", "about": null, "missing": true, "newer": null}]`,
 	}))
-	ExpectGolden(t, "extensions.golden", Ask(t, tools, Lee, "extensions").FormatText()+"\n")
-	ExpectGolden(t, "extensions_orders.golden", Ask(t, tools, Lee, "plugins orders").FormatText()+"\n")
+	ExpectGolden(t, "extensions.golden", Ask(t, tools, Lee, "extensions").FormatShortAndDetails()+"\n")
+	ExpectGolden(t, "extensions_orders.golden", Ask(t, tools, Lee, "plugins orders").FormatShortAndDetails()+"\n")
 }

@@ -10,7 +10,7 @@ import (
 )
 
 func IndexesCommand(read ReadFunc[postgres.IndexReport]) command.Command {
-	return command.ReportQuestion("Indexes", command.IndexesInfo, newReporter(read, reportIndexes))
+	return command.ReportQuestion("Indexes", command.IndexesInfo, indexesQuestion, newReporter(read, reportIndexes, shortIndexes))
 }
 
 // maxDetailedIndexes is how many indexes with the same problem have their own lines. The others are in a table.

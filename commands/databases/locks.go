@@ -11,7 +11,7 @@ import (
 )
 
 func LocksCommand(read ReadFunc[postgres.Status]) command.Command {
-	return command.ReportQuestion("Locks", command.LocksInfo, newReporter(read, reportLocks))
+	return command.ReportQuestion("Locks", command.LocksInfo, locksQuestion, newReporter(read, reportLocks, shortLocks))
 }
 
 // reportLocks shows all waiting sessions of a database as a tree, with buttons that end the sessions that block the others.

@@ -14,9 +14,9 @@ import (
 
 func TestLocksAnswersMatchGoldenFiles(t *testing.T) {
 	tools := LockTools(t)
-	ExpectGolden(t, "locks.golden", Ask(t, tools, Lee, "locks").FormatText()+"\n")
-	ExpectGolden(t, "locks_orders.golden", Ask(t, tools, Lee, "locks orders").FormatText()+"\n")
-	ExpectGolden(t, "locks_nobody.golden", Ask(t, tools, Lee, "locks reporting").FormatText()+"\n")
+	ExpectGolden(t, "locks.golden", Ask(t, tools, Lee, "locks").FormatShortAndDetails()+"\n")
+	ExpectGolden(t, "locks_orders.golden", Ask(t, tools, Lee, "locks orders").FormatShortAndDetails()+"\n")
+	ExpectGolden(t, "locks_nobody.golden", Ask(t, tools, Lee, "locks reporting").FormatShortAndDetails()+"\n")
 }
 
 func TestUnreadableLocksAreReportedAsUnknown(t *testing.T) {

@@ -22,9 +22,12 @@ func PingCommand(t Tools) command.Command {
 		Parse:       func(command.Values) (struct{}, []ops.Target, error) { return struct{}{}, t.Targets, nil },
 		Answer: func(ctx context.Context, _ command.Asker, _ struct{}, targets []ops.Target) (answer.View, error) {
 			view := answer.View{Title: "ping", Buttons: answer.RefreshAndShareButtons()}
-			for _, section := range RunProbes(ctx, t.BuildConnectionProbes(targets)) {
+			results := RunProbes(ctx, t.BuildConnectionProbes(targets))
+			for _, section := range results {
 				view.AddWithSeverity(&section)
 			}
+			view.Short = shortPing(results)
+			view.Short.Notes = answer.NonEmptyLines("dbbot " + t.Version)
 			view.Notes = []answer.Text{answer.PlainText(fmt.Sprintf("dbbot %s, %s, %s/%s", t.Version, runtime.Version(), runtime.GOOS, runtime.GOARCH))}
 			return view, nil
 		},

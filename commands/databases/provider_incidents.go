@@ -35,12 +35,15 @@ func AddProviderIncidents(ctx context.Context, pages StatusPageReader, buildView
 				since = answer.Textf(", since %v", answer.MomentSpan(i.Since))
 			}
 
-			incidents = append(incidents, answer.Part{Section: &answer.Section{ // a warning, so that the first screen shows it
-				// a warning, so that the first screen shows it
+			incidents = append(incidents, answer.Part{Section: &answer.Section{
 				ID:    "provider_incident",
 				Title: r.Provider, Severity: ops.Warning,
 				Summary: answer.Textf("reports an incident: %s%v", answer.InCurlyQuotes(i.Title), since),
 			}})
+			if view.Short != nil {
+				headline := answer.Textf("%s reports an incident: %s%v.", r.Provider, answer.InCurlyQuotes(i.Title), since)
+				command.AddUnrelatedProblem(view.Short, r.Provider+" reports an incident", command.Problem{Severity: ops.Warning, Headline: headline})
+			}
 		}
 	}
 	if view.Severity == ops.OK && len(incidents) > 0 {

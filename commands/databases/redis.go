@@ -17,21 +17,25 @@ func RedisCommand(t Tools) command.Command {
 			return struct{}{}, t.Targets, nil // people who may read at least one database may read Redis
 		},
 		Answer: func(ctx context.Context, _ command.Asker, _ struct{}, _ []ops.Target) (answer.View, error) {
-			return t.ReportRedis(ctx).FullView(""), nil
+			view := redisQuestion.ViewOfOne("", t.ReportRedis(ctx))
+			if t.RedisReader == nil {
+				view.Notes = nil // nothing was read
+			}
+			return view, nil
 		},
 	})
 }
 
 func (t Tools) ReportRedis(ctx context.Context) command.Report {
-	r := command.Report{
-		ID: "redis", Title: "Redis",
-		OKSummary: "not configured: dbbot uses its own memory, which is enough for one replica",
-	}
+	r := command.Report{ID: "redis", Title: "Redis"}
 	if t.RedisReader == nil {
+		const consequence = "dbbot uses its own memory, which is enough for one replica"
+		r.Figures, r.Short.Title = answer.PlainText("not configured: "+consequence), "Redis is not configured"
+		r.Short.AddLines(nil, answer.PlainText(consequence+"."))
 		return r
 	}
 	state := t.RedisReader.ReadReport(ctx)
-	r.OKSummary, r.At, r.Took, r.Down = "", state.ReadAt, state.Took, state.Down
+	r.At, r.Took, r.Down = state.ReadAt, state.Took, state.Down
 	if r.Down != nil {
 		if t.RedisPinger != nil {
 			down := *r.Down
@@ -48,7 +52,7 @@ func (t Tools) ReportRedis(ctx context.Context) command.Report {
 			r.OKSummary = topic.Summary
 		}
 	}
-	r.Tables = []answer.Table{slowCommandTable(state.SlowCommands)}
+	r.Tables, r.Short = []answer.Table{slowCommandTable(state.SlowCommands)}, shortRedis(state)
 	if state.NodeCount > 1 {
 		r.Notes = []answer.Text{answer.Textf("A cluster of %d masters. Each topic shows the node with the worst result.", state.NodeCount)}
 	}

@@ -14,7 +14,7 @@ import (
 )
 
 func ReplicationCommand(read ReadFunc[postgres.ReplicationReport]) command.Command {
-	return command.ReportQuestion("Replication", command.ReplicationInfo, newReporter(read, reportReplication))
+	return command.ReportQuestion("Replication", command.ReplicationInfo, replicationQuestion, newReporter(read, reportReplication, shortReplication))
 }
 
 func reportReplication(_ command.Asker, v postgres.ReplicationReport) command.Report {

@@ -38,9 +38,9 @@ func replicationTools(t *testing.T) Tools {
 
 func TestReplicationAnswersMatchGoldenFiles(t *testing.T) {
 	tools := replicationTools(t)
-	ExpectGolden(t, "replication.golden", Ask(t, tools, Lee, "replication").FormatText()+"\n")
-	ExpectGolden(t, "replication_orders.golden", Ask(t, tools, Lee, "replication orders").FormatText()+"\n")
-	ExpectGolden(t, "replication_replica.golden", Ask(t, tools, Lee, "replication reporting").FormatText()+"\n")
+	ExpectGolden(t, "replication.golden", Ask(t, tools, Lee, "replication").FormatShortAndDetails()+"\n")
+	ExpectGolden(t, "replication_orders.golden", Ask(t, tools, Lee, "replication orders").FormatShortAndDetails()+"\n")
+	ExpectGolden(t, "replication_replica.golden", Ask(t, tools, Lee, "replication reporting").FormatShortAndDetails()+"\n")
 }
 
 // Many replicas are listed in a table. A message truncates the table; a file has all of it.

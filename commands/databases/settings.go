@@ -11,7 +11,7 @@ import (
 )
 
 func SettingsCommand(read ReadFunc[postgres.SettingsReport]) command.Command {
-	return command.ReportQuestion("Settings", command.SettingsInfo, newReporter(read, reportSettings))
+	return command.ReportQuestion("Settings", command.SettingsInfo, settingsQuestion, newReporter(read, reportSettings, shortSettings))
 }
 
 // reportSettings shows unsafe settings first, then a table of the others that differ from the default.

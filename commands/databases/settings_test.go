@@ -36,9 +36,9 @@ func TestSettingsAnswersMatchGoldenFiles(t *testing.T) {
 	other.ReportHeader = HeaderOf(HealthyStatus(Reporting))
 	tools := StatusTools(t)
 	tools.Use(databases.SettingsCommand(fakeReports{settings: map[string]postgres.SettingsReport{"orders": s, "reporting": other, "archive": {ReportHeader: HeaderOf(DownStatus(Archive))}}}.Settings))
-	all := regexp.MustCompile(`Read .*`).ReplaceAllString(Ask(t, tools, Lee, "settings").FormatText(), "Read.")
+	all := regexp.MustCompile(`Read .*`).ReplaceAllString(Ask(t, tools, Lee, "settings").FormatShortAndDetails(), "Read.")
 	ExpectGolden(t, "settings.golden", all+"\n")
-	ExpectGolden(t, "settings_orders.golden", Ask(t, tools, Lee, "settings orders").FormatText()+"\n")
+	ExpectGolden(t, "settings_orders.golden", Ask(t, tools, Lee, "settings orders").FormatShortAndDetails()+"\n")
 	if text := Ask(t, tools, Lee, "settings archive").FormatText(); !strings.Contains(text, "archive has no free connections.") {
 		t.Errorf("got %s\nwant the error of archive", text)
 	}

@@ -37,10 +37,14 @@ func setupView(target ops.Target, duties []postgres.Duty, s postgres.SetupReport
 		Notes: append([]answer.Text{command.ReadingNote(s.At, s.Took)}, command.AnsweringServerNotes(s.Server)...),
 	}
 	if s.Down != nil {
+		short := answer.NewShort(ops.Unknown, "dbbot cannot connect to "+answer.ShortName(target.Database)+" yet")
+		view.Short = new(firstSetupView(*short, duties, s.Down))
 		return firstSetupView(view, duties, s.Down)
 	}
 	if fault := s.Missing.Fault; fault != nil {
 		view.Severity, view.Lead = ops.Unknown, answer.PlainText("The rights could not be read: "+answer.EndSentenceWithSpace(fault.Message)+fault.Hint)
+		view.Short = answer.NewShort(ops.Unknown, "dbbot could not read its rights in "+answer.ShortName(target.Database))
+		view.Short.Lead = answer.PlainText(fault.MessageWithHint())
 		return view
 	}
 	missing := s.Missing.Value
@@ -52,6 +56,7 @@ func setupView(target ops.Target, duties []postgres.Duty, s postgres.SetupReport
 			view.Severity = max(view.Severity, role.Severity)
 		}
 	}
+	view.Short = shortSetup(target, missing, roles)
 	switch script := missing.Script(); {
 	case script != "":
 		view.Severity = ops.Warning
@@ -115,46 +120,6 @@ func dutySection(m postgres.MissingSetup, a postgres.DutyAccount, id, title, fie
 	}
 	section.Severity, section.Lines = ops.Warning, []answer.Text{answer.Textf("Write %v into %s%v", answer.LiteralName(a.Role), field, comparison)}
 	return section
-}
-
-// superuserSection lists the statements that the admin role may not run, and what does not work without them.
-func superuserSection(m postgres.MissingSetup) answer.Section {
-	section := answer.Section{
-		ID: "superuser_steps", Title: "Only a superuser can run this",
-		Summary: answer.PlainText("unless the provider also allows " + answer.ShortName(m.Admin)),
-	}
-	for _, statement := range m.SuperuserStatements() {
-		i := slices.IndexFunc(m.Steps, func(s postgres.SetupStep) bool { return s.SQL+";" == statement })
-		section.Lines = append(section.Lines, answer.Textf("%v %s", answer.LiteralSpan(statement), explainMissingStep(m.Steps[i])))
-		if !isOptionalSuperuserStep(m.Steps[i]) {
-			section.Severity = ops.Warning
-		}
-	}
-	return section
-}
-
-// isOptionalSuperuserStep reports whether a step needs a superuser and only one command needs the step.
-func isOptionalSuperuserStep(step postgres.SetupStep) bool {
-	return step.NeedsSuperuser && strings.HasPrefix(step.SQL, "CREATE EXTENSION")
-}
-
-// explainMissingStep says what does not work without a step, and the alternative if there is one.
-func explainMissingStep(step postgres.SetupStep) string {
-	switch {
-	case strings.HasPrefix(step.SQL, "CREATE EXTENSION"):
-		return "Without it, /db slow cannot show which statements take the most time."
-	case strings.HasSuffix(step.SQL, "BYPASSRLS") && step.Duty == "backup":
-		return "Without it, dbbot cannot take backups: row security hides rows from their owner, too. " +
-			"Alternatively, use ALTER TABLE … NO FORCE ROW LEVEL SECURITY."
-	case strings.HasSuffix(step.SQL, "BYPASSRLS"):
-		return "Without it, a restore skips foreign keys to tables with FORCE ROW LEVEL SECURITY, and reports them."
-	case step.Duty == "read":
-		return "Without it, dbbot cannot see what other roles do. Or set url to the admin's address."
-	case step.Duty == "cancel":
-		return "Without it, dbbot cannot end sessions of other roles."
-	}
-	lacking := map[string]string{"migrate": "migrations", "backup": "backups", "restore": "restores"}[step.Duty]
-	return "Without it, " + lacking + " may fail. dbbot check shows where."
 }
 
 // optionalPrivilegesSection has the steps that the script omits, because they show dbbot more than most teams want.

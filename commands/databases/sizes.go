@@ -19,7 +19,7 @@ func SizesCommand(
 ) command.Command {
 	return command.DatabasesQuestion(command.SizesInfo, func(ctx context.Context, _ command.Asker, targets []ops.Target) (answer.View, error) {
 		if len(targets) == 1 {
-			return reportSizes(readOne(ctx, targets[0].Database)).FullView("Sizes"), nil
+			return sizesQuestion.ViewOfOne("Sizes", reportSizes(readOne(ctx, targets[0].Database))), nil
 		}
 		return databaseSizesView(readSeveral(ctx, parse.DatabaseNames(targets))), nil
 	})
@@ -31,6 +31,7 @@ func reportSizes(s postgres.SizeReport) command.Report {
 		return r
 	}
 
+	r.Short = shortSizes(s)
 	r.Figures = command.MapReading(s.Size, nil, func(size postgres.Size) answer.Text {
 		return answer.PlainText(size.Bytes.String() + describeGrowthAndLimit(size) + ".")
 	})
@@ -233,7 +234,7 @@ func databaseSizesView(reports []postgres.DatabaseSizeReport) answer.View {
 			ReportHeader: s.ReportHeader, Figures: answer.Text{}, OverviewCells: sizeAndGrowthCells(s)[:len(columns)],
 		}
 		if s.Down == nil {
-			overviews[i].Sections = ServerFilesSections(s.ServerFiles, s.Thresholds)
+			overviews[i].Sections, overviews[i].Short = ServerFilesSections(s.ServerFiles, s.Thresholds), shortDatabaseSize(s)
 		}
 		if s.Down == nil && s.Size.Fault == nil {
 			sum, known = sum+s.Size.Value.Bytes, known+1
@@ -245,7 +246,9 @@ func databaseSizesView(reports []postgres.DatabaseSizeReport) answer.View {
 			grant = s.GrantMonitorSQL()
 		}
 	}
-	view := command.BuildOverview("Sizes", "sizes", overviews, columns...)
+	question := sizesQuestion
+	question.OKTitle = "{databases} together have " + sum.String()
+	view := question.ViewOfSeveral("Sizes", overviews, columns...)
 	if len(reports) > 0 {
 		view.Lead = append(answer.Textf("%s in %s. ", sum, ops.FormatCount(known, "database")), view.Lead...)
 	}

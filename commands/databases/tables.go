@@ -1,7 +1,6 @@
 package databases
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -26,7 +25,7 @@ func TablesCommand(
 				return command.NoDatabaseView("Tables"), nil
 			}
 			if table == "" {
-				return reportTableList(listTables(ctx, targets[0].Database)).FullView("Tables"), nil
+				return tablesQuestion.ViewOfOne("Tables", reportTableList(listTables(ctx, targets[0].Database))), nil
 			}
 			return tableOrSuggestionsView(table, readTable(ctx, targets[0].Database, table))
 		},
@@ -41,11 +40,12 @@ func reportTableList(l postgres.TableListReport) command.Report {
 	}
 	if l.Tables.Fault != nil {
 		r.Sections = []answer.Section{command.UnreadSection(tablesTopic, l.Tables.Fault)}
+		r.Short.Problems = command.UnreadProblems(tablesTopic, l.Tables.Fault)
 		return r
 	}
 	list := l.Tables.Value
 	if list.Count == 0 {
-		r.Figures = answer.PlainText("It has no tables.")
+		r.Figures, r.Short.Fact = answer.PlainText("It has no tables."), "the database has no tables"
 		return r
 	}
 	r.Figures = answer.PlainText(answer.FormatGroupedCount(int64(list.Count), "table") + ", the largest first.")
@@ -76,7 +76,7 @@ func reportTableList(l postgres.TableListReport) command.Report {
 			buttons = append(buttons, command.TableButton(entry.Name, l.Target))
 		}
 	}
-	r.Tables = []answer.Table{table}
+	r.Tables, r.Short = []answer.Table{table}, shortTableList(l, buttons)
 	if len(buttons) > 0 {
 		r.Sections = []answer.Section{{
 			ID:      "details",
@@ -94,17 +94,21 @@ func tableOrSuggestionsView(typed string, r postgres.TableReport) (answer.View, 
 		section := answer.Section{
 			ID: "similar_tables", Summary: joinRelationNames(names), Buttons: tableButtons(names, r.Target),
 		}
-		return command.Report{ReportHeader: r.ReportHeader, Figures: answer.PlainText(lead), Sections: []answer.Section{section}}.FullView(title), nil
+		report := command.Report{ReportHeader: r.ReportHeader, Figures: answer.PlainText(lead), Sections: []answer.Section{section}}
+		report.Short.Title = lead
+		report.Short.AddLines(section.Buttons, section.Summary)
+		return tablesQuestion.ViewOfOne(title, report), nil
 	}
 	switch {
 	case r.Down != nil:
-		return command.Report{ReportHeader: r.ReportHeader}.FullView("Table " + answer.ShortName(typed)), nil
+		return tablesQuestion.ViewOfOne("Table "+answer.ShortName(typed), command.Report{ReportHeader: r.ReportHeader}), nil
 	case r.Lookup.Fault != nil:
 		unread := command.Report{
 			ReportHeader: r.ReportHeader,
 			Sections:     []answer.Section{command.UnreadSection(tableTopic, r.Lookup.Fault)},
 		}
-		return unread.FullView("Table " + answer.ShortName(typed)), nil
+		unread.Short.Problems = command.UnreadProblems(tableTopic, r.Lookup.Fault)
+		return tablesQuestion.ViewOfOne("Table "+answer.ShortName(typed), unread), nil
 	case lookup.Table != nil:
 		return tableDetailView(r), nil
 	case len(lookup.MatchingNames) > 0:
@@ -124,11 +128,6 @@ func tableOrSuggestionsView(typed string, r postgres.TableReport) (answer.View, 
 	question := fmt.Sprintf("There is no table called “%s”. Did you mean %s?",
 		answer.ShortName(typed), ops.Plural(len(similar), "this one", "one of these"))
 	return suggestTables("Tables", question, similar)
-}
-
-// tableButtons creates at most five buttons, because Slack has no room for more in a line.
-func tableButtons(names []string, target ops.Target) []answer.Button {
-	return ops.Map(names[:min(len(names), 5)], func(full string) answer.Button { return command.TableButton(full, target) })
 }
 
 func joinRelationNames(names []string) answer.Text {
@@ -181,17 +180,8 @@ func tableDetailView(t postgres.TableReport) answer.View {
 		r.Notes = []answer.Text{answer.PlainText("Its size is from its last VACUUM or ANALYZE, because the table is locked.")}
 	}
 
-	return r.FullView(tableKindTitle(f.Table.Kind) + " " + answer.ShortName(answer.WithoutPublicSchema(f.Table.Name)))
-}
-
-func tableKindTitle(kind postgres.TableKind) string {
-	return cmp.Or(map[postgres.TableKind]string{
-		postgres.MaterializedView: "Materialized view", postgres.ForeignTable: "Foreign table", postgres.PlainView: "View",
-	}[kind], "Table")
-}
-
-func hasNoOwnRows(f postgres.TableLookup) bool {
-	return f.Table.Kind == postgres.PlainView || f.Table.Kind == postgres.ForeignTable
+	r.Short = shortTable(t)
+	return tablesQuestion.ViewOfOne(tableTitle(f), r)
 }
 
 func describeTableSize(f postgres.TableLookup) string {
@@ -237,11 +227,6 @@ func columnTable(columns []postgres.Column) answer.Table {
 	}
 
 	for _, c := range columns {
-		columnType := answer.ShortName(c.Type)
-		if c.NotNull {
-			columnType += " not null"
-		}
-
 		value := answer.ShortName(string(c.Default))
 		switch {
 		case c.Identity:
@@ -252,7 +237,7 @@ func columnTable(columns []postgres.Column) answer.Table {
 
 		t.Rows = append(t.Rows, []answer.Text{
 			answer.PlainText(answer.ShortName(c.Name)),
-			answer.PlainText(columnType),
+			answer.PlainText(describeColumnType(c)),
 			answer.PlainText(value),
 		})
 	}

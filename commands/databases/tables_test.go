@@ -150,7 +150,7 @@ func TestSizesIndexesAndTablesAnswersMatchGoldenFiles(t *testing.T) {
 		"sizes_all": "sizes", "sizes_orders": "sizes orders", "sizes_down": "sizes archive", "indexes_all": "indexes", "indexes_orders": "indexes orders", "indexes_well": "indexes reporting",
 		"tables_list": "tables orders", "tables_one": "tables items orders", "tables_several": "tables bills orders", "tables_near": "tables sales.itmes orders",
 	} {
-		ExpectGolden(t, file+".golden", Ask(t, tools, Lee, line).FormatText()+"\n")
+		ExpectGolden(t, file+".golden", Ask(t, tools, Lee, line).FormatShortAndDetails()+"\n")
 	}
 	if view := Ask(t, tools, Lee, "tables unread orders"); view.Severity != ops.Unknown || !strings.Contains(view.FormatText(), "Took longer than 1.0 s") {
 		t.Errorf("got %s\nwant severity unknown and the timeout", view.FormatText())

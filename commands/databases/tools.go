@@ -65,8 +65,17 @@ type StatusPageReader interface {
 	ReadStatusesWithShortTimeout(ctx context.Context) []statuspage.ProviderStatus
 }
 
-func newReporter[Result any](read ReadFunc[Result], describe func(command.Asker, Result) command.Report) command.Reporter {
+func newReporter[Result any](
+	read ReadFunc[Result],
+	buildDetails func(command.Asker, Result) command.Report,
+	buildShort func(command.Asker, Result) command.ShortReport,
+) command.Reporter {
 	return func(ctx context.Context, asker command.Asker, target ops.Target) command.Report {
-		return describe(asker, read(ctx, target.Database))
+		result := read(ctx, target.Database)
+		report := buildDetails(asker, result)
+		if report.Down == nil {
+			report.Short = buildShort(asker, result)
+		}
+		return report
 	}
 }

@@ -62,9 +62,11 @@ func (d databaseTrend) view() answer.View {
 		if !d.OldestSampleAt.IsZero() {
 			view.Notes = []answer.Text{{{Text: "The oldest data is from "}, answer.MomentSpan(d.OldestSampleAt), {Text: "."}}}
 		}
+		view.Short = answer.NewShort(ops.NoSeverity, "No data about "+database+" for the last "+answer.PeriodText(d.lookBack))
+		view.Short.Lead, view.Short.Notes = answer.PlainText("dbbot collects data every minute while it runs. Try again soon."), view.Notes
 		return view
 	}
-	view.Lead = answer.PlainText(d.summarizeTrend())
+	view.Lead, view.Short = answer.PlainText(d.summarizeTrend()), d.shortAnswer()
 	var emptyCharts []string
 	for _, c := range d.charts() {
 		if _, _, hasValues := c.Range(); hasValues {
@@ -80,7 +82,7 @@ func (d databaseTrend) view() answer.View {
 		view.Notes = append(view.Notes, answer.PlainText(
 			"No data about: "+strings.Join(emptyCharts, ", ")+". See /db status "+database+"."))
 	}
-	if d.OldestSampleAt.After(d.ReadAt.Add(-d.lookBack).Add(d.PointWidth)) {
+	if d.beginsLate() {
 		view.Notes = append(view.Notes, answer.Text{{Text: "dbbot has data since "}, answer.MomentSpan(d.OldestSampleAt), {Text: "."}})
 	}
 	view.Notes = append(view.Notes, answer.PlainText(fmt.Sprintf(
@@ -88,24 +90,67 @@ func (d databaseTrend) view() answer.View {
 	return view
 }
 
-func (d databaseTrend) summarizeTrend() string {
-	var down, deadlocks int64
-	for _, p := range d.Points {
-		down += p.Looks - p.Up
-		if p.Deadlocks != nil {
-			deadlocks += *p.Deadlocks
+// shortAnswer says whether the database was available, what changed, and shows the two most important charts.
+func (d databaseTrend) shortAnswer() *answer.View {
+	database, period := answer.ShortName(d.target.Database), answer.PeriodText(d.lookBack)
+	short := answer.NewShort(ops.NoSeverity, database+" answered every check in the last "+period)
+	if minutes := d.countDownMinutes(); minutes > 0 {
+		short.Title = database + " did not answer for " + ops.FormatCount(minutes, "minute") + " in the last " + period
+	}
+	short.Lead = answer.Textf("%s",
+		answer.JoinNonEmpty(" ", d.describeConnections(), d.describeNotableGrowth(), d.describeUnusualThroughput(), d.describeDeadlocks()))
+
+	short.Parts = d.mainCharts()
+	note := answer.PlainText(answer.JoinNonEmpty(" · ", database, answer.ShortName(d.target.Environment)))
+	if d.beginsLate() {
+		note = answer.Textf("%v · data since %v", note, answer.MomentSpan(d.OldestSampleAt))
+	}
+	short.Notes = []answer.Text{note}
+	return short
+}
+
+// beginsLate reports whether dbbot has no samples for the beginning of the period.
+func (d databaseTrend) beginsLate() bool {
+	return d.OldestSampleAt.After(d.ReadAt.Add(-d.lookBack).Add(d.PointWidth))
+}
+
+// mainCharts are the charts of connections and transactions, if they have values.
+func (d databaseTrend) mainCharts() (parts []answer.Part) {
+	for _, c := range d.charts()[:2] {
+		if _, _, hasValues := c.Range(); hasValues {
+			c.TextOnly = true
+			parts = append(parts, answer.Part{Chart: &c})
 		}
 	}
+	return parts
+}
 
-	sentences := []string{d.describeConnections(), d.describeNotableGrowth(), d.describeUnusualThroughput()}
-	if down > 0 {
-		sentences = append(sentences, "It did not answer for "+ops.FormatCount(int(down), "minute")+".")
+func (d databaseTrend) summarizeTrend() string {
+	outage := ""
+	if minutes := d.countDownMinutes(); minutes > 0 {
+		outage = "It did not answer for " + ops.FormatCount(minutes, "minute") + "."
 	}
-	if n := int(deadlocks); n > 0 {
-		sentences = append(sentences, "There "+ops.Plural(n, "was", "were")+" "+ops.FormatCount(n, "deadlock")+".")
-	}
+	return answer.JoinNonEmpty(" ", d.describeConnections(), d.describeNotableGrowth(), d.describeUnusualThroughput(), outage, d.describeDeadlocks())
+}
 
-	return answer.JoinNonEmpty(" ", sentences...)
+func (d databaseTrend) countDownMinutes() (minutes int) {
+	for _, p := range d.Points {
+		minutes += int(p.Looks - p.Up)
+	}
+	return minutes
+}
+
+func (d databaseTrend) describeDeadlocks() string {
+	count := 0
+	for _, p := range d.Points {
+		if p.Deadlocks != nil {
+			count += int(*p.Deadlocks)
+		}
+	}
+	if count == 0 {
+		return ""
+	}
+	return "There " + ops.Plural(count, "was", "were") + " " + ops.FormatCount(count, "deadlock") + "."
 }
 
 func (d databaseTrend) describeConnections() string {
@@ -252,7 +297,7 @@ const (
 
 // StatusCharts are the two most important charts, for the end of a status: connections and transactions. If the samples cannot be
 // read quickly, there are none, and no error, because the charts are not important during an incident.
-func (t Tools) StatusCharts(ctx context.Context, asker command.Asker, target ops.Target) (parts []answer.Part) {
+func (t Tools) StatusCharts(ctx context.Context, asker command.Asker, target ops.Target) []answer.Part {
 	if t.Trends == nil {
 		return nil
 	}
@@ -262,11 +307,5 @@ func (t Tools) StatusCharts(ctx context.Context, asker command.Asker, target ops
 	if err != nil || len(history.Points) < 2 {
 		return nil
 	}
-	for _, c := range (databaseTrend{target, statusChartsPeriod, history, asker.Person.TimeZone}).charts()[:2] {
-		if _, _, hasValues := c.Range(); hasValues {
-			c.TextOnly = true
-			parts = append(parts, answer.Part{Chart: &c})
-		}
-	}
-	return parts
+	return databaseTrend{target, statusChartsPeriod, history, asker.Person.TimeZone}.mainCharts()
 }

@@ -12,7 +12,7 @@ import (
 )
 
 func VacuumCommand(read ReadFunc[postgres.VacuumReport]) command.Command {
-	return command.ReportQuestion("Vacuum", command.VacuumInfo, newReporter(read, reportVacuum))
+	return command.ReportQuestion("Vacuum", command.VacuumInfo, vacuumQuestion, newReporter(read, reportVacuum, shortVacuum))
 }
 
 func reportVacuum(asker command.Asker, v postgres.VacuumReport) command.Report {
@@ -163,7 +163,7 @@ func agoText(age ops.Duration) answer.Text {
 }
 
 func BloatCommand(reader postgres.JSONQuerier) command.Command {
-	return command.ReportQuestion("Bloat", command.BloatInfo,
+	return command.ReportQuestion("Bloat", command.BloatInfo, bloatQuestion,
 		func(ctx context.Context, _ command.Asker, target ops.Target) command.Report {
 			header, bloat := postgres.QueryFile[postgres.Bloat](ctx, reader, target.Database, "bloat")
 			return reportBloat(header, bloat)
@@ -188,5 +188,6 @@ func reportBloat(header postgres.ReportHeader, bloat postgres.Reading[postgres.B
 	return command.Report{
 		ReportHeader: header, OKSummary: command.MapReading(bloat, "the tables could not be read", describeBloat),
 		Sections: []answer.Section{facts.BuildSection(postgres.BloatFinding(bloat))}, Tables: []answer.Table{table},
+		Short: shortBloat(header, bloat),
 	}
 }

@@ -42,14 +42,14 @@ func TestVacuumShowsDeadRowsAndOffersToEndBlocker(t *testing.T) {
 
 	tools := StatusTools(t)
 	tools.Use(databases.VacuumCommand(fakeReports{vacuum: map[string]postgres.VacuumReport{"orders": piled, "reporting": tidy, "archive": {ReportHeader: HeaderOf(DownStatus(Archive))}}}.VacuumState))
-	ExpectGolden(t, "vacuum.golden", Ask(t, tools, Lee, "vacuum").FormatText()+"\n")
-	ExpectGolden(t, "vacuum_orders.golden", Ask(t, tools, Lee, "vacuum orders").FormatText()+"\n")
+	ExpectGolden(t, "vacuum.golden", Ask(t, tools, Lee, "vacuum").FormatShortAndDetails()+"\n")
+	ExpectGolden(t, "vacuum_orders.golden", Ask(t, tools, Lee, "vacuum orders").FormatShortAndDetails()+"\n")
 	ends := func(b string) bool { return strings.HasPrefix(b, "Terminate 4242: terminate 4242 orders started=") }
 	if got := ListButtons(Ask(t, tools, Lee, "vacuum orders")); !slices.ContainsFunc(got, ends) {
 		t.Errorf("buttons = %q, want one that terminates 4242", got)
 	}
 	view := Ask(t, tools, Lee, "vacuum reporting")
-	ExpectGolden(t, "vacuum_tidy.golden", view.FormatText()+"\n")
+	ExpectGolden(t, "vacuum_tidy.golden", view.FormatShortAndDetails()+"\n")
 	if view.Severity != ops.OK {
 		t.Errorf("severity with unreadable tables = %s, want OK", view.Severity)
 	}

@@ -131,3 +131,29 @@ func (a AppFailure) Section(asker command.Asker) (s answer.Section, isFailing bo
 		Buttons:  a.timeline.Releases.RemedyButtons(likeliest, asker),
 	}, true
 }
+
+// Problem is the failure as the first item of a short answer.
+func (a AppFailure) Problem(asker command.Asker) (p command.Problem, isFailing bool) {
+	problem, likeliest, isFailing := a.describeFailure()
+	if !isFailing {
+		return p, false
+	}
+
+	var since, cause answer.Text
+	if !likeliest.FirstAt.IsZero() {
+		since = answer.Textf("The errors began %v.", answer.MomentSpan(likeliest.FirstAt))
+	}
+	if likeliest.IsKnown() {
+		cause = answer.Textf("Likely cause: %v", likeliest.DescribeCause())
+	} else {
+		i := slices.IndexFunc(a.EndpointAnswers, func(r endpoint.CheckResult) bool { return r.Health.Severity == ops.Critical })
+		health := answer.EndSentenceWithSpace(a.EndpointAnswers[i].Health.Summary)
+		cause = answer.Textf("The health endpoint answers %sdbbot found no release or migration as the cause.", health)
+	}
+
+	return command.Problem{
+		Topic: ops.Topic{ID: "app_failure", Title: "Application"}, Severity: ops.Critical, Question: "health",
+		Title: answer.Capitalize(problem), Headline: answer.JoinTexts(" ", cause, since),
+		Buttons: a.timeline.Releases.RemedyButtons(likeliest, asker), TitleIsNeeded: true,
+	}, true
+}

@@ -3,6 +3,7 @@ package overview
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -24,12 +25,12 @@ func CheckCommand(t Tools) command.Command {
 			func() { reports = command.ReadReports(ctx, targets, t.runChecklist) },
 			func() { redisFindings = t.redisFindings(ctx) })
 		if len(reports) == 1 {
-			return reports[0].WithFindingSections(redisFindings).FullView("Checklist"), nil
+			return checkQuestion.ViewOfOne("Checklist", addChecks(reports[0], redisFindings)), nil
 		}
 		if len(reports) > 0 && len(redisFindings) > 0 {
-			reports = append(reports, command.Report{ID: "redis", Title: "Redis"}.WithFindingSections(redisFindings))
+			reports = append(reports, addChecks(command.Report{ID: "redis", Title: "Redis"}, redisFindings))
 		}
-		return command.BuildOverview("Checklists", "check", reports), nil
+		return checkQuestion.ViewOfSeveral("Checklists", reports), nil
 	})
 }
 
@@ -40,12 +41,28 @@ func (t Tools) runChecklist(ctx context.Context, target ops.Target) command.Repo
 	ops.RunParallel(
 		func() { database = t.ReadReadiness(ctx, target.Database) },
 		func() { backups = backupChecklistFindings(t.Backups.ReadBackupState(ctx, target)) },
-		func() { provider = t.providerAndSecretFindings(ctx, target) },
+		func() { provider = t.Backups.ReadProviderBackups(ctx, target).Findings() },
 		func() { migrations = t.MigrationFindings(ctx, target) },
 		func() { releases = t.Releases.ReleaseFindings(ctx, target) },
 		func() { endpoints = t.endpointFindings(ctx, target) })
-	return command.Report{ReportHeader: database.ReportHeader}.WithFindingSections(
-		slices.Concat(backups, provider, database.Findings(database.At), migrations, releases, endpoints))
+	return addChecks(command.Report{ReportHeader: database.ReportHeader},
+		slices.Concat(backups, provider, t.Databases[target.Database].SecretFindings, database.Findings(database.At), migrations, releases, endpoints))
+}
+
+var checkQuestion = command.ShortQuestion{Path: "check", OKTitle: "All checks passed"}
+
+// addChecks adds findings to a checklist. Its short answer counts them, and names the problems.
+func addChecks(r command.Report, findings []ops.Finding) command.Report {
+	r = r.WithFindingSections(findings)
+	r.Short.Problems = slices.Concat(r.Short.Problems, command.NewProblems(findings...))
+
+	if r.Down != nil { // most checks did not run
+		return r
+	}
+
+	passedCount := len(r.SectionsWithSeverity(ops.OK))
+	r.Short.Fact = fmt.Sprintf("%d of %s passed", passedCount, ops.FormatCount(passedCount+len(r.Short.Problems), "check"))
+	return r
 }
 
 // endpointFindings checks the health endpoints, and the HTTPS certificate of each.
@@ -54,12 +71,6 @@ func (t Tools) endpointFindings(ctx context.Context, target ops.Target) []ops.Fi
 		return nil
 	}
 	return endpoint.Findings(t.Endpoints.CheckAll(ctx, t.Databases[target.Database].Endpoints))
-}
-
-// providerAndSecretFindings checks the provider's backups, and the application's secrets that the configuration names.
-func (t Tools) providerAndSecretFindings(ctx context.Context, target ops.Target) []ops.Finding {
-	findings := t.Backups.ReadProviderBackups(ctx, target).Findings()
-	return append(findings, t.Databases[target.Database].SecretFindings...)
 }
 
 // redisFindings checks the Redis that all databases share: password, exposure, memory, eviction and persistence.

@@ -23,7 +23,6 @@ import (
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/redis"
-	"github.com/dbbot/dbbot/ops/secrets"
 	"github.com/dbbot/dbbot/ops/testkit/emulator"
 )
 
@@ -78,7 +77,6 @@ func simulatedStates(t *testing.T) map[string]Tools {
 	public.Encryption = ops.Finding{Topic: ops.Topic{Title: "HTTPS"}, Severity: ops.Critical, Summary: "plain http on a public host", Why: "Anyone can read it."}
 	all["an endpoint without TLS"] = WithEndpoints(Tools{}, FakeEndpoints{"orders": {public}})
 
-	all["a secret that everybody knows"] = Tools{Databases: map[string]command.Database{"orders": {SecretFindings: secrets.Check([]secrets.Secret{{Name: "JWT_SECRET", Value: "changeme"}})}}}
 	all["a provider without backups"] = Tools{Databases: map[string]command.Database{"orders": {Provider: &FakeProvider{History: restorepoint.History{Service: "Neon", Scope: "shop"}}}}}
 	for name, info := range map[string]string{
 		"memory": "used_memory:99\nmaxmemory:100\nmaxmemory_policy:noeviction", "size": "upstash_version:1\nused_memory:1\ntotal_data_size:99\nmax_data_size:100\nmaxmemory_policy:noeviction",

@@ -15,7 +15,7 @@ import (
 
 // findingPackages are the packages whose findings can be critical.
 var findingPackages = []string{
-	"..", "../../ops/postgres", "../../ops/redis", "../../ops/endpoint", "../../ops/secrets", "../../ops/platform/restorepoint",
+	"..", "../../ops/postgres", "../../ops/redis", "../../ops/endpoint", "../../ops/platform/restorepoint",
 	"../../ops/postgres/explain", "../../ops/postgres/diagnose", "../../ops/postgres/backends",
 }
 

@@ -55,6 +55,7 @@ func (t Tools) databaseStatusView(ctx context.Context, asker command.Asker, targ
 	view := r.FullView("")
 	addAppFailures(&view, asker, s)
 	view.Parts = append(view.Parts, charts...)
+	view.Short = shortStatus([]DatabaseStatus{s}, redis, dbbot)
 	return view
 }
 
@@ -67,12 +68,12 @@ func (t Tools) statusOverview(ctx context.Context, asker command.Asker, targets 
 		func() { redis = t.Servers.ReportRedis(ctx) },
 		func() { dbbot = t.reportDbbot(ctx) })
 	reports := make([]command.Report, len(statuses), len(statuses)+2)
-	for i, s := range statuses {
-		s.Asker = asker
-		reports[i] = s.BuildReport()
+	for i := range statuses {
+		statuses[i].Asker = asker
+		reports[i] = statuses[i].BuildReport()
 	}
 	reports = append(reports, ops.Filter([]command.Report{redis, dbbot}, func(r command.Report) bool {
-		return len(statuses) > 0 && r.Severity() != ops.OK
+		return len(statuses) > 0 && r.Severity() > ops.OK
 	})...)
 
 	columns := []answer.Column{
@@ -81,6 +82,7 @@ func (t Tools) statusOverview(ctx context.Context, asker command.Asker, targets 
 	}
 	view := command.BuildOverview("Status", "status", reports, columns...)
 	addAppFailures(&view, asker, statuses...)
+	view.Short = shortStatus(statuses, redis, dbbot)
 	return view
 }
 
@@ -113,7 +115,7 @@ func (t Tools) ReadDatabaseStatus(ctx context.Context, target ops.Target) Databa
 		},
 		func() { s.appFailure = t.Incidents.CheckEndpointsAndFindCause(ctx, target) },
 		func() { releases = t.Releases.ReleaseFindings(ctx, target) },
-		func() { providerFindings = t.providerAndSecretFindings(ctx, target) },
+		func() { providerFindings = t.Backups.ReadProviderBackups(ctx, target).Findings() },
 		func() { s.backups = t.Backups.ReadBackupState(ctx, target) })
 	if database.HasMigrations() {
 		s.Migrations = migrations.CompareMigrationsWithFolder(s.Status, files)
@@ -128,6 +130,10 @@ func (t Tools) ReadDatabaseStatus(ctx context.Context, target ops.Target) Databa
 		s.Findings = append(append(s.Findings, s.backups.Finding()), criticalFindings(backupChecklistFindings(s.backups)[1:])...)
 	}
 	s.Findings = append(s.Findings, criticalFindings(providerFindings)...)
+	for _, secret := range criticalFindings(database.SecretFindings) {
+		secret.Severity = ops.NoSeverity // the checklist judges secrets; scripts still find them in a status
+		s.Findings = append(s.Findings, secret)
+	}
 	return s
 }
 

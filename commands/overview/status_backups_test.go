@@ -75,7 +75,7 @@ func TestBackupProblemsRaiseStatusSeverity(t *testing.T) {
 		tools.BackupReader = store
 		tools.Requests = SingleRequestStore{}
 		report, screen := AskAsText(t, AllCommands(tools), "status orders"), AskAsText(t, AllCommands(tools), "status")
-		if !strings.Contains(report, tt.section) || !strings.HasPrefix(report, "orders, production: "+tt.severity) {
+		if !strings.Contains(report, tt.section) || !strings.Contains(report, "\norders, production: "+tt.severity+"\n") {
 			t.Errorf("%s: status = %s\nwant %s with %q", what, report, tt.severity, tt.section)
 		}
 		if !strings.Contains(screen, tt.line) {

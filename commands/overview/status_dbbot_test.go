@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/commands/answer"
-	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/ops"
@@ -55,7 +54,7 @@ func readerWithStatus(s postgres.Status) fakeDatabase {
 	return fakeDatabase{FakeStatus{"orders": s}, FakeReadiness{"orders": GoodReadiness(Orders)}}
 }
 
-// The status shows everything that any other question calls critical. The test asks each question about each possible problem.
+// The status shows everything that any other question calls critical, except weak secrets. The test asks each question about each possible problem.
 func TestStatusIsCriticalIfAnyOtherCommandReportsCriticalProblem(t *testing.T) {
 	bad := ops.Finding{Topic: ops.Topic{Title: "Thing"}, Severity: ops.Critical, Summary: "it is broken", Fix: ops.Words("Mend it.")}
 	sick := HealthyEndpoint()
@@ -65,9 +64,6 @@ func TestStatusIsCriticalIfAnyOtherCommandReportsCriticalProblem(t *testing.T) {
 		"its connection": func(b *Tools) { b.Reader = readerWithStatus(DownStatus(Orders)) },
 		"Redis":          func(b *Tools) { b.RedisReader = FakeRedisReport{Findings: []ops.Finding{bad}} },
 		"an endpoint":    func(b *Tools) { *b = WithEndpoints(*b, FakeEndpoints{"orders": {sick}}) },
-		"a secret": func(b *Tools) {
-			b.Configure("orders", func(d *command.Database) { d.SecretFindings = []ops.Finding{bad} })
-		},
 		"the backups": func(b *Tools) {
 			b.Databases, b.BackupReader = DatabasesWithBackups("orders"), &FakeBackupStore{}
 		},

@@ -6,6 +6,7 @@ WITH session AS MATERIALIZED (
     extract(epoch FROM clock_timestamp() - xact_start) AS transaction_age,
     extract(epoch FROM clock_timestamp() - query_start) AS query_age,
     extract(epoch FROM clock_timestamp() - state_change) AS state_age,
+    backend_start AS started, xact_start AS transaction, query_start,
     left(query, 1000) AS query, application_name ~ '^(pg_dump$|dbbot backup )' AS backup
   FROM pg_stat_activity
   WHERE datname = current_database() AND pid <> pg_backend_pid()

@@ -1,0 +1,255 @@
+package command
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres"
+)
+
+// ReportQuestion is a question about one or several databases, which it reads in parallel. title is that of the details.
+func ReportQuestion(title string, about CommandInfo, question ShortQuestion, readReport Reporter) Command {
+	question.Path = about.Path
+	return DatabasesQuestion(about, func(ctx context.Context, asker Asker, targets []ops.Target) (answer.View, error) {
+		reports := ReadReports(ctx, targets, func(ctx context.Context, target ops.Target) Report {
+			r := readReport(ctx, asker, target)
+			if r.Down != nil {
+				return Report{ReportHeader: r.ReportHeader}
+			}
+			return r
+		})
+		if len(reports) == 1 {
+			return question.ViewOfOne(title, reports[0]), nil
+		}
+		return question.ViewOfSeveral(title, reports), nil
+	})
+}
+
+// ViewOfSeveral returns the overview of the reports with its short answer. columns are those of the overview.
+func (sq ShortQuestion) ViewOfSeveral(title string, reports []Report, columns ...answer.Column) answer.View {
+	view := BuildOverview(title, sq.Path, slices.Clone(reports), columns...)
+	view.Short = sq.AnswerAboutAll(reports)
+	return view
+}
+
+const (
+	maxListedDatabases  = 4 // of more databases, those without a problem are rows of a table
+	maxProblemDatabases = 8 // further databases with problems are rows of the table, too
+)
+
+// AnswerAboutAll shows each database with its fact and its problems, the worst first. It returns nil for no database.
+func (sq ShortQuestion) AnswerAboutAll(reports []Report) *answer.View {
+	switch len(reports) {
+	case 0:
+		return nil
+	case 1:
+		return sq.AnswerAboutOne(reports[0])
+	}
+
+	reports = ops.Map(reports, Report.withDownProblem)
+	isUnread := func(r Report) bool { return r.isUnread() && r.shortSeverity() == ops.Unknown }
+	unread, read := ops.Filter(reports, isUnread), slices.DeleteFunc(slices.Clone(reports), isUnread)
+	servers := moveSharedShortProblems(read)
+	hasProblem := func(r Report) bool { return slices.ContainsFunc(r.Short.Problems, isProblem) }
+	troubled := ops.Filter(slices.Concat(servers, read), hasProblem)
+	answer.SortWorstFirst(troubled, Report.shortSeverity)
+	others := slices.DeleteFunc(slices.Clone(read), hasProblem)
+
+	short := sq.beginAnswerAboutAll(troubled, others, len(unread))
+	if len(reports) <= maxListedDatabases {
+		for _, r := range slices.Concat(troubled, others) {
+			sq.addDatabase(short, r, maxProblemItems)
+		}
+		addUnreadDatabases(short, unread)
+		return short
+	}
+
+	listedCount := min(len(troubled), maxProblemDatabases)
+	for _, r := range troubled[:listedCount] {
+		sq.addDatabase(short, r, 1)
+	}
+	addUnreadDatabases(short, unread)
+	short.AddTable(sq.databaseTable(slices.Concat(troubled[listedCount:], others)))
+	return short
+}
+
+func isProblem(p Problem) bool { return p.Severity >= ops.Warning }
+
+// beginAnswerAboutAll writes the title. It never says that all is well while something is not read.
+func (sq ShortQuestion) beginAnswerAboutAll(troubled, others []Report, unreadCount int) *answer.View {
+	short := answer.NewShort(ops.NoSeverity, sq.formatOKTitle(len(others)))
+	for _, r := range slices.Concat(troubled, others) {
+		short.Severity = max(short.Severity, r.shortSeverity())
+	}
+	if unreadCount > 0 {
+		short.Severity = max(short.Severity, ops.Unknown)
+	}
+
+	switch {
+	case len(troubled) > 0:
+		sq.describeTroubled(short, troubled)
+	case len(others) == 0:
+		short.Title = "No database is read yet"
+	case unreadCount > 0:
+		short.Title = fmt.Sprintf("No problem found in %d of %d databases so far", len(others), len(others)+unreadCount)
+	case short.Severity == ops.Unknown:
+		short.Title = "No problem found, but not everything could be checked"
+	}
+	return short
+}
+
+// describeTroubled makes the worst problem the title, and says who else has one.
+func (sq ShortQuestion) describeTroubled(short *answer.View, troubled []Report) {
+	worst, others := troubled[0], troubled[1:]
+	problems, _ := worst.splitProblems()
+	short.Title = problems[0].Title
+	if short.Title == "" {
+		short.Title = sq.describeProblems(worst)
+	}
+	short.Notification = answer.Textf("%s: %v", worst.shortName(), problems[0].Headline)
+
+	names := strings.Join(ops.Map(others, Report.shortName), ", ")
+	if len(others) >= maxListedDatabases {
+		names = fmt.Sprintf("%d others", len(others))
+	}
+	if len(others) > 0 {
+		short.Lead = answer.Textf("%s %s, too.", names, ops.Plural(len(others), "has a problem", "have problems"))
+	}
+}
+
+// addDatabase shows a database beside others. At most maxItems of its problems have their advice and buttons.
+func (sq ShortQuestion) addDatabase(short *answer.View, r Report, maxItems int) {
+	environment := answer.Textf("%s", answer.ShortName(r.Target.Environment))
+	lines := []answer.Text{answer.JoinTexts(" · ", answer.Text{answer.StrongSpan(r.shortName())}, environment)}
+	switch {
+	case r.Short.Lines != nil:
+		lines = append(lines, r.Short.Lines...)
+	case r.isServerProblem:
+		lines = append(lines, answer.PlainText("Down with its server."))
+	default:
+		lines = append(lines, Sentence(r.Short.Fact))
+	}
+	short.AddParagraph(ops.NoSeverity, lines...)
+
+	problems, unknown := r.splitProblems()
+	itemCount := min(len(problems), maxItems)
+	for _, p := range problems[:itemCount] {
+		sq.addProblem(short, r.Target, p)
+	}
+	if rest := problems[itemCount:]; len(rest) > 0 {
+		topics := ops.Map(rest, func(p Problem) string { return answer.TitleInSentence(p.Topic.Title) })
+		short.AddParagraph(rest[0].Severity, answer.Textf("Other problems: %s.", strings.Join(topics, ", ")))
+	}
+
+	last := short.Parts[len(short.Parts)-1].Section
+	if len(problems) > 0 && len(last.Buttons) == 0 && r.Target.Database != "" {
+		last.Buttons = []answer.Button{NamedDatabaseCallButton(sq.Path, r.Target)}
+	}
+	short.AddParagraph(ops.Unknown, unknownLines(unknown)...)
+}
+
+func addUnreadDatabases(short *answer.View, unread []Report) {
+	switch {
+	case len(unread) > maxProblemDatabases:
+		short.AddParagraph(ops.Unknown, answer.Textf("Not read yet: %d databases.", len(unread)))
+	case len(unread) > 0:
+		short.AddParagraph(ops.Unknown, answer.Textf("Not read yet: %s.", strings.Join(ops.Map(unread, Report.shortName), ", ")))
+	}
+}
+
+// databaseTable has the figures of the databases. A name is followed by the severity, unless all is well.
+func (sq ShortQuestion) databaseTable(reports []Report) answer.Table {
+	columns := sq.Columns
+	if columns == nil {
+		columns = []answer.Column{{ID: "summary", Name: "summary"}}
+	}
+	table := answer.Table{ID: "databases", Columns: append([]answer.Column{{ID: "database", Name: "database"}}, columns...)}
+
+	answer.SortWorstFirst(reports, Report.shortSeverity)
+	for _, r := range reports {
+		name := r.shortName()
+		switch {
+		case r.Down != nil && !r.isUnread():
+			name += " (down)"
+		case r.shortSeverity() > ops.OK:
+			name += " (" + r.shortSeverity().String() + ")"
+		}
+
+		cells := r.Short.Cells
+		if cells == nil && sq.Columns == nil {
+			cells = []answer.Text{answer.Textf("%s", r.Short.Fact)}
+		}
+		table.Rows = append(table.Rows, append([]answer.Text{answer.PlainText(name)}, cells...))
+	}
+	return table
+}
+
+// moveSharedShortProblems moves the problems that concern a whole server from its databases to a report of the server,
+// so that one cause is one item.
+func moveSharedShortProblems(reports []Report) (servers []Report) {
+	var addresses []string
+	databasesByAddress := map[string][]*Report{}
+	for i, r := range reports {
+		if r.ServerAddress == "" || r.isUnread() {
+			continue
+		}
+		if databasesByAddress[r.ServerAddress] == nil {
+			addresses = append(addresses, r.ServerAddress)
+		}
+		databasesByAddress[r.ServerAddress] = append(databasesByAddress[r.ServerAddress], &reports[i])
+	}
+
+	for _, address := range addresses {
+		if databases := databasesByAddress[address]; len(databases) > 1 {
+			servers = append(servers, takeServerProblems(databases))
+		}
+	}
+	return servers
+}
+
+// takeServerProblems removes the shared problems from the databases of one server, and returns them as its report.
+func takeServerProblems(databases []*Report) (server Report) {
+	names := ops.FormatCount(len(databases), "database")
+	if len(databases) == 2 {
+		names = databases[0].shortName() + " and " + databases[1].shortName()
+	}
+	server.Title = "The server of " + names
+
+	upCount, countByText := 0, map[string]int{}
+	for _, r := range databases {
+		if r.Down == nil {
+			upCount++
+		}
+		for _, p := range r.Short.Problems {
+			countByText[p.Topic.ID+p.Headline.String()]++
+		}
+	}
+
+	isShared := func(p Problem) bool {
+		if p.Topic == connectionTopic {
+			return upCount == 0
+		}
+		return isProblem(p) && postgres.ConcernsServer(p.Topic.ID, countByText[p.Topic.ID+p.Headline.String()] == upCount)
+	}
+	for _, r := range databases {
+		for _, p := range ops.Filter(r.Short.Problems, isShared) {
+			if slices.ContainsFunc(server.Short.Problems, func(known Problem) bool { return known.Topic == p.Topic }) {
+				continue
+			}
+			if p.Topic == connectionTopic {
+				p.Title = server.Title + " does not answer"
+			}
+			if server.Target.Database == "" { // buttons and statements need a database
+				server.Target.Database = r.Target.Database
+			}
+			server.Short.Problems = append(server.Short.Problems, p)
+		}
+		r.Short.Problems = slices.DeleteFunc(slices.Clone(r.Short.Problems), isShared)
+		r.isServerProblem = upCount == 0
+	}
+	return server
+}

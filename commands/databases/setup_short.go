@@ -1,0 +1,90 @@
+package databases
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres"
+)
+
+// shortSetup shows the SQL that is required, and what to write into the configuration. Optional steps are in the details.
+// duties has a section for each duty of dbbot.
+func shortSetup(target ops.Target, missing postgres.MissingSetup, duties []answer.Section) *answer.View {
+	name := answer.ShortName(target.Database)
+	short := answer.NewShort(ops.OK, "dbbot has all needed rights in "+name)
+	short.Notes = answer.NonEmptyLines(answer.JoinNonEmpty(" · ", name, answer.ShortName(target.Environment)))
+
+	var roles, configurationSteps []answer.Text
+	for _, duty := range duties {
+		short.Severity = max(short.Severity, duty.Severity)
+		configurationSteps = append(configurationSteps, duty.Lines...)
+		if duty.Severity == ops.OK {
+			roles = append(roles, answer.Figure(duty.Title, duty.Summary))
+		}
+	}
+
+	superuserSteps := superuserSection(missing)
+	switch script := missing.Script(); {
+	case script != "":
+		short.Title, short.Severity = "dbbot lacks rights in "+name, ops.Warning
+		short.Lead = answer.Textf("%s must run this in psql:", cmp.Or(answer.ShortName(missing.Admin), "A superuser"))
+		short.AddCode("", script)
+		short.AddCode("Then set a password for each new role", missing.PasswordCommands())
+	case superuserSteps.Severity == ops.Warning:
+		short.Title, short.Severity = "dbbot lacks rights that only a superuser can give", ops.Warning
+	case len(configurationSteps) > 0:
+		short.Title = "The roles are ready, but the configuration does not use them"
+	default:
+		short.AddParagraph(ops.NoSeverity, roles...)
+	}
+
+	if superuserSteps.Severity == ops.Warning {
+		heading := answer.Textf("Only a superuser can run this, %v:", superuserSteps.Summary)
+		short.AddParagraph(ops.NoSeverity, append([]answer.Text{heading}, superuserSteps.Lines...)...)
+	}
+	short.AddParagraph(ops.NoSeverity, configurationSteps...)
+	return short
+}
+
+// superuserSection lists the statements that the admin role may not run, and what does not work without them.
+func superuserSection(m postgres.MissingSetup) answer.Section {
+	section := answer.Section{
+		ID: "superuser_steps", Title: "Only a superuser can run this",
+		Summary: answer.PlainText("unless the provider also allows " + answer.ShortName(m.Admin)),
+	}
+	for _, statement := range m.SuperuserStatements() {
+		i := slices.IndexFunc(m.Steps, func(s postgres.SetupStep) bool { return s.SQL+";" == statement })
+		section.Lines = append(section.Lines, answer.Textf("%v %s", answer.LiteralSpan(statement), explainMissingStep(m.Steps[i])))
+		if !isOptionalSuperuserStep(m.Steps[i]) {
+			section.Severity = ops.Warning
+		}
+	}
+	return section
+}
+
+// isOptionalSuperuserStep reports whether a step needs a superuser and only one command needs the step.
+func isOptionalSuperuserStep(step postgres.SetupStep) bool {
+	return step.NeedsSuperuser && strings.HasPrefix(step.SQL, "CREATE EXTENSION")
+}
+
+// explainMissingStep says what does not work without a step, and the alternative if there is one.
+func explainMissingStep(step postgres.SetupStep) string {
+	switch {
+	case strings.HasPrefix(step.SQL, "CREATE EXTENSION"):
+		return "Without it, /db slow cannot show which statements take the most time."
+	case strings.HasSuffix(step.SQL, "BYPASSRLS") && step.Duty == "backup":
+		return "Without it, dbbot cannot take backups: row security hides rows from their owner, too. " +
+			"Alternatively, use ALTER TABLE … NO FORCE ROW LEVEL SECURITY."
+	case strings.HasSuffix(step.SQL, "BYPASSRLS"):
+		return "Without it, a restore skips foreign keys to tables with FORCE ROW LEVEL SECURITY, and reports them."
+	case step.Duty == "read":
+		return "Without it, dbbot cannot see what other roles do. Or set url to the admin's address."
+	case step.Duty == "cancel":
+		return "Without it, dbbot cannot end sessions of other roles."
+	}
+	lacking := map[string]string{"migrate": "migrations", "backup": "backups", "restore": "restores"}[step.Duty]
+	return "Without it, " + lacking + " may fail. dbbot check shows where."
+}
