@@ -1,0 +1,136 @@
+package query
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/sqltree"
+)
+
+// Grants are the statements after which the login for queries can read exactly the columns that are not hidden.
+// Requests store them.
+type Grants struct {
+	Role       string
+	Statements []string
+	Granted    []string // as table.column
+	Revoked    []string // as table.column
+	Hidden     []string // as table.column; only of the tables that the statements change
+}
+
+const grantTimeout = 30 * time.Second
+
+// grantableTablesSQL selects the tables of the current role's application, for the role $1, which need not exist yet.
+// Views are left out, because they can show hidden columns. So are the schemas of dbbot and of Supabase.
+const grantableTablesSQL = `
+WITH reader AS (SELECT (SELECT oid FROM pg_roles WHERE rolname = $1::name) AS oid),
+wanted AS (
+  SELECT c.oid, false AS is_in_path FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+  WHERE c.relkind IN ('r', 'p') AND NOT c.relispartition AND pg_has_role(c.relowner, 'USAGE')
+    AND n.nspname !~ '^(pg_|dbbot$|dbbot_|information_schema$|supabase_)'
+    AND NOT (n.nspname IN ('auth', 'storage', 'vault', 'realtime') AND to_regrole('supabase_admin') IS NOT NULL)
+    AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = 'pg_class'::regclass AND objid = c.oid AND deptype = 'e'))
+`
+
+// PlanGrants compares the grants with the tables. It only reads. Errors are *ops.Error.
+func (s *Service) PlanGrants(ctx context.Context, database string) (grants Grants, _ error) {
+	d := s.databases[database]
+	address, fault := connect.ParseAddress(d.URL)
+	if fault != nil {
+		return Grants{}, fault.ErrorFor("The query_url of " + ops.PrintableName(database))
+	}
+
+	err := d.runAsOwner(ctx, pgx.ReadOnly, func(ctx context.Context, tx pgx.Tx) error {
+		tables, err := readTables(ctx, tx.Conn(), d.Hide, grantableTablesSQL, address.RoleName())
+		grants = planGrants(address.RoleName(), tables)
+		return err
+	})
+	return grants, err
+}
+
+// ApplyGrants runs all statements in one transaction. Errors are *ops.Error.
+func (s *Service) ApplyGrants(ctx context.Context, database string, grants Grants) error {
+	return s.databases[database].runAsOwner(ctx, pgx.ReadWrite, func(ctx context.Context, tx pgx.Tx) error {
+		_, err := tx.Conn().PgConn().Exec(ctx, strings.Join(grants.Statements, "\n")).ReadAll()
+		return err
+	})
+}
+
+func (d Database) runAsOwner(ctx context.Context, mode pgx.TxAccessMode, run func(context.Context, pgx.Tx) error) error {
+	if d.OwnerURL == "" {
+		return &ops.Error{
+			Message: "dbbot cannot grant columns of " + ops.PrintableName(d.Name) + ", because it has no login of their owner.",
+			Hint:    "Ask dbbot's operator to set migrate_url.",
+		}
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, grantTimeout)
+	defer cancel()
+	options := connect.Options{URL: d.OwnerURL, DisplayName: d.Name, URLSetting: "migrate_url", Application: "dbbot"}
+	conn, err := connect.Open(ctx, options)
+	if err != nil {
+		return err
+	}
+	defer connect.Close(conn)
+
+	err = pgx.BeginTxFunc(ctx, conn, pgx.TxOptions{AccessMode: mode}, func(tx pgx.Tx) error {
+		settings := fmt.Sprintf("SET LOCAL search_path = pg_catalog; SET LOCAL lock_timeout = %d", lockTimeout.Milliseconds())
+		if _, err := conn.PgConn().Exec(ctx, settings).ReadAll(); err != nil {
+			return err
+		}
+		return run(ctx, tx)
+	})
+	if err != nil {
+		return options.ExplainError(err)
+	}
+	return nil
+}
+
+func planGrants(role string, tables []Table) Grants {
+	grants := Grants{Role: role}
+	for _, table := range tables {
+		grants.addTable(table)
+	}
+	return grants
+}
+
+// addTable replaces a grant on the whole table by grants on columns, because it would include every future column.
+func (g *Grants) addTable(table Table) {
+	role := sqltree.QuoteIdentifier(g.Role)
+	toRevoke := table.selectColumns(func(c TableColumn) bool { return c.IsHidden && (c.HasGrant || table.HasTableGrant) })
+	toGrant := table.selectColumns(func(c TableColumn) bool { return !c.IsHidden && (!c.IsReadable || table.HasTableGrant) })
+	needsSchema := !table.CanUseSchema && len(table.HiddenColumns()) < len(table.Columns)
+	if len(toRevoke)+len(toGrant) == 0 && !needsSchema {
+		return
+	}
+
+	useSchema := fmt.Sprintf("GRANT USAGE ON SCHEMA %s TO %s;", sqltree.QuoteIdentifier(table.Schema), role)
+	if needsSchema && !slices.Contains(g.Statements, useSchema) {
+		g.Statements = append(g.Statements, useSchema)
+	}
+	if table.HasTableGrant {
+		g.Statements = append(g.Statements, fmt.Sprintf("REVOKE SELECT ON %s FROM %s;", table.sqlName(), role))
+	} else if len(toRevoke) > 0 {
+		const format = "REVOKE SELECT (%s) ON %s FROM %s;"
+		g.Statements = append(g.Statements, fmt.Sprintf(format, sqltree.QuoteIdentifiers(toRevoke), table.sqlName(), role))
+	}
+	if len(toGrant) > 0 {
+		const format = "GRANT SELECT (%s) ON %s TO %s;"
+		g.Statements = append(g.Statements, fmt.Sprintf(format, sqltree.QuoteIdentifiers(toGrant), table.sqlName(), role))
+	}
+
+	g.Granted = append(g.Granted, table.Qualify(toGrant)...)
+	g.Revoked = append(g.Revoked, table.Qualify(toRevoke)...)
+	g.Hidden = append(g.Hidden, table.Qualify(table.HiddenColumns())...)
+}
+
+// Qualify puts the table's name before the names of columns.
+func (t Table) Qualify(columns []string) []string {
+	return ops.Map(columns, func(column string) string { return t.DisplayName() + "." + column })
+}

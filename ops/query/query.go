@@ -1,0 +1,218 @@
+// Package query runs one SELECT for a person or an agent, with a login of its own. It cannot write, it ends within
+// fixed limits, and it stops as soon as it blocks another session. PostgreSQL hides columns through column grants.
+//
+// Read query.go first. statement.go parses the SQL, unsafe_code.go refuses functions with side effects, watch.go stops
+// a query, tables.go and hidden.go say which columns are hidden, and grants.go keeps the login's grants up to date.
+package query
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
+)
+
+// The limits of a query.
+const (
+	MaxDuration   = 5 * time.Second // on the server
+	MaxRows       = 1000
+	MaxBytes      = 1 << 20 // of all values together
+	MaxValueRunes = 100_000
+	// MaxTotalDuration includes the wait for earlier queries, and the login.
+	MaxTotalDuration = 15 * time.Second
+)
+
+const (
+	lockTimeout   = time.Second
+	cancelTimeout = 500 * time.Millisecond // then the session is terminated
+	// maxMessageBytes limits one row or error from the server, so that a row of many long values cannot fill the memory.
+	maxMessageBytes = 8 * MaxBytes
+)
+
+// Database says how to query one database.
+type Database struct {
+	Name     string
+	URL      ops.Secret // the login that reads rows
+	WatchURL ops.Secret // a login with pg_monitor, which sees whether a query blocks another session
+	OwnerURL ops.Secret // a login that can grant columns; may be empty
+	Hide     []Pattern
+	// Timeout replaces MaxDuration if it is not zero.
+	Timeout time.Duration
+}
+
+// Service runs queries, one at a time for each database.
+type Service struct {
+	databases map[string]Database
+	turns     map[string]chan struct{}
+}
+
+func NewService(databases []Database) *Service {
+	s := &Service{databases: map[string]Database{}, turns: map[string]chan struct{}{}}
+	for _, d := range databases {
+		s.databases[d.Name], s.turns[d.Name] = d, make(chan struct{}, 1)
+	}
+	return s
+}
+
+// IsConfigured reports whether a database has a login for queries.
+func (s *Service) IsConfigured(database string) bool { return s.databases[database].URL != "" }
+
+// Run runs a statement in a read-only transaction of a new session, and never commits it. Errors are *ops.Error. Those
+// with the cause ErrStatement may contain values of rows, so they are only for the person who asked.
+func (s *Service) Run(ctx context.Context, database string, statement Statement) (Result, error) {
+	d := s.databases[database]
+	ctx, cancel := context.WithTimeoutCause(ctx, MaxTotalDuration-MaxDuration+d.timeout(), d.timeoutError())
+	defer cancel()
+
+	select {
+	case s.turns[database] <- struct{}{}:
+		defer func() { <-s.turns[database] }()
+	case <-ctx.Done():
+		return Result{}, d.busyError(ctx.Err())
+	}
+
+	conn, watchConn, err := d.openSessions(ctx)
+	if err != nil {
+		return Result{}, err
+	}
+	defer connect.Close(watchConn)
+
+	q := &session{Database: d, conn: conn, statement: statement, applicationName: "dbbot query " + rand.Text()}
+	return q.runWatched(ctx, watchConn)
+}
+
+func (d Database) timeout() time.Duration { return cmp.Or(d.Timeout, MaxDuration) }
+
+func (d Database) openSessions(ctx context.Context) (conn, watchConn *pgx.Conn, _ error) {
+	var err, watchErr error
+	watchOptions := connect.Options{URL: d.WatchURL, DisplayName: d.Name, URLSetting: "url", Application: "dbbot"}
+	ops.RunParallel(
+		func() { conn, err = d.openQuerySession(ctx) },
+		func() { watchConn, watchErr = connect.Open(ctx, watchOptions) },
+	)
+	if err == nil && watchErr == nil {
+		return conn, watchConn, nil
+	}
+
+	for _, opened := range []*pgx.Conn{conn, watchConn} {
+		if opened != nil {
+			connect.Close(opened)
+		}
+	}
+	return nil, nil, cmp.Or(err, watchErr)
+}
+
+// openQuerySession waits while the role's connection limit is reached, because another instance of dbbot runs a query.
+func (d Database) openQuerySession(ctx context.Context) (*pgx.Conn, error) {
+	options := connect.Options{
+		URL: d.URL, DisplayName: d.Name, URLSetting: "query_url", Application: "dbbot query", CancelTimeout: cancelTimeout,
+	}
+	config, err := options.DriverConfig()
+	if err != nil {
+		return nil, err
+	}
+	config.MaxProtocolMessageBodyLen = maxMessageBytes
+
+	waitCtx, cancel := context.WithTimeout(ctx, d.timeout()+time.Second)
+	defer cancel()
+	for retry := 0; ; retry++ {
+		conn, err := connect.Dial(ctx, config, false)
+		switch {
+		case err == nil:
+			return conn, nil
+		case connect.SQLState(err) != tooManyConnections:
+			return nil, options.ExplainError(err)
+		case !ops.Sleep(waitCtx, ops.Backoff(20*time.Millisecond, 500*time.Millisecond, retry)):
+			return nil, d.busyError(err)
+		}
+	}
+}
+
+// session is one query with its connection.
+type session struct {
+	Database
+	conn            *pgx.Conn
+	statement       Statement
+	applicationName string // identifies the session on the server, also behind a pooler
+	tables          []Table
+	isFinished      bool // the server has answered everything, so closing the connection ends the session
+}
+
+// runWatched closes the connection, and makes sure that the session has ended on the server.
+func (s *session) runWatched(ctx context.Context, watchConn *pgx.Conn) (Result, error) {
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	watchEnded := make(chan struct{})
+	go func() {
+		defer close(watchEnded)
+		stop(s.waitUntilBlocking(ctx, watchConn))
+	}()
+
+	result, err := s.runInTransaction(ctx)
+	stopReason, wasStopped := errors.AsType[*ops.Error](context.Cause(ctx))
+	s.isFinished = !s.conn.IsClosed() && !s.conn.PgConn().IsBusy()
+	connect.Close(s.conn)
+	stop(nil)
+	<-watchEnded
+	s.terminateIfRunning(ctx, watchConn)
+
+	switch {
+	case err == nil:
+		return result, nil
+	case wasStopped:
+		return Result{}, stopReason
+	}
+	return Result{}, s.explainError(err)
+}
+
+// runInTransaction leaves the transaction open. It is rolled back when the connection closes.
+func (s *session) runInTransaction(ctx context.Context) (Result, error) {
+	if _, err := s.conn.PgConn().Exec(ctx, s.beginSQL()).ReadAll(); err != nil {
+		return Result{}, err
+	}
+
+	var err error
+	if s.tables, err = readNamedTables(ctx, s.conn, s.statement, s.Hide); err != nil {
+		return Result{}, err
+	}
+	if err := refuseUnsafeCode(ctx, s.conn, s.statement, s.tables); err != nil {
+		return Result{}, err
+	}
+	sql, err := s.statement.withoutHiddenColumns(s.tables)
+	if err != nil {
+		return Result{}, err
+	}
+
+	if _, err := s.conn.PgConn().Exec(ctx, "SET LOCAL search_path TO DEFAULT").ReadAll(); err != nil {
+		return Result{}, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, s.timeout()+cancelTimeout) // a function can catch the server's timeout
+	defer cancel()
+	result, err := readRows(ctx, s.conn.PgConn(), sql)
+	result.Tables = s.tables
+	return result, err
+}
+
+// beginSQL sets everything for the transaction only, so that it also holds behind a pooler. The server's limits end the
+// session even if dbbot crashes. The search path is safe for dbbot's own queries, and dbbot.path has the login's path.
+func (s *session) beginSQL() string {
+	return fmt.Sprintf(`BEGIN READ ONLY;
+		SET LOCAL application_name = %s;
+		SET LOCAL statement_timeout = %d;
+		SET LOCAL idle_in_transaction_session_timeout = %d;
+		SET LOCAL lock_timeout = %d;
+		SET LOCAL max_parallel_workers_per_gather = 0;
+		SET LOCAL standard_conforming_strings = on;
+		SET LOCAL client_encoding = 'UTF8';
+		SET LOCAL datestyle = 'ISO';
+		SELECT pg_catalog.set_config('dbbot.path', pg_catalog.current_schemas(true)::pg_catalog.text, true);
+		SET LOCAL search_path = pg_catalog`,
+		ops.QuoteLiteral(s.applicationName), s.timeout().Milliseconds(), MaxDuration.Milliseconds(), lockTimeout.Milliseconds())
+}

@@ -1,0 +1,24 @@
+-- What one role can read of some relations. It follows a WITH that defines wanted (oid, is_in_path) and reader (oid).
+SELECT coalesce(json_agg(json_build_object(
+  'schema', n.nspname, 'name', c.relname, 'is_in_path', w.is_in_path, 'oid', c.oid::bigint,
+  'is_view', c.relkind NOT IN ('r', 'p'),
+  'is_catalog', n.nspname IN ('pg_catalog', 'information_schema'),
+  'has_row_security', row_security_active(c.oid),
+  'can_use_schema', has_schema_privilege(reader.oid, n.oid, 'USAGE'),
+  'has_table_grant', EXISTS (
+    SELECT FROM aclexplode(c.relacl) g WHERE g.grantee = reader.oid AND g.privilege_type = 'SELECT'),
+  'ancestors', (
+    SELECT json_agg(json_build_object('schema', pn.nspname, 'name', p.relname))
+    FROM pg_partition_ancestors(c.oid) a JOIN pg_class p ON p.oid = a.relid JOIN pg_namespace pn ON pn.oid = p.relnamespace),
+  'columns', (
+    SELECT json_agg(json_build_object(
+      'name', a.attname,
+      'can_hold_secret', t.typcategory IN ('S', 'U', 'A'),
+      'is_readable', has_column_privilege(reader.oid, c.oid, a.attnum, 'SELECT'),
+      'has_grant', EXISTS (
+        SELECT FROM aclexplode(a.attacl) g WHERE g.grantee = reader.oid AND g.privilege_type = 'SELECT')
+    ) ORDER BY a.attnum)
+    FROM pg_attribute a JOIN pg_type t ON t.oid = a.atttypid
+    WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped)
+) ORDER BY n.nspname, c.relname), '[]')
+FROM wanted w JOIN pg_class c ON c.oid = w.oid JOIN pg_namespace n ON n.oid = c.relnamespace, reader

@@ -1,0 +1,145 @@
+package query
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	pg "github.com/pganalyze/pg_query_go/v6"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate/script"
+	"github.com/dbbot/dbbot/ops/sqltree"
+)
+
+// MaxStatementBytes is far above what people type, and what Slack sends.
+const MaxStatementBytes = 100_000
+
+// Statement is one SELECT, with the names that it uses. Parse creates it.
+type Statement struct {
+	text string
+	tree *pg.Node
+
+	relations   []relationName
+	withNames   []string // of its common table expressions
+	functions   []string // names before a bracket
+	fields      []string // names after a dot, which can be functions, too: (123).pg_terminate_backend
+	columns     []string // the last part of each reference to a column or a whole row
+	operators   []string
+	types       []string
+	hasAsterisk bool
+}
+
+// relationName is a table as a statement names it. Schema is empty if the search path decides.
+type relationName struct {
+	Schema string `json:"schema"`
+	Name   string `json:"name"`
+}
+
+const changeHint = "To change something, use /db run with the statement."
+
+// Parse accepts one SELECT that neither writes nor locks rows. It does no I/O. Errors are *ops.Error.
+func Parse(sql string) (Statement, error) {
+	if len(sql) > MaxStatementBytes {
+		message := fmt.Sprintf("The statement has %s. The limit is %s.", ops.Bytes(len(sql)), ops.Bytes(MaxStatementBytes))
+		return Statement{}, statementError(message, "Send a shorter statement.")
+	}
+
+	parsed := script.Parse([]byte(sql))
+	if problem := strings.TrimSuffix(parsed.ParseError+parsed.RefusalReason, "."); problem != "" {
+		return Statement{}, statementError("This is not valid SQL: "+ops.Printable(problem, maxErrorRunes)+".", quotingHint)
+	}
+	if len(parsed.Statements) != 1 {
+		return Statement{}, statementError("A query is exactly one statement.", "Send each SELECT on its own.")
+	}
+
+	only := parsed.Statements[0]
+	if only.Node.GetSelectStmt() == nil {
+		return Statement{}, statementError("A query can only be a SELECT.", changeHint)
+	}
+
+	s := Statement{text: strings.TrimRight(only.Text, "; \t\r\n"), tree: only.Node}
+	var refusal error
+	sqltree.WalkMessages(s.tree.ProtoReflect(), func(message protoreflect.Message) {
+		s.collectNames(message.Interface())
+		if err := refuseNode(message.Interface()); err != nil {
+			refusal = err
+		}
+	})
+	return s, refusal
+}
+
+func refuseNode(node any) error {
+	switch node.(type) {
+	case *pg.InsertStmt, *pg.UpdateStmt, *pg.DeleteStmt, *pg.MergeStmt, *pg.IntoClause:
+		return statementError("This statement writes, and a query can only read.", changeHint)
+	case *pg.LockingClause:
+		return statementError("A query cannot lock rows.", "Remove FOR UPDATE or FOR SHARE.")
+	case *pg.ParamRef:
+		return statementError("A query cannot have parameters.", "Replace $1 and the others by their values.")
+	}
+	return nil
+}
+
+func (s *Statement) collectNames(node any) {
+	switch n := node.(type) {
+	case *pg.RangeVar:
+		s.relations = append(s.relations, relationName{n.GetSchemaname(), n.GetRelname()})
+	case *pg.CommonTableExpr:
+		s.withNames = append(s.withNames, n.GetCtename())
+	case *pg.FuncCall:
+		s.functions = append(s.functions, sqltree.UnqualifiedName(n.GetFuncname()))
+	case *pg.A_Indirection:
+		s.fields = append(s.fields, sqltree.StringValues(n.GetIndirection())...)
+	case *pg.ColumnRef:
+		s.columns = append(s.columns, sqltree.UnqualifiedName(n.GetFields()))
+		s.fields = append(s.fields, sqltree.StringValues(n.GetFields()[1:])...)
+	case *pg.A_Star:
+		s.hasAsterisk = true
+	case *pg.A_Expr:
+		s.operators = append(s.operators, sqltree.UnqualifiedName(n.GetName()))
+	case *pg.SubLink:
+		s.operators = append(s.operators, sqltree.UnqualifiedName(n.GetOperName()))
+	case *pg.SortBy:
+		s.operators = append(s.operators, sqltree.UnqualifiedName(n.GetUseOp()))
+	case *pg.TypeName:
+		s.types = append(s.types, sqltree.UnqualifiedTypeName(n))
+	}
+}
+
+// WithoutConstants returns the statement with $1, $2 and so on instead of its constants, and without comments, which
+// may contain the same values.
+func (s Statement) WithoutConstants() string {
+	tokens, err := pg.Scan(s.text)
+	if err != nil {
+		return "SELECT …"
+	}
+
+	var text strings.Builder
+	previousEnd, constantCount := int32(0), 0
+	for _, token := range tokens.GetTokens() {
+		if slices.Contains(commentTokens, token.GetToken()) {
+			continue
+		}
+		if token.GetStart() > previousEnd && text.Len() > 0 {
+			text.WriteByte(' ')
+		}
+		previousEnd = token.GetEnd()
+
+		if slices.Contains(constantTokens, token.GetToken()) {
+			constantCount++
+			fmt.Fprintf(&text, "$%d", constantCount)
+		} else {
+			text.WriteString(s.text[token.GetStart():token.GetEnd()])
+		}
+	}
+	return text.String()
+}
+
+var (
+	commentTokens  = []pg.Token{pg.Token_SQL_COMMENT, pg.Token_C_COMMENT}
+	constantTokens = []pg.Token{
+		pg.Token_SCONST, pg.Token_USCONST, pg.Token_BCONST, pg.Token_XCONST, pg.Token_ICONST, pg.Token_FCONST,
+	}
+)

@@ -1,0 +1,120 @@
+package query
+
+import (
+	"context"
+	_ "embed"
+	"encoding/json"
+	"slices"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/sqltree"
+)
+
+// Table is a table or view, and what the login for queries can read of it.
+type Table struct {
+	relationName
+	OID            uint32         `json:"oid"`
+	IsInPath       bool           `json:"is_in_path"` // its name without a schema means this table
+	IsView         bool           `json:"is_view"`    // also materialized views and foreign tables
+	IsCatalog      bool           `json:"is_catalog"`
+	HasRowSecurity bool           `json:"has_row_security"` // for the role that asked
+	CanUseSchema   bool           `json:"can_use_schema"`
+	HasTableGrant  bool           `json:"has_table_grant"` // to the role itself
+	Ancestors      []relationName `json:"ancestors"`       // of a partition
+	Columns        []TableColumn  `json:"columns"`
+}
+
+type TableColumn struct {
+	Name          string `json:"name"`
+	CanHoldSecret bool   `json:"can_hold_secret"` // it is no number, time, boolean or enum
+	IsReadable    bool   `json:"is_readable"`     // by any grant
+	HasGrant      bool   `json:"has_grant"`       // on the column, to the role itself
+	IsHidden      bool   `json:"-"`               // by the configuration, or because of its name
+}
+
+// DisplayName leaves out the schema public.
+func (t Table) DisplayName() string {
+	if t.Schema == "public" {
+		return t.Name
+	}
+	return t.Schema + "." + t.Name
+}
+
+func (t Table) sqlName() string { return sqltree.TableSQL(t.Schema, t.Name) }
+
+// HiddenColumns returns the columns that nobody may see.
+func (t Table) HiddenColumns() []string {
+	return t.selectColumns(func(c TableColumn) bool { return c.IsHidden })
+}
+
+// UngrantedColumns returns the columns that are not hidden, but that the login cannot read yet.
+func (t Table) UngrantedColumns() []string {
+	return t.selectColumns(func(c TableColumn) bool { return !c.IsHidden && !(c.IsReadable && t.CanUseSchema) })
+}
+
+// exposedColumns returns the hidden columns that the login can read, because it has too many rights.
+func (t Table) exposedColumns() []string {
+	return t.selectColumns(func(c TableColumn) bool { return c.IsHidden && c.IsReadable })
+}
+
+func (t Table) visibleColumns() []string {
+	return t.selectColumns(func(c TableColumn) bool { return !c.IsHidden && c.IsReadable })
+}
+
+func (t Table) selectColumns(keep func(TableColumn) bool) []string {
+	return ops.Map(ops.Filter(t.Columns, keep), func(c TableColumn) string { return c.Name })
+}
+
+func (t Table) matchesPattern(p Pattern, column string) bool {
+	matches := func(name relationName) bool { return p.matches(name, column) }
+	return matches(t.relationName) || slices.ContainsFunc(t.Ancestors, matches)
+}
+
+//go:embed sql/columns.sql
+var columnsSQL string
+
+// namedTablesSQL resolves the names in $1 as the login's search path does.
+const namedTablesSQL = `
+WITH reader AS (SELECT oid FROM pg_roles WHERE rolname = current_user),
+named AS (SELECT DISTINCT * FROM json_to_recordset($1::json) AS r (schema name, name name)),
+candidate AS (
+  SELECT c.oid, c.relname, named.schema = '' AS is_unqualified,
+    array_position(current_setting('dbbot.path')::name[], n.nspname) AS place
+  FROM named JOIN pg_class c ON c.relname = named.name JOIN pg_namespace n ON n.oid = c.relnamespace
+  WHERE named.schema IN ('', n.nspname) AND c.relkind IN ('r', 'p', 'v', 'm', 'f')),
+wanted AS (
+  SELECT oid, bool_or(is_unqualified) AS is_in_path FROM candidate c
+  WHERE NOT is_unqualified OR place = (SELECT min(place) FROM candidate WHERE relname = c.relname AND is_unqualified)
+  GROUP BY oid)
+`
+
+func readNamedTables(ctx context.Context, conn *pgx.Conn, s Statement, hide []Pattern) ([]Table, error) {
+	return readTables(ctx, conn, hide, namedTablesSQL, encodeList(s.relations))
+}
+
+// readTables reads the tables that withSQL selects, and marks their hidden columns.
+func readTables(ctx context.Context, conn *pgx.Conn, hide []Pattern, withSQL string, args ...any) (tables []Table, _ error) {
+	var encoded string
+	if err := conn.QueryRow(ctx, withSQL+columnsSQL, args...).Scan(&encoded); err != nil {
+		return nil, err
+	}
+	if err := json.Unmarshal([]byte(encoded), &tables); err != nil {
+		return nil, err
+	}
+
+	for _, table := range tables {
+		for i, column := range table.Columns {
+			isConfigured := slices.ContainsFunc(hide, func(p Pattern) bool { return table.matchesPattern(p, column.Name) })
+			table.Columns[i].IsHidden = isConfigured || column.CanHoldSecret && looksSecret(table.Name, column.Name)
+		}
+	}
+	return tables, nil
+}
+
+// encodeList returns a JSON array, also for nil.
+func encodeList[T any](items []T) string {
+	encoded, _ := json.Marshal(append([]T{}, items...)) // plain data: cannot fail
+	return string(encoded)
+}

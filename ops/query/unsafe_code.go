@@ -1,0 +1,52 @@
+package query
+
+import (
+	"context"
+	_ "embed"
+	"errors"
+	"slices"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/dbbot/dbbot/ops"
+)
+
+//go:embed sql/unsafe_code.sql
+var unsafeCodeSQL string
+
+// sampleCatalogs have values of other tables, or passwords. PostgreSQL filters them by the login's rights, which does
+// not suffice if it has too many.
+var sampleCatalogs = []string{
+	"pg_stats", "pg_stats_ext", "pg_stats_ext_exprs", "pg_statistic", "pg_statistic_ext_data",
+	"pg_authid", "pg_shadow", "pg_user_mapping", "pg_user_mappings", "pg_subscription",
+}
+
+// refuseUnsafeCode asks the server which functions the statement can reach. READ ONLY alone does not stop a function
+// that takes an advisory lock, ends a session, changes a setting or reads hidden columns for its caller.
+func refuseUnsafeCode(ctx context.Context, conn *pgx.Conn, s Statement, tables []Table) error {
+	for _, table := range tables {
+		if table.IsCatalog && slices.Contains(sampleCatalogs, table.Name) {
+			return statementError("A query cannot read "+table.Name+", because it can contain hidden values.", "")
+		}
+	}
+
+	var function, source string
+	oids := ops.Map(tables, func(t Table) uint32 { return t.OID })
+	err := conn.QueryRow(ctx, unsafeCodeSQL,
+		encodeList(oids), encodeList(s.functions), encodeList(s.fields), encodeList(s.operators), encodeList(s.types),
+	).Scan(&function, &source)
+
+	const hint = "A query can use PostgreSQL's own functions without side effects. For sessions, use /db activity."
+	function, source = ops.PrintableName(function), ops.PrintableName(source)
+	switch {
+	case errors.Is(err, pgx.ErrNoRows):
+		return nil
+	case err != nil:
+		return err
+	case function == "":
+		return statementError("A query cannot read "+source+", because its limits do not hold on the other server.", "")
+	case source == "":
+		return statementError("A query cannot call "+function+"(), because it may have side effects.", hint)
+	}
+	return statementError("A query cannot use "+source+", because it calls "+function+"(), which may have side effects.", hint)
+}
