@@ -238,7 +238,7 @@ func (i *interaction) explainToProgram(err error) error {
 
 // checkTerminalPermission allows only reading: a terminal has no approvers.
 func checkTerminalPermission(risk ops.Risk, _ ops.Target) (allowed bool, reason string) {
-	if risk != ops.RiskRead {
+	if risk != ops.RiskRead && risk != policy.QueryRows {
 		return false, "In a terminal, dbbot only answers questions."
 	}
 	return true, ""

@@ -147,6 +147,9 @@ func (i *interaction) requireQuestion(call command.BoundCall, parseErr error) (c
 // runQuestion returns in time even if the command hangs. If that time is too short for all databases, the answer is
 // partial (complete.go).
 func (i *interaction) runQuestion(call command.BoundCall, asker command.Asker, targets []ops.Target) (answer.View, error) {
+	if call.Path == command.QueryInfo.Path {
+		return i.runQuery(call, asker, targets)
+	}
 	if i.waitsForAll {
 		return i.runQuestionForAllDatabases(call, asker, targets)
 	}

@@ -40,6 +40,7 @@ type DocumentTable struct {
 	Title   string              `json:"title,omitempty"`
 	Columns []DocumentKey       `json:"columns"`
 	Rows    []map[string]string `json:"rows"`
+	Values  [][]*string         `json:"values,omitempty"` // only for a query: its rows as lists, with null for NULL
 }
 
 // DocumentKey says under which key the values of a column or of a chart's line are.
@@ -103,6 +104,7 @@ func (s Section) toDocument() DocumentSection {
 
 func (t Table) toDocument() DocumentTable {
 	d := DocumentTable{ID: cmp.Or(t.ID, unknownID), Title: t.Title, Rows: []map[string]string{}}
+	d.Values = t.Values[:min(len(t.Values), len(t.Rows))]
 	for _, column := range t.Columns {
 		d.Columns = append(d.Columns, DocumentKey{ID: cmp.Or(column.ID, unknownID), Key: column.Name})
 	}

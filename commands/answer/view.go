@@ -27,6 +27,8 @@ type View struct {
 
 	// Notification is the sentence that follows the title in a notification. The default is the view's first line.
 	Notification Text `json:",omitempty"`
+	// Commit is, in a plan, the commit that its files come from.
+	Commit Span `json:",omitzero"`
 }
 
 func (v *View) AddSection(s Section) { v.Parts = append(v.Parts, Part{Section: &s}) }
@@ -101,6 +103,8 @@ type Table struct {
 	Title   string
 	Columns []Column
 	Rows    [][]Text
+	// Values are the rows of a query for programs, with nil for NULL. They are never stored.
+	Values [][]*string `json:"-"`
 }
 
 // Column is a column of a table. Numbers are aligned to the right.

@@ -8,17 +8,18 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/migrate/script"
+	"github.com/dbbot/dbbot/ops/query"
 )
 
-// typedSQLPattern matches a typed statement, with or without a code block: after "explain" and its options in psql, after "run",
-// or alone. After "explain" and "run", the name of a database may precede the statement.
+// typedSQLPattern matches a typed statement, with or without a code block: after "explain" and its options in psql, after "run"
+// or "query", or alone. After these commands, the name of a database may precede the statement.
 var typedSQLPattern = lazyregexp.New("(?is)^(?:" +
 	"(\\s*(?:<@[^>]*>\\s*)?[*~`]*(?:/db\\s+)?[*~`]*)(?:" +
 	"(explain)\\b(?:\\s+(?:analy[sz]e|verbose|plan\\s+for|\\([^()]*\\)))*((?:\\s+" + wordBeforeSQLPattern + "){0,4}?)" + codeFencePattern +
 	"((?:[(\\s]|--[^\\n]*\\n|/\\*.*?\\*/)*(?:select\\b|with\\s+\\S+\\s+as\\b|with\\s+recursive\\b|insert\\s+into\\b|update\\s|" +
 	"delete\\s+from\\b|merge\\s+into\\b|values\\s*\\(|table\\s).*)|" +
-	"(run)\\b((?:\\s+" + wordBeforeSQLPattern + "){0,2}?)" + codeFencePattern +
-	"((?:select|with|insert|update|delete|merge|truncate|create|alter|drop|reindex|" +
+	"(run|query)\\b((?:\\s+" + wordBeforeSQLPattern + "){0,2}?)" + codeFencePattern +
+	"((?:select|with|table|insert|update|delete|merge|truncate|create|alter|drop|reindex|" +
 	"vacuum|analy[sz]e|grant|revoke|refresh|comment|copy|do|call|begin|set|show|values|explain|lock)\\b.*))|" +
 	"[\\s`]*(?:/db\\s+)?[\\s`]*(?:sql\\s+)?(select\\s.+|with\\s+\\S+\\s+as\\b.+|insert\\s+into\\s.+|update\\s+\\S+\\s+set\\s.+|delete\\s+from\\s.+|" +
 	"(?:create|alter|drop|truncate)\\s+(?:unique\\s+)?(?:table|index|view|schema|database|role|user|column|extension|function)\\s.+))$")
@@ -33,48 +34,91 @@ var (
 	// slackLinkPattern matches the links that Slack makes of words that look like an address: public.events arrives as
 	// <http://public.events|public.events>.
 	slackLinkPattern = lazyregexp.New(`<(?:https?://|mailto:|tel:)[^<>|]*\|([^<>]+)>|<((?:https?://|mailto:|tel:)[^<>|]*)>`)
-	// plainCharacters replaces the quotes and entities that phones and Slack write with those that PostgreSQL understands.
-	plainCharacters = strings.NewReplacer("“", `"`, "”", `"`, "„", `"`, "‟", `"`, "‘", "'", "’", "'", "‚", "'", "‛", "'",
-		"\u00a0", " ", "&lt;", "<", "&gt;", ">", "&amp;", "&")
 	// statementStarts are the first words of statements that PostgreSQL can explain, each with another word that every such
 	// statement has.
 	statementStarts = []struct{ begins, has string }{{"select", "from"}, {"insert", "into"}, {"update", "set"}, {"delete", "from"}}
 	sqlWordPattern  = lazyregexp.New(`[^\s` + "`" + `]+`)
 )
 
-// quoteTypedSQL puts a statement after "explain" or "run" in quotes, so that the whole statement is one argument. After a
-// statement for "run" may follow the database, and the reason after two dashes. Other lines stay as they are.
+// quoteTypedSQL puts a statement after "explain", "run" or "query" in quotes, so that the whole statement is one
+// argument. After the statement may follow the database, and for "run" the reason after two dashes. A SELECT after
+// "run", or alone, becomes a query. Other lines stay as they are.
 func (c CommandSet) quoteTypedSQL(line string) string {
 	parts := typedSQLPattern.FindStringSubmatch(line)
 	if parts == nil {
 		return line
 	}
-	prefix, explain, run := parts[1], parts[2], parts[5]
-	if explain+run == "" || c.indexOf(strings.ToLower(explain+run)) < 0 {
+
+	prefix, verb := parts[1], strings.ToLower(parts[2]+parts[5])
+	if verb != "" && c.indexOf(verb) < 0 {
 		return line
 	}
-	if explain != "" {
-		sql, database := strings.TrimRight(plainCharacters.Replace(parts[4]), " \n\t;.…`"), parts[3]
-		if before, name := c.splitTrailingDatabase(sql); name != "" && strings.TrimSpace(database) == "" {
-			sql, database = before, " "+name
-		}
-		return prefix + explain + database + " " + command.QuoteText(sql)
+	typed := c.splitTypedSQL(verb, parts[4]+parts[7]+parts[8], parts[3]+parts[6])
+	if verb != "explain" && c.isQuery(typed.sql) {
+		verb, typed.reason = command.QueryInfo.Path, ""
 	}
-	sql, database, reason := strings.TrimRight(plainCharacters.Replace(parts[7]), " \n\t;`"), parts[6], ""
+
+	switch verb {
+	case "":
+		return line
+	case "explain":
+		return prefix + verb + typed.database + " " + command.QuoteText(typed.sql)
+	}
+	return prefix + verb + " " + command.QuoteText(typed.sql) + typed.database + typed.reason
+}
+
+// isQuery reports whether /db query is the command for a statement. For ending a session, /db run names a better one.
+func (c CommandSet) isQuery(sql string) bool {
+	if c.indexOf(command.QueryInfo.Path) < 0 {
+		return false
+	}
+	statement, err := query.Parse(sql)
+	return err == nil && !statement.Calls("pg_cancel_backend") && !statement.Calls("pg_terminate_backend")
+}
+
+// typedSQL is a statement and what people typed around it. database and reason are empty, or begin with a space.
+type typedSQL struct{ sql, database, reason string }
+
+// splitTypedSQL changes no character inside a string constant, unless the statement is only valid that way.
+func (c CommandSet) splitTypedSQL(verb, text, database string) (typed typedSQL) {
+	text = slackEntityReplacer.Replace(text)
+	for _, candidate := range []string{straightenOutsideStrings(text), straightenEverywhere(text)} {
+		if verb == "explain" {
+			typed = c.splitExplainedSQL(candidate, database)
+		} else {
+			typed = c.splitSQLAndReason(candidate, database)
+		}
+		if !IsInvalidSQL(typed.sql) {
+			break
+		}
+	}
+	return typed
+}
+
+func (c CommandSet) splitExplainedSQL(text, database string) typedSQL {
+	sql := strings.TrimRight(text, " \n\t;.…`")
+	if before, name := c.splitTrailingDatabase(sql); name != "" && strings.TrimSpace(database) == "" {
+		sql, database = before, " "+name
+	}
+	return typedSQL{sql: sql, database: database}
+}
+
+func (c CommandSet) splitSQLAndReason(text, database string) typedSQL {
+	sql, reason := strings.TrimRight(text, " \n\t;`"), ""
 	for _, dash := range reasonDashPattern.FindAllStringIndex(sql, -1) {
 		before, target := c.splitTrailingDatabase(sql[:dash[0]])
 		isMinus := strings.TrimSpace(sql[dash[0]:dash[1]]) == "-" && (target == "" || IsInvalidSQL(before))
 		isComment := strings.Contains(sql[dash[1]:], "\n")
-		isInString := strings.Count(sql[:dash[0]], "'")%2 == 1
-		if !isMinus && !isComment && !isInString {
+		if !isMinus && !isComment && !isInsideString(sql, dash[0]) {
 			sql, reason = sql[:dash[0]], " -- "+sql[dash[1]:]
 			break
 		}
 	}
+
 	if before, name := c.splitTrailingDatabase(sql); name != "" {
 		sql, database = before, " "+name
 	}
-	return prefix + run + " " + command.QuoteText(sql) + database + reason
+	return typedSQL{sql, database, reason}
 }
 
 // reasonDashPattern matches the dashes that may precede a reason. Phones replace two hyphens with one dash.
@@ -91,8 +135,8 @@ func explainSlowStatement(line string) string {
 	if parts == nil {
 		return line
 	}
-	sql := strings.Trim(plainCharacters.Replace(parts[1]+parts[2]), " \n\t;`")
-	if IsInvalidSQL(sql) {
+	sql := strings.Trim(parts[1]+parts[2], " \n\t;`")
+	if plain := slackEntityReplacer.Replace(sql); IsInvalidSQL(straightenOutsideStrings(plain)) && IsInvalidSQL(straightenEverywhere(plain)) {
 		return line
 	}
 	return "explain " + sql

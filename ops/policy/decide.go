@@ -43,7 +43,7 @@ func (p Policy) Decide(person ops.Person, team string, rosters Rosters, risk ops
 		return Decision{Why: explainNoEntry(target)}
 	}
 	rule, hasRule := entry.Rules[risk]
-	if !hasRule || len(rule.Allow) == 0 || !slices.Contains(ops.Risks(), risk) {
+	if !hasRule || len(rule.Allow) == 0 || !slices.Contains(ruleNames(), risk) {
 		return Decision{Why: explainNoRule(risk, target)}
 	}
 	if !rule.Approve.isValid() {
@@ -160,6 +160,7 @@ var accountRefusals = map[ops.AccountKind]string{
 // riskVerbs describes each risk as a verb that follows "may".
 var riskVerbs = map[ops.Risk]string{
 	ops.RiskRead:    "read",
+	QueryRows:       "read rows of",
 	ops.RiskOperate: "run operations on",
 	ops.RiskChange:  "change",
 	ops.RiskDestroy: "do things that can lose data on",

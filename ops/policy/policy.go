@@ -22,6 +22,16 @@ const (
 	defaultApprovalTimeout = 30 * time.Minute
 )
 
+// QueryRows names the rule for /db query. No command has it as its risk: a query is a question, and needs this rule in
+// addition to the one for reading.
+const QueryRows ops.Risk = "query"
+
+// ruleNames returns the rules that an entry can have.
+func ruleNames() []ops.Risk { return append(ops.Risks(), QueryRows) }
+
+// isForQuestions reports whether a rule allows only reading.
+func isForQuestions(risk ops.Risk) bool { return risk == ops.RiskRead || risk == QueryRows }
+
 // Policy has the sections policy and groups of the configuration file.
 type Policy struct {
 	Entries []Entry
@@ -31,7 +41,7 @@ type Policy struct {
 // Entry has the rules for some environments. An action is refused if there is no rule for its risk.
 type Entry struct {
 	Environments []string          // environments of the databases, or "*"
-	Rules        map[ops.Risk]Rule // read, operate, change and destroy
+	Rules        map[ops.Risk]Rule // read, query, operate, change and destroy
 	RestoreInto  ops.Risk          `json:",omitempty" yaml:"restore_into"` // the risk of restoring a backup into a new database; default: operate
 	Run          StatementKinds    `json:",omitempty"`                     // statements that /db run may run; default: off
 }
@@ -169,7 +179,7 @@ func (p Policy) Rule(risk ops.Risk, target ops.Target) Rule {
 func (p Policy) AllowsChanges() bool {
 	for _, entry := range p.Entries {
 		for risk, rule := range entry.Rules {
-			if risk != ops.RiskRead && len(rule.Allow) > 0 {
+			if !isForQuestions(risk) && len(rule.Allow) > 0 {
 				return true
 			}
 		}

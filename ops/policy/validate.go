@@ -106,14 +106,14 @@ func (v *validator) checkRules(path string, e Entry) {
 		v.addFault(path+".restore_into", string(e.RestoreInto), "is not a risk of a change", "Write operate, change or destroy.")
 	}
 	v.checkStatements(path, e.Run)
-	for _, risk := range ops.Risks() {
+	for _, risk := range ruleNames() {
 		if rule, found := e.Rules[risk]; found {
 			v.checkRule(path+"."+string(risk), risk, rule)
 		}
 	}
 	for _, risk := range slices.Sorted(maps.Keys(e.Rules)) {
-		if !slices.Contains(ops.Risks(), risk) {
-			v.addFault(path+"."+string(risk), string(risk), "is not a risk", "The risks are read, operate, change and destroy.")
+		if !slices.Contains(ruleNames(), risk) {
+			v.addFault(path+"."+string(risk), string(risk), "is not a risk", "The risks are read, query, operate, change and destroy.")
 		}
 	}
 }
@@ -125,7 +125,7 @@ func (v *validator) checkRule(path string, risk ops.Risk, r Rule) {
 		return
 	}
 	path += ".approve"
-	if risk == ops.RiskRead {
+	if isForQuestions(risk) {
 		v.addFault(path, "", "questions need no approval", "Remove approve here, or allow fewer groups.")
 	}
 	v.checkGroupNames(path+".by", r.Approve.By, "no approvers are named", "List the groups whose members can approve.")
@@ -225,7 +225,7 @@ func (v *validator) checkConditions(path string, risk ops.Risk, r Rule) {
 }
 
 func (v *validator) checkWindows(path string, risk ops.Risk, w ClosedHours) {
-	if risk == ops.RiskRead {
+	if isForQuestions(risk) {
 		v.addFault(path, "", "questions are always allowed", "Remove windows here.")
 	}
 	if _, err := time.LoadLocation(w.Zone); err != nil || w.Zone == "Local" {

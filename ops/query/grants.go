@@ -22,14 +22,16 @@ type Grants struct {
 	Granted    []string // as table.column
 	Revoked    []string // as table.column
 	Hidden     []string // as table.column; only of the tables that the statements change
+
+	SystemID, DatabaseName string `json:"-"` // where they were planned
 }
 
 const grantTimeout = 30 * time.Second
 
-// grantableTablesSQL selects the tables of the current role's application, for the role $1, which need not exist yet.
+// grantableTablesSQL selects the tables of the current role's application, for the role $1.
 // Views are left out, because they can show hidden columns. So are the schemas of dbbot and of Supabase.
 const grantableTablesSQL = `
-WITH reader AS (SELECT (SELECT oid FROM pg_roles WHERE rolname = $1::name) AS oid),
+WITH reader AS (SELECT quote_ident($1)::regrole::oid AS oid),
 wanted AS (
   SELECT c.oid, false AS is_in_path FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
   WHERE c.relkind IN ('r', 'p') AND NOT c.relispartition AND pg_has_role(c.relowner, 'USAGE')
@@ -48,8 +50,13 @@ func (s *Service) PlanGrants(ctx context.Context, database string) (grants Grant
 
 	err := d.runAsOwner(ctx, pgx.ReadOnly, func(ctx context.Context, tx pgx.Tx) error {
 		tables, err := readTables(ctx, tx.Conn(), d.Hide, grantableTablesSQL, address.RoleName())
+		if err != nil {
+			return err
+		}
+
 		grants = planGrants(address.RoleName(), tables)
-		return err
+		const identitySQL = "SELECT system_identifier::text, current_database()::text FROM pg_control_system()"
+		return tx.QueryRow(ctx, identitySQL).Scan(&grants.SystemID, &grants.DatabaseName)
 	})
 	return grants, err
 }

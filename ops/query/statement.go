@@ -108,6 +108,9 @@ func (s *Statement) collectNames(node any) {
 	}
 }
 
+// Calls reports whether the statement names a function.
+func (s Statement) Calls(function string) bool { return slices.Contains(s.functions, function) }
+
 // WithoutConstants returns the statement with $1, $2 and so on instead of its constants, and without comments, which
 // may contain the same values.
 func (s Statement) WithoutConstants() string {

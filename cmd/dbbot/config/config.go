@@ -78,6 +78,8 @@ type Database struct {
 	MigrateURL  ops.Secret     `yaml:"migrate_url"` // with the owner's role, not through a pooler
 	BackupURL   ops.Secret     `yaml:"backup_url"`  // a role that reads all data
 	RestoreURL  ops.Secret     `yaml:"restore_url"` // a role that may create databases; default: migrate_url
+	QueryURL    ops.Secret     `yaml:"query_url"`   // a role of its own for /db query, which reads only granted columns
+	Hide        []string       `yaml:"hide"`        // columns that /db query does not show, as table.column
 	Channel     string         `yaml:"channel"`     // for this database's notices
 	Migrations  *Migrations    `yaml:"migrations"`  // its migrations
 	Backup      *Backup        `yaml:"backup"`      // its backups

@@ -164,6 +164,7 @@ func (c Config) FindLogin(server *connect.Address, role string) (setting string,
 	for _, d := range c.Databases {
 		for name, url := range map[string]ops.Secret{
 			"url": d.URL, "migrate_url": d.MigrateURL, "backup_url": d.BackupURL, "restore_url": d.RestoreURL,
+			"query_url": d.QueryURL,
 		} {
 			a, fault := connect.ParseAddress(url)
 			if url != "" && fault == nil && ServerKey(a) == ServerKey(server) && a.RoleName() == role {

@@ -77,7 +77,7 @@ func (c *checker) registerSecrets() {
 	names := map[string]bool{}
 	for _, d := range c.config.Databases {
 		names[d.Name] = true
-		for _, url := range []ops.Secret{d.URL, d.MigrateURL, d.BackupURL, d.RestoreURL} {
+		for _, url := range []ops.Secret{d.URL, d.MigrateURL, d.BackupURL, d.RestoreURL, d.QueryURL} {
 			all = append(all, url)
 			names[userInURL(url)] = true
 			names[SuggestDatabaseName(url)] = true

@@ -283,6 +283,14 @@ func (s *Service) ListAuditEntries(ctx context.Context, f audit.Filter) ([]audit
 	})
 }
 
+func (s *Service) RecordAuditEntry(ctx context.Context, entry audit.Entry) error {
+	store, err := s.CurrentStoreOrOpenAtTerminal(ctx)
+	if err != nil {
+		return err
+	}
+	return store.RecordAuditEntry(ctx, entry)
+}
+
 func (s *Service) ReadAlarmState(ctx context.Context) (alarm.State, error) {
 	return queryState(ctx, s, func(store *statedb.Store) (alarm.State, error) {
 		return store.ReadAlarmState(ctx)

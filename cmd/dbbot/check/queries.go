@@ -1,0 +1,57 @@
+package check
+
+import (
+	"context"
+
+	"github.com/dbbot/dbbot/cmd/dbbot/config"
+	"github.com/dbbot/dbbot/cmd/dbbot/services"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/policy"
+	"github.com/dbbot/dbbot/ops/query"
+	"github.com/dbbot/dbbot/ops/sqltree"
+)
+
+// checkQueryRole reports nothing for a database without queries.
+func (ic installationChecker) checkQueryRole(ctx context.Context, report checkReport, d config.Database) {
+	if d.QueryURL == "" {
+		return
+	}
+	if len(ic.EffectivePolicy().Rule(policy.QueryRows, d.Target()).Allow) == 0 {
+		report.addNote("the policy allows nobody to query", "Add query: {allow: [engineers]} to its entry for "+d.Environment+".")
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, services.DatabaseTimeout(ic.Config))
+	defer cancel()
+	rights, err := query.NewService(ic.QueryDatabases()).ReadRoleRights(ctx, d.Name)
+	if err != nil {
+		report.addError(err)
+		return
+	}
+	reportQueryRoleRights(report, rights, d.Name)
+}
+
+func reportQueryRoleRights(report checkReport, rights query.RoleRights, database string) {
+	role, requestGrants := ops.PrintableName(rights.Role), "Type /db columns grant "+database+" in Slack."
+	for _, pattern := range rights.UnusedPatterns {
+		report.addWarning("hide names "+ops.PrintableName(pattern.String())+", but there is no such column", "Correct or remove it.")
+	}
+
+	const useOwnRole = "Use a role that only reads granted columns. The manual's page on queries has the SQL."
+	switch {
+	case rights.CanWrite:
+		report.addWarning("the role "+role+" can write, so only dbbot's own guards prevent that", useOwnRole)
+	case rights.IsPrivileged:
+		report.addWarning("the role "+role+" has more rights than queries need", useOwnRole)
+	case len(rights.ExposedColumns) > 0:
+		exposed := ops.JoinNames(rights.ExposedColumns[:min(len(rights.ExposedColumns), 3)], len(rights.ExposedColumns))
+		report.addWarning("the role "+role+" can read hidden columns: "+exposed,
+			requestGrants+" Revoke grants on views, and grants to PUBLIC, yourself.")
+	case rights.VisibleCount == 0:
+		report.addNote("the role "+role+" can read no column yet", requestGrants)
+	case !rights.HasSessionLimit:
+		report.addNote("the role "+role+" has no limit on connections",
+			"ALTER ROLE "+sqltree.QuoteIdentifier(rights.Role)+" CONNECTION LIMIT 1;")
+	default:
+		report.addOK("the role " + role + " can only read " + ops.FormatCount(rights.VisibleCount, "column"))
+	}
+}

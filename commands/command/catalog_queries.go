@@ -1,0 +1,22 @@
+package command
+
+import "github.com/dbbot/dbbot/ops"
+
+var queryCatalog = []CommandInfo{QueryInfo, GrantColumnsInfo}
+
+var QueryInfo = CommandInfo{
+	Path: "query", Chapter: "One statement", Risk: ops.RiskRead,
+	Summary: "run one SELECT, and see its rows privately",
+	Example: `query "SELECT status, count(*) FROM orders GROUP BY status" orders`,
+	Args: []Arg{
+		{Name: StatementArg, Kind: WordArg, Hint: "one SELECT"},
+		{Name: "database", Kind: DatabaseArg, Hint: "where it runs"},
+	},
+}
+
+var GrantColumnsInfo = CommandInfo{
+	Path: "columns grant", Chapter: "One statement", Risk: ops.RiskChange,
+	Summary: "let queries read new tables and columns, except the hidden ones",
+	Example: "columns grant orders",
+	Args:    []Arg{{Name: "database", Kind: DatabaseArg, Hint: "the database with the new columns"}},
+}

@@ -1,0 +1,116 @@
+// Package queries has the commands that read rows of the application, and that grant the columns for this. Read
+// query.go first. rows.go shows a result, and grants.go is the request for new columns.
+package queries
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/audit"
+	"github.com/dbbot/dbbot/ops/policy"
+	"github.com/dbbot/dbbot/ops/query"
+)
+
+// auditTimeout begins when the query has ended, so that a query that ran out of time is recorded, too.
+const auditTimeout = 3 * time.Second
+
+// MaxAnswerDuration is the longest time until a query has its answer.
+const MaxAnswerDuration = query.MaxTotalDuration + auditTimeout
+
+type queryArgs struct {
+	sql    string
+	target ops.Target
+}
+
+// QueryCommand runs one SELECT, and shows its rows only to the person who asked.
+func QueryCommand(t Tools) command.Command {
+	return command.QuestionCommand(command.Question[queryArgs]{
+		CommandInfo: command.QueryInfo,
+		Parse: func(v command.Values) (queryArgs, []ops.Target, error) {
+			return queryArgs{v.Word(command.StatementArg), v.Databases()[0]}, v.Databases(), nil
+		},
+		Answer: func(ctx context.Context, asker command.Asker, args queryArgs, _ []ops.Target) (answer.View, error) {
+			return t.answerQuery(ctx, asker, args)
+		},
+	})
+}
+
+func (t Tools) answerQuery(ctx context.Context, asker command.Asker, args queryArgs) (answer.View, error) {
+	if err := t.checkPermission(asker, args); err != nil {
+		return answer.View{}, err
+	}
+	statement, err := query.Parse(args.sql)
+	if err != nil {
+		return answer.View{}, err
+	}
+
+	result, err := t.Service.Run(ctx, args.target.Database, statement)
+	outcome := "failed"
+	if err == nil {
+		outcome = ops.FormatCount(len(result.Rows), "row")
+	}
+	if auditErr := t.recordQuery(ctx, asker, args.target, statement, outcome); auditErr != nil {
+		return answer.View{}, auditErr // instead of the error of the query, which can contain values, too
+	}
+
+	if problem, ok := errors.AsType[*ops.Error](err); ok && errors.Is(problem, query.ErrNotGranted) {
+		button := grantButton(args.target)
+		problem.Suggestions = []ops.Suggestion{{Name: button.Name, Call: button.Call}}
+	}
+	if err != nil {
+		return answer.View{}, err
+	}
+	return rowsView(result, args.target), nil
+}
+
+// checkPermission also applies at a terminal, so that queries are off until the configuration turns them on.
+func (t Tools) checkPermission(asker command.Asker, args queryArgs) error {
+	target := args.target
+	refusal := &ops.Error{
+		Message:     "Queries are off for " + ops.PrintableName(target.Database) + ", so dbbot shows no rows.",
+		Suggestions: []ops.Suggestion{{Name: "Explain the statement", Call: explainCall(args)}},
+	}
+
+	isAllowed, reason := asker.CheckPermission(policy.QueryRows, target)
+	switch {
+	case len(t.Policy.Rule(policy.QueryRows, target).Allow) == 0 || !t.isConfigured(target):
+		refusal.Hint = "dbbot's operator can turn them on, with query_url for the database and a rule query in the policy."
+	case !isAllowed:
+		refusal.Message = reason
+	case t.Audit == nil:
+		refusal.Hint = "They need the audit log. dbbot's operator can run dbbot check to see what is missing."
+	default:
+		return nil
+	}
+	return refusal
+}
+
+func explainCall(args queryArgs) ops.CommandCall {
+	return command.NewCall("explain", args.sql, args.target.Database)
+}
+
+// recordQuery must succeed before anybody sees the result.
+func (t Tools) recordQuery(
+	ctx context.Context, asker command.Asker, target ops.Target, statement query.Statement, outcome string,
+) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), auditTimeout)
+	defer cancel()
+
+	person := asker.Person
+	err := t.Audit.RecordAuditEntry(ctx, audit.Entry{
+		Team: person.ID.Team, User: person.ID.User, Name: person.Name, Event: audit.RowsQueried,
+		Database: target.Database, Environment: target.Environment,
+		Outcome: outcome, Detail: statement.WithoutConstants(),
+	})
+	if err != nil {
+		return &ops.Error{
+			Message: "dbbot shows no rows, because it could not record the query in the audit log.",
+			Hint:    "Try again, or see /db ping.", Cause: err,
+		}
+	}
+	return nil
+}

@@ -1,0 +1,113 @@
+package queries
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/query"
+)
+
+// maxNamedColumns is how many hidden or new columns a line names.
+const maxNamedColumns = 8
+
+// rowsView has neither Share nor Details, and dbbot does not store it. Values are only in the table, because the title
+// and the first line become the notification.
+func rowsView(result query.Result, target ops.Target) answer.View {
+	count := answer.FormatGroupedCount(int64(len(result.Rows)), "row")
+	switch {
+	case result.HasMoreRows:
+		count = "The first " + count
+	case len(result.Rows) == 0:
+		count = "No rows"
+	}
+
+	view := answer.NewShort(ops.NoSeverity, count+" from "+answer.ShortName(target.Database))
+	view.HasSecret = true
+	if len(result.Columns) > 0 && len(result.Rows) > 0 {
+		view.Parts = append(view.Parts, answer.Part{Table: rowsTable(result)})
+	}
+	addLimitNotes(view, result)
+	addTableNotes(view, result.Tables, target)
+
+	note := answer.JoinNonEmpty(" · ", target.Environment, ops.FormatMilliseconds(result.Took),
+		"only you see this", "the audit log has the statement")
+	view.Notes = answer.NonEmptyLines(note)
+	return *view
+}
+
+func rowsTable(result query.Result) *answer.Table {
+	table := &answer.Table{ID: "rows", Values: result.Rows}
+	var names []string
+	for _, column := range result.Columns {
+		name := column.Name
+		for number := 2; slices.Contains(names, name); number++ { // JSON needs a key for each column
+			name = fmt.Sprintf("%s (%d)", column.Name, number)
+		}
+		names = append(names, name)
+		table.Columns = append(table.Columns, answer.Column{ID: "value", Name: name, AlignRight: column.IsNumber})
+	}
+
+	table.Rows = ops.Map(result.Rows, func(row []*string) []answer.Text { return ops.Map(row, valueCell) })
+	return table
+}
+
+func valueCell(value *string) answer.Text {
+	if value == nil {
+		return answer.Text{answer.LiteralSpan("NULL")}
+	}
+	return answer.Text{{Text: *value, ExactValue: *value}}
+}
+
+func addLimitNotes(view *answer.View, result query.Result) {
+	if result.HasMoreRows {
+		const format = "There are more rows. A query returns at most %s rows and %s. Add a condition, or count them."
+		text := answer.Textf(format, answer.GroupThousands(query.MaxRows), ops.Bytes(query.MaxBytes))
+		view.AddParagraph(ops.NoSeverity, text).ID = "more_rows"
+	}
+	if result.HasCutValues {
+		text := answer.Textf("Values are cut after %s characters.", answer.GroupThousands(query.MaxValueRunes))
+		view.AddParagraph(ops.NoSeverity, text).ID = "cut_values"
+	}
+}
+
+// addTableNotes says what the asker cannot see of the tables in the statement.
+func addTableNotes(view *answer.View, tables []query.Table, target ops.Target) {
+	var filtered, hidden, ungranted []string
+	for _, table := range tables {
+		if table.HasRowSecurity {
+			filtered = append(filtered, table.DisplayName())
+		}
+		hidden = append(hidden, table.Qualify(table.HiddenColumns())...)
+		if !table.IsView && !table.IsCatalog {
+			ungranted = append(ungranted, table.Qualify(table.UngrantedColumns())...)
+		}
+	}
+
+	if len(filtered) > 0 {
+		const format = "Row security may hide rows of %v. A policy for the role of query_url shows them."
+		view.AddParagraph(ops.NoSeverity, answer.Textf(format, columnNames(filtered))).ID = "row_security"
+	}
+	if len(hidden) > 0 {
+		view.AddParagraph(ops.NoSeverity, answer.Textf("Hidden: %v.", columnNames(hidden))).ID = "hidden_columns"
+	}
+	if len(ungranted) > 0 {
+		view.AddSections(ungrantedSection(ungranted, target))
+	}
+}
+
+func ungrantedSection(columns []string, target ops.Target) *answer.Section {
+	section := answer.Paragraph(ops.NoSeverity, answer.Textf("Queries cannot read %v yet.", columnNames(columns)))
+	section.ID, section.Buttons = "ungranted_columns", []answer.Button{grantButton(target)}
+	return section
+}
+
+func grantButton(target ops.Target) answer.Button {
+	return answer.Button{Name: "Request the grants", Call: command.NewCall(command.GrantColumnsInfo.Path, target.Database)}
+}
+
+func columnNames(names []string) answer.Text {
+	return answer.TruncatedLiteralNames(names, maxNamedColumns)
+}

@@ -1,0 +1,33 @@
+package queries
+
+import (
+	"context"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/audit"
+	"github.com/dbbot/dbbot/ops/policy"
+	"github.com/dbbot/dbbot/ops/query"
+)
+
+// Tools has what the commands of this package need.
+type Tools struct {
+	Policy  policy.Policy
+	Service Service       // may be nil
+	Audit   AuditRecorder // nil if dbbot has no tables of its own
+}
+
+// Service is implemented by query.Service.
+type Service interface {
+	IsConfigured(database string) bool
+	Run(ctx context.Context, database string, statement query.Statement) (query.Result, error)
+	PlanGrants(ctx context.Context, database string) (query.Grants, error)
+	ApplyGrants(ctx context.Context, database string, grants query.Grants) error
+}
+
+type AuditRecorder interface {
+	RecordAuditEntry(ctx context.Context, entry audit.Entry) error
+}
+
+func (t Tools) isConfigured(target ops.Target) bool {
+	return t.Service != nil && t.Service.IsConfigured(target.Database)
+}
