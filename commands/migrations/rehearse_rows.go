@@ -160,7 +160,7 @@ func rowAccessFailureSection(report *compare.Report) *answer.Section {
 	}
 
 	group := groupAccessFailures(ops.Filter(report.AccessFailures, func(f compare.AccessFailure) bool { return f.NeedsRows }))
-	group.section.ID, group.section.Title = "queries_fail_on_real_rows", "Queries fail on real rows"
+	group.section = answer.Section{ID: "queries_fail_on_real_rows", Title: "Queries fail on real rows", Severity: group.section.Severity}
 	group.effects = group.effects[:min(len(group.effects), maxEffectsOnCard)] // the full plan does not have the others
 	section, _ := group.toSection()
 	return section

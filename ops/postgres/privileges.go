@@ -147,6 +147,8 @@ type Duty struct {
 	Role          string `json:"role"`  // empty if no URL is configured for it
 	FallbackRole  string `json:"other"` // the role whose URL dbbot uses in that case
 	CreatesSchema string `json:"makes"` // a schema that dbbot creates if it is missing; may be empty
+	// CreatesDatabases is for a role other than that of restores. A provider's administration role stays as it is.
+	CreatesDatabases bool `json:"creates_databases"`
 }
 
 // SetupReport holds what is missing for dbbot's roles.

@@ -120,11 +120,7 @@ func (s *setupRun) missingSettings(d config.Database, migrations migrate.Folder)
 			repository = fmt.Sprintf(", git: {url: %q}", migrations.Repository.Address())
 		}
 
-		rehearsal := ""
-		canRehearse := s.Backups != "" || d.RestoreURL != "" // the role of restore_url may create scratch databases
-		if canRehearse {
-			rehearsal = ", rehearse: true"
-		}
+		rehearsal := ", rehearse: true"
 		if strings.HasPrefix(d.Provider, "neon://") { // on a branch
 			rehearsal = ", rehearse: rows"
 		} else if s.Backups != "" || d.Backup != nil {
@@ -187,7 +183,10 @@ func (s *setupRun) findMissingRights(
 	defer reader.Close()
 	duties := []postgres.Duty{{Name: "read", Role: "dbbot"}, {Name: "cancel", Role: "dbbot"}}
 	if tool != "" || d.Migrations != nil {
-		duties = append(duties, postgres.Duty{Name: "migrate", Role: "dbbot_migrate", CreatesSchema: tool.RequiredSchema()})
+		hasRestoreRole := s.Backups != "" || d.RestoreURL != "" // it creates the scratch databases of rehearsals
+		duties = append(duties, postgres.Duty{
+			Name: "migrate", Role: "dbbot_migrate", CreatesSchema: tool.RequiredSchema(), CreatesDatabases: d.Migrations == nil && !hasRestoreRole,
+		})
 	}
 	if s.Backups != "" || d.Backup != nil {
 		duties = append(duties, postgres.Duty{Name: "backup", Role: "dbbot_backup"}, postgres.Duty{Name: "restore", Role: "dbbot_restore"})

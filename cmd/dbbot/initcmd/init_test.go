@@ -131,6 +131,10 @@ func TestInitCreatesWorkingConfigurationAndExtendsItLater(t *testing.T) {
 	if !strings.Contains(before, "slack: {channel: C0ORDERS}") || strings.Contains(before, "backup") {
 		t.Errorf("want a configuration with the channel and without backups, got:\n%s", before)
 	}
+	canCreate := clustertest.QueryText(t, server.URL("orders"), "SELECT rolcreatedb::text FROM pg_roles WHERE rolname = 'dbbot_migrate'")
+	if !strings.Contains(before, "rehearse: true") || canCreate != "true" {
+		t.Errorf("want rehearsals and a role that may create their databases, got CREATEDB = %s and:\n%s", canCreate, before)
+	}
 
 	if again := n.runInit(t, "\nno\n"); strings.Contains(again, "To create the Slack app") || strings.Contains(again, "Create the roles") || n.readFile(t, "dbbot.yml") != before {
 		t.Errorf("want a second run to repeat and change nothing, got:\n%s", again)

@@ -15,7 +15,7 @@
 -- its table. A restore reads data_directory to find the disk that needs space, if dbbot runs on the same machine. A restore
 -- checks foreign keys by reading the tables, and even their owner may not do that if row security is forced.
 -- lo_compat_privileges allows a backup to read all large objects, future ones included, and does not write anything by itself.
-WITH wanted AS MATERIALIZED (SELECT * FROM json_to_recordset($1::json) AS w(duty text, role text, other text, makes text)),
+WITH wanted AS MATERIALIZED (SELECT * FROM json_to_recordset($1::json) AS w(duty text, role text, other text, makes text, creates_databases boolean)),
 here AS MATERIALIZED (
   SELECT d.oid, datname, datdba, datacl, rolname AS owner, rolsuper AS of_super FROM pg_database d JOIN pg_roles r ON r.oid = datdba
   WHERE datname = current_database()),
@@ -109,7 +109,8 @@ step AS (
       AND NOT EXISTS (SELECT FROM pg_db_role_setting WHERE setdatabase IN (0, here.oid) AND setrole = a.oid AND 'lo_compat_privileges=on' = ANY (setconfig))
   UNION ALL SELECT 53, duty, format('ALTER ROLE %I BYPASSRLS', name) FROM account a
     WHERE duty = 'restore' AND NOT coalesce(rolbypassrls, false) AND EXISTS (SELECT FROM relation WHERE relrowsecurity AND relforcerowsecurity)
-  UNION ALL SELECT 60, duty, format('ALTER ROLE %I CREATEDB', name) FROM account WHERE duty = 'restore' AND NOT coalesce(rolcreatedb, false)
+  UNION ALL SELECT 60, duty, format('ALTER ROLE %I CREATEDB', name) FROM account JOIN wanted USING (duty)
+    WHERE (duty = 'restore' OR creates_databases AND NOT EXISTS (SELECT FROM admin)) AND NOT coalesce(rolcreatedb, false)
   UNION ALL SELECT 60, duty, format('GRANT pg_read_all_settings TO %I', name) FROM account
     WHERE duty = 'restore' AND coalesce(inet_server_addr() <<= '127.0.0.0/8' OR inet_server_addr() = '::1', true)
       AND NOT coalesce(pg_has_role(oid, 'pg_read_all_settings', 'USAGE'), false)
