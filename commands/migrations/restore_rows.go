@@ -3,112 +3,303 @@ package migrations
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/sqltree"
 	"github.com/dbbot/dbbot/ops/tablerows"
 )
 
-// RestoreRowsCommand copies the rows that a copy has and the live database lacks.
+// RestoreRowsCommand copies the rows that a copy has and the live database lacks, or the old values of changed rows.
 func RestoreRowsCommand(t Tools) command.Command {
-	return rowChangeCommand(t, command.RestoreRowsInfo, func(v command.Values) (rowChangePlan, ops.Target, error) {
-		target := v.Databases()[0]
-		return rowChangePlan{
-			Alias: target.Database, CopyName: v.Word("copy"), Table: v.Word(command.TableArg), IncludeChanged: v.Word(command.RestoreChangedFlag) != "",
-		}, target, nil
-	}, t.planRestoreMissingRows)
+	return rowChangeCommand(t, command.RestoreRowsInfo, parseRowRestore, t.planRowRestore)
 }
 
-func (t Tools) planRestoreMissingRows(ctx context.Context, plan rowChangePlan) (planned command.PlannedChange[rowChangePlan], err error) {
+func parseRowRestore(v command.Values) (rowChangePlan, ops.Target, error) {
+	target := v.Databases()[0]
+	plan := rowChangePlan{
+		Alias: target.Database, CopyName: v.Word("copy"), Table: v.Word(command.TableArg),
+		Condition: strings.TrimSpace(v.Word(command.ConditionArg)),
+	}
+	for name := range strings.FieldsFuncSeq(v.Word(command.ColumnsArg), func(r rune) bool { return r == ',' }) {
+		plan.Columns = append(plan.Columns, strings.Trim(name, `" `))
+	}
+	plan.IncludeChanged = v.Word(command.RestoreChangedFlag) != "" || len(plan.Columns) > 0
+
+	_, hasColumns := v.Args[command.ColumnsArg]
+	_, hasCondition := v.Args[command.ConditionArg]
+	const example = "For example: /db restore rows <copy> orders changed customers columns=credits where credits = 0"
+	switch {
+	case hasColumns && len(plan.Columns) == 0, hasCondition && plan.Condition == "":
+		return plan, target, &ops.Error{Message: "“columns” and “where” need a value.", Hint: example}
+	case (hasColumns || hasCondition) && plan.Table == "":
+		return plan, target, &ops.Error{Message: "Columns and a condition need a table.", Hint: example}
+	}
+	return plan, target, nil
+}
+
+func (t Tools) planRowRestore(ctx context.Context, plan rowChangePlan) (planned command.PlannedChange[rowChangePlan], err error) {
 	source, err := t.connectToTemporaryCopy(ctx, plan.Alias, plan.CopyName)
 	if err != nil {
 		return planned, err
 	}
 	defer source.Close(context.WithoutCancel(ctx))
-	var differences []tablerows.TableDifference
-	server, err := t.Statements.RunReadOnly(ctx, plan.Alias, tablerows.StoreResult(&differences, source.FindMissingRows(plan.Table)))
+
+	var preview tablerows.CopyPreview
+	server, err := t.Statements.RunReadOnly(ctx, plan.Alias, tablerows.StoreResult(&preview, source.PreviewRestore(plan.selection())))
 	if err != nil {
 		return planned, err
 	}
-	section := answer.Section{ID: "tables", Title: "Tables"}
-	var changedRows int64
-	var triggers []string
-	for _, difference := range differences {
-		plan.RowCount += difference.MissingRows
-		if plan.IncludeChanged {
-			plan.RowCount += difference.ChangedRows
-		} else {
-			plan.RowCount += difference.ClearedRows
-		}
-		changedRows += difference.ChangedRows
-		if difference.MissingRows+difference.ChangedRows > 0 {
-			triggers = append(triggers, difference.Triggers...)
-		}
-		section.Lines = append(section.Lines, describeDifference(difference)...)
-	}
-	copyName, live := answer.ShortName(plan.CopyName), answer.ShortName(plan.Alias)
-	if plan.RowCount == 0 && changedRows > 0 {
-		call := ops.CommandCall{Path: "restore rows", Args: ops.Args{
-			"copy": plan.CopyName, "database": plan.Alias, command.RestoreChangedFlag: command.RestoreChangedFlag,
-		}}
-		if plan.Table != "" {
-			call.Args[command.TableArg] = plan.Table
-		}
-		return planned, &ops.Error{
-			Message: fmt.Sprintf("No row is missing, but %s %s other values than in %s. %s", answer.FormatGroupedCount(changedRows, "row"),
-				ops.Plural(int(changedRows), "has", "have"), copyName, answer.JoinNonEmpty(" ", answer.FormatTexts(section.Lines)...)),
-			Hint:        "Restore the old values with /db " + command.FormatCall(call),
-			Suggestions: []ops.Suggestion{{Name: "Restore old values", Call: call}},
+
+	plan.RowCount, plan.Triggers = preview.TotalRows(), preview.TriggerEffect
+	plan.RelatedTables = namesOfReferencingTables(preview.ReferencingTables)
+	for _, d := range preview.Differences {
+		if d.IsRelated && d.MissingRows > 0 {
+			plan.RelatedTables = append(plan.RelatedTables, d.Table)
 		}
 	}
+
+	card := restoreCard{plan: plan, CopyPreview: preview}
 	if plan.RowCount == 0 {
-		return planned, &ops.Error{
-			Message: "No row of " + copyName + " is missing in " + live + ", and none has other values.",
-			Hint:    "An older backup may have more: /db backup list " + command.QuoteArg(plan.Alias),
-		}
+		return planned, card.nothingToRestoreError()
 	}
-	view := answer.View{
-		Title: backups.CopyRowsBackText + " to " + live, Severity: ops.OK,
-		Lead: answer.Textf("%s %s restored from %v. dbbot does not know who deleted a row, so rows that the application deleted also return.",
-			answer.FormatGroupedCount(plan.RowCount, "row"), ops.Plural(int(plan.RowCount), "is", "are"), answer.LiteralSpan(copyName)),
-	}
-	if plan.IncludeChanged && changedRows > 0 {
-		view.Severity = ops.Warning
-		view.Lead = append(view.Lead, answer.Span{Text: " Changes since the copy are overwritten in " + answer.FormatGroupedCount(changedRows, "row") + "."})
-	}
-	view.AddSection(section)
-	if len(triggers) > 0 {
-		view.AddSection(answer.Section{
-			ID: "skipped_triggers", Title: "Triggers that will not run", Summary: answer.LiteralNames(triggers),
-		})
-	}
-	return plan.toPlannedChange(server, view), nil
+	return plan.toPlannedChange(server, card.view()), nil
 }
 
-func describeDifference(d tablerows.TableDifference) []answer.Text {
-	name := answer.RelationName(strings.ReplaceAll(d.Table, `"`, ""))
-	if d.SkipReason != "" {
-		return []answer.Text{{name, {Text: " was not compared: " + d.SkipReason}}}
+// restoreCard has what approvers of a restore from a copy must know.
+type restoreCard struct {
+	tablerows.CopyPreview
+	plan rowChangePlan
+}
+
+// countRows returns the tables for which count is not 0.
+func (r restoreCard) countRows(count func(tablerows.TableDifference) int64) []tablerows.ChangedTable {
+	all := ops.Map(r.Differences, func(d tablerows.TableDifference) tablerows.ChangedTable {
+		return tablerows.ChangedTable{Table: d.Table, Rows: count(d)}
+	})
+	return ops.Filter(all, func(t tablerows.ChangedTable) bool { return t.Rows > 0 })
+}
+
+func (r restoreCard) changedTables() []tablerows.ChangedTable {
+	return r.countRows(func(d tablerows.TableDifference) int64 { return d.ChangedRows })
+}
+
+func (r restoreCard) view() answer.View {
+	rows, copyName := answer.FormatGroupedCount(r.plan.RowCount, "row"), answer.LiteralName(r.plan.CopyName)
+	view := answer.View{
+		Title: backups.CopyRowsBackText + " to " + answer.ShortName(r.plan.Alias), Severity: ops.OK,
+		Lead:  answer.Textf("%s %s restored from %v.", rows, ops.Plural(int(r.plan.RowCount), "is", "are"), copyName),
+		Short: answer.NewShort(ops.OK, "Restore "+rows+" of "+formatTablesInTitle(namesOfTables(r.Tables))),
+	}
+	if len(r.plan.Columns) > 0 {
+		view.Short.Title = "Restore " + answer.JoinFewNames(r.plan.Columns) + " in " + rows + " of " + formatTablesInTitle(namesOfTables(r.Tables))
 	}
 
-	if d.MissingRows+d.ChangedRows == 0 {
+	if overwritten := r.describeOverwrittenRows(); overwritten != nil {
+		view.Severity, view.Lead = ops.Warning, answer.JoinTexts(" ", view.Lead, overwritten)
+		view.Short.AddWithSeverity(answer.Paragraph(ops.Warning, overwritten))
+	}
+	view.AddSection(answer.Section{ID: "tables", Title: "Tables", Lines: r.describeDifferences()})
+
+	returning := r.describeReturningRows()
+	view.Lead = answer.JoinTexts(" ", append([]answer.Text{view.Lead}, returning...)...)
+	view.Short.AddParagraph(ops.NoSeverity, returning...)
+
+	if gaps := slices.Concat(r.describeDroppedParts(), r.describeUncomparedTables()); len(gaps) > 0 {
+		lines := slices.Concat(gaps[1:], r.describeRecoverySteps())
+		addSections(&view, &answer.Section{ID: "only_in_copy", Title: "Only in the copy", Severity: ops.Warning, Summary: gaps[0], Lines: lines})
+	}
+	addWriteEffects(&view, r.WritePreview)
+
+	if r.plan.Condition != "" {
+		view.AddCode("Only rows where", r.plan.Condition)
+		view.Short.AddCode("Only rows where", r.plan.Condition)
+	}
+	view.Short.Notes = append(view.Short.Notes, answer.Textf("From %v. It can be undone for a week.", copyName))
+	return view
+}
+
+// describeOverwrittenRows returns nil if no existing row loses a later change.
+func (r restoreCard) describeOverwrittenRows() answer.Text {
+	changed := r.changedTables()
+	switch {
+	case !r.plan.IncludeChanged || len(changed) == 0:
 		return nil
+	case len(r.plan.Columns) > 0:
+		return answer.Textf("Changes to %v since the copy are overwritten in %v. Other columns keep their values.",
+			joinLiteralNames(r.plan.Columns), joinRowCounts(changed))
+	}
+	return answer.Textf("All changes since the copy are overwritten in %v.", joinRowCounts(changed))
+}
+
+func (r restoreCard) describeReturningRows() (lines []answer.Text) {
+	if missing := r.countRows(func(d tablerows.TableDifference) int64 { return d.MissingRows }); len(missing) > 0 {
+		lines = append(lines, answer.Textf("%v %s missing. dbbot does not know who deleted a row, so rows that the application deleted also return.",
+			joinRowCounts(missing), ops.Plural(int(tablerows.SumChangedRows(missing)), "is", "are")))
+	}
+	if cleared := r.countRows(func(d tablerows.TableDifference) int64 { return d.ClearedRows }); len(cleared) > 0 {
+		lines = append(lines, answer.Textf("The references to them return in %v.", joinRowCounts(cleared)))
 	}
 
-	counts := fmt.Sprintf(": %s missing, %d changed", answer.FormatGroupedCount(d.MissingRows, "row"), d.ChangedRows)
-	if d.ClearedRows > 0 {
-		counts += fmt.Sprintf(", %s to missing rows restored", ops.FormatCount(int(d.ClearedRows), "reference"))
-	}
-	if len(d.SampleKeys) > 0 {
-		keys := strings.Join(d.SampleKeys, ", ")
-		if d.ChangedRows > int64(len(d.SampleKeys)) {
-			keys += " …"
+	for _, d := range r.Differences {
+		if d.MissingRows > 0 && len(d.AddedColumns) > 0 {
+			lines = append(lines, answer.Textf("The copy lacks %v, so the returning rows of %v get the default there.",
+				joinLiteralNames(d.AddedColumns), tableNameSpan(d.Table)))
 		}
-		counts += " (" + keys + ")"
+	}
+	return lines
+}
+
+// describeDifferences has a line for each table that differs, or that dbbot could not compare.
+func (r restoreCard) describeDifferences() (lines []answer.Text) {
+	for _, d := range r.Differences {
+		if d.SkipReason != "" {
+			lines = append(lines, answer.Textf("%v was not compared: %s", tableNameSpan(d.Table), d.SkipReason))
+			continue
+		}
+		if d.MissingRows+d.ChangedRows+d.ClearedRows == 0 {
+			continue
+		}
+
+		counts := fmt.Sprintf("%s missing, %d changed", answer.FormatGroupedCount(d.MissingRows, "row"), max(d.ChangedRows, d.ClearedRows))
+		if d.ClearedRows > 0 {
+			counts += fmt.Sprintf(", %s to missing rows restored", ops.FormatCount(int(d.ClearedRows), "reference"))
+		}
+		if len(d.SampleKeys) > 0 {
+			keys := strings.Join(d.SampleKeys, ", ")
+			if d.ChangedRows > int64(len(d.SampleKeys)) {
+				keys += " …"
+			}
+			counts += " (" + keys + ")"
+		}
+		lines = append(lines, answer.Textf("%v: %s", tableNameSpan(d.Table), counts))
+	}
+	return lines
+}
+
+// describeDroppedParts names the tables and columns that only the copy has.
+func (r restoreCard) describeDroppedParts() (lines []answer.Text) {
+	var tables []string
+	for _, d := range r.Differences {
+		if d.IsDropped {
+			tables = append(tables, d.Table)
+		}
+		if names := namesOfDroppedColumns(d); len(names) > 0 {
+			lines = append(lines, answer.Textf("Only the copy has the %s %v of %v.",
+				ops.Plural(len(names), "column", "columns"), joinLiteralNames(names), tableNameSpan(d.Table)))
+		}
 	}
 
-	return []answer.Text{{name, {Text: counts}}}
+	if len(tables) > 0 {
+		lines = append(lines, answer.Textf("Only the copy has the %s %v.", ops.Plural(len(tables), "table", "tables"), joinTableNames(tables)))
+	}
+	return lines
+}
+
+func namesOfDroppedColumns(d tablerows.TableDifference) []string {
+	return ops.Map(d.DroppedColumns, func(c tablerows.DroppedColumn) string { return c.Name })
+}
+
+func (r restoreCard) describeUncomparedTables() (lines []answer.Text) {
+	for _, d := range r.Differences {
+		if d.SkipReason != "" && !d.IsDropped {
+			lines = append(lines, answer.Textf("%v was not compared: %s.", tableNameSpan(d.Table), d.SkipReason))
+		}
+	}
+	return lines
+}
+
+// describeRecoverySteps says how the values of dropped columns and tables come back, and the rows of tables that dbbot cannot compare.
+func (r restoreCard) describeRecoverySteps() (lines []answer.Text) {
+	for _, d := range r.Differences {
+		call := command.NewCall(command.RestoreRowsInfo.Path, r.plan.CopyName, r.plan.Alias)
+		call.Args[command.TableArg] = strings.ReplaceAll(strings.TrimPrefix(d.Table, "public."), `"`, "")
+
+		switch {
+		case d.IsDropped:
+			lines = append(lines, answer.Textf("To get its rows back, create %v again with a migration. Then use %v.",
+				tableNameSpan(d.Table), answer.LiteralSpan("/db "+command.FormatCall(call))))
+		case len(d.DroppedColumns) > 0:
+			call.Args[command.ColumnsArg] = strings.Join(namesOfDroppedColumns(d), ",")
+			lines = append(lines, answer.Textf("To get the values back, run %v in a migration. Then use %v.",
+				answer.LiteralSpan(formatAddColumns(d)), answer.LiteralSpan("/db "+command.FormatCall(call))))
+		}
+
+		if len(d.DroppedColumns) > 0 && len(d.AddedColumns) > 0 {
+			lines = append(lines, answer.Textf("If it was renamed to %v, copy the values there with an UPDATE afterwards.",
+				answer.LiteralNames(d.AddedColumns)))
+		}
+	}
+
+	if len(r.describeUncomparedTables()) > 0 {
+		const dump = "pg_dump --data-only --table='…' <URL of the copy> | psql <URL of the live database>"
+		lines = append(lines, answer.Textf("%v copies all rows into an empty table.", answer.LiteralSpan(dump)))
+	}
+	return lines
+}
+
+func formatAddColumns(d tablerows.TableDifference) string {
+	additions := ops.Map(d.DroppedColumns, func(c tablerows.DroppedColumn) string {
+		return "ADD COLUMN " + sqltree.QuoteIdentifier(c.Name) + " " + c.Type
+	})
+	return "ALTER TABLE " + d.Table + " " + strings.Join(additions, ", ")
+}
+
+// nothingToRestoreError says why no row would change. It calls no table equal that dbbot has not compared completely.
+func (r restoreCard) nothingToRestoreError() error {
+	copyName, live := answer.ShortName(r.plan.CopyName), answer.ShortName(r.plan.Alias)
+	joinLines := func(lines ...[]answer.Text) string { return strings.Join(answer.FormatTexts(slices.Concat(lines...)), " ") }
+	gaps, steps := joinLines(r.describeDroppedParts(), r.describeUncomparedTables()), joinLines(r.describeRecoverySteps())
+	changedRows := tablerows.SumChangedRows(r.changedTables())
+
+	refusal := &ops.Error{Hint: "An older backup may have more: /db backup list " + command.QuoteArg(r.plan.Alias)}
+	switch {
+	case len(r.Differences) == 0 && r.plan.Table != "":
+		refusal.Message = "The copy has no table " + answer.ShortName(r.plan.Table) + "."
+		refusal.Hint = "To see the tables: /db tables " + command.QuoteArg(r.plan.Alias)
+	case len(r.Skipped) > 0:
+		refusal = nothingRestorableError(r.Skipped)
+		refusal.Suggestions = r.suggestMissingParents()
+	case changedRows > 0:
+		call := r.plan.restoreChangedCall()
+		if r.plan.Condition != "" {
+			call.Args[command.ConditionArg] = r.plan.Condition
+		}
+		refusal.Message = fmt.Sprintf("No row is missing, but %s %s other values than in %s. %s", answer.FormatGroupedCount(changedRows, "row"),
+			ops.Plural(int(changedRows), "has", "have"), copyName, joinLines(r.describeDifferences()))
+		refusal.Hint = "Restore the old values with /db " + command.FormatCall(call)
+		refusal.Suggestions = []ops.Suggestion{{Name: restoreOldValuesName, Call: call}}
+	case gaps != "":
+		return &ops.Error{Message: gaps + " dbbot found nothing else to restore.", Hint: steps}
+	case r.plan.Condition != "" || len(r.plan.Columns) > 0:
+		refusal.Message = "The chosen rows and columns have the same values in " + live + " as in " + copyName + "."
+		if r.plan.Condition != "" {
+			refusal.Hint = "The condition tests a changed row as it is now, and a missing row as it is in the copy."
+		}
+	default:
+		refusal.Message = "No row of " + copyName + " is missing in " + live + ", and none has other values."
+	}
+
+	refusal.Message, refusal.Hint = answer.JoinNonEmpty(" ", refusal.Message, gaps), answer.JoinNonEmpty(" ", steps, refusal.Hint)
+	return refusal
+}
+
+// suggestMissingParents offers the other tables whose missing rows keep the chosen ones from returning.
+func (r restoreCard) suggestMissingParents() (suggestions []ops.Suggestion) {
+	offered := ops.Map(r.Skipped, func(s tablerows.SkippedRows) string { return s.Table })
+	for _, skipped := range r.Skipped {
+		if skipped.MissingParent == "" || slices.Contains(offered, skipped.MissingParent) || len(suggestions) == command.MaxSuggestionButtons {
+			continue
+		}
+		offered = append(offered, skipped.MissingParent)
+
+		call := command.NewCall(command.RestoreRowsInfo.Path, r.plan.CopyName, r.plan.Alias)
+		call.Args[command.TableArg] = skipped.MissingParent
+		suggestions = append(suggestions, ops.Suggestion{Name: "Restore " + formatTableName(skipped.MissingParent), Call: call})
+	}
+	return suggestions
 }

@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -33,11 +34,27 @@ type rowChangePlan struct {
 
 	Series approval.RequestID `json:"series,omitempty"` // the series whose approvals count for SQL
 
+	Triggers tablerows.TriggerEffect `json:"triggers,omitzero"` // the tables that triggers may change
+
+	// RelatedTables are tables that nobody named, in which an undo or a restore changes rows through foreign keys.
+	RelatedTables []string `json:"related,omitempty"`
+
 	UndoTable      tablerows.UndoTable `json:"of,omitzero"`   // has the old rows of the earlier request
 	IncludeChanged bool                `json:"all,omitempty"` // also restore rows that somebody has changed since; also for a copy
 
 	CopyName string `json:"copy,omitempty"`
 	Table    string `json:"table,omitempty"` // empty for all tables
+	Columns   []string `json:"columns,omitempty"` // empty for whole rows
+	Condition string   `json:"where,omitempty"`
+}
+
+func (r rowChangePlan) selection() tablerows.Selection {
+	return tablerows.Selection{Table: r.Table, IncludeChanged: r.IncludeChanged, Columns: r.Columns, Condition: r.Condition}
+}
+
+// sideTables returns the tables that triggers or foreign keys may change too.
+func (r rowChangePlan) sideTables() []string {
+	return slices.Concat(r.Triggers.Saved, r.Triggers.Unsaved, r.RelatedTables)
 }
 
 // rowChangeCommand is a change that stores the old rows, so that it can be undone.
@@ -58,16 +75,26 @@ func MayHaveUndoTable(r approval.Request) bool {
 // maxApprovedRows is how many rows may change after an approval. It allows a tenth more, because others change rows in the meantime.
 func maxApprovedRows(rows int64) int64 { return rows + rows/10 }
 
-// rowApprovalCovers accepts a newer plan that differs only slightly in the number of rows.
+// rowApprovalCovers accepts a newer plan that differs only slightly in the number of rows, or that has fewer related tables.
 func rowApprovalCovers(approvedPlan, newPlan rowChangePlan) bool {
-	fits := newPlan.RowCount <= maxApprovedRows(approvedPlan.RowCount)
-	newPlan.RowCount = approvedPlan.RowCount
-	return fits && newPlan == approvedPlan
+	fits := newPlan.RowCount <= maxApprovedRows(approvedPlan.RowCount) && len(findNewSideTables(approvedPlan, newPlan)) == 0
+	newPlan.RowCount, newPlan.RelatedTables = approvedPlan.RowCount, approvedPlan.RelatedTables
+	return fits && reflect.DeepEqual(newPlan, approvedPlan)
+}
+
+func findNewSideTables(was, is rowChangePlan) []string {
+	return ops.Filter(is.sideTables(), func(table string) bool { return !slices.Contains(was.sideTables(), table) })
 }
 
 func describeRowDifference(was, is rowChangePlan) string {
-	if is.RowCount > maxApprovedRows(was.RowCount) {
+	newTables := findNewSideTables(was, is)
+	switch {
+	case len(newTables) > 0:
+		return "This may also change rows of " + answer.JoinNames(ops.Map(newTables, formatTableName)) + ". The approved plan does not include that."
+	case is.RowCount > maxApprovedRows(was.RowCount):
 		return fmt.Sprintf("This now affects %s. At the approval it was %d.", ops.FormatCount(int(is.RowCount), "row"), was.RowCount)
+	case !reflect.DeepEqual(was.Triggers, is.Triggers):
+		return "Undo would now restore other changes of triggers than the approved plan says."
 	}
 	return ""
 }
@@ -102,17 +129,22 @@ func (t Tools) runStatementOrRestoreRows(ctx context.Context, request approval.R
 			return answer.View{}, err
 		}
 		defer source.Close(context.WithoutCancel(ctx))
-		step.RunInstead = undoTable.CopyMissingRows(source, plan.Table, plan.IncludeChanged, maxRows, &result)
+		step.RunInstead = undoTable.RestoreFromCopy(source, plan.selection(), maxRows, &result)
 	case plan.UndoTable.Request != 0:
 		step.RunInstead = undoTable.UndoChanges(plan.UndoTable, plan.IncludeChanged, maxRows, &result)
 	case statement.Kind() == script.KindRows:
-		run, err := t.addToSeries(ctx, undoTable, plan, request.Target,
-			undoTable.SaveRowsThenRunStatement(tablerows.Statement{Node: statement.Node, SQL: plan.SQL}, maxRows, &result))
+		approved := tablerows.Statement{Node: statement.Node, SQL: plan.SQL, ApprovedTriggers: plan.Triggers}
+		step.RunInstead = undoTable.SaveRowsThenRunStatement(approved, maxRows, &result)
+	}
+
+	if plan.Series != 0 {
+		series, approved, err := t.findOpenSeries(ctx, plan.Series, request.Target)
 		if err != nil {
 			return answer.View{}, err
 		}
-		step.RunInstead = run
+		step.RunInstead = undoTable.AddToSeries(seriesUndoTable(series), approved.limits(), step.RunInstead, &result)
 	}
+
 	identity := approval.DatabaseIdentity{System: plan.SystemID, Database: plan.Database}
 	trimmedProgress := func(phase string, done, total int64) {
 		progress(strings.TrimPrefix(phase, statementStepName+": "), done, total)
@@ -128,61 +160,7 @@ func (t Tools) runStatementOrRestoreRows(ctx context.Context, request approval.R
 		// If this fails, the view only lacks the button that drops the index.
 		_, _ = t.Statements.RunReadOnly(ctx, plan.Alias, tablerows.FindDropOfNewIndex(statement.Node, &plan.UndoSQL))
 	}
-	return plan.resultView(request, result), nil
-}
-
-// resultView shows the number of changed rows, and how to undo the change.
-func (r rowChangePlan) resultView(request approval.Request, result tablerows.ChangeResult) answer.View {
-	_, statement := r.asMigrationStep()
-	view, button := answer.View{Title: statement.Tag + " done", Severity: ops.OK}, undoButton(request)
-	if result.Rows > 0 {
-		view.Lead = answer.PlainText(answer.FormatGroupedCount(result.Rows, "row") + " changed.")
-	}
-	if r.SQL == "" {
-		rows := "The rows"
-		if result.Rows > 0 {
-			rows = answer.FormatGroupedCount(result.Rows, "row")
-		}
-
-		view.Title, button.Name = "Rows restored", "Undo"
-		view.Lead = answer.PlainText(rows + ops.Plural(int(result.Rows), " is", " are") + " restored.")
-	}
-
-	if result.AlteredByTriggers > 0 {
-		view.Severity = ops.Warning
-		view.Lead = append(view.Lead, answer.Textf(" A trigger changed %s of them, for example the time of the last change.",
-			answer.FormatGroupedCount(result.AlteredByTriggers, "row"))...)
-	}
-
-	if len(result.Conflicts) > 0 {
-		view.Severity = ops.Warning
-		view.Lead = answer.PlainText(fmt.Sprintf("%s %s restored. Not restored: %s.",
-			answer.FormatGroupedCount(result.Rows, "row"), ops.Plural(int(result.Rows), "is", "are"), answer.JoinNames(result.Conflicts)))
-		view.AddSection(answer.Section{
-			ID: "not_restored", Title: "Not restored", Severity: ops.Warning,
-			Summary: answer.PlainText("other rows have their unique values now, or the rows to which they refer are missing"),
-		})
-	}
-
-	switch {
-	case statement.Kind() == script.KindRows:
-		section := keptRowsSection(request)
-		section.Buttons[0].Name = button.Name
-		if statement.Tag == "INSERT" {
-			section.ID, section.Title = "undo", "Undo"
-			section.Summary[0].Text, section.Buttons[0].Name = "possible until ", "Remove new rows"
-		}
-		view.AddSection(section)
-	case r.UndoSQL != "":
-		undo := ops.Printable(r.UndoSQL, maxSQLRunes)
-		confirm := command.NewRequestConfirm("Request the undo?", "This requests: "+undo+".")
-		view.AddSection(answer.Section{
-			ID: "undo", Title: "Undo", Summary: answer.Text{answer.LiteralSpan(undo)},
-			Buttons: []answer.Button{{Name: "Undo", Call: command.NewCall("run", r.UndoSQL, r.Alias), Confirm: confirm}},
-		})
-	}
-
-	return view
+	return plan.outcomeView(request, &result), nil
 }
 
 func (t Tools) endAndInspectOrphanedRowChange(ctx context.Context, request approval.Request, plan rowChangePlan) (command.ChangeOutcome, answer.View, error) {
@@ -191,90 +169,11 @@ func (t Tools) endAndInspectOrphanedRowChange(ctx context.Context, request appro
 	case err != nil:
 		return command.ChangeUnclear, answer.View{}, err
 	case run.Outcome == apply.AllStepsDone:
-		return command.ChangeDone, plan.resultView(request, tablerows.ChangeResult{}), nil
+		return command.ChangeDone, plan.outcomeView(request, nil), nil
 	case run.Outcome == apply.NoStepDone:
 		return command.ChangeNotDone, answer.View{Title: "Nothing changed", Lead: answer.PlainText("The database has no record of this run.")}, nil
 	}
 	return command.ChangeUnclear, answer.View{Title: "It is not known whether this ran", Lead: answer.PlainText(run.String())}, nil
-}
-
-// UndoRowChangeCommand restores the rows that a request has changed or deleted.
-func UndoRowChangeCommand(t Tools) command.Command {
-	return rowChangeCommand(t, command.UndoInfo, func(v command.Values) (rowChangePlan, ops.Target, error) {
-		request, _ := v.Number("request")
-		target, undoTable := v.Databases()[0], tablerows.UndoTable{Request: int64(request)}
-		return rowChangePlan{Alias: target.Database, UndoTable: undoTable, IncludeChanged: v.Word(command.IncludeChangedFlag) != ""}, target, nil
-	}, t.planUndo)
-}
-
-func keptRowsSection(r approval.Request) answer.Section {
-	until := answer.MomentSpan(r.RequestedAt.Add(tablerows.UndoTTL))
-	return answer.Section{
-		ID: "kept", Title: "Kept", Summary: answer.Text{{Text: "the previous rows, until "}, until},
-		Buttons: []answer.Button{undoButton(r)},
-	}
-}
-
-func undoButton(r approval.Request) answer.Button {
-	return answer.Button{
-		Name: "Restore rows", Call: ops.CommandCall{Path: "undo", Args: ops.Args{"request": int(r.ID), "database": r.Target.Database}},
-		Confirm: command.NewRequestConfirm("Restore these rows?", "The rows return to their state from before "+r.ID.String()+"."),
-	}
-}
-
-func (t Tools) planUndo(ctx context.Context, plan rowChangePlan) (planned command.PlannedChange[rowChangePlan], err error) {
-	if t.Requests == nil {
-		return planned, command.ErrNoRequests
-	}
-	request, err := t.Requests.FindRequest(ctx, approval.RequestID(plan.UndoTable.Request))
-	if err != nil {
-		return planned, err
-	}
-	if request.Target.Database != plan.Alias {
-		return planned, &ops.Error{Message: fmt.Sprintf("%s was about %s, not about %s.",
-			request.ID, answer.ShortName(request.Target.Database), answer.ShortName(plan.Alias))}
-	}
-	plan.UndoTable.RequestedAt = request.RequestedAt.UTC()
-	var preview tablerows.UndoPreview
-	server, err := t.Statements.RunReadOnly(ctx, plan.Alias, tablerows.StoreResult(&preview, plan.UndoTable.PreviewUndo))
-	if err != nil {
-		return planned, err
-	}
-	plan.RowCount = preview.Rows
-	if plan.IncludeChanged {
-		plan.RowCount += preview.ChangedSince
-	}
-	changed := answer.FormatGroupedCount(preview.ChangedSince, "row")
-	if plan.RowCount == 0 {
-		err := &ops.Error{Message: "The rows are already as before " + request.ID.String() + ".", Hint: "There is nothing to restore."}
-		if preview.ChangedSince > 0 {
-			call := undoButton(request).Call
-			call.Args[command.IncludeChangedFlag] = command.IncludeChangedFlag
-			err = &ops.Error{
-				Message:     "All of these rows have changed since then.",
-				Hint:        "/db " + command.FormatCall(call) + " restores them anyway.",
-				Suggestions: []ops.Suggestion{{Name: "Restore rows anyway", Call: call}},
-			}
-		}
-		return planned, err
-	}
-	view := answer.View{
-		Title: "Restore the rows of " + request.ID.String(), Severity: ops.OK,
-		Lead: answer.Textf("%s of %s %s to the state from before “%s”.",
-			answer.FormatGroupedCount(plan.RowCount, "row"), answer.ShortName(answer.JoinNames(preview.Tables)),
-			ops.Plural(int(plan.RowCount), "returns", "return"), ops.Printable(command.FormatRequestCall(request), maxSQLRunes)),
-	}
-	if preview.ChangedSince > 0 {
-		text := changed + " that others have changed since " + ops.Plural(int(preview.ChangedSince), "stays", "stay") + " unchanged"
-		if plan.IncludeChanged {
-			view.Severity, text = ops.Warning, "this overwrites later changes to "+changed
-		}
-		view.AddSection(answer.Section{
-			ID: "changed_since", Title: "Changed since", Severity: ops.Warning, Summary: answer.PlainText(text),
-		})
-	}
-	view.Notes = []answer.Text{answer.PlainText("The current rows are kept for a week.")}
-	return plan.toPlannedChange(server, view), nil
 }
 
 // connectToTemporaryCopy connects to a copy that rewind look has made, on the database's own server or at its provider.
@@ -307,13 +206,3 @@ type wantedStatement struct {
 	series approval.RequestID // 0 if the statement needs its own approvals
 }
 
-// addToSeries lets a statement count for its series, if it belongs to one.
-func (t Tools) addToSeries(
-	ctx context.Context, undoTable tablerows.UndoTable, plan rowChangePlan, target ops.Target, run tablerows.TxFunc,
-) (tablerows.TxFunc, error) {
-	if plan.Series == 0 {
-		return run, nil
-	}
-	series, approved, err := t.findOpenSeries(ctx, plan.Series, target)
-	return undoTable.AddToSeries(seriesUndoTable(series), approved.limits(), run), err
-}

@@ -170,88 +170,25 @@ func (t Tools) planStatement(ctx context.Context, wanted wantedStatement) (plann
 			return planned, &ops.Error{Message: f.Message, Hint: cmp.Or(f.SaferSQL, f.Why)}
 		}
 	}
-	plan.RowCount = effect.TotalRows()
-	view := answer.View{Title: answer.Capitalize(wanted.Tag) + " on " + answer.ShortName(wanted.target.Database), Severity: preview.severity()}
-	severe := preview.isSevere()
-	switch {
-	case wanted.Kind() != script.KindRows:
-		view.Lead = answer.PlainText(statementKindTexts[wanted.Kind()])
-	case effect.Rows == 0:
+	if wanted.Kind() == script.KindRows && effect.Rows == 0 {
 		return planned, &ops.Error{
 			Message: "No row matches this condition, so there is nothing to do.",
 			Hint:    "To see the tables: /db tables " + command.QuoteArg(wanted.target.Database) + ".",
 		}
-	default:
-		view.Lead = describeAffectedRows(wanted.Tag, effect)
-		if effect.AffectsEveryRow && (effect.Rows > 1 || !effect.HasCondition) {
-			severe, view.Severity = true, ops.Critical
-			reason := "It has no WHERE clause, so it affects every row. "
-			if effect.HasCondition {
-				reason = "Its condition matches every row of the table. "
-			}
-			view.Lead = append(answer.PlainText(reason), view.Lead...)
-		}
 	}
+
+	card := statementCard{wantedStatement: wanted, preview: preview, effect: effect, undoSQL: plan.UndoSQL}
+	isSevere := preview.isSevere() || card.describeEveryRow() != ""
 	if wanted.series != 0 {
-		if err := t.checkFitsSeries(ctx, wanted, effect, severe); err != nil {
+		if err := t.checkFitsSeries(ctx, wanted, effect, isSevere); err != nil {
 			return planned, err
 		}
 	}
-	lines := append(preview.blockingLines(0), preview.findingLines(preview.findings)...)
-	view.AddSection(answer.Section{ID: "how_it_runs", Title: "How it runs", Severity: preview.severity(), Lines: lines})
-	view.AddCode("What runs", wanted.sql)
-	view.Buttons = preview.endLockHolderButtons(command.UnrestrictedAsker)
-	planned = plan.toPlannedChange(preview.server, view)
-	planned.Severe = severe
+
+	plan.RowCount, plan.Triggers = effect.TotalRows(), effect.TriggerEffect
+	planned = plan.toPlannedChange(preview.server, card.view())
+	planned.Severe = isSevere
 	return planned, nil
-}
-
-var statementKindTexts = map[script.StatementKind]string{
-	script.KindUpkeep: "This is maintenance. No row changes.", script.KindRights: "This changes privileges in the database. No row changes.",
-	script.KindSchema: "This changes the schema.",
-}
-
-// describeAffectedRows says which rows the statement changes, and which other rows change with them.
-func describeAffectedRows(tag string, effect tablerows.StatementEffect) answer.Text {
-	verb, preposition := map[string]string{"DELETE": "deletes ", "UPDATE": "changes ", "INSERT": "adds "}[tag], " of "
-	if tag == "INSERT" {
-		preposition = " to "
-	}
-
-	tableName := func(quoted string) answer.Span { return answer.RelationName(strings.ReplaceAll(quoted, `"`, "")) }
-	text := answer.Text{{Text: "It " + verb + answer.FormatGroupedCount(effect.Rows, "row") + preposition}, tableName(effect.Table)}
-	if len(effect.SampleKeys) > 0 {
-		keys := strings.Join(effect.SampleKeys, ", ")
-		if int64(len(effect.SampleKeys)) < effect.Rows {
-			keys += " and others"
-		}
-		text = append(text, answer.Span{Text: " (" + ops.Printable(keys, maxSQLRunes) + ")"})
-	}
-
-	text = append(text, answer.Span{Text: ". "})
-	for _, table := range effect.ReferencingTables {
-		consequence := " refer to them and also change. "
-		if table.Deleted {
-			consequence = " refer to them and are also deleted. "
-		}
-
-		rows := answer.FormatGroupedCount(table.Rows, "row")
-		text = append(text, answer.Span{Text: rows + " of "}, tableName(table.Table), answer.Span{Text: consequence})
-	}
-
-	kept := "The current rows are kept in the database for a week."
-	if tag == "INSERT" {
-		kept = "You can undo this for a week."
-	}
-
-	text = append(text, answer.Textf(kept+" If more than %s would change, everything is undone.",
-		ops.FormatCount(int(maxApprovedRows(effect.TotalRows())), "row"))...)
-	if len(effect.Triggers) > 0 {
-		triggers := answer.ShortName(strings.Join(effect.Triggers, ", "))
-		text = append(text, answer.Textf(" dbbot does not keep what the triggers (%s) change elsewhere.", triggers)...)
-	}
-
-	return text
 }
 
 // migrationFileNotes say what else each tool needs for a schema change.

@@ -82,13 +82,20 @@ func (t Tools) planSeries(ctx context.Context, wanted requestedSeries) (planned 
 			ops.Duration(time.Duration(plan.Minutes)*time.Minute)),
 		Notes: []answer.Text{answer.PlainText("The previous rows are kept for a week. You can restore all of them with one button.")},
 	}
+	view.Short = plan.shortView()
 	return command.PlannedChange[seriesPlan]{
 		Plan: plan, View: view, DatabaseIdentity: approval.DatabaseIdentity{System: server.System, Database: server.Database},
 	}, nil
 }
 
-func formatTableName(quoted string) string {
-	return answer.ShortName(answer.WithoutPublicSchema(strings.ReplaceAll(quoted, `"`, "")))
+func (s seriesPlan) shortView() *answer.View {
+	duration := ops.Duration(time.Duration(s.Minutes) * time.Minute)
+	short := answer.NewShort(ops.OK, "Allow changes to "+answer.FormatGroupedCount(s.Rows, "row")+" of "+formatTablesInTitle(s.Tables))
+	short.AddParagraph(ops.NoSeverity, answer.Textf(
+		"For %s, the requester and their coding agents can run INSERT, UPDATE and DELETE on %v without another approval.",
+		duration, joinTableNames(s.Tables)))
+	short.AddParagraph(ops.OK, answer.PlainText("All of it can be undone with one button, for a week."))
+	return short
 }
 
 // runSeries changes nothing by itself. It waits until the series ends, and reports what its statements have changed.
@@ -178,8 +185,18 @@ func (t Tools) summarizeSeries(ctx context.Context, request approval.Request, pl
 		view.Severity, text = ops.Warning, "The number of changed rows is unknown, because the database did not answer."
 	}
 	view.Lead = answer.PlainText(answer.JoinNonEmpty(" ", reason, text))
+
+	view.Short = answer.NewShort(view.Severity, "The series has ended")
+	view.Short.Lead = view.Lead
+	if err == nil {
+		view.Short.Title = "The series changed " + answer.FormatGroupedCount(tablerows.SumChangedRows(changed), "row")
+		view.Short.Lead = answer.JoinTexts(" ", describeRowsByTable(changed),
+answer.Textf("It ran on %v.", answer.StrongSpan(answer.ShortName(plan.Alias))), answer.PlainText(reason))
+	}
+
 	if err != nil || len(changed) > 0 {
 		view.AddSection(keptRowsSection(request))
+		offerUndo(view.Short, request, undoButton(request))
 	}
 	return view
 }

@@ -3,6 +3,7 @@ package tablerows
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/jackc/pgx/v5"
@@ -12,44 +13,84 @@ import (
 	"github.com/dbbot/dbbot/ops/sqltree"
 )
 
-// parseInsert returns an INSERT whose new rows dbbot can remove again.
-func (s Statement) parseInsert() (*pg.InsertStmt, error) {
+// insertion is an INSERT whose rows dbbot can restore.
+type insertion struct {
+	*pg.InsertStmt
+	table          *table
+	isUpsert       bool
+	updatedColumns []string // in which an upsert may give existing rows other values
+}
+
+// readInsertion returns an *ops.Error if dbbot could not restore the rows.
+func (s Statement) readInsertion(ctx context.Context, c *catalog) (insert insertion, err error) {
 	tree, err := pg.Parse(s.SQL) // Node may have only the first of many rows
 	if err != nil {
-		return nil, err
+		return insert, err
 	}
-	insert := tree.GetStmts()[0].GetStmt().GetInsertStmt()
-	switch {
-	case insert.GetOnConflictClause().GetAction() == pg.OnConflictAction_ONCONFLICT_UPDATE:
-		return nil, &ops.Error{
-			Message: "ON CONFLICT DO UPDATE also changes existing rows, which dbbot could not restore.",
-			Hint:    "Request an INSERT with ON CONFLICT DO NOTHING, and an UPDATE.",
+	insert.InsertStmt = tree.GetStmts()[0].GetStmt().GetInsertStmt()
+	insert.isUpsert = insert.GetOnConflictClause().GetAction() == pg.OnConflictAction_ONCONFLICT_UPDATE
+	insert.updatedColumns = findUpdatedColumns(insert.GetOnConflictClause())
+
+	if err := checkNoSideEffects(ctx, c.conn, withClauseNode(insert.GetWithClause())); err != nil {
+		return insert, err
+	}
+	insert.table, err = c.findStatementTable(ctx, insert.GetRelation())
+	if err != nil {
+		return insert, err
+	}
+
+	for _, f := range insert.table.ReferredBy {
+		if !f.OnUpdate.refuses() && containsAny(withoutNames(insert.updatedColumns, insert.table.KeyColumns), f.ParentColumns) {
+			return insert, &ops.Error{
+				Message: "ON CONFLICT DO UPDATE changes a column to which other rows refer, and dbbot could not restore those.",
+				Hint:    "Request an INSERT with ON CONFLICT DO NOTHING, and an UPDATE.",
+			}
 		}
-	case len(insert.GetReturningList()) > 0:
-		return nil, &ops.Error{Message: "dbbot shows no rows: Slack would keep them.", Hint: "Remove RETURNING."}
 	}
-	return insert, nil
+	return insert, insert.table.checkKeyStays(insert.updatedColumns)
+}
+
+// findUpdatedColumns leaves out "ON CONFLICT (id) DO UPDATE SET id = excluded.id", which libraries write and which changes nothing.
+func findUpdatedColumns(conflict *pg.OnConflictClause) (columns []string) {
+	conflicting := ops.Map(conflict.GetInfer().GetIndexElems(), func(n *pg.Node) string { return n.GetIndexElem().GetName() })
+	for _, set := range conflict.GetTargetList() {
+		name := set.GetResTarget().GetName()
+		source := sqltree.StringValues(set.GetResTarget().GetVal().GetColumnRef().GetFields())
+		keepsValue := slices.Contains(conflicting, name) && slices.Equal(source, []string{"excluded", name})
+		if !keepsValue {
+			columns = append(columns, name)
+		}
+	}
+	return columns
 }
 
 // previewInsert counts the new rows without inserting them.
-func (s Statement) previewInsert(ctx context.Context, tx *pgx.Conn) (c StatementEffect, err error) {
-	insert, err := s.parseInsert()
+func (s Statement) previewInsert(ctx context.Context, c *catalog) (effect StatementEffect, err error) {
+	insert, err := s.readInsertion(ctx, c)
 	if err != nil {
-		return c, err
+		return effect, err
 	}
-	t, err := findStatementTable(ctx, tx, insert.GetRelation())
-	if err == nil {
-		_, err = tx.Exec(ctx, "EXPLAIN "+s.SQL) // finds errors that PostgreSQL reports before it runs a statement
+	effect = StatementEffect{
+		Table: insert.table.Name, IsUpsert: insert.isUpsert, HasReturning: len(insert.GetReturningList()) > 0,
+		SkipsConflicts: insert.GetOnConflictClause().GetAction() == pg.OnConflictAction_ONCONFLICT_NOTHING,
 	}
+
+	event := tableEvent{table: insert.table, kinds: inserts}
+	if insert.isUpsert {
+		event.kinds |= updates
+	}
+	triggers, err := searchTriggers(ctx, c, []tableEvent{event}, s.SQL)
 	if err != nil {
-		return c, err
+		return effect, err
 	}
-	c.Table, c.Triggers = t.Name, t.Triggers
-	c.Rows, err = countNewRows(ctx, tx, insert)
-	if err == nil && c.Rows > MaxRows {
-		err = tooManyRowsError(c.Rows)
+	effect.Triggers = sortedUnique(triggers.names)
+	effect.TriggerEffect, err = triggers.chooseSavedTables(ctx, insert.table)
+	if err != nil {
+		return effect, err
 	}
-	return c, err
+
+	effect.Rows, err = countNewRows(ctx, c.conn, insert.InsertStmt)
+	return effect, err
 }
 
 func countNewRows(ctx context.Context, tx *pgx.Conn, insert *pg.InsertStmt) (rows int64, err error) {
@@ -69,7 +110,7 @@ func countNewRows(ctx context.Context, tx *pgx.Conn, insert *pg.InsertStmt) (row
 		query.WithClause = insert.GetWithClause()
 	}
 	source := insert.GetSelectStmt()
-	if err := checkNoSideEffects(ctx, tx, statementParts{from: []*pg.Node{source}}); err != nil {
+	if err := checkNoSideEffects(ctx, tx, source); err != nil {
 		return 0, err
 	}
 	sql := strings.TrimSuffix(sqltree.Deparse(source), ";")
@@ -77,26 +118,40 @@ func countNewRows(ctx context.Context, tx *pgx.Conn, insert *pg.InsertStmt) (row
 	return rows, err
 }
 
-// runInsert runs the INSERT and saves the new rows, so that UndoChanges can remove them. If there are more than maxRows, it changes nothing.
-func (u UndoTable) runInsert(s Statement, maxRows int64, result *ChangeResult) TxFunc {
-	insertRows := func(ctx context.Context, tx *pgx.Conn) (rows int64, err error) {
-		insert, err := s.parseInsert()
-		if err != nil {
-			return 0, err
-		}
-		t, err := findStatementTable(ctx, tx, insert.GetRelation())
-		if err != nil {
-			return 0, err
-		}
-		// The line break ends a comment at the end of the statement.
-		const insertSQL = "WITH added AS (%s\nRETURNING *) INSERT INTO %s (relation, key, became) SELECT %s, %s, %s FROM added t"
-		sql := fmt.Sprintf(insertSQL, strings.TrimSpace(s.SQL), u, ops.QuoteLiteral(t.Name), t.keyJSONSQL(), t.rowJSONSQL())
-		tag, err := tx.Exec(ctx, sql, pgx.QueryExecModeSimpleProtocol)
-		return tag.RowsAffected(), err
+// runInsert runs the INSERT and saves its rows in the same statement. The rest of that statement still sees the table as it was
+// before, and so finds the old values of the rows that an upsert changes.
+func (u UndoTable) runInsert(ctx context.Context, watch *triggerWatch, s Statement, maxRows int64, result *ChangeResult) error {
+	tx := watch.catalog.conn
+	insert, err := s.readInsertion(ctx, watch.catalog)
+	if err != nil {
+		return err
 	}
-	saveResults := func(ctx context.Context, tx *pgx.Conn) (int64, error) {
-		_, err := u.saveResultingRows(ctx, tx)
-		return 0, err
+	t := insert.table
+
+	oldRowSQL := "NULL"
+	if insert.isUpsert {
+		// An upsert also changes rows that others commit while it runs, and whose old values the statement cannot see.
+		if err := execScript(ctx, tx, blockWritersSQL(t)); err != nil {
+			return err
+		}
+		oldRowSQL = t.currentRowSQL(t.writableColumns())
 	}
-	return u.saveRowsThenChange(maxRows, result, insertRows, saveResults)
+
+	returning := "RETURNING"
+	if len(insert.GetReturningList()) > 0 {
+		returning = ","
+	}
+
+	// The line break ends a comment at the end of the statement.
+	const insertSQL = "WITH dbbot_written AS (%s\n%s %s AS dbbot_key) " +
+		"INSERT INTO %s (relation, key, was) SELECT %s, k.key, %s FROM (SELECT dbbot_key AS key FROM dbbot_written) k"
+	keySQL := t.objectSQL(relationAlias(insert.GetRelation()), t.KeyColumns)
+	tag, err := tx.Exec(ctx, fmt.Sprintf(insertSQL, s.SQL, returning, keySQL, u, ops.QuoteLiteral(t.Name), oldRowSQL))
+	if err != nil {
+		return err
+	}
+
+	result.Rows, result.Tables = tag.RowsAffected(), []ChangedTable{{t.Name, tag.RowsAffected()}}
+	watch.expectWrites(t, result.Rows)
+	return checkApprovedRows(result.Rows, maxRows)
 }

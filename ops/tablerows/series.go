@@ -15,6 +15,8 @@ import (
 // ErrSeriesLimit means that a series of statements has no rows or no time left for another one.
 var ErrSeriesLimit = errors.New("a limit of the series is reached")
 
+const withoutSeriesHint = "Request this statement without the series, so that people approve it."
+
 // SeriesLimits is what people approved for a series of statements.
 type SeriesLimits struct {
 	Tables []string // with their schemas, quoted
@@ -36,16 +38,18 @@ func SumChangedRows(tables []ChangedTable) (rows int64) {
 
 // Check returns an *ops.Error if a series with these changes exceeds its limits.
 func (s SeriesLimits) Check(changed []ChangedTable) error {
-	const hint = "Request this statement without the series, so that people approve it."
 	for _, t := range changed {
 		if !slices.Contains(s.Tables, t.Table) {
-			return &ops.Error{Message: "This changes " + ops.PrintableName(t.Table) + ", which is not in the series. Nothing was changed.", Hint: hint}
+			return &ops.Error{
+				Message: "This changes " + ops.PrintableName(t.Table) + ", which is not in the series. Nothing was changed.",
+				Hint:    withoutSeriesHint,
+			}
 		}
 	}
 	if rows := SumChangedRows(changed); rows > s.Rows {
 		return &ops.Error{
 			Message: fmt.Sprintf("A statement did not run: with it, the series would change %s. Its limit is %d.", ops.FormatCount(int(rows), "row"), s.Rows),
-			Hint:    hint, Cause: ErrSeriesLimit,
+			Hint:    withoutSeriesHint, Cause: ErrSeriesLimit,
 		}
 	}
 	return nil
@@ -66,7 +70,10 @@ func FindRestorableTables(typedNames []string) func(context.Context, *pgx.Conn) 
 			if err != nil {
 				return nil, err
 			}
-			t, err := readRestorableTable(ctx, tx, uint32(*oid))
+			t, err := newCatalog(tx, MaxRows).readTable(ctx, *oid)
+			if err == nil {
+				err = t.checkRestorable()
+			}
 			if err != nil {
 				return nil, err
 			}
@@ -78,10 +85,9 @@ func FindRestorableTables(typedNames []string) func(context.Context, *pgx.Conn) 
 	}
 }
 
-// ReadSeriesChanges returns what a series has changed so far. k is the undo table of the whole series.
+// ReadSeriesChanges returns what a series has changed so far. u is the undo table of the whole series.
 func (u UndoTable) ReadSeriesChanges(ctx context.Context, tx *pgx.Conn) ([]ChangedTable, error) {
-	var exists bool
-	err := tx.QueryRow(ctx, "SELECT pg_catalog.to_regclass($1) IS NOT NULL", u.String()).Scan(&exists)
+	exists, err := u.exists(ctx, tx)
 	if err != nil || !exists { // no statement has run
 		return nil, err
 	}
@@ -89,21 +95,23 @@ func (u UndoTable) ReadSeriesChanges(ctx context.Context, tx *pgx.Conn) ([]Chang
 	return pgx.CollectRows(found, pgx.RowToStructByPos[ChangedTable])
 }
 
-// AddToSeries returns a TxFunc that calls run, which changes rows and saves them in k, and adds them to the undo table of the series. So people
-// can undo the whole series, and its rows are counted in the transaction that changes them. The TxFunc returns an error if the series then
-// exceeds its limits, or if something has changed that dbbot could not restore.
-func (u UndoTable) AddToSeries(series UndoTable, limits SeriesLimits, run TxFunc) TxFunc {
+// AddToSeries returns a TxFunc that calls run, which changes rows, saves them in u and fills result. Then it adds the rows to the undo
+// table of the series. So people can undo the whole series, and its rows are counted in the transaction that changes them. The
+// TxFunc returns an error if the series then exceeds its limits, or if something has changed that dbbot could not restore.
+func (u UndoTable) AddToSeries(series UndoTable, limits SeriesLimits, run TxFunc, result *ChangeResult) TxFunc {
 	return func(ctx context.Context, tx *pgx.Conn) error {
-		before, err := countTransactionChanges(ctx, tx)
-		if err == nil {
-			err = run(ctx, tx)
-		}
-		if err == nil {
-			err = u.checkEveryChangeSaved(ctx, tx, before)
-		}
+		err := run(ctx, tx)
 		if err != nil {
 			return err
 		}
+		if i := slices.IndexFunc(result.TriggerChanges, func(c TriggerChange) bool { return !c.IsSaved }); i >= 0 {
+			return &ops.Error{
+				Message: "A trigger also changes rows of " + ops.PrintableName(result.TriggerChanges[i].Table) +
+					", which dbbot could not restore. Nothing was changed.",
+				Hint: withoutSeriesHint,
+			}
+		}
+
 		// A row can change several times. Then its oldest state is restored, unless somebody else has changed the row in between.
 		_, err = tx.Exec(ctx, fmt.Sprintf(`CREATE TABLE IF NOT EXISTS %[1]s (LIKE %[2]s INCLUDING ALL, changes int NOT NULL DEFAULT 1);
 			INSERT INTO %[1]s AS kept (relation, key, was, became) SELECT relation, key, was, became FROM %[2]s ORDER BY n
@@ -121,40 +129,4 @@ func (u UndoTable) AddToSeries(series UndoTable, limits SeriesLimits, run TxFunc
 		}
 		return series.checkSizeAndGrantReading(ctx, tx, limits.Tables)
 	}
-}
-
-// countTransactionChanges returns how many rows the current transaction has changed in each table, also by triggers.
-func countTransactionChanges(ctx context.Context, tx *pgx.Conn) (map[string]int64, error) {
-	// An UPDATE that moves a row to another partition counts as an INSERT and a DELETE.
-	found, _ := tx.Query(ctx, `SELECT pg_catalog.format('%I.%I', n.nspname, c.relname), (sum(n_tup_upd) + greatest(sum(n_tup_ins), sum(n_tup_del)))::bigint
-		FROM pg_catalog.pg_stat_xact_all_tables s
-		JOIN pg_catalog.pg_class c ON c.oid = coalesce(pg_catalog.pg_partition_root(s.relid), s.relid) JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
-		WHERE n_tup_ins + n_tup_upd + n_tup_del > 0 AND n.nspname NOT IN ('pg_catalog', 'pg_toast', $1) GROUP BY 1`, undoSchema)
-	counts := map[string]int64{}
-	var table string
-	var rows int64
-	_, err := pgx.ForEachRow(found, []any{&table, &rows}, func() error { counts[table] = rows; return nil })
-	return counts, err
-}
-
-// checkEveryChangeSaved returns an error if other rows have changed than k has saved. Only triggers can do that.
-func (u UndoTable) checkEveryChangeSaved(ctx context.Context, tx *pgx.Conn, before map[string]int64) error {
-	unsaved, err := countTransactionChanges(ctx, tx)
-	if err != nil {
-		return err
-	}
-	found, _ := tx.Query(ctx, "SELECT relation, count(*) FROM "+u.String()+" GROUP BY relation")
-	saved, err := pgx.CollectRows(found, pgx.RowToStructByPos[ChangedTable])
-	for _, t := range saved {
-		unsaved[t.Table] -= t.Rows
-	}
-	for table, rows := range unsaved {
-		if err == nil && rows != before[table] {
-			err = &ops.Error{
-				Message: "A trigger also changes rows of " + ops.PrintableName(table) + ", which dbbot could not restore. Nothing was changed.",
-				Hint:    "Request this statement without the series, so that people approve it.",
-			}
-		}
-	}
-	return err
 }

@@ -1,6 +1,6 @@
 // Package tablerows counts the rows that an INSERT, UPDATE or DELETE affects, saves them in the same database before
-// the change, and restores them. Start with statement.go; undo.go restores rows, and copy.go fetches missing rows from
-// a copy.
+// the change, and restores them. Start with statement.go. undo.go restores saved rows, and copy.go restores rows from a
+// copy. All three find related rows with related.go, and the last two write with write.go.
 package tablerows
 
 import (
@@ -9,15 +9,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/jackc/pgx/v5"
-	pg "github.com/pganalyze/pg_query_go/v6"
-	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/postgres/connect"
-	"github.com/dbbot/dbbot/ops/sqltree"
 )
 
 //go:embed table.sql
@@ -25,245 +20,182 @@ var describeTableSQL string
 
 // table has what dbbot needs to find the rows of a table again and to write them.
 type table struct {
+	OID           int64
+	RootOID       int64  // of the partitioned table, if this is a partition; otherwise OID
 	Name          string // with its schema, quoted
+	BareName      string // without schema and quotes
 	Kind          string
-	HasInheritors bool `json:"Inherited"` // tables that are not partitions inherit from it
+	HasInheritors bool // tables that are not partitions inherit from it
+
+	IsOwned  bool // the role may disable its triggers
+	CanRead  bool // the role sees all its rows
+	CanWrite bool
+
 	Columns       []column
-	KeyColumns    []string `json:"Key"`
-	Triggers      []string
-	ForeignKeys   []foreignKey
-	Cascades      []cascade
+	KeyColumns    []string // of the primary key, or of a unique index on NOT NULL columns
+	HasPrimaryKey bool
+	UniqueIndexes []uniqueIndex // except for the key
+
+	References []foreignKey
+	ReferredBy []foreignKey
+
+	Triggers         []trigger
+	DefaultFunctions []int64 // the functions that the defaults of its columns call
 }
 
-// column is a column that dbbot can write. Generated columns are left out, because they follow from the others.
 type column struct {
-	Name, Type      string
-	AlwaysGenerated bool `json:"Fixed"` // only an INSERT can set this identity column
+	Name             string
+	Type             string // for a cast, whatever the search path is
+	DeclaredType     string // as people write it
+	IsGenerated      bool   // its value follows from other columns
+	IsAlwaysIdentity bool   // only an INSERT can set it
 
 	convertTo string // the type of the live column, if a copy has another one
 }
 
-// cascade is a foreign key to the table, and what it does when rows are deleted.
-type cascade struct {
-	Table             uint32 // the referring table
-	Name              string // its name
-	DeletesRows       bool   `json:"Deletes"` // otherwise PostgreSQL sets the referring columns
-	BlocksDelete      bool   `json:"Stops"`   // PostgreSQL refuses to delete rows that are still referred to
-	Columns           []string
-	ReferencedColumns []string `json:"To"`
-	ClearedValuesSQL  []string `json:"Cleared"` // what each column gets if PostgreSQL sets it
+// uniqueIndex is a unique index or an exclusion constraint. Two rows conflict if all operators are true for their values.
+type uniqueIndex struct {
+	Columns       []string // all that it reads
+	Parts         []struct{ ValueSQL, OperatorSQL string }
+	PredicateSQL  string
+	NullsAreEqual bool
 }
 
-func (c cascade) clearsReferences() bool { return !c.DeletesRows && !c.BlocksDelete }
-
-// foreignKey is a reference from the table to another table, or to itself.
 type foreignKey struct {
-	Parent            string
-	CanReadParent     bool // the role sees all rows of Parent
-	Columns           []string
-	ReferencedColumns []string `json:"To"`
+	Child, Parent          int64
+	Columns, ParentColumns []string
+	OnDelete, OnUpdate     keyAction
+	ClearedColumns         []string          // that ON DELETE SET NULL or SET DEFAULT sets
+	ClearedValuesSQL       map[string]string // what each of them gets
 }
 
-func (t table) refersTo(other table) bool {
-	return t.Name != other.Name && slices.ContainsFunc(t.ForeignKeys, func(f foreignKey) bool { return f.Parent == other.Name })
+// keyAction is what PostgreSQL does with the rows that refer to a deleted or changed row, as a letter of pg_constraint.
+type keyAction string
+
+func (k keyAction) cascades() bool { return k == "c" }
+func (k keyAction) clears() bool   { return k == "n" || k == "d" }
+func (k keyAction) refuses() bool  { return !k.cascades() && !k.clears() }
+
+// writeKinds is a set of kinds of statements, with the bits of pg_trigger.tgtype.
+type writeKinds int
+
+const (
+	inserts writeKinds = 4 << iota
+	deletes
+	updates
+)
+
+// trigger is an enabled trigger or rule.
+type trigger struct {
+	Name       string
+	Events     writeKinds
+	Columns    []string // of UPDATE OF
+	RunsBefore bool
+	Function   int64 // 0 for a rule
 }
 
-func (t table) hasColumns(names []string) bool {
-	return len(t.columnNames(func(c column) bool { return slices.Contains(names, c.Name) })) == len(names)
+// writableColumns returns the names of all columns that are not generated.
+func (t *table) writableColumns() []string {
+	writable := ops.Filter(t.Columns, func(c column) bool { return !c.IsGenerated })
+	return ops.Map(writable, func(c column) string { return c.Name })
 }
 
-// readRestorableTable reads the definition of a table. It returns an *ops.Error if dbbot could not restore the table's rows.
-func readRestorableTable(ctx context.Context, tx *pgx.Conn, oid uint32) (t table, err error) {
-	var description []byte
-	if err := tx.QueryRow(ctx, describeTableSQL, int64(oid)).Scan(&description); err != nil {
-		return t, err
+// findColumn returns nil if the table has no such column.
+func (t *table) findColumn(name string) *column {
+	i := slices.IndexFunc(t.Columns, func(c column) bool { return c.Name == name })
+	if i < 0 {
+		return nil
 	}
-	if err := json.Unmarshal(description, &t); err != nil {
-		return t, fmt.Errorf("what the catalogue says: %w", err)
-	}
-	reason := ""
+	return &t.Columns[i]
+}
+
+// unrestorableReason says why dbbot could not restore the table's rows: "has no primary key". It is empty if dbbot can.
+func (t *table) unrestorableReason() string {
 	switch {
 	case t.Kind != "r" && t.Kind != "p":
-		reason = "is not a table of this database"
+		return "is not a table of this database"
 	case t.HasInheritors:
-		reason = "has tables that inherit from it"
+		return "has tables that inherit from it"
 	case len(t.KeyColumns) == 0:
-		reason = "has no primary key"
-	default:
+		return "has no primary key and no unique index on NOT NULL columns"
+	}
+	return ""
+}
+
+func (t *table) checkRestorable() error {
+	reason := t.unrestorableReason()
+	if reason == "" {
+		return nil
+	}
+	return &ops.Error{
+		Message: ops.PrintableName(t.Name) + " " + reason + ", so dbbot could not restore its rows.",
+		Hint:    "Write a migration for it.",
+	}
+}
+
+// catalog reads the definition of each table once.
+type catalog struct {
+	conn      *pgx.Conn
+	tables    map[int64]*table
+	maxRows   int  // that one search may find
+	locksRows bool // other sessions cannot change the rows that a search has found, or add rows that refer to them
+}
+
+func newCatalog(conn *pgx.Conn, maxRows int) *catalog {
+	return &catalog{conn: conn, tables: map[int64]*table{}, maxRows: maxRows}
+}
+
+// newLockingCatalog returns a catalog for a transaction that will change the rows that it finds.
+func newLockingCatalog(tx *pgx.Conn) *catalog {
+	c := newCatalog(tx, MaxRows)
+	c.locksRows = true
+	return c
+}
+
+func (c *catalog) readTable(ctx context.Context, oid int64) (*table, error) {
+	if t, isKnown := c.tables[oid]; isKnown {
 		return t, nil
 	}
-	return t, &ops.Error{
-		Message: ops.PrintableName(t.Name) + " " + reason + ", so dbbot could not restore its rows.", Hint: "Write a migration for it.",
+
+	var description []byte
+	if err := c.conn.QueryRow(ctx, describeTableSQL, oid).Scan(&description); err != nil {
+		return nil, err
 	}
+	t := &table{}
+	if err := json.Unmarshal(description, t); err != nil {
+		return nil, fmt.Errorf("decode the definition of a table: %w", err)
+	}
+
+	c.tables[oid] = t
+	return t, nil
 }
 
-func joinWithCommas(names []string, format func(string) string) string {
-	parts := make([]string, len(names))
-	for i, name := range names {
-		parts[i] = format(name)
+// findTable returns nil if there is no table with this quoted name.
+func (c *catalog) findTable(ctx context.Context, name string) (*table, error) {
+	var oid *int64
+	err := c.conn.QueryRow(ctx, "SELECT pg_catalog.to_regclass($1)::oid::bigint", name).Scan(&oid)
+	if err != nil || oid == nil {
+		return nil, err
 	}
-	return strings.Join(parts, ", ")
+	return c.readTable(ctx, *oid)
 }
 
-func rowColumnSQL(name string) string { return "t." + connect.QuoteIdent(name) }
-
-// columnsJSONSQL returns SQL for a JSON object with columns of the row t. PostgreSQL converts each value to text, and can read that text
-// again.
-func (t table) columnsJSONSQL(names []string) string {
-	values := joinWithCommas(names, func(name string) string {
-		i := slices.IndexFunc(t.Columns, func(c column) bool { return c.Name == name && c.convertTo != "" })
-		if i >= 0 {
-			return rowColumnSQL(name) + "::" + t.Columns[i].convertTo + "::text"
-		}
-		return rowColumnSQL(name) + "::text"
-	})
-	return "pg_catalog.jsonb_object(ARRAY[" + joinWithCommas(names, ops.QuoteLiteral) + "]::text[], ARRAY[" + values + "])"
+func containsAll(names, wanted []string) bool {
+	return !slices.ContainsFunc(wanted, func(name string) bool { return !slices.Contains(names, name) })
 }
 
-func (t table) keyJSONSQL() string { return t.columnsJSONSQL(t.KeyColumns) }
-
-// rowJSONSQL returns SQL for a JSON object with all columns of the row t.
-func (t table) rowJSONSQL() string {
-	return t.columnsJSONSQL(t.columnNames(func(column) bool { return true }))
+func containsAny(names, wanted []string) bool {
+	return slices.ContainsFunc(wanted, func(name string) bool { return slices.Contains(names, name) })
 }
 
-func (t table) columnNames(filter func(column) bool) (names []string) {
-	for _, c := range t.Columns {
-		if filter(c) {
-			names = append(names, c.Name)
-		}
-	}
-	return names
+func haveSameNames(a, b []string) bool { return containsAll(a, b) && containsAll(b, a) }
+
+// withoutNames returns the names that are not among the unwanted ones.
+func withoutNames(names, unwanted []string) []string {
+	return ops.Filter(names, func(name string) bool { return !slices.Contains(unwanted, name) })
 }
 
-// storedValueSQL returns SQL for one column of the saved row k, with the column's type. field is key, was or became.
-func (t table) storedValueSQL(field, name string) string {
-	for _, c := range t.Columns {
-		if c.Name == name {
-			return "(k." + field + "->>" + ops.QuoteLiteral(name) + ")::" + c.Type
-		}
-	}
-	return "NULL"
-}
-
-// matchesStoredRowSQL returns a condition: t is the row that k has saved. PostgreSQL can use the primary key's index for it.
-func (t table) matchesStoredRowSQL() string {
-	conditions := make([]string, len(t.KeyColumns))
-	for i, name := range t.KeyColumns {
-		conditions[i] = "t." + connect.QuoteIdent(name) + " = " + t.storedValueSQL("key", name)
-	}
-	return "k.relation = " + ops.QuoteLiteral(t.Name) + " AND " + strings.Join(conditions, " AND ")
-}
-
-// FindIndexUndoStatement returns a TxFunc that stores in undoSQL the statement that undoes CREATE INDEX or DROP INDEX. The TxFunc returns an
-// error if n is a GRANT or REVOKE that dbbot's role may not run.
-func FindIndexUndoStatement(n *pg.Node, undoSQL *string) TxFunc {
-	return func(ctx context.Context, tx *pgx.Conn) error {
-		if err := checkRelationsExist(ctx, tx, n); err != nil {
-			return err
-		}
-		if err := checkCanGrant(ctx, tx, n); err != nil {
-			return err
-		}
-		created, dropped := n.GetIndexStmt(), n.GetDropStmt()
-		if created.GetIdxname() != "" {
-			var exists bool
-			err := tx.QueryRow(ctx, `SELECT format('DROP INDEX CONCURRENTLY %I.%I', n.nspname, $2::text),
-					EXISTS (SELECT FROM pg_catalog.pg_class WHERE relname = $2 AND relnamespace = n.oid)
-				FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace WHERE c.oid = pg_catalog.to_regclass($1)`,
-				quoteRelationName(created.GetRelation()), created.GetIdxname()).Scan(undoSQL, &exists)
-			if err == nil && exists {
-				err = &ops.Error{Message: "The index " + ops.PrintableName(created.GetIdxname()) + " already exists.", Hint: "See /db indexes."}
-			}
-			return err
-		}
-		if !dropped.GetConcurrent() || len(dropped.GetObjects()) != 1 {
-			return nil
-		}
-		var name pgx.Identifier
-		for _, part := range dropped.GetObjects()[0].GetList().GetItems() {
-			name = append(name, part.GetString_().GetSval())
-		}
-		var definition *string
-		err := tx.QueryRow(ctx, "SELECT pg_catalog.pg_get_indexdef(pg_catalog.to_regclass($1)::oid)", name.Sanitize()).Scan(&definition)
-		if err == nil && definition == nil {
-			err = &ops.Error{Message: "There is no index " + ops.PrintableName(name.Sanitize()) + ".", Hint: "See /db indexes."}
-		}
-		if err == nil {
-			*undoSQL = strings.Replace(*definition, " INDEX ", " INDEX CONCURRENTLY ", 1)
-		}
-		return err
-	}
-}
-
-// checkRelationsExist returns an error if a table, index or sequence of the statement is missing, so that nobody approves a statement that
-// PostgreSQL refuses.
-func checkRelationsExist(ctx context.Context, tx *pgx.Conn, n *pg.Node) (err error) {
-	if n.GetAlterSeqStmt().GetMissingOk() || n.GetAlterTableStmt().GetMissingOk() {
-		return nil
-	}
-	check := func(name, unqualifiedName string) {
-		if err == nil {
-			err = checkRelationExists(ctx, tx, name, unqualifiedName)
-		}
-	}
-	sqltree.WalkMessages(n.ProtoReflect(), func(m protoreflect.Message) {
-		switch m := m.Interface().(type) {
-		case *pg.RangeVar:
-			check(quoteRelationName(m), m.GetRelname())
-		case *pg.FuncCall:
-			name := ""
-			if sqltree.UnqualifiedName(m.GetFuncname()) == "setval" && len(m.GetArgs()) > 0 {
-				name = sqltree.StringConstant(m.GetArgs()[0])
-			}
-			if name != "" {
-				check(name, name)
-			}
-		}
-	})
-	return err
-}
-
-// checkCanGrant returns an error if dbbot's role may not grant or revoke these roles or rights on tables, so that nobody approves a
-// statement that PostgreSQL refuses.
-func checkCanGrant(ctx context.Context, tx *pgx.Conn, n *pg.Node) error {
-	var roles, tables []string
-	for _, role := range n.GetGrantRoleStmt().GetGrantedRoles() {
-		roles = append(roles, role.GetAccessPriv().GetPrivName())
-	}
-	grant := n.GetGrantStmt()
-	if grant.GetObjtype() == pg.ObjectType_OBJECT_TABLE && grant.GetTargtype() == pg.GrantTargetType_ACL_TARGET_OBJECT {
-		for _, object := range grant.GetObjects() {
-			tables = append(tables, quoteRelationName(object.GetRangeVar()))
-		}
-	}
-	if len(roles)+len(tables) == 0 {
-		return nil
-	}
-	var canGrant bool
-	const canGrantSQL = `SELECT rolsuper OR NOT EXISTS (SELECT FROM pg_catalog.pg_roles given
-				WHERE given.rolname = ANY ($1::text[]) AND NOT pg_catalog.pg_has_role(given.oid, 'MEMBER WITH ADMIN OPTION')
-				AND NOT (own.rolcreaterole AND pg_catalog.current_setting('server_version_num')::int < 160000))
-			AND NOT EXISTS (SELECT FROM unnest($2::text[]) name
-				WHERE NOT pg_catalog.has_table_privilege(pg_catalog.to_regclass(name),
-					'SELECT WITH GRANT OPTION, INSERT WITH GRANT OPTION, UPDATE WITH GRANT OPTION, DELETE WITH GRANT OPTION'))
-		FROM pg_catalog.pg_roles own WHERE rolname = current_user`
-	err := tx.QueryRow(ctx, canGrantSQL, append([]string{}, roles...), append([]string{}, tables...)).Scan(&canGrant)
-	if err == nil && !canGrant {
-		err = &ops.Error{
-			Message: "dbbot's role for migrations may not grant or revoke this.",
-			Hint:    "Run it in psql as the owner or a superuser.",
-		}
-	}
-	return err
-}
-
-// FindDropOfNewIndex returns a TxFunc that stores in undoSQL the statement that drops a new index. It is for a CREATE INDEX without a name,
-// where PostgreSQL chooses the name, and must run afterwards: the new index is the newest of its table.
-func FindDropOfNewIndex(n *pg.Node, undoSQL *string) TxFunc {
-	return func(ctx context.Context, tx *pgx.Conn) error {
-		return tx.QueryRow(ctx, `SELECT format('DROP INDEX CONCURRENTLY %I.%I', n.nspname, c.relname) FROM pg_catalog.pg_index i
-			JOIN pg_catalog.pg_class c ON c.oid = i.indexrelid JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
-			WHERE i.indrelid = pg_catalog.to_regclass($1) ORDER BY i.indexrelid DESC LIMIT 1`, quoteRelationName(n.GetIndexStmt().GetRelation())).Scan(undoSQL)
-	}
+// sortedUnique returns the names in order, and each of them once.
+func sortedUnique(names []string) []string {
+	return slices.Compact(slices.Sorted(slices.Values(names)))
 }

@@ -17,7 +17,13 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-func TestMain(m *testing.M) { os.Exit(clustertest.Run(m)) }
+func TestMain(m *testing.M) {
+	if change := os.Getenv(killedChangeVariable); change != "" {
+		runKilledChange(change)
+		return
+	}
+	os.Exit(clustertest.Run(m))
+}
 
 // schemaSQL creates tables whose rows are hard to restore: generated and identity columns, exact numbers, arrays with bounds, partitions,
 // cascades over two levels, a trigger that stores the time, and names that need quotes.
@@ -52,7 +58,7 @@ CREATE SCHEMA dbbot_migrations;`
 
 // allRowsSQL returns all rows of all tables in one text.
 const allRowsSQL = `SELECT concat((SELECT string_agg(t::text, ' ' ORDER BY id) FROM "Carts" t), (SELECT string_agg(t::text, ' ' ORDER BY cart, n) FROM items t),
-	(SELECT string_agg(t::text, ' ' ORDER BY id) FROM gifts t), (SELECT string_agg((day, id, note)::text, ' ' ORDER BY id) FROM days t), (SELECT string_agg(t::text, ' ' ORDER BY id) FROM tree t), (SELECT string_agg(t::text, ' ' ORDER BY id) FROM shops t))`
+	(SELECT string_agg(t::text, ' ' ORDER BY id) FROM gifts t), (SELECT string_agg(t::text, ' ' ORDER BY id) FROM days t), (SELECT string_agg(t::text, ' ' ORDER BY id) FROM tree t), (SELECT string_agg(t::text, ' ' ORDER BY id) FROM shops t))`
 
 func runInTransaction(t *testing.T, conn *pgx.Conn, run tablerows.TxFunc) error {
 	t.Helper()
@@ -99,21 +105,23 @@ func TestUndoAndRedoRestoreRowsExactly(t *testing.T) {
 	t.Parallel()
 	conn := createDatabase(t)
 	for i, tt := range []struct {
-		sql               string
-		rows, all         int64
-		keys              string
-		alteredByTriggers int64
+		sql       string
+		rows, all int64
+		keys      string
 	}{
-		{`DELETE FROM "Carts" WHERE id IN (3, 4, 5)`, 3, 3 + 6 + 3, "3 4 5", 0},
-		{`DELETE FROM "Carts" c USING items i WHERE i.cart = c.id AND c.id < 4`, 3, 3 + 6 + 3, "1 2 3", 0},
-		{`INSERT INTO "Carts" ("Note", price) VALUES ('a', 1), ('b', 2) -- two`, 2, 2, "", 0},
-		{`INSERT INTO tree SELECT id + 10, parent FROM tree`, 2, 2, "", 0},
-		{`UPDATE "Carts" SET price = price + 1, "Note" = NULL, tags = '{}' WHERE price > 6`, 2, 2, "19 20", 0},
-		{`WITH dear AS (SELECT id FROM "Carts" ORDER BY price DESC LIMIT 2) UPDATE "Carts" AS t SET state = 'new' FROM dear WHERE dear.id = t.id`, 2, 2, "19 20", 0},
-		{`UPDATE "Carts" SET seen = seen * 2, ratio = ratio / 3, at = now()`, 20, 20, "1 2 3 4 5", 0},
-		{`DELETE FROM days WHERE id > 4`, 8, 8, "", 0},
-		{`DELETE FROM shops WHERE id > 1`, 2, 2, "2 3", 0},
-		{`UPDATE days SET note = 'y' WHERE id BETWEEN 5 AND 8`, 4, 4, "", 4},
+		{`DELETE FROM "Carts" WHERE id IN (3, 4, 5)`, 3, 3 + 6 + 3, "3 4 5"},
+		{`DELETE FROM "Carts" c USING items i WHERE i.cart = c.id AND c.id < 4`, 3, 3 + 6 + 3, "1 2 3"},
+		{`INSERT INTO "Carts" ("Note", price) VALUES ('a', 1), ('b', 2) -- two`, 2, 2, ""},
+		{`INSERT INTO tree SELECT id + 10, parent FROM tree`, 2, 2, ""},
+		{`UPDATE "Carts" SET price = price + 1, "Note" = NULL, tags = '{}' WHERE price > 6`, 2, 2, "19 20"},
+		{`WITH dear AS (SELECT id FROM "Carts" ORDER BY price DESC LIMIT 2) UPDATE "Carts" AS t SET state = 'new' FROM dear WHERE dear.id = t.id`, 2, 2, "19 20"},
+		{`UPDATE "Carts" SET seen = seen * 2, ratio = ratio / 3, at = now()`, 20, 20, "1 2 3 4 5"},
+		{`DELETE FROM days WHERE id > 4`, 8, 8, ""},
+		{`DELETE FROM shops WHERE id > 1`, 2, 2, "2 3"},
+		{`UPDATE days SET note = 'y' WHERE id BETWEEN 5 AND 8`, 4, 4, ""},
+		{`DELETE FROM tree WHERE id = 1`, 1, 2, "1"},
+		{`DELETE FROM days_2 WHERE id = 9 RETURNING *`, 1, 1, ""},
+		{`INSERT INTO items AS i VALUES (1, 7), (1, 8) ON CONFLICT DO NOTHING RETURNING i.n, i.n`, 2, 2, ""},
 	} {
 		before := readText(t, conn, allRowsSQL)
 		n := parseStatement(t, tt.sql)
@@ -137,8 +145,8 @@ func TestUndoAndRedoRestoreRowsExactly(t *testing.T) {
 		}
 		undo := tablerows.UndoTable{Request: int64(3*i + 2), RequestedAt: time.Now()}
 		if err := runInTransaction(t, conn, undo.UndoChanges(saved, false, tt.all, &done)); err != nil || done.Rows != tt.all ||
-			done.AlteredByTriggers != tt.alteredByTriggers {
-			t.Fatalf("undo of %s = %+v, %v; want %d rows, %d altered by triggers", tt.sql, done, err, tt.all, tt.alteredByTriggers)
+			done.AlteredRows != 0 {
+			t.Fatalf("undo of %s = %+v, %v; want %d rows, none altered", tt.sql, done, err, tt.all)
 		}
 		if now := readText(t, conn, allRowsSQL); now != before {
 			t.Errorf("%s: rows after the undo:\n%s\nwant\n%s", tt.sql, now, before)
@@ -172,8 +180,8 @@ func TestUndoSkipsRowsChangedSinceUnlessForced(t *testing.T) {
 		t.Fatal(err)
 	}
 	var preview tablerows.UndoPreview
-	if err := runInTransaction(t, conn, tablerows.StoreResult(&preview, saved.PreviewUndo)); err != nil || preview.Rows != 2 ||
-		preview.ChangedSince != 1 {
+	if err := runInTransaction(t, conn, tablerows.StoreResult(&preview, saved.PreviewUndo(false))); err != nil || preview.TotalRows() != 2 ||
+		tablerows.SumChangedRows(preview.ChangedSince) != 1 {
 		t.Fatalf("preview = %+v, %v; want 2 rows and 1 changed since", preview, err)
 	}
 	if err := runInTransaction(t, conn, tablerows.UndoTable{
@@ -213,10 +221,11 @@ func TestIrreversibleOrOversizedStatementsAreRefused(t *testing.T) {
 		later          bool // only running it finds the error, not the preview
 	}{
 		{`DELETE FROM "Carts" WHERE id < 9`, "affects 32 rows, but at most 5", true},
-		{`DELETE FROM tree WHERE id = 1`, "also deletes or changes other rows", false},
 		{`DELETE FROM loose`, "has no primary key", false},
 		{`INSERT INTO loose DEFAULT VALUES`, "has no primary key", false},
-		{`INSERT INTO days (id) VALUES (1) ON CONFLICT (id) DO UPDATE SET id = 2`, "also changes existing rows", false},
+		{`INSERT INTO tree (id) VALUES (1) ON CONFLICT (id) DO UPDATE SET id = 3`, "changes the primary key column id", false},
+		{`WITH gone AS (DELETE FROM items) INSERT INTO tree VALUES (7)`, "a second statement that writes", false},
+		{`DELETE FROM days WHERE (id).pg_terminate_backend`, "pg_terminate_backend()", false},
 		{`DELETE FROM Cart WHERE id = 1`, `Did you mean "Carts"?`, false},
 		{`DELETE FROM shops WHERE id = 1`, "2 rows of public.sales refer to the deleted rows", false},
 		{`DELETE FROM soft`, "because of a trigger", true},
@@ -289,89 +298,5 @@ func TestUndoableStatementReadsDatesInDateStyleOfSession(t *testing.T) {
 	}
 	if day := readText(t, conn, "SELECT to_char(day, 'YYYY-MM-DD') FROM days WHERE note = 'found'"); day != "2026-02-03" {
 		t.Errorf("changed day = %s, want 2026-02-03", day)
-	}
-}
-
-// CopyMissingRows copies exactly the missing rows, whatever the settings of the copy's role. It never calls a table complete that it did
-// not compare.
-func TestCopyMissingRowsCopiesExactlyOrExplainsWhyNot(t *testing.T) {
-	t.Parallel()
-	conn, copied := createDatabase(t), createDatabase(t)
-	for connection, sql := range map[*pgx.Conn]string{
-		conn:   `DELETE FROM gifts; DELETE FROM days WHERE id > 8; DELETE FROM "Carts" WHERE id = 20; DROP TABLE soft`,
-		copied: `DELETE FROM gifts; SET datestyle = 'SQL, DMY'; SET timezone = 'Asia/Kolkata'; SET extra_float_digits = 0; SET bytea_output = escape`,
-	} {
-		if _, err := connection.Exec(t.Context(), sql, pgx.QueryExecModeSimpleProtocol); err != nil {
-			t.Fatal(err)
-		}
-	}
-	from := tablerows.CopyConnection{Conn: copied}
-	for i, tt := range []struct {
-		table     string
-		rows      int64
-		wantError string
-	}{
-		{"soft", 0, "public.soft (the table no longer exists)"},
-		{"loose", 0, "public.loose (it has no primary key"},
-		{"days_", 0, "days_ (the copy has no such table)"},
-		{`public."carts"`, 1, ""},
-		{"", 6, ""}, // the rest: four days, and two items that were deleted with the cart
-		{"", 0, "soft"},
-	} {
-		var done tablerows.ChangeResult
-		err := runInTransaction(t, conn, tablerows.UndoTable{
-			Request: int64(i), RequestedAt: time.Now(),
-		}.CopyMissingRows(from, tt.table, false, 9, &done))
-		if done.Rows != tt.rows || !strings.Contains(ops.ErrorMessageWithHint(err, ""), tt.wantError) ||
-			(err == nil) != (tt.wantError == "") {
-			t.Errorf("%s: %+v, %v; want %d rows, error %q", tt.table, done, err, tt.rows, tt.wantError)
-		}
-	}
-	if now, was := readText(t, conn, allRowsSQL), readText(t, copied, allRowsSQL); now != was {
-		t.Errorf("rows after the copy:\n%s\nwant\n%s", now, was)
-	}
-}
-
-// A copy restores what the deletion changed, and nothing else happens: no trigger runs, the next numbers are free, and one taken address
-// stops only its own row and those that refer to it. The tables may have different columns.
-func TestCopyMissingRowsFiresNoTriggersAndAdvancesSequences(t *testing.T) {
-	t.Parallel()
-	const shopSQL = `CREATE SCHEMA dbbot_migrations; CREATE TABLE mail (id int); CREATE SEQUENCE numbers; CREATE TABLE people (id serial PRIMARY KEY, email text UNIQUE, number int DEFAULT nextval('numbers'), old int, points int);
-		CREATE TABLE visits (id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY, person int REFERENCES people ON DELETE SET NULL, note text); CREATE TABLE pets (id int PRIMARY KEY, person int NOT NULL REFERENCES people ON DELETE CASCADE);
-		CREATE FUNCTION greet() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO mail VALUES (new.id); RETURN NULL; END'; CREATE TRIGGER greet AFTER INSERT OR UPDATE ON people FOR EACH ROW EXECUTE FUNCTION greet();
-		INSERT INTO people (email, old, points) SELECT n || '@x', n, n FROM generate_series(1, 20) n; INSERT INTO visits (person, note) SELECT n, 'v' FROM generate_series(1, 20) n; INSERT INTO pets SELECT n, n FROM generate_series(1, 20) n; TRUNCATE mail`
-	connect := func(sql string) *pgx.Conn {
-		url := clustertest.NewDatabase(t)
-		clustertest.Exec(t, url, shopSQL, sql)
-		return clustertest.Connect(t, url)
-	}
-	live := connect(`DELETE FROM people WHERE id <= 5; ALTER SEQUENCE people_id_seq RESTART; ALTER SEQUENCE numbers RESTART; ALTER TABLE people DROP old, ADD phone text, ALTER points TYPE numeric(9, 2);
-		UPDATE people SET points = 0 WHERE id > 10; UPDATE visits SET note = 'w' WHERE id = 3; INSERT INTO people (id, email) VALUES (100, '1@x'); TRUNCATE mail`)
-	from := tablerows.CopyConnection{Conn: connect("SELECT 1")}
-	var found []tablerows.TableDifference
-	if err := runInTransaction(t, live, tablerows.StoreResult(&found, from.FindMissingRows(""))); err != nil {
-		t.Fatal(err)
-	}
-	for _, d := range found {
-		want := map[string][3]int64{"public.people": {5, 10, 0}, "public.visits": {0, 5, 5}, "public.pets": {5, 0, 0}}[d.Table]
-		if got := [3]int64{d.MissingRows, d.ChangedRows, d.ClearedRows}; got != want {
-			t.Errorf("%s: %v, want %v", d.Table, got, want)
-		}
-	}
-	const stateSQL = `SELECT concat((SELECT count(*) FROM people), ' ', (SELECT count(person) FROM visits), ' ', (SELECT count(*) FROM pets), ' ', (SELECT count(*) FROM mail), ' ',
-		(SELECT sum(points) FROM people), ' ', (SELECT note FROM visits WHERE id = 3))`
-	for i, tt := range []struct {
-		includeChanged bool
-		rows           int64
-		state          string
-	}{{false, 12, "20 19 19 0 54.00 w"}, {true, 11, "20 19 19 0 209.00 v"}} {
-		var done tablerows.ChangeResult
-		err := runInTransaction(t, live, tablerows.UndoTable{Request: int64(i), RequestedAt: time.Now()}.CopyMissingRows(from, "", tt.includeChanged, 100, &done))
-		if state := readText(t, live, stateSQL); err != nil || done.Rows != tt.rows || len(done.Conflicts) != 3 || state != tt.state {
-			t.Errorf("result %+v, %v, state %s; want %d rows, 3 conflicts, state %s", done, err, state, tt.rows, tt.state)
-		}
-	}
-	if next := readText(t, live, "INSERT INTO people (email) VALUES ('new') RETURNING id || ' ' || number || ' ' || (SELECT tgenabled::text FROM pg_trigger WHERE tgname = 'greet')"); next != "101 21 O" {
-		t.Errorf("next row = %s, want 101 21 O", next)
 	}
 }

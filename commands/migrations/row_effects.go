@@ -1,0 +1,180 @@
+package migrations
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/tablerows"
+)
+
+// This file has the sentences about rows, foreign keys and triggers that statements, undos and restores share. They name every
+// table, because approvers must see all that may change.
+
+func formatTableName(quoted string) string {
+	return answer.ShortName(answer.WithoutPublicSchema(strings.ReplaceAll(quoted, `"`, "")))
+}
+
+func tableNameSpan(quoted string) answer.Span {
+	return answer.RelationName(strings.ReplaceAll(quoted, `"`, ""))
+}
+
+// joinWithAnd joins "a, b and c".
+func joinWithAnd(parts []answer.Text) answer.Text {
+	last := max(len(parts)-1, 0)
+	return answer.JoinTexts(" and ", answer.JoinTexts(", ", parts[:last]...), slices.Concat(parts[last:]...))
+}
+
+func joinTableNames(quoted []string) answer.Text {
+	return joinWithAnd(ops.Map(quoted, func(name string) answer.Text { return answer.Text{tableNameSpan(name)} }))
+}
+
+func joinLiteralNames(names []string) answer.Text {
+	return joinWithAnd(ops.Map(names, func(name string) answer.Text { return answer.Text{answer.LiteralName(name)} }))
+}
+
+// formatTablesInTitle names one or two tables, and counts more.
+func formatTablesInTitle(quoted []string) string {
+	if len(quoted) > 2 {
+		return ops.FormatCount(len(quoted), "table")
+	}
+	return strings.Join(ops.Map(quoted, formatTableName), " and ")
+}
+
+func namesOfTables(tables []tablerows.ChangedTable) []string {
+	return ops.Map(tables, func(t tablerows.ChangedTable) string { return t.Table })
+}
+
+// joinRowCounts returns "2 rows of users and 1 row of teams".
+func joinRowCounts(tables []tablerows.ChangedTable) answer.Text {
+	return joinWithAnd(ops.Map(tables, func(t tablerows.ChangedTable) answer.Text {
+		return answer.Textf("%s of %v", answer.FormatGroupedCount(t.Rows, "row"), tableNameSpan(t.Table))
+	}))
+}
+
+// describeRowsByTable returns joinRowCounts as a sentence, or nil without tables.
+func describeRowsByTable(tables []tablerows.ChangedTable) answer.Text {
+	if len(tables) == 0 {
+		return nil
+	}
+	return answer.Textf("That is %v.", joinRowCounts(tables))
+}
+
+// describeReferencingRows says what foreign keys do with other rows.
+func describeReferencingRows(tables []tablerows.ReferencingTable) (lines []answer.Text) {
+	var deleted, changed []tablerows.ChangedTable
+	for _, t := range tables {
+		rows := tablerows.ChangedTable{Table: t.Table, Rows: t.Rows}
+		if t.Deleted {
+			deleted = append(deleted, rows)
+		} else {
+			changed = append(changed, rows)
+		}
+	}
+
+	if len(deleted) > 0 {
+		lines = append(lines, answer.Textf("Foreign keys also delete %v.", joinRowCounts(deleted)))
+	}
+	if len(changed) > 0 {
+		lines = append(lines, answer.Textf("Foreign keys also change the references in %v.", joinRowCounts(changed)))
+	}
+	return lines
+}
+
+// triggerSection says which tables triggers may change, and whether an undo restores them. It is nil if they change none.
+func triggerSection(names []string, effect tablerows.TriggerEffect) *answer.Section {
+	subject := answer.PlainText("A function")
+	if len(names) > 0 {
+		subject = answer.Textf("%s %v", ops.Plural(len(names), "The trigger", "The triggers"), answer.LiteralNames(names))
+	}
+
+	var lines []answer.Text
+	severity := ops.NoSeverity
+	addLine := func(format string, args ...any) {
+		lines = append(lines, answer.Textf("%v %v", subject, answer.Textf(format, args...)))
+		subject = answer.PlainText(ops.Plural(max(len(names), 1), "It", "They"))
+	}
+
+	if len(effect.Unsaved) > 0 {
+		severity = ops.Warning
+		addLine("may also change %v. Undo does not restore that.", joinTableNames(effect.Unsaved))
+	}
+	if effect.IsIncomplete {
+		severity = ops.Warning
+		addLine("may change tables that dbbot cannot name in advance. Undo does not restore those.")
+	}
+	if len(effect.Saved) > 0 {
+		addLine("may also change %v. Undo restores that too. Writes to %s wait while the statement runs.",
+			joinTableNames(effect.Saved), ops.Plural(len(effect.Saved), "that table", "those tables"))
+	}
+
+	if len(lines) == 0 {
+		return nil
+	}
+	return &answer.Section{ID: "triggers", Title: "Triggers", Severity: severity, Summary: lines[0], Lines: lines[1:]}
+}
+
+// describeSkippedRows says why rows cannot be restored.
+func describeSkippedRows(skipped []tablerows.SkippedRows) []answer.Text {
+	return ops.Map(skipped, func(s tablerows.SkippedRows) answer.Text {
+		rows, count := joinRowCounts([]tablerows.ChangedTable{s.ChangedTable}), int(s.Rows)
+		if s.MissingParent == "" {
+			return answer.Textf("%v cannot return, because other rows have %s unique values now.", rows, ops.Plural(count, "its", "their"))
+		}
+		return answer.Textf("%v cannot return, because %s to missing rows of %v.",
+			rows, ops.Plural(count, "it refers", "they refer"), tableNameSpan(s.MissingParent))
+	})
+}
+
+// skippedRowsSection is nil if no rows are skipped.
+func skippedRowsSection(skipped []tablerows.SkippedRows) *answer.Section {
+	lines := describeSkippedRows(skipped)
+	if len(lines) == 0 {
+		return nil
+	}
+	return &answer.Section{ID: "not_restored", Title: "Not restored", Severity: ops.Warning, Summary: lines[0], Lines: lines[1:]}
+}
+
+// addSections adds sections whose lines are sentences to the details, and as paragraphs to the short form. It skips nil sections.
+func addSections(view *answer.View, sections ...*answer.Section) {
+	view.AddWithSeverity(sections...)
+	for _, s := range sections {
+		if s == nil {
+			continue
+		}
+		paragraph := answer.Paragraph(s.Severity, append([]answer.Text{s.Summary}, s.Lines...)...)
+		paragraph.Buttons = s.Buttons
+		view.Short.AddWithSeverity(paragraph)
+	}
+}
+
+// addWriteEffects says what else happens when dbbot restores rows.
+func addWriteEffects(view *answer.View, write tablerows.WritePreview) {
+	if lines := describeReferencingRows(write.ReferencingTables); len(lines) > 0 {
+		addSections(view, &answer.Section{ID: "related_rows", Title: "Related rows", Severity: ops.Warning, Summary: lines[0], Lines: lines[1:]})
+	}
+	addSections(view, skippedRowsSection(write.Skipped), triggerSection(write.RunningTriggers, write.TriggerEffect))
+
+	if len(write.RunningTriggers) > 0 {
+		const text = "dbbot's role does not own every table, so these triggers run: %v."
+		*view = view.WithNotes(answer.Textf(text, answer.LiteralNames(write.RunningTriggers)))
+	}
+	if len(write.DisabledTriggers) > 0 {
+		names := answer.LiteralNames(write.DisabledTriggers)
+		view.AddSection(answer.Section{ID: "skipped_triggers", Title: "Triggers that will not run", Summary: names})
+		view.Short.Notes = append(view.Short.Notes, answer.Textf("Triggers that will not run: %v. Writes to their tables wait meanwhile.", names))
+	}
+}
+
+// nothingRestorableError is for rows that differ, but all of which dbbot would skip.
+func nothingRestorableError(skipped []tablerows.SkippedRows) *ops.Error {
+	return &ops.Error{
+		Message: "dbbot can restore no row. " + strings.Join(answer.FormatTexts(describeSkippedRows(skipped)), " "),
+		Hint:    "First restore the missing rows, or change the rows that have the unique values.",
+	}
+}
+
+func namesOfReferencingTables(tables []tablerows.ReferencingTable) []string {
+	return slices.Compact(ops.Map(tables, func(t tablerows.ReferencingTable) string { return t.Table }))
+}

@@ -1,0 +1,170 @@
+package migrations
+
+import (
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/migrate/apply"
+	"github.com/dbbot/dbbot/ops/migrate/script"
+	"github.com/dbbot/dbbot/ops/tablerows"
+)
+
+// outcomeView says what has changed, and how to undo it. result is nil if the process that ran the change has died.
+func (r rowChangePlan) outcomeView(request approval.Request, result *tablerows.ChangeResult) answer.View {
+	step, statement := r.asMigrationStep()
+	view := answer.View{Title: statement.Tag + " done", Severity: ops.OK}
+	view.Short = answer.NewShort(ops.OK, summarizeSteps([]apply.PreparedStep{step}).PastTitle("Ran "+statement.Tag))
+	view.Short.Lead = answer.Textf("This ran on %v.", answer.StrongSpan(answer.ShortName(r.Alias)))
+	if statement.Kind() != script.KindRows {
+		r.addUndoStatement(&view)
+		return view
+	}
+
+	kept := keptRowsSection(request)
+	switch {
+	case r.SQL == "":
+		describeRestoredRows(&view, result)
+		kept.Buttons[0].Name = "Undo"
+	case result != nil:
+		describeChangedRows(&view, statement, *result)
+	}
+
+	if insert := statement.Node.GetInsertStmt(); insert != nil && len(insert.GetOnConflictClause().GetTargetList()) == 0 {
+		kept.ID, kept.Title = "undo", "Undo"
+		kept.Summary[0].Text, kept.Buttons[0].Name = "possible until ", "Remove new rows"
+	}
+
+	if result == nil {
+		addSections(&view, triggerSection(nil, r.Triggers))
+	} else {
+		addSections(&view, skippedRowsSection(result.Skipped), triggerChangesSection(*result), r.stillChangedSection(result.StillChanged))
+	}
+	if result == nil || result.Rows > 0 {
+		view.AddSection(kept)
+		offerUndo(view.Short, request, kept.Buttons[0])
+	}
+	return view
+}
+
+func describeChangedRows(view *answer.View, statement script.Statement, result tablerows.ChangeResult) {
+	view.Lead = answer.PlainText(answer.FormatGroupedCount(result.Rows, "row") + " changed.")
+
+	own, verb := result.Tables[0], findRowVerb(statement.Node)
+	rows := answer.FormatGroupedCount(own.Rows, "row")
+	view.Short.Title = formatRowChange(verb.past, rows, verb.preposition, own.Table, result.Rows-own.Rows)
+}
+
+func describeRestoredRows(view *answer.View, result *tablerows.ChangeResult) {
+	view.Title, view.Short.Title = "Rows restored", "Restored the rows"
+	view.Lead = answer.PlainText("The rows are restored.")
+	if result == nil {
+		return
+	}
+
+	rows := answer.FormatGroupedCount(result.Rows, "row")
+	view.Lead = answer.PlainText(rows + ops.Plural(int(result.Rows), " is", " are") + " restored.")
+	view.Short.Title = "Restored " + rows
+	switch {
+	case result.RemovedRows > 0 && result.RemovedRows == tablerows.SumChangedRows(result.Tables):
+		view.Short.Title = "Removed " + answer.FormatGroupedCount(result.RemovedRows, "row") + " from " + formatTablesInTitle(namesOfTables(result.Tables))
+	case len(result.Tables) > 0:
+		view.Short.Title += " of " + formatTablesInTitle(namesOfTables(result.Tables))
+	}
+	if len(result.Tables) > 1 {
+		view.Short.Lead = answer.JoinTexts(" ", describeRowsByTable(result.Tables), view.Short.Lead)
+	}
+}
+
+// triggerChangesSection says what triggers have really changed. It is nil if they have changed nothing else.
+func triggerChangesSection(result tablerows.ChangeResult) *answer.Section {
+	var saved, unsaved []tablerows.ChangedTable
+	for _, change := range result.TriggerChanges {
+		if change.IsSaved {
+			saved = append(saved, change.ChangedTable)
+		} else {
+			unsaved = append(unsaved, change.ChangedTable)
+		}
+	}
+
+	var lines []answer.Text
+	if len(unsaved) > 0 {
+		lines = append(lines, answer.Textf("Triggers also changed %v. Undo does not restore that.", joinRowCounts(unsaved)))
+	}
+	if result.AlteredRows > 0 {
+		lines = append(lines, answer.Textf("A trigger gave %s other values, for example the time of the last change.",
+			answer.FormatGroupedCount(result.AlteredRows, "restored row")))
+	}
+
+	severity := ops.NoSeverity
+	if len(lines) > 0 {
+		severity = ops.Warning
+	}
+	if len(saved) > 0 {
+		lines = append(lines, answer.Textf("Triggers also changed %v. Undo restores that too.", joinRowCounts(saved)))
+	}
+
+	if len(lines) == 0 {
+		return nil
+	}
+	return &answer.Section{ID: "triggers", Title: "Triggers", Severity: severity, Summary: lines[0], Lines: lines[1:]}
+}
+
+// stillChangedSection offers the rows that a restore from a copy has left with other values. It is nil if there are none.
+func (r rowChangePlan) stillChangedSection(tables []tablerows.ChangedTable) *answer.Section {
+	if len(tables) == 0 {
+		return nil
+	}
+
+	verb := ops.Plural(int(tablerows.SumChangedRows(tables)), "has", "have")
+	confirm := command.NewRequestConfirm("Restore the old values?", "This overwrites all changes to these rows since the copy.")
+	return &answer.Section{
+		ID: "still_changed", Title: "Still changed",
+		Summary: answer.Textf("%v still %s other values than in the copy.", joinRowCounts(tables), verb),
+		Buttons: []answer.Button{{Name: restoreOldValuesName, Call: r.restoreChangedCall(), Confirm: confirm}},
+	}
+}
+
+const restoreOldValuesName = "Restore old values"
+
+// restoreChangedCall restores all changed rows of the plan's tables, with all their columns.
+func (r rowChangePlan) restoreChangedCall() ops.CommandCall {
+	call := command.NewCall(command.RestoreRowsInfo.Path, r.CopyName, r.Alias, command.RestoreChangedFlag)
+	if r.Table != "" {
+		call.Args[command.TableArg] = r.Table
+	}
+	return call
+}
+
+func (r rowChangePlan) addUndoStatement(view *answer.View) {
+	if r.UndoSQL == "" {
+		return
+	}
+
+	undo := ops.Printable(r.UndoSQL, maxSQLRunes)
+	confirm := command.NewRequestConfirm("Request the undo?", "This requests: "+undo+".")
+	view.Short.Buttons = []answer.Button{{Name: "Undo", Call: command.NewCall("run", r.UndoSQL, r.Alias), Confirm: confirm}}
+	view.AddSection(answer.Section{ID: "undo", Title: "Undo", Summary: answer.Text{answer.LiteralSpan(undo)}, Buttons: view.Short.Buttons})
+}
+
+func keptRowsSection(r approval.Request) answer.Section {
+	return answer.Section{
+		ID: "kept", Title: "Kept", Summary: answer.Text{{Text: "the previous rows, until "}, undoDeadlineSpan(r)},
+		Buttons: []answer.Button{undoButton(r)},
+	}
+}
+
+func offerUndo(short *answer.View, r approval.Request, button answer.Button) {
+	short.AddParagraph(ops.NoSeverity, answer.Textf("You can undo this until %v.", undoDeadlineSpan(r))).Buttons = []answer.Button{button}
+}
+
+func undoDeadlineSpan(r approval.Request) answer.Span {
+	return answer.MomentSpan(r.RequestedAt.Add(tablerows.UndoTTL))
+}
+
+func undoButton(r approval.Request) answer.Button {
+	return answer.Button{
+		Name: "Restore rows", Call: ops.CommandCall{Path: "undo", Args: ops.Args{"request": int(r.ID), "database": r.Target.Database}},
+		Confirm: command.NewRequestConfirm("Restore these rows?", "The rows return to their state from before "+r.ID.String()+"."),
+	}
+}

@@ -1,0 +1,128 @@
+package migrations
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/tablerows"
+)
+
+// UndoRowChangeCommand restores the rows that a request has changed or deleted.
+func UndoRowChangeCommand(t Tools) command.Command {
+	return rowChangeCommand(t, command.UndoInfo, func(v command.Values) (rowChangePlan, ops.Target, error) {
+		request, _ := v.Number("request")
+		target, undoTable := v.Databases()[0], tablerows.UndoTable{Request: int64(request)}
+		return rowChangePlan{Alias: target.Database, UndoTable: undoTable, IncludeChanged: v.Word(command.IncludeChangedFlag) != ""}, target, nil
+	}, t.planUndo)
+}
+
+func (t Tools) planUndo(ctx context.Context, plan rowChangePlan) (planned command.PlannedChange[rowChangePlan], err error) {
+	if t.Requests == nil {
+		return planned, command.ErrNoRequests
+	}
+	request, err := t.Requests.FindRequest(ctx, approval.RequestID(plan.UndoTable.Request))
+	if err != nil {
+		return planned, err
+	}
+	if request.Target.Database != plan.Alias {
+		return planned, &ops.Error{Message: fmt.Sprintf("%s was about %s, not about %s.",
+			request.ID, answer.ShortName(request.Target.Database), answer.ShortName(plan.Alias))}
+	}
+
+	plan.UndoTable.RequestedAt = request.RequestedAt.UTC()
+	var preview tablerows.UndoPreview
+	server, err := t.Statements.RunReadOnly(ctx, plan.Alias, tablerows.StoreResult(&preview, plan.UndoTable.PreviewUndo(plan.IncludeChanged)))
+	if err != nil {
+		return planned, err
+	}
+
+	plan.RowCount, plan.Triggers = preview.TotalRows(), preview.TriggerEffect
+	plan.RelatedTables = namesOfReferencingTables(preview.ReferencingTables)
+	if plan.RowCount == 0 {
+		return planned, nothingToUndoError(request, preview)
+	}
+	return plan.toPlannedChange(server, plan.undoView(request, preview)), nil
+}
+
+func nothingToUndoError(request approval.Request, preview tablerows.UndoPreview) error {
+	switch {
+	case len(preview.Skipped) > 0:
+		return nothingRestorableError(preview.Skipped)
+	case len(preview.ChangedSince) == 0:
+		return &ops.Error{Message: "The rows are already as before " + request.ID.String() + ".", Hint: "There is nothing to restore."}
+	}
+
+	call := undoButton(request).Call
+	call.Args[command.IncludeChangedFlag] = command.IncludeChangedFlag
+	return &ops.Error{
+		Message:     "All of these rows have changed since then.",
+		Hint:        "/db " + command.FormatCall(call) + " restores them anyway.",
+		Suggestions: []ops.Suggestion{{Name: "Restore rows anyway", Call: call}},
+	}
+}
+
+func (r rowChangePlan) undoView(request approval.Request, preview tablerows.UndoPreview) answer.View {
+	rows, tables := tablerows.SumChangedRows(preview.Tables), namesOfTables(preview.Tables)
+	count, returns := answer.FormatGroupedCount(rows, "row"), ops.Plural(int(rows), "returns", "return")
+	call := ops.Printable(command.FormatRequestCall(request), maxSQLRunes)
+	view := answer.View{
+		Title: "Restore the rows of " + request.ID.String(), Severity: ops.OK,
+		Lead:  answer.Textf("%s of %s %s to the state from before “%s”.", count, answer.ShortName(answer.JoinNames(tables)), returns, call),
+		Notes: answer.NonEmptyLines("The current rows are kept for a week."),
+	}
+
+	change := "restore " + count + " of "
+	if preview.RemovedRows == rows {
+		change = "remove " + count + " from "
+	}
+	view.Short = answer.NewShort(ops.OK, "Undo "+request.ID.String()+": "+change+formatTablesInTitle(tables))
+
+	addSections(&view, r.changedSinceSection(preview.ChangedSince), unsavedTriggersSection(request))
+	addWriteEffects(&view, preview.WritePreview)
+	view.Short.AddParagraph(ops.NoSeverity,
+		answer.Textf("%v %s to the state from before %v.", joinRowCounts(preview.Tables), returns, answer.LiteralSpan(call)))
+	view.Short.Notes = append(view.Short.Notes, answer.PlainText("This can be undone too."))
+	return view
+}
+
+// changedSinceSection is nil if nobody has changed the rows since the request.
+func (r rowChangePlan) changedSinceSection(tables []tablerows.ChangedTable) *answer.Section {
+	if len(tables) == 0 {
+		return nil
+	}
+
+	text := answer.Textf("Others have changed %v since. Undo leaves %s.",
+		joinRowCounts(tables), ops.Plural(int(tablerows.SumChangedRows(tables)), "it as it is", "them as they are"))
+	if r.IncludeChanged {
+		text = answer.Textf("This overwrites later changes to %v.", joinRowCounts(tables))
+	}
+	return &answer.Section{ID: "changed_since", Title: "Changed since", Severity: ops.Warning, Summary: text}
+}
+
+// unsavedTriggersSection repeats which changes of an earlier request its undo cannot restore. It is nil if there are none.
+func unsavedTriggersSection(earlier approval.Request) *answer.Section {
+	var plan struct {
+		Triggers tablerows.TriggerEffect `json:"triggers"`
+	}
+	isOfSeries := earlier.SeriesID() != 0 // such a statement fails if dbbot cannot save all of its changes
+	if json.Unmarshal(earlier.Plan, &plan) != nil || isOfSeries {
+		return nil
+	}
+
+	tables := joinTableNames(plan.Triggers.Unsaved)
+	switch {
+	case plan.Triggers.IsIncomplete:
+		tables = answer.JoinTexts(" or ", tables, answer.PlainText("other tables"))
+	case len(plan.Triggers.Unsaved) == 0:
+		return nil
+	}
+	return &answer.Section{
+		ID: "unsaved_changes", Title: "Changes that stay", Severity: ops.Warning,
+		Summary: answer.Textf("What the triggers of %s changed in %v is not restored.", earlier.ID, tables),
+	}
+}

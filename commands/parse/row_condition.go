@@ -1,0 +1,63 @@
+package parse
+
+import (
+	"strings"
+
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/ops/lazyregexp"
+)
+
+var (
+	// rowConditionPattern matches "restore rows" with a condition at its end. A quote before "where" begins an argument or a name.
+	rowConditionPattern = lazyregexp.New(`(?is)^((?:\s*<@[^>]*>)?[\s*~` + "`" + `]*(?:/db\s+)?restore\s+rows\s(?:[^"“”„]|["“„][^"“”„]*["“”])*?)` +
+		`\bwhere(?:\s*=\s*|\s+)(.*)$`)
+
+	// reasonStartPattern matches the dashes before a reason. One hyphen is a minus.
+	reasonStartPattern = lazyregexp.New(`\s+--(?:\s+|$)|\s*[—–]\s*`)
+
+	// columnListPattern matches a list of columns, which people type with spaces.
+	columnListPattern = lazyregexp.New(`(?i)(\s)columns?\s*[=\s]\s*([^\s,]+(?:\s*,\s*[^\s,]+)*)`)
+
+	restoreRowsPattern = lazyregexp.New(`(?i)^(?:\s*<@[^>]*>)?[\s*~` + "`" + `]*(?:/db\s+)?restore\s+rows\s`)
+)
+
+// quoteRowSelection makes one argument each of the columns and of the condition of "restore rows". The condition is the rest of the
+// line, up to the reason. Other lines stay as they are.
+func quoteRowSelection(line string) string {
+	if !restoreRowsPattern.MatchString(line) {
+		return line
+	}
+
+	head, reason := splitAtReason(line)
+	condition := ""
+	if parts := rowConditionPattern.FindStringSubmatch(head); parts != nil {
+		head, condition = parts[1], command.QuoteText(command.ConditionArg+"="+unwrapCondition(parts[2]))
+	}
+
+	if list := columnListPattern.FindStringSubmatch(head); list != nil {
+		names := strings.NewReplacer(`"`, "", " ", "").Replace(plainCharacters.Replace(list[2]))
+		head = strings.Replace(head, list[0], list[1]+command.QuoteText(command.ColumnsArg+"="+names), 1)
+	}
+	return head + condition + reason
+}
+
+// splitAtReason ignores dashes in the strings of a condition.
+func splitAtReason(line string) (head, reason string) {
+	for _, dash := range reasonStartPattern.FindAllStringIndex(line, -1) {
+		if isInString := strings.Count(plainCharacters.Replace(line[:dash[0]]), "'")%2 == 1; !isInString {
+			return line[:dash[0]], " -- " + line[dash[1]:]
+		}
+	}
+	return line, ""
+}
+
+// unwrapCondition removes quotes around a whole condition, but not those of a column such as "isActive".
+func unwrapCondition(typed string) string {
+	condition := strings.Trim(plainCharacters.Replace(typed), " \n\t;`")
+	inner := strings.TrimSuffix(strings.TrimPrefix(condition, `"`), `"`)
+	isWrapped := len(inner) == len(condition)-2 && !strings.Contains(inner, `"`) && strings.ContainsAny(inner, " =<>")
+	if isWrapped {
+		return inner
+	}
+	return condition
+}

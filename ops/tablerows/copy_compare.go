@@ -1,0 +1,178 @@
+package tablerows
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/sqltree"
+)
+
+// rowDigest has the key of a row and hashes of its values.
+type rowDigest struct {
+	key           string
+	chosen, other string // of the selected columns, and of the rest
+	isSelected    bool   // by the condition
+}
+
+// digestReader reads the rows of a table in the order of their keys.
+type digestReader struct {
+	rows   pgx.Rows
+	row    rowDigest
+	hasRow bool
+}
+
+func (t *tablePair) openDigests(ctx context.Context, conn *pgx.Conn, of *table, conditionSQL string) *digestReader {
+	const digestsSQL = `SELECT * FROM (SELECT %s::text, pg_catalog.md5(%s::text), pg_catalog.md5(%s::text), (%s) IS TRUE FROM %s %s)
+		digests (key) ORDER BY key COLLATE "C"`
+	alias := of.BareName // a condition may use it
+	sql := fmt.Sprintf(digestsSQL, of.objectSQL(alias, of.KeyColumns), of.objectSQL(alias, t.changedColumns),
+		of.objectSQL(alias, withoutNames(t.columns, t.changedColumns)), conditionSQL, of.Name, connect.QuoteIdent(alias))
+
+	rows, _ := conn.Query(ctx, sql) // advance returns the error
+	return &digestReader{rows: rows}
+}
+
+func (d *digestReader) advance() error {
+	d.hasRow = d.rows.Next()
+	if !d.hasRow {
+		return d.rows.Err()
+	}
+	return d.rows.Scan(&d.row.key, &d.row.chosen, &d.row.other, &d.row.isSelected)
+}
+
+// seek advances to the row with a key. It returns nil if there is none.
+func (d *digestReader) seek(key string) (*rowDigest, error) {
+	for d.hasRow && d.row.key < key {
+		if err := d.advance(); err != nil {
+			return nil, err
+		}
+	}
+	if !d.hasRow || d.row.key != key {
+		return nil, nil
+	}
+	return &d.row, nil
+}
+
+// compareRows reads both tables in the order of their keys, and sorts the rows that differ into the pair's sets.
+func (c *comparison) compareRows(ctx context.Context, pair *tablePair, selection Selection) (err error) {
+	pair.changedColumns, err = pair.chooseColumns(selection.Columns)
+	if err != nil || len(pair.changedColumns) == 0 {
+		return err
+	}
+	liveConditionSQL, copyConditionSQL, err := c.buildConditions(ctx, selection)
+	if err != nil {
+		return err
+	}
+
+	copied := pair.openDigests(ctx, c.copied.conn, pair.copied, copyConditionSQL)
+	defer copied.rows.Close()
+	live := pair.openDigests(ctx, c.live.conn, pair.live, liveConditionSQL)
+	defer live.rows.Close()
+	if err := live.advance(); err != nil {
+		return err
+	}
+
+	var changedKeys []string
+	for err = copied.advance(); err == nil && copied.hasRow; err = copied.advance() {
+		now, err := live.seek(copied.row.key)
+		if err != nil {
+			return err
+		}
+		if pair.addRow(copied.row, now, selection) {
+			changedKeys = append(changedKeys, copied.row.key)
+		}
+		if len(pair.missing.ordered)+len(changedKeys) > maxCopiedRows {
+			return tooManyDifferencesError(pair.Table)
+		}
+	}
+
+	pair.ChangedRows, pair.SampleKeys = int64(len(changedKeys)), pair.live.formatSampleKeys(changedKeys, false)
+	return err
+}
+
+// addRow reports whether a row is selected and has changed. now is nil if the row is missing.
+func (t *tablePair) addRow(was rowDigest, now *rowDigest, selection Selection) (isChanged bool) {
+	if now == nil {
+		if was.isSelected {
+			t.missing.add(was.key)
+		}
+		return false
+	}
+
+	differs := now.chosen != was.chosen
+	isChanged = differs && now.isSelected
+	returns := isChanged && selection.IncludeChanged
+	if returns {
+		t.changed.add(was.key)
+	}
+
+	staysChanged := differs && !returns || now.other != was.other
+	if staysChanged && len(t.stillChanged.ordered) < maxCopiedRows {
+		t.stillChanged.add(was.key)
+	}
+	return isChanged
+}
+
+func tooManyDifferencesError(table string) error {
+	return &ops.Error{
+		Message: fmt.Sprintf("%s differs in more than %s.", ops.PrintableName(table), ops.FormatCount(maxCopiedRows, "row")),
+		Hint: "pg_dump --data-only --table='" + table + "' <URL of the copy> | " +
+			"psql <URL of the live database> copies all rows into an empty table.",
+	}
+}
+
+// chooseColumns finds typed columns, whatever their capitals. It leaves out those that only the copy has, which TableDifference
+// names. Without typed columns it returns all.
+func (t *tablePair) chooseColumns(typedNames []string) (chosen []string, err error) {
+	if len(typedNames) == 0 {
+		return t.columns, nil
+	}
+
+	dropped := ops.Map(t.DroppedColumns, func(c DroppedColumn) string { return c.Name })
+	for _, typed := range typedNames {
+		isTyped := func(name string) bool { return strings.EqualFold(name, typed) }
+		i := slices.Index(t.columns, typed)
+		if i < 0 {
+			i = slices.IndexFunc(t.columns, isTyped)
+		}
+
+		switch {
+		case i >= 0:
+			chosen = append(chosen, t.columns[i])
+		case !slices.ContainsFunc(dropped, isTyped):
+			return nil, &ops.Error{
+				Message: "The copy has no column " + ops.PrintableName(typed) + " in " + ops.PrintableName(t.Table) + " that dbbot can restore.",
+				Hint:    "Choose from " + ops.JoinNames(t.columns, len(t.columns)) + ".",
+			}
+		}
+	}
+	return sortedUnique(chosen), nil
+}
+
+// buildConditions returns the SQL that selects changed rows in the live table, and missing rows in the copy.
+func (c *comparison) buildConditions(ctx context.Context, selection Selection) (liveSQL, copySQL string, err error) {
+	liveSQL = "true"
+	if selection.Condition != "" {
+		condition, err := parseRowCondition(selection.Condition)
+		if err != nil {
+			return "", "", err
+		}
+		for _, conn := range []*pgx.Conn{c.live.conn, c.copied.conn} {
+			if err := checkNoSideEffects(ctx, conn, condition); err != nil {
+				return "", "", err
+			}
+		}
+		liveSQL = sqltree.ExpressionSQL(condition)
+	}
+
+	if len(selection.Columns) > 0 {
+		return liveSQL, "false", nil
+	}
+	return liveSQL, liveSQL, nil
+}

@@ -1,0 +1,176 @@
+package tablerows
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/lazyregexp"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
+)
+
+// dbbot stores a row as a JSON object with the text of each value, and identifies it by such an object with the columns of
+// its key. In all SQL of this package, t is a row of the application's table and k a row with such objects.
+
+// batchRows is how many rows one query reads or saves with their values.
+const batchRows = 2000
+
+// rowValues has the text of each column, or nil for NULL.
+type rowValues map[string]*string
+
+// encode returns some of the columns as a JSON object.
+func (r rowValues) encode(columns []string) string {
+	chosen := make(rowValues, len(columns))
+	for _, name := range columns {
+		if value, exists := r[name]; exists {
+			chosen[name] = value
+		}
+	}
+	encoded, _ := json.Marshal(chosen) // texts always have a JSON form
+	return string(encoded)
+}
+
+// differingColumns returns those of the columns in which another row has other values.
+func (r rowValues) differingColumns(other rowValues, columns []string) []string {
+	return ops.Filter(columns, func(name string) bool {
+		a, b := r[name], other[name]
+		return (a == nil) != (b == nil) || a != nil && *a != *b
+	})
+}
+
+// joinValues returns the values of a foreign key as one text. isComplete is false if one of them is NULL.
+func (r rowValues) joinValues(columns []string) (joined string, isComplete bool) {
+	for _, name := range columns {
+		if r[name] == nil {
+			return "", false
+		}
+		joined += *r[name] + "\x00"
+	}
+	return joined, true
+}
+
+// useExactText makes the transaction convert values to text without loss. The session still reads dates in the role's own
+// order of day and month, because a statement may contain some.
+func useExactText(ctx context.Context, tx *pgx.Conn) error {
+	return execScript(ctx, tx, "SET LOCAL datestyle = 'ISO'", "SET LOCAL intervalstyle = 'postgres'",
+		"SET LOCAL extra_float_digits = 1", "SET LOCAL row_security = off", "SET LOCAL jit = off")
+}
+
+// execScript runs statements without parameters in one message.
+func execScript(ctx context.Context, tx *pgx.Conn, statements ...string) error {
+	if len(statements) == 0 {
+		return nil
+	}
+	return tx.PgConn().Exec(ctx, strings.Join(statements, ";\n")).Close()
+}
+
+// queryTexts returns the only column of a query.
+func queryTexts(ctx context.Context, conn *pgx.Conn, sql string, args ...any) ([]string, error) {
+	found, _ := conn.Query(ctx, sql, args...)
+	return pgx.CollectRows(found, pgx.RowTo[string])
+}
+
+// queryRowValues runs a query for keys and JSON objects, both as text.
+func queryRowValues(ctx context.Context, conn *pgx.Conn, sql string, args ...any) (map[string]rowValues, error) {
+	rows := map[string]rowValues{}
+	found, _ := conn.Query(ctx, sql, args...)
+	var key, object string
+	_, err := pgx.ForEachRow(found, []any{&key, &object}, func() error {
+		values := rowValues{}
+		rows[key] = values
+		return json.Unmarshal([]byte(object), &values)
+	})
+	return rows, err
+}
+
+// givenKeysSQL is the keys in $1, as the rows k.
+const givenKeysSQL = "(SELECT id, id::jsonb AS key FROM pg_catalog.unnest($1::text[]) id) k"
+
+// givenRowsSQL is the keys in $1 with the values in $2, as the rows k. An empty text in $2 stands for a deleted row.
+const givenRowsSQL = `(SELECT id, id::jsonb AS key, nullif(object, '')::jsonb AS became, place
+	FROM ROWS FROM (pg_catalog.unnest($1::text[]), pg_catalog.unnest($2::text[])) WITH ORDINALITY given(id, object, place)) k`
+
+// readRows returns the rows that exist, by their keys.
+func (t *table) readRows(ctx context.Context, conn *pgx.Conn, columns, keys []string) (map[string]rowValues, error) {
+	const readSQL = "SELECT k.id, %s::text FROM %s JOIN %s t ON %s"
+	return queryRowValues(ctx, conn, fmt.Sprintf(readSQL, t.objectSQL("t", columns), givenKeysSQL, t.Name, t.hasKeySQL()), keys)
+}
+
+func joinWithCommas(names []string, format func(string) string) string {
+	return strings.Join(ops.Map(names, format), ", ")
+}
+
+func rowColumnSQL(name string) string { return "t." + connect.QuoteIdent(name) }
+
+// objectSQL returns SQL for a JSON object with columns of a row.
+func (t *table) objectSQL(alias string, columns []string) string {
+	values := joinWithCommas(columns, func(name string) string {
+		value := connect.QuoteIdent(alias) + "." + connect.QuoteIdent(name)
+		if liveType := t.findColumn(name).convertTo; liveType != "" {
+			value += "::" + liveType
+		}
+		return value + "::text"
+	})
+	return "pg_catalog.jsonb_object(ARRAY[" + joinWithCommas(columns, ops.QuoteLiteral) + "]::text[], ARRAY[" + values + "]::text[])"
+}
+
+// keySQL returns SQL for the key of t. For a table without a key, it is the row's address, which is only good for counting.
+func (t *table) keySQL() string {
+	if len(t.KeyColumns) == 0 {
+		return "(t.tableoid, t.ctid)"
+	}
+	return t.objectSQL("t", t.KeyColumns)
+}
+
+// rowSQL returns SQL for a JSON object with all writable columns of t.
+func (t *table) rowSQL() string { return t.objectSQL("t", t.writableColumns()) }
+
+// currentRowSQL returns a subquery for columns of the row with the key of k. It is NULL if there is no such row.
+func (t *table) currentRowSQL(columns []string) string {
+	return fmt.Sprintf("(SELECT %s FROM %s t WHERE %s)", t.objectSQL("t", columns), t.Name, t.hasKeySQL())
+}
+
+// storedValueSQL returns SQL for one value of k, with the column's type. field is key or became.
+func (t *table) storedValueSQL(field, name string) string {
+	return "(k." + field + "->>" + ops.QuoteLiteral(name) + ")::" + t.findColumn(name).Type
+}
+
+// hasKeySQL returns a condition: t has the key of k. PostgreSQL can use the key's index for it.
+func (t *table) hasKeySQL() string {
+	return strings.Join(ops.Map(t.KeyColumns, func(name string) string {
+		return rowColumnSQL(name) + " = " + t.storedValueSQL("key", name)
+	}), " AND ")
+}
+
+// maxSampleKeys is how many rows a plan names.
+const maxSampleKeys = 5
+
+// generatedID matches the ids that Prisma generates for text columns: a cuid or a UUID.
+var generatedID = lazyregexp.New(`^(?:c[a-z0-9]{24}|[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12})$`)
+
+// formatSampleKeys returns the values of the first keys: "7" or "7, 2". Unless mayShowAnyKey is set, it returns them only
+// for primary keys of numbers and generated ids, which say nothing about people.
+func (t *table) formatSampleKeys(keys []string, mayShowAnyKey bool) (samples []string) {
+	for _, key := range keys[:min(len(keys), maxSampleKeys)] {
+		var values map[string]string
+		if json.Unmarshal([]byte(key), &values) != nil {
+			return nil
+		}
+
+		isTelling := func(name string) bool {
+			hasOpaqueType := slices.Contains([]string{"smallint", "integer", "bigint", "uuid"}, t.findColumn(name).Type)
+			return !hasOpaqueType && !generatedID.MatchString(values[name])
+		}
+		isOpaque := t.HasPrimaryKey && !slices.ContainsFunc(t.KeyColumns, isTelling)
+		if !isOpaque && !mayShowAnyKey {
+			return nil
+		}
+		samples = append(samples, joinWithCommas(t.KeyColumns, func(name string) string { return values[name] }))
+	}
+	return samples
+}

@@ -1,0 +1,139 @@
+package tablerows
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/dbbot/dbbot/ops"
+)
+
+// TriggerChange says how many rows of a table triggers have changed.
+type TriggerChange struct {
+	ChangedTable
+	IsSaved bool // an undo restores them
+}
+
+// triggerWatch finds out what triggers change in a transaction. PostgreSQL counts the written rows of each table, but does not
+// say which they are. So the watch compares the tables that it must save with a copy from before.
+type triggerWatch struct {
+	catalog        *catalog
+	undoTable      UndoTable
+	approved       TriggerEffect
+	savedTables    []*table
+	expectedWrites map[int64]int64 // by RootOID: the counts from before, plus what dbbot knows that it writes
+}
+
+// startTriggerWatch must run before the transaction locks rows, because it locks whole tables.
+func (u UndoTable) startTriggerWatch(ctx context.Context, c *catalog, approved TriggerEffect) (w *triggerWatch, err error) {
+	w = &triggerWatch{catalog: c, undoTable: u, approved: approved}
+	for _, name := range approved.Saved {
+		t, err := c.findExistingTable(ctx, name)
+		if err != nil {
+			return nil, err
+		}
+
+		const copySQL = "CREATE UNLOGGED TABLE %s AS SELECT t.tableoid AS part, t.ctid AS place, t.*::%s AS old FROM %[2]s t"
+		if err := execScript(ctx, c.conn, blockWritersSQL(t), fmt.Sprintf(copySQL, w.copyName(t), t.Name)); err != nil {
+			return nil, err
+		}
+		w.savedTables = append(w.savedTables, t)
+	}
+
+	w.expectedWrites, err = countTransactionWrites(ctx, c.conn)
+	return w, err
+}
+
+func blockWritersSQL(t *table) string { return "LOCK TABLE " + t.Name + " IN SHARE ROW EXCLUSIVE MODE" }
+
+// copyName names a table that exists only until finish drops it.
+func (t *triggerWatch) copyName(of *table) string {
+	return pgx.Identifier{undoSchema, fmt.Sprintf("before_%d_%d", t.undoTable.Request, of.OID)}.Sanitize()
+}
+
+func (t *triggerWatch) expectWrites(of *table, writes int64) { t.expectedWrites[of.RootOID] += writes }
+
+// finish saves the rows that triggers have changed, and returns all their changes. It returns an *ops.Error if they have changed a
+// table that nobody has approved.
+func (t *triggerWatch) finish(ctx context.Context) (changes []TriggerChange, err error) {
+	tx := t.catalog.conn
+	if err := execScript(ctx, tx, runDeferredTriggersSQL); err != nil {
+		return nil, err
+	}
+	writes, err := countTransactionWrites(ctx, tx)
+	if err != nil {
+		return nil, err
+	}
+
+	for _, saved := range t.savedTables {
+		rows, err := t.saveChangedRows(ctx, saved)
+		if err != nil {
+			return nil, err
+		}
+		if rows > 0 {
+			changes = append(changes, TriggerChange{ChangedTable{saved.Name, rows}, true})
+		}
+		delete(writes, saved.RootOID)
+	}
+
+	for _, oid := range slices.Sorted(maps.Keys(writes)) {
+		unexpected := writes[oid] - t.expectedWrites[oid]
+		if unexpected <= 0 {
+			continue
+		}
+
+		changed, err := t.catalog.readTable(ctx, oid)
+		if err != nil {
+			return nil, err
+		}
+		if !t.approved.mayChange(changed.Name) {
+			return nil, &ops.Error{
+				Message: "A trigger also changes rows of " + ops.PrintableName(changed.Name) + ", which the card did not name. Nothing was changed.",
+				Hint:    "Request it again. If it fails again, write a migration.",
+			}
+		}
+		changes = append(changes, TriggerChange{ChangedTable{changed.Name, unexpected}, false})
+	}
+	return changes, nil
+}
+
+// saveChangedRows adds the rows to the undo table that it does not have yet. A row has changed if its address has.
+func (t *triggerWatch) saveChangedRows(ctx context.Context, saved *table) (rows int64, err error) {
+	const oldRowsSQL = `INSERT INTO %[1]s (relation, key, was) SELECT $1, %[2]s, %[5]s FROM (SELECT (b.old).* FROM %[3]s b
+		WHERE NOT EXISTS (SELECT FROM %[4]s t WHERE t.tableoid = b.part AND t.ctid = b.place)) t ON CONFLICT DO NOTHING`
+	const newRowsSQL = `INSERT INTO %[1]s (relation, key, became) SELECT $1, %[2]s, %[5]s FROM %[4]s t
+		WHERE NOT EXISTS (SELECT FROM %[3]s b WHERE t.tableoid = b.part AND t.ctid = b.place) ON CONFLICT DO NOTHING`
+
+	for _, sql := range []string{oldRowsSQL, newRowsSQL} {
+		sql = fmt.Sprintf(sql, t.undoTable, saved.keySQL(), t.copyName(saved), saved.Name, saved.rowSQL())
+		tag, err := t.catalog.conn.Exec(ctx, sql, saved.Name)
+		if err != nil {
+			return 0, err
+		}
+		rows += tag.RowsAffected()
+	}
+	return rows, execScript(ctx, t.catalog.conn, "DROP TABLE "+t.copyName(saved))
+}
+
+// runDeferredTriggersSQL runs the triggers and checks that would otherwise wait for the commit.
+const runDeferredTriggersSQL = "SET CONSTRAINTS ALL IMMEDIATE"
+
+// transactionWritesSQL counts the written rows of each table, with its partitions. The counts may include earlier transactions.
+const transactionWritesSQL = `SELECT coalesce(pg_catalog.pg_partition_root(relid)::oid, relid)::bigint,
+		sum(n_tup_ins + n_tup_upd + n_tup_del)::bigint
+	FROM pg_catalog.pg_stat_xact_user_tables WHERE n_tup_ins + n_tup_upd + n_tup_del > 0 AND schemaname <> $1 AND schemaname !~ '^pg_'
+	GROUP BY 1`
+
+func countTransactionWrites(ctx context.Context, tx *pgx.Conn) (map[int64]int64, error) {
+	counts := map[int64]int64{}
+	found, _ := tx.Query(ctx, transactionWritesSQL, undoSchema)
+	var oid, writes int64
+	_, err := pgx.ForEachRow(found, []any{&oid, &writes}, func() error {
+		counts[oid] = writes
+		return nil
+	})
+	return counts, err
+}

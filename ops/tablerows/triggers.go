@@ -1,0 +1,222 @@
+package tablerows
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/dbbot/dbbot/ops"
+)
+
+// TriggerEffect names the tables that triggers, rules and functions may change during a statement. It is stored in plans.
+type TriggerEffect struct {
+	Saved        []string `json:"saved,omitempty"`      // dbbot saves the changed rows of these tables, so an undo restores them
+	Unsaved      []string `json:"unsaved,omitempty"`    // an undo does not restore these tables
+	IsIncomplete bool     `json:"incomplete,omitempty"` // a function may change more tables, which its text does not show
+}
+
+func (t TriggerEffect) mayChange(table string) bool {
+	return t.IsIncomplete || slices.Contains(t.Saved, table) || slices.Contains(t.Unsaved, table)
+}
+
+// tableEvent is a kind of change to a table.
+type tableEvent struct {
+	table   *table
+	kinds   writeKinds
+	columns []string // that an UPDATE sets; nil if they are unknown
+}
+
+func (t trigger) runsFor(event tableEvent) bool {
+	kinds := t.Events & event.kinds
+	watchesOtherColumns := t.Columns != nil && event.columns != nil && !containsAny(event.columns, t.Columns)
+	if watchesOtherColumns {
+		kinds &^= updates
+	}
+	return kinds != 0
+}
+
+// triggerSearch reads the functions that a change starts, to find the tables that they write. It runs none of them, because
+// nobody has approved anything yet.
+type triggerSearch struct {
+	catalog          *catalog
+	names            []string              // of the triggers and rules that run
+	written          map[*table]writeKinds // by functions, or by foreign keys after them
+	visitedFunctions map[int64]bool
+	isIncomplete     bool
+}
+
+// searchTriggers follows the triggers of the events, and the functions that a statement calls. sql may be empty.
+func searchTriggers(ctx context.Context, c *catalog, events []tableEvent, sql string) (*triggerSearch, error) {
+	search := &triggerSearch{catalog: c, written: map[*table]writeKinds{}, visitedFunctions: map[int64]bool{}}
+	for _, event := range events {
+		if err := search.visitEvent(ctx, event); err != nil {
+			return nil, err
+		}
+	}
+	return search, search.visitCalls(ctx, scanBody(sql).calls, "")
+}
+
+func (t *triggerSearch) visitEvent(ctx context.Context, event tableEvent) error {
+	for _, trigger := range event.table.Triggers {
+		if !trigger.runsFor(event) {
+			continue
+		}
+
+		t.names = append(t.names, trigger.Name)
+		if trigger.Function == 0 {
+			t.isIncomplete = true
+			continue
+		}
+		isCompiled, err := t.visitFunction(ctx, trigger.Function)
+		if err != nil {
+			return err
+		}
+		// Before a change, a function in C sets columns of the row, as moddatetime does. Afterwards it can only write elsewhere.
+		t.isIncomplete = t.isIncomplete || isCompiled && !trigger.RunsBefore
+	}
+
+	if event.kinds&inserts == 0 {
+		return nil
+	}
+	return t.visitFunctions(ctx, event.table.DefaultFunctions)
+}
+
+// functionSQL returns the language of a function, its text, and its own search path if it has one.
+const functionSQL = `SELECT lanname::text, coalesce(pg_catalog.pg_get_function_sqlbody(p.oid), prosrc),
+		coalesce((SELECT substr(setting, length('search_path=') + 1) FROM unnest(proconfig) setting WHERE setting LIKE 'search\_path=%'), '')
+	FROM pg_catalog.pg_proc p JOIN pg_catalog.pg_language l ON l.oid = prolang WHERE p.oid = $1::bigint::oid`
+
+func (t *triggerSearch) visitFunction(ctx context.Context, oid int64) (isCompiled bool, err error) {
+	var language, body, searchPath string
+	if err := t.catalog.conn.QueryRow(ctx, functionSQL, oid).Scan(&language, &body, &searchPath); err != nil {
+		return false, err
+	}
+	isCompiled = language == "c" || language == "internal"
+	if isCompiled || t.visitedFunctions[oid] {
+		return isCompiled, nil
+	}
+	t.visitedFunctions[oid] = true
+
+	effects := bodyEffects{isDynamic: true}
+	if language == "sql" || language == "plpgsql" {
+		effects = scanBody(body)
+	}
+	t.isIncomplete = t.isIncomplete || effects.isDynamic
+
+	for _, write := range effects.writes {
+		oids, err := t.resolveNames(ctx, resolveTablesSQL, []objectName{write.table}, searchPath)
+		if err != nil {
+			return false, err
+		}
+		for _, oid := range oids {
+			if err := t.visitWrite(ctx, oid, write.kinds); err != nil {
+				return false, err
+			}
+		}
+	}
+	return false, t.visitCalls(ctx, effects.calls, searchPath)
+}
+
+func (t *triggerSearch) visitCalls(ctx context.Context, calls []objectName, searchPath string) error {
+	oids, err := t.resolveNames(ctx, resolveFunctionsSQL, calls, searchPath)
+	if err != nil {
+		return err
+	}
+	return t.visitFunctions(ctx, oids)
+}
+
+func (t *triggerSearch) visitFunctions(ctx context.Context, oids []int64) error {
+	for _, oid := range oids {
+		if _, err := t.visitFunction(ctx, oid); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// visitWrite follows a statement of a function to the triggers and foreign keys of its table.
+func (t *triggerSearch) visitWrite(ctx context.Context, oid int64, kinds writeKinds) error {
+	written, err := t.catalog.readTable(ctx, oid)
+	if err != nil || kinds&^t.written[written] == 0 {
+		return err
+	}
+	t.written[written] |= kinds
+	t.isIncomplete = t.isIncomplete || written.Kind == "v" // the view's own tables change
+
+	for _, f := range written.ReferredBy {
+		switch {
+		case kinds&deletes == 0:
+		case f.OnDelete.cascades():
+			err = t.visitWrite(ctx, f.Child, deletes)
+		case f.OnDelete.clears():
+			err = t.visitWrite(ctx, f.Child, updates)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return t.visitEvent(ctx, tableEvent{table: written, kinds: kinds})
+}
+
+// hasSchemaSQL is a condition: the schema n is the one that the name gives, or is in the search path $3, or in that of the session.
+const hasSchemaSQL = `CASE WHEN given.schema <> '' THEN n.nspname = given.schema
+	WHEN $3::text <> '' THEN quote_ident(n.nspname) = ANY (string_to_array($3::text, ', ')) ELSE n.nspname = ANY (current_schemas(false)) END`
+
+const (
+	givenNamesSQL = "ROWS FROM (unnest($1::text[]), unnest($2::text[])) given(schema, name)"
+
+	resolveTablesSQL = "SELECT c.oid::bigint FROM " + givenNamesSQL + ` JOIN pg_catalog.pg_class c ON c.relname = given.name
+		JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace WHERE c.relkind IN ('r', 'p', 'v', 'f') AND ` + hasSchemaSQL
+
+	// Only a volatile function can write.
+	resolveFunctionsSQL = "SELECT DISTINCT p.oid::bigint FROM " + givenNamesSQL + ` JOIN pg_catalog.pg_proc p ON p.proname = given.name
+		JOIN pg_catalog.pg_namespace n ON n.oid = p.pronamespace WHERE p.provolatile = 'v' AND ` + hasSchemaSQL
+)
+
+func (t *triggerSearch) resolveNames(ctx context.Context, sql string, names []objectName, searchPath string) ([]int64, error) {
+	if len(names) == 0 {
+		return nil, nil
+	}
+	schemas := ops.Map(names, func(n objectName) string { return n.schema })
+	found, _ := t.catalog.conn.Query(ctx, sql, schemas, ops.Map(names, func(n objectName) string { return n.name }), searchPath)
+	return pgx.CollectRows(found, pgx.RowTo[int64])
+}
+
+// maxWatchedBytes limits the size of a table whose changes by triggers dbbot saves. Writers wait while dbbot copies it.
+const maxWatchedBytes = 32 << 20
+
+const tableBytesSQL = `SELECT sum(pg_catalog.pg_table_size(relid))::bigint
+	FROM (SELECT $1::bigint::oid UNION SELECT relid::oid FROM pg_catalog.pg_partition_tree($1::bigint::oid)) parts(relid)`
+
+// chooseSavedTables decides for each written table whether dbbot saves its changes. Tables that only get new rows are logs,
+// which an undo should keep. The exception is rows that refer to the new rows of an INSERT into inserted, which may be nil.
+func (t *triggerSearch) chooseSavedTables(ctx context.Context, inserted *table) (TriggerEffect, error) {
+	effect := t.unsavedEffect()
+	for written, kinds := range t.written {
+		refersToInserted := inserted != nil &&
+			slices.ContainsFunc(written.References, func(f foreignKey) bool { return f.Parent == inserted.OID })
+		isLog := kinds == inserts && !refersToInserted
+		if isLog || !written.CanRead || !written.CanWrite || written.unrestorableReason() != "" {
+			continue
+		}
+
+		var bytes int64
+		if err := t.catalog.conn.QueryRow(ctx, tableBytesSQL, written.OID).Scan(&bytes); err != nil {
+			return effect, err
+		}
+		if bytes <= maxWatchedBytes {
+			effect.Saved = append(effect.Saved, written.Name)
+		}
+	}
+
+	effect.Saved, effect.Unsaved = sortedUnique(effect.Saved), withoutNames(effect.Unsaved, effect.Saved)
+	return effect, nil
+}
+
+// unsavedEffect returns the effect if dbbot saves none of the tables.
+func (t *triggerSearch) unsavedEffect() TriggerEffect {
+	names := ops.Map(slices.Collect(maps.Keys(t.written)), func(written *table) string { return written.Name })
+	return TriggerEffect{Unsaved: sortedUnique(names), IsIncomplete: t.isIncomplete}
+}

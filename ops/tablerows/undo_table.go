@@ -1,0 +1,183 @@
+package tablerows
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/dbbot/dbbot/ops"
+)
+
+const (
+	// UndoTTL is how long dbbot keeps saved rows.
+	UndoTTL = 7 * 24 * time.Hour
+	// maxUndoBytes limits the saved rows of one request.
+	maxUndoBytes = 256 << 20
+
+	undoSchema, undoTablePrefix = "dbbot_migrations", "kept_"
+)
+
+// UndoTable is the table with the saved rows of one request: before the change (was) and after it (became). was is null for a new row, and
+// became for a deleted one.
+type UndoTable struct {
+	Request     int64
+	RequestedAt time.Time `json:"Asked"` // the number may repeat in another installation, so the table's name contains the time too
+}
+
+func (u UndoTable) tableName() string {
+	return fmt.Sprintf("%s%d_%x", undoTablePrefix, u.Request, u.RequestedAt.UnixMicro())
+}
+
+func (u UndoTable) String() string { return pgx.Identifier{undoSchema, u.tableName()}.Sanitize() }
+
+type ChangeResult struct {
+	Rows           int64           // without those that triggers have changed
+	Tables         []ChangedTable  // the rows that the statement or dbbot has written itself, without foreign keys
+	RemovedRows    int64           // among them, those that an undo has deleted
+	TriggerChanges []TriggerChange // of other rows
+	AlteredRows    int64           // restored rows that have other values than dbbot gave them
+	Skipped        []SkippedRows   // rows that dbbot could not restore
+	StillChanged   []ChangedTable  // rows that have other values than in the copy
+}
+
+// recordChange returns a TxFunc that creates the undo table and calls change, which saves rows and changes them. Then it saves what
+// the rows have become.
+func (u UndoTable) recordChange(result *ChangeResult, change func(context.Context, *catalog) error) TxFunc {
+	return func(ctx context.Context, tx *pgx.Conn) error {
+		*result = ChangeResult{} // the caller repeats the transaction after a lock timeout
+
+		const createSQL = `CREATE TABLE %s (n bigint GENERATED ALWAYS AS IDENTITY, relation text NOT NULL,
+			key jsonb NOT NULL, was jsonb, became jsonb, PRIMARY KEY (relation, key))`
+		if err := execScript(ctx, tx, fmt.Sprintf(createSQL, u)); err != nil {
+			return err
+		}
+		if err := useExactText(ctx, tx); err != nil {
+			return err
+		}
+
+		c := newLockingCatalog(tx)
+		if err := change(ctx, c); err != nil {
+			return err
+		}
+		return u.saveResultingRows(ctx, c)
+	}
+}
+
+func checkApprovedRows(rows, maxRows int64) error {
+	if rows <= maxRows {
+		return nil
+	}
+	return &ops.Error{
+		Message: fmt.Sprintf("This now affects %s, but at most %d were approved. Nothing was changed.",
+			ops.FormatCount(int(rows), "row"), maxRows),
+		Hint: "Request it again to see the new number.",
+	}
+}
+
+func (u UndoTable) exists(ctx context.Context, tx *pgx.Conn) (exists bool, err error) {
+	err = tx.QueryRow(ctx, "SELECT pg_catalog.to_regclass($1) IS NOT NULL", u.String()).Scan(&exists)
+	return exists, err
+}
+
+// saveCurrentRows saves rows as they are before the change.
+func (u UndoTable) saveCurrentRows(ctx context.Context, tx *pgx.Conn, t *table, keys []string) error {
+	const saveSQL = "INSERT INTO %s (relation, key, was) SELECT $2, %s, %s FROM %s JOIN %s t ON %s"
+	sql := fmt.Sprintf(saveSQL, u, t.keySQL(), t.rowSQL(), givenKeysSQL, t.Name, t.hasKeySQL())
+	for batch := range slices.Chunk(keys, batchRows) {
+		if _, err := tx.Exec(ctx, sql, batch, t.Name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// saveRelatedRows saves the rows that foreign keys will change, and tells the watch of all changes.
+func (u UndoTable) saveRelatedRows(ctx context.Context, watch *triggerWatch, changes *changeSet) error {
+	for _, changed := range changes.tables {
+		watch.expectWrites(changed.table, changed.writes)
+		if len(changed.relatedKeys) == 0 {
+			continue
+		}
+		if err := u.saveCurrentRows(ctx, watch.catalog.conn, changed.table, changed.relatedKeys); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// saveResultingRows saves the rows as they are after the change.
+func (u UndoTable) saveResultingRows(ctx context.Context, c *catalog) error {
+	names, err := queryTexts(ctx, c.conn, "SELECT DISTINCT relation FROM "+u.String())
+	if err != nil {
+		return err
+	}
+
+	for _, name := range names {
+		t, err := c.findExistingTable(ctx, name)
+		if err != nil {
+			return err
+		}
+
+		const updateSQL = `WITH found AS MATERIALIZED (SELECT n, %s AS now FROM %s k WHERE relation = $1)
+			UPDATE %[2]s k SET became = now FROM found WHERE k.n = found.n AND became IS DISTINCT FROM now`
+		if _, err := c.conn.Exec(ctx, fmt.Sprintf(updateSQL, t.currentRowSQL(t.writableColumns()), u), name); err != nil {
+			return err
+		}
+	}
+	return u.checkSizeAndGrantReading(ctx, c.conn, append([]string{}, names...))
+}
+
+// checkSizeAndGrantReading returns an error if the saved rows are too large. Roles that may read all of the tables may then read the saved rows
+// too, because otherwise their backups would fail.
+func (u UndoTable) checkSizeAndGrantReading(ctx context.Context, tx *pgx.Conn, tables []string) error {
+	var bytes int64
+	var readers *string
+	const sizeAndReadersSQL = `SELECT pg_catalog.pg_total_relation_size($1::regclass),
+		(SELECT string_agg(CASE grantee WHEN 0 THEN 'PUBLIC' ELSE quote_ident(pg_get_userbyid(grantee)) END, ', ')
+		FROM (SELECT a.grantee FROM pg_class c, aclexplode(c.relacl) a WHERE c.oid = ANY ($2::regclass[]) AND a.privilege_type = 'SELECT'
+			AND (NOT c.relrowsecurity OR a.grantee IN (SELECT oid FROM pg_roles WHERE rolbypassrls))
+			GROUP BY a.grantee HAVING count(DISTINCT c.oid) = cardinality($2)) may)`
+	err := tx.QueryRow(ctx, sizeAndReadersSQL, u.String(), tables).Scan(&bytes, &readers)
+	if err == nil && bytes > maxUndoBytes {
+		err = &ops.Error{
+			Message: fmt.Sprintf("The rows are larger than %s, the most that dbbot can undo. Nothing was changed.", ops.Bytes(maxUndoBytes)),
+			Hint:    "Change fewer rows at a time.",
+		}
+	}
+	if err == nil && readers != nil {
+		_, err = tx.Exec(ctx, "GRANT SELECT ON "+u.String()+" TO "+*readers)
+	}
+	return err
+}
+
+// TxFunc runs in a transaction that its caller begins and ends.
+type TxFunc func(ctx context.Context, tx *pgx.Conn) error
+
+func StoreResult[T any](result *T, read func(context.Context, *pgx.Conn) (T, error)) TxFunc {
+	return func(ctx context.Context, tx *pgx.Conn) (err error) {
+		*result, err = read(ctx, tx)
+		return err
+	}
+}
+
+// DropExpiredUndoTables drops the undo tables that are older than UndoTTL.
+func DropExpiredUndoTables(ctx context.Context, tx *pgx.Conn, now time.Time) error {
+	found, _ := tx.Query(ctx, `SELECT c.relname::text FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
+		WHERE n.nspname = $1 AND c.relname ~ '^kept_\d+_[0-9a-f]+$' AND pg_catalog.pg_has_role(c.relowner, 'USAGE')`, undoSchema)
+	names, err := pgx.CollectRows(found, pgx.RowTo[string])
+	for _, name := range names {
+		var k UndoTable
+		var requestedAt int64
+		_, err := fmt.Sscanf(name, undoTablePrefix+"%d_%x", &k.Request, &requestedAt)
+		if err != nil || now.Sub(time.UnixMicro(requestedAt)) < UndoTTL {
+			continue
+		}
+		if _, err := tx.Exec(ctx, "DROP TABLE "+pgx.Identifier{undoSchema, name}.Sanitize()); err != nil {
+			return err
+		}
+	}
+	return err
+}
