@@ -117,7 +117,7 @@ func commandHelpView(about command.CommandInfo, asker command.Asker, databases [
 	view := answer.View{Title: "/db " + about.Usage(), Lead: answer.PlainText(answer.Capitalize(about.Summary) + ".")}
 	arguments := answer.Section{ID: "arguments", Title: "Arguments"}
 	for _, arg := range about.Args {
-		if arg.Kind != command.NamedArg { // only buttons set a NamedArg
+		if arg.Kind != command.NamedArg || arg.Optional { // only buttons set the others
 			arguments.Lines = append(arguments.Lines, answer.Textf("%v: %s", answer.LiteralSpan(arg.Name), arg.Hint))
 		}
 	}

@@ -14,6 +14,8 @@ var migrationCatalog = []CommandInfo{
 const (
 	StatementArg       = "statement"
 	RestoreChangedFlag = "changed" // also gives changed rows their old values
+	ColumnsArg         = "columns"
+	ConditionArg       = "where"
 	IncludeChangedFlag = "all"
 )
 
@@ -140,7 +142,9 @@ var RestoreRowsInfo = CommandInfo{
 		{Name: "copy", Kind: WordArg, Hint: "the database created by /db rewind look"},
 		{Name: "database", Kind: DatabaseArg, Hint: "the live one"},
 		{Name: RestoreChangedFlag, Kind: FlagArg, Optional: true, Hint: "also give changed rows their old values"},
-		{Name: TableArg, Kind: WordArg, Optional: true, Hint: "only this table"},
+		{Name: TableArg, Kind: WordArg, Optional: true, Hint: "only this table, and the rows that were deleted with its rows"},
+		{Name: ColumnsArg, Kind: NamedArg, Optional: true, Hint: "only these columns of changed rows, with commas between them"},
+		{Name: ConditionArg, Kind: NamedArg, Optional: true, Hint: "only rows that meet this SQL condition, at the end: where credits = 0"},
 	},
 }
 

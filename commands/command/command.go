@@ -53,7 +53,7 @@ const (
 	FromArg        ArgKind = "from"    // the word after "from"; always optional
 	TablesArg      ArgKind = "tables"  // one or more names, separated by commas or spaces
 	AddressArg     ArgKind = "address" // a server's address, as a URL or as name=value words; takes the rest of the line
-	NamedArg       ArgKind = "named"   // name=value; always optional; only buttons set it
+	NamedArg       ArgKind = "named"   // name=value; never required; only buttons set it, unless it is marked Optional
 )
 
 // Asker is the person who sent a command, with rights that the bot has just checked.
@@ -201,6 +201,8 @@ func (c CommandInfo) Usage() string {
 		switch {
 		case arg.Kind == ToArg || arg.Kind == FromArg:
 			words = append(words, "["+string(arg.Kind)+" <"+arg.Name+">]")
+		case arg.Kind == NamedArg && arg.Optional:
+			words = append(words, "["+arg.Name+"=…]")
 		case arg.Kind == NamedArg: // only buttons fill it in
 		case arg.Optional || arg.Kind == DatabasesArg || arg.Kind == FlagArg:
 			words = append(words, "["+arg.Name+"]")

@@ -252,7 +252,9 @@ func formatAddColumns(d tablerows.TableDifference) string {
 // nothingToRestoreError says why no row would change. It calls no table equal that dbbot has not compared completely.
 func (r restoreCard) nothingToRestoreError() error {
 	copyName, live := answer.ShortName(r.plan.CopyName), answer.ShortName(r.plan.Alias)
-	joinLines := func(lines ...[]answer.Text) string { return strings.Join(answer.FormatTexts(slices.Concat(lines...)), " ") }
+	joinLines := func(lines ...[]answer.Text) string {
+		return strings.Join(answer.FormatTexts(slices.Concat(lines...)), " ")
+	}
 	gaps, steps := joinLines(r.describeDroppedParts(), r.describeUncomparedTables()), joinLines(r.describeRecoverySteps())
 	changedRows := tablerows.SumChangedRows(r.changedTables())
 

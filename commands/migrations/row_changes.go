@@ -42,8 +42,8 @@ type rowChangePlan struct {
 	UndoTable      tablerows.UndoTable `json:"of,omitzero"`   // has the old rows of the earlier request
 	IncludeChanged bool                `json:"all,omitempty"` // also restore rows that somebody has changed since; also for a copy
 
-	CopyName string `json:"copy,omitempty"`
-	Table    string `json:"table,omitempty"` // empty for all tables
+	CopyName  string   `json:"copy,omitempty"`
+	Table     string   `json:"table,omitempty"`   // empty for all tables
 	Columns   []string `json:"columns,omitempty"` // empty for whole rows
 	Condition string   `json:"where,omitempty"`
 }
@@ -205,4 +205,3 @@ type wantedStatement struct {
 	sql    string
 	series approval.RequestID // 0 if the statement needs its own approvals
 }
-

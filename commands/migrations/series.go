@@ -191,7 +191,7 @@ func (t Tools) summarizeSeries(ctx context.Context, request approval.Request, pl
 	if err == nil {
 		view.Short.Title = "The series changed " + answer.FormatGroupedCount(tablerows.SumChangedRows(changed), "row")
 		view.Short.Lead = answer.JoinTexts(" ", describeRowsByTable(changed),
-answer.Textf("It ran on %v.", answer.StrongSpan(answer.ShortName(plan.Alias))), answer.PlainText(reason))
+			answer.Textf("It ran on %v.", answer.StrongSpan(answer.ShortName(plan.Alias))), answer.PlainText(reason))
 	}
 
 	if err != nil || len(changed) > 0 {

@@ -203,7 +203,10 @@ func (c CommandSet) parseSingleWordArg(about command.CommandInfo, arg command.Ar
 		_, isDatabase := c.findDatabase(w)
 		namesTarget := isDatabase && len(v.Targets) == 0 && about.TakesDatabase()
 		namesPeriod := about.HasArg(command.PeriodArg) && isPeriod(w.Text)
-		if namesTarget || namesPeriod || ignoresWord(about, w) {
+		namesOtherArg := slices.ContainsFunc(about.Args, func(other command.Arg) bool {
+			return other.Kind == command.NamedArg && strings.HasPrefix(w.Text, other.Name+"=")
+		})
+		if namesTarget || namesPeriod || namesOtherArg || ignoresWord(about, w) {
 			return nil
 		}
 		choiceArg := about.FindChoiceArg(w.Text)

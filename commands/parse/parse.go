@@ -18,7 +18,7 @@ import (
 // the reason of a change, and is not parsed. If ParseLine cannot understand the line, it returns an *ops.Error that suggests what
 // would work.
 func (c CommandSet) ParseLine(line string) (command.BoundCall, error) {
-	line = c.quoteTypedSQL(explainSlowStatement(slackLinkPattern.ReplaceAllString(line, "$1$2")))
+	line = quoteRowSelection(c.quoteTypedSQL(explainSlowStatement(slackLinkPattern.ReplaceAllString(line, "$1$2"))))
 	head, reason, hasReason := splitReason(line)
 	if hasReason {
 		words, err := c.parseWords(head)

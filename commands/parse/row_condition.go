@@ -7,18 +7,18 @@ import (
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 )
 
+// textOutsideQuotesPattern matches the beginning of a line that does not end inside an argument in quotes.
+const textOutsideQuotesPattern = `(?is)^((?:[^"“”„]|["“„][^"“”„]*["“”])*?\s)`
+
 var (
-	// rowConditionPattern matches "restore rows" with a condition at its end. A quote before "where" begins an argument or a name.
-	rowConditionPattern = lazyregexp.New(`(?is)^((?:\s*<@[^>]*>)?[\s*~` + "`" + `]*(?:/db\s+)?restore\s+rows\s(?:[^"“”„]|["“„][^"“”„]*["“”])*?)` +
-		`\bwhere(?:\s*=\s*|\s+)(.*)$`)
+	restoreRowsPattern  = lazyregexp.New("(?i)^(?:\\s*<@[^>]*>)?[\\s*~`]*(?:/db\\s+)?restore\\s+rows\\s")
+	rowConditionPattern = lazyregexp.New(textOutsideQuotesPattern + `where(?:\s*=\s*|\s+)(.*)$`)
+
+	// columnListPattern matches a list of columns, which people may type with spaces.
+	columnListPattern = lazyregexp.New(textOutsideQuotesPattern + `columns?\s*[=\s]\s*([^\s,]+(?:\s*,\s*[^\s,]+)*)(.*)$`)
 
 	// reasonStartPattern matches the dashes before a reason. One hyphen is a minus.
 	reasonStartPattern = lazyregexp.New(`\s+--(?:\s+|$)|\s*[—–]\s*`)
-
-	// columnListPattern matches a list of columns, which people type with spaces.
-	columnListPattern = lazyregexp.New(`(?i)(\s)columns?\s*[=\s]\s*([^\s,]+(?:\s*,\s*[^\s,]+)*)`)
-
-	restoreRowsPattern = lazyregexp.New(`(?i)^(?:\s*<@[^>]*>)?[\s*~` + "`" + `]*(?:/db\s+)?restore\s+rows\s`)
 )
 
 // quoteRowSelection makes one argument each of the columns and of the condition of "restore rows". The condition is the rest of the
@@ -36,7 +36,7 @@ func quoteRowSelection(line string) string {
 
 	if list := columnListPattern.FindStringSubmatch(head); list != nil {
 		names := strings.NewReplacer(`"`, "", " ", "").Replace(plainCharacters.Replace(list[2]))
-		head = strings.Replace(head, list[0], list[1]+command.QuoteText(command.ColumnsArg+"="+names), 1)
+		head = list[1] + command.QuoteText(command.ColumnsArg+"="+names) + list[3]
 	}
 	return head + condition + reason
 }
@@ -44,7 +44,8 @@ func quoteRowSelection(line string) string {
 // splitAtReason ignores dashes in the strings of a condition.
 func splitAtReason(line string) (head, reason string) {
 	for _, dash := range reasonStartPattern.FindAllStringIndex(line, -1) {
-		if isInString := strings.Count(plainCharacters.Replace(line[:dash[0]]), "'")%2 == 1; !isInString {
+		isInString := strings.Count(plainCharacters.Replace(line[:dash[0]]), "'")%2 == 1
+		if !isInString {
 			return line[:dash[0]], " -- " + line[dash[1]:]
 		}
 	}

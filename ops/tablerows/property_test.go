@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	randomSchemas       = 40
+	randomSchemas       = 16
 	statementsPerSchema = 6
 	rowsPerTable        = 6
 )

@@ -1,0 +1,43 @@
+package migrations_test
+
+import (
+	"testing"
+
+	"github.com/dbbot/dbbot/commands/command"
+	. "github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/ops"
+)
+
+func TestRestoreRowsParsesColumnsAndCondition(t *testing.T) {
+	c := AllCommands(Tools{Targets: ShopTargets, Statements: StubStatementRunner{}})
+	for typed, want := range map[string]string{
+		"changed users":                                  "changed users",
+		"changed users columns=name,email":               `changed users "columns=name,email"`,
+		`columns name, "fullName" users`:                 `users "columns=name,fullName"`,
+		"users where id &lt; 5 -- where it broke":        `users "where=id < 5"`,
+		"changed users column credits where credits = 0": `changed users columns=credits "where=credits = 0"`,
+		`users WHERE "isActive" AND note = ‘a -- b’ —x`:  `users "where=""isActive"" AND note = 'a -- b'"`,
+		`users where="id - 1 = 4"`:                       `users "where=id - 1 = 4"`,
+		`users where “isActive”`:                         `users "where=""isActive"""`,
+		`users "where=note = 'where columns are'"`:       `users "where=note = 'where columns are'"`,
+		"users -- where are the columns":                 "users",
+		"columns=name":                                   "Columns and a condition need a table.",
+		"where id = 1":                                   "Columns and a condition need a table.",
+		"users where=":                                   "“columns” and “where” need a value.",
+	} {
+		const prefix = "restore rows orders_1 orders "
+		bound, err := c.ParseLine(prefix + typed)
+		if err != nil {
+			if got := ops.ErrorMessage(err, ""); got != want {
+				t.Errorf("%s: got %s, want %s", typed, got, want)
+			}
+			continue
+		}
+
+		formatted := command.FormatCall(bound.Call)
+		again, err := c.ParseLine(formatted)
+		if formatted != prefix+want || err != nil || command.FormatCall(again.Call) != formatted {
+			t.Errorf("%s: got %s, which reads back as %v, %v; want %s", typed, formatted, again.Call, err, prefix+want)
+		}
+	}
+}
