@@ -35,7 +35,7 @@ func quoteRowSelection(line string) string {
 	}
 
 	if list := columnListPattern.FindStringSubmatch(head); list != nil {
-		names := strings.NewReplacer(`"`, "", " ", "").Replace(plainCharacters.Replace(list[2]))
+		names := strings.NewReplacer(`"`, "", " ", "").Replace(straightenEverywhere(list[2]))
 		head = list[1] + command.QuoteText(command.ColumnsArg+"="+names) + list[3]
 	}
 	return head + condition + reason
@@ -44,7 +44,7 @@ func quoteRowSelection(line string) string {
 // splitAtReason ignores dashes in the strings of a condition.
 func splitAtReason(line string) (head, reason string) {
 	for _, dash := range reasonStartPattern.FindAllStringIndex(line, -1) {
-		isInString := strings.Count(plainCharacters.Replace(line[:dash[0]]), "'")%2 == 1
+		isInString := strings.Count(straightenEverywhere(line[:dash[0]]), "'")%2 == 1
 		if !isInString {
 			return line[:dash[0]], " -- " + line[dash[1]:]
 		}
@@ -54,7 +54,7 @@ func splitAtReason(line string) (head, reason string) {
 
 // unwrapCondition removes quotes around a whole condition, but not those of a column such as "isActive".
 func unwrapCondition(typed string) string {
-	condition := strings.Trim(plainCharacters.Replace(typed), " \n\t;`")
+	condition := strings.Trim(straightenEverywhere(typed), " \n\t;`")
 	inner := strings.TrimSuffix(strings.TrimPrefix(condition, `"`), `"`)
 	isWrapped := len(inner) == len(condition)-2 && !strings.Contains(inner, `"`) && strings.ContainsAny(inner, " =<>")
 	if isWrapped {

@@ -31,7 +31,7 @@ type sqlWord struct {
 
 type sqlWords []sqlWord
 
-// scanBody finds the effects of SQL or PL/pgSQL. It uses PostgreSQL's scanner, because the parser for PL/pgSQL needs the types of
+// scanBody finds the effects of a function or statement. It uses the scanner, because the parser for functions needs the types of
 // the database.
 func scanBody(body string) (effects bodyEffects) {
 	words, err := scanWords(body)
