@@ -2,14 +2,15 @@ package overview
 
 import (
 	"context"
-	"slices"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/causes"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/errorcause"
+	"github.com/dbbot/dbbot/ops/postgres/errorfacts"
 )
 
 // ErrorCauseCommand explains an error. People need not type the command: it is enough to paste the error.
@@ -22,11 +23,80 @@ func ErrorCauseCommand(t Tools) command.Command {
 		Answer: func(ctx context.Context, asker command.Asker, text string, targets []ops.Target) (answer.View, error) {
 			pasted, _ := errorcause.Find(text)
 			if pasted.Kind == nil {
-				return t.unknownErrorView(ctx, asker, targets), nil
+				return t.unknownErrorView(ctx, asker, pasted, targets), nil
 			}
 			return t.errorCauseView(ctx, asker, pasted, targets), nil
 		},
 	})
+}
+
+func (t Tools) unknownErrorView(ctx context.Context, asker command.Asker, pasted errorcause.Error, targets []ops.Target) answer.View {
+	var view answer.View
+	var read []causes.Database
+	ops.RunParallel(
+		func() { view = t.statusView(ctx, asker, targets) },
+		func() { read = t.readErrorDatabases(ctx, asker, pasted, targets) })
+
+	view.Lead = answer.Textf("dbbot does not know this error. The current status: %v", view.Lead)
+	view.Severity = max(view.Severity, ops.Warning) // the error has happened
+	view.Short = causes.UnknownShort(pasted, read)
+	return view
+}
+
+// errorCauseView explains the error. Its details are about the database in which it happened. If dbbot cannot tell which
+// that is, they have the status of all.
+func (t Tools) errorCauseView(ctx context.Context, asker command.Asker, pasted errorcause.Error, targets []ops.Target) answer.View {
+	diagnosis := causes.Diagnose(asker, pasted, t.readErrorDatabases(ctx, asker, pasted, targets))
+
+	view := answer.View{Title: "Error", Lead: diagnosis.Cause()}
+	database, found := diagnosis.FindDatabase()
+	switch {
+	case found:
+		view = databaseErrorView(diagnosis, database, pasted.Question)
+	case len(targets) > 0:
+		ctx, cancel := command.RenewTimeout(ctx)
+		defer cancel()
+		view = t.statusOverview(ctx, asker, targets)
+		view.Lead = answer.Textf("%v The current status: %v", diagnosis.Cause(), view.Lead)
+	}
+
+	explanation := answer.View{}
+	if lines := diagnosis.EvidenceLines(); len(lines) > 0 {
+		explanation.AddSection(answer.Section{ID: "evidence", Title: "What dbbot found", Lines: lines})
+	}
+	explanation.AddSection(answer.Section{
+		ID: "what_to_do", Title: "What to do", Lines: diagnosis.FixLines(), Database: database.Status.Target.Database,
+	})
+
+	view.Parts = append(explanation.Parts, view.Parts...)
+	view.Short = diagnosis.Short()
+	view.Severity = max(view.Severity, ops.Warning)
+	return view
+}
+
+// databaseErrorView shows the problems of one database that belong to the error.
+func databaseErrorView(diagnosis causes.Diagnosis, database causes.Database, question string) answer.View {
+	target := database.Status.Target
+	header := database.Status.ReportHeader
+	header.Down = nil // it gets a section, because the lead explains the error
+	view := command.NewDatabaseView("Error", header)
+	view.Lead = diagnosis.Cause()
+
+	if down := database.Status.Down; down != nil {
+		view.AddWithSeverity(&answer.Section{
+			ID: "database", Title: command.DatabaseTitle(target), Database: target.Database,
+			Severity: postgres.DownSeverity(down), Summary: answer.PlainText(down.MessageWithHint()),
+		})
+	}
+	for _, problem := range ops.Filter(database.Problems, diagnosis.IsRelated) {
+		view.AddWithSeverity(&problem)
+	}
+
+	if question != "" {
+		view.Buttons = append(view.Buttons, command.DatabaseCallButton(question, target))
+	}
+	view.Buttons = append(view.Buttons, command.DatabaseCallButton("status", target))
+	return view
 }
 
 // statusView shows one database in full, or several as an overview.
@@ -37,65 +107,39 @@ func (t Tools) statusView(ctx context.Context, asker command.Asker, targets []op
 	return t.statusOverview(ctx, asker, targets)
 }
 
-func (t Tools) unknownErrorView(ctx context.Context, asker command.Asker, targets []ops.Target) answer.View {
-	view := t.statusView(ctx, asker, targets)
-	view.Lead = answer.Textf("dbbot does not know this error. The current status: %v", view.Lead)
-	view.Severity = max(view.Severity, ops.Warning) // the error has happened
-	return view
+func (t Tools) readErrorDatabases(ctx context.Context, asker command.Asker, pasted errorcause.Error, targets []ops.Target) []causes.Database {
+	return command.ReadDatabases(ctx, targets, command.DatabaseRead[causes.Database]{
+		Read: func(ctx context.Context, target ops.Target) causes.Database {
+			return t.readErrorDatabase(ctx, asker, pasted, target)
+		},
+		Header: func(d *causes.Database) *postgres.ReportHeader { return &d.Status.ReportHeader },
+	})
 }
 
-// errorCauseView explains the error with the facts of the database in which it happened, and shows current problems that may be the
-// reason.
-func (t Tools) errorCauseView(ctx context.Context, asker command.Asker, pasted errorcause.Error, targets []ops.Target) answer.View {
-	reports := command.ReadDatabases(ctx, targets, command.DatabaseRead[postgres.ErrorReport]{
-		Read: func(ctx context.Context, target ops.Target) postgres.ErrorReport {
-			return t.ReadErrorFacts(ctx, target.Database, pasted)
+func (t Tools) readErrorDatabase(ctx context.Context, asker command.Asker, pasted errorcause.Error, target ops.Target) causes.Database {
+	var status DatabaseStatus
+	var facts errorfacts.Report
+	var files []answer.Section
+	ops.RunParallel(
+		func() { status = t.ReadDatabaseStatus(ctx, target) },
+		func() {
+			if pasted.Kind != nil && pasted.Check != errorcause.NoCheck {
+				facts = t.ReadErrorFacts(ctx, target.Database, pasted)
+			}
 		},
-		Header: func(r *postgres.ErrorReport) *postgres.ReportHeader { return &r.ReportHeader },
-	})
-	ctx, cancel := command.RenewTimeout(ctx)
-	defer cancel()
-
-	if matching := ops.Filter(reports, postgres.ErrorReport.KnowsNames); len(matching) > 0 {
-		reports = matching
-	}
-	if len(reports) == 0 { // no database is configured
-		cause, fix := postgres.ErrorReport{}.Explain(pasted)
-		return answer.View{Title: "Error", Severity: ops.Warning, Lead: answer.Textf("%s %v", cause, fix)}
-	}
-	report := reports[0]
-	cause, fix := report.Explain(pasted)
-	if len(reports) > 1 {
-		view := t.statusView(ctx, asker, targets)
-		view.Lead = answer.Textf("%s %v The current status: %v", cause, answer.TypedText(fix), view.Lead)
-		view.Severity = max(view.Severity, ops.Warning)
-		return view
-	}
-	view := command.NewDatabaseView("Error", report.ReportHeader)
-	view.Lead, view.Severity = answer.PlainText(cause), ops.Warning
-	view.AddSection(answer.Section{ID: "what_to_do", Title: "What to do", Lines: []answer.Text{answer.TypedText(fix)}})
-	status := databases.ServerStatus{Target: report.Target, Asker: asker, Status: t.ReadStatus(ctx, report.Target.Database)}
-	if down := status.Status.Down; down != nil {
-		view.AddWithSeverity(&answer.Section{
-			ID: "database", Title: command.DatabaseTitle(report.Target), Database: report.Target.Database,
-			Severity: postgres.DownSeverity(down), Summary: answer.PlainText(down.MessageWithHint()),
+		func() {
+			if pasted.Kind != nil && pasted.Check == errorcause.CheckDisk { // files of the server may fill it, and no table
+				sizes := t.ReadSizes(ctx, target.Database)
+				files = databases.ServerFilesSections(sizes.ServerFiles, sizes.Thresholds)
+			}
 		})
+
+	status.Asker = asker
+	report := command.Report{Sections: append(status.sections(), files...)}
+	return causes.Database{
+		Status: status.Status, Facts: facts, Problems: report.ProblemSections(),
+		KnowsMigrations:   status.Migrations.Configured && status.Migrations.Finding().Severity != ops.Unknown,
+		PendingMigrations: len(status.Migrations.Status.Pending),
+		SuspendsWhenIdle:  t.Databases[target.Database].SuspendsWhenIdle,
 	}
-	described := databases.DescribedPIDs{}
-	for _, f := range postgres.StatusFindings(status.Status, status.Status.Thresholds) {
-		if f.Severity >= ops.Warning && slices.Contains(pasted.Topics, f.ID) {
-			section := status.FindingSection(f, described)
-			view.AddWithSeverity(&section)
-		}
-	}
-	if pasted.Question == "sizes" && status.Status.Down == nil { // the files of the server may fill the disk, and no table
-		sizes := t.ReadSizes(ctx, report.Target.Database)
-		for _, section := range databases.ServerFilesSections(sizes.ServerFiles, sizes.Thresholds) {
-			view.AddWithSeverity(&section)
-		}
-	}
-	for _, path := range slices.Compact([]string{pasted.Question, "status"}) {
-		view.Buttons = append(view.Buttons, command.DatabaseCallButton(path, report.Target))
-	}
-	return view
 }

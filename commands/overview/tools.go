@@ -13,6 +13,7 @@ import (
 	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/errorcause"
+	"github.com/dbbot/dbbot/ops/postgres/errorfacts"
 )
 
 type Tools struct {
@@ -26,7 +27,7 @@ type Tools struct {
 	ReadStatus     databases.ReadFunc[postgres.Status]
 	ReadReadiness  databases.ReadFunc[postgres.ReadinessReport]
 	ReadSizes      databases.ReadFunc[postgres.SizeReport]
-	ReadErrorFacts func(ctx context.Context, database string, pasted errorcause.Error) postgres.ErrorReport
+	ReadErrorFacts func(ctx context.Context, database string, pasted errorcause.Error) errorfacts.Report
 
 	Servers    databases.Tools
 	Backups    backups.Tools

@@ -6,12 +6,8 @@ import (
 
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/postgres/errorcause"
 )
-
-// serverSeverityPattern matches what PostgreSQL writes before its errors. Other tools write "Error:".
-var serverSeverityPattern = lazyregexp.New(`(?:^|\s)(?:ERROR|FATAL|PANIC):\s`)
 
 // bindPastedError recognizes an error of PostgreSQL or its drivers. Its cause is explained, because an answer about the current
 // state could be OK although the error has happened. A question before the error does not change that: "explain ERROR: deadlock detected".
@@ -23,23 +19,45 @@ func (c CommandSet) bindPastedError(line string, words []Word) (bound command.Bo
 	if !isError && !asksForCause || c.indexOf(command.ErrorCausePath) < 0 || c.takesErrorAsArgument(leading) {
 		return command.BoundCall{}, false, nil
 	}
-	if pasted.Kind == nil && !asksForCause && len(matches) > 0 && matches[0].Path != "status" {
-		isOfMigrationTool := strings.HasPrefix(matches[0].Path, "migrate")
-		isOfDatabase := serverSeverityPattern.MatchString(line) || errorcause.IsFromDriver(line)
-		if isOfMigrationTool || !isOfDatabase {
-			return command.BoundCall{}, false, nil
-		}
+	if pasted.Kind == nil && !asksForCause && len(matches) > 0 && isBetterExplainedBy(matches[0].Path, line) {
+		return command.BoundCall{}, false, nil
 	}
+
 	call := ops.CommandCall{Path: command.ErrorCausePath, Args: ops.Args{command.PastedErrorArg.Name: pasted.Text}}
-	around := strings.Fields(strings.Replace(line, pasted.Text, " … ", 1))
-	afterCommand := min(len(strings.Fields(leading.Path)), len(around)-1)
-	for _, text := range []string{around[afterCommand], around[len(around)-1]} {
-		if target, isDatabase := c.findDatabase(Word{Text: text}); isDatabase {
-			call.Args[command.RequiredDatabaseArg.Name] = target.Database
-		}
+	if target, isNamed := c.findDatabaseBesideError(line, leading, pasted); isNamed {
+		call.Args[command.RequiredDatabaseArg.Name] = target.Database
 	}
 	bound, err = c.bindCall(call)
 	return bound, true, err
+}
+
+// isBetterExplainedBy reports whether a question knows more about an unknown error than the databases do:
+// "error: Dirty database version 16". Its answer may be OK, so it never gets an error with a code or a stack trace.
+func isBetterExplainedBy(path, line string) bool {
+	if errorcause.HasCodeOrStackTrace(line) {
+		return false
+	}
+
+	subject, _, _ := strings.Cut(path, " ")
+	isAboutOtherProgram := slices.Contains([]string{"timeline", "logs", "deploy", "redis"}, subject)
+	return subject == "migrate" || isAboutOtherProgram && !errorcause.IsFromDatabase(line)
+}
+
+// findDatabaseBesideError returns the database whose name stands before or after an error. The last word of
+// "permission denied for table orders" belongs to the error.
+func (c CommandSet) findDatabaseBesideError(line string, leading phraseMatch, pasted errorcause.Error) (_ ops.Target, isNamed bool) {
+	words := strings.Fields(line)
+	afterCommand := min(len(strings.Fields(leading.Path)), len(words)-1)
+	if target, isDatabase := c.findDatabase(Word{Text: words[afterCommand]}); isDatabase && afterCommand < len(words)-1 {
+		return target, true
+	}
+
+	target, isDatabase := c.findDatabase(Word{Text: words[len(words)-1]})
+	if !isDatabase {
+		return ops.Target{}, false
+	}
+	withoutName, _ := errorcause.Find(strings.Join(words[:len(words)-1], " "))
+	return target, withoutName.Text == pasted.Text
 }
 
 // findLeadingCommand returns the command with whose path a line begins. Its path is empty if there is none.

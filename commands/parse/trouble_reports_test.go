@@ -49,15 +49,18 @@ var troubleReports = map[string][]string{
 	"locks|activity":             {"there was a lock on postgres and it did not process new queries"},
 	"locks": {
 		"someone holds an AccessExclusiveLock on street_edge",
-		"Timed out trying to acquire a postgres advisory lock",
 		"an abandoned transaction blocks every reader",
 	},
 	"connections": {
 		"connection counts spike until nobody gets in",
 		"active connections maxed out",
-		"too many database connections opened",
 	},
 	"cause": {
+		"Timed out trying to acquire a postgres advisory lock",
+		"too many database connections opened",
+		"Connection terminated due to connection timeout",
+		"The column `orders.note` does not exist in the current database",
+		"Error: P3009 migrate found failed migrations in the target database",
 		"SequelizeConnectionAcquireTimeoutError: Operation timeout",
 		"PG::UnableToSend",
 		"NeonDbError: Error connecting to database: fetch failed",
@@ -87,13 +90,11 @@ var troubleReports = map[string][]string{
 	},
 	"diagnose": {
 		"database unreachable, 522 on all connections",
-		"Connection terminated due to connection timeout",
 		"works locally but cannot connect from vercel",
 	},
 	"replication":    {"pg_wal keeps growing", "an inactive replication slot fills the disk", "the replica is hours behind", "did a failover happen?", "are we on the primary"},
 	"sizes":          {"disk at 98 percent capacity", "why does the disk usage grow", "how much free space do we have left", "top 10 tables by size"},
-	"migrate status": {"Error: P3009 migrate found failed migrations in the target database", "the prisma migration failed on production"},
-	"timeline":       {"The column `orders.note` does not exist in the current database"},
+	"migrate status": {"the prisma migration failed on production"},
 	"vacuum|bloat":   {"autovacuum cannot keep up", "the table is 300 GB and has 10 GB of data, bloat"},
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/dbbot/dbbot/ops/platform/vercel"
 	"github.com/dbbot/dbbot/ops/postgres/backends"
 	"github.com/dbbot/dbbot/ops/postgres/diagnose"
+	"github.com/dbbot/dbbot/ops/postgres/errorfacts"
 	"github.com/dbbot/dbbot/ops/postgres/explain"
 	"github.com/dbbot/dbbot/ops/postgres/load"
 )
@@ -70,7 +71,7 @@ func (a *App) NewTools(cfg config.Config) commands.Tools {
 		Databases: t.Databases, Version: version.String(), Self: optional.process, Endpoints: endpoints,
 		StatusPages: optional.statusPages, RedisReader: optional.redisReader,
 		ReadStatus: t.LoadMeter.ReadStatus, ReadReadiness: a.reader.Readiness, ReadSizes: a.reader.Sizes,
-		ReadErrorFacts: a.reader.ReadErrorFacts,
+		ReadErrorFacts: errorfacts.Reader{Server: a.reader}.Read,
 
 		Servers: t.Servers, Backups: t.Backups, Migrations: t.Migrations, Releases: t.Releases, Incidents: t.Incidents,
 	}

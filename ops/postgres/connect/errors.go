@@ -3,6 +3,7 @@ package connect
 import (
 	"cmp"
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/jackc/pgerrcode"
@@ -10,21 +11,20 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
+	"github.com/dbbot/dbbot/ops/postgres/errorcause"
 )
 
-// RefusalCode returns these values if the text of an error says more than its SQLSTATE.
+// RefusalCode returns these values, among others, if the text of an error says more than its SQLSTATE.
 const (
-	UnknownRole          = "no such role"
-	PoolerLimitReached   = "pooler full"
-	PoolerWithoutServer  = "pooler alone"
-	RoleLimitReached     = "role full"
-	DatabaseLimitReached = "database full"
-	tokenRefused         = "token refused"
-	quotaExceeded        = "quota used"
-	computeDisabled      = "switched off"
-	unknownToProvider    = "not known"
-	tooManyFailedLogins  = "shut out"
+	UnknownRole          = errorcause.UnknownRole
+	PoolerLimitReached   = errorcause.PoolerLimitReached
+	PoolerWithoutServer  = errorcause.PoolerWithoutServer
+	RoleLimitReached     = errorcause.RoleLimitReached
+	DatabaseLimitReached = errorcause.DatabaseLimitReached
 )
+
+// tokenRefused replaces the code of a refused login if dbbot has sent a token of IAM.
+const tokenRefused = "token refused"
 
 // These errors of pgconn are no refusals.
 const (
@@ -104,18 +104,18 @@ var ErrorTexts = ops.ErrorTexts[string]{
 		"This database has its own limit: " +
 			"end its idle sessions, or ALTER DATABASE … CONNECTION LIMIT …;",
 	},
-	quotaExceeded: {
+	errorcause.QuotaExceeded: {
 		"has used up its provider's quota",
 		"Upgrade the plan, or wait for the next billing period: " +
 			"until then nobody can connect, including the applications.",
 	},
-	computeDisabled: {"is switched off at its provider", "Enable its compute in the provider's console."},
-	unknownToProvider: {
+	errorcause.ComputeDisabled: {"is switched off at its provider", "Enable its compute in the provider's console."},
+	errorcause.UnknownToProvider: {
 		"is not known to its provider",
 		"Its project or branch is paused or deleted, or {url} has a wrong host or user: " +
 			"copy the address from the provider's console again.",
 	},
-	tooManyFailedLogins: {
+	errorcause.TooManyFailedLogins: {
 		"refuses all logins for some minutes, after too many failed ones",
 		"Find the wrong password, here or in the applications, and wait.",
 	},
@@ -141,41 +141,31 @@ var ErrorTexts = ops.ErrorTexts[string]{
 	"":                    {"could not be read", "dbbot's log has the cause."},
 }
 
-// refusalPatterns distinguish errors with the same SQLSTATE by their text. PgBouncer up to 1.18 uses 08P01 for everything, also for errors
-// of the server behind it, and newer versions still do for some. Poolers do not translate their messages.
-var refusalPatterns = []struct {
-	code  string
-	text  *lazyregexp.Regexp
-	means string
-}{
-	{pgerrcode.InvalidAuthorizationSpecification, lazyregexp.New(`^role ".*" does not exist$`), UnknownRole},
-	{pgerrcode.ProtocolViolation, lazyregexp.New(`authentication failed`), pgerrcode.InvalidPassword},
-	{pgerrcode.ProtocolViolation, lazyregexp.New(`no such user|^role ".*" does not exist$`), UnknownRole},
-	{pgerrcode.ProtocolViolation, lazyregexp.New(`no such database|^database ".*" does not exist$`), pgerrcode.InvalidCatalogName},
-	{pgerrcode.ProtocolViolation, lazyregexp.New(`max_client_conn|query_wait_timeout`), PoolerLimitReached},
-	{pgerrcode.TooManyConnections, lazyregexp.New(`too many connections for role|^InitializeSessionUserId$`), RoleLimitReached},
-	{pgerrcode.TooManyConnections, lazyregexp.New(`too many connections for database|^CheckMyDatabase$`), DatabaseLimitReached},
-	{pgerrcode.ProtocolViolation, lazyregexp.New(`too many connections for role`), RoleLimitReached},
-	{pgerrcode.ProtocolViolation, lazyregexp.New(`too many connections for database`), DatabaseLimitReached},
-	{pgerrcode.ProtocolViolation, lazyregexp.New(`server login|server_login|server down`), PoolerWithoutServer},
-	// Neon's proxy and Supabase's pooler.
-	{pgerrcode.InternalError, lazyregexp.New(`exceeded the .*quota`), quotaExceeded},
-	{pgerrcode.InternalError, lazyregexp.New(`endpoint (has been|is) disabled`), computeDisabled},
-	{pgerrcode.InternalError, lazyregexp.New(`(?i)endpoint could not be found|tenant.* not found`), unknownToProvider},
-	{pgerrcode.InternalError, lazyregexp.New(`(?i)max client`), PoolerLimitReached},
-	{pgerrcode.InternalError, lazyregexp.New(`(?i)circuit breaker`), tooManyFailedLogins},
+// ambiguousCodes stand for several refusals, which only their texts tell apart. PgBouncer up to 1.18 uses 08P01 for everything,
+// also for errors of the server behind it. Neon's proxy and Supabase's pooler use XX000. Poolers do not translate their messages.
+var ambiguousCodes = []string{
+	pgerrcode.InvalidAuthorizationSpecification, pgerrcode.ProtocolViolation, pgerrcode.TooManyConnections, pgerrcode.InternalError,
 }
 
-// RefusalCode returns the SQLSTATE of the server's or pooler's error, or one of the constants above. It is empty for all other errors.
+// limitsByRoutine tells the connection limits apart if the server translates its messages.
+var limitsByRoutine = map[string]string{"InitializeSessionUserId": RoleLimitReached, "CheckMyDatabase": DatabaseLimitReached}
+
+// RefusalCode returns the SQLSTATE of the server's or pooler's error, or the refusal that errorcause finds in its text. It is
+// empty for all other errors.
 func RefusalCode(err error) string {
 	refusal, ok := errors.AsType[*pgconn.PgError](err)
 	if !ok {
 		return ""
 	}
-	for _, pattern := range refusalPatterns {
-		if pattern.code == refusal.Code && (pattern.text.MatchString(refusal.Message) || pattern.text.MatchString(refusal.Routine)) {
-			return pattern.means
-		}
+	if !slices.Contains(ambiguousCodes, refusal.Code) {
+		return refusal.Code
+	}
+
+	if limit, isLimit := limitsByRoutine[refusal.Routine]; isLimit && refusal.Code == pgerrcode.TooManyConnections {
+		return limit
+	}
+	if known, _ := errorcause.Find(refusal.Message); known.Kind != nil {
+		return cmp.Or(known.Refusal, refusal.Code)
 	}
 	return refusal.Code
 }

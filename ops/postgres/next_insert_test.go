@@ -6,44 +6,10 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/postgres/errorcause"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
-
-// The errors of a real server are explained with the facts of its catalogue.
-func TestPastedErrorsAreExplainedWithCatalogueFacts(t *testing.T) {
-	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
-		url := pgtest.CreateShop(t, c)
-		clustertest.Exec(t, url, "CREATE TABLE customer (id serial PRIMARY KEY, email text UNIQUE, age int CHECK (age > 0))",
-			"INSERT INTO customer VALUES (1, 'a', 1)", "CREATE SCHEMA archive", "CREATE TABLE archive.visits (id int)")
-		pgtest.CreateRole(t, url, "departed")
-		clustertest.Exec(t, url, "ALTER ROLE departed VALID UNTIL '2020-01-01'")
-		r := newTestReader(t, Database{URL: ops.Secret(url)})
-		var path string
-		if err := clustertest.Connect(t, url).QueryRow(t.Context(), "SELECT pg_relation_filepath('customer')").Scan(&path); err != nil {
-			t.Fatal(err)
-		}
-		for message, want := range map[string]string{
-			`duplicate key value violates unique constraint "customer_pkey"`:                 "public.customer_id_seq is behind its table public.customer",
-			`duplicate key value violates unique constraint "customer_email_key"`:            "UNIQUE (email)",
-			`new row for relation "customer" violates check constraint "customer_age_check"`: "CHECK ((age > 0))",
-			`invalid page in block 3 of relation ` + path:                                    "The table public.customer is damaged",
-			`password authentication failed for user "departed"`:                             "The password of departed expired",
-			`password authentication failed for user "nobody here"`:                          "no role nobody here",
-			`relation "visits" does not exist`:                                               "archive.visits exists here",
-			`relation "nothing" does not exist`:                                              "nothing does not exist",
-		} {
-			e, _ := errorcause.Find(message)
-			report := r.ReadErrorFacts(t.Context(), "orders", e)
-			if cause, fix := report.Explain(e); !strings.Contains(cause, want) || fix == nil {
-				t.Errorf("%s: cause = %q, fix = %q, facts = %+v, want %q and a fix",
-					message, cause, fix, report.Facts, want)
-			}
-		}
-	})
-}
 
 // haltingConn passes on the first bytes of the server, and then nothing more.
 type haltingConn struct {

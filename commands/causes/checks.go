@@ -1,0 +1,104 @@
+package causes
+
+import (
+	"strings"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/migrations"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/errorcause"
+)
+
+// check judges the fact that tells the causes of an error apart.
+type check struct {
+	judge  func(inquiry) evidence // nil if the status has judged the fact already
+	topics []ops.Topic            // problems of the status on these topics belong to the error
+
+	isAboutConnecting bool // a server that is down explains the error
+}
+
+var (
+	lockTopics = []ops.Topic{
+		postgres.BlockedTopic, postgres.LocksTopic, postgres.IdleInTransactionTopic, postgres.LongestRunningTopic, postgres.LoadTopic,
+	}
+	connectionTopics    = []ops.Topic{postgres.ConnectionsTopic}
+	schemaTopics        = []ops.Topic{migrations.MigrationsTopic}
+	temporaryFilesTopic = ops.Topic{ID: "temporary_files", Title: "Temporary files now"}
+	diskTopics          = []ops.Topic{
+		postgres.SizeTopic, postgres.WALTopic, postgres.ArchivingTopic, postgres.ReplicationTopic, temporaryFilesTopic,
+	}
+)
+
+var checks = [errorcause.CheckCount]check{
+	errorcause.NoCheck: {judge: func(inquiry) evidence { return evidence{} }},
+
+	errorcause.CheckReachable:        {judge: inquiry.judgeReachable, isAboutConnecting: true},
+	errorcause.CheckRestart:          {judge: inquiry.judgeRestart, topics: []ops.Topic{postgres.ServerTopic}, isAboutConnecting: true},
+	errorcause.CheckTLS:              {judge: inquiry.judgeTLS},
+	errorcause.CheckRole:             {judge: inquiry.judgeRole},
+	errorcause.CheckDatabaseName:     {judge: inquiry.judgeDatabaseName},
+	errorcause.CheckConnectionLimits: {judge: inquiry.judgeConnectionLimits, topics: connectionTopics, isAboutConnecting: true},
+	errorcause.CheckFreeConnections:  {judge: inquiry.judgeFreeConnections, topics: connectionTopics, isAboutConnecting: true},
+	errorcause.CheckBusySessions:     {judge: inquiry.judgeBusySessions, topics: lockTopics, isAboutConnecting: true},
+	errorcause.CheckBlockers:         {judge: inquiry.judgeBlockers, topics: lockTopics},
+	errorcause.CheckDeadlocks:        {judge: inquiry.judgeDeadlocks, topics: []ops.Topic{postgres.DeadlocksAndTempFilesTopic}},
+	errorcause.CheckReadOnly:         {judge: inquiry.judgeReadOnly, topics: []ops.Topic{postgres.WritesTopic}},
+	errorcause.CheckStorageLimit:     {judge: inquiry.judgeStorageLimit, topics: []ops.Topic{postgres.SizeTopic}},
+
+	errorcause.CheckUniqueKey:    {judge: inquiry.judgeUniqueKey},
+	errorcause.CheckConstraint:   {judge: inquiry.judgeConstraint},
+	errorcause.CheckNullable:     {judge: inquiry.judgeNullable},
+	errorcause.CheckLengthLimits: {judge: inquiry.judgeLengthLimits},
+	errorcause.CheckTable:        {judge: inquiry.judgeTable, topics: schemaTopics},
+	errorcause.CheckColumn:       {judge: inquiry.judgeColumn, topics: schemaTopics},
+	errorcause.CheckPrivileges:   {judge: inquiry.judgePrivileges},
+	errorcause.CheckPolicies:     {judge: inquiry.judgePolicies},
+	errorcause.CheckPolicyCycle:  {judge: inquiry.judgePolicyCycle},
+
+	errorcause.CheckAPISessions:     {judge: inquiry.judgeAPISessions, topics: connectionTopics, isAboutConnecting: true},
+	errorcause.CheckAPISchema:       {judge: inquiry.judgeSchema},
+	errorcause.CheckAPITable:        {judge: inquiry.judgeAPITable, topics: schemaTopics},
+	errorcause.CheckAPIColumn:       {judge: inquiry.judgeAPIColumn, topics: schemaTopics},
+	errorcause.CheckAPIFunction:     {judge: inquiry.judgeAPIFunction, topics: schemaTopics},
+	errorcause.CheckAPIRelationship: {judge: inquiry.judgeAPIRelationship},
+
+	errorcause.CheckMigrationLock:    {judge: inquiry.judgeMigrationLock, topics: []ops.Topic{postgres.LocksTopic}},
+	errorcause.CheckFailedMigration:  {judge: inquiry.judgeFailedMigration, topics: schemaTopics},
+	errorcause.CheckMigrationHistory: {judge: inquiry.judgeMigrationHistory, topics: schemaTopics},
+
+	errorcause.CheckDisk:           {topics: diskTopics, isAboutConnecting: true},
+	errorcause.CheckDamage:         {judge: inquiry.judgeDamage},
+	errorcause.CheckPartitions:     {topics: []ops.Topic{postgres.NextPartitionsTopic, postgres.PartitionsTopic}},
+	errorcause.CheckPublications:   {topics: []ops.Topic{postgres.PublishedTablesTopic}},
+	errorcause.CheckReplication:    {topics: []ops.Topic{postgres.ReplicationTopic}},
+	errorcause.CheckLockTable:      {topics: []ops.Topic{postgres.LocksTopic}},
+	errorcause.CheckTransactionIDs: {topics: []ops.Topic{postgres.WraparoundTopic, postgres.AutovacuumTopic}},
+	errorcause.CheckSequences:      {topics: []ops.Topic{postgres.SequencesTopic}},
+	errorcause.CheckExtensions:     {topics: []ops.Topic{postgres.ExtensionVersionsTopic}},
+	errorcause.CheckCollation:      {topics: []ops.Topic{postgres.CollationTopic}},
+}
+
+// gather returns the evidence of one database. If the check finds no cause, a problem of the status on its topics counts.
+func (c check) gather(i inquiry) evidence {
+	if down := i.Status.Down; down != nil && c.isAboutConnecting && postgres.DownSeverity(down) == ops.Critical {
+		return i.describeOutage(down)
+	}
+
+	var judged evidence
+	switch fault := i.Facts.Fault(); {
+	case fault != nil:
+		judged = newUnreadEvidence(fault)
+	case c.judge != nil:
+		judged = c.judge(i)
+	default:
+		titles := ops.Map(c.topics, func(t ops.Topic) string { return answer.TitleInSentence(t.Title) })
+		judged = newEvidence(excluded, "The status has no warning about these topics now: %s.", strings.Join(titles, ", "))
+	}
+
+	isOpen := judged.weight == excluded || judged.weight == notChecked
+	if problem, found := i.findProblem(c.topics...); found && isOpen {
+		return problem
+	}
+	return judged
+}

@@ -1,0 +1,140 @@
+package causes
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/lazyregexp"
+	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/errorcause"
+	"github.com/dbbot/dbbot/ops/postgres/errorfacts"
+)
+
+// Database is what dbbot has read from one database in which the error may have happened.
+type Database struct {
+	Status   postgres.Status
+	Facts    errorfacts.Report
+	Problems []answer.Section // the warnings and critical findings of its status, the worst first
+
+	KnowsMigrations   bool // dbbot has compared the database with its migration folder
+	PendingMigrations int
+	SuspendsWhenIdle  bool
+}
+
+// weight says how much the evidence of a database tells about an error. The answer is about the database with the most.
+type weight int
+
+const (
+	notChecked  weight = iota
+	lacksNames         // the database does not have what the error names, so the error probably happened elsewhere
+	excluded           // the facts rule causes out
+	hasNames           // the database has what the error names
+	fitsError          // a fact fits the error, but does not prove where or why it happened
+	provesCause        // the same call fails again now, for this reason
+)
+
+// evidence is what a check found in one database.
+type evidence struct {
+	weight   weight
+	severity ops.Severity
+
+	title string      // replaces the title of the error; states a fact, never a guess
+	text  answer.Text // does not name the database, so that databases with the same facts share a line
+	lines []answer.Text
+	fix   answer.Text // replaces the general fix
+
+	buttons    []answer.Button
+	isIndirect bool // title and text do not say what the error was
+}
+
+// inquiry is one error in one database.
+type inquiry struct {
+	Database
+	pasted    errorcause.Error
+	asker     command.Asker
+	catalogue errorfacts.Catalogue
+}
+
+func (i inquiry) target() ops.Target { return i.Status.Target }
+
+func (i inquiry) databaseName() string { return answer.ShortName(i.target().Database) }
+
+// findProblem returns the worst problem of the status on one of the topics.
+func (i inquiry) findProblem(topics ...ops.Topic) (_ evidence, found bool) {
+	index := slices.IndexFunc(i.Problems, func(s answer.Section) bool { return isAbout(s, topics) })
+	if index < 0 {
+		return evidence{}, false
+	}
+
+	const maxLines = 4 // its reason, its fix and its first facts
+	problem := i.Problems[index]
+	return evidence{
+		weight: fitsError, severity: problem.Severity, text: formatProblem(problem),
+		lines: problem.Lines[:min(len(problem.Lines), maxLines)], buttons: problem.Buttons,
+	}, true
+}
+
+func isAbout(problem answer.Section, topics []ops.Topic) bool {
+	return slices.ContainsFunc(topics, func(t ops.Topic) bool { return t.ID == problem.ID })
+}
+
+func formatProblem(problem answer.Section) answer.Text {
+	return answer.Textf("%s", answer.Capitalize(endSentence(problem.Headline())))
+}
+
+func endSentence(text string) string { return strings.TrimSuffix(text, ".") + "." }
+
+func newEvidence(w weight, format string, args ...any) evidence {
+	return evidence{weight: w, text: answer.Textf(format, args...)}
+}
+
+func newUnreadEvidence(fault *ops.Error) evidence {
+	return newEvidence(notChecked, "Not checked. %s", answer.Capitalize(endSentence(fault.Message)))
+}
+
+// templatePattern matches code and names in the texts of a kind.
+var templatePattern = lazyregexp.New("`[^`]*`|\\{\\w+\\}")
+
+// fillTemplate writes a text of a kind with the names of an error. A name that the error lacks becomes "the table".
+func fillTemplate(template string, e errorcause.Error) (text answer.Text) {
+	end := 0
+	for _, match := range templatePattern.FindAllStringIndex(template, -1) {
+		inner := template[match[0]+1 : match[1]-1]
+		part := answer.Span{Text: "the " + inner}
+		switch {
+		case template[match[0]] == '`':
+			part = answer.LiteralSpan(inner)
+		case e.Names[inner] != "":
+			part = answer.LiteralName(answer.WithoutPublicSchema(e.Names[inner]))
+		}
+
+		text = answer.Textf("%v%s%v", text, template[end:match[0]], part)
+		end = match[1]
+	}
+	return answer.Textf("%v%s", text, template[end:])
+}
+
+// plainName writes the name of a table or sequence as an application does: without quotes and without the schema public.
+func plainName(name string) string {
+	return answer.ShortName(strings.ReplaceAll(answer.WithoutPublicSchema(name), `"`, ""))
+}
+
+func literalName(name string) answer.Span { return answer.LiteralSpan(plainName(name)) }
+
+// listItems joins the first items with commas, and says how many there are if it leaves some out.
+func listItems[T any](items []T, format func(T) answer.Text) answer.Text {
+	const maxItems = 6
+
+	list := answer.JoinTexts(", ", ops.Map(items[:min(len(items), maxItems)], format)...)
+	if len(items) > maxItems {
+		return answer.Textf("%v (%d of %d)", list, maxItems, len(items))
+	}
+	return list
+}
+
+func listNames(names []string) answer.Text {
+	return listItems(names, func(name string) answer.Text { return answer.Text{literalName(name)} })
+}

@@ -1,0 +1,205 @@
+package causes
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres/errorcause"
+	"github.com/dbbot/dbbot/ops/postgres/errorfacts"
+)
+
+const maxDefinitionRunes = 200
+
+// findTable returns the table that the error most likely means. If there is none, missing says so, unless the error names none.
+func (i inquiry) findTable() (_ errorfacts.Table, missing evidence, found bool) {
+	switch {
+	case len(i.catalogue.Tables) > 0:
+		return i.catalogue.Tables[0], evidence{}, true
+	case i.pasted.Names["table"] != "":
+		missing = newEvidence(lacksNames, "There is no table %v.", literalName(i.pasted.Names["table"]))
+	case i.pasted.Names["model"] != "":
+		missing = newEvidence(lacksNames, "No table is named like the model %v.", answer.LiteralName(i.pasted.Names["model"]))
+	}
+	return errorfacts.Table{}, missing, false
+}
+
+func formatDefinition(c errorfacts.Constraint) answer.Span {
+	return answer.LiteralSpan(ops.Printable(c.Definition, maxDefinitionRunes))
+}
+
+func (i inquiry) judgeUniqueKey() evidence {
+	table, key, found := i.catalogue.FindConstraint(i.pasted)
+	if !found {
+		if columns := errorcause.SplitNames(i.pasted.Names["columns"]); len(columns) > 0 {
+			return newEvidence(lacksNames, "The error names %v, but dbbot did not find its unique index.", listNames(columns))
+		}
+		return i.judgeConstraint()
+	}
+
+	duplicate := newEvidence(hasNames, "%v has %v.", literalName(table.Name), formatDefinition(key))
+	if len(key.Columns) > 0 {
+		duplicate.title = fmt.Sprintf("%s already has a row with this %s", plainName(table.Name), answer.ShortName(strings.Join(key.Columns, " and ")))
+	}
+
+	repair := answer.RecommendedStatement(key.RepairSQL + ";")
+	switch {
+	case key.Sequence == "":
+		duplicate.text = answer.Textf("%v No sequence makes this value.", duplicate.text)
+	case !i.Facts.Rows.IsRead:
+		duplicate.text = answer.Textf("%v dbbot could not check whether the sequence %v is behind.", duplicate.text, literalName(key.Sequence))
+		duplicate.fix = answer.Textf("If it is: %v", repair)
+	case i.Facts.Rows.SequenceIsBehind:
+		behind := newEvidence(provesCause, "%v gives new rows ids that may already exist. That happens after rows were imported with their ids.",
+			literalName(key.Sequence))
+		behind.title = "The sequence of " + plainName(table.Name) + " is behind its rows"
+		behind.fix = answer.Text{repair}
+		return behind
+	default:
+		duplicate.text = answer.Textf("%v Its sequence is ahead of all rows now.", duplicate.text)
+	}
+	return duplicate
+}
+
+func (i inquiry) judgeConstraint() evidence {
+	name := i.pasted.Names["constraint"]
+	table, constraint, found := i.catalogue.FindConstraint(i.pasted)
+	switch {
+	case found:
+		return newEvidence(hasNames, "%v has %v.", literalName(table.Name), formatDefinition(constraint))
+	case name != "":
+		return newEvidence(lacksNames, "There is no constraint %v.", answer.LiteralName(name))
+	}
+	return evidence{}
+}
+
+func (i inquiry) judgeNullable() evidence {
+	table, missing, found := i.findTable()
+	if !found {
+		return missing
+	}
+
+	column, found := table.FindColumn(i.pasted.Names["column"])
+	if !found {
+		required := ops.Filter(table.Columns, func(c errorfacts.Column) bool { return c.IsNotNull && !c.HasDefault })
+		if len(required) == 0 {
+			return newEvidence(excluded, "Every required column of %v has a default.", literalName(table.Name))
+		}
+		names := ops.Map(required, func(c errorfacts.Column) string { return c.Name })
+		return newEvidence(excluded, "%v needs values for %v.", literalName(table.Name), listNames(names))
+	}
+
+	rule := "allows NULL"
+	switch {
+	case column.IsNotNull && column.HasDefault:
+		rule = "is NOT NULL. It has a default, which an explicit NULL overrides"
+	case column.IsNotNull:
+		rule = "is NOT NULL, without a default"
+	}
+	return newEvidence(hasNames, "%v has the type %v and %s.", literalName(table.Name+"."+column.Name), answer.LiteralName(column.Type), rule)
+}
+
+func (i inquiry) judgeLengthLimits() evidence {
+	table, missing, found := i.findTable()
+	if !found {
+		return missing
+	}
+
+	length, _ := strconv.Atoi(i.pasted.Names["length"]) // 0 if the error does not say it
+	limited := ops.Filter(table.Columns, func(c errorfacts.Column) bool { return c.MaxLength > 0 && c.MaxLength == cmp.Or(length, c.MaxLength) })
+	if len(limited) == 0 {
+		return newEvidence(excluded, "No column of %v has such a limit.", literalName(table.Name))
+	}
+
+	return newEvidence(hasNames, "%v limits %v.", literalName(table.Name), listItems(limited, func(c errorfacts.Column) answer.Text {
+		return answer.Textf("%v to %d characters", answer.LiteralName(c.Name), c.MaxLength)
+	}))
+}
+
+func (i inquiry) judgePrivileges() evidence {
+	if i.pasted.Names["schema"] != "" {
+		return i.judgeSchema()
+	}
+
+	table, missing, found := i.findTable()
+	if !found {
+		return missing
+	}
+	if len(table.Grants) == 0 {
+		return newEvidence(hasNames, "%v belongs to %v, who has granted nothing on it.", literalName(table.Name), answer.LiteralName(table.Owner))
+	}
+
+	grants := listItems(table.Grants, func(g errorfacts.Grant) answer.Text {
+		return answer.Textf("%v (%s)", answer.LiteralName(g.Role), strings.Join(g.Privileges, ", "))
+	})
+	return newEvidence(hasNames, "%v belongs to %v. Other roles with rights: %v.", literalName(table.Name), answer.LiteralName(table.Owner), grants)
+}
+
+func (i inquiry) judgeSchema() evidence {
+	name, schema := answer.LiteralName(i.pasted.Names["schema"]), i.catalogue.Schema
+	switch {
+	case name.Text == "":
+		return evidence{}
+	case schema == nil:
+		return newEvidence(lacksNames, "There is no schema %v.", name)
+	case len(schema.Users) == 0:
+		return newEvidence(hasNames, "%v exists. Only its owner %v has USAGE on it.", name, answer.LiteralName(schema.Owner))
+	}
+	return newEvidence(hasNames, "%v exists. Besides its owner, these roles have USAGE on it: %v.", name, listNames(schema.Users))
+}
+
+func (i inquiry) judgePolicies() evidence {
+	table, missing, found := i.findTable()
+	if !found {
+		return missing
+	}
+
+	name := literalName(table.Name)
+	if !table.HasRowSecurity {
+		return newEvidence(excluded, "%v has no row security, so no policy hides or refuses rows.", name)
+	}
+	if len(table.Policies) == 0 {
+		closed := newEvidence(hasNames, "%v has row security, but no policy. That refuses all rows to everybody but its owner and roles that bypass it.", name)
+		closed.buttons = []answer.Button{command.TableButton(table.Name, i.target())}
+		return closed
+	}
+
+	policies := newEvidence(hasNames, "%v has these policies: %v.", name, listItems(table.Policies, func(p errorfacts.Policy) answer.Text {
+		return answer.Textf("%v (%s for %s)", answer.LiteralName(p.Name), p.Command, answer.JoinFewNames(ops.Map(p.Roles, answer.ShortName)))
+	}))
+	uncovered := ops.Filter([]string{"SELECT", "INSERT", "UPDATE", "DELETE"}, func(sqlCommand string) bool {
+		return !slices.ContainsFunc(table.Policies, func(p errorfacts.Policy) bool { return p.Command == sqlCommand || p.Command == "ALL" })
+	})
+	if len(uncovered) > 0 {
+		policies.text = answer.Textf("%v None allows %s.", policies.text, strings.Join(uncovered, " or "))
+	}
+	return policies
+}
+
+func (i inquiry) judgePolicyCycle() evidence {
+	table, missing, found := i.findTable()
+	if !found {
+		return missing
+	}
+
+	index := slices.IndexFunc(table.Policies, func(p errorfacts.Policy) bool { return p.CycleTable != "" })
+	if index < 0 {
+		return newEvidence(excluded, "No policy of %v leads back to it through tables now. dbbot did not look into views.", literalName(table.Name))
+	}
+
+	policy := table.Policies[index]
+	cycle := newEvidence(provesCause, "To check a row, %v queries %v, which applies the table's policies again.",
+		answer.LiteralName(policy.Name), literalName(table.Name))
+	cycle.title = "A policy of " + plainName(table.Name) + " reads its own table"
+	if policy.CycleTable != table.Name {
+		cycle.title = fmt.Sprintf("The policies of %s and %s read each other", plainName(table.Name), plainName(policy.CycleTable))
+		cycle.text = answer.Textf("%v queries %v, whose policies lead back to %v.",
+			answer.LiteralName(policy.Name), literalName(policy.CycleTable), literalName(table.Name))
+	}
+	return cycle
+}

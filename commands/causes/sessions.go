@@ -1,0 +1,119 @@
+package causes
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/databases"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres"
+)
+
+// The shortest timeouts of Prisma and the drivers are some seconds. These ages are far below the limits of the status.
+const (
+	minBlockedAge = ops.Duration(time.Second)
+	minBusyAge    = ops.Duration(5 * time.Second)
+)
+
+func formatSession(s postgres.Session) string {
+	if s.PID == 0 {
+		return "A prepared transaction"
+	}
+	return fmt.Sprintf("Session %d (%s)", s.PID, answer.ShortName(cmp.Or(s.Application, s.User, "hidden")))
+}
+
+func describeState(s postgres.Session) answer.Text {
+	switch {
+	case strings.HasPrefix(s.State, "idle in transaction"):
+		return answer.Textf("has left a transaction open for %s", s.StateAge)
+	case s.State == "idle":
+		return answer.Textf("has been idle for %s", s.StateAge)
+	case s.State == "active" && s.Query != "":
+		return answer.Textf("has been running %v for %s", answer.LiteralSpan(ops.Printable(string(s.Query), answer.MaxQueryRunes)), s.QueryAge)
+	}
+	return answer.PlainText("holds a lock")
+}
+
+// judgeBlockers looks for what makes a statement slow: a lock, load, or the statement itself.
+func (i inquiry) judgeBlockers() evidence { return i.judgeSessions("active") }
+
+// judgeBusySessions also looks for open transactions, because each of them keeps a connection of its pool.
+func (i inquiry) judgeBusySessions() evidence {
+	return i.judgeSessions("active", "idle in transaction", "idle in transaction (aborted)")
+}
+
+func (i inquiry) judgeSessions(busyStates ...string) evidence {
+	if fault := cmp.Or(i.Status.Locks.Fault, i.Facts.Sessions.Fault); fault != nil {
+		return newUnreadEvidence(fault)
+	}
+	if blocker, found := i.findBlocker(); found {
+		return blocker
+	}
+	if load, found := i.findProblem(postgres.LoadTopic); found {
+		load.title, load.isIndirect = i.databaseName()+" is under high load", true
+		return load
+	}
+
+	sessions := i.Facts.Sessions.Value
+	index := slices.IndexFunc(sessions.Longest, func(s postgres.BusySession) bool {
+		isOfApplication := s.IsClient() && !strings.HasPrefix(s.Application, ops.DbbotUser) && s.Application != "pg_dump"
+		return isOfApplication && slices.Contains(busyStates, s.State) && s.StateAge >= minBusyAge
+	})
+	if index >= 0 {
+		longest := sessions.Longest[index].Session
+		busy := newEvidence(fitsError, "%s %v. It blocks nobody.", formatSession(longest), describeState(longest))
+		busy.buttons = databases.EndSessionButtons(i.asker, i.target(), longest)
+		return busy
+	}
+
+	switch {
+	case sessions.Hidden > 0:
+		return newEvidence(excluded, "No session is blocked now. dbbot's role may not see what the sessions run.")
+	case slices.Contains(busyStates, "idle in transaction"):
+		return newEvidence(excluded, "No session is blocked now, no query runs long, and no transaction is left open.")
+	}
+	return newEvidence(excluded, "No session is blocked now, and no query runs long.")
+}
+
+func (i inquiry) findBlocker() (_ evidence, found bool) {
+	tree := i.Status.Locks.Value.Tree()
+	index := slices.IndexFunc(tree, func(root *postgres.LockTreeNode) bool { return root.LongestWait() >= minBlockedAge })
+	if index < 0 {
+		return evidence{}, false
+	}
+
+	root := tree[index]
+	waiters := ops.FormatCount(root.CountWaiters(), "session")
+	blocker := newEvidence(fitsError, "%s %v. Others have been waiting for its lock for %s, and keep their connections meanwhile.",
+		formatSession(root.Session), describeState(root.Session), root.LongestWait())
+	blocker.title = fmt.Sprintf("%s blocks %s on %s", formatSession(root.Session), waiters, i.databaseName())
+	blocker.isIndirect = true
+	blocker.fix = answer.PlainText("Let it finish, or end it.")
+
+	if problem, isProblem := i.findProblem(postgres.BlockedTopic); isProblem {
+		blocker.severity = problem.severity
+	}
+	if best := root.BestSessionToEnd(); best != nil && root.Wait == nil {
+		blocker.buttons = databases.EndSessionButtons(i.asker, i.target(), best.Session)
+	}
+	return blocker, true
+}
+
+func (i inquiry) judgeDeadlocks() evidence {
+	if fault := i.Status.Counters.Fault; fault != nil {
+		return newUnreadEvidence(fault)
+	}
+
+	counted := newEvidence(excluded, "PostgreSQL has counted no deadlock.")
+	if deadlocks := i.Status.Counters.Value.Deadlocks; deadlocks > 0 {
+		counted = newEvidence(hasNames, "PostgreSQL has counted %s since its statistics were reset.", ops.FormatCount(int(deadlocks), "deadlock"))
+	}
+	if isolation := i.findSettings("default_transaction_isolation"); len(isolation) > 0 {
+		return newEvidence(hasNames, "%v Conflicts are expected with %v.", counted.text, listItems(isolation, formatSetting))
+	}
+	return counted
+}

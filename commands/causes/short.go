@@ -1,0 +1,169 @@
+package causes
+
+import (
+	"slices"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/errorcause"
+)
+
+// maxOtherGroups limits the lines about databases other than the one that the answer is about. The details have all.
+const maxOtherGroups = 3
+
+// Short writes the first answer. It is never green, because the error has happened.
+func (d Diagnosis) Short() *answer.View {
+	best := d.best()
+	short := answer.NewShort(max(ops.Warning, best.severity), d.title())
+	short.Lead = d.lead()
+
+	lines, notes := d.splitEvidence()
+	short.AddParagraph(ops.NoSeverity, lines...)
+
+	fix := short.AddParagraph(ops.NoSeverity, d.FixLines()...)
+	if database, found := d.FindDatabase(); found || len(best.buttons) > 0 {
+		fix.Database = database.Status.Target.Database
+	}
+	fix.Buttons = d.buildButtons()
+
+	addOtherProblems(short, d.listUnrelatedProblems(), "Also on", 1)
+	if len(notes) > 0 {
+		short.Notes = []answer.Text{answer.JoinTexts(" ", notes...)}
+	}
+	return short
+}
+
+// splitEvidence returns the facts that matter as lines, and the others as small print.
+func (d Diagnosis) splitEvidence() (lines, notes []answer.Text) {
+	best := d.best()
+	if best.text == nil {
+		return nil, nil
+	}
+
+	lines = []answer.Text{d.formatEvidence(best)}
+	if best.title != "" && best.weight >= fitsError || len(d.databases) == 1 {
+		target := best.databases[0].Status.Target
+		lines = []answer.Text{best.text}
+		notes = []answer.Text{answer.PlainText(answer.JoinNonEmpty(" · ", answer.ShortName(target.Database), answer.ShortName(target.Environment)) + ".")}
+		if others := best.databases[1:]; len(others) > 0 {
+			notes = append(notes, answer.Textf("The same on %s.", joinDatabaseNames(others)))
+		}
+	}
+
+	others := d.groups[1:]
+	for _, group := range others[:min(len(others), maxOtherGroups)] {
+		if group.weight >= hasNames || group.weight == best.weight {
+			lines = append(lines, d.formatEvidence(group))
+		} else {
+			notes = append(notes, d.formatEvidence(group))
+		}
+	}
+	if len(others) > maxOtherGroups {
+		notes = append(notes, answer.PlainText("The details have the other databases."))
+	}
+	return lines, notes
+}
+
+// buildButtons returns the buttons of the evidence, or else the question that shows more.
+func (d Diagnosis) buildButtons() []answer.Button {
+	best := d.best()
+	if len(best.buttons) > 0 || d.pasted.Question == "" || len(best.databases) == 0 {
+		return best.buttons
+	}
+
+	if _, found := d.FindDatabase(); found {
+		return []answer.Button{command.DatabaseCallButton(d.pasted.Question, best.databases[0].Status.Target)}
+	}
+	return []answer.Button{command.NamedDatabaseCallButton(d.pasted.Question, best.databases[0].Status.Target)}
+}
+
+// problem is a problem of the status, with its database.
+type problem struct {
+	answer.Section
+	target ops.Target
+}
+
+func listProblems(databases []Database) (problems []problem) {
+	for _, database := range databases {
+		target := database.Status.Target
+		if down := database.Status.Down; down != nil {
+			section := answer.Section{ID: downSectionID, Severity: postgres.DownSeverity(down), Summary: answer.PlainText(down.Message)}
+			problems = append(problems, problem{section, target})
+		}
+
+		for _, section := range database.Problems {
+			isPlainRestart := section.ID == postgres.ServerTopic.ID && !database.Status.Server.Value.HasCrashed()
+			if !isPlainRestart {
+				problems = append(problems, problem{section, target})
+			}
+		}
+	}
+
+	answer.SortWorstFirst(problems, func(p problem) ops.Severity { return p.Severity })
+	return problems
+}
+
+const downSectionID = "database"
+
+// listUnrelatedProblems leaves out the problems that the evidence covers.
+func (d Diagnosis) listUnrelatedProblems() []problem {
+	return slices.DeleteFunc(listProblems(d.databases), func(p problem) bool {
+		return slices.ContainsFunc(d.groups, func(group evidenceGroup) bool {
+			isInGroup := slices.ContainsFunc(group.databases, func(other Database) bool { return other.Status.Target == p.target })
+			isShownOutage := p.ID == downSectionID && group.weight >= fitsError
+			isShownSequence := p.ID == postgres.NextIDsTopic.ID && d.pasted.Check == errorcause.CheckUniqueKey && group.weight == provesCause
+			return isInGroup && (isShownOutage || isShownSequence || d.IsRelated(p.Section) && group.weight >= fitsError)
+		})
+	})
+}
+
+// addOtherProblems gives each of the worst problems one line, and adds a button for the status.
+func addOtherProblems(short *answer.View, problems []problem, opening string, maxLines int) {
+	if len(problems) == 0 {
+		return
+	}
+
+	shown := problems[:min(len(problems), maxLines)]
+	var last *answer.Section
+	for _, p := range shown {
+		where := answer.ShortName(p.target.Database)
+		if p.NeedsTitle {
+			where += " (" + answer.TitleInSentence(p.Title) + ")"
+		}
+
+		text := answer.Textf("%s %s: %s", opening, where, endSentence(p.Summary.String()))
+		last = short.AddParagraph(p.Severity, text)
+	}
+
+	last.Buttons = []answer.Button{command.NamedDatabaseCallButton("status", problems[0].target)}
+	if hidden := len(problems) - len(shown); hidden > 0 {
+		last.Summary = answer.Textf("%v The status has %s.", last.Summary, ops.FormatCount(hidden, "more problem"))
+		last.Buttons = []answer.Button{command.CallButton(command.NewCall("status"))}
+	}
+}
+
+// UnknownShort writes the first answer about an error that dbbot does not know. The problems of the databases may explain
+// it, so they get more room.
+func UnknownShort(pasted errorcause.Error, databases []Database) *answer.View {
+	const maxProblems = 3
+
+	short := answer.NewShort(ops.Warning, "dbbot does not know this error")
+	if code := pasted.Names["code"]; code != "" {
+		short.Lead = answer.Textf("It has no explanation for the code %v.", answer.LiteralName(code))
+	}
+
+	problems := listProblems(databases)
+	if len(problems) == 0 && len(databases) > 0 {
+		checked := answer.Textf("It connects to %s, and the status has no problem that explains the error.", joinDatabaseNames(databases))
+		short.Lead = answer.JoinTexts(" ", short.Lead, checked)
+	}
+	addOtherProblems(short, problems, "On", maxProblems)
+
+	advice := short.AddParagraph(ops.NoSeverity, answer.PlainText("If the error has a cause below it, paste that too. If it is new, see what has changed."))
+	if len(databases) > 0 {
+		advice.Buttons = []answer.Button{command.CallButton(command.NewCall("timeline"))}
+	}
+	return short
+}

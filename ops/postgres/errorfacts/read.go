@@ -1,0 +1,96 @@
+// Package errorfacts reads the facts from a server that tell the causes of a pasted error apart. It does not judge them.
+// Start with read.go.
+package errorfacts
+
+import (
+	"context"
+	"encoding/json"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/ask"
+	"github.com/dbbot/dbbot/ops/postgres/errorcause"
+)
+
+// Report is what one database knows about an error.
+type Report struct {
+	postgres.ReportHeader
+	Catalogue postgres.Reading[Catalogue]
+	Sessions  postgres.Reading[postgres.SessionSummary]
+	Rows      RowFacts
+}
+
+// RowFacts come from the application's tables, which only their owner may be allowed to read.
+type RowFacts struct {
+	IsRead           bool             `json:"is_read"`
+	SequenceIsBehind bool             `json:"is_behind"` // of the unique key that the error names
+	FailedMigration  *FailedMigration `json:"failed"`
+}
+
+// FailedMigration is a row of Prisma's history that is neither finished nor rolled back.
+type FailedMigration struct {
+	Name  string
+	Error *errorcause.Error // nil if its log has no known error
+}
+
+// UnmarshalJSON keeps only the kind of the logged error, because the log has values of rows.
+func (f *FailedMigration) UnmarshalJSON(data []byte) error {
+	var row struct{ Name, Log string }
+	if err := json.Unmarshal(data, &row); err != nil {
+		return err
+	}
+
+	f.Name = row.Name
+	if logged, isKnown := errorcause.FindStatementError(row.Log); isKnown {
+		f.Error = &logged
+	}
+	return nil
+}
+
+type Reader struct{ Server *postgres.Reader }
+
+// Read looks up the names of a known error. Like a status, it never fails.
+func (r Reader) Read(ctx context.Context, database string, e errorcause.Error) (report Report) {
+	names, _ := json.Marshal(e.Names) // strings cannot fail
+	report.ReportHeader = r.Server.RunQueries(ctx, database,
+		postgres.QueryInto("sessions", &report.Sessions),
+		postgres.QueryInto("error_facts", &report.Catalogue).WithArgs(string(names)))
+	if report.Down != nil {
+		return report
+	}
+
+	catalogue := report.Catalogue.Value
+	table, key, _ := catalogue.FindConstraint(e)
+	switch {
+	case e.Check == errorcause.CheckUniqueKey && key.Sequence != "":
+		report.Rows = r.readRows(ctx, database, "error_sequence", key.SequenceOID, table.OID, key.Columns[0])
+	case e.Check == errorcause.CheckFailedMigration && catalogue.PrismaHistoryOID != "":
+		report.Rows = r.readRows(ctx, database, "error_migration", catalogue.PrismaHistoryOID)
+	}
+	return report
+}
+
+// readRows runs a query with the reading role, and with the owner's role if the first may not read the table.
+func (r Reader) readRows(ctx context.Context, database, file string, args ...string) RowFacts {
+	roles := []ask.Role{ask.AsReader}
+	if _, conns, fault := r.Server.FindDatabase(database); fault == nil && conns.Owner != nil {
+		roles = append(roles, ask.AsOwner)
+	}
+
+	for _, role := range roles {
+		var rows postgres.Reading[RowFacts]
+		r.Server.RunQueriesAs(ctx, database, role, postgres.QueryInto(file, &rows).WithArgs(args...))
+		if rows.Fault == nil && rows.Value.IsRead {
+			return rows.Value
+		}
+	}
+	return RowFacts{}
+}
+
+// Fault says why the facts are missing. It is nil if they were read.
+func (r Report) Fault() *ops.Error {
+	if r.Down != nil {
+		return r.Down
+	}
+	return r.Catalogue.Fault
+}
