@@ -49,8 +49,8 @@ func (t Tools) helpStartView(asker command.Asker) answer.View {
 		Notes: []answer.Text{answer.Textf("All commands: %v. One command: %v%s", answer.LiteralSpan(prompt+"help all"),
 			answer.LiteralSpan(prompt+"help locks"), ending)},
 		Buttons: []answer.Button{
-			{Name: "Show status", Call: command.NewCall("status")},
-			{Name: "Show all commands", Call: command.NewCall("help", command.EveryCommand)},
+			{Name: "Show status", ID: "Status", Call: command.NewCall("status")},
+			{Name: "Show all commands", ID: "All commands", Call: command.NewCall("help", command.EveryCommand)},
 		},
 	}
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 )
 
@@ -14,7 +15,7 @@ func whoamiCommand(t Tools) command.Command {
 	return command.DatabasesQuestion(command.WhoamiInfo, func(_ context.Context, asker command.Asker, _ []ops.Target) (answer.View, error) {
 		view := identityView(asker, t.Targets)
 		for _, finding := range t.Policy.FindUnclearEnvironments(t.Targets) {
-			view.Notes = append(view.Notes, answer.PlainText("dbbot's "+finding.Summary+". "+finding.Fix.String()))
+			view = view.WithNotes(answer.PlainText("dbbot's " + finding.Summary + ". " + finding.Fix.String()))
 		}
 		return view, nil
 	})
@@ -40,5 +41,58 @@ func identityView(asker command.Asker, databases []ops.Target) answer.View {
 			Lines: ops.Map(ops.Risks(), func(risk ops.Risk) answer.Text { return permissionLine(asker, risk, target, string(risk)) }),
 		})
 	}
+
+	view.Short = permissionsShort(asker, databases)
+	if asker.AtTerminal {
+		view.Short.Lead = view.Lead
+	}
 	return view
+}
+
+// riskActivities says in everyday words what each risk allows.
+var riskActivities = map[ops.Risk]string{
+	ops.RiskRead:    "ask questions",
+	ops.RiskOperate: "take backups and cancel queries",
+	ops.RiskChange:  "change rows, schema or releases",
+	ops.RiskDestroy: "do things that can lose data",
+}
+
+// permissionsShort says what the asker can do. Databases with the same permissions share a paragraph.
+func permissionsShort(asker command.Asker, databases []ops.Target) *answer.View {
+	short := answer.NewShort(ops.NoSeverity, "You are "+asker.Person.Name)
+	if !asker.AtTerminal {
+		short.Lead = answer.Textf("Your groups: %s.", cmp.Or(strings.Join(asker.Groups, ", "), "none"))
+		short.Notes = []answer.Text{answer.Textf("User %v", answer.LiteralSpan(asker.Person.ID.User))}
+	}
+
+	paragraphs := map[string]*answer.Section{}
+	for _, target := range databases {
+		name, lines := requests.DescribeTarget(target), describePermissions(asker, target)
+		key := strings.Join(lines, "\n")
+		if paragraph, exists := paragraphs[key]; exists {
+			paragraph.Summary = answer.JoinTexts(", ", paragraph.Summary, name)
+			continue
+		}
+		paragraphs[key] = short.AddParagraph(ops.NoSeverity, append([]answer.Text{name}, answer.NonEmptyLines(lines...)...)...)
+	}
+	return short
+}
+
+func describePermissions(asker command.Asker, target ops.Target) (lines []string) {
+	isUnrestricted := true
+	for _, risk := range ops.Risks() {
+		allowed, condition := asker.CheckPermission(risk, target)
+		isUnrestricted = isUnrestricted && allowed && condition == ""
+
+		line := "You cannot " + riskActivities[risk] + "."
+		if allowed {
+			line = answer.JoinNonEmpty(", ", "You can "+riskActivities[risk], condition) + "."
+		}
+		lines = append(lines, line)
+	}
+
+	if isUnrestricted {
+		return []string{"You can do everything, without approval."}
+	}
+	return lines
 }

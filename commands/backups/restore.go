@@ -297,10 +297,10 @@ func addUndoRestoreSection(view answer.View, alias string, result restore.Report
 			{{Text: "To delete this database for good: "}, answer.LiteralSpan("/db " + command.FormatCall(release))},
 		},
 		Buttons: []answer.Button{
-			{Name: "Undo", Call: undo, Confirm: &answer.Confirm{
+			{Name: "Undo restore", ID: "Undo", Call: undo, Confirm: &answer.Confirm{
 				Title: "Undo the restore?", Text: answer.ShortName(result.RetainedName) + " becomes live again.", Yes: "Request", No: "Go back",
 			}},
-			{Name: "Delete", Call: release, Confirm: &answer.Confirm{
+			{Name: "Delete old data", ID: "Delete", Call: release, Confirm: &answer.Confirm{
 				Title: "Delete it for good?", Yes: "Request", No: "Go back",
 				Text: answer.ShortName(result.RetainedName) + " is deleted. After that, the restore cannot be undone.",
 			}},

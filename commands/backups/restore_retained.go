@@ -245,7 +245,7 @@ func providerCopySection(service, alias, copyName string) answer.Section {
 		Lines:   []answer.Text{{{Text: "It uses storage. To delete it for good: "}, answer.LiteralSpan("/db " + command.FormatCall(release))}},
 		Buttons: []answer.Button{
 			RestoreDataButton(command.NewCall("rewind live", copyName, alias), "The previous data replaces the current data."),
-			{Name: "Delete", Call: release, Confirm: &answer.Confirm{
+			{Name: "Delete old data", ID: "Delete", Call: release, Confirm: &answer.Confirm{
 				Title: "Delete it for good?", Yes: "Request", No: "Go back",
 				Text: answer.ShortName(copyName) + " is deleted. Nobody can restore it after that.",
 			}},

@@ -58,17 +58,17 @@ func addListedProblem(short *answer.View, severity ops.Severity, heading string,
 
 // restoredShort is the outcome of a restore. alias names the live database in the configuration.
 func restoredShort(alias string, result restore.Report) *answer.View {
-	name := answer.ShortName(result.Name)
-	short := answer.NewShort(ops.OK, "Restored a backup into "+name)
+	name := answer.LiteralName(result.Name)
+	short := answer.NewShort(ops.OK, "Restored a backup into "+name.Text)
 	if result.RetainedName != "" {
-		name = answer.ShortName(alias)
-		short.Title = "Replaced " + name + " with a backup"
+		name = answer.StrongSpan(alias)
+		short.Title = "Replaced " + answer.ShortName(alias) + " with a backup"
 	}
 
-	short.Lead = answer.Textf("%v has the data of the backup.", answer.LiteralSpan(name))
+	short.Lead = answer.Textf("%v has the data of the backup.", name)
 	if len(result.IncompleteTables) > 0 {
 		short.Title += ", but rows are missing"
-		short.Lead = answer.Textf("%v does not have all rows of the backup.", answer.LiteralSpan(name))
+		short.Lead = answer.Textf("%v does not have all rows of the backup.", name)
 	}
 
 	addRestoreGaps(short, result)

@@ -157,14 +157,14 @@ func StateBeforeLossCommand(t Tools) command.Command {
 				return new(t.stateBeforeLossSection(ctx, wantedPoint{target, wanted.TypedPoint}))
 			})
 			view.AddSections(states...)
-			view.Short = stateBeforeLossShort(targets, states, changes)
+			view.Short = t.stateBeforeLossShort(targets, states, changes)
 			return view, nil
 		},
 	})
 }
 
 // stateBeforeLossShort is the one entry for getting data back, so it also leads to the other ways. states has a section for each target.
-func stateBeforeLossShort(targets []ops.Target, states, changes []*answer.Section) *answer.View {
+func (t Tools) stateBeforeLossShort(targets []ops.Target, states, changes []*answer.Section) *answer.View {
 	short := answer.NewShort(ops.Unknown, "dbbot found no earlier data")
 	for _, change := range changes {
 		short.AddParagraph(ops.NoSeverity, answer.Textf("dbbot still has the old rows of this change: %v", change.Summary)).Buttons = change.Buttons
@@ -172,7 +172,12 @@ func stateBeforeLossShort(targets []ops.Target, states, changes []*answer.Sectio
 
 	hasEarlierData := false
 	for i, state := range states {
-		line := answer.Textf("%v: %v", describeTarget(targets[i]), state.Summary)
+		summary := state.Summary
+		if database := t.Databases[targets[i].Database]; database.Backups == nil && database.Provider == nil {
+			summary = answer.PlainText("no backups are configured")
+		}
+
+		line := answer.Textf("%v: %v", describeTarget(targets[i]), summary)
 		paragraph := short.AddParagraph(ops.NoSeverity, append([]answer.Text{line}, state.Lines...)...)
 		if len(state.Buttons) > 0 {
 			look := state.Buttons[0]
@@ -188,8 +193,8 @@ func stateBeforeLossShort(targets []ops.Target, states, changes []*answer.Sectio
 		short.Severity, short.Title = ops.NoSeverity, "Your data may still exist"
 	}
 	if hasEarlierData {
-		short.AddParagraph(ops.NoSeverity, answer.Textf("Restore it to a copy first: the live database does not change. "+
-			"Then choose “%s”, or “%s” for the whole database.", CopyRowsBackText, RestoreDataButtonName))
+		short.Lead = answer.Textf("Restore earlier data to a copy first. The live database does not change. "+
+			"Then choose “%s”, or “%s” for the whole database.", CopyRowsBackText, RestoreDataButtonName)
 		short.Notes = []answer.Text{answer.Textf("For another time, type %v. For all ways, type %v.",
 			answer.LiteralSpan("/db backup before 2h"), answer.LiteralSpan("/db help backup before"))}
 	}

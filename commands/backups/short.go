@@ -84,8 +84,8 @@ func (d databaseBackups) describeFallback(excluded backup.ID) answer.Text {
 
 // passedVerificationText says what a verification without problems has shown.
 var passedVerificationText = map[backup.VerifyMethod]string{
-	backup.VerifyByRestoring: "dbbot restored the backup as a test and compared the data.",
-	backup.VerifyByReading:   "dbbot read the whole backup, but did not restore it.",
+	backup.VerifyByRestoring: "Verified by a test restore.",
+	backup.VerifyByReading:   "Verified by reading it, without a test restore.",
 	backup.VerifyByChecksum:  "Only the checksum is tested. " + missingKeyText,
 }
 
@@ -129,15 +129,15 @@ func addMissingData(short *answer.View, b backup.Backup) {
 }
 
 func listBackupsButton(database string) answer.Button {
-	return answer.Button{Name: "List backups", Call: command.DatabaseCall("backup list", database)}
+	return command.DatabaseCallButton("backup list", ops.Target{Database: database})
 }
 
 func backUpNowButton(database string) answer.Button {
-	return answer.Button{Name: "Back up " + answer.ShortName(database), Call: command.DatabaseCall("backup now", database)}
+	return command.DatabaseCallButton("backup now", ops.Target{Database: database})
 }
 
 func verifyBackupButton(b backup.Backup) answer.Button {
-	return answer.Button{Name: "Verify backup", Call: command.NewCall("backup verify", string(b.ID), b.Database)}
+	return command.CallButton(command.NewCall("backup verify", string(b.ID), b.Database))
 }
 
 // addBackupEvidence tells approvers which backup a plan means, and whether it is verified.

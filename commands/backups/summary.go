@@ -32,6 +32,7 @@ func combineSummaries(summaries []databaseSummary, okTitle, noneTitle string) *a
 	summaries = slices.Clone(summaries)
 	answer.SortWorstFirst(summaries, func(s databaseSummary) ops.Severity { return s.short.Severity })
 	short := answer.NewShort(summaries[0].short.Severity, combinedTitle(summaries, okTitle, noneTitle))
+	short.Notification = answer.Textf("%v: %v", describeTarget(summaries[0].target), summaries[0].fact)
 	table := answer.Table{
 		ID: "databases", Columns: []answer.Column{{ID: "database", Name: "database"}, {ID: "backups", Name: "backups"}},
 	}
@@ -46,9 +47,7 @@ func combineSummaries(summaries []databaseSummary, okTitle, noneTitle string) *a
 		short.AddParagraph(ops.NoSeverity, describeTarget(s.target), s.fact)
 		short.Parts = append(short.Parts, s.short.Parts...)
 		if s.short.Severity != ops.NoSeverity && len(summaries) <= maxSummaryParagraphs {
-			show := answer.Button{Name: "List backups of " + answer.ShortName(s.target.Database)}
-			show.Call = command.DatabaseCall("backup list", s.target.Database)
-			short.Buttons = append(short.Buttons, show)
+			short.Buttons = append(short.Buttons, command.NamedDatabaseCallButton("backup list", s.target))
 		}
 	}
 

@@ -10,6 +10,7 @@ import (
 
 // buttonNames are the names of buttons whose command does not read well after "Show".
 var buttonNames = map[string]string{
+	"backup before":   "Find lost data",
 	"backup list":     "List backups",
 	"backup now":      "Take backup",
 	"backup schedule": "Show schedule",

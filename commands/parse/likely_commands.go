@@ -32,7 +32,7 @@ func (c CommandSet) unclearWordsError(words []Word) error {
 	err := &ops.Error{
 		Message:     fmt.Sprintf("dbbot is not sure what “%s” means.", FormatTypedWords(words)),
 		Hint:        "See /db help.",
-		Suggestions: command.CallSuggestions(calls...),
+		Suggestions: ops.Map(calls, suggestCall),
 	}
 	if len(words) == 1 {
 		err.Message = fmt.Sprintf("Unknown command: “%s”.", FormatTypedWords(words))
@@ -41,6 +41,16 @@ func (c CommandSet) unclearWordsError(words []Word) error {
 		err.Hint = "Try " + joinAvailableNames(ops.Map(calls, formatSlashCommand), "or") + "."
 	}
 	return err
+}
+
+// suggestCall names a button by what it does. The button of a change also names its database.
+func suggestCall(call ops.CommandCall) ops.Suggestion {
+	name := command.ButtonName(call.Path)
+	database, hasDatabase := call.Args[command.RequiredDatabaseArg.Name].(string)
+	if hasDatabase && command.FindInfo(call.Path).Risk != ops.RiskRead {
+		name += " of " + answer.ShortName(database)
+	}
+	return ops.Suggestion{Name: name, Call: call}
 }
 
 func formatSlashCommand(call ops.CommandCall) string { return "/db " + command.FormatCall(call) }

@@ -42,7 +42,7 @@ func TestDeployListShowsDeploymentsDespiteUnreachableSources(t *testing.T) {
 	f.Production.DeploysAutomatically, f.Production.LastChange = false, vercel.LastChange{Kind: vercel.Rollback, From: "dpl_dd", To: "dpl_cc", At: Noon.Add(9 * time.Hour), Status: "succeeded"}
 	view := Ask(t, s.Tools, Ana, "deploy list")
 	view.Notes = nil // contain the time of the reading
-	ExpectGolden(t, "deploy_list.golden", view.FormatText()+"\n\n"+strings.Join(ListButtons(view), "\n")+"\n")
+	ExpectGolden(t, "deploy_list.golden", view.FormatShortAndDetails()+"\n\n"+strings.Join(ListButtons(view), "\n")+"\n")
 
 	s.HistoryErr = &ops.Error{Message: "orders does not answer."}
 	if view := Ask(t, s.Tools, Ana, "deploys of web"); !strings.Contains(view.FormatText(), "fits the database: orders does not answer.") || len(view.Parts) != 5 {

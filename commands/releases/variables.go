@@ -34,7 +34,10 @@ func EnvCommand(t Tools) command.Command {
 			if err := cmp.Or(variablesErr, productionErr); err != nil {
 				return answer.View{}, err
 			}
-			return r.variablesView(variables), nil
+
+			view := r.variablesView(variables)
+			view.Short = r.variablesShort(variables)
+			return view, nil
 		},
 	})
 }
@@ -103,6 +106,45 @@ func (a AppReleases) variablesView(variables vercel.Variables) answer.View {
 	view.Lead = answer.PlainText(variablesLead(missing, stale, len(appVariables)))
 	view.Notes = a.variablesNotes(variables)
 	return view
+}
+
+// variablesShort names the variables that are missing or not in effect, production first.
+func (a AppReleases) variablesShort(variables vercel.Variables) *answer.View {
+	all, name := a.listVariables(variables), answer.ShortName(a.App.Name)
+	short := answer.NewShort(ops.OK, name+" has all required variables")
+	if len(a.App.RequiredVariables) == 0 {
+		short.Severity, short.Title = ops.NoSeverity, name+" has "+ops.FormatCount(len(all), "variable")
+	}
+
+	// The worst problem gives the title. one and several continue a sentence about variables.
+	addProblem := func(e vercel.Environment, state, one, several, advice string) {
+		affected := ops.Filter(all, func(v appVariable) bool { return v.byEnvironment[e].state == state })
+		if len(affected) == 0 {
+			return
+		}
+
+		severity, predicate := affected[0].byEnvironment[e].severity, ops.Plural(len(affected), one, several)
+		if severity > short.Severity {
+			short.Title = fmt.Sprintf("%s of %s %s", ops.FormatCount(len(affected), "variable"), name, predicate)
+		}
+		names := answer.LiteralNames(ops.Map(affected, func(v appVariable) string { return v.name }))
+		short.AddWithSeverity(answer.Paragraph(severity, answer.Textf("%v %s. %s", names, predicate, advice)))
+	}
+
+	for _, e := range vercel.Environments() {
+		addProblem(e, "missing", "is missing in "+string(e), "are missing in "+string(e), "Set the value at Vercel.")
+	}
+	addProblem(vercel.ForProduction, notInEffect, "is not in effect yet", "are not in effect yet", "The next deployment uses the new value.")
+	addProblem(vercel.ForProduction, "not visible", "cannot be checked", "cannot be checked", "The token does not see all variables.")
+
+	inProduction := ops.Filter(all, func(v appVariable) bool { return v.byEnvironment[vercel.ForProduction].state == "set" })
+	if len(inProduction) > 0 {
+		names := ops.Map(inProduction, func(v appVariable) string { return answer.ShortName(v.name) })
+		short.AddParagraph(ops.NoSeverity, answer.Figure("Set in production", answer.TruncatedLiteralNames(names, len(names))))
+	}
+
+	short.Notes = append(answer.NonEmptyLines(a.App.Title()), a.variablesNotes(variables)...)
+	return short
 }
 
 func (a AppReleases) variablesNotes(variables vercel.Variables) []answer.Text {

@@ -26,7 +26,7 @@ func TestEnvCommandReportsMissingAndHiddenVariables(t *testing.T) {
 		{Name: "STRIPE_KEY", Environments: []vercel.Environment{vercel.ForProduction, vercel.ForPreview}, ChangedAt: hours(7)},
 	}
 	s.Tools.Apps[0].RequiredVariables = []string{"DATABASE_URL", "JWT_SECRET"}
-	ExpectGolden(t, "env.golden", Ask(t, s.Tools, Ana, "env web").FormatText()+"\n")
+	ExpectGolden(t, "env.golden", Ask(t, s.Tools, Ana, "env web").FormatShortAndDetails()+"\n")
 
 	f.Variables.HiddenCount = 1
 	if text := Ask(t, s.Tools, Ana, "env").FormatText(); !strings.Contains(text, "not visible") || strings.Contains(text, "missing in production") {

@@ -81,6 +81,15 @@ func approvalsView(asker command.Asker, entries []audit.Entry) answer.View {
 	if len(byPeople) > maxAuditEntries {
 		view.Notes = []answer.Text{answer.Textf("Only the newest %d are shown. %v exports all.", maxAuditEntries, answer.LiteralSpan("dbbot audit export"))}
 	}
+
+	view.Short = answer.NewShort(ops.NoSeverity, "Nobody approved a request in the last 31 days")
+	if len(byPeople) > 0 {
+		view.Short.Title = ops.FormatCount(len(byPeople), "approval") + " in the last 31 days"
+	}
+	if len(entries) == maxListedApprovals {
+		view.Short.Title = "At least " + view.Short.Title
+	}
+	addNewestEntries(view.Short, byPeople, asker)
 	return view
 }
 
@@ -136,7 +145,48 @@ func (a auditArgs) view(asker command.Asker, filteredEntries []audit.Entry) answ
 		})
 	}
 	view.Notes = append(view.Notes, answer.Text{{Kind: answer.Literal, Text: "dbbot audit verify"}, {Text: " checks that no entry was changed or removed."}})
+	view.Short = a.short(asker, filteredEntries)
 	return view
+}
+
+// short shows what people did and what went wrong. It shows dbbot's routine work only if there is nothing else.
+func (a auditArgs) short(asker command.Asker, entries []audit.Entry) *answer.View {
+	short := answer.NewShort(ops.NoSeverity, "The audit log has no such events")
+	if len(entries) == 0 {
+		short.Lead = a.summarizeFilter(0)
+		return short
+	}
+
+	notable := ops.Filter(entries, func(e audit.Entry) bool { return e.User != "" || entrySeverity(e) != ops.NoSeverity })
+	if len(notable) == 0 {
+		notable = entries
+	}
+
+	short.Title = "Latest event: " + describeEventBriefly(notable[0], asker)
+	short.Notes = []answer.Text{a.summarizeFilter(len(entries))}
+	addNewestEntries(short, notable, asker)
+	return short
+}
+
+// describeEventBriefly returns "terminate on orders, succeeded".
+func describeEventBriefly(e audit.Entry, asker command.Asker) string {
+	event := answer.TitleInSentence(entrySection(e, asker).Title)
+	return answer.JoinNonEmpty(", ", answer.JoinNonEmpty(" on ", answer.ShortName(e.Command), answer.ShortName(e.Database)), event)
+}
+
+// maxShortEntries is how many entries a short answer shows.
+const maxShortEntries = 6
+
+func addNewestEntries(short *answer.View, entries []audit.Entry, asker command.Asker) {
+	for _, e := range entries[:min(len(entries), maxShortEntries)] {
+		section := entrySection(e, asker)
+		heading := answer.Textf("%v · %v", answer.StrongSpan(section.Title), section.Summary)
+		short.AddParagraph(section.Severity, append([]answer.Text{heading}, section.Lines...)...)
+	}
+
+	if len(entries) > maxShortEntries {
+		short.Notes = append(short.Notes, answer.PlainText("The details have older events."))
+	}
 }
 
 func (a auditArgs) summarizeFilter(entryCount int) answer.Text {

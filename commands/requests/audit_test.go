@@ -122,7 +122,7 @@ func TestTruncatedAuditSaysThatMoreEntriesExist(t *testing.T) {
 	for i := range 2 * requests.MaxAuditEntries {
 		entries = append(entries, audit.Entry{Seq: int64(i), At: Noon, Event: "something new", FromState: "a", ToState: "b"})
 	}
-	text := AskAsText(t, AllCommands(Tools{Audit: FakeAudit{Entries: entries}}), "audit")
+	text := Ask(t, Tools{Audit: FakeAudit{Entries: entries}}, Ana, "audit").FormatText()
 	if !strings.Contains(text, "the newest 15") || strings.Count(text, "Something new") != requests.MaxAuditEntries {
 		t.Errorf("answer =\n%s\nwant the newest 15 entries and a note about them", text)
 	}

@@ -97,7 +97,54 @@ func requestListView(scope string, list []approval.Request, limit int, links map
 		view.Notes = append(view.Notes, answer.Textf("Details: %v", answer.LiteralSpan("/db request <id>")))
 	}
 
+	view.Short = requestListShort(scope, list, links)
 	return view
+}
+
+// maxShortRequests is how many requests a short answer shows.
+const maxShortRequests = 6
+
+// requestListShort shows the open requests first, because somebody may have to act on them.
+func requestListShort(scope string, list []approval.Request, links map[approval.RequestID]string) *answer.View {
+	short := answer.NewShort(ops.NoSeverity, requestListTitle(scope, list))
+	open := ops.Filter(list, func(r approval.Request) bool { return r.State.IsOpen() })
+	ended := ops.Filter(list, func(r approval.Request) bool { return !r.State.IsOpen() })
+
+	for _, r := range append(open, ended...)[:min(len(list), maxShortRequests)] {
+		paragraph := ListParagraph(r, links[r.ID])
+		paragraph.Lines[0] = answer.Textf("%v · %v", DescribeTarget(r.Target), paragraph.Lines[0])
+		paragraph.Buttons = undoButtons(r, list)
+		short.AddSections(paragraph)
+	}
+
+	if len(list) > maxShortRequests {
+		short.Notes = answer.NonEmptyLines("The details have older requests.")
+	}
+	if len(list) == 0 && scope == openRequests {
+		short.Buttons = []answer.Button{{Name: "List all requests", Call: command.NewCall("requests", allRequests)}}
+	}
+	return short
+}
+
+func requestListTitle(scope string, list []approval.Request) string {
+	pending := len(ops.Filter(list, func(r approval.Request) bool { return r.State == approval.Pending }))
+	open := len(ops.Filter(list, func(r approval.Request) bool { return r.State.IsOpen() }))
+
+	switch {
+	case pending > 0:
+		return ops.FormatCount(pending, "request") + ops.Plural(pending, " waits", " wait") + " for approval"
+	case open > 0:
+		return ops.FormatCount(open, "request") + ops.Plural(open, " is", " are") + " in progress"
+	case scope == openRequests:
+		return "No request is open"
+	case scope == command.MyRequests && len(list) == 0:
+		return "You have made no requests yet"
+	case scope == command.MyRequests:
+		return "All your requests have ended"
+	case len(list) == 0:
+		return "Nobody has made a request yet"
+	}
+	return "All requests have ended"
 }
 
 // describeRequestCounts counts the requests by their state.

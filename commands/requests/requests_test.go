@@ -41,7 +41,7 @@ func TestRequestListsAndDetailsMatchGoldenFile(t *testing.T) {
 		if err != nil {
 			t.Fatal(words, err)
 		}
-		all.WriteString("=== " + words + "\n" + view.FormatText() + "\n\n")
+		all.WriteString("=== " + words + "\n" + view.FormatShortAndDetails() + "\n\n")
 		for _, b := range view.Buttons {
 			if b.Name != answer.Refresh && b.Name != answer.Share {
 				t.Errorf("%s: got button %q, want only Refresh and Share", words, b.Name)
