@@ -27,8 +27,8 @@ func MomentSpan(at time.Time) Span { return Span{Kind: Moment, When: at} }
 func FormatBytes(n int64) string { return ops.Bytes(n).String() }
 
 const (
-	MaxCommandRunes   = 80 // characters of the command in a title; the request's state must remain visible after it
-	MaxNamedApprovers = 8  // more approvers than these are only counted
+	MaxCommandRunes = 80 // characters of the command in a title; the request's state must remain visible after it
+	MaxMentions     = 40 // of one line, for which Slack has room; more people are only counted
 )
 
 // SectionPart makes a section without an id. Callers add one with Part.WithID.
@@ -36,14 +36,14 @@ func SectionPart(title string, summary Text) Part {
 	return Part{Section: &Section{Title: title, Summary: summary}}
 }
 
-// Mentions mentions people by their ids. It only counts those after the first eight.
+// Mentions mentions people by their ids. It only counts those after the first MaxMentions.
 func Mentions(ids []string) Text {
 	others := ""
-	if len(ids) > MaxNamedApprovers {
-		others = fmt.Sprintf(" and %d more", len(ids)-MaxNamedApprovers)
+	if len(ids) > MaxMentions {
+		others = fmt.Sprintf(" and %d more", len(ids)-MaxMentions)
 	}
 
-	return Textf("%v%s", JoinMentions(ids[:min(len(ids), MaxNamedApprovers)], ", "), others)
+	return Textf("%v%s", JoinMentions(ids[:min(len(ids), MaxMentions)], ", "), others)
 }
 
 // PersonOrSchedule mentions a person. dbbot itself has no user to mention, and is called "the schedule".
@@ -98,19 +98,6 @@ const MinPhaseDuration = 3 * time.Second
 
 // FormatExactTime keeps microseconds, which is PostgreSQL's precision.
 func FormatExactTime(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) }
-
-// CommitTextStart begins the text about a commit. It must not change: ExtractCommitText also looks for it in the stored plans of
-// requests.
-const CommitTextStart = " From "
-
-// ExtractCommitText returns the part of a text that is about a commit, or nil.
-func ExtractCommitText(t Text) Text {
-	i := slices.IndexFunc(t, func(s Span) bool { return s.Text == CommitTextStart })
-	if i < 0 {
-		return nil
-	}
-	return append(PlainText("From "), t[i+1:]...)
-}
 
 // JoinNames names the first five and counts the others.
 func JoinNames(names []string) string {

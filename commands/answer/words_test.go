@@ -12,11 +12,11 @@ import (
 
 func TestLongListOfMentionsIsTruncated(t *testing.T) {
 	var ids []string
-	for i := range answer.MaxNamedApprovers + 3 {
+	for i := range answer.MaxMentions + 3 {
 		ids = append(ids, fmt.Sprint("U", i))
 	}
-	if got := answer.Mentions(ids).String(); !strings.HasSuffix(got, "@U7 and 3 more") {
-		t.Errorf("mentions = %s, want 8 and a count of the other 3", got)
+	if got := answer.Mentions(ids).String(); !strings.HasSuffix(got, "@U39 and 3 more") {
+		t.Errorf("mentions = %s, want 40 and a count of the other 3", got)
 	}
 }
 

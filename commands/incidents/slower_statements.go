@@ -10,6 +10,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
@@ -41,11 +42,10 @@ func (d DatabaseChange) Overlaps(other DatabaseChange) bool {
 func RequestedChange(r approval.Request) DatabaseChange {
 	change := DatabaseChange{Target: r.Target, StartedAt: r.StartedAt, EndedAt: r.EndedAt, Name: answer.Span{Text: r.ID.String()}}
 	var plan struct{ Commit string }
-	view, _ := answer.ParseView(r.PlanView)
 	if changesDeployment(r) && json.Unmarshal(r.Plan, &plan) == nil && plan.Commit != "" {
 		change.Name = answer.LiteralSpan(vercel.Deployment{Commit: vercel.Commit{SHA: plan.Commit}}.ShortName())
-	} else if commit := answer.ExtractCommitText(view.Lead); len(commit) > 1 {
-		change.Name = commit[1]
+	} else if commit, isFound := requests.FindPlanCommit(r); isFound {
+		change.Name = commit
 	}
 	return change
 }

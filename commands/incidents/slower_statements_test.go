@@ -34,8 +34,8 @@ func TestStatementSlowerAfterChangeIsReportedWithIndexFix(t *testing.T) {
 	t.Parallel()
 	dropped := trend.UsedIndex{Name: "orders_note", Table: "public.orders", FirstColumn: "note", Definition: "CREATE UNIQUE INDEX orders_note ON public.orders USING btree (note)"}
 	onTotal := trend.UsedIndex{Name: "orders_total", Table: "public.orders", FirstColumn: "total", Definition: "CREATE INDEX orders_total ON public.orders USING btree (total)"}
-	commitText := answer.View{Lead: answer.Text{{Text: "2 migrations."}, {Text: answer.CommitTextStart}, answer.LiteralSpan("9115cc1"), {Text: " “Gifts” by Ana."}}}
-	planView, err := json.Marshal(commitText)
+	plan := answer.View{Short: &answer.View{}, Commit: answer.LiteralSpan("9115cc1")}
+	planView, err := json.Marshal(plan)
 	if err != nil {
 		t.Fatal(err)
 	}

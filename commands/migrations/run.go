@@ -114,6 +114,10 @@ func (m migrationChange) planAndRehearseMigration(ctx context.Context, wanted wa
 	view := a.planView()
 	view.Short = a.shortPlanView(view, command.UnrestrictedAsker)
 	view.Buttons = a.endLockHolderButtons(command.UnrestrictedAsker)
+	if commit := commitLink(a.Set.Commit); commit != nil {
+		view.Commit = commit[0]
+	}
+
 	return command.PlannedChange[MigrationPlan]{
 		Plan: a.buildPlan(), View: view, DatabaseIdentity: a.DatabaseMigrations.databaseIdentity(), Severe: a.isSevere(),
 	}, nil

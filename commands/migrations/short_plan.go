@@ -25,7 +25,7 @@ func (m migrationPreview) shortPlanView(details answer.View, asker command.Asker
 	answer.SortWorstFirst(problems, func(s *answer.Section) ops.Severity { return s.Severity })
 
 	short := answer.NewShort(details.Severity, formatPlanTitle(m.steps))
-	short.AddWithSeverity(problems...)
+	short.AddWithSeverity(append(problems, m.recoveryParagraph())...)
 	short.AddParagraph(ops.NoSeverity, m.describeUnusualSteps()...)
 	addReadableSQL(short, m.joinRedactedSQL())
 
@@ -33,7 +33,6 @@ func (m migrationPreview) shortPlanView(details answer.View, asker command.Asker
 		short.AddParagraph(ops.OK, answer.PlainText(answer.JoinNonEmpty(" ", "dbbot found no data loss and no long locks.", m.describeRehearsal())))
 	}
 	short.AddSections(evidence...)
-	short.AddWithSeverity(m.recoveryParagraph())
 
 	names := ops.Map(m.steps, func(s apply.PreparedStep) string { return s.Step.Migration.Name })
 	short.Notes = []answer.Text{answer.JoinTexts(" · ", answer.PlainText(formatNameRange(names)), commitLink(m.Set.Commit))}

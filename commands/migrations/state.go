@@ -90,18 +90,9 @@ func describeCommit(c *migrate.Commit) answer.Text {
 	if c == nil {
 		return nil
 	}
-	id := answer.LiteralSpan(c.ShortID())
-	if c.URL != "" {
-		id = answer.Span{Kind: answer.Link, Text: c.ShortID(), URL: c.URL}
-	}
-	text := answer.Text{{Text: answer.CommitTextStart}, id, {Text: " " + answer.InCurlyQuotes(c.Subject) + " by " + c.Author + "."}}
-	if c.ForcePushed {
-		text = append(text, answer.Span{Text: " A force push removed earlier commits from the branch."})
-	}
-	if c.UnreachableReason != "" {
-		text = append(text, answer.Textf(" %s dbbot uses its content from %v.", c.UnreachableReason, answer.MomentSpan(c.ConfirmedAt))...)
-	}
-	return text
+
+	origin := answer.Textf(" From %v %s by %s.", commitLink(c), answer.InCurlyQuotes(c.Subject), c.Author)
+	return answer.JoinTexts(" ", origin, describeCommitDoubts(c))
 }
 
 // readMigrationFilesAfterMerge returns the folder as it will be after the revision is merged.

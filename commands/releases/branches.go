@@ -178,6 +178,12 @@ func (t Tools) planUnusedBranchDeletion(ctx context.Context, w wantedNeonBranche
 		Notes: []answer.Text{answer.PlainText("If the project has Neon's branch recovery, you can recover a deleted branch in Neon's console for seven days.")},
 	}
 	view.AddTable(unusedBranchesTable(stale))
+
+	view.Short = answer.NewShort(ops.Warning, "Delete "+formatBranchCount(len(stale)))
+	view.Short.AddParagraph(ops.Warning, view.Lead)
+	view.Short.AddTable(unusedBranchesTable(stale))
+	view.Short.Notes = view.Notes
+
 	identity := approval.DatabaseIdentity{System: "neon", Database: "branches beside " + w.target.Database}
 	return command.PlannedChange[neonBranchDeletionPlan]{Plan: plan, View: view, DatabaseIdentity: identity}, nil
 }
@@ -203,7 +209,17 @@ func deletedBranchesView(p neonBranchDeletionPlan, remainingCount int) answer.Vi
 		view.Notes = []answer.Text{answer.Textf("%d %s there: in use again, or not deleted by Neon. To delete %s, request it again.",
 			remainingCount, ops.Plural(remainingCount, "is still", "are still"), ops.Plural(remainingCount, "it", "them"))}
 	}
+
+	view.Short = answer.NewShort(ops.OK, "Deleted "+formatBranchCount(deleted))
+	if remainingCount > 0 {
+		view.Short.Severity = ops.Warning
+		view.Short.AddParagraph(ops.Warning, view.Notes...)
+	}
 	return view
+}
+
+func formatBranchCount(n int) string {
+	return fmt.Sprintf("%d unused preview %s", n, ops.Plural(n, "branch", "branches"))
 }
 
 // inspectOrphanedBranchDeletion counts how many of the branches still exist.

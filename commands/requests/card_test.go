@@ -182,3 +182,17 @@ func TestProblemAfterSuccessColoursTitle(t *testing.T) {
 		t.Error("got a reply with the outcome, want none because the card has it")
 	}
 }
+
+func TestCommitIsFoundInNewAndOlderPlans(t *testing.T) {
+	for stored, want := range map[string]string{
+		`{"Short": {}, "Commit": {"Kind": "literal", "Text": "9115cc1"}}`:                                  "9115cc1",
+		`{"Lead": [{"Text": "1 migration."}, {"Text": " From "}, {"Kind": "literal", "Text": "9115cc1"}]}`: "9115cc1",
+		`{"Short": {}, "Lead": [{"Text": " From "}, {"Text": "the beginning"}]}`:                           "",
+		`{"Lead": [{"Text": " From "}]}`:                                                                   "",
+	} {
+		commit, isFound := requests.FindPlanCommit(approval.Request{PlanView: []byte(stored)})
+		if commit.Text != want || isFound != (want != "") {
+			t.Errorf("%s: got %q, %t, want %q", stored, commit.Text, isFound, want)
+		}
+	}
+}
