@@ -126,7 +126,7 @@ func TestBackupThatCannotStartRaisesOneAlarmAndIsRetried(t *testing.T) {
 		}
 	}
 	messages := n.advanceAndTick(t, 10*minute)
-	want := "C0ORDERS: orders, production: critical / The scheduled backup of orders has not started: PostgreSQL 15's pg_dump is not installed here. Install it. dbbot retries every minute. Detected 2026-11-23 02:10:00 UTC."
+	want := "C0ORDERS: The backup of orders is overdue: critical / The scheduled backup of orders has not started: PostgreSQL 15's pg_dump is not installed here. Install it. dbbot retries every minute. Detected 2026-11-23 02:10:00 UTC."
 	if !strings.HasPrefix(messages, want) {
 		t.Errorf("messages = %s\nwant\n%s", messages, want)
 	}
@@ -137,7 +137,7 @@ func TestBackupThatCannotStartRaisesOneAlarmAndIsRetried(t *testing.T) {
 	if messages := n.advanceAndTick(t, minute); messages != "" {
 		t.Errorf("messages when the backup begins = %s, want none", messages)
 	}
-	if messages := n.advanceAndTick(t, minute); !strings.HasPrefix(messages, "C0ORDERS, update: orders, production: OK / Resolved 2026-11-23 02:13:00 UTC, after 3 min. What happened: / Backup due: ") {
+	if messages := n.advanceAndTick(t, minute); !strings.HasPrefix(messages, "C0ORDERS, update: orders is OK again: OK / The backup was overdue for 3 min, until 2026-11-23 02:13:00 UTC.") {
 		t.Errorf("messages = %s, want that the alarm is resolved", messages)
 	}
 	if messages := n.advanceAndTick(t, minute); messages != "" || n.formatRequests(t) == "" {

@@ -35,7 +35,7 @@ func TestOldVerifiedBackupRaisesAlarmUntilNewerOneIsVerified(t *testing.T) {
 	if messages := n.advanceAndTick(t, 26*time.Hour); messages != "" {
 		t.Errorf("messages before the limit = %s, want none", messages)
 	}
-	want := "C0ORDERS: orders, production: critical / The latest verified backup of orders is 1 day 2 h old. The limit is 1 day 2 h. Detected 2026-11-24 02:31:00 UTC."
+	want := "C0ORDERS: orders has no recent verified backup: critical / The latest verified backup of orders is 1 day 2 h old. The limit is 1 day 2 h. Detected 2026-11-24 02:31:00 UTC. / orders · production"
 	if messages := n.advanceAndTick(t, minute); messages != want {
 		t.Errorf("messages = %s\nwant\n%s", messages, want)
 	}
@@ -44,8 +44,8 @@ func TestOldVerifiedBackupRaisesAlarmUntilNewerOneIsVerified(t *testing.T) {
 		t.Errorf("messages after an unverified backup = %s, want none", messages)
 	}
 	n.storedBackups[0].LastVerification = &backup.Verification{}
-	want = "C0ORDERS, update: orders, production: OK / Resolved 2026-11-24 02:33:00 UTC, after 2 min. What happened: / Backup too old: The latest verified backup of orders is 1 day 2 h old. The limit is 1 day 2 h.\n" +
-		"C0ORDERS, thread reply: 🟢 orders is OK again, after 2 min."
+	want = "C0ORDERS, update: orders is OK again: OK / There was no recent verified backup for 2 min, until 2026-11-24 02:33:00 UTC. / The alarm said: “The latest verified backup of orders is 1 day 2 h old. The limit is 1 day 2 h.”\norders · production\n" +
+		"C0ORDERS, thread reply: orders is OK again: OK / There was no recent verified backup for 2 min, until 2026-11-24 02:33:00 UTC."
 	if messages := n.advanceAndTick(t, minute); messages != want {
 		t.Errorf("messages after a verified backup = %s\nwant\n%s", messages, want)
 	}
@@ -61,7 +61,7 @@ func TestMissingBackupRaisesAlarmAfterMaxAgeFromFirstCheck(t *testing.T) {
 	if messages := n.advanceAndTick(t, time.Hour); messages != "" {
 		t.Errorf("messages before the limit = %s, want none", messages)
 	}
-	if messages := n.advanceAndTick(t, minute); !strings.HasPrefix(messages, "C0ORDERS: orders, production: critical / There is no verified backup of orders. Detected ") {
+	if messages := n.advanceAndTick(t, minute); !strings.HasPrefix(messages, "C0ORDERS: orders has no recent verified backup: critical / There is no verified backup of orders. Detected ") {
 		t.Errorf("messages = %s, want that there is no verified backup", messages)
 	}
 }
@@ -75,12 +75,12 @@ func TestUnusuallySmallBackupRaisesWarningUntilNextNormalOne(t *testing.T) {
 		t.Errorf("messages = %s, want none", messages)
 	}
 	n.storedBackups[0].Archive.Size = 1 << 20
-	want := "C0ORDERS: orders, production: warning / The latest backup of orders is unusual. It is much smaller than usual: 1% of the median of the 3 before it. Until backups are normal again, none is deleted automatically. Detected "
+	want := "C0ORDERS: The latest backup of orders is unusual: warning / The latest backup of orders is unusual. It is much smaller than usual: 1% of the median of the 3 before it. Until backups are normal again, none is deleted automatically. Detected "
 	if messages := n.advanceAndTick(t, minute); !strings.HasPrefix(messages, want) {
 		t.Errorf("messages = %s\nwant\n%s", messages, want)
 	}
 	n.storedBackups = append([]backup.Backup{newVerifiedBackup(n.now)}, n.storedBackups...)
-	if messages := n.advanceAndTick(t, minute); !strings.HasPrefix(messages, "C0ORDERS, update: orders, production: OK / Resolved ") {
+	if messages := n.advanceAndTick(t, minute); !strings.HasPrefix(messages, "C0ORDERS, update: orders is OK again: OK / The latest backup was unusual for ") {
 		t.Errorf("messages = %s, want that the alarm is resolved", messages)
 	}
 }
@@ -147,7 +147,7 @@ func TestUnreadableBackupStoreRaisesAlarmAfterTenMinutes(t *testing.T) {
 		t.Errorf("open alarms = %v, want 2", open)
 	}
 	n.storeErr, n.storedBackups = nil, []backup.Backup{newVerifiedBackup(n.now)}
-	if messages := n.advanceAndTick(t, minute); !strings.Contains(messages, "orders, production: OK") || len(n.alarms.Open) != 0 {
+	if messages := n.advanceAndTick(t, minute); !strings.Contains(messages, "orders is OK again: OK") || len(n.alarms.Open) != 0 {
 		t.Errorf("messages = %s, open incidents = %v, want OK and no incident", messages, n.alarms.Open)
 	}
 }
@@ -165,7 +165,7 @@ func TestDisabledAlarmEndsWithoutNotification(t *testing.T) {
 		t.Errorf("open incidents while the store is unreadable = %v, want 1", n.alarms.Open)
 	}
 	n.disabledAlarms = append(n.disabledAlarms, alarm.BackupTooOld)
-	if messages := n.advanceAndTick(t, 10*minute); !strings.HasPrefix(messages, "C0ORDERS, update: orders, production / dbbot no longer checks this.") || strings.Contains(messages, "thread") || len(n.alarms.Open) != 0 {
+	if messages := n.advanceAndTick(t, 10*minute); !strings.HasPrefix(messages, "C0ORDERS, update: dbbot no longer checks this on orders") || strings.Contains(messages, "thread") || len(n.alarms.Open) != 0 {
 		t.Errorf("messages = %s, open incidents = %v, want only an update, and no incident", messages, n.alarms.Open)
 	}
 }

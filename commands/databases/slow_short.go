@@ -97,6 +97,9 @@ func buildSlowShortAnswer(all []slowStatements) *answer.View {
 		short.Title = answer.ShortName(first.Target.Database) + ": " + answer.TitleInSentence(short.Title)
 	}
 	if len(others) > maxOtherParagraphs {
+		for _, other := range others {
+			short.Severity = max(short.Severity, other.severity())
+		}
 		short.AddTable(worstStatementsTable(others))
 		return short
 	}
@@ -112,6 +115,8 @@ func (s slowStatements) compareImportance(other slowStatements) int {
 		switch severity := s.severity(); {
 		case severity >= ops.Warning && s.Down == nil:
 			return 10 + int(severity)
+		case severity >= ops.Warning:
+			return 2
 		case len(s.worst) > 0:
 			return 1
 		}

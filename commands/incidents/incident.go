@@ -29,6 +29,7 @@ func IncidentView(i alarm.Incident) answer.View {
 	for _, group := range groups[1:] {
 		view.AddSection(answer.Section{
 			ID: "alarm", Title: group.headline(), Severity: group.severity(), Summary: describeWithTime(group),
+			Lines: describeCauseAndFix(group[0]),
 		})
 	}
 
@@ -57,6 +58,17 @@ func newAlarmView(group alarmGroup) *answer.View {
 	view.AddParagraph(ops.NoSeverity, answer.Textf("%s", advice))
 	view.AddCode("", first.FixSQL)
 	return view
+}
+
+// describeCauseAndFix is for an alarm that is not the worst of its incident. It has only what its button needs.
+func describeCauseAndFix(a alarm.Alarm) (lines []answer.Text) {
+	if a.Statement != "" {
+		lines = append(lines, answer.Text{answer.LiteralSpan(a.Statement)}, answer.PlainText(a.Cause))
+	}
+	if a.Suggestion != nil && a.FixSQL != "" {
+		lines = append(lines, answer.Text{answer.LiteralSpan(a.FixSQL)})
+	}
+	return lines
 }
 
 func describeWithTime(group alarmGroup) answer.Text {

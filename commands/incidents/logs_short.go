@@ -28,7 +28,7 @@ func (w wantedLogs) newLogShortAnswer(author string, groups []logGroup, isTrunca
 		count = "at least " + count
 	}
 
-	short := answer.NewShort(severity, author+" logged "+count+" in the last "+ops.Duration(w.lookBack).String())
+	short := answer.NewShort(severity, author+" logged "+count+" in the last "+answer.PeriodText(w.lookBack))
 	for _, group := range groups[:min(len(groups), maxShortLogGroups)] {
 		message := answer.Text{answer.LiteralSpan(ops.Printable(group.Message, maxLogMessageRunes))}
 		short.AddParagraph(ops.NoSeverity, message, group.section().Summary)

@@ -122,9 +122,13 @@ func (t Tools) addFix(observation *alarm.Observation, target ops.Target, fix ops
 		return
 	}
 	button, err := t.Releases.Migrations.BuildStatementRequestButton(statements[0], command.UnrestrictedAsker, target)
-	if err == nil {
-		observation.Suggestion = &ops.Suggestion{Name: button.Name, Call: button.Call}
+	if err != nil {
+		return
 	}
+	if button.Name == answer.AskAgain { // "it" could mean anything in a message with several problems
+		button.Name = "Request this SQL"
+	}
+	observation.Suggestion = &ops.Suggestion{Name: button.Name, Call: button.Call}
 }
 
 func observeMigrations(s postgres.Status) alarm.Observation {

@@ -23,7 +23,7 @@ func (t timelineData) buildShortAnswer(asker command.Asker, severity ops.Severit
 
 	latest := events[max(0, len(events)-maxShortEvents):]
 	short.AddParagraph(ops.NoSeverity, ops.Map(latest, func(event releases.TimelineEvent) answer.Text {
-		return answer.Textf("%v %v", answer.MomentSpan(event.At), event.Text)
+		return answer.Textf("%v · %v", answer.MomentSpan(event.At), event.Text)
 	})...)
 	short.AddParagraph(ops.Unknown, answer.NonEmptyLines(t.unreadNotes...)...)
 

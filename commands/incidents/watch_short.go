@@ -1,6 +1,8 @@
 package incidents
 
 import (
+	"slices"
+
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
@@ -41,8 +43,15 @@ func (t Tools) buildWatchShortAnswer(state alarm.State, fault error, asker comma
 	if alarmCount > 0 {
 		short.Title = ops.FormatCount(alarmCount, "alarm") + " on " + nameDatabases(affected)
 	}
-	short.AddParagraph(ops.NoSeverity, ops.Map(targets, t.describeWatching)...)
+	if alarmCount == 0 && !slices.ContainsFunc(targets, t.hasAnyRule) {
+		short.Severity, short.Title = ops.NoSeverity, "No rule is turned on, so there are no alarms"
+	}
+	short.AddParagraph(ops.NoSeverity, t.describeWatching(targets)...)
 	return short
+}
+
+func (t Tools) hasAnyRule(target ops.Target) bool {
+	return slices.ContainsFunc(alarm.Rules, func(r alarm.Rule) bool { return HasRule(t.Databases[target.Database], r.Condition) })
 }
 
 func addOpenAlarm(short *answer.View, a alarm.Alarm) *answer.Section {
@@ -54,23 +63,38 @@ func addOpenAlarm(short *answer.View, a alarm.Alarm) *answer.Section {
 	return short.AddParagraph(group.severity(), answer.Text{answer.StrongSpan(group.headline())}, describeWithTime(group))
 }
 
-// describeWatching says what dbbot checks of a database, and who hears of it.
-func (t Tools) describeWatching(target ops.Target) answer.Text {
-	database := t.Databases[target.Database]
-	name := answer.ShortName(target.Database)
-	active := ops.Filter(alarm.Rules, func(r alarm.Rule) bool { return HasRule(database, r.Condition) })
+// describeWatching says what dbbot checks, and who hears of it. Databases with the same answer share a line.
+func (t Tools) describeWatching(targets []ops.Target) (lines []answer.Text) {
+	var descriptions []answer.Text
+	names := map[string][]string{}
+	for _, target := range targets {
+		description := describeChecksAndChannel(t.Databases[target.Database])
+		key := description.String()
+		if names[key] == nil {
+			descriptions = append(descriptions, description)
+		}
+		names[key] = append(names[key], target.Database)
+	}
 
-	checks := ops.FormatCount(len(active), "rule") + " checked every minute"
+	for _, description := range descriptions {
+		lines = append(lines, answer.Textf("%v: %v", answer.StrongSpan(nameDatabases(names[description.String()])), description))
+	}
+	return lines
+}
+
+func describeChecksAndChannel(database command.Database) answer.Text {
+	active := ops.Filter(alarm.Rules, func(r alarm.Rule) bool { return HasRule(database, r.Condition) })
+	checks := "dbbot checks " + ops.FormatCount(len(active), "rule") + " every minute"
 	switch {
 	case len(active) == 0:
 		_, reason := describeRule(database, alarm.Unreachable)
-		return answer.Figure(name, answer.PlainText("not checked: "+reason))
+		return answer.PlainText("not checked: " + reason)
 	case !QueriesDatabase(database):
 		checks += ", but not the server itself"
 	}
 
 	if database.Channel == "" {
-		return answer.Figure(name, answer.PlainText(checks+". No channel is configured, so nobody is notified"))
+		return answer.PlainText(checks + ". No channel is configured, so nobody is notified.")
 	}
-	return answer.Figure(name, answer.Textf("%s, alarms in %v", checks, answer.Span{Kind: answer.Channel, Text: database.Channel}))
+	return answer.Textf("%s. Alarms go to %v.", checks, answer.Span{Kind: answer.Channel, Text: database.Channel})
 }

@@ -42,6 +42,9 @@ func (t Tools) addStatementButtonsToShortAnswer(short *answer.View, asker comman
 		return nil
 	}
 
+	hasGreenButton := slices.ContainsFunc(short.Buttons, isGreen) || slices.ContainsFunc(short.Parts, func(p answer.Part) bool {
+		return p.Section != nil && slices.ContainsFunc(p.Section.Buttons, isGreen)
+	})
 	return new(short.MapSections(func(section *answer.Section) {
 		target, found := findSectionTarget(section, targets)
 		if !found {
@@ -54,9 +57,18 @@ func (t Tools) addStatementButtonsToShortAnswer(short *answer.View, asker comman
 				buttons = append(buttons, button)
 			}
 		}
+		if len(buttons) == 1 && buttons[0].Name == requestIndexName && !hasGreenButton { // the fix comes before its explanation
+			buttons[0].Style, hasGreenButton = answer.Primary, true
+			section.Buttons = append(buttons, section.Buttons...)
+			return
+		}
 		addFittingButtons(section, buttons)
 	}))
 }
+
+const requestIndexName = "Request the index"
+
+func isGreen(b answer.Button) bool { return b.Style == answer.Primary }
 
 // findSectionTarget returns the database that a section is about. section is nil for tables.
 func findSectionTarget(section *answer.Section, targets []ops.Target) (_ ops.Target, found bool) {
@@ -149,7 +161,7 @@ func (t Tools) BuildStatementRequestButton(sql string, asker command.Asker, targ
 		return button, nil
 	}
 	if w.Node.GetIndexStmt() != nil {
-		button.Name, button.ID = "Request the index", answer.AskAgain
+		button.Name, button.ID = requestIndexName, answer.AskAgain
 	}
 
 	allowed, reason := asker.CheckPermission(w.Risk(), target)

@@ -96,8 +96,10 @@ func (s *Server) listLogFiles(ctx context.Context, instance string, since time.T
 // logEntryPattern matches the first line of a log entry. RDS sets the prefix %t:%r:%u@%d:[%p]:
 var logEntryPattern = lazyregexp.New(`^(\d{4}-\d\d-\d\d \d\d:\d\d:\d\d)(?:\.\d+)? UTC:[^@]*@([^:]*):\[\d+\]:(?:\S*:)?([A-Z]+\d?):\s+(.*)$`)
 
-// parseLog returns the warnings and errors in a log, the oldest first, and the time of its first entry.
+// parseLog returns the warnings and errors in a log, the oldest first, and the time of its first entry. It leaves
+// out the errors of dbbot's own queries.
 func parseLog(text string) (lines []logsource.Line, firstEntryAt time.Time) {
+	isLastEntryKept := false
 	for line := range strings.Lines(text) {
 		match := logEntryPattern.FindStringSubmatch(strings.TrimRight(line, "\r\n"))
 		if match == nil { // a further line of the same entry
@@ -111,7 +113,13 @@ func parseLog(text string) (lines []logsource.Line, firstEntryAt time.Time) {
 			firstEntryAt = at
 		}
 		database, severity, message := match[2], match[3], match[4]
-		if slices.Contains(logsource.Severities, severity) {
+		switch {
+		case severity == "STATEMENT" && isLastEntryKept && strings.Contains(message, "/* dbbot */"):
+			lines, isLastEntryKept = lines[:len(lines)-1], false
+		case severity == "STATEMENT", severity == "LOG": // a statement ends its entry, and LOG begins one
+			isLastEntryKept = false
+		case slices.Contains(logsource.Severities, severity):
+			isLastEntryKept = true
 			lines = append(lines, logsource.Line{
 				At: at, Severity: severity,
 				Message: rest.PrintableFirstLine(message, maxLineLength), Database: rest.PrintableFirstLine(database, maxNameLength),

@@ -295,6 +295,8 @@ func TestRDSLogParserReturnsOnlyErrorLines(t *testing.T) {
 	lines, firstEntryAt := parseLog("2026-12-20 14:05:01 UTC::@:[123]:LOG:  checkpoint starting: time\n" +
 		"2026-12-20 14:05:02 UTC:10.0.0.7(54321):shop@orders:[4711]:ERROR:  column \"note\" does not exist at character 8\n" +
 		"2026-12-20 14:05:02 UTC:10.0.0.7(54321):shop@orders:[4711]:STATEMENT:  SELECT note\n\tFROM orders -- ERROR:  no\n" +
+		"2026-12-20 14:05:02 UTC:10.0.0.8(1234):dbbot@orders:[4712]:ERROR:  permission denied for table pg_authid\n" +
+		"2026-12-20 14:05:02 UTC:10.0.0.8(1234):dbbot@orders:[4712]:STATEMENT:  SELECT /* dbbot */ 1 FROM pg_authid\n" +
 		"2026-12-20 14:05:03 UTC:::1(54321):shop@orders:[4711]:LOG:  it said ERROR:  no\n" +
 		"2026-12-20 14:05:04 UTC:[local]:rdsadmin@rdsadmin:[12]:FATAL:  too many\r\nanything\n")
 	if len(lines) != 2 || lines[0].Database != "orders" || lines[0].Severity != "ERROR" ||
