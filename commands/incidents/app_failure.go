@@ -92,20 +92,32 @@ func (t Tools) ObserveAppEndpoints(ctx context.Context, target ops.Target) (obse
 	return observation, wasChecked
 }
 
+// serviceNames are the usual names of components that an application needs, but that customers do not use themselves.
+var serviceNames = []string{"database", "db", "postgres", "postgresql", "prisma", "redis", "cache", "queue", "storage", "disk"}
+
 // describeFailure says what customers cannot do, and the likeliest cause. It returns false if nothing fails.
 func (a AppFailure) describeFailure() (problem string, likeliest releases.ErrorCause, isFailing bool) {
 	if a.timeline == nil {
 		return "", releases.ErrorCause{}, false
 	}
-	var down []string
+
+	var features, services []string
 	for _, result := range a.EndpointAnswers {
 		for _, p := range result.Components {
-			if p.Severity == ops.Critical {
-				down = append(down, answer.ShortName(p.Name))
+			switch {
+			case p.Severity != ops.Critical:
+			case slices.Contains(serviceNames, strings.ToLower(p.Name)):
+				services = append(services, answer.ShortName(p.Name))
+			default:
+				features = append(features, answer.ShortName(p.Name))
 			}
 		}
 	}
-	problem = "customers cannot use " + cmp.Or(answer.JoinFewNames(down), answer.ShortName(a.timeline.App.Name), "the application")
+
+	problem = "customers cannot use " + cmp.Or(answer.JoinFewNames(features), answer.ShortName(a.timeline.App.Name), "the application")
+	if len(features) == 0 && len(services) > 0 {
+		problem += ", because its " + strings.Join(services, " and ") + ops.Plural(len(services), " fails", " fail")
+	}
 	if found := a.timeline.findErrorCauses(); len(found) > 0 {
 		likeliest = found[0]
 	}

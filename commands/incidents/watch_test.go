@@ -2,6 +2,7 @@ package incidents_test
 
 import (
 	"context"
+	"encoding/json"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -122,5 +123,48 @@ func TestFailingHealthEndpointBecomesAlarmProblem(t *testing.T) {
 		if seen != test.seen || (s.Problem != "") != test.wrong || test.wrong && !strings.HasPrefix(s.Problem, "customers cannot use the application: its health endpoint answers 503 in") {
 			t.Errorf("status %d: got %+v, %v, want observed %v, problem %v", test.status, s, seen, test.seen, test.wrong)
 		}
+	}
+}
+
+func TestAlarmSaysThatCustomersCannotUseFeaturesButNotServices(t *testing.T) {
+	for components, want := range map[string]string{
+		"checkout":          "customers cannot use checkout:",
+		"database checkout": "customers cannot use checkout:",
+		"database":          "customers cannot use the application, because its database fails:",
+		"DB Redis":          "customers cannot use the application, because its DB and Redis fail:",
+	} {
+		failing := HealthyEndpoint()
+		failing.Health.Severity = ops.Critical
+		failing.Components = ops.Map(strings.Fields(components), func(name string) endpoint.Component {
+			return endpoint.Component{Name: name, Severity: ops.Critical}
+		})
+
+		tools := WithEndpoints(Tools{}, FakeEndpoints{"orders": {failing}}).Wire().Incidents
+		if got, _ := tools.ObserveAppEndpoints(t.Context(), Orders); !strings.HasPrefix(got.Problem, want) {
+			t.Errorf("%s: problem = %q, want %q", components, got.Problem, want)
+		}
+	}
+}
+
+// Older versions stored only the problem, the fix and a suggestion.
+func TestAlarmStoredByOlderVersionIsShownAndEnds(t *testing.T) {
+	const stored = `{"Last":4,"Open":[{"ID":4,"Channel":"C0OPS","Token":"alarm-1","Began":"2026-11-22T11:00:00Z",
+		"Drawn":"2026-11-22T11:00:00Z","Alarms":[{"Database":"orders","What":"connections","Wrong":"95 of 97 usable connections are in use",
+		"Fix":"End idle sessions.","Told":"95 of 97 usable connections are in use","Since":"2026-11-22T11:00:00Z"}]}]}`
+	recorder := alarmRecorder{now: Noon}
+	if err := json.Unmarshal([]byte(stored), &recorder.state); err != nil {
+		t.Fatal(err)
+	}
+
+	text := incidents.IncidentView(recorder.state.Open[0]).FormatText()
+	for _, want := range []string{"Connections are running out on orders", "95 of 97 usable", "End idle sessions."} {
+		if !strings.Contains(text, want) {
+			t.Errorf("got %s\nwant %q", text, want)
+		}
+	}
+
+	recorder.check(HealthyStatus(Orders), 3)
+	if len(recorder.state.Open) != 0 {
+		t.Errorf("open incidents = %+v, want none", recorder.state.Open)
 	}
 }

@@ -239,8 +239,10 @@ func (s *setupRun) createRolesOrWriteScript(ctx context.Context, address *connec
 	question := "Create the roles " + ops.JoinNames(names, len(names)) + " in " + database + " now, as " + ops.PrintableName(address.RoleName()) + "?"
 	if s.prompt.askYesNo(question) {
 		login := connect.Login{User: address.User, Password: address.Password(), Database: address.Database}
-		err := execRoleSQL(ctx, address.WithoutPooler().URLForLogin(login), sql)
+		adminURL := address.WithoutPooler().URLForLogin(login)
+		err := execRoleSQL(ctx, adminURL, sql)
 		if err == nil {
+			tryCreatingExtensions(ctx, adminURL, missing)
 			return nil
 		}
 		fmt.Fprintln(s.process.Stderr, "The roles could not be created: "+ops.Redact(terminal.InnermostErrorMessage(err)))
@@ -253,6 +255,16 @@ func (s *setupRun) createRolesOrWriteScript(ctx context.Context, address *connec
 	s.remainingTask = "Ask somebody who can create roles to run " + shellQuote(s.pathInConfigFolder(rolesFile)) + " in the database " + database +
 		", in psql or in your provider's SQL editor. "
 	return os.WriteFile(s.pathInConfigFolder(rolesFile), []byte(content), 0o600)
+}
+
+// tryCreatingExtensions runs what PostgreSQL allows only to a superuser, but providers such as Neon also allow to their
+// administration role. A refusal is no fault: /db setup then shows the statement.
+func tryCreatingExtensions(ctx context.Context, adminURL ops.Secret, missing postgres.MissingSetup) {
+	for _, statement := range missing.SuperuserStatements() {
+		if strings.HasPrefix(statement, "CREATE EXTENSION") {
+			_ = execRoleSQL(ctx, adminURL, statement)
+		}
+	}
 }
 
 // execRoleSQL runs the SQL in one transaction. It sends hashed passwords, and plain passwords only if the server refuses the
