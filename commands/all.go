@@ -8,6 +8,7 @@ import (
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/commands/overview"
 	"github.com/dbbot/dbbot/commands/parse"
+	"github.com/dbbot/dbbot/commands/queries"
 	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
@@ -39,16 +40,19 @@ func List(t Tools) []command.Command {
 		migrations.DeferUntilReleaseCommand(t.Migrations),
 		migrations.DownCommand(t.Migrations),
 		migrations.ForceCommand(t.Migrations),
-		migrations.GotoCommand(t.Migrations),
+		t.Queries.WithGrantOffer(migrations.GotoCommand(t.Migrations)),
 		migrations.HistoryCommand(t.Migrations),
 		migrations.PlanCommand(t.Migrations),
 		migrations.ResolveCommand(t.Migrations),
 		migrations.StatusCommand(t.Migrations),
-		migrations.UpCommand(t.Migrations),
+		t.Queries.WithGrantOffer(migrations.UpCommand(t.Migrations)),
 		migrations.RestoreRowsCommand(t.Migrations),
 		migrations.RunStatementCommand(t.Migrations),
 		migrations.SeriesCommand(t.Migrations),
 		migrations.UndoRowChangeCommand(t.Migrations),
+
+		queries.QueryCommand(t.Queries),
+		queries.GrantColumnsCommand(t.Queries),
 
 		backups.StateBeforeLossCommand(t.Backups),
 		backups.DeleteCommand(t.Backups),

@@ -8,6 +8,7 @@
 //	requests    requests and the audit record
 //	backups     backups and restores
 //	migrations  migrations and single statements
+//	queries     rows of the application
 //	releases    deployments of applications
 //	incidents   alarms, timeline, logs
 //	overview    the status of everything
@@ -20,6 +21,7 @@ import (
 	"github.com/dbbot/dbbot/commands/incidents"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/commands/overview"
+	"github.com/dbbot/dbbot/commands/queries"
 	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
@@ -50,6 +52,7 @@ type Tools struct {
 	Requests   requests.Tools
 	Backups    backups.Tools
 	Migrations migrations.Tools
+	Queries    queries.Tools
 	Releases   releases.Tools
 	Incidents  incidents.Tools
 	Overview   overview.Tools

@@ -11,6 +11,7 @@ import (
 // commands, because every subject and the bot build and format calls of other subjects.
 var infoByPath = indexByPath(
 	databaseCatalog, requestCatalog, backupCatalog, migrationCatalog, releaseCatalog, incidentCatalog, overviewCatalog,
+	queryCatalog,
 )
 
 func indexByPath(catalogs ...[]CommandInfo) map[string]CommandInfo {

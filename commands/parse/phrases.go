@@ -144,7 +144,7 @@ var commandPhrases = []commandPhrase{
 	},
 	{
 		Path:        "tables",
-		Explanation: "dbbot shows no rows of your tables, and does not count them by time. Use your own database client for that.",
+		Explanation: "dbbot does not write SQL for you. To count rows, type /db query and a SELECT.",
 		Phrases:     []string{"how many came", "how many today", "how many have", "how many signed up"},
 	},
 	{

@@ -65,6 +65,14 @@ func conversationWorld(t *testing.T, name string, databases programtest.Database
 			w.file, w.shop = "testdata/migrate.yml", programtest.NewShop(t, databases)
 			w.shop.CountStatements(t, databases)
 		}
+	case name == "query.txt":
+		with = func(w *world) {
+			w.file, w.shop = "testdata/query.yml", programtest.NewPrismaShop(t, databases)
+			role := "query_" + w.shop.Database
+			login := " LOGIN PASSWORD '" + clustertest.SCRAMVerifier(programtest.Password) + "'"
+			clustertest.Exec(t, databases.Server.URL("postgres"), "CREATE ROLE "+role+login+" CONNECTION LIMIT 1")
+			w.shop.QueryURL = clustertest.URLForRole(t, w.shop.URL, role, programtest.Password)
+		}
 	case name == "usergroups.txt":
 		with = func(w *world) { w.file = "testdata/usergroups.yml" }
 	case name == "watch.txt":

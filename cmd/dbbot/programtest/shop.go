@@ -29,6 +29,7 @@ type Shop struct {
 	Quiet                                      bool   // true if merged migrations cause no card
 	Schedule, Notify                           string // of backups; by default rare, and with all notices
 	RehearsalURL                               string // another server, on which migrations are rehearsed with rows
+	QueryURL                                   string // of a role that may only connect
 }
 
 // PrismaParameters are parameters that Prisma adds to its URLs. Other programs must accept the same URL.
@@ -217,6 +218,7 @@ func (s Shop) Variable(name string) string {
 		"SHOP_TOOL":       s.Tool,
 		"SHOP_KEEPER_URL": s.BackupURL,
 		"SHOP_COPIES_URL": s.RehearsalURL,
+		"SHOP_QUERY_URL":  s.QueryURL,
 		"SHOP_STORE":      s.Store,
 		"SHOP_SCHEDULE":   cmp.Or(s.Schedule, "0 3 1 1 *"),
 		"SHOP_NOTIFY":     cmp.Or(s.Notify, "all"),

@@ -1,0 +1,160 @@
+package queries_test
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dbbot/dbbot/commands"
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
+	. "github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/commands/parse"
+	"github.com/dbbot/dbbot/commands/queries"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/audit"
+	"github.com/dbbot/dbbot/ops/policy"
+	"github.com/dbbot/dbbot/ops/query"
+)
+
+// fakeService has a login only for orders. It is the audit log, too.
+type fakeService struct {
+	result           query.Result
+	runErr, auditErr error
+	grants           query.Grants
+	entries          []audit.Entry
+}
+
+func (f *fakeService) IsConfigured(database string) bool { return database == "orders" }
+
+func (f *fakeService) Run(context.Context, string, query.Statement) (query.Result, error) {
+	return f.result, f.runErr
+}
+
+func (f *fakeService) PlanGrants(context.Context, string) (query.Grants, error) { return f.grants, nil }
+
+func (f *fakeService) ApplyGrants(context.Context, string, query.Grants) error {
+	f.grants = query.Grants{}
+	return nil
+}
+
+func (f *fakeService) RecordAuditEntry(_ context.Context, entry audit.Entry) error {
+	f.entries = append(f.entries, entry)
+	return f.auditErr
+}
+
+func newCommands(service *fakeService, allowedGroups ...string) parse.CommandSet {
+	rules := map[ops.Risk]policy.Rule{policy.QueryRows: {Allow: allowedGroups}}
+	tools := commands.Tools{Targets: []ops.Target{Orders, Reporting}}
+	tools.Queries = queries.Tools{
+		Service: service, Audit: service,
+		Policy: policy.Policy{Entries: []policy.Entry{{Environments: []string{"*"}, Rules: rules}}},
+	}
+	return commands.All(tools)
+}
+
+func askAs(t *testing.T, set parse.CommandSet, asker command.Asker, line string) (answer.View, error) {
+	t.Helper()
+	call, err := set.ParseLine(line)
+	if err != nil || call.Answer == nil {
+		t.Fatalf("%s: got %v, want a question", line, err)
+	}
+	return call.Answer(t.Context(), asker, call.Targets)
+}
+
+func TestTypedSelectBecomesQueryWithOrWithoutCommand(t *testing.T) {
+	const sql = `SELECT name FROM "User" WHERE note = 'a “b” -- c'`
+	set := newCommands(&fakeService{})
+	for _, line := range []string{
+		"query " + sql + " orders", "query orders " + sql + ";", sql + " orders", "run " + sql + " orders -- to check",
+		"QUERY ```" + sql + "``` orders", "query " + command.QuoteText(sql) + " production",
+	} {
+		call, err := set.ParseLine(line)
+		if err != nil || call.Path != "query" || call.Call.Args[command.StatementArg] != sql || call.Targets[0] != Orders {
+			t.Errorf("%s: call = %v, %v; want the statement as a query on orders", line, call.Call, err)
+		}
+	}
+
+	_, err := set.ParseLine(sql)
+	if problem, ok := errors.AsType[*ops.Error](err); !ok || len(problem.Suggestions) != 2 {
+		t.Errorf("error without a database = %+v, want a button for each database", err)
+	}
+}
+
+func TestRowsArePrivateExactAndRecordedWithoutConstants(t *testing.T) {
+	users := query.Table{HasRowSecurity: true, CanUseSchema: true, Columns: []query.TableColumn{
+		{Name: "id", IsReadable: true}, {Name: "email", IsHidden: true}, {Name: "nickname"},
+	}}
+	users.Schema, users.Name = "public", "users"
+	service := &fakeService{result: query.Result{
+		Columns: []query.Column{{Name: "id", IsNumber: true}, {Name: "id"}},
+		Rows:    [][]*string{{new("9007199254740993"), nil}, {new("2"), new("<!channel>\n*x*")}},
+		Tables:  []query.Table{users}, Took: 12 * time.Millisecond,
+	}}
+
+	view, err := askAs(t, newCommands(service, "engineers"), command.UnrestrictedAsker, "SELECT * FROM users WHERE id > 17 orders")
+	if err != nil || !view.HasSecret || len(view.Buttons) > 0 {
+		t.Fatalf("view = %+v, %v; want one that is not stored, without Share", view, err)
+	}
+	document, _ := answer.MarshalDocument(view)
+	ExpectGolden(t, "rows.golden", view.FormatText()+"\n\n"+strings.Join(ListButtons(view), "\n")+"\n\n"+string(document)+"\n")
+
+	want := audit.Entry{Outcome: "2 rows", Detail: "SELECT * FROM users WHERE id > $1"}
+	if len(service.entries) != 1 || service.entries[0].Detail != want.Detail || service.entries[0].Outcome != want.Outcome {
+		t.Errorf("audit entries = %+v, want %+v", service.entries, want)
+	}
+}
+
+func TestQueryShowsNothingWithoutRuleLoginPermissionOrAuditEntry(t *testing.T) {
+	outsider := command.Asker{CheckPermission: func(risk ops.Risk, _ ops.Target) (bool, string) {
+		return risk == ops.RiskRead, "Only engineers can read rows."
+	}}
+	anybody := command.UnrestrictedAsker
+	failure := &ops.Error{Message: "ana@example.com is no number.", Cause: query.ErrStatement}
+
+	for _, test := range []struct {
+		set            parse.CommandSet
+		asker          command.Asker
+		database, want string
+	}{
+		{newCommands(&fakeService{}), anybody, "orders", "Queries are off for orders"},
+		{newCommands(&fakeService{}, "engineers"), anybody, "reporting", "Queries are off for reporting"},
+		{newCommands(&fakeService{}, "engineers"), outsider, "orders", "Only engineers can read rows."},
+		{newCommands(&fakeService{auditErr: ops.ErrUnavailable}, "engineers"), anybody, "orders", "could not record"},
+		{newCommands(&fakeService{runErr: failure, auditErr: ops.ErrUnavailable}, "engineers"), anybody, "orders", "could not record"},
+	} {
+		view, err := askAs(t, test.set, test.asker, "query SELECT 1 "+test.database)
+		if err == nil || !strings.Contains(err.Error(), test.want) || len(view.Parts) > 0 {
+			t.Errorf("error = %v, view = %+v; want only %q", err, view, test.want)
+		}
+	}
+}
+
+func TestGrantRequestShowsItsSQLAndFindsItsOutcomeAfterCrash(t *testing.T) {
+	const sql = "GRANT SELECT (note) ON public.orders TO reader;"
+	service := &fakeService{grants: query.Grants{Statements: []string{sql}, Granted: []string{"orders.note"}}}
+	call, err := newCommands(service, "engineers").ParseLine("columns grant orders")
+	if err != nil {
+		t.Fatal(err)
+	}
+	planned, err := call.Change.Plan(t.Context())
+	if card := planned.View.FirstAnswer().FormatText(); err != nil || !strings.Contains(card, "1 more column") || !strings.Contains(card, sql) {
+		t.Fatalf("card = %s, %v; want the number of columns and the SQL", card, err)
+	}
+
+	request := approval.Request{Target: Orders}
+	before, _, _ := call.Change.InspectOrphaned(t.Context(), request, planned.Plan)
+	_, err = call.Change.Run(t.Context(), request, planned.Plan, IgnoreProgress)
+	after, _, _ := call.Change.InspectOrphaned(t.Context(), request, planned.Plan)
+	if got := []command.ChangeOutcome{before, after}; err != nil || !slices.Equal(got, []command.ChangeOutcome{command.ChangeNotDone, command.ChangeDone}) {
+		t.Errorf("outcomes before and after the run = %v, %v; want not done, then done", got, err)
+	}
+
+	if _, err := call.Change.Plan(t.Context()); err == nil || !strings.Contains(err.Error(), "Nothing to grant") {
+		t.Errorf("second plan: %v, want nothing to grant", err)
+	}
+}
