@@ -12,6 +12,7 @@ import (
 	"github.com/dbbot/dbbot/commands/incidents"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/commands/overview"
+	"github.com/dbbot/dbbot/commands/queries"
 	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops/endpoint"
@@ -23,6 +24,7 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres/errorfacts"
 	"github.com/dbbot/dbbot/ops/postgres/explain"
 	"github.com/dbbot/dbbot/ops/postgres/load"
+	"github.com/dbbot/dbbot/ops/query"
 )
 
 // NewTools returns everything that commands work with. Tools stay nil if they are not configured, or if a terminal does not
@@ -57,6 +59,7 @@ func (a *App) NewTools(cfg config.Config) commands.Tools {
 		Migrator: migrator, Statements: migrator.ForStatements(), Rehearsals: migrator, RequiredBackups: a.Backups,
 		Backups: t.Backups,
 	}
+	t.Queries = queries.Tools{Policy: t.Policy, Service: query.NewService(cfg.QueryDatabases()), Audit: optional.state}
 	t.Releases = releases.Tools{
 		Databases: t.Databases, Apps: t.Apps, Migrator: migrator, Requests: optional.state, Audit: optional.state,
 		Migrations: t.Migrations,
@@ -92,6 +95,7 @@ type optionalTools struct {
 		databases.Pinger
 		databases.TrendReader
 		incidents.AlarmReader
+		queries.AuditRecorder
 		requests.AuditReader
 		requests.RequestReader
 	}
