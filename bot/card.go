@@ -22,7 +22,8 @@ func (b *Bot) buildRequestCard(ctx context.Context, m statedb.Message, r approva
 	}
 
 	view := requests.CardView(r, facts)
-	view.Buttons = slices.Concat(cardButtons(r), view.Buttons, []answer.Button{{Name: answer.WholePlan}})
+	buttons := removeButton(slices.Concat(cardButtons(r), view.Buttons), answer.WholePlan)
+	view.Buttons = append(buttons, answer.Button{Name: answer.WholePlan}) // every card has it, as its last button
 	if r.State == approval.Pending && requests.IsDangerous(r, facts) {
 		view.Buttons[0].Style = answer.Danger
 	}
@@ -81,6 +82,7 @@ func cardButtons(r approval.Request) []answer.Button {
 	case r.State == approval.Pending:
 		buttons := []answer.Button{
 			button(answer.Approve, answer.Primary), button(answer.Reject, ""), button(answer.Withdraw, ""),
+			button(answer.WholePlan, ""),
 		}
 		if r.RequiredApprovals.AllowsBreakGlass {
 			buttons = append(buttons, button(answer.BreakGlass, ""))
@@ -120,9 +122,6 @@ func usableButtonNames(r approval.Request, who ops.PersonID, canDecide bool) (na
 		if isUsable {
 			names = append(names, button.Name)
 		}
-	}
-	if r.State == approval.Pending && canDecide && !isRequester {
-		names = append(names, answer.WholePlan)
 	}
 	return names
 }

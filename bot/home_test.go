@@ -134,8 +134,8 @@ func TestHomeTabGroupsRequestsByThePersonsRole(t *testing.T) {
 	ended := l.newRequest(t, func(r *approval.Request) { r.EncodedCall, r.Plan = "up orders 9", []byte("9") })
 	l.applyTransition(ended, voteTransition(mia, false, "no"))
 	expectEqual(t, "ana", l.openTab("U0ANA"), "Nothing to approve\nYour requests\n✋ #1 up orders [Withdraw]\nRecent\n⛔ #3 up orders 9"+homeTabFooter)
-	expectEqual(t, "lee", l.openTab("U0LEE"), "1 request to approve\nTo approve\n✋ #1 up orders [Approve] [Reject]\nYour requests\n✋ #2 up orders 8 [Withdraw]\nRecent\n⛔ #3 up orders 9"+homeTabFooter)
-	expectEqual(t, "mia", l.openTab("U0MIA"), "2 requests to approve\nTo approve\n✋ #2 up orders 8 [Approve] [Reject]\n✋ #1 up orders [Approve] [Reject]\nRecent\n⛔ #3 up orders 9"+homeTabFooter)
+	expectEqual(t, "lee", l.openTab("U0LEE"), "1 request to approve\nTo approve\n✋ #1 up orders [Approve] [Reject] [Show plan]\nYour requests\n✋ #2 up orders 8 [Withdraw]\nRecent\n⛔ #3 up orders 9"+homeTabFooter)
+	expectEqual(t, "mia", l.openTab("U0MIA"), "2 requests to approve\nTo approve\n✋ #2 up orders 8 [Approve] [Reject] [Show plan]\n✋ #1 up orders [Approve] [Reject] [Show plan]\nRecent\n⛔ #3 up orders 9"+homeTabFooter)
 	expectEqual(t, "ben decides nothing", l.openTab("U0BEN"), "Nothing to approve\nRecent\n⛔ #3 up orders 9"+homeTabFooter)
 
 	l.applyTransition(first, voteTransition(mia, true, ""))
@@ -153,7 +153,7 @@ func TestHomeTabOffersOnlyRejectAfterOwnApproval(t *testing.T) {
 	l := newHomeFixture(t)
 	id := l.newRequest(t, func(r *approval.Request) { r.RequiredApprovals.Count = 2 })
 	l.applyTransition(id, voteTransition(lee, true, ""))
-	if got := l.openTab("U0LEE"); !strings.Contains(got, "✋ #1 up orders [Reject]\n") {
+	if got := l.openTab("U0LEE"); !strings.Contains(got, "✋ #1 up orders [Reject] [Show plan]\n") {
 		t.Errorf("home tab = %s, want #1 with only Reject", got)
 	}
 }
@@ -306,7 +306,7 @@ func TestHomeTabOnlyCountsRequestsBeyondGroupLimit(t *testing.T) {
 		l.newRequest(t, func(r *approval.Request) { r.Plan = []byte(fmt.Sprint(i)) })
 	}
 	l.openTab("U0LEE")
-	if got := l.tabs.views["U0LEE"].FormatText(); !strings.HasPrefix(got, "10 requests to approve") || !strings.Contains(got, "… and 2 older ones: /db requests") {
+	if got := l.tabs.views["U0LEE"].FormatText(); !strings.HasPrefix(got, "10 requests to approve") || !strings.Contains(got, "/db requests lists 2 older requests.") {
 		t.Errorf("home tab = %s, want 10 requests to approve, 2 of them only counted", got)
 	}
 }
