@@ -113,11 +113,38 @@ func groupAccessFailures(failures []compare.AccessFailure) effectGroup {
 		group.section.Severity = ops.Critical
 	}
 
-	group.effects = ops.Map(failures, func(f compare.AccessFailure) effect {
-		return effect{answer.Textf("%s cannot run %s on %v: %s.",
-			formatRoles(f.Roles), formatCommands(f.Commands), tableSpan(f.Table), formatServerError(f.Error))}
-	})
+	for remaining := slices.Clone(failures); len(remaining) > 0; {
+		first := remaining[0]
+		hasSameError := func(f compare.AccessFailure) bool { return f.Error == first.Error }
+		group.effects = append(group.effects, describeAccessFailures(ops.Filter(remaining, hasSameError)))
+		remaining = slices.DeleteFunc(remaining, hasSameError)
+	}
 	return group
+}
+
+// maxTablesOfFailure limits the tables that are named for one error.
+const maxTablesOfFailure = 8
+
+// describeAccessFailures writes one line for failures with the same error. One policy can break every table whose
+// policies read its table.
+func describeAccessFailures(failures []compare.AccessFailure) effect {
+	first := failures[0]
+	if len(failures) == 1 {
+		return effect{answer.Textf("%s cannot run %s on %v: %s.",
+			formatRoles(first.Roles), formatCommands(first.Commands), tableSpan(first.Table), formatServerError(first.Error))}
+	}
+
+	var roles, tables []string
+	for _, f := range failures {
+		roles, tables = append(roles, f.Roles...), append(tables, f.Table.String())
+	}
+	roles, tables = slices.Compact(slices.Sorted(slices.Values(roles))), slices.Compact(tables)
+
+	where := answer.LiteralNames(tables[:min(len(tables), maxTablesOfFailure)])
+	if len(tables) > maxTablesOfFailure {
+		where = answer.Textf("%d tables, such as %v", len(tables), where)
+	}
+	return effect{answer.Textf("%s cannot use %v: %s.", formatRoles(roles), where, formatServerError(first.Error))}
 }
 
 // groupLostPrivileges omits the tables about whose privileges the linter says something.

@@ -34,6 +34,7 @@ func TestComparisonAppearsOnCardAndNeverRefuses(t *testing.T) {
 		SQL: "SELECT phone FROM customers WHERE id = $1", Role: "web", Usage: compare.Usage{Calls: 57600, CallsPerMinute: 39.7},
 		Error: compare.ServerError{Code: "42703", Message: `column "phone" does not exist`},
 	}
+	recursion := compare.ServerError{Code: "42P17", Message: `infinite recursion detected in policy for relation "members"`}
 	once := frequent
 	once.Usage = compare.Usage{Calls: 1, Since: time.Date(2026, 12, 1, 3, 0, 0, 0, time.UTC)}
 
@@ -53,9 +54,11 @@ func TestComparisonAppearsOnCardAndNeverRefuses(t *testing.T) {
 		{"the backfill of an earlier migration fails", compare.Report{
 			Statements: compare.StatementReport{Total: 9, Checked: 9, Failing: []compare.LiveStatement{once}},
 		}, ops.OK},
-		{"a policy is recursive", compare.Report{AccessFailures: []compare.AccessFailure{{
-			Access: access, Error: compare.ServerError{Code: "42P17", Message: `infinite recursion detected in policy for relation "members"`},
-		}}}, ops.Critical},
+		{"a policy is recursive", compare.Report{AccessFailures: []compare.AccessFailure{{Access: access, Error: recursion}}}, ops.Critical},
+		{"one policy breaks several tables", compare.Report{AccessFailures: []compare.AccessFailure{
+			{Access: access, Error: recursion},
+			{Access: compare.Access{Table: "public.notes", Roles: []string{"web"}, Commands: []string{"INSERT"}}, Error: recursion},
+		}}, ops.Critical},
 		{"privileges are lost", compare.Report{LostPrivileges: []compare.LostPrivilege{{Access: access}}}, ops.Warning},
 		{"a policy is wider", compare.Report{
 			Policies: []compare.PolicyChange{{Table: "public.letters", Before: &own, After: &wide, ChangesExistingRule: true}},

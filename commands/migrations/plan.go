@@ -27,7 +27,7 @@ func PlanCommand(t Tools) command.Command {
 		},
 		Answer: func(ctx context.Context, asker command.Asker, wanted wantedSteps, targets []ops.Target) (answer.View, error) {
 			mayMigrate := asker.IsAllowed(ops.RiskChange, targets[0])
-			wanted.skipsRehearsal = !mayMigrate
+			wanted.skipsRehearsal = !mayMigrate && !asker.AtTerminal // the operator has the passwords anyway
 			preview := func() (any, error) { return t.previewAndRehearseMigration(ctx, wanted, ops.RiskChange, planUpSteps) }
 			result, err, shared := sharedPlans.Do(fmt.Sprintf("%+v", wanted), preview)
 			if err != nil && shared && ctx.Err() == nil { // the first asker's time may have run out

@@ -29,7 +29,7 @@ func (m *migrationPreview) rehearse(ctx context.Context, t Tools, wanted wantedS
 		m.rehearsal.RefusalReason = "The run continues in the middle of a file."
 		return
 	case wanted.skipsRehearsal:
-		m.rehearsal.RefusalReason = "Rehearsals run in Slack, for people who may request the migration."
+		m.rehearsal.RefusalReason = "dbbot only rehearses for people who may request the migration."
 		return
 	}
 	m.rehearsal = t.Rehearsals.Rehearse(ctx, m.Target.Database, m.tracedSteps)

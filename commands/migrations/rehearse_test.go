@@ -129,8 +129,14 @@ func TestReadOnlyUserGetsNoRehearsal(t *testing.T) {
 	}
 	guest := command.Asker{CheckPermission: func(risk ops.Risk, _ ops.Target) (bool, string) { return risk == ops.RiskRead, "no" }}
 	view, err := call.Answer(t.Context(), guest, call.Targets)
-	if text := view.FormatText(); err != nil || strings.Contains(text, "traced") || !strings.Contains(text, "Rehearsals run in Slack, for people who may request the migration.") {
+	if text := view.FormatText(); err != nil || strings.Contains(text, "traced") || !strings.Contains(text, "dbbot only rehearses for people who may request the migration.") {
 		t.Errorf("got %v\n%s\nwant no rehearsal, and the reason", err, text)
+	}
+
+	operator := command.Asker{AtTerminal: true, CheckPermission: guest.CheckPermission}
+	view, err = call.Answer(t.Context(), operator, call.Targets)
+	if text := view.FormatText(); err != nil || !strings.Contains(text, "Rehearsed in") {
+		t.Errorf("at a terminal: got %v\n%s\nwant a rehearsal", err, text)
 	}
 }
 

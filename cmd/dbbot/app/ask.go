@@ -23,7 +23,7 @@ type AskCommand struct {
 // could not find out or did not understand the question.
 func (a AskCommand) Run(ctx context.Context, p *terminal.Process) error {
 	isMigration := strings.HasPrefix(strings.Join(a.Words, " "), "migrate ")
-	terminalApp, err := newTerminalAppForAnswers(a.Config, p, isMigration)
+	terminalApp, err := newTerminalAppForAnswers(a.Config, p, terminalUse{mayPlan: isMigration, mayRehearse: true})
 	if err != nil {
 		return err
 	}
@@ -45,8 +45,14 @@ func (a AskCommand) Run(ctx context.Context, p *terminal.Process) error {
 	return severityExitCode(view.Severity)
 }
 
-// newTerminalAppForAnswers creates the program for questions at a terminal. mayPlan gives it more time, for the plans of migrations.
-func newTerminalAppForAnswers(configPath string, p *terminal.Process, mayPlan bool) (*App, error) {
+// terminalUse says what the questions at a terminal may need.
+type terminalUse struct {
+	mayPlan     bool // plans of migrations need more time
+	mayRehearse bool // a rehearsal runs SQL that nobody has approved, so an agent gets none
+}
+
+// newTerminalAppForAnswers creates the program for questions at a terminal.
+func newTerminalAppForAnswers(configPath string, p *terminal.Process, use terminalUse) (*App, error) {
 	cfg, err := config.Load(configPath, p.Env, config.Need{})
 	if err != nil {
 		return nil, err
@@ -54,7 +60,12 @@ func newTerminalAppForAnswers(configPath string, p *terminal.Process, mayPlan bo
 	if cfg.Log.Level != "debug" { // the answer itself says everything that a warning would, also in mails from cron
 		cfg.Log.Level = "error"
 	}
-	if mayPlan {
+	for _, d := range cfg.Databases {
+		if d.Migrations != nil && !use.mayRehearse {
+			d.Migrations.Rehearse, d.Migrations.RehearsalURL = config.RehearseNever, ""
+		}
+	}
+	if use.mayPlan {
 		cfg.MinAnswerTimeout = max(cfg.MinAnswerTimeout, terminalPlanTimeout)
 		cfg.GitAnswerTimeout = max(cfg.GitAnswerTimeout, terminalPlanTimeout/2)
 	}

@@ -47,7 +47,7 @@ func (m MCPCommand) Run(ctx context.Context, p *terminal.Process) error {
 	if m.URL != "" || token != "" {
 		return m.forwardToServer(ctx, p, token)
 	}
-	a, err := newTerminalAppForAnswers(m.Config, p, true)
+	a, err := newTerminalAppForAnswers(m.Config, p, terminalUse{mayPlan: true})
 	if err != nil {
 		return err
 	}

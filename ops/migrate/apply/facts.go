@@ -8,6 +8,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
@@ -262,7 +263,8 @@ func (c *Conn) CountRows(ctx context.Context, countQueries []string) (countsByQu
 		// With row_security = off, PostgreSQL refuses the query instead of counting only the rows that this role may see.
 		settingsSQL := fmt.Sprintf("SELECT set_config('statement_timeout', '%d', true), set_config('row_security', 'off', true)",
 			max(1, time.Until(countUntil).Milliseconds()))
-		err := c.queryReadOnlyWithSetting(ctx, settingsSQL, explainLockTimeout, scanInto(&n), sql)
+		markedSQL := strings.Replace(sql, " ", " /* dbbot */ ", 1) // so that nobody takes it for a statement of the application
+		err := c.queryReadOnlyWithSetting(ctx, settingsSQL, explainLockTimeout, scanInto(&n), markedSQL)
 		if connect.SQLState(err) == pgerrcode.QueryCanceled {
 			n, err = lint.CountTimedOut, nil
 		}

@@ -1,5 +1,5 @@
 -- The statements of the application in this database, the most frequent first. $1 limits their number, and $2 the length
--- of a text. The filters omit utility statements, queries of catalogues and of migration tools, and dbbot's own counts.
+-- of a text. The filters omit utility statements, queries of catalogues and of migration tools, and dbbot's own queries.
 WITH /* dbbot */ recorded AS MATERIALIZED (
   SELECT * FROM {{schema}}.pg_stat_statements
   WHERE dbid = (SELECT oid FROM pg_database WHERE datname = current_database()) AND toplevel
@@ -8,7 +8,7 @@ WITH /* dbbot */ recorded AS MATERIALIZED (
   WHERE left(query, 2000) ~* '^(\s|\(|--[^\n]*\n|/\*([^*]|\*[^/])*\*/)*(select|insert|update|delete|merge|with)\M'
     AND left(query, 100) !~* '^\s*select\s+(\$\d+[\s;]*$|pg_|set_config|current_|(version|now)\()'
     AND query !~* '/\* dbbot \*/|\mdbbot(_\w+)?"?\.|_prisma_migrations|schema_migrations|__drizzle_migrations|\minformation_schema\.|\mfrom\s+only\s|\m(from|join)[\s(]+(pg_catalog\.)?pg_'
-    AND query NOT LIKE 'SELECT count(*) FROM (%) r'
+    AND query !~ '\m(to_regclass|has_[a-z]+_privilege|pg_(try_)?advisory_(un)?lock)\('
 ), listed AS (
   SELECT s.*, greatest(i.stats_reset, (to_jsonb(s) ->> 'stats_since')::timestamptz) AS since -- the column exists from PostgreSQL 17 on
   FROM (SELECT * FROM statements WHERE length(query) <= $2 ORDER BY calls DESC, queryid LIMIT $1) s, {{schema}}.pg_stat_statements_info i
