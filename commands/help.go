@@ -63,7 +63,7 @@ var helpParents = map[string]string{
 	"deploy wait": "deploy promote", "branches delete": "branches", "bloat": "vacuum", "tables": "sizes",
 	"cancel": "terminate", "settings": "check", "extensions": "check", "setup": "check",
 	"ping": "status", "cause": "status", "replication": "status", // only the server knows whether it has replicas
-	"whoami": "help", "agent list": "agent", "agent revoke": "agent", "series": "run",
+	"whoami": "help", "agent list": "agent", "agent revoke": "agent", "series": "run", "columns grant": "query",
 }
 
 // commandsInChapter sorts the commands of a chapter by their first word, and then by risk.

@@ -21,6 +21,7 @@ var helpTopics = []struct {
 		{"What is slow?", "slow"},
 		{"What is stuck?", "locks"},
 		{"What changed?", "timeline"},
+		{"What is in a table?", "query"},
 		{"Are we ready for production?", "check"},
 	}},
 	{answer.Section{ID: "topics", Title: "What do you want to change?"}, []helpEntry{
@@ -80,6 +81,8 @@ func (t Tools) buildExampleCall(asker command.Asker, about command.CommandInfo) 
 
 	target := t.Targets[i]
 	switch apps := command.FindAppsOfDatabase(t.Apps, target); {
+	case about.Path == command.QueryInfo.Path:
+		return command.NewCall(about.Path, "SELECT count(*) FROM users", target.Database), true
 	case about.HasArg(command.AppArg) && len(apps) > 0:
 		return command.AppCall(about.Path, apps[0].Name), true
 	case about.HasArg(command.DatabaseArg):
@@ -114,6 +117,8 @@ func (t Tools) isConfiguredFor(about command.CommandInfo, target ops.Target) boo
 		return len(command.FindAppsOfDatabase(t.Apps, target)) > 0
 	case "health":
 		return len(database.Endpoints) > 0
+	case "query", "columns":
+		return t.Queries.Service != nil && t.Queries.Service.IsConfigured(target.Database)
 	case "redis":
 		return t.Servers.RedisReader != nil
 	case "agent", "series":

@@ -8,6 +8,7 @@ import (
 	"github.com/dbbot/dbbot/commands"
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/commands/queries"
 	"github.com/dbbot/dbbot/ops/migrate"
 )
 
@@ -24,7 +25,9 @@ func TestHelpPagesMatchGoldenFiles(t *testing.T) {
 func TestCommandsOnFirstHelpPageParseAsWritten(t *testing.T) {
 	tools := fullyConfiguredTools()
 	all := AllCommands(tools)
-	view := commands.HelpStartView(tools.Wire(), Ana)
+	wired := tools.Wire()
+	wired.Queries.Service = queryLoginEverywhere{}
+	view := commands.HelpStartView(wired, Ana)
 	ExpectGolden(t, "help_first_page.golden", view.FormatText()+"\n")
 	tried := 0
 	lines := append(slices.Clone(view.Notes), view.Lead)
@@ -51,8 +54,8 @@ func TestCommandsOnFirstHelpPageParseAsWritten(t *testing.T) {
 			}
 		}
 	}
-	if tried != 15 {
-		t.Errorf("tried %d commands, want 15", tried)
+	if tried != 16 {
+		t.Errorf("tried %d commands, want 16", tried)
 	}
 	operator := Ana
 	operator.AtTerminal = true
@@ -83,7 +86,7 @@ func TestHelpHidesWhatIsNotConfigured(t *testing.T) {
 		bare := Ask(t, Tools{Targets: ShopTargets}, Ana, line).FirstAnswer().FormatText()
 		full := Ask(t, fullyConfiguredTools(), Ana, line).FirstAnswer().FormatText()
 
-		for _, word := range []string{"redis", "deploy", "backup", "migrate", "replication", "branches", "rewind", "restore"} {
+		for _, word := range []string{"redis", "deploy", "backup", "migrate", "replication", "branches", "rewind", "restore", "query"} {
 			if strings.Contains(bare, word) {
 				t.Errorf("%s without configuration: got\n%s\nwant no %q", line, bare, word)
 			}
@@ -116,3 +119,7 @@ func fullyConfiguredTools() Tools {
 		},
 	}
 }
+
+type queryLoginEverywhere struct{ queries.Service }
+
+func (queryLoginEverywhere) IsConfigured(string) bool { return true }
