@@ -15,21 +15,6 @@ import (
 
 type Reporter func(ctx context.Context, asker Asker, target ops.Target) Report
 
-// ReportOnDatabases reads all databases in parallel. If a database is down, its report says only that.
-func ReportOnDatabases(ctx context.Context, asker Asker, title, path string, targets []ops.Target, readReport Reporter) answer.View {
-	reports := ReadReports(ctx, targets, func(ctx context.Context, target ops.Target) Report {
-		r := readReport(ctx, asker, target)
-		if r.Down != nil {
-			return Report{ReportHeader: r.ReportHeader}
-		}
-		return r
-	})
-	if len(reports) == 1 {
-		return reports[0].FullView(title)
-	}
-	return BuildOverview(title, path, reports)
-}
-
 // MaxOverviewSections is how many reports get a section of their own, because nobody reads more on a phone. If there are more
 // reports, only those with a problem get a section. The others are rows of a table.
 const MaxOverviewSections = 25

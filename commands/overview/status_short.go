@@ -130,6 +130,7 @@ var questionsByTopic = map[ops.Topic]string{
 	postgres.SizeTopic:                  "sizes",
 	postgres.WraparoundTopic:            "vacuum",
 	postgres.AutovacuumTopic:            "vacuum",
+	postgres.LoadTopic:                  "slow",
 	postgres.CacheTopic:                 "slow",
 	postgres.ThroughputTopic:            "logs",
 	postgres.DeadlocksAndTempFilesTopic: "logs",
@@ -171,6 +172,9 @@ func (d DatabaseStatus) describeProblem(f ops.Finding) command.Problem {
 		if len(d.Migrations.Status.Pending) > 0 && f.Severity == ops.Warning {
 			p.Question = "migrate plan"
 		}
+	case postgres.LoadTopic:
+		section := d.FindingSection(f, databases.DescribedPIDs{})
+		p.Advice, p.Buttons = section.Lines, section.Buttons
 	case postgres.ServerTopic:
 		if !server.HasCrashed() && time.Duration(server.Uptime) < d.Status.Thresholds.RestartWarning {
 			p.Headline = answer.Textf("PostgreSQL started %s ago.", server.Uptime)
@@ -189,10 +193,17 @@ func (d DatabaseStatus) seesAllQueries() bool {
 	return d.Status.Activity.Fault == nil && d.Status.Activity.Value.Hidden+d.Status.Activity.Value.UntrackedCount == 0
 }
 
+// isOverloaded reports whether a problem names slow statements, although none of them may run for long.
+func (d DatabaseStatus) isOverloaded() bool {
+	return slices.ContainsFunc(d.Findings, func(f ops.Finding) bool { return f.Topic == postgres.LoadTopic && f.Severity >= ops.Warning })
+}
+
 func (d DatabaseStatus) describeSlowQueries() string {
 	switch activity := d.Status.Activity.Value; {
 	case activity.RunsSlowQuery():
 		return "longest query " + activity.LongestQueries[0].QueryAge.String()
+	case d.isOverloaded():
+		return ""
 	case !d.seesAllQueries():
 		return "slow queries unknown"
 	}
@@ -205,6 +216,8 @@ func (d DatabaseStatus) slowQueryFigure() answer.Text {
 		query := activity.LongestQueries[0]
 		statement := answer.LiteralSpan(ops.Printable(string(query.Query), answer.MaxNameRunes))
 		return answer.Figure("Longest query", answer.Textf("%s, session %d: %v", query.QueryAge, query.PID, statement))
+	case d.isOverloaded():
+		return nil
 	case !d.seesAllQueries():
 		return answer.Figure("Slow queries", answer.PlainText("unknown"))
 	}
