@@ -82,7 +82,7 @@ func (sq ShortQuestion) addWorstProblem(short *answer.View, r Report, worst Prob
 // addProblem leaves out the advice if a button leads to the question that gives it.
 func (sq ShortQuestion) addProblem(short *answer.View, target ops.Target, p Problem) {
 	buttons, lines := sq.problemButtons(target, p), []answer.Text{p.Headline}
-	if p.TitleIsNeeded && p.Title != short.Title {
+	if p.TitleIsNeeded {
 		lines[0] = answer.Textf("%s. %v", p.Title, p.Headline)
 	}
 	if leadsToQuestion := len(buttons) > len(p.Buttons); !leadsToQuestion || p.Topic == connectionTopic {

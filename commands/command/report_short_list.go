@@ -99,10 +99,16 @@ func (sq ShortQuestion) beginAnswerAboutAll(troubled, others []Report, unreadCou
 	case short.Severity == ops.Unknown:
 		short.Title = "No problem found, but not everything could be checked"
 	}
+
+	if len(troubled) == 0 && len(others) > 0 {
+		first := others[0]
+		short.Notification = answer.JoinTexts(": ", answer.PlainText(first.shortName()), answer.JoinTexts(" · ", first.factLines()...))
+	}
 	return short
 }
 
-// describeTroubled makes the worst problem the title, and says who else has one.
+// describeTroubled makes the worst problem the title, and says who else has one. A problem that
+// continues the title moves from its database to the top.
 func (sq ShortQuestion) describeTroubled(short *answer.View, troubled []Report) {
 	worst, others := troubled[0], troubled[1:]
 	problems, _ := worst.splitProblems()
@@ -111,29 +117,37 @@ func (sq ShortQuestion) describeTroubled(short *answer.View, troubled []Report) 
 		short.Title = sq.describeProblems(worst)
 	}
 	short.Notification = answer.Textf("%s: %v", worst.shortName(), problems[0].Headline)
+	if problems[0].TitleIsNeeded {
+		short.AddParagraph(ops.NoSeverity, problems[0].Headline).Buttons = sq.problemButtons(worst.Target, problems[0])
+		_, unknown := worst.splitProblems()
+		troubled[0].Short.Problems = slices.Concat(problems[1:], unknown)
+	}
 
 	names := strings.Join(ops.Map(others, Report.shortName), ", ")
 	if len(others) >= maxListedDatabases {
 		names = fmt.Sprintf("%d others", len(others))
 	}
 	if len(others) > 0 {
-		short.Lead = answer.Textf("%s %s, too.", names, ops.Plural(len(others), "has a problem", "have problems"))
+		short.AddParagraph(ops.NoSeverity, answer.Textf("%s %s, too.", names, ops.Plural(len(others), "has a problem", "have problems")))
 	}
+}
+
+// factLines show the fact that was asked for beside other databases.
+func (r Report) factLines() []answer.Text {
+	switch {
+	case r.Short.Lines != nil:
+		return r.Short.Lines
+	case r.isServerProblem:
+		return []answer.Text{answer.PlainText("Down with its server.")}
+	}
+	return []answer.Text{Sentence(r.Short.Fact)}
 }
 
 // addDatabase shows a database beside others. At most maxItems of its problems have their advice and buttons.
 func (sq ShortQuestion) addDatabase(short *answer.View, r Report, maxItems int) {
 	environment := answer.Textf("%s", answer.ShortName(r.Target.Environment))
-	lines := []answer.Text{answer.JoinTexts(" · ", answer.Text{answer.StrongSpan(r.shortName())}, environment)}
-	switch {
-	case r.Short.Lines != nil:
-		lines = append(lines, r.Short.Lines...)
-	case r.isServerProblem:
-		lines = append(lines, answer.PlainText("Down with its server."))
-	default:
-		lines = append(lines, Sentence(r.Short.Fact))
-	}
-	short.AddParagraph(ops.NoSeverity, lines...)
+	heading := answer.JoinTexts(" · ", answer.Text{answer.StrongSpan(r.shortName())}, environment)
+	short.AddParagraph(ops.NoSeverity, append([]answer.Text{heading}, r.factLines()...)...)
 
 	problems, unknown := r.splitProblems()
 	itemCount := min(len(problems), maxItems)

@@ -90,7 +90,7 @@ func (d DatabaseStatus) shortReport() command.ShortReport {
 	if d.Status.Down != nil {
 		if d.backups.Configured {
 			short.AddLines(nil, answer.Figure("Backup", answer.PlainText(d.describeBackup())))
-			short.Lines = answer.NonEmptyLines(answer.Capitalize(d.backups.ShortStatus()))
+			short.Lines = answer.NonEmptyLines(answer.Capitalize(d.describeBackupInSentence()))
 		}
 		return short
 	}
@@ -114,9 +114,13 @@ func (d DatabaseStatus) shortReport() command.ShortReport {
 	}
 	short.AddLines(nil, append(figures, answer.Figure("Backup", answer.PlainText(d.describeBackup())))...)
 
+	upkeep := answer.JoinNonEmpty(" · ", migrationState, d.describeBackupInSentence())
+	if !d.Migrations.Configured && !d.backups.Configured {
+		upkeep = "no migrations or backups configured"
+	}
 	short.Lines = answer.NonEmptyLines(
 		answer.JoinNonEmpty(" · ", d.ConnectionsFigure(), cmp.Or(d.describeSize(), "size unknown"), d.describeSlowQueries()),
-		answer.Capitalize(answer.JoinNonEmpty(" · ", migrationState, d.backups.ShortStatus(), replication)))
+		answer.Capitalize(answer.JoinNonEmpty(" · ", upkeep, replication)))
 	short.Cells = []answer.Text{connections, size, answer.PlainText(d.describeBackupAge())}
 	return short
 }
@@ -207,7 +211,7 @@ func (d DatabaseStatus) describeSlowQueries() string {
 	case !d.seesAllQueries():
 		return "slow queries unknown"
 	}
-	return "no slow query running"
+	return "no slow queries"
 }
 
 func (d DatabaseStatus) slowQueryFigure() answer.Text {
@@ -249,6 +253,13 @@ func (d DatabaseStatus) describeBackup() string {
 		return d.describeBackupAge() + " old, not verified"
 	}
 	return d.describeBackupAge() + " old, verified"
+}
+
+func (d DatabaseStatus) describeBackupInSentence() string {
+	if d.backups.Fault != nil || d.backups.NewestVerified() == nil {
+		return d.backups.ShortStatus()
+	}
+	return "backup " + d.describeBackup()
 }
 
 func (d DatabaseStatus) describeBackupAge() string {

@@ -63,7 +63,7 @@ func TestShortStatusHasTruthfulTitleAndFigures(t *testing.T) {
 		{2, unread, ops.Unknown, "No database is read yet", "down", 0},
 		{1, unread, ops.Unknown, "shop00 was not read in time", "down", 0},
 		{1, hidden, ops.Unknown, "Not everything about shop00 could be checked", "Slow queries unknown", 1},
-		{2, hidden, ops.Unknown, "No problem found, but not everything could be checked", "no slow query", 0},
+		{2, hidden, ops.Unknown, "No problem found, but not everything could be checked", "no slow queries", 0},
 	} {
 		first := Ask(t, newShopTools(tt.count, tt.change), Ana, "status").FirstAnswer()
 		if first.Title != tt.title || first.Severity != tt.severity || strings.Count(first.FormatText(), tt.text) != tt.times {
