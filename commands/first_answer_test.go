@@ -22,6 +22,7 @@ import (
 	"github.com/dbbot/dbbot/ops/platform/neon"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/diagnose"
+	"github.com/dbbot/dbbot/ops/postgres/errorfacts"
 	"github.com/dbbot/dbbot/ops/postgres/explain"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/trend"
@@ -41,7 +42,7 @@ var askedFacts = map[string]askedFact{
 	"agent list":      {pattern: `1 valid token|abc`},
 	"agent revoke":    {args: "abc", pattern: `abc`},
 	"audit":           {pattern: `#42`},
-	"audit approvals": {pattern: `(?i)(0|no) approvals? in the last 31 days`},
+	"audit approvals": {pattern: `Nobody approved a request in the last 31 days`},
 	"backup before":   {args: "2h orders", pattern: `orders-20261123-030000-7f3a|2026-11-23 03:00`},
 	"backup list":     {pattern: `6 h|2026-11-23 03:00`},
 	"backup schedule": {pattern: `2026-11-24 03:00|18 h`},
@@ -188,7 +189,7 @@ func newTeamCommands(t *testing.T, targets []ops.Target, urls map[ops.Target]str
 
 	wired := tools.Wire()
 	wired.Reader, wired.Explainer, wired.Diagnoser = reader, explain.New(reader), diagnose.New(reader, log)
-	wired.Overview.ReadSizes, wired.Overview.ReadErrorFacts = reader.Sizes, reader.ReadErrorFacts
+	wired.Overview.ReadSizes, wired.Overview.ReadErrorFacts = reader.Sizes, errorfacts.Reader{Server: reader}.Read
 	wired.Requests.AgentTokens, wired.Requests.AgentURL = fakeAgentTokens{}, "https://dbbot.example.com/mcp"
 	return commands.All(wired)
 }

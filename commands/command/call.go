@@ -336,12 +336,15 @@ func (c Command) DeclarationFault() string {
 	return ""
 }
 
-// WithAnswerNote adds a note before the notes of the answer.
+// WithAnswerNote adds a note to the short answer and to the details.
 func (b BoundCall) WithAnswerNote(note answer.Text) BoundCall {
 	response := b.Answer
 	b.Answer = func(ctx context.Context, asker Asker, targets []ops.Target) (answer.View, error) {
 		view, err := response(ctx, asker, targets)
 		view.Notes = slices.Insert(slices.Clone(view.Notes), 0, note)
+		if view.Short != nil {
+			view.Short = new(view.Short.WithNotes(note))
+		}
 		return view, err
 	}
 	return b

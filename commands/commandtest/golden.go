@@ -19,7 +19,7 @@ func WithoutReadTime(text string) string {
 
 // WithoutMachineDetails removes what differs between machines.
 func WithoutMachineDetails(text string) string {
-	text = regexp.MustCompile(`(Redis|state database): OK, [0-9.]+ ms`).ReplaceAllString(text, "$1: OK, TIME")
+	text = regexp.MustCompile(`((?:Redis|state database): (?:OK, )?)[0-9.]+ ms`).ReplaceAllString(text, "${1}TIME")
 	version := fmt.Sprintf("%s, %s/%s", runtime.Version(), runtime.GOOS, runtime.GOARCH)
 	return regexp.MustCompile(regexp.QuoteMeta(version)).ReplaceAllString(text, "GO, OS/ARCH")
 }

@@ -85,14 +85,14 @@ func TestDiagnoseOfTypedAddressNeedsPermissionAndHidesPassword(t *testing.T) {
 		"diagnose host=db.example.com password=hunter2":                               "Change it: ALTER ROLE",
 		"diagnos postgres://app:hunter2@db.example.com/shop":                          "Change it: ALTER ROLE",
 		"status postgres://app:hunter2@db.example.com/shop":                           "There is no database called",
-		"frobnicate password=hunter2":                                                 "Unknown command:",
+		"frobnicate password=hunter2":                                                 "is not sure what",
 		"diagnose ordrs":                                                              "Did you mean orders?",
 	} {
 		output := ask(line, may(true))
 		if !strings.Contains(output, want) || strings.Contains(output, "hunter2") {
 			t.Errorf("%s: got %s, want %q and no password", line, output, want)
 		}
-		needsWarning := strings.Contains(want, "There is no ") || strings.Contains(want, "Unknown command") // the other refusals are about the password
+		needsWarning := strings.Contains(want, "There is no ") || strings.Contains(want, "is not sure what") // the other refusals are about the password
 		if strings.Contains(output, "contains a password or key") != needsWarning {
 			t.Errorf("%s: has a warning = %t, want the opposite: %s", line, !needsWarning, output)
 		}
