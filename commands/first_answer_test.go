@@ -14,16 +14,20 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/parse"
+	"github.com/dbbot/dbbot/commands/queries"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/audit"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/platform/neon"
+	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/diagnose"
 	"github.com/dbbot/dbbot/ops/postgres/errorfacts"
 	"github.com/dbbot/dbbot/ops/postgres/explain"
+	"github.com/dbbot/dbbot/ops/postgres/load"
+	"github.com/dbbot/dbbot/ops/query"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/trend"
 )
@@ -66,6 +70,7 @@ var askedFacts = map[string]askedFact{
 	"migrate plan":    {args: "orders", pattern: `ALTER TABLE orders ADD COLUMN note text`},
 	"migrate status":  {args: "orders", pattern: `1 (migration )?(is )?pending`},
 	"ping":            {pattern: `ms, PostgreSQL \d+`, perDatabase: true},
+	"query":           {args: "SELECT note FROM parcels orders", pattern: `(?i)(0|no) rows`},
 	"redis":           {pattern: `Redis is not configured\n`},
 	"replication":     {pattern: `No replica`, perDatabase: true},
 	"request":         {args: "42", pattern: `End session 4242`},
@@ -191,6 +196,13 @@ func newTeamCommands(t *testing.T, targets []ops.Target, urls map[ops.Target]str
 	wired.Reader, wired.Explainer, wired.Diagnoser = reader, explain.New(reader), diagnose.New(reader, log)
 	wired.Overview.ReadSizes, wired.Overview.ReadErrorFacts = reader.Sizes, errorfacts.Reader{Server: reader}.Read
 	wired.Requests.AgentTokens, wired.Requests.AgentURL = fakeAgentTokens{}, "https://dbbot.example.com/mcp"
+	wired.LoadMeter = load.NewMeter(reader, nil)
+
+	mayQuery := map[ops.Risk]policy.Rule{policy.QueryRows: {Allow: Ana.Groups}}
+	wired.Queries = queries.Tools{
+		Service: emptyTableService{}, Audit: emptyTableService{},
+		Policy: policy.Policy{Entries: []policy.Entry{{Environments: []string{"*"}, Rules: mayQuery}}},
+	}
 	return commands.All(wired)
 }
 
@@ -207,6 +219,23 @@ func (fakeAgentTokens) ListAgentTokens(context.Context, ops.PersonID) ([]ops.Age
 }
 
 func (fakeAgentTokens) RevokeAgentToken(context.Context, ops.Person, string) error { return nil }
+
+// emptyTableService answers every query without rows. It is the audit log, too.
+type emptyTableService struct{}
+
+func (emptyTableService) IsConfigured(string) bool { return true }
+
+func (emptyTableService) Run(context.Context, string, query.Statement) (r query.Result, err error) {
+	return r, nil
+}
+
+func (emptyTableService) PlanGrants(context.Context, string) (g query.Grants, err error) {
+	return g, nil
+}
+
+func (emptyTableService) ApplyGrants(context.Context, string, query.Grants) error { return nil }
+
+func (emptyTableService) RecordAuditEntry(context.Context, audit.Entry) error { return nil }
 
 type noAlarms struct{}
 

@@ -56,9 +56,9 @@ func TestKeyMessagesMatchGoldenScreens(t *testing.T) {
 
 // newCardScreens returns the cards of a migration that waits for approval, that runs, and that has failed.
 func newCardScreens(t *testing.T) (screens []screen) {
-	planned := NewRehearsedFixture(t, SampleRehearsal()).Plan(t, "migrate up orders")
+	planned := NewRehearsedFixture(t, SampleRehearsal()).Plan(t, "migrate up 1 orders")
 	pending := PendingRequest(func(r *approval.Request) {
-		r.Command, r.EncodedCall, r.Risk = "migrate up", "migrate up orders", ops.RiskChange
+		r.Command, r.EncodedCall, r.Risk = "migrate up", "migrate up 1 orders", ops.RiskChange
 		r.PlanView, r.Reason = MarshalView(planned.View), "gift notes before Friday"
 	})
 
