@@ -99,7 +99,12 @@ func addTableNotes(view *answer.View, tables []query.Table, target ops.Target) {
 }
 
 func ungrantedSection(columns []string, target ops.Target) *answer.Section {
-	section := answer.Paragraph(ops.NoSeverity, answer.Textf("Queries cannot read %v yet.", columnNames(columns)))
+	names := columnNames(columns)
+	if len(columns) > maxNamedColumns {
+		names = answer.PlainText(ops.FormatCount(len(columns), "new column"))
+	}
+
+	section := answer.Paragraph(ops.NoSeverity, answer.Textf("Queries cannot read %v yet.", names))
 	section.ID, section.Buttons = "ungranted_columns", []answer.Button{grantButton(target)}
 	return section
 }
