@@ -16,6 +16,7 @@ type check struct {
 	topics []ops.Topic            // problems of the status on these topics belong to the error
 
 	isAboutConnecting bool // a server that is down explains the error
+	isAboutServer     bool // the databases of one server share the evidence
 }
 
 var (
@@ -39,12 +40,14 @@ var checks = [errorcause.CheckCount]check{
 	errorcause.CheckRole:             {judge: inquiry.judgeRole},
 	errorcause.CheckDatabaseName:     {judge: inquiry.judgeDatabaseName},
 	errorcause.CheckConnectionLimits: {judge: inquiry.judgeConnectionLimits, topics: connectionTopics, isAboutConnecting: true},
-	errorcause.CheckFreeConnections:  {judge: inquiry.judgeFreeConnections, topics: connectionTopics, isAboutConnecting: true},
-	errorcause.CheckBusySessions:     {judge: inquiry.judgeBusySessions, topics: lockTopics, isAboutConnecting: true},
-	errorcause.CheckBlockers:         {judge: inquiry.judgeBlockers, topics: lockTopics},
-	errorcause.CheckDeadlocks:        {judge: inquiry.judgeDeadlocks, topics: []ops.Topic{postgres.DeadlocksAndTempFilesTopic}},
-	errorcause.CheckReadOnly:         {judge: inquiry.judgeReadOnly, topics: []ops.Topic{postgres.WritesTopic}},
-	errorcause.CheckStorageLimit:     {judge: inquiry.judgeStorageLimit, topics: []ops.Topic{postgres.SizeTopic}},
+	errorcause.CheckFreeConnections: {
+		judge: inquiry.judgeFreeConnections, topics: connectionTopics, isAboutConnecting: true, isAboutServer: true,
+	},
+	errorcause.CheckBusySessions: {judge: inquiry.judgeBusySessions, topics: lockTopics, isAboutConnecting: true},
+	errorcause.CheckBlockers:     {judge: inquiry.judgeBlockers, topics: lockTopics},
+	errorcause.CheckDeadlocks:    {judge: inquiry.judgeDeadlocks, topics: []ops.Topic{postgres.DeadlocksAndTempFilesTopic}},
+	errorcause.CheckReadOnly:     {judge: inquiry.judgeReadOnly, topics: []ops.Topic{postgres.WritesTopic}},
+	errorcause.CheckStorageLimit: {judge: inquiry.judgeStorageLimit, topics: []ops.Topic{postgres.SizeTopic}},
 
 	errorcause.CheckUniqueKey:    {judge: inquiry.judgeUniqueKey},
 	errorcause.CheckConstraint:   {judge: inquiry.judgeConstraint},

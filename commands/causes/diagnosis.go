@@ -39,8 +39,17 @@ func Diagnose(asker command.Asker, pasted errorcause.Error, databases []Database
 
 	// Most errors that people paste come from production, so it wins if the evidence does not decide.
 	slices.SortStableFunc(inquiries, func(a, b inquiry) int { return rankEnvironment(a.target()) - rankEnvironment(b.target()) })
+
+	check, byServer := checks[pasted.Check], map[string]evidence{}
 	for _, i := range inquiries {
-		d.addEvidence(i.Database, checks[pasted.Check].gather(i))
+		found, isShared := byServer[i.Status.ServerAddress]
+		if !isShared {
+			found = check.gather(i)
+		}
+		if check.isAboutServer && found.weight == excluded {
+			byServer[i.Status.ServerAddress] = found
+		}
+		d.addEvidence(i.Database, found)
 	}
 
 	slices.SortStableFunc(d.groups, func(a, b evidenceGroup) int { return cmp.Compare(b.weight, a.weight) })
@@ -82,9 +91,9 @@ func (d Diagnosis) FindDatabase() (_ Database, found bool) {
 	return best.databases[0], !hasRival || best.weight >= fitsError
 }
 
-// IsRelated reports whether a problem of the status belongs to the error.
-func (d Diagnosis) IsRelated(problem answer.Section) bool {
-	return isAbout(problem, checks[d.pasted.Check].topics)
+// IsRelated reports whether problems of the status on a topic belong to the error.
+func (d Diagnosis) IsRelated(topicID string) bool {
+	return isAbout(topicID, checks[d.pasted.Check].topics)
 }
 
 // Cause is the explanation in one line.
@@ -100,11 +109,18 @@ func (d Diagnosis) title() string {
 func (d Diagnosis) lead() answer.Text {
 	switch best := d.best(); {
 	case best.title == "":
-		return answer.JoinTexts(" ", d.describeInnerError(), fillTemplate(d.pasted.Causes, d.pasted))
+		return answer.JoinTexts(" ", d.describeInnerError(), fillTemplate(d.pasted.Remark, d.pasted), d.listPossibleCauses())
 	case best.isIndirect:
 		return answer.Textf("%v.", fillTemplate(d.pasted.Title, d.pasted))
 	}
 	return nil
+}
+
+func (d Diagnosis) listPossibleCauses() answer.Text {
+	if d.pasted.Causes == "" {
+		return nil
+	}
+	return answer.Textf("Possible causes: %v", fillTemplate(d.pasted.Causes, d.pasted))
 }
 
 // describeInnerError names the failed migration and its error, as far as the pasted text has them.

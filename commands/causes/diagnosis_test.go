@@ -61,8 +61,8 @@ func TestMissingTableLeadsToPendingMigrations(t *testing.T) {
 
 func TestTimeoutLeadsToLoad(t *testing.T) {
 	database := newDatabase(HealthyStatus(Orders), "a:1")
-	database.Problems = []answer.Section{{
-		ID: postgres.LoadTopic.ID, Title: "Load", Severity: ops.Warning, Summary: answer.PlainText("12 sessions are busy"),
+	database.Problems = []command.Problem{{
+		Topic: postgres.LoadTopic, Severity: ops.Warning, Headline: answer.PlainText("12 sessions are busy"),
 		Buttons: []answer.Button{command.DatabaseCallButton("slow", Orders)},
 	}}
 	expectFirstAnswer(t, "timeout", diagnose("canceling statement due to statement timeout", database),
@@ -71,9 +71,9 @@ func TestTimeoutLeadsToLoad(t *testing.T) {
 
 func TestUnrelatedProblemGetsLastLineAndButton(t *testing.T) {
 	production, staging := newDatabase(HealthyStatus(Orders), "a:1"), newDatabase(HealthyStatus(Reporting), "b:1")
-	staging.Problems = []answer.Section{{
-		ID: postgres.BlockedTopic.ID, Severity: ops.Critical, Summary: answer.PlainText("3 sessions are blocked"),
-		Lines: answer.NonEmptyLines("End the blocker."),
+	staging.Problems = []command.Problem{{
+		Topic: postgres.BlockedTopic, Severity: ops.Critical, Headline: answer.PlainText("3 sessions are blocked."),
+		Advice: answer.NonEmptyLines("End the blocker."),
 	}}
 
 	short := diagnose(`relation "carts" does not exist`, staging, production).Short

@@ -15,9 +15,12 @@ import (
 
 // Database is what dbbot has read from one database in which the error may have happened.
 type Database struct {
-	Status   postgres.Status
-	Facts    errorfacts.Report
-	Problems []answer.Section // the warnings and critical findings of its status, the worst first
+	Status postgres.Status
+	Facts  errorfacts.Report
+
+	// The warnings and critical findings of its status, the worst first.
+	Problems        []command.Problem
+	ProblemSections []answer.Section // for the details
 
 	KnowsMigrations   bool // dbbot has compared the database with its migration folder
 	PendingMigrations int
@@ -46,6 +49,9 @@ type evidence struct {
 	lines []answer.Text
 	fix   answer.Text // replaces the general fix
 
+	// contrast replaces text if the answer is about another database. It is set for facts that are too important for small print.
+	contrast answer.Text
+
 	buttons    []answer.Button
 	isIndirect bool // title and text do not say what the error was
 }
@@ -64,35 +70,32 @@ func (i inquiry) databaseName() string { return answer.ShortName(i.target().Data
 
 // findProblem returns the worst problem of the status on one of the topics.
 func (i inquiry) findProblem(topics ...ops.Topic) (_ evidence, found bool) {
-	index := slices.IndexFunc(i.Problems, func(s answer.Section) bool { return isAbout(s, topics) })
+	index := slices.IndexFunc(i.Problems, func(p command.Problem) bool { return isAbout(p.Topic.ID, topics) })
 	if index < 0 {
 		return evidence{}, false
 	}
 
-	const maxLines = 4 // its reason, its fix and its first facts
-	problem := i.Problems[index]
-	return evidence{
-		weight: fitsError, severity: problem.Severity, text: formatProblem(problem),
-		lines: problem.Lines[:min(len(problem.Lines), maxLines)], buttons: problem.Buttons,
-	}, true
+	p := i.Problems[index]
+	return evidence{weight: fitsError, severity: p.Severity, text: formatProblem(p), lines: p.Advice, buttons: p.Buttons}, true
 }
 
-func isAbout(problem answer.Section, topics []ops.Topic) bool {
-	return slices.ContainsFunc(topics, func(t ops.Topic) bool { return t.ID == problem.ID })
+func isAbout(topicID string, topics []ops.Topic) bool {
+	return slices.ContainsFunc(topics, func(t ops.Topic) bool { return t.ID == topicID })
 }
 
-func formatProblem(problem answer.Section) answer.Text {
-	return answer.Textf("%s", answer.Capitalize(endSentence(problem.Headline())))
+func formatProblem(p command.Problem) answer.Text {
+	if p.TitleIsNeeded {
+		return answer.JoinTexts(" ", command.Sentence(p.Title), p.Headline)
+	}
+	return p.Headline
 }
-
-func endSentence(text string) string { return strings.TrimSuffix(text, ".") + "." }
 
 func newEvidence(w weight, format string, args ...any) evidence {
 	return evidence{weight: w, text: answer.Textf(format, args...)}
 }
 
 func newUnreadEvidence(fault *ops.Error) evidence {
-	return newEvidence(notChecked, "Not checked. %s", answer.Capitalize(endSentence(fault.Message)))
+	return newEvidence(notChecked, "Not checked. %v", command.Sentence(fault.Message))
 }
 
 // templatePattern matches code and names in the texts of a kind.

@@ -81,9 +81,9 @@ func TestAnswerSaysWhichDatabaseHasTheMissingColumn(t *testing.T) {
 	clustertest.Exec(t, te.productionURL, `ALTER TABLE "Teacher" ADD bio text`)
 
 	expectFirstAnswer(t, "only in staging", te.paste(t, "The column `Teacher.timeZone` does not exist", Reporting, Orders),
-		"orders has no column Teacher.timeZone", "reporting: Teacher.timeZone exists now")
+		"orders has no column Teacher.timeZone", "reporting: Teacher.timeZone exists there")
 	expectFirstAnswer(t, "only in production", te.paste(t, "The column `Teacher.bio` does not exist", Reporting, Orders),
-		"reporting has no column Teacher.bio", "orders: Teacher.bio exists now")
+		"reporting has no column Teacher.bio", "orders: Teacher.bio exists there")
 }
 
 func TestHolderOfMigrationLockGetsButton(t *testing.T) {

@@ -58,7 +58,7 @@ func (i inquiry) judgeUniqueKey() evidence {
 		behind := newEvidence(provesCause, "%v gives new rows ids that may already exist. That happens after rows were imported with their ids.",
 			literalName(key.Sequence))
 		behind.title = "The sequence of " + plainName(table.Name) + " is behind its rows"
-		behind.fix = answer.Text{repair}
+		behind.fix = answer.Textf("Move it past the rows: %v", repair)
 		return behind
 	default:
 		duplicate.text = answer.Textf("%v Its sequence is ahead of all rows now.", duplicate.text)

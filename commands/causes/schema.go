@@ -42,6 +42,7 @@ func (i inquiry) describeMissing(w weight, kind, name string) evidence {
 
 func describeExisting(name string) evidence {
 	existing := newEvidence(hasNames, "%v exists now.", literalName(name))
+	existing.contrast = answer.Textf("%v exists there.", literalName(name))
 	existing.fix = answer.PlainText("If the error goes on, the application uses another database or search path. Check its DATABASE_URL.")
 	return existing
 }
@@ -109,6 +110,7 @@ func (i inquiry) judgeColumn() evidence {
 func (i inquiry) describeStaleCache(w weight, name string) evidence {
 	stale := newEvidence(w, "%v exists. If the application uses this database, the API's schema cache is stale.", literalName(name))
 	stale.title = fmt.Sprintf("%s has %s, but the API does not know it", i.databaseName(), plainName(name))
+	stale.contrast = answer.Textf("%v exists there.", literalName(name))
 	stale.fix = answer.Textf("Reload the cache: %v", answer.RecommendedStatement("NOTIFY pgrst, 'reload schema';"))
 	return stale
 }

@@ -28,7 +28,9 @@ func (d Diagnosis) Short() *answer.View {
 	}
 	fix.Buttons = d.buildButtons()
 
-	addOtherProblems(short, d.listUnrelatedProblems(), "Also on", 1)
+	if problems := d.listUnrelatedProblems(); len(problems) > 0 {
+		addUnrelatedProblem(short, problems[0])
+	}
 	if len(notes) > 0 {
 		short.Notes = []answer.Text{answer.JoinTexts(" ", notes...)}
 	}
@@ -54,9 +56,13 @@ func (d Diagnosis) splitEvidence() (lines, notes []answer.Text) {
 
 	others := d.groups[1:]
 	for _, group := range others[:min(len(others), maxOtherGroups)] {
-		if group.weight >= hasNames || group.weight == best.weight {
+		switch {
+		case group.contrast != nil:
+			group.text = group.contrast
 			lines = append(lines, d.formatEvidence(group))
-		} else {
+		case group.weight >= fitsError || group.weight == best.weight:
+			lines = append(lines, d.formatEvidence(group))
+		default:
 			notes = append(notes, d.formatEvidence(group))
 		}
 	}
@@ -81,22 +87,24 @@ func (d Diagnosis) buildButtons() []answer.Button {
 
 // problem is a problem of the status, with its database.
 type problem struct {
-	answer.Section
-	target ops.Target
+	command.Problem
+	target   ops.Target
+	isOutage bool
 }
 
 func listProblems(databases []Database) (problems []problem) {
 	for _, database := range databases {
 		target := database.Status.Target
 		if down := database.Status.Down; down != nil {
-			section := answer.Section{ID: downSectionID, Severity: postgres.DownSeverity(down), Summary: answer.PlainText(down.Message)}
-			problems = append(problems, problem{section, target})
+			outage := command.DownProblem("", down)
+			outage.Severity = postgres.DownSeverity(down)
+			problems = append(problems, problem{Problem: outage, target: target, isOutage: true})
 		}
 
-		for _, section := range database.Problems {
-			isPlainRestart := section.ID == postgres.ServerTopic.ID && !database.Status.Server.Value.HasCrashed()
+		for _, p := range database.Problems {
+			isPlainRestart := p.Topic == postgres.ServerTopic && !database.Status.Server.Value.HasCrashed()
 			if !isPlainRestart {
-				problems = append(problems, problem{section, target})
+				problems = append(problems, problem{Problem: p, target: target})
 			}
 		}
 	}
@@ -105,43 +113,21 @@ func listProblems(databases []Database) (problems []problem) {
 	return problems
 }
 
-const downSectionID = "database"
-
 // listUnrelatedProblems leaves out the problems that the evidence covers.
 func (d Diagnosis) listUnrelatedProblems() []problem {
 	return slices.DeleteFunc(listProblems(d.databases), func(p problem) bool {
 		return slices.ContainsFunc(d.groups, func(group evidenceGroup) bool {
 			isInGroup := slices.ContainsFunc(group.databases, func(other Database) bool { return other.Status.Target == p.target })
-			isShownOutage := p.ID == downSectionID && group.weight >= fitsError
-			isShownSequence := p.ID == postgres.NextIDsTopic.ID && d.pasted.Check == errorcause.CheckUniqueKey && group.weight == provesCause
-			return isInGroup && (isShownOutage || isShownSequence || d.IsRelated(p.Section) && group.weight >= fitsError)
+			isShownOutage := p.isOutage && group.weight >= fitsError
+			isShownSequence := p.Topic == postgres.NextIDsTopic && d.pasted.Check == errorcause.CheckUniqueKey && group.weight == provesCause
+			return isInGroup && (isShownOutage || isShownSequence || d.IsRelated(p.Topic.ID) && group.weight >= fitsError)
 		})
 	})
 }
 
-// addOtherProblems gives each of the worst problems one line, and adds a button for the status.
-func addOtherProblems(short *answer.View, problems []problem, opening string, maxLines int) {
-	if len(problems) == 0 {
-		return
-	}
-
-	shown := problems[:min(len(problems), maxLines)]
-	var last *answer.Section
-	for _, p := range shown {
-		where := answer.ShortName(p.target.Database)
-		if p.NeedsTitle {
-			where += " (" + answer.TitleInSentence(p.Title) + ")"
-		}
-
-		text := answer.Textf("%s %s: %s", opening, where, endSentence(p.Summary.String()))
-		last = short.AddParagraph(p.Severity, text)
-	}
-
-	last.Buttons = []answer.Button{command.NamedDatabaseCallButton("status", problems[0].target)}
-	if hidden := len(problems) - len(shown); hidden > 0 {
-		last.Summary = answer.Textf("%v The status has %s.", last.Summary, ops.FormatCount(hidden, "more problem"))
-		last.Buttons = []answer.Button{command.CallButton(command.NewCall("status"))}
-	}
+func addUnrelatedProblem(short *answer.View, p problem) {
+	line := answer.Textf("Also on %s: %v", answer.ShortName(p.target.Database), formatProblem(p.Problem))
+	short.AddParagraph(p.Severity, line).Buttons = []answer.Button{command.NamedDatabaseCallButton("status", p.target)}
 }
 
 // UnknownShort writes the first answer about an error that dbbot does not know. The problems of the databases may explain
@@ -159,11 +145,18 @@ func UnknownShort(pasted errorcause.Error, databases []Database) *answer.View {
 		checked := answer.Textf("It connects to %s, and the status has no problem that explains the error.", joinDatabaseNames(databases))
 		short.Lead = answer.JoinTexts(" ", short.Lead, checked)
 	}
-	addOtherProblems(short, problems, "On", maxProblems)
+
+	for _, p := range problems[:min(len(problems), maxProblems)] {
+		line := answer.Textf("%v %v", answer.StrongSpan(answer.ShortName(p.target.Database)+":"), formatProblem(p.Problem))
+		short.AddParagraph(p.Severity, line).Buttons = p.Buttons
+	}
+	if hidden := len(problems) - maxProblems; hidden > 0 {
+		short.Notes = []answer.Text{answer.Textf("The details have %s.", ops.FormatCount(hidden, "more problem"))}
+	}
 
 	advice := short.AddParagraph(ops.NoSeverity, answer.PlainText("If the error has a cause below it, paste that too. If it is new, see what has changed."))
 	if len(databases) > 0 {
-		advice.Buttons = []answer.Button{command.CallButton(command.NewCall("timeline"))}
+		advice.Buttons = []answer.Button{command.CallButton(command.NewCall("timeline")), command.CallButton(command.NewCall("status"))}
 	}
 	return short
 }

@@ -88,8 +88,10 @@ func databaseErrorView(diagnosis causes.Diagnosis, database causes.Database, que
 			Severity: postgres.DownSeverity(down), Summary: answer.PlainText(down.MessageWithHint()),
 		})
 	}
-	for _, problem := range ops.Filter(database.Problems, diagnosis.IsRelated) {
-		view.AddWithSeverity(&problem)
+	for _, problem := range database.ProblemSections {
+		if diagnosis.IsRelated(problem.ID) {
+			view.AddWithSeverity(&problem)
+		}
 	}
 
 	if question != "" {
@@ -135,11 +137,21 @@ func (t Tools) readErrorDatabase(ctx context.Context, asker command.Asker, paste
 		})
 
 	status.Asker = asker
+	problems := append(status.listProblems(), ops.Map(files, newServerFilesProblem)...)
+	problems = ops.Filter(problems, func(p command.Problem) bool { return p.Severity >= ops.Warning })
+	answer.SortWorstFirst(problems, func(p command.Problem) ops.Severity { return p.Severity })
+
 	report := command.Report{Sections: append(status.sections(), files...)}
 	return causes.Database{
-		Status: status.Status, Facts: facts, Problems: report.ProblemSections(),
+		Status: status.Status, Facts: facts, Problems: problems, ProblemSections: report.ProblemSections(),
 		KnowsMigrations:   status.Migrations.Configured && status.Migrations.Finding().Severity != ops.Unknown,
 		PendingMigrations: len(status.Migrations.Status.Pending),
 		SuspendsWhenIdle:  t.Databases[target.Database].SuspendsWhenIdle,
+	}
+}
+
+func newServerFilesProblem(s answer.Section) command.Problem {
+	return command.Problem{
+		Topic: ops.Topic{ID: s.ID, Title: s.Title}, Severity: s.Severity, Headline: command.Sentence(s.Headline()), Advice: s.Lines,
 	}
 }

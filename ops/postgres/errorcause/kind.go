@@ -14,7 +14,8 @@ type Kind struct {
 	codes   string             // SQLSTATEs and codes of Prisma and PostgREST, separated by blanks
 
 	Title  string // only what the error itself proves
-	Causes string // what may be behind it; empty if the title says everything
+	Remark string // what else is certain; may be empty
+	Causes string // the possible causes, of which dbbot knows none for sure; may be empty
 	Fix    string
 
 	Check    Check  // the fact on the server that tells the causes apart

@@ -77,7 +77,7 @@ var apiKinds = []Kind{
 		pattern: message(`could not choose the best candidate function`),
 		codes:   "PGRST203",
 		Title:   "Several functions fit this call",
-		Causes:  "They have the same name and the same argument names.",
+		Remark:  "They have the same name and the same argument names.",
 		Fix:     "Drop the outdated function, or rename its arguments.",
 	},
 	{

@@ -6,7 +6,7 @@ var loginKinds = []Kind{
 	{
 		pattern: message(`circuit breaker`, `ECIRCUITBREAKER`, `too many authentication (?:failures|errors)`),
 		Title:   "Supabase's pooler blocks new connections for a while",
-		Causes:  "It does that after many logins with a wrong password, or if it cannot reach the database.",
+		Remark:  "It does that after many logins with a wrong password, or if it cannot reach the database.",
 		Fix:     "Replace the old password in every deployment and job. Then wait some minutes.",
 		Check:   CheckReachable, Question: "diagnose", Refusal: TooManyFailedLogins,
 	},
@@ -24,7 +24,7 @@ var loginKinds = []Kind{
 			`URL must start with the protocol`, `is not a valid URL`, `URIError: URI malformed`),
 		codes:  "P1013",
 		Title:  "The driver cannot read the URL",
-		Causes: "Special characters in the password, or quotes around the value, make a database URL invalid.",
+		Remark: "Special characters in the password, or quotes around the value, make a database URL invalid.",
 		Fix: "Percent-encode the password: `%40` for @, `%23` for #, `%2F` for /. Remove quotes from the variable's " +
 			"value.",
 	},
@@ -68,7 +68,7 @@ var loginKinds = []Kind{
 		pattern: message(
 			`exceeded the (?:\w+ ){0,3}quota`, `(?:compute time|data transfer) quota exceeded`, `HTTP status 402`),
 		Title:  "The project has used up a quota of its plan",
-		Causes: "The provider suspends the database until the next billing period.",
+		Remark: "The provider suspends the database until the next billing period.",
 		Fix:    "Look at the usage in the provider's console. Upgrade the plan, or wait for the next period.",
 		Check:  CheckReachable, Question: "diagnose", Refusal: QuotaExceeded,
 	},
@@ -97,7 +97,7 @@ var loginKinds = []Kind{
 			`self[- _]signed[ _]cert`, `unable[ _]to[ _]verify[ _](?:the first certificate|leaf)`,
 			`unable[ _]to[ _]get[ _](?:local )?issuer`, `certificate verify failed`, `certificate was not trusted`),
 		Title:  "The application does not trust the server's certificate",
-		Causes: "Supabase and Amazon sign it with their own authority, which Node.js does not know.",
+		Remark: "Supabase and Amazon sign it with their own authority, which Node.js does not know.",
 		Fix:    "Download the provider's CA certificate, and give it to the driver: `ssl: { ca }` or `sslrootcert`.",
 		Check:  CheckTLS, Question: "diagnose",
 	},

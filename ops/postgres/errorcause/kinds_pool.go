@@ -6,14 +6,14 @@ var poolKinds = []Kind{
 	{
 		pattern: message(`MaxClientsInSessionMode`, `EMAXCONNSESSION`, `max clients reached`),
 		Title:   "Supabase's pooler is full in session mode",
-		Causes:  "In this mode, each client keeps a server connection, also while it is idle.",
+		Remark:  "In this mode, each client keeps a server connection, also while it is idle.",
 		Fix:     "Use transaction mode for the application: port 6543. Keep port 5432 for migrations.",
 		Check:   CheckFreeConnections, Question: "connections", Refusal: PoolerLimitReached,
 	},
 	{
 		pattern: message(`max_client_conn`, `EMAXCONN\b`, `max client connections reached`, `no more connections allowed`),
 		Title:   "The pooler has reached its limit of clients",
-		Causes:  "This is the pooler's own limit, not that of PostgreSQL.",
+		Remark:  "This is the pooler's own limit, not that of PostgreSQL.",
 		Fix: "Give each instance of the application a smaller pool, and create it only once. Or raise the pooler's " +
 			"limit.",
 		Check: CheckFreeConnections, Question: "connections", Refusal: PoolerLimitReached,
@@ -100,7 +100,7 @@ var poolKinds = []Kind{
 		pattern: message(`prepared statement (?:<statement> )?(?:already exists|does not exist)`),
 		codes:   "42P05 26000",
 		Title:   "A prepared statement belongs to another session",
-		Causes:  "A pooler in transaction mode gives one session to several clients.",
+		Remark:  "A pooler in transaction mode gives one session to several clients.",
 		Fix: "With Prisma, add `pgbouncer=true` to DATABASE_URL. With postgres.js or Drizzle on it, set `prepare: " +
 			"false`.",
 	},
@@ -114,7 +114,7 @@ var poolKinds = []Kind{
 	{
 		pattern: message(`no transactions support in neon-http`, `transactions are not supported in HTTP mode`),
 		Title:   "Neon's HTTP driver cannot run transactions",
-		Causes:  "It keeps no session between statements.",
+		Remark:  "It keeps no session between statements.",
 		Fix:     "Use `db.batch`, or the WebSocket driver `drizzle-orm/neon-serverless` with a `Pool`.",
 	},
 }

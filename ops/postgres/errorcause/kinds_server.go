@@ -5,7 +5,7 @@ var serverKinds = []Kind{
 	{
 		pattern: message(`project size limit`),
 		Title:   "The project has reached Neon's storage limit",
-		Causes:  "Reads still work, but writes fail.",
+		Remark:  "Reads still work, but writes fail.",
 		Fix:     "Drop or truncate what you do not need, or upgrade the plan.",
 		Check:   CheckStorageLimit, Question: "sizes",
 	},
@@ -66,7 +66,7 @@ var serverKinds = []Kind{
 	{
 		pattern: message(`canceling statement due to user request`),
 		Title:   "Somebody cancelled the statement",
-		Causes:  "A person can do that, or a timeout of the driver.",
+		Remark:  "A person can do that, or a timeout of the driver.",
 		Fix:     "If nobody did, check whether the statement is slow.",
 		Check:   CheckBlockers, Question: "slow",
 	},
@@ -149,7 +149,7 @@ var serverKinds = []Kind{
 			`not accepting commands`, `wraparound data loss`, `must be vacuumed within`,
 			`multixact "members" limit exceeded`),
 		Title:  "The transaction ids are almost used up",
-		Causes: "PostgreSQL refuses writes before none is left.",
+		Remark: "PostgreSQL refuses writes before none is left.",
 		Fix:    "End the oldest transaction, then run `VACUUM` in the named database.",
 		Check:  CheckTransactionIDs, Question: "vacuum",
 	},
@@ -176,7 +176,7 @@ var serverKinds = []Kind{
 	{
 		pattern: message(`collation version mismatch`, `different collation version`, `created using collation version`),
 		Title:   "The server sorts text differently since an upgrade",
-		Causes:  "Indexes of text may be wrong.",
+		Remark:  "Indexes of text may be wrong.",
 		Fix:     "Rebuild the indexes of text, then run `ALTER DATABASE … REFRESH COLLATION VERSION`.",
 		Check:   CheckCollation, Question: "check",
 	},

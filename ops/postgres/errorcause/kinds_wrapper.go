@@ -12,14 +12,14 @@ var wrapperKinds = []Kind{
 	{
 		pattern: message(`(?:FUNCTION|MIDDLEWARE)_INVOCATION_TIMEOUT`, `task timed out after`),
 		Title:   "A function ran longer than Vercel allows",
-		Causes:  "It may have waited for the database, or for another service.",
+		Causes:  "It waited for the database, or for another service.",
 		Fix:     "If the database is not slow, look for other slow calls in the function's log.",
 		Check:   CheckBlockers, Question: "slow",
 	},
 	{
 		pattern: message(`TypeError: fetch failed`),
 		Title:   "An HTTP request of the application failed",
-		Causes:  "Node.js does not say here which one. Supabase's client and Neon's driver use HTTP, too.",
+		Remark:  "Node.js does not say here which one. Supabase's client and Neon's driver use HTTP, too.",
 		Fix:     "Log `error.cause` in the application, and paste that text.",
 		Check:   CheckReachable, Question: "logs",
 	},
@@ -29,7 +29,7 @@ var wrapperKinds = []Kind{
 var drizzleWrapper = []Kind{{
 	pattern:  message(`DrizzleQueryError`, `failed query:`),
 	Title:    "Drizzle names only the statement that failed",
-	Causes:   "The database's error is in the property `cause`, which this text lacks.",
+	Remark:   "The database's error is in the property `cause`, which this text lacks.",
 	Fix:      "Log `error.cause` in the application, and paste that text.",
 	Check:    CheckReachable,
 	Question: "logs",
