@@ -38,10 +38,11 @@ func (i inquiry) judgeMigrationLock() evidence {
 		return held
 	}
 
+	advice := "It may be migrating. If it stays idle, end it."
 	if holder.StateAge >= minForgottenAge {
-		held.title = "A forgotten session holds Prisma's migration lock"
+		held.title, advice = "A forgotten session holds Prisma's migration lock", "End the session."
 	}
-	held.fix = answer.PlainText("End the session. If it came through a pooler, give Prisma Migrate a direct URL.")
+	held.fix = answer.Textf("%s If it came through a pooler, give Prisma Migrate a direct URL.", advice)
 	held.buttons = databases.EndSessionButtons(i.asker, i.target(), holder)
 	return held
 }

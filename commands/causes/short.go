@@ -126,8 +126,12 @@ func (d Diagnosis) listUnrelatedProblems() []problem {
 }
 
 func addUnrelatedProblem(short *answer.View, p problem) {
-	line := answer.Textf("Also on %s: %v", answer.ShortName(p.target.Database), formatProblem(p.Problem))
-	short.AddParagraph(p.Severity, line).Buttons = []answer.Button{command.NamedDatabaseCallButton("status", p.target)}
+	database := answer.ShortName(p.target.Database)
+	command.AddUnrelatedProblem(short, database+" has a problem", command.Problem{
+		Severity: p.Severity,
+		Headline: answer.Textf("Also on %s: %v", database, formatProblem(p.Problem)),
+		Buttons:  []answer.Button{command.NamedDatabaseCallButton("status", p.target)},
+	})
 }
 
 // UnknownShort writes the first answer about an error that dbbot does not know. The problems of the databases may explain
@@ -149,6 +153,7 @@ func UnknownShort(pasted errorcause.Error, databases []Database) *answer.View {
 	for _, p := range problems[:min(len(problems), maxProblems)] {
 		line := answer.Textf("%v %v", answer.StrongSpan(answer.ShortName(p.target.Database)+":"), formatProblem(p.Problem))
 		short.AddParagraph(p.Severity, line).Buttons = p.Buttons
+		short.Severity = max(short.Severity, p.Severity)
 	}
 	if hidden := len(problems) - maxProblems; hidden > 0 {
 		short.Notes = []answer.Text{answer.Textf("The details have %s.", ops.FormatCount(hidden, "more problem"))}
