@@ -91,7 +91,7 @@ SELECT json_build_object(
       SELECT json_agg(CASE grantee WHEN 0 THEN 'public' ELSE pg_get_userbyid(grantee) END ORDER BY grantee)
       FROM aclexplode(nspacl) WHERE privilege_type = 'USAGE' AND grantee <> nspowner))
     FROM pg_namespace, wanted w WHERE lower(nspname) = lower(w.schema) ORDER BY nspname = w.schema DESC LIMIT 1),
-  -- Behind Supabase's pooler, the user is the role, a dot and the project.
+-- Behind Supabase's pooler, the user is the role, a dot and the project.
   'role', (SELECT json_build_object('name', rolname, 'login', rolcanlogin, 'connects', has_database_privilege(oid, current_database(), 'CONNECT'),
       'expired', CASE WHEN rolvaliduntil < now() AND isfinite(rolvaliduntil) THEN extract(epoch FROM now() - rolvaliduntil) END)
     FROM pg_roles, wanted w WHERE lower(rolname) IN (lower(w.role), lower(split_part(w.role, '.', 1))) ORDER BY rolname = w.role DESC LIMIT 1),
@@ -106,7 +106,7 @@ SELECT json_build_object(
     WHERE datname = current_database() AND (usename = 'authenticator' OR application_name ILIKE 'postgrest%')),
   'missing_api_schemas', (SELECT json_agg(DISTINCT exposed) FROM setting, regexp_split_to_table(value, '[\s,"]+') exposed
     WHERE name = 'pgrst.db_schemas' AND exposed <> '' AND NOT EXISTS (SELECT FROM pg_namespace WHERE nspname = exposed)),
-  -- 72707369 is the key of Prisma Migrate's advisory lock.
+-- 72707369 is the key of Prisma Migrate's advisory lock.
   'migration_lock', (SELECT pid FROM pg_locks WHERE locktype = 'advisory' AND granted AND database = (SELECT oid FROM here)
     AND (classid, objid, objsubid) = (0, 72707369, 1) LIMIT 1),
   'prisma_history', (SELECT oid FROM relation WHERE relname = '_prisma_migrations' AND relkind = 'r'
