@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
@@ -23,11 +24,10 @@ var (
 	lockTopics = []ops.Topic{
 		postgres.BlockedTopic, postgres.LocksTopic, postgres.IdleInTransactionTopic, postgres.LongestRunningTopic, postgres.LoadTopic,
 	}
-	connectionTopics    = []ops.Topic{postgres.ConnectionsTopic}
-	schemaTopics        = []ops.Topic{migrations.MigrationsTopic}
-	temporaryFilesTopic = ops.Topic{ID: "temporary_files", Title: "Temporary files now"}
-	diskTopics          = []ops.Topic{
-		postgres.SizeTopic, postgres.WALTopic, postgres.ArchivingTopic, postgres.ReplicationTopic, temporaryFilesTopic,
+	connectionTopics = []ops.Topic{postgres.ConnectionsTopic}
+	schemaTopics     = []ops.Topic{migrations.MigrationsTopic}
+	diskTopics       = []ops.Topic{
+		postgres.SizeTopic, postgres.WALTopic, postgres.ArchivingTopic, postgres.ReplicationTopic, databases.TemporaryFilesTopic,
 	}
 )
 

@@ -107,7 +107,7 @@ func outsideTablesSections(tables postgres.TableSizes, databaseSize ops.Bytes) (
 func ServerFilesSections(files postgres.ServerFiles, t postgres.Thresholds) []answer.Section {
 	sections := temporaryFilesSections(files.TemporaryFiles.Value)
 	if files.TemporaryFiles.Fault != nil {
-		sections = append(sections, command.UnreadSection(temporaryFilesTopic, files.TemporaryFiles.Fault))
+		sections = append(sections, command.UnreadSection(TemporaryFilesTopic, files.TemporaryFiles.Fault))
 	}
 	if wal := files.CheckWAL(t); wal.Severity != ops.OK || files.WAL.Value.Bytes >= minNotableBytes {
 		if wal.Severity == ops.OK {

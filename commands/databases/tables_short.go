@@ -56,7 +56,7 @@ func serverFilesProblems(files postgres.ServerFiles, t postgres.Thresholds) (pro
 	}
 	if bytes := files.TemporaryFiles.Value.Bytes; bytes >= minNotableBytes {
 		problems = append(problems, command.Problem{
-			Topic: temporaryFilesTopic, Severity: ops.Warning, Question: "activity",
+			Topic: TemporaryFilesTopic, Severity: ops.Warning, Question: "activity",
 			Headline: answer.Textf("Temporary files use %s of the disk now.", bytes),
 		})
 	}

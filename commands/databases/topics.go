@@ -8,6 +8,6 @@ var (
 	statementsTopic     = ops.Topic{ID: "statements", Title: "Statements"}
 	tableTopic          = ops.Topic{ID: "table", Title: "Table"}
 	tablesTopic         = ops.Topic{ID: "tables", Title: "Tables"}
-	temporaryFilesTopic = ops.Topic{ID: "temporary_files", Title: "Temporary files now"}
+	TemporaryFilesTopic = ops.Topic{ID: "temporary_files", Title: "Temporary files now"}
 	wholeSizeTopic      = ops.Topic{ID: "size", Title: "Whole size"}
 )
