@@ -95,7 +95,7 @@ func toAsk(queries []Query, store func(q Query, conn *ask.Conn, answer []byte, e
 	converted := make([]ask.Query, len(queries))
 	for i, q := range queries {
 		converted[i] = ask.Query{
-			Statements: q.statements, Args: q.args,
+			Statements: q.statements, Args: q.args, Requirements: q.requirements(),
 			Store: func(conn *ask.Conn, answer []byte, err error) {
 				if conn != nil {
 					q.sentFor = conn.Server
@@ -184,7 +184,7 @@ func addHistoryTableLookup(queries []Query, d Database) []Query {
 		if !q.readsHistory() {
 			continue
 		}
-		q.historyTable = tableName
+		q.historyTable, q.historyRequirements = tableName, newHistoryRequirements(d, tableName)
 		pathSQL := findTableSchemaSQL(tableName)
 		if d.HistorySchema != "" {
 			table := pgx.Identifier{d.HistorySchema, tableName}.Sanitize()

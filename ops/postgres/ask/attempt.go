@@ -7,6 +7,8 @@ import (
 	"errors"
 	"slices"
 	"time"
+
+	"github.com/dbbot/dbbot/ops"
 )
 
 // receiveFunc receives the answer of a query, or the error with which the server refused it.
@@ -48,7 +50,7 @@ type attempt struct {
 	hasAnswer         bool    // the server has answered at least one query
 	hasLostPrepared   bool    // the session does not have the prepared statements that dbbot expects
 	statStatementsErr error   // why the schema of pg_stat_statements is unknown
-	repeats           []Query // to run again without the WAL position, or with the schema of pg_stat_statements
+	repeats           []Query // to run again: they meet their requirements, or their SQL has changed
 }
 
 func (a *attempt) run(ctx context.Context, wasOpen bool, queries []Query) error {
@@ -57,7 +59,7 @@ func (a *attempt) run(ctx context.Context, wasOpen bool, queries []Query) error 
 		schemaQuery := Query{Statements: func(Server) []string { return []string{statStatementsSchemaSQL} }}
 		queries = append([]Query{schemaQuery}, queries...)
 	}
-	err := a.runPipeline(ctx, wasOpen, queries)
+	err := a.runPipeline(ctx, wasOpen, ops.Map(queries, a.replaceByRequirements))
 	if err != nil || a.repeats == nil {
 		return err
 	}
@@ -66,6 +68,13 @@ func (a *attempt) run(ctx context.Context, wasOpen bool, queries []Query) error 
 
 func (a *attempt) handleAnswer(q Query, answer []byte, err error) {
 	a.hasAnswer = true
+	if !q.HasForeignSQL && isPreparedStatementLost(err) {
+		a.hasLostPrepared = true
+	}
+	if q.checksRequirementsOf != nil {
+		a.handleRequirementsAnswer(*q.checksRequirementsOf, answer, err)
+		return
+	}
 	if q.Store == nil { // added by run
 		a.setStatStatementsSchema(answer, err)
 		return
@@ -82,9 +91,7 @@ func (a *attempt) handleAnswer(q Query, answer []byte, err error) {
 		a.repeats = append(a.repeats, q)
 		return
 	}
-	if !q.HasForeignSQL && isPreparedStatementLost(err) {
-		a.hasLostPrepared = true
-	}
+	a.forgetRequirementsAfter(q, err)
 	if q.ReadsBackendPID {
 		a.prepared.detectDirectConn(a.session, answer)
 	}

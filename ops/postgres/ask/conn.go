@@ -44,6 +44,9 @@ type Conn struct {
 	URLSettingsSQL    string   // settings of the URL as a statement for one transaction; empty if the URL has none
 	Server            Server   // what is known about the server that answered last
 
+	hasOwnerFallback bool            // the owner's connection runs the queries that this role may not run
+	metRequirements  map[string]bool // by the statement that has checked them
+
 	useLock    chan struct{}  // holds one element while somebody uses the connection
 	lastUsed   time.Time      // time of the last release
 	session    *pgconn.PgConn // nil before the first use and after a failure
@@ -61,6 +64,7 @@ func NewConn(config ConnConfig) (*Conn, error) {
 	c := &Conn{
 		Config: config, Driver: &address.DriverConfig("").Config, UnknownParameters: address.UnknownParameters,
 		URLSettingsSQL: connect.TransactionSettingsSQL(address.Settings), useLock: make(chan struct{}, 1),
+		metRequirements: map[string]bool{},
 	}
 	c.Driver.MaxProtocolMessageBodyLen = maxMessageBytes
 	c.trackSuccessfulDials()
@@ -71,6 +75,7 @@ func (c *Conn) CloneUnconnected() *Conn {
 	clone := &Conn{
 		Config: c.Config, Driver: c.Driver.Copy(), UnknownParameters: c.UnknownParameters,
 		URLSettingsSQL: c.URLSettingsSQL, useLock: make(chan struct{}, 1),
+		hasOwnerFallback: c.hasOwnerFallback, metRequirements: map[string]bool{},
 	}
 	clone.trackSuccessfulDials()
 	return clone

@@ -71,6 +71,7 @@ func (c *Client) AddDatabase(reader, owner ConnConfig) (*Database, error) {
 	if err != nil {
 		return nil, err
 	}
+	conn.hasOwnerFallback = owner.URL != ""
 	d := &Database{Reader: conn, Log: c.log, client: c, spareConns: make(chan *Conn, maxSpareConns)}
 	for range maxSpareConns {
 		d.spareConns <- conn.CloneUnconnected()

@@ -21,11 +21,15 @@ type Query struct {
 	// query. conn is nil until the server has answered.
 	Store func(conn *Conn, answer []byte, err error)
 
+	Requirements Requirements
+
 	HasForeignSQL       bool // contains SQL of somebody else: it is never prepared, and its transaction is rolled back
 	ReadsBackendPID     bool // its answer has the process id of the session as "backend"
 	ReadsStatStatements bool // reads pg_stat_statements
 	ReadsWALPosition    bool // reads the WAL position, among other values
 	MayNeedOwner        bool // the owner's connection runs it if the reading role is not allowed to
+
+	checksRequirementsOf *Query // set if this query is sent in place of that one
 }
 
 // Server has the properties of a server on which the SQL of queries depends.

@@ -176,13 +176,6 @@ func (r *Report) planAsReaderOrOwner(ctx context.Context, reader *postgres.Reade
 // statement about tables that dbbot's reading role may not read, for example how many rows have no value in a column.
 func (r *Report) HidesRowCounts() bool { return r.AsOwner && r.GivenAsSQL }
 
-// saveSearchPathSQL stores the schemas of the statement's search path for reach.sql, which runs with the safe search path
-// again.
-const (
-	saveSearchPathSQL = "SELECT pg_catalog.set_config('dbbot.path', pg_catalog.current_schemas(true)::pg_catalog.text, true)"
-	safeSearchPathSQL = "SET LOCAL search_path TO pg_catalog, pg_temp"
-)
-
 // maxTypeGuesses limits how many parameters without a known type are cast to text, one after another.
 const maxTypeGuesses = 8
 
@@ -201,7 +194,7 @@ func (r *Report) planOnSearchPath(ctx context.Context, reader *postgres.Reader, 
 	var planContext postgres.Reading[PlanContext]
 	contextQuery := postgres.QueryInto("reach", &planContext).
 		WithListArgs(p.names, p.calledNames, p.qualifiedNames).WithArgs(fmt.Sprint(p.writes)).
-		WithPreludes(p.searchPathSQL, saveSearchPathSQL, safeSearchPathSQL)
+		WithPreludes(p.searchPathSQL, postgres.SaveSearchPathSQL, postgres.SafeSearchPathSQL)
 	header := reader.RunQueriesAs(ctx, r.Target.Database, role, contextQuery)
 	r.Took += header.Took
 	r.Fault = cmp.Or(header.Down, planContext.Fault)
@@ -215,6 +208,11 @@ func (r *Report) planOnSearchPath(ctx context.Context, reader *postgres.Reader, 
 			Message: "To plan this statement, PostgreSQL might run code of this database: " + code +
 				". dbbot runs no such code, so there is no plan.",
 		}
+		return
+	}
+	if r.PlanContext.forbidsAllTables() { // the server would log its refusal
+		refusal := &ops.Error{Cause: &pgconn.PgError{Code: pgerrcode.InsufficientPrivilege}}
+		r.Fault = r.explainPlanError(refusal, header.Server.Value.User)
 		return
 	}
 	for range maxTypeGuesses {
@@ -236,6 +234,12 @@ func (r *Report) planOnSearchPath(ctx context.Context, reader *postgres.Reader, 
 		p = p.castParameterToText(parameter)
 	}
 	r.Fault = r.explainPlanError(r.Fault, header.Server.Value.User)
+}
+
+// forbidsAllTables reports whether a statement names tables, and the role may read none of them.
+func (p PlanContext) forbidsAllTables() bool {
+	named := ops.Filter(p.Tables, func(t PlanTable) bool { return t.IsNamed })
+	return len(named) > 0 && !slices.ContainsFunc(named, func(t PlanTable) bool { return t.MayUseSchema && t.MayRead })
 }
 
 // findUntypedParameter returns the parameter, such as $1, whose type PostgreSQL could not determine. It returns an empty string

@@ -1,0 +1,154 @@
+package postgres
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/jackc/pgerrcode"
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres/ask"
+)
+
+// conditionsByFile has the requirements of the query files that an ordinary role, or an ordinary database, may not meet.
+var conditionsByFile = map[string][]ask.Condition{
+	"promoted":        {mayExecute("pg_ls_waldir()")},
+	"wal":             {mayExecute("pg_ls_waldir()")},
+	"temporary":       {mayExecute("pg_ls_tmpdir(oid)")},
+	"unarchived":      {mayExecute("pg_ls_archive_statusdir()")},
+	"ready_passwords": {maySelect("pg_authid")},
+	"setting_files":   {maySelect("pg_file_settings"), mayExecute("pg_show_all_file_settings()")},
+	"server_log": {
+		requireObject("to_regnamespace('dbbot_log') IS NOT NULL", pgerrcode.InvalidSchemaName, "schema dbbot_log"),
+		requirePrivilege("has_schema_privilege('dbbot_log', 'USAGE')", "schema dbbot_log"),
+		requireObject("to_regprocedure('dbbot_log.recent()') IS NOT NULL", pgerrcode.UndefinedFunction, "function recent"),
+		mayExecute("dbbot_log.recent()"),
+	},
+	unfinishedQueryFile: mayReadTable(`SELECT c.oid FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+    WHERE n.nspname = 'dbbot_migrations' AND c.relname = 'steps'`),
+	nextIDsQueryFile: {{
+		SQL: `NOT EXISTS (SELECT FROM pg_depend d JOIN pg_sequence s ON s.seqrelid = d.objid
+    JOIN pg_class t ON t.oid = d.refobjid JOIN pg_namespace n ON n.oid = t.relnamespace
+    WHERE d.classid = 'pg_class'::regclass AND d.refclassid = 'pg_class'::regclass
+      AND ` + expandPlaceholders("{{people's schemas}}", oldestVersion) + ` AND NOT (has_schema_privilege(n.oid, 'USAGE')
+      AND has_table_privilege(t.oid, 'SELECT') AND has_sequence_privilege(s.seqrelid, 'SELECT')))`,
+		Refusal: permissionDenied("a table with a sequence"), OnlyIfOwnerHelps: true,
+	}},
+}
+
+// requirements returns what a server must offer so that it does not refuse the query, and log that.
+func (q Query) requirements() ask.Requirements {
+	switch {
+	case q.readsHistory():
+		return q.historyRequirements
+	case q.usesStatStatements():
+		return ask.Requirements{Conditions: statStatementsConditions(q.fileText())}
+	}
+	return ask.Requirements{Conditions: conditionsByFile[q.fileName]}
+}
+
+// permissionDenied returns PostgreSQL's error for a missing privilege. explainDeniedRead reads the name of the object.
+func permissionDenied(object string) *pgconn.PgError {
+	return predictedError(pgerrcode.InsufficientPrivilege, "permission denied for "+object)
+}
+
+func predictedError(code, message string) *pgconn.PgError {
+	return &pgconn.PgError{Severity: "NOT SENT", Code: code, Message: message}
+}
+
+func requirePrivilege(sql, object string) ask.Condition {
+	return ask.Condition{SQL: sql, Refusal: permissionDenied(object)}
+}
+
+func requireObject(sql, code, object string) ask.Condition {
+	return ask.Condition{SQL: sql, Refusal: predictedError(code, object+" does not exist")}
+}
+
+func mayExecute(function string) ask.Condition {
+	return requirePrivilege("has_function_privilege('"+function+"', 'EXECUTE')", "function "+function)
+}
+
+func maySelect(systemTable string) ask.Condition {
+	return requirePrivilege("has_table_privilege('"+systemTable+"', 'SELECT')", "table "+systemTable)
+}
+
+// mayReadTable returns the conditions for reading all rows of a table. oidSQL is a query that finds it.
+func mayReadTable(oidSQL string) []ask.Condition {
+	holdsForTable := func(condition string) string {
+		return "SELECT " + condition + " FROM pg_class WHERE oid = (" + oidSQL + ")"
+	}
+	hiddenRows := permissionDenied("rows of the table")
+	hiddenRows.Routine = rowSecurityRoutine
+
+	return []ask.Condition{
+		requireObject(holdsForTable("true"), pgerrcode.UndefinedTable, "the table"),
+		requirePrivilege(
+			holdsForTable("has_schema_privilege(relnamespace, 'USAGE') AND has_any_column_privilege(oid, 'SELECT')"), "the table"),
+		{SQL: holdsForTable("NOT row_security_active(oid)"), Refusal: hiddenRows},
+	}
+}
+
+// rowSecurityRoutine is the function of PostgreSQL that refuses a query if row security would hide rows.
+const rowSecurityRoutine = "check_enable_rls"
+
+// SaveSearchPathSQL stores the schemas of the search path in the setting dbbot.path. SafeSearchPathSQL then lets a query
+// read them with only PostgreSQL's own names in sight.
+const (
+	SaveSearchPathSQL = "SELECT pg_catalog.set_config('dbbot.path', pg_catalog.current_schemas(true)::pg_catalog.text, true)"
+	SafeSearchPathSQL = "SET LOCAL search_path TO pg_catalog, pg_temp"
+)
+
+// newHistoryRequirements finds the table of the migration history by the rules of addHistoryTableLookup.
+func newHistoryRequirements(d Database, table string) ask.Requirements {
+	named := "SELECT c.oid, c.relkind, n.nspname FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace " +
+		"WHERE c.relname = " + ops.QuoteLiteral(table)
+	if d.HistorySchema != "" {
+		inSchema := "SELECT oid FROM (" + named + ") t WHERE nspname = " + ops.QuoteLiteral(d.HistorySchema)
+		return ask.Requirements{Conditions: mayReadTable(inSchema)}
+	}
+
+	onPathOrUnique := `WITH named AS (` + named + `) SELECT coalesce(
+    (SELECT oid FROM named JOIN unnest(current_setting('dbbot.path')::name[]) WITH ORDINALITY p (nspname, place)
+      USING (nspname) ORDER BY place LIMIT 1),
+    (SELECT min(oid) FROM named WHERE relkind = 'r' AND nspname <> 'dbbot' HAVING count(*) = 1))`
+	return ask.Requirements{
+		Preludes:   []string{migrationSearchPathSQL(d), SaveSearchPathSQL, SafeSearchPathSQL},
+		Conditions: mayReadTable(onPathOrUnique),
+	}
+}
+
+// statStatementsConditions returns the conditions for a query of pg_stat_statements. After pg_upgrade, the extension can
+// be older than the server, and lack a view or a column.
+func statStatementsConditions(querySQL string) []ask.Condition {
+	const schema = "(SELECT extnamespace FROM pg_extension WHERE extname = 'pg_stat_statements')"
+	hasColumn := func(view, column string) string {
+		return fmt.Sprintf("EXISTS (SELECT FROM pg_class c JOIN pg_attribute a ON a.attrelid = c.oid "+
+			"WHERE c.relnamespace = %s AND c.relname = '%s' AND a.attname = '%s')", schema, view, column)
+	}
+	requireColumnSince := func(version int, column string) ask.Condition {
+		isOlder := fmt.Sprintf("current_setting('server_version_num')::int < %d0000", version)
+		return requireObject(isOlder+" OR "+hasColumn("pg_stat_statements", column), pgerrcode.UndefinedColumn, column)
+	}
+
+	conditions := []ask.Condition{
+		requireObject(schema+" IS NOT NULL", pgerrcode.UndefinedTable, "pg_stat_statements"),
+		requirePrivilege("has_schema_privilege("+schema+", 'USAGE')", "the schema of the extension"),
+	}
+	if strings.Contains(querySQL, "pg_stat_statements_info") {
+		hasView := hasColumn("pg_stat_statements_info", "stats_reset")
+		conditions = append(conditions, requireObject(hasView, pgerrcode.UndefinedTable, "pg_stat_statements_info"))
+	}
+	if strings.Contains(querySQL, "{{statement jit time}}") {
+		conditions = append(conditions, requireColumnSince(15, "jit_generation_time"))
+	}
+	if strings.Contains(querySQL, "{{statement io time}}") {
+		conditions = append(conditions, requireColumnSince(17, "shared_blk_read_time"))
+	}
+
+	// pg_settings has the settings of a library only if the server has loaded it.
+	return append(conditions, ask.Condition{
+		SQL:     "EXISTS (SELECT FROM pg_settings WHERE name = 'pg_stat_statements.max')",
+		Refusal: predictedError(pgerrcode.ObjectNotInPrerequisiteState, "pg_stat_statements is not loaded"),
+	})
+}
