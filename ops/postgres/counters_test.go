@@ -17,7 +17,7 @@ func TestStatusWarnsAboutRecentRiseInStatisticsCounters(t *testing.T) {
 	t.Parallel()
 	url := clustertest.Start(t, nil).URL("postgres")
 	limits := DefaultThresholds()
-	limits.TempBytesWarning = 1 << 20
+	limits.TempBytesWarning, limits.CacheHitsWarning, limits.RollbacksWarning = 1<<20, 99, 10
 	r := newTestReader(t, Database{URL: ops.Secret(url), Thresholds: limits})
 	clustertest.Exec(t, url, "CREATE TABLE parcels AS SELECT n, repeat('x', 1000) AS note FROM generate_series(1, 30000) n")
 	readStatus(t, r)
@@ -38,7 +38,11 @@ func TestStatusWarnsAboutRecentRiseInStatisticsCounters(t *testing.T) {
 			pgtest.ExecInNewSession(url, "SET work_mem = '64kB'",
 				"SELECT count(*) FROM (SELECT n FROM generate_series(1, 1000000) n ORDER BY n DESC) backwards")
 		}},
-		{DeadlocksAndTempFilesTopic, "1 deadlock in the last 1 h", func() { causeDeadlock(t, url) }},
+		{DeadlocksAndTempFilesTopic, " deadlocks in the last 1 h", func() {
+			for range 61 { // more than one a minute
+				causeDeadlock(t, url)
+			}
+		}},
 	} {
 		readFinding := func() ops.Finding { // as if the last read had been an hour ago
 			m := &r.databases["orders"].statusHistory.counters

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
@@ -22,7 +23,9 @@ func StatusFindings(s Status, t Thresholds) []ops.Finding {
 		judgeReading(BlockedTopic, s.Locks, func(f *ops.Finding, v Locks) { v.judgeBlockedSessions(f, t) }),
 		judgeReading(LocksTopic, s.Locks, func(f *ops.Finding, v Locks) { v.judgeHeldLocks(f, t) }),
 		judgeReading(IdleInTransactionTopic, s.Activity, func(f *ops.Finding, v Activity) { v.judgeIdle(f, t, s.GrantMonitorSQL()) }),
-		judgeReading(LongestRunningTopic, s.Activity, func(f *ops.Finding, v Activity) { v.judgeLongRunning(f, t, s.GrantMonitorSQL()) }),
+		judgeReading(LongestRunningTopic, s.Activity, func(f *ops.Finding, v Activity) {
+			v.judgeLongRunning(f, t, s.Locks.Value, s.GrantMonitorSQL())
+		}),
 		judgeReading(ConnectionsTopic, s.Connections, func(f *ops.Finding, v Connections) { v.judge(f, t, s.GrantMonitorSQL()) }),
 		judgeReading(ReplicationTopic, s.Replication, func(f *ops.Finding, v Replication) { v.judge(f, t, s.GrantMonitorSQL()) }),
 		judgeReading(ThroughputTopic, s.Counters, func(f *ops.Finding, v Counters) { v.judgeRollbacks(f, t) }),
@@ -104,51 +107,6 @@ func (s Server) judge(f *ops.Finding, t Thresholds) {
 	if n := majorVersion(s.Version); n < oldestVersion {
 		addProblem(f, ops.Warning, nil, "dbbot is not tested with PostgreSQL %d, only with %d to %d", n, oldestVersion,
 			newestVersion)
-	}
-}
-
-// recentOrSinceReset returns the counters since an earlier read if they are large enough to judge, otherwise those since the reset.
-func (c Counters) recentOrSinceReset(isEnough func(CounterValues) bool) CounterValues {
-	if c.Recent != nil && isEnough(*c.Recent) {
-		return *c.Recent
-	}
-	return c.CounterValues
-}
-
-func (c Counters) judgeRollbacks(f *ops.Finding, t Thresholds) {
-	w := c.recentOrSinceReset(func(w CounterValues) bool { return w.Transactions() >= t.RollbacksMinTransactions })
-	if w.Transactions() >= t.RollbacksMinTransactions && w.RollbackPercent() >= t.RollbacksWarning {
-		addProblem(f, ops.Warning, nil, "%.0f%% of the transactions are rolled back", w.RollbackPercent())
-	}
-}
-
-func (c Counters) judgeCache(f *ops.Finding, t Thresholds) {
-	w := c.recentOrSinceReset(func(w CounterValues) bool { return w.BlocksRead >= t.CacheMinReads })
-	if w.BlocksRead >= t.CacheMinReads && w.CacheHitPercent() < t.CacheHitsWarning {
-		addProblem(f, ops.Warning, ops.Words("Either shared_buffers is too small, or a query reads whole tables."),
-			"cache hit ratio is only %.1f%%", w.CacheHitPercent())
-	}
-}
-
-// minTempFilesPeriod is the shortest period from which the temporary files of an hour are estimated.
-const minTempFilesPeriod = ops.Duration(10 * time.Minute)
-
-func (c Counters) judgeDeadlocksAndTempFiles(f *ops.Finding, t Thresholds) {
-	if c.Recent != nil && c.Recent.Deadlocks > 0 {
-		addProblem(f, ops.Warning, ops.Words("The server's log shows both statements of each deadlock."), "%s in the last %s",
-			ops.FormatCount(int(c.Recent.Deadlocks), "deadlock"), c.RecentPeriod)
-	}
-	bytes, period := c.TempBytes, c.SinceReset
-	if c.Recent != nil && c.RecentPeriod >= minTempFilesPeriod {
-		bytes, period = c.Recent.TempBytes, c.RecentPeriod
-	}
-	if period < minTempFilesPeriod {
-		return
-	}
-	hourly := float64(bytes) / time.Duration(period).Hours()
-	if hourly >= float64(t.TempBytesWarning) {
-		addProblem(f, ops.Warning, ops.Words("Sorts and hashes need more than work_mem."),
-			"%s an hour go to temporary files", ops.Bytes(hourly))
 	}
 }
 
@@ -251,22 +209,34 @@ func (l longRunning) judge(f *ops.Finding) {
 	addProblemIfOlder(f, l.age, l.warning, l.critical, l.fix, "%s", l.summary)
 }
 
-// listLongestRunning returns the longest query, the oldest transaction and the oldest prepared transaction.
-func (a Activity) listLongestRunning(t Thresholds) (longest []longRunning) {
+// never is an age that nothing reaches.
+const never time.Duration = math.MaxInt64
+
+// listLongestRunning returns the longest query, the oldest transaction and the oldest prepared transaction. Work that
+// blocks nobody is never critical: a backup or a batch may take hours.
+func (a Activity) listLongestRunning(t Thresholds, blocksOthers func(pid int) bool) (longest []longRunning) {
+	unlessHarmless := func(s Session, critical time.Duration) time.Duration {
+		if !strings.HasPrefix(s.State, "idle") && !blocksOthers(s.PID) {
+			return never
+		}
+		return critical
+	}
+
 	if len(a.LongestQueries) > 0 && !a.LongestQueries[0].IsBackup {
-		age := a.LongestQueries[0].QueryAge
-		longest = append(longest,
-			longRunning{age, t.QueryWarning, t.QueryCritical, nil, "a query has been running for " + age.String()})
+		q := a.LongestQueries[0]
+		longest = append(longest, longRunning{
+			q.QueryAge, t.QueryWarning, unlessHarmless(q, t.QueryCritical), nil,
+			"a query has been running for " + q.QueryAge.String(),
+		})
 	}
 	if len(a.LongestTransactions) > 0 {
 		x := a.LongestTransactions[0]
-		warning, critical := t.TransactionWarning, t.TransactionCritical
-		if x.IsBackup { // a backup may take hours, so it is never critical
-			warning, critical = t.TransactionCritical, math.MaxInt64
+		warning, critical := t.TransactionWarning, unlessHarmless(x, t.TransactionCritical)
+		if x.IsBackup {
+			warning, critical = t.TransactionCritical, never
 		}
 		longest = append(longest, longRunning{
-			x.TransactionAge, warning, critical, nil,
-			"a transaction has been open for " + x.TransactionAge.String(),
+			x.TransactionAge, warning, critical, nil, "a transaction has been open for " + x.TransactionAge.String(),
 		})
 	}
 	if len(a.PreparedTransactions) > 0 {
@@ -280,8 +250,8 @@ func (a Activity) listLongestRunning(t Thresholds) (longest []longRunning) {
 	return longest
 }
 
-func (a Activity) judgeLongRunning(f *ops.Finding, t Thresholds, grantSQL string) {
-	for _, r := range a.listLongestRunning(t) {
+func (a Activity) judgeLongRunning(f *ops.Finding, t Thresholds, locks Locks, grantSQL string) {
+	for _, r := range a.listLongestRunning(t, locks.isBlocker) {
 		r.judge(f)
 	}
 	a.judgeVisibility(f, grantSQL)
@@ -290,7 +260,8 @@ func (a Activity) judgeLongRunning(f *ops.Finding, t Thresholds, grantSQL string
 // NamesOldestTransactionAge reports whether the summary of a problem on LongestRunningTopic has the age of the oldest transaction,
 // which may also be the age of its query. The summary names only what is as severe as the problem itself.
 func (a Activity) NamesOldestTransactionAge(problem ops.Severity, t Thresholds) bool {
-	return len(a.LongestTransactions) > 0 && slices.ContainsFunc(a.listLongestRunning(t), func(r longRunning) bool {
+	longest := a.listLongestRunning(t, func(int) bool { return problem == ops.Critical })
+	return len(a.LongestTransactions) > 0 && slices.ContainsFunc(longest, func(r longRunning) bool {
 		f := ops.Finding{Severity: ops.OK}
 		r.judge(&f)
 		return f.Severity == problem && r.age.String() == a.LongestTransactions[0].TransactionAge.String()
@@ -356,6 +327,11 @@ func (l Locks) judgeBlockedSessions(f *ops.Finding, t Thresholds) {
 	waitFor := ops.Plural(l.WaitingSessions, "is blocked", "are blocked, the longest")
 	addProblemIfOlder(f, longest, t.BlockedWarning, t.BlockedCritical, nil, "%s %s for %s%s",
 		ops.FormatCount(l.WaitingSessions, "session"), waitFor, longest, l.blockerHint())
+}
+
+// isBlocker reports whether another session waits for this one.
+func (l Locks) isBlocker(pid int) bool {
+	return slices.ContainsFunc(l.Waits, func(w LockWait) bool { return slices.Contains(w.BlockerPIDs, pid) })
 }
 
 // blockerHint names the session whose end would free most of the waiting sessions. l must have at least one wait.

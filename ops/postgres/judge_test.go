@@ -21,6 +21,7 @@ const (
 // healthyStatus returns a status without any problem.
 func healthyStatus() (s Status) {
 	s.Thresholds = DefaultThresholds()
+	s.Thresholds.CacheHitsWarning, s.Thresholds.RollbacksWarning = 99, 10
 	s.Server.Value = Server{Version: "17.6", Uptime: 100 * hours, User: "dbbot", SeesAllSessions: true}
 	s.Connections.Value = Connections{Used: 10, Max: 100, Reserved: 3}
 	s.LatentRisks.Settings.Value.Durable, s.LatentRisks.Autovacuum.Value.On = true, true
@@ -49,16 +50,24 @@ var statusFindingCases = map[string]struct {
 	"cache":                           {withCounters(CounterValues{BlocksRead: 20_000, BlocksHit: 80_000}), CacheTopic, ops.Warning, "cache hit ratio is only 80.0%"},
 	"too few blocks read":             {withCounters(CounterValues{BlocksRead: 9_000, BlocksHit: 1}), CacheTopic, ops.OK, ""},
 	"recent cache hits are good":      {combineChanges(withCounters(CounterValues{BlocksRead: 1e6}), withRecentCounters(CounterValues{BlocksRead: 1e4, BlocksHit: 1e8})), CacheTopic, ops.OK, ""},
-	"new deadlock":                    {withRecentCounters(CounterValues{Deadlocks: 1}), DeadlocksAndTempFilesTopic, ops.Warning, "1 deadlock in the last 1 min"},
+	"new deadlock":                    {withRecentCounters(CounterValues{Deadlocks: 1}), DeadlocksAndTempFilesTopic, ops.OK, ""},
+	"recurring deadlocks":             {withRecentCounters(CounterValues{Deadlocks: 3}), DeadlocksAndTempFilesTopic, ops.Warning, "3 deadlocks in the last 1 min"},
+	"cache without a limit":           {combineChanges(withCounters(CounterValues{BlocksRead: 1e6}), withDefaultThresholds), CacheTopic, ops.OK, ""},
+	"rollbacks without a limit":       {combineChanges(withCounters(CounterValues{Rollbacks: 1e6}), withDefaultThresholds), ThroughputTopic, ops.OK, ""},
+	"rollbacks of an older period":    {combineChanges(withCounters(CounterValues{Rollbacks: 1e6}), withRecentCounters(CounterValues{Commits: 1})), ThroughputTopic, ops.Warning, "100% of the transactions are rolled back since the statistics were reset"},
 	"old deadlocks":                   {withCounters(CounterValues{Deadlocks: 9}), DeadlocksAndTempFilesTopic, ops.OK, ""},
 	"temporary files":                 {withCounters(CounterValues{TempBytes: 30 << 30}), DeadlocksAndTempFilesTopic, ops.Warning, "3 GB an hour go to temporary files"},
 	"not yet an hour": {func(s *Status) {
 		withCounters(CounterValues{TempBytes: 1 << 40})(s)
 		s.Counters.Value.SinceReset = minutes
 	}, DeadlocksAndTempFilesTopic, ops.OK, ""},
-	"long query":                           {func(s *Status) { s.Activity.Value.LongestQueries = []Session{{QueryAge: 2 * minutes}} }, LongestRunningTopic, ops.Warning, "a query has been running for 2 min"},
-	"very long query":                      {func(s *Status) { s.Activity.Value.LongestQueries = []Session{{QueryAge: 6 * minutes}} }, LongestRunningTopic, ops.Critical, "a query has been"},
-	"old transaction":                      {func(s *Status) { s.Activity.Value.LongestTransactions = []Session{{TransactionAge: 2 * hours}} }, LongestRunningTopic, ops.Critical, "a transaction has been open for 2 h"},
+	"long query":             {func(s *Status) { s.Activity.Value.LongestQueries = []Session{{QueryAge: 2 * minutes}} }, LongestRunningTopic, ops.Warning, "a query has been running for 2 min"},
+	"very long query":        {func(s *Status) { s.Activity.Value.LongestQueries = []Session{{QueryAge: 6 * minutes}} }, LongestRunningTopic, ops.Warning, "a query has been"},
+	"long batch":             {withBatch, LongestRunningTopic, ops.Warning, "a query has been running for 2 h; a transaction"},
+	"long batch that blocks": {combineChanges(withBatch, func(s *Status) { s.Locks.Value.Waits = []LockWait{{PID: 8, BlockerPIDs: []int{7}}} }), LongestRunningTopic, ops.Critical, "a query has been"},
+	"old transaction": {func(s *Status) {
+		s.Activity.Value.LongestTransactions = []Session{{State: "idle in transaction", TransactionAge: 2 * hours}}
+	}, LongestRunningTopic, ops.Critical, "a transaction has been open for 2 h"},
 	"backup":                               {func(s *Status) { addBackupSession(s, 50*minutes) }, LongestRunningTopic, ops.OK, ""},
 	"long backup":                          {func(s *Status) { addBackupSession(s, 9*hours) }, LongestRunningTopic, ops.Warning, "a transaction has been open for 9 h"},
 	"prepared":                             {func(s *Status) { s.Activity.Value.PreparedTransactions = []PreparedTransaction{{Age: 6 * minutes}} }, LongestRunningTopic, ops.Warning, "a prepared transaction has been open for 6 min"},
@@ -117,6 +126,13 @@ func TestEachStatusConditionMapsToItsSeverityAndSummary(t *testing.T) {
 
 func combineChanges(first, second func(*Status)) func(*Status) {
 	return func(s *Status) { first(s); second(s) }
+}
+
+func withDefaultThresholds(s *Status) { s.Thresholds = DefaultThresholds() }
+
+func withBatch(s *Status) {
+	batch := []Session{{PID: 7, State: "active", QueryAge: 2 * hours, TransactionAge: 2 * hours}}
+	s.Activity.Value.LongestQueries, s.Activity.Value.LongestTransactions = batch, batch
 }
 
 func withCounters(v CounterValues) func(*Status) {
@@ -247,7 +263,7 @@ func TestActivityKnowsIfSummaryNamesOldestTransactionAge(t *testing.T) {
 	} {
 		a := Activity{LongestQueries: []Session{{QueryAge: test.queryAge}}, LongestTransactions: []Session{{TransactionAge: test.transactionAge}}}
 		f := ops.Finding{Severity: ops.OK}
-		a.judgeLongRunning(&f, DefaultThresholds(), "")
+		a.judgeLongRunning(&f, DefaultThresholds(), Locks{}, "")
 		if a.NamesOldestTransactionAge(f.Severity, DefaultThresholds()) != test.want {
 			t.Errorf("%s: got %t for %q, want %t", name, !test.want, f.Summary, test.want)
 		}

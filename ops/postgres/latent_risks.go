@@ -3,6 +3,7 @@ package postgres
 import (
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/ask"
@@ -21,14 +22,16 @@ type LatentRisks struct {
 	Defects        Reading[DatabaseDefects]
 	Autovacuum     Reading[Autovacuum]
 	Subscriptions  Reading[[]Subscription]
+
+	SequencesCheckedAt time.Time // when an earlier read checked Sequences and NextIDs; zero if this read did
 }
 
 // latentRiskQueries returns the queries that fill in LatentRisks. nextIDs is how many tables' next ids are checked.
 func latentRiskQueries(conns *ask.Database, nextIDs string, risks func(*Status) *LatentRisks) []Query {
-	urlSetsTimeouts, hasOwner := strconv.FormatBool(setsTimeouts(conns.Reader)), strconv.FormatBool(conns.Owner != nil)
+	urlSetsTimeouts := strconv.FormatBool(setsTimeouts(conns.Reader))
 	return []Query{
-		statusQuery("ready_sequences", func(s *Status) *Reading[SequenceUsage] { return &risks(s).Sequences }),
-		statusQuery(nextIDsQueryFile, func(s *Status) *Reading[FixableNames] { return &risks(s).NextIDs }).WithArgs(nextIDs, hasOwner),
+		statusQuery(sequenceUsageQueryFile, func(s *Status) *Reading[SequenceUsage] { return &risks(s).Sequences }),
+		statusQuery(nextIDsQueryFile, func(s *Status) *Reading[FixableNames] { return &risks(s).NextIDs }).WithArgs(nextIDs),
 		statusQuery("next_partitions", func(s *Status) *Reading[[]MissingPartition] { return &risks(s).NextPartitions }),
 		statusQuery("hazards", func(s *Status) *Reading[DatabaseDefects] { return &risks(s).Defects }),
 		statusQuery("ready_server", func(s *Status) *Reading[SafetySettings] { return &risks(s).Settings }).WithArgs(urlSetsTimeouts),
@@ -98,13 +101,7 @@ func (l LatentRisks) defectFindings() (findings []ops.Finding) {
 		CheckReading(WritesTopic, l.Defects, DatabaseDefects.checkWritable),
 		CheckReading(NextIDsTopic, l.NextIDs, checkNextIDs),
 		CheckReading(NextPartitionsTopic, l.NextPartitions, checkNextPartitions),
-		checkCondition(PublishedTablesTopic, l.Defects.Fault, d.PublishedWithoutKey.Count == 0, "every row has a replica identity", ops.Finding{
-			Severity: ops.Critical, StopsCustomers: true,
-			Summary: "UPDATE and DELETE fail for " + d.PublishedWithoutKey.String(),
-			Why:     "The table is published, but has no key that identifies its rows for subscribers.",
-			Fix: ops.Textf("%v\nOr add a primary key.",
-				d.PublishedWithoutKey.formatEach("ALTER TABLE %s REPLICA IDENTITY FULL;")),
-		}),
+		checkPublishedTables(l.Defects),
 		checkCondition(CollationTopic, l.Defects.Fault, d.ChangedCollation == "", "unchanged since the indexes were built", ops.Finding{
 			Summary: "the server's text order has changed since the indexes were built (collation " + ops.Printable(d.ChangedCollation, maxNameLength) + ")",
 			Why:     "Queries may miss rows, and unique indexes may allow duplicates.",
@@ -112,7 +109,7 @@ func (l LatentRisks) defectFindings() (findings []ops.Finding) {
 		}),
 		checkCondition(PartitionsTopic, l.Defects.Fault, d.DetachingPartitions.Count == 0, "no unfinished DETACH", ops.Finding{
 			Summary: d.DetachingPartitions.String() + " is only partly detached",
-			Why:     "Queries of the whole table miss its rows, and no other partition can be detached.",
+			Why:     halfDetachedWhy,
 			Fix:     d.DetachingPartitions.fixSQL(),
 		}),
 		checkCondition(ExtensionVersionsTopic, l.Defects.Fault, d.OutdatedExtensions.Count == 0, "up to date", ops.Finding{
@@ -124,6 +121,17 @@ func (l LatentRisks) defectFindings() (findings []ops.Finding) {
 		CheckReading(SubscriptionsTopic, l.Subscriptions, func(subscriptions []Subscription) ops.Finding {
 			return findingFromJudge("all work", "Changes from the publisher do not arrive.", func(f *ops.Finding) { judgeSubscriptions(f, subscriptions) })
 		}))
+}
+
+func checkPublishedTables(defects Reading[DatabaseDefects]) ops.Finding {
+	keyless := defects.Value.PublishedWithoutKey
+	return checkCondition(PublishedTablesTopic, defects.Fault, keyless.Count == 0, "every row has a replica identity", ops.Finding{
+		Severity: ops.Critical, StopsCustomers: true,
+		Summary: "UPDATE and DELETE fail for " + keyless.String(),
+		Why:     "The table is published, but has no key that identifies its rows for subscribers.",
+		Fix: ops.Textf("%v\nOr add a primary key.",
+			keyless.formatEach("ALTER TABLE %s REPLICA IDENTITY FULL;")),
+	})
 }
 
 func (a Autovacuum) check() ops.Finding {

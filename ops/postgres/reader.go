@@ -50,6 +50,7 @@ type database struct {
 	statusHistory    statusHistory
 	sizeHistory      sizeHistory
 	statementHistory statementHistory
+	sequenceChecks   sequenceChecks
 
 	mu            sync.Mutex
 	currentStatus *statusRead // the running status read, or one that has just ended; everybody who asks meanwhile joins it

@@ -19,6 +19,7 @@ type ReadinessReport struct {
 	Roles       Reading[LoginRoles]
 	Passwords   Reading[NameList] // roles whose password is stored as an MD5 hash; only superusers may read that
 	Tables      Reading[TableDefects]
+	Bypasses    Reading[RowSecurityBypasses]
 	Wraparound  Reading[Wraparound]
 	Connections Reading[Connections]
 }
@@ -85,15 +86,6 @@ type ReaderRole struct {
 	CanWrite    bool     `json:"writes"`
 }
 
-// RowSecurity holds the use of row level security, and what circumvents it.
-type RowSecurity struct {
-	SecuredTables    int          `json:"secured"`       // number of tables with row security
-	InactivePolicies NameList     `json:"idle_policies"` // tables with policies that are not in force
-	ExposedTables    FixableNames `json:"exposed"`       // tables without row security that everybody may use
-	BypassingViews   NameList     `json:"views"`         // views through which others see rows that policies hide
-	UnsafeFunctions  FixableNames `json:"functions"`     // functions that run with their owner's rights and the caller's search path
-}
-
 // TableDefects are tables without a primary key, and indexes and constraints that are not complete.
 type TableDefects struct {
 	WithoutPrimaryKey      NameList `json:"keyless"`
@@ -126,8 +118,9 @@ func (r *Reader) Readiness(ctx context.Context, name string) (v ReadinessReport)
 	queries := latentRiskQueries(d.conns, nextIDsInChecklist, func(*Status) *LatentRisks { return &v.LatentRisks })
 	queries = append(queries,
 		QueryInto("ready_roles", &v.Roles), QueryInto("ready_passwords", &v.Passwords), QueryInto("connections", &v.Connections),
-		QueryInto("freeze", &v.Wraparound), QueryInto("ready_tables", &v.Tables))
+		QueryInto("freeze", &v.Wraparound), QueryInto("ready_tables", &v.Tables), QueryInto("ready_bypasses", &v.Bypasses))
 	v.ReportHeader = r.RunQueries(ctx, name, queries...)
+	d.sequenceChecks.remember(v.LatentRisks, time.Now())
 	return v
 }
 
@@ -142,8 +135,6 @@ func setsTimeouts(conn *ask.Conn) bool {
 	return strings.Contains(conn.URLSettingsSQL, "statement_timeout") || strings.Contains(conn.URLSettingsSQL, "idle_in_transaction_session_timeout")
 }
 
-const safeFunctionsText = "callers cannot change their search path"
-
 // Findings judges the report, the most important finding first. It does no I/O. It returns nil if the database is down,
 // because Down has the reason.
 func (r ReadinessReport) Findings(now time.Time) []ops.Finding {
@@ -151,8 +142,8 @@ func (r ReadinessReport) Findings(now time.Time) []ops.Finding {
 		return nil
 	}
 	r.Server.Value.CommandLineSettings = r.Settings.Value.CommandLineSettings
-	rows, roles, tables := r.Rows.Value, r.Roles.Value, r.Tables.Value
-	return r.Server.Value.adaptFindings(append(r.defectFindings(),
+	roles, tables := r.Roles.Value, r.Tables.Value
+	return r.Server.Value.adaptFindings(slices.Concat(r.defectFindings(), []ops.Finding{
 		CheckReading(WraparoundTopic, r.Wraparound, func(v Wraparound) ops.Finding { return v.check(r.Thresholds) }),
 		checkDurability(r.Settings),
 		CheckReading(SequencesTopic, r.Sequences, func(v SequenceUsage) ops.Finding { return v.check(r.Server.Value.User) }),
@@ -163,17 +154,7 @@ func (r ReadinessReport) Findings(now time.Time) []ops.Finding {
 		CheckReading(ownRightsTopic, r.Roles, func(v LoginRoles) ops.Finding {
 			return v.ReaderRole.checkExcessRights(r.Server.Value.User, r.Target.Database)
 		}),
-		CheckReading(RowSecurityTopic, r.Rows, RowSecurity.checkPolicies),
-		checkCondition(OpenTablesTopic, r.Rows.Fault, rows.ExposedTables.Count == 0, "none", ops.Finding{
-			Summary: rows.ExposedTables.String() + ": everyone can read or change all rows",
-			Why:     "Any account can read or change these tables. First GRANT the needed rights to those who need them.",
-			Fix:     ops.Textf("%v\nOr create policies, then ENABLE ROW LEVEL SECURITY.", rows.ExposedTables.fixSQL()),
-		}),
-		CheckReading(viewSecurityTopic, r.Rows, func(v RowSecurity) ops.Finding { return v.checkViews(majorVersion(r.Server.Value.Version)) }),
-		checkCondition(definerFunctionsTopic, r.Rows.Fault, rows.UnsafeFunctions.Count == 0, safeFunctionsText, ops.Finding{
-			Summary: "callers can change the search path of " + rows.UnsafeFunctions.String(), Fix: rows.UnsafeFunctions.fixSQL(),
-			Why: "Callers choose which tables and functions it uses, and so act as its owner. Add the other schemas that its body uses.",
-		}),
+	}, r.rowSecurityFindings(), []ops.Finding{
 		checkCondition(openSchemasTopic, r.Roles.Fault, roles.OpenSchemas.Count == 0, "none", ops.Finding{
 			Summary: "everyone can create objects in " + roles.OpenSchemas.String(),
 			Why:     "Any login can create a function there that others call by mistake. First GRANT CREATE to the migration role.",
@@ -200,7 +181,7 @@ func (r ReadinessReport) Findings(now time.Time) []ops.Finding {
 		}),
 		CheckReading(statementStatisticsTopic, r.Settings, SafetySettings.checkStatStatements),
 		CheckReading(checksumsTopic, r.Settings, SafetySettings.checkChecksums),
-	))
+	}))
 }
 
 // CheckReading judges a reading. The severity is Unknown if the reading has a fault.
@@ -271,9 +252,12 @@ const (
 // maxSequencesRead is the number of sequences that ready_sequences.sql reads at most.
 const maxSequencesRead = 500
 
+func (s SequenceUsage) almostFull() []Sequence {
+	return ops.Filter(s.Fullest, func(sequence Sequence) bool { return sequence.UsedPercent >= sequenceWarningPercent })
+}
+
 func (s SequenceUsage) check(user string) ops.Finding {
-	almostFull := ops.Filter(s.Fullest, func(sequence Sequence) bool { return sequence.UsedPercent >= sequenceWarningPercent })
-	if len(almostFull) > 0 {
+	if almostFull := s.almostFull(); len(almostFull) > 0 {
 		return joinAlmostFullFindings(almostFull)
 	}
 	if s.Hidden > 0 {

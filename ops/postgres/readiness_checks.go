@@ -256,36 +256,6 @@ func (r ReaderRole) checkExcessRights(user, database string) ops.Finding {
 	}
 }
 
-func (r RowSecurity) checkPolicies() ops.Finding {
-	switch {
-	case r.InactivePolicies.Count > 0:
-		return ops.Finding{
-			Severity: ops.Critical, Summary: "off for tables that have policies (" + r.InactivePolicies.String() + ")",
-			Why: "The policies have no effect: anyone with rights on the table sees all rows. Once row security is on, roles without a policy see no rows.",
-			Fix: r.InactivePolicies.formatEach("ALTER TABLE %s ENABLE ROW LEVEL SECURITY;"),
-		}
-	case r.SecuredTables == 0:
-		return okFinding("no table uses it")
-	}
-	return okFinding("on for all tables with policies")
-}
-
-func (r RowSecurity) checkViews(version int) ops.Finding {
-	fix := r.BypassingViews.formatEach("ALTER VIEW %s SET (security_invoker = true);")
-	if version < 15 { // PostgreSQL 15 introduced security_invoker
-		fix = ops.Textf("%v -- a role that the policies apply to", r.BypassingViews.formatEach("ALTER VIEW %s OWNER TO …;"))
-	}
-	if r.BypassingViews.Count == 0 {
-		return okFinding("no view bypasses it")
-	}
-	return ops.Finding{
-		Severity: ops.Warning, Summary: "views show rows that policies hide: " + r.BypassingViews.String(),
-		Why: "A view reads with its owner's rights, and the policies do not apply to this owner. " +
-			"With security_invoker, callers also need rights on the tables.",
-		Fix: fix,
-	}
-}
-
 // repairIndexSQL returns the statement that repairs an invalid index. name must be quoted for SQL.
 func repairIndexSQL(name string) string {
 	if isReindexLeftover(name) {

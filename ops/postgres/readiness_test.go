@@ -49,7 +49,7 @@ var schemaFaults = []struct {
 	},
 	{
 		"Open tables", `CREATE ROLE anon; CREATE TABLE "Wide Open" (id int PRIMARY KEY); GRANT SELECT ON "Wide Open" TO PUBLIC; GRANT INSERT ON "Wide Open" TO anon`,
-		ops.Warning, `REVOKE ALL ON public."Wide Open" FROM PUBLIC, anon;`, "DROP ROLE anon", true,
+		ops.Critical, `REVOKE ALL ON public."Wide Open" FROM PUBLIC, anon;`, "DROP ROLE anon", true,
 	},
 	{
 		"Views and row security", "CREATE TABLE secret (id int PRIMARY KEY); ALTER TABLE secret ENABLE ROW LEVEL SECURITY; CREATE VIEW peek AS SELECT * FROM secret; GRANT SELECT ON peek TO pg_monitor",

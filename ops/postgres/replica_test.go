@@ -119,7 +119,7 @@ func TestVacuumReportNamesReplicaThatKeepsDeadRows(t *testing.T) {
 
 		pgtest.ExecInNewSession(replicaURL, "ALTER SYSTEM SET primary_slot_name = ''", "SELECT pg_reload_conf()")
 		f := seen("the slot for_the_replica, which is inactive,")
-		pgtest.ExecInNewSession(primaryURL, strings.Split(f.Fix.String(), "`")[1])
+		pgtest.ExecInNewSession(primaryURL, f.Fix.Statements()[0])
 		seen("a query on the replica walreceiver")
 
 		pgtest.ExecSQL(t, query, "ROLLBACK")

@@ -92,6 +92,7 @@ type ReplicationReport struct {
 	ReportHeader
 	Replication   Reading[Replication]
 	Subscriptions Reading[[]Subscription]
+	Defects       Reading[DatabaseDefects] // for the published tables
 	Archiving
 }
 
@@ -107,13 +108,13 @@ type Subscription struct {
 // Replication reads everything about replication, in one round trip. Like Status, it never fails.
 func (r *Reader) Replication(ctx context.Context, name string) (v ReplicationReport) {
 	v.ReportHeader = r.RunQueries(ctx, name, QueryInto("replication", &v.Replication), QueryInto("subscriptions", &v.Subscriptions),
-		QueryInto("archiver", &v.Archiver), QueryInto("unarchived", &v.Unarchived))
+		QueryInto("archiver", &v.Archiver), QueryInto("unarchived", &v.Unarchived), QueryInto("hazards", &v.Defects))
 	return v
 }
 
 // Findings judges whether the copies keep up and whether WAL piles up for them, by the same rules as a status.
 func (r ReplicationReport) Findings() []ops.Finding {
-	return r.Server.Value.adaptFindings([]ops.Finding{
+	findings := []ops.Finding{
 		judgeReading(ReplicasTopic, r.Replication, func(f *ops.Finding, replication Replication) {
 			replication.judgeReplicas(f, r.Thresholds, r.GrantMonitorSQL())
 		}),
@@ -121,7 +122,11 @@ func (r ReplicationReport) Findings() []ops.Finding {
 		judgeReading(ThisReplicaTopic, r.Replication, func(f *ops.Finding, replication Replication) { replication.Receiver.judge(f, r.Thresholds) }),
 		judgeReading(SubscriptionsTopic, r.Subscriptions, judgeSubscriptions),
 		judgeReading(ArchivingTopic, r.Archiver, func(f *ops.Finding, _ Archiver) { r.Archiving.judge(f, r.Thresholds) }),
-	})
+	}
+	if published := checkPublishedTables(r.Defects); published.Severity != ops.OK {
+		findings = append(findings, published)
+	}
+	return r.Server.Value.adaptFindings(findings)
 }
 
 func judgeSubscriptions(f *ops.Finding, subscriptions []Subscription) {

@@ -24,7 +24,8 @@ func (d *database) joinOrStartStatusRead(ttl time.Duration) *statusRead {
 	defer d.mu.Unlock()
 	if d.currentStatus == nil {
 		s := &Status{MigrationTool: d.MigrationTool, LatentRisks: LatentRisks{Encryption: encryptionOf(d.conns.Reader.Driver)}}
-		queries := d.toAsk(s, d.statementHistory.skipKnownStatementTexts(d.statusQueries))
+		due := d.sequenceChecks.skipIfRecent(d.statusQueries, &s.LatentRisks, time.Now())
+		queries := d.toAsk(s, d.statementHistory.skipKnownStatementTexts(due))
 		read := d.conns.StartRead(ask.AsReader, queries, func(outcome ask.Outcome) {
 			if ttl == 0 || outcome.Down != nil { // the next caller tries a server that is down again
 				defer d.clearCurrentStatus()
@@ -32,6 +33,7 @@ func (d *database) joinOrStartStatusRead(ttl time.Duration) *statusRead {
 				defer time.AfterFunc(ttl, d.clearCurrentStatus) // deferred, because the next read uses the history, too
 			}
 			d.statusHistory.fillChanges(s, time.Now())
+			d.sequenceChecks.remember(s.LatentRisks, time.Now())
 		})
 		d.currentStatus = &statusRead{Read: read, database: d, status: s}
 	}

@@ -68,6 +68,7 @@ type TableProperties struct {
 	RowSecurity       bool      `json:"row_security"`
 	Policies          int       `json:"policies"`
 	PartitionOf       string    `json:"partition_of"`
+	IsDetaching       bool      `json:"detaching"` // a DETACH PARTITION CONCURRENTLY has not finished
 	Partitions        int       `json:"partitions"`
 	Rows              int64     `json:"rows"` // estimate of the statistics
 	Size              TableSize `json:"bytes"`
@@ -171,6 +172,8 @@ const (
 	minDeadRows            = 10_000 // with fewer dead rows the share is not judged; dbbot's own choice
 )
 
+const halfDetachedWhy = "Queries of the whole table miss its rows, and no other partition can be detached."
+
 // Findings lists the problems of a table, each with its fix. It does no I/O.
 func (t TableLookup) Findings() (findings []ops.Finding) {
 	properties := t.Table
@@ -186,6 +189,10 @@ func (t TableLookup) Findings() (findings []ops.Finding) {
 	if properties.Locked {
 		warn(LockedTopic, nil, "Reads and writes of this table wait.",
 			"a session holds or waits for a lock that blocks reads and writes")
+	}
+	if properties.IsDetaching {
+		finalize := ops.SQL("ALTER TABLE " + properties.PartitionOf + " DETACH PARTITION " + properties.Name + " FINALIZE")
+		warn(PartitionsTopic, finalize, halfDetachedWhy, "only partly detached from %s", ops.PrintableName(properties.PartitionOf))
 	}
 	for _, i := range t.Indexes {
 		if !i.Valid && !i.Building && properties.Kind != PartitionedTable {

@@ -19,8 +19,8 @@ type Thresholds struct {
 	LoadWarning         float64 `yaml:"load_watch"` // average number of busy sessions
 	LoadCritical        float64 `yaml:"load_bad"`
 
-	QueryWarning        time.Duration `yaml:"query_watch"` // age of a running query
-	QueryCritical       time.Duration `yaml:"query_bad"`
+	QueryWarning        time.Duration `yaml:"query_watch"`       // age of a running query
+	QueryCritical       time.Duration `yaml:"query_bad"`         // only if it blocks another session
 	TransactionWarning  time.Duration `yaml:"transaction_watch"` // age of an open transaction
 	TransactionCritical time.Duration `yaml:"transaction_bad"`
 	IdleWarning         time.Duration `yaml:"idle_in_transaction_watch"` // time that a session has been idle inside a transaction
@@ -38,9 +38,9 @@ type Thresholds struct {
 	WraparoundWarning  float64 `yaml:"transaction_ids_watch"` // per cent used up
 	WraparoundCritical float64 `yaml:"transaction_ids_bad"`
 
-	CacheHitsWarning         float64       `yaml:"cache_hits_watch"`            // per cent; a lower value is a warning
+	CacheHitsWarning         float64       `yaml:"cache_hits_watch"`            // per cent; a lower value is a warning; 0 if not judged
 	CacheMinReads            int64         `yaml:"cache_hits_min_reads"`        // blocks read from disk; with fewer the hit rate is not judged
-	RollbacksWarning         float64       `yaml:"rollbacks_watch"`             // per cent of transactions
+	RollbacksWarning         float64       `yaml:"rollbacks_watch"`             // per cent of transactions; 0 if not judged
 	RollbacksMinTransactions int64         `yaml:"rollbacks_min"`               // transactions; with fewer the share is not judged
 	CheckpointsWarning       float64       `yaml:"requested_checkpoints_watch"` // per cent of checkpoints
 	CheckpointsMin           int64         `yaml:"requested_checkpoints_min"`   // checkpoints; with fewer the share is not judged
@@ -49,7 +49,8 @@ type Thresholds struct {
 }
 
 // DefaultThresholds are used for all values that are not configured. The comments name the monitoring tool that has the same
-// value; "ours" marks dbbot's own choices.
+// value; "ours" marks dbbot's own choices. The ratios of cache hits and rollbacks have no limit, because healthy databases
+// have all kinds of them.
 func DefaultThresholds() Thresholds {
 	return Thresholds{
 		ConnectionsWarning:       75.0,             // per cent of the usable slots; pgMonitor's warning
@@ -71,10 +72,8 @@ func DefaultThresholds() Thresholds {
 		SlotCritical:             10 << 30,         // WAL that a slot or the archive keeps from being removed; ours
 		WraparoundWarning:        50.0,             // per cent of the transaction ids; pgMonitor's warning
 		WraparoundCritical:       75.0,             // pgMonitor's critical
-		CacheHitsWarning:         99.0,             // per cent found in the cache, a lower value is a warning; PgHero
-		CacheMinReads:            10_000,           // blocks read (80 MB) before that share means anything; ours
-		RollbacksWarning:         10.0,             // per cent of transactions; ours
-		RollbacksMinTransactions: 100,              // transactions before that share means anything; ours
+		CacheMinReads:            10_000,           // blocks read (80 MB) before the cache hit ratio means anything; ours
+		RollbacksMinTransactions: 100,              // transactions before the share of rollbacks means anything; ours
 		CheckpointsWarning:       50.0,             // per cent requested; ours, in the spirit of checkpoint_warning
 		CheckpointsMin:           10,               // checkpoints before that share means anything; ours
 		TempBytesWarning:         1 << 30,          // bytes an hour; ours

@@ -86,6 +86,10 @@ var (
 	OpenTablesTopic          = ops.Topic{ID: "open_tables", Title: "Open tables"}
 	viewSecurityTopic        = ops.Topic{ID: "view_security", Title: "Views and row security"}
 	definerFunctionsTopic    = ops.Topic{ID: "security_definer_functions", Title: "Functions with their owner's rights"}
+	apiFunctionsTopic        = ops.Topic{ID: "api_functions", Title: "Functions of the API"}
+	policyClaimsTopic        = ops.Topic{ID: "policy_claims", Title: "What policies trust"}
+	policySpeedTopic         = ops.Topic{ID: "policy_speed", Title: "Speed of policies"}
+	closedTablesTopic        = ops.Topic{ID: "closed_tables", Title: "Row security without a policy"}
 	openSchemasTopic         = ops.Topic{ID: "open_schemas", Title: "Schemas open to everybody"}
 	invalidIndexesTopic      = ops.Topic{ID: "invalid_indexes", Title: "Invalid indexes"}
 	primaryKeysTopic         = ops.Topic{ID: "primary_keys", Title: "Primary keys"}

@@ -93,7 +93,7 @@ func TestVacuumReportNamesTransactionThatKeepsDeadRows(t *testing.T) {
 		f = pgtest.PollUntil(t, dead, func(f ops.Finding) bool {
 			return strings.HasPrefix(f.Summary, "the prepared transaction ana's prevents")
 		})
-		pgtest.ExecInNewSession(url, strings.Split(f.Fix.String(), "`")[1], "VACUUM orders")
+		pgtest.ExecInNewSession(url, f.Fix.Statements()[0], "VACUUM orders")
 		pgtest.PollUntil(t, dead, func(f ops.Finding) bool { return f.Severity == ops.OK })
 	})
 }
@@ -148,7 +148,7 @@ func TestWraparoundInAnotherDatabaseIsCritical(t *testing.T) {
 		in := " in the database " + neighbour.Config().Database
 		for header, f := range readFinding() {
 			if f.Severity != ops.Critical || !strings.Contains(f.Summary, "used"+in) ||
-				!strings.Contains(f.Fix.String(), "`VACUUM`"+in) ||
+				!strings.Contains(f.Fix.String(), "run VACUUM"+in) ||
 				!strings.Contains(f.Fix.String(), "session "+strconv.Itoa(pgtest.BackendPID(holder))+in) {
 				t.Errorf("%s = %+v, want critical, naming the other database and its session", header, f)
 			}

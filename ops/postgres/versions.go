@@ -84,6 +84,7 @@ var sqlByVersion = map[string][]struct {
 		{14, `true`},
 		{18, `k.conenforced`},
 	},
+	"visitors":       {{14, visitorsSQL}},
 	"lacking rights": {{14, missingPrivilegesQuery()}},
 	"people's schemas": { // without the schemas of PostgreSQL, dbbot and the provider
 		{14, `n.nspname !~ '^pg_' AND n.nspname NOT IN ('information_schema', 'dbbot', 'dbbot_migrations') AND n.nspowner NOT IN (SELECT oid FROM pg_roles

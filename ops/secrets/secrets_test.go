@@ -59,8 +59,8 @@ func TestCheckWarnsAboutSecretsWithSameValue(t *testing.T) {
 	findings := Check([]Secret{{
 		Name: "JWT_SECRET", Value: strongSecret,
 	}, {Name: "SESSION_SECRET", Value: strongSecret}, {Name: "A"}, {Name: "B"}})
-	if !strings.HasSuffix(findings[2].Fix.String(), ": `openssl rand -hex 16`") {
-		t.Errorf("fix = %s, want the command in backticks", findings[2].Fix.String())
+	if fix := findings[2].Fix; fix[len(fix)-1] != ops.Code("openssl rand -hex 16")[0] {
+		t.Errorf("fix = %+v, want the command as code", fix)
 	}
 	if findings[0].Severity != ops.OK || findings[1].Severity != ops.Warning || findings[1].Summary != "same value as JWT_SECRET" ||
 		findings[3].Summary != "not set" {

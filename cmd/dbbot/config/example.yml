@@ -118,7 +118,7 @@ status:
   load_watch: 3                          # average number of busy sessions. Raise both for a server with many processors
   load_bad: 8
   query_watch: 1min                      # age of a running query
-  query_bad: 5min
+  query_bad: 5min                        # only if it blocks another session
   transaction_watch: 5min                # age of an open transaction
   transaction_bad: 1h
   idle_in_transaction_watch: 1min
@@ -133,9 +133,9 @@ status:
   # size_bad: 100GB                      # size of the database. PostgreSQL does not know the size of its disk
   transaction_ids_watch: 50              # per cent used
   transaction_ids_bad: 75
-  cache_hits_watch: 99                   # minimum per cent of blocks from the cache
+  # cache_hits_watch: 99                 # minimum per cent of blocks from the cache. By default, no warning
   cache_hits_min_reads: 10000            # no warning with fewer blocks from disk
-  rollbacks_watch: 10                    # per cent of the transactions
+  # rollbacks_watch: 10                  # per cent of the transactions. By default, no warning
   rollbacks_min: 100                     # no warning with fewer transactions
   requested_checkpoints_watch: 50        # per cent of the checkpoints
   requested_checkpoints_min: 10          # no warning with fewer checkpoints

@@ -1,9 +1,8 @@
 -- Sequences whose next value already exists in their table, so that the next INSERT fails. Only columns with a unique index of
 -- their own count, so each check is two index lookups. $1 is how many tables are checked, those with the most inserted rows.
--- Tables that are locked would make the query wait, and row security could run somebody's code, so these are left out. $2 is
--- true if another role runs this query again after a refusal. Otherwise tables that this role may not read are left out, because
--- the server would log each refusal. query_to_xml runs one statement for all tables. Its result is hexadecimal, so that XML
--- needs no escapes.
+-- Tables that are locked would make the query wait, and row security could run somebody's code, so these are left out. So are
+-- the tables that this role may not read. query_to_xml runs one statement for all tables. Its result is hexadecimal, so that
+-- XML needs no escapes.
 WITH locked AS MATERIALIZED (SELECT relation FROM pg_locks WHERE mode = 'AccessExclusiveLock'),
 used AS MATERIALIZED (
   SELECT objid AS sequence, refobjid AS relation, refobjsubid AS number FROM pg_depend
@@ -17,7 +16,7 @@ numbered AS MATERIALIZED (
   JOIN pg_attribute a ON a.attrelid = t.oid AND a.attnum = u.number AND a.atttypid IN ('int2'::regtype, 'int4'::regtype, 'int8'::regtype)
   WHERE s.seqincrement > 0 AND t.oid NOT IN (SELECT relation FROM locked WHERE relation IS NOT NULL) AND NOT row_security_active(t.oid)
     AND EXISTS (SELECT FROM pg_index i WHERE i.indrelid = t.oid AND i.indisunique AND i.indisvalid AND i.indnkeyatts = 1 AND i.indkey[0] = a.attnum AND i.indpred IS NULL)
-    AND ($2::boolean OR has_schema_privilege(t.relnamespace, 'USAGE') AND has_table_privilege(t.oid, 'SELECT') AND has_sequence_privilege(s.seqrelid, 'SELECT'))
+    AND has_schema_privilege(t.relnamespace, 'USAGE') AND has_table_privilege(t.oid, 'SELECT') AND has_sequence_privilege(s.seqrelid, 'SELECT')
   ORDER BY pg_stat_get_tuples_inserted(t.oid) DESC, t.oid LIMIT $1::int),
 statement AS MATERIALIZED (
   SELECT string_agg(format('SELECT %L AS sequence, %L AS relation, %L AS name FROM %s s WHERE EXISTS (SELECT FROM ONLY %s WHERE %s = s.last_value + CASE WHEN s.is_called THEN %s ELSE 0 END)',

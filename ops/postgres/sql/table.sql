@@ -48,7 +48,9 @@ SELECT json_build_object(
     'name', this.oid::regclass::text, 'kind', relkind, 'unlogged', relpersistence = 'u', 'owner', pg_get_userbyid(relowner),
     'settings', coalesce(to_json(reloptions), '[]'),
     'row_security', relrowsecurity, 'policies', (SELECT count(*) FROM pg_policy WHERE polrelid = this.oid),
-    'partition_of', CASE WHEN relispartition THEN pg_partition_root(this.oid)::regclass::text END,
+    'partition_of', CASE WHEN relispartition THEN (
+      SELECT inhparent::regclass::text FROM pg_inherits WHERE inhrelid = this.oid) END,
+    'detaching', EXISTS (SELECT FROM pg_inherits WHERE inhrelid = this.oid AND inhdetachpending),
     'partitions', CASE WHEN relkind = 'p' THEN (SELECT count(*) FROM heap) ELSE 0 END,
     'rows', (SELECT sum(coalesce(nullif(pg_stat_get_live_tuples(oid), 0), greatest(reltuples, 0)::bigint)) FROM heap),
     'bytes', json_build_object(

@@ -1,0 +1,62 @@
+// Package healthy has five databases of ordinary teams, in which nothing is wrong. A warning or an alarm about one of them
+// is a fault of dbbot. Read healthy.go first; the folder sql has the schemas.
+package healthy
+
+import (
+	"embed"
+	"strings"
+	"testing"
+
+	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit/pgtest"
+)
+
+//go:embed sql/*.sql
+var files embed.FS
+
+// Database is one healthy database.
+type Database struct {
+	Name      string
+	ReaderURL string // of a role with pg_monitor that may read the tables
+	AdminURL  string // of a superuser
+}
+
+// StartAll returns the five databases. Their servers have just started, and run without fsync like all servers of tests.
+func StartAll(t *testing.T) []Database {
+	t.Helper()
+	server := clustertest.Start(t, map[string]string{
+		"shared_preload_libraries": "pg_stat_statements", "shared_buffers": "1MB", "autovacuum": "on",
+	})
+
+	var databases []Database
+	for _, name := range []string{"prisma", "supabase", "batch", "import"} {
+		databases = append(databases, Create(t, server, name))
+	}
+
+	primary, _ := pgtest.StartPrimaryAndReplica(t, server)
+	clustertest.WaitUntil(t, "the replica streams", func() bool {
+		return clustertest.QueryText(t, primary, "SELECT count(*)::text FROM pg_stat_replication WHERE state = 'streaming'") == "1"
+	})
+	return append(databases, addReader(t, "replicated", primary))
+}
+
+// Create creates the database of a file in sql. "supabase" also creates roles, so it needs a server of the test's own.
+func Create(t *testing.T, server *privateserver.Cluster, name string) Database {
+	t.Helper()
+	sql, err := files.ReadFile("sql/" + name + ".sql")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	clustertest.Exec(t, server.URL("postgres"), "CREATE DATABASE "+name+"_app")
+	url := server.URL(name + "_app")
+	clustertest.Exec(t, url, "CREATE EXTENSION pg_stat_statements")
+	clustertest.Exec(t, url, strings.Split(string(sql), "\n\n")...)
+	return addReader(t, name, url)
+}
+
+func addReader(t *testing.T, name, adminURL string) Database {
+	_, readerURL := clustertest.NewRole(t, adminURL, "monitor", "IN ROLE pg_monitor, pg_read_all_data")
+	return Database{Name: name, ReaderURL: readerURL, AdminURL: adminURL}
+}
