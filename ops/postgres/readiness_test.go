@@ -87,7 +87,7 @@ var schemaFaults = []struct {
 	{"Password expiry", `CREATE ROLE "old one" LOGIN VALID UNTIL '2020-01-01'`, ops.Warning, `"old one"`, `DROP ROLE "old one"`, true},
 	{"Password expiry", "CREATE ROLE soon LOGIN; DO $$ BEGIN EXECUTE format('ALTER ROLE soon VALID UNTIL %L', now() + '3 days'); END $$", ops.Warning, "within two weeks that of soon", "DROP ROLE soon", false},
 	{"Statement statistics", "DROP EXTENSION pg_stat_statements", ops.Warning, "not created", "", true},
-	{"Transaction ids", ageDatabaseSQL, ops.Critical, "run `VACUUM`. Leave out FREEZE, because it takes longer", "VACUUM", false},
+	{"Transaction ids", ageDatabaseSQL, ops.Critical, "run VACUUM. Leave out FREEZE, because it takes longer", "VACUUM", false},
 }
 
 // sqlLinesOf returns the lines of a fix that are SQL, without the explanations.
