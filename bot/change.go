@@ -31,7 +31,7 @@ func (b *Bot) requestChange(ctx context.Context, state StateDB, in Invocation) {
 	r.err = r.explainStateError(err)
 	if r.err != nil {
 		w.recordRefusal()
-		note = explanationView(ops.ExplainError(r.err, r.reference))
+		note = errorView(r.err, r.reference)
 	}
 	if note.Lead == nil || r.sendView(b.Responder.ReplyPrivately, note) {
 		w.markCommandHandled()
@@ -332,7 +332,7 @@ func (c *changeRequest) describeLastFailure(planDigest string) *answer.Section {
 		if q.State != approval.Failed || q.Digest != planDigest {
 			return nil
 		}
-		summary := answer.Text{{Text: q.ID.String() + " failed "}, {Kind: answer.Moment, When: q.EndedAt}, {Text: ". " + q.StateReason}}
+		summary := answer.Textf("%s failed %v. %v", q.ID, answer.MomentSpan(q.EndedAt), answer.StoredText(q.StateReason))
 		return &answer.Section{ID: "failed_last_time", Title: "Failed last time", Severity: ops.Warning, Summary: summary}
 	}
 	return nil

@@ -243,7 +243,7 @@ func (b *Bot) openForm(ctx context.Context, in Click, form Form) {
 		}}
 	}
 	r.err = err
-	r.sendView(b.Responder.ReplyPrivately, explanationView(ops.ExplainError(err, r.reference)))
+	r.sendView(b.Responder.ReplyPrivately, errorView(err, r.reference))
 }
 
 // approveFormIfNeeded shows the complete plan if the card leaves out SQL or a risk. It asks for the database's name if the change can lose data in

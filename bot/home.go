@@ -69,7 +69,7 @@ func (i *interaction) readHomeView(authorised authorisedCall, readRequests func(
 	}
 	status := response.view
 	if err != nil {
-		status.Lead = explanationView(ops.ExplainError(err, i.reference)).Lead
+		status.Lead = errorView(err, i.reference).Lead
 	}
 	return layOutHomeView(status, requests), requests, nil
 }
@@ -206,7 +206,7 @@ func (i *interaction) drawHomeTab(requests homeRequests, state StateDB) error {
 	post, err := catchPanicWithResult(i.log, func() (Post, error) {
 		authorised, err := i.authoriseQuestion(i.bot.Commands.Bind(statusCall))
 		if err != nil {
-			return Post{View: explanationView(ops.ExplainError(err, i.reference))}, nil
+			return Post{View: errorView(err, i.reference)}, nil
 		}
 		view, _, err := i.readHomeView(authorised, func() homeRequests {
 			requests.addButtonTokens(i.ctx, i, state)

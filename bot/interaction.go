@@ -93,7 +93,7 @@ func (i *interaction) buildAndSend(build func() (Post, error), send, sendError s
 	if err == nil || errors.Is(err, errDuplicate) {
 		return
 	}
-	i.sendView(sendError, explanationView(ops.ExplainError(i.err, i.reference)))
+	i.sendView(sendError, errorView(i.err, i.reference))
 }
 
 // sendView sends a view that is not stored, so its buttons can only call commands. If sending fails, sendView logs the error.

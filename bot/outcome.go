@@ -85,12 +85,15 @@ func outcomeOf(err error) outcome {
 	return outcomeFailed
 }
 
-func explanationView(e ops.Explanation) answer.View {
-	lead := answer.PlainText(e.Message)
-	if e.Hint != "" {
-		lead = append(lead, answer.Span{Text: " " + e.Hint})
+// errorView explains an error to a person. reference leads to the cause in the log.
+func errorView(err error, reference string) answer.View {
+	e := ops.ExplainError(err, reference)
+	visible, isVisible := errors.AsType[*ops.Error](err)
+	if !isVisible {
+		visible = &ops.Error{Message: e.Message, Hint: e.Hint}
 	}
-	view := answer.View{Lead: lead}
+
+	view := answer.View{Lead: answer.JoinTexts(" ", answer.TypedText(visible.MessageText()), answer.TypedText(visible.HintText()))}
 	for _, next := range e.Suggestions {
 		view.Buttons = append(view.Buttons, answer.Button{Name: next.Name, Call: next.Call})
 	}

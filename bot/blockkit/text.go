@@ -44,7 +44,7 @@ func (r *richTextLine) addText(s string, style *slack.RichTextSectionTextStyle) 
 
 // addSpans adds a line of a view and shortens it to maxLength characters.
 func (r *richTextLine) addSpans(t answer.Text, maxLength int) {
-	for i, span := range answer.MarkUTCTimestamps(t) {
+	for i, span := range t {
 		if i == maxSpans || maxLength < 1 {
 			r.addText("…", nil)
 			return
@@ -115,7 +115,7 @@ func textOnOneLine(t answer.Text, maxLength int) string {
 // renderMrkdwn returns a text as mrkdwn. Only notes use it, because plain_text cannot show times and people.
 func renderMrkdwn(t answer.Text, maxLength int) string {
 	var b strings.Builder
-	for i, s := range answer.MarkUTCTimestamps(t) {
+	for i, s := range t {
 		if i == maxSpans || maxLength < 1 {
 			b.WriteString("…")
 			break
@@ -150,7 +150,7 @@ func escapeForMrkdwn(s string, maxLength int) string {
 
 // needsMrkdwn reports whether a text contains something that plain_text cannot show. plain_text is safer.
 func needsMrkdwn(t answer.Text) bool {
-	for _, s := range answer.MarkUTCTimestamps(t) {
+	for _, s := range t {
 		switch s.Kind {
 		case answer.Mention, answer.Channel, answer.Moment, answer.Link:
 			return true

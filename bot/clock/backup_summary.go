@@ -33,12 +33,13 @@ func (b backupWeek) view() answer.View {
 	}
 
 	for _, a := range b.alarms {
-		view.AddWithSeverity(answer.Paragraph(ops.Critical, answer.Textf("%s Detected %v.", a.Problem, answer.MomentSpan(a.FirstSeenAt))))
+		view.AddWithSeverity(answer.Paragraph(ops.Critical, answer.Textf("%v Detected %v.", answer.StoredText(a.Problem), answer.MomentSpan(a.FirstSeenAt))))
 	}
 	if len(b.failed) > 0 {
 		lines := []answer.Text{answer.Textf("%s failed:", ops.FormatCount(len(b.failed), "request"))}
 		for _, r := range b.failed[:min(len(b.failed), maxListedFailures)] {
-			lines = append(lines, answer.Textf("%s, %v: %s", r.ID, answer.MomentSpan(r.EndedAt), cmp.Or(r.StateReason, string(r.State))))
+			lines = append(lines, answer.Textf("%s, %v: %v",
+r.ID, answer.MomentSpan(r.EndedAt), answer.StoredText(cmp.Or(r.StateReason, string(r.State)))))
 		}
 		view.AddWithSeverity(answer.Paragraph(ops.Warning, lines...))
 	}

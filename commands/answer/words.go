@@ -2,7 +2,6 @@ package answer
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -57,12 +56,6 @@ func PersonOrSchedule(person ops.PersonID) Span {
 func MentionSpan(person ops.PersonID) Span { return Span{Kind: Mention, Text: person.User} }
 
 func InCurlyQuotes(s string) string { return "“" + strings.TrimSpace(s) + "”" }
-
-// ParseView parses a stored view. It returns false if there is none.
-func ParseView(data []byte) (v View, ok bool) {
-	ok = len(data) > 0 && json.Unmarshal(data, &v) == nil
-	return v, ok
-}
 
 // JoinMentions mentions people, with commas between them and lastSeparator before the last.
 func JoinMentions(ids []string, lastSeparator string) Text {
@@ -242,41 +235,3 @@ func NameCell(full string) Text {
 	return Text{{Text: ShortName(WithoutPublicSchema(full)), ExactValue: full}}
 }
 
-// utcTimestamp matches a time inside a text: "2026-11-22 21:28:03 UTC".
-var utcTimestamp = lazyregexp.New(`\b\d{4}-\d\d-\d\d \d\d:\d\d(:\d\d)? UTC\b`)
-
-// MarkUTCTimestamps replaces each UTC time in a text by a Moment, which Slack shows in the reader's time zone. It does not change names
-// and statements.
-func MarkUTCTimestamps(t Text) (converted Text) {
-	for _, span := range t {
-		if span.Kind == Plain && strings.Contains(span.Text, " UTC") { // the regular expression is slow on long texts
-			converted = append(converted, markTimestampsInSpan(span)...)
-		} else {
-			converted = append(converted, span)
-		}
-	}
-	return converted
-}
-
-func markTimestampsInSpan(span Span) (converted Text) {
-	end := 0 // of the last converted time
-	for _, match := range utcTimestamp.FindAllStringSubmatchIndex(span.Text, -1) {
-		layout := "2006-01-02 15:04 UTC"
-		if match[2] >= 0 {
-			layout = "2006-01-02 15:04:05 UTC"
-		}
-		timestamp, err := time.Parse(layout, span.Text[match[0]:match[1]])
-		if err != nil { // for example the 31st of February
-			continue
-		}
-		if match[0] > end {
-			converted = append(converted, Span{Text: span.Text[end:match[0]]})
-		}
-		converted, end = append(converted, MomentSpan(timestamp)), match[1]
-	}
-	if end < len(span.Text) {
-		span.Text = span.Text[end:]
-		converted = append(converted, span)
-	}
-	return converted
-}

@@ -55,7 +55,7 @@ func newAlarmView(group alarmGroup) *answer.View {
 	view.AddCode("", first.Statement)
 
 	advice := strings.TrimSpace(answer.EndSentenceWithSpace(first.Cause) + answer.EndSentenceWithSpace(first.Fix))
-	view.AddParagraph(ops.NoSeverity, answer.Textf("%s", advice))
+	view.AddParagraph(ops.NoSeverity, answer.StoredText(advice))
 	view.AddCode("", first.FixSQL)
 	return view
 }

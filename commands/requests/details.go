@@ -127,7 +127,7 @@ func requestOriginNotes(r approval.Request) []answer.Text {
 }
 
 func requestStatus(r approval.Request) answer.Text {
-	reason := answer.Textf("%s", strings.TrimSpace(answer.EndSentenceWithSpace(r.StateReason)))
+	reason := answer.StoredText(strings.TrimSpace(answer.EndSentenceWithSpace(r.StateReason)))
 	switch r.State {
 	case approval.Pending:
 		return describeMissingApprovals(r)

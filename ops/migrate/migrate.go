@@ -121,11 +121,8 @@ func (m MigrationSet) UnreachableReason() string {
 // PendingUnknownError returns the error for a folder whose repository cannot be reached: it may have newer migrations than
 // dbbot knows.
 func (m MigrationSet) PendingUnknownError() *ops.Error {
-	return &ops.Error{
-		Message: "It is not known whether migrations are pending: " + m.UnreachableReason(),
-		Hint:    "None were pending at " + m.Commit.ShortID() + ", which dbbot read " + m.Commit.ConfirmedAt.UTC().Format("2006-01-02 15:04 UTC") + ".",
-		Cause:   ops.ErrUnavailable,
-	}
+	hint := ops.Textf("None were pending at %s, which dbbot read %v.", m.Commit.ShortID(), ops.Time(m.Commit.ConfirmedAt))
+return ops.NewError(ops.Words("It is not known whether migrations are pending: " + m.UnreachableReason()), hint, ops.ErrUnavailable)
 }
 
 // IsPendingUnknown reports whether no known migration is pending, but the repository, which cannot be reached, may have newer ones.

@@ -205,10 +205,8 @@ func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) }
 func (b *Branch) newSnapshotBranchChange(s projectState, point restorepoint.Point, name string) (c projectChange, _ error) {
 	i := slices.IndexFunc(s.snapshots, func(snap snapshot) bool { return point.Name != "" && string(snap.Name) == point.Name })
 	if i < 0 {
-		return c, &ops.Error{
-			Message: "Neon keeps no history of this project from " + point.At.UTC().Format("2006-01-02 15:04 UTC") + ".",
-			Hint:    "The project's owner can set a longer restore window at Neon for next time.",
-		}
+		return c, ops.NewError(ops.Textf("Neon keeps no history of this project from %v.", ops.Time(point.At)),
+ops.Words("The project's owner can set a longer restore window at Neon for next time."), nil)
 	}
 	return projectChange{
 		resultName: "branch", phase: "creating a branch from the snapshot at Neon", method: http.MethodPost, isDone: hasBranch(name),

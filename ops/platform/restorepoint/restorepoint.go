@@ -321,21 +321,16 @@ func (c Change) NewUnclearError(message string, err error) error {
 func (w WaitTimes) WaitUntilStored(
 	ctx context.Context, report ProgressFunc, service string, past History, moment time.Time, readPast func(context.Context) (History, error),
 ) error {
-	const timeFormat = "2006-01-02 15:04 UTC"
 	if !past.CanRestoreMoment(moment) {
-		return &ops.Error{
-			Message: service + " keeps no data from " + moment.UTC().Format(timeFormat) + ".",
-			Hint:    "Set a longer backup retention there for next time.",
-		}
+		return ops.NewError(ops.Textf("%s keeps no data from %v.", service, ops.Time(moment)),
+ops.Words("Set a longer backup retention there for next time."), nil)
 	}
 	startedAt := time.Now()
 	for check := 0; past.LatestMoment.Before(moment); check++ {
 		report("waiting until " + service + " has stored the latest data (takes minutes)")
 		if time.Since(startedAt) > w.StoreTimeout {
-			return &ops.Error{
-				Message: service + " has no stored data newer than " + past.LatestMoment.UTC().Format(timeFormat) + ".",
-				Hint:    "Try again later, or choose an earlier time.",
-			}
+			return ops.NewError(ops.Textf("%s has no stored data newer than %v.", service, ops.Time(past.LatestMoment)),
+ops.Words("Try again later, or choose an earlier time."), nil)
 		}
 		if !ops.Sleep(ctx, w.delayAfter(check)) {
 			return context.Cause(ctx)
