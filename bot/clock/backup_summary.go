@@ -39,7 +39,7 @@ func (b backupWeek) view() answer.View {
 		lines := []answer.Text{answer.Textf("%s failed:", ops.FormatCount(len(b.failed), "request"))}
 		for _, r := range b.failed[:min(len(b.failed), maxListedFailures)] {
 			lines = append(lines, answer.Textf("%s, %v: %v",
-r.ID, answer.MomentSpan(r.EndedAt), answer.StoredText(cmp.Or(r.StateReason, string(r.State)))))
+				r.ID, answer.MomentSpan(r.EndedAt), answer.StoredText(cmp.Or(r.StateReason, string(r.State)))))
 		}
 		view.AddWithSeverity(answer.Paragraph(ops.Warning, lines...))
 	}

@@ -234,4 +234,3 @@ func RelationName(full string) Span {
 func NameCell(full string) Text {
 	return Text{{Text: ShortName(WithoutPublicSchema(full)), ExactValue: full}}
 }
-

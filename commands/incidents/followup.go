@@ -212,7 +212,7 @@ func (c changeEffects) buildFollowUp() FollowUp {
 func (c changeEffects) describeDatabaseRegressions() (lines []answer.Text, problems []string) {
 	for _, found := range c.alarms {
 		problems = append(problems, strings.TrimSuffix(found.Problem, "."))
-		lines = append(lines, answer.Textf("%s Detected %v.", alarmSentence(found), answer.MomentSpan(found.FirstSeenAt)))
+		lines = append(lines, answer.Textf("%v Detected %v.", answer.StoredText(alarmSentence(found)), answer.MomentSpan(found.FirstSeenAt)))
 	}
 	for _, regression := range c.databaseRegressions {
 		problems = append(problems, regression)

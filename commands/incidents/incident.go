@@ -72,7 +72,8 @@ func describeCauseAndFix(a alarm.Alarm) (lines []answer.Text) {
 }
 
 func describeWithTime(group alarmGroup) answer.Text {
-	return answer.Textf("%sDetected %v.", answer.EndSentenceWithSpace(group.describe()), answer.MomentSpan(group.firstSeenAt()))
+	return answer.Textf("%vDetected %v.",
+		answer.StoredText(answer.EndSentenceWithSpace(group.describe())), answer.MomentSpan(group.firstSeenAt()))
 }
 
 // describePast returns a sentence like "Sessions were blocked for 8 min, until 12:40." It names the databases if the incident
@@ -210,7 +211,7 @@ func IncidentUpdateView(update alarm.IncidentUpdate, now time.Time) answer.View 
 	}
 
 	view := answer.NewShort(worst.severity(), prefix+": "+worst.headline())
-	view.Lead = answer.Textf("%s", answer.JoinNonEmpty(" ", worst.describe(), response))
+	view.Lead = answer.StoredText(answer.JoinNonEmpty(" ", worst.describe(), response))
 	return *view
 }
 

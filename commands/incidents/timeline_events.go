@@ -67,7 +67,7 @@ func (t timelineData) collectEvents() (events []releases.TimelineEvent) {
 			if alert.GoodSince != nil {
 				severity, suffix = ops.NoSeverity, " It is OK again."
 			}
-			add(alert.FirstSeenAt, severity, answer.Span{Text: alarmSentence(alert) + suffix})
+			add(alert.FirstSeenAt, severity, answer.StoredText(alarmSentence(alert)+suffix)...)
 		}
 	}
 	for _, event := range slices.Concat(t.loggedErrorEvents(), t.providerIncidentEvents()) {

@@ -104,7 +104,7 @@ func (t Tools) alarmStatusSection(target ops.Target, state alarm.State, isKnown 
 		section.Severity, section.Summary = alarmSeverity(alarms), audience
 	}
 	for _, alert := range alarms {
-		line := answer.Textf("%s Detected %v", alarmSentence(alert), answer.MomentSpan(alert.FirstSeenAt))
+		line := answer.Textf("%v Detected %v", answer.StoredText(alarmSentence(alert)), answer.MomentSpan(alert.FirstSeenAt))
 		if alert.GoodSince != nil {
 			line = answer.Textf("%v, OK again since %v", line, answer.MomentSpan(*alert.GoodSince))
 		}

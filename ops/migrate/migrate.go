@@ -122,7 +122,7 @@ func (m MigrationSet) UnreachableReason() string {
 // dbbot knows.
 func (m MigrationSet) PendingUnknownError() *ops.Error {
 	hint := ops.Textf("None were pending at %s, which dbbot read %v.", m.Commit.ShortID(), ops.Time(m.Commit.ConfirmedAt))
-return ops.NewError(ops.Words("It is not known whether migrations are pending: " + m.UnreachableReason()), hint, ops.ErrUnavailable)
+	return ops.NewError(ops.Words("It is not known whether migrations are pending: "+m.UnreachableReason()), hint, ops.ErrUnavailable)
 }
 
 // IsPendingUnknown reports whether no known migration is pending, but the repository, which cannot be reached, may have newer ones.

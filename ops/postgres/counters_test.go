@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -38,11 +39,6 @@ func TestStatusWarnsAboutRecentRiseInStatisticsCounters(t *testing.T) {
 			pgtest.ExecInNewSession(url, "SET work_mem = '64kB'",
 				"SELECT count(*) FROM (SELECT n FROM generate_series(1, 1000000) n ORDER BY n DESC) backwards")
 		}},
-		{DeadlocksAndTempFilesTopic, " deadlocks in the last 1 h", func() {
-			for range 61 { // more than one a minute
-				causeDeadlock(t, url)
-			}
-		}},
 	} {
 		readFinding := func() ops.Finding { // as if the last read had been an hour ago
 			m := &r.databases["orders"].statusHistory.counters
@@ -59,13 +55,32 @@ func TestStatusWarnsAboutRecentRiseInStatisticsCounters(t *testing.T) {
 	}
 }
 
+func TestStatusWarnsAboutDeadlocksOnlyIfTheyRecur(t *testing.T) {
+	url := pgtest.CreateShop(t, pgtest.TakeServer(t))
+	r := newTestReader(t, Database{URL: ops.Secret(url)})
+	before := readStatus(t, r).Counters.Value.CounterValues
+
+	for i, want := range []ops.Severity{ops.OK, ops.OK, ops.Warning} {
+		causeDeadlock(t, url, 2*i)
+		s := waitForStatus(t, r, func(s Status) bool { return s.Counters.Value.Deadlocks > int64(i) })
+		s.Counters.Value.Recent, s.Counters.Value.RecentPeriod = new(s.Counters.Value.minus(before)), minutes
+
+		if f := findFinding(StatusFindings(s, s.Thresholds), DeadlocksAndTempFilesTopic); f.Severity != want {
+			t.Errorf("finding after %d deadlocks in a minute = %+v, want %s", i+1, f, want)
+		}
+	}
+}
+
 // causeDeadlock makes two transactions wait for each other. PostgreSQL ends one of them, and so frees the other.
-func causeDeadlock(t *testing.T, url string) {
+// They use the advisory locks key and key+1.
+func causeDeadlock(t *testing.T, url string, key int) {
 	t.Helper()
+	lockFirst := fmt.Sprintf("SELECT pg_advisory_xact_lock(%d)", key)
+	lockSecond := fmt.Sprintf("SELECT pg_advisory_xact_lock(%d)", key+1)
 	one, other := clustertest.Connect(t, url), clustertest.Connect(t, url)
-	pgtest.ExecSQL(t, one, "SET deadlock_timeout = '10ms'", "BEGIN", "SELECT pg_advisory_xact_lock(1)")
-	pgtest.ExecSQL(t, other, "SET deadlock_timeout = '1h'", "BEGIN", "SELECT pg_advisory_xact_lock(2)")
-	pgtest.ExecInBackground(t, other, "SELECT pg_advisory_xact_lock(1)")
+	pgtest.ExecSQL(t, one, "SET deadlock_timeout = '10ms'", "BEGIN", lockFirst)
+	pgtest.ExecSQL(t, other, "SET deadlock_timeout = '1h'", "BEGIN", lockSecond)
+	pgtest.ExecInBackground(t, other, lockFirst)
 	readCount := clustertest.Connect(t, url)
 	pgtest.PollUntil(t, func() (waits bool) { // the session that waits last detects the deadlock
 		if err := readCount.QueryRow(t.Context(),
@@ -74,6 +89,6 @@ func causeDeadlock(t *testing.T, url string) {
 		}
 		return waits
 	}, func(waits bool) bool { return waits })
-	_, _ = one.Exec(t.Context(), "SELECT pg_advisory_xact_lock(2)") // fails because of the deadlock
-	_ = one.Close(t.Context())                                      // the session reports its counters when it ends
+	_, _ = one.Exec(t.Context(), lockSecond) // fails because of the deadlock
+	_ = one.Close(t.Context())               // the session reports its counters when it ends
 }

@@ -28,8 +28,8 @@ func TestStatusStatementsArePreparedOnce(t *testing.T) {
 		clustertest.Exec(t, url, "DROP EXTENSION pg_stat_statements", "DROP TABLE schema_migrations")
 		r := newTestReader(t, Database{URL: ops.Secret(url), MigrationTool: migrate.GolangMigrate})
 		readStatus(t, r)
-		if n := countPreparedStatements(t, r); n != 0 {
-			t.Errorf("prepared statements after the first read = %d, want 0", n)
+		if n := countPreparedStatements(t, r); n != 1 {
+			t.Errorf("prepared statements after the first read = %d, want only the one that waited for its requirements", n)
 		}
 		readStatus(t, r)
 		second := countPreparedStatements(t, r)

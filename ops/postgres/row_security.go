@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/dbbot/dbbot/ops"
 )
@@ -79,12 +80,18 @@ func (r RowSecurity) checkOpenTables() ops.Finding {
 		return okFinding("none")
 	}
 
+	// The query writes a gap as three dots, because not every encoding has the character for it.
+	fixes := ops.Map(r.ExposedTables.Fixes, func(fix string) string {
+		if start, hasGap := strings.CutSuffix(fix, "(...)"); hasGap {
+			return start + "(…)"
+		}
+		return fix
+	})
 	f := ops.Finding{
 		Severity: ops.Warning,
 		Summary:  r.ExposedTables.String() + ": everyone can read or change all rows",
 		Why:      "Any account can read or change these tables. First GRANT the needed rights to those who need them.",
-		Fix: ops.Textf("%v\nOr create policies, then ENABLE ROW LEVEL SECURITY.",
-			ops.SQL(slices.Compact(slices.Clone(r.ExposedTables.Fixes))...)),
+		Fix:      ops.Textf("%v\nOr create policies, then ENABLE ROW LEVEL SECURITY.", ops.SQL(slices.Compact(fixes)...)),
 	}
 	if r.APIWritesAllRows {
 		f.Severity, f.Why = ops.Critical, "Anyone with the public key of the API can change these tables, or sign up and do so."

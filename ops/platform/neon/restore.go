@@ -206,7 +206,7 @@ func (b *Branch) newSnapshotBranchChange(s projectState, point restorepoint.Poin
 	i := slices.IndexFunc(s.snapshots, func(snap snapshot) bool { return point.Name != "" && string(snap.Name) == point.Name })
 	if i < 0 {
 		return c, ops.NewError(ops.Textf("Neon keeps no history of this project from %v.", ops.Time(point.At)),
-ops.Words("The project's owner can set a longer restore window at Neon for next time."), nil)
+			ops.Words("The project's owner can set a longer restore window at Neon for next time."), nil)
 	}
 	return projectChange{
 		resultName: "branch", phase: "creating a branch from the snapshot at Neon", method: http.MethodPost, isDone: hasBranch(name),

@@ -323,14 +323,14 @@ func (w WaitTimes) WaitUntilStored(
 ) error {
 	if !past.CanRestoreMoment(moment) {
 		return ops.NewError(ops.Textf("%s keeps no data from %v.", service, ops.Time(moment)),
-ops.Words("Set a longer backup retention there for next time."), nil)
+			ops.Words("Set a longer backup retention there for next time."), nil)
 	}
 	startedAt := time.Now()
 	for check := 0; past.LatestMoment.Before(moment); check++ {
 		report("waiting until " + service + " has stored the latest data (takes minutes)")
 		if time.Since(startedAt) > w.StoreTimeout {
 			return ops.NewError(ops.Textf("%s has no stored data newer than %v.", service, ops.Time(past.LatestMoment)),
-ops.Words("Try again later, or choose an earlier time."), nil)
+				ops.Words("Try again later, or choose an earlier time."), nil)
 		}
 		if !ops.Sleep(ctx, w.delayAfter(check)) {
 			return context.Cause(ctx)

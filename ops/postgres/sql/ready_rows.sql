@@ -28,7 +28,7 @@ open AS MATERIALIZED (
 exposed AS MATERIALIZED (
   SELECT o.oid::regclass::text AS name, bool_or(in_api AND writes AND role <> 0 AND NOT (secured AND signed_in)) AS critical,
     CASE WHEN bool_or(bypasses) THEN format('ALTER ROLE %I NOBYPASSRLS', min(role_name) FILTER (WHERE bypasses))
-      WHEN bool_and(secured) AND bool_or(role <> 0) THEN format('ALTER POLICY %I ON %s USING (…)',
+      WHEN bool_and(secured) AND bool_or(role <> 0) THEN format('ALTER POLICY %I ON %s USING (...)',
         (SELECT min(polname) FROM policy WHERE polrelid = o.oid AND always), o.oid::regclass)
       ELSE format('REVOKE ALL ON %s FROM %s', o.oid::regclass, string_agg(DISTINCT grantee.name, ', ')) END AS fix
   FROM open o, LATERAL (
