@@ -56,6 +56,9 @@ func TestStatusShowsSilentServerAsDownUntilItAnswersAgain(t *testing.T) {
 		t.Fatalf("down = %+v, want that the server does not answer", s.Down)
 	}
 	all := slices.Concat(failedSections(s), reportFaults(s.LatentRisks), reportFaults(s.LatentRisks.Archiving))
+	if s.BusySessions.Fault != nil {
+		all = append(all, "busy sessions")
+	}
 	const rememberedSequenceChecks = 2
 	if len(all) != len(r.databases["orders"].statusQueries)-rememberedSequenceChecks {
 		t.Errorf("faults = %v, want one for each query", all)
