@@ -310,3 +310,18 @@ func TestHomeTabOnlyCountsRequestsBeyondGroupLimit(t *testing.T) {
 		t.Errorf("home tab = %s, want 10 requests to approve, 2 of them only counted", got)
 	}
 }
+
+func TestHomeTabShowsShortStatusInsteadOfDetails(t *testing.T) {
+	l := newHomeFixture(t)
+	l.answer = func(context.Context, command.Asker, []ops.Target) (answer.View, error) {
+		short := answer.NewShort(ops.OK, "Both databases are healthy")
+		short.AddParagraph(ops.NoSeverity, answer.PlainText("14 of 100 connections"))
+		return answer.View{Title: "Status", Lead: answer.PlainText("Every check."), Short: short}, nil
+	}
+
+	l.openTab("U0ANA")
+	got := l.tabs.views["U0ANA"].FormatText()
+	if !strings.Contains(got, "OK: Both databases are healthy\n\n14 of 100 connections") || strings.Contains(got, "Every check.") {
+		t.Errorf("got %s\nwant the short status without its details", got)
+	}
+}
