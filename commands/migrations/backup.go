@@ -13,6 +13,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/migrate/lint"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
 	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/postgres"
@@ -129,9 +130,13 @@ func (m migrationPreview) requirementSections() []*answer.Section {
 	}
 	sections := []*answer.Section{restorePoint, m.backup.section(irreversible)}
 	if usual := m.backup.rule.Approve; m.isSevere() && usual.ForSeverity(true) != usual {
+		finder := "the linter"
+		if m.countFindings(lint.Severe) == 0 {
+			finder = "the rehearsal"
+		}
 		sections = append(sections, &answer.Section{
 			ID: "more_approvals", Title: "More approvals", Severity: ops.Critical,
-			Summary: answer.Textf("the linter found severe problems, so %d must approve, not %d", usual.ForSeverity(true).Count, usual.Count),
+			Summary: answer.Textf("%s found severe problems, so %d must approve, not %d", finder, usual.ForSeverity(true).Count, usual.Count),
 		})
 	}
 	return sections

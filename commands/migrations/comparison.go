@@ -8,6 +8,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/compare"
 	"github.com/dbbot/dbbot/ops/migrate/lint"
+	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/migrate/script"
 )
 
@@ -147,7 +148,8 @@ func describeAccessFailures(failures []compare.AccessFailure) effect {
 	return effect{answer.Textf("%s cannot use %v: %s.", formatRoles(roles), where, formatServerError(first.Error))}
 }
 
-// groupLostPrivileges omits the tables about whose privileges the linter says something.
+// groupLostPrivileges omits the tables about whose privileges the linter says something, and those that a REVOKE
+// names: the linter knows whether row security had left these roles any rows.
 func (m migrationPreview) groupLostPrivileges(lost []compare.LostPrivilege) effectGroup {
 	group := effectGroup{section: answer.Section{ID: "lost_privileges", Title: "Lost privileges", Severity: ops.Warning}}
 	for _, l := range lost {
@@ -155,12 +157,30 @@ func (m migrationPreview) groupLostPrivileges(lost []compare.LostPrivilege) effe
 			f.AllowReason = ""
 			return f.ChangesAccess() && (f.Table == "" || f.Table == string(l.Table))
 		})
-		if !isKnown {
+		if !isKnown && !m.revokesOn(l.Table) {
 			group.effects = append(group.effects, effect{answer.Textf("%s may no longer run %s on %v.",
 				formatRoles(l.Roles), formatCommands(l.Commands), tableSpan(l.Table))})
 		}
 	}
 	return group
+}
+
+// revokesOn reports whether a REVOKE of the files names the table, or a whole schema.
+func (m migrationPreview) revokesOn(table compare.TableKey) bool {
+	_, name := schema.SplitKey(string(table))
+	for _, step := range m.steps {
+		for _, statement := range step.Script.Statements {
+			if statement.Tag != "REVOKE" {
+				continue
+			}
+
+			names := schema.NamesInStatements(statement.Node)
+			if len(names) == 0 || slices.ContainsFunc(names, func(n schema.RelationName) bool { return n.Name == name }) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 func (m migrationPreview) groupChangedPolicies(changes []compare.PolicyChange) effectGroup {

@@ -80,6 +80,21 @@ func TestComparisonAppearsOnCardAndNeverRefuses(t *testing.T) {
 	ExpectGolden(t, "migrate_up_compared.golden", text.String())
 }
 
+func TestExplicitRevokeIsLeftToLinter(t *testing.T) {
+	access := compare.Access{Table: "public.orders", Roles: []string{"anon"}, Commands: []string{"DELETE"}}
+	report := compare.Report{LostPrivileges: []compare.LostPrivilege{{Access: access}}}
+	for sql, want := range map[string]bool{
+		"REVOKE DELETE ON orders FROM anon;":                   false,
+		"REVOKE ALL ON ALL TABLES IN SCHEMA public FROM anon;": false,
+		"REVOKE DELETE ON customers FROM anon;":                true,
+	} {
+		text := newComparedFixture(t, sql, report).Plan(t, "migrate up orders").View.FormatText()
+		if got := strings.Contains(text, "Lost privileges"); got != want {
+			t.Errorf("%s: reports lost privileges = %v, want %v", sql, got, want)
+		}
+	}
+}
+
 func TestSuccessfulRehearsalOverrulesPredictedError(t *testing.T) {
 	s := newComparedFixture(t, "CREATE TABLE orders (id bigint);", compare.Report{})
 	if planned := s.Plan(t, "migrate up orders"); planned.View.Severity != ops.OK {

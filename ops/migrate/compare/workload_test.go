@@ -21,7 +21,7 @@ var applicationStatements = []string{
 }
 
 var otherStatements = []string{
-	"SELECT 1", "BEGIN; COMMIT", "SELECT relname FROM pg_class LIMIT 1", "SELECT pg_advisory_unlock_all()",
+	"SELECT 1", "SELECT '1'::json, '2'::json", "BEGIN; COMMIT", "SELECT relname FROM pg_class LIMIT 1", "SELECT pg_advisory_unlock_all()",
 	"SELECT /* dbbot */ count(*) FROM (SELECT * FROM public.users WHERE phone IS NULL LIMIT 1000) r",
 	"SELECT 1 AS n, count(*)::text FROM ONLY public.users t",
 }
