@@ -1,10 +1,12 @@
 package migrations
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/compare"
 	"github.com/dbbot/dbbot/ops/migrate/lint"
@@ -91,13 +93,13 @@ func furtherEffectsSection(effects []effect) *answer.Section {
 	}
 }
 
-// notTriedSection says what the rehearsal could not try although the migrations affect it. It is nil if there is nothing.
+// notTriedSection says what the rehearsal has not tried although the migrations affect it. It is nil if there is nothing.
 func (m migrationPreview) notTriedSection() *answer.Section {
 	trace := m.rehearsal
-	reason := trace.UncomparedReason
+	reason := cmp.Or(trace.StopReason, trace.UncomparedReason)
 	switch {
-	case trace.IsCopyIncomplete:
-		reason = trace.StopReason
+	case trace.IsRunning:
+		reason = "The rehearsal is still running. For its result, type /db migrate plan " + command.QuoteArg(m.Target.Database) + " in a moment."
 	case trace.Comparison != nil && len(trace.Comparison.Policies) > 0 && len(trace.Comparison.UntriedRoles) > 0:
 		reason = "dbbot could not try the policies as " + formatRoles(trace.Comparison.UntriedRoles) + "."
 	}

@@ -116,12 +116,17 @@ func TestUncertainPredictionOnlyWarns(t *testing.T) {
 	}
 }
 
-func TestIncompleteCopyMakesPlanUnknown(t *testing.T) {
-	s := newComparedFixture(t, "SELECT 1;", compare.Report{})
-	s.Tools.Rehearsals = FakeRehearser{Trace: rehearse.Trace{Server: "the same server", IsCopyIncomplete: true, StopReason: "The copy lacks web."}}
+func TestUnfinishedRehearsalMakesPlanUnknown(t *testing.T) {
+	for want, trace := range map[string]rehearse.Trace{
+		"Not tried: The copy lacks web.":             {Server: "the same server", StopReason: "The copy lacks web."},
+		"Not tried: The rehearsal is still running.": {IsRunning: true},
+	} {
+		s := newComparedFixture(t, "SELECT 1;", compare.Report{})
+		s.Tools.Rehearsals = FakeRehearser{Trace: trace}
 
-	planned := s.Plan(t, "migrate up orders")
-	if text := planned.View.Short.FormatText(); planned.View.Severity != ops.Unknown || !strings.Contains(text, "Not tried: The copy lacks web.") {
-		t.Errorf("card =\n%s\nwant that it was not tried", text)
+		planned := s.Plan(t, "migrate up orders")
+		if text := planned.View.Short.FormatText(); planned.View.Severity != ops.Unknown || !strings.Contains(text, want) {
+			t.Errorf("card =\n%s\nwant it unknown, with %q", text, want)
+		}
 	}
 }

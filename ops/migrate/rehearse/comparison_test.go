@@ -88,7 +88,7 @@ func TestRehearsalOnRowsGivesNoResultThatDependsOnUncopiedTables(t *testing.T) {
 		"GRANT SELECT ON notes TO web": "",
 	} {
 		got := newTestRehearser(t).RehearseOnRows(t.Context(), options, migrate.Status{Tool: migrate.GolangMigrate}, parseSteps(sql))
-		if got.Failure != nil || got.RefusalReason != "" || !strings.HasPrefix(got.StopReason, want) || got.IsCopyIncomplete != (want != "") {
+		if got.Failure != nil || got.RefusalReason != "" || !strings.HasPrefix(got.StopReason, want) || (got.StopReason == "") != (want == "") {
 			t.Errorf("%s: got %+v %+v, want no failure and the reason %q", sql, got, got.Failure, want)
 		}
 	}

@@ -217,7 +217,6 @@ func (r *rehearsalRun) completeCopy(ctx context.Context) (schemaChecksums, error
 func (r *rehearsalRun) judgeResult(t *Trace, usedRelations []string) {
 	if t.Failure == nil {
 		t.StopReason = explainUsedEmptyTables(r.missing.emptyTables, usedRelations)
-		t.IsCopyIncomplete = t.StopReason != ""
 		return
 	}
 
@@ -226,7 +225,7 @@ func (r *rehearsalRun) judgeResult(t *Trace, usedRelations []string) {
 	if cause := t.Failure.findCauseInCopy(conditions); cause != "" {
 		file := ops.PrintableName(r.steps[t.Failure.Step].Step.Migration.Name)
 		t.StopReason = fmt.Sprintf("%s PostgreSQL stopped %s there: %s.", cause, file, strings.TrimSuffix(t.Failure.Message, "."))
-		t.Failure, t.IsCopyIncomplete = nil, true
+		t.Failure = nil
 	}
 }
 

@@ -59,7 +59,7 @@ func checkRehearsalWithOtherRoles(t *testing.T, other *privateserver.Cluster) {
 	clustertest.Exec(t, url, "CREATE ROLE app; GRANT SELECT ON orders TO app; CREATE EXTENSION pg_trgm; CREATE INDEX ON customers USING gin (name gin_trgm_ops)")
 	away := Options{Alias: "orders", URL: ops.Secret(url), ScratchServerURL: sameServerOptions(t, other.URL("postgres")).SameServerURL}
 	got := rehearseFiles(t, away, "GRANT SELECT ON customers TO app")
-	if got.Failure != nil || !got.IsCopyIncomplete || !strings.HasPrefix(got.StopReason, "The copy lacks app, which the real database has.") {
+	if got.Failure != nil || !strings.HasPrefix(got.StopReason, "The copy lacks app, which the real database has.") {
 		t.Errorf("role that dbbot may not create: got %+v %+v, want that the file was not tried", got, got.Failure)
 	}
 	if got := rehearseFiles(t, away, "SELECT 1"); got.Comparison == nil || strings.Join(got.Comparison.UntriedRoles, " ") != "app" {

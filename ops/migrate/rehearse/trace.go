@@ -285,9 +285,7 @@ type Trace struct {
 	// If the trace is incomplete, one of these says why. The reasons are sentences.
 	RefusalReason string // nothing was rehearsed
 	IsRunning     bool   // ask again in a moment
-	StopReason    string // it was interrupted, but not because of an error in the files
-	// IsCopyIncomplete means that the files need something that the copy lacks. StopReason says what.
-	IsCopyIncomplete bool
+	StopReason    string // it was interrupted, or the files need something that the copy lacks
 
 	Server           string                   // of the scratch database: "the server of orders", "the server of rehearsal_url"
 	HasRows          bool                     // the scratch database had rows: those of rehearsal_url or, for RehearseOnRows, those of RowsAt
