@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"go.uber.org/goleak"
 
 	"github.com/dbbot/dbbot/bot"
 	"github.com/dbbot/dbbot/commands/answer"
@@ -30,10 +29,11 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/statedb"
 	"github.com/dbbot/dbbot/ops/testkit/approvaltest"
+	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 	"github.com/dbbot/dbbot/ops/trend"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) { pgtest.Main(m) }
 
 const (
 	testTeam = "T0DEMO"
