@@ -1,6 +1,7 @@
 package migrations
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -109,10 +110,14 @@ func (r restoreCard) view() answer.View {
 	view.Lead = answer.JoinTexts(" ", append([]answer.Text{view.Lead}, returning...)...)
 	view.Short.AddParagraph(ops.NoSeverity, returning...)
 
-	if gaps := slices.Concat(r.describeDroppedParts(), r.describeUncomparedTables()); len(gaps) > 0 {
+	if gaps := r.describeDroppedParts(); len(gaps) > 0 {
 		lines := slices.Concat(gaps[1:], r.describeRecoverySteps())
 		addSections(&view, &answer.Section{ID: "only_in_copy", Title: "Only in the copy", Severity: ops.Warning, Summary: gaps[0], Lines: lines})
 	}
+	if uncompared := r.describeUncomparedTables(); len(uncompared) > 0 {
+		view.Short.AddWithSeverity(answer.Paragraph(ops.Warning, uncompared...))
+	}
+	addSections(&view, r.remainingDifferencesSection())
 	addWriteEffects(&view, r.WritePreview)
 
 	if r.plan.Condition != "" {
@@ -121,6 +126,24 @@ func (r restoreCard) view() answer.View {
 	}
 	view.Short.Notes = append(view.Short.Notes, answer.Textf("From %v. It can be undone for a week.", copyName))
 	return view
+}
+
+// remainingDifferencesSection says what will not be as in the copy afterwards. It is nil if dbbot knows of nothing.
+func (r restoreCard) remainingDifferencesSection() *answer.Section {
+	var lines []answer.Text
+	severity := ops.NoSeverity
+	if tables := describeTriggerTables(r.Bypassed); tables != nil {
+		severity = ops.Warning
+		lines = append(lines, answer.Textf("Triggers may have changed %v together with these rows. This does not undo that.", tables))
+	}
+	if changed := r.countRows(func(d tablerows.TableDifference) int64 { return d.StillChangedRows }); len(changed) > 0 {
+		lines = append(lines, answer.Textf("Other changes since the copy stay in %v.", joinRowCounts(changed)))
+	}
+
+	if len(lines) == 0 {
+		return nil
+	}
+	return &answer.Section{ID: "unsaved_changes", Title: "Changes that stay", Severity: severity, Summary: lines[0], Lines: lines[1:]}
 }
 
 // describeOverwrittenRows returns nil if no existing row loses a later change.
@@ -213,7 +236,7 @@ func (r restoreCard) describeUncomparedTables() (lines []answer.Text) {
 	return lines
 }
 
-// describeRecoverySteps says how the values of dropped columns and tables come back, and the rows of tables that dbbot cannot compare.
+// describeRecoverySteps says how the values of dropped columns and tables come back.
 func (r restoreCard) describeRecoverySteps() (lines []answer.Text) {
 	for _, d := range r.Differences {
 		call := command.NewCall(command.RestoreRowsInfo.Path, r.plan.CopyName, r.plan.Alias)
@@ -221,23 +244,18 @@ func (r restoreCard) describeRecoverySteps() (lines []answer.Text) {
 
 		switch {
 		case d.IsDropped:
-			lines = append(lines, answer.Textf("To get its rows back, create %v again with a migration. Then use %v.",
+			lines = append(lines, answer.Textf("To get the rows of %v back, create it again with a migration. Then use %v.",
 				tableNameSpan(d.Table), answer.LiteralSpan("/db "+command.FormatCall(call))))
 		case len(d.DroppedColumns) > 0:
 			call.Args[command.ColumnsArg] = strings.Join(namesOfDroppedColumns(d), ",")
-			lines = append(lines, answer.Textf("To get the values back, run %v in a migration. Then use %v.",
+			lines = append(lines, answer.Textf("To get %v back, run %v in a migration. Then use %v.", joinLiteralNames(namesOfDroppedColumns(d)),
 				answer.LiteralSpan(formatAddColumns(d)), answer.LiteralSpan("/db "+command.FormatCall(call))))
 		}
 
 		if len(d.DroppedColumns) > 0 && len(d.AddedColumns) > 0 {
-			lines = append(lines, answer.Textf("If it was renamed to %v, copy the values there with an UPDATE afterwards.",
+			lines = append(lines, answer.Textf("If a column was renamed to %v, copy the values there with an UPDATE afterwards.",
 				answer.LiteralNames(d.AddedColumns)))
 		}
-	}
-
-	if len(r.describeUncomparedTables()) > 0 {
-		const dump = "pg_dump --data-only --table='…' <URL of the copy> | psql <URL of the live database>"
-		lines = append(lines, answer.Textf("%v copies all rows into an empty table.", answer.LiteralSpan(dump)))
 	}
 	return lines
 }
@@ -267,7 +285,7 @@ func (r restoreCard) nothingToRestoreError() error {
 		refusal = nothingRestorableError(r.Skipped)
 		refusal.Suggestions = r.suggestMissingParents()
 	case changedRows > 0:
-		call := r.plan.restoreChangedCall()
+		call := r.plan.restoreChangedCall(r.plan.Table)
 		if r.plan.Condition != "" {
 			call.Args[command.ConditionArg] = r.plan.Condition
 		}
@@ -276,7 +294,8 @@ func (r restoreCard) nothingToRestoreError() error {
 		refusal.Hint = "Restore the old values with /db " + command.FormatCall(call)
 		refusal.Suggestions = []ops.Suggestion{{Name: restoreOldValuesName, Call: call}}
 	case gaps != "":
-		return &ops.Error{Message: gaps + " dbbot found nothing else to restore.", Hint: steps}
+		const dumpHint = "pg_dump --data-only --table='…' <URL of the copy> | psql <URL of the live database> copies all rows into an empty table."
+		return &ops.Error{Message: gaps + " dbbot found nothing else to restore.", Hint: cmp.Or(steps, dumpHint)}
 	case r.plan.Condition != "" || len(r.plan.Columns) > 0:
 		refusal.Message = "The chosen rows and columns have the same values in " + live + " as in " + copyName + "."
 		if r.plan.Condition != "" {

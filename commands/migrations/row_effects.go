@@ -115,6 +115,17 @@ func triggerSection(names []string, effect tablerows.TriggerEffect) *answer.Sect
 	return &answer.Section{ID: "triggers", Title: "Triggers", Severity: severity, Summary: lines[0], Lines: lines[1:]}
 }
 
+// describeTriggerTables names the tables whose changes by triggers dbbot has not saved. It returns nil if there are none.
+func describeTriggerTables(effect tablerows.TriggerEffect) answer.Text {
+	switch {
+	case effect.IsIncomplete:
+		return answer.JoinTexts(" or ", joinTableNames(effect.Unsaved), answer.PlainText("other tables"))
+	case len(effect.Unsaved) > 0:
+		return joinTableNames(effect.Unsaved)
+	}
+	return nil
+}
+
 // describeSkippedRows says why rows cannot be restored.
 func describeSkippedRows(skipped []tablerows.SkippedRows) []answer.Text {
 	return ops.Map(skipped, func(s tablerows.SkippedRows) answer.Text {

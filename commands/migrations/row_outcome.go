@@ -35,13 +35,18 @@ func (r rowChangePlan) outcomeView(request approval.Request, result *tablerows.C
 		kept.Summary[0].Text, kept.Buttons[0].Name = "possible until ", "Remove new rows"
 	}
 
+	canUndo := result == nil || result.Rows > 0
+	if canUndo {
+		view.AddSection(kept)
+	}
+
 	if result == nil {
-		addSections(&view, triggerSection(nil, r.Triggers))
+		addSections(&view, unsavedTriggersSection(request))
 	} else {
 		addSections(&view, skippedRowsSection(result.Skipped), triggerChangesSection(*result), r.stillChangedSection(result.StillChanged))
 	}
-	if result == nil || result.Rows > 0 {
-		view.AddSection(kept)
+
+	if canUndo {
 		offerUndo(view.Short, request, kept.Buttons[0])
 	}
 	return view
@@ -117,21 +122,30 @@ func (r rowChangePlan) stillChangedSection(tables []tablerows.ChangedTable) *ans
 	}
 
 	verb := ops.Plural(int(tablerows.SumChangedRows(tables)), "has", "have")
-	confirm := command.NewRequestConfirm("Restore the old values?", "This overwrites all changes to these rows since the copy.")
-	return &answer.Section{
+	section := &answer.Section{
 		ID: "still_changed", Title: "Still changed",
 		Summary: answer.Textf("%v still %s other values than in the copy.", joinRowCounts(tables), verb),
-		Buttons: []answer.Button{{Name: restoreOldValuesName, Call: r.restoreChangedCall(), Confirm: confirm}},
 	}
+
+	// People should choose the table, because the application changes most rows on purpose.
+	confirm := command.NewRequestConfirm("Restore the old values?", "This overwrites all changes to these rows since the copy.")
+	for _, t := range tables[:min(len(tables), command.MaxSuggestionButtons)] {
+		name := restoreOldValuesName
+		if len(tables) > 1 {
+			name += " of " + formatTableName(t.Table)
+		}
+		section.Buttons = append(section.Buttons, answer.Button{Name: name, Call: r.restoreChangedCall(t.Table), Confirm: confirm})
+	}
+	return section
 }
 
 const restoreOldValuesName = "Restore old values"
 
-// restoreChangedCall restores all changed rows of the plan's tables, with all their columns.
-func (r rowChangePlan) restoreChangedCall() ops.CommandCall {
+// restoreChangedCall restores the changed rows of a table, or of all tables if the name is empty.
+func (r rowChangePlan) restoreChangedCall(table string) ops.CommandCall {
 	call := command.NewCall(command.RestoreRowsInfo.Path, r.CopyName, r.Alias, command.RestoreChangedFlag)
-	if r.Table != "" {
-		call.Args[command.TableArg] = r.Table
+	if table != "" {
+		call.Args[command.TableArg] = table
 	}
 	return call
 }
@@ -155,7 +169,8 @@ func keptRowsSection(r approval.Request) answer.Section {
 }
 
 func offerUndo(short *answer.View, r approval.Request, button answer.Button) {
-	short.AddParagraph(ops.NoSeverity, answer.Textf("You can undo this until %v.", undoDeadlineSpan(r))).Buttons = []answer.Button{button}
+	short.AddParagraph(ops.NoSeverity, answer.Textf("You can undo this until %v.", undoDeadlineSpan(r)))
+	short.Buttons = append(short.Buttons, button)
 }
 
 func undoDeadlineSpan(r approval.Request) answer.Span {

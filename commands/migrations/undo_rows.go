@@ -84,8 +84,12 @@ func (r rowChangePlan) undoView(request approval.Request, preview tablerows.Undo
 
 	addSections(&view, r.changedSinceSection(preview.ChangedSince), unsavedTriggersSection(request))
 	addWriteEffects(&view, preview.WritePreview)
-	view.Short.AddParagraph(ops.NoSeverity,
-		answer.Textf("%v %s to the state from before %v.", joinRowCounts(preview.Tables), returns, answer.LiteralSpan(call)))
+
+	effect := answer.Textf("%v %s to the state from before %v.", joinRowCounts(preview.Tables), returns, answer.LiteralSpan(call))
+	if 0 < preview.RemovedRows && preview.RemovedRows < rows {
+		effect = answer.Textf("%v That removes %s.", effect, answer.FormatGroupedCount(preview.RemovedRows, "new row"))
+	}
+	view.Short.AddParagraph(ops.NoSeverity, effect)
 	view.Short.Notes = append(view.Short.Notes, answer.PlainText("This can be undone too."))
 	return view
 }
@@ -114,11 +118,8 @@ func unsavedTriggersSection(earlier approval.Request) *answer.Section {
 		return nil
 	}
 
-	tables := joinTableNames(plan.Triggers.Unsaved)
-	switch {
-	case plan.Triggers.IsIncomplete:
-		tables = answer.JoinTexts(" or ", tables, answer.PlainText("other tables"))
-	case len(plan.Triggers.Unsaved) == 0:
+	tables := describeTriggerTables(plan.Triggers)
+	if tables == nil {
 		return nil
 	}
 	return &answer.Section{

@@ -44,8 +44,8 @@ func quoteRowSelection(line string) string {
 // splitAtReason ignores dashes in the strings of a condition.
 func splitAtReason(line string) (head, reason string) {
 	for _, dash := range reasonStartPattern.FindAllStringIndex(line, -1) {
-		isInString := strings.Count(straightenEverywhere(line[:dash[0]]), "'")%2 == 1
-		if !isInString {
+		before := straightenOutsideStrings(line[:dash[0]])
+		if !isInsideString(before+" ", len(before)) {
 			return line[:dash[0]], " -- " + line[dash[1]:]
 		}
 	}
@@ -54,7 +54,7 @@ func splitAtReason(line string) (head, reason string) {
 
 // unwrapCondition removes quotes around a whole condition, but not those of a column such as "isActive".
 func unwrapCondition(typed string) string {
-	condition := strings.Trim(straightenEverywhere(typed), " \n\t;`")
+	condition := strings.Trim(straightenOutsideStrings(slackEntityReplacer.Replace(typed)), " \n\t;`")
 	inner := strings.TrimSuffix(strings.TrimPrefix(condition, `"`), `"`)
 	isWrapped := len(inner) == len(condition)-2 && !strings.Contains(inner, `"`) && strings.ContainsAny(inner, " =<>")
 	if isWrapped {

@@ -33,6 +33,10 @@ type Selection struct {
 type CopyPreview struct {
 	WritePreview
 	Differences []TableDifference // is empty if the copy lacks the selected table
+
+	// Bypassed has the tables that triggers keep in step with the restored rows. They may have changed with those rows, and a
+	// restore does not change them back.
+	Bypassed TriggerEffect
 }
 
 // TableDifference compares a live table with the same table of a copy.
@@ -70,8 +74,27 @@ func (c CopyConnection) PreviewRestore(selection Selection) func(context.Context
 		if err != nil {
 			return preview, err
 		}
-		return CopyPreview{WritePreview: plan.preview, Differences: ops.Map(compared.pairs, (*tablePair).summarize)}, nil
+
+		preview = CopyPreview{WritePreview: plan.preview, Differences: ops.Map(compared.pairs, (*tablePair).summarize)}
+		preview.Bypassed, err = findBypassedTables(ctx, plan)
+		return preview, err
 	}
+}
+
+// findBypassedTables follows the triggers of the change that has lost the rows, and those of restoring them.
+func findBypassedTables(ctx context.Context, plan *writePlan) (TriggerEffect, error) {
+	events := plan.tableEvents()
+	for i, event := range events {
+		if event.kinds&inserts != 0 {
+			events[i].kinds |= deletes
+		}
+	}
+
+	search, err := searchTriggers(ctx, plan.catalog, events, "")
+	if err != nil {
+		return TriggerEffect{}, err
+	}
+	return search.unsavedEffect(), nil
 }
 
 // RestoreFromCopy gives the live tables the selected rows of a copy, and restores the references to them that their deletion has
@@ -160,7 +183,7 @@ type tablePair struct {
 
 	missing      keySet              // rows that return
 	changed      keySet              // rows that get their old values in changedColumns
-	stillChanged keySet              // rows that differ in other columns too, or are not selected
+	stillChanged map[string]bool     // by key: true for rows that differ in other columns too, or are not selected
 	cleared      map[string][]string // by key: the columns of cleared references
 	referring    keySet              // missing rows that refer to missing rows, but were not deleted with them
 
@@ -202,7 +225,7 @@ func (c *comparison) pairTable(ctx context.Context, oid int64) (*tablePair, erro
 		return nil, err
 	}
 
-	pair := &tablePair{copied: copied, live: live, cleared: map[string][]string{}}
+	pair := &tablePair{copied: copied, live: live, cleared: map[string][]string{}, stillChanged: map[string]bool{}}
 	pair.TableDifference = TableDifference{Table: copied.Name, IsRelated: true, IsDropped: live == nil, SkipReason: pair.findSkipReason()}
 	if pair.SkipReason == "" {
 		pair.matchColumns()
@@ -259,7 +282,11 @@ func (t *tablePair) matchColumns() {
 func (t *tablePair) summarize() TableDifference {
 	difference := t.TableDifference
 	difference.MissingRows, difference.ClearedRows = int64(len(t.missing.ordered)), int64(len(t.cleared))
-	difference.StillChangedRows = int64(len(ops.Filter(t.stillChanged.ordered, func(key string) bool { return t.stillChanged.has[key] })))
+	for _, isChanged := range t.stillChanged {
+		if isChanged {
+			difference.StillChangedRows++
+		}
+	}
 	return difference
 }
 

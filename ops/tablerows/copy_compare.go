@@ -113,8 +113,8 @@ func (t *tablePair) addRow(was rowDigest, now *rowDigest, selection Selection) (
 	}
 
 	staysChanged := differs && !returns || now.other != was.other
-	if staysChanged && len(t.stillChanged.ordered) < maxCopiedRows {
-		t.stillChanged.add(was.key)
+	if staysChanged && len(t.stillChanged) < maxCopiedRows {
+		t.stillChanged[was.key] = true
 	}
 	return isChanged
 }

@@ -82,9 +82,7 @@ func (c *comparison) addClearedReferences(ctx context.Context, pair *tablePair, 
 		}
 
 		pair.cleared[key] = append(pair.cleared[key], changed...)
-		if containsAll(pair.cleared[key], now.differingColumns(copied[key], pair.columns)) {
-			delete(pair.stillChanged.has, key)
-		}
+		pair.stillChanged[key] = !pair.changed.has[key] && !containsAll(pair.cleared[key], now.differingColumns(copied[key], pair.columns))
 	}
 	return nil
 }

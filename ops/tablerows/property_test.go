@@ -193,15 +193,16 @@ func TestRestoreFromCopyRevertsDeletionInRandomSchemas(t *testing.T) {
 				continue
 			}
 			before := d.readState()
-			effect, err := d.preview(sql)
-			d.failOnError(sql, err)
 			d.exec(sql)
 
-			// The rows of one table, and all related ones, are all that differs unless triggers have changed more.
-			d.restore(copied, tablerows.Selection{Table: table})
-			if effect.Triggers == nil {
-				d.expectState("after the restore of "+sql, before)
+			preview, _ := d.restore(copied, tablerows.Selection{Table: table})
+			named := preview.Bypassed.Unsaved
+			for _, difference := range preview.Differences {
+				if difference.StillChangedRows > 0 {
+					named = append(named, difference.Table)
+				}
 			}
+			d.expectState("after the restore of "+sql, before, named...)
 
 			// A restore never removes rows, such as those that a trigger has added to the log.
 			d.restore(copied, tablerows.Selection{IncludeChanged: true})

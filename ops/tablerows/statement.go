@@ -102,9 +102,9 @@ func (s Statement) previewUpdateOrDelete(ctx context.Context, c *catalog) (effec
 // SaveRowsThenRunStatement saves the affected rows and runs the statement. It changes nothing if more than maxRows are affected, or
 // if the statement changes other rows than those that were saved or approved.
 func (u UndoTable) SaveRowsThenRunStatement(s Statement, maxRows int64, result *ChangeResult) TxFunc {
-	return u.recordChange(result, func(ctx context.Context, c *catalog) error {
-		watch, err := u.startTriggerWatch(ctx, c, s.ApprovedTriggers)
-		if err != nil {
+	return u.recordChange(result, func(ctx context.Context, c *catalog) (err error) {
+		watch := u.newTriggerWatch(c, s.ApprovedTriggers)
+		if err := watch.start(ctx); err != nil { // locks tables, which after locking rows could cause a deadlock
 			return err
 		}
 

@@ -20,31 +20,35 @@ type TriggerChange struct {
 // triggerWatch finds out what triggers change in a transaction. PostgreSQL counts the written rows of each table, but does not
 // say which they are. So the watch compares the tables that it must save with a copy from before.
 type triggerWatch struct {
-	catalog        *catalog
-	undoTable      UndoTable
-	approved       TriggerEffect
-	savedTables    []*table
-	expectedWrites map[int64]int64 // by RootOID: the counts from before, plus what dbbot knows that it writes
+	catalog                      *catalog
+	undoTable                    UndoTable
+	approved                     TriggerEffect
+	savedTables                  []*table
+	writesBefore, expectedWrites map[int64]int64 // by RootOID
 }
 
-// startTriggerWatch must run before the transaction locks rows, because it locks whole tables.
-func (u UndoTable) startTriggerWatch(ctx context.Context, c *catalog, approved TriggerEffect) (w *triggerWatch, err error) {
-	w = &triggerWatch{catalog: c, undoTable: u, approved: approved}
-	for _, name := range approved.Saved {
-		t, err := c.findExistingTable(ctx, name)
+func (u UndoTable) newTriggerWatch(c *catalog, approved TriggerEffect) *triggerWatch {
+	return &triggerWatch{catalog: c, undoTable: u, approved: approved, expectedWrites: map[int64]int64{}}
+}
+
+// start locks and copies the tables that the watch must save. No schema may change between start and finish, because the writes of
+// an event trigger would count too.
+func (t *triggerWatch) start(ctx context.Context) (err error) {
+	for _, name := range t.approved.Saved {
+		saved, err := t.catalog.findExistingTable(ctx, name)
 		if err != nil {
-			return nil, err
+			return err
 		}
 
 		const copySQL = "CREATE UNLOGGED TABLE %s AS SELECT t.tableoid AS part, t.ctid AS place, t.*::%s AS old FROM %[2]s t"
-		if err := execScript(ctx, c.conn, blockWritersSQL(t), fmt.Sprintf(copySQL, w.copyName(t), t.Name)); err != nil {
-			return nil, err
+		if err := execScript(ctx, t.catalog.conn, blockWritersSQL(saved), fmt.Sprintf(copySQL, t.copyName(saved), saved.Name)); err != nil {
+			return err
 		}
-		w.savedTables = append(w.savedTables, t)
+		t.savedTables = append(t.savedTables, saved)
 	}
 
-	w.expectedWrites, err = countTransactionWrites(ctx, c.conn)
-	return w, err
+	t.writesBefore, err = countTransactionWrites(ctx, t.catalog.conn)
+	return err
 }
 
 func blockWritersSQL(t *table) string { return "LOCK TABLE " + t.Name + " IN SHARE ROW EXCLUSIVE MODE" }
@@ -80,7 +84,7 @@ func (t *triggerWatch) finish(ctx context.Context) (changes []TriggerChange, err
 	}
 
 	for _, oid := range slices.Sorted(maps.Keys(writes)) {
-		unexpected := writes[oid] - t.expectedWrites[oid]
+		unexpected := writes[oid] - t.writesBefore[oid] - t.expectedWrites[oid]
 		if unexpected <= 0 {
 			continue
 		}

@@ -142,6 +142,10 @@ func (t *triggerSearch) visitWrite(ctx context.Context, oid int64, kinds writeKi
 	if err != nil || kinds&^t.written[written] == 0 {
 		return err
 	}
+	if written.RootOID != oid { // dbbot counts writes by partitioned table
+		return t.visitWrite(ctx, written.RootOID, kinds)
+	}
+
 	t.written[written] |= kinds
 	t.isIncomplete = t.isIncomplete || written.Kind == "v" // the view's own tables change
 

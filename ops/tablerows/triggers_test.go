@@ -7,6 +7,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/tablerows"
+	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
 const paymentsSchemaSQL = `
@@ -112,4 +113,16 @@ func TestUndoKeepsTheModeOfEachTrigger(t *testing.T) {
 	d.run("DELETE FROM days")
 	d.undoLast()
 	d.expectState("after the undo", before)
+}
+
+func TestEventTriggerDoesNotStopStatementOrUndo(t *testing.T) {
+	t.Parallel()
+	d := newOwnedDatabase(t, paymentsSchemaSQL, createTriggerSQL("TRIGGER react AFTER DELETE ON payments", "UPDATE accounts SET balance = 0"),
+		"CREATE FUNCTION log_ddl() RETURNS event_trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO public.totals VALUES (1); END'")
+	clustertest.Exec(t, d.adminURL, "CREATE EVENT TRIGGER log_ddl ON ddl_command_end EXECUTE FUNCTION log_ddl()")
+	before := d.readState()
+
+	d.run("DELETE FROM payments WHERE id = 1")
+	d.undoLast()
+	d.expectState("after the undo", before, "public.totals")
 }

@@ -127,8 +127,10 @@ func (u UndoTable) readSavedTables(ctx context.Context, c *catalog) (wanted []wa
 			return nil, &ops.Error{Message: ops.PrintableName(t.Name) + " no longer has the key of the saved rows.", Hint: hint}
 		}
 
-		oldRowsSQL := fmt.Sprintf("SELECT k.id, kept.was::text FROM %s JOIN %s kept USING (key) WHERE relation = $2 AND was IS NOT NULL",
-			givenKeysSQL, u)
+		// OFFSET 0 makes PostgreSQL look up each key. Without statistics, it would read the whole table for each batch.
+		const lookUpSQL = `SELECT k.id, was::text
+			FROM %s, LATERAL (SELECT was FROM %s WHERE relation = $2 AND key = k.key OFFSET 0) kept WHERE was IS NOT NULL`
+		oldRowsSQL := fmt.Sprintf(lookUpSQL, givenKeysSQL, u)
 		readOldRows := func(ctx context.Context, keys []string) (map[string]rowValues, error) {
 			return queryRowValues(ctx, c.conn, oldRowsSQL, keys, t.Name)
 		}

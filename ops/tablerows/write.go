@@ -23,10 +23,7 @@ func (u UndoTable) writeRows(ctx context.Context, c *catalog, wanted []wantedRow
 		return err
 	}
 
-	watch, err := u.startTriggerWatch(ctx, c, plan.preview.TriggerEffect)
-	if err != nil {
-		return err
-	}
+	watch := u.newTriggerWatch(c, plan.preview.TriggerEffect)
 	for _, t := range plan.tables {
 		if err := u.saveWantedRows(ctx, watch, t); err != nil {
 			return err
@@ -42,14 +39,20 @@ func (u UndoTable) writeRows(ctx context.Context, c *catalog, wanted []wantedRow
 	ops.MarkCrashPoint(ctx, "rows saved")
 
 	write := savedWrite{writePlan: plan, undoTable: u, lastRowNumber: lastWanted}
-	if err := WithoutTriggers(ctx, c.conn, plan.ownedTableNames(), func() error { return write.run(ctx) }); err != nil {
+	err = WithoutTriggers(ctx, c.conn, plan.ownedTableNames(), func() (err error) {
+		if err := watch.start(ctx); err != nil {
+			return err
+		}
+		if err := write.run(ctx); err != nil {
+			return err
+		}
+		result.TriggerChanges, err = watch.finish(ctx)
 		return err
-	}
-
-	result.TriggerChanges, err = watch.finish(ctx)
+	})
 	if err != nil {
 		return err
 	}
+
 	result.AlteredRows, err = write.countAlteredRows(ctx)
 	return err
 }
