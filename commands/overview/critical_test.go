@@ -1,6 +1,7 @@
 package overview_test
 
 import (
+	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
@@ -22,6 +23,7 @@ type serverState struct {
 	openSession []string                   // statements in a session that stays open
 	role        string                     // role of that session
 	waitingSQL  string                     // statement in another session
+	sleepingSQL string                     // calls pg_sleep before waitingSQL begins
 	cleanup     []string
 }
 
@@ -51,8 +53,11 @@ var serverStates = map[string]serverState{
 	},
 	"no room for locks":     {openSession: []string{"SELECT count(pg_advisory_lock(n)) FROM generate_series(1, 330) n"}},
 	"idle in a transaction": {limits: func(t *postgres.Thresholds) { t.IdleCritical = 1 }, openSession: []string{"BEGIN", "SELECT 1"}},
-	"a long query":          {limits: func(t *postgres.Thresholds) { t.QueryCritical = 1 }, waitingSQL: "SELECT pg_sleep(60)"},
-	"a long transaction":    {limits: func(t *postgres.Thresholds) { t.TransactionCritical = 1 }, openSession: []string{"BEGIN", "SELECT 1"}},
+	"a long query": {
+		limits:      func(t *postgres.Thresholds) { t.QueryCritical = 1 },
+		sleepingSQL: "SELECT pg_advisory_xact_lock(1), pg_sleep(60)", waitingSQL: "SELECT pg_advisory_xact_lock(1)",
+	},
+	"a long transaction": {limits: func(t *postgres.Thresholds) { t.TransactionCritical = 1 }, openSession: []string{"BEGIN", "SELECT 1"}},
 	"a sequence behind its table": {
 		setup:   []string{"CREATE TABLE customers (id serial PRIMARY KEY)", "INSERT INTO customers VALUES (1)"},
 		cleanup: []string{"DROP TABLE customers"},
@@ -122,6 +127,9 @@ var serverStates = map[string]serverState{
 	"a published table without a key": {
 		setup: []string{"CREATE TABLE loose (n int)", "CREATE PUBLICATION all_of_it FOR TABLE loose"}, cleanup: []string{"DROP PUBLICATION all_of_it", "DROP TABLE loose"},
 	},
+	"a table that the API can change": {
+		setup: []string{"CREATE ROLE anon", "GRANT ALL ON parcels TO anon"}, cleanup: []string{"DROP OWNED BY anon", "DROP ROLE anon"},
+	},
 	"policies that do nothing": {setup: []string{"CREATE POLICY own ON parcels USING (false)"}, cleanup: []string{"DROP POLICY own ON parcels"}},
 	"a broken configuration file": {
 		setup:   []string{"COPY (SELECT 'nonsense = 1') TO PROGRAM 'cat >> postgresql.conf'"},
@@ -182,11 +190,15 @@ func TestStatusBeginsWithEveryKindOfCriticalFinding(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			if state.waitingSQL != "" {
+			for _, sql := range ops.Filter([]string{state.sleepingSQL, state.waitingSQL}, func(sql string) bool { return sql != "" }) {
 				waits := clustertest.Connect(t, url)
 				done := make(chan struct{})
-				go func() { defer close(done); _, _ = waits.Exec(t.Context(), state.waitingSQL) }()
+				go func() { defer close(done); _, _ = waits.Exec(t.Context(), sql) }()
 				defer func() { _ = waits.PgConn().CancelRequest(t.Context()); <-done }()
+				clustertest.WaitUntil(t, "the session waits", func() bool {
+					const countSQL = "SELECT count(*)::text FROM pg_stat_activity WHERE wait_event_type IN ('Lock', 'Timeout') AND pid = "
+					return clustertest.QueryText(t, url, countSQL+fmt.Sprint(waits.PgConn().PID())) == "1"
+				})
 			}
 			r, err := postgres.NewReader([]postgres.Database{{Target: Orders, URL: ops.Secret(url), Thresholds: limits}}, slog.New(slog.DiscardHandler))
 			if err != nil {

@@ -94,7 +94,8 @@ func (r RowSecurity) checkOpenTables() ops.Finding {
 		Fix:      ops.Textf("%v\nOr create policies, then ENABLE ROW LEVEL SECURITY.", ops.SQL(slices.Compact(fixes)...)),
 	}
 	if r.APIWritesAllRows {
-		f.Severity, f.Why = ops.Critical, "Anyone with the public key of the API can change these tables, or sign up and do so."
+		f.Severity, f.Summary = ops.Critical, r.ExposedTables.String()+": visitors of the API can read or change all rows"
+		f.Why = "They need only the public key, or an account that they create themselves."
 	}
 	return f
 }

@@ -202,6 +202,11 @@ func (r *Report) planOnSearchPath(ctx context.Context, reader *postgres.Reader, 
 		return
 	}
 	r.PlanContext = planContext.Value
+	if p.searchPathSQL == "" && r.PlanContext.SearchPathSQL != "" { // typed SQL has no search path yet, and would fail
+		p.searchPathSQL = r.PlanContext.SearchPathSQL
+		r.planOnSearchPath(ctx, reader, role, p)
+		return
+	}
 	if len(r.PlanContext.UserCode) > 0 {
 		code := strings.Join(ops.Map(r.PlanContext.UserCode, ops.PrintableName), ", ")
 		r.Fault = &ops.Error{
