@@ -112,7 +112,7 @@ func explainDeniedRead(q Query, server Server, err error) (message string, hint 
 	isFileSettings := object == "pg_file_settings" || object == "pg_show_all_file_settings"
 	needsMonitor := object == "" || strings.HasPrefix(object, "pg_ls_") // everybody may read all other objects, unless somebody has revoked that
 	switch {
-	case q.readsHistory() && refusal.Routine == "check_enable_rls":
+	case q.readsHistory() && refusal.Routine == rowSecurityRoutine:
 		return "row security hides the migration table", ops.Words("Configure migrate_url, of the role that owns it.")
 	case q.readsHistory():
 		grant := ops.SQL(selectOnTables.grantSQL(server.User, q.historyTable))

@@ -53,7 +53,7 @@ var schemaFaults = []struct {
 	},
 	{
 		"Views and row security", "CREATE TABLE secret (id int PRIMARY KEY); ALTER TABLE secret ENABLE ROW LEVEL SECURITY; CREATE VIEW peek AS SELECT * FROM secret; GRANT SELECT ON peek TO pg_monitor",
-		ops.Warning, "ALTER VIEW public.peek", "REVOKE SELECT ON peek FROM pg_monitor", false,
+		ops.Warning, "policies hide: public.peek", "REVOKE SELECT ON peek FROM pg_monitor", false,
 	},
 	{
 		"Functions with their owner's rights", `CREATE SCHEMA "Lib"; CREATE TABLE "Lib".loans (n int PRIMARY KEY); SET search_path = "Lib";

@@ -137,7 +137,7 @@ func TestExplainWithoutRightsSuggestsGrantsOrUsesOwner(t *testing.T) {
 		const sql = "SELECT * FROM till.sales, orders WHERE orders.id = 5"
 		r := newTestExplainer(t, postgres.Database{URL: ops.Secret(plain)})
 		e := runAndExplain(t, super, r, sql)
-		if e.Fault == nil || e.Fault.Hint != `GRANT USAGE ON SCHEMA "till" TO "monitor"; GRANT SELECT ON public.orders, till.sales TO "monitor";` {
+		if e.Fault == nil || e.Fault.Hint != `GRANT USAGE ON SCHEMA "till" TO "monitor";`+"\n"+`GRANT SELECT ON public.orders, till.sales TO "monitor";` {
 			t.Fatalf("fault = %+v, want both GRANTs as its hint", e.Fault)
 		}
 		owner := newTestExplainer(t, postgres.Database{URL: ops.Secret(plain), MigrateURL: ops.Secret(url)})
