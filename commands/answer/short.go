@@ -1,6 +1,7 @@
 package answer
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/dbbot/dbbot/ops"
@@ -81,6 +82,8 @@ func (v View) NotificationLines() (headline string, sentence Text) {
 	if v.TitleIsSentence && v.Severity != ops.NoSeverity {
 		headline = Capitalize(v.Severity.String()) + ": " + ops.Printable(v.Title, MaxSpanRunes)
 	}
+
+	headline = cmp.Or(v.NotificationTitle, headline)
 
 	candidates := []Text{v.Notification, v.Lead}
 	for _, part := range v.Parts {

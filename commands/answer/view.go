@@ -25,6 +25,8 @@ type View struct {
 	Short           *View `json:",omitempty"`
 	TitleIsSentence bool  `json:",omitempty"` // the title says what is wrong, so Slack shows the severity only as a colour
 
+	// NotificationTitle replaces the title and the severity in a notification.
+	NotificationTitle string `json:",omitempty"`
 	// Notification is the sentence that follows the title in a notification. The default is the view's first line.
 	Notification Text `json:",omitempty"`
 	// Commit is, in a plan, the commit that its files come from.

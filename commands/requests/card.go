@@ -2,6 +2,7 @@ package requests
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -31,6 +32,7 @@ func CardView(r approval.Request, facts CardFacts) answer.View {
 		card = views.buildEndedCard(facts)
 	}
 
+	card.NotificationTitle = views.formatNotificationTitle()
 	card.Buttons = ops.Filter(views.shortForm().Buttons, func(b answer.Button) bool { return !b.Call.IsZero() })
 	return card
 }
@@ -39,7 +41,7 @@ func CardView(r approval.Request, facts CardFacts) answer.View {
 func NoticeView(r approval.Request) answer.View {
 	card := CardView(r, CardFacts{})
 	notice := answer.NewShort(card.Severity, card.Title)
-	notice.Lead, notice.Notes = card.Lead, card.Notes[:1]
+	notice.Lead, notice.Notes, notice.NotificationTitle = card.Lead, card.Notes[:1], card.NotificationTitle
 	return *notice
 }
 
@@ -107,14 +109,32 @@ var statePrefixes = map[approval.State]string{
 
 func (s storedViews) formatTitle() string {
 	r := s.request
-	hasResult := r.State == approval.Succeeded || r.State == approval.Failed
-	switch title := s.shortOutcome().Title; {
-	case hasResult && title != "":
-		return title
+	switch {
+	case s.resultTitle() != "":
+		return s.resultTitle()
 	case r.IsOpenSeries():
 		return "Open: " + s.shortPlan().Title
 	}
 	return statePrefixes[r.State] + s.shortPlan().Title
+}
+
+// resultTitle is empty unless the request has run to its end, and its outcome has a title.
+func (s storedViews) resultTitle() string {
+	if s.request.State != approval.Succeeded && s.request.State != approval.Failed {
+		return ""
+	}
+	return s.shortOutcome().Title
+}
+
+// maxNotificationTitleRunes leaves room for the number and the state within Slack's limit for a title.
+const maxNotificationTitleRunes = 110
+
+// formatNotificationTitle begins with the number and ends with the state, because a notification has no small print,
+// and keyword alerts and workflows in Slack read only this text.
+func (s storedViews) formatNotificationTitle() string {
+	r := s.request
+	title := ops.Printable(cmp.Or(s.resultTitle(), s.shortPlan().Title), maxNotificationTitleRunes)
+	return fmt.Sprintf("%s %s %s: %s", StateEmoji[r.State], r.ID, title, r.State)
 }
 
 // newCard begins a card. If there is a problem, its colour replaces the emoji of the state.

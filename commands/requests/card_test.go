@@ -196,3 +196,17 @@ func TestCommitIsFoundInNewAndOlderPlans(t *testing.T) {
 		}
 	}
 }
+
+func TestNotificationTitleHasNumberChangeAndState(t *testing.T) {
+	for state := range requests.StateEmoji {
+		r := PendingRequest(shortPlan...)
+		r.State = state
+
+		want := fmt.Sprintf("%s %s %s: %s", requests.StateEmoji[state], r.ID, requests.PlanTitle(r), state)
+		for _, view := range []answer.View{requests.CardView(r, requests.CardFacts{}), requests.NoticeView(r)} {
+			if got, _ := view.NotificationLines(); got != want {
+				t.Errorf("notification title = %q, want %q", got, want)
+			}
+		}
+	}
+}
