@@ -179,6 +179,9 @@ func (d DatabaseStatus) describeProblem(f ops.Finding) command.Problem {
 	case postgres.LoadTopic:
 		section := d.FindingSection(f, databases.DescribedPIDs{})
 		p.Advice, p.Buttons = section.Lines, section.Buttons
+		if !d.Status.Load.TopStatement().IsLooped {
+			p.Title = "The load is high"
+		}
 	case postgres.ServerTopic:
 		if !server.HasCrashed() && time.Duration(server.Uptime) < d.Status.Thresholds.RestartWarning {
 			p.Headline = answer.Textf("PostgreSQL started %s ago.", server.Uptime)

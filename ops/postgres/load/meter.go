@@ -108,8 +108,8 @@ func (m *Meter) sampleSessions(ctx context.Context, database string, first postg
 			w.counters = append(w.counters, stats.Value)
 		}
 
-		wasOnlyMoment := i == 1 && !slices.ContainsFunc(sample.Value.RecentSessions, isBusyOrJustBegun)
-		if wasOnlyMoment {
+		isQuiet := i == 1 && !slices.ContainsFunc(slices.Concat(first.RecentSessions, sample.Value.RecentSessions), isBusyOrJustBegun)
+		if isQuiet {
 			break
 		}
 	}
