@@ -15,7 +15,7 @@ var (
 	rowConditionPattern = lazyregexp.New(textOutsideQuotesPattern + `where(?:\s*=\s*|\s+)(.*)$`)
 
 	// columnListPattern matches a list of columns, which people may type with spaces.
-	columnListPattern = lazyregexp.New(textOutsideQuotesPattern + `columns?\s*[=\s]\s*([^\s,]+(?:\s*,\s*[^\s,]+)*)(.*)$`)
+	columnListPattern = lazyregexp.New(textOutsideQuotesPattern + `columns?\s*=\s*([^\s,]+(?:\s*,\s*[^\s,]+)*)(.*)$`)
 
 	// reasonStartPattern matches the dashes before a reason. One hyphen is a minus.
 	reasonStartPattern = lazyregexp.New(`\s+--(?:\s+|$)|\s*[—–]\s*`)
