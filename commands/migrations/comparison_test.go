@@ -31,7 +31,10 @@ func TestComparisonAppearsOnCardAndNeverRefuses(t *testing.T) {
 	own := compare.Policy{Name: "readers", Command: "SELECT", Roles: []string{"web"}, Using: "author = auth.uid()"}
 	wide := compare.Policy{Name: "readers", Command: "SELECT", Using: "author = auth.uid()\n OR sent"}
 	frequent := compare.LiveStatement{
-		SQL: "SELECT phone FROM customers WHERE id = $1", Role: "web", Usage: compare.Usage{Calls: 57600, CallsPerMinute: 39.7},
+		RecordedStatement: compare.RecordedStatement{
+			Text: "SELECT phone FROM customers WHERE id = $1 /* for ana@example.com */", Role: "web",
+			Usage: compare.Usage{Calls: 57600, CallsPerMinute: 39.7},
+		},
 		Error: compare.ServerError{Code: "42703", Message: `column "phone" does not exist`},
 	}
 	recursion := compare.ServerError{Code: "42P17", Message: `infinite recursion detected in policy for relation "members"`}

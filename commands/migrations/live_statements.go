@@ -8,6 +8,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/compare"
+	"github.com/dbbot/dbbot/ops/postgres"
 )
 
 // maxLiveStatementRunes is the length up to which a live statement is shown in full. Those of an ORM list every column.
@@ -50,9 +51,10 @@ func describeRetypedStatement(s compare.LiveStatement) effect {
 }
 
 func statementSpan(s compare.LiveStatement) answer.Span {
-	sql := string(s.SQL)
+	withoutValues := postgres.NormalizeSQL(s.Text)
+	sql := string(withoutValues)
 	if len(sql) > maxLiveStatementRunes {
-		sql = s.SQL.Summarize()
+		sql = withoutValues.Summarize()
 	}
 	return answer.LiteralSpan(ops.Printable(sql, maxLiveStatementRunes))
 }

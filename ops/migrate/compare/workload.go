@@ -11,7 +11,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops/lazyregexp"
-	"github.com/dbbot/dbbot/ops/postgres"
 )
 
 const (
@@ -37,7 +36,7 @@ type Workload struct {
 type RecordedStatement struct {
 	ID   int64
 	Role string
-	Text string // may contain values, so it is never shown
+	Text string // may contain values, which must be removed before it is shown
 	Usage
 }
 
@@ -99,9 +98,7 @@ type StatementReport struct {
 
 // LiveStatement is a statement of the application that the migration affects.
 type LiveStatement struct {
-	SQL  postgres.NormalizedSQL
-	Role string
-	Usage
+	RecordedStatement
 	Error ServerError // zero if the statement still works
 }
 
@@ -119,7 +116,7 @@ func compareStatements(workload Workload, before, after []outcome) StatementRepo
 			continue
 		}
 
-		statement := LiveStatement{SQL: postgres.NormalizeSQL(recorded.Text), Role: recorded.Role, Usage: recorded.Usage}
+		statement := LiveStatement{RecordedStatement: recorded}
 		if present.err == nil {
 			report.Retyped = append(report.Retyped, statement)
 			continue

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -50,6 +51,7 @@ func TestLiveStatementsThatFailAfterMigrationAreReported(t *testing.T) {
 		t.Fatalf("got %+v, want the application's statements, the most frequent first", workload)
 	}
 
+	summarize := func(s LiveStatement) string { return postgres.NormalizeSQL(s.Text).Summarize() }
 	for sql, want := range map[string]string{
 		"ALTER TABLE users ADD note text":                                            "",
 		"ALTER TABLE users DROP phone":                                               "SELECT … FROM users 42703",
@@ -61,8 +63,8 @@ func TestLiveStatementsThatFailAfterMigrationAreReported(t *testing.T) {
 		"ALTER TABLE users ALTER phone TYPE varchar(20)":                             "SELECT … FROM users retyped",
 	} {
 		report := compareMigration(t, owner, Application{Workload: workload}, usersSQL, sql).Statements
-		got := formatAll(report.Failing, func(s LiveStatement) string { return fmt.Sprint(s.SQL.Summarize(), " ", s.Error.Code) }) +
-			formatAll(report.Retyped, func(s LiveStatement) string { return s.SQL.Summarize() + " retyped" })
+		got := formatAll(report.Failing, func(s LiveStatement) string { return fmt.Sprint(summarize(s), " ", s.Error.Code) }) +
+			formatAll(report.Retyped, func(s LiveStatement) string { return summarize(s) + " retyped" })
 		if got != want || report.Checked != report.Total-1 {
 			t.Errorf("%s: got %q after checking %d of %d, want %q and one unchecked", sql, got, report.Checked, report.Total, want)
 		}
