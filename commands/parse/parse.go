@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/migrate/script"
 )
 
@@ -47,8 +48,7 @@ func (c CommandSet) ParseLine(line string) (command.BoundCall, error) {
 	}
 	bound, err := c.interpretWords(words)
 	refusal, isRefusal := errors.AsType[*ops.Error](err)
-	hasSecret := ops.Redact(line) != line
-	if isRefusal && hasSecret && !errors.Is(refusal, ops.ErrSecretTyped) {
+	if isRefusal && containsSecret(line) && !errors.Is(refusal, ops.ErrSecretTyped) {
 		withWarning := *refusal
 		withWarning.Hint += " Your message contains a password or key and is stored. Change that password or key."
 		return bound, &withWarning
@@ -60,6 +60,16 @@ func (c CommandSet) ParseLine(line string) (command.BoundCall, error) {
 		}
 	}
 	return bound, err
+}
+
+var commandWithSQL = lazyregexp.New(`(?i)^\s*(?:run|query|explain)\s+(?:select|insert|update|delete|with|merge|alter|create)\s`)
+
+// containsSecret reports whether a line has a password or key. In SQL, only a string can be one.
+func containsSecret(line string) bool {
+	if commandWithSQL.MatchString(line) {
+		return script.Redact(line) != line
+	}
+	return ops.Redact(line) != line
 }
 
 // isProblemReport reports whether a line begins like SQL but describes a problem: "alter table hangs".

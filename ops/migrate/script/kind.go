@@ -93,8 +93,6 @@ func functionKind(f *pg_query.FuncCall) StatementKind {
 	return KindOthers
 }
 
-func (s Statement) HasSecret() bool { return Redact(s.Text) != s.Text }
-
 // forbidsTransaction reports whether PostgreSQL refuses the statement inside a transaction (PreventInTransactionBlock), as far
 // as the statement itself shows this.
 func forbidsTransaction(n *pg_query.Node) bool {

@@ -3,198 +3,165 @@ package script
 import (
 	"slices"
 	"strings"
-	"unicode/utf8"
-
-	pg_query "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 )
 
-// maxShownBytes is the length at which DisplayText truncates a statement. Longer statements contain data.
-const maxShownBytes = 8 << 10
+// secretNamePattern matches the end of a name whose value is secret. So reset_token is one, and token_type is not.
+const secretNamePattern = `(?:passw(?:or)?d|pwd|passphrase|secret|token|(?:api|access|private)_?key|credentials?)` +
+	`(?:_?(?:hash|digest|key|value|encrypted))?`
 
-// DisplayText returns the statement as people see it: truncated, and without secrets and surrounding white space.
-func (s Statement) DisplayText() string {
-	text := strings.TrimSpace(s.Text)
-	if len(text) <= maxShownBytes {
-		return Redact(text)
-	}
-	end := maxShownBytes
-	for !utf8.RuneStart(text[end]) {
-		end--
-	}
-	return Redact(text[:end]) + " …"
+var secretName = lazyregexp.New(`(?i)` + secretNamePattern + `"?$`)
+
+// secretNameParts are in all secret names. To search for them is much faster than the pattern.
+var secretNameParts = strings.Fields("pass pwd secret token apikey api_key accesskey access_key privatekey private_key credential")
+
+func mayContainSecretName(text string) bool {
+	lower := strings.ToLower(text)
+	return slices.ContainsFunc(secretNameParts, func(part string) bool { return strings.Contains(lower, part) })
 }
 
-// maxScannedBytes is the largest SQL text that Redact scans with PostgreSQL's scanner. In longer texts it may hide all strings, so
-// it must be at least the length of the SQL that people approve.
-const maxScannedBytes = 2 << 20
+// maxStringNesting limits the code in strings that Redact reads, such as an EXECUTE in a function. It hides deeper strings.
+const maxStringNesting = 8
 
-// secretName matches names of columns and settings with secret values.
-var secretName = lazyregexp.New(`(?i)passw(?:or)?d|passphrase|secret|token|api_?key|credential`)
+// HasSecret reports whether the statement contains a password, a token or a key.
+func (s Statement) HasSecret() bool { return Redact(s.Text) != s.Text }
 
-// Redact hides the secrets in SQL: every string after the word PASSWORD, the values that an INSERT writes to a column with a
-// secret name, and everything that ops.Redact hides.
-func Redact(sql string) string {
-	if !secretName.MatchString(sql) && ops.Redact(sql) == sql {
+// Redact hides the secrets in SQL, also in the bodies of functions. It changes only string constants and comments, so
+// people always see the names, numbers and expressions. A string is secret if it is the value of a secret name, or if it
+// contains a secret in a known form.
+func Redact(sql string) string { return redactCode(sql, 0) }
+
+func redactCode(sql string, nesting int) string {
+	if !mayContainSecretName(sql) && ops.Redact(sql) == sql {
 		return sql
 	}
-	if len(sql) > maxScannedBytes {
-		return redactUnscannedSQL(sql)
-	}
-	scan, err := pg_query.Scan(sql)
-	if err != nil {
-		return redactUnscannedSQL(sql)
-	}
-	isInsertedSecret := findInsertedSecrets(sql)
+	isWrittenSecret := findWrittenSecrets(sql)
+
 	var b strings.Builder
-	written, followsPassword := 0, false
-	for _, t := range scan.GetTokens() {
-		text := sql[t.GetStart():t.GetEnd()]
-		switch t.GetToken() {
-		case pg_query.Token_SQL_COMMENT, pg_query.Token_C_COMMENT:
-			continue
-		case pg_query.Token_SCONST, pg_query.Token_USCONST:
-			literal := redactLiteral(text)
-			if followsPassword || isInsertedSecret(t.GetStart()) {
-				literal = "'***'"
+	previous, followsSecretName := "", false
+	for offset := 0; offset < len(sql); {
+		kind, length := ops.NextSQLToken(sql[offset:])
+		token, rest := sql[offset:offset+length], sql[offset+length:]
+
+		switch {
+		case kind == ops.SQLBlank:
+			b.WriteString(redactComment(token))
+		case kind == ops.SQLString:
+			mask := ""
+			if followsSecretName && !beginsConcatenation(rest) {
+				mask = "***"
+			} else if isWrittenSecret(offset) || nesting >= maxStringNesting {
+				mask = "'***'"
 			}
-			b.WriteString(redactCodeAndLiteral(sql[written:t.GetStart()], literal))
-			written = int(t.GetEnd())
+			b.WriteString(redactString(token, previous, mask, nesting))
+		case kind == ops.SQLQuotedName && nesting > 0: // a string in languages such as JavaScript
+			b.WriteString(redactKnownForms(token))
+		default:
+			b.WriteString(token)
 		}
-		followsPassword = t.GetToken() == pg_query.Token_PASSWORD
+
+		if kind != ops.SQLBlank && kind != ops.SQLString {
+			previous = strings.ToLower(token)
+			isSecretName := mayContainSecretName(token) && secretName.MatchString(token)
+			followsSecretName = isSecretName || followsSecretName && slices.Contains(tokensBeforeValue, previous)
+		}
+		offset += length
 	}
-	return b.String() + ops.Redact(sql[written:])
+	return b.String()
 }
 
-// redactCodeAndLiteral redacts the code before a literal, and hides the literal if the code assigns it to a secret name. ops.Redact
-// sees a placeholder instead of the literal, since after a literal such as '?token=' it would hide whole statements.
-func redactCodeAndLiteral(code, literal string) string {
-	const placeholder = "'x'"
-	if redacted := ops.Redact(code + placeholder); !strings.HasSuffix(redacted, placeholder) {
-		return redacted
-	}
-	return ops.Redact(code) + literal
+// tokensBeforeValue may stand between a name and its value: token = 'x', key => 'x', secret text := 'x', PASSWORD U&'x'.
+var tokensBeforeValue = []string{"=", ":", "<", ">", "!", "to", "constant", "text", "varchar", "u", "&"}
+
+func beginsConcatenation(sql string) bool {
+	return strings.HasPrefix(sql[ops.FirstSQLTokenOffset(sql):], "||")
 }
 
-// redactLiteral redacts the content of a string literal. The content may be a connection string, or SQL as in EXECUTE '…' and
-// DO $$…$$. A literal without secrets stays unchanged.
-func redactLiteral(literal string) string {
-	quote, content := "'", ""
+// ordinaryValues are no secrets, whatever their name is.
+var ordinaryValues = []string{"", "null", "true", "false", "t", "f", "on", "off", "{}", "[]"}
+
+var statementStart = lazyregexp.New(`(?i)^\s*(?:select|insert|update|delete|with|create|alter|begin|declare|do)\s`)
+
+// redactString redacts a string constant with its quotes. previous is the token before it, in lower case. mask
+// replaces the whole string, and is empty unless its place makes the string secret.
+func redactString(literal, previous, mask string, nesting int) string {
+	opening, content, closing := splitString(literal)
+	var redacted string
 	switch {
-	case strings.HasPrefix(literal, "'") && len(literal) > 1:
-		content = strings.ReplaceAll(literal[1:len(literal)-1], "''", "'")
-	case strings.HasPrefix(literal, "$"):
-		quote = literal[:strings.IndexByte(literal[1:], '$')+2]
-		content = literal[len(quote) : len(literal)-len(quote)]
+	case slices.Contains(ordinaryValues, content):
+		return literal
+	case mask != "":
+		return mask
+	case previous == "as" || previous == "do" || statementStart.MatchString(content):
+		redacted = redactCode(content, nesting+1)
+	default:
+		redacted = redactText(content)
 	}
-	redacted := Redact(content)
+
 	if redacted == content {
 		return literal
 	}
-	if quote == "'" {
+	if opening[0] != '$' {
 		redacted = strings.ReplaceAll(redacted, "'", "''")
 	}
-	return quote + redacted + quote
+	return opening + redacted + closing
 }
 
-// LineAndColumn converts the position of an error, which PostgreSQL counts in characters of Text from 1, to line and column of
-// the file, both from 1. For position 0, which means unknown, the result is the statement's first line and column 0.
-func (s Statement) LineAndColumn(position int) (line, column int) {
-	if position < 1 {
-		return s.Line, 0
+// splitString returns the quotes and the content of a string constant. A truncated string has no closing quote.
+func splitString(literal string) (opening, content, closing string) {
+	closing = "'"
+	opening = literal[:strings.IndexByte(literal, '\'')+1]
+	if literal[0] == '$' {
+		opening = literal[:strings.IndexByte(literal[1:], '$')+2]
+		closing = opening
 	}
-	before := s.Text[:byteOffset(s.Text, position-1)]
-	line = s.Line + strings.Count(before, "\n") - strings.Count(s.Text[:ops.FirstSQLTokenOffset(s.Text)], "\n")
-	if last := strings.LastIndexByte(before, '\n'); last >= 0 {
-		return line, utf8.RuneCountInString(before[last:])
+
+	content, isClosed := strings.CutSuffix(literal[len(opening):], closing)
+	if closing == "'" {
+		content = strings.ReplaceAll(content, "''", "'")
 	}
-	return line, s.column + utf8.RuneCountInString(before) + 1
+	if !isClosed {
+		closing = ""
+	}
+	return opening, content, closing
 }
 
-// LineAndColumn converts a position in a file that could not be parsed.
-func LineAndColumn(sql string, position int) (line, column int) {
-	return Statement{Text: sql, Line: lineAt([]byte(sql), ops.FirstSQLTokenOffset(sql))}.LineAndColumn(position)
+var (
+	// quotedSecret matches "api_key": "x" and password='x'.
+	quotedSecret = lazyregexp.New(`(?i)(` + secretNamePattern + `[\\"']{0,2}\s*[=:]\s*|\bpassword\s+)` +
+		`(?:\\?'[^'%$.<][^']*'?|\\?"[^"%$.<][^"]*"?)`)
+	// unquotedSecret matches a parameter of a connection string or URL, but no placeholder or pattern.
+	unquotedSecret = lazyregexp.New(`(?i)(` + secretNamePattern + `=)[^\s%$'"\[({<\\]\S*`)
+	// secretWithContext matches secrets that the text around them shows: in a URL, a header or a PEM block.
+	secretWithContext = lazyregexp.New(`(?i)://[^\s:@/]*:[^@/%$][^@]*@|hooks\.slack[^/\s]*/\S|\bbearer\s+[\w.~+/-]{16}|` +
+		`\bauthorization:\s*basic\s+[\w+/]{8}|PRIVATE KEY-----`)
+	// possibleKey matches a word that is long enough for a key of a known service.
+	possibleKey = lazyregexp.New(`[^\s=:'",;()]{12,}`)
+)
+
+// redactText redacts the content of a string that is no code.
+func redactText(text string) string {
+	text = redactKnownForms(text)
+	if !mayContainSecretName(text) {
+		return text
+	}
+	return unquotedSecret.ReplaceAllString(quotedSecret.ReplaceAllString(text, "$1***"), "$1***")
 }
 
-var insertWord = lazyregexp.New(`(?i)\binsert\b`)
-
-var stringLiteral = lazyregexp.New(`'(?:[^']|'')*(?:'|$)`)
-
-// redactUnscannedSQL redacts SQL that is too long or invalid for the scanner, for example because it was truncated inside a string.
-// If the SQL may insert secrets, redactUnscannedSQL hides all strings.
-func redactUnscannedSQL(sql string) string {
-	if insertWord.MatchString(sql) {
-		sql = stringLiteral.ReplaceAllString(sql, "'***'")
+func redactComment(blank string) string {
+	if blank[0] != '-' && blank[0] != '/' {
+		return blank
 	}
-	return ops.Redact(sql)
+	return redactText(blank)
 }
 
-// findInsertedSecrets returns a function that reports whether a string at an offset is a value that an INSERT writes to a
-// column with a secret name. If a statement with such a name is too deep or invalid for the parser, all its strings count as
-// secrets.
-func findInsertedSecrets(sql string) (isInsertedSecret func(offset int32) bool) {
-	secretOffsets := map[int32]bool{}
-	var unparsed []scannedStatement
-	s := scanner{text: sql}
-	for hasMore := true; hasMore; {
-		var p scannedStatement
-		p, hasMore = s.nextStatement()
-		text := sql[p.start:p.end]
-		if !insertWord.MatchString(text) || !secretName.MatchString(text) {
-			continue
-		}
-		isTooDeep := p.depth > maxDepth || p.commentDepth > maxCommentDepth
-		if isTooDeep || !collectInsertedSecrets(text, int32(p.start), secretOffsets) {
-			unparsed = append(unparsed, p)
-		}
+// redactKnownForms hides what is a secret under any name. ops.Redact gets single words, because in a sentence it also
+// hides whatever follows "token:".
+func redactKnownForms(text string) string {
+	if secretWithContext.MatchString(text) {
+		return ops.Redact(text)
 	}
-	return func(offset int32) bool {
-		contains := func(p scannedStatement) bool { return p.start <= int(offset) && int(offset) < p.end }
-		return secretOffsets[offset] || slices.ContainsFunc(unparsed, contains)
-	}
-}
-
-// collectInsertedSecrets adds the offsets of the secret strings in one statement, which begins at start. It returns false if
-// the parser cannot read the statement.
-func collectInsertedSecrets(sql string, start int32, secretOffsets map[int32]bool) bool {
-	tree, err := pg_query.Parse(sql)
-	if err != nil {
-		return false
-	}
-	for _, raw := range tree.GetStmts() {
-		insert := raw.GetStmt().GetInsertStmt()
-		for i, column := range insert.GetCols() {
-			if !secretName.MatchString(column.GetResTarget().GetName()) {
-				continue
-			}
-			for _, row := range insert.GetSelectStmt().GetSelectStmt().GetValuesLists() {
-				if items := row.GetList().GetItems(); i < len(items) {
-					collectStringOffsets(items[i], start, secretOffsets)
-				}
-			}
-		}
-	}
-	return true
-}
-
-// collectStringOffsets adds the offsets of the strings in a value. The strings may have a type cast or be arguments of functions such
-// as crypt.
-func collectStringOffsets(n *pg_query.Node, start int32, secretOffsets map[int32]bool) {
-	switch v := n.GetNode().(type) {
-	case *pg_query.Node_AConst:
-		if v.AConst.GetSval() != nil {
-			secretOffsets[start+v.AConst.GetLocation()] = true
-		}
-	case *pg_query.Node_TypeCast:
-		collectStringOffsets(v.TypeCast.GetArg(), start, secretOffsets)
-	case *pg_query.Node_FuncCall:
-		for _, argument := range v.FuncCall.GetArgs() {
-			collectStringOffsets(argument, start, secretOffsets)
-		}
-	case *pg_query.Node_AExpr:
-		collectStringOffsets(v.AExpr.GetLexpr(), start, secretOffsets)
-		collectStringOffsets(v.AExpr.GetRexpr(), start, secretOffsets)
-	}
+	return possibleKey.ReplaceAllStringFunc(text, ops.Redact)
 }

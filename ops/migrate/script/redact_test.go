@@ -62,3 +62,54 @@ func TestRedactHidesSecretsAndKeepsOtherSQL(t *testing.T) {
 		}
 	}
 }
+
+func TestRedactHidesStringConstantsOfSecretNames(t *testing.T) {
+	for _, sql := range []string{
+		`UPDATE "User" SET "resetToken" = 'hunter2' WHERE id = 1`,
+		"UPDATE users SET password = crypt('hunter2', gen_salt('bf'))",
+		"UPDATE users SET (name, api_key) = ('ana', 'hunter2')",
+		"DELETE FROM sessions WHERE token = 'hunter2'",
+		"ALTER DATABASE shop SET app.jwt_secret TO 'hunter2'",
+		`UPDATE hooks SET headers = '{"api_key": "hunter2"}'`,
+		"UPDATE hooks SET note = 'sk_live_hunter2hunter2'",
+		"SELECT 1 -- postgres://app:hunter2@db/shop",
+		"DO $$ DECLARE v_secret text := 'hunter2'; BEGIN NULL; END $$",
+		"DO $$ DECLARE n int; BEGIN INSERT INTO users (token) VALUES ('hunter2') RETURNING id INTO n; END $$",
+		"CREATE FUNCTION f() RETURNS bool LANGUAGE sql AS 'SELECT token = ''hunter2'' FROM users'",
+	} {
+		if got := Redact(sql); strings.Contains(got, "hunter2") {
+			t.Errorf("got %s, want the secret hidden", got)
+		}
+	}
+}
+
+func TestStatementsWithoutSecretConstantsStayUnchanged(t *testing.T) {
+	for _, sql := range []string{
+		"DELETE FROM comments WHERE ticket_id = 42 OR ticket_id = 'ckx1'",
+		`UPDATE users SET reset_token = NULL, tokens_used = 0, "inputTokens" = 0, api_key = ''`,
+		"UPDATE users SET token_type = 'bearer', password_changed_at = '2026-01-01', has_password = 'true'",
+		"UPDATE users SET token = encode(gen_random_bytes(32), 'hex'), secret = 'key_' || id, api_key = data ->> 'key'",
+		"UPDATE notes SET body = 'Your token: see the e-mail' -- token = p_token, as it's used below",
+		"CREATE FUNCTION f(p uuid) RETURNS int LANGUAGE sql AS $$ SELECT id FROM invites i WHERE i.token = p $$",
+		"DO $$ DECLARE v_token uuid; n int; BEGIN v_token := gen_random_uuid(); IF true THEN " +
+			"INSERT INTO invites (token, state) VALUES (v_token, 'open') RETURNING id INTO n; END IF; " +
+			"RAISE NOTICE 'Invalid token: %', v_token; EXECUTE format('UPDATE t SET token = %L', v_token); END $$",
+		"SELECT secret = 'null' -- Authorization: only administrators. SET app.secret = '...'",
+		"SELECT jsonb_build_object('Authorization', 'Bearer ' || current_setting('app.token'))",
+	} {
+		if got := Redact(sql); got != sql {
+			t.Errorf("got %s, want %s", got, sql)
+		}
+	}
+}
+
+func FuzzRedactEndsForAnyText(f *testing.F) {
+	for _, sql := range []string{"'", "$a$", "$$'", "E'\\", "DO $$ INSERT INTO t (token) VALUES ('a", "/* token='"} {
+		f.Add(sql)
+	}
+	f.Fuzz(func(t *testing.T, sql string) {
+		if got := Redact(sql); got != sql && !strings.Contains(got, "***") {
+			t.Errorf("got %q for %q, want the same text or a mask", got, sql)
+		}
+	})
+}
