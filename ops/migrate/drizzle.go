@@ -40,7 +40,19 @@ const (
 	drizzle1FileName = "migration.sql"
 )
 
+// readFolder reads a folder in either format. Drizzle runs the files between its own BEGIN and COMMIT. So a file may commit,
+// build an index concurrently, and begin a transaction that Drizzle then ends.
 func (d drizzle) readFolder(r *folderReader, entries []fs.DirEntry) error {
+	err := d.readJournalOrDirectories(r, entries)
+	for _, m := range r.set.Migrations {
+		if m.Up != nil {
+			m.Up.isCommittedAtEnd = true
+		}
+	}
+	return err
+}
+
+func (d drizzle) readJournalOrDirectories(r *folderReader, entries []fs.DirEntry) error {
 	journal, err := r.readBytes(drizzleJournal)
 	if _, isTooLarge := errors.AsType[*ops.Error](err); isTooLarge {
 		return err

@@ -16,6 +16,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
+	"github.com/dbbot/dbbot/ops/migrate/script"
 )
 
 // Folder is the configured place of a database's migrations.
@@ -64,6 +65,16 @@ type File struct {
 	Path string // relative to the folder
 	SQL  []byte
 	Sum  string // hex SHA-256 of SQL; empty if the file could not be read, which MigrationSet.Faults reports
+
+	isCommittedAtEnd bool // the tool commits a transaction that the file leaves open
+}
+
+// Parse returns the statements of the file, as its tool runs them.
+func (f *File) Parse() script.Script {
+	if f.isCommittedAtEnd {
+		return script.ParseCommittedAtEnd(f.SQL)
+	}
+	return script.Parse(f.SQL)
 }
 
 // IsBlank reports whether the file has no statement, only white space, comments and semicolons.

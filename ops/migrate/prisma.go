@@ -62,6 +62,9 @@ func (prisma) readFolder(r *folderReader, entries []fs.DirEntry) error {
 const prisma8Message = "dbbot does not support the new format of Prisma 8 yet (ops.json, schema prisma_contract). " +
 	"It supports Prisma 5 to 7."
 
+// HasUnsupportedFormat reports whether the folder or the history is that of Prisma 8. Applied and Pending are then incomplete.
+func (s Status) HasUnsupportedFormat() bool { return slices.Contains(s.Faults, prisma8Message) }
+
 // isPrisma8 reports whether a directory is a migration of Prisma 8 or contains some. Prisma 8 makes a folder for each application.
 func (f *folderReader) isPrisma8(dir string) bool {
 	if _, err := fs.Stat(f.files, dir+"/migration.sql"); err == nil {

@@ -108,7 +108,7 @@ func ToParsedSteps(steps []PreparedStep) (parsed []lint.ParsedStep) {
 func ParseSteps(steps []migrate.Step) []PreparedStep {
 	var prepared []PreparedStep
 	for _, step := range steps {
-		prepared = append(prepared, PreparedStep{Step: step, Script: script.Parse(step.File().SQL)})
+		prepared = append(prepared, PreparedStep{Step: step, Script: step.File().Parse()})
 	}
 	return prepared
 }

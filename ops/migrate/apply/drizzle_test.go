@@ -116,6 +116,25 @@ func TestAlternatingWithDrizzleKitRunsEachMigrationOnce(t *testing.T) {
 	}
 }
 
+func TestDrizzleFileThatLeavesTransactionOpenIsCommitted(t *testing.T) {
+	clustertest.SkipIfShort(t)
+	t.Parallel()
+	const sql = "COMMIT;--> statement-breakpoint\nCREATE INDEX CONCURRENTLY price_n ON price (n);--> statement-breakpoint\n" +
+		"BEGIN;--> statement-breakpoint\nUPDATE price SET n = 7;"
+	for version := range drizzleVersions {
+		url := clustertest.NewDatabase(t)
+		f := drizzleFolder(t, version, drizzleMigrations[0], [2]string{"index", sql})
+		if _, err := runMigrations(t, url, 1, f, planAllUp); err != nil {
+			t.Fatal(formatErrorChain(err))
+		}
+
+		price, applied := clustertest.QueryText(t, url, "SELECT n::text FROM price"), len(readStatus(t, url, f).Applied)
+		if price != "7" || applied != 2 {
+			t.Errorf("%s: got the price %s and %d applied migrations, want 7 and 2", version, price, applied)
+		}
+	}
+}
+
 // While dbbot runs a file, Drizzle waits, and then finds nothing to do. Drizzle itself takes no lock.
 func TestDrizzleKitWaitsForRunningMigrationAndDoesNotRepeatIt(t *testing.T) {
 	clustertest.SkipIfShort(t)

@@ -167,6 +167,7 @@ SELECT json_build_object(
   'Objects', (SELECT json_object_agg(kind || CASE kind WHEN 'schema' THEN ' ' ELSE '.' END || name || arguments, json_build_object('Owner', pg_get_userbyid(owner),
       'Grants', (SELECT json_agg(json_build_object('Role', coalesce(r.rolname, ''), 'Right', a.privilege_type)) FROM aclexplode(acl) a LEFT JOIN pg_roles r ON r.oid = a.grantee),
       'Dependents', (SELECT json_agg(json_build_object('What', what, 'On', place) ORDER BY what) FROM dependents d WHERE kind <> 'schema' AND (d.class, d.oid) = (objects.class, objects.oid)),
+      'IsTriggerFunction', class = 'pg_proc'::regclass AND NOT called,
       'Besides', json_build_array(json_build_object('Role', pg_get_userbyid(nspowner), 'Right', 'DROP'))))
     FROM objects WHERE $1::text[] IS NULL OR kind NOT LIKE 'function %' OR name = ANY ($1)),
   'UTC', current_setting('TimeZone') IN ('UTC', 'Etc/UTC', 'GMT', 'Etc/GMT', 'Zulu', 'Universal', 'Etc/Universal', 'Etc/Zulu'),

@@ -24,7 +24,7 @@ func FindBreakingChanges(steps []AppliedFile) (changes []BreakingChange, unread 
 	tracker := newChangeTracker(nil)
 	for _, step := range steps {
 		tracker.migration = step.Name
-		parsed := script.Parse(step.SQL)
+		parsed := script.ParseCommittedAtEnd(step.SQL)
 		hasUnreadPart := parsed.ParseError != "" || parsed.RefusalReason != ""
 		for _, statement := range parsed.Statements {
 			for _, s := range statement.ExecutedStatements() {
@@ -204,7 +204,10 @@ func (t *trackedObject) breakingChanges() []BreakingChange {
 	for _, c := range t.columns {
 		isNew := c.oldName == ""
 		isUnfilled := c.currentName != "" && c.isRequired && !c.hasDefault
-		if isUnfilled && (isNew || c.losesDefault) {
+		replacesFilled := slices.ContainsFunc(t.columns, func(old *trackedObject) bool {
+			return old != c && old.oldName == c.currentName && old.isRequired && !old.hasDefault
+		})
+		if isUnfilled && (isNew && !replacesFilled || c.losesDefault) {
 			c.change.Object, c.change.Kind = t.columnName(c.currentName), Required
 		}
 		if !isNew && !t.columns.isNameTaken(c) || c.change.Kind == Required {

@@ -93,7 +93,7 @@ func (p *planCheck) checkFile(step ParsedStep) (findings []Finding, work []State
 		work = append(work, statementWork)
 	}
 	file.applyRules()
-	return append(file.removeRepairedFindings(findings), file.findings...), work
+	return file.removeDroppedTableFindings(append(file.removeRepairedFindings(findings), file.findings...)), work
 }
 
 // checkStatement checks a statement of the file or, for a DO block, the statements that it may run.

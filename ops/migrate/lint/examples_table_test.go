@@ -141,10 +141,15 @@ var transactionExamples = []ruleExample{
 	{
 		rule: "own-timeout",
 		reported: []string{
-			"SET lock_timeout = 0; SELECT 1",
-			"SET LOCAL statement_timeout = '1h'",
+			"SET lock_timeout = 0; ALTER TABLE big ADD x int",
+			"SET LOCAL lock_timeout = '10min'; CREATE INDEX ON big (total)",
+			"SET lock_timeout = '2s'; RESET lock_timeout; DROP TABLE big",
 		},
 		accepted: []string{
+			"SET lock_timeout = '5s'; ALTER TABLE big ADD x int",
+			"SET lock_timeout = 3000; ALTER TABLE big ADD x int",
+			"SET lock_timeout = 0; CREATE INDEX CONCURRENTLY i ON big (total); SET lock_timeout = '5s'; ALTER TABLE big ADD x int",
+			"SET LOCAL statement_timeout = '1h'",
 			"SET LOCAL work_mem = '1GB'",
 			"SELECT 1",
 		},
@@ -153,10 +158,12 @@ var transactionExamples = []ruleExample{
 	{
 		rule: "own-transaction",
 		reported: []string{
-			"BEGIN; SELECT 1; COMMIT",
+			"BEGIN; SELECT 1; COMMIT; SELECT 2",
 			"SELECT 1; ROLLBACK",
+			"BEGIN; SELECT 1; PREPARE TRANSACTION 'a'",
 		},
 		accepted: []string{
+			"BEGIN; SELECT 1; COMMIT",
 			"SELECT 1; SAVEPOINT a; ROLLBACK TO a",
 			"SELECT 1",
 		},

@@ -156,8 +156,12 @@ func applyAllowComments(findings []Finding, s script.Script, step int) []Finding
 			}
 		}
 		if problem := allowCommentProblem(a, isUsed); problem != "" {
+			level := Warning
+			if a.Reason != "" && isRuleName(a.Rule) { // the comment is only superfluous
+				level = Note
+			}
 			findings = append(findings, Finding{
-				Rule: "allow", Level: Warning, Step: step, Statement: a.Statement, Line: a.Line, Message: problem,
+				Rule: "allow", Level: level, Step: step, Statement: a.Statement, Line: a.Line, Message: problem,
 				Why: "The comment has no effect.", SaferSQL: "-- dbbot:allow <rule> <reason>",
 			})
 		}
@@ -177,11 +181,15 @@ var retiredRules = []string{
 	"several-alters", "revoke", "grant-to-public",
 }
 
+func isRuleName(name string) bool {
+	return slices.ContainsFunc(rules, func(r rule) bool { return r.name == name })
+}
+
 func allowCommentProblem(a script.AllowComment, isUsed bool) string {
 	name := ops.PrintableName(a.Rule)
 	switch {
 	case slices.Contains(retiredRules, a.Rule):
-	case !slices.ContainsFunc(rules, func(r rule) bool { return r.name == a.Rule }):
+	case !isRuleName(a.Rule):
 		return fmt.Sprintf("dbbot:allow in line %d names a rule that does not exist: %s.", a.Line, name)
 	case a.Reason == "":
 		return fmt.Sprintf("dbbot:allow %s in line %d gives no reason.", name, a.Line)

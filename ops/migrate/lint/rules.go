@@ -73,7 +73,7 @@ var rules = []rule{
 		"It blocks writes until the index is ready again."),
 	newStatementRule("invalid-index-kept", Note, checkIndexSkippedByIfNotExists,
 		"If an earlier build failed, its invalid index stays unused, and the statement still succeeds."),
-	newFileRule("several-concurrently", Warning, checkMixedNontransactionalStatements,
+	newFileRule("several-concurrently", Note, checkMixedNontransactionalStatements,
 		"Each one commits alone. If one fails, the earlier ones remain."),
 
 	newTableRule("unique-blocks", Warning, checkAlterCommands(checkBlockingConstraintIndex, pg.AlterTableType_AT_AddConstraint, pg.AlterTableType_AT_AddColumn),
@@ -127,7 +127,7 @@ var rules = []rule{
 		"It rewrites every row, and blocks reads and writes meanwhile."),
 	newTableRule("refresh-closes-view", Warning, checkBlockingRefresh,
 		"Reads wait until the view is ready."),
-	newStatementRule("lock-table", Warning, checkLockTable,
+	newTableRule("lock-table", Warning, checkLockTable,
 		"The lock is held until the transaction ends."),
 
 	newTableRule("lock-held", Warning, checkWorkWhileLocked,
@@ -135,8 +135,8 @@ var rules = []rule{
 	newFileRule("several-tables-locked", Note, checkManyTablesLocked,
 		"Code that locks them in another order can cause a deadlock. One of the two then fails."),
 	newStatementRule("own-timeout", Warning, checkTimeoutSetInFile,
-		"dbbot's own limit no longer applies, so other sessions may wait longer."),
-	newStatementRule("own-transaction", Warning, checkTransactionInFile,
+		"While that statement waits for its lock, new queries of the table wait behind it."),
+	newStatementRule("own-transaction", Note, checkTransactionInFile,
 		"After a failure, committed changes remain, and the next attempt continues after them."),
 
 	// These findings break programs that still use the old names and types.
@@ -151,9 +151,9 @@ var rules = []rule{
 	newStatementRule("enum-replaced", Warning, checkEnumReplaced,
 		"Values may be lost, and PostgreSQL rewrites the columns of the type."),
 	newStatementRule("function-dropped", Warning, checkDropFunction,
-		"Code and triggers that call it fail."),
+		"Code and functions that call it fail."),
 	newStatementRule("grants", Warning, checkGrants,
-		"Check that this is intended."),
+		newAccessText),
 	newFileRule("changed-access", Warning, checkChangedAccess, ""),
 	newFileRule("policy-changed", Warning, checkChangedPolicies,
 		"A wider condition shows rows of other users. A narrower one hides rows without an error."),

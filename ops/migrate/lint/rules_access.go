@@ -17,6 +17,11 @@ import (
 	"github.com/dbbot/dbbot/ops/sqltree"
 )
 
+const (
+	newAccessText  = "Code and people with these roles get access that they did not have."
+	lostAccessText = "Code that connects with these roles fails."
+)
+
 // accessTracker compares who can access which rows before and after a file. Changes that the file itself takes back do not count.
 type accessTracker struct {
 	before    *schema.State // before the first statement that changes access; nil if there was none
@@ -77,7 +82,7 @@ func checkChangedAccess(s *judgedStatement) {
 	roles := map[accessChange][]string{}
 	for a, statement := range s.access.changedBy {
 		before, after := s.access.before.RowAccess(a.relation, a.role, a.privilege), s.schema.RowAccess(a.relation, a.role, a.privilege)
-		if isSameAccess(before, after) || s.isJudgedAsNewRelation(a, after) {
+		if isSameAccess(before, after) || !s.schema.HasObject(a.relation) || s.isJudgedAsNewRelation(a, after) {
 			continue
 		}
 		c := accessChange{statement: statement, relation: a.relation, level: after.Level, isLoss: after.Level < before.Level, roles: a.role}
@@ -127,7 +132,7 @@ func (j *judgedStatement) isJudgedAsNewRelation(a roleAccess, after schema.RowAc
 
 func (j *judgedStatement) addAccessFinding(c accessChange, roles, tables []string) {
 	tag, table := j.file.Script.Statements[c.statement].Tag, displayName(tables[0])
-	f := Finding{Table: tables[0], Statement: c.statement, Level: Note, Why: cmp.Or(publicKeyWarning(roles), "Check that this is intended.")}
+	f := Finding{Table: tables[0], Statement: c.statement, Level: Note, Why: cmp.Or(publicKeyWarning(roles), newAccessText)}
 	if len(tables) > 1 {
 		f.Table = ""
 		table = fmt.Sprintf("%d tables (%s)", len(tables), truncateText(strings.Join(ops.Map(tables, displayName), ", ")))
@@ -142,7 +147,7 @@ func (j *judgedStatement) addAccessFinding(c accessChange, roles, tables []strin
 		if isCertain {
 			f.Level = Severe
 		}
-		f.Why = "Code that connects with these roles fails."
+		f.Why = lostAccessText
 		if j.schema.AccessTo(tables[0]).HasRowSecurity && tag != "REVOKE" {
 			f.Why = "No policy allows it. Queries find no rows, and report no error."
 			f.SaferSQL = "-- in the same file: CREATE POLICY … ON " + safersql.Relation(tables[0]) + " for these roles"
@@ -156,6 +161,7 @@ func (j *judgedStatement) addAccessFinding(c accessChange, roles, tables []strin
 		f.Why = "Queries do not find the other rows, and report no error."
 	case c.level == schema.AllRows:
 		f = f.withMessage("%s can now %s all rows of %s.", c.roles, c.verbs, table)
+		f.SaferSQL = "-- unless they should: keep row security on, with a policy that selects their own rows"
 		if isSideEffect {
 			f.Level = Severe
 		} else if slices.ContainsFunc(roles, isPublicRole) {
@@ -336,6 +342,9 @@ func (j *judgedStatement) findExposedFunction(n *pg.Node) Finding {
 	if j.schema.ExposesNewTables {
 		level, grantees = Warning, "PUBLIC, anon, authenticated"
 	}
+	if functionHasGuard.MatchString(body) {
+		level = Note
+	}
 	f := Finding{
 		Level:    level,
 		Why:      "It runs with its owner's rights, so row security does not apply.",
@@ -346,6 +355,8 @@ func (j *judgedStatement) findExposedFunction(n *pg.Node) Finding {
 
 var (
 	functionUsesRows = lazyregexp.New(`\b(?:select|insert|update|delete|perform|execute|merge|truncate)\b`)
+	// functionHasGuard matches a function that fails unless another function agrees, which usually checks the caller.
+	functionHasGuard = lazyregexp.New(`\bif\s+not[\s(]+\w+\.\w+\s*\([^;]*\bthen\s+raise\s`)
 	// functionChecksCaller matches the ways in which a function finds out who calls it.
 	functionChecksCaller = lazyregexp.New(`auth\.(?:uid|jwt|role|email)\s*\(|request\.jwt|\b(?:session_user|current_setting|has_\w+_privilege|pg_has_role)\b`)
 )

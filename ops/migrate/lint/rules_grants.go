@@ -42,7 +42,7 @@ func (j *judgedStatement) checkMembership(g *pg.GrantRoleStmt) {
 		}
 		f := Finding{Level: Note}
 		if !g.GetIsGrant() {
-			f.Level = Warning
+			f.Level, f.Why = Warning, lostAccessText
 			j.addRelevantFinding(f.withMessage("%s can no longer use the privileges of %s.", formatRoleList(changed), truncateName(role)))
 			continue
 		}
@@ -74,16 +74,27 @@ func (j *judgedStatement) checkObjectGrant(g *pg.GrantStmt) {
 		if key == "" || g.GetTargtype() != pg.GrantTargetType_ACL_TARGET_OBJECT {
 			name = objectTypeWord(g.GetObjtype()) + "s of " + truncateName(strings.Join(sqltree.NameParts(o), "."))
 		}
+		kind, _, _ := schema.SplitObjectKey(key)
 		switch {
 		case len(changed) == 0:
 		case g.GetIsGrant():
 			level := Note
-			if slices.ContainsFunc(changed, isPublicRole) {
+			isNewFunction := kind == "function" && j.schema.IsCreated(key) // no-row-security checks what it exposes
+			isGrantedAgain := func(role string) bool { return j.reported["revoked "+role+" "+name] }
+			isOpened := func(role string) bool { return isPublicRole(role) && !isGrantedAgain(role) }
+			if slices.ContainsFunc(changed, isOpened) && !isNewFunction && kind != "type" {
 				level = Warning
 			}
 			j.addRelevantFinding(Finding{Level: level, Why: publicKeyWarning(changed)}.withMessage("%s can now use %s.", formatRoleList(changed), name))
 		case slices.ContainsFunc(changed, func(role string) bool { return role != "" }): // a migration often revokes from PUBLIC before it grants to some roles
-			j.addRelevantFinding(Finding{Level: Warning}.withMessage("%s can no longer use %s.", formatRoleList(changed), name))
+			f := Finding{Level: Warning, Why: lostAccessText}
+			if kind != "schema" && !slices.ContainsFunc(changed, func(role string) bool { return role != "" && role != "anon" }) {
+				f.Level = Note // the usual way to close a function to the public
+			}
+			j.addRelevantFinding(f.withMessage("%s can no longer use %s.", formatRoleList(changed), name))
+		}
+		for _, role := range changed {
+			j.reported["revoked "+role+" "+name] = !g.GetIsGrant()
 		}
 	}
 }

@@ -24,6 +24,25 @@ func (j *judgedStatement) removeRepairedFindings(findings []Finding) []Finding {
 	})
 }
 
+// tableStateRules report what changes for the users of a table. That does not matter if the table is gone.
+var tableStateRules = []string{
+	"drop-column", "drop-index-blocks", "used-index-dropped", "closes-for-a-moment", "default-changed", "drop-not-null",
+	"rename-column", "triggers-off", "drop-locks-referenced",
+}
+
+// removeDroppedTableFindings leaves only the drop itself as a finding about a table that is gone at the end of the file.
+func (j *judgedStatement) removeDroppedTableFindings(findings []Finding) []Finding {
+	isDropped := map[string]bool{}
+	for _, f := range findings {
+		if f.Rule == "drop-table" && !j.schema.HasObject(f.Table) {
+			isDropped[f.Table] = true
+		}
+	}
+	return slices.DeleteFunc(findings, func(f Finding) bool {
+		return isDropped[f.Table] && slices.Contains(tableStateRules, f.Rule)
+	})
+}
+
 // checkRequiredColumns finds columns that live code leaves out, but that have neither a default nor NULL at the end of the file.
 func checkRequiredColumns(s *judgedStatement) {
 	for _, change := range s.changes.collectChanges() {
@@ -39,6 +58,7 @@ func checkRequiredColumns(s *judgedStatement) {
 			continue
 		}
 		f := Finding{Table: change.Table, Statement: change.Statement}
+		f.SaferSQL = "-- give it a default, or require it only after a release that fills it"
 		s.addRelevantFinding(f.withMessage("%s is NOT NULL and has no default after the migration.", change.Object))
 	}
 }

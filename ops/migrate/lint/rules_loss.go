@@ -85,28 +85,6 @@ func checkDropSchemaOrDatabase(s *judgedStatement) {
 	}
 }
 
-func checkCascade(s *judgedStatement) {
-	const cascade = pg.DropBehavior_DROP_CASCADE
-	if d := s.Node.GetDropStmt(); d.GetBehavior() == cascade && d.GetRemoveType() != pg.ObjectType_OBJECT_SCHEMA {
-		f := Finding{Level: Warning, Message: s.Tag + " … CASCADE also drops dependent objects."}
-		switch d.GetRemoveType() {
-		case pg.ObjectType_OBJECT_TYPE, pg.ObjectType_OBJECT_DOMAIN, pg.ObjectType_OBJECT_EXTENSION: // columns may depend on these
-			f.LosesData = true
-			f.Level = ""
-		}
-		s.addRelevantFinding(f)
-	}
-	checkAlterCommands(func(s *judgedStatement, table string, c *pg.AlterTableCmd) {
-		if c.GetBehavior() == cascade {
-			s.addRelevantFinding(Finding{
-				Table:   table,
-				Level:   Warning,
-				Message: "CASCADE drops what depends on " + truncateName(c.GetName()) + " of " + displayName(table) + ", too.",
-			})
-		}
-	}, pg.AlterTableType_AT_DropColumn, pg.AlterTableType_AT_DropConstraint)(s)
-}
-
 func checkTruncate(s *judgedStatement) {
 	n := s.Node.GetTruncateStmt()
 	for _, r := range n.GetRelations() {
@@ -332,30 +310,5 @@ func checkDropNotNull(s *judgedStatement, table string, c *pg.AlterTableCmd) {
 	column, known := s.schema.FindColumn(table, c.GetName())
 	if s.schema.ExistedBeforePlan(table) && (!known || column.NotNull) {
 		s.addRelevantFinding(Finding{Table: table, Message: truncateName(c.GetName()) + " of " + displayName(table) + " may be NULL."})
-	}
-}
-
-// checkEnumReplaced finds DROP TYPE, and Prisma's way to remove values from an enum: a new type with the suffix _new replaces
-// the old one.
-func checkEnumReplaced(s *judgedStatement) {
-	if d := s.Node.GetDropStmt(); d.GetRemoveType() == pg.ObjectType_OBJECT_TYPE {
-		s.addRelevantFinding(Finding{Message: "The type " + truncateName(strings.Join(sqltree.NameParts(d.GetObjects()[0]), ".")) + " is dropped."})
-	}
-	if old, isReplacement := strings.CutSuffix(sqltree.UnqualifiedName(s.Node.GetCreateEnumStmt().GetTypeName()), "_new"); isReplacement {
-		s.addRelevantFinding(Finding{
-			Message:  "A new type replaces the enum " + truncateName(old) + ".",
-			SaferSQL: "-- to add values only: ALTER TYPE … ADD VALUE",
-		})
-	}
-}
-
-func checkDropFunction(s *judgedStatement) {
-	d := s.Node.GetDropStmt()
-	switch d.GetRemoveType() {
-	case pg.ObjectType_OBJECT_FUNCTION, pg.ObjectType_OBJECT_PROCEDURE, pg.ObjectType_OBJECT_ROUTINE, pg.ObjectType_OBJECT_AGGREGATE:
-		for _, o := range d.GetObjects() {
-			name := strings.Join(sqltree.StringValues(o.GetObjectWithArgs().GetObjname()), ".")
-			s.addRelevantFinding(Finding{Message: "The function " + truncateName(name) + " is dropped."})
-		}
 	}
 }

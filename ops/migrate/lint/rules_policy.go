@@ -2,13 +2,10 @@ package lint
 
 import (
 	"slices"
-	"strings"
 
 	pg "github.com/pganalyze/pg_query_go/v6"
-	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
-	"github.com/dbbot/dbbot/ops/sqltree"
 )
 
 // checkChangedPolicies finds policies that select other rows after the file, although their roles keep access to some
@@ -56,7 +53,7 @@ func (j *judgedStatement) findChangedPolicy(key, name string) Finding {
 		return Finding{Why: "Queries do not find the other rows, and report no error."}.withMessage(
 			"%s can only use the rows of %s that the new restrictive policy %s allows.",
 			formatRoleList(roles), displayName(key), truncateName(name))
-	case existed && old.Using != schema.UnknownCondition && !hasSameConditions(old, policy):
+	case existed && old.Using != schema.UnknownCondition && !old.HasSameConditions(policy):
 		return Finding{}.withMessage("%s can use other rows of %s, because the policy %s has a new condition.",
 			formatRoleList(roles), displayName(key), truncateName(name))
 	}
@@ -71,44 +68,4 @@ func (j *judgedStatement) listRolesThatKeepSomeRows(key string, policy schema.Po
 			return before.Level == schema.SomeRows && after.Level == schema.SomeRows && j.schema.IsBoundBy(policy, role, privilege)
 		})
 	})
-}
-
-func hasSameConditions(a, b schema.Policy) bool {
-	return a.Restrictive == b.Restrictive &&
-		slices.Equal(listConditionTerms(a.Using), listConditionTerms(b.Using)) &&
-		slices.Equal(listConditionTerms(a.CheckOrUsing()), listConditionTerms(b.CheckOrUsing()))
-}
-
-// listConditionTerms returns the names, operators and constants of a condition, sorted. It ignores what PostgreSQL adds
-// when it stores a condition: brackets, casts, aliases and qualifiers.
-func listConditionTerms(condition string) (terms []string) {
-	parsed := sqltree.ParseExpression(condition)
-	if parsed == nil {
-		return nil
-	}
-
-	sqltree.WalkMessages(parsed.ProtoReflect(), func(m protoreflect.Message) {
-		switch m := m.Interface().(type) {
-		case *pg.ColumnRef:
-			terms = append(terms, sqltree.UnqualifiedName(m.GetFields()))
-		case *pg.FuncCall:
-			terms = append(terms, sqltree.UnqualifiedName(m.GetFuncname()))
-		case *pg.A_Expr:
-			terms = append(terms, sqltree.UnqualifiedName(m.GetName()))
-		case *pg.RangeVar:
-			terms = append(terms, m.GetRelname())
-		case *pg.BoolExpr:
-			terms = append(terms, m.GetBoolop().String())
-		case *pg.NullTest:
-			terms = append(terms, m.GetNulltesttype().String())
-		case *pg.BooleanTest:
-			terms = append(terms, m.GetBooltesttype().String())
-		case *pg.SQLValueFunction:
-			terms = append(terms, m.GetOp().String())
-		case *pg.A_Const:
-			terms = append(terms, strings.Trim(sqltree.ExpressionSQL(&pg.Node{Node: &pg.Node_AConst{AConst: m}}), "'"))
-		}
-	})
-	slices.Sort(terms)
-	return terms
 }

@@ -250,11 +250,17 @@ func checkNeedsSuperuser(s *judgedStatement) {
 
 func checkSecurityDefinerSearchPath(s *judgedStatement) {
 	f := s.Node.GetCreateFunctionStmt()
-	setsSearchPath := slices.ContainsFunc(f.GetOptions(), func(o *pg.Node) bool {
+	setsSearchPath := func(o *pg.Node) bool {
 		return o.GetDefElem().GetArg().GetVariableSetStmt().GetName() == "search_path"
-	})
+	}
 	isSecurityDefiner := script.FindOption(f.GetOptions(), "security").GetArg().GetBoolean().GetBoolval()
-	if isSecurityDefiner && !setsSearchPath {
+	setsItLater := func(later script.Statement) bool {
+		alter := later.Node.GetAlterFunctionStmt()
+		return sqltree.UnqualifiedName(alter.GetFunc().GetObjname()) == sqltree.UnqualifiedName(f.GetFuncname()) &&
+			slices.ContainsFunc(alter.GetActions(), setsSearchPath)
+	}
+	if isSecurityDefiner && !slices.ContainsFunc(f.GetOptions(), setsSearchPath) &&
+		!slices.ContainsFunc(s.file.Script.Statements[s.index:], setsItLater) {
 		name := truncateName(strings.Join(sqltree.StringValues(f.GetFuncname()), "."))
 		s.addRelevantFinding(Finding{
 			Message:  "The function " + name + " runs with its owner's rights, but sets no search_path.",

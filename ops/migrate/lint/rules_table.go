@@ -3,6 +3,7 @@ package lint
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	pg "github.com/pganalyze/pg_query_go/v6"
 	"google.golang.org/protobuf/proto"
@@ -322,14 +323,12 @@ func checkMixedNontransactionalStatements(s *judgedStatement) {
 	}
 	f := Finding{
 		Statement: last,
-		Level:     Note,
 		Message:   "The file has a statement that cannot run in a transaction, and other statements.",
 	}
 	if count > 1 {
-		f.Level = Warning
 		f.Message = fmt.Sprintf("%d statements of the file cannot run in a transaction.", count)
 	}
-	if s.file.Step.Migration.Version > 0 { // only golang-migrate has these versions
+	if file := s.file.Step.File(); file != nil && strings.HasSuffix(file.Path, ".up.sql") { // a name of golang-migrate
 		f.Why = "Each one commits alone. If one fails, the earlier ones remain. golang-migrate's own command line cannot run such a file."
 	}
 	s.addRelevantFinding(f)

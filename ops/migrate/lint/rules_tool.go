@@ -59,6 +59,9 @@ func checkServerWideChange(s *judgedStatement) {
 	}
 }
 
+// staticExecute matches the word EXECUTE in triggers and privileges.
+var staticExecute = lazyregexp.New(`(?i)\bexecute\s+(?:function|procedure|on)\s`)
+
 func checkUnknownCode(s *judgedStatement) {
 	if s.MovesPartitionRows {
 		s.addRelevantFinding(Finding{
@@ -67,10 +70,12 @@ func checkUnknownCode(s *judgedStatement) {
 		})
 	}
 	if do := s.Node.GetDoStmt(); do != nil {
-		f := Finding{Message: "A DO block runs code."}
+		f := Finding{Message: "A DO block runs code.", SaferSQL: "-- read the block, or write its statements directly"}
 		body := script.FindOption(do.GetArgs(), "as").GetArg().GetString_().GetSval()
-		if strings.Contains(strings.ToLower(body), "execute") {
-			f = Finding{Level: Severe, Message: "A DO block builds its SQL when it runs (EXECUTE)."}
+		if s.OnlyEvaluates { // like SELECT f()
+			f.Level, f.SaferSQL = Note, ""
+		} else if strings.Contains(strings.ToLower(staticExecute.ReplaceAllString(body, "")), "execute") {
+			f.Level, f.Message = Severe, "A DO block builds its SQL when it runs (EXECUTE)."
 		}
 		s.addRelevantFinding(f)
 	}

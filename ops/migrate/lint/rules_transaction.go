@@ -31,8 +31,11 @@ func checkWorkWhileLocked(s *judgedStatement) {
 			access, blockedBy = "writes", s.transaction.writesBlockedBy
 			table = s.findBlockedTable(blockedBy, l, access)
 		}
-		if table != "" {
+		if table != "" && s.markReportedIfNew("lock-held", l.Relation) {
 			f := Finding{Table: l.Relation, SaferSQL: "-- in a migration of its own"}
+			if s.schema.Tables == nil && WorstUnallowedLevel(s.findings) == Warning {
+				f.Level = Note // without sizes, one warning about the statement is enough
+			}
 			s.addRelevantFinding(f.withMessage("%s reads or writes all of %s while statement %d blocks %s of %s.",
 				s.Tag, displayName(l.Relation), blockedBy[table]+1, access, displayName(table)))
 		}
@@ -99,19 +102,47 @@ func checkManyTablesLocked(s *judgedStatement) {
 		len(tables), truncateText(strings.Join(tables, ", "))))
 }
 
+// maxShortLockTimeout is the longest lock_timeout that still protects the application.
+const maxShortLockTimeout = 10 * time.Second
+
+// checkTimeoutSetInFile finds a long lock_timeout under which a statement blocks a table. A short one is good practice, and
+// so is none for CONCURRENTLY.
 func checkTimeoutSetInFile(s *judgedStatement) {
-	switch name := strings.ToLower(s.Node.GetVariableSetStmt().GetName()); name {
-	case "lock_timeout", "statement_timeout", "idle_in_transaction_session_timeout", "transaction_timeout":
-		s.addRelevantFinding(Finding{Message: "The file sets " + name + " itself."})
+	limit, isSet := s.LockTimeout()
+	if !isSet || limit > 0 && limit <= maxShortLockTimeout {
+		return
+	}
+
+	isCreated := map[string]bool{}
+	for _, later := range s.file.Script.Statements[s.index+1:] {
+		if short, isSet := later.LockTimeout(); isSet && short > 0 && short <= maxShortLockTimeout {
+			return
+		}
+		isCreated[s.schema.KeyOfRelation(sqltree.CreatedRelation(later.Node))] = true
+		for _, executed := range later.ExecutedStatements() {
+			for _, l := range locking.Predict(executed, s.schema.Facts) {
+				if l.BlockedAccess() != "" && !isCreated[l.Relation] && s.schema.ExistedBeforePlan(l.Relation) {
+					f := Finding{SaferSQL: "SET lock_timeout = '5s'; -- before that statement"}
+					s.addRelevantFinding(f.withMessage("The file lifts dbbot's lock_timeout, and line %d locks %s.", later.Line, displayName(l.Relation)))
+					return
+				}
+			}
+		}
 	}
 }
 
+// checkTransactionInFile accepts BEGIN and COMMIT around the whole file: dbbot would do the same.
 func checkTransactionInFile(s *judgedStatement) {
 	switch s.Node.GetTransactionStmt().GetKind() {
-	case pg.TransactionStmtKind_TRANS_STMT_BEGIN, pg.TransactionStmtKind_TRANS_STMT_START, pg.TransactionStmtKind_TRANS_STMT_PREPARE:
+	case pg.TransactionStmtKind_TRANS_STMT_BEGIN, pg.TransactionStmtKind_TRANS_STMT_START:
+		isOneTransaction := s.file.Script.AtomicGroupEnd(0) == len(s.file.Script.Statements)
+		if !isOneTransaction && s.markReportedIfNew("own-transaction", "") {
+			s.addRelevantFinding(Finding{Message: "The file commits in several steps."})
+		}
+	case pg.TransactionStmtKind_TRANS_STMT_PREPARE:
 		s.addRelevantFinding(Finding{
-			Message:  "The file has its own " + s.Tag + ".",
-			SaferSQL: "-- remove BEGIN and COMMIT: dbbot runs each file in one transaction",
+			Level: Warning, Message: "The file prepares a transaction.", SaferSQL: "COMMIT; -- instead",
+			Why: "The transaction keeps its locks until somebody commits it.",
 		})
 	case pg.TransactionStmtKind_TRANS_STMT_ROLLBACK:
 		s.addRelevantFinding(Finding{

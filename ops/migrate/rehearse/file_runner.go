@@ -105,8 +105,8 @@ func (f *fileRunner) runFile(ctx context.Context, s lint.ParsedStep) (failedStat
 			return n, err
 		}
 	}
-	if f.conn.PgConn().TxStatus() != 'I' { // a real run rolls back what the file leaves open
-		return len(s.Script.Statements), f.exec(ctx, "ROLLBACK")
+	if f.conn.PgConn().TxStatus() != 'I' { // only a file that its tool commits can leave a transaction open
+		return len(s.Script.Statements), f.commitUnlessShared(ctx)
 	}
 	return 0, nil
 }

@@ -16,8 +16,8 @@ const maxBlockBytes = 64 << 10
 var (
 	// blockStatement matches the SQL statements in the JSON tree of a block, in their order.
 	blockStatement = lazyregexp.New(`"PLpgSQL_stmt_execsql":\{[^{}]*\{"PLpgSQL_expr":\{"query":("(?:[^"\\]|\\.)*")`)
-	// dynamicBlock matches parts that build SQL at run time, call functions or repeat statements.
-	dynamicBlock = lazyregexp.New(`"PLpgSQL_stmt_(?:dyn|perform|call|for|while|loop|open|commit|rollback)`)
+	// dynamicBlock matches parts that build SQL at run time, call procedures or repeat statements.
+	dynamicBlock = lazyregexp.New(`"PLpgSQL_stmt_(?:dyn|call|for|while|loop|open|commit|rollback)`)
 	// handledError matches the errors that a block handles.
 	handledError = lazyregexp.New(`"condname":"\w+"`)
 )
@@ -58,7 +58,8 @@ func parseDoBlock(s Statement) (statements []Statement) {
 		part.Tag = commandTag(part.Node)
 		statements = append(statements, part)
 	}
-	if len(statements) > 0 && dynamicBlock.MatchString(tree) {
+	s.OnlyEvaluates = !dynamicBlock.MatchString(tree)
+	if len(statements) == 0 || !s.OnlyEvaluates || strings.Contains(tree, `"PLpgSQL_stmt_perform"`) {
 		statements = append(statements, s)
 	}
 	return statements

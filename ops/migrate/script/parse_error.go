@@ -187,7 +187,7 @@ func isCopyFromStdin(s Statement) bool {
 
 // findRefusalReason returns why dbbot cannot run the statements although the parser accepts them. The result is empty if dbbot can
 // run them.
-func findRefusalReason(statements []Statement) string {
+func findRefusalReason(statements []Statement, refuseOpen func(Statement) string) string {
 	for _, s := range statements {
 		c := s.Node.GetCopyStmt()
 		switch {
@@ -197,12 +197,12 @@ func findRefusalReason(statements []Statement) string {
 			return fmt.Sprintf("Line %d copies rows to stdout, which nobody reads.", s.Line)
 		}
 	}
-	return findTransactionProblem(statements)
+	return findTransactionProblem(statements, refuseOpen)
 }
 
 // findTransactionProblem returns a problem with the transactions that the file itself begins. A statement that forbids transactions
 // can run in none of them. DO blocks and calls of procedures may work, so they are no problem.
-func findTransactionProblem(statements []Statement) string {
+func findTransactionProblem(statements []Statement, refuseOpen func(Statement) string) string {
 	var open *Statement // the statement that began the open transaction
 	for i, s := range statements {
 		transaction := s.Node.GetTransactionStmt()
@@ -218,10 +218,14 @@ func findTransactionProblem(statements []Statement) string {
 		}
 	}
 	if open != nil {
-		return fmt.Sprintf("Line %d (%s) begins a transaction that the file does not end, so PostgreSQL rolls it back. "+
-			"Add COMMIT at the end.", open.Line, open.Tag)
+		return refuseOpen(*open)
 	}
 	return ""
+}
+
+func explainUnendedTransaction(begin Statement) string {
+	return fmt.Sprintf("Line %d (%s) begins a transaction that the file does not end, so PostgreSQL rolls it back. "+
+		"Add COMMIT at the end.", begin.Line, begin.Tag)
 }
 
 // findChangedStringSyntax reports a SET of standard_conforming_strings to off. From there on, the server reads backslashes in

@@ -36,6 +36,7 @@ type Statement struct {
 	MovesPartitionRows bool // SPLIT PARTITION or MERGE PARTITIONS. Node only detaches a partition
 
 	IsConditional bool   // the statement is in a DO block with an IF
+	OnlyEvaluates bool   // besides its SQL statements, the DO block only has expressions, as in RAISE and PERFORM
 	HandledErrors string // the errors that its DO block handles, for example "duplicate_object"
 
 	column int         // column in which Text begins, from 0
@@ -61,7 +62,15 @@ type AllowComment struct {
 
 // Parse parses a file. It never fails: ParseError and RefusalReason report a file that cannot be parsed. ParseError contains no
 // strings or numbers of the file, since they could be secret.
-func Parse(sql []byte) Script {
+func Parse(sql []byte) Script { return parse(sql, explainUnendedTransaction) }
+
+// ParseCommittedAtEnd is like Parse, for a file whose tool sends COMMIT after it. The file may leave a transaction open.
+func ParseCommittedAtEnd(sql []byte) Script {
+	return parse(sql, func(Statement) string { return "" })
+}
+
+// parse calls refuseOpen with the statement that begins a transaction that is still open at the end of the file.
+func parse(sql []byte, refuseOpen func(begin Statement) (reason string)) Script {
 	if problem := encodingProblem(sql); problem != "" {
 		return Script{RefusalReason: problem, Mode: AsWritten}
 	}
@@ -76,7 +85,7 @@ func Parse(sql []byte) Script {
 		s.AllowComments = findAllowComments(text, nil)
 		return s
 	}
-	s.RefusalReason = findRefusalReason(statements)
+	s.RefusalReason = findRefusalReason(statements, refuseOpen)
 	if s.RefusalReason != "" {
 		return s
 	}

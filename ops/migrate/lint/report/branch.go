@@ -187,7 +187,7 @@ func (b BranchChanges) SplitSteps(set migrate.MigrationSet) (steps, earlier []li
 		if m.Up == nil {
 			continue
 		}
-		parsed := lint.ParsedStep{Step: migrate.Step{Migration: m, To: m.Name}, Script: script.Parse(m.Up.SQL)}
+		parsed := lint.ParsedStep{Step: migrate.Step{Migration: m, To: m.Name}, Script: m.Up.Parse()}
 		if b.AllAreNew || b.Files[b.FolderPrefix+m.Up.Path].status == gitAdded {
 			steps = append(steps, parsed)
 		} else {
@@ -313,7 +313,7 @@ func (b BranchChanges) drizzleSkipFindings(set migrate.MigrationSet) (findings [
 
 // isRuleAllowed reports whether a comment in the migration allows the rule and gives a reason.
 func isRuleAllowed(m migrate.Migration, rule string) bool {
-	return slices.ContainsFunc(script.Parse(m.Up.SQL).AllowComments, func(c script.AllowComment) bool {
+	return slices.ContainsFunc(m.Up.Parse().AllowComments, func(c script.AllowComment) bool {
 		return c.Rule == rule && c.Reason != ""
 	})
 }

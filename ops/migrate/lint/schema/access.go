@@ -24,6 +24,7 @@ type Access struct {
 	Dependents        []Dependent // objects because of which it cannot be dropped
 	HasRowSecurity    bool        `json:"Secured"`
 	ForcesRowSecurity bool        `json:"Forced"` // row security applies to the owner, too
+	IsTriggerFunction bool        // only triggers can call the function
 }
 
 type Dependent struct {
@@ -61,6 +62,12 @@ func (f Facts) HasRight(role, right string, a Access) bool {
 }
 
 func (s *State) AccessTo(key string) Access { return s.access.get(key) }
+
+// HasObject reports whether a relation, function, type or schema is known to exist.
+func (s *State) HasObject(key string) bool {
+	_, found := s.access.find(key)
+	return found
+}
 
 // FormerAccessTo returns the access to the object that had this name before the plan dropped, moved or replaced it.
 func (s *State) FormerAccessTo(key string) Access { return s.formerAccess[key] }
@@ -159,14 +166,7 @@ func (s *State) trackRights(n *pg.Node) {
 	case *pg.Node_GrantStmt:
 		s.trackGrantOrRevoke(n.GrantStmt)
 	case *pg.Node_AlterDefaultPrivilegesStmt:
-		action := n.AlterDefaultPrivilegesStmt.GetAction()
-		if kind := objectKinds[action.GetObjtype()]; action.GetIsGrant() || kind != "" {
-			added := DefaultGrants{Kind: kind, Role: s.session.role}
-			if action.GetIsGrant() {
-				added.Grants = s.parseGrants(action)
-			}
-			s.DefaultGrants = append(slices.Clone(s.DefaultGrants), added)
-		}
+		s.trackDefaultPrivileges(n.AlterDefaultPrivilegesStmt)
 	case *pg.Node_GrantRoleStmt:
 		s.Members = maps.Clone(s.Members) // snapshots keep the old map
 		members := s.RoleNames(n.GrantRoleStmt.GetGranteeRoles())
@@ -191,6 +191,29 @@ func (s *State) trackRights(n *pg.Node) {
 		for _, c := range n.AlterTableStmt.GetCmds() {
 			s.updateAccess(s.KeyOfRelation(n.AlterTableStmt.GetRelation()), func(a *Access) { s.trackSecurityCommand(a, c.GetAlterTableCmd()) })
 		}
+	}
+}
+
+// trackDefaultPrivileges takes the statement to be about the session's role, and a GRANT to be about all schemas.
+func (s *State) trackDefaultPrivileges(n *pg.AlterDefaultPrivilegesStmt) {
+	action := n.GetAction()
+	changed := DefaultGrants{Kind: objectKinds[action.GetObjtype()], Role: s.session.role, Grants: s.parseGrants(action)}
+	if action.GetIsGrant() {
+		s.DefaultGrants = append(slices.Clone(s.DefaultGrants), changed)
+		return
+	}
+
+	schemas := append(sqltree.NameParts(script.FindOption(n.GetOptions(), "schemas").GetArg()), "")
+	s.DefaultGrants = ops.Map(s.DefaultGrants, func(d DefaultGrants) DefaultGrants {
+		if d.Kind == changed.Kind && d.Role == changed.Role && slices.Contains(schemas, d.Schema) {
+			d.Grants = cloneWithout(d.Grants, func(g Grant) bool { return slices.Contains(changed.Grants, g) })
+		}
+		return d
+	})
+
+	// Only a REVOKE for all schemas removes the privileges that PUBLIC has by default.
+	if len(schemas) == 1 && slices.Contains(s.RoleNames(action.GetGrantees()), "") {
+		s.DefaultGrants = append(s.DefaultGrants, DefaultGrants{Kind: changed.Kind, Role: changed.Role})
 	}
 }
 

@@ -1,6 +1,7 @@
 package schema
 
 import (
+	"slices"
 	"strings"
 
 	pg "github.com/pganalyze/pg_query_go/v6"
@@ -78,18 +79,37 @@ func argumentTypesSQL(types []*pg.Node) string {
 	return "(" + strings.Join(names, ",") + ")"
 }
 
+func listInputParameters(f *pg.CreateFunctionStmt) []*pg.Node {
+	return cloneWithout(f.GetParameters(), func(p *pg.Node) bool {
+		mode := p.GetFunctionParameter().GetMode()
+		return mode == pg.FunctionParameterMode_FUNC_PARAM_OUT || mode == pg.FunctionParameterMode_FUNC_PARAM_TABLE
+	})
+}
+
+func parameterType(p *pg.Node) *pg.Node {
+	return &pg.Node{Node: &pg.Node_TypeName{TypeName: p.GetFunctionParameter().GetArgType()}}
+}
+
+// AcceptsCallsOf reports whether a statement creates a function with the name and the arguments of an old one, followed by
+// arguments with defaults.
+func AcceptsCallsOf(n *pg.Node, old *pg.ObjectWithArgs) bool {
+	created := n.GetCreateFunctionStmt()
+	inputs, count := listInputParameters(created), len(old.GetObjargs())
+	hasSameName := slices.Equal(sqltree.StringValues(created.GetFuncname()), sqltree.StringValues(old.GetObjname()))
+	if !hasSameName || old.GetArgsUnspecified() || len(inputs) <= count {
+		return false
+	}
+
+	hasOldTypes := argumentTypesSQL(ops.Map(inputs[:count], parameterType)) == argumentTypesSQL(old.GetObjargs())
+	return hasOldTypes && inputs[count].GetFunctionParameter().GetDefexpr() != nil
+}
+
 // CreatedObject returns the function, type or schema that a statement creates. mayReplace is true if the statement keeps the
 // owner and the privileges of an existing object.
 func (s *State) CreatedObject(n *pg.Node) (key string, mayReplace bool) {
 	switch n := n.GetNode().(type) {
 	case *pg.Node_CreateFunctionStmt:
-		var types []*pg.Node
-		for _, p := range n.CreateFunctionStmt.GetParameters() {
-			mode := p.GetFunctionParameter().GetMode()
-			if mode != pg.FunctionParameterMode_FUNC_PARAM_OUT && mode != pg.FunctionParameterMode_FUNC_PARAM_TABLE {
-				types = append(types, &pg.Node{Node: &pg.Node_TypeName{TypeName: p.GetFunctionParameter().GetArgType()}})
-			}
-		}
+		types := ops.Map(listInputParameters(n.CreateFunctionStmt), parameterType)
 		key = s.KeyOfNamedObject("function", sqltree.StringValues(n.CreateFunctionStmt.GetFuncname()), argumentTypesSQL(types))
 		return key, n.CreateFunctionStmt.GetReplace()
 	case *pg.Node_CreateEnumStmt:
@@ -114,10 +134,10 @@ func (s *State) trackCreatedObject(n *pg.Node, key string, mayReplace bool) {
 	if kind != "schema" {
 		schema, _ = SplitKey(name)
 	}
+	isTriggerFunction := sqltree.UnqualifiedTypeName(n.GetCreateFunctionStmt().GetReturnType()) == "trigger"
 	s.created[key] = true
-	s.access.set(key, Access{Owner: s.session.role, Grants: s.defaultGrants(kind, schema)})
+	s.access.set(key, Access{Owner: s.session.role, Grants: s.defaultGrants(kind, schema), IsTriggerFunction: isTriggerFunction})
 	s.recreated[key] = s.index
-	isTriggerFunction := sqltree.UnqualifiedTypeName(n.GetCreateFunctionStmt().GetReturnType()) == "trigger" // which nobody calls
 	if _, existed := s.formerAccess[key]; !existed && !isTriggerFunction {
 		s.formerAccess[key] = Access{Grants: s.CommonGrants[kind+" "+schema]}
 	}
