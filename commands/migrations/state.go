@@ -218,12 +218,14 @@ func (m MigrationState) ShortStatus() string {
 	switch {
 	case !m.Configured:
 		return "no migrations configured"
-	case m.fault != nil:
+	case m.fault != nil, m.Status.HasUnsupportedFormat():
 		return "migrations unknown"
 	case m.Status.Running != nil:
 		return "a migration is running"
 	case len(m.Status.Failed) > 0:
 		return "a migration failed"
+	case len(m.Status.Faults) > 0:
+		return "migrations cannot run"
 	case len(m.Status.Pending) > 0:
 		return ops.FormatCount(len(m.Status.Pending), "migration") + " pending"
 	}
@@ -257,7 +259,7 @@ func (m MigrationState) Finding() ops.Finding {
 }
 
 func (m MigrationState) Facts() (f command.FindingFacts) {
-	if m.fault != nil {
+	if m.fault != nil || m.Status.HasUnsupportedFormat() {
 		return f
 	}
 	position := answer.PlainText("no migration has been applied yet")

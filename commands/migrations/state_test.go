@@ -81,7 +81,7 @@ func TestMismatchOfMigrationHistoryAndFolderSetsFindingSeverity(t *testing.T) {
 		"two of a kind": {
 			rows(postgres.MigrationRow{Version: "4"}),
 			migrations.FolderReading{Set: migrate.MigrationSet{Tool: migrate.GolangMigrate, Faults: []string{"Version 1 has two up files."}}},
-			ops.Critical, "Version 1 has two up files", "migrations up to date",
+			ops.Critical, "Version 1 has two up files", "migrations cannot run",
 		},
 		"cannot run": {
 			rows(),

@@ -149,6 +149,10 @@ func (d DatabaseMigrations) explainOutOfOrder() string {
 
 func (d DatabaseMigrations) progressSummary() string {
 	v := d.Status
+	if v.HasUnsupportedFormat() {
+		return fmt.Sprintf("dbbot cannot tell which migrations are applied (%s).", d.Set.Tool)
+	}
+
 	position := "Nothing applied yet"
 	switch {
 	case v.CurrentVersion != "" && !d.Set.Tool.Definition().UsesNames:

@@ -118,7 +118,7 @@ func (t Tools) ReadDatabaseStatus(ctx context.Context, target ops.Target) Databa
 		func() { providerFindings = t.Backups.ReadProviderBackups(ctx, target).Findings() },
 		func() { s.backups = t.Backups.ReadBackupState(ctx, target) })
 	if database.HasMigrations() {
-		s.Migrations = migrations.CompareMigrationsWithFolder(s.Status, files)
+		s.Migrations = t.Migrations.CompareStatusWithFolder(ctx, target, s.Status, files)
 	}
 	s.Findings = slices.Concat( // what customers notice comes first
 		criticalFindings(endpoint.Findings(s.appFailure.EndpointAnswers)), criticalFindings(releases),

@@ -174,7 +174,7 @@ func unreadableAnswerError(file string, err error) *ops.Error {
 }
 
 // addHistoryTableLookup makes the history queries find the tool's table: in the configured schema, or else on the search path, or
-// else in the only other schema that has such a table. The migration commands find the table in the same way. The statement
+// else in the only other schema that has such a table. It records whether the tool looks elsewhere. The statement
 // also calls to_regclass, which fails if the role may not enter the schema. Without that call, the table would only seem not
 // to exist.
 func addHistoryTableLookup(queries []Query, d Database) []Query {
@@ -185,15 +185,23 @@ func addHistoryTableLookup(queries []Query, d Database) []Query {
 			continue
 		}
 		q.historyTable, q.historyRequirements = tableName, newHistoryRequirements(d, tableName)
-		pathSQL := findTableSchemaSQL(tableName)
+		lookup := []string{markHistoryElsewhereSQL(tableName), findTableSchemaSQL(tableName)}
 		if d.HistorySchema != "" {
 			table := pgx.Identifier{d.HistorySchema, tableName}.Sanitize()
-			pathSQL = "SELECT pg_catalog.set_config('search_path', " + ops.QuoteLiteral(connect.QuoteIdent(d.HistorySchema)) + ", true), " +
-				"pg_catalog.to_regclass(" + ops.QuoteLiteral(table) + "::pg_catalog.text)"
+			lookup = []string{"SELECT pg_catalog.set_config('search_path', " + ops.QuoteLiteral(connect.QuoteIdent(d.HistorySchema)) + ", true), " +
+				"pg_catalog.to_regclass(" + ops.QuoteLiteral(table) + "::pg_catalog.text)"}
 		}
-		q.preludes = append(slices.Clone(q.preludes), pathSQL)
+		q.preludes = slices.Concat(q.preludes, lookup)
 	}
 	return queries
+}
+
+// markHistoryElsewhereSQL returns a statement that records whether the first schema of the search path lacks the table.
+// The tools look only there.
+func markHistoryElsewhereSQL(table string) string {
+	return "SELECT pg_catalog.set_config('dbbot.history_is_elsewhere', (pg_catalog.to_regclass(" +
+		"pg_catalog.quote_ident(pg_catalog.current_schema()::pg_catalog.text) OPERATOR(pg_catalog.||) " +
+		ops.QuoteLiteral("."+connect.QuoteIdent(table)) + "::pg_catalog.text) IS NULL)::pg_catalog.text, true)"
 }
 
 // findTableSchemaSQL returns a statement for a table that is not on the search path: if exactly one schema has a table of this

@@ -284,6 +284,10 @@ type MigrationHistory struct {
 	TableMissing bool           `json:"-"`       // the tool has never run here
 	Running      bool           `json:"running"` // dbbot is migrating at this moment, which looks like a failure in the tool's table
 	Rows         []MigrationRow `json:"rows"`
+
+	// MayBeMisplaced means that the table is empty, or is not in the schema in which the tool looks. Only the reader of the
+	// migration commands can then tell which table counts.
+	MayBeMisplaced bool `json:"may_be_misplaced,omitempty"`
 }
 
 // MigrationRow is one row of that table. golang-migrate sets Version and Dirty, Supabase sets Version, and Prisma sets the
