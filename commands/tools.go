@@ -11,6 +11,7 @@
 //	queries     rows of the application
 //	releases    deployments of applications
 //	incidents   alarms, timeline, logs
+//	limits      the limits of providers
 //	overview    the status of everything
 package commands
 
@@ -19,6 +20,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/commands/incidents"
+	"github.com/dbbot/dbbot/commands/limits"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/commands/overview"
 	"github.com/dbbot/dbbot/commands/queries"
@@ -55,5 +57,6 @@ type Tools struct {
 	Queries    queries.Tools
 	Releases   releases.Tools
 	Incidents  incidents.Tools
+	Limits     limits.Tools
 	Overview   overview.Tools
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/audit"
+	"github.com/dbbot/dbbot/ops/platform/neon"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/statedb"
 	"github.com/dbbot/dbbot/ops/trend"
@@ -32,6 +33,10 @@ type Database struct {
 	Watches func(alarm.Condition) bool
 	// OnlyOnRequest is for databases that dbbot reads only when people ask.
 	OnlyOnRequest bool
+	// Activity lets dbbot check a database with OnlyOnRequest while its application uses it. It may be nil.
+	Activity neon.ActivityReader
+	// ObserveLimits asks the provider about its limits. It may be nil.
+	ObserveLimits func(context.Context) []alarm.Observation
 }
 
 func (s *Scheduler) isConditionWatched(database string, condition alarm.Condition) bool {
@@ -48,7 +53,8 @@ func (s *Scheduler) checkDatabases(ctx context.Context, state StateDB) error {
 	if len(s.Databases) == 0 {
 		return nil
 	}
-	statuses, endpointObservations := s.readStatusesAndCheckEndpoints(ctx, s.Databases)
+	databases, suspendedObservations, activityErr := s.includeDatabasesInUse(ctx, state)
+	statuses, endpointObservations := s.readStatusesAndCheckEndpoints(ctx, databases)
 	s.gauges.setReadings(statuses)
 	samples := []trend.Reading{}
 	for _, status := range statuses {
@@ -61,12 +67,12 @@ func (s *Scheduler) checkDatabases(ctx context.Context, state StateDB) error {
 	})
 	wg.Go(func() {
 		alarmsErr = bot.CatchPanic(s.Log, func() error {
-			observations := append(endpointObservations, s.observeStatusesAndReleases(ctx, statuses)...)
+			observations := slices.Concat(endpointObservations, suspendedObservations, s.observeStatusesAndReleases(ctx, statuses))
 			return s.updateAlarms(ctx, alarm.CheckResult{Observations: observations, IsComplete: true})
 		})
 	})
 	wg.Wait()
-	return errors.Join(samplesErr, alarmsErr)
+	return errors.Join(activityErr, samplesErr, alarmsErr)
 }
 
 // readStatusesAndCheckEndpoints reads the status of all databases except those with OnlyOnRequest. At the same time, it

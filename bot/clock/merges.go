@@ -74,6 +74,8 @@ func (s *Scheduler) requestAndAnnounceMergedMigrations(ctx context.Context, stat
 	}
 	isWaitingApp := func(a command.App) bool { return a.Target == target && a.ReleaseAfterMigrations }
 	if slices.Contains(s.MergedMigrations.WithoutNotices, target) && !slices.ContainsFunc(s.Apps, isWaitingApp) {
+		// Without the last result, Read would query a database that suspends when idle every minute.
+		s.mergeNotices.Store(target.Database, mergeNotice{merged: m, requestID: openRequest.ID})
 		return nil
 	}
 	if err := s.updateUnreadableRepositoryNotice(ctx, state, target, m.UnreadReason); m.UnreadReason != "" || err != nil {

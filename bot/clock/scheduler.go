@@ -1,6 +1,7 @@
 // Package clock starts the work that nobody asks for. Read scheduler.go first: Tick runs every minute on one replica. It
-// checks the databases (databases.go) and their backups (backups.go), rehearses requested changes on copied rows
-// (rehearsals.go), follows up on migrations and deployments (followup.go), announces merged migrations (merges.go) and
+// checks the databases (databases.go), their providers (providers.go) and their backups (backups.go). It rehearses
+// requested changes on copied rows (rehearsals.go), follows up on migrations and deployments (followup.go),
+// announces merged migrations (merges.go) and
 // releases builds after their migrations (release.go). RaiseAlarmsOrPostStateDBOutage runs more often and on every
 // replica, also while dbbot's own database does not answer (outage.go).
 //
@@ -91,6 +92,7 @@ type Scheduler struct {
 	Options
 	gauges               *gauges
 	backupCheckDurations sync.Map // database name → duration of the last backupCheck
+	limitCheckTimes      sync.Map // database name → time of the last check of its limits
 	mergeNotices         sync.Map // database name → mergeNotice
 	noticeStates         sync.Map // what dbbot has announced or must announce; release.go and merges.go have the keys
 	liveReleases         sync.Map // application and time → incidents.DatabaseChange
@@ -124,6 +126,7 @@ func (s *Scheduler) Tick(ctx context.Context) error {
 
 	tasks := []func(context.Context, StateDB) error{
 		s.checkDatabases,
+		s.checkProviderLimits,
 		s.requestAndCheckBackups,
 		s.checkAfterChangesAndUpdateCards,
 		s.announceDeploymentsHeldByRollback,

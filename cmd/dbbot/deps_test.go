@@ -40,6 +40,7 @@ func TestAllImportsFollowLayerRules(t *testing.T) {
 var commandPackages = []string{
 	"commands/answer", "commands/command", "commands/parse", "commands/databases", "commands/requests",
 	"commands/backups", "commands/migrations", "commands/releases", "commands/incidents", "commands/causes",
+	"commands/limits",
 	"commands/overview", "commands",
 }
 

@@ -65,6 +65,14 @@ var conditionTexts = map[alarm.Condition]conditionText{
 		name: "Migrations", headline: "A migration is unfinished on %s",
 		past: "A migration was unfinished", helpfulQuestion: "migrate status",
 	},
+	alarm.LimitNear: {
+		name: "Limit near", headline: "%s is close to a limit of its provider", pluralHeadline: "%s are close to a limit of their provider",
+		past: "A limit of the provider was near", helpfulQuestion: "status",
+	},
+	alarm.LimitReached: {
+		name: "Limit reached", headline: "%s has reached a limit of its provider", pluralHeadline: "%s have reached a limit of their provider",
+		past: "A limit of the provider was reached", helpfulQuestion: "status",
+	},
 	alarm.BackupNotStarted: {
 		name: "Backup due", headline: "The backup of %s is overdue", pluralHeadline: "The backups of %s are overdue",
 		past: "The backup was overdue", helpfulQuestion: "backup schedule",

@@ -10,6 +10,8 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
+	"github.com/dbbot/dbbot/ops/platform/neon"
+	"github.com/dbbot/dbbot/ops/platform/quota"
 )
 
 func AlarmStatusCommand(t Tools) command.Command {
@@ -182,8 +184,20 @@ var databaseQueryRules = []alarm.Condition{
 // keeps dbbot away from the database.
 var dependentRules = []alarm.Condition{alarm.StatementsFailing, alarm.Overloaded}
 
-// QueriesDatabase reports whether dbbot queries the database regularly. It does not if no rule needs that.
-func QueriesDatabase(d command.Database) bool {
+// QueriesDatabase reports whether dbbot queries the database regularly, even if nobody else uses it.
+func QueriesDatabase(d command.Database) bool { return !d.SuspendsWhenIdle && hasQueryRule(d) }
+
+// FindActivityReader returns nil unless dbbot queries the database only while its application uses it.
+func FindActivityReader(d command.Database) neon.ActivityReader {
+	if !d.SuspendsWhenIdle || !hasQueryRule(d) {
+		return nil
+	}
+
+	reader, _ := command.FindProviderFeature[neon.ActivityReader](d)
+	return reader
+}
+
+func hasQueryRule(d command.Database) bool {
 	return slices.ContainsFunc(databaseQueryRules, func(rule alarm.Condition) bool { return HasRule(d, rule) })
 }
 
@@ -200,12 +214,14 @@ func describeRule(d command.Database, rule alarm.Condition) (condition, inactive
 	}
 
 	isDependent := slices.Contains(dependentRules, rule)
-	if d.SuspendsWhenIdle && (isDependent || slices.Contains(databaseQueryRules, rule)) {
+	_, knowsActivity := command.FindProviderFeature[neon.ActivityReader](d)
+	wouldKeepAwake := d.SuspendsWhenIdle && (!knowsActivity || rule == alarm.Unreachable)
+	if wouldKeepAwake && (isDependent || slices.Contains(databaseQueryRules, rule)) {
 		return "", "the database suspends when idle, and checks would keep it awake. " +
 			"To check it anyway: sleeps: false in dbbot.yml"
 	}
 
-	if isDependent && !QueriesDatabase(d) {
+	if isDependent && !hasQueryRule(d) {
 		return "", "all other rules that read the database are turned off"
 	}
 
@@ -245,11 +261,23 @@ func describeRule(d command.Database, rule alarm.Condition) (condition, inactive
 		if !d.HasMigrations() {
 			inactiveReason = "no migrations folder is configured"
 		}
+	case alarm.LimitNear, alarm.LimitReached:
+		return describeLimitRule(d, rule)
 	default:
 		return describeBackupRule(d.Backups, rule)
 	}
 
 	return condition, inactiveReason
+}
+
+func describeLimitRule(d command.Database, rule alarm.Condition) (condition, inactiveReason string) {
+	if _, hasQuotas := command.FindProviderFeature[quota.Reader](d); !hasQuotas {
+		return "", "only with a provider at Neon or Supabase"
+	}
+	if rule == alarm.LimitReached {
+		return "a limit of the provider stops connections or writes", ""
+	}
+	return "a limit of the provider is nearly reached, or will be within a week", ""
 }
 
 func describeBackupRule(rules *command.BackupRules, rule alarm.Condition) (condition, inactiveReason string) {

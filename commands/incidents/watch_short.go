@@ -89,6 +89,8 @@ func describeChecksAndChannel(database command.Database) answer.Text {
 	case len(active) == 0:
 		_, reason := describeRule(database, alarm.Unreachable)
 		return answer.PlainText("not checked: " + reason)
+	case FindActivityReader(database) != nil:
+		checks += ", but the server only while the application uses it"
 	case !QueriesDatabase(database):
 		checks += ", but not the server itself"
 	}

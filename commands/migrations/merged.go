@@ -33,10 +33,13 @@ type MergedMigrations struct {
 // CheckMergedMigrations compares the repository with the database. Some providers pause a database that nobody uses. dbbot queries
 // such a database only after a new commit, so as not to wake it up.
 func (t Tools) CheckMergedMigrations(ctx context.Context, target ops.Target, last MergedMigrations) (MergedMigrations, error) {
-	if t.Databases[target.Database].SuspendsWhenIdle && last.Fingerprint != "" {
+	if t.Databases[target.Database].SuspendsWhenIdle {
 		files := t.ReadMigrationFiles(ctx, t.Databases[target.Database].Migrations)
-		if files.Err != nil || strings.HasPrefix(last.Fingerprint, files.Set.Commit.ID) {
-			return last, files.Err
+		switch {
+		case files.Err != nil:
+			return MergedMigrations{target: target, UnreadReason: ops.ErrorMessageWithHint(files.Err, "")}, nil
+		case last.Fingerprint != "" && strings.HasPrefix(last.Fingerprint, files.Set.Commit.ID):
+			return last, nil
 		}
 	}
 	m := MergedMigrations{target: target}

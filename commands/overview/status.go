@@ -14,6 +14,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/commands/incidents"
+	"github.com/dbbot/dbbot/commands/limits"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/endpoint"
@@ -105,6 +106,7 @@ type DatabaseStatus struct {
 func (t Tools) ReadDatabaseStatus(ctx context.Context, target ops.Target) DatabaseStatus {
 	s, files := DatabaseStatus{ServerStatus: databases.ServerStatus{Target: target}}, migrations.FolderReading{}
 	var releases, providerFindings []ops.Finding
+	var providerLimits limits.Report
 	database := t.Databases[target.Database]
 	ops.RunParallel(
 		func() { s.Status = t.ReadStatus(ctx, target.Database) },
@@ -116,13 +118,17 @@ func (t Tools) ReadDatabaseStatus(ctx context.Context, target ops.Target) Databa
 		func() { s.appFailure = t.Incidents.CheckEndpointsAndFindCause(ctx, target) },
 		func() { releases = t.Releases.ReleaseFindings(ctx, target) },
 		func() { providerFindings = t.Backups.ReadProviderBackups(ctx, target).Findings() },
+		func() { providerLimits = t.Limits.ReadReport(ctx, target) },
 		func() { s.backups = t.Backups.ReadBackupState(ctx, target) })
 	if database.HasMigrations() {
 		s.Migrations = t.Migrations.CompareStatusWithFolder(ctx, target, s.Status, files)
 	}
+	if size := &s.Status.Size.Value; providerLimits.ReplaceStorageUse(size.BranchBytes) {
+		size.BranchLimit = 0 // the finding about the limit says the same, with a date
+	}
 	s.Findings = slices.Concat( // what customers notice comes first
 		criticalFindings(endpoint.Findings(s.appFailure.EndpointAnswers)), criticalFindings(releases),
-		postgres.StatusFindings(s.Status, s.Status.Thresholds))
+		postgres.StatusFindings(s.Status, s.Status.Thresholds), providerLimits.Findings())
 	if s.Status.Down == nil && s.Migrations.Configured {
 		s.Findings = append(s.Findings, s.Migrations.Finding())
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/commands/incidents"
+	"github.com/dbbot/dbbot/commands/limits"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/ops/postgres"
@@ -34,6 +35,7 @@ type Tools struct {
 	Migrations migrations.Tools
 	Releases   releases.Tools
 	Incidents  incidents.Tools
+	Limits     limits.Tools
 }
 
 // ProcessReporter returns the state of this dbbot process, without I/O.

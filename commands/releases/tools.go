@@ -14,4 +14,6 @@ type Tools struct {
 	Requests   requests.RequestReader // nil if changes are not configured, as Audit
 	Audit      requests.AuditReader
 	Migrations migrations.Tools
+
+	BuildChecks *BuildChecks // only needed for databases that suspend when idle
 }

@@ -47,7 +47,7 @@ func (t Tools) ReleaseNewestMigratedBuild(
 		return d.State != vercel.Ready || d.WasLive || d.IsRolling || d.ID == live.ID || isOlder
 	})
 	for i, d := range waiting {
-		hasRun, err := t.hasMigrationsOfCommit(ctx, app.Target, d.Commit.SHA)
+		hasRun, err := t.hasMigrationsOfWaitingBuild(ctx, app.Target, d)
 		if err != nil && time.Since(d.ReadyAt) < releaseWarningDelay {
 			return outcome, err
 		}
@@ -64,7 +64,12 @@ func (t Tools) ReleaseNewestMigratedBuild(
 			return outcome, err
 		}
 		older := ops.Map(waiting[i+1:], func(o vercel.Deployment) string { return o.ID })
-		release, err := app.Deployments.ReleaseDeployment(ctx, d.ID, older, func() error { return beforeRelease(d) })
+		release, err := app.Deployments.ReleaseDeployment(ctx, d.ID, older, func() error {
+			if err := t.confirmStoredBuildCheck(ctx, app.Target, d); err != nil {
+				return err
+			}
+			return beforeRelease(d)
+		})
 		if err != nil {
 			return outcome, err
 		}

@@ -17,6 +17,7 @@ type Condition string
 // The conditions, the most urgent first.
 const (
 	Unreachable           Condition = "unreachable"
+	LimitReached          Condition = "limit_reached" // a limit of the provider stops connections or writes
 	EndpointFailing       Condition = "health"
 	StatementsFailing     Condition = "failing" // a critical finding without a condition of its own stops customers
 	ConnectionsFull       Condition = "connections"
@@ -32,15 +33,16 @@ const (
 	BackupUnusual         Condition = "backup_odd"   // the newest backup differs from earlier ones
 	BackupSpaceLow        Condition = "backup_room"  // the disk with the backups will soon be full
 	BackupStoreUnreadable Condition = "backup_store" // dbbot does not know which backups exist
+	LimitNear             Condition = "limit"        // a limit of the provider is nearly reached, or will be within a week
 )
 
 // AffectsCustomers reports whether customers probably cannot use an application while the condition holds.
 func (c Condition) AffectsCustomers() bool {
-	return c == Unreachable || c == EndpointFailing || c == StatementsFailing
+	return c == Unreachable || c == LimitReached || c == EndpointFailing || c == StatementsFailing
 }
 
 // IsUrgent reports whether somebody must act soon. A problem that can wait until the morning mentions nobody and has no reminders.
-func (c Condition) IsUrgent() bool { return c != BackupUnusual }
+func (c Condition) IsUrgent() bool { return c != BackupUnusual && c != LimitNear }
 
 // Rule says when a condition becomes an alarm, and when the alarm is over.
 type Rule struct {
@@ -70,6 +72,7 @@ const (
 // Rules has one rule for each condition, in the order in which messages list them.
 var Rules = []Rule{
 	{Unreachable, 0, defaultClearDelay}, // the check itself has tried twice
+	{LimitReached, 0, 0},
 	{EndpointFailing, minCheckInterval, defaultClearDelay},
 	{StatementsFailing, 0, defaultClearDelay},
 	{ConnectionsFull, minCheckInterval, defaultClearDelay},
@@ -85,6 +88,7 @@ var Rules = []Rule{
 	{BackupUnusual, 0, 0},
 	{BackupSpaceLow, minCheckInterval, defaultClearDelay},
 	{BackupStoreUnreadable, backupStoreRaiseDelay, 0},
+	{LimitNear, 0, maxClearDelay},
 }
 
 func findRule(condition Condition) Rule {

@@ -45,16 +45,29 @@ func (a *App) newScheduler(cfg config.Config, tools commands.Tools) *clock.Sched
 				o.MergedMigrations.WithoutNotices = append(o.MergedMigrations.WithoutNotices, d.Target())
 			}
 		}
-		o.Databases = append(o.Databases, clock.Database{
-			Name: d.Name, Watches: func(rule alarm.Condition) bool { return incidents.HasRule(tools.Databases[d.Name], rule) },
-			OnlyOnRequest: !incidents.QueriesDatabase(tools.Databases[d.Name]),
-			ReadStatus:    func(ctx context.Context) postgres.Status { return tools.LoadMeter.ReadStatus(ctx, d.Name) },
-			ObserveApp: func(ctx context.Context) (alarm.Observation, bool) {
-				return tools.Incidents.ObserveAppEndpoints(ctx, d.Target())
-			},
-		})
+		o.Databases = append(o.Databases, newWatchedDatabase(d.Target(), tools))
 	}
 	return clock.New(o)
+}
+
+func newWatchedDatabase(target ops.Target, tools commands.Tools) clock.Database {
+	name := target.Database
+	settings := tools.Databases[name]
+	d := clock.Database{
+		Name: name, Watches: func(rule alarm.Condition) bool { return incidents.HasRule(settings, rule) },
+		OnlyOnRequest: !incidents.QueriesDatabase(settings), Activity: incidents.FindActivityReader(settings),
+		ReadStatus: func(ctx context.Context) postgres.Status { return tools.LoadMeter.ReadStatus(ctx, name) },
+		ObserveApp: func(ctx context.Context) (alarm.Observation, bool) {
+			return tools.Incidents.ObserveAppEndpoints(ctx, target)
+		},
+	}
+
+	if d.Watches(alarm.LimitNear) || d.Watches(alarm.LimitReached) {
+		d.ObserveLimits = func(ctx context.Context) []alarm.Observation {
+			return tools.Limits.ReadReport(ctx, target).Observations(name)
+		}
+	}
+	return d
 }
 
 // reportUnreachableDatabases tells the scheduler every 15 s which databases do not answer, until ctx ends.

@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/commands/incidents"
+	"github.com/dbbot/dbbot/commands/limits"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/commands/overview"
 	"github.com/dbbot/dbbot/commands/queries"
@@ -62,7 +63,7 @@ func (a *App) NewTools(cfg config.Config) commands.Tools {
 	t.Queries = queries.Tools{Policy: t.Policy, Service: query.NewService(cfg.QueryDatabases()), Audit: optional.state}
 	t.Releases = releases.Tools{
 		Databases: t.Databases, Apps: t.Apps, Migrator: migrator, Requests: optional.state, Audit: optional.state,
-		Migrations: t.Migrations,
+		Migrations: t.Migrations, BuildChecks: &releases.BuildChecks{},
 	}
 	t.Incidents = incidents.Tools{
 		Targets: t.Targets, Databases: t.Databases, Apps: t.Apps, Reader: a.reader, Explain: t.Explainer.Explain,
@@ -70,6 +71,7 @@ func (a *App) NewTools(cfg config.Config) commands.Tools {
 		Alarms: optional.state, Trends: optional.state, Requests: optional.state,
 		Releases: t.Releases,
 	}
+	t.Limits = limits.Tools{Databases: t.Databases, Trends: optional.state, Backups: t.Backups}
 	t.Overview = overview.Tools{
 		Databases: t.Databases, Version: version.String(), Self: optional.process, Endpoints: endpoints,
 		StatusPages: optional.statusPages, RedisReader: optional.redisReader,
@@ -77,6 +79,7 @@ func (a *App) NewTools(cfg config.Config) commands.Tools {
 		ReadErrorFacts: errorfacts.Reader{Server: a.reader}.Read,
 
 		Servers: t.Servers, Backups: t.Backups, Migrations: t.Migrations, Releases: t.Releases, Incidents: t.Incidents,
+		Limits: t.Limits,
 	}
 	return t
 }

@@ -19,6 +19,7 @@ groups:                       # people in the policy: Slack user groups and sing
 policy:
   - environments: [production]
     read:    {allow: [everyone], private: false}    # true: nobody can share answers
+    query:   {allow: [engineers]}                   # who can read rows with /db query. Default: nobody
     operate: {allow: [engineers]}
     change:
       allow: [engineers]
@@ -45,6 +46,8 @@ databases:
     migrate_url: ${ORDERS_MIGRATE_URL}     # optional: the owner's role, without a pooler
     backup_url: ${ORDERS_BACKUP_URL}       # optional: a role with pg_read_all_data
     restore_url: ${ORDERS_RESTORE_URL}     # optional: a role that can create databases. Default: migrate_url
+    # query_url: ${ORDERS_QUERY_URL}       # optional: a role of its own for /db query
+    # hide: [users.email]                  # columns that /db query does not show. Passwords and tokens are always hidden
     channel: C0ORDERS                      # for messages about this database
     migrations:                            # tool: golang-migrate, prisma, drizzle or supabase
       tool: golang-migrate
@@ -147,5 +150,5 @@ status:
 watch:
   off: []                                # rules to turn off: all, unreachable, connections, blocked, idle_in_transaction, health,
                                          # replication, size, transaction_ids, migration, backup_late, backup_age, backup_odd,
-                                         # backup_store, backup_room, load, failing
+                                         # backup_store, backup_room, load, failing, limit, limit_reached
   call: [engineers]                      # groups to mention in a new alarm. Default: none

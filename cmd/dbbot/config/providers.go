@@ -37,10 +37,11 @@ type provider struct {
 // providers are the known services by the scheme of their addresses. A new one needs its package, an entry here, and, if it
 // has a token, a field in Platform and an entry in Config.readEnvironmentSecrets.
 var providers = map[string]provider{
-	"neon": {"neon://project/branch", "NEON_API_KEY", func(address *url.URL, c Config, _ Database) restorepoint.Service {
+	"neon": {"neon://project/branch", "NEON_API_KEY", func(address *url.URL, c Config, d Database) restorepoint.Service {
 		access := c.Platform.Neon
 		return neon.New(neon.Config{
-			APIURL: access.API, Token: access.Token, ProjectID: address.Host, BranchName: strings.Trim(address.Path, "/"), UsedHosts: c.databaseHosts(),
+			APIURL: access.API, Token: access.Token, ProjectID: address.Host, BranchName: strings.Trim(address.Path, "/"),
+			Host: hostInURL(d.URL), UsedHosts: c.databaseHosts(),
 		})
 	}},
 	"supabase": {"supabase://ref", "SUPABASE_ACCESS_TOKEN", func(address *url.URL, c Config, d Database) restorepoint.Service {

@@ -76,8 +76,8 @@ func (b *Branch) ReadBranchUsage(ctx context.Context) (usage BranchUsage, _ erro
 	if err := group.Wait(); err != nil {
 		return usage, b.explainNotFound(err)
 	}
-	plan, _, _ := strings.Cut(string(answer.Project.Owner.Plan), "_") // launch_v3
-	usage = BranchUsage{BranchCount: len(branches), IncludedCount: includedBranches[plan], IsFreePlan: plan == "free", ReadAt: time.Now()}
+	plan := answer.Project.planName()
+	usage = BranchUsage{BranchCount: len(branches), IncludedCount: includedBranches[plan], IsFreePlan: plan == freePlan, ReadAt: time.Now()}
 	for _, br := range branches {
 		name := string(br.Name)
 		switch {

@@ -1,6 +1,6 @@
 // Package neon restores databases at Neon. It reads what can be restored, and creates a snapshot before a change, a branch with earlier
 // data, or replaces the data of the branch itself. Its types have only the fields of Neon's answers that dbbot needs, because some others
-// are passwords. Start with neon.go.
+// are passwords. It also reads whether a compute is in use, and the limits of the project. Start with neon.go.
 package neon
 
 import (
@@ -28,6 +28,7 @@ type Config struct {
 	Token      ops.Secret // an API key; best one for this project only
 	ProjectID  string
 	BranchName string                 // default: the project's default branch
+	Host       string                 // of the database, without its pooler
 	UsedHosts  []string               // hosts of all databases that dbbot uses; DeleteStaleBranches spares their branches
 	WaitTimes  restorepoint.WaitTimes // default: defaultWaitTimes
 }
@@ -37,6 +38,7 @@ type Branch struct {
 	service     rest.Service
 	projectPath string
 	name        string
+	host        string
 	usedHosts   []string
 	waitTimes   restorepoint.WaitTimes
 }
@@ -44,7 +46,7 @@ type Branch struct {
 // New returns the branch without connecting to Neon.
 func New(c Config) *Branch {
 	return &Branch{
-		projectPath: "/projects/" + url.PathEscape(c.ProjectID), name: c.BranchName, usedHosts: c.UsedHosts,
+		projectPath: "/projects/" + url.PathEscape(c.ProjectID), name: c.BranchName, host: c.Host, usedHosts: c.UsedHosts,
 		waitTimes: cmp.Or(c.WaitTimes, defaultWaitTimes),
 		service: rest.Service{
 			Name: "Neon", BaseURL: strings.TrimRight(cmp.Or(c.APIURL, DefaultAPIURL), "/"), Token: c.Token,
@@ -62,6 +64,14 @@ type project struct {
 	Owner          struct {
 		Plan rest.LenientText `json:"subscription_type"`
 	}
+}
+
+const freePlan = "free"
+
+// planName returns the plan without its version: launch for launch_v3.
+func (p project) planName() string {
+	name, _, _ := strings.Cut(string(p.Owner.Plan), "_")
+	return name
 }
 
 type branch struct {
@@ -99,6 +109,10 @@ type compute struct {
 	Host         rest.LenientText
 	BranchID     rest.LenientText `json:"branch_id"`
 	LastActiveAt rest.RFC3339Time `json:"last_active"`
+
+	Type           rest.LenientText
+	State          rest.LenientText `json:"current_state"`
+	SuspendSeconds int64            `json:"suspend_timeout_seconds"` // 0 is the default, and -1 is never
 }
 
 func (b *Branch) listComputes(ctx context.Context) ([]compute, error) {

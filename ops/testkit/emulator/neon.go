@@ -31,6 +31,7 @@ type Neon struct {
 	branches        []*neonBranch // the oldest first
 	snapshots       []*neonSnapshot
 	operations      []*neonOperation // the newest first
+	usage           NeonUsage
 	lastID          int
 	failsNextChange bool
 	startingServers sync.WaitGroup

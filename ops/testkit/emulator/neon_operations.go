@@ -10,10 +10,10 @@ import (
 )
 
 func (n *Neon) getProject(*http.Request) (int, any) {
-	return http.StatusOK, map[string]any{"project": map[string]any{
+	return http.StatusOK, map[string]any{"project": n.usage.addToProject(map[string]any{
 		"id": n.Project, "name": n.Project, "region_id": "aws-eu-central-1", "history_retention_seconds": int(n.HistoryRetention.Seconds()),
 		"owner": map[string]any{"subscription_type": n.Plan, "email": UnrequestedSecret},
-	}}
+	})}
 }
 
 func (n *Neon) listBranches(*http.Request) (int, any) {
@@ -284,7 +284,7 @@ func (n *Neon) listEndpoints(*http.Request) (int, any) {
 	for _, b := range n.branches {
 		endpoint := map[string]any{
 			"id": "ep-" + b.ID, "host": "ep-" + b.ID + ".eu-central-1.aws.neon.tech", "project_id": n.Project, "branch_id": b.ID,
-			"type": "read_write", "current_state": "idle", "created_at": b.Created.UTC(),
+			"type": "read_write", "current_state": b.computeState(), "created_at": b.Created.UTC(),
 		}
 		if strings.HasPrefix(b.Name, "dbbot-") {
 			endpoint["host"] = cmp.Or(b.host, "127.0.0.1") // dbbot connects to its copies, and the emulator must not lead to other hosts

@@ -13,6 +13,8 @@ type Supabase struct {
 	PITR  bool   // point-in-time recovery is on
 	// Paused means that nobody has used the project for a week (https://github.com/orgs/supabase/discussions/51807).
 	Paused bool
+	// DiskBytes is the size of the disk, and UsedDiskBytes its used part.
+	DiskBytes, UsedDiskBytes int64
 	// OnRestored is called with the moment when the project is restored.
 	OnRestored func(at time.Time)
 
@@ -40,6 +42,7 @@ func (s *Supabase) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		"GET /v1/projects/{ref}":                                s.getProject,  // v1-get-project
 		"GET /v1/projects/{ref}/database/backups":               s.listBackups, // v1-list-all-backups
 		"GET /v1/projects/{ref}/analytics/endpoints/logs":       s.searchLog,
+		"GET /v1/projects/{ref}/config/disk/util":               s.getDiskUse,
 		"POST /v1/projects/{ref}/database/backups/restore-pitr": s.restoreToMoment, // v1-restore-pitr-backup
 	})
 }
@@ -74,6 +77,13 @@ func (s *Supabase) getProject(*http.Request) (int, any) {
 	return http.StatusOK, map[string]any{
 		"ref": s.Ref, "name": "shop", "region": "eu-central-1", "status": status, "database": map[string]any{"host": "db." + s.Ref + ".supabase.co"},
 	}
+}
+
+// getDiskUse follows packages/api/src/generated/openapi.json in github.com/supabase/cli at 1d1e719.
+func (s *Supabase) getDiskUse(*http.Request) (int, any) {
+	return http.StatusOK, map[string]any{"metrics": map[string]any{
+		"fs_size_bytes": s.DiskBytes, "fs_used_bytes": s.UsedDiskBytes, "fs_avail_bytes": s.DiskBytes - s.UsedDiskBytes,
+	}}
 }
 
 func (s *Supabase) listBackups(*http.Request) (int, any) {

@@ -1,0 +1,101 @@
+package clock
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/dbbot/dbbot/bot"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/alarm"
+	"github.com/dbbot/dbbot/ops/platform/neon"
+	"github.com/dbbot/dbbot/ops/statedb"
+)
+
+// providerTimeout is for the requests to a provider about one database.
+const providerTimeout = 10 * time.Second
+
+// sessionConditions cannot hold in a suspended database, because it has no sessions.
+var sessionConditions = []alarm.Condition{alarm.ConnectionsFull, alarm.SessionsBlocked, alarm.Overloaded, alarm.IdleInTransaction}
+
+// includeDatabasesInUse returns all databases. Those that suspend when idle lose OnlyOnRequest if their application uses
+// them now. The observations end alarms about the sessions of suspended databases.
+//
+// The time of the last check is stored for each compute in the state database. Otherwise two replicas, or two databases
+// on one compute, would take each other's checks for use.
+func (s *Scheduler) includeDatabasesInUse(
+	ctx context.Context, state StateDB,
+) (databases []Database, observations []alarm.Observation, err error) {
+	databases = slices.Clone(s.Databases)
+	activities := ops.MapParallel(databases, func(d Database) neon.Activity { return s.readActivity(ctx, d) })
+
+	isInUse := map[string]bool{}
+	for i, activity := range activities {
+		if activity.IsSuspended {
+			for _, condition := range sessionConditions {
+				observations = append(observations, alarm.Observation{Database: databases[i].Name, Condition: condition})
+			}
+		}
+		if !activity.IsActive {
+			continue
+		}
+
+		if _, isDecided := isInUse[activity.Host]; !isDecided {
+			isAllowed, recordErr := recordCheckIfAllowed(ctx, state, activity)
+			isInUse[activity.Host], err = isAllowed, errors.Join(err, recordErr)
+		}
+		databases[i].OnlyOnRequest = !isInUse[activity.Host]
+	}
+	return databases, observations, err
+}
+
+// readActivity returns the zero value if the activity is unknown, so that dbbot leaves the database alone.
+func (s *Scheduler) readActivity(ctx context.Context, d Database) (activity neon.Activity) {
+	if d.Activity == nil {
+		return activity
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, providerTimeout)
+	defer cancel()
+	err := bot.CatchPanic(s.Log, func() (err error) {
+		activity, err = d.Activity.ReadActivity(ctx)
+		return err
+	})
+	if err != nil {
+		s.Log.Warn("not checked, because the provider does not say if the database is in use", "database", d.Name, "error", err)
+		return neon.Activity{}
+	}
+	return activity
+}
+
+func recordCheckIfAllowed(ctx context.Context, state StateDB, activity neon.Activity) (isAllowed bool, _ error) {
+	key := "compute " + activity.Host
+	lastCheckAt, now, err := state.RegisterSchedule(ctx, key, "while in use")
+	if err != nil || !activity.AllowsCheck(lastCheckAt, now) {
+		return false, err
+	}
+
+	err = state.MarkSlotHandled(ctx, statedb.ScheduleSlot{Key: key, Due: now})
+	return err == nil, err
+}
+
+// limitCheckInterval is longer than that of other checks, because providers update their figures rarely.
+const limitCheckInterval = 5 * time.Minute
+
+// checkProviderLimits raises and ends the alarms about the limits of providers.
+func (s *Scheduler) checkProviderLimits(ctx context.Context, _ StateDB) error {
+	due := ops.Filter(s.Databases, func(d Database) bool {
+		lastCheckAt, wasChecked := s.limitCheckTimes.Load(d.Name)
+		return d.ObserveLimits != nil && (!wasChecked || s.Now().Sub(lastCheckAt.(time.Time)) >= limitCheckInterval)
+	})
+
+	return forEachConcurrently(due, func(d Database) error {
+		return bot.CatchPanic(s.Log.With("database", d.Name), func() error {
+			s.limitCheckTimes.Store(d.Name, s.Now())
+			readCtx, cancel := context.WithTimeout(ctx, providerTimeout)
+			defer cancel()
+			return s.updateAlarms(ctx, alarm.CheckResult{Observations: d.ObserveLimits(readCtx)})
+		})
+	})
+}

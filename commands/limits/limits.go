@@ -1,0 +1,106 @@
+// Package limits warns before a provider's limit stops a database: in the status, as an alarm and in the weekly message.
+// Start with limits.go.
+package limits
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/backups"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/databases"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/alarm"
+	"github.com/dbbot/dbbot/ops/platform/quota"
+	"github.com/dbbot/dbbot/ops/trend"
+)
+
+type Tools struct {
+	Databases map[string]command.Database // by name
+	Trends    databases.TrendReader       // nil if nothing stores samples
+	Backups   backups.Tools
+}
+
+// Report has the limits of one database. It is empty if its provider reports none.
+type Report struct {
+	Limits []Limit // the worst first
+	Fault  *ops.Error
+}
+
+// ReadReport asks the provider. It does not connect to the database.
+func (t Tools) ReadReport(ctx context.Context, target ops.Target) (report Report) {
+	provider, hasQuotas := command.FindProviderFeature[quota.Reader](t.Databases[target.Database])
+	if !hasQuotas {
+		return report
+	}
+
+	quotas, err := provider.ReadQuotas(ctx)
+	report.Fault = answer.ToOpsError(err, "dbbot could not read the provider's limits.")
+	report.Limits = ops.MapParallel(quotas, func(q quota.Quota) Limit { return t.forecastLimit(ctx, target, q, time.Now()) })
+	answer.SortWorstFirst(report.Limits, Limit.Severity)
+	return report
+}
+
+func (t Tools) forecastLimit(ctx context.Context, target ops.Target, q quota.Quota, now time.Time) Limit {
+	switch {
+	case q.Resource.IsSize() && t.Trends != nil:
+		history, _ := t.Trends.ReadHistory(ctx, target.Database, trend.Week) // without samples, the present size counts
+		return Limit{Forecast: q.ForecastAt(now, history.UsualGrowthPerDay())}
+	case q.Resource == quota.Transfer:
+		state := t.Backups.ReadBackupState(ctx, target)
+		transfer := estimateBackupTransfer(state.Rules, state.Backups, now)
+		return Limit{Forecast: q.ForecastAt(now, transfer.bytesPerDay()), backups: transfer}
+	}
+	return Limit{Forecast: q.ForecastAt(now, 0)}
+}
+
+// ReplaceStorageUse takes the size that the server has just reported, because the provider's can be an hour old. It
+// returns false if there is no limit of storage.
+func (r Report) ReplaceStorageUse(used ops.Bytes) bool {
+	i := slices.IndexFunc(r.Limits, func(l Limit) bool { return l.Resource == quota.Storage })
+	if i < 0 || used <= 0 {
+		return false
+	}
+
+	r.Limits[i].Used = int64(used)
+	return true
+}
+
+// Findings returns a finding for each limit. If the provider did not answer, the finding says so, but judges nothing.
+func (r Report) Findings() []ops.Finding {
+	if r.Fault != nil {
+		topic := ops.Topic{ID: "provider_limits", Title: "Provider limits"}
+		return []ops.Finding{{Topic: topic, Summary: "not checked: " + ops.ErrorMessageWithHint(r.Fault, "")}}
+	}
+	return ops.Map(r.Limits, Limit.finding)
+}
+
+// alarmEndHorizon is longer than quota.AlarmHorizon, so that a date that moves from day to day causes only one alarm.
+const alarmEndHorizon = quota.AlarmHorizon * 3 / 2
+
+// Observations returns what the report says about the alarm rules. It says nothing if the provider did not answer.
+func (r Report) Observations(database string) []alarm.Observation {
+	if r.Fault != nil {
+		return nil
+	}
+
+	reached := r.observeFirst(database, alarm.LimitReached, Limit.IsReached)
+	near := r.observeFirst(database, alarm.LimitNear, func(l Limit) bool { return l.Severity() == ops.Critical && !l.IsReached() })
+
+	isStillNear := func(l Limit) bool { return l.Resource != quota.Disk && l.IsReachedWithin(alarmEndHorizon) }
+	if near.Problem == "" && slices.ContainsFunc(r.Limits, isStillNear) {
+		return []alarm.Observation{reached}
+	}
+	return []alarm.Observation{reached, near}
+}
+
+func (r Report) observeFirst(database string, condition alarm.Condition, isProblem func(Limit) bool) alarm.Observation {
+	observation := alarm.Observation{Database: database, Condition: condition}
+	if i := slices.IndexFunc(r.Limits, isProblem); i >= 0 {
+		l := r.Limits[i]
+		observation.Problem, observation.Cause, observation.Fix = l.Headline(), l.describeUseAndEffect(), l.Advice()
+	}
+	return observation
+}

@@ -1,0 +1,111 @@
+package releases
+
+import (
+	"context"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/platform/vercel"
+)
+
+// A stored check is valid for as long as its build had waited, within these limits. The shorter one lets the database
+// suspend. The longer one bounds the delay after a migration that ran without dbbot.
+const (
+	minBuildCheckTTL = 10 * time.Minute
+	maxBuildCheckTTL = 6 * time.Hour
+)
+
+// BuildChecks remembers whether the migrations of waiting builds have run, so that a build does not keep a database awake
+// that suspends when idle. The zero value is ready for use.
+type BuildChecks struct {
+	mu     sync.Mutex
+	checks map[buildKey]buildCheck
+}
+
+type buildKey struct{ database, deployment string }
+
+type buildCheck struct {
+	hasRun    bool
+	err       error
+	lastRunAt time.Time // end of the last request that ran on the database before the check
+	expiresAt time.Time
+}
+
+func (bc *BuildChecks) find(key buildKey, lastRunAt, now time.Time) (check buildCheck, isValid bool) {
+	bc.mu.Lock()
+	defer bc.mu.Unlock()
+	maps.DeleteFunc(bc.checks, func(_ buildKey, c buildCheck) bool { return now.After(c.expiresAt) })
+	check, isStored := bc.checks[key]
+	return check, isStored && check.lastRunAt.Equal(lastRunAt)
+}
+
+func (bc *BuildChecks) store(key buildKey, check buildCheck) {
+	bc.mu.Lock()
+	defer bc.mu.Unlock()
+	if bc.checks == nil {
+		bc.checks = map[buildKey]buildCheck{}
+	}
+	bc.checks[key] = check
+}
+
+// hasMigrationsOfWaitingBuild reads a database that suspends when idle only for a new build, after a request has run on
+// it, and otherwise rarely.
+func (t Tools) hasMigrationsOfWaitingBuild(ctx context.Context, target ops.Target, d vercel.Deployment) (bool, error) {
+	if !t.Databases[target.Database].SuspendsWhenIdle {
+		return t.hasMigrationsOfCommit(ctx, target, d.Commit.SHA)
+	}
+
+	lastRunAt, err := t.findLastRunTime(ctx, target)
+	if err != nil {
+		return false, err
+	}
+
+	key, now := buildKey{target.Database, d.ID}, time.Now()
+	if check, isValid := t.BuildChecks.find(key, lastRunAt, now); isValid {
+		return check.hasRun, check.err
+	}
+
+	hasRun, err := t.hasMigrationsOfCommit(ctx, target, d.Commit.SHA)
+	waited := now.Sub(d.ReadyAt)
+	if err != nil && waited < releaseWarningDelay {
+		return false, err // the database may only be waking up, so the next check tries again
+	}
+
+	ttl := minBuildCheckTTL
+	if err == nil {
+		ttl = min(max(waited, minBuildCheckTTL), maxBuildCheckTTL)
+	}
+	t.BuildChecks.store(key, buildCheck{hasRun: hasRun, err: err, lastRunAt: lastRunAt, expiresAt: now.Add(ttl)})
+	return hasRun, err
+}
+
+func (t Tools) findLastRunTime(ctx context.Context, target ops.Target) (last time.Time, _ error) {
+	ended, err := t.Requests.ListRequests(ctx, approval.Filter{
+		Databases: []string{target.Database},
+		States:    []approval.State{approval.Succeeded, approval.Failed, approval.Cancelled, approval.Interrupted},
+	})
+	for _, r := range ended {
+		if r.EndedAt.After(last) {
+			last = r.EndedAt
+		}
+	}
+	return last, err
+}
+
+// confirmStoredBuildCheck reads the migration history again, so that no build goes live because of an old answer.
+func (t Tools) confirmStoredBuildCheck(ctx context.Context, target ops.Target, d vercel.Deployment) error {
+	if !t.Databases[target.Database].SuspendsWhenIdle {
+		return nil
+	}
+
+	hasRun, err := t.hasMigrationsOfCommit(ctx, target, d.Commit.SHA)
+	if err != nil || hasRun {
+		return err
+	}
+
+	t.BuildChecks.store(buildKey{target.Database, d.ID}, buildCheck{}) // the zero value has expired
+	return &ops.Error{Message: "The migrations of " + d.ShortName() + " are no longer applied."}
+}

@@ -1,0 +1,83 @@
+package neon
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/dbbot/dbbot/ops"
+)
+
+// defaultSuspendTimeout is how long Neon lets a compute run after its last query
+// (https://neon.com/docs/introduction/compute-lifecycle).
+const defaultSuspendTimeout = 5 * time.Minute
+
+// ActivityReader tells whether a database is in use, without connecting to it.
+type ActivityReader interface {
+	ReadActivity(ctx context.Context) (Activity, error)
+}
+
+// Activity is the state of the compute of a database.
+type Activity struct {
+	Host           string // identifies the compute, which several databases may share
+	IsActive       bool
+	IsSuspended    bool      // a compute that is starting is neither active nor suspended
+	LastActiveAt   time.Time // of anybody's last query, including those of dbbot
+	SuspendTimeout time.Duration
+	NeverSuspends  bool
+}
+
+// ReadActivity describes the compute with the database's host, or else the branch's primary compute.
+func (b *Branch) ReadActivity(ctx context.Context) (Activity, error) {
+	var live branch
+	var computes []compute
+	group, groupCtx := errgroup.WithContext(ctx)
+	group.Go(func() (err error) { _, live, err = b.listBranchesAndFindLive(groupCtx); return err })
+	group.Go(func() (err error) { computes, err = b.listComputes(groupCtx); return b.explainNotFound(err) })
+	if err := group.Wait(); err != nil {
+		return Activity{}, err
+	}
+
+	computes = ops.Filter(computes, func(c compute) bool { return c.BranchID == live.ID })
+	i := slices.IndexFunc(computes, func(c compute) bool { return string(c.Host) == b.host })
+	if i < 0 {
+		i = slices.IndexFunc(computes, func(c compute) bool { return c.Type == "read_write" })
+	}
+	if i < 0 {
+		return Activity{}, &ops.Error{Message: "The branch has no compute at Neon.", Hint: "Add one in Neon's console."}
+	}
+
+	c := computes[i]
+	return Activity{
+		Host: string(c.Host), IsActive: c.State == "active", IsSuspended: c.State == "idle", LastActiveAt: c.LastActiveAt.Time,
+		SuspendTimeout: cmp.Or(time.Duration(c.SuspendSeconds)*time.Second, defaultSuspendTimeout),
+		NeverSuspends:  c.SuspendSeconds < 0,
+	}, nil
+}
+
+const (
+	// ownCheckDuration covers the queries of one check and the closing of its connection.
+	ownCheckDuration = 30 * time.Second
+	// suspendDelay is how much later than its timeout dbbot expects a compute to be suspended.
+	suspendDelay = 2 * time.Minute
+)
+
+// AllowsCheck reports whether somebody else has used the compute since dbbot's last check. Every query restarts the
+// compute's timeout, so dbbot must not take its own check for use.
+//
+// Neon does not say how exact LastActiveAt is, and another installation of dbbot may check the same compute. So at the start
+// of each hour, only much later activity counts. An unused compute is then suspended, even if checks looked like use.
+func (a Activity) AllowsCheck(lastCheckAt, now time.Time) bool {
+	if !a.IsActive || a.NeverSuspends {
+		return a.IsActive
+	}
+
+	margin := ownCheckDuration
+	if now.Sub(now.Truncate(time.Hour)) < a.SuspendTimeout+suspendDelay {
+		margin += min(a.SuspendTimeout, defaultSuspendTimeout)
+	}
+	return a.LastActiveAt.Sub(lastCheckAt) > margin
+}
