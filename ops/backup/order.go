@@ -38,6 +38,18 @@ func (b Backup) compareAgeByClocks(other Backup, now time.Time) (netVotesForNewe
 	return netVotesForNewer
 }
 
+// findLastInWriteAheadLog returns the index of the backup with the highest position in the write-ahead log, among those from the
+// server of the first backup. No wrong clock changes that position.
+func findLastInWriteAheadLog(backups []Backup) (last int) {
+	for i, b := range backups {
+		isComparable := b.Server.SystemID == backups[0].Server.SystemID && b.LSN != "" && backups[0].LSN != ""
+		if isComparable && compareLSN(b.LSN, backups[last].LSN) > 0 {
+			last = i
+		}
+	}
+	return last
+}
+
 // compareLSN compares two positions in the write-ahead log. PostgreSQL writes them as two hexadecimal numbers without
 // leading zeros.
 func compareLSN(a, b string) int {

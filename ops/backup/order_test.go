@@ -50,6 +50,41 @@ func TestBackupOrderIsCorrectDespiteOneWrongClock(t *testing.T) {
 	}
 }
 
+// The middle one of three backups is taken while a clock is ahead.
+func TestRetentionKeepsLastBackupAfterWrongClock(t *testing.T) {
+	const day = 24 * time.Hour
+	for name, tt := range map[string]struct {
+		dbbotAhead, storeAhead time.Duration
+		want                   []ID
+	}{
+		"all clocks are right":                 {0, 0, []ID{"last"}},
+		"the date is still in the future":      {31 * day, 0, []ID{"last", "middle"}},
+		"the date has passed":                  {day + time.Hour, 0, []ID{"last", "middle"}},
+		"both clocks, still in the future":     {31 * day, 31 * day, []ID{"last", "middle"}},
+		"both clocks, and the date has passed": {day + time.Hour, day + time.Hour, []ID{"middle", "last"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			all := nightlyBackups(3)
+			for i, id := range []ID{"last", "middle", "first"} {
+				all[i].ID, all[i].StoredAt, all[i].LSN = id, all[i].Finished, fmt.Sprintf("0/%d000", 3-i)
+			}
+			middle := &all[1]
+			middle.Started, middle.Finished = middle.Started.Add(tt.dbbotAhead), middle.Finished.Add(tt.dbbotAhead)
+			middle.StoredAt = middle.StoredAt.Add(tt.storeAhead)
+
+			var got []ID
+			for _, decision := range (RetentionRules{Last: 1}).DecideRetention(all, noon, time.UTC) {
+				if decision.Stays {
+					got = append(got, decision.ID)
+				}
+			}
+			if !slices.Equal(got, tt.want) {
+				t.Errorf("kept backups = %q, want %q", got, tt.want)
+			}
+		})
+	}
+}
+
 // FindLastBackupBeforeLoss returns the last backup with the lost data, but only if data are missing.
 func TestLastBackupBeforeDataLossIsFound(t *testing.T) {
 	rows := func(n int64) func(*Backup) {

@@ -49,12 +49,13 @@ func (r RetentionRules) DecideRetention(backups []Backup, now time.Time, zone *t
 	notFailed := slices.DeleteFunc(slices.Clone(backups), Backup.FailedVerification)
 	verifiedReasons := r.reasonsToKeep(verified, zone)
 	notFailedReasons := r.reasonsToKeep(notFailed, zone)
+	clockReasons := r.reasonsToKeepIfClocksDisagree(notFailed)
 	pause := r.reasonToPauseDeletion(backups, notFailed, now)
 	decisions := make([]RetentionDecision, len(backups))
 	for i, b := range backups {
 		asNewest := reasonToKeepAsNewest(i, newestPassed, newestVerified)
 		byRules := cmp.Or(verifiedReasons[b.ID], notFailedReasons[b.ID])
-		reason := cmp.Or(retentionExemptionReason(b, now), asNewest, byRules, pause)
+		reason := cmp.Or(retentionExemptionReason(b, now), asNewest, byRules, clockReasons[b.ID], pause)
 		switch {
 		case reason != "":
 			decisions[i] = RetentionDecision{ID: b.ID, Stays: true, Why: reason}
@@ -104,6 +105,19 @@ func reasonToKeepAsNewest(index, newestPassed, newestVerified int) string {
 		return "no newer backup is verified"
 	}
 	return ""
+}
+
+// reasonsToKeepIfClocksDisagree protects the backups that may have been taken last although they are not sorted first. The order is
+// then only the result of a vote, and two clocks on one machine are wrong together. backups are newest first.
+func (r RetentionRules) reasonsToKeepIfClocksDisagree(backups []Backup) map[ID]string {
+	reasons := map[ID]string{}
+	if next := max(r.Last, 1); next < len(backups) && DescribeWrongClock(backups) != "" {
+		reasons[backups[next].ID] = "one more of the last, because a clock was wrong"
+	}
+	if i := findLastInWriteAheadLog(backups); i > 0 {
+		reasons[backups[i].ID] = "the last by the server's write-ahead log"
+	}
+	return reasons
 }
 
 // reasonToPauseDeletion returns why no backup may be deleted now, or nothing if the rules apply. Both lists are newest first.
