@@ -58,7 +58,9 @@ object (kind, def) AS (
 	UNION ALL
 	SELECT k.kind, concat_ws(' ', own.s, k.name) FROM (
 		SELECT 'statistics', 'pg_statistic_ext'::regclass, oid, stxnamespace, pg_get_statisticsobjdef(oid) FROM pg_statistic_ext
-		UNION ALL SELECT 'operator', 'pg_operator'::regclass, oid, oprnamespace, oid::regoperator::text FROM pg_operator
+		UNION ALL SELECT 'operator', 'pg_operator'::regclass, oid, oprnamespace, oid::regoperator::text FROM pg_operator o
+			-- pg_dump skips an operator without a function. It returns only if a complete one names it.
+			WHERE oprcode <> 0 OR EXISTS (SELECT FROM pg_operator c WHERE c.oprcode <> 0 AND o.oid IN (c.oprcom, c.oprnegate))
 		UNION ALL SELECT 'operator class', 'pg_opclass'::regclass, oid, opcnamespace, concat_ws(' ', opcname, opcintype::regtype, opcdefault) FROM pg_opclass
 		UNION ALL SELECT 'operator family', 'pg_opfamily'::regclass, oid, opfnamespace, opfname FROM pg_opfamily
 		UNION ALL SELECT 'collation', 'pg_collation'::regclass, oid, collnamespace, concat_ws(' ', collname, collprovider, collisdeterministic) FROM pg_collation
