@@ -27,13 +27,13 @@ func RestoreDataButton(call ops.CommandCall, warning string) answer.Button {
 	}}
 }
 
-// DescribeDataLoss lists what the live database has and the backup does not. It omits the schema of table names if all tables are
+// DescribeDataLoss lists how the tables of the live database differ from the backup. It omits the schema of table names if all tables are
 // in public.
 func DescribeDataLoss(loss restore.DataLoss) (sentences []string) {
 	displayName := func(table string) string { return strings.TrimPrefix(table, "public.") }
 	isOutsidePublic := func(table string) bool { return !strings.HasPrefix(table, "public.") }
 	hasOtherSchema := slices.ContainsFunc(loss.ChangedTables, func(t restore.TableChange) bool { return isOutsidePublic(t.Name) }) ||
-		slices.ContainsFunc(loss.MissingTables, isOutsidePublic)
+		slices.ContainsFunc(slices.Concat(loss.MissingTables, loss.DroppedTables), isOutsidePublic)
 	if hasOtherSchema {
 		displayName = func(table string) string { return table }
 	}
@@ -51,7 +51,20 @@ func DescribeDataLoss(loss restore.DataLoss) (sentences []string) {
 	for _, table := range loss.MissingTables {
 		sentences = append(sentences, displayName(table)+" is not in the backup.")
 	}
+	for _, table := range loss.DroppedTables {
+		sentences = append(sentences, displayName(table)+" is only in the backup, and returns.")
+	}
 	return sentences
+}
+
+// RowReplacementText says what a restore over a Supabase project does.
+const RowReplacementText = "dbbot replaces the rows of the application's tables, and blocks reads and writes meanwhile. " +
+	"Logins, files and the schema do not change."
+
+// DescribeNewUsers says what happens to those who signed up at Supabase after the backup.
+func DescribeNewUsers(loss restore.DataLoss) string {
+	return "auth.users has " + answer.FormatGroupedCount(loss.NewUsers, "user") + " more than in the backup. " +
+		"New users keep their login, but lose their rows, such as a profile."
 }
 
 const CopyRowsBackText = "Restore missing rows"

@@ -3,6 +3,7 @@ package backups
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -14,6 +15,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/backup/liverows"
 	"github.com/dbbot/dbbot/ops/backup/restore"
 	"github.com/dbbot/dbbot/ops/backup/service"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
@@ -173,8 +175,14 @@ func (d databaseBackups) restorePlanView(b backup.Backup, preview restore.Previe
 		view.Lead = answer.Textf("dbbot will restore the backup into a new database, compare it, and then replace %s with it. "+
 			"The current database will be kept as %s until someone deletes it. %s",
 			live, answer.ShortName(preview.ReplacedDatabase.RetainedName), d.describeLastVerification(backup.VerifyByRestoring))
+		if preview.ReplacedDatabase.IsRowsOnly {
+			view.Lead = answer.Textf("%v %s", describeRowReplacement(*preview.ReplacedDatabase), d.describeLastVerification(backup.VerifyByRestoring))
+		}
 
 		lines := answer.PrintableLines(DescribeDataLoss(*preview.Current.DataLoss))
+		if loss := *preview.Current.DataLoss; loss.NewUsers > 0 {
+			lines = append(lines, answer.PlainText(DescribeNewUsers(loss)))
+		}
 		if sessions := preview.Current.DataLoss.Sessions; len(sessions) > 0 {
 			lines = append(lines, answer.PlainText("The restore will end "+answer.JoinNames(sessions)+"."))
 		}
@@ -189,7 +197,8 @@ func (d databaseBackups) restorePlanView(b backup.Backup, preview restore.Previe
 
 	space := ""
 	if preview.Current.FreeBytes > 0 {
-		space = "; " + answer.FormatBytes(preview.Current.FreeBytes) + " free, about " + answer.FormatBytes(b.Server.Bytes) + " needed"
+		needed := max(b.Server.Bytes, preview.Current.NeededBytes)
+		space = "; " + answer.FormatBytes(preview.Current.FreeBytes) + " free, about " + answer.FormatBytes(needed) + " needed"
 	}
 
 	server := answer.Textf("PostgreSQL %d at %s%s", preview.Major, answer.ShortName(preview.ServerAddress), space)
@@ -214,6 +223,9 @@ func restoredView(alias string, result restore.Report) answer.View {
 	view := answer.View{
 		Title: "Restored", Severity: ops.OK,
 		Lead: answer.Text{name, {Text: " is restored. It matches the data at backup time."}},
+	}
+	if result.IsRowsOnly {
+		view.Lead = answer.Textf("The application's tables in %v have the rows of the backup.", name)
 	}
 	if len(result.IncompleteObjects) > 0 {
 		view.Title, view.Severity = "Restored, "+backup.SummarizeIncompleteObjects(result.IncompleteObjects), ops.Warning
@@ -246,6 +258,9 @@ func (t Tools) runRestore(ctx context.Context, request approval.Request, plan Re
 		destination = service.Destination{ReplacesLive: true}
 	}
 	result, err := t.Restores.Restore(ctx, plan.Alias, plan.ID, destination, service.OriginOf(request), command.WithRemainingTime(progress))
+	if errors.Is(err, liverows.ErrCommitUnconfirmed) {
+		return unknownOutcomeView("The rows may be replaced."), err
+	}
 	if err != nil {
 		problems := ops.Map(result.Problems, func(problem string) answer.Part {
 			return answer.SectionPart("Problem", answer.PlainText(ops.Printable(problem, answer.MaxSpanRunes))).WithID("problem")
@@ -309,6 +324,9 @@ func addUndoRestoreSection(view answer.View, alias string, result restore.Report
 	view.AddSection(section)
 
 	kept := answer.Textf("dbbot keeps the replaced database as %v until you delete it.", answer.LiteralName(result.RetainedName))
+	if result.IsRowsOnly {
+		kept = answer.Textf("dbbot keeps the replaced rows in the database %v until you delete it.", answer.LiteralName(result.RetainedName))
+	}
 	view.Short.AddParagraph(ops.NoSeverity, kept).Buttons = section.Buttons
 	return view
 }

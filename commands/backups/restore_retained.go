@@ -2,6 +2,7 @@ package backups
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/backup/liverows"
 	"github.com/dbbot/dbbot/ops/backup/restore"
 	"github.com/dbbot/dbbot/ops/backup/service"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
@@ -121,7 +123,11 @@ func (u undoRestoreOrDeleteRetained) planView(p RetainedDatabasePlan, database r
 	previous := answer.Textf("%v (%s) has the data from before the restore of %v.", name, size, answer.MomentSpan(database.Since))
 	if u.isUndo {
 		view.Short.AddParagraph(ops.Critical, describeLostChanges(database.Since))
-		view.Short.AddParagraph(ops.NoSeverity, answer.Textf("%v It becomes live again. dbbot keeps the current database.", previous))
+		effect := "It becomes live again. dbbot keeps the current database."
+		if database.IsRowsOnly {
+			effect = RowReplacementText + " dbbot keeps the current rows."
+		}
+		view.Short.AddParagraph(ops.NoSeverity, answer.Textf("%v %s", previous, effect))
 	} else {
 		view.Short.AddParagraph(ops.Warning, answer.Text{answer.StrongSpan("After this, nobody can undo the restore.")})
 		view.Short.AddParagraph(ops.NoSeverity, answer.Textf("%v The live data does not change.", previous))
@@ -143,6 +149,9 @@ func (u undoRestoreOrDeleteRetained) runChange(
 		}), nil
 	}
 	result, err := u.tools.Restores.UndoRestore(ctx, plan.Alias, plan.RetainedName, service.OriginOf(request), progress)
+	if errors.Is(err, liverows.ErrCommitUnconfirmed) {
+		return unknownOutcomeView("The rows may be replaced."), err
+	}
 	if err != nil {
 		return nothingChangedView(answer.Textf("%v is unchanged.", answer.LiteralName(plan.Database))), err
 	}

@@ -24,6 +24,13 @@ func (d databaseBackups) restorePlanShort(b backup.Backup, preview restore.Previ
 
 		loss := *preview.Current.DataLoss
 		lines := append([]answer.Text{describeLostChanges(b.Started)}, firstSentences(DescribeDataLoss(loss), "table")...)
+		if preview.ReplacedDatabase.IsRowsOnly {
+			short.Title = "Replace the rows of " + live + " with a backup"
+			effect = describeRowReplacement(*preview.ReplacedDatabase)
+		}
+		if loss.NewUsers > 0 {
+			lines = append(lines, answer.PlainText(DescribeNewUsers(loss)))
+		}
 		if len(loss.Sessions) > 0 {
 			lines = append(lines, answer.Textf("Ends %s.", answer.JoinNames(loss.Sessions)))
 		}
@@ -43,6 +50,11 @@ func (d databaseBackups) restorePlanShort(b backup.Backup, preview restore.Previ
 	addBackupEvidence(short, b)
 	short.Notes = append(short.Notes, answer.PrintableLines(preview.Notes)...)
 	return short
+}
+
+func describeRowReplacement(live restore.LiveDatabase) answer.Text {
+	return answer.Textf("%s dbbot keeps the current rows in the database %v, so you can undo this.",
+		RowReplacementText, answer.LiteralName(live.RetainedName))
 }
 
 func describeLostChanges(since time.Time) answer.Text {
@@ -66,6 +78,10 @@ func restoredShort(alias string, result restore.Report) *answer.View {
 	}
 
 	short.Lead = answer.Textf("%v has the data of the backup.", name)
+	if result.IsRowsOnly {
+		short.Title = "Replaced the rows of " + answer.ShortName(alias) + " with a backup"
+		short.Lead = answer.Textf("The application's tables in %v have the rows of the backup. Logins and files did not change.", name)
+	}
 	if len(result.IncompleteTables) > 0 {
 		short.Title += ", but rows are missing"
 		short.Lead = answer.Textf("%v does not have all rows of the backup.", name)

@@ -36,8 +36,8 @@ func TestRestoreCommandsInManualWorkAsWritten(t *testing.T) {
 	_, page, found := strings.Cut(programtest.ReadManual(t)[filepath.Join(programtest.Root, "cmd/dbbot/docs/restoring.md")], "\n## The bad day\n")
 	page, _, _ = strings.Cut(page, "\n## ")
 	lines := regexp.MustCompile(`(?m)^ +((?:dbbot|psql) .+)$`).FindAllStringSubmatch(page, -1)
-	if !found || len(lines) != 6 {
-		t.Fatalf("the page has %d commands, want 6", len(lines))
+	if !found || len(lines) != 7 {
+		t.Fatalf("the page has %d commands, want 7", len(lines))
 	}
 	d := newBareMachine(t)
 	t.Cleanup(func() { // dbbot writes the SQL of incomplete objects to its current folder

@@ -3,12 +3,7 @@ package backupcmd
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io/fs"
-	"os"
-	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -20,7 +15,6 @@ import (
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/restore"
 	"github.com/dbbot/dbbot/ops/backup/service"
-	"github.com/dbbot/dbbot/ops/lazyregexp"
 )
 
 type RestoreCommand struct {
@@ -35,7 +29,7 @@ type RestoreCommand struct {
 
 func (RestoreCommand) FieldHelp() map[string]string {
 	return map[string]string{
-		"Words": "<backup> into <new database>, <backup> over <live database>, undo <database>, or release <database>. " +
+		"Words": "<backup> into <new database>, <backup> over <live database>, undo <database>, release <database>, or roles <backup>. " +
 			"A backup is its id, the first part of its id, or latest. The word latest skips backups that failed " +
 			"their verification.",
 	}
@@ -60,8 +54,7 @@ func (RestoreCommand) Help() string {
 
 ` + "The database gets its name only after dbbot has compared it with the backup's manifest. If " +
 		"PostgreSQL refuses an object, such as a view, dbbot still restores all rows. It lists the object and " +
-		"writes its SQL to a file. dbbot creates missing roles without a login and without a password. The " +
-		"original roles are in the backup's globals.sql." + `
+		"writes its SQL to a file. dbbot creates missing roles without a login and without a password." + `
 
 3. Or replace a live database. dbbot closes the old database and keeps it under a name with the date:
 
@@ -69,11 +62,15 @@ func (RestoreCommand) Help() string {
     dbbot restore undo orders …           make the old database live again
     dbbot restore release orders …        delete the old database for good
 
+4. On a new server, give the roles their logins, passwords and memberships. The server's own roles do not change:
+
+    dbbot restore roles latest …
+
 Add --look for a preview. Before dbbot replaces or deletes a database, you must type its name.
 
 To restore without dbbot, run this in the backup's folder. The server must not have a database with the same name:
 
-    age -d -i key.txt globals.sql.zst.age | zstd -d | psql -d postgres
+    age -d -i key.txt globals.sql.zst.age | zstd -d | grep -v '^ALTER ROLE postgres ' | psql -d postgres
     age -d -i key.txt archive.dump.zst.age | zstd -d | PGOPTIONS='-c lc_monetary=C' pg_restore --create -d postgres
 
 If a name does not end in .age, omit age. If it has no .zst, omit zstd. Extract a .tar file, and give pg_restore the folder.
@@ -88,37 +85,25 @@ func (r RestoreCommand) Run(ctx context.Context, p *terminal.Process) error {
 		return r.restoreBackup(ctx, p, words[0], service.Destination{Name: words[2]})
 	case len(words) == 3 && words[1] == "over":
 		return r.restoreBackup(ctx, p, words[0], service.Destination{Name: words[2], ReplacesLive: true})
+	case len(words) == 2 && words[0] == "roles":
+		return r.restoreRoles(ctx, p, words[1])
 	case (len(words) == 2 || len(words) == 3) && words[0] == "undo":
 		return r.undoRestore(ctx, p, words[1], strings.Join(words[2:], ""))
 	case (len(words) == 2 || len(words) == 3) && words[0] == "release":
 		return r.confirmAndDropRetainedDatabase(ctx, p, words[1], strings.Join(words[2:], ""))
 	}
 	return terminal.NewUsageError("Unknown restore command: "+ops.Printable(strings.Join(words, " "), terminal.MaxLineLength)+".",
-		"Use: <backup> into <new database>, <backup> over <live database>, undo <database>, or release <database>.")
+		"Use: <backup> into <new database>, <backup> over <live database>, undo <database>, release <database>, or roles <backup>.")
 }
 
 // restoreBackup restores a backup into a new database, or replaces a live one. idOrLatest is the backup's id, the beginning of
 // it, or latest.
 func (r RestoreCommand) restoreBackup(ctx context.Context, p *terminal.Process, idOrLatest string, to service.Destination) error {
-	setSessions := func(_ *terminal.Process, d *service.Database) error {
-		d.RestoreSessions = r.Jobs
-		return nil
-	}
-	d, err := r.openStore(ctx, p, idOrLatest, r.applyAgeKey, r.applyRestoreURL, setSessions)
+	d, b, err := r.openBackup(ctx, p, idOrLatest)
 	if err != nil {
 		return err
 	}
 	defer d.Close()
-	b, err := d.findBackupToRestore(ctx, p, idOrLatest)
-	if err != nil {
-		return terminal.AdaptError(ctx, err)
-	}
-	switch {
-	case d.database.RestoreURL == "":
-		return terminal.NewUsageError("This needs a PostgreSQL server to restore the backup on.", "Add --server.")
-	case b.Archive.IsEncrypted && d.database.Identity == "":
-		return terminal.NewUsageError("The backup is encrypted, and dbbot has no key for it.", "Name the file of the age key with --identity.")
-	}
 	isDone, err := r.previewAndConfirm(ctx, p, d, b, to)
 	if isDone || err != nil {
 		return terminal.AdaptError(ctx, err)
@@ -133,6 +118,32 @@ func (r RestoreCommand) restoreBackup(ctx context.Context, p *terminal.Process, 
 		return terminal.AdaptError(ctx, err)
 	}
 	return r.printReport(p, b, report)
+}
+
+// openBackup finds a backup, and checks that the server and the key for its restore are given. The caller closes the session.
+func (r RestoreCommand) openBackup(ctx context.Context, p *terminal.Process, idOrLatest string) (*backupStoreSession, backup.Backup, error) {
+	setSessions := func(_ *terminal.Process, d *service.Database) error {
+		d.RestoreSessions = r.Jobs
+		return nil
+	}
+	d, err := r.openStore(ctx, p, idOrLatest, r.applyAgeKey, r.applyRestoreURL, setSessions)
+	if err != nil {
+		return nil, backup.Backup{}, err
+	}
+
+	b, err := d.findBackupToRestore(ctx, p, idOrLatest)
+	switch {
+	case err != nil:
+		err = terminal.AdaptError(ctx, err)
+	case d.database.RestoreURL == "":
+		err = terminal.NewUsageError("This needs a PostgreSQL server to restore the backup on.", "Add --server.")
+	case b.Archive.IsEncrypted && d.database.Identity == "":
+		err = terminal.NewUsageError("The backup is encrypted, and dbbot has no key for it.", "Name the file of the age key with --identity.")
+	default:
+		return d, b, nil
+	}
+	d.Close()
+	return nil, b, err
 }
 
 // previewAndConfirm prints what the restore would do, and asks before it replaces a live database. isDone is true if
@@ -168,6 +179,9 @@ func (r RestoreCommand) previewAndConfirm(
 		return true, nil
 	case to.ReplacesLive:
 		consequence := "The live database " + to.Name + " will be closed and kept as " + preview.ReplacedDatabase.RetainedName + "."
+		if preview.ReplacedDatabase.IsRowsOnly {
+			consequence = backups.RowReplacementText + " The current rows will be kept in " + preview.ReplacedDatabase.RetainedName + "."
+		}
 		return false, p.Confirm(ctx, to.Name, r.Confirm, consequence)
 	}
 	return false, nil
@@ -180,12 +194,16 @@ func printDataLoss(printLine func(format string, args ...any), preview restore.P
 		return
 	}
 	since := loss.Since.UTC().Format(time.DateTime)
-	if len(loss.ChangedTables)+len(loss.MissingTables)+len(loss.Sessions) == 0 {
+	differences := backups.DescribeDataLoss(*loss)
+	if loss.NewUsers > 0 {
+		differences = append(differences, backups.DescribeNewUsers(*loss))
+	}
+	if len(differences)+len(loss.Sessions) == 0 {
 		printLine("All changes since %s UTC will no longer be live. Every table still has the same number of rows.", since)
 		return
 	}
 	printLine("All changes since %s UTC will no longer be live:", since)
-	for _, difference := range backups.DescribeDataLoss(*loss) {
+	for _, difference := range differences {
 		printLine("  %s", ops.Printable(difference, terminal.MaxLineLength))
 	}
 	for _, s := range loss.Sessions {
@@ -207,7 +225,8 @@ func (r RestoreCommand) printReport(p *terminal.Process, b backup.Backup, report
 			report.RetainedName, report.Name, report.Name)
 	}
 	if len(report.CreatedRoles) > 0 {
-		fmt.Fprintf(p.Stdout, "Roles created without a login: %s.\n", ops.Printable(strings.Join(report.CreatedRoles, ", "), terminal.MaxLineLength))
+		fmt.Fprintf(p.Stdout, "Roles created without a login: %s. To restore their logins: dbbot restore roles %s\n",
+			ops.Printable(strings.Join(report.CreatedRoles, ", "), terminal.MaxLineLength), b.ID)
 	}
 	for _, note := range report.Notes {
 		fmt.Fprintln(p.Stdout, " ", ops.Printable(note, terminal.MaxLineLength))
@@ -222,6 +241,9 @@ func (r RestoreCommand) undoRestore(ctx context.Context, p *terminal.Process, da
 		return err
 	}
 	consequence := retained.Name + " will replace " + database + ", which is closed and kept."
+	if retained.IsRowsOnly {
+		consequence = "The rows in " + retained.Name + " will replace those in " + database + ", which are kept."
+	}
 	if err := p.Confirm(ctx, database, r.Confirm, consequence); err != nil {
 		return terminal.AdaptError(ctx, err)
 	}
@@ -267,7 +289,7 @@ func (r RestoreCommand) findRetained(
 	if err != nil {
 		return server, retained, err
 	}
-	server = restore.Target{URL: url, By: services.TerminalRequester}
+	server = restore.Target{URL: url, Name: database, By: services.TerminalRequester}
 	retained, err = findRetainedDatabase(ctx, url, database, retainedName)
 	return server, retained, terminal.AdaptError(ctx, err)
 }
@@ -302,72 +324,4 @@ func findRetainedDatabase(ctx context.Context, server ops.Secret, database, reta
 		return restore.RetainedDatabase{}, &ops.Error{Message: "There is no previous database of " + ops.Printable(database, terminal.MaxLineLength) + "."}
 	}
 	return restore.RetainedDatabase{}, terminal.NewUsageError("There is no previous database with this name.", "Choose one of: "+strings.Join(names, ", ")+".")
-}
-
-// printResultAndWriteRepairScript prints missing rows first, then other differences from the backup, and the file with SQL that corrects them.
-func printResultAndWriteRepairScript(p *terminal.Process, b backup.Backup, r restore.Report) error {
-	name := ops.Printable(r.Name, terminal.MaxLineLength)
-	took := r.Took.Round(100 * time.Millisecond)
-	for _, missing := range r.IncompleteTables {
-		fmt.Fprintln(p.Stdout, "ROWS ARE MISSING:", ops.Printable(missing, terminal.MaxLineLength))
-	}
-	differences := backup.SummarizeIncompleteObjects(r.IncompleteObjects)
-	switch {
-	case len(r.IncompleteTables) > 0:
-		fmt.Fprintf(p.Stdout, "%s is restored from %s in %s, but rows are missing.\n", name, b.ID, took)
-	case differences != "":
-		fmt.Fprintf(p.Stdout, "%s is restored from %s in %s, with all rows: %s.\n", name, b.ID, took, differences)
-	default:
-		fmt.Fprintf(p.Stdout, "%s is restored from %s and matches its manifest. It took %s.\n", name, b.ID, took)
-		return nil
-	}
-	for i, object := range r.IncompleteObjects {
-		if i == maxListedObjects {
-			fmt.Fprintf(p.Stdout, "  … and %d more in the file\n", len(r.IncompleteObjects)-maxListedObjects)
-			break
-		}
-		fmt.Fprintln(p.Stdout, " ", ops.Printable(object.String(), terminal.MaxLineLength))
-	}
-	hasRepair := func(o backup.IncompleteObject) bool { return o.RepairSQL != "" }
-	if !slices.ContainsFunc(r.IncompleteObjects, hasRepair) && len(r.IncompleteObjects) <= maxListedObjects {
-		return nil
-	}
-	file, err := writeRepairScript(r)
-	if err == nil {
-		fmt.Fprintln(p.Stdout, "The SQL to create them later is in "+file+".")
-	}
-	return err
-}
-
-// maxListedObjects limits the list of incomplete objects at a terminal.
-const maxListedObjects = 20
-
-// unsafeFileCharacters are replaced in the names of files.
-var unsafeFileCharacters = lazyregexp.New(`[^A-Za-z0-9_.-]+`)
-
-// writeRepairScript writes SQL that creates the missing objects into a new file in the current folder, or, if that is not
-// writable, in the folder for temporary files.
-func writeRepairScript(r restore.Report) (path string, err error) {
-	name := unsafeFileCharacters.ReplaceAllString(r.Name, "_") + "-left-out"
-	for _, dir := range []string{".", os.TempDir()} {
-		var file *os.File
-		file, err = createNumberedFile(dir, name)
-		if err == nil {
-			_, err = file.WriteString(backup.FormatRepairScript(r.IncompleteObjects))
-			return file.Name(), errors.Join(err, file.Close())
-		}
-	}
-	return "", fmt.Errorf("the SQL of the skipped objects could not be written: %w", err)
-}
-
-// createNumberedFile creates name.sql, or the first of name-2.sql to name-100.sql that does not exist.
-func createNumberedFile(dir, name string) (*os.File, error) {
-	path := filepath.Join(dir, name+".sql")
-	for next := 2; ; next++ {
-		file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-		if !errors.Is(err, fs.ErrExist) || next > 100 {
-			return file, err
-		}
-		path = filepath.Join(dir, name+fmt.Sprintf("-%d", next)+".sql")
-	}
 }

@@ -50,7 +50,7 @@ func estimateRows(ctx context.Context, tx pgx.Tx, tables []backup.Table) error {
 	return nil
 }
 
-// compareTablesWithBackup finds the tables that the backup lacks or has with another number of rows. Only the first exactlyCounted
+// compareTablesWithBackup finds the tables that one side lacks or has with another number of rows. Only the first exactlyCounted
 // tables of live have exact row counts.
 func (d *DataLoss) compareTablesWithBackup(saved, live backup.Inventory, exactlyCounted int) {
 	hasEqualTotal := inventory.PartitionsWithEqualParentTotal(saved.Tables, live.Tables)
@@ -61,16 +61,22 @@ func (d *DataLoss) compareTablesWithBackup(saved, live backup.Inventory, exactly
 	for i, t := range live.Tables {
 		name := ops.PrintableName(t.Schema) + "." + ops.PrintableName(t.Name)
 		rows, exists := backupRows[[2]string{t.Schema, t.Name}]
+		delete(backupRows, [2]string{t.Schema, t.Name})
 		if !exists {
 			d.MissingTables = append(d.MissingTables, name)
 		} else if rows != t.Rows && !hasEqualTotal[name] {
 			d.ChangedTables = append(d.ChangedTables, TableChange{Name: name, BackupRows: rows, LiveRows: t.Rows, IsEstimate: i >= exactlyCounted})
 		}
 	}
+	for name := range backupRows {
+		d.DroppedTables = append(d.DroppedTables, ops.PrintableName(name[0])+"."+ops.PrintableName(name[1]))
+	}
+	slices.Sort(d.DroppedTables)
 	slices.Sort(d.MissingTables)
 	slices.SortStableFunc(d.ChangedTables, func(a, b TableChange) int { return cmp.Compare(b.difference(), a.difference()) })
 	d.ChangedTables = truncateList(d.ChangedTables)
 	d.MissingTables = truncateList(d.MissingTables)
+	d.DroppedTables = truncateList(d.DroppedTables)
 }
 
 func (t TableChange) difference() int64 {

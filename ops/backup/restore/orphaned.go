@@ -54,7 +54,7 @@ func (s *server) cleanUpAndFindRestoreOutcome(ctx context.Context) (run Orphaned
 			run.IsFinished = true
 			run.Name = name
 			run.IncompleteCount = mark.IncompleteCount
-		case purposeReplaced, purposeUndone:
+		case purposeReplaced, purposeUndone, purposeReplacedRows, purposeUndoneRows:
 			run.IsFinished = true
 			run.Name = mark.LiveName
 			run.RetainedName = name

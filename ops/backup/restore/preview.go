@@ -86,8 +86,12 @@ func withContextCause(ctx context.Context, err error) error {
 
 func (s *server) previewRestore(ctx context.Context, source Source) (Preview, error) {
 	preview, err := s.previewWithoutExtensionsOrReplacement(ctx, source)
-	preview.addExtensionNotes()
+	if !s.replacesRowsOnly() {
+		preview.addExtensionNotes()
+	}
 	switch {
+	case err == nil && s.replacesRowsOnly():
+		err = s.previewRowReplacement(ctx, source, &preview)
 	case err == nil && s.target.ReplacesLive:
 		err = s.previewReplacement(ctx, source, &preview)
 	case preview.databaseExists:
@@ -104,7 +108,8 @@ func (s *server) previewWithoutExtensionsOrReplacement(ctx context.Context, sour
 		Name: s.target.Name, ServerAddress: s.address(), SystemID: s.SystemID, Major: s.Major,
 		Current: CurrentState{NeededBytes: b.Server.Bytes, FreeBytes: -1},
 	}
-	if !isRestorableName(s.target.Name) {
+	replacesDefault := s.target.ReplacesLive && s.target.Name == defaultDatabase
+	if !isRestorableName(s.target.Name) && !replacesDefault {
 		preview.addFault("%s is not allowed as the name of a restored database.", ops.PrintableName(s.target.Name))
 	}
 	if source.lacksIdentity() {
@@ -123,7 +128,9 @@ func (s *server) previewWithoutExtensionsOrReplacement(ctx context.Context, sour
 	if err != nil {
 		return preview, err
 	}
-	if err := s.checkRoles(ctx, b, &preview); err != nil {
+	if s.replacesRowsOnly() {
+		preview.Current.NeededBytes *= rowCopies
+	} else if err := s.checkRoles(ctx, b, &preview); err != nil {
 		return preview, err
 	}
 	return preview, s.checkCapacity(ctx, &preview)
@@ -202,6 +209,8 @@ func (s *server) checkRoles(ctx context.Context, b backup.Backup, preview *Previ
 		preview.foreignOwners, preview.rolesToJoin = nil, nil
 		return explainServerError(err)
 	}
+	preview.foreignOwners = append(preview.foreignOwners, ops.Filter(preview.rolesToJoin, isProviderRole)...)
+	preview.rolesToJoin = slices.DeleteFunc(preview.rolesToJoin, isProviderRole)
 	if len(preview.rolesToJoin) > 0 {
 		roles := ops.RedactedExcerpt(strings.Join(preview.rolesToJoin, ", "))
 		preview.addLastingNote("%s becomes a member of %s, to restore the owners of objects.", ops.PrintableName(s.Role), roles)
@@ -209,11 +218,23 @@ func (s *server) checkRoles(ctx context.Context, b backup.Backup, preview *Previ
 	if len(preview.foreignOwners) > 0 {
 		preview.FallbackOwner = s.Role
 		owners := ops.RedactedExcerpt(strings.Join(preview.foreignOwners, ", "))
-		granted, grantee := s.formatNamesForHint(ctx, preview.foreignOwners...), s.formatNamesForHint(ctx, s.Role)
-		preview.addNote("Objects of %s will belong to %s. To keep the owner: GRANT %s TO %s.",
-			owners, ops.PrintableName(s.Role), granted, grantee)
+		note := fmt.Sprintf("Objects of %s will belong to %s.", owners, ops.PrintableName(s.Role))
+		if grantable := slices.DeleteFunc(slices.Clone(preview.foreignOwners), isProviderRole); len(grantable) > 0 {
+			note += " To keep the owner: " + s.formatGrantToSelf(ctx, grantable) + "."
+		}
+		preview.addNote("%s", note)
 	}
 	return nil
+}
+
+// isProviderRole reports whether a managed service reserves the role for itself, so that no customer can become a member.
+func isProviderRole(name string) bool {
+	isOfSupabase := strings.HasPrefix(name, "supabase_") && strings.HasSuffix(name, "admin")
+	return isOfSupabase || slices.Contains([]string{"pgbouncer", "rdsadmin", "cloudsqladmin", "cloud_admin", "azuresu"}, name)
+}
+
+func (s *server) formatGrantToSelf(ctx context.Context, roles []string) string {
+	return "GRANT " + s.formatNamesForHint(ctx, roles...) + " TO " + s.formatNamesForHint(ctx, s.Role)
 }
 
 // formatNamesForHint lists names for SQL in a message: quoted where necessary, redacted and shortened.

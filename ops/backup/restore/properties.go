@@ -13,6 +13,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/backup/roles"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/postgres/scratchdb"
 )
@@ -103,7 +104,7 @@ func (s *server) createRoles(ctx context.Context, names []string, id backup.ID) 
 // PostgreSQL refuses because the restored database needs them.
 func (s *server) unmarkRoles(ctx context.Context, names []string, id backup.ID) {
 	for _, name := range names {
-		comment := "Created by dbbot to restore " + string(id) + "."
+		comment := roles.CreatedComment(id)
 		_ = s.exec(context.WithoutCancel(ctx), queryTimeout, "COMMENT ON ROLE "+connect.QuoteIdent(name)+" IS "+ops.QuoteLiteral(comment))
 	}
 }

@@ -19,6 +19,7 @@ type LiveDatabase struct {
 	Owner        string
 	Settings     []string // the restored database gets the same settings
 	RetainedName string   // the name under which the replaced database stays, closed for connections, until somebody drops it
+	IsRowsOnly   bool     // the database stays, and only its replaced rows are retained
 	properties   backup.DatabaseProperties
 }
 
@@ -30,6 +31,8 @@ type DataLoss struct {
 	WALBytes      int64
 	ChangedTables []TableChange // tables with other row counts than in the backup, largest difference first
 	MissingTables []string      // tables that the backup lacks
+	DroppedTables []string      // tables that only the backup has
+	NewUsers      int64         // at Supabase: how many more logins there are than in the backup; the restore does not remove them
 	Sessions      []string      // sessions that will be ended: "12 sessions of app"
 }
 
@@ -76,9 +79,14 @@ func (s *server) checkOwnerChanges(ctx context.Context, live *pgx.Conn, preview 
 		JOIN pg_namespace n ON n.oid = space AND nspname NOT LIKE 'pg\_%' AND nspname <> 'information_schema'
 		WHERE owner = ANY ($1) AND NOT EXISTS (SELECT FROM pg_depend e WHERE e.deptype = 'e' AND (e.classid, e.objid) = (class, id))`
 	err := live.QueryRow(ctx, ownersSQL, preview.foreignOwners).Scan(&owners)
-	if len(owners) > 0 {
-		preview.addFault("dbbot could not restore the tables' owner %s: GRANT %s TO %s, or use a superuser in restore_url.",
-			ops.RedactedExcerpt(strings.Join(owners, ", ")), s.formatNamesForHint(ctx, owners...), s.formatNamesForHint(ctx, s.Role))
+	names := ops.RedactedExcerpt(strings.Join(owners, ", "))
+	switch {
+	case slices.ContainsFunc(owners, isProviderRole):
+		preview.addFault("dbbot could not restore the tables' owner %s, because the provider does not allow it. "+
+			"Restore into a new database, and restore the rows from there.", names)
+	case len(owners) > 0:
+		preview.addFault("dbbot could not restore the tables' owner %s: %s, or use a superuser in restore_url.",
+			names, s.formatGrantToSelf(ctx, owners))
 	}
 	return explainServerError(err)
 }
@@ -130,7 +138,7 @@ func (s *server) checkCanRenameLive(ctx context.Context, preview *Preview) error
 // readDataLoss compares the live database with the backup, and reads the live database's properties.
 func (s *server) readDataLoss(ctx context.Context, live *pgx.Conn, b backup.Backup, preview *Preview) error {
 	loss := &DataLoss{Since: b.Started, WALBytes: -1}
-	replaced := &LiveDatabase{}
+	replaced := &LiveDatabase{IsRowsOnly: s.replacesRowsOnly()}
 	err := pgx.BeginTxFunc(ctx, live, pgx.TxOptions{IsoLevel: pgx.RepeatableRead, AccessMode: pgx.ReadOnly}, func(tx pgx.Tx) error {
 		if _, err := tx.Exec(ctx, "SET LOCAL lock_timeout = '2s'"); err != nil {
 			return err
@@ -143,7 +151,11 @@ func (s *server) readDataLoss(ctx context.Context, live *pgx.Conn, b backup.Back
 		if err == nil {
 			counted, err = countSmallEstimateLargeTables(ctx, tx, contents.Tables)
 		}
-		loss.compareTablesWithBackup(b.Contents, contents, counted)
+		if replaced.IsRowsOnly {
+			s.compareApplicationTables(b.Contents, contents, counted, loss, preview)
+		} else {
+			loss.compareTablesWithBackup(b.Contents, contents, counted)
+		}
 		return err
 	})
 	if err != nil {
@@ -155,7 +167,9 @@ func (s *server) readDataLoss(ctx context.Context, live *pgx.Conn, b backup.Back
 		// Some managed servers refuse this. The number only adds to the list of changed tables.
 		_ = s.conn.QueryRow(ctx, "SELECT pg_wal_lsn_diff(pg_current_wal_lsn(), $1::text::pg_lsn)::bigint", b.LSN).Scan(&loss.WALBytes)
 	}
-	loss.Sessions, err = s.describeLiveSessionsByRole(ctx)
+	if !replaced.IsRowsOnly {
+		loss.Sessions, err = s.describeLiveSessionsByRole(ctx)
+	}
 	if err == nil {
 		replaced.RetainedName, err = s.findFreeDatabaseName(ctx, s.target.Name+"_before_"+time.Now().UTC().Format("20060102"))
 	}
@@ -245,7 +259,7 @@ func (s *server) replaceLiveDatabase(ctx context.Context, source Source, preview
 		if err := report.checkMayReplace(source.Backup); err != nil {
 			return err
 		}
-		retainedName, err := d.swapWithLiveDatabase(ctx, guard, preview.ReplacedDatabase.RetainedName, purposeReplaced, progress)
+		retainedName, err := d.swapWithLiveDatabase(ctx, guard, preview.ReplacedDatabase.RetainedName, purposeReplaced, report, progress)
 		report.Name = live
 		report.RetainedName = retainedName
 		if report.excludedRows != "" {

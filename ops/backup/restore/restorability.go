@@ -114,13 +114,16 @@ func (s *server) tryCreateRestrictedExtensions(ctx context.Context, b backup.Bac
 func (s *server) checkReplacingLive(ctx context.Context, live string, preview Preview) (findings []ops.Finding, err error) {
 	s.target.Name = live
 	replacement := Preview{foreignOwners: preview.foreignOwners}
-	if err := s.checkCanRenameLive(ctx, &replacement); err != nil {
+	checkLiveTables := s.checkOwnerChanges
+	if s.isSupabaseProject(live) {
+		checkLiveTables = s.checkRowsReplaceable
+	} else if err := s.checkCanRenameLive(ctx, &replacement); err != nil {
 		return nil, err
 	}
 	conn, err := s.openSession(ctx, live)
 	if err == nil { // other checks of the live database report the error
 		defer connect.Close(conn)
-		if err := s.checkOwnerChanges(ctx, conn, &replacement); err != nil {
+		if err := checkLiveTables(ctx, conn, &replacement); err != nil {
 			return nil, err
 		}
 	}

@@ -25,8 +25,10 @@ type RetainedDatabase struct {
 	Request  int64
 	Since    time.Time
 	Bytes    int64
-	IsUndone bool      // the result of a restore that was undone
-	DropAt   time.Time // when a copy is dropped automatically; zero for a replaced database
+	IsUndone bool // the result of a restore that was undone
+	// IsRowsOnly means that it has only the rows that a restore has replaced inside the live database.
+	IsRowsOnly bool
+	DropAt     time.Time // when a copy is dropped automatically; zero for a replaced database
 
 	mark databaseMark
 }
@@ -56,12 +58,13 @@ func listRetainedDatabases(ctx context.Context, url ops.Secret, matches func(Ret
 func (s *server) listRetainedDatabases(ctx context.Context) (databases []RetainedDatabase, err error) {
 	err = s.visitMarkedDatabases(ctx, `%{"dbbot":"%`, func(name string, mark databaseMark) {
 		isCopy := mark.Purpose == purposeRestored && !mark.DropAt.IsZero()
-		if mark.Purpose != purposeReplaced && mark.Purpose != purposeUndone && !isCopy {
+		if !mark.Purpose.isRetained() && !isCopy {
 			return
 		}
 		databases = append(databases, RetainedDatabase{
 			Name: name, LiveName: mark.LiveName, BackupID: mark.Backup, Request: mark.Request, Since: mark.At,
-			IsUndone: mark.Purpose == purposeUndone, DropAt: mark.DropAt, mark: mark,
+			IsUndone: mark.Purpose == purposeUndone || mark.Purpose == purposeUndoneRows, IsRowsOnly: mark.Purpose.isRowsOnly(),
+			DropAt: mark.DropAt, mark: mark,
 		})
 	})
 	slices.SortFunc(databases, func(a, b RetainedDatabase) int { return cmp.Or(b.Since.Compare(a.Since), cmp.Compare(b.Name, a.Name)) })
@@ -125,7 +128,7 @@ func UndoReplacement(ctx context.Context, t Target, name string, progress ops.Pr
 }
 
 func (s *server) undoReplacement(ctx context.Context, retained RetainedDatabase, report *Report, progress ops.Progress) error {
-	if s.target.Name == s.conn.Config().Database {
+	if s.target.Name == s.conn.Config().Database && !retained.IsRowsOnly {
 		return &ops.Error{
 			Message: ops.PrintableName(retained.LiveName) + " cannot be renamed, because restore_url connects to it.",
 			Hint:    "Use another database of the server in restore_url.",
@@ -149,11 +152,14 @@ func (s *server) undoReplacement(ctx context.Context, retained RetainedDatabase,
 	}
 	d := &scratchDatabase{server: s, name: retained.Name, mark: retained.mark}
 	d.mark.IncompleteCount = 0
+	if retained.IsRowsOnly {
+		return d.undoRowReplacement(ctx, guard, newName, report, progress)
+	}
 	oldLivePurpose := purposeUndone
 	if retained.IsUndone {
 		oldLivePurpose = purposeReplaced
 	}
-	report.RetainedName, err = d.swapWithLiveDatabase(ctx, guard, newName, oldLivePurpose, progress)
+	report.RetainedName, err = d.swapWithLiveDatabase(ctx, guard, newName, oldLivePurpose, report, progress)
 	if errors.Is(err, ErrLiveClosed) {
 		return err // the mark must stay, so that others find the closed database
 	}

@@ -24,6 +24,7 @@ type Report struct {
 	Notes             []string                  // one sentence each
 	Leftovers         []string                  `json:"Left"` // what a failed restore could not remove, one sentence each
 	Took              time.Duration
+	IsRowsOnly        bool `json:"RowsOnly,omitempty"` // only the rows of the application's tables were replaced
 
 	excludedRows string // the sentence in IncompleteTables about rows that no dump contains
 }
@@ -58,7 +59,8 @@ func connectLockAndCleanUp(ctx context.Context, t Target, id backup.ID) (*server
 //
 // If t.ReplacesLive is set, the result replaces the live database and gets the live database's settings, owner and
 // privileges. Restore ends the sessions and renames both databases in one transaction. The old database stays closed
-// under a name with the date until DropRetainedDatabase drops it or UndoReplacement brings it back.
+// under a name with the date until DropRetainedDatabase drops it or UndoReplacement brings it back. At Supabase,
+// only the rows of the application's tables are replaced (replace_rows.go).
 func Restore(ctx context.Context, s Source, t Target, progress ops.Progress) (r Report, err error) {
 	started := time.Now()
 	server, r, err := connectLockAndCleanUp(ctx, t, s.Backup.ID)
@@ -73,6 +75,10 @@ func Restore(ctx context.Context, s Source, t Target, progress ops.Progress) (r 
 	preview, err := server.previewRestore(ctx, s)
 	err = errors.Join(err, preview.FaultsError())
 	if err != nil {
+		return r, err
+	}
+	if server.replacesRowsOnly() {
+		err = server.replaceLiveRows(ctx, s, preview, &r, progress)
 		return r, err
 	}
 	if t.ReplacesLive {

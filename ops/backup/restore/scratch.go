@@ -47,7 +47,17 @@ const (
 	purposeReplaced  purpose = "kept"     // the live database before a restore replaced it
 	purposeUndone    purpose = "undone"   // the result of a restore that was undone
 	purposeRole      purpose = "role"     // a role that a restore has created
+
+	// A database with one of these purposes has only rows. Older versions do not know them, and so never make it the live one.
+	purposeReplacedRows purpose = "kept rows"
+	purposeUndoneRows   purpose = "undone rows"
 )
+
+func (p purpose) isRowsOnly() bool { return p == purposeReplacedRows || p == purposeUndoneRows }
+
+func (p purpose) isRetained() bool {
+	return p == purposeReplaced || p == purposeUndone || p.isRowsOnly()
+}
 
 func (d databaseMark) isOfRequest(t Target) bool {
 	return d.Request == t.Request && d.RequestedAt.Equal(t.RequestedAt)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -41,6 +42,7 @@ type server struct {
 	IsSuperuser        bool
 	CanCreateDatabases bool
 	CanCreateRoles     bool
+	IsSupabase         bool
 }
 
 // sessionSettings apply to all sessions, whatever role and database have set. The search path prevents that dbbot,
@@ -51,8 +53,11 @@ var sessionSettings = map[string]string{
 	"default_transaction_read_only": "off", "lock_timeout": "10s", "synchronous_commit": "on",
 }
 
-// connectServer opens a session in a maintenance database. It never uses the target database, because a database with
-// sessions cannot be renamed.
+// defaultDatabase exists on nearly every server. Supabase and the official Docker image put the application's tables there.
+const defaultDatabase = "postgres"
+
+// connectServer opens a session in a maintenance database. That is not a target database which may be renamed, because a
+// database with sessions cannot be renamed.
 func connectServer(ctx context.Context, t Target, application string) (*server, error) {
 	s := &server{target: t, options: connect.Options{
 		URL: t.URL, DisplayName: "the restore server", URLSetting: "restore_url",
@@ -62,22 +67,8 @@ func connectServer(ctx context.Context, t Target, application string) (*server, 
 	if fault != nil {
 		return nil, fault.ErrorFor("The address of the restore server")
 	}
-	var err error
-	for _, database := range []string{"postgres", address.Database, "template1"} {
-		if database == t.Name {
-			continue
-		}
-		s.options.Database = database
-		s.conn, err = connect.Open(ctx, s.options)
-		if err == nil {
-			break
-		}
-		code := connect.RefusalCode(err)
-		if code != pgerrcode.InvalidCatalogName && code != pgerrcode.InsufficientPrivilege {
-			return nil, err
-		}
-	}
-	if err != nil {
+	others := ops.Filter([]string{address.Database, "template1"}, func(database string) bool { return database != t.Name })
+	if err := s.connectToFirstUsable(ctx, append([]string{defaultDatabase}, others...)); err != nil {
 		return nil, err
 	}
 	s.options.DedicatedSession = false // the first connection has checked it
@@ -85,17 +76,38 @@ func connectServer(ctx context.Context, t Target, application string) (*server, 
 		s.close()
 		return nil, err
 	}
+
+	if s.options.Database == t.Name && !s.isSupabaseProject(t.Name) {
+		s.close()
+		if err := s.connectToFirstUsable(ctx, others); err != nil {
+			return nil, err
+		}
+	}
 	return s, nil
+}
+
+// connectToFirstUsable skips databases that do not exist, that the role may not use, or that a restore has closed.
+func (s *server) connectToFirstUsable(ctx context.Context, databases []string) (err error) {
+	unusable := []string{pgerrcode.InvalidCatalogName, pgerrcode.InsufficientPrivilege, pgerrcode.ObjectNotInPrerequisiteState}
+	for _, database := range databases {
+		s.options.Database = database
+		s.conn, err = connect.Open(ctx, s.options)
+		if err == nil || !slices.Contains(unusable, connect.RefusalCode(err)) {
+			break
+		}
+	}
+	return err
 }
 
 // checkPrimaryAndReadRights reads the version and identity of the server and the rights of dbbot's role. It refuses a replica.
 func (s *server) checkPrimaryAndReadRights(ctx context.Context) error {
 	const identitySQL = `SELECT pg_is_in_recovery(), current_setting('server_version_num')::int / 10000,
-		(SELECT system_identifier::text FROM pg_control_system()), rolname::text, rolsuper, rolcreatedb OR rolsuper, rolcreaterole OR rolsuper
+		(SELECT system_identifier::text FROM pg_control_system()), rolname::text, rolsuper, rolcreatedb OR rolsuper, rolcreaterole OR rolsuper,
+		to_regrole('supabase_admin') IS NOT NULL
 		FROM pg_roles WHERE rolname = current_user`
 	var isReplica bool
 	err := s.conn.QueryRow(ctx, identitySQL).Scan(
-		&isReplica, &s.Major, &s.SystemID, &s.Role, &s.IsSuperuser, &s.CanCreateDatabases, &s.CanCreateRoles)
+		&isReplica, &s.Major, &s.SystemID, &s.Role, &s.IsSuperuser, &s.CanCreateDatabases, &s.CanCreateRoles, &s.IsSupabase)
 	switch {
 	case err != nil:
 		return explainServerError(err)

@@ -61,7 +61,8 @@ func (s *server) lockLiveDatabase(ctx context.Context, live string, progress ops
 // purpose. liveLockSession is the session that has the lock of lockLiveDatabase. swapWithLiveDatabase closes it last. After an error,
 // the live database accepts connections again under its own name, unless the error is ErrLiveClosed.
 func (s *scratchDatabase) swapWithLiveDatabase(
-	ctx context.Context, liveLockSession *pgx.Conn, newNameOfOldLive string, oldLivePurpose purpose, progress ops.Progress,
+	ctx context.Context, liveLockSession *pgx.Conn, newNameOfOldLive string, oldLivePurpose purpose,
+	report *Report, progress ops.Progress,
 ) (string, error) {
 	live := s.target.Name
 	err := liveLockSession.Ping(ctx)
@@ -81,13 +82,7 @@ func (s *scratchDatabase) swapWithLiveDatabase(
 		return "", explainServerError(err)
 	}
 	ops.MarkCrashPoint(ctx, "marked")
-	err = s.refuseConnections(ctx, s.name)
-	if err == nil {
-		err = s.endSessions(ctx, s.name)
-	}
-	if err == nil {
-		err = s.closeLiveDatabase(ctx, live, liveLockSession)
-	}
+	err = s.closeBothDatabases(ctx, liveLockSession, report)
 	if err == nil {
 		err = s.exchangeNamesWithLive(ctx, live, newNameOfOldLive, oldLivePurpose)
 	}
@@ -101,18 +96,55 @@ func (s *scratchDatabase) swapWithLiveDatabase(
 	return newNameOfOldLive, nil
 }
 
-// closeLiveDatabase closes the live database for new connections and ends its sessions. It closes lockSessionToClose just before the others.
-func (s *scratchDatabase) closeLiveDatabase(ctx context.Context, live string, lockSessionToClose *pgx.Conn) error {
+// closeBothDatabases closes this database and the live one for new connections, and ends their sessions. It ends liveSession last,
+// and uses it before that to continue the live sequences, when nobody can take another number.
+func (s *scratchDatabase) closeBothDatabases(ctx context.Context, liveSession *pgx.Conn, report *Report) error {
+	own, err := s.openOnlySession(ctx, s.name)
+	if err != nil {
+		return err
+	}
+	defer connect.Close(own)
+
+	live := s.target.Name
 	if err := s.refuseConnections(ctx, live); err != nil {
 		return err
 	}
 	ops.MarkCrashPoint(ctx, "closed")
-	connect.Close(lockSessionToClose)
-	if err := s.endSessions(ctx, live); err != nil {
+	if err := s.endSessions(ctx, live, liveSession); err != nil {
+		return err
+	}
+
+	if err := continueSequences(ctx, liveSession, own); err != nil {
+		report.Notes = append(report.Notes, "Sequences may repeat numbers that were already issued: "+formatReason(err)+".")
+	}
+	connect.Close(own)
+	connect.Close(liveSession)
+	if err := errors.Join(s.endSessions(ctx, s.name), s.endSessions(ctx, live)); err != nil {
 		return err
 	}
 	ops.MarkCrashPoint(ctx, "emptied")
 	return nil
+}
+
+// openOnlySession returns a session in a database that may be closed. Afterwards the database is closed and has no other sessions.
+func (s *server) openOnlySession(ctx context.Context, database string) (*pgx.Conn, error) {
+	if err := s.exec(ctx, queryTimeout, "ALTER DATABASE "+connect.QuoteIdent(database)+" ALLOW_CONNECTIONS true"); err != nil {
+		return nil, err
+	}
+
+	conn, openErr := s.openSession(ctx, database)
+	err := s.refuseConnections(context.WithoutCancel(ctx), database)
+	if openErr != nil {
+		return nil, openErr
+	}
+	if err == nil {
+		err = s.endSessions(ctx, database, conn)
+	}
+	if err != nil {
+		connect.Close(conn)
+		return nil, err
+	}
+	return conn, nil
 }
 
 // refuseConnections closes a database for new connections. It does not cancel the statement if ctx ends, because a late
@@ -124,20 +156,27 @@ func (s *server) refuseConnections(ctx context.Context, database string) error {
 	return s.exec(context.WithoutCancel(ctx), queryTimeout, "ALTER DATABASE "+connect.QuoteIdent(database)+" ALLOW_CONNECTIONS false")
 }
 
-// endSessions ends all sessions in a closed database and waits until they are gone. Monitoring tools connect to scratch
+// endSessions ends all sessions in a closed database, except the spared ones, and waits until they are gone. Monitoring tools connect to scratch
 // databases, too. Without pg_monitor, dbbot's role sees neither type nor start time of other roles' sessions, so the
 // query must accept NULL. An autovacuum worker has no user and is ignored.
-func (s *server) endSessions(ctx context.Context, database string) error {
+func (s *server) endSessions(ctx context.Context, database string, spared ...*pgx.Conn) error {
+	sparedPIDs := make([]int64, len(spared))
+	for i, conn := range spared { // ask the server, because a proxy gives its clients other process ids
+		if err := conn.QueryRow(ctx, "SELECT pg_backend_pid()").Scan(&sparedPIDs[i]); err != nil {
+			return err
+		}
+	}
+
 	waitCtx, cancel := context.WithTimeout(ctx, sessionEndTimeout)
 	defer cancel()
 	const endSQL = `WITH there AS MATERIALIZED (SELECT pid, backend_start FROM pg_stat_activity
-			WHERE datname = $1 AND usesysid IS NOT NULL),
+			WHERE datname = $1 AND usesysid IS NOT NULL AND pid = ANY ($2::bigint[]) IS NOT TRUE),
 		ended AS MATERIALIZED (SELECT pg_terminate_backend(a.pid) FROM pg_stat_activity a
 			JOIN there t ON a.pid = t.pid AND a.backend_start IS NOT DISTINCT FROM t.backend_start)
 		SELECT (SELECT count(*) FROM there) + 0 * (SELECT count(*) FROM ended)`
 	for {
 		var remaining int
-		err := s.conn.QueryRow(waitCtx, endSQL, database).Scan(&remaining)
+		err := s.conn.QueryRow(waitCtx, endSQL, database, sparedPIDs).Scan(&remaining)
 		switch {
 		case err != nil && waitCtx.Err() == nil:
 			return err

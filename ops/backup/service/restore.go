@@ -15,6 +15,7 @@ import (
 	"github.com/dbbot/dbbot/ops/backup/catalogue"
 	"github.com/dbbot/dbbot/ops/backup/dump"
 	"github.com/dbbot/dbbot/ops/backup/restore"
+	"github.com/dbbot/dbbot/ops/backup/roles"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -75,6 +76,16 @@ func (s *Service) Restore(
 	return report, err
 }
 
+// RestoreRoles gives the roles of a backup their logins, passwords and memberships. It changes no role that dbbot has not created.
+func (s *Service) RestoreRoles(ctx context.Context, database string, id backup.ID, origin Origin, isPreview bool) (roles.Result, error) {
+	leased, err := s.leaseBackup(ctx, database, id, "restore of "+readerName(origin))
+	if err != nil {
+		return roles.Result{}, err
+	}
+	defer leased.release()
+	return restore.RestoreRoles(ctx, leased.Source, s.restoreTarget(database, origin), isPreview)
+}
+
 // leasedBackup is a backup that nobody can delete before release is called.
 type leasedBackup struct {
 	restore.Source
@@ -117,7 +128,10 @@ func (s *Service) leaseBackup(ctx context.Context, database string, id backup.ID
 // restoreTarget returns the server on which backups of the database are restored, without the name of a database there.
 func (s *Service) restoreTarget(database string, origin Origin) restore.Target {
 	config := s.databases[database]
-	return restore.Target{URL: config.RestoreURL, Sessions: config.RestoreSessions, Request: origin.Request, RequestedAt: origin.RequestedAt, By: origin.By}
+	return restore.Target{
+		URL: config.RestoreURL, Sessions: config.RestoreSessions, HistoryTable: config.HistoryTable.Name,
+		Request: origin.Request, RequestedAt: origin.RequestedAt, By: origin.By,
+	}
 }
 
 // resolveRestoreTarget returns the server and database that the destination means. If it is the live database without a name,

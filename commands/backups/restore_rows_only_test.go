@@ -1,0 +1,34 @@
+package backups_test
+
+import (
+	"strings"
+	"testing"
+
+	. "github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/ops/backup/restore"
+)
+
+func TestRestoreCardsAtSupabaseSayThatOnlyRowsAreReplaced(t *testing.T) {
+	restores, _, tools := restoreTools(NightlyBackups())
+	restores.preview.ReplacedDatabase = &restore.LiveDatabase{RetainedName: "postgres_before_20261123", IsRowsOnly: true}
+	restores.preview.MissingRoles, restores.preview.Notes = nil, nil
+	restores.preview.Current.DataLoss.Sessions, restores.preview.Current.DataLoss.NewUsers = nil, 12
+	restores.replaced[0].IsRowsOnly = true
+
+	for line, wantTexts := range map[string][]string{
+		"restore latest over orders": {"Replace the rows of orders", "12 users more", "blocks reads and writes", "postgres_before_20261123"},
+		"restore undo orders":        {"blocks reads and writes", "keeps the current rows"},
+	} {
+		planned, err := ParseChange(t, tools, line).Plan(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		got := planned.View.Short.FormatText()
+		for _, want := range wantTexts {
+			if !strings.Contains(got, want) {
+				t.Errorf("card of %s = %s\nwant %q", line, got, want)
+			}
+		}
+	}
+}

@@ -1,0 +1,37 @@
+package restore
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+)
+
+func TestRestoreAndUndoRepeatNoIssuedNumber(t *testing.T) {
+	clustertest.SkipIfShort(t)
+	t.Parallel()
+	url := newExclusiveDatabase(t)
+	clustertest.Exec(t, url, `CREATE TABLE "Order" (id serial); CREATE TABLE gone (); CREATE SEQUENCE down INCREMENT -1;
+		CREATE SEQUENCE restarted; CREATE SEQUENCE once; CREATE SEQUENCE unused; SELECT setval('restarted', 40)`)
+	source, target := takeBackup(t, url, backupFormat{zstd: true}), newTarget(url, databaseName(t, url))
+	clustertest.Exec(t, url, `DROP TABLE gone; SELECT setval('"Order_id_seq"', 6), setval('down', -9), setval('restarted', 2), nextval('once')`)
+	const nextSQL = `SELECT concat_ws(' ', nextval('"Order_id_seq"'), nextval('down'), nextval('restarted'), nextval('once'), nextval('unused'))`
+
+	preview, err := previewRestoreOver(t.Context(), source, target)
+	must(t, err)
+	if got := preview.Current.DataLoss.DroppedTables; !slices.Equal(got, []string{"public.gone"}) {
+		t.Errorf("dropped tables = %q, want public.gone", got)
+	}
+
+	report, err := restoreOver(t.Context(), source, target, ignoreProgress)
+	must(t, err)
+	if got, want := queryText(t, url, nextSQL), "7 -10 41 2 1"; got != want {
+		t.Errorf("next numbers after the restore = %s, want %s", got, want)
+	}
+
+	_, err = UndoReplacement(t.Context(), target, report.RetainedName, ignoreProgress)
+	must(t, err)
+	if got, want := queryText(t, url, nextSQL), "8 -11 42 3 2"; got != want {
+		t.Errorf("next numbers after the undo = %s, want %s", got, want)
+	}
+}
