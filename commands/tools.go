@@ -12,6 +12,7 @@
 //	releases    deployments of applications
 //	incidents   alarms, timeline, logs
 //	limits      the limits of providers
+//	weekly      the weekly message
 //	overview    the status of everything
 package commands
 

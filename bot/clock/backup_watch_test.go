@@ -195,13 +195,13 @@ func TestWeeklyBackupDigestIsPostedOnceOnSchedule(t *testing.T) {
 	n.advanceAndTick(t, 91*minute)
 	n.finishNewestRequest(t, approval.Failed)
 	for night := range 10 {
-		n.storedBackups = append(n.storedBackups, newVerifiedBackup(n.now.AddDate(0, 0, -night)))
+		n.storedBackups = append(n.storedBackups, newVerifiedBackup(n.now.AddDate(0, 0, -night).Add(-minute)))
 	}
 	n.storedBackups[2].LastVerification = nil
 	messages := n.advanceAndTick(t, 7*time.Hour) // nine o'clock on a Monday
 	for _, want := range []string{
-		"C0ORDERS: orders was backed up 7 times last week: warning", "1 request failed:", "Verified 6 of 7",
-		"Latest verified 2026-11-23 02:01", "Stored 10 backups, 0.98 GB", "next backup 2026-11-24 02:00",
+		"C0ORDERS: Last week: 1 thing to do", "The last backup (#1) did not succeed", "Backups 6 of 7 verified, 1 failed",
+		"10 backups stored, 0.98 GB", "next backup 2026-11-24 02:00",
 	} {
 		if !strings.Contains(messages, want) {
 			t.Errorf("digest = %s, want %q in it", messages, want)
@@ -210,7 +210,7 @@ func TestWeeklyBackupDigestIsPostedOnceOnSchedule(t *testing.T) {
 	if messages := n.advanceAndTick(t, minute); messages != "" {
 		t.Errorf("messages a minute later = %s, want none", messages)
 	}
-	if messages := n.advanceAndTick(t, 7*24*time.Hour+25*time.Hour); strings.Contains(messages, "last week") {
+	if messages := n.advanceAndTick(t, 7*24*time.Hour+25*time.Hour); strings.Contains(messages, "Last week") {
 		t.Errorf("messages a day too late = %s, want no digest", messages)
 	}
 }

@@ -17,7 +17,6 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/audit"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/service"
 	"github.com/dbbot/dbbot/ops/statedb"
@@ -26,7 +25,7 @@ import (
 type BackupSettings struct {
 	Target         ops.Target
 	Schedule       *backup.Schedule // when dbbot requests a backup; nil if only people do
-	DigestSchedule *backup.Schedule // when dbbot posts a summary; nil for never
+	DigestSchedule *backup.Schedule // when dbbot posts the weekly message; nil for never
 	OnlyFailures   bool             // do not post about successful backups
 	MaxAge         time.Duration    // maximum age of the newest verified backup; 0 for no limit
 	ReadStore      func(context.Context) (service.StoreContents, error)
@@ -35,7 +34,7 @@ type BackupSettings struct {
 // maxConcurrentTasks limits how many databases, applications or changes forEachConcurrently handles at the same time.
 const maxConcurrentTasks = 4
 
-// requestAndCheckBackups requests due backups, checks the backup stores and posts summaries. It begins with the databases whose last check was
+// requestAndCheckBackups requests due backups, checks the backup stores and posts weekly messages. It begins with the databases whose last check was
 // fast, so that a store that hangs does not delay the others. If the time is over before the turn of a database, its check ends at once.
 // That counts as fast, so the database is among the first in the next minute.
 func (s *Scheduler) requestAndCheckBackups(ctx context.Context, state StateDB) error {
@@ -57,7 +56,7 @@ func (s *Scheduler) requestAndCheckBackups(ctx context.Context, state StateDB) e
 		defer func() { s.backupCheckDurations.Store(t.Target.Database, time.Since(startedAt)) }()
 		log := s.Log.With("database", t.Target.Database)
 		return bot.CatchPanic(log, func() error { // a panic must not stop the checks of the other databases
-			return errors.Join(t.requestDueBackup(ctx), t.checkStoredBackupsAndSpace(ctx), t.postDueBackupSummary(ctx))
+			return errors.Join(t.requestDueBackup(ctx), t.checkStoredBackupsAndSpace(ctx), t.postDueWeeklyMessage(ctx))
 		})
 	})
 	var observations []alarm.Observation
@@ -275,72 +274,4 @@ func (bc *backupCheck) observeVerifiedBackupAge(ctx context.Context) error {
 	takeBackup := &ops.Suggestion{Name: "Take backup", Call: command.DatabaseCall("backup now", bc.Target.Database)}
 	bc.addProblemWithButton(alarm.BackupTooOld, problem, takeBackup)
 	return nil
-}
-
-const (
-	digestPeriod = 7 * 24 * time.Hour
-	// maxDigestDelay is the delay after which dbbot leaves out a digest.
-	maxDigestDelay = 24 * time.Hour
-	// maxFailedRequests limits how many unsuccessful requests a digest counts.
-	maxFailedRequests = 200
-)
-
-// postDueBackupSummary posts a summary of the last week's backups when one is due.
-func (bc *backupCheck) postDueBackupSummary(ctx context.Context) error {
-	if bc.DigestSchedule == nil {
-		return nil
-	}
-	slot, _, err := bc.findDueSlot(ctx, "digest "+bc.Target.Database, *bc.DigestSchedule)
-	switch {
-	case err != nil || slot.Due.IsZero():
-		return err
-	case bc.now.Sub(slot.Due) > maxDigestDelay || bc.clock.ChannelOf(bc.Target.Database) == "":
-		return bc.stateDB.MarkSlotHandled(ctx, slot)
-	case !bc.isStoreRead: // there is an alarm about the store
-		return nil
-	}
-	failed, err := bc.listFailuresOfLastWeek(ctx)
-	if err != nil {
-		return err
-	}
-	alarms, err := bc.stateDB.ReadAlarmState(ctx)
-	if err != nil {
-		return err
-	}
-	m := statedb.Message{
-		Key:  slot.Key + " " + slot.Due.UTC().Format(time.RFC3339),
-		Kind: statedb.NoticeMessage, Recipient: bc.clock.ChannelOf(bc.Target.Database),
-		Body: bot.MessageBody{View: bc.summarizeWeek(failed, alarms.OpenAlarms(bc.Target.Database)).view()}.Encode(),
-	}
-	entry := audit.Entry{Event: audit.BackupSummaryPosted, Database: bc.Target.Database, IdempotencyKey: m.Key}
-	return bc.stateDB.AddMessageUnlessSlotHandled(ctx, slot, m, entry)
-}
-
-// listFailuresOfLastWeek returns the unsuccessful backup requests of the last week, including those of people.
-func (bc *backupCheck) listFailuresOfLastWeek(ctx context.Context) ([]approval.Request, error) {
-	weekAgo := bc.now.Add(-digestPeriod)
-	failed, err := bc.stateDB.ListRequests(ctx, approval.Filter{
-		States:    []approval.State{approval.Failed, approval.Interrupted, approval.Cancelled, approval.Invalidated},
-		Databases: []string{bc.Target.Database}, Since: weekAgo, Limit: maxFailedRequests,
-	})
-	return slices.DeleteFunc(failed, func(r approval.Request) bool {
-		return !slices.Contains(digestCommands, r.Command) || r.EndedAt.Before(weekAgo)
-	}), err
-}
-
-// digestCommands are the commands that a digest counts.
-var digestCommands = []string{"backup now", "backup verify"}
-
-func (bc *backupCheck) summarizeWeek(failed []approval.Request, alarms []alarm.Alarm) backupWeek {
-	taken := ops.Filter(bc.backups, func(b backup.Backup) bool { return bc.now.Sub(b.Started) < digestPeriod })
-	week := backupWeek{
-		target: bc.Target, stored: bc.backups, failed: failed,
-		takenCount: len(taken), verifiedCount: len(ops.Filter(taken, backup.Backup.PassedVerification)),
-		alarms: ops.Filter(alarms, func(a alarm.Alarm) bool { return strings.HasPrefix(string(a.Condition), "backup") }),
-	}
-
-	if bc.Schedule != nil {
-		week.nextBackupAt = bc.Schedule.Next(bc.now)
-	}
-	return week
 }

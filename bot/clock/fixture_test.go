@@ -136,6 +136,10 @@ func (f *fakeStateDB) ListStatementReadings(_ context.Context, database string) 
 	return f.statementReadings[database], nil
 }
 
+func (f *fakeStateDB) ListAllStatementReadings(ctx context.Context, database string) ([]trend.StatementReading, error) {
+	return f.ListStatementReadings(ctx, database)
+}
+
 func (f *fakeStateDB) FindLastStatementReadings(context.Context) (map[string]time.Time, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

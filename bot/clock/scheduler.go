@@ -22,6 +22,7 @@ import (
 	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/incidents"
+	"github.com/dbbot/dbbot/commands/weekly"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/audit"
@@ -47,6 +48,7 @@ type Options struct {
 	) (view answer.View, found bool)
 	// DescribeIndexEffect says whether an index that a request has built helps. It returns nil if that is unknown.
 	DescribeIndexEffect func(ctx context.Context, r approval.Request, history []trend.StatementReading, now time.Time) answer.Text
+	Weekly              weekly.Tools
 	RowRehearsals       RowRehearsals
 	// ListExpiredCopies and DropExpiredUndoTables find what changes have left in a database for a while.
 	ListExpiredCopies     func(ctx context.Context, database string, now time.Time) ([]backups.ExpiredCopy, error)
@@ -82,6 +84,7 @@ type StateDB interface {
 	AddSamples(ctx context.Context, samples []trend.Reading) error
 	AddStatementReading(ctx context.Context, database string, reading trend.StatementReading) error
 	ListStatementReadings(ctx context.Context, database string) ([]trend.StatementReading, error)
+	ListAllStatementReadings(ctx context.Context, database string) ([]trend.StatementReading, error)
 	FindLastStatementReadings(ctx context.Context) (map[string]time.Time, error)
 	ReadAlarmState(ctx context.Context) (alarm.State, error)
 	UpdateAlarms(ctx context.Context, update func(alarm.State, time.Time) statedb.AlarmUpdate) error

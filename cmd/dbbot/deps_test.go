@@ -40,8 +40,7 @@ func TestAllImportsFollowLayerRules(t *testing.T) {
 var commandPackages = []string{
 	"commands/answer", "commands/command", "commands/parse", "commands/databases", "commands/requests",
 	"commands/backups", "commands/migrations", "commands/releases", "commands/incidents", "commands/causes",
-	"commands/limits",
-	"commands/overview", "commands",
+	"commands/limits", "commands/weekly", "commands/overview", "commands",
 }
 
 // purePackages contact no other system. All packages under ops may import them.

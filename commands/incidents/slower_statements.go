@@ -30,6 +30,7 @@ type DatabaseChange struct {
 	StartedAt, EndedAt time.Time
 	NextChangeAt       time.Time   // when the next change of the same database began; zero if there was none
 	Name               answer.Span // its commit, if dbbot knows it
+	IsOnlyDate         bool        // the comparison begins at a date, at which nothing has changed
 }
 
 // Overlaps reports whether two changes of the same database happened at the same time, as a release and its migration do.
@@ -191,7 +192,11 @@ func (t Tools) addMissingIndex(view *answer.View, change DatabaseChange, index m
 	buttonName := "Request index"
 	if index.droppedName != "" {
 		buttonName = "Restore index"
-		view.Lead = append(view.Lead, answer.Textf(" %v dropped the index %v.", change.Name, answer.LiteralSpan(answer.ShortName(index.droppedName)))...)
+		who := change.Name
+		if change.IsOnlyDate {
+			who = answer.Span{Text: "Somebody"}
+		}
+		view.Lead = append(view.Lead, answer.Textf(" %v dropped the index %v.", who, answer.LiteralName(index.droppedName))...)
 	} else {
 		view.Lead = append(view.Lead, answer.Textf(" An index on %s is missing.", index.columns)...)
 	}

@@ -161,9 +161,10 @@ type Response struct {
 // State is everything that dbbot knows about alarms. It is stored as JSON.
 type State struct {
 	LastIncidentID int64      `json:"Last"`
-	Pending        []Alarm    `json:",omitempty"`      // problems that have not lasted long enough for an alarm
-	Open           []Incident `json:",omitempty"`      // the oldest first
-	RecentlyEnded  []Incident `json:"Past,omitempty"`  // incidents that continue if their problem comes back soon
+	Pending        []Alarm    `json:",omitempty"`     // problems that have not lasted long enough for an alarm
+	Open           []Incident `json:",omitempty"`     // the oldest first
+	RecentlyEnded  []Incident `json:"Past,omitempty"` // incidents that continue if their problem comes back soon
+	History        History    `json:",omitzero"`
 	CheckedAt      time.Time  `json:"Looked,omitzero"` // time of the last check of all databases
 	ReadAt         time.Time  `json:"-"`               // when dbbot read this state, by the clock of the state database
 }

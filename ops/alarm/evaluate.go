@@ -345,6 +345,7 @@ func (e *evaluator) buildEvaluation() Evaluation {
 		}
 	}
 	e.Open = open
+	e.History = e.History.add(e.cleared, e.now)
 	return Evaluation{e.State, updates, e.raised, e.cleared}
 }
 

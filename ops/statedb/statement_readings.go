@@ -13,6 +13,8 @@ import (
 const (
 	// statementReadingTTL includes everything that happens once a day.
 	statementReadingTTL = "25 hours"
+	// dailyReadingTTL is for the first reading of each day, so that a week can be compared with the one before it.
+	dailyReadingTTL = "15 days"
 	// statementReadingFormat is the version of the stored JSON. dbbot ignores readings with another one, which are soon deleted.
 	statementReadingFormat = 1
 )
@@ -23,7 +25,9 @@ func (s *Store) AddStatementReading(ctx context.Context, database string, readin
 	if err != nil {
 		return err
 	}
-	_, err = s.exec(ctx, `WITH old AS (DELETE FROM dbbot.statement_readings WHERE at < now() - interval '`+statementReadingTTL+`')
+	_, err = s.exec(ctx, `WITH old AS (DELETE FROM dbbot.statement_readings r WHERE at < now() - interval '`+dailyReadingTTL+`'
+			OR database = $1 AND at < now() - interval '`+statementReadingTTL+`' AND EXISTS (SELECT FROM dbbot.statement_readings e
+				WHERE e.database = $1 AND e.at < r.at AND e.at >= date_trunc('day', r.at, 'UTC')))
 		INSERT INTO dbbot.statement_readings (database, at, format, reading) VALUES ($1, now(), $2, $3) ON CONFLICT DO NOTHING`,
 		database, statementReadingFormat, string(data))
 	return err
@@ -31,6 +35,15 @@ func (s *Store) AddStatementReading(ctx context.Context, database string, readin
 
 // ListStatementReadings returns the readings of a database in the last 25 hours, the oldest first.
 func (s *Store) ListStatementReadings(ctx context.Context, database string) ([]trend.StatementReading, error) {
+	return s.listStatementReadings(ctx, database, statementReadingTTL)
+}
+
+// ListAllStatementReadings also returns one reading of each earlier day, for two weeks.
+func (s *Store) ListAllStatementReadings(ctx context.Context, database string) ([]trend.StatementReading, error) {
+	return s.listStatementReadings(ctx, database, dailyReadingTTL)
+}
+
+func (s *Store) listStatementReadings(ctx context.Context, database, maxAge string) ([]trend.StatementReading, error) {
 	readRow := func(row pgx.CollectableRow) (reading trend.StatementReading, err error) {
 		var data []byte
 		var at time.Time
@@ -41,17 +54,19 @@ func (s *Store) ListStatementReadings(ctx context.Context, database string) ([]t
 		reading.At = at
 		return reading, err
 	}
-	return queryAll(ctx, s, readRow, "SELECT at, reading FROM dbbot.statement_readings WHERE database = $1 AND format = $2 ORDER BY at",
-		database, statementReadingFormat)
+	return queryAll(ctx, s, readRow, `SELECT at, reading FROM dbbot.statement_readings
+		WHERE database = $1 AND format = $2 AND at >= now() - $3::text::interval ORDER BY at`,
+		database, statementReadingFormat, maxAge)
 }
 
-// FindLastStatementReadings returns the time of the last reading of each database.
+// FindLastStatementReadings returns the time of the last reading of each database that has one in the last 25 hours.
 func (s *Store) FindLastStatementReadings(ctx context.Context) (map[string]time.Time, error) {
 	type lastReading struct {
 		Database string
 		At       time.Time
 	}
-	const lastReadingsSQL = "SELECT database, max(at) FROM dbbot.statement_readings WHERE format = $1 GROUP BY database"
+	const lastReadingsSQL = `SELECT database, max(at) FROM dbbot.statement_readings
+		WHERE format = $1 AND at >= now() - interval '` + statementReadingTTL + `' GROUP BY database`
 	rows, err := queryAll(ctx, s, pgx.RowToStructByPos[lastReading], lastReadingsSQL, statementReadingFormat)
 
 	found := map[string]time.Time{}

@@ -9,6 +9,27 @@ import (
 )
 
 // Another process, and one of the next version, reads what was stored, and each reading is deleted after a day.
+func TestOneStatementReadingOfEachDayIsKeptForTwoWeeks(t *testing.T) {
+	t.Parallel()
+	s := openStore(t, newStateDatabase(t))
+	_, err := s.pool.Exec(t.Context(), `INSERT INTO dbbot.statement_readings
+		SELECT 'orders', date_trunc('day', now(), 'UTC') - ago::interval, $1, '{}'
+		FROM unnest(ARRAY['400 hours', '100 hours', '99 hours', '98 hours', '60 hours']) ago`, statementReadingFormat)
+	if err == nil {
+		err = s.AddStatementReading(t.Context(), "orders", trend.StatementReading{})
+	}
+	if err != nil {
+		t.Fatal(err, causeOf(err))
+	}
+
+	if all, err := s.ListAllStatementReadings(t.Context(), "orders"); err != nil || len(all) != 3 {
+		t.Errorf("all readings = %+v, %v, want those of 3 days", all, err)
+	}
+	if recent, err := s.ListStatementReadings(t.Context(), "orders"); err != nil || len(recent) != 1 {
+		t.Errorf("recent readings = %+v, %v, want 1", recent, err)
+	}
+}
+
 func TestStatementReadingsRoundTripAndExpireAfterOneDay(t *testing.T) {
 	t.Parallel()
 	databaseURL := newStateDatabase(t)

@@ -89,6 +89,12 @@ func FindSlowerStatements(history []StatementReading, changeStartedAt, changeEnd
 	return slower
 }
 
+// CanCompareSince reports whether the readings cover a time before a moment, and the time since then without a restart.
+func CanCompareSince(history []StatementReading, moment time.Time) bool {
+	first := slices.IndexFunc(history, func(r StatementReading) bool { return !r.At.Before(moment) })
+	return first > 0 && history[len(history)-1].costsSince(history[first]).total.Calls > 0
+}
+
 // FindFasterStatements compares the time since an index was built with the last period before it, and returns the statement first that saves
 // the most time. isKnown is false if the server was restarted or its counters were reset since.
 func FindFasterStatements(history []StatementReading, builtAt time.Time, latest StatementReading) (faster []StatementChange, isKnown bool) {

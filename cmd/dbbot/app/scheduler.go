@@ -9,10 +9,12 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/services"
 	"github.com/dbbot/dbbot/commands"
 	"github.com/dbbot/dbbot/commands/incidents"
+	"github.com/dbbot/dbbot/commands/weekly"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/backup/service"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/cronjobs"
 	"github.com/dbbot/dbbot/ops/statedb"
 )
 
@@ -24,6 +26,10 @@ func (a *App) newScheduler(cfg config.Config, tools commands.Tools) *clock.Sched
 		Apps:    tools.Apps, FollowUp: tools.Incidents.FindProblemsSinceChange,
 		ReadStatementCosts: tools.Incidents.ReadStatementCosts, FindSlowerStatements: tools.Incidents.FindSlowerStatements,
 		DescribeIndexEffect: tools.Incidents.DescribeIndexEffect,
+		Weekly: weekly.Tools{
+			Trends: tools.Incidents.Trends, Limits: tools.Limits, FindSlowerStatements: tools.Incidents.FindSlowerStatements,
+			ReadCronJobs: cronjobs.Reader{Server: tools.Reader}.Read,
+		},
 		MergedMigrations: clock.MergedMigrations{
 			Read: tools.Migrations.CheckMergedMigrations, BuildView: tools.Migrations.RehearsedMergedMigrationsView,
 			ReleaseApp: tools.Releases.ReleaseNewestMigratedBuild, FindUnmigratedReleases: tools.Releases.FindUnmigratedReleases,

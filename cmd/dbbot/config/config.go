@@ -140,7 +140,7 @@ type Backup struct {
 	Parallel   int            `yaml:"parallel"`   // number of pg_dump's jobs, which need a temporary copy on disk; default: one job without a copy
 	Notify     string         `yaml:"notify"`     // all or failures; default: all
 	AgeLimit   time.Duration  `yaml:"limit"`      // maximum age of the newest verified backup; default: derived from the schedule
-	Digest     string         `yaml:"digest"`     // schedule of a summary; default: never
+	Digest     string         `yaml:"digest"`     // schedule of the weekly message; default: never
 	PgBackRest *PgBackRest    `yaml:"pgbackrest"` // backups of the whole cluster, which dbbot does not take
 }
 

@@ -1,0 +1,215 @@
+package weekly
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/limits"
+	"github.com/dbbot/dbbot/commands/migrations"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/alarm"
+	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/postgres/cronjobs"
+	"github.com/dbbot/dbbot/ops/trend"
+)
+
+func (w Week) buttons(path string) []answer.Button {
+	return []answer.Button{command.DatabaseCallButton(path, w.Target)}
+}
+
+func selectRequests(requests []approval.Request, commands ...string) []approval.Request {
+	return ops.Filter(requests, func(r approval.Request) bool { return slices.Contains(commands, r.Command) })
+}
+
+func describeFailure(what string, r approval.Request) answer.Text {
+	return answer.Textf("The last %s (%s) did not succeed, %v: %v",
+		what, r.ID, answer.MomentSpan(r.EndedAt), answer.StoredText(cmp.Or(r.StateReason, string(r.State))))
+}
+
+// describeBackups has no task for a failure that a later backup has made up for, or that an open alarm covers.
+func (w Week) describeBackups() subject {
+	taken := ops.Filter(w.Backups, func(b backup.Backup) bool { return b.Started.After(w.beginsAt()) })
+	failed := selectRequests(w.Failed, "backup now", "backup verify")
+	figure := "none"
+	if len(taken) > 0 {
+		figure = fmt.Sprintf("%d of %d verified", len(ops.Filter(taken, backup.Backup.PassedVerification)), len(taken))
+	}
+	s := newSubject("Backups", answer.JoinNonEmpty(", ", figure, answer.CountIfAny(len(failed), "failed")))
+
+	isTooOld := func(a alarm.Alarm) bool { return a.Condition == alarm.BackupTooOld }
+	switch verified := slices.IndexFunc(w.Backups, backup.Backup.PassedVerification); {
+	case slices.ContainsFunc(w.Alarms.OpenAlarms(w.Target.Database), isTooOld):
+	case verified < 0:
+		s.addTask(ops.Critical, answer.PlainText("There is no verified backup.")).Buttons = w.buttons("backup list")
+	case len(failed) > 0 && failed[0].EndedAt.After(w.Backups[verified].Started):
+		s.addTask(ops.Warning, describeFailure("backup", failed[0])).Buttons = w.buttons("backup list")
+	case len(taken) == 0:
+		s.addTask(ops.Warning, answer.PlainText("No backup was taken last week.")).Buttons = w.buttons("backup now")
+	}
+	return s
+}
+
+var migrateCommands = []string{"migrate up", "migrate down", "migrate goto"}
+
+func (w Week) describeMigrations() subject {
+	var appliedCount, undoneCount int
+	for _, r := range selectRequests(w.Succeeded, migrateCommands...) {
+		var plan migrations.MigrationPlan
+		_ = json.Unmarshal(r.Plan, &plan) // it has run, so it is valid
+		for _, step := range plan.Steps {
+			if step.Down {
+				undoneCount++
+			} else {
+				appliedCount++
+			}
+		}
+	}
+
+	// A request that was cancelled or became invalid is no failed migration.
+	failed := ops.Filter(selectRequests(w.Failed, migrateCommands...), func(r approval.Request) bool {
+		return r.State == approval.Failed || r.State == approval.Interrupted
+	})
+	figure := "none"
+	if appliedCount+undoneCount+len(failed) > 0 {
+		figure = answer.JoinNonEmpty(", ", fmt.Sprint(appliedCount, " applied"), answer.CountIfAny(undoneCount, "undone"),
+			cmp.Or(answer.CountIfAny(len(failed), "failed"), "none failed"))
+	}
+	s := newSubject("Migrations", figure)
+
+	isRepair := func(r approval.Request) bool {
+		return strings.HasPrefix(r.Command, "migrate ") && r.EndedAt.After(failed[0].EndedAt)
+	}
+	if len(failed) > 0 && !slices.ContainsFunc(w.Succeeded, isRepair) {
+		s.addTask(ops.Warning, describeFailure("migration", failed[0])).Buttons = w.buttons("migrate status")
+	}
+	return s
+}
+
+// describeAlarms leaves alarms about limits to describeLimits, unless the provider did not answer.
+func (w Week) describeAlarms(providerLimits limits.Report) subject {
+	count, duration := w.Alarms.SumUpAlarms(w.Target.Database, w.beginsAt(), w.EndsAt)
+	figure := "none"
+	if count > 0 {
+		figure = fmt.Sprintf("%d, for %s", count, ops.Duration(max(duration.Round(time.Minute), time.Minute)))
+	}
+	if since := w.Alarms.History.Since; since.After(w.beginsAt()) {
+		figure += " (since " + since.In(w.EndsAt.Location()).Format(dayLayout) + ")"
+	}
+	s := newSubject("Alarms", figure)
+
+	for _, a := range w.Alarms.OpenAlarms(w.Target.Database) {
+		isAboutLimit := a.Condition == alarm.LimitNear || a.Condition == alarm.LimitReached
+		if a.GoodSince != nil || isAboutLimit && providerLimits.Fault == nil {
+			continue
+		}
+
+		severity := ops.Warning
+		if a.Condition.IsUrgent() {
+			severity = ops.Critical
+		}
+		problem := answer.StoredText(answer.EndSentenceWithSpace(a.Problem))
+		s.addTask(severity, answer.Textf("An alarm is open since %v: %v", answer.MomentSpan(a.FirstSeenAt), problem))
+	}
+	if len(s.tasks) > 0 {
+		s.tasks[len(s.tasks)-1].Buttons = w.buttons("watch")
+	}
+	return s
+}
+
+// minNamedGrowth is the change of a size below which it counts as unchanged.
+const minNamedGrowth ops.Bytes = 1 << 20
+
+func describeSize(history trend.History) subject {
+	points := history.ListSizes()
+	if len(points) == 0 {
+		return newSubject("Size", "not measured")
+	}
+
+	size := ops.Bytes(*points[len(points)-1].Size)
+	change := "unchanged"
+	switch growth := size - ops.Bytes(*points[0].Size); {
+	case len(points) == 1:
+		change = ""
+	case growth >= minNamedGrowth:
+		change = "up " + growth.String()
+	case growth <= -minNamedGrowth:
+		change = "down " + (-growth).String()
+	}
+	return newSubject("Size", answer.JoinNonEmpty(", ", size.String(), change))
+}
+
+func (w Week) describeLimits(report limits.Report) subject {
+	if report.Fault != nil {
+		return newSubject("Limits", "not checked: "+report.Fault.Message)
+	}
+	if len(report.Limits) == 0 {
+		return subject{}
+	}
+
+	s := newSubject("Limits", strings.Join(ops.Map(report.Limits, limits.Limit.DescribeShare), ", "))
+	for _, l := range report.Limits {
+		headline := answer.PlainText(l.Headline() + ".")
+		switch {
+		case l.Severity() <= ops.OK:
+		case l.Resource.IsSize():
+			s.addTask(l.Severity(), answer.JoinTexts(" ", headline, w.describeGrowingTable())).Buttons = w.buttons("sizes")
+		default:
+			s.addTask(l.Severity(), headline, answer.PlainText(l.Advice()))
+		}
+	}
+	return s
+}
+
+// describeGrowingTable compares the first and the last backup of the week. It returns nil if no table has grown.
+func (w Week) describeGrowingTable() (text answer.Text) {
+	taken := ops.Filter(w.Backups, func(b backup.Backup) bool { return b.Started.After(w.beginsAt()) })
+	if len(taken) < 2 {
+		return nil
+	}
+
+	earlierBytes := map[[2]string]int64{}
+	for _, table := range taken[len(taken)-1].Contents.Tables {
+		earlierBytes[[2]string{table.Schema, table.Name}] = table.Bytes
+	}
+
+	maxGrowth := minNamedGrowth
+	for _, table := range taken[0].Contents.Tables {
+		if growth := ops.Bytes(table.Bytes - earlierBytes[[2]string{table.Schema, table.Name}]); growth > maxGrowth {
+			name := answer.LiteralName(answer.WithoutPublicSchema(table.Schema + "." + table.Name))
+			maxGrowth, text = growth, answer.Textf("%v grew by %s.", name, growth)
+		}
+	}
+	return text
+}
+
+func describeCronJobs(report cronjobs.Report, fault *ops.Error) subject {
+	const name = "Failed pg_cron jobs"
+	switch {
+	case fault != nil:
+		return newSubject(name, "not checked: "+fault.Message)
+	case report.VisibleJobs == 0:
+		return newSubject(name, "not checked: dbbot's role sees no job")
+	case len(report.Failed) == 0:
+		return newSubject(name, "none")
+	}
+
+	s := newSubject(name, fmt.Sprintf("%d of %d", len(report.Failed), report.VisibleJobs))
+	var lines []answer.Text
+	for _, job := range report.Failed {
+		if job.StillFails {
+			lines = append(lines, answer.Textf("The pg_cron job %v failed in %d of %s, including the last.",
+				answer.LiteralName(job.Name), job.FailureCount, ops.FormatCount(job.RunCount, "run")))
+		}
+	}
+	if len(lines) > 0 {
+		s.addTask(ops.Warning, append(lines, answer.Textf("The errors are in %v.", answer.LiteralSpan("cron.job_run_details")))...)
+	}
+	return s
+}

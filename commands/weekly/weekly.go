@@ -1,0 +1,78 @@
+// Package weekly writes the weekly message about a database: what somebody must do, and then the figures of the week.
+// Start with weekly.go.
+package weekly
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/databases"
+	"github.com/dbbot/dbbot/commands/incidents"
+	"github.com/dbbot/dbbot/commands/limits"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/postgres/cronjobs"
+	"github.com/dbbot/dbbot/ops/trend"
+)
+
+// Tools reads the optional parts of the message. If one of them fails, the message says so.
+type Tools struct {
+	Trends               databases.TrendReader // nil if nothing stores samples
+	Limits               limits.Tools
+	ReadCronJobs         func(ctx context.Context, database string) (cronjobs.Report, *ops.Error)
+	FindSlowerStatements func(
+		ctx context.Context, change incidents.DatabaseChange, history []trend.StatementReading, now time.Time,
+	) (view answer.View, found bool)
+}
+
+// BuildView returns the message. It connects to the database only for pg_cron, and to explain slower statements.
+func (t Tools) BuildView(ctx context.Context, w Week) answer.View {
+	var sizes trend.History
+	var providerLimits limits.Report
+	var statements, cronJobs subject
+	ops.RunParallel(
+		func() {
+			if t.Trends != nil {
+				sizes, _ = t.Trends.ReadHistory(ctx, w.Target.Database, trend.Week) // without samples, the size is unknown
+			}
+		},
+		func() { providerLimits = t.Limits.ReadReport(ctx, w.Target) },
+		func() { statements = t.compareStatements(ctx, w) },
+		func() { cronJobs = t.readCronJobs(ctx, w) })
+
+	return w.buildView(
+		w.describeBackups(), w.describeMigrations(), w.describeAlarms(providerLimits), describeSize(sizes),
+		w.describeLimits(providerLimits), statements, cronJobs)
+}
+
+func (t Tools) compareStatements(ctx context.Context, w Week) subject {
+	const name = "Slower than before"
+	if !trend.CanCompareSince(w.StatementReadings, w.beginsAt()) {
+		return newSubject(name, "not compared")
+	}
+
+	period := incidents.DatabaseChange{
+		Target: w.Target, StartedAt: w.beginsAt(), EndedAt: w.beginsAt(), NextChangeAt: w.EndsAt,
+		Name: answer.Span{Text: w.beginsAt().Format(dayLayout)}, IsOnlyDate: true,
+	}
+	slower, found := t.FindSlowerStatements(ctx, period, w.StatementReadings, w.EndsAt)
+	if !found {
+		return newSubject(name, "none")
+	}
+
+	var s subject
+	s.addTask(ops.Warning, slower.Lead).Buttons = append(slower.Buttons, command.DatabaseCallButton("slow", w.Target))
+	return s
+}
+
+// readCronJobs learns from the newest backup whether the database has pg_cron, so that it wakes no database without need.
+func (t Tools) readCronJobs(ctx context.Context, w Week) subject {
+	isCron := func(e backup.Extension) bool { return e.Name == cronjobs.Extension }
+	if len(w.Backups) == 0 || !slices.ContainsFunc(w.Backups[0].Contents.Extensions, isCron) {
+		return subject{}
+	}
+	return describeCronJobs(t.ReadCronJobs(ctx, w.Target.Database))
+}

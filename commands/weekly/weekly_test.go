@@ -1,0 +1,141 @@
+package weekly
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/incidents"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/alarm"
+	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/platform/quota"
+	"github.com/dbbot/dbbot/ops/platform/restorepoint"
+	"github.com/dbbot/dbbot/ops/postgres/cronjobs"
+	"github.com/dbbot/dbbot/ops/trend"
+)
+
+var monday = time.Date(2026, 12, 21, 9, 0, 0, 0, time.UTC)
+
+func daysAgo(days int) time.Time { return monday.AddDate(0, 0, -days).Add(-time.Hour) }
+
+// weekFixture is a good week of a database that grows by 10 MB a day. It is also its provider and its samples.
+type weekFixture struct {
+	restorepoint.Service
+	Week
+	storageLimit int64
+	cron         cronjobs.Report
+	slower       answer.Text
+}
+
+func (wf *weekFixture) ReadQuotas(context.Context) ([]quota.Quota, error) {
+	return []quota.Quota{{Provider: "Neon", Resource: quota.Storage, Used: 300 << 20, Limit: wf.storageLimit}}, nil
+}
+
+type growingSizes struct{}
+
+func (growingSizes) ReadHistory(context.Context, string, time.Duration) (history trend.History, _ error) {
+	for day := range 8 {
+		history.Points = append(history.Points, trend.Point{At: daysAgo(7 - day), Gauges: trend.Gauges{Size: new(int64(230+10*day) << 20)}})
+	}
+	return history, nil
+}
+
+func newWeekFixture() *weekFixture {
+	wf := &weekFixture{storageLimit: 3000 << 20, Week: Week{
+		Target: ops.Target{Database: "orders", Environment: "production"}, EndsAt: monday,
+		Succeeded: []approval.Request{{Command: "migrate up", EndedAt: daysAgo(3), Plan: []byte(`{"steps":[{},{},{}]}`)}},
+	}}
+	wf.Alarms.History.Ended = []alarm.PastAlarm{{Database: "orders", BeganAt: daysAgo(2), EndedAt: daysAgo(2).Add(4 * time.Minute)}}
+	for day := range 7 {
+		b := backup.Backup{LastVerification: &backup.Verification{}}
+		b.Started, b.Archive.Size = daysAgo(day), 40<<20
+		b.Contents.Tables = []backup.Table{{Schema: "public", Name: "events", Bytes: int64(200-10*day) << 20}}
+		wf.Backups = append(wf.Backups, b)
+	}
+	for day := range 14 {
+		costs := map[int64]trend.StatementCost{1: {Calls: int64(100 * day)}}
+		wf.StatementReadings = append(wf.StatementReadings, trend.StatementReading{At: daysAgo(13 - day), Statements: costs})
+	}
+	return wf
+}
+
+func (wf *weekFixture) buildView(ctx context.Context) answer.View {
+	tools := Tools{
+		Trends:       growingSizes{},
+		ReadCronJobs: func(context.Context, string) (cronjobs.Report, *ops.Error) { return wf.cron, nil },
+		FindSlowerStatements: func(context.Context, incidents.DatabaseChange, []trend.StatementReading, time.Time) (answer.View, bool) {
+			return answer.View{Lead: wf.slower}, wf.slower != nil
+		},
+	}
+	tools.Limits.Trends, tools.Limits.Databases = growingSizes{}, map[string]command.Database{"orders": {Provider: wf}}
+	return tools.BuildView(ctx, wf.Week)
+}
+
+func (wf *weekFixture) fail(command string, days int) {
+	wf.Failed = append(wf.Failed, approval.Request{
+		ID: 9, Command: command, State: approval.Failed, StateReason: "The disk is full.", EndedAt: daysAgo(days).Add(time.Minute),
+	})
+}
+
+func (wf *weekFixture) installCron(report cronjobs.Report) {
+	wf.Backups[0].Contents.Extensions, wf.cron = []backup.Extension{{Name: "pg_cron"}}, report
+}
+
+var weekCases = map[string]struct {
+	change func(*weekFixture)
+	want   []string // in this order
+}{
+	"good week": {func(*weekFixture) {}, []string{
+		"nothing to do", "Backups 7 of 7 verified", "Migrations 3 applied, none failed", "Alarms 1, for 4 min",
+		"Size 300 MB, up 70 MB", "Limits storage 10%", "Slower than before none", "December 14 to December 21",
+	}},
+	"storage runs out": {func(wf *weekFixture) { wf.storageLimit = 512 << 20 }, []string{
+		"1 thing to do", "Neon's storage limit is reached on", "events", "grew by 60 MB", "Backups",
+	}},
+	"repaired failures": {func(wf *weekFixture) { wf.fail("backup now", 2); wf.fail("migrate up", 4) }, []string{
+		"nothing to do", "7 of 7 verified, 1 failed", "3 applied, 1 failed",
+	}},
+	"remaining failures": {func(wf *weekFixture) { wf.fail("backup now", 0); wf.fail("migrate up", 1) }, []string{
+		"2 things to do", "The last backup", "The disk is full.", "The last migration",
+	}},
+	"worst task first": {func(wf *weekFixture) {
+		wf.fail("migrate up", 1)
+		blocked := alarm.Observation{Database: "orders", Condition: alarm.SessionsBlocked, Problem: "3 sessions wait"}
+		wf.Alarms.Open = []alarm.Incident{{Alarms: []alarm.Alarm{{Observation: blocked, FirstSeenAt: daysAgo(0)}}}}
+	}, []string{"2 things to do", "3 sessions wait", "The last migration", "Alarms 2"}},
+	"new installation": {func(wf *weekFixture) {
+		wf.Backups, wf.StatementReadings, wf.Alarms.History = nil, wf.StatementReadings[11:], alarm.History{Since: daysAgo(2)}
+	}, []string{"no verified backup", "Backups none", "Alarms none (since December 19)", "Slower than before not compared"}},
+	"restarted server": {func(wf *weekFixture) { wf.StatementReadings[13].ServerStartedAt = daysAgo(1) }, []string{"not compared"}},
+	"slower statement": {func(wf *weekFixture) { wf.slower = answer.PlainText("1 statement is slower") }, []string{
+		"1 thing to do", "1 statement is slower", "Backups",
+	}},
+	"failing job": {func(wf *weekFixture) {
+		wf.installCron(cronjobs.Report{VisibleJobs: 3, Failed: []cronjobs.FailedJob{
+			{Name: "tidy", RunCount: 7, FailureCount: 2, StillFails: true}, {Name: "sum", RunCount: 7, FailureCount: 1},
+		}})
+	}, []string{"1 thing to do", "tidy", "failed in 2 of 7 runs", "Failed pg_cron jobs 2 of 3"}},
+	"hidden jobs": {func(wf *weekFixture) { wf.installCron(cronjobs.Report{}) }, []string{"Failed pg_cron jobs not checked"}},
+}
+
+func TestWeeklyMessageBeginsWithTasksAndEndsWithFigures(t *testing.T) {
+	for name, test := range weekCases {
+		wf := newWeekFixture()
+		test.change(wf)
+		text := wf.buildView(t.Context()).FormatText()
+
+		rest := text
+		for _, want := range test.want {
+			var found bool
+			if _, rest, found = strings.Cut(rest, want); !found {
+				t.Errorf("%s: got\n%s\nwant %q after the earlier parts", name, text, want)
+				break
+			}
+		}
+	}
+}
