@@ -120,6 +120,7 @@ func (s *server) replaceLiveRows(ctx context.Context, source Source, preview Pre
 	exchange := rowExchange{
 		Replacement:  liverows.Replacement{Selection: s.applicationTables(), Live: live, Source: restored, Progress: progress},
 		retainedName: preview.ReplacedDatabase.RetainedName, purpose: purposeReplacedRows, backupID: source.Backup.ID,
+		beforeCommit: func() error { return continueSequences(ctx, restored, live) }, // a new project is behind the backup
 	}
 	return s.exchangeRows(ctx, exchange, report)
 }
@@ -162,7 +163,7 @@ type rowExchange struct {
 	retainedName string
 	purpose      purpose
 	backupID     backup.ID
-	beforeCommit func() error // may be nil
+	beforeCommit func() error
 }
 
 // exchangeRows saves the live rows in a scratch database and replaces them. The transaction that replaces them also gives the scratch
@@ -193,8 +194,7 @@ func (s *server) exchangeRows(ctx context.Context, exchange rowExchange, report 
 	notes, err := exchange.Run(ctx, func() error {
 		connect.Close(exchange.Saved)
 		mark.At = time.Now().UTC().Truncate(time.Millisecond)
-		err := retained.renameInTransaction(ctx, exchange.Live, exchange.retainedName, mark)
-		if err != nil || exchange.beforeCommit == nil {
+		if err := retained.renameInTransaction(ctx, exchange.Live, exchange.retainedName, mark); err != nil {
 			return err
 		}
 		return exchange.beforeCommit()

@@ -33,9 +33,11 @@ const projectSQL = `CREATE TYPE mood AS ENUM ('good', 'bad');
 	INSERT INTO "Team" VALUES (DEFAULT, 1, 'good', 'null', '[0:1]={a,NULL}', 0.1::float8 + 0.2); UPDATE profiles SET team = 1;
 	INSERT INTO payments (profile, amount) VALUES (1, 50), (2, 500); INSERT INTO private.notes VALUES (99, E'a\tb\n\\.'), (99, NULL);
 	ALTER TABLE private.notes ADD CONSTRAINT author FOREIGN KEY (profile) REFERENCES profiles NOT VALID;
+	CREATE SEQUENCE invoice; SELECT setval('invoice', 70);
 	CREATE MATERIALIZED VIEW total AS SELECT sum(amount) FROM payments`
 
-const laterChangesSQL = `INSERT INTO auth.users VALUES (3); DELETE FROM payments WHERE amount = 500; UPDATE "Team" SET mood = 'bad';
+const laterChangesSQL = `ALTER SEQUENCE invoice RESTART;
+	INSERT INTO auth.users VALUES (3); DELETE FROM payments WHERE amount = 500; UPDATE "Team" SET mood = 'bad';
 	INSERT INTO payments (profile, amount) VALUES (3, 7), (3, 8); INSERT INTO _prisma_migrations VALUES ('later'); REFRESH MATERIALIZED VIEW total`
 
 // supabaseProject has a backup, and has changed since.
@@ -107,8 +109,8 @@ func TestRestoreAtSupabaseReplacesRowsAndCanBeUndone(t *testing.T) {
 	if !report.IsRowsOnly || report.RetainedName != preview.ReplacedDatabase.RetainedName || len(report.Notes) > 0 {
 		t.Errorf("report = %+v, want the rows retained as in the preview, and no notes", report)
 	}
-	if got := queryText(t, p.url, "SELECT nextval('payments_id_seq')::text"); got != "5" {
-		t.Errorf("next payment = %s, want 5", got)
+	if got := queryText(t, p.url, "SELECT nextval('payments_id_seq') || ' ' || nextval('invoice')"); got != "5 71" {
+		t.Errorf("next payment and invoice = %s, want 5 71", got)
 	}
 
 	for _, want := range []string{laterRows, p.savedRows} { // the second undo reverts the first
@@ -162,6 +164,20 @@ func TestRestoreAtSupabaseRefusesAndChangesNothing(t *testing.T) {
 	if notes := strings.Join(preview.Notes, " "); err != nil || !strings.Contains(notes, "supabase_admin") || strings.Contains(notes, "GRANT") {
 		t.Errorf("notes for a new database = %q, %v; want the other owner, and no GRANT", notes, err)
 	}
+}
+
+func TestRestoreAtSupabaseGivesUpIfTableStaysLocked(t *testing.T) {
+	t.Parallel()
+	p := newSupabaseProject(t)
+	rows, untouched := p.readRows(), p.readUntouched()
+	_, err := clustertest.Connect(t, p.url).Exec(t.Context(), "BEGIN; SELECT FROM payments")
+	must(t, err)
+
+	_, err = restoreOver(t.Context(), p.source, p.target, ignoreProgress)
+	if want := "could not lock the tables"; err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("restore = %v, want %q", err, want)
+	}
+	p.expectState("after the restore", rows, untouched)
 }
 
 func TestKilledRestoreAtSupabaseLeavesAllRowsOrNone(t *testing.T) {

@@ -20,13 +20,13 @@ type sequence struct {
 	Min, Max    int64
 }
 
-// continueSequences moves the sequences of the database that becomes live past the numbers that the live one has issued. Other systems
+// continueSequences moves the sequences of successor past the numbers that those of predecessor have issued. Other systems
 // may know those numbers, for example from an invoice. No sequence moves back.
-func continueSequences(ctx context.Context, live, successor *pgx.Conn) error {
+func continueSequences(ctx context.Context, predecessor, successor *pgx.Conn) error {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 
-	issued, err := readIssuedNumbers(ctx, live)
+	issued, err := readIssuedNumbers(ctx, predecessor)
 	if err != nil {
 		return err
 	}
