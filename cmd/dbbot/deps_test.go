@@ -40,7 +40,7 @@ func TestAllImportsFollowLayerRules(t *testing.T) {
 var commandPackages = []string{
 	"commands/answer", "commands/command", "commands/parse", "commands/databases", "commands/requests",
 	"commands/backups", "commands/migrations", "commands/releases", "commands/incidents", "commands/causes",
-	"commands/limits", "commands/weekly", "commands/overview", "commands",
+	"commands/limits", "commands/weekly", "commands/queries", "commands/overview", "commands",
 }
 
 // purePackages contact no other system. All packages under ops may import them.
@@ -48,6 +48,7 @@ var purePackages = []string{"ops/policy", "ops/approval", "ops/audit", "ops/tren
 
 // sharedAdapters are the adapters that all other adapters may import.
 var sharedAdapters = []string{
+	"ops/migrate/script",     // parses SQL, and opens no connection
 	"ops/postgres/connect",   // opens connections to PostgreSQL
 	"ops/postgres/scratchdb", // creates temporary databases
 	"ops/pgtools",            // runs PostgreSQL's own programs

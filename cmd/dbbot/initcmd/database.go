@@ -139,7 +139,8 @@ func (s *setupRun) missingSettings(d config.Database, migrations migrate.Folder)
 			migrations.Tool, migrations.Dir, options)
 	}
 	if s.Backups != "" && d.Backup == nil {
-		lines += fmt.Sprintf("backup_url: ${%s}\nrestore_url: ${%s}\nbackup: {store: %q, schedule: \"0 3 * * *\", keep: {daily: 7, weekly: 4}, verify: each, digest: \"0 9 * * 1\"}\n",
+		lines += fmt.Sprintf("backup_url: ${%s}\nrestore_url: ${%s}\n"+
+			"backup: {store: %q, schedule: \"0 3 * * *\", keep: {daily: 7, weekly: 4}, verify: each, digest: \"0 9 * * 1\"}\n",
 			s.secretVariableName(d, "BACKUP_URL"), s.secretVariableName(d, "RESTORE_URL"), services.StoreURL(s.Backups))
 	}
 	return lines
