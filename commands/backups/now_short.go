@@ -37,7 +37,7 @@ func (d databaseBackups) takenBackupShort(b backup.Backup) *answer.View {
 		short.Buttons = []answer.Button{verifyBackupButton(b)}
 	case b.FailedVerification():
 		short.Title = "The new backup of " + name + " failed verification"
-		d.addFailedVerification(short, b.ID, *v)
+		d.addFailedVerification(short, *v)
 	default:
 		short.Lead = answer.Textf("%s. %s", describeSizeAndRows(b.Manifest), passedVerificationText[v.Method])
 		addMissingData(short, b)
@@ -55,7 +55,7 @@ func (d databaseBackups) verifiedBackupShort(id backup.ID, v backup.Verification
 	switch {
 	case len(v.Problems) > 0:
 		short.Title = "The backup of " + name + " failed verification"
-		d.addFailedVerification(short, id, v)
+		d.addFailedVerification(short, v)
 		return short
 	case v.Method == backup.VerifyByChecksum:
 		short.Severity, short.Title = ops.Warning, "The backup of "+name+" has the right checksum"
@@ -66,10 +66,12 @@ func (d databaseBackups) verifiedBackupShort(id backup.ID, v backup.Verification
 	return short
 }
 
-// addFailedVerification says what is wrong with a backup, and which backup people still have.
-func (d databaseBackups) addFailedVerification(short *answer.View, id backup.ID, v backup.Verification) {
-	short.Lead = d.describeFallback(id)
-	addProblem(short, ops.Critical, firstSentences(v.Problems, "problem")...)
+// addFailedVerification adds to the error on the card, which has the first problem and the backup that people still have.
+func (d databaseBackups) addFailedVerification(short *answer.View, v backup.Verification) {
+	short.Severity = ops.Critical
+	if len(v.Problems) > 1 {
+		addProblem(short, ops.Critical, firstSentences(v.Problems, "problem")...)
+	}
 	short.Buttons = []answer.Button{backUpNowButton(d.Target.Database), listBackupsButton(d.Target.Database)}
 }
 
