@@ -42,7 +42,11 @@ func shortActivity(asker command.Asker, a postgres.ActivityReport) command.Short
 		return answer.Textf("%v session %d (%s) %v%v", answer.StrongSpan(b.BusyFor().String()), b.PID,
 			busySessionName(b).Text, describeCurrentWork(b, waits), lastStatementText(b.Session))
 	})
-	short.AddLines(nil, lines...)
+	var buttons []answer.Button
+	if len(short.Problems) == 0 { // a problem has its own buttons
+		buttons = endBlockerButtons(asker, a.Target, a.Locks.Value.Tree())
+	}
+	short.AddLines(buttons, lines...)
 	short.AddLines(nil, ops.Map(a.Progress.Value, progressLine)...)
 	short.Lines = []answer.Text{command.Sentence(short.Fact)}
 	if len(lines) > 0 && len(short.Problems) == 0 {
