@@ -209,7 +209,7 @@ func (r Report) OverviewSection(path string) answer.Section {
 	}
 
 	section.Buttons = slices.Clone(worst.Buttons[:min(len(worst.Buttons), maxOverviewButtons)])
-	if path != "" {
+	if path != "" && r.Target.Database != "" {
 		section.Buttons = append(section.Buttons, NamedDatabaseCallButton(path, r.Target))
 	}
 

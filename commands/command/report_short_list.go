@@ -161,9 +161,17 @@ func (sq ShortQuestion) addDatabase(short *answer.View, r Report, maxItems int) 
 
 	last := short.Parts[len(short.Parts)-1].Section
 	if len(problems) > 0 && len(last.Buttons) == 0 && r.Target.Database != "" {
-		last.Buttons = []answer.Button{NamedDatabaseCallButton(sq.Path, r.Target)}
+		if button := NamedDatabaseCallButton(sq.Path, r.Target); !hasSectionButton(*short, button.Name) { // its server may have it
+			last.Buttons = []answer.Button{button}
+		}
 	}
 	short.AddParagraph(ops.Unknown, unknownLines(unknown)...)
+}
+
+func hasSectionButton(view answer.View, name string) bool {
+	return slices.ContainsFunc(view.Parts, func(p answer.Part) bool {
+		return p.Section != nil && slices.ContainsFunc(p.Section.Buttons, func(b answer.Button) bool { return b.Name == name })
+	})
 }
 
 func addUnreadDatabases(short *answer.View, unread []Report) {
