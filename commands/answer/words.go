@@ -71,7 +71,12 @@ func ReasonSuffix(reason string) string {
 	if strings.TrimSpace(reason) == "" {
 		return "."
 	}
-	return ": " + InCurlyQuotes(reason) + "."
+
+	quoted := ": " + InCurlyQuotes(reason)
+	if strings.HasSuffix(quoted, ".”") || strings.HasSuffix(quoted, "?”") || strings.HasSuffix(quoted, "!”") {
+		return quoted
+	}
+	return quoted + "."
 }
 
 // EndSentenceWithSpace adds a full stop if there is none, and a space. It returns "" for an empty sentence.

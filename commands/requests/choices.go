@@ -168,7 +168,9 @@ func FindButtonCall(r approval.Request, button string) ops.CommandCall {
 	switch {
 	case retryName != "" && strings.EqualFold(button, retryName):
 		call := ops.ParseCommandCall(r.EncodedCall)
-		call.Reason = r.Reason
+		if !r.Requester.IsDbbot() { // the reason of a scheduled request is its schedule
+			call.Reason = r.Reason
+		}
 		return call
 	case IsPlanButton(button):
 		return command.NewCall("request", r.ID.String())
