@@ -99,7 +99,7 @@ func (l *listener) submit(t *testing.T, line, text string) {
 		l.world.callPage(t, "view", map[string]any{"as": l.user, "view_id": form.ID, "event": "submit", "state": state}, &answer)
 		if fault := answer.Errors[b.BlockID]; fault != "" {
 			h := pageEvent{event: "view"}
-			h.View.Blocks, _ = json.Marshal(map[string]string{"text": fault}) // a map of strings can always be encoded
+			h.View.Blocks, _ = json.Marshal([]map[string]string{{"text": fault}}) // strings can always be encoded
 			h.View.ID = form.ID
 			l.mu.Lock()
 			l.queued[laneForm] = append(l.queued[laneForm], h)

@@ -14,6 +14,8 @@ import (
 
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+
+	"github.com/redis/go-redis/v9"
 )
 
 // Conversations are the files testdata/*.txt: people of different roles talk to dbbot through the whole wiring and the
@@ -42,7 +44,8 @@ import (
 //	{shop} in any text is what its database is called on the server, {slow} the id of its slowest statement, {today} the date
 //	2 days pass for "backup shop"            a minute begins | the clock stands still
 //
-// Lines that begin with four spaces go on with the text above. "…" stands for anything, on one line or several.
+// Lines that begin with four spaces go on with the text above. "…" stands for anything, on one line or several. A text is
+// what a person sees, without the buttons. Details changes an answer ("again"), and Show plan brings a new private message.
 //
 // Those that are about sharing are held with two replicas of dbbot that share PostgreSQL and Redis, all others with one;
 // with DBBOT_TEST_ALL=1 all are held with both. Where one replica migrates or backs up, it reaches PostgreSQL through the
@@ -61,7 +64,7 @@ func TestScriptedSlackConversationsGetExpectedReplies(t *testing.T) {
 					clustertest.SkipIfShort(t)
 				}
 				databases := programtest.TakeDatabases(t)
-				with := conversationWorld(t, filepath.Base(file), databases)
+				with := conversationWorld(t, filepath.Base(file), databases, replicas)
 				c := &conversation{
 					t: t, channel: "C0ORDERS",
 					world: newWorld(t, databases, replicas, with, func(w *world) {
@@ -167,7 +170,23 @@ func (c *conversation) playFile(file string) {
 	c.t.Helper()
 	for _, step := range readSteps(c.t, file) {
 		c.line = fmt.Sprintf("%s:%d: %s", file, step.line, step.text)
+		c.resetRateLimits()
 		c.playStep(c.expandPlaceholders(step.text))
+	}
+}
+
+// resetRateLimits forgets how many commands people have sent, because a script types faster than dbbot allows a person.
+func (c *conversation) resetRateLimits() {
+	c.t.Helper()
+	client := redis.NewClient(&redis.Options{Addr: strings.TrimPrefix(c.world.redis, "redis://")})
+	defer client.Close()
+
+	keys, err := client.Keys(c.t.Context(), "rate:*").Result()
+	if err == nil && len(keys) > 0 {
+		err = client.Del(c.t.Context(), keys...).Err()
+	}
+	if err != nil {
+		c.t.Fatalf("%s\n%v", c.line, err)
 	}
 }
 

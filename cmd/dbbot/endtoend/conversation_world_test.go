@@ -1,15 +1,17 @@
 package endtoend
 
 import (
+	"os"
 	"strings"
 	"testing"
 
+	"github.com/dbbot/dbbot/cmd/dbbot/config/configtest"
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
 // conversationWorld returns what a conversation needs: its configuration, and often a shop.
-func conversationWorld(t *testing.T, name string, databases programtest.Databases) (with func(*world)) {
+func conversationWorld(t *testing.T, name string, databases programtest.Databases, replicas int) (with func(*world)) {
 	t.Helper()
 	with = func(*world) {}
 	switch {
@@ -75,6 +77,12 @@ func conversationWorld(t *testing.T, name string, databases programtest.Database
 		}
 	case name == "usergroups.txt":
 		with = func(w *world) { w.file = "testdata/usergroups.yml" }
+	case name == "watch.txt" && replicas > 1: // replicas share the answers behind buttons through Redis
+		withoutRedis, err := os.ReadFile("testdata/watch.yml")
+		if err != nil {
+			t.Fatal(err)
+		}
+		with = func(w *world) { w.file = configtest.WriteFile(t, string(withoutRedis)+`redis: {url: "${REDIS_URL}"}`) }
 	case name == "watch.txt":
 		with = func(w *world) { w.file = "testdata/watch.yml" }
 	case strings.HasPrefix(name, "migrate_"), strings.HasPrefix(name, "run_"), name == "indexes.txt":

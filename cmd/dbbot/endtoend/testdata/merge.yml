@@ -9,12 +9,17 @@ policy:
     operate: {allow: [engineers]}
     change: {allow: [engineers], approve: {by: [leads], count: 1, within: 30m}}
     destroy: {allow: [engineers, leads], approve: {by: [leads], count: 1, within: 15m}}
+  - environments: [staging]
+    read: {allow: [everyone]}
 databases:
   - name: shop
     environment: production
     url: ${SHOP_URL}
     channel: C0ORDERS
     migrations: {tool: golang-migrate, dir: db, git: {url: "${SHOP_REPOSITORY}", quiet: ${SHOP_QUIET}}}
+  - name: reporting
+    environment: staging
+    url: ${REPORTING_URL}
 state: {url: "${DBBOT_STATE_URL}"}
 redis: {url: "${REDIS_URL}"}
 audit: {key: "${DBBOT_AUDIT_KEY}"}

@@ -8,14 +8,19 @@ policy:
     operate: {allow: [engineers, leads]}
     change: {allow: [engineers], approve: {by: [leads], count: 1, within: 30m}}
     destroy: {allow: [engineers, leads], approve: {by: [leads], count: 1, within: 15m}}
+  - environments: [staging]
+    read: {allow: [everyone]}
 databases:
   - name: shop
     environment: production
     url: ${SHOP_URL}
     channel: C0ORDERS
     migrations: {tool: golang-migrate, dir: db, git: {url: "${SHOP_REPOSITORY}", quiet: ${SHOP_QUIET}}}
+  - name: reporting
+    environment: staging
+    url: ${REPORTING_URL}
 apps:
-  - {name: web, release: after migrations, vercel: {project: shop-web}}
+  - {name: web, database: shop, release: after migrations, vercel: {project: shop-web}}
 platform:
   vercel: {team: team_shop, api: "${VERCEL_API}"}
 state: {url: "${DBBOT_STATE_URL}"}

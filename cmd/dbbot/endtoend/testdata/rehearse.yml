@@ -9,6 +9,8 @@ policy:
     operate: {allow: [engineers]}
     change: {allow: [engineers], approve: {by: [leads], count: 1, within: 30m}}
     destroy: {allow: [engineers, leads], approve: {by: [leads], count: 1, within: 15m}}
+  - environments: [staging]
+    read: {allow: [everyone]}
 databases:
   - name: shop
     environment: production
@@ -23,6 +25,9 @@ databases:
       notify: "${SHOP_NOTIFY}"
       keep: {last: 2}
       verify: each
+  - name: reporting
+    environment: staging
+    url: ${REPORTING_URL}
 state: {url: "${DBBOT_STATE_URL}"}
 redis: {url: "${REDIS_URL}"}
 audit: {key: "${DBBOT_AUDIT_KEY}"}

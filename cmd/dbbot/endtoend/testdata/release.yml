@@ -8,6 +8,8 @@ policy:
     operate: {allow: [engineers]}
     change: {allow: [engineers], approve: {by: [leads], count: 1, within: 30m}}
     destroy: {allow: [engineers, leads], approve: {by: [leads], count: 1, within: 15m}}
+  - environments: [staging]
+    read: {allow: [everyone]}
 databases:
   - name: shop
     environment: production
@@ -17,8 +19,11 @@ databases:
     channel: C0ORDERS
     migrations: {tool: "${SHOP_TOOL}", dir: "${SHOP_MIGRATIONS}"}
     backup: {store: "file://${SHOP_STORE}", verify: each}
+  - name: reporting
+    environment: staging
+    url: ${REPORTING_URL}
 apps:
-  - {name: web, env: [DATABASE_URL, SESSION_SECRET, CHECKOUT_URL], sentry: shop-web, vercel: {project: shop-web}}
+  - {name: web, database: shop, env: [DATABASE_URL, SESSION_SECRET, CHECKOUT_URL], sentry: shop-web, vercel: {project: shop-web}}
 platform:
   vercel: {team: team_shop, api: "${VERCEL_API}"}
   sentry: {organization: shop, url: "${SENTRY_URL}"}
