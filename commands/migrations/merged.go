@@ -118,6 +118,9 @@ func (t Tools) RehearsedMergedMigrationsView(ctx context.Context, m MergedMigrat
 	view := command.WithoutButtons(*preview.shortPlanView(preview.planView(), command.UnrestrictedAsker))
 	view.Title = "Merged: " + view.Title
 	view.Lead = answer.Textf("This has not run on %v yet.", target)
+	if c := preview.Set.Commit; c != nil { // the first note ends with the commit's id
+		view.Notes[0] = answer.Textf("%v %s by %s", view.Notes[0], answer.InCurlyQuotes(c.Subject), c.Author)
+	}
 
 	plan := command.CallButton(command.DatabaseCall("migrate plan", m.target.Database))
 	view.Buttons = []answer.Button{plan}
