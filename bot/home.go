@@ -325,6 +325,7 @@ func (h homeRequests) parts() (parts []answer.Part) {
 		parts = append(parts, answer.Part{Section: &answer.Section{Title: g.title}})
 		for _, row := range g.rows[:min(len(g.rows), maxRequestsPerGroup)] {
 			section := requests.RequestSection(row.request, "")
+			section.Title = requests.NumberedTitle(row.request)
 			section.Buttons = h.buttons(row)
 			parts = append(parts, answer.Part{Section: &section})
 		}

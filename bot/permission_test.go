@@ -50,7 +50,10 @@ func TestPermittedCommandReachesItsTools(t *testing.T) {
 	if got := w.askQuestion("U0ANA", "ping"); !strings.Contains(got, "went wrong") {
 		t.Errorf("reply to ping = %s, want the internal error that the empty tools cause", got)
 	}
-	if got := w.askQuestion("U0LEE", "whoami"); !strings.Contains(got, "read: no. "+onlyEngineers) {
-		t.Errorf("reply to whoami = %s, want that only engineers can read", got)
+	if got := w.askQuestion("U0LEE", "whoami"); !strings.Contains(got, "You cannot ask questions.") {
+		t.Errorf("reply to whoami = %s, want that Lee cannot read", got)
+	}
+	if got := w.responder.lastPost.FullView.FormatText(); !strings.Contains(got, "read: no. "+onlyEngineers) {
+		t.Errorf("details of whoami = %s, want that only engineers can read", got)
 	}
 }

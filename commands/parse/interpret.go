@@ -37,7 +37,6 @@ func (c CommandSet) beginsWithCommand(words []Word, path string) bool {
 // chooseCommand first looks for commands that the words name exactly. If none of them accepts the other words as arguments, it
 // chooses the most likely meaning.
 func (c CommandSet) chooseCommand(words []Word) (command.BoundCall, error) {
-	mayBeStatement := len(words) == 1 || slices.ContainsFunc(words, func(w Word) bool { return w.Quoted })
 	matches := c.findMatches(words)
 	if bound, isProblem, err := c.interpretProblem(words, matches); isProblem {
 		return bound, err
@@ -46,7 +45,7 @@ func (c CommandSet) chooseCommand(words []Word) (command.BoundCall, error) {
 		if m.Path == "help" {
 			return isCallForHelp(m.RemainingWords) || m.isPath && describesProblem(m.RemainingWords)
 		}
-		return m.Path == "run" && !mayBeStatement // "run the migration"
+		return m.Path == "run" && !mayHaveStatement(words) // "run the migration"
 	})
 	questions := ops.Filter(matches, func(m phraseMatch) bool { return !m.IsChange })
 	if len(questions) > 0 && slices.Contains(questionStartWords, strings.ToLower(words[0].Text)) { // "did my migration run?"

@@ -67,6 +67,9 @@ type phraseMatch struct {
 func (c CommandSet) findMatches(words []Word) (matches []phraseMatch) {
 	stems, isTypo := c.correctedStems(words)
 	for _, p := range c.phraseTable {
+		if c.commands[p.commandIndex].Path == command.QueryInfo.Path && !mayHaveStatement(words) {
+			continue // "which query is slow?"
+		}
 		if r, ok := p.matchWords(words, stems, isTypo); ok {
 			r.Command = c.commands[p.commandIndex]
 			r.score += c.targetScoreBonus(r)
@@ -81,6 +84,12 @@ func (c CommandSet) findMatches(words []Word) (matches []phraseMatch) {
 		return cmp.Or(cmp.Compare(b.score, a.score), cmp.Compare(a.startIndex, b.startIndex))
 	})
 	return matches
+}
+
+// mayHaveStatement reports whether the words can be a command with a statement, which is quoted by now, or the command
+// alone.
+func mayHaveStatement(words []Word) bool {
+	return len(words) == 1 || slices.ContainsFunc(words, func(w Word) bool { return w.Quoted })
 }
 
 // containsWords reports whether the phrase has all words of another phrase.

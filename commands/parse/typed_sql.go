@@ -54,7 +54,7 @@ func (c CommandSet) quoteTypedSQL(line string) string {
 		return line
 	}
 	typed := c.splitTypedSQL(verb, parts[4]+parts[7]+parts[8], parts[3]+parts[6])
-	if verb != "explain" && c.isQuery(typed.sql) {
+	if verb != "explain" && c.isQuery(verb, typed.sql) {
 		verb, typed.reason = command.QueryInfo.Path, ""
 	}
 
@@ -67,13 +67,17 @@ func (c CommandSet) quoteTypedSQL(line string) string {
 	return prefix + verb + " " + command.QuoteText(typed.sql) + typed.database + typed.reason
 }
 
-// isQuery reports whether /db query is the command for a statement. For ending a session, /db run names a better one.
-func (c CommandSet) isQuery(sql string) bool {
-	if c.indexOf(command.QueryInfo.Path) < 0 {
+// isQuery reports whether a statement is meant to return rows. A SELECT can also be maintenance or end a session, and
+// one after "run" that reads no table is usually there to call a function.
+func (c CommandSet) isQuery(verb, sql string) bool {
+	statement, err := query.Parse(sql)
+	if err != nil || c.indexOf(command.QueryInfo.Path) < 0 {
 		return false
 	}
-	statement, err := query.Parse(sql)
-	return err == nil && !statement.Calls("pg_cancel_backend") && !statement.Calls("pg_terminate_backend")
+
+	endsSession := statement.Calls("pg_cancel_backend") || statement.Calls("pg_terminate_backend")
+	isMaintenance := script.Parse([]byte(sql)).Statements[0].Kind() != script.KindReads
+	return !endsSession && !isMaintenance && (verb != "run" || !statement.OnlyCallsFunctions())
 }
 
 // typedSQL is a statement and what people typed around it. database and reason are empty, or begin with a space.

@@ -69,6 +69,11 @@ func CardTitle(r approval.Request) string {
 	return StateEmoji[r.State] + " " + parseStoredViews(r).formatTitle()
 }
 
+// NumberedTitle is CardTitle with the request's number, for a place without small print.
+func NumberedTitle(r approval.Request) string {
+	return fmt.Sprintf("%s %s %s", StateEmoji[r.State], r.ID, parseStoredViews(r).formatTitle())
+}
+
 // ListParagraph is a request in a short list: its title, then its people and its time. link leads to its card, or is empty.
 func ListParagraph(r approval.Request, link string) *answer.Section {
 	facts := []answer.Text{describeNumberAndPeople(r)}

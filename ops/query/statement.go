@@ -111,6 +111,9 @@ func (s *Statement) collectNames(node any) {
 // Calls reports whether the statement names a function.
 func (s Statement) Calls(function string) bool { return slices.Contains(s.functions, function) }
 
+// OnlyCallsFunctions reports whether the statement calls a function and reads no table.
+func (s Statement) OnlyCallsFunctions() bool { return len(s.functions) > 0 && len(s.relations) == 0 }
+
 // WithoutConstants returns the statement with $1, $2 and so on instead of its constants, and without comments, which
 // may contain the same values.
 func (s Statement) WithoutConstants() string {

@@ -40,8 +40,8 @@ func TestEachAlarmConditionIsDetectedOnRealServer(t *testing.T) {
 		found := map[alarm.Condition]string{}
 		status := reader.Status(t.Context(), "orders")
 		observations := (incidents.Tools{}).ObserveStatus(status)
-		if len(observations) != 8 {
-			t.Fatalf("got %d observations, want 8: %+v; %v", len(observations), observations, status.Down)
+		if len(observations) != 9 {
+			t.Fatalf("got %d observations, want 9: %+v; %v", len(observations), observations, status.Down)
 		}
 		for _, s := range observations {
 			if s.Problem != "" {

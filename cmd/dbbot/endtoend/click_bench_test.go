@@ -29,7 +29,7 @@ func BenchmarkApprovalClickToCardUpdate(b *testing.B) {
 			b.Fatal(err)
 		}
 		w.callPage(b, "say", map[string]any{"as": []string{"U0ANA", "U0BEN"}[n%2], "channel": "C0ORDERS", "text": fmt.Sprintf("/db terminate %d reporting", pid)}, nil)
-		channel, pending := laneChannel.inChannel("C0ORDERS"), fmt.Sprintf("…terminate %d …pending…", pid)
+		channel, pending := laneChannel.inChannel("C0ORDERS"), fmt.Sprintf("…session %d …pending…", pid)
 		lee.waitForText(b, channel, "the card", pending)
 		ana.waitForText(b, channel, "the card", pending)
 		press := lee.findButton("Approve")

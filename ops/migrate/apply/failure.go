@@ -205,7 +205,7 @@ var (
 	quotedValue = lazyregexp.New(`"[^"]*("|$)`)
 	// literalInMessage matches a string of the file at which the parser failed. It also matches a word with an apostrophe, which begins no string.
 	literalInMessage = lazyregexp.New(`\pL{2}'\pL|\pLs' |'(?:[^']|'')*(?:'|$)|\$\w*\$(?s:.*)`)
-	// raiseFormat matches the format strings of RAISE in a PL/pgSQL body.
+	// raiseFormat matches the format strings of RAISE in the body of a function.
 	raiseFormat = lazyregexp.New(`(?i)\braise\s+(?:[a-z]+\s+)?'((?:[^']|'')+)'`)
 )
 
