@@ -133,19 +133,19 @@ func TestHomeTabGroupsRequestsByThePersonsRole(t *testing.T) {
 	l.newRequest(t, func(r *approval.Request) { r.EncodedCall, r.Plan, r.Requester = "up orders 8", []byte("8"), lee })
 	ended := l.newRequest(t, func(r *approval.Request) { r.EncodedCall, r.Plan = "up orders 9", []byte("9") })
 	l.applyTransition(ended, voteTransition(mia, false, "no"))
-	expectEqual(t, "ana", l.openTab("U0ANA"), "Nothing to approve\nYour requests\n✋ #1 up orders [Withdraw]\nRecent\n⛔ #3 up orders 9"+homeTabFooter)
-	expectEqual(t, "lee", l.openTab("U0LEE"), "1 request to approve\nTo approve\n✋ #1 up orders [Approve] [Reject] [Show plan]\nYour requests\n✋ #2 up orders 8 [Withdraw]\nRecent\n⛔ #3 up orders 9"+homeTabFooter)
-	expectEqual(t, "mia", l.openTab("U0MIA"), "2 requests to approve\nTo approve\n✋ #2 up orders 8 [Approve] [Reject] [Show plan]\n✋ #1 up orders [Approve] [Reject] [Show plan]\nRecent\n⛔ #3 up orders 9"+homeTabFooter)
-	expectEqual(t, "ben decides nothing", l.openTab("U0BEN"), "Nothing to approve\nRecent\n⛔ #3 up orders 9"+homeTabFooter)
+	expectEqual(t, "ana", l.openTab("U0ANA"), "Nothing to approve\nYour requests\n✋ #1 Up orders [Withdraw]\nRecent\n⛔ #3 Rejected: Up orders 9"+homeTabFooter)
+	expectEqual(t, "lee", l.openTab("U0LEE"), "1 request to approve\nTo approve\n✋ #1 Up orders [Approve] [Reject] [Show plan]\nYour requests\n✋ #2 Up orders 8 [Withdraw]\nRecent\n⛔ #3 Rejected: Up orders 9"+homeTabFooter)
+	expectEqual(t, "mia", l.openTab("U0MIA"), "2 requests to approve\nTo approve\n✋ #2 Up orders 8 [Approve] [Reject] [Show plan]\n✋ #1 Up orders [Approve] [Reject] [Show plan]\nRecent\n⛔ #3 Rejected: Up orders 9"+homeTabFooter)
+	expectEqual(t, "ben decides nothing", l.openTab("U0BEN"), "Nothing to approve\nRecent\n⛔ #3 Rejected: Up orders 9"+homeTabFooter)
 
 	l.applyTransition(first, voteTransition(mia, true, ""))
 	l.claimAndStart(first)
 	l.redrawTabs(t)
-	expectEqual(t, "ana, while it runs", l.tabs.formatTab("U0ANA"), "Nothing to approve\nRunning or next\n⏳ #1 up orders [Cancel]\nRecent\n⛔ #3 up orders 9"+homeTabFooter)
-	expectEqual(t, "ben sees it too", l.tabs.formatTab("U0BEN"), "Nothing to approve\nRunning or next\n⏳ #1 up orders\nRecent\n⛔ #3 up orders 9"+homeTabFooter)
+	expectEqual(t, "ana, while it runs", l.tabs.formatTab("U0ANA"), "Nothing to approve\nRunning or next\n⏳ #1 Running: Up orders [Cancel]\nRecent\n⛔ #3 Rejected: Up orders 9"+homeTabFooter)
+	expectEqual(t, "ben sees it too", l.tabs.formatTab("U0BEN"), "Nothing to approve\nRunning or next\n⏳ #1 Running: Up orders\nRecent\n⛔ #3 Rejected: Up orders 9"+homeTabFooter)
 	l.applyTransition(first, finishTransition(approval.Succeeded, "", nil))
 	l.redrawTabs(t)
-	expectEqual(t, "ana, afterwards", l.tabs.formatTab("U0ANA"), "Nothing to approve\nRecent\n⛔ #3 up orders 9\n✅ #1 up orders"+homeTabFooter)
+	expectEqual(t, "ana, afterwards", l.tabs.formatTab("U0ANA"), "Nothing to approve\nRecent\n⛔ #3 Rejected: Up orders 9\n✅ #1 Done: Up orders"+homeTabFooter)
 }
 
 // Somebody who has approved already can only reject.
@@ -153,7 +153,7 @@ func TestHomeTabOffersOnlyRejectAfterOwnApproval(t *testing.T) {
 	l := newHomeFixture(t)
 	id := l.newRequest(t, func(r *approval.Request) { r.RequiredApprovals.Count = 2 })
 	l.applyTransition(id, voteTransition(lee, true, ""))
-	if got := l.openTab("U0LEE"); !strings.Contains(got, "✋ #1 up orders [Reject] [Show plan]\n") {
+	if got := l.openTab("U0LEE"); !strings.Contains(got, "✋ #1 Up orders [Reject] [Show plan]\n") {
 		t.Errorf("home tab = %s, want #1 with only Reject", got)
 	}
 }
@@ -169,7 +169,7 @@ func TestHomeTabButtonsWorkOnlyForTheirOwner(t *testing.T) {
 	}
 	expectEqual(t, "lee", l.pressButtonAt("U0LEE", "approve", token, Location{Team: testTeam}), "")
 	l.redrawTabs(t)
-	if got := l.tabs.formatTab("U0LEE"); !strings.Contains(got, "Running or next\n👍 #1 up orders\n") && !strings.Contains(got, "👍 #1 up orders [Reject]") {
+	if got := l.tabs.formatTab("U0LEE"); !strings.Contains(got, "Running or next\n👍 #1 Approved: Up orders\n") && !strings.Contains(got, "👍 #1 Approved: Up orders [Reject]") {
 		t.Errorf("home tab = %s, want #1 as approved", got)
 	}
 }
@@ -230,7 +230,7 @@ func TestHomeTabShowsRemainingPartsOrRetriesIfDependencyFails(t *testing.T) {
 			}
 			return nil
 		}
-		if got := l.openTab("U0LEE"); strings.Contains(got, "[") || !strings.Contains(got, "✋ #1 up orders") {
+		if got := l.openTab("U0LEE"); strings.Contains(got, "[") || !strings.Contains(got, "✋ #1 Up orders") {
 			t.Errorf("home tab = %s, want #1 without buttons", got)
 		}
 	})
@@ -245,7 +245,7 @@ func TestHomeTabShowsRemainingPartsOrRetriesIfDependencyFails(t *testing.T) {
 		}
 		l.tabs.err = nil
 		l.redrawTabs(t)
-		if got := l.tabs.formatTab("U0LEE"); !strings.Contains(got, "👍 #1 up orders [Reject]") {
+		if got := l.tabs.formatTab("U0LEE"); !strings.Contains(got, "👍 #1 Approved: Up orders [Reject]") {
 			t.Errorf("home tab = %s, want #1 as approved", got)
 		}
 	})
