@@ -66,3 +66,10 @@ func TestDropTableCascadeWarnsIfViewDependsOnTable(t *testing.T) {
 		}
 	}
 }
+
+func TestConflictingRowsAreCountedAfterBlockThatOnlyChecks(t *testing.T) {
+	const sql = "DO $$ BEGIN IF false THEN RAISE 'no'; END IF; END $$; ALTER TABLE small ALTER note SET NOT NULL"
+	if got := WorstUnallowedLevel(findingsOfRule("rows-in-the-way", checkFiles(sampleFacts(), sql))); got != Severe {
+		t.Errorf("got %q, want %q", got, Severe)
+	}
+}

@@ -59,7 +59,9 @@ func parseDoBlock(s Statement) (statements []Statement) {
 		statements = append(statements, part)
 	}
 	s.OnlyEvaluates = !dynamicBlock.MatchString(tree)
-	if len(statements) == 0 || !s.OnlyEvaluates || strings.Contains(tree, `"PLpgSQL_stmt_perform"`) {
+	runsOtherCode := !s.OnlyEvaluates || strings.Contains(tree, `"PLpgSQL_stmt_perform"`)
+	s.OnlyChecks = !runsOtherCode && isConditional && strings.Contains(tree, `"PLpgSQL_stmt_raise"`)
+	if len(statements) == 0 || runsOtherCode {
 		statements = append(statements, s)
 	}
 	return statements

@@ -176,7 +176,7 @@ func (s *State) Apply(statement script.Statement, index int) {
 	if sqltree.IsTransactionBoundary(n) {
 		s.restoreSessionAfterTransaction()
 	}
-	s.runsCode = s.runsCode || runsUnknownCode(n) || statement.MovesPartitionRows
+	s.runsCode = s.runsCode || runsUnknownCode(n) && !statement.OnlyChecks || statement.MovesPartitionRows
 	s.addsExtension = s.addsExtension || n.GetCreateExtensionStmt() != nil
 	s.trackNewNames(n)
 	if !sqltree.UsesPlanner(n) {
