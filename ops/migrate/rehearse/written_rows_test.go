@@ -12,7 +12,7 @@ import (
 func TestLintCountsRowsThatWritesWouldMakeInvalid(t *testing.T) {
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
-	clustertest.Exec(t, url, `CREATE TABLE users (id uuid PRIMARY KEY, email varchar(50) NOT NULL UNIQUE, age int CONSTRAINT adult CHECK (age >= 18), kind text, password text CHECK (password <> ''))`,
+	clustertest.Exec(t, url, `CREATE TABLE users (id uuid PRIMARY KEY, email varchar(50) NOT NULL UNIQUE, age int CONSTRAINT adult CHECK (age >= 18), kind text, password text CHECK (length(password) > 8))`,
 		"CREATE TABLE carts (id bigserial PRIMARY KEY, owner uuid REFERENCES users, gone uuid REFERENCES users (id) ON DELETE CASCADE)",
 		"CREATE TABLE plans (code text, region text, price int, PRIMARY KEY (code, region))", "INSERT INTO plans VALUES ('free', 'eu', 0), ('pro', 'eu', 5)",
 		"INSERT INTO users SELECT ('00000000-0000-0000-0000-' || lpad(i::text, 12, '0'))::uuid, 'u' || i || '@x.org', 20 + i FROM generate_series(1, 50) i",
@@ -36,7 +36,7 @@ func TestLintCountsRowsThatWritesWouldMakeInvalid(t *testing.T) {
 		"UPDATE users SET age = age - 5, kind = 'a' WHERE age < 30":                                                "severe 2 rows of users conflict: adult refuses their new values.",
 		"UPDATE users SET age = 40 WHERE age = 21":                                                                 "severe 1 row of users conflicts: kind_there refuses their new values.",
 		"UPDATE users SET email = NULLIF(email, 'u7@x.org'), kind = 'b'":                                           "severe 1 row of users conflicts: email must not be NULL.",
-		"UPDATE users SET password = '', kind = 'b' WHERE age = 21":                                                "severe 1 row of users conflicts: users_password_check refuses their new values.",
+		"UPDATE users SET password = 'hunter2', kind = 'b' WHERE age = 21":                                         "severe 1 row of users conflicts: users_password_check refuses their new values.",
 	} {
 		step, reported := parseSteps(sql), ""
 		for _, f := range lint.Check(step, readPlanFacts(t, url, step)) {
