@@ -100,7 +100,8 @@ func (a apiOperation) checkRequest(tb testing.TB, route string, query url.Values
 			tb.Errorf("%s was called without %s, want all required parameters", route, name)
 		}
 	}
-	if a.Body == nil && len(body) > 0 {
+	isEmpty := len(body) == 0 || string(body) == "{}" // Vercel's command line sends {} where its description has no body
+	if a.Body == nil && !isEmpty {
 		tb.Errorf("%s got a body, want none", route)
 	} else if a.Body != nil {
 		checkSchema(tb, route+": its body", a.Body, parseJSON(body))

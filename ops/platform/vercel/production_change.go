@@ -112,12 +112,13 @@ func (p *Project) ChangeProduction(ctx context.Context, m ProductionChange, repo
 
 func (p *Project) requestChange(ctx context.Context, project string, m ProductionChange) error {
 	path := url.PathEscape(project) + "/" + string(m.Kind) + "/" + url.PathEscape(m.DeploymentID)
+	body := struct{}{} // Vercel's command line sends an empty object, and calls it required
 	if m.Kind == Promote {
-		return p.service.SendChange(ctx, http.MethodPost, "/v10/projects/"+path, nil, nil)
+		return p.service.SendChange(ctx, http.MethodPost, "/v10/projects/"+path, nil, body)
 	}
 	note := []rune(strings.Join(strings.Fields(m.Note), " "))
 	note = note[:min(len(note), maxNoteLength)]
-	return p.service.SendChange(ctx, http.MethodPost, "/v1/projects/"+path, url.Values{"description": {string(note)}}, nil)
+	return p.service.SendChange(ctx, http.MethodPost, "/v1/projects/"+path, url.Values{"description": {string(note)}}, body)
 }
 
 // WaitForChange checks the project until the change has ended or the time is over. The error is that of the last check.
@@ -125,7 +126,7 @@ func (p *Project) WaitForChange(ctx context.Context, m ProductionChange, report 
 	status = ChangeRunning
 	for startedAt := time.Now(); ; {
 		var current Production
-		current, err = p.readProject(ctx)
+		current, err = p.ReadProduction(ctx)
 		if err == nil {
 			status = m.findStatus(current)
 		}

@@ -61,7 +61,7 @@ const (
 type Production struct {
 	ProjectID            string
 	ProjectName          string
-	Domain               string // the first domain that does not belong to Vercel; may be empty
+	Domain               string // points to the live deployment; may be empty
 	LiveDeployment       string // id of the live deployment; may be empty
 	DeploysAutomatically bool
 	LastChange           LastChange // zero if there was none
@@ -141,31 +141,23 @@ func (d Deployment) BuiltAt() time.Time {
 	return d.ReadyAt
 }
 
-// ReadProduction reads the project. It also asks which deployment the domain shows, because the project's own answer may be outdated.
+// ReadProduction reads the project, and the deployment that its production domain points to.
 func (p *Project) ReadProduction(ctx context.Context) (Production, error) {
 	production, err := p.readProject(ctx)
-	if err != nil || production.Domain == "" {
+	if err != nil {
 		return production, err
 	}
-	var shown struct{ ID rest.LenientText }
-	path := "/v13/deployments/" + url.PathEscape(production.Domain)
-	if err := p.service.Get(ctx, path, nil, &shown); err == nil && shown.ID != "" {
-		production.LiveDeployment = string(shown.ID)
-	}
-	return production, nil
+
+	production.Domain, production.LiveDeployment, err = p.findLiveDeployment(ctx)
+	return production, err
 }
 
+// readProject leaves out the domain and the live deployment.
 func (p *Project) readProject(ctx context.Context) (Production, error) {
 	var answer struct {
 		ID, Name                rest.LenientText
 		AutoAssignCustomDomains *bool
-		Targets                 struct {
-			Production struct {
-				ID    rest.LenientText
-				Alias []rest.LenientText
-			}
-		}
-		LastAliasRequest struct {
+		LastAliasRequest        struct {
 			FromDeploymentID, ToDeploymentID, JobStatus, Type rest.LenientText
 			RequestedAt                                       rest.UnixMillisTime
 		}
@@ -174,9 +166,9 @@ func (p *Project) readProject(ctx context.Context) (Production, error) {
 	if err := p.service.Get(ctx, "/v9/projects/"+url.PathEscape(p.name), nil, &answer); err != nil {
 		return Production{}, p.explainNotFound(err)
 	}
-	last, target := answer.LastAliasRequest, answer.Targets.Production
+	last := answer.LastAliasRequest
 	return Production{
-		ProjectID: string(answer.ID), ProjectName: string(answer.Name), LiveDeployment: string(target.ID), Domain: findOwnDomain(target.Alias),
+		ProjectID: string(answer.ID), ProjectName: string(answer.Name),
 		DeploysAutomatically: answer.AutoAssignCustomDomains == nil || *answer.AutoAssignCustomDomains,
 		LastChange: LastChange{
 			Kind: ChangeKind(last.Type), From: string(last.FromDeploymentID), To: string(last.ToDeploymentID),
@@ -184,17 +176,6 @@ func (p *Project) readProject(ctx context.Context) (Production, error) {
 		},
 		RollbackNote: rest.PrintableFirstLine(string(answer.RollbackDescription.Description), maxErrorLength),
 	}, nil
-}
-
-// findOwnDomain returns the first domain that belongs to the team. Vercel's own domains belong to a deployment or a branch and may not
-// follow a change.
-func findOwnDomain(domains []rest.LenientText) string {
-	for _, domain := range domains {
-		if !strings.HasSuffix(string(domain), ".vercel.app") {
-			return string(domain)
-		}
-	}
-	return ""
 }
 
 // explainNotFound says which project is missing if Vercel answers 404.

@@ -21,8 +21,8 @@ type Vercel struct {
 	Team     string // id
 	TeamSlug string // the team's name in URLs, which every request accepts instead of the id (github.com/vercel/sdk)
 	Project  string // name; the id is the name with the prefix prj_
-	Domain   string
-	Hobby    bool // the Hobby plan allows a rollback only to the previous deployment
+	Domain   string // the team's own domain; may be empty
+	Hobby    bool   // the Hobby plan allows a rollback only to the previous deployment
 
 	HasLongLogLines bool // many log lines do not fit into one answer
 
@@ -114,8 +114,10 @@ func (v *Vercel) DeploysAutomatically() bool {
 // ServeHTTP answers the emulated part of Vercel's API. The comments name the operations in github.com/vercel/sdk.
 func (v *Vercel) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	v.serveRoutes(w, r, vercelFault, v.checkRequest, map[string]operation{
-		"GET /v9/projects/{project}":                          v.getProject,         // `getProject`, as /v10/projects lists one
-		"PATCH /v9/projects/{project}":                        v.patchProject,       // `updateProject`
+		"GET /v9/projects/{project}":                          v.getProject,   // `getProject`, as /v10/projects lists one
+		"PATCH /v9/projects/{project}":                        v.patchProject, // `updateProject`
+		"GET /v9/projects/{project}/domains":                  v.listDomains,
+		"GET /v4/aliases/{alias}":                             v.getAlias,
 		"GET /v10/projects/{project}/env":                     v.getVariables,       // `filterProjectEnvs`
 		"GET /v1/env":                                         v.getSharedVariables, // `listSharedEnvVariable`
 		"GET /v7/deployments":                                 v.listBuilds,         // `getDeployments`
@@ -159,11 +161,8 @@ func (v *Vercel) checkRequest(r *http.Request) (status int, answer any) {
 
 func (v *Vercel) projectID() string { return "prj_" + v.Project }
 
-// findBuild finds a build by its id or host name, and the live build by the project's domain.
+// findBuild finds a build by its id or host name.
 func (v *Vercel) findBuild(name string) (Build, bool) {
-	if name == v.Domain {
-		name = v.liveID
-	}
 	i := slices.IndexFunc(v.builds, func(b Build) bool { return b.ID == name || v.hostOf(b) == name })
 	if i < 0 {
 		return Build{}, false

@@ -15,7 +15,8 @@ func unixMillis(t time.Time) any {
 	return t.UnixMilli()
 }
 
-// getProject also advances a running rollback or promotion.
+// getProject also advances a running rollback or promotion. targets.production is the newest build, even if it has
+// failed or waits. Vercel does not document this, but users of its API report it.
 func (v *Vercel) getProject(*http.Request) (int, any) {
 	answer := map[string]any{
 		"id": v.projectID(), "name": v.Project, "accountId": v.Team, "autoAssignCustomDomains": v.deploysAutomatically, "paused": false,
@@ -23,9 +24,9 @@ func (v *Vercel) getProject(*http.Request) (int, any) {
 		"protectionBypass": map[string]any{UnrequestedSecret: map[string]any{"scope": "automation-bypass"}},
 		"targets":          map[string]any{}, "lastAliasRequest": nil,
 	}
-	if live, ok := v.findBuild(v.liveID); ok {
-		production := v.summarizeBuild(live)
-		production["id"], production["alias"] = live.ID, []string{v.Project + ".vercel.app", v.Domain}
+	if len(v.builds) > 0 {
+		production := v.summarizeBuild(v.builds[0])
+		production["id"], production["alias"] = v.builds[0].ID, v.productionDomains()
 		answer["targets"] = map[string]any{"production": production}
 	}
 	if last := v.lastMove; last != nil {
