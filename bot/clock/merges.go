@@ -86,6 +86,9 @@ func (s *Scheduler) requestAndAnnounceMergedMigrations(ctx context.Context, stat
 	if m.Fingerprint == last.merged.Fingerprint && isExpired == last.isExpired {
 		return nil
 	}
+	if m.MergerErr != nil {
+		s.Log.Warn("could not find out who merged", "database", target.Database, "error", m.MergerErr)
+	}
 	if m.PendingCount > 0 && m.WaitReason == "" && !isExpired {
 		notice.requestID, err = s.createOrReplaceMigrateUpRequest(ctx, state, target, m, openRequest)
 		if _, isLate := errors.AsType[*approval.Refusal](err); isLate {

@@ -31,7 +31,9 @@ func (*FakeBranch) HasRecentAncestor(_ context.Context, commit, other string) (b
 	return CommitNumber(other) <= CommitNumber(commit), nil
 }
 
-func (*FakeBranch) FindVerifiedAuthorEmail(context.Context, migrate.Commit) string { return "" }
+func (*FakeBranch) FindVerifiedAuthorEmail(context.Context, migrate.Commit) (string, error) {
+	return "", nil
+}
 
 func (f *FakeBranch) ReadFolderOrLastKnown(_, at string) (fs.FS, migrate.Commit, error) {
 	files := fstest.MapFS{}

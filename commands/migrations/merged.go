@@ -20,6 +20,7 @@ type MergedMigrations struct {
 	PendingCount   int
 	OfferableSince time.Time // time of the newest commit, or of the release for which the migrations waited
 	MergerEmail    string    // e-mail address of the person who merged; empty if unknown, or if a failed migration needs attention first
+	MergerErr      error     // why GitHub did not say who merged
 	CommitSubject  string    // subject of the newest commit
 	Fingerprint    string    // changes when the card needs an update
 	WaitReason     string    // why the migrations wait for a release; empty if people can request them now
@@ -67,7 +68,7 @@ func (t Tools) CheckMergedMigrations(ctx context.Context, target ops.Target, las
 	m.Fingerprint = fmt.Sprintln(
 		s.Set.Commit.ID, m.CurrentVersion, migrate.Names(s.Status.Pending), s.Status.Failed, now.count, m.WaitReason, m.ReleaseIsLive)
 	if m.Fingerprint != last.Fingerprint && m.PendingCount > 0 && len(s.Status.Failed) == 0 {
-		m.MergerEmail = t.Databases[target.Database].Migrations.Repository.FindVerifiedAuthorEmail(ctx, *s.Set.Commit)
+		m.MergerEmail, m.MergerErr = t.Databases[target.Database].Migrations.Repository.FindVerifiedAuthorEmail(ctx, *s.Set.Commit)
 	}
 	return m, nil
 }

@@ -28,7 +28,9 @@ func (*fakeRepository) HasRecentAncestor(context.Context, string, string) (bool,
 	return true, nil
 }
 
-func (*fakeRepository) FindVerifiedAuthorEmail(context.Context, migrate.Commit) string { return "" }
+func (*fakeRepository) FindVerifiedAuthorEmail(context.Context, migrate.Commit) (string, error) {
+	return "", nil
+}
 
 func (*fakeRepository) Address() string { return "https://github.com/acme/shop" }
 

@@ -39,8 +39,8 @@ type Repository interface {
 	// HasRecentAncestor also returns true if both commits are the same.
 	HasRecentAncestor(ctx context.Context, commit, other string) (bool, error)
 	// FindVerifiedAuthorEmail returns the e-mail address of the person who put the commit on the branch, or "" if that person is not
-	// known for certain.
-	FindVerifiedAuthorEmail(ctx context.Context, c Commit) string
+	// known for certain. The error says why the repository's host gave no answer.
+	FindVerifiedAuthorEmail(ctx context.Context, c Commit) (string, error)
 }
 
 // Commit is the commit from which a folder was read.

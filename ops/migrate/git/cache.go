@@ -7,16 +7,13 @@ import (
 	"context"
 	"encoding/json"
 	"io/fs"
-	"net/url"
 	"os"
 	"path"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/platform/rest"
 )
 
 const (
@@ -140,41 +137,4 @@ func (r *Repository) saveToCache(dir, revision string, s folderSnapshot) {
 	if file.Close() != nil || err != nil || os.Rename(file.Name(), r.cacheFile(dir)) != nil {
 		_ = os.Remove(file.Name())
 	}
-}
-
-const mergerTimeout = 5 * time.Second
-
-type githubAccount struct{ Login string }
-
-// FindVerifiedAuthorEmail returns the author's address if GitHub confirms that the author also put the commit on the branch. The commit
-// alone proves nothing, since anybody can write any name into it. So nobody is the author in a repository that is not on GitHub.
-func (r *Repository) FindVerifiedAuthorEmail(ctx context.Context, c migrate.Commit) string {
-	host, path := r.hostAndPath()
-	if host == "" || r.Token == "" {
-		return ""
-	}
-	api := rest.Service{Name: "GitHub", BaseURL: "https://" + host + "/api/v3", Token: r.Token} // GitHub Enterprise Server
-	if host == "github.com" {
-		api.BaseURL = "https://api.github.com"
-	}
-	ctx, cancel := context.WithTimeout(ctx, mergerTimeout)
-	defer cancel()
-	var commit struct{ Author githubAccount }
-	var pushes []struct {
-		After string
-		Actor githubAccount
-	}
-	err := api.Get(ctx, "/repos/"+path+"/commits/"+c.ID, nil, &commit)
-	if err == nil {
-		err = api.Get(ctx, "/repos/"+path+"/activity", url.Values{"ref": {"refs/heads/" + c.Branch}}, &pushes)
-	}
-	if err != nil || commit.Author.Login == "" {
-		return ""
-	}
-	for _, push := range pushes {
-		if push.After == c.ID && strings.EqualFold(push.Actor.Login, commit.Author.Login) {
-			return c.Email
-		}
-	}
-	return ""
 }

@@ -1,6 +1,6 @@
 // Package git reads migration folders from a team's repository, at the head of a branch or at any commit. It runs git, but
-// checks nothing out, and its cache may be deleted at any time. Read cache.go first: it returns the newest known folder, and
-// asks GitHub who merged a commit. read.go queries the repository, and run.go runs git.
+// checks nothing out, and its cache may be deleted at any time. Read cache.go first: it returns the newest known folder.
+// read.go queries the repository, run.go runs git, and github.go calls GitHub's API.
 package git
 
 import (

@@ -38,18 +38,36 @@ func TestAuthorEmailIsVerifiedOnlyIfGitHubNamesAuthorAsMerger(t *testing.T) {
 	for _, tt := range []struct {
 		url, id, want string
 		token         ops.Secret
+		wantError     string
 	}{
-		{github.URL + "/acme/shop.git", "1", "ada@acme.example", "token"},
-		{github.URL + "/acme/shop.git", "2", "", "token"}, // Lee did
-		{github.URL + "/acme/shop.git", "3", "", "token"}, // nobody knows yet
-		{github.URL + "/acme/shop.git", "1", "", "another"},
-		{github.URL + "/acme/shop.git", "1", "", ""},
-		{github.URL + "/acme/other.git", "1", "", "token"},
-		{"/srv/shop", "1", "", ""}, // anybody can write this address into a commit
+		{github.URL + "/acme/shop.git", "1", "ada@acme.example", "token", ""},
+		{github.URL + "/acme/shop.git", "2", "", "token", ""},                                                        // Lee did
+		{github.URL + "/acme/shop.git", "3", "", "token", "GitHub does not list who put this commit on the branch."}, // nobody knows yet
+		{github.URL + "/acme/shop.git", "1", "", "another", "GitHub does not accept the token."},
+		{github.URL + "/acme/shop.git", "1", "", "", ""},
+		{github.URL + "/acme/other.git", "1", "", "token", "GitHub cannot find this, or the token cannot see it."},
+		{"/srv/shop", "1", "", "", ""}, // anybody can write this address into a commit
 	} {
 		r := New(Config{URL: tt.url, Token: tt.token})
-		if got := r.FindVerifiedAuthorEmail(t.Context(), migrate.Commit{ID: tt.id, Branch: "main", Email: "ada@acme.example"}); got != tt.want {
-			t.Errorf("%s at %s, with %s: got %q, want %q", tt.url, tt.id, tt.token.Reveal(), got, tt.want)
+		got, err := r.FindVerifiedAuthorEmail(t.Context(), migrate.Commit{ID: tt.id, Branch: "main", Email: "ada@acme.example"})
+		if got != tt.want || ops.ErrorMessage(err, "") != tt.wantError {
+			t.Errorf("%s at %s, with %s: got %q, %v, want %q, %q", tt.url, tt.id, tt.token.Reveal(), got, err, tt.want, tt.wantError)
+		}
+	}
+}
+
+func TestGitHubAPIAddressDependsOnHost(t *testing.T) {
+	t.Parallel()
+	for host, want := range map[string]string{
+		"github.com":       "https://api.github.com",
+		"acme.ghe.com":     "https://api.acme.ghe.com",
+		"git.acme.example": "https://git.acme.example/api/v3",
+		"gitlab.com":       "",
+		"bitbucket.org":    "",
+		"":                 "",
+	} {
+		if got := findGitHubAPIURL(host); got != want {
+			t.Errorf("%q: got %q, want %q", host, got, want)
 		}
 	}
 }
