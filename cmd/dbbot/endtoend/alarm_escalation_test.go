@@ -22,13 +22,13 @@ func TestAcknowledgedAlarmMentionsPeopleAgainWhenItWorsens(t *testing.T) {
 		open := h.advanceClock(time.Minute).Open
 		return len(open) == 1 && len(open[0].Alarms) == fleetDatabaseCount
 	})
-	h.expectAnaReceives(laneChannel, ", finally", "20 databases: critical\n20 databases have blocked sessions: … @U0ANA, @U0BEN")
+	h.expectAnaReceives(laneChannel, ", finally", "🔴 Sessions are blocked on 20 databases\n… @U0ANA, @U0BEN")
 	h.clickButton("ana", "Acknowledge", false)
-	h.expectAnaReceives(laneChannel, ", finally", "20 databases: critical\n…@U0ANA has acknowledged this, …")
+	h.expectAnaReceives(laneChannel, ", finally", "🔴 Sessions are blocked on 20 databases\n…@U0ANA has acknowledged this, …")
 	h.server.Stop()
 	h.pingDatabases(3)
-	h.expectAnaReceives(laneThread, "", "🔴 db01, db02, db03, and 17 more: it got worse. … not answer… @U0ANA, @U0BEN")
-	h.expectAnaReceives(laneChannel, ", finally", "20 databases: critical\n20 databases do not answer: … @U0ANA, @U0BEN\nBlocked sessions: …")
+	h.expectAnaReceives(laneThread, "", "…It got worse: …not answer… @U0ANA, @U0BEN")
+	h.expectAnaReceives(laneChannel, ", finally", "🔴 20 databases do not answer\n… @U0ANA, @U0BEN\n…Sessions are blocked…")
 }
 
 // If dbbot's own database is read-only, dbbot can store no readings and no alarms. It tells people so, and /db watch does
@@ -44,16 +44,17 @@ func TestReadOnlyStateDatabaseRaisesAlarm(t *testing.T) {
 	h.clockOffset.Store(int64(10 * time.Minute))
 	setServerReadOnly(t, h.world.databases, "on")
 	h.pingDatabases(3)
-	h.expectAnaReceives(laneChannel, "", "dbbot: critical\ndbbot's own database is read-only. … Until it recovers, approvals, changes and backups do not work. … @U0ANA, @U0BEN")
+	h.expectAnaReceives(laneChannel, "", "🔴 dbbot cannot use its own database\ndbbot's own database is read-only. …"+
+		"Until it recovers, approvals, changes and backups do not work. … @U0ANA, @U0BEN")
 	h.sendMessage("ana", "/db watch db01")
-	h.expectAnaReceives(lanePrivate, "", "Watch of db01: …\nThe active alarms are unknown. dbbot's own database …")
+	h.expectAnaReceives(lanePrivate, "", "⚪ The alarms are unknown\ndbbot's own database …")
 	setServerReadOnly(t, h.world.databases, "off")
 	h.runSchedulerTick()
 	h.pingDatabases(1)
-	h.expectAnaReceives(laneChannel, ", again", "dbbot: OK\ndbbot's own database answers again, after …")
-	h.expectAnaReceives(laneThread, "", "dbbot's own database answers again, after …")
+	h.expectAnaReceives(laneChannel, ", again", "🟢 dbbot's own database answers again\nThe outage lasted …")
+	h.expectAnaReceives(laneThread, "", "🟢 dbbot's own database answers again\nThe outage lasted …")
 	h.sendMessage("ana", "/db watch db01")
-	h.expectAnaReceives(lanePrivate, "", "Watch of db01: OK\nNo active alarms. …")
+	h.expectAnaReceives(lanePrivate, "", "🟢 No alarms\ndb01: …")
 	h.expectNoMoreMessages()
 }
 

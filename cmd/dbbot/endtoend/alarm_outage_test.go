@@ -125,7 +125,8 @@ func TestOutageOfTwentyDatabasesPostsOneAlarm(t *testing.T) {
 	h.pingDatabases(1)
 	h.expectNoMessage("ana")
 	h.pingDatabases(2)
-	h.expectAnaReceives(laneChannel, "", "20 databases: critical\n20 databases do not answer: db01, db02, db03, and 17 more. Of db01: … Detected … @U0ANA, @U0BEN")
+	h.expectAnaReceives(laneChannel, "", "🔴 20 databases do not answer\nThey are db01, db02, …, db20. db01 is unreachable: …"+
+		"Detected … @U0ANA, @U0BEN\nStart PostgreSQL…")
 	h.stopReplicas[0]()
 	h.replicas = h.replicas[1:]
 	h.startReplica()
@@ -136,10 +137,10 @@ func TestOutageOfTwentyDatabasesPostsOneAlarm(t *testing.T) {
 	}
 	h.pingDatabases(1)
 	h.advanceUntilAlarmState(alarmRecovered)
-	h.expectAnaReceives(laneChannel, ", finally", "20 databases: warning\nOK again since …")
+	h.expectAnaReceives(laneChannel, ", finally", "🟠 20 databases seem to have recovered\n…did not answer for …, until …")
 	h.advanceUntilAlarmState(alarmClosed)
-	h.expectAnaReceives(laneChannel, ", again", "20 databases: OK\nResolved …")
-	h.expectAnaReceives(laneThread, "", "🟢 db01, db02, db03, and 17 more are OK again, after …")
+	h.expectAnaReceives(laneChannel, ", again", "🟢 20 databases are OK again\n…did not answer for …")
+	h.expectAnaReceives(laneThread, "", "🟢 20 databases are OK again\n…did not answer for …")
 	h.expectNoMoreMessages()
 }
 
@@ -152,9 +153,10 @@ func TestOutageIsPostedOnceWhileStateDatabaseIsDown(t *testing.T) {
 	h.server.Stop()
 	h.state.Stop()
 	h.pingDatabases(3)
-	h.expectAnaReceives(laneChannel, "", "20 databases: critical\n20 databases do not answer: … @U0ANA, @U0BEN\ndbbot: critical, dbbot's own database … Until it recovers, approvals, changes and backups do not work. …")
-	h.clickButton("ana", "Diagnose db01", false) // this needs nothing that is down
-	h.expectAnaReceives(lanePrivate, "", "Connection to db01, production: critical …")
+	h.expectAnaReceives(laneChannel, "", "🔴 20 databases do not answer\n… @U0ANA, @U0BEN\n…"+
+		"🔴 dbbot's own database … Until it recovers, approvals, changes and backups do not work. …")
+	h.clickButton("ana", "Diagnose connection", false) // this needs nothing that is down
+	h.expectAnaReceives(lanePrivate, "", "🔴 …db01…")
 	for _, way := range []clustertest.Proxy{h.server, h.state} {
 		if err := way.Start(); err != nil {
 			t.Fatal(err)
@@ -162,7 +164,7 @@ func TestOutageIsPostedOnceWhileStateDatabaseIsDown(t *testing.T) {
 	}
 	clustertest.WaitUntil(t, "the state database answers", func() bool { _, err := h.replicas[0].State.ReadAlarmState(t.Context()); return err == nil })
 	h.pingDatabases(2)
-	h.expectAnaReceives(laneChannel, ", again", "dbbot: OK\ndbbot's own database answers again, after …")
-	h.expectAnaReceives(laneThread, "", "dbbot's own database answers again, after …")
+	h.expectAnaReceives(laneChannel, ", again", "🟢 dbbot's own database answers again\nThe outage lasted …")
+	h.expectAnaReceives(laneThread, "", "🟢 dbbot's own database answers again\nThe outage lasted …")
 	h.expectNoMoreMessages()
 }
