@@ -178,6 +178,10 @@ func (c *conversation) playFile(file string) {
 // resetRateLimits forgets how many commands people have sent, because a script types faster than dbbot allows a person.
 func (c *conversation) resetRateLimits() {
 	c.t.Helper()
+	if c.world.redis == "" { // without an address, the client would connect to a Redis that is not the test's
+		return
+	}
+
 	client := redis.NewClient(&redis.Options{Addr: strings.TrimPrefix(c.world.redis, "redis://")})
 	defer client.Close()
 
