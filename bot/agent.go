@@ -3,21 +3,31 @@ package bot
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/policy"
 )
 
 // Agent is a coding agent. It can read what its owner can read at that moment, and requests changes as its owner. It never approves.
 type Agent struct {
-	bot   *Bot
-	token ops.AgentToken
+	bot      *Bot
+	token    ops.AgentToken
+	commands ExactBinder
 }
 
-func (b *Bot) NewAgent(token ops.AgentToken) *Agent { return &Agent{b, token} }
+// ExactBinder binds the commands of programs; parse.CommandSet implements it.
+type ExactBinder interface {
+	BindExact(in parse.ExactCommand) (command.BoundCall, error)
+}
+
+func (b *Bot) NewAgent(token ops.AgentToken, commands ExactBinder) *Agent {
+	return &Agent{b, token, commands}
+}
 
 func (a *Agent) newInteraction(ctx context.Context, timeout time.Duration) *interaction {
 	owner := a.token.Owner
@@ -28,7 +38,7 @@ func (a *Agent) newInteraction(ctx context.Context, timeout time.Duration) *inte
 }
 
 // AnswerQuestion answers a question. Errors are *ops.Error.
-func (a *Agent) AnswerQuestion(ctx context.Context, line string) (answer.View, error) {
+func (a *Agent) AnswerQuestion(ctx context.Context, in parse.ExactCommand) (answer.View, error) {
 	r := a.newInteraction(ctx, a.bot.timeouts.read)
 	r.waitsForAll = true
 	defer r.finishAndLog()
@@ -38,7 +48,7 @@ func (a *Agent) AnswerQuestion(ctx context.Context, line string) (answer.View, e
 			return questionAnswer{}, err
 		}
 		a.refreshOwner(r.ctx)
-		authorised, err := r.authoriseQuestion(a.bot.Commands.ParseLine(line))
+		authorised, err := r.authoriseQuestion(a.commands.BindExact(in))
 		switch {
 		case errors.Is(err, errTerminalReadsOnly):
 			err = errAgentReadsOnly
@@ -47,6 +57,10 @@ func (a *Agent) AnswerQuestion(ctx context.Context, line string) (answer.View, e
 		}
 		if err != nil {
 			return questionAnswer{}, err
+		}
+
+		if authorised.call.Path == command.QueryInfo.Path { // for the audit record
+			authorised.asker.Person.Name += approval.AgentNameSuffix
 		}
 		return r.answerAuthorisedQuestion(authorised)
 	})
@@ -60,66 +74,60 @@ func (a *Agent) refreshOwner(ctx context.Context) {
 	_, _ = a.bot.people.personCache.fetchShared(ctx, a.token.Owner) // without an answer, identifyAsker decides as for people
 }
 
-// RequestChange requests a change as the agent's owner. Another person must approve it, even if the policy lets the owner make it alone. If
-// the same change is requested already, RequestChange returns that request. If series is not 0, the approvals of that series count. Errors are
-// *ops.Error.
-func (a *Agent) RequestChange(ctx context.Context, line, reason string, series approval.RequestID) (approval.Request, error) {
-	r := a.newInteraction(ctx, a.bot.timeouts.change)
-	defer r.finishAndLog()
-	w := &changeRequest{interaction: r, isFromAgent: true}
-	w.invocation = Invocation{IdempotencyKey: approval.NewAgentKey(a.token.ID), Who: r.who, Text: line, Location: r.location, ReceivedAt: r.receivedAt}
-	_, err := catchPanicWithResult(r.log, func() (_ answer.View, err error) {
-		r.stateDB, err = a.bot.StateDB()
-		if err != nil {
-			return answer.View{}, &outcomeError{outcomeBusy, err}
-		}
-		call, err := a.bot.parseInvocation(&w.invocation)
-		switch {
-		case err != nil || series == 0:
-		case call.Path != "run":
-			return answer.View{}, errNotForSeries
-		default:
-			call.Call.Args[approval.SeriesArg] = fmt.Sprint(int64(series))
-			w.invocation.Call, w.invocation.parsed = call.Call, nil
-			call, err = a.bot.parseInvocation(&w.invocation)
-		}
-		if err == nil && call.Change == nil {
-			return answer.View{}, errAgentAsksToRead
-		}
-		w.invocation.parsed.Call.Reason = reason
-		return w.createRequest()
-	})
-	err = r.explainStateError(err)
-	if err != nil && r.stateDB != nil {
-		r.err = err
-		w.recordRefusal()
-	}
-	return w.request, r.explainToProgram(err)
-}
-
-// requestPollInterval is short enough for an agent, and adds few queries.
-const requestPollInterval = time.Second
-
 // WaitForRequest waits until a request has ended, a series has begun, or until the timeout. It returns the request as it
 // is then, if the agent's owner can read its database. Errors are *ops.Error.
 func (a *Agent) WaitForRequest(ctx context.Context, id approval.RequestID, timeout time.Duration) (approval.Request, error) {
-	r := a.newInteraction(ctx, timeout+a.bot.timeouts.read)
+	return a.handleRequest(ctx, id, timeout, func(r *interaction) (approval.Request, error) {
+		q, err := pollRequest(r.ctx, r.stateDB, id, timeout)
+		return q, errors.Join(err, a.checkOwnerCanRead(ctx, q.Target))
+	})
+}
+
+// seriesEndTimeout is how long WithdrawRequest waits for the summary of a series.
+const seriesEndTimeout = 15 * time.Second
+
+// WithdrawRequest withdraws a request of the owner's agents, or ends a series of the owner. Errors are *ops.Error.
+func (a *Agent) WithdrawRequest(ctx context.Context, id approval.RequestID) (approval.Request, error) {
+	return a.handleRequest(ctx, id, seriesEndTimeout, func(r *interaction) (approval.Request, error) {
+		r.commandPath = "withdraw"
+		owner := a.bot.people.fetchPeople(r.ctx, r.who).persons[r.who]
+		if admission := policy.AdmitPerson(owner, a.bot.Team()); !admission.Allowed {
+			return approval.Request{}, newOutcomeError(outcomeRefused, admission.Why, "")
+		}
+
+		voter := approval.Voter{ID: r.who, Name: owner.Name + approval.AgentNameSuffix}
+		q, err := r.stateDB.UpdateRequest(r.ctx, id, func(q approval.Request, now time.Time) (approval.Transition, error) {
+			isSeries := q.Command == approval.SeriesCommand
+			switch {
+			case q.Requester != r.who || !isSeries && !approval.IsAgentKey(q.IdempotencyKey):
+				return approval.Transition{}, newOutcomeError(outcomeRefused, "An agent can only withdraw its own requests.", "Ask your user.")
+			case isSeries && q.State == approval.Running:
+				return q.RequestCancellation(voter, "", now)
+			}
+			return q.Withdraw(voter, now)
+		})
+		if err != nil {
+			return q, err
+		}
+		return waitIfPossible(r.ctx, r.stateDB, q, seriesEndTimeout), nil
+	})
+}
+
+// handleRequest calls handle within the rate limit, and explains its error. handle may wait as long as maxWait.
+func (a *Agent) handleRequest(
+	ctx context.Context, id approval.RequestID, maxWait time.Duration, handle func(*interaction) (approval.Request, error),
+) (approval.Request, error) {
+	r := a.newInteraction(ctx, maxWait+a.bot.timeouts.read)
 	defer r.finishAndLog()
-	q, err := catchPanicWithResult(r.log, func() (approval.Request, error) {
+
+	q, err := catchPanicWithResult(r.log, func() (_ approval.Request, err error) {
 		if err := r.checkRateLimit(); err != nil {
 			return approval.Request{}, err
 		}
-		state, err := a.bot.StateDB()
-		if err != nil {
+		if r.stateDB, err = a.bot.StateDB(); err != nil {
 			return approval.Request{}, &outcomeError{outcomeBusy, err}
 		}
-		for {
-			q, err := state.FindRequest(r.ctx, id)
-			isOver := time.Since(r.receivedAt) >= timeout
-			if err != nil || !q.State.IsOpen() || q.IsOpenSeries() || isOver || !ops.Sleep(r.ctx, requestPollInterval) {
-				return q, errors.Join(err, a.checkOwnerCanRead(ctx, q.Target))
-			}
-		}
+		return handle(r)
 	})
 	if errors.Is(err, approval.ErrNotFound) {
 		err = newOutcomeError(outcomeRefused, "There is no request "+id.String()+".", "List them with the command requests.")
@@ -128,6 +136,31 @@ func (a *Agent) WaitForRequest(ctx context.Context, id approval.RequestID, timeo
 		q = approval.Request{}
 	}
 	return q, r.explainToProgram(r.explainStateError(err))
+}
+
+// The first checks follow each other quickly, because a statement of a series usually takes a moment.
+const firstRequestPollInterval, maxRequestPollInterval = 50 * time.Millisecond, time.Second
+
+// pollRequest returns a request when it has ended, when it is an open series, or after the timeout.
+func pollRequest(ctx context.Context, state StateDB, id approval.RequestID, timeout time.Duration) (approval.Request, error) {
+	deadline := time.Now().Add(timeout)
+	for retry := 0; ; retry++ {
+		q, err := state.FindRequest(ctx, id)
+		if err != nil || !q.State.IsOpen() || q.IsOpenSeries() || !time.Now().Before(deadline) {
+			return q, err
+		}
+		if !ops.Sleep(ctx, ops.Backoff(firstRequestPollInterval, maxRequestPollInterval, retry)) {
+			return q, nil
+		}
+	}
+}
+
+// waitIfPossible returns q itself if waiting fails. An error would make the agent repeat what it has just done.
+func waitIfPossible(ctx context.Context, state StateDB, q approval.Request, timeout time.Duration) approval.Request {
+	if newer, err := pollRequest(ctx, state, q.ID, timeout); err == nil {
+		return newer
+	}
+	return q
 }
 
 // checkOwnerCanRead checks the owner's account and permission at this moment.

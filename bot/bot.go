@@ -209,12 +209,17 @@ func (b *Bot) HandleAnswerButton(ctx context.Context, in Click) {
 // AnswerTerminalQuestion answers a question at the terminal. Whoever can start dbbot has its passwords, so dbbot trusts them as its operator.
 // Errors are *ops.Error.
 func (b *Bot) AnswerTerminalQuestion(ctx context.Context, person ops.Person, line string) (answer.View, error) {
+	return b.AnswerTerminalCall(ctx, person, func() (command.BoundCall, error) { return b.Commands.ParseLine(line) })
+}
+
+// AnswerTerminalCall is AnswerTerminalQuestion for the call that bind returns.
+func (b *Bot) AnswerTerminalCall(ctx context.Context, person ops.Person, bind func() (command.BoundCall, error)) (answer.View, error) {
 	r := b.newInteraction(ctx, "ask", person.ID, Location{}, time.Now())
 	r.waitsForAll = true
 	defer r.finishAndLog()
 
 	view, err := catchPanicWithResult(r.log, func() (answer.View, error) {
-		call, err := r.requireQuestion(b.Commands.ParseLine(line))
+		call, err := r.requireQuestion(bind())
 		if err == nil && call.OnlyInSlack {
 			err = errOnlyInSlack
 		}

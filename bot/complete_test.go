@@ -9,6 +9,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
 )
@@ -75,6 +76,10 @@ func TestHomeTabIsRedrawnWhenAllDatabasesAreRead(t *testing.T) {
 	})
 }
 
+func (b *botFixture) BindExact(in parse.ExactCommand) (command.BoundCall, error) {
+	return b.ParseLine(in.Line)
+}
+
 func TestTerminalAndAgentGetOnlyTheCompleteAnswer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newBotFixture(t)
@@ -86,7 +91,7 @@ func TestTerminalAndAgentGetOnlyTheCompleteAnswer(t *testing.T) {
 		expectEqual(t, "terminal", view.FormatText(), "read: orders and reporting")
 
 		w.delayReporting(10 * time.Second)
-		view, err = w.NewAgent(ops.AgentToken{Owner: personID("U0ANA")}).AnswerQuestion(t.Context(), "status")
+		view, err = w.NewAgent(ops.AgentToken{Owner: personID("U0ANA")}, w).AnswerQuestion(t.Context(), parse.ExactCommand{Line: "status"})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -50,6 +50,7 @@ var (
 		"Use Slack for changes, where others can approve them. See `dbbot --help`.")
 	errAgentReadsOnly   = newOutcomeError(outcomeRefused, "This command changes something.", "Request it with the tool ask.")
 	errAgentAsksToRead  = newOutcomeError(outcomeRefused, "This command changes nothing, so it needs no request.", "Use the tool read.")
+	errAgentAsksForRows = newOutcomeError(outcomeRefused, "This statement changes nothing, so it needs no request.", "Use the tool query.")
 	errNotForSeries     = newOutcomeError(outcomeRefused, "Only the command run can belong to a series.", "Request this without the series.")
 	errOnlyInSlack      = newOutcomeError(outcomeRefused, "Only a person can do this.", "Type it in Slack.")
 	errExternallyShared = newOutcomeError(outcomeRefused, "People from another organisation can read this channel, so dbbot shows nothing here.",

@@ -9,7 +9,6 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/job"
-	"github.com/dbbot/dbbot/ops/tablerows"
 )
 
 // A statement of a series needs no approval of its own: the approvals of the series count. commands/migrations/series.go checks the limits.
@@ -61,9 +60,9 @@ func (b *Bot) findApprovedRequest(ctx context.Context, q approval.Request) (appr
 	return series, nil
 }
 
-// endSeriesAtLimit ends a series if err says that one of its limits is reached.
+// endSeriesAtLimit ends a series if err says that its time is over.
 func (b *Bot) endSeriesAtLimit(ctx context.Context, id approval.RequestID, err error) {
-	if id == 0 || !errors.Is(err, tablerows.ErrSeriesLimit) {
+	if id == 0 || !errors.Is(err, approval.ErrSeriesTimeOver) {
 		return
 	}
 	state, stateErr := b.StateDB()

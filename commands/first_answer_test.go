@@ -218,6 +218,10 @@ func (fakeAgentTokens) ListAgentTokens(context.Context, ops.PersonID) ([]ops.Age
 	return []ops.AgentToken{agentToken}, nil
 }
 
+func (fakeAgentTokens) ListAllAgentTokens(context.Context) ([]ops.AgentToken, error) { return nil, nil }
+
+func (fakeAgentTokens) RevokeAnyAgentToken(context.Context, ops.Person, string) error { return nil }
+
 func (fakeAgentTokens) RevokeAgentToken(context.Context, ops.Person, string) error { return nil }
 
 // emptyTableService answers every query without rows. It is the audit log, too.

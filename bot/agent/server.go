@@ -1,5 +1,5 @@
 // Package agent lets coding agents use dbbot over the Model Context Protocol (MCP). Begin with server.go, which declares
-// the tool for reading. changes.go has those that request changes, and content.go converts dbbot's answers to results of
+// the tools for reading. changes.go has those that request changes, and content.go converts dbbot's answers to results of
 // tools. The package does not know where the agent connects from: cmd/dbbot chooses the transport.
 package agent
 
@@ -9,6 +9,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/ops"
 
 	"github.com/modelcontextprotocol/go-sdk/mcp"
@@ -16,7 +17,7 @@ import (
 
 // Desk does the work of the tools, with the rights of one person. Errors are *ops.Error.
 type Desk interface {
-	AnswerQuestion(ctx context.Context, line string) (answer.View, error)
+	AnswerQuestion(ctx context.Context, in parse.ExactCommand) (answer.View, error)
 }
 
 type Options struct {
@@ -42,12 +43,18 @@ func NewServer(o Options, desk Desk) *mcp.Server {
 			listUsages(o.Commands, false) + "\nDetails of a command: help <command>",
 		Annotations: &mcp.ToolAnnotations{ReadOnlyHint: true, OpenWorldHint: new(false)},
 	}, func(ctx context.Context, _ *mcp.CallToolRequest, in readArguments) (*mcp.CallToolResult, any, error) {
-		view, err := desk.AnswerQuestion(ctx, answer.EscapeForSlack(in.Command))
-		if err != nil {
-			return newErrorResult(err), nil, nil
-		}
-		return newAnswerResult(view), nil, nil
+		return newAnswerResult(desk.AnswerQuestion(ctx, parse.ExactCommand{Line: in.Command, SQL: in.SQL, Database: in.Database}))
 	})
+
+	mcp.AddTool(server, &mcp.Tool{
+		Name: "query", Title: "Read rows",
+		Description: "Runs one SELECT, if the team allows it. Time and rows are limited, and some columns may be hidden. " +
+			"answer.tables[0].values has the exact values as text, with null for NULL.",
+		Annotations: &mcp.ToolAnnotations{ReadOnlyHint: true, OpenWorldHint: new(false)},
+	}, func(ctx context.Context, _ *mcp.CallToolRequest, in queryArguments) (*mcp.CallToolResult, any, error) {
+		return newAnswerResult(desk.AnswerQuestion(ctx, parse.ExactCommand{Line: command.QueryInfo.Path, SQL: in.SQL, Database: in.Database}))
+	})
+
 	if changes, canRequest := desk.(ChangeDesk); canRequest {
 		addChangeTools(server, o.Commands, changes)
 	}
@@ -55,7 +62,14 @@ func NewServer(o Options, desk Desk) *mcp.Server {
 }
 
 type readArguments struct {
-	Command string `json:"command" jsonschema:"for example: locks orders"`
+	Command  string `json:"command" jsonschema:"for example: locks orders"`
+	SQL      string `json:"sql,omitempty" jsonschema:"the statement for the command explain"`
+	Database string `json:"database,omitempty"`
+}
+
+type queryArguments struct {
+	SQL      string `json:"sql" jsonschema:"one SELECT"`
+	Database string `json:"database,omitempty" jsonschema:"required if there are several"`
 }
 
 // listUsages returns one line for each command that changes something, or for each that does not.

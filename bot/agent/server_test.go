@@ -3,6 +3,8 @@ package agent
 import (
 	"context"
 	"encoding/json"
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -10,6 +12,7 @@ import (
 	"github.com/dbbot/dbbot/commands"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
@@ -20,15 +23,15 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// fakeDesk returns a prepared answer, and remembers the last line.
+// fakeDesk returns a prepared answer, and remembers the last command.
 type fakeDesk struct {
 	view answer.View
 	err  error
-	line string
+	in   parse.ExactCommand
 }
 
-func (f *fakeDesk) AnswerQuestion(_ context.Context, line string) (answer.View, error) {
-	f.line = line
+func (f *fakeDesk) AnswerQuestion(_ context.Context, in parse.ExactCommand) (answer.View, error) {
+	f.in = in
 	return f.view, f.err
 }
 
@@ -40,8 +43,16 @@ type fakeChangeDesk struct {
 	timeout time.Duration
 }
 
-func (f *fakeChangeDesk) RequestChange(_ context.Context, line, reason string, _ approval.RequestID) (approval.Request, error) {
-	f.line, f.reason = line, reason
+func (f *fakeChangeDesk) RequestChange(_ context.Context, in parse.ExactCommand, reason string, _ approval.RequestID) (approval.Request, *answer.View, error) {
+	f.in, f.reason = in, reason
+	return f.request, nil, f.err
+}
+
+func (f *fakeChangeDesk) PreviewChange(ctx context.Context, in parse.ExactCommand, _ approval.RequestID) (answer.View, error) {
+	return f.AnswerQuestion(ctx, in)
+}
+
+func (f *fakeChangeDesk) WithdrawRequest(context.Context, approval.RequestID) (approval.Request, error) {
 	return f.request, f.err
 }
 
@@ -56,9 +67,9 @@ func TestAskToolCreatesRequestAndWaitToolReportsItsOutcome(t *testing.T) {
 		desk := &fakeChangeDesk{request: approval.Request{ID: 7, State: approval.Pending, Command: "terminate", RequiredApprovals: approval.RequiredApprovals{Groups: []string{"leads"}, Count: 1}}}
 		session := connectClient(t, desk, version)
 		text, _, isError := callTool(t, session, "ask", map[string]any{"command": "terminate 4242 orders", "reason": "it blocks"})
-		if isError || desk.line != "terminate 4242 orders" || desk.reason != "it blocks" || !strings.HasPrefix(text, "Request 7: pending. Nothing has run.") {
+		if isError || desk.in.Line != "terminate 4242 orders" || desk.reason != "it blocks" || !strings.HasPrefix(text, "Request 7: pending. Nothing has run.") {
 			t.Errorf("%s: error = %t, line = %q, reason = %q, text = %s, want the arguments passed on and request 7 pending",
-				version, isError, desk.line, desk.reason, text)
+				version, isError, desk.in.Line, desk.reason, text)
 		}
 		desk.request.State, desk.request.StateReason, desk.request.DecidedBy = approval.Rejected, "use the replica", ops.PersonID{Team: "T1", User: "U0LEE"}
 		text, _, _ = callTool(t, session, "wait", map[string]any{"request": 7, "seconds": 3000})
@@ -70,6 +81,56 @@ func TestAskToolCreatesRequestAndWaitToolReportsItsOutcome(t *testing.T) {
 		if text, _, isError := callTool(t, connectClient(t, &fakeChangeDesk{}, ""), "ask", arguments); !isError || !strings.Contains(text, "reason") {
 			t.Errorf("result without a reason = %s, want an error about the reason", text)
 		}
+	}
+}
+
+func TestToolsPassStatementAndDatabaseUnchanged(t *testing.T) {
+	t.Parallel()
+	const sql = "UPDATE p SET name = 'The “best” <mug>' -- a & b"
+	for tool, tt := range map[string]struct {
+		more map[string]any
+		line string
+	}{
+		"query": {nil, "query"}, "preview": {nil, "run"},
+		"ask": {map[string]any{"reason": "tests"}, "run"}, "read": {map[string]any{"command": "explain"}, "explain"},
+	} {
+		desk, arguments := &fakeChangeDesk{}, map[string]any{"sql": sql, "database": "shop"}
+		maps.Copy(arguments, tt.more)
+		text, _, isError := callTool(t, connectClient(t, desk, ""), tool, arguments)
+		if want := (parse.ExactCommand{Line: tt.line, SQL: sql, Database: "shop"}); isError || desk.in != want {
+			t.Errorf("%s: command = %+v, want %+v: %s", tool, desk.in, want, text)
+		}
+	}
+}
+
+func TestAdviceSaysWhoStoppedCancelledRequest(t *testing.T) {
+	t.Parallel()
+	ana, lee := ops.PersonID{Team: "T1", User: "U0ANA"}, ops.PersonID{Team: "T1", User: "U0LEE"}
+	for _, tt := range []struct {
+		cancellation *approval.Cancellation
+		want         string
+	}{
+		{nil, "dbbot stopped it."},
+		{&approval.Cancellation{Why: "The time is over."}, "dbbot stopped it."},
+		{&approval.Cancellation{By: lee}, "A person stopped it."},
+		{&approval.Cancellation{By: ana}, "The series has ended."},
+	} {
+		q := approval.Request{Command: approval.SeriesCommand, State: approval.Cancelled, Requester: ana, Cancellation: tt.cancellation}
+		if got := chooseAdvice(q); !strings.HasPrefix(got, tt.want) {
+			t.Errorf("advice for %+v = %q, want %q", tt.cancellation, got, tt.want)
+		}
+	}
+}
+
+func TestAskToolIsNotDeclaredIdempotent(t *testing.T) {
+	t.Parallel()
+	list, err := connectClient(t, &fakeChangeDesk{}, "").ListTools(t.Context(), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	i := slices.IndexFunc(list.Tools, func(tool *mcp.Tool) bool { return tool.Name == "ask" })
+	if i < 0 || list.Tools[i].Annotations.IdempotentHint {
+		t.Error("ask is missing or idempotent, want that clients do not repeat it")
 	}
 }
 
@@ -132,8 +193,8 @@ func TestReadToolReturnsMarkedTextAndJSONInEveryProtocolVersion(t *testing.T) {
 			}}
 			session := connectClient(t, desk, version)
 			text, structured, isError := callTool(t, session, "read", map[string]any{"command": "explain select a<b and c>d"})
-			if desk.line != "explain select a&lt;b and c&gt;d" || isError {
-				t.Errorf("line = %q, error = %t, want the escaped command and no error", desk.line, isError)
+			if desk.in.Line != "explain select a<b and c>d" || isError {
+				t.Errorf("line = %q, error = %t, want the same command and no error", desk.in.Line, isError)
 			}
 			opening := strings.Index(text, "<data-")
 			isMarked := opening > 0 && strings.HasSuffix(text, strings.Replace(text[opening:strings.Index(text, ">")+1], "<", "</", 1))

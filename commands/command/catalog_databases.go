@@ -213,8 +213,12 @@ var TablesInfo = CommandInfo{
 			Hint: "the table, with or without its schema. Default: a list of all tables",
 		},
 		{Name: "database", Kind: DatabaseArg, Hint: "where it is"},
+		{Name: PageArg, Kind: NamedArg, Optional: true, Hint: "a part of a long list: page=2"},
 	},
 }
+
+// PageArg selects a part of the list of tables.
+const PageArg = "page"
 
 var TerminateInfo = CommandInfo{
 	Path: "terminate", Chapter: "Slow or stuck", Risk: ops.RiskDestroy,

@@ -75,7 +75,7 @@ func explainView(statement string, e explain.Report) answer.View {
 			view.AddSection(answer.Section{
 				ID:      "hidden_row_counts",
 				Summary: answer.PlainText("Row counts are hidden, because dbbot's role has no permission to read these tables."),
-				Lines:   []answer.Text{answer.TypedText(e.GrantSQL)},
+				Lines:   []answer.Text{explainByIDAdvice(e.Target)},
 			})
 		case len(remarks) == 0:
 			view.AddSection(answer.Section{ID: "no_problems", Summary: answer.PlainText("No problems found.")})
@@ -148,4 +148,10 @@ func formatPlanNode(p *explain.PlanNode) string {
 	}
 
 	return text + ": " + rows + ", cost " + ops.FormatRounded(p.TotalCost)
+}
+
+// explainByIDAdvice recommends no GRANT, because the role of url must not read rows.
+func explainByIDAdvice(target ops.Target) answer.Text {
+	return answer.Textf("For row counts and advice, find the statement in %v and explain it by its id.",
+		command.DatabaseCallLiteral("slow", target.Database))
 }

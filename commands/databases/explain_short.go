@@ -33,8 +33,7 @@ func buildExplainShortAnswer(typed string, e explain.Report) *answer.View {
 		short.AddParagraph(ops.NoSeverity, answer.PlainText(answer.Capitalize(strings.TrimSuffix(e.Fault.Message, "."))+"."),
 			answer.TypedText(e.Fault.HintText()))
 	case e.HidesRowCounts():
-		short.AddParagraph(ops.NoSeverity, describeTableReads(e.Plan),
-			answer.PlainText("To judge the plan, dbbot's role needs the permission to read these tables:"), answer.TypedText(e.GrantSQL))
+		short.AddParagraph(ops.NoSeverity, describeTableReads(e.Plan), explainByIDAdvice(e.Target))
 	case len(remarks) == 0:
 		short.AddParagraph(ops.NoSeverity, describeTableReads(e.Plan))
 	}

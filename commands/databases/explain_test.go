@@ -42,7 +42,7 @@ func TestExplainReportsDeniedUnknownAndAmbiguousStatements(t *testing.T) {
 	ExpectGolden(t, "explain_refused.golden", Ask(t, explainTools(&FakeExplainer{Report: refused}), Ana, "explain 4f3a9c orders").FormatText()+"\n")
 
 	private := SearchPlan()
-	private.Matches, private.GivenAsSQL, private.AsOwner, private.GrantSQL = nil, true, true, refused.Fault.HintText()
+	private.Matches, private.GivenAsSQL, private.AsOwner = nil, true, true
 	private.Plan = &explain.PlanNode{NodeType: "Seq Scan", Table: "orders", Alias: "orders", Filter: "(total > $1)"}
 	view := Ask(t, explainTools(&FakeExplainer{Report: private}), Ana, "explain orders SELECT * FROM orders WHERE total > 5")
 	ExpectGolden(t, "explain_private.golden", view.FormatText()+"\n")

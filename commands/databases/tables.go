@@ -11,81 +11,31 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
+type tablesArgs struct {
+	table string
+	page  int // 0 for the usual list
+}
+
 func TablesCommand(
 	listTables ReadFunc[postgres.TableListReport],
 	readTable func(ctx context.Context, database, table string) postgres.TableReport,
 ) command.Command {
-	return command.QuestionCommand(command.Question[string]{
+	return command.QuestionCommand(command.Question[tablesArgs]{
 		CommandInfo: command.TablesInfo,
-		Parse: func(v command.Values) (string, []ops.Target, error) {
-			return v.Word(command.TableArg), v.Databases(), nil
+		Parse: func(v command.Values) (tablesArgs, []ops.Target, error) {
+			page, err := parsePage(v.Word(command.PageArg))
+			return tablesArgs{v.Word(command.TableArg), page}, v.Databases(), err
 		},
-		Answer: func(ctx context.Context, _ command.Asker, table string, targets []ops.Target) (answer.View, error) {
+		Answer: func(ctx context.Context, _ command.Asker, args tablesArgs, targets []ops.Target) (answer.View, error) {
 			if len(targets) == 0 {
 				return command.NoDatabaseView("Tables"), nil
 			}
-			if table == "" {
-				return tablesQuestion.ViewOfOne("Tables", reportTableList(listTables(ctx, targets[0].Database))), nil
+			if args.table == "" {
+				return tableListView(listTables(ctx, targets[0].Database), args.page)
 			}
-			return tableOrSuggestionsView(table, readTable(ctx, targets[0].Database, table))
+			return tableOrSuggestionsView(args.table, readTable(ctx, targets[0].Database, args.table))
 		},
 	})
-}
-
-// reportTableList lists the tables of a database, the largest first.
-func reportTableList(l postgres.TableListReport) command.Report {
-	r := command.Report{ReportHeader: l.ReportHeader}
-	if l.Down != nil {
-		return r
-	}
-	if l.Tables.Fault != nil {
-		r.Sections = []answer.Section{command.UnreadSection(tablesTopic, l.Tables.Fault)}
-		r.Short.Problems = command.UnreadProblems(tablesTopic, l.Tables.Fault)
-		return r
-	}
-	list := l.Tables.Value
-	if list.Count == 0 {
-		r.Figures, r.Short.Fact = answer.PlainText("It has no tables."), "the database has no tables"
-		return r
-	}
-	r.Figures = answer.PlainText(answer.FormatGroupedCount(int64(list.Count), "table") + ", the largest first.")
-	if list.Count > len(list.Tables) {
-		r.Figures = answer.Textf("The %s largest of %s.", answer.GroupThousands(int64(len(list.Tables))), answer.FormatGroupedCount(int64(list.Count), "table"))
-	}
-	table := answer.Table{
-		ID: "tables",
-		Columns: []answer.Column{
-			{ID: "table", Name: "table"},
-			{ID: "size", Name: "size", AlignRight: true},
-			{ID: "rows", Name: "rows", AlignRight: true},
-			{ID: "dead", Name: "dead", AlignRight: true},
-			{ID: "vacuumed", Name: "vacuumed", AlignRight: true},
-		},
-	}
-	var buttons []answer.Button
-	for i, entry := range list.Tables {
-		size, rows := answer.SizeText(entry.Bytes), answer.NumberText(entry.Rows)
-		if entry.Bytes == 0 && entry.SinceVacuum == 0 { // PostgreSQL has not measured it yet
-			size, rows = answer.PlainText("unknown"), answer.PlainText("unknown")
-		}
-		table.Rows = append(table.Rows, []answer.Text{
-			answer.NameCell(entry.Name), size, rows, answer.NumberText(entry.DeadRows), agoText(entry.SinceVacuum),
-		})
-		// If a table has the name of its database, the person may have meant the table.
-		if i < answer.MaxSimilarNames || strings.EqualFold(answer.WithoutPublicSchema(entry.Name), l.Target.Database) {
-			buttons = append(buttons, command.TableButton(entry.Name, l.Target))
-		}
-	}
-	r.Tables, r.Short = []answer.Table{table}, shortTableList(l, buttons)
-	if len(buttons) > 0 {
-		r.Sections = []answer.Section{{
-			ID:      "details",
-			Summary: answer.Text{{Text: "Details: "}, answer.LiteralSpan("/db " + command.FormatCall(buttons[0].Call))},
-			Buttons: buttons,
-		}}
-	}
-	r.Notes = []answer.Text{answer.PlainText("Sizes are from the last VACUUM or ANALYZE of each table. Row counts are estimates.")}
-	return r
 }
 
 func tableOrSuggestionsView(typed string, r postgres.TableReport) (answer.View, error) {
@@ -181,12 +131,24 @@ func tableDetailView(t postgres.TableReport) answer.View {
 	}
 
 	r.Short = shortTable(t)
-	return tablesQuestion.ViewOfOne(tableTitle(f), r)
+	if t.Definition.Fault != nil {
+		r.Notes = append(r.Notes, answer.Textf("dbbot could not read its definition: %s", t.Definition.Fault.Message))
+	}
+
+	view := tablesQuestion.ViewOfOne(tableTitle(f), r)
+	if statements := t.Definition.Value; len(statements) > 0 {
+		lines := ops.Map(statements, func(sql postgres.RedactedSchemaSQL) string { return string(sql) })
+		view.AddCode("Definition", strings.Join(lines, "\n"))
+	}
+	return view
 }
 
 func describeTableSize(f postgres.TableLookup) string {
 	t := f.Table
-	if hasNoOwnRows(f) {
+	switch t.Kind {
+	case postgres.PlainView:
+		return ops.FormatCount(len(f.Columns), "column") + ", with rows from its query"
+	case postgres.ForeignTable:
 		return ops.FormatCount(len(f.Columns), "column") + ", with rows on another server"
 	}
 

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/databases"
@@ -186,5 +187,38 @@ func TestTableWithNameOfItsDatabaseCanBeShown(t *testing.T) {
 	}
 	if view := Ask(t, tools, Lee, `tables orders orders`); !strings.HasPrefix(view.Title, "Table ") {
 		t.Errorf("name typed twice: title = %q, want a table", view.Title)
+	}
+}
+
+func TestPagesOfTableListContainEachTableAndViewOnce(t *testing.T) {
+	tools, schema := StatusTools(t), fakeSchema{t}
+	list := postgres.TableListReport{ReportHeader: schema.header("orders")}
+	var want []string
+	for n := range 1250 {
+		want = append(want, fmt.Sprintf("t%d", n))
+		if n < 1150 {
+			list.Tables.Value.Tables = append(list.Tables.Value.Tables, postgres.ListedTable{Name: "public." + want[n]})
+		} else {
+			list.Tables.Value.Views = append(list.Tables.Value.Views, "public."+want[n])
+		}
+	}
+	list.Tables.Value.Count = 1150
+	tools.Use(databases.TablesCommand(func(context.Context, string) postgres.TableListReport { return list }, schema.Table))
+
+	var got []string
+	for line := "tables orders page=1"; line != ""; {
+		view := Ask(t, tools, Lee, line)
+		for _, part := range view.Parts {
+			if part.Table != nil {
+				got = append(got, ops.Map(part.Table.Rows, func(row []answer.Text) string { return row[0].String() })...)
+			}
+		}
+		line = ""
+		if last := view.Buttons[len(view.Buttons)-1]; strings.HasPrefix(last.Name, "Show page") {
+			line = command.FormatCall(last.Call)
+		}
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("pages have %d names, want %d in order", len(got), len(want))
 	}
 }

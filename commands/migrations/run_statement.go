@@ -71,8 +71,8 @@ func (t Tools) parseStatementOfSeries(v command.Values) (wantedStatement, error)
 // refusedStatementKinds are the statements that dbbot never runs, each with the reason and an alternative.
 var refusedStatementKinds = map[script.StatementKind]ops.Error{
 	script.KindReads: {
-		Message: "dbbot shows no rows: Slack would keep them.",
-		Hint:    "To see how PostgreSQL would run it, use /db explain with the statement.",
+		Message: "This statement only reads, and /db run is for changes.",
+		Hint:    "To see rows, use /db query with one SELECT. To see how PostgreSQL would run it, use /db explain.",
 	},
 	script.KindOthers: {
 		Message: "dbbot does not run this: it cannot be undone, or affects the whole server.",

@@ -38,7 +38,7 @@ func TestRunCommandParsesTypedSQLOrRefusesIt(t *testing.T) {
 		"run select pg_terminate_backend(12345) orders": "dbbot does not run this: it cannot be undone, or affects the whole server. Use /db terminate 12345 orders.",
 		"run alter role bob password 'hunter22' orders": "Your message contains a password or key and is stored. Nothing was run. Change that password or key. " +
 			`Set passwords with \password in psql, which sends only a hash.`,
-		"run explain update users set x = 1 orders": "dbbot shows no rows: Slack would keep them. To see how PostgreSQL would run it, use /db explain with the statement.",
+		"run explain update users set x = 1 orders": "This statement only reads, and /db run is for changes. To see rows, use /db query with one SELECT. To see how PostgreSQL would run it, use /db explain.",
 	} {
 		bound, err := c.ParseLine(line)
 		got := command.FormatCall(bound.Call)

@@ -58,7 +58,7 @@ func (t Tools) findOpenSeries(ctx context.Context, id approval.RequestID, target
 	case !series.IsOpenSeries():
 		return series, plan, &ops.Error{Message: "The series " + id.String() + " has ended.", Hint: hint}
 	case !time.Now().Before(series.SeriesEnd()):
-		return series, plan, &ops.Error{Message: "The time of the series " + id.String() + " is over.", Hint: hint, Cause: tablerows.ErrSeriesLimit}
+		return series, plan, &ops.Error{Message: "The time of the series " + id.String() + " is over.", Hint: hint, Cause: approval.ErrSeriesTimeOver}
 	}
 	plan, err = command.DecodePlanOfSameVersion[seriesPlan](series.Plan)
 	return series, plan, err

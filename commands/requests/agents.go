@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/dbbot/dbbot/commands/answer"
@@ -17,7 +18,7 @@ var errAgentsDisabled = &ops.Error{
 	Message: "dbbot does not answer coding agents yet.", Hint: "Ask dbbot's operator to set http.agents. See the page “Coding agents” of the manual.",
 }
 
-// agentCommand declares a command about the asker's own tokens. These commands change no database and need no approval.
+// agentCommand declares a command about tokens. These commands change no database and need no approval.
 func agentCommand(
 	t Tools, info command.CommandInfo, respond func(ctx context.Context, asker command.Asker, id string) (answer.View, error),
 ) command.Command {
@@ -58,7 +59,10 @@ func agentSetupView(token ops.AgentToken, url string) answer.View {
 	view.AddCode("Codex", fmt.Sprintf(codexSetup, token.Secret.Reveal(), url))
 	view.AddCode("Cursor: ~/.cursor/mcp.json", encodeSettings(map[string]any{"mcpServers": map[string]any{"dbbot": server}}))
 	view.AddCode("VS Code", "code --add-mcp '"+encodeSettings(map[string]any{"name": "dbbot", "type": "http", "url": url, "headers": server["headers"]})+"'")
-	view.Notes = []answer.Text{answer.Textf("To revoke it: %v", answer.LiteralSpan("/db agent revoke "+token.ID))}
+	view.Notes = []answer.Text{
+		answer.PlainText("For Codex, add the export line to the profile of your shell. Otherwise it lasts for one shell."),
+		answer.Textf("To revoke it: %v", answer.LiteralSpan("/db agent revoke "+token.ID)),
+	}
 	return view
 }
 
@@ -77,11 +81,7 @@ func ListAgentTokensCommand(t Tools) command.Command {
 		}
 
 		for _, token := range tokens {
-			used := answer.PlainText("never used")
-			if !token.UsedAt.IsZero() {
-				used = answer.Textf("last used %v", answer.MomentSpan(token.UsedAt))
-			}
-			revoke := []answer.Button{{Name: "Revoke " + token.ID, Style: answer.Danger, Call: command.NewCall("agent revoke", token.ID)}}
+			used, revoke := describeTokenUse(token), revokeButtons(token)
 			line := answer.Textf("%v: %v, valid until %v", answer.LiteralSpan(token.ID), used, answer.MomentSpan(token.ExpiresAt))
 			view.Short.AddParagraph(ops.NoSeverity, line).Buttons = revoke
 			view.AddSection(answer.Section{
@@ -90,18 +90,72 @@ func ListAgentTokensCommand(t Tools) command.Command {
 				Buttons: revoke,
 			})
 		}
+
+		if err == nil && t.mayRevokeAnyToken(asker) {
+			tokens, err = t.AgentTokens.ListAllAgentTokens(ctx)
+			addTokensOfOthers(&view, ops.Filter(tokens, func(token ops.AgentToken) bool { return token.Owner != asker.Person.ID }))
+		}
 		return view, err
 	})
 }
 
-func RevokeAgentTokenCommand(t Tools) command.Command {
-	return agentCommand(t, command.AgentRevokeInfo, func(ctx context.Context, asker command.Asker, id string) (answer.View, error) {
-		err := t.AgentTokens.RevokeAgentToken(ctx, asker.Person, id)
-		if errors.Is(err, approval.ErrNotFound) {
-			return answer.View{}, &ops.Error{
-				Message: fmt.Sprintf("You have no valid token %s.", ops.Printable(id, answer.MaxCommandRunes)), Hint: "See /db agent list.",
+func describeTokenUse(token ops.AgentToken) answer.Text {
+	if token.UsedAt.IsZero() {
+		return answer.PlainText("never used")
+	}
+	return answer.Textf("last used %v", answer.MomentSpan(token.UsedAt))
+}
+
+func revokeButtons(token ops.AgentToken) []answer.Button {
+	return []answer.Button{{Name: "Revoke " + token.ID, Style: answer.Danger, Call: command.NewCall("agent revoke", token.ID)}}
+}
+
+// addTokensOfOthers lists the tokens only in the details, because a team may have many.
+func addTokensOfOthers(view *answer.View, tokens []ops.AgentToken) {
+	if len(tokens) == 0 {
+		return
+	}
+
+	count := ops.FormatCount(len(tokens), "token")
+	view.Short.AddParagraph(ops.NoSeverity, answer.Textf("Other people have %s, which you can revoke in the details.", count))
+	for _, token := range tokens {
+		view.AddSection(answer.Section{
+			ID: "agent_token", Title: token.ID, Buttons: revokeButtons(token),
+			Summary: answer.Textf("%v · %v · valid until %v", answer.MentionSpan(token.Owner), describeTokenUse(token), answer.MomentSpan(token.ExpiresAt)),
+		})
+	}
+}
+
+// mayRevokeAnyToken reports whether a person approves changes in production. Without a database in production, each database counts.
+func (t Tools) mayRevokeAnyToken(asker command.Asker) bool {
+	targets := ops.Filter(t.Targets, ops.Target.IsProduction)
+	if len(targets) == 0 {
+		targets = t.Targets
+	}
+
+	isMember := func(group string) bool { return slices.Contains(asker.Groups, group) }
+	for _, target := range targets {
+		for _, risk := range []ops.Risk{ops.RiskChange, ops.RiskDestroy} {
+			if required := t.Policy.Rule(risk, target).Approve; required != nil && slices.ContainsFunc(required.By, isMember) {
+				return true
 			}
 		}
-		return answer.View{Lead: answer.PlainText("Token " + id + " is revoked. An agent that uses it is refused now.")}, err
+	}
+	return false
+}
+
+func RevokeAgentTokenCommand(t Tools) command.Command {
+	return agentCommand(t, command.AgentRevokeInfo, func(ctx context.Context, asker command.Asker, id string) (answer.View, error) {
+		revoke, notFound := t.AgentTokens.RevokeAgentToken, "You have no valid token %s."
+		if t.mayRevokeAnyToken(asker) {
+			revoke, notFound = t.AgentTokens.RevokeAnyAgentToken, "There is no valid token %s."
+		}
+
+		err := revoke(ctx, asker.Person, id)
+		if errors.Is(err, approval.ErrNotFound) {
+			return answer.View{}, &ops.Error{Message: fmt.Sprintf(notFound, ops.Printable(id, answer.MaxCommandRunes)), Hint: "See /db agent list."}
+		}
+		const format = "Token %s is revoked. An agent that uses it is refused now. Its waiting requests and its series have ended."
+		return answer.View{Lead: answer.Textf(format, id)}, err
 	})
 }

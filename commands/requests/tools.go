@@ -7,10 +7,12 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/audit"
+	"github.com/dbbot/dbbot/ops/policy"
 )
 
 type Tools struct {
-	Targets  []ops.Target  // the configured databases
+	Targets  []ops.Target // the configured databases
+	Policy   policy.Policy
 	Requests RequestReader // nil if changes are not configured
 	Audit    AuditReader   // nil if changes are not configured
 
@@ -26,12 +28,15 @@ type RequestReader interface {
 	ReadCardLinks(ctx context.Context, ids []approval.RequestID) (map[approval.RequestID]string, error)
 }
 
-// AgentTokenStore stores the tokens of coding agents. Each method only concerns the tokens of one person.
+// AgentTokenStore stores the tokens of coding agents. Revoking a token also ends its open requests and series.
 type AgentTokenStore interface {
 	CreateAgentToken(ctx context.Context, owner ops.Person) (ops.AgentToken, error)
 	ListAgentTokens(ctx context.Context, owner ops.PersonID) ([]ops.AgentToken, error)
 	// RevokeAgentToken returns approval.ErrNotFound if the person has no such token.
 	RevokeAgentToken(ctx context.Context, owner ops.Person, id string) error
+
+	ListAllAgentTokens(ctx context.Context) ([]ops.AgentToken, error)
+	RevokeAnyAgentToken(ctx context.Context, revoker ops.Person, id string) error
 }
 
 // AuditReader reads the audit record, the newest entry first. It returns an *ops.Error if people can do something about the problem.

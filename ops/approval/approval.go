@@ -138,7 +138,10 @@ const agentKeyPrefix = "agent/"
 const AgentNameSuffix = "'s agent"
 
 // NewAgentKey returns the IdempotencyKey for a request by the coding agent with this token.
-func NewAgentKey(tokenID string) string { return agentKeyPrefix + tokenID + "/" + ops.NewReference() }
+func NewAgentKey(tokenID string) string { return AgentKeyStart(tokenID) + ops.NewReference() }
+
+// AgentKeyStart begins the IdempotencyKey of all requests by the coding agent with this token.
+func AgentKeyStart(tokenID string) string { return agentKeyPrefix + tokenID + "/" }
 
 // IsAgentKey reports whether an event comes from a coding agent. The agent acts for the person who is named in the event.
 func IsAgentKey(idempotencyKey string) bool { return strings.HasPrefix(idempotencyKey, agentKeyPrefix) }

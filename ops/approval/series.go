@@ -1,6 +1,7 @@
 package approval
 
 import (
+	"errors"
 	"strconv"
 	"strings"
 	"time"
@@ -14,6 +15,9 @@ const SeriesCommand = "series"
 
 // SeriesArg is the argument with which a statement names its series.
 const SeriesArg = "series"
+
+// ErrSeriesTimeOver means that a series has no time left for another statement.
+var ErrSeriesTimeOver = errors.New("the time of the series is over")
 
 // SeriesID returns the series whose approvals count for this request; 0 if it needs its own.
 func (r Request) SeriesID() RequestID { return FindSeriesID(ops.ParseCommandCall(r.EncodedCall)) }
@@ -36,13 +40,34 @@ func (r Request) IsOpenSeries() bool {
 	return r.Command == SeriesCommand && r.State == Running && r.Cancellation == nil
 }
 
-// StopAtLimit ends a running series because a statement has reached one of its limits.
+// StopAtLimit ends a running series whose time is over.
 func (r Request) StopAtLimit(reason string, now time.Time) (Transition, error) {
 	if !r.IsOpenSeries() {
 		return Transition{}, ErrWrongState
 	}
 	m := r.newTransition(EventCancelRequested)
 	m.After.Cancellation, m.Detail = &Cancellation{Why: sanitizeReason(reason), At: now}, "limit reached"
+	return m, nil
+}
+
+// EndWithToken ends a request whose agent token a person has revoked. It returns ErrWrongState for a running change other than a
+// series, because people approved it and stopping it may do harm.
+func (r Request) EndWithToken(revoker ops.Person, now time.Time) (Transition, error) {
+	const reason = "The token of the agent was revoked."
+	v := Voter{ID: revoker.ID, Name: revoker.Name}
+
+	var m Transition
+	switch {
+	case r.State == Pending || r.State == Approved:
+		m = r.newPersonTransition(EventWithdrawn, v)
+		m.end(Withdrawn, reason, now)
+	case r.IsOpenSeries():
+		m = r.newPersonTransition(EventCancelRequested, v)
+		m.After.Cancellation = &Cancellation{By: v.ID, Why: reason, At: now}
+	default:
+		return Transition{}, ErrWrongState
+	}
+	m.Detail = "token revoked"
 	return m, nil
 }
 

@@ -67,6 +67,7 @@ const (
 	DeploymentReleased   = "released"          // dbbot promotes a build whose migrations have run; Detail names it
 	SlowerStatements     = "slower statements" // dbbot announced statements that are slower since a release
 	CopyExpired          = "copy expired"      // dbbot deletes a temporary copy of a database after its day; Detail names it
+	ChangePreviewed      = "previewed"         // an agent read the plan of a change without requesting it
 	RowsQueried          = "query"             // Detail has the statement without its constants, Outcome the number of rows
 	AuditExported        = "audit exported"
 	AgentTokenCreated    = "agent token created" // Detail names it

@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -15,10 +16,11 @@ type TableListReport struct {
 	Tables Reading[ListedTables]
 }
 
-// ListedTables has the thousand largest tables, and the number of all of them.
+// ListedTables has the largest tables and the first views, 20,000 of each at most, and the number of all tables.
 type ListedTables struct {
 	Count  int           `json:"count"`
 	Tables []ListedTable `json:"tables"`
+	Views  []string      `json:"views"` // without those of extensions
 }
 
 // ListedTable is one table with its partitions. Its size is as of the last VACUUM or ANALYZE.
@@ -39,6 +41,8 @@ func (r *Reader) TableList(ctx context.Context, name string) (l TableListReport)
 type TableReport struct {
 	ReportHeader
 	Lookup Reading[TableLookup]
+	// Definition has the statements that define the table, its types and what belongs to it. It is empty while the table is locked.
+	Definition Reading[[]RedactedSchemaSQL]
 }
 
 // TableLookup is what dbbot found for a typed name. Table is nil if no table, or more than one, matches.
@@ -60,6 +64,7 @@ type TableLookup struct {
 
 // TableProperties are the properties of a table. Names are quoted for SQL.
 type TableProperties struct {
+	OID               string    `json:"oid"`
 	Name              string    `json:"name"`
 	Kind              TableKind `json:"kind"`
 	Unlogged          bool      `json:"unlogged"`
@@ -120,8 +125,29 @@ type RedactedSchemaSQL string
 func (r *RedactedSchemaSQL) UnmarshalJSON(b []byte) error {
 	var text string
 	err := json.Unmarshal(b, &text)
-	*r = RedactedSchemaSQL(ops.Redact(text))
+	*r = RedactedSchemaSQL(redactStringConstants(text))
 	return err
+}
+
+// redactStringConstants keeps conditions such as ticket_id = 42, because only a string constant can be a secret.
+func redactStringConstants(sql string) string {
+	const maxContextBytes = 100 // enough for the name before a constant
+	var redacted strings.Builder
+	for start := 0; start < len(sql); {
+		kind, length := ops.NextSQLToken(sql[start:])
+		token, withContext := sql[start:start+length], sql[max(0, start-maxContextBytes):start+length]
+		start += length
+
+		switch {
+		case kind != ops.SQLString:
+		case ops.Redact(token) != token:
+			token = ops.Redact(token)
+		case !strings.HasSuffix(ops.Redact(withContext), token):
+			token = "'***'"
+		}
+		redacted.WriteString(token)
+	}
+	return redacted.String()
 }
 
 type TableIndex struct {
@@ -163,6 +189,11 @@ func (r *Reader) Table(ctx context.Context, database, table string) (t TableRepo
 	read()
 	if isLockTimeout(t.Lookup.Fault) {
 		read()
+	}
+
+	if found := t.Lookup.Value.Table; found != nil && !found.Locked { // PostgreSQL locks a table to print its expressions
+		header := r.RunQueries(ctx, database, QueryInto("table_definition", &t.Definition).WithArgs(found.OID))
+		t.Definition.Fault = cmp.Or(header.Down, t.Definition.Fault)
 	}
 	return t
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
@@ -59,18 +60,67 @@ func (s *Store) ListAgentTokens(ctx context.Context, owner ops.PersonID) ([]ops.
 		WHERE team = $1 AND member = $2 AND expires > now() ORDER BY created DESC, id`, owner.Team, owner.User)
 }
 
-// RevokeAgentToken deletes a token of a person. It returns approval.ErrNotFound if the person has no such token.
+// ListAllAgentTokens returns the valid tokens of all people, the newest first.
+func (s *Store) ListAllAgentTokens(ctx context.Context) ([]ops.AgentToken, error) {
+	return queryAll(ctx, s, readAgentToken, "SELECT "+agentTokenColumns+` FROM dbbot.agent_tokens
+		WHERE expires > now() ORDER BY created DESC, id`)
+}
+
+// RevokeAgentToken is RevokeAnyAgentToken for a person's own token. It returns approval.ErrNotFound if the person has no such token.
 func (s *Store) RevokeAgentToken(ctx context.Context, owner ops.Person, id string) error {
-	return s.inTransaction(ctx, func(ctx context.Context, t *transaction) error {
-		tag, err := t.Exec(ctx, "DELETE FROM dbbot.agent_tokens WHERE id = $1 AND team = $2 AND member = $3", id, owner.ID.Team, owner.ID.User)
-		if err == nil && tag.RowsAffected() == 0 {
-			err = approval.ErrNotFound
+	const sql = "SELECT id FROM dbbot.agent_tokens WHERE id = $1 AND team = $2 AND member = $3"
+	if _, err := queryOne(ctx, s, pgx.RowTo[string], sql, id, owner.ID.Team, owner.ID.User); err != nil {
+		return err
+	}
+	return s.RevokeAnyAgentToken(ctx, owner, id)
+}
+
+// RevokeAnyAgentToken deletes a token, and ends its open requests and series. It returns approval.ErrNotFound if there is no such
+// token. It ends the requests first, so that people can repeat it after an error, and again afterwards, for those made in between.
+func (s *Store) RevokeAnyAgentToken(ctx context.Context, revoker ops.Person, id string) error {
+	if err := s.endRequestsOfToken(ctx, revoker, id); err != nil {
+		return err
+	}
+
+	err := s.inTransaction(ctx, func(ctx context.Context, t *transaction) error {
+		var member string
+		if err := t.QueryRow(ctx, "DELETE FROM dbbot.agent_tokens WHERE id = $1 RETURNING member", id).Scan(&member); err != nil {
+			return translateNoRows(err)
 		}
-		if err != nil {
+		entry := newAgentTokenEntry(audit.AgentTokenRevoked, revoker, id)
+		if member != revoker.ID.User {
+			entry.Detail += " of " + member
+		}
+		return t.commitWithEntry(ctx, entry)
+	})
+	if err != nil {
+		return err
+	}
+	return s.endRequestsOfToken(ctx, revoker, id)
+}
+
+func (s *Store) endRequestsOfToken(ctx context.Context, revoker ops.Person, tokenID string) error {
+	const sql = "SELECT id FROM dbbot.requests WHERE state IN ('pending', 'approved', 'running') AND starts_with(key, $1) ORDER BY id"
+	open, err := queryAll(ctx, s, pgx.RowTo[approval.RequestID], sql, approval.AgentKeyStart(tokenID))
+	if err != nil {
+		return err
+	}
+
+	// With the key of the request, the audit entry would count as an action of the revoker's agent.
+	revocation := approval.ButtonPress{IdempotencyKey: "revoke/" + tokenID}
+	for _, id := range open {
+		find := func(ctx context.Context, t *transaction) (approval.Request, approval.ButtonPress, time.Time, error) {
+			r, now, err := t.lockRequest(ctx, id)
+			return r, revocation, now, err
+		}
+		_, err := s.findAndUpdateRequest(ctx, find, func(r approval.Request, now time.Time) (approval.Transition, error) {
+			return r.EndWithToken(revoker, now)
+		})
+		if err != nil && !errors.Is(err, approval.ErrWrongState) {
 			return err
 		}
-		return t.commitWithEntry(ctx, newAgentTokenEntry(audit.AgentTokenRevoked, owner, id))
-	})
+	}
+	return nil
 }
 
 // FindAgentToken returns the valid token with this secret text, or approval.ErrNotFound.

@@ -75,3 +75,44 @@ func TestAgentTokenIsValidUntilRevokedOrExpired(t *testing.T) {
 		t.Errorf("error = %v, want expired tokens not to count towards the limit", err)
 	}
 }
+
+func TestRevokingAgentTokenEndsOnlyItsWaitingRequestsAndSeries(t *testing.T) {
+	t.Parallel()
+	s := openStore(t, newStateDatabase(t))
+	lead := ops.Person{ID: ops.PersonID{Team: "T1", User: "U0LEE"}, Name: "Lee"}
+	token, err := s.CreateAgentToken(t.Context(), ops.Person{ID: ops.PersonID{Team: "T1", User: "U0ANA"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if all, err := s.ListAllAgentTokens(t.Context()); err != nil || len(all) != 1 {
+		t.Errorf("all tokens = %+v, %v, want one", all, err)
+	}
+
+	withToken := func(id string) func(*approval.Request) {
+		return func(r *approval.Request) { r.IdempotencyKey = approval.NewAgentKey(id) }
+	}
+	asSeries := func(r *approval.Request) { r.Command = approval.SeriesCommand }
+	pending := mustCreate(t, s, withToken(token.ID), onDatabase("a"))
+	approved := mustCreate(t, s, withToken(token.ID), onDatabase("b"), withoutApprovals)
+	running := mustCreate(t, s, withToken(token.ID), onDatabase("c"), withoutApprovals)
+	series := mustCreate(t, s, withToken(token.ID), onDatabase("d"), withoutApprovals, asSeries)
+	ofOtherToken := mustCreate(t, s, withToken("other1"), onDatabase("e"))
+	mustUpdate(t, s, running.ID, claimBy(1), startRun)
+	mustUpdate(t, s, series.ID, claimBy(1), startRun)
+
+	if err := s.RevokeAnyAgentToken(t.Context(), lead, token.ID); err != nil {
+		t.Fatal(err)
+	}
+	for id, want := range map[approval.RequestID]approval.State{
+		pending.ID: approval.Withdrawn, approved.ID: approval.Withdrawn, ofOtherToken.ID: approval.Pending,
+		running.ID: approval.Running, series.ID: approval.Running,
+	} {
+		got := mustFind(t, s, id)
+		if got.State != want || (got.Cancellation != nil) != (id == series.ID) {
+			t.Errorf("request %s = %s with cancellation %+v, want %s, and only the series cancelled", id, got.State, got.Cancellation, want)
+		}
+	}
+	if entry := lastEntry(t, s); entry.User != "U0LEE" || entry.Detail != "token "+token.ID+" of U0ANA" {
+		t.Errorf("last audit entry = %+v, want that Lee revoked Ana's token", entry)
+	}
+}

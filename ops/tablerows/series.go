@@ -2,7 +2,6 @@ package tablerows
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,9 +10,6 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 )
-
-// ErrSeriesLimit means that a series of statements has no rows or no time left for another one.
-var ErrSeriesLimit = errors.New("a limit of the series is reached")
 
 const withoutSeriesHint = "Request this statement without the series, so that people approve it."
 
@@ -49,7 +45,7 @@ func (s SeriesLimits) Check(changed []ChangedTable) error {
 	if rows := SumChangedRows(changed); rows > s.Rows {
 		return &ops.Error{
 			Message: fmt.Sprintf("A statement did not run: with it, the series would change %s. Its limit is %d.", ops.FormatCount(int(rows), "row"), s.Rows),
-			Hint:    withoutSeriesHint, Cause: ErrSeriesLimit,
+			Hint:    "The series is still open. Change fewer rows, or request this statement without the series.",
 		}
 	}
 	return nil

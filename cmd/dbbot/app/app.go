@@ -20,6 +20,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/incidents"
 	"github.com/dbbot/dbbot/commands/overview"
+	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup/service"
@@ -47,6 +48,7 @@ type App struct {
 	redis       *redis.Reader // reads dbbot's own Redis, else the application's; nil if neither is configured
 	Slack       *slack.Client // nil at a terminal
 	Bot         *bot.Bot
+	commands    parse.CommandSet
 	Scheduler   *clock.Scheduler       // nil at a terminal
 	Health      *clock.HealthMonitor   // nil at a terminal
 	tokenUse    *slack.TokenUseMonitor // nil at a terminal
@@ -72,8 +74,9 @@ func NewForSlack(cfg config.Config, log *slog.Logger) (*App, error) {
 	}
 	a.Health = a.newHealthMonitor(cfg)
 	tools := a.NewTools(cfg)
+	a.commands = commands.All(tools)
 	a.Bot = bot.New(bot.Options{
-		Commands:          commands.All(tools),
+		Commands:          a.commands,
 		Databases:         cfg.Targets(),
 		Policy:            cfg.EffectivePolicy(),
 		Team:              func() string { return a.Slack.ConnectionState().Team }, // the configured team, else the one that Slack names
@@ -115,8 +118,9 @@ func NewForTerminal(cfg config.Config, log *slog.Logger) (*App, error) {
 		return nil, err
 	}
 	a.State.IsAtTerminal = true
+	a.commands = commands.All(a.NewTools(cfg))
 	a.Bot = bot.New(bot.Options{
-		Commands:    commands.All(a.NewTools(cfg)),
+		Commands:    a.commands,
 		Policy:      cfg.EffectivePolicy(),
 		Team:        func() string { return cfg.Slack.Team },
 		Coordinator: a.coordinator,

@@ -15,6 +15,7 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/version"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/ops"
 
 	"github.com/modelcontextprotocol/go-sdk/mcp"
@@ -55,7 +56,7 @@ func (m MCPCommand) Run(ctx context.Context, p *terminal.Process) error {
 	if file, isFile := p.Stdin.(*os.File); isFile && term.IsTerminal(int(file.Fd())) {
 		fmt.Fprintln(p.Stderr, "This waits for a coding agent. To ask something yourself, type: dbbot ask status")
 	}
-	server := agent.NewServer(newAgentOptions(), terminalDesk{a.Bot})
+	server := agent.NewServer(newAgentOptions(), terminalDesk{a.Bot, a.commands})
 	return runOverStandardInput(ctx, p, server)
 }
 
@@ -76,10 +77,13 @@ type writeNopCloser struct{ io.Writer }
 func (writeNopCloser) Close() error { return nil }
 
 // terminalDesk answers questions as the operator. It requests no changes, because a terminal has no approvers.
-type terminalDesk struct{ bot *bot.Bot }
+type terminalDesk struct {
+	bot      *bot.Bot
+	commands parse.CommandSet
+}
 
-func (t terminalDesk) AnswerQuestion(ctx context.Context, line string) (answer.View, error) {
-	return t.bot.AnswerTerminalQuestion(ctx, terminal.User(), line)
+func (t terminalDesk) AnswerQuestion(ctx context.Context, in parse.ExactCommand) (answer.View, error) {
+	return t.bot.AnswerTerminalCall(ctx, terminal.User(), func() (command.BoundCall, error) { return t.commands.BindExact(in) })
 }
 
 const agentTokenVariable = "DBBOT_AGENT_TOKEN"

@@ -32,7 +32,7 @@ func (a *App) newAgentHandler(agentURL string) (http.Handler, error) {
 	options := newAgentOptions()
 	handler := http.Handler(mcp.NewStreamableHTTPHandler(func(r *http.Request) *mcp.Server {
 		token, _ := auth.TokenInfoFromContext(r.Context()).Extra[agentTokenKey].(ops.AgentToken)
-		return agent.NewServer(options, a.Bot.NewAgent(token))
+		return agent.NewServer(options, a.Bot.NewAgent(token, a.commands))
 	}, &mcp.StreamableHTTPOptions{
 		Stateless: true, JSONResponse: true, PropagateRequestCancellation: true, MaxRequestBodyBytes: maxAgentRequestBytes, Logger: a.log,
 		DisableLocalhostProtection: u.Scheme == "https", // a proxy on this machine passes on its own host name

@@ -47,7 +47,7 @@ func (a *App) NewTools(cfg config.Config) commands.Tools {
 		Trends: optional.state, StateDatabase: optional.state,
 	}
 	t.Requests = requests.Tools{
-		Targets: t.Targets, Requests: optional.state, Audit: optional.state,
+		Targets: t.Targets, Policy: t.Policy, Requests: optional.state, Audit: optional.state,
 		AgentTokens: optional.agentTokens, AgentURL: optional.agentURL,
 	}
 	t.Backups = backups.Tools{

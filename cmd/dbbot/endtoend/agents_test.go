@@ -143,14 +143,16 @@ func TestAgentTokenAllowsReadingUntilRevokedOrOwnerLeaves(t *testing.T) {
 
 	id := strings.Split(token, "_")[2]
 	c.playStep("ana> /db agent list")
-	c.playStep("bot to ana: Your agent tokens\nYou have 1 valid token.\n" + id + "…last used…")
+	c.playStep("bot to ana: You have 1 agent token\n" + id + "…last used…")
 	c.playStep("ana clicks Revoke " + id)
 	c.playStep("bot to ana: Token " + id + " is revoked.…")
 	if _, err := connectAgent(t, address, token, ""); err == nil || !strings.Contains(err.Error(), "Unauthorized") {
 		t.Errorf("connecting with a revoked token = %v, want Unauthorized", err)
 	}
 	c.playStep("ana> /db audit <@U0ANA>")
-	c.playStep("bot to ana: Audit…Agent token revoked…token " + id + "…Agent token created…token " + id + "…")
+	c.playStep("bot to ana: …")
+	c.playStep("ana clicks Details")
+	c.playStep("bot to ana, again: Audit…Agent token revoked…token " + id + "…Agent token created…token " + id + "…")
 
 	session, err = connectAgent(t, address, c.newToken("ben"), "")
 	if err != nil {
@@ -250,7 +252,7 @@ func TestAgentTerminatesBlockingSessionAfterApproval(t *testing.T) {
 	if text := callAgentTool(t, other, "wait", map[string]any{"request": 1, "seconds": 1}); !strings.HasPrefix(text, "Request 1: pending.") {
 		t.Errorf("want another agent to see the pending request, got:\n%s", text)
 	}
-	c.playStep(c.expandPlaceholders("bot to everyone: … #1 terminate {bob} orders…: pending…Requester: @U0ANA's agent, because “it blocks the deploy”…"))
+	c.playStep(c.expandPlaceholders("bot to everyone: …{bob}…@U0ANA's agent…it blocks the deploy…Request #1 · pending…"))
 	c.playStep("ana clicks Approve")
 	c.playStep("bot to ana: Your agent requested this, so someone else must approve it…")
 	c.playStep("lee clicks Approve")
@@ -264,7 +266,9 @@ func TestAgentTerminatesBlockingSessionAfterApproval(t *testing.T) {
 		t.Errorf("want advice to use the tool read, got:\n%s", text)
 	}
 	c.playStep("mia> /db audit #1")
-	c.playStep("bot to mia: Audit…Requested…@U0ANA's agent…")
+	c.playStep("bot to mia: …")
+	c.playStep("mia clicks Details")
+	c.playStep("bot to mia, again: Audit…Requested…@U0ANA's agent…")
 }
 
 // The policy lets engineers change reporting alone, but not their agents. If nobody else may approve, dbbot refuses.

@@ -16,14 +16,16 @@ import (
 // seriesAgent is Ana's coding agent, which changes rows of the shop. Its requests have the numbers from 1 on.
 type seriesAgent struct {
 	*conversation
-	session *mcp.ClientSession
+	session        *mcp.ClientSession
+	address, token string
 }
 
 func newSeriesAgent(t *testing.T) seriesAgent {
 	t.Helper()
 	databases := programtest.TakeDatabases(t)
 	c, address := newAgentConversationWith(t, "testdata/migrate.yml", databases, programtest.NewShop(t, databases))
-	session, err := connectAgent(t, address, c.newToken("ana"), "")
+	token := c.newToken("ana")
+	session, err := connectAgent(t, address, token, "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -35,7 +37,7 @@ func newSeriesAgent(t *testing.T) seriesAgent {
 	} {
 		c.execInShop(sql)
 	}
-	return seriesAgent{c, session}
+	return seriesAgent{c, session, address, token}
 }
 
 // callTool calls a tool again as long as the agent is too fast.
@@ -63,7 +65,7 @@ func (s seriesAgent) expectOutcome(request int, want string) {
 	}
 }
 
-func (s seriesAgent) expectRefusal(command string, series int, want string) {
+func (s seriesAgent) expectAnswer(command string, series int, want string) {
 	s.t.Helper()
 	if text := s.request(command, series); !strings.Contains(text, want) {
 		s.t.Errorf("%s: want %s\n%s", command, want, text)
@@ -76,37 +78,39 @@ func (s seriesAgent) startSeries(series int, command string) {
 		s.t.Fatalf("%s: want a pending request, got:\n%s", command, text)
 	}
 	s.playStep("lee clicks Approve")
-	s.expectOutcome(series, "Request "+strconv.Itoa(series)+": running. Request each statement with the command run and series "+strconv.Itoa(series)+".")
+	s.expectOutcome(series, "Request "+strconv.Itoa(series)+": running. Call ask with sql and series "+strconv.Itoa(series)+" ")
 }
 
-// One approval covers a series of statements. It stops at its limit of rows, and one button restores all of them.
+// One approval covers a series of statements. It refuses a statement that is too large, ends at its limit of rows, and one button restores all of them.
 func TestStatementSeriesStopsAtRowLimitAndCanBeUndone(t *testing.T) {
 	t.Parallel()
 	a := newSeriesAgent(t)
 	a.startSeries(1, "series 5 30m parcels,labels shop")
-	a.expectRefusal("run DELETE FROM notes WHERE id = 1 shop", 1, "This changes public.notes, which is not in the series.")
-	a.expectRefusal("run TRUNCATE parcels shop", 1, "dbbot does not run this")
-	a.expectRefusal("run ALTER TABLE parcels ADD COLUMN x int shop", 1, "A series allows only INSERT, UPDATE and DELETE.")
-	a.expectRefusal("run DELETE FROM parcels shop", 1, "This statement has critical risks.")
-	a.expectRefusal("backup now shop", 1, "Only the command run can belong to a series.")
+	a.expectAnswer("run DELETE FROM notes WHERE id = 1 shop", 1, "This changes public.notes, which is not in the series.")
+	a.expectAnswer("run TRUNCATE parcels shop", 1, "dbbot does not run this")
+	a.expectAnswer("run ALTER TABLE parcels ADD COLUMN x int shop", 1, "A series allows only INSERT, UPDATE and DELETE.")
+	a.expectAnswer("run DELETE FROM parcels shop", 1, "This statement has critical risks.")
+	a.expectAnswer("backup now shop", 1, "Only the command run can belong to a series.")
 
-	a.request("run UPDATE parcels SET note = 'old' WHERE id = 1 shop", 1)
-	a.expectOutcome(2, "Request 2: succeeded.")
+	a.expectAnswer("run UPDATE parcels SET note = 'old' WHERE id = 1 shop", 1, "Request 2: succeeded.")
 	a.execInShop("UPDATE parcels SET note = 'by somebody else' WHERE id = 1")
-	a.request("run DELETE FROM parcels WHERE id = 1 shop", 1)
-	a.expectOutcome(3, "Request 3: succeeded.")
-	a.request("run INSERT INTO parcels VALUES (10, 'new') shop", 1)
-	a.expectOutcome(4, "Request 4: succeeded.")
-	a.expectRefusal("run DELETE FROM parcels WHERE id = 2 shop", 1, "A statement did not run: with it, the series would change 6 rows. Its limit is 5.")
-	a.expectOutcome(1, "Request 1: cancelled. dbbot stopped it. Follow the reason.")
-	a.expectRefusal("run DELETE FROM labels WHERE id = 102 shop", 1, "The series #1 has ended.")
-	a.playStep("the shop says 9 to: SELECT count(*) FROM parcels")
+	a.expectAnswer("run DELETE FROM parcels WHERE id = 1 shop", 1, "Request 3: succeeded.")
+	a.expectAnswer("run INSERT INTO parcels VALUES (10, 'new') shop", 1, "Request 4: succeeded.")
+	a.expectAnswer("run DELETE FROM parcels WHERE id = 2 shop", 1, "A statement did not run: with it, the series would change 6 rows. Its limit is 5.")
+	a.expectOutcome(1, "Request 1: running.")
+	a.expectAnswer("run UPDATE parcels SET note = 'The “best” mug' WHERE id = 3 shop", 1, "Request 5: succeeded.")
+	a.playStep("the shop says The “best” mug to: SELECT note FROM parcels WHERE id = 3")
 
-	a.playStep("bot to everyone, finally: 🛑 #1 series 5 30m parcels labels shop: cancelled" +
-		"…Stopped after….…with it, the series would change 6 rows. Its limit is 5. 4 of 5 rows changed (labels: 1, parcels: 3).…")
+	a.playStep("bot to everyone, finally: …The series changed 5 rows…The limit is reached.…Request #1 · succeeded…")
+	a.expectAnswer("run DELETE FROM labels WHERE id = 102 shop", 1, "The series #1 has ended.")
+	a.playStep("the shop says 9 to: SELECT count(*) FROM parcels")
+	if text := a.callTool("wait", map[string]any{"request": 1}); !strings.Contains(text, "5 of 5 rows changed (labels: 1, parcels: 4).") {
+		t.Errorf("want the changed rows of each table, got:\n%s", text)
+	}
+
 	a.playStep("ana clicks Restore rows")
 	a.playStep("lee clicks Approve")
-	a.expectOutcome(5, "Request 5: succeeded.")
+	a.expectOutcome(6, "Request 6: succeeded.")
 	a.playStep("the shop says by somebody else to: SELECT note FROM parcels WHERE id = 1")
 	a.playStep("the shop says 1-9 9 to: SELECT concat(min(id), '-', max(id), ' ', (SELECT count(*) FROM labels)) FROM parcels")
 }
@@ -118,12 +122,13 @@ func TestStatementSeriesEndsOnTimeoutOrButtonAndRefusesOtherPeople(t *testing.T)
 	a := newSeriesAgent(t)
 	a.startSeries(1, "series 5 30m parcels shop")
 	clustertest.Exec(t, a.world.state, "UPDATE dbbot.requests SET started = started - interval '30 minutes'")
-	a.expectRefusal("run UPDATE parcels SET note = 'old' WHERE id = 1 shop", 1, "The time of the series #1 is over.")
-	a.expectRefusal("run UPDATE parcels SET note = 'old' WHERE id = 1 shop", 1, "The series #1 has ended.")
+	a.expectAnswer("run UPDATE parcels SET note = 'old' WHERE id = 1 shop", 1, "The time of the series #1 is over.")
+	a.expectOutcome(1, "Request 1: cancelled. dbbot stopped it. Follow the reason.")
+	a.expectAnswer("run UPDATE parcels SET note = 'old' WHERE id = 1 shop", 1, "The series #1 has ended.")
 
 	a.startSeries(2, "series 5 30m parcels shop -- again")
 	a.playStep("lee clicks End series")
-	a.expectRefusal("run UPDATE parcels SET note = 'old' WHERE id = 1 shop", 2, "The series #2 has ended.")
+	a.expectAnswer("run UPDATE parcels SET note = 'old' WHERE id = 1 shop", 2, "The series #2 has ended.")
 
 	a.startSeries(3, "series 5 30m parcels shop")
 	a.playStep(`ben> /db run "UPDATE parcels SET note = 'old' WHERE id = 1" shop series=3`)
@@ -133,4 +138,47 @@ func TestStatementSeriesEndsOnTimeoutOrButtonAndRefusesOtherPeople(t *testing.T)
 	a.request("run UPDATE parcels SET note = 'old' WHERE id = 1 shop", 3)
 	a.expectOutcome(4, "Request 4: failed.")
 	a.playStep("the shop says 2 to: SELECT count(*) FROM notes")
+}
+
+func TestAgentWithdrawsAndRevokedTokenEndsItsRequests(t *testing.T) {
+	clustertest.SkipIfShort(t)
+	t.Parallel()
+	a := newSeriesAgent(t)
+	expectResult := func(tool string, arguments map[string]any, want string) {
+		t.Helper()
+		if text := a.callTool(tool, arguments); !strings.Contains(text, want) {
+			t.Errorf("%s %v: want %s\n%s", tool, arguments, want, text)
+		}
+	}
+
+	a.startSeries(1, "series 5 30m parcels shop")
+	expectResult("withdraw", map[string]any{"request": 1}, "Request 1: cancelled. The series has ended.")
+	a.startSeries(2, "series 6 30m parcels shop")
+
+	const sql = "UPDATE parcels SET note = 'old' WHERE id < 8"
+	expectResult("preview", map[string]any{"sql": sql, "database": "shop"}, "7 rows")
+	expectResult("wait", map[string]any{"request": 3}, "There is no request #3.")
+	expectResult("ask", map[string]any{"sql": sql, "database": "shop", "reason": "tests"}, "7 rows")
+	expectResult("withdraw", map[string]any{"request": 3}, "Request 3: withdrawn.")
+	expectResult("ask", map[string]any{"sql": sql, "database": "shop", "reason": "tests"}, "Request 4: pending.")
+
+	bens, err := connectAgent(t, a.address, a.newToken("ben"), "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if text := callAgentTool(t, bens, "withdraw", map[string]any{"request": 4}); !strings.Contains(text, "only withdraw its own requests") {
+		t.Errorf("want a refusal for another person's agent, got:\n%s", text)
+	}
+
+	id := strings.Split(a.token, "_")[2]
+	a.playStep("ben> /db agent revoke " + id)
+	a.playStep("bot to ben: You have no valid token " + id + ".…")
+	a.playStep("lee> /db agent list")
+	a.playStep("bot to lee: You have 0 agent tokens…Other people have 2 tokens…")
+	a.playStep("lee> /db agent revoke " + id)
+	a.playStep("bot to lee: Token " + id + " is revoked.…")
+
+	a.session = bens
+	a.expectOutcome(2, "Request 2: cancelled.")
+	expectResult("wait", map[string]any{"request": 4}, "The token of the agent was revoked.")
 }

@@ -322,6 +322,19 @@ func (s *Service) RevokeAgentToken(ctx context.Context, owner ops.Person, id str
 	return err
 }
 
+func (s *Service) ListAllAgentTokens(ctx context.Context) ([]ops.AgentToken, error) {
+	return queryState(ctx, s, func(store *statedb.Store) ([]ops.AgentToken, error) {
+		return store.ListAllAgentTokens(ctx)
+	})
+}
+
+func (s *Service) RevokeAnyAgentToken(ctx context.Context, revoker ops.Person, id string) error {
+	_, err := queryState(ctx, s, func(store *statedb.Store) (struct{}, error) {
+		return struct{}{}, store.RevokeAnyAgentToken(ctx, revoker, id)
+	})
+	return err
+}
+
 // FindAgentToken returns approval.ErrNotFound if no valid token has this secret.
 func (s *Service) FindAgentToken(ctx context.Context, secret ops.Secret) (ops.AgentToken, error) {
 	return queryState(ctx, s, func(store *statedb.Store) (ops.AgentToken, error) {

@@ -324,8 +324,14 @@ func (c *Conn) RunReadOnly(ctx context.Context, read func(ctx context.Context, t
 		return err
 	}
 	pgErr, isServerError := errors.AsType[*pgconn.PgError](err)
-	if !isServerError || pgErr.Code == pgerrcode.LockNotAvailable {
+	if !isServerError {
 		return c.explainReadError(err)
+	}
+	if pgErr.Code == pgerrcode.LockNotAvailable {
+		return &ops.Error{
+			Message: "Another session has locked a table in " + c.options.printableName() + " that this needs.",
+			Hint:    "See /db locks.", Cause: errors.Join(ops.ErrUnavailable, err),
+		}
 	}
 	if pgErr.Code == pgerrcode.QueryCanceled {
 		return &ops.Error{

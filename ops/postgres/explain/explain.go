@@ -34,7 +34,6 @@ type Report struct {
 	Matches     []StatementMatch // statements with this id; several if a shortened id is ambiguous
 	Fault       *ops.Error       // why there is no plan
 	AsOwner     bool             // planned over migrate_url, whose role may read the tables; the plan is for any values
-	GrantSQL    ops.Text         // the statements that would allow dbbot's reading role to plan it
 	Plan        *PlanNode        // nil if there is a Fault
 	PlanContext PlanContext
 }
@@ -162,7 +161,7 @@ func (r *Report) planAsReaderOrOwner(ctx context.Context, reader *postgres.Reade
 		return
 	}
 
-	r.AsOwner, r.GrantSQL = true, r.Fault.HintText()
+	r.AsOwner = true
 	p, r.Fault = p.replaceConstants()
 	if r.Fault == nil {
 		r.planStatement(ctx, reader, ask.AsOwner, p)

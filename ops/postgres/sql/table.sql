@@ -45,7 +45,7 @@ SELECT json_build_object(
     WHERE NOT EXISTS (SELECT FROM match) AND (abs(length(r.name) - length(regexp_replace(typed.name, '^.*\.', ''))) <= 3
       OR starts_with(lower(r.name), lower(typed.name))) ORDER BY 1 LIMIT 10000) t),
   'table', (SELECT json_build_object(
-    'name', this.oid::regclass::text, 'kind', relkind, 'unlogged', relpersistence = 'u', 'owner', pg_get_userbyid(relowner),
+    'oid', this.oid::text, 'name', this.oid::regclass::text, 'kind', relkind, 'unlogged', relpersistence = 'u', 'owner', pg_get_userbyid(relowner),
     'settings', coalesce(to_json(reloptions), '[]'),
     'row_security', relrowsecurity, 'policies', (SELECT count(*) FROM pg_policy WHERE polrelid = this.oid),
     'partition_of', CASE WHEN relispartition THEN (

@@ -10,9 +10,14 @@ index AS MATERIALIZED (
   SELECT i.indrelid AS oid, sum(c.relpages)::bigint AS pages FROM pg_index i JOIN pg_class c ON c.oid = i.indexrelid GROUP BY 1),
 largest AS MATERIALIZED (
   SELECT root, (sum(h.pages) + coalesce(sum(i.pages), 0)) * current_setting('block_size')::int AS bytes, sum(rows) AS rows
-  FROM heap h LEFT JOIN index i USING (oid) GROUP BY root ORDER BY 2 DESC, 3 DESC, root LIMIT 1000)
+  FROM heap h LEFT JOIN index i USING (oid) GROUP BY root ORDER BY 2 DESC, 3 DESC, root LIMIT 20000)
 SELECT json_build_object(
   'count', (SELECT count(DISTINCT root) FROM heap),
+  'views', (SELECT coalesce(json_agg(name ORDER BY name), '[]') FROM (
+    SELECT c.oid::regclass::text AS name FROM pg_class c
+    WHERE c.relkind = 'v' AND c.relnamespace NOT IN ('pg_catalog'::regnamespace, 'information_schema'::regnamespace)
+      AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = 'pg_class'::regclass AND objid = c.oid AND deptype = 'e')
+    ORDER BY 1 LIMIT 20000) v),
   'tables', coalesce(json_agg(t ORDER BY bytes DESC, rows DESC, name), '[]'))
 FROM (
   SELECT root::regclass::text AS name, max(l.bytes) AS bytes, max(l.rows) AS rows,
