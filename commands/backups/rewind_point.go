@@ -195,7 +195,7 @@ func (t Tools) stateBeforeLossShort(targets []ops.Target, states, changes []*ans
 	if hasEarlierData {
 		short.Lead = answer.Textf("Restore earlier data to a copy first. The live database does not change. "+
 			"Then choose “%s”, or “%s” for the whole database.", CopyRowsBackText, RestoreDataButtonName)
-		short.Notes = []answer.Text{answer.Textf("For another time, type %v. For all ways, type %v.",
+		short.Notes = []answer.Text{answer.Textf("To go back two hours, type %v. More ways to get data back: %v",
 			answer.LiteralSpan("/db backup before 2h"), answer.LiteralSpan("/db help backup before"))}
 	}
 	return short

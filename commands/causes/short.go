@@ -159,7 +159,7 @@ func UnknownShort(pasted errorcause.Error, databases []Database) *answer.View {
 		short.Notes = []answer.Text{answer.Textf("The details have %s.", ops.FormatCount(hidden, "more problem"))}
 	}
 
-	advice := short.AddParagraph(ops.NoSeverity, answer.PlainText("If the error has a cause below it, paste that too. If it is new, see what has changed."))
+	advice := short.AddParagraph(ops.NoSeverity, answer.PlainText("If your log has a line with its cause, paste that too. If it is new, see what has changed."))
 	if len(databases) > 0 {
 		advice.Buttons = []answer.Button{command.CallButton(command.NewCall("timeline")), command.CallButton(command.NewCall("status"))}
 	}

@@ -56,7 +56,7 @@ func newAlarmView(group alarmGroup) *answer.View {
 
 	advice := strings.TrimSpace(answer.EndSentenceWithSpace(first.Cause) + answer.EndSentenceWithSpace(first.Fix))
 	view.AddParagraph(ops.NoSeverity, answer.StoredText(advice))
-	view.AddCode("", first.FixSQL)
+	view.AddCode("The fix", first.FixSQL)
 	return view
 }
 

@@ -29,7 +29,7 @@ func newForceEdit(s DatabaseMigrations, w wantedHistoryEdit) (e historyEdit, err
 		e.migrations, e.To = []migrate.Migration{m}, fmt.Sprint(m.Version)
 	}
 	e.view = s.historyEditView(e, "Force "+answer.VersionText(e.To),
-		"dbbot cannot verify this. The approvers confirm that the tables match this version.")
+		"dbbot cannot verify this. Approve only if you know that the tables match this version.")
 	e.view.Short.Title = "Set the migration history to " + nameVersion(s.Set, e.To)
 
 	pending := ops.Filter(s.Set.Migrations, func(o migrate.Migration) bool { return e.To == "" || o.Version > m.Version })
@@ -54,7 +54,7 @@ func newBaselineEdit(s DatabaseMigrations, w wantedHistoryEdit) (e historyEdit, 
 	}
 	e.To, e.Applied = s.Status.RecordedVersion(e.migrations[len(e.migrations)-1]), true
 	e.view = s.historyEditView(e, fmt.Sprintf("Mark %s as applied", ops.FormatCount(len(e.migrations), "migration")),
-		"dbbot cannot verify this. The approvers confirm that the database has all of them. migrate up skips them.")
+		"dbbot cannot verify this. Approve only if you know that the database has all of them. migrate up skips them.")
 	addMigrationNames(&e.view, e.migrations)
 	return e, nil
 }

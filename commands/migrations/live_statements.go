@@ -34,7 +34,7 @@ func groupLiveStatements(report compare.StatementReport) effectGroup {
 	switch {
 	case slices.ContainsFunc(report.Failing, isRepeated):
 		group.section.Severity = ops.Warning
-		group.advice = "PostgreSQL also remembers statements of earlier releases."
+		group.advice = "Check that the live release no longer sends it. These statistics include earlier releases."
 	case len(report.Failing) > 0:
 		group.section.Severity = ops.NoSeverity
 	}

@@ -98,14 +98,14 @@ func triggerSection(names []string, effect tablerows.TriggerEffect) *answer.Sect
 
 	if len(effect.Unsaved) > 0 {
 		severity = ops.Warning
-		addLine("may also change %v. Undo does not restore that.", joinTableNames(effect.Unsaved))
+		addLine("may also change %v, which Undo does not restore.", joinTableNames(effect.Unsaved))
 	}
 	if effect.IsIncomplete {
 		severity = ops.Warning
 		addLine("may change tables that dbbot cannot name in advance. Undo does not restore those.")
 	}
 	if len(effect.Saved) > 0 {
-		addLine("may also change %v. Undo restores that too. Writes to %s wait while the statement runs.",
+		addLine("may also change %v, which Undo restores. Writes to %s wait while the statement runs.",
 			joinTableNames(effect.Saved), ops.Plural(len(effect.Saved), "that table", "those tables"))
 	}
 

@@ -24,7 +24,7 @@ func checkNextIDs(sequences FixableNames) ops.Finding {
 	}
 	return ops.Finding{
 		Severity: ops.Critical, StopsCustomers: true,
-		Summary: "the next value of " + sequences.String() + " already exists in its table",
+		Summary: "inserts fail, because the next value of " + sequences.String() + " already exists in its table",
 		Why:     "The sequence is behind its table, so INSERT fails with a duplicate key.",
 		Fix:     sequences.fixSQL(),
 	}

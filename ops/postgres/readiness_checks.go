@@ -250,7 +250,7 @@ func (r ReaderRole) checkExcessRights(user, database string) ops.Finding {
 		return okFinding("%s can only read", ops.PrintableName(user))
 	}
 	return ops.Finding{
-		Severity: ops.Warning, Summary: "the role of its url, " + ops.PrintableName(user) + ", " + strings.Join(rights, ", "),
+		Severity: ops.Warning, Summary: "the monitoring role " + ops.PrintableName(user) + " " + strings.Join(rights, ", "),
 		Why: "For reading, pg_monitor is enough.", Fix: ops.Code("/db setup " + database),
 		FixCall: &ops.CommandCall{Path: "setup", Args: ops.Args{"database": database}},
 	}

@@ -105,7 +105,7 @@ func TestCardsAndOutcomesOfRowChangesNameAllEffects(t *testing.T) {
 		{
 			"", "run DELETE FROM customers WHERE id = 2 RETURNING name shop", "4 40 12 120",
 			"Delete 1 row from customers, affecting 4 related rows|also delete 3 rows of payments|change the references in 1 row of customers|" +
-				"may also change audit_log. Undo does not restore that|may also change balances. Undo restores that too|not show the rows of RETURNING|" +
+				"may also change audit_log, which Undo does not restore|may also change balances, which Undo restores|not show the rows of RETURNING|" +
 				"Deleted 1 row from customers|also changed 3 rows of audit_log|also changed 1 row of balances",
 		},
 		{"", "undo 1 shop", "5 50 15 150", "Undo #1: restore 6 rows of 3 tables|changed in audit_log is not restored|will not run: book|Restored 6 rows"},
