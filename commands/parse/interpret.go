@@ -112,7 +112,7 @@ func (c CommandSet) isAboutSomethingElse(words []Word) bool {
 func (c CommandSet) interpretUnmatched(words []Word) (command.BoundCall, error) {
 	status, unquoted := c.indexOf("status"), splitQuotedTexts(words)
 	isShortCall := len(words) == 1 || c.namesOnlyDatabases(words[1:])
-	if path := c.findShortenedPath(words[0]); path != "" && isShortCall {
+	if path := c.findShortenedPath(words[0]); path != "" && path != words[0].Text && isShortCall {
 		return c.interpretWords(append(splitQuotedTexts([]Word{{Text: path, Quoted: true}}), words[1:]...))
 	}
 	switch {

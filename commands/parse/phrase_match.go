@@ -66,8 +66,9 @@ type phraseMatch struct {
 // line it explains.
 func (c CommandSet) findMatches(words []Word) (matches []phraseMatch) {
 	stems, isTypo := c.correctedStems(words)
+	mayBeQuery := mayHaveStatement(words) || len(words) == 2 && c.isName(words[1])
 	for _, p := range c.phraseTable {
-		if c.commands[p.commandIndex].Path == command.QueryInfo.Path && !mayHaveStatement(words) {
+		if c.commands[p.commandIndex].Path == command.QueryInfo.Path && !mayBeQuery {
 			continue // "which query is slow?"
 		}
 		if r, ok := p.matchWords(words, stems, isTypo); ok {

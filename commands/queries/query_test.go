@@ -158,3 +158,13 @@ func TestGrantRequestShowsItsSQLAndFindsItsOutcomeAfterCrash(t *testing.T) {
 		t.Errorf("second plan: %v, want nothing to grant", err)
 	}
 }
+
+func TestQueryWithoutStatementRunsNothing(t *testing.T) {
+	set := newCommands(&fakeService{})
+	for _, line := range []string{"query", "query orders", "quer orders", "Query production", "query orders reporting"} {
+		call, err := set.ParseLine(line)
+		if err == nil && call.Path == "query" {
+			t.Errorf("%s: call = %v, want an error or another question", line, call.Call)
+		}
+	}
+}
