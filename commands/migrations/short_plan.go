@@ -56,17 +56,11 @@ func splitFurtherSections(details answer.View) (problems, evidence []*answer.Sec
 
 // harmParagraphs lists what the linter found, and what it could not check.
 func (m migrationPreview) harmParagraphs(asker command.Asker) []*answer.Section {
-	losses := ops.Map(m.dataLossFindings(), func(f lint.Finding) answer.Text { return answer.PlainText(m.describeLoss(f)) })
-	losses = losses[:min(len(losses), maxShownLosses)]
-	if len(losses) > 0 {
-		losses[0] = answer.Textf("%v %v", answer.StrongSpan("Data will be lost."), losses[0])
-	}
-
 	blockers := answer.Paragraph(ops.Warning, m.describeLockHolders()...)
 	blockers.Buttons = m.endLockHolderButtons(asker)
 
 	paragraphs := []*answer.Section{
-		answer.Paragraph(ops.Critical, losses...),
+		m.dataLossParagraph(),
 		answer.Paragraph(ops.Critical, m.describeRisks(lint.Severe)...),
 		blockers,
 		answer.Paragraph(ops.Warning, m.describeRisks(lint.Warning)...),
@@ -74,6 +68,23 @@ func (m migrationPreview) harmParagraphs(asker command.Asker) []*answer.Section 
 		answer.Paragraph(ops.Warning, describeCommitDoubts(m.Set.Commit)),
 	}
 	return ops.Filter(paragraphs, func(s *answer.Section) bool { return len(s.Summary) > 0 })
+}
+
+// dataLossParagraph is red only if the plan is critical, because only then approvers must type the database's name. An
+// UPDATE that fills many rows is a warning.
+func (m migrationPreview) dataLossParagraph() *answer.Section {
+	severity, headline := ops.Warning, "Data may be lost."
+	if m.severity() == ops.Critical {
+		severity, headline = ops.Critical, "Data will be lost."
+	}
+
+	losses := ops.Map(m.dataLossFindings(), func(f lint.Finding) answer.Text { return answer.PlainText(m.describeLoss(f)) })
+	losses = losses[:min(len(losses), maxShownLosses)]
+	if len(losses) > 0 {
+		losses[0] = answer.Textf("%v %v", answer.StrongSpan(headline), losses[0])
+	}
+
+	return answer.Paragraph(severity, losses...)
 }
 
 // describeRisks has one line for each different finding of a level, except for lost data and blocking sessions.
