@@ -103,10 +103,11 @@ func TestMigrationCardsMatchGoldenFile(t *testing.T) {
 
 func TestApproveIsRedIfMigrationLosesData(t *testing.T) {
 	for sql, want := range map[string]bool{
-		addGiftNote:                      false,
-		"CREATE TABLE carts (id bigint)": false,
-		"ALTER TABLE orders DROP total":  true,
-		addGiftNote + "TRUNCATE orders":  true,
+		addGiftNote:                                   false,
+		"CREATE TABLE carts (id bigint)":              false,
+		"ALTER TABLE orders DROP total":               true,
+		addGiftNote + "TRUNCATE orders":               true,
+		"UPDATE orders SET total = 0 WHERE total < 0": false,
 	} {
 		r := planRequest(t, newCardFixture(t, sql), "migrate up orders")
 		if got := requests.IsDangerous(r, requests.CardFacts{}); got != want {
