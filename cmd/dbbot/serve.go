@@ -11,8 +11,6 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/initcmd"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
-
-	"golang.org/x/term"
 )
 
 // serveCommand can also wait for the configuration, or create it.
@@ -44,12 +42,10 @@ func (s serveCommand) loadCreateOrAwaitConfig(ctx context.Context, p *terminal.P
 		lastMessage = err.Error()
 		terminal.PrintError(p.Stderr, err)
 	}
-	input, isFile := p.Stdin.(*os.File)
-	isAtTerminal := isFile && term.IsTerminal(int(input.Fd()))
-	if isAtTerminal && s.isConfigMissing() {
+	if p.IsInteractive && s.isConfigMissing() {
 		initProcess := *p
 		initProcess.BecomesService = true
-		err = initcmd.Command{Environment: "production", App: "dbbot", EnvFlag: s.EnvFlag}.Run(ctx, &initProcess)
+		err = initcmd.Command{App: "dbbot", EnvFlag: s.EnvFlag}.Run(ctx, &initProcess)
 		if err == nil {
 			err = terminal.ExitSuccess // init has run the service already
 		}

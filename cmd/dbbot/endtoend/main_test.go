@@ -5,6 +5,7 @@ import (
 
 	"github.com/dbbot/dbbot/cmd/dbbot/app"
 	"github.com/dbbot/dbbot/cmd/dbbot/check"
+	"github.com/dbbot/dbbot/cmd/dbbot/initcmd"
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/cmd/dbbot/statecmd"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
@@ -15,6 +16,7 @@ type commandLine struct {
 	Serve app.ServeCommand      `cmd:""`
 	Ask   app.AskCommand        `cmd:""`
 	MCP   app.MCPCommand        `cmd:"" name:"mcp"`
+	Init  initcmd.Command       `cmd:""`
 	Check check.Command         `cmd:""`
 	Audit statecmd.AuditCommand `cmd:""`
 }

@@ -33,28 +33,44 @@ func (s *setupRun) findOrAskForDatabaseAddress(migrationsDir string) (dsn ops.Se
 		return "", nil, err
 	}
 	if dsn == "" {
-		typed := s.prompt.readSecret("The database's address, with the owner's login: postgres://user:password@host:5432/name").Reveal()
-		if match := pastedAddressPattern.FindStringSubmatch(typed); match != nil {
-			typed = match[1]
-		}
-		dsn = ops.Secret(typed)
+		dsn = s.askForAddress("The database's address, with the owner's login: postgres://user:password@host:5432/name")
 	}
 	if dsn == "" {
 		return "", nil, terminal.NewUsageError("The database's address is missing.",
 			"Set DATABASE_URL to postgres://user:password@host:5432/database, or name a file that contains it: --env-file=.env")
 	}
+	address, err = parseOwnerAddress(dsn)
+	if err != nil || source == "" {
+		return dsn, address, err
+	}
+
+	description := ops.PrintableName(address.Database) + " at " + ops.PrintableName(address.Host)
+	fmt.Fprintf(s.process.Stderr, "Found the database's address, %s: %s.\n", source, description)
+	hasPulledFile := func(folder string) bool { return !isFileMissing(filepath.Join(folder, ".env.local")) }
+	if s.Environment == "" && s.findConfiguredDatabase(address).Name == "" && slices.ContainsFunc(listLocalPackages(), hasPulledFile) {
+		fmt.Fprintln(s.process.Stderr, "Check the host: by default, `vercel env pull` writes the variables of development to .env.local.")
+	}
+	return dsn, address, nil
+}
+
+func (s *setupRun) askForAddress(question string) ops.Secret {
+	typed := s.prompt.readSecret(question)
+	if match := pastedAddressPattern.FindStringSubmatch(typed.Reveal()); match != nil {
+		return ops.Secret(match[1])
+	}
+	return typed
+}
+
+func parseOwnerAddress(dsn ops.Secret) (*connect.Address, error) {
 	address, fault := connect.ParseAddress(dsn)
 	switch {
 	case fault != nil:
-		return "", nil, terminal.NewUsageError("The database's address "+fault.Problem+".", fault.Fix)
+		return nil, terminal.NewUsageError("The database's address "+fault.Problem+".", fault.Fix)
 	case address.Database == "":
-		return "", nil, terminal.NewUsageError("The database's address has no database name.",
+		return nil, terminal.NewUsageError("The database's address has no database name.",
 			"Add the name after the server: postgres://user:password@host:5432/name.")
-	case source != "":
-		description := ops.PrintableName(address.Database) + " at " + ops.PrintableName(address.Host)
-		fmt.Fprintf(s.process.Stderr, "Found the database's address, %s: %s.\n", source, description)
 	}
-	return dsn, address, nil
+	return address, nil
 }
 
 // foldersUpToCheckoutRoot returns a folder and those above it, up to the root of the git checkout. Without a checkout, it returns only the folder.
@@ -70,6 +86,35 @@ func foldersUpToCheckoutRoot(dir string) (folders []string) {
 			return folders[:1]
 		}
 	}
+}
+
+// listLocalPackages returns the current folder, those above it in the git checkout, and the checkout's packages.
+func listLocalPackages() []string {
+	folders := foldersUpToCheckoutRoot(".")
+	root := folders[len(folders)-1]
+	if isFileMissing(filepath.Join(root, ".git")) {
+		return folders
+	}
+
+	for _, dir := range listPackages(root) {
+		if dir = pathFromCurrentFolder(terminal.AbsolutePath(filepath.Join(root, dir))); !slices.Contains(folders, dir) {
+			folders = append(folders, dir)
+		}
+	}
+	return folders
+}
+
+// listPackages returns the folders with a package.json, such as apps/web, relative to root.
+func listPackages(root string) (folders []string) {
+	for _, pattern := range []string{"package.json", "*/package.json", "*/*/package.json"} {
+		files, _ := fs.Glob(os.DirFS(root), pattern) // the patterns are valid
+		for _, file := range files {
+			if !strings.HasPrefix(file, ".") && !strings.Contains(file, "node_modules") {
+				folders = append(folders, filepath.Dir(file))
+			}
+		}
+	}
+	return folders
 }
 
 func pathFromCurrentFolder(path string) string {

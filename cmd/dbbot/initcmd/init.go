@@ -1,4 +1,7 @@
-// Package initcmd is `dbbot init`, which asks questions and writes the configuration. Read init.go first.
+// Package initcmd is `dbbot init`, which asks questions and writes the configuration. Read init.go first: it lists the steps.
+//
+// Scripts pipe their answers in a fixed order: the folder of migrations, the address, backups, roles, Slack's tokens, approvers,
+// channel and start. So all other questions are asked only at a terminal, and have a safe default.
 package initcmd
 
 import (
@@ -20,18 +23,17 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	gitrepo "github.com/dbbot/dbbot/ops/migrate/git"
 )
 
 // Command creates the configuration, or adds to it. It neither asks for nor changes what is there already.
 type Command struct {
 	Dir         string `arg:"" optional:""`
-	Name        string `placeholder:"NAME" help:"The name that people type after /db status. Default: the database's own name."`
-	Environment string `default:"production" help:"The database's environment, which selects the policy."`
+	Name        string `placeholder:"NAME" help:"The name that people type after /db status. For a configured database, this offers to rename it."`
+	Environment string `placeholder:"NAME" help:"The database's environment, which selects the policy. Without a terminal, the default is production."`
 	App         string `default:"dbbot" help:"The name of the app in Slack."`
 	Migrations  string `placeholder:"FOLDER"`
 	Backups     string `placeholder:"STORE" help:"The store for backups: /var/backups/dbbot, s3://bucket/path, gs://… or azblob://…"`
+	VercelAPI   string `name:"vercel-api" placeholder:"URL" help:"Replaces the address of Vercel's API."`
 	terminal.EnvFlag
 }
 
@@ -45,9 +47,10 @@ func (Command) FieldHelp() map[string]string {
 }
 
 func (Command) Help() string {
-	return "Run this in your application's folder. It finds the database's address in .env, and the migrations and their repository in the git checkout. " +
-		"It offers to create dbbot's roles, helps you to set up Slack, checks everything and starts dbbot. To add something later, run it again with " +
-		"--migrations or --backups, or with --name and another DATABASE_URL."
+	return "In your application's folder, this finds the database's address, the migrations, their repository and the project at Vercel. " +
+		"Elsewhere, it asks for them. It offers to create dbbot's roles, and to add staging, releases and /db query. " +
+		"It helps you to set up Slack, checks everything and starts dbbot. To add something later, run it again: " +
+		"at a terminal, with --migrations or --backups, or with --name and another DATABASE_URL."
 }
 
 // setupRun holds what one run of init knows and has created so far.
@@ -58,6 +61,11 @@ type setupRun struct {
 	cfg           config.Config // as it is in the files now
 	configText    string        // the text of dbbot.yml
 	remainingTask string        // what somebody else has to do before init can go on
+
+	databases         []databaseSetup   // those whose owner's address this run knows; the first one is found, not offered
+	newSecrets        map[string]string // by variable name; they are written with the next configuration
+	isRepositoryTried bool
+	buildMigrations   []buildMigration
 
 	unlockFolder func() // lets a waiting dbbot read the configuration
 }
@@ -75,12 +83,19 @@ func (c Command) Run(ctx context.Context, p *terminal.Process) error {
 		return terminal.NewUsageError("Another `dbbot init` is running in "+c.Dir+".", "Wait until it has finished, or stop it.")
 	}
 	defer unlock()
-	s := &setupRun{Command: c, process: p, prompt: prompter{p, bufio.NewReader(p.Stdin)}, unlockFolder: unlock}
+
+	s := &setupRun{
+		Command: c, process: p, prompt: prompter{p, bufio.NewReader(p.Stdin)}, newSecrets: map[string]string{}, unlockFolder: unlock,
+	}
 	steps := []func(context.Context) error{
 		s.readConfig,
 		s.configureDatabaseAndCreateRoles,
+		s.offerOtherEnvironments,
+		s.offerReleases,
 		s.askForSlackTokens,
 		s.chooseApproversAndChannel,
+		s.offerQueries,
+		s.warnAboutMigratingBuilds,
 		s.checkAndOfferToStart,
 	}
 	for _, step := range steps {
@@ -119,56 +134,40 @@ func (s *setupRun) readConfig(context.Context) (err error) {
 	return err
 }
 
-// findMigrations returns the given folder of migrations, else one in the current git checkout. The result is empty if there is none.
-func (s *setupRun) findMigrations() (found migrate.Folder, err error) {
-	if s.Migrations != "" {
-		found, err = migrate.FindFolderAndTool(terminal.AbsolutePath(s.Migrations))
-		if marked, ok := errors.AsType[*ops.Error](err); ok {
-			return found, terminal.NewUsageError(marked.Message, marked.Hint)
-		}
-		return found, err
+// lookupSecret returns a variable from the folder of secrets, else from the environment.
+func (s *setupRun) lookupSecret(name string) (string, bool) {
+	if content, err := os.ReadFile(s.pathInConfigFolder(filepath.Join(config.CredentialsDir, name))); err == nil {
+		return string(content), true
 	}
-	folders, searchError := gitrepo.FindMigrationsInCheckout(".")
-	return s.chooseMigrations(folders, searchError), nil
+	return s.lookupUnlessStored(name)
 }
 
-// chooseMigrations returns the only folder, or the one that somebody chooses for the database.
-func (s *setupRun) chooseMigrations(folders []migrate.Folder, searchError error) (none migrate.Folder) {
-	lacksMigrations := func(d config.Database) bool { return d.Migrations == nil }
-	isComplete := len(s.cfg.Databases) > 0 && s.Name == "" && !slices.ContainsFunc(s.cfg.Databases, lacksMigrations)
-	if len(folders) == 1 {
-		return folders[0]
+// readKnownSecret returns "" for a variable that is missing or unusable, so that init asks for it.
+func (s *setupRun) readKnownSecret(name string) ops.Secret {
+	value, _, _ := config.Environment(s.lookupSecret).Get(name)
+	return ops.Secret(value)
+}
+
+// keepSecret stores a secret with the next configuration. The service does not have the environment of init.
+func (s *setupRun) keepSecret(name string, value ops.Secret) {
+	if value != "" {
+		s.newSecrets[name] = value.Reveal()
 	}
-	if isComplete {
-		return none
-	}
-	if len(folders) > 1 {
-		var names []string
-		for _, folder := range folders {
-			names = append(names, folder.Dir)
+}
+
+// validateConfig returns the faults that dbbot would find in the text, with these new secrets.
+func (s *setupRun) validateConfig(text string, secrets map[string]string) error {
+	return config.Validate(text, func(name string) (string, bool) {
+		if value, isNew := secrets[name]; isNew {
+			return value, true
 		}
-		chosen := s.prompt.chooseFromList("Which migrations belong to this database? Type one number (Enter: none)", names)
-		if len(chosen) == 1 {
-			return folders[chosen[0]]
-		}
-	}
-	terminal.PrintError(s.process.Stderr, searchError)
-	fmt.Fprintln(s.process.Stderr, "No migrations are configured. To add them, run: dbbot init --migrations FOLDER")
-	return none
+		return s.lookupSecret(name)
+	})
 }
 
 // writeConfig writes the text and the new secrets if dbbot would accept them, and reads everything again.
 func (s *setupRun) writeConfig(text string, secrets map[string]string) error {
-	lookup := func(name string) (string, bool) {
-		if value, isNew := secrets[name]; isNew {
-			return value, true
-		}
-		if content, err := os.ReadFile(s.pathInConfigFolder(filepath.Join(config.CredentialsDir, name))); err == nil {
-			return string(content), true
-		}
-		return s.lookupUnlessStored(name)
-	}
-	if err := config.Validate(text, lookup); err != nil {
+	if err := s.validateConfig(text, secrets); err != nil {
 		return err
 	}
 	secretsDir := s.pathInConfigFolder(config.CredentialsDir)
@@ -176,7 +175,8 @@ func (s *setupRun) writeConfig(text string, secrets map[string]string) error {
 		s.pathInConfigFolder(config.DefaultFile): text,
 		filepath.Join(secretsDir, ".gitignore"):  "*\n",
 	}
-	for name, value := range secrets {
+	maps.Copy(s.newSecrets, secrets)
+	for name, value := range s.newSecrets {
 		files[filepath.Join(secretsDir, name)] = value + "\n"
 	}
 	if err := s.writeFiles(files); err != nil {
@@ -184,6 +184,7 @@ func (s *setupRun) writeConfig(text string, secrets map[string]string) error {
 			"Choose a folder with write permission: dbbot init FOLDER")
 	}
 	s.configText = text
+	clear(s.newSecrets)
 	var err error
 	s.cfg, err = config.Load(s.pathInConfigFolder(config.DefaultFile), s.lookupUnlessStored, config.Need{})
 	return err
@@ -229,6 +230,11 @@ func (s *setupRun) checkAndOfferToStart(ctx context.Context) error {
 		return err
 	}
 	fmt.Fprintf(s.process.Stdout, "\nIn Slack, type: /db status\nIn each channel that dbbot should post in: /invite @%s\n", s.App)
+	for _, a := range s.cfg.Apps {
+		if a.Release == config.ReleaseAfterMigrations {
+			fmt.Fprintf(s.process.Stdout, "Builds wait for their migrations only after a lead has approved: /db deploy wait %s\n", a.Name)
+		}
+	}
 	if !s.process.BecomesService && !isFileMissing(config.ContainerMarkerFile) {
 		fmt.Fprintln(s.process.Stdout, "The container now starts dbbot. If dbbot was already running, restart the container.")
 		return nil

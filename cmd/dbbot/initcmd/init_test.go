@@ -70,7 +70,7 @@ func (in installer) runInit(t *testing.T, answers string, args ...string) string
 	if err := os.MkdirAll(filepath.Dir(in.dir), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	command := Command{Dir: in.dir, Environment: "production", App: "shopbot", Migrations: in.app}
+	command := Command{Dir: in.dir, App: "shopbot", Migrations: in.app}
 	for i := 0; i < len(args); i += 2 {
 		*map[string]*string{"name": &command.Name, "backups": &command.Backups, "environment": &command.Environment}[args[i]] = args[i+1]
 	}

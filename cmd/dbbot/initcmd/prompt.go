@@ -35,6 +35,12 @@ func (p prompter) askYesNo(question string) bool {
 	return isAnswered && (answer == "" || strings.EqualFold(answer[:1], "y"))
 }
 
+// askNoYes asks a question to which Enter and the end of the input mean no.
+func (p prompter) askNoYes(question string) bool {
+	answer, _ := p.readLine(question + " [y/N]")
+	return strings.HasPrefix(strings.ToLower(answer), "y")
+}
+
 // readSecret hides the answer while somebody types it.
 func (p prompter) readSecret(question string) ops.Secret {
 	input, isFile := p.process.Stdin.(*os.File)

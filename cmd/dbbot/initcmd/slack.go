@@ -100,6 +100,19 @@ func (s *setupRun) slackAppURL() string {
 	return "https://api.slack.com/apps?new_app=1&manifest_json=" + url.QueryEscape(string(manifestJSON))
 }
 
+// firstPolicy lets everybody request everything, so that people get a card for a lead instead of a refusal. Leads need no
+// approval for operations such as a backup.
+const firstPolicy = `groups:
+  leads: {users: [%s]}
+policy:
+  - environments: ["*"]
+    read: {allow: [everyone]}
+    operate: {allow: [everyone], approve: {by: [leads], count: 1, alone: true}}
+    change: {allow: [everyone], approve: {by: [leads], count: 1}}
+    destroy: {allow: [everyone], approve: {by: [leads], count: 1}}
+    run: [rows, upkeep, rights, schema]
+`
+
 // chooseApproversAndChannel lets somebody choose who approves changes, and where dbbot posts, from the people and channels
 // of the workspace.
 func (s *setupRun) chooseApproversAndChannel(ctx context.Context) error {
@@ -128,16 +141,7 @@ func (s *setupRun) chooseApproversAndChannel(ctx context.Context) error {
 	for _, i := range chosen {
 		ids = append(ids, people[i].ID.User)
 	}
-	text := strings.TrimRight(s.configText, "\n") + fmt.Sprintf(`
-groups:
-  leads: {users: [%s]}
-policy:
-  - environments: ["*"]
-    read: {allow: [everyone]}
-    operate: {allow: [leads]}
-    change: {allow: [everyone], approve: {by: [leads], count: 1}}
-    destroy: {allow: [leads], approve: {by: [leads], count: 1}}
-`, strings.Join(ids, ", "))
+	text := appendSection(s.configText, fmt.Sprintf(firstPolicy, strings.Join(ids, ", ")))
 	if s.cfg.Slack.Channel == "" && !strings.Contains(s.configText, "\nslack:") {
 		channels, err := client.ListChannelIDs(ctx)
 		if err != nil {

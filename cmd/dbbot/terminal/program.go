@@ -13,6 +13,8 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/cli"
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/ops"
+
+	"golang.org/x/term"
 )
 
 // Process holds what a sub-command gets from the operating system. Tests replace it.
@@ -20,6 +22,7 @@ type Process struct {
 	Env            config.Environment
 	Stdin          io.Reader
 	Stdout, Stderr io.Writer
+	IsInteractive  bool // Stdin is a terminal
 	BecomesService bool // true if `dbbot init` is a container's main process, which continues as the service after the setup
 }
 
@@ -32,7 +35,8 @@ func (program Program) Run(ctx context.Context, args []string, env config.Enviro
 	defer stop()
 	context.AfterFunc(ctx, stop) // after the first signal, a second one ends the program at once
 
-	err := program(ctx, args, &Process{Env: env, Stdin: os.Stdin, Stdout: out, Stderr: errs})
+	isInteractive := term.IsTerminal(int(os.Stdin.Fd()))
+	err := program(ctx, args, &Process{Env: env, Stdin: os.Stdin, Stdout: out, Stderr: errs, IsInteractive: isInteractive})
 	PrintError(errs, err)
 	return int(ExitCodeOf(err))
 }

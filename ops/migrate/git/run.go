@@ -192,7 +192,7 @@ func (s scratchRepository) explainError(err error) error {
 
 // FindMigrationsInCheckout finds the folders with migrations in the git checkout that contains a folder of this machine. They are read from the
 // repository from which the checkout was cloned or, if dbbot cannot use its address, from this machine. Errors are *ops.Error.
-func FindMigrationsInCheckout(dir string) (found []migrate.Folder, _ error) {
+func FindMigrationsInCheckout(dir string) ([]migrate.Folder, error) {
 	root := runGitInFolder(dir, "rev-parse", "--show-toplevel")
 	if root == "" {
 		return nil, nil
@@ -202,6 +202,11 @@ func FindMigrationsInCheckout(dir string) (found []migrate.Folder, _ error) {
 		u.User = nil // the personal token of the person who cloned the repository
 		originURL = u.String()
 	}
+	return FindMigrationsInCopy(root, originURL)
+}
+
+// FindMigrationsInCopy is FindMigrationsInCheckout for a folder with the files of the repository at originURL.
+func FindMigrationsInCopy(root, originURL string) (found []migrate.Folder, _ error) {
 	folders, err := migrate.FindFolders(root)
 	if err != nil {
 		return nil, err

@@ -1,0 +1,143 @@
+package initcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/dbbot/dbbot/cmd/dbbot/config"
+	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/lazyregexp"
+	"github.com/dbbot/dbbot/ops/migrate"
+	gitrepo "github.com/dbbot/dbbot/ops/migrate/git"
+)
+
+// findMigrations returns the given folder of migrations, else one in the current git checkout, else one in a repository that
+// somebody names. The result is empty if there is none.
+func (s *setupRun) findMigrations(ctx context.Context) (found migrate.Folder, err error) {
+	if s.Migrations != "" {
+		found, err = migrate.FindFolderAndTool(terminal.AbsolutePath(s.Migrations))
+		if marked, ok := errors.AsType[*ops.Error](err); ok {
+			return found, terminal.NewUsageError(marked.Message, marked.Hint)
+		}
+		return found, err
+	}
+
+	folders, searchError := gitrepo.FindMigrationsInCheckout(".")
+	if len(folders) == 0 && searchError == nil && s.process.IsInteractive && s.needsMigrations() {
+		folders = s.askForRepository(ctx)
+	}
+	return s.chooseMigrations(folders, searchError), nil
+}
+
+func (s *setupRun) needsMigrations() bool {
+	lacksMigrations := func(d config.Database) bool { return d.Migrations == nil }
+	return len(s.cfg.Databases) == 0 || s.Name != "" || slices.ContainsFunc(s.cfg.Databases, lacksMigrations)
+}
+
+// chooseMigrations returns the only folder, or the one that somebody chooses for the database.
+func (s *setupRun) chooseMigrations(folders []migrate.Folder, searchError error) (none migrate.Folder) {
+	if len(folders) == 1 {
+		return folders[0]
+	}
+	if !s.needsMigrations() {
+		return none
+	}
+	if len(folders) > 1 {
+		names := ops.Map(folders, func(folder migrate.Folder) string { return folder.Dir })
+		chosen := s.prompt.chooseFromList("Which migrations belong to this database? Type one number (Enter: none)", names)
+		if len(chosen) == 1 {
+			return folders[chosen[0]]
+		}
+	}
+	terminal.PrintError(s.process.Stderr, searchError)
+	fmt.Fprintln(s.process.Stderr, "No migrations are configured. To add them, run: dbbot init --migrations FOLDER")
+	return none
+}
+
+// chooseMigrationSettings returns the settings for a folder. If its repository needs a token, it asks for one.
+func (s *setupRun) chooseMigrationSettings(ctx context.Context, folder migrate.Folder) *config.Migrations {
+	settings := &config.Migrations{Tool: folder.Tool, Dir: folder.Dir, Table: folder.Table}
+	if folder.Repository == nil {
+		return settings
+	}
+
+	settings.Git = &config.Git{URL: folder.Repository.Address()}
+	if s.process.IsInteractive && !s.isRepositoryTried {
+		s.searchRepository(ctx, settings.Git.URL)
+	}
+	return settings
+}
+
+// askForRepository is for a machine without a copy of the application.
+func (s *setupRun) askForRepository(ctx context.Context) []migrate.Folder {
+	for {
+		address, _ := s.prompt.readLine("Your application's repository, such as https://github.com/acme/shop.git (Enter: none)")
+		if address == "" {
+			return nil
+		}
+		if problem, fix := gitrepo.CheckRepositoryURL(address); problem != "" {
+			fmt.Fprintln(s.process.Stderr, "This "+problem+". "+fix)
+			continue
+		}
+		if folders := s.searchRepository(ctx, address); len(folders) > 0 {
+			return folders
+		}
+	}
+}
+
+// projectFilePattern matches the files from which dbbot recognises migrations and build scripts.
+var projectFilePattern = lazyregexp.New(
+	`(?i)\.(?:sql|prisma|toml)$|(?:^|/)(?:drizzle\.config\.\w+|(?:package|vercel|_journal|snapshot)\.json)$`)
+
+// searchRepository returns the folders with migrations, and remembers the build scripts that migrate. If it finds no folder, it
+// says why.
+func (s *setupRun) searchRepository(ctx context.Context, address string) []migrate.Folder {
+	s.isRepositoryTried = true
+	dir, err := os.MkdirTemp("", "dbbot-init-")
+	if err != nil {
+		terminal.PrintError(s.process.Stderr, err)
+		return nil
+	}
+	defer os.RemoveAll(dir)
+	if !s.copyProjectFiles(ctx, address, dir) {
+		return nil
+	}
+
+	s.buildMigrations = findBuildMigrations(dir, listPackages(dir))
+	folders, err := gitrepo.FindMigrationsInCopy(dir, address)
+	if len(folders) == 0 {
+		reason := ops.ErrorMessageWithHint(err, "The repository's default branch has no migrations.")
+		fmt.Fprintln(s.process.Stderr, strings.ReplaceAll(reason, ops.PrintableName(dir), "the repository"))
+	}
+	return folders
+}
+
+// copyProjectFiles asks for a token if the repository cannot be read without one.
+func (s *setupRun) copyProjectFiles(ctx context.Context, address, dir string) (isCopied bool) {
+	const tokenVariable = "GIT_TOKEN"
+	settings := gitrepo.Config{URL: address, Token: s.readKnownSecret(tokenVariable), Key: s.readKnownSecret("GIT_SSH_KEY")}
+	for {
+		err := gitrepo.New(settings).CopyFiles(ctx, dir, projectFilePattern.MatchString)
+		if err == nil {
+			s.keepSecret(tokenVariable, settings.Token)
+			return true
+		}
+
+		canUseToken := strings.HasPrefix(address, "https://") && !errors.Is(err, ops.ErrUnavailable)
+		if !canUseToken {
+			terminal.PrintError(s.process.Stderr, err)
+			return false
+		}
+		fmt.Fprintln(s.process.Stderr, ops.ErrorMessage(err, "dbbot could not read the repository."))
+		settings.Token = s.prompt.readSecret("At GitHub, a token needs Contents: read, and for releases also Commit statuses: write.\n" +
+			"A token that can read the repository (Enter: later)")
+		if settings.Token == "" {
+			return false
+		}
+	}
+}

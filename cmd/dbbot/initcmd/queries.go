@@ -1,0 +1,171 @@
+package initcmd
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/policy"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/query"
+	"github.com/dbbot/dbbot/ops/sqltree"
+)
+
+const queryRole = "dbbot_query"
+
+// offerQueries offers /db query for each database of this run. dbbot works without it, so init goes on after an error.
+func (s *setupRun) offerQueries(ctx context.Context) error {
+	if !s.process.IsInteractive || s.cfg.Policy == nil || s.remainingTask != "" {
+		return nil
+	}
+	for _, d := range s.databases {
+		question := "Turn on /db query for " + d.Name + "? People can then read rows, which pass through Slack."
+		if d.QueryURL == "" && s.prompt.askNoYes(question) {
+			terminal.PrintError(s.process.Stderr, s.turnOnQueries(ctx, d))
+		}
+	}
+	return nil
+}
+
+// turnOnQueries writes the settings only after the role exists, and creates the role only if the settings are valid.
+func (s *setupRun) turnOnQueries(ctx context.Context, d databaseSetup) error {
+	text, err := s.askForQueryRule(d)
+	if err != nil {
+		return err
+	}
+	variable := s.secretVariableName(d.Database, "QUERY_URL")
+	settings := "query_url: ${" + variable + "}\n"
+	if len(d.Hide) == 0 {
+		settings += s.askForHiddenColumns()
+	}
+	text = insertDatabaseSettings(text, d.Database, settings)
+
+	password := cmp.Or(s.findConfiguredPassword(d.owner, queryRole), rand.Text())
+	secrets := map[string]string{variable: d.urlForRole(queryRole, password)}
+	if err := s.validateConfig(text, secrets); err != nil {
+		return newManualQuerySetupError(err)
+	}
+	if err := s.createQueryRole(ctx, d, password); err != nil {
+		return &ops.Error{
+			Message: "/db query stays off, because its role could not be created: " + ops.Redact(terminal.InnermostErrorMessage(err)),
+			Hint:    "The manual's page on queries has the SQL for somebody who can create roles.",
+		}
+	}
+	if err := s.writeConfig(text, secrets); err != nil {
+		return err
+	}
+	return s.grantColumns(ctx, d)
+}
+
+func newManualQuerySetupError(cause error) error {
+	return &ops.Error{
+		Message: "/db query stays off, because dbbot could not add its settings to the configuration.",
+		Hint:    "Add them as the manual's page on queries describes.", Cause: cause,
+	}
+}
+
+// askForQueryRule returns the configuration's text with a rule that lets somebody query the database.
+func (s *setupRun) askForQueryRule(d databaseSetup) (string, error) {
+	if allowed := s.cfg.EffectivePolicy().Rule(policy.QueryRows, d.Target()).Allow; len(allowed) > 0 {
+		fmt.Fprintln(s.process.Stderr, "The policy allows queries for "+ops.JoinNames(allowed, len(allowed))+".")
+		return s.configText, nil
+	}
+
+	groups := append(slices.Sorted(maps.Keys(s.cfg.Groups)), policy.Everyone)
+	chosen := s.prompt.chooseFromList("Who can read rows? (Enter: nobody)", groups)
+	if len(chosen) == 0 {
+		return "", &ops.Error{Message: "/db query stays off."}
+	}
+
+	entryIndex := slices.IndexFunc(s.cfg.Policy, func(entry policy.Entry) bool {
+		return slices.ContainsFunc(entry.Environments, func(name string) bool {
+			return name == policy.AnyEnvironment || strings.EqualFold(name, d.Environment)
+		})
+	})
+	allowed := ops.Map(chosen, func(i int) string { return groups[i] })
+	text := insertPolicyRule(s.configText, entryIndex, "query: {allow: ["+strings.Join(allowed, ", ")+"]}")
+	if text == s.configText {
+		return "", newManualQuerySetupError(nil)
+	}
+	return text, nil
+}
+
+// askForHiddenColumns returns the setting hide, or "".
+func (s *setupRun) askForHiddenColumns() string {
+	isInvalid := func(column string) bool {
+		_, isValid := query.ParsePattern(column)
+		return !isValid
+	}
+	for {
+		answer, _ := s.prompt.readLine("Columns named like a password, token or key stay hidden.\n" +
+			"Which others, such as users.email, *.phone? (Enter: none)")
+		columns := strings.Fields(strings.ReplaceAll(answer, ",", " "))
+		switch {
+		case len(columns) == 0:
+			return ""
+		case !slices.ContainsFunc(columns, isInvalid):
+			return "hide: [" + strings.Join(ops.Map(columns, strconv.Quote), ", ") + "]\n"
+		}
+		fmt.Fprintln(s.process.Stderr, "Write each column as table.column.")
+	}
+}
+
+// createQueryRole also accepts an existing role: another database of the server may use it, and a branch at Neon has its parent's roles.
+func (s *setupRun) createQueryRole(ctx context.Context, d databaseSetup, password string) error {
+	conn, err := connect.Open(ctx, connect.Options{URL: d.directOwnerURL()})
+	if err != nil {
+		return err
+	}
+	defer connect.Close(conn)
+	exists := false
+	if err := conn.QueryRow(ctx, "SELECT pg_catalog.to_regrole($1) IS NOT NULL", queryRole).Scan(&exists); err != nil {
+		return err
+	}
+
+	sql := query.CreateRoleSQL(queryRole, d.owner.Database)
+	if exists {
+		sql = "GRANT CONNECT ON DATABASE " + sqltree.QuoteIdentifier(d.owner.Database) + " TO " + queryRole + ";"
+	}
+	if exists && s.findConfiguredPassword(d.owner, queryRole) == password {
+		return execRoleSQL(ctx, d.directOwnerURL(), sql)
+	}
+	if exists && !s.prompt.askYesNo("The role "+queryRole+" exists already. Give it a new password?") {
+		return errors.New("it exists, and dbbot does not know its password")
+	}
+	return execRoleSQL(ctx, d.directOwnerURL(), sql+"\n"+setPasswordSQL(queryRole, password))
+}
+
+func (s *setupRun) grantColumns(ctx context.Context, d databaseSetup) error {
+	databases := s.cfg.QueryDatabases()
+	for i := range databases {
+		if databases[i].Name == d.Name {
+			databases[i].OwnerURL = cmp.Or(d.MigrateURL, d.directOwnerURL())
+		}
+	}
+
+	service := query.NewService(databases)
+	grants, err := service.PlanGrants(ctx, d.Name)
+	if err == nil {
+		err = service.ApplyGrants(ctx, d.Name, grants)
+	}
+	if err != nil {
+		return &ops.Error{
+			Message: "The columns are not granted yet. " + ops.ErrorMessage(err, ""),
+			Hint:    "Type /db columns grant " + d.Name + " in Slack.", Cause: err,
+		}
+	}
+
+	fmt.Fprintf(s.process.Stderr, "Granted %s to the role %s.\n", ops.FormatCount(len(grants.Granted), "column"), queryRole)
+	if len(grants.Hidden) > 0 {
+		fmt.Fprintln(s.process.Stderr, "Hidden: "+strings.Join(ops.Map(grants.Hidden, ops.PrintableName), ", ")+".")
+	}
+	return nil
+}
