@@ -44,6 +44,7 @@ features:
   - name: Block Kit
     does:
       - {what: "structure, limits in code points, unique ids: invalid_blocks with JSON pointers", proofs: [TestInvalidBlocksErrorNamesJSONPointer, TestInvalidBlocksGetSlacksErrorMessages, TestBlockKitValidatorEnforcesEachSizeLimitExactly, TestBlockKitValidatorRejectsEveryMutatedField]}
+      - {what: "blocks.validate checks blocks, a message or a view, without a token", proofs: [TestBlocksValidateNeedsNoTokenAndPointsIntoPayload]}
       - {what: "nothing is accepted that the structure of Slack's own types refuses", proofs: [TestValidatorRejectsEveryBlockThatSlacksSchemaRejects, TestValidatorRejectsEveryViewThatSlacksSchemaRejects]}
   - name: The page
     does:
@@ -72,6 +73,7 @@ gaps:
   - "Images and links in blocks are not fetched, so the error \"downloading image failed\" never occurs."
   - "Rich text that only Slack itself writes: tags, citations, mentions of files, canvases, lists and workflows."
   - "The block auth_provider."
+  - "The errors of blocks.validate have no field constraint, and it does not check a message's attachments."
   - "Messages of people have only text, without the rich_text block that Slack adds."
   - "Emoji: the page shows about two hundred, and the names of the others. There are no custom emoji."
   - "Ephemeral messages stay after a reload of the page. In Slack they disappear."

@@ -16,6 +16,7 @@ func init() {
 		"api.test":              {run: apiTest},
 		"apps.connections.open": {tokenKind: appToken, tier: 3, run: appsConnectionsOpen},
 		"auth.test":             {tokenKind: eitherToken, run: authTest},
+		"blocks.validate":       {run: blocksValidate},
 		"bots.info":             {tokenKind: botToken, scopes: []string{"users:read"}, tier: 3, run: botsInfo},
 
 		"chat.delete":        {tokenKind: botToken, scopes: []string{"chat:write"}, tier: 3, run: chatDelete},
