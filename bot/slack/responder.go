@@ -44,8 +44,8 @@ func (c *Client) ReplyPrivately(ctx context.Context, who ops.PersonID, to bot.Lo
 	err := ctx.Err()
 	if to.ResponseURL != "" {
 		err = c.sendToResponseURL(ctx, to, m, slackgo.ResponseTypeEphemeral)
-		if err == nil {
-			return nil
+		if err == nil || c.config.DisableFallbacks {
+			return err
 		}
 	}
 	if to.Channel != "" && ctx.Err() == nil {
@@ -213,7 +213,7 @@ var blockErrorCodes = []string{"invalid_blocks", "invalid_blocks_format", "msg_b
 // one rich text block, because Slack does not replace rich text by a plain message (block_mismatch).
 func (c *Client) sendWithTextFallback(method string, m message, send func(message) error) error {
 	err := send(m)
-	if m.blocks == nil || !slices.Contains(blockErrorCodes, errorCode(err)) {
+	if m.blocks == nil || c.config.DisableFallbacks || !slices.Contains(blockErrorCodes, errorCode(err)) {
 		return err
 	}
 	c.logRefusedBlocks(method, err)

@@ -33,6 +33,9 @@ type Config struct {
 	QueueLength int        // how many more may wait; later ones get the answer that the bot is busy
 	Log         *slog.Logger
 	Registry    prometheus.Registerer // nil if nobody reads the metrics
+
+	// DisableFallbacks returns Slack's refusal of blocks or of a response URL, instead of sending the message in another way.
+	DisableFallbacks bool
 }
 
 const (

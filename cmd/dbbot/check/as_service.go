@@ -32,7 +32,11 @@ func (c Command) runAsServiceUser(ctx context.Context, p *terminal.Process) (cod
 	if check == nil {
 		return nil, false
 	}
+	check.Args = append(check.Args, c.liveArguments()...)
 	check.Stdout, check.Stderr = p.Stdout, p.Stderr
+	if c.Live { // for the confirmation
+		check.Stdin = os.Stdin
+	}
 	err := check.Run()
 	if exitError, ok := errors.AsType[*exec.ExitError](err); ok {
 		return terminal.ExitCode(exitError.ExitCode()), true

@@ -21,7 +21,14 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-type Command struct{ terminal.ConfigFlag }
+type Command struct {
+	terminal.ConfigFlag
+	Live    bool   `help:"Instead, try the real services: a message and a click in Slack, Vercel, GitHub and one Neon branch."`
+	User    string `placeholder:"ID" help:"With --live: who gets the message, by member id or e-mail. Default: the first person under groups."`
+	Wait    int    `placeholder:"SECONDS" help:"With --live: how long to wait for the click. Default: 120, at most 600."`
+	Report  string `placeholder:"FILE" help:"With --live: the file for the report. Default: dbbot-live-check.json."`
+	Confirm string `placeholder:"yes" help:"With --live: confirm without being asked."`
+}
 
 const (
 	// checkTimeout applies to each check. Slack may ask for a pause, and a server needs some seconds for a scratch database.
@@ -36,13 +43,20 @@ var severityLabels = map[ops.Severity]string{
 }
 
 func (Command) Help() string {
-	return "This changes nothing. Some checks create a scratch database and remove it. Exit codes: 0 nothing critical, 1 critical, 2 wrong usage."
+	return "Without --live, this changes nothing. Some checks create a scratch database and remove it. " +
+		"Exit codes: 0 nothing critical, 1 critical, 2 wrong usage."
 }
 
 // Run reports all faults of the configuration. If there are none, Run tries everything that the configuration names.
 func (c Command) Run(ctx context.Context, p *terminal.Process) error {
+	if !c.Live && (c.User != "" || c.Wait != 0 || c.Report != "" || c.Confirm != "") {
+		return terminal.NewUsageError("--user, --wait, --report and --confirm need --live.", "Add --live.")
+	}
 	if code, isDone := c.runAsServiceUser(ctx, p); isDone {
 		return code
+	}
+	if c.Live {
+		return c.runLive(ctx, p)
 	}
 	cfg, err := config.Load(c.Config, p.Env, config.Need{Slack: true})
 	if faults, ok := errors.AsType[config.Faults](err); ok {

@@ -1,0 +1,141 @@
+package check
+
+import (
+	"context"
+	"crypto/rand"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dbbot/dbbot/bot"
+	"github.com/dbbot/dbbot/bot/slack"
+	"github.com/dbbot/dbbot/cmd/dbbot/config"
+	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/ops"
+)
+
+// liveSlackTest is the part of the live check that uses Slack.
+type liveSlackTest struct {
+	*liveChecker
+	client   *slack.Client
+	operator ops.Person // gets the messages
+	token    string     // identifies the message, the button and the form of this run
+}
+
+// newLiveSlackTest only reads. user is a member id, an e-mail address, or empty for the first person in the groups.
+func newLiveSlackTest(ctx context.Context, checker *liveChecker, user string) (*liveSlackTest, error) {
+	settings := checker.config.Slack
+	client, err := slack.New(slack.Config{
+		APIURL: settings.API, BotToken: settings.BotToken, AppToken: settings.AppToken, Team: settings.Team,
+		Sockets: 1, DisableFallbacks: true,
+	})
+	if err != nil {
+		return nil, err
+	}
+
+	if user == "" {
+		user = findFirstGroupMember(checker.config)
+	}
+	operator, err := fetchOperator(ctx, client, user)
+	if err != nil {
+		return nil, err
+	}
+	return &liveSlackTest{liveChecker: checker, client: client, operator: operator, token: rand.Text()}, nil
+}
+
+func findFirstGroupMember(cfg config.Config) string {
+	for _, name := range slices.Sorted(maps.Keys(cfg.Groups)) {
+		if users := cfg.Groups[name].Users; len(users) > 0 {
+			return users[0]
+		}
+	}
+	return ""
+}
+
+func fetchOperator(ctx context.Context, client *slack.Client, user string) (operator ops.Person, err error) {
+	const hint = "Add --user with your member id. In Slack, open your profile and choose Copy member ID."
+	if user == "" {
+		return operator, terminal.NewUsageError("The live check needs a person who gets its message in Slack.", hint)
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	id := ops.PersonID{User: user}
+	if strings.Contains(user, "@") {
+		id, err = client.FindPersonByEmail(ctx, user)
+	}
+	if err == nil && id.User != "" {
+		operator, err = client.FetchPerson(ctx, id)
+	}
+	if err == nil && (id.User == "" || operator.AccountKind != ops.FullMember) {
+		err = terminal.NewUsageError("dbbot finds no full member “"+ops.PrintableName(user)+"” in Slack.", hint)
+	}
+	return operator, err
+}
+
+// validateSamples asks Slack about each kind of payload. Nobody sees them.
+func (ls *liveSlackTest) validateSamples(ctx context.Context) {
+	card := newSampleCard(ls.operator.ID)
+	recordValidation := func(sample string) func([]slack.Violation, error) {
+		return func(violations []slack.Violation, err error) { ls.recordValidation(sample, violations, err) }
+	}
+	recordValidation("card")(ls.client.ValidateMessage(ctx, card))
+	recordValidation("table")(ls.client.ValidateMessage(ctx, newSampleTable()))
+	recordValidation("chart")(ls.client.ValidateMessage(ctx, newSampleChart()))
+	recordValidation("home tab")(ls.client.ValidateHomeTab(ctx, card))
+	recordValidation("form")(ls.client.ValidateForm(ctx, newSampleForm()))
+}
+
+// refusedPayloadCodes mean that Slack has judged a payload. After any other error, the payload may be valid.
+var refusedPayloadCodes = []string{"invalid_blocks", "invalid_view"}
+
+func (ls *liveSlackTest) recordValidation(sample string, violations []slack.Violation, err error) {
+	id := "slack.validate_" + strings.ReplaceAll(sample, " ", "_")
+	code := slack.RefusalCode(err)
+	switch {
+	case err == nil:
+		ls.record(liveStep{ID: id}, ops.Finding{Severity: ops.OK, Summary: "Slack accepts dbbot's " + sample})
+	case slices.Contains(refusedPayloadCodes, code):
+		pointers := ops.Map(violations, func(v slack.Violation) string { return v.Pointer })
+		reasons := ops.Map(violations, func(v slack.Violation) string { return v.Pointer + " " + v.Message })
+		ls.record(liveStep{ID: id, Code: code, Fields: pointers}, ops.Finding{
+			Severity: ops.Critical, Summary: "Slack refuses dbbot's " + sample, Why: strings.Join(reasons, ", "),
+			Fix: ops.Words("Report this as a bug of dbbot."),
+		})
+	default:
+		ls.record(describeFailure(id, "have its "+sample+" validated", ops.Unknown, err))
+	}
+}
+
+// tryMessages does with one direct message what dbbot does with the card of a request.
+func (ls *liveSlackTest) tryMessages(ctx context.Context, clickTimeout time.Duration) {
+	startedAt, destination := time.Now(), bot.Destination{Channel: ls.operator.ID.User}
+	card, err := ls.client.PostMessage(ctx, destination, ls.token, newLiveCard("dbbot is testing Slack", "This takes a moment."))
+	if !ls.recordOutcome("slack.post", "post a direct message", err) {
+		return
+	}
+
+	_, isFound, err := ls.client.LocateMessage(ctx, destination, ls.token, startedAt)
+	if err == nil && !isFound {
+		err = &ops.Error{Message: "Slack's history does not have the message with its metadata."}
+	}
+	ls.recordOutcome("slack.find", "find its message again", err)
+
+	file := bot.Attachment{Name: "sample.csv", Title: "A sample file", Content: []byte("id,name\n1,sample\n")}
+	ls.recordOutcome("slack.attach", "attach a file", ls.client.AttachFiles(ctx, card, file))
+
+	ls.tryClick(ctx, card, clickTimeout)
+
+	// The button is also removed after an interruption.
+	ended := newLiveCard("The test of Slack has ended", "The results are in the terminal.")
+	ls.recordOutcome("slack.update", "update its message", ls.client.UpdateMessage(context.WithoutCancel(ctx), card, ended))
+}
+
+func newLiveCard(title, lead string) bot.Post {
+	view := answer.NewShort(ops.NoSeverity, title)
+	view.Lead = answer.PlainText(lead)
+	view.Notes = []answer.Text{answer.PlainText("Somebody has run dbbot check --live.")}
+	return bot.Post{View: *view}
+}
