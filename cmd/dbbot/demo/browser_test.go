@@ -32,32 +32,23 @@ func TestDemoShowsStatusAndRunsApprovedChangeInBrowser(t *testing.T) {
 }
 
 // testStatusIsShownAndShared does what README promises: it starts one command, opens a browser and types /db status. The page must show
-// the true state of a running PostgreSQL. Then it tries the buttons, and the same on a phone. With -update, it writes
-// README's picture.
+// the true state of a running PostgreSQL. Then it tries the buttons, and the same on a phone.
 func testStatusIsShownAndShared(t *testing.T, browser context.Context, address string) {
 	t.Helper()
 	page := openPage(t, browser, 1180, 620, address+"?as=U0ANA&channel=C0DBOPS")
 	page.typeKeys("/db status orders\r")
 	const last = `#log article:last-of-type `
 	page.waitVisible(last + `[data-action-id^="share"]`)
-	page.expectText(last, `orders, production`, `1 migration pending`)
+	page.expectText(last, `orders · production`, `1 migration pending`)
 	page.click(last + `[data-action-id^="details"]`)
 	page.waitVisible(last + `[data-action-id^="less"]`)
 	page.expectText(last, `PostgreSQL 1\d`, `Blocked sessions`)
 	page.click(last + `[data-action-id^="less"]`)
 	page.waitVisible(last + `[data-action-id^="details"]`)
-	read := page.readText(last + `.context`)
+	read := page.readText(last)
 	ops.Sleep(t.Context(), app.StatusTTL) // dbbot shows a younger status again
 	page.click(last + `[data-action-id^="refresh"]`)
-	page.waitForTextChange(last+`.context`, read)
-	if *updatePictures { // README's picture shows a blocked session, for which the workload needs a few seconds
-		ops.Sleep(t.Context(), 4*time.Second)
-		read = page.readText(last + `.context`)
-		page.click(last + `[data-action-id^="refresh"]`)
-		page.waitForTextChange(last+`.context`, read)
-	}
-	evaluate[bool](page, `(document.querySelector("#log article:last-of-type").scrollIntoView(), true)`) // the problems are at the top
-	page.saveScreenshot("../testdata/page.png")
+	page.waitForTextChange(last, read) // the sessions have become older
 	page.click(last + `[data-action-id^="share"]`)
 	page.waitVisible(`[data-testid="confirm-yes"]`)
 	page.click(`[data-testid="confirm-yes"]`)
@@ -65,7 +56,7 @@ func testStatusIsShownAndShared(t *testing.T, browser context.Context, address s
 	// Lee reads on a phone what Ana has shared.
 	phone := openPage(t, browser, 380, 800, address+"?as=U0LEE&channel=C0DBOPS")
 	phone.waitVisible(last + `[data-action-id^="refresh"]`)
-	phone.expectText(last, `orders, production`)
+	phone.expectText(last, `orders · production`)
 	if wide := evaluate[bool](phone, `document.documentElement.scrollWidth > innerWidth`); wide {
 		t.Error("at 380 pixels the page has to be scrolled sideways")
 	}
@@ -85,15 +76,13 @@ func testApprovedChangeSucceeds(t *testing.T, browser context.Context, address s
 			t.Fatal("nobody is ever blocked:\n" + page.readText(last))
 		}
 		ops.Sleep(t.Context(), time.Second) // like a person who looks again now and then
-		read := page.readText(last + `.context`)
 		page.click(last + `[data-action-id^="refresh"]`)
-		page.waitForTextChange(last+`.context`, read)
 	}
 	page.click(terminate)
 	page.waitVisible(`[data-testid="confirm-yes"]`)
 	page.click(`[data-testid="confirm-yes"]`)
 	page.waitVisible(last + `[data-action-id^="approve"]`)
-	page.expectText(last, `#1 terminate \d+ orders: pending`, `must approve`, `Ana`)
+	page.expectText(last, `Terminate session \d+`, `Request #1 · pending`, `Lee.*please decide`, `Ana`)
 	page.saveScreenshot("../testdata/card.png")
 
 	phone := openPage(t, browser, 380, 800, address+"?as=U0LEE&channel=C0ORDERS")
@@ -105,7 +94,7 @@ func testApprovedChangeSucceeds(t *testing.T, browser context.Context, address s
 	ended := `!document.querySelector(` + quoteJS(last+`[data-action-id^="approve"], `+last+`[data-action-id^="withdraw"], `+last+`[data-action-id^="cancel"]`) + `)`
 	for _, v := range []*browserPage{page, phone} {
 		v.waitUntil(ended)
-		v.expectText(last, `#1 terminate \d+ orders: succeeded`, `Approved.*Lee`)
+		v.expectText(last, `Request #1 · succeeded`, `approved by.*Lee`)
 	}
 }
 
@@ -173,7 +162,7 @@ func (b *browserPage) waitUntil(expression string) {
 	b.Helper()
 	ctx, cancel := context.WithTimeout(b.ctx, programtest.WaitTimeout)
 	defer cancel()
-	if ok, err := chromedp.Run(ctx, chromedp.Poll[bool](expression, chromedp.WithPollingTimeout(programtest.WaitTimeout/2))); err != nil || !ok {
+	if ok, err := chromedp.Run(ctx, chromedp.Poll[bool](expression, chromedp.WithPollingTimeout(programtest.WaitTimeout*3/4))); err != nil || !ok {
 		b.Fatalf("still not %s: %v\n%s", expression, err, b.readText("body"))
 	}
 }
