@@ -107,7 +107,7 @@ audit:
   file: /var/lib/dbbot/checkpoints       # optional: checkpoints, which show if the newest entries were removed
   channel: C0DBOPS                       # channel for the checkpoints. Default: slack.channel
   every: 1h                              # time between two checkpoints
-redis: {url: ${REDIS_URL}}               # shared rate limits of several replicas. Default: none
+redis: {url: ${REDIS_URL}}               # shared rate limits of several instances. Default: none
 http:                                    # /healthz /readyz /metrics
   listen: 127.0.0.1:9180
   agents: https://dbbot.example.com/mcp  # address for coding agents, at your proxy with TLS. Default: none
@@ -150,5 +150,5 @@ status:
 watch:
   off: []                                # rules to turn off: all, unreachable, connections, blocked, idle_in_transaction, health,
                                          # replication, size, transaction_ids, migration, backup_late, backup_age, backup_odd,
-                                         # backup_store, backup_room, load, failing, limit, limit_reached
+                                         # backup_store, backup_room, load, failing, limit, limit_reached, release
   call: [engineers]                      # groups to mention in a new alarm. Default: none
