@@ -29,7 +29,7 @@ func RedisCommand(t Tools) command.Command {
 func (t Tools) ReportRedis(ctx context.Context) command.Report {
 	r := command.Report{ID: "redis", Title: "Redis"}
 	if t.RedisReader == nil {
-		const consequence = "dbbot uses its own memory, which is enough for one replica"
+		const consequence = "dbbot uses its own memory, which is enough for one instance"
 		r.Figures, r.Short.Title = answer.PlainText("not configured: "+consequence), "Redis is not configured"
 		r.Short.AddLines(nil, answer.PlainText(consequence+"."))
 		return r

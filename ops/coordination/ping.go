@@ -13,7 +13,7 @@ func (c *Coordinator) Ping(ctx context.Context) error {
 	if c.client == nil {
 		return &ops.Error{
 			Message: "No Redis is configured, so this process uses its own memory.",
-			Hint:    "Set redis.url to share limits between replicas.",
+			Hint:    "Set redis.url to share limits between instances.",
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)

@@ -127,7 +127,7 @@ func newMetrics(registry prometheus.Registerer) *metrics {
 
 // errStillRunning is returned if a run did not end in time. The process may exit anyway, because another worker
 // inspects the run.
-var errStillRunning = errors.New("a run did not stop in time. Another replica or the next start will check its result")
+var errStillRunning = errors.New("a run did not stop in time. Another instance or the next start will check its result")
 
 // stop accepts no new work and lets runs continue for their grace period. Then it cancels them, and waits until their
 // results are recorded and their messages are sent. Each step has a timeout, so that stop also ends while the state

@@ -210,7 +210,7 @@ const (
 )
 
 var (
-	causeTakenOver  = &CancelCause{Why: "Another replica of dbbot continues with this."}
+	causeTakenOver  = &CancelCause{Why: "Another instance of dbbot continues with this."}
 	causeRunTimeout = &CancelCause{Why: "dbbot stopped this after one day."}
 	causeShutdown   = &CancelCause{Why: "dbbot stopped this because it is shutting down."}
 	causeStaleCheck = &CancelCause{Why: "dbbot's own database was down for too long, so the checks are out of date."}

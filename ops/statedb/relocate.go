@@ -51,7 +51,7 @@ func checkNoWorkers(ctx context.Context, tx pgx.Tx) error {
 		return err
 	}
 	if workerCount > 0 {
-		return &ops.Error{Message: "dbbot is running and writes to these tables.", Hint: "Stop all replicas first. Nothing was changed."}
+		return &ops.Error{Message: "dbbot is running and writes to these tables.", Hint: "Stop all instances first. Nothing was changed."}
 	}
 	return nil
 }

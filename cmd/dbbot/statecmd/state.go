@@ -23,7 +23,7 @@ import (
 )
 
 type StateCommand struct {
-	Move    stateMoveCommand    `cmd:"" help:"Move dbbot's own tables to a server that several replicas share, or back to this machine."`
+	Move    stateMoveCommand    `cmd:"" help:"Move dbbot's own tables to a server that several instances share, or back to this machine."`
 	Restore stateRestoreCommand `cmd:"" help:"Restore dbbot's own tables from their backup on a new machine."`
 }
 
