@@ -165,6 +165,7 @@ func (s server) addLiveSettings(form url.Values) url.Values {
 			form.Set(name, value)
 		}
 	}
+	set("Port", s.Port)
 	set("DBSubnetGroupName", s.SubnetGroup)
 	addListMembers(form, "VpcSecurityGroupIds.VpcSecurityGroupId", s.SecurityGroups)
 	addListMembers(form, "EnableCloudwatchLogsExports.member", s.LogExports)
@@ -172,6 +173,8 @@ func (s server) addLiveSettings(form url.Values) url.Values {
 	set("CopyTagsToSnapshot", "true")
 	set("EnableIAMDatabaseAuthentication", strconv.FormatBool(s.HasIAMLogin))
 	switch { // without these parameters, Amazon chooses the minimum
+	case s.StorageType == "aurora-iopt1":
+		set("StorageType", s.StorageType)
 	case strings.HasPrefix(s.StorageType, "io"):
 		set("StorageType", s.StorageType)
 		set("Iops", s.IOPS)

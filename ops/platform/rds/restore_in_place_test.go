@@ -305,3 +305,18 @@ func TestRDSLogParserReturnsOnlyErrorLines(t *testing.T) {
 		t.Errorf("got %+v, %s, want the ERROR and the FATAL, and the time of the first entry", lines, firstEntryAt)
 	}
 }
+
+func TestCopyKeepsPortAndStorageType(t *testing.T) {
+	t.Parallel()
+	for isAurora, wantStorage := range map[bool]string{false: "gp3", true: "aurora-iopt1"} {
+		r := newEmulator(isAurora, 7)
+		if err := newTestServer(t, r).CreateCopy(t.Context(), anHourAgo(), temporaryName, ignoreProgress); err != nil {
+			t.Fatal(err)
+		}
+
+		port, storage := r.CreationParameter(temporaryName, "Port"), r.CreationParameter(temporaryName, "StorageType")
+		if port != "5433" || storage != wantStorage {
+			t.Errorf("Aurora %t: got port %q and storage %q, want 5433 and %s", isAurora, port, storage, wantStorage)
+		}
+	}
+}

@@ -54,6 +54,7 @@ type server struct {
 	ClusterID            string   `xml:"DBClusterIdentifier"`                        // the cluster to which an instance belongs
 	Class                string   `xml:"DBInstanceClass"`
 	Hosts                []string `xml:"Endpoint>Address"`
+	Port                 string   `xml:"Endpoint>Port"`
 	SubnetGroup          string   `xml:"DBSubnetGroup>DBSubnetGroupName"`
 	ParameterGroup       string   `xml:"DBParameterGroups>DBParameterGroup>DBParameterGroupName"`
 	CertificateAuthority string   `xml:"CACertificateIdentifier"`
@@ -139,6 +140,7 @@ func (s *Server) listClusters(ctx context.Context, instances []server) (clusters
 				Renamed    string    `xml:"PendingModifiedValues>DBClusterIdentifier"`
 				Class      string    `xml:"DBClusterInstanceClass"`
 				Host       string    `xml:"Endpoint"`
+				Port       string    `xml:"Port"`
 				Reader     string    `xml:"ReaderEndpoint"`
 				Subnets    string    `xml:"DBSubnetGroup"`
 				Parameters string    `xml:"DBClusterParameterGroup"`
@@ -156,7 +158,7 @@ func (s *Server) listClusters(ctx context.Context, instances []server) (clusters
 			cluster := server{
 				commonFields: c.commonFields, IsCluster: true, ID: c.ID, ARN: c.ARN, ResourceID: c.Resource, Status: c.Status,
 				PendingName: c.Renamed, Class: c.Class, Hosts: []string{c.Host, c.Reader}, SubnetGroup: c.Subnets, ParameterGroup: c.Parameters,
-				EarliestRestoreTime: c.Earliest, MinCapacity: c.Least, MaxCapacity: c.Most,
+				EarliestRestoreTime: c.Earliest, MinCapacity: c.Least, MaxCapacity: c.Most, Port: c.Port,
 			}
 			for _, m := range c.Members {
 				i := serverIndex(instances, m.ID)

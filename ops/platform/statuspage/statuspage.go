@@ -3,6 +3,7 @@
 package statuspage
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -143,6 +144,7 @@ func (p *page) refresh(done chan struct{}) {
 type summary struct {
 	Page      struct{ Name rest.LenientText }
 	Title     rest.LenientText `json:"page_title"`
+	Status    struct{ Indicator, Description rest.LenientText }
 	Incidents []struct {
 		Name, Status rest.LenientText
 		StartedAt    rest.LenientText `json:"started_at"`
@@ -208,6 +210,10 @@ func (s summary) toStatus(name string) ProviderStatus {
 		if c.Code >= minDegradedCode && len(s.Result.Incidents) == 0 {
 			add(c.describeProblem(), "")
 		}
+	}
+	// Pages that have moved to incident.io, such as Supabase's, may list no incidents.
+	if len(status.Incidents) == 0 && slices.Contains([]rest.LenientText{"minor", "major", "critical"}, s.Status.Indicator) {
+		add(cmp.Or(s.Status.Description, "An outage without details"), "")
 	}
 	return status
 }

@@ -100,3 +100,27 @@ func TestNonStatusPageAnswerIsUnreadable(t *testing.T) {
 		t.Errorf("statuses = %+v, want unreadable because it is no status page", statuses)
 	}
 }
+
+func TestOverallStatusCountsOnlyIfPageListsNoIncident(t *testing.T) {
+	t.Parallel()
+	for want, page := range map[string]*emulator.StatusPage{
+		"":                      {Name: "Supabase"},
+		"Logins fail":           {Name: "Supabase"},
+		"Partial System Outage": {Name: "Supabase", OmitsIncidents: true},
+	} {
+		if want != "" {
+			page.SetOutages(emulator.Outage{Name: "Logins fail"})
+		}
+		server := httptest.NewServer(page)
+		got := New([]string{server.URL + "/api/v2/summary.json"}).ReadAllStatuses(t.Context())[0]
+		server.Close()
+
+		titles := ""
+		for _, incident := range got.Incidents {
+			titles += incident.Title
+		}
+		if got.IsUnreadable || titles != want {
+			t.Errorf("got %+v, want the incident %q", got, want)
+		}
+	}
+}

@@ -20,7 +20,10 @@ here AS MATERIALIZED (
   SELECT d.oid, datname, datdba, datacl, rolname AS owner, rolsuper AS of_super FROM pg_database d JOIN pg_roles r ON r.oid = datdba
   WHERE datname = current_database()),
 admin AS MATERIALIZED (
-  SELECT r.*, current_setting('server_version_num')::int >= 160000 AS strict FROM here JOIN pg_roles r ON r.oid = datdba WHERE NOT r.rolsuper AND r.rolcreaterole),
+  SELECT r.*, current_setting('server_version_num')::int >= 160000 AS strict,
+    EXISTS (SELECT FROM pg_roles p WHERE p.rolname = current_setting('supautils.privileged_role', true)
+      AND pg_has_role(r.oid, p.oid, 'USAGE')) AS is_supabase_admin
+  FROM here JOIN pg_roles r ON r.oid = datdba WHERE NOT r.rolsuper AND r.rolcreaterole),
 schema AS MATERIALIZED (SELECT n.* FROM pg_namespace n WHERE {{people's schemas}}),
 relation AS MATERIALIZED (
   SELECT c.* FROM pg_class c JOIN schema s ON s.oid = c.relnamespace
@@ -117,7 +120,7 @@ step AS (
   UNION ALL SELECT 61, duty, format('ALTER DATABASE %I OWNER TO %I', datname, coalesce((SELECT name FROM heir), name)) FROM account, here
     WHERE duty = 'restore' AND of_super),
 judged AS (
-  SELECT step.*, coalesce(admin.oid IS NOT NULL AND (place = 31 OR place IN (51, 53) AND NOT (strict AND rolbypassrls)
+  SELECT step.*, coalesce(admin.oid IS NOT NULL AND (place = 31 OR place IN (51, 53) AND NOT (strict AND rolbypassrls OR is_supabase_admin)
     OR strict AND NOT pg_has_role(admin.oid, substring(sql FROM '^GRANT (pg_[a-z_]+) TO '), 'MEMBER WITH ADMIN OPTION')), false) AS super
   FROM step LEFT JOIN admin ON true)
 SELECT json_build_object(

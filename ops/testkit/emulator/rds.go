@@ -111,6 +111,7 @@ func (r *RDS) initialize() {
 		public: r.Public && !r.Aurora, protected: true, securityGroups: []string{"sg-1", "sg-2"},
 		creationParameters: url.Values{
 			"Iops": {"16000"}, "CACertificateIdentifier": {"rds-ca-ecc384-g1"}, "MaxAllocatedStorage": {"1000"}, logExportParameter: {"postgresql"},
+			"Port": {"5433"}, "StorageType": {"aurora-iopt1"},
 		},
 	}
 	r.servers = []*rdsServer{live}

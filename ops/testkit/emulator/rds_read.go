@@ -56,6 +56,9 @@ func (r *rdsServer) host(kind string) string {
 	return r.id + kind + ".rds.amazonaws.com"
 }
 
+// port is the default unless the request has named one (RestoreDBClusterToPointInTime in Amazon's API reference).
+func (r *rdsServer) port() string { return cmp.Or(r.creationParameters.Get("Port"), "5432") }
+
 func (r *RDS) describeInstances(form url.Values) (string, *rdsRefusal) {
 	var entries []string
 	for _, s := range r.servers {
@@ -71,7 +74,7 @@ func (r *RDS) describeInstances(form url.Values) (string, *rdsRefusal) {
 			xmlText("DBInstanceStatus", s.status), r.pendingNameXML(s, "DBInstanceIdentifier"), xmlText("DBClusterIdentifier", s.clusterID),
 			xmlText("Engine", r.engine()), xmlText("DBInstanceClass", "db.t4g.medium"), xmlText("BackupRetentionPeriod", s.retentionDays),
 			xmlText("LatestRestorableTime", latest), xmlText("InstanceCreateTime", s.createdAt),
-			xmlElement("Endpoint", xmlText("Address", s.host(".c1")), xmlText("Port", 5432)),
+			xmlElement("Endpoint", xmlText("Address", s.host(".c1")), xmlText("Port", s.port())),
 			xmlText("PubliclyAccessible", s.public), xmlText("DeletionProtection", s.protected), xmlText("MultiAZ", s.isMultiAZ),
 			xmlText("MasterUsername", UnrequestedSecret), xmlText("IAMDatabaseAuthenticationEnabled", r.AllowsIAMLogin), r.masterSecretXML(),
 			xmlElement("DBSubnetGroup", xmlText("DBSubnetGroupName", "private"), xmlText("VpcId", "vpc-1")),
@@ -104,6 +107,7 @@ func (r *RDS) describeClusters(form url.Values) (string, *rdsRefusal) {
 			xmlText("EarliestRestorableTime", s.earliestRestoreTime()), xmlText("Endpoint", s.host(".cluster-c1")),
 			xmlText("ReaderEndpoint", s.id+".cluster-ro-c1.rds.amazonaws.com"), xmlText("DeletionProtection", s.protected),
 			xmlText("MasterUsername", UnrequestedSecret), xmlText("DBSubnetGroup", "private"), xmlText("DBClusterParameterGroup", "ours"),
+			xmlText("Port", s.port()), xmlText("StorageType", s.creationParameters.Get("StorageType")),
 			r.securityGroupsXML(s), xmlElement("DBClusterMembers", members...), tagsXML(s),
 			xmlElement("EnabledCloudwatchLogsExports", xmlText("member", s.creationParameters.Get(logExportParameter)))))
 	}

@@ -12,7 +12,7 @@ import (
 // StatusPage emulates the status page of a provider, in the formats of all services for status pages.
 type StatusPage struct {
 	Name           string
-	OmitsIncidents bool // at Status.io: the page marks components without an incident
+	OmitsIncidents bool // the page shows an outage only in its overall status or its components
 
 	mu           sync.Mutex
 	outages      []Outage
@@ -77,14 +77,19 @@ func (s *StatusPage) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 func (s *StatusPage) statuspageSummary(outages []Outage) map[string]any {
 	incidents := []any{}
+	overall := map[string]any{"indicator": "none", "description": "All Systems Operational"}
 	for _, o := range outages {
+		overall = map[string]any{"indicator": "major", "description": "Partial System Outage"}
+		if s.OmitsIncidents {
+			continue
+		}
 		incidents = append(incidents, map[string]any{
 			"id": "i1", "name": o.Name, "status": "investigating", "impact": "major",
 			"started_at": o.Since.UTC().Format(time.RFC3339), "shortlink": "https://stspg.example/i1",
 		})
 	}
 	return map[string]any{
-		"page": map[string]any{"id": "p1", "name": s.Name}, "status": map[string]any{"indicator": "major"},
+		"page": map[string]any{"id": "p1", "name": s.Name}, "status": overall,
 		"components": []any{}, "incidents": incidents, "scheduled_maintenances": []any{},
 	}
 }
