@@ -67,7 +67,7 @@ func (s *Scheduler) checkDatabases(ctx context.Context, state StateDB) error {
 	})
 	wg.Go(func() {
 		alarmsErr = bot.CatchPanic(s.Log, func() error {
-			observations := slices.Concat(endpointObservations, suspendedObservations, s.observeStatusesAndReleases(ctx, statuses))
+			observations := slices.Concat(endpointObservations, suspendedObservations, s.observeStatusesAndReleases(ctx, databases, statuses))
 			return s.updateAlarms(ctx, alarm.CheckResult{Observations: observations, IsComplete: true})
 		})
 	})
@@ -121,30 +121,41 @@ func (s *Scheduler) readStatus(ctx context.Context, d Database) (status postgres
 	return status
 }
 
-// observeStatusesAndReleases returns what the alarms need from the statuses. It also checks whether the live releases on these databases lack
-// migrations.
-func (s *Scheduler) observeStatusesAndReleases(ctx context.Context, statuses []postgres.Status) (observations []alarm.Observation) {
+// observeStatusesAndReleases returns what the alarms need from the statuses. It also checks whether the live releases
+// on the databases lack migrations, even if dbbot has not read their status.
+func (s *Scheduler) observeStatusesAndReleases(
+	ctx context.Context, databases []Database, statuses []postgres.Status,
+) (observations []alarm.Observation) {
+	isDown := map[string]bool{}
 	for _, status := range statuses {
 		observations = append(observations, s.ObserveStatus(status)...)
+		isDown[status.Target.Database] = status.Down != nil
 	}
+
+	targets := ops.Filter(s.MergedMigrations.Databases, func(target ops.Target) bool {
+		isWatched := func(d Database) bool { return d.Name == target.Database && d.Watches(alarm.ReleaseUnmigrated) }
+		return !isDown[target.Database] && slices.ContainsFunc(databases, isWatched)
+	})
+
 	ctx, cancel := context.WithTimeout(ctx, recheckTimeout)
 	defer cancel()
-	for _, target := range s.MergedMigrations.Databases {
-		i := slices.IndexFunc(observations, func(observation alarm.Observation) bool {
-			return observation.Database == target.Database && observation.Condition == alarm.MigrationUnfinished && observation.Problem == ""
-		})
-		if i < 0 {
-			continue
-		}
-		releases, err := s.MergedMigrations.FindUnmigratedReleases(ctx, target)
-		switch {
-		case len(releases) > 0:
-			observations[i].Problem, observations[i].Fix = "the release "+releases[0].Summary, releases[0].Fix.String()
-		case err != nil: // without an observation, an open alarm stays open
-			observations = slices.Delete(observations, i, i+1)
-		}
+	releases := ops.MapParallel(targets, func(target ops.Target) []alarm.Observation { return s.observeReleases(ctx, target) })
+	return append(observations, slices.Concat(releases...)...)
+}
+
+// observeReleases returns no observation if the check was impossible, so that an open alarm stays open.
+func (s *Scheduler) observeReleases(ctx context.Context, target ops.Target) []alarm.Observation {
+	observation := alarm.Observation{Database: target.Database, Condition: alarm.ReleaseUnmigrated}
+	findings, err := s.MergedMigrations.FindUnmigratedReleases(ctx, target)
+	switch {
+	case len(findings) > 0:
+		observation.Problem, observation.Cause = "the release "+findings[0].Summary, findings[0].Why
+		observation.Fix = findings[0].Fix.String()
+	case err != nil:
+		s.Log.Warn("could not check the migrations of the live release", "database", target.Database, "error", err)
+		return nil
 	}
-	return observations
+	return []alarm.Observation{observation}
 }
 
 // updateAlarmsTimeout is for one transaction in the state database.
@@ -191,7 +202,7 @@ func (s *Scheduler) recheckDatabasesWithAlarms(ctx context.Context, alarms alarm
 		return isDown || len(alarms.OpenAlarms(d.Name)) == 0
 	})
 	statuses, endpointObservations := s.readStatusesAndCheckEndpoints(readCtx, faulty)
-	observations := slices.Concat(down, endpointObservations, s.observeStatusesAndReleases(readCtx, statuses))
+	observations := slices.Concat(down, endpointObservations, s.observeStatusesAndReleases(readCtx, faulty, statuses))
 	return s.updateAlarms(ctx, alarm.CheckResult{Observations: observations})
 }
 

@@ -137,14 +137,7 @@ func TestLiveReleaseWithPendingMigrationsRaisesAlarm(t *testing.T) {
 		},
 		FindUnmigratedReleases: func(context.Context, ops.Target) ([]ops.Finding, error) { return findings, fault },
 	}
-	if messages := n.advanceAndTick(t, 0); messages != "" {
-		t.Errorf("messages after the first check = %s, want none", messages)
-	}
-	messages := ""
-	for range 11 {
-		messages += n.advanceAndTick(t, minute)
-	}
-	if !strings.Contains(messages, "elease 1f0c3ab is live, and not all") {
+	if messages := n.advanceAndTick(t, 0); !strings.Contains(messages, "elease 1f0c3ab is live, and not all") {
 		t.Errorf("messages = %q, want that a release is live without its migrations", messages)
 	}
 	findings, fault = nil, ops.ErrUnavailable

@@ -140,8 +140,10 @@ func (r *rolledBackApp) FetchLog(context.Context, time.Time) ([]logsource.Line, 
 	return nil, false, nil
 }
 func (*rolledBackApp) FindBuildMigration(context.Context, string) (string, error) { return "", nil }
-func (*rolledBackApp) WaitsForMigrations(context.Context) (bool, error)           { return false, nil }
-func (*rolledBackApp) SetWaitForMigrations(context.Context, bool) error           { return nil }
+func (*rolledBackApp) HasHeldBuild(context.Context) (bool, error) { return false, nil }
+
+func (*rolledBackApp) WaitsForMigrations(context.Context) (bool, error) { return false, nil }
+func (*rolledBackApp) SetWaitForMigrations(context.Context, bool) error { return nil }
 func (*rolledBackApp) ReleaseDeployment(context.Context, string, []string, func() error) (r vercel.BuildRelease, err error) {
 	return r, nil
 }

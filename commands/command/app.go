@@ -35,6 +35,8 @@ type deploymentService interface {
 	// WaitsForMigrations reports whether new production builds wait until dbbot releases them. SetWaitForMigrations changes that.
 	WaitsForMigrations(ctx context.Context) (bool, error)
 	SetWaitForMigrations(ctx context.Context, wait bool) error
+	// HasHeldBuild reports whether a recent build has really waited for dbbot.
+	HasHeldBuild(ctx context.Context) (bool, error)
 	// ReleaseDeployment stops holding a build back, and returns what visitors get then. The older ones can no longer be released.
 	ReleaseDeployment(ctx context.Context, deployment string, older []string, beforeChange func() error) (vercel.BuildRelease, error)
 	// FindBuildMigration returns the command with which a build migrated the database, or an empty string.

@@ -32,6 +32,8 @@ func (*FakeDeployments) FindBuildMigration(context.Context, string) (string, err
 
 func (*FakeDeployments) WaitsForMigrations(context.Context) (bool, error) { return false, nil }
 
+func (*FakeDeployments) HasHeldBuild(context.Context) (bool, error) { return false, nil }
+
 func (*FakeDeployments) SetWaitForMigrations(context.Context, bool) error { return nil }
 
 func (*FakeDeployments) ReleaseDeployment(context.Context, string, []string, func() error) (r vercel.BuildRelease, err error) {

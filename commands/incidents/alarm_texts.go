@@ -65,6 +65,10 @@ var conditionTexts = map[alarm.Condition]conditionText{
 		name: "Migrations", headline: "A migration is unfinished on %s",
 		past: "A migration was unfinished", helpfulQuestion: "migrate status",
 	},
+	alarm.ReleaseUnmigrated: {
+		name: "Live release", headline: "Live code lacks a migration on %s",
+		past: "Live code lacked a migration", helpfulQuestion: "migrate plan",
+	},
 	alarm.LimitNear: {
 		name: "Limit near", headline: "%s is close to a limit of its provider", pluralHeadline: "%s are close to a limit of their provider",
 		past: "A limit of the provider was near", helpfulQuestion: "status",

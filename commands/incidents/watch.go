@@ -257,10 +257,12 @@ func describeRule(d command.Database, rule alarm.Condition) (condition, inactive
 	case alarm.TransactionIDsLow:
 		condition = fmt.Sprintf("%.0f%% of the transaction ids are used", t.WraparoundCritical)
 	case alarm.MigrationUnfinished:
-		condition = "a migration has been unfinished, or the live release has lacked one, for 10 min"
+		condition = "a migration has been unfinished for 10 min"
 		if !d.HasMigrations() {
 			inactiveReason = "no migrations folder is configured"
 		}
+	case alarm.ReleaseUnmigrated:
+		return describeReleaseRule(d)
 	case alarm.LimitNear, alarm.LimitReached:
 		return describeLimitRule(d, rule)
 	default:
@@ -268,6 +270,17 @@ func describeRule(d command.Database, rule alarm.Condition) (condition, inactive
 	}
 
 	return condition, inactiveReason
+}
+
+// describeReleaseRule also turns the rule off with the rule for migrations, so that dbbot then never reads their history.
+func describeReleaseRule(d command.Database) (condition, inactiveReason string) {
+	switch {
+	case slices.Contains(d.DisabledAlarms, alarm.MigrationUnfinished):
+		return "", "turned off in dbbot.yml"
+	case d.Migrations.Repository == nil:
+		return "", "only with migrations from a repository"
+	}
+	return "an application is live before one of its migrations has run", ""
 }
 
 func describeLimitRule(d command.Database, rule alarm.Condition) (condition, inactiveReason string) {

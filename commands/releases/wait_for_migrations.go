@@ -70,6 +70,10 @@ func (t Tools) ReleaseNewestMigratedBuild(
 			}
 			return beforeRelease(d)
 		})
+		if errors.Is(err, vercel.ErrStatusNotWritten) && time.Since(d.ReadyAt) > releaseWarningDelay {
+			outcome.Blocked, outcome.BlockedReason = d, ops.ErrorMessageWithHint(err, "")
+			return outcome, nil
+		}
 		if err != nil {
 			return outcome, err
 		}
@@ -185,17 +189,14 @@ func (t Tools) hasMigrationsOfCommit(ctx context.Context, target ops.Target, com
 	if commit == "" {
 		return false, nil // built from a local folder
 	}
-	dir := t.Databases[target.Database].Migrations
-	dir.Revision = commit
-	files := t.Migrations.ReadMigrationFiles(ctx, dir)
-	if files.Err != nil {
-		return false, files.Err
+	set, status, err := t.compareCommitWithHistory(ctx, target, commit)
+	if err != nil {
+		return false, err
 	}
-	_, history, err := t.Migrator.ReadHistory(ctx, target.Database)
-	status := files.Set.CompareWith(history)
+
 	isComplete := len(status.Pending) == len(status.DeferredMigrations()) && status.Running == nil
-	hasProblem := len(status.Failed)+len(files.Set.Faults) > 0
-	return err == nil && isComplete && !hasProblem, err
+	hasProblem := len(status.Failed)+len(set.Faults) > 0
+	return isComplete && !hasProblem, nil
 }
 
 // checkMigrationsRan refuses to release a build before its migrations, even if people ask for it. If dbbot cannot know, people
@@ -230,46 +231,13 @@ func (t Tools) ReleaseFindings(ctx context.Context, target ops.Target) []ops.Fin
 						Why:     SelfMigratingBuildRisk, Fix: ops.Words(SelfMigratingBuildFix),
 					})
 				}
-				migrationFindings, _ := t.unmigratedReleaseFindings(ctx, releases)
-				findings = append(findings, migrationFindings...)
+				if hasRun, err := t.hasMigrationsOfLiveBuild(ctx, releases); err == nil && !hasRun {
+					findings = append(findings, newUnmigratedReleaseFinding(releases))
+				}
 			},
 			func() { variableFindings = AppReleases{AppDeployments: releases}.missingVariableFindings(ctx) })
 		return append(findings, variableFindings...)
 	})...)
-}
-
-// FindUnmigratedReleases finds the live releases on a database whose migrations have not all run. If it returns an error, there
-// may be others.
-func (t Tools) FindUnmigratedReleases(ctx context.Context, target ops.Target) (findings []ops.Finding, readError error) {
-	for _, app := range command.FindAppsOfDatabase(t.Apps, target) {
-		r, err := command.FetchDeployments(ctx, app)
-		var unmigrated []ops.Finding
-		if err == nil {
-			unmigrated, err = t.unmigratedReleaseFindings(ctx, r)
-		}
-		findings = append(findings, unmigrated...)
-		readError = cmp.Or(err, readError)
-	}
-	return findings, readError
-}
-
-func (t Tools) unmigratedReleaseFindings(ctx context.Context, releases command.AppDeployments) ([]ops.Finding, error) {
-	live, _ := releases.LiveDeployment()
-	isUnknown := live.Commit.SHA == "" || t.Databases[releases.App.Target.Database].Migrations.Repository == nil
-	if isUnknown {
-		return nil, nil
-	}
-	if hasRun, err := t.hasMigrationsOfCommit(ctx, releases.App.Target, live.Commit.SHA); err != nil || hasRun {
-		return nil, err
-	}
-	f := ops.Finding{
-		Topic: ops.Topic{ID: "app_release", Title: "Release of " + releases.App.Name}, Severity: ops.Critical,
-		Summary: live.ShortName() + " is live since " + releases.LiveSince().UTC().Format("2006-01-02 15:04 UTC") +
-			", and not all of its migrations have run",
-		Why: "Its code may need columns that do not exist yet.",
-	}
-	command.SetFixCall(&f, command.DatabaseCall("migrate plan", releases.App.Target.Database))
-	return []ops.Finding{f}, nil
 }
 
 // These sentences explain a build command that runs migrations.
@@ -277,6 +245,20 @@ const (
 	SelfMigratingBuildRisk = "The database changes before anyone has approved it."
 	SelfMigratingBuildFix  = "Remove it from the build command, but keep prisma generate."
 )
+
+// HoldNotProvenText applies until dbbot has seen Vercel hold a build.
+const HoldNotProvenText = "This is not yet proven: dbbot has not seen Vercel hold a build."
+
+// describeHoldProof says whether dbbot has seen that builds really wait.
+func describeHoldProof(ctx context.Context, app command.App) string {
+	switch isProven, err := app.Deployments.HasHeldBuild(ctx); {
+	case err != nil:
+		return "dbbot could not check if Vercel has held a build."
+	case isProven:
+		return "dbbot has seen Vercel hold a build."
+	}
+	return HoldNotProvenText
+}
 
 type waitForMigrationsPlan struct {
 	App                string `json:"app"`
@@ -327,7 +309,11 @@ func SetWaitForMigrationsCommand(t Tools) command.Command {
 			}
 			isWaiting, err := app.Deployments.WaitsForMigrations(ctx)
 			if err == nil && isWaiting == plan.WaitsForMigrations {
-				err = &ops.Error{Message: view(plan).Title + " already."}
+				refusal := &ops.Error{Message: view(plan).Title + " already."}
+				if isWaiting {
+					refusal.Hint = describeHoldProof(ctx, app)
+				}
+				err = refusal
 			}
 			identity := approval.DatabaseIdentity{System: "vercel", Database: plan.App}
 			return command.PlannedChange[waitForMigrationsPlan]{Plan: plan, View: withShortWaitPlan(view(plan), plan), DatabaseIdentity: identity}, err
@@ -346,6 +332,9 @@ func SetWaitForMigrationsCommand(t Tools) command.Command {
 				}
 			}
 			result := view(waitForMigrationsPlan{plan.App, isWaiting})
+			if isWaiting {
+				result.Lead = answer.Textf("%v %s", result.Lead, describeHoldProof(ctx, app))
+			}
 			if isWaiting && !production.DeploysAutomatically {
 				result.Severity = ops.Warning
 				result.Lead = answer.PlainText("But at Vercel, new pushes go live only when someone promotes them. " +

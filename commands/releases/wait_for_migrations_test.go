@@ -294,7 +294,7 @@ func TestDeployWaitTurnsWaitingForMigrationsOnAndOff(t *testing.T) {
 		change := r.ParseChange(t, tt.line)
 		planned, err := change.Plan(t.Context())
 		if tt.before != "" {
-			if ops.ErrorMessage(err, "") != tt.before {
+			if ops.ErrorMessageWithHint(err, "") != tt.before+" "+releases.HoldNotProvenText {
 				t.Errorf("%s: got %+v, %v, want %q", tt.line, planned, err, tt.before)
 			}
 			continue
@@ -302,6 +302,9 @@ func TestDeployWaitTurnsWaitingForMigrationsOnAndOff(t *testing.T) {
 		view, wrong := change.Run(t.Context(), approval.Request{ID: 1}, planned.Plan, func(string, int64, int64) {})
 		if err != nil || wrong != nil || view.Title != tt.after {
 			t.Errorf("%s: got %v, %v, %+v, want %q", tt.line, err, wrong, view, tt.after)
+		}
+		if waits := tt.line == "deploy wait web"; strings.Contains(view.Short.Lead.String(), "not yet proven") != waits {
+			t.Errorf("%s: got %q, want “not yet proven” = %t", tt.line, view.Short.Lead, waits)
 		}
 	}
 }

@@ -18,14 +18,20 @@ const (
 	maxBuildCheckTTL = 6 * time.Hour
 )
 
-// BuildChecks remembers whether the migrations of waiting builds have run, so that a build does not keep a database awake
+// migratedLiveBuildTTL only frees memory, because a live build does not lose its migrations by itself.
+const migratedLiveBuildTTL = 30 * 24 * time.Hour
+
+// BuildChecks remembers whether the migrations of waiting and live builds have run, so that a build does not keep a database awake
 // that suspends when idle. The zero value is ready for use.
 type BuildChecks struct {
 	mu     sync.Mutex
 	checks map[buildKey]buildCheck
 }
 
-type buildKey struct{ database, deployment string }
+type buildKey struct {
+	database, deployment string
+	liveSince            time.Time // zero for a waiting build
+}
 
 type buildCheck struct {
 	hasRun    bool
@@ -51,11 +57,20 @@ func (bc *BuildChecks) store(key buildKey, check buildCheck) {
 	bc.checks[key] = check
 }
 
-// hasMigrationsOfWaitingBuild reads a database that suspends when idle only for a new build, after a request has run on
-// it, and otherwise rarely.
 func (t Tools) hasMigrationsOfWaitingBuild(ctx context.Context, target ops.Target, d vercel.Deployment) (bool, error) {
-	if !t.Databases[target.Database].SuspendsWhenIdle {
+	key := buildKey{database: target.Database, deployment: d.ID}
+	return t.checkBuildSparingly(ctx, target, key, time.Since(d.ReadyAt), func() (bool, error) {
 		return t.hasMigrationsOfCommit(ctx, target, d.Commit.SHA)
+	})
+}
+
+// checkBuildSparingly reads a database that suspends when idle only for a new build, after a request has run on
+// it, and otherwise rarely. waited is how long the build has been in its state.
+func (t Tools) checkBuildSparingly(
+	ctx context.Context, target ops.Target, key buildKey, waited time.Duration, hasMigrations func() (bool, error),
+) (bool, error) {
+	if !t.Databases[target.Database].SuspendsWhenIdle {
+		return hasMigrations()
 	}
 
 	lastRunAt, err := t.findLastRunTime(ctx, target)
@@ -63,19 +78,21 @@ func (t Tools) hasMigrationsOfWaitingBuild(ctx context.Context, target ops.Targe
 		return false, err
 	}
 
-	key, now := buildKey{target.Database, d.ID}, time.Now()
+	now := time.Now()
 	if check, isValid := t.BuildChecks.find(key, lastRunAt, now); isValid {
 		return check.hasRun, check.err
 	}
 
-	hasRun, err := t.hasMigrationsOfCommit(ctx, target, d.Commit.SHA)
-	waited := now.Sub(d.ReadyAt)
+	hasRun, err := hasMigrations()
 	if err != nil && waited < releaseWarningDelay {
 		return false, err // the database may only be waking up, so the next check tries again
 	}
 
 	ttl := minBuildCheckTTL
-	if err == nil {
+	switch {
+	case hasRun && !key.liveSince.IsZero():
+		ttl = migratedLiveBuildTTL
+	case err == nil:
 		ttl = min(max(waited, minBuildCheckTTL), maxBuildCheckTTL)
 	}
 	t.BuildChecks.store(key, buildCheck{hasRun: hasRun, err: err, lastRunAt: lastRunAt, expiresAt: now.Add(ttl)})
@@ -106,6 +123,6 @@ func (t Tools) confirmStoredBuildCheck(ctx context.Context, target ops.Target, d
 		return err
 	}
 
-	t.BuildChecks.store(buildKey{target.Database, d.ID}, buildCheck{}) // the zero value has expired
+	t.BuildChecks.store(buildKey{database: target.Database, deployment: d.ID}, buildCheck{}) // the zero value has expired
 	return &ops.Error{Message: "The migrations of " + d.ShortName() + " are no longer applied."}
 }

@@ -20,6 +20,7 @@ const (
 	LimitReached          Condition = "limit_reached" // a limit of the provider stops connections or writes
 	EndpointFailing       Condition = "health"
 	StatementsFailing     Condition = "failing" // a critical finding without a condition of its own stops customers
+	ReleaseUnmigrated     Condition = "release" // a migration of the live release has not run
 	ConnectionsFull       Condition = "connections"
 	SessionsBlocked       Condition = "blocked"
 	Overloaded            Condition = "load"
@@ -75,6 +76,7 @@ var Rules = []Rule{
 	{LimitReached, 0, 0},
 	{EndpointFailing, minCheckInterval, defaultClearDelay},
 	{StatementsFailing, 0, defaultClearDelay},
+	{ReleaseUnmigrated, 0, 0},
 	{ConnectionsFull, minCheckInterval, defaultClearDelay},
 	{SessionsBlocked, 0, defaultClearDelay},
 	{Overloaded, minCheckInterval, defaultClearDelay},

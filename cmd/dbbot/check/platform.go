@@ -87,6 +87,9 @@ func (ic installationChecker) checkVercel(ctx context.Context, report checkRepor
 			add(ops.Critical, "builds do not wait for their migrations, although dbbot.yml says so", "", "/db deploy wait "+a.Name)
 		}
 	}
+	if buildsWait && buildsShouldWait {
+		checkBuildWasHeld(ctx, report, project)
+	}
 	if command, err := project.FindBuildMigration(ctx, production.LiveDeployment); err == nil && command != "" {
 		add(ops.Critical, "the build runs "+command+" itself", releases.SelfMigratingBuildRisk, releases.SelfMigratingBuildFix)
 	}
@@ -97,6 +100,17 @@ func (ic installationChecker) checkVercel(ctx context.Context, report checkRepor
 	add(ops.OK, "the token can read the project "+ops.PrintableName(production.ProjectName)+pushState, "", "")
 	if _, _, err := project.FetchLog(ctx, time.Now().Add(-time.Minute)); err != nil {
 		report.addErrorAsWarning("Vercel's log", err)
+	}
+}
+
+func checkBuildWasHeld(ctx context.Context, report checkReport, project *vercel.Project) {
+	switch isProven, err := project.HasHeldBuild(ctx); {
+	case err != nil:
+		report.addErrorAsWarning("Vercel's checks", err)
+	case isProven:
+		report.addOK("Vercel has held a build for dbbot")
+	default:
+		report.addNote("builds are set to wait for their migrations. "+releases.HoldNotProvenText, "Merge a change without a migration.")
 	}
 }
 

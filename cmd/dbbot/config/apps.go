@@ -156,7 +156,9 @@ func (c Config) VercelConfig(a App) vercel.Config {
 			team, project = cmp.Or(team, parts[0]), parts[1]
 		}
 	}
-	return vercel.Config{APIURL: c.Platform.Vercel.API, Token: c.vercelToken(a), Team: team, Project: project}
+
+	repository, _ := c.MigrationFolders()[a.Database].Repository.(vercel.StatusWriter)
+	return vercel.Config{APIURL: c.Platform.Vercel.API, Token: c.vercelToken(a), Team: team, Project: project, Repository: repository}
 }
 
 // variableNamePattern accepts environment variables and the settings of applications.

@@ -2,6 +2,7 @@ package git
 
 import (
 	"context"
+	"net/http"
 	"net/url"
 	"strings"
 	"time"
@@ -95,4 +96,24 @@ func (r *Repository) FindVerifiedAuthorEmail(ctx context.Context, c migrate.Comm
 		return "", err
 	}
 	return c.Email, nil
+}
+
+// GitHubName returns "acme/shop" for a repository at github.com with a token, and otherwise "".
+func (r *Repository) GitHubName() string {
+	host, path := r.hostAndPath()
+	if host != "github.com" || r.Token == "" {
+		return ""
+	}
+	return path
+}
+
+// WriteSuccessStatus gives a commit a successful status (https://docs.github.com/en/rest/commits/statuses).
+func (r *Repository) WriteSuccessStatus(ctx context.Context, commit, name, description string) error {
+	api, err := r.newGitHubAPI("Commit statuses: write")
+	if err != nil {
+		return err
+	}
+
+	status := map[string]string{"state": "success", "context": name, "description": description}
+	return api.SendChange(ctx, http.MethodPost, "/statuses/"+url.PathEscape(commit), nil, status)
 }

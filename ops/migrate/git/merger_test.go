@@ -1,6 +1,7 @@
 package git
 
 import (
+	"encoding/json"
 	"encoding/pem"
 	"fmt"
 	"net/http"
@@ -25,6 +26,11 @@ func TestAuthorEmailIsVerifiedOnlyIfGitHubNamesAuthorAsMerger(t *testing.T) {
 			fmt.Fprint(out, `[{"after": "2", "actor": {"login": "lee"}}, {"after": "1", "actor": {"login": "ada"}}]`)
 		case strings.HasPrefix(r.URL.Path, "/api/v3/repos/acme/shop/commits/"):
 			fmt.Fprint(out, `{"author": {"login": "Ada"}}`)
+		case r.Method == http.MethodPost && r.URL.Path == "/api/v3/repos/acme/shop/statuses/1":
+			var status struct{ State, Context string }
+			if json.NewDecoder(r.Body).Decode(&status) != nil || status.State != "success" || status.Context != "dbbot/web" {
+				out.WriteHeader(http.StatusUnprocessableEntity)
+			}
 		default:
 			out.WriteHeader(http.StatusNotFound)
 		}
@@ -35,6 +41,17 @@ func TestAuthorEmailIsVerifiedOnlyIfGitHubNamesAuthorAsMerger(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Setenv("SSL_CERT_FILE", authorities)
+
+	// A process reads the trusted certificates only once, so this test shares the server.
+	t.Run("commit status is written or names the permission", func(t *testing.T) {
+		for token, wantHint := range map[ops.Secret]string{"token": "", "another": "Commit statuses: write", "": "Commit statuses: write"} {
+			err := New(Config{URL: github.URL + "/acme/shop.git", Token: token}).WriteSuccessStatus(t.Context(), "1", "dbbot/web", "Done.")
+			if (err == nil) != (wantHint == "") || !strings.Contains(ops.ErrorMessageWithHint(err, ""), wantHint) {
+				t.Errorf("with %q: got %v, want the hint %q", token.Reveal(), err, wantHint)
+			}
+		}
+	})
+
 	for _, tt := range []struct {
 		url, id, want string
 		token         ops.Secret
@@ -68,6 +85,20 @@ func TestGitHubAPIAddressDependsOnHost(t *testing.T) {
 	} {
 		if got := findGitHubAPIURL(host); got != want {
 			t.Errorf("%q: got %q, want %q", host, got, want)
+		}
+	}
+}
+
+func TestGitHubNameNeedsGitHubAndToken(t *testing.T) {
+	t.Parallel()
+	for config, want := range map[Config]string{
+		{URL: "https://github.com/acme/shop.git", Token: "token"}: "acme/shop",
+		{URL: "git@github.com:acme/shop.git", Token: "token"}:     "acme/shop",
+		{URL: "git@github.com:acme/shop.git"}:                     "",
+		{URL: "https://gitlab.com/acme/shop.git", Token: "token"}: "",
+	} {
+		if got := (&Repository{Config: config}).GitHubName(); got != want {
+			t.Errorf("%s: got %q, want %q", config.URL, got, want)
 		}
 	}
 }

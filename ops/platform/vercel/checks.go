@@ -19,10 +19,17 @@ const (
 
 	statusCompleted     = "completed"
 	conclusionCancelled = "canceled"
+	migratedText        = "Its migrations have run."
 )
 
 // check is a condition that production builds must meet before they go live.
-type check struct{ ID, Name rest.LenientText }
+type check struct {
+	ID, Name rest.LenientText
+	Source   struct {
+		Kind       rest.LenientText
+		StatusName rest.LenientText `json:"externalCheckName"`
+	}
+}
 
 func (p *Project) listChecks(ctx context.Context) ([]check, error) {
 	var answer struct{ Checks []check }
@@ -32,34 +39,39 @@ func (p *Project) listChecks(ctx context.Context) ([]check, error) {
 
 func (p *Project) checksPath() string { return "/v2/projects/" + url.PathEscape(p.name) + "/checks" }
 
-// findOwnCheck returns the id of the check that dbbot has created, or an empty string.
-func findOwnCheck(checks []check) string {
+// findOwnCheck returns the check that dbbot has created, or the zero value.
+func findOwnCheck(checks []check) check {
 	for _, c := range checks {
 		if c.Name == checkName {
-			return string(c.ID)
+			return c
 		}
 	}
-	return ""
+	return check{}
 }
 
 // WaitsForMigrations reports whether production builds wait for dbbot before they go live.
 func (p *Project) WaitsForMigrations(ctx context.Context) (bool, error) {
 	checks, err := p.listChecks(ctx)
-	return findOwnCheck(checks) != "", err
+	return findOwnCheck(checks).ID != "", err
 }
 
 func (p *Project) SetWaitForMigrations(ctx context.Context, shouldWait bool) error {
 	checks, err := p.listChecks(ctx)
-	id := findOwnCheck(checks)
+	id := string(findOwnCheck(checks).ID)
 	switch {
 	case err != nil || shouldWait == (id != ""):
 		return err
 	case !shouldWait:
 		return p.service.SendChange(ctx, http.MethodDelete, p.checksPath()+"/"+url.PathEscape(id), nil, nil)
 	}
+
+	source, err := p.chooseCheckSource(ctx)
+	if err != nil {
+		return err
+	}
 	return p.service.SendChange(ctx, http.MethodPost, p.checksPath(), nil, map[string]any{
 		"name": checkName, "requires": "build-ready", "blocks": "deployment-alias",
-		"targets": []string{"production"}, "timeout": checkTimeoutSeconds, "source": map[string]string{"kind": "webhook"},
+		"targets": []string{"production"}, "timeout": checkTimeoutSeconds, "source": source,
 	})
 }
 
@@ -83,7 +95,7 @@ func checkRunsPath(deployment string) string {
 
 // checkStatus says what holds a build back.
 type checkStatus struct {
-	ownCheckID string   // empty if dbbot has created no check
+	ownCheck   check    // empty if dbbot has created no check
 	own        checkRun // empty if the build is older than dbbot's check
 	openChecks []string // names of the other checks that still run or have failed
 }
@@ -94,11 +106,11 @@ func (p *Project) readCheckStatus(ctx context.Context, deployment string) (statu
 		return status, err
 	}
 	runs, err := p.listCheckRuns(ctx, deployment)
-	status.ownCheckID = findOwnCheck(checks)
+	status.ownCheck = findOwnCheck(checks)
 	for _, run := range runs {
 		i := slices.IndexFunc(checks, func(c check) bool { return c.ID == run.CheckID })
 		switch {
-		case string(run.CheckID) == status.ownCheckID:
+		case run.CheckID == status.ownCheck.ID:
 			status.own = run
 		case i >= 0 && run.isOpen():
 			status.openChecks = append(status.openChecks, rest.PrintableFirstLine(string(checks[i].Name), maxNameLength))
@@ -122,7 +134,7 @@ type BuildRelease struct {
 	OpenChecks []string // names of the other checks that still run or have failed
 }
 
-// ReleaseDeployment lets a waiting build go live, and returns what visitors get then. It first cancels the older builds, so that none of them
+// ReleaseDeployment lets a waiting build go live, and returns what visitors get then. None of the older builds
 // can go live afterwards. If Vercel has stopped waiting for dbbot, ReleaseDeployment promotes the build, unless another check holds it back.
 // beforeChange runs before the first change at Vercel, and not if there is nothing to change.
 func (p *Project) ReleaseDeployment(
@@ -132,13 +144,10 @@ func (p *Project) ReleaseDeployment(
 	if err == nil && (status.isWaitingForDbbot() || status.needsPromotion()) {
 		err = beforeChange()
 		if err == nil {
-			status, err = p.readCheckStatus(ctx, deployment) // another replica may have acted meanwhile
+			status, err = p.readCheckStatus(ctx, deployment) // another instance may have acted meanwhile
 		}
 		if err == nil {
-			err = p.cancelChecks(ctx, status.ownCheckID, olderToCancel)
-		}
-		if err == nil && status.isWaitingForDbbot() {
-			err = p.completeCheck(ctx, deployment, status.own, statusSucceeded, "Its migrations have run.")
+			err = p.answerOwnCheck(ctx, status, deployment, olderToCancel)
 		}
 	}
 	if err != nil {
@@ -147,12 +156,26 @@ func (p *Project) ReleaseDeployment(
 	current, err := p.ReadProduction(ctx)
 	if err == nil && status.needsPromotion() && current.LiveDeployment != deployment {
 		promotion := ProductionChange{Kind: Promote, DeploymentID: deployment, PreviousChangeAt: current.LastChange.At}
+		promotion.KeepsStaging = !current.DeploysAutomatically && !current.HoldsPushesSinceRollback()
 		err = p.ChangeProduction(ctx, promotion, func(string) {})
 		if err == nil {
 			current, err = p.ReadProduction(ctx)
 		}
 	}
 	return BuildRelease{IsLive: err == nil && current.LiveDeployment == deployment, OpenChecks: status.openChecks}, err
+}
+
+// answerOwnCheck tells Vercel that the migrations of a build have run, in the way that the check expects.
+func (p *Project) answerOwnCheck(ctx context.Context, status checkStatus, deployment string, olderToCancel []string) error {
+	if source := status.ownCheck.Source; source.Kind == commitStatusKind {
+		return p.writeReleaseStatus(ctx, deployment, string(source.StatusName))
+	}
+
+	err := p.cancelChecks(ctx, string(status.ownCheck.ID), olderToCancel)
+	if err != nil || !status.isWaitingForDbbot() {
+		return err
+	}
+	return p.completeCheck(ctx, deployment, status.own, statusSucceeded, migratedText)
 }
 
 // cancelChecks completes the check of builds that must not go live any more.

@@ -24,14 +24,17 @@ type Config struct {
 	Token   ops.Secret // best one for this project only
 	Team    string     // id (team_…) or slug; empty if the project belongs to a person
 	Project string     // id (prj_…) or name
+
+	Repository StatusWriter // of the migrations; may be nil
 }
 
 // Project is a project at Vercel. It is safe for concurrent use, and a logsource.Service.
 type Project struct {
-	service   rest.Service
-	name      string
-	waitTimes waitTimes
-	lastBuild atomic.Pointer[buildMigration] // cache of FindBuildMigration
+	service    rest.Service
+	name       string
+	repository StatusWriter
+	waitTimes  waitTimes
+	lastBuild  atomic.Pointer[buildMigration] // cache of FindBuildMigration
 }
 
 // New returns the project without connecting to Vercel.
@@ -43,7 +46,7 @@ func New(c Config) *Project {
 	case c.Team != "":
 		commonQuery.Set("slug", c.Team)
 	}
-	return &Project{name: c.Project, waitTimes: defaultWaitTimes, service: rest.Service{
+	return &Project{name: c.Project, repository: c.Repository, waitTimes: defaultWaitTimes, service: rest.Service{
 		Name: "Vercel", BaseURL: strings.TrimRight(cmp.Or(c.APIURL, DefaultAPIURL), "/"), Token: c.Token, CommonQuery: commonQuery,
 		FlakyStatus: http.StatusForbidden, // Vercel sometimes refuses a valid token and accepts it seconds later
 		TokenHint:   "dbbot's operator can run “dbbot check” to see what the token lacks.",
@@ -66,6 +69,8 @@ type Production struct {
 	DeploysAutomatically bool
 	LastChange           LastChange // zero if there was none
 	RollbackNote         string     // the note of the last rollback
+
+	gitHubName string // of the repository from which Vercel builds; empty if it is not at github.com
 }
 
 // LastChange is the newest rollback or promotion of a project, finished or not.
@@ -161,14 +166,21 @@ func (p *Project) readProject(ctx context.Context) (Production, error) {
 			FromDeploymentID, ToDeploymentID, JobStatus, Type rest.LenientText
 			RequestedAt                                       rest.UnixMillisTime
 		}
+		Link                struct{ Type, Org, Repo rest.LenientText }
 		RollbackDescription struct{ Description rest.LenientText }
 	}
 	if err := p.service.Get(ctx, "/v9/projects/"+url.PathEscape(p.name), nil, &answer); err != nil {
 		return Production{}, p.explainNotFound(err)
 	}
+
+	gitHubName := ""
+	if answer.Link.Type == "github" {
+		gitHubName = string(answer.Link.Org + "/" + answer.Link.Repo)
+	}
+
 	last := answer.LastAliasRequest
 	return Production{
-		ProjectID: string(answer.ID), ProjectName: string(answer.Name),
+		ProjectID: string(answer.ID), ProjectName: string(answer.Name), gitHubName: gitHubName,
 		DeploysAutomatically: answer.AutoAssignCustomDomains == nil || *answer.AutoAssignCustomDomains,
 		LastChange: LastChange{
 			Kind: ChangeKind(last.Type), From: string(last.FromDeploymentID), To: string(last.ToDeploymentID),

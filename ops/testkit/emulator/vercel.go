@@ -24,7 +24,8 @@ type Vercel struct {
 	Domain   string // the team's own domain; may be empty
 	Hobby    bool   // the Hobby plan allows a rollback only to the previous deployment
 
-	HasLongLogLines bool // many log lines do not fit into one answer
+	GitHubName      string // the connected repository, such as acme/shop; may be empty
+	HasLongLogLines bool   // many log lines do not fit into one answer
 
 	apiServer
 	deploysAutomatically bool
@@ -35,6 +36,7 @@ type Vercel struct {
 	lastMove             *domainMove
 	rollbackNote         string
 	failsNextMove        bool
+	ignoresChecks        bool
 	checks               []check
 	checkRuns            map[string][]*checkRun // by the id of the build
 }
@@ -121,7 +123,6 @@ func (v *Vercel) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		"GET /v10/projects/{project}/env":                     v.getVariables,       // `filterProjectEnvs`
 		"GET /v1/env":                                         v.getSharedVariables, // `listSharedEnvVariable`
 		"GET /v7/deployments":                                 v.listBuilds,         // `getDeployments`
-		"GET /v13/deployments/{deployment}":                   v.getBuild,           // `getDeployment`
 		"GET /v3/deployments/{deployment}/events":             v.getLog,             // `getDeploymentEvents`
 		"POST /v1/projects/{project}/rollback/{deployment}":   v.rollBack,           // `requestRollback`
 		"POST /v10/projects/{project}/promote/{deployment}":   v.promote,            // `requestPromote`

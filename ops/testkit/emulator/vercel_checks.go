@@ -13,8 +13,15 @@ import (
 // (vercel.com/docs/rest-api/checks-v2). According to the acceptance tests of vercel/terraform-provider-vercel (project_deployment_check),
 // the real service only blocks deployment-alias, and ordinary tokens can create webhook checks.
 type check struct {
-	ID   string `json:"id"`
-	Name string `json:"name"`
+	ID     string      `json:"id"`
+	Name   string      `json:"name"`
+	Source checkSource `json:"source"`
+}
+
+type checkSource struct {
+	Kind              string `json:"kind"`
+	Provider          string `json:"provider,omitempty"`
+	ExternalCheckName string `json:"externalCheckName,omitempty"`
 }
 
 type checkRun struct {
@@ -35,18 +42,21 @@ func (v *Vercel) createCheck(r *http.Request) (int, any) {
 		Name, Requires, Blocks string
 		Targets                []string
 		Timeout                int
-		Source                 struct{ Kind string }
+		Source                 checkSource
 	}
 	err := decodeBody(r, &request)
 	hasRequiredFields := request.Name != "" && request.Requires == "build-ready" && request.Timeout > 0
-	isForProduction := request.Source.Kind == "webhook" && slices.Equal(request.Targets, []string{"production"})
+	source := request.Source
+	hasSource := source == checkSource{Kind: "webhook"} ||
+		source.Kind == "git-provider" && source.Provider == "github" && source.ExternalCheckName != ""
+	isForProduction := slices.Equal(request.Targets, []string{"production"})
 	switch {
-	case err != nil || !hasRequiredFields || !isForProduction:
+	case err != nil || !hasRequiredFields || !hasSource || !isForProduction:
 		return http.StatusBadRequest, vercelFault("bad_request", "Invalid request body.")
 	case request.Blocks != "deployment-alias":
 		return http.StatusBadRequest, vercelFault("not_implemented", "`blocks` must be deployment-alias or none.")
 	}
-	v.checks = append(v.checks, check{ID: fmt.Sprintf("chk_%d", len(v.checks)+1), Name: request.Name})
+	v.checks = append(v.checks, check{ID: fmt.Sprintf("chk_%d", len(v.checks)+1), Name: request.Name, Source: source})
 	return http.StatusOK, v.checks[len(v.checks)-1]
 }
 
@@ -114,12 +124,32 @@ func (v *Vercel) CompleteCheck(deployment, name, conclusion string) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	for _, run := range v.checkRuns[deployment] {
-		if slices.Contains(v.checks, check{ID: run.CheckID, Name: name}) {
+		if slices.ContainsFunc(v.checks, func(c check) bool { return c.ID == run.CheckID && c.Name == name }) {
 			run.Status, run.Conclusion = "completed", conclusion
 		}
 	}
 	v.releaseCheckedBuild(deployment)
 }
+
+// ReceiveSuccessStatus completes the runs that wait for a commit status at GitHub
+// (https://vercel.com/docs/deployment-checks).
+func (v *Vercel) ReceiveSuccessStatus(commit, name string) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	for _, b := range v.builds {
+		for _, run := range v.checkRuns[b.ID] {
+			waitsForStatus := func(c check) bool { return c.ID == run.CheckID && c.Source.ExternalCheckName == name }
+			if b.SHA == commit && run.Status != "completed" && slices.ContainsFunc(v.checks, waitsForStatus) {
+				run.Status, run.Conclusion = "completed", "succeeded"
+				v.releaseCheckedBuild(b.ID)
+			}
+		}
+	}
+}
+
+// IgnoreChecks lets new builds go live without a run of any check. No source says that Vercel holds a build for a
+// check of the kind webhook, so dbbot must be safe in both cases.
+func (v *Vercel) IgnoreChecks() { v.mu.Lock(); defer v.mu.Unlock(); v.ignoresChecks = true }
 
 func (v *Vercel) TimeOutChecks() {
 	v.mu.Lock()
@@ -146,6 +176,9 @@ func (v *Vercel) FinishBuild(id string, at time.Time) {
 
 // addCheckRuns makes a build wait for all checks.
 func (v *Vercel) addCheckRuns(b *Build) {
+	if v.ignoresChecks {
+		return
+	}
 	for _, c := range v.checks {
 		if v.checkRuns == nil {
 			v.checkRuns = map[string][]*checkRun{}

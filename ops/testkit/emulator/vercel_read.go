@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -28,6 +29,9 @@ func (v *Vercel) getProject(*http.Request) (int, any) {
 		production := v.summarizeBuild(v.builds[0])
 		production["id"], production["alias"] = v.builds[0].ID, v.productionDomains()
 		answer["targets"] = map[string]any{"production": production}
+	}
+	if org, repo, isConnected := strings.Cut(v.GitHubName, "/"); isConnected {
+		answer["link"] = map[string]any{"type": "github", "org": org, "repo": repo}
 	}
 	if last := v.lastMove; last != nil {
 		answer["lastAliasRequest"] = map[string]any{
@@ -148,17 +152,6 @@ func (v *Vercel) listBuilds(r *http.Request) (int, any) {
 		}
 	}
 	return http.StatusOK, map[string]any{"deployments": list, "pagination": map[string]any{"count": len(list), "next": nil, "prev": nil}}
-}
-
-func (v *Vercel) getBuild(r *http.Request) (int, any) {
-	b, ok := v.findBuild(r.PathValue("deployment"))
-	if !ok {
-		return http.StatusNotFound, vercelFault("not_found", "The deployment could not be found.")
-	}
-	fields := v.describeBuild(b)
-	fields["id"], fields["gitSource"] = b.ID, map[string]any{"type": "github", "sha": b.SHA, "ref": b.Branch}
-	fields["env"], fields["build"] = []string{"DATABASE_URL"}, map[string]any{"env": []string{"DATABASE_URL"}}
-	return http.StatusOK, fields
 }
 
 // getLog uses both formats in which Vercel returns lines.

@@ -1,0 +1,53 @@
+package clock
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/commands/migrations"
+	"github.com/dbbot/dbbot/commands/releases"
+	"github.com/dbbot/dbbot/commands/requests"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/approval"
+)
+
+type noRequests struct{ requests.RequestReader }
+
+func (noRequests) ListRequests(context.Context, approval.Filter) ([]approval.Request, error) {
+	return nil, nil
+}
+
+// The database suspends when idle, so the clock does not read its status.
+func TestChannelLearnsOfMissingMigrationWithinMinuteIfVercelIgnoresCheck(t *testing.T) {
+	r, end := commandtest.NewReleaseFixture(t)
+	defer end()
+	r.Tools.Apps, r.Branch = []command.App{r.App}, commandtest.FakeBranch{1, 2}
+	r.Tools.Configure("orders", func(d *command.Database) { d.SuspendsWhenIdle = true })
+
+	n := newSchedulerFixture(t, func(d *BackupSettings) { d.Schedule = nil })
+	tools := r.Tools.Wire().Releases
+	tools.Requests, tools.BuildChecks = noRequests{}, &releases.BuildChecks{}
+	n.Databases[0].OnlyOnRequest = true
+	n.MergedMigrations = MergedMigrations{
+		Databases: []ops.Target{commandtest.Orders},
+		Read: func(context.Context, ops.Target, migrations.MergedMigrations) (m migrations.MergedMigrations, err error) {
+			return m, ops.ErrUnavailable
+		},
+		FindUnmigratedReleases: tools.FindUnmigratedReleases,
+	}
+
+	const want = "not all of its migrations have run"
+	if messages := n.advanceAndTick(t, 0); strings.Contains(messages, want) {
+		t.Errorf("before the release: got %q, want no alarm", messages)
+	}
+
+	r.Vercel.IgnoreChecks()
+	r.StartBuild(1)
+	r.FinishBuild(1)
+	if messages := n.advanceAndTick(t, minute); !strings.Contains(messages, want) {
+		t.Errorf("a minute after the release: got %q, want %q", messages, want)
+	}
+}

@@ -1,0 +1,72 @@
+package releases_test
+
+import (
+	"testing"
+
+	"github.com/dbbot/dbbot/commands/command"
+	. "github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/commands/releases"
+	"github.com/dbbot/dbbot/ops/migrate"
+)
+
+func TestLiveReleaseLacksOnlyItsOwnMigrations(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		row       migrate.HistoryRow
+		isRunning bool
+		want      int
+	}{
+		"its migration is pending": {row: migrate.HistoryRow{Version: "1"}, want: 1},
+		"its migration has failed": {row: migrate.HistoryRow{Version: "2", Dirty: true}, want: 1},
+		"its migration has run":    {row: migrate.HistoryRow{Version: "2"}},
+		"a later one has run":      {row: migrate.HistoryRow{Version: "3"}},
+		"a later one runs":         {row: migrate.HistoryRow{Version: "3", Dirty: true}, isRunning: true},
+		"a later one has failed":   {row: migrate.HistoryRow{Version: "3", Dirty: true}},
+	} {
+		r, end := NewReleaseFixture(t)
+		r.Tools.Apps, r.Branch = []command.App{r.App}, FakeBranch{1, 2}
+		r.Vercel.IgnoreChecks()
+		r.StartBuild(1)
+		r.FinishBuild(1)
+		r.History.Rows = []migrate.HistoryRow{tt.row}
+		if tt.isRunning {
+			r.History.Running = &migrate.RunningMigration{}
+		}
+
+		if got, err := r.Tools.Wire().Releases.FindUnmigratedReleases(t.Context(), Orders); err != nil || len(got) != tt.want {
+			t.Errorf("%s: got %+v, %v, want %d findings", name, got, err, tt.want)
+		}
+		end()
+	}
+}
+
+func TestSleepingDatabaseIsReadOncePerLiveBuildAndAfterRun(t *testing.T) {
+	t.Parallel()
+	r, end := NewReleaseFixture(t)
+	defer end()
+	r.Tools.Apps, r.Branch = []command.App{r.App}, FakeBranch{1, 2}
+	r.Tools.Configure("orders", func(d *command.Database) { d.SuspendsWhenIdle = true })
+
+	tools := r.Tools.Wire().Releases
+	database := &sleepingDatabase{Migrator: tools.Migrator}
+	tools.Migrator, tools.Requests, tools.BuildChecks = database, database, &releases.BuildChecks{}
+	expect := func(when string, wantFindings, wantReads int) {
+		t.Helper()
+		for range 3 {
+			got, err := tools.FindUnmigratedReleases(t.Context(), Orders)
+			if err != nil || len(got) != wantFindings || database.readCount != wantReads {
+				t.Errorf("%s: got %+v, %v after %d reads, want %d findings after %d", when, got, err, database.readCount, wantFindings, wantReads)
+			}
+		}
+	}
+	expect("at the start", 0, 1)
+
+	r.Vercel.IgnoreChecks()
+	r.StartBuild(1)
+	r.FinishBuild(1)
+	expect("after the release", 1, 2)
+
+	r.MigrateTo(2)
+	database.lastRunAt = Noon
+	expect("after the migration", 0, 3)
+}
