@@ -147,12 +147,16 @@ func (s *Scheduler) observeStatusesAndReleases(
 func (s *Scheduler) observeReleases(ctx context.Context, target ops.Target) []alarm.Observation {
 	observation := alarm.Observation{Database: target.Database, Condition: alarm.ReleaseUnmigrated}
 	findings, err := s.MergedMigrations.FindUnmigratedReleases(ctx, target)
+	hadFailed, _ := s.noticeStates.Swap("release check failed "+target.Database, err != nil)
+	if err != nil && hadFailed != true {
+		s.Log.Warn("could not check the migrations of the live release", "database", target.Database, "error", err)
+	}
+
 	switch {
 	case len(findings) > 0:
 		observation.Problem, observation.Cause = "the release "+findings[0].Summary, findings[0].Why
 		observation.Fix = findings[0].Fix.String()
 	case err != nil:
-		s.Log.Warn("could not check the migrations of the live release", "database", target.Database, "error", err)
 		return nil
 	}
 	return []alarm.Observation{observation}

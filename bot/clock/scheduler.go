@@ -97,7 +97,7 @@ type Scheduler struct {
 	backupCheckDurations sync.Map // database name → duration of the last backupCheck
 	limitCheckTimes      sync.Map // database name → time of the last check of its limits
 	mergeNotices         sync.Map // database name → mergeNotice
-	noticeStates         sync.Map // what dbbot has announced or must announce; release.go and merges.go have the keys
+	noticeStates         sync.Map // what dbbot has announced or must announce; each task has its own keys
 	liveReleases         sync.Map // application and time → incidents.DatabaseChange
 	outage               outage   // outage of dbbot's own database
 	queuedRehearsals     chan approval.RequestID
