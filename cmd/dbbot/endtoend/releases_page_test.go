@@ -32,7 +32,13 @@ func (w *world) followReleasesPage(t *testing.T, databases programtest.Databases
 		t.Fatal(err)
 	}
 	shop.RunGit(t, "init", "--quiet", "--initial-branch=main", shop.Repository)
-	shop.Commit(t, "Carts")
+	shop.WriteFile(t, "migration_lock.toml", `provider = "postgresql"`)
+
+	// The database is empty, so the live build must have no migration.
+	shop.RunGit(t, "add", filepath.Join(shop.Dir, "migration_lock.toml"))
+	shop.RunGit(t, "commit", "--quiet", "--message", "Carts")
+	built := shop.NewestBuild(t)
+	shop.Commit(t, "Create the table of carts")
 
 	token := rand.Text()
 	github := startGitServer(t, hub, token)
@@ -57,7 +63,6 @@ func (w *world) followReleasesPage(t *testing.T, databases programtest.Databases
 	typed = "databases:" + typed
 	w.file = configtest.WriteFile(t, databasesSectionPattern.ReplaceAllLiteralString(string(around), typed+"platform:"))
 
-	built := shop.NewestBuild(t)
 	built.LogLines = []string{"> web@1.0.0 vercel-build", "> prisma generate && prisma migrate deploy && next build"}
 	w.Vercel.Deploy(built)
 	checked := w.runCheck(t)
