@@ -20,7 +20,7 @@ import (
 func (ic installationChecker) checkRedis(ctx context.Context, report checkReport) {
 	url := cmp.Or(ic.Redis.URL, ic.AppRedisURL)
 	if url == "" {
-		report.addNote("not configured: dbbot keeps its rate limits in memory, which is enough for one replica", "")
+		report.addNote("not configured: dbbot keeps its rate limits in memory, which is enough for one instance", "")
 		return
 	}
 	reader, err := redis.NewReader(url, slog.New(slog.DiscardHandler))
@@ -34,7 +34,7 @@ func (ic installationChecker) checkRedis(ctx context.Context, report checkReport
 		f := report.addError(redisReport.Down)
 		f.Severity = ops.Warning
 		if ic.Redis.URL != "" {
-			f.Summary += " Without Redis, each replica applies its own rate limits."
+			f.Summary += " Without Redis, each instance applies its own rate limits."
 		}
 		return
 	}
