@@ -55,6 +55,7 @@ func TestGuideLeadsFromEmptyServerToApprovedRelease(t *testing.T) {
 		{Question: "In which channel", Answer: "orders"},
 		{Question: "Turn on /db query"},
 		{Question: "Turn on /db query"},
+		{Question: "Try the real services"},
 		{Question: "Start dbbot now", Answer: "no"},
 	}
 	expectGuideToMatch(t, guide, replies)

@@ -229,6 +229,7 @@ func (s *setupRun) checkAndOfferToStart(ctx context.Context) error {
 	if err := (check.Command{ConfigFlag: file}).Run(ctx, &p); err != nil {
 		return err
 	}
+	s.offerLiveCheck(ctx, &p, file)
 	fmt.Fprintf(s.process.Stdout, "\nIn Slack, type: /db status\nIn each channel that dbbot should post in: /invite @%s\n", s.App)
 	for _, a := range s.cfg.Apps {
 		if a.Release == config.ReleaseAfterMigrations {
@@ -255,6 +256,14 @@ func (s *setupRun) checkAndOfferToStart(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// offerLiveCheck must run before dbbot starts, which would get the click. dbbot can start whatever the result is.
+func (s *setupRun) offerLiveCheck(ctx context.Context, p *terminal.Process, file terminal.ConfigFlag) {
+	hasRecipient := len(s.cfg.Groups) > 0
+	if p.IsInteractive && hasRecipient && s.prompt.askNoYes("\nTry the real services now, with dbbot check --live? It first says what it will do.") {
+		terminal.PrintError(p.Stderr, check.Command{ConfigFlag: file, Live: true}.Run(ctx, p))
+	}
 }
 
 func shellQuote(path string) string {

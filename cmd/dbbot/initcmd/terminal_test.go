@@ -122,7 +122,7 @@ func TestInitTurnsOnQueriesOnlyAfterYes(t *testing.T) {
 		return programtest.RunAtTerminal(t, in.vars, append(skipped, replies(answers...)...), "init", in.dir, "--migrations", in.app)
 	}
 
-	run("Turn on /db query for orders?", "")
+	expectParts(t, run("Turn on /db query for orders?", "", "Try the real services", "y"), "The live check changes no data", "To start it")
 	roleCount := clustertest.QueryText(t, databases.Server.URL("orders"), "SELECT count(*)::text FROM pg_roles WHERE rolname = 'dbbot_query'")
 	if got := in.readFile(t, "dbbot.yml"); got != before || roleCount != "0" {
 		t.Errorf("want no change without a yes, got %s roles and:\n%s", roleCount, got)
