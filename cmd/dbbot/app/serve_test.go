@@ -74,7 +74,8 @@ func TestServeTakesTeamFromSlackIfNotConfigured(t *testing.T) {
 	}
 	clustertest.WaitUntil(t, "an answer that knows who asks", func() bool {
 		for _, m := range workspace.Messages("C0ORDERS", "U0ANA") {
-			if strings.Contains(programtest.MessageText(m), "team T0DEMO") && strings.Contains(programtest.MessageText(m), "change: no") {
+			text := programtest.MessageText(m) // without the team, dbbot would refuse Ana as an external person
+			if strings.Contains(text, "User U0ANA") && strings.Contains(text, "You cannot change") {
 				return true
 			}
 		}
