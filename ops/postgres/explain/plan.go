@@ -123,8 +123,8 @@ func closingBracket(text string) int {
 }
 
 type PlanRemark struct {
-	Problem string                // a sentence
-	Fix     ops.Text              // a statement or a sentence; may be empty
+	Problem string               // a sentence
+	Fix     ops.Text             // a statement or a sentence; may be empty
 	Index   postgres.IndexAdvice // if Fix creates one
 }
 
