@@ -198,7 +198,7 @@ func (d *demoShop) deployNewMainCommit(ctx context.Context, lastDeployedCommit s
 	head := d.lastMainCommit(ctx)
 	if head != "" && head != lastDeployedCommit && lastDeployedCommit != "" {
 		b := newShopBuild(head[:12], "ana", "Gift cards", time.Now(), 0)
-		b.SHA = head
+		b.SHA, b.Created = head, b.ReadyAt // an earlier start would be before the merge, or even before a promotion
 		d.Vercel.Deploy(b)
 	}
 	return head
