@@ -235,7 +235,7 @@ func TestForeignConnectionsInHelloAreCountedAndLogged(t *testing.T) {
 		t.Errorf("state = %+v, want 2 foreign connections of A0DBBOT", s)
 	}
 	r.stop()
-	if !strings.Contains(r.log.String(), "another replica or program uses") {
+	if !strings.Contains(r.log.String(), "another instance or program uses") {
 		t.Errorf("log = %s, want a note about another program", r.log)
 	}
 }

@@ -56,7 +56,7 @@ func TestSocketRecyclingLosesAndRepeatsNoCommand(t *testing.T) {
 	}
 	w.expectEachCommandOnce(recycles * each)
 	w.stop()
-	if strings.Contains(w.log.String(), "another replica or program uses") {
+	if strings.Contains(w.log.String(), "another instance or program uses") {
 		t.Errorf("log = %s, want our own sockets not reported as foreign", w.log)
 	}
 }

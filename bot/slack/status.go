@@ -147,7 +147,7 @@ func (c *Client) handleHello(s *socket, e envelope) {
 	c.status.recordHello(e, foreignConnections)
 	c.log.Info("slack: connected", "app", ops.PrintableName(e.App.ID), "connections", e.ConnectionCount)
 	if foreignConnections > 0 {
-		c.log.Warn("slack: another replica or program uses the same app-level token and receives some of the commands",
+		c.log.Warn("slack: another instance or program uses the same app-level token and receives some of the commands",
 			"connections", e.ConnectionCount, "strangers", foreignConnections)
 	}
 }
