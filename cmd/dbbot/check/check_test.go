@@ -53,7 +53,7 @@ func TestCheckReportsEachMisconfigurationWithoutPasswords(t *testing.T) {
 		"a role that can write": {vars: []string{"DATABASE_URL", plain}, wantText: []string{"warning   the role plain_" + suffix + " should only read, but can write to tables", "cannot read statistics and other sessions", `GRANT pg_monitor TO "plain_`}},
 		"a wrong password":      {vars: []string{"DATABASE_URL", clustertest.URLForRole(t, database, "reader_"+suffix, "tuna")}, code: 1, wantText: []string{`critical`, "refused dbbot's password", "Set the password of role", "(failed to connect to"}},
 		"no server":             {vars: []string{"DATABASE_URL", "postgres://reader:swordfish@" + nowhere + "/x"}, code: 1, wantText: []string{"x is unreachable: nothing listens at the address in its URL", "→ Start PostgreSQL, or correct host and port", nowhere, "connection refused"}},
-		"Redis is down":         {vars: []string{"DATABASE_URL", reading, "REDIS_URL", "redis://:swordfish@" + nowhere + "/0"}, wantText: []string{"Redis", "warning", "Without Redis, each replica"}},
+		"Redis is down":         {vars: []string{"DATABASE_URL", reading, "REDIS_URL", "redis://:swordfish@" + nowhere + "/0"}, wantText: []string{"Redis", "warning", "Without Redis, each instance"}},
 		"Slack knows no token":  {vars: []string{"DATABASE_URL", reading, "SLACK_BOT_TOKEN", "xoxb-unknown"}, code: 1, wantText: []string{"Slack does not accept the token. The token is SLACK_BOT_TOKEN.", "OK        the app-level token works"}},
 		"Prisma's URL":          {vars: []string{"DATABASE_URL", reading + programtest.PrismaParameters + "&pgbouncer=true"}, wantText: []string{"as reader_" + suffix + ", primary"}},
 		"no tokens yet": {vars: []string{"DATABASE_URL", reading, "SLACK_BOT_TOKEN", "", "SLACK_APP_TOKEN", ""}, code: 1, wantText: []string{
@@ -163,7 +163,7 @@ func TestCheckReportsRedisVersionAndEvictionPolicy(t *testing.T) {
 	cfg := config.Config{}
 	cfg.Redis.URL = ops.Secret("unix://" + socket)
 	var all []ops.Finding
-	for deadline := time.Now().Add(programtest.WaitTimeout); len(all) == 0 || strings.Contains(all[0].Summary, "Without Redis, each replica"); {
+	for deadline := time.Now().Add(programtest.WaitTimeout); len(all) == 0 || strings.Contains(all[0].Summary, "Without Redis, each instance"); {
 		if time.Now().After(deadline) {
 			t.Fatalf("findings = %+v, want a connection to Redis", all)
 		}
