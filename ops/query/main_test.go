@@ -1,6 +1,7 @@
 package query
 
 import (
+	"log"
 	"os"
 	"strings"
 	"testing"
@@ -9,7 +10,12 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-func TestMain(m *testing.M) { os.Exit(clustertest.Run(m)) }
+func TestMain(m *testing.M) {
+	if text := os.Getenv(childQueryVariable); text != "" {
+		log.Fatal("the query ended before its process was killed: ", runChildQuery(text))
+	}
+	os.Exit(clustertest.Run(m))
+}
 
 // shop is a database as Prisma creates it, with an owner who is no superuser.
 type shop struct {

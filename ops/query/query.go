@@ -32,6 +32,8 @@ const (
 const (
 	lockTimeout   = time.Second
 	cancelTimeout = 500 * time.Millisecond // then the session is terminated
+	// connectionCheckInterval is about how long a query continues after a crash of dbbot.
+	connectionCheckInterval = 100 * time.Millisecond
 	// maxMessageBytes limits one row or error from the server, so that a row of many long values cannot fill the memory.
 	maxMessageBytes = 8 * MaxBytes
 )
@@ -201,7 +203,8 @@ func (s *session) runInTransaction(ctx context.Context) (Result, error) {
 }
 
 // beginSQL sets everything for the transaction only, so that it also holds behind a pooler. The server's limits end the
-// session even if dbbot crashes. The search path is safe for dbbot's own queries, and dbbot.path has the login's path.
+// session even if dbbot crashes. On Linux, the server also notices the lost connection during a statement. Some other
+// platforms refuse that setting. The search path is safe for dbbot's own queries, and dbbot.path has the login's path.
 func (s *session) beginSQL() string {
 	return fmt.Sprintf(`BEGIN READ ONLY;
 		SET LOCAL application_name = %s;
@@ -213,6 +216,8 @@ func (s *session) beginSQL() string {
 		SET LOCAL client_encoding = 'UTF8';
 		SET LOCAL datestyle = 'ISO';
 		SELECT pg_catalog.set_config('dbbot.path', pg_catalog.current_schemas(true)::pg_catalog.text, true);
-		SET LOCAL search_path = pg_catalog`,
-		ops.QuoteLiteral(s.applicationName), s.timeout().Milliseconds(), MaxDuration.Milliseconds(), lockTimeout.Milliseconds())
+		SET LOCAL search_path = pg_catalog;
+		SELECT set_config('client_connection_check_interval', '%d', true) WHERE version() LIKE '%%linux%%'`,
+		ops.QuoteLiteral(s.applicationName), s.timeout().Milliseconds(), MaxDuration.Milliseconds(), lockTimeout.Milliseconds(),
+		connectionCheckInterval.Milliseconds())
 }
