@@ -53,6 +53,7 @@ type Demo struct {
 	cleanups  []func() error
 	shop      *demoShop
 	slack     localSlack
+	agentsURL string
 }
 
 // Run starts everything on this machine, only on loopback, and stops everything when ctx ends.
@@ -95,6 +96,7 @@ func (d *Demo) Stop() (runError, cleanupError error) {
 // Addresses say where the parts of a running demo are.
 type Addresses struct {
 	Page       string // the practice Slack, with a slash at the end
+	Agents     string // dbbot's MCP endpoint
 	Repository string // the folder of the shop's git repository; empty without git
 
 	State                                ops.Secret // dbbot's own database
@@ -105,6 +107,7 @@ func (d *Demo) Addresses() Addresses {
 	s := d.shop
 	return Addresses{
 		Page:         d.slack.pageURL,
+		Agents:       d.agentsURL,
 		Repository:   s.repositoryDir,
 		State:        s.stateURL,
 		OrdersReader: s.databaseURL(s.readerRole, "orders"),
@@ -269,9 +272,12 @@ func (d *Demo) writeAndLoadConfig() (config.Config, error) {
 		"ORDERS_URL":          s.databaseURL(s.readerRole, "orders"),
 		"ORDERS_OWNER_URL":    s.databaseURL(s.ownerRole, "orders"),
 		"ORDERS_KEEPER_URL":   s.databaseURL(s.backupRole, "orders"),
+		"ORDERS_QUERY_URL":    s.databaseURL(s.queryRole, "orders"),
+		"HIDDEN_COLUMN":       ops.Secret(hiddenColumn.String()),
 		"ORDERS_PROVIDER":     ops.Secret(provider),
 		"REPORTING_URL":       s.databaseURL(s.readerRole, "reporting"),
 		"REPORTING_OWNER_URL": s.databaseURL(s.ownerRole, "reporting"),
+		"REPORTING_QUERY_URL": s.databaseURL(s.queryRole, "reporting"),
 		"REPORTING_PROVIDER":  ops.Secret(cmp.Or(provider, providerAddresses["neon"])),
 		"DBBOT_STATE_URL":     s.stateURL,
 		"REHEARSAL_URL":       s.rehearsalURL,
@@ -333,6 +339,7 @@ func (d *Demo) newApp() (*app.App, net.Listener, error) {
 		return nil, nil, err
 	}
 	cfg.HTTP.Agents = "http://" + listener.Addr().String() // so that people can try their own coding agent
+	d.agentsURL = cfg.HTTP.Agents + "/mcp"
 	a, err := app.NewForSlack(cfg, terminal.NewLog(d.process.Stderr, cfg.Log))
 	if err != nil {
 		_ = listener.Close()

@@ -40,6 +40,7 @@ type demoShop struct {
 	ownerRole         databaseRole // owns all tables; the application and the migrations use it
 	readerRole        databaseRole // dbbot reads with it; it has pg_monitor and nothing more
 	backupRole        databaseRole // takes and restores backups: it reads every row and creates databases
+	queryRole         databaseRole // runs /db query: it reads only the columns that are not hidden
 	hasStatStatements bool         // true if pg_stat_statements is installed
 	EmulatedServices
 	tool               migrate.Tool
@@ -63,6 +64,7 @@ func startEmptyShopServer(ctx context.Context) (*demoShop, error) {
 	s := &demoShop{
 		log: &sizeLimitedServerLog{}, hasStatStatements: true,
 		ownerRole: databaseRole{"shop", rand.Text()}, readerRole: databaseRole{"dbbot", rand.Text()}, backupRole: databaseRole{"keeper", rand.Text()},
+		queryRole: databaseRole{"dbbot_query", rand.Text()},
 	}
 	settings := map[string]string{
 		"shared_preload_libraries": "pg_stat_statements",
@@ -106,6 +108,7 @@ func (d *demoShop) createSampleData(ctx context.Context) (orders, reporting int,
 		{"filling orders", func() (err error) { orders, err = d.insertSampleRows(ctx, "orders"); return err }},
 		{"filling reporting", func() (err error) { reporting, err = d.insertSampleRows(ctx, "reporting"); return err }},
 		{"letting dbbot read the log", func() error { return d.grantLogAccess(ctx) }},
+		{"allowing queries", func() error { return d.allowQueries(ctx) }},
 	} {
 		if err := step.run(); err != nil {
 			return 0, 0, fmt.Errorf("%s: %w", step.name, err)

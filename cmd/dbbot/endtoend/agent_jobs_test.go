@@ -7,43 +7,31 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dbbot/dbbot/cmd/dbbot/demo"
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
-
-	"github.com/modelcontextprotocol/go-sdk/mcp"
 )
 
 // jobAgent is Ana's coding agent. It has only a token, and Lee approves what it requests.
-type jobAgent struct {
-	seriesAgent
-	lastRequest int
-}
+type jobAgent struct{ seriesAgent }
 
 func newJobAgent(t *testing.T) *jobAgent {
 	t.Helper()
-	databases := programtest.TakeDatabases(t)
-	shop := programtest.NewMergedShop(t, databases)
-	shop.CountStatements(t, databases)
-	shop.WriteFile(t, "000099_drop_country.up.sql", "ALTER TABLE customers DROP COLUMN country;")
-	shop.CommitOnBranch(t, "cleanup", "Drop the country")
+	log := &programtest.LockedBuffer{}
+	addresses := startDemo(t, demo.Command{Provider: "none", NoOpen: true, Tool: "golang-migrate"}, log).Addresses()
+	c := &conversation{t: t, channel: "C0ORDERS", people: map[string]*listener{}, world: &world{
+		base: strings.TrimSuffix(addresses.Page, "/"), bot: "U0DBBOT", log: log, state: addresses.State.Reveal(),
+		shop: programtest.Shop{URL: addresses.OrdersOwner.Reveal()},
+	}}
 
-	role := "query_" + shop.Database
-	login := " LOGIN PASSWORD '" + clustertest.SCRAMVerifier(programtest.Password) + "'"
-	clustertest.Exec(t, databases.Server.URL("postgres"), "CREATE ROLE "+role+login+" CONNECTION LIMIT 1")
-	shop.QueryURL = clustertest.URLForRole(t, shop.URL, role, programtest.Password)
-	clustertest.Exec(t, shop.URL,
-		"CREATE TYPE tier AS ENUM ('basic', 'gold')", "ALTER TABLE customers ADD tier tier, ADD referred_by bigint REFERENCES customers ON DELETE SET NULL",
-		"INSERT INTO customers (name, email, country) VALUES ('Test “Tom”', 'tom@example.com', 'DE')",
-		"ALTER TABLE carts ENABLE ROW LEVEL SECURITY", "CREATE POLICY own_carts ON carts USING (customer_id = 7)")
-
-	c, address := newAgentConversationWith(t, "testdata/agent_jobs.yml", databases, shop)
-	session, err := connectAgent(t, address, c.newToken("ana"), "")
+	c.person("lee")
+	session, err := connectAgent(t, addresses.Agents, c.newTokenForAddress("ana", addresses.Agents), "")
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.playStep("lee hears nothing")
-	return &jobAgent{seriesAgent: seriesAgent{conversation: c, session: session}}
+	return &jobAgent{seriesAgent{conversation: c, session: session}}
 }
 
 func (j *jobAgent) expectText(tool string, arguments map[string]any, wanted ...string) string {
@@ -62,81 +50,122 @@ func (j *jobAgent) read(command string, wanted ...string) string {
 	return j.expectText("read", map[string]any{"command": command}, wanted...)
 }
 
-// change requests a change, expects a text in its plan, and waits until it has succeeded.
-func (j *jobAgent) change(argument, value, wantInPlan string) {
+// change requests a change of orders, expects a text in its plan, and waits until it has succeeded.
+func (j *jobAgent) change(arguments map[string]any, wantInPlan string) {
 	j.t.Helper()
-	j.resetRateLimits()
-	j.lastRequest++
-	j.expectText("ask", map[string]any{argument: value, "reason": "tests"}, fmt.Sprintf("Request %d: pending.", j.lastRequest), wantInPlan)
-	if j.t.Failed() {
-		j.t.FailNow() // there may be no card to wait for
-	}
-
-	j.playStep(fmt.Sprintf("bot to everyone, finally: …Request #%d · pending…", j.lastRequest))
-	j.playStep("lee clicks Approve")
-	j.expectOutcome(j.lastRequest, fmt.Sprintf("Request %d: succeeded.", j.lastRequest))
+	j.expectSuccess(j.startChange(arguments, wantInPlan))
 }
 
-// expectRows compares the exact values of a query, as JSON.
-func (j *jobAgent) expectRows(sql, want string) {
+// startChange returns when Lee has approved the request.
+func (j *jobAgent) startChange(arguments map[string]any, wantInPlan string) (request int) {
 	j.t.Helper()
-	result, err := j.session.CallTool(j.t.Context(), &mcp.CallToolParams{Name: "query", Arguments: map[string]any{"sql": sql, "database": "shop"}})
-	if err != nil {
-		j.t.Fatal(err)
+	arguments["reason"] = "tests"
+	text := j.expectText("ask", arguments, wantInPlan)
+	if _, err := fmt.Sscanf(text, "Request %d: pending.", &request); err != nil {
+		j.t.Fatalf("%v: got %s, want a pending request", arguments, text)
 	}
+
+	j.playStep(fmt.Sprintf("bot to everyone, finally: …Request #%d · pending…", request))
+	j.playStep("lee clicks Approve")
+	return request
+}
+
+func (j *jobAgent) expectSuccess(request int) {
+	j.t.Helper()
+	j.expectOutcome(request, fmt.Sprintf("Request %d: succeeded.", request))
+}
+
+func inOrders(sql string) map[string]any { return map[string]any{"sql": sql, "database": "orders"} }
+
+// expectRows compares the exact values of a query, as JSON.
+func (j *jobAgent) expectRows(arguments map[string]any, want string) {
+	j.t.Helper()
+	result := j.callToolForResult("query", arguments)
 
 	var content struct{ Answer answer.Document }
 	encoded, _ := json.Marshal(result.StructuredContent)
 	if err := json.Unmarshal(encoded, &content); err != nil || len(content.Answer.Tables) != 1 {
-		j.t.Fatalf("%s: got %+v, %v, want one table", sql, result.Content[0], err)
+		j.t.Fatalf("%v: got %+v, %v, want one table", arguments, result.Content[0], err)
 	}
 	if got, _ := json.Marshal(content.Answer.Tables[0].Values); string(got) != want {
-		j.t.Errorf("%s: values = %s, want %s", sql, got, want)
+		j.t.Errorf("%v: values = %s, want %s", arguments, got, want)
 	}
 }
 
-func TestAgentCompletesTwelveOrdinaryJobsWithoutDatabaseURL(t *testing.T) {
+// endBlockingSession ends the demo's forgotten transaction, which has locked a customer.
+func (j *jobAgent) endBlockingSession() {
+	j.t.Helper()
+	const blockedSQL = "SELECT count(*) FROM pg_stat_activity WHERE application_name = 'warehouse' AND pg_blocking_pids(pid) <> '{}'"
+	isBlocked := func() bool { return clustertest.QueryText(j.t, j.world.shop.URL, blockedSQL) != "0" }
+	clustertest.WaitUntil(j.t, "the warehouse waits for a lock", isBlocked)
+
+	locks := j.read("locks orders")
+	found := regexp.MustCompile(`: (terminate .*) \(needs approval\)`).FindStringSubmatch(locks)
+	if found == nil {
+		j.t.Fatalf("got %s, want a command that ends the session", locks)
+	}
+
+	j.change(map[string]any{"command": found[1]}, "session")
+	clustertest.WaitUntil(j.t, "the warehouse no longer waits", func() bool { return !isBlocked() })
+}
+
+const (
+	// cancelReportSQL saves the 90 seconds for which a new index would wait for the demo's report.
+	cancelReportSQL    = "SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE application_name = 'weekly-report'"
+	countNewIndexesSQL = "SELECT count(*) FROM pg_index WHERE indisvalid AND pg_get_indexdef(indexrelid) LIKE '%(placed_at)'"
+)
+
+func TestAgentCompletesTwelveOrdinaryJobsInDemoWithoutDatabaseURL(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
+	if _, err := privateserver.FindNewestBinaries(t.Context()); err != nil {
+		t.Skip(err)
+	}
 	j := newJobAgent(t)
-	j.change("command", "columns grant shop", "GRANT SELECT")
 
-	// See one customer, and count orders by status.
-	j.expectRows("SELECT id, name, tier FROM customers WHERE name = 'Test “Tom”'", `[["2","Test “Tom”",null]]`)
-	j.expectText("query", map[string]any{"sql": "SELECT email FROM customers"}, "customers.email is hidden")
-	j.expectRows("SELECT status, count(*) FROM orders GROUP BY 1 ORDER BY 1", `[["returned","2857"],["sent","17143"]]`)
+	// See one customer, and count orders by status. The bad release deletes none of these orders.
+	j.expectRows(inOrders("SELECT id, name, NULL FROM customers WHERE id = 17"), `[["17","Ben Eriksen",null]]`)
+	j.expectText("query", inOrders("SELECT email FROM customers"), "customers.email is hidden")
+	j.expectRows(inOrders("SELECT status, count(*) FROM orders WHERE id BETWEEN 60101 AND 60170 GROUP BY 1 ORDER BY 1"),
+		`[["packed","10"],["paid","10"],["returned","10"],["sent","40"]]`)
+	j.expectRows(map[string]any{"sql": "SELECT count(DISTINCT country) FROM daily_sales", "database": "reporting"}, `[["7"]]`)
+
+	// Check the backup, the connections and the disk. Find and end a blocker.
+	j.read("backup list orders", "1 backup")
+	j.read("connections orders", "Connections")
+	j.read("sizes orders", "order_items")
+	j.endBlockingSession()
+
+	// The demo's shop has no enum, no policy and no test customer, so the team adds them.
+	clustertest.Exec(t, j.world.shop.URL,
+		"CREATE TYPE tier AS ENUM ('basic', 'gold')",
+		"ALTER TABLE customers ADD tier tier, ADD referred_by bigint REFERENCES customers ON DELETE SET NULL",
+		"INSERT INTO customers (name, email, country) VALUES ('Test “Tom”', 'tom@example.com', 'DE')",
+		"ALTER TABLE carts ENABLE ROW LEVEL SECURITY", "CREATE POLICY own_carts ON carts USING (customer_id = 7)")
 
 	// Read the columns and write a migration. Read a policy. Check the migration of a branch.
-	j.read("tables customers shop", "AS ENUM ('basic', 'gold')", "ON DELETE SET NULL")
-	j.expectText("ask", map[string]any{"sql": "ALTER TABLE customers ADD phone text", "reason": "tests"}, ".up.sql", "ADD phone text;")
-	j.read("tables carts shop", "USING (customer_id = 7)")
-	j.read("migrate plan shop from cleanup", "critical", "country")
+	j.read("tables customers orders", "AS ENUM ('basic', 'gold')", "ON DELETE SET NULL")
+	j.expectText("ask", map[string]any{"sql": "ALTER TABLE customers ADD phone text", "database": "orders", "reason": "tests"},
+		".up.sql", "ADD phone text;")
+	j.read("tables carts orders", "USING (customer_id = 7)")
+	j.read("migrate plan orders from orders-by-day", "orders_placed_at", "CONCURRENTLY")
 
 	// Find out why a page is slow, and add an index.
-	j.repeatInShop("50", "SELECT * FROM orders WHERE placed_at > now()")
-	j.read("slow shop", "FROM orders WHERE placed_at")
-	j.expectText("read", map[string]any{"command": "explain", "sql": "SELECT * FROM orders WHERE placed_at > now()"}, "Seq Scan", "placed_at")
-	j.change("sql", "CREATE INDEX CONCURRENTLY ON orders (placed_at)", "CREATE INDEX")
+	const slowSQL = "SELECT * FROM orders WHERE placed_at > now()"
+	j.repeatInShop("50", slowSQL)
+	j.read("slow orders", "FROM orders WHERE placed_at")
+	j.expectText("read", map[string]any{"command": "explain", "sql": slowSQL, "database": "orders"}, "Seq Scan", "placed_at")
+	request := j.startChange(inOrders("CREATE INDEX CONCURRENTLY ON orders (placed_at)"), "CREATE INDEX")
+	clustertest.WaitUntil(t, "the index is valid", func() bool {
+		clustertest.Exec(t, j.world.shop.URL, cancelReportSQL)
+		return clustertest.QueryText(t, j.world.shop.URL, countNewIndexesSQL) == "1"
+	})
+	j.expectSuccess(request)
 
 	// Fix 30 rows, and delete a test customer.
-	j.change("sql", "UPDATE orders SET status = 'on hold' WHERE id <= 30", "30 rows")
-	j.expectRows("SELECT count(*) FROM orders WHERE status = 'on hold'", `[["30"]]`)
-	j.change("sql", "DELETE FROM customers WHERE id = 2", "1 row")
-	j.expectRows("SELECT count(*) FROM customers", `[["1"]]`)
-
-	// Check the backup, the connections and the disk.
-	j.change("command", "backup now shop", "shop")
-	j.read("backup list shop", "1 backup")
-	j.read("connections shop", "Connections")
-	j.read("sizes shop", "orders")
-
-	// Find and end a blocker.
-	j.playStep("a session of shop, called bob")
-	j.playStep("somebody waits for bob")
-	found := regexp.MustCompile(`: (terminate .*) \(needs approval\)`).FindStringSubmatch(j.read("locks shop"))
-	if found == nil {
-		t.Fatal("got no command that ends the session, want one")
-	}
-	j.change("command", found[1], "session")
-	j.playStep("bob is gone")
+	j.change(inOrders("UPDATE orders SET status = 'on hold' WHERE id BETWEEN 60101 AND 60130"), "30 rows")
+	j.expectRows(inOrders("SELECT count(*) FROM orders WHERE status = 'on hold'"), `[["30"]]`)
+	j.expectRows(inOrders("SELECT id FROM customers WHERE name = 'Test “Tom”'"), `[["20001"]]`)
+	j.change(inOrders("DELETE FROM customers WHERE id = 20001"), "1 row")
+	j.expectRows(inOrders("SELECT count(*) FROM customers"), `[["20000"]]`)
 }

@@ -41,13 +41,19 @@ func newAgentConversationWith(t *testing.T, configuration string, databases prog
 // newToken types /db agent and returns the token in the answer.
 func (c *conversation) newToken(name string) string {
 	c.t.Helper()
+	return c.newTokenForAddress(name, "http://localhost/mcp")
+}
+
+// newTokenForAddress also checks that the instructions in the answer name the address.
+func (c *conversation) newTokenForAddress(name, address string) string {
+	c.t.Helper()
 	c.line = name + "> /db agent"
 	c.sendMessage(name, "/db agent")
 	text := c.person(name).waitForNext(c.t, lanePrivate, false, c.line).text()
 	token := regexp.MustCompile(`dbbot_agent_\w+`).FindString(text)
 	for _, line := range []string{
-		`claude mcp add --scope user --transport http dbbot http://localhost/mcp --header "Authorization: Bearer ` + token + `"`,
-		"codex mcp add dbbot --url http://localhost/mcp --bearer-token-env-var DBBOT_AGENT_TOKEN",
+		`claude mcp add --scope user --transport http dbbot ` + address + ` --header "Authorization: Bearer ` + token + `"`,
+		"codex mcp add dbbot --url " + address + " --bearer-token-env-var DBBOT_AGENT_TOKEN",
 		`{"mcpServers":{"dbbot":{"headers":{"Authorization":"Bearer ` + token + `"}`, "code --add-mcp '{",
 	} {
 		if token == "" || !strings.Contains(text, line) {

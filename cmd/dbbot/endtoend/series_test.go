@@ -40,13 +40,24 @@ func newSeriesAgent(t *testing.T) seriesAgent {
 	return seriesAgent{c, session, address, token}
 }
 
-// callTool calls a tool again as long as the agent is too fast.
-func (s seriesAgent) callTool(tool string, arguments map[string]any) (text string) {
+// callTool returns the text of the result.
+func (s seriesAgent) callTool(tool string, arguments map[string]any) string {
+	s.t.Helper()
+	return s.callToolForResult(tool, arguments).Content[0].(*mcp.TextContent).Text
+}
+
+// callToolForResult calls a tool again as long as the agent is too fast.
+func (s seriesAgent) callToolForResult(tool string, arguments map[string]any) *mcp.CallToolResult {
 	s.t.Helper()
 	for {
-		text = callAgentTool(s.t, s.session, tool, arguments)
+		result, err := s.session.CallTool(s.t.Context(), &mcp.CallToolParams{Name: tool, Arguments: arguments})
+		if err != nil {
+			s.t.Fatal(err)
+		}
+
+		text := result.Content[0].(*mcp.TextContent).Text
 		if !strings.Contains(text, "Too many requests.") || !ops.Sleep(s.t.Context(), time.Second) {
-			return text
+			return result
 		}
 	}
 }

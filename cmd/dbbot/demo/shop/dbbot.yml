@@ -7,11 +7,13 @@ policy:
   - environments: [production]
     run: [rows, upkeep, rights]
     read:    {allow: [everyone]}
+    query:   {allow: [engineers, leads]}
     operate: {allow: [engineers, leads]}
     change:  {allow: [engineers, leads], approve: {by: [leads], count: 1, within: 30m}, restore_point: before}
     destroy: {allow: [engineers, leads], approve: {by: [leads], count: 1, within: 15m, break_glass: true}}
   - environments: ["*"]
     read:    {allow: [everyone]}
+    query:   {allow: [engineers, leads]}
     operate: {allow: [engineers, leads]}
     change:  {allow: [engineers, leads]}
     destroy: {allow: [engineers, leads], approve: {by: [engineers, leads], count: 1, within: 15m}}
@@ -22,6 +24,8 @@ databases:
     migrate_url: ${ORDERS_OWNER_URL}
     backup_url: ${ORDERS_KEEPER_URL}
     restore_url: ${ORDERS_KEEPER_URL}
+    query_url: ${ORDERS_QUERY_URL}
+    hide: ["${HIDDEN_COLUMN}"]
     channel: C0ORDERS
     provider: "${ORDERS_PROVIDER}"
     migrations: {tool: golang-migrate, dir: migrations, rehearse: rows, rehearsal_url: "${REHEARSAL_URL}", git: {url: "${REPOSITORY}"}}
@@ -37,6 +41,7 @@ databases:
     environment: staging
     url: ${REPORTING_URL}
     migrate_url: ${REPORTING_OWNER_URL}
+    query_url: ${REPORTING_QUERY_URL}
     provider: "${REPORTING_PROVIDER}"
 apps:
   - {name: web, database: orders, release: after migrations, env: [DATABASE_URL, CHECKOUT_URL], sentry: shop-web, vercel: {project: shop-web, team: team_shop}}
