@@ -4,18 +4,16 @@ import (
 	"os"
 	"os/exec"
 	"testing"
-	"time"
 
 	"github.com/chromedp/chromedp"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
-	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/testkit/browsertest"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// The steps wait for dbbot's clock three times, so the test takes three minutes. With -update, it writes README's pictures.
-func TestReadmeStepsLeadFromRollbackToReleaseInBrowser(t *testing.T) {
+// The steps wait for dbbot's clock three times, so the test takes about four minutes. With -update, it writes README's pictures.
+func TestReadmeStepsLeadFromRollbackToMigratedBuildInBrowser(t *testing.T) {
 	if !*updatePictures && !clustertest.WantsAllTests() {
 		t.Skip("this long test needs -update or DBBOT_TEST_ALL=1")
 	}
@@ -43,7 +41,7 @@ func TestReadmeStepsLeadFromRollbackToReleaseInBrowser(t *testing.T) {
 	ana.pressInMessage("Merged: ", "Request it")
 	lee.pressInMessage("Apply 4 migrations", "Approve")
 	lee.typeNameIfAsked("Applied 4 migrations", "orders")
-	ana.repeatCommandUntil("/db deploy list web", "“Gift cards” is live")
+	ana.waitForMessage("Its commit is not based on the live commit")
 	interruptDemo(t, demo, log)
 }
 
@@ -55,21 +53,6 @@ func findMessageJS(text string) string {
 func (b *browserPage) waitForMessage(text string) {
 	b.Helper()
 	b.waitUntil(`!!` + findMessageJS(text))
-}
-
-// repeatCommandUntil types a command every few seconds, like a person who waits for a text.
-func (b *browserPage) repeatCommandUntil(command, text string) {
-	b.Helper()
-	const interval, maxTries = 5 * time.Second, 30
-	for range maxTries {
-		b.runActions(chromedp.Focus(chromedp.CSS("#composer-text")))
-		b.typeKeys(command + "\r")
-		ops.Sleep(b.Context(), interval)
-		if evaluate[bool](b, `!!`+findMessageJS(text)) {
-			return
-		}
-	}
-	b.Fatalf("the page shows:\n%s\nwant %q", b.readText("#log"), text)
 }
 
 // pressInMessage waits for a message with the text and a button whose name begins with name, and presses that button.
