@@ -23,13 +23,13 @@ func NewError(message, hint Text, cause error) *Error {
 }
 
 // MessageText returns the message with the types that NewError got.
-func (e *Error) MessageText() Text { return typedUnlessChanged(e.typedMessage, e.Message) }
+func (e *Error) MessageText() Text { return chooseTypedText(e.typedMessage, e.Message) }
 
 // HintText returns the hint with the types that NewError got.
-func (e *Error) HintText() Text { return typedUnlessChanged(e.typedHint, e.Hint) }
+func (e *Error) HintText() Text { return chooseTypedText(e.typedHint, e.Hint) }
 
-// typedUnlessChanged returns the plain text as words if there is no typed text, or if a caller has replaced it.
-func typedUnlessChanged(typed Text, plain string) Text {
+// chooseTypedText returns the plain text as words if there is no typed text, or if a caller has replaced it.
+func chooseTypedText(typed Text, plain string) Text {
 	if typed.String() != plain {
 		return Words(plain)
 	}

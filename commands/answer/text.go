@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"github.com/dbbot/dbbot/ops"
@@ -242,3 +243,5 @@ func (p Part) RecommendedStatements() (statements []string) {
 	}
 	return statements
 }
+
+func MomentSpan(at time.Time) Span { return Span{Kind: Moment, When: at} }

@@ -21,8 +21,6 @@ func ShortDigest(digest string) string { return digest[:min(shortDigestLength, l
 
 func FormatElapsed(now, then time.Time) string { return ops.Duration(max(now.Sub(then), 0)).String() }
 
-func MomentSpan(at time.Time) Span { return Span{Kind: Moment, When: at} }
-
 func FormatBytes(n int64) string { return ops.Bytes(n).String() }
 
 const (

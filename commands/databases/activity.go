@@ -86,17 +86,6 @@ func (s ServerStatus) endLongestSessionButtons(topic ops.Topic, sessions postgre
 	return EndSessionButtons(s.Asker, s.Target, longest.Session)
 }
 
-func describeSessionCounts(r postgres.Reading[postgres.SessionSummary]) string {
-	return command.MapReading(r, "the queries could not be read", func(v postgres.SessionSummary) string {
-		return cmp.Or(answer.JoinNonEmpty(", ",
-			answer.CountIfAny(v.CountByState["active"], "running"),
-			answer.CountIfAny(v.CountByState["idle in transaction"], "idle in transaction"),
-			answer.CountIfAny(v.CountByState["idle in transaction (aborted)"], "idle in a failed transaction"),
-			answer.CountIfAny(v.CountByState["idle"], "idle"),
-			answer.CountIfAny(v.Hidden, "hidden")), "nobody else is connected")
-	})
-}
-
 // progressSections shows how far long commands are, for example VACUUM and CREATE INDEX. It returns nil if none runs.
 func progressSections(r postgres.Reading[[]postgres.Progress]) []answer.Section {
 	section := answer.Section{ID: "progress", Title: "Progress", Severity: ops.OK, Lines: ops.Map(r.Value, progressLine)}

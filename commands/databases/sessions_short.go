@@ -1,6 +1,7 @@
 package databases
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -135,4 +136,15 @@ func shortConnections(asker command.Asker, c postgres.ConnectionReport) command.
 			postgres.LongIdleTime, longest.PID, clientName(longest.User, longest.Application).Text, longest.StateAge))
 	}
 	return short
+}
+
+func describeSessionCounts(r postgres.Reading[postgres.SessionSummary]) string {
+	return command.MapReading(r, "the queries could not be read", func(v postgres.SessionSummary) string {
+		return cmp.Or(answer.JoinNonEmpty(", ",
+			answer.CountIfAny(v.CountByState["active"], "running"),
+			answer.CountIfAny(v.CountByState["idle in transaction"], "idle in transaction"),
+			answer.CountIfAny(v.CountByState["idle in transaction (aborted)"], "idle in a failed transaction"),
+			answer.CountIfAny(v.CountByState["idle"], "idle"),
+			answer.CountIfAny(v.Hidden, "hidden")), "nobody else is connected")
+	})
 }

@@ -1,7 +1,10 @@
 package incidents
 
 import (
+	"time"
+
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 )
 
@@ -47,4 +50,13 @@ func (w wantedLogs) newLogShortAnswer(author string, groups []logGroup, isTrunca
 func appendLogShortAnswer(short *answer.View, other answer.View) {
 	short.AddParagraph(other.Severity, answer.Text{answer.StrongSpan(other.Title)}, other.Lead)
 	short.Parts = append(short.Parts, other.Parts...)
+}
+
+// wantedLogs says whose logs a person wants: those of an application or of a database.
+type wantedLogs struct {
+	app               command.App
+	target            ops.Target
+	includesServerLog bool // a database and an application have the same name, so both are meant
+	onlyErrors        bool
+	lookBack          time.Duration
 }

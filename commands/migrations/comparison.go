@@ -15,23 +15,11 @@ import (
 )
 
 const (
-	// maxEffectsOnCard limits the effects of one kind on a card. The others are in the details.
-	maxEffectsOnCard = 3
 	// maxFurtherEffectLines limits the details, because the request must stay small enough to be stored.
 	maxFurtherEffectLines = 300
 	// maxConditionRunes limits the condition of a policy.
 	maxConditionRunes = 1000
 )
-
-// effect is one thing that the migrations change for the application, in a few lines.
-type effect []answer.Text
-
-// effectGroup has the effects of one kind. Without a summary, the section begins with the first effect.
-type effectGroup struct {
-	section answer.Section
-	effects []effect
-	advice  string
-}
 
 // comparisonSections say what the rehearsal has shown to change for the application. They warn and never refuse.
 func (m migrationPreview) comparisonSections() (sections []*answer.Section) {
@@ -66,21 +54,6 @@ func (m migrationPreview) comparisonSeverity() (worst ops.Severity) {
 		}
 	}
 	return worst
-}
-
-// toSection returns the section with the first effects, and the other effects. The section is nil if there is nothing to say.
-func (e effectGroup) toSection() (_ *answer.Section, rest []effect) {
-	shown := min(len(e.effects), maxEffectsOnCard)
-	lines := answer.NonEmptyTexts(append([]answer.Text{e.section.Summary}, slices.Concat(e.effects[:shown]...)...)...)
-	if len(lines) == 0 {
-		return nil, nil
-	}
-
-	if shown < len(e.effects) {
-		lines = append(lines, answer.Textf("These are %d of %d. The full plan has all of them.", shown, len(e.effects)))
-	}
-	e.section.Summary, e.section.Lines = lines[0], append(lines[1:], answer.NonEmptyLines(e.advice)...)
-	return &e.section, e.effects[shown:]
 }
 
 func furtherEffectsSection(effects []effect) *answer.Section {

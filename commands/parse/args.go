@@ -288,20 +288,6 @@ func (c CommandSet) expandEnvironmentToDatabases(about command.CommandInfo, rest
 	return rest
 }
 
-// databasesInEnvironment returns the databases of the environment that a word names. The beginning of the name is enough: "prod".
-func (c CommandSet) databasesInEnvironment(w Word) []ops.Target {
-	const minPrefixLength = 4 // shorter words may mean something else
-	_, isDatabase := c.findDatabase(w)
-	_, isApp := c.findApp(w)
-	if w.Quoted || isDatabase || isApp {
-		return nil
-	}
-	return slices.DeleteFunc(slices.Clone(c.databases), func(t ops.Target) bool {
-		isPrefix := len(w.Text) >= minPrefixLength && strings.HasPrefix(strings.ToLower(t.Environment), strings.ToLower(w.Text))
-		return !isPrefix && !strings.EqualFold(t.Environment, w.Text)
-	})
-}
-
 // withReason adds the reason to a call. It removes passwords, because the reason is stored and shown to many people.
 func withReason(c command.BoundCall, reason string) (command.BoundCall, error) {
 	if n := utf8.RuneCountInString(reason); n > MaxReasonRunes {

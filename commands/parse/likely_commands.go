@@ -119,13 +119,6 @@ func (c CommandSet) namesDuration(about command.CommandInfo, words []Word) bool 
 	})
 }
 
-// isName reports whether a word names a database, an application or an environment.
-func (c CommandSet) isName(w Word) bool {
-	_, isDatabase := c.findDatabase(w)
-	_, isApp := c.findApp(w)
-	return isDatabase || isApp || len(c.databasesInEnvironment(w)) > 0
-}
-
 // buildLikelyCall gives a command the names and times among the words. If the command then lacks only its database, the
 // call names the first one. ok is false if the command needs more, or is not configured.
 func (c CommandSet) buildLikelyCall(about command.CommandInfo, words []Word) (_ ops.CommandCall, ok bool) {

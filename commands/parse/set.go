@@ -103,3 +103,24 @@ type phrase struct {
 func (c CommandSet) isEnvironment(w Word) bool {
 	return slices.ContainsFunc(c.databases, func(t ops.Target) bool { return strings.EqualFold(t.Environment, w.Text) })
 }
+
+// isName reports whether a word names a database, an application or an environment.
+func (c CommandSet) isName(w Word) bool {
+	_, isDatabase := c.findDatabase(w)
+	_, isApp := c.findApp(w)
+	return isDatabase || isApp || len(c.databasesInEnvironment(w)) > 0
+}
+
+// databasesInEnvironment returns the databases of the environment that a word names. The beginning of the name is enough: "prod".
+func (c CommandSet) databasesInEnvironment(w Word) []ops.Target {
+	const minPrefixLength = 4 // shorter words may mean something else
+	_, isDatabase := c.findDatabase(w)
+	_, isApp := c.findApp(w)
+	if w.Quoted || isDatabase || isApp {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(c.databases), func(t ops.Target) bool {
+		isPrefix := len(w.Text) >= minPrefixLength && strings.HasPrefix(strings.ToLower(t.Environment), strings.ToLower(w.Text))
+		return !isPrefix && !strings.EqualFold(t.Environment, w.Text)
+	})
+}

@@ -67,7 +67,7 @@ func TestRoleRightsShowOwnerLoginAndPatternWithTypo(t *testing.T) {
 	t.Parallel()
 	s := newShop(t)
 	typo := Pattern{"*", "users", "emial"}
-	s = s.with(func(d *Database) { d.URL, d.Hide = ops.Secret(s.ownerURL), append(d.Hide, typo) })
+	s = s.withSettings(func(d *Database) { d.URL, d.Hide = ops.Secret(s.ownerURL), append(d.Hide, typo) })
 
 	rights, err := s.ReadRoleRights(t.Context(), "shop")
 	if err != nil || !rights.CanWrite || rights.HasSessionLimit || !slices.Equal(rights.UnusedPatterns, []Pattern{typo}) {

@@ -65,8 +65,8 @@ func (s *shop) grantColumns(t *testing.T) Grants {
 	return grants
 }
 
-// with returns the shop with other settings, in another instance of dbbot.
-func (s *shop) with(change func(*Database)) *shop {
+// withSettings returns the shop with other settings, in another instance of dbbot.
+func (s *shop) withSettings(change func(*Database)) *shop {
 	d, other := s.databases["shop"], *s
 	change(&d)
 	other.Service = NewService([]Database{d})

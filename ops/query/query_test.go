@@ -56,7 +56,7 @@ func TestHiddenColumnsStayHiddenEvenFromLoginWithTooManyRights(t *testing.T) {
 	t.Parallel()
 	s := newShop(t)
 	s.expectAnswers(t, hiddenColumnAnswers)
-	s.with(func(d *Database) { d.URL = ops.Secret(s.adminURL) }).expectAnswers(t, hiddenColumnAnswers)
+	s.withSettings(func(d *Database) { d.URL = ops.Secret(s.adminURL) }).expectAnswers(t, hiddenColumnAnswers)
 
 	result, err := s.run(t, `SELECT * FROM "User"`)
 	if err != nil || len(result.Tables) != 1 || !slices.Equal(result.Tables[0].HiddenColumns(), []string{"email", "passwordHash"}) {
@@ -77,7 +77,7 @@ func TestQueryRefusesEveryWayToHaveSideEffectsEvenAsSuperuser(t *testing.T) {
 		`CREATE VIEW inner_view AS SELECT pg_advisory_lock(1)::text AS taken`,
 		`CREATE VIEW outer_view AS SELECT * FROM inner_view`,
 	)
-	s = s.with(func(d *Database) { d.URL = ops.Secret(s.adminURL) })
+	s = s.withSettings(func(d *Database) { d.URL = ops.Secret(s.adminURL) })
 
 	wantBySQL := map[string]string{
 		`SELECT o.total FROM orders o`:                    "A query cannot call total()…",
@@ -150,7 +150,7 @@ func TestSlowQueryEndsAtTimeLimitEvenIfFunctionCatchesIt(t *testing.T) {
 			FOR attempt IN 1..10 LOOP BEGIN PERFORM pg_sleep(60); EXCEPTION WHEN query_canceled THEN END; END LOOP;
 			RETURN true; END $$`,
 		`ALTER TABLE "User" ENABLE ROW LEVEL SECURITY`, `CREATE POLICY slow ON "User" USING (never_end())`,
-	).with(func(d *Database) { d.Timeout = time.Second })
+	).withSettings(func(d *Database) { d.Timeout = time.Second })
 
 	const want = "The query did not finish within its limit of 1…"
 	s.expectAnswers(t, map[string]string{endlessSQL: want, `SELECT id FROM "User"`: want})
@@ -191,11 +191,11 @@ func TestCancelledQueryLeavesNoSessionAndNextInstanceTakesItsTurn(t *testing.T) 
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := s.startEndlessQuery(ctx, t)
 
-	impatient := s.with(func(d *Database) { d.Timeout = time.Millisecond })
+	impatient := s.withSettings(func(d *Database) { d.Timeout = time.Millisecond })
 	impatient.expectAnswers(t, map[string]string{"SELECT 1": "dbbot runs one query at a time…"})
 
 	cancel()
-	s.with(func(*Database) {}).expectAnswers(t, map[string]string{"SELECT 1": "1"})
+	s.withSettings(func(*Database) {}).expectAnswers(t, map[string]string{"SELECT 1": "1"})
 	if err := <-ended; err == nil {
 		t.Error("the cancelled query returned no error")
 	}
@@ -205,6 +205,6 @@ func TestCancelledQueryLeavesNoSessionAndNextInstanceTakesItsTurn(t *testing.T) 
 func TestQueryWorksBehindPoolerInTransactionMode(t *testing.T) {
 	t.Parallel()
 	s := newShop(t)
-	pooled := s.with(func(d *Database) { d.URL = ops.Secret(clustertest.StartPgBouncer(t, s.readerURL, "transaction")) })
+	pooled := s.withSettings(func(d *Database) { d.URL = ops.Secret(clustertest.StartPgBouncer(t, s.readerURL, "transaction")) })
 	pooled.expectAnswers(t, map[string]string{`SELECT * FROM "User" WHERE id = 1`: "1,Ana,5", "SELECT 2": "2"})
 }
