@@ -140,7 +140,7 @@ func (r *rolledBackApp) FetchLog(context.Context, time.Time) ([]logsource.Line, 
 	return nil, false, nil
 }
 func (*rolledBackApp) FindBuildMigration(context.Context, string) (string, error) { return "", nil }
-func (*rolledBackApp) HasHeldBuild(context.Context) (bool, error) { return false, nil }
+func (*rolledBackApp) HasHeldBuild(context.Context) (bool, error)                 { return false, nil }
 
 func (*rolledBackApp) WaitsForMigrations(context.Context) (bool, error) { return false, nil }
 func (*rolledBackApp) SetWaitForMigrations(context.Context, bool) error { return nil }

@@ -20,7 +20,10 @@ func TestLintRehearsalReportsRowsThatViolateNewConstraint(t *testing.T) {
 	shop := programtest.NewShop(t, databases)
 	shop.RehearsalURL = clustertest.Start(t, nil).URL("postgres")
 	env := func(name string) (string, bool) {
-		unused := map[string]string{"DBBOT_AUDIT_KEY": strings.Repeat("only for tests. ", 4), "DBBOT_STATE_URL": shop.URL, "REDIS_URL": "redis://127.0.0.1"}
+		unused := map[string]string{
+			"DBBOT_AUDIT_KEY": strings.Repeat("only for tests. ", 4), "DBBOT_STATE_URL": shop.URL,
+			"REDIS_URL": "redis://127.0.0.1", "REPORTING_URL": databases.ReaderURL("reporting"),
+		}
 		value := cmp.Or(shop.Variable(name), unused[name])
 		return value, value != ""
 	}

@@ -154,10 +154,3 @@ func busySessionsTable(a postgres.ActivityReport) answer.Table {
 
 	return table
 }
-
-func busySessionName(s postgres.BusySession) answer.Span {
-	if !s.IsClient() && s.BackendType != "" {
-		return answer.Span{Text: answer.ShortName(s.BackendType)}
-	}
-	return clientName(s.User, s.Application)
-}

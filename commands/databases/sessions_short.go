@@ -148,3 +148,10 @@ func describeSessionCounts(r postgres.Reading[postgres.SessionSummary]) string {
 			answer.CountIfAny(v.Hidden, "hidden")), "nobody else is connected")
 	})
 }
+
+func busySessionName(s postgres.BusySession) answer.Span {
+	if !s.IsClient() && s.BackendType != "" {
+		return answer.Span{Text: answer.ShortName(s.BackendType)}
+	}
+	return clientName(s.User, s.Application)
+}

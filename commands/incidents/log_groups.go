@@ -91,3 +91,6 @@ func (l logGroup) section() answer.Section {
 		Summary: answer.PlainText(summary),
 	}
 }
+
+// logSeverities has the severities of PostgreSQL that deserve attention. All others are information.
+var logSeverities = map[string]ops.Severity{"PANIC": ops.Critical, "FATAL": ops.Critical, "ERROR": ops.Critical, "WARNING": ops.Warning}

@@ -145,9 +145,6 @@ var providerLogLocations = map[postgres.Provider]string{
 	"AlloyDB":    "Google shows it in the Logs Explorer, under alloydb.googleapis.com/postgres.log.",
 }
 
-// logSeverities has the severities of PostgreSQL that deserve attention. All others are information.
-var logSeverities = map[string]ops.Severity{"PANIC": ops.Critical, "FATAL": ops.Critical, "ERROR": ops.Critical, "WARNING": ops.Warning}
-
 // serverLogView shows what PostgreSQL wrote about a database. It reads the log from the server, or else from the provider. If both
 // are impossible, it names questions that help instead.
 func (t Tools) serverLogView(ctx context.Context, w wantedLogs) answer.View {

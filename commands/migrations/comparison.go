@@ -46,16 +46,6 @@ func (m migrationPreview) comparisonSections() (sections []*answer.Section) {
 	return append(sections, m.notTriedSection(), furtherEffectsSection(further))
 }
 
-// comparisonSeverity is the worst severity of comparisonSections.
-func (m migrationPreview) comparisonSeverity() (worst ops.Severity) {
-	for _, section := range m.comparisonSections() {
-		if section != nil {
-			worst = max(worst, section.Severity)
-		}
-	}
-	return worst
-}
-
 func furtherEffectsSection(effects []effect) *answer.Section {
 	if len(effects) == 0 {
 		return nil

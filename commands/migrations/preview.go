@@ -126,21 +126,6 @@ func (m migrationPreview) countFindings(level lint.Level) int {
 	return len(m.findingsOfLevel(level))
 }
 
-func (m migrationPreview) isSevere() bool {
-	return m.countFindings(lint.Severe) > 0 || m.rehearsal.Failure != nil || m.comparisonSeverity() == ops.Critical
-}
-
-func (m migrationPreview) severity() ops.Severity {
-	worst := ops.OK
-	if m.factsError != "" || len(m.Status.BranchConflicts()) > 0 { // the linter could not check everything
-		worst = ops.Warning
-	}
-	for i := range m.steps {
-		worst = max(worst, m.stepSeverity(i))
-	}
-	return max(worst, m.comparisonSeverity())
-}
-
 // stepSeverity is the severity of the step's worst finding. A file that could not be parsed is at least a warning.
 func (m migrationPreview) stepSeverity(step int) ops.Severity {
 	severity := severityOfFinding(lint.Finding{Level: lint.WorstUnallowedLevel(m.stepFindings(step))})

@@ -53,23 +53,6 @@ func (t Tools) hasMigrationsOfLiveBuild(ctx context.Context, releases command.Ap
 	return len(status.Pending) == len(status.DeferredMigrations()) && !hasFailed, nil
 }
 
-func (t Tools) compareCommitWithHistory(
-	ctx context.Context, target ops.Target, commit string,
-) (set migrate.MigrationSet, status migrate.Status, _ error) {
-	dir := t.Databases[target.Database].Migrations
-	dir.Revision = commit
-	files := t.Migrations.ReadMigrationFiles(ctx, dir)
-	if files.Err != nil {
-		return set, status, files.Err
-	}
-
-	_, history, err := t.Migrator.ReadHistory(ctx, target.Database)
-	if err != nil {
-		return set, status, err
-	}
-	return files.Set, files.Set.CompareWith(history), nil
-}
-
 func newUnmigratedReleaseFinding(releases command.AppDeployments) ops.Finding {
 	live, _ := releases.LiveDeployment()
 	f := ops.Finding{

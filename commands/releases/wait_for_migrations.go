@@ -184,21 +184,6 @@ func BlockedReleaseView(app command.App, r ReleaseOutcome) answer.View {
 	}
 }
 
-// hasMigrationsOfCommit reports whether a database has all migrations of a commit, except those that run after its release.
-func (t Tools) hasMigrationsOfCommit(ctx context.Context, target ops.Target, commit string) (bool, error) {
-	if commit == "" {
-		return false, nil // built from a local folder
-	}
-	set, status, err := t.compareCommitWithHistory(ctx, target, commit)
-	if err != nil {
-		return false, err
-	}
-
-	isComplete := len(status.Pending) == len(status.DeferredMigrations()) && status.Running == nil
-	hasProblem := len(status.Failed)+len(set.Faults) > 0
-	return isComplete && !hasProblem, nil
-}
-
 // checkMigrationsRan refuses to release a build before its migrations, even if people ask for it. If dbbot cannot know, people
 // may decide.
 func (t Tools) checkMigrationsRan(ctx context.Context, app command.App, d vercel.Deployment) error {

@@ -19,21 +19,21 @@ const (
 
 // tryClick asks the operator for a click. Slack sends each action to any one connection of an app. So tryClick does
 // nothing while dbbot runs: it could miss its click, and would take commands away from the team.
-func (ls *liveSlackTest) tryClick(ctx context.Context, card bot.MessageLocation, timeout time.Duration) {
+func (lst *liveSlackTest) tryClick(ctx context.Context, card bot.MessageLocation, timeout time.Duration) {
 	ctx, disconnect := context.WithCancel(ctx)
 	handler := &liveHandler{test: ls, clicks: make(chan clickOutcome, 1), submissions: make(chan struct{}, 1)}
 	disconnected := make(chan struct{})
 	go func() {
 		defer close(disconnected)
-		_ = ls.client.Run(ctx, handler) // waitForSocket reports a connection that does not open
+		_ = lst.client.Run(ctx, handler) // waitForSocket reports a connection that does not open
 	}()
 	defer func() { disconnect(); <-disconnected }()
 
-	if !ls.recordOutcome("slack.connect", "open a connection for commands and clicks", ls.waitForSocket(ctx, disconnected)) {
+	if !lst.recordOutcome("slack.connect", "open a connection for commands and clicks", lst.waitForSocket(ctx, disconnected)) {
 		return
 	}
-	if ls.client.ConnectionState().Connections > 1 {
-		ls.record(liveStep{ID: "slack.click", Code: "other_connections"}, ops.Finding{
+	if lst.client.ConnectionState().Connections > 1 {
+		lst.record(liveStep{ID: "slack.click", Code: "other_connections"}, ops.Finding{
 			Severity: ops.Unknown, Summary: "the click was not tested, because a running dbbot could receive it",
 			Fix: ops.Words("Stop dbbot, run this check again, then start dbbot."),
 		})
@@ -41,19 +41,19 @@ func (ls *liveSlackTest) tryClick(ctx context.Context, card bot.MessageLocation,
 	}
 
 	question := newLiveCard("Press the button to test dbbot", "It opens a dialog and shows a sample table. It changes nothing.")
-	question.ButtonToken, question.View.Buttons = ls.token, []answer.Button{{Name: liveButton, Style: answer.Primary}}
-	if !ls.recordOutcome("slack.add_button", "add a button to its message", ls.client.UpdateMessage(ctx, card, question)) {
+	question.ButtonToken, question.View.Buttons = lst.token, []answer.Button{{Name: liveButton, Style: answer.Primary}}
+	if !lst.recordOutcome("slack.add_button", "add a button to its message", lst.client.UpdateMessage(ctx, card, question)) {
 		return
 	}
-	fmt.Fprintf(ls.process.Stderr, "In Slack, press “%s” in dbbot's direct message, then “Finish”. dbbot waits %v. %s\n",
+	fmt.Fprintf(lst.process.Stderr, "In Slack, press “%s” in dbbot's direct message, then “Finish”. dbbot waits %v. %s\n",
 		liveButton, timeout, ops.Printable(card.Link, maxFixLength))
-	ls.waitForClickAndForm(ctx, handler, timeout)
+	lst.waitForClickAndForm(ctx, handler, timeout)
 }
 
-func (ls *liveSlackTest) waitForSocket(ctx context.Context, disconnected <-chan struct{}) error {
+func (lst *liveSlackTest) waitForSocket(ctx context.Context, disconnected <-chan struct{}) error {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	for ls.client.ConnectionState().OpenSockets == 0 {
+	for lst.client.ConnectionState().OpenSockets == 0 {
 		select {
 		case <-time.After(socketPollInterval):
 			continue
@@ -65,19 +65,19 @@ func (ls *liveSlackTest) waitForSocket(ctx context.Context, disconnected <-chan 
 	return nil
 }
 
-func (ls *liveSlackTest) waitForClickAndForm(ctx context.Context, handler *liveHandler, timeout time.Duration) {
+func (lst *liveSlackTest) waitForClickAndForm(ctx context.Context, handler *liveHandler, timeout time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 
 	select {
 	case click := <-handler.clicks:
-		ls.recordOutcome("slack.click", "receive a click", nil)
-		ls.recordOutcome("slack.reply", "reply privately with a table", click.replyError)
-		if !ls.recordOutcome("slack.open_form", "open a dialog", click.formError) {
+		lst.recordOutcome("slack.click", "receive a click", nil)
+		lst.recordOutcome("slack.reply", "reply privately with a table", click.replyError)
+		if !lst.recordOutcome("slack.open_form", "open a dialog", click.formError) {
 			return
 		}
 	case <-ctx.Done():
-		ls.record(liveStep{ID: "slack.click", Code: "timeout"}, ops.Finding{
+		lst.record(liveStep{ID: "slack.click", Code: "timeout"}, ops.Finding{
 			Severity: ops.Unknown, Summary: "no click has arrived",
 			Fix: ops.Words("If you pressed the button, turn on Interactivity in the app's settings at api.slack.com/apps."),
 		})
@@ -86,9 +86,9 @@ func (ls *liveSlackTest) waitForClickAndForm(ctx context.Context, handler *liveH
 
 	select {
 	case <-handler.submissions:
-		ls.recordOutcome("slack.submit_form", "receive the answer of a dialog", nil)
+		lst.recordOutcome("slack.submit_form", "receive the answer of a dialog", nil)
 	case <-ctx.Done():
-		ls.record(liveStep{ID: "slack.submit_form", Code: "timeout"},
+		lst.record(liveStep{ID: "slack.submit_form", Code: "timeout"},
 			ops.Finding{Severity: ops.Unknown, Summary: "the dialog's answer has not arrived"})
 	}
 }

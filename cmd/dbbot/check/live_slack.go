@@ -76,61 +76,61 @@ func fetchOperator(ctx context.Context, client *slack.Client, user string) (oper
 }
 
 // validateSamples asks Slack about each kind of payload. Nobody sees them.
-func (ls *liveSlackTest) validateSamples(ctx context.Context) {
-	card := newSampleCard(ls.operator.ID)
+func (lst *liveSlackTest) validateSamples(ctx context.Context) {
+	card := newSampleCard(lst.operator.ID)
 	recordValidation := func(sample string) func([]slack.Violation, error) {
-		return func(violations []slack.Violation, err error) { ls.recordValidation(sample, violations, err) }
+		return func(violations []slack.Violation, err error) { lst.recordValidation(sample, violations, err) }
 	}
-	recordValidation("card")(ls.client.ValidateMessage(ctx, card))
-	recordValidation("table")(ls.client.ValidateMessage(ctx, newSampleTable()))
-	recordValidation("chart")(ls.client.ValidateMessage(ctx, newSampleChart()))
-	recordValidation("home tab")(ls.client.ValidateHomeTab(ctx, card))
-	recordValidation("form")(ls.client.ValidateForm(ctx, newSampleForm()))
+	recordValidation("card")(lst.client.ValidateMessage(ctx, card))
+	recordValidation("table")(lst.client.ValidateMessage(ctx, newSampleTable()))
+	recordValidation("chart")(lst.client.ValidateMessage(ctx, newSampleChart()))
+	recordValidation("home tab")(lst.client.ValidateHomeTab(ctx, card))
+	recordValidation("form")(lst.client.ValidateForm(ctx, newSampleForm()))
 }
 
 // refusedPayloadCodes mean that Slack has judged a payload. After any other error, the payload may be valid.
 var refusedPayloadCodes = []string{"invalid_blocks", "invalid_view"}
 
-func (ls *liveSlackTest) recordValidation(sample string, violations []slack.Violation, err error) {
+func (lst *liveSlackTest) recordValidation(sample string, violations []slack.Violation, err error) {
 	id := "slack.validate_" + strings.ReplaceAll(sample, " ", "_")
 	code := slack.RefusalCode(err)
 	switch {
 	case err == nil:
-		ls.record(liveStep{ID: id}, ops.Finding{Severity: ops.OK, Summary: "Slack accepts dbbot's " + sample})
+		lst.record(liveStep{ID: id}, ops.Finding{Severity: ops.OK, Summary: "Slack accepts dbbot's " + sample})
 	case slices.Contains(refusedPayloadCodes, code):
 		pointers := ops.Map(violations, func(v slack.Violation) string { return v.Pointer })
 		reasons := ops.Map(violations, func(v slack.Violation) string { return v.Pointer + " " + v.Message })
-		ls.record(liveStep{ID: id, Code: code, Fields: pointers}, ops.Finding{
+		lst.record(liveStep{ID: id, Code: code, Fields: pointers}, ops.Finding{
 			Severity: ops.Critical, Summary: "Slack refuses dbbot's " + sample, Why: strings.Join(reasons, ", "),
 			Fix: ops.Words("Report this as a bug of dbbot."),
 		})
 	default:
-		ls.record(describeFailure(id, "have its "+sample+" validated", ops.Unknown, err))
+		lst.record(describeFailure(id, "have its "+sample+" validated", ops.Unknown, err))
 	}
 }
 
 // tryMessages does with one direct message what dbbot does with the card of a request.
-func (ls *liveSlackTest) tryMessages(ctx context.Context, clickTimeout time.Duration) {
-	startedAt, destination := time.Now(), bot.Destination{Channel: ls.operator.ID.User}
-	card, err := ls.client.PostMessage(ctx, destination, ls.token, newLiveCard("dbbot is testing Slack", "This takes a moment."))
-	if !ls.recordOutcome("slack.post", "post a direct message", err) {
+func (lst *liveSlackTest) tryMessages(ctx context.Context, clickTimeout time.Duration) {
+	startedAt, destination := time.Now(), bot.Destination{Channel: lst.operator.ID.User}
+	card, err := lst.client.PostMessage(ctx, destination, lst.token, newLiveCard("dbbot is testing Slack", "This takes a moment."))
+	if !lst.recordOutcome("slack.post", "post a direct message", err) {
 		return
 	}
 
-	_, isFound, err := ls.client.LocateMessage(ctx, destination, ls.token, startedAt)
+	_, isFound, err := lst.client.LocateMessage(ctx, destination, lst.token, startedAt)
 	if err == nil && !isFound {
 		err = &ops.Error{Message: "Slack's history does not have the message with its metadata."}
 	}
-	ls.recordOutcome("slack.find", "find its message again", err)
+	lst.recordOutcome("slack.find", "find its message again", err)
 
 	file := bot.Attachment{Name: "sample.csv", Title: "A sample file", Content: []byte("id,name\n1,sample\n")}
-	ls.recordOutcome("slack.attach", "attach a file", ls.client.AttachFiles(ctx, card, file))
+	lst.recordOutcome("slack.attach", "attach a file", lst.client.AttachFiles(ctx, card, file))
 
-	ls.tryClick(ctx, card, clickTimeout)
+	lst.tryClick(ctx, card, clickTimeout)
 
 	// The button is also removed after an interruption.
 	ended := newLiveCard("The test of Slack has ended", "The results are in the terminal.")
-	ls.recordOutcome("slack.update", "update its message", ls.client.UpdateMessage(context.WithoutCancel(ctx), card, ended))
+	lst.recordOutcome("slack.update", "update its message", lst.client.UpdateMessage(context.WithoutCancel(ctx), card, ended))
 }
 
 func newLiveCard(title, lead string) bot.Post {

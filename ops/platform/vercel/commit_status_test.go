@@ -20,14 +20,14 @@ type fakeGitHub struct {
 	written []string
 }
 
-func (fg *fakeGitHub) GitHubName() string { return fg.name }
+func (f *fakeGitHub) GitHubName() string { return f.name }
 
-func (fg *fakeGitHub) WriteSuccessStatus(_ context.Context, commit, name, _ string) error {
-	if fg.refusal == nil {
-		fg.written = append(fg.written, commit[:2]+" "+name)
-		fg.vercel.ReceiveSuccessStatus(commit, name)
+func (f *fakeGitHub) WriteSuccessStatus(_ context.Context, commit, name, _ string) error {
+	if f.refusal == nil {
+		f.written = append(f.written, commit[:2]+" "+name)
+		f.vercel.ReceiveSuccessStatus(commit, name)
 	}
-	return fg.refusal
+	return f.refusal
 }
 
 func newProjectAtGitHub(t *testing.T) (*emulator.Vercel, *Project, *fakeGitHub) {
