@@ -21,7 +21,7 @@ const (
 // nothing while dbbot runs: it could miss its click, and would take commands away from the team.
 func (lst *liveSlackTest) tryClick(ctx context.Context, card bot.MessageLocation, timeout time.Duration) {
 	ctx, disconnect := context.WithCancel(ctx)
-	handler := &liveHandler{test: ls, clicks: make(chan clickOutcome, 1), submissions: make(chan struct{}, 1)}
+	handler := &liveHandler{test: lst, clicks: make(chan clickOutcome, 1), submissions: make(chan struct{}, 1)}
 	disconnected := make(chan struct{})
 	go func() {
 		defer close(disconnected)
