@@ -12,10 +12,6 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
-func ActivityCommand(read ReadFunc[postgres.ActivityReport]) command.Command {
-	return command.ReportQuestion("Activity", command.ActivityInfo, activityQuestion, newReporter(read, reportActivity, shortActivity))
-}
-
 func reportActivity(asker command.Asker, a postgres.ActivityReport) command.Report {
 	f := command.Report{ReportHeader: a.ReportHeader, OKSummary: describeSessionCounts(a.Sessions), Tables: []answer.Table{busySessionsTable(a)}}
 	s := ServerStatus{Target: a.Target, Asker: asker, Status: a.Status}
@@ -153,4 +149,22 @@ func busySessionsTable(a postgres.ActivityReport) answer.Table {
 	}
 
 	return table
+}
+
+func describeSessionCounts(r postgres.Reading[postgres.SessionSummary]) string {
+	return command.MapReading(r, "the queries could not be read", func(v postgres.SessionSummary) string {
+		return cmp.Or(answer.JoinNonEmpty(", ",
+			answer.CountIfAny(v.CountByState["active"], "running"),
+			answer.CountIfAny(v.CountByState["idle in transaction"], "idle in transaction"),
+			answer.CountIfAny(v.CountByState["idle in transaction (aborted)"], "idle in a failed transaction"),
+			answer.CountIfAny(v.CountByState["idle"], "idle"),
+			answer.CountIfAny(v.Hidden, "hidden")), "nobody else is connected")
+	})
+}
+
+func busySessionName(s postgres.BusySession) answer.Span {
+	if !s.IsClient() && s.BackendType != "" {
+		return answer.Span{Text: answer.ShortName(s.BackendType)}
+	}
+	return clientName(s.User, s.Application)
 }

@@ -32,7 +32,6 @@ func ExplainCommand(explain ExplainFunc) command.Command {
 const (
 	maxPlanLines     = 60 // lines of a plan; partitions may cause hundreds
 	maxPlanLineRunes = 160
-	maxPlanRemarks   = 5
 )
 
 // explainView shows the remarkable steps first, and then the whole plan.
@@ -148,10 +147,4 @@ func formatPlanNode(p *explain.PlanNode) string {
 	}
 
 	return text + ": " + rows + ", cost " + ops.FormatRounded(p.TotalCost)
-}
-
-// explainByIDAdvice recommends no GRANT, because the role of url must not read rows.
-func explainByIDAdvice(target ops.Target) answer.Text {
-	return answer.Textf("For row counts and advice, find the statement in %v and explain it by its id.",
-		command.DatabaseCallLiteral("slow", target.Database))
 }

@@ -4,10 +4,13 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/explain"
 )
+
+const maxPlanRemarks = 5
 
 // buildExplainShortAnswer shows the statement, what is wrong with its plan, and the fix. The plan is in the details. It
 // returns nil if the person must first choose a statement.
@@ -84,4 +87,10 @@ func describeTableReads(plan *explain.PlanNode) answer.Text {
 		text = answer.Textf("%v The plan in the details has all %d reads.", text, len(reads))
 	}
 	return text
+}
+
+// explainByIDAdvice recommends no GRANT, because the role of url must not read rows.
+func explainByIDAdvice(target ops.Target) answer.Text {
+	return answer.Textf("For row counts and advice, find the statement in %v and explain it by its id.",
+		command.DatabaseCallLiteral("slow", target.Database))
 }

@@ -2,6 +2,7 @@ package databases
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
@@ -111,4 +112,59 @@ var indexProblemIDs = map[postgres.IndexProblem]string{
 	postgres.UnusedIndex:      "unused_indexes",
 	postgres.OverlappingIndex: "overlapping_indexes",
 	postgres.BloatedIndex:     "bloated_indexes",
+}
+
+var indexesQuestion = command.ShortQuestion{Subject: "indexes", OKTitle: "No index is invalid, missing or unused"}
+
+func shortIndexes(_ command.Asker, x postgres.IndexReport) (short command.ShortReport) {
+	var counts []string
+	for _, g := range x.FindingsByProblem() {
+		topic := ops.Topic{ID: indexProblemIDs[g.Problem], Title: string(g.Problem) + " indexes"}
+		count := g.Problem.FormatCount(len(g.Findings) + g.MoreCount)
+		switch {
+		case g.Severity == ops.Unknown:
+			reason := strings.TrimSuffix(g.Why, ".")
+			short.Problems = append(short.Problems, command.Problem{Topic: topic, Severity: g.Severity, Headline: answer.PlainText(reason)})
+		case len(g.Findings) == 0:
+			short.AddLines(nil, answer.TypedText(g.Note))
+		case g.Severity >= ops.Warning:
+			short.Problems, counts = append(short.Problems, indexProblem(topic, g)), append(counts, count)
+		default:
+			short.AddLines(nil, indexProblem(topic, g).Headline)
+			counts = append(counts, count)
+		}
+	}
+
+	switch {
+	case len(short.Problems) == 0 && len(counts) == 0:
+		short.Fact = "no index is invalid, missing or unused"
+	case len(short.Problems) == 0:
+		short.Fact = "no index needs attention"
+	case len(counts) == 0:
+		short.Fact = "no problem found with the indexes that dbbot could check"
+	default:
+		short.Cells = []answer.Text{answer.PlainText(strings.Join(counts, ", "))}
+	}
+	return short
+}
+
+// indexProblem counts the indexes with one problem, and shows the fix for the worst of them.
+func indexProblem(topic ops.Topic, g postgres.IndexProblemGroup) command.Problem {
+	var savedBytes ops.Bytes
+	for _, finding := range g.Findings {
+		savedBytes += finding.SavedBytes
+	}
+
+	count, worst := len(g.Findings)+g.MoreCount, g.Findings[0]
+	headline := command.Sentence(g.Problem.FormatCount(count) + ": " + g.Why)
+	if savedBytes > 0 {
+		headline = answer.Textf("%v %s can be freed.", headline, savedBytes)
+	}
+
+	example := indexLine(g.Problem, worst)
+	if count > 1 {
+		example = answer.Textf("Begin with %v", example)
+	}
+	advice := answer.NonEmptyTexts(example, answer.TypedText(worst.Fix), answer.TypedText(g.Note))
+	return command.Problem{Topic: topic, Severity: g.Severity, Headline: headline, Advice: advice}
 }

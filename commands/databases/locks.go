@@ -10,10 +10,6 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
-func LocksCommand(read ReadFunc[postgres.Status]) command.Command {
-	return command.ReportQuestion("Locks", command.LocksInfo, locksQuestion, newReporter(read, reportLocks, shortLocks))
-}
-
 // reportLocks shows all waiting sessions of a database as a tree, with buttons that end the sessions that block the others.
 func reportLocks(asker command.Asker, status postgres.Status) command.Report {
 	locks := status.Locks.Value

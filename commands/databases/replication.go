@@ -228,3 +228,38 @@ func slotTableIfMany(slots []postgres.Slot) answer.Table {
 
 	return table
 }
+
+var replicationQuestion = command.ShortQuestion{Subject: "replication", OKTitle: "Replication has no problem in {databases}"}
+
+func shortReplication(_ command.Asker, v postgres.ReplicationReport) command.ShortReport {
+	short := command.ShortReport{Problems: command.NewProblems(v.Findings()...)}
+	if v.Replication.Fault != nil {
+		return short
+	}
+
+	replication := v.Replication.Value
+	short.Fact = answer.JoinNonEmpty(", ",
+		ServerStatus{Status: postgres.Status{Replication: v.Replication}}.ReplicationFigure(),
+		formatCountIfAny(replication.SlotCount, "slot"), formatCountIfAny(len(v.Subscriptions.Value), "subscription"))
+
+	lines := ops.Map(firstRows(replication.Replicas), func(r postgres.Replica) answer.Text {
+		lag := "up to date"
+		if r.UnreplayedBytes > 0 || r.ReplayLag > 0 {
+			lag = r.UnreplayedBytes.String() + answer.AgeIfKnown(r.ReplayLag, " and ") + " behind"
+		}
+		return answer.Figure(answer.ShortName(r.Name), answer.Textf("%s, %s", answer.ShortName(r.State), lag))
+	})
+	if v.Archiver.Fault == nil && !slices.ContainsFunc(short.Problems, hasTopic(postgres.ArchivingTopic)) {
+		lines = append(lines, answer.Figure("Archiving", archiverFacts(v.Archiver.Value).OkSummary))
+	}
+	short.AddLines(nil, lines...)
+
+	slotsIndex := slices.IndexFunc(short.Problems, hasTopic(postgres.SlotsTopic))
+	inactiveIndex := slices.IndexFunc(replication.Slots, func(s postgres.Slot) bool { return !s.Active })
+	if slotsIndex >= 0 && inactiveIndex >= 0 && !v.Server.Value.Replica {
+		problem, slot := &short.Problems[slotsIndex], replication.Slots[inactiveIndex]
+		drop := answer.Textf("To drop %s and free its WAL: %v", answer.ShortName(slot.Name), answer.RecommendedStatement(slot.DropSQL()))
+		problem.Advice = append(problem.Advice, drop)
+	}
+	return short
+}

@@ -1,7 +1,6 @@
 package databases
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -10,11 +9,6 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
 )
-
-// maxShortRows is how many sessions, clients or tables a short answer lists.
-const maxShortRows = 5
-
-func firstRows[T any](rows []T) []T { return rows[:min(len(rows), maxShortRows)] }
 
 var activityQuestion = command.ShortQuestion{Subject: "sessions", OKTitle: "No query or transaction takes too long"}
 
@@ -136,22 +130,4 @@ func shortConnections(asker command.Asker, c postgres.ConnectionReport) command.
 			postgres.LongIdleTime, longest.PID, clientName(longest.User, longest.Application).Text, longest.StateAge))
 	}
 	return short
-}
-
-func describeSessionCounts(r postgres.Reading[postgres.SessionSummary]) string {
-	return command.MapReading(r, "the queries could not be read", func(v postgres.SessionSummary) string {
-		return cmp.Or(answer.JoinNonEmpty(", ",
-			answer.CountIfAny(v.CountByState["active"], "running"),
-			answer.CountIfAny(v.CountByState["idle in transaction"], "idle in transaction"),
-			answer.CountIfAny(v.CountByState["idle in transaction (aborted)"], "idle in a failed transaction"),
-			answer.CountIfAny(v.CountByState["idle"], "idle"),
-			answer.CountIfAny(v.Hidden, "hidden")), "nobody else is connected")
-	})
-}
-
-func busySessionName(s postgres.BusySession) answer.Span {
-	if !s.IsClient() && s.BackendType != "" {
-		return answer.Span{Text: answer.ShortName(s.BackendType)}
-	}
-	return clientName(s.User, s.Application)
 }

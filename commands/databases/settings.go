@@ -96,3 +96,26 @@ func roleSettingScope(s postgres.RoleSetting) string {
 
 	return "every role"
 }
+
+var settingsQuestion = command.ShortQuestion{Subject: "settings", OKTitle: "The settings of {databases} are safe"}
+
+// mainSettings are the settings that people look for first.
+var mainSettings = []string{"max_connections", "shared_buffers", "work_mem"}
+
+func shortSettings(_ command.Asker, s postgres.SettingsReport) command.ShortReport {
+	short := command.ShortReport{Title: "No setting is unsafe", Problems: command.NewProblems(s.Findings()...)}
+	if s.Settings.Fault != nil {
+		return short
+	}
+
+	changedCount := len(nonDefaultSettingTable(s.Settings.Value).Rows)
+	short.Fact = ops.FormatCount(changedCount, "setting") + ops.Plural(changedCount, " differs", " differ") + " from the default"
+
+	shown := ops.Filter(s.Settings.Value.Settings, func(v postgres.Setting) bool {
+		return slices.Contains(mainSettings, v.Name)
+	})
+	short.AddLines(nil, ops.Map(shown, func(v postgres.Setting) answer.Text {
+		return answer.Figure(v.Name, answer.PlainText(answer.ShortName(v.FormatValue())))
+	})...)
+	return short
+}

@@ -75,9 +75,6 @@ func reportSizes(s postgres.SizeReport) command.Report {
 	return r
 }
 
-// minNotableBytes is the smallest size that is shown for files that belong to no table.
-const minNotableBytes = 32 << 20
-
 // outsideTablesSections shows large objects and other files that belong to no table.
 func outsideTablesSections(tables postgres.TableSizes, databaseSize ops.Bytes) (sections []answer.Section) {
 	for _, unaccounted := range []struct {
@@ -185,14 +182,6 @@ func indexSizesTable(indexes []postgres.IndexSize) answer.Table {
 			}
 		}),
 	}
-}
-
-func estimatedSizeText(b ops.Bytes, isEstimate bool) answer.Text {
-	text := answer.SizeText(b)
-	if isEstimate {
-		text[0].Text = "about " + text[0].Text
-	}
-	return text
 }
 
 func sizeOrDash(b ops.Bytes) answer.Text {

@@ -129,10 +129,9 @@ func findStatsFault(s postgres.SlowStatementReport) *ops.Error {
 }
 
 const (
-	maxDetailedStatements   = 5 // the others have one line each
-	maxRecentStatements     = 3 // since the previous sample
-	maxStatementsInOverview = 2 // of each database, in a question about several
-	maxExplainButtons       = 2
+	maxDetailedStatements = 5 // the others have one line each
+	maxRecentStatements   = 3 // since the previous sample
+	maxExplainButtons     = 2
 )
 
 // reportSlowStatements lists the slow statements since the previous sample, then those since the statistics were reset.

@@ -11,6 +11,8 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
+const maxStatementsInOverview = 2 // of each database, in a question about several
+
 const (
 	// minSlowCallTime is the time of one call from which people notice a statement.
 	minSlowCallTime = ops.Duration(100 * time.Millisecond)

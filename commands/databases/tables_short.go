@@ -153,3 +153,14 @@ func hasNoOwnRows(f postgres.TableLookup) bool {
 func tableButtons(names []string, target ops.Target) []answer.Button {
 	return ops.Map(names[:min(len(names), 5)], func(full string) answer.Button { return command.TableButton(full, target) })
 }
+
+// minNotableBytes is the smallest size that is shown for files that belong to no table.
+const minNotableBytes = 32 << 20
+
+func estimatedSizeText(b ops.Bytes, isEstimate bool) answer.Text {
+	text := answer.SizeText(b)
+	if isEstimate {
+		text[0].Text = "about " + text[0].Text
+	}
+	return text
+}

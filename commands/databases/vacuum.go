@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
@@ -190,4 +191,79 @@ func reportBloat(header postgres.ReportHeader, bloat postgres.Reading[postgres.B
 		Sections: []answer.Section{facts.BuildSection(postgres.BloatFinding(bloat))}, Tables: []answer.Table{table},
 		Short: shortBloat(header, bloat),
 	}
+}
+
+var vacuumQuestion = command.ShortQuestion{Subject: "vacuum", OKTitle: "Autovacuum keeps up in {databases}"}
+
+func shortVacuum(asker command.Asker, v postgres.VacuumReport) command.ShortReport {
+	short := command.ShortReport{Title: "Autovacuum keeps up", Problems: command.NewProblems(v.Findings()...)}
+	for i, p := range short.Problems {
+		if p.Topic == postgres.DeadRowsTopic && v.Tables.Fault == nil {
+			short.Problems[i].Buttons = vacuumBlockerFacts(asker, v, v.Tables.Value).Buttons
+		}
+	}
+	if v.Tables.Fault != nil {
+		return short
+	}
+
+	tables := v.Tables.Value
+	short.Fact = fmt.Sprintf("%d of %s %s due for autovacuum",
+		tables.DueCount, ops.FormatCount(tables.TableCount, "table"), ops.Plural(tables.DueCount, "is", "are"))
+
+	var figures []answer.Text
+	if len(tables.Tables) > 0 {
+		worst := slices.MaxFunc(tables.Tables, func(a, b postgres.VacuumTable) int { return cmp.Compare(a.DeadRows, b.DeadRows) })
+		figures = append(figures, answer.Figure("Dead rows", answer.Textf("%s in %v, vacuumed %v",
+			answer.GroupThousands(worst.DeadRows), answer.RelationName(worst.Name), agoText(worst.SinceVacuum))))
+	}
+	if v.Wraparound.Fault == nil {
+		figures = append(figures, answer.Figure("Transaction ids", answer.Textf("%.0f%% used", v.Wraparound.Value.UsedPercent())))
+	}
+	short.AddLines(nil, figures...)
+	return short
+}
+
+var bloatQuestion = command.ShortQuestion{Subject: "empty space", OKTitle: "No table has much empty space"}
+
+func shortBloat(header postgres.ReportHeader, reading postgres.Reading[postgres.Bloat]) command.ShortReport {
+	short := command.ShortReport{Problems: command.NewProblems(postgres.BloatFinding(reading)), Footnote: "sizes are estimates"}
+	if reading.Fault != nil {
+		return short
+	}
+
+	bloat := reading.Value
+	var emptyBytes ops.Bytes
+	for _, t := range bloat.Tables {
+		emptyBytes += t.EmptyBytes
+	}
+
+	switch {
+	case len(bloat.Tables) > 0:
+		short.Title = "No table has much empty space"
+		short.Fact = fmt.Sprintf("about %s are empty in %s", emptyBytes, ops.FormatCount(len(bloat.Tables), "large table"))
+	case bloat.ExaminedCount > 0:
+		short.Fact = "no empty space found in " + ops.FormatCount(bloat.ExaminedCount, "large table")
+	case len(bloat.UnreadableTables) == 0:
+		short.Fact = "no table is large enough for empty space to matter"
+	}
+
+	if n := len(bloat.UnreadableTables); n > 0 {
+		short.Problems = append(short.Problems, command.NewProblem(ops.Finding{
+			Topic: postgres.BloatTopic, Severity: ops.Unknown,
+			Summary: "no permission to read " + ops.FormatCount(n, "large table"),
+			Why:     "This lets dbbot estimate the largest, and read its rows:",
+			Fix:     ops.SQL(postgres.GrantSelectSQL(bloat.UnreadableTables[0], header.Server.Value.User)),
+		}))
+	}
+
+	short.AddTable(answer.Table{
+		ID: "empty_space", Title: "Most empty space first",
+		Columns: []answer.Column{
+			{ID: "table", Name: "table"}, {ID: "size", Name: "size", AlignRight: true}, {ID: "empty", Name: "empty", AlignRight: true},
+		},
+		Rows: ops.Map(firstRows(bloat.Tables), func(t postgres.TableBloat) []answer.Text {
+			return []answer.Text{answer.NameCell(t.Name), answer.SizeText(t.Bytes), answer.SizeText(t.EmptyBytes)}
+		}),
+	})
+	return short
 }

@@ -180,36 +180,6 @@ func (t timelineData) describeNewErrorCount(periods []releases.LivePeriod) answe
 	return answer.PlainText("No known changes or errors in this period.")
 }
 
-// maxShownCauses allows for two problems at the same time.
-const maxShownCauses = 2
-
-// causeSections explain the errors with the changes that fit them. The first section has the buttons that help.
-func (t timelineData) causeSections(asker command.Asker) (sections []answer.Section) {
-	shownReleases := map[string]bool{}
-	for _, cause := range t.findErrorCauses() {
-		isFirst := len(sections) == 0
-		if len(sections) == maxShownCauses || !isFirst && !cause.IsKnown() {
-			break
-		}
-		if shownReleases[cause.Release.ID] && !cause.IsCertain() {
-			continue // the section about this release already names a better cause
-		}
-		section := answer.Section{
-			ID: "likely_cause", Title: "Likely cause", Severity: ops.Critical, Summary: cause.DescribeCause(),
-			Lines: []answer.Text{cause.DescribeOccurrences()},
-		}
-		if ended := t.Releases.DescribeNoLongerLive(cause.Release); ended != nil {
-			section.Severity, section.Lines = ops.Warning, append(section.Lines, ended)
-		}
-		if isFirst {
-			section.Buttons = t.Releases.RemedyButtons(cause, asker)
-		}
-		shownReleases[cause.Release.ID] = true
-		sections = append(sections, section)
-	}
-	return sections
-}
-
 // currentSeverity is at most a warning for a deployment that is not live any more, because nobody needs to act.
 func (t timelineData) currentSeverity(period releases.LivePeriod) ops.Severity {
 	if period.Deployment.ID != t.Releases.Production.LiveDeployment {

@@ -10,8 +10,6 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
-	"github.com/dbbot/dbbot/ops/platform/neon"
-	"github.com/dbbot/dbbot/ops/platform/quota"
 )
 
 func AlarmStatusCommand(t Tools) command.Command {
@@ -77,15 +75,6 @@ func summarizeAlarms(state alarm.State, targets []ops.Target) (ops.Severity, ans
 	return ops.Critical, answer.PlainText(fmt.Sprintf("%d of %s: %s.", len(affected), count, answer.JoinFewNames(affected)))
 }
 
-// alarmSeverity is critical while a problem exists. When all problems have ended, it is a warning for a while, because they may
-// return.
-func alarmSeverity(alarms []alarm.Alarm) ops.Severity {
-	if slices.ContainsFunc(alarms, func(a alarm.Alarm) bool { return a.GoodSince == nil }) {
-		return ops.Critical
-	}
-	return ops.Warning
-}
-
 // alarmStatusSection shows the alarms of one database and the channel that receives them. isKnown is false if the state could not be read.
 func (t Tools) alarmStatusSection(target ops.Target, state alarm.State, isKnown bool) answer.Section {
 	database := t.Databases[target.Database]
@@ -116,34 +105,6 @@ func (t Tools) alarmStatusSection(target ops.Target, state alarm.State, isKnown 
 	return section
 }
 
-func describeResponsesFor(state alarm.State, target ops.Target) (lines []answer.Text) {
-	for _, incident := range state.Open {
-		if slices.Contains(incident.Databases(), target.Database) {
-			lines = append(lines, describeResponses(incident)...)
-		}
-	}
-	return lines
-}
-
-// acknowledgementButtonsFor returns the buttons of the incidents of a database, if the asker may press them. They are the same as
-// below the incident's message. An incident of several databases has them only once; shownIncidents remembers that.
-func acknowledgementButtonsFor(state alarm.State, target ops.Target, asker command.Asker, shownIncidents map[int64]bool) (buttons []answer.Button) {
-	if !asker.IsAllowed(ops.RiskOperate, target) {
-		return nil
-	}
-	for _, incident := range state.Open {
-		if shownIncidents[incident.ID] || !slices.Contains(incident.Databases(), target.Database) {
-			continue
-		}
-		shownIncidents[incident.ID] = true
-		for _, button := range acknowledgementButtons(incident) {
-			button.Token = incident.ButtonToken
-			buttons = append(buttons, button)
-		}
-	}
-	return buttons
-}
-
 // ruleSections lists the active rules with their thresholds, then the inactive ones with the reason.
 func ruleSections(d command.Database) (parts []answer.Part) {
 	active, inactive := answer.Section{
@@ -172,153 +133,4 @@ func ruleSections(d command.Database) (parts []answer.Part) {
 		}
 	}
 	return parts
-}
-
-// databaseQueryRules are the rules that need regular queries to the database.
-var databaseQueryRules = []alarm.Condition{
-	alarm.Unreachable, alarm.ConnectionsFull, alarm.SessionsBlocked, alarm.IdleInTransaction, alarm.ReplicationBehind,
-	alarm.DatabaseTooLarge, alarm.TransactionIDsLow, alarm.MigrationUnfinished,
-}
-
-// dependentRules also need these queries, but never cause them. So a configuration that turns off all databaseQueryRules
-// keeps dbbot away from the database.
-var dependentRules = []alarm.Condition{alarm.StatementsFailing, alarm.Overloaded}
-
-// QueriesDatabase reports whether dbbot queries the database regularly, even if nobody else uses it.
-func QueriesDatabase(d command.Database) bool { return !d.SuspendsWhenIdle && hasQueryRule(d) }
-
-// FindActivityReader returns nil unless dbbot queries the database only while its application uses it.
-func FindActivityReader(d command.Database) neon.ActivityReader {
-	if !d.SuspendsWhenIdle || !hasQueryRule(d) {
-		return nil
-	}
-
-	reader, _ := command.FindProviderFeature[neon.ActivityReader](d)
-	return reader
-}
-
-func hasQueryRule(d command.Database) bool {
-	return slices.ContainsFunc(databaseQueryRules, func(rule alarm.Condition) bool { return HasRule(d, rule) })
-}
-
-// HasRule reports whether a rule is active for the database.
-func HasRule(d command.Database, rule alarm.Condition) bool {
-	_, reason := describeRule(d, rule)
-	return reason == ""
-}
-
-func describeRule(d command.Database, rule alarm.Condition) (condition, inactiveReason string) {
-	t := d.Thresholds
-	if slices.Contains(d.DisabledAlarms, rule) {
-		return "", "turned off in dbbot.yml"
-	}
-
-	isDependent := slices.Contains(dependentRules, rule)
-	_, knowsActivity := command.FindProviderFeature[neon.ActivityReader](d)
-	wouldKeepAwake := d.SuspendsWhenIdle && (!knowsActivity || rule == alarm.Unreachable)
-	if wouldKeepAwake && (isDependent || slices.Contains(databaseQueryRules, rule)) {
-		return "", "the database suspends when idle, and checks would keep it awake. " +
-			"To check it anyway: sleeps: false in dbbot.yml"
-	}
-
-	if isDependent && !hasQueryRule(d) {
-		return "", "all other rules that read the database are turned off"
-	}
-
-	switch rule {
-	case alarm.StatementsFailing:
-		condition = "the status has a critical finding that stops customers, such as a read-only database"
-	case alarm.Overloaded:
-		condition = fmt.Sprintf("%g sessions are busy for a minute, or %g if an index is missing or that is far above the usual load",
-			t.LoadCritical, t.LoadWarning)
-	case alarm.Unreachable:
-		condition = "it does not answer twice in a row, 15 s apart"
-	case alarm.ConnectionsFull:
-		condition = fmt.Sprintf("%.0f%% of the usable connections are in use for a minute", t.ConnectionsCritical)
-	case alarm.SessionsBlocked:
-		condition = "a session is blocked for " + ops.Duration(t.BlockedCritical).String()
-	case alarm.IdleInTransaction:
-		condition = "a session is idle in a transaction for " + ops.Duration(t.IdleCritical).String()
-	case alarm.EndpointFailing:
-		condition = "a health endpoint fails for a minute"
-		if len(d.Endpoints) == 0 {
-			inactiveReason = "no health endpoint is configured"
-		}
-	case alarm.ReplicationBehind:
-		condition = fmt.Sprintf("commits wait for a missing replica, a replica is %s or %s behind for a minute, "+
-			"or a slot keeps %s of WAL",
-			ops.Duration(t.LagCritical), ops.Bytes(t.LagBytesCritical), ops.Bytes(t.SlotCritical))
-	case alarm.DatabaseTooLarge:
-		condition = "it reaches " + ops.Bytes(t.SizeCritical).String()
-		if t.SizeCritical <= 0 {
-			inactiveReason = "PostgreSQL does not know its free disk space. " +
-				"Set a limit in bytes in dbbot.yml: status: {size_bad: …}"
-		}
-	case alarm.TransactionIDsLow:
-		condition = fmt.Sprintf("%.0f%% of the transaction ids are used", t.WraparoundCritical)
-	case alarm.MigrationUnfinished:
-		condition = "a migration has been unfinished for 10 min"
-		if !d.HasMigrations() {
-			inactiveReason = "no migrations folder is configured"
-		}
-	case alarm.ReleaseUnmigrated:
-		return describeReleaseRule(d)
-	case alarm.LimitNear, alarm.LimitReached:
-		return describeLimitRule(d, rule)
-	default:
-		return describeBackupRule(d.Backups, rule)
-	}
-
-	return condition, inactiveReason
-}
-
-// describeReleaseRule also turns the rule off with the rule for migrations, so that dbbot then never reads their history.
-func describeReleaseRule(d command.Database) (condition, inactiveReason string) {
-	switch {
-	case slices.Contains(d.DisabledAlarms, alarm.MigrationUnfinished):
-		return "", "turned off in dbbot.yml"
-	case d.Migrations.Repository == nil:
-		return "", "only with migrations from a repository"
-	}
-	return "an application is live before one of its migrations has run", ""
-}
-
-func describeLimitRule(d command.Database, rule alarm.Condition) (condition, inactiveReason string) {
-	if _, hasQuotas := command.FindProviderFeature[quota.Reader](d); !hasQuotas {
-		return "", "only with a provider at Neon or Supabase"
-	}
-	if rule == alarm.LimitReached {
-		return "a limit of the provider stops connections or writes", ""
-	}
-	return "a limit of the provider is nearly reached, or will be within a week", ""
-}
-
-func describeBackupRule(rules *command.BackupRules, rule alarm.Condition) (condition, inactiveReason string) {
-	if rules == nil {
-		return "", "no backup store is configured"
-	}
-
-	switch rule {
-	case alarm.BackupNotStarted:
-		condition = "a backup has not started 10 min after its due time"
-		if rules.Schedule == "" {
-			inactiveReason = "no schedule is configured"
-		}
-	case alarm.BackupTooOld:
-		condition = "the latest verified backup is older than " + ops.Duration(rules.MaxAge).String()
-		if rules.MaxAge <= 0 {
-			inactiveReason = "neither a schedule nor a limit is configured"
-		}
-	case alarm.BackupUnusual:
-		condition = "the latest backup differs from those before it"
-	case alarm.BackupSpaceLow:
-		condition = "there is disk space for fewer than three more"
-		if !strings.HasPrefix(rules.StoreLocation, "file:") {
-			inactiveReason = "only for a disk"
-		}
-	default:
-		condition = "the store is unreadable for 10 min"
-	}
-
-	return condition, inactiveReason
 }

@@ -88,12 +88,6 @@ func GitRepositoryAccessView(target ops.Target, unreadableReasonOrEmpty string) 
 	return newNotice(ops.Warning, "dbbot cannot read the repository of "+name, lead)
 }
 
-func newNotice(severity ops.Severity, title string, lead answer.Text) answer.View {
-	notice := answer.NewShort(severity, title)
-	notice.Lead = lead
-	return *notice
-}
-
 // RehearsedMergedMigrationsView is the card about merged migrations, with the plan and a button to request it. request is the request that
 // somebody has made, or zero. isStale means that nobody has made one for a day.
 func (t Tools) RehearsedMergedMigrationsView(ctx context.Context, m MergedMigrations, request approval.RequestID, isStale bool) answer.View {

@@ -53,21 +53,6 @@ func PlanCommand(t Tools) command.Command {
 	})
 }
 
-// policyRefusals are the reasons why the policy allows nobody to request this migration now.
-func (m migrationPreview) policyRefusals() (reasons []string) {
-	if err := m.backup.checkFulfilled(); err != nil {
-		reasons = append(reasons, answer.ErrorText(err))
-	}
-	if err := checkReadableSQL(ops.Map(m.steps, func(s apply.PreparedStep) migrate.Step { return s.Step }), m.backup.rule); err != nil {
-		reasons = append(reasons, answer.ErrorText(err))
-	}
-	if closed, opens, err := m.backup.rule.Windows.IsClosed(m.backup.now); closed && err == nil {
-		reasons = append(reasons, "The policy allows no migrations until "+
-			opens.Format("Monday, 2 January, 15:04")+" ("+opens.Location().String()+").")
-	}
-	return reasons
-}
-
 // answerView is the plan as an answer. It is complete at a terminal, and truncated to Slack's limits in a chat.
 func (m migrationPreview) answerView(asker command.Asker) answer.View {
 	view := m.planView()

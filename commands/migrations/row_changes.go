@@ -1,13 +1,8 @@
 package migrations
 
 import (
-	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
-	"fmt"
-	"reflect"
 	"slices"
 	"strings"
 
@@ -16,46 +11,10 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/migrate/script"
 	"github.com/dbbot/dbbot/ops/tablerows"
 )
-
-// rowChangePlan is what people approve. It has either a statement, or an earlier request to undo, or a copy with the missing rows.
-type rowChangePlan struct {
-	Alias    string `json:"alias"` // the database's name in the configuration
-	SystemID string `json:"system"`
-	Database string `json:"database"`
-	RowCount int64  `json:"rows"` // the rows that would have changed when the plan was made
-
-	SQL     string `json:"sql,omitempty"`
-	UndoSQL string `json:"undo,omitempty"` // a statement that undoes SQL; empty if the old rows are kept, or if nothing can undo it
-
-	Series approval.RequestID `json:"series,omitempty"` // the series whose approvals count for SQL
-
-	Triggers tablerows.TriggerEffect `json:"triggers,omitzero"` // the tables that triggers may change
-
-	// RelatedTables are tables that nobody named, in which an undo or a restore changes rows through foreign keys.
-	RelatedTables []string `json:"related,omitempty"`
-
-	UndoTable      tablerows.UndoTable `json:"of,omitzero"`   // has the old rows of the earlier request
-	IncludeChanged bool                `json:"all,omitempty"` // also restore rows that somebody has changed since; also for a copy
-
-	CopyName  string   `json:"copy,omitempty"`
-	Table     string   `json:"table,omitempty"`   // empty for all tables
-	Columns   []string `json:"columns,omitempty"` // empty for whole rows
-	Condition string   `json:"where,omitempty"`
-}
-
-func (r rowChangePlan) selection() tablerows.Selection {
-	return tablerows.Selection{Table: r.Table, IncludeChanged: r.IncludeChanged, Columns: r.Columns, Condition: r.Condition}
-}
-
-// sideTables returns the tables that triggers or foreign keys may change too.
-func (r rowChangePlan) sideTables() []string {
-	return slices.Concat(r.Triggers.Saved, r.Triggers.Unsaved, r.RelatedTables)
-}
 
 // rowChangeCommand is a change that stores the old rows, so that it can be undone.
 func rowChangeCommand[A any](
@@ -70,52 +29,6 @@ func rowChangeCommand[A any](
 
 func MayHaveUndoTable(r approval.Request) bool {
 	return r.Command == "run" || r.Command == "undo" || r.Command == "restore rows"
-}
-
-// maxApprovedRows is how many rows may change after an approval. It allows a tenth more, because others change rows in the meantime.
-func maxApprovedRows(rows int64) int64 { return rows + rows/10 }
-
-// rowApprovalCovers accepts a newer plan that differs only slightly in the number of rows, or that has fewer related tables.
-func rowApprovalCovers(approvedPlan, newPlan rowChangePlan) bool {
-	fits := newPlan.RowCount <= maxApprovedRows(approvedPlan.RowCount) && len(findNewSideTables(approvedPlan, newPlan)) == 0
-	newPlan.RowCount, newPlan.RelatedTables = approvedPlan.RowCount, approvedPlan.RelatedTables
-	return fits && reflect.DeepEqual(newPlan, approvedPlan)
-}
-
-func findNewSideTables(was, is rowChangePlan) []string {
-	return ops.Filter(is.sideTables(), func(table string) bool { return !slices.Contains(was.sideTables(), table) })
-}
-
-func describeRowDifference(was, is rowChangePlan) string {
-	newTables := findNewSideTables(was, is)
-	switch {
-	case len(newTables) > 0:
-		return "This may also change rows of " + answer.JoinNames(ops.Map(newTables, formatTableName)) + ". The approved plan does not include that."
-	case is.RowCount > maxApprovedRows(was.RowCount):
-		return fmt.Sprintf("This now affects %s. At the approval it was %d.", ops.FormatCount(int(is.RowCount), "row"), was.RowCount)
-	case !reflect.DeepEqual(was.Triggers, is.Triggers):
-		return "Undo would now restore other changes of triggers than the approved plan says."
-	}
-	return ""
-}
-
-// toPlannedChange adds the identity of the server to the plan.
-func (r rowChangePlan) toPlannedChange(s apply.Server, v answer.View) command.PlannedChange[rowChangePlan] {
-	r.SystemID, r.Database = s.System, s.Database
-	return command.PlannedChange[rowChangePlan]{Plan: r, View: v, DatabaseIdentity: approval.DatabaseIdentity{System: s.System, Database: s.Database}}
-}
-
-// statementStepName replaces the name of a migration in messages.
-const statementStepName = "the statement"
-
-// asMigrationStep converts the plan to a migration of one statement. A plan without SQL gets a placeholder, which only appears in
-// the record.
-func (r rowChangePlan) asMigrationStep() (apply.PreparedStep, script.Statement) {
-	sql := cmp.Or(r.SQL, "UPDATE kept SET was = became")
-	sum := sha256.Sum256([]byte(sql))
-	file := &migrate.File{Path: statementStepName, SQL: []byte(sql), Sum: hex.EncodeToString(sum[:])}
-	step := apply.ParseSteps([]migrate.Step{{Migration: migrate.Migration{Name: statementStepName, Up: file}}})[0]
-	return step, step.Script.Statements[0]
 }
 
 func (t Tools) runStatementOrRestoreRows(ctx context.Context, request approval.Request, plan rowChangePlan, progress ops.Progress) (answer.View, error) {
@@ -197,11 +110,4 @@ func (t Tools) connectToTemporaryCopy(ctx context.Context, database, copyName st
 		}
 	}
 	return t.Statements.ConnectToCopy(ctx, database, copyName, copies[i].ProviderHost)
-}
-
-type wantedStatement struct {
-	script.Statement
-	target ops.Target
-	sql    string
-	series approval.RequestID // 0 if the statement needs its own approvals
 }

@@ -1,6 +1,8 @@
 package migrations
 
 import (
+	"encoding/json"
+
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
@@ -181,5 +183,25 @@ func undoButton(r approval.Request) answer.Button {
 	return answer.Button{
 		Name: "Restore rows", Call: ops.CommandCall{Path: "undo", Args: ops.Args{"request": int(r.ID), "database": r.Target.Database}},
 		Confirm: command.NewRequestConfirm("Restore these rows?", "The rows return to their state from before "+r.ID.String()+"."),
+	}
+}
+
+// unsavedTriggersSection repeats which changes of an earlier request its undo cannot restore. It is nil if there are none.
+func unsavedTriggersSection(earlier approval.Request) *answer.Section {
+	var plan struct {
+		Triggers tablerows.TriggerEffect `json:"triggers"`
+	}
+	isOfSeries := earlier.SeriesID() != 0 // such a statement fails if dbbot cannot save all of its changes
+	if json.Unmarshal(earlier.Plan, &plan) != nil || isOfSeries {
+		return nil
+	}
+
+	tables := describeTriggerTables(plan.Triggers)
+	if tables == nil {
+		return nil
+	}
+	return &answer.Section{
+		ID: "unsaved_changes", Title: "Changes that stay", Severity: ops.Warning,
+		Summary: answer.Textf("What the triggers of %s changed in %v is not restored.", earlier.ID, tables),
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/migrate/lint"
 	"github.com/dbbot/dbbot/ops/policy"
@@ -214,24 +215,6 @@ func (m migrationPreview) joinRedactedSQL() string {
 	return strings.Join(files, "\n\n")
 }
 
-// These limit the beginning of SQL that is too long for a message.
-const maxExcerptLines, maxExcerptRunes = 10, 600
-
-// addReadableSQL adds all of the SQL if a message has room for it, and otherwise its beginning. In that case approvers
-// get the rest before they can approve: see requests.PlanIfTruncatedOnCard.
-func addReadableSQL(short *answer.View, sql string) {
-	onlySQL := answer.View{Parts: []answer.Part{{Code: &answer.Code{Text: sql}}}}
-	if requests.FitsMessage(onlySQL) {
-		short.AddCode("", sql)
-		return
-	}
-
-	lines := strings.SplitN(sql, "\n", maxExcerptLines+1)
-	excerpt := []rune(strings.Join(lines[:min(len(lines), maxExcerptLines)], "\n"))
-	title := "The beginning of " + ops.FormatCount(strings.Count(sql, "\n")+1, "line")
-	short.AddCode(title, string(excerpt[:min(len(excerpt), maxExcerptRunes)])+"\n…")
-}
-
 // shortAnswerView is the short form of a plan for somebody who only asks about it.
 func (m migrationPreview) shortAnswerView(details answer.View, asker command.Asker) *answer.View {
 	short := m.shortPlanView(details, asker)
@@ -241,4 +224,19 @@ func (m migrationPreview) shortAnswerView(details answer.View, asker command.Ask
 	refusals := ops.Map(m.policyRefusals(), func(why string) answer.Text { return answer.PlainText("migrate up is refused now. " + why) })
 	short.AddParagraph(ops.Warning, refusals...)
 	return short
+}
+
+// policyRefusals are the reasons why the policy allows nobody to request this migration now.
+func (m migrationPreview) policyRefusals() (reasons []string) {
+	if err := m.backup.checkFulfilled(); err != nil {
+		reasons = append(reasons, answer.ErrorText(err))
+	}
+	if err := checkReadableSQL(ops.Map(m.steps, func(s apply.PreparedStep) migrate.Step { return s.Step }), m.backup.rule); err != nil {
+		reasons = append(reasons, answer.ErrorText(err))
+	}
+	if closed, opens, err := m.backup.rule.Windows.IsClosed(m.backup.now); closed && err == nil {
+		reasons = append(reasons, "The policy allows no migrations until "+
+			opens.Format("Monday, 2 January, 15:04")+" ("+opens.Location().String()+").")
+	}
+	return reasons
 }

@@ -2,7 +2,6 @@ package migrations
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 
 	"github.com/dbbot/dbbot/commands/answer"
@@ -106,24 +105,4 @@ func (r rowChangePlan) changedSinceSection(tables []tablerows.ChangedTable) *ans
 		text = answer.Textf("This overwrites later changes to %v.", joinRowCounts(tables))
 	}
 	return &answer.Section{ID: "changed_since", Title: "Changed since", Severity: ops.Warning, Summary: text}
-}
-
-// unsavedTriggersSection repeats which changes of an earlier request its undo cannot restore. It is nil if there are none.
-func unsavedTriggersSection(earlier approval.Request) *answer.Section {
-	var plan struct {
-		Triggers tablerows.TriggerEffect `json:"triggers"`
-	}
-	isOfSeries := earlier.SeriesID() != 0 // such a statement fails if dbbot cannot save all of its changes
-	if json.Unmarshal(earlier.Plan, &plan) != nil || isOfSeries {
-		return nil
-	}
-
-	tables := describeTriggerTables(plan.Triggers)
-	if tables == nil {
-		return nil
-	}
-	return &answer.Section{
-		ID: "unsaved_changes", Title: "Changes that stay", Severity: ops.Warning,
-		Summary: answer.Textf("What the triggers of %s changed in %v is not restored.", earlier.ID, tables),
-	}
 }

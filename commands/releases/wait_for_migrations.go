@@ -141,9 +141,6 @@ func explainWhyVercelWaits(production vercel.Production, d vercel.Deployment, re
 	return ""
 }
 
-// releaseWarningDelay is how long a build may wait for a service that does not answer, before dbbot notifies people.
-const releaseWarningDelay = 10 * time.Minute
-
 // explainWhyBuildWaits says why a build waits. It returns an empty string if the card about the merged migrations already explains it.
 func (t Tools) explainWhyBuildWaits(ctx context.Context, target ops.Target, d vercel.Deployment, readError error) string {
 	if d.Commit.SHA == "" {

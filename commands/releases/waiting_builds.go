@@ -88,3 +88,6 @@ func (t Tools) confirmStoredBuildCheck(ctx context.Context, target ops.Target, d
 	t.BuildChecks.store(buildKey{database: target.Database, deployment: d.ID}, buildCheck{}) // the zero value has expired
 	return &ops.Error{Message: "The migrations of " + d.ShortName() + " are no longer applied."}
 }
+
+// releaseWarningDelay is how long a build may wait for a service that does not answer, before dbbot notifies people.
+const releaseWarningDelay = 10 * time.Minute
