@@ -34,7 +34,7 @@ statement (part, sql) AS (
   FROM this WHERE relkind IN ('r', 'p', 'f')
   UNION ALL
   SELECT 3, concat('CREATE ', CASE relkind WHEN 'm' THEN 'MATERIALIZED ' END, 'VIEW ', name,
-    ' WITH (' || array_to_string(reloptions, ', ') || ')', E' AS\n', rtrim(pg_get_viewdef(oid, true), ';'))
+    ' WITH (' || array_to_string(reloptions, ', ') || ')', E' AS\n', rtrim(pg_get_viewdef(oid, true), chr(59)))
   FROM this WHERE relkind IN ('v', 'm')
   UNION ALL
   SELECT 4, pg_get_indexdef(i.indexrelid) FROM this JOIN pg_index i ON i.indrelid = this.oid
@@ -59,4 +59,5 @@ statement (part, sql) AS (
   UNION ALL
   SELECT 9, format('COMMENT ON COLUMN %s.%I IS ', this.name, a.attname) || quote_literal(col_description(a.attrelid, a.attnum))
   FROM this, attribute a)
-SELECT coalesce(json_agg(sql || ';' ORDER BY part, sql), '[]') FROM statement WHERE sql IS NOT NULL
+-- chr(59) is a semicolon, which must not occur in the text of a query.
+SELECT coalesce(json_agg(sql || chr(59) ORDER BY part, sql), '[]') FROM statement WHERE sql IS NOT NULL
