@@ -9,14 +9,10 @@ import (
 
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/ops/testkit/browsertest"
-	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
 // The steps wait for dbbot's clock three times, so the test takes about four minutes. With -update, it writes README's pictures.
 func TestReadmeStepsLeadFromRollbackToMigratedBuildInBrowser(t *testing.T) {
-	if !*updatePictures && !clustertest.WantsAllTests() {
-		t.Skip("this long test needs -update or DBBOT_TEST_ALL=1")
-	}
 	t.Parallel()
 	browser := browsertest.Start(t)
 	demo, log := startDemoProcess(t, createOpenTempDir(t))
