@@ -1,4 +1,4 @@
-# dbbot with two replicas. They share a PostgreSQL server and a Redis that you have. First type `dbbot init` on another machine, and stop dbbot there:
+# dbbot with two instances. They share a PostgreSQL server and a Redis that you have. First type `dbbot init` on another machine, and stop dbbot there:
 #   dbbot state move --server postgres://…         (a new database on that server)
 #   echo 'http: {listen: ":9180"}' >>dbbot.yml     (so that the probes reach it)
 #   echo 'redis: {url: "${REDIS_URL}"}' >>dbbot.yml && echo 'redis://…' >credentials/REDIS_URL

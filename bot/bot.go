@@ -28,7 +28,7 @@
 //	ops/approval/votes.go             decides whether the vote counts
 //	ops/approval/transitions.go       approves the request when it has enough votes; has all later states, too
 //	ops/statedb/messages.go           marks the card as outdated
-//	ops/job/tasks.go                  tells every replica about the work; one replica starts it
+//	ops/job/tasks.go                  tells every instance about the work; one instance starts it
 //	ops/job/run_request.go            claims the request, so that it runs once: check, start, run, finish
 //	bot/run.go                        checks everything again, then runs the command
 //	commands/migrations/run.go        runs the command with the approved files

@@ -28,7 +28,7 @@ type Outbox interface {
 	SupplementCard(ctx context.Context, card statedb.Message, body []byte, replies ...statedb.Message) error
 }
 
-// Limits of one delivery. The lease is longer than everything that a replica does while it has the lease. So when another replica gets the
+// Limits of one delivery. The lease is longer than everything that an instance does while it has the lease. So when another instance gets the
 // message, the first one sends nothing more, and an old state never replaces a newer one.
 const (
 	messageLeaseTTL  = 30 * time.Second

@@ -206,7 +206,7 @@ func (i *incidentPress) checkPermission(incident alarm.Incident) (refusal error)
 	}
 	for _, database := range incident.Databases() {
 		target, known := i.bot.findTarget(database)
-		if !known { // during a deploy, a replica with another configuration may have found the incident; its rules are not known here
+		if !known { // during a deploy, an instance with another configuration may have found the incident; its rules are not known here
 			return i.newRefusal("unknown database", "The database "+database+" is not in dbbot's configuration.", "Try again in a minute.")
 		}
 		decision := i.people.checkPermission(i.who, ops.RiskOperate, target)

@@ -67,7 +67,7 @@ type Directory interface {
 	ListChannelMembers(ctx context.Context, channel string) (users []string, err error)
 }
 
-// Coordinator shares data among all replicas. Its data may be lost, so nothing that must be correct depends on it. See ops/coordination.
+// Coordinator shares data among all instances. Its data may be lost, so nothing that must be correct depends on it. See ops/coordination.
 type Coordinator interface {
 	TryClaimKey(ctx context.Context, key string) bool
 	TakeCommandAllowance(ctx context.Context, who ops.PersonID) (wait time.Duration)

@@ -16,7 +16,7 @@ const orphanedTimeout = 10 * time.Second
 
 // NotifyOrphanedCommand handles a command whose process ended before it answered. If the command became a request, the card informs the
 // requester. Otherwise, nothing happened, and NotifyOrphanedCommand tells the person so. The message goes through the outbox, so that the
-// person gets it once, even if several replicas find the command.
+// person gets it once, even if several instances find the command.
 func (b *Bot) NotifyOrphanedCommand(ctx context.Context, key string) error {
 	ctx, cancel := context.WithTimeout(ctx, orphanedTimeout)
 	defer cancel()
@@ -43,7 +43,7 @@ func (b *Bot) NotifyOrphanedCommand(ctx context.Context, key string) error {
 			Detail: "the process that received the command has ended",
 		})
 	}
-	if errors.Is(err, approval.ErrDuplicate) { // another replica was faster
+	if errors.Is(err, approval.ErrDuplicate) { // another instance was faster
 		return nil
 	}
 	return err

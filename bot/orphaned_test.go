@@ -22,7 +22,7 @@ func newOrphanedCommandFixture(t *testing.T) *changeFixture {
 
 func TestSenderOfOrphanedCommandIsNotifiedOnce(t *testing.T) {
 	w := newOrphanedCommandFixture(t)
-	for range 2 { // another replica finds the command, too, but she is told only once
+	for range 2 { // another instance finds the command, too, but she is told only once
 		if err := w.NotifyOrphanedCommand(t.Context(), "lost 1"); err != nil {
 			t.Fatal(err)
 		}

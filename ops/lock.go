@@ -9,7 +9,7 @@ import (
 )
 
 // DatabaseLockKey is the key of the advisory lock that a session of dbbot holds in a database while it migrates or backs up that database.
-// All replicas, terminals and requests use this key, so only one of them works at a time. The lock belongs to the session, and its key is
+// All instances, terminals and requests use this key, so only one of them works at a time. The lock belongs to the session, and its key is
 // a bigint: pg_try_advisory_lock(DatabaseLockKey). dbbot polls for the lock with a time limit and never waits inside PostgreSQL, because a
 // waiting session holds a snapshot, and CREATE INDEX CONCURRENTLY waits for snapshots. dbbot takes the locks of the migration tools after
 // this lock, never before it.

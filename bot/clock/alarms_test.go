@@ -22,7 +22,7 @@ func newNearlyFullStatus(target ops.Target) postgres.Status {
 	return s
 }
 
-// Only the replica that read the databases exports the values, for a short time. Every replica exports the alarms.
+// Only the instance that read the databases exports the values, for a short time. Every instance exports the alarms.
 func TestDatabaseAndAlarmGaugesAreExportedUntilTheyExpire(t *testing.T) {
 	n := newSchedulerFixture(t, func(d *BackupSettings) { d.Schedule = nil })
 	n.Databases[0].ReadStatus = func(context.Context) postgres.Status { return newNearlyFullStatus(orders) }

@@ -216,15 +216,15 @@ func TestWeeklyBackupDigestIsPostedOnceOnSchedule(t *testing.T) {
 }
 
 // The clock may run in another process each time. Together, the processes know how long a store has been unreadable.
-func TestReplicasShareHowLongBackupStoreHasBeenUnreadable(t *testing.T) {
+func TestInstancesShareHowLongBackupStoreHasBeenUnreadable(t *testing.T) {
 	n, other := newSchedulerFixture(t, func(d *BackupSettings) { d.Schedule = nil }), newSchedulerFixture(t, func(d *BackupSettings) { d.Schedule = nil })
 	other.StateDB = n.StateDB
 	n.storeErr = &ops.Error{Message: "The bucket is gone."}
 	other.storeErr = n.storeErr
 	for minute := range 11 {
 		n.now = n.now.Add(time.Minute)
-		replica := []*schedulerFixture{n, other}[minute%2]
-		if err := replica.Tick(t.Context()); err == nil {
+		instance := []*schedulerFixture{n, other}[minute%2]
+		if err := instance.Tick(t.Context()); err == nil {
 			t.Error("Tick = nil, want the error of the store")
 		}
 		if messages := n.takeMessages(); strings.Contains(messages, "The bucket is gone.") != (minute == 10) {

@@ -15,7 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 )
 
-// gaugeTTL is how long a reading is exported. The clock runs on one replica, and that may change every minute. A replica that does not read
+// gaugeTTL is how long a reading is exported. The clock runs on one instance, and that may change every minute. An instance that does not read
 // the databases any more must export nothing rather than old values.
 const gaugeTTL = 3 * time.Minute
 
@@ -32,7 +32,7 @@ type gauges struct {
 }
 
 func newGauges(c *Scheduler) *gauges {
-	// Export times, not ages: then max() over all replicas is right, although they read at different times.
+	// Export times, not ages: then max() over all instances is right, although they read at different times.
 	newTimeGauge := func(name, help string) *prometheus.GaugeVec {
 		return promauto.With(c.Registry).NewGaugeVec(prometheus.GaugeOpts{Name: name, Help: help}, []string{"database"})
 	}
@@ -92,7 +92,7 @@ func newGauge[T any](name, help string, section func(postgres.Status) postgres.R
 }
 
 var (
-	alarmDesc      = newDatabaseDesc("dbbot_alarm", "Whether something is wrong by a rule that /db watch lists. Every replica knows.", "what")
+	alarmDesc      = newDatabaseDesc("dbbot_alarm", "Whether something is wrong by a rule that /db watch lists. Every instance knows.", "what")
 	databaseGauges = []gauge{
 		newGauge("connections", "Connections of the whole server.", connectionsReading,
 			func(v postgres.Connections) float64 { return float64(v.Used) }),

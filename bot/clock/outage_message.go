@@ -14,7 +14,7 @@ import (
 	"github.com/dbbot/dbbot/ops/alarm"
 )
 
-// stateDBOutageMessage is the message about an outage in one channel. The replicas share it through the coordinator. If the coordinator loses it,
+// stateDBOutageMessage is the message about an outage in one channel. The instances share it through the coordinator. If the coordinator loses it,
 // there may be two messages, which is better than none.
 type stateDBOutageMessage struct {
 	Location          bot.MessageLocation `json:"At"`
@@ -26,7 +26,7 @@ type stateDBOutageMessage struct {
 
 	isOurs           bool      // this process keeps the message up to date
 	shownText        string    // the current text of the message
-	hasTurn          bool      // of all replicas, this process posts the next message that must be posted only once
+	hasTurn          bool      // of all instances, this process posts the next message that must be posted only once
 	unconfirmedSince time.Time // when dbbot posted a message that Slack did not confirm; zero if there is none
 	isFinished       bool      // nothing is left to post
 }
@@ -94,7 +94,7 @@ func (s *Scheduler) postOrUpdateOutage(ctx context.Context, channel string, m *s
 			m.hasTurn = s.Coordinator.TryClaimKey(ctx, outageMessageKey(channel)+s.Now().Format(" 15:04"))
 		}
 		if !m.hasTurn {
-			return nil // another replica is posting it
+			return nil // another instance is posting it
 		}
 		location, err := s.postOrUpdateUnconfirmedPost(ctx, m, bot.Destination{Channel: s.outageChannel(channel, m)}, outageMessageKey(channel), post)
 		if err != nil {

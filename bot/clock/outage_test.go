@@ -111,8 +111,8 @@ func (f *fakeCoordinator) LoadValue(_ context.Context, token string) ([]byte, bo
 	return value, found
 }
 
-// newReplica is one dbbot process. Its own database answers while *stateErr is nil.
-func newReplica(t *testing.T, messenger *fakeMessenger, shared *fakeCoordinator, stateErr *error) *schedulerFixture {
+// newInstance is one dbbot process. Its own database answers while *stateErr is nil.
+func newInstance(t *testing.T, messenger *fakeMessenger, shared *fakeCoordinator, stateErr *error) *schedulerFixture {
 	t.Helper()
 	n := newSchedulerFixture(t)
 	n.Messenger, n.Coordinator = messenger, shared
@@ -120,19 +120,19 @@ func newReplica(t *testing.T, messenger *fakeMessenger, shared *fakeCoordinator,
 	return n
 }
 
-// During an outage of dbbot's own database, there is one message in each channel, even with several replicas. It also shows the end of the
+// During an outage of dbbot's own database, there is one message in each channel, even with several instances. It also shows the end of the
 // outage. After that, dbbot evaluates the alarms again.
-func TestStateDatabaseOutageIsPostedOnceAcrossReplicas(t *testing.T) {
+func TestStateDatabaseOutageIsPostedOnceAcrossInstances(t *testing.T) {
 	var stateErr error
 	messenger, shared := &fakeMessenger{}, newFakeCoordinator()
-	replicas := []*schedulerFixture{newReplica(t, messenger, shared, &stateErr), newReplica(t, messenger, shared, &stateErr)}
+	instances := []*schedulerFixture{newInstance(t, messenger, shared, &stateErr), newInstance(t, messenger, shared, &stateErr)}
 	down := []alarm.Observation{
 		{Database: "orders", Condition: alarm.Unreachable, Problem: "orders does not answer.", Fix: "Is the server up?"},
 	}
 	runChecks := func(times int, down ...alarm.Observation) string {
 		before := len(messenger.messages)
 		for range times {
-			for _, n := range replicas {
+			for _, n := range instances {
 				n.now = n.now.Add(15 * time.Second)
 				n.RaiseAlarmsOrPostStateDBOutage(t.Context(), down)
 			}
@@ -147,13 +147,13 @@ func TestStateDatabaseOutageIsPostedOnceAcrossReplicas(t *testing.T) {
 		t.Errorf("messages after one failed check = %s, want none", messages)
 	}
 	if messages := runChecks(5, down...); len(messenger.messages) != 1 || !strings.Contains(messages, "orders does not answer: critical") || !strings.Contains(messages, "approvals, changes and backups do not work") {
-		t.Errorf("messages = %s, want one about the outage from all replicas together", messages)
+		t.Errorf("messages = %s, want one about the outage from all instances together", messages)
 	}
 	stateErr = nil
 	if messages := runChecks(1, down...); strings.Count(messages, "answers again") != 1 || !strings.HasPrefix(messenger.textsFrom(0), "dbbot's own database answers again: OK") {
 		t.Errorf("new messages = %s, all = %s, want the end in the first message and in a new one", messages, messenger.textsFrom(0))
 	}
-	if messages := runChecks(3); messages != "" || len(replicas[0].alarms.Open) != 0 {
+	if messages := runChecks(3); messages != "" || len(instances[0].alarms.Open) != 0 {
 		t.Errorf("messages after the end = %s, want none, and no open incident", messages)
 	}
 }
@@ -164,7 +164,7 @@ func TestRestartedProcessContinuesExistingOutageMessage(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			stateErr, messenger := errors.New("connection refused"), &fakeMessenger{}
 			runChecks := func() string {
-				n := newReplica(t, messenger, newFakeCoordinator(), &stateErr)
+				n := newInstance(t, messenger, newFakeCoordinator(), &stateErr)
 				for range 3 {
 					n.RaiseAlarmsOrPostStateDBOutage(t.Context(), nil)
 				}
@@ -200,7 +200,7 @@ type outageFixture struct {
 func newOutageFixture(t *testing.T) *outageFixture {
 	t.Helper()
 	o := &outageFixture{t: t, messenger: &fakeMessenger{}}
-	o.schedulerFixture = newReplica(t, o.messenger, newFakeCoordinator(), &o.stateErr)
+	o.schedulerFixture = newInstance(t, o.messenger, newFakeCoordinator(), &o.stateErr)
 	o.alertGroups = map[string][]string{"": {"keepers"}, "orders": {"keepers"}, "reporting": {"reporters"}}
 	return o
 }
@@ -303,13 +303,13 @@ func TestEndOfOutageIsPostedLaterIfSlackRefusesAtFirst(t *testing.T) {
 }
 
 // If one process has ended a message, a slower one does not change it again. The next outage gets a new message.
-func TestSlowerReplicaDoesNotReopenEndedOutageMessage(t *testing.T) {
+func TestSlowerInstanceDoesNotReopenEndedOutageMessage(t *testing.T) {
 	messenger, shared := &fakeMessenger{}, newFakeCoordinator()
 	var firstErr, secondErr error
-	replicas := []*schedulerFixture{newReplica(t, messenger, shared, &firstErr), newReplica(t, messenger, shared, &secondErr)}
+	instances := []*schedulerFixture{newInstance(t, messenger, shared, &firstErr), newInstance(t, messenger, shared, &secondErr)}
 	runChecks := func(times int) {
 		for range times {
-			for _, n := range replicas {
+			for _, n := range instances {
 				n.now = n.now.Add(15 * time.Second)
 				n.RaiseAlarmsOrPostStateDBOutage(t.Context(), nil)
 			}
@@ -322,7 +322,7 @@ func TestSlowerReplicaDoesNotReopenEndedOutageMessage(t *testing.T) {
 		*late = errors.New("no route to host")
 		runChecks(3)
 		if all := messenger.textsFrom(0); strings.Contains(all, "critical") || strings.Count(all, "answers again") != len(messenger.messages) {
-			t.Errorf("messages while one replica still fails = %s, want all to show the end", all)
+			t.Errorf("messages while one instance still fails = %s, want all to show the end", all)
 		}
 		ended := messenger.textsFrom(0)
 		firstErr, secondErr = nil, nil

@@ -22,7 +22,7 @@ var sessionConditions = []alarm.Condition{alarm.ConnectionsFull, alarm.SessionsB
 // includeDatabasesInUse returns all databases. Those that suspend when idle lose OnlyOnRequest if their application uses
 // them now. The observations end alarms about the sessions of suspended databases.
 //
-// The time of the last check is stored for each compute in the state database. Otherwise two replicas, or two databases
+// The time of the last check is stored for each compute in the state database. Otherwise two instances, or two databases
 // on one compute, would take each other's checks for use.
 func (s *Scheduler) includeDatabasesInUse(
 	ctx context.Context, state StateDB,

@@ -49,7 +49,7 @@ func TestSleepingDatabasesAreCheckedOnlyAfterSomebodyElsesQuery(t *testing.T) {
 	} {
 		options := n.Options
 		options.Registry = prometheus.NewRegistry()
-		n.Scheduler = New(options) // another replica
+		n.Scheduler = New(options) // another instance
 		compute.activity.LastActiveAt, compute.err = n.now.Add(step.lastQuery), step.err
 
 		n.advanceAndTick(t, minute)

@@ -59,7 +59,7 @@ func (c *connectLimiter) pause(d time.Duration) {
 // minReconnectDelay is the longest delay after the first failure. It doubles with each further failure.
 const minReconnectDelay = 500 * time.Millisecond
 
-// reconnectDelay returns the delay after some failures in a row. It subtracts a random part of up to one half, so that replicas that failed
+// reconnectDelay returns the delay after some failures in a row. It subtracts a random part of up to one half, so that instances that failed
 // together do not reconnect together.
 func reconnectDelay(failures int, maxDelay time.Duration) time.Duration {
 	if failures == 0 {

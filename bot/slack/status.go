@@ -22,7 +22,7 @@ type ConnectionState struct {
 	BotUser       string
 	AppID         string // empty until the first hello
 	// Connections is how many connections Slack counted at the last hello. ForeignConnections of them do not belong to this process:
-	// another program or another replica uses the same app-level token and gets some of the commands.
+	// another program or another instance uses the same app-level token and gets some of the commands.
 	Connections        int
 	ForeignConnections int
 	LastHelloAt        time.Time

@@ -11,28 +11,28 @@ import (
 )
 
 // TokenUseMonitor notices other programs that use the same app-level token. Slack sends each command to only one of all
-// connections, so that sometimes the other program would get it. Replicas of this installation are expected.
+// connections, so that sometimes the other program would get it. Instances of this installation are expected.
 type TokenUseMonitor struct {
 	Log             *slog.Logger
 	ConnectionState func() ConnectionState
-	CountReplicas   func(ctx context.Context) (int, error)                     // includes this replica
-	PostOnce        func(ctx context.Context, key string, v answer.View) error // posts only one message for all replicas
+	CountInstances  func(ctx context.Context) (int, error)                     // includes this instance
+	PostOnce        func(ctx context.Context, key string, v answer.View) error // posts only one message for all instances
 
-	lastReplicaCount  int
-	replicasChangedAt time.Time
-	isReported        bool
+	lastInstanceCount  int
+	instancesChangedAt time.Time
+	isReported         bool
 }
 
 const tokenUseInterval = 15 * time.Second
 
-// replicaSettleDelay is how long Slack may still count the connections of a replica that has stopped.
-const replicaSettleDelay = time.Minute
+// instanceSettleDelay is how long Slack may still count the connections of an instance that has stopped.
+const instanceSettleDelay = time.Minute
 
-// CountForeignConnections returns the number of connections that belong to no replica. A replica that replaces a connection
+// CountForeignConnections returns the number of connections that belong to no instance. An instance that replaces a connection
 // has one more for some seconds.
-func CountForeignConnections(s ConnectionState, replicas int) int {
-	if replicas > 1 {
-		return max(0, s.ForeignConnections-(replicas-1)*s.WantedSockets-1)
+func CountForeignConnections(s ConnectionState, instances int) int {
+	if instances > 1 {
+		return max(0, s.ForeignConnections-(instances-1)*s.WantedSockets-1)
 	}
 	return s.ForeignConnections
 }
@@ -46,22 +46,22 @@ func (t *TokenUseMonitor) Run(ctx context.Context) {
 	}
 }
 
-// ReportForeignConnections posts a warning once if Slack counts too many connections, unless a replica has just come or gone.
+// ReportForeignConnections posts a warning once if Slack counts too many connections, unless an instance has just come or gone.
 func (t *TokenUseMonitor) ReportForeignConnections(ctx context.Context) error {
-	replicas, err := t.CountReplicas(ctx)
-	if err != nil || replicas == 0 { // after an outage of the state database, not even this replica may be counted
-		t.lastReplicaCount = 0 // treat the next count as a change, because some replicas may still be missing in it
+	instances, err := t.CountInstances(ctx)
+	if err != nil || instances == 0 { // after an outage of the state database, not even this instance may be counted
+		t.lastInstanceCount = 0 // treat the next count as a change, because some instances may still be missing in it
 		return err
 	}
-	if replicas != t.lastReplicaCount {
-		t.lastReplicaCount, t.replicasChangedAt = replicas, time.Now()
+	if instances != t.lastInstanceCount {
+		t.lastInstanceCount, t.instancesChangedAt = instances, time.Now()
 	}
 	s := t.ConnectionState()
-	foreign := CountForeignConnections(s, replicas)
+	foreign := CountForeignConnections(s, instances)
 	switch {
 	case foreign == 0:
 		t.isReported = false
-	case !t.isReported && s.LastHelloAt.Sub(t.replicasChangedAt) >= replicaSettleDelay:
+	case !t.isReported && s.LastHelloAt.Sub(t.instancesChangedAt) >= instanceSettleDelay:
 		key := "second program " + s.LastHelloAt.UTC().Format(time.DateOnly)
 		err = t.PostOnce(ctx, key, secondProgramView(s.Connections, foreign))
 		t.isReported = err == nil

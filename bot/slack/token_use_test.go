@@ -11,25 +11,25 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 )
 
-// dbbot reports a second program once. It does not report replicas, nor the connections of a replica that has just stopped.
-func TestForeignUseOfSlackTokenIsReportedOnceButReplicasAreNot(t *testing.T) {
+// dbbot reports a second program once. It does not report instances, nor the connections of an instance that has just stopped.
+func TestForeignUseOfSlackTokenIsReportedOnceButInstancesAreNot(t *testing.T) {
 	t.Parallel()
-	type minute struct{ replicas, strangers int } // state during one minute; 0 replicas means that the state database is down
+	type minute struct{ instances, strangers int } // state during one minute; 0 instances means that the state database is down
 	const uncounted = -1
 	for name, tt := range map[string]struct {
 		minutes     []minute
 		wantReports int
 	}{
-		"alone":                                  {[]minute{{1, 0}, {1, 0}, {1, 0}}, 0},
-		"another one":                            {[]minute{{1, 0}, {1, 0}, {1, 2}, {1, 2}, {1, 2}}, 1},
-		"one with a single socket":               {[]minute{{1, 0}, {1, 0}, {1, 1}}, 1},
-		"our own, before a restart":              {[]minute{{1, 2}, {1, 0}, {1, 0}}, 0},
-		"a replica":                              {[]minute{{1, 0}, {1, 0}, {2, 2}, {2, 2}, {2, 3}, {2, 2}}, 0},
-		"a replica that was ended":               {[]minute{{2, 2}, {2, 2}, {1, 2}, {1, 0}}, 0},
-		"beside a replica":                       {[]minute{{2, 2}, {2, 2}, {2, 4}, {2, 4}}, 1},
-		"a replica, and an outage":               {[]minute{{1, 2}, {0, 2}, {0, 2}, {1, 2}, {2, 2}}, 0}, // replicas may be missing in the count before and after the outage
-		"replicas whom an outage left uncounted": {[]minute{{2, 2}, {0, 2}, {uncounted, 2}, {1, 2}, {2, 2}}, 0},
-		"gone, and there again later":            {[]minute{{1, 0}, {1, 0}, {1, 2}, {1, 0}, {1, 2}}, 2},
+		"alone":                                   {[]minute{{1, 0}, {1, 0}, {1, 0}}, 0},
+		"another one":                             {[]minute{{1, 0}, {1, 0}, {1, 2}, {1, 2}, {1, 2}}, 1},
+		"one with a single socket":                {[]minute{{1, 0}, {1, 0}, {1, 1}}, 1},
+		"our own, before a restart":               {[]minute{{1, 2}, {1, 0}, {1, 0}}, 0},
+		"an instance":                             {[]minute{{1, 0}, {1, 0}, {2, 2}, {2, 2}, {2, 3}, {2, 2}}, 0},
+		"an instance that was ended":              {[]minute{{2, 2}, {2, 2}, {1, 2}, {1, 0}}, 0},
+		"beside an instance":                      {[]minute{{2, 2}, {2, 2}, {2, 4}, {2, 4}}, 1},
+		"an instance, and an outage":              {[]minute{{1, 2}, {0, 2}, {0, 2}, {1, 2}, {2, 2}}, 0}, // instances may be missing in the count before and after the outage
+		"instances whom an outage left uncounted": {[]minute{{2, 2}, {0, 2}, {uncounted, 2}, {1, 2}, {2, 2}}, 0},
+		"gone, and there again later":             {[]minute{{1, 0}, {1, 0}, {1, 2}, {1, 0}, {1, 2}}, 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -39,11 +39,11 @@ func TestForeignUseOfSlackTokenIsReportedOnceButReplicasAreNot(t *testing.T) {
 					ConnectionState: func() ConnectionState {
 						return ConnectionState{WantedSockets: 2, Connections: 2 + now.strangers, ForeignConnections: now.strangers, LastHelloAt: time.Now()}
 					},
-					CountReplicas: func(context.Context) (int, error) {
-						if now.replicas == 0 {
+					CountInstances: func(context.Context) (int, error) {
+						if now.instances == 0 {
 							return 0, errors.New("the state database is away")
 						}
-						return max(0, now.replicas), nil
+						return max(0, now.instances), nil
 					},
 					PostOnce: func(_ context.Context, _ string, v answer.View) error {
 						if reports++; !strings.Contains(v.FormatText(), "stop the other program") {
@@ -53,7 +53,7 @@ func TestForeignUseOfSlackTokenIsReportedOnceButReplicasAreNot(t *testing.T) {
 					},
 				}
 				for _, now = range tt.minutes {
-					if err := w.ReportForeignConnections(t.Context()); (err != nil) != (now.replicas == 0) {
+					if err := w.ReportForeignConnections(t.Context()); (err != nil) != (now.instances == 0) {
 						t.Errorf("error = %v, want one only while the state database is down", err)
 					}
 					time.Sleep(time.Minute) // in the time of synctest

@@ -21,7 +21,7 @@ func listReleases(t *testing.T) []string {
 	return releases
 }
 
-// forEachUpgradeAndDowngrade runs test in both directions. During an upgrade, replicas of two versions run side by side,
+// forEachUpgradeAndDowngrade runs test in both directions. During an upgrade, instances of two versions run side by side,
 // and afterwards people may go back.
 func forEachUpgradeAndDowngrade(t *testing.T, test func(t *testing.T, first, second string)) {
 	t.Helper()

@@ -99,7 +99,7 @@ var conditionTexts = map[alarm.Condition]conditionText{
 	},
 }
 
-// findConditionText also has words for a condition that a newer replica has stored during an upgrade.
+// findConditionText also has words for a condition that a newer instance has stored during an upgrade.
 func findConditionText(condition alarm.Condition) conditionText {
 	return cmp.Or(conditionTexts[condition], conditionText{
 		name: "Problem", headline: "There is a problem on %s", past: "There was a problem", helpfulQuestion: "status",

@@ -128,7 +128,7 @@ type OrphanedWork struct {
 	Invocations []string    // keys of commands that were never settled, and whose worker's lock is free
 }
 
-// Work is something that a transition causes dbbot to do at once. All replicas hear of it when the transaction commits.
+// Work is something that a transition causes dbbot to do at once. All instances hear of it when the transaction commits.
 type Work struct {
 	Kind WorkKind
 	ID   int64 // id of the request or the message

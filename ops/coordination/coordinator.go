@@ -1,4 +1,4 @@
-// Package coordination has the data that replicas share through Redis: which deliveries of events are new, how many commands a person may
+// Package coordination has the data that instances share through Redis: which deliveries of events are new, how many commands a person may
 // still send, and the data behind the buttons of recent answers. All of it may be lost. If Redis is down, slow or not configured, each
 // process uses its own data (local.go). So no call fails, and only one of them waits for a Redis that hangs.
 // Start with this file.
@@ -75,7 +75,7 @@ func (c *Coordinator) Close() error {
 	return c.client.Close()
 }
 
-// TryClaimKey returns true for the first call with this key within deliveryTTL. While Redis is available, that applies to all replicas
+// TryClaimKey returns true for the first call with this key within deliveryTTL. While Redis is available, that applies to all instances
 // together.
 func (c *Coordinator) TryClaimKey(ctx context.Context, key string) (isFirstClaim bool) {
 	c.mu.Lock()

@@ -19,8 +19,8 @@ var (
 	ben = ops.PersonID{Team: "T0DEMO", User: "U0BEN"}
 )
 
-// Replicas behave the same if they are one process, share an embedded Redis or share a real one.
-func TestReplicasShareClaimsValuesAndRateLimits(t *testing.T) {
+// Instances behave the same if they are one process, share an embedded Redis or share a real one.
+func TestInstancesShareClaimsValuesAndRateLimits(t *testing.T) {
 	kinds := map[string]func(t *testing.T) (first, second *Coordinator){
 		"one process": func(t *testing.T) (_, _ *Coordinator) { c := openCoordinator(t, ""); return c, c },
 		"embedded": func(t *testing.T) (_, _ *Coordinator) {

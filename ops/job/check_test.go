@@ -34,7 +34,7 @@ func TestApprovedRequestRunsOnlyAfterSuccessfulRecheck(t *testing.T) {
 	}
 	h := newEnvironment(t)
 	asked := make([]atomic.Int64, len(cases))
-	r := h.startReplica(&fakeHandler{check: func(_ context.Context, q approval.Request) error {
+	r := h.startInstance(&fakeHandler{check: func(_ context.Context, q approval.Request) error {
 		n, _ := strconv.Atoi(q.DatabaseIdentity.System) // each case has its own server
 		err := cases[n].checks[min(int(asked[n].Add(1)), len(cases[n].checks))-1]
 		if errors.Is(err, errAsPanic) {
@@ -64,7 +64,7 @@ func TestApprovedRequestRunsOnlyAfterSuccessfulRecheck(t *testing.T) {
 var errAsPanic = errors.New("panic instead")
 
 // expireApproval lets the approval of a request expire.
-func (e *environment) expireApproval(r *replica, id approval.RequestID) {
+func (e *environment) expireApproval(r *instance, id approval.RequestID) {
 	e.Helper()
 	if _, err := r.Store.Pool().Exec(e.Context(), "UPDATE dbbot.requests SET expires = clock_timestamp() - interval '1 minute' WHERE id = $1", id); err != nil {
 		e.Fatal(err)
@@ -75,9 +75,9 @@ func (e *environment) expireApproval(r *replica, id approval.RequestID) {
 // request that people approved for a day stays open.
 func TestUncheckableAutomaticRequestIsInvalidatedBeforeExpiry(t *testing.T) {
 	h := newEnvironment(t)
-	r := h.newReplica(&fakeHandler{check: func(context.Context, approval.Request) error { return ErrUnchecked }})
+	r := h.newInstance(&fakeHandler{check: func(context.Context, approval.Request) error { return ErrUnchecked }})
 	r.timings.uncheckedTimeout = time.Millisecond
-	h.runReplica(r)
+	h.runInstance(r)
 	within := func(q *approval.Request) { q.RequiredApprovals.Timeout = 24 * time.Hour }
 	theirs := h.createRequest(r, "1", within)
 	own := h.createRequest(r, "2", within, func(q *approval.Request) { q.Requester.User = ops.DbbotUser })
@@ -90,8 +90,8 @@ func TestUncheckableAutomaticRequestIsInvalidatedBeforeExpiry(t *testing.T) {
 // If the approval expires between the check and the start, the request ends with a reason.
 func TestApprovalExpiringAfterCheckInvalidatesRequest(t *testing.T) {
 	h := newEnvironment(t)
-	var r *replica
-	r = h.startReplica(&fakeHandler{check: func(_ context.Context, q approval.Request) error { h.expireApproval(r, q.ID); return nil }})
+	var r *instance
+	r = h.startInstance(&fakeHandler{check: func(_ context.Context, q approval.Request) error { h.expireApproval(r, q.ID); return nil }})
 	got := h.waitForState(r, h.createRequest(r, "1"), approval.Invalidated, approval.Succeeded)
 	if got.State != approval.Invalidated || !strings.Contains(got.StateReason, "could not start in time") {
 		t.Errorf("got %s: %s, want invalidated because it could not start in time", got.State, got.StateReason)
@@ -101,8 +101,8 @@ func TestApprovalExpiringAfterCheckInvalidatesRequest(t *testing.T) {
 // A request whose stored plan differs from the checked one does not run.
 func TestPlanChangedAfterCheckInvalidatesRequest(t *testing.T) {
 	h := newEnvironment(t)
-	var r *replica
-	r = h.startReplica(&fakeHandler{check: func(ctx context.Context, q approval.Request) error {
+	var r *instance
+	r = h.startInstance(&fakeHandler{check: func(ctx context.Context, q approval.Request) error {
 		_, err := r.Store.Pool().Exec(ctx, "UPDATE dbbot.requests SET plan = '{\"pid\":1}' WHERE id = $1", q.ID)
 		return err
 	}})
@@ -117,7 +117,7 @@ func TestPlanChangedAfterCheckInvalidatesRequest(t *testing.T) {
 func TestRequestCanBeWithdrawnWhileCheckIsRetried(t *testing.T) {
 	h := newEnvironment(t)
 	asked := make(chan bool, 100)
-	r := h.startReplica(&fakeHandler{check: func(context.Context, approval.Request) error { asked <- true; return ErrUnchecked }})
+	r := h.startInstance(&fakeHandler{check: func(context.Context, approval.Request) error { asked <- true; return ErrUnchecked }})
 	id := h.createRequest(r, "1")
 	<-asked
 	lee := approval.Voter{ID: ops.PersonID{Team: "T0DEMO", User: "U0ANA"}, Name: "Ana", IsEntitled: true}
@@ -144,7 +144,7 @@ func TestRequestsOnOneDatabaseRunOneAtATime(t *testing.T) {
 		}
 		return d
 	}
-	one, _ := h.startReplica(slow(&fakeHandler{})), h.startReplica(slow(&fakeHandler{}))
+	one, _ := h.startInstance(slow(&fakeHandler{})), h.startInstance(slow(&fakeHandler{}))
 	var ids []approval.RequestID
 	for range 5 {
 		ids = append(ids, h.createRequest(one, "the only one"))
@@ -193,7 +193,7 @@ func TestRequestsOnOneDatabaseRunOneAtATime(t *testing.T) {
 func TestCheckInterruptedByShutdownLeavesRequestApproved(t *testing.T) {
 	h := newEnvironment(t)
 	checking := make(chan bool, 1)
-	r := h.startReplica(&fakeHandler{check: func(ctx context.Context, _ approval.Request) error {
+	r := h.startInstance(&fakeHandler{check: func(ctx context.Context, _ approval.Request) error {
 		checking <- true
 		<-ctx.Done()
 		return &ops.Error{Message: "The database did not answer."}
@@ -206,7 +206,7 @@ func TestCheckInterruptedByShutdownLeavesRequestApproved(t *testing.T) {
 	if got := h.waitForState(r, id, approval.Approved, approval.Invalidated); got.State != approval.Approved {
 		t.Errorf("got %s: %s, want approved", got.State, got.StateReason)
 	}
-	h.waitForState(h.startReplica(&fakeHandler{}), id, approval.Succeeded)
+	h.waitForState(h.startInstance(&fakeHandler{}), id, approval.Succeeded)
 }
 
 // unavailableStore is a store that returns an *ops.Error while away returns true, as the real store does when its database is
@@ -228,9 +228,9 @@ func (u unavailableStore) UpdateRequest(ctx context.Context, id approval.Request
 func TestUnavailableStoreDoesNotInvalidateRequest(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	h := newEnvironment(t)
-	var r *replica
+	var r *instance
 	var checked, over atomic.Bool
-	r = h.newReplica(&fakeHandler{check: func(context.Context, approval.Request) error { checked.Store(true); return nil }}, func(o *Options) {
+	r = h.newInstance(&fakeHandler{check: func(context.Context, approval.Request) error { checked.Store(true); return nil }}, func(o *Options) {
 		o.Store = unavailableStore{o.Store.(*statedb.Store), func() bool {
 			if !checked.Load() || over.Swap(true) {
 				return false
@@ -239,7 +239,7 @@ func TestUnavailableStoreDoesNotInvalidateRequest(t *testing.T) {
 			return true
 		}}
 	})
-	h.runReplica(r)
+	h.runInstance(r)
 	id := h.createRequest(r, "1")
 	if got := h.waitForState(r, id, approval.Succeeded, approval.Invalidated); got.State != approval.Succeeded || !over.Load() {
 		t.Errorf("got %s (%s), outage happened = %v; want succeeded after an outage",

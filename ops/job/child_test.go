@@ -49,7 +49,7 @@ func runChildWorker() int {
 			return d.runUntilCancelled(ctx, r, p)
 		}
 	}
-	r, err := openReplica(ctx, os.Getenv(childURLEnv), slog.New(slog.NewTextHandler(os.Stderr, nil)), d)
+	r, err := openInstance(ctx, os.Getenv(childURLEnv), slog.New(slog.NewTextHandler(os.Stderr, nil)), d)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
@@ -93,7 +93,7 @@ func (e *environment) startWorkerProcess(environment ...string) *workerProcess {
 }
 
 // countWorkers returns the number of living workers.
-func (e *environment) countWorkers(r *replica) (n int) {
+func (e *environment) countWorkers(r *instance) (n int) {
 	e.Helper()
 	if err := r.Store.Pool().QueryRow(e.Context(), "SELECT count(*) "+livingWorkersSQL, int64(ops.WorkerLockClass)).Scan(&n); err != nil {
 		e.Fatal(err)

@@ -10,23 +10,23 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// A second notification, here or at another replica, takes nothing away from a worker that has the request.
+// A second notification, here or at another instance, takes nothing away from a worker that has the request.
 func TestNotificationDoesNotStealClaimedRequest(t *testing.T) {
 	h := newEnvironment(t)
 	checking, release := make(chan bool, 1), make(chan bool)
-	one := h.startReplica(&fakeHandler{check: func(context.Context, approval.Request) error {
+	one := h.startInstance(&fakeHandler{check: func(context.Context, approval.Request) error {
 		checking <- true
 		<-release
 		return nil
 	}})
 	id := h.createRequest(one, "1")
 	<-checking
-	two := h.startReplica(&fakeHandler{})
+	two := h.startInstance(&fakeHandler{})
 	for range 5 {
 		h.notifyWork(one, true, approval.Work{Kind: approval.WorkRunRequest, ID: int64(id)})
 	}
 	received := task{kind: approval.WorkRunRequest, id: int64(id)}
-	h.waitUntil("the other replica has handled the notification", func() bool {
+	h.waitUntil("the other instance has handled the notification", func() bool {
 		two.startTask(received, taskOrigin{})
 		return two.tasks.waitUntilIdle(t.Context())
 	})
@@ -53,11 +53,11 @@ func TestWorkerResumesItsOwnUnfinishedRequest(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			h := newEnvironment(t)
-			r := h.newReplica(&fakeHandler{})
+			r := h.newInstance(&fakeHandler{})
 			id := h.createRequest(r, "1")
 			runTask := task{kind: approval.WorkRunRequest, id: int64(id)}
 			r.tasks.claim(runTask, false)
-			h.runReplica(r)
+			h.runInstance(r)
 			steps := []approval.TransitionFunc{func(q approval.Request, now time.Time) (approval.Transition, error) {
 				return q.Claim(r.WorkerID(), now)
 			}}
@@ -100,7 +100,7 @@ func (t takeoverStore) UpdateRequest(ctx context.Context, id approval.RequestID,
 func TestRunDoesNotBeginAfterTakeover(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	h := newEnvironment(t)
-	r := h.startReplica(&fakeHandler{}, func(o *Options) { o.Store = takeoverStore{o.Store.(*statedb.Store)} })
+	r := h.startInstance(&fakeHandler{}, func(o *Options) { o.Store = takeoverStore{o.Store.(*statedb.Store)} })
 	id := h.createRequest(r, "1")
 	got := h.waitForState(r, id, approval.Succeeded, approval.Failed)
 	if got.State != approval.Failed || got.Fence != 3 || len(h.listEffects(r, id)) != 0 {

@@ -47,7 +47,7 @@ func TestRequestOfKilledWorkerGetsTrueFinalStateWithoutSecondRun(t *testing.T) {
 	for n := range crashDatabaseCount {
 		t.Run(fmt.Sprint("environment ", n+1), func(t *testing.T) {
 			h := newEnvironment(t)
-			two := h.startReplica(&fakeHandler{})
+			two := h.startInstance(&fakeHandler{})
 			for i := n; i < len(crashPointCases)**killsPerCrashPoint; i += crashDatabaseCount {
 				tt := crashPointCases[i%len(crashPointCases)]
 				id, killed := h.requestUntilWorkerKilled(two, tt.step)
@@ -74,7 +74,7 @@ const crashDatabaseCount = 3
 
 // requestUntilWorkerKilled starts a worker process that kills itself at a crash point, and creates requests until the process has
 // claimed one.
-func (e *environment) requestUntilWorkerKilled(other *replica, step string) (id approval.RequestID, at time.Time) {
+func (e *environment) requestUntilWorkerKilled(other *instance, step string) (id approval.RequestID, at time.Time) {
 	e.Helper()
 	p := e.startWorkerProcess(childCrashPointEnv+"="+step, childSignalEnv+"=kill")
 	e.waitUntil("the worker process lives", func() bool { return e.countWorkers(other) == 2 })
@@ -109,12 +109,12 @@ func TestSuspendedWorkerWritesNothingAfterTakeover(t *testing.T) {
 	for _, step := range []string{"claimed", "started", "running", "ran"} {
 		t.Run(step, func(t *testing.T) {
 			h := newEnvironment(t)
-			two := h.newReplica(&fakeHandler{}) // does not run yet, so that the process certainly gets the request
+			two := h.newInstance(&fakeHandler{}) // does not run yet, so that the process certainly gets the request
 			p := h.startWorkerProcess(childCrashPointEnv+"="+step, childSignalEnv+"=stop")
 			h.waitUntil("the worker process lives", func() bool { return h.countWorkers(two) == 1 })
 			id := h.createRequest(two, "1")
 			h.waitUntil("the worker process is frozen", func() bool { return isSuspended(p.Process.Pid) })
-			h.runReplica(two)
+			h.runInstance(two)
 			r := h.waitForState(two, id, approval.Succeeded, approval.Failed, approval.Interrupted)
 			if r.WorkerID != two.WorkerID() {
 				t.Fatalf("%s by worker %d, want worker %d", r.State, r.WorkerID, two.WorkerID())

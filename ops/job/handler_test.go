@@ -12,7 +12,7 @@ import (
 
 // fakeHandler is a chat with one command, which writes a row into the table effects. Tests can replace each part.
 type fakeHandler struct {
-	queue   *replica
+	queue   *instance
 	check   func(context.Context, approval.Request) error
 	run     func(context.Context, approval.Request, func(string, int64, int64)) RunResult
 	inspect func(context.Context, approval.Request) RunResult

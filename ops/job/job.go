@@ -1,6 +1,6 @@
 // Package job runs each approved request once. It also does all other work that waits, repeats or is retried: expiry,
 // reminders and messages. dbbot's own tables say what is to be done, so there is no separate queue that could disagree
-// with them. A notification tells all replicas about new work at once (tasks.go), and each replica searches regularly
+// with them. A notification tells all instances about new work at once (tasks.go), and each instance searches regularly
 // for orphaned work (orphaned.go). A session advisory lock on a direct connection shows that a worker lives (lease.go).
 // The fence number of a request ensures that it runs at most once (run_request.go). Read queue.go first.
 package job
@@ -75,11 +75,11 @@ type Options struct {
 	Host, Version string
 	// GracePeriod is how long runs may continue after the program was told to stop.
 	GracePeriod time.Duration
-	// MakeCheckpoint is called by one replica in every CheckpointInterval, counted in UTC from midnight. If the
+	// MakeCheckpoint is called by one instance in every CheckpointInterval, counted in UTC from midnight. If the
 	// interval is zero, it is never called.
 	MakeCheckpoint     func(context.Context) error
 	CheckpointInterval time.Duration
-	// RunEveryMinute is called by one replica at the beginning of every minute, and when the program starts, because
+	// RunEveryMinute is called by one instance at the beginning of every minute, and when the program starts, because
 	// scheduled work may be due. After an error the queue calls it again a minute later. If it is nil, it is never
 	// called.
 	RunEveryMinute func(context.Context) error

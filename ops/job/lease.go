@@ -170,7 +170,7 @@ func (l *lease) lockAndListen(ctx context.Context, conn *pgx.Conn, worker int64)
 }
 
 // isPreferredWorker reports whether this worker starts a task at once that all workers were notified of. The others wait a
-// moment (otherReplicaDelay).
+// moment (otherInstanceDelay).
 func (l *lease) isPreferredWorker(taskID int64) bool {
 	workers := max(l.workerCount.Load(), 1)
 	return taskID%workers == l.olderWorkerCount.Load()%workers
@@ -217,8 +217,8 @@ func (l *lease) renew(ctx context.Context, conn *pgx.Conn, worker int64) error {
 const livingWorkersSQL = `FROM pg_catalog.pg_locks l WHERE l.locktype = 'advisory' AND l.classid = $1 AND l.objsubid = 2 AND l.granted
 AND l.database = (SELECT oid FROM pg_catalog.pg_database WHERE datname = pg_catalog.current_database())`
 
-// CountReplicas returns the number of replicas at the last renewal of the lease, including this one.
-func (q *Queue) CountReplicas() (int, error) {
+// CountInstances returns the number of instances at the last renewal of the lease, including this one.
+func (q *Queue) CountInstances() (int, error) {
 	_, err := q.lease.heldContext()
 	return int(q.lease.workerCount.Load()), err
 }
@@ -255,7 +255,7 @@ OR EXISTS (SELECT FROM dbbot.messages WHERE sent < wanted AND NOT lost) OR EXIST
 	err := conn.SendBatch(ctx, &batch).Close()
 	_, isServerError := errors.AsType[*pgconn.PgError](err)
 	if isServerError && !conn.IsClosed() {
-		err = nil // The role of another replica may not allow this one to end its session.
+		err = nil // The role of another instance may not allow this one to end its session.
 	}
 	l.workerCount.Store(workerCount)
 	l.olderWorkerCount.Store(olderCount)

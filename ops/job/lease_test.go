@@ -22,7 +22,7 @@ import (
 )
 
 // listLockSessions returns the server processes that hold a worker's lock.
-func (e *environment) listLockSessions(r *replica, worker int64) (pids []int) {
+func (e *environment) listLockSessions(r *instance, worker int64) (pids []int) {
 	e.Helper()
 	rows, err := r.Store.Pool().Query(e.Context(), "SELECT l.pid "+livingWorkersSQL+" AND l.objid = $2",
 		int64(ops.WorkerLockClass), worker)
@@ -49,12 +49,12 @@ func TestRunSurvivesBriefLossOfWorkerLock(t *testing.T) {
 		}
 		return d.writeEffect(ctx, r)
 	}
-	one, two := h.newReplica(d), h.newReplica(&fakeHandler{})
+	one, two := h.newInstance(d), h.newInstance(&fakeHandler{})
 	one.timings.leaseTTL, one.timings.renewInterval, two.timings.absentTimeout = time.Minute, time.Second, time.Minute // long enough for a slow machine
-	h.runReplica(one)
+	h.runInstance(one)
 	id := h.createRequest(one, "1")
 	<-runs
-	h.runReplica(two)
+	h.runInstance(two)
 	before := h.listLockSessions(one, one.WorkerID())
 	if _, err := one.Store.Pool().Exec(t.Context(), "SELECT pg_terminate_backend($1)", before[0]); err != nil {
 		t.Fatal(err)
@@ -88,11 +88,11 @@ func TestLosingStateDatabaseCancelsRunBeforeTakeover(t *testing.T) {
 				cause <- context.Cause(ctx)
 				return RunResult{State: approval.Succeeded, Why: "so it believes"}
 			}}
-			one := h.startReplicaAt(proxy.URL, d)
+			one := h.startInstanceAt(proxy.URL, d)
 			id := h.createRequest(one, "1")
 			<-runs
 			var early atomic.Bool
-			two := h.startReplica(&fakeHandler{inspect: func(context.Context, approval.Request) RunResult {
+			two := h.startInstance(&fakeHandler{inspect: func(context.Context, approval.Request) RunResult {
 				early.Store(!isCancelled.Load())
 				return RunResult{State: approval.Failed, Why: "It did not happen."}
 			}})
@@ -117,7 +117,7 @@ func TestLosingStateDatabaseCancelsRunBeforeTakeover(t *testing.T) {
 func TestWorkerLeaseRejectsDirectURLOfAnotherDatabase(t *testing.T) {
 	h := newEnvironment(t)
 	elsewhere := clustertest.NewDatabase(t)
-	r := h.newReplica(&fakeHandler{}, func(o *Options) { o.DirectURL = ops.Secret(elsewhere) })
+	r := h.newInstance(&fakeHandler{}, func(o *Options) { o.DirectURL = ops.Secret(elsewhere) })
 	if err := r.registerWorker(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -137,7 +137,7 @@ func TestWorkerLeaseIgnoresOwnersSearchPath(t *testing.T) {
 	clustertest.Exec(t, h.url, "CREATE SCHEMA lure",
 		"CREATE FUNCTION lure.set_config(text, text, boolean) RETURNS text LANGUAGE plpgsql AS 'BEGIN RAISE EXCEPTION ''it was run''; END'",
 		"DO $$ BEGIN EXECUTE format('ALTER DATABASE %I SET search_path = lure, pg_catalog', current_database()); END $$")
-	r := h.newReplica(&fakeHandler{})
+	r := h.newInstance(&fakeHandler{})
 	if err := r.registerWorker(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -151,7 +151,7 @@ func TestWorkerLeaseIgnoresOwnersSearchPath(t *testing.T) {
 // An older session of the same worker, which the server still believes to be connected, is ended.
 func TestAcquireLeaseEndsStaleSessionOfSameWorker(t *testing.T) {
 	h := newEnvironment(t)
-	r := h.newReplica(&fakeHandler{})
+	r := h.newInstance(&fakeHandler{})
 	if err := r.registerWorker(t.Context()); err != nil {
 		t.Fatal(err)
 	}

@@ -68,7 +68,7 @@ func newEnvironment(t *testing.T) *environment {
 // stateTemplate has dbbot's own tables, and the table effects, into which the requests of the tests write.
 var stateTemplate = clustertest.Template{Fill: func(tb testing.TB, databaseURL string) {
 	clustertest.Exec(tb, databaseURL, "CREATE TABLE effects (request bigint NOT NULL, worker bigint NOT NULL, at timestamptz NOT NULL DEFAULT clock_timestamp())")
-	r, err := openReplica(tb.Context(), databaseURL, slog.New(slog.DiscardHandler), &fakeHandler{})
+	r, err := openInstance(tb.Context(), databaseURL, slog.New(slog.DiscardHandler), &fakeHandler{})
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -81,24 +81,24 @@ func testLog(t *testing.T) *slog.Logger {
 	return slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: level}))
 }
 
-// replica is a queue with its store, like one process of dbbot, but in this process.
-type replica struct {
+// instance is a queue with its store, like one process of dbbot, but in this process.
+type instance struct {
 	*Queue
 	Store       *statedb.Store
 	fakeHandler *fakeHandler
-	stop        func() error // stops the replica as SIGTERM does, and returns the error of Run
+	stop        func() error // stops the instance as SIGTERM does, and returns the error of Run
 }
 
-// newReplica creates a replica that does not run yet.
-func (e *environment) newReplica(d *fakeHandler, change ...func(*Options)) *replica {
+// newInstance creates an instance that does not run yet.
+func (e *environment) newInstance(d *fakeHandler, change ...func(*Options)) *instance {
 	e.Helper()
-	return e.newReplicaAt(e.url, d, change...)
+	return e.newInstanceAt(e.url, d, change...)
 }
 
-// newReplicaAt is open with another URL for the same database, such as that of a proxy.
-func (e *environment) newReplicaAt(url string, d *fakeHandler, change ...func(*Options)) *replica {
+// newInstanceAt is open with another URL for the same database, such as that of a proxy.
+func (e *environment) newInstanceAt(url string, d *fakeHandler, change ...func(*Options)) *instance {
 	e.Helper()
-	r, err := openReplica(e.Context(), url, e.log, d, change...)
+	r, err := openInstance(e.Context(), url, e.log, d, change...)
 	if err != nil {
 		e.Fatal(err)
 	}
@@ -107,8 +107,8 @@ func (e *environment) newReplicaAt(url string, d *fakeHandler, change ...func(*O
 	return r
 }
 
-func openReplica(ctx context.Context, url string, log *slog.Logger, d *fakeHandler, change ...func(*Options)) (*replica, error) {
-	r := &replica{fakeHandler: d}
+func openInstance(ctx context.Context, url string, log *slog.Logger, d *fakeHandler, change ...func(*Options)) (*instance, error) {
+	r := &instance{fakeHandler: d}
 	key, err := audit.NewKey(ops.Secret(strings.Repeat("0123456789abcdef", 4)))
 	if err != nil {
 		return nil, err
@@ -135,30 +135,30 @@ func openReplica(ctx context.Context, url string, log *slog.Logger, d *fakeHandl
 	return r, nil
 }
 
-// startReplica runs a replica until the test ends or calls stop.
-func (e *environment) startReplica(d *fakeHandler, change ...func(*Options)) *replica {
+// startInstance runs an instance until the test ends or calls stop.
+func (e *environment) startInstance(d *fakeHandler, change ...func(*Options)) *instance {
 	e.Helper()
-	return e.startReplicaAt(e.url, d, change...)
+	return e.startInstanceAt(e.url, d, change...)
 }
 
-func (e *environment) startReplicaAt(url string, d *fakeHandler, change ...func(*Options)) *replica {
+func (e *environment) startInstanceAt(url string, d *fakeHandler, change ...func(*Options)) *instance {
 	e.Helper()
-	r := e.newReplicaAt(url, d, change...)
-	e.runReplica(r)
+	r := e.newInstanceAt(url, d, change...)
+	e.runInstance(r)
 	return r
 }
 
-func (e *environment) runReplica(r *replica) {
+func (e *environment) runInstance(r *instance) {
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() { ended <- r.Run(ctx) }()
 	r.stop = sync.OnceValue(func() error { cancel(); return <-ended })
 	e.Cleanup(func() { _ = r.stop() }) // a test that needs the error calls stop itself
-	e.waitUntil("the replica holds its lease", func() bool { _, err := r.lease.heldContext(); return err == nil })
+	e.waitUntil("the instance holds its lease", func() bool { _, err := r.lease.heldContext(); return err == nil })
 }
 
 // createRequest creates a request that needs no approval, on the server with the given name.
-func (e *environment) createRequest(r *replica, server string, change ...func(*approval.Request)) approval.RequestID {
+func (e *environment) createRequest(r *instance, server string, change ...func(*approval.Request)) approval.RequestID {
 	e.Helper()
 	draft := newDraft(server)
 	for _, c := range change {
@@ -190,7 +190,7 @@ func newDraft(server string) approval.Request {
 }
 
 // waitForState waits until a request is in one of the states.
-func (e *environment) waitForState(r *replica, id approval.RequestID, states ...approval.State) (found approval.Request) {
+func (e *environment) waitForState(r *instance, id approval.RequestID, states ...approval.State) (found approval.Request) {
 	e.Helper()
 	e.waitUntil(fmt.Sprintf("%s is %v", id, states), func() (ok bool) {
 		var err error
@@ -219,7 +219,7 @@ func (e *environment) waitUntil(what string, condition func() bool) {
 }
 
 // listEffects returns the workers that really ran a request, in order.
-func (e *environment) listEffects(r *replica, id approval.RequestID) (workers []int64) {
+func (e *environment) listEffects(r *instance, id approval.RequestID) (workers []int64) {
 	e.Helper()
 	rows, err := r.Store.Pool().Query(e.Context(), "SELECT worker FROM public.effects WHERE request = $1 ORDER BY at", id)
 	if err == nil {

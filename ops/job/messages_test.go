@@ -13,8 +13,8 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// notifyWork notifies all replicas of work in a transaction, which it commits if keep is true.
-func (e *environment) notifyWork(r *replica, commit bool, work ...approval.Work) {
+// notifyWork notifies all instances of work in a transaction, which it commits if keep is true.
+func (e *environment) notifyWork(r *instance, commit bool, work ...approval.Work) {
 	e.Helper()
 	tx, err := r.Store.Pool().Begin(e.Context())
 	for _, w := range work {
@@ -39,7 +39,7 @@ func (e *environment) notifyWork(r *replica, commit bool, work ...approval.Work)
 func TestUnknownWorkNotificationIsIgnored(t *testing.T) {
 	h := newEnvironment(t)
 	var delivered atomic.Int64
-	r := h.startReplica(&fakeHandler{deliver: func(_ context.Context, id int64) (time.Duration, error) { delivered.Add(id); return 0, nil }})
+	r := h.startInstance(&fakeHandler{deliver: func(_ context.Context, id int64) (time.Duration, error) { delivered.Add(id); return 0, nil }})
 	h.notifyWork(r, false, approval.Work{Kind: approval.WorkDeliverMessage, ID: 100})
 	h.notifyWork(r, true, approval.Work{Kind: "dance", ID: 7}, approval.Work{},
 		approval.Work{Kind: approval.WorkDeliverMessage, ID: 1})
@@ -50,7 +50,7 @@ func TestUnknownWorkNotificationIsIgnored(t *testing.T) {
 func TestPostponedAndFailedMessagesAreRetried(t *testing.T) {
 	h := newEnvironment(t)
 	var paused, failed, panicked atomic.Int64
-	r := h.startReplica(&fakeHandler{deliver: func(_ context.Context, id int64) (time.Duration, error) {
+	r := h.startInstance(&fakeHandler{deliver: func(_ context.Context, id int64) (time.Duration, error) {
 		switch {
 		case id == 1 && paused.Add(1) < 3:
 			return time.Millisecond, nil
@@ -70,7 +70,7 @@ func TestPostponedAndFailedMessagesAreRetried(t *testing.T) {
 func TestPendingRequestGetsReminderThenExpires(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	h := newEnvironment(t)
-	r := h.startReplica(&fakeHandler{})
+	r := h.startInstance(&fakeHandler{})
 	soon := func(r *approval.Request) {
 		r.RequiredApprovals = approval.RequiredApprovals{Groups: []string{"leads"}, Count: 1, Timeout: 3 * time.Second}
 	}
@@ -92,7 +92,7 @@ func TestPendingRequestGetsReminderThenExpires(t *testing.T) {
 func TestChangedMessageSkipsRetryDelay(t *testing.T) {
 	h := newEnvironment(t)
 	var sent atomic.Int64
-	r := h.startReplica(&fakeHandler{deliver: func(context.Context, int64) (time.Duration, error) {
+	r := h.startInstance(&fakeHandler{deliver: func(context.Context, int64) (time.Duration, error) {
 		if sent.Add(1) == 1 {
 			return time.Hour, nil
 		}
@@ -109,7 +109,7 @@ func TestChangedMessageSkipsRetryDelay(t *testing.T) {
 func TestOrphanedRequestsMessagesAndCommandsAreResumed(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	h := newEnvironment(t)
-	before := h.newReplica(&fakeHandler{})
+	before := h.newInstance(&fakeHandler{})
 	if err := before.registerWorker(t.Context()); err != nil { // this process ends after it has received a command
 		t.Fatal(err)
 	}
@@ -126,7 +126,7 @@ func TestOrphanedRequestsMessagesAndCommandsAreResumed(t *testing.T) {
 		_, _, _, err := d.queue.Store.LeaseMessage(ctx, message, time.Minute)
 		return 0, err
 	}
-	r := h.startReplica(d)
+	r := h.startInstance(d)
 	h.waitForState(r, id, approval.Succeeded)
 	h.waitUntil("the command's author is notified and the card is sent", func() bool {
 		d.mu.Lock()
@@ -140,7 +140,7 @@ func TestHomeTabRedrawsAreCoalesced(t *testing.T) {
 	h := newEnvironment(t)
 	var changes, drawn, seen atomic.Int64
 	release := make(chan bool)
-	r := h.startReplica(&fakeHandler{redraw: func(context.Context) (time.Duration, error) {
+	r := h.startInstance(&fakeHandler{redraw: func(context.Context) (time.Duration, error) {
 		seen.Store(changes.Load())
 		drawn.Add(1)
 		<-release

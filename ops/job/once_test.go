@@ -8,15 +8,15 @@ import (
 	"github.com/dbbot/dbbot/ops/approval"
 )
 
-// With two replicas and many concurrent requests, each request runs exactly once.
-func TestEachRequestRunsOnceAcrossTwoReplicas(t *testing.T) {
+// With two instances and many concurrent requests, each request runs exactly once.
+func TestEachRequestRunsOnceAcrossTwoInstances(t *testing.T) {
 	h := newEnvironment(t)
-	one, two := h.startReplica(&fakeHandler{}), h.startReplica(&fakeHandler{})
+	one, two := h.startInstance(&fakeHandler{}), h.startInstance(&fakeHandler{})
 	const many = 30
 	ids := make([]approval.RequestID, many)
 	var asking sync.WaitGroup
 	for i := range ids {
-		asking.Go(func() { ids[i] = h.createRequest([]*replica{one, two}[i%2], fmt.Sprint(i%10)) })
+		asking.Go(func() { ids[i] = h.createRequest([]*instance{one, two}[i%2], fmt.Sprint(i%10)) })
 	}
 	asking.Wait()
 	by := map[int64]int{}
@@ -30,6 +30,6 @@ func TestEachRequestRunsOnceAcrossTwoReplicas(t *testing.T) {
 		by[done[0]]++
 	}
 	if by[one.WorkerID()] == 0 || by[two.WorkerID()] == 0 {
-		t.Errorf("runs by worker = %v, want runs on both replicas", by)
+		t.Errorf("runs by worker = %v, want runs on both instances", by)
 	}
 }

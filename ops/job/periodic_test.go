@@ -12,9 +12,9 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// One of two replicas runs the periodic tasks, at once after its start. A replica that starts later does not repeat
+// One of two instances runs the periodic tasks, at once after its start. An instance that starts later does not repeat
 // them in the same period.
-func TestPeriodicTasksRunOncePerPeriodAcrossReplicas(t *testing.T) {
+func TestPeriodicTasksRunOncePerPeriodAcrossInstances(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	h := newEnvironment(t)
 	var checkpoints, prunings atomic.Int64
@@ -22,13 +22,13 @@ func TestPeriodicTasksRunOncePerPeriodAcrossReplicas(t *testing.T) {
 		o.MakeCheckpoint, o.CheckpointInterval = func(context.Context) error { checkpoints.Add(1); return nil }, 24*time.Hour
 		o.Store = pruneCountingStore{o.Store.(*statedb.Store), &prunings}
 	}
-	one := h.startReplica(&fakeHandler{}, daily)
-	two := h.startReplica(&fakeHandler{}, daily)
-	h.waitUntil("both replicas are idle and one has run the tasks", func() bool {
+	one := h.startInstance(&fakeHandler{}, daily)
+	two := h.startInstance(&fakeHandler{}, daily)
+	h.waitUntil("both instances are idle and one has run the tasks", func() bool {
 		return checkpoints.Load() == 1 && prunings.Load() == 1 && one.tasks.waitUntilIdle(t.Context()) &&
 			two.tasks.waitUntilIdle(t.Context())
 	})
-	if err := h.startReplica(&fakeHandler{}, daily).runDuePeriodicTasks(t.Context()); err != nil ||
+	if err := h.startInstance(&fakeHandler{}, daily).runDuePeriodicTasks(t.Context()); err != nil ||
 		checkpoints.Load() != 1 || prunings.Load() != 1 {
 		t.Errorf("%d checkpoints, %d prunings, %v; want one of each", checkpoints.Load(), prunings.Load(), err)
 	}
@@ -45,11 +45,11 @@ func (p pruneCountingStore) Prune(ctx context.Context) error {
 	return p.Store.Prune(ctx)
 }
 
-// A task that failed, or whose replica ended, can be claimed again two minutes later. A finished task waits for its
+// A task that failed, or whose instance ended, can be claimed again two minutes later. A finished task waits for its
 // next period.
 func TestUnfinishedPeriodicTaskCanBeReclaimed(t *testing.T) {
 	h := newEnvironment(t)
-	s := h.newReplica(&fakeHandler{}).Store
+	s := h.newInstance(&fakeHandler{}).Store
 	began := time.Now().Truncate(time.Hour)
 	take := func(at time.Time) []string {
 		mine, err := s.ClaimPeriodicTasks(t.Context(), []string{"b", "a"}, []time.Time{at, at})
@@ -80,7 +80,7 @@ func TestUnfinishedPeriodicTaskCanBeReclaimed(t *testing.T) {
 func TestFailedMinuteTaskRunsAgainNextMinute(t *testing.T) {
 	h := newEnvironment(t)
 	var ticks atomic.Int64
-	r := h.startReplica(&fakeHandler{}, func(o *Options) {
+	r := h.startInstance(&fakeHandler{}, func(o *Options) {
 		o.RunEveryMinute = func(context.Context) error { ticks.Add(1); return errors.New("the store hangs") }
 	})
 	h.waitUntil("the task has run", func() bool { return ticks.Load() > 0 })

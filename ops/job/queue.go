@@ -164,7 +164,7 @@ func (q *Queue) waitForRuns(ctx context.Context, timeout time.Duration) bool {
 const drainInterval = 50 * time.Millisecond
 
 // waitUntilMessagesSent waits until all due messages are sent, so that people do not read "running" until dbbot starts again.
-// It leaves messages that are due later, or that must be retried, to other replicas.
+// It leaves messages that are due later, or that must be retried, to other instances.
 func (q *Queue) waitUntilMessagesSent(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
 	defer cancel()

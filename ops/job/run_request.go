@@ -24,7 +24,7 @@ var (
 func (q *Queue) runRequest(t task, isOrphaned bool) {
 	lease, err := q.lease.heldContext()
 	if err != nil || q.acceptCtx.Err() != nil {
-		return // a later search, or another replica, finds the request
+		return // a later search, or another instance, finds the request
 	}
 	ctx, cancel := mergeContexts(lease, q.acceptCtx)
 	defer cancel()

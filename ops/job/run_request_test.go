@@ -17,7 +17,7 @@ import (
 )
 
 // requestCancellation requests the cancellation of a run, as the Cancel button does.
-func (e *environment) requestCancellation(r *replica, id approval.RequestID) {
+func (e *environment) requestCancellation(r *instance, id approval.RequestID) {
 	e.Helper()
 	ana := approval.Voter{ID: ops.PersonID{Team: "T0DEMO", User: "U0ANA"}, Name: "Ana", IsEntitled: true}
 	if _, err := r.Store.UpdateRequest(e.Context(), id, func(r approval.Request, now time.Time) (approval.Transition, error) {
@@ -40,7 +40,7 @@ func TestCancellationReachesRunWithItsCause(t *testing.T) {
 				defer func() { received <- time.Now() }()
 				return d.runUntilCancelled(ctx, r, p)
 			}
-			r := h.newReplica(d)
+			r := h.newInstance(d)
 			if dropsNotice {
 				r.lease.onNotification = func(n *pgconn.Notification) {
 					if n.Channel != cancelChannel {
@@ -50,10 +50,10 @@ func TestCancellationReachesRunWithItsCause(t *testing.T) {
 			} else {
 				r.timings.reportInterval = time.Hour
 			}
-			h.runReplica(r)
+			h.runInstance(r)
 			id := h.createRequest(r, "1")
 			<-runs
-			elsewhere := h.newReplica(&fakeHandler{}) // another replica handles the button
+			elsewhere := h.newInstance(&fakeHandler{}) // another instance handles the button
 			pressed := time.Now()
 			h.requestCancellation(elsewhere, id)
 			got := h.waitForState(r, id, approval.Cancelled, approval.Failed)
@@ -69,7 +69,7 @@ func TestCancellationReachesRunWithItsCause(t *testing.T) {
 func TestLatestProgressOfRunIsStored(t *testing.T) {
 	h := newEnvironment(t)
 	done := make(chan bool)
-	r := h.startReplica(&fakeHandler{run: func(_ context.Context, _ approval.Request, progress func(string, int64, int64)) RunResult {
+	r := h.startInstance(&fakeHandler{run: func(_ context.Context, _ approval.Request, progress func(string, int64, int64)) RunResult {
 		for i := range int64(1000) {
 			progress("copying", i+1, 1000)
 		}
@@ -108,7 +108,7 @@ func TestPanickingRunIsInspectedForItsResult(t *testing.T) {
 		return d.inspectEffect(ctx, r)
 	}
 	h := newEnvironment(t)
-	r := h.startReplica(d)
+	r := h.startInstance(d)
 	for name, tt := range cases {
 		got := h.waitForState(r, h.createRequest(r, name), approval.Succeeded, approval.Failed, approval.Interrupted)
 		if got.State != tt.state || !strings.HasPrefix(got.StateReason, tt.wantReason) ||
@@ -179,7 +179,7 @@ func TestRequestRunsOnceDespiteLostStoreReplies(t *testing.T) {
 			h := newEnvironment(t)
 			d := &fakeHandler{}
 			seen := map[approval.State]bool{}
-			r := h.startReplica(d, func(o *Options) {
+			r := h.startInstance(d, func(o *Options) {
 				o.Store = flakyStore{o.Store.(*statedb.Store), func(r approval.Request, is bool) bool {
 					first := is == before && !seen[r.State]
 					seen[r.State] = seen[r.State] || first
@@ -206,7 +206,7 @@ func TestRequestRunsOnceDespiteLostStoreReplies(t *testing.T) {
 // If the store refuses a result with its outcome, the result is stored without it.
 func TestRunResultIsStoredWithoutOutcomeIfStoreRejectsOutcome(t *testing.T) {
 	h := newEnvironment(t)
-	r := h.startReplica(&fakeHandler{}, func(o *Options) { o.Store = outcomeRejectingStore{o.Store.(*statedb.Store), new(atomic.Int64)} })
+	r := h.startInstance(&fakeHandler{}, func(o *Options) { o.Store = outcomeRejectingStore{o.Store.(*statedb.Store), new(atomic.Int64)} })
 	got := h.waitForState(r, h.createRequest(r, "1"), approval.Succeeded)
 	if len(got.OutcomeView) != 0 {
 		t.Errorf("outcome = %s, want none", got.OutcomeView)

@@ -54,7 +54,7 @@ func TestRunIsCancelledIfFirstProgressReportKeepsFailing(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	h := newEnvironment(t)
 	disk, change := newFullDiskStore(true, false)
-	r := h.startReplica(&fakeHandler{}, change)
+	r := h.startInstance(&fakeHandler{}, change)
 	id := h.createRequest(r, "1")
 	got := h.waitForState(r, id, approval.Cancelled, approval.Succeeded)
 	disk.failsReports.Store(false)
@@ -69,7 +69,7 @@ func TestRequestIsRecheckedAfterFailedStart(t *testing.T) {
 	h := newEnvironment(t)
 	var checks atomic.Int64
 	disk, change := newFullDiskStore(false, false)
-	r := h.startReplica(&fakeHandler{check: func(context.Context, approval.Request) error {
+	r := h.startInstance(&fakeHandler{check: func(context.Context, approval.Request) error {
 		disk.failsStarts.Store(checks.Add(1) == 1)
 		return nil
 	}}, change)
@@ -89,7 +89,7 @@ func TestRepeatedCheckFailureIsAuditedOnce(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	h := newEnvironment(t)
 	var checks atomic.Int64
-	r := h.startReplica(&fakeHandler{check: func(context.Context, approval.Request) error {
+	r := h.startInstance(&fakeHandler{check: func(context.Context, approval.Request) error {
 		if checks.Add(1) < 3 {
 			return errors.Join(ErrUnchecked, errors.New("no word from postgres://bot:hunter2@db/orders"))
 		}
@@ -127,7 +127,7 @@ func TestDuplicateNotificationDoesNotReclaimRunningRequest(t *testing.T) {
 		return 0, nil
 	}}
 	d.run = d.runUntilCancelled
-	r := h.startReplica(d)
+	r := h.startInstance(d)
 	id := h.createRequest(r, "1")
 	h.waitUntil("it runs", func() bool { return r.tasks.cancelFunc(task{kind: approval.WorkRunRequest, id: int64(id)}) != nil })
 	h.notifyWork(r, true, approval.Work{Kind: approval.WorkRunRequest, ID: int64(id)})
@@ -147,11 +147,11 @@ func TestDuplicateNotificationDoesNotReclaimRunningRequest(t *testing.T) {
 	h.waitUntil("the task is released", func() bool { return !r.tasks.has(runTask) })
 }
 
-// startStalledRun creates a replica that has started a request and does nothing more. It counts as alive until the test closes
+// startStalledRun creates an instance that has started a request and does nothing more. It counts as alive until the test closes
 // the lease connection.
-func (e *environment) startStalledRun(server string) (r *replica, lease *pgx.Conn, id approval.RequestID) {
+func (e *environment) startStalledRun(server string) (r *instance, lease *pgx.Conn, id approval.RequestID) {
 	e.Helper()
-	r = e.newReplica(&fakeHandler{})
+	r = e.newInstance(&fakeHandler{})
 	if err := r.registerWorker(e.Context()); err != nil {
 		e.Fatal(err)
 	}
@@ -186,7 +186,7 @@ func TestHangingDeliveriesDoNotDelayTakeover(t *testing.T) {
 	release := make(chan bool)
 	defer close(release)
 	var hanging atomic.Int64
-	h.startReplica(&fakeHandler{deliver: func(context.Context, int64) (time.Duration, error) {
+	h.startInstance(&fakeHandler{deliver: func(context.Context, int64) (time.Duration, error) {
 		hanging.Add(1)
 		<-release
 		return 0, nil
@@ -211,7 +211,7 @@ func TestFullRunSlotsDelayNeitherTerminateNorTakeover(t *testing.T) {
 		hanging.Add(1)
 		return d.runUntilCancelled(ctx, r, progress)
 	}
-	r := h.startReplica(d)
+	r := h.startInstance(d)
 	for n := range maxParallelRuns + 1 {
 		h.createRequest(r, fmt.Sprint("server ", n))
 	}

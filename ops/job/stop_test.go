@@ -25,7 +25,7 @@ func TestShutdownLetsRunFinishWithinGracePeriod(t *testing.T) {
 		<-release
 		return d.writeEffect(ctx, r)
 	}
-	r := h.startReplica(d, withGracePeriod(testTimeout))
+	r := h.startInstance(d, withGracePeriod(testTimeout))
 	id := h.createRequest(r, "1")
 	<-runs
 	ended := make(chan error)
@@ -42,7 +42,7 @@ func TestShutdownLetsRunFinishWithinGracePeriod(t *testing.T) {
 	if got := h.waitForState(r, next, approval.Approved, approval.Succeeded); got.State != approval.Approved || got.WorkerID != 0 {
 		t.Errorf("request created during shutdown is %s by worker %d, want approved and unclaimed", got.State, got.WorkerID)
 	}
-	two := h.startReplica(&fakeHandler{}) // runs the remaining request
+	two := h.startInstance(&fakeHandler{}) // runs the remaining request
 	h.waitForState(two, next, approval.Succeeded)
 }
 
@@ -55,7 +55,7 @@ func TestShutdownCancelsRunAfterGracePeriod(t *testing.T) {
 		runs <- true
 		return d.runUntilCancelled(ctx, r, p)
 	}
-	r := h.startReplica(d, withGracePeriod(0))
+	r := h.startInstance(d, withGracePeriod(0))
 	id := h.createRequest(r, "1")
 	<-runs
 	if err := r.stop(); err != nil {
@@ -78,7 +78,7 @@ func TestShutdownAbandonsRunThatIgnoresCancellation(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	h := newEnvironment(t)
 	runs, release := make(chan bool, 1), make(chan bool)
-	r := h.startReplica(&fakeHandler{run: func(context.Context, approval.Request, func(string, int64, int64)) RunResult {
+	r := h.startInstance(&fakeHandler{run: func(context.Context, approval.Request, func(string, int64, int64)) RunResult {
 		runs <- true
 		<-release
 		return RunResult{State: approval.Succeeded}
@@ -88,7 +88,7 @@ func TestShutdownAbandonsRunThatIgnoresCancellation(t *testing.T) {
 	if err := r.stop(); !errors.Is(err, errStillRunning) {
 		t.Errorf("got %v, want errStillRunning", err)
 	}
-	two := h.startReplica(&fakeHandler{})
+	two := h.startInstance(&fakeHandler{})
 	if got := h.waitForState(two, id, approval.Failed, approval.Succeeded); got.StateReason != "It did not happen." {
 		t.Errorf("got %s: %s, want the result of the inspection", got.State, got.StateReason)
 	}
@@ -108,7 +108,7 @@ func TestSecondSIGTERMExitsAndNextWorkerRecoversRequest(t *testing.T) {
 	for _, signals := range []int{1, 2} {
 		t.Run(map[int]string{1: "one", 2: "two"}[signals], func(t *testing.T) {
 			h := newEnvironment(t)
-			two := h.newReplica(&fakeHandler{})
+			two := h.newInstance(&fakeHandler{})
 			p := h.startWorkerProcess(childHangsEnv + "=yes")
 			id := h.createRequest(two, "1")
 			stdout := bufio.NewReader(p.stdout)
@@ -122,7 +122,7 @@ func TestSecondSIGTERMExitsAndNextWorkerRecoversRequest(t *testing.T) {
 				}
 			}
 			_ = p.Wait() // with two signals it returns an error
-			h.runReplica(two)
+			h.runInstance(two)
 			got := h.waitForState(two, id, approval.Cancelled, approval.Failed)
 			if want := map[int]approval.State{1: approval.Cancelled, 2: approval.Failed}[signals]; got.State != want {
 				t.Errorf("got %s (%s), want %s", got.State, got.StateReason, want)
@@ -149,12 +149,12 @@ func TestWorkerShutdownCompletesWithoutStateDatabase(t *testing.T) {
 				runs <- true
 				return d.runUntilCancelled(ctx, r, p)
 			}
-			r := h.startReplicaAt(proxy.URL, d, withGracePeriod(0))
+			r := h.startInstanceAt(proxy.URL, d, withGracePeriod(0))
 			id := h.createRequest(r, "1")
 			<-runs
 			startOutage(proxy)
 			_ = r.stop() // may report that a run did not end in time
-			two := h.startReplica(&fakeHandler{})
+			two := h.startInstance(&fakeHandler{})
 			if got := h.waitForState(two, id, approval.Failed, approval.Succeeded); got.StateReason != "It did not happen." {
 				t.Errorf("got %s: %s, want the result of the inspection", got.State, got.StateReason)
 			}

@@ -25,7 +25,7 @@ type task struct {
 	key  string
 }
 
-// isRepeatable reports whether another replica, or a later attempt, can do the task again. At the end of the program
+// isRepeatable reports whether another instance, or a later attempt, can do the task again. At the end of the program
 // such a task gets only a moment.
 func (t task) isRepeatable() bool {
 	return t.kind == approval.WorkDeliverMessage || t.kind == approval.WorkRefreshHomes || t.kind == workRunPeriodic
@@ -94,7 +94,7 @@ func (tt *taskTracker) waitForChangeOrDelay(ctx context.Context, t task, delay t
 	return true
 }
 
-// release removes the task even if something has changed. Other replicas find the work.
+// release removes the task even if something has changed. Other instances find the work.
 func (tt *taskTracker) release(t task) {
 	tt.mu.Lock()
 	defer tt.mu.Unlock()

@@ -23,7 +23,7 @@ const (
 	workRunPeriodic    approval.WorkKind = "tick" // runs the work that is due once in a period
 )
 
-// Channels for notifications between replicas. Package ops/statedb sends them.
+// Channels for notifications between instances. Package ops/statedb sends them.
 const (
 	cancelChannel = "dbbot_cancel"
 	workChannel   = "dbbot_work"
@@ -43,7 +43,7 @@ var notifiableWork = []approval.WorkKind{
 	approval.WorkRunRequest, approval.WorkEndSession, approval.WorkDeliverMessage, approval.WorkRefreshHomes, workRunPeriodic,
 }
 
-// startOrCancelNotifiedWork starts the work that a transaction of any replica has caused. For each task, one replica begins at
+// startOrCancelNotifiedWork starts the work that a transaction of any instance has caused. For each task, one instance begins at
 // once and the others wait a moment, so that they share the work instead of competing for it. The tables decide who
 // gets it.
 func (q *Queue) startOrCancelNotifiedWork(n *pgconn.Notification) {
@@ -65,7 +65,7 @@ func (q *Queue) startOrCancelNotifiedWork(n *pgconn.Notification) {
 		if t.kind == approval.WorkRefreshHomes {
 			return
 		}
-		origin.startDelay = otherReplicaDelay
+		origin.startDelay = otherInstanceDelay
 	}
 	q.startTask(t, origin)
 }
@@ -173,14 +173,14 @@ func (q *Queue) startPeriodicTasks() {
 	}
 }
 
-// periodicTask is work that one of all replicas does once in each interval.
+// periodicTask is work that one of all instances does once in each interval.
 type periodicTask struct {
 	name     string
 	interval time.Duration
 	run      func(context.Context) error
 }
 
-// runDuePeriodicTasks runs the periodic tasks whose interval has begun and which no other replica has claimed. A task that
+// runDuePeriodicTasks runs the periodic tasks whose interval has begun and which no other instance has claimed. A task that
 // fails may be claimed again two minutes later. A task with a shorter interval is simply due again then.
 func (q *Queue) runDuePeriodicTasks(ctx context.Context) error {
 	tasks := []periodicTask{
@@ -207,7 +207,7 @@ func (q *Queue) runDuePeriodicTasks(ctx context.Context) error {
 }
 
 // runPeriodicTask runs a claimed task and logs its error. It marks the task as finished if it succeeded, or if the next
-// period begins before another replica could claim it again.
+// period begins before another instance could claim it again.
 func (q *Queue) runPeriodicTask(ctx context.Context, p periodicTask) {
 	runErr := q.catchPanic(p.name, func() error { return p.run(ctx) })
 	var finishErr error

@@ -10,7 +10,7 @@ type timings struct {
 	renewInterval        time.Duration // between two renewals of the lease
 	leaseTTL             time.Duration // valid after the last renewal
 	absentTimeout        time.Duration // a worker's absence before its runs are taken over
-	orphanCheckInterval  time.Duration // between two searches for orphaned work; each replica searches only while work is open
+	orphanCheckInterval  time.Duration // between two searches for orphaned work; each instance searches only while work is open
 	silentSessionTimeout time.Duration // silence of a worker's session before another worker considers it frozen and ends it
 	reportInterval       time.Duration // between two progress reports; Slack allows about one edit a second in a channel
 	startTimeout         time.Duration // from a check to the recorded start, and again until the run begins; after that the check is outdated
@@ -61,6 +61,6 @@ const (
 	maxParallelMessages    = 16
 	maxParallelShortTasks  = 16
 
-	// otherReplicaDelay is how long a replica waits before it starts a task that another replica starts at once.
-	otherReplicaDelay = 50 * time.Millisecond
+	// otherInstanceDelay is how long an instance waits before it starts a task that another instance starts at once.
+	otherInstanceDelay = 50 * time.Millisecond
 )

@@ -34,7 +34,7 @@ func (s *Store) ReadAlarmState(ctx context.Context) (state alarm.State, err erro
 }
 
 // UpdateAlarms calls update with the current alarm state, and stores the new state together with its messages in one
-// transaction. So each piece of news is posted once, however many replicas check at the same time. update must be pure,
+// transaction. So each piece of news is posted once, however many instances check at the same time. update must be pure,
 // because UpdateAlarms may call it more than once.
 func (s *Store) UpdateAlarms(ctx context.Context, update func(alarm.State, time.Time) AlarmUpdate) error {
 	return s.inTransaction(ctx, func(ctx context.Context, t *transaction) error {

@@ -49,7 +49,7 @@ func newAlarmCheck(down bool, notifications *atomic.Int64) func(alarm.State, tim
 	}
 }
 
-// An incident is reported once when it begins and once when it ends, however many replicas check at the same time. If
+// An incident is reported once when it begins and once when it ends, however many instances check at the same time. If
 // it returns soon, it is the same incident.
 func TestConcurrentAlarmUpdatesReportIncidentOnce(t *testing.T) {
 	t.Parallel()

@@ -14,7 +14,7 @@ import (
 )
 
 // BenchmarkDecide measures clicks that approve a request; each is the second of two votes. A click includes the inbox,
-// the queue's row, a message, the card and a sealed audit entry. Two stores work as in two replicas, and every commit
+// the queue's row, a message, the card and a sealed audit entry. Two stores work as in two instances, and every commit
 // is on disk.
 //
 //	go test -run - -bench Decide ./ops/statedb

@@ -68,7 +68,7 @@ func (s *Store) SettleInvocation(ctx context.Context, key, outcome string) error
 }
 
 // SettleOrphanedInvocation settles a command that nobody answered, and sends notice to the person who typed it. It adds entry to
-// the audit. If several replicas try this, one succeeds; the others get approval.ErrDuplicate.
+// the audit. If several instances try this, one succeeds; the others get approval.ErrDuplicate.
 func (s *Store) SettleOrphanedInvocation(ctx context.Context, key string, notice Message, entry audit.Entry) error {
 	return s.inTransaction(ctx, func(ctx context.Context, t *transaction) error {
 		tag, err := t.Exec(ctx, settleInvocationSQL, invocationKey(key), entry.Event)

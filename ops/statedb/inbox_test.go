@@ -16,7 +16,7 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// A command is stored once, however often and to whichever replica it is delivered, and settled once.
+// A command is stored once, however often and to whichever instance it is delivered, and settled once.
 func TestInvocationIsStoredAndSettledOnce(t *testing.T) {
 	t.Parallel()
 	databaseURL := newStateDatabase(t)

@@ -19,7 +19,7 @@ import (
 const (
 	// maxConnections limits the connections of one process, besides the background connections. Transactions are short,
 	// so six connections handle hundreds of clicks a second. PostgreSQL's default of a hundred connections is enough
-	// for ten replicas.
+	// for ten instances.
 	maxConnections           = 6
 	maxBackgroundConnections = 2
 	// maxConfiguredConnections limits pool_max_conns in the URL.

@@ -21,7 +21,7 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// Replicas that start at the same time on an empty database create its tables once. A later start finds nothing to do.
+// Instances that start at the same time on an empty database create its tables once. A later start finds nothing to do.
 func TestConcurrentStateDatabaseOpenCreatesSchemaOnce(t *testing.T) {
 	t.Parallel()
 	databaseURL := clustertest.NewDatabase(t)
@@ -31,7 +31,7 @@ func TestConcurrentStateDatabaseOpenCreatesSchemaOnce(t *testing.T) {
 		all.Go(func() {
 			s, err := Open(t.Context(), Options{URL: ops.Secret(databaseURL), AuditKey: newAuditKey(t)})
 			if err != nil {
-				t.Errorf("replica %d: %v (%v)", i, err, causeOf(err))
+				t.Errorf("instance %d: %v (%v)", i, err, causeOf(err))
 				return
 			}
 			stores[i] = s

@@ -78,7 +78,7 @@ func (t *transaction) commitProgress(
 const (
 	// orphanedLimit limits each list of FindOrphanedWork.
 	orphanedLimit = 100
-	// claimTimeout is how long the notified replicas may take to claim an approved request before it counts as
+	// claimTimeout is how long the notified instances may take to claim an approved request before it counts as
 	// orphaned.
 	claimTimeout = "5 seconds"
 	// sendTimeout is the same for messages. It is longer, because messages wait for Slack.

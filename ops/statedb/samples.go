@@ -46,10 +46,10 @@ func truncateToBin(t time.Time, width time.Duration) time.Time {
 	return t.Add(-(t.Sub(time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)) % width))
 }
 
-// addSampleSQL stores one reading of every database per minute. Any replica may try; the first row of a minute stays. A
+// addSampleSQL stores one reading of every database per minute. Any instance may try; the first row of a minute stays. A
 // counter's value is the increase since the previous reading. It is NULL if the server was restarted in between (its
 // uptime then differs from the elapsed time), or if somebody has reset the counter. The query first locks the rows of
-// the previous reading, so that two replicas never count the same increase twice.
+// the previous reading, so that two instances never count the same increase twice.
 var addSampleSQL = `WITH look AS (SELECT * FROM json_to_recordset($1::json) AS l (
 	database text, running bigint, ` + expandColumns(append(gaugeColumns, counterColumns...), "$ bigint") + `)),
 before AS MATERIALIZED (SELECT b.* FROM dbbot.looks b JOIN look USING (database) ORDER BY database FOR UPDATE OF b),

@@ -134,12 +134,12 @@ const randomSamplesSQL = `INSERT INTO dbbot.samples (database, step, at, looks, 
 		nullif(round(random() * 1e6), 0), random() * 1e9, CASE WHEN random() < 0.5 THEN random() * 1e9 END, random() * 6e4
 	FROM generate_series(date_trunc('minute', now()) - $1::interval, now() - interval '1 minute', '1 minute') at WHERE random() < 0.97 ON CONFLICT DO NOTHING`
 
-// However often samples are merged, and by how many replicas at the same time, nothing is lost or counted twice.
+// However often samples are merged, and by how many instances at the same time, nothing is lost or counted twice.
 func TestConcurrentSampleMergingPreservesTotals(t *testing.T) {
 	t.Parallel()
 	at := newStateDatabase(t)
-	replicas := []*Store{openStore(t, at), openStore(t, at)}
-	s := replicas[0]
+	instances := []*Store{openStore(t, at), openStore(t, at)}
+	s := instances[0]
 	addSamples(t, s, newReading("orders", 1, 1, 1))
 	if _, err := s.pool.Exec(t.Context(), randomSamplesSQL, 20*24*time.Hour); err != nil {
 		t.Fatal(err)
@@ -150,7 +150,7 @@ func TestConcurrentSampleMergingPreservesTotals(t *testing.T) {
 	for n := range 8 {
 		all.Go(func() {
 			for range 4 {
-				if err := replicas[n%2].AddSamples(t.Context(), []trend.Reading{newReading("orders", 1, 1, 1)}); err != nil {
+				if err := instances[n%2].AddSamples(t.Context(), []trend.Reading{newReading("orders", 1, 1, 1)}); err != nil {
 					t.Error(err, causeOf(err))
 				}
 			}
@@ -175,13 +175,13 @@ func TestConcurrentSampleMergingPreservesTotals(t *testing.T) {
 	}
 }
 
-// Replicas that read the databases in the same minute store one sample, and count each increase once.
+// Instances that read the databases in the same minute store one sample, and count each increase once.
 func TestConcurrentCounterReadingsStoreIncreaseOnce(t *testing.T) {
 	t.Parallel()
 	at := newStateDatabase(t)
-	replicas := []*Store{openStore(t, at), openStore(t, at)}
-	addSamples(t, replicas[0], newReading("orders", 100, 1, 1000), newReading("reporting", 100, 1, 1000))
-	backdateSamples(t, replicas[0], 5*time.Minute)
+	instances := []*Store{openStore(t, at), openStore(t, at)}
+	addSamples(t, instances[0], newReading("orders", 100, 1, 1000), newReading("reporting", 100, 1, 1000))
+	backdateSamples(t, instances[0], 5*time.Minute)
 	var all sync.WaitGroup
 	for n := range 10 {
 		all.Go(func() {
@@ -189,14 +189,14 @@ func TestConcurrentCounterReadingsStoreIncreaseOnce(t *testing.T) {
 			if n%2 == 0 {
 				readings[0], readings[1] = readings[1], readings[0]
 			}
-			if err := replicas[n%2].AddSamples(t.Context(), readings); err != nil {
+			if err := instances[n%2].AddSamples(t.Context(), readings); err != nil {
 				t.Error(err, causeOf(err))
 			}
 		})
 	}
 	all.Wait()
 	for _, database := range []string{"orders", "reporting"} {
-		h, err := replicas[1].ReadHistory(t.Context(), database, time.Hour)
+		h, err := instances[1].ReadHistory(t.Context(), database, time.Hour)
 		if err != nil {
 			t.Fatal(err)
 		}

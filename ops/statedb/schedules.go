@@ -17,7 +17,7 @@ type ScheduleSlot struct {
 	Due time.Time
 }
 
-// scheduleOverlap is subtracted from the time of a changed schedule. While two replicas have different configuration
+// scheduleOverlap is subtracted from the time of a changed schedule. While two instances have different configuration
 // files, each one sees a changed schedule every minute. Without the overlap, due work could be lost between these
 // changes.
 const scheduleOverlap = "2 minutes"
@@ -66,7 +66,7 @@ func (s *Store) MarkSlotHandled(ctx context.Context, slot ScheduleSlot) error {
 }
 
 // CreateRequestUnlessSlotHandled does the same as CreateRequest for scheduled work, and marks the slot as handled in the same
-// transaction. If another replica has handled the slot, it returns created = false and an empty request.
+// transaction. If another instance has handled the slot, it returns created = false and an empty request.
 func (s *Store) CreateRequestUnlessSlotHandled(
 	ctx context.Context, slot ScheduleSlot, newRequest func(now time.Time) (approval.Transition, error),
 ) (r approval.Request, created bool, err error) {
@@ -78,11 +78,11 @@ func (s *Store) CreateRequestUnlessSlotHandled(
 	return r, created, err
 }
 
-// periodicTaskTimeout is how long a replica may take for a claimed periodic task. After that, another replica may claim
+// periodicTaskTimeout is how long an instance may take for a claimed periodic task. After that, another instance may claim
 // an unfinished task.
 const periodicTaskTimeout = "2 minutes"
 
-// ClaimPeriodicTasks claims those periodic tasks that no other replica has claimed in their current period, and returns
+// ClaimPeriodicTasks claims those periodic tasks that no other instance has claimed in their current period, and returns
 // their names. periodStarts has the beginning of each task's current period.
 func (s *Store) ClaimPeriodicTasks(ctx context.Context, names []string, periodStarts []time.Time) (claimed []string, err error) {
 	return queryAll(ctx, s, pgx.RowTo[string], `INSERT INTO dbbot.schedules AS s (key, expression, since, last)

@@ -68,7 +68,7 @@ func TestScheduleIsTrackedFromRegistrationOrLastSlot(t *testing.T) {
 	}
 }
 
-// Two replicas with different files, as during a deploy, lose no slot. A schedule that one of them considers new counts
+// Two instances with different files, as during a deploy, lose no slot. A schedule that one of them considers new counts
 // as a moment older.
 func TestAlternatingScheduleExpressionsLoseNoSlot(t *testing.T) {
 	t.Parallel()
@@ -81,8 +81,8 @@ func TestAlternatingScheduleExpressionsLoseNoSlot(t *testing.T) {
 	}
 }
 
-// However many replicas notice that something is due, they create one request.
-func TestConcurrentReplicasCreateOneRequestPerSlot(t *testing.T) {
+// However many instances notice that something is due, they create one request.
+func TestConcurrentInstancesCreateOneRequestPerSlot(t *testing.T) {
 	t.Parallel()
 	databaseURL := newStateDatabase(t)
 	stores := []*Store{openStore(t, databaseURL), openStore(t, databaseURL)}
@@ -142,7 +142,7 @@ func TestScheduleSlotStaysUnhandledWhileSameRequestIsOpen(t *testing.T) {
 	}
 }
 
-// Whatever happens between the slot and its request, either both are stored or neither. The next replica creates a
+// Whatever happens between the slot and its request, either both are stored or neither. The next instance creates a
 // missing request, and none twice.
 func TestScheduleSlotAndRequestAreStoredAtomically(t *testing.T) {
 	databaseURL := clustertest.Start(t, nil).URL("postgres")

@@ -23,7 +23,7 @@ type Options struct {
 	// transaction.
 	MessagesFor func(approval.Transition) []Message
 	// QueueWork adds a statement to the transaction that makes the work known. If it is nil, a notification tells all
-	// replicas.
+	// instances.
 	QueueWork    func(last *pgx.Batch, work []approval.Work)
 	Version      string       // dbbot's version, for the audit
 	PolicyDigest string       // digest of the current policy, for the audit

@@ -33,7 +33,7 @@ type transaction struct {
 	pgx.Tx
 	store         *Store
 	auditEntries  []audit.Entry   // entries about the transaction's request, in order
-	pendingWork   []approval.Work // becomes known to the replicas with the commit
+	pendingWork   []approval.Work // becomes known to the instances with the commit
 	roundTripTime time.Duration   // duration of the first round trip; an estimate for the commit
 	isCommitted   bool
 }
@@ -150,7 +150,7 @@ func (t *transaction) scanPendingWork(kind approval.WorkKind) func(pgx.Row) erro
 	}
 }
 
-// notifyWorkers tells every replica about the work (ops/job/tasks.go) when the transaction commits. FindOrphanedWork
+// notifyWorkers tells every instance about the work (ops/job/tasks.go) when the transaction commits. FindOrphanedWork
 // finds work whose notification was lost.
 func notifyWorkers(batch *pgx.Batch, work []approval.Work) {
 	notifications := make([]string, len(work))

@@ -96,7 +96,7 @@ func NewForSlack(cfg config.Config, log *slog.Logger) (*App, error) {
 	a.Scheduler = a.newScheduler(cfg, tools)
 	a.tokenUse = &slack.TokenUseMonitor{
 		Log: log, ConnectionState: a.Slack.ConnectionState,
-		CountReplicas: a.State.CountLiveReplicas, PostOnce: a.State.PostOnce,
+		CountInstances: a.State.CountLiveInstances, PostOnce: a.State.PostOnce,
 	}
 	if address := cfg.HTTP.AgentURL(); address != "" {
 		a.agents, err = a.newAgentHandler(address)

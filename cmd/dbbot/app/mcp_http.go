@@ -23,7 +23,7 @@ const (
 	agentResponseTimeout = agent.MaxWait + ResponseTimeout
 )
 
-// newAgentHandler answers coding agents at agentURL. Each HTTP request stands by itself, so any replica can answer it.
+// newAgentHandler answers coding agents at agentURL. Each HTTP request stands by itself, so any instance can answer it.
 func (a *App) newAgentHandler(agentURL string) (http.Handler, error) {
 	u, err := url.Parse(agentURL)
 	if err != nil {

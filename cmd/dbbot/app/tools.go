@@ -115,7 +115,7 @@ func (a *App) newOptionalTools(cfg config.Config) (optional optionalTools) {
 		optional.redisReader = a.redis
 	}
 	if a.Slack != nil {
-		optional.chat = chatStateReader{a.Slack, a.State.LastReplicaCount}
+		optional.chat = chatStateReader{a.Slack, a.State.LastInstanceCount}
 		optional.process = a
 		optional.agentTokens, optional.agentURL = a.State, cfg.HTTP.AgentURL()
 	}
@@ -126,13 +126,13 @@ func (a *App) newOptionalTools(cfg config.Config) (optional optionalTools) {
 }
 
 type chatStateReader struct {
-	client           *slack.Client
-	lastReplicaCount func() int
+	client            *slack.Client
+	lastInstanceCount func() int
 }
 
 func (c chatStateReader) State() databases.ChatState {
 	state := c.client.ConnectionState()
-	state.ForeignConnections = slack.CountForeignConnections(state, c.lastReplicaCount())
+	state.ForeignConnections = slack.CountForeignConnections(state, c.lastInstanceCount())
 	return convertChatState(state)
 }
 

@@ -45,7 +45,7 @@ type Config struct {
 	Watch     AlarmSettings           `yaml:"watch"`     // alarms
 	State     Server                  `yaml:"state"`     // dbbot's own tables
 	Audit     Audit                   `yaml:"audit"`     // the record of who did what
-	Redis     Server                  `yaml:"redis"`     // limits that replicas share; default without a file: REDIS_URL in dbbot's own environment
+	Redis     Server                  `yaml:"redis"`     // limits that instances share; default without a file: REDIS_URL in dbbot's own environment
 	HTTP      HTTP                    `yaml:"http"`      // health, metrics and coding agents
 	Log       Log                     `yaml:"log"`       // the format of dbbot's log
 

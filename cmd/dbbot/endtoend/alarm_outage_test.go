@@ -17,15 +17,15 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// fleet consists of several replicas that only ping their databases when the test says so. All databases are on one server.
+// fleet consists of several instances that only ping their databases when the test says so. All databases are on one server.
 type fleet struct {
 	*conversation
 	server, state clustertest.Proxy
 	config        string
-	prepare       func(*app.App) // called before a replica starts; may be nil
+	prepare       func(*app.App) // called before an instance starts; may be nil
 	clockOffset   atomic.Int64   // how far the test's clock is ahead
-	replicas      []*app.App
-	stopReplicas  []func()
+	instances     []*app.App
+	stopInstances []func()
 }
 
 const fleetDatabaseCount = 20
@@ -49,14 +49,14 @@ func newFleet(t *testing.T, databases programtest.Databases) *fleet {
 	h.config = configtest.WriteFile(t, before+"redis: {url: \"${REDIS_URL}\"}\nstatus:"+after)
 	h.person("ana")
 	for range 2 {
-		h.startReplica()
+		h.startInstance()
 	}
 	h.stopClock()
 	return h
 }
 
-// startReplica starts another replica.
-func (f *fleet) startReplica() {
+// startInstance starts another instance.
+func (f *fleet) startInstance() {
 	f.t.Helper()
 	cfg, err := config.Load(f.config, func(name string) (string, bool) {
 		own := map[string]string{"SERVER_URL": f.server.URL, "DBBOT_STATE_URL": f.state.URL}
@@ -92,15 +92,15 @@ func (f *fleet) startReplica() {
 		ended <- nil
 	}
 	f.t.Cleanup(end)
-	f.replicas, f.stopReplicas = append(f.replicas, a), append(f.stopReplicas, end)
+	f.instances, f.stopInstances = append(f.instances, a), append(f.stopInstances, end)
 	clustertest.WaitUntil(f.t, "the state database is open", func() bool { _, err := a.State.CurrentStore(); return err == nil })
 }
 
-// pingDatabases makes every replica ping every database several times, and report the result.
+// pingDatabases makes every instance ping every database several times, and report the result.
 func (f *fleet) pingDatabases(times int) {
 	f.t.Helper()
 	for range times {
-		for _, a := range f.replicas {
+		for _, a := range f.instances {
 			for _, name := range a.Health.Databases {
 				a.Health.PingDatabase(f.t.Context(), name)
 			}
@@ -114,7 +114,7 @@ func (f *fleet) expectAnaReceives(where lane, how, want string) {
 	f.expectMessage("ana", where, how, want)
 }
 
-// If a server with twenty databases stops, there is one message, however many replicas notice it and however often, even if
+// If a server with twenty databases stops, there is one message, however many instances notice it and however often, even if
 // dbbot restarts meanwhile. There is one more when the server is back.
 func TestOutageOfTwentyDatabasesPostsOneAlarm(t *testing.T) {
 	clustertest.SkipIfShort(t)
@@ -127,9 +127,9 @@ func TestOutageOfTwentyDatabasesPostsOneAlarm(t *testing.T) {
 	h.pingDatabases(2)
 	h.expectAnaReceives(laneChannel, "", "🔴 20 databases do not answer\nThey are db01, db02, …, db20. db01 is unreachable: …"+
 		"Detected … @U0ANA, @U0BEN\nStart PostgreSQL…")
-	h.stopReplicas[0]()
-	h.replicas = h.replicas[1:]
-	h.startReplica()
+	h.stopInstances[0]()
+	h.instances = h.instances[1:]
+	h.startInstance()
 	h.pingDatabases(3)
 	h.expectNoMessage("ana")
 	if err := h.server.Start(); err != nil {
@@ -144,7 +144,7 @@ func TestOutageOfTwentyDatabasesPostsOneAlarm(t *testing.T) {
 	h.expectNoMoreMessages()
 }
 
-// If dbbot's own database is down together with all others, the replicas still post only one message.
+// If dbbot's own database is down together with all others, the instances still post only one message.
 func TestOutageIsPostedOnceWhileStateDatabaseIsDown(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
@@ -162,7 +162,7 @@ func TestOutageIsPostedOnceWhileStateDatabaseIsDown(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	clustertest.WaitUntil(t, "the state database answers", func() bool { _, err := h.replicas[0].State.ReadAlarmState(t.Context()); return err == nil })
+	clustertest.WaitUntil(t, "the state database answers", func() bool { _, err := h.instances[0].State.ReadAlarmState(t.Context()); return err == nil })
 	h.pingDatabases(2)
 	h.expectAnaReceives(laneChannel, ", again", "🟢 dbbot's own database answers again\nThe outage lasted …")
 	h.expectAnaReceives(laneThread, "", "🟢 dbbot's own database answers again\nThe outage lasted …")

@@ -47,8 +47,8 @@ import (
 // Lines that begin with four spaces go on with the text above. "…" stands for anything, on one line or several. A text is
 // what a person sees, without the buttons. Details changes an answer ("again"), and Show plan brings a new private message.
 //
-// Those that are about sharing are held with two replicas of dbbot that share PostgreSQL and Redis, all others with one;
-// with DBBOT_TEST_ALL=1 all are held with both. Where one replica migrates or backs up, it reaches PostgreSQL through the
+// Those that are about sharing are held with two instances of dbbot that share PostgreSQL and Redis, all others with one;
+// with DBBOT_TEST_ALL=1 all are held with both. Where one instance migrates or backs up, it reaches PostgreSQL through the
 // front door of a managed service.
 func TestScriptedSlackConversationsGetExpectedReplies(t *testing.T) {
 	t.Parallel()
@@ -57,21 +57,21 @@ func TestScriptedSlackConversationsGetExpectedReplies(t *testing.T) {
 		t.Fatal("no conversations found", err)
 	}
 	for _, file := range files {
-		for _, replicas := range replicaCounts(filepath.Base(file)) {
-			t.Run(fmt.Sprintf("%s/%d", strings.TrimSuffix(filepath.Base(file), ".txt"), replicas), func(t *testing.T) {
+		for _, instances := range instanceCounts(filepath.Base(file)) {
+			t.Run(fmt.Sprintf("%s/%d", strings.TrimSuffix(filepath.Base(file), ".txt"), instances), func(t *testing.T) {
 				t.Parallel()
 				if !slices.Contains(inShortMode, filepath.Base(file)) {
 					clustertest.SkipIfShort(t)
 				}
 				databases := programtest.TakeDatabases(t)
-				with := conversationWorld(t, filepath.Base(file), databases, replicas)
+				with := conversationWorld(t, filepath.Base(file), databases, instances)
 				c := &conversation{
 					t: t, channel: "C0ORDERS",
-					world: newWorld(t, databases, replicas, with, func(w *world) {
+					world: newWorld(t, databases, instances, with, func(w *world) {
 						if strings.HasPrefix(file, "testdata/merge_") { // dbbot checks merged migrations every minute
 							w.startWithStoppedClock(t)
 						}
-						if replicas == 1 && w.shop.Database != "" {
+						if instances == 1 && w.shop.Database != "" {
 							w.useManagedProxy(t)
 						}
 					}),
@@ -84,24 +84,24 @@ func TestScriptedSlackConversationsGetExpectedReplies(t *testing.T) {
 	}
 }
 
-// withTwoReplicas lists the conversations with two replicas. In them, one replica continues what the other one began: a click, a
+// withTwoInstances lists the conversations with two instances. In them, one instance continues what the other one began: a click, a
 // form, the home tab or the scheduler.
-var withTwoReplicas = []string{
+var withTwoInstances = []string{
 	"backup_schedule.txt", "expired.txt", "first_answer.txt", "inbox.txt", "migrate_up.txt", "rejected.txt", "terminate.txt", "watch.txt",
 }
 
 // inShortMode lists the conversations that also run with -short: a question, and a change from the command to the result.
 var inShortMode = []string{"activity.txt", "audit.txt", "health.txt", "migrate_up.txt", "other_words.txt", "terminate.txt"}
 
-// withOneAndTwoReplicas lists the conversations that also run with one replica, because two replicas could hide each other's faults in
+// withOneAndTwoInstances lists the conversations that also run with one instance, because two instances could hide each other's faults in
 // reminders, expiry and alarms.
-var withOneAndTwoReplicas = []string{"expired.txt", "watch.txt"}
+var withOneAndTwoInstances = []string{"expired.txt", "watch.txt"}
 
-func replicaCounts(file string) []int {
+func instanceCounts(file string) []int {
 	switch {
-	case clustertest.WantsAllTests() || slices.Contains(withOneAndTwoReplicas, file):
+	case clustertest.WantsAllTests() || slices.Contains(withOneAndTwoInstances, file):
 		return []int{1, 2}
-	case slices.Contains(withTwoReplicas, file):
+	case slices.Contains(withTwoInstances, file):
 		return []int{2}
 	}
 	return []int{1}

@@ -11,7 +11,7 @@ import (
 )
 
 // conversationWorld returns what a conversation needs: its configuration, and often a shop.
-func conversationWorld(t *testing.T, name string, databases programtest.Databases, replicas int) (with func(*world)) {
+func conversationWorld(t *testing.T, name string, databases programtest.Databases, instances int) (with func(*world)) {
 	t.Helper()
 	with = func(*world) {}
 	switch {
@@ -77,7 +77,7 @@ func conversationWorld(t *testing.T, name string, databases programtest.Database
 		}
 	case name == "usergroups.txt":
 		with = func(w *world) { w.file = "testdata/usergroups.yml" }
-	case name == "watch.txt" && replicas > 1: // replicas share the answers behind buttons through Redis
+	case name == "watch.txt" && instances > 1: // instances share the answers behind buttons through Redis
 		withoutRedis, err := os.ReadFile("testdata/watch.yml")
 		if err != nil {
 			t.Fatal(err)

@@ -12,7 +12,7 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// backupCrash is a step of a backup or of a restore over a live database at which the only replica is killed.
+// backupCrash is a step of a backup or of a restore over a live database at which the only instance is killed.
 type backupCrash struct {
 	at        string
 	isRestore bool // true for a restore, false for a backup
@@ -36,9 +36,9 @@ var backupCrashes = []backupCrash{
 	{at: "swapped", isRestore: true},
 }
 
-// TestCrashDuringBackupOrRestoreLeavesTrueResultAndNoLeftovers kills the only replica at steps of backups and restores. Afterwards, the request shows the true result,
-// the live database answers, nothing unfinished is left, and the next backup works. The tests of ops/backup kill at every
-// step.
+// TestCrashDuringBackupOrRestoreLeavesTrueResultAndNoLeftovers kills the only instance at steps of backups and restores.
+// Afterwards, the request shows the true result, the live database answers, nothing unfinished is left, and the next backup
+// works. The tests of ops/backup kill at every step.
 func TestCrashDuringBackupOrRestoreLeavesTrueResultAndNoLeftovers(t *testing.T) {
 	t.Parallel()
 	for _, r := range slices.DeleteFunc(slices.Clone(backupCrashes), func(r backupCrash) bool { return !r.always && !wantsEveryStep() }) {
@@ -70,13 +70,13 @@ func crashInBackup(t *testing.T, r backupCrash) {
 	}
 }
 
-// crashDuringBackup kills the replica at one step, and checks the result.
+// crashDuringBackup kills the instance at one step, and checks the result.
 func (c *crashEnvironment) crashDuringBackup(t *testing.T, r backupCrash, shop programtest.Shop) {
 	t.Helper()
 	state, last := c.connectToState(t), int64(0)
 	words := "backup now shop"
 	if r.isRestore {
-		healthy := c.startReplica("")
+		healthy := c.startInstance("")
 		last = c.requestChange(t, state, words, last)
 		if ended := c.waitForEnd(t, state, last); ended != "succeeded" {
 			t.Fatalf("%+v: state of the first backup = %s, want succeeded", r, ended)
@@ -86,10 +86,10 @@ func (c *crashEnvironment) crashDuringBackup(t *testing.T, r backupCrash, shop p
 	}
 	clustertest.Exec(t, shop.URL, "CREATE TABLE IF NOT EXISTS since (n int)", "INSERT INTO since VALUES (1)") // a restore loses this row
 	before, rows := countBackups(t, shop), queryText(t, clustertest.Connect(t, shop.URL), "SELECT count(*)::text FROM since")
-	crashing := c.startReplica(r.at)
+	crashing := c.startInstance(r.at)
 	last = c.requestChange(t, state, words, last)
-	c.waitUntil("the replica is killed at "+r.at, func() bool { return !crashing.isRunning() })
-	successor := c.startReplica("")
+	c.waitUntil("the instance is killed at "+r.at, func() bool { return !crashing.isRunning() })
+	successor := c.startInstance("")
 	ended := c.waitForEnd(t, state, last)
 	now := queryText(t, clustertest.Connect(t, shop.URL), "SELECT coalesce((SELECT count(*)::text FROM since), '0')")
 	switch {

@@ -22,11 +22,11 @@ import (
 )
 
 // crashEnvironment has everything that the crash tests need: a PostgreSQL server that logs all statements, the workspace,
-// Redis, and the replicas.
+// Redis, and the instances.
 type crashEnvironment struct {
 	t     *testing.T
 	space *workspace.Server
-	world *world // provides the environment of the replicas; no replica runs in this process
+	world *world // provides the environment of the instances; no instance runs in this process
 	file  string // the configuration file
 	log   *programtest.LockedBuffer
 	steps string
@@ -52,17 +52,17 @@ func newCrashEnvironment(t *testing.T) *crashEnvironment {
 	return &crashEnvironment{t: t, world: w, space: space, file: file, serverLog: witness, log: w.log, steps: filepath.Join(t.TempDir(), "steps")}
 }
 
-// replica is a process of dbbot.
-type replica struct {
+// instance is a process of dbbot.
+type instance struct {
 	process *exec.Cmd
 	ended   chan struct{}
 }
 
-// startReplica starts a replica that kills itself at a step, or never if crash is empty.
-func (c *crashEnvironment) startReplica(crash string) *replica {
+// startInstance starts an instance that kills itself at a step, or never if crash is empty.
+func (c *crashEnvironment) startInstance(crash string) *instance {
 	c.t.Helper()
 	before := c.sockets()
-	r := &replica{process: exec.Command(os.Args[0], "serve", "--config", c.file), ended: make(chan struct{})}
+	r := &instance{process: exec.Command(os.Args[0], "serve", "--config", c.file), ended: make(chan struct{})}
 	for _, name := range []string{
 		"SLACK_API_URL", "SLACK_BOT_TOKEN", "SLACK_APP_TOKEN", "ORDERS_URL", "REPORTING_URL", "ORDERS_OWNER_URL", "REPORTING_OWNER_URL",
 		"DBBOT_STATE_URL", "REDIS_URL", "DBBOT_AUDIT_KEY", "SHOP_URL", "SHOP_REPOSITORY", "SHOP_QUIET", "VERCEL_API", "VERCEL_TOKEN",
@@ -78,7 +78,7 @@ func (c *crashEnvironment) startReplica(crash string) *replica {
 	}
 	go func() { _ = r.process.Wait(); close(r.ended) }() // the tests check how the process ended
 	c.t.Cleanup(r.kill)
-	c.waitUntil("a replica is connected", func() bool {
+	c.waitUntil("an instance is connected", func() bool {
 		for id := range c.sockets() {
 			if !before[id] { // connections of a killed process may still be open for a while
 				return true
@@ -97,7 +97,7 @@ func (c *crashEnvironment) sockets() map[string]bool {
 	return ids
 }
 
-func (r *replica) isRunning() bool {
+func (r *instance) isRunning() bool {
 	select {
 	case <-r.ended:
 		return false
@@ -107,31 +107,31 @@ func (r *replica) isRunning() bool {
 }
 
 // kill ends the process like a power failure.
-func (r *replica) kill() {
+func (r *instance) kill() {
 	_ = r.process.Process.Kill() // the process may have ended by itself
 	<-r.ended
 }
 
 // stop ends the process like an orchestrator.
-func (r *replica) stop() {
+func (r *instance) stop() {
 	_ = r.process.Process.Signal(syscall.SIGTERM)
 	<-r.ended
 }
 
-// waitUntil waits until a condition is true that depends on other processes. While replicas are killed, dbbot cannot keep its
+// waitUntil waits until a condition is true that depends on other processes. While instances are killed, dbbot cannot keep its
 // usual time limits.
 func (c *crashEnvironment) waitUntil(what string, is func() bool) {
 	c.t.Helper()
 	for begun := time.Now(); !is(); {
 		last := time.Unix(0, c.killed.Load())
 		if c.t.Context().Err() != nil || time.Since(begun) > recoveryTimeout && time.Since(last) > recoveryTimeout {
-			c.t.Fatalf("%s: not within %v; the replicas' log ends with:\n%s", what, recoveryTimeout, lastLines(c.log.String(), 60))
+			c.t.Fatalf("%s: not within %v; the instances' log ends with:\n%s", what, recoveryTimeout, lastLines(c.log.String(), 60))
 		}
 		ops.Sleep(c.t.Context(), 5*time.Millisecond)
 	}
 }
 
-// recoveryTimeout is how long a request may take to reach its true state after a replica has started. dbbot promises thirty seconds;
+// recoveryTimeout is how long a request may take to reach its true state after an instance has started. dbbot promises thirty seconds;
 // the rest is for machines that are busy with other tests.
 const recoveryTimeout = 2 * time.Minute
 
@@ -140,7 +140,7 @@ func lastLines(text string, lines int) string {
 	return strings.Join(all[max(0, len(all)-lines):], "\n")
 }
 
-// listReachedSteps returns the steps that the replicas have reached so far, each once, in the order of their first time.
+// listReachedSteps returns the steps that the instances have reached so far, each once, in the order of their first time.
 func (c *crashEnvironment) listReachedSteps() (steps []string) {
 	c.t.Helper()
 	file, err := os.Open(c.steps)

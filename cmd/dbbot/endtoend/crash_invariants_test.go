@@ -13,7 +13,7 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// findViolations checks, while no replica runs, everything that must be true after any kill: dbbot's own tables, the server's
+// findViolations checks, while no instance runs, everything that must be true after any kill: dbbot's own tables, the server's
 // log, which dbbot cannot change, the messages in the workspace, and leftovers.
 func (c *crashEnvironment) findViolations(t *testing.T, state *pgx.Conn) (found []string) {
 	t.Helper()
@@ -113,7 +113,7 @@ func (c *crashEnvironment) findWrongCards(t *testing.T, state *pgx.Conn) (found 
 	return found
 }
 
-// findLeftovers returns sessions and locks of dbbot that are still on the server after every replica has stopped.
+// findLeftovers returns sessions and locks of dbbot that are still on the server after every instance has stopped.
 func (c *crashEnvironment) findLeftovers(t *testing.T) (found []string) {
 	t.Helper()
 	conn, err := pgx.Connect(t.Context(), c.world.databases.Server.URL("postgres"))
@@ -124,6 +124,6 @@ func (c *crashEnvironment) findLeftovers(t *testing.T) (found []string) {
 	const sql = `
 		SELECT format('session %s of %s', pid, application_name) FROM pg_stat_activity WHERE application_name LIKE 'dbbot%'
 		UNION ALL SELECT format('advisory lock %s/%s of session %s', classid, objid, pid) FROM pg_locks WHERE locktype = 'advisory'`
-	c.waitUntil("sessions of dead replicas end", func() bool { return len(queryProblems(t, conn, "", sql)) == 0 })
+	c.waitUntil("sessions of dead instances end", func() bool { return len(queryProblems(t, conn, "", sql)) == 0 })
 	return queryProblems(t, conn, "left behind: ", sql)
 }

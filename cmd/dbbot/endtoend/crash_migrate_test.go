@@ -19,7 +19,7 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// crashCase is a database during whose migration the only replica is killed.
+// crashCase is a database during whose migration the only instance is killed.
 type crashCase struct {
 	tool, at string // the step; "marked>alone" means the first "alone" after "marked"
 	always   bool   // false if it only runs when many kills are requested
@@ -73,7 +73,7 @@ var allowedStatuses = map[string]string{
 	"lsribL": `: 3 applied, 0 pending\.$`,
 }
 
-// TestCrashDuringMigrationLeavesTrueStatusAndCanBeResumed kills the only replica at each step of a migration. Afterwards, status shows what exists, the
+// TestCrashDuringMigrationLeavesTrueStatusAndCanBeResumed kills the only instance at each step of a migration. Afterwards, status shows what exists, the
 // request claims no more than that, nothing is left behind, and the migration can be completed.
 func TestCrashDuringMigrationLeavesTrueStatusAndCanBeResumed(t *testing.T) {
 	t.Parallel()
@@ -124,10 +124,10 @@ func (c *crashEnvironment) createCaseDatabases(t *testing.T, here []crashCase) {
 func (c *crashEnvironment) crashDuringMigration(t *testing.T, w crashCase) {
 	t.Helper()
 	state, shop := c.connectToState(t), clustertest.Connect(t, w.shop.URL)
-	crashing := c.startReplica(w.at)
+	crashing := c.startInstance(w.at)
 	first := c.requestMigration(t, state, w, 0)
-	c.waitUntil("the replica is killed at "+w.at, func() bool { return !crashing.isRunning() })
-	successor := c.startReplica("")
+	c.waitUntil("the instance is killed at "+w.at, func() bool { return !crashing.isRunning() })
+	successor := c.startInstance("")
 	ended := c.waitForEnd(t, state, first)
 	existing := queryText(t, shop, existingObjectsSQL)
 	text := c.readMigrationStatus(t, w)

@@ -32,8 +32,8 @@ databases:
     migrations: {tool: golang-migrate, dir: %q, rehearse: rows, rehearsal_url: %q}
 `
 
-// The only replica is killed when the copy for a rehearsal is complete. The next one removes it at its start.
-func TestCrashDuringRehearsalLeavesCopyThatNextReplicaRemoves(t *testing.T) {
+// The only instance is killed when the copy for a rehearsal is complete. The next one removes it at its start.
+func TestCrashDuringRehearsalLeavesCopyThatNextInstanceRemoves(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	for name, provider := range map[string]string{"from a backup": "", "on a branch": "neon://shop/main"} {
@@ -52,17 +52,17 @@ func TestCrashDuringRehearsalLeavesCopyThatNextReplicaRemoves(t *testing.T) {
 				databases := queryText(t, copiesConn, `SELECT count(*)::text FROM pg_database WHERE datname ~ '^dbbot_scratch_[a-z0-9]{10}$'`)
 				return databases != "0" || !slices.Equal(neon.BranchNames(), branches)
 			}
-			crashing := h.startReplica("copied")
+			crashing := h.startInstance("copied")
 			last := h.requestChange(t, state, "backup now shop", 0)
 			if ended := h.waitForEnd(t, state, last); ended != "succeeded" {
 				t.Fatalf("state of the backup = %s, want succeeded", ended)
 			}
 			h.requestChange(t, state, "migrate up 1 shop", last)
-			h.waitUntil("the replica is killed", func() bool { return !crashing.isRunning() })
+			h.waitUntil("the instance is killed", func() bool { return !crashing.isRunning() })
 			if left := h.findLeftovers(t); len(left) > 0 || !hasCopy() {
 				t.Fatalf("leftovers = %q, want only the copy", left)
 			}
-			successor := h.startReplica("")
+			successor := h.startInstance("")
 			h.waitUntil("the copy is removed", func() bool { return !hasCopy() })
 			successor.stop()
 		})

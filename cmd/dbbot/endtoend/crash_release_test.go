@@ -17,9 +17,9 @@ import (
 // releaseCrashes are the steps before and after the call that releases a build at Vercel.
 var releaseCrashes = []string{"releasing", "released"}
 
-// TestCrashDuringReleaseNeverPublishesBuildBeforeMigration kills the only replica while a build goes live that waited for its migration. Visitors must never get
-// a build before its migrations, or an older one again. The channel must have a button as long as the build waits, and the
-// build must go live in the end.
+// TestCrashDuringReleaseNeverPublishesBuildBeforeMigration kills the only instance while a build goes live that waited for its
+// migration. Visitors must never get a build before its migrations, or an older one again. The channel must have a button as
+// long as the build waits, and the build must go live in the end.
 func TestCrashDuringReleaseNeverPublishesBuildBeforeMigration(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
@@ -58,7 +58,7 @@ func TestCrashDuringReleaseNeverPublishesBuildBeforeMigration(t *testing.T) {
 		late.ID, late.Created, late.ReadyAt = live.ID+"_late", time.Now(), time.Time{}
 		next.Created = late.Created.Add(time.Millisecond)
 		w.Vercel.Deploy(late, next)
-		crashing := h.startReplica(step)
+		crashing := h.startInstance(step)
 		c.runSchedulerTick()
 		if got := w.Vercel.Live().SHA; got != live.SHA {
 			t.Fatalf("%s: live commit before the migration = %s, want %s", step, got, live.SHA)
@@ -81,8 +81,8 @@ func TestCrashDuringReleaseNeverPublishesBuildBeforeMigration(t *testing.T) {
 				ops.Sleep(t.Context(), 100*time.Millisecond)
 			}
 		}
-		h.waitUntil("the replica is killed at "+step, func() bool { minute(); return !crashing.isRunning() })
-		successor := h.startReplica("")
+		h.waitUntil("the instance is killed at "+step, func() bool { minute(); return !crashing.isRunning() })
+		successor := h.startInstance("")
 		h.waitUntil("the build is live", func() bool { minute(); return w.Vercel.Live().SHA == next.SHA })
 		w.Vercel.FinishBuild(late.ID, time.Now())
 		minute()

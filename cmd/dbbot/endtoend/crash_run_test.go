@@ -10,8 +10,8 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// TestCrashDuringSeriesEndsItAndAllowsUndo kills the only replica while it runs the second statement of a series. That ends the series, and one request restores all
-// rows that it has changed.
+// TestCrashDuringSeriesEndsItAndAllowsUndo kills the only instance while it runs the second statement of a series. That ends
+// the series, and one request restores all rows that it has changed.
 func TestCrashDuringSeriesEndsItAndAllowsUndo(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
@@ -21,7 +21,7 @@ func TestCrashDuringSeriesEndsItAndAllowsUndo(t *testing.T) {
 	for _, w := range here {
 		clustertest.Exec(t, w.shop.URL, "CREATE TABLE things (id int PRIMARY KEY)", "INSERT INTO things SELECT generate_series(1, 9)")
 		state, shop := h.connectToState(t), clustertest.Connect(t, w.shop.URL)
-		crashing := h.startReplica(w.at)
+		crashing := h.startInstance(w.at)
 		series := h.requestChange(t, state, "series 5 30m things "+w.name(), 0)
 		h.approveSeries(t, state, series)
 		deletes := func(id int, after int64) int64 {
@@ -32,8 +32,8 @@ func TestCrashDuringSeriesEndsItAndAllowsUndo(t *testing.T) {
 			t.Fatalf("state of the first statement = %s, want succeeded: %s", ended, lastLines(h.log.String(), 5))
 		}
 		second := deletes(2, first)
-		h.waitUntil("the replica is killed at "+w.at, func() bool { return !crashing.isRunning() })
-		successor := h.startReplica("")
+		h.waitUntil("the instance is killed at "+w.at, func() bool { return !crashing.isRunning() })
+		successor := h.startInstance("")
 		ended, left := h.waitForEnd(t, state, second), queryText(t, shop, "SELECT count(*)::text FROM things")
 		if want := map[string]string{"8": "failed", "7": "succeeded"}[left]; ended != want {
 			t.Errorf("killed at %s: %s rows are left, state = %s, want %q", w.at, left, ended, want)
@@ -63,7 +63,7 @@ func (c *crashEnvironment) approveSeries(t *testing.T, state *pgx.Conn, id int64
 	})
 }
 
-// TestCrashDuringStatementAppliesAllOrNothing kills the only replica while it runs a requested statement. Afterwards, either the whole statement
+// TestCrashDuringStatementAppliesAllOrNothing kills the only instance while it runs a requested statement. Afterwards, either the whole statement
 // has taken effect, the old rows are kept, and the request says so, or nothing has changed. The statement never runs twice.
 func TestCrashDuringStatementAppliesAllOrNothing(t *testing.T) {
 	t.Parallel()
@@ -76,10 +76,10 @@ func TestCrashDuringStatementAppliesAllOrNothing(t *testing.T) {
 	for _, w := range here {
 		clustertest.Exec(t, w.shop.URL, "CREATE TABLE things (id int PRIMARY KEY)", "INSERT INTO things SELECT generate_series(1, 9)")
 		state, shop := h.connectToState(t), clustertest.Connect(t, w.shop.URL)
-		crashing := h.startReplica(w.at)
+		crashing := h.startInstance(w.at)
 		id := h.requestChange(t, state, "run DELETE FROM things WHERE id < 4 "+w.name(), 0)
-		h.waitUntil("the replica is killed at "+w.at, func() bool { return !crashing.isRunning() })
-		successor := h.startReplica("")
+		h.waitUntil("the instance is killed at "+w.at, func() bool { return !crashing.isRunning() })
+		successor := h.startInstance("")
 		ended := h.waitForEnd(t, state, id)
 		existing := queryText(t, shop, "SELECT concat((SELECT count(*) FROM things), ' left, ', (SELECT count(*) FROM pg_class WHERE relname LIKE 'kept\\_%' AND relkind = 'r'), ' kept')")
 		if want := map[string]string{"9 left, 0 kept": "failed", "6 left, 1 kept": "succeeded"}[existing]; ended != want {

@@ -68,7 +68,7 @@ func (ts *terminateScenario) findRequest(t *testing.T) bool {
 	t.Helper()
 	err := ts.state.QueryRow(t.Context(), "SELECT id FROM dbbot.requests WHERE command = 'terminate' AND (words::jsonb -> 'args' ->> 'pid')::int = $1 ORDER BY id DESC LIMIT 1",
 		ts.pid).Scan(&ts.id)
-	return err == nil // before the first replica has started, the table does not exist
+	return err == nil // before the first instance has started, the table does not exist
 }
 
 func (ts *terminateScenario) readState(t *testing.T) (state string) {

@@ -15,7 +15,7 @@ import (
 )
 
 // killCount is the number of random kills in TestCrashAtRandomTimesNeverRunsChangeTwiceOrUnapproved.
-var killCount = flag.Int("crash.kills", 2, "random kills of a replica under load; from 50 on, all steps of everything are tried too")
+var killCount = flag.Int("crash.kills", 2, "random kills of an instance under load; from 50 on, all steps of everything are tried too")
 
 // manyKills is the number of random kills from which on all tests of this kind are thorough.
 const manyKills = 50
@@ -23,14 +23,14 @@ const manyKills = 50
 // wantsEveryStep reports whether to kill the program at all steps, instead of a few of each kind.
 func wantsEveryStep() bool { return *killCount >= manyKills || clustertest.WantsAllTests() }
 
-// environmentCount is the number of servers, each with its own replica, that share the steps. Most of the time, the tests wait
-// until another replica notices a missing one.
+// environmentCount is the number of servers, each with its own instance, that share the steps. Most of the time, the tests wait
+// until another instance notices a missing one.
 const environmentCount = 3
 
 // queueSteps are the steps at which the tests of ops/job kill a worker, with the same invariants.
 var queueSteps = []string{"claimed", "checked", "started", "running", "ran", "finished"}
 
-// TestCrashAtEachStepNeverRunsChangeTwiceOrUnapproved kills the only replica at each step in turn, starts another one, and checks the invariants. A run
+// TestCrashAtEachStepNeverRunsChangeTwiceOrUnapproved kills the only instance at each step in turn, starts another one, and checks the invariants. A run
 // without a kill provides the list of steps.
 func TestCrashAtEachStepNeverRunsChangeTwiceOrUnapproved(t *testing.T) {
 	clustertest.SkipIfShort(t)
@@ -51,7 +51,7 @@ func TestCrashAtEachStepNeverRunsChangeTwiceOrUnapproved(t *testing.T) {
 func recordStepsWithoutCrash(t *testing.T) (steps []string) {
 	t.Helper()
 	h := newCrashEnvironment(t)
-	only := h.startReplica("")
+	only := h.startInstance("")
 	s := &terminateScenario{h: h, state: h.connectToState(t), pid: h.openTargetSession(t)}
 	s.request(t)
 	s.approve(t)
@@ -65,17 +65,17 @@ func recordStepsWithoutCrash(t *testing.T) (steps []string) {
 	return steps
 }
 
-// crashAtStep makes a change during which the replica kills itself at a step, and then starts the replica again.
+// crashAtStep makes a change during which the instance kills itself at a step, and then starts the instance again.
 func (c *crashEnvironment) crashAtStep(t *testing.T, step string) {
 	t.Helper()
 	s := &terminateScenario{h: c, state: c.connectToState(t), pid: c.openTargetSession(t)}
-	crashing := c.startReplica(step)
+	crashing := c.startInstance(step)
 	watch := make(chan struct{})
-	var successor atomic.Pointer[replica]
+	var successor atomic.Pointer[instance]
 	go func() {
 		defer close(watch)
 		<-crashing.ended
-		successor.Store(c.startReplica(""))
+		successor.Store(c.startInstance(""))
 	}()
 	s.request(t)
 	s.approve(t)
@@ -93,14 +93,14 @@ func (c *crashEnvironment) crashAtStep(t *testing.T, step string) {
 	t.Logf("killed at %-22q the change ended as %-12s violations: %d", step, state, len(violations))
 }
 
-// TestCrashAtRandomTimesNeverRunsChangeTwiceOrUnapproved kills one of two replicas again and again while people make requests and approve them. Each time, it
-// starts a new replica.
+// TestCrashAtRandomTimesNeverRunsChangeTwiceOrUnapproved kills one of two instances again and again while people make requests and approve them. Each time, it
+// starts a new instance.
 func TestCrashAtRandomTimesNeverRunsChangeTwiceOrUnapproved(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	const askers = 4
 	h := newCrashEnvironment(t)
-	replicas := []*replica{h.startReplica(""), h.startReplica("")}
+	instances := []*instance{h.startInstance(""), h.startInstance("")}
 	stop := make(chan struct{})
 	var busy sync.WaitGroup
 	var changes atomic.Int64
@@ -133,14 +133,14 @@ func TestCrashAtRandomTimesNeverRunsChangeTwiceOrUnapproved(t *testing.T) {
 			longest = 8000
 		}
 		ops.Sleep(t.Context(), time.Duration(random.IntN(longest))*time.Millisecond) // at a random moment instead of a chosen step
-		n := random.IntN(len(replicas))
-		replicas[n].kill()
+		n := random.IntN(len(instances))
+		instances[n].kill()
 		h.killed.Store(time.Now().UnixNano())
-		replicas[n] = h.startReplica("")
+		instances[n] = h.startInstance("")
 	}
 	close(stop)
 	busy.Wait()
-	for _, r := range replicas {
+	for _, r := range instances {
 		r.stop()
 	}
 	violations := h.findViolations(t, h.connectToState(t))

@@ -15,19 +15,19 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// BenchmarkApprovalsOnTwoReplicas measures clicks that approve a request, on two replicas that share one PostgreSQL with every commit on
+// BenchmarkApprovalsOnTwoInstances measures clicks that approve a request, on two instances that share one PostgreSQL with every commit on
 // disk. Each click stores an inbox entry, the vote, the state transition, a message, the card and a signed audit entry, and
-// notifies all replicas.
-func BenchmarkApprovalsOnTwoReplicas(b *testing.B) {
+// notifies all instances.
+func BenchmarkApprovalsOnTwoInstances(b *testing.B) {
 	url := clustertest.Start(b, map[string]string{"fsync": "on"}).URL("postgres")
-	replicas := []*statedb.Store{openReplicaStore(b, url), openReplicaStore(b, url)}
+	instances := []*statedb.Store{openInstanceStore(b, url), openInstanceStore(b, url)}
 	for _, clickers := range []int{1, 16} {
-		b.Run(fmt.Sprintf("clickers=%d", clickers), func(b *testing.B) { benchmarkApprovals(b, replicas, clickers) })
+		b.Run(fmt.Sprintf("clickers=%d", clickers), func(b *testing.B) { benchmarkApprovals(b, instances, clickers) })
 	}
 }
 
-// openReplicaStore opens a store like serve, but without a queue that runs approved requests.
-func openReplicaStore(b *testing.B, url string) *statedb.Store {
+// openInstanceStore opens a store like serve, but without a queue that runs approved requests.
+func openInstanceStore(b *testing.B, url string) *statedb.Store {
 	b.Helper()
 	key, err := audit.NewKey(ops.Secret(strings.Repeat("only for tests. ", 4)))
 	if err != nil {
@@ -51,10 +51,10 @@ var (
 	leadVoter   = approval.Voter{ID: ops.PersonID{Team: "T0DEMO", User: "U0LEE"}, Name: "Lee", IsEntitled: true}
 )
 
-func benchmarkApprovals(b *testing.B, replicas []*statedb.Store, clickers int) {
+func benchmarkApprovals(b *testing.B, instances []*statedb.Store, clickers int) {
 	cards := make([]statedb.Message, b.N)
 	for i := range cards {
-		cards[i] = createPostedCard(b, replicas[0])
+		cards[i] = createPostedCard(b, instances[0])
 	}
 	var next atomic.Int64
 	var all sync.WaitGroup
@@ -66,7 +66,7 @@ func benchmarkApprovals(b *testing.B, replicas []*statedb.Store, clickers int) {
 				press := approval.ButtonPress{
 					IdempotencyKey: card.ButtonToken, Token: card.ButtonToken, Who: leadVoter.ID, PersonName: leadVoter.Name, Button: "Approve", Channel: card.Channel, MessageTimestamp: card.Timestamp,
 				}
-				r, err := replicas[n%len(replicas)].HandleRequestButton(b.Context(), press, func(r approval.Request, now time.Time) (approval.Transition, error) {
+				r, err := instances[n%len(instances)].HandleRequestButton(b.Context(), press, func(r approval.Request, now time.Time) (approval.Transition, error) {
 					return r.Approve(leadVoter, now)
 				})
 				if err != nil || r.State != approval.Approved {

@@ -32,7 +32,7 @@ var onRequest = []string{
 	"TestCrashAtEachStepNeverRunsChangeTwiceOrUnapproved",
 	"TestCrashAtRandomTimesNeverRunsChangeTwiceOrUnapproved",
 	"TestCrashDuringBackupOrRestoreLeavesTrueResultAndNoLeftovers",
-	// they always run with one replica
+	// they always run with one instance
 	"TestScriptedSlackConversationsGetExpectedReplies/expired/2",
 	"TestScriptedSlackConversationsGetExpectedReplies/watch/2",
 	// Supabase has the same story, and rewind_neon and rewind_rds test the other providers

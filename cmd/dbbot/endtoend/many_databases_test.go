@@ -83,8 +83,8 @@ func TestSuspendedDatabaseGetsNoConnectionUntilQuestion(t *testing.T) {
 	connections := func() int {
 		return programtest.QueryValue[int](t, admin, "SELECT (SELECT sessions FROM pg_stat_database WHERE datname = '"+name+"') + (SELECT count(*) FROM pg_stat_activity WHERE datname = '"+name+"')")
 	}
-	h.startReplica()
-	a := h.replicas[0]
+	h.startInstance()
+	a := h.instances[0]
 	for range 10 { // minutes
 		h.clockOffset.Add(int64(time.Minute))
 		if err := a.Scheduler.Tick(t.Context()); err != nil {

@@ -143,7 +143,7 @@ func (c *conversation) backdateAlarms(by time.Duration, board *alarm.State) (rea
 	return read
 }
 
-// runSchedulerTick starts a new minute, and waits until all replicas have finished it.
+// runSchedulerTick starts a new minute, and waits until all instances have finished it.
 func (c *conversation) runSchedulerTick() {
 	c.t.Helper()
 	begun, looked := false, false

@@ -10,8 +10,8 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// Two replicas see the second program, and post one message.
-func TestForeignUseOfSlackTokenIsPostedOnceByTwoReplicas(t *testing.T) {
+// Two instances see the second program, and post one message.
+func TestForeignUseOfSlackTokenIsPostedOnceByTwoInstances(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	databases := programtest.TakeDatabases(t)
@@ -20,8 +20,8 @@ func TestForeignUseOfSlackTokenIsPostedOnceByTwoReplicas(t *testing.T) {
 		conversation: &conversation{t: t, world: w, channel: "C0DBOPS", people: map[string]*listener{}, line: t.Name()},
 		server:       clustertest.Proxy{URL: databases.ReaderURL("orders")}, state: clustertest.Proxy{URL: w.state}, config: "testdata/watch.yml",
 	}
-	h.startReplica()
-	h.startReplica()
+	h.startInstance()
+	h.startInstance()
 	text := func() (all []string) {
 		for _, m := range space.Thread("C0DBOPS", "", "U0ANA") {
 			if strings.Contains(programtest.MessageText(m), "uses dbbot's Slack token") {
@@ -30,12 +30,12 @@ func TestForeignUseOfSlackTokenIsPostedOnceByTwoReplicas(t *testing.T) {
 		}
 		return all
 	}
-	for _, a := range h.replicas {
-		clustertest.WaitUntil(t, "both replicas are counted", func() bool {
-			n, err := a.State.CountLiveReplicas(t.Context())
-			return err == nil && n == 2 && a.State.LastReplicaCount() == 2
+	for _, a := range h.instances {
+		clustertest.WaitUntil(t, "both instances are counted", func() bool {
+			n, err := a.State.CountLiveInstances(t.Context())
+			return err == nil && n == 2 && a.State.LastInstanceCount() == 2
 		})
-		w := &slack.TokenUseMonitor{CountReplicas: a.State.CountLiveReplicas, PostOnce: a.State.PostOnce, ConnectionState: func() slack.ConnectionState {
+		w := &slack.TokenUseMonitor{CountInstances: a.State.CountLiveInstances, PostOnce: a.State.PostOnce, ConnectionState: func() slack.ConnectionState {
 			return slack.ConnectionState{WantedSockets: 2, Connections: 6, ForeignConnections: 4, LastHelloAt: time.Now().Add(time.Hour)}
 		}}
 		if err := w.ReportForeignConnections(t.Context()); err != nil {

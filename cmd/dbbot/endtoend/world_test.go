@@ -25,7 +25,7 @@ import (
 )
 
 // world is everything that a conversation needs: a real PostgreSQL and Redis, the local workspace, and `dbbot serve`, with
-// one or several replicas.
+// one or several instances.
 type world struct {
 	demo.EmulatedServices
 	base         string // the address of the workspace
@@ -41,7 +41,7 @@ type world struct {
 	proxyAddress string           // the address of the proxy that stands for a managed service; empty for direct connections
 }
 
-func newWorld(t testing.TB, databases programtest.Databases, replicas int, with ...func(*world)) *world {
+func newWorld(t testing.TB, databases programtest.Databases, instances int, with ...func(*world)) *world {
 	t.Helper()
 	w, _ := emptyWorld(t, databases)
 	w.file = "testdata/conversation.yml"
@@ -49,7 +49,7 @@ func newWorld(t testing.TB, databases programtest.Databases, replicas int, with 
 		more(w)
 	}
 	ana := w.openListener(t, "U0ANA")
-	for n := range replicas {
+	for n := range instances {
 		w.serve(t, ana, 2*(n+1))
 	}
 	return w
@@ -148,7 +148,7 @@ func (w *world) serve(t testing.TB, ana *listener, sockets int) {
 			t.Fatalf("not connected:\n%s", w.log)
 		}
 	}
-	clustertest.WaitUntil(t, "the replica can change things", func() bool { return strings.Count(w.log.String(), "msg=working") >= sockets/2 })
+	clustertest.WaitUntil(t, "the instance can change things", func() bool { return strings.Count(w.log.String(), "msg=working") >= sockets/2 })
 }
 
 // callPage calls the workspace like its web page.

@@ -98,7 +98,7 @@ func StartPrivateServerIfUsed(ctx context.Context, cfg config.Config) (*privates
 
 // NeedsNewPrivateServer reports whether dbbot's own tables belong on a private server that does not exist yet. They do if
 // the configuration names no other place, the first database has none, its role may not create them, and the programs of a
-// PostgreSQL server are installed. Replicas share the tables in the first database.
+// PostgreSQL server are installed. Instances share the tables in the first database.
 func NeedsNewPrivateServer(ctx context.Context, cfg config.Config) (bool, error) {
 	if cfg.State.URL != "" || cfg.Path == "" || privateserver.HasServerData(cfg.PrivateServerDir()) {
 		return false, nil
@@ -143,7 +143,7 @@ func UseTablesOfEarlierVersion(ctx context.Context, cfg config.Config) config.Co
 
 const (
 	// stateOpenTimeout applies to one attempt to open the state database. The attempt may have to create the tables, or to
-	// wait for another replica that is creating them.
+	// wait for another instance that is creating them.
 	stateOpenTimeout = 25 * time.Second
 	// retryDelay is the time between two such attempts.
 	retryDelay = 2 * time.Second

@@ -179,8 +179,8 @@ func (s *Service) postInAuditChannel(ctx context.Context, view answer.View) erro
 	return err
 }
 
-// CountLiveReplicas returns the number of replicas that use the same state database, and 1 if there is no state database.
-func (s *Service) CountLiveReplicas(context.Context) (int, error) {
+// CountLiveInstances returns the number of instances that use the same state database, and 1 if there is no state database.
+func (s *Service) CountLiveInstances(context.Context) (int, error) {
 	if s.config.ChangesDisabledError() != nil {
 		return 1, nil
 	}
@@ -188,16 +188,16 @@ func (s *Service) CountLiveReplicas(context.Context) (int, error) {
 	if o == nil {
 		return 0, s.unavailableReason.Load()
 	}
-	return o.queue.CountReplicas()
+	return o.queue.CountInstances()
 }
 
-// LastReplicaCount returns the last known number of replicas, or 0.
-func (s *Service) LastReplicaCount() int {
-	n, _ := s.CountLiveReplicas(context.Background()) // it needs no connection
+// LastInstanceCount returns the last known number of instances, or 0.
+func (s *Service) LastInstanceCount() int {
+	n, _ := s.CountLiveInstances(context.Background()) // it needs no connection
 	return n
 }
 
-// PostOnce posts a message in dbbot's default channel, once for all replicas and restarts.
+// PostOnce posts a message in dbbot's default channel, once for all instances and restarts.
 func (s *Service) PostOnce(ctx context.Context, key string, view answer.View) error {
 	channel := s.config.Slack.Channel
 	if channel == "" {

@@ -124,8 +124,8 @@ func TestExistingStateTablesStayInFirstDatabase(t *testing.T) {
 	}
 }
 
-// Replicas without state.url share the tables in the first database, if its role may create them.
-func TestReplicasWithoutStateURLShareFirstDatabase(t *testing.T) {
+// Instances without state.url share the tables in the first database, if its role may create them.
+func TestInstancesWithoutStateURLShareFirstDatabase(t *testing.T) {
 	t.Parallel()
 	a := newWithPrivateServer(t)
 	a.vars["DATABASE_URL"] = a.url

@@ -72,7 +72,7 @@ func (c *Cluster) createAndLockDirectory() error {
 	if errors.Is(err, syscall.EWOULDBLOCK) {
 		return &ops.Error{
 			Message: "Another dbbot uses its private PostgreSQL in " + c.Dir + ".", Cause: ErrInUse,
-			Hint: "End it. Several replicas need a database that all of them reach: dbbot state move --help.",
+			Hint: "End it. Several instances need a database that all of them reach: dbbot state move --help.",
 		}
 	}
 	if err == nil {
