@@ -56,6 +56,7 @@ var sharedAdapters = []string{
 	"ops/amazon",             // signs requests with dbbot's login
 	"ops/platform/rest",      // calls web APIs
 	"ops/migrate",            // knows the history tables and locks of migration tools, and opens no connection
+	"ops/migrate/history",    // reads a migration history over the connection of its caller
 	"ops/tablerows",          // uses the connections of migrations
 }
 

@@ -19,7 +19,7 @@ var productionSQL = []string{
 	`CREATE TABLE gifts (giver int REFERENCES people, taker int REFERENCES people, code varchar(8), UNIQUE (giver, taker))`,
 	`CREATE TABLE teams (id int); CREATE TABLE seats (id int)`,
 	`CREATE POLICY has_seat ON teams USING (id IN (SELECT id FROM seats)); CREATE POLICY in_team ON seats USING (id IN (SELECT id FROM teams))`,
-	`CREATE TABLE _prisma_migrations (migration_name varchar(255), logs text, started_at timestamptz, finished_at timestamptz, rolled_back_at timestamptz)`,
+	`CREATE TABLE _prisma_migrations (migration_name varchar(255), logs text, started_at timestamptz, finished_at timestamptz, rolled_back_at timestamptz, checksum text)`,
 	`INSERT INTO _prisma_migrations VALUES ('2_grade', 'ERROR: column "grade" of relation "Exam" contains null values: secret', now())`,
 	`ALTER ROLE departed VALID UNTIL '2020-01-01'`,
 	`ALTER ROLE departed SET pgrst.db_schemas = 'public, dropped'`,

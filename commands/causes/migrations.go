@@ -47,13 +47,15 @@ func (i inquiry) judgeMigrationLock() evidence {
 	return held
 }
 
+const unreadPrismaHistory = "Not checked. dbbot could not read Prisma's migration history."
+
 func (i inquiry) judgeFailedMigration() evidence {
-	failed := i.Facts.Rows.FailedMigration
+	failed := i.Facts.Prisma.Failed
 	switch {
-	case i.catalogue.PrismaHistoryOID == "":
+	case !i.Facts.Prisma.IsRead:
+		return newEvidence(notChecked, unreadPrismaHistory)
+	case !i.Facts.Prisma.Exists:
 		return newEvidence(lacksNames, "There is no migration history of Prisma.")
-	case !i.Facts.Rows.IsRead:
-		return newEvidence(notChecked, "Not checked. dbbot could not read Prisma's migration history.")
 	case failed == nil:
 		return newEvidence(hasNames, "No migration is marked as failed now.")
 	}
@@ -77,10 +79,12 @@ func (i inquiry) judgeFailedMigration() evidence {
 }
 
 func (i inquiry) judgeMigrationHistory() evidence {
-	switch c := i.catalogue; {
-	case c.PrismaHistoryOID != "":
+	switch {
+	case !i.Facts.Prisma.IsRead:
+		return newEvidence(notChecked, unreadPrismaHistory)
+	case i.Facts.Prisma.Exists:
 		return newEvidence(excluded, "Prisma's migration history exists.")
-	case c.TableCount == 0:
+	case i.catalogue.TableCount == 0:
 		return newEvidence(lacksNames, "There are no tables.")
 	}
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/overview"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
@@ -88,7 +89,7 @@ func HealthyStatus(target ops.Target) postgres.Status {
 		},
 	}
 	s.Size.Value = postgres.Size{Bytes: 13 << 30, Growth: &postgres.Growth{Bytes: 40 << 20, Period: 60 * Minutes}}
-	s.MigrationHistory.Value = postgres.MigrationHistory{Rows: []postgres.MigrationRow{{Version: "2"}}}
+	s.MigrationHistory.Value = migrate.History{Rows: []migrate.HistoryRow{{Version: "2"}}}
 	s.LatentRisks = GoodReadiness(target).LatentRisks
 	return s
 }

@@ -7,7 +7,6 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/databases"
-	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/migrate"
@@ -133,7 +132,7 @@ func (t Tools) addFix(observation *alarm.Observation, target ops.Target, fix ops
 
 func observeMigrations(s postgres.Status) alarm.Observation {
 	observation := alarm.Observation{Database: s.Target.Database, Condition: alarm.MigrationUnfinished}
-	failed := migrate.MigrationSet{Tool: s.MigrationTool}.CompareWith(migrations.HistoryFromStatus(s)).Failed
+	failed := migrate.MigrationSet{Tool: s.MigrationTool}.CompareWith(s.MigrationHistory.Value).Failed
 	if len(failed) > 0 {
 		observation.Problem = "migration " + answer.JoinNames(failed) + " is unfinished, and no other migrations run until this is fixed"
 	}

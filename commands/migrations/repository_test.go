@@ -14,7 +14,6 @@ import (
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/postgres"
 )
 
 // fakeRepository has a branch, and a pull request that lacks the newest commits of this branch.
@@ -117,7 +116,7 @@ func TestPendingMigrationsAreUnknownWhileRepositoryIsUnreachable(t *testing.T) {
 		t.Errorf("findings = %+v, want severity unknown", got)
 	}
 	history := HealthyStatus(Orders)
-	history.MigrationHistory.Value.Rows = []postgres.MigrationRow{{Version: "3"}}
+	history.MigrationHistory.Value.Rows = []migrate.HistoryRow{{Version: "3"}}
 	status := migrations.CompareMigrationsWithFolder(history, migrations.FolderReading{Set: mustLoad(t, s.Tools.Databases["orders"].Migrations)})
 	if status.ShortStatus() != "migrations unknown" || status.Finding().Severity != ops.Unknown {
 		t.Errorf("status = %q, %+v, want migrations unknown", status.ShortStatus(), status.Finding())

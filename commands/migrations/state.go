@@ -163,15 +163,13 @@ func ReadFolder(ctx context.Context, folder migrate.Folder, read func() (migrate
 }
 
 func CompareMigrationsWithFolder(s postgres.Status, f FolderReading) MigrationState {
-	for _, fault := range []*ops.Error{s.MigrationHistory.Fault, s.UnfinishedMigrations.Fault} {
-		if f.Err == nil && fault != nil {
-			f.Err = fault
-		}
+	if f.Err == nil && s.MigrationHistory.Fault != nil {
+		f.Err = s.MigrationHistory.Fault
 	}
 	if f.Err != nil {
 		return NewMigrationState(f.Set, migrate.Status{}, f.Err)
 	}
-	return NewMigrationState(f.Set, f.Set.CompareWith(HistoryFromStatus(s)), nil)
+	return NewMigrationState(f.Set, f.Set.CompareWith(s.MigrationHistory.Value), nil)
 }
 
 func NewMigrationState(set migrate.MigrationSet, status migrate.Status, fault error) MigrationState {
@@ -181,36 +179,6 @@ func NewMigrationState(set migrate.MigrationSet, status migrate.Status, fault er
 		m.fault = set.PendingUnknownError()
 	}
 	return m
-}
-
-// HistoryFromStatus builds a migration history from the readings of a status. The result is good enough to find the pending
-// migrations. The status reads only whether a migration has finished, not when, so all times are zero. Failed migrations may come
-// from dbbot's own table, because some tools do not record them.
-func HistoryFromStatus(s postgres.Status) migrate.History {
-	recorded := s.MigrationHistory.Value
-	rows := slices.Clone(recorded.Rows)
-	for _, unfinished := range s.UnfinishedMigrations.Value {
-		isSame := func(row postgres.MigrationRow) bool { return row.Version == unfinished.Version }
-		if !slices.ContainsFunc(recorded.Rows, isSame) {
-			rows = append(rows, unfinished)
-		}
-	}
-	history := migrate.History{TableMissing: recorded.TableMissing}
-	if recorded.Running {
-		history.Running = &migrate.RunningMigration{}
-	}
-	var unknownTime time.Time
-	for _, row := range rows {
-		historyRow := migrate.HistoryRow{Version: row.Version, Dirty: row.Dirty, Name: row.Name}
-		if row.Finished {
-			historyRow.Finished = &unknownTime
-		}
-		if row.RolledBack {
-			historyRow.RolledBack = &unknownTime
-		}
-		history.Rows = append(history.Rows, historyRow)
-	}
-	return history
 }
 
 // ShortStatus is a few words for the database's line in an overview.

@@ -53,7 +53,7 @@ func TestHangingMigrationsFolderTimesOutAndBlocksOneThread(t *testing.T) {
 }
 
 func TestMismatchOfMigrationHistoryAndFolderSetsFindingSeverity(t *testing.T) {
-	rows := func(rows ...postgres.MigrationRow) postgres.Status {
+	rows := func(rows ...migrate.HistoryRow) postgres.Status {
 		s := HealthyStatus(Orders)
 		s.MigrationHistory.Value.Rows = rows
 		return s
@@ -72,14 +72,14 @@ func TestMismatchOfMigrationHistoryAndFolderSetsFindingSeverity(t *testing.T) {
 		short    string
 	}{
 		"never ran":     {rows(), migrations.FolderReading{Set: files}, ops.Warning, "4 migrations pending", "4 migrations pending"},
-		"one to go":     {rows(postgres.MigrationRow{Version: "3"}), migrations.FolderReading{Set: files}, ops.Warning, "1 migration pending", "1 migration pending"},
-		"up to date":    {rows(postgres.MigrationRow{Version: "4"}), migrations.FolderReading{Set: files}, ops.OK, "", "migrations up to date"},
-		"failed":        {rows(postgres.MigrationRow{Version: "3", Dirty: true}), migrations.FolderReading{Set: files}, ops.Critical, "migration 3 failed", "a migration failed"},
-		"unknown":       {rows(postgres.MigrationRow{Version: "9"}), migrations.FolderReading{Set: files}, ops.Warning, "the database has 9, which the folder lacks", "migrations up to date"},
+		"one to go":     {rows(migrate.HistoryRow{Version: "3"}), migrations.FolderReading{Set: files}, ops.Warning, "1 migration pending", "1 migration pending"},
+		"up to date":    {rows(migrate.HistoryRow{Version: "4"}), migrations.FolderReading{Set: files}, ops.OK, "", "migrations up to date"},
+		"failed":        {rows(migrate.HistoryRow{Version: "3", Dirty: true}), migrations.FolderReading{Set: files}, ops.Critical, "migration 3 failed", "a migration failed"},
+		"unknown":       {rows(migrate.HistoryRow{Version: "9"}), migrations.FolderReading{Set: files}, ops.Warning, "the database has 9, which the folder lacks", "migrations up to date"},
 		"not permitted": {denied, migrations.FolderReading{Set: files}, ops.Unknown, "no permission to read the migration table", "migrations unknown"},
 		"no folder":     {rows(), migrations.FolderReading{Err: errors.New("pw")}, ops.Unknown, "The migrations folder could not be read", "migrations unknown"},
 		"two of a kind": {
-			rows(postgres.MigrationRow{Version: "4"}),
+			rows(migrate.HistoryRow{Version: "4"}),
 			migrations.FolderReading{Set: migrate.MigrationSet{Tool: migrate.GolangMigrate, Faults: []string{"Version 1 has two up files."}}},
 			ops.Critical, "Version 1 has two up files", "migrations cannot run",
 		},

@@ -129,7 +129,7 @@ func addMigrationStates(t *testing.T, all map[string]Tools) {
 		s := HealthyStatus(Orders)
 		s.MigrationHistory.Value.Rows = nil
 		if name == "one failed" {
-			s.MigrationHistory.Value.Rows = []postgres.MigrationRow{{Version: "1", Dirty: true}}
+			s.MigrationHistory.Value.Rows = []migrate.HistoryRow{{Version: "1", Dirty: true}}
 		}
 		all["migrations: "+name] = Tools{Reader: FakeStatus{"orders": s}, Databases: map[string]command.Database{"orders": {Migrations: migrate.Folder{Tool: migrate.GolangMigrate, Dir: dir}}}}
 	}

@@ -45,7 +45,7 @@ func (t Tools) ReadDatabaseStatus(ctx context.Context, target ops.Target) Databa
 		func() { providerLimits = t.Limits.ReadReport(ctx, target) },
 		func() { s.backups = t.Backups.ReadBackupState(ctx, target) })
 	if database.HasMigrations() {
-		s.Migrations = t.Migrations.CompareStatusWithFolder(ctx, target, s.Status, files)
+		s.Migrations = migrations.CompareMigrationsWithFolder(s.Status, files)
 	}
 	if size := &s.Status.Size.Value; providerLimits.ReplaceStorageUse(size.BranchBytes) {
 		size.BranchLimit = 0 // the finding about the limit says the same, with a date

@@ -19,9 +19,7 @@ import (
 // write nothing about a failed migration.
 var drizzleDefinition = ToolDefinition{
 	DisplayName: "Drizzle", HistoryTable: HistoryTable{Schema: "drizzle", Name: "__drizzle_migrations"},
-	HistoryColumns: []string{"id", "hash", "created_at"},
-	UsesNames:      true, OmitsFailures: true,
-	UnfinishedStepSQL:     drizzleVersionSQL + " = o.to_version",
+	UsesNames: true, OmitsFailures: true,
 	existingTablesRefusal: "Drizzle has no history here, as after drizzle-kit push, and its first migration would fail",
 	missingDownReason:     "cannot be undone: Drizzle has no down migrations",
 	missingDownHint:       "Change schema.ts back and generate a new migration, or restore a backup.",
@@ -200,9 +198,10 @@ func (f *folderReader) readOptionalFile(name string) (*File, error) {
 	return f.readFileOrAddFault(name)
 }
 
-// checkDrizzleDialect reports a folder for another kind of database. Versions before 1.0 write postgresql, later ones postgres.
+// checkDrizzleDialect reports a folder for another kind of database. Early versions write pg, which stays in
+// their journals. Later ones write postgresql, and 1.0 writes postgres.
 func (f *folderReader) checkDrizzleDialect(dialect string) {
-	if dialect != "" && dialect != "postgresql" && dialect != "postgres" {
+	if !slices.Contains([]string{"", "pg", "postgresql", "postgres"}, dialect) {
 		f.addFault("These migrations are for " + ops.PrintableName(dialect) + ", not for PostgreSQL.")
 	}
 }

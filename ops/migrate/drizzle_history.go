@@ -166,8 +166,8 @@ func (drizzle) appliedChecksumsForRenames(v *Status) map[string]string {
 	return sums
 }
 
-// drizzleVersionSQL is the RecordedVersion of the row t.
-const drizzleVersionSQL = "to_char(to_timestamp(t.created_at / 1000) AT TIME ZONE 'UTC', 'YYYYMMDDHH24MISS')"
+// DrizzleVersionSQL is the RecordedVersion of the row t.
+const DrizzleVersionSQL = "to_char(to_timestamp(t.created_at / 1000) AT TIME ZONE 'UTC', 'YYYYMMDDHH24MISS')"
 
 // CreateTableSQL creates the table of the versions before 1.0. Drizzle 1.0 adds its columns to such a table.
 func (drizzle) CreateTableSQL(schema, table string) string {
@@ -175,24 +175,12 @@ func (drizzle) CreateTableSQL(schema, table string) string {
 		"CREATE TABLE IF NOT EXISTS " + table + " (id SERIAL PRIMARY KEY, hash text NOT NULL, created_at bigint);\n"
 }
 
-// RowsSQL also reads tables without the column name, which only Drizzle 1.0 creates. If the column is missing, its name refers to the NULL
-// column of the outer query.
-func (drizzle) RowsSQL(table string) string {
-	return `(SELECT json_agg(json_build_object('Version', coalesce(` + drizzleVersionSQL + `, ''), 'Checksum', t.hash, 'Name', coalesce(t.name, ''),
-		'LacksName', t.name IS NULL AND EXISTS (SELECT FROM pg_attribute a WHERE a.attrelid = t.tableoid AND a.attname = 'name')) ORDER BY t.created_at, t.id)
-		FROM (SELECT NULL::text AS name) others, LATERAL (SELECT id, hash, created_at, name, tableoid FROM ` + table + `) t)`
-}
-
-func (drizzle) LastMigrationSQL(table string) string {
-	return "SELECT coalesce(max(" + drizzleVersionSQL + "), ''), false FROM " + table + " t"
-}
-
 func (drizzle) StartCheck(s HistoryStep) HistoryStatement {
 	version, rows := s.To, NoRow
 	if s.Down {
 		version, rows = s.From, OneRow
 	}
-	sql := "SELECT FROM " + s.Table + " t WHERE " + drizzleVersionSQL + " = $1 AND t.hash = $2"
+	sql := "SELECT FROM " + s.Table + " t WHERE " + DrizzleVersionSQL + " = $1 AND t.hash = $2"
 	return HistoryStatement{SQL: sql, Args: []any{version, s.Migration.Up.Sum}, Rows: rows}
 }
 
@@ -240,5 +228,5 @@ func (drizzle) insertRow(table string, m Migration) []HistoryStatement {
 }
 
 func (d drizzle) MarkRolledBack(table string, m Migration) []HistoryStatement {
-	return buildChange("DELETE FROM "+table+" t WHERE "+drizzleVersionSQL+" = $1", d.RecordedVersion(m))
+	return buildChange("DELETE FROM "+table+" t WHERE "+DrizzleVersionSQL+" = $1", d.RecordedVersion(m))
 }

@@ -75,6 +75,7 @@ func TestInvalidDrizzleFolderReportsFaultsAndIgnoredFiles(t *testing.T) {
 		"a merge conflict":            {files: map[string]string{"meta/_journal.json": "{\n<<<<<<< HEAD\n"}, want: "meta/_journal.json has an unresolved merge conflict"},
 		"a broken journal":            {files: map[string]string{"meta/_journal.json": "{"}, want: "meta/_journal.json is not valid JSON"},
 		"another database":            {files: map[string]string{"meta/_journal.json": `{"dialect":"mysql","entries":[]}`}, want: "These migrations are for mysql"},
+		"an early journal":            {files: map[string]string{"meta/_journal.json": strings.Replace(buildJournal("0000_a"), "postgresql", "pg", 1), "0000_a.sql": ""}},
 		"a name without a time":       {files: map[string]string{"add_tax/migration.sql": "SELECT 1"}, want: "The name of add_tax does not begin with a time"},
 		"both formats":                {files: map[string]string{"meta/_journal.json": buildJournal(), "20261222221828_a/migration.sql": ""}, want: "The folder has the formats of Drizzle 1.0 and"},
 		"a file that is not listed":   {files: map[string]string{"meta/_journal.json": buildJournal("0000_a"), "0000_a.sql": "", "0001_b.sql": ""}, wantIgnored: []string{"0001_b.sql"}},

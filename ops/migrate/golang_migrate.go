@@ -19,9 +19,8 @@ import (
 
 // golangMigrateDefinition describes golang-migrate, whose table has one row: the current version, and whether it is dirty.
 var golangMigrateDefinition = ToolDefinition{
-	DisplayName: "golang-migrate", HistoryTable: HistoryTable{Name: "schema_migrations"}, HistoryColumns: []string{"version", "dirty"},
+	DisplayName: "golang-migrate", HistoryTable: HistoryTable{Name: "schema_migrations"},
 	StoresOnlyVersion: true,
-	UnfinishedStepSQL: "t.dirty AND t.version::text = o.to_version",
 	missingDownReason: "has no down file. golang-migrate would mark it as undone and run nothing",
 	missingDownHint:   "Write one, or restore a backup.",
 	folderFormat:      golangMigrate{}, HistoryFormat: golangMigrate{},
@@ -294,14 +293,6 @@ func (golangMigrate) LockKeys(databaseName string, table HistoryTable) (keys []i
 
 func (golangMigrate) CreateTableSQL(_, table string) string {
 	return "CREATE TABLE " + table + " (version bigint not null primary key, dirty boolean not null);\n"
-}
-
-func (golangMigrate) RowsSQL(table string) string {
-	return `(SELECT json_agg(json_build_object('Version', version::text, 'Dirty', dirty)) FROM (SELECT * FROM ` + table + " LIMIT 100) few)"
-}
-
-func (golangMigrate) LastMigrationSQL(table string) string {
-	return "SELECT version::text, dirty FROM " + table + " LIMIT 1"
 }
 
 func (golangMigrate) StartCheck(s HistoryStep) HistoryStatement {

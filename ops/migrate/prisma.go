@@ -19,9 +19,7 @@ import (
 // prismaDefinition describes Prisma, whose table has a row for each attempt to apply a migration.
 var prismaDefinition = ToolDefinition{
 	DisplayName: "Prisma", HistoryTable: HistoryTable{Name: "_prisma_migrations"},
-	HistoryColumns: []string{"migration_name", "checksum", "finished_at", "rolled_back_at"},
-	UsesNames:      true, ReportsOtherTables: true, IgnoresSearchPath: true,
-	UnfinishedStepSQL:     "t.finished_at IS NULL AND t.rolled_back_at IS NULL AND t.migration_name = o.name",
+	UsesNames: true, ReportsOtherTables: true, IgnoresSearchPath: true,
 	existingTablesRefusal: "Prisma has no history here and refuses to start (P3005)",
 	missingDownReason:     "cannot be undone: it has no down.sql next to its migration.sql",
 	missingDownHint:       "Write one, or restore a backup.",
@@ -235,17 +233,6 @@ func (prisma) CreateTableSQL(_, table string) string {
     applied_steps_count     INTEGER NOT NULL DEFAULT 0
 );
 `
-}
-
-func (prisma) RowsSQL(table string) string {
-	return `(SELECT json_agg(json_build_object('Name', migration_name, 'Checksum', checksum, 'Finished', finished_at,
-		'RolledBack', rolled_back_at) ORDER BY started_at) FROM ` + table + ")"
-}
-
-func (prisma) LastMigrationSQL(table string) string {
-	return `SELECT coalesce((SELECT migration_name FROM ` + table + ` WHERE finished_at IS NOT NULL AND rolled_back_at IS NULL
-			ORDER BY finished_at DESC, migration_name DESC LIMIT 1), ''),
-		EXISTS (SELECT FROM ` + table + ` WHERE finished_at IS NULL AND rolled_back_at IS NULL)`
 }
 
 // unfinishedPrismaRowSQL is the condition for the row of a migration that has failed or still runs.

@@ -283,8 +283,8 @@ func (r RunningMigration) String() string {
 type PartialMigration struct {
 	Name, Sum         string // Sum is the checksum of the applied statements or of the whole file
 	From, To          string // the version or name before and after the migration
-	AppliedStatements int    `json:"Applied"` // statements that certainly ran; the next one may have had an effect, too
-	TotalStatements   int    `json:"Of"`
+	AppliedStatements int    // statements that certainly ran; the next one may have had an effect, too
+	TotalStatements   int
 }
 
 // matchesStartOf reports whether the file still begins with the applied statements, so that dbbot can continue after them. The

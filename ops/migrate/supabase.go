@@ -33,12 +33,10 @@ var (
 // lock, and writes nothing about a failed migration.
 var supabaseDefinition = ToolDefinition{
 	DisplayName: "The Supabase CLI", HistoryTable: HistoryTable{Schema: "supabase_migrations", Name: "schema_migrations"},
-	HistoryColumns: []string{"version", "name", "statements"},
-	OmitsFailures:  true, AddsColumns: true, NeedsAppliedFiles: true,
-	UnfinishedStepSQL: "t.version = o.to_version",
+	OmitsFailures: true, AddedColumns: []string{"name", "statements"}, NeedsAppliedFiles: true,
 	missingDownReason: "cannot be undone: the Supabase CLI has no down migrations",
 	missingDownHint:   "Write a new migration that reverts it, or restore a backup.",
-	ignoredCharacters: supabaseIgnoredCharacters,
+	ignoredCharacters: SupabaseIgnoredCharacters,
 	folderFormat:      supabase{}, HistoryFormat: supabase{},
 }
 
@@ -142,7 +140,7 @@ func (supabase) compareFolderWithHistory(v *Status) {
 // file at semicolons, and stores the statements without semicolons and surrounding white space. A query computes the same
 // checksum in the database.
 func supabaseSum(sql []byte) string {
-	sum := sha256.Sum256(removeCharacters(sql, supabaseIgnoredCharacters))
+	sum := sha256.Sum256(removeCharacters(sql, SupabaseIgnoredCharacters))
 	return hex.EncodeToString(sum[:])
 }
 
@@ -158,8 +156,8 @@ func removeCharacters(sql []byte, characters string) []byte {
 	}, sql)
 }
 
-// supabaseIgnoredCharacters are the characters that supabaseSum ignores.
-const supabaseIgnoredCharacters = " \t\r\n\f\v;"
+// SupabaseIgnoredCharacters are the characters that supabaseSum ignores.
+const SupabaseIgnoredCharacters = " \t\r\n\f\v;"
 
 // missingFilesError returns the error for applied versions that have no file. The Supabase CLI refuses to continue then.
 func (s Status) missingFilesError() *ops.Error {
@@ -193,20 +191,6 @@ func (supabase) CreateTableSQL(schema, table string) string {
 		"CREATE TABLE IF NOT EXISTS " + table + " (version text NOT NULL PRIMARY KEY);\n" +
 		"ALTER TABLE " + table + " ADD COLUMN IF NOT EXISTS statements text[];\n" +
 		"ALTER TABLE " + table + " ADD COLUMN IF NOT EXISTS name text;\n"
-}
-
-// RowsSQL also reads tables of the CLI's first versions, which had only one column. If a column is missing, its name refers to the
-// NULL columns of the outer query.
-func (supabase) RowsSQL(table string) string {
-	return `(SELECT json_agg(json_build_object('Version', kept.version, 'Name', coalesce(kept.name, ''),
-		'Checksum', coalesce(encode(sha256(convert_to(translate(array_to_string(kept.statements, ''),
-			'` + supabaseIgnoredCharacters + `', ''), 'UTF8')), 'hex'), '')) ORDER BY kept.version)
-		FROM (SELECT NULL::text AS name, NULL::text[] AS statements) others,
-			LATERAL (SELECT version, name, statements FROM ` + table + `) kept)`
-}
-
-func (supabase) LastMigrationSQL(table string) string {
-	return "SELECT coalesce(max(version), ''), false FROM " + table
 }
 
 func (supabase) StartCheck(s HistoryStep) HistoryStatement {

@@ -18,8 +18,8 @@ const (
 	NoTool Tool = "none" // for SQL that dbbot runs outside of migrations, and records only in its own schema
 )
 
-// definitions has an entry for each tool. A new tool needs an entry here, a file with its ToolDefinition, a query for its history
-// table in ops/postgres/sql, a way to recognize its folders in folderReader.detectTool, and its name among the values that the
+// definitions has an entry for each tool. A new tool needs an entry here, a file with its ToolDefinition, the format of its history
+// table in ops/migrate/history, a way to recognize its folders in folderReader.detectTool, and its name among the values that the
 // configuration accepts.
 var definitions = map[Tool]*ToolDefinition{
 	GolangMigrate: &golangMigrateDefinition, Prisma: &prismaDefinition, Supabase: &supabaseDefinition, Drizzle: &drizzleDefinition,
@@ -38,21 +38,16 @@ func (t Tool) IsSupported() bool { return t != NoTool && definitions[t] != nil }
 
 // ToolDefinition is everything in which the tools differ: facts and, where code is needed, methods.
 type ToolDefinition struct {
-	DisplayName    string       // at the beginning of a sentence
-	HistoryTable   HistoryTable // the tool's table, unless somebody configures another one
-	HistoryColumns []string     // the columns by which dbbot recognizes the table
+	DisplayName  string       // at the beginning of a sentence
+	HistoryTable HistoryTable // the tool's table, unless somebody configures another one
+	AddedColumns []string     // the columns that CreateTableSQL adds to a table of an older version
 
 	UsesNames          bool // people know a migration by its name and not by a version
 	StoresOnlyVersion  bool // the table has one row with the current version, so that the tool never applies an older migration
 	OmitsFailures      bool // the table has no rows for failed migrations; dbbot's own record has them
-	AddsColumns        bool // CreateTableSQL also adds missing columns to a table of an older version
 	ReportsOtherTables bool // the tool reports a table of dbbot among the application's tables as drift
 	IgnoresSearchPath  bool // the tool works in the schema that the URL names, or in public, whatever the search path is
 	NeedsAppliedFiles  bool // the tool refuses to continue if the folder does not have all applied migrations
-
-	// UnfinishedStepSQL is the condition for the row t of the tool's table that belongs to the step o of dbbot's record. The step
-	// has failed or still runs. With OmitsFailures, the condition matches no row until the step is finished.
-	UnfinishedStepSQL string
 
 	existingTablesRefusal string // why the tool does not begin in a database with other tables; empty if it does
 	missingDownReason     string // why a migration without a down migration cannot be undone, after the migration's name
@@ -86,16 +81,12 @@ type folderFormat interface {
 	appliedNewestFirst(v Status) []Migration
 }
 
-// HistoryFormat is the SQL that reads and writes a tool's history table exactly as the tool does. All names of tables and schemas
+// HistoryFormat is the SQL that writes a tool's history table exactly as the tool does. All names of tables and schemas
 // are quoted for SQL.
 type HistoryFormat interface {
 	// LockKeys returns the keys of the advisory locks that the tool holds while it migrates. table is not quoted.
 	LockKeys(database string, table HistoryTable) []int64
 	CreateTableSQL(schema, table string) string
-	// RowsSQL returns an expression with all rows as a JSON array of HistoryRow.
-	RowsSQL(table string) string
-	// LastMigrationSQL selects the last applied migration, and whether one has failed.
-	LastMigrationSQL(table string) string
 
 	// StartCheck checks that the history is where the step begins, and locks that row until the end of the transaction.
 	StartCheck(s HistoryStep) HistoryStatement
@@ -154,7 +145,7 @@ func (r RowCount) Allows(n int64) bool {
 
 // noToolDefinition has a table that never exists.
 var noToolDefinition = ToolDefinition{
-	HistoryTable: HistoryTable{Schema: DbbotSchema, Name: "statements"}, HistoryColumns: []string{},
+	HistoryTable: HistoryTable{Schema: DbbotSchema, Name: "statements"},
 	folderFormat: golangMigrate{}, HistoryFormat: noHistory{},
 }
 
@@ -163,8 +154,6 @@ type noHistory struct{}
 
 func (noHistory) LockKeys(string, HistoryTable) []int64               { return nil }
 func (noHistory) CreateTableSQL(string, string) string                { return "" }
-func (noHistory) RowsSQL(string) string                               { return "NULL::json" }
-func (noHistory) LastMigrationSQL(string) string                      { return "SELECT '', false" }
 func (noHistory) StartCheck(HistoryStep) (none HistoryStatement)      { return none }
 func (noHistory) Start(HistoryStep) []HistoryStatement                { return nil }
 func (noHistory) VisibleStart(HistoryStep) []HistoryStatement         { return nil }

@@ -266,7 +266,7 @@ func TestStatusWithoutPgMonitorSuggestsGrants(t *testing.T) {
 				t.Errorf("finding = %+v, want unknown with the GRANT", f)
 			}
 		}
-		if f := s.MigrationHistory.Fault; f == nil || f.Hint != `GRANT SELECT ON schema_migrations TO "plain"; or configure migrate_url.` {
+		if f := s.MigrationHistory.Fault; f == nil || f.Hint != `GRANT SELECT ON "public"."schema_migrations" TO "plain"; or configure migrate_url.` {
 			t.Errorf("migration fault = %+v, want the GRANT as its hint", f)
 		}
 		pgtest.ExecSQL(t, clustertest.Connect(t, url), "GRANT pg_monitor TO plain", "GRANT SELECT ON schema_migrations TO plain")
@@ -301,7 +301,8 @@ func TestMigrationHistoryInForbiddenSchemaIsUnknownNotMissing(t *testing.T) {
 	pgtest.ExecSQL(t, clustertest.Connect(t, url), "CREATE SCHEMA supabase_migrations",
 		"CREATE TABLE supabase_migrations.schema_migrations (version text PRIMARY KEY)",
 		"INSERT INTO supabase_migrations.schema_migrations VALUES ('9')",
-		"CREATE SCHEMA closed", "CREATE TABLE closed._prisma_migrations (migration_name text, finished_at timestamptz, rolled_back_at timestamptz, started_at timestamptz)", "INSERT INTO closed._prisma_migrations VALUES ('9')")
+		"CREATE SCHEMA closed", "CREATE TABLE closed._prisma_migrations (migration_name text, finished_at timestamptz, rolled_back_at timestamptz, started_at timestamptz, checksum text, logs text)",
+		"REVOKE CREATE ON SCHEMA public FROM PUBLIC", "INSERT INTO closed._prisma_migrations VALUES ('9')")
 	plain := ops.Secret(pgtest.CreateRole(t, url, "stays_outside"))
 	for _, d := range []Database{{MigrationTool: migrate.Supabase, HistorySchema: "supabase_migrations", HistoryTable: "schema_migrations"}, {MigrationTool: migrate.Prisma}} {
 		d.URL = plain
@@ -311,8 +312,9 @@ func TestMigrationHistoryInForbiddenSchemaIsUnknownNotMissing(t *testing.T) {
 				d.MigrationTool, s.MigrationHistory)
 		}
 		d.MigrateURL = ops.Secret(url)
-		if s := readStatus(t, newTestReader(t, d)); s.MigrationHistory.Fault != nil || len(s.MigrationHistory.Value.Rows) != 1 {
-			t.Errorf("%s with migrate_url: history = %+v, want 1 row", d.MigrationTool, s.MigrationHistory)
+		read := readStatus(t, newTestReader(t, d)).MigrationHistory
+		if read.Fault != nil || len(read.Value.Rows)+len(read.Value.OtherHistoryTables) != 1 {
+			t.Errorf("%s with migrate_url: history = %+v, want its row or its table in the other schema", d.MigrationTool, read)
 		}
 	}
 }

@@ -148,7 +148,7 @@ func TestReportsCountIndexesAndMigrationsBeyondListLimit(t *testing.T) {
 	url := pgtest.CreateShop(t, pgtest.TakeServer(t))
 	pgtest.ExecSQL(t, clustertest.Connect(t, url), "CREATE TABLE many (n int)",
 		"DO $$ BEGIN FOR n IN 0..205 LOOP CREATE INDEX ON many (n); END LOOP; END $$",
-		"CREATE TABLE _prisma_migrations (migration_name text, started_at timestamptz, finished_at timestamptz, rolled_back_at timestamptz)",
+		"CREATE TABLE _prisma_migrations (migration_name text, started_at timestamptz, finished_at timestamptz, rolled_back_at timestamptz, checksum text, logs text)",
 		"INSERT INTO _prisma_migrations SELECT n, now(), now() FROM generate_series(1, 3000) n")
 	r := newTestReader(t, Database{URL: ops.Secret(url), MigrationTool: migrate.Prisma})
 	x, all := readIndexFixes(t, r)

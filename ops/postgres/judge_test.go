@@ -214,7 +214,7 @@ func TestUnreadStatusSectionsHaveUnknownSeverity(t *testing.T) {
 			"counters": {ThroughputTopic.Title, CacheTopic.Title, DeadlocksAndTempFilesTopic.Title}, "checkpoints": {CheckpointsTopic.Title}, "statements": {StatementsTopic.Title},
 		}
 		unread := map[string]bool{}
-		for _, section := range buildStatusQueries("", defaultSearchPathSQL) {
+		for _, section := range buildStatusQueries(Database{}) {
 			if rapid.Bool().Draw(t, section.fileName) {
 				section.storeAnswer(&s, nil, fault)
 				for _, topic := range topics[section.fileName] {

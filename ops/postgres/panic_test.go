@@ -46,7 +46,7 @@ func TestPanicOverMigrateURLAffectsOnlyMigrationHistory(t *testing.T) {
 	plain := pgtest.CreateRole(t, databaseURL, "plain")
 	pgtest.ExecSQL(t, clustertest.Connect(t, databaseURL), "GRANT pg_monitor TO plain")
 	r := newTestReader(t, Database{URL: ops.Secret(plain), MigrateURL: ops.Secret(databaseURL), MigrationTool: migrate.GolangMigrate})
-	panicOnAnswer(r.databases["orders"], "migrations_golang_migrate")
+	panicOnAnswer(r.databases["orders"], historySection)
 	for range 2 { // the first read is denied the history, and the second one reads it at the same time as the rest
 		s := readStatus(t, r)
 		if got := failedSections(s); !slices.Equal(got, []string{"migrations"}) ||

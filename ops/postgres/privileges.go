@@ -112,11 +112,6 @@ func explainDeniedRead(q Query, server Server, err error) (message string, hint 
 	isFileSettings := object == "pg_file_settings" || object == "pg_show_all_file_settings"
 	needsMonitor := object == "" || strings.HasPrefix(object, "pg_ls_") // everybody may read all other objects, unless somebody has revoked that
 	switch {
-	case q.readsHistory() && refusal.Routine == rowSecurityRoutine:
-		return "row security hides the migration table", ops.Words("Configure migrate_url, of the role that owns it.")
-	case q.readsHistory():
-		grant := ops.SQL(selectOnTables.grantSQL(server.User, q.historyTable))
-		return "no permission to read the migration table", ops.Textf("%v or configure migrate_url.", grant)
 	case isFileSettings && server.Provider != "":
 		return "only " + string(server.Provider) + " can read it", nil
 	case isFileSettings:

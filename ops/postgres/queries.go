@@ -1,7 +1,6 @@
 package postgres
 
 import (
-	"cmp"
 	"context"
 	"embed"
 	"encoding/json"
@@ -9,53 +8,24 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/jackc/pgx/v5"
-
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
-	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrate/history"
 	"github.com/dbbot/dbbot/ops/postgres/ask"
-	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
 //go:embed sql/*.sql
 var queryFiles embed.FS
 
-// defaultSearchPathSQL restores the search path of role, database and URL, which leads to the application's own tables.
-// Whoever may create objects there decides what an unqualified name means, functions and operators included, and could make
-// dbbot run their code. So the queries that run on this path qualify all names of PostgreSQL, and no row security policy runs.
-const defaultSearchPathSQL = "SET LOCAL search_path TO DEFAULT"
-
-// migrationSearchPathSQL returns the statement that sets the search path of the migrations. The URL's search path is set
-// again, because a pooler may have dropped it.
-func migrationSearchPathSQL(d Database) string {
-	address, fault := connect.ParseAddress(cmp.Or(d.MigrateURL, d.URL))
-	if fault != nil { // the connection attempt reports this fault
-		return defaultSearchPathSQL
-	}
-	path := address.Settings["search_path"]
-	if path == "" && d.MigrationTool.Definition().IgnoresSearchPath {
-		path = connect.QuoteIdent(cmp.Or(address.PrismaSchema, "public"))
-	}
-	if path == "" {
-		return defaultSearchPathSQL
-	}
-	return connect.TransactionSettingsSQL(map[string]string{"search_path": path})
-}
-
 // ServerQueryFile reads which server answers. Every read begins with it.
 const ServerQueryFile = "server"
-
-// unfinishedQueryFile reads dbbot's own record of migrations. The record exists once dbbot has migrated the database.
-const unfinishedQueryFile = "unfinished_supabase"
 
 // nextIDsQueryFile reads the application's tables, which only their owner may be allowed to do.
 const nextIDsQueryFile = "next_ids"
 
 // buildStatusQueries returns the queries of a status in the order in which the server runs them: what matters in an incident
 // comes first, and what may be slow comes last.
-func buildStatusQueries(tool migrate.Tool, searchPathSQL string) []Query {
-	const withoutPoliciesSQL = "SET LOCAL row_security TO off" // an error instead of a policy that runs or hides rows
+func buildStatusQueries(d Database) []Query {
 	queries := []Query{
 		statusQuery(ServerQueryFile, func(s *Status) *Reading[Server] { return &s.Server }),
 		statusQuery("connections", func(s *Status) *Reading[Connections] { return &s.Connections }),
@@ -67,14 +37,10 @@ func buildStatusQueries(tool migrate.Tool, searchPathSQL string) []Query {
 		statusQuery("freeze", func(s *Status) *Reading[Wraparound] { return &s.Wraparound }),
 		statusQuery("checkpoints", func(s *Status) *Reading[Checkpoints] { return &s.Checkpoints }),
 	}
-	if tool.IsSupported() {
-		file := historyFilePrefix + strings.ReplaceAll(string(tool), "-", "_")
-		history := statusQuery(file, func(s *Status) *Reading[MigrationHistory] { return &s.MigrationHistory })
-		queries = append(queries, history.WithPreludes(withoutPoliciesSQL, searchPathSQL))
-	}
-	if tool.Definition().OmitsFailures {
-		unfinished := statusQuery(unfinishedQueryFile, func(s *Status) *Reading[[]MigrationRow] { return &s.UnfinishedMigrations })
-		queries = append(queries, unfinished.WithPreludes(withoutPoliciesSQL))
+	if d.MigrationTool.IsSupported() {
+		queries = append(queries, historyQuery(d.HistorySource(), func(s *Status, read Reading[history.Reading]) {
+			s.MigrationHistory = toStatusHistory(read)
+		}))
 	}
 	return append(queries,
 		statusQuery("statements", func(s *Status) *Reading[Statements] { return &s.Statements }),
@@ -104,6 +70,7 @@ func toAsk(queries []Query, store func(q Query, conn *ask.Conn, answer []byte, e
 			},
 			HasForeignSQL: q.generateStatements != nil, ReadsBackendPID: q.fileName == ServerQueryFile,
 			MayNeedOwner:        q.readsHistory() || q.fileName == nextIDsQueryFile,
+			IsOwnerBetter:       q.dependsOnRole,
 			ReadsStatStatements: q.usesStatStatements(), ReadsWALPosition: q.usesWALPosition(),
 		}
 	}
@@ -124,6 +91,9 @@ var sqlComment = lazyregexp.New(`(?m)^--.*\n`)
 
 // statements returns the SQL for a server. Only the last statement gives the answer.
 func (q Query) statements(server ask.Server) []string {
+	if q.readsHistory() {
+		return q.historySource.Statements()
+	}
 	version := majorVersion(server.Version)
 	if q.generateStatements != nil {
 		return q.generateStatements(version)
@@ -131,9 +101,6 @@ func (q Query) statements(server ask.Server) []string {
 	sql := sqlComment.ReplaceAllString(q.fileText(), "")
 	if server.HidesWALPosition {
 		sql = walPositionRemover.Replace(sql)
-	}
-	if q.historyTable != "" {
-		sql = historyTableClause.ReplaceAllLiteralString(sql, "FROM "+connect.QuoteIdent(q.historyTable)+" TABLESAMPLE")
 	}
 	sql = strings.ReplaceAll(sql, statStatementsPlaceholder, server.StatStatementsSchema)
 	return append(slices.Clone(q.preludes), expandPlaceholders(sql, version))
@@ -146,8 +113,8 @@ func (q Query) fileText() string {
 }
 
 // statStatementsPlaceholder stands for the schema of pg_stat_statements in a query. Queries qualify the name instead of adding
-// the schema to the search path, because most databases have the extension in public, where others may create objects (see
-// defaultSearchPathSQL).
+// the schema to the search path, because most databases have the extension in public, where others may create objects and so
+// make dbbot run their code.
 const statStatementsPlaceholder = "{{schema of pg_stat_statements}}"
 
 func (q Query) usesStatStatements() bool {
@@ -158,64 +125,11 @@ func (q Query) usesWALPosition() bool {
 	return walPositionRemover.Replace(q.fileText()) != q.fileText()
 }
 
-// historyTableClause matches the part of a migration history query that names the tool's usual table.
-var historyTableClause = lazyregexp.New(`FROM \w+ TABLESAMPLE`)
-
-// historyFilePrefix begins the names of the queries that read the migration history. The name of the tool follows.
-const historyFilePrefix = "migrations_"
-
-func (q Query) readsHistory() bool { return strings.HasPrefix(q.fileName, historyFilePrefix) }
-
 func unreadableAnswerError(file string, err error) *ops.Error {
 	return &ops.Error{
 		Message: "dbbot could not read the server's answer.",
 		Hint:    "This is an error in dbbot. Its log has the cause.", Cause: fmt.Errorf("section %s: %w", file, err),
 	}
-}
-
-// addHistoryTableLookup makes the history queries find the tool's table: in the configured schema, or else on the search path, or
-// else in the only other schema that has such a table. It records whether the tool looks elsewhere. The statement
-// also calls to_regclass, which fails if the role may not enter the schema. Without that call, the table would only seem not
-// to exist.
-func addHistoryTableLookup(queries []Query, d Database) []Query {
-	tableName := cmp.Or(d.HistoryTable, d.MigrationTool.Definition().HistoryTable.Name)
-	for i := range queries {
-		q := &queries[i]
-		if !q.readsHistory() {
-			continue
-		}
-		q.historyTable, q.historyRequirements = tableName, newHistoryRequirements(d, tableName)
-		lookup := []string{markHistoryElsewhereSQL(tableName), findTableSchemaSQL(tableName)}
-		if d.HistorySchema != "" {
-			table := pgx.Identifier{d.HistorySchema, tableName}.Sanitize()
-			lookup = []string{"SELECT pg_catalog.set_config('search_path', " + ops.QuoteLiteral(connect.QuoteIdent(d.HistorySchema)) + ", true), " +
-				"pg_catalog.to_regclass(" + ops.QuoteLiteral(table) + "::pg_catalog.text)"}
-		}
-		q.preludes = slices.Concat(q.preludes, lookup)
-	}
-	return queries
-}
-
-// markHistoryElsewhereSQL returns a statement that records whether the first schema of the search path lacks the table.
-// The tools look only there.
-func markHistoryElsewhereSQL(table string) string {
-	return "SELECT pg_catalog.set_config('dbbot.history_is_elsewhere', (pg_catalog.to_regclass(" +
-		"pg_catalog.quote_ident(pg_catalog.current_schema()::pg_catalog.text) OPERATOR(pg_catalog.||) " +
-		ops.QuoteLiteral("."+connect.QuoteIdent(table)) + "::pg_catalog.text) IS NULL)::pg_catalog.text, true)"
-}
-
-// findTableSchemaSQL returns a statement for a table that is not on the search path: if exactly one schema has a table of this
-// name, the statement sets the search path to that schema. It ignores dbbot's own schema.
-func findTableSchemaSQL(table string) string {
-	name, identifier := ops.QuoteLiteral(table), ops.QuoteLiteral(connect.QuoteIdent(table))
-	return "SELECT pg_catalog.set_config('search_path', found.path, true), " +
-		"pg_catalog.to_regclass(pg_catalog.concat(found.path, '.', " + identifier + "::pg_catalog.text)) FROM (" +
-		"SELECT pg_catalog.min(pg_catalog.quote_ident(n.nspname::pg_catalog.text)) AS path, pg_catalog.count(*) AS many " +
-		"FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid OPERATOR(pg_catalog.=) c.relnamespace " +
-		"WHERE c.relname::pg_catalog.text OPERATOR(pg_catalog.=) " + name + "::pg_catalog.text " +
-		"AND c.relkind::pg_catalog.text OPERATOR(pg_catalog.=) 'r'::pg_catalog.text " +
-		"AND n.nspname::pg_catalog.text OPERATOR(pg_catalog.<>) 'dbbot'::pg_catalog.text) found " +
-		"WHERE found.many OPERATOR(pg_catalog.=) 1::pg_catalog.int8 AND pg_catalog.to_regclass(" + identifier + "::pg_catalog.text) IS NULL"
 }
 
 // JSONQuerier runs one file of sql/ and returns its JSON. Reader implements it.

@@ -12,7 +12,7 @@ import (
 
 // privilegedQueries are the queries for which pg_monitor is not enough, because they need a certain table, server or right.
 var privilegedQueries = []string{
-	"migrations_golang_migrate", "migrations_prisma", "migrations_supabase", "unfinished_supabase", "promoted", "ready_passwords", "server_log", "setting_files", "temporary", "unarchived", "wal",
+	"promoted", "ready_passwords", "server_log", "setting_files", "temporary", "unarchived", "wal",
 }
 
 // Every server answers every other query without arguments. New query files are tested automatically.

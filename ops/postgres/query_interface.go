@@ -5,19 +5,19 @@ import (
 	"encoding/json"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate/history"
 	"github.com/dbbot/dbbot/ops/postgres/ask"
 )
 
 // Query is one query file with its arguments, and a function that stores its answer.
 type Query struct {
-	fileName            string                     // file name in sql/, without the extension
-	preludes            []string                   // statements to run before it
-	args                [][]byte                   // $1, $2 … of the statement, as text; nil is NULL
-	generateStatements  func(version int) []string // returns the statements if they are not in a file
-	sentFor             ask.Server                 // the server that has answered it
-	historyTable        string                     // set if the migration history is not in the tool's usual table
-	historyRequirements ask.Requirements
-	storeAnswer         func(*Status, []byte, *ops.Error)
+	fileName           string                     // file name in sql/, without the extension
+	preludes           []string                   // statements to run before it
+	args               [][]byte                   // $1, $2 … of the statement, as text; nil is NULL
+	generateStatements func(version int) []string // returns the statements if they are not in a file
+	sentFor            ask.Server                 // the server that has answered it
+	historySource      *history.Source            // set if the query reads a migration history
+	storeAnswer        func(*Status, []byte, *ops.Error)
 }
 
 // QueryInto returns a query that runs a file of sql/ and stores its answer in r.

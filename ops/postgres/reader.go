@@ -75,7 +75,7 @@ func newDatabase(client *ask.Client, d Database) (*database, error) {
 	if err != nil {
 		return nil, err
 	}
-	queries := addHistoryTableLookup(buildStatusQueries(d.MigrationTool, migrationSearchPathSQL(d)), d)
+	queries := buildStatusQueries(d)
 	riskQueries := latentRiskQueries(conns, nextIDsInStatus, func(s *Status) *LatentRisks { return &s.LatentRisks })
 	if d.Thresholds == (Thresholds{}) {
 		d.Thresholds = DefaultThresholds()

@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -46,7 +47,7 @@ func TestWholeStatusFillsEverySection(t *testing.T) {
 		}) {
 			t.Errorf("statements = %+v, want the INSERT among the top ones", v)
 		}
-		if v := s.MigrationHistory.Value; len(v.Rows) != 1 || v.Rows[0] != (MigrationRow{Version: "2"}) {
+		if v := s.MigrationHistory.Value; len(v.Rows) != 1 || v.Rows[0] != (migrate.HistoryRow{Version: "2"}) {
 			t.Errorf("migrations = %+v, want version 2", v)
 		}
 		if s.Replication.Value.Receiver != nil || s.Took <= 0 || s.At.IsZero() || s.Thresholds != DefaultThresholds() {
@@ -69,8 +70,11 @@ func TestStatusReadsPrismaHistory(t *testing.T) {
 		`INSERT INTO _prisma_migrations (id, checksum, migration_name, started_at, finished_at, rolled_back_at) VALUES
 		('c', '', '20240103_c', '2024-01-03', NULL, NULL), ('a', '', '20240101_a', '2024-01-01', now(), NULL),
 		('b', '', '20240102_b', '2024-01-02', NULL, now())`)
-	want := []MigrationRow{{Name: "20240101_a", Finished: true}, {Name: "20240102_b", RolledBack: true}, {Name: "20240103_c"}}
-	if s := readStatus(t, r); !slices.Equal(s.MigrationHistory.Value.Rows, want) {
+	describe := func(row migrate.HistoryRow) string {
+		return fmt.Sprint(row.Name, " ", row.Finished != nil, row.RolledBack != nil)
+	}
+	want := []string{"20240101_a true false", "20240102_b false true", "20240103_c false false"}
+	if s := readStatus(t, r); !slices.Equal(ops.Map(s.MigrationHistory.Value.Rows, describe), want) {
 		t.Errorf("history = %+v, want %+v", s.MigrationHistory, want)
 	}
 }
@@ -84,18 +88,28 @@ func TestStatusReadsSupabaseHistoryAndUnfinishedSteps(t *testing.T) {
 	pgtest.ExecSQL(t, clustertest.Connect(t, url), "CREATE SCHEMA supabase_migrations",
 		"CREATE TABLE supabase_migrations.schema_migrations (version text NOT NULL PRIMARY KEY, statements text[], name text)",
 		"INSERT INTO supabase_migrations.schema_migrations VALUES ('20240102000000', '{SELECT 2}', 'b'), ('20240101000000', NULL, NULL)")
-	if s := readStatus(t, r); !slices.Equal(s.MigrationHistory.Value.Rows,
-		[]MigrationRow{{Version: "20240101000000"}, {Version: "20240102000000"}}) || s.UnfinishedMigrations.Fault != nil {
-		t.Errorf("history = %+v, unfinished = %+v, want both versions in order",
-			s.MigrationHistory, s.UnfinishedMigrations)
+	want := []migrate.HistoryRow{{Version: "20240101000000"}, {Version: "20240102000000", Name: "b"}}
+	if s := readStatus(t, r); !slices.Equal(s.MigrationHistory.Value.Rows, want) {
+		t.Errorf("history = %+v, want both versions in order", s.MigrationHistory)
 	}
+
 	pgtest.ExecSQL(t, clustertest.Connect(t, url), "CREATE SCHEMA dbbot_migrations",
-		"CREATE TABLE dbbot_migrations.steps (name text, to_version text, down boolean, mark bigint, finished timestamptz)",
+		`CREATE TABLE dbbot_migrations.steps (name text, to_version text, down boolean, mark bigint, finished timestamptz,
+		request bigint, step int, sum text, from_version text, statements int, done int, whole boolean, started timestamptz, alias text, history text)`,
 		`INSERT INTO dbbot_migrations.steps VALUES ('20240103000000_c', '20240103000000', false, 7, NULL), ('20240103000000_c', '20240103000000', false, 8, NULL),
-		('20240104000000_done', '20240104000000', false, 9, now()), ('20240105000000_mended', '20240105000000', false, NULL, NULL)`)
-	if s := readStatus(t, r); !slices.Equal(s.UnfinishedMigrations.Value,
-		[]MigrationRow{{Version: "20240103000000", Name: "20240103000000_c", Dirty: true}}) {
-		t.Errorf("unfinished = %+v, want only 20240103000000_c", s.UnfinishedMigrations)
+		('20240104000000_done', '20240104000000', false, 9, now()), ('20240105000000_mended', '20240105000000', false, NULL, NULL),
+		('20240102000000_applied_since', '20240102000000', false, 6, NULL)`)
+	want = append(want, migrate.HistoryRow{Version: "20240103000000", Name: "20240103000000_c", Dirty: true})
+	if s := readStatus(t, r); !slices.Equal(s.MigrationHistory.Value.Rows, want) {
+		t.Errorf("history = %+v, want only 20240103000000_c as unfinished", s.MigrationHistory)
+	}
+
+	// Without dbbot's record, the failed migration would look pending.
+	reader := pgtest.CreateRole(t, url, "lacks_record")
+	clustertest.Exec(t, url, "GRANT USAGE ON SCHEMA supabase_migrations TO lacks_record", "GRANT SELECT ON supabase_migrations.schema_migrations TO lacks_record")
+	s := readStatus(t, newTestReader(t, Database{URL: ops.Secret(reader), MigrationTool: migrate.Supabase}))
+	if f := s.MigrationHistory.Fault; f == nil || !strings.Contains(f.Message, "dbbot's record") {
+		t.Errorf("fault = %+v, want one about dbbot's record", f)
 	}
 }
 
@@ -108,7 +122,7 @@ func TestSearchPathFindsHistoryButNoApplicationFunctions(t *testing.T) {
 		"CREATE FUNCTION app.current_database() RETURNS name LANGUAGE sql AS $$ SELECT 'somebody else'::name $$")
 	r := newTestReader(t, Database{URL: ops.Secret(url + "&search_path=app,pg_catalog"), MigrationTool: migrate.GolangMigrate})
 	s := readStatus(t, r)
-	if v := s.MigrationHistory.Value.Rows; len(v) != 1 || v[0] != (MigrationRow{Version: "7", Dirty: true}) {
+	if v := s.MigrationHistory.Value.Rows; len(v) != 1 || v[0] != (migrate.HistoryRow{Version: "7", Dirty: true}) {
 		t.Errorf("history = %+v, %+v, want the dirty version 7", v, s.MigrationHistory.Fault)
 	}
 	if s.Server.Value.Database == "somebody else" {

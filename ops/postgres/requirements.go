@@ -7,7 +7,6 @@ import (
 	"github.com/jackc/pgerrcode"
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/ask"
 )
 
@@ -25,8 +24,6 @@ var conditionsByFile = map[string][]ask.Condition{
 		requireObject("to_regprocedure('dbbot_log.recent()') IS NOT NULL", pgerrcode.UndefinedFunction, "function recent"),
 		mayExecute("dbbot_log.recent()"),
 	},
-	unfinishedQueryFile: mayReadTable(`SELECT c.oid FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
-    WHERE n.nspname = 'dbbot_migrations' AND c.relname = 'steps'`),
 	nextIDsQueryFile: {{
 		SQL: `NOT EXISTS (SELECT FROM pg_depend d JOIN pg_sequence s ON s.seqrelid = d.objid
     JOIN pg_class t ON t.oid = d.refobjid JOIN pg_namespace n ON n.oid = t.relnamespace
@@ -39,10 +36,7 @@ var conditionsByFile = map[string][]ask.Condition{
 
 // requirements returns what a server must offer so that it does not refuse the query, and log that.
 func (q Query) requirements() ask.Requirements {
-	switch {
-	case q.readsHistory():
-		return q.historyRequirements
-	case q.usesStatStatements():
+	if q.usesStatStatements() {
 		return ask.Requirements{Conditions: statStatementsConditions(q.fileText())}
 	}
 	return ask.Requirements{Conditions: conditionsByFile[q.fileName]}
@@ -73,50 +67,12 @@ func maySelect(systemTable string) ask.Condition {
 	return requirePrivilege("has_table_privilege('"+systemTable+"', 'SELECT')", "table "+systemTable)
 }
 
-// mayReadTable returns the conditions for reading all rows of a table. oidSQL is a query that finds it.
-func mayReadTable(oidSQL string) []ask.Condition {
-	holdsForTable := func(condition string) string {
-		return "SELECT " + condition + " FROM pg_class WHERE oid = (" + oidSQL + ")"
-	}
-	hiddenRows := permissionDenied("rows of the table")
-	hiddenRows.Routine = rowSecurityRoutine
-
-	return []ask.Condition{
-		requireObject(holdsForTable("true"), pgerrcode.UndefinedTable, "the table"),
-		requirePrivilege(
-			holdsForTable("has_schema_privilege(relnamespace, 'USAGE') AND has_any_column_privilege(oid, 'SELECT')"), "the table"),
-		{SQL: holdsForTable("NOT row_security_active(oid)"), Refusal: hiddenRows},
-	}
-}
-
-// rowSecurityRoutine is the function of PostgreSQL that refuses a query if row security would hide rows.
-const rowSecurityRoutine = "check_enable_rls"
-
 // SaveSearchPathSQL stores the schemas of the search path in the setting dbbot.path. SafeSearchPathSQL then lets a query
 // read them with only PostgreSQL's own names in sight.
 const (
 	SaveSearchPathSQL = "SELECT pg_catalog.set_config('dbbot.path', pg_catalog.current_schemas(true)::pg_catalog.text, true)"
 	SafeSearchPathSQL = "SET LOCAL search_path TO pg_catalog, pg_temp"
 )
-
-// newHistoryRequirements finds the table of the migration history by the rules of addHistoryTableLookup.
-func newHistoryRequirements(d Database, table string) ask.Requirements {
-	named := "SELECT c.oid, c.relkind, n.nspname FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace " +
-		"WHERE c.relname = " + ops.QuoteLiteral(table)
-	if d.HistorySchema != "" {
-		inSchema := "SELECT oid FROM (" + named + ") t WHERE nspname = " + ops.QuoteLiteral(d.HistorySchema)
-		return ask.Requirements{Conditions: mayReadTable(inSchema)}
-	}
-
-	onPathOrUnique := `WITH named AS (` + named + `) SELECT coalesce(
-    (SELECT oid FROM named JOIN unnest(current_setting('dbbot.path')::name[]) WITH ORDINALITY p (nspname, place)
-      USING (nspname) ORDER BY place LIMIT 1),
-    (SELECT min(oid) FROM named WHERE relkind = 'r' AND nspname <> 'dbbot' HAVING count(*) = 1))`
-	return ask.Requirements{
-		Preludes:   []string{migrationSearchPathSQL(d), SaveSearchPathSQL, SafeSearchPathSQL},
-		Conditions: mayReadTable(onPathOrUnique),
-	}
-}
 
 // statStatementsConditions returns the conditions for a query of pg_stat_statements. After pg_upgrade, the extension can
 // be older than the server, and lack a view or a column.

@@ -29,19 +29,18 @@ type Status struct {
 	ReportHeader
 	MigrationTool migrate.Tool // empty if no migration tool is configured
 
-	Connections          Reading[Connections]
-	Activity             Reading[Activity]
-	Locks                Reading[Locks]
-	BusySessions         Reading[SessionSample]
-	Replication          Reading[Replication]
-	Counters             Reading[Counters]
-	Wraparound           Reading[Wraparound]
-	Checkpoints          Reading[Checkpoints]
-	MigrationHistory     Reading[MigrationHistory]
-	UnfinishedMigrations Reading[[]MigrationRow] // if the tool's own table does not contain them
-	Statements           Reading[Statements]
-	Tables               Reading[TableEstimates]
-	Size                 Reading[Size]
+	Connections      Reading[Connections]
+	Activity         Reading[Activity]
+	Locks            Reading[Locks]
+	BusySessions     Reading[SessionSample]
+	Replication      Reading[Replication]
+	Counters         Reading[Counters]
+	Wraparound       Reading[Wraparound]
+	Checkpoints      Reading[Checkpoints]
+	MigrationHistory Reading[migrate.History] // a brief one, see history.Source
+	Statements       Reading[Statements]
+	Tables           Reading[TableEstimates]
+	Size             Reading[Size]
 
 	Load        Load        // Reader leaves it empty; see package load
 	LatentRisks LatentRisks // problems that do not affect anybody yet
@@ -277,27 +276,6 @@ type Statement struct {
 	Calls     int64         `json:"calls"`
 	TotalTime ops.Duration  `json:"spent"`
 	Query     NormalizedSQL `json:"-"` // read separately from the totals, or remembered from an earlier read
-}
-
-// MigrationHistory is the content of the migration tool's own table.
-type MigrationHistory struct {
-	TableMissing bool           `json:"-"`       // the tool has never run here
-	Running      bool           `json:"running"` // dbbot is migrating at this moment, which looks like a failure in the tool's table
-	Rows         []MigrationRow `json:"rows"`
-
-	// MayBeMisplaced means that the table is empty, or is not in the schema in which the tool looks. Only the reader of the
-	// migration commands can then tell which table counts.
-	MayBeMisplaced bool `json:"may_be_misplaced,omitempty"`
-}
-
-// MigrationRow is one row of that table. golang-migrate sets Version and Dirty, Supabase sets Version, and Prisma sets the
-// others.
-type MigrationRow struct {
-	Version    string `json:"version"`
-	Dirty      bool   `json:"dirty"`
-	Name       string `json:"name"`
-	Finished   bool   `json:"finished"`
-	RolledBack bool   `json:"rolled_back"`
 }
 
 // NormalizedSQL is a statement without its values: strings and numbers are replaced by "?", comments are removed, and white

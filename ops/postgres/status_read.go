@@ -5,11 +5,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/jackc/pgerrcode"
-
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/ask"
-	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
 type statusRead struct {
@@ -70,19 +67,8 @@ func (d *database) toAsk(s *Status, queries []Query) []ask.Query {
 	})
 }
 
-// storeAnswer stores the answer of one query in the status, or the explanation of its error. A missing migration table is no
-// error: the tool has not run yet.
+// storeAnswer stores the answer of one query in the status, or the explanation of its error.
 func (d *database) storeAnswer(s *Status, q Query, answer []byte, err error) {
-	code := connect.SQLState(err)
-	switch {
-	case q.readsHistory() && code == pgerrcode.UndefinedTable:
-		q.storeAnswer(s, []byte("{}"), nil)
-		s.MigrationHistory.Value.TableMissing = true
-		return
-	case q.fileName == unfinishedQueryFile && code == pgerrcode.UndefinedTable:
-		q.storeAnswer(s, []byte("[]"), nil)
-		return
-	}
 	fault, isExplained := errors.AsType[*ops.Error](err)
 	if err != nil && !isExplained {
 		fault = explainQueryError(q, s.Server.Value, err)

@@ -19,6 +19,7 @@ import (
 	"github.com/dbbot/dbbot/ops/backup/service"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
+	"github.com/dbbot/dbbot/ops/migrate/history"
 	"github.com/dbbot/dbbot/ops/migrate/rehearse"
 	migrateservice "github.com/dbbot/dbbot/ops/migrate/service"
 	"github.com/dbbot/dbbot/ops/platform/neon"
@@ -65,9 +66,10 @@ func BackupDatabase(d config.Database) service.Database {
 		if d.Migrations.Rehearse == config.RehearseRows {
 			s.RehearsalURL = d.Migrations.RehearsalURL
 		}
-		table, err := migrate.ConfiguredHistoryTable(d.Migrations.Tool, cmp.Or(d.MigrateURL, d.URL), d.Migrations.Table)
+		url := cmp.Or(d.MigrateURL, d.URL)
+		table, err := migrate.ConfiguredHistoryTable(d.Migrations.Tool, url, d.Migrations.Table)
 		if err == nil { // migrate status reports the error
-			s.MigrationTool, s.HistoryTable = d.Migrations.Tool, table
+			s.History = history.NewSource(d.Migrations.Tool, table, d.Name, url)
 		}
 	}
 	return s

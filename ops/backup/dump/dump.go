@@ -14,7 +14,7 @@ import (
 	"github.com/dbbot/dbbot/ops/backup/catalogue"
 	"github.com/dbbot/dbbot/ops/backup/dumpfile"
 	"github.com/dbbot/dbbot/ops/backup/inventory"
-	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrate/history"
 	"github.com/dbbot/dbbot/ops/pgtools"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 
@@ -29,12 +29,11 @@ type Options struct {
 	Catalogue        *catalogue.Catalogue // the store's catalogue, with its cache; nil: a new one
 	Recipients       []string             // age public keys to encrypt to; empty: not encrypted
 	ParallelSessions int                  // more than 1 needs temporary disk space for the whole dump
-	MigrationTool    migrate.Tool         // empty if none is configured
-	HistoryTable     migrate.HistoryTable
-	By, Why          string    // these four fields are copied to the manifest
-	Request          int64     // 0 from a terminal
-	RequestedAt      time.Time // when the request was made
-	ID               backup.ID // empty: a new ID
+	History          history.Source       // its Tool is empty if none is configured
+	By, Why          string               // these four fields are copied to the manifest
+	Request          int64                // 0 from a terminal
+	RequestedAt      time.Time            // when the request was made
+	ID               backup.ID            // empty: a new ID
 
 	// Only tests set these fields.
 	timeouts *timeouts

@@ -20,6 +20,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrate/history"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -193,13 +194,13 @@ func TestBackupWaitsForMigrationLocksAndNamesHolder(t *testing.T) {
 	url := shopTemplate.NewDatabase(t)
 	name := url[strings.LastIndex(url, "/")+1:]
 	name, _, _ = strings.Cut(name, "?")
-	golang := &backupRun{options: Options{MigrationTool: "golang-migrate", HistoryTable: migrate.HistoryTable{Name: "schema_migrations"}}, preflight: &preflightCheck{lockSession: clustertest.Connect(t, url), serverLocation: serverLocation{searchPath: "public"}}}
+	golang := &backupRun{options: Options{History: history.Source{Tool: migrate.GolangMigrate}}, preflight: &preflightCheck{lockSession: clustertest.Connect(t, url), serverLocation: serverLocation{searchPath: "public"}}}
 	golang.preflight.preview.Server.DatabaseName = name
 	ids := golang.migrationToolLockKeys(t.Context())
 	if len(ids) != 2 {
 		t.Fatalf("lock keys = %v, want 2", ids)
 	}
-	golang.options.HistoryTable = migrate.HistoryTable{Schema: "ops", Name: "billing"}
+	golang.options.History.Table = migrate.HistoryTable{Schema: "ops", Name: "billing"}
 	if own := golang.migrationToolLockKeys(t.Context()); !slices.Equal(own, migrate.GolangMigrate.Definition().LockKeys(name, migrate.HistoryTable{Schema: "ops", Name: "billing"})) || slices.Equal(own, ids) {
 		t.Errorf("lock keys for another history table = %v, want that table's own", own)
 	}
@@ -209,7 +210,7 @@ func TestBackupWaitsForMigrationLocksAndNamesHolder(t *testing.T) {
 		ours bool
 	}{{"", ops.DatabaseLockKey, true}, {"golang-migrate", ids[0], false}, {"golang-migrate", ids[1], false}, {"prisma", migrate.Prisma.Definition().LockKeys("", migrate.HistoryTable{})[0], false}} {
 		w := newFixture(t, url)
-		w.MigrationTool, w.HistoryTable, w.timeouts.advisoryLock = test.tool, migrate.HistoryTable{Name: "schema_migrations"}, 300*time.Millisecond
+		w.History.Tool, w.timeouts.advisoryLock = test.tool, 300*time.Millisecond
 		pid, conn := openSessionWith(t, url, fmt.Sprintf("SELECT pg_advisory_lock(%d)", test.id))
 		var waited []string
 		_, err := TakeBackup(t.Context(), w.Options, func(phase string, _, _ int64) { waited = append(waited, phase) })

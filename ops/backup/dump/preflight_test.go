@@ -75,7 +75,7 @@ func TestBackupRunsNoUserFunctionsFromSearchPath(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t, newDatabase(t, append(shopSQL, "CREATE FUNCTION joined(name, name) RETURNS text LANGUAGE plpgsql AS 'BEGIN RAISE EXCEPTION ''it was run''; END'",
 		"CREATE OPERATOR || (FUNCTION = joined, LEFTARG = name, RIGHTARG = name)", "CREATE VIEW schema_migrations AS SELECT joined('', '')::bigint AS version, false AS dirty")...))
-	w.MigrationTool, w.HistoryTable = "golang-migrate", migrate.HistoryTable{Name: "schema_migrations"}
+	w.History.Tool = migrate.GolangMigrate
 	if m := w.takeBackup(t); m.Migration != nil {
 		t.Errorf("migration state = %+v, want none from a view", m.Migration)
 	}

@@ -1,6 +1,7 @@
 package dump
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/migrate/history"
 	"github.com/dbbot/dbbot/ops/pgtools"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 
@@ -220,29 +222,20 @@ func (b *backupRun) tryLockAndFindBlocker(ctx context.Context, migrationToolLock
 }
 
 func (b *backupRun) migrationToolLockKeys(ctx context.Context) []int64 {
-	if b.options.MigrationTool == "" {
+	source := b.historySource()
+	if source.Tool == "" {
 		return nil
 	}
-	table := b.options.HistoryTable
-	if table.Schema == "" {
-		table.Schema = b.firstSearchPathSchema(ctx)
-	}
-	return b.options.MigrationTool.Definition().LockKeys(b.preflight.preview.Server.DatabaseName, table)
+	table, _ := source.Locate(ctx, b.preflight.lockSession) // without a schema, the keys that depend on it are missing
+	return source.Tool.Definition().LockKeys(b.preflight.preview.Server.DatabaseName, table)
 }
 
-// firstSearchPathSchema returns the schema in which the migration tool creates its table. It is empty if the search path names no schema that
-// exists.
-func (b *backupRun) firstSearchPathSchema(ctx context.Context) (schema string) {
-	err := pgx.BeginFunc(ctx, b.preflight.lockSession, func(tx pgx.Tx) error {
-		if _, err := tx.Exec(ctx, setSearchPathSQL, b.preflight.serverLocation.searchPath); err != nil {
-			return err
-		}
-		return tx.QueryRow(ctx, "SELECT coalesce(pg_catalog.current_schema()::pg_catalog.text, '')").Scan(&schema)
-	})
-	if err != nil {
-		return ""
-	}
-	return schema
+// historySource returns where the migration history is. If the URL of the migrations has no search path, that of the
+// backup counts.
+func (b *backupRun) historySource() history.Source {
+	source := b.options.History
+	source.SearchPath = cmp.Or(source.SearchPath, b.preflight.serverLocation.searchPath)
+	return source
 }
 
 // findLockHolder describes the session that holds one of the advisory locks. It returns nothing if they are free.

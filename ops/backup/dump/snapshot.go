@@ -13,6 +13,7 @@ import (
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/inventory"
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrate/history"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
@@ -37,9 +38,9 @@ func (b *backupRun) exportSnapshot(ctx context.Context) (*snapshot, error) {
 		lockTimeout := strconv.FormatInt(b.timeouts.tableLocks.Milliseconds(), 10)
 		err = s.tx.QueryRow(ctx, exportSQL, lockTimeout).Scan(&b.manifest.Snapshot)
 	}
-	if err == nil { // PostgreSQL may reject the query, because a table of that name can belong to another tool
+	if err == nil { // a backup without the state of the migrations is still a backup
 		err = inventory.RunInRolledBackSavepoint(ctx, s.tx, func() (err error) {
-			b.manifest.Migration, err = readMigrationState(ctx, s.tx, b.options, b.preflight.serverLocation.searchPath)
+			b.manifest.Migration, err = readMigrationState(ctx, s.tx, b.historySource())
 			return err
 		}, func(string) { b.manifest.Migration = nil })
 	}
@@ -90,47 +91,25 @@ func (s *snapshot) awaitImportAndClose(ctx context.Context, monitor *dumpMonitor
 
 func (s *snapshot) close() { connect.Close(s.conn) }
 
-// readMigrationState reads the last migration from the tool's table. It returns nil if the tool or its table does not
-// exist.
-func readMigrationState(ctx context.Context, tx pgx.Tx, o Options, searchPath string) (*backup.MigrationState, error) {
-	if o.MigrationTool == "" {
+// readMigrationState returns the state that the migration commands would show. It returns nil if no tool is configured,
+// or if its table is missing or unreadable.
+func readMigrationState(ctx context.Context, tx pgx.Tx, source history.Source) (*backup.MigrationState, error) {
+	if source.Tool == "" {
 		return nil, nil
 	}
-	table, err := findHistoryTable(ctx, tx, o.HistoryTable, searchPath)
-	if err != nil || table == "" {
+
+	source.IsBrief = true
+	reading, err := source.Read(ctx, tx)
+	if _, isUnreadable := errors.AsType[*history.UnreadableError](err); isUnreadable || errors.Is(err, history.ErrTooLarge) {
+		return nil, nil
+	}
+	if err != nil {
 		return nil, err
 	}
-	state := backup.MigrationState{Tool: string(o.MigrationTool)}
-	err = tx.QueryRow(ctx, o.MigrationTool.Definition().LastMigrationSQL(table)).Scan(&state.Version, &state.Dirty)
-	if errors.Is(err, pgx.ErrNoRows) {
-		err = nil
-	}
-	return &state, err
-}
 
-// setSearchPathSQL sets the search path until the transaction ends.
-const setSearchPathSQL = "SELECT pg_catalog.set_config('search_path', $1::text, true)"
-
-// findHistoryTable returns the qualified, quoted name of a migration tool's table. It searches as the tool would, with
-// the tool's search path. The name is empty if there is no such table. Views are ignored, because reading one would run
-// somebody's code.
-func findHistoryTable(ctx context.Context, tx pgx.Tx, table migrate.HistoryTable, searchPath string) (name string, err error) {
-	quotedName := connect.QuoteIdent(table.Name)
-	if table.Schema != "" {
-		quotedName = connect.QuoteIdent(table.Schema) + "." + quotedName
+	status := migrate.MigrationSet{Tool: source.Tool}.CompareWith(reading.History)
+	if reading.TableMissing && status.CurrentVersion == "" {
+		return nil, nil
 	}
-	var oid *uint32
-	_, err = tx.Exec(ctx, setSearchPathSQL, searchPath)
-	if err == nil {
-		err = tx.QueryRow(ctx, "SELECT pg_catalog.to_regclass($1)::pg_catalog.oid", quotedName).Scan(&oid)
-	}
-	if err == nil {
-		_, err = tx.Exec(ctx, "SET LOCAL search_path TO pg_catalog")
-	}
-	if err != nil || oid == nil {
-		return "", err
-	}
-	err = tx.QueryRow(ctx, `SELECT coalesce((SELECT format('%I.%I', nspname, relname) FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
-		WHERE c.oid = $1::oid AND relkind IN ('r', 'p')), '')`, *oid).Scan(&name)
-	return name, err
+	return &backup.MigrationState{Tool: string(source.Tool), Version: status.CurrentVersion, Dirty: len(status.Failed) > 0}, nil
 }

@@ -38,7 +38,7 @@ func TestBackupMatchesItsManifestAndRestoresWithPgRestore(t *testing.T) {
 			url := shopTemplate.NewDatabase(t)
 			clustertest.Exec(t, url, "CREATE TABLE schema_migrations (version bigint, dirty bool)", "INSERT INTO schema_migrations VALUES (12, false)")
 			w := newFixture(t, url)
-			w.ParallelSessions, w.MigrationTool, w.HistoryTable = test.parallel, "golang-migrate", migrate.HistoryTable{Name: "schema_migrations"}
+			w.ParallelSessions, w.History.Tool = test.parallel, migrate.GolangMigrate
 			if test.isUnencrypted {
 				w.Recipients = nil
 			}
@@ -76,7 +76,7 @@ func TestManifestHasHighestSupabaseMigrationVersion(t *testing.T) {
 	url := shopTemplate.NewDatabase(t)
 	clustertest.Exec(t, url, "CREATE SCHEMA supabase_migrations", "CREATE TABLE supabase_migrations.schema_migrations (version text PRIMARY KEY)", "INSERT INTO supabase_migrations.schema_migrations VALUES ('20240102000000'), ('20240101000000')")
 	w := newFixture(t, url)
-	w.MigrationTool, w.HistoryTable = "supabase", migrate.HistoryTable{Schema: "supabase_migrations", Name: "schema_migrations"}
+	w.History.Tool = migrate.Supabase
 	if m := w.takeBackup(t); m.Migration == nil || *m.Migration != (backup.MigrationState{Tool: "supabase", Version: "20240102000000"}) {
 		t.Errorf("migration state = %+v, want version 20240102000000", m.Migration)
 	}

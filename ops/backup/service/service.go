@@ -16,7 +16,7 @@ import (
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/catalogue"
 	"github.com/dbbot/dbbot/ops/backup/store"
-	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrate/history"
 
 	"golang.org/x/sync/singleflight"
 )
@@ -34,13 +34,12 @@ type Database struct {
 	// RehearsalURL is another server on which migrations are rehearsed with rows of the backups. It may be empty.
 	RehearsalURL ops.Secret
 
-	Recipients      []string     // age public keys to encrypt to; empty: not encrypted
-	Identity        ops.Secret   // age identities to decrypt with; may be empty
-	DumpSessions    int          // number of parallel sessions
-	RestoreSessions int          // number of parallel sessions; 0: one for a small database, otherwise one per processor, up to 4
-	MigrationTool   migrate.Tool // empty if none is configured
-	HistoryTable    migrate.HistoryTable
-	VerifyPolicy    string // each, daily, weekly or never
+	Recipients      []string       // age public keys to encrypt to; empty: not encrypted
+	Identity        ops.Secret     // age identities to decrypt with; may be empty
+	DumpSessions    int            // number of parallel sessions
+	RestoreSessions int            // number of parallel sessions; 0: one for a small database, otherwise one per processor, up to 4
+	History         history.Source // its Tool is empty if none is configured
+	VerifyPolicy    string         // each, daily, weekly or never
 	Retention       backup.RetentionRules
 	TimeZone        *time.Location // defines the days of the retention rules; nil: UTC
 

@@ -17,8 +17,8 @@ func (s *Service) dumpOptions(ctx context.Context, database string, origin Origi
 	return d, dump.Options{
 		URL: d.BackupURL, Database: d.Name, Environment: d.Environment,
 		Store: o.store, Catalogue: o.Catalogue, Recipients: d.Recipients, ParallelSessions: d.DumpSessions,
-		MigrationTool: d.MigrationTool, HistoryTable: d.HistoryTable,
-		By: origin.By, Why: origin.Why, Request: origin.Request, RequestedAt: origin.RequestedAt,
+		History: d.History,
+		By:      origin.By, Why: origin.Why, Request: origin.Request, RequestedAt: origin.RequestedAt,
 	}, err
 }
 

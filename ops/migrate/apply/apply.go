@@ -13,6 +13,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrate/history"
 	"github.com/dbbot/dbbot/ops/migrate/lint"
 	"github.com/dbbot/dbbot/ops/migrate/script"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
@@ -61,11 +62,10 @@ type Conn struct {
 	conn           *pgx.Conn
 	backendPID     uint32 // of the session, as the server numbers it; a proxy tells clients another number
 
-	toolTable          tableName                   // the tool's history table
-	expectedSchema     string                      // the schema in which the tool itself would look for its table; empty if toolTable is there
-	otherHistoryTables []migrate.OtherHistoryTable // the tool's tables in other schemas, if it has none here
-	recordTable        tableName                   // where dbbot records its steps
-	recordHasAlias     bool                        // whether recordTable has the columns alias and history
+	historySource  history.Source
+	toolTable      tableName // the tool's history table
+	recordTable    tableName // where dbbot records its steps
+	recordHasAlias bool      // whether recordTable has the columns alias and history
 
 	locked           bool
 	undoneFinishedAt time.Time // when the Prisma migration that is being undone was applied
@@ -195,7 +195,7 @@ func (r *run) checkStartAndMoveRecordedSteps(ctx context.Context, steps []Prepar
 	if !r.locked {
 		return errors.New("the run has no lock")
 	}
-	history, err := r.ReadHistory(ctx)
+	current, err := r.ReadHistory(ctx)
 	if err != nil {
 		return err
 	}
@@ -213,10 +213,10 @@ func (r *run) checkStartAndMoveRecordedSteps(ctx context.Context, steps []Prepar
 	if hasRunBefore {
 		return &ops.Error{Message: "This request has already run, and runs only once.", Hint: "Request it again."}
 	}
-	if history.Tool == migrate.NoTool {
+	if current.Tool == migrate.NoTool {
 		return nil
 	}
-	comparison := (migrate.MigrationSet{Tool: history.Tool}).CompareWith(history)
+	comparison := (migrate.MigrationSet{Tool: current.Tool}).CompareWith(current)
 	if !comparison.CanBeginStep(steps[0].Step) {
 		return &ops.Error{
 			Message: "The database has changed since this was planned: another migration ran, or was forced. Nothing was run.",

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrate/history"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
@@ -61,7 +62,7 @@ func (c *Conn) markMigrations(
 }
 
 // acceptedDifferencesTable has the differences between a folder and the migration history that somebody has accepted.
-var acceptedDifferencesTable = tableName{recordedStepsTable.schema, "accepted"}
+var acceptedDifferencesTable = tableName{recordedStepsTable.schema, history.AcceptedTable}
 
 // AcceptDifferences records that somebody has accepted how the files of these migrations differ from the history.
 func (c *Conn) AcceptDifferences(ctx context.Context, migrations []migrate.Migration) error {

@@ -152,18 +152,7 @@ func (c *Conn) explainReadError(err error) error {
 				Hint: "GRANT EXECUTE ON FUNCTION pg_control_system() TO the role of migrate_url, or of url if that is not set.",
 			}
 		}
-		return &ops.Error{
-			Message: "dbbot's role " + ops.PrintableName(c.server.Role) + " may not read the migration history in " + database + ".",
-			Hint:    "It needs the privileges of the role that runs migrations.", Cause: err,
-		}
-	case pgerrcode.UndefinedColumn:
-		return &ops.Error{
-			Message: "The table " + ops.PrintableName(c.toolTable.String()) + " in " + database + " does not belong to " +
-				string(c.options.Tool) + ": it has other columns.",
-			Hint: "Rails, Ecto and dbmate use the same table name. Set another one under migrations, such as table: public.golang_migrations. " +
-				"For golang-migrate's command line, use x-migrations-table.",
-			Cause: err,
-		}
+		return c.deniedHistoryError(err)
 	case pgerrcode.LockNotAvailable:
 		return &ops.Error{
 			Message: "The migration history in " + database + " is locked by another session.",

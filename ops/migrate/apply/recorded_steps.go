@@ -12,6 +12,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrate/history"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
@@ -92,16 +93,15 @@ func (c *Conn) queueUnfinishedMarkRemoval(b *pgx.Batch, m migrate.Migration) {
 // recordedStepsTable has dbbot's own record of each step. It is in a schema of its own, so that no tool takes it for a
 // part of the application. If the role may not create a schema, the record is in olderStepsTable, in the schema of the
 // tool's table, where earlier versions of dbbot always had it.
-var recordedStepsTable = tableName{migrate.DbbotSchema, "steps"}
+var recordedStepsTable = tableName{migrate.DbbotSchema, history.StepsTable}
 
-const olderStepsTable = "dbbot_migrations"
+const olderStepsTable = history.OlderStepsTable
 
 // recordTables says which tables with dbbot's record exist, and what the role may do with them.
 type recordTables struct {
 	hasSchema, hasTable bool
 	isReadable          bool
 	isUsable            bool // the role may write the table, or create it
-	hasAccepted         bool // acceptedDifferencesTable exists and is readable
 	hasOlderTable       bool // olderStepsTable exists and has not been moved yet
 	hasOlderView        bool // a view with the name of the moved table exists
 	olderIsComplete     bool // olderStepsTable has the columns mark and objects
@@ -113,9 +113,9 @@ func (r recordTables) hasRecordedSteps() bool { return r.isReadable || r.hasOlde
 func (c *Conn) findAndChooseRecordTable(ctx context.Context) (t recordTables, err error) {
 	older := tableName{c.toolTable.schema, olderStepsTable}
 	err = c.conn.QueryRow(ctx, `WITH own AS MATERIALIZED (SELECT to_regnamespace($1)::oid AS schema,
-			`+recordedStepsTable.oidSQL()+` AS steps, `+acceptedDifferencesTable.oidSQL()+` AS accepted)
+			`+recordedStepsTable.oidSQL()+` AS steps)
 		SELECT schema IS NOT NULL, steps IS NOT NULL,
-		coalesce(has_table_privilege(steps, 'SELECT'), false), coalesce(has_table_privilege(accepted, 'SELECT'), false),
+		coalesce(has_table_privilege(steps, 'SELECT'), false),
 		CASE WHEN schema IS NULL THEN has_database_privilege(current_database(), 'CREATE') AND NOT pg_is_in_recovery()
 			WHEN steps IS NULL THEN has_schema_privilege(schema, 'USAGE') AND has_schema_privilege(schema, 'CREATE')
 			ELSE has_table_privilege(steps, 'INSERT') AND has_table_privilege(steps, 'UPDATE') AND has_table_privilege(steps, 'DELETE') END,
@@ -124,7 +124,7 @@ func (c *Conn) findAndChooseRecordTable(ctx context.Context) (t recordTables, er
 		EXISTS (SELECT FROM pg_attribute WHERE attrelid = to_regclass($2) AND attname = 'objects'),
 		EXISTS (SELECT FROM pg_attribute WHERE attrelid = to_regclass($2) AND attname = 'history') FROM own`,
 		recordedStepsTable.schema, older.sql()).
-		Scan(&t.hasSchema, &t.hasTable, &t.isReadable, &t.hasAccepted, &t.isUsable,
+		Scan(&t.hasSchema, &t.hasTable, &t.isReadable, &t.isUsable,
 			&t.hasOlderTable, &t.hasOlderView, &t.olderIsComplete, &t.olderHasAlias)
 	switch {
 	case t.hasOlderTable:

@@ -29,6 +29,10 @@ type Query struct {
 	ReadsWALPosition    bool // reads the WAL position, among other values
 	MayNeedOwner        bool // the owner's connection runs it if the reading role is not allowed to
 
+	// IsOwnerBetter reports whether an answer to a query that MayNeedOwner counts as a refusal, so that the owner's
+	// connection runs the query again. It may be nil.
+	IsOwnerBetter func(answer []byte) bool
+
 	checksRequirementsOf *Query // set if this query is sent in place of that one
 }
 

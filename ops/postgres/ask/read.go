@@ -196,10 +196,16 @@ func (d *Database) runQueries(ctx context.Context, r *Read, role Role, queries [
 	}
 }
 
-// storeAnswer passes an answer to its query, and remembers whether the reading role may run such queries.
+// storeAnswer passes an answer to its query, and remembers whether the reading role may run such queries. It drops an
+// answer that the owner's will replace.
 func (d *Database) storeAnswer(conn *Conn, q Query, answer []byte, err error) {
-	q.Store(conn, answer, err)
-	if q.MayNeedOwner && connect.SQLState(err) == pgerrcode.InsufficientPrivilege && d.Owner != nil {
+	ownerCanHelp := q.MayNeedOwner && d.Owner != nil
+	isDropped := ownerCanHelp && err == nil && q.IsOwnerBetter != nil && q.IsOwnerBetter(answer)
+	if !isDropped {
+		q.Store(conn, answer, err)
+	}
+
+	if isDropped || ownerCanHelp && connect.SQLState(err) == pgerrcode.InsufficientPrivilege {
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		d.isReaderDenied = true

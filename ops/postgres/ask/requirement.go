@@ -16,7 +16,6 @@ import (
 // that it refuses, so a connection first asks whether the requirements are met, and only then sends the query. It does
 // not ask again until the query fails.
 type Requirements struct {
-	Preludes   []string    // statements to run before the conditions
 	Conditions []Condition // in the order in which they are checked
 }
 
@@ -57,8 +56,7 @@ func (a *attempt) replaceByRequirements(q Query) Query {
 		return q
 	}
 
-	statements := append(slices.Clone(q.Requirements.Preludes), sql)
-	return Query{Statements: func(Server) []string { return statements }, checksRequirementsOf: &q}
+	return Query{Statements: func(Server) []string { return []string{sql} }, checksRequirementsOf: &q}
 }
 
 // handleRequirementsAnswer repeats a query whose requirements are met, and refuses any other.

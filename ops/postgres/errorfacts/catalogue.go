@@ -25,7 +25,6 @@ type Catalogue struct {
 	APISessions       int       `json:"api_sessions"`
 	MissingAPISchemas []string  `json:"missing_api_schemas"` // PostgREST exposes them, but they do not exist
 	MigrationLockPID  int       `json:"migration_lock"`      // 0 if nobody holds the lock of Prisma Migrate
-	PrismaHistoryOID  string    `json:"prisma_history"`      // empty if there is no such table
 	TableCount        int       `json:"table_count"`
 }
 

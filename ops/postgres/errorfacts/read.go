@@ -7,6 +7,8 @@ import (
 	"encoding/json"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrate/history"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/ask"
 	"github.com/dbbot/dbbot/ops/postgres/errorcause"
@@ -18,13 +20,20 @@ type Report struct {
 	Catalogue postgres.Reading[Catalogue]
 	Sessions  postgres.Reading[postgres.SessionSummary]
 	Rows      RowFacts
+	Prisma    PrismaHistory // only for errors about it
 }
 
 // RowFacts come from the application's tables, which only their owner may be allowed to read.
 type RowFacts struct {
-	IsRead           bool             `json:"is_read"`
-	SequenceIsBehind bool             `json:"is_behind"` // of the unique key that the error names
-	FailedMigration  *FailedMigration `json:"failed"`
+	IsRead           bool `json:"is_read"`
+	SequenceIsBehind bool `json:"is_behind"` // of the unique key that the error names
+}
+
+// PrismaHistory is what the migration history of Prisma says about an error.
+type PrismaHistory struct {
+	IsRead bool
+	Exists bool             // in any schema
+	Failed *FailedMigration // nil if there is none
 }
 
 // FailedMigration is a row of Prisma's history that is neither finished nor rolled back.
@@ -33,18 +42,20 @@ type FailedMigration struct {
 	Error *errorcause.Error // nil if its log has no known error
 }
 
-// UnmarshalJSON keeps only the kind of the logged error, because the log has values of rows.
-func (f *FailedMigration) UnmarshalJSON(data []byte) error {
-	var row struct{ Name, Log string }
-	if err := json.Unmarshal(data, &row); err != nil {
-		return err
+// toPrismaHistory keeps only the kind of a logged error, because the log has values of rows.
+func toPrismaHistory(read postgres.Reading[history.Reading]) PrismaHistory {
+	if read.Fault != nil {
+		return PrismaHistory{}
 	}
 
-	f.Name = row.Name
-	if logged, isKnown := errorcause.FindStatementError(row.Log); isKnown {
-		f.Error = &logged
+	result := PrismaHistory{IsRead: true, Exists: !read.Value.TableMissing || len(read.Value.OtherHistoryTables) > 0}
+	if failure := read.Value.LastFailure; failure != nil {
+		result.Failed = &FailedMigration{Name: failure.Name}
+		if logged, isKnown := errorcause.FindStatementError(failure.Log); isKnown {
+			result.Failed.Error = &logged
+		}
 	}
-	return nil
+	return result
 }
 
 type Reader struct{ Server *postgres.Reader }
@@ -64,10 +75,27 @@ func (r Reader) Read(ctx context.Context, database string, e errorcause.Error) (
 	switch {
 	case e.Check == errorcause.CheckUniqueKey && key.Sequence != "":
 		report.Rows = r.readRows(ctx, database, "error_sequence", key.SequenceOID, table.OID, key.Columns[0])
-	case e.Check == errorcause.CheckFailedMigration && catalogue.PrismaHistoryOID != "":
-		report.Rows = r.readRows(ctx, database, "error_migration", catalogue.PrismaHistoryOID)
+	case e.Check == errorcause.CheckFailedMigration, e.Check == errorcause.CheckMigrationHistory:
+		report.Prisma = r.readPrismaHistory(ctx, database)
 	}
 	return report
+}
+
+// readPrismaHistory also works if the configuration has no migrations, or those of another tool.
+func (r Reader) readPrismaHistory(ctx context.Context, database string) PrismaHistory {
+	config, _, fault := r.Server.FindDatabase(database)
+	if fault != nil {
+		return PrismaHistory{}
+	}
+	if config.MigrationTool != migrate.Prisma {
+		config.MigrationTool, config.HistorySchema, config.HistoryTable = migrate.Prisma, "", ""
+	}
+
+	source := config.HistorySource()
+	source.ReadsFailureLog = true
+	var read postgres.Reading[history.Reading]
+	r.Server.RunQueries(ctx, database, postgres.HistoryQueryInto(source, &read))
+	return toPrismaHistory(read)
 }
 
 // readRows runs a query with the reading role, and with the owner's role if the first may not read the table.

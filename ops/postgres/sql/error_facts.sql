@@ -109,6 +109,4 @@ SELECT json_build_object(
 -- 72707369 is the key of Prisma Migrate's advisory lock.
   'migration_lock', (SELECT pid FROM pg_locks WHERE locktype = 'advisory' AND granted AND database = (SELECT oid FROM here)
     AND (classid, objid, objsubid) = (0, 72707369, 1) LIMIT 1),
-  'prisma_history', (SELECT oid FROM relation WHERE relname = '_prisma_migrations' AND relkind = 'r'
-    ORDER BY nspname = 'public' DESC, oid LIMIT 1),
   'table_count', (SELECT count(*) FROM relation WHERE relkind IN ('r', 'p')))

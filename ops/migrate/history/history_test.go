@@ -1,0 +1,80 @@
+package history
+
+import (
+	"errors"
+	"os"
+	"reflect"
+	"testing"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+)
+
+func TestMain(m *testing.M) { os.Exit(clustertest.Run(m)) }
+
+func TestReadKeepsNamesThatNeedEscapes(t *testing.T) {
+	t.Parallel()
+	const odd = `<a & "b">%s{table}'ü\`
+	table := `"<a & ""b"">%s{table}'ü\"."<a & ""b"">%s{table}'ü\"`
+	url := clustertest.NewDatabase(t)
+	clustertest.Exec(t, url, `CREATE SCHEMA "<a & ""b"">%s{table}'ü\"`, migrate.Prisma.Definition().CreateTableSQL("", table),
+		"INSERT INTO "+table+" (id, checksum, migration_name, logs) VALUES ('1', 'x', "+ops.QuoteLiteral(odd)+", '</hex>')",
+		"CREATE SCHEMA dbbot_migrations", "CREATE TABLE dbbot_migrations.accepted (history text, name text, sum text)",
+		"INSERT INTO dbbot_migrations.accepted VALUES ("+ops.QuoteLiteral(table)+", 'ours', 'y'), ('another', 'theirs', 'z')")
+
+	source := Source{Tool: migrate.Prisma, Table: migrate.HistoryTable{Schema: odd, Name: odd}, Alias: odd, ReadsFailureLog: true}
+	got, err := source.Read(t.Context(), clustertest.Connect(t, url))
+	if err != nil || got.LastFailure == nil || *got.LastFailure != (Failure{Name: odd, Log: "</hex>"}) {
+		t.Fatalf("got %+v, %v, want the failed migration %s", got, err, odd)
+	}
+	if want := []migrate.AcceptedDifference{{Name: "ours", Sum: "y"}}; !reflect.DeepEqual(got.Accepted, want) {
+		t.Errorf("accepted = %+v, want %+v", got.Accepted, want)
+	}
+}
+
+func TestReadRefusesWhatIsNotTheToolsTable(t *testing.T) {
+	t.Parallel()
+	url := clustertest.NewDatabase(t)
+	clustertest.Exec(t, url, "CREATE TYPE answer AS ENUM ('no')", "CREATE SEQUENCE a_sequence", "CREATE TABLE no_columns ()",
+		"CREATE TABLE of_rails (version varchar)", "CREATE TABLE own_type (version bigint, dirty answer)",
+		"CREATE VIEW a_view AS SELECT 1 AS version, false AS dirty")
+
+	conn := clustertest.Connect(t, url)
+	for _, name := range []string{"a_sequence", "no_columns", "of_rails", "own_type", "a_view"} {
+		_, err := Source{Tool: migrate.GolangMigrate, Table: migrate.HistoryTable{Name: name}}.Read(t.Context(), conn)
+		if unreadable, _ := errors.AsType[*UnreadableError](err); unreadable == nil || unreadable.Obstacle != Foreign {
+			t.Errorf("%s: got %v, want a foreign table", name, err)
+		}
+	}
+}
+
+func TestLocateDoesNotWaitForLockedTable(t *testing.T) {
+	t.Parallel()
+	url := clustertest.NewDatabase(t)
+	create := migrate.GolangMigrate.Definition().CreateTableSQL
+	clustertest.Exec(t, url, "CREATE SCHEMA other", create("", "other.schema_migrations"), create("", "schema_migrations"))
+	if _, err := clustertest.Connect(t, url).Exec(t.Context(), "BEGIN; LOCK schema_migrations, other.schema_migrations"); err != nil {
+		t.Fatal(err)
+	}
+
+	got, err := Source{Tool: migrate.GolangMigrate}.Locate(t.Context(), clustertest.Connect(t, url+"&lock_timeout=1000"))
+	if err != nil || got.String() != "public.schema_migrations" {
+		t.Errorf("got %v, %v, want public.schema_migrations", got, err)
+	}
+}
+
+func TestOnlyBriefReadRefusesHugeHistory(t *testing.T) {
+	t.Parallel()
+	url := clustertest.NewDatabase(t)
+	clustertest.Exec(t, url, "CREATE SCHEMA drizzle", "CREATE TABLE drizzle.__drizzle_migrations (id int, hash text, created_at bigint)",
+		"INSERT INTO drizzle.__drizzle_migrations SELECT n, repeat('x', 1 << 20), n FROM generate_series(1, 5) n")
+
+	conn := clustertest.Connect(t, url)
+	if _, err := (Source{Tool: migrate.Drizzle, IsBrief: true}).Read(t.Context(), conn); !errors.Is(err, ErrTooLarge) {
+		t.Errorf("brief read: got %v, want %v", err, ErrTooLarge)
+	}
+	if got, err := (Source{Tool: migrate.Drizzle}).Read(t.Context(), conn); err != nil || len(got.Rows) != 5 {
+		t.Errorf("whole read: got %d rows, %v, want 5", len(got.Rows), err)
+	}
+}
