@@ -1,5 +1,5 @@
-// Package clock starts the work that nobody asks for. Read scheduler.go first: Tick runs every minute on one instance. It
-// checks the databases (databases.go), their providers (providers.go) and their backups (backups.go). It rehearses
+// Package clock starts the work that nobody asks for. Read scheduler.go first: Tick runs on one instance, by default every
+// minute. It checks the databases (databases.go), their providers (providers.go) and their backups (backups.go). It rehearses
 // requested changes on copied rows (rehearsals.go), follows up on migrations and deployments (followup.go),
 // announces merged migrations (merges.go) and
 // releases builds after their migrations (release.go). RaiseAlarmsOrPostStateDBOutage runs more often and on every
@@ -118,7 +118,7 @@ func New(o Options) *Scheduler {
 // tickTimeout ends a check before the next one begins, a minute later.
 const tickTimeout = 50 * time.Second
 
-// Tick runs all regular tasks once, at the same time. One instance calls it every minute; two calls at the same time do no harm.
+// Tick runs all regular tasks once, at the same time. One instance calls it at least every minute; two calls at the same time do no harm.
 func (s *Scheduler) Tick(ctx context.Context) error {
 	state, err := s.StateDB()
 	if err != nil {

@@ -79,10 +79,11 @@ type Options struct {
 	// interval is zero, it is never called.
 	MakeCheckpoint     func(context.Context) error
 	CheckpointInterval time.Duration
-	// RunEveryMinute is called by one instance at the beginning of every minute, and when the program starts, because
-	// scheduled work may be due. After an error the queue calls it again a minute later. If it is nil, it is never
-	// called.
-	RunEveryMinute func(context.Context) error
-	Log            *slog.Logger
-	Registry       prometheus.Registerer
+	// Tick is called by one instance at the beginning of every TickInterval, and when the program starts, because
+	// scheduled work may be due. After an error the queue calls it again in the next interval. If it is nil, it is
+	// never called.
+	Tick         func(context.Context) error
+	TickInterval time.Duration // at most a minute; zero means a minute
+	Log          *slog.Logger
+	Registry     prometheus.Registerer
 }

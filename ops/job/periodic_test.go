@@ -76,12 +76,12 @@ func TestUnfinishedPeriodicTaskCanBeReclaimed(t *testing.T) {
 	}
 }
 
-// If RunEveryMinute fails, it runs again a minute later.
+// If Tick fails, it runs again a minute later.
 func TestFailedMinuteTaskRunsAgainNextMinute(t *testing.T) {
 	h := newEnvironment(t)
 	var ticks atomic.Int64
 	r := h.startInstance(&fakeHandler{}, func(o *Options) {
-		o.RunEveryMinute = func(context.Context) error { ticks.Add(1); return errors.New("the store hangs") }
+		o.Tick = func(context.Context) error { ticks.Add(1); return errors.New("the store hangs") }
 	})
 	h.waitUntil("the task has run", func() bool { return ticks.Load() > 0 })
 	clustertest.Exec(t, h.url, "UPDATE dbbot.schedules SET last = last - interval '1 minute'")
@@ -89,4 +89,14 @@ func TestFailedMinuteTaskRunsAgainNextMinute(t *testing.T) {
 	if err := r.runDuePeriodicTasks(t.Context()); err != nil || ticks.Load() == before {
 		t.Errorf("task ran %d times (%v), want more than %d", ticks.Load(), err, before)
 	}
+}
+
+// With the default interval, the ticks would need longer than the test waits.
+func TestTickRepeatsAtConfiguredInterval(t *testing.T) {
+	h := newEnvironment(t)
+	var ticks atomic.Int64
+	h.startInstance(&fakeHandler{}, func(o *Options) {
+		o.Tick, o.TickInterval = func(context.Context) error { ticks.Add(1); return nil }, 20*time.Millisecond
+	})
+	h.waitUntil("the task has run ten times", func() bool { return ticks.Load() >= 10 })
 }

@@ -1,6 +1,7 @@
 package job
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -164,14 +165,16 @@ func ignoreStale(err error) error {
 	return err
 }
 
-// startPeriodicTasks starts the periodic tasks at once, and then at the beginning of every minute.
+// startPeriodicTasks starts the periodic tasks at once, and then at the beginning of every tick interval.
 func (q *Queue) startPeriodicTasks() {
 	for q.acceptCtx.Err() == nil {
 		q.startTask(task{kind: workRunPeriodic}, taskOrigin{isNotified: true})
 		now := time.Now()
-		ops.Sleep(q.acceptCtx, now.Truncate(time.Minute).Add(time.Minute).Sub(now))
+		ops.Sleep(q.acceptCtx, now.Truncate(q.tickInterval()).Add(q.tickInterval()).Sub(now))
 	}
 }
+
+func (q *Queue) tickInterval() time.Duration { return cmp.Or(q.TickInterval, time.Minute) }
 
 // periodicTask is work that one of all instances does once in each interval.
 type periodicTask struct {
@@ -186,7 +189,7 @@ func (q *Queue) runDuePeriodicTasks(ctx context.Context) error {
 	tasks := []periodicTask{
 		{"prune", time.Hour, q.Store.Prune},
 		{"checkpoint", q.CheckpointInterval, q.MakeCheckpoint},
-		{"tick", time.Minute, q.RunEveryMinute},
+		{"tick", q.tickInterval(), q.Tick},
 	}
 	tasks = slices.DeleteFunc(tasks, func(p periodicTask) bool { return p.run == nil || p.interval <= 0 })
 	names := make([]string, len(tasks))

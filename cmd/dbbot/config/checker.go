@@ -40,6 +40,7 @@ func (c *checker) checkAllSettings() {
 	c.checkRedisURL("redis.url", c.config.Redis.URL)
 	c.checkPostgresURL("state.url", c.config.State.URL)
 	c.checkAudit()
+	c.checkSchedulerInterval()
 	c.checkHTTPAndLog()
 }
 

@@ -49,6 +49,8 @@ type Config struct {
 	HTTP      HTTP                    `yaml:"http"`      // health, metrics and coding agents
 	Log       Log                     `yaml:"log"`       // the format of dbbot's log
 
+	CheckInterval time.Duration `yaml:"check_every"` // the time between two checks of databases, merges and builds
+
 	Path                      string        `yaml:"-"` // the configuration file; empty without one
 	literalSecrets            []string      `yaml:"-"` // settings whose secret is in the file itself
 	commentedValues           []string      `yaml:"-"` // settings whose value is a comment to YAML, such as channel: #dba
@@ -190,6 +192,8 @@ func Defaults() Config {
 		HTTP:  HTTP{Listen: "127.0.0.1:9180"},
 		Log:   Log{Format: "text", Level: "info"},
 		Audit: Audit{CheckpointInterval: time.Hour},
+
+		CheckInterval: maxCheckInterval,
 	}
 }
 

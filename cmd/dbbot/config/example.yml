@@ -112,6 +112,8 @@ http:                                    # /healthz /readyz /metrics
   listen: 127.0.0.1:9180
   agents: https://dbbot.example.com/mcp  # address for coding agents, at your proxy with TLS. Default: none
 log:   {format: text, level: info}       # format: text or json. level: debug, info, warn or error
+check_every: 1min                        # time between two checks of databases, merges and builds: 1s to 1min. Each
+                                         # check also calls Vercel and your git server, which limit requests
 
 # Limits for a warning (watch) and for critical (bad). These are the defaults. A database can have its own `status`, which takes
 # precedence.

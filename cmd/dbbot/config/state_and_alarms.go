@@ -30,6 +30,15 @@ func (c *checker) checkAudit() {
 	c.checkChannel("audit.channel", a.Channel)
 }
 
+// maxCheckInterval is also the default. Alarms and /db trend need a reading in every minute.
+const maxCheckInterval = time.Minute
+
+func (c *checker) checkSchedulerInterval() {
+	if interval := c.config.CheckInterval; interval < time.Second || interval > maxCheckInterval {
+		c.addFault("check_every", "is not a possible time between checks", "Write a time from 1s to 1min. The usual time is 1min.")
+	}
+}
+
 // StateURL returns the address of dbbot's own tables: the configured one, else dbbot's private PostgreSQL if it exists, else
 // the first database, with the role that owns its tables.
 func (c Config) StateURL() ops.Secret {

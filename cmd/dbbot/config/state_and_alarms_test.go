@@ -33,6 +33,21 @@ func TestInvalidAuditSettingsAreRefused(t *testing.T) {
 	}
 }
 
+func TestCheckIntervalIsFromOneSecondToOneMinute(t *testing.T) {
+	for text, want := range map[string]time.Duration{
+		"": time.Minute, "check_every: 1s": time.Second, "check_every: 1min": time.Minute,
+		"check_every: 0s": 0, "check_every: 500ms": 0, "check_every: 61s": 0, "check_every: often": 0,
+	} {
+		c, err := Load(configtest.WriteFile(t, configtest.SmallFile+text+"\n"), configtest.NewEnvironment(configtest.ExampleVariables), Need{})
+		switch {
+		case want == 0 && (err == nil || !strings.Contains(err.Error(), "check_every")):
+			t.Errorf("%q: error = %v, want one for check_every", text, err)
+		case want != 0 && (err != nil || c.CheckInterval != want):
+			t.Errorf("%q: got %s, %v, want %s", text, c.CheckInterval, err, want)
+		}
+	}
+}
+
 func TestAuditKeyIsReadFromEnvironment(t *testing.T) {
 	c, err := Load(configtest.WriteFile(t, configtest.SmallFile), configtest.NewEnvironment(configtest.ExampleVariables), Need{})
 	if err != nil || c.Audit.Key.Reveal() != configtest.ExampleVariables["DBBOT_AUDIT_KEY"] || c.Audit.CheckpointInterval != time.Hour {

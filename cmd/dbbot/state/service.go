@@ -35,7 +35,7 @@ type Service struct {
 	MessagesFor       func(approval.Transition) []statedb.Message
 	Handler           job.Handler
 	Messenger         bot.Messenger
-	RunEveryMinute    func(context.Context) error    // runs the scheduler; nil at a terminal
+	Tick              func(context.Context) error    // runs the scheduler; nil at a terminal
 	IsAtTerminal      bool                           // true if nothing can be changed here, and the first question opens the database
 	active            atomic.Pointer[storeWithQueue] // nil while the database is not open
 	unavailableReason atomic.Pointer[ops.Error]      // why active is nil
@@ -158,7 +158,7 @@ func (s *Service) OpenStoreAndQueue(ctx context.Context) (*storeWithQueue, error
 		Pool: o.Store.BackgroundPool(), DirectURL: cfg.StateURL(), Store: o.Store, Handler: s.Handler,
 		Host: hostname(), Version: version.String(), GracePeriod: shutdownGracePeriod,
 		MakeCheckpoint: checkpoints.VerifyAuditAndPublishCheckpoint, CheckpointInterval: s.config.Audit.CheckpointInterval,
-		RunEveryMinute: s.RunEveryMinute, Log: s.log, Registry: s.metrics,
+		Tick: s.Tick, TickInterval: s.config.CheckInterval, Log: s.log, Registry: s.metrics,
 	})
 	return o, nil
 }
