@@ -104,7 +104,7 @@ func ungrantedSection(columns []string, target ops.Target) *answer.Section {
 		names = answer.PlainText(ops.FormatCount(len(columns), "new column"))
 	}
 
-	section := answer.Paragraph(ops.NoSeverity, answer.Textf("Queries cannot read %v yet.", names))
+	section := answer.Paragraph(ops.NoSeverity, answer.Textf("%v cannot read %v yet.", answer.LiteralSpan("/db query"), names))
 	section.ID, section.Buttons = "ungranted_columns", []answer.Button{grantButton(target)}
 	return section
 }
