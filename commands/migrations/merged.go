@@ -136,7 +136,7 @@ func (t Tools) RehearsedMergedMigrationsView(ctx context.Context, m MergedMigrat
 	}
 	for _, app := range command.FindAppsOfDatabase(t.Apps, m.target) {
 		if app.ReleaseAfterMigrations {
-			view.Notes = append(view.Notes, answer.PlainText("Releases of "+answer.ShortName(app.Name)+" that need it go live automatically after it has run."))
+			view.Lead = answer.Textf("%v Releases of %s that need it wait until it has run.", view.Lead, answer.ShortName(app.Name))
 		}
 	}
 	return view

@@ -173,6 +173,8 @@ func (m migrationChange) createRecoveryPointAndMigrate(
 	view.Short = shortOutcomeView(files.Set, plan, steps, report, err)
 	if err != nil {
 		view.AddSections(m.tools.migrationRepairSection(ctx, plan.Alias))
+	} else if !plan.Steps[0].Down {
+		m.tools.addWaitingReleases(ctx, &view, request.Target)
 	}
 
 	changedNothing := len(report.FinishedSteps) == 0 && report.Failure != nil && report.Failure.NothingRemains
