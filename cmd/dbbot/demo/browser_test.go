@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"flag"
-	"os"
 	"regexp"
 	"testing"
 	"time"
@@ -39,7 +38,7 @@ func testStatusIsShownAndShared(t *testing.T, browser context.Context, address s
 	page.typeKeys("/db status orders\r")
 	const last = `#log article:last-of-type `
 	page.waitVisible(last + `[data-action-id^="share"]`)
-	page.expectText(last, `orders · production`, `1 migration pending`)
+	page.expectText(last, `orders · production`, `Migrations`)
 	page.click(last + `[data-action-id^="details"]`)
 	page.waitVisible(last + `[data-action-id^="less"]`)
 	page.expectText(last, `PostgreSQL 1\d`, `Blocked sessions`)
@@ -66,35 +65,36 @@ func testStatusIsShownAndShared(t *testing.T, browser context.Context, address s
 // reads the card on a phone and types the database's name. Then the same card shows the result.
 func testApprovedChangeSucceeds(t *testing.T, browser context.Context, address string) {
 	t.Helper()
-	const last, terminate = `#log article:last-of-type `, `#log article:last-of-type [data-action-id^="terminate"]`
-
-	page := openPage(t, browser, 1180, 1020, address+"?as=U0ANA&channel=C0ORDERS")
+	page := openPage(t, browser, 1180, 1020, address+"?as=U0ANA&channel=C0ORDERS&theme=light")
 	page.typeKeys("/db locks orders\r")
-	page.waitVisible(last + `[data-action-id^="refresh"]`)
+	locks := page.waitForMessage("Only visible to you") // an alarm can come at any time, so it may not be the last message
+	terminate := locks + `[data-action-id^="terminate"]`
 	for tries := 0; !evaluate[bool](page, `document.querySelector(`+quoteJS(terminate)+`) !== null`); tries++ {
 		if tries == 60 { // the demo's workload blocks a session almost all the time, except for a second or two of each minute
-			t.Fatal("nobody is ever blocked:\n" + page.readText(last))
+			t.Fatal("nobody is ever blocked:\n" + page.readText(locks))
 		}
 		ops.Sleep(t.Context(), time.Second) // like a person who looks again now and then
-		page.click(last + `[data-action-id^="refresh"]`)
+		page.click(locks + `[data-action-id^="refresh"]`)
 	}
-	page.click(terminate)
+
+	page.pressInMessage("Only visible to you", "Terminate")
 	page.waitVisible(`[data-testid="confirm-yes"]`)
 	page.click(`[data-testid="confirm-yes"]`)
-	page.waitVisible(last + `[data-action-id^="approve"]`)
-	page.expectText(last, `Terminate session \d+`, `Request #1 · pending`, `Lee.*please decide`, `Ana`)
-	page.saveScreenshot("../testdata/card.png")
+	card := page.waitForMessage("Request #1 · pending")
+	page.expectText(card, `Terminate session \d+`, `Lee.*please decide`, `Ana`)
+	page.saveMessagePicture("Request #1 · pending", "../testdata/card.png")
 
 	phone := openPage(t, browser, 380, 800, address+"?as=U0LEE&channel=C0ORDERS")
-	phone.waitVisible(last + `[data-action-id^="approve"]`)
+	phone.waitVisible(card + `[data-action-id^="approve"]`)
 	if wide := evaluate[bool](phone, `document.documentElement.scrollWidth > innerWidth`); wide {
 		t.Error("at 380 pixels the page has to be scrolled sideways")
 	}
-	phone.click(last + `[data-action-id^="approve"]`)
-	ended := `!document.querySelector(` + quoteJS(last+`[data-action-id^="approve"], `+last+`[data-action-id^="withdraw"], `+last+`[data-action-id^="cancel"]`) + `)`
+
+	phone.pressInMessage("Request #1 · pending", "Approve")
+	ended := `!document.querySelector(` + quoteJS(card+`[data-action-id^="approve"], `+card+`[data-action-id^="withdraw"], `+card+`[data-action-id^="cancel"]`) + `)`
 	for _, v := range []*browserPage{page, phone} {
 		v.waitUntil(ended)
-		v.expectText(last, `Request #1 · succeeded`, `approved by.*Lee`)
+		v.expectText(card, `Request #1 · succeeded`, `approved by.*Lee`)
 	}
 }
 
@@ -164,21 +164,6 @@ func (b *browserPage) waitUntil(expression string) {
 	defer cancel()
 	if ok, err := chromedp.Run(ctx, chromedp.Poll[bool](expression, chromedp.WithPollingTimeout(programtest.WaitTimeout*3/4))); err != nil || !ok {
 		b.Fatalf("still not %s: %v\n%s", expression, err, b.readText("body"))
-	}
-}
-
-// saveScreenshot writes a screenshot if the test runs with -update.
-func (b *browserPage) saveScreenshot(path string) {
-	b.Helper()
-	if !*updatePictures {
-		return
-	}
-	picture, err := chromedp.Run(b.ctx, chromedp.CaptureScreenshot())
-	if err == nil {
-		err = os.WriteFile(path, picture, 0o644)
-	}
-	if err != nil {
-		b.Fatal(err)
 	}
 }
 

@@ -87,7 +87,7 @@ const (
 )
 
 // backUpThenLoseData creates a backup of last night, so that there is something to restore, and then deletes what the bad
-// release has deleted. The backup is taken now and backdated. It is verified in the background, while people look around.
+// release has deleted. The backup is taken now, backdated and verified.
 func (d *Demo) backUpThenLoseData(ctx context.Context, backups *service.Service) error {
 	s := d.shop
 	ignoreProgress := func(string, int64, int64) {}
@@ -103,14 +103,8 @@ func (d *Demo) backUpThenLoseData(ctx context.Context, backups *service.Service)
 	if err != nil {
 		return err
 	}
-	d.group.Go(func() error {
-		_, err := backups.VerifyAndRecord(ctx, "orders", id, backup.VerifyByRestoring, origin, ignoreProgress)
-		if err != nil && ctx.Err() == nil {
-			d.printProgress("last night's backup could not be verified: %s", ops.Redact(err.Error()))
-		}
-		return nil
-	})
-	return nil
+	_, err = backups.VerifyAndRecord(ctx, "orders", id, backup.VerifyByRestoring, origin, ignoreProgress)
+	return err
 }
 
 // lastNightlyBackupTime returns the last 3:00 UTC that is at least two hours ago.

@@ -148,18 +148,26 @@ func (c Command) startParts(ctx context.Context, d *Demo) error {
 		return nil // the group returns the error
 	}
 	if backupError != nil && ctx.Err() == nil {
-		d.printProgress("could not take last night's backup: %s", ops.Redact(backupError.Error()))
+		d.printProgress("could not take and verify last night's backup: %s", ops.Redact(backupError.Error()))
 	}
 	if err := insertSampleTrendHistory(ctx, a.State); err != nil && ctx.Err() == nil {
 		d.printProgress("/db trend has no history: %s", ops.Redact(err.Error()))
 	}
 	d.printProgress("dbbot, with %d connections to the practice Slack, and with http://%s/readyz and /metrics",
 		a.Slack.ConnectionState().OpenSockets, listener.Addr())
-	fmt.Fprintf(d.process.Stdout, "\nOpen %s and type /db status. Ctrl-C stops the demo.\n\n", d.slack.pageURL)
+	d.printNextSteps()
 	if !c.NoOpen {
-		_ = workspace.Browse(d.slack.pageURL) // a machine without a screen is no fault, and the address was printed
+		_ = workspace.Browse(d.slack.pageURL + "?channel=C0ORDERS") // a machine without a screen is no fault, and the address was printed
 	}
 	return nil
+}
+
+func (d *Demo) printNextSteps() {
+	steps := fmt.Sprintf("Open %s and type /db status in #orders.\n", d.slack.pageURL)
+	if dir := d.shop.repositoryDir; dir != "" {
+		steps += fmt.Sprintf("When the checkout is fixed, merge a migration: git -C %s merge %s\n", dir, giftNotes.name)
+	}
+	fmt.Fprintf(d.process.Stdout, "\n%sCtrl-C stops the demo.\n\n", steps)
 }
 
 func (d *Demo) printProgress(format string, values ...any) {
@@ -213,21 +221,21 @@ func (d *Demo) startShop(ctx context.Context, provider string, tool migrate.Tool
 	if !s.hasStatStatements {
 		extension = "without pg_stat_statements, which is not installed"
 	}
-	d.printProgress("databases orders (production, %d rows, 1 migration pending, %s) and reporting (staging, %d rows)", orders, extension, reporting)
+	d.printProgress("databases orders (production, %d rows, %s) and reporting (staging, %d rows)", orders, extension, reporting)
 	if err := d.copyDatabasesAndStartStateServer(ctx); err != nil {
+		return err
+	}
+	if err := d.createRepository(ctx, s); err != nil {
 		return err
 	}
 	d.group.Go(func() error { s.keepClientSessionsRunning(ctx); return nil })
 	d.printProgress("%d sessions: one forgot its transaction, one waits for it, one runs a slow report", len(s.clientSessions()))
-	if err := d.createRepository(ctx, s); err != nil {
-		return err
-	}
 	return d.startEmulatedServicesAndEvents(ctx)
 }
 
 func (d *Demo) startEmulatedServicesAndEvents(ctx context.Context) (err error) {
 	s := d.shop
-	s.EmulatedServices, err = StartEmulators(s.releasedCommits, s.providerDatabases(), d.serveOnFreePort)
+	s.EmulatedServices, err = StartEmulators(s.commitIDs, s.providerDatabases(), d.serveOnFreePort)
 	if err != nil {
 		return err
 	}
@@ -242,6 +250,7 @@ func (d *Demo) startEmulatedServicesAndEvents(ctx context.Context) (err error) {
 	}
 	s.healthURL = healthAddress + "/health"
 	d.group.Go(func() error { s.simulateEvents(ctx); return nil })
+	d.group.Go(func() error { d.keepBuildingPushes(ctx); return nil })
 	d.printProgress("the application web, with 4 deployments. In the live one, the checkout fails, as %s shows", s.healthURL)
 	return nil
 }
@@ -266,12 +275,13 @@ func (d *Demo) writeAndLoadConfig() (config.Config, error) {
 		return config.Config{}, err
 	}
 	provider := providerAddresses[s.provider]
-	redis, _ := d.process.Env("REDIS_URL") // one replica needs no Redis
+	redis, _ := d.process.Env("REDIS_URL") // one instance needs no Redis
 	minTimeout, _ := d.process.Env("DBBOT_MIN_TIMEOUT")
 	values := map[string]ops.Secret{
 		"ORDERS_URL":          s.databaseURL(s.readerRole, "orders"),
 		"ORDERS_OWNER_URL":    s.databaseURL(s.ownerRole, "orders"),
 		"ORDERS_KEEPER_URL":   s.databaseURL(s.backupRole, "orders"),
+		"ORDERS_ADMIN_URL":    ops.Secret(s.cluster.URL("orders")),
 		"ORDERS_QUERY_URL":    s.databaseURL(s.queryRole, "orders"),
 		"HIDDEN_COLUMN":       ops.Secret(hiddenColumn.String()),
 		"ORDERS_PROVIDER":     ops.Secret(provider),

@@ -18,8 +18,6 @@ func TestMain(m *testing.M) {
 
 // onRequest are long tests. Smaller tests find the same faults.
 var onRequest = []string{
-	// the demo's conversations test the same story without a browser
-	"TestReadmeStepsLeadFromRollbackToMigratedBuildInBrowser",
 	// ops/postgres/privateserver tests the cleanup after a killed process, and the browser test ends the demo normally
 	"TestDemoCleansUpAfterKilledEarlierRun",
 	// the test that interrupts the start also ends the running parts

@@ -3,16 +3,19 @@ package demo
 import (
 	"os"
 	"os/exec"
+	"strings"
 	"testing"
 
 	"github.com/chromedp/chromedp"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/ops/testkit/browsertest"
+	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// The steps wait for dbbot's clock three times, so the test takes about four minutes. With -update, it writes README's pictures.
-func TestReadmeStepsLeadFromRollbackToMigratedBuildInBrowser(t *testing.T) {
+// With -update, the test writes README's pictures.
+func TestReadmeStepsLeadFromRollbackToReleaseInBrowser(t *testing.T) {
+	clustertest.SkipIfShort(t)
 	t.Parallel()
 	browser := browsertest.Start(t)
 	demo, log := startDemoProcess(t, createOpenTempDir(t))
@@ -27,17 +30,19 @@ func TestReadmeStepsLeadFromRollbackToMigratedBuildInBrowser(t *testing.T) {
 	lee.pressInMessage("Roll web back to", "Approve")
 
 	ana.pressInMessage("A deployment of web waits", "Promote deployment")
-	lee.pressInMessage("Promote ", "Approve")
-	ana.waitForMessage("New pushes go live automatically again")
+	lee.pressInMessage("Request #2 · pending", "Approve")
+	ana.waitForMessage("Request #2 · succeeded")
 
-	repository := programtest.WaitForLog(t, log, `git -C (\S+) merge gift-cards`)
-	if out, err := exec.CommandContext(t.Context(), "git", "-C", repository, "merge", "gift-cards").CombinedOutput(); err != nil {
-		t.Fatalf("git merge: %v, want no error:\n%s", err, out)
+	command := strings.Fields(programtest.WaitForLog(t, log, `merge a migration: (git .*)`))
+	if out, err := exec.CommandContext(t.Context(), command[0], command[1:]...).CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v, want no error:\n%s", command, err, out)
 	}
-	ana.pressInMessage("Merged: ", "Request it")
-	lee.pressInMessage("Apply 4 migrations", "Approve")
-	lee.typeNameIfAsked("Applied 4 migrations", "orders")
-	ana.waitForMessage("Its commit is not based on the live commit")
+	programtest.WaitForLog(t, log, `Vercel has built "Gift notes"`)
+
+	ana.pressInMessage("Merged: Add column orders.gift_note", "Request it")
+	lee.pressInMessage("Request #3 · pending", "Approve")
+	ana.waitForMessage("The release “Gift notes” of web ")
+	ana.waitForMessage("“Gift notes” is live. Its migrations ran first.")
 	interruptDemo(t, demo, log)
 }
 
@@ -46,9 +51,11 @@ func findMessageJS(text string) string {
 	return `[...document.querySelectorAll("#log article")].findLast(a => a.innerText.includes(` + quoteJS(text) + `))`
 }
 
-func (b *browserPage) waitForMessage(text string) {
+// waitForMessage returns a selector for the newest message with a text. It ends with a space, so that one for a part can follow.
+func (b *browserPage) waitForMessage(text string) (css string) {
 	b.Helper()
-	b.waitUntil(`!!` + findMessageJS(text))
+	b.waitUntil(`!!(window.foundTimestamp = ` + findMessageJS(text) + `?.dataset.ts)`)
+	return `#log article[data-ts="` + evaluate[string](b, `window.foundTimestamp`) + `"] `
 }
 
 // pressInMessage waits for a message with the text and a button whose name begins with name, and presses that button.
@@ -58,27 +65,15 @@ func (b *browserPage) pressInMessage(text, name string) {
 	b.waitUntil(`(b => !!b && (b.click(), true))(` + button + `)`)
 }
 
-// typeNameIfAsked confirms an approval if dbbot opens a form before the message with the outcome appears.
-func (b *browserPage) typeNameIfAsked(outcome, database string) {
-	b.Helper()
-	const field = `document.querySelector('dialog[open] input')`
-	b.waitUntil(`!!(` + field + ` ?? ` + findMessageJS(outcome) + `)`)
-	if evaluate[bool](b, `(f => !!f && (f.focus(), true))(`+field+`)`) {
-		b.typeKeys(database + "\r")
-	}
-	b.waitForMessage(outcome)
-}
-
 // saveMessagePicture writes a picture of one message if the test runs with -update.
 func (b *browserPage) saveMessagePicture(text, path string) {
 	b.Helper()
-	b.waitForMessage(text)
+	message := b.waitForMessage(text)
 	if !*updatePictures {
 		return
 	}
 
-	timestamp := evaluate[string](b, findMessageJS(text)+`.dataset.ts`)
-	picture, err := chromedp.Run(b.ctx, chromedp.Screenshot(chromedp.CSS(`#log article[data-ts="`+timestamp+`"]`)))
+	picture, err := chromedp.Run(b.ctx, chromedp.Screenshot(chromedp.CSS(message)))
 	if err == nil {
 		err = os.WriteFile(path, picture, 0o644)
 	}

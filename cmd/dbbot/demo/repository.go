@@ -1,7 +1,6 @@
 package demo
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io/fs"
@@ -12,114 +11,91 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/platform/vercel"
 )
 
-// restrictStatesSQL fails at first, because some orders have other states. In the branch gift-cards, fixStatesSQL corrects
-// those orders first.
-const (
-	restrictStatesSQL     = "ALTER TABLE orders ADD CONSTRAINT orders_state_known CHECK (status IN ('placed', 'paid', 'packed', 'sent'));\n"
-	fixStatesSQL          = "UPDATE orders SET status = 'sent' WHERE status NOT IN ('placed', 'paid', 'packed');\n"
-	undoRestrictStatesSQL = "ALTER TABLE orders DROP CONSTRAINT orders_state_known;\n"
+// shopCommit is a commit in the shop's repository.
+type shopCommit struct {
+	name            string // of its build, and of its branch if it is not merged
+	author, subject string
+	migrations      string // a pattern for the embedded migrations that it adds; empty if it changes only code
+	age             time.Duration
+}
+
+// The branch main has these commits when the demo begins, and Vercel has built each of them.
+var (
+	outdatedRelease = shopCommit{"basket", "Ana", "Baskets remember the colour", "00000[12]*", 70 * time.Hour}
+	goodRelease     = shopCommit{"carts", "Ana", "Carts in a table of their own", "000003*", 43 * time.Hour}
+	badRelease      = shopCommit{"checkout", "Ben", "Checkout: one request less", "", 25 * time.Minute}
+	failedBuild     = shopCommit{"typo", "Ben", "Fix the spelling of teapots", "", 12 * time.Minute}
 )
 
-// createGiftCardsSQL is in the branch gift-cards only.
-const createGiftCardsSQL = "CREATE TABLE gift_cards (code text PRIMARY KEY, cents bigint NOT NULL CHECK (cents >= 0));\n"
+// Each of these branches contains the ones before it, so they can be merged in any order without a conflict.
+var (
+	checkoutFix = shopCommit{"fix-checkout", "Ben", "Checkout: baskets are carts now", "", 0}
+	giftNotes   = shopCommit{"gift-notes", "Ana", "Gift notes", "000004*", 0}
+	ordersByDay = shopCommit{"orders-by-day", "Ana", "Orders by day", "000005*", 0}           // it finds its table in use
+	fewerStates = shopCommit{"fewer-states", "Ana", "Fewer states of an order", "000006*", 0} // it finds conflicting rows
+)
 
-// createRepository creates the shop's git repository, with a branch that is ready to be merged. Without git, the migrations
-// are a plain folder.
+// createRepository creates the shop's git repository, with branches that are ready to be merged. Without git, the
+// migrations are a plain folder.
 func (d *Demo) createRepository(ctx context.Context, s *demoShop) error {
 	if _, err := exec.LookPath("git"); err != nil {
-		d.printProgress("git is not installed, so you cannot merge migrations")
+		d.printProgress("git is not installed, so you cannot merge. To try a migration, type /db migrate up orders")
 		return nil
 	}
-	s.repositoryDir = filepath.Join(s.cluster.Dir, "web")
-	if err := s.copyEmbeddedMigrations(s.repositoryDir, "*"); err != nil {
+
+	s.repositoryDir, s.commitIDs = filepath.Join(s.cluster.Dir, "web"), map[string]string{}
+	if err := os.Mkdir(s.repositoryDir, 0o700); err != nil {
 		return err
 	}
-	writeMigration := func(name, sql string) func() error {
-		return func() error { return s.writeMigration(s.repositoryDir, name, []byte(sql)) }
+	if _, err := s.runGit(ctx, "init", "--quiet", "--initial-branch=main"); err != nil {
+		return err
 	}
-	addMigrations := func(numbers ...int) func() error {
-		args := []string{"add"}
-		for _, n := range numbers {
-			args = append(args, "migrations/"+s.migrationPrefix(n)+"*")
-		}
-		return s.newGitCommand(ctx, 0, args...)
-	}
-	recordRelease := func() error {
-		s.releasedCommits = append(s.releasedCommits, s.lastMainCommit(ctx))
-		return nil
-	}
-	oldCommitAge := 2 * lastMigrationAge // so old that dbbot no longer suggests to run the migrations of these commits
-	for _, step := range []func() error{
-		s.newGitCommand(ctx, 0, "init", "--quiet", "--initial-branch=main"),
-		addMigrations(1, 2, 3),
-		s.newGitCommand(ctx, oldCommitAge, "commit", "--quiet", "-m", "Carts in a table of their own"),
-		recordRelease,
-		s.newGitCommand(ctx, oldCommitAge, "commit", "--quiet", "--allow-empty", "-m", "Checkout: one request less"),
-		recordRelease,
-		addMigrations(4),
-		s.newGitCommand(ctx, oldCommitAge, "commit", "--quiet", "-m", "Gift notes"),
 
-		s.newGitCommand(ctx, 0, "switch", "--quiet", "--create", laterMigrations[0].branch),
-		addMigrations(5),
-		s.newGitCommand(ctx, 0, "commit", "--quiet", "-m", "Orders by day"),
-
-		s.newGitCommand(ctx, 0, "switch", "--quiet", "--create", laterMigrations[1].branch),
-		writeMigration("000006_fewer_states.up.sql", restrictStatesSQL),
-		writeMigration("000006_fewer_states.down.sql", undoRestrictStatesSQL),
-		s.newGitCommand(ctx, 0, "add", "--all"),
-		s.newGitCommand(ctx, 0, "commit", "--quiet", "-m", "Fewer states of an order"),
-
-		s.newGitCommand(ctx, 0, "switch", "--quiet", "--create", "gift-cards"),
-		writeMigration("000006_fewer_states.up.sql", fixStatesSQL+restrictStatesSQL),
-		writeMigration("000007_gift_cards.up.sql", createGiftCardsSQL),
-		s.newGitCommand(ctx, 0, "add", "--all"),
-		s.newGitCommand(ctx, 0, "commit", "--quiet", "-m", "Gift cards"),
-		s.newGitCommand(ctx, 0, "switch", "--quiet", "main"),
-	} {
-		if err := step(); err != nil {
+	for _, c := range []shopCommit{outdatedRelease, goodRelease, badRelease, failedBuild} {
+		if err := s.addCommit(ctx, c); err != nil {
 			return err
 		}
 	}
-	d.printProgress("the shop's repository. Merge a branch to get a card in #orders within a minute: git -C %s merge gift-cards", s.repositoryDir)
-	return nil
+	for _, c := range []shopCommit{checkoutFix, giftNotes, ordersByDay, fewerStates} {
+		if _, err := s.runGit(ctx, "switch", "--quiet", "--create", c.name); err != nil {
+			return err
+		}
+		if err := s.addCommit(ctx, c); err != nil {
+			return err
+		}
+	}
+
+	d.printProgress("the shop's repository, with the branches %s, %s (its table is in use) and %s (rows conflict)",
+		giftNotes.name, ordersByDay.name, fewerStates.name)
+	_, err := s.runGit(ctx, "switch", "--quiet", "main")
+	return err
 }
 
-// laterMigrations reach the main branch one by one, each when the one before has run. So the first migration that somebody
-// requests is done in a moment, the second one finds its table in use, and the third one finds conflicting rows.
-var laterMigrations = []struct{ files, branch string }{{"000005*", "orders-by-day"}, {"000006*", "fewer-states"}}
+// addCommit commits to the current branch, and records the commit's id.
+func (d *demoShop) addCommit(ctx context.Context, c shopCommit) (err error) {
+	if c.migrations != "" {
+		if err := d.copyEmbeddedMigrations(d.repositoryDir, c.migrations); err != nil {
+			return err
+		}
+		if _, err := d.runGit(ctx, "add", "--all"); err != nil {
+			return err
+		}
+	}
 
-// mergeNextMigration merges the next of the later migrations if all migrations before it have run. It returns false if
-// nothing was merged.
-func (d *demoShop) mergeNextMigration(ctx context.Context) (hasMerged bool) {
-	if d.mergedCount == len(laterMigrations) {
-		return false
+	email, date := strings.ToLower(c.author)+"@example.com", time.Now().Add(-c.age-buildDuration).Format(time.RFC3339)
+	commit := d.newGitCommand(ctx, "commit", "--quiet", "--allow-empty", "--message", c.subject)
+	for _, role := range []string{"GIT_AUTHOR", "GIT_COMMITTER"} {
+		commit.Env = append(commit.Env, role+"_NAME="+c.author, role+"_EMAIL="+email, role+"_DATE="+date)
 	}
-	c, status, err := d.readMigrationStatus(ctx, cmp.Or(d.repositoryDir, d.cluster.Dir), 0)
-	if err != nil {
-		return false // the demo is ending, or somebody is restoring the database
+	if err := commit.Run(); err != nil {
+		return fmt.Errorf("git commit: %w", err)
 	}
-	c.Close()
-	if len(status.Pending)+len(status.Failed) > 0 {
-		return false
-	}
-	before := d.lastMainCommit(ctx)
-	if d.repositoryDir == "" {
-		err = d.copyEmbeddedMigrations(d.cluster.Dir, laterMigrations[d.mergedCount].files)
-	} else {
-		err = d.newGitCommand(ctx, 0, "merge", "--quiet", laterMigrations[d.mergedCount].branch)()
-	}
-	if err != nil {
-		return false // the next call tries again
-	}
-	d.mergedCount++
-	// If the branch main did not change, somebody has merged gift-cards, whose version of the migration runs without a conflict.
-	d.hasSecondMigration.Store(before == "" || before != d.lastMainCommit(ctx))
-	return true
+
+	d.commitIDs[c.name], err = d.runGit(ctx, "rev-parse", "HEAD")
+	return err
 }
 
 // copyEmbeddedMigrations writes the embedded migrations whose names match a pattern into dir/migrations.
@@ -138,6 +114,11 @@ func (d *demoShop) copyEmbeddedMigrations(dir, pattern string) error {
 		}
 	}
 	return nil
+}
+
+func (d *demoShop) isMigrationMerged(number int) bool {
+	files, _ := filepath.Glob(filepath.Join(d.repositoryDir, "migrations", d.migrationPrefix(number)+"*"))
+	return d.repositoryDir != "" && len(files) > 0
 }
 
 // migrationPrefix returns the beginning of a migration's name. Prisma and Drizzle 1.0 begin with a time.
@@ -172,42 +153,17 @@ func (d *demoShop) writeMigration(dir, name string, sql []byte) error {
 	return os.WriteFile(path, sql, 0o600)
 }
 
-// newGitCommand returns a function that runs git in the repository. The date of its commits is commitAge ago.
-func (d *demoShop) newGitCommand(ctx context.Context, commitAge time.Duration, args ...string) func() error {
-	return func() error {
-		options := []string{"-C", d.repositoryDir, "-c", "user.name=Ana", "-c", "user.email=ana@example.com"}
-		cmd := exec.CommandContext(ctx, "git", append(options, args...)...)
-		commitDate := time.Now().Add(-commitAge).Format(time.RFC3339)
-		cmd.Env = append(os.Environ(), "GIT_CONFIG_GLOBAL="+os.DevNull, "GIT_COMMITTER_DATE="+commitDate)
-		return cmd.Run()
-	}
+// newGitCommand returns a command in the repository that ignores the user's settings of git.
+func (d *demoShop) newGitCommand(ctx context.Context, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, "git", append([]string{"-C", d.repositoryDir}, args...)...)
+	cmd.Env = append(os.Environ(), "GIT_CONFIG_GLOBAL="+os.DevNull)
+	return cmd
 }
 
-// lastMainCommit returns the last commit of the branch main, or "" if there is no repository.
-func (d *demoShop) lastMainCommit(ctx context.Context) string {
-	if d.repositoryDir == "" {
-		return ""
+func (d *demoShop) runGit(ctx context.Context, args ...string) (output string, _ error) {
+	out, err := d.newGitCommand(ctx, args...).Output()
+	if err != nil {
+		return "", fmt.Errorf("git %s: %w", args[0], err)
 	}
-	out, _ := exec.CommandContext(ctx, "git", "-C", d.repositoryDir, "rev-parse", "main").Output() // it fails if the demo is just ending
-	return strings.TrimSpace(string(out))
-}
-
-// deployNewMainCommit deploys the last commit of the branch main to the emulated Vercel if it is newer than lastDeployedCommit. It
-// returns the last commit.
-func (d *demoShop) deployNewMainCommit(ctx context.Context, lastDeployedCommit string) (newestCommit string) {
-	head := d.lastMainCommit(ctx)
-	if head != "" && head != lastDeployedCommit && lastDeployedCommit != "" {
-		b := newShopBuild(head[:12], "ana", "Gift cards", time.Now(), 0)
-		b.SHA, b.Created = head, b.ReadyAt // an earlier start would be before the merge, or even before a promotion
-		d.Vercel.Deploy(b)
-	}
-	return head
-}
-
-// holdBuildsForMigrations configures Vercel like `/db deploy wait web`.
-func (d *demoShop) holdBuildsForMigrations(ctx context.Context, cfg config.Config) error {
-	if d.repositoryDir == "" {
-		return nil
-	}
-	return vercel.New(cfg.VercelConfig(cfg.Apps[0])).SetWaitForMigrations(ctx, true)
+	return strings.TrimSpace(string(out)), nil
 }

@@ -1,6 +1,7 @@
 package demo
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -28,14 +29,14 @@ type EmulatedServices struct {
 	Env        map[string]string // the variables with which dbbot finds the services
 }
 
-// StartEmulators starts the services as they are on a day with a bad live release. commits are those of the good and the bad
-// release; there are none without a repository. serve starts an HTTP server for one service.
+// StartEmulators starts the services as they are on a day with a bad live release. commitIDs has the commit of each build;
+// it is nil without a repository. serve starts an HTTP server for one service.
 func StartEmulators(
-	goodAndLiveSHAs, databases []string, serve func(http.Handler) (address string, err error),
+	commitIDs map[string]string, databases []string, serve func(http.Handler) (address string, err error),
 ) (s EmulatedServices, err error) {
 	now := time.Now()
 	s = EmulatedServices{
-		Vercel: newShopVercelEmulator(now, goodAndLiveSHAs...), sentry: newShopSentryEmulator(now),
+		Vercel: newShopVercelEmulator(now, commitIDs), sentry: newShopSentryEmulator(now),
 		statusPage: &emulator.StatusPage{Name: "Vercel"}, Neon: newShopNeonEmulator(now, databases),
 		RDS:      &emulator.RDS{KeyID: "AKIASHOP", Key: rand.Text(), Region: "eu-central-1", Name: "stock", RetentionDays: 7},
 		supabase: &emulator.Supabase{Token: rand.Text(), Ref: "abcdefghijklmnopqrst", PITR: true},
@@ -58,16 +59,10 @@ func StartEmulators(
 }
 
 // newShopVercelEmulator returns an emulated Vercel with four releases of the shop: one that is older than a migration and no longer
-// works, a good one, the live one with a broken checkout, and one whose build failed. goodAndLiveSHAs are those of the good and the
-// live release.
-func newShopVercelEmulator(now time.Time, goodAndLiveSHAs ...string) *emulator.Vercel {
+// works, a good one, the live one with a broken checkout, and one whose build failed.
+func newShopVercelEmulator(now time.Time, commitIDs map[string]string) *emulator.Vercel {
 	v := &emulator.Vercel{Token: rand.Text(), Team: "team_shop", Project: "shop-web", Domain: "shop.example.com"}
-	good := newShopBuild("carts", "ana", "Carts in a table of their own", now, 43*time.Hour)
-	live := newShopBuild(badRelease, "ben", "Checkout: one request less", now, 25*time.Minute)
-	if len(goodAndLiveSHAs) == 2 {
-		good.SHA, live.SHA = goodAndLiveSHAs[0], goodAndLiveSHAs[1]
-	}
-	failed := newShopBuild("typo", "ben", "Fix the spelling of teapots", now, 12*time.Minute)
+	failed := newShopBuild(failedBuild, commitIDs, now)
 	failed.ReadyAt = time.Time{}
 	failed.FailureReason = `Command "npm run build" exited with 1`
 	failed.LogLines = []string{
@@ -75,9 +70,11 @@ func newShopVercelEmulator(now time.Time, goodAndLiveSHAs ...string) *emulator.V
 		"Type error: Property 'teapotts' does not exist on type 'Products'.",
 		"Error: Command \"npm run build\" exited with 1",
 	}
-	v.Deploy(
-		newShopBuild("basket", "ana", "Baskets remember the colour", now, 70*time.Hour),
-		good, live, failed)
+	for _, release := range []shopCommit{outdatedRelease, goodRelease, badRelease} {
+		v.Deploy(newShopBuild(release, commitIDs, now))
+	}
+	v.Deploy(failed)
+
 	everywhere := []string{"production", "preview", "development"}
 	v.SetVariables(
 		emulator.Variable{Key: "DATABASE_URL", Targets: everywhere, Updated: now.Add(-90 * time.Hour)},
@@ -89,18 +86,15 @@ func newShopVercelEmulator(now time.Time, goodAndLiveSHAs ...string) *emulator.V
 	return v
 }
 
-// badRelease is the live release, whose checkout fails.
-const badRelease = "checkout"
-
 // missingColumnError is Prisma's error if the code is older than the schema.
 const missingColumnError = "PrismaClientKnownRequestError: P2022 The column `orders.basket` does not exist in the current database."
 
-// newShopBuild returns a production build that became ready some time before now.
-func newShopBuild(id, author, message string, now time.Time, age time.Duration) emulator.Build {
-	sum := sha256.Sum256([]byte(id))
+// newShopBuild returns the production build of a commit. If commitIDs lacks the commit, it invents an id.
+func newShopBuild(c shopCommit, commitIDs map[string]string, now time.Time) emulator.Build {
+	sum := sha256.Sum256([]byte(c.name))
 	return emulator.Build{
-		ID: "dpl_" + id, SHA: fmt.Sprintf("%x", sum[:20]), Branch: "main", Author: author, Message: message,
-		Created: now.Add(-age - time.Minute), ReadyAt: now.Add(-age),
+		ID: "dpl_" + c.name, SHA: cmp.Or(commitIDs[c.name], fmt.Sprintf("%x", sum[:20])), Branch: "main",
+		Author: strings.ToLower(c.author), Message: c.subject, Created: now.Add(-c.age - buildDuration), ReadyAt: now.Add(-c.age),
 	}
 }
 
@@ -152,48 +146,29 @@ func (d *Demo) startCopyOfShopServer(ctx context.Context) (host string, stop fun
 const (
 	// checkoutInterval is the time between two attempts of customers to pay.
 	checkoutInterval = 4 * time.Second
-	// fixDelay is the time between a rollback and the push that repairs the checkout.
-	fixDelay = 45 * time.Second
 	// incidentDuration is how long Vercel's status page shows the incident.
 	incidentDuration = 20 * time.Minute
 )
 
 // simulateEvents lets events happen around the shop while the demo runs. With the bad release, customers get an error, which
-// PostgreSQL, Vercel and Sentry each record. After a rollback, somebody pushes a fix, which Vercel holds back.
+// PostgreSQL, Vercel and Sentry each record.
 func (d *demoShop) simulateEvents(ctx context.Context) {
-	startedAt, heldSince, fixCount := time.Now(), time.Time{}, 0
-	head := d.lastMainCommit(ctx)
-	reportedRelease := badRelease // Sentry already has its error
+	startedAt, issueNumber, wasBroken := time.Now(), 19, true // Sentry already has the error
 	for ops.Sleep(ctx, checkoutInterval) {
-		now := time.Now()
-		head = d.deployNewMainCommit(ctx, head)
-		if d.mergeNextMigration(ctx) {
-			head = d.lastMainCommit(ctx) // a commit with nothing but migrations is not deployed
-		}
-		if !d.canCustomersPay() {
+		now, isBroken := time.Now(), !d.canCustomersPay()
+		if isBroken {
 			d.simulateFailedCheckout(ctx, now)
 		}
-		// Each time that the bad release goes live again, Sentry reports its error as a new one.
-		if d.Vercel.Live().ID != "dpl_"+reportedRelease {
-			reportedRelease = ""
-		}
-		if !d.canCustomersPay() && reportedRelease == "" {
-			reportedRelease = badRelease
+
+		if isBroken && !wasBroken { // the bad release is live again, and Sentry reports its error as a new one
+			issueNumber++
 			d.sentry.AddIssues(emulator.Issue{
-				ID: fmt.Sprintf("WEB-%d", 20+fixCount), Title: missingColumnError, Culprit: "POST /api/checkout", Level: "error",
+				ID: fmt.Sprintf("WEB-%d", issueNumber), Title: missingColumnError, Culprit: "POST /api/checkout", Level: "error",
 				FirstSeenAt: now, EventCount: 64, UserCount: 31,
 			})
 		}
-		switch {
-		case d.Vercel.DeploysAutomatically():
-			heldSince = time.Time{}
-		case heldSince.IsZero():
-			heldSince = now
-		case now.Sub(heldSince) > fixDelay:
-			fixCount++
-			d.Vercel.Deploy(newShopBuild(fmt.Sprintf("fix%d", fixCount), "ben", "Checkout: baskets are carts now", now, 0))
-			heldSince = now.Add(24 * time.Hour) // one fix is enough
-		}
+		wasBroken = isBroken
+
 		if now.Sub(startedAt) > incidentDuration {
 			d.statusPage.SetOutages()
 		}
@@ -208,7 +183,7 @@ func (d *demoShop) simulateFailedCheckout(ctx context.Context, now time.Time) {
 	d.Vercel.AddLogLines(emulator.LogLine{At: now, Message: missingColumnError, Path: "/api/checkout"})
 }
 
-func (e EmulatedServices) canCustomersPay() bool { return e.Vercel.Live().ID != "dpl_"+badRelease }
+func (e EmulatedServices) canCustomersPay() bool { return e.Vercel.Live().ID != "dpl_"+badRelease.name }
 
 // ShopHealthEndpoint is the health endpoint of the shop. Like the endpoint of a real application, it checks the services
 // that the shop needs at each request.

@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/state"
@@ -30,8 +29,8 @@ import (
 //go:embed shop
 var demoFiles embed.FS
 
-// initialMigrationCount is the number of migrations that have run when the demo begins. The next one is pending;
-// laterMigrations come after that.
+// initialMigrationCount is the number of migrations that have run when the demo begins. The others are in branches.
+// Without git, the next one is pending.
 const initialMigrationCount = 3
 
 // demoShop is the demo's sample application, with its databases on a private cluster.
@@ -39,21 +38,19 @@ type demoShop struct {
 	cluster           *privateserver.Cluster
 	ownerRole         databaseRole // owns all tables; the application and the migrations use it
 	readerRole        databaseRole // dbbot reads with it; it has pg_monitor and nothing more
-	backupRole        databaseRole // takes and restores backups: it reads every row and creates databases
+	backupRole        databaseRole // takes backups: it reads every row
 	queryRole         databaseRole // runs /db query: it reads only the columns that are not hidden
 	hasStatStatements bool         // true if pg_stat_statements is installed
 	EmulatedServices
-	tool               migrate.Tool
-	provider           string     // a key of providerAddresses, or none
-	isRewound          bool       // true if the provider's databases are in their state before the bad release
-	stateURL           ops.Secret // the database with dbbot's own tables
-	rehearsalURL       ops.Secret // the server on which migrations are rehearsed with rows
-	healthURL          string
-	log                *sizeLimitedServerLog
-	repositoryDir      string      // empty without git
-	releasedCommits    []string    // the commits of the good release and of the live one
-	mergedCount        int         // how many of laterMigrations are merged
-	hasSecondMigration atomic.Bool // true if the second of laterMigrations is merged, and not a branch that somebody merged by hand
+	tool          migrate.Tool
+	provider      string     // a key of providerAddresses, or none
+	isRewound     bool       // true if the provider's databases are in their state before the bad release
+	stateURL      ops.Secret // the database with dbbot's own tables
+	rehearsalURL  ops.Secret // the server on which migrations are rehearsed with rows
+	healthURL     string
+	log           *sizeLimitedServerLog
+	repositoryDir string            // empty without git
+	commitIDs     map[string]string // by the name of a shopCommit
 }
 
 type databaseRole struct{ name, password string }
@@ -131,8 +128,7 @@ func (d *demoShop) createRolesAndDatabases(ctx context.Context) error {
 	statements := []string{
 		fmt.Sprintf("CREATE ROLE %s LOGIN PASSWORD '%s'", d.ownerRole.name, d.ownerRole.password),
 		fmt.Sprintf("CREATE ROLE %s LOGIN PASSWORD '%s' IN ROLE pg_monitor", d.readerRole.name, d.readerRole.password),
-		fmt.Sprintf("CREATE ROLE %s LOGIN PASSWORD '%s' CREATEDB IN ROLE pg_read_all_data, pg_signal_backend, %s",
-			d.backupRole.name, d.backupRole.password, d.ownerRole.name),
+		fmt.Sprintf("CREATE ROLE %s LOGIN PASSWORD '%s' IN ROLE pg_read_all_data", d.backupRole.name, d.backupRole.password),
 		"CREATE DATABASE orders OWNER " + d.ownerRole.name,
 		"CREATE DATABASE reporting OWNER " + d.ownerRole.name,
 		"CREATE DATABASE dbbot OWNER " + d.readerRole.name,
@@ -224,12 +220,26 @@ func (d *demoShop) applyInitialMigrations(ctx context.Context) error {
 	if err := d.copyEmbeddedMigrations(d.cluster.Dir, "00000[1-4]*"); err != nil {
 		return err
 	}
+	set, err := migrate.Folder{Tool: d.tool, Dir: filepath.Join(d.cluster.Dir, "migrations")}.Load()
+	if err != nil {
+		return err
+	}
+
 	const firstRequest = 1
-	c, status, err := d.readMigrationStatus(ctx, d.cluster.Dir, firstRequest)
+	c, err := apply.Open(ctx, apply.Options{
+		Alias: "orders", URL: d.databaseURL(d.ownerRole, "orders"), Tool: d.tool,
+		Request: firstRequest, RequestedAt: time.Now().Add(-lastMigrationAge),
+	})
 	if err != nil {
 		return err
 	}
 	defer c.Close()
+
+	history, err := c.ReadHistory(ctx)
+	if err != nil {
+		return err
+	}
+	status := set.CompareWith(history)
 	steps, err := status.PlanUp(initialMigrationCount-len(status.Applied), "")
 	if err == nil {
 		err = c.Lock(ctx, func(string) {})
@@ -242,27 +252,6 @@ func (d *demoShop) applyInitialMigrations(ctx context.Context) error {
 	}
 	const backdateSQL = "UPDATE dbbot_migrations.steps SET started = started - interval '%[1]d s', finished = finished - interval '%[1]d s'"
 	return d.exec(ctx, "orders", fmt.Sprintf(backdateSQL, int(lastMigrationAge.Seconds())))
-}
-
-// readMigrationStatus compares the migrations below dir with the database. The caller closes the connection. request is 0 if nothing will be
-// run: otherwise the status shows a running migration.
-func (d *demoShop) readMigrationStatus(ctx context.Context, dir string, request int64) (c *apply.Conn, status migrate.Status, err error) {
-	set, err := migrate.Folder{Tool: d.tool, Dir: filepath.Join(dir, "migrations")}.Load()
-	if err != nil {
-		return nil, status, err
-	}
-	c, err = apply.Open(ctx, apply.Options{
-		Alias: "orders", URL: d.databaseURL(d.ownerRole, "orders"), Tool: d.tool, Request: request, RequestedAt: time.Now().Add(-lastMigrationAge),
-	})
-	if err != nil {
-		return nil, status, err
-	}
-	history, err := c.ReadHistory(ctx)
-	if err != nil {
-		c.Close()
-		return nil, status, err
-	}
-	return c, set.CompareWith(history), nil
 }
 
 // sizeLimitedServerLog writes the log of the demo's server to a file, once openFile has created the file.
@@ -321,7 +310,7 @@ func (d *demoShop) grantLogAccess(ctx context.Context) error {
 			WHERE found[2] = current_database() AND found[3] <> 'dbbot' $$`, "PATH", path)
 	for _, database := range []string{"orders", "reporting"} {
 		err := d.exec(ctx, database,
-			"CREATE SCHEMA dbbot_log AUTHORIZATION "+d.ownerRole.name, // a restore could not recreate a superuser's schema
+			"CREATE SCHEMA dbbot_log AUTHORIZATION "+d.ownerRole.name,
 			createFunctionSQL,
 			"REVOKE ALL ON FUNCTION dbbot_log.recent() FROM PUBLIC",
 			"GRANT USAGE ON SCHEMA dbbot_log TO "+d.readerRole.name,

@@ -21,8 +21,9 @@ const (
 	transactionInterval   = 250 * time.Millisecond // between two transactions of a session, for some activity with hardly any load
 	reconnectDelay        = time.Second
 	forgottenSessionDelay = 4 * time.Minute // before a terminated session locks its row again: by then, people have been told that the alarm is over
-	maxCartRows           = 500             // limits the table that the workload fills, however long the demo runs
-	reportSeconds         = 90              // duration of the slow report, which sleeps to save the processor
+	ordersByDayMigration  = 5
+	maxCartRows           = 500 // limits the table that the workload fills, however long the demo runs
+	reportSeconds         = 90  // duration of the slow report, which sleeps to save the processor
 )
 
 // clientSession is a connection to a database. work runs until it fails or until the session ends.
@@ -153,9 +154,9 @@ func leaveTransactionOpen(ctx context.Context, conn *pgx.Conn, updateSQL string)
 	return err
 }
 
-// leaveOrderLocked locks an order once the second migration is merged, so that the migration finds its table in use.
+// leaveOrderLocked locks an order once ordersByDay is merged, so that its migration finds the table in use.
 func (d *demoShop) leaveOrderLocked(ctx context.Context, conn *pgx.Conn) error {
-	for !d.hasSecondMigration.Load() {
+	for !d.isMigrationMerged(ordersByDayMigration) {
 		if !ops.Sleep(ctx, transactionInterval) {
 			return ctx.Err()
 		}

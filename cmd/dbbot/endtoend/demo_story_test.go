@@ -1,7 +1,9 @@
 package endtoend
 
 import (
+	"fmt"
 	"os"
+	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -33,6 +35,33 @@ func TestDemoRecoversFromBadReleaseWithEachProvider(t *testing.T) {
 				base: strings.TrimSuffix(d.Addresses().Page, "/"), bot: "U0DBBOT", log: log, state: d.Addresses().State.Reveal(), shop: programtest.Shop{URL: d.Addresses().OrdersOwner.Reveal()},
 			}}
 			c.playFile("testdata/demo/story.txt")
+		})
+	}
+}
+
+// README's order of steps is tested in package demo, in a browser.
+func TestDemoReleasesMergedMigrationInOtherOrdersOfSteps(t *testing.T) {
+	clustertest.SkipIfShort(t)
+	t.Parallel()
+	for tool, files := range map[string][]string{"prisma": {"merge_first"}, "drizzle": {"late_rollback", "late_promotion"}} {
+		t.Run(files[0], func(t *testing.T) {
+			t.Parallel()
+			log := &programtest.LockedBuffer{}
+			addresses := startDemo(t, demo.Command{Provider: "none", NoOpen: true, Tool: tool}, log).Addresses()
+			c := &conversation{t: t, channel: "C0ORDERS", people: map[string]*listener{}, world: &world{
+				base: strings.TrimSuffix(addresses.Page, "/"), bot: "U0DBBOT", log: log, state: addresses.State.Reveal(),
+			}}
+			c.stopClock()
+
+			merge := exec.CommandContext(t.Context(), "git", "-C", addresses.Repository, "merge", "--ff-only", "gift-notes")
+			if out, err := merge.CombinedOutput(); err != nil {
+				t.Fatalf("git merge: %v, want no error:\n%s", err, out)
+			}
+
+			for i, file := range files { // the merge and the rollback each cause a build
+				programtest.WaitForLog(t, log, fmt.Sprintf(`(?s)(Vercel has built "Gift notes".*){%d}`, i+1))
+				c.playFile("testdata/demo/" + file + ".txt")
+			}
 		})
 	}
 }

@@ -23,7 +23,7 @@ databases:
     url: ${ORDERS_URL}
     migrate_url: ${ORDERS_OWNER_URL}
     backup_url: ${ORDERS_KEEPER_URL}
-    restore_url: ${ORDERS_KEEPER_URL}
+    restore_url: ${ORDERS_ADMIN_URL}    # only a superuser can restore the extension, and the function that reads the log
     query_url: ${ORDERS_QUERY_URL}
     hide: ["${HIDDEN_COLUMN}"]
     channel: C0ORDERS
@@ -56,6 +56,8 @@ status:                       # a server that has just been started is no news h
   restart_watch: 1s
   idle_in_transaction_watch: 10s
   query_watch: 30s
+  blocked_bad: 5min           # so that the alarm about the forgotten transaction comes after the first steps
+check_every: 3s                # by default, dbbot notices a merge or a build within a minute
 state: {url: ${DBBOT_STATE_URL}}
 redis: {url: ${REDIS_URL}}
 audit: {key: ${DBBOT_AUDIT_KEY}, every: 10m}
