@@ -16,7 +16,6 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/migrate/lint"
-	"github.com/dbbot/dbbot/ops/migrate/script"
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
@@ -309,7 +308,7 @@ func (d DatabaseMigrations) unrunnableSection() *answer.Section {
 			continue
 		}
 		bytesLeft -= len(m.Up.SQL)
-		if reason := script.RefusalReason(m.Up.SQL); reason != "" {
+		if reason := m.Up.RefusalReason(); reason != "" {
 			if names == nil {
 				runnable = i
 				if _, resumes := d.Status.FindResumableMigration(); resumes { // the failed migration runs before the pending ones

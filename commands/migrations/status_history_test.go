@@ -1,8 +1,10 @@
 package migrations
 
 import (
+	"os"
 	"strings"
 	"testing"
+	"testing/fstest"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
@@ -26,5 +28,30 @@ func TestStatusOfPrisma8DoesNotCountAppliedMigrations(t *testing.T) {
 	d := DatabaseMigrations{Set: set, Status: set.CompareWith(migrate.History{TableMissing: true, HasPrisma8: true})}
 	if got, want := d.progressSummary(), "dbbot cannot tell which migrations are applied (prisma)."; got != want {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestStatusAcceptsOpenTransactionOnlyInFileOfDrizzle(t *testing.T) {
+	const openSQL = "COMMIT; CREATE INDEX CONCURRENTLY ON t (n); BEGIN;"
+	for _, test := range []struct {
+		tool migrate.Tool
+		sql  string
+		want ops.Severity
+	}{
+		{migrate.Drizzle, openSQL, ops.Warning},
+		{migrate.Drizzle, openSQL + "CREATE INDEX CONCURRENTLY ON t (m);", ops.Critical},
+		{migrate.Prisma, openSQL, ops.Critical},
+	} {
+		dir := t.TempDir()
+		files := fstest.MapFS{"20260101000000_index/migration.sql": {Data: []byte(test.sql)}}
+		if err := os.CopyFS(dir, files); err != nil {
+			t.Fatal(err)
+		}
+
+		set, err := migrate.Folder{Tool: test.tool, Dir: dir}.Load()
+		got := CompareMigrationsWithFolder(postgres.Status{}, FolderReading{Set: set, Err: err}).Finding()
+		if got.Severity != test.want {
+			t.Errorf("%s, %s: got %+v, want %v", test.tool, test.sql, got, test.want)
+		}
 	}
 }

@@ -77,6 +77,15 @@ func (f *File) Parse() script.Script {
 	return script.Parse(f.SQL)
 }
 
+// RefusalReason returns the RefusalReason of Parse without parsing most files.
+func (f *File) RefusalReason() string {
+	reason := script.RefusalReason(f.SQL)
+	if reason != "" && f.isCommittedAtEnd {
+		return f.Parse().RefusalReason
+	}
+	return reason
+}
+
 // IsBlank reports whether the file has no statement, only white space, comments and semicolons.
 func (f *File) IsBlank() bool { return ops.FirstSQLTokenOffset(f.SQL) == len(f.SQL) }
 
