@@ -10,6 +10,8 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/inventory"
+	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrate/history"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
@@ -51,14 +53,19 @@ func estimateRows(ctx context.Context, tx pgx.Tx, tables []backup.Table) error {
 }
 
 // compareTablesWithBackup finds the tables that one side lacks or has with another number of rows. Only the first exactlyCounted
-// tables of live have exact row counts.
+// tables of live have exact row counts. It omits dbbot's record of migrations, which is no data of the application.
 func (d *DataLoss) compareTablesWithBackup(saved, live backup.Inventory, exactlyCounted int) {
 	hasEqualTotal := inventory.PartitionsWithEqualParentTotal(saved.Tables, live.Tables)
 	backupRows := map[[2]string]int64{}
 	for _, t := range saved.Tables {
-		backupRows[[2]string{t.Schema, t.Name}] = t.Rows
+		if !isRecordOfDbbot(t) {
+			backupRows[[2]string{t.Schema, t.Name}] = t.Rows
+		}
 	}
 	for i, t := range live.Tables {
+		if isRecordOfDbbot(t) {
+			continue
+		}
 		name := ops.PrintableName(t.Schema) + "." + ops.PrintableName(t.Name)
 		rows, exists := backupRows[[2]string{t.Schema, t.Name}]
 		delete(backupRows, [2]string{t.Schema, t.Name})
@@ -77,6 +84,10 @@ func (d *DataLoss) compareTablesWithBackup(saved, live backup.Inventory, exactly
 	d.ChangedTables = truncateList(d.ChangedTables)
 	d.MissingTables = truncateList(d.MissingTables)
 	d.DroppedTables = truncateList(d.DroppedTables)
+}
+
+func isRecordOfDbbot(t backup.Table) bool {
+	return t.Schema == migrate.DbbotSchema || t.Name == history.OlderStepsTable
 }
 
 func (t TableChange) difference() int64 {

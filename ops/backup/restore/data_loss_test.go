@@ -76,3 +76,24 @@ func TestRestoreUsesFewerSessionsOrRefusesIfConnectionsAreScarce(t *testing.T) {
 		t.Errorf("with %d connections: preview = %+v, %v; want 1 fault", len(taken), preview, err)
 	}
 }
+
+func TestRestoreDataLossReportOmitsRecordOfDbbot(t *testing.T) {
+	t.Parallel()
+	saved := backup.Inventory{Tables: []backup.Table{
+		{Schema: "dbbot_migrations", Name: "steps", Rows: 1},
+		{Schema: "public", Name: "dbbot_migrations", Rows: 1},
+		{Schema: "public", Name: "steps", Rows: 1},
+	}}
+	live := backup.Inventory{Tables: []backup.Table{
+		{Schema: "dbbot_migrations", Name: "steps", Rows: 2},
+		{Schema: "dbbot_migrations", Name: "accepted"},
+		{Schema: "public", Name: "steps", Rows: 3},
+	}}
+
+	var lost DataLoss
+	lost.compareTablesWithBackup(saved, live, len(live.Tables))
+	want := []TableChange{{Name: "public.steps", BackupRows: 1, LiveRows: 3}}
+	if !reflect.DeepEqual(lost.ChangedTables, want) || len(lost.MissingTables)+len(lost.DroppedTables) > 0 {
+		t.Errorf("data loss = %+v, want only %+v", lost, want)
+	}
+}
