@@ -25,7 +25,10 @@ func expectEqual(t *testing.T, what, got, want string) {
 	}
 }
 
-const onlyEngineers = "Only engineers can read orders (production). Ask one of them."
+const (
+	onlyEngineers = "Only engineers can read orders (production). Ask one of them."
+	engineersHelp = onlyEngineers + " U0ANA or U0BEN can help."
+)
 
 // Ana, an engineer, asks, refreshes and shares. Ben, also an engineer, and Lee, who is none, press her buttons.
 func TestRefreshAndShareCheckPermissionsOfThePersonWhoPresses(t *testing.T) {
@@ -42,7 +45,7 @@ func TestRefreshAndShareCheckPermissionsOfThePersonWhoPresses(t *testing.T) {
 	expectEqual(t, "ben refreshes", w.pressAnswerButton("U0BEN", "Refresh", shared),
 		"message 1.1: look 3 / orders and reporting / Refreshed by @U0BEN (by U0ANA) [Refresh]")
 	expectEqual(t, "lee cannot read all of it", w.pressAnswerButton("U0LEE", "Refresh", shared),
-		"only U0LEE: This answer contains data about orders, which you cannot read. See your permissions with /db whoami.")
+		"only U0LEE: This answer contains data about orders, which you cannot read. "+engineersHelp)
 	expectEqual(t, "gus is a guest", strings.SplitN(w.pressAnswerButton("U0GUS", "Refresh", shared), ":", 2)[0], "only U0GUS")
 	expectEqual(t, "eve is external", strings.SplitN(w.pressAnswerButton("U0EVE", "Refresh", shared), ":", 2)[0], "only U0EVE")
 	expectEqual(t, "ben presses what only ana can see", w.pressAnswerButton("U0BEN", "share", privateToken),
@@ -54,8 +57,8 @@ func TestRefreshAndShareCheckPermissionsOfThePersonWhoPresses(t *testing.T) {
 
 func TestQuestionLeavesOutDatabasesWithoutReadPermission(t *testing.T) {
 	w := newBotFixture(t)
-	expectEqual(t, "one", w.askQuestion("U0LEE", "status orders"), "only U0LEE: "+onlyEngineers+" See your permissions with /db whoami.")
-	expectEqual(t, "one of two", w.askQuestion("U0LEE", "status"), "only U0LEE: look 1 / reporting / Not included: orders. "+onlyEngineers+" [Refresh] [Share]")
+	expectEqual(t, "one", w.askQuestion("U0LEE", "status orders"), "only U0LEE: "+engineersHelp+" See your permissions with /db whoami.")
+	expectEqual(t, "one of two", w.askQuestion("U0LEE", "status"), "only U0LEE: look 1 / reporting / Not included: orders. "+engineersHelp+" [Refresh] [Share]")
 	expectEqual(t, "no database", w.askQuestion("U0LEE", "whoami"), "only U0LEE: look 2 [Refresh] [Share]")
 	expectEqual(t, "unknown command", w.askQuestion("U0ANA", "dance"), "only U0ANA: There is no command like that. /db help")
 }
@@ -126,7 +129,7 @@ func TestShareIsRefusedAfterReadPermissionIsLost(t *testing.T) {
 	w := newBotFixture(t)
 	w.askQuestion("U0ANA", "status")
 	w.people.rosterCache = newLookupCache(w.Log, func(context.Context, string) ([]string, error) { return nil, nil }) // she has left the group
-	expectEqual(t, "shares both", w.pressLastButton("U0ANA", "share"), "only U0ANA: This answer contains data about orders, which you cannot read. See your permissions with /db whoami.")
+	expectEqual(t, "shares both", w.pressLastButton("U0ANA", "share"), "only U0ANA: This answer contains data about orders, which you cannot read. "+onlyEngineers)
 	w.askQuestion("U0ANA", "status reporting")
 	expectEqual(t, "shares one", w.pressLastButton("U0ANA", "share"), "C0ORDERS: look 2 / reporting (by U0ANA) [Refresh]")
 }
@@ -141,7 +144,7 @@ func TestAnswerButtonsNeedPermissionForDatabasesTheQuestionDidNotName(t *testing
 	w.askQuestion("U0ANA", "whoami")
 	w.people.rosterCache = newLookupCache(w.Log, func(context.Context, string) ([]string, error) { return nil, nil }) // she has left the group
 	for _, button := range []string{"share", "csv", "details"} {
-		expectEqual(t, button, w.pressLastButton("U0ANA", button), "only U0ANA: This answer contains data about orders, which you cannot read. See your permissions with /db whoami.")
+		expectEqual(t, button, w.pressLastButton("U0ANA", button), "only U0ANA: This answer contains data about orders, which you cannot read. "+onlyEngineers)
 	}
 }
 

@@ -159,10 +159,13 @@ func (i *interaction) decideRequest(press approval.ButtonPress, d decisionButton
 	people := i.bot.people.fetchPeople(i.ctx, i.who) // people.go
 	person := people.persons[i.who]
 	press.PersonName, press.Button = person.Name, d.name
-	var approverGroups []string
+	var approverGroups, requesterGroups []string
 	var plan planCheck
 	decideAsVoter := func(q approval.Request, now time.Time) (approval.Transition, error) {
 		approverGroups = q.RequiredApprovals.Groups
+		if q.Requester.IsDbbot() {
+			requesterGroups = people.policy.Rule(q.Risk, q.Target).Allow
+		}
 		if admission := policy.AdmitPerson(person, i.bot.Team()); !admission.Allowed {
 			return approval.Transition{}, &approval.Refusal{
 				Action: d.action, Code: string(person.AccountKind), UserError: &ops.Error{Message: admission.Why},
@@ -191,15 +194,28 @@ func (i *interaction) decideRequest(press approval.ButtonPress, d decisionButton
 	if err == nil {
 		ops.MarkCrashPoint(i.ctx, "decided")
 	}
-	if hasRefusalCode(err, approval.NotEntitled) && len(approverGroups) > 0 {
+
+	switch {
+	case hasRefusalCode(err, approval.NotEntitled) && len(approverGroups) > 0:
 		approvers, areNames := i.bot.people.nameMembersOrGroups(i.ctx, approverGroups, i.who.User)
 		refusal, _ := errors.AsType[*approval.Refusal](err)
 		refusal.UserError.Message = "Only " + approvers + " can decide this." // the original message names only groups
 		if !areNames {
-			refusal.UserError.Hint = i.bot.people.nameHelpers(i.ctx, approverGroups, i.who.User)
+			i.addHelpersToRefusal(err, approverGroups)
 		}
+	case hasRefusalCode(err, approval.NotEntitled):
+		i.addHelpersToRefusal(err, requesterGroups)
+	case hasRefusalCode(err, approval.OwnRequest) && d.name == answer.Approve:
+		i.addHelpersToRefusal(err, approverGroups)
 	}
 	return err
+}
+
+// addHelpersToRefusal may ask Slack for names, so it runs after the transaction that has refused.
+func (i *interaction) addHelpersToRefusal(err error, groups []string) {
+	if refusal, isRefusal := errors.AsType[*approval.Refusal](err); isRefusal {
+		refusal.UserError.Hint = answer.JoinNonEmpty(" ", i.bot.people.nameHelpers(i.ctx, groups, i.who.User), refusal.UserError.Hint)
+	}
 }
 
 func hasRefusalCode(err error, code string) bool {

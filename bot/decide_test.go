@@ -20,7 +20,7 @@ func TestOnlyAnotherApproverCanApproveRequest(t *testing.T) {
 	w := newChangeFixture(t)
 	expectEqual(t, "ana asks", w.requestChangeAs("U0ANA", "up orders -- the shop needs it"), "")
 	expectEqual(t, "it waits", w.describeState(1), "pending")
-	expectEqual(t, "ana approves", w.pressCardButton("U0ANA", "approve", 1), "fault: You requested this, so someone else must approve it. You can withdraw it.")
+	expectEqual(t, "ana approves", w.pressCardButton("U0ANA", "approve", 1), "fault: You requested this, so someone else must approve it. U0LEE or U0MIA can help. You can withdraw it.")
 	expectEqual(t, "ben approves", w.pressCardButton("U0BEN", "approve", 1), "fault: Only U0LEE or U0MIA can decide this.")
 	expectEqual(t, "lee approves", w.pressCardButton("U0LEE", "approve", 1), "")
 	expectEqual(t, "it may run", w.describeState(1), "approved")

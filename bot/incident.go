@@ -159,7 +159,8 @@ type incidentPress struct {
 	press        approval.ButtonPress
 	people       peopleSnapshot
 	incident     alarm.Incident
-	confirmation string // what to tell the person if they do not see the incident's message
+	helpers      []string // the groups that may respond, if this person may not
+	confirmation string   // what to tell the person if they do not see the incident's message
 }
 
 func (i *interaction) handleIncidentPress(in Click) (afterAck func(context.Context), _ error) {
@@ -170,6 +171,9 @@ func (i *interaction) handleIncidentPress(in Click) (afterAck func(context.Conte
 	c := &incidentPress{interaction: i, people: i.bot.people.fetchPeople(i.ctx, i.who), press: in.toButtonPress()}
 	c.press.PersonName = c.people.persons[i.who].Name
 	err := c.people.decideWithRosters(i.ctx, func() error { return i.stateDB.HandleAlarmButton(i.ctx, c.press, c.updateIncident) })
+	if hasRefusalCode(err, approval.NotEntitled) {
+		i.addHelpersToRefusal(err, c.helpers)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -212,6 +216,7 @@ func (i *incidentPress) checkPermission(incident alarm.Incident) (refusal error)
 		decision := i.people.checkPermission(i.who, ops.RiskOperate, target)
 		if !decision.Allowed && refusal == nil {
 			refusal = i.newRefusal(approval.NotEntitled, decision.Why, "See your permissions with /db whoami.")
+			i.helpers = decision.AllowedGroups
 		}
 	}
 	missing := i.people.checkRostersFetched() // after the loop, so that the rosters for all databases are fetched together

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
@@ -55,7 +56,10 @@ func (p *peopleLookup) identifyAsker(ctx context.Context, id ops.PersonID) (_ co
 	team := p.team()
 	checkPermission := func(risk ops.Risk, target ops.Target) (bool, string) {
 		decision := p.policy.Decide(person, team, rosters, risk, target)
-		return decision.Allowed, decision.Why + p.describeRequiredApprovals(ctx, decision.RequiredApprovals, id.User)
+		if !decision.Allowed {
+			return false, answer.JoinNonEmpty(" ", decision.Why, p.nameHelpers(ctx, decision.AllowedGroups, id.User))
+		}
+		return true, p.describeRequiredApprovals(ctx, decision.RequiredApprovals, id.User)
 	}
 	asker := command.Asker{Person: person, Groups: p.groupsOf(id.User, rosters), CheckPermission: checkPermission}
 	return asker, policy.AdmitPerson(person, team)

@@ -89,9 +89,8 @@ func (i *interaction) authoriseQuestion(call command.BoundCall, parseErr error) 
 // it. It refuses people who may not read all of these databases, so that nobody removes one, either.
 func (a authorisedCall) limitToTargets(shown []ops.Target) (authorisedCall, error) {
 	for _, target := range shown {
-		if allowed, _ := a.asker.CheckPermission(a.call.Risk, target); !allowed {
-			return a, newOutcomeError(outcomeRefused, "This answer contains data about "+target.Database+", which you cannot read.",
-				"See your permissions with /db whoami.")
+		if allowed, reason := a.asker.CheckPermission(a.call.Risk, target); !allowed {
+			return a, newOutcomeError(outcomeRefused, "This answer contains data about "+target.Database+", which you cannot read.", reason)
 		}
 	}
 	a.targets, a.leftOutNotes = shown, nil

@@ -54,9 +54,13 @@ func diagnoseAddress(
 ) (answer.View, error) {
 	canOperate := func(target ops.Target) bool { return asker.IsAllowed(ops.RiskOperate, target) }
 	if !asker.AtTerminal && !slices.ContainsFunc(configured, canOperate) {
+		whoMayOperate := ""
+		if len(configured) > 0 {
+			_, whoMayOperate = asker.CheckPermission(ops.RiskOperate, configured[0])
+		}
 		return answer.View{}, &ops.Error{
 			Message: "Only people who may operate a database can check other addresses.",
-			Hint:    "/db whoami shows your permissions. For a database that you may read, use /db diagnose with its name.",
+			Hint:    answer.JoinNonEmpty(" ", whoMayOperate, "For a database that you may read, use /db diagnose with its name."),
 		}
 	}
 	d := diagnose(ctx, asker.Person.ID, typed, asker.AtTerminal)

@@ -25,7 +25,7 @@ func (r Request) Reject(v Voter, reason string, now time.Time) (Transition, erro
 	case !canReject:
 		return Transition{}, r.refuseLate(actionReject, now)
 	case v.ID == r.Requester:
-		return Transition{}, newRefusal(actionReject, "own request", r.describeOwnRequest()+", so you cannot reject it.",
+		return Transition{}, newRefusal(actionReject, OwnRequest, r.describeOwnRequest()+", so you cannot reject it.",
 			"You can withdraw it.")
 	}
 	if refusal := r.checkApproverGroups(actionReject, v); refusal != nil {
@@ -44,7 +44,7 @@ func (r Request) Approve(v Voter, now time.Time) (Transition, error) {
 	case r.State != Pending || r.isOverdue(now):
 		return Transition{}, r.refuseLate(actionApprove, now)
 	case v.ID == r.Requester:
-		return Transition{}, newRefusal(actionApprove, "own request", r.describeOwnRequest()+", so someone else must approve it.",
+		return Transition{}, newRefusal(actionApprove, OwnRequest, r.describeOwnRequest()+", so someone else must approve it.",
 			"You can withdraw it.")
 	}
 	if refusal := r.checkApproverGroups(actionApprove, v); refusal != nil {
@@ -194,6 +194,9 @@ const NotEntitled = "not entitled"
 
 // Unidentified is the Refusal.Code if Slack did not say who the person is (Voter.IsUnidentified).
 const Unidentified = "unseen"
+
+// OwnRequest is the code of a refusal to the requester, whose vote does not count.
+const OwnRequest = "own request"
 
 // RefuseMisplacedButton refuses a click whose token belongs to another message, or to another person's home tab: the button was copied,
 // forwarded or made up.
