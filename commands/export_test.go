@@ -3,5 +3,5 @@ package commands
 var (
 	HelpParents   = helpParents
 	HelpStartView = Tools.helpStartView
-	IdentityView  = identityView
+	IdentityView  = Tools{}.identityView
 )

@@ -9,11 +9,12 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/policy"
 )
 
 func whoamiCommand(t Tools) command.Command {
 	return command.DatabasesQuestion(command.WhoamiInfo, func(_ context.Context, asker command.Asker, _ []ops.Target) (answer.View, error) {
-		view := identityView(asker, t.Targets)
+		view := t.identityView(asker, t.Targets)
 		for _, finding := range t.Policy.FindUnclearEnvironments(t.Targets) {
 			view = view.WithNotes(answer.PlainText("dbbot's " + finding.Summary + ". " + finding.Fix.String()))
 		}
@@ -21,7 +22,7 @@ func whoamiCommand(t Tools) command.Command {
 	})
 }
 
-func identityView(asker command.Asker, databases []ops.Target) answer.View {
+func (t Tools) identityView(asker command.Asker, databases []ops.Target) answer.View {
 	view := answer.View{Title: "You are " + asker.Person.Name}
 	if asker.AtTerminal {
 		view.Lead = answer.PlainText("You use a terminal, so dbbot does not check your Slack account. " +
@@ -36,29 +37,43 @@ func identityView(asker command.Asker, databases []ops.Target) answer.View {
 			"Your groups come from its configuration and from Slack.")
 	}
 	for _, target := range databases {
-		view.AddSection(answer.Section{
-			ID: "database", Title: "On " + target.Database, Summary: answer.PlainText(target.Environment),
-			Lines: ops.Map(ops.Risks(), func(risk ops.Risk) answer.Text { return permissionLine(asker, risk, target, string(risk)) }),
-		})
+		lines := ops.Map(t.listRules(target), func(risk ops.Risk) answer.Text { return permissionLine(asker, risk, target, string(risk)) })
+		if !t.areQueriesOn(target) {
+			lines = append(lines, answer.Textf("%v: no. Queries are off for this database.", answer.LiteralSpan(string(policy.QueryRows))))
+		}
+		view.AddSection(answer.Section{ID: "database", Title: "On " + target.Database, Summary: answer.PlainText(target.Environment), Lines: lines})
 	}
 
-	view.Short = permissionsShort(asker, databases)
+	view.Short = t.permissionsShort(asker, databases)
 	if asker.AtTerminal {
 		view.Short.Lead = view.Lead
 	}
 	return view
 }
 
+func (t Tools) areQueriesOn(target ops.Target) bool {
+	return t.isConfiguredFor(command.QueryInfo, target) && len(t.Policy.Rule(policy.QueryRows, target).Allow) > 0
+}
+
+// listRules returns the policy's rules that can allow something on a database.
+func (t Tools) listRules(target ops.Target) []ops.Risk {
+	if t.areQueriesOn(target) {
+		return append(ops.Risks(), policy.QueryRows)
+	}
+	return ops.Risks()
+}
+
 // riskActivities says in everyday words what each risk allows.
 var riskActivities = map[ops.Risk]string{
-	ops.RiskRead:    "ask questions",
-	ops.RiskOperate: "take backups and cancel queries",
-	ops.RiskChange:  "change rows, schema or releases",
-	ops.RiskDestroy: "do things that can lose data",
+	ops.RiskRead:     "ask questions",
+	ops.RiskOperate:  "take backups and cancel queries",
+	ops.RiskChange:   "change rows, schema or releases",
+	ops.RiskDestroy:  "do things that can lose data",
+	policy.QueryRows: "read rows with /db query",
 }
 
 // permissionsShort says what the asker can do. Databases with the same permissions share a paragraph.
-func permissionsShort(asker command.Asker, databases []ops.Target) *answer.View {
+func (t Tools) permissionsShort(asker command.Asker, databases []ops.Target) *answer.View {
 	short := answer.NewShort(ops.NoSeverity, "You are "+asker.Person.Name)
 	if !asker.AtTerminal {
 		short.Lead = answer.Textf("Your groups: %s.", cmp.Or(strings.Join(asker.Groups, ", "), "none"))
@@ -67,7 +82,7 @@ func permissionsShort(asker command.Asker, databases []ops.Target) *answer.View 
 
 	paragraphs := map[string]*answer.Section{}
 	for _, target := range databases {
-		name, lines := requests.DescribeTarget(target), describePermissions(asker, target)
+		name, lines := requests.DescribeTarget(target), t.describePermissions(asker, target)
 		key := strings.Join(lines, "\n")
 		if paragraph, exists := paragraphs[key]; exists {
 			paragraph.Summary = answer.JoinTexts(", ", paragraph.Summary, name)
@@ -78,9 +93,9 @@ func permissionsShort(asker command.Asker, databases []ops.Target) *answer.View 
 	return short
 }
 
-func describePermissions(asker command.Asker, target ops.Target) (lines []string) {
+func (t Tools) describePermissions(asker command.Asker, target ops.Target) (lines []string) {
 	isUnrestricted := true
-	for _, risk := range ops.Risks() {
+	for _, risk := range t.listRules(target) {
 		allowed, condition := asker.CheckPermission(risk, target)
 		isUnrestricted = isUnrestricted && allowed && condition == ""
 

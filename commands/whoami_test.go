@@ -1,14 +1,33 @@
 package commands_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/dbbot/dbbot/commands"
 	. "github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/policy"
+	"github.com/dbbot/dbbot/ops/query"
 )
 
 func TestWhoamiMatchesGoldenFile(t *testing.T) {
 	ExpectGolden(t, "whoami.golden", AskAsText(t, AllCommands(Tools{Targets: ShopTargets}), "whoami"))
+}
+
+func TestWhoamiShowsQueryRuleWhereQueriesAreOn(t *testing.T) {
+	tools := Tools{Targets: ShopTargets}.Wire()
+	tools.Queries.Service = query.NewService([]query.Database{{Name: "orders", URL: "postgres://reader@localhost/orders"}})
+	tools.Policy.Entries = []policy.Entry{{
+		Environments: []string{policy.AnyEnvironment}, Rules: map[ops.Risk]policy.Rule{policy.QueryRows: {Allow: []string{"engineers"}}},
+	}}
+
+	got := AskAsText(t, commands.NewSet(tools, commands.List(tools)), "whoami")
+	for _, want := range []string{"You can read rows with /db query.", "query: yes", "query: no. Queries are off"} {
+		if strings.Count(got, want) != 1 {
+			t.Errorf("want %q for one of the two databases in:\n%s", want, got)
+		}
+	}
 }
 
 func TestWhoamiShowsNoneForPersonWithoutGroups(t *testing.T) {
