@@ -24,7 +24,7 @@ import (
 type Command struct {
 	terminal.ConfigFlag
 	Live    bool   `help:"Instead, try the real services: a message and a click in Slack, Vercel, GitHub and one Neon branch."`
-	User    string `placeholder:"ID" help:"With --live: who gets the message, by member id or e-mail. Default: the first person under groups."`
+	User    string `placeholder:"ID" help:"With --live: who gets the message, by @name, member id or e-mail. Default: the first person under groups."`
 	Wait    int    `placeholder:"SECONDS" help:"With --live: how long to wait for the click. Default: 120, at most 600."`
 	Report  string `placeholder:"FILE" help:"With --live: the file for the report. Default: dbbot-live-check.json."`
 	Confirm string `placeholder:"yes" help:"With --live: confirm without being asked."`

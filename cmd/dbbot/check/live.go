@@ -44,6 +44,7 @@ type liveChecker struct {
 	process     *terminal.Process
 	steps       []liveStep
 	hasCritical bool
+	interrupted <-chan struct{}
 }
 
 // runLive changes nothing before the operator has confirmed.
@@ -64,12 +65,16 @@ func (c Command) runLive(ctx context.Context, p *terminal.Process) error {
 		return err
 	}
 
+	checker.interrupted = ctx.Done()
 	slackTest.validateSamples(ctx)
 	slackTest.tryMessages(ctx, c.clickTimeout())
 	checker.checkServices(ctx)
 
 	checker.writeReport(c.reportFile())
-	return terminal.ExitFailureUnless(ctx.Err(), !checker.hasCritical)
+	if ctx.Err() != nil {
+		return &ops.Error{Message: "The live check was stopped. The report has only the finished steps."}
+	}
+	return terminal.ExitFailureUnless(nil, !checker.hasCritical)
 }
 
 func (lc *liveChecker) describeEffects(operator ops.Person) string {
@@ -85,6 +90,10 @@ func (lc *liveChecker) describeEffects(operator ops.Person) string {
 
 // record prints a finding, and adds its step to the report. The finding's text stays in the terminal.
 func (lc *liveChecker) record(step liveStep, finding ops.Finding) {
+	if lc.isInterrupted() && finding.Severity != ops.OK && step.ID != deleteBranchStep { // the failure says nothing about the service
+		return
+	}
+
 	service, _, _ := strings.Cut(step.ID, ".")
 	finding.Title = serviceTitles[service]
 	if printFindings(lc.process, []ops.Finding{finding}) != nil {
@@ -93,6 +102,15 @@ func (lc *liveChecker) record(step liveStep, finding ops.Finding) {
 
 	step.Result = severityLabels[finding.Severity]
 	lc.steps = append(lc.steps, step)
+}
+
+func (lc *liveChecker) isInterrupted() bool {
+	select {
+	case <-lc.interrupted:
+		return true
+	default:
+		return false
+	}
 }
 
 // recordOutcome records whether a goal was reached, for example "post a message".

@@ -21,8 +21,14 @@ import (
 // branchTimeout is for creating a branch and starting its compute.
 const branchTimeout = 2 * time.Minute
 
+const deleteBranchStep = "neon.delete_branch"
+
 // checkServices tries each service that the configuration names.
 func (lc *liveChecker) checkServices(ctx context.Context) {
+	if lc.isInterrupted() {
+		return
+	}
+
 	for _, app := range lc.config.Apps {
 		lc.compareLiveBuilds(ctx, app)
 	}
@@ -137,7 +143,7 @@ func (lc *liveChecker) tryBranch(ctx context.Context, database string, source ne
 		return
 	}
 	lc.recordOutcome("neon.query_branch", "run SELECT 1 on the branch", runTrivialQuery(ctx, branch.URL))
-	lc.recordOutcome("neon.delete_branch", "delete the branch", branch.Drop(ctx))
+	lc.recordOutcome(deleteBranchStep, "delete the branch", branch.Drop(ctx))
 }
 
 func runTrivialQuery(ctx context.Context, url ops.Secret) error {

@@ -24,7 +24,7 @@ type liveSlackTest struct {
 	token    string     // identifies the message, the button and the form of this run
 }
 
-// newLiveSlackTest only reads. user is a member id, an e-mail address, or empty for the first person in the groups.
+// newLiveSlackTest only reads. user is @name, a member id, an e-mail address, or empty for the first person in the groups.
 func newLiveSlackTest(ctx context.Context, checker *liveChecker, user string) (*liveSlackTest, error) {
 	settings := checker.config.Slack
 	client, err := slack.New(slack.Config{
@@ -55,7 +55,7 @@ func findFirstGroupMember(cfg config.Config) string {
 }
 
 func fetchOperator(ctx context.Context, client *slack.Client, user string) (operator ops.Person, err error) {
-	const hint = "Add --user with your member id. In Slack, open your profile and choose Copy member ID."
+	const hint = "Add --user with your @name or your member id. For the id, open your profile in Slack and choose Copy member ID."
 	if user == "" {
 		return operator, terminal.NewUsageError("The live check needs a person who gets its message in Slack.", hint)
 	}
@@ -63,7 +63,9 @@ func fetchOperator(ctx context.Context, client *slack.Client, user string) (oper
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	id := ops.PersonID{User: user}
-	if strings.Contains(user, "@") {
+	if name, isName := strings.CutPrefix(user, "@"); isName {
+		id, err = findMemberByName(ctx, client, name)
+	} else if strings.Contains(user, "@") {
 		id, err = client.FindPersonByEmail(ctx, user)
 	}
 	if err == nil && id.User != "" {
@@ -73,6 +75,16 @@ func fetchOperator(ctx context.Context, client *slack.Client, user string) (oper
 		err = terminal.NewUsageError("dbbot finds no full member “"+ops.PrintableName(user)+"” in Slack.", hint)
 	}
 	return operator, err
+}
+
+// findMemberByName returns the zero id unless exactly one member has this name.
+func findMemberByName(ctx context.Context, client *slack.Client, name string) (none ops.PersonID, _ error) {
+	people, err := client.ListFullMembers(ctx)
+	people = ops.Filter(people, func(person ops.Person) bool { return strings.EqualFold(person.Name, name) })
+	if len(people) != 1 {
+		return none, err
+	}
+	return people[0].ID, err
 }
 
 // validateSamples asks Slack about each kind of payload. Nobody sees them.

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"context"
 	"encoding/json"
 	"maps"
 	"os"
@@ -174,6 +175,27 @@ func TestLiveCheckAsksForNoClickWhileAppHasOtherConnection(t *testing.T) {
 	waitForFirst()
 }
 
+func TestInterruptedLiveCheckBlamesNoService(t *testing.T) {
+	t.Parallel()
+	f := newLiveFixture(t)
+	f.vars["VERCEL_TOKEN"] = "vercel-key"
+	file := configtest.WriteFile(t, configtest.SmallFile+groupWithLee+"apps: [{name: web, vercel: {project: shop}}]\n"+
+		"platform: {vercel: {api: \"http://"+clustertest.UnusedAddress(t)+"\"}}\n")
+	args := []string{"check", "--live", "-c", file, "--report", f.reportFile, "--confirm", "Yes"}
+
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
+	output, code := new(programtest.LockedBuffer), make(chan int, 1)
+	go func() { code <- programtest.Program.Run(ctx, args, configtest.NewEnvironment(f.vars), output, output) }()
+	programtest.WaitForLog(t, output, `(In Slack, press)`)
+	interrupt()
+
+	if got := <-code; got != 1 || !strings.Contains(output.String(), "The live check was stopped") {
+		t.Errorf("exit %d, want 1 and a note about the interruption:\n%s", got, output)
+	}
+	f.expectResults(map[string]string{})
+}
+
 func TestLiveCheckSendsNothingWithoutConfirmationOrPerson(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
@@ -185,6 +207,8 @@ func TestLiveCheckSendsNothingWithoutConfirmationOrPerson(t *testing.T) {
 		{nil, 2, "needs a person"},
 		{[]string{"--user", "U0GUS"}, 2, "no full member"},
 		{[]string{"--user", "nobody@shop.example"}, 2, "no full member"},
+		{[]string{"--user", "@gus"}, 2, "no full member"},
+		{[]string{"--user", "@Mia", "--confirm", "no"}, 1, "a file to mia in Slack"},
 		{[]string{"--wait=-1"}, 2, "must not be negative"},
 		{[]string{"--live=false"}, 2, "need --live"},
 	} {

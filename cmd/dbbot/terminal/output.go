@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"strings"
 
 	"github.com/dbbot/dbbot/ops"
 )
@@ -28,7 +29,8 @@ func (p *Process) Confirm(ctx context.Context, expected, flagValue, consequence 
 			return ctx.Err()
 		}
 	}
-	if given != expected {
+	isYes := expected == "yes" && strings.EqualFold(given, expected) // a name must match exactly
+	if given != expected && !isYes {
 		return &ops.Error{
 			Message: "Nothing was changed, because “" + expected + "” was not typed.",
 			Hint:    "In a script, add: --confirm " + expected,
